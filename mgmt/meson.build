@@ -63,7 +63,9 @@ kv_text_dep = declare_dependency(link_with: kv_text_lib, include_directories: ro
   dependencies: [cairn_dep, jansson_dep])
 
 # cairnctl needs libcairn and the text of faults, not DPDK.
-curl_dep = dependency('libcurl', include_type: 'system')
+# It loads libcurl only when it has to ask a daemon (cli/http_client.c).
+curl_dep = [dependency('libcurl', include_type: 'system').partial_dependency(compile_args: true),
+  dependency('dl')]
 smartcols_dep = dependency('smartcols', include_type: 'system')
 cli_sources = files('cli/add_node.c', 'cli/args.c', 'cli/ask.c', 'cli/backup_file.c', 'cli/change.c',
   'cli/clock.c', 'cli/host.c',

@@ -2,6 +2,7 @@
 #include "mgmt/cli/http_client.h"
 
 #include <curl/curl.h>
+#include <dlfcn.h>
 #include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -13,6 +14,49 @@
 #include <unistd.h>
 
 #include "mgmt/common/ctl_proto.h"
+
+#define LIBCURL "libcurl.so.4"
+
+/*
+ * libcurl brings thirty other libraries, and loading them takes several times as long as all of
+ * `cairnctl kv get`, which scripts call in loops. So it is loaded when the first request is made.
+ */
+static struct {
+	__typeof__(curl_global_init) *global_init;
+	__typeof__(curl_easy_init) *init;
+	__typeof__(curl_easy_setopt) *setopt;
+	__typeof__(curl_easy_perform) *perform;
+	__typeof__(curl_easy_getinfo) *getinfo;
+	__typeof__(curl_easy_strerror) *strerror;
+	__typeof__(curl_easy_cleanup) *cleanup;
+	char error[HTTP_CLIENT_ERROR_BYTES]; /* empty: all of them are there */
+} libcurl;
+
+/* find: sets the function pointer at ret_function, by bytes, as ISO C has no cast for that. */
+static bool find(void *library, const char *name, void *ret_function)
+{
+	void *found = dlsym(library, name);
+
+	memcpy(ret_function, &found, sizeof(found));
+	return found != NULL;
+}
+
+static void load_libcurl(void)
+{
+	void *library = dlopen(LIBCURL, RTLD_LAZY);
+
+	if (!library || !find(library, "curl_global_init", &libcurl.global_init) ||
+	    !find(library, "curl_easy_init", &libcurl.init) ||
+	    !find(library, "curl_easy_setopt", &libcurl.setopt) ||
+	    !find(library, "curl_easy_perform", &libcurl.perform) ||
+	    !find(library, "curl_easy_getinfo", &libcurl.getinfo) ||
+	    !find(library, "curl_easy_strerror", &libcurl.strerror) ||
+	    !find(library, "curl_easy_cleanup", &libcurl.cleanup))
+		snprintf(libcurl.error, sizeof(libcurl.error), "install the package libcurl4: %s",
+			 dlerror());
+	else if (libcurl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
+		snprintf(libcurl.error, sizeof(libcurl.error), LIBCURL " cannot be initialised");
+}
 
 struct answer {
 	size_t bytes;
@@ -57,12 +101,12 @@ static int probe(const char *socket_path, uint64_t timeout_ms)
 
 static int perform(CURL *curl, struct answer *a, long *ret_status, json_t **ret_body, char *error)
 {
-	CURLcode code = curl_easy_perform(curl);
+	CURLcode code = libcurl.perform(curl);
 	json_error_t parse;
 	json_t *body;
 
 	if (code != CURLE_OK) {
-		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "%s", curl_easy_strerror(code));
+		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "%s", libcurl.strerror(code));
 		if (code == CURLE_OPERATION_TIMEDOUT)
 			return -ETIMEDOUT;
 		return code == CURLE_WRITE_ERROR ? -EPROTO : -EIO;
@@ -73,7 +117,7 @@ static int perform(CURL *curl, struct answer *a, long *ret_status, json_t **ret_
 		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "the answer is not a JSON object");
 		return -EPROTO;
 	}
-	curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, ret_status);
+	libcurl.getinfo(curl, CURLINFO_RESPONSE_CODE, ret_status);
 	*ret_body = body;
 	return 0;
 }
@@ -81,6 +125,7 @@ static int perform(CURL *curl, struct answer *a, long *ret_status, json_t **ret_
 int http_client_request(const char *socket_path, const char *path, bool post, uint64_t timeout_ms,
 			long *ret_status, json_t **ret_body, char error[HTTP_CLIENT_ERROR_BYTES])
 {
+	static pthread_once_t loaded = PTHREAD_ONCE_INIT;
 	struct answer *answer;
 	char url[1024];
 	CURL *curl;
@@ -90,30 +135,35 @@ int http_client_request(const char *socket_path, const char *path, bool post, ui
 		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "%s", strerror(-rc));
 		return rc;
 	}
-	curl = curl_easy_init();
+	pthread_once(&loaded, load_libcurl);
+	if (libcurl.error[0]) {
+		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "%s", libcurl.error);
+		return -ELIBACC;
+	}
+	curl = libcurl.init();
 	answer = malloc(sizeof(*answer));
 	if (!curl || !answer) {
 		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "out of memory");
-		curl_easy_cleanup(curl);
+		libcurl.cleanup(curl);
 		free(answer);
 		return -ENOMEM;
 	}
 	answer->bytes = 0;
 	snprintf(url, sizeof(url), "http://localhost%s", path);
-	curl_easy_setopt(curl, CURLOPT_URL, url);
-	curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, socket_path);
-	curl_easy_setopt(curl, CURLOPT_PROXY, "");
-	curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-	curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)timeout_ms);
-	curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
-	curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, answer_append);
-	curl_easy_setopt(curl, CURLOPT_WRITEDATA, answer);
+	libcurl.setopt(curl, CURLOPT_URL, url);
+	libcurl.setopt(curl, CURLOPT_UNIX_SOCKET_PATH, socket_path);
+	libcurl.setopt(curl, CURLOPT_PROXY, "");
+	libcurl.setopt(curl, CURLOPT_NOSIGNAL, 1L);
+	libcurl.setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)timeout_ms);
+	libcurl.setopt(curl, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
+	libcurl.setopt(curl, CURLOPT_WRITEFUNCTION, answer_append);
+	libcurl.setopt(curl, CURLOPT_WRITEDATA, answer);
 	if (post) {
-		curl_easy_setopt(curl, CURLOPT_POST, 1L);
-		curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE, 0L);
+		libcurl.setopt(curl, CURLOPT_POST, 1L);
+		libcurl.setopt(curl, CURLOPT_POSTFIELDSIZE, 0L);
 	}
 	rc = perform(curl, answer, ret_status, ret_body, error);
-	curl_easy_cleanup(curl);
+	libcurl.cleanup(curl);
 	free(answer);
 	return rc;
 }
@@ -134,7 +184,6 @@ void http_client_at_once(struct http_client_question *questions, size_t count)
 	pthread_t thread[HTTP_CLIENT_AT_ONCE];
 	size_t n = 0;
 
-	curl_global_init(CURL_GLOBAL_DEFAULT); /* before there are threads */
 	while (n < count && n < HTTP_CLIENT_AT_ONCE &&
 	       pthread_create(&thread[n], NULL, ask, &questions[n]) == 0)
 		n++;
@@ -142,5 +191,4 @@ void http_client_at_once(struct http_client_question *questions, size_t count)
 		ask(&questions[i]);
 	while (n-- > 0)
 		pthread_join(thread[n], NULL);
-	curl_global_cleanup();
 }

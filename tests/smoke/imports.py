@@ -145,10 +145,23 @@ def prefixes(lab):
                    code=0).json()["deleted"] == 0, "none is left")
 
 
+def in_a_loop(lab):
+    """Scripts start kv for each key: it must not load libcurl, which takes longer than all else."""
+    def loaded(*args):
+        return lab.ctl(*args, code=0, env={"LD_DEBUG": "files"}).err
+
+    expect("libcurl" not in loaded("kv", "get", "older"), "kv does without")
+    expect("libcurl" in loaded("status"), "who asks a daemon loads it")
+    write(lab, "libcurl.so.4", b"")
+    said = lab.ctl("status", env={"LD_LIBRARY_PATH": lab.tmp})
+    expect(said.code != 0 and "install the package libcurl4" in said.out + said.err, f"{said}")
+
+
 def test(build, _args):
     with Lab(build) as lab:
         lab.up("--nodes", 1)
-        for step in (other_files, slow_pipe, paused, nobody_there, control_characters, prefixes):
+        for step in (other_files, slow_pipe, paused, nobody_there, control_characters, prefixes,
+                     in_a_loop):
             note(f"imports: {step.__name__}")
             step(lab)
 
