@@ -176,9 +176,10 @@ static int ask_here(const struct restore *re, const struct ctl_call *call, json_
 	id = ask_text(json_object_get(*ret_answer, CTL_FIELD_CLUSTER), "id", "");
 	if (strtoull(id, NULL, 16) == cairn_cluster(re->pipe.target->client))
 		return CTL_EXIT_OK;
+	rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0603", NULL,
+			 "the node here is of another cluster, %s", id);
 	json_decref(*ret_answer);
-	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0603", NULL,
-			   "the node here is of another cluster, %s", id);
+	return rc;
 }
 
 /* check_all: while this ran the nodes may have been set up once more: then what came before is

@@ -184,12 +184,26 @@ def two_clusters(lab):
     try:
         err = lab.ctl("restore", lab.path("far"), "-e", there, env=other, code=6).err
         expect("programs still wait" in err, f"it was not let in: {err}")
+        here = lab.ctl("status", "-o", "json", env=other).json()["cluster"]["id"]
+        expect(f"another cluster, {here}" in err, f"and the one here is named: {err}")
         expect(lab.word() == "RECOVERING", f"restored, and closed: {lab.word()}")
         lab.ctl("cluster", "open", code=0)
         word = lab.ctl("health", env=other).out.strip()
         expect(word == "RECOVERING", f"the other one stays closed: {word}")
     finally:
         lab.ctl("lab", "down", "--dir", lab.path("other"), judge=False)
+
+
+def other_engine(lab):
+    """Who has lost all disks need not know which engine the cluster had."""
+    wanted = export(lab)
+    backup(lab, "either")
+    lab.ctl("lab", "down", code=0)
+    lab.ctl("lab", "up", "--engine", "raft" if ENGINE == "hermes" else "hermes", "--for-backup",
+            lab.path("either"), code=0)
+    lab.ctl("restore", lab.path("either"), code=0)
+    expect(wanted and export(lab) == wanted, "all is there")
+    lab.histories.clear()  # they would be judged by the rules of the first engine
 
 
 def latency(lab, mib):
@@ -236,6 +250,7 @@ def test(build, args):
         two_clusters(lab)
         same_id(lab)
         lost_again(lab, "full")
+        other_engine(lab)
 
 
 main(test)
