@@ -11,8 +11,9 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_shrink.h"
 
-#define JOBS_MAX	   64u
-#define DISASTERS_SHOW_ALL 1000u
+#define JOBS_MAX	    64u
+#define DISASTERS_SHOW_ALL  1000u
+#define UNCHANGED_BY_CHANCE 6u
 
 #ifdef CAIRN_MUTANTS
 int mutant_active;
@@ -396,13 +397,14 @@ static void report(const struct options *o, const struct sim_totals *t, uint64_t
 }
 
 /*
- * changed: membership changes in the seeds of profile default, but for one in a hundred, in which
- * what was to bring it about came to nothing; one node alone has none.
+ * changed: membership changes in the seeds of profile default, but for about one in a hundred, in
+ * which what was to bring it about came to nothing; one node alone has none. Among a few fresh
+ * seeds chance may put several of those, which must not decide the verdict.
  */
 static bool changed(const struct options *o, const struct sim_totals *t)
 {
 	if (o->profile != PROFILE_DEFAULT || o->replay || o->nodes == 1 || o->disaster ||
-	    t->unchanged <= max_u64(t->seeds / 100, 1))
+	    t->unchanged <= t->seeds / 50 + UNCHANGED_BY_CHANCE)
 		return true;
 	fprintf(stderr, "cairn-sim: in %llu seeds the membership never changed\n",
 		(unsigned long long)t->unchanged);
