@@ -17,6 +17,7 @@ WITNESS = 3
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCE = os.path.join(HERE, "..", "..", "docs", "recovery.md")
 FIRST = "Recovery"  # the heading of what is typed once, before all else
+LEFT = 'left="node0 node2"; reports="node0.json node2.json"\n'
 KEYS = 60
 
 
@@ -67,7 +68,8 @@ class Night:
     def run(self, text, **env):
         """In a shell where the page's first commands have been typed."""
         first = fill(PAGE.blocks[FIRST][0], {
-            "node0 node1 node2": names(self.nodes), "engine=hermes": f"engine={ENGINE}"})
+            "node0 node1 node2": names(self.nodes), "name=cairn": "name=lab",
+            "engine=hermes": f"engine={ENGINE}"})
         return subprocess.run(["bash", "-c", first + text], cwd=self.desk, capture_output=True,
                               text=True, timeout=180, stdin=subprocess.DEVNULL,
                               env=dict(self.env, **env), check=False)
@@ -134,11 +136,21 @@ def has_all(night, *nodes):
 
 def new_disk(night, node, by=0):
     """For a machine whose disk is lost and whose configuration has the cluster's id; by serves."""
-    address = f"10.77.0.{node + 1}" + (" --witness" if RAFT and node == WITNESS else "")
     night.type("A disk is lost", words={
-        "root@node0": f"root@node{by}", "node2": f"node{node}", "--id 2": f"--id {node}",
-        "10.77.0.3": address})
+        "good=node0": f"good=node{by}", "lost=node2": f"lost=node{node}", "id=2": f"id={node}",
+        "10.77.0.3": f"10.77.0.{node + 1}",
+        "$address": "$address" + (" --witness" if RAFT and node == WITNESS else "")})
     until(lambda: night.lab.state(node) in ("SERVING", "VOTING"), 60, f"node {node} is back")
+
+
+def all_well(night):
+    """Of three data nodes."""
+    def well():
+        said = night.type("Is all well?")
+        return (len(re.findall(r"^node\d:\nHEALTHY$", said, re.M)) == 3 and
+                "members\t3\n" in said and "copies_min\t2\n" in said)
+
+    until(well, 30, "all is well")
 
 
 def told_id(out):
@@ -154,11 +166,9 @@ def reports(nodes):
 
 def recover(night, left, **env):
     night.left = f'left="{names(left)}"; reports="{reports(left)}"\n'
-    said = night.type("Most disks are lost", words={
-        'left="node0 node2"; reports="node0.json node2.json"\n': night.left})
+    said = night.type("Most disks are lost", words={LEFT: night.left})
     expect("go on together" in said, f"no majority is left: {said}")
-    return told_id(night.type("Most disks are lost", 1, {"--confirm cairn": "--confirm lab"},
-                              **env))
+    return told_id(night.type("Most disks are lost", 1, **env))
 
 
 def write_id(night, cluster):
@@ -168,7 +178,7 @@ def write_id(night, cluster):
         text = f.read()
     with open(path, "w") as f:
         f.write(text.replace(json.loads(text)["cluster"], cluster))
-    night.type("Most disks are lost", 2, {"NEW": cluster})
+    night.type("The new id", words={"NEW": cluster})
 
 
 def damage(lab, node):
@@ -204,8 +214,7 @@ def most_damaged(night):
     shim = os.path.join(lab.bin, "..", "tests", "smoke", "liblast_write.so")
     expect(not recover(night, left, LD_PRELOAD=shim, LAST_WRITE="3"), "it was interrupted")
     night.leads("A recovery was interrupted")
-    new = told_id(night.type("A recovery was interrupted",
-                             words={"--confirm cairn": "--confirm lab"}))
+    new = told_id(night.type("A recovery was interrupted", words={LEFT: night.left}))
     write_id(night, new)
     has_all(night, *left)
     new_disk(night, 3)
@@ -252,6 +261,7 @@ def keep_old_data(night):
     new_disk(night, 1)
     new_disk(night, 2)
     has_all(night, 1, 2)
+    all_well(night)
 
 
 def give_old_data_up(night):
@@ -273,6 +283,7 @@ def backup_left(night):
     night.leads("Only a backup is left")
     night.type("Only a backup is left")
     has_all(night, 0, 1, 2)
+    all_well(night)
 
 
 def full(night):
