@@ -196,6 +196,8 @@ static void put_join(struct writer *out, const struct replica *r)
 	put(out, stream->got);
 	put(out, stream->expected);
 	put(out, stream->next);
+	put(out, stream->sum);
+	put(out, stream->told_sum);
 	put_seq(out, r, j->persist_seq);
 }
 
