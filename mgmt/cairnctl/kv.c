@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "mgmt/cairnctl/kv_endpoints.h"
+#include "mgmt/cairnctl/kv_pipe.h"
 #include "mgmt/cairnctl/kv_record.h"
 #include "mgmt/cairnctl/kv_text.h"
 #include "mgmt/cli/ask.h"
@@ -390,7 +391,7 @@ static void ask_patiently(const struct kv_target *t, struct cairn_op *op,
 	uint64_t start_ns = kv_record_now(), used_ns = 0;
 
 	do {
-		op->timeout_ns = t->timeout_ns - used_ns;
+		op->timeout_ns = kv_attempt_ns(t->timeout_ns, t->timeout_ns - used_ns);
 		if (op->kind == CAIRN_CAS_VALUE && !fits(op))
 			replace(t, op, ret_result);
 		else

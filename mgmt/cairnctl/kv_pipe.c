@@ -24,6 +24,7 @@
 #define SLEEP_NS       100000000ull   /* at most: a signal may have come just before */
 #define STOPPED_NS     2000000000ull  /* a longer step than this is no work of ours */
 #define SILENCE_NS     10000000000ull /* nobody serving for less than this is no reason to end */
+#define ANSWER_NS      250000000ull
 #define GRACE_NS       1000000000ull
 
 enum slot_state { SLOT_FREE, SLOT_FLYING, SLOT_WAITING, SLOT_DONE };
@@ -133,6 +134,11 @@ static void finish(struct run *r, struct slot *s, struct cairn_result *result)
 	}
 }
 
+uint64_t kv_attempt_ns(uint64_t most_ns, uint64_t left_ns)
+{
+	return min_u64(most_ns, max_u64(left_ns, ANSWER_NS));
+}
+
 static void submit(struct run *r, uint32_t index)
 {
 	struct kv_pipe *p = r->pipe;
@@ -145,7 +151,7 @@ static void submit(struct run *r, uint32_t index)
 		.key = { s->record.key, s->record.key_bytes },
 		.value = kv_record_value(&s->record, NULL),
 		.expected = s->record.expected,
-		.timeout_ns = p->attempt_ns < left ? p->attempt_ns : left,
+		.timeout_ns = kv_attempt_ns(p->attempt_ns, left),
 		.tag = index,
 	};
 	struct cairn_result refused = { .tag = index, .kind = p->kind, .server = s->server };

@@ -64,6 +64,12 @@ struct kv_pipe {
 int kv_pipe_run(struct kv_pipe *pipe);
 
 /*
+ * kv_attempt_ns: the timeout of an attempt, most_ns at most, when left_ns of the patience remain.
+ * Also the last one gets time for an answer: else what was refused each time would end as UNKNOWN.
+ */
+uint64_t kv_attempt_ns(uint64_t most_ns, uint64_t left_ns);
+
+/*
  * kv_pipe_catch: from now on the first SIGINT or SIGTERM ends runs as above, and a second one the
  * program at once. Whoever started us may have switched them off. kv_pipe_caught: it has come.
  */

@@ -35,8 +35,9 @@ struct cairn {
 	uint32_t open;
 	uint32_t attempts[RECORDS]; /* at each record */
 	uint32_t polls;
-	uint64_t poll_ns; /* so long takes each */
-	bool drawn;	  /* anything may happen */
+	uint64_t poll_ns;   /* so long takes each */
+	uint64_t answer_ns; /* who waits less hears nothing */
+	bool drawn;	    /* anything may happen */
 	/* Else: how an attempt ends. */
 	enum cairn_status (*end)(uint32_t record, uint32_t attempt);
 };
@@ -67,6 +68,8 @@ static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void
 	assert_true(c->open <= KV_PIPE_WINDOW_MAX && record < RECORDS);
 	*r = (struct cairn_result) { .tag = op->tag, .kind = op->kind };
 	r->status = c->drawn ? drawn_end(op) : c->end(record, c->attempts[record]);
+	if (op->timeout_ns < c->answer_ns)
+		r->status = CAIRN_UNKNOWN;
 	c->attempts[record]++;
 	if (op->kind == CAIRN_GET && r->status == CAIRN_TOO_LARGE)
 		r->number = LARGE_BYTES;
@@ -304,6 +307,21 @@ static void test_gives_up(void **unused)
 	assert_true(now_ns - begun_ns < 35 * NS_PER_S);
 }
 
+/* What was refused each time is not in doubt because the last attempt had no time for an answer. */
+static void test_refused_to_the_end(void **unused)
+{
+	struct kv_pipe p = {
+		.kind = CAIRN_PUT, .window = 8, .attempt_ns = NS_PER_S, .record_ns = 5 * NS_PER_S
+	};
+	struct cairn c = { .poll_ns = NS_PER_S / 100, .answer_ns = NS_PER_S / 5, .end = never };
+	struct feed f = { 0 };
+
+	(void)unused;
+	play(&c, &p, &f, 8);
+	for (uint32_t i = 0; i < 8; i++)
+		assert_int_equal(f.status[i], CAIRN_NOT_SERVING);
+}
+
 static enum cairn_status first_never(uint32_t record, uint32_t attempt)
 {
 	(void)attempt;
@@ -440,10 +458,14 @@ static void test_signals(void **unused)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_unsure),	   cmocka_unit_test(test_gives_up),
-		cmocka_unit_test(test_slow_input), cmocka_unit_test(test_anything),
-		cmocka_unit_test(test_patience),   cmocka_unit_test(test_there),
-		cmocka_unit_test(test_signals),
+		cmocka_unit_test(test_unsure),
+		cmocka_unit_test(test_gives_up),
+		cmocka_unit_test(test_slow_input),
+		cmocka_unit_test(test_anything),
+		cmocka_unit_test(test_patience),
+		cmocka_unit_test(test_there),
+		cmocka_unit_test(test_refused_to_the_end),
+		cmocka_unit_test(test_signals), /* the last: a signal stays caught */
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
