@@ -2,6 +2,7 @@
 /* cairn-sim: the command line, and one process per core over the seeds. */
 #include <errno.h>
 #include <getopt.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -31,6 +32,13 @@ struct options {
 struct job {
 	uint64_t seed; /* the one it works on */
 	struct sim_totals totals;
+};
+
+/* What the processes share. Some seeds take a hundred times as long as others: none is dealt ahead.
+ */
+struct board {
+	_Atomic uint64_t taken; /* seeds */
+	struct job job[JOBS_MAX];
 };
 
 static void usage(FILE *out)
@@ -250,9 +258,10 @@ static void replay(const struct options *o, struct sim *s, struct job *job)
 	script_free(&script);
 }
 
-/* work: every jobs-th seed, until all are done or one is violated. */
-static void work(const struct options *o, struct job *job, uint32_t index)
+/* work: the next seed that nobody has, until all are done or one is violated. */
+static void work(const struct options *o, struct board *board, uint32_t index)
 {
+	struct job *job = &board->job[index];
 	struct sim *s = sim_create();
 
 	if (!s) {
@@ -271,7 +280,11 @@ static void work(const struct options *o, struct job *job, uint32_t index)
 	}
 	if (o->replay)
 		replay(o, s, job);
-	for (uint64_t i = index; !o->replay && i < o->count; i += o->jobs) {
+	while (!o->replay) {
+		uint64_t i = atomic_fetch_add(&board->taken, 1);
+
+		if (i >= o->count)
+			break;
 		job->seed = o->from + i;
 		if (sim_run(s, job->seed, o->nodes, &job->totals))
 			continue;
@@ -285,8 +298,9 @@ static void work(const struct options *o, struct job *job, uint32_t index)
 	sim_destroy(s);
 }
 
-static void fork_jobs(const struct options *o, struct job *jobs)
+static void fork_jobs(const struct options *o, struct board *board)
 {
+	struct job *jobs = board->job;
 	pid_t pid[JOBS_MAX];
 
 	fflush(NULL);
@@ -297,7 +311,7 @@ static void fork_jobs(const struct options *o, struct job *jobs)
 			exit(1);
 		}
 		if (pid[i] == 0) {
-			work(o, &jobs[i], i);
+			work(o, board, i);
 			exit(0);
 		}
 	}
@@ -458,23 +472,23 @@ int main(int argc, char **argv)
 {
 	struct options o;
 	struct sim_totals totals;
-	struct job *jobs;
+	struct board *board;
 	uint64_t start_ns = wall_ns();
 
 	parse(argc, argv, &o);
 	if (o.failover)
 		return failover(&o);
-	jobs = mmap(NULL, o.jobs * sizeof(*jobs), PROT_READ | PROT_WRITE,
-		    MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	if (jobs == MAP_FAILED) {
+	board = mmap(NULL, sizeof(*board), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1,
+		     0);
+	if (board == MAP_FAILED) {
 		fprintf(stderr, "cairn-sim: mmap: %s\n", strerror(errno));
 		return 1;
 	}
 	if (o.jobs == 1)
-		work(&o, &jobs[0], 0);
+		work(&o, board, 0);
 	else
-		fork_jobs(&o, jobs);
-	totals = sum(&o, jobs);
+		fork_jobs(&o, board);
+	totals = sum(&o, board->job);
 	report(&o, &totals, wall_ns() - start_ns);
 	return totals.violations == 0 && enough(&o, &totals) && changed(&o, &totals) &&
 			       all_drawn(&o, &totals)
