@@ -1,28 +1,41 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """interrupted.py BUILD_DIR [ROUNDS [RECORDS [SEED]]]: imports, backups and restores that are ended
-or disturbed at random moments. Repeated, each has all records, and nothing else; no half of a file
-has a name."""
+or disturbed at random moments: by a signal, a dead node, a lost network, a full disk. Repeated,
+each has all records, and nothing else; no half of a file has a name. Needs root."""
 import json
 import os
 import random
 import signal
 import subprocess
 import time
+from collections import Counter
 
-from lab import Lab, expect, main, note
+from lab import Lab, expect, main, note, until
 
 SIGNALS = {"TERM": signal.SIGTERM, "INT": signal.SIGINT, "KILL": signal.SIGKILL}
+KINDS = *SIGNALS, "node", "network", "full"
+RECORD_BYTES = 128  # in a log
+BALLAST_BYTES = 50000
 
 
-class Round:
-    """A command that something happens to after a part of the time that it takes alone."""
+def kinds(rounds):
+    """Each as often as the others, in any order."""
+    drawn = [kind for _ in range(0, rounds, len(KINDS))
+             for kind in random.sample(KINDS, len(KINDS))]
+    return drawn[:rounds]
 
-    def __init__(self, lab, seconds):
-        self.lab, self.seconds, self.seen = lab, seconds, {}
 
-    def run(self, *args):
-        how = random.choice([*SIGNALS, "node", "network"])
+class Command:
+    """One that something happens to after a part of the time that it takes alone."""
+
+    def __init__(self, lab, *args):
+        """Does it once, undisturbed."""
+        start = time.monotonic()
+        lab.ctl(*args, code=0, timeout=600)
+        self.lab, self.seconds, self.ends = lab, time.monotonic() - start, Counter()
+
+    def disturb(self, how, *args):
         child = self.lab.spawn(*args, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         time.sleep(random.uniform(0, self.seconds))
         if how in SIGNALS:
@@ -37,78 +50,132 @@ class Round:
             self.lab.ctl("lab", "fault", "off", code=0)
         code = child.wait(100)
         expect(how in SIGNALS or code == 0, f"it goes on after a lost {how}: exit {code}")
-        count, done = self.seen.get(how, (0, 0))
-        self.seen[how] = count + 1, done + (code == 0)
+        self.ends[how + (" ended it" if code else "")] += 1
+
+    def in_full_logs(self, records, *args):
+        """Other keys leave room for a part of the records only; afterwards they go."""
+        lab, value = self.lab, "x" * BALLAST_BYTES
+        count = log_mib(records) * 2**20 // BALLAST_BYTES
+        lab.ctl("kv", "import", "-", data="".join(f"ballast{i:05}\t{value}\n"
+                                                  for i in range(count)))
+        keys = lab.ctl("kv", "list", "ballast", code=0).out.split()
+        expect(0 < len(keys) < count, f"the logs are full with {len(keys)} of {count} values")
+        for key in keys[:random.randint(0, records * RECORD_BYTES // BALLAST_BYTES // 2)]:
+            lab.ctl("kv", "del", key, code=0)
+        done = lab.ctl(*args, timeout=600)
+        expect(done.code != 0 and "NO_SPACE" in done.err, f"it says that there is no room: {done}")
+        lab.ctl("kv", "del", "--prefix", "ballast", "--yes", code=0)
+        lab.serving(120)  # one that was left out meanwhile comes back with a full log
+        for node in range(3):
+            until(lambda n=node: lab.ctl("kv", "put", "ballast", "x", "--node", n).code == 0, 60,
+                  f"node {node} has heard that all have room")
+        lab.ctl("kv", "del", "ballast", code=0)
+        self.ends["full ended it"] += 1
+
+    def on_full_disk(self, path, size):
+        """A backup of this size, to a disk that takes a part of it."""
+        folder = self.lab.path("small")
+        os.makedirs(folder, exist_ok=True)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={random.randint(1, size - 4096)}",
+                        "none", folder], check=True)
+        try:
+            done = self.lab.ctl("backup", os.path.join(folder, os.path.basename(path)), "--rate", 0)
+            expect(done.code != 0 and "No space left" in done.err, f"the disk is full: {done}")
+            expect(not os.listdir(folder), f"and nothing stays there: {os.listdir(folder)}")
+        finally:
+            subprocess.run(["umount", folder], check=True)
+        self.ends["full ended it"] += 1
 
 
-def room(records):
-    return "--keys", max(400000, records * 2)
+def log_mib(records):
+    return max(32, 2 * records * RECORD_BYTES >> 20)
+
+
+def up(lab, records, *args):
+    lab.up("--keys", max(400000, records * 2), "--wal-bytes", f"{log_mib(records)}MiB", *args)
+
+
+def write_records(path, prefix, records):
+    wanted = {f"{prefix}{i}\t{i:060}" for i in range(records)}
+    with open(path, "w") as f:
+        f.write("\n".join(wanted) + "\n")
+    return wanted
+
+
+def has_only(lab, wanted):
+    found = set(lab.ctl("kv", "export", code=0).out.splitlines())
+    expect(found == wanted, f"{len(wanted - found)} records lack, {len(found - wanted)} are others")
+    lab.histories.clear()  # they lack what restore has written, and what was killed has not said
 
 
 def imports(lab, rounds, records):
     """Each has keys of its own, which go in the end."""
-    path, disturbed = lab.path("import"), None
-    for i in range(rounds + 1):
-        wanted = {f"import{i}/{j}\t{j:060}" for j in range(records)}
-        with open(path, "w") as f:
-            f.write("\n".join(wanted) + "\n")
-        if disturbed:
-            disturbed.run("kv", "import", path, "--retry")
-        start = time.monotonic()
-        lab.ctl("kv", "import", path, "--retry", code=0, timeout=600)
-        disturbed = disturbed or Round(lab, time.monotonic() - start)
-        text = lab.ctl("kv", "export", f"import{i}/", code=0).out
-        expect(set(text.splitlines()) == wanted, "all records, and nothing else")
-        lab.ctl("kv", "del", "--prefix", f"import{i}/", "--yes", code=0)
-        expect(lab.ctl("kv", "list", code=0).out == "", "and none is left")
-    note(f"imports, and how many were done: {disturbed.seen}")
-    lab.histories.clear()  # what was killed has not said all that it did
+    args, command = ("kv", "import", lab.path("import"), "--retry"), None
+    for i, how in enumerate([None, *kinds(rounds)]):
+        wanted = write_records(lab.path("import"), f"import{i}/", records)
+        if how == "full":
+            command.in_full_logs(records, *args)
+        elif how:
+            command.disturb(how, *args)
+        again = Command(lab, *args)
+        command = command or again
+        has_only(lab, wanted)
+        lab.ctl("kv", "del", "--prefix", "import", "--yes", code=0)
+    has_only(lab, set())
+    note(f"imports: {dict(command.ends)}")
 
 
 def backups(lab, rounds, records):
-    start = time.monotonic()
-    lab.ctl("backup", lab.path("alone"), "--rate", "0", code=0)
-    disturbed = Round(lab, time.monotonic() - start)
-    for i in range(rounds):
+    command = Command(lab, "backup", lab.path("alone"), "--rate", 0)
+    for i, how in enumerate(kinds(rounds)):
         path = lab.path(f"backup{i}")
-        disturbed.run("backup", path, "--rate", "0")
+        if how == "full":
+            command.on_full_disk(path, os.path.getsize(lab.path("alone")))
+        else:
+            command.disturb(how, "backup", path, "--rate", 0)
         if not os.path.exists(path):
-            lab.ctl("backup", path, "--rate", "0", code=0)
+            lab.ctl("backup", path, "--rate", 0, code=0)
         expect(not os.path.exists(path + ".partial"), "and leaves nothing in the end")
         done = subprocess.run([os.path.join(lab.bin, "cairnutil"), "verify", "--restore", "-o",
                                "json", path], capture_output=True, check=True, timeout=100)
         expect(json.loads(done.stdout)["values"] >= records, f"{path}: {done.stdout}")
-    note(f"backups, and how many were whole at once: {disturbed.seen}")
-    return disturbed.seconds
+    note(f"backups: {dict(command.ends)}")
 
 
-def restores(lab, rounds, seconds, wanted):
-    """Into one cluster: each goes on where the one before was when it ended."""
-    lab.ctl("lab", "down", code=0)
-    lab.up(*room(len(wanted)), "--for-backup", lab.path("alone"))
-    disturbed = Round(lab, seconds / 4)
-    for i in range(rounds):
-        disturbed.run("restore", "--missing", lab.path(f"backup{i}"))
-    lab.ctl("restore", "--missing", lab.path("alone"), code=0)
-    note(f"restores, and how many were done: {disturbed.seen}")
-    expect(sorted(set(lab.ctl("kv", "export", code=0).out.splitlines())) == wanted,
-           "all records, and nothing else")
-    lab.histories.clear()  # they do not have what restore has written
+def restores(lab, rounds, wanted):
+    """Of each of those backups, into a new cluster. One made for it lets no other keys in."""
+    def anew(*args):
+        lab.ctl("lab", "down", code=0)
+        up(lab, len(wanted), *args)
+
+    anew("--for-backup", lab.path("alone"))
+    command = Command(lab, "restore", lab.path("alone"))
+    for i, how in enumerate(kinds(rounds)):
+        path = lab.path(f"backup{i}")
+        if how == "full":
+            anew()
+            command.in_full_logs(len(wanted), "restore", "--missing", path)
+        else:
+            anew("--for-backup", path)
+            command.disturb(how, "restore", path)
+        lab.ctl("restore", "--missing", path, code=0, timeout=600)
+        has_only(lab, wanted)
+        os.remove(path)
+    note(f"restores: {dict(command.ends)}")
 
 
 def test(build, args):
-    rounds, records, seed = (int(args[i]) if len(args) > i else default
-                             for i, default in enumerate((5, 20000, time.time_ns() % 10**6)))
+    rounds, records, seed = (int(args[i]) if len(args) > i else default for i, default in
+                             enumerate((len(KINDS), 20000, time.time_ns() % 10**6)))
     random.seed(seed)
     note(f"{rounds} rounds, {records} records, seed {seed}")
     with Lab(build) as lab:
-        lab.up(*room(records))
+        up(lab, records)
         imports(lab, rounds, records)
-        wanted = sorted(f"key{i}\t{i:060}" for i in range(records))
-        with open(lab.path("records"), "w") as f:
-            f.write("\n".join(wanted) + "\n")
+        wanted = write_records(lab.path("records"), "key", records)
         lab.ctl("kv", "import", lab.path("records"), "--retry", code=0, timeout=600)
-        restores(lab, rounds, backups(lab, rounds, records), wanted)
+        backups(lab, rounds, records)
+        restores(lab, rounds, wanted)
 
 
 main(test)

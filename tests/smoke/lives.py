@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""lives.py BUILD_DIR [REPLACEMENTS]: a program connects once, to two nodes, and counts. It is
-stopped for longer than an operation may take, all nodes are replaced, one after the other, and the
-cluster is built anew from a backup. What it was told is there, and nothing counts twice. Needs
-root."""
+"""lives.py BUILD_DIR [REPLACEMENTS [SECONDS]]: a program connects once, to two nodes, and counts.
+It is stopped for longer than an operation may take, all nodes are replaced, one after the other,
+and the cluster is built anew from a backup. What it was told is there, and nothing counts twice.
+Needs root."""
 import ctypes
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -13,10 +14,11 @@ import time
 from ctypes import byref
 
 import libcairn
-from lab import Failed, Lab, expect, main, note, until
+from lab import ENGINE, Failed, Lab, expect, main, note, until
 
 INCR, ANY_SERVER = 5, 0xff
-ROUNDS = 3
+NODES, NUMBERS = 3, 7
+ROUNDS = 5
 STOPPED = 8  # seconds; an operation has 5
 
 
@@ -50,10 +52,27 @@ def goes_on(path, what):
     note(f"{what}: {time.monotonic() - began:.1f} s")
 
 
-def replace(lab, node):
+def set_up_again(lab, node):
+    """The machine of one that was replaced, with an empty disk."""
+    home = os.path.join(lab.dir, f"node{node}")
+    shutil.rmtree(os.path.join(home, "data"))
+    os.mkdir(os.path.join(home, "data"))
+    lab.ctl("cluster", "init", "--join", "--engine", ENGINE, "--config",
+            os.path.join(home, "node.toml"), code=0)
+    lab.ctl("lab", "start", node, "-w", "1s")
+
+
+def replace(lab, turn):
+    """The oldest member goes. Numbers come round again."""
+    node, new = turn % NUMBERS, (turn + NODES) % NUMBERS
     lab.ctl("lab", "kill", node, code=0)
     lab.await_state(node, "DEAD", "SILENT")
-    lab.ctl("lab", "add", "--replaces", node, code=0)
+    if turn + NODES < NUMBERS:
+        lab.ctl("lab", "add", "--replaces", node, code=0)
+    else:
+        set_up_again(lab, new)
+        lab.ctl("member", "replace", node, f"node{new}", "--id", new, "--address",
+                f"10.77.0.{new + 1}", "--yes", code=0)
     until(lambda: node not in lab.members() and
           all(m["state"] == "SERVING" for m in lab.members().values()), 60, f"{node} is replaced")
 
@@ -79,20 +98,19 @@ def test(build, args):
     rounds = int(args[0]) if args else ROUNDS
     with Lab(build) as lab:
         path = lab.path("told")
-        lab.up("--links", "veth", "--spare", rounds)
+        lab.up("--links", "veth", "--spare", min(rounds, NUMBERS - NODES))
         child = subprocess.Popen([sys.executable, __file__, build, "program",
                                   "10.77.0.1:7400,10.77.0.2:7400", path], env=lab.env)
         lab.children.append(child)
         until(lambda: os.path.exists(path) and counts(path)[0] > 10, 60, "it counts")
         child.send_signal(signal.SIGSTOP)
-        time.sleep(STOPPED)
+        time.sleep(int(args[1]) if args[1:] else STOPPED)
         child.send_signal(signal.SIGCONT)
         goes_on(path, "stopped")
         expect(counts(path)[1] == 0, f"what was under way is found out: {counts(path)}")
-        for _ in range(rounds):
-            node = min(lab.members())
-            replace(lab, node)
-            goes_on(path, f"node {node} is replaced")
+        for turn in range(rounds):
+            replace(lab, turn)
+            goes_on(path, f"replacement {turn + 1}")
         rebuild(lab, child)
         goes_on(path, "the cluster is built anew")
         with open(path + ".end", "w"):
