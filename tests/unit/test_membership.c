@@ -197,6 +197,29 @@ static void test_durable_before_hold(void **state)
 	}
 }
 
+/*
+ * A member has its lease from one other voter, and the leader does not hear it. That voter starts
+ * again, at any moment: what it promised in its last life holds. The rig checks the leases.
+ */
+static void test_promise_outlives_a_start(void **state)
+{
+	(void)state;
+	for (uint64_t ns = 0; ns < 100 * RIG_MS; ns += 4 * RIG_MS) {
+		struct rig *r = rig_served(3, 0);
+		uint8_t leader = rig_leader(r), others[2];
+
+		other_than(r, leader, others);
+		rig_run(r, 100 * RIG_MS);
+		rig_cut(r, leader, others[0], true);
+		rig_run(r, ns);
+		rig_isolate(r, others[0], true);
+		rig_kill(r, others[1]);
+		rig_start(r, others[1]);
+		assert_true(rig_until(r, rig_members, 7u & ~(1u << others[0]), 4 * SECOND));
+		rig_destroy(r);
+	}
+}
+
 /* A conf that a voter named once, and whose entry was overwritten, asks for nothing any more. */
 static void test_forgotten_conf(void **state)
 {
@@ -942,6 +965,7 @@ int main(void)
 		cmocka_unit_test(test_member_dies),
 		cmocka_unit_test(test_leader_dies),
 		cmocka_unit_test(test_quick_restart),
+		cmocka_unit_test(test_promise_outlives_a_start),
 		cmocka_unit_test(test_stopped),
 		cmocka_unit_test(test_isolated),
 		cmocka_unit_test(test_partial_partition),
