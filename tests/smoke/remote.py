@@ -156,6 +156,7 @@ def ends(lab):
     def cut(_):
         with open(lab.path("ssh.pid")) as f:
             ssh = int(f.read())
+        os.kill(ssh, signal.SIGSTOP)  # or it would end, with its children, once the first one has
         for line in subprocess.run(["ps", "-o", "pid=", "--ppid", str(ssh)], capture_output=True,
                                    text=True, check=False).stdout.split():
             os.kill(int(line), signal.SIGKILL)
