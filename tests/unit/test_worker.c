@@ -108,6 +108,19 @@ static void reset_voids_what_came_before(void **state)
 	rig_end();
 }
 
+/* H21: the log does not say whether all others had an update, so it is not read before they do. */
+static void what_a_start_finds_is_not_valid(void **state)
+{
+	struct record record = update(0, "k", "perhaps", 2);
+
+	(void)state;
+	rig_make(1, 1);
+	write_log(&record, 1);
+	rig_start(0);
+	assert_int_equal(find(0, "k")->state, HERMES_INVALID);
+	rig_end();
+}
+
 /* What a join has found to be void stays so, and nothing is known of clients before it. */
 static void what_was_void_stays_so(void **state)
 {
@@ -810,6 +823,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(reset_voids_what_came_before),
+		cmocka_unit_test(what_a_start_finds_is_not_valid),
 		cmocka_unit_test(what_was_void_stays_so),
 		cmocka_unit_test(requests_are_remembered),
 		cmocka_unit_test(deletes_stay_forgotten),
