@@ -345,7 +345,16 @@ static bool judge(struct checker *c, struct placing *p)
 	if (try_all(c, p, &before, false) || c->out_of_memory)
 		return !c->out_of_memory;
 	c->result->undecided = before.undecided;
-	return try_all(c, p, &before, true);
+	if (try_all(c, p, &before, true))
+		return true;
+	if (c->result->undecided == before.undecided)
+		return false;
+	/* What the first try found is no verdict then. */
+	return check_violation(
+		c, (uint32_t[3]) { p->reads[0].ref.op, NONE, NONE },
+		"undecided: %u reads of an absent key, the first of which is shown, can "
+		"be placed in too many ways",
+		p->count);
 }
 
 /* Brings the open reads to the front and counts them. */

@@ -21,6 +21,10 @@ test('check_file', executable('test_check_file', ['../unit/test_check_file.c', '
 test('check_absences', cairn_check, args: ['--log', files('absences.txt')], suite: 'unit')
 test('check_chains', cairn_check, args: ['--log', files('chains.txt')], suite: 'unit')
 test('check_places', cairn_check, args: ['--log', files('places.txt')], suite: 'unit')
+if not meson.is_cross_build()
+  test('check_gives_up', bash, suite: 'unit', timeout: 300, depends: cairn_check,
+    args: ['-c', '"$0" "$1" | grep ": undecided: "', cairn_check.full_path(), files('gives_up.txt')])
+endif
 benchmark('check', cairn_check, args: '--bench', timeout: 300)
 test('histogram', executable('test_histogram',
   ['../../perf/histogram.c', '../unit/test_histogram.c', '../unit/must.c'],
