@@ -10,7 +10,7 @@
 #include "replication/core/squeeze.h"
 #include "tests/sim/sim.h"
 
-#define REQUEST_SLOTS 65536u
+#define REQUEST_SLOTS (16 * SIM_OPS_MAX) /* what was refused is asked again under a new id */
 #define OPS	      1024u /* a replica runs at once, at most, in the simulator's plans */
 #define EPOCHS_KEPT   32u   /* how far a coordinator may be behind those who acknowledge */
 #define SHARDS	      8u    /* of the simulator's plans, at most */
