@@ -48,11 +48,17 @@ void worker_body_drop(struct worker *w, uint32_t body)
 	body_free(bodies(w), body);
 }
 
-/* is_needed: something that waits may yet refer to it. */
+/*
+ * is_needed: something that waits may yet refer to it. Who comes to wait for an idle one makes it
+ * count again (is_here). Old entries of a shard whose state has become void may name one without
+ * that: they do without it, as if it had gone already, and no room was kept to write it again.
+ */
 static bool is_needed(const struct worker *w, uint32_t body)
 {
 	const struct body *at = body_at(bodies(w), body);
 
+	if (at->idle)
+		return false;
 	return worker_body_is_coming(w, body) ||
 	       replica_needs_body(w->replica[at->shard], at->reference.name);
 }
