@@ -82,6 +82,7 @@ unit_tests = [
     'sources': files('unit/membership_rig.c'), 'timeout': 240},
   {'name': 'membership_usage', 'deps': replication_dep},
   {'name': 'membership_late', 'deps': replication_dep, 'sources': files('unit/membership_rig.c')},
+  {'name': 'membership_lease', 'deps': replication_dep, 'sources': files('unit/membership_rig.c')},
   {'name': 'membership_odd', 'deps': replication_dep,
     'sources': files('unit/membership_rig.c')},
   {'name': 'membership_address', 'deps': replication_dep,

@@ -352,8 +352,7 @@ static bool judge(struct checker *c, struct placing *p)
 	/* What the first try found is no verdict then. */
 	return check_violation(
 		c, (uint32_t[3]) { p->reads[0].ref.op, NONE, NONE },
-		"undecided: %u reads of an absent key, the first of which is shown, can "
-		"be placed in too many ways",
+		"undecided: %u reads of an absent key, like this one, fit too many places",
 		p->count);
 }
 

@@ -78,6 +78,7 @@ foreach name, sources : {
     'membership_identity': files('../unit/membership_rig.c'),
     'membership_odd': files('../unit/membership_rig.c'),
     'membership_late': files('../unit/membership_rig.c'),
+    'membership_lease': files('../unit/membership_rig.c'),
     'membership_rival': files('../unit/membership_rig.c'),
     'membership_change': files('../unit/membership_rig.c'),
     'membership_address': files('../unit/membership_rig.c'),

@@ -175,80 +175,6 @@ static void test_partial_partition(void **state)
 	}
 }
 
-/*
- * A voter's log may be done with an entry before the voter has got round to saying that it must
- * wait for a promise: it waits all the same. The rig checks the leases (M-LEASE-GAP).
- */
-static void test_durable_before_hold(void **state)
-{
-	(void)state;
-	for (uint8_t c = 0; c < 3; c++) {
-		struct rig *r = rig_served(3, 0);
-		uint8_t cut[2];
-
-		r->hasty = true;
-		other_than(r, c, cut);
-		rig_run(r, 100 * RIG_MS);
-		rig_cut(r, cut[0], cut[1], true);
-		rig_run(r, 500 * RIG_MS);
-		assert_true(rig_members(r, 7u & ~(1u << cut[0])) ||
-			    rig_members(r, 7u & ~(1u << cut[1])));
-		rig_destroy(r);
-	}
-}
-
-/*
- * A member has its lease from one other voter, and the leader does not hear it. That voter starts
- * again, at any moment: what it promised in its last life holds. The rig checks the leases.
- */
-static void test_promise_outlives_a_start(void **state)
-{
-	(void)state;
-	for (uint64_t ns = 0; ns < 100 * RIG_MS; ns += 4 * RIG_MS) {
-		struct rig *r = rig_served(3, 0);
-		uint8_t leader = rig_leader(r), others[2];
-
-		other_than(r, leader, others);
-		rig_run(r, 100 * RIG_MS);
-		rig_cut(r, leader, others[0], true);
-		rig_run(r, ns);
-		rig_isolate(r, others[0], true);
-		rig_kill(r, others[1]);
-		rig_start(r, others[1]);
-		assert_true(rig_until(r, rig_members, 7u & ~(1u << others[0]), 4 * SECOND));
-		rig_destroy(r);
-	}
-}
-
-/* A conf that a voter named once, and whose entry was overwritten, asks for nothing any more. */
-static void test_forgotten_conf(void **state)
-{
-	static struct membership_actions actions;
-	struct rig *r = rig_served(3, 0);
-	uint8_t payload[MEMBERSHIP_GRANT_MAX];
-	struct membership_grant g = { .flags = GRANT_GIVEN,
-				      .conf_index = 1000000,
-				      .lease_us = UINT32_MAX,
-				      .conf = { .voters = 0x7f, .voters_old = 7 } };
-	struct raft_message message = { .type = MEMBERSHIP_GRANT, .payload = payload };
-	struct membership_event ev = { .kind = MEMBERSHIP_EVENT_MESSAGE, .message = &message };
-
-	(void)state;
-	for (uint8_t from = 1; from < 3; from++) {
-		ev.now_ns = g.sent_ns = r->now_ns;
-		g.seq = r->node[0].service->report_seq;
-		ev.persist_seq_next = r->node[0].seq_next;
-		ev.from = from;
-		ev.incarnation = r->node[from].incarnation;
-		ev.disk_id = r->node[from].disk_id;
-		message.payload_bytes = (uint16_t)membership_grant_encode(payload, &g);
-		membership_step(r->node[0].service, &ev, &actions);
-	}
-	rig_run(r, SECOND);
-	assert_true(rig_leased(r, 7));
-	rig_destroy(r);
-}
-
 /* Nobody is held down for what it said before it was let in again. */
 static void test_no_old_blame(void **state)
 {
@@ -965,12 +891,9 @@ int main(void)
 		cmocka_unit_test(test_member_dies),
 		cmocka_unit_test(test_leader_dies),
 		cmocka_unit_test(test_quick_restart),
-		cmocka_unit_test(test_promise_outlives_a_start),
 		cmocka_unit_test(test_stopped),
 		cmocka_unit_test(test_isolated),
 		cmocka_unit_test(test_partial_partition),
-		cmocka_unit_test(test_durable_before_hold),
-		cmocka_unit_test(test_forgotten_conf),
 		cmocka_unit_test(test_no_old_blame),
 		cmocka_unit_test(test_slow_disk),
 		cmocka_unit_test(test_slow_link),
