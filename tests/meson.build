@@ -182,7 +182,7 @@ unit_tests = [
     'sources': files('unit/client_server.c')},
   {'name': 'kv_pipe', 'deps': [kv_text_dep, mgmt_dep],
     'sources': files('../mgmt/cairnctl/kv_pipe.c', '../mgmt/cairnctl/kv_scan.c',
-      '../mgmt/cairnctl/kv_there.c')},
+      '../mgmt/cairnctl/kv_signal.c', '../mgmt/cairnctl/kv_there.c')},
   {'name': 'kv_source', 'deps': kv_text_dep},
   {'name': 'kv_text', 'deps': kv_text_dep},
   {'name': 'toml', 'deps': mgmt_dep},

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <string.h>
 #include <sys/random.h>
 #include <time.h>
@@ -17,6 +16,7 @@
 #include "mgmt/cairnctl/kv_pipe.h"
 #include "mgmt/cairnctl/kv_record.h"
 #include "mgmt/cairnctl/kv_scan.h"
+#include "mgmt/cairnctl/kv_signal.h"
 #include "mgmt/cli/backup_file.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/common/backup_chain.h"
@@ -46,34 +46,7 @@ struct backup {
 	bool shows;
 };
 
-static struct backup_output output; /* on_signal removes it */
-
-/* on_signal: nothing is worth waiting for, however long the nodes are silent. */
-static void on_signal(int signal)
-{
-	static const char said[] =
-		"\ncairnctl: error CAIRN-0425: interrupted by a signal; there is "
-		"no backup\n  fix: begin again\n";
-
-	(void)signal;
-	if (output.part[0])
-		unlink(output.part);
-	if (write(STDERR_FILENO, said, sizeof(said) - 1) < 0)
-		_exit(CTL_EXIT_FAILED);
-	_exit(CTL_EXIT_FAILED);
-}
-
-/* heed_signals: but not those that whoever started this has switched off. */
-static void heed_signals(void (*handler)(int))
-{
-	static const int signals[] = { SIGINT, SIGTERM, SIGHUP };
-	const struct sigaction action = { .sa_handler = handler };
-	struct sigaction old;
-
-	for (size_t i = 0; i < ARRAY_LEN(signals); i++)
-		if (sigaction(signals[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN)
-			sigaction(signals[i], &action, NULL);
-}
+static struct backup_output output; /* a signal removes it */
 
 static uint64_t wall_ms(void)
 {
@@ -239,7 +212,7 @@ static void warn_of_gap(const char *since)
 /* look_back: at the backup that this one is to build on; one of another cluster is of no use. */
 static int look_back(struct backup *b, const char *since)
 {
-	uint64_t cluster, here = cairn_cluster(b->pipe.target->client);
+	uint64_t cluster, here = cairn_cluster(b->pipe.target.client);
 	int rc = backup_set_init(&b->before);
 
 	if (rc)
@@ -287,7 +260,7 @@ static int open_file(const char *path, FILE **ret_out)
 				   "another backup is being written to '%s'", path);
 	if (rc)
 		return fail_file(path, rc);
-	heed_signals(on_signal); /* who has no file just ends */
+	kv_signal_discard(output.part); /* who has no file just ends */
 	return CTL_EXIT_OK;
 }
 
@@ -298,7 +271,7 @@ static int keep_file(const char *path)
 
 	if (rc)
 		return fail_file(path, rc);
-	heed_signals(SIG_DFL);
+	kv_signal_release();
 	rc = backup_output_keep(&output);
 	if (rc == -EEXIST)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "rename it",
@@ -347,7 +320,7 @@ static int finish(struct backup *b, const char *path, const char *since)
 static int begin(struct backup *b, const char *path, FILE *out)
 {
 	const struct cairn_scan_options options = { .checksums = b->base != 0 };
-	struct backup_head head = { .cluster = cairn_cluster(b->pipe.target->client),
+	struct backup_head head = { .cluster = cairn_cluster(b->pipe.target.client),
 				    .base = b->base,
 				    .begun_ms = wall_ms(),
 				    .after = b->after };
@@ -356,22 +329,19 @@ static int begin(struct backup *b, const char *path, FILE *out)
 	if (getrandom(&head.id, sizeof(head.id), 0) != sizeof(head.id))
 		return fail_file(path, -EIO);
 	head.id |= 1; /* 0 is none */
-	rc = cairn_scan_open(b->pipe.target->client, &options, &b->scan);
+	rc = cairn_scan_open(b->pipe.target.client, &options, &b->scan);
 	if (!rc)
 		rc = backup_begin(&b->file, out, &head);
 	if (rc)
 		return fail_file(path, rc);
 	b->shows = user_is_terminal(STDERR_FILENO);
-	rc = kv_pipe_run(&b->pipe);
-	return rc ? output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc))
-		  : CTL_EXIT_OK;
+	return kv_pipe_run(&b->pipe);
 }
 
 /* run: one backup, whose file is open, if it is one. */
 static int run(struct backup *b, const char *path, const char *since, FILE *out)
 {
-	enum cairn_status status =
-		kv_scan_count(b->pipe.target->client, b->pipe.record_ns, &b->all);
+	enum cairn_status status = kv_scan_count(b->pipe.target.client, b->pipe.record_ns, &b->all);
 	int rc = status == CAIRN_OK ? CTL_EXIT_OK : kv_scan_fail(status);
 
 	if (!rc && since)
@@ -413,29 +383,26 @@ int kv_backup(const struct ctl_call *call)
 {
 	static struct backup b;
 	const char *path = call->argument[0];
-	uint64_t keep = 0, patience = KV_BACKUP_PATIENCE_NS;
-	struct kv_target target;
+	uint64_t keep = 0;
 	FILE *out;
 	int rc;
 
+	b.pipe = (struct kv_pipe) { .kind = CAIRN_GET,
+				    .window = WINDOW,
+				    .record_ns = KV_BACKUP_PATIENCE_NS,
+				    .user = &b,
+				    .next = backup_next_key,
+				    .done = backup_done_key };
 	b.rate = RATE;
 	rc = args_bytes(call, "rate", (struct ctl_range) { 0, 1ull << 40 }, &b.rate);
 	if (!rc)
 		rc = args_number(call, "keep", (struct ctl_range) { 1, 10000 }, &keep);
 	if (!rc)
-		rc = args_duration(call, "patience", KV_BACKUP_PATIENCE_RANGE, &patience);
+		rc = kv_pipe_options(&b.pipe, call);
 	if (!rc)
-		rc = kv_connect(call, WINDOW + 8, &target);
+		rc = kv_pipe_connect(&b.pipe, call);
 	if (rc)
 		return rc;
-	b.pipe = (struct kv_pipe) { .target = &target,
-				    .kind = CAIRN_GET,
-				    .window = WINDOW,
-				    .attempt_ns = target.timeout_ns,
-				    .record_ns = patience,
-				    .user = &b,
-				    .next = backup_next_key,
-				    .done = backup_done_key };
 	if (keep) {
 		rc = run_into_folder(&b, call, keep);
 	} else {
@@ -444,6 +411,6 @@ int kv_backup(const struct ctl_call *call)
 			rc = run(&b, path, args_option(call, "since"), out);
 	}
 	backup_output_close(&output);
-	cairn_close(target.client);
+	cairn_close(b.pipe.target.client);
 	return rc;
 }

@@ -6,8 +6,7 @@
 #include <stdint.h>
 
 /* For one key, while no node serves: a restart of all nodes is no reason to begin anew. */
-#define KV_BACKUP_PATIENCE_NS	 600000000000ull
-#define KV_BACKUP_PATIENCE_RANGE ((struct ctl_range) { 1000000, 86400000000000ull })
+#define KV_BACKUP_PATIENCE_NS 600000000000ull
 
 /* kv_backup_show: how far it is, on the terminal, now and then. */
 void kv_backup_show(uint64_t done, uint64_t all, uint64_t bytes, uint64_t *shown_ns);

@@ -123,7 +123,7 @@ static int verdict(const struct deletion *d)
 
 static int run(const struct ctl_call *call, struct deletion *d, const char *text)
 {
-	struct cairn *client = d->pipe.target->client;
+	struct cairn *client = d->pipe.target.client;
 	struct cairn_bytes prefix;
 	struct cairn_sum sum;
 	enum cairn_status status;
@@ -138,13 +138,13 @@ static int run(const struct ctl_call *call, struct deletion *d, const char *text
 	if (sum.keys > 0) {
 		rc = confirm(call, prefix, &sum);
 		if (!rc)
-			rc = kv_scan_open(d->pipe.target, text, &d->scan);
+			rc = kv_scan_open(&d->pipe.target, text, &d->scan);
 		if (!rc)
 			rc = kv_record_open(call, &d->pipe.history);
+		if (!rc)
+			rc = kv_pipe_run(&d->pipe);
 		if (rc)
 			return rc;
-		if (kv_pipe_run(&d->pipe))
-			return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "no memory");
 	}
 	rc = report(call, d);
 	return kv_record_close(call, d->pipe.history, rc ? rc : verdict(d));
@@ -153,22 +153,20 @@ static int run(const struct ctl_call *call, struct deletion *d, const char *text
 int kv_delete(const struct ctl_call *call, const char *prefix)
 {
 	static struct deletion d;
-	struct kv_target target;
-	int rc = kv_connect(call, WINDOW + 8, &target);
+	int rc;
 
-	if (rc)
-		return rc;
-	d.pipe = (struct kv_pipe) { .target = &target,
-				    .kind = CAIRN_DEL_VERSION,
+	d.pipe = (struct kv_pipe) { .kind = CAIRN_DEL_VERSION,
 				    .window = WINDOW,
 				    .retry_unknown = true,
-				    .attempt_ns = target.timeout_ns,
 				    .record_ns = PATIENCE_NS,
 				    .user = &d,
 				    .next = delete_next,
 				    .done = delete_done };
+	rc = kv_pipe_connect(&d.pipe, call);
+	if (rc)
+		return rc;
 	rc = run(call, &d, prefix);
 	cairn_scan_close(d.scan);
-	cairn_close(target.client);
+	cairn_close(d.pipe.target.client);
 	return rc;
 }

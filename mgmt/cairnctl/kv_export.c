@@ -20,7 +20,6 @@ struct export
 	struct kv_source keys;
 	struct cairn_scan *scan; /* NULL: the keys are given */
 	enum cairn_status ended; /* why it found no more */
-	uint64_t patience_ns;	 /* for that, too */
 	uint64_t found, missing, failed, large, malformed;
 	enum cairn_status worst;
 	bool with_version, json;
@@ -40,7 +39,7 @@ static bool next_scanned(struct export *ex, struct kv_record *record)
 {
 	const struct cairn_found *found;
 
-	ex->ended = kv_scan_next(ex->scan, ex->patience_ns, &found);
+	ex->ended = kv_scan_next(ex->scan, ex->pipe->record_ns, &found);
 	if (ex->ended != CAIRN_OK)
 		return false;
 	return kv_record_set(record, 0, found->key, (struct cairn_bytes) { 0 });
@@ -56,10 +55,8 @@ static bool export_next(void *user, struct kv_record *record)
 		return next_scanned(ex, record);
 	while ((taken = kv_source_next(in)) != KV_TAKEN_END) {
 		if (taken == KV_TAKEN_LATER) {
-			ex->pipe->awaits = true;
-			ex->pipe->input = in->reader.fd;
 			fflush(stdout);
-			return false;
+			return kv_pipe_await(ex->pipe, in->reader.fd);
 		}
 		if (taken == KV_TAKEN_MALFORMED) {
 			name_line(++ex->malformed, in->line, in->shown, "this is no key");
@@ -176,45 +173,37 @@ static int open_keys(const struct ctl_call *call, struct export *ex)
 int kv_export(const struct ctl_call *call)
 {
 	static struct export ex;
-	struct kv_target target = { 0 };
-	struct kv_pipe pipe = { .target = &target,
-				.kind = CAIRN_GET,
+	struct kv_pipe pipe = { .kind = CAIRN_GET,
+				.window = KV_PIPE_WINDOW,
+				.record_ns = KV_PIPE_PATIENCE_NS,
 				.user = &ex,
 				.ordered = true,
 				.next = export_next,
 				.done = export_done };
-	uint64_t window = 512, patience = 30000000000ull;
 	int rc;
 
 	ex.with_version = args_option(call, "with-version") != NULL;
 	ex.json = call->format == CTL_JSON;
 	ex.shown = user_is_terminal(STDOUT_FILENO);
 	ex.pipe = &pipe;
-	rc = args_number(call, "window", (struct ctl_range) { 1, KV_PIPE_WINDOW_MAX }, &window);
-	if (!rc)
-		rc = args_duration(call, "patience",
-				   (struct ctl_range) { 1000000, 3600000000000ull }, &patience);
+	rc = kv_pipe_options(&pipe, call);
 	if (!rc)
 		rc = open_keys(call, &ex);
 	if (!rc)
-		rc = kv_connect(call, (uint32_t)window + 8, &target);
+		rc = kv_pipe_connect(&pipe, call);
 	if (!rc && !args_option(call, "keys"))
-		rc = kv_scan_open(&target, call->argument[0], &ex.scan);
+		rc = kv_scan_open(&pipe.target, call->argument[0], &ex.scan);
 	if (!rc)
 		rc = kv_record_open(call, &pipe.history);
 	if (rc)
 		return rc;
 	ex.keys.reader.brisk = true;
-	pipe.window = (uint32_t)window;
-	pipe.attempt_ns = target.timeout_ns;
-	pipe.record_ns = ex.patience_ns = patience;
 	rc = kv_pipe_run(&pipe);
 	if (rc)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", "use a smaller --window",
-				   "window %" PRIu64 ": %s", window, strerror(-rc));
+		return rc;
 	rc = kv_record_close(call, pipe.history, verdict(call, &ex));
 	cairn_scan_close(ex.scan);
-	cairn_close(target.client);
+	cairn_close(pipe.target.client);
 	kv_close_source(&ex.keys);
 	return rc;
 }

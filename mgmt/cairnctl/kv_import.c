@@ -9,6 +9,7 @@
 
 #include "mgmt/cairnctl/kv_pipe.h"
 #include "mgmt/cairnctl/kv_record.h"
+#include "mgmt/cairnctl/kv_signal.h"
 #include "mgmt/cairnctl/kv_text.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/user.h"
@@ -53,11 +54,9 @@ static void name_large(struct import *im)
 /* wait_for_input: what was stored until then is on record by then. */
 static bool wait_for_input(struct import *im)
 {
-	im->pipe.awaits = true;
-	im->pipe.input = im->in.reader.fd;
 	if (im->acked)
 		fflush(im->acked);
-	return false;
+	return kv_pipe_await(&im->pipe, im->in.reader.fd);
 }
 
 static bool import_next(void *user, struct kv_record *record)
@@ -66,10 +65,10 @@ static bool import_next(void *user, struct kv_record *record)
 	struct kv_source *in = &im->in;
 	enum kv_taken taken;
 
-	while (!kv_pipe_caught() && (taken = kv_source_next(in)) != KV_TAKEN_END) {
+	while (!kv_signal_caught() && (taken = kv_source_next(in)) != KV_TAKEN_END) {
 		if (taken == KV_TAKEN_LATER)
 			return wait_for_input(im);
-		if (kv_pipe_caught()) /* it may be half a record */
+		if (kv_signal_caught()) /* it may be half a record */
 			break;
 		im->records++;
 		if (taken == KV_TAKEN_MALFORMED) {
@@ -154,9 +153,9 @@ static int verdict(const struct ctl_call *call, const struct import *im)
 				   "import the same file again; --retry does so by itself",
 				   "%" PRIu64 " records may or may not have been stored",
 				   im->unknown);
-	if (im->in.reader.error && !kv_pipe_caught())
+	if (im->in.reader.error && !kv_signal_caught())
 		return kv_fail_read(call->argument[0], &im->in);
-	if (kv_pipe_caught())
+	if (kv_signal_caught())
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425", "import the same file again",
 				   "interrupted by a signal after line %" PRIu64,
 				   im->in.reader.lines);
@@ -196,42 +195,35 @@ int kv_import(const struct ctl_call *call)
 {
 	static struct import im;
 	struct kv_pipe *pipe = &im.pipe;
-	struct kv_target target = { 0 };
-	uint64_t window = 512, started, patience = 30000000000ull;
+	uint64_t started;
 	int rc, code;
 
-	rc = args_number(call, "window", (struct ctl_range) { 1, KV_PIPE_WINDOW_MAX }, &window);
-	if (!rc)
-		rc = args_duration(call, "patience",
-				   (struct ctl_range) { 1000000, 3600000000000ull }, &patience);
+	*pipe = (struct kv_pipe) { .kind = CAIRN_PUT,
+				   .window = KV_PIPE_WINDOW,
+				   .retry_unknown = args_option(call, "retry") != NULL,
+				   .record_ns = KV_PIPE_PATIENCE_NS,
+				   .user = &im,
+				   .next = import_next,
+				   .done = import_done };
+	rc = kv_pipe_options(pipe, call);
 	if (!rc)
 		rc = open_files(call, &im);
 	if (!rc)
-		rc = kv_connect(call, (uint32_t)window + 8, &target);
+		rc = kv_pipe_connect(pipe, call);
 	if (!rc)
 		rc = kv_record_open(call, &pipe->history);
 	if (rc)
 		return rc;
 	im.in.reader.brisk = true;
-	pipe->target = &target;
-	pipe->kind = CAIRN_PUT;
-	pipe->window = (uint32_t)window;
-	pipe->retry_unknown = args_option(call, "retry") != NULL;
-	pipe->attempt_ns = target.timeout_ns;
-	pipe->record_ns = patience;
-	pipe->silence_ns = args_option(call, "patience") ? patience : SILENCE_NS;
-	pipe->user = &im;
-	pipe->next = import_next;
-	pipe->done = import_done;
-	kv_pipe_catch();
+	pipe->silence_ns = args_option(call, "patience") ? pipe->record_ns : SILENCE_NS;
+	kv_signal_catch();
 	started = clock_now_ms();
 	rc = kv_pipe_run(pipe);
 	if (rc)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", "use a smaller --window",
-				   "window %" PRIu64 ": %s", window, strerror(-rc));
+		return rc;
 	if (im.acked && fclose(im.acked) != 0)
 		im.acked_broken = true;
-	cairn_close(target.client);
+	cairn_close(pipe->target.client);
 	rc = report(call, &im, pipe->retries, clock_now_ms() - started);
 	code = kv_record_close(call, pipe->history, verdict(call, &im));
 	kv_close_source(&im.in);

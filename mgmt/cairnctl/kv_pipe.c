@@ -2,17 +2,14 @@
 #include "mgmt/cairnctl/kv_pipe.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "mgmt/cairnctl/kv_record.h"
-#include "mgmt/cli/user.h"
+#include "mgmt/cairnctl/kv_signal.h"
 #include "replication/core/base.h"
 
 #define RESULTS_MAX    64u
@@ -51,30 +48,6 @@ struct run {
 	enum cairn_status last;	     /* how the last attempt ended */
 	bool ended;
 };
-
-static volatile sig_atomic_t caught;
-
-static void on_signal(int signal)
-{
-	(void)signal;
-	caught = 1;
-}
-
-void kv_pipe_catch(void)
-{
-	const struct sigaction action = { .sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND };
-	static const int signals[] = { SIGINT, SIGTERM };
-	struct sigaction old;
-
-	for (size_t i = 0; i < ARRAY_LEN(signals); i++)
-		if (sigaction(signals[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN)
-			sigaction(signals[i], &action, NULL);
-}
-
-bool kv_pipe_caught(void)
-{
-	return caught;
-}
 
 bool kv_record_set(struct kv_record *r, uint64_t line, struct cairn_bytes key,
 		   struct cairn_bytes value)
@@ -146,8 +119,8 @@ static void submit(struct run *r, uint32_t index)
 	uint64_t left = s->deadline_ns - r->now_ns;
 	struct cairn_op op = {
 		.kind = p->kind,
-		.server = p->target->server == CAIRN_ANY_SERVER ? CAIRN_BEGIN_AT(s->server)
-								: s->server,
+		.server = p->target.server == CAIRN_ANY_SERVER ? CAIRN_BEGIN_AT(s->server)
+							       : s->server,
 		.key = { s->record.key, s->record.key_bytes },
 		.value = kv_record_value(&s->record, NULL),
 		.expected = s->record.expected,
@@ -158,9 +131,9 @@ static void submit(struct run *r, uint32_t index)
 
 	s->start_ns = kv_record_now();
 	refused.status = p->kind == CAIRN_GET && s->record.large
-				 ? cairn_submit_read(p->target->client, &op, s->record.large,
+				 ? cairn_submit_read(p->target.client, &op, s->record.large,
 						     s->record.value_bytes)
-				 : cairn_submit(p->target->client, &op);
+				 : cairn_submit(p->target.client, &op);
 	if (refused.status == CAIRN_OK) {
 		s->state = SLOT_FLYING;
 		r->flying++;
@@ -194,7 +167,7 @@ static void record(const struct run *r, const struct slot *s, const struct cairn
 /* turn: the next attempt goes to the next server; this one may be dead, or not serve. */
 static void turn(struct run *r, struct slot *s)
 {
-	const struct kv_target *t = r->pipe->target;
+	const struct kv_target *t = &r->pipe->target;
 
 	for (uint32_t i = 0; i < t->server_count && t->server == CAIRN_ANY_SERVER; i++) {
 		if (t->servers[i] != s->server)
@@ -283,7 +256,7 @@ static bool may_begin(const struct run *r)
 static void fill(struct run *r)
 {
 	struct kv_pipe *p = r->pipe;
-	const struct kv_target *t = p->target;
+	const struct kv_target *t = &p->target;
 
 	while (may_begin(r)) {
 		struct slot *s = &r->slots[r->head % r->size];
@@ -336,7 +309,7 @@ static bool look_at_end(struct run *r)
 {
 	struct kv_pipe *p = r->pipe;
 	/* Without an answer ever no session was opened, and no request was sent. */
-	bool heard = cairn_cluster(p->target->client) != 0;
+	bool heard = cairn_cluster(p->target.client) != 0;
 	uint64_t patience_ns = p->record_ns > SILENCE_NS ? p->record_ns : SILENCE_NS;
 	uint64_t idle_ns = r->now_ns - r->done_ns;
 
@@ -344,7 +317,7 @@ static bool look_at_end(struct run *r)
 		patience_ns = p->silence_ns;
 	if (!r->end_ns && r->flying + r->waiting > 0 && idle_ns >= patience_ns)
 		p->gave_up_ns = idle_ns;
-	if (!r->end_ns && (p->gave_up_ns || caught)) {
+	if (!r->end_ns && (p->gave_up_ns || kv_signal_caught())) {
 		r->ended = true;
 		r->end_ns = r->now_ns + GRACE_NS;
 		end_each(r, SLOT_WAITING, CAIRN_OK);
@@ -372,10 +345,10 @@ static void look_at_clock(struct run *r)
 static void rest(const struct run *r, uint64_t sleep_ns)
 {
 	const struct kv_pipe *p = r->pipe;
-	struct pollfd fds[] = { { .fd = cairn_fd(p->target->client), .events = POLLIN },
+	struct pollfd fds[] = { { .fd = cairn_fd(p->target.client), .events = POLLIN },
 				{ .fd = p->awaits && may_begin(r) ? p->input : -1,
 				  .events = POLLIN } };
-	uint64_t client_ns = cairn_sleep_ns(p->target->client), now_ns = kv_record_now();
+	uint64_t client_ns = cairn_sleep_ns(p->target.client), now_ns = kv_record_now();
 	struct timespec t = { 0 };
 
 	if (p->due_ns > now_ns && p->due_ns - now_ns < sleep_ns)
@@ -383,6 +356,13 @@ static void rest(const struct run *r, uint64_t sleep_ns)
 	t.tv_nsec = (long)(client_ns < sleep_ns ? client_ns : sleep_ns);
 	if (t.tv_nsec > 0)
 		ppoll(fds, ARRAY_LEN(fds), &t, NULL);
+}
+
+bool kv_pipe_await(struct kv_pipe *pipe, int input)
+{
+	pipe->awaits = true;
+	pipe->input = input;
+	return false;
 }
 
 int kv_pipe_run(struct kv_pipe *pipe)
@@ -393,110 +373,19 @@ int kv_pipe_run(struct kv_pipe *pipe)
 
 	r.slots = calloc(r.size, sizeof(*r.slots));
 	if (!r.slots)
-		return -ENOMEM;
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422",
+				   "free some memory, or use a smaller --window", "window %u: %s",
+				   pipe->window, strerror(ENOMEM));
 	r.now_ns = r.done_ns = kv_record_now();
 	fill(&r);
 	while ((r.flying + r.waiting > 0 || !r.ended) && !look_at_end(&r)) {
 		rest(&r, retry_due(&r));
-		count = cairn_poll(pipe->target->client, results, RESULTS_MAX);
+		count = cairn_poll(pipe->target.client, results, RESULTS_MAX);
 		look_at_clock(&r);
 		for (uint32_t i = 0; i < count; i++)
 			complete(&r, &results[i]);
 		fill(&r);
 	}
 	free(r.slots);
-	return 0;
-}
-
-/* ---- input ---- */
-
-static int fail_open(const char *path)
-{
-	return output_fail(errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_NOT_FOUND, "CAIRN-0421",
-			   "name a readable file, or - for standard input", "'%s': %s", path,
-			   strerror(errno));
-}
-
-/* fail_refused: the file may be something else; the user knows. */
-static int fail_refused(const char *path, const char *option, const struct kv_source *s)
-{
-	const char *as_it_is = "tsv if every byte is data";
-	char cure[2 * KV_AMBIGUOUS_BYTES];
-
-	if (s->cure)
-		snprintf(cure, sizeof(cure), "%s; or %s %s", s->cure, option, as_it_is);
-	else if (strcmp(s->other, "tsv") == 0)
-		snprintf(cure, sizeof(cure),
-			 "%s tsv if the value is all behind the first tab; else leave the other "
-			 "columns out",
-			 option);
-	else if (strcmp(s->other, "consul") == 0 || strcmp(s->other, "etcd") == 0)
-		snprintf(cure, sizeof(cure), "%s %s if that is so; %s json if it is no base64",
-			 option, s->other, option);
-	else if (strncmp(s->other, "csv", 3) == 0)
-		snprintf(cure, sizeof(cure), "%s %s", option, s->other);
-	else
-		snprintf(cure, sizeof(cure), "%s %s if that is so; %s %s", option, s->other, option,
-			 as_it_is);
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0428", cure,
-			   "'%s' may be no plain %s: %s; nothing was done", path,
-			   s->keys ? "list of keys" : "KEY<TAB>VALUE file", s->cause);
-}
-
-/* note_odd: what was taken as it is, and would be read in another way if it were everywhere. */
-static void note_odd(const char *option, const struct kv_source *s)
-{
-	if (s->binary)
-		output_note("%" PRIu64
-			    " lines are no UTF-8 text: their bytes are taken as "
-			    "they are",
-			    s->binary);
-	if (s->returns)
-		output_note("%" PRIu64
-			    " lines end in CR, others do not: it is taken as part "
-			    "of them; %s tsv,crlf leaves it out",
-			    s->returns, option);
-}
-
-int kv_open_source(const char *path, const char *option, const char *format, bool keys,
-		   struct kv_source *ret_source)
-{
-	struct kv_format parsed;
-	uint32_t known;
-	int fd, status;
-
-	if (!kv_format_parse(format, &parsed))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0420", "use " KV_FORMAT_WORDS,
-				   "there is no %s '%s'", option, format);
-	fd = user_open(path, &known);
-	if (fd < 0)
-		return fail_open(path);
-	parsed.looked = known & CTL_INPUT_LOOKED;
-	parsed.own_columns = known & CTL_INPUT_COLUMNS;
-	parsed.crlf |= (known & CTL_INPUT_CRLF) != 0;
-	ret_source->keys = keys;
-	status = kv_source_open(ret_source, fd, (struct cairn_bytes) { 0 }, &parsed);
-	if (status == 0) {
-		note_odd(option, ret_source);
-		return CTL_EXIT_OK;
-	}
-	kv_close_source(ret_source);
-	return status == -EINVAL ? fail_refused(path, option, ret_source)
-				 : output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "'%s': %s",
-					       path, strerror(-status));
-}
-
-void kv_close_source(struct kv_source *source)
-{
-	if (source->reader.fd > STDIN_FILENO)
-		close(source->reader.fd);
-	kv_source_close(source);
-}
-
-int kv_fail_read(const char *path, const struct kv_source *source)
-{
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0414",
-			   "name a readable file; what was read before has been done",
-			   "'%s': reading failed after line %" PRIu64 ": %s", path,
-			   source->reader.lines, strerror(user_errno(source->reader.error)));
+	return CTL_EXIT_OK;
 }

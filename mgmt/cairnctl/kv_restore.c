@@ -8,6 +8,7 @@
  */
 #include <errno.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@
 #include "mgmt/cairnctl/kv_backup.h"
 #include "mgmt/cairnctl/kv_pipe.h"
 #include "mgmt/cairnctl/kv_scan.h"
+#include "mgmt/cairnctl/kv_signal.h"
 #include "mgmt/cairnctl/kv_text.h"
 #include "mgmt/cairnctl/kv_there.h"
 #include "mgmt/cli/ask.h"
@@ -59,11 +61,14 @@ static bool restore_next(void *user, struct kv_record *record)
 {
 	struct restore *re = user;
 	struct backup_record r;
+	int rc = backup_chain_next(&re->chain, &r);
 
-	re->error = backup_chain_next(&re->chain, &r);
-	if (re->error <= 0)
+	if (rc == -EAGAIN)
+		return kv_pipe_await(&re->pipe, re->chain.reader.fd);
+	if (rc <= 0) {
+		re->error = rc;
 		return false;
-	re->error = 0;
+	}
 	if (!kv_record_set(record, r.version, (struct cairn_bytes) { r.key, r.key_bytes },
 			   (struct cairn_bytes) { r.value, r.value_bytes })) {
 		re->error = -ENOMEM;
@@ -114,7 +119,7 @@ static int look_around(struct restore *re)
 	enum cairn_status status = CAIRN_NOT_FOUND;
 	int rc = kv_there_init(&re->there), code;
 
-	code = rc ? CTL_EXIT_OK : kv_scan_open(re->pipe.target, NULL, &scan);
+	code = rc ? CTL_EXIT_OK : kv_scan_open(&re->pipe.target, NULL, &scan);
 	while (!rc && !code &&
 	       (status = kv_scan_next(scan, re->pipe.record_ns, &found)) == CAIRN_OK)
 		rc = kv_there_add(&re->there, found);
@@ -127,7 +132,7 @@ static int look_around(struct restore *re)
 static int check_cluster(struct restore *re, const struct ctl_call *call)
 {
 	struct cairn_sum sum;
-	enum cairn_status status = kv_scan_count(re->pipe.target->client, re->pipe.record_ns, &sum);
+	enum cairn_status status = kv_scan_count(re->pipe.target.client, re->pipe.record_ns, &sum);
 
 	if (status != CAIRN_OK)
 		return kv_scan_fail(status);
@@ -151,10 +156,10 @@ static void warn_of_versions(const struct restore *re, bool ended)
 {
 	const struct backup_link *newest = backup_chain_newest(&re->chain);
 	const struct backup_end *end = re->chain.piped ? &re->chain.reader.end : &newest->end;
-	bool same = newest->head.cluster == cairn_cluster(re->pipe.target->client);
+	bool same = newest->head.cluster == cairn_cluster(re->pipe.target.client);
 
 	if ((re->chain.piped || same) != ended || (same && !re->repeats) ||
-	    cairn_versions_above(re->pipe.target->client) >= end->version_max)
+	    cairn_versions_above(re->pipe.target.client) >= end->version_max)
 		return;
 	output_note(
 		"warning: this cluster may give versions once more that the backup's gave: a"
@@ -174,7 +179,7 @@ static int ask_here(const struct restore *re, const struct ctl_call *call, json_
 	if (rc)
 		return rc;
 	id = ask_text(json_object_get(*ret_answer, CTL_FIELD_CLUSTER), "id", "");
-	if (strtoull(id, NULL, 16) == cairn_cluster(re->pipe.target->client))
+	if (strtoull(id, NULL, 16) == cairn_cluster(re->pipe.target.client))
 		return CTL_EXIT_OK;
 	rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0603", NULL,
 			 "the node here is of another cluster, %s", id);
@@ -187,7 +192,7 @@ static int ask_here(const struct restore *re, const struct ctl_call *call, json_
 static int check_all(const struct restore *re)
 {
 	struct cairn_sum sum;
-	enum cairn_status status = kv_scan_count(re->pipe.target->client, re->pipe.record_ns, &sum);
+	enum cairn_status status = kv_scan_count(re->pipe.target.client, re->pipe.record_ns, &sum);
 
 	if (status != CAIRN_OK)
 		return kv_scan_fail(status);
@@ -204,7 +209,7 @@ static int let_in(const struct restore *re, const struct ctl_call *call)
 	json_t *answer;
 	int rc;
 
-	if (!cairn_unrestored(re->pipe.target->client))
+	if (!cairn_unrestored(re->pipe.target.client))
 		return CTL_EXIT_OK;
 	rc = check_all(re);
 	if (!rc)
@@ -229,6 +234,12 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 	if (re->newer)
 		output_note("%" PRIu64 " keys have a newer value, or the same: it stays",
 			    re->newer);
+	if (kv_signal_caught())
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425",
+				   re->force ? "again with --force, which also writes over what has"
+					       " come since"
+					     : "again with --missing",
+				   "interrupted by a signal; not all keys were restored");
 	if (re->failed)
 		return output_fail(kv_exit(re->worst), "CAIRN-0436",
 				   re->force
@@ -284,9 +295,12 @@ static int run(struct restore *re, const struct ctl_call *call)
 		return rc;
 	warn_of_versions(re, false);
 	re->shows = user_is_terminal(STDERR_FILENO);
+	re->chain.reader.brisk = re->chain.piped;
+	kv_signal_catch();
 	rc = kv_pipe_run(&re->pipe);
+	kv_signal_release();
 	if (rc)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc));
+		return rc;
 	warn_of_versions(re, true);
 	return verdict(re, call);
 }
@@ -294,27 +308,26 @@ static int run(struct restore *re, const struct ctl_call *call)
 int kv_restore(const struct ctl_call *call)
 {
 	static struct restore re;
-	uint64_t patience = KV_BACKUP_PATIENCE_NS;
-	struct kv_target target;
-	int rc = args_duration(call, "patience", KV_BACKUP_PATIENCE_RANGE, &patience);
+	int rc;
 
-	if (!rc)
-		rc = kv_connect(call, WINDOW + 8, &target);
-	if (rc)
-		return rc;
-	re.pipe = (struct kv_pipe) { .target = &target,
-				     .kind = CAIRN_CAS,
+	re.pipe = (struct kv_pipe) { .kind = CAIRN_CAS,
 				     .window = WINDOW,
 				     .retry_unknown = true,
-				     .attempt_ns = target.timeout_ns,
-				     .record_ns = patience,
+				     .record_ns = KV_BACKUP_PATIENCE_NS,
 				     .user = &re,
 				     .next = restore_next,
 				     .done = restore_done };
-	cairn_restores(target.client);
+	rc = kv_pipe_options(&re.pipe, call);
+	if (!rc)
+		rc = kv_pipe_connect(&re.pipe, call);
+	if (rc)
+		return rc;
+	cairn_restores(re.pipe.target.client);
 	rc = run(&re, call);
 	backup_chain_close(&re.chain);
 	kv_there_free(&re.there);
-	cairn_close(target.client);
+	cairn_close(re.pipe.target.client);
+	if (kv_signal_caught()) /* scripts know a restore to end by the signal */
+		raise(kv_signal_caught());
 	return rc;
 }

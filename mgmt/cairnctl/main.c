@@ -197,6 +197,7 @@ static const struct ctl_option options_backup[] = {
 	{"since", "FILE", "an earlier backup: values that it has are not copied again", 0},
 	{"keep", "N", "TO is a folder: add a backup there, and keep the last N", 0},
 	{"rate", "SIZE", "copy so much a second, 0: as fast as it goes (default 16MiB)", 0},
+	{"window", "N", "operations in flight, 1 to 1024 (default 64)", 0},
 	OPTION_PATIENCE,
 	{0},
 };
@@ -204,6 +205,7 @@ static const struct ctl_option options_restore[] = {
 	OPTIONS_NODES,
 	{"missing", NULL, "the cluster has keys: leave them as they are, and add the others", 0},
 	{"force", NULL, "do it although the cluster has keys: they are written over, or stay", 0},
+	{"window", "N", "operations in flight, 1 to 1024 (default 256)", 0},
 	OPTION_PATIENCE,
 	{0},
 };

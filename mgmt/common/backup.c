@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -129,18 +130,22 @@ void backup_writer_free(struct backup_writer *w)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* read_all: 1: all of it; 0: the file ends before; or a negative errno. */
-static int read_all(int fd, uint8_t *data, size_t bytes)
+/* fill: until r->have is `bytes`. 1: it is; 0: the file ends before; or a negative errno. */
+static int fill(struct backup_reader *r, uint8_t *data, uint32_t bytes)
 {
-	while (bytes > 0) {
-		ssize_t n = read(fd, data, bytes);
+	struct pollfd p = { .fd = r->fd, .events = POLLIN };
 
+	while (r->have < bytes) {
+		ssize_t n;
+
+		if (r->brisk && poll(&p, 1, 0) <= 0)
+			return -EAGAIN;
+		n = read(r->fd, data + r->have, bytes - r->have);
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n <= 0)
 			return n < 0 ? -errno : 0;
-		data += n;
-		bytes -= (size_t)n;
+		r->have += (uint32_t)n;
 	}
 	return 1;
 }
@@ -148,8 +153,11 @@ static int read_all(int fd, uint8_t *data, size_t bytes)
 int backup_open(struct backup_reader *r, int fd)
 {
 	uint8_t in[BACKUP_HEAD_BYTES];
-	int rc = read_all(fd, in, sizeof(in));
+	int rc;
 
+	r->fd = fd;
+	r->have = 0;
+	rc = fill(r, in, sizeof(in));
 	if (rc < 0)
 		return rc;
 	if (rc == 0 || load_u64(in) != HEAD_MAGIC)
@@ -162,9 +170,8 @@ int backup_open(struct backup_reader *r, int fd)
 	r->chunk = malloc(BACKUP_CHUNK_HEAD + BACKUP_CHUNK_MAX);
 	if (!r->chunk)
 		return -ENOMEM;
-	r->fd = fd;
 	r->offset = BACKUP_HEAD_BYTES;
-	r->bytes = r->at = 0;
+	r->bytes = r->at = r->have = 0;
 	r->head = (struct backup_head) { load_u64(in + 16), load_u64(in + 24), load_u64(in + 32),
 					 load_u64(in + 40), load_u64(in + 48) };
 	return 0;
@@ -179,7 +186,7 @@ static int chunk_read(struct backup_reader *r)
 
 	r->offset += r->bytes ? BACKUP_CHUNK_HEAD + r->bytes : 0;
 	r->bytes = r->at = 0;
-	rc = read_all(r->fd, chunk, BACKUP_CHUNK_HEAD);
+	rc = fill(r, chunk, BACKUP_CHUNK_HEAD);
 	if (rc <= 0)
 		return rc < 0 ? rc : -ENODATA;
 	kind = load_u32(chunk + 4);
@@ -187,9 +194,14 @@ static int chunk_read(struct backup_reader *r)
 	if (load_u32(chunk) != CHUNK_MAGIC || load_u32(chunk + 12) != r->crc || bytes == 0 ||
 	    bytes > BACKUP_CHUNK_MAX || load_u32(chunk + 20) != 0)
 		return -EBADMSG;
-	rc = read_all(r->fd, chunk + BACKUP_CHUNK_HEAD, bytes);
+	rc = fill(r, chunk, BACKUP_CHUNK_HEAD + bytes);
 	if (rc <= 0)
 		return rc < 0 ? rc : -ENODATA;
+	if (kind == KIND_END && bytes == BACKUP_END_BYTES) /* nothing comes behind it */
+		rc = fill(r, chunk, BACKUP_CHUNK_HEAD + bytes + 1);
+	if (rc < 0)
+		return rc;
+	r->have = 0;
 	r->crc = chunk_crc(chunk, bytes);
 	if (load_u32(chunk + 16) != r->crc)
 		return -EBADMSG;
@@ -201,7 +213,7 @@ static int chunk_read(struct backup_reader *r)
 		return -EBADMSG;
 	memcpy(&r->end, chunk + BACKUP_CHUNK_HEAD, sizeof(r->end));
 	r->seen.ended_ms = r->end.ended_ms;
-	if (memcmp(&r->end, &r->seen, sizeof(r->end)) != 0 || read_all(r->fd, chunk, 1) != 0)
+	if (memcmp(&r->end, &r->seen, sizeof(r->end)) != 0 || rc != 0)
 		return -EBADMSG;
 	return 0;
 }

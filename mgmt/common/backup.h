@@ -90,12 +90,15 @@ void backup_writer_free(struct backup_writer *w);
  *
  * backup_next: 1: *ret_record, which is good until the next call; 0: the end, r->end tells what was
  * there; -EBADMSG: damage at r->offset; -ENODATA: the file ends there, too early: it was cut, or
- * the backup was interrupted. Every byte has been checked before it is handed out.
+ * the backup was interrupted. Every byte has been checked before it is handed out. -EAGAIN:
+ * r->brisk is set, and the pipe has no more at the moment; what has come is kept.
  */
 struct backup_reader {
 	int fd;
 	uint32_t crc;
 	uint32_t bytes, at; /* of the chunk */
+	uint32_t have;	    /* of the next one, with its head */
+	bool brisk;	    /* set by the user: rather none than wait for a pipe */
 	uint64_t offset;    /* where this chunk begins */
 	struct backup_head head;
 	struct backup_end end;

@@ -107,6 +107,8 @@ def restored(lab, before):
     lab.error("CAIRN-0434", 5, "restore", lab.path("full"))
     err = backup(lab, "foreign", "--since", lab.path("full")).err
     expect("everything is copied" in err and " 0 unchanged" in err, f"another cluster: {err}")
+    code, text = util(lab, "verify", "--restore", lab.path("full"), lab.path("foreign"))
+    expect(code == 0, f"it is known to be the newer one: {text}")
     anew(lab, "--for-backup", third)
     err = lab.ctl("restore", third, code=0).err
     expect("warning" not in err, f"made for it: {err}")

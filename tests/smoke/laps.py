@@ -4,7 +4,7 @@
 are done all the time while it goes round, and every record is there, also after all nodes were
 killed. Draws some points anew each time, with small logs.
 
-laps.py BUILD_DIR measure COUNT [SEED]: so many points, with logs of up to 1 GiB.
+laps.py BUILD_DIR measure COUNT [SEED]: so many points, with logs of up to 1 GiB; first the corners.
 laps.py BUILD_DIR point NAME=VALUE..: one again; its line begins with what to give here."""
 import dataclasses
 import itertools
@@ -28,6 +28,9 @@ READ_KEYS, READ_BYTES = 3000, 64 * MIB
 DISK_BYTES_S, WRITES_S, WRITES_S_ALONE = 100e6, 20000, 800
 FILL_BYTES = 16 * MIB  # under way at once
 QUICK_SECS = 35  # no further point is begun then
+PATIENT_SECS = 240
+# (log, live, value, inflight), and nodes
+CORNERS = ((1024, 50, MIB, 16), 1), ((256, 90, MIB, 4), 3), ((16, 90, 8, 4096), 3)
 
 
 @dataclasses.dataclass
@@ -186,6 +189,15 @@ def draw(seed, quick):
             return point
 
 
+def many(build, count, seed):
+    """The corners of the grid, which are seldom drawn, then drawn points. Each gets the time for
+    all its laps, also where the machine is slower than was thought."""
+    corners = [Point(engine, nodes, *corner) for corner, nodes in CORNERS for engine in ENGINES]
+    points = itertools.chain(corners, (draw(seed + i, False) for i in itertools.count()))
+    return sum(not run(build, dataclasses.replace(point, secs=PATIENT_SECS))
+               for point in itertools.islice(points, count))
+
+
 def few(build, seed):
     """Where a log once filled up for good, then as many others as fit the time, at least one. The
     engines take turns."""
@@ -204,7 +216,7 @@ def test(build, args):
         failed = not run(build, again(args[1:]))
     elif args[:1] == ["measure"]:
         first = int(args[2]) if args[2:] else random.randrange(1 << 20)
-        failed = sum(not run(build, draw(first + i, False)) for i in range(int(args[1])))
+        failed = many(build, int(args[1]), first)
     else:
         failed = few(build, int(args[0]) if args else random.randrange(1 << 20))
     expect(not failed, f"{failed} points")

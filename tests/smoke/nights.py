@@ -4,7 +4,10 @@
 one, while the cluster is away for a while; and a restore while programs write already."""
 import json
 import os
+import re
+import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from lab import Lab, expect, main, note, until
 
@@ -66,6 +69,25 @@ def outage(lab):
     away(lab)
 
 
+def outage_of_scan(lab):
+    """The cluster goes away while the next keys are looked for, not while a value is read."""
+    lab.ctl("kv", "import", "-", data="".join(f"more{i}\t\n" for i in range(20000)), code=0)
+    lab.ctl("backup", lab.path("more"), code=0)
+    for command in (("backup", "-", "--since", lab.path("more")),
+                    ("kv", "export", "more", "--window", 1024)):
+        with open(lab.path("said"), "w+") as said, ThreadPoolExecutor(1) as pool:
+            child = lab.spawn(*command, *PATIENCE, stdout=subprocess.PIPE, stderr=said)
+            child.stdout.read(1000)  # it cannot end before the rest is read
+            lab.ctl("lab", "kill", "all", code=0)
+            pool.submit(child.stdout.read)
+            lab.error("CAIRN-0430", 6, "kv", "count", "--timeout", "2s")
+            lab.ctl("lab", "start", "all", code=0)
+            code = child.wait(100)
+            said.seek(0)
+            expect(code == 0, f"{command} has gone on: {code} {said.read()}")
+    lab.ctl("kv", "del", "--prefix", "more", "--yes", code=0)
+
+
 def given_up(lab):
     """An export that ends because nobody answers any more never says that this was all."""
     child = lab.spawn("kv", "export", "key", "--window", "2", "--patience", "10s", *PATIENCE,
@@ -106,11 +128,14 @@ def nights(lab):
         expect((night == 1) == (" 0 unchanged" in result.err), str(result))
         names.append(os.path.basename(result.out.strip()))
         there = sorted(os.listdir(folder))
-        expect(KEEP <= max(len(there), KEEP) < 2 * KEEP and there == names[-len(there):],
+        expect(min(night, KEEP) <= len(there) < 2 * KEEP and there == names[-len(there):],
                f"night {night}: {there} of {names}")
     text = util(lab, "verify", "--restore", folder)
     expect(f"restores {RECORDS + 1} values" in text, text)
-    util(lab, "join", lab.path("joined"), os.path.join(folder, names[-2]))
+    os.mkdir(lab.path("alone"))
+    util(lab, "join", lab.path("alone", "joined"), os.path.join(folder, names[-1]))
+    text = util(lab, "verify", "--restore", lab.path("alone", "joined"))
+    expect(f"restores {RECORDS + 1} values" in text, f"it needs no other file: {text}")
     return folder
 
 
@@ -165,6 +190,36 @@ def beside_writers(lab, folder, newest):
     lab.histories.clear()  # they do not have what restore has written
 
 
+def half_forced(lab, data):
+    """A restore --force whose pipe has given the first half, and pauses: it, and the last key."""
+    first, *_, last = (f"key{int(n[:-200])}" for n in re.findall(rb"key(\d{201,})", data))
+    lab.ctl("kv", "put", first, "wrong", code=0)
+    child = lab.spawn("restore", "-", "--force", stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+    child.stdin.write(data[:len(data) // 2])
+    child.stdin.flush()
+    until(lambda: lab.ctl("kv", "get", first).out != "wrong\n", 30, "it has begun to write")
+    return child, last
+
+
+def forced(lab, newest):
+    """--force writes over what was there when it began, and no more. A signal ends it while its
+    pipe is silent, and it says what is to be done."""
+    with open(newest, "rb") as f:
+        data = f.read()
+    child, last = half_forced(lab, data)
+    lab.ctl("kv", "put", last, "new", code=0)
+    err = child.communicate(data[len(data) // 2:], timeout=100)[1].decode()
+    expect(child.returncode == 0 and "1 keys have a newer value" in err, err)
+    expect(lab.ctl("kv", "get", last, code=0).out == "new\n", "told OK, and gone")
+    child, _ = half_forced(lab, data)
+    child.terminate()
+    expect(child.wait(30) == -signal.SIGTERM, f"it ends by the signal: {child.returncode}")
+    err = child.communicate()[1].decode()
+    expect("keys restored" in err and "CAIRN-0425" in err and "again with --force" in err, err)
+    lab.ctl("restore", newest, "--force", "--window", 1024, code=0)
+    lab.histories.clear()
+
+
 def too_large(lab):
     """A new cluster with smaller logs takes all but what is too large for it."""
     lab.ctl("kv", "put", "large", "-", data="x" * 900000, code=0)
@@ -182,7 +237,7 @@ def test(build, _):
     with Lab(build) as lab:
         lab.up("--nodes", 1)
         fill(lab)
-        for case in (outage, given_up, one_name):
+        for case in (outage, outage_of_scan, given_up, one_name):
             note(case.__name__)
             case(lab)
         note("nights")
@@ -190,7 +245,9 @@ def test(build, _):
         note("timer")
         timer(lab, folder)
         note("beside writers")
-        beside_writers(lab, folder, damaged(lab, folder))
+        newest = damaged(lab, folder)
+        beside_writers(lab, folder, newest)
+        forced(lab, newest)
         too_large(lab)
 
 

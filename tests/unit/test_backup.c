@@ -106,6 +106,44 @@ static void round_trip(void **state)
 }
 
 /* What a cluster that takes it must begin above: that, and room for what came after it. */
+/* drip: the file through a pipe, a byte at a time, and so many bytes behind it: how reading ends.
+ */
+static int drip(uint32_t behind)
+{
+	struct backup_reader r = { 0 };
+	struct backup_record record;
+	uint8_t data[8192] = { 0 };
+	uint32_t records = 0;
+	uint64_t bytes;
+	int ends[2], rc, fd = write_file(100, &bytes);
+
+	assert_int_equal(pread(fd, data, sizeof(data) - behind, 0), bytes);
+	assert_int_equal(pipe(ends), 0);
+	assert_int_equal(write(ends[1], data, BACKUP_HEAD_BYTES), BACKUP_HEAD_BYTES);
+	assert_int_equal(backup_open(&r, ends[0]), 0);
+	r.brisk = true;
+	for (uint64_t i = BACKUP_HEAD_BYTES; i < bytes + behind; i++) {
+		while ((rc = backup_next(&r, &record)) == 1)
+			assert_int_equal(record.version, 100 + records++);
+		assert_int_equal(rc, -EAGAIN);
+		assert_int_equal(write(ends[1], data + i, 1), 1);
+	}
+	assert_int_equal(records, RECORDS);
+	close(ends[1]);
+	rc = backup_next(&r, &record);
+	backup_reader_free(&r);
+	close(ends[0]);
+	close(fd);
+	return rc;
+}
+
+static void a_pipe_is_not_waited_for(void **state)
+{
+	(void)state;
+	assert_int_equal(drip(0), 0);
+	assert_int_equal(drip(1), -EBADMSG);
+}
+
 static void versions_go_on(void **state)
 {
 	struct backup_reader r = { 0 };
@@ -195,9 +233,8 @@ static void chunks_stay_in_order(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(round_trip),
-		cmocka_unit_test(cut_and_damaged),
-		cmocka_unit_test(chunks_stay_in_order),
+		cmocka_unit_test(round_trip),		cmocka_unit_test(cut_and_damaged),
+		cmocka_unit_test(chunks_stay_in_order), cmocka_unit_test(a_pipe_is_not_waited_for),
 		cmocka_unit_test(versions_go_on),
 	};
 

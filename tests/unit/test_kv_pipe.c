@@ -17,8 +17,8 @@
 #include "mgmt/cairnctl/kv_pipe.h"
 #include "mgmt/cairnctl/kv_record.h"
 #include "mgmt/cairnctl/kv_scan.h"
+#include "mgmt/cairnctl/kv_signal.h"
 #include "mgmt/cairnctl/kv_there.h"
-#include "mgmt/cli/user.h"
 #include "replication/core/base.h"
 
 #define RECORDS	    600u
@@ -36,6 +36,8 @@ struct cairn {
 	uint32_t attempts[RECORDS]; /* at each record */
 	uint32_t polls;
 	uint64_t poll_ns;   /* so long takes each */
+	uint64_t stop_ns;   /* and the first one so much longer */
+	bool silent;	    /* nothing is answered */
 	uint64_t answer_ns; /* who waits less hears nothing */
 	bool drawn;	    /* anything may happen */
 	/* Else: how an attempt ends. */
@@ -98,7 +100,8 @@ uint32_t cairn_poll(struct cairn *c, struct cairn_result *results, uint32_t max)
 
 	assert_true(c->polls++ < POLLS_MAX); /* it ends */
 	now_ns += c->drawn && draw(50) == 0 ? draw(20) * NS_PER_S : c->poll_ns;
-	while (count < max && c->open > 0 && !(c->drawn && draw(8) == 0)) {
+	now_ns += c->polls == 1 ? c->stop_ns : 0;
+	while (!c->silent && count < max && c->open > 0 && !(c->drawn && draw(8) == 0)) {
 		uint32_t i = c->drawn ? draw(c->open) : 0;
 
 		results[count++] = c->flying[i];
@@ -168,17 +171,6 @@ void kv_record_line(FILE *file, const struct cairn_op *op, const struct cairn_re
 	assert_true(op->key.bytes > 0 && result->tag < UINT32_MAX && start_ns <= now_ns);
 }
 
-int user_open(const char *path, uint32_t *ret_known)
-{
-	*ret_known = 0;
-	return *path ? -1 : 0;
-}
-
-int user_errno(int error)
-{
-	return error;
-}
-
 int output_fail(enum ctl_exit code, const char *id, const char *cure, const char *format, ...)
 {
 	(void)id;
@@ -238,13 +230,10 @@ static bool done(void *user, const struct kv_record *record, const struct cairn_
 /* play: each record that was taken is told of exactly once. */
 static void play(struct cairn *c, struct kv_pipe *p, struct feed *f, uint32_t count)
 {
-	static struct kv_target target = { .server = CAIRN_ANY_SERVER,
-					   .servers = { 0, 2 },
-					   .server_count = 2 };
-
-	target.client = c;
 	*f = (struct feed) { .pipe = p, .count = count, .each_ns = f->each_ns };
-	p->target = &target;
+	p->target = (struct kv_target) {
+		.client = c, .server = CAIRN_ANY_SERVER, .servers = { 0, 2 }, .server_count = 2
+	};
 	p->user = f;
 	p->next = next;
 	p->done = done;
@@ -347,6 +336,28 @@ static void test_slow_input(void **unused)
 	assert_int_equal(p.gave_up_ns, 0);
 }
 
+static enum cairn_status second(uint32_t record, uint32_t attempt)
+{
+	(void)record;
+	return attempt == 0 ? CAIRN_NOT_SERVING : CAIRN_OK;
+}
+
+/* A hundred seconds with Ctrl-Z use up nothing of the patience. */
+static void test_stopped(void **unused)
+{
+	struct kv_pipe p = {
+		.kind = CAIRN_PUT, .window = 8, .attempt_ns = NS_PER_S, .record_ns = 5 * NS_PER_S
+	};
+	struct cairn c = { .poll_ns = NS_PER_S / 20, .stop_ns = 100 * NS_PER_S, .end = second };
+	struct feed f = { 0 };
+
+	(void)unused;
+	play(&c, &p, &f, 32);
+	assert_int_equal(p.gave_up_ns, 0);
+	for (uint32_t i = 0; i < 32; i++)
+		assert_int_equal(f.status[i], CAIRN_OK);
+}
+
 /* Whatever happens, however long it is stopped. */
 static void test_anything(void **unused)
 {
@@ -446,25 +457,28 @@ static void test_signals(void **unused)
 
 	(void)unused;
 	signal(SIGINT, SIG_IGN);
-	kv_pipe_catch();
+	kv_signal_catch();
 	raise(SIGINT);
-	assert_false(kv_pipe_caught());
+	assert_int_equal(kv_signal_caught(), 0);
 	raise(SIGTERM);
-	assert_true(kv_pipe_caught());
+	assert_int_equal(kv_signal_caught(), SIGTERM);
 	play(&c, &p, &f, RECORDS);
 	assert_true(f.given <= 8 && now_ns - begun_ns <= 2 * NS_PER_S);
+	/* What is never answered is waited for a second, and is in doubt. */
+	c = (struct cairn) { .poll_ns = NS_PER_S / 20, .silent = true, .end = never };
+	begun_ns = now_ns;
+	play(&c, &p, &f, RECORDS);
+	assert_in_range(now_ns - begun_ns, NS_PER_S, 2 * NS_PER_S);
+	assert_int_equal(f.status[0], CAIRN_UNKNOWN);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_unsure),
-		cmocka_unit_test(test_gives_up),
-		cmocka_unit_test(test_slow_input),
-		cmocka_unit_test(test_anything),
-		cmocka_unit_test(test_patience),
-		cmocka_unit_test(test_there),
-		cmocka_unit_test(test_refused_to_the_end),
+		cmocka_unit_test(test_unsure),	   cmocka_unit_test(test_gives_up),
+		cmocka_unit_test(test_slow_input), cmocka_unit_test(test_stopped),
+		cmocka_unit_test(test_anything),   cmocka_unit_test(test_patience),
+		cmocka_unit_test(test_there),	   cmocka_unit_test(test_refused_to_the_end),
 		cmocka_unit_test(test_signals), /* the last: a signal stays caught */
 	};
 
