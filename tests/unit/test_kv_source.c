@@ -164,26 +164,34 @@ static void test_binary_files(void **unused)
 	static const struct {
 		char start[17];
 		const char *what;
+		size_t at;
 	} files[] = {
-		{ "\x1f\x8b\x08\t", "gzip" },
-		{ "\xfd\x37zXZ\0\t", "xz" },
-		{ "\x28\xb5\x2f\xfd\t", "zstd" },
-		{ "BZh91AY&SY\t", "bzip2" },
-		{ "PK\3\4\t", "zip" },
-		{ "CAIRNBAK\1\0\t", "Cairn" },
-		{ "SQLite format 3\0", "SQLite" },
+		{ "\x1f\x8b\x08\t", "gzip", 0 },
+		{ "\xfd\x37zXZ\0\t", "xz", 0 },
+		{ "\x28\xb5\x2f\xfd\t", "zstd", 0 },
+		{ "BZh91AY&SY\t", "bzip2", 0 },
+		{ "PK\3\4\t", "zip", 0 },
+		{ "CAIRNBAK\1\0\t", "Cairn", 0 },
+		{ "SQLite format 3\0", "SQLite", 0 },
+		{ "\x1f\x9d\t", "compressed", 0 },
+		{ "\x04\x22\x4d\x18\t", "lz4", 0 },
+		{ "\xd0\xcf\x11\xe0\t", "spreadsheet", 0 },
+		{ "7z\xbc\xaf\t", "7z", 0 },
+		{ "Rar!\x1a\x07\t", "rar", 0 },
+		{ "ustar\0", "tar", 257 },
+		{ "\xed\xda\x0c\xed", "etcd", 16 },
 	};
 	static const char *const formats[] = { NULL, "csv", "json" };
-	char text[64] = { 0 };
 
 	(void)unused;
 	for (size_t i = 0; i < ARRAY_LEN(files) * ARRAY_LEN(formats); i++) {
 		struct kv_source s = { 0 };
 		struct kv_format f;
+		char text[512] = { 0 };
 
-		memcpy(text, files[i / 3].start, 16);
+		memcpy(text + files[i / 3].at, files[i / 3].start, 16);
 		assert_true(kv_format_parse(formats[i % 3], &f));
-		assert_int_equal(kv_source_open(&s, -1, (struct cairn_bytes) { text, 64 }, &f),
+		assert_int_equal(kv_source_open(&s, -1, (struct cairn_bytes) { text, 512 }, &f),
 				 -EINVAL);
 		assert_non_null(strstr(s.cause, files[i / 3].what));
 		assert_non_null(s.cure);
