@@ -144,12 +144,23 @@ def test_small(machine):
     expect(code == 1 and "no room" in text and "  fix: " in text, f"too small: {code} {text}")
 
 
+def test_counted(machine):
+    """Firmware that cannot rename files leaves it to the system on trial to count its starts, also
+    those that fail for want of a data partition."""
+    machine.write("boot/EFI/Linux/cairn-1.2.3+3.efi", "")
+    for mib, wanted, name in ((514, 1, "cairn-1.2.3+2.efi"), (640, 0, "cairn-1.2.3+1.efi")):
+        machine.install(mib=mib)
+        code, text, _ = machine.start()
+        names = machine.names("boot/EFI/Linux")
+        expect(code == wanted and name in names, f"counted, to {name}: {names} {code} {text}")
+
+
 def main():
     enter(sys.argv)
     folder = tempfile.mkdtemp(prefix="cairn-disk-")
     run("mount", "-t", "tmpfs", "tmpfs", folder)
     try:
-        for test in (test_kept, test_damage, test_half, test_two_disks, test_small):
+        for test in (test_kept, test_damage, test_half, test_two_disks, test_small, test_counted):
             test(Disks(os.path.join(folder, test.__name__), os.path.abspath(sys.argv[1])))
             note(f"passed: {test.__name__}")
     finally:
