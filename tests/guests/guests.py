@@ -17,6 +17,7 @@ from promises import leave_out
 from rig import read_history
 
 RATE = 150  # operations a second: emulated machines are slow
+FIRMWARE = ("intel/ice/ddp/ice.pkg", "bnx2/", "bnx2x/")  # a file, or a folder of them
 
 
 def driver(cluster: Cluster) -> str:
@@ -25,6 +26,15 @@ def driver(cluster: Cluster) -> str:
     line = next((line for line in lines if f"pci:{DATA_PORT}" in line), "")
     expect("vfio-pci" in line and "virtio" in line, f"polled past the kernel: {lines}")
     return " ".join(line.split())
+
+
+def firmware(cluster: Cluster) -> None:
+    """No guest has these cards, so nothing else would miss their files. A link that leads nowhere
+    is no file."""
+    files = cluster.shell(0, "cd /lib/firmware && find -L * -type f -size +0").split()
+    for wanted in FIRMWARE:
+        expect(any(wanted in (name, os.path.dirname(name) + "/") for name in files),
+               f"the image for x86-64 has the firmware {wanted}: {files}")
 
 
 # ---- records: stored once, there for good ----
@@ -158,6 +168,7 @@ def play(cluster: Cluster, scenarios: list[Scenario], records: int, rounds: int)
     cluster.serving()
     tell(f"{cluster.nodes_count} guests made a cluster by themselves, reads = {cluster.reads}")
     tell(f"the data port, as the node has it: {driver(cluster)}")
+    firmware(cluster)
     import_records(cluster, records)
     read_records(cluster)
     tell(f"{records} records stored, and read from every node")
