@@ -22,6 +22,7 @@
 static struct client_core *core;
 static struct frame_addr here; /* the client's address now */
 static struct client_completion done;
+static uint64_t secret[2]; /* of the workers that begin() starts */
 
 /* Datagrams that the client sent to node 0 last: requests, and the one that opened its session. */
 static struct datagram {
@@ -120,8 +121,10 @@ static void begin(void *const *state, uint64_t failover_ns)
 	rig.to_client = take;
 	core = client_core_init(aligned_alloc(64, round_up(client_core_size(&config), 64)),
 				&config);
-	for (uint8_t n = 0; n < RIG_NODES; n++)
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		memcpy(rig.node[n].config.secret, secret, sizeof(secret));
 		rig_start(n);
+	}
 	rig_serve();
 	rig_turn(100 * MS);
 }
@@ -206,6 +209,42 @@ static void nobody_else_is_answered(void **state)
 	end();
 }
 
+/* session_number: of the first client of a new cluster, which speaks from that port. */
+static uint64_t session_number(void *const *state, uint64_t first, uint64_t second, uint16_t port)
+{
+	struct wire_header header;
+
+	secret[0] = first;
+	secret[1] = second;
+	begin(state, 140 * MS);
+	here.port = port;
+	asked.bytes = 0;
+	assert_int_equal(run(WIRE_PUT, "k"), STATUS_OK);
+	assert_int_equal(wire_header_decode(asked.payload, asked.bytes, &header), WIRE_OK);
+	end();
+	return header.session;
+}
+
+/*
+ * Both words of a worker's secret count, in both places: the lower half of a number is the
+ * replica's alone, and what two addresses make of the same session is the worker's alone.
+ */
+static void numbers_depend_on_the_secret(void **state)
+{
+	uint64_t number = session_number(state, 1, 2, 5000);
+	uint64_t by_address = number ^ session_number(state, 1, 2, 5001);
+
+	assert_int_equal(session_number(state, 1, 2, 5000), number); /* nothing else differs */
+	for (uint64_t i = 0; i < 2; i++) {
+		uint64_t first = i == 0 ? 3 : 1, second = i == 0 ? 2 : 3;
+		uint64_t other = session_number(state, first, second, 5000);
+
+		assert_int_not_equal((uint32_t)other, (uint32_t)number);
+		assert_int_not_equal(other ^ session_number(state, first, second, 5001),
+				     by_address);
+	}
+}
+
 int main(void)
 {
 	static int raft;
@@ -216,6 +255,8 @@ int main(void)
 		cmocka_unit_test_prestate(who_only_reads_goes_on, &raft),
 		cmocka_unit_test(nobody_else_is_answered),
 		cmocka_unit_test_prestate(nobody_else_is_answered, &raft),
+		cmocka_unit_test(numbers_depend_on_the_secret),
+		cmocka_unit_test_prestate(numbers_depend_on_the_secret, &raft),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

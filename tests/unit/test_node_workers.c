@@ -2,7 +2,7 @@
 /*
  * test_node_workers.c: nodes of 2, 4 and 16 workers, started as cairn-dataplane starts them. No
  * worker takes a cache line from another one, again and again: the addresses tell. Each needs a
- * shard.
+ * shard, and has a secret of its own.
  */
 #include <errno.h>
 #include <setjmp.h>
@@ -111,7 +111,27 @@ static void check(const struct piece *a, const struct piece *b)
 		 b->worker);
 }
 
-static void lines_have_one_writer(void **state)
+/* Whoever knows a worker's secret can compute the numbers of its sessions. */
+static void check_secrets(const struct node *node)
+{
+	uint64_t words[4 * WORKERS_MAX];
+	uint32_t count = 0;
+
+	for (uint16_t i = 0; i < 2 * workers; i++) { /* each twice, as in its next life */
+		struct worker_config config;
+
+		node_worker_config(&node->worker[i / 2], &config);
+		words[count++] = config.secret[0];
+		words[count++] = config.secret[1];
+	}
+	for (uint32_t i = 0; i < count; i++) {
+		assert_int_not_equal(words[i], 0);
+		for (uint32_t k = 0; k < i; k++)
+			assert_int_not_equal(words[i], words[k]);
+	}
+}
+
+static void workers_share_no_line_and_no_secret(void **state)
 {
 	struct problem problem = { 0 };
 	struct node *node;
@@ -127,6 +147,7 @@ static void lines_have_one_writer(void **state)
 	for (uint32_t i = 0; i < piece_count; i++)
 		for (uint32_t k = 0; k < i; k++)
 			check(&pieces[k], &pieces[i]);
+	check_secrets(node);
 	node_stop(node);
 }
 
@@ -163,7 +184,7 @@ int main(void)
 	static const uint16_t counts[] = { 2, 4, 16 };
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(each_needs_a_shard, clean),
-		cmocka_unit_test_teardown(lines_have_one_writer, clean),
+		cmocka_unit_test_teardown(workers_share_no_line_and_no_secret, clean),
 	};
 	int failed = 0, status = 0;
 
