@@ -707,6 +707,76 @@ static void moves_are_those_of_the_diagram(void **state)
 				allowed[from][to] != '-');
 }
 
+/* ---- what no node has sent ------------------------------------------------------------------- */
+
+/*
+ * contradict: the message is counted, and has no other effect. It goes past rig_step, which allows
+ * no such count; that is taken back afterwards, so that the story can go on.
+ */
+static void contradict(struct rig_packet *p)
+{
+	struct rig_node *node = &rig_nodes[p->to];
+	struct replica_counters *counters = (struct replica_counters *)rig_counters(p->to);
+	struct wire_header h = { .kind = WIRE_PEER,
+				 .cluster = RIG_CLUSTER,
+				 .epoch = p->epoch,
+				 .from_incarnation = p->from_incarnation,
+				 .to_incarnation = p->to_incarnation,
+				 .from = p->from,
+				 .to = p->to };
+	struct event ev = { .kind = EVENT_PEER,
+			    .now_ns = rig_now,
+			    .persist_seq_next = node->persist_next,
+			    .header = &h,
+			    .message = &p->m,
+			    .entry = rig_entry(p->to, KEY) };
+	struct actions a;
+
+	p->m.key = p->bytes;
+	p->m.value = p->bytes + p->m.key_bytes;
+	assert_int_equal(replica_step(node->r, &ev, &a), STEP_DONE);
+	assert_int_equal(a.count, 0);
+	assert_int_equal(counters->contradicted, 1);
+	counters->contradicted = 0;
+}
+
+/* Node 1 cannot have acknowledged what is not on its disk. Such a VAL once ended its process. */
+static void val_before_the_record_is_durable_is_ignored(void **state)
+{
+	struct rig_packet val;
+
+	(void)state;
+	rig_put(0, KEY, 1, "one");
+	val = *rig_find(WIRE_INV, 0, 1);
+	val.m = (struct wire_message) { .type = WIRE_VAL,
+					.key_bytes = val.m.key_bytes,
+					.ts = val.m.ts };
+	rig_deliver(WIRE_INV, 0, 1);
+	contradict(&val);
+	rig_holds(1, KEY, HERMES_INVALID, 2, "one");
+	rig_settle();
+	rig_answered(1, STATUS_OK, 2);
+	rig_holds(1, KEY, HERMES_VALID, 2, "one");
+}
+
+/* One timestamp has one value: another one is neither taken nor acknowledged. */
+static void inv_with_another_value_is_ignored(void **state)
+{
+	struct rig_packet inv;
+
+	(void)state;
+	rig_put(0, KEY, 1, "one");
+	inv = *rig_find(WIRE_INV, 0, 1);
+	memcpy(inv.bytes + inv.m.key_bytes, "two", 3);
+	rig_deliver(WIRE_INV, 0, 1);
+	rig_durable(1); /* so an ACK would leave at once */
+	contradict(&inv);
+	rig_holds(1, KEY, HERMES_INVALID, 2, "one");
+	rig_settle();
+	rig_answered(1, STATUS_OK, 2);
+	rig_holds(1, KEY, HERMES_VALID, 2, "one");
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, world, unworld)
 
 int main(void)
@@ -747,6 +817,8 @@ int main(void)
 		CASE(a_failed_disk_makes_no_promises),
 		CASE(queue_runs_in_order_and_reads_see_their_version),
 		CASE(moves_are_those_of_the_diagram),
+		CASE(val_before_the_record_is_durable_is_ignored),
+		CASE(inv_with_another_value_is_ignored),
 	};
 
 	return cmocka_run_group_tests_name("hermes", tests, NULL, NULL);
