@@ -209,6 +209,9 @@ if not meson.is_cross_build()
   unit_tests += {'name': 'netdev_queue', 'deps': dataplane_links_dep}
   unit_tests += {'name': 'netdev_look', 'deps': [dataplane_links_dep,
     declare_dependency(link_args: '-Wl,--wrap=netdev_setup_look')]}
+  unit_tests += {'name': 'netdev_watch', 'deps': [dataplane_links_dep,
+    declare_dependency(link_args: '-Wl,--wrap=netdev_setup_look')]}
+  unit_tests += {'name': 'netdev_eal', 'deps': dataplane_links_dep}
   unit_tests += {'name': 'node_workers',
     'deps': [mgmt_dep, dataplane_links_dep, blockdev_file_dep],
     'sources': files('../mgmt/dataplane/node.c', '../mgmt/dataplane/node_life.c',
