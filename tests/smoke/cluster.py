@@ -168,6 +168,19 @@ def example(lab):
     expect(done.returncode == 2 and "nonsense" in done.stderr, f"wrong endpoints: {done}")
 
 
+def blanks(lab):
+    """Blanks and line ends come into CAIRN_ENDPOINTS with files; alone they are no endpoint."""
+    first, _, third = lab.description()["gateway"]
+    env = {"CAIRN_ENDPOINTS": f" gw:{first}\r\n, \t\r\n,\tgw:{third} ,\n"}
+    lab.ctl("kv", "put", "blanks", "yes", env=env, code=0)
+    for node in (0, 2):
+        result = lab.ctl("kv", "get", "blanks", "--node", node, env=env, code=0)
+        expect(result.out == "yes\n", f"each keeps its place: {result}")
+    for node in (1, 3):
+        result = lab.error("CAIRN-0413", 2, "kv", "get", "blanks", "--node", node, env=env)
+        expect("there is no such endpoint" in result.err, f"the reason: {result}")
+
+
 def silent_peer(lab):
     """A node cut off: the others leave it out and go on; it serves nothing; it comes back."""
     lab.ctl("lab", "partition", "0,1|2", code=0)
@@ -346,7 +359,7 @@ def test(build, _args):
         namesakes(lab)
         piped(lab)
         for step in (values, comparisons, locks, numbers, bytes_through, shapes, idle, example,
-                     silent_peer, judged, crowd, lone_daemon, dead_dataplane, nothing_left):
+                     blanks, silent_peer, judged, crowd, lone_daemon, dead_dataplane, nothing_left):
             note(f"cluster: {step.__name__}")
             step(lab)
 
