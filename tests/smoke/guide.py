@@ -72,6 +72,16 @@ def pages_of(node):
     return int(found[1])
 
 
+def reserves_enough(lab, config, pages):
+    """For the sizes of the page. --check tells the number only while the machine has fewer."""
+    whole = lab.path("guide.toml")
+    with open(whole, "w", encoding="utf-8") as f:
+        f.write(config)
+    said = subprocess.run([f"{lab.bin}/cairnd", "-c", whole, "--check"], capture_output=True,
+                          text=True, check=False).stderr
+    expect(f"takes {pages}:" in said, f"the guide reserves {pages}: {said}")
+
+
 def is_healthy(nodes):
     """But for what is slow about the disk of the machine that this is tried on."""
     done = nodes[0].run("cairnctl", "health", code=None)
@@ -110,17 +120,11 @@ def test(build, _args):
         before = f.read()
     switch = f"cairn-guide{os.getpid()}"
     with Lab(build) as lab:
-        whole = lab.path("guide.toml")
-        with open(whole, "w", encoding="utf-8") as f:
-            f.write(config)
-        said = subprocess.run([f"{lab.bin}/cairnd", "-c", whole, "--check"], capture_output=True,
-                              text=True, check=False).stderr
-        expect(int(before) >= pages or f"takes {pages}:" in said,
-               f"the guide reserves {pages}: {said}")
         nodes = [Node(lab, config, number) for number in range(3)]
         try:
             with open(PAGES, "w", encoding="ascii") as f:
                 f.write("0")
+            reserves_enough(lab, config, pages)
             play(lab, nodes, switch)
         finally:
             for child in lab.children:
