@@ -68,13 +68,16 @@ struct transfer *transfer_of_request(struct worker *w, const struct wire_header 
 	return NULL;
 }
 
+/* What is needed now has no share of its own: it may take the places of the others, too. */
 bool transfer_has_place(const struct worker *w, enum need need)
 {
+	if (w->body.open == TRANSFERS_MAX)
+		return false;
 	if (need == NEED_CLIENT)
 		return w->body.clients < TRANSFERS_CLIENTS;
 	if (need == NEED_OFFERED)
 		return w->body.open - w->body.clients < TRANSFERS_OFFERED;
-	return w->body.open < TRANSFERS_MAX;
+	return true;
 }
 
 bool transfer_sends_enough(const struct worker *w, const struct wire_header *h, uint32_t more)
@@ -153,8 +156,10 @@ struct transfer *transfer_begin(struct worker *w, const struct frame_info *info,
 	if (body == BODY_NONE)
 		return NULL;
 	body_at(bodies(w), body)->shard = h->shard;
-	while (t->state != TRANSFER_NONE)
+	while (t->state != TRANSFER_NONE) {
 		t++;
+		must(t < w->body.transfers + TRANSFERS_MAX);
+	}
 	*t = (struct transfer) {
 		.reference = *r,
 		.body = body,

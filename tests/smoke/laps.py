@@ -30,7 +30,8 @@ FILL_BYTES = 16 * MIB  # under way at once
 QUICK_SECS = 35  # no further point is begun then
 PATIENT_SECS = 240
 # (log, live, value, inflight), and nodes
-CORNERS = ((1024, 50, MIB, 16), 1), ((256, 90, MIB, 4), 3), ((16, 90, 8, 4096), 3)
+CORNERS = (((1024, 50, MIB, 16), 1), ((256, 90, MIB, 4), 3), ((16, 90, 8, 4096), 3),
+           ((160, 40, 900, 4096), 3))  # the smallest values that come in pieces
 
 
 @dataclasses.dataclass

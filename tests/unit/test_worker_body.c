@@ -639,6 +639,43 @@ static void short_lives(void **state)
 	rig_end();
 }
 
+/* begin_all: as many small bodies as may come for this reason. */
+static void begin_all(struct worker *w, enum need need)
+{
+	struct wire_header h = { .kind = need == NEED_CLIENT ? WIRE_REQUEST : WIRE_PEER,
+				 .from = 1 };
+	struct frame_info info = { .source = rig_addr(1, 0) };
+	struct reference r = { .bytes = 900, .name.writer = writer_make(1, 1) };
+
+	do
+		r.name.version = 1000 + ++request_id;
+	while (transfer_begin(w, &info, &h, &r, need));
+}
+
+/*
+ * A follower that lags needs more bodies at once than there are places. Clients and offers have
+ * shares of their own, but no places then, in whatever order they come; later they have.
+ */
+static void all_places_are_taken(void **state)
+{
+	static const enum need needs[] = { NEED_CLIENT, NEED_OFFERED, NEED_NOW };
+
+	(void)state;
+	for (uint32_t first = 0; first < ARRAY_LEN(needs); first++) {
+		struct worker *w;
+
+		begin(3, ENGINE_HERMES);
+		w = rig.node[0].worker;
+		for (uint32_t i = 0; i < ARRAY_LEN(needs); i++)
+			begin_all(w, needs[(first + i) % ARRAY_LEN(needs)]);
+		assert_int_equal(w->body.open, TRANSFERS_MAX);
+		for (uint32_t i = 0; i < 10000 && w->body.open != 0; i++)
+			rig_turn(1000000);
+		assert_int_equal(put(0, open_session(0), "key", 1, 5000), STATUS_OK);
+		rig_end();
+	}
+}
+
 int main(void)
 {
 	static int raft = 1;
@@ -659,6 +696,7 @@ int main(void)
 		cmocka_unit_test_prestate(over_many_laps, &raft),
 		cmocka_unit_test(offered_again_and_again),
 		cmocka_unit_test(clients_that_are_gone),
+		cmocka_unit_test(all_places_are_taken),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
