@@ -9,9 +9,9 @@ BUILD is the folder with the rigs (tests/mutants of a release build; ninja mutan
 Rig sim_PROFILE: seeds of the simulator, until one is violated; sim_disaster: those that end with
 a disaster. Rig replay: the scripts of tests/replay that say "# kills N", all of which must fail,
 or, where none does, all scripts, until one fails. Rig model_NAME: that situation of cairn-model,
-until it is violated. Rigs of the Raft core alone: raft_fuzz (seeds, until one is violated) and
-raft_script (like replay, in tests/raft). Any other rig: the unit test of that name, until one of
-its cases fails.
+until it is violated. Rigs of the Raft core alone: raft_fuzz (seeds, until one is violated),
+raft_reorder (the same with --reorder) and raft_script (like replay, in tests/raft). Any other rig:
+the unit test of that name, until one of its cases fails.
 
 Prints one line per mutant, and fails when one survives, when a script does not fail on a mutant it
 names, when a rig fails without any mutant (then a kill would prove nothing), or when an entry does
@@ -125,8 +125,9 @@ class Rigs:
     def hunt(self, rig, mutant):
         if rig in SCRIPTS:
             return self.replay(rig, mutant)
-        if rig == 'raft_fuzz':
-            return self.seeds_of([self.program('cairn-raft-fuzz-mutants')], mutant)
+        if rig in ('raft_fuzz', 'raft_reorder'):
+            about = ['--reorder'] if rig == 'raft_reorder' else []
+            return self.seeds_of([self.program('cairn-raft-fuzz-mutants')] + about, mutant)
         if rig.startswith('sim_'):
             return self.sim(rig[len('sim_'):], mutant)
         if rig.startswith('model_'):

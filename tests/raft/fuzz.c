@@ -269,6 +269,8 @@ static void begin_chaos(struct fuzz *f)
 static bool on_calm(struct fuzz *f)
 {
 	if (!f->calm) {
+		if (f->reorder)
+			fuzz_load_check_resent(f);
 		f->calm = true;
 		f->asked = false;
 		f->settled_ns = 0;
@@ -321,6 +323,7 @@ bool fuzz_run(struct fuzz *f, uint64_t seed, uint32_t nodes)
 	f->seed = seed;
 	memset(f->node, 0, sizeof(f->node));
 	memset(f->flap_cut, 0, sizeof(f->flap_cut));
+	f->excused_ns = f->excused = 0;
 	f->flap_ns = f->round = f->stopping = 0;
 	fuzz_plan_draw(f, nodes);
 	fuzz_net_begin(f);

@@ -138,6 +138,8 @@ struct fuzz {
 	uint8_t absent;	 /* node + 1 of the one that is away in the calm; 0: none is */
 	uint8_t leaving; /* likewise, of the one that will be */
 	uint64_t proposals;
+	/* With reorder: until when the leader may send again, and how often it did. */
+	uint64_t excused_ns, excused;
 	/* Rounds: chaos, then calm. */
 	uint32_t round;
 	bool calm, asked;
@@ -145,6 +147,7 @@ struct fuzz {
 	uint32_t settled_term;
 	uint64_t events;
 	bool trace;
+	bool reorder; /* nothing fails, and packets overtake one another: see fuzz_plan.c */
 #define FUZZ_COUNT(name) uint64_t name;
 	FUZZ_COUNTS(FUZZ_COUNT)
 #undef FUZZ_COUNT
@@ -181,6 +184,8 @@ void fuzz_load_draw(struct fuzz *f);
  * others have done without.
  */
 bool fuzz_load_settle(struct fuzz *f);
+/* fuzz_load_check_resent: at the end of the load of a run that only reorders (X-RESEND). */
+void fuzz_load_check_resent(struct fuzz *f);
 
 /* fuzz.c: what follows every step of a node. */
 void fuzz_after(struct fuzz *f, uint8_t node);

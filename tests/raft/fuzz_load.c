@@ -4,6 +4,12 @@
 
 #define LL(n) ((unsigned long long)(n))
 
+/*
+ * For so long a new leader may send again: a follower that has no entry of it yet puts none aside,
+ * and needs some heartbeats to make up for that.
+ */
+#define NEW_LEADER_NS (100 * FUZZ_MS)
+
 static uint8_t any_node(struct fuzz *f)
 {
 	return (uint8_t)rng_below(&f->load_rng, f->rig->nodes);
@@ -112,6 +118,25 @@ static void look_after_disk(struct fuzz *f, uint8_t node)
 	}
 }
 
+static uint64_t resent(const struct fuzz *f)
+{
+	uint64_t sum = 0;
+
+	for (uint8_t i = 0; i < f->rig->nodes; i++)
+		sum += raft_counters(f->rig->node[i].raft)->retransmits;
+	return sum;
+}
+
+static void excuse_new_leader(struct fuzz *f)
+{
+	const struct rig_node *n = &f->rig->node[some_leader(f)];
+
+	if (n->role != RAFT_LEADER)
+		f->excused_ns = f->rig->now_ns + NEW_LEADER_NS;
+	if (f->rig->now_ns < f->excused_ns)
+		f->excused = resent(f);
+}
+
 void fuzz_load_draw(struct fuzz *f)
 {
 	const struct fuzz_plan *p = &f->plan;
@@ -120,6 +145,8 @@ void fuzz_load_draw(struct fuzz *f)
 
 	if (f->calm)
 		return;
+	if (f->reorder)
+		excuse_new_leader(f);
 	fuzz_net_push(f, f->rig->now_ns + 1 + rng_exponential(&f->load_rng, p->load_ns), FUZZ_LOAD,
 		      NODES_MAX, 0);
 	if (!awake(f, node))
@@ -146,6 +173,14 @@ void fuzz_load_draw(struct fuzz *f)
 	}
 	if (f->rig->node[node].up && !f->rig->failed)
 		fuzz_after(f, node);
+}
+
+/* A leader that takes something for lost also sends less at a time: so it comes to crawl. */
+void fuzz_load_check_resent(struct fuzz *f)
+{
+	if (f->rig->now_ns >= f->excused_ns && resent(f) != f->excused)
+		rig_fail(f->rig, "X-RESEND: nothing was lost, and the leader sent again %llu times",
+			 LL(resent(f) - f->excused));
 }
 
 /* ask: in the calm everybody wants something. */

@@ -20,7 +20,7 @@ int mutant_active;
 struct options {
 	uint64_t from, count, events_min;
 	uint32_t nodes, jobs;
-	bool trace, digest_only, one;
+	bool trace, digest_only, one, reorder;
 };
 
 struct totals {
@@ -47,6 +47,7 @@ static void usage(FILE *out)
 	      "                       [--digest-only]\n"
 	      "                       [--events-min N]: fail with fewer events\n"
 	      "       cairn-raft-fuzz --seed S [--nodes 1..7] [--trace]\n"
+	      "       --reorder: nothing fails, packets only overtake one another\n"
 #ifdef CAIRN_MUTANTS
 	      "       --mutant N: with this deliberate fault (tests/mutants)\n"
 #endif
@@ -87,6 +88,8 @@ static void parse_one(struct options *o, int code, const char *name)
 		o->jobs = (uint32_t)number(name, optarg, 1, JOBS_MAX);
 	} else if (code == 't') {
 		o->trace = true;
+	} else if (code == 'r') {
+		o->reorder = true;
 	} else if (code == 'd') {
 		o->digest_only = true;
 #ifdef CAIRN_MUTANTS
@@ -109,6 +112,7 @@ static void parse(int argc, char **argv, struct options *o)
 		{ "events-min", required_argument, NULL, 'e' },
 		{ "jobs", required_argument, NULL, 'j' },
 		{ "trace", no_argument, NULL, 't' },
+		{ "reorder", no_argument, NULL, 'r' },
 		{ "digest-only", no_argument, NULL, 'd' },
 #ifdef CAIRN_MUTANTS
 		{ "mutant", required_argument, NULL, 'm' },
@@ -138,6 +142,8 @@ static void explain(const struct fuzz *f, const struct options *o)
 	fprintf(stderr, "seed %llu: replay: cairn-raft-fuzz --seed %llu", LL(f->seed), LL(f->seed));
 	if (o->nodes != 0)
 		fprintf(stderr, " --nodes %u", o->nodes);
+	if (o->reorder)
+		fputs(" --reorder", stderr);
 #ifdef CAIRN_MUTANTS
 	fprintf(stderr, " --mutant %d", mutant_active);
 #endif
@@ -150,6 +156,7 @@ static void work(const struct options *o, struct totals *t, uint32_t index)
 	struct fuzz *f = fuzz_create();
 
 	f->trace = o->trace;
+	f->reorder = o->reorder;
 	for (uint64_t i = index; i < o->count; i += o->jobs) {
 		current_seed = o->from + i;
 		if (!fuzz_run(f, current_seed, o->nodes)) {

@@ -129,6 +129,31 @@ static void draw_absence(struct fuzz *f, const struct raft_conf *conf)
 	f->plan.conf_weight = 0;
 }
 
+/*
+ * only_reorder: load, no fault and no operator, on a network that keeps no order. A packet that is
+ * overtaken is late by far less than the quarter of a heartbeat that the core waits for it.
+ * Memory is plenty: a follower without room drops entries, and rightly gets them again.
+ */
+static void only_reorder(struct fuzz *f, struct raft_config *c)
+{
+	struct rng r = rng_make(f->seed, 9);
+
+	c->election_ns = 100 * FUZZ_MS;
+	c->entries_max = 512;
+	c->bytes_max = 128 * RAFT_ENTRY_BYTES_MAX;
+	c->open_max = 64;
+	c->inflight_max = (uint32_t)rng_range(&r, 4, 16);
+	f->plan = (struct fuzz_plan) { .delay_ns = rng_range(&r, 20, 100) * 1000,
+				       .disk_ns = 50000,
+				       .load_ns = rng_range(&r, 200, 1000) * 1000,
+				       .chaos_ns = 600 * FUZZ_MS,
+				       .rounds = 1,
+				       .entry_bytes = 32,
+				       .keep_entries = 128,
+				       .read_weight = f->plan.read_weight,
+				       .witnesses = f->plan.witnesses };
+}
+
 /* draw_clocks: rates within drift_ppm of one another, origins anywhere. */
 static void draw_clocks(struct fuzz *f, uint16_t drift_ppm)
 {
@@ -173,6 +198,8 @@ void fuzz_plan_draw(struct fuzz *f, uint32_t nodes)
 	if (rng_below(&crowd_rng, 8) == 0)
 		crowd(&f->plan, &config, &crowd_rng);
 	draw_absence(f, &conf);
+	if (f->reorder)
+		only_reorder(f, &config);
 	f->rig->state_bytes = rng_below(&r, 8) == 0 ? RAFT_PAYLOAD_MAX - RAFT_CONF_BYTES
 						    : (uint32_t)rng_range(&r, 16, 200);
 	rig_begin(f->rig, nodes, &conf, &config);

@@ -12,6 +12,8 @@ cairn_raft_script = executable('cairn-raft-script', raft_script_sources, include
 
 test('raft_fuzz', cairn_raft_fuzz, args: ['--seeds', meson.is_cross_build() ? '10' : '100'],
   suite: 'sim', timeout: 900)
+test('raft_fuzz_reorder', cairn_raft_fuzz, suite: 'sim', timeout: 900,
+  args: ['--reorder', '--seeds', meson.is_cross_build() ? '10' : '100'])
 if sim_long
   test('raft_fuzz_all', cairn_raft_fuzz, args: ['--seeds', '3000', '--events-min', '15000000'],
     suite: ['sim', 'long'], timeout: 900)
