@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Rig R2: real processes, faults, every client operation recorded and checked. The suite runs some
 # classes of every group; `./quickstart faults` runs all of them.
+if not meson.is_cross_build()
+  test('cluster_evicted', python, args: files('test_evicted.py'), suite: 'unit')
+endif
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   cairn_recorder = executable('cairn-recorder', 'recorder.c', include_directories: root,
     dependencies: [cairn_dep, check_dep])

@@ -26,6 +26,8 @@ MS = 1_000_000
 BACK_S = 6  # with one member slow, lab timers, the others are back within 2 x after so many seconds
 WRITES = {"put", "del", "cas", "incr", "casv"}
 ANSWERED = {"OK", "NOT_FOUND", "CONFLICT"}
+# A node that counts one of these has copied, begun anew or dropped a client: it may have forgotten.
+FORGETS = ("protocol.joins", "protocol.resets", "protocol.sessions_evicted")
 
 
 class Operation:
@@ -59,6 +61,7 @@ class Rig(Lab):
         self.stopped, self.cgroups, self.mounts = set(), [], []
         self.new_nodes, self.gone_nodes = [], set()
         self.marks = {}  # name -> monotonic ns
+        self.first_pids = {}  # as pids(), when the lab was new
         commands = self.ctl("--dump-commands", code=0).json()["commands"]
         self.commands = {c["path"]: {o["name"] for o in c.get("options", [])} for c in commands}
 
@@ -105,6 +108,7 @@ class Rig(Lab):
                 raise Skipped("lab up has no --witnesses")
             args += ["--witnesses", self.witnesses]
         self.up(*args, *self.up_options)
+        self.first_pids = self.pids()
         if self.other_timers and self.has_views:
             self.change_timers()
 
@@ -325,6 +329,37 @@ class Rig(Lab):
             expect(len({(r, s) for _, r, s in answers}) == 1, f"nodes differ: {key}: {answers}")
         return sum(o.op in WRITES and o.outcome == "OK" for o in operations)
 
+    def counters_of(self, node):
+        """counters() needs every node to be there."""
+        done = subprocess.run(["curl", "-s", "--unix-socket", self.description()["control"][node],
+                               "http://node/v1/counters"],
+                              capture_output=True, text=True, timeout=10, check=True)
+        return json.loads(done.stdout)["counters"]
+
+    def forgot_nothing(self):
+        """The nodes that have seen every update for themselves, and dropped no client. The load's
+        clients have one update open each, so none takes the place of another."""
+        def same_life(node):
+            first = self.first_pids.get(("cairn-dataplane", node))
+            return first and first == self.pids().get(("cairn-dataplane", node))
+
+        def counts_none(node):
+            counters = self.counters_of(node)
+            return not any(counters[name] for name in FORGETS)
+
+        # Asked twice: the counters of a life that has begun meanwhile say nothing.
+        return [n for n in self.data_nodes() if same_life(n) and counts_none(n) and same_life(n)]
+
+    def check_evicted(self, operations):
+        """Apart from the checker, to which it is UNKNOWN: no EVICTED from a node that must know
+        (S-KNOWN). Returns those nodes."""
+        nodes = self.forgot_nothing()
+        for o in operations:
+            expect(o.outcome != "EVICTED" or o.node not in nodes,
+                   f"S-KNOWN: node {o.node} has forgotten nothing, and says EVICTED of {o.op} "
+                   f"{o.key} by client {o.slot}, sent at {o.start}")
+        return nodes
+
     def verdict(self, operations):
         """Final reads, the checker, and what was acknowledged in these operations."""
         # A key that was not touched since may wait for its replay, at some nodes, or be nowhere
@@ -339,7 +374,8 @@ class Rig(Lab):
         operations = read_history(self.parts[-1])
         text, acked = self.verdict(operations)
         return {"operations": counts["ended"], "acked_writes": acked,
-                "unknown": counts.get("UNKNOWN", 0) + counts.get("EVICTED", 0),
+                "unknown": counts.get("UNKNOWN", 0), "evicted": counts.get("EVICTED", 0),
+                "forgot_nothing": self.check_evicted(operations),
                 "not_serving": counts.get("NOT_SERVING", 0), "check": text,
                 **self.figures(operations)}
 

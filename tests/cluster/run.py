@@ -79,7 +79,8 @@ def one_run(args, which, seed):
 def show(name, result):
     gaps = " ".join(f"{k}={result[k]}" for k in (
         "write_gap_ms", "read_gap_ms", "healthy_after_s", "epochs", "p99_healthy_ms",
-        "p99_worst_ms", "back_within_2x_ms", "p99_after_ms") if k in result)
+        "p99_worst_ms", "back_within_2x_ms", "p99_after_ms", "evicted",
+        "forgot_nothing") if k in result)
     note(f"{name}: {result['check']}; {result['acked_writes']} acknowledged writes, none lost; "
          f"{gaps}")
 
