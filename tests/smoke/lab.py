@@ -6,8 +6,10 @@ Whatever clients do through it is recorded, and must be linearizable in the end.
 Every test is a program: TEST BUILD_DIR [ARGS]. Exit 0 passed, 1 failed, 77 skipped. Nothing here
 uses a fixed port, kills by name, or sleeps instead of waiting for a condition.
 """
+import glob
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -20,6 +22,7 @@ import evidence
 KV = {"get", "put", "del", "cas", "incr", "import", "export"}
 ENGINE = os.environ.get("CAIRN_SMOKE_ENGINE", "hermes")
 PROGRAMS = {"cairn-switch", "cairnd", "cairn-dataplane"}
+CRASHES = signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGFPE
 
 
 class Failed(Exception):
@@ -84,8 +87,9 @@ class Lab:
         return self
 
     def __exit__(self, kind, value, trace):
-        if kind not in (None, Skipped):
-            self.keep_evidence(value)
+        crash = self.crash() if kind is None else None
+        if kind not in (None, Skipped) or crash:
+            self.keep_evidence(crash or value)
         for child in self.children:
             if child.poll() is None:
                 child.kill()
@@ -100,8 +104,20 @@ class Lab:
                 self.judge_all()
         finally:
             shutil.rmtree(self.tmp, ignore_errors=True)
+        if crash:
+            raise crash
         if left and kind is None:
             raise Failed(f"lab down left processes: {left}")
+
+    def crash(self):
+        """A dataplane that has crashed is started again at once, and clients may never notice. No
+        test asks for that: the failure, or None."""
+        for path in glob.glob(os.path.join(self.dir, "node*", "cairnd.log")):
+            with open(path, errors="replace") as f:
+                for found in re.finditer(r"dataplane_died .*killed by signal (\d+).*", f.read()):
+                    if int(found[1]) in CRASHES:
+                        return Failed(f"{path}: {found[0]}")
+        return None
 
     def recorded(self, args):
         """The command line, recording what clients do."""
@@ -141,6 +157,8 @@ class Lab:
 
     def ctl(self, *args, code=None, data=None, timeout=120, text=True, env=None, judge=True):
         """Runs cairnctl. code: the exit code it must have."""
+        if judge and args[:2] == ("lab", "down") and (crash := self.crash()):
+            raise crash  # the logs are about to go
         done = subprocess.run([self.ctl_path, *self.recorded(args)], input=data,
                               capture_output=True, text=text, timeout=timeout,
                               env=dict(self.env, **(env or {})))
