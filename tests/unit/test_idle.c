@@ -52,6 +52,8 @@ static void a_core_of_ones_own_is_kept(void **state)
 static void background_and_back(void **state)
 {
 	(void)state;
+	/* Whoever has started this test may have put it into the background. */
+	assert_int_equal(sched_setscheduler(0, SCHED_OTHER, &(struct sched_param) { 0 }), 0);
 	idle_init(&idle, IDLE_SPIN);
 	idle_background(&idle, true);
 	assert_int_equal(sched_getscheduler(0), SCHED_OTHER);
