@@ -349,6 +349,18 @@ static void fill(struct replica *r, struct pending_request *k, const struct wire
 	k->bytes = (uint16_t)shard_apply_encode(pending_data(rs, k), &c);
 }
 
+/*
+ * move_to_session: its client asks again. If the session in which it came has ended, it may have
+ * been executed in what a copy brought, and forgotten: a new session does not undo that doubt.
+ */
+static void move_to_session(struct pending_request *k, const struct session *s,
+			    const struct wire_message *m)
+{
+	if (k->session != s->id && session_forgot(s, m))
+		k->fresh = false;
+	k->session = s->id;
+}
+
 /* known_here: answered before, or under way: needs no more than that. */
 static bool known_here(struct replica *r, struct session *s, const struct event *ev,
 		       struct actions *a)
@@ -378,7 +390,7 @@ static bool known_here(struct replica *r, struct session *s, const struct event 
 		shard_request_reply(a, s->id, &s->addr, &m);
 	} else if (k) {
 		k->addr = ev->from;
-		k->session = s->id;
+		move_to_session(k, s, ev->message);
 	} else if (!old) {
 		refuse(r, ev, (enum status)refused->status, a);
 	}

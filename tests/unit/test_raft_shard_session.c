@@ -158,6 +158,54 @@ static void remade_during_a_copy(void **state)
 }
 
 /*
+ * The node still waits for an update when a copy comes in which it is executed, and forgotten. Its
+ * client opens a session anew and asks again: that must not make the node sure that it is new.
+ */
+static void asked_again_after_a_copy(void **state)
+{
+	uint8_t l = leader(), n = (uint8_t)((l + 1) % 3);
+	uint64_t sent_ns, id = 1;
+	int64_t sum;
+
+	(void)state;
+	assert_int_equal(ask(n, 9, 1), STATUS_OK);
+	rig_run(50);
+	deaf(l, n);
+	sent_ns = rig.now;
+	rig_request(n, WIRE_INCR, COUNTER, 2, "1", (struct op_ts) { 0, 0 });
+	rig_run(3);
+	assert_int_equal(rig_value(l, COUNTER), SESSIONS + 2);
+	deaf(n, l);
+	while (raft_base(raft_shard_of(rig.node[l].r)->raft) <= 100) {
+		for (uint32_t i = 0; i < 4 * SESSIONS; i++) {
+			rig.hand = 10 + i % SESSIONS;
+			rig_request(l, WIRE_INCR, COUNTER, id + i / SESSIONS, "1",
+				    (struct op_ts) { 0, 0 });
+		}
+		id += 4;
+		rig_run(2);
+	}
+	rig_run(3);
+	sum = rig_value(l, COUNTER);
+	rig_heal();
+	for (uint32_t ms = 0; session_find(&rig.node[n].r->sessions, rig.node[n].session[9]);
+	     ms++) {
+		assert_true(ms < 1000);
+		rig_run(1);
+	}
+	assert_non_null(pending_find(raft_shard_of(rig.node[n].r), 10, 2, false));
+	rig.node[n].session[9] = 0;
+	rig.client[9].id = 2;
+	rig.old_ns = sent_ns;
+	rig.hand = 9;
+	rig_request(n, WIRE_INCR, COUNTER, 2, "1", (struct op_ts) { 0, 0 });
+	rig_run(500);
+	assert_int_equal(rig_value(l, COUNTER), sum);
+	assert_int_equal(rig.result.status, STATUS_EVICTED);
+	rig_end();
+}
+
+/*
  * S-KNOWN: many more programs than the replicated table holds write in turn, at two nodes. None of
  * them loses its session; and a request that comes again long after the table has forgotten it gets
  * the answer of the first time.
@@ -296,6 +344,7 @@ int main(void)
 		cmocka_unit_test(forgotten_stays_forgotten),
 		cmocka_unit_test(forgotten_during_a_copy),
 		cmocka_unit_test(remade_during_a_copy),
+		cmocka_unit_test(asked_again_after_a_copy),
 		cmocka_unit_test(many_programs),
 		cmocka_unit_test(forgotten_before_a_start),
 		cmocka_unit_test(doubt_outlives_its_place),
