@@ -61,6 +61,20 @@ static bool may_be_out(struct replica *r, struct session *s, uint64_t request)
 	return o->request == request && o->fate == OUTCOME_UNSURE && !o->noted;
 }
 
+/* outcome_of: from the replicated table, or from what this node has kept of it. NULL: neither. */
+static const struct session_outcome *outcome_of(struct replica *r, struct request_id request_id,
+						bool *ret_old)
+{
+	const struct session_outcome *o =
+		shard_apply_outcome(raft_shard_of(r), request_id, ret_old);
+	struct session *s = o ? NULL : session_of(&r->sessions, request_id.client);
+
+	if (!s)
+		return o;
+	o = refusal_at(r, s, request_id.request);
+	return o->request == request_id.request && o->noted ? o : NULL;
+}
+
 /*
  * in_doubt: this node has dropped its state in this life, and not applied as much again: it may
  * have executed anything that it is asked for, and lost the answer.
@@ -98,12 +112,15 @@ static bool is_fresh(struct replica *r, const struct pending_request *k)
 	return k->fresh && session_find(&r->sessions, k->session);
 }
 
-/* stamp: into the entry: it was in nothing that is applied now. */
+/*
+ * stamp: into the entry: it was in nothing that is applied now. Not without state: the entry holds
+ * the low half of an index, and 0 would stand for the last multiple of 2^32.
+ */
 static void stamp(struct replica *r, struct pending_request *k)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 
-	if (is_fresh(r, k))
+	if (is_fresh(r, k) && !rs->is_void)
 		store_u32(pending_data(rs, k) + RAFT_SHARD_SEEN_AT, (uint32_t)rs->applied);
 }
 
@@ -372,9 +389,7 @@ static bool known_here(struct replica *r, struct session *s, const struct event 
 	struct wire_message m;
 	bool old;
 
-	o = shard_apply_outcome(rs, request_id, &old);
-	if (!o && refused->request == request_id.request && refused->noted)
-		o = refused;
+	o = outcome_of(r, request_id, &old);
 	/* Its client has long heard, or given up. The place where it belongs may not show that. */
 	old |= s->newest >= request_id.request + r->config.session_window;
 	if (!o && !old && !k &&
@@ -556,7 +571,7 @@ static bool settled(struct replica *r, struct pending_request *k, struct actions
 {
 	struct request_id request_id = { k->client, k->request };
 	bool old;
-	const struct session_outcome *o = shard_apply_outcome(raft_shard_of(r), request_id, &old);
+	const struct session_outcome *o = outcome_of(r, request_id, &old);
 
 	if (o || old)
 		shard_request_answer(r, request_id, o, a);

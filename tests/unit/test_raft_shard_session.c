@@ -9,9 +9,12 @@
 #define SESSIONS 6u
 #define COUNTER	 1u
 
+static uint64_t first_index; /* of the log */
+
 static void few_sessions(struct replica_config *c)
 {
 	c->sessions_max = SESSIONS;
+	rig.view.versions_above = first_index;
 }
 
 /* ask: one increment, of this client, at this node, and what became of it within 30 ms. */
@@ -158,16 +161,13 @@ static void remade_during_a_copy(void **state)
 }
 
 /*
- * The node still waits for an update when a copy comes in which it is executed, and forgotten. Its
- * client opens a session anew and asks again: that must not make the node sure that it is new.
+ * executed_unheard: node n passes on the second update of client 9, and is cut off as soon as that
+ * is executed. Returns when it was sent.
  */
-static void asked_again_after_a_copy(void **state)
+static uint64_t executed_unheard(uint8_t l, uint8_t n)
 {
-	uint8_t l = leader(), n = (uint8_t)((l + 1) % 3);
-	uint64_t sent_ns, id = 1;
-	int64_t sum;
+	uint64_t sent_ns;
 
-	(void)state;
 	assert_int_equal(ask(n, 9, 1), STATUS_OK);
 	rig_run(50);
 	deaf(l, n);
@@ -176,17 +176,36 @@ static void asked_again_after_a_copy(void **state)
 	rig_run(3);
 	assert_int_equal(rig_value(l, COUNTER), SESSIONS + 2);
 	deaf(n, l);
-	while (raft_base(raft_shard_of(rig.node[l].r)->raft) <= 100) {
+	return sent_ns;
+}
+
+/* outrun: other clients take all sessions and fill the log, before a node that waits gives up. */
+static int64_t outrun(uint8_t l, uint64_t id)
+{
+	for (; raft_base(raft_shard_of(rig.node[l].r)->raft) <= first_index + 100; id += 4) {
 		for (uint32_t i = 0; i < 4 * SESSIONS; i++) {
 			rig.hand = 10 + i % SESSIONS;
 			rig_request(l, WIRE_INCR, COUNTER, id + i / SESSIONS, "1",
 				    (struct op_ts) { 0, 0 });
 		}
-		id += 4;
 		rig_run(2);
 	}
-	rig_run(3);
-	sum = rig_value(l, COUNTER);
+	rig_run(10);
+	rig.hand = 9;
+	return rig_value(l, COUNTER);
+}
+
+/*
+ * The node still waits for an update when a copy comes in which it is executed, and forgotten. Its
+ * client opens a session anew and asks again: that must not make the node sure that it is new.
+ */
+static void asked_again_after_a_copy(void **state)
+{
+	uint8_t l = leader(), n = (uint8_t)((l + 1) % 3);
+	uint64_t sent_ns = executed_unheard(l, n);
+	int64_t sum = outrun(l, 1);
+
+	(void)state;
 	rig_heal();
 	for (uint32_t ms = 0; session_find(&rig.node[n].r->sessions, rig.node[n].session[9]);
 	     ms++) {
@@ -197,9 +216,38 @@ static void asked_again_after_a_copy(void **state)
 	rig.node[n].session[9] = 0;
 	rig.client[9].id = 2;
 	rig.old_ns = sent_ns;
-	rig.hand = 9;
 	rig_request(n, WIRE_INCR, COUNTER, 2, "1", (struct op_ts) { 0, 0 });
 	rig_run(500);
+	assert_int_equal(rig_value(l, COUNTER), sum);
+	assert_int_equal(rig.result.status, STATUS_EVICTED);
+	rig_end();
+}
+
+/*
+ * As before, but the node drops its state for a copy of everything, since a tombstone was
+ * collected, and the log passes 2^32 meanwhile: an entry tells only the low half of how far its
+ * node was.
+ */
+static void waited_for_without_state(void **state)
+{
+	uint8_t l, n;
+	int64_t sum;
+
+	(void)state;
+	first_index = (1ull << 32) - 64;
+	l = leader();
+	n = (uint8_t)((l + 1) % 3);
+	rig.greedy = true;
+	executed_unheard(l, n);
+	rig.hand = 10;
+	rig_request(l, WIRE_PUT, RIG_COUNTERS, 1, "1", (struct op_ts) { 0, 0 });
+	rig_request(l, WIRE_DEL, RIG_COUNTERS, 2, NULL, (struct op_ts) { 0, 0 });
+	sum = outrun(l, 3);
+	first_index = 0;
+	rig.delay_max_us = 6000; /* the copy takes long enough for the node to try again */
+	rig_heal();
+	rig_run(600);
+	assert_int_equal(rig.node[n].resets, 1);
 	assert_int_equal(rig_value(l, COUNTER), sum);
 	assert_int_equal(rig.result.status, STATUS_EVICTED);
 	rig_end();
@@ -345,6 +393,7 @@ int main(void)
 		cmocka_unit_test(forgotten_during_a_copy),
 		cmocka_unit_test(remade_during_a_copy),
 		cmocka_unit_test(asked_again_after_a_copy),
+		cmocka_unit_test(waited_for_without_state),
 		cmocka_unit_test(many_programs),
 		cmocka_unit_test(forgotten_before_a_start),
 		cmocka_unit_test(doubt_outlives_its_place),
