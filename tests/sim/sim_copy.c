@@ -49,13 +49,16 @@ void sim_copy_take(struct sim *s, const struct script_event *e)
 	n->copy_disk = n->disks;
 }
 
-/* known: everybody else has heard of more than the copy holds, and can say so. */
+/*
+ * known: everybody else has heard of more than the copy holds, and can say so. One that had made up
+ * for a copy of its own, and died before its disk said so, is without a vote again.
+ */
 static bool known(const struct sim *s, uint8_t node)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		const struct membership *m = sim_node_service(s, n);
 
-		if (n != node && (!m || s->node[n].paused_ns > s->now_ns ||
+		if (n != node && (!m || s->node[n].paused_ns > s->now_ns || membership_forgot(m) ||
 				  m->life[node].life != s->node[node].life ||
 				  m->life[node].mark <= s->node[node].copy_mark))
 			return false;

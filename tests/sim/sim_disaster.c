@@ -77,6 +77,9 @@ static bool is_alone(const struct sim *s, uint8_t number)
  */
 static bool has_heard(const struct sim *s, uint8_t machine, uint64_t long_ns)
 {
+	/* An old disk believes no new one that speaks from the address of another number. */
+	if (s->node[machine].number != machine)
+		return false;
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		uint64_t ready_ns = max_u64(s->node[n].ready_ns, s->node[machine].ready_ns);
 		/* Where the others are a node looks up when it keeps house. */
@@ -345,11 +348,11 @@ static void morning(struct sim *s)
 /*
  * can_serve: by what the cluster last agreed on: a majority of the voters is there, with the disks
  * that it knows. With hermes one of them was a member to the end; with raft they need no witness,
- * who could only say that they lack something.
+ * who could only say that they lack something; and who is out of the view has no vote in a shard.
  */
 static bool can_serve(const struct sim *s, uint32_t to_the_end, bool *ret_writes)
 {
-	uint32_t voters = 0, here = 0, data = 0, members = 0;
+	uint32_t voters = 0, here = 0, data = 0, members = 0, seats = 0, seated = 0;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		uint8_t want = disaster.last.node[n].want;
@@ -361,12 +364,16 @@ static bool can_serve(const struct sim *s, uint32_t to_the_end, bool *ret_writes
 		here += there;
 		data += there && want == WANT_DATA;
 		members += there && has(disaster.last.members & to_the_end, n);
+		seats += votes && (want == WANT_WITNESS || has(disaster.last.members, n));
+		seated += there && want == WANT_DATA && has(disaster.last.members, n);
 	}
 	*ret_writes = data >= disaster.last.copies_min;
 	/* Whatever a node finds in its log has to be agreed on again before it is read. */
 	if (!*ret_writes || disaster.conf.voters_old != 0)
 		return false;
-	return sim_is_raft(s) ? data * 2 > voters : here * 2 > voters && members != 0;
+	if (sim_is_raft(s))
+		return data * 2 > voters && seated * 2 > seats;
+	return here * 2 > voters && members != 0;
 }
 
 /* is_recovered: all that are to go on together do. */
