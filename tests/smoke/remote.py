@@ -156,11 +156,13 @@ def ends(lab):
     def cut(_):
         with open(lab.path("ssh.pid")) as f:
             ssh = int(f.read())
-        os.kill(ssh, signal.SIGSTOP)  # or it would end, with its children, once the first one has
-        for line in subprocess.run(["ps", "-o", "pid=", "--ppid", str(ssh)], capture_output=True,
-                                   text=True, check=False).stdout.split():
-            os.kill(int(line), signal.SIGKILL)
-        os.kill(ssh, signal.SIGKILL)
+        parts = [ssh, *map(int, subprocess.run(["ps", "-o", "pid=", "--ppid", str(ssh)], text=True,
+                                               capture_output=True, check=False).stdout.split())]
+        # Both ways at once: or the far side sees its input end, and its last words get through.
+        for pid in parts:
+            os.kill(pid, signal.SIGSTOP)
+        for pid in parts[1:] + parts[:1]:
+            os.kill(pid, signal.SIGKILL)
 
     code, out, err = half(lab, "cut", cut)
     expect(code == 7 and b"CAIRN-0907" in err, f"a cut connection: {code} {err}")
