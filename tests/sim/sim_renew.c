@@ -60,6 +60,15 @@ static bool cannot_know(struct sim *s, uint32_t client, uint8_t node, uint16_t s
 	return false;
 }
 
+/*
+ * had_no_entry: without one a node cannot tell whether an update without a name was of this key.
+ * An answer leaves at the end of a round: an update that came behind it may have made one by then.
+ */
+static bool had_no_entry(const struct entry *e)
+{
+	return !e || !entry_exists(e) || e->state != HERMES_VALID;
+}
+
 /* clients_since: so many different ones may have been heard of since then. */
 static uint32_t clients_since(const struct sim *s, uint64_t ns)
 {
@@ -89,7 +98,7 @@ void sim_renew_evicted(struct sim *s, uint8_t node, uint32_t client, uint32_t ke
 		return;
 	/* Nobody knows whose an update of this key was; or this node got a copy meanwhile. */
 	if (r->counters.joins != 0 || session_may_be_stray(&r->sessions, e ? e->hash : 0, 0) ||
-	    ((!e || !entry_exists(e)) && r->sessions.stray_ns != 0))
+	    (had_no_entry(e) && r->sessions.stray_ns != 0))
 		return;
 	sim_violation(s,
 		      "S-KNOWN: node %u says EVICTED of an update of key %u that was first sent "
