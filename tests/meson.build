@@ -73,6 +73,7 @@ unit_tests = [
   {'name': 'raft_shard_session', 'deps': replication_dep, 'sources': files('unit/raft_shard_rig.c')},
   {'name': 'raft_shard_void', 'deps': replication_dep, 'sources': files('unit/raft_shard_rig.c')},
   {'name': 'raft_order', 'deps': replication_dep, 'sources': files('unit/raft_shard_rig.c')},
+  {'name': 'raft_throttle', 'deps': replication_dep, 'sources': files('unit/raft_shard_rig.c')},
   {'name': 'membership', 'deps': replication_dep, 'sources': files('unit/membership_rig.c')},
   {'name': 'membership_down', 'deps': replication_dep,
     'sources': files('unit/membership_rig.c')},

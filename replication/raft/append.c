@@ -315,6 +315,8 @@ static void raft_append_commit(struct raft *r)
 	quorum = crowded ? raft_append_everywhere(r, value) : raft_kth(r, value);
 	if (r->noop_index != 0 && quorum >= r->noop_index)
 		r->settled = true;
+	if (r->commit_max != 0)
+		quorum = min_u64(quorum, r->commit_max);
 	commit = raft_append_copied(r, value, quorum);
 	if (commit <= r->commit)
 		return;

@@ -628,6 +628,11 @@ void raft_set_copies(struct raft *r, uint8_t copies)
 	r->copies = copies;
 }
 
+void raft_set_commit_max(struct raft *r, uint64_t index)
+{
+	r->commit_max = index;
+}
+
 void raft_set_patience(struct raft *r, uint64_t pause_ns)
 {
 	r->patience_ns = min_u64(pause_ns, PATIENCE_TIMES * r->config.election_ns);

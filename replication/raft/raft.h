@@ -141,6 +141,9 @@ uint64_t raft_deadline_ns(const struct raft *r);
  */
 void raft_set_copies(struct raft *r, uint8_t copies);
 
+/* raft_set_commit_max: a leader commits nothing above this index by counting; 0: no limit. */
+void raft_set_commit_max(struct raft *r, uint64_t index);
+
 /*
  * raft_set_patience: nodes stand still for so long now and then: a follower waits so much longer
  * before it stands, and a leader before it gives up; at most three more election_ns. Leases and

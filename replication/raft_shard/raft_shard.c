@@ -132,6 +132,7 @@ static void look(struct replica *r)
 	if (leader == rs->leader)
 		return;
 	shard_placement_led(r);
+	shard_throttle_end(r);
 	rs->leader = leader;
 	rs->led_ns = r->now_ns;
 	rs->preferred_ns = 0;
@@ -365,7 +366,8 @@ static void on_tick(struct replica *r, struct actions *a)
 		raft_shard_step_raft(r, &ev, a);
 		return;
 	}
-	if (restored(r, a) || compact(r, a) || shard_placement_turn(r, a))
+	if (restored(r, a) || compact(r, a) || shard_placement_turn(r, a) ||
+	    shard_throttle_turn(r, a))
 		return;
 	rs->more = false;
 	shard_connectivity_look(r);
@@ -474,7 +476,7 @@ uint64_t raft_shard_deadline_ns(const struct replica *r)
 		if (n != r->config.node)
 			deadline = min_u64(deadline, r->peers[n].hello_ns);
 	if (raft_shard_leads(rs))
-		deadline = min_u64(deadline, rs->duty_ns);
+		deadline = min_u64(deadline, min_u64(rs->duty_ns, shard_throttle_deadline_ns(r)));
 	return min_u64(deadline, raft_deadline_ns(rs->raft));
 }
 

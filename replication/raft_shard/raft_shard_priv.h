@@ -4,8 +4,8 @@
  * Raft wants done), peer.c (frames of other nodes), placement.c (who takes part, who leads),
  * connectivity.c (who reaches whom), request.c (updates), pending.c (the table of requests),
  * read.c, apply.c (log entries and sessions), effects.c (what entries did), delete.c (deletes of
- * one version), snapshot_receive.c and snapshot_send.c (bulk copy to who lags behind the log), and
- * recover.c. Nobody else includes it, except tests that look inside.
+ * one version), snapshot_receive.c and snapshot_send.c (bulk copy to who lags behind the log),
+ * throttle.c (so that a copy ends) and recover.c. Only tests that look inside include it, too.
  */
 #ifndef CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_PRIV_H
 #define CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_PRIV_H
@@ -14,6 +14,7 @@
 #include "replication/core/replica_common.h"
 #include "replication/raft/raft.h"
 #include "replication/raft_shard/raft_shard.h"
+#include "replication/raft_shard/throttle.h"
 
 /* Versions are log indices, so nobody else ever writes the same one: one writer for all. */
 #define RAFT_SHARD_WRITER 1u /* writer_make(0, 1) */
@@ -254,6 +255,7 @@ struct raft_shard {
 
 	struct snapshot_receive receive;
 	struct snapshot_send send;
+	struct throttle throttle;
 	uint8_t packs[PACKS_MAX][PACK_BYTES];
 };
 

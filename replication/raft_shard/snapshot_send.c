@@ -178,6 +178,8 @@ void snapshot_send_on_fetch(struct replica *r, const struct event *ev, struct ac
 	    v->to_incarnation != ev->header->from_incarnation)
 		return;
 	v->until_ns = r->now_ns + snapshot_send_timeout_ns(r);
+	if (first)
+		shard_throttle_on_pass(r, v->to, fetch->ts.version);
 	if (sessions)
 		send_sessions(r, ev, first && r->floor > fetch->ts.version, a);
 	else

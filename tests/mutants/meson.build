@@ -72,6 +72,7 @@ foreach name, sources : {
     'raft_old_copy': files('../unit/raft_rig.c'),
     'raft_lease': files('../unit/raft_rig.c'),
     'raft_order': files('../unit/raft_shard_rig.c'),
+    'raft_throttle': files('../unit/raft_shard_rig.c'),
     'raft_witness': files('../unit/raft_rig.c'),
     'membership': files('../unit/membership_rig.c'),
     'membership_down': files('../unit/membership_rig.c'),

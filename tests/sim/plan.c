@@ -250,6 +250,8 @@ const char *const plan_profiles[PROFILE_COUNT][2] = {
 	[PROFILE_CONFIRMED] = { "confirmed",
 				"confirmed reads and clocks that keep no bound; both engines" },
 	[PROFILE_FULL] = { "full", "everything, with logs that what counts fills; both engines" },
+	[PROFILE_BUSY] = { "busy",
+			   "a node returns while clients write all they can; both engines" },
 	[PROFILE_PRODUCTION] = { "production", "production timers, no faults, the view service" },
 	[PROFILE_PRODUCTION_RAFT] = { "production-raft", "the same with the raft engine" },
 	[PROFILE_PRODUCTION_CONFIRMED] = { "production-confirmed",
@@ -273,6 +275,17 @@ static void no_disk(struct plan *p)
 {
 	p->disk_error.every_ns = p->lost_write.every_ns = p->misdirect.every_ns = 0;
 	p->rot.every_ns = 0;
+}
+
+void plan_no_faults(struct plan *p)
+{
+	struct plan_service *v = &p->service;
+
+	no_net(p);
+	no_processes(p);
+	no_disk(p);
+	p->clock.every_ns = p->change_ns = 0;
+	v->command.every_ns = v->flap.every_ns = v->slow_node.every_ns = v->old_copy.every_ns = 0;
 }
 
 static void restrict_to(struct plan *p, struct rng *r, enum plan_profile profile,
@@ -540,6 +553,10 @@ void plan_draw(struct plan *p, uint64_t seed, uint32_t nodes, enum plan_profile 
 	bool full =
 		profile == PROFILE_FULL || (profile == PROFILE_DEFAULT && rng_chance(&rng, 125000));
 
+	if (profile == PROFILE_BUSY) {
+		plan_busy(p, seed, nodes);
+		return;
+	}
 	if (full && nodes == 0 && rng_chance(&rng, 450000))
 		nodes = 1; /* its log has more to do than each of several */
 	draw(p, seed, nodes, profile == PROFILE_FULL ? PROFILE_DEFAULT : profile);
@@ -698,6 +715,7 @@ static const struct field fields[] = {
 	FIELD(timeout_ns),
 	FIELD(retransmit_ns),
 	FIELD(safety_ns),
+	FIELD(return_ns),
 	FIELD(scan_ns),
 	FIELD(failover_ns),
 	FIELD(any_ppm),

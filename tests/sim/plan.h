@@ -112,6 +112,7 @@ struct plan {
 	uint32_t hasty_ppm;   /* operations whose client gives up after about hasty_ns */
 	uint64_t hasty_ns;
 	uint64_t scan_ns;   /* between two scans of client 0; 0: it does none */
+	uint64_t return_ns; /* one crash, after which the node must be back within this; 0: any */
 	uint64_t safety_ns; /* the faulty phase ends here at the latest */
 };
 
@@ -129,6 +130,7 @@ enum plan_profile {
 	PROFILE_RAFT,
 	PROFILE_CONFIRMED,
 	PROFILE_FULL,
+	PROFILE_BUSY,
 	PROFILE_PRODUCTION,
 	PROFILE_PRODUCTION_RAFT,
 	PROFILE_PRODUCTION_CONFIRMED,
@@ -145,6 +147,12 @@ void plan_draw(struct plan *plan, uint64_t seed, uint32_t nodes, enum plan_profi
  * hold and beyond; and that costs no more, since the load does less.
  */
 void plan_fill(struct plan *plan, uint64_t seed);
+
+/* plan_busy: of a seed in which a node is away, and returns while clients write all they can. */
+void plan_busy(struct plan *plan, uint64_t seed, uint32_t nodes);
+
+/* plan_no_faults: takes all of them out of a plan with the view service. */
+void plan_no_faults(struct plan *plan);
 
 /* plan_disaster: of a seed that is about its end (sim_disaster.h). */
 void plan_disaster(struct plan *plan, uint64_t seed, uint32_t nodes);

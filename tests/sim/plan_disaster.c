@@ -28,12 +28,6 @@ void plan_disaster(struct plan *p, uint64_t seed, uint32_t nodes)
 	v->old_copy.every_ns = 0;
 	if (v->founders > 2 && v->witness == 0 && rng_chance(r, 250000))
 		v->witness = (uint8_t)rng_range(r, 1, v->founders);
-	if (rng_chance(r, 200000))
-		return;
-	p->net = (struct sim_net_faults) { .delay_min_ns = p->net.delay_min_ns,
-					   .delay_jitter_ns = p->net.delay_jitter_ns };
-	p->crash.every_ns = p->partition.every_ns = p->pause.every_ns = p->slow.every_ns = 0;
-	p->clog.every_ns = p->replay.every_ns = p->clock.every_ns = p->disk_error.every_ns = 0;
-	p->lost_write.every_ns = p->misdirect.every_ns = p->rot.every_ns = p->change_ns = 0;
-	v->command.every_ns = v->flap.every_ns = v->slow_node.every_ns = 0;
+	if (!rng_chance(r, 200000))
+		plan_no_faults(p);
 }

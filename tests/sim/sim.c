@@ -132,7 +132,7 @@ static void reset(struct sim *s, uint64_t seed, uint32_t nodes)
 	memset(s->renewed_ns, 0, sizeof(s->renewed_ns));
 	s->renewals = 0;
 	s->ballast_ops = s->ballast_refused = 0;
-	s->violated = s->abandoned = s->is_disaster = false;
+	s->violated = s->returned = s->abandoned = s->is_disaster = false;
 	s->disasters = (struct sim_disasters) { 0 };
 	s->violation[0] = '\0';
 	if (s->follow)
@@ -222,6 +222,8 @@ static bool phase_over(const struct sim *s)
 {
 	switch (s->phase) {
 	case PHASE_FAULTS:
+		if (s->plan.return_ns != 0)
+			return s->returned || (s->crashes == 0 && s->now_ns >= s->plan.safety_ns);
 		if (s->plan.ballast != 0 && s->now_ns < s->plan.safety_ns && !sim_ballast_over(s))
 			return false;
 		if (s->follow)
@@ -382,6 +384,7 @@ static void run(struct sim *s)
 		if (s->events >= s->verify_at && !s->abandoned) {
 			s->verify_at = s->events + VERIFY_EVENTS;
 			sim_verify_step(s);
+			sim_return_look(s);
 		}
 		while (phase_over(s))
 			next_phase(s);

@@ -194,6 +194,9 @@ void sim_renew_note(struct sim *s, uint32_t lives[NODES_MAX]);
 void sim_renew_evicted(struct sim *s, uint8_t node, uint32_t client, uint32_t key,
 		       uint64_t first_ns, uint32_t life);
 
+/* sim_return.c: now and then, in seeds whose plan has a return_ns. */
+void sim_return_look(struct sim *s);
+
 /* What client 0 lists (sim_scan.c). Bitmaps are of keys. */
 #define SIM_SCAN_TAG (1ull << 32) /* no operation of the load has it */
 
@@ -301,6 +304,7 @@ struct sim {
 	struct sim_watch *watch;
 	uint64_t verify_turn, verify_at; /* events */
 
+	bool returned;	  /* the node that was away is back (sim_return.c) */
 	bool abandoned;	  /* every copy was destroyed: ends early */
 	bool is_disaster; /* nothing else is judged any more */
 	struct sim_disasters disasters;

@@ -177,6 +177,9 @@ static uint8_t draw_server(struct sim *s)
 {
 	uint8_t node = (uint8_t)rng_below(&s->ballast->rng, s->plan.nodes);
 
+	/* Who waits for the node that is to return would write less, and make it easy. */
+	if (s->plan.return_ns != 0 && (!s->node[node].up || s->node[node].incarnation > 1))
+		return (uint8_t)((node + 1) % s->plan.nodes);
 	return sim_view_holds(s, node) ? node : (uint8_t)((node + 1) % s->plan.nodes);
 }
 

@@ -737,7 +737,7 @@ void sim_fault_turn(struct sim *s)
 		if (s->fault_ns[f] > s->now_ns)
 			continue;
 		s->fault_ns[f] = draw(s, f);
-		if (s->fault_ns[f] == SIM_NEVER)
+		if (s->fault_ns[f] == SIM_NEVER && s->plan.return_ns == 0)
 			s->fault_ns[f] = next_after(s, plan_of(s, f));
 	}
 	if (s->change_ns <= s->now_ns && !s->violated)

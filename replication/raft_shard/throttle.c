@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A node that copies needs the log from the start of its pass on, and memory holds only so much of
+ * it. When clients write more than that meanwhile, another pass fetches what they have changed.
+ * Mostly each pass is shorter than the one before. If not, the node would never return, and the
+ * next death would stop the shard: so the leader halves the rate at which it commits, pass by pass,
+ * as hypervisors do to move a busy machine. Updates wait in the log, in order; none is refused.
+ *
+ * A node that is sick must not hold the others up for good. So the rate has a floor, the leader
+ * gives up if even that is too much, and it leaves clients alone for most of the time.
+ */
+#include "replication/raft_shard/raft_shard_priv.h"
+
+#define FLOOR_ELECTIONS 50u /* at the lowest rate no update in the log waits longer */
+#define PATIENCE_TIMES	4u  /* a pass may take so many times as long as the one before */
+#define REST_TIMES	4u  /* no throttle for so many times as long as the last one lasted */
+
+static uint64_t gap_max_ns(const struct replica *r)
+{
+	return FLOOR_ELECTIONS * r->config.raft.election_ns / raft_shard_open_max(&r->config);
+}
+
+void shard_throttle_end(struct replica *r)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	struct throttle *t = &rs->throttle;
+
+	if (t->gap_ns != 0)
+		t->rest_ns = r->now_ns + REST_TIMES * (r->now_ns - t->since_ns);
+	*t = (struct throttle) { .rest_ns = t->rest_ns };
+	raft_set_commit_max(rs->raft, 0);
+}
+
+/* slow_down: to half of what clients have got done in the last pass. */
+static void slow_down(struct replica *r, uint64_t entries, uint64_t took_ns)
+{
+	struct throttle *t = &raft_shard_of(r)->throttle;
+
+	if (r->now_ns < t->rest_ns)
+		return;
+	if (t->gap_ns == gap_max_ns(r)) {
+		shard_throttle_end(r);
+		return;
+	}
+	if (t->gap_ns == 0)
+		t->since_ns = r->now_ns;
+	t->gap_ns = min_u64(2 * max_u64(t->gap_ns, took_ns / entries + 1), gap_max_ns(r));
+}
+
+/* passed: the node has finished a pass, and needs another one. */
+static void passed(struct replica *r)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	struct throttle *t = &rs->throttle;
+	uint64_t entries = rs->applied - t->start, took_ns = r->now_ns - t->start_ns;
+
+	if (t->entries != 0 && entries > t->entries / 4 * 3)
+		slow_down(r, entries, took_ns);
+	t->entries = entries;
+	t->until_ns = r->now_ns + PATIENCE_TIMES * took_ns + snapshot_send_timeout_ns(r);
+}
+
+void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t has)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	struct throttle *t = &rs->throttle;
+
+	if (node != t->node)
+		shard_throttle_end(r);
+	/* A pass that was broken off does not count: fewer updates do not mend a bad link. */
+	if (t->start != 0 && has >= t->start)
+		passed(r);
+	t->node = node;
+	t->start = rs->applied;
+	t->start_ns = r->now_ns;
+}
+
+/* is_over: the node has caught up, has fallen silent, or does not get to the end of its pass. */
+static bool is_over(const struct replica *r)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+	const struct throttle *t = &rs->throttle;
+
+	return raft_match(rs->raft, t->node) >= raft_commit(rs->raft) ||
+	       r->now_ns >= rs->send.until_ns || (t->gap_ns != 0 && r->now_ns >= t->until_ns);
+}
+
+bool shard_throttle_turn(struct replica *r, struct actions *a)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	struct throttle *t = &rs->throttle;
+	struct raft_event ev = { .kind = RAFT_EVENT_TICK };
+	uint64_t entries;
+
+	if (t->start != 0 && is_over(r))
+		shard_throttle_end(r);
+	if (t->gap_ns == 0 || r->now_ns < t->due_ns)
+		return false;
+	entries = max_u64(r->config.raft.heartbeat_ns / t->gap_ns, 1);
+	t->due_ns = r->now_ns + entries * t->gap_ns;
+	raft_set_commit_max(rs->raft, raft_commit(rs->raft) + entries);
+	raft_shard_step_raft(r, &ev, a);
+	return true;
+}
+
+uint64_t shard_throttle_deadline_ns(const struct replica *r)
+{
+	const struct throttle *t = &raft_shard_of(r)->throttle;
+
+	return t->gap_ns != 0 ? t->due_ns : UINT64_MAX;
+}

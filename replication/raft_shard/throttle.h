@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* throttle.h: a leader commits more slowly while a node could not finish its copy otherwise. */
+#ifndef CAIRN_REPLICATION_RAFT_SHARD_THROTTLE_H
+#define CAIRN_REPLICATION_RAFT_SHARD_THROTTLE_H
+
+#include "replication/core/replica_common.h"
+
+/* throttle: the passes of the node that copies from this leader, and what clients pay for them. */
+struct throttle {
+	uint8_t node;
+	uint64_t start, start_ns;    /* of its pass; start 0: nobody copies */
+	uint64_t entries;	     /* applied during the pass before; 0: there was none */
+	uint64_t gap_ns;	     /* from one commit to the next, on average; 0: no throttle */
+	uint64_t due_ns;	     /* when more may be committed */
+	uint64_t since_ns, until_ns; /* of the throttle, unless another pass ends */
+	uint64_t rest_ns;	     /* no throttle before */
+};
+
+/* shard_throttle_on_pass: the node begins one, and says that it has applied up to `has`. */
+void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t has);
+/* shard_throttle_turn: with every tick; true: it took a step of raft. */
+bool shard_throttle_turn(struct replica *r, struct actions *a);
+uint64_t shard_throttle_deadline_ns(const struct replica *r);
+/* shard_throttle_end: commits are free again, and the passes so far forgotten. */
+void shard_throttle_end(struct replica *r);
+
+#endif

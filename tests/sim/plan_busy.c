@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Seeds in which clients write all they can, often more than a node can copy. The only fault: one
+ * node is away for a while.
+ */
+#include "tests/sim/plan.h"
+
+#define SECOND_NS	 1000000000ull
+#define COPY_BYTES_PER_S (8u << 20) /* the slowest */
+
+/* A node is back after so many election times, and so many copies of everything. */
+#define RETURN_ELECTIONS 200u
+#define RETURN_COPIES	 15u
+
+void plan_busy(struct plan *p, uint64_t seed, uint32_t nodes)
+{
+	struct rng rng = rng_make(seed, 17), *r = &rng;
+	struct plan_service *v = &p->service;
+
+	if (nodes == 0)
+		nodes = (uint32_t)RNG_PICK(r, 3, 3, 3, 5);
+	plan_draw(p, seed, nodes, rng_chance(r, 750000) ? PROFILE_RAFT : PROFILE_SERVICE);
+	plan_no_faults(p);
+	p->crash = (struct plan_fault) { 2 * v->election_ns, 10 * v->election_ns };
+	p->crash_all_ppm = p->crash_again_ppm = p->crash_step_ppm = 0;
+	v->founders = p->nodes;
+	v->witness = 0;
+	v->move_ppm = 0;
+	v->entries_max = (uint32_t)RNG_PICK(r, 256, 256, 1024);
+	p->shards = p->workers = p->worker.worker_count = 1;
+	p->safety_ns = 100 * v->election_ns;
+
+	/* The other load only looks on. */
+	p->ops = 1000;
+	p->large_ppm = 0;
+	p->think_ns = p->safety_ns * p->clients * p->slots / p->ops;
+
+	p->ballast = p->ballast_busy = (uint32_t)RNG_PICK(r, 300, 1000);
+	p->ballast_again = p->ballast_burst = UINT32_MAX;
+	p->ballast_slots = (uint32_t)RNG_PICK(r, 1, 4, 8);
+	p->segment_bytes = 1 << 20;
+	p->log_bytes = 32 << 20;
+	p->worker.store.keys_max = 1 << 15;
+	p->worker.store.blob_bytes = 32 << 20;
+	p->worker.ops_max = 256;
+	p->worker.held_max = 1024;
+	p->worker.sessions_max = 32;
+	p->worker.join_places = 0;
+	p->worker.join_bytes_per_s = RNG_PICK(r, 0, 1, 4) * COPY_BYTES_PER_S;
+	p->return_ns = RETURN_ELECTIONS * v->election_ns +
+		       RETURN_COPIES * SECOND_NS * p->ballast * VALUE_BYTES_MAX / COPY_BYTES_PER_S;
+}

@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Clients write more during one pass of a copy than the leader's log holds. The node must return
+ * all the same; and clients must not pay for one that never will.
+ */
+#include "tests/unit/raft_shard_rig.h"
+
+#define CLIENTS 60u
+#define STEP_MS 5u
+#define DISK_US 3000u
+
+/* Bytes a second of the copy: a pass takes a fifth of a second, or eight. */
+#define SLOW	 150000u
+#define HOPELESS 4000u
+
+static uint64_t copy_bytes_per_s;
+static uint8_t away;
+
+static void slow_copy(struct replica_config *c)
+{
+	c->raft.entries_max = 1024;
+	c->raft.bytes_max = 1u << 20;
+	c->sessions_max = 128;
+	c->ops_max = 256;
+	c->join_streams = FETCH_STREAMS_MAX;
+	c->join_bytes_per_s = copy_bytes_per_s;
+}
+
+static const struct raft_shard *shard_of(int node)
+{
+	assert_true(node >= 0);
+	return raft_shard_of(rig.node[node].r);
+}
+
+static uint64_t committed(void)
+{
+	return raft_commit(shard_of(rig_leader())->raft);
+}
+
+static bool is_throttled(void)
+{
+	return shard_of(rig_leader())->throttle.gap_ns != 0;
+}
+
+static bool is_back(void)
+{
+	return !replica_copying(rig.node[away].r) &&
+	       shard_of(away)->applied + CLIENTS >= committed();
+}
+
+/* updates: committed in so many milliseconds. */
+static uint64_t updates(uint64_t ms)
+{
+	uint64_t from = committed();
+
+	rig_run(ms);
+	return committed() - from;
+}
+
+static void run_until(bool (*is_so)(void), uint32_t ms_max)
+{
+	for (uint32_t ms = 0; !is_so(); ms += STEP_MS) {
+		assert_true(ms < ms_max);
+		rig_run(STEP_MS);
+	}
+}
+
+/* begin: a node has been away and starts. Returns the updates of 100 ms without it. */
+static uint64_t begin(uint64_t bytes_per_s)
+{
+	uint64_t usual;
+
+	copy_bytes_per_s = bytes_per_s;
+	rig_adjust = slow_copy;
+	rig_begin(3, 5, 0);
+	rig.clients = CLIENTS;
+	rig.in_order = true;
+	rig.disk_us = DISK_US;
+	rig_run(500);
+	away = (uint8_t)((rig_leader() + 1) % 3);
+	rig_crash(away);
+	rig.asked &= (uint8_t) ~(1u << away);
+	rig_run(300);
+	usual = updates(100);
+	rig_start(away, 0);
+	return usual;
+}
+
+static void end(void)
+{
+	rig_finish();
+	rig_end();
+	rig_adjust = NULL;
+}
+
+static uint64_t not_done(void)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t i = 0; i < CLIENTS; i++)
+		sum += rig.client[i].unknown + rig.client[i].refused + rig.client[i].evicted;
+	return sum;
+}
+
+static void returns_though_clients_outrun_it(void **state)
+{
+	uint64_t usual = begin(SLOW), before = not_done();
+
+	(void)state;
+	run_until(is_throttled, 2000);
+	run_until(is_back, 3000);
+	assert_int_equal(not_done(), before);
+	rig_run(2 * STEP_MS);
+	assert_true(updates(100) > usual * 3 / 4);
+	end();
+}
+
+static void ends_when_the_node_dies(void **state)
+{
+	uint64_t usual = begin(SLOW);
+
+	(void)state;
+	run_until(is_throttled, 2000);
+	rig_crash(away);
+	rig_run(snapshot_send_timeout_ns(&shard_of(rig_leader())->common) / RIG_MS + 2 * STEP_MS);
+	assert_true(updates(100) > usual * 3 / 4);
+	end();
+}
+
+/* It asks and asks, and no answer reaches it. */
+static void ends_when_the_copy_stands_still(void **state)
+{
+	uint64_t usual = begin(SLOW);
+
+	(void)state;
+	run_until(is_throttled, 2000);
+	rig.cut[rig_leader()] = (uint8_t)(1u << away);
+	rig_run(4000);
+	assert_true(updates(100) > usual * 3 / 4);
+	rig_heal();
+	end();
+}
+
+/* Not even at the lowest rate does the log last for one pass. */
+static void gives_up_on_a_hopeless_node(void **state)
+{
+	uint64_t usual = begin(HOPELESS), throttled_ms = 0;
+	const struct replica *leader = &shard_of(rig_leader())->common;
+	uint64_t least = raft_shard_open_max(&leader->config);
+
+	(void)state;
+	run_until(is_throttled, 60000);
+	for (; is_throttled(); throttled_ms += 2000) {
+		assert_true(updates(2000) >= least * 9 / 10);
+		assert_true(throttled_ms < 200000);
+	}
+	assert_false(is_back());
+	/* Two more passes, after which it would begin again. */
+	assert_true(updates(20000) > 200 * usual * 3 / 4);
+	rig_crash(away);
+	copy_bytes_per_s = 0;
+	end();
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(returns_though_clients_outrun_it),
+		cmocka_unit_test(ends_when_the_node_dies),
+		cmocka_unit_test(ends_when_the_copy_stands_still),
+		cmocka_unit_test(gives_up_on_a_hopeless_node),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
