@@ -220,6 +220,8 @@ if not meson.is_cross_build()
       '../mgmt/dataplane/node_open.c', '../mgmt/dataplane/node_workers.c', '../perf/one_node.c')}
   unit_tests += {'name': 'sleeper', 'deps': [dataplane_links_dep, blockdev_file_dep]}
 endif
+# These begin first: at the end each would leave the other cores idle.
+unit_tests_slow = ['membership_rival', 'worker_ring', 'client_lives']
 foreach t : unit_tests
   source = 'unit' / 'test_' + t['name'] + '.c'
   if not fs.is_file(source)
@@ -229,7 +231,8 @@ foreach t : unit_tests
     [source] + [t.get('sources', [])], link_with: unit_must,
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"',
     dependencies: [t['deps'], cmocka_dep], include_directories: root)
-  test(t['name'], exe, suite: 'unit', timeout: t.get('timeout', 60))
+  test(t['name'], exe, suite: 'unit', timeout: t.get('timeout', 60),
+    priority: t['name'] in unit_tests_slow ? 1 : 0)
 endforeach
 
 foreach folder : ['raft', 'replay', 'model', 'fuzz', 'smoke', 'guests', 'image', 'cluster', 'upgrade']
