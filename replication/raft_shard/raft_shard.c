@@ -312,7 +312,7 @@ static uint64_t compact_to(const struct replica *r)
 	if (!tight)
 		most = min_u64(most, snapshot_send_holds(r));
 	if (!tight && raft_shard_leads(rs))
-		most = min_u64(most, slowest(r));
+		most = min_u64(most, min_u64(slowest(r), shard_throttle_holds(r)));
 	to = max_u64(to, min_u64(most, last - min_u64(last, entries / 4)));
 	while (to < most && (last - to > entries / 4 || live_bytes(rs, to) > bytes / 4))
 		to++;

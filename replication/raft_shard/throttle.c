@@ -4,20 +4,25 @@
  * it. When clients write more than that meanwhile, another pass fetches what they have changed.
  * Mostly each pass is shorter than the one before. If not, the node would never return, and the
  * next death would stop the shard: so the leader halves the rate at which it commits, pass by pass,
- * as hypervisors do to move a busy machine. Updates wait in the log, in order; none is refused.
+ * as hypervisors do to move a busy machine. Updates wait in the log meanwhile.
  *
  * A node that is sick must not hold the others up for good. So the rate has a floor, the leader
  * gives up if even that is too much, and it leaves clients alone for most of the time.
  */
 #include "replication/raft_shard/raft_shard_priv.h"
 
-#define FLOOR_ELECTIONS 50u /* at the lowest rate no update in the log waits longer */
-#define PATIENCE_TIMES	4u  /* a pass may take so many times as long as the one before */
-#define REST_TIMES	4u  /* no throttle for so many times as long as the last one lasted */
+/* At the lowest rate no update waits longer in the log than either: clients give up soon. */
+#define WAIT_ELECTIONS 50u
+#define WAIT_MAX_NS    1000000000ull
+
+#define PATIENCE_TIMES 4u /* a pass may take so many times as long as the one before */
+#define REST_TIMES     4u /* no throttle for so many times as long as the last one lasted */
 
 static uint64_t gap_max_ns(const struct replica *r)
 {
-	return FLOOR_ELECTIONS * r->config.raft.election_ns / raft_shard_open_max(&r->config);
+	uint64_t wait_ns = min_u64(WAIT_ELECTIONS * r->config.raft.election_ns, WAIT_MAX_NS);
+
+	return wait_ns / raft_shard_open_max(&r->config);
 }
 
 void shard_throttle_end(struct replica *r)
@@ -38,7 +43,7 @@ static void slow_down(struct replica *r, uint64_t entries, uint64_t took_ns)
 
 	if (r->now_ns < t->rest_ns)
 		return;
-	if (t->gap_ns == gap_max_ns(r)) {
+	if (t->gap_ns == gap_max_ns(r) && entries >= t->entries) {
 		shard_throttle_end(r);
 		return;
 	}
@@ -75,14 +80,26 @@ void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t has)
 	t->start_ns = r->now_ns;
 }
 
+uint64_t shard_throttle_holds(const struct replica *r)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+	uint64_t match = raft_match(rs->raft, rs->throttle.node);
+
+	return rs->throttle.start != 0 && match >= raft_base(rs->raft) ? match : UINT64_MAX;
+}
+
 /* is_over: the node has caught up, has fallen silent, or does not get to the end of its pass. */
 static bool is_over(const struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 	const struct throttle *t = &rs->throttle;
+	bool follows =
+		shard_throttle_holds(r) != UINT64_MAX && peer_is_heard(r, &r->peers[t->node]);
 
+	if (t->gap_ns != 0 && r->now_ns >= t->until_ns)
+		return true;
 	return raft_match(rs->raft, t->node) >= raft_commit(rs->raft) ||
-	       r->now_ns >= rs->send.until_ns || (t->gap_ns != 0 && r->now_ns >= t->until_ns);
+	       (!follows && r->now_ns >= rs->send.until_ns);
 }
 
 bool shard_throttle_turn(struct replica *r, struct actions *a)

@@ -21,6 +21,8 @@ void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t has);
 /* shard_throttle_turn: with every tick; true: it took a step of raft. */
 bool shard_throttle_turn(struct replica *r, struct actions *a);
 uint64_t shard_throttle_deadline_ns(const struct replica *r);
+/* shard_throttle_holds: the node has copied, and needs the log above this; UINT64_MAX: none. */
+uint64_t shard_throttle_holds(const struct replica *r);
 /* shard_throttle_end: commits are free again, and the passes so far forgotten. */
 void shard_throttle_end(struct replica *r);
 
