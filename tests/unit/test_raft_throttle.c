@@ -127,17 +127,17 @@ static void ends_when_the_node_dies(void **state)
 	end();
 }
 
-/* It asks and asks, and no answer reaches it. */
+/* It says that it is still there, and fetches nothing. */
 static void ends_when_the_copy_stands_still(void **state)
 {
 	uint64_t usual = begin(SLOW);
 
 	(void)state;
 	run_until(is_throttled, 2000);
-	rig.cut[rig_leader()] = (uint8_t)(1u << away);
+	rig.node[away].r->config.join_bytes_per_s = 1;
 	rig_run(4000);
 	assert_true(updates(100) > usual * 3 / 4);
-	rig_heal();
+	rig_crash(away);
 	end();
 }
 
@@ -155,8 +155,9 @@ static void gives_up_on_a_hopeless_node(void **state)
 		assert_true(throttled_ms < 200000);
 	}
 	assert_false(is_back());
-	/* Two more passes, after which it would begin again. */
-	assert_true(updates(20000) > 200 * usual * 3 / 4);
+	/* Four more passes: after two it would begin again. */
+	for (uint32_t i = 0; i < 32; i++)
+		assert_true(updates(1000) > 10 * usual * 3 / 4);
 	rig_crash(away);
 	copy_bytes_per_s = 0;
 	end();
