@@ -108,11 +108,13 @@ static void comes_back_under_load(void **state)
 	rig_run(1500);
 	rig_start(away, 0);
 	rs = raft_shard_of(rig.node[away].r);
-	do
+	do {
 		rig_run(5);
-	while ((rs->restore != 0 || rs->receive.active ||
-		rs->applied + CLIENTS < raft_commit(raft_of((uint8_t)rig_leader()))) &&
-	       ms++ < 200);
+		/* A throttle would bring it back, too, but at the clients' cost. */
+		assert_int_equal(raft_shard_of(rig.node[rig_leader()].r)->throttle.gap_ns, 0);
+	} while ((rs->restore != 0 || rs->receive.active ||
+		  rs->applied + CLIENTS < raft_commit(raft_of((uint8_t)rig_leader()))) &&
+		 ms++ < 200);
 	assert_true(ms < 200);
 	assert_in_range(replica_counters(rig.node[away].r)->joins, 1, 3);
 	rig_finish();
