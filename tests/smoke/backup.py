@@ -42,7 +42,8 @@ def under_load(lab):
                      stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     until(lambda: os.path.exists(acked) and os.path.getsize(acked) > 1000000, 60, "a start")
     with open(acked) as f:
-        before = [line.rpartition("\t")[0] for line in f if line.endswith("\n")]
+        # At once: the file grows, and line by line the rest of a cut line would pass for one.
+        before = [line.rpartition("\t")[0] for line in f.read().split("\n")[:-1]]
     child = lab.spawn("backup", lab.path("full"), "--rate", "2MiB")
     until(lambda: os.path.exists(lab.path("full.partial")), 30, "it has begun")
     lab.ctl("lab", "kill", 1, code=0)
