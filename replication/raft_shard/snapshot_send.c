@@ -77,6 +77,21 @@ void snapshot_send_keep(struct raft_shard *rs, uint32_t slot)
 }
 
 /*
+ * has_to_wait: another node copies, or has its copy and needs the throttle to catch up with the
+ * log. One that has had its throttle may go on for ever, so it gives way to one that has not.
+ */
+static bool has_to_wait(const struct replica *r, uint8_t node)
+{
+	const struct snapshot_send *v = &raft_shard_of(r)->send;
+
+	if (shard_throttle_is_for_other(r, node))
+		return true;
+	if (!v->active || v->to == node)
+		return false;
+	return !shard_throttle_rests(r, v->to) || shard_throttle_rests(r, node);
+}
+
+/*
  * admit: a node begins a pass; one at a time. The leader need not have committed anything in its
  * term yet: it may need this very node for that.
  */
@@ -86,7 +101,7 @@ static bool admit(struct replica *r, const struct wire_header *h, uint32_t chunk
 	struct snapshot_send *v = &rs->send;
 	bool same = v->active && v->to == h->from && v->to_incarnation == h->from_incarnation;
 
-	if (!raft_shard_leads(rs) || (v->active && v->to != h->from))
+	if (!raft_shard_leads(rs) || has_to_wait(r, h->from))
 		return false;
 	if (same && chunk <= v->chunk)
 		return false;

@@ -7,7 +7,8 @@
  * as hypervisors do to move a busy machine. Updates wait in the log meanwhile.
  *
  * A node that is sick must not hold the others up for good. So the rate has a floor, the leader
- * gives up if even that is too much, and it leaves clients alone for most of the time.
+ * gives up if even that is too much, and it leaves clients alone for most of the time. That rest is
+ * counted by node: one that has waited for its turn must not pay for the one before it.
  */
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -31,9 +32,14 @@ void shard_throttle_end(struct replica *r)
 	struct throttle *t = &rs->throttle;
 
 	if (t->gap_ns != 0)
-		t->rest_ns = r->now_ns + REST_TIMES * (r->now_ns - t->since_ns);
-	*t = (struct throttle) { .rest_ns = t->rest_ns };
+		t->rest_ns[t->node] = r->now_ns + REST_TIMES * (r->now_ns - t->since_ns);
+	t->start = t->entries = t->gap_ns = t->due_ns = 0;
 	raft_set_commit_max(rs->raft, 0);
+}
+
+bool shard_throttle_rests(const struct replica *r, uint8_t node)
+{
+	return r->now_ns < raft_shard_of(r)->throttle.rest_ns[node];
 }
 
 /* slow_down: to half of what clients have got done in the last pass. */
@@ -41,7 +47,7 @@ static void slow_down(struct replica *r, uint64_t entries, uint64_t took_ns)
 {
 	struct throttle *t = &raft_shard_of(r)->throttle;
 
-	if (r->now_ns < t->rest_ns)
+	if (shard_throttle_rests(r, t->node))
 		return;
 	if (t->gap_ns == gap_max_ns(r) && entries >= t->entries) {
 		shard_throttle_end(r);
@@ -78,6 +84,13 @@ void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t has)
 	t->node = node;
 	t->start = rs->applied;
 	t->start_ns = r->now_ns;
+}
+
+bool shard_throttle_is_for_other(const struct replica *r, uint8_t node)
+{
+	const struct throttle *t = &raft_shard_of(r)->throttle;
+
+	return t->gap_ns != 0 && t->node != node;
 }
 
 uint64_t shard_throttle_holds(const struct replica *r)

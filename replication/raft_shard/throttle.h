@@ -13,11 +13,15 @@ struct throttle {
 	uint64_t gap_ns;	     /* from one commit to the next, on average; 0: no throttle */
 	uint64_t due_ns;	     /* when more may be committed */
 	uint64_t since_ns, until_ns; /* of the throttle, unless another pass ends */
-	uint64_t rest_ns;	     /* no throttle before */
+	uint64_t rest_ns[NODES_MAX]; /* no throttle for that node before */
 };
 
 /* shard_throttle_on_pass: the node begins one, and says that it has applied up to `has`. */
 void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t has);
+/* shard_throttle_is_for_other: clients pay for another node than this one, which has to wait. */
+bool shard_throttle_is_for_other(const struct replica *r, uint8_t node);
+/* shard_throttle_rests: this node has had its throttle, and gets none for now. */
+bool shard_throttle_rests(const struct replica *r, uint8_t node);
 /* shard_throttle_turn: with every tick; true: it took a step of raft. */
 bool shard_throttle_turn(struct replica *r, struct actions *a);
 uint64_t shard_throttle_deadline_ns(const struct replica *r);

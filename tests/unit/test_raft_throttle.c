@@ -65,21 +65,34 @@ static void run_until(bool (*is_so)(void), uint32_t ms_max)
 	}
 }
 
+static void begin_with(uint8_t nodes, uint64_t bytes_per_s)
+{
+	copy_bytes_per_s = bytes_per_s;
+	rig_adjust = slow_copy;
+	rig_begin(nodes, 5, 0);
+	rig.clients = CLIENTS;
+	rig.in_order = true;
+	rig.disk_us = DISK_US;
+	rig_run(500);
+}
+
+/* take_away: the node so many places behind the leader. */
+static uint8_t take_away(int places, int nodes)
+{
+	uint8_t node = (uint8_t)((rig_leader() + places) % nodes);
+
+	rig_crash(node);
+	rig.asked &= (uint8_t) ~(1u << node);
+	return node;
+}
+
 /* begin: a node has been away and starts. Returns the updates of 100 ms without it. */
 static uint64_t begin(uint64_t bytes_per_s)
 {
 	uint64_t usual;
 
-	copy_bytes_per_s = bytes_per_s;
-	rig_adjust = slow_copy;
-	rig_begin(3, 5, 0);
-	rig.clients = CLIENTS;
-	rig.in_order = true;
-	rig.disk_us = DISK_US;
-	rig_run(500);
-	away = (uint8_t)((rig_leader() + 1) % 3);
-	rig_crash(away);
-	rig.asked &= (uint8_t) ~(1u << away);
+	begin_with(3, bytes_per_s);
+	away = take_away(1, 3);
 	rig_run(300);
 	usual = updates(100);
 	rig_start(away, 0);
@@ -112,6 +125,31 @@ static void returns_though_clients_outrun_it(void **state)
 	assert_int_equal(not_done(), before);
 	rig_run(2 * STEP_MS);
 	assert_true(updates(100) > usual * 3 / 4);
+	end();
+}
+
+/* The second begins to ask while clients pay for the first, and must not cut that one short. */
+static void two_return_one_after_the_other(void **state)
+{
+	const struct throttle *t;
+	uint8_t second;
+
+	(void)state;
+	begin_with(5, SLOW);
+	t = &shard_of(rig_leader())->throttle;
+	away = take_away(1, 5);
+	second = take_away(2, 5);
+	rig_run(400);
+	rig_start(away, 0);
+	run_until(is_throttled, 2000);
+	rig_start(second, 0);
+	for (uint32_t ms = 0; !is_back(); ms++) {
+		assert_int_equal(t->node, away);
+		assert_true(ms < 3000);
+		rig_run(1);
+	}
+	away = second;
+	run_until(is_back, 2500);
 	end();
 }
 
@@ -163,13 +201,40 @@ static void gives_up_on_a_hopeless_node(void **state)
 	end();
 }
 
+static bool is_free(void)
+{
+	return !is_throttled();
+}
+
+static void a_hopeless_node_gives_way(void **state)
+{
+	uint8_t first, second;
+
+	(void)state;
+	begin_with(5, SLOW);
+	first = take_away(1, 5);
+	second = take_away(2, 5);
+	rig_run(400);
+	rig_start(first, 0);
+	run_until(is_throttled, 2000);
+	rig.node[first].r->config.join_bytes_per_s = 1;
+	rig_start(second, 0);
+	run_until(is_free, 4000);
+	away = second;
+	run_until(is_back, 2500);
+	rig_crash(first);
+	end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(returns_though_clients_outrun_it),
+		cmocka_unit_test(two_return_one_after_the_other),
 		cmocka_unit_test(ends_when_the_node_dies),
 		cmocka_unit_test(ends_when_the_copy_stands_still),
 		cmocka_unit_test(gives_up_on_a_hopeless_node),
+		cmocka_unit_test(a_hopeless_node_gives_way),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
