@@ -7,6 +7,7 @@
 
 #define CLIENTS 60u
 #define STEP_MS 5u
+#define LATE_MS 20u
 #define DISK_US 3000u
 
 /* Bytes a second of the copy: a pass takes a fifth of a second, or eight. */
@@ -131,23 +132,29 @@ static void returns_though_clients_outrun_it(void **state)
 /* The second begins to ask while clients pay for the first, and must not cut that one short. */
 static void two_return_one_after_the_other(void **state)
 {
-	const struct throttle *t;
+	const struct raft_shard *leader;
 	uint8_t second;
 
 	(void)state;
 	begin_with(5, SLOW);
-	t = &shard_of(rig_leader())->throttle;
+	leader = shard_of(rig_leader());
 	away = take_away(1, 5);
 	second = take_away(2, 5);
 	rig_run(400);
 	rig_start(away, 0);
 	run_until(is_throttled, 2000);
 	rig_start(second, 0);
-	for (uint32_t ms = 0; !is_back(); ms++) {
-		assert_int_equal(t->node, away);
+	for (uint32_t ms = 0; leader->send.active && leader->send.to == away; ms++) {
 		assert_true(ms < 3000);
 		rig_run(1);
 	}
+	/* The first has its copy. The rest of the log is late, and the second asks meanwhile. */
+	assert_true(is_throttled());
+	rig.cut[rig_leader()] = (uint8_t)(1u << away);
+	rig_run(LATE_MS);
+	assert_int_equal(leader->throttle.node, away);
+	rig.cut[rig_leader()] = 0;
+	run_until(is_back, 500);
 	away = second;
 	run_until(is_back, 2500);
 	end();
