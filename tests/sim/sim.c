@@ -42,10 +42,11 @@ void sim_violation(struct sim *s, const char *format, ...)
 
 struct sim *sim_create(void)
 {
-	struct sim *s = calloc(1, sizeof(*s));
+	struct sim *s = aligned_alloc(_Alignof(struct sim), sizeof(*s));
 
 	if (!s)
 		return NULL;
+	memset(s, 0, sizeof(*s));
 	s->net = sim_net_create();
 	s->watch = sim_watch_create();
 	s->rafts = sim_raft_create();
