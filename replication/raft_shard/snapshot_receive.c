@@ -398,6 +398,14 @@ void snapshot_receive_on_copied(struct replica *r, const struct event *ev, struc
 		begin(r); /* the donor's sessions are of another index by now */
 		return;
 	}
+	/*
+	 * A donor that had given up on this pass has forgotten deletes, and a late duplicate of the
+	 * first question has made it answer again.
+	 */
+	if (p->phase == RECEIVE_KEYS && !p->whole && load_u64(m->value) > p->above) {
+		begin(r);
+		return;
+	}
 	begun(r, m->ts.version, a);
 	p->floor = max_u64(p->floor, load_u64(m->value));
 	/* Later, keys that this pass has brought would go, too: then another one begins. */

@@ -78,7 +78,9 @@ void snapshot_send_keep(struct raft_shard *rs, uint32_t slot)
 
 /*
  * has_to_wait: another node copies, or has its copy and needs the throttle to catch up with the
- * log. One that has had its throttle may go on for ever, so it gives way to one that has not.
+ * log. One that has had its throttle may go on for ever, so it gives way to one that has not;
+ * but only in a pass that the log has outrun: any other may be its last, and commits may wait for
+ * it.
  */
 static bool has_to_wait(const struct replica *r, uint8_t node)
 {
@@ -88,6 +90,8 @@ static bool has_to_wait(const struct replica *r, uint8_t node)
 		return true;
 	if (!v->active || v->to == node)
 		return false;
+	if (v->start >= raft_base(raft_shard_of(r)->raft))
+		return true;
 	return !shard_throttle_rests(r, v->to) || shard_throttle_rests(r, node);
 }
 

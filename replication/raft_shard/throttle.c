@@ -7,8 +7,8 @@
  * as hypervisors do to move a busy machine. Updates wait in the log meanwhile.
  *
  * A node that is sick must not hold the others up for good. So the rate has a floor, the leader
- * gives up if even that is too much, and it leaves clients alone for most of the time. That rest is
- * counted by node: one that has waited for its turn must not pay for the one before it.
+ * gives up if even that is too much, and it throttles for one node a fifth of the time at most. The
+ * rest is counted by node: one that has waited for its turn must not pay for the one before it.
  */
 #include "replication/raft_shard/raft_shard_priv.h"
 

@@ -477,6 +477,44 @@ static void makes_way_in_the_midst(void **state)
 	assert_true(caught > SEEDS);
 }
 
+/*
+ * The donor gives up on a pass, and forgets deletes. Then a late duplicate of the first question
+ * lets it go on: with the same start, since nobody has written. The deleted keys must still go.
+ */
+static void deletes_forgotten_in_the_midst(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+		struct raft_shard *donor, *copier;
+		uint8_t away;
+
+		rig_begin(3, seed, 0);
+		rig.clients = 12;
+		rig_run(500);
+		donor = raft_shard_of(rig.node[rig_leader()].r);
+		away = (uint8_t)((rig_leader() + 1) % 3);
+		rig_crash(away);
+		rig_run(2000);
+		rig.quiet = true;
+		rig_run(500);
+		rig.delay_max_us = 3000;
+		rig.in_order = true;
+		rig_start(away, 0);
+		copier = raft_shard_of(rig.node[away].r);
+		for (uint32_t ms = 0; copier->receive.phase != RECEIVE_KEYS; ms++) {
+			assert_true(ms < 1000);
+			rig_run(1);
+		}
+		assert_false(copier->receive.whole);
+		donor->send.active = false;
+		rig.greedy = true;
+		rig_run(50);
+		assert_true(replica_floor(&donor->common) > copier->receive.above);
+		donor->send.active = true;
+		finish();
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -490,6 +528,7 @@ int main(void)
 		cmocka_unit_test(denies_nothing_it_may_have_done),
 		cmocka_unit_test(makes_way_for_a_copy),
 		cmocka_unit_test(makes_way_in_the_midst),
+		cmocka_unit_test(deletes_forgotten_in_the_midst),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -233,6 +233,33 @@ static void a_hopeless_node_gives_way(void **state)
 	end();
 }
 
+/* Nobody writes, so this pass is its last. */
+static void a_last_pass_does_not_give_way(void **state)
+{
+	struct raft_shard *leader;
+	uint8_t second;
+
+	(void)state;
+	begin_with(5, HOPELESS);
+	leader = raft_shard_of(rig.node[rig_leader()].r);
+	away = take_away(1, 5);
+	second = take_away(2, 5);
+	rig_run(400);
+	rig.quiet = true;
+	rig_run(100);
+	leader->throttle.rest_ns[away] = UINT64_MAX;
+	rig_start(away, 0);
+	rig_run(200);
+	rig_start(second, 0);
+	rig_run(500);
+	assert_true(leader->send.active);
+	assert_int_equal(leader->send.to, away);
+	rig_crash(away);
+	rig_crash(second);
+	copy_bytes_per_s = 0;
+	end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -242,6 +269,7 @@ int main(void)
 		cmocka_unit_test(ends_when_the_copy_stands_still),
 		cmocka_unit_test(gives_up_on_a_hopeless_node),
 		cmocka_unit_test(a_hopeless_node_gives_way),
+		cmocka_unit_test(a_last_pass_does_not_give_way),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
