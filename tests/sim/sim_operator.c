@@ -55,7 +55,8 @@ static void add_command(const struct sim *s, uint8_t node, struct membership_com
 
 /*
  * misfit: its disk is not the one agreed on, or not made for what is wanted of it; or it is one
- * witness too many, and in nobody's place.
+ * witness too many, and in nobody's place. A former witness that was added again while it was
+ * down is one too many as well: that shows when it is still there long after the faults.
  */
 static bool misfit(const struct sim *s, uint8_t node)
 {
@@ -63,6 +64,9 @@ static bool misfit(const struct sim *s, uint8_t node)
 
 	if (m->want == WANT_NONE)
 		return false;
+	if (m->want == WANT_WITNESS && !sim_service_is_witness(s, node) && s->service.calm &&
+	    s->now_ns > s->move.calm_ns + LOST_NS)
+		return true;
 	return (m->disk_id != 0 && m->disk_id != s->service.node[node].disk_id) ||
 	       (m->want == WANT_WITNESS) != s->node[node].witness ||
 	       (s->service.next_witness == node + 1 && has_witness(s) && m->replaces == 0);
