@@ -94,17 +94,25 @@ static uint64_t state_bytes(const struct worker *w, uint32_t unit)
 	return with_room_to_grow(replica_restate_bytes(w->replica[w->shards[unit]]));
 }
 
+/*
+ * worker_ring_look: a start does not look at a segment without records, so several may have begun
+ * since the last look. Each is taken to begin behind all entries there are now. So segment_of may
+ * name one that is too old, and a key is moved early; with one that is too new it would be lost.
+ */
 void worker_ring_look(struct worker *w)
 {
 	struct worker_ring *ring = &w->ring;
+	uint32_t begun = min_u32(wal_segment(w->wal) - ring->segment, SEGMENTS_KNOWN);
 
-	if (wal_segment(w->wal) == ring->segment)
+	if (begun == 0)
 		return;
 	ring->segment = wal_segment(w->wal);
 	for (uint16_t i = 0; i < w->shard_count; i++) {
 		const struct raft *raft = replica_raft(w->replica[w->shards[i]]);
+		uint64_t last = raft ? raft_last(raft) : 0;
 
-		ring->last_at[i][ring->segment % SEGMENTS_KNOWN] = raft ? raft_last(raft) : 0;
+		for (uint32_t back = 0; back < begun; back++)
+			ring->last_at[i][(ring->segment - back) % SEGMENTS_KNOWN] = last;
 	}
 }
 
