@@ -134,7 +134,6 @@ static void reset(struct sim *s, uint64_t seed, uint32_t nodes)
 	s->renewals = 0;
 	s->ballast_ops = s->ballast_refused = 0;
 	s->violated = s->returned = s->abandoned = s->is_disaster = false;
-	s->caught_up = 0;
 	s->disasters = (struct sim_disasters) { 0 };
 	s->violation[0] = '\0';
 	if (s->follow)

@@ -304,10 +304,9 @@ struct sim {
 	struct sim_watch *watch;
 	uint64_t verify_turn, verify_at; /* events */
 
-	bool returned;	    /* the node that was away is back (sim_return.c) */
-	uint32_t caught_up; /* bitmap of nodes, since all are up again */
-	bool abandoned;	    /* every copy was destroyed: ends early */
-	bool is_disaster;   /* nothing else is judged any more */
+	bool returned;	  /* the node that was away is back (sim_return.c) */
+	bool abandoned;	  /* every copy was destroyed: ends early */
+	bool is_disaster; /* nothing else is judged any more */
 	struct sim_disasters disasters;
 	bool violated;
 	char violation[1536];

@@ -2,8 +2,6 @@
 /*
  * In other seeds the load ends before anybody asks whether all nodes are back. Here it goes on
  * until the node that was away has returned, and that must not take for ever (L-RETURN).
- * Each node must have caught up once, not all at the same moment: of five, two may be slower than
- * the majority, and fall out of a small log again and again.
  */
 #include "tests/sim/sim.h"
 
@@ -26,16 +24,10 @@ void sim_return_look(struct sim *s)
 	if (s->plan.return_ns == 0 || s->phase != PHASE_FAULTS || s->crashes == 0)
 		return;
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
-		if (!s->node[n].up) {
-			s->caught_up = 0;
+		if (!s->node[n].up)
 			return;
-		}
 		started_ns = max_u64(started_ns, s->node[n].ready_ns);
-	}
-	for (uint8_t n = 0; n < s->plan.nodes; n++) {
-		if (sim_view_member(s, n) && !copies(s, n))
-			s->caught_up |= 1u << n;
-		if (!(s->caught_up >> n & 1))
+		if (!sim_view_member(s, n) || copies(s, n))
 			away = n;
 	}
 	s->returned = away == SIM_NONE;
