@@ -80,7 +80,7 @@ unit_tests = [
   {'name': 'membership_identity', 'deps': replication_dep,
     'sources': files('unit/membership_rig.c')},
   {'name': 'membership_rival', 'deps': replication_dep,
-    'sources': files('unit/membership_rig.c'), 'timeout': 240},
+    'sources': files('unit/membership_rig.c'), 'timeout': 240, 'sample': true},
   {'name': 'membership_usage', 'deps': replication_dep},
   {'name': 'membership_late', 'deps': replication_dep, 'sources': files('unit/membership_rig.c')},
   {'name': 'membership_lease', 'deps': replication_dep, 'sources': files('unit/membership_rig.c')},
@@ -231,8 +231,13 @@ foreach t : unit_tests
     [source] + [t.get('sources', [])], link_with: unit_must,
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"',
     dependencies: [t['deps'], cmocka_dep], include_directories: root)
-  test(t['name'], exe, suite: 'unit', timeout: t.get('timeout', 60),
-    priority: t['name'] in unit_tests_slow ? 1 : 0)
+  # With sanitizers a test of many combinations takes a sample, and all of them in the long suite.
+  sample = t.get('sample', false) and get_option('b_sanitize') != 'none'
+  test(t['name'], exe, args: sample ? ['--sample'] : [], suite: 'unit',
+    timeout: t.get('timeout', 60), priority: t['name'] in unit_tests_slow ? 1 : 0)
+  if sample
+    test(t['name'] + '_all', exe, suite: ['unit', 'long'], timeout: t.get('timeout', 60))
+  endif
 endforeach
 
 foreach folder : ['raft', 'replay', 'model', 'fuzz', 'smoke', 'guests', 'image', 'cluster', 'upgrade']

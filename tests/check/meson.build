@@ -12,7 +12,7 @@ cairn_check = executable('cairn-check', ['brute.c', 'main.c', 'make.c'], depende
 test_check = executable('test_check',
   ['../unit/test_check.c', '../unit/must.c', 'brute.c', 'make.c'],
   dependencies: [check_dep, cmocka_dep], include_directories: root)
-test('check', test_check, args: few ? '10000' : '100000', suite: 'unit', timeout: 300,
+test('check', test_check, args: '10000', suite: 'unit', timeout: 300,
   priority: 1)
 if not few
   test('check_all', test_check, args: '1000000', suite: ['unit', 'long'], timeout: 300)

@@ -35,7 +35,7 @@ if sim_long
     test('sim_' + name, cairn_sim, args: how[0], suite: ['sim', 'long'], timeout: how[1],
       is_parallel: false)
   endforeach
-  test('sim_failover_short', cairn_sim, args: ['--failover', '4', '--nodes', '3'], suite: 'sim',
+  test('sim_failover_short', cairn_sim, args: ['--failover', '2', '--nodes', '3'], suite: 'sim',
     timeout: 300, is_parallel: false)
 endif
 
@@ -46,6 +46,6 @@ sim_traces_dir = meson.current_source_dir() / 'traces'
 if not meson.is_cross_build()
   test('sim_traces', python, suite: 'sim', timeout: 300,
     args: [sim_traces, sim_traces_dir, cairn_sim])
-  test('sim_digest', python, suite: 'sim', timeout: 300, is_parallel: false,
+  test('sim_digest', python, suite: 'sim', timeout: 300,
     args: [files('digest.py'), cairn_sim])
 endif

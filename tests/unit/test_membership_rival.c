@@ -3,12 +3,15 @@
  * The view service: disks are lost while all nodes are down, and their machines are formatted as if
  * there had never been a cluster. The story: two of three were, they founded an empty cluster, and
  * the third, which had all data, followed it.
+ *
+ * With --sample it tries every fourth combination of lost disks, engine and order.
  */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -26,6 +29,8 @@ struct disaster {
 	enum order order;
 	bool is_long; /* the log was cut short, so a start knows what was agreed on */
 };
+
+static bool is_sample;
 
 static uint8_t all_of(const struct disaster *d)
 {
@@ -170,6 +175,8 @@ static void try_sizes(uint8_t data, uint8_t witnesses)
 				.is_long = i >= 6,
 			};
 
+			if (is_sample && (i + lost) % 4 != 0)
+				continue;
 			/* Without a disk that has data there is nothing to keep. */
 			if (is_tried(lost, all) && (all & ~lost & data_of(&d)) != 0)
 				try_disaster(&d);
@@ -725,7 +732,7 @@ static void earlier_release_vouches(void **state)
 	rig_destroy(r);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(three_nodes),
@@ -748,5 +755,6 @@ int main(void)
 		cmocka_unit_test(earlier_release_vouches),
 	};
 
+	is_sample = argc == 2 && strcmp(argv[1], "--sample") == 0;
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
