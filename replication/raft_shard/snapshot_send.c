@@ -105,8 +105,12 @@ static bool admit(struct replica *r, const struct wire_header *h, uint32_t chunk
 	struct snapshot_send *v = &rs->send;
 	bool same = v->active && v->to == h->from && v->to_incarnation == h->from_incarnation;
 
-	if (!raft_shard_leads(rs) || has_to_wait(r, h->from))
+	if (!raft_shard_leads(rs))
 		return false;
+	if (has_to_wait(r, h->from)) {
+		shard_throttle_on_wait(r, h->from);
+		return false;
+	}
 	if (same && chunk <= v->chunk)
 		return false;
 	*v = (struct snapshot_send) { .active = true,

@@ -82,8 +82,14 @@ void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t has)
 	if (t->start != 0 && has >= t->start)
 		passed(r);
 	t->node = node;
+	t->waits_ns[node] = 0;
 	t->start = rs->applied;
 	t->start_ns = r->now_ns;
+}
+
+void shard_throttle_on_wait(struct replica *r, uint8_t node)
+{
+	raft_shard_of(r)->throttle.waits_ns[node] = r->now_ns + snapshot_send_timeout_ns(r);
 }
 
 bool shard_throttle_is_for_other(const struct replica *r, uint8_t node)
@@ -101,6 +107,11 @@ uint64_t shard_throttle_holds(const struct replica *r)
 	return rs->throttle.start != 0 && match >= raft_base(rs->raft) ? match : UINT64_MAX;
 }
 
+static bool has_caught_up(const struct raft_shard *rs)
+{
+	return raft_match(rs->raft, rs->throttle.node) >= raft_commit(rs->raft);
+}
+
 /* is_over: the node has caught up, has fallen silent, or does not get to the end of its pass. */
 static bool is_over(const struct replica *r)
 {
@@ -111,8 +122,43 @@ static bool is_over(const struct replica *r)
 
 	if (t->gap_ns != 0 && r->now_ns >= t->until_ns)
 		return true;
-	return raft_match(rs->raft, t->node) >= raft_commit(rs->raft) ||
-	       (!follows && r->now_ns >= rs->send.until_ns);
+	return has_caught_up(rs) || (!follows && r->now_ns >= rs->send.until_ns);
+}
+
+/* next_in_line: a node that has just asked for a copy in vain, and may have a throttle. */
+static bool next_in_line(const struct replica *r, uint8_t *ret)
+{
+	const struct throttle *t = &raft_shard_of(r)->throttle;
+
+	for (uint8_t node = 0; node < NODES_MAX; node++)
+		if (node != t->node && r->now_ns < t->waits_ns[node] &&
+		    !shard_throttle_rests(r, node)) {
+			*ret = node;
+			return true;
+		}
+	return false;
+}
+
+/*
+ * finish: the rate at which one node has caught up goes on for the next. At full rate that one
+ * would spend passes to find it again, and the first might fall behind meanwhile. Its first pass
+ * may take as long as the throttle of the first node did.
+ */
+static void finish(struct replica *r)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	struct throttle *t = &rs->throttle;
+	uint64_t gap_ns = t->gap_ns;
+	uint8_t next;
+
+	shard_throttle_end(r);
+	if (gap_ns == 0 || !has_caught_up(rs) || !next_in_line(r, &next))
+		return;
+	t->node = next;
+	t->gap_ns = gap_ns;
+	t->start = rs->applied;
+	t->until_ns = r->now_ns + (r->now_ns - t->since_ns);
+	t->start_ns = t->since_ns = r->now_ns;
 }
 
 bool shard_throttle_turn(struct replica *r, struct actions *a)
@@ -123,7 +169,7 @@ bool shard_throttle_turn(struct replica *r, struct actions *a)
 	uint64_t entries;
 
 	if (t->start != 0 && is_over(r))
-		shard_throttle_end(r);
+		finish(r);
 	if (t->gap_ns == 0 || r->now_ns < t->due_ns)
 		return false;
 	entries = max_u64(r->config.raft.heartbeat_ns / t->gap_ns, 1);

@@ -8,16 +8,19 @@
 /* throttle: the passes of the node that copies from this leader, and what clients pay for them. */
 struct throttle {
 	uint8_t node;
-	uint64_t start, start_ns;    /* of its pass; start 0: nobody copies */
-	uint64_t entries;	     /* applied during the pass before; 0: there was none */
-	uint64_t gap_ns;	     /* from one commit to the next, on average; 0: no throttle */
-	uint64_t due_ns;	     /* when more may be committed */
-	uint64_t since_ns, until_ns; /* of the throttle, unless another pass ends */
-	uint64_t rest_ns[NODES_MAX]; /* no throttle for that node before */
+	uint64_t start, start_ns;     /* of its pass; start 0: nobody copies */
+	uint64_t entries;	      /* applied during the pass before; 0: there was none */
+	uint64_t gap_ns;	      /* from one commit to the next, on average; 0: no throttle */
+	uint64_t due_ns;	      /* when more may be committed */
+	uint64_t since_ns, until_ns;  /* of the throttle, unless another pass ends */
+	uint64_t rest_ns[NODES_MAX];  /* no throttle for that node before */
+	uint64_t waits_ns[NODES_MAX]; /* till then that node is taken to wait for its turn */
 };
 
 /* shard_throttle_on_pass: the node begins one, and says that it has applied up to `has`. */
 void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t has);
+/* shard_throttle_on_wait: the node asks for a pass, and it is not its turn. */
+void shard_throttle_on_wait(struct replica *r, uint8_t node);
 /* shard_throttle_is_for_other: clients pay for another node than this one, which has to wait. */
 bool shard_throttle_is_for_other(const struct replica *r, uint8_t node);
 /* shard_throttle_rests: this node has had its throttle, and gets none for now. */

@@ -160,6 +160,30 @@ static void two_return_one_after_the_other(void **state)
 	end();
 }
 
+/* The story: at full rate the first fell behind again before the second was back. */
+static void the_second_takes_over_the_rate(void **state)
+{
+	uint64_t usual;
+	uint8_t second;
+
+	(void)state;
+	begin_with(5, SLOW);
+	away = take_away(1, 5);
+	second = take_away(2, 5);
+	rig_run(300);
+	usual = updates(100);
+	rig_start(away, 0);
+	run_until(is_throttled, 2000);
+	rig_start(second, 0);
+	run_until(is_back, 3000);
+	away = second;
+	assert_true(updates(100) < usual / 2);
+	run_until(is_back, 1000);
+	rig_run(2 * STEP_MS);
+	assert_true(updates(100) > usual * 3 / 4);
+	end();
+}
+
 static void ends_when_the_node_dies(void **state)
 {
 	uint64_t usual = begin(SLOW);
@@ -265,6 +289,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(returns_though_clients_outrun_it),
 		cmocka_unit_test(two_return_one_after_the_other),
+		cmocka_unit_test(the_second_takes_over_the_rate),
 		cmocka_unit_test(ends_when_the_node_dies),
 		cmocka_unit_test(ends_when_the_copy_stands_still),
 		cmocka_unit_test(gives_up_on_a_hopeless_node),
