@@ -142,13 +142,13 @@ bool execute_resolve(struct replica *r, const struct entry *e, struct op *op, st
 		o->fate = OUTCOME_UNSURE;
 	/*
 	 * Since it came an update did that may have been this one: nobody knew any more whose
-	 * request it was.
+	 * request it was. That holds also where an earlier try is known to have lost.
 	 */
-	if (o->fate == OUTCOME_NONE && op->retry && e &&
-	    session_may_be_stray(&r->sessions, e->hash, op->began_ns))
+	if (o->fate == OUTCOME_NONE || o->fate == OUTCOME_DEAD) {
+		if (!op->retry || !e || !session_may_be_stray(&r->sessions, e->hash, op->began_ns))
+			return false;
 		o->fate = OUTCOME_UNSURE;
-	if (o->fate == OUTCOME_NONE || o->fate == OUTCOME_DEAD)
-		return false;
+	}
 	r->counters.retries_resolved++;
 	if (o->fate != OUTCOME_TOOK || (op->type == WIRE_INCR && !o->has_number)) {
 		execute_reply(r, op, STATUS_UNKNOWN, (struct op_ts) { 0, 0 }, a);

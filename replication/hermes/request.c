@@ -326,7 +326,8 @@ static void on_update(struct replica *r, const struct event *ev, struct session 
 		}
 		if ((known || elsewhere) && !may_retry(r, ev, m->prior, known ? o : NULL, a))
 			return;
-		if (!known && elsewhere && may_be_stray(r, ev, s)) {
+		/* A try that is known to have lost says nothing of the next one. */
+		if ((known ? o->fate == OUTCOME_DEAD : elsewhere) && may_be_stray(r, ev, s)) {
 			evict(r, ev, s, a);
 			return;
 		}

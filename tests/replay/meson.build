@@ -21,7 +21,8 @@ foreach story : [
     'replay_live', 'restart',
     'retry_newer_life', 'retry_own_update', 'retry_rival', 'retry_stale_write',
     'retry_write_is_rmw', 'rival', 'rmw_loses', 'rmw_own_replay', 'session', 'stale_ack',
-    'stray_after_views', 'stray_copied', 'stray_restarted', 'stray_tombstone', 'two_deletes',
+    'stray_after_views', 'stray_copied', 'stray_restarted', 'stray_second_try', 'stray_tombstone',
+    'stray_while_waiting', 'two_deletes',
     'unbased_put', 'unbased_rmw', 'val_late', 'val_lost', 'versions_above', 'write']
   test('replay_' + story, cairn_replay, args: files(story + '.txt'), suite: 'replay')
 endforeach
