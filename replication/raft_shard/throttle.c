@@ -142,7 +142,7 @@ static bool next_in_line(const struct replica *r, uint8_t *ret)
 /*
  * finish: the rate at which one node has caught up goes on for the next. At full rate that one
  * would spend passes to find it again, and the first might fall behind meanwhile. Its first pass
- * may take as long as the throttle of the first node did.
+ * may take a little longer than the throttle of the first node did, which may have been one pass.
  */
 static void finish(struct replica *r)
 {
@@ -157,7 +157,7 @@ static void finish(struct replica *r)
 	t->node = next;
 	t->gap_ns = gap_ns;
 	t->start = rs->applied;
-	t->until_ns = r->now_ns + (r->now_ns - t->since_ns);
+	t->until_ns = r->now_ns + (r->now_ns - t->since_ns) + snapshot_send_timeout_ns(r);
 	t->start_ns = t->since_ns = r->now_ns;
 }
 

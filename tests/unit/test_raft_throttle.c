@@ -184,6 +184,29 @@ static void the_second_takes_over_the_rate(void **state)
 	end();
 }
 
+/* The second is back after one pass. The third must not lose its turn for needing a little more. */
+static void the_third_takes_over_from_the_second(void **state)
+{
+	uint8_t node[3];
+
+	(void)state;
+	begin_with(7, SLOW);
+	for (int i = 0; i < 3; i++)
+		node[i] = take_away(i + 1, 7);
+	rig_run(400);
+	rig_start(node[0], 0);
+	run_until(is_throttled, 3000);
+	rig_start(node[1], 0);
+	rig_start(node[2], 0);
+	for (uint32_t ms = 0; is_throttled(); ms += STEP_MS) {
+		assert_true(ms < 3000);
+		rig_run(STEP_MS);
+	}
+	for (int i = 0; i < 3; i++)
+		assert_false(replica_copying(rig.node[node[i]].r));
+	end();
+}
+
 static void ends_when_the_node_dies(void **state)
 {
 	uint64_t usual = begin(SLOW);
@@ -290,6 +313,7 @@ int main(void)
 		cmocka_unit_test(returns_though_clients_outrun_it),
 		cmocka_unit_test(two_return_one_after_the_other),
 		cmocka_unit_test(the_second_takes_over_the_rate),
+		cmocka_unit_test(the_third_takes_over_from_the_second),
 		cmocka_unit_test(ends_when_the_node_dies),
 		cmocka_unit_test(ends_when_the_copy_stands_still),
 		cmocka_unit_test(gives_up_on_a_hopeless_node),
