@@ -327,6 +327,7 @@ static void narrow(struct session_table *t, struct session *s)
 	t->wides_used--;
 	s->wide = 0;
 	s->widened = 0;
+	s->narrowed++;
 }
 
 /* widen: a window for this session, if there is one that nobody has used lately. */
@@ -513,6 +514,12 @@ uint32_t session_seen(struct session_table *t, const struct request_id *request_
 		};
 		return session_link(t, o);
 	}
+	/*
+	 * A refusal here is not the last word on a try from elsewhere, and is neither copied nor
+	 * logged. A late copy of what was refused must still not run.
+	 */
+	if (o->fate == OUTCOME_DONE && o->status != STATUS_OK)
+		*o = (struct session_outcome) { .request = o->request, .fate = OUTCOME_UNSURE };
 	/* The same update once more, perhaps settled, or an older try of it: nothing new. */
 	if (o->ts.version == 0 || op_ts_compare(ts, o->ts) > 0) {
 		bool unsure = o->fate == OUTCOME_UNSURE;

@@ -56,7 +56,8 @@ struct session {
 	uint32_t running;	 /* outcomes that run here */
 	uint32_t opened_ip;	 /* where its client surely receives */
 	uint8_t knows;		 /* opened here: what its client knows (wire.h) */
-	bool told;		 /* session_was_told */
+	bool told : 1;		 /* session_was_told */
+	uint8_t narrowed : 5;	 /* counts how often it has lost its window */
 	uint16_t wide;		 /* its window is this one, less 1; 0: its own places have to do */
 	struct client_addr addr; /* newest one it was heard from */
 	struct session_outcome *window; /* its own places */

@@ -4,7 +4,10 @@
 
 _Static_assert(SESSION_PACK_BYTES <= VALUE_BYTES_MAX, "a pack travels as one message's value");
 
-#define RECENT_NS 60000000000ull
+#define RECENT_NS  60000000000ull
+#define PLACE_BITS 9u /* of SESSION_PACK_PLACE; the others hold `narrowed` */
+
+_Static_assert(OWN_PLACES + SESSION_WINDOW < 1u << PLACE_BITS, "a cursor names each place");
 
 /* worth_copying: a refusal is not: what was refused did not happen. */
 static bool worth_copying(const struct session_outcome *o)
@@ -70,6 +73,8 @@ uint32_t session_pack(const struct session_table *t, uint32_t *cursor, uint8_t *
 		return 0;
 	s = &t->list[slot];
 	end = places(t, s);
+	/* One that has lost its window meanwhile has moved outcomes to places already passed. */
+	at = at >> PLACE_BITS == s->narrowed ? at & ((1u << PLACE_BITS) - 1) : 0;
 	for (; at < end && count < SESSION_PACK_MAX; at++)
 		if (worth_copying(outcome_at(t, s, at)))
 			pack_one(out + SESSION_PACK_HEAD + SESSION_PACK_ONE * count++,
@@ -77,7 +82,8 @@ uint32_t session_pack(const struct session_table *t, uint32_t *cursor, uint8_t *
 	store_u64(out, s->client);
 	store_u64(out + 8, max_u64(s->floor, s->lost));
 	store_u64(out + 16, count);
-	*cursor = (at < end ? slot << 16 | at : (slot + 1) << 16) | what;
+	at = at < end ? (uint32_t)s->narrowed << PLACE_BITS | at : 1u << 16;
+	*cursor = ((slot << 16) + at) | what;
 	return SESSION_PACK_HEAD + SESSION_PACK_ONE * count;
 }
 

@@ -643,6 +643,9 @@ void join_on_fetch(struct replica *r, const struct event *ev, struct actions *a)
 			.value_bytes = (uint16_t)bytes,
 		};
 
+		/* The rest of this session may never come: this node may forget it before. */
+		if (bytes != 0 && (cursor & SESSION_PACK_PLACE) != 0)
+			store_u64(h->pack + 8, UINT64_MAX);
 		if (bytes != 0)
 			*replica_send(r, a, replica_bit(to), m.type) = m;
 		send_copied(r, ev, bytes != 0 ? cursor : WALK_END, bytes != 0, a);

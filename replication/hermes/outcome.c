@@ -99,7 +99,8 @@ WITHIN uint32_t outcome_succeed(struct replica *r, const struct entry *e,
 /*
  * outcome_note_stale: a blind write happens without ever being the key's newest here. Its client
  * may ask again one day, even after a restart, and then this node must not do it anew: remember it,
- * in the log, too. Returns the sequence of that record, or 0.
+ * in the log, too; also if the table has no place for it, or a start would not know that it has
+ * forgotten something. Returns the sequence of that record, or 0.
  */
 uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uint64_t key,
 			    struct actions *a)
@@ -110,16 +111,18 @@ uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uin
 	if (m->request_id.client == 0)
 		return 0;
 	session_seen(&r->sessions, &m->request_id, key, m->ts, OUTCOME_UNSURE, r->now_ns, &o);
-	if (!o || o->fate != OUTCOME_UNSURE || o->has_number)
+	if (o && (o->fate != OUTCOME_UNSURE || o->has_number))
 		return 0;
-	if (o->noted)
+	if (o && o->noted)
 		return (uint64_t)o->number;
 	action = replica_action(a, ACTION_NOTE);
 	action->request_id = m->request_id;
 	action->message = *m;
 	action->persist_seq = r->persist_next++;
-	o->noted = true;
-	o->number = (int64_t)action->persist_seq;
+	if (o) {
+		o->noted = true;
+		o->number = (int64_t)action->persist_seq;
+	}
 	return action->persist_seq;
 }
 

@@ -6,7 +6,8 @@
  * Every script runs twice: the same events must give the same actions, to the byte.
  *
  * Before anything else (else: three nodes):
- *   nodes N, option delta|sessions=N|walk=N        walk: entries per chunk of a bulk copy
+ *   nodes N, option delta|long|sessions=N|walk=N   walk: entries per chunk of a bulk copy
+ *                                                  long: sessions hold more than one pack does
  * Requests of client x, by default the one named like its node:
  *   put|get|del|delv|cas|casv|incr NODE KEY [VALUE | VERSION [VALUE] | EXPECTED VALUE | DELTA]
  *     [as CLIENT] [within MS]     within: the client's patience
@@ -332,6 +333,8 @@ static bool option(struct world *w, const struct words *s)
 		w->join_delta = true;
 	else if (strncmp(what, "sessions=", 9) == 0)
 		w->sessions = number(what + 9);
+	else if (strcmp(what, "long") == 0)
+		w->window = 32;
 	else if (strncmp(what, "walk=", 5) == 0)
 		w->walk = number(what + 5);
 	else

@@ -29,7 +29,7 @@ static void start_node(struct world *w, uint32_t node)
 		.ops_max = 16,
 		.held_max = 32,
 		.sessions_max = w->sessions,
-		.session_window = 8,
+		.session_window = (uint16_t)w->window,
 		.join_delta = w->join_delta,
 		.retransmit_ns = 10 * MS,
 		.replay_ns = 20 * MS,
@@ -56,6 +56,7 @@ struct world *world_create(FILE *out)
 	w->out = out;
 	w->nodes = 3;
 	w->sessions = 8;
+	w->window = 8;
 	w->walk = WALK_MAX;
 	return w;
 }

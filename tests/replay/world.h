@@ -19,7 +19,7 @@
 #define WORLD_KEYS     16u
 #define WORLD_QUEUE    64u  /* messages waiting on one link, and messages gone that are kept */
 #define WORLD_RECORDS  128u /* of one node's log */
-#define WORLD_REQUESTS 16u  /* of one client */
+#define WORLD_REQUESTS 32u  /* of one client */
 #define WORLD_VIEWS    16u
 #define WORLD_BLOB     (KEY_BYTES_MAX + VALUE_BYTES_MAX)
 #define WORLD_MESSAGE  (WIRE_MESSAGE_BYTES + WIRE_REQUEST_ID_BYTES + WORLD_BLOB)
@@ -82,7 +82,7 @@ struct world_client {
 struct world {
 	FILE *out;
 	uint64_t now_ns, digest;
-	uint32_t nodes, sessions, walk;
+	uint32_t nodes, sessions, window, walk;
 	bool started, join_delta;
 	struct world_node node[WORLD_NODES];
 	struct world_client client[WORLD_CLIENTS];

@@ -654,6 +654,29 @@ static struct session *busy(uint64_t now_ns)
 	return opened(MANY + 1, 1, now_ns);
 }
 
+/* Its newest outcomes move to its own places then, which the first pack has passed. */
+static void a_window_goes_between_two_packs(void **state)
+{
+	const uint64_t second = 1000000000, last = 3 * SESSION_PACK_MAX;
+	struct session *next = busy(second), *s = session_of(&table, 1);
+	uint8_t bytes[SESSION_PACK_BYTES];
+	uint32_t cursor = 0, n;
+
+	(void)state;
+	make_table(&other, &other_mem, MANY, SESSION_WINDOW);
+	for (uint64_t request = OWN_PLACES + 2; request <= last; request++)
+		answer(s, request, STATUS_OK, (struct op_ts) { request, 7 });
+	n = session_pack(&table, &cursor, bytes);
+	session_use(&table, next, 2 * second);
+	for (uint64_t request = 1; request <= 3 * OWN_PLACES; request++)
+		if (verdict(next, request) == SESSION_NEW)
+			answer(next, request, STATUS_OK, (struct op_ts) { request, 7 });
+	assert_int_equal(s->wide, 0);
+	for (; n > 0; n = session_pack(&table, &cursor, bytes))
+		assert_true(session_unpack(&other, bytes, n, 5));
+	assert_non_null(copied(1, last));
+}
+
 /* A datagram that the network kept for long is not taken for new when its client gets a window. */
 static void a_window_brings_nothing_back(void **state)
 {
@@ -925,6 +948,7 @@ int main(void)
 		CASE(a_start_leaves_new_requests_alone),
 		CASE(what_each_of_many_asked_last_is_known),
 		CASE(windows_go_to_who_needs_them),
+		CASE(a_window_goes_between_two_packs),
 		CASE(a_window_brings_nothing_back),
 		CASE(what_never_came_is_no_loss),
 		CASE(a_note_without_a_place_is_lost),
