@@ -39,7 +39,7 @@ MODELS = {'cairn-model': ['again', 'cas', 'tombstone', 'writes'],  # seconds eac
                                'view_drain']}
 UNITS = ['base', 'crc', 'wire', 'session', 'hermes', 'view', 'replica', 'retry', 'raft',
          'raft_conf', 'raft_crowded', 'raft_wire', 'membership', 'membership_odd', 'raft_shard',
-         'raft_shard_story', 'join']
+         'raft_shard_story', 'join', 'session_copy']
 # A statement that begins with one of these, up to its semicolon.
 NOT_JUDGED = re.compile(r'^\s*(must|must_dbg|_Static_assert)\s*\(')
 

@@ -60,6 +60,7 @@ unit_tests = [
   {'name': 'squeeze', 'deps': replication_dep},
   {'name': 'raft_witness', 'deps': replication_dep, 'sources': files('unit/raft_rig.c')},
   {'name': 'session', 'deps': replication_dep},
+  {'name': 'session_copy', 'deps': replication_dep},
   {'name': 'hermes', 'deps': replication_dep, 'sources': files('unit/replica_rig.c')},
   {'name': 'view', 'deps': replication_dep, 'sources': files('unit/replica_rig.c')},
   {'name': 'tombstone', 'deps': replication_dep, 'sources': files('unit/replica_rig.c')},

@@ -355,9 +355,10 @@ static inline bool session_is_counted(const struct session_table *t)
 /*
  * session_restore: such bytes of this very node, from its log: the floor is what it was. Before the
  * last ones of a session it is not known what is missing: the log may end there, or go on with
- * others.
+ * others. session_pack_gap: bytes for it that say: a session has made room while all were told of.
  */
 bool session_restore(struct session_table *t, const uint8_t *in, uint32_t bytes);
+uint32_t session_pack_gap(uint8_t *out);
 
 /*
  * When a node starts: session_tells: what the log has from here on is told of all sessions;

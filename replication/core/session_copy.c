@@ -5,7 +5,8 @@
 _Static_assert(SESSION_PACK_BYTES <= VALUE_BYTES_MAX, "a pack travels as one message's value");
 
 #define RECENT_NS  60000000000ull
-#define PLACE_BITS 9u /* of SESSION_PACK_PLACE; the others hold `narrowed` */
+#define NOBODY	   UINT64_MAX /* a client, to the release before: so that can read the log still */
+#define PLACE_BITS 9u	      /* of SESSION_PACK_PLACE; the others hold `narrowed` */
 
 _Static_assert(OWN_PLACES + SESSION_WINDOW < 1u << PLACE_BITS, "a cursor names each place");
 
@@ -87,6 +88,14 @@ uint32_t session_pack(const struct session_table *t, uint32_t *cursor, uint8_t *
 	return SESSION_PACK_HEAD + SESSION_PACK_ONE * count;
 }
 
+uint32_t session_pack_gap(uint8_t *out)
+{
+	store_u64(out, NOBODY);
+	store_u64(out + 8, UINT64_MAX);
+	store_u64(out + 16, 0);
+	return SESSION_PACK_HEAD;
+}
+
 static void unpack_one(struct session_table *t, struct session *s, const uint8_t *in)
 {
 	uint64_t request = load_u64(in);
@@ -123,8 +132,8 @@ bool session_unpack(struct session_table *t, const uint8_t *in, uint32_t bytes, 
 			return false;
 	}
 	s = session_of(t, client);
-	if (!s)
-		s = session_make(t, client, 0, &evicted);
+	if (!s) /* it may have made room since its last pack */
+		s = session_make(t, client, UINT64_MAX, &evicted);
 	if (!s)
 		return true; /* no room: forgotten, and the table knows that it forgets */
 	session_use(t, s, now_ns);
@@ -147,14 +156,17 @@ bool session_restore(struct session_table *t, const uint8_t *in, uint32_t bytes)
 	struct session *s = bytes < SESSION_PACK_HEAD ? NULL : session_of(t, load_u64(in));
 	uint64_t before = s ? s->floor : UINT64_MAX;
 
+	if (bytes == SESSION_PACK_HEAD && load_u64(in) == NOBODY && load_u64(in + 16) == 0) {
+		t->complete = t->whole = false;
+		return true;
+	}
 	if (!session_unpack(t, in, bytes, 0))
 		return false;
 	s = session_of(t, load_u64(in));
 	if (!s)
 		return true;
 	session_told(t, s);
-	s->floor = load_u64(in + 8);
-	if (t->midst || s->floor == SESSION_PACK_MORE) {
+	if (t->midst || load_u64(in + 8) == SESSION_PACK_MORE) {
 		s->floor = before;
 		return true;
 	}

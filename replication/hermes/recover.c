@@ -69,6 +69,12 @@ bool hermes_shard_restate(const struct replica *r, uint64_t *cursor, struct rest
 		return true;
 	}
 	ret->kind = RESTATED_SESSION;
+	/* The state has promised all sessions, and one has made room since: a start must know. */
+	if ((session & SESSION_PACK_ALL) && !r->sessions.complete) {
+		ret->bytes = session_pack_gap(ret->data);
+		*cursor -= SESSION_PACK_ALL;
+		return true;
+	}
 	ret->bytes = session_pack(&r->sessions, &session, ret->data);
 	if (ret->bytes != 0 && (session & SESSION_PACK_PLACE) != 0)
 		store_u64(ret->data + 8, SESSION_PACK_MORE);

@@ -61,6 +61,7 @@ endif
 # Unit tests as rigs: mutant_main.c gives them their fault, without the test knowing.
 foreach name, sources : {
     'session': files(),
+    'session_copy': files(),
     'hermes': files('../unit/replica_rig.c'),
     'view': files('../unit/replica_rig.c'),
     'tombstone': files('../unit/replica_rig.c'),

@@ -20,7 +20,7 @@ foreach story : [
     'overtaken_unnoted', 'overtaken_unseen', 'patience', 'put_if_absent', 'r25_uncommitted',
     'replay_live', 'restart',
     'retry_newer_life', 'retry_own_update', 'retry_rival', 'retry_stale_write',
-    'retry_refused', 'retry_stale_no_place', 'join_session_half',
+    'retry_refused', 'retry_stale_no_place', 'join_session_half', 'join_session_lost',
     'retry_write_is_rmw', 'rival', 'rmw_loses', 'rmw_own_replay', 'session', 'stale_ack',
     'stray_after_views', 'stray_copied', 'stray_restarted', 'stray_second_try', 'stray_tombstone',
     'stray_while_waiting', 'two_deletes',

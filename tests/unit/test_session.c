@@ -1,93 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sessions: an update takes effect once, however often and wherever its request arrives. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
-#include "replication/core/session.h"
 #include "replication/core/session_id.h"
-
-#define COUNT  4u
-#define WINDOW 8u
-#define HASH   99u /* of some key */
-
-static struct session_table table, other;
-static void *table_mem, *other_mem;
-
-static void make_table(struct session_table *t, void **mem, uint32_t count, uint32_t window)
-{
-	uint64_t bytes = session_table_size(count, window);
-
-	free(*mem);
-	*mem = malloc(bytes);
-	assert_non_null(*mem);
-	memset(*mem, 0xee, bytes); /* it must not count on zeroed memory */
-	session_table_init(t, *mem, count, window, 42);
-}
-
-static int fresh(void **state)
-{
-	(void)state;
-	make_table(&table, &table_mem, COUNT, WINDOW);
-	make_table(&other, &other_mem, COUNT, WINDOW);
-	return 0;
-}
-
-static int done(void **state)
-{
-	(void)state;
-	free(table_mem);
-	free(other_mem);
-	table_mem = other_mem = NULL;
-	return 0;
-}
-
-static struct session *opened(uint64_t client, uint64_t first, uint64_t now_ns)
-{
-	bool evicted;
-	struct session *s = session_open(&table, client, first, now_ns, &evicted);
-
-	assert_non_null(s);
-	assert_int_equal(s->client, client);
-	assert_ptr_equal(session_of(&table, client), s);
-	assert_ptr_equal(session_find(&table, s->id), s);
-	return s;
-}
-
-static enum session_verdict verdict(struct session *s, uint64_t request)
-{
-	struct session_outcome *o = NULL;
-
-	return session_check(&table, s, request, &o);
-}
-
-/* answer: the request runs here and is answered. */
-static struct session_outcome *answer(struct session *s, uint64_t request, enum status status,
-				      struct op_ts ts)
-{
-	struct session_outcome *o = session_begin(&table, s, request);
-
-	o->fate = OUTCOME_DONE;
-	o->status = (uint8_t)status;
-	o->ts = ts;
-	session_stop(s, o);
-	return o;
-}
-
-static uint32_t seen(struct session_table *t, uint64_t client, uint64_t request, struct op_ts ts,
-		     enum outcome_fate fate)
-{
-	struct request_id request_id = { client, request };
-	struct session_outcome *o;
-	uint32_t link = session_seen(t, &request_id, HASH, ts, fate, 1, &o);
-
-	assert_int_equal(link == 0, o == NULL);
-	return link;
-}
+#include "tests/unit/session_rig.h"
 
 /* ---- sessions -------------------------------------------------------------------------------- */
 
@@ -386,158 +300,6 @@ static void what_cannot_be_kept_makes_the_table_incomplete(void **state)
 	assert_false(table.complete);
 }
 
-/* ---- bulk copy ------------------------------------------------------------------------------- */
-
-/* copy_all: every pack of `table` goes to `other`. Returns how many. */
-static uint32_t copy_all(void)
-{
-	uint8_t bytes[SESSION_PACK_BYTES];
-	uint32_t cursor = 0, packs = 0, n;
-
-	while ((n = session_pack(&table, &cursor, bytes)) > 0) {
-		assert_true(n >= SESSION_PACK_HEAD && n <= SESSION_PACK_BYTES);
-		assert_true(session_unpack(&other, bytes, n, 5));
-		packs++;
-	}
-	assert_int_equal(session_pack(&table, &cursor, bytes), 0);
-	session_unpacked(&other, table.complete, 5);
-	return packs;
-}
-
-static const struct session_outcome *copied(uint64_t client, uint64_t request)
-{
-	struct session *s = session_of(&other, client);
-	struct session_outcome *o = NULL;
-
-	assert_non_null(s);
-	return session_check(&other, s, request, &o) == SESSION_KNOWN ? o : NULL;
-}
-
-static void a_shadow_gets_every_outcome(void **state)
-{
-	const struct session_outcome *o;
-	struct session *s = opened(1, 1, 1);
-	struct session_outcome *first = answer(s, 1, STATUS_OK, (struct op_ts) { 10, 7 });
-
-	(void)state;
-	first->has_number = true;
-	first->number = -5;
-	answer(s, 2, STATUS_CONFLICT, (struct op_ts) { 11, 7 });
-	seen(&table, 1, 3, (struct op_ts) { 12, 7 }, OUTCOME_SEEN);
-	seen(&table, 2, 1, (struct op_ts) { 13, 7 }, OUTCOME_TOOK);
-	seen(&table, 2, 2, (struct op_ts) { 14, 7 }, OUTCOME_UNSURE);
-	seen(&table, 2, 3, (struct op_ts) { 15, 7 }, OUTCOME_DEAD);
-	assert_int_equal(copy_all(), 2);
-	assert_true(other.complete);
-	o = copied(1, 1);
-	assert_non_null(o);
-	assert_int_equal(o->fate, OUTCOME_TOOK);
-	assert_int_equal(o->ts.version, 10);
-	assert_true(o->has_number);
-	assert_int_equal(o->number, -5);
-	assert_null(copied(1, 2)); /* a refusal did nothing */
-	assert_int_equal(copied(1, 3)->fate, OUTCOME_SEEN);
-	assert_int_equal(copied(2, 1)->fate, OUTCOME_TOOK);
-	assert_int_equal(copied(2, 2)->fate, OUTCOME_UNSURE);
-	assert_null(copied(2, 3));
-	assert_int_equal(session_of(&other, 1)->id, 0);
-}
-
-/* What the shadow saw by itself while the copy was under way is newer than the copy. */
-static void a_copy_changes_nothing_newer(void **state)
-{
-	struct op_ts ts = { 10, 7 }, later = { 20, 7 };
-
-	(void)state;
-	seen(&table, 1, 1, ts, OUTCOME_SEEN);
-	seen(&table, 1, 2, ts, OUTCOME_SEEN);
-	seen(&table, 1, 3, ts, OUTCOME_TOOK);
-	seen(&table, 1, 4, ts, OUTCOME_SEEN);
-	seen(&other, 1, 1, later, OUTCOME_SEEN);
-	seen(&other, 1, 2, ts, OUTCOME_TOOK);
-	seen(&other, 1, 3, ts, OUTCOME_SEEN);
-	seen(&other, 1, 4 + WINDOW, later, OUTCOME_SEEN);
-	copy_all();
-	assert_int_equal(copied(1, 1)->ts.version, 20);
-	assert_int_equal(copied(1, 2)->fate, OUTCOME_TOOK);
-	assert_int_equal(copied(1, 3)->fate, OUTCOME_TOOK); /* the donor knew how it ended */
-	assert_int_equal(copied(1, 4 + WINDOW)->ts.version, 20);
-}
-
-static void a_long_session_takes_several_packs(void **state)
-{
-	(void)state;
-	make_table(&table, &table_mem, COUNT, 64);
-	make_table(&other, &other_mem, COUNT, 64);
-	for (uint64_t i = 1; i <= 64; i++)
-		seen(&table, 5, i, (struct op_ts) { i, 7 }, OUTCOME_TOOK);
-	assert_int_equal(copy_all(), 3);
-	for (uint64_t i = 1; i <= 64; i++)
-		assert_int_equal(copied(5, i)->ts.version, i);
-}
-
-static void floors_and_gaps_are_copied(void **state)
-{
-	struct session *s;
-	bool evicted;
-
-	(void)state;
-	for (uint64_t client = 1; client <= COUNT + 1; client++)
-		opened(client, 50, client);
-	assert_int_equal(copy_all(), COUNT);
-	assert_false(other.complete);
-	assert_int_equal(session_of(&other, COUNT + 1)->floor, 50);
-	assert_int_equal(session_of(&other, COUNT)->floor, 0);
-	/* A shadow with no room for all of them knows that it forgets. */
-	make_table(&other, &other_mem, 2, WINDOW);
-	copy_all();
-	assert_false(other.complete);
-	assert_int_not_equal(other.dropped, 0);
-	make_table(&other, &other_mem, 1, WINDOW);
-	s = session_open(&other, 77, 1, 1, &evicted);
-	session_begin(&other, s, 1);
-	copy_all();
-	assert_null(session_of(&other, 1));
-	assert_false(other.complete);
-}
-
-static void malformed_packs_are_refused(void **state)
-{
-	uint8_t good[SESSION_PACK_BYTES], bad[SESSION_PACK_BYTES + 8] = { 0 };
-	uint32_t cursor = 0, n;
-
-	(void)state;
-	seen(&table, 1, 1, (struct op_ts) { 2, 7 }, OUTCOME_TOOK);
-	seen(&table, 1, 2, (struct op_ts) { 4, 7 }, OUTCOME_SEEN);
-	n = session_pack(&table, &cursor, good);
-	assert_int_equal(n, SESSION_PACK_HEAD + 2 * SESSION_PACK_ONE);
-	for (uint32_t bytes = 0; bytes < sizeof(bad); bytes++) {
-		memcpy(bad, good, n);
-		if (bytes != n)
-			assert_false(session_unpack(&other, bad, bytes, 1));
-	}
-	store_u64(bad, 0); /* no client */
-	assert_false(session_unpack(&other, bad, n, 1));
-	memcpy(bad, good, n);
-	store_u64(bad + 16, SESSION_PACK_MAX + 1);
-	assert_false(session_unpack(&other, bad, n, 1));
-	memcpy(bad, good, n);
-	store_u64(bad + 16, UINT64_MAX / SESSION_PACK_ONE + 3); /* wraps round to the right size */
-	assert_false(session_unpack(&other, bad, n, 1));
-	memcpy(bad, good, n);
-	store_u64(bad + SESSION_PACK_HEAD + SESSION_PACK_ONE, 0); /* request 0 */
-	assert_false(session_unpack(&other, bad, n, 1));
-	for (uint32_t value = 0; value < 256; value++) {
-		memcpy(bad, good, n);
-		bad[SESSION_PACK_HEAD + SESSION_PACK_ONE + 20] = (uint8_t)value;
-		if (value < OUTCOME_SEEN || value > OUTCOME_UNSURE)
-			assert_false(session_unpack(&other, bad, n, 1));
-	}
-	assert_null(session_of(&other, 1)); /* nothing of what was refused has arrived */
-	assert_true(session_unpack(&other, good, n, 1));
-	assert_int_equal(copied(1, 2)->fate, OUTCOME_SEEN);
-}
-
 /* S-EVICT: answered EVICTED, a request is never executed, however often tries of it are seen. */
 static void what_was_forgotten_stays_so(void **state)
 {
@@ -564,7 +326,6 @@ static bool forgot(const struct session *s, uint64_t request, uint8_t flags)
 	return session_forgot(s, &m);
 }
 
-/* many: this many clients have asked for 1 .. requests, one after the other. */
 /* A client known by others' updates alone is not held to have lost all that it will ever ask. */
 static void a_start_leaves_new_requests_alone(void **state)
 {
@@ -589,6 +350,7 @@ static void a_start_leaves_new_requests_alone(void **state)
 	assert_true(session_forgot(s, &next));
 }
 
+/* many: this many clients have asked for 1 .. requests, one after the other. */
 static void many(uint64_t requests)
 {
 	make_table(&table, &table_mem, MANY, SESSION_WINDOW);
@@ -920,8 +682,6 @@ static void nobody_guesses_a_number(void **state)
 	assert_int_not_equal(opened(1, 1, 1)->id >> 16, id >> 16);
 }
 
-#define CASE(f) cmocka_unit_test_setup_teardown(f, fresh, done)
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -939,11 +699,6 @@ int main(void)
 		CASE(a_window_keeps_the_newest_requests),
 		CASE(links_of_evicted_sessions_lead_elsewhere),
 		CASE(what_cannot_be_kept_makes_the_table_incomplete),
-		CASE(a_shadow_gets_every_outcome),
-		CASE(a_copy_changes_nothing_newer),
-		CASE(a_long_session_takes_several_packs),
-		CASE(floors_and_gaps_are_copied),
-		CASE(malformed_packs_are_refused),
 		CASE(what_was_forgotten_stays_so),
 		CASE(a_start_leaves_new_requests_alone),
 		CASE(what_each_of_many_asked_last_is_known),
