@@ -17,6 +17,7 @@ SIGNALS = {"TERM": signal.SIGTERM, "INT": signal.SIGINT, "KILL": signal.SIGKILL}
 KINDS = *SIGNALS, "node", "network", "full"
 RECORD_BYTES = 128  # in a log
 BALLAST_BYTES = 50000
+PATIENCE = 600  # seconds, for whatever goes through all records
 
 
 def kinds(rounds):
@@ -32,10 +33,11 @@ class Command:
     def __init__(self, lab, *args):
         """Does it once, undisturbed."""
         start = time.monotonic()
-        lab.ctl(*args, code=0, timeout=600)
+        lab.ctl(*args, code=0, timeout=PATIENCE)
         self.lab, self.seconds, self.ends = lab, time.monotonic() - start, Counter()
 
     def disturb(self, how, *args):
+        """True: it has ended well all the same."""
         child = self.lab.spawn(*args, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         time.sleep(random.uniform(0, self.seconds))
         if how in SIGNALS:
@@ -48,9 +50,10 @@ class Command:
             self.lab.ctl("lab", "fault", "drop=100%", code=0)
             time.sleep(0.3)
             self.lab.ctl("lab", "fault", "off", code=0)
-        code = child.wait(100)
+        code = child.wait(PATIENCE)
         expect(how in SIGNALS or code == 0, f"it goes on after a lost {how}: exit {code}")
         self.ends[how + (" ended it" if code else "")] += 1
+        return code == 0
 
     def in_full_logs(self, records, *args):
         """Other keys leave room for a part of the records only; afterwards they go."""
@@ -62,7 +65,7 @@ class Command:
         expect(0 < len(keys) < count, f"the logs are full with {len(keys)} of {count} values")
         for key in keys[:random.randint(0, records * RECORD_BYTES // BALLAST_BYTES // 2)]:
             lab.ctl("kv", "del", key, code=0)
-        done = lab.ctl(*args, timeout=600)
+        done = lab.ctl(*args, timeout=PATIENCE)
         expect(done.code != 0 and "NO_SPACE" in done.err, f"it says that there is no room: {done}")
         lab.ctl("kv", "del", "--prefix", "ballast", "--yes", code=0)
         lab.serving(120)  # one that was left out meanwhile comes back with a full log
@@ -95,6 +98,11 @@ def up(lab, records, *args):
     lab.up("--keys", max(400000, records * 2), "--wal-bytes", f"{log_mib(records)}MiB", *args)
 
 
+def anew(lab, records, *args):
+    lab.ctl("lab", "down", code=0)
+    up(lab, records, *args)
+
+
 def write_records(path, prefix, records):
     wanted = {f"{prefix}{i}\t{i:060}" for i in range(records)}
     with open(path, "w") as f:
@@ -103,25 +111,26 @@ def write_records(path, prefix, records):
 
 
 def has_only(lab, wanted):
-    found = set(lab.ctl("kv", "export", code=0).out.splitlines())
+    found = set(lab.ctl("kv", "export", code=0, timeout=PATIENCE).out.splitlines())
     expect(found == wanted, f"{len(wanted - found)} records lack, {len(found - wanted)} are others")
     lab.histories.clear()  # they lack what restore has written, and what was killed has not said
 
 
 def imports(lab, rounds, records):
-    """Each has keys of its own, which go in the end."""
-    args, command = ("kv", "import", lab.path("import"), "--retry"), None
-    for i, how in enumerate([None, *kinds(rounds)]):
-        wanted = write_records(lab.path("import"), f"import{i}/", records)
+    """Each into a new cluster. One that says that all went well is not repeated."""
+    args = "kv", "import", lab.path("import"), "--retry"
+    wanted = write_records(lab.path("import"), "import", records)
+    command = Command(lab, *args)
+    has_only(lab, wanted)
+    lab.ctl("kv", "del", "--prefix", "import", "--yes", code=0, timeout=PATIENCE)
+    has_only(lab, set())
+    for how in kinds(rounds):
         if how == "full":
             command.in_full_logs(records, *args)
-        elif how:
-            command.disturb(how, *args)
-        again = Command(lab, *args)
-        command = command or again
+        if how == "full" or not command.disturb(how, *args):
+            lab.ctl(*args, code=0, timeout=PATIENCE)
         has_only(lab, wanted)
-        lab.ctl("kv", "del", "--prefix", "import", "--yes", code=0)
-    has_only(lab, set())
+        anew(lab, records)
     note(f"imports: {dict(command.ends)}")
 
 
@@ -134,7 +143,7 @@ def backups(lab, rounds, records):
         else:
             command.disturb(how, "backup", path, "--rate", 0)
         if not os.path.exists(path):
-            lab.ctl("backup", path, "--rate", 0, code=0)
+            lab.ctl("backup", path, "--rate", 0, code=0, timeout=PATIENCE)
         expect(not os.path.exists(path + ".partial"), "and leaves nothing in the end")
         done = subprocess.run([os.path.join(lab.bin, "cairnutil"), "verify", "--restore", "-o",
                                "json", path], capture_output=True, check=True, timeout=100)
@@ -144,21 +153,17 @@ def backups(lab, rounds, records):
 
 def restores(lab, rounds, wanted):
     """Of each of those backups, into a new cluster. One made for it lets no other keys in."""
-    def anew(*args):
-        lab.ctl("lab", "down", code=0)
-        up(lab, len(wanted), *args)
-
-    anew("--for-backup", lab.path("alone"))
+    anew(lab, len(wanted), "--for-backup", lab.path("alone"))
     command = Command(lab, "restore", lab.path("alone"))
     for i, how in enumerate(kinds(rounds)):
         path = lab.path(f"backup{i}")
         if how == "full":
-            anew()
+            anew(lab, len(wanted))
             command.in_full_logs(len(wanted), "restore", "--missing", path)
         else:
-            anew("--for-backup", path)
+            anew(lab, len(wanted), "--for-backup", path)
             command.disturb(how, "restore", path)
-        lab.ctl("restore", "--missing", path, code=0, timeout=600)
+        lab.ctl("restore", "--missing", path, code=0, timeout=PATIENCE)
         has_only(lab, wanted)
         os.remove(path)
     note(f"restores: {dict(command.ends)}")
@@ -173,7 +178,7 @@ def test(build, args):
         up(lab, records)
         imports(lab, rounds, records)
         wanted = write_records(lab.path("records"), "key", records)
-        lab.ctl("kv", "import", lab.path("records"), "--retry", code=0, timeout=600)
+        lab.ctl("kv", "import", lab.path("records"), "--retry", code=0, timeout=PATIENCE)
         backups(lab, rounds, records)
         restores(lab, rounds, wanted)
 
