@@ -36,10 +36,24 @@ class Command:
         lab.ctl(*args, code=0, timeout=PATIENCE)
         self.lab, self.seconds, self.ends = lab, time.monotonic() - start, Counter()
 
+    def rounds(self, count):
+        """What is to happen in each. One in which it came too late is made again."""
+        for how in kinds(count):
+            late = None
+            while late != self.ends["too late"]:
+                late = self.ends["too late"]
+                yield how
+
     def disturb(self, how, *args):
         """True: it has ended well all the same."""
         child = self.lab.spawn(*args, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        time.sleep(random.uniform(0, self.seconds))
+        moment = random.uniform(0, self.seconds)
+        time.sleep(moment)
+        if child.poll() is not None:
+            expect(child.returncode == 0, f"undisturbed: exit {child.returncode}")
+            self.seconds = moment
+            self.ends["too late"] += 1
+            return True
         if how in SIGNALS:
             child.send_signal(SIGNALS[how])
         elif how == "node":
@@ -124,7 +138,7 @@ def imports(lab, rounds, records):
     has_only(lab, wanted)
     lab.ctl("kv", "del", "--prefix", "import", "--yes", code=0, timeout=PATIENCE)
     has_only(lab, set())
-    for how in kinds(rounds):
+    for how in command.rounds(rounds):
         if how == "full":
             command.in_full_logs(records, *args)
         if how == "full" or not command.disturb(how, *args):
@@ -136,7 +150,7 @@ def imports(lab, rounds, records):
 
 def backups(lab, rounds, records):
     command = Command(lab, "backup", lab.path("alone"), "--rate", 0)
-    for i, how in enumerate(kinds(rounds)):
+    for i, how in enumerate(command.rounds(rounds)):
         path = lab.path(f"backup{i}")
         if how == "full":
             command.on_full_disk(path, os.path.getsize(lab.path("alone")))
@@ -155,8 +169,8 @@ def restores(lab, rounds, wanted):
     """Of each of those backups, into a new cluster. One made for it lets no other keys in."""
     anew(lab, len(wanted), "--for-backup", lab.path("alone"))
     command = Command(lab, "restore", lab.path("alone"))
-    for i, how in enumerate(kinds(rounds)):
-        path = lab.path(f"backup{i}")
+    for i, how in enumerate(command.rounds(rounds)):
+        path = lab.path(f"backup{i % rounds}")
         if how == "full":
             anew(lab, len(wanted))
             command.in_full_logs(len(wanted), "restore", "--missing", path)
@@ -165,7 +179,6 @@ def restores(lab, rounds, wanted):
             command.disturb(how, "restore", path)
         lab.ctl("restore", "--missing", path, code=0, timeout=PATIENCE)
         has_only(lab, wanted)
-        os.remove(path)
     note(f"restores: {dict(command.ends)}")
 
 
@@ -173,6 +186,8 @@ def test(build, args):
     rounds, records, seed = (int(args[i]) if len(args) > i else default for i, default in
                              enumerate((len(KINDS), 20000, time.time_ns() % 10**6)))
     random.seed(seed)
+    # A shell starts background jobs with this one ignored, and their children would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     note(f"{rounds} rounds, {records} records, seed {seed}")
     with Lab(build) as lab:
         up(lab, records)
