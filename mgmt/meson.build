@@ -55,9 +55,8 @@ cairn_switch = executable('cairn-switch', 'lab/switch_main.c',
   dependencies: [switch_dep, dataplane_links_dep], install: true)
 
 # Records as text: cairnctl, and its unit and fuzz tests.
-kv_text_lib = static_library('kv_text', 'cairnctl/kv_ambiguous.c', 'cairnctl/kv_cells.c',
-  'cairnctl/kv_json.c', 'cairnctl/kv_other.c', 'cairnctl/kv_reader.c', 'cairnctl/kv_source.c',
-  'cairnctl/kv_text.c',
+kv_text_lib = static_library('kv_text', 'kv/kv_ambiguous.c', 'kv/kv_cells.c', 'kv/kv_json.c',
+  'kv/kv_other.c', 'kv/kv_reader.c', 'kv/kv_source.c', 'kv/kv_text.c',
   include_directories: root, dependencies: [cairn_dep, jansson_dep])
 kv_text_dep = declare_dependency(link_with: kv_text_lib, include_directories: root,
   dependencies: [cairn_dep, jansson_dep])
@@ -74,16 +73,17 @@ cli_sources = files('cli/add_node.c', 'cli/args.c', 'cli/ask.c', 'cli/backup_fil
 lab_sources = files('lab/lab.c', 'lab/lab_fault.c', 'lab/lab_folder.c', 'lab/lab_links.c',
   'lab/lab_nodes.c', 'lab/lab_options.c', 'lab/lab_process.c', 'lab/lab_state.c',
   'lab/switch_fault.c')
+kv_sources = files('kv/backup_folder.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_delete.c',
+  'kv/kv_endpoints.c', 'kv/kv_export.c', 'kv/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
+  'kv/kv_pipe_open.c', 'kv/kv_record.c', 'kv/kv_restore.c', 'kv/kv_scan.c', 'kv/kv_signal.c',
+  'kv/kv_there.c')
 cairnctl = executable('cairnctl',
-  'cairnctl/audit.c', 'cairnctl/backup_folder.c', 'cairnctl/cluster.c', 'cairnctl/events.c', 'cairnctl/kv.c',
-  'cairnctl/kv_backup.c', 'cairnctl/kv_delete.c', 'cairnctl/kv_endpoints.c', 'cairnctl/kv_export.c',
-  'cairnctl/kv_import.c', 'cairnctl/kv_list.c', 'cairnctl/kv_pipe.c', 'cairnctl/kv_pipe_open.c',
-  'cairnctl/kv_record.c', 'cairnctl/kv_restore.c', 'cairnctl/kv_scan.c', 'cairnctl/kv_signal.c',
-  'cairnctl/kv_there.c', 'cairnctl/latency.c', 'cairnctl/latency_verdict.c', 'cairnctl/leader.c',
-  'cairnctl/main.c', 'cairnctl/member.c', 'cairnctl/nic.c', 'cairnctl/nic_list.c', 'cairnctl/node.c',
-  'cairnctl/remote.c', 'cairnctl/remote_frame.c', 'cairnctl/remote_scope.c', 'cairnctl/remote_serve.c',
+  'cairnctl/audit.c', 'cairnctl/cluster.c', 'cairnctl/events.c', 'cairnctl/latency.c',
+  'cairnctl/latency_verdict.c', 'cairnctl/leader.c', 'cairnctl/main.c', 'cairnctl/member.c',
+  'cairnctl/nic.c', 'cairnctl/nic_list.c', 'cairnctl/node.c', 'cairnctl/remote.c',
+  'cairnctl/remote_frame.c', 'cairnctl/remote_scope.c', 'cairnctl/remote_serve.c',
   'cairnctl/status.c', 'cairnctl/system.c',
-  cli_sources, lab_sources, '../dataplane/latency.c',
+  cli_sources, kv_sources, lab_sources, '../dataplane/latency.c',
   c_args: version_arg,
   dependencies: [mgmt_dep, cairn_dep, kv_text_dep, nic_ids_dep, curl_dep, jansson_dep,
     smartcols_dep],

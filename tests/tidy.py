@@ -23,7 +23,8 @@ LINE = ["replication", "storage", "dataplane", "mgmt"]  # include direction: onl
 INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "raft"],
                           "hermes": ["core"], "raft_shard": ["core", "raft"]},
           "mgmt": {"common": [], "cli": ["common"], "lab": ["common", "cli"],
-                   "cairnctl": ["common", "cli", "lab"], "cairnd": ["common"],
+                   "kv": ["common", "cli", "lab"],
+                   "cairnctl": ["common", "cli", "kv", "lab"], "cairnd": ["common"],
                    "cairnutil": ["common"], "dataplane": ["common"]}}
 # What the folders above may include of replication/, besides its door replica.h.
 OPEN = {"core", "membership"}

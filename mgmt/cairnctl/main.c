@@ -5,7 +5,6 @@
 
 #include "mgmt/cairnctl/cluster.h"
 #include "mgmt/cairnctl/events.h"
-#include "mgmt/cairnctl/kv.h"
 #include "mgmt/cairnctl/latency.h"
 #include "mgmt/cairnctl/leader.h"
 #include "mgmt/cairnctl/member.h"
@@ -15,6 +14,7 @@
 #include "mgmt/cairnctl/remote_serve.h"
 #include "mgmt/cairnctl/status.h"
 #include "mgmt/cairnctl/system.h"
+#include "mgmt/kv/kv.h"
 #include "mgmt/lab/lab.h"
 #include "mgmt/lab/lab_fault.h"
 #include "replication/core/base.h"
