@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cairn-bench: load generator and qualification tool. */
 #include "perf/cairn_bench.h"
-#include "mgmt/common/version.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -58,7 +57,7 @@ int main(int argc, char **argv)
 		return BENCH_EXIT_OK;
 	}
 	if (argc > 1 && strcmp(argv[1], "--version") == 0) {
-		printf("cairn-bench %s\n", version_text);
+		puts("cairn-bench " CAIRN_VERSION);
 		return BENCH_EXIT_OK;
 	}
 	for (size_t i = 0; argc > 1 && i < ARRAY_LEN(commands); i++)

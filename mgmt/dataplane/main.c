@@ -15,7 +15,6 @@
 #include "dataplane/stats.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
-#include "mgmt/common/version.h"
 #include "mgmt/dataplane/node.h"
 
 #define WATCH_NS      10000000
@@ -144,7 +143,7 @@ static const char *parse_options(int argc, char **argv, int *ret_exit)
 			continue;
 		}
 		if (c == 'v')
-			printf("cairn-dataplane %s\n", version_text);
+			puts("cairn-dataplane " CAIRN_VERSION);
 		else
 			usage(c == 'h' ? stdout : stderr);
 		*ret_exit = c == '?' ? CTL_EXIT_USAGE : CTL_EXIT_OK;
