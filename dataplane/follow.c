@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/follow.h"
 
-void follow_init(struct follow *f, struct latency_worker *to)
+void follow_init(struct follow *f, struct latency_worker *to, struct latency_ops *ops)
 {
 	uint64_t next_ns = to ? 0 : UINT64_MAX;
 
 	*f = (struct follow) { .to = to,
+			       .ops = ops,
 			       .record = { .next_ns = next_ns },
 			       .update = { .next_ns = next_ns },
-			       .request = { .next_ns = next_ns } };
+			       .request = { .next_ns = next_ns },
+			       .read = { .next_ns = next_ns } };
 }
 
 static void count(struct follow *f, uint32_t stage, uint64_t from_ns, uint64_t to_ns)
@@ -18,20 +20,75 @@ static void count(struct follow *f, uint32_t stage, uint64_t from_ns, uint64_t t
 
 /* ---- a client's request ---------------------------------------------------------------------- */
 
-void follow_begin_request(struct follow *f, uint64_t now_ns, uint64_t session, uint64_t id)
+static uint64_t bit_of(const struct follow_request *r)
 {
-	f->request.next_ns = now_ns + FOLLOW_PATIENCE_NS;
-	f->request.began_ns = now_ns;
-	f->request.id = id;
-	f->request.session = session;
+	return (uint64_t)(r->id != 0) << (r->id & 63);
 }
 
-void follow_end_request(struct follow *f, uint64_t now_ns, bool done)
+static bool is_read(const struct wire_message *m)
 {
-	f->request.next_ns = f->request.began_ns + FOLLOW_PAUSE_NS;
-	f->request.id = 0;
-	if (done)
-		count(f, LATENCY_ANSWERED, f->request.began_ns, now_ns);
+	return m->type == WIRE_GET || m->type == WIRE_SCAN;
+}
+
+static void count_op(struct follow *f, const struct follow_request *r, uint64_t now_ns)
+{
+	latency_add(&f->ops->op[r->op], (now_ns - min_u64(r->began_ns, now_ns)) / 1000, 1);
+}
+
+void follow_begin_request(struct follow *f, uint64_t now_ns, uint64_t session,
+			  const struct wire_message *m)
+{
+	*(is_read(m) ? &f->read : &f->request) = (struct follow_request) {
+		.next_ns = now_ns + FOLLOW_PATIENCE_NS,
+		.began_ns = now_ns,
+		.id = m->id,
+		.session = session,
+		.op = latency_op_of(m->type),
+	};
+	f->ids = bit_of(&f->request) | bit_of(&f->read);
+}
+
+void follow_frame(struct follow *f, uint64_t now_ns, uint64_t session, const uint8_t *payload,
+		  uint32_t bytes)
+{
+	uint32_t offset = WIRE_HEADER_BYTES;
+	struct wire_message m;
+
+	f->read.next_ns = now_ns + FOLLOW_PAUSE_NS; /* also frames without reads cost a look */
+	while (offset < bytes &&
+	       wire_message_decode(payload, bytes, WIRE_REQUEST, &offset, &m) == WIRE_OK) {
+		if (is_read(&m)) {
+			follow_begin_request(f, now_ns, session, &m);
+			return;
+		}
+	}
+}
+
+/* ends: true: this is its answer. */
+static bool ends(struct follow_request *r, uint64_t session, const struct wire_message *m)
+{
+	if (r->id == 0 || r->id != m->id || r->session != session)
+		return false;
+	r->next_ns = r->began_ns + FOLLOW_PAUSE_NS;
+	r->id = 0;
+	return true;
+}
+
+void follow_end_request(struct follow *f, uint64_t now_ns, uint64_t session,
+			const struct wire_message *m)
+{
+	bool done = m->status <= STATUS_CONFLICT;
+
+	if (ends(&f->request, session, m) && done) {
+		count_op(f, &f->request, now_ns);
+		if (m->status == STATUS_OK)
+			count(f, LATENCY_ANSWERED, f->request.began_ns, now_ns);
+	}
+	if (ends(&f->read, session, m) && done) {
+		f->read.next_ns = UINT64_MAX; /* until it is counted */
+		f->read_ends = f->stamps = true;
+	}
+	f->ids = bit_of(&f->request) | bit_of(&f->read);
 }
 
 /* ---- an update that other nodes acknowledge -------------------------------------------------- */
@@ -70,6 +127,11 @@ void follow_begin_record(struct follow *f, uint64_t now_ns)
 void follow_sent(struct follow *f, uint64_t now_ns, uint64_t clock_ns)
 {
 	f->stamps = false;
+	if (f->read_ends) {
+		count_op(f, &f->read, clock_ns);
+		f->read.next_ns = f->read.began_ns + FOLLOW_PAUSE_NS;
+		f->read_ends = false;
+	}
 	if (f->update.sent_ns == 0)
 		f->update.sent_ns = clock_ns;
 	if (f->record.seq == 0 || f->record.stage_ns != 0)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * follow.h: follows some of a worker's writes through their stages (latency.h): at any time one
- * record of the log, whoever wrote it; one update that was sent to other nodes; and one request of
- * a client. The next of its kind begins FOLLOW_PAUSE_NS after the last one at the earliest, so it
- * costs the same however many writes there are: at most 20,000 looks at the clock a second. All
- * other times are those of the rounds.
+ * record of the log, whoever wrote it; one update that was sent to other nodes; one update of a
+ * client, and one read. The next of its kind begins FOLLOW_PAUSE_NS after the last one at the
+ * earliest, so it costs the same however many requests there are: at most 30,000 looks at the clock
+ * a second. All other times are those of the rounds.
  */
 #ifndef CAIRN_DATAPLANE_FOLLOW_H
 #define CAIRN_DATAPLANE_FOLLOW_H
@@ -14,12 +14,21 @@
 #define FOLLOW_PAUSE_NS	   100000u
 #define FOLLOW_PATIENCE_NS 5000000000ull /* what takes longer is lost, and does not count */
 
+/* follow_request: a client's; the first two fields are as in struct follow. */
+struct follow_request {
+	uint64_t next_ns, began_ns;
+	uint64_t id; /* 0: none is followed */
+	uint64_t session;
+	enum latency_op op;
+};
+
 /*
  * Each kind has next_ns: when another one may begin: after the pause, or when the one at hand
  * counts as lost. began_ns: of the one at hand, or of the last one.
  */
 struct follow {
 	struct latency_worker *to;
+	struct latency_ops *ops;
 	uint64_t appended; /* newest record of the log, when last looked */
 	bool stamps;	   /* something began in this round: it needs the clock */
 
@@ -38,34 +47,44 @@ struct follow {
 		uint8_t awaited; /* bitmap of nodes; 0: none is followed */
 	} update;
 
-	struct {
-		uint64_t next_ns, began_ns;
-		uint64_t id; /* 0: none is followed */
-		uint64_t session;
-	} request;
+	struct follow_request request, read;
+	uint64_t ids;	/* a bit for the id of each of the two: most answers are of neither */
+	bool read_ends; /* it is answered in this round, which may be the one that it came in */
 };
 
-/* follow_init: `to`: where it counts; NULL: nothing is ever followed. */
-void follow_init(struct follow *f, struct latency_worker *to);
+/* follow_init: `to`, `ops`: where it counts; NULL, both: nothing is ever followed. */
+void follow_init(struct follow *f, struct latency_worker *to, struct latency_ops *ops);
 
 /* ---- a client's request ---------------------------------------------------------------------- */
 
-void follow_begin_request(struct follow *f, uint64_t now_ns, uint64_t session, uint64_t id);
-void follow_end_request(struct follow *f, uint64_t now_ns, bool done);
+void follow_begin_request(struct follow *f, uint64_t now_ns, uint64_t session,
+			  const struct wire_message *m);
+void follow_end_request(struct follow *f, uint64_t now_ns, uint64_t session,
+			const struct wire_message *m);
 
 /* follow_request: an update has come. */
-static inline void follow_request(struct follow *f, uint64_t now_ns, uint64_t session, uint64_t id)
+static inline void follow_request(struct follow *f, uint64_t now_ns, uint64_t session,
+				  const struct wire_message *m)
 {
 	if (now_ns >= f->request.next_ns)
-		follow_begin_request(f, now_ns, session, id);
+		follow_begin_request(f, now_ns, session, m);
 }
 
-/* follow_answer: a request is answered; done: by an OK. */
-static inline void follow_answer(struct follow *f, uint64_t now_ns, uint64_t session, uint64_t id,
-				 bool done)
+/* follow_wants_read: it is time for one. follow_frame: the first of this frame's, if it has any. */
+static inline bool follow_wants_read(const struct follow *f, uint64_t now_ns)
 {
-	if (f->request.id == id && f->request.session == session && id != 0)
-		follow_end_request(f, now_ns, done);
+	return now_ns >= f->read.next_ns;
+}
+
+void follow_frame(struct follow *f, uint64_t now_ns, uint64_t session, const uint8_t *payload,
+		  uint32_t bytes);
+
+/* follow_answer: a request is answered. One that is refused does not count. */
+static inline void follow_answer(struct follow *f, uint64_t now_ns, uint64_t session,
+				 const struct wire_message *m)
+{
+	if (f->ids >> (m->id & 63) & 1)
+		follow_end_request(f, now_ns, session, m);
 }
 
 /* ---- an update that other nodes acknowledge -------------------------------------------------- */

@@ -261,6 +261,17 @@ enum frame_verdict frame_parse(uint8_t *data, uint32_t bytes, const struct frame
 	return verdict;
 }
 
+bool frame_is_udp(uint8_t *data, uint32_t bytes, struct frame_info *ret_info)
+{
+	struct frame_addr target = { 0 };
+
+	if (bytes < FRAME_HEADERS_BYTES)
+		return false;
+	memcpy(target.mac, data + ETH_TARGET, sizeof(target.mac));
+	target.ip = get_u32(data + IP_TARGET);
+	return frame_parse(data, bytes, &target, ret_info) == FRAME_UDP;
+}
+
 static uint32_t pad(uint8_t *data, uint32_t bytes)
 {
 	if (bytes >= FRAME_BYTES_MIN)

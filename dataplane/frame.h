@@ -50,6 +50,9 @@ struct frame_info {
 enum frame_verdict frame_parse(uint8_t *data, uint32_t bytes, const struct frame_addr *self,
 			       struct frame_info *ret_info);
 
+/* frame_is_udp: the same for whoever it is addressed to; true: FRAME_UDP. */
+bool frame_is_udp(uint8_t *data, uint32_t bytes, struct frame_info *ret_info);
+
 /*
  * frame_udp_finish: writes the 42 header bytes in front of payload_bytes already at
  * data + FRAME_HEADERS_BYTES, pads to FRAME_BYTES_MIN, and returns the frame's length.

@@ -4,13 +4,13 @@
 
 fs = import('fs')
 
-dataplane_core_sources = files('control.c', 'follow.c', 'frame.c', 'latency.c', 'neighbour.c', 'path.c', 'transfer.c',
-  'transfer_queue.c',
+dataplane_core_sources = files('control.c', 'follow.c', 'frame.c', 'latency.c', 'neighbour.c', 'path.c',
+  'tap.c', 'transfer.c', 'transfer_queue.c',
   'view_board.c', 'worker.c', 'worker_body.c', 'worker_body_client.c', 'worker_body_keep.c', 'worker_body_log.c',
   'worker_body_place.c', 'worker_body_serve.c',
-  'worker_burst.c', 'worker_confirm.c', 'worker_links.c', 'worker_log.c', 'worker_publish.c',
+  'worker_burst.c', 'worker_confirm.c', 'worker_gossip.c', 'worker_links.c', 'worker_log.c', 'worker_publish.c',
   'worker_ring.c', 'worker_room.c', 'worker_rx.c', 'worker_service.c', 'worker_session.c', 'worker_space.c', 'worker_start.c', 'worker_step.c', 'worker_sweep.c',
-  'worker_tx.c')
+  'worker_tap.c', 'worker_tx.c')
 dataplane_core_lib = static_library('dataplane_core', dataplane_core_sources,
   include_directories: root, dependencies: storage_dep)
 dataplane_core_dep = declare_dependency(link_with: dataplane_core_lib, include_directories: root,

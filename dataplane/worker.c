@@ -16,6 +16,8 @@ static uint32_t complete(struct worker *w)
 		worker_fail(w);
 	w->durable = durable;
 	follow_durable(&w->follow, w->now_ns, durable);
+	if (w->tap.want == TAP_ALL)
+		worker_tap_log(w);
 	worker_step_stalled(w);
 	for (uint16_t i = 0; i < w->shard_count && !w->apart; i++) {
 		struct event ev = { .kind = EVENT_DURABLE, .durable_seq = durable };
@@ -68,6 +70,8 @@ static void send_and_write(struct worker *w)
 		worker_fail(w);
 	if (follow_waits(&w->follow))
 		follow_submitted(&w->follow, w->now_ns, wal_submitted(w->wal));
+	if (w->tap.want == TAP_ALL)
+		worker_tap_log(w);
 }
 
 uint32_t worker_poll(struct worker *w, uint64_t now_ns)
@@ -76,6 +80,8 @@ uint32_t worker_poll(struct worker *w, uint64_t now_ns)
 
 	w->now_ns = max_u64(w->now_ns, now_ns);
 	w->service.round_ns = w->now_ns;
+	if (w->config.tap)
+		w->tap.want = atomic_load_explicit(&w->config.tap->want, memory_order_acquire);
 	worker_links_look(w);
 	worker_look_after_space(w);
 	did = complete(w);

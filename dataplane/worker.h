@@ -11,9 +11,11 @@
 #include "dataplane/confirm.h"
 #include "dataplane/control.h"
 #include "dataplane/frame.h"
+#include "dataplane/gossip.h"
 #include "dataplane/latency.h"
 #include "dataplane/netdev.h"
 #include "dataplane/stats.h"
+#include "dataplane/tap.h"
 #include "dataplane/view_board.h"
 #include "replication/membership/membership.h"
 #include "replication/replica.h"
@@ -65,7 +67,11 @@ struct worker_config {
 	const struct membership_state *first; /* copied */
 	struct view_board *board;
 	struct control_region *control;
-	struct latency_worker *latency; /* what its writes' stages take is shown there; or NULL */
+	/* What stages of writes take, and requests, is shown there; or both are NULL. */
+	struct latency_worker *latency;
+	struct latency_ops *latency_ops;
+	struct tap_ring *tap;	      /* this worker's; or NULL */
+	struct gossip_region *gossip; /* of worker 0, with control; or NULL */
 	/*
 	 * confirm: with service, the same for all workers of the node: reads rest on a majority's
 	 * word, not on clocks (confirm.h); NULL: on leases.

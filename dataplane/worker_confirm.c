@@ -55,6 +55,7 @@ static void answer(struct worker *w, const struct worker_held *h, enum status st
 		a.message.flags = 0;
 		w->count.reads_voided++;
 	}
+	follow_answer(&w->follow, w->now_ns, a.session, &a.message);
 	worker_tx_client(w, h->shard, &a);
 }
 

@@ -13,6 +13,7 @@
 #include "dataplane/worker_ring.h"
 #include "dataplane/worker_rx.h"
 #include "dataplane/worker_session.h"
+#include "dataplane/worker_watch.h"
 #include "replication/core/raft_wire.h"
 #include "replication/core/scan.h"
 #include "replication/membership/late.h"
@@ -181,6 +182,8 @@ struct worker {
 	struct worker_body body;
 	struct worker_body_log body_log;
 	struct follow follow;
+	struct worker_tap tap;
+	uint32_t gossip_sent; /* version of this node's slot */
 
 	/* Counted here and copied out at housekeeping. */
 	struct worker_stats count;
@@ -396,9 +399,6 @@ struct body_half worker_body_half(const struct worker *w);
  */
 void worker_look_after_space(struct worker *w);
 bool worker_space_bears(const struct worker *w, uint32_t bytes, bool alone);
-
-/* worker_publish.c: counters and state, for whoever reads them outside. */
-void worker_publish(struct worker *w);
 
 /*
  * worker_sweep.c: removes tombstones that nothing older can meet any more, and entries made for an

@@ -175,7 +175,7 @@ static bool on_request_message(struct worker *w, const struct client_addr *from,
 			return false; /* until what is under way is done */
 	}
 	if (m->type >= WIRE_PUT && m->type <= WIRE_DELV)
-		follow_request(&w->follow, w->now_ns, h->session, m->id);
+		follow_request(&w->follow, w->now_ns, h->session, m);
 	ev.crowded = crowded;
 	done = worker_step(w, h->shard, &ev);
 	ops = replica_ops(r);
@@ -404,6 +404,10 @@ static void on_messages(struct worker *w, struct burst_frame *f)
 	struct client_addr from = client_of(&f->info);
 	struct burst_message *rx;
 
+	if (follow_wants_read(&w->follow, w->now_ns) && h->kind == WIRE_REQUEST &&
+	    w->burst.sift != BURST_REST)
+		follow_frame(&w->follow, w->now_ns, h->session, f->info.payload,
+			     f->info.payload_bytes);
 	while ((rx = burst_next(w, &w->burst)) != NULL) {
 		const struct wire_message *m = &rx->m;
 
@@ -616,6 +620,8 @@ uint32_t worker_rx(struct worker *w)
 	if (frames < NETDEV_BURST || waiting(w) != 0 || w->wait.since_ns != 0)
 		did = take_short(w, frames);
 	count = netdev_receive(w->net, b->bufs, NETDEV_BURST);
+	if (w->tap.want)
+		worker_tap_frames(w, TAP_CAME, b->bufs, count);
 	for (begin(w, count); b->turn < count; b->turn++) {
 		struct netdev_buf *buf = &b->bufs[b->turn];
 

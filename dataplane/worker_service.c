@@ -295,7 +295,10 @@ void worker_service_receive(struct worker *w, const struct frame_info *info,
 			return;
 		}
 		w->count.rx_messages++;
-		w->count.drop_no_room += !step(w, &ev);
+		if (m.type == GOSSIP_TYPE)
+			worker_gossip_receive(w, h, &m);
+		else
+			w->count.drop_no_room += !step(w, &ev);
 	}
 }
 
@@ -695,6 +698,7 @@ void worker_service_housekeep(struct worker *w)
 	if (!hosted(w) || !w->config.control)
 		return;
 	publish(w);
+	worker_gossip_send(w);
 	if (!control_take(w->config.control, &s->command_number, &s->command))
 		return;
 	s->command.id = (uint64_t)w->sb.incarnation << 32 | s->command_number;

@@ -124,7 +124,7 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 	w->logs.features = sb->features;
 	w->net = net;
 	w->stats = stats;
-	follow_init(&w->follow, config->latency);
+	follow_init(&w->follow, config->latency, config->latency_ops);
 	w->wal = wal_init(wal_mem, &config->wal, disk, sb);
 	w->store = store_init(p, &w->config.store);
 	p += round_up(store_size(&config->store), 64);

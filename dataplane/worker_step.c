@@ -63,6 +63,8 @@ static __attribute__((noinline)) void execute_other(struct worker *w, uint16_t s
 	case ACTION_RAFT_PERSIST:
 		follow_entry(w, shard, a->record);
 		worker_log_raft(w, shard, a);
+		if (w->tap.want == TAP_ALL)
+			worker_tap_logged(w, shard, a);
 		break;
 	}
 }
@@ -77,12 +79,12 @@ static void send(struct worker *w, uint16_t shard, const struct action *a)
 
 static void reply(struct worker *w, uint16_t shard, const struct action *a)
 {
-	follow_answer(&w->follow, w->now_ns, a->session, a->message.id,
-		      a->message.status == STATUS_OK);
-	if (a->lease && w->confirm.held)
+	if (a->lease && w->confirm.held) {
 		worker_confirm_hold(w, shard, a);
-	else
-		worker_tx_client(w, shard, a);
+		return;
+	}
+	follow_answer(&w->follow, w->now_ns, a->session, &a->message);
+	worker_tx_client(w, shard, a);
 }
 
 static inline void execute(struct worker *w, uint16_t shard)
@@ -97,6 +99,8 @@ static inline void execute(struct worker *w, uint16_t shard)
 		} else if (a->kind == ACTION_PERSIST) {
 			worker_log_update(w, shard, a);
 			w->shrink = a->entry;
+			if (w->tap.want == TAP_ALL)
+				worker_tap_logged(w, shard, a);
 		} else {
 			execute_other(w, shard, a);
 		}

@@ -78,6 +78,8 @@ static void transmit(struct worker *w)
 {
 	if (w->leased_count > 0)
 		check_leases(w);
+	if (w->tap.want)
+		worker_tap_frames(w, TAP_LEFT, w->tx, w->tx_count);
 	if (w->tx_count > 0)
 		netdev_send(w->net, w->tx, w->tx_count);
 	w->tx_count = 0;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cairn-bench: load generator and qualification tool. */
 #include "perf/cairn_bench.h"
+#include "mgmt/common/version.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -57,7 +58,7 @@ int main(int argc, char **argv)
 		return BENCH_EXIT_OK;
 	}
 	if (argc > 1 && strcmp(argv[1], "--version") == 0) {
-		puts("cairn-bench " CAIRN_VERSION);
+		printf("cairn-bench %s\n", version_text);
 		return BENCH_EXIT_OK;
 	}
 	for (size_t i = 0; argc > 1 && i < ARRAY_LEN(commands); i++)

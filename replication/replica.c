@@ -489,6 +489,11 @@ uint32_t replica_entry_key(const uint8_t *data, uint32_t bytes, const uint8_t **
 	return raft_shard_entry_key(data, bytes, ret_key);
 }
 
+bool replica_carried(const struct raft_message *m, struct wire_message *ret_update)
+{
+	return raft_shard_carried(m, ret_update);
+}
+
 uint64_t replica_open_bytes(const struct replica *r)
 {
 	return is_raft(r) ? raft_shard_open_bytes(r) : 0;

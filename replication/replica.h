@@ -299,6 +299,12 @@ void replica_recover_stated(struct replica *r);
 /* replica_entry_key: of the command in a Raft entry of a shard; its length, 0: there is none. */
 uint32_t replica_entry_key(const uint8_t *data, uint32_t bytes, const uint8_t **ret_key);
 
+/*
+ * replica_carried: the client's update that a Raft message of a shard carries, to the leader or
+ * from it: its key and request_id, for whoever watches. false: it carries none.
+ */
+bool replica_carried(const struct raft_message *m, struct wire_message *ret_update);
+
 /* replica_linked: this node is a member of the view; engine raft: it knows who leads. */
 bool replica_linked(const struct replica *r);
 

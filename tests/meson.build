@@ -183,8 +183,8 @@ unit_tests = [
   {'name': 'client_lives', 'deps': [cairn_dep, replication_dep],
     'sources': files('unit/client_server.c')},
   {'name': 'kv_pipe', 'deps': [kv_text_dep, mgmt_dep],
-    'sources': files('../mgmt/cairnctl/kv_pipe.c', '../mgmt/cairnctl/kv_scan.c',
-      '../mgmt/cairnctl/kv_signal.c', '../mgmt/cairnctl/kv_there.c')},
+    'sources': files('../mgmt/kv/kv_pipe.c', '../mgmt/kv/kv_scan.c',
+      '../mgmt/kv/kv_signal.c', '../mgmt/kv/kv_there.c')},
   {'name': 'kv_source', 'deps': kv_text_dep},
   {'name': 'kv_text', 'deps': kv_text_dep},
   {'name': 'toml', 'deps': mgmt_dep},
@@ -196,6 +196,10 @@ unit_tests = [
   {'name': 'down_notice', 'deps': cairnd_dep},
   {'name': 'api', 'deps': cairnd_dep},
   {'name': 'api_latency', 'deps': cairnd_dep},
+  {'name': 'metrics', 'deps': cairnd_dep},
+  {'name': 'slow', 'deps': watch_dep},
+  {'name': 'trace', 'deps': [watch_dep, sim_disk_dep],
+    'sources': files('unit/worker_client.c', 'unit/worker_rig.c')},
   {'name': 'api_log', 'deps': cairnd_dep},
   {'name': 'cluster_reasons', 'deps': cairnd_dep},
   {'name': 'supervise', 'deps': cairnd_dep},
@@ -218,7 +222,8 @@ if not meson.is_cross_build()
     'deps': [mgmt_dep, dataplane_links_dep, blockdev_file_dep],
     'sources': files('../mgmt/dataplane/node.c', '../mgmt/dataplane/node_life.c',
       '../mgmt/dataplane/node_local.c', '../mgmt/dataplane/node_log.c',
-      '../mgmt/dataplane/node_open.c', '../mgmt/dataplane/node_workers.c', '../perf/one_node.c')}
+      '../mgmt/dataplane/node_open.c', '../mgmt/dataplane/node_regions.c',
+      '../mgmt/dataplane/node_workers.c', '../perf/one_node.c')}
   unit_tests += {'name': 'sleeper', 'deps': [dataplane_links_dep, blockdev_file_dep]}
 endif
 # These begin first: at the end each would leave the other cores idle.

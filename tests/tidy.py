@@ -23,7 +23,9 @@ LINE = ["replication", "storage", "dataplane", "mgmt"]  # include direction: onl
 INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "raft"],
                           "hermes": ["core"], "raft_shard": ["core", "raft"]},
           "mgmt": {"common": [], "cli": ["common"], "lab": ["common", "cli"],
-                   "cairnctl": ["common", "cli", "lab"], "cairnd": ["common"],
+                   "kv": ["common", "cli", "lab"], "watch": ["common"],
+                   "cairnctl": ["common", "cli", "kv", "lab", "watch"],
+                   "cairnd": ["common", "watch"],
                    "cairnutil": ["common"], "dataplane": ["common"]}}
 # What the folders above may include of replication/, besides its door replica.h.
 OPEN = {"core", "membership"}
@@ -374,7 +376,7 @@ def check_file(t, path):
         check_links(t, path, text)
 
 
-TEXT = re.compile(r"(\.(c|h|cc|py|sh|md|in|build|toml|job|txt|scd|service)|/run|^quickstart"
+TEXT = re.compile(r"(\.(c|h|cc|py|sh|md|in|build|toml|job|txt|scd|service|html)|/run|^quickstart"
                   r"|^LICENSE|clang-format)$")
 
 

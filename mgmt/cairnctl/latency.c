@@ -7,11 +7,14 @@
 
 #include "dataplane/latency.h"
 #include "mgmt/cairnctl/latency_verdict.h"
+#include "mgmt/cairnctl/status.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
+#include "mgmt/cli/members.h"
 
-#define WATCH_NS 1000000000u
-#define STAGE	 "STAGE"
+#define WATCH_NS    1000000000u
+#define FEW_RECORDS 5u /* fewer may be a node's own */
+#define STAGE	    "STAGE"
 
 /* node_times: what one node says. */
 struct node_times {
@@ -28,14 +31,10 @@ struct look {
 	const json_t *best; /* the status of the best informed one; NULL */
 	bool since_start;   /* nothing was written while they were watched */
 	struct latency_verdict verdict;
+	bool known; /* the node that it is about has told its own times */
 };
 
 /* ---- answers --------------------------------------------------------------------------------- */
-
-static uint64_t number(const json_t *object, const char *name)
-{
-	return (uint64_t)json_integer_value(json_object_get(object, name));
-}
 
 static void read_answer(const json_t *answer, struct node_times *t)
 {
@@ -44,10 +43,10 @@ static void read_answer(const json_t *answer, struct node_times *t)
 	const char *us;
 
 	memset(t, 0, sizeof(*t));
-	t->asked = json_is_object(stages) && number(answer, CTL_FIELD_NODE) < NODES_MAX;
+	t->asked = json_is_object(stages) && ask_number(answer, CTL_FIELD_NODE) < NODES_MAX;
 	if (!t->asked)
 		return;
-	t->node = (uint8_t)number(answer, CTL_FIELD_NODE);
+	t->node = (uint8_t)ask_number(answer, CTL_FIELD_NODE);
 	for (uint32_t i = 0; i < LATENCY_STAGES; i++) {
 		json_t *stage = json_object_get(stages, latency_stage_name((enum latency_stage)i));
 
@@ -57,9 +56,9 @@ static void read_answer(const json_t *answer, struct node_times *t)
 				    (uint64_t)json_integer_value(times));
 		}
 	}
-	t->waited_us = number(core, "waited_us");
-	t->times = number(core, "times");
-	t->rounds = number(core, "rounds");
+	t->waited_us = ask_number(core, "waited_us");
+	t->times = ask_number(core, "times");
+	t->rounds = ask_number(core, "rounds");
 }
 
 /* subtract: leaves what came since then. After a restart of the node that is less than all. */
@@ -109,6 +108,42 @@ static uint64_t mean(const struct latency *l)
 	return latency_count(l) == 0 ? 0 : max_u64(1, latency_mean_us(l));
 }
 
+/* told: a node that was not asked has told the others of its last second. */
+static struct latency_node told(const struct look *l, uint8_t node)
+{
+	const json_t *load = json_object_get(members_at(l->best, node), "load");
+	struct latency_node n = { .asked = json_is_object(load) && ask_number(load, "core_us") != 0,
+				  .writes = l->since_start ? 0 : ask_number(load, "followed"),
+				  .core_us = ask_number(load, "core_us"),
+				  .disk_us = ask_number(load, "disk_us"),
+				  .wait_us = ask_number(load, "wait_us") };
+
+	for (uint32_t p = 0; p < NODES_MAX; p++)
+		n.acked_us[p] = (uint64_t)json_integer_value(
+			json_array_get(json_object_get(load, "acked_us"), p));
+	return n;
+}
+
+/* blame_processor: long pauses of a starved node are in no mean, and look like disk or network. */
+static void blame_processor(struct look *l)
+{
+	struct latency_verdict *v = &l->verdict;
+	const json_t *slow;
+	size_t i;
+
+	json_array_foreach(json_object_get(l->best, CTL_FIELD_SLOW), i, slow)
+	{
+		uint64_t node = ask_number(slow, CTL_FIELD_NODE);
+
+		if (v->cause == LATENCY_NOTHING ||
+		    strcmp(ask_text(slow, "cause", ""), "processor") != 0 ||
+		    (node != v->node && (node != v->at || v->cause != LATENCY_NETWORK)))
+			continue;
+		v->cause = node == v->at ? LATENCY_CORE : LATENCY_PEER;
+		v->node = (uint8_t)node;
+	}
+}
+
 static void judge(struct look *l)
 {
 	struct latency_node node[NODES_MAX] = { 0 };
@@ -116,6 +151,8 @@ static void judge(struct look *l)
 	bool raft = strcmp(ask_text(cluster, "engine", ""), "raft") == 0;
 	bool alone = writes(l, true) == 0;
 
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		node[n] = told(l, n);
 	for (size_t i = 0; i < l->count; i++) {
 		const struct node_times *t = &l->list[i];
 		struct latency_node *n = &node[t->node];
@@ -130,7 +167,10 @@ static void judge(struct look *l)
 		for (uint32_t p = 0; p < NODES_MAX; p++)
 			n->acked_us[p] = mean(&t->stage[LATENCY_ACKED + p]);
 	}
-	l->verdict = latency_verdict(node, raft ? (uint32_t)number(cluster, "voters") / 2 + 1 : 0);
+	l->verdict =
+		latency_verdict(node, raft ? (uint32_t)ask_number(cluster, "voters") / 2 + 1 : 0);
+	blame_processor(l);
+	l->known = node[l->verdict.node].asked;
 }
 
 static json_t *name_of(const struct look *l, uint8_t node)
@@ -140,7 +180,7 @@ static json_t *name_of(const struct look *l, uint8_t node)
 
 	json_array_foreach(json_object_get(l->best, CTL_FIELD_MEMBERS), i, member)
 	{
-		if (number(member, "node") == node && json_object_get(member, "name"))
+		if (ask_number(member, "node") == node && json_object_get(member, "name"))
 			return json_incref(json_object_get(member, "name"));
 	}
 	return json_sprintf("node %u", node);
@@ -152,12 +192,10 @@ static void say(const struct look *l)
 	const struct latency_verdict *v = &l->verdict;
 	json_t *node = name_of(l, v->node), *at = name_of(l, v->at);
 	const char *name = json_string_value(node);
-	bool any = false, asked = false;
+	bool any = false;
 
-	for (size_t i = 0; i < l->count; i++) {
+	for (size_t i = 0; i < l->count; i++)
 		any |= l->list[i].asked;
-		asked |= l->list[i].asked && l->list[i].node == v->node;
-	}
 	if (l->since_start && v->cause != LATENCY_NOTHING)
 		output_note("since the nodes started:");
 	switch (v->cause) {
@@ -175,8 +213,8 @@ static void say(const struct look *l)
 		break;
 	case LATENCY_PEER:
 		output_note("writes wait longest for %s, %" PRIu64 " us: %s", name, v->us,
-			    asked ? "it has much to do, or waits for a processor"
-				  : "cairnctl latency on that machine says why");
+			    l->known ? "it has much to do, or waits for a processor"
+				     : "cairnctl latency on that machine says why");
 		break;
 	case LATENCY_NETWORK:
 		output_note("writes wait longest for the network between %s and %s, %" PRIu64 " us",
@@ -185,6 +223,7 @@ static void say(const struct look *l)
 	}
 	json_decref(node);
 	json_decref(at);
+	status_say_slow(l->best);
 }
 
 /* ---- output ---------------------------------------------------------------------------------- */
@@ -220,10 +259,11 @@ static int print_json(const struct look *l)
 			json_decref(stages);
 	}
 	return output_json("cairn.latency-table/1",
-			   json_pack("{s:b, s:{s:s, s:i, s:i, s:I}, s:o}", "since_start",
+			   json_pack("{s:b, s:{s:s, s:i, s:i, s:I}, s:o, s:O*}", "since_start",
 				     l->since_start, "verdict", "cause",
 				     latency_cause_name(v->cause), "at", v->at, "node", v->node,
-				     "us", (json_int_t)v->us, "nodes", nodes));
+				     "us", (json_int_t)v->us, "nodes", nodes, CTL_FIELD_SLOW,
+				     json_object_get(l->best, CTL_FIELD_SLOW)));
 }
 
 static const char *time_text(uint64_t us, char out[24])
@@ -310,6 +350,16 @@ static int print_table(const struct ctl_call *call, const struct look *l, const 
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
+/* written: records went into a log: updates of nodes that were not asked. */
+static bool written(const struct look *l)
+{
+	uint64_t records = 0;
+
+	for (size_t i = 0; i < l->count; i++)
+		records = max_u64(records, latency_count(&l->list[i].stage[LATENCY_DURABLE]));
+	return records >= FEW_RECORDS;
+}
+
 /* watch: what the nodes have seen in so long; of a quiet cluster, all they ever have. */
 static void watch(struct look *l, const json_t *sockets, uint64_t watch_ns)
 {
@@ -333,7 +383,7 @@ static void watch(struct look *l, const json_t *sockets, uint64_t watch_ns)
 				subtract(&l->list[i], &before[i]);
 		}
 		l->since_start = all || watch_ns == 0;
-		if (writes(l, false) != 0)
+		if (writes(l, false) != 0 || (!all && written(l)))
 			break;
 	}
 	json_decref(answers);

@@ -5,23 +5,25 @@
 
 #include "mgmt/cairnctl/cluster.h"
 #include "mgmt/cairnctl/events.h"
-#include "mgmt/cairnctl/kv.h"
 #include "mgmt/cairnctl/latency.h"
 #include "mgmt/cairnctl/leader.h"
 #include "mgmt/cairnctl/member.h"
+#include "mgmt/cairnctl/metrics.h"
 #include "mgmt/cairnctl/nic_list.h"
 #include "mgmt/cairnctl/node.h"
 #include "mgmt/cairnctl/remote.h"
 #include "mgmt/cairnctl/remote_serve.h"
+#include "mgmt/cairnctl/restart.h"
 #include "mgmt/cairnctl/status.h"
+#include "mgmt/cairnctl/support.h"
 #include "mgmt/cairnctl/system.h"
+#include "mgmt/cairnctl/top.h"
+#include "mgmt/cairnctl/trace.h"
+#include "mgmt/common/version.h"
+#include "mgmt/kv/kv.h"
 #include "mgmt/lab/lab.h"
 #include "mgmt/lab/lab_fault.h"
 #include "replication/core/base.h"
-
-#ifndef CAIRN_VERSION
-#define CAIRN_VERSION "0.1.0"
-#endif
 
 _Noreturn void must_failed(const char *expression, const char *file, int line)
 {
@@ -45,6 +47,7 @@ _Noreturn void must_failed(const char *expression, const char *file, int line)
 	{"patience", "TIME", "for one record, all its attempts together (default 30s)", 0}
 
 #define OPTION_SOCKET {"socket", "PATH", "control socket of one cairnd (CAIRN_SOCKET)", 's'}
+#define OPTION_HOSTS {"hosts", "LIST", "the nodes' machines, by SSH: root@a,root@b,..", 0}
 #define OPTIONS_CHANGE \
 	{"wait", "TIME", "how long what was agreed on may take (default 10m)", 'w'}, \
 	{"no-wait", NULL, "return when it is agreed on", 0}, \
@@ -96,8 +99,36 @@ static const struct ctl_option options_health[] = {
 	{0},
 };
 static const struct ctl_option options_latency[] = {
-	OPTION_DIR, OPTION_SOCKET,
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
 	{"for", "TIME", "watch for so long (default 1s); 0s: all since the nodes started", 0},
+	{0},
+};
+static const struct ctl_option options_top[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
+	{"count", "N", "end after N screens (default: never on a terminal, else 1)", 0},
+	{0},
+};
+static const struct ctl_option options_trace[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
+	{"key", "KEY", "only requests for this key", 0},
+	{"slower-than", "TIME", "only requests that take at least so long, e.g. 5ms", 0},
+	{"for", "TIME", "watch for so long, an hour at most (default 10s)", 0},
+	{"count", "N", "show the slowest N, 1 to 100 (default 3)", 0},
+	{0},
+};
+static const struct ctl_option options_metrics[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"list", NULL, "name, type and meaning of each", 0},
+	{"alerts", NULL, "alert rules, for Prometheus", 0},
+	{"dashboard", NULL, "a dashboard, for Grafana", 0},
+	{0},
+};
+static const struct ctl_option options_support[] = {OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS, {0}};
+static const struct ctl_option options_rolling[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
+	{"wait", "TIME", "how long each node may take to be well again (default 10m)", 'w'},
+	{"force", NULL, "do it although the cluster cannot spare a node", 0},
+	{"yes", NULL, "do it unasked", 'y'},
 	{0},
 };
 static const struct ctl_option options_events[] = {
@@ -260,6 +291,11 @@ static const struct ctl_command commands[] = {
 	 "One made by cluster init --for-backup answers them after a whole restore. This is to do\n"
 	 "without one, or without what could not be restored.",
 	 options_change, cluster_open, 0, 0, CTL_CHANGES},
+	{"cluster restart", "", "Restart the dataplanes one after the other, while it serves",
+	 "Each when all are well; drained nodes are left alone. It must reach every cairnd: those\n"
+	 "of other machines by --hosts. Exit code 5: refused; 1: it stopped at a node that did\n"
+	 "not become well.",
+	 options_rolling, restart_cluster, 0, 0, CTL_CHANGES},
 	{"member list", "", "Show the nodes of the cluster", NULL, options_status,
 	 member_list, 0, 0, CTL_LOOKS},
 	{"member add", "NAME", "Add a node; it copies the data and becomes a member by itself",
@@ -314,6 +350,23 @@ static const struct ctl_command commands[] = {
 	 "two nodes accounts for is called the network: in a lab also its switch, and nodes that\n"
 	 "sleep when a frame comes.",
 	 options_latency, latency_show, 0, 0, CTL_LOOKS},
+	{"top", "", "Show nodes, rates, latencies, and the busiest programs and keys, live",
+	 "P50, P99: of writes. OLDEST: a program's oldest open request. Programs and keys are\n"
+	 "counted only while this runs; at high rates from a sample. Ctrl-C ends it.",
+	 options_top, top_show, 0, 0, CTL_LOOKS},
+	{"trace", "", "Show what the slowest requests waited for, step by step at each node",
+	 "Watches for a while. Times count from when the request came; those of other nodes are\n"
+	 "put where frames take as long to get there as to come back.",
+	 options_trace, trace_show, 0, 0, CTL_LOOKS},
+	{"metrics", "[NAME]", "Print a node's metrics; or their list, alert rules, or a dashboard",
+	 "NAME: list those that have it in their name, or in their name in etcd.",
+	 options_metrics, metrics_show, 0, 1, CTL_LOOKS},
+	{"support", "TO|-", "Write status, events, settings, counters and logs into one text file",
+	 "For whoever helps you. It has addresses and names of nodes; no keys, no values, no\n"
+	 "names of operators. Exit code 1: a node that was asked left something out.",
+	 options_support, support_write, 1, 1, CTL_LOOKS},
+	{"api", "PATH", "Print what one cairnd answers to a GET, such as /v1/counters",
+	 "Exit code 1: the answer is a refusal.", options_status, metrics_api, 1, 1, CTL_LOOKS},
 	{"nic list", "", "Show a machine's network ports, and what each lacks for a node",
 	 "DEVICE is what [net] device takes as the port is now. Works without a running node.\n"
 	 "How to come by what is MISSING goes to standard error; nothing is changed.",
@@ -417,8 +470,8 @@ static int run_help(const struct ctl_call *call)
 static int run_version(const struct ctl_call *call)
 {
 	if (call->format == CTL_JSON)
-		return output_json("cairn.version/1", json_pack("{s:s}", "version", CAIRN_VERSION));
-	printf("cairnctl %s\n", CAIRN_VERSION);
+		return output_json("cairn.version/1", json_pack("{s:s}", "version", version_text));
+	printf("cairnctl %s\n", version_text);
 	return output_flush();
 }
 

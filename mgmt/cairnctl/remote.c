@@ -14,10 +14,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "mgmt/cairnctl/kv_pipe.h"
 #include "mgmt/cairnctl/remote_frame.h"
 #include "mgmt/cairnctl/remote_scope.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/kv/kv_pipe.h"
 #include "replication/core/base.h"
 
 #define COLUMNS	     80u

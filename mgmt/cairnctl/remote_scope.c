@@ -20,6 +20,7 @@ enum ctl_naming remote_scope_option(const struct ctl_option *option)
 		{ "record", "FILE", CTL_NAMES_HERE },
 		{ "since", "FILE", CTL_NAMES_HERE },
 		{ "config", "FILE", CTL_NAMES_HERE },
+		{ "hosts", "LIST", CTL_NAMES_HERE },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(table) && option->value; i++)
@@ -59,10 +60,13 @@ static int check_option(const struct ctl_option *option, enum ctl_role role)
 /* check_files: one file can be read from there, and none be written by its name. */
 static int check_files(const struct ctl_call *call)
 {
+	char cure[64];
+
+	snprintf(cure, sizeof(cure), "cairnctl --host HOST %s - > FILE", call->command->path);
 	if (strncmp(call->command->arguments, "TO", 2) == 0 && strcmp(call->argument[0], "-") != 0)
-		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0904", "cairnctl --host HOST backup - > FILE",
-			"'%s' cannot write a file on another machine", call->command->path);
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904", cure,
+				   "'%s' cannot write a file on another machine",
+				   call->command->path);
 	if (strcmp(call->command->arguments, "FILE...") == 0 && call->argument_count > 1)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904", "run the command on that machine",
 				   "'%s' takes one file from another machine", call->command->path);

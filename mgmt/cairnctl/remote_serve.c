@@ -21,6 +21,7 @@
 #include "mgmt/cairnctl/remote_frame.h"
 #include "mgmt/cairnctl/remote_scope.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/version.h"
 #include "replication/core/base.h"
 
 #define WORDS_MAX 128u
@@ -433,7 +434,7 @@ int remote_serve(const struct ctl_call *call)
 	for (size_t i = 0; i < ARRAY_LEN(user_signals); i++)
 		signal(user_signals[i], SIG_DFL);
 	signal(SIGPIPE, SIG_IGN);
-	printf(REMOTE_FRAME_GREETING "%s\n", CAIRN_VERSION);
+	printf(REMOTE_FRAME_GREETING "%s\n", version_text);
 	if (fflush(stdout) != 0 || !move() || !hear_command())
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0906",
 				   "on your own machine: cairnctl --host [USER@]NAME COMMAND",

@@ -9,9 +9,9 @@
 #include "mgmt/cli/clock.h"
 #include "replication/core/base.h"
 
-const char *const status_columns[] = { "NODE", "ID",  "ROLE",  "STATE",	      "HEARD", "RTT",
-				       "DISK", "LAG", "EPOCH", "INCARNATION", "KEYS",  "SPACE",
-				       "LOG",  "UP",  "PID",   "ADDRESS",     NULL };
+const char *const status_columns[] = { "NODE", "ID",  "ROLE",  "STATE",	      "HEARD",	 "RTT",
+				       "DISK", "LAG", "EPOCH", "INCARNATION", "KEYS",	 "SPACE",
+				       "LOG",  "UP",  "PID",   "ADDRESS",     "VERSION", NULL };
 /*
  * Without a heading line above the table the cluster status is in every row. New columns come last.
  */
@@ -80,6 +80,8 @@ static void add_own(json_t *row, const json_t *answer)
 			 (uint64_t)json_integer_value(group(answer, CTL_FIELD_LOG, "percent")));
 	json_object_set(row, "PID", group(answer, CTL_FIELD_DATAPLANE, "pid"));
 	set_uptime(row, group(answer, CTL_FIELD_DATAPLANE, "uptime_ms"));
+	if (json_is_string(group(answer, CTL_FIELD_DATAPLANE, "version")))
+		json_object_set(row, "VERSION", group(answer, CTL_FIELD_DATAPLANE, "version"));
 }
 
 static const json_t *answer_of(const json_t *answers, const json_t *id)
@@ -138,6 +140,7 @@ static json_t *member_row(const json_t *member, const json_t *own, const json_t 
 	set_us(row, "RTT", json_object_get(member, "rtt_us"));
 	set_us(row, "DISK", json_object_get(member, "disk_us"));
 	json_object_set_new(row, "LAG", lag_of(answers, member));
+	json_object_set(row, "VERSION", json_object_get(member, "version"));
 	json_object_set(row, "EPOCH", json_object_get(member, "epoch"));
 	json_object_set(row, "INCARNATION", json_object_get(member, "incarnation"));
 	/* What it tells the others; its own cairnd, where that is asked, knows it better. */
@@ -346,11 +349,7 @@ static bool is_stranger(const char *state)
 	       strcmp(state, CTL_NODE_APART) == 0;
 }
 
-/*
- * The cluster status, as the best informed of all answers has it. Where one node alone
- * was asked, and does not do its part, its own state.
- */
-static const char *cluster_status(const json_t *answers)
+const char *status_word(const json_t *answers)
 {
 	const json_t *best = ask_best(answers);
 	const json_t *cluster = json_object_get(best, CTL_FIELD_CLUSTER);
@@ -438,11 +437,22 @@ static void print_reasons(const json_t *answers)
 	json_decref(said);
 }
 
+void status_say_slow(const json_t *answer)
+{
+	const json_t *slow;
+	size_t i;
+
+	json_array_foreach(json_object_get(answer, CTL_FIELD_SLOW), i, slow)
+	{
+		output_note("%s", ask_text(slow, CTL_FIELD_TEXT, ""));
+	}
+}
+
 static void print_heading(const json_t *answers)
 {
 	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
 
-	printf(" %s  %s", ask_text(cluster, "name", "-"), cluster_status(answers));
+	printf(" %s  %s", ask_text(cluster, "name", "-"), status_word(answers));
 	if (cluster)
 		printf("   %s   epoch %" JSON_INTEGER_FORMAT "   %s, %" JSON_INTEGER_FORMAT
 		       " of %" JSON_INTEGER_FORMAT " voters heard   %" JSON_INTEGER_FORMAT
@@ -464,7 +474,7 @@ static json_t *whole_json(const json_t *answers)
 {
 	json_t *best = ask_best(answers);
 
-	return json_pack("{s:s, s:O?, s:O?, s:O}", CTL_FIELD_STATE, cluster_status(answers),
+	return json_pack("{s:s, s:O?, s:O?, s:O}", CTL_FIELD_STATE, status_word(answers),
 			 CTL_FIELD_CLUSTER, json_object_get(best, CTL_FIELD_CLUSTER),
 			 CTL_FIELD_MEMBERS, json_object_get(best, CTL_FIELD_MEMBERS), "nodes",
 			 answers);
@@ -480,7 +490,7 @@ static void print_rows(const struct ctl_call *call, const json_t *answers)
 		print_heading(answers);
 	json_array_foreach(rows, i, row)
 	{
-		json_object_set_new(row, "CLUSTER", json_string(cluster_status(answers)));
+		json_object_set_new(row, "CLUSTER", json_string(status_word(answers)));
 	}
 	output_rows(call->format, call->no_header,
 		    call->format == CTL_TABLE ? status_columns : plain_columns, rows);
@@ -528,7 +538,7 @@ static bool is_missing(const json_t *answers, uint32_t answered)
 {
 	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
 
-	return strcmp(cluster_status(answers), CTL_CLUSTER_DEGRADED) == 0 ||
+	return strcmp(status_word(answers), CTL_CLUSTER_DEGRADED) == 0 ||
 	       answered < json_array_size(answers) ||
 	       json_integer_value(json_object_get(cluster, "members")) <
 		       json_integer_value(json_object_get(cluster, "members_wanted"));
@@ -551,7 +561,7 @@ int status_health(const struct ctl_call *call)
 	for (;;) {
 		json_decref(answers);
 		answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
-		status = cluster_status(answers);
+		status = status_word(answers);
 		rc = health_exit(status, full);
 		if (rc == CTL_EXIT_OK ||
 		    (rc == CTL_EXIT_WARNINGS && !is_missing(answers, answered)) ||

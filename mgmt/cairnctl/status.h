@@ -13,6 +13,15 @@
 int status_show(const struct ctl_call *call);
 int status_health(const struct ctl_call *call);
 
+/*
+ * status_word: the cluster status, as the best informed of all answers has it. Where one node alone
+ * was asked, and does not do its part, its own state.
+ */
+const char *status_word(const json_t *answers);
+
+/* status_say_slow: notes what one answer calls slow. */
+void status_say_slow(const json_t *answer);
+
 /* status_rows: one row per member of the cluster, for a table of status_columns. */
 json_t *status_rows(const json_t *answers);
 extern const char *const status_columns[];

@@ -3,6 +3,9 @@
 
 #include <stdio.h>
 
+#include "mgmt/cairnd/monitor.h"
+#include "mgmt/common/version.h"
+
 #define EXACT_MAX (1ull << 53) /* above it a JSON number loses bits in most readers */
 
 static const char *const state_names[] = { CTL_STATE_STARTING,	  CTL_STATE_RECOVERING,
@@ -139,8 +142,7 @@ json_t *api_problem(const struct problem *p)
 	return object;
 }
 
-/* It does its part: serves reads and updates, or votes. What others lack is their matter. */
-static bool healthy(const struct api_view *view)
+bool api_healthy(const struct api_view *view)
 {
 	struct cluster_look look = api_look(view);
 	const char *state = api_state(view), *cluster = cluster_status(&look);
@@ -158,8 +160,8 @@ static bool healthy(const struct api_view *view)
 
 /* ---- status ---------------------------------------------------------------------------------- */
 
-/* name_of: as in its configuration; without one there, as the others call its disk. */
-static const char *name_of(const struct api_view *view)
+/* As in its configuration; without one there, as the others call its disk. */
+const char *api_name(const struct api_view *view)
 {
 	const struct control_status *s = view->service;
 	const struct membership_node *n = s ? &s->state.node[s->node] : NULL;
@@ -174,7 +176,7 @@ static json_t *status_node(const struct api_view *view)
 	char ip[16];
 
 	return json_pack("{s:I, s:s, s:s, s:I, s:o}", "id", (json_int_t)c->node_id, "name",
-			 name_of(view), "address", config_ip_text(c->net_address.ip, ip), "port",
+			 api_name(view), "address", config_ip_text(c->net_address.ip, ip), "port",
 			 (json_int_t)c->net_port, "incarnation",
 			 api_id_text(view->region ? view->region->incarnation : 0, "%llu"));
 }
@@ -195,17 +197,18 @@ static json_t *status_dataplane(const struct api_view *view)
 	bool waits = s->state == SUPERVISOR_WAITING;
 	uint64_t next_ns = waits ? s->deadline_ns - min_u64(s->deadline_ns, view->now_ns) : 0;
 
-	return json_pack("{s:i, s:o, s:i, s:i, s:i, s:s, s:b, s:s, s:s, s:b, s:s, s:o}", "pid",
-			 view->supervisor->pid, "uptime_ms", api_number(uptime_ns / 1000000u),
-			 "restarts", (int)view->supervisor->restarts, "returns",
-			 (int)view->supervisor->returns, "workers", (int)view->config->cpu_workers,
-			 "idle", idle_name(r), "hugepages", r && r->memory_huge, "device",
-			 view->config->net_device, "disk",
-			 !r		 ? ""
-			 : r->disk_uring ? "io_uring"
-					 : "pwritev2",
-			 "direct", r && r->disk_direct, "file_system", r ? r->disk_type : "",
-			 "next_start_ms", waits ? api_number(next_ns / 1000000u) : json_null());
+	return json_pack(
+		"{s:i, s:o, s:i, s:i, s:i, s:s, s:b, s:s, s:s, s:b, s:s, s:o, s:s?}", "pid",
+		view->supervisor->pid, "uptime_ms", api_number(uptime_ns / 1000000u), "restarts",
+		(int)view->supervisor->restarts, "returns", (int)view->supervisor->returns,
+		"workers", (int)view->config->cpu_workers, "idle", idle_name(r), "hugepages",
+		r && r->memory_huge, "device", view->config->net_device, "disk",
+		!r		? ""
+		: r->disk_uring ? "io_uring"
+				: "pwritev2",
+		"direct", r && r->disk_direct, "file_system", r ? r->disk_type : "",
+		"next_start_ms", waits ? api_number(next_ns / 1000000u) : json_null(), "version",
+		monitor_version(view->monitor, view, (uint8_t)view->config->node_id));
 }
 
 static void status_totals(const struct api_view *view, const struct totals *t, json_t *object)
@@ -303,10 +306,11 @@ json_t *api_status(const struct api_view *view)
 
 	totals_sum(r, &totals);
 	api_set(object, CTL_FIELD_STATE, json_string(api_state(view)));
-	api_set(object, CTL_FIELD_HEALTHY, json_boolean(healthy(view)));
+	api_set(object, CTL_FIELD_HEALTHY, json_boolean(api_healthy(view)));
 	api_set(object, CTL_FIELD_NODE, status_node(view));
 	api_set(object, CTL_FIELD_CLUSTER, cluster_json(&look));
 	api_set(object, CTL_FIELD_MEMBERS, cluster_members_json(&look));
+	api_add_monitored(view, object);
 	if (look.service && look.service->state.engine == ENGINE_RAFT)
 		api_set(object, "leaders", status_leaders(r));
 	if (leads(r))
@@ -315,7 +319,7 @@ json_t *api_status(const struct api_view *view)
 		api_set(object, CTL_FIELD_LOCAL, status_local(view->local));
 	api_set(object, CTL_FIELD_DATAPLANE, status_dataplane(view));
 	api_set(object, CTL_FIELD_DAEMON,
-		json_pack("{s:i, s:s, s:o}", "pid", view->daemon_pid, "version", CAIRN_VERSION,
+		json_pack("{s:i, s:s, s:o}", "pid", view->daemon_pid, "version", version_text,
 			  "uptime_ms",
 			  api_number((view->now_ns - view->daemon_started_ns) / 1000000u)));
 	api_set(object, CTL_FIELD_PEERS,
@@ -332,7 +336,7 @@ json_t *api_health(const struct api_view *view)
 {
 	json_t *object = api_answer(CTL_SCHEMA_HEALTH);
 
-	api_set(object, CTL_FIELD_HEALTHY, json_boolean(healthy(view)));
+	api_set(object, CTL_FIELD_HEALTHY, json_boolean(api_healthy(view)));
 	api_set(object, CTL_FIELD_STATE, json_string(api_state(view)));
 	api_set(object, CTL_FIELD_REASONS, api_warnings(view));
 	return object;

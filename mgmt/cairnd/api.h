@@ -7,6 +7,7 @@
 #define CAIRN_MGMT_CAIRND_API_H
 
 #include <jansson.h>
+#include <stdio.h>
 
 #include "dataplane/control.h"
 #include "dataplane/latency.h"
@@ -17,6 +18,9 @@
 #include "mgmt/cairnd/supervise.h"
 #include "mgmt/common/config.h"
 
+struct events;
+struct monitor;
+
 struct api_view {
 	const struct config *config;
 	const struct supervisor *supervisor;
@@ -25,12 +29,14 @@ struct api_view {
 	const struct local_region *local;     /* likewise, of programs of this machine */
 	const uint8_t *disconnected;	      /* as in struct cluster_look */
 	const uint32_t *stray; /* by node: who says to be it speaks from there; 0; NULL: none */
-	const struct problem *sender; /* why other nodes get no down notices; NULL, id NONE */
-	const struct problem *small;  /* api_too_small of a life before; NULL, id NONE */
-	const struct problem *port;   /* it is not there now; NULL, id NONE */
-	const struct growth *growth;  /* of what counts in the log; NULL: not known */
-	uint32_t former_ip;	      /* of this node, as far as its log knows; 0: none */
-	uint64_t now_ns;	      /* CLOCK_MONOTONIC, as in the region */
+	const struct problem *sender;  /* why other nodes get no down notices; NULL, id NONE */
+	const struct problem *small;   /* api_too_small of a life before; NULL, id NONE */
+	const struct problem *port;    /* it is not there now; NULL, id NONE */
+	const struct problem *metrics; /* why nobody can scrape; NULL, id NONE */
+	const struct monitor *monitor; /* NULL: nothing is measured */
+	const struct growth *growth;   /* of what counts in the log; NULL: not known */
+	uint32_t former_ip;	       /* of this node, as far as its log knows; 0: none */
+	uint64_t now_ns;	       /* CLOCK_MONOTONIC, as in the region */
 	uint64_t daemon_started_ns;
 	int daemon_pid;
 	bool leaderless; /* as in struct cluster_look */
@@ -67,6 +73,17 @@ json_t *api_command(uint32_t number, bool done, uint64_t index);
 /* api_latency: both NULL if nothing is known of them. */
 json_t *api_latency(const struct api_view *view, const struct latency_region *latency,
 		    const struct core_wait *wait);
+
+/* api_overview: samples after that number. discreet: for strangers (words_discreet). */
+json_t *api_overview(const struct api_view *view, const struct events *events, uint64_t after,
+		     bool discreet);
+
+/*
+ * api_metrics: as OpenMetrics has them, or in the older text of Prometheus. latency: NULL: not
+ * known.
+ */
+void api_metrics(const struct api_view *view, const struct latency_region *latency, bool open,
+		 FILE *out);
 
 /* api_problem: {"id", "text", "cure"}. */
 json_t *api_problem(const struct problem *p);

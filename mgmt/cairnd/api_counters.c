@@ -4,7 +4,8 @@
 #include <stdio.h>
 
 struct counter_list {
-	json_t *object;
+	api_tell_counter *tell;
+	void *context;
 	const struct stats_region *region;
 };
 
@@ -12,13 +13,11 @@ struct counter_list {
 static void count(const struct counter_list *list, const char *group, const char *name,
 		  size_t offset)
 {
-	char full[64];
 	uint64_t sum = 0;
 
 	for (uint16_t i = 0; i < totals_workers(list->region); i++)
 		sum += load_u64((const uint8_t *)&list->region->worker[i] + offset);
-	snprintf(full, sizeof(full), "%s.%s", group, name);
-	api_set(list->object, full, api_number(sum));
+	list->tell(list->context, group, name, sum);
 }
 
 static void count_verdicts(const struct counter_list *list)
@@ -68,38 +67,54 @@ static void count_all(const struct counter_list *l)
 	count_verdicts(l);
 }
 
-static void count_service(const struct control_status *s, json_t *object)
+static void count_service(const struct control_status *s, const struct counter_list *l)
 {
-#define COUNT(name) api_set(object, "view." #name, api_number(s->counters.name));
+#define COUNT(name) l->tell(l->context, "view", #name, s->counters.name);
 	MEMBERSHIP_COUNTERS(COUNT)
 #undef COUNT
-#define COUNT(name) api_set(object, "raft." #name, api_number(s->raft.name));
+#define COUNT(name) l->tell(l->context, "raft", #name, s->raft.name);
 	RAFT_COUNTERS(COUNT)
 #undef COUNT
 }
 
-static void count_local(const struct gateway_udp_counters *c, json_t *object)
+static void count_local(const struct gateway_udp_counters *c, const struct counter_list *l)
 {
-	api_set(object, "local.rx_datagrams", api_number(c->rx_datagrams));
-	api_set(object, "local.tx_datagrams", api_number(c->tx_datagrams));
-	api_set(object, "local.rx_refused", api_number(c->rx_refused));
-	api_set(object, "local.rx_port", api_number(c->rx_port));
-	api_set(object, "local.tx_refused", api_number(c->tx_refused));
-	api_set(object, "local.no_buffer", api_number(c->no_buffer));
+#define COUNT(name) l->tell(l->context, "local", #name, c->name)
+	COUNT(rx_datagrams);
+	COUNT(tx_datagrams);
+	COUNT(rx_refused);
+	COUNT(rx_port);
+	COUNT(tx_refused);
+	COUNT(no_buffer);
+#undef COUNT
+}
+
+void api_each_counter(const struct api_view *view, api_tell_counter *tell, void *context)
+{
+	struct counter_list list = { tell, context, view->region };
+
+	if (view->region)
+		count_all(&list);
+	if (view->region && view->service)
+		count_service(view->service, &list);
+	if (view->local)
+		count_local(&view->local->counters, &list);
+}
+
+static void set_counter(void *object, const char *group, const char *name, uint64_t value)
+{
+	char full[64];
+
+	snprintf(full, sizeof(full), "%s.%s", group, name);
+	api_set(object, full, api_number(value));
 }
 
 json_t *api_counters(const struct api_view *view)
 {
 	json_t *object = api_answer(CTL_SCHEMA_COUNTERS), *counters = json_object();
-	struct counter_list list = { counters, view->region };
 
 	must(counters != NULL);
-	if (view->region)
-		count_all(&list);
-	if (view->region && view->service)
-		count_service(view->service, counters);
-	if (view->local)
-		count_local(&view->local->counters, counters);
+	api_each_counter(view, set_counter, counters);
 	api_set(object, "workers", json_integer(view->region ? totals_workers(view->region) : 0));
 	api_set(object, CTL_FIELD_COUNTERS, counters);
 	return object;

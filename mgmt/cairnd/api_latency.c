@@ -35,16 +35,6 @@ static json_t *stages(const struct latency_region *r)
 	return object;
 }
 
-/* busy_rounds: of the workers' loops, those that found something to do. */
-static uint64_t busy_rounds(const struct stats_region *r)
-{
-	uint64_t rounds = 0;
-
-	for (uint16_t i = 0; r && i < totals_workers(r); i++)
-		rounds += r->worker[i].polls - r->worker[i].polls_idle;
-	return rounds;
-}
-
 json_t *api_latency(const struct api_view *view, const struct latency_region *latency,
 		    const struct core_wait *wait)
 {
@@ -56,6 +46,6 @@ json_t *api_latency(const struct api_view *view, const struct latency_region *la
 		!wait ? json_null()
 		      : json_pack("{s:o, s:o, s:o}", "waited_us", api_number(wait->waited_us),
 				  "times", api_number(wait->times), "rounds",
-				  api_number(busy_rounds(view->region))));
+				  api_number(view->region ? totals_busy_rounds(view->region) : 0)));
 	return object;
 }

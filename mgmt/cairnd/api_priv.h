@@ -27,6 +27,17 @@ json_t *api_text(const char *bytes);
 
 struct cluster_look api_look(const struct api_view *view);
 
+/* api_name: of this node. api_healthy: it does its part; what others lack is their matter. */
+const char *api_name(const struct api_view *view);
+bool api_healthy(const struct api_view *view);
+
+/* api_each_counter: calls tell with all that there are, as "group" and "name". */
+typedef void api_tell_counter(void *context, const char *group, const char *name, uint64_t value);
+void api_each_counter(const struct api_view *view, api_tell_counter *tell, void *context);
+
+/* api_add_monitored: to the "members" of a status answer, and beside them what is slow. */
+void api_add_monitored(const struct api_view *view, json_t *status);
+
 /* api_stalled: its workers have made no round for long. */
 bool api_stalled(const struct api_view *view, const struct totals *t);
 

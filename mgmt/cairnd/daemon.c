@@ -2,6 +2,7 @@
 #include "mgmt/cairnd/daemon.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -17,6 +18,7 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
+#include "mgmt/common/version.h"
 
 #define DAEMON_LOCK "cairnd.lock"
 
@@ -28,13 +30,17 @@ uint64_t daemon_now_ns(void)
 	return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
-void daemon_add_event(struct daemon *d, const char *name, const char *text)
+uint64_t daemon_unix_ns(void)
 {
 	struct timespec now;
 
 	clock_gettime(CLOCK_REALTIME, &now);
-	events_add(&d->service.events, (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec,
-		   name, (int)d->config.node_id, text);
+	return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+}
+
+void daemon_add_event(struct daemon *d, const char *name, const char *text)
+{
+	events_add(&d->service.events, daemon_unix_ns(), name, (int)d->config.node_id, text);
 }
 
 void daemon_look(struct daemon *d, struct api_view *ret_view)
@@ -58,6 +64,8 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.sender = &d->sender.problem,
 		.small = &d->small,
 		.port = &d->port,
+		.metrics = &d->metrics.problem,
+		.monitor = &d->monitor,
 		.growth = &d->growth,
 		.daemon_started_ns = d->started_ns,
 		.daemon_pid = (int)getpid(),
@@ -152,6 +160,30 @@ static void note_port(struct daemon *d)
 	events_log(&d->service.events);
 }
 
+/* keep_listening: where [metrics] listen says now. A port may become free, and an address come. */
+static void keep_listening(struct daemon *d)
+{
+	const struct config_endpoint *at = &d->config.metrics_listen;
+	bool same = at->ip == d->metrics.at.ip && at->port == d->metrics.at.port;
+	bool said = same && d->metrics.problem.id != PROBLEM_NONE;
+	char where[24];
+
+	if (same && !said)
+		return;
+	http_stop(d->metrics.http);
+	memset(&d->metrics, 0, sizeof(d->metrics));
+	d->metrics.at = *at;
+	int rc =
+		at->port == 0 ? 0 : http_start_tcp(at, routes_handle_stranger, d, &d->metrics.http);
+	if (rc == 0)
+		return;
+	problem_set(&d->metrics.problem, PROBLEM_METRICS_LISTEN,
+		    "[metrics] listen: cannot listen at %s: %s", config_endpoint_text(at, where),
+		    strerror(-rc));
+	if (!said)
+		log_problem(LOG_LEVEL_WARNING, "listen", &d->metrics.problem);
+}
+
 /* Once a round: what the service noted, and what became of the process. */
 static void watch(struct daemon *d)
 {
@@ -165,6 +197,8 @@ static void watch(struct daemon *d)
 	note_growth(d, &view);
 	note_other_engine(d, &view);
 	tell_manager(d, &view);
+	monitor_look(&d->monitor, &view, daemon_unix_ns());
+	keep_listening(d);
 	if (s->pid == d->seen_pid)
 		return;
 	if (s->pid != 0)
@@ -185,7 +219,8 @@ static void watch(struct daemon *d)
 
 /*
  * read_peers: nodes that came later may have been added to the file: where their cairnd is, who
- * tells of their end, and is told of ours. Nothing else of it is looked at before the next start.
+ * tells of their end, and is told of ours. And where it is scraped. Nothing else of it is looked at
+ * before the next start.
  */
 static void read_peers(struct daemon *d)
 {
@@ -197,6 +232,7 @@ static void read_peers(struct daemon *d)
 	}
 	memcpy(d->config.peer, d->fresh.peer, sizeof(d->config.peer));
 	d->config.peer_count = d->fresh.peer_count;
+	d->config.metrics_listen = d->fresh.metrics_listen;
 	log_event(LOG_LEVEL_INFO, "peers", "count=%u", d->config.peer_count);
 }
 
@@ -224,12 +260,14 @@ static void take_signal(struct daemon *d, int signals)
 
 static int wait_ms(const struct daemon *d)
 {
-	int http_ms = http_timeout_ms(d->http);
+	uint64_t http_ms = min_u32(http_timeout_ms(d->http), http_timeout_ms(d->metrics.http));
 	uint64_t now = daemon_now_ns();
 	uint64_t deadline = min_u64(d->supervisor.deadline_ns, down_sender_deadline_ns(&d->sender));
-	uint64_t ms = deadline > now ? (deadline - now) / 1000000u + 1 : 0;
 
-	return (uint64_t)http_ms < ms ? http_ms : (int)ms;
+	deadline = min_u64(deadline, d->monitor.due_ns);
+	if (d->capture.due_ns != 0)
+		deadline = min_u64(deadline, d->capture.due_ns);
+	return (int)min_u64(http_ms, deadline > now ? (deadline - now) / 1000000u + 1 : 0);
 }
 
 /* Its last words first: they say which incarnation it is that has ended. */
@@ -271,9 +309,12 @@ static void loop(struct daemon *d, int signals)
 			{ .fd = d->supervisor.pidfd, .events = POLLIN },
 			{ .fd = d->sender.fd, .events = POLLIN },
 			{ .fd = d->service.watch.fd, .events = POLLIN },
+			{ .fd = http_fd(d->metrics.http), .events = POLLIN },
 		};
 
-		if (poll(fds, ARRAY_LEN(fds), wait_ms(d)) < 0 && errno != EINTR) {
+		int ready = poll(fds, ARRAY_LEN(fds), wait_ms(d));
+
+		if (ready < 0 && errno != EINTR) {
 			log_event(LOG_LEVEL_ERROR, "poll", "errno=%d", errno);
 			return;
 		}
@@ -287,8 +328,12 @@ static void loop(struct daemon *d, int signals)
 			hear(d);
 		supervise_tick(&d->supervisor, daemon_now_ns());
 		down_sender_tick(&d->sender, daemon_now_ns());
-		watch(d);
+		/* A scrape looks by itself, and cannot keep the monitor from its second. */
+		if (ready != 1 || !fds[5].revents || daemon_now_ns() >= d->monitor.due_ns)
+			watch(d);
+		capture_round(&d->capture, d->supervisor.pid, daemon_now_ns());
 		http_run(d->http);
+		http_run(d->metrics.http);
 	}
 }
 
@@ -342,6 +387,20 @@ static int catch_signals(void)
 	return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
+/* link_log: `cairnctl support` needs the log most when nobody can be asked where it is. */
+static void link_log(const struct config *c)
+{
+	char link[sizeof(c->control_socket) + sizeof(CTL_LOG_LINK)], file[PATH_MAX] = "";
+	struct stat st;
+
+	snprintf(link, sizeof(link), "%s" CTL_LOG_LINK, c->control_socket);
+	if (lstat(link, &st) == 0 && S_ISLNK(st.st_mode))
+		unlink(link);
+	if (fstat(STDERR_FILENO, &st) == 0 && S_ISREG(st.st_mode) &&
+	    readlink("/proc/self/fd/2", file, sizeof(file) - 1) > 0 && symlink(file, link) < 0)
+		log_event(LOG_LEVEL_INFO, "log_link", "errno=%d", errno);
+}
+
 int daemon_run(struct daemon *d, const char *program)
 {
 	bool failed;
@@ -361,8 +420,10 @@ int daemon_run(struct daemon *d, const char *program)
 		return CTL_EXIT_FAILED;
 	}
 	log_event(LOG_LEVEL_INFO, "started", "node=%s version=%s socket=%s", c->node_name,
-		  CAIRN_VERSION, c->control_socket);
+		  version_text, c->control_socket);
 	log_keep_init(&d->log_keep, LOG_KEEP_JOURNAL);
+	link_log(c);
+	d->capture.config = c;
 	service_init(&d->service, c);
 	down_sender_open(&d->sender, c);
 	supervise_init(&d->supervisor, c, program);
@@ -373,6 +434,8 @@ int daemon_run(struct daemon *d, const char *program)
 	failed = d->exit_failed && d->supervisor.state == SUPERVISOR_FAILED;
 	log_event(LOG_LEVEL_INFO, "stopped", "dataplane_pid=%d", d->supervisor.pid);
 	service_leave(&d->service);
+	capture_leave(&d->capture);
+	http_stop(d->metrics.http);
 	http_stop(d->http);
 	return failed ? CTL_EXIT_FAILED : CTL_EXIT_OK;
 }

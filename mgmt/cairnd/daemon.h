@@ -7,9 +7,11 @@
 #define CAIRN_MGMT_CAIRND_DAEMON_H
 
 #include "mgmt/cairnd/api.h"
+#include "mgmt/cairnd/capture.h"
 #include "mgmt/cairnd/down_sender.h"
 #include "mgmt/cairnd/http.h"
 #include "mgmt/cairnd/log_keep.h"
+#include "mgmt/cairnd/monitor.h"
 #include "mgmt/cairnd/notify.h"
 #include "mgmt/cairnd/service.h"
 
@@ -27,6 +29,13 @@ struct daemon {
 	struct problem port;  /* the interface or NIC is not there now; id NONE: it is */
 	bool other_engine;    /* than the cluster's: it was logged */
 	struct http *http;
+	struct {
+		struct http *http;	   /* NULL: none is wanted, or it could not listen */
+		struct config_endpoint at; /* where that was tried last */
+		struct problem problem;	   /* why not; id NONE */
+	} metrics;
+	struct monitor monitor;
+	struct capture capture;
 	struct log_keep log_keep; /* of who changes what */
 	int seen_pid;		  /* of the dataplane, for events */
 	uint64_t started_ns;
@@ -48,7 +57,8 @@ void daemon_look(struct daemon *d, struct api_view *ret_view);
 /* daemon_add_event: an event about this node, now. */
 void daemon_add_event(struct daemon *d, const char *name, const char *text);
 
-/* daemon_now_ns: CLOCK_MONOTONIC. */
+/* daemon_now_ns: CLOCK_MONOTONIC. daemon_unix_ns: the wall clock. */
 uint64_t daemon_now_ns(void);
+uint64_t daemon_unix_ns(void);
 
 #endif

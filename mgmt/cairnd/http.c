@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <microhttpd.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,12 +16,18 @@
 #define HTTP_MEMORY_BYTES    16384u /* of one connection: request line and headers */
 #define HTTP_TIMEOUT_S	     5u
 #define HTTP_WAIT_MS_MAX     500
+#define HTTP_OF_ONE_HOST     16u /* connections: nobody takes them all */
+
+/* A browser lets the status page fetch from here, and nothing from elsewhere. */
+#define HTTP_POLICY                                               \
+	"default-src 'none'; connect-src 'self'; img-src data:; " \
+	"style-src 'unsafe-inline'; script-src 'unsafe-inline'"
 
 struct http {
 	struct MHD_Daemon *daemon;
 	http_handler *handler;
 	void *context;
-	struct sockaddr_un address;
+	struct sockaddr_un address; /* zeros: TCP */
 };
 
 static int connected(const struct sockaddr_un *address)
@@ -81,23 +88,37 @@ static int listen_on(const struct sockaddr_un *address, unsigned mode, struct pr
 			   "socket %s: %s", address->sun_path, strerror(-rc));
 }
 
-static enum MHD_Result respond(struct MHD_Connection *connection, unsigned status, json_t *json)
+static enum MHD_Result respond(struct MHD_Connection *connection, unsigned status,
+			       struct http_body *body)
 {
-	char *text = json ? json_dumps(json, JSON_INDENT(2) | JSON_REAL_PRECISION(9)) : NULL;
-
-	json_decref(json);
-	if (!text)
+	if (body->json) {
+		body->type = "application/json";
+		body->text =
+			json_dumps(body->json, (body->compact ? JSON_COMPACT : JSON_INDENT(2)) |
+						       JSON_ENSURE_ASCII | JSON_REAL_PRECISION(9));
+		body->bytes = body->text ? strlen(body->text) : 0;
+		json_decref(body->json);
+	}
+	if (!body->text)
 		return MHD_NO;
 	struct MHD_Response *response =
-		MHD_create_response_from_buffer(strlen(text), text, MHD_RESPMEM_MUST_FREE);
+		MHD_create_response_from_buffer(body->bytes, body->text, MHD_RESPMEM_MUST_FREE);
 	if (!response) {
-		free(text);
+		free(body->text);
 		return MHD_NO;
 	}
-	MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, "application/json");
+	MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, body->type);
+	MHD_add_response_header(response, MHD_HTTP_HEADER_CACHE_CONTROL, "no-store");
+	MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
+	MHD_add_response_header(response, "Content-Security-Policy", HTTP_POLICY);
 	enum MHD_Result rc = MHD_queue_response(connection, status, response);
 	MHD_destroy_response(response);
 	return rc;
+}
+
+const char *http_header(const struct http_request *request, const char *name)
+{
+	return MHD_lookup_connection_value(request->connection, MHD_HEADER_KIND, name);
 }
 
 const char *http_argument(const struct http_request *request, const char *name)
@@ -113,7 +134,7 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
 {
 	static int headers_seen;
 	struct http *http = context;
-	json_t *json = NULL;
+	struct http_body body = { 0 };
 
 	(void)version;
 	(void)upload;
@@ -126,38 +147,74 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
 		return MHD_YES;
 	}
 	struct http_request request = { method, url, connection };
-	unsigned status = http->handler(http->context, &request, &json);
-	return respond(connection, status, json);
+	unsigned status = http->handler(http->context, &request, &body);
+	return respond(connection, status, &body);
+}
+
+/* serve: on a socket that listens, which it takes. NULL: it did not start. */
+static struct http *serve(int fd, const struct http *settings)
+{
+	struct http *http = malloc(sizeof(*http));
+
+	if (http) {
+		*http = *settings;
+		http->daemon =
+			MHD_start_daemon(MHD_USE_EPOLL, 0, NULL, NULL, on_request, http,
+					 MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
+					 HTTP_CONNECTIONS_MAX, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
+					 http->address.sun_family ? 0 : HTTP_OF_ONE_HOST,
+					 MHD_OPTION_CONNECTION_TIMEOUT, HTTP_TIMEOUT_S,
+					 MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+					 (size_t)HTTP_MEMORY_BYTES, MHD_OPTION_END);
+	}
+	if (http && http->daemon)
+		return http;
+	close(fd);
+	free(http);
+	return NULL;
 }
 
 int http_start(const char *path, unsigned mode, http_handler *handler, void *context,
 	       struct http **ret_http, struct problem *p)
 {
-	struct http *http = calloc(1, sizeof(*http));
+	struct http settings = { .handler = handler,
+				 .context = context,
+				 .address.sun_family = AF_UNIX };
 
-	if (!http)
-		return problem_set(p, PROBLEM_NO_MEMORY, "out of memory at start");
-	http->handler = handler;
-	http->context = context;
-	http->address.sun_family = AF_UNIX;
-	snprintf(http->address.sun_path, sizeof(http->address.sun_path), "%s", path);
-	int fd = clear_path(&http->address, p);
+	snprintf(settings.address.sun_path, sizeof(settings.address.sun_path), "%s", path);
+	int fd = clear_path(&settings.address, p);
 	if (fd == 0)
-		fd = listen_on(&http->address, mode, p);
-	if (fd < 0) {
-		free(http);
+		fd = listen_on(&settings.address, mode, p);
+	if (fd < 0)
 		return -EINVAL;
-	}
-	http->daemon = MHD_start_daemon(MHD_USE_EPOLL, 0, NULL, NULL, on_request, http,
-					MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
-					HTTP_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
-					HTTP_TIMEOUT_S, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-					(size_t)HTTP_MEMORY_BYTES, MHD_OPTION_END);
-	if (!http->daemon) {
-		close(fd);
-		free(http);
+	struct http *http = serve(fd, &settings);
+	if (!http)
 		return problem_set(p, PROBLEM_INTERNAL, "the HTTP server did not start");
+	*ret_http = http;
+	return 0;
+}
+
+int http_start_tcp(const struct config_endpoint *at, http_handler *handler, void *context,
+		   struct http **ret_http)
+{
+	const struct sockaddr_in address = { .sin_family = AF_INET,
+					     .sin_port = htons(at->port),
+					     .sin_addr.s_addr = htonl(at->ip) };
+	int on = 1, fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	if (fd < 0)
+		return -errno;
+	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+	if (bind(fd, (const struct sockaddr *)&address, sizeof(address)) < 0 ||
+	    listen(fd, HTTP_CONNECTIONS_MAX) < 0) {
+		int error = errno;
+
+		close(fd);
+		return -error;
 	}
+	struct http *http = serve(fd, &(struct http) { .handler = handler, .context = context });
+	if (!http)
+		return -ENOMEM;
 	*ret_http = http;
 	return 0;
 }
@@ -165,7 +222,7 @@ int http_start(const char *path, unsigned mode, http_handler *handler, void *con
 int http_fd(const struct http *http)
 {
 	const union MHD_DaemonInfo *info =
-		MHD_get_daemon_info(http->daemon, MHD_DAEMON_INFO_EPOLL_FD);
+		http ? MHD_get_daemon_info(http->daemon, MHD_DAEMON_INFO_EPOLL_FD) : NULL;
 
 	return info ? info->epoll_fd : -1;
 }
@@ -178,21 +235,24 @@ int http_timeout_ms(const struct http *http)
 	 * At its limit of connections the library stops watching the listening socket and starts
 	 * again only in a later run, which no event announces and no timeout asks for.
 	 */
-	if (MHD_get_timeout(http->daemon, &timeout) != MHD_YES || timeout > HTTP_WAIT_MS_MAX)
+	if (!http || MHD_get_timeout(http->daemon, &timeout) != MHD_YES ||
+	    timeout > HTTP_WAIT_MS_MAX)
 		return HTTP_WAIT_MS_MAX;
 	return (int)timeout;
 }
 
 void http_run(struct http *http)
 {
-	MHD_run(http->daemon);
+	if (http)
+		MHD_run(http->daemon);
 }
 
 void http_stop(struct http *http)
 {
 	if (!http)
 		return;
-	unlink(http->address.sun_path);
+	if (http->address.sun_family)
+		unlink(http->address.sun_path);
 	MHD_stop_daemon(http->daemon);
 	free(http);
 }

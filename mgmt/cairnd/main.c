@@ -6,7 +6,7 @@
  *
  *   SIGTERM, SIGINT  stop the dataplane, then exit
  *   SIGQUIT          exit, the dataplane goes on serving
- *   SIGHUP           read the [[peer]] blocks anew
+ *   SIGHUP           read the [[peer]] blocks and [metrics] anew
  */
 #include <getopt.h>
 #include <stdio.h>
@@ -16,6 +16,7 @@
 #include "mgmt/cairnd/daemon.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
+#include "mgmt/common/version.h"
 
 #define REFERENCE_BYTES 16384u
 
@@ -40,7 +41,7 @@ static void usage(FILE *out)
 	      "      --version                 print the version\n"
 	      "  -h, --help                    this text\n"
 	      "Signals: TERM, INT stop the dataplane and exit; QUIT exits, the dataplane goes on;\n"
-	      "HUP reads the [[peer]] blocks anew.\n"
+	      "HUP reads the [[peer]] blocks and [metrics] anew.\n"
 	      "Exit: 0 done, 1 failed, 2 usage or configuration error.\n",
 	      out);
 }
@@ -109,7 +110,7 @@ static int parse_options(int argc, char **argv, struct options *o)
 		case 'r':
 			return print_reference();
 		case 'v':
-			puts("cairnd " CAIRN_VERSION);
+			printf("cairnd %s\n", version_text);
 			return CTL_EXIT_OK;
 		case 'h':
 			usage(stdout);

@@ -2,17 +2,25 @@
 #include "mgmt/cairnd/region.h"
 
 #include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "mgmt/common/ctl_proto.h"
 
-/* read_file: of the runtime folder: as many bytes as there are, or -1. */
-static ssize_t read_file(const struct config *config, const char *name, void *data, size_t bytes)
+static int open_file(const struct config *config, const char *name, int how)
 {
 	char path[CONFIG_PATH_BYTES + 32];
 
 	config_runtime_path(config, name, path);
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	return open(path, how | O_CLOEXEC);
+}
+
+/* read_file: of the runtime folder: as many bytes as there are, or -1. */
+static ssize_t read_file(const struct config *config, const char *name, void *data, size_t bytes)
+{
+	int fd = open_file(config, name, O_RDONLY);
+
 	if (fd < 0)
 		return -1;
 	ssize_t n = pread(fd, data, bytes, 0);
@@ -53,10 +61,49 @@ bool region_read_local(const struct config *config, int pid, struct local_region
 	       ret_local->magic == LOCAL_MAGIC && ret_local->pid == pid;
 }
 
+/* read_part: of a file that is an image of *r. */
+static bool read_part(int fd, struct latency_region *r, size_t offset, size_t bytes)
+{
+	return pread(fd, (uint8_t *)r + offset, bytes, (off_t)offset) == (ssize_t)bytes;
+}
+
 bool region_read_latency(const struct config *config, int pid, struct latency_region *ret_latency)
 {
-	return read_file(config, CTL_FILE_LATENCY, ret_latency, sizeof(*ret_latency)) ==
-		       (ssize_t)sizeof(*ret_latency) &&
-	       ret_latency->magic == LATENCY_MAGIC && ret_latency->pid == pid &&
-	       ret_latency->worker_count <= WORKERS_MAX;
+	const size_t head = offsetof(struct latency_region, worker);
+	const size_t ops = offsetof(struct latency_region, ops);
+	struct latency_region *r = ret_latency;
+	int fd = open_file(config, CTL_FILE_LATENCY, O_RDONLY);
+	struct stat st;
+
+	if (fd < 0)
+		return false;
+	bool whole = fstat(fd, &st) == 0 &&
+		     (st.st_size == (off_t)ops || st.st_size >= (off_t)sizeof(*r)) &&
+		     read_part(fd, r, 0, head) && r->magic == LATENCY_MAGIC && r->pid == pid &&
+		     r->worker_count <= WORKERS_MAX &&
+		     read_part(fd, r, head, r->worker_count * sizeof(r->worker[0]));
+	if (whole && !read_part(fd, r, ops, r->worker_count * sizeof(r->ops[0])))
+		memset(r->ops, 0, r->worker_count * sizeof(r->ops[0]));
+	close(fd);
+	return whole;
+}
+
+void *region_map(const struct config *config, const char *name, struct region_owner owner,
+		 size_t *ret_bytes)
+{
+	int fd = open_file(config, name, O_RDWR);
+	struct region_owner found;
+	void *map = MAP_FAILED;
+	struct stat st;
+
+	if (fd < 0)
+		return NULL;
+	if (pread(fd, &found, sizeof(found), 0) == (ssize_t)sizeof(found) &&
+	    found.magic == owner.magic && found.pid == owner.pid && fstat(fd, &st) == 0)
+		map = mmap(NULL, (size_t)st.st_size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	close(fd);
+	if (map == MAP_FAILED)
+		return NULL;
+	*ret_bytes = (size_t)st.st_size;
+	return map;
 }

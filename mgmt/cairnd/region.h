@@ -22,7 +22,19 @@ bool region_read_head(const struct config *config, int pid, struct stats_region 
 /* region_read_local: the ports, if they are of process pid. */
 bool region_read_local(const struct config *config, int pid, struct local_region *ret_local);
 
-/* region_read_latency: what stages of writes took, likewise. */
+/* region_read_latency: what stages of writes took, likewise; only the parts of its workers. */
 bool region_read_latency(const struct config *config, int pid, struct latency_region *ret_latency);
+
+/* What the files that cairnd writes, too, begin with. */
+struct region_owner {
+	uint64_t magic;
+	int32_t pid;
+};
+
+/*
+ * region_map: such a file, if it begins so; NULL. It has *ret_bytes, and is given back with munmap.
+ */
+void *region_map(const struct config *config, const char *name, struct region_owner owner,
+		 size_t *ret_bytes);
 
 #endif

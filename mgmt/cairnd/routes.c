@@ -7,10 +7,11 @@
 #include "mgmt/cairnd/command.h"
 #include "mgmt/cairnd/daemon.h"
 #include "mgmt/cairnd/region.h"
+#include "mgmt/cairnd/routes_watch.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 
-static unsigned do_action(struct daemon *d, const char *action, json_t **ret_json)
+static unsigned do_action(struct daemon *d, const char *action, struct http_body *body)
 {
 	struct supervisor *s = &d->supervisor;
 	struct api_view view;
@@ -20,7 +21,7 @@ static unsigned do_action(struct daemon *d, const char *action, json_t **ret_jso
 	if (d->leaving) {
 		struct problem p;
 		problem_set(&p, PROBLEM_API_REFUSED, "cairnd is stopping");
-		*ret_json = api_error(&p);
+		body->json = api_error(&p);
 		return 409;
 	}
 	if (strcmp(action, "stop") == 0)
@@ -29,22 +30,23 @@ static unsigned do_action(struct daemon *d, const char *action, json_t **ret_jso
 		rc = strcmp(action, "start") == 0 ? supervise_start(s, daemon_now_ns())
 						  : supervise_restart(s, daemon_now_ns());
 	if (rc < 0) {
-		*ret_json = api_error(&s->failure);
+		body->json = api_error(&s->failure);
 		return 500;
 	}
 	daemon_look(d, &view);
-	*ret_json = api_action(&view, action);
+	body->json = api_action(&view, action);
 	return 202;
 }
 
-static unsigned refuse(const struct problem *p, unsigned status, json_t **ret_json)
+static unsigned refuse(const struct problem *p, unsigned status, struct http_body *body)
 {
-	*ret_json = api_error(p);
+	body->json = api_error(p);
 	return status;
 }
 
 /* What a command's answer means, with the numbers it is about. */
-static unsigned get_command(struct daemon *d, const struct http_request *request, json_t **ret_json)
+static unsigned get_command(struct daemon *d, const struct http_request *request,
+			    struct http_body *body)
 {
 	const char *text = http_argument(request, "command");
 	uint32_t number = text ? (uint32_t)strtoul(text, NULL, 10) : 0;
@@ -55,7 +57,7 @@ static unsigned get_command(struct daemon *d, const struct http_request *request
 
 	if (!known) {
 		problem_set(&p, PROBLEM_COMMAND_UNKNOWN, "nothing is known of command %u", number);
-		return refuse(&p, 404, ret_json);
+		return refuse(&p, 404, body);
 	}
 	enum problem_id id = done ? cluster_result_problem(answer.code) : PROBLEM_NONE;
 	if (id != PROBLEM_NONE) {
@@ -66,46 +68,48 @@ static unsigned get_command(struct daemon *d, const struct http_request *request
 				    " which does not know this command");
 			problem_cure(&p, "cairnctl leader transfer to a node of this release");
 		}
-		return refuse(&p, 409, ret_json);
+		return refuse(&p, 409, body);
 	}
-	*ret_json = api_command(number, done, answer.index);
+	body->json = api_command(number, done, answer.index);
 	return 200;
 }
 
 static unsigned post_command(struct daemon *d, const struct http_request *request,
-			     json_t **ret_json)
+			     struct http_body *body)
 {
 	struct membership_command command;
 	struct api_view view;
 	struct problem p;
 
 	if (command_read(request, &d->config.net_address, &command, &p) < 0)
-		return refuse(&p, 400, ret_json);
+		return refuse(&p, 400, body);
 	daemon_look(d, &view);
 	if (view.foreign) {
 		api_foreign(d->supervisor.pid, &p);
-		return refuse(&p, 409, ret_json);
+		return refuse(&p, 409, body);
 	}
 	log_event(LOG_LEVEL_INFO, "request", "command=%s node=%u", command_name(command.verb),
 		  command.node);
 	uint32_t number = service_command(&d->service, &command, daemon_now_ns(), &p);
 	if (number == 0)
-		return refuse(&p, 409, ret_json);
-	*ret_json = api_command(number, false, 0);
+		return refuse(&p, 409, body);
+	body->json = api_command(number, false, 0);
 	return 202;
 }
 
-static unsigned get_events(struct daemon *d, const struct http_request *request, json_t **ret_json)
+static unsigned get_events(struct daemon *d, const struct http_request *request,
+			   struct http_body *body)
 {
 	const char *after = http_argument(request, "after");
 	struct api_view view;
 
 	daemon_look(d, &view);
-	*ret_json = events_json(&d->service.events, after ? strtoull(after, NULL, 10) : 0);
+	body->json = events_json(&d->service.events, after ? strtoull(after, NULL, 10) : 0);
 	return 200;
 }
 
-static unsigned get_latency(struct daemon *d, const struct http_request *request, json_t **ret_json)
+static unsigned get_latency(struct daemon *d, const struct http_request *request,
+			    struct http_body *body)
 {
 	int pid = d->supervisor.pid;
 	struct core_wait wait;
@@ -113,14 +117,15 @@ static unsigned get_latency(struct daemon *d, const struct http_request *request
 
 	(void)request;
 	daemon_look(d, &view);
-	*ret_json = api_latency(
+	body->json = api_latency(
 		&view, region_read_latency(&d->config, pid, &d->latency) ? &d->latency : NULL,
 		core_wait_read(pid, &wait) ? &wait : NULL);
 	return 200;
 }
 
 /* Somebody's key is about to change something: it waits until that is on the disk (get_audit). */
-static unsigned post_audit(struct daemon *d, const struct http_request *request, json_t **ret_json)
+static unsigned post_audit(struct daemon *d, const struct http_request *request,
+			   struct http_body *body)
 {
 	const char *by = http_argument(request, "by"), *what = http_argument(request, "text");
 	char text[EVENTS_TEXT_BYTES];
@@ -129,49 +134,52 @@ static unsigned post_audit(struct daemon *d, const struct http_request *request,
 
 	if (!by || !*by || !what || !*what) {
 		problem_set(&p, PROBLEM_API_ARGUMENT, "by and text: who does what");
-		return refuse(&p, 400, ret_json);
+		return refuse(&p, 400, body);
 	}
 	snprintf(text, sizeof(text), "%.31s: %s", by, what);
 	daemon_add_event(d, "operator", text);
 	if (!events_record(&d->service.events)) {
 		problem_set(&p, PROBLEM_API_REFUSED, "the log of cairnd takes no more lines");
 		problem_cure(&p, "see whether its disk is full, and its reader runs");
-		return refuse(&p, 500, ret_json);
+		return refuse(&p, 500, body);
 	}
 	daemon_look(d, &view);
-	*ret_json = api_action(&view, "audit");
-	json_object_set_new(*ret_json, "record", json_integer(log_keep_ask(&d->log_keep)));
+	body->json = api_action(&view, "audit");
+	json_object_set_new(body->json, "record", json_integer(log_keep_ask(&d->log_keep)));
 	return 200;
 }
 
-static unsigned get_audit(struct daemon *d, const struct http_request *request, json_t **ret_json)
+static unsigned get_audit(struct daemon *d, const struct http_request *request,
+			  struct http_body *body)
 {
 	const char *record = http_argument(request, "record");
 	uint32_t number = record ? (uint32_t)strtoul(record, NULL, 10) : 0;
 	struct api_view view;
 
 	daemon_look(d, &view);
-	*ret_json = api_action(&view, "audit");
-	json_object_set_new(*ret_json, "kept", json_boolean(log_keep_done(&d->log_keep, number)));
+	body->json = api_action(&view, "audit");
+	json_object_set_new(body->json, "kept", json_boolean(log_keep_done(&d->log_keep, number)));
 	return 200;
 }
 
 /* Load balancers go by the status alone. */
-static unsigned get_health(struct daemon *d, const struct http_request *request, json_t **ret_json)
+static unsigned get_health(struct daemon *d, const struct http_request *request,
+			   struct http_body *body)
 {
 	struct api_view view;
 
 	(void)request;
 	daemon_look(d, &view);
-	*ret_json = api_health(&view);
-	return json_is_true(json_object_get(*ret_json, CTL_FIELD_HEALTHY)) ? 200 : 503;
+	body->json = api_health(&view);
+	return json_is_true(json_object_get(body->json, CTL_FIELD_HEALTHY)) ? 200 : 503;
 }
 
 struct route {
 	const char *path, *method;
 	json_t *(*get)(const struct api_view *view); /* or */
 	const char *action;			     /* or */
-	unsigned (*run)(struct daemon *d, const struct http_request *request, json_t **ret_json);
+	unsigned (*run)(struct daemon *d, const struct http_request *request,
+			struct http_body *body);
 };
 
 static const struct route routes[] = {
@@ -188,11 +196,25 @@ static const struct route routes[] = {
 	{ CTL_PATH_STOP, "POST", NULL, "stop", NULL },
 	{ CTL_PATH_START, "POST", NULL, "start", NULL },
 	{ CTL_PATH_RESTART, "POST", NULL, "restart", NULL },
+	{ CTL_PATH_METRICS, "GET", NULL, NULL, routes_watch_metrics },
+	{ CTL_PATH_PAGE, "GET", NULL, NULL, routes_watch_page },
+	{ CTL_PATH_OVERVIEW, "GET", NULL, NULL, routes_watch_overview },
+	{ CTL_PATH_TOP, "GET", NULL, NULL, routes_watch_top },
+	{ CTL_PATH_TRACE, "GET", NULL, NULL, routes_watch_trace },
+	{ 0 },
 };
 
-unsigned routes_handle(void *context, const struct http_request *request, json_t **ret_json)
+static const struct route routes_of_strangers[] = {
+	{ CTL_PATH_HEALTH, "GET", NULL, NULL, get_health },
+	{ CTL_PATH_METRICS, "GET", NULL, NULL, routes_watch_metrics },
+	{ CTL_PATH_PAGE, "GET", NULL, NULL, routes_watch_page },
+	{ CTL_PATH_OVERVIEW, "GET", NULL, NULL, routes_watch_discreet },
+	{ 0 },
+};
+
+static unsigned handle(struct daemon *d, const struct route *table,
+		       const struct http_request *request, struct http_body *body)
 {
-	struct daemon *d = context;
 	const struct route *route = NULL;
 	/* The library leaves out the body. */
 	const char *method = strcmp(request->method, "HEAD") == 0 ? "GET" : request->method;
@@ -200,27 +222,42 @@ unsigned routes_handle(void *context, const struct http_request *request, json_t
 	struct problem p;
 	bool path_known = false;
 
-	for (size_t i = 0; i < ARRAY_LEN(routes) && !route; i++) {
-		if (strcmp(routes[i].path, request->path) != 0)
+	for (const struct route *r = table; r->path && !route; r++) {
+		if (strcmp(r->path, request->path) != 0)
 			continue;
 		path_known = true;
-		if (strcmp(routes[i].method, method) == 0)
-			route = &routes[i];
+		if (strcmp(r->method, method) == 0)
+			route = r;
 	}
 	if (!path_known) {
 		problem_set(&p, PROBLEM_API_NO_SUCH_PATH, "there is no %.200s", request->path);
-		return refuse(&p, 404, ret_json);
+		if (table == routes_of_strangers)
+			problem_cure(
+				&p,
+				"GET /, /metrics, /v1/health; all else is on the control socket");
+		return refuse(&p, 404, body);
 	}
 	if (!route) {
 		problem_set(&p, PROBLEM_API_METHOD, "%s does not take %.20s", request->path,
 			    request->method);
-		return refuse(&p, 405, ret_json);
+		return refuse(&p, 405, body);
 	}
 	if (route->run)
-		return route->run(d, request, ret_json);
+		return route->run(d, request, body);
 	if (route->action)
-		return do_action(d, route->action, ret_json);
+		return do_action(d, route->action, body);
 	daemon_look(d, &view);
-	*ret_json = route->get(&view);
+	body->json = route->get(&view);
 	return 200;
+}
+
+unsigned routes_handle(void *context, const struct http_request *request, struct http_body *body)
+{
+	return handle(context, routes, request, body);
+}
+
+unsigned routes_handle_stranger(void *context, const struct http_request *request,
+				struct http_body *body)
+{
+	return handle(context, routes_of_strangers, request, body);
 }

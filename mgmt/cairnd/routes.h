@@ -7,7 +7,13 @@
 
 #include "mgmt/cairnd/http.h"
 
-/* routes_handle: an http_handler; context: struct daemon. */
-unsigned routes_handle(void *context, const struct http_request *request, json_t **ret_json);
+/*
+ * Both are an http_handler; context: struct daemon. routes_handle: of the control socket.
+ * routes_handle_stranger: of [metrics] listen, where nobody is known: there is only what changes
+ * nothing, costs little, and shows no keys.
+ */
+unsigned routes_handle(void *context, const struct http_request *request, struct http_body *body);
+unsigned routes_handle_stranger(void *context, const struct http_request *request,
+				struct http_body *body);
 
 #endif

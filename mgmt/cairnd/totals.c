@@ -65,6 +65,15 @@ bool totals_polling(const struct stats_region *r)
 	       r->state == DATAPLANE_DISK_FAILED;
 }
 
+uint64_t totals_busy_rounds(const struct stats_region *r)
+{
+	uint64_t rounds = 0;
+
+	for (uint16_t i = 0; i < totals_workers(r); i++)
+		rounds += r->worker[i].polls - r->worker[i].polls_idle;
+	return rounds;
+}
+
 uint8_t totals_leader(const struct stats_region *r, uint16_t shard)
 {
 	for (uint16_t i = 0; i < totals_workers(r); i++)

@@ -39,6 +39,9 @@ uint16_t totals_workers(const struct stats_region *r);
 /* totals_polling: the workers go round, whatever they do there. */
 bool totals_polling(const struct stats_region *r);
 
+/* totals_busy_rounds: of the workers' loops, those that found something to do. */
+uint64_t totals_busy_rounds(const struct stats_region *r);
+
 /* totals_leader: engine raft: who leads a shard, as the worker that has it knows. */
 uint8_t totals_leader(const struct stats_region *r, uint16_t shard);
 

@@ -9,6 +9,7 @@
 
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/host.h"
+#include "mgmt/cli/hosts.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/common/place.h"
@@ -25,6 +26,21 @@ const char *ask_text(const json_t *object, const char *name, const char *other)
 	const char *text = json_string_value(json_object_get(object, name));
 
 	return text ? text : other;
+}
+
+uint64_t ask_number(const json_t *object, const char *name)
+{
+	const json_t *value = json_object_get(object, name);
+
+	if (json_is_string(value))
+		return strtoull(json_string_value(value), NULL, 10);
+	return json_is_integer(value) ? (uint64_t)json_integer_value(value) : 0;
+}
+
+const char *ask_trouble(const json_t *answer)
+{
+	return ask_text(json_object_get(answer, CTL_FIELD_ERROR), CTL_FIELD_TEXT,
+			ask_text(answer, "reason", NULL));
 }
 
 json_t *ask_host_sockets(void)
@@ -57,8 +73,11 @@ int ask_sockets(const struct ctl_call *call, json_t **ret_sockets)
 	char dir[LAB_DIR_BYTES];
 	int rc;
 
+	if (args_option(call, "hosts"))
+		return hosts_sockets(args_option(call, "hosts"), ret_sockets);
 	if (path) {
-		*ret_sockets = json_pack("[s]", path);
+		*ret_sockets =
+			json_pack("[o]", json_sprintf("%s%s", hosts_name(path) ? "./" : "", path));
 		return CTL_EXIT_OK;
 	}
 	rc = lab_file_dir(call, dir);
@@ -70,6 +89,7 @@ int ask_sockets(const struct ctl_call *call, json_t **ret_sockets)
 	if (json_array_size(*ret_sockets) > 0)
 		return CTL_EXIT_OK;
 	json_decref(*ret_sockets);
+	*ret_sockets = NULL;
 	if (host_look(&word))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0601", word.cure, "%s", word.text);
 	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0601",
@@ -87,6 +107,10 @@ int ask_fail_silent(const struct ctl_call *call)
 
 	if (rc)
 		return rc;
+	if (args_option(call, "hosts"))
+		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602",
+				   "cairnctl --host HOST status says why",
+				   "no daemon answers at '%s'", args_option(call, "hosts"));
 	if (path)
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602", "start its cairnd",
 				   "no daemon answers at '%s'", path);
@@ -124,22 +148,13 @@ json_t *ask_all(const json_t *sockets, const char *path, uint32_t *ret_answered)
 	return answers;
 }
 
-static uint64_t number_of(const json_t *object, const char *name)
-{
-	const json_t *value = json_object_get(object, name);
-
-	if (json_is_string(value))
-		return strtoull(json_string_value(value), NULL, 10);
-	return json_is_integer(value) ? (uint64_t)json_integer_value(value) : 0;
-}
-
 /* 0: knows nothing of a cluster. */
 static uint64_t weight(const json_t *answer)
 {
 	const json_t *cluster = json_object_get(answer, CTL_FIELD_CLUSTER);
 	const json_t *leader = json_object_get(cluster, "leader");
-	uint64_t self = number_of(json_object_get(answer, CTL_FIELD_NODE), "id");
-	uint64_t revision = number_of(cluster, "revision");
+	uint64_t self = ask_number(json_object_get(answer, CTL_FIELD_NODE), "id");
+	uint64_t revision = ask_number(cluster, "revision");
 
 	if (revision == 0)
 		return 0;

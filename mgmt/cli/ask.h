@@ -14,10 +14,17 @@
 /* ask_text: a member of an object, when it is a string; other when not. */
 const char *ask_text(const json_t *object, const char *name, const char *other);
 
+/* ask_number: likewise a number, or its digits; 0 when it is none. */
+uint64_t ask_number(const json_t *object, const char *name);
+
+/* ask_trouble: why that is no answer of ask_all, or a refusal; NULL: it is neither. */
+const char *ask_trouble(const json_t *answer);
+
 /* ask_host_sockets: of the daemons that this host runs as a service; a new array. */
 json_t *ask_host_sockets(void);
 
-/* ask_sockets: of --socket, CAIRN_SOCKET, the lab, this host; or an exit code after its error. */
+/* ask_sockets: of --hosts, --socket, CAIRN_SOCKET, the lab, this host; or an exit code after its
+ * error. */
 int ask_sockets(const struct ctl_call *call, json_t **ret_sockets);
 
 /* ask_fail_silent: none of them answers: the exit code, after an error that says what to do. */

@@ -13,9 +13,13 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "mgmt/cli/hosts.h"
 #include "mgmt/common/ctl_proto.h"
+#include "replication/core/base.h"
 
 #define LIBCURL "libcurl.so.4"
+
+_Static_assert(HTTP_CLIENT_ERROR_BYTES >= PROCESS_ERROR_BYTES, "it takes the errors of hosts.h");
 
 /*
  * libcurl brings thirty other libraries, and loading them takes several times as long as all of
@@ -58,21 +62,12 @@ static void load_libcurl(void)
 		snprintf(libcurl.error, sizeof(libcurl.error), LIBCURL " cannot be initialised");
 }
 
-struct answer {
-	size_t bytes;
-	char text[CTL_BODY_MAX];
-};
-
 static size_t answer_append(char *data, size_t size, size_t count, void *user)
 {
-	struct answer *a = user;
-	size_t bytes = size * count;
+	FILE *text = user;
 
-	if (bytes > sizeof(a->text) - a->bytes)
-		return 0;
-	memcpy(a->text + a->bytes, data, bytes);
-	a->bytes += bytes;
-	return bytes;
+	return (size_t)ftell(text) + size * count > CTL_BODY_MAX ? 0
+								 : fwrite(data, size, count, text);
 }
 
 /*
@@ -99,11 +94,9 @@ static int probe(const char *socket_path, uint64_t timeout_ms)
 	return rc;
 }
 
-static int perform(CURL *curl, struct answer *a, long *ret_status, json_t **ret_body, char *error)
+static int perform(CURL *curl, long *ret_status, char *error)
 {
 	CURLcode code = libcurl.perform(curl);
-	json_error_t parse;
-	json_t *body;
 
 	if (code != CURLE_OK) {
 		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "%s", libcurl.strerror(code));
@@ -111,23 +104,17 @@ static int perform(CURL *curl, struct answer *a, long *ret_status, json_t **ret_
 			return -ETIMEDOUT;
 		return code == CURLE_WRITE_ERROR ? -EPROTO : -EIO;
 	}
-	body = json_loadb(a->text, a->bytes, 0, &parse);
-	if (!json_is_object(body)) {
-		json_decref(body);
-		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "the answer is not a JSON object");
-		return -EPROTO;
-	}
 	libcurl.getinfo(curl, CURLINFO_RESPONSE_CODE, ret_status);
-	*ret_body = body;
 	return 0;
 }
 
-int http_client_request(const char *socket_path, const char *path, bool post, uint64_t timeout_ms,
-			long *ret_status, json_t **ret_body, char error[HTTP_CLIENT_ERROR_BYTES])
+int http_client_text(const char *socket_path, const char *path, bool post, uint64_t timeout_ms,
+		     long *ret_status, char **ret_text, char error[HTTP_CLIENT_ERROR_BYTES])
 {
 	static pthread_once_t loaded = PTHREAD_ONCE_INIT;
-	struct answer *answer;
-	char url[1024];
+	char url[2048], *text = NULL;
+	size_t bytes;
+	FILE *answer;
 	CURL *curl;
 	int rc = probe(socket_path, timeout_ms);
 
@@ -141,14 +128,12 @@ int http_client_request(const char *socket_path, const char *path, bool post, ui
 		return -ELIBACC;
 	}
 	curl = libcurl.init();
-	answer = malloc(sizeof(*answer));
-	if (!curl || !answer) {
+	answer = curl ? open_memstream(&text, &bytes) : NULL;
+	if (!answer) {
 		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "out of memory");
 		libcurl.cleanup(curl);
-		free(answer);
 		return -ENOMEM;
 	}
-	answer->bytes = 0;
 	snprintf(url, sizeof(url), "http://localhost%s", path);
 	libcurl.setopt(curl, CURLOPT_URL, url);
 	libcurl.setopt(curl, CURLOPT_UNIX_SOCKET_PATH, socket_path);
@@ -162,10 +147,38 @@ int http_client_request(const char *socket_path, const char *path, bool post, ui
 		libcurl.setopt(curl, CURLOPT_POST, 1L);
 		libcurl.setopt(curl, CURLOPT_POSTFIELDSIZE, 0L);
 	}
-	rc = perform(curl, answer, ret_status, ret_body, error);
+	rc = perform(curl, ret_status, error);
 	libcurl.cleanup(curl);
-	free(answer);
+	must(fclose(answer) == 0);
+	if (rc == 0)
+		*ret_text = text;
+	else
+		free(text);
 	return rc;
+}
+
+int http_client_request(const char *socket_path, const char *path, bool post, uint64_t timeout_ms,
+			long *ret_status, json_t **ret_body, char error[HTTP_CLIENT_ERROR_BYTES])
+{
+	json_t *body;
+	char *text;
+	int rc;
+
+	if (hosts_name(socket_path) && !post)
+		return hosts_get(hosts_name(socket_path), path, timeout_ms, ret_status, ret_body,
+				 error);
+	rc = http_client_text(socket_path, path, post, timeout_ms, ret_status, &text, error);
+	if (rc)
+		return rc;
+	body = json_loads(text, 0, NULL);
+	free(text);
+	if (!json_is_object(body)) {
+		json_decref(body);
+		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "the answer is not a JSON object");
+		return -EPROTO;
+	}
+	*ret_body = body;
+	return 0;
 }
 
 static void *ask(void *user)

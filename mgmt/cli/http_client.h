@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * http_client.h: requests to cairnds over their UNIX sockets. Prints nothing.
+ * http_client.h: requests to cairnds over their UNIX sockets; GETs also by hosts.h. Prints nothing.
  */
 #ifndef CAIRN_MGMT_CLI_HTTP_CLIENT_H
 #define CAIRN_MGMT_CLI_HTTP_CLIENT_H
@@ -21,6 +21,11 @@
  */
 int http_client_request(const char *socket_path, const char *path, bool post, uint64_t timeout_ms,
 			long *ret_status, json_t **ret_body, char error[HTTP_CLIENT_ERROR_BYTES]);
+
+/* http_client_text: the same for any answer, of a UNIX socket; *ret_text is the caller's to free.
+ */
+int http_client_text(const char *socket_path, const char *path, bool post, uint64_t timeout_ms,
+		     long *ret_status, char **ret_text, char error[HTTP_CLIENT_ERROR_BYTES]);
 
 #define HTTP_CLIENT_AT_ONCE 32 /* more are asked one after the other */
 

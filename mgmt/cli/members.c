@@ -58,6 +58,11 @@ const json_t *members_at(const json_t *answer, uint64_t node)
 	return NULL;
 }
 
+const char *members_name(const json_t *answer, uint64_t node)
+{
+	return ask_text(members_at(answer, node), "name", "?");
+}
+
 bool members_state_is(const json_t *member, const char *state)
 {
 	return strcmp(ask_text(member, CTL_FIELD_STATE, ""), state) == 0;

@@ -16,6 +16,9 @@ const json_t *members_at(const json_t *answer, uint64_t node);
 /* members_fail: the error: there is no node of that name or number; its exit code. */
 int members_fail(const json_t *answer, const char *text);
 
+/* members_name: of that number, the answer's; "?" if it has none. */
+const char *members_name(const json_t *answer, uint64_t node);
+
 /* members_free: the lowest number no node of the cluster has; NODES_MAX: none is free. */
 uint64_t members_free(const json_t *answer);
 

@@ -5,10 +5,14 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "mgmt/cli/clock.h"
 
 #define TAIL_LINES 8u
 
@@ -104,6 +108,57 @@ int process_run(const struct spawn *spawn)
 		if (errno != EINTR)
 			return -errno;
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+/* reap: as process_run. */
+static int reap(pid_t pid, uint64_t timeout_ms)
+{
+	uint64_t began_ms = clock_now_ms();
+	int status;
+	pid_t ended;
+
+	while ((ended = waitpid(pid, &status, WNOHANG)) == 0 &&
+	       clock_now_ms() - began_ms < timeout_ms)
+		clock_pause(began_ms);
+	if (ended == 0) {
+		kill(pid, SIGKILL);
+		waitpid(pid, NULL, 0);
+		return -ETIMEDOUT;
+	}
+	return ended < 0	   ? -errno
+	       : WIFEXITED(status) ? WEXITSTATUS(status)
+				   : 128 + WTERMSIG(status);
+}
+
+int process_capture(const char *const *argv, uint64_t timeout_ms, FILE **ret_out,
+		    char error[PROCESS_ERROR_BYTES])
+{
+	int out = memfd_create("out", MFD_CLOEXEC), err = memfd_create("err", MFD_CLOEXEC);
+	int rc = out < 0 || err < 0 ? -EMFILE : 0;
+	posix_spawn_file_actions_t files;
+	ssize_t n;
+	pid_t pid;
+
+	posix_spawn_file_actions_init(&files);
+	posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+	posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO);
+	posix_spawn_file_actions_adddup2(&files, err, STDERR_FILENO);
+	if (rc == 0)
+		rc = -posix_spawnp(&pid, argv[0], &files, NULL, (char *const *)argv, environ);
+	if (rc == 0)
+		rc = reap(pid, timeout_ms);
+	posix_spawn_file_actions_destroy(&files);
+	n = pread(err, error, PROCESS_ERROR_BYTES - 1, 0);
+	error[n > 0 ? n : 0] = '\0';
+	error[strcspn(error, "\r\n")] = '\0';
+	close(err);
+	if (rc >= 0 && (lseek(out, 0, SEEK_SET) < 0 || !(*ret_out = fdopen(out, "r"))))
+		rc = -errno;
+	if (rc < 0) {
+		snprintf(error, PROCESS_ERROR_BYTES, "%s", strerror(-rc));
+		close(out);
+	}
+	return rc;
 }
 
 int process_sibling(const char *name, char out[512])

@@ -40,7 +40,7 @@ struct config_net_address {
 	uint32_t prefix_bits;
 };
 
-/* Where a cairnd takes datagrams; port 0: nowhere. */
+/* Where a cairnd listens; port 0: nowhere. */
 struct config_endpoint {
 	uint32_t ip; /* host byte order */
 	uint16_t port;
@@ -101,6 +101,8 @@ struct config {
 	char control_socket[CONFIG_PATH_BYTES + 16]; /* after config_finish: never empty */
 	uint64_t control_socket_mode;
 	struct config_endpoint control_listen;
+
+	struct config_endpoint metrics_listen;
 
 	uint32_t peer_count; /* [[peer]] blocks */
 	struct config_peer peer[NODES_MAX + 1u];

@@ -195,6 +195,13 @@ const struct config_key config_keys[] = {
 		  "crash then\n"
 		  "costs no lease. A network of the kernel's, trusted, not that of [net]. Empty: "
 		  "neither." },
+
+	{ "metrics", "listen", CONFIG_ENDPOINT, AT(metrics_listen), .value = "\"\"",
+	  .help = "Address and TCP port, such as \"0.0.0.0:7391\", of /metrics and the status "
+		  "page. Whoever\n"
+		  "reaches it may look, but sees no keys and changes nothing. A network of the "
+		  "kernel's.\n"
+		  "Empty: both are on the control socket only." },
 };
 
 const uint32_t config_keys_count = ARRAY_LEN(config_keys);

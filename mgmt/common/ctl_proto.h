@@ -14,9 +14,12 @@
 
 /* Socket of a node's daemon, unless [control] socket says otherwise: <runtime>/cairnd.sock */
 #define CTL_SOCKET_NAME	    "cairnd.sock"
-#define CTL_SOCKET_PATH_MAX 107	  /* bytes a UNIX socket path may have */
-#define CTL_BODY_MAX	    65536 /* bytes of the largest answer */
+#define CTL_SOCKET_PATH_MAX 107	       /* bytes a UNIX socket path may have */
+#define CTL_BODY_MAX	    (8u << 20) /* bytes of the largest answer */
 #define CTL_RUNTIME_DEFAULT "/run/cairn"
+
+/* Behind the path of the socket: a link to the file that cairnd logs to, if that is a file. */
+#define CTL_LOG_LINK ".log"
 
 /* What the service of the packages starts with. */
 #define CTL_CONFIG_PACKAGED "/etc/cairn/node.toml"
@@ -27,6 +30,8 @@
 #define CTL_FILE_CONTROL "control" /* runtime: struct control_region, see dataplane/control.h */
 #define CTL_FILE_LOCAL	 "local"   /* runtime: struct local_region, see dataplane/local.h */
 #define CTL_FILE_LATENCY "latency" /* runtime: struct latency_region, see dataplane/latency.h */
+#define CTL_FILE_GOSSIP	 "gossip"  /* runtime: struct gossip_region, see dataplane/gossip.h */
+#define CTL_FILE_TAP	 "tap"	   /* runtime: struct tap_region, see dataplane/tap.h */
 #define CTL_FILE_RESTART "dataplane.restart" /* runtime: this incarnation must end; the floor */
 #define CTL_FILE_LIFE	 "dataplane.life"    /* runtime: number of the last process, this boot */
 #define CTL_FILE_ERROR	 "dataplane.error" /* runtime: last start error: "CAIRN-0nnn\ttext\tcure" */
@@ -47,7 +52,12 @@
  * GET  command?command=N     {"command", "done": bool, "index"}, or its error
  * POST audit?by=..&text=..  200, {"record": n}: it is in the log
  * GET  audit?record=n        {"kept": bool}: and on the disk
- * POST stop, start, restart: answered at once, 202, {"schema", "action", "state"}; poll status
+ * GET  overview?after=N      {"status", "links": [{"a", "b", "up", "rtt_us"}], "samples": those
+ * after N, mgmt/watch/history.h; "events": the newest} GET  top       {"node", "seen_permille": of
+ * the requests, "programs", "keys"}: mgmt/watch/busiest.h, of the time since it was asked last; the
+ * first time of none GET  trace?for_ms=..&slower_us=..&key=HEX  {"trace": "N"}: it has begun GET
+ * trace?end=N           {"node", "seen_permille", "restarted": bool, ..}: mgmt/watch/spans.h POST
+ * stop, start, restart: answered at once, 202, {"schema", "action", "state"}; poll status
  */
 #define CTL_PATH_EVENTS	  "/v1/events"
 #define CTL_PATH_COMMAND  "/v1/command"
@@ -57,6 +67,11 @@
 #define CTL_PATH_COUNTERS "/v1/counters"
 #define CTL_PATH_LATENCY  "/v1/latency"
 #define CTL_PATH_CONFIG	  "/v1/config"
+#define CTL_PATH_OVERVIEW "/v1/overview"
+#define CTL_PATH_TOP	  "/v1/top"
+#define CTL_PATH_TRACE	  "/v1/trace"
+#define CTL_PATH_METRICS  "/metrics" /* no JSON: mgmt/watch/metrics.h */
+#define CTL_PATH_PAGE	  "/"	     /* nor this */
 #define CTL_PATH_STOP	  "/v1/dataplane/stop"
 #define CTL_PATH_START	  "/v1/dataplane/start"
 #define CTL_PATH_RESTART  "/v1/dataplane/restart"
@@ -69,6 +84,9 @@
 #define CTL_SCHEMA_ACTION   "cairn.action/1"
 #define CTL_SCHEMA_EVENTS   "cairn.events/1"
 #define CTL_SCHEMA_COMMAND  "cairn.command/1"
+#define CTL_SCHEMA_OVERVIEW "cairn.overview/1"
+#define CTL_SCHEMA_TOP	    "cairn.busiest/1"
+#define CTL_SCHEMA_TRACE    "cairn.spans/1"
 #define CTL_SCHEMA_ERROR    "cairn.error/1"
 
 /*
@@ -128,8 +146,11 @@
  *              [{"node", "name", "address", "role": "member"|"shadow"|"witness"|"out", "state",
  *              "heard": bool, "heard_ms", "rtt_us", "disk_us", "holddown_ms", "slow", "joined",
  *              "epoch", "lag", "incarnation": "N", "evictions", "drained", "leader": bool,
- *              "replaces", "keys", "space", "uptime_ms"}]
- *              lag: of the view service's log; keys, space, uptime_ms: as that node says
+ *              "replaces", "keys", "space", "uptime_ms", "version", "load"}]
+ *              lag: of the view service's log; from keys on: as that node says; load: its last
+ *              second, mgmt/watch/summary.h
+ * "slow"       [{"node", "cause": "disk"|"link"|"processor", "other": node, "us", "text"}]:
+ *              mgmt/watch/slow.h
  * "leaders"    engine raft: who leads each shard: [node or null]
  * "lag"        by node, what it lacks of the shards that this node leads: [updates or null]; only
  *              when it leads some
@@ -137,7 +158,7 @@
  *              the same place (place.h); only where the kernel has no way to the data port
  * "dataplane"  {"pid", "uptime_ms", "restarts", "returns", "workers", "idle", "hugepages": bool,
  *              "device", "disk": "io_uring"|"pwritev2", "direct": bool, "file_system",
- *              "next_start_ms"}
+ *              "next_start_ms", "version"}
  *              pid: 0: it does not run; disk: how the logs are written, "" while it does not run;
  *              direct: past the page cache; next_start_ms: null: none is planned
  * "daemon"     {"pid", "version", "uptime_ms"}
@@ -174,6 +195,7 @@
 #define CTL_FIELD_LOCAL	    "local"
 #define CTL_FIELD_WARNINGS  "warnings"
 #define CTL_FIELD_NOTICES   "notices"
+#define CTL_FIELD_SLOW	    "slow"
 #define CTL_FIELD_COUNTERS  "counters"
 #define CTL_FIELD_ACTION    "action"
 #define CTL_FIELD_ERROR	    "error"

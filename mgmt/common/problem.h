@@ -136,6 +136,8 @@
 	  "look at what else runs on its machine, and on the host of a virtual one; give it"       \
 	  " cores of its own ([cpu] cores), or raise its limit (CPUQuota of its unit, --cpus of"   \
 	  " its container); if it cannot have more, raise [timers] at all nodes")                  \
+	X(METRICS_LISTEN, 140,                                                                     \
+	  "free the port; or correct [metrics] listen, then: systemctl reload cairn")              \
 	X(DATA_UNUSABLE, 201, "create the folder and give this user read and write permission")    \
 	X(NOT_FORMATTED, 202,                                                                      \
 	  "run: cairnutil format --engine E; for a node that comes into a"                         \
@@ -165,12 +167,13 @@
 	  " the folder away, cairnutil format, and import them")                                   \
 	X(RECOVERY_BEGUN, 220, "finish it: cairnutil recover --unsafe --config FILE")              \
 	X(API_NO_SUCH_PATH, 301,                                                                   \
-	  "GET /v1/status, health, counters, config, events, command; POST"                        \
+	  "GET /metrics, /v1/status, health, counters, config, events, command; POST"              \
 	  " /v1/command, /v1/dataplane/start, stop, restart")                                      \
 	X(API_METHOD, 302, "use GET to ask, POST to act")                                          \
 	X(API_REFUSED, 303, "look at GET /v1/status")                                              \
 	X(API_ARGUMENT, 304, "give each argument a value inside its range")                        \
 	X(API_NO_SERVICE, 305, "start the dataplane of this node, or ask another node")            \
+	X(API_NO_TRACE, 306, "run it again: a node has one trace at a time, the newest")           \
 	X(COMMAND_NO_LEADER, 311,                                                                  \
 	  "nothing was changed: try again when cairnctl status shows a"                            \
 	  " quorum")                                                                               \

@@ -15,6 +15,7 @@
 #include "dataplane/stats.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
+#include "mgmt/common/version.h"
 #include "mgmt/dataplane/node.h"
 
 #define WATCH_NS      10000000
@@ -143,7 +144,7 @@ static const char *parse_options(int argc, char **argv, int *ret_exit)
 			continue;
 		}
 		if (c == 'v')
-			puts("cairn-dataplane " CAIRN_VERSION);
+			printf("cairn-dataplane %s\n", version_text);
 		else
 			usage(c == 'h' ? stdout : stderr);
 		*ret_exit = c == '?' ? CTL_EXIT_USAGE : CTL_EXIT_OK;

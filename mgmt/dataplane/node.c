@@ -648,6 +648,10 @@ void node_stop(struct node *node)
 		munmap(node->control, sizeof(*node->control));
 	if (node->latency)
 		munmap(node->latency, sizeof(*node->latency));
+	if (node->gossip)
+		munmap(node->gossip, sizeof(*node->gossip));
+	if (node->tap)
+		munmap(node->tap, tap_region_bytes(node->tap->worker_count));
 	free(node->board);
 	/* Memory of the workers goes with the process: releasing gigabytes here only takes time. */
 	if (node->runtime_lock >= 0)

@@ -12,7 +12,6 @@
 
 #include "dataplane/hugepage.h"
 #include "mgmt/common/ctl_proto.h"
-#include "mgmt/common/liveness.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
 #include "mgmt/dataplane/node_priv.h"
@@ -88,123 +87,6 @@ int node_lock(struct node *node, struct problem *p)
 	if (rc < 0)
 		return rc;
 	return lock_folder(c->node_runtime, PROBLEM_RUNTIME_UNUSABLE, &node->runtime_lock, p);
-}
-
-int node_region_map(const char *path, size_t bytes, void **ret_region)
-{
-	char temporary[CONFIG_PATH_BYTES + 40];
-	int rc = 0;
-
-	snprintf(temporary, sizeof(temporary), "%s.new", path);
-	int fd = open(temporary, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
-	if (fd < 0)
-		return -errno;
-	rc = -posix_fallocate(fd, 0, (off_t)bytes);
-	void *map = MAP_FAILED;
-	if (rc == 0) {
-		map = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_POPULATE, fd, 0);
-		rc = map == MAP_FAILED ? -errno : 0;
-	}
-	close(fd);
-	if (rc == 0)
-		*ret_region = map;
-	else
-		unlink(temporary);
-	return rc;
-}
-
-int node_region_show(const char *path)
-{
-	char temporary[CONFIG_PATH_BYTES + 40];
-
-	snprintf(temporary, sizeof(temporary), "%s.new", path);
-	if (rename(temporary, path) == 0)
-		return 0;
-	int rc = -errno;
-	unlink(temporary);
-	return rc;
-}
-
-static int region_problem(struct problem *p, const char *path, int rc)
-{
-	return problem_set(p, rc == -ENOSPC ? PROBLEM_DISK_FULL : PROBLEM_RUNTIME_UNUSABLE,
-			   "%s: cannot make: %s", path, strerror(-rc));
-}
-
-static int stats_create(struct node *node, struct problem *p)
-{
-	const struct config *c = node->config;
-	char path[CONFIG_PATH_BYTES + 32];
-	void *map = NULL;
-
-	config_runtime_path(c, CTL_FILE_STATS, path);
-	int rc = node_region_map(path, sizeof(*node->region), &map);
-	if (rc < 0)
-		return region_problem(p, path, rc);
-	struct stats_region *r = node->region = map;
-	r->format = STATS_FORMAT;
-	r->bytes = sizeof(*r);
-	r->cluster = c->cluster_id;
-	r->started_ns = idle_shown_ns();
-	r->pid = (int32_t)getpid();
-	r->state = DATAPLANE_STARTING;
-	r->worker_count = node->worker_count;
-	r->node = (uint8_t)c->node_id;
-	r->node_count = (uint8_t)c->node_count;
-	__atomic_store_n(&r->magic, STATS_MAGIC, __ATOMIC_RELEASE);
-	rc = node_region_show(path);
-	return rc < 0 ? region_problem(p, path, rc) : 0;
-}
-
-static int control_create(struct node *node, struct problem *p)
-{
-	char path[CONFIG_PATH_BYTES + 32];
-	void *map = NULL;
-
-	config_runtime_path(node->config, CTL_FILE_CONTROL, path);
-	int rc = node_region_map(path, sizeof(*node->control), &map);
-	if (rc < 0)
-		return region_problem(p, path, rc);
-	node->control = map;
-	control_init(node->control, node->config->cluster_id, node->region->started_ns);
-	rc = liveness_init(&node->control->liveness, node->worker_count);
-	if (rc == 0)
-		rc = node_region_show(path);
-	return rc < 0 ? region_problem(p, path, rc) : 0;
-}
-
-static int latency_create(struct node *node, struct problem *p)
-{
-	char path[CONFIG_PATH_BYTES + 32];
-	void *map = NULL;
-
-	config_runtime_path(node->config, CTL_FILE_LATENCY, path);
-	int rc = node_region_map(path, sizeof(*node->latency), &map);
-	if (rc < 0)
-		return region_problem(p, path, rc);
-	node->latency = map;
-	node->latency->magic = LATENCY_MAGIC;
-	node->latency->pid = (int32_t)getpid();
-	node->latency->worker_count = node->worker_count;
-	rc = node_region_show(path);
-	return rc < 0 ? region_problem(p, path, rc) : 0;
-}
-
-int node_regions_create(struct node *node, struct problem *p)
-{
-	int rc = stats_create(node, p);
-
-	if (rc == 0)
-		rc = control_create(node, p);
-	if (rc == 0)
-		rc = latency_create(node, p);
-	if (rc < 0)
-		return rc;
-	node->board = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->board));
-	if (!node->board)
-		return problem_set(p, PROBLEM_NO_MEMORY, "out of memory at start");
-	view_board_init(node->board);
-	return 0;
 }
 
 uint32_t node_floor_read(const struct node *node, bool *ret_forgot)
@@ -553,7 +435,10 @@ static void service_settings(const struct node_worker *w, struct worker_config *
 	if (node->config->cluster_reads == CONFIG_READS_CONFIRMED)
 		ret->confirm = &node->confirm;
 	ret->control = w->index == 0 ? node->control : NULL;
+	ret->gossip = w->index == 0 ? node->gossip : NULL;
 	ret->latency = &node->latency->worker[w->index];
+	ret->latency_ops = &node->latency->ops[w->index];
+	ret->tap = node->tap ? &node->tap->ring[w->index] : NULL;
 	/* A witness keeps nothing that would need room. */
 	if (first->flags & SUPERBLOCK_WITNESS) {
 		ret->store.keys_max = NODE_WITNESS_KEYS;

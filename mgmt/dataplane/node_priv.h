@@ -62,6 +62,8 @@ struct node {
 	struct stats_region *region;
 	struct control_region *control;
 	struct latency_region *latency;
+	struct gossip_region *gossip;
+	struct tap_region *tap;
 	struct view_board *board;
 	struct confirm_board confirm;
 	struct membership_state first; /* of founding nodes */
@@ -93,8 +95,8 @@ struct node {
 int node_lock(struct node *node, struct problem *p);
 
 /*
- * node_regions_create: the files of counters, of the view service and of where writes' time
- * goes, of zeros but for identity, and the workers' board. 0 or -EINVAL and *p.
+ * node_regions_create: the files of counters, view service, latencies, gossip and tap, of zeros but
+ * for identity, and the workers' board (node_regions.c). 0 or -EINVAL and *p.
  */
 int node_regions_create(struct node *node, struct problem *p);
 

@@ -97,6 +97,9 @@ static void print_endpoints(const struct lab *lab)
 		fprintf(stderr, "%s%s%s", i ? "," : "", lab->veth ? "" : "gw:", endpoint);
 	}
 	fputc('\n', stderr);
+	if (!lab->veth)
+		output_note("watch it: cairnctl top, or http://%s/",
+			    lab_state_metrics(lab, 0, endpoint));
 }
 
 int lab_up(const struct ctl_call *call)

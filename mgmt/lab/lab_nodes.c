@@ -69,8 +69,10 @@ static void write_settings(const struct lab *lab, uint32_t node, FILE *f)
 	fprintf(f, "address = \"10.77.0.%u/24\"\nport = %u\njoin_mib_s = %u\n\n", node + 1,
 		lab->port_base, JOIN_MIB_S);
 	fprintf(f, "[storage]\nwal_bytes = %" PRIu64 "\n", lab->wal_bytes);
-	if (!lab->veth)
+	if (!lab->veth) {
 		fprintf(f, "\n[control]\nlisten = \"%s\"\n", lab_state_listen(lab, node, listen));
+		fprintf(f, "\n[metrics]\nlisten = \"%s\"\n", lab_state_metrics(lab, node, listen));
+	}
 	fprintf(f, "\n[timers]\n");
 #define LAB_TIMER(name, value) fprintf(f, #name " = %" PRIu64 "\n", lab->timers.name);
 	LAB_TIMERS(LAB_TIMER)

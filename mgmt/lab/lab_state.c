@@ -30,12 +30,22 @@ void lab_state_endpoint(const struct lab *lab, uint32_t node, char out[32])
 		snprintf(out, 32, "127.0.0.1:%u", lab->gateway[node]);
 }
 
-const char *lab_state_listen(const struct lab *lab, uint32_t node, char out[32])
+static const char *own_address(const struct lab *lab, uint32_t node, uint16_t port, char out[32])
 {
 	uint32_t own = (uint32_t)(lab->cluster >> 8);
 
-	snprintf(out, 32, "127.%u.%u.%u:%u", own >> 8 & 255, own & 255, node + 1, LAB_LISTEN_PORT);
+	snprintf(out, 32, "127.%u.%u.%u:%u", own >> 8 & 255, own & 255, node + 1, port);
 	return out;
+}
+
+const char *lab_state_listen(const struct lab *lab, uint32_t node, char out[32])
+{
+	return own_address(lab, node, LAB_LISTEN_PORT, out);
+}
+
+const char *lab_state_metrics(const struct lab *lab, uint32_t node, char out[32])
+{
+	return own_address(lab, node, LAB_METRICS_PORT, out);
 }
 
 void lab_state_control(const struct lab *lab, uint32_t node, char out[LAB_PATH_BYTES])
@@ -74,7 +84,9 @@ static json_t *links_json(const struct lab *lab, json_t *o)
 		json_object_set_new(o, "memif_socket", json_string(lab->memif_socket));
 		json_object_set_new(o, "memif_client_first", json_integer(lab->ports));
 		json_object_set_new(o, "memif_clients", json_integer(LAB_CLIENTS));
-		json_decref(names);
+		for (uint32_t i = 0; i < lab->nodes; i++)
+			json_array_append_new(names, json_string(lab_state_metrics(lab, i, name)));
+		json_object_set_new(o, "metrics", names);
 		return o;
 	}
 	for (uint32_t i = 0; i < lab->nodes; i++) {

@@ -21,7 +21,8 @@
  * ["127.0.0.1:PORT", ..], one port for all shards with memif; ["10.77.0.1:PORT", ..], shard s at
  * PORT + s, with veth; memif only: "memif_socket" (abstract name), "memif_client_first",
  * "memif_clients": ids that are free for polled clients; "ports": of the switch, for nodes, and
- * "gateway_ports" of all of them; veth only: "bridge", "netns": [..].
+ * "gateway_ports" of all of them; "metrics": ["ADDRESS:PORT", ..]; veth only: "bridge", "netns":
+ * [..].
  */
 #ifndef CAIRN_MGMT_LAB_LAB_STATE_H
 #define CAIRN_MGMT_LAB_LAB_STATE_H
@@ -36,6 +37,7 @@
 #define LAB_CLIENTS	    4u /* memif client ports */
 #define LAB_VALUE_BYTES_MIN (64ull << 20)
 #define LAB_LISTEN_PORT	    7390u /* of every cairnd, each at an address of its own */
+#define LAB_METRICS_PORT    7391u /* likewise */
 
 /* [timers] of the view service at every node. Slower than the defaults: cores are shared. */
 #define LAB_TIMERS(X)           \
@@ -117,6 +119,9 @@ void lab_state_control(const struct lab *lab, uint32_t node, char out[LAB_PATH_B
  * joins its namespaces.
  */
 const char *lab_state_listen(const struct lab *lab, uint32_t node, char out[32]);
+
+/* lab_state_metrics: likewise, where it has its metrics and its status page. */
+const char *lab_state_metrics(const struct lab *lab, uint32_t node, char out[32]);
 
 /* lab_state_endpoint: "ADDRESS:PORT" of a node for UDP clients. */
 void lab_state_endpoint(const struct lab *lab, uint32_t node, char out[32]);

@@ -41,6 +41,7 @@
 #define WIRE_MAGIC	      0x4e43u
 #define WIRE_FORMAT	      4u
 #define WIRE_HEADER_BYTES     32u
+#define WIRE_KIND_AT	      3u
 #define WIRE_MESSAGE_BYTES    32u
 #define WIRE_REQUEST_ID_BYTES 16u
 #define WIRE_NODE_CLIENT      0xffu

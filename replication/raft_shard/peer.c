@@ -173,3 +173,18 @@ void raft_shard_set_patience(struct replica *r, uint64_t pause_ns)
 {
 	raft_set_patience(raft_shard_of(r)->raft, pause_ns);
 }
+
+bool raft_shard_carried(const struct raft_message *m, struct wire_message *ret_update)
+{
+	bool entry = m->entry.index != 0 && m->entry.kind == RAFT_ENTRY_DATA;
+	struct command c;
+
+	if (!(entry ? shard_apply_decode(m->entry.data, m->entry.bytes, &c)
+		    : m->type == RAFT_SHARD_FORWARD &&
+			      shard_apply_decode(m->payload, m->payload_bytes, &c)))
+		return false;
+	*ret_update = (struct wire_message) {
+		.type = c.type, .key = c.key, .key_bytes = c.key_bytes, .request_id = c.request_id
+	};
+	return true;
+}

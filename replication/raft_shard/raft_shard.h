@@ -81,6 +81,7 @@ uint64_t raft_shard_restate_bytes(const struct replica *r);
 uint64_t raft_shard_told_bytes(const struct replica *r);
 uint64_t raft_shard_open_bytes(const struct replica *r);
 uint32_t raft_shard_entry_key(const uint8_t *data, uint32_t bytes, const uint8_t **ret_key);
+bool raft_shard_carried(const struct raft_message *m, struct wire_message *ret_update);
 bool raft_shard_tell_effects(struct replica *r, struct restatement *ret);
 uint64_t raft_shard_log_needs(const struct replica *r, bool entries);
 void raft_shard_hold_log(struct replica *r, bool hold);

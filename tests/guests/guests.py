@@ -64,6 +64,8 @@ def by_management(cluster: Cluster) -> None:
     for node in range(cluster.nodes_count):
         found = cluster.at(0, "kv", "get", "greeting", "--node", node, code=0).out
         expect(found == "hello\n", f"node {node}, asked from the machine of node 0: {found}")
+    text = cluster.at(0, "support", "-", code=0).out
+    expect("] started node=" in text and "greeting" not in text, f"support: {text[-2000:]}")
 
 
 # ---- scenarios: each with load before, meanwhile and after ----

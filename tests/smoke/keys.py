@@ -18,9 +18,11 @@ VIEWER, OPERATOR = (f"cairnctl remote --role {role} --name {name}"
                     for role, name in (("viewer", "vera"), ("operator", "otto@laptop")))
 # A new command belongs into one of the three, or is not for other machines.
 LOOK = {"cluster info", "member list", "leader show", "events", "status", "health", "latency",
+        "top", "trace", "metrics", "support", "api",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
         "backup"}
-CHANGE = {"cluster copies", "cluster open", "member add", "member promote", "member drain",
+CHANGE = {"cluster restart",
+          "cluster copies", "cluster open", "member add", "member promote", "member drain",
           "member undrain", "member remove", "member address", "member replace", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",
           "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv import", "restore"}
@@ -87,6 +89,11 @@ def table(lab):
         elif path == "backup":
             expect(raw(lab, VIEWER, path, "-").out.startswith(b"CAIRNBAK"), "a viewer may copy")
             refused(raw(lab, VIEWER, path, "/tmp/x"), "CAIRN-0904", 2)
+        elif path == "support":
+            expect(b"======== " in raw(lab, VIEWER, path, "-").out, "a viewer may pack it")
+            refused(raw(lab, VIEWER, path, "/tmp/x"), "CAIRN-0904", 2)
+        elif path == "api":
+            expect(raw(lab, VIEWER, path, "/v1/status").code == 0, "a viewer may ask the daemon")
         elif not path.startswith("kv"):
             expect(raw(lab, VIEWER, *words).code == 0, f"a viewer may ask for {path}")
     expect(played.posts == [], f"a viewer has changed something: {played.posts}")

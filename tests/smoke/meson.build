@@ -36,6 +36,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'devices': [120, true],
     'remote': [120, false],
     'watchers': [150, true],
+    'watch': [240, true],
     'retries': [180, true],
   }
   foreach name, how : smoke_tests
@@ -65,6 +66,8 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   endforeach
   test('smoke_backup_latency', python, args: [files('backup.py'), meson.project_build_root(), 'latency'],
     suite: 'smoke', depends: programs + cairn_bench, env: smoke_env, is_parallel: false, timeout: 200)
+  test('smoke_monitored', python, args: [files('monitored.py'), meson.project_build_root()],
+    suite: 'smoke', depends: programs + cairn_bench, env: smoke_env, is_parallel: false, timeout: 900)
   test('smoke_bench_core', python, args: [files('bench_core.py'), meson.project_build_root()],
     suite: 'smoke', depends: cairn_bench, env: smoke_env, is_parallel: false, timeout: 120)
   unreadable = shared_library('unreadable', 'unreadable.c', dependencies: dependency('dl'))

@@ -14,11 +14,11 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnctl/kv_pipe.h"
-#include "mgmt/cairnctl/kv_record.h"
-#include "mgmt/cairnctl/kv_scan.h"
-#include "mgmt/cairnctl/kv_signal.h"
-#include "mgmt/cairnctl/kv_there.h"
+#include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_record.h"
+#include "mgmt/kv/kv_scan.h"
+#include "mgmt/kv/kv_signal.h"
+#include "mgmt/kv/kv_there.h"
 #include "replication/core/base.h"
 
 #define RECORDS	    600u

@@ -13,9 +13,13 @@
 #include "dataplane/follow.h"
 #include "tests/unit/worker_client.h"
 
-#define US 1000u
+#define US	    1000u
+#define PUT(number) (&(struct wire_message) { .type = WIRE_PUT, .id = number })
+#define ANSWER(number, is) \
+	(&(struct wire_message) { .type = WIRE_RESULT, .id = number, .status = is })
 
 static struct latency_worker times[RIG_NODES];
+static struct latency_ops ops[RIG_NODES];
 
 static uint64_t count(const struct latency_worker *t, uint32_t stage)
 {
@@ -62,26 +66,54 @@ static void one_request_at_a_time(void **state)
 	struct follow f;
 
 	(void)state;
-	follow_init(&f, &t);
-	follow_request(&f, now, 1, 10);
-	follow_request(&f, now + 200 * US, 1, 11);
-	follow_answer(&f, now + 300 * US, 1, 11, true);
-	follow_answer(&f, now + 300 * US, 2, 10, true);
+	follow_init(&f, &t, &ops[0]);
+	follow_request(&f, now, 1, PUT(10));
+	follow_request(&f, now + 200 * US, 1, PUT(11));
+	follow_answer(&f, now + 300 * US, 1, ANSWER(11, STATUS_OK));
+	follow_answer(&f, now + 300 * US, 2, ANSWER(10, STATUS_OK));
 	assert_int_equal(count(&t, LATENCY_ANSWERED), 0);
-	follow_answer(&f, now + 50 * US, 1, 10, true);
-	follow_answer(&f, now + 60 * US, 1, 10, true);
+	follow_answer(&f, now + 50 * US, 1, ANSWER(10, STATUS_OK));
+	follow_answer(&f, now + 60 * US, 1, ANSWER(10, STATUS_OK));
 	assert_int_equal(count(&t, LATENCY_ANSWERED), 1);
 	assert_in_range(latency_mean_us(&t.stage[LATENCY_ANSWERED]), 45, 55);
-	follow_request(&f, now + FOLLOW_PAUSE_NS - 1, 1, 12); /* too early */
-	follow_answer(&f, now + 300 * US, 1, 12, true);
+	follow_request(&f, now + FOLLOW_PAUSE_NS - 1, 1, PUT(12)); /* too early */
+	follow_answer(&f, now + 300 * US, 1, ANSWER(12, STATUS_OK));
 	assert_int_equal(count(&t, LATENCY_ANSWERED), 1);
-	follow_request(&f, now + FOLLOW_PAUSE_NS, 1, 13);
-	follow_answer(&f, now + 300 * US, 1, 13, false); /* refused */
+	follow_request(&f, now + FOLLOW_PAUSE_NS, 1, PUT(13));
+	follow_answer(&f, now + 300 * US, 1, ANSWER(13, STATUS_BUSY)); /* refused */
 	assert_int_equal(count(&t, LATENCY_ANSWERED), 1);
-	follow_request(&f, now + 400 * US, 1, 14); /* nobody answers it */
-	follow_request(&f, now + 400 * US + FOLLOW_PATIENCE_NS, 1, 15);
-	follow_answer(&f, now + 500 * US + FOLLOW_PATIENCE_NS, 1, 15, true);
+	follow_request(&f, now + 400 * US, 1, PUT(14)); /* nobody answers it */
+	follow_request(&f, now + 400 * US + FOLLOW_PATIENCE_NS, 1, PUT(15));
+	follow_answer(&f, now + 500 * US + FOLLOW_PATIENCE_NS, 1, ANSWER(15, STATUS_OK));
 	assert_int_equal(count(&t, LATENCY_ANSWERED), 2);
+}
+
+/* Reads keep no update from being followed. One that is answered at once has taken time, too. */
+static void reads_beside_updates(void **state)
+{
+	const struct wire_message put = message(WIRE_PUT, 74, "key", "value");
+	const struct wire_message get = message(WIRE_GET, 10, "key", "");
+	uint32_t bytes = WIRE_HEADER_BYTES + wire_message_bytes(&put);
+	uint64_t now = FOLLOW_PATIENCE_NS;
+	struct latency_worker t = { 0 };
+	struct latency_ops counted = { 0 };
+	uint8_t payload[256];
+	struct follow f;
+
+	(void)state;
+	wire_message_encode(payload + WIRE_HEADER_BYTES, &put);
+	wire_message_encode(payload + bytes, &get);
+	follow_init(&f, &t, &counted);
+	follow_frame(&f, now, 1, payload, bytes + wire_message_bytes(&get));
+	follow_request(&f, now, 1, &put);
+	follow_answer(&f, now, 1, ANSWER(10, STATUS_NOT_FOUND));
+	assert_true(follow_round(&f, now, 0));
+	follow_sent(&f, now, now + 7 * US);
+	follow_answer(&f, now + 12 * US, 1, ANSWER(74, STATUS_OK));
+	assert_int_equal(latency_mean_us(&counted.op[LATENCY_GET]), 7);
+	assert_int_equal(latency_mean_us(&counted.op[LATENCY_PUT]), 12);
+	assert_false(follow_wants_read(&f, now + FOLLOW_PAUSE_NS - 1));
+	assert_true(follow_wants_read(&f, now + FOLLOW_PAUSE_NS));
 }
 
 /* The stages of a record follow one another; the clock is read once for all that began. */
@@ -92,8 +124,8 @@ static void a_record_has_stages(void **state)
 	struct follow f, nobody;
 
 	(void)state;
-	follow_init(&f, &t);
-	follow_init(&nobody, NULL);
+	follow_init(&f, &t, &ops[0]);
+	follow_init(&nobody, NULL, NULL);
 	assert_false(follow_round(&f, now, 0));
 	follow_update(&f, now, 3, 77, 1u << 1 | 1u << 2);
 	assert_true(follow_round(&f, now, 5));
@@ -121,7 +153,7 @@ static void a_record_has_stages(void **state)
 	assert_int_equal(count(&t, LATENCY_ACKED + 2), 1);
 	assert_true(follow_wants_update(&f, now + 600 * US));
 	assert_false(follow_wants_update(&nobody, now));
-	follow_request(&nobody, now, 1, 10);
+	follow_request(&nobody, now, 1, PUT(10));
 	assert_false(follow_round(&nobody, now, 5));
 }
 
@@ -133,11 +165,13 @@ static void all_stages_are_counted(void **state)
 	uint64_t session, acked[RIG_NODES] = { 0 }, senders = 0;
 
 	memset(times, 0, sizeof(times));
+	memset(ops, 0, sizeof(ops));
 	rig_engine = *state ? ENGINE_RAFT : ENGINE_HERMES;
 	rig_make(3, 1);
 	rig_engine = ENGINE_HERMES;
 	for (uint8_t n = 0; n < 3; n++) {
 		rig.node[n].config.latency = &times[n];
+		rig.node[n].config.latency_ops = &ops[n];
 		rig_start(n);
 	}
 	rig_serve();
@@ -151,6 +185,9 @@ static void all_stages_are_counted(void **state)
 	}
 	assert_int_equal(count(&times[0], LATENCY_ANSWERED), 20);
 	assert_int_equal(count(&times[1], LATENCY_ANSWERED), 0);
+	for (uint32_t op = 0; op < LATENCY_OPS; op++)
+		assert_int_equal(latency_count(&ops[0].op[op]),
+				 op == LATENCY_GET || op == LATENCY_PUT ? 20 : 0);
 	for (uint32_t n = 0; n < 3; n++) {
 		assert_true(count(&times[n], LATENCY_APPENDED) >= 20);
 		assert_true(count(&times[n], LATENCY_SUBMITTED) >= 20);
@@ -173,6 +210,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(times_come_back),
 		cmocka_unit_test(one_request_at_a_time),
+		cmocka_unit_test(reads_beside_updates),
 		cmocka_unit_test(a_record_has_stages),
 		cmocka_unit_test(all_stages_are_counted),
 		cmocka_unit_test_prestate(all_stages_are_counted, &rig),

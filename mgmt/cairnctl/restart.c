@@ -1,0 +1,260 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/restart.h"
+
+#include <string.h>
+
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/change.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/hosts.h"
+#include "mgmt/cli/http_client.h"
+#include "mgmt/cli/members.h"
+#include "replication/core/types.h"
+
+#define ANSWER_MS  3000u
+#define WAIT_NS	   600000000000ull
+#define LAG_MAX	   4096u /* updates; engine raft: who lacks more cannot stand in for another yet */
+#define TEXT_BYTES 160u
+
+struct restart {
+	json_t *sockets;
+	json_t *answers; /* their statuses, as last asked */
+	json_t *plan;	 /* a status at the beginning */
+	uint64_t wait_ms;
+	bool force;
+};
+
+static void look(struct restart *r)
+{
+	uint32_t answered;
+
+	json_decref(r->answers);
+	r->answers = ask_all(r->sockets, CTL_PATH_STATUS, &answered);
+}
+
+static const json_t *part(const json_t *answer, const char *group, const char *name)
+{
+	return json_object_get(json_object_get(answer, group), name);
+}
+
+/* own_answer: of that node's daemon; NULL: it gives none. */
+static const json_t *own_answer(const struct restart *r, uint64_t node)
+{
+	const json_t *answer;
+	size_t i;
+
+	json_array_foreach(r->answers, i, answer)
+	{
+		if (json_equal(part(answer, CTL_FIELD_CLUSTER, "id"),
+			       part(r->plan, CTL_FIELD_CLUSTER, "id")) &&
+		    ask_number(json_object_get(answer, CTL_FIELD_NODE), "id") == node)
+			return answer;
+	}
+	return NULL;
+}
+
+static uint64_t life_of(const json_t *own)
+{
+	return members_incarnation(json_object_get(own, CTL_FIELD_NODE));
+}
+
+static bool works(const json_t *node)
+{
+	return members_state_is(node, CTL_STATE_SERVING) ||
+	       members_state_is(node, CTL_NODE_VOTING) || members_state_is(node, CTL_NODE_LEARNER);
+}
+
+/* is_well: it says so, and so do the others, of this very life. Else text says what is wrong. */
+static bool is_well(const struct restart *r, const json_t *member, char text[TEXT_BYTES])
+{
+	const char *name = ask_text(member, "name", "?");
+	uint64_t node = members_number(member);
+	const json_t *own = own_answer(r, node), *other;
+	size_t i;
+
+	snprintf(text, TEXT_BYTES, "%s is %s", name,
+		 ask_text(own, CTL_FIELD_STATE, ASK_UNREACHABLE));
+	if (!works(own))
+		return false;
+	if (members_state_is(own, CTL_NODE_LEARNER))
+		return true; /* nobody counts on it */
+	snprintf(text, TEXT_BYTES, "%s does not do its part", name);
+	if (!json_is_true(json_object_get(own, CTL_FIELD_HEALTHY)))
+		return false;
+	json_array_foreach(r->answers, i, other)
+	{
+		const json_t *seen = members_at(other, node);
+		const json_t *lag = json_array_get(json_object_get(other, "lag"), node);
+
+		if (!json_is_true(json_object_get(other, CTL_FIELD_HEALTHY)))
+			continue;
+		snprintf(text, TEXT_BYTES, "%s is %s, says %s", name,
+			 works(seen) ? "catching up" : ask_text(seen, CTL_FIELD_STATE, "unknown"),
+			 ask_text(json_object_get(other, CTL_FIELD_NODE), "name", "?"));
+		if (!works(seen) || members_incarnation(seen) != life_of(own) ||
+		    json_integer_value(lag) > LAG_MAX)
+			return false;
+	}
+	return true;
+}
+
+static bool all_well(const struct restart *r, char text[TEXT_BYTES])
+{
+	const json_t *best = ask_best(r->answers), *member;
+	size_t i;
+
+	json_array_foreach(json_object_get(best ? best : r->plan, CTL_FIELD_MEMBERS), i, member)
+	{
+		if (members_is_wanted(member) && !is_well(r, member, text))
+			return false;
+	}
+	snprintf(text, TEXT_BYTES, "a change of the cluster is under way");
+	return best && members_settled(best);
+}
+
+/* can_spare_one: the cluster serves while any one node is away. */
+static bool can_spare_one(const json_t *status)
+{
+	const json_t *c = json_object_get(status, CTL_FIELD_CLUSTER);
+
+	return ask_number(c, "voters_heard") > ask_number(c, "voters") / 2 + 1 &&
+	       ask_number(c, "members") > ask_number(c, "copies_min");
+}
+
+static int check(const struct ctl_call *call, const struct restart *r)
+{
+	const json_t *member;
+	char text[TEXT_BYTES];
+	size_t i;
+
+	json_array_foreach(json_object_get(r->plan, CTL_FIELD_MEMBERS), i, member)
+	{
+		if (members_is_wanted(member) && !own_answer(r, members_number(member)))
+			return output_fail(
+				CTL_EXIT_UNREACHABLE, "CAIRN-0604",
+				"start it; or name all machines: --hosts root@a,root@b,root@c",
+				"the cairnd of %s does not answer here; nothing was restarted",
+				ask_text(member, "name", "?"));
+	}
+	if (!all_well(r, text))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619", "cairnctl status says why",
+				   "%s; nothing was restarted", text);
+	if (can_spare_one(ask_best(r->answers)))
+		return CTL_EXIT_OK;
+	if (r->force)
+		return change_confirm(call, r->plan, "--force: the cluster stops for each node");
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
+			   "add a node; or accept that, with --force",
+			   "this cluster stops while one node is away; nothing was restarted");
+}
+
+/* ask_to: false, and why: it may or may not restart. */
+static bool ask_to(const char *socket, char error[HTTP_CLIENT_ERROR_BYTES])
+{
+	static const char *const words[] = { "node", "restart", "--wait", "0s", NULL };
+	json_t *body;
+	long status;
+	FILE *out;
+	int rc;
+
+	if (hosts_name(socket)) {
+		rc = hosts_run(hosts_name(socket), words, 4 * ANSWER_MS, &out, error);
+		if (rc >= 0)
+			fclose(out);
+		return rc == 0;
+	}
+	if (http_client_request(socket, CTL_PATH_RESTART, true, ANSWER_MS, &status, &body, error) <
+	    0)
+		return false;
+	snprintf(error, HTTP_CLIENT_ERROR_BYTES, "%s",
+		 ask_trouble(body) ? ask_trouble(body) : "refused");
+	json_decref(body);
+	return status < 400;
+}
+
+static int fail(const char *name, const char *why)
+{
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0620", "cairnctl status says more",
+			   "stopped at %s: %s; no further node was restarted", name, why);
+}
+
+/* restart_one: all are well before, and after. */
+static int restart_one(struct restart *r, uint64_t node)
+{
+	const char *name = members_name(r->plan, node);
+	const json_t *own = own_answer(r, node);
+	uint64_t before = life_of(own), began_ms = clock_now_ms();
+	char text[HTTP_CLIENT_ERROR_BYTES] = "it has left the cluster";
+
+	if (!r->force && !can_spare_one(ask_best(r->answers)))
+		return fail(name, "by now the cluster would stop without it");
+	output_note("%s: restarting", name);
+	if (!own || !ask_to(ask_text(own, "socket", ""), text))
+		return fail(name, text);
+	for (;;) {
+		clock_pause(began_ms);
+		look(r);
+		own = own_answer(r, node);
+		if (all_well(r, text) && life_of(own) > before)
+			break;
+		if (members_state_is(own, CTL_STATE_FAILED) ||
+		    members_state_is(own, CTL_STATE_DISK_FAILED))
+			return fail(name,
+				    ask_text(json_array_get(
+						     json_object_get(own, CTL_FIELD_WARNINGS), 0),
+					     CTL_FIELD_TEXT, text));
+		if (clock_now_ms() - began_ms >= r->wait_ms)
+			return fail(name, all_well(r, text) ? "it has not restarted yet" : text);
+	}
+	output_note("%s: well again after %.1f s", name,
+		    (double)(clock_now_ms() - began_ms) / 1000);
+	return CTL_EXIT_OK;
+}
+
+/* restart_all: who leads comes last, so that there is one election only. */
+static int restart_all(struct restart *r)
+{
+	const json_t *member;
+	int rc = CTL_EXIT_OK;
+	size_t i;
+
+	for (int leads = 0; leads < 2; leads++) {
+		json_array_foreach(json_object_get(r->plan, CTL_FIELD_MEMBERS), i, member)
+		{
+			if (rc || json_is_true(json_object_get(member, "leader")) != leads)
+				continue;
+			if (members_is_wanted(
+				    members_at(ask_best(r->answers), members_number(member))))
+				rc = restart_one(r, members_number(member));
+			else
+				output_note("%s: left alone: it is drained, or leaves",
+					    ask_text(member, "name", "?"));
+		}
+	}
+	return rc;
+}
+
+int restart_cluster(const struct ctl_call *call)
+{
+	uint64_t wait_ns = WAIT_NS, began_ms = clock_now_ms();
+	struct restart r = { 0 };
+	int rc = args_duration(call, "wait", (struct ctl_range) { 1000000, 86400000000000ull },
+			       &wait_ns);
+
+	if (!rc)
+		rc = ask_cluster(call, &r.plan);
+	if (!rc)
+		rc = ask_sockets(call, &r.sockets);
+	if (!rc) {
+		r.wait_ms = wait_ns / 1000000;
+		r.force = args_option(call, "force") != NULL;
+		look(&r);
+		rc = check(call, &r);
+	}
+	if (!rc)
+		rc = restart_all(&r);
+	json_decref(r.sockets);
+	json_decref(r.answers);
+	json_decref(r.plan);
+	return rc ? rc : change_report(call, "all restarted", began_ms);
+}

@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The values of the metrics, in the order of their table. What is not known has no sample. */
+#include "mgmt/cairnd/api_priv.h"
+
+#include "mgmt/cairnd/exposition.h"
+#include "mgmt/cairnd/monitor.h"
+#include "mgmt/common/version.h"
+
+#define LABELS(...) ((const char *const[]) { __VA_ARGS__ })
+
+struct scrape {
+	struct exposition e;
+	const struct api_view *view;
+	struct cluster_look look;
+	const struct control_status *service; /* NULL: no cluster is known */
+	uint8_t nodes, peers;		      /* bitmaps: of the cluster; and but this one */
+	bool counts;			      /* the dataplane's counters are known */
+	struct totals totals;
+	struct worker_stats sum; /* what totals lacks */
+	struct latency stage[LATENCY_STAGES], op[LATENCY_OPS];
+};
+
+static void one(struct scrape *s, const char *name, bool known, uint64_t value)
+{
+	exposition_begin(&s->e, name);
+	if (known)
+		exposition_sample(&s->e, NULL, value);
+}
+
+static void counted(struct scrape *s, const char *name, uint64_t value)
+{
+	one(s, name, s->counts, value);
+}
+
+static void counted_as(struct scrape *s, const char *label, uint64_t value)
+{
+	if (s->counts)
+		exposition_sample(&s->e, &label, value);
+}
+
+static void timed_as(struct scrape *s, const char *label, const struct latency *l)
+{
+	if (s->counts)
+		exposition_histogram(&s->e, &label, l);
+}
+
+/* next: the first node of the set from n on; NODES_MAX. */
+static uint8_t next(uint8_t set, uint8_t n)
+{
+	while (n < NODES_MAX && !(set >> n & 1))
+		n++;
+	return n;
+}
+
+#define NODES_FOREACH(n, set) for (uint8_t n = next(set, 0); n < NODES_MAX; n = next(set, n + 1))
+
+static const char *name_of(const struct scrape *s, uint8_t node)
+{
+	return s->service->state.node[node].name;
+}
+
+static bool is_state(const struct scrape *s, uint8_t node, const char *state)
+{
+	return s->service && strcmp(cluster_node_state(&s->look, node), state) == 0;
+}
+
+static void tell_warnings(struct scrape *s)
+{
+	json_t *warnings = api_warnings(s->view), *said = json_object(), *w;
+	size_t i;
+
+	exposition_begin(&s->e, "cairn_node_warning");
+	json_array_foreach(warnings, i, w)
+	{
+		const char *id = json_string_value(json_object_get(w, CTL_FIELD_ID));
+
+		if (!json_object_get(said, id))
+			exposition_sample(&s->e, &id, 1);
+		api_set(said, id, json_true());
+	}
+	json_decref(said);
+	json_decref(warnings);
+}
+
+static void tell_node(struct scrape *s)
+{
+	const struct api_view *v = s->view;
+	const char *version = monitor_version(v->monitor, v, (uint8_t)v->config->node_id);
+	const char *engine = !v->service			 ? ""
+			     : v->service->engine == ENGINE_RAFT ? "raft"
+								 : "hermes";
+	const char id[] = { (char)('0' + v->config->node_id), '\0' };
+
+	exposition_begin(&s->e, "cairn_build_info");
+	exposition_sample(&s->e, LABELS(version ? version : "", version_text), 1);
+	exposition_begin(&s->e, "cairn_node_info");
+	exposition_sample(&s->e, LABELS(v->config->cluster_name, api_name(v), id, engine), 1);
+	exposition_begin(&s->e, "cairn_node_state");
+	exposition_sample(&s->e, LABELS(api_state(v)), 1);
+	one(s, "cairn_node_healthy", true, api_healthy(v));
+	tell_warnings(s);
+	one(s, "cairn_dataplane_uptime_seconds", v->region != NULL,
+	    v->region ? (v->now_ns - min_u64(v->region->started_ns, v->now_ns)) / 1000 : 0);
+	one(s, "cairn_dataplane_restarts_total", true, v->supervisor->restarts);
+}
+
+static void tell_cluster(struct scrape *s)
+{
+	const struct control_status *c = s->service;
+	const struct monitor *m = s->view->monitor;
+
+	exposition_begin(&s->e, "cairn_cluster_state");
+	exposition_sample(&s->e, LABELS(cluster_status(&s->look)), 1);
+	one(s, "cairn_cluster_has_quorum", !s->view->foreign, cluster_quorum(&s->look));
+	one(s, "cairn_cluster_members", c != NULL, c ? raft_bits(c->state.members) : 0);
+	one(s, "cairn_cluster_copies_min", c != NULL, c ? c->state.copies_min : 0);
+	one(s, "cairn_cluster_epoch", c != NULL, c ? c->state.epoch : 0);
+	one(s, "cairn_server_has_leader", !s->view->foreign, c && c->leader < NODES_MAX);
+	one(s, "cairn_server_is_leader", !s->view->foreign, c && c->leader == c->node);
+	one(s, "cairn_server_is_learner", c != NULL, c && is_state(s, c->node, CTL_NODE_LEARNER));
+	one(s, "cairn_server_leader_changes_seen_total", true, m->leader_changes);
+	one(s, "cairn_server_shards_led", c && c->engine == ENGINE_RAFT, s->sum.led);
+}
+
+static void tell_members(struct scrape *s)
+{
+	const struct slow *slow = &s->view->monitor->slow;
+
+	exposition_begin(&s->e, "cairn_member_heard");
+	NODES_FOREACH (n, s->nodes)
+		exposition_sample(&s->e, LABELS(name_of(s, n)), cluster_heard(&s->look, n));
+	exposition_begin(&s->e, "cairn_member_working");
+	NODES_FOREACH (n, s->nodes)
+		exposition_sample(&s->e, LABELS(name_of(s, n)),
+				  is_state(s, n, CTL_STATE_SERVING) ||
+					  is_state(s, n, CTL_NODE_VOTING));
+	exposition_begin(&s->e, "cairn_member_slow");
+	NODES_FOREACH (n, s->nodes)
+		for (enum slow_cause cause = SLOW_DISK; cause < SLOW_CAUSES; cause++)
+			exposition_sample(&s->e, LABELS(name_of(s, n), slow_cause_name(cause)),
+					  slow->node[n].cause == cause);
+	exposition_begin(&s->e, "cairn_member_lag_updates");
+	NODES_FOREACH (n, s->peers)
+		if (s->sum.led != 0 && s->sum.lag[n] != STATS_LAG_UNKNOWN)
+			exposition_sample(&s->e, LABELS(name_of(s, n)), s->sum.lag[n]);
+}
+
+static void tell_stages(struct scrape *s)
+{
+	struct latency peers = { 0 }, network = { 0 };
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		latency_merge(&peers, &s->stage[LATENCY_ACKED + n]);
+		latency_merge(&network, &s->view->monitor->rtt[n]);
+	}
+	exposition_begin(&s->e, "cairn_stage_duration_seconds");
+	timed_as(s, "worker", &s->stage[LATENCY_APPENDED]);
+	timed_as(s, "queue", &s->stage[LATENCY_SUBMITTED]);
+	timed_as(s, "disk", &s->stage[LATENCY_DURABLE]);
+	timed_as(s, "peers", &peers);
+	timed_as(s, "network", &network);
+}
+
+static void tell_requests(struct scrape *s)
+{
+	const struct replica_counters *c = &s->totals.replica;
+
+	exposition_begin(&s->e, "cairn_requests_total");
+	counted_as(s, "get", c->reads);
+	counted_as(s, "put", c->writes);
+	counted_as(s, "delete", c->deletes);
+	counted_as(s, "cas", c->cas);
+	counted_as(s, "incr", c->incrs);
+	exposition_begin(&s->e, "cairn_requests_refused_total");
+	counted_as(s, "busy", c->busy);
+	counted_as(s, "no_space", c->no_space);
+	counted_as(s, "no_lease", c->lease_refused + s->sum.reads_voided);
+	counted_as(s, "no_session", c->no_session);
+	counted_as(s, "bad_request", c->bad_request);
+	exposition_begin(&s->e, "cairn_request_duration_seconds");
+	for (enum latency_op op = 0; op < LATENCY_OPS; op++)
+		timed_as(s, latency_op_name(op), &s->op[op]);
+	tell_stages(s);
+	counted(s, "cairn_server_proposals_committed_total", c->commits);
+	counted(s, "cairn_server_proposals_pending", s->totals.ops_open);
+	counted(s, "cairn_retransmits_total", c->retransmits);
+	counted(s, "cairn_sessions_opened_total", c->sessions_opened);
+}
+
+static uint64_t millionths(uint64_t part, uint64_t whole)
+{
+	return whole == 0 ? 0 : (uint64_t)(1e6 * (double)part / (double)whole);
+}
+
+static void tell_room(struct scrape *s)
+{
+	const struct totals *t = &s->totals;
+	bool refuses = t->space != SPACE_OK, log = t->log_permille >= LOG_TIGHT;
+
+	exposition_begin(&s->e, "cairn_disk_wal_fsync_duration_seconds");
+	timed_as(s, NULL, &s->stage[LATENCY_DURABLE]);
+	counted(s, "cairn_disk_wal_write_bytes_total", s->sum.wal.bytes);
+	counted(s, "cairn_disk_failed", s->sum.disk_error != 0);
+	counted(s, "cairn_disk_damaged_total", s->sum.wal.damaged);
+	counted(s, "cairn_log_size_bytes", t->log_bytes);
+	counted(s, "cairn_log_used_bytes", t->log_bytes - t->log_remaining);
+	counted(s, "cairn_log_used_ratio", t->log_permille * 1000u);
+	counted(s, "cairn_log_full", refuses && log);
+	counted(s, "cairn_log_stalled_seconds", t->log_wait_ds * 100000ull);
+	counted(s, "cairn_keys", t->keys);
+	counted(s, "cairn_store_used_bytes", t->blob_used);
+	counted(s, "cairn_store_used_ratio",
+		max_u64(millionths(t->keys, t->keys_max), millionths(t->blob_used, t->blob_bytes)));
+	counted(s, "cairn_store_full", refuses && (t->store_tight || !log));
+}
+
+static void tell_network(struct scrape *s)
+{
+	const struct netdev_counters *port = &s->sum.netdev;
+
+	exposition_begin(&s->e, "cairn_network_peer_round_trip_time_seconds");
+	NODES_FOREACH (n, s->peers)
+		timed_as(s, name_of(s, n), &s->view->monitor->rtt[n]);
+	exposition_begin(&s->e, "cairn_network_peer_ack_duration_seconds");
+	NODES_FOREACH (n, s->peers)
+		timed_as(s, name_of(s, n), &s->stage[LATENCY_ACKED + n]);
+	counted(s, "cairn_network_received_bytes_total", port->rx_bytes);
+	counted(s, "cairn_network_sent_bytes_total", port->tx_bytes);
+	exposition_begin(&s->e, "cairn_network_dropped_total");
+	counted_as(s, "no_buffer", port->rx_no_buffer + s->sum.drop_no_buffer);
+	counted_as(s, "queue_full", port->tx_dropped);
+	counted_as(s, "no_room", s->sum.drop_no_room);
+	counted_as(s, "damaged", s->sum.drop_wire[WIRE_BAD_CHECKSUM]);
+	one(s, "cairn_worker_wait_seconds_total", s->counts && s->view->monitor->wait.times != 0,
+	    s->view->monitor->wait.waited_us);
+}
+
+static void tell_counter(void *context, const char *group, const char *name, uint64_t value)
+{
+	char full[64], *at = mempcpy(full, group, strlen(group));
+
+	*at++ = '.';
+	must(strlen(name) < (size_t)(full + sizeof(full) - at));
+	memcpy(at, name, strlen(name) + 1);
+	counted_as(context, full, value);
+}
+
+static void add_worker(struct worker_stats *sum, const struct worker_stats *w)
+{
+	for (uint8_t n = 0; n < NODES_MAX && w->led != 0; n++)
+		sum->lag[n] = max_u64(sum->lag[n], w->lag[n]);
+	sum->led += w->led;
+	sum->disk_error |= w->disk_error;
+	sum->reads_voided += w->reads_voided;
+	sum->wal.bytes += w->wal.bytes;
+	sum->wal.damaged += w->wal.damaged;
+	sum->netdev.rx_bytes += w->netdev.rx_bytes;
+	sum->netdev.tx_bytes += w->netdev.tx_bytes;
+	sum->netdev.rx_no_buffer += w->netdev.rx_no_buffer;
+	sum->netdev.tx_dropped += w->netdev.tx_dropped;
+	sum->drop_no_buffer += w->drop_no_buffer;
+	sum->drop_no_room += w->drop_no_room;
+	sum->drop_wire[WIRE_BAD_CHECKSUM] += w->drop_wire[WIRE_BAD_CHECKSUM];
+}
+
+void api_metrics(const struct api_view *view, const struct latency_region *latency, bool open,
+		 FILE *out)
+{
+	struct scrape s = { .e = { .out = out, .open = open },
+			    .view = view,
+			    .look = api_look(view) };
+
+	s.counts = view->region && !view->foreign && totals_polling(view->region);
+	if (strcmp(cluster_status(&s.look), CTL_CLUSTER_UNKNOWN) != 0)
+		s.service = s.look.service;
+	for (uint8_t n = 0; s.service && n < NODES_MAX; n++)
+		s.nodes |= (uint8_t)((s.service->state.node[n].want != WANT_NONE) << n);
+	s.peers = s.nodes & (uint8_t) ~(1u << view->config->node_id);
+	for (uint16_t i = 0; s.counts && i < totals_workers(view->region); i++)
+		add_worker(&s.sum, &view->region->worker[i]);
+	if (s.counts)
+		totals_sum(view->region, &s.totals);
+	if (latency)
+		latency_gather(latency, s.stage, s.op);
+	tell_node(&s);
+	tell_cluster(&s);
+	tell_members(&s);
+	tell_requests(&s);
+	tell_room(&s);
+	tell_network(&s);
+	exposition_begin(&s.e, "cairn_counters_total");
+	api_each_counter(view, tell_counter, &s);
+	exposition_end(&s.e);
+}

@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnd/capture.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "mgmt/cairnd/api_priv.h"
+#include "mgmt/cairnd/region.h"
+
+/*
+ * A round takes so much of each ring, some tenths of a millisecond: down notices must not wait.
+ * `top` pauses after it, and makes do with a sample; a trace goes on at once.
+ */
+#define ROUND_BYTES (128u << 10)
+#define PAUSE_NS    2000000u
+#define WINDOW_NS   500000000ull /* who asks top sooner is told the same again */
+
+static void gap(struct capture *c, uint32_t worker)
+{
+	if (c->top.busiest)
+		busiest_gap(c->top.busiest);
+	if (c->trace.spans)
+		spans_gap(c->trace.spans, worker);
+}
+
+static uint64_t frames_of(const struct tap_ring *ring)
+{
+	return ring->taken + ring->missed;
+}
+
+static uint64_t waited_us(const struct capture_worker *w)
+{
+	struct core_wait wait = { 0 };
+
+	return core_wait_add(w->wait_fd, &wait) ? wait.waited_us : w->waited_us[0];
+}
+
+static void tell_workers(struct capture *c, enum tap_want want)
+{
+	int fd[WORKERS_MAX];
+
+	if (want == TAP_ALL)
+		core_wait_open(c->tap->pid, fd);
+	for (uint32_t i = 0; i < WORKERS_MAX; i++) {
+		struct capture_worker *w = &c->worker[i];
+
+		if (c->want == TAP_ALL && w->wait_fd >= 0)
+			close(w->wait_fd);
+		w->wait_fd = want == TAP_ALL ? fd[i] : -1;
+		w->waited_us[0] = w->waited_us[1] = waited_us(w);
+		if (i >= c->tap->worker_count)
+			continue;
+		if (c->want == TAP_NOTHING) {
+			tap_clear(&c->tap->ring[i]);
+			w->came = frames_of(&c->tap->ring[i]);
+		}
+		atomic_store_explicit(&c->tap->ring[i].want, want, memory_order_release);
+	}
+	c->want = want;
+}
+
+void capture_leave(struct capture *c)
+{
+	if (!c->tap)
+		return;
+	tell_workers(c, TAP_NOTHING);
+	for (uint32_t i = 0; i < c->tap->worker_count; i++)
+		gap(c, i);
+	munmap(c->tap, c->tap_bytes);
+	c->tap = NULL;
+	c->trace.broken = true;
+}
+
+static void follow(struct capture *c, int pid)
+{
+	if (c->tap && c->tap->pid != pid)
+		capture_leave(c);
+	if (c->tap || pid == 0)
+		return;
+	c->tap = region_map(c->config, CTL_FILE_TAP, (struct region_owner) { TAP_MAGIC, pid },
+			    &c->tap_bytes);
+	if (c->tap && (c->tap->worker_count > WORKERS_MAX ||
+		       c->tap_bytes != tap_region_bytes(c->tap->worker_count))) {
+		munmap(c->tap, c->tap_bytes);
+		c->tap = NULL;
+	}
+	if (c->tap)
+		tell_workers(c, TAP_NOTHING); /* whatever the daemon before this one wanted */
+}
+
+/* provide: memory for the rings. A worker that wrote where there is none would be killed. */
+static int provide(const struct capture *c, struct problem *p)
+{
+	char path[CONFIG_PATH_BYTES + 32];
+	struct tap_region head;
+
+	if (!c->tap)
+		return problem_set(p, PROBLEM_API_NO_SERVICE,
+				   "the dataplane does not run, or is of an earlier release");
+	config_runtime_path(c->config, CTL_FILE_TAP, path);
+	int fd = open(path, O_RDWR | O_CLOEXEC);
+	int error = fd < 0 ? errno : ESTALE;
+	if (fd >= 0 && read(fd, &head, sizeof(head)) == (ssize_t)sizeof(head) &&
+	    head.pid == c->tap->pid)
+		error = posix_fallocate(fd, 0, (off_t)c->tap_bytes);
+	if (fd >= 0)
+		close(fd);
+	if (error == 0)
+		return 0;
+	return problem_set(p, error == ENOSPC ? PROBLEM_DISK_FULL : PROBLEM_RUNTIME_UNUSABLE,
+			   "%s needs %zu MiB: %s", path, c->tap_bytes >> 20, strerror(error));
+}
+
+/* take: about so many bytes of a worker's ring. Returns the time of what is left; 0: nothing is. */
+static uint64_t take(struct capture *c, uint32_t worker, uint32_t bytes)
+{
+	struct capture_worker *w = &c->worker[worker];
+	struct tap_ring *ring = &c->tap->ring[worker];
+	struct spans_source from = { worker, w->waited_us[1], waited_us(w) };
+	uint64_t came = frames_of(ring);
+	const struct tap_record *r;
+
+	w->waited_us[1] = w->waited_us[0];
+	w->waited_us[0] = from.after_us;
+	c->frames.came += came - w->came;
+	w->came = came;
+	for (uint32_t taken = 0; (r = tap_first(ring)) != NULL && taken < bytes;
+	     tap_drop(ring, r)) {
+		taken += (uint32_t)sizeof(*r) + r->bytes;
+		w->in_gap = false;
+		c->frames.seen += r->kind == TAP_CAME &&
+				  ((const uint8_t *)(r + 1))[WIRE_KIND_AT] == WIRE_REQUEST;
+		if (r->kind == TAP_GAP)
+			gap(c, worker);
+		if (c->top.busiest)
+			busiest_add(c->top.busiest, r);
+		if (c->trace.spans)
+			spans_add(c->trace.spans, &from, r);
+	}
+	if (!r && ring->full && !w->in_gap) { /* the mark comes only with the next record */
+		gap(c, worker);
+		w->in_gap = true;
+	}
+	return r ? r->at_ns : 0;
+}
+
+static void take_all(struct capture *c, uint64_t now_ns, uint32_t bytes)
+{
+	c->seen_ns = now_ns;
+	for (uint32_t i = 0; c->tap && c->want != TAP_NOTHING && i < c->tap->worker_count; i++) {
+		uint64_t left_ns = take(c, i, bytes);
+
+		if (left_ns != 0)
+			c->seen_ns = min_u64(c->seen_ns, left_ns);
+	}
+}
+
+/* adjust: the tap gives what is needed now. */
+static void adjust(struct capture *c, uint64_t now_ns)
+{
+	enum tap_want want = c->trace.spans ? TAP_ALL : c->top.busiest ? TAP_CLIENTS : TAP_NOTHING;
+	/* Workers that have just started have no threads yet whose waits could be read. */
+	bool blind = want == TAP_ALL && c->worker[0].wait_fd < 0;
+	struct problem p;
+
+	if (c->tap && (want != c->want || blind) && (c->want != TAP_NOTHING || provide(c, &p) == 0))
+		tell_workers(c, want);
+	c->due_ns = want == TAP_NOTHING			     ? 0
+		    : want == TAP_ALL && c->seen_ns < now_ns ? now_ns
+							     : now_ns + PAUSE_NS;
+}
+
+static void end_trace(struct capture *c)
+{
+	free(c->trace.spans);
+	c->trace.spans = NULL;
+}
+
+void capture_round(struct capture *c, int pid, uint64_t now_ns)
+{
+	if (now_ns < c->due_ns)
+		return;
+	take_all(c, now_ns, ROUND_BYTES);
+	follow(c, pid);
+	if (c->top.busiest && now_ns >= c->top.until_ns) {
+		free(c->top.busiest);
+		json_decref(c->top.told);
+		memset(&c->top, 0, sizeof(c->top));
+	}
+	if (now_ns >= c->trace.until_ns)
+		end_trace(c);
+	adjust(c, now_ns);
+}
+
+static struct packet_owner owner_of(const struct capture *c)
+{
+	return (struct packet_owner) { c->config->cluster_id, (uint8_t)c->config->node_id };
+}
+
+/* seen_part: of the frames that have come since then. */
+static double seen_part(const struct capture *c, const struct capture_frames *since)
+{
+	uint64_t came = c->frames.came - since->came, seen = c->frames.seen - since->seen;
+
+	return seen >= came ? 1 : (double)seen / (double)came;
+}
+
+/* answer_of: takes the reference of `more`. */
+static json_t *answer_of(const struct capture *c, const char *schema, double seen, json_t *more)
+{
+	json_t *answer = api_answer(schema);
+
+	api_set(answer, CTL_FIELD_NODE, json_integer((json_int_t)c->config->node_id));
+	api_set(answer, "seen_permille", json_integer((json_int_t)(1000 * seen + 0.5)));
+	json_object_update_new(answer, more);
+	return answer;
+}
+
+static void *fail_memory(struct problem *p)
+{
+	problem_set(p, PROBLEM_NO_MEMORY, "cairnd has no memory for it");
+	problem_cure(p, "free some memory on that machine");
+	return NULL;
+}
+
+json_t *capture_top(struct capture *c, uint64_t now_ns, struct problem *p)
+{
+	struct packet_owner owner = owner_of(c);
+	double seen = seen_part(c, &c->top.frames),
+	       seconds = (double)(now_ns - c->top.since_ns) / 1e9;
+
+	if (c->want == TAP_NOTHING && provide(c, p) < 0)
+		return NULL;
+	c->top.until_ns = now_ns + CAPTURE_TOP_NS;
+	if (c->top.busiest && now_ns < c->top.since_ns + WINDOW_NS)
+		return json_incref(c->top.told);
+	if (!c->top.busiest && !(c->top.busiest = busiest_new(&owner)))
+		return fail_memory(p);
+	json_decref(c->top.told);
+	c->top.told = answer_of(
+		c, CTL_SCHEMA_TOP, c->top.since_ns ? seen : 0,
+		busiest_tell(c->top.busiest, c->seen_ns, seen > 0 ? 1 / seen / seconds : 0));
+	c->top.since_ns = now_ns;
+	c->top.frames = c->frames;
+	adjust(c, now_ns);
+	return json_incref(c->top.told);
+}
+
+int capture_trace(struct capture *c, const struct spans_filter *filter, uint64_t now_ns,
+		  uint64_t until_ns, struct problem *p)
+{
+	struct packet_owner owner = owner_of(c);
+
+	if (provide(c, p) < 0)
+		return -EINVAL;
+	end_trace(c);
+	take_all(c, now_ns, TAP_RING_BYTES); /* what is there for top is older than the trace */
+	c->trace.spans = spans_new(&owner, filter);
+	if (!c->trace.spans) {
+		fail_memory(p);
+		return -EINVAL;
+	}
+	c->trace.number = now_ns;
+	c->trace.broken = false;
+	c->trace.until_ns = until_ns;
+	c->trace.frames = c->frames;
+	adjust(c, now_ns);
+	return 0;
+}
+
+json_t *capture_trace_end(struct capture *c, uint64_t number, uint64_t now_ns, uint64_t unix_ns,
+			  struct problem *p)
+{
+	json_t *answer;
+
+	if (!c->trace.spans || number != c->trace.number) {
+		problem_set(
+			p, PROBLEM_API_NO_TRACE,
+			"that trace is gone: another one took its place, or cairnd was restarted");
+		return NULL;
+	}
+	take_all(c, now_ns, TAP_RING_BYTES);
+	answer = answer_of(c, CTL_SCHEMA_TRACE, seen_part(c, &c->trace.frames),
+			   spans_tell(c->trace.spans, c->seen_ns, unix_ns - (now_ns - c->seen_ns)));
+	api_set(answer, "restarted", json_boolean(c->trace.broken));
+	end_trace(c);
+	adjust(c, now_ns);
+	return answer;
+}

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cli/hosts.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "replication/core/types.h"
+
+#define PREFIX	  "ssh:"
+#define WORDS_MAX 8u
+#define SSH_MS	  7000u
+
+int hosts_sockets(const char *list, json_t **ret_sockets)
+{
+	json_t *sockets = json_array();
+	const char *at = list;
+
+	do {
+		size_t bytes = strcspn(at, ",");
+
+		if (bytes == 0 || json_array_size(sockets) == NODES_MAX ||
+		    json_array_append_new(sockets, json_sprintf(PREFIX "%.*s", (int)bytes, at)) <
+			    0) {
+			json_decref(sockets);
+			return output_fail(
+				CTL_EXIT_USAGE, "CAIRN-0614", "--hosts root@a,root@b,root@c",
+				"--hosts '%s': wanted 1 to %u machines, with commas between them",
+				list, NODES_MAX);
+		}
+		at += bytes;
+	} while (*at++ == ',');
+	*ret_sockets = sockets;
+	return CTL_EXIT_OK;
+}
+
+const char *hosts_name(const char *socket)
+{
+	return strncmp(socket, PREFIX, strlen(PREFIX)) == 0 ? socket + strlen(PREFIX) : NULL;
+}
+
+int hosts_run(const char *host, const char *const *words, uint64_t timeout_ms, FILE **ret_out,
+	      char error[PROCESS_ERROR_BYTES])
+{
+	const char *argv[WORDS_MAX + 4] = { "/proc/self/exe", "--host", host };
+
+	for (uint32_t i = 0; words[i]; i++) {
+		must(i < WORDS_MAX);
+		argv[3 + i] = words[i];
+	}
+	return process_capture(argv, SSH_MS + timeout_ms, ret_out, error);
+}
+
+int hosts_get(const char *host, const char *path, uint64_t timeout_ms, long *ret_status,
+	      json_t **ret_body, char error[PROCESS_ERROR_BYTES])
+{
+	FILE *out;
+	int code = hosts_run(host, (const char *[]) { "api", path, NULL }, timeout_ms, &out, error);
+	json_t *body;
+
+	if (code < 0)
+		return code;
+	body = json_loadf(out, 0, NULL);
+	fclose(out);
+	if (!json_is_object(body)) {
+		json_decref(body);
+		return -EIO;
+	}
+	*ret_status = code == CTL_EXIT_OK ? 200 : 400;
+	*ret_body = body;
+	return 0;
+}

@@ -1,0 +1,538 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/kv/kv.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/user.h"
+#include "mgmt/kv/kv_endpoints.h"
+#include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_record.h"
+#include "mgmt/kv/kv_text.h"
+
+#define ASK_AGAIN_NS 20000000
+
+enum ctl_exit kv_exit(enum cairn_status status)
+{
+	switch (status) {
+	case CAIRN_OK:
+		return CTL_EXIT_OK;
+	case CAIRN_NOT_FOUND:
+		return CTL_EXIT_NOT_FOUND;
+	case CAIRN_CONFLICT:
+		return CTL_EXIT_CONFLICT;
+	case CAIRN_NOT_SERVING:
+		return CTL_EXIT_UNREACHABLE;
+	case CAIRN_DENIED:
+		return CTL_EXIT_DENIED;
+	case CAIRN_UNKNOWN:
+	case CAIRN_EVICTED:
+		return CTL_EXIT_UNKNOWN;
+	case CAIRN_TOO_LARGE:
+	case CAIRN_BAD_REQUEST:
+		return CTL_EXIT_USAGE;
+	case CAIRN_BUSY:
+	case CAIRN_NO_SPACE:
+	case CAIRN_NOT_A_NUMBER:
+	case CAIRN_OVERFLOW:
+	case CAIRN_OLD_RELEASE:
+		break;
+	}
+	return CTL_EXIT_FAILED;
+}
+
+struct reason {
+	const char *id, *text, *cure;
+};
+
+static struct reason reason_of(enum cairn_status status)
+{
+	switch (status) {
+	case CAIRN_NOT_FOUND:
+		return (struct reason) { "CAIRN-0401", "there is no such key", NULL };
+	case CAIRN_CONFLICT:
+		return (struct reason) { "CAIRN-0402", "the key has another version",
+					 "read it again and decide anew with its present version" };
+	case CAIRN_BUSY:
+		return (struct reason) { "CAIRN-0403", "the node has no room for it at the moment",
+					 "try again" };
+	case CAIRN_NO_SPACE:
+		return (struct reason) {
+			"CAIRN-0404", "store or log of a node is nearly full",
+			"cairnctl health says which: delete keys, or give the nodes more"
+			" [memory], or a larger [storage] wal_bytes"
+		};
+	case CAIRN_NOT_SERVING:
+		return (struct reason) { "CAIRN-0405",
+					 "no answer, or the node cannot serve; nothing was changed",
+					 "cairnctl health" };
+	case CAIRN_TOO_LARGE:
+		/* The limits themselves were checked before it was sent. */
+		return (struct reason) {
+			"CAIRN-0406", "too large for a network link, or for store or log of a node",
+			"cairnctl health names the link"
+		};
+	case CAIRN_DENIED:
+		return (struct reason) { "CAIRN-0407", "not allowed", NULL };
+	case CAIRN_UNKNOWN:
+		return (struct reason) {
+			"CAIRN-0408", "sent, but no answer: it may or may not take effect",
+			"read the key: its version tells whether it has so far; it may still"
+			" take effect later, even after a newer write"
+		};
+	case CAIRN_NOT_A_NUMBER:
+		return (struct reason) { "CAIRN-0409", "the value is no decimal number of 64 bits",
+					 "put a number first" };
+	case CAIRN_OVERFLOW:
+		return (struct reason) { "CAIRN-0410", "the sum would leave the range of 64 bits",
+					 NULL };
+	case CAIRN_EVICTED:
+		return (struct reason) {
+			"CAIRN-0427",
+			"sent, and forgotten by the nodes: it may or may not take effect",
+			"read the key; fewer clients at once leave the nodes room to remember"
+		};
+	case CAIRN_OLD_RELEASE:
+		return (struct reason) { "CAIRN-0429",
+					 "a node runs an earlier release that cannot do this; "
+					 "nothing was changed",
+					 "upgrade all nodes first" };
+	case CAIRN_OK:
+	case CAIRN_BAD_REQUEST:
+		break;
+	}
+	return (struct reason) { "CAIRN-0411", "the request was refused", NULL };
+}
+
+/* What CONFLICT means depends on what was compared. */
+static struct reason conflict_of(const char *verb, const struct cairn_result *result)
+{
+	struct reason r = reason_of(CAIRN_CONFLICT);
+
+	if (result->kind == CAIRN_DEL_VERSION) {
+		r.cure = NULL; /* it is somebody else's, and stays */
+		if (result->version.number == 0)
+			r.text = "there is no such key any more";
+	} else if (result->kind == CAIRN_CAS_VALUE) {
+		r.text = "the key has another value, or there is no such key";
+		r.cure = "read it again and decide anew with its present value";
+	} else if (strcmp(verb, "put") == 0) {
+		r.text = "the key exists already";
+		r.cure = "leave out --if-absent to overwrite it";
+	}
+	return r;
+}
+
+/* fail: prints why an operation failed. */
+static int fail(const char *verb, const struct cairn_op *op, const struct cairn_result *result)
+{
+	struct reason r = result->status == CAIRN_CONFLICT ? conflict_of(verb, result)
+							   : reason_of(result->status);
+	char version[CAIRN_VERSION_BYTES], cure[32], text[128];
+	bool known = result->version.number != 0;
+
+	if (result->status == CAIRN_OLD_RELEASE && result->node != CAIRN_ANY_SERVER) {
+		snprintf(cure, sizeof(cure), "upgrade node %u first", result->node);
+		r.cure = cure;
+	}
+	if (result->status == CAIRN_NOT_SERVING && kv_endpoints_apart())
+		r.cure = kv_endpoints_apart();
+	if (result->status == CAIRN_TOO_LARGE && op->kind != CAIRN_GET) {
+		snprintf(text, sizeof(text), "key and value, %zu bytes, are %s",
+			 op->key.bytes + op->value.bytes + op->compare.bytes, r.text);
+		r.text = text;
+	}
+
+	return output_fail(kv_exit(result->status), r.id, r.cure, "%s '%s': %s: %s%s%s", verb,
+			   kv_text_show(op->key), cairn_status_name(result->status), r.text,
+			   known ? "; its version is " : "",
+			   known ? cairn_version_print(result->version, version) : "");
+}
+
+static void count_servers(const char *endpoints, struct kv_target *t)
+{
+	uint32_t index = 0;
+
+	for (const char *e = endpoints; index < CAIRN_SERVERS_MAX; e++, index++) {
+		e += strspn(e, " \t\r\n");
+		if (*e && *e != ',')
+			t->servers[t->server_count++] = index;
+		e += strcspn(e, ",");
+		if (*e == '\0')
+			break;
+	}
+}
+
+static bool has_server(const struct kv_target *t, uint64_t node)
+{
+	for (uint32_t i = 0; i < t->server_count; i++)
+		if (t->servers[i] == node)
+			return true;
+	return false;
+}
+
+/*
+ * keep_only: the others' places stay empty: whatever is asked, no other node answers. An empty
+ * place also keeps libcairn from looking for more.
+ */
+static void keep_only(const char *endpoints, uint64_t node, char out[KV_ENDPOINTS_BYTES])
+{
+	const char *end = node == 0 ? "," : "";
+	size_t n = 0;
+
+	for (; n < node; n++) {
+		endpoints += strcspn(endpoints, ",") + 1;
+		out[n] = ',';
+	}
+	snprintf(out + n, KV_ENDPOINTS_BYTES - n, "%.*s%s", (int)strcspn(endpoints, ","), endpoints,
+		 end);
+}
+
+int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_target *ret_target)
+{
+	const char *endpoints = args_option(call, "endpoints");
+	char error[CAIRN_ERROR_BYTES] = "", buffer[KV_ENDPOINTS_BYTES], only[KV_ENDPOINTS_BYTES];
+	struct kv_target t = { .server = CAIRN_ANY_SERVER, .timeout_ns = 5000000000ull };
+	struct cairn_options options = { .operations_max = operations_max, .error = error };
+	uint64_t node = UINT64_MAX;
+	int rc;
+
+	rc = args_number(call, "node", (struct ctl_range) { 0, CAIRN_SERVERS_MAX - 1 }, &node);
+	if (!rc)
+		rc = args_duration(call, "timeout",
+				   (struct ctl_range) { 1000000, 3600000000000ull }, &t.timeout_ns);
+	if (!endpoints)
+		endpoints = getenv("CAIRN_ENDPOINTS");
+	if (!rc && (!endpoints || !*endpoints)) {
+		rc = kv_endpoints(call, buffer);
+		endpoints = buffer;
+	}
+	if (rc)
+		return rc;
+	count_servers(endpoints, &t);
+	if (node != UINT64_MAX && !has_server(&t, node))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0413",
+				   "name one of them, counted from 0, or leave --node out",
+				   "--node %" PRIu64 ": there is no such endpoint in '%s'", node,
+				   endpoints);
+	options.endpoints = endpoints;
+	options.timeout_ns = t.timeout_ns;
+	options.preferred_server = t.server_count ? t.servers[0] : 0;
+	if (node != UINT64_MAX) {
+		options.preferred_server = t.server = (uint32_t)node;
+		keep_only(endpoints, node, only);
+		options.endpoints = only;
+	}
+	rc = cairn_connect(&options, &t.client);
+	if (rc)
+		return output_fail(rc == -EINVAL ? CTL_EXIT_USAGE : CTL_EXIT_UNREACHABLE,
+				   "CAIRN-0413", "cairnctl help kv get", "endpoints '%s': %s",
+				   endpoints, *error ? error : strerror(-rc));
+	*ret_target = t;
+	return CTL_EXIT_OK;
+}
+
+static int check_size(const char *what, size_t bytes, size_t min, size_t max)
+{
+	if (bytes >= min && bytes <= max)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", bytes ? "make it shorter" : "name a key",
+			   "the %s has %zu bytes, wanted %zu to %zu", what, bytes, min, max);
+}
+
+int kv_key(const char *text, struct cairn_bytes *ret)
+{
+	static char room[4 * CAIRN_KEY_BYTES_MAX + KV_TEXT_MARK_BYTES + 1];
+
+	*ret = cairn_text(text ? text : "");
+	if (ret->bytes >= sizeof(room) || kv_text_argument(ret->data, room, ret))
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "give a whole line of kv list, as it is",
+			   "'%s' begins like an escaped key, and is none", text);
+}
+
+/* The value argument, or standard input for "-". buffer has one byte more than a value may have. */
+static int read_value(const char *text, uint8_t *buffer, struct cairn_op *op)
+{
+	uint32_t unused;
+	size_t n;
+
+	op->value.data = text;
+	op->value.bytes = strlen(text);
+	if (strcmp(text, "-") == 0) {
+		user_open("-", &unused);
+		n = fread(buffer, 1, CAIRN_LARGE_BYTES_MAX + 1, stdin);
+		if (ferror(stdin))
+			return output_fail(CTL_EXIT_FAILED, "CAIRN-0414", NULL,
+					   "standard input: %s", strerror(user_errno(errno)));
+		op->value.data = buffer;
+		op->value.bytes = n;
+		if (n > CAIRN_LARGE_BYTES_MAX)
+			return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "make it shorter",
+					   "the value on standard input has over %u bytes, "
+					   "wanted 0 to %u",
+					   CAIRN_LARGE_BYTES_MAX, CAIRN_LARGE_BYTES_MAX);
+	}
+	return check_size("value", op->value.bytes, 0, CAIRN_LARGE_BYTES_MAX);
+}
+
+static int print_json(const struct cairn_op *op, const char *verb, const struct cairn_result *r)
+{
+	static const char *const durabilities[] = { "memory", "quorum", "all" };
+	char version[CAIRN_VERSION_BYTES];
+	json_t *o = json_pack("{s:s, s:o, s:s, s:s}", "operation", verb, "key",
+			      kv_text(op->key.data, op->key.bytes), "status",
+			      cairn_status_name(r->status), "version",
+			      cairn_version_print(r->version, version));
+
+	if (op->kind == CAIRN_GET && r->status == CAIRN_OK)
+		json_object_set_new(o, "value", kv_text(op->value.data, op->value.bytes));
+	if (op->kind == CAIRN_INCR && r->status == CAIRN_OK) {
+		snprintf(version, sizeof(version), "%" PRId64, r->number);
+		json_object_set_new(o, "number", json_string(version));
+	}
+	if (op->kind != CAIRN_GET && r->status == CAIRN_OK && r->durability <= CAIRN_DURABILITY_ALL)
+		json_object_set_new(o, "durability", json_string(durabilities[r->durability]));
+	json_object_set_new(o, "node",
+			    json_integer(r->node == CAIRN_ANY_SERVER ? r->server : r->node));
+	return output_json("cairn.kv/1", o);
+}
+
+static int print_text(const struct ctl_call *call, const struct cairn_op *op,
+		      const struct cairn_result *r)
+{
+	char version[CAIRN_VERSION_BYTES];
+
+	cairn_version_print(r->version, version);
+	if (op->kind == CAIRN_GET) {
+		if (args_option(call, "raw") || !user_is_terminal(STDOUT_FILENO))
+			fwrite(op->value.data, 1, op->value.bytes, stdout);
+		else
+			output_text(stdout, op->value.data, op->value.bytes);
+		if (args_option(call, "with-version"))
+			printf("\t%s", version);
+		if (!args_option(call, "raw"))
+			putchar('\n');
+	} else if (op->kind == CAIRN_INCR) {
+		printf("%" PRId64 "\n", r->number);
+	} else {
+		printf("%s\n", version);
+	}
+	return output_flush();
+}
+
+/* ask: once. What is read becomes the operation's value. */
+static void ask(const struct kv_target *t, struct cairn_op *op, struct cairn_result *ret_result)
+{
+	static uint8_t room[CAIRN_LARGE_BYTES_MAX];
+
+	if (op->kind != CAIRN_GET) {
+		cairn_call(t->client, op, ret_result);
+		return;
+	}
+	*ret_result = (struct cairn_result) { .kind = op->kind, .server = op->server };
+	ret_result->status = cairn_submit_read(t->client, op, room, sizeof(room));
+	if (ret_result->status != CAIRN_OK)
+		return;
+	while (cairn_poll(t->client, ret_result, 1) == 0)
+		cairn_wait(t->client, CAIRN_NEVER);
+	op->value = (struct cairn_bytes) { room, ret_result->value_bytes };
+}
+
+/* fits: old and new value go in one request, or the new one apart. */
+static bool fits(const struct cairn_op *op)
+{
+	return op->compare.bytes + op->value.bytes <= CAIRN_VALUE_BYTES_MAX ||
+	       (op->compare.bytes <= CAIRN_COMPARE_BYTES_MAX &&
+		op->value.bytes > CAIRN_VALUE_BYTES_MAX);
+}
+
+/*
+ * replace: as cas_value, in two steps: the value is read, and replaced if its version is the same
+ * still. When somebody was faster nothing has changed, and BUSY says to ask again.
+ */
+static void replace(const struct kv_target *t, const struct cairn_op *op,
+		    struct cairn_result *ret_result)
+{
+	struct cairn_op get = *op, cas = *op;
+
+	get.kind = CAIRN_GET;
+	ask(t, &get, ret_result);
+	ret_result->kind = op->kind;
+	if (ret_result->status == CAIRN_NOT_FOUND)
+		ret_result->status = CAIRN_CONFLICT;
+	if (ret_result->status != CAIRN_OK)
+		return;
+	if (get.value.bytes != op->compare.bytes ||
+	    memcmp(get.value.data, op->compare.data, op->compare.bytes) != 0) {
+		ret_result->status = CAIRN_CONFLICT;
+		return;
+	}
+	cas.kind = CAIRN_CAS;
+	cas.expected = ret_result->version;
+	ask(t, &cas, ret_result);
+	if (ret_result->status == CAIRN_CONFLICT)
+		ret_result->status = CAIRN_BUSY;
+}
+
+/*
+ * ask_patiently: what certainly changed nothing is asked again until its time is up: a failover,
+ * or a queue that is full for a moment, is shorter than people are patient.
+ */
+static void ask_patiently(const struct kv_target *t, struct cairn_op *op,
+			  struct cairn_result *ret_result)
+{
+	const struct timespec pause = { .tv_nsec = ASK_AGAIN_NS };
+	uint64_t start_ns = kv_record_now(), used_ns = 0;
+
+	do {
+		op->timeout_ns = kv_attempt_ns(t->timeout_ns, t->timeout_ns - used_ns);
+		if (op->kind == CAIRN_CAS_VALUE && !fits(op))
+			replace(t, op, ret_result);
+		else
+			ask(t, op, ret_result);
+		if (ret_result->status != CAIRN_NOT_SERVING && ret_result->status != CAIRN_BUSY)
+			return;
+		nanosleep(&pause, NULL);
+		used_ns = kv_record_now() - start_ns;
+	} while (used_ns < t->timeout_ns);
+}
+
+/* Runs one operation and prints its outcome. */
+static int run_operation(const struct ctl_call *call, struct cairn_op *op, const char *verb)
+{
+	static struct cairn_result result;
+	struct kv_target target;
+	uint64_t start_ns;
+	FILE *history;
+	int rc;
+
+	rc = kv_key(call->argument[0], &op->key);
+	if (!rc)
+		rc = check_size("key", op->key.bytes, 1, CAIRN_KEY_BYTES_MAX);
+	if (!rc)
+		rc = kv_connect(call, 16, &target);
+	if (rc)
+		return rc;
+	rc = kv_record_open(call, &history);
+	if (rc) {
+		cairn_close(target.client);
+		return rc;
+	}
+	op->server = target.server;
+	start_ns = kv_record_now();
+	ask_patiently(&target, op, &result);
+	kv_record_line(history, op, &result, start_ns);
+	cairn_close(target.client);
+	if (call->format == CTL_JSON)
+		rc = print_json(op, verb, &result);
+	else if (result.status == CAIRN_OK)
+		rc = print_text(call, op, &result);
+	if (result.status != CAIRN_OK)
+		rc = fail(verb, op, &result);
+	return kv_record_close(call, history, rc);
+}
+
+int kv_get(const struct ctl_call *call)
+{
+	struct cairn_op op = { .kind = CAIRN_GET };
+
+	return run_operation(call, &op, "get");
+}
+
+int kv_put(const struct ctl_call *call)
+{
+	static uint8_t buffer[CAIRN_LARGE_BYTES_MAX + 1];
+	struct cairn_op op = { .kind = CAIRN_PUT };
+	int rc = read_value(call->argument[1], buffer, &op);
+
+	if (args_option(call, "if-absent"))
+		op.kind = CAIRN_CAS; /* expecting version 0 */
+	return rc ? rc : run_operation(call, &op, "put");
+}
+
+/* read_version: of --version. */
+static int read_version(const char *text, const char *cure, struct cairn_version *ret_version)
+{
+	if (cairn_version_parse(text, ret_version) == 0)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0415", cure, "'%s' is not a version", text);
+}
+
+int kv_del(const struct ctl_call *call)
+{
+	struct cairn_op op = { .kind = CAIRN_DEL };
+	const char *version = args_option(call, "version"), *prefix = args_option(call, "prefix");
+	int rc = CTL_EXIT_OK;
+
+	if (prefix && call->argument_count == 0 && !version)
+		return kv_delete(call, prefix);
+	if (prefix)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "leave one of them out",
+				   "kv del takes a KEY, perhaps with --version, or --prefix");
+	if (call->argument_count == 0)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0705", "name a key, or --prefix P",
+				   "kv del got 0 arguments, wants 1");
+	if (version) {
+		op.kind = CAIRN_DEL_VERSION;
+		rc = read_version(version, "number.node.incarnation, as kv put printed it",
+				  &op.expected);
+	}
+	return rc ? rc : run_operation(call, &op, "del");
+}
+
+static int cas_value(const struct ctl_call *call, const char *compare)
+{
+	static uint8_t buffer[CAIRN_LARGE_BYTES_MAX + 1];
+	struct cairn_op op = { .kind = CAIRN_CAS_VALUE, .compare = cairn_text(compare) };
+	int rc = read_value(call->argument[1], buffer, &op);
+
+	return rc ? rc : run_operation(call, &op, "cas");
+}
+
+int kv_cas(const struct ctl_call *call)
+{
+	static uint8_t buffer[CAIRN_LARGE_BYTES_MAX + 1];
+	struct cairn_op op = { .kind = CAIRN_CAS };
+	const char *version = args_option(call, "version");
+	const char *compare = args_option(call, "value-is");
+	int rc;
+
+	if (!version == !compare)
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0415",
+			"--version as kv get --with-version shows it (0: must not exist), or "
+			"--value-is OLD",
+			"kv cas needs what the key must have now: %s",
+			version ? "--version or --value-is, not both" : "a version or a value");
+	if (compare)
+		return cas_value(call, compare);
+	rc = strcmp(version, "0") == 0
+		     ? CTL_EXIT_OK
+		     : read_version(version,
+				    "number.node.incarnation, such as 18.2.3; 0: must not exist",
+				    &op.expected);
+	if (!rc)
+		rc = read_value(call->argument[1], buffer, &op);
+	return rc ? rc : run_operation(call, &op, "cas");
+}
+
+int kv_incr(const struct ctl_call *call)
+{
+	struct cairn_op op = { .kind = CAIRN_INCR, .delta = 1 };
+	const char *text = call->argument_count > 1 ? call->argument[1] : "1";
+	char *end;
+
+	errno = 0;
+	op.delta = strtoll(text, &end, 10);
+	if (errno || end == text || *end || text[0] == ' ' || text[0] == '+')
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0416", NULL,
+				   "'%s' is not a whole number from %" PRId64 " to %" PRId64, text,
+				   INT64_MIN, INT64_MAX);
+	return run_operation(call, &op, "incr");
+}

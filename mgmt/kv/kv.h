@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kv.h: `cairnctl kv ...`, a user of the client library like any other. The nodes are found by
+ * --endpoints, else CAIRN_ENDPOINTS (the syntax of cairn.h), else in the lab's lab.json.
+ */
+#ifndef CAIRN_MGMT_KV_KV_H
+#define CAIRN_MGMT_KV_KV_H
+
+#include "dataplane/client/cairn.h"
+#include "mgmt/cli/args.h"
+
+/* Handlers of the command table. */
+int kv_get(const struct ctl_call *call);
+int kv_put(const struct ctl_call *call);
+int kv_del(const struct ctl_call *call);
+int kv_cas(const struct ctl_call *call);
+int kv_incr(const struct ctl_call *call);
+int kv_import(const struct ctl_call *call);
+int kv_export(const struct ctl_call *call);
+int kv_list(const struct ctl_call *call);
+int kv_count(const struct ctl_call *call);
+int kv_backup(const struct ctl_call *call);
+int kv_restore(const struct ctl_call *call);
+
+/* What the kv commands share. */
+struct kv_target {
+	struct cairn *client;
+	uint32_t server;		     /* --node, or CAIRN_ANY_SERVER */
+	uint32_t servers[CAIRN_SERVERS_MAX]; /* nodes that have an endpoint */
+	uint32_t server_count;
+	uint64_t timeout_ns;
+};
+
+/* kv_connect: CTL_EXIT_OK, or an exit code after its error. operations_max: open at once. */
+int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_target *ret_target);
+
+/*
+ * kv_key: a key or prefix of the command line: its bytes, or as kv list writes it; NULL: none.
+ * Static storage of one. CTL_EXIT_OK, or the exit code of its error.
+ */
+int kv_key(const char *text, struct cairn_bytes *ret);
+
+/* kv_delete: `kv del --prefix`. */
+int kv_delete(const struct ctl_call *call, const char *prefix);
+
+/* kv_exit: the exit code of an outcome. */
+enum ctl_exit kv_exit(enum cairn_status status);
+
+#endif

@@ -1,0 +1,416 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kv_backup.c: `cairnctl backup`: a scan finds the keys, reads fetch their values. So everything
+ * that was acknowledged before it began is there.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/random.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "mgmt/cli/backup_file.h"
+#include "mgmt/cli/user.h"
+#include "mgmt/common/backup_chain.h"
+#include "mgmt/common/backup_output.h"
+#include "mgmt/kv/backup_folder.h"
+#include "mgmt/kv/kv_backup.h"
+#include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_record.h"
+#include "mgmt/kv/kv_scan.h"
+#include "mgmt/kv/kv_signal.h"
+#include "replication/core/crc.h"
+#include "replication/core/types.h"
+
+#define WINDOW	  64u
+#define RATE	  (16u << 20) /* bytes a second */
+#define CREDIT_NS 2000000ull  /* of the rate: what may come at once */
+#define SHOW_NS	  500000000ull
+#define MARK_SEEN 1ull /* beside backup_set_value: the cluster has the key */
+
+struct backup {
+	struct kv_pipe pipe;
+	struct cairn_scan *scan;
+	enum cairn_status ended; /* why it found no more */
+	struct backup_writer file;
+	int error; /* of the file */
+	struct backup_set before;
+	uint64_t base;	/* id of the backup before, if this one builds on it; 0: on none */
+	uint64_t after; /* id of that in any case */
+	uint64_t rate;
+	struct cairn_sum all; /* when it began */
+	uint64_t keys, failed, shown_ns;
+	enum cairn_status worst;
+	bool shows;
+};
+
+static struct backup_output output; /* a signal removes it */
+
+static uint64_t wall_ms(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_REALTIME, &t);
+	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
+void kv_backup_show(uint64_t done, uint64_t all, uint64_t bytes, uint64_t *shown_ns)
+{
+	uint64_t now = kv_record_now();
+
+	if (now - *shown_ns < SHOW_NS)
+		return;
+	*shown_ns = now;
+	fprintf(stderr, "\r%3" PRIu64 " %%  %" PRIu64 " MiB ",
+		all ? min_u64(done * 100 / all, 100) : 100, bytes >> 20);
+}
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+static void add(struct backup *b, const struct backup_record *r)
+{
+	if (!b->error)
+		b->error = backup_add(&b->file, r);
+}
+
+/* is_unchanged: the earlier backup has this very value: then it is not read. */
+static bool is_unchanged(struct backup *b, const struct cairn_found *f)
+{
+	const struct backup_record r = {
+		.kind = BACKUP_UNCHANGED,
+		.key_bytes = (uint16_t)f->key.bytes,
+		.value_bytes = (uint32_t)f->value_bytes,
+		.version = f->version.number,
+		.writer = writer_make((uint8_t)f->version.node, f->version.incarnation),
+		.value_crc = f->checksum,
+		.key = f->key.data,
+	};
+	uint64_t *mark = b->base ? backup_set_find(&b->before, f->key.data, f->key.bytes) : NULL;
+	bool same = mark && (*mark & ~MARK_SEEN) == backup_set_value(&b->before, &r);
+
+	if (mark)
+		*mark |= MARK_SEEN;
+	if (same)
+		add(b, &r);
+	return same;
+}
+
+/* pace: the next record may be begun once this one's bytes are paid for. */
+static void pace(struct backup *b, uint64_t bytes)
+{
+	uint64_t now = kv_record_now();
+
+	if (b->rate == 0)
+		return;
+	b->pipe.due_ns = max_u64(b->pipe.due_ns, now - CREDIT_NS) + bytes * 1000000000 / b->rate;
+}
+
+static bool backup_next_key(void *user, struct kv_record *record)
+{
+	struct backup *b = user;
+	const struct cairn_found *found;
+
+	while (!b->error) {
+		b->ended = kv_scan_next(b->scan, b->pipe.record_ns, &found);
+		if (b->ended != CAIRN_OK)
+			return false;
+		b->keys++;
+		if (b->shows)
+			kv_backup_show(b->keys, b->all.keys, b->file.written, &b->shown_ns);
+		if (is_unchanged(b, found))
+			continue;
+		pace(b, found->key.bytes + found->value_bytes);
+		return kv_record_set(record, 0, found->key, (struct cairn_bytes) { 0 });
+	}
+	return false;
+}
+
+static bool backup_done_key(void *user, const struct kv_record *r,
+			    const struct cairn_result *result)
+{
+	struct backup *b = user;
+	struct cairn_bytes value = kv_record_value(r, result);
+
+	if (result->status == CAIRN_NOT_FOUND) { /* deleted meanwhile */
+		uint64_t *mark = b->base ? backup_set_find(&b->before, r->key, r->key_bytes) : NULL;
+
+		if (mark)
+			*mark &= ~MARK_SEEN;
+		return true;
+	}
+	if (result->status != CAIRN_OK) {
+		b->worst = result->status;
+		b->failed++;
+		return false;
+	}
+	add(b, &(struct backup_record) {
+		       .kind = BACKUP_VALUE,
+		       .key_bytes = (uint16_t)r->key_bytes,
+		       .value_bytes = (uint32_t)value.bytes,
+		       .version = result->version.number,
+		       .writer = writer_make((uint8_t)result->version.node,
+					     result->version.incarnation),
+		       .value_crc = crc32c(value.data, value.bytes),
+		       .key = r->key,
+		       .value = value.data,
+	       });
+	return !b->error;
+}
+
+/* ---- the backup before ----------------------------------------------------------------------- */
+
+/* each: all records of that file: remembered (b->base 0), or, in the end, those that have gone. */
+static int each(struct backup *b, const char *path, uint64_t *ret_cluster)
+{
+	struct backup_reader r = { 0 };
+	int fd = open(path, O_RDONLY | O_CLOEXEC), rc = fd < 0 ? -errno : backup_open(&r, fd);
+	struct backup_record record;
+	uint64_t *mark;
+
+	while (rc == 0 && (rc = backup_next(&r, &record)) == 1) {
+		rc = 0;
+		if (record.kind == BACKUP_DELETED)
+			continue;
+		if (b->base) {
+			mark = backup_set_find(&b->before, record.key, record.key_bytes);
+			if (mark && !(*mark & MARK_SEEN))
+				add(b, &(struct backup_record) { .kind = BACKUP_DELETED,
+								 .key = record.key,
+								 .key_bytes = record.key_bytes });
+		} else {
+			rc = backup_set_add(&b->before, &record, &mark);
+			if (rc == 0)
+				*mark = backup_set_value(&b->before, &record);
+		}
+	}
+	*ret_cluster = r.head.cluster;
+	if (rc)
+		rc = backup_file_fail(path, &r, rc);
+	else
+		b->base = r.head.id;
+	backup_reader_free(&r);
+	if (fd >= 0)
+		close(fd);
+	return rc;
+}
+
+/* warn_of_gap: what builds on a backup that is lost is lost, too. */
+static void warn_of_gap(const char *since)
+{
+	struct backup_chain c = { 0 };
+
+	if (backup_chain_open(&c, &since, 1, -1) == -ENOLINK)
+		output_note(
+			"warning: '%s' builds on a backup that is not beside it: restore needs"
+			" that one, too",
+			c.path);
+	backup_chain_close(&c);
+}
+
+/* look_back: at the backup that this one is to build on; one of another cluster is of no use. */
+static int look_back(struct backup *b, const char *since)
+{
+	uint64_t cluster, here = cairn_cluster(b->pipe.target.client);
+	int rc = backup_set_init(&b->before);
+
+	if (rc)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc));
+	rc = each(b, since, &cluster);
+	b->after = b->base;
+	if (!rc && cluster != here) {
+		b->base = 0;
+		output_note("'%s' is of cluster %" PRIx64 ", this is %" PRIx64
+			    ": everything is copied",
+			    since, cluster, here);
+	} else if (!rc) {
+		warn_of_gap(since);
+	}
+	return rc;
+}
+
+/* ---- the file -------------------------------------------------------------------------------- */
+
+static int fail_file(const char *path, int error)
+{
+	return output_fail(error == -EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED, "CAIRN-0432",
+			   "name a file in a writable folder with enough room", "'%s': %s", path,
+			   strerror(-error));
+}
+
+static int open_file(const char *path, FILE **ret_out)
+{
+	int rc;
+
+	if (strcmp(path, "-") == 0) {
+		*ret_out = stdout;
+		return user_is_terminal(STDOUT_FILENO)
+			       ? output_fail(CTL_EXIT_USAGE, "CAIRN-0432", "add > FILE",
+					     "a backup is nothing to be read on a terminal")
+			       : CTL_EXIT_OK;
+	}
+	rc = backup_output_open(&output, path);
+	*ret_out = output.file;
+	if (rc == -EEXIST)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "name a new one",
+				   "'%s' exists, and stays as it is", output.path);
+	if (rc == -EBUSY)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "name a new one",
+				   "another backup is being written to '%s'", path);
+	if (rc)
+		return fail_file(path, rc);
+	kv_signal_discard(output.part); /* who has no file just ends */
+	return CTL_EXIT_OK;
+}
+
+/* keep_file: it is whole: it gets its name. */
+static int keep_file(const char *path)
+{
+	int rc = fsync(fileno(output.file)) < 0 ? -errno : 0;
+
+	if (rc)
+		return fail_file(path, rc);
+	kv_signal_release();
+	rc = backup_output_keep(&output);
+	if (rc == -EEXIST)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "rename it",
+				   "something else is called '%s' by now, and stays as it is; the "
+				   "backup is whole, and is '%s'",
+				   path, output.path);
+	return rc ? fail_file(path, rc) : CTL_EXIT_OK;
+}
+
+static int verdict(const struct backup *b, const char *path)
+{
+	if (b->error)
+		return fail_file(path, b->error);
+	if (b->failed)
+		return kv_scan_fail(b->worst);
+	return b->ended == CAIRN_NOT_FOUND ? CTL_EXIT_OK : kv_scan_fail(b->ended);
+}
+
+static int finish(struct backup *b, const char *path, const char *since)
+{
+	const struct backup_end *end = &b->file.end;
+	uint64_t cluster;
+	int rc;
+
+	if (b->shows)
+		fputs("\r                              \r", stderr);
+	rc = verdict(b, path);
+	if (!rc && b->base)
+		rc = each(b, since, &cluster);
+	if (!rc && !b->error)
+		b->error = backup_finish(&b->file, wall_ms());
+	if (!rc && b->error)
+		rc = fail_file(path, b->error);
+	if (!rc && output.file)
+		rc = keep_file(path);
+	if (!rc)
+		output_note("%" PRIu64 " keys copied, %" PRIu64 " unchanged, %" PRIu64
+			    " deleted since; %" PRIu64 " MiB written",
+			    end->values, end->unchanged, end->deleted,
+			    (b->file.written + (1 << 19)) >> 20);
+	return rc;
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+static int begin(struct backup *b, const char *path, FILE *out)
+{
+	const struct cairn_scan_options options = { .checksums = b->base != 0 };
+	struct backup_head head = { .cluster = cairn_cluster(b->pipe.target.client),
+				    .base = b->base,
+				    .begun_ms = wall_ms(),
+				    .after = b->after };
+	int rc;
+
+	if (getrandom(&head.id, sizeof(head.id), 0) != sizeof(head.id))
+		return fail_file(path, -EIO);
+	head.id |= 1; /* 0 is none */
+	rc = cairn_scan_open(b->pipe.target.client, &options, &b->scan);
+	if (!rc)
+		rc = backup_begin(&b->file, out, &head);
+	if (rc)
+		return fail_file(path, rc);
+	b->shows = user_is_terminal(STDERR_FILENO);
+	return kv_pipe_run(&b->pipe);
+}
+
+/* run: one backup, whose file is open, if it is one. */
+static int run(struct backup *b, const char *path, const char *since, FILE *out)
+{
+	enum cairn_status status = kv_scan_count(b->pipe.target.client, b->pipe.record_ns, &b->all);
+	int rc = status == CAIRN_OK ? CTL_EXIT_OK : kv_scan_fail(status);
+
+	if (!rc && since)
+		rc = look_back(b, since);
+	if (!rc)
+		rc = begin(b, path, out);
+	if (!rc)
+		rc = finish(b, path, since);
+	cairn_scan_close(b->scan);
+	backup_writer_free(&b->file);
+	backup_set_free(&b->before);
+	return rc;
+}
+
+static int run_into_folder(struct backup *b, const struct ctl_call *call, uint64_t keep)
+{
+	static char path[PATH_MAX], since[PATH_MAX];
+	const char *folder = call->argument[0];
+	FILE *out = NULL;
+	int rc;
+
+	if (args_option(call, "since") || strcmp(folder, "-") == 0)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0438",
+				   "cairnctl backup --keep N FOLDER; it finds out what to build on",
+				   "--keep takes a folder, and no --since");
+	rc = backup_folder_next(folder, path, since);
+	if (!rc)
+		rc = open_file(path, &out);
+	if (!rc)
+		rc = run(b, path, *since ? since : NULL, out);
+	if (rc)
+		return rc;
+	puts(path);
+	rc = output_flush();
+	return rc ? rc : backup_folder_thin(folder, path, keep);
+}
+
+int kv_backup(const struct ctl_call *call)
+{
+	static struct backup b;
+	const char *path = call->argument[0];
+	uint64_t keep = 0;
+	FILE *out;
+	int rc;
+
+	b.pipe = (struct kv_pipe) { .kind = CAIRN_GET,
+				    .window = WINDOW,
+				    .record_ns = KV_BACKUP_PATIENCE_NS,
+				    .user = &b,
+				    .next = backup_next_key,
+				    .done = backup_done_key };
+	b.rate = RATE;
+	rc = args_bytes(call, "rate", (struct ctl_range) { 0, 1ull << 40 }, &b.rate);
+	if (!rc)
+		rc = args_number(call, "keep", (struct ctl_range) { 1, 10000 }, &keep);
+	if (!rc)
+		rc = kv_pipe_options(&b.pipe, call);
+	if (!rc)
+		rc = kv_pipe_connect(&b.pipe, call);
+	if (rc)
+		return rc;
+	if (keep) {
+		rc = run_into_folder(&b, call, keep);
+	} else {
+		rc = open_file(path, &out);
+		if (!rc)
+			rc = run(&b, path, args_option(call, "since"), out);
+	}
+	backup_output_close(&output);
+	cairn_close(b.pipe.target.client);
+	return rc;
+}

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kv_delete.c: `cairnctl kv del --prefix`: all keys that begin so, after a question. Each is
+ * deleted in the version that was found: what is written meanwhile stays, and no delete that comes
+ * late, or twice, takes a newer value along.
+ */
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cli/user.h"
+#include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_record.h"
+#include "mgmt/kv/kv_scan.h"
+#include "mgmt/kv/kv_text.h"
+
+#define WINDOW	    512u
+#define PATIENCE_NS 30000000000ull
+
+struct deletion {
+	struct kv_pipe pipe;
+	struct cairn_scan *scan;
+	enum cairn_status ended; /* why it found no more */
+	uint64_t deleted, changed, unknown, failed;
+	enum cairn_status worst;
+};
+
+static bool delete_next(void *user, struct kv_record *record)
+{
+	struct deletion *d = user;
+	const struct cairn_found *found;
+
+	d->ended = kv_scan_next(d->scan, d->pipe.record_ns, &found);
+	if (d->ended != CAIRN_OK)
+		return false;
+	kv_record_set(record, 0, found->key, (struct cairn_bytes) { 0 });
+	record->expected = found->version;
+	return true;
+}
+
+static bool delete_done(void *user, const struct kv_record *r, const struct cairn_result *result)
+{
+	struct deletion *d = user;
+
+	(void)r;
+	if (result->status == CAIRN_OK) {
+		d->deleted++;
+	} else if (result->status == CAIRN_CONFLICT) { /* without a version it is gone already */
+		d->changed += result->version.number != 0;
+	} else if (result->status == CAIRN_UNKNOWN || result->status == CAIRN_EVICTED) {
+		d->unknown++;
+	} else if (result->status != CAIRN_NOT_FOUND) {
+		d->failed++;
+		d->worst = result->status;
+	}
+	return d->failed == 0;
+}
+
+/* confirm: says how many there are, and asks. */
+static int confirm(const struct ctl_call *call, struct cairn_bytes prefix,
+		   const struct cairn_sum *sum)
+{
+	char line[8] = "";
+	uint32_t unused;
+
+	if (args_option(call, "yes") && prefix.bytes > 0)
+		return CTL_EXIT_OK;
+	if (prefix.bytes == 0 && !user_is_terminal(STDIN_FILENO))
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0606",
+			"name a prefix; all keys go only after a question, on a terminal",
+			"the prefix is empty, and %" PRIu64 " keys begin so", sum->keys);
+	if (!user_is_terminal(STDIN_FILENO))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0606", "add --yes to do it unasked",
+				   "%" PRIu64
+				   " keys begin with '%s': not confirmed, and standard "
+				   "input is no terminal",
+				   sum->keys, kv_text_show(prefix));
+	fprintf(stderr, "%" PRIu64 " keys begin with '%s', with %" PRIu64 " bytes of values\n",
+		sum->keys, kv_text_show(prefix), sum->value_bytes);
+	fputs("type yes to delete them: ", stderr);
+	user_open("-", &unused);
+	if (fgets(line, sizeof(line), stdin) && strcmp(line, "yes\n") == 0)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0606", NULL,
+			   "not confirmed; nothing was deleted");
+}
+
+static int report(const struct ctl_call *call, const struct deletion *d)
+{
+	static const char *const columns[] = { "deleted", "changed", "unknown", "failed", NULL };
+	json_t *o = json_pack("{s:I, s:I, s:I, s:I}", columns[0], (json_int_t)d->deleted,
+			      columns[1], (json_int_t)d->changed, columns[2],
+			      (json_int_t)d->unknown, columns[3], (json_int_t)d->failed);
+	json_t *rows;
+
+	if (call->format == CTL_JSON)
+		return output_json("cairn.del/1", o);
+	rows = json_pack("[o]", o);
+	output_rows(call->format, call->no_header, columns, rows);
+	json_decref(rows);
+	return output_flush();
+}
+
+static int verdict(const struct deletion *d)
+{
+	if (d->unknown)
+		return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0408", "do it again",
+				   "%" PRIu64 " keys may or may not have been deleted", d->unknown);
+	if (d->failed)
+		return output_fail(d->deleted ? CTL_EXIT_FAILED : kv_exit(d->worst), "CAIRN-0439",
+				   d->worst == CAIRN_OLD_RELEASE ? "upgrade the nodes first"
+								 : "cairnctl health; then again",
+				   "not all keys were deleted: %s", cairn_status_name(d->worst));
+	if (d->ended != CAIRN_NOT_FOUND)
+		return kv_scan_fail(d->ended);
+	if (d->changed)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0402",
+				   "do it again, if they are to go",
+				   "%" PRIu64 " keys were written meanwhile, and stay", d->changed);
+	return CTL_EXIT_OK;
+}
+
+static int run(const struct ctl_call *call, struct deletion *d, const char *text)
+{
+	struct cairn *client = d->pipe.target.client;
+	struct cairn_bytes prefix;
+	struct cairn_sum sum;
+	enum cairn_status status;
+	int rc = kv_key(text, &prefix);
+
+	if (rc)
+		return rc;
+	status = cairn_count(client, prefix, &sum);
+	if (status != CAIRN_OK)
+		return kv_scan_fail(status);
+	d->ended = CAIRN_NOT_FOUND;
+	if (sum.keys > 0) {
+		rc = confirm(call, prefix, &sum);
+		if (!rc)
+			rc = kv_scan_open(&d->pipe.target, text, &d->scan);
+		if (!rc)
+			rc = kv_record_open(call, &d->pipe.history);
+		if (!rc)
+			rc = kv_pipe_run(&d->pipe);
+		if (rc)
+			return rc;
+	}
+	rc = report(call, d);
+	return kv_record_close(call, d->pipe.history, rc ? rc : verdict(d));
+}
+
+int kv_delete(const struct ctl_call *call, const char *prefix)
+{
+	static struct deletion d;
+	int rc;
+
+	d.pipe = (struct kv_pipe) { .kind = CAIRN_DEL_VERSION,
+				    .window = WINDOW,
+				    .retry_unknown = true,
+				    .record_ns = PATIENCE_NS,
+				    .user = &d,
+				    .next = delete_next,
+				    .done = delete_done };
+	rc = kv_pipe_connect(&d.pipe, call);
+	if (rc)
+		return rc;
+	rc = run(call, &d, prefix);
+	cairn_scan_close(d.scan);
+	cairn_close(d.pipe.target.client);
+	return rc;
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/kv/kv_endpoints.h"
+
+#include <glob.h>
+#include <stdlib.h>
+
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/host.h"
+#include "mgmt/lab/lab_state.h"
+
+static bool apart;
+
+const char *kv_endpoints_apart(void)
+{
+	return apart ? "this command is not in the network of the node's machine, as in a "
+		       "container:"
+		       " run it there, or name --endpoints that it reaches from here"
+		     : NULL;
+}
+
+/* has_daemon: this is a node, or somebody has named one's socket. */
+static bool has_daemon(void)
+{
+	const char *socket = getenv("CAIRN_SOCKET");
+	bool found = socket && *socket;
+	glob_t sockets;
+
+	if (!found && glob(CTL_RUNTIME_DEFAULT "/*/" CTL_SOCKET_NAME, 0, NULL, &sockets) == 0) {
+		found = true;
+		globfree(&sockets);
+	}
+	return found;
+}
+
+/*
+ * Endpoints of the cluster that a cairnd here knows: each node at the place of its number. Where
+ * the node of this machine polls its port, the kernel has no way to them but through that node.
+ */
+static int cluster_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
+{
+	const json_t *members, *member, *port;
+	json_t *answer, *local;
+	size_t n = 0, i;
+	json_int_t next = 0;
+	int rc = ask_cluster(call, &answer);
+
+	if (rc)
+		return rc;
+	local = ask_local(call, answer);
+	apart = !local && json_is_object(json_object_get(answer, CTL_FIELD_LOCAL));
+	members = json_object_get(answer, CTL_FIELD_MEMBERS);
+	port = json_object_get(json_object_get(answer, CTL_FIELD_NODE), "port");
+	json_array_foreach((json_t *)members, i, member)
+	{
+		json_int_t node = json_integer_value(json_object_get(member, "node"));
+		json_int_t here = json_integer_value(json_array_get(local, (size_t)node));
+
+		for (; next < node && n + 1 < KV_ENDPOINTS_BYTES; next++)
+			out[n++] = ',';
+		if (n < KV_ENDPOINTS_BYTES)
+			n += (size_t)snprintf(
+				out + n, KV_ENDPOINTS_BYTES - n, "%s:%" JSON_INTEGER_FORMAT,
+				here ? "gw:127.0.0.1" : ask_text(member, "address", ""),
+				here ? here : json_integer_value(port));
+	}
+	json_decref(local);
+	json_decref(answer);
+	return CTL_EXIT_OK;
+}
+
+int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
+{
+	char dir[LAB_DIR_BYTES], endpoint[32];
+	struct lab lab;
+	size_t n = 0;
+	struct host_word word;
+	int rc = lab_file_dir(call, dir);
+
+	if (!rc && !lab_file_exists(dir) && has_daemon())
+		return cluster_endpoints(call, out);
+	if (!rc && !lab_file_exists(dir) && host_look(&word))
+		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0412", word.cure,
+				   "no endpoints given, and %s", word.text);
+	if (!rc && !lab_file_exists(dir))
+		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0412",
+				   "cairnctl lab up; or name the nodes with --endpoints or "
+				   "CAIRN_ENDPOINTS",
+				   "no endpoints given, and there is no lab in '%s'", dir);
+	if (!rc)
+		rc = lab_state_load(dir, &lab);
+	for (uint32_t i = 0; !rc && i < lab.nodes; i++) {
+		lab_state_endpoint(&lab, i, endpoint);
+		n += (size_t)snprintf(out + n, KV_ENDPOINTS_BYTES - n, "%s%s%s", i ? "," : "",
+				      lab.veth ? "" : "gw:", endpoint);
+	}
+	return rc;
+}

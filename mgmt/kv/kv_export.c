@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kv_export.c: `cairnctl kv export`: reads many keys: those of a list, in its order, or those that
+ * a scan finds.
+ */
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cli/user.h"
+#include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_record.h"
+#include "mgmt/kv/kv_scan.h"
+#include "mgmt/kv/kv_text.h"
+
+struct export
+{
+	struct kv_source keys;
+	struct cairn_scan *scan; /* NULL: the keys are given */
+	enum cairn_status ended; /* why it found no more */
+	uint64_t found, missing, failed, large, malformed;
+	enum cairn_status worst;
+	bool with_version, json;
+	bool header; /* the first line could be taken for one */
+	bool shown;  /* on a terminal, which must not take data for commands */
+	struct kv_pipe *pipe;
+};
+
+static bool next_scanned(struct export *ex, struct kv_record *record)
+{
+	const struct cairn_found *found;
+
+	ex->ended = kv_scan_next(ex->scan, ex->pipe->record_ns, &found);
+	if (ex->ended != CAIRN_OK)
+		return false;
+	return kv_record_set(record, 0, found->key, (struct cairn_bytes) { 0 });
+}
+
+static bool export_next(void *user, struct kv_record *record)
+{
+	struct export *ex = user;
+	struct kv_source *in = &ex->keys;
+	enum kv_taken taken;
+
+	if (ex->scan)
+		return next_scanned(ex, record);
+	while ((taken = kv_source_next(in)) != KV_TAKEN_END) {
+		if (taken == KV_TAKEN_LATER) {
+			fflush(stdout);
+			return kv_pipe_await(ex->pipe, in->reader.fd);
+		}
+		if (taken == KV_TAKEN_MALFORMED) {
+			kv_pipe_name(++ex->malformed, in->line, in->shown, "this is no key");
+			continue;
+		}
+		if (in->key.bytes > CAIRN_KEY_BYTES_MAX) {
+			kv_pipe_name(++ex->large, in->line, in->key, "longer than a key may be");
+			continue;
+		}
+		return kv_record_set(record, in->line, in->key, (struct cairn_bytes) { 0 });
+	}
+	return false;
+}
+
+/*
+ * print_record: as plain as can be, for scripts. A first line that import could take for a header
+ * is no doubt where the second one is escaped: then the file is ours.
+ */
+static void print_record(struct export *ex, const struct kv_record *r,
+			 const struct cairn_result *result)
+{
+	struct cairn_bytes key = { r->key, r->key_bytes };
+	struct cairn_bytes value = kv_record_value(r, result);
+	char version[CAIRN_VERSION_BYTES];
+	bool escaped = ex->shown && !(output_is_harmless(key.data, key.bytes) &&
+				      output_is_harmless(value.data, value.bytes));
+	json_t *o;
+
+	if (!ex->json) {
+		if (ex->found == 1)
+			ex->header = kv_ambiguous_header(key, value);
+		kv_text_print(stdout, key, value, ex->with_version ? &result->version : NULL,
+			      escaped || kv_ambiguous_record(key, value) ||
+				      (ex->found == 2 && ex->header));
+		return;
+	}
+	o = json_pack("{s:o, s:o, s:s}", "key", kv_text(key.data, key.bytes), "value",
+		      kv_text(value.data, value.bytes), "version",
+		      cairn_version_print(result->version, version));
+	json_dumpf(o, stdout, JSON_COMPACT | (ex->shown ? JSON_ENSURE_ASCII : 0));
+	json_decref(o);
+	putchar('\n');
+}
+
+static bool export_done(void *user, const struct kv_record *r, const struct cairn_result *result)
+{
+	struct export *ex = user;
+	uint64_t count;
+
+	if (result->status == CAIRN_OK) {
+		ex->found++;
+		print_record(ex, r, result);
+		return !output_broken();
+	}
+	if (ex->scan && result->status == CAIRN_NOT_FOUND)
+		return true; /* deleted meanwhile */
+	if (result->status != CAIRN_NOT_FOUND)
+		ex->worst = result->status;
+	count = result->status == CAIRN_NOT_FOUND ? ++ex->missing : ++ex->failed;
+	kv_pipe_name(count, r->line, (struct cairn_bytes) { r->key, r->key_bytes },
+		     cairn_status_name(result->status));
+	return true;
+}
+
+static int verdict(const struct ctl_call *call, const struct export *ex)
+{
+	int rc = output_flush();
+
+	if (rc)
+		return rc;
+	output_note("%" PRIu64 " found, %" PRIu64 " not found, %" PRIu64 " not answered, %" PRIu64
+		    " too large",
+		    ex->found, ex->missing, ex->failed, ex->large);
+	if (!ex->scan)
+		kv_pipe_tell_stop(ex->pipe, &ex->keys);
+	/* Nobody asked for more keys when those that were there could not be read. */
+	if (ex->scan && ex->ended != CAIRN_NOT_FOUND)
+		return kv_scan_fail(ex->ended == CAIRN_OK ? ex->worst : ex->ended);
+	if (ex->keys.reader.error)
+		return kv_fail_read(args_option(call, "keys"), &ex->keys);
+	if (ex->failed)
+		return output_fail(ex->found ? CTL_EXIT_FAILED : kv_exit(ex->worst), "CAIRN-0423",
+				   "cairnctl health; then export again",
+				   "%" PRIu64 " keys were not read: %s", ex->failed,
+				   cairn_status_name(ex->worst));
+	if (ex->large)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", NULL,
+				   "%" PRIu64 " keys are longer than %u bytes", ex->large,
+				   CAIRN_KEY_BYTES_MAX);
+	if (ex->malformed)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0419",
+				   "correct those lines; see cairnctl help kv export",
+				   "%" PRIu64 " lines are no keys and were skipped", ex->malformed);
+	if (ex->missing && !args_option(call, "allow-missing"))
+		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0401", "--allow-missing accepts that",
+				   "%" PRIu64 " keys do not exist", ex->missing);
+	return CTL_EXIT_OK;
+}
+
+static int open_keys(const struct ctl_call *call, struct export *ex)
+{
+	const char *keys = args_option(call, "keys");
+
+	if (!keys)
+		return CTL_EXIT_OK;
+	if (call->argument_count > 0)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "leave one of them out",
+				   "kv export takes a PREFIX or --keys, not both");
+	return kv_open_source(keys, "--keys-format", args_option(call, "keys-format"), true,
+			      &ex->keys);
+}
+
+int kv_export(const struct ctl_call *call)
+{
+	static struct export ex;
+	struct kv_pipe pipe = { .kind = CAIRN_GET,
+				.window = KV_PIPE_WINDOW,
+				.record_ns = KV_PIPE_PATIENCE_NS,
+				.user = &ex,
+				.ordered = true,
+				.next = export_next,
+				.done = export_done };
+	int rc;
+
+	ex.with_version = args_option(call, "with-version") != NULL;
+	ex.json = call->format == CTL_JSON;
+	ex.shown = user_is_terminal(STDOUT_FILENO);
+	ex.pipe = &pipe;
+	rc = kv_pipe_options(&pipe, call);
+	if (!rc)
+		rc = open_keys(call, &ex);
+	if (!rc)
+		rc = kv_pipe_connect(&pipe, call);
+	if (!rc && !args_option(call, "keys"))
+		rc = kv_scan_open(&pipe.target, call->argument[0], &ex.scan);
+	if (!rc)
+		rc = kv_record_open(call, &pipe.history);
+	if (rc)
+		return rc;
+	ex.keys.reader.brisk = true;
+	rc = kv_pipe_run(&pipe);
+	if (rc)
+		return rc;
+	rc = kv_record_close(call, pipe.history, verdict(call, &ex));
+	cairn_scan_close(ex.scan);
+	cairn_close(pipe.target.client);
+	kv_close_source(&ex.keys);
+	return rc;
+}

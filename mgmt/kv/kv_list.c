@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* kv_list.c: `cairnctl kv list` and `kv count`: which keys there are. */
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cli/user.h"
+#include "mgmt/kv/kv_ambiguous.h"
+#include "mgmt/kv/kv_scan.h"
+#include "mgmt/kv/kv_text.h"
+
+int kv_scan_open(const struct kv_target *target, const char *prefix, struct cairn_scan **ret_scan)
+{
+	struct cairn_scan_options options = { 0 };
+	int rc = kv_key(prefix, &options.prefix);
+
+	if (rc)
+		return rc;
+	rc = cairn_scan_open(target->client, &options, ret_scan);
+	if (rc == -EINVAL)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "make it shorter",
+				   "the prefix has %zu bytes, wanted at most %u",
+				   options.prefix.bytes, CAIRN_KEY_BYTES_MAX);
+	return rc ? output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc))
+		  : CTL_EXIT_OK;
+}
+
+int kv_scan_fail(enum cairn_status status)
+{
+	return output_fail(kv_exit(status), "CAIRN-0430",
+			   status == CAIRN_OLD_RELEASE ? "upgrade the nodes first"
+						       : "cairnctl health; then again",
+			   "not all keys were found: %s", cairn_status_name(status));
+}
+
+/* print_key: shown: on a terminal, which must not take it for a command. */
+static void print_key(const struct ctl_call *call, const struct cairn_found *found, bool shown)
+{
+	const struct cairn_bytes key = found->key;
+	char version[CAIRN_VERSION_BYTES];
+	json_t *o;
+
+	if (call->format != CTL_JSON) {
+		kv_text_print_key(stdout, key,
+				  (shown && !output_is_harmless(key.data, key.bytes)) ||
+					  kv_ambiguous_record(key, (struct cairn_bytes) { 0 }));
+		return;
+	}
+	o = json_pack("{s:o, s:s, s:I}", "key", kv_text(key.data, key.bytes), "version",
+		      cairn_version_print(found->version, version), "value_bytes",
+		      (json_int_t)found->value_bytes);
+	json_dumpf(o, stdout, JSON_COMPACT | (shown ? JSON_ENSURE_ASCII : 0));
+	json_decref(o);
+	putchar('\n');
+}
+
+int kv_list(const struct ctl_call *call)
+{
+	const struct cairn_found *found;
+	struct kv_target target;
+	struct cairn_scan *scan;
+	enum cairn_status status;
+	bool shown = user_is_terminal(STDOUT_FILENO);
+	int rc = kv_connect(call, 64, &target);
+
+	if (rc)
+		return rc;
+	rc = kv_scan_open(&target, call->argument[0], &scan);
+	if (!rc) {
+		while ((status = cairn_scan_next(scan, &found)) == CAIRN_OK && !output_broken())
+			print_key(call, found, shown);
+		cairn_scan_close(scan);
+		rc = output_flush();
+		if (!rc && status != CAIRN_NOT_FOUND)
+			rc = kv_scan_fail(status);
+	}
+	cairn_close(target.client);
+	return rc;
+}
+
+int kv_count(const struct ctl_call *call)
+{
+	static const char *const columns[] = { "keys", "key_bytes", "value_bytes", NULL };
+	struct cairn_bytes prefix;
+	enum cairn_status status;
+	struct kv_target target;
+	struct cairn_sum sum;
+	json_t *o, *rows;
+	int rc = kv_key(call->argument[0], &prefix);
+
+	if (!rc)
+		rc = kv_connect(call, 64, &target);
+	if (rc)
+		return rc;
+	status = cairn_count(target.client, prefix, &sum);
+	cairn_close(target.client);
+	if (status != CAIRN_OK)
+		return kv_scan_fail(status);
+	o = json_pack("{s:I, s:I, s:I}", columns[0], (json_int_t)sum.keys, columns[1],
+		      (json_int_t)sum.key_bytes, columns[2], (json_int_t)sum.value_bytes);
+	if (call->format == CTL_JSON)
+		return output_json("cairn.count/1", o);
+	rows = json_pack("[o]", o);
+	output_rows(call->format, call->no_header, columns, rows);
+	json_decref(rows);
+	return output_flush();
+}

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* kv_pipe_open.c: what a command needs around its pipe: options, connection, input, remarks. */
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cli/user.h"
+#include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_text.h"
+
+#define NAMED_MAX      10u
+#define PATIENCE_RANGE ((struct ctl_range) { 1000000, 86400000000000ull })
+
+int kv_pipe_options(struct kv_pipe *pipe, const struct ctl_call *call)
+{
+	uint64_t window = pipe->window;
+	int rc = args_number(call, "window", (struct ctl_range) { 1, KV_PIPE_WINDOW_MAX }, &window);
+
+	pipe->window = (uint32_t)window;
+	return rc ? rc : args_duration(call, "patience", PATIENCE_RANGE, &pipe->record_ns);
+}
+
+int kv_pipe_connect(struct kv_pipe *pipe, const struct ctl_call *call)
+{
+	int rc = kv_connect(call, pipe->window + 8, &pipe->target);
+
+	pipe->attempt_ns = pipe->target.timeout_ns;
+	return rc;
+}
+
+void kv_pipe_name(uint64_t count, uint64_t line, struct cairn_bytes key, const char *what)
+{
+	if (count <= NAMED_MAX && line != 0)
+		output_note("line %" PRIu64 ": '%s': %s", line, kv_text_show(key), what);
+	else if (count <= NAMED_MAX)
+		output_note("'%s': %s", kv_text_show(key), what);
+	if (count == NAMED_MAX)
+		output_note("(more of these are only counted)");
+}
+
+void kv_pipe_tell_stop(const struct kv_pipe *pipe, const struct kv_source *source)
+{
+	if (pipe->gave_up_ns)
+		output_note("no node did anything for %" PRIu64 " s: stopped at line %" PRIu64,
+			    pipe->gave_up_ns / 1000000000, source->reader.lines);
+}
+
+static int fail_open(const char *path)
+{
+	return output_fail(errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_NOT_FOUND, "CAIRN-0421",
+			   "name a readable file, or - for standard input", "'%s': %s", path,
+			   strerror(errno));
+}
+
+/* fail_refused: the file may be something else; the user knows. */
+static int fail_refused(const char *path, const char *option, const struct kv_source *s)
+{
+	const char *as_it_is = "tsv if every byte is data";
+	char cure[2 * KV_AMBIGUOUS_BYTES];
+
+	if (s->cure)
+		snprintf(cure, sizeof(cure), "%s; or %s %s", s->cure, option, as_it_is);
+	else if (strcmp(s->other, "tsv") == 0)
+		snprintf(cure, sizeof(cure),
+			 "%s tsv if the value is all behind the first tab; else leave the other "
+			 "columns out",
+			 option);
+	else if (strcmp(s->other, "consul") == 0 || strcmp(s->other, "etcd") == 0)
+		snprintf(cure, sizeof(cure), "%s %s if that is so; %s json if it is no base64",
+			 option, s->other, option);
+	else if (strncmp(s->other, "csv", 3) == 0)
+		snprintf(cure, sizeof(cure), "%s %s", option, s->other);
+	else
+		snprintf(cure, sizeof(cure), "%s %s if that is so; %s %s", option, s->other, option,
+			 as_it_is);
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0428", cure,
+			   "'%s' may be no plain %s: %s; nothing was done", path,
+			   s->keys ? "list of keys" : "KEY<TAB>VALUE file", s->cause);
+}
+
+/* note_odd: what was taken as it is, and would be read in another way if it were everywhere. */
+static void note_odd(const char *option, const struct kv_source *s)
+{
+	if (s->binary)
+		output_note("%" PRIu64
+			    " lines are no UTF-8 text: their bytes are taken as "
+			    "they are",
+			    s->binary);
+	if (s->returns)
+		output_note("%" PRIu64
+			    " lines end in CR, others do not: it is taken as part "
+			    "of them; %s tsv,crlf leaves it out",
+			    s->returns, option);
+}
+
+int kv_open_source(const char *path, const char *option, const char *format, bool keys,
+		   struct kv_source *ret_source)
+{
+	struct kv_format parsed;
+	uint32_t known;
+	int fd, status;
+
+	if (!kv_format_parse(format, &parsed))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0420", "use " KV_FORMAT_WORDS,
+				   "there is no %s '%s'", option, format);
+	fd = user_open(path, &known);
+	if (fd < 0)
+		return fail_open(path);
+	parsed.looked = known & CTL_INPUT_LOOKED;
+	parsed.own_columns = known & CTL_INPUT_COLUMNS;
+	parsed.crlf |= (known & CTL_INPUT_CRLF) != 0;
+	ret_source->keys = keys;
+	status = kv_source_open(ret_source, fd, (struct cairn_bytes) { 0 }, &parsed);
+	if (status == 0) {
+		note_odd(option, ret_source);
+		return CTL_EXIT_OK;
+	}
+	kv_close_source(ret_source);
+	return status == -EINVAL ? fail_refused(path, option, ret_source)
+				 : output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "'%s': %s",
+					       path, strerror(-status));
+}
+
+void kv_close_source(struct kv_source *source)
+{
+	if (source->reader.fd > STDIN_FILENO)
+		close(source->reader.fd);
+	kv_source_close(source);
+}
+
+int kv_fail_read(const char *path, const struct kv_source *source)
+{
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0414",
+			   "name a readable file; what was read before has been done",
+			   "'%s': reading failed after line %" PRIu64 ": %s", path,
+			   source->reader.lines, strerror(user_errno(source->reader.error)));
+}

@@ -1,0 +1,333 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kv_restore.c: `cairnctl restore`. All files are checked, and all values found, before anything is
+ * written; only what comes through a pipe is taken as it comes.
+ *
+ * Programs may write meanwhile. So each key is written only if it is as it was when the restore
+ * began: in an empty cluster, if it is not there. Whatever it has by now is newer, and stays.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/user.h"
+#include "mgmt/common/backup_chain.h"
+#include "mgmt/kv/kv_backup.h"
+#include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_scan.h"
+#include "mgmt/kv/kv_signal.h"
+#include "mgmt/kv/kv_text.h"
+#include "mgmt/kv/kv_there.h"
+
+#define WINDOW	  256u
+#define NAMED_MAX 10u
+
+struct restore {
+	struct kv_pipe pipe;
+	struct backup_chain chain;
+	struct kv_there there; /* with --force */
+	uint64_t restored, bytes, newer, large, failed, shown_ns;
+	enum cairn_status worst;
+	int error; /* of the files */
+	bool force, shows;
+	bool repeats; /* a key got a version that it may have had before */
+};
+
+static int fail_chain(const struct backup_chain *c, int rc)
+{
+	const char *cure =
+		"put all that came since the full backup, and that, into one folder, and"
+		" name the newest; cairnutil inspect FILE tells what each builds on";
+	char text[BACKUP_CHAIN_REASON_BYTES];
+
+	if (rc == -ENOTUNIQ)
+		cure = "name the one that is to be restored";
+	else if (rc == -ESPIPE)
+		cure = "cairnutil join TO FILE makes one of all that FILE needs";
+	backup_chain_reason(c, rc, text);
+	if (rc == -ENOLINK || rc == -ENOTUNIQ || rc == -ESPIPE)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", cure, "%s", text);
+	return output_fail(rc == -ENOENT ? CTL_EXIT_NOT_FOUND : CTL_EXIT_FAILED, "CAIRN-0433",
+			   "take another file; cairnutil verify FILE checks one", "%s", text);
+}
+
+/* ---- records --------------------------------------------------------------------------------- */
+
+static bool restore_next(void *user, struct kv_record *record)
+{
+	struct restore *re = user;
+	struct backup_record r;
+	int rc = backup_chain_next(&re->chain, &r);
+
+	if (rc == -EAGAIN)
+		return kv_pipe_await(&re->pipe, re->chain.reader.fd);
+	if (rc <= 0) {
+		re->error = rc;
+		return false;
+	}
+	if (!kv_record_set(record, r.version, (struct cairn_bytes) { r.key, r.key_bytes },
+			   (struct cairn_bytes) { r.value, r.value_bytes })) {
+		re->error = -ENOMEM;
+		return false;
+	}
+	if (re->force)
+		record->expected =
+			kv_there_version(&re->there, (struct cairn_bytes) { r.key, r.key_bytes });
+	return true;
+}
+
+static bool restore_done(void *user, const struct kv_record *r, const struct cairn_result *result)
+{
+	struct restore *re = user;
+
+	if (result->status == CAIRN_CONFLICT) {
+		re->newer++;
+		return true;
+	}
+	if (result->status == CAIRN_TOO_LARGE) { /* others may fit */
+		if (re->large++ < NAMED_MAX)
+			output_note("'%s': its value, %u bytes, is too large for this cluster",
+				    kv_text_show((struct cairn_bytes) { r->key, r->key_bytes }),
+				    r->value_bytes);
+		return true;
+	}
+	if (result->status != CAIRN_OK) {
+		re->worst = result->status;
+		re->failed++;
+		return false;
+	}
+	re->repeats |= result->version.number <= r->line; /* the one it had: restore_next */
+	re->restored++;
+	re->bytes += r->key_bytes + r->value_bytes;
+	if (re->shows)
+		kv_backup_show(re->restored + re->newer, re->chain.values, re->bytes,
+			       &re->shown_ns);
+	return true;
+}
+
+/* ---- what is there --------------------------------------------------------------------------- */
+
+/* look_around: --force writes over what is there now, not over what comes meanwhile. */
+static int look_around(struct restore *re)
+{
+	const struct cairn_found *found;
+	struct cairn_scan *scan = NULL;
+	enum cairn_status status = CAIRN_NOT_FOUND;
+	int rc = kv_there_init(&re->there), code;
+
+	code = rc ? CTL_EXIT_OK : kv_scan_open(&re->pipe.target, NULL, &scan);
+	while (!rc && !code &&
+	       (status = kv_scan_next(scan, re->pipe.record_ns, &found)) == CAIRN_OK)
+		rc = kv_there_add(&re->there, found);
+	cairn_scan_close(scan);
+	if (rc)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc));
+	return code || status == CAIRN_NOT_FOUND ? code : kv_scan_fail(status);
+}
+
+static int check_cluster(struct restore *re, const struct ctl_call *call)
+{
+	struct cairn_sum sum;
+	enum cairn_status status = kv_scan_count(re->pipe.target.client, re->pipe.record_ns, &sum);
+
+	if (status != CAIRN_OK)
+		return kv_scan_fail(status);
+	re->force = sum.keys > 0 && args_option(call, "force");
+	if (re->force)
+		return look_around(re);
+	if (sum.keys == 0 || args_option(call, "missing"))
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0434",
+			   "--missing leaves them as they are, and adds the others; --force writes "
+			   "over them",
+			   "the cluster has %" PRIu64 " keys already", sum.keys);
+}
+
+/*
+ * warn_of_versions: programs may remember versions of the cluster that was backed up, and this one
+ * may give them once more. What comes through a pipe tells its highest one at its end. A cluster
+ * with the same id is that one, and goes on above them, or was made anew: its versions tell.
+ */
+static void warn_of_versions(const struct restore *re, bool ended)
+{
+	const struct backup_link *newest = backup_chain_newest(&re->chain);
+	const struct backup_end *end = re->chain.piped ? &re->chain.reader.end : &newest->end;
+	bool same = newest->head.cluster == cairn_cluster(re->pipe.target.client);
+
+	if ((re->chain.piped || same) != ended || (same && !re->repeats) ||
+	    cairn_versions_above(re->pipe.target.client) >= end->version_max)
+		return;
+	output_note(
+		"warning: this cluster may give versions once more that the backup's gave: a"
+		" program that remembers one may take a new value for the old one");
+	output_note(
+		"  cure: none if no program remembers any; else restore into a cluster made by"
+		" cairnctl cluster init --for-backup %s",
+		newest->path);
+}
+
+/* ask_here: the nodes that --endpoints names may be of another cluster than the node here. */
+static int ask_here(const struct restore *re, const struct ctl_call *call, json_t **ret_answer)
+{
+	const char *id;
+	int rc = ask_cluster(call, ret_answer);
+
+	if (rc)
+		return rc;
+	id = ask_text(json_object_get(*ret_answer, CTL_FIELD_CLUSTER), "id", "");
+	if (strtoull(id, NULL, 16) == cairn_cluster(re->pipe.target.client))
+		return CTL_EXIT_OK;
+	rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0603", NULL,
+			 "the node here is of another cluster, %s", id);
+	json_decref(*ret_answer);
+	return rc;
+}
+
+/* check_all: while this ran the nodes may have been set up once more: then what came before is
+ * gone. */
+static int check_all(const struct restore *re)
+{
+	struct cairn_sum sum;
+	enum cairn_status status = kv_scan_count(re->pipe.target.client, re->pipe.record_ns, &sum);
+
+	if (status != CAIRN_OK)
+		return kv_scan_fail(status);
+	if (sum.keys >= re->restored)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0436", "again with --missing",
+			   "the cluster has lost keys since they were restored: it has %" PRIu64,
+			   sum.keys);
+}
+
+/* let_in: the cluster was made for this backup, and has kept programs out. */
+static int let_in(const struct restore *re, const struct ctl_call *call)
+{
+	json_t *answer;
+	int rc;
+
+	if (!cairn_unrestored(re->pipe.target.client))
+		return CTL_EXIT_OK;
+	rc = check_all(re);
+	if (!rc)
+		rc = ask_here(re, call, &answer);
+	if (!rc) {
+		rc = ask_command(call, answer, "verb=open");
+		json_decref(answer);
+	}
+	if (rc)
+		output_note("programs still wait; at a node of the cluster: cairnctl cluster open");
+	return rc;
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+static int verdict(const struct restore *re, const struct ctl_call *call)
+{
+	if (re->shows)
+		fputs("\r                              \r", stderr);
+	output_note("%" PRIu64 " keys restored, %" PRIu64 " MiB", re->restored,
+		    (re->bytes + (1 << 19)) >> 20);
+	if (re->newer)
+		output_note("%" PRIu64 " keys have a newer value, or the same: it stays",
+			    re->newer);
+	if (kv_signal_caught())
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425",
+				   re->force ? "again with --force, which also writes over what has"
+					       " come since"
+					     : "again with --missing",
+				   "interrupted by a signal; not all keys were restored");
+	if (re->failed)
+		return output_fail(kv_exit(re->worst), "CAIRN-0436",
+				   re->force
+					   ? "cairnctl health; then again with --force, which also"
+					     " writes over what has come since"
+					   : "cairnctl health; then again with --missing",
+				   "not all keys were restored: %s", cairn_status_name(re->worst));
+	if (re->error)
+		return fail_chain(&re->chain, re->error);
+	if (re->large)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0436",
+				   "give the nodes larger logs, or more memory; then again with"
+				   " --missing",
+				   "%" PRIu64
+				   " values are too large for this cluster; all others "
+				   "are there",
+				   re->large);
+	return let_in(re, call);
+}
+
+static int open_files(struct restore *re, const struct ctl_call *call)
+{
+	struct backup_chain *c = &re->chain;
+	uint32_t known;
+	int rc, fd = user_open(call->argument[0], &known);
+
+	c->path = call->argument[0];
+	if (fd < 0)
+		return fail_chain(c, -errno);
+	rc = backup_chain_open(c, call->argument, call->argument_count, fd);
+	if (rc)
+		return fail_chain(c, rc);
+	if (c->count > 1)
+		output_note("'%s' is restored, with %u that it builds on",
+			    backup_chain_newest(c)->path, c->count - 1);
+	else if (c->folder)
+		output_note("'%s' is restored", backup_chain_newest(c)->path);
+	return CTL_EXIT_OK;
+}
+
+/* run: the cluster first: programs may begin to write while large files are checked. */
+static int run(struct restore *re, const struct ctl_call *call)
+{
+	int rc = open_files(re, call);
+
+	if (!rc)
+		rc = check_cluster(re, call);
+	if (!rc && !re->chain.piped)
+		re->error = backup_chain_check(&re->chain);
+	if (re->error)
+		rc = fail_chain(&re->chain, re->error);
+	if (rc)
+		return rc;
+	warn_of_versions(re, false);
+	re->shows = user_is_terminal(STDERR_FILENO);
+	re->chain.reader.brisk = re->chain.piped;
+	kv_signal_catch();
+	rc = kv_pipe_run(&re->pipe);
+	kv_signal_release();
+	if (rc)
+		return rc;
+	warn_of_versions(re, true);
+	return verdict(re, call);
+}
+
+int kv_restore(const struct ctl_call *call)
+{
+	static struct restore re;
+	int rc;
+
+	re.pipe = (struct kv_pipe) { .kind = CAIRN_CAS,
+				     .window = WINDOW,
+				     .retry_unknown = true,
+				     .record_ns = KV_BACKUP_PATIENCE_NS,
+				     .user = &re,
+				     .next = restore_next,
+				     .done = restore_done };
+	rc = kv_pipe_options(&re.pipe, call);
+	if (!rc)
+		rc = kv_pipe_connect(&re.pipe, call);
+	if (rc)
+		return rc;
+	cairn_restores(re.pipe.target.client);
+	rc = run(&re, call);
+	backup_chain_close(&re.chain);
+	kv_there_free(&re.there);
+	cairn_close(re.pipe.target.client);
+	if (kv_signal_caught()) /* scripts know a restore to end by the signal */
+		raise(kv_signal_caught());
+	return rc;
+}

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/kv/kv_scan.h"
+
+#include <inttypes.h>
+#include <time.h>
+
+#include "mgmt/kv/kv_record.h"
+#include "replication/core/base.h"
+
+#define ASK_AGAIN_NS 20000000
+#define ATTEMPT_NS   60000000000ull /* one that took longer was stopped meanwhile: no more counts */
+
+struct patience {
+	uint64_t left_ns;
+	uint64_t asked_ns; /* when the present attempt began */
+	bool told;
+};
+
+static struct patience begin(uint64_t patience_ns)
+{
+	return (struct patience) { .left_ns = patience_ns, .asked_ns = kv_record_now() };
+}
+
+/* ask_again: no node serves, which may pass: true after a short rest. */
+static bool ask_again(struct patience *p, enum cairn_status status)
+{
+	const struct timespec pause = { .tv_nsec = ASK_AGAIN_NS };
+	uint64_t now_ns, took_ns;
+
+	if (status != CAIRN_NOT_SERVING && status != CAIRN_BUSY)
+		return false;
+	now_ns = kv_record_now();
+	took_ns = min_u64(now_ns - p->asked_ns, ATTEMPT_NS);
+	if (took_ns >= p->left_ns)
+		return false;
+	p->left_ns -= took_ns;
+	p->asked_ns = now_ns;
+	if (!p->told)
+		output_note("no node serves; this goes on when one does, within %" PRIu64 " s",
+			    p->left_ns / 1000000000);
+	p->told = true;
+	nanosleep(&pause, NULL);
+	return true;
+}
+
+enum cairn_status kv_scan_next(struct cairn_scan *scan, uint64_t patience_ns,
+			       const struct cairn_found **ret_found)
+{
+	struct patience p = begin(patience_ns);
+	enum cairn_status status;
+
+	do
+		status = cairn_scan_next(scan, ret_found);
+	while (ask_again(&p, status));
+	return status;
+}
+
+enum cairn_status kv_scan_count(struct cairn *client, uint64_t patience_ns,
+				struct cairn_sum *ret_sum)
+{
+	struct patience p = begin(patience_ns);
+	enum cairn_status status;
+
+	do
+		status = cairn_count(client, cairn_text(""), ret_sum);
+	while (ask_again(&p, status));
+	return status;
+}

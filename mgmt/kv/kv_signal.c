@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/kv/kv_signal.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+#include "mgmt/cli/output.h"
+#include "replication/core/base.h"
+
+static volatile sig_atomic_t caught;
+static const char *volatile half;
+
+static void heed(void (*handler)(int))
+{
+	static const int signals[] = { SIGINT, SIGTERM, SIGHUP };
+	const struct sigaction action = { .sa_handler = handler };
+	struct sigaction old;
+
+	for (size_t i = 0; i < ARRAY_LEN(signals); i++)
+		if (sigaction(signals[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN)
+			sigaction(signals[i], &action, NULL);
+}
+
+static void on_first(int signal)
+{
+	caught = signal;
+	heed(SIG_DFL);
+}
+
+static void on_discard(int signal)
+{
+	static const char said[] =
+		"\ncairnctl: error CAIRN-0425: interrupted by a signal; there is "
+		"no backup\n  fix: begin again\n";
+
+	(void)signal;
+	if (half[0])
+		unlink(half);
+	if (write(STDERR_FILENO, said, sizeof(said) - 1) < 0)
+		_exit(CTL_EXIT_FAILED);
+	_exit(CTL_EXIT_FAILED);
+}
+
+void kv_signal_catch(void)
+{
+	heed(on_first);
+}
+
+int kv_signal_caught(void)
+{
+	return caught;
+}
+
+void kv_signal_discard(const char *path)
+{
+	half = path;
+	heed(on_discard);
+}
+
+void kv_signal_release(void)
+{
+	heed(SIG_DFL);
+}

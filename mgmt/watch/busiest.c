@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/watch/busiest.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "mgmt/watch/words.h"
+#include "replication/core/crc.h"
+
+#define WAYS	   8u /* places where one thing may be */
+#define TALLY_SETS 1024u
+#define OPEN_SETS  8192u
+#define FORGET_NS  3000000000ull /* a program that still waits asks again sooner */
+
+/* A program or a key. Those who find no place wear down the weakest, until that gives way. */
+struct tally {
+	uint64_t hash; /* 0: free */
+	uint64_t strength;
+	uint64_t requests, writes, bytes, oldest_us;
+	uint32_t name_bytes;
+	uint8_t name[WORDS_KEY_BYTES];
+};
+
+struct open_request {
+	uint64_t hash; /* 0: free */
+	uint64_t address, first_ns, last_ns;
+};
+
+struct busiest {
+	struct packet_owner owner;
+	struct tally programs[TALLY_SETS * WAYS], keys[TALLY_SETS * WAYS];
+	struct open_request open[OPEN_SETS * WAYS];
+};
+
+struct busiest *busiest_new(const struct packet_owner *owner)
+{
+	struct busiest *b = calloc(1, sizeof(*b));
+
+	if (b)
+		b->owner = *owner;
+	return b;
+}
+
+/* tally_of: NULL: it has no place yet. */
+static struct tally *tally_of(struct tally *table, const uint8_t *name, uint32_t bytes,
+			      uint64_t weight)
+{
+	uint64_t hash = packet_hash(crc32c(name, bytes), bytes, 0);
+	struct tally *set = table + hash % TALLY_SETS * WAYS, *weakest = set;
+
+	for (struct tally *t = set; t < set + WAYS; t++) {
+		if (t->hash == hash) {
+			t->strength += weight;
+			return t;
+		}
+		if (t->strength < weakest->strength)
+			weakest = t;
+	}
+	if (weakest->strength > weight) {
+		weakest->strength -= weight;
+		return NULL;
+	}
+	*weakest = (struct tally) { .hash = hash, .strength = weight + 1, .name_bytes = bytes };
+	memcpy(weakest->name, name, min_u32(bytes, sizeof(weakest->name)));
+	return weakest;
+}
+
+static struct tally *program_of(struct busiest *b, uint64_t address, uint64_t weight)
+{
+	return tally_of(b->programs, (const uint8_t *)&address, sizeof(address), weight);
+}
+
+/* open_of: the request's place; if it has none, the one that was heard of longest ago. */
+static struct open_request *open_of(struct busiest *b, uint64_t hash)
+{
+	struct open_request *set = b->open + hash % OPEN_SETS * WAYS, *stalest = set;
+
+	for (struct open_request *o = set; o < set + WAYS; o++) {
+		if (o->hash == hash)
+			return o;
+		if (o->last_ns < stalest->last_ns)
+			stalest = o;
+	}
+	return stalest;
+}
+
+static void count_key(struct busiest *b, const struct wire_message *m)
+{
+	struct tally *key =
+		m->type == WIRE_SCAN ? NULL : tally_of(b->keys, m->key, m->key_bytes, 1);
+
+	if (!key)
+		return;
+	key->requests++;
+	key->writes += m->type != WIRE_GET;
+}
+
+void busiest_add(struct busiest *b, const struct tap_record *r)
+{
+	uint64_t address = (uint64_t)r->ip << 16 | r->port, requests = 0;
+	struct wire_message m;
+	struct tally *program;
+	struct packet p;
+
+	if (!packet_open(r, &b->owner, &p) ||
+	    (p.header.kind != WIRE_REQUEST && p.header.kind != WIRE_REPLY))
+		return;
+	while (packet_next(&p, &m)) {
+		uint64_t hash = packet_hash(address, p.header.session, m.id);
+		struct open_request *o = open_of(b, hash);
+
+		if (m.type == WIRE_RESULT && o->hash == hash)
+			*o = (struct open_request) { 0 };
+		if (!packet_is_request(&m))
+			continue;
+		if (o->hash != hash)
+			*o = (struct open_request) { hash, address, r->at_ns, 0 };
+		o->last_ns = r->at_ns;
+		count_key(b, &m);
+		requests++;
+	}
+	program = program_of(b, address, 1 + requests);
+	if (!program)
+		return;
+	program->requests += requests;
+	program->bytes += r->bytes;
+}
+
+void busiest_gap(struct busiest *b)
+{
+	memset(b->open, 0, sizeof(b->open));
+}
+
+static void note_oldest(struct busiest *b, uint64_t now_ns)
+{
+	for (struct open_request *o = b->open; o < b->open + ARRAY_LEN(b->open); o++) {
+		struct tally *program;
+
+		if (o->hash == 0)
+			continue;
+		if (o->last_ns + FORGET_NS < now_ns) {
+			*o = (struct open_request) { 0 };
+			continue;
+		}
+		program = program_of(b, o->address, 1);
+		if (program)
+			program->oldest_us = max_u64(
+				program->oldest_us, (now_ns - min_u64(o->first_ns, now_ns)) / 1000);
+	}
+}
+
+/* take: the busiest of those that are left, or who has waited longest; NULL: none is left. */
+static struct tally *take(struct tally *table, bool waiting)
+{
+	struct tally *best = NULL;
+	uint64_t most = 0;
+
+	for (struct tally *t = table; t < table + TALLY_SETS * WAYS; t++) {
+		uint64_t much = waiting ? t->oldest_us : t->requests;
+
+		if (t->strength != 0 && much > most) {
+			best = t;
+			most = much;
+		}
+	}
+	if (best)
+		best->strength = 0;
+	return best;
+}
+
+static json_int_t rate(uint64_t count, double per_second)
+{
+	return (json_int_t)((double)count * per_second + 0.5);
+}
+
+static json_t *program_json(const struct tally *t, double per_second)
+{
+	uint64_t address = load_u64(t->name);
+
+	return json_pack("{s:o, s:I, s:I, s:I}", "address",
+			 words_address((uint32_t)(address >> 16), (uint16_t)address), "requests_s",
+			 rate(t->requests, per_second), "bytes_s", rate(t->bytes, per_second),
+			 "oldest_us", (json_int_t)t->oldest_us);
+}
+
+json_t *busiest_tell(struct busiest *b, uint64_t now_ns, double per_second)
+{
+	json_t *programs = json_array(), *keys = json_array();
+	const struct tally *t;
+
+	note_oldest(b, now_ns);
+	for (int waiting = 0; waiting < 2; waiting++)
+		for (uint32_t i = 0; i < BUSIEST_TOLD && (t = take(b->programs, waiting)); i++)
+			json_array_append_new(programs, program_json(t, per_second));
+	for (uint32_t i = 0; i < BUSIEST_TOLD && (t = take(b->keys, false)); i++)
+		json_array_append_new(keys, json_pack("{s:o, s:o, s:I, s:I}", "hash",
+						      json_sprintf("%016" PRIx64, t->hash), "key",
+						      words_key(t->name, t->name_bytes),
+						      "requests_s", rate(t->requests, per_second),
+						      "writes_s", rate(t->writes, per_second)));
+	memset(b->programs, 0, sizeof(b->programs));
+	memset(b->keys, 0, sizeof(b->keys));
+	return json_pack("{s:o, s:o}", "programs", programs, "keys", keys);
+}

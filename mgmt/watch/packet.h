@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * packet.h: a frame in the tap (dataplane/tap.h), as messages. The worker has not checked it.
+ */
+#ifndef CAIRN_MGMT_WATCH_PACKET_H
+#define CAIRN_MGMT_WATCH_PACKET_H
+
+#include "dataplane/tap.h"
+#include "replication/core/raft_wire.h"
+
+/* Whose tap it is. */
+struct packet_owner {
+	uint64_t cluster;
+	uint8_t node;
+};
+
+struct packet {
+	struct wire_header header;
+	const uint8_t *payload;
+	uint32_t bytes, offset;
+	bool came;    /* else it left */
+	uint8_t peer; /* between nodes: the other one, below NODES_MAX */
+};
+
+/* packet_open: false: the record is no frame between this node and a client, or another's shard. */
+static inline bool packet_open(const struct tap_record *r, const struct packet_owner *owner,
+			       struct packet *p)
+{
+	const struct wire_header *h = &p->header;
+
+	*p = (struct packet) { .payload = (const uint8_t *)(r + 1),
+			       .bytes = r->bytes,
+			       .offset = WIRE_HEADER_BYTES,
+			       .came = r->kind == TAP_CAME };
+	if ((!p->came && r->kind != TAP_LEFT) ||
+	    wire_header_decode(p->payload, p->bytes, &p->header) != WIRE_OK ||
+	    h->shard >= SHARDS_MAX || (p->came && h->to != owner->node))
+		return false;
+	p->peer = p->came ? h->from : h->to;
+	if (h->kind == WIRE_REQUEST || h->kind == WIRE_REPLY)
+		return p->came == (h->kind == WIRE_REQUEST);
+	return h->kind != WIRE_PATH && h->cluster == owner->cluster && p->peer < NODES_MAX;
+}
+
+/* packet_next, and in a frame of WIRE_RAFT packet_next_raft: false: it has no more. */
+static inline bool packet_next(struct packet *p, struct wire_message *ret_message)
+{
+	return p->offset < p->bytes && wire_message_decode(p->payload, p->bytes, p->header.kind,
+							   &p->offset, ret_message) == WIRE_OK;
+}
+
+static inline bool packet_next_raft(struct packet *p, struct raft_message *ret_message)
+{
+	return p->offset < p->bytes &&
+	       raft_message_decode(p->payload, p->bytes, &p->offset, ret_message) == WIRE_OK;
+}
+
+static inline bool packet_is_request(const struct wire_message *m)
+{
+	return m->type >= WIRE_GET && m->type <= WIRE_SCAN;
+}
+
+/* packet_hash: of three numbers; never 0. */
+static inline uint64_t packet_hash(uint64_t a, uint64_t b, uint64_t c)
+{
+	const uint64_t parts[] = { a, b, c };
+	uint64_t z = 0;
+
+	for (uint32_t i = 0; i < ARRAY_LEN(parts); i++) {
+		z = (z ^ parts[i]) * 0x9e3779b97f4a7c15ull + 1;
+		z = (z ^ z >> 32) * 0xbf58476d1ce4e5b9ull;
+		z ^= z >> 29;
+	}
+	return z | 1ull << 63;
+}
+
+#endif

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * page.h: the status page, page.html, as it is built into cairnd.
+ */
+#ifndef CAIRN_MGMT_WATCH_PAGE_H
+#define CAIRN_MGMT_WATCH_PAGE_H
+
+#include <stddef.h>
+
+extern const unsigned char page_html[];
+extern const size_t page_bytes;
+
+#endif

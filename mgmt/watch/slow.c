@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/watch/slow.h"
+
+#include <stdio.h>
+
+#include "mgmt/watch/words.h"
+
+#define STARVED_PERMILLE 500u
+#define WAKES		 2u /* of a node, for what it does for a write */
+
+const char *slow_cause_name(enum slow_cause cause)
+{
+	static const char *const names[SLOW_CAUSES] = { "none", "disk", "link", "processor" };
+
+	return names[cause];
+}
+
+/* exceeds: best: of the others; UINT64_MAX: there are none. */
+static bool exceeds(uint64_t us, uint64_t best)
+{
+	return us > SLOW_ANYWAY_US || (us > SLOW_FLOOR_US && us / SLOW_FACTOR > best);
+}
+
+static uint64_t less(uint64_t a, uint64_t b)
+{
+	return a - min_u64(a, b);
+}
+
+static bool is_starved(const struct slow_measure *m, uint8_t node)
+{
+	uint64_t best = UINT64_MAX;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (n != node && m[n].there && m[n].wait_us != 0)
+			best = min_u64(best, m[n].wait_us);
+	return m[node].there && (m[node].late || m[node].wait_permille >= STARVED_PERMILLE ||
+				 exceeds(WAKES * (uint64_t)m[node].wait_us,
+					 best == UINT64_MAX ? best : WAKES * best));
+}
+
+static bool has_slow_disk(const struct slow_measure *m, uint8_t node)
+{
+	uint64_t best = UINT64_MAX;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (n != node && m[n].there && m[n].member && m[n].disk_us != 0)
+			best = min_u64(best, m[n].disk_us);
+	return exceeds(less(m[node].disk_us, WAKES * (uint64_t)m[node].wait_us), best);
+}
+
+/* link_us: the round trip between two nodes, less their waits; 0: it cannot be told. */
+static uint64_t link_us(const struct slow_measure *m, uint8_t a, uint8_t b)
+{
+	uint64_t there = m[a].rtt_us[b], back = m[b].rtt_us[a];
+	uint64_t us = there != 0 && back != 0 ? min_u64(there, back) : there + back;
+
+	if (a == b || us == 0 || !m[a].there || !m[b].there || is_starved(m, a) || is_starved(m, b))
+		return 0;
+	return max_u64(less(us, WAKES * ((uint64_t)m[a].wait_us + m[b].wait_us)), 1);
+}
+
+/* Bitmaps by node: to whom its link is known, and slow. */
+struct links {
+	uint8_t known[NODES_MAX], slow[NODES_MAX];
+};
+
+static struct links links_of(const struct slow_measure *m)
+{
+	uint64_t us[NODES_MAX][NODES_MAX], best = UINT64_MAX;
+	struct links l = { 0 };
+
+	for (uint8_t a = 0; a < NODES_MAX; a++) {
+		for (uint8_t b = 0; b < NODES_MAX; b++) {
+			us[a][b] = link_us(m, a, b);
+			best = us[a][b] != 0 ? min_u64(best, us[a][b]) : best;
+		}
+	}
+	for (uint8_t a = 0; a < NODES_MAX; a++) {
+		for (uint8_t b = 0; b < NODES_MAX; b++) {
+			l.known[a] |= (uint8_t)((us[a][b] != 0) << b);
+			l.slow[a] |= (uint8_t)(exceeds(us[a][b], best) << b);
+		}
+	}
+	return l;
+}
+
+/* all_slow: of two links or more. */
+static bool all_slow(const struct links *l, uint8_t node)
+{
+	return l->slow[node] == l->known[node] && (l->slow[node] & (l->slow[node] - 1)) != 0;
+}
+
+/* A slow link is said once: of the node whose links are all slow, else of its later end. */
+static struct slow_finding slow_link(const struct slow_measure *m, const struct links *l,
+				     uint8_t node)
+{
+	bool all = all_slow(l, node);
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (l->slow[node] >> n & 1 && (all || (n < node && !all_slow(l, n))))
+			return (struct slow_finding) { SLOW_LINK, all ? SLOW_NOBODY : n,
+						       (uint32_t)link_us(m, node, n) };
+	return (struct slow_finding) { SLOW_NOT, SLOW_NOBODY, 0 };
+}
+
+static struct slow_finding find(const struct slow_measure *m, const struct links *l, uint8_t node)
+{
+	if (is_starved(m, node))
+		return (struct slow_finding) { SLOW_PROCESSOR, SLOW_NOBODY, m[node].wait_us };
+	if (m[node].there && has_slow_disk(m, node))
+		return (struct slow_finding) { SLOW_DISK, SLOW_NOBODY, m[node].disk_us };
+	return slow_link(m, l, node);
+}
+
+void slow_look(struct slow *s, const struct slow_measure m[NODES_MAX])
+{
+	struct links l = links_of(m);
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		struct slow_finding f = find(m, &l, n);
+		bool out = m[n].left_out && m[n].there, said = s->node[n].cause != SLOW_NOT;
+
+		s->since[n].looks = f.cause == s->since[n].seen ? s->since[n].looks + 1 : 1;
+		s->since[n].seen = f.cause;
+		if (f.cause != SLOW_NOT && (s->since[n].looks >= SLOW_LOOKS || (out && !said))) {
+			s->node[n] = f;
+			s->since[n].holds = SLOW_HOLDS;
+		} else if (out && said) {
+			s->since[n].holds = SLOW_HOLDS;
+		} else if (said && --s->since[n].holds == 0) {
+			s->node[n].cause = SLOW_NOT;
+		}
+	}
+}
+
+const char *slow_text(const struct slow_finding *f, const char *name, const char *other,
+		      char out[128])
+{
+	char time[WORDS_BYTES];
+
+	words_time(f->us, time);
+	if (f->cause == SLOW_DISK)
+		snprintf(out, 128, "the disk of %s is slow: %s for a write", name, time);
+	else if (f->cause == SLOW_LINK && f->other == SLOW_NOBODY)
+		snprintf(out, 128, "the links of %s are slow: %s there and back", name, time);
+	else if (f->cause == SLOW_LINK)
+		snprintf(out, 128, "the link between %s and %s is slow: %s there and back", other,
+			 name, time);
+	else
+		snprintf(out, 128, "%s gets too little processor time", name);
+	return out;
+}

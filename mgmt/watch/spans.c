@@ -1,0 +1,470 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/watch/spans.h"
+
+#include <stdlib.h>
+
+#include "dataplane/latency.h"
+#include "mgmt/watch/words.h"
+#include "replication/core/crc.h"
+#include "replication/replica.h"
+
+#define POOL	   16384u /* spans under way, and lately done */
+#define SKIPS_MAX  64u	  /* of those under way, in the search for a place */
+#define NAME_SETS  32768u
+#define WAYS	   8u
+#define SESSIONS   4096u
+#define STRIDE_MAX 4096u /* numbers that one acknowledgement is taken to be about */
+
+/* Each message knows its request by something else. */
+enum name_kind {
+	BY_REQUEST, /* session, id */
+	BY_KEY,	    /* key, id: a request whose client is not known yet */
+	BY_CLIENT,  /* struct request_id */
+	BY_OP,	    /* engine hermes: shard and coordinator, id of the INV */
+	BY_TS,	    /* likewise: key and writer, version */
+	BY_INDEX,   /* engine raft: shard, index */
+	BY_RECORD,  /* worker, sequence in its log */
+};
+
+struct open_span {
+	struct span span;
+	uint64_t serial; /* 0: free; it is in pool[serial % POOL] */
+	uint64_t began_ns, waited_before_us;
+	uint32_t worker;
+	bool done; /* what may still come is not waited for */
+	/* Of a request: */
+	uint8_t type; /* 0: it is none */
+	uint8_t status;
+	uint16_t port, key_bytes;
+	uint32_t ip;
+	uint64_t session;
+	uint8_t key[WORDS_KEY_BYTES];
+};
+
+/* The longest so far: between max and twice as many, none of them shorter than floor_us. */
+struct longest {
+	uint32_t count, max, floor_us;
+	struct open_span *list;
+};
+
+struct spans {
+	struct packet_owner owner;
+	struct spans_filter filter;
+	struct spans_source from; /* of the record at hand */
+	uint64_t at_ns;		  /* likewise */
+	uint64_t serial, matched;
+	struct longest requests, parts;
+	/* How far logs were, and what Raft has said: by kind of step, from SPAN_ACK_SENT on. */
+	uint64_t submitted[WORKERS_MAX], durable[WORKERS_MAX];
+	uint64_t said[SHARDS_MAX][NODES_MAX][4];
+	struct {
+		uint64_t session, client;
+	} session[SESSIONS];
+	struct name {
+		uint64_t hash, serial;
+	} name[NAME_SETS * WAYS];
+	struct open_span pool[POOL], kept[2 * (SPANS_REQUESTS + SPANS_PARTS)];
+};
+
+struct spans *spans_new(const struct packet_owner *owner, const struct spans_filter *filter)
+{
+	struct spans *s = calloc(1, sizeof(*s));
+
+	if (!s)
+		return NULL;
+	s->owner = *owner;
+	s->filter = *filter;
+	s->requests = (struct longest) { .max = SPANS_REQUESTS, .list = s->kept };
+	s->parts = (struct longest) { .max = SPANS_PARTS, .list = s->kept + 2 * SPANS_REQUESTS };
+	return s;
+}
+
+/* ---- what is kept ---------------------------------------------------------------------------- */
+
+static int longer_first(const void *a, const void *b)
+{
+	uint32_t x = ((const struct open_span *)a)->span.us;
+	uint32_t y = ((const struct open_span *)b)->span.us;
+
+	return x > y ? -1 : x < y;
+}
+
+static void cut(struct longest *l)
+{
+	qsort(l->list, l->count, sizeof(*l->list), longer_first);
+	if (l->count <= l->max)
+		return;
+	l->count = l->max;
+	l->floor_us = l->list[l->max - 1].span.us + 1;
+}
+
+static uint32_t age_us(const struct spans *s, const struct open_span *e)
+{
+	return (uint32_t)min_u64((s->at_ns - min_u64(e->began_ns, s->at_ns)) / 1000, INT32_MAX);
+}
+
+/* retire: its place is free. What is not done has taken until now, at least. */
+static void retire(struct spans *s, struct open_span *e)
+{
+	struct longest *l = e->type != 0 ? &s->requests : &s->parts;
+
+	if (e->serial == 0)
+		return;
+	e->serial = 0;
+	if (!e->done)
+		e->span.us = age_us(s, e);
+	if (e->type != 0 && e->span.us < s->filter.slower_us)
+		return;
+	s->matched += e->type != 0;
+	if (e->span.us < l->floor_us)
+		return;
+	l->list[l->count++] = *e;
+	if (l->count == 2 * l->max)
+		cut(l);
+}
+
+/* ---- spans and their names ------------------------------------------------------------------- */
+
+/* begin: NULL: the key is not the one that is wanted. */
+static struct open_span *begin(struct spans *s, const struct wire_message *m)
+{
+	struct open_span *e;
+	uint32_t skips = 0;
+
+	if (s->filter.key_bytes != 0 && (m->key_bytes != s->filter.key_bytes ||
+					 memcmp(m->key, s->filter.key, m->key_bytes) != 0))
+		return NULL;
+	do
+		e = &s->pool[++s->serial % POOL];
+	while (e->serial != 0 && !e->done && skips++ < SKIPS_MAX);
+	if (e->done) /* of one that is pushed out nobody knows how long it takes */
+		retire(s, e);
+	*e = (struct open_span) { .serial = s->serial,
+				  .began_ns = s->at_ns,
+				  .waited_before_us = s->from.before_us,
+				  .worker = s->from.worker };
+	return e;
+}
+
+static struct open_span *named(struct spans *s, const struct name *n)
+{
+	struct open_span *e = &s->pool[n->serial % POOL];
+
+	return n->serial != 0 && e->serial == n->serial ? e : NULL;
+}
+
+static void call(struct spans *s, const struct open_span *e, enum name_kind kind, uint64_t a,
+		 uint64_t b)
+{
+	uint64_t hash = packet_hash(kind, a, b);
+	struct name *set = s->name + hash % NAME_SETS * WAYS, *place = set;
+
+	for (struct name *n = set; n < set + WAYS; n++) {
+		if (!named(s, n) ||
+		    (n->hash == hash && (kind != BY_KEY || n->serial == e->serial))) {
+			place = n;
+			break;
+		}
+		if (n->serial < place->serial)
+			place = n;
+	}
+	*place = (struct name) { hash, e->serial };
+}
+
+/* find: the newest of that name. BY_KEY: the oldest that still lacks its client. NULL: none. */
+static struct open_span *find(struct spans *s, enum name_kind kind, uint64_t a, uint64_t b)
+{
+	uint64_t hash = packet_hash(kind, a, b);
+	const struct name *set = s->name + hash % NAME_SETS * WAYS;
+	struct open_span *found = NULL;
+
+	for (const struct name *n = set; n < set + WAYS; n++) {
+		struct open_span *e = n->hash == hash ? named(s, n) : NULL;
+
+		if (!e || (kind == BY_KEY && (e->done || e->span.request_id.client != 0)))
+			continue;
+		if (!found || (e->serial < found->serial) == (kind == BY_KEY))
+			found = e;
+	}
+	return found;
+}
+
+/* step: e may be NULL. The last place is kept for the answer. */
+static void step(struct spans *s, struct open_span *e, enum span_what what, uint8_t peer)
+{
+	struct span *span = e ? &e->span : NULL;
+
+	if (!span || span_at(span, what, peer) >= 0 ||
+	    span->step_count >= SPAN_STEPS_MAX - (what != SPAN_ANSWERED))
+		return;
+	span->step[span->step_count++] = (struct span_step) { age_us(s, e), (uint8_t)what, peer };
+	if (e->type == 0 || !e->done)
+		span->us = age_us(s, e);
+	if (e->done)
+		return;
+	span->waited_us = (uint32_t)min_u64(
+		s->from.after_us - min_u64(e->waited_before_us, s->from.after_us), INT32_MAX);
+	e->done = e->type != 0 ? what == SPAN_ANSWERED
+			       : what == SPAN_ACK_SENT || what == SPAN_COMMIT_SENT;
+}
+
+/* steps: that step, for all with a number after *last and up to this one. */
+static void steps(struct spans *s, enum name_kind kind, uint64_t scope, uint64_t *last,
+		  uint64_t number, struct span_step is)
+{
+	for (uint64_t n = max_u64(*last, number - min_u64(number, STRIDE_MAX)); n < number; n++)
+		step(s, find(s, kind, scope, n + 1), (enum span_what)is.what, is.peer);
+	*last = number;
+}
+
+static uint64_t key_hash(const struct wire_message *m)
+{
+	return crc32c(m->key, m->key_bytes);
+}
+
+static void learn(struct spans *s, uint64_t session, uint64_t client)
+{
+	s->session[packet_hash(session, 0, 0) % SESSIONS].session = session;
+	s->session[packet_hash(session, 0, 0) % SESSIONS].client = client;
+}
+
+/* update_of: the span of an update. own: it may be that of a request which came here. Or NULL. */
+static struct open_span *update_of(struct spans *s, const struct wire_message *m, bool own)
+{
+	const struct request_id *id = &m->request_id;
+	struct open_span *e = find(s, BY_CLIENT, id->client, id->request);
+
+	if (e || id->client == 0)
+		return e;
+	e = own ? find(s, BY_KEY, key_hash(m), id->request) : NULL;
+	if (e)
+		learn(s, e->session, id->client);
+	else
+		e = begin(s, m);
+	if (!e)
+		return NULL;
+	e->span.request_id = *id;
+	call(s, e, BY_CLIENT, id->client, id->request);
+	return e;
+}
+
+/* ---- clients --------------------------------------------------------------------------------- */
+
+/* ask_again: an answer that said "later" was not the end. */
+static void ask_again(struct spans *s, struct open_span *e)
+{
+	struct span *span = &e->span;
+
+	if (e->done && (e->status == STATUS_BUSY || e->status == STATUS_NOT_SERVING ||
+			e->status == STATUS_WAIT)) {
+		struct span_step *last = &span->step[span->step_count - 1];
+
+		if (last->what != SPAN_ANSWERED)
+			return;
+		if (span_at(span, SPAN_PUT_OFF, SPAN_NOBODY) < 0 &&
+		    span->step_count < SPAN_STEPS_MAX)
+			last->what = SPAN_PUT_OFF;
+		else
+			span->step_count--;
+		e->done = false;
+	}
+	step(s, e, SPAN_ASKED_AGAIN, SPAN_NOBODY);
+}
+
+static void on_request(struct spans *s, const struct tap_record *r, uint64_t session,
+		       const struct wire_message *m)
+{
+	struct open_span *e = find(s, BY_REQUEST, session, m->id);
+	uint64_t place = packet_hash(session, 0, 0) % SESSIONS;
+
+	if (e) {
+		ask_again(s, e);
+		return;
+	}
+	e = begin(s, m);
+	if (!e)
+		return;
+	e->type = m->type;
+	e->ip = r->ip;
+	e->port = r->port;
+	e->session = session;
+	e->key_bytes = m->key_bytes;
+	if (m->key_bytes != 0)
+		memcpy(e->key, m->key, min_u32(m->key_bytes, sizeof(e->key)));
+	e->span.request_id.request = m->id;
+	step(s, e, SPAN_ASKED, SPAN_NOBODY);
+	call(s, e, BY_REQUEST, session, m->id);
+	if (m->type == WIRE_GET || m->type == WIRE_SCAN)
+		return;
+	if (s->session[place].session == session)
+		e->span.request_id.client = s->session[place].client;
+	if (e->span.request_id.client != 0)
+		call(s, e, BY_CLIENT, e->span.request_id.client, m->id);
+	else
+		call(s, e, BY_KEY, key_hash(m), m->id);
+}
+
+static void on_answer(struct spans *s, uint64_t session, const struct wire_message *m)
+{
+	struct open_span *e = find(s, BY_REQUEST, session, m->id);
+
+	if (!e || e->done)
+		return;
+	e->status = m->status;
+	step(s, e, SPAN_ANSWERED, SPAN_NOBODY);
+}
+
+/* ---- other nodes, and the log ---------------------------------------------------------------- */
+
+static void carried(struct spans *s, struct open_span *e, const struct packet *p)
+{
+	bool again = e && span_at(&e->span, SPAN_SENT, p->peer) >= 0;
+
+	step(s, e, p->came ? SPAN_RECEIVED : again ? SPAN_RESENT : SPAN_SENT, p->peer);
+}
+
+static void on_hermes(struct spans *s, const struct packet *p, const struct wire_message *m)
+{
+	bool of_peer = p->came == (m->type == WIRE_INV);
+	uint64_t coordinator = (uint64_t)p->header.shard << 8 | (of_peer ? p->peer : s->owner.node);
+	uint64_t key = m->key_bytes == 0 ? 0 : key_hash(m) << 32 | m->ts.writer;
+	struct open_span *e;
+
+	if (m->type == WIRE_ACK)
+		step(s, find(s, BY_OP, coordinator, m->id), p->came ? SPAN_ACKED : SPAN_ACK_SENT,
+		     p->peer);
+	if (m->type == WIRE_VAL)
+		step(s, find(s, BY_TS, key, m->ts.version),
+		     p->came ? SPAN_COMMIT_CAME : SPAN_COMMIT_SENT, p->peer);
+	if (m->type != WIRE_INV || !(e = update_of(s, m, !p->came)))
+		return;
+	carried(s, e, p);
+	call(s, e, BY_TS, key, m->ts.version);
+	if ((m->id & WIRE_OP_NONE) != WIRE_OP_NONE)
+		call(s, e, BY_OP, coordinator, m->id);
+}
+
+static void on_raft(struct spans *s, const struct packet *p, const struct raft_message *m)
+{
+	uint16_t shard = p->header.shard;
+	bool acks = (m->type == RAFT_APPEND_ACK || m->type == RAFT_HEARTBEAT_ACK) && m->flags == 0;
+	uint8_t what = (uint8_t)((acks ? SPAN_ACK_SENT : SPAN_COMMIT_SENT) + p->came);
+	struct wire_message update;
+
+	if (replica_carried(m, &update)) {
+		struct open_span *e = update_of(s, &update, !p->came);
+
+		if (m->type != RAFT_APPEND) {
+			step(s, e, p->came ? SPAN_TAKEN : SPAN_PASSED, p->peer);
+		} else if (e) {
+			carried(s, e, p);
+			call(s, e, BY_INDEX, shard, m->entry.index);
+		}
+	}
+	if (acks || m->type == RAFT_APPEND || m->type == RAFT_HEARTBEAT)
+		steps(s, BY_INDEX, shard, &s->said[shard][p->peer][what - SPAN_ACK_SENT],
+		      acks ? m->index : m->commit, (struct span_step) { 0, what, p->peer });
+}
+
+static void on_logged(struct spans *s, const struct tap_record *r)
+{
+	const struct tap_update *u = (const void *)(r + 1);
+	struct wire_message m = { .key = (const uint8_t *)(u + 1) };
+	struct open_span *e;
+
+	if (r->bytes < sizeof(*u))
+		return;
+	m.request_id = u->request_id;
+	m.key_bytes = (uint16_t)(r->bytes - sizeof(*u));
+	e = update_of(s, &m, true);
+	if (!e)
+		return;
+	step(s, e, SPAN_LOGGED, SPAN_NOBODY);
+	call(s, e, BY_RECORD, s->from.worker, r->value);
+	if (u->index != 0)
+		call(s, e, BY_INDEX, u->shard, u->index);
+}
+
+static void on_frame(struct spans *s, const struct tap_record *r, struct packet *p)
+{
+	struct raft_message raft;
+	struct wire_message m;
+
+	while (p->header.kind == WIRE_RAFT && packet_next_raft(p, &raft))
+		on_raft(s, p, &raft);
+	while (p->header.kind != WIRE_RAFT && packet_next(p, &m)) {
+		if (p->header.kind == WIRE_PEER)
+			on_hermes(s, p, &m);
+		else if (packet_is_request(&m))
+			on_request(s, r, p->header.session, &m);
+		else if (m.type == WIRE_RESULT)
+			on_answer(s, p->header.session, &m);
+		else if (m.type == WIRE_OPENED && m.value_bytes == WIRE_OPEN_BYTES)
+			learn(s, load_u64(m.value), m.id);
+	}
+}
+
+void spans_add(struct spans *s, const struct spans_source *from, const struct tap_record *r)
+{
+	uint32_t w = from->worker;
+	struct packet p;
+
+	s->from = *from;
+	s->at_ns = r->at_ns;
+	if (r->kind == TAP_LOGGED)
+		on_logged(s, r);
+	else if (r->kind == TAP_SUBMITTED)
+		steps(s, BY_RECORD, w, &s->submitted[w], r->value,
+		      (struct span_step) { 0, SPAN_SUBMITTED, SPAN_NOBODY });
+	else if (r->kind == TAP_DURABLE)
+		steps(s, BY_RECORD, w, &s->durable[w], r->value,
+		      (struct span_step) { 0, SPAN_DURABLE, SPAN_NOBODY });
+	else if (packet_open(r, &s->owner, &p))
+		on_frame(s, r, &p);
+}
+
+/* ---- the end --------------------------------------------------------------------------------- */
+
+void spans_gap(struct spans *s, uint32_t worker)
+{
+	for (struct open_span *e = s->pool; e < s->pool + POOL; e++) {
+		if (e->worker != worker)
+			continue;
+		if (e->done)
+			retire(s, e);
+		e->serial = 0;
+	}
+}
+
+static json_t *request_json(const struct open_span *e, uint64_t unix_ns)
+{
+	json_t *o = span_json(&e->span);
+
+	json_object_update_new(o, json_pack("{s:s, s:o, s:o, s:I, s:s?}", "op",
+					    latency_op_name(latency_op_of((enum wire_type)e->type)),
+					    "key", words_key(e->key, e->key_bytes), "program",
+					    words_address(e->ip, e->port), "unix_us",
+					    (json_int_t)(unix_ns / 1000), "status",
+					    e->done ? status_name((enum status)e->status) : NULL));
+	return o;
+}
+
+json_t *spans_tell(struct spans *s, uint64_t now_ns, uint64_t unix_ns)
+{
+	json_t *requests = json_array(), *parts = json_array();
+
+	s->at_ns = now_ns;
+	for (struct open_span *e = s->pool; e < s->pool + POOL; e++)
+		retire(s, e);
+	cut(&s->requests);
+	cut(&s->parts);
+	for (uint32_t i = 0; i < s->requests.count; i++) {
+		const struct open_span *e = &s->requests.list[i];
+
+		json_array_append_new(requests, request_json(e, unix_ns - (now_ns - e->began_ns)));
+	}
+	for (uint32_t i = 0; i < s->parts.count; i++)
+		json_array_append_new(parts, span_json(&s->parts.list[i].span));
+	return json_pack("{s:I, s:o, s:o}", "matched", (json_int_t)s->matched, "requests", requests,
+			 "parts", parts);
+}

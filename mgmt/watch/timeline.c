@@ -1,0 +1,242 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/watch/timeline.h"
+
+#define NONE INT64_MAX
+
+const char *timeline_cause_name(enum timeline_cause cause)
+{
+	static const char *const names[] = {
+		"queue", "disk", "link", "processor", "peer", "silent"
+	};
+
+	return names[cause];
+}
+
+/* when: as span_at; `never` if it was not. */
+static int64_t when(const struct span *s, enum span_what what, uint8_t peer, int64_t never)
+{
+	int64_t us = span_at(s, what, peer);
+
+	return us < 0 ? never : us;
+}
+
+/* ---- one line -------------------------------------------------------------------------------- */
+
+/* way: the least that a frame took from one to the other, each by its own clock; or NONE. */
+static int64_t way(const struct span *const *at, uint8_t from, uint8_t to)
+{
+	int64_t least = NONE;
+
+	for (enum span_what left = SPAN_PASSED; left <= SPAN_COMMIT_SENT; left += 2) {
+		int64_t sent = span_at(at[from], left, to), came = span_at(at[to], left + 1, from);
+
+		if (sent >= 0 && came >= 0)
+			least = min_i64(least, came - sent);
+	}
+	return least;
+}
+
+/* place: gives a begin to all that have exchanged frames with this node, which has one. */
+static void place(const struct span *const *at, uint8_t node, int64_t begin[NODES_MAX])
+{
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		int64_t there = at[n] ? way(at, node, n) : NONE, back;
+
+		if (there == NONE || begin[n] != NONE)
+			continue;
+		back = way(at, n, node);
+		begin[n] = begin[node] + (back == NONE ? -there : (back - there) / 2);
+	}
+}
+
+static void insert(struct timeline *t, struct timeline_step step)
+{
+	uint32_t i = t->step_count++;
+
+	for (; i > 0 && t->step[i - 1].us > step.us; i--)
+		t->step[i] = t->step[i - 1];
+	t->step[i] = step;
+}
+
+static void line_up(const struct span *const *at, uint8_t origin, struct timeline *t)
+{
+	int64_t begin[NODES_MAX];
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		begin[n] = n == origin ? 0 : NONE;
+	for (uint32_t i = 0; i < 2 * NODES_MAX; i++) { /* by way of a leader, too */
+		uint8_t n = (uint8_t)((origin + i) % NODES_MAX);
+
+		if (begin[n] != NONE)
+			place(at, n, begin);
+	}
+	for (uint8_t i = 0; i < NODES_MAX; i++) {
+		uint8_t n = (uint8_t)((origin + i) % NODES_MAX);
+
+		for (uint32_t k = 0; begin[n] != NONE && k < at[n]->step_count; k++)
+			insert(t,
+			       (struct timeline_step) { begin[n] + at[n]->step[k].us, n,
+							at[n]->step[k].what, at[n]->step[k].peer });
+	}
+}
+
+/* ---- the cause ------------------------------------------------------------------------------- */
+
+struct search {
+	const struct span *const *at;
+	struct timeline *best;
+};
+
+static void offer(struct search *s, enum timeline_cause cause, uint8_t node, uint8_t other,
+		  int64_t us)
+{
+	if (us <= s->best->us)
+		return;
+	s->best->cause = cause;
+	s->best->node = node;
+	s->best->other = other;
+	s->best->us = us;
+}
+
+/* consider: a part of the way. As far as its ends waited for a processor, that is the cause. */
+static void consider(struct search *s, enum timeline_cause cause, uint8_t node, uint8_t other,
+		     int64_t us)
+{
+	const uint8_t ends[] = { node, other };
+	int64_t left = us;
+
+	for (uint32_t i = 0; i < ARRAY_LEN(ends); i++) {
+		int64_t waited =
+			ends[i] != SPAN_NOBODY && s->at[ends[i]] ? s->at[ends[i]]->waited_us : 0;
+
+		offer(s, TIMELINE_PROCESSOR, ends[i], SPAN_NOBODY, min_i64(waited, us));
+		left -= waited;
+	}
+	offer(s, cause, node, other, left);
+}
+
+/* consider_peer: the sender has waited so long for it to have the update. */
+static void consider_peer(struct search *s, uint8_t sender, uint8_t peer, int64_t us)
+{
+	const struct span *p = s->at[peer];
+	int64_t came = p ? span_at(p, SPAN_RECEIVED, sender) : -1, inside, disk, logged;
+
+	if (came < 0) {
+		bool answers = span_at(s->at[sender], SPAN_ACKED, peer) >= 0;
+
+		consider(s, answers ? TIMELINE_PEER : TIMELINE_SILENT, peer, sender, us);
+		return;
+	}
+	inside = min_i64(when(p, SPAN_ACK_SENT, sender, came + us) - came, us);
+	logged = when(p, SPAN_LOGGED, SPAN_NOBODY, came + inside);
+	disk = min_i64(when(p, SPAN_DURABLE, SPAN_NOBODY, NONE), came + inside) - logged;
+	consider(s, TIMELINE_DISK, peer, SPAN_NOBODY, disk);
+	consider(s, TIMELINE_QUEUE, peer, SPAN_NOBODY, inside - max_i64(disk, 0));
+	consider(s, TIMELINE_LINK, peer, sender, us - inside);
+}
+
+/* had_it: when that node's disk had the update, as far as the sender knows; -1: it was not asked.
+ */
+static int64_t had_it(const struct span *span, uint8_t sender, uint8_t node)
+{
+	if (node == sender)
+		return span_at(span, SPAN_LOGGED, SPAN_NOBODY) < 0
+			       ? -1
+			       : when(span, SPAN_DURABLE, SPAN_NOBODY, NONE);
+	return span_at(span, SPAN_SENT, node) < 0 ? -1 : when(span, SPAN_ACKED, node, NONE);
+}
+
+/*
+ * consider_sender: the node that sends the update to the others, between two of its times. Of the
+ * disks that had it before the commit the last one decided. But if the commit came much later, it
+ * has waited for one that was given up.
+ */
+static void consider_sender(struct search *s, uint8_t sender, int64_t begin, int64_t end)
+{
+	const struct span *span = s->at[sender];
+	int64_t start = min_i64(when(span, SPAN_LOGGED, SPAN_NOBODY, end),
+				when(span, SPAN_SENT, SPAN_NOBODY, end));
+	int64_t commit = min_i64(when(span, SPAN_COMMIT_SENT, SPAN_NOBODY, end), end), last = start;
+	uint8_t decides = SPAN_NOBODY, missing = SPAN_NOBODY;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		int64_t us = had_it(span, sender, n);
+
+		if (us > commit && (missing == SPAN_NOBODY || n == sender))
+			missing = n;
+		if (us >= last && us <= commit) {
+			last = us;
+			decides = n;
+		}
+	}
+	if (missing != SPAN_NOBODY && commit - last > last - start) {
+		decides = missing;
+		last = commit;
+	}
+	consider(s, TIMELINE_QUEUE, sender, SPAN_NOBODY, start - begin + end - last);
+	if (decides == sender)
+		consider(s, TIMELINE_DISK, sender, SPAN_NOBODY, last - start);
+	else if (decides != SPAN_NOBODY)
+		consider_peer(s, sender, decides, last - when(span, SPAN_SENT, decides, start));
+}
+
+/* consider_leader: engine raft: the request was passed on. */
+static void consider_leader(struct search *s, uint8_t origin, const struct span_step *passed)
+{
+	const struct span *own = s->at[origin], *leader = s->at[passed->peer];
+	int64_t came = min_i64(when(own, SPAN_COMMIT_CAME, passed->peer, own->us), own->us);
+	int64_t taken = leader ? span_at(leader, SPAN_TAKEN, origin) : -1, told;
+	int64_t away = came - passed->us, durable = span_at(own, SPAN_DURABLE, SPAN_NOBODY);
+
+	consider(s, TIMELINE_QUEUE, origin, SPAN_NOBODY, passed->us);
+	consider(s, durable > came && durable <= own->us ? TIMELINE_DISK : TIMELINE_QUEUE, origin,
+		 SPAN_NOBODY, own->us - came);
+	if (taken < 0) {
+		bool answers = span_at(own, SPAN_RECEIVED, passed->peer) >= 0;
+
+		consider(s, answers ? TIMELINE_PEER : TIMELINE_SILENT, passed->peer, origin, away);
+		return;
+	}
+	told = min_i64(when(leader, SPAN_COMMIT_SENT, origin, NONE), taken + away);
+	consider(s, TIMELINE_LINK, origin, passed->peer, away - (told - taken));
+	consider_sender(s, passed->peer, taken, told);
+}
+
+/* explain: what a span cannot show: a process that was stopped, or a node that has none. */
+static void explain(struct timeline *t, const enum slow_cause *slow)
+{
+	if (t->cause == TIMELINE_LINK && slow[t->other] != SLOW_NOT && slow[t->node] == SLOW_NOT) {
+		uint8_t node = t->node;
+
+		t->node = t->other;
+		t->other = node;
+	}
+	if (slow[t->node] == SLOW_PROCESSOR && t->cause != TIMELINE_SILENT)
+		t->cause = TIMELINE_PROCESSOR;
+	else if (t->cause == TIMELINE_PEER && slow[t->node] != SLOW_NOT)
+		t->cause = slow[t->node] == SLOW_DISK ? TIMELINE_DISK : TIMELINE_LINK;
+}
+
+void timeline_make(const struct span *const at[NODES_MAX], uint8_t origin,
+		   const enum slow_cause slow[NODES_MAX], struct timeline *ret_line)
+{
+	const struct span *own = at[origin];
+	const struct span_step *passed = NULL;
+	struct search s = { at, ret_line };
+
+	*ret_line =
+		(struct timeline) { .cause = TIMELINE_QUEUE, .node = origin, .other = SPAN_NOBODY };
+	line_up(at, origin, ret_line);
+	for (uint32_t i = 0; i < own->step_count; i++)
+		if (own->step[i].what == SPAN_PASSED)
+			passed = &own->step[i];
+	if (!passed && span_at(own, SPAN_LOGGED, SPAN_NOBODY) < 0 &&
+	    span_at(own, SPAN_ANSWERED, SPAN_NOBODY) < 0)
+		offer(&s, TIMELINE_SILENT, origin, SPAN_NOBODY,
+		      own->us); /* it may have dropped it */
+	else if (passed && span_at(own, SPAN_SENT, SPAN_NOBODY) < 0)
+		consider_leader(&s, origin, passed);
+	else
+		consider_sender(&s, origin, 0, own->us);
+	explain(ret_line, slow);
+}
