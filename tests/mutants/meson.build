@@ -129,13 +129,15 @@ foreach name, sources : {
         '../../mgmt/cairnutil/survivor_write.c', preserve_path_from: repo_dir)],
     'service_versions': files('../unit/service_rig.c'),
     'service_workers': files('../unit/service_rig.c'),
+    'slow': mutant_sources.process('../../mgmt/watch/slow.c', preserve_path_from: repo_dir),
+    'trace': files('../unit/worker_client.c', '../unit/worker_rig.c'),
     'client_core': files('../unit/client_rig.c'),
     'client_retry': files('../unit/client_rig.c'),
   }
   mutant_rigs += executable('test_' + name + '_mutants', 'mutant_main.c', '../unit/must.c',
     '../unit/test_' + name + '.c', sources, link_args: '-Wl,--wrap=main',
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"', dependencies: [mutant_dep, cmocka_dep,
-      liburing_dep, dependency('threads')])
+      liburing_dep, dependency('threads'), name in ['slow', 'trace'] ? watch_dep : []])
 endforeach
 alias_target('mutant-rigs', mutant_rigs)
 
