@@ -12,8 +12,9 @@ cairn_check = executable('cairn-check', ['brute.c', 'main.c', 'make.c'], depende
 test_check = executable('test_check',
   ['../unit/test_check.c', '../unit/must.c', 'brute.c', 'make.c'],
   dependencies: [check_dep, cmocka_dep], include_directories: root)
-test('check', test_check, args: '10000', suite: 'unit', timeout: 300,
-  priority: 1)
+# Where a search may take all its steps, that is left to the long suite.
+test('check', test_check, args: few ? ['10000'] : ['10000', 'test_undecided'], suite: 'unit',
+  timeout: 300, priority: 1)
 if not few
   test('check_all', test_check, args: '1000000', suite: ['unit', 'long'], timeout: 300)
 endif

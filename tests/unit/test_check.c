@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The checker against hand-written violations, against an exhaustive search (tests/check/brute.h)
- * on random small histories, and on five million operations. Argument: how many small histories.
+ * on random small histories, and on five million operations. Arguments: how many small histories,
+ * and a test to leave out.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -593,5 +594,7 @@ int main(int argc, char **argv)
 
 	if (argc > 1)
 		small_count = strtoull(argv[1], NULL, 10);
+	if (argc > 2)
+		cmocka_set_skip_filter(argv[2]);
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
