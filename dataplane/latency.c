@@ -87,7 +87,8 @@ uint64_t latency_sum_us(const struct latency *l)
 	uint64_t twice = 0;
 
 	for (uint32_t i = 0; i < LATENCY_BUCKETS; i++)
-		twice += l->bucket[i] * (first_us(i) + buckets_last(i, LATENCY_SUB_BITS));
+		if (l->bucket[i] != 0)
+			twice += l->bucket[i] * (first_us(i) + buckets_last(i, LATENCY_SUB_BITS));
 	return twice / 2;
 }
 

@@ -329,10 +329,12 @@ static void loop(struct daemon *d, int signals)
 		supervise_tick(&d->supervisor, daemon_now_ns());
 		down_sender_tick(&d->sender, daemon_now_ns());
 		/* A scrape looks by itself, and cannot keep the monitor from its second. */
-		if (ready != 1 || !fds[5].revents || daemon_now_ns() >= d->monitor.due_ns)
+		bool scraped = ready == 1 && fds[5].revents && daemon_now_ns() < d->monitor.due_ns;
+		if (!scraped)
 			watch(d);
 		capture_round(&d->capture, d->supervisor.pid, daemon_now_ns());
-		http_run(d->http);
+		if (!scraped)
+			http_run(d->http);
 		http_run(d->metrics.http);
 	}
 }

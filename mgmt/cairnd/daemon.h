@@ -34,6 +34,10 @@ struct daemon {
 		struct config_endpoint at; /* where that was tried last */
 		struct problem problem;	   /* why not; id NONE */
 	} metrics;
+	struct {
+		struct http_body body; /* text NULL: there was none */
+		uint64_t until_ns;
+	} scraped[2]; /* what the port answered last: in the older format, and as OpenMetrics */
 	struct monitor monitor;
 	struct capture capture;
 	struct log_keep log_keep; /* of who changes what */

@@ -206,7 +206,7 @@ static const struct route routes[] = {
 
 static const struct route routes_of_strangers[] = {
 	{ CTL_PATH_HEALTH, "GET", NULL, NULL, get_health },
-	{ CTL_PATH_METRICS, "GET", NULL, NULL, routes_watch_metrics },
+	{ CTL_PATH_METRICS, "GET", NULL, NULL, routes_watch_recent },
 	{ CTL_PATH_PAGE, "GET", NULL, NULL, routes_watch_page },
 	{ CTL_PATH_OVERVIEW, "GET", NULL, NULL, routes_watch_discreet },
 	{ 0 },

@@ -9,13 +9,29 @@
 #include "mgmt/watch/page.h"
 
 #define OPENMETRICS "application/openmetrics-text"
+#define RECENT_NS   500000000ull
 
 /* Prometheus asks for OpenMetrics. Who does not, as curl before promtool, gets the older format. */
+static bool wants_open(const struct http_request *request)
+{
+	const char *accept = http_header(request, "Accept");
+
+	return accept && strstr(accept, OPENMETRICS);
+}
+
+static struct http_body copy_of(const char *type, const void *text, size_t bytes)
+{
+	char *copy = malloc(bytes);
+
+	must(copy != NULL);
+	memcpy(copy, text, bytes);
+	return (struct http_body) { .type = type, .text = copy, .bytes = bytes };
+}
+
 unsigned routes_watch_metrics(struct daemon *d, const struct http_request *request,
 			      struct http_body *body)
 {
-	const char *accept = http_header(request, "Accept");
-	bool open = accept && strstr(accept, OPENMETRICS);
+	bool open = wants_open(request);
 	bool timed = region_read_latency(&d->config, d->supervisor.pid, &d->latency);
 	FILE *out = open_memstream(&body->text, &body->bytes);
 	struct api_view view;
@@ -29,16 +45,29 @@ unsigned routes_watch_metrics(struct daemon *d, const struct http_request *reque
 	return 200;
 }
 
+/* However many scrape, and however often: the metrics are put together twice a second at most. */
+unsigned routes_watch_recent(struct daemon *d, const struct http_request *request,
+			     struct http_body *body)
+{
+	bool open = wants_open(request);
+	struct http_body *kept = &d->scraped[open].body;
+	uint64_t now = daemon_now_ns();
+
+	if (now >= d->scraped[open].until_ns) {
+		free(kept->text);
+		routes_watch_metrics(d, request, kept);
+		d->scraped[open].until_ns = now + RECENT_NS;
+	}
+	*body = copy_of(kept->type, kept->text, kept->bytes);
+	return 200;
+}
+
 unsigned routes_watch_page(struct daemon *d, const struct http_request *request,
 			   struct http_body *body)
 {
 	(void)d;
 	(void)request;
-	*body = (struct http_body) { .type = "text/html; charset=utf-8",
-				     .text = malloc(page_bytes),
-				     .bytes = page_bytes };
-	must(body->text != NULL);
-	memcpy(body->text, page_html, page_bytes);
+	*body = copy_of("text/html; charset=utf-8", page_html, page_bytes);
 	return 200;
 }
 

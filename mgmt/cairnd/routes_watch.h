@@ -7,8 +7,12 @@
 
 #include "mgmt/cairnd/daemon.h"
 
+/* The metrics as they are now; and for strangers, who may get what is half a second old. */
 unsigned routes_watch_metrics(struct daemon *d, const struct http_request *request,
 			      struct http_body *body);
+unsigned routes_watch_recent(struct daemon *d, const struct http_request *request,
+			     struct http_body *body);
+
 unsigned routes_watch_page(struct daemon *d, const struct http_request *request,
 			   struct http_body *body);
 unsigned routes_watch_top(struct daemon *d, const struct http_request *request,

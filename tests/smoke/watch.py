@@ -85,6 +85,13 @@ def port(lab):
     status, kind, text = ask(address, "/metrics", Accept="application/openmetrics-text")
     expect(status == 200 and "openmetrics" in kind and "# TYPE cairn_requests counter\n" in text and
            text.endswith("# EOF\n"), f"OpenMetrics: {kind}")
+    status, kind, text = ask(address, "/metrics")
+    expect(kind.startswith("text/plain") and "# TYPE cairn_requests_total counter\n" in text,
+           f"who asks next for the older format gets that: {kind}")
+    lab.ctl("kv", "put", "k", "2", "--node", 0, code=0)
+    puts = re.compile(r'^cairn_requests_total\{op="put"\} (.*)', re.M)
+    until(lambda: puts.findall(ask(address, "/metrics")[2]) != puts.findall(text), 30,
+          "what is asked for again and again does not stay the same")
     expect(ask(address, "/")[2].startswith("<!DOCTYPE html>"), "the page")
     lab.ctl("--host", "0", "kv", "put", "key-of-a-secret", "value-of-a-secret", code=0)
     expect("otto: kv put key-of-a" in lab.ctl("api", "/v1/overview", *lab.socket(0)).out, "socket")
