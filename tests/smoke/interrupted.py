@@ -70,11 +70,14 @@ class Command:
         return code == 0
 
     def in_full_logs(self, records, *args):
-        """Other keys leave room for a part of the records only; afterwards they go."""
+        """Other keys leave room for a part of the records only; afterwards they go. Returns those
+        of them whose writes ended as UNKNOWN: these may take effect when there is room again."""
         lab, value = self.lab, "x" * BALLAST_BYTES
         count = log_mib(records) * 2**20 // BALLAST_BYTES
         lab.ctl("kv", "import", "-", data="".join(f"ballast{i:05}\t{value}\n"
                                                   for i in range(count)))
+        with open(lab.histories[lab.dir]) as f:
+            unknown = {f"{line.split()[2]}\t{value}" for line in f if line.endswith(" UNKNOWN\n")}
         keys = lab.ctl("kv", "list", "ballast", code=0).out.split()
         expect(0 < len(keys) < count, f"the logs are full with {len(keys)} of {count} values")
         for key in keys[:random.randint(0, records * RECORD_BYTES // BALLAST_BYTES // 2)]:
@@ -88,6 +91,7 @@ class Command:
                   f"node {node} has heard that all have room")
         lab.ctl("kv", "del", "ballast", code=0)
         self.ends["full ended it"] += 1
+        return unknown
 
     def on_full_disk(self, path, size):
         """A backup of this size, to a disk that takes a part of it."""
@@ -124,8 +128,8 @@ def write_records(path, prefix, records):
     return wanted
 
 
-def has_only(lab, wanted):
-    found = set(lab.ctl("kv", "export", code=0, timeout=PATIENCE).out.splitlines())
+def has_only(lab, wanted, perhaps=frozenset()):
+    found = set(lab.ctl("kv", "export", code=0, timeout=PATIENCE).out.splitlines()) - perhaps
     expect(found == wanted, f"{len(wanted - found)} records lack, {len(found - wanted)} are others")
     lab.histories.clear()  # they lack what restore has written, and what was killed has not said
 
@@ -139,11 +143,10 @@ def imports(lab, rounds, records):
     lab.ctl("kv", "del", "--prefix", "import", "--yes", code=0, timeout=PATIENCE)
     has_only(lab, set())
     for how in command.rounds(rounds):
-        if how == "full":
-            command.in_full_logs(records, *args)
+        unknown = command.in_full_logs(records, *args) if how == "full" else set()
         if how == "full" or not command.disturb(how, *args):
             lab.ctl(*args, code=0, timeout=PATIENCE)
-        has_only(lab, wanted)
+        has_only(lab, wanted, unknown)
         anew(lab, records)
     note(f"imports: {dict(command.ends)}")
 
@@ -170,15 +173,15 @@ def restores(lab, rounds, wanted):
     anew(lab, len(wanted), "--for-backup", lab.path("alone"))
     command = Command(lab, "restore", lab.path("alone"))
     for i, how in enumerate(command.rounds(rounds)):
-        path = lab.path(f"backup{i % rounds}")
+        path, unknown = lab.path(f"backup{i % rounds}"), set()
         if how == "full":
             anew(lab, len(wanted))
-            command.in_full_logs(len(wanted), "restore", "--missing", path)
+            unknown = command.in_full_logs(len(wanted), "restore", "--missing", path)
         else:
             anew(lab, len(wanted), "--for-backup", path)
             command.disturb(how, "restore", path)
         lab.ctl("restore", "--missing", path, code=0, timeout=PATIENCE)
-        has_only(lab, wanted)
+        has_only(lab, wanted, unknown)
     note(f"restores: {dict(command.ends)}")
 
 
