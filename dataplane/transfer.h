@@ -12,7 +12,7 @@
 #ifndef CAIRN_DATAPLANE_TRANSFER_H
 #define CAIRN_DATAPLANE_TRANSFER_H
 
-#include "dataplane/frame.h"
+#include "dataplane/port/frame.h"
 #include "dataplane/transfer_queue.h"
 #include "replication/core/pieces.h"
 #include "replication/core/value_meta.h"

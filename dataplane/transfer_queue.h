@@ -7,7 +7,7 @@
 #ifndef CAIRN_DATAPLANE_TRANSFER_QUEUE_H
 #define CAIRN_DATAPLANE_TRANSFER_QUEUE_H
 
-#include "dataplane/frame.h"
+#include "dataplane/port/frame.h"
 #include "replication/core/wire.h"
 
 #define QUEUE_MAX   1024u /* updates; who finds no place asks again */

@@ -12,7 +12,7 @@
 #define CAIRN_DATAPLANE_VIEW_BOARD_H
 
 #include "dataplane/links.h"
-#include "dataplane/seqlock.h"
+#include "dataplane/watch/seqlock.h"
 #include "replication/core/types.h"
 #include "replication/core/view.h"
 

@@ -7,7 +7,7 @@
 #ifndef CAIRN_DATAPLANE_WORKER_BODY_LOG_H
 #define CAIRN_DATAPLANE_WORKER_BODY_LOG_H
 
-#include "dataplane/frame.h"
+#include "dataplane/port/frame.h"
 #include "replication/core/raft_wire.h"
 
 #define BODY_LOG_MAX 256u /* a power of two; what finds no place is lost, and comes again */

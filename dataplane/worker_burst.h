@@ -12,8 +12,8 @@
 #ifndef CAIRN_DATAPLANE_WORKER_BURST_H
 #define CAIRN_DATAPLANE_WORKER_BURST_H
 
-#include "dataplane/frame.h"
-#include "dataplane/netdev.h"
+#include "dataplane/port/frame.h"
+#include "dataplane/port/netdev.h"
 #include "replication/core/wire.h"
 
 struct entry;

@@ -6,8 +6,8 @@
 #ifndef CAIRN_DATAPLANE_WORKER_PRIV_H
 #define CAIRN_DATAPLANE_WORKER_PRIV_H
 
-#include "dataplane/follow.h"
 #include "dataplane/transfer.h"
+#include "dataplane/watch/follow.h"
 #include "dataplane/worker.h"
 #include "dataplane/worker_body_log.h"
 #include "dataplane/worker_ring.h"

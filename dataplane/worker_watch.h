@@ -6,8 +6,8 @@
 #ifndef CAIRN_DATAPLANE_WORKER_WATCH_H
 #define CAIRN_DATAPLANE_WORKER_WATCH_H
 
-#include "dataplane/netdev.h"
-#include "dataplane/tap.h"
+#include "dataplane/port/netdev.h"
+#include "dataplane/watch/tap.h"
 #include "replication/core/step.h"
 
 struct worker;

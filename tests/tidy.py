@@ -22,6 +22,7 @@ LINE = ["replication", "storage", "dataplane", "mgmt"]  # include direction: onl
 # are included by none.
 INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "raft"],
                           "hermes": ["core"], "raft_shard": ["core", "raft"]},
+          "dataplane": {"client": [], "port": [], "watch": ["port"]},
           "mgmt": {"common": [], "cli": ["common"], "lab": ["common", "cli"],
                    "kv": ["common", "cli", "lab"], "watch": ["common"],
                    "cairnctl": ["common", "cli", "kv", "lab", "watch"],
@@ -32,7 +33,8 @@ OPEN = {"core", "membership"}
 # They read and write the records of raft shards without a replica.
 MAY_ENTER = {f"mgmt/cairnutil/survivor_{part}.c" for part in ("read", "write")}
 CORE_HEADERS = {"stdint.h", "stdbool.h", "stddef.h", "string.h"}
-SOURCES_OF = {"rte_": [f"dataplane/netdev_{part}.c" for part in ("dpdk", "queue", "setup", "wake")],
+SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
+                       for part in ("dpdk", "queue", "setup", "wake")],
               "liburing.h": ["storage/blockdev_file.c"]}
 LINE_MAX = 100
 FUNCTION, FUNCTION_EXCEPTION, EXCEPTIONS_MAX = (50, 70), 120, 6
@@ -52,10 +54,10 @@ BANNED = {"strcpy": "use memcpy with a checked length", "strcat": "use snprintf"
           "random": "seeds are parameters", "drand48": "seeds are parameters",
           "atoi": "use strtol and check", "atol": "use strtol and check"}
 # Start-up and program-side files that may do what the rest of their folder may not.
-MAY_ALLOC = {"storage/blockdev_file.c", "dataplane/netdev_dpdk.c", "dataplane/gateway_udp.c",
+MAY_ALLOC = {"storage/blockdev_file.c", "dataplane/port/netdev_dpdk.c", "dataplane/gateway_udp.c",
              "dataplane/client/client.c", "dataplane/client/scan.c"}
 MAY_PRINT = {"dataplane/client/example.c"}  # a program, for readers of cairn.h
-MAY_CLOCK = {"dataplane/poller.c", "dataplane/idle.c", "dataplane/netdev_dpdk.c",
+MAY_CLOCK = {"dataplane/poller.c", "dataplane/port/idle.c", "dataplane/port/netdev_dpdk.c",
              "dataplane/client/client.c", "storage/blockdev_file.c"}
 # Writers of a field called `state` besides the movers (*_move) and constructors (*_init).
 MAY_SET_STATE = {("storage/store.c", "store_merge"),

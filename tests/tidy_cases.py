@@ -21,7 +21,7 @@ def body(text):
 CASES = [
     ("replication/x.c", C + "#include <stdio.h>\n", "may not include <stdio.h>"),
     ("replication/x.c", C + '#include "storage/wal.h"\n', "replication may not include storage"),
-    ("storage/x.c", C + '#include "dataplane/frame.h"\n', "storage may not include dataplane"),
+    ("storage/x.c", C + '#include "dataplane/port/frame.h"\n', "storage may not include dataplane"),
     ("dataplane/x.c", C + '#include "mgmt/common/toml.h"\n', "dataplane may not include mgmt"),
     ("mgmt/x.c", C + '#include "tests/sim/sim.h"\n', "mgmt may not include tests"),
     ("dataplane/x.c", C + '#include "replication/hermes/hermes.h"\n', "replica.h is the door"),
@@ -36,7 +36,7 @@ CASES = [
     ("storage/low/x.c", C + '#include "storage/high/x.h"\n', "storage/low may not include"),
     ("storage/high/x.c", C + '#include "storage/x.h"\n', "storage/high may not include"),
     ("storage/x.c", C + '#include "wal.h"\n', "from the repository root"),
-    ("dataplane/x.c", C + "#include <rte_mbuf.h>\n", "belongs in dataplane/netdev_dpdk.c"),
+    ("dataplane/x.c", C + "#include <rte_mbuf.h>\n", "belongs in dataplane/port/netdev_dpdk.c"),
     ("storage/x.c", C + "#include <liburing.h>\n", "belongs in storage/blockdev_file.c"),
     ("storage/x.c", lines(80), "function f: lines"),
     ("storage/x.c", C + "/* tidy: long, because it is a table */\n" + lines(130)[len(C):],

@@ -105,7 +105,7 @@ foreach name, sources : {
       preserve_path_from: repo_dir),
     'blockdev_file': mutant_sources.process('../../storage/blockdev_file.c',
       '../../storage/blockdev_make.c', '../../storage/medium.c', preserve_path_from: repo_dir),
-    'netdev_memif': mutant_sources.process('../../dataplane/netdev_memif.c',
+    'netdev_memif': mutant_sources.process('../../dataplane/port/netdev_memif.c',
       preserve_path_from: repo_dir),
     'worker': files('../unit/worker_client.c', '../unit/worker_rig.c'),
     'burst': files('../unit/worker_client.c', '../unit/worker_rig.c'),

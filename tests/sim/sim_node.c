@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "dataplane/control.h"
 #include "dataplane/view_board.h"
+#include "dataplane/watch/control.h"
 #include "replication/raft_shard/raft_shard.h"
 #include "tests/mutants/mutant.h"
 #include "tests/sim/sim.h"

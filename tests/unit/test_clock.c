@@ -54,7 +54,7 @@ static int play(clockid_t clock, struct timespec *ret)
 }
 
 #define clock_gettime play
-#include "dataplane/idle.c"
+#include "dataplane/port/idle.c"
 #undef clock_gettime
 
 /* passed: idle_clock_ns has gone on by about so much. */

@@ -12,8 +12,8 @@
 
 #include <cmocka.h>
 
-#include "dataplane/control.h"
 #include "dataplane/view_board.h"
+#include "dataplane/watch/control.h"
 
 static struct control_region *new_region(void)
 {

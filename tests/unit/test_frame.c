@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/frame.h"
+#include "dataplane/port/frame.h"
 
 #define ROOM 1600u
 

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/idle.h"
+#include "dataplane/port/idle.h"
 
 static struct idle idle;
 

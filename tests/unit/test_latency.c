@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/follow.h"
+#include "dataplane/watch/follow.h"
 #include "tests/unit/worker_client.h"
 
 #define US	    1000u

@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/netdev_eal.h"
+#include "dataplane/port/netdev_eal.h"
 
 #define CANNOT_BE_TRIED 77
 #define ADDRESS		"0000:03:00.0"

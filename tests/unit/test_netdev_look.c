@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "dataplane/netdev_priv.h"
-#include "dataplane/netdev_setup.h"
+#include "dataplane/port/netdev_priv.h"
+#include "dataplane/port/netdev_setup.h"
 
 #define STEP_NS 20000000u /* longer than any look is put off */
 

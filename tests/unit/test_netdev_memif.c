@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/netdev_memif.h"
+#include "dataplane/port/netdev_memif.h"
 
 #define REGION_BYTES 65536u
 #define TO_SERVER_AT 0u

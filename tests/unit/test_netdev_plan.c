@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "dataplane/hugepage.h"
-#include "dataplane/netdev_plan.h"
+#include "dataplane/port/hugepage.h"
+#include "dataplane/port/netdev_plan.h"
 
 #define HUGE_BYTES (2ull << 20)
 

@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
-#include "dataplane/frame.h"
-#include "dataplane/idle.h"
-#include "dataplane/netdev_dpdk.h"
+#include "dataplane/port/frame.h"
+#include "dataplane/port/idle.h"
+#include "dataplane/port/netdev_dpdk.h"
 
 #define BASE	 7400u
 #define CLIENT	 40000u

@@ -16,7 +16,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/netdev_dpdk.h"
+#include "dataplane/port/netdev_dpdk.h"
 
 #define CANNOT_BE_TRIED 77
 #define DEVICE		"af_packet:lo"

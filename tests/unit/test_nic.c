@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/nic_ids.h"
+#include "dataplane/port/nic_ids.h"
 #include "mgmt/cairnctl/nic.h"
 #include "replication/core/base.h"
 

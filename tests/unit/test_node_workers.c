@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/netdev_priv.h"
+#include "dataplane/port/netdev_priv.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "perf/one_node.h"
 

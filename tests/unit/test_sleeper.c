@@ -14,8 +14,8 @@
 
 #include <cmocka.h>
 
-#include "dataplane/frame.h"
-#include "dataplane/sleeper.h"
+#include "dataplane/port/frame.h"
+#include "dataplane/port/sleeper.h"
 #include "storage/blockdev_file.h"
 
 #define BASE	 7400u
