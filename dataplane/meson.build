@@ -4,13 +4,19 @@
 
 fs = import('fs')
 
-dataplane_core_sources = files('watch/control.c', 'watch/follow.c', 'port/frame.c', 'watch/latency.c', 'neighbour.c', 'path.c',
-  'watch/tap.c', 'transfer.c', 'transfer_queue.c',
-  'view_board.c', 'worker.c', 'worker_body.c', 'worker_body_client.c', 'worker_body_keep.c', 'worker_body_log.c',
-  'worker_body_place.c', 'worker_body_serve.c',
-  'worker_burst.c', 'worker_confirm.c', 'worker_gossip.c', 'worker_links.c', 'worker_log.c', 'worker_publish.c',
-  'worker_ring.c', 'worker_room.c', 'worker_rx.c', 'worker_service.c', 'worker_session.c', 'worker_space.c', 'worker_start.c', 'worker_step.c', 'worker_sweep.c',
-  'worker_tap.c', 'worker_tx.c')
+dataplane_core_sources = files(
+  'base/tapping.c',
+  'large/fetch.c', 'large/from_client.c', 'large/raft_hold.c', 'large/serve.c', 'large/transfer.c', 'large/transfer_queue.c',
+  'links/arp.c', 'links/links.c', 'links/neighbour.c', 'links/path.c',
+  'log/body_keep.c', 'log/body_place.c', 'log/full.c', 'log/records.c', 'log/ring.c', 'log/room.c',
+  'port/frame.c',
+  'rx/burst.c', 'rx/rx.c',
+  'service/service.c', 'service/status.c', 'service/view_board.c',
+  'shards/admission.c', 'shards/deliver.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
+  'tx/confirm.c', 'tx/routes.c', 'tx/tx.c',
+  'watch/control.c', 'watch/follow.c', 'watch/latency.c', 'watch/tap.c',
+  'worker.c', 'worker_publish.c', 'worker_recover.c', 'worker_start.c',
+)
 dataplane_core_lib = static_library('dataplane_core', dataplane_core_sources,
   include_directories: root, dependencies: storage_dep)
 dataplane_core_dep = declare_dependency(link_with: dataplane_core_lib, include_directories: root,

@@ -11,7 +11,7 @@
 
 #include "dataplane/local.h"
 #include "dataplane/poller.h"
-#include "dataplane/view_board.h"
+#include "dataplane/service/view_board.h"
 #include "dataplane/watch/control.h"
 #include "dataplane/worker.h"
 #include "mgmt/dataplane/node.h"

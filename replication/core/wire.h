@@ -52,7 +52,7 @@ enum wire_kind {
 	WIRE_REQUEST = 2, /* client to node */
 	WIRE_REPLY = 3,	  /* node to client */
 	WIRE_RAFT = 4,	  /* between nodes: Raft groups and the view service */
-	WIRE_PATH = 5,	  /* between nodes: how large may a frame be? (dataplane/worker_links.c) */
+	WIRE_PATH = 5,	  /* between nodes: how large may a frame be? (dataplane/links/links.c) */
 };
 
 /* Takes one byte, as in the message head. */

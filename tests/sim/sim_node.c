@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "dataplane/view_board.h"
+#include "dataplane/service/view_board.h"
 #include "dataplane/watch/control.h"
 #include "replication/raft_shard/raft_shard.h"
 #include "tests/mutants/mutant.h"

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/confirm.h"
+#include "dataplane/tx/confirm.h"
 
 #define WORKERS 3
 

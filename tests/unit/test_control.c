@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/view_board.h"
+#include "dataplane/service/view_board.h"
 #include "dataplane/watch/control.h"
 
 static struct control_region *new_region(void)

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/neighbour.h"
+#include "dataplane/links/neighbour.h"
 
 #define MS    1000000ull
 #define OLD   0x0a0b0c0d0e02ull

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/path.h"
+#include "dataplane/links/path.h"
 
 #define MS 1000000ull
 

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/transfer_queue.h"
+#include "dataplane/large/transfer_queue.h"
 
 #define NS_PER_MS 1000000ull
 #define ALL	  (~0ull)

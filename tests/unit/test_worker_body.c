@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "dataplane/log/log_priv.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/crc.h"
 #include "replication/core/pieces.h"
@@ -591,9 +592,9 @@ static void small(uint64_t session)
 /* half_moved: of a value in the segments that are emptied now so many pieces were written again. */
 static bool half_moved(const struct worker *w, uint32_t pieces)
 {
-	uint32_t from = worker_body_half(w).from;
+	uint32_t from = log_body_half(&w->log).from;
 
-	return from != 0 && from <= w->ring.upto && w->body.move.piece >= pieces;
+	return from != 0 && from <= w->log.ring.upto && w->log.move.piece >= pieces;
 }
 
 /*
@@ -668,8 +669,8 @@ static void all_places_are_taken(void **state)
 		w = rig.node[0].worker;
 		for (uint32_t i = 0; i < ARRAY_LEN(needs); i++)
 			begin_all(w, needs[(first + i) % ARRAY_LEN(needs)]);
-		assert_int_equal(w->body.open, TRANSFERS_MAX);
-		for (uint32_t i = 0; i < 10000 && w->body.open != 0; i++)
+		assert_int_equal(w->large.open, TRANSFERS_MAX);
+		for (uint32_t i = 0; i < 10000 && w->large.open != 0; i++)
 			rig_turn(1000000);
 		assert_int_equal(put(0, open_session(0), "key", 1, 5000), STATUS_OK);
 		rig_end();

@@ -184,7 +184,7 @@ static void clients_come_by_a_copy(void **state)
 	session[0][0] = open_one(0, 1);
 	request[0][0] = 0;
 	put_keys(0, RESTING);
-	for (uint32_t i = 0; wal_first(rig.node[1].worker->wal) < 20; i++)
+	for (uint32_t i = 0; wal_first(rig.node[1].worker->log.wal) < 20; i++)
 		put_keys(i % 16 * 64, 64);
 	rig_stop(1);
 	v.epoch++;

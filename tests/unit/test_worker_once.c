@@ -57,9 +57,9 @@ static void live(void)
 {
 	rig_start(0);
 	/* What was told completely stays until the next telling has ended. */
-	if (wal_segment(rig.node[0].worker->wal) != 0)
-		assert_true(rig.node[0].worker->ring.below <=
-			    rig.node[0].worker->ring.stated_in[0]);
+	if (wal_segment(rig.node[0].worker->log.wal) != 0)
+		assert_true(rig.node[0].worker->log.ring.below <=
+			    rig.node[0].worker->log.ring.stated_in[0]);
 	rig_serve();
 	rig_turn(20000000);
 	memset(session, 0, sizeof(session));
@@ -186,17 +186,17 @@ static void put(uint64_t to, uint64_t request, const char *key, const char *valu
 	assert_int_equal(rig.replies, 1);
 }
 
-static const struct worker_ring *ring(void)
+static const struct ring *ring(void)
 {
-	return &rig.node[0].worker->ring;
+	return &rig.node[0].worker->log.ring;
 }
 
 /* go_round: until nothing is needed any more that the log has now. */
 static void go_round(void)
 {
-	uint32_t segment = wal_segment(rig.node[0].worker->wal);
+	uint32_t segment = wal_segment(rig.node[0].worker->log.wal);
 
-	while (wal_first(rig.node[0].worker->wal) <= segment)
+	while (wal_first(rig.node[0].worker->log.wal) <= segment)
 		write_some();
 }
 
@@ -206,7 +206,7 @@ static void go_round(void)
  */
 static void tell(uint64_t bytes)
 {
-	const struct wal *wal = rig.node[0].worker->wal;
+	const struct wal *wal = rig.node[0].worker->log.wal;
 	uint32_t segment = wal_segment(wal);
 	uint64_t all = 0;
 
@@ -264,7 +264,7 @@ static void who_was_not_told_of_was_there(void **state)
 		count_up(c, SESSION_WINDOW);
 	while (ring()->told_since[0] != 0 || ring()->piece != 0)
 		write_some();
-	while (wal_first(rig.node[0].worker->wal) <= stated)
+	while (wal_first(rig.node[0].worker->log.wal) <= stated)
 		write_some();
 	die();
 	live();
@@ -304,7 +304,7 @@ static void who_was_silent_was_there(void **state)
 	for (uint32_t i = 0; i < SESSIONS_MAX; i++)
 		open_at_once(0, 10000 + i, 1);
 	assert_int_equal(ring()->told_since[0], since);
-	while (wal_first(rig.node[0].worker->wal) < since - *before)
+	while (wal_first(rig.node[0].worker->log.wal) < since - *before)
 		write_some();
 	die();
 	live();

@@ -12,6 +12,7 @@
 
 #include <cmocka.h>
 
+#include "dataplane/log/log_priv.h"
 #include "dataplane/worker_priv.h"
 #include "tests/unit/worker_client.h"
 
@@ -182,7 +183,7 @@ static void no_state_without_what_it_rests_on(void **state)
 	early.value = piece.data;
 	early.value_bytes = (uint16_t)piece.bytes;
 	for (uint32_t i = 0; i < 12000; i++) {
-		struct wal *wal = rig.node[0].worker->wal;
+		struct wal *wal = rig.node[0].worker->log.wal;
 
 		if (wal_segment(wal) != segment) {
 			segment = wal_segment(wal);
@@ -425,9 +426,9 @@ static void tell_of_clients(void)
 {
 	const struct worker *w = rig.node[0].worker;
 
-	for (uint32_t i = 0; w->ring.half_told < w->ring.state_bytes[0] / 2; i++)
+	for (uint32_t i = 0; w->log.ring.half_told < w->log.ring.state_bytes[0] / 2; i++)
 		put_many(i * AT_ONCE, FULL_KEYS / 100, long_value);
-	while (w->ring.half_told != 0)
+	while (w->log.ring.half_told != 0)
 		rig_turn(RIG_TURN_NS);
 }
 
@@ -472,7 +473,7 @@ static void live_a_moment(void)
 	while (!worker_install_view(w, &v, rig.now_ns))
 		rig_turn(RIG_TURN_NS);
 	assert_true(worker_set_lease(w, v.epoch, UINT64_MAX, rig.now_ns));
-	for (uint32_t i = 0; i < 50 && w->ring.moved == 0; i++)
+	for (uint32_t i = 0; i < 50 && w->log.ring.moved == 0; i++)
 		rig_turn(RIG_TURN_NS);
 	rig_turn(RIG_TURN_NS);
 	restart();
@@ -504,7 +505,7 @@ static void many_lives_tell_of_clients(void **state)
 		assert_true(i < 20);
 		tell_of_clients();
 		restart();
-		if (worker_room_is_tight(rig.node[0].worker))
+		if (room_is_tight(&rig.node[0].worker->log))
 			break;
 		serve();
 	}
@@ -512,10 +513,10 @@ static void many_lives_tell_of_clients(void **state)
 		live_a_moment();
 		assert_int_equal(worker_log_lacks(rig.node[0].worker), 0);
 	}
-	assert_false(worker_room_is_tight(rig.node[0].worker));
-	segment = wal_segment(rig.node[0].worker->wal);
+	assert_false(room_is_tight(&rig.node[0].worker->log));
+	segment = wal_segment(rig.node[0].worker->log.wal);
 	serve();
-	for (uint32_t i = 0; wal_first(rig.node[0].worker->wal) <= segment; i++)
+	for (uint32_t i = 0; wal_first(rig.node[0].worker->log.wal) <= segment; i++)
 		put_many(i * AT_ONCE, FULL_KEYS / 100, long_value);
 	restart();
 	serve();
@@ -534,15 +535,15 @@ static void others_wait_for_what_moves(void **state)
 	rig_start(0);
 	serve();
 	w = rig.node[0].worker;
-	w->ring.owed = worker_room_free(w); /* as if all that is free were needed */
-	assert_true(worker_room_fits(w, 1, ROOM_MOVES));
-	assert_false(worker_room_fits(w, 1, ROOM_GOES_ON));
-	assert_false(worker_room_fits(w, 1, ROOM_BEGINS));
+	w->log.ring.owed = room_free(&w->log); /* as if all that is free were needed */
+	assert_true(room_fits(&w->log, 1, ROOM_MOVES));
+	assert_false(room_fits(&w->log, 1, ROOM_GOES_ON));
+	assert_false(room_fits(&w->log, 1, ROOM_BEGINS));
 	rig.replies = 0;
 	ask(0, session, &m, 1);
 	rig_turn(1000000);
 	assert_int_equal(rig.replies, 0);
-	worker_room_look(w);
+	room_look(&w->log);
 	rig_turn(10000000);
 	assert_int_equal(rig.replies, 1);
 	assert_int_equal(rig.reply[0].status, STATUS_OK);
@@ -566,13 +567,13 @@ static void open_entries_lie_behind_the_state(void **state)
 	for (uint32_t i = 0; i < 2000; i++)
 		done(message(WIRE_PUT, 0, resting_key(100 + i), value));
 	for (uint32_t life = 0; life < 40; life++) {
-		const struct worker_ring *ring;
+		const struct ring *ring;
 
 		for (uint32_t i = 0; i < 500 + rnd(500); i++)
 			done(message(WIRE_PUT, 0, resting_key(i % 20), "v"));
 		rig_stop(0);
 		rig_start(0);
-		ring = &rig.node[0].worker->ring;
+		ring = &rig.node[0].worker->log.ring;
 		if (ring->open_bytes[0] != 0 && ring->stated_in[0] > ring->below) {
 			assert_int_equal(ring->open_in[ring->below % SEGMENTS_MAX], 0);
 			seen++;

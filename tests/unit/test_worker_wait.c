@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/worker_rx.h"
+#include "dataplane/rx/rx.h"
 #include "replication/replica.h"
 #include "tests/unit/worker_client.h"
 
