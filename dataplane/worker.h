@@ -93,7 +93,7 @@ bool worker_has_forgotten(const struct worker *w);
 /* worker_epoch: the oldest epoch among the views its shards have installed; 0: none yet. */
 uint32_t worker_epoch(const struct worker *w);
 
-/* worker_joined: every shard holds, durably, everything committed (replica_joined). */
+/* worker_joined: every shard holds, durably, everything committed (replica_status). */
 bool worker_joined(const struct worker *w);
 
 /* worker_deadline_ns: when the next poll is useful if nothing arrives; 0: the board has news. */

@@ -73,14 +73,15 @@ void worker_publish(struct worker *w)
 	c->led = c->copying = 0;
 	for (uint16_t i = 0; i < w->base.shard_count; i++) {
 		const struct replica *r = w->base.own[i];
+		struct replica_status status = replica_status(r);
 
-		linked &= replica_linked(r) && leased(w, r);
+		linked &= status.linked && leased(w, r);
 		if (replica_raft(r)) {
 			c->leader[w->base.shard[i]] = raft_leader(replica_raft(r));
 			measure_lag(c, replica_raft(r), w->base.sb.node);
-			c->copying += replica_copying(r);
+			c->copying += status.copying;
 		}
-		c->linked_peers += replica_peers_heard(r);
+		c->linked_peers += (uint32_t)__builtin_popcount(status.there);
 		c->ops_open += replica_ops(r);
 		sum_replica(&c->replica, replica_counters(r));
 	}

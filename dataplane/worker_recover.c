@@ -4,6 +4,18 @@
 
 #include <errno.h>
 
+/* tell: the replica, of a record whose fields speak for themselves. */
+static struct recover_result tell(struct replica *r, enum recovered_kind kind,
+				  const struct record *record, bool goes_on)
+{
+	struct wire_message m = { .ts = record->ts,
+				  .request_id = record->request_id,
+				  .value = record->value,
+				  .value_bytes = record->value_bytes };
+
+	return replica_recover(r, &(struct recovered) { kind, .message = &m, .goes_on = goes_on });
+}
+
 static int recover_update(struct worker *w, struct replica *r, const struct record *record)
 {
 	bool valid = w->base.sb.engine == ENGINE_RAFT;
@@ -21,7 +33,9 @@ static int recover_update(struct worker *w, struct replica *r, const struct reco
 	};
 	uint64_t hash = store_hash(w->log.store, record->key, record->key_bytes);
 	struct entry *e = store_find(w->log.store, hash, record->key, record->key_bytes);
-	uint32_t link = replica_recover(r, e, &m, hash, record->moved);
+	struct recovered in = { RECOVER_UPDATE, .message = &m, .entry = e, .hash = hash,
+				.moved = record->moved };
+	uint32_t link = replica_recover(r, &in).outcome;
 	int rc = store_merge(w->log.store, record, state, &e);
 
 	if (rc == 1)
@@ -34,23 +48,24 @@ static int recover_update(struct worker *w, struct replica *r, const struct reco
 }
 
 /* recover_entries: the log's entries, as far as recovery needs them now. */
-static void recover_entries(struct worker *w, uint16_t shard, enum step_next next)
+static void recover_entries(struct worker *w, uint16_t shard, struct recover_result recovery)
 {
-	const bool told = replica_recover_told(w->base.replica[shard]);
+	enum step_next next = recovery.apply ? STEP_APPLY : STEP_DONE;
 	struct event ev = { .persist_seq_next = 1 };
 
+	w->shards.actions.apply = recovery.apply;
 	while (next != STEP_DONE) {
 		uint64_t version = 0;
 
 		ev.kind = EVENT_TICK;
 		if (next == STEP_APPLY) {
-			shards_apply(&w->shards, shard, &ev);
+			shards_apply(&w->shards, &ev);
 			version = ev.entry ? ev.entry->version : 0;
 		}
 		next = replica_step(w->base.replica[shard], &ev, &w->shards.actions);
 		if (ev.kind == EVENT_APPLY && ev.entry && ev.entry->version != version) {
 			(void)log_body_recover_entry(&w->log, shard, ev.entry);
-			if (told)
+			if (recovery.told)
 				ring_applied(&w->log, shard, ev.entry);
 			else /* all that the key ever was counts, until its value is written */
 				store_set_segment(w->log.store, ev.entry, wal_first(w->log.wal));
@@ -65,7 +80,7 @@ static void recover_forget(struct worker *w, struct replica *r, const struct rec
 	struct entry *e;
 
 	if (record->flags & ENTRY_TOMBSTONE)
-		recover_entries(w, record->shard, replica_recover_forget(r, record->ts.version));
+		recover_entries(w, record->shard, tell(r, RECOVER_FORGET, record, false));
 	e = store_find(w->log.store, hash, record->key, record->key_bytes);
 	/* Of a key that was deleted an older value may have been written again meanwhile. */
 	if (e &&
@@ -73,7 +88,7 @@ static void recover_forget(struct worker *w, struct replica *r, const struct rec
 	     ((record->flags & ENTRY_TOMBSTONE) && op_ts_compare(entry_ts(e), record->ts) < 0)))
 		store_remove(w->log.store, e);
 	if (record->flags & ENTRY_TOMBSTONE)
-		replica_recover_note(r, &(struct request_id) { 0, 0 }, record->ts);
+		tell(r, RECOVER_NOTE, &(struct record) { .ts = record->ts }, false);
 }
 
 static int recover_raft(struct worker *w, struct replica *r, const struct record *record)
@@ -83,7 +98,9 @@ static int recover_raft(struct worker *w, struct replica *r, const struct record
 	if (w->base.sb.engine != ENGINE_RAFT)
 		return -EBADMSG;
 	record_to_raft(record, &raft);
-	recover_entries(w, record->shard, replica_recover_raft(r, &raft));
+	recover_entries(
+		w, record->shard,
+		replica_recover(r, &(struct recovered) { .kind = RECOVER_RAFT, .raft = &raft }));
 	return 0;
 }
 
@@ -92,7 +109,7 @@ static int recover_restated(struct worker *w, const struct record *record)
 {
 	bool service = record->shard == RECORD_SHARD_VIEW;
 	struct replica *r;
-	bool ok;
+	struct recover_result recovery;
 
 	if (service ? !w->service.membership
 		    : record->shard >= w->base.sb.shard_count || !w->base.replica[record->shard])
@@ -100,7 +117,7 @@ static int recover_restated(struct worker *w, const struct record *record)
 	if (record->kind == RECORD_STATED) {
 		ring_recover_stated(&w->log, record);
 		if (!service)
-			replica_recover_stated(w->base.replica[record->shard]);
+			tell(w->base.replica[record->shard], RECOVER_STATED, record, false);
 		return 0;
 	}
 	if (record->kind == RECORD_STATE && record->ts.version < wal_first(w->log.wal))
@@ -110,11 +127,11 @@ static int recover_restated(struct worker *w, const struct record *record)
 		return 0;
 	}
 	r = w->base.replica[record->shard];
-	ok = record->kind == RECORD_STATE
-		     ? replica_recover_state(r, record->value, record->value_bytes,
-					     ring_recover_state(&w->log, record))
-		     : replica_recover_session(r, record->value, record->value_bytes);
-	return ok ? 0 : -EBADMSG;
+	if (record->kind == RECORD_STATE)
+		recovery = tell(r, RECOVER_STATE, record, ring_recover_state(&w->log, record));
+	else
+		recovery = tell(r, RECOVER_SESSION, record, false);
+	return recovery.malformed ? -EBADMSG : 0;
 }
 
 /* is_elsewhere: the log was several workers', and this record is another one's now. */
@@ -143,15 +160,15 @@ static int recover_record(struct worker *w, const struct record *record)
 	case RECORD_UPDATE:
 		return recover_update(w, r, record);
 	case RECORD_NOTE:
-		replica_recover_note(r, &record->request_id, record->ts);
+		tell(r, RECOVER_NOTE, record, false);
 		break;
 	case RECORD_RESET:
 		if (record->ts.version == RECORD_RESET_CLIENTS) {
-			replica_recover_rejoin(r);
+			tell(r, RECOVER_REJOIN, record, false);
 			break;
 		}
 		store_drop_shard(w->log.store, record->shard);
-		replica_recover_reset(r);
+		tell(r, RECOVER_RESET, record, false);
 		break;
 	case RECORD_FORGET:
 		recover_forget(w, r, record);
@@ -185,7 +202,8 @@ static void begin(struct worker *w)
 
 	for (uint16_t i = 0; i < w->base.shard_count; i++)
 		if (old == 0 || w->base.shard[i] % old == w->logs.read)
-			replica_recover_begin(w->base.own[i], kind);
+			replica_recover(w->base.own[i],
+					&(struct recovered) { .kind = RECOVER_BEGIN, .log = kind });
 	if (kind == LOG_PARTLY && w->service.membership && w->logs.read == 0)
 		membership_recover_partly(w->service.membership);
 	w->log.ring.below = wal_first(w->log.wal);

@@ -200,7 +200,7 @@ static bool all_serve(const struct core_nodes *c, uint64_t now_ns, uint8_t *ret_
 			return false;
 		if (!raft && replica_lease_ns(r) <= now_ns)
 			return false;
-		if (replica_leads(r) != 0)
+		if ((raft_role(replica_raft(r)) == RAFT_LEADER) != 0)
 			reader = n;
 	}
 	*ret_reader = reader;

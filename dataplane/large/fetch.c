@@ -170,7 +170,7 @@ static uint8_t missing(const struct large *l, const struct transfer *t)
 	const struct replica *r = l->base->replica[t->shard];
 	const struct view *v = replica_view(r);
 
-	return (v->members | v->shadows) & replica_there(r) & (uint8_t)~t->have;
+	return (v->members | v->shadows) & replica_status(r).there & (uint8_t)~t->have;
 }
 
 static void offer(struct large *l, struct transfer *t)
@@ -359,14 +359,22 @@ static void on_have(struct large *l, const struct wire_header *h, const struct w
 	spread_on(l, t);
 }
 
+/* is_served: a client, from where it has opened its session with this life of the node. */
+static bool is_served(struct large *l, const struct frame_info *info, const struct wire_header *h)
+{
+	struct replica_client client = replica_client(l->base->replica[h->shard], h->session);
+
+	return client.known && client.ip == info->source.ip &&
+	       h->to_incarnation == l->base->sb.incarnation;
+}
+
 void large_receive(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		   const struct wire_message *m)
 {
 	bool client = h->kind == WIRE_REQUEST;
 	struct transfer *t;
 
-	if (l->base->failed ||
-	    (client && !replica_serves_bodies(l->base->replica[h->shard], h, info->source.ip)))
+	if (l->base->failed || (client && !is_served(l, info, h)))
 		return;
 	if (m->type == WIRE_OFFER) {
 		on_offer(l, info, h, m);

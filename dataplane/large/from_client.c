@@ -56,7 +56,7 @@ enum outcome {
 static bool is_answered(const struct large *l, const struct wire_header *h,
 			const struct wire_message *m)
 {
-	return replica_answers(l->base->replica[h->shard], h, m) ||
+	return replica_judge(l->base->replica[h->shard], h, m) == JUDGED_ANSWERED ||
 	       l->base->count.space != SPACE_OK || l->shards->takes == 0;
 }
 
@@ -67,23 +67,21 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 {
 	struct wire_message answer = { .type = WIRE_RESULT, .id = m->id };
 	uint32_t writer = writer_make(l->base->sb.node, l->base->sb.incarnation);
+	enum judgement judgement = replica_judge(l->base->replica[h->shard], h, m);
+	struct replica_status status = replica_status(l->base->replica[h->shard]);
 	struct transfer *t;
-	uint32_t most;
-	uint8_t old;
 
 	if (is_answered(l, h, m))
 		return OUTCOME_ANSWERED;
-	/* The replica must not see it: a moment later it may have room to execute it. */
-	if (!replica_is_news(l->base->replica[h->shard], h, m))
+	/* It is sent again. The replica must not see it: a moment later it may have room for it. */
+	if (judgement == JUDGED_DROPPED || status.value_bytes == 0)
 		return OUTCOME_TAKEN;
-	most = replica_values(l->base->replica[h->shard], &old);
-	if (most == 0)
-		return OUTCOME_TAKEN; /* it is sent again */
-	answer.status = (uint8_t)(replica_defers(l->base->replica[h->shard], m)
-					  ? STATUS_WAIT
-					  : refusal(l, m, r->bytes, most, old));
+	answer.status =
+		(uint8_t)(judgement == JUDGED_WAITS
+				  ? STATUS_WAIT
+				  : refusal(l, m, r->bytes, status.value_bytes, status.old_node));
 	if (answer.status != STATUS_OK) {
-		answer.ts.version = answer.status == STATUS_OLD_RELEASE ? old + 1u : 0;
+		answer.ts.version = answer.status == STATUS_OLD_RELEASE ? status.old_node + 1u : 0;
 		tx_reply(l->tx, h->shard, h->session, &info->source, &answer);
 		return OUTCOME_TAKEN;
 	}

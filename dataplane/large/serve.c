@@ -63,9 +63,11 @@ static void send_piece(struct large *l, const struct piece_want *want, uint32_t 
 static void tell_gone(struct large *l, const struct piece_want *want)
 {
 	struct wire_message m = { .type = WIRE_PIECE, .ts = want->name };
+	const struct raft *raft = replica_raft(l->base->replica[want->shard]);
+	uint32_t term = raft && raft_role(raft) == RAFT_LEADER ? raft_term(raft) : 0;
 
 	if (want->to != WIRE_NODE_CLIENT)
-		m.id = (uint64_t)want->turn << 32 | replica_leads(l->base->replica[want->shard]);
+		m.id = (uint64_t)want->turn << 32 | term;
 	send(l, want, &m);
 }
 

@@ -202,19 +202,21 @@ static void limit_updates(struct links *l)
 		l->measured_ns = l->base->now_ns;
 	patient = l->base->now_ns - l->measured_ns <= DOUBT_NS;
 	for (uint16_t i = 0; i < l->base->shard_count; i++) {
-		struct replica *r = l->base->own[i];
-		uint8_t holders = replica_holders(r), there = holders & replica_there(r);
+		struct replica_limits *limits = replica_limits(l->base->own[i]);
+		struct replica_status status = replica_status(l->base->own[i]);
+		uint8_t holders = status.holders, there = holders & status.there;
 		uint32_t majority = (uint32_t)__builtin_popcount(holders) / 2;
 		uint32_t perhaps, sure;
 
 		/* Who is off has no say in what gets to the others. */
 		perhaps = carry(l, there, majority, false);
-		replica_set_carry(r, perhaps, l->tx->port_bytes);
 		if ((uint32_t)__builtin_popcount(there) < majority)
 			there = holders & (uint8_t) ~(1u << l->base->sb.node);
 		sure = carry(l, there, majority, true);
 		doubt |= sure < perhaps;
-		replica_set_sure(r, patient ? sure : perhaps);
+		limits->payload_bytes = l->tx->port_bytes;
+		limits->carry_bytes = (uint16_t)perhaps;
+		limits->sure_bytes = (uint16_t)(patient ? min_u32(sure, perhaps) : perhaps);
 	}
 	if (!doubt)
 		l->measured_ns = l->base->now_ns;
@@ -226,7 +228,7 @@ static uint8_t heard(const struct links *l)
 	uint8_t nodes = 0;
 
 	for (uint16_t i = 0; i < l->base->shard_count; i++)
-		nodes |= replica_there(l->base->own[i]);
+		nodes |= replica_status(l->base->own[i]).there;
 	return nodes;
 }
 
@@ -236,10 +238,12 @@ void links_keep(struct links *l)
 
 	l->tx->port_bytes = (uint16_t)(link.mtu - PATH_HEADERS);
 	if (l->base->config.worker_index == 0) {
+		uint8_t there = heard(l);
+
 		arp_keep(l, &link);
 		links_look(l);
 		for (uint8_t n = 0; n < NODES_MAX; n++)
-			keep_path(l, n, heard(l) >> n & 1);
+			keep_path(l, n, there >> n & 1);
 		links_look(l);
 		for (uint8_t n = 0; n < NODES_MAX && l->base->config.control; n++)
 			note(l, n);

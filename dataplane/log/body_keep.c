@@ -24,7 +24,7 @@ void log_body_init(struct log *l)
 		log2++;
 	l->body_bytes_max = body_log_bytes(1u << log2);
 	for (uint16_t i = 0; i < l->base->shard_count; i++)
-		replica_set_values(l->base->own[i], log2);
+		replica_limits(l->base->own[i])->values = log2;
 }
 
 /* ---- bodies that no key refers to ------------------------------------------------------------ */

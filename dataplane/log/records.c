@@ -10,7 +10,7 @@ void log_update(struct log *l, uint16_t shard, const struct action *a)
 		.value = entry_value(e),
 		.ts = entry_ts(e),
 		.request_id = a->request_id,
-		.epoch = replica_epoch(l->base->replica[shard]),
+		.epoch = replica_view(l->base->replica[shard])->epoch,
 		.base = e->base,
 		.key_bytes = e->key_bytes,
 		.value_bytes = e->value_bytes,
@@ -32,7 +32,7 @@ void log_note(struct log *l, uint16_t shard, const struct action *a)
 		.key = a->message.key,
 		.ts = a->message.ts,
 		.request_id = a->request_id,
-		.epoch = replica_epoch(l->base->replica[shard]),
+		.epoch = replica_view(l->base->replica[shard])->epoch,
 		.key_bytes = a->message.key_bytes,
 		.shard = shard,
 		.flags = a->message.flags & (ENTRY_RMW | ENTRY_TOMBSTONE),
@@ -45,7 +45,7 @@ void log_note(struct log *l, uint16_t shard, const struct action *a)
 void log_reset(struct log *l, uint16_t shard, const struct action *a)
 {
 	struct record record = {
-		.epoch = replica_epoch(l->base->replica[shard]),
+		.epoch = replica_view(l->base->replica[shard])->epoch,
 		.shard = shard,
 		.kind = RECORD_RESET,
 	};
@@ -59,7 +59,7 @@ void log_rejoin(struct log *l, uint16_t shard, const struct action *a)
 {
 	struct record record = {
 		.ts = { RECORD_RESET_CLIENTS, 0 },
-		.epoch = replica_epoch(l->base->replica[shard]),
+		.epoch = replica_view(l->base->replica[shard])->epoch,
 		.shard = shard,
 		.kind = RECORD_RESET,
 	};
@@ -72,7 +72,7 @@ void log_void(struct log *l, uint16_t shard, const struct action *a)
 	struct record record = {
 		.key = a->message.key,
 		.ts = a->message.ts,
-		.epoch = replica_epoch(l->base->replica[shard]),
+		.epoch = replica_view(l->base->replica[shard])->epoch,
 		.key_bytes = a->message.key_bytes,
 		.shard = shard,
 		.kind = RECORD_FORGET,
@@ -96,7 +96,7 @@ void log_collect(struct log *l, uint16_t shard, struct entry *e)
 	struct record record = {
 		.key = e->blob,
 		.ts = entry_ts(e),
-		.epoch = replica_epoch(l->base->replica[shard]),
+		.epoch = replica_view(l->base->replica[shard])->epoch,
 		.key_bytes = e->key_bytes,
 		.shard = shard,
 		.flags = e->flags,

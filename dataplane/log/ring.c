@@ -43,7 +43,7 @@ static void count_state(struct log *l, uint32_t unit, uint64_t bytes)
 	uint64_t told = 0;
 
 	if (ring->told_since[unit] != 0)
-		told = min_u64(replica_told_bytes(l->base->own[unit]), bytes);
+		told = min_u64(replica_restate_bytes(l->base->own[unit], true), bytes);
 	ring->states_in[ring->state_at[unit]] -= ring->state_bytes[unit] - ring->told_bytes[unit];
 	ring->states_in[ring->told_at[unit]] -= ring->told_bytes[unit];
 	ring->pieces += bytes - ring->state_bytes[unit];
@@ -65,7 +65,7 @@ static uint64_t state_bytes(const struct log *l, uint32_t unit)
 {
 	if (unit == service_unit(l))
 		return l->service ? SERVICE_BYTES : 0;
-	return with_room_to_grow(replica_restate_bytes(l->base->own[unit]));
+	return with_room_to_grow(replica_restate_bytes(l->base->own[unit], false));
 }
 
 /*
@@ -100,7 +100,7 @@ void ring_count(struct log *l)
 	uint32_t turn = l->ring.turn++ % round;
 
 	for (uint32_t i = 0; i < shards; i++)
-		if (i * round / shards == turn || replica_is_counted(l->base->own[i]))
+		if (i * round / shards == turn || replica_log(l->base->own[i]).is_counted)
 			count_state(l, i, state_bytes(l, i));
 }
 
@@ -120,7 +120,7 @@ static void admit_clients(struct log *l, uint32_t unit)
 	if (room_bears(l, COPIED_BYTES))
 		return;
 	ring->coming = COPIED_BYTES; /* all shards wait for the same */
-	replica_copy_later(l->base->own[unit], l->base->now_ns + COPY_WAITS_NS);
+	replica_log_tell(l->base->own[unit], LOG_DEFERS_COPY, l->base->now_ns + COPY_WAITS_NS);
 }
 
 /*
@@ -136,19 +136,20 @@ void ring_admit(struct log *l)
 	ring->coming = 0;
 	for (uint16_t i = 0; i < l->base->shard_count && !l->base->failed; i++) {
 		struct replica *r = l->base->own[i];
+		struct replica_copy copy = replica_copy(r);
 		bool half = ring->piece != 0 && ring->unit == i;
 
-		if (replica_copies_clients(r))
+		if (copy.comes)
 			admit_clients(l, i);
-		if (!replica_copy_waits(r, &bytes))
+		if (copy.waits_bytes == 0)
 			continue;
-		bytes = with_room_to_grow(bytes);
+		bytes = with_room_to_grow(copy.waits_bytes);
 		bytes -= min_u64(bytes, ring->state_bytes[i] - ring->told_bytes[i]);
 		if (!room_bears(l, half ? 2 * bytes : bytes)) {
 			ring->coming += bytes;
 			continue;
 		}
-		replica_log_copy(r);
+		replica_log_tell(r, LOG_TAKES_COPY, 0);
 		ring->half_told += half ? bytes : 0;
 		count_state(l, i, state_bytes(l, i));
 		room_look(l);
@@ -185,9 +186,9 @@ void ring_count_open(struct log *l)
 
 	ring->open = 0;
 	for (uint16_t i = 0; i < l->base->shard_count; i++) {
-		const struct replica *r = l->base->own[i];
-		uint32_t oldest = wal_segment_of(l->wal, replica_log_needs(r, true));
-		uint64_t bytes = replica_open_bytes(r);
+		struct replica_log log = replica_log(l->base->own[i]);
+		uint32_t oldest = wal_segment_of(l->wal, log.needs_entries);
+		uint64_t bytes = log.open_bytes;
 
 		/* Of those from before this start only that is known. */
 		if (ring->entries && ring->unit == i)
@@ -199,7 +200,7 @@ void ring_count_open(struct log *l)
 		ring->open_at[i] =
 			max_u32(min_u32(oldest, ring->segment), ring->below) % SEGMENTS_MAX;
 		ring->open_in[ring->open_at[i]] += ring->open_bytes[i];
-		ring->open += replica_open_bytes(r);
+		ring->open += log.open_bytes;
 	}
 }
 
@@ -219,7 +220,7 @@ void ring_applied(struct log *l, uint16_t shard, const struct entry *e)
 static void skip_empty(struct log *l)
 {
 	for (uint16_t i = 0; i < l->base->shard_count; i++)
-		if (replica_log_needs(l->base->own[i], false) != UINT64_MAX)
+		if (replica_log(l->base->own[i]).needs != UINT64_MAX)
 			return;
 	while (l->ring.below < wal_segment(l->wal) && room_counts_in(l, l->ring.below) == 0)
 		l->ring.below++;
@@ -250,7 +251,7 @@ static void look_at_half(struct log *l)
 void ring_recovered(struct log *l)
 {
 	for (uint16_t i = 0; i < l->base->shard_count; i++)
-		replica_recover_end(l->base->own[i]);
+		replica_recover(l->base->own[i], &(struct recovered) { .kind = RECOVER_END });
 	l->ring.untold = 0;
 	memset(l->ring.untold_of, 0, sizeof(l->ring.untold_of));
 	if (wal_segments(l->wal) == 0) /* of the format before: it will be moved */
@@ -315,7 +316,7 @@ static bool move_key(struct log *l, struct entry *e)
 		.value = entry_value(e),
 		.ts = entry_ts(e),
 		.request_id = replica_request_id(r, e),
-		.epoch = replica_epoch(r),
+		.epoch = replica_view(r)->epoch,
 		.base = e->base,
 		.key_bytes = e->key_bytes,
 		.value_bytes = e->value_bytes,
@@ -414,22 +415,21 @@ static bool begin_shard(struct log *l, struct replica *r)
 	struct ring *ring = &l->ring;
 	uint32_t *stated_in = &ring->stated_in[ring->unit], since;
 
-	if (wal_segment_of(l->wal, replica_log_needs(r, false)) <= ring->upto && !moves_log(l)) {
+	if (wal_segment_of(l->wal, replica_log(r).needs) <= ring->upto && !moves_log(l)) {
 		if (room_is_tight(l)) /* else it may end by itself */
-			replica_log_copy_anew(r);
+			replica_log_tell(r, LOG_WANTS_COPY, 0);
 		return false;
 	}
 	if (!fits(l, RESTATED_AT_ONCE + 2))
 		return false;
 	ring_tell(l, l->base->shard[ring->unit]);
-	since = wal_segment_of(l->wal, replica_log_needs(r, true));
+	since = wal_segment_of(l->wal, replica_log(r).needs_entries);
 	ring->entries = since <= ring->upto || moves_log(l);
 	ring->from = wal_seq_next(l->wal);
-	ring->entries_left = replica_open_bytes(r);
-	replica_hold_log(r, ring->entries);
+	ring->entries_left = replica_log(r).open_bytes;
+	replica_log_tell(r, LOG_HOLDS, ring->entries);
 	/* What a copy under way began with is not among the pieces; entries are, if asked for. */
-	*stated_in =
-		min_u32(wal_segment(l->wal), wal_segment_of(l->wal, replica_log_needs(r, false)));
+	*stated_in = min_u32(wal_segment(l->wal), wal_segment_of(l->wal, replica_log(r).needs));
 	if (!ring->entries)
 		*stated_in = min_u32(*stated_in, since);
 	go_on_telling(l, stated_in);
@@ -442,8 +442,8 @@ static void entries_done(struct log *l, struct replica *r)
 	if (!l->ring.entries)
 		return;
 	l->ring.entries = false;
-	replica_logged_again(r, l->ring.from);
-	replica_hold_log(r, false);
+	replica_log_tell(r, LOG_REWROTE, l->ring.from);
+	replica_log_tell(r, LOG_HOLDS, false);
 }
 
 /* restate_piece: false: there was none left. */

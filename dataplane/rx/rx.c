@@ -73,7 +73,7 @@ static bool accept_session(struct rx *rx, struct burst_frame *f)
 	if (h->kind != WIRE_REQUEST || h->session == 0)
 		return true;
 	h->session = routes_session(rx->tx, h->session, f->info.source.ip, f->info.source.port);
-	if (!replica_session_moved(rx->base->replica[h->shard], h->session))
+	if (!replica_client(rx->base->replica[h->shard], h->session).moved)
 		return true;
 	tell_moved(rx, f);
 	return false;

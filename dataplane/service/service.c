@@ -322,7 +322,7 @@ static bool carry_out(struct view_service *s)
 	if (s->order.whole)
 		wal_clear_forgot(s->log->wal);
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
-		replica_set_old_view(s->base->own[i], !s->order.current);
+		replica_limits(s->base->own[i])->old_view = !s->order.current;
 		for (uint8_t n = 0; n < NODES_MAX; n++)
 			replica_peer_down(s->base->own[i], n, s->order.peer_down[n],
 					  s->base->now_ns);
@@ -382,11 +382,12 @@ static struct view_board_health own_health(struct view_service *s)
 
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica *r = s->base->own[i];
+		struct replica_status status = replica_status(r);
 
-		h.retired |= replica_retired(r);
+		h.retired |= status.retired;
 		h.heard &=
 			replica_heard(r, s->base->now_ns, HEARD_HELLOS * s->base->config.hello_ns);
-		h.raft_nodes |= replica_raft_nodes(r);
+		h.raft_nodes |= status.raft_nodes;
 		h.lacks_vote |= replica_raft(r) && raft_lacks_vote(replica_raft(r));
 		h.stuck |= replica_stuck(r, s->base->config.membership.detect_ns);
 	}

@@ -37,7 +37,7 @@ static bool joins_in_vain(const struct shards *s)
 	if (s->log->space == SPACE_FULL)
 		return true;
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		if (replica_alone_short(s->base->own[i]))
+		if (replica_status(s->base->own[i]).others_have_room)
 			return true;
 	return false;
 }
@@ -63,7 +63,7 @@ static void count_room(struct shards *s, const struct store_usage *u)
 			return;
 		}
 		for (uint16_t i = 0; i < s->base->shard_count; i++)
-			open += replica_unapplied(s->base->own[i]);
+			open += replica_status(s->base->own[i]).unapplied;
 		s->makes = (uint32_t)(keys / s->base->shard_count);
 		s->spare = (uint32_t)((keys - min_u64(keys, open)) / s->base->shard_count);
 		return;
@@ -85,7 +85,7 @@ static uint32_t shard_room(const struct shards *s, const struct replica *r)
 	if (s->base->count.space != SPACE_OK || s->makes == UINT32_MAX ||
 	    s->base->sb.engine != ENGINE_RAFT)
 		return s->makes;
-	return (uint32_t)max_u64(min_u64(s->makes, replica_unapplied(r) + s->spare), 1);
+	return (uint32_t)max_u64(min_u64(s->makes, replica_status(r).unapplied + s->spare), 1);
 }
 
 void admission_look(struct shards *s)

@@ -95,7 +95,7 @@ static const struct scan_answer *scan(struct shards *s, const struct wire_header
 	struct replica *r = s->base->replica[h->shard];
 	const struct entry *e;
 
-	if (!replica_session_known(r, h) || !replica_scan(r, m, &place))
+	if (!replica_client(r, h->session).known || !replica_scan(r, m, &place))
 		return NULL;
 	scan_begin(&s->scan, m->flags, routes_client_bytes(s->tx, client_ip) - heads);
 	do {
@@ -153,7 +153,7 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 		ev.entry = entry_of(s, in);
 	} else if (s->base->sb.engine == ENGINE_RAFT || crowded) {
 		ev.entry = NULL; /* not before the update is agreed on, or not at all */
-	} else if (m->type != WIRE_OPEN && replica_session_known(r, h)) {
+	} else if (m->type != WIRE_OPEN && replica_client(r, h->session).known) {
 		bool none = s->makes == 0;
 
 		ev.entry = entry_with_room(s, in, room_wanted(m), &s->makes);

@@ -120,7 +120,7 @@ uint32_t shards_epoch(const struct shards *s)
 bool shards_joined(const struct shards *s)
 {
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
-		if (!replica_joined(s->base->own[i]))
+		if (!replica_status(s->base->own[i]).joined)
 			return false;
 	}
 	return true;

@@ -71,7 +71,7 @@ bool shards_step(struct shards *s, uint16_t shard, struct event *ev);
 bool shards_step_fits(struct shards *s, uint16_t shard, struct event *ev);
 
 /* shards_apply: engine raft: gives the entry asked for by STEP_APPLY. */
-void shards_apply(struct shards *s, uint16_t shard, struct event *ev);
+void shards_apply(struct shards *s, struct event *ev);
 
 /* keyed_message: with what was fetched ahead for its key, if it has one. */
 struct keyed_message {

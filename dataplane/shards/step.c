@@ -20,9 +20,10 @@ static void follow_entry(struct shards *s, uint16_t shard, const struct raft_rec
 	const struct replica *r = s->base->replica[shard];
 
 	if (record->kind == RAFT_RECORD_ENTRY &&
-	    follow_wants_update(&s->base->follow, s->base->now_ns) && replica_leads(r) != 0)
+	    follow_wants_update(&s->base->follow, s->base->now_ns) &&
+	    raft_role(replica_raft(r)) == RAFT_LEADER)
 		follow_update(&s->base->follow, s->base->now_ns, shard, record->entry.index,
-			      replica_there(r) & raft_conf(replica_raft(r))->voters);
+			      replica_status(r).there & raft_conf(replica_raft(r))->voters);
 }
 
 /* execute_other: what is not done for nearly every message. */
@@ -104,7 +105,7 @@ static inline void execute(struct shards *s, uint16_t shard)
 /* shrink: only once the event is done: actions, and its second half, count on the blob. */
 static inline void shrink(struct shards *s)
 {
-	if (s->shrink && store_is_loose(s->shrink) && replica_entry_can_shrink(s->shrink))
+	if (s->shrink && store_is_loose(s->shrink) && entry_can_shrink(s->shrink))
 		store_fit(s->store, s->shrink);
 	s->shrink = NULL;
 }
@@ -182,9 +183,9 @@ bool shards_step_fits(struct shards *s, uint16_t shard, struct event *ev)
 	return !adopts(ev) || replica_can_hold(s->base->replica[shard]);
 }
 
-void shards_apply(struct shards *s, uint16_t shard, struct event *ev)
+void shards_apply(struct shards *s, struct event *ev)
 {
-	const struct wire_message *m = replica_apply_message(s->base->replica[shard]);
+	const struct wire_message *m = s->actions.apply;
 	uint64_t hash = store_hash(s->store, m->key, m->key_bytes);
 	struct entry *e = store_find(s->store, hash, m->key, m->key_bytes);
 
@@ -202,7 +203,7 @@ static void walk_own(struct shards *s, uint16_t shard, struct event *ev)
 {
 	ev->kind = EVENT_WALK;
 	ev->walk = s->walk;
-	ev->walk_next = replica_walk_from(s->base->replica[shard]);
+	ev->walk_next = s->actions.walk_from;
 	ev->walk_count = store_walk(s->store, shard, 0, &ev->walk_next, s->walk, WALK_MAX);
 }
 
@@ -213,7 +214,7 @@ static __attribute__((noinline)) bool go_on(struct shards *s, uint16_t shard, st
 	if (next != STEP_SAME)
 		ev->kind = EVENT_TICK;
 	if (next == STEP_APPLY)
-		shards_apply(s, shard, ev);
+		shards_apply(s, ev);
 	if (next == STEP_WALK)
 		walk_own(s, shard, ev);
 	s->stalled &= ~(1ull << shard);

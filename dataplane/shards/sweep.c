@@ -46,12 +46,12 @@ static bool sweep_tombstone(struct shards *s, struct entry *e, bool may_ask)
 
 	if (!s->base->replica[shard])
 		return false;
-	if (replica_can_collect(s->base->replica[shard], e)) {
+	if (replica_tombstone(s->base->replica[shard], e) == TOMBSTONE_GOES) {
 		log_collect(s->log, shard, e);
 		return false;
 	}
 	s->tombstones++;
-	return may_ask && replica_unsure(s->base->replica[shard], e) &&
+	return may_ask && replica_tombstone(s->base->replica[shard], e) == TOMBSTONE_UNSURE &&
 	       shards_step(s, shard, &assure);
 }
 
@@ -62,7 +62,7 @@ static void tell_tight(struct shards *s, const struct store_usage *u)
 		     u->blob_bytes - u->blob_used < 2 * s->low_blob;
 
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		replica_set_tight(s->base->own[i], tight);
+		replica_limits(s->base->own[i])->tight = tight;
 }
 
 /* fits: all that a step may log; most often the last one has found that (step.c). */
@@ -83,7 +83,7 @@ void shards_sweep(struct shards *s)
 	for (uint32_t i = 0; i < count && fits(s); i++) {
 		struct entry *e = next_entry(s, end);
 
-		if (e && store_is_loose(e) && replica_entry_can_shrink(e))
+		if (e && store_is_loose(e) && entry_can_shrink(e))
 			store_fit(s->store, e); /* its last update could not, if others waited */
 		if (!e || entry_exists(e))
 			continue;

@@ -95,7 +95,7 @@ static uint64_t patience_ns(const struct tx *tx)
 /* hopeless: this node has left, or is cut off: its clients had better ask another one. */
 static bool hopeless(const struct tx *tx, const struct confirm_held *h)
 {
-	return !replica_linked(tx->base->replica[h->shard]) ||
+	return !replica_status(tx->base->replica[h->shard]).linked ||
 	       tx->base->now_ns - h->since_ns >= patience_ns(tx);
 }
 

@@ -204,7 +204,8 @@ static __attribute__((noinline)) struct tx_frame *begin_peer(struct tx *tx, uint
 /* tx_peers: the message is encoded once, and copied from one frame to the next. */
 void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m)
 {
-	uint32_t epoch = replica_epoch(tx->base->replica[shard]), bytes = wire_message_bytes(m);
+	uint32_t epoch = replica_view(tx->base->replica[shard])->epoch,
+		 bytes = wire_message_bytes(m);
 	const uint8_t *encoded = NULL;
 
 	for (; to != 0; to &= to - 1) {
@@ -376,7 +377,7 @@ static __attribute__((noinline)) void fit(struct tx *tx, uint16_t shard, uint64_
 		m->value_bytes -= m->value[0];
 		m->value += m->value[0];
 	} else if (m->flags & WIRE_META) {
-		known = replica_knows_bodies(tx->base->replica[shard], session);
+		known = replica_client(tx->base->replica[shard], session).knows_bodies;
 	}
 	if (known && WIRE_HEADER_BYTES + wire_message_bytes(m) <= bytes_max)
 		return;
@@ -390,7 +391,7 @@ static __attribute__((noinline)) bool begin_client(struct tx *tx, struct tx_fram
 						   uint16_t shard, const struct action *a)
 {
 	bool moved = a->message.status == STATUS_NO_SESSION &&
-		     replica_session_moved(tx->base->replica[shard], a->session);
+		     replica_client(tx->base->replica[shard], a->session).moved;
 	struct wire_header header = {
 		.kind = WIRE_REPLY,
 		.cluster = tx->base->sb.cluster,

@@ -30,7 +30,7 @@ enum event_kind {
 	EVENT_RAFT,    /* a message of a Raft frame (engine raft) */
 	EVENT_APPLY,   /* the entry asked for by STEP_APPLY */
 	EVENT_WALK,    /* entries of the own shard, asked for by STEP_WALK */
-	EVENT_ASSURE,  /* replica_unsure(entry): make sure */
+	EVENT_ASSURE,  /* of an entry that is TOMBSTONE_UNSURE: make sure */
 };
 
 /* Entries of one chunk of the bulk copy to a shadow, at most. */
@@ -67,7 +67,7 @@ struct event {
 		 * PEER with FETCH whose cursor (wire.h) is below WALK_END: the entries of this
 		 * shard at store index >= cursor, in order, and the index behind the last, WALK_END
 		 * when there is none left. replica_walk says whether, which, and how many at most.
-		 * WALK: likewise, from replica_walk_from() on, at most WALK_MAX.
+		 * WALK: likewise, from actions.walk_from on, at most WALK_MAX.
 		 */
 		struct {
 			struct entry *const *walk;
@@ -120,8 +120,8 @@ enum step_next {
 	STEP_TICK, /* call again with EVENT_TICK: there is more to say */
 	STEP_SAME, /* call again with this very event: its first half is done */
 	/*
-	 * Engine raft: call again with EVENT_APPLY and the entry that replica_apply_message asks
-	 * for. When that cannot be done now, a later step says so again.
+	 * Engine raft: call again with EVENT_APPLY and the entry that actions.apply asks for. When
+	 * that cannot be done now, a later step says so again.
 	 */
 	STEP_APPLY,
 	/*
@@ -136,6 +136,12 @@ enum step_next {
 
 struct actions {
 	uint32_t count;
+	uint32_t walk_from; /* STEP_WALK: the store index at which it goes on */
+	/*
+	 * STEP_APPLY: a key, and by type GET: its entry, NULL if there is none; PUT: made when
+	 * missing, with room for value_bytes, NULL only for want of room.
+	 */
+	const struct wire_message *apply;
 	struct action list[ACTIONS_MAX];
 };
 

@@ -90,7 +90,7 @@ static inline void send_inv_of(struct replica *r, const struct entry *e, uint8_t
 static void send_inv(struct replica *r, const struct entry *e, uint8_t to, uint64_t id,
 		     struct actions *a)
 {
-	send_inv_of(r, e, to, id, outcome_request_id(r, e), a);
+	send_inv_of(r, e, to, id, hermes_shard_request_id(r, e), a);
 }
 
 static void send_val(struct replica *r, const struct entry *e, struct actions *a)
@@ -829,7 +829,7 @@ void hermes_on_timer(struct replica *r, struct op *op, struct actions *a)
 		/* Nobody validated it in time: finish it, same ts, value, flags. */
 		r->counters.replays++;
 		hermes_move(e, HERMES_REPLAY);
-		broadcast(r, e, op, outcome_request_id(r, e), a);
+		broadcast(r, e, op, hermes_shard_request_id(r, e), a);
 		if (is_held_by_all(r, op))
 			hermes_commit(r, op, a);
 		return;

@@ -315,8 +315,6 @@ uint32_t outcome_succeed(struct replica *r, const struct entry *e, const struct 
 /* outcome_note_stale: one overtaken before it came; returns the sequence of its record, or 0. */
 uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uint64_t key,
 			    struct actions *a);
-/* outcome_request_id: whose update the key's newest is; {0, 0} when that was forgotten. */
-struct request_id outcome_request_id(const struct replica *r, const struct entry *e);
 
 /* ---- view.c ---------------------------------------------------------------------------------- */
 
@@ -366,11 +364,9 @@ static inline bool join_walk_due(const struct replica *r)
 
 	return j->active && j->sweeping && r->now_ns >= j->streams.paid_ns && !r->failed;
 }
-/* join_walk_max: how many entries this FETCH asks for at most. */
-uint32_t join_walk_max(const struct wire_message *fetch);
 uint64_t join_deadline_ns(const struct replica *r);
 
-/* join_unproven: replica_proven (replica.h) is false. */
+/* join_unproven: hermes_shard_proven is false. */
 static inline bool join_unproven(const struct replica *r, const struct entry *e)
 {
 	return (hermes_of(r)->join.guard & GUARD_UNPROVEN) && e->persist_seq == 0 &&

@@ -126,7 +126,7 @@ uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uin
 	return action->persist_seq;
 }
 
-struct request_id outcome_request_id(const struct replica *r, const struct entry *e)
+struct request_id hermes_shard_request_id(const struct replica *r, const struct entry *e)
 {
 	if (!outcome_of(r, e))
 		return (struct request_id) { 0, 0 };

@@ -118,7 +118,7 @@ static struct wire_header header_of(struct forger *f, enum wire_kind kind, uint8
 		return h;
 	}
 	h.from = from;
-	h.epoch = r ? replica_epoch(r) : 1;
+	h.epoch = r ? replica_view(r)->epoch : 1;
 	h.from_incarnation = rig.node[from].sb[0].incarnation;
 	h.to_incarnation = rig.node[to].sb[0].incarnation;
 	h.disk_id = disk_of(from);

@@ -226,7 +226,6 @@ static void step(uint8_t n, struct event *ev)
 	struct rig_node *node = &rig.node[n];
 	struct actions a;
 	enum step_next next;
-	uint64_t bytes;
 	int calls = 0;
 
 	do {
@@ -235,7 +234,7 @@ static void step(uint8_t n, struct event *ev)
 		next = replica_step(node->r, ev, &a);
 		execute(n, &a);
 		if (next == STEP_APPLY) {
-			const struct wire_message *m = replica_apply_message(node->r);
+			const struct wire_message *m = a.apply;
 
 			ev->kind = EVENT_APPLY;
 			ev->entry = entry_of(n, key_of(m->key), m->type == WIRE_PUT);
@@ -244,21 +243,22 @@ static void step(uint8_t n, struct event *ev)
 		}
 		assert_true(++calls < 100000);
 	} while (next != STEP_DONE);
-	if (replica_copy_waits(node->r, &bytes))
-		replica_log_copy(node->r);
+	if (replica_copy(node->r).waits_bytes != 0)
+		replica_log_tell(node->r, LOG_TAKES_COPY, 0);
 }
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
 /* recover_entries: applies what recovery asks for. */
-static void recover_entries(uint8_t n, enum step_next next)
+static void recover_entries(uint8_t n, struct recover_result recovery)
 {
+	enum step_next next = recovery.apply ? STEP_APPLY : STEP_DONE;
 	struct rig_node *node = &rig.node[n];
 	struct event ev = { .kind = EVENT_APPLY, .persist_seq_next = 1 };
-	struct actions a;
+	struct actions a = { .apply = recovery.apply };
 
 	while (next == STEP_APPLY) {
-		const struct wire_message *m = replica_apply_message(node->r);
+		const struct wire_message *m = a.apply;
 
 		ev.entry = entry_of(n, key_of(m->key), m->type == WIRE_PUT);
 		next = replica_step(node->r, &ev, &a);
@@ -273,11 +273,17 @@ static void recover_forget(uint8_t n, const struct rig_record *rec)
 	struct op_ts ts = { rec->version, RAFT_SHARD_WRITER };
 	struct entry *e;
 
-	recover_entries(n, replica_recover_forget(node->r, rec->version));
+	recover_entries(
+		n, replica_recover(node->r,
+				   &(struct recovered) { .kind = RECOVER_FORGET,
+							 .message = &(struct wire_message) {
+								 .ts.version = rec->version } }));
 	e = entry_of(n, rec->key, false);
 	if (e && e->version == rec->version)
 		node->present[rec->key] = false;
-	replica_recover_note(node->r, &(struct request_id) { 0, 0 }, ts);
+	replica_recover(node->r,
+			&(struct recovered) { .kind = RECOVER_NOTE,
+					      .message = &(struct wire_message) { .ts = ts } });
 }
 
 static void recover_one(uint8_t n, const struct rig_record *rec)
@@ -287,7 +293,7 @@ static void recover_one(uint8_t n, const struct rig_record *rec)
 
 	if (rec->kind == ACTION_RESET) {
 		memset(node->present, 0, sizeof(node->present));
-		replica_recover_reset(node->r);
+		replica_recover(node->r, &(struct recovered) { .kind = RECOVER_RESET });
 	} else if (rec->kind == ACTION_FORGET) {
 		recover_forget(n, rec);
 	} else if (rec->kind == ACTION_PERSIST) {
@@ -302,7 +308,9 @@ static void recover_one(uint8_t n, const struct rig_record *rec)
 		}
 	} else {
 		raft.entry.data = rec->data;
-		recover_entries(n, replica_recover_raft(node->r, &raft));
+		recover_entries(n,
+				replica_recover(node->r, &(struct recovered) { .kind = RECOVER_RAFT,
+									       .raft = &raft }));
 	}
 }
 
@@ -343,7 +351,8 @@ void rig_start(uint8_t n, uint8_t founders)
 	memset(node->session, 0, sizeof(node->session));
 	node->stale_ns = node->paused_ns = 0;
 	if (rig.old_logs)
-		replica_recover_begin(node->r, LOG_OLD);
+		replica_recover(node->r,
+				&(struct recovered) { .kind = RECOVER_BEGIN, .log = LOG_OLD });
 	for (uint32_t i = 0; i < node->log_count; i++)
 		recover_one(n, &node->log[i]);
 	node->log_start = node->log_count;
@@ -764,8 +773,8 @@ static void sweep(uint8_t n)
 		node->present[key] = false;
 		return;
 	}
-	replica_set_tight(node->r, rig.greedy);
-	if (replica_can_collect(node->r, &node->e[key])) {
+	replica_limits(node->r)->tight = rig.greedy;
+	if (replica_tombstone(node->r, &node->e[key]) == TOMBSTONE_GOES) {
 		log_effects(n);
 		log_forget(n, key);
 		replica_collect(node->r, &node->e[key]);

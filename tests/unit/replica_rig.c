@@ -109,7 +109,7 @@ static void send_packets(uint8_t n, const struct action *x)
 			.to = to,
 			.from_incarnation = rig_nodes[n].incarnation,
 			.to_incarnation = replica_peer_incarnation(rig_nodes[n].r, to),
-			.epoch = replica_epoch(rig_nodes[n].r),
+			.epoch = replica_view(rig_nodes[n].r)->epoch,
 			.m = *m,
 		};
 		if (m->key_bytes)
@@ -188,8 +188,7 @@ enum step_next rig_step(uint8_t n, struct event *ev)
 			ev->kind = EVENT_TICK;
 		if (next == STEP_WALK) {
 			ev->kind = EVENT_WALK;
-			next_walk(&rig_nodes[n], replica_walk_from(rig_nodes[n].r), WALK_MAX, walk,
-				  ev);
+			next_walk(&rig_nodes[n], a.walk_from, WALK_MAX, walk, ev);
 		}
 		assert_true(++calls < SETTLE_MAX);
 	} while (next != STEP_DONE);
@@ -445,11 +444,11 @@ static void recover_one(struct rig_node *node, uint8_t n, const struct rig_recor
 
 	if (r->kind == ACTION_RESET) {
 		memset(node->present, 0, sizeof(node->present));
-		replica_recover_reset(node->r);
+		replica_recover(node->r, &(struct recovered) { .kind = RECOVER_RESET });
 		return;
 	}
 	if (r->kind == ACTION_REJOIN) {
-		replica_recover_rejoin(node->r);
+		replica_recover(node->r, &(struct recovered) { .kind = RECOVER_REJOIN });
 		return;
 	}
 	if (r->kind == ACTION_FORGET) {
@@ -457,10 +456,17 @@ static void recover_one(struct rig_node *node, uint8_t n, const struct rig_recor
 		return;
 	}
 	if (r->kind == ACTION_NOTE) {
-		replica_recover_note(node->r, &r->request_id, r->ts);
+		replica_recover(node->r, &(struct recovered) { .kind = RECOVER_NOTE,
+							       .message = &(struct wire_message) {
+								       .request_id = r->request_id,
+								       .ts = r->ts } });
 		return;
 	}
-	link = replica_recover(node->r, e, &m, r->key + 1u, false);
+	link = replica_recover(node->r, &(struct recovered) { .kind = RECOVER_UPDATE,
+							      .message = &m,
+							      .entry = e,
+							      .hash = r->key + 1u })
+		       .outcome;
 	if (e && op_ts_compare(r->ts, entry_ts(e)) <= 0)
 		return;
 	e = rig_entry(n, r->key);

@@ -368,7 +368,7 @@ static void cc1_val_before_inv_is_ignored_then_replayed(void **state)
 			.to = 1,
 			.from_incarnation = 1,
 			.to_incarnation = 1,
-			.epoch = replica_epoch(rig_nodes[0].r),
+			.epoch = replica_view(rig_nodes[0].r)->epoch,
 			.m = { .type = WIRE_VAL, .key_bytes = 1, .ts = { 4, writer_make(0, 1) } },
 			.bytes = "k"
 		};

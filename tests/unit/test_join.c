@@ -3,6 +3,7 @@
  * How a node comes back with what it holds (docs/protocol.md, Join): what still stands is kept,
  * what does not is replaced or goes, whatever happens in between, and for good.
  */
+#include "replication/hermes/hermes_shard.h"
 #include "tests/unit/replica_rig.h"
 
 #define KEY    3
@@ -101,10 +102,11 @@ static void same(uint8_t a, uint8_t b)
 /* joined: node 2 has all that node 0 has, and nothing else; still so after a loss of power. */
 static void joined(void)
 {
-	assert_true(replica_joined(rig_nodes[2].r));
+	assert_true(replica_status(rig_nodes[2].r).joined);
 	same(0, 2);
 	for (uint8_t k = 0; k < RIG_KEYS; k++)
-		assert_true(!holds_key(2, k) || replica_proven(rig_nodes[2].r, &rig_nodes[2].e[k]));
+		assert_true(!holds_key(2, k) ||
+			    hermes_shard_proven(rig_nodes[2].r, &rig_nodes[2].e[k]));
 	next_view(view_now.members | 0x4, 0);
 	rig_run(20);
 	rig_get(0, KEY, 90);
@@ -202,7 +204,7 @@ static void what_nobody_has_goes(void **state)
 	assert_int_equal(records(ACTION_FORGET), 1);
 	rig_step(2, &ev); /* all but the record that it is gone */
 	rig_nodes[2].durable = 1;
-	assert_false(replica_joined(rig_nodes[2].r));
+	assert_false(replica_status(rig_nodes[2].r).joined);
 	rig_durable(2);
 	joined();
 }
@@ -225,7 +227,7 @@ static void a_forgotten_delete_stays_one(void **state)
 	assert_true(holds_key(2, 5));
 	rig_run(10);
 	assert_false(holds_key(2, 5));
-	assert_int_equal(replica_floor(rig_nodes[2].r), 4);
+	assert_int_equal(replica_status(rig_nodes[2].r).floor, 4);
 	joined();
 }
 
@@ -243,7 +245,7 @@ static void invalid_there_is_invalid_here(void **state)
 	while (rig_find(WIRE_COPY, 0, 2))
 		rig_deliver(WIRE_COPY, 0, 2);
 	rig_holds(2, KEY, HERMES_INVALID, 4, "new");
-	assert_true(replica_proven(rig_nodes[2].r, rig_entry(2, KEY)));
+	assert_true(hermes_shard_proven(rig_nodes[2].r, rig_entry(2, KEY)));
 	rig_holds(2, 4, HERMES_VALID, 2, "E");
 	rig_run(60);
 	rig_answered(30, STATUS_OK, 4);
@@ -310,12 +312,12 @@ static void a_val_says_nothing_about_the_unproven(void **state)
 	val.bytes[0] = rig_entry(2, KEY)->blob[0];
 	rig_give(&val);
 	rig_holds(2, KEY, HERMES_INVALID, 2, "D");
-	assert_false(replica_proven(rig_nodes[2].r, rig_entry(2, KEY)));
+	assert_false(hermes_shard_proven(rig_nodes[2].r, rig_entry(2, KEY)));
 	val.m.type = WIRE_INV;
 	val.m.flags = WIRE_OVERTAKEN;
 	val.m.ts.version = 9;
 	rig_give(&val);
-	assert_false(replica_proven(rig_nodes[2].r, rig_entry(2, KEY)));
+	assert_false(hermes_shard_proven(rig_nodes[2].r, rig_entry(2, KEY)));
 	rig_run(20);
 	joined();
 }
@@ -382,7 +384,7 @@ static void parts_of_two_answers_make_none(void **state)
 		rig_deliver(WIRE_COPY, 0, 2);
 	rig_drop(WIRE_COPIED, 0, 2);
 	rig_run(100);
-	assert_true(replica_joined(rig_nodes[2].r));
+	assert_true(replica_status(rig_nodes[2].r).joined);
 	rig_holds(2, KEY, HERMES_VALID, 4, "new");
 }
 
@@ -410,7 +412,7 @@ static void outcomes_of_before_are_void(void **state)
 	view_now.incarnation[2] = 2;
 	next_view(0x1, 0x4);
 	rig_run(20);
-	assert_true(replica_joined(rig_nodes[2].r));
+	assert_true(replica_status(rig_nodes[2].r).joined);
 	same(0, 2);
 	next_view(0x5, 0);
 	rig_run(20);
@@ -480,7 +482,7 @@ static void another_donor_goes_on(void **state)
 	next_view(0x2, 0x4);
 	rig_run(30);
 	assert_true(rig_counters(1)->copies_sent <= 2);
-	assert_true(replica_joined(rig_nodes[2].r));
+	assert_true(replica_status(rig_nodes[2].r).joined);
 	same(1, 2);
 }
 
@@ -585,7 +587,8 @@ static void life(uint64_t seed)
 		} else if (what < 6 && !(view_write_set(&view_now) & 0x4)) {
 			come_back(++incarnation);
 			rig_nodes[2].session = 0;
-		} else if (what < 9 && (view_now.shadows & 0x4) && replica_joined(rig_nodes[2].r)) {
+		} else if (what < 9 && (view_now.shadows & 0x4) &&
+			   replica_status(rig_nodes[2].r).joined) {
 			next_view(0x7, 0);
 			rig_open(2, 1002, 1);
 		} else if (what < 30 && i / 5 < RIG_IDS - 60) {
@@ -770,7 +773,7 @@ static void another_donor_is_asked_from_the_start(void **state)
 	rig_drop_all();
 	next_view(0x2, 0x4);
 	rig_run(40);
-	assert_true(replica_joined(rig_nodes[2].r));
+	assert_true(replica_status(rig_nodes[2].r).joined);
 	same(1, 2);
 }
 
@@ -824,7 +827,7 @@ static uint64_t paced_ns(void)
 	places = 2;
 	come_back(2);
 	began_ns = rig_now;
-	while (!replica_joined(rig_nodes[2].r)) {
+	while (!replica_status(rig_nodes[2].r).joined) {
 		rig_run(2);
 		assert_true(rig_now - began_ns < 2000 * MS);
 	}
@@ -891,7 +894,7 @@ static void a_late_answer_is_not_the_whole_chunk(void **state)
 		rig_tick(2, 1);
 	rig_deliver(WIRE_COPY, 0, 2);
 	rig_deliver(WIRE_COPIED, 0, 2);
-	for (int i = 0; i < 200 && !replica_joined(rig_nodes[2].r); i++)
+	for (int i = 0; i < 200 && !replica_status(rig_nodes[2].r).joined; i++)
 		rig_run(20);
 	joined();
 }

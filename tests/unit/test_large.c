@@ -419,11 +419,11 @@ static void an_older_release(void **state)
 	struct replica *r;
 
 	begin_at(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 4);
-	replica_set_values(worker_replica(rig.node[2].worker, 0), 0);
+	replica_limits(worker_replica(rig.node[2].worker, 0))->values = 0;
 	rig_turn(100000000);
 	assert_int_equal(put("k", 1, 20000), STATUS_OLD_RELEASE);
 	assert_int_equal(put("k", 2, 500), STATUS_OK);
-	replica_set_values(worker_replica(rig.node[2].worker, 0), 20);
+	replica_limits(worker_replica(rig.node[2].worker, 0))->values = 20;
 	rig_turn(100000000);
 	assert_int_equal(put("k", 3, 20000), STATUS_OK);
 	if (!*state) {
@@ -434,7 +434,7 @@ static void an_older_release(void **state)
 	assert_int_equal(put("k", 4, 20000), STATUS_OK);
 	rig_start(2);
 	r = worker_replica(rig.node[2].worker, 0);
-	replica_set_values(r, 0);
+	replica_limits(r)->values = 0;
 	for (uint8_t n = 0; n < 3; n++) {
 		v.incarnation[n] = rig.node[n].sb.incarnation;
 		v.since[n] = n == 2 ? 2 : 1;
@@ -443,7 +443,7 @@ static void an_older_release(void **state)
 	rig_turn(1000000000);
 	assert_true(raft_shard_applied(r) <
 		    raft_shard_applied(worker_replica(rig.node[0].worker, 0)));
-	replica_set_values(r, 20);
+	replica_limits(r)->values = 20;
 	rig_turn(1000000000);
 	expect(2, "k", 4, 20000);
 	end();

@@ -62,11 +62,11 @@ static void says_who_counts(void **state)
 	rig_begin(3, 1, 0);
 	rig_run(200);
 	for (uint8_t n = 0; n < 3; n++)
-		assert_int_equal(replica_raft_nodes(rig.node[n].r), 7);
+		assert_int_equal(replica_status(rig.node[n].r).raft_nodes, 7);
 	rig_cut(2, 0, true);
 	rig_cut(2, 1, true);
 	rig_run(200);
-	assert_int_equal(replica_raft_nodes(rig.node[2].r), 0xff);
+	assert_int_equal(replica_status(rig.node[2].r).raft_nodes, 0xff);
 	rig_end();
 }
 
@@ -87,7 +87,7 @@ static void takes_in_another(void)
 	v.members = 15;
 	rig_view(&v);
 	rig_run(500);
-	assert_int_equal(replica_raft_nodes(rig.node[0].r), 15);
+	assert_int_equal(replica_status(rig.node[0].r).raft_nodes, 15);
 	rig.view = v;
 	rig.delay_max_us = 10000;
 }
@@ -97,10 +97,10 @@ static void node_2_learns_of_it(void)
 {
 	rig_heal();
 	for (uint32_t ms = 0; ms < 300; ms++) {
-		assert_int_equal(replica_raft_nodes(rig.node[2].r) & 8, 8);
+		assert_int_equal(replica_status(rig.node[2].r).raft_nodes & 8, 8);
 		rig_run(1);
 	}
-	assert_int_equal(replica_raft_nodes(rig.node[2].r), 15);
+	assert_int_equal(replica_status(rig.node[2].r).raft_nodes, 15);
 	rig_end();
 }
 
@@ -342,12 +342,12 @@ static void copies_what_the_log_lacks(void **state)
 		rig_run(1);
 		if (raft_shard_applied(r) + 256 <
 		    raft_commit(replica_raft(rig.node[rig_leader()].r))) {
-			assert_true(replica_copying(r));
+			assert_true(replica_status(r).copying);
 			behind++;
 		}
 	}
 	assert_true(behind > 0);
-	assert_false(replica_copying(rig.node[away].r));
+	assert_false(replica_status(rig.node[away].r).copying);
 	assert_true(replica_counters(rig.node[away].r)->joins > 0);
 	assert_int_equal(rig.node[away].resets, 0);
 	rig_finish();
@@ -590,14 +590,14 @@ static void an_old_view_changes_nothing(void **state)
 	for (uint8_t n = 0; n < 3; n++)
 		rig_start(n, 7);
 	for (uint8_t n = 0; n < 3; n++)
-		replica_set_old_view(rig.node[n].r, true);
+		replica_limits(rig.node[n].r)->old_view = true;
 	rig_view(&old);
 	rig_run(1000);
 	assert_in_range(rig_leader(), 0, 1);
 	assert_int_equal(raft_conf(replica_raft(rig.node[0].r))->voters, 3);
 	assert_int_equal(raft_conf(replica_raft(rig.node[0].r))->learners, 0);
 	for (uint8_t n = 0; n < 3; n++)
-		replica_set_old_view(rig.node[n].r, false);
+		replica_limits(rig.node[n].r)->old_view = false;
 	v.epoch = 4;
 	v.shadows = 4;
 	rig_view(&v);

@@ -155,7 +155,7 @@ static void a_decision_can_wait(void **state)
 	ev.durable_seq = ev.persist_seq_next - 1;
 	assert_int_equal(replica_step(node->r, &ev, &a), STEP_APPLY);
 	assert_int_equal(a.count, 0);
-	assert_int_equal(replica_apply_message(node->r)->type, WIRE_PUT);
+	assert_int_equal(a.apply->type, WIRE_PUT);
 	rig_run(100);
 	assert_int_equal(rig.result.id, 9000);
 	assert_int_equal(rig.result.status, STATUS_OK);

@@ -132,7 +132,7 @@ static void a_copy_holds_no_log(void **state)
 	(void)state;
 	assert_true(copies_keys(away));
 	for (; receive_of(away)->phase == RECEIVE_KEYS && receive_of(away)->active; moments++) {
-		assert_true(replica_log_needs(rig.node[away].r, false) == UINT64_MAX);
+		assert_true(replica_log(rig.node[away].r).needs == UINT64_MAX);
 		rig_run(1);
 	}
 	assert_true(moments >= 3);
@@ -701,8 +701,12 @@ static void a_death_moves_nothing(void **state)
 static void ways(uint32_t carry, uint32_t sure)
 {
 	for (uint8_t n = 0; n < rig.nodes; n++) {
-		replica_set_carry(rig.node[n].r, carry, FRAME_PAYLOAD_MAX);
-		replica_set_sure(rig.node[n].r, sure);
+		*replica_limits(rig.node[n].r) =
+			(struct replica_limits) { .carry_bytes = (uint16_t)(carry),
+						  .sure_bytes = (uint16_t)(carry),
+						  .payload_bytes = FRAME_PAYLOAD_MAX };
+		replica_limits(rig.node[n].r)->sure_bytes =
+			(uint16_t)min_u32(sure, replica_limits(rig.node[n].r)->carry_bytes);
 	}
 }
 
@@ -771,7 +775,9 @@ static void what_may_get_nowhere_waits(void **state)
 			assert_int_equal(rig.results, before);
 			assert_int_equal(proposed(), sum);
 			if (n != 0) /* it knows more than the leader does */
-				replica_set_sure(rig.node[n].r, UPDATE_BYTES_MAX);
+				replica_limits(rig.node[n].r)->sure_bytes = (uint16_t)min_u32(
+					UPDATE_BYTES_MAX,
+					replica_limits(rig.node[n].r)->carry_bytes);
 		}
 		ways(UPDATE_BYTES_MAX, UPDATE_BYTES_MAX);
 		assert_int_equal(asked(n, WIRE_PUT, KEY, n + 1, text, 0), STATUS_OK);

@@ -424,7 +424,7 @@ static void makes_way_for_a_copy(void **state)
 		assert_int_equal(node->resets, 1);
 		assert_false(replica_makes_way(node->r)); /* there is nothing left */
 		/* Later there is what was deleted since it came; so that is asked for, and goes. */
-		for (uint32_t ms = 0; replica_copying(node->r) && ms < 1000; ms++) {
+		for (uint32_t ms = 0; replica_status(node->r).copying && ms < 1000; ms++) {
 			again += replica_makes_way(node->r);
 			rig_run(1);
 		}
@@ -509,7 +509,7 @@ static void deletes_forgotten_in_the_midst(void **state)
 		donor->send.active = false;
 		rig.greedy = true;
 		rig_run(50);
-		assert_true(replica_floor(&donor->common) > copier->receive.above);
+		assert_true(replica_status(&donor->common).floor > copier->receive.above);
 		donor->send.active = true;
 		finish();
 	}

@@ -45,7 +45,7 @@ static bool is_throttled(void)
 
 static bool is_back(void)
 {
-	return !replica_copying(rig.node[away].r) &&
+	return !replica_status(rig.node[away].r).copying &&
 	       shard_of(away)->applied + CLIENTS >= committed();
 }
 
@@ -203,7 +203,7 @@ static void the_third_takes_over_from_the_second(void **state)
 		rig_run(STEP_MS);
 	}
 	for (int i = 0; i < 3; i++)
-		assert_false(replica_copying(rig.node[node[i]].r));
+		assert_false(replica_status(rig.node[node[i]].r).copying);
 	end();
 }
 

@@ -132,7 +132,10 @@ static void casv_travels_light(void **state)
 	(void)state;
 	rig_put(0, KEY, 1, "long before");
 	rig_settle();
-	replica_set_carry(rig_nodes[1].r, 1 + 3, FRAME_PAYLOAD_MAX);
+	*replica_limits(rig_nodes[1].r) =
+		(struct replica_limits) { .carry_bytes = (uint16_t)(1 + 3),
+					  .sure_bytes = (uint16_t)(1 + 3),
+					  .payload_bytes = FRAME_PAYLOAD_MAX };
 	casv(1, 2, "long beforelong", 11);
 	rig_answered(2, STATUS_TOO_LARGE, 0);
 	casv(1, 3, "long beforenew", 11);
@@ -514,7 +517,7 @@ static void frames_of_a_donor_that_are_malformed(void **state)
 	bad = *rig_find(WIRE_COPIED, -1, 2);
 	store_u32(bad.bytes + 8, WALK_MAX + 1);
 	rig_give(&bad);
-	assert_false(replica_joined(rig_nodes[2].r));
+	assert_false(replica_status(rig_nodes[2].r).joined);
 }
 
 /* ---- what is not for this node, or no request at all ----------------------------------------- */
@@ -703,20 +706,16 @@ static void a_blob_may_shrink_when_nothing_counts_on_it(void **state)
 {
 	(void)state;
 	rig_put(0, KEY, 1, "x");
-	assert_true(replica_entry_can_shrink(rig_entry(0, KEY)));
+	assert_true(entry_can_shrink(rig_entry(0, KEY)));
 	rig_settle();
-	assert_true(replica_entry_can_shrink(rig_entry(0, KEY)));
+	assert_true(entry_can_shrink(rig_entry(0, KEY)));
 	rig_do(0, WIRE_DEL, KEY, 2, NULL, none);
 	rig_put(0, KEY, 3, "y"); /* waits, and comes next */
-	assert_false(replica_entry_can_shrink(rig_entry(0, KEY)));
+	assert_false(entry_can_shrink(rig_entry(0, KEY)));
 	rig_settle();
-	assert_true(replica_entry_can_shrink(rig_entry(0, KEY)));
-	assert_true(replica_session_known(
-		rig_nodes[0].r,
-		&(struct wire_header) { .session = rig_nodes[0].session, .to_incarnation = 1 }));
-	assert_false(replica_session_known(
-		rig_nodes[0].r, &(struct wire_header) { .session = 12345, .to_incarnation = 1 }));
-	assert_int_equal(replica_config(rig_nodes[0].r)->node_count, 3);
+	assert_true(entry_can_shrink(rig_entry(0, KEY)));
+	assert_true(replica_client(rig_nodes[0].r, rig_nodes[0].session).known);
+	assert_false(replica_client(rig_nodes[0].r, 12345).known);
 }
 
 static const struct replica_config good = { .cluster = 1,

@@ -115,17 +115,29 @@ static bool tell_all(bool newcomer)
 		opened(client, 1, client);
 	live.sessions = table;
 	started.sessions = other;
-	hermes_shard_recover_begin(&started, LOG_PARTLY);
+	hermes_shard_recover(&started,
+			     &(struct recovered) { .kind = RECOVER_BEGIN, .log = LOG_PARTLY });
 	while (hermes_shard_restate(&live, &cursor, &piece)) {
 		if (piece.kind == RESTATED_STATE) {
-			hermes_shard_recover_state(&started, piece.data, piece.bytes, false);
+			assert_true(
+				!hermes_shard_recover(
+					 &started,
+					 &(struct recovered) {
+						 .kind = RECOVER_STATE,
+						 .goes_on = false,
+						 .message =
+							 &(struct wire_message) {
+								 .value = piece.data,
+								 .value_bytes =
+									 (uint16_t)piece.bytes } })
+					 .malformed);
 			continue;
 		}
 		assert_true(session_restore(&started.sessions, piece.data, piece.bytes));
 		if (newcomer)
 			session_open(&live.sessions, COUNT + 1, 1, 9, &evicted);
 	}
-	hermes_shard_recover_stated(&started);
+	hermes_shard_recover(&started, &(struct recovered) { .kind = RECOVER_STATED });
 	assert_int_equal(session_of(&started.sessions, 1) == NULL, newcomer);
 	return started.sessions.complete;
 }

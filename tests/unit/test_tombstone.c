@@ -34,7 +34,7 @@ static int end(void **state)
 
 static bool can_go(uint8_t n)
 {
-	return replica_can_collect(rig_nodes[n].r, rig_entry(n, KEY));
+	return replica_tombstone(rig_nodes[n].r, rig_entry(n, KEY)) == TOMBSTONE_GOES;
 }
 
 static void collect(uint8_t n)
@@ -233,12 +233,13 @@ static void a_lost_validation_is_made_up_for(void **state)
 	}
 	rig_drop(WIRE_VAL, 0, 2);
 	rig_settle();
-	assert_false(replica_unsure(rig_nodes[2].r, rig_entry(2, KEY))); /* it may yet come */
+	assert_false(replica_tombstone(rig_nodes[2].r, rig_entry(2, KEY)) ==
+		     TOMBSTONE_UNSURE); /* it may yet come */
 	rig_run(100);
 	rig_holds(2, KEY, HERMES_INVALID, 4, "");
 	assert_false(can_go(2));
-	assert_true(replica_unsure(rig_nodes[2].r, rig_entry(2, KEY)));
-	assert_false(replica_unsure(rig_nodes[0].r, rig_entry(0, KEY)));
+	assert_true(replica_tombstone(rig_nodes[2].r, rig_entry(2, KEY)) == TOMBSTONE_UNSURE);
+	assert_false(replica_tombstone(rig_nodes[0].r, rig_entry(0, KEY)) == TOMBSTONE_UNSURE);
 	rig_step(2, &ev);
 	assert_int_equal(replica_ops(rig_nodes[2].r), 1);
 	rig_run(100);
@@ -266,7 +267,7 @@ static void a_shadow_that_has_joined_forgets_too(void **state)
 	v.since[2] = v.epoch;
 	rig_install(&v);
 	rig_run(20);
-	assert_true(replica_joined(rig_nodes[2].r));
+	assert_true(replica_status(rig_nodes[2].r).joined);
 	put_and_delete();
 	assert_false(can_go(2));
 	rig_run(100);

@@ -3,6 +3,7 @@
  * Views by hand: who takes part, what an epoch change makes void, leases, how a shadow joins, how a
  * whole cluster starts again, when tombstones go. Rules of docs/protocol.md, Views.
  */
+#include "replication/hermes/hermes_priv.h"
 #include "tests/unit/replica_rig.h"
 
 #define KEY    0
@@ -84,9 +85,9 @@ static void without_a_view_a_node_is_out(void **state)
 {
 	(void)state;
 	rig_start(2, 2);
-	assert_int_equal(replica_epoch(rig_nodes[2].r), 0);
-	assert_false(replica_linked(rig_nodes[2].r));
-	assert_false(replica_joined(rig_nodes[2].r));
+	assert_int_equal(replica_view(rig_nodes[2].r)->epoch, 0);
+	assert_false(replica_status(rig_nodes[2].r).linked);
+	assert_false(replica_status(rig_nodes[2].r).joined);
 	assert_int_equal(replica_lease_ns(rig_nodes[2].r), 0);
 	rig_open(2, 5, 1);
 	assert_int_equal(rig_nodes[2].session, 0);
@@ -104,7 +105,7 @@ static void only_newer_views_are_installed(void **state)
 
 	(void)state;
 	rig_view(0, &v);
-	assert_int_equal(replica_epoch(rig_nodes[0].r), 2);
+	assert_int_equal(replica_view(rig_nodes[0].r)->epoch, 2);
 	assert_int_equal(rig_counters(0)->views_installed, 2);
 	v.members = 1;
 	rig_view(0, &v); /* the same once more */
@@ -115,7 +116,7 @@ static void only_newer_views_are_installed(void **state)
 	v = next_view(ALL, 0);
 	v = next_view(ALL, 0); /* one may be left out */
 	rig_view(0, &v);
-	assert_int_equal(replica_epoch(rig_nodes[0].r), 4);
+	assert_int_equal(replica_view(rig_nodes[0].r)->epoch, 4);
 }
 
 static void impossible_views_are_refused(void **state)
@@ -142,13 +143,13 @@ static void impossible_views_are_refused(void **state)
 	v = good, v.since[1] = v.epoch + 1;
 	expect_assert_failure(rig_view(0, &v));
 	rig_view(0, &good);
-	assert_int_equal(replica_epoch(rig_nodes[0].r), 2);
+	assert_int_equal(replica_view(rig_nodes[0].r)->epoch, 2);
 	rig_start(1, 2);
 	good.incarnation[1] = 2;
 	good.since[1] = good.epoch; /* it missed views: it must be a shadow first */
 	rig_view(1, &good);
-	assert_true(replica_retired(rig_nodes[1].r));
-	assert_false(replica_linked(rig_nodes[1].r));
+	assert_true(replica_status(rig_nodes[1].r).retired);
+	assert_false(replica_status(rig_nodes[1].r).linked);
 }
 
 /* Who was left out would give its timestamps again: this incarnation is over. */
@@ -159,18 +160,18 @@ static void who_was_left_out_is_retired(void **state)
 	(void)state;
 	rig_install(&v);
 	rig_view(2, &v);
-	assert_true(replica_retired(rig_nodes[2].r));
-	assert_false(replica_retired(rig_nodes[0].r));
+	assert_true(replica_status(rig_nodes[2].r).retired);
+	assert_false(replica_status(rig_nodes[0].r).retired);
 	v = next_view(0x3, 0x4); /* the same incarnation once more */
 	rig_view(2, &v);
 	assert_int_equal(rig_nodes[2].resets, 0);
 	rig_run(20);
-	assert_false(replica_joined(rig_nodes[2].r));
+	assert_false(replica_status(rig_nodes[2].r).joined);
 	v = next_view(ALL, 0);
 	v.since[1] = v.epoch; /* it did not hear that it was left out, but of its return */
 	rig_view(1, &v);
-	assert_true(replica_retired(rig_nodes[1].r));
-	assert_false(replica_linked(rig_nodes[1].r));
+	assert_true(replica_status(rig_nodes[1].r).retired);
+	assert_false(replica_status(rig_nodes[1].r).linked);
 }
 
 /* H01: an ACK of the old epoch does not count in the new one, for a write or an RMW. */
@@ -221,7 +222,7 @@ static void who_left_is_not_waited_for(void **state)
 	rig_answered(1, STATUS_OK, 2);
 	assert_int_equal(rig_entry(2, KEY)->version, 0);
 	assert_int_equal(replica_peer_incarnation(rig_nodes[0].r, 2), 0);
-	assert_int_equal(replica_peers_heard(rig_nodes[0].r), 1);
+	assert_int_equal(__builtin_popcount(replica_status(rig_nodes[0].r).there), 1);
 }
 
 /* A member nobody told of its exclusion: it can commit nothing, and its frames are not heard. */
@@ -290,7 +291,7 @@ static void read_only_views_take_no_updates(void **state)
 	rig_answered(4, STATUS_NOT_SERVING, 0);
 	rig_get(1, 1, 5);
 	rig_answered(5, STATUS_OK, 2);
-	assert_true(replica_linked(rig_nodes[0].r));
+	assert_true(replica_status(rig_nodes[0].r).linked);
 	assert_int_equal(replica_view(rig_nodes[0].r)->members, 0x3);
 	v = next_view(0x3, 0); /* it was made writable by hand */
 	v.read_only = false;
@@ -321,7 +322,7 @@ static void one_member_of_a_read_only_view_commits_nothing(void **state)
 	come_back(1, 2);
 	rig_install(&v); /* who joins copies what is there, and finishes nothing either */
 	rig_run(300);
-	assert_true(replica_joined(rig_nodes[1].r));
+	assert_true(replica_status(rig_nodes[1].r).joined);
 	assert_int_equal(rig_answers[1], 0);
 	v = next_view(0x3, 0);
 	v.read_only = false;
@@ -355,7 +356,7 @@ static void silent_peers_are_not_heard(void **state)
 static void missing_acks_show(void **state)
 {
 	struct replica *r = rig_nodes[0].r;
-	uint64_t older_ns = 4 * replica_config(r)->retransmit_ns;
+	uint64_t older_ns = 4 * r->config.retransmit_ns;
 
 	(void)state;
 	assert_int_equal(replica_stuck(r, older_ns), 0);
@@ -418,7 +419,7 @@ static void who_leaves_says_what_it_knows(void **state)
 	rig_answered(2, STATUS_NOT_SERVING, 0); /* never begun */
 	rig_answered(3, STATUS_NOT_SERVING, 0);
 	assert_int_equal(replica_ops(rig_nodes[2].r), 0);
-	assert_false(replica_linked(rig_nodes[2].r));
+	assert_false(replica_status(rig_nodes[2].r).linked);
 	rig_get(2, 1, 4);
 	rig_answered(4, STATUS_NOT_SERVING, 0);
 	rig_put(2, 1, 5, "z");
@@ -466,7 +467,7 @@ static void a_member_made_a_shadow_keeps_everything(void **state)
 	rig_install(&v);
 	rig_answered(1, STATUS_UNKNOWN, 0);
 	assert_int_equal(rig_nodes[2].resets, 0);
-	assert_true(replica_joined(rig_nodes[2].r));
+	assert_true(replica_status(rig_nodes[2].r).joined);
 	rig_put(0, KEY, 2, "y");
 	rig_deliver(WIRE_INV, 0, 1);
 	rig_durable(0);
@@ -564,7 +565,7 @@ static void joined(uint8_t n)
 {
 	struct view v = next_view(ALL, 0);
 
-	assert_true(replica_joined(rig_nodes[n].r));
+	assert_true(replica_status(rig_nodes[n].r).joined);
 	same_everywhere(0, n);
 	rig_install(&v);
 	rig_run(20);
@@ -587,7 +588,7 @@ static void a_shadow_copies_everything(void **state)
 	v.since[2] = view_now.since[2] = v.epoch;
 	rig_install(&v);
 	assert_int_equal(rig_nodes[2].resets, 1);
-	assert_false(replica_joined(rig_nodes[2].r));
+	assert_false(replica_status(rig_nodes[2].r).joined);
 	rig_run(10);
 	assert_int_equal(rig_counters(2)->resets, 1);
 	assert_int_equal(rig_counters(2)->joins, 1);
@@ -638,9 +639,9 @@ static void a_copy_must_be_durable(void **state)
 		rig_give(&copy);
 	}
 	assert_int_equal(rig_counters(2)->joins, 1);
-	assert_false(replica_joined(rig_nodes[2].r));
+	assert_false(replica_status(rig_nodes[2].r).joined);
 	rig_durable(2);
-	assert_true(replica_joined(rig_nodes[2].r));
+	assert_true(replica_status(rig_nodes[2].r).joined);
 	/* And a crash before that begins anew. */
 }
 
@@ -734,7 +735,7 @@ static void a_donor_that_leaves_is_replaced(void **state)
 	rig_install(&v);
 	rig_run(20);
 	assert_int_equal(rig_nodes[2].resets, 1); /* what it has got is not thrown away again */
-	assert_true(replica_joined(rig_nodes[2].r));
+	assert_true(replica_status(rig_nodes[2].r).joined);
 	same_everywhere(1 - (uint8_t)donor, 2);
 }
 
@@ -884,7 +885,7 @@ static void a_restarted_cluster_merges_what_the_disks_hold(void **state)
 
 static void collect(uint8_t n, uint8_t key)
 {
-	assert_true(replica_can_collect(rig_nodes[n].r, rig_entry(n, key)));
+	assert_true(replica_tombstone(rig_nodes[n].r, rig_entry(n, key)) == TOMBSTONE_GOES);
 	replica_collect(rig_nodes[n].r, rig_entry(n, key));
 	rig_forget(n, key);
 }
@@ -896,19 +897,22 @@ static void tombstones_go_one_view_later(void **state)
 	(void)state;
 	rig_put(0, KEY, 1, "x");
 	rig_settle();
-	assert_false(replica_can_collect(rig_nodes[0].r, rig_entry(0, KEY))); /* no tombstone */
+	assert_false(replica_tombstone(rig_nodes[0].r, rig_entry(0, KEY)) ==
+		     TOMBSTONE_GOES); /* no tombstone */
 	rig_do(0, WIRE_DEL, KEY, 2, NULL, none);
-	assert_false(replica_can_collect(rig_nodes[0].r, rig_entry(0, KEY))); /* under way */
+	assert_false(replica_tombstone(rig_nodes[0].r, rig_entry(0, KEY)) ==
+		     TOMBSTONE_GOES); /* under way */
 	rig_settle();
 	rig_answered(2, STATUS_OK, 4);
-	assert_false(replica_can_collect(rig_nodes[0].r, rig_entry(0, KEY))); /* same view */
+	assert_false(replica_tombstone(rig_nodes[0].r, rig_entry(0, KEY)) ==
+		     TOMBSTONE_GOES); /* same view */
 	expect_assert_failure(replica_collect(rig_nodes[0].r, rig_entry(0, KEY)));
 	v = next_view(ALL, 0);
 	rig_install(&v);
 	rig_settle();
 	for (uint8_t n = 0; n < 3; n++) {
 		collect(n, KEY);
-		assert_int_equal(replica_floor(rig_nodes[n].r), 4);
+		assert_int_equal(replica_status(rig_nodes[n].r).floor, 4);
 		assert_int_equal(rig_counters(n)->collected, 1);
 	}
 	rig_get(0, KEY, 3);
@@ -939,16 +943,16 @@ static void a_shadow_learns_the_floor(void **state)
 	v = next_view(0x3, 0x4);
 	rig_install(&v);
 	rig_run(10);
-	assert_true(replica_joined(rig_nodes[2].r));
+	assert_true(replica_status(rig_nodes[2].r).joined);
 	assert_false(rig_nodes[2].present[KEY]);
-	assert_int_equal(replica_floor(rig_nodes[2].r), 4);
-	assert_false(replica_can_collect(rig_nodes[2].r, rig_entry(2, 1)));
+	assert_int_equal(replica_status(rig_nodes[2].r).floor, 4);
+	assert_false(replica_tombstone(rig_nodes[2].r, rig_entry(2, 1)) == TOMBSTONE_GOES);
 	/* The floor is in its log: it holds after a restart of everybody. */
 	for (uint8_t n = 0; n < 3; n++) {
 		rig_recover(n, 3);
 		view_now.incarnation[n] = 3;
 	}
-	assert_true(replica_floor(rig_nodes[2].r) >= 4);
+	assert_true(replica_status(rig_nodes[2].r).floor >= 4);
 }
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, views, unviews)

@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "dataplane/large/large_priv.h"
 #include "dataplane/log/log_priv.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/crc.h"
@@ -650,7 +651,7 @@ static void begin_all(struct worker *w, enum need need)
 
 	do
 		r.name.version = 1000 + ++request_id;
-	while (transfer_begin(w, &info, &h, &r, need));
+	while (transfer_begin(&w->large, &info, &h, &r, need));
 }
 
 /*
