@@ -145,12 +145,12 @@ bool worker_install_view(struct worker *w, const struct view *view, uint64_t now
 	return done;
 }
 
-bool worker_set_lease(struct worker *w, uint32_t epoch, uint64_t lease_ns, uint64_t now_ns)
+bool worker_set_lease(struct worker *w, uint32_t epoch, uint64_t lease_end_ns, uint64_t now_ns)
 {
 	bool done;
 
 	w->base.now_ns = max_u64(w->base.now_ns, now_ns);
-	done = shards_take_lease(&w->shards, epoch, lease_ns);
+	done = shards_take_lease(&w->shards, epoch, lease_end_ns);
 	send_and_write(w);
 	return done;
 }

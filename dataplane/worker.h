@@ -69,13 +69,13 @@ void worker_end(struct worker *w, uint64_t now_ns);
  * that must begin anew drops its entries in it, which takes the longer the more there are.
  *
  * worker_install_view: gives the view to each shard that has not got it, or a newer one; *view is
- * not kept. worker_set_lease: the node's lease for that epoch holds until lease_ns, 0 gives it up.
- * Both return false when some shard could not take it now, for want of room in the log: some have
- * it, some not; poll, and call again, with the same or something newer. Only after true is a lease
- * given up, or a view installed, at this worker.
+ * not kept. worker_set_lease: the node's lease for that epoch holds until lease_end_ns, 0 gives it
+ * up. Both return false when some shard could not take it now, for want of room in the log: some
+ * have it, some not; poll, and call again, with the same or something newer. Only after true is a
+ * lease given up, or a view installed, at this worker.
  */
 bool worker_install_view(struct worker *w, const struct view *view, uint64_t now_ns);
-bool worker_set_lease(struct worker *w, uint32_t epoch, uint64_t lease_ns, uint64_t now_ns);
+bool worker_set_lease(struct worker *w, uint32_t epoch, uint64_t lease_end_ns, uint64_t now_ns);
 
 /* worker_disk_id: of a node, from the superblock of its worker 0: another disk, another id. */
 uint32_t worker_disk_id(const struct superblock *sb);

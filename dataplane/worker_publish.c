@@ -12,7 +12,7 @@ static void sum_replica(struct replica_counters *sum, const struct replica_count
 /* leased: a node without a lease answers no reads. Engine raft: only leaders have one. */
 static bool leased(const struct worker *w, const struct replica *r)
 {
-	return w->base.sb.engine == ENGINE_RAFT || w->base.now_ns < replica_lease_ns(r);
+	return w->base.sb.engine == ENGINE_RAFT || w->base.now_ns < replica_lease_end_ns(r);
 }
 
 /* measure_lag: only a leader knows what the others lack; nobody, of who takes no part. */

@@ -205,9 +205,9 @@ const struct view *replica_view(const struct replica *r)
 	return &r->view;
 }
 
-uint64_t replica_lease_ns(const struct replica *r)
+uint64_t replica_lease_end_ns(const struct replica *r)
 {
-	return r->lease_ns;
+	return r->lease_end_ns;
 }
 
 /* ---- bulk copy ------------------------------------------------------------------------------- */

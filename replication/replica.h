@@ -82,11 +82,11 @@ const struct view *replica_view(const struct replica *r);
 uint32_t replica_peer_incarnation(const struct replica *r, uint8_t node);
 
 /*
- * replica_lease_ns: when the lease for the installed view ends. A read reply (action.lease) may
+ * replica_lease_end_ns: when the lease for the installed view ends. A read reply (action.lease) may
  * leave only when the clock, read after its value was copied, is below; otherwise it becomes
  * NOT_SERVING.
  */
-uint64_t replica_lease_ns(const struct replica *r);
+uint64_t replica_lease_end_ns(const struct replica *r);
 
 /* replica_ops: under way or queued now. replica_can_hold: false: drop an INV, there is no room. */
 uint32_t replica_ops(const struct replica *r);

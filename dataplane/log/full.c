@@ -33,17 +33,18 @@ uint64_t log_usable(const struct log *l)
 }
 
 /*
- * log_space: what counts must fit the log, with room to turn round in. What it said before stays
+ * log_fill: what counts must fit the log, with room to turn round in. What it said before stays
  * until there is a little more room than it takes to say so.
  */
-enum space log_space(const struct log *l)
+enum log_fill log_fill(const struct log *l)
 {
 	uint64_t live = (log_live(l) + l->ring.coming) * 100;
 	uint64_t usable = log_usable(l);
 
-	if (live > usable * (l->space == SPACE_FULL ? 97 : LOG_FULL))
-		return SPACE_FULL;
-	return live > usable * (l->space != SPACE_OK ? 82 : LOG_LOW) ? SPACE_LOW : SPACE_OK;
+	if (live > usable * (l->fill == LOG_OVERFULL ? 97 : LOG_FULL))
+		return LOG_OVERFULL;
+	return live > usable * (l->fill != LOG_HAS_ROOM ? 82 : LOG_LOW) ? LOG_REFUSES
+									: LOG_HAS_ROOM;
 }
 
 uint64_t log_updates_left(const struct log *l)

@@ -13,6 +13,9 @@
 
 #define BODY_COPIES 129u /* bodies that may be under way at once, and one that is written again */
 
+/* log_fill: of what may count in it: so much that clients are refused; that a joiner gives up. */
+enum log_fill { LOG_HAS_ROOM, LOG_REFUSES, LOG_OVERFULL };
+
 struct log {
 	struct base *base;
 	struct wal *wal;
@@ -23,7 +26,7 @@ struct log {
 	uint64_t fits_seq;	    /* up to this record it surely has room in this round */
 	uint32_t reserve;	    /* records that it keeps free for the view service */
 	uint32_t spared;	    /* see room_spares */
-	enum space space;	    /* log_space, as of this round */
+	enum log_fill fill;	    /* log_fill, as of this round */
 	struct ring ring;
 	struct body_move move;
 	uint64_t body_bytes_max; /* of the largest value, in the log */
@@ -50,10 +53,10 @@ void log_collect(struct log *l, uint16_t shard, struct entry *e);
 
 /* ---- full.c ---------------------------------------------------------------------------------- */
 
-/* log_live: bytes of the log that count. log_usable: how many may. log_space: what that means. */
+/* log_live: bytes of the log that count. log_usable: how many may. log_fill: what that means. */
 uint64_t log_live(const struct log *l);
 uint64_t log_usable(const struct log *l);
-enum space log_space(const struct log *l);
+enum log_fill log_fill(const struct log *l);
 
 /*
  * log_updates_left: so many may be under way until the log is full, if each is one of the largest:

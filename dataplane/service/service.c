@@ -112,7 +112,7 @@ static bool execute(struct view_service *s)
 			break;
 		case MEMBERSHIP_ACTION_LEASE:
 			s->order.lease_epoch = a->epoch;
-			s->order.lease_ns = a->lease_ns;
+			s->order.lease_end_ns = a->lease_end_ns;
 			ordered = true;
 			break;
 		case MEMBERSHIP_ACTION_PEERS:
@@ -332,7 +332,7 @@ static bool carry_out(struct view_service *s)
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		replica_set_patience(s->base->own[i], s->order.pause_ns);
 	if (!s->base->apart &&
-	    !shards_take_lease(s->shards, s->order.lease_epoch, s->order.lease_ns))
+	    !shards_take_lease(s->shards, s->order.lease_epoch, s->order.lease_end_ns))
 		return false;
 	s->done = s->version;
 	return true;
@@ -455,7 +455,7 @@ static void report_health(struct view_service *s)
 		.retired = own.retired,
 		.failed = own.failed,
 		.progress = true,
-		.unleased = confirmed(s) && s->order.lease_ns == 0,
+		.unleased = confirmed(s) && s->order.lease_end_ns == 0,
 		.heard = own.heard,
 		.stuck = own.stuck,
 		.raft_nodes = own.raft_nodes,

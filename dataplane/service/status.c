@@ -83,7 +83,7 @@ static void publish(struct view_service *s)
 {
 	const struct membership *m = s->membership;
 	const struct raft *raft = membership_raft(m);
-	uint64_t lease_ns = membership_lease_ns(m);
+	uint64_t lease_end_ns = membership_lease_end_ns(m);
 	struct control_status status = {
 		.updated_ns = base_shown_ns(s->base),
 		.state = *membership_state(m),
@@ -94,7 +94,7 @@ static void publish(struct view_service *s)
 		.commit = raft_commit(raft),
 		.last = raft_last(raft),
 		.base = raft_base(raft),
-		.lease_ns = lease_ns - min_u64(lease_ns, s->base->now_ns),
+		.lease_left_ns = lease_end_ns - min_u64(lease_end_ns, s->base->now_ns),
 		.term = raft_term(raft),
 		.incarnation = s->base->sb.incarnation,
 		.disk_id = s->base->config.membership.disk_id,

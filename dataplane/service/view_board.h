@@ -18,8 +18,8 @@
 
 /* What all workers of the node are to do. A lease counts in the view of its epoch only. */
 struct view_board_order {
-	struct view view;  /* epoch 0: none yet */
-	uint64_t lease_ns; /* 0: none */
+	struct view view;      /* epoch 0: none yet */
+	uint64_t lease_end_ns; /* 0: none */
 	uint32_t lease_epoch;
 	uint32_t ip[NODES_MAX];	     /* of peers; 0: unknown */
 	uint32_t disk_id[NODES_MAX]; /* membership_owners; and the rivals */

@@ -10,8 +10,8 @@ static bool store_below(const struct store_usage *u, uint64_t keys, uint64_t blo
 /* space_of: deletes are always taken: they are the way out. */
 static enum space space_of(const struct shards *s, const struct store_usage *u)
 {
-	return s->log->space != SPACE_OK || store_below(u, s->low_keys, s->low_blob) ? SPACE_LOW
-										     : SPACE_OK;
+	return s->log->fill != LOG_HAS_ROOM || store_below(u, s->low_keys, s->low_blob) ? SPACE_LOW
+											: SPACE_OK;
 }
 
 /* makes_way: what there is from before a copy goes first. */
@@ -34,7 +34,7 @@ static bool joins_in_vain(const struct shards *s)
 
 	if (!(shadows & 1u << s->base->sb.node) || shards_joined(s))
 		return false;
-	if (s->log->space == SPACE_FULL)
+	if (s->log->fill == LOG_OVERFULL)
 		return true;
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		if (replica_status(s->base->own[i]).others_have_room)
@@ -95,11 +95,11 @@ void admission_look(struct shards *s)
 	bool full;
 
 	ring_admit(s->log);
-	s->log->space = log_space(s->log);
+	s->log->fill = log_fill(s->log);
 	space = space_of(s, &u);
 	/* Bodies of large values that no key has make way for those that count. */
 	kept.blob_used -= min_u64(kept.blob_used, s->log->bodies->loose_bytes);
-	full = s->log->space == SPACE_FULL || store_below(&kept, s->low_keys / 2, s->low_blob / 2);
+	full = s->log->fill == LOG_OVERFULL || store_below(&kept, s->low_keys / 2, s->low_blob / 2);
 
 	if (full && !s->base->failed && !makes_way(s) && joins_in_vain(s))
 		shards_fail(s);

@@ -94,14 +94,14 @@ bool shards_take_view(struct shards *s, const struct view *view)
 	return done;
 }
 
-bool shards_take_lease(struct shards *s, uint32_t epoch, uint64_t lease_ns)
+bool shards_take_lease(struct shards *s, uint32_t epoch, uint64_t lease_end_ns)
 {
 	bool done = true;
 
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct event ev = { .kind = EVENT_LEASE,
 				    .lease_epoch = epoch,
-				    .lease_ns = lease_ns };
+				    .lease_end_ns = lease_end_ns };
 
 		done &= shards_step(s, s->base->shard[i], &ev);
 	}

@@ -55,7 +55,7 @@ uint64_t shards_deadline_ns(const struct shards *s);
 
 /* As worker_install_view, _set_lease, _epoch and _joined; nothing is sent yet. */
 bool shards_take_view(struct shards *s, const struct view *view);
-bool shards_take_lease(struct shards *s, uint32_t epoch, uint64_t lease_ns);
+bool shards_take_lease(struct shards *s, uint32_t epoch, uint64_t lease_end_ns);
 uint32_t shards_epoch(const struct shards *s);
 bool shards_joined(const struct shards *s);
 

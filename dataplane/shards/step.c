@@ -47,7 +47,7 @@ static __attribute__((noinline)) void execute_other(struct shards *s, uint16_t s
 	case ACTION_REJOIN:
 		log_rejoin(s->log, shard, a);
 		break;
-	case ACTION_FORGET:
+	case ACTION_VOID:
 		log_void(s->log, shard, a);
 		break;
 	case ACTION_RAFT_SEND:

@@ -74,7 +74,7 @@ static void check_leases(struct tx *tx)
 	for (uint32_t i = 0; i < tx->leased_count; i++) {
 		const struct leased_frame *l = &tx->leased[i];
 
-		if (now_ns >= replica_lease_ns(tx->base->replica[l->shard]))
+		if (now_ns >= replica_lease_end_ns(tx->base->replica[l->shard]))
 			void_reads(tx, l);
 	}
 	tx->leased_count = 0;

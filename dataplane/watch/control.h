@@ -46,7 +46,7 @@ struct control_status {
 	struct membership_counters counters;
 	struct raft_counters raft;
 	uint64_t commit, last, base; /* of the log */
-	uint64_t lease_ns;	     /* left of this node's lease at updated_ns; 0: none */
+	uint64_t lease_left_ns;	     /* of this node's lease at updated_ns; 0: none */
 	uint32_t term, incarnation, disk_id;
 	struct raft_conf conf; /* newest in the log */
 	bool configuring;

@@ -49,7 +49,7 @@ struct replica {
 	bool both_values;    /* a CASV travels with both its values, not with the new one alone */
 	uint8_t space;
 	struct replica_limits limits;
-	uint64_t lease_ns;
+	uint64_t lease_end_ns;
 	uint64_t floor;	  /* keys without entry get versions above it */
 	uint32_t emptied; /* how often all entries of the shard were dropped (scan.h) */
 
@@ -102,7 +102,7 @@ static inline bool type_deletes(enum wire_type type)
 /* space_refuses: who is short of room still takes deletes; who is full takes nothing. */
 static inline bool space_refuses(uint8_t space, bool deletes)
 {
-	return space == SPACE_FULL || (space == SPACE_LOW && !deletes);
+	return space == SPACE_OLD_FULL || (space == SPACE_LOW && !deletes);
 }
 
 /* ---- actions --------------------------------------------------------------------------------- */

@@ -26,7 +26,7 @@ enum event_kind {
 	EVENT_DURABLE, /* the log is durable up to a sequence */
 	EVENT_TICK,    /* time passed: timers */
 	EVENT_VIEW,    /* a view is installed at this node */
-	EVENT_LEASE,   /* the node's lease for an epoch holds until lease_ns */
+	EVENT_LEASE,   /* the node's lease for an epoch holds until lease_end_ns */
 	EVENT_RAFT,    /* a message of a Raft frame (engine raft) */
 	EVENT_APPLY,   /* the entry asked for by STEP_APPLY */
 	EVENT_WALK,    /* entries of the own shard, asked for by STEP_WALK */
@@ -78,7 +78,7 @@ struct event {
 		const struct view *view;	 /* VIEW, valid during the step */
 		const struct raft_message *raft; /* RAFT, likewise */
 		struct {
-			uint64_t lease_ns; /* LEASE: this node's clock; 0 gives it up */
+			uint64_t lease_end_ns; /* LEASE: this node's clock; 0 gives it up */
 			uint32_t lease_epoch;
 		};
 	};
@@ -93,7 +93,7 @@ enum action_kind {
 	ACTION_RESET,	/* drop all entries of the shard, and log that: what came before is void */
 	ACTION_NOTE,	/* append a record that changes no key: its request took effect at ts */
 	ACTION_REJOIN,	/* log that what came before is unproven, and void about clients */
-	ACTION_FORGET,	/* log that the key's update at ts is void; remove entry, if not NULL */
+	ACTION_VOID,	/* log that the key's update at ts is void; remove entry, if not NULL */
 	ACTION_RAFT_SEND,    /* raft message to the nodes in `to`, in Raft frames of the shard */
 	ACTION_RAFT_PERSIST, /* append the Raft record to the log */
 };
@@ -103,13 +103,13 @@ struct action {
 	uint8_t to; /* SEND: bitmap of nodes */
 	bool lease; /* REPLY: a read; void if the clock, read after encoding, is past the lease */
 	union {
-		struct entry *entry;		  /* PERSIST, FORGET */
+		struct entry *entry;		  /* PERSIST, VOID */
 		const struct raft_message *raft;  /* RAFT_SEND */
 		const struct raft_record *record; /* RAFT_PERSIST */
 	};
 	uint64_t persist_seq;	      /* all that log: the sequence the log must give it */
 	struct request_id request_id; /* PERSIST, NOTE: goes into the record */
-	struct wire_message message;  /* SEND, REPLY; NOTE, FORGET: key, ts, flags (ENTRY_*) */
+	struct wire_message message;  /* SEND, REPLY; NOTE, VOID: key, ts, flags (ENTRY_*) */
 	uint64_t session;	      /* REPLY: goes into the frame header */
 	struct client_addr client;    /* REPLY */
 };

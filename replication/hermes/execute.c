@@ -184,7 +184,7 @@ static enum status obstacle(struct replica *r, const struct entry *e, const stru
 {
 	if (r->failed || execute_is_spent(r, e))
 		return STATUS_NOT_SERVING;
-	if (r->space == SPACE_FULL)
+	if (r->space == SPACE_OLD_FULL)
 		return STATUS_NO_SPACE;
 	if (op->expires_ns != 0 && r->now_ns >= op->expires_ns) {
 		r->counters.expired++; /* nobody waits for it: let the next one go */

@@ -27,7 +27,7 @@
 static struct action *log_void(struct replica *r, struct entry *e, struct actions *a)
 {
 	struct hermes_shard *h = hermes_of(r);
-	struct action *action = replica_action(a, ACTION_FORGET);
+	struct action *action = replica_action(a, ACTION_VOID);
 
 	action->entry = NULL;
 	action->message = (struct wire_message) {

@@ -114,14 +114,14 @@ uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uin
 	if (o && (o->fate != OUTCOME_UNSURE || o->has_number))
 		return 0;
 	if (o && o->noted)
-		return (uint64_t)o->number;
+		return o->persist_seq;
 	action = replica_action(a, ACTION_NOTE);
 	action->request_id = m->request_id;
 	action->message = *m;
 	action->persist_seq = r->persist_next++;
 	if (o) {
 		o->noted = true;
-		o->number = (int64_t)action->persist_seq;
+		o->persist_seq = action->persist_seq;
 	}
 	return action->persist_seq;
 }

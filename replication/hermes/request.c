@@ -41,7 +41,10 @@ static inline void keep(struct replica *r, const struct op *op, enum status stat
 	o->lease = lease;
 	o->has_number = number != NULL;
 	/* A resolved retry's value is this very number. */
-	o->number = number ? (int64_t)load_u64(number) : (int64_t)r->view_count;
+	if (number)
+		o->number = (int64_t)load_u64(number);
+	else
+		o->view_count = r->view_count;
 }
 
 inline void request_committed(struct replica *r, struct actions *a, const struct op *op)
@@ -87,7 +90,7 @@ void request_finish(struct replica *r, struct actions *a, const struct op *op,
 static void resend(struct replica *r, const struct session *s, const struct session_outcome *o,
 		   struct actions *a)
 {
-	bool stands = !o->lease || ((uint64_t)o->number == r->view_count && view_may_answer(r));
+	bool stands = !o->lease || (o->view_count == r->view_count && view_may_answer(r));
 	struct wire_message m = {
 		.type = WIRE_RESULT,
 		.status = stands ? o->status : STATUS_NOT_SERVING,
@@ -112,14 +115,14 @@ static void resend(struct replica *r, const struct session *s, const struct sess
  */
 static APART bool others_fit(struct replica *r, uint8_t *space)
 {
-	uint64_t until_ns = r->lease_ns != 0 ? r->lease_ns : UINT64_MAX;
+	uint64_t until_ns = r->lease_end_ns != 0 ? r->lease_end_ns : UINT64_MAX;
 	uint8_t shortest = SPACE_OK;
 
 	/*
 	 * Cut off: nothing begun now is done before the others go on without this node. The last
 	 * member is left out by nobody: a late thread may have cost it the lease, no more.
 	 */
-	if (replica_others(r) != 0 && r->lease_ns != 0 && r->now_ns >= r->lease_ns)
+	if (replica_others(r) != 0 && r->lease_end_ns != 0 && r->now_ns >= r->lease_end_ns)
 		return false;
 	for (uint32_t left = replica_others(r); left != 0; left &= left - 1) {
 		const struct peer *p = &r->peers[__builtin_ctz(left)];

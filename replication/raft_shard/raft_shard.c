@@ -123,7 +123,7 @@ static void look(struct replica *r)
 	struct raft_shard *rs = raft_shard_of(r);
 	uint8_t leader = raft_leader(rs->raft);
 
-	r->lease_ns = leader == r->config.node ? raft_lease_ns(rs->raft) : 0;
+	r->lease_end_ns = leader == r->config.node ? raft_lease_end_ns(rs->raft) : 0;
 	r->linked = leader != RAFT_NODE_NONE;
 	if (r->linked)
 		rs->leader_ns = r->now_ns;

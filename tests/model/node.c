@@ -278,7 +278,7 @@ static void do_action(struct model *m, struct raw *w, const struct action *a, st
 		d->flags = a->message.flags;
 		return;
 	case ACTION_REJOIN:
-	case ACTION_FORGET:
+	case ACTION_VOID:
 		must(false); /* join by delta */
 		return;
 	case ACTION_RAFT_SEND:
@@ -536,7 +536,9 @@ static void install_view(struct model *m, struct raw *w, uint32_t arg, struct mo
 {
 	struct view v = *(const struct view *)intern_get(&m->views, arg >> 1);
 	struct event view = { .kind = EVENT_VIEW, .view = &v };
-	struct event lease = { .kind = EVENT_LEASE, .lease_epoch = v.epoch, .lease_ns = LEASE_NS };
+	struct event lease = { .kind = EVENT_LEASE,
+			       .lease_epoch = v.epoch,
+			       .lease_end_ns = LEASE_NS };
 
 	run(m, w, &view, o);
 	if (arg & 1)

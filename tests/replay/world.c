@@ -251,7 +251,7 @@ static void do_reply(struct world *w, uint32_t node, const struct action *a)
 {
 	const struct wire_message *m = &a->message;
 	struct world_client *c = &w->client[a->client.ip];
-	bool late = a->lease && w->now_ns >= replica_lease_ns(w->node[node].replica);
+	bool late = a->lease && w->now_ns >= replica_lease_end_ns(w->node[node].replica);
 
 	must(a->client.ip < WORLD_CLIENTS);
 	if (m->type == WIRE_OPENED) {
@@ -288,7 +288,7 @@ static void execute(struct world *w, uint32_t node, const struct action *a)
 	case ACTION_REJOIN:
 		do_rejoin(w, node, a);
 		return;
-	case ACTION_FORGET:
+	case ACTION_VOID:
 		do_forget(w, node, a);
 		return;
 	case ACTION_RAFT_SEND:
@@ -768,7 +768,7 @@ bool world_install(struct world *w, uint32_t node, uint32_t epoch)
 
 void world_lease(struct world *w, uint32_t node, uint32_t epoch, uint64_t lease_ns)
 {
-	struct event ev = { .kind = EVENT_LEASE, .lease_epoch = epoch, .lease_ns = lease_ns };
+	struct event ev = { .kind = EVENT_LEASE, .lease_epoch = epoch, .lease_end_ns = lease_ns };
 
 	world_step(w, node, &ev);
 }

@@ -63,7 +63,7 @@ static bool serves(struct sim *s, uint8_t node, uint16_t shard)
 		return false;
 	/* Where no clock can be trusted: who is still a member, whatever it knows. */
 	return s->plan.wild_clocks ? sim_view_member(s, node)
-				   : sim_node_clock(s, node) < replica_lease_ns(r);
+				   : sim_node_clock(s, node) < replica_lease_end_ns(r);
 }
 
 /*

@@ -406,7 +406,7 @@ static void on_read(struct sim *s, uint8_t node, const struct request *q,
 	if ((m->status != STATUS_OK && m->status != STATUS_NOT_FOUND) || sim_is_raft(s) ||
 	    s->plan.service.confirmed)
 		return;
-	if (sim_node_clock(s, node) >= replica_lease_ns(r) ||
+	if (sim_node_clock(s, node) >= replica_lease_end_ns(r) ||
 	    !(replica_view(r)->members >> node & 1))
 		sim_violation(s, "H-READ-VALID: node %u answers a read of key %u without a lease",
 			      node, q->key);

@@ -188,9 +188,9 @@ static void execute(struct rig *r, uint8_t node, const struct membership_actions
 			installed(r, node);
 			break;
 		case MEMBERSHIP_ACTION_LEASE:
-			n->unleased = a->lease_ns == 0;
+			n->unleased = a->lease_end_ns == 0;
 			if (a->epoch == n->view.epoch)
-				n->lease_ns = a->lease_ns;
+				n->lease_ns = a->lease_end_ns;
 			break;
 		case MEMBERSHIP_ACTION_RESULT:
 			n->result_id = a->id;

@@ -180,10 +180,9 @@ static void log_forget(uint8_t n, uint8_t key)
 	struct rig_node *node = &rig.node[n];
 	struct rig_record *rec = log_next(node);
 
-	*rec = (struct rig_record) { .kind = ACTION_FORGET,
-				     .key = key,
-				     .version = node->e[key].version,
-				     .data = malloc(1) };
+	*rec = (struct rig_record) {
+		.kind = ACTION_VOID, .key = key, .version = node->e[key].version, .data = malloc(1)
+	};
 	node->forgotten++;
 }
 
@@ -294,7 +293,7 @@ static void recover_one(uint8_t n, const struct rig_record *rec)
 	if (rec->kind == ACTION_RESET) {
 		memset(node->present, 0, sizeof(node->present));
 		replica_recover(node->r, &(struct recovered) { .kind = RECOVER_RESET });
-	} else if (rec->kind == ACTION_FORGET) {
+	} else if (rec->kind == ACTION_VOID) {
 		recover_forget(n, rec);
 	} else if (rec->kind == ACTION_PERSIST) {
 		struct entry *e = entry_of(n, rec->key, true);
@@ -635,7 +634,7 @@ static void on_reply(uint8_t n, const struct action *x)
 		node->sure_ns[m.id - 1] = wire_sure_from_ns(&m, rig.now);
 		return;
 	}
-	if (x->lease && rig.now >= replica_lease_ns(node->r)) {
+	if (x->lease && rig.now >= replica_lease_end_ns(node->r)) {
 		m.status = STATUS_NOT_SERVING;
 		m.value_bytes = 0;
 	}

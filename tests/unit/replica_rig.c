@@ -83,7 +83,7 @@ static void log_record(struct rig_node *node, const struct action *x)
 		r->ts = entry_ts(e);
 		r->value_bytes = e->value_bytes;
 		memcpy(r->value, entry_value(e), e->value_bytes);
-	} else if (x->kind == ACTION_NOTE || x->kind == ACTION_FORGET) {
+	} else if (x->kind == ACTION_NOTE || x->kind == ACTION_VOID) {
 		r->ts = x->message.ts;
 		if (x->message.key_bytes)
 			r->key = key_of(x->message.key);
@@ -151,7 +151,7 @@ static void execute(uint8_t n, const struct actions *a)
 			rig_nodes[n].resets++;
 		}
 		rig_nodes[n].rejoins += x->kind == ACTION_REJOIN;
-		if (x->kind == ACTION_FORGET && x->entry)
+		if (x->kind == ACTION_VOID && x->entry)
 			rig_forget(n, (uint8_t)(x->entry - rig_nodes[n].e));
 	}
 }
@@ -451,7 +451,7 @@ static void recover_one(struct rig_node *node, uint8_t n, const struct rig_recor
 		replica_recover(node->r, &(struct recovered) { .kind = RECOVER_REJOIN });
 		return;
 	}
-	if (r->kind == ACTION_FORGET) {
+	if (r->kind == ACTION_VOID) {
 		node->present[r->key] &= e && op_ts_compare(entry_ts(e), r->ts) != 0;
 		return;
 	}
@@ -537,7 +537,7 @@ void rig_view(uint8_t n, const struct view *v)
 
 void rig_lease(uint8_t n, uint32_t epoch, uint64_t ns)
 {
-	struct event ev = { .kind = EVENT_LEASE, .lease_epoch = epoch, .lease_ns = ns };
+	struct event ev = { .kind = EVENT_LEASE, .lease_epoch = epoch, .lease_end_ns = ns };
 
 	rig_step(n, &ev);
 }

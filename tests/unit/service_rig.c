@@ -362,9 +362,9 @@ bool settled(uint8_t members)
 		for (uint8_t w = 0; w < rig.workers; w++) {
 			const struct view *v = replica_view(worker_replica(node->worker[w], w));
 
-			bool leased =
-				rig.engine == ENGINE_RAFT ||
-				replica_lease_ns(worker_replica(node->worker[w], w)) > rig.now_ns;
+			bool leased = rig.engine == ENGINE_RAFT ||
+				      replica_lease_end_ns(worker_replica(node->worker[w], w)) >
+					      rig.now_ns;
 
 			if (v->members != members || v->shadows != 0 || !leased)
 				return false;

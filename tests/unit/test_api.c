@@ -45,7 +45,7 @@ static void make_service(void)
 	service.leader = 2;
 	service.term = 4;
 	service.incarnation = 5;
-	service.lease_ns = 30000000;
+	service.lease_left_ns = 30000000;
 	service.conf.voters = 7;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		service.peer[n] = (struct control_peer) { .age_ns = n < 3 ? 1000000 : CONTROL_NEVER,
@@ -261,7 +261,7 @@ static void make_more(size_t i)
 		return;
 	}
 	if (i == 23) {
-		service.lease_ns = 0;
+		service.lease_left_ns = 0;
 		service.leader = RAFT_NODE_NONE;
 		return;
 	}
@@ -295,7 +295,7 @@ static void make_situation(size_t i)
 	if (i == 8 || i == 9)
 		service.peer[0].age_ns = 3000000000;
 	if (i == 8) {
-		service.lease_ns = 0;
+		service.lease_left_ns = 0;
 		service.leader = RAFT_NODE_NONE;
 	}
 	if (i == 9) {
@@ -321,7 +321,7 @@ static void make_situation(size_t i)
 		s->members = 5;
 		s->node[1].flags = MEMBER_LEAVING;
 		service.peer[0].age_ns = service.peer[2].age_ns = 3000000000;
-		service.lease_ns = 0;
+		service.lease_left_ns = 0;
 		service.leader = RAFT_NODE_NONE;
 	}
 	if (i == 15)
@@ -330,7 +330,7 @@ static void make_situation(size_t i)
 		s->node[1].want = WANT_WITNESS;
 		s->members = 5;
 		service.peer[0].age_ns = service.peer[2].age_ns = 3000000000;
-		service.lease_ns = 0;
+		service.lease_left_ns = 0;
 		service.leader = RAFT_NODE_NONE;
 	}
 	view.leaderless = i == 18;
@@ -437,7 +437,7 @@ static void addresses_are_named(void **state)
 	json_decref(s);
 	service.peer[0].age_ns = service.peer[2].age_ns = CONTROL_NEVER;
 	service.leader = RAFT_NODE_NONE;
-	service.lease_ns = 0;
+	service.lease_left_ns = 0;
 	s = api_status(&view);
 	expect_text(s, "state", "OTHER_ADDRESS");
 	expect_warnings(at(s, "warnings"), "CAIRN-0114 CAIRN-0102 CAIRN-0102 CAIRN-0130");
@@ -591,7 +591,7 @@ static void who_copies_says_so(void **state)
 	/* No leader to copy from: there is nothing to wait for. */
 	service.peer[2].age_ns = service.peer[0].age_ns = CONTROL_NEVER;
 	service.leader = RAFT_NODE_NONE;
-	service.lease_ns = 0;
+	service.lease_left_ns = 0;
 	s = api_status(&view);
 	expect_text(s, "state", "WAITING");
 	expect_warnings(at(s, "warnings"), "CAIRN-0114 CAIRN-0102 CAIRN-0102");

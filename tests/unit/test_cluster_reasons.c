@@ -93,7 +93,7 @@ static void late_nodes_are_named(void **state)
 				   .engine = cases[i].engine,
 				   .copies_min = 2 },
 			.installed = { .epoch = 5 },
-			.lease_ns = 1,
+			.lease_left_ns = 1,
 			.conf = { .voters = 7 },
 			.engine = cases[i].engine,
 			.incarnation = 1,
@@ -159,7 +159,7 @@ static void both_sides_say_so(void **state)
 		struct control_status s = {
 			.state = { .revision = 9, .epoch = 5, .members = 3, .copies_min = 2 },
 			.installed = { .epoch = 5 },
-			.lease_ns = cases[i].led,
+			.lease_left_ns = cases[i].led,
 			.leader = cases[i].led ? 0 : RAFT_NODE_NONE,
 			.conf = { .voters = 3 },
 			.incarnation = 1,

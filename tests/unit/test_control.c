@@ -140,7 +140,7 @@ static struct view_board board;
 
 static void the_board_tells_orders_and_health(void **state)
 {
-	struct view_board_order order = { .lease_ns = 99, .lease_epoch = 3 }, got;
+	struct view_board_order order = { .lease_end_ns = 99, .lease_epoch = 3 }, got;
 	struct view_board_health health = { .epoch = 3, .version = 2, .joined = true }, heard;
 	uint32_t version = 0;
 
@@ -177,7 +177,7 @@ static void *poster(void *argument)
 	(void)argument;
 	for (uint32_t i = 1; i <= POSTS; i++) {
 		order.view.epoch = order.lease_epoch = i;
-		order.lease_ns = i;
+		order.lease_end_ns = i;
 		for (uint32_t n = 0; n < NODES_MAX; n++)
 			order.ip[n] = i;
 		(void)view_board_post(&board, &order);
@@ -201,7 +201,7 @@ static void orders_are_never_mixed(void **state)
 		assert_true(got.view.epoch >= last);
 		assert_int_equal(got.view.epoch, version / 2);
 		assert_int_equal(got.lease_epoch, got.view.epoch);
-		assert_int_equal(got.lease_ns, got.view.epoch);
+		assert_int_equal(got.lease_end_ns, got.view.epoch);
 		assert_int_equal(got.ip[NODES_MAX - 1], got.view.epoch);
 		last = got.view.epoch;
 	}

@@ -176,7 +176,7 @@ static void what_only_it_has_is_replaced(void **state)
 	rig_holds(2, KEY, HERMES_INVALID, 4, "mine");
 	rig_run(10);
 	rig_holds(2, KEY, HERMES_VALID, 2, "D");
-	assert_int_equal(records(ACTION_FORGET), 1);
+	assert_int_equal(records(ACTION_VOID), 1);
 	joined();
 }
 
@@ -201,7 +201,7 @@ static void what_nobody_has_goes(void **state)
 	}
 	assert_false(holds_key(2, 60));
 	assert_int_equal(rig_counters(2)->joins, 1);
-	assert_int_equal(records(ACTION_FORGET), 1);
+	assert_int_equal(records(ACTION_VOID), 1);
 	rig_step(2, &ev); /* all but the record that it is gone */
 	rig_nodes[2].durable = 1;
 	assert_false(replica_status(rig_nodes[2].r).joined);

@@ -138,7 +138,7 @@ static void alone(void **state)
 	assert_int_equal(raft_commit(core(0)), index);
 	rig_read(0, 5);
 	assert_int_equal(rig_read_of(0, 5), index);
-	assert_true(raft_lease_ns(core(0)) > rig.now_ns);
+	assert_true(raft_lease_end_ns(core(0)) > rig.now_ns);
 }
 
 /* A vote, and the request for one, leave only when the record is durable. */
@@ -341,7 +341,7 @@ static void check_quorum(void **state)
 	rig_run(ELECTION + 2 * HEARTBEAT);
 	assert_int_not_equal(raft_role(core(0)), RAFT_LEADER);
 	assert_int_equal(raft_counters(core(0))->quorum_step_downs, 1);
-	assert_int_equal(raft_lease_ns(core(0)), 0);
+	assert_int_equal(raft_lease_end_ns(core(0)), 0);
 }
 
 /* R01, figure 8: an entry of an older term is not committed by counting. */

@@ -503,7 +503,7 @@ static void transfer_waits(void **state)
 	rig_settle();
 	assert_int_equal(rig_count(RAFT_TIMEOUT_NOW), 0);
 	assert_int_equal(raft_role(core(0)), RAFT_LEADER);
-	assert_int_equal(raft_lease_ns(core(0)), 0);
+	assert_int_equal(raft_lease_end_ns(core(0)), 0);
 	assert_false(raft_can_propose(core(0), 1));
 	rig.node[2].slow_disk = false;
 	rig_disk(2);
@@ -520,9 +520,9 @@ static void transfer_fails(void **state)
 	(void)state;
 	led(3, three);
 	rig_run(2 * HEARTBEAT);
-	assert_true(raft_lease_ns(core(0)) > rig.now_ns);
+	assert_true(raft_lease_end_ns(core(0)) > rig.now_ns);
 	rig_transfer(0, 2);
-	assert_int_equal(raft_lease_ns(core(0)), 0);
+	assert_int_equal(raft_lease_end_ns(core(0)), 0);
 	late = *rig_find(0, 2, RAFT_TIMEOUT_NOW);
 	rig_drop(2, RAFT_TIMEOUT_NOW);
 	for (uint32_t i = 0; i < 2; i++) {
@@ -530,14 +530,14 @@ static void transfer_fails(void **state)
 		rig_tick(0);
 		rig_drop(2, RAFT_TIMEOUT_NOW);
 		rig_settle();
-		assert_int_equal(raft_lease_ns(core(0)), 0); /* answers, and yet */
+		assert_int_equal(raft_lease_end_ns(core(0)), 0); /* answers, and yet */
 	}
 	rig_pass(HEARTBEAT);
 	rig_tick(0); /* given up: a new round */
 	assert_int_equal(raft_counters(core(0))->transfers_failed, 1);
-	assert_int_equal(raft_lease_ns(core(0)), 0);
+	assert_int_equal(raft_lease_end_ns(core(0)), 0);
 	rig_settle();
-	assert_true(raft_lease_ns(core(0)) > rig.now_ns);
+	assert_true(raft_lease_end_ns(core(0)) > rig.now_ns);
 	assert_true(raft_can_propose(core(0), 1));
 	rig_message(2, 0, &late);
 	assert_int_equal(raft_role(core(2)), RAFT_FOLLOWER);
@@ -582,7 +582,7 @@ static void promise_holds_in_newer_terms(void **state)
 	};
 	rig_message(1, 2, &m);
 	assert_null(rig_find(1, 2, RAFT_VOTE_ACK));
-	assert_true(raft_lease_ns(core(0)) > rig.now_ns);
+	assert_true(raft_lease_end_ns(core(0)) > rig.now_ns);
 	m.flags = RAFT_TRANSFER; /* unless the leader itself asked for it */
 	m.id = core(0)->round;
 	rig_message(1, 2, &m);
@@ -895,7 +895,7 @@ static void lease(void **state)
 	} while (rig_deliver());
 	assert_true(core(0)->quorum_round > 0);
 	assert_false(raft_ready(core(0)));
-	assert_int_equal(raft_lease_ns(core(0)), 0);
+	assert_int_equal(raft_lease_end_ns(core(0)), 0);
 	rig_run(3 * HEARTBEAT);
 	assert_true(raft_ready(core(0)));
 	rig_pass(HEARTBEAT);
@@ -903,8 +903,8 @@ static void lease(void **state)
 	rig_tick(0);
 	rig_pass(5 * MS); /* the answers take their time: that is not gained */
 	rig_settle();
-	assert_true(raft_lease_ns(core(0)) < sent_ns + ELECTION);
-	assert_true(raft_lease_ns(core(0)) >= sent_ns + ELECTION - ELECTION / 2000 - 1);
+	assert_true(raft_lease_end_ns(core(0)) < sent_ns + ELECTION);
+	assert_true(raft_lease_end_ns(core(0)) >= sent_ns + ELECTION - ELECTION / 2000 - 1);
 }
 
 /* R33 and 6.4.1: while a lease may run nobody else is elected, and the next one's is its own. */
@@ -916,14 +916,14 @@ static void lease_outlives_no_leader(void **state)
 	(void)state;
 	led(3, three);
 	rig_run(2 * HEARTBEAT);
-	lease_ns = raft_lease_ns(core(0));
+	lease_ns = raft_lease_end_ns(core(0));
 	rig_isolate(0);
 	do {
 		rig_run(MS);
 		next = raft_role(core(1)) == RAFT_LEADER ? 1 : 2;
 	} while (raft_role(core(next)) != RAFT_LEADER);
 	assert_true(rig.now_ns >= lease_ns);
-	assert_true(raft_lease_ns(core(next)) == 0 || raft_ready(core(next)));
+	assert_true(raft_lease_end_ns(core(next)) == 0 || raft_ready(core(next)));
 }
 
 /* HOLD: neither acknowledges nor counts what may not be agreed on yet. */

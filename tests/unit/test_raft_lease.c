@@ -38,8 +38,8 @@ static void a_lease_is_no_longer_than_the_promise(void **state)
 {
 	(void)state;
 	lead_with(LONG);
-	assert_true(raft_lease_ns(core(0)) > rig.now_ns);
-	assert_true(raft_lease_ns(core(0)) < rig.now_ns + ELECTION);
+	assert_true(raft_lease_end_ns(core(0)) > rig.now_ns);
+	assert_true(raft_lease_end_ns(core(0)) < rig.now_ns + ELECTION);
 }
 
 /* Cut off from both: they elect another one, and the old one's lease is over by then. */
@@ -50,15 +50,15 @@ static void nobody_leads_beside_a_lease(void **state)
 	rig_isolate(0);
 	while (rig_leader() == 0 || rig_leader() == RAFT_NODE_NONE)
 		rig_run(HEARTBEAT);
-	assert_true(raft_lease_ns(core(0)) < rig.now_ns);
+	assert_true(raft_lease_end_ns(core(0)) < rig.now_ns);
 }
 
 static void a_longer_promise_makes_no_longer_lease(void **state)
 {
 	(void)state;
 	lead_with(ELECTION / 2);
-	assert_true(raft_lease_ns(core(0)) > rig.now_ns);
-	assert_true(raft_lease_ns(core(0)) < rig.now_ns + ELECTION / 2);
+	assert_true(raft_lease_end_ns(core(0)) > rig.now_ns);
+	assert_true(raft_lease_end_ns(core(0)) < rig.now_ns + ELECTION / 2);
 }
 
 /*

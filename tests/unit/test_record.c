@@ -345,7 +345,7 @@ static struct batch_head sample_head(void)
 	return (struct batch_head) { .disk_id = 0xabcdef,
 				     .offset = 8 * BLOCK_BYTES,
 				     .seq = 9,
-				     .durable_seq = 7,
+				     .durable_batch = 7,
 				     .incarnation = 3,
 				     .previous_crc = 0x12345678,
 				     .body_bytes = 128,
@@ -392,7 +392,7 @@ static void batch_head_fields(void **state)
 	(void)state;
 	h = sample_head(), h.seq = 0;
 	assert_int_equal(decode_with(h), BATCH_BAD_FIELD);
-	h = sample_head(), h.durable_seq = 9;
+	h = sample_head(), h.durable_batch = 9;
 	assert_int_equal(decode_with(h), BATCH_BAD_FIELD);
 	h = sample_head(), h.offset = 4097;
 	assert_int_equal(decode_with(h), BATCH_BAD_FIELD);

@@ -243,7 +243,7 @@ static void no_room_no_update(void **state)
 	status_is(9, 1, STATUS_NO_SPACE);
 	rig_put(0, KEY, 1, "x");
 	rig_put(0, KEY, 2, "waits");
-	replica_set_space(rig_nodes[0].r, SPACE_FULL, 1);
+	replica_set_space(rig_nodes[0].r, SPACE_OLD_FULL, 1);
 	rig_put(0, KEY, 3, "y");
 	status_is(3, 1, STATUS_NO_SPACE);
 	rig_do(0, WIRE_DEL, KEY, 4, NULL, none);

@@ -256,7 +256,7 @@ static void an_operator_drains_a_node(void **state)
 	assert_int_equal(status.installed.members, 0x7);
 	assert_int_equal(status.node, 0);
 	assert_int_equal(status.leader, leader());
-	assert_in_range(status.lease_ns, 1, 30 * MS);
+	assert_in_range(status.lease_left_ns, 1, 30 * MS);
 	assert_true(status.health.progress && !status.health.failed);
 	assert_int_equal(status.health.epoch, status.installed.epoch);
 	number = control_command(c, &drain);

@@ -88,7 +88,7 @@ static void without_a_view_a_node_is_out(void **state)
 	assert_int_equal(replica_view(rig_nodes[2].r)->epoch, 0);
 	assert_false(replica_status(rig_nodes[2].r).linked);
 	assert_false(replica_status(rig_nodes[2].r).joined);
-	assert_int_equal(replica_lease_ns(rig_nodes[2].r), 0);
+	assert_int_equal(replica_lease_end_ns(rig_nodes[2].r), 0);
 	rig_open(2, 5, 1);
 	assert_int_equal(rig_nodes[2].session, 0);
 	rig_put(0, KEY, 1, "x");
@@ -477,7 +477,7 @@ static void a_member_made_a_shadow_keeps_everything(void **state)
 	rig_run(40);
 	rig_answered(2, STATUS_OK, 2);
 	rig_lease(2, v.epoch, UINT64_MAX); /* not for shadows */
-	assert_int_equal(replica_lease_ns(rig_nodes[2].r), 0);
+	assert_int_equal(replica_lease_end_ns(rig_nodes[2].r), 0);
 	rig_get(2, KEY, 3);
 	rig_answered(3, STATUS_NOT_SERVING, 0);
 	v = next_view(ALL, 0);
@@ -497,7 +497,7 @@ static void reads_need_a_lease(void **state)
 	rig_put(0, KEY, 1, "x");
 	rig_settle();
 	rig_lease(0, 1, rig_now + 10);
-	assert_int_equal(replica_lease_ns(rig_nodes[0].r), rig_now + 10);
+	assert_int_equal(replica_lease_end_ns(rig_nodes[0].r), rig_now + 10);
 	rig_now += 9;
 	rig_get(0, KEY, 2);
 	rig_answered(2, STATUS_OK, 2);
@@ -549,11 +549,11 @@ static void a_new_view_ends_the_lease(void **state)
 
 	(void)state;
 	rig_view(0, &v);
-	assert_int_equal(replica_lease_ns(rig_nodes[0].r), 0);
+	assert_int_equal(replica_lease_end_ns(rig_nodes[0].r), 0);
 	rig_get(0, KEY, 1);
 	rig_answered(1, STATUS_NOT_SERVING, 0);
 	rig_lease(0, 1, UINT64_MAX); /* late, of the view before */
-	assert_int_equal(replica_lease_ns(rig_nodes[0].r), 0);
+	assert_int_equal(replica_lease_end_ns(rig_nodes[0].r), 0);
 	rig_lease(0, 2, UINT64_MAX);
 	rig_get(0, KEY, 2);
 	rig_answered(2, STATUS_NOT_FOUND, 0);

@@ -527,7 +527,7 @@ static void strangers(void **state)
 		next = first;
 		next.offset += BLOCK_BYTES;
 		next.seq = 2;
-		next.durable_seq = 1;
+		next.durable_batch = 1;
 		next.previous_crc = first.crc;
 		next.disk_id ^= fault == 1;
 		next.seq += fault == 2;

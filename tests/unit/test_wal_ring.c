@@ -180,9 +180,9 @@ static void turn(struct ring *r)
  */
 static void tear(struct ring *r, uint8_t *image, uint32_t kind)
 {
-	for (uint64_t seq = r->wal->durable + 1; seq <= r->wal->submitted; seq++) {
+	for (uint64_t seq = r->wal->durable_batch + 1; seq <= r->wal->submitted; seq++) {
 		const struct wal_batch *b = wal_priv_batch(r->wal, seq);
-		uint64_t place = seq - r->wal->durable - 1;
+		uint64_t place = seq - r->wal->durable_batch - 1;
 
 		for (uint32_t at = 0; at < b->write_bytes; at += SIM_SECTOR_BYTES) {
 			bool there = kind < 16 ? (kind >> place & 1) != 0 : rnd(r, 4) != kind % 4;
@@ -199,7 +199,7 @@ struct tally {
 
 static void try_images(struct ring *r, struct ring *other, struct tally *tally)
 {
-	uint32_t under_way = (uint32_t)(r->wal->submitted - r->wal->durable);
+	uint32_t under_way = (uint32_t)(r->wal->submitted - r->wal->durable_batch);
 
 	for (uint32_t kind = 0; kind < 24; kind++) {
 		uint64_t found[KEYS];
