@@ -71,6 +71,8 @@ static void recover_entries(struct worker *w, uint16_t shard, struct recover_res
 				store_set_segment(w->log.store, ev.entry, wal_first(w->log.wal));
 		}
 		must(w->shards.actions.count == 0);
+		shards_drop_unused(&w->shards, w->shards.shrink);
+		w->shards.shrink = NULL;
 	}
 }
 

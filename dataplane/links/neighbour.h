@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * neighbour.h: the Ethernet address of one neighbour: a peer on this segment, or the gateway.
- * Sans-I/O: the caller tells what it hears, and sends the questions (ARP); worker_links.c does.
+ * Sans-I/O: the caller tells what it hears, and sends the questions (ARP); arp.c does.
  *
  * ARP proves nothing, so a word of it alone moves no neighbour that is there: who claims a known
  * one's address is believed when the present holder does not answer any more, or when frames of

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * path.h: path MTU discovery: how large a frame to one peer may be, in bytes of UDP payload.
- * Sans-I/O: the caller (worker_links.c) sends the probes and brings the answers. A probe is as
+ * Sans-I/O: the caller (links.c) sends the probes and brings the answers. A probe is as
  * large as the frame that it stands for; its answer is short, and tells what the peer's own port
  * carries.
  *

@@ -2,6 +2,15 @@
 /* What is written to the log for the shards: one record for each action that asks for one. */
 #include "dataplane/log/log_priv.h"
 
+/*
+ * append: the engine numbers its records, from the sequence that its event names on: its promises
+ * must know at once which record they wait for. Nobody else appends until its actions are done.
+ */
+static inline void append(struct log *l, const struct record *record, const struct action *a)
+{
+	must(wal_append(l->wal, record) == a->persist_seq);
+}
+
 void log_update(struct log *l, uint16_t shard, const struct action *a)
 {
 	const struct entry *e = a->entry;
@@ -21,7 +30,7 @@ void log_update(struct log *l, uint16_t shard, const struct action *a)
 
 	/* First: it waits for memory, and the record can be made meanwhile. */
 	store_logged(l->store, e, wal_segment(l->wal));
-	must(wal_append(l->wal, &record) == a->persist_seq);
+	append(l, &record, a);
 	if ((e->flags & ENTRY_META) && l->base->sb.engine != ENGINE_RAFT)
 		must(log_body_has(l, e));
 }
@@ -39,7 +48,7 @@ void log_note(struct log *l, uint16_t shard, const struct action *a)
 		.kind = RECORD_NOTE,
 	};
 
-	must(wal_append(l->wal, &record) == a->persist_seq);
+	append(l, &record, a);
 }
 
 void log_reset(struct log *l, uint16_t shard, const struct action *a)
@@ -52,7 +61,7 @@ void log_reset(struct log *l, uint16_t shard, const struct action *a)
 
 	store_drop_shard(l->store, shard);
 	if (!l->base->failed)
-		must(wal_append(l->wal, &record) == a->persist_seq);
+		append(l, &record, a);
 }
 
 void log_rejoin(struct log *l, uint16_t shard, const struct action *a)
@@ -64,7 +73,7 @@ void log_rejoin(struct log *l, uint16_t shard, const struct action *a)
 		.kind = RECORD_RESET,
 	};
 
-	must(wal_append(l->wal, &record) == a->persist_seq);
+	append(l, &record, a);
 }
 
 void log_void(struct log *l, uint16_t shard, const struct action *a)
@@ -78,7 +87,7 @@ void log_void(struct log *l, uint16_t shard, const struct action *a)
 		.kind = RECORD_FORGET,
 	};
 
-	must(wal_append(l->wal, &record) == a->persist_seq);
+	append(l, &record, a);
 	if (a->entry)
 		store_remove(l->store, a->entry);
 }
@@ -88,7 +97,7 @@ void log_raft(struct log *l, uint16_t shard, const struct action *a)
 	struct record record;
 
 	record_of_raft(&record, shard, a->record);
-	must(wal_append(l->wal, &record) == a->persist_seq);
+	append(l, &record, a);
 }
 
 void log_collect(struct log *l, uint16_t shard, struct entry *e)

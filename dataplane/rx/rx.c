@@ -268,7 +268,7 @@ static void on_messages(struct rx *rx, struct burst_frame *f)
 		else if ((m->flags & WIRE_META) && large_awaits(rx->large, &f->info, h, m))
 			continue;
 		else if (m->type == WIRE_SCAN)
-			deliver_scan(rx->shards, &from, h, m);
+			shards_scan(rx->shards, &from, h, m);
 		else if (h->kind == WIRE_PEER ? !deliver_peer(rx->shards, h, in)
 					      : !deliver_request(rx->shards, &from, h, in,
 								 rx->shards->takes == 0))

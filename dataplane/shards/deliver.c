@@ -3,10 +3,6 @@
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
 
-#define SCAN_LOOKS 512u /* places of the store that one question looks at: some 10 us */
-
-_Static_assert(SCAN_END == STORE_END, "the store's cursor is the protocol's");
-
 static inline struct entry *entry_of(struct shards *s, const struct keyed_message *in)
 {
 	return store_find_likely(s->store, in->likely, in->hash, in->m.key, in->m.key_bytes);
@@ -66,6 +62,8 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 {
 	const struct wire_message *m = &in->m;
 	struct event ev = { .kind = EVENT_PEER, .header = h, .message = m };
+	struct entry *made;
+	bool done;
 
 	/* What a key is busy with only its own shard knows. */
 	if (m->key_bytes && s->base->shard_count > 1 &&
@@ -81,29 +79,10 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 	} else if (m->key_bytes) {
 		ev.entry = entry_of(s, in);
 	}
-	return shards_step(s, h->shard, &ev);
-}
-
-/*
- * scan: what the store has for this question from its cursor on; NULL: nothing that the replica
- * would pass on.
- */
-static const struct scan_answer *scan(struct shards *s, const struct wire_header *h,
-				      const struct wire_message *m, uint32_t client_ip)
-{
-	uint32_t heads = WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES, looks = SCAN_LOOKS, place;
-	struct replica *r = s->base->replica[h->shard];
-	const struct entry *e;
-
-	if (!replica_client(r, h->session).known || !replica_scan(r, m, &place))
-		return NULL;
-	scan_begin(&s->scan, m->flags, routes_client_bytes(s->tx, client_ip) - heads);
-	do {
-		e = store_next_key(s->store, h->shard, m->key, m->key_bytes, &place, &looks);
-	} while (e && scan_add(&s->scan, e, place));
-	if (!e)
-		s->scan.place = place;
-	return &s->scan;
+	made = ev.entry;
+	done = shards_step(s, h->shard, &ev);
+	shards_drop_unused(s, made);
+	return done;
 }
 
 /* room_wanted: how large a value may become by this update. */
@@ -119,20 +98,6 @@ static uint32_t room_wanted(const struct wire_message *m)
 	return (uint32_t)max_u64(expected, m->value_bytes - expected);
 }
 
-void deliver_scan(struct shards *s, const struct client_addr *from, const struct wire_header *h,
-		  const struct wire_message *m)
-{
-	struct event ev = {
-		.kind = EVENT_REQUEST,
-		.header = h,
-		.message = m,
-		.from = *from,
-		.scan = scan(s, h, m, from->ip),
-	};
-
-	s->base->count.drop_no_room += !shards_step(s, h->shard, &ev);
-}
-
 bool deliver_request(struct shards *s, const struct client_addr *from, const struct wire_header *h,
 		     const struct keyed_message *in, bool crowded)
 {
@@ -140,6 +105,7 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 	struct event ev = { .kind = EVENT_REQUEST, .header = h, .message = m, .from = *from };
 	struct replica *r = s->base->replica[h->shard];
 	uint32_t ops_before = replica_ops(r), ops;
+	struct entry *made;
 	bool done;
 
 	if (m->key_bytes &&
@@ -163,7 +129,9 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 	if (m->type >= WIRE_PUT && m->type <= WIRE_DELV)
 		follow_request(&s->base->follow, s->base->now_ns, h->session, m);
 	ev.crowded = crowded;
+	made = ev.entry;
 	done = shards_step(s, h->shard, &ev);
+	shards_drop_unused(s, made);
 	ops = replica_ops(r);
 	if (ops > ops_before)
 		s->takes -= min_u32(s->takes, ops - ops_before);

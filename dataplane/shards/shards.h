@@ -30,7 +30,7 @@ struct shards {
 	uint64_t waits_since_ns;     /* the log has had room for no frame since; 0: it has */
 
 	/* Of the event at hand. */
-	struct entry *shrink;	/* its blob may be too large now */
+	struct entry *shrink;	/* its blob may be too large now, or it is unused */
 	struct actions actions; /* none once they are carried out */
 	struct entry *walk[WALK_STUBS_MAX];
 	struct scan_answer scan;
@@ -73,6 +73,16 @@ bool shards_step_fits(struct shards *s, uint16_t shard, struct event *ev);
 /* shards_apply: engine raft: gives the entry asked for by STEP_APPLY. */
 void shards_apply(struct shards *s, struct event *ev);
 
+/*
+ * shards_drop_unused: an entry is made for one event, so that the engine needs no second one to ask
+ * for it. If it has put nothing there, the entry goes with the event.
+ */
+static inline void shards_drop_unused(struct shards *s, struct entry *e)
+{
+	if (e && e->version == 0 && e->blob)
+		store_remove(s->store, e);
+}
+
 /* keyed_message: with what was fetched ahead for its key, if it has one. */
 struct keyed_message {
 	struct wire_message m;
@@ -89,8 +99,8 @@ struct keyed_message {
 bool deliver_peer(struct shards *s, const struct wire_header *h, const struct keyed_message *in);
 bool deliver_request(struct shards *s, const struct client_addr *from, const struct wire_header *h,
 		     const struct keyed_message *in, bool crowded);
-void deliver_scan(struct shards *s, const struct client_addr *from, const struct wire_header *h,
-		  const struct wire_message *m);
+void shards_scan(struct shards *s, const struct client_addr *from, const struct wire_header *h,
+		 const struct wire_message *m);
 bool deliver_late(struct shards *s, const struct frame_info *info, const struct wire_header *h,
 		  const struct wire_message *m);
 

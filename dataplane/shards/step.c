@@ -105,7 +105,9 @@ static inline void execute(struct shards *s, uint16_t shard)
 /* shrink: only once the event is done: actions, and its second half, count on the blob. */
 static inline void shrink(struct shards *s)
 {
-	if (s->shrink && store_is_loose(s->shrink) && entry_can_shrink(s->shrink))
+	if (s->shrink && s->shrink->version == 0)
+		shards_drop_unused(s, s->shrink);
+	else if (s->shrink && store_is_loose(s->shrink) && entry_can_shrink(s->shrink))
 		store_fit(s->store, s->shrink);
 	s->shrink = NULL;
 }
@@ -195,7 +197,7 @@ void shards_apply(struct shards *s, struct event *ev)
 	else if (m->type != WIRE_GET)
 		e = store_insert(s->store, hash, m->key, m->key_bytes, m->value_bytes);
 	ev->kind = EVENT_APPLY;
-	ev->entry = e;
+	ev->entry = s->shrink = e;
 }
 
 /* walk_own: the next entries of the shard, for a replica that looks through them. */
@@ -213,16 +215,17 @@ static __attribute__((noinline)) bool go_on(struct shards *s, uint16_t shard, st
 {
 	if (next != STEP_SAME)
 		ev->kind = EVENT_TICK;
-	if (next == STEP_APPLY)
-		shards_apply(s, ev);
 	if (next == STEP_WALK)
 		walk_own(s, shard, ev);
 	s->stalled &= ~(1ull << shard);
-	if (shards_step_fits(s, shard, ev))
-		return true;
-	s->stalled |= 1ull << shard;
-	shrink(s);
-	return false;
+	if (!shards_step_fits(s, shard, ev)) {
+		s->stalled |= 1ull << shard;
+		shrink(s);
+		return false;
+	}
+	if (next == STEP_APPLY)
+		shards_apply(s, ev);
+	return true;
 }
 
 /* step_apply: EVENT_APPLY: if it changes the key, that is how the log has it there. */
@@ -232,7 +235,6 @@ static __attribute__((noinline)) enum step_next step_apply(struct shards *s, uin
 	uint64_t before = ev->entry ? ev->entry->version : 0;
 	enum step_next next = replica_step(s->base->replica[shard], ev, &s->actions);
 
-	s->shrink = ev->entry;
 	if (ev->entry && ev->entry->version != before)
 		ring_applied(s->log, shard, ev->entry);
 	return next;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Entries of the store that say nothing any more are removed. A tombstone that goes costs a record:
+ * Tombstones that nothing older can meet any more are removed. Each that goes costs a record:
  * it joins a batch that is written anyway, and makes one of its own only when the log is idle.
  */
 #include "dataplane/shards/shards.h"
@@ -11,12 +11,6 @@
 #define IDLE_NS	   20000000ull	 /* at least so often, if nobody writes */
 #define LOOKS_MAX  4096u	 /* at a time */
 #define ASSURE_MAX 32u
-
-static bool never_written(const struct entry *e)
-{
-	return e->version == 0 && e->op == OP_NONE && e->wait == OP_NONE &&
-	       e->state == HERMES_VALID;
-}
 
 /* looks: how many entries are due by now. */
 static uint32_t looks(const struct shards *s, uint32_t end)
@@ -84,12 +78,9 @@ void shards_sweep(struct shards *s)
 		struct entry *e = next_entry(s, end);
 
 		if (e && store_is_loose(e) && entry_can_shrink(e))
-			store_fit(s->store, e); /* its last update could not, if others waited */
-		if (!e || entry_exists(e))
-			continue;
-		if (never_written(e))
-			store_remove(s->store, e);
-		else
+			store_fit(s->store, e);	 /* its last update could not, if others waited */
+		must_dbg(!e || e->version != 0); /* shards_drop_unused */
+		if (e && !entry_exists(e))
 			asked += sweep_tombstone(s, e, asked < ASSURE_MAX);
 	}
 	s->sweep_ns = s->base->now_ns;

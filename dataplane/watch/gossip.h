@@ -3,7 +3,7 @@
  * gossip.h: how the daemons of a cluster tell each other a few bytes about their nodes, with no
  * network of their own: a file mapped by cairnd and by worker 0, with a slot for each node. What
  * cairnd writes into its node's slot is sent to the others once, and put into the same slot there
- * (worker_gossip.c). It may be lost, or forged, and is only for people to see
+ * (service/status.c). It may be lost, or forged, and is only for people to see
  * (mgmt/watch/summary.h).
  */
 #ifndef CAIRN_DATAPLANE_WATCH_GOSSIP_H

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * tap.h: a capture of what a worker receives, sends and logs, for `cairnctl top` and `trace`: a
- * ring in a file, which the worker writes (worker_tap.c) while cairnd wants it. All decoding is the
- * reader's work. The worker never waits: when the ring is full it leaves out everything until it is
- * empty again, so what is there has few gaps, and each is marked. A reader that dies thus ends it.
+ * ring in a file, which the worker writes (base/tapping.c) while cairnd wants it. All decoding is
+ * the reader's work. The worker never waits: when the ring is full it leaves out everything until
+ * it is empty again, so what is there has few gaps, and each is marked. A reader that dies thus
+ * ends it.
  */
 #ifndef CAIRN_DATAPLANE_WATCH_TAP_H
 #define CAIRN_DATAPLANE_WATCH_TAP_H

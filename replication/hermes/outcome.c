@@ -113,8 +113,9 @@ uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uin
 	session_seen(&r->sessions, &m->request_id, key, m->ts, OUTCOME_UNSURE, r->now_ns, &o);
 	if (o && (o->fate != OUTCOME_UNSURE || o->has_number))
 		return 0;
-	if (o && o->noted)
-		return o->persist_seq;
+	if (o && o->noted) /* a forged frame may have left a number there: no record is awaited for
+			      ever */
+		return min_u64(o->persist_seq, r->persist_next - 1);
 	action = replica_action(a, ACTION_NOTE);
 	action->request_id = m->request_id;
 	action->message = *m;

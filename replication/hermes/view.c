@@ -153,7 +153,7 @@ static void dismiss(struct replica *r, struct op *op, struct actions *a)
 	}
 	e->wait = OP_NONE;
 	timer_disarm(r, op);
-	request_finish(r, a, op, &m, false);
+	answer_op(r, a, op, &m, false);
 	op_free(r, op);
 }
 

@@ -12,6 +12,7 @@ foreach folder, sources : {
     'membership': membership_sources,
     'raft_shard': raft_shard_sources,
     'client': client_core_sources,
+    'dataplane': dataplane_core_sources,
   }
   mutant_folders += generator(python, output: '@BASENAME@.c', depfile: folder + '_@BASENAME@.d',
     arguments: [apply_mutants, '@INPUT@', '@OUTPUT@', '@DEPFILE@']
@@ -25,7 +26,7 @@ mutant_headers = custom_target('mutant-headers', output: 'mutant_headers.h',
 mutant_args = ['-DCAIRN_MUTANTS', '-iquote', mutant_headers_dir]
 mutant_core = static_library('mutant_core',
   mutant_sources.process(replication_sources, replication_other_sources,
-    storage_sources, dataplane_core_sources,
+    storage_sources,
     preserve_path_from: repo_dir),
   mutant_folders, files('../sim/sim_disk.c'), mutant_headers, c_args: mutant_args,
   include_directories: root)

@@ -777,6 +777,35 @@ static void inv_with_another_value_is_ignored(void **state)
 	rig_holds(1, KEY, HERMES_VALID, 2, "one");
 }
 
+static void give_inv(struct rig_packet inv, uint64_t version, uint8_t flags, const char *value)
+{
+	inv.m.ts.version = version;
+	inv.m.flags = flags;
+	inv.m.prior = inv.m.ts.writer;
+	inv.m.value_bytes = (uint16_t)strlen(value);
+	memcpy(inv.bytes + inv.m.key_bytes, value, inv.m.value_bytes);
+	rig_give(&inv);
+}
+
+/* The number of a forged increment was once taken for a record's, and all promises waited for it.
+ */
+static void one_request_with_three_values_holds_nothing_up(void **state)
+{
+	struct rig_packet inv, other;
+
+	(void)state;
+	rig_put(0, KEY, 1, "one");
+	inv = other = *rig_find(WIRE_INV, 0, 1);
+	other.m.request_id.request++;
+	rig_drop_all();
+	give_inv(inv, 11, WIRE_RMW, "99999999999");
+	give_inv(inv, 21, WIRE_RMW, "abc");
+	give_inv(other, 40, 0, "newest");
+	give_inv(inv, 30, 0, "stale");
+	rig_durable(1);
+	assert_int_equal(rig_flying(WIRE_ACK), 4);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, world, unworld)
 
 int main(void)
@@ -819,6 +848,7 @@ int main(void)
 		CASE(moves_are_those_of_the_diagram),
 		CASE(val_before_the_record_is_durable_is_ignored),
 		CASE(inv_with_another_value_is_ignored),
+		CASE(one_request_with_three_values_holds_nothing_up),
 	};
 
 	return cmocka_run_group_tests_name("hermes", tests, NULL, NULL);

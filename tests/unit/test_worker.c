@@ -819,6 +819,22 @@ static void deleted_keys_give_their_room_back(void **state)
 	rig_end();
 }
 
+/* It once stayed until the next sweep, and took the room of a key meanwhile. */
+static void a_refused_update_leaves_no_entry(void **state)
+{
+	struct wire_message cas = message(WIRE_CAS, 1, "absent", "value");
+
+	rig_engine = *state ? ENGINE_RAFT : ENGINE_HERMES;
+	rig_make(1, 1);
+	rig_engine = ENGINE_HERMES;
+	rig_start(0);
+	rig_serve();
+	rig_turn(100000000); /* elections */
+	cas.ts = (struct op_ts) { 8, writer_make(0, 1) };
+	expect_status(0, open_session(0, 700, 1), &cas, STATUS_CONFLICT);
+	assert_null(find(0, "absent"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -839,6 +855,8 @@ int main(void)
 		cmocka_unit_test(a_small_log_never_fills),
 		cmocka_unit_test(a_store_is_not_overrun),
 		cmocka_unit_test_prestate(a_store_is_not_overrun, &rig), /* engine raft */
+		cmocka_unit_test(a_refused_update_leaves_no_entry),
+		cmocka_unit_test_prestate(a_refused_update_leaves_no_entry, &rig),
 		cmocka_unit_test(memory_is_not_overrun),
 		cmocka_unit_test_prestate(memory_is_not_overrun, &rig),
 		cmocka_unit_test(waiting_has_a_bound),
