@@ -2,7 +2,7 @@
 /*
  * wire.h: what travels in a UDP payload. One frame = one 32-byte header, then one or more messages,
  * each a 32-byte head, its key and its value. All integers little-endian, nothing aligned.
- * docs/wire.md shows the same tables; tests/unit/test_wire.c holds them together.
+ * docs/wire.md shows the same tables; tests/unit/replication/test_wire.c holds them together.
  *
  * Frame header (32 bytes)
  *   0  u16 magic 0x4e43      2  u8 format (4)         3  u8 kind (enum wire_kind; 0x80 is kept
