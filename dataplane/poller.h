@@ -5,7 +5,7 @@
 
 #include <stdatomic.h>
 
-#include "dataplane/port/sleeper.h"
+#include "dataplane/sleeper.h"
 
 struct worker;
 

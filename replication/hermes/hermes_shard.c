@@ -170,9 +170,8 @@ static void on_tick(struct replica *r, uint64_t ready_limit, struct actions *a)
 }
 
 /* after_tick: what is left to do when all that waited for it has been said. */
-static enum step_next after_tick(const struct replica *r, struct actions *a)
+static enum step_next after_tick(const struct replica *r)
 {
-	a->walk_from = hermes_of(r)->join.sweep_at;
 	if (timer_due(r))
 		return STEP_TICK;
 	return join_walk_due(r) ? STEP_WALK : STEP_DONE;
@@ -216,7 +215,7 @@ static APART enum step_next on_other(struct replica *r, const struct event *even
 	if (promise_keep(r, actions) != STEP_DONE || op_left(r) != STEP_DONE ||
 	    h->view_change_pending)
 		return STEP_TICK;
-	return event->kind == EVENT_TICK ? after_tick(r, actions) : STEP_DONE;
+	return event->kind == EVENT_TICK ? after_tick(r) : STEP_DONE;
 }
 
 /* on_doubtful: a request while it is not known how much the ways to the others carry. */
@@ -253,7 +252,7 @@ enum step_next hermes_shard_step(struct replica *r, const struct event *event,
 		return on_durable(r, event, actions);
 	if (op_left(r) != STEP_DONE || event->kind != EVENT_REQUEST)
 		return on_other(r, event, actions);
-	if (r->limits.sure_bytes != r->limits.carry_bytes)
+	if (r->sure_bytes != r->carry_bytes)
 		return on_doubtful(r, event, actions);
 	return request_on(r, event, actions);
 }
@@ -275,6 +274,11 @@ bool hermes_shard_can_hold(const struct replica *r)
 	return promise_room(r);
 }
 
+bool hermes_shard_retired(const struct replica *r)
+{
+	return hermes_of(r)->retired;
+}
+
 uint32_t hermes_shard_ops(const struct replica *r)
 {
 	return hermes_of(r)->ops_open;
@@ -287,6 +291,16 @@ void hermes_shard_check(const struct replica *r)
 	must(h->held_tail - h->held_head <= r->config.held_max);
 	op_check(r);
 	timer_check(r);
+}
+
+uint32_t hermes_shard_walk(const struct wire_message *fetch)
+{
+	return (uint32_t)fetch->id != WALK_END ? join_walk_max(fetch) : 0;
+}
+
+uint32_t hermes_shard_walk_from(const struct replica *r)
+{
+	return hermes_of(r)->join.sweep_at;
 }
 
 bool hermes_shard_proven(const struct replica *r, const struct entry *e)
@@ -308,22 +322,25 @@ bool hermes_shard_settled(const struct replica *r)
 	return (j->active || j->done) && j->guard == 0;
 }
 
-void hermes_shard_status(const struct replica *r, struct replica_status *s)
-{
-	s->joined = hermes_shard_joined(r);
-	s->retired = hermes_of(r)->retired;
-	s->holders = r->view.members;
-}
-
-enum judgement hermes_shard_judge(struct replica *r, struct session *s,
-				  const struct wire_message *m)
+bool hermes_shard_is_news(struct replica *r, struct session *s, uint64_t request)
 {
 	struct session_outcome *o;
-	enum session_verdict verdict = session_check(&r->sessions, s, m->id, &o);
+	enum session_verdict verdict = session_check(&r->sessions, s, request, &o);
 
-	if (verdict != SESSION_NEW && verdict != SESSION_KNOWN)
-		return verdict == SESSION_DONE ? JUDGED_ANSWERED : JUDGED_DROPPED;
-	return replica_is_first_asked(r, m) || view_gone(r, m->prior) ? JUDGED_NEWS : JUDGED_WAITS;
+	return verdict == SESSION_NEW || verdict == SESSION_KNOWN;
+}
+
+bool hermes_shard_answers(struct replica *r, struct session *s, uint64_t request)
+{
+	struct session_outcome *o;
+
+	return session_check(&r->sessions, s, request, &o) == SESSION_DONE;
+}
+
+bool hermes_shard_defers(const struct replica *r, uint32_t prior)
+{
+	return prior != 0 && prior != writer_make(r->config.node, r->config.incarnation) &&
+	       !view_gone(r, prior);
 }
 
 /* names: the value that the op waits to write, or to write again, refers to this body. */
