@@ -151,7 +151,8 @@ def write(path, text):
 def make_source(source, output, depfile):
     path = os.path.relpath(os.path.abspath(source), ROOT)
     write(output, mutated(path, all_entries()))
-    write(os.path.abspath(depfile), f'{output}: {" ".join(tables())}\n')
+    # The folder changes when a table is added.
+    write(os.path.abspath(depfile), f'{output}: {HERE} {" ".join(tables())}\n')
 
 
 def make_headers(folder, stamp, depfile):
@@ -161,7 +162,7 @@ def make_headers(folder, stamp, depfile):
     for path in headers:
         write(os.path.join(folder, path), mutated(path, entries))
     write(os.path.abspath(stamp), '/* Made by tests/mutants/apply.py; says when. */\n')
-    made_from = [os.path.join(ROOT, path) for path in headers] + tables()
+    made_from = [os.path.join(ROOT, path) for path in headers] + [HERE] + tables()
     write(os.path.abspath(depfile), f'{stamp}: {" ".join(made_from)}\n')
 
 
