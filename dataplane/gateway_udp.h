@@ -17,9 +17,9 @@
 #ifndef CAIRN_DATAPLANE_GATEWAY_UDP_H
 #define CAIRN_DATAPLANE_GATEWAY_UDP_H
 
-#include "dataplane/frame.h"
-#include "dataplane/netdev.h"
-#include "dataplane/netdev_dpdk.h"
+#include "dataplane/port/frame.h"
+#include "dataplane/port/netdev.h"
+#include "dataplane/port/netdev_dpdk.h"
 
 #define GATEWAY_UDP_HOT_NS \
 	500000u /* a socket this long after a datagram is looked at every round */

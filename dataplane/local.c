@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/local.h"
 
-#include "dataplane/path.h"
+#include "dataplane/links/path.h"
 #include "replication/core/wire.h"
 
 #define AWAKE_NS 2000000000u /* after a client's last datagram; it asks again sooner */

@@ -11,7 +11,7 @@
 #define CAIRN_DATAPLANE_LOCAL_H
 
 #include "dataplane/gateway_udp.h"
-#include "dataplane/view_board.h"
+#include "dataplane/service/view_board.h"
 
 #define LOCAL_MAGIC	  0x314c434f4c4e4143ull
 #define LOCAL_PLACE_BYTES 80u

@@ -4,13 +4,19 @@
 
 fs = import('fs')
 
-dataplane_core_sources = files('control.c', 'follow.c', 'frame.c', 'latency.c', 'neighbour.c', 'path.c',
-  'tap.c', 'transfer.c', 'transfer_queue.c',
-  'view_board.c', 'worker.c', 'worker_body.c', 'worker_body_client.c', 'worker_body_keep.c', 'worker_body_log.c',
-  'worker_body_place.c', 'worker_body_serve.c',
-  'worker_burst.c', 'worker_confirm.c', 'worker_gossip.c', 'worker_links.c', 'worker_log.c', 'worker_publish.c',
-  'worker_ring.c', 'worker_room.c', 'worker_rx.c', 'worker_service.c', 'worker_session.c', 'worker_space.c', 'worker_start.c', 'worker_step.c', 'worker_sweep.c',
-  'worker_tap.c', 'worker_tx.c')
+dataplane_core_sources = files(
+  'base/tapping.c',
+  'large/fetch.c', 'large/from_client.c', 'large/raft_hold.c', 'large/serve.c', 'large/transfer.c', 'large/transfer_queue.c',
+  'links/arp.c', 'links/links.c', 'links/neighbour.c', 'links/path.c',
+  'log/body_keep.c', 'log/body_place.c', 'log/full.c', 'log/records.c', 'log/ring.c', 'log/room.c',
+  'port/frame.c',
+  'rx/burst.c', 'rx/rx.c',
+  'service/service.c', 'service/status.c', 'service/view_board.c',
+  'shards/admission.c', 'shards/deliver.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
+  'tx/confirm.c', 'tx/routes.c', 'tx/tx.c',
+  'watch/control.c', 'watch/follow.c', 'watch/latency.c', 'watch/tap.c',
+  'worker.c', 'worker_publish.c', 'worker_recover.c', 'worker_start.c',
+)
 dataplane_core_lib = static_library('dataplane_core', dataplane_core_sources,
   include_directories: root, dependencies: storage_dep)
 dataplane_core_dep = declare_dependency(link_with: dataplane_core_lib, include_directories: root,
@@ -48,21 +54,21 @@ dpdk_links_dep = declare_dependency(dependencies: dpdk_libs,
 
 dpdk_whole += '.a,-l:librte_' + '.a,-l:librte_'.join(dpdk_nics)
 dpdk_rest += '.a,-l:lib' + '.a,-l:lib'.join(dpdk_nic_parts)
-dpdk_dep = declare_dependency(sources: files('netdev_drivers.c'),
+dpdk_dep = declare_dependency(sources: files('port/netdev_drivers.c'),
   dependencies: [dpdk_libs, cc.find_library('nl-route-3'), cc.find_library('nl-3')],
   link_args: [dpdk_whole + '.a,--no-whole-archive', dpdk_rest + '.a,--end-group', dpdk_wrap,
     '-Wl,--wrap=rte_vmbus_map_device']) # netdev_drivers.c
 
 # Which NICs these drivers know, for programs without DPDK.
-nic_ids_c = custom_target('nic_ids', output: 'nic_ids.c', input: 'nic_ids.py',
+nic_ids_c = custom_target('nic_ids', output: 'nic_ids.c', input: 'port/nic_ids.py',
   command: [find_program('python3'), '@INPUT@', '@OUTPUT@', dpdk_nics, '--', cc.cmd_array()])
 nic_ids_dep = declare_dependency(include_directories: root,
   link_with: static_library('nic_ids', nic_ids_c, include_directories: root))
 
 dataplane_lib = static_library('dataplane',
-  'gateway_udp.c', 'hugepage.c', 'idle.c', 'local.c', 'memory_node.c', 'netdev_device.c', 'netdev_dpdk.c',
-  'netdev_eal.c', 'netdev_log.c', 'netdev_look.c', 'netdev_memif.c', 'netdev_plan.c', 'netdev_queue.c', 'netdev_setup.c',
-  'netdev_wake.c', 'poller.c', 'sleeper.c',
+  'gateway_udp.c', 'port/hugepage.c', 'port/idle.c', 'local.c', 'memory_node.c', 'port/netdev_device.c', 'port/netdev_dpdk.c',
+  'port/netdev_eal.c', 'port/netdev_log.c', 'port/netdev_look.c', 'port/netdev_memif.c', 'port/netdev_plan.c', 'port/netdev_queue.c', 'port/netdev_setup.c',
+  'port/netdev_wake.c', 'poller.c', 'port/sleeper.c',
   include_directories: root,
   dependencies: [storage_dep, nic_ids_dep, dpdk_headers, dependency('libxdp', include_type: 'system'),
     dependency('libbpf', include_type: 'system')])

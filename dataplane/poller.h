@@ -5,7 +5,7 @@
 
 #include <stdatomic.h>
 
-#include "dataplane/sleeper.h"
+#include "dataplane/port/sleeper.h"
 
 struct worker;
 

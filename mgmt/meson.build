@@ -42,7 +42,7 @@ cairnd_lib = static_library('cairnd',
   'cairnd/down_sender.c', 'cairnd/events.c', 'cairnd/exposition.c', 'cairnd/growth.c',
   'cairnd/http.c', 'cairnd/log_keep.c', 'cairnd/monitor.c', 'cairnd/notify.c', 'cairnd/region.c',
   'cairnd/routes.c', 'cairnd/routes_watch.c', 'cairnd/service.c', 'cairnd/supervise.c',
-  'cairnd/totals.c', '../dataplane/netdev_device.c',
+  'cairnd/totals.c', '../dataplane/port/netdev_device.c',
   include_directories: root, dependencies: [watch_dep, microhttpd_dep])
 cairnd_dep = declare_dependency(link_with: cairnd_lib, include_directories: root,
   dependencies: [watch_dep, microhttpd_dep])

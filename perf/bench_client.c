@@ -11,7 +11,7 @@
 #include <sys/resource.h>
 
 #include "dataplane/client/cairn.h"
-#include "dataplane/idle.h"
+#include "dataplane/port/idle.h"
 #include "perf/bench_options.h"
 #include "perf/histogram.h"
 #include "perf/target.h"

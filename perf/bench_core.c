@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "dataplane/frame.h"
-#include "dataplane/idle.h"
+#include "dataplane/port/frame.h"
+#include "dataplane/port/idle.h"
 #include "perf/bench_options.h"
 #include "perf/core_clients.h"
 #include "perf/core_nodes.h"

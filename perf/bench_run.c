@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "dataplane/netdev_dpdk.h"
+#include "dataplane/port/netdev_dpdk.h"
 #include "perf/bench_options.h"
 #include "perf/load.h"
 #include "perf/report.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core.h"
-#include "dataplane/idle.h"
+#include "dataplane/port/idle.h"
 #include "perf/core_nodes.h"
 #include "perf/memory_port.h"
 #include "perf/target.h"

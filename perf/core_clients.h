@@ -8,7 +8,7 @@
 #ifndef CAIRN_PERF_CORE_CLIENTS_H
 #define CAIRN_PERF_CORE_CLIENTS_H
 
-#include "dataplane/netdev.h"
+#include "dataplane/port/netdev.h"
 
 #define CORE_VALUE_BYTES   64u
 #define CORE_CLIENTS_MAX   128u /* sessions that a node has room for */

@@ -198,9 +198,9 @@ static bool all_serve(const struct core_nodes *c, uint64_t now_ns, uint8_t *ret_
 
 		if (replica_view(r)->members != ALL || replica_view(r)->shadows != 0)
 			return false;
-		if (!raft && replica_lease_ns(r) <= now_ns)
+		if (!raft && replica_lease_end_ns(r) <= now_ns)
 			return false;
-		if (replica_leads(r) != 0)
+		if ((raft_role(replica_raft(r)) == RAFT_LEADER) != 0)
 			reader = n;
 	}
 	*ret_reader = reader;

@@ -7,7 +7,7 @@
 #ifndef CAIRN_PERF_CORE_NODES_H
 #define CAIRN_PERF_CORE_NODES_H
 
-#include "dataplane/netdev.h"
+#include "dataplane/port/netdev.h"
 #include "mgmt/common/problem.h"
 #include "replication/membership/membership.h"
 

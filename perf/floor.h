@@ -14,8 +14,8 @@
 
 #include <sys/types.h>
 
-#include "dataplane/netdev_dpdk.h"
-#include "dataplane/sleeper.h"
+#include "dataplane/port/netdev_dpdk.h"
+#include "dataplane/port/sleeper.h"
 #include "perf/histogram.h"
 
 #define FLOOR_NODES	3u

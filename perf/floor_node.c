@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "dataplane/netdev_dpdk.h"
+#include "dataplane/port/netdev_dpdk.h"
 #include "mgmt/lab/switch.h"
 #include "perf/cairn_bench.h"
 #include "perf/floor.h"

@@ -3,8 +3,8 @@
 #ifndef CAIRN_PERF_FLOOR_PRIV_H
 #define CAIRN_PERF_FLOOR_PRIV_H
 
-#include "dataplane/frame.h"
-#include "dataplane/netdev.h"
+#include "dataplane/port/frame.h"
+#include "dataplane/port/netdev.h"
 
 #define FLOOR_MAGIC	  0x524f4f4cu
 #define FLOOR_PORT	  7401u

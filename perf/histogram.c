@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "perf/histogram.h"
 
-#include "dataplane/buckets.h"
+#include "dataplane/watch/buckets.h"
 
 void histogram_init(struct histogram *h)
 {

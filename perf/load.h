@@ -15,7 +15,7 @@
 #ifndef CAIRN_PERF_LOAD_H
 #define CAIRN_PERF_LOAD_H
 
-#include "dataplane/idle.h"
+#include "dataplane/port/idle.h"
 #include "perf/histogram.h"
 #include "perf/port.h"
 #include "tests/check/check.h"

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core.h"
-#include "dataplane/frame.h"
-#include "dataplane/netdev_dpdk.h"
-#include "dataplane/sleeper.h"
+#include "dataplane/port/frame.h"
+#include "dataplane/port/netdev_dpdk.h"
+#include "dataplane/port/sleeper.h"
 #include "replication/core/slot.h"
 
 #define CLIENTS	      16u

@@ -11,7 +11,7 @@
 #ifndef CAIRN_PERF_LOAD_PORT_H
 #define CAIRN_PERF_LOAD_PORT_H
 
-#include "dataplane/netdev.h"
+#include "dataplane/port/netdev.h"
 
 #define LOAD_PORT_VALUE_BYTES 64u
 #define LOAD_PORT_KEYS	      10000u /* of each worker, at most */

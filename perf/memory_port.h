@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * memory_port.h: ports in memory, beside the real ones behind dataplane/netdev.h, for programs that
- * play several hosts in one thread. What is sent at one arrives at another, by its MAC address, in
- * order and without a copy; a broadcast at all others. The linker brings every call of netdev.h
- * here first (--wrap, see meson.build); calls for other ports go on to them.
+ * memory_port.h: ports in memory, beside the real ones behind dataplane/port/netdev.h, for programs
+ * that play several hosts in one thread. What is sent at one arrives at another, by its MAC
+ * address, in order and without a copy; a broadcast at all others. The linker brings every call of
+ * netdev.h here first (--wrap, see meson.build); calls for other ports go on to them.
  */
 #ifndef CAIRN_PERF_MEMORY_PORT_H
 #define CAIRN_PERF_MEMORY_PORT_H
 
-#include "dataplane/netdev.h"
+#include "dataplane/port/netdev.h"
 
 #define MEMORY_PORTS_MAX   8u
 #define MEMORY_FRAMES_MAX  4096u  /* that wait at one port; more are lost */

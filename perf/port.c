@@ -7,8 +7,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "dataplane/idle.h"
-#include "dataplane/netdev_dpdk.h"
+#include "dataplane/port/idle.h"
+#include "dataplane/port/netdev_dpdk.h"
 #include "perf/cairn_bench.h"
 
 #define MAINTAIN_NS 5000000u

@@ -7,8 +7,8 @@
 #define CAIRN_PERF_PORT_H
 
 #include "dataplane/client/core.h"
-#include "dataplane/netdev.h"
-#include "dataplane/sleeper.h"
+#include "dataplane/port/netdev.h"
+#include "dataplane/port/sleeper.h"
 #include "perf/target.h"
 
 struct port {

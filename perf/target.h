@@ -7,8 +7,8 @@
 #ifndef CAIRN_PERF_TARGET_H
 #define CAIRN_PERF_TARGET_H
 
-#include "dataplane/frame.h"
-#include "dataplane/idle.h"
+#include "dataplane/port/frame.h"
+#include "dataplane/port/idle.h"
 
 #define TARGET_NETWORK	   0x0a4d0000u
 #define TARGET_CLIENT_HOST 100u

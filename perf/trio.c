@@ -225,7 +225,7 @@ static void install_view(struct trio *t)
 		n->event.view = &view;
 		run(t, n, EVENT_VIEW);
 		n->event.lease_epoch = view.epoch;
-		n->event.lease_ns = UINT64_MAX;
+		n->event.lease_end_ns = UINT64_MAX;
 		run(t, n, EVENT_LEASE);
 		run(t, n, EVENT_TICK); /* says HELLO */
 	}

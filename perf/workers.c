@@ -15,8 +15,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "dataplane/idle.h"
-#include "dataplane/stats.h"
+#include "dataplane/port/idle.h"
+#include "dataplane/watch/stats.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "perf/load_port.h"
 #include "perf/one_node.h"

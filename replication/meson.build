@@ -4,7 +4,8 @@
 # One translation unit: a step of engine Hermes passes through all of these files, and calls between
 # them cost.
 replication_sources = files('core/number.c', 'core/replica_common.c', 'core/scan.c',
-  'core/session.c', 'core/slot.c', 'core/types.c', 'core/value_meta.c', 'core/wire.c', 'hermes/execute.c', 'hermes/hermes.c',
+  'core/session.c', 'core/slot.c', 'core/types.c', 'core/value_meta.c', 'core/wire.c',
+  'hermes/answer.c', 'hermes/execute.c', 'hermes/hermes.c', 'hermes/retransmit.c',
   'hermes/hermes_shard.c', 'hermes/op.c', 'hermes/outcome.c', 'hermes/promise.c',
   'hermes/request.c', 'hermes/timer.c', 'hermes/tombstone.c', 'hermes/view.c', 'replica.c')
 replication_lib = static_library('replication', replication_sources, include_directories: root,

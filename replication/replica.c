@@ -67,27 +67,26 @@ bool replica_can_hold(const struct replica *r)
 	return is_raft(r) || hermes_shard_can_hold(r);
 }
 
-const struct wire_message *replica_apply_message(const struct replica *r)
+struct replica_client replica_client(struct replica *r, uint64_t number)
 {
-	return raft_shard_apply_message(r);
-}
+	const struct session *s = session_find(&r->sessions, number);
+	uint64_t slot = (number & 0xffff) - 1;
 
-bool replica_session_known(struct replica *r, const struct wire_header *header)
-{
-	return session_find(&r->sessions, header->session) != NULL;
-}
-
-bool replica_session_moved(const struct replica *r, uint64_t number)
-{
-	uint64_t slot = (number & 0xffff) - 1, id;
-
-	if (slot >= r->sessions.count)
-		return false;
-	id = r->sessions.list[slot].id;
-	return id != number && (uint32_t)id == (uint32_t)number;
+	if (s)
+		return (struct replica_client) { true, false, s->knows & WIRE_KNOWS_BODIES,
+						 s->opened_ip };
+	return (struct replica_client) { .moved = slot < r->sessions.count &&
+						  r->sessions.list[slot].id != number &&
+						  (uint32_t)r->sessions.list[slot].id ==
+							  (uint32_t)number };
 }
 
 /* ---- what the worker knows ------------------------------------------------------------------- */
+
+struct replica_limits *replica_limits(struct replica *r)
+{
+	return &r->limits;
+}
 
 void replica_set_space(struct replica *r, enum space space, uint32_t keys)
 {
@@ -96,36 +95,10 @@ void replica_set_space(struct replica *r, enum space space, uint32_t keys)
 		raft_shard_set_room(r, keys);
 }
 
-void replica_set_tight(struct replica *r, bool tight)
-{
-	r->tight = tight;
-}
-
-void replica_set_old_view(struct replica *r, bool is_old)
-{
-	r->old_view = is_old;
-}
-
 void replica_set_patience(struct replica *r, uint64_t pause_ns)
 {
 	if (is_raft(r))
 		raft_shard_set_patience(r, pause_ns);
-}
-
-void replica_set_carry(struct replica *r, uint32_t update_bytes, uint32_t payload_bytes)
-{
-	r->carry_bytes = r->sure_bytes = (uint16_t)update_bytes;
-	r->payload_bytes = (uint16_t)payload_bytes;
-}
-
-void replica_set_sure(struct replica *r, uint32_t update_bytes)
-{
-	r->sure_bytes = (uint16_t)min_u64(update_bytes, r->carry_bytes);
-}
-
-void replica_set_values(struct replica *r, uint8_t log2)
-{
-	r->values = log2;
 }
 
 void replica_fail(struct replica *r)
@@ -141,12 +114,7 @@ void replica_peer_down(struct replica *r, uint8_t node, uint32_t incarnation, ui
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
-uint8_t replica_holders(const struct replica *r)
-{
-	return is_raft(r) ? raft_shard_holders(r) : r->view.members;
-}
-
-uint8_t replica_there(const struct replica *r)
+static uint8_t there_of(const struct replica *r)
 {
 	uint8_t there = 0;
 
@@ -156,110 +124,7 @@ uint8_t replica_there(const struct replica *r)
 	return there;
 }
 
-uint32_t replica_peers_heard(const struct replica *r)
-{
-	return (uint32_t)__builtin_popcount(replica_there(r));
-}
-
-uint8_t replica_heard(const struct replica *r, uint64_t now_ns, uint64_t within_ns)
-{
-	return replica_hears(r, now_ns, within_ns);
-}
-
-uint8_t replica_stuck(struct replica *r, uint64_t older_ns)
-{
-	return is_raft(r) ? 0 : hermes_shard_stuck(r, older_ns);
-}
-
-uint8_t replica_raft_nodes(const struct replica *r)
-{
-	return is_raft(r) ? raft_shard_nodes(r) : 0;
-}
-
-const struct raft *replica_raft(const struct replica *r)
-{
-	return is_raft(r) ? raft_shard_raft(r) : NULL;
-}
-
-uint32_t replica_peer_incarnation(const struct replica *r, uint8_t node)
-{
-	must(node < r->config.node_count);
-	return r->peers[node].incarnation;
-}
-
-bool replica_linked(const struct replica *r)
-{
-	return r->linked;
-}
-
-/* ---- view ------------------------------------------------------------------------------------ */
-
-uint32_t replica_epoch(const struct replica *r)
-{
-	return r->view.epoch;
-}
-
-const struct view *replica_view(const struct replica *r)
-{
-	return &r->view;
-}
-
-uint64_t replica_lease_ns(const struct replica *r)
-{
-	return r->lease_ns;
-}
-
-bool replica_retired(const struct replica *r)
-{
-	return !is_raft(r) && hermes_shard_retired(r);
-}
-
-/* ---- bulk copy ------------------------------------------------------------------------------- */
-
-uint32_t replica_walk(const struct replica *r, const struct wire_message *fetch,
-		      uint64_t *ret_above)
-{
-	if (is_raft(r))
-		return raft_shard_walk(r, fetch, ret_above) ? WALK_MAX : 0;
-	*ret_above = 0;
-	return hermes_shard_walk(fetch);
-}
-
-bool replica_scan(const struct replica *r, const struct wire_message *scan, uint32_t *ret_place)
-{
-	if (scan->ts.writer != writer_make(r->config.node, r->config.incarnation) ||
-	    scan->ts.version >> 32 != r->emptied)
-		return false;
-	*ret_place = scan_place(scan->ts);
-	return true;
-}
-
-uint32_t replica_walk_from(const struct replica *r)
-{
-	return is_raft(r) ? 0 : hermes_shard_walk_from(r);
-}
-
-bool replica_proven(const struct replica *r, const struct entry *e)
-{
-	return is_raft(r) || hermes_shard_proven(r, e);
-}
-
-bool replica_joined(const struct replica *r)
-{
-	return is_raft(r) ? raft_shard_joined(r) : hermes_shard_joined(r);
-}
-
-bool replica_copying(const struct replica *r)
-{
-	return is_raft(r) && raft_shard_copying(r);
-}
-
-bool replica_makes_way(struct replica *r)
-{
-	return is_raft(r) ? raft_shard_makes_way(r) : !hermes_shard_settled(r);
-}
-
-bool replica_alone_short(const struct replica *r)
+static bool others_have_room(const struct replica *r)
 {
 	uint8_t members = r->view.members & (uint8_t)~replica_bit(r->config.node);
 
@@ -274,13 +139,11 @@ bool replica_alone_short(const struct replica *r)
 	return true;
 }
 
-/* ---- bodies ---------------------------------------------------------------------------------- */
-
-uint32_t replica_values(const struct replica *r, uint8_t *ret_old)
+static uint32_t values_of(const struct replica *r, uint8_t *ret_old)
 {
 	uint8_t others =
 		(r->view.members | r->view.shadows) & (uint8_t)~replica_bit(r->config.node);
-	uint8_t least = r->values;
+	uint8_t least = r->limits.values;
 	bool known = true;
 
 	*ret_old = least == 0 ? r->config.node : RAFT_NODE_NONE;
@@ -302,19 +165,77 @@ uint32_t replica_values(const struct replica *r, uint8_t *ret_old)
 	return known ? min_u32(1u << min_u32(least, 31), BODY_BYTES_MAX) : 0;
 }
 
-bool replica_knows_bodies(struct replica *r, uint64_t session)
+struct replica_status replica_status(const struct replica *r)
 {
-	const struct session *s = session_find(&r->sessions, session);
+	struct replica_status s = { .linked = r->linked,
+				    .others_have_room = others_have_room(r),
+				    .there = there_of(r),
+				    .floor = r->floor };
 
-	return s && (s->knows & WIRE_KNOWS_BODIES) != 0;
+	s.value_bytes = values_of(r, &s.old_node);
+	(is_raft(r) ? raft_shard_status : hermes_shard_status)(r, &s);
+	return s;
 }
 
-bool replica_serves_bodies(struct replica *r, const struct wire_header *h, uint32_t ip)
+uint8_t replica_heard(const struct replica *r, uint64_t now_ns, uint64_t within_ns)
 {
-	const struct session *s = session_find(&r->sessions, h->session);
-
-	return s && s->opened_ip == ip && h->to_incarnation == r->config.incarnation;
+	return replica_hears(r, now_ns, within_ns);
 }
+
+uint8_t replica_stuck(struct replica *r, uint64_t older_ns)
+{
+	return is_raft(r) ? 0 : hermes_shard_stuck(r, older_ns);
+}
+
+const struct raft *replica_raft(const struct replica *r)
+{
+	return is_raft(r) ? raft_shard_raft(r) : NULL;
+}
+
+uint32_t replica_peer_incarnation(const struct replica *r, uint8_t node)
+{
+	must(node < r->config.node_count);
+	return r->peers[node].incarnation;
+}
+
+/* ---- view ------------------------------------------------------------------------------------ */
+
+const struct view *replica_view(const struct replica *r)
+{
+	return &r->view;
+}
+
+uint64_t replica_lease_end_ns(const struct replica *r)
+{
+	return r->lease_end_ns;
+}
+
+/* ---- bulk copy ------------------------------------------------------------------------------- */
+
+uint32_t replica_walk(const struct replica *r, const struct wire_message *fetch,
+		      uint64_t *ret_above)
+{
+	if (is_raft(r))
+		return raft_shard_walk(r, fetch, ret_above) ? WALK_MAX : 0;
+	*ret_above = 0;
+	return (uint32_t)fetch->id != WALK_END ? hermes_shard_walk(fetch) : 0;
+}
+
+bool replica_scan(const struct replica *r, const struct wire_message *scan, uint32_t *ret_place)
+{
+	if (scan->ts.writer != writer_make(r->config.node, r->config.incarnation) ||
+	    scan->ts.version >> 32 != r->emptied)
+		return false;
+	*ret_place = scan_place(scan->ts);
+	return true;
+}
+
+bool replica_makes_way(struct replica *r)
+{
+	return is_raft(r) ? raft_shard_makes_way(r) : !hermes_shard_settled(r);
+}
+
+/* ---- bodies ---------------------------------------------------------------------------------- */
 
 bool replica_takes_value(const struct replica *r, const struct entry *e,
 			 const struct wire_message *m)
@@ -323,41 +244,18 @@ bool replica_takes_value(const struct replica *r, const struct entry *e,
 
 	if (m->type == WIRE_COPY ? (m->flags & WIRE_STUB) != 0 : (m->flags & WIRE_OVERTAKEN) != 0)
 		return false;
-	return order > 0 || (order < 0 && e && !replica_proven(r, e));
+	return order > 0 || (order < 0 && e && !is_raft(r) && !hermes_shard_proven(r, e));
 }
 
-/* asks: the session of a request that is for this life of the node; else NULL. */
-static struct session *asks(struct replica *r, const struct wire_header *h,
-			    const struct wire_message *m)
+enum judgement replica_judge(struct replica *r, const struct wire_header *h,
+			     const struct wire_message *m)
 {
-	if (m->id == 0 || h->to_incarnation != r->config.incarnation)
-		return NULL;
-	return session_find(&r->sessions, h->session);
-}
+	bool ours = m->id != 0 && h->to_incarnation == r->config.incarnation;
+	struct session *s = ours ? session_find(&r->sessions, h->session) : NULL;
 
-bool replica_is_news(struct replica *r, const struct wire_header *h, const struct wire_message *m)
-{
-	struct session *s = asks(r, h, m);
-
-	if (!s)
-		return false;
-	return is_raft(r) ? raft_shard_is_news(r, s->client, m->id)
-			  : hermes_shard_is_news(r, s, m->id);
-}
-
-bool replica_answers(struct replica *r, const struct wire_header *h, const struct wire_message *m)
-{
-	struct session *s = asks(r, h, m);
-
-	if (!s)
-		return true;
-	return is_raft(r) ? !raft_shard_is_news(r, s->client, m->id)
-			  : hermes_shard_answers(r, s, m->id);
-}
-
-bool replica_defers(const struct replica *r, const struct wire_message *m)
-{
-	return !is_raft(r) && hermes_shard_defers(r, m->prior);
+	if (s && !is_raft(r))
+		return hermes_shard_judge(r, s, m);
+	return s && raft_shard_is_news(r, s->client, m->id) ? JUDGED_NEWS : JUDGED_ANSWERED;
 }
 
 bool replica_needs_body(const struct replica *r, struct op_ts name)
@@ -370,86 +268,63 @@ bool replica_reference(const struct replica *r, const struct raft_message *m, st
 	return raft_shard_reference(r, m, ret);
 }
 
-uint32_t replica_leads(const struct replica *r)
-{
-	return is_raft(r) ? raft_shard_leads_in(r) : 0;
-}
-
 /* ---- tombstones ------------------------------------------------------------------------------ */
 
-bool replica_can_collect(const struct replica *r, const struct entry *e)
+enum tombstone replica_tombstone(const struct replica *r, const struct entry *e)
 {
-	return is_raft(r) ? raft_shard_can_collect(r, e) : hermes_shard_can_collect(r, e);
-}
-
-bool replica_unsure(const struct replica *r, const struct entry *e)
-{
-	return !is_raft(r) && hermes_shard_unsure(r, e);
+	if (is_raft(r) ? raft_shard_can_collect(r, e) : hermes_shard_can_collect(r, e))
+		return TOMBSTONE_GOES;
+	return !is_raft(r) && hermes_shard_unsure(r, e) ? TOMBSTONE_UNSURE : TOMBSTONE_STAYS;
 }
 
 void replica_collect(struct replica *r, const struct entry *e)
 {
-	must(replica_can_collect(r, e));
+	must(replica_tombstone(r, e) == TOMBSTONE_GOES);
 	r->counters.collected++;
 	if (!is_raft(r))
 		hermes_shard_collect(r, e);
 	r->floor = max_u64(r->floor, e->version);
 }
 
-uint64_t replica_floor(const struct replica *r)
-{
-	return r->floor;
-}
-
-bool replica_entry_can_shrink(const struct entry *e)
-{
-	return hermes_shard_can_shrink(e); /* engine raft leaves nothing there that says no */
-}
-
 /* ---- recovery -------------------------------------------------------------------------------- */
 
-uint32_t replica_recover(struct replica *r, const struct entry *e, const struct wire_message *m,
-			 uint64_t hash, bool moved)
+struct recover_result replica_recover(struct replica *r, const struct recovered *in)
 {
-	return is_raft(r) ? 0 : hermes_shard_recover(r, e, m, hash, moved);
+	if (in->kind != RECOVER_NOTE || in->message->request_id.client != 0)
+		return is_raft(r) ? raft_shard_recover(r, in) : hermes_shard_recover(r, in);
+	r->floor = max_u64(r->floor, in->message->ts.version);
+	return (struct recover_result) { 0 };
 }
 
-void replica_recover_note(struct replica *r, const struct request_id *request_id, struct op_ts ts)
-{
-	if (request_id->client == 0)
-		r->floor = max_u64(r->floor, ts.version);
-	else if (!is_raft(r))
-		hermes_shard_recover_note(r, request_id, ts);
-}
-
-void replica_recover_reset(struct replica *r)
+uint64_t replica_restate_bytes(const struct replica *r, bool told)
 {
 	if (is_raft(r))
-		raft_shard_recover_reset(r);
-	else
-		hermes_shard_recover_reset(r);
+		return (told ? 0 : STATE_BYTES) + raft_shard_restate_bytes(r, told);
+	return told ? session_told_bytes(&r->sessions) : STATE_BYTES + session_bytes(&r->sessions);
 }
 
-void replica_recover_rejoin(struct replica *r)
+struct replica_log replica_log(const struct replica *r)
 {
-	if (!is_raft(r))
-		hermes_shard_recover_rejoin(r);
+	if (is_raft(r))
+		return raft_shard_log(r);
+	return (struct replica_log) { UINT64_MAX, UINT64_MAX, 0, session_is_counted(&r->sessions) };
 }
 
-enum step_next replica_recover_raft(struct replica *r, const struct raft_record *record)
+struct replica_copy replica_copy(const struct replica *r)
 {
-	must(is_raft(r));
-	return raft_shard_recover_raft(r, record);
+	uint64_t bytes;
+
+	if (is_raft(r) && raft_shard_copy_waits(r, &bytes))
+		return (struct replica_copy) { .waits_bytes = STATE_BYTES + bytes };
+	return (struct replica_copy) { .comes = !is_raft(r) && hermes_shard_copies_clients(r) };
 }
 
-enum step_next replica_recover_forget(struct replica *r, uint64_t version)
+void replica_log_tell(struct replica *r, enum log_news news, uint64_t value)
 {
-	return is_raft(r) ? raft_shard_recover_to(r, version) : STEP_DONE;
-}
-
-bool replica_recover_told(const struct replica *r)
-{
-	return is_raft(r) && raft_shard_recover_told(r);
+	if (is_raft(r))
+		raft_shard_log_tell(r, news, value);
+	else if (news == LOG_DEFERS_COPY)
+		hermes_shard_copy_later(r, value);
 }
 
 bool replica_restate(const struct replica *r, uint64_t *cursor, struct restatement *ret)
@@ -463,27 +338,6 @@ bool replica_tell_effects(struct replica *r, struct restatement *ret)
 	return is_raft(r) && raft_shard_tell_effects(r, ret);
 }
 
-uint64_t replica_log_needs(const struct replica *r, bool entries)
-{
-	return is_raft(r) ? raft_shard_log_needs(r, entries) : UINT64_MAX;
-}
-
-uint64_t replica_restate_bytes(const struct replica *r)
-{
-	return STATE_BYTES +
-	       (is_raft(r) ? raft_shard_restate_bytes(r) : session_bytes(&r->sessions));
-}
-
-uint64_t replica_told_bytes(const struct replica *r)
-{
-	return is_raft(r) ? raft_shard_told_bytes(r) : session_told_bytes(&r->sessions);
-}
-
-bool replica_is_counted(const struct replica *r)
-{
-	return !is_raft(r) && session_is_counted(&r->sessions);
-}
-
 uint32_t replica_entry_key(const uint8_t *data, uint32_t bytes, const uint8_t **ret_key)
 {
 	return raft_shard_entry_key(data, bytes, ret_key);
@@ -494,96 +348,12 @@ bool replica_carried(const struct raft_message *m, struct wire_message *ret_upda
 	return raft_shard_carried(m, ret_update);
 }
 
-uint64_t replica_open_bytes(const struct replica *r)
-{
-	return is_raft(r) ? raft_shard_open_bytes(r) : 0;
-}
-
-void replica_hold_log(struct replica *r, bool hold)
-{
-	if (is_raft(r))
-		raft_shard_hold_log(r, hold);
-}
-
-bool replica_copy_waits(const struct replica *r, uint64_t *ret_bytes)
-{
-	if (!is_raft(r) || !raft_shard_copy_waits(r, ret_bytes))
-		return false;
-	*ret_bytes += STATE_BYTES;
-	return true;
-}
-
-void replica_log_copy(struct replica *r)
-{
-	must(is_raft(r));
-	raft_shard_log_copy(r);
-}
-
-void replica_log_copy_anew(struct replica *r)
-{
-	if (is_raft(r))
-		raft_shard_log_copy_anew(r);
-}
-
-bool replica_copies_clients(const struct replica *r)
-{
-	return !is_raft(r) && hermes_shard_copies_clients(r);
-}
-
-void replica_copy_later(struct replica *r, uint64_t until_ns)
-{
-	hermes_shard_copy_later(r, until_ns);
-}
-
 struct request_id replica_request_id(const struct replica *r, const struct entry *e)
 {
 	return is_raft(r) ? (struct request_id) { 0, 0 } : hermes_shard_request_id(r, e);
 }
 
-void replica_logged_again(struct replica *r, uint64_t seq)
-{
-	if (is_raft(r))
-		raft_shard_logged_again(r, seq);
-}
-
-void replica_recover_end(struct replica *r)
-{
-	if (is_raft(r))
-		raft_shard_recover_end(r);
-}
-
-void replica_recover_begin(struct replica *r, enum log_kind kind)
-{
-	if (is_raft(r))
-		raft_shard_recover_begin(r, kind);
-	else
-		hermes_shard_recover_begin(r, kind);
-}
-
-bool replica_recover_state(struct replica *r, const uint8_t *data, uint32_t bytes, bool goes_on)
-{
-	return is_raft(r) ? raft_shard_recover_state(r, data, bytes, goes_on)
-			  : hermes_shard_recover_state(r, data, bytes, goes_on);
-}
-
-bool replica_recover_session(struct replica *r, const uint8_t *data, uint32_t bytes)
-{
-	return is_raft(r) ? raft_shard_recover_session(r, data, bytes)
-			  : session_restore(&r->sessions, data, bytes);
-}
-
-void replica_recover_stated(struct replica *r)
-{
-	if (!is_raft(r))
-		hermes_shard_recover_stated(r);
-}
-
 /* ---- what it is doing ------------------------------------------------------------------------ */
-
-const struct replica_config *replica_config(const struct replica *r)
-{
-	return &r->config;
-}
 
 const struct replica_counters *replica_counters(const struct replica *r)
 {
@@ -593,11 +363,6 @@ const struct replica_counters *replica_counters(const struct replica *r)
 uint32_t replica_ops(const struct replica *r)
 {
 	return is_raft(r) ? raft_shard_ops(r) : hermes_shard_ops(r);
-}
-
-uint64_t replica_unapplied(const struct replica *r)
-{
-	return is_raft(r) ? raft_shard_unapplied(r) : 0;
 }
 
 void replica_check(const struct replica *r)

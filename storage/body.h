@@ -30,8 +30,9 @@ struct body {
 	uint32_t before, after; /* loose ones */
 	uint32_t came;		/* pieces that are here */
 	uint16_t shard;		/* the store's owner's */
-	bool left;		/* a value referred to it once */
-	bool idle;		/* it need not be written again: see body_set_idle */
+	bool left : 1;		/* a value referred to it once */
+	bool idle : 1;		/* it need not be written again: see body_set_idle */
+	bool coming : 1;	/* the store's owner's: a message waits for it */
 	/* Then the only piece, if there is room for it; else the slots of the pieces, or of lists.
 	 */
 };

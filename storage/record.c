@@ -318,7 +318,7 @@ void batch_head_encode(uint8_t *out, struct batch_head *head)
 	store_u64(out + 8, head->disk_id);
 	store_u64(out + 16, head->offset);
 	store_u64(out + 24, head->seq);
-	store_u64(out + 32, head->durable_seq);
+	store_u64(out + 32, head->durable_batch);
 	store_u32(out + 40, head->incarnation);
 	store_u32(out + 44, head->previous_crc);
 	store_u32(out + 48, head->body_bytes);
@@ -330,7 +330,7 @@ void batch_head_encode(uint8_t *out, struct batch_head *head)
 
 static bool head_fields_ok(const struct batch_head *h)
 {
-	if (h->seq == 0 || h->durable_seq >= h->seq || h->incarnation > INCARNATION_MAX)
+	if (h->seq == 0 || h->durable_batch >= h->seq || h->incarnation > INCARNATION_MAX)
 		return false;
 	if (h->offset % BLOCK_BYTES != 0 || h->offset < 2 * BLOCK_BYTES)
 		return false;
@@ -353,7 +353,7 @@ enum record_verdict batch_head_decode(const uint8_t *in, struct batch_head *ret_
 	h.disk_id = load_u64(in + 8);
 	h.offset = load_u64(in + 16);
 	h.seq = load_u64(in + 24);
-	h.durable_seq = load_u64(in + 32);
+	h.durable_batch = load_u64(in + 32);
 	h.incarnation = load_u32(in + 40);
 	h.previous_crc = load_u32(in + 44);
 	h.body_bytes = load_u32(in + 48);

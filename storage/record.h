@@ -91,7 +91,7 @@ struct batch_head {
 	uint64_t disk_id;
 	uint64_t offset;
 	uint64_t seq;
-	uint64_t durable_seq;
+	uint64_t durable_batch; /* all batches up to this one were, when it was written */
 	uint32_t incarnation;
 	uint32_t previous_crc;
 	uint32_t body_bytes;

@@ -65,8 +65,8 @@ static void start_open(struct wal *w)
 void wal_priv_open(struct wal *w)
 {
 	w->mode = WAL_WRITABLE;
-	w->submitted = w->durable;
-	w->open = w->durable + 1;
+	w->submitted = w->durable_batch;
+	w->open = w->durable_batch + 1;
 	if (w->ring.last != 0) /* what is appended from now on lies in it, or behind it */
 		w->ring.record[w->ring.place] = 1;
 	start_open(w);
@@ -75,7 +75,7 @@ void wal_priv_open(struct wal *w)
 void wal_continue(struct wal *w, uint64_t extent, uint32_t segment, uint32_t wrote)
 {
 	must(w->mode == WAL_WRITABLE && w->ring.last == 0 && w->front.record_next == 1);
-	w->durable = extent;
+	w->durable_batch = extent;
 	w->wrote = w->writer = wrote;
 	w->ring.last = segment;
 	w->ring.first = segment + 1;
@@ -91,12 +91,12 @@ void wal_go_on(struct wal *w, const struct superblock *sb)
 
 static uint64_t in_flight(const struct wal *w)
 {
-	return w->submitted - w->durable;
+	return w->submitted - w->durable_batch;
 }
 
 static bool can_close(const struct wal *w)
 {
-	return w->open - w->durable < buffer_count(&w->config);
+	return w->open - w->durable_batch < buffer_count(&w->config);
 }
 
 bool wal_priv_can_close(const struct wal *w)
@@ -140,7 +140,7 @@ bool wal_batches_fit(const struct wal *w, uint32_t n)
 	fit = (w->config.batch_bytes_max - w->batch->used) / RECORD_BYTES_MAX;
 	if (fit >= n)
 		return true;
-	spare = buffer_count(&w->config) - (w->open - w->durable);
+	spare = buffer_count(&w->config) - (w->open - w->durable_batch);
 	fit += spare * (batch / RECORD_BYTES_MAX);
 	return fit >= n;
 }
@@ -217,7 +217,7 @@ static int write_batch(struct wal *w, uint64_t now_ns)
 		.disk_id = w->sb.disk_id,
 		.offset = b->offset,
 		.seq = seq,
-		.durable_seq = w->durable,
+		.durable_batch = w->durable_batch,
 		.incarnation = w->writer,
 		.previous_crc = w->chain_crc,
 		.body_bytes = b->used - BATCH_HEAD_BYTES,
@@ -268,7 +268,7 @@ static bool may_write(struct wal *w)
 
 static bool idle(const struct wal *w)
 {
-	return w->submitted == w->durable && w->submitted + 1 == w->open &&
+	return w->submitted == w->durable_batch && w->submitted + 1 == w->open &&
 	       w->batch->record_count == 0;
 }
 
@@ -300,7 +300,8 @@ static void measure(struct wal *w, uint64_t now_ns)
 
 uint64_t wal_latency_ns(const struct wal *w, uint64_t now_ns)
 {
-	const struct wal_batch *oldest = &w->batches[(w->durable + 1) % buffer_count(&w->config)];
+	const struct wal_batch *oldest =
+		&w->batches[(w->durable_batch + 1) % buffer_count(&w->config)];
 	uint64_t idle_s = (now_ns - min_u64(now_ns, w->latency_at_ns)) / 1000000000u;
 	uint64_t latency_ns = idle_s < 64 ? w->latency_ns >> idle_s : 0;
 
@@ -362,7 +363,7 @@ static void complete(struct wal *w, const struct blockdev_completion *c)
 		wal_priv_scrubbed(w, c->result);
 		return;
 	}
-	must(c->token > w->durable && c->token <= w->submitted);
+	must(c->token > w->durable_batch && c->token <= w->submitted);
 	must(!b->done);
 	if (c->result != (int32_t)b->write_bytes) {
 		if (w->failed == 0)
@@ -378,23 +379,23 @@ uint64_t wal_poll(struct wal *w)
 	uint32_t n;
 
 	if (w->mode != WAL_WRITABLE || (in_flight(w) == 0 && !w->marking && w->scrub.reading == 0))
-		return w->record_durable;
+		return w->durable_seq;
 	n = blockdev_poll(w->dev, done, ARRAY_LEN(done));
 	for (uint32_t i = 0; i < n; i++)
 		complete(w, &done[i]);
 	/* A batch behind a failed or missing one is on disk, but recovery could not reach it. */
-	while (w->failed == 0 && w->durable < w->submitted) {
-		struct wal_batch *b = wal_priv_batch(w, w->durable + 1);
+	while (w->failed == 0 && w->durable_batch < w->submitted) {
+		struct wal_batch *b = wal_priv_batch(w, w->durable_batch + 1);
 
 		if (!b->done)
 			break;
 		b->done = false;
 		w->done_written_ns = b->written_ns;
 		w->done_records = b->record_count - b->again_count;
-		w->durable++;
-		w->record_durable = max_u64(w->record_durable, b->last_record);
+		w->durable_batch++;
+		w->durable_seq = max_u64(w->durable_seq, b->last_record);
 	}
-	return w->record_durable;
+	return w->durable_seq;
 }
 
 uint64_t wal_submitted(const struct wal *w)
@@ -404,7 +405,7 @@ uint64_t wal_submitted(const struct wal *w)
 
 uint64_t wal_extent(const struct wal *w)
 {
-	return w->durable - min_u64(w->durable, w->sb.moved);
+	return w->durable_batch - min_u64(w->durable_batch, w->sb.moved);
 }
 
 uint32_t wal_last_incarnation(const struct wal *w)

@@ -124,13 +124,13 @@ struct wal {
 	int failed;
 	uint32_t chain_crc; /* of the last batch head sent (or recovered) */
 	bool tail_sealed;   /* nothing durable lacks a later head that says so */
-	uint64_t durable;
+	uint64_t durable_batch;
 	uint64_t submitted;
 	uint64_t open;
-	uint64_t offset_next;	 /* where the open batch will go; recovery: where it reads */
-	uint64_t offset_end;	 /* of the segment */
-	struct wal_batch *batch; /* the open one */
-	uint64_t record_durable;
+	uint64_t offset_next;	  /* where the open batch will go; recovery: where it reads */
+	uint64_t offset_end;	  /* of the segment */
+	struct wal_batch *batch;  /* the open one */
+	uint64_t durable_seq;	  /* of records */
 	uint64_t latency_ns;	  /* of durable writes: mean of the last ones */
 	uint64_t latency_at_ns;	  /* when it last changed */
 	uint64_t done_written_ns; /* since wal_submit last looked, a write of then became durable */

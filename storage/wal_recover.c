@@ -55,7 +55,7 @@
 
 static bool continues(const struct wal *w, const struct batch_head *head)
 {
-	if (head->seq != w->durable + 1)
+	if (head->seq != w->durable_batch + 1)
 		return false;
 	if (head->previous_crc != w->chain_crc)
 		return false;
@@ -85,7 +85,7 @@ static int look_at_places(struct wal *w)
 		    !wal_priv_fits(w, &head, w->offset_next, w->offset_end))
 			continue;
 		ring->record[i] = head.seq;
-		w->recovery.proof = max_u64(w->recovery.proof, head.durable_seq);
+		w->recovery.proof = max_u64(w->recovery.proof, head.durable_batch);
 	}
 	return 0;
 }
@@ -186,11 +186,11 @@ static int prove_tail(struct wal *w)
 {
 	const struct wal_recovery *r = &w->recovery;
 	const uint8_t *body = r->reader.data + BATCH_HEAD_BYTES;
-	uint64_t seq = w->durable - min_u64(w->durable - r->proven, WAL_DEPTH_MAX);
+	uint64_t seq = w->durable_batch - min_u64(w->durable_batch - r->proven, WAL_DEPTH_MAX);
 	struct batch_head head;
 	int rc = 0;
 
-	while (rc == 0 && seq < w->durable) {
+	while (rc == 0 && seq < w->durable_batch) {
 		const struct wal_place *place = &r->last[++seq % WAL_DEPTH_MAX];
 
 		rc = wal_priv_transfer(w, place->offset, place->bytes, false);
@@ -242,8 +242,8 @@ static int survey(struct wal *w, uint64_t from, uint64_t end, struct survey *s)
 		if (batch_head_decode(block, &head) != RECORD_OK ||
 		    !wal_priv_fits(w, &head, at, end))
 			continue;
-		s->proof = head.durable_seq > w->durable;
-		if (head.seq > w->durable) {
+		s->proof = head.durable_batch > w->durable_batch;
+		if (head.seq > w->durable_batch) {
 			s->end = at + wal_priv_span(&head);
 			s->reach = max_u64(s->reach, s->end);
 		}
@@ -267,7 +267,7 @@ static int end_of_log(struct wal *w, bool stale, uint64_t *ret_offset)
 {
 	const uint64_t here = w->offset_next, end = w->ring.count == 0 ? old_end(w) : w->offset_end;
 	const uint32_t place = w->ring.place;
-	struct survey s = { .proof = w->recovery.proof > w->durable,
+	struct survey s = { .proof = w->recovery.proof > w->durable_batch,
 			    .end = here,
 			    .reach = here + BLOCKDEV_TRANSFER_MAX };
 	int rc = survey(w, here, end, &s);
@@ -320,12 +320,12 @@ static void accept(struct wal *w, const struct batch_head *head, const uint8_t *
 	r->last[head->seq % WAL_DEPTH_MAX] = (struct wal_place) {
 		.offset = w->offset_next, .bytes = (uint32_t)wal_priv_span(head), .crc = head->crc
 	};
-	r->proven = min_u64(head->durable_seq, head->seq);
+	r->proven = min_u64(head->durable_batch, head->seq);
 	w->tail_sealed = head->record_count == 0;
 	if (head->record_count > starts)
 		w->wrote = head->incarnation;
 	w->chain_crc = head->crc;
-	w->durable = head->seq;
+	w->durable_batch = head->seq;
 	w->offset_next += wal_priv_span(head);
 }
 
@@ -348,7 +348,7 @@ static int read_batch(struct wal *w, bool starts, bool *ret_stale)
 	    !wal_priv_fits(w, &head, w->offset_next, w->offset_end))
 		return 0;
 	if (starts && w->recovery.segment == 0) { /* what came before it is not needed */
-		w->durable = head.seq - 1;
+		w->durable_batch = head.seq - 1;
 		w->chain_crc = head.previous_crc;
 	}
 	*ret_stale = head.incarnation < w->recovery.incarnation;

@@ -184,7 +184,7 @@ void wal_scrub(struct wal *w, uint64_t now_ns, uint64_t round_ns)
 
 	if (round_ns == 0 || w->mode != WAL_WRITABLE || w->failed != 0 || s->reading != 0)
 		return;
-	if (w->durable < w->ring.began || wal_damaged(w) != 0)
+	if (w->durable_batch < w->ring.began || wal_damaged(w) != 0)
 		return;
 	if (s->damaged != 0) {
 		s->damaged = 0;

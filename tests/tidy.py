@@ -18,10 +18,14 @@ TOP = {"meson.build", "dataplane", "replication", "storage", "mgmt", "tests", "p
        "README.md", "LICENSE", "quickstart"}
 LINE = ["replication", "storage", "dataplane", "mgmt"]  # include direction: only to the left
 # The same for the folders inside one of them. A list is a line, too; in a dict each folder names
-# those before it that it may include. Files beside the inner folders may include all of them, and
-# are included by none.
+# some before it, and may include those and what they may. So there is no circle. Files beside the
+# inner folders may include all of them, and are included by none.
 INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "raft"],
                           "hermes": ["core"], "raft_shard": ["core", "raft"]},
+          "dataplane": {"client": [], "port": [], "watch": ["port"], "base": ["watch"],
+                        "tx": ["base"], "links": ["tx"], "log": ["base"], "shards": ["tx", "log"],
+                        "large": ["shards"], "service": ["links", "shards"],
+                        "rx": ["large", "service"]},
           "mgmt": {"common": [], "cli": ["common"], "lab": ["common", "cli"],
                    "kv": ["common", "cli", "lab"], "watch": ["common"],
                    "cairnctl": ["common", "cli", "kv", "lab", "watch"],
@@ -32,7 +36,8 @@ OPEN = {"core", "membership"}
 # They read and write the records of raft shards without a replica.
 MAY_ENTER = {f"mgmt/cairnutil/survivor_{part}.c" for part in ("read", "write")}
 CORE_HEADERS = {"stdint.h", "stdbool.h", "stddef.h", "string.h"}
-SOURCES_OF = {"rte_": [f"dataplane/netdev_{part}.c" for part in ("dpdk", "queue", "setup", "wake")],
+SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
+                       for part in ("dpdk", "queue", "setup", "wake")],
               "liburing.h": ["storage/blockdev_file.c"]}
 LINE_MAX = 100
 FUNCTION, FUNCTION_EXCEPTION, EXCEPTIONS_MAX = (50, 70), 120, 6
@@ -52,10 +57,10 @@ BANNED = {"strcpy": "use memcpy with a checked length", "strcat": "use snprintf"
           "random": "seeds are parameters", "drand48": "seeds are parameters",
           "atoi": "use strtol and check", "atol": "use strtol and check"}
 # Start-up and program-side files that may do what the rest of their folder may not.
-MAY_ALLOC = {"storage/blockdev_file.c", "dataplane/netdev_dpdk.c", "dataplane/gateway_udp.c",
+MAY_ALLOC = {"storage/blockdev_file.c", "dataplane/port/netdev_dpdk.c", "dataplane/gateway_udp.c",
              "dataplane/client/client.c", "dataplane/client/scan.c"}
 MAY_PRINT = {"dataplane/client/example.c"}  # a program, for readers of cairn.h
-MAY_CLOCK = {"dataplane/poller.c", "dataplane/idle.c", "dataplane/netdev_dpdk.c",
+MAY_CLOCK = {"dataplane/poller.c", "dataplane/port/idle.c", "dataplane/port/netdev_dpdk.c",
              "dataplane/client/client.c", "storage/blockdev_file.c"}
 # Writers of a field called `state` besides the movers (*_move) and constructors (*_init).
 MAY_SET_STATE = {("storage/store.c", "store_merge"),
@@ -175,6 +180,15 @@ def inner_folder(path):
     return "/".join(path.split("/")[1:-1])
 
 
+def below(inside, here):
+    """The folders that one may include. Naming one that comes after it allows nothing."""
+    before = list(inside)[:list(inside).index(here)]
+    if not isinstance(inside, dict):
+        return before
+    named = [f for f in before if f in inside[here]]
+    return [f for f in before if f in named or any(f in below(inside, n) for n in named)]
+
+
 def check_inside(t, path, line, name):
     """An include from one folder to another of the same top folder."""
     top = path.split("/")[0]
@@ -185,7 +199,7 @@ def check_inside(t, path, line, name):
     if here not in inside:
         t.error(path, line, f"{top}/{here} is no folder that INSIDE of tests/tidy.py names")
         return
-    may = inside[here] if isinstance(inside, dict) else inside[:inside.index(here)]
+    may = below(inside, here)
     if there not in may:
         t.error(path, line, f"{top}/{here} may not include {name}, only "
                             f"{' and '.join(f'{top}/{f}' for f in [here, *may])}")

@@ -62,7 +62,7 @@ void client_core_anew(struct client_core *c, uint64_t seed, bool copied, uint64_
 	c->search = (struct peer_search) { 0 };
 	c->peers_new = 0;
 	body_init(c);
-	shards_init(c);
+	client_shards_init(c);
 	for (uint32_t i = 0; i < c->config.ops_max; i++) {
 		struct op *op = &c->ops[i];
 

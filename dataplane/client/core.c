@@ -175,7 +175,7 @@ uint64_t core_random(struct client_core *c)
 	return z ? z : 1;
 }
 
-void shards_init(struct client_core *c)
+void client_shards_init(struct client_core *c)
 {
 	for (uint32_t i = 0; i < c->shards_max; i++) {
 		struct shard *s = &c->shards[i];
@@ -224,7 +224,7 @@ struct client_core *client_core_init(void *mem, const struct client_core_config 
 		c->sessions[i].node = c->node[c->sessions[i].server];
 		c->sessions[i].shard = (uint8_t)(i % c->shards_max);
 	}
-	shards_init(c);
+	client_shards_init(c);
 	body_init(c);
 	datagram_max_init(c);
 	return c;

@@ -263,9 +263,10 @@ void op_forget_id(struct client_core *c, struct op *op);
 void op_finish(struct client_core *c, struct op *op, enum status status);
 void op_give_up(struct client_core *c, struct op *op);
 
-/* core_random: any number. shards_init: all shards get other ones, and begin with no request. */
+/* core_random: any number. client_shards_init: all shards get other ones, and begin with no
+ * request. */
 uint64_t core_random(struct client_core *c);
-void shards_init(struct client_core *c);
+void client_shards_init(struct client_core *c);
 
 /* op_finish_at: op_finish, by an answer in that session. op_shard_of: where a key belongs. */
 void op_finish_at(struct client_core *c, struct op *op, enum status status, uint32_t session);

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dataplane/latency.h"
+#include "dataplane/watch/latency.h"
 #include "mgmt/cairnctl/latency_verdict.h"
 #include "mgmt/cairnctl/status.h"
 #include "mgmt/cli/ask.h"

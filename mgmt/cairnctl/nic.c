@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "dataplane/nic_ids.h"
+#include "dataplane/port/nic_ids.h"
 #include "replication/core/base.h"
 
 #define CLASS_NETWORK 0x02u /* of PCI: the upper byte */

@@ -9,10 +9,10 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "dataplane/control.h"
-#include "dataplane/latency.h"
 #include "dataplane/local.h"
-#include "dataplane/stats.h"
+#include "dataplane/watch/control.h"
+#include "dataplane/watch/latency.h"
+#include "dataplane/watch/stats.h"
 #include "mgmt/cairnd/core_wait.h"
 #include "mgmt/cairnd/growth.h"
 #include "mgmt/cairnd/supervise.h"

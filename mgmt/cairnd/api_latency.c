@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "dataplane/buckets.h"
+#include "dataplane/watch/buckets.h"
 
 /* counts: {"<us>": times}, of the buckets that have any; us: the longest time of the bucket. */
 static json_t *counts(const struct latency_region *r, uint32_t stage)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * capture.h: cairnd's end of the tap (dataplane/tap.h). It is on while somebody watches: for `top`
- * as long as that keeps asking, for a trace as long as was said. Nothing is kept when neither does.
+ * capture.h: cairnd's end of the tap (dataplane/watch/tap.h). It is on while somebody watches: for
+ * `top` as long as that keeps asking, for a trace as long as was said. Nothing is kept when neither
+ * does.
  */
 #ifndef CAIRN_MGMT_CAIRND_CAPTURE_H
 #define CAIRN_MGMT_CAIRND_CAPTURE_H

@@ -112,7 +112,7 @@ bool cluster_quorum(const struct cluster_look *look)
 	const struct control_status *s = look->service;
 
 	return cluster_known(look) && raft_conf_quorum(&s->conf, cluster_heard_set(look)) &&
-	       (s->leader < NODES_MAX || s->lease_ns != 0);
+	       (s->leader < NODES_MAX || s->lease_left_ns != 0);
 }
 
 uint32_t cluster_peers(const struct cluster_look *look, uint32_t *ret_heard)
@@ -175,7 +175,8 @@ static const char *member_state(const struct cluster_look *look, uint8_t node)
 		return CTL_STATE_SERVING;
 	if (cluster_agreed(look)->engine == ENGINE_RAFT) /* leases are its shards' leaders' */
 		return look->leaderless ? CTL_STATE_WAITING : CTL_STATE_SERVING;
-	return s->lease_ns != 0 && s->installed.epoch != 0 ? CTL_STATE_SERVING : CTL_STATE_WAITING;
+	return s->lease_left_ns != 0 && s->installed.epoch != 0 ? CTL_STATE_SERVING
+								: CTL_STATE_WAITING;
 }
 
 static const char *outsider_state(const struct membership_node *n)
@@ -398,7 +399,7 @@ json_t *cluster_json(const struct cluster_look *look)
 	set(o, "copies_min", json_integer(m->copies_min));
 	set(o, "unsafe_recoveries", json_integer(m->unsafe));
 	set(o, "changing", json_boolean(s->configuring));
-	set(o, "lease_ms", json_integer((json_int_t)(s->lease_ns / 1000000)));
+	set(o, "lease_ms", json_integer((json_int_t)(s->lease_left_ns / 1000000)));
 	set(o, "commit", text_u64(s->commit));
 	return o;
 }

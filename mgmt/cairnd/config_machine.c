@@ -9,7 +9,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "dataplane/netdev_device.h"
+#include "dataplane/port/netdev_device.h"
 #include "mgmt/common/config_keys.h"
 #include "mgmt/common/streams.h"
 #include "storage/superblock.h"
@@ -208,7 +208,7 @@ uint64_t config_machine_pages(const struct config *c)
 
 	if (c->memory_hugepages == CONFIG_HUGEPAGES_NEVER)
 		return 0;
-	/* Buffers take them only where twice as many are free (dataplane/netdev_plan.h). */
+	/* Buffers take them only where twice as many are free (dataplane/port/netdev_plan.h). */
 	return (buffers + max_u64(buffers, workers) + 1) / 2;
 }
 

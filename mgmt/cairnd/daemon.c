@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "dataplane/netdev_device.h"
+#include "dataplane/port/netdev_device.h"
 #include "mgmt/cairnd/region.h"
 #include "mgmt/cairnd/routes.h"
 #include "mgmt/cairnd/totals.h"

@@ -13,7 +13,7 @@
 #ifndef CAIRN_MGMT_CAIRND_DOWN_NOTICE_H
 #define CAIRN_MGMT_CAIRND_DOWN_NOTICE_H
 
-#include "dataplane/control.h"
+#include "dataplane/watch/control.h"
 #include "mgmt/common/config.h"
 
 #define DOWN_NOTICE_BYTES 36u

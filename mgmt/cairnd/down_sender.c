@@ -80,7 +80,7 @@ void down_sender_tell(struct down_sender *s, const struct service *service, uint
 	    (o.incarnation == s->last.incarnation && o.disk_id == s->last.disk_id))
 		return;
 	s->last = o;
-	log_event(LOG_LEVEL_INFO, "obituary_sent", "incarnation=%u", s->last.incarnation);
+	log_event(LOG_LEVEL_INFO, "down_notice_sent", "incarnation=%u", s->last.incarnation);
 	s->left = SENDER_TIMES;
 	s->next_ns = now_ns;
 	down_sender_tick(s, now_ns);

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "dataplane/buckets.h"
+#include "dataplane/watch/buckets.h"
 
 /* A line is put together by hand: there are a thousand, and printf would take most of a scrape. */
 struct line {

@@ -6,7 +6,7 @@
 #ifndef CAIRN_MGMT_CAIRND_EXPOSITION_H
 #define CAIRN_MGMT_CAIRND_EXPOSITION_H
 
-#include "dataplane/latency.h"
+#include "dataplane/watch/latency.h"
 #include "mgmt/watch/metrics.h"
 
 struct exposition {

@@ -5,12 +5,12 @@
 #ifndef CAIRN_MGMT_CAIRND_TOTALS_H
 #define CAIRN_MGMT_CAIRND_TOTALS_H
 
-#include "dataplane/stats.h"
+#include "dataplane/watch/stats.h"
 
 /*
  * What is stored takes room in the log, in thousandths of what fits there: from LOG_HALF on that is
  * said, from LOG_LOW on it is a warning. From LOG_REFUSES on all updates but deletes are refused,
- * until it is below LOG_TIGHT (dataplane/worker_space.c).
+ * until it is below LOG_TIGHT (dataplane/log/full.c).
  */
 #define LOG_HALF    500u
 #define LOG_LOW	    700u

@@ -25,13 +25,15 @@
 #define CTL_CONFIG_PACKAGED "/etc/cairn/node.toml"
 
 /* Files of a node in its runtime folder, and in its data folder. */
-#define CTL_FILE_LOCK	 "dataplane.lock" /* runtime and data folder: held by flock; pid in it */
-#define CTL_FILE_STATS	 "stats"	  /* runtime: struct stats_region, see dataplane/stats.h */
-#define CTL_FILE_CONTROL "control" /* runtime: struct control_region, see dataplane/control.h */
-#define CTL_FILE_LOCAL	 "local"   /* runtime: struct local_region, see dataplane/local.h */
-#define CTL_FILE_LATENCY "latency" /* runtime: struct latency_region, see dataplane/latency.h */
-#define CTL_FILE_GOSSIP	 "gossip"  /* runtime: struct gossip_region, see dataplane/gossip.h */
-#define CTL_FILE_TAP	 "tap"	   /* runtime: struct tap_region, see dataplane/tap.h */
+#define CTL_FILE_LOCK  "dataplane.lock" /* runtime and data folder: held by flock; pid in it */
+#define CTL_FILE_STATS "stats" /* runtime: struct stats_region, see dataplane/watch/stats.h */
+#define CTL_FILE_CONTROL \
+	"control"	       /* runtime: struct control_region, see dataplane/watch/control.h */
+#define CTL_FILE_LOCAL "local" /* runtime: struct local_region, see dataplane/local.h */
+#define CTL_FILE_LATENCY \
+	"latency" /* runtime: struct latency_region, see dataplane/watch/latency.h */
+#define CTL_FILE_GOSSIP	 "gossip" /* runtime: struct gossip_region, see dataplane/watch/gossip.h */
+#define CTL_FILE_TAP	 "tap"	  /* runtime: struct tap_region, see dataplane/watch/tap.h */
 #define CTL_FILE_RESTART "dataplane.restart" /* runtime: this incarnation must end; the floor */
 #define CTL_FILE_LIFE	 "dataplane.life"    /* runtime: number of the last process, this boot */
 #define CTL_FILE_ERROR	 "dataplane.error" /* runtime: last start error: "CAIRN-0nnn\ttext\tcure" */
@@ -44,14 +46,12 @@
  * GET  counters  {"schema", "workers": n, "counters": {"<group>.<name>": number}}, summed
  * GET  latency   {"schema", "node": id, "stages": {"<stage>": {"<us>": writes}}, "core":
  *                {"waited_us", "times", "rounds"}}: sums that only grow; us: at most so many;
- *                stages: dataplane/latency.h; core: how long, and how often, polling threads waited
- *                for a processor, and how many of their rounds found work. null: not known
- * GET  config    {"schema", "file", "settings": {"<section>.<key>": value}, "peers": [..]}
- * GET  events?after=N        {"events": [..], "last": "N"}
- * POST command?verb=..       202, {"command": "N"}
- * GET  command?command=N     {"command", "done": bool, "index"}, or its error
- * POST audit?by=..&text=..  200, {"record": n}: it is in the log
- * GET  audit?record=n        {"kept": bool}: and on the disk
+ *                stages: dataplane/watch/latency.h; core: how long, and how often, polling threads
+ * waited for a processor, and how many of their rounds found work. null: not known GET  config
+ * {"schema", "file", "settings": {"<section>.<key>": value}, "peers": [..]} GET  events?after=N
+ * {"events": [..], "last": "N"} POST command?verb=..       202, {"command": "N"} GET
+ * command?command=N     {"command", "done": bool, "index"}, or its error POST audit?by=..&text=..
+ * 200, {"record": n}: it is in the log GET  audit?record=n        {"kept": bool}: and on the disk
  * GET  overview?after=N      {"status", "links": [{"a", "b", "up", "rtt_us"}], "samples": those
  * after N, mgmt/watch/history.h; "events": the newest} GET  top       {"node", "seen_permille": of
  * the requests, "programs", "keys"}: mgmt/watch/busiest.h, of the time since it was asked last; the

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "dataplane/memory_node.h"
-#include "dataplane/netdev_device.h"
-#include "dataplane/netdev_dpdk.h"
+#include "dataplane/port/netdev_device.h"
+#include "dataplane/port/netdev_dpdk.h"
 #include "mgmt/common/liveness.h"
 #include "mgmt/common/log.h"
 #include "mgmt/dataplane/node_priv.h"

@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "dataplane/hugepage.h"
+#include "dataplane/port/hugepage.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"

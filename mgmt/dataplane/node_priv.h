@@ -9,10 +9,10 @@
 
 #include <pthread.h>
 
-#include "dataplane/control.h"
 #include "dataplane/local.h"
 #include "dataplane/poller.h"
-#include "dataplane/view_board.h"
+#include "dataplane/service/view_board.h"
+#include "dataplane/watch/control.h"
 #include "dataplane/worker.h"
 #include "mgmt/dataplane/node.h"
 #include "storage/superblock.h"

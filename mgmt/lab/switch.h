@@ -13,7 +13,7 @@
 #define CAIRN_MGMT_LAB_SWITCH_H
 
 #include "dataplane/gateway_udp.h"
-#include "dataplane/netdev.h"
+#include "dataplane/port/netdev.h"
 #include "mgmt/lab/switch_fault.h"
 
 #define SWITCH_PORTS_MAX   32u

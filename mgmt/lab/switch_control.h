@@ -15,7 +15,7 @@
 #ifndef CAIRN_MGMT_LAB_SWITCH_CONTROL_H
 #define CAIRN_MGMT_LAB_SWITCH_CONTROL_H
 
-#include "dataplane/netdev_dpdk.h"
+#include "dataplane/port/netdev_dpdk.h"
 #include "mgmt/lab/switch.h"
 
 #define SWITCH_CONTROL_LINE  512u

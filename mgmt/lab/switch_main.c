@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "dataplane/gateway_udp.h"
-#include "dataplane/netdev_dpdk.h"
-#include "dataplane/sleeper.h"
+#include "dataplane/port/netdev_dpdk.h"
+#include "dataplane/port/sleeper.h"
 #include "mgmt/lab/switch.h"
 #include "mgmt/lab/switch_control.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * busiest.h: which programs send most to a node, and which keys they ask for most, counted from its
- * tap (dataplane/tap.h). Memory is fixed: of many who send little some are not counted; who sends
- * much always is.
+ * tap (dataplane/watch/tap.h). Memory is fixed: of many who send little some are not counted; who
+ * sends much always is.
  */
 #ifndef CAIRN_MGMT_WATCH_BUSIEST_H
 #define CAIRN_MGMT_WATCH_BUSIEST_H

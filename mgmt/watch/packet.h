@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * packet.h: a frame in the tap (dataplane/tap.h), as messages. The worker has not checked it.
+ * packet.h: a frame in the tap (dataplane/watch/tap.h), as messages. The worker has not checked it.
  */
 #ifndef CAIRN_MGMT_WATCH_PACKET_H
 #define CAIRN_MGMT_WATCH_PACKET_H
 
-#include "dataplane/tap.h"
+#include "dataplane/watch/tap.h"
 #include "replication/core/raft_wire.h"
 
 /* Whose tap it is. */

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "dataplane/latency.h"
+#include "dataplane/watch/latency.h"
 #include "mgmt/watch/words.h"
 #include "replication/core/crc.h"
 #include "replication/replica.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * spans.h: makes spans (span.h) of what is in a node's tap (dataplane/tap.h), and keeps the
+ * spans.h: makes spans (span.h) of what is in a node's tap (dataplane/watch/tap.h), and keeps the
  * longest: of requests that programs sent here, and of this node's part in those sent elsewhere. No
  * node knows which the others will find slow. But a write that is slow anywhere lasts long at all
  * of them, from its update to its commit, so they keep much the same ones.

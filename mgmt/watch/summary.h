@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * summary.h: one second of one node, in a few numbers. Each cairnd makes that of its own node, and
- * gets those of the others as gossip (dataplane/gossip.h): so any one of them can show all.
+ * gets those of the others as gossip (dataplane/watch/gossip.h): so any one of them can show all.
  */
 #ifndef CAIRN_MGMT_WATCH_SUMMARY_H
 #define CAIRN_MGMT_WATCH_SUMMARY_H
 
 #include <jansson.h>
 
-#include "dataplane/gossip.h"
-#include "dataplane/latency.h"
+#include "dataplane/watch/gossip.h"
+#include "dataplane/watch/latency.h"
 
 /*
  * Times are in us; 0: nothing was measured. followed: writes that were measured; core, disk: as in

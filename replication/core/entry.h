@@ -4,8 +4,8 @@
  * entries by key; the protocol (hermes.c) owns every field below "protocol". One cache line.
  *
  * A key that has no entry is a key that is Valid and absent, at timestamp {0, 0}; its next update
- * gets a version above replica_floor(). A delete leaves a tombstone, which may be removed when no
- * frame from before it can arrive any more (replica_can_collect).
+ * gets a version above the floor (questions.h). A delete leaves a tombstone, which may be removed
+ * when no frame from before it can arrive any more (replica_tombstone).
  */
 #ifndef CAIRN_REPLICATION_CORE_ENTRY_H
 #define CAIRN_REPLICATION_CORE_ENTRY_H
@@ -87,6 +87,15 @@ static inline bool entry_is_unbased(uint8_t flags, uint64_t version, uint32_t ba
 static inline bool entry_exists(const struct entry *e)
 {
 	return e->version != 0 && !(e->flags & ENTRY_TOMBSTONE);
+}
+
+/*
+ * entry_can_shrink: no op of this node counts on more room in the blob than the value takes now.
+ * An update of its own that has to run again needs no more.
+ */
+static inline bool entry_can_shrink(const struct entry *e)
+{
+	return e->wait == OP_NONE && (e->op == OP_NONE || e->state == HERMES_WRITE);
 }
 
 #endif

@@ -8,7 +8,7 @@ void replica_begin(struct replica *r, const struct replica_config *config, void 
 {
 	r->config = *config;
 	r->silent_ns = config->hello_ns * SILENT_HELLOS;
-	r->carry_bytes = r->sure_bytes = UPDATE_BYTES_MAX;
+	r->limits.carry_bytes = r->limits.sure_bytes = UPDATE_BYTES_MAX;
 	session_table_init(&r->sessions, sessions, replica_clients(config), config->session_window,
 			   config->seed);
 	memcpy(r->sessions.secret, config->secret, sizeof(r->sessions.secret));
@@ -172,10 +172,11 @@ void replica_on_open(struct replica *r, const struct event *ev, struct actions *
 	store_u16(value + 16, r->config.session_window);
 	store_u16(value + 18, KEY_BYTES_MAX);
 	store_u16(value + 20, VALUE_BYTES_MAX);
-	store_u16(value + WIRE_OPENED_PAYLOAD, r->payload_bytes);
+	store_u16(value + WIRE_OPENED_PAYLOAD, r->limits.payload_bytes);
 	if (ev->message->value[WIRE_OPEN_ASKS] <= NODES_MAX) /* who sends this adds the address */
 		value[WIRE_OPENED_PEER] = ev->message->value[WIRE_OPEN_ASKS];
-	value[WIRE_OPENED_KNOWS] = WIRE_KNOWS_SCAN | (r->values != 0 ? WIRE_KNOWS_BODIES : 0) |
+	value[WIRE_OPENED_KNOWS] = WIRE_KNOWS_SCAN |
+				   (r->limits.values != 0 ? WIRE_KNOWS_BODIES : 0) |
 				   (r->view.closed ? WIRE_KNOWS_CLOSED : 0);
 	replica_reply(a, s->id, &ev->from, &m);
 }
@@ -213,7 +214,7 @@ static void fill_hello(struct replica *r)
 {
 	memset(r->hello, 0, sizeof(r->hello));
 	r->hello[8] = r->space;
-	r->hello[WIRE_HELLO_VALUES] = r->values;
+	r->hello[WIRE_HELLO_VALUES] = r->limits.values;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		store_u32(r->hello + 16 + 4 * n, r->peers[n].incarnation);
 }

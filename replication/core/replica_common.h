@@ -8,6 +8,7 @@
 #ifndef CAIRN_REPLICATION_CORE_REPLICA_COMMON_H
 #define CAIRN_REPLICATION_CORE_REPLICA_COMMON_H
 
+#include "replication/core/questions.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/session.h"
 #include "replication/core/step.h"
@@ -43,17 +44,12 @@ struct replica {
 	struct view view;    /* epoch 0: none yet */
 	uint32_t view_count; /* views installed */
 	bool member;	     /* this node serves clients */
-	bool linked;	     /* replica_linked */
+	bool linked;	     /* as in replica_status */
 	bool failed;	     /* the disk: no more promises */
 	bool both_values;    /* a CASV travels with both its values, not with the new one alone */
-	bool tight;	     /* replica_set_tight */
-	bool old_view;	     /* replica_set_old_view */
 	uint8_t space;
-	uint8_t values;	      /* replica_set_values */
-	uint16_t carry_bytes; /* replica_set_carry */
-	uint16_t sure_bytes;
-	uint16_t payload_bytes;
-	uint64_t lease_ns;
+	struct replica_limits limits;
+	uint64_t lease_end_ns;
 	uint64_t floor;	  /* keys without entry get versions above it */
 	uint32_t emptied; /* how often all entries of the shard were dropped (scan.h) */
 
@@ -106,7 +102,7 @@ static inline bool type_deletes(enum wire_type type)
 /* space_refuses: who is short of room still takes deletes; who is full takes nothing. */
 static inline bool space_refuses(uint8_t space, bool deletes)
 {
-	return space == SPACE_FULL || (space == SPACE_LOW && !deletes);
+	return space == SPACE_OLD_FULL || (space == SPACE_LOW && !deletes);
 }
 
 /* ---- actions --------------------------------------------------------------------------------- */
@@ -198,17 +194,18 @@ uint32_t replica_travels(const struct replica *r, const struct wire_message *m);
 
 static inline bool replica_carries(const struct replica *r, const struct wire_message *m)
 {
-	return replica_travels(r, m) <= r->carry_bytes;
+	return replica_travels(r, m) <= r->limits.carry_bytes;
 }
 
 static inline bool replica_in_doubt(const struct replica *r, const struct wire_message *m)
 {
 	uint32_t bytes;
 
-	if (r->sure_bytes == r->carry_bytes || type_reads(m->type) || m->type == WIRE_OPEN)
+	if (r->limits.sure_bytes == r->limits.carry_bytes || type_reads(m->type) ||
+	    m->type == WIRE_OPEN)
 		return false;
 	bytes = replica_travels(r, m);
-	return bytes > r->sure_bytes && bytes <= r->carry_bytes;
+	return bytes > r->limits.sure_bytes && bytes <= r->limits.carry_bytes;
 }
 
 /* ---- peers ----------------------------------------------------------------------------------- */

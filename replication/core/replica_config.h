@@ -10,8 +10,8 @@
 /* How much room store and log have left; the worker says so, peers hear it in HELLO. */
 enum space {
 	SPACE_OK = 0,
-	SPACE_LOW = 1,	/* no new values: PUT, CAS, INCR get NO_SPACE; deletes still go */
-	SPACE_FULL = 2, /* nothing: a node of an older release whose log is at its end */
+	SPACE_LOW = 1,	    /* no new values: PUT, CAS, INCR get NO_SPACE; deletes still go */
+	SPACE_OLD_FULL = 2, /* nothing: a node of an older release whose log is at its end */
 };
 
 struct replica_config {

@@ -33,7 +33,11 @@ struct session_outcome {
 	uint64_t request; /* 0: never used */
 	uint64_t key;	  /* entry->hash: a timestamp is unique among those of one key only */
 	struct op_ts ts;
-	int64_t number; /* has_number: INCR's result; lease: count of views; else: log seq */
+	union {
+		int64_t number;	      /* has_number: INCR's result */
+		uint64_t view_count;  /* lease: the replica's, when it was answered */
+		uint64_t persist_seq; /* neither: of its note in the log */
+	};
 	uint8_t fate;	/* enum outcome_fate */
 	uint8_t status; /* DONE: enum status */
 	bool has_number;

@@ -26,11 +26,11 @@ enum event_kind {
 	EVENT_DURABLE, /* the log is durable up to a sequence */
 	EVENT_TICK,    /* time passed: timers */
 	EVENT_VIEW,    /* a view is installed at this node */
-	EVENT_LEASE,   /* the node's lease for an epoch holds until lease_ns */
+	EVENT_LEASE,   /* the node's lease for an epoch holds until lease_end_ns */
 	EVENT_RAFT,    /* a message of a Raft frame (engine raft) */
 	EVENT_APPLY,   /* the entry asked for by STEP_APPLY */
 	EVENT_WALK,    /* entries of the own shard, asked for by STEP_WALK */
-	EVENT_ASSURE,  /* replica_unsure(entry): make sure */
+	EVENT_ASSURE,  /* of an entry that is TOMBSTONE_UNSURE: make sure */
 };
 
 /* Entries of one chunk of the bulk copy to a shadow, at most. */
@@ -67,7 +67,7 @@ struct event {
 		 * PEER with FETCH whose cursor (wire.h) is below WALK_END: the entries of this
 		 * shard at store index >= cursor, in order, and the index behind the last, WALK_END
 		 * when there is none left. replica_walk says whether, which, and how many at most.
-		 * WALK: likewise, from replica_walk_from() on, at most WALK_MAX.
+		 * WALK: likewise, from actions.walk_from on, at most WALK_MAX.
 		 */
 		struct {
 			struct entry *const *walk;
@@ -78,7 +78,7 @@ struct event {
 		const struct view *view;	 /* VIEW, valid during the step */
 		const struct raft_message *raft; /* RAFT, likewise */
 		struct {
-			uint64_t lease_ns; /* LEASE: this node's clock; 0 gives it up */
+			uint64_t lease_end_ns; /* LEASE: this node's clock; 0 gives it up */
 			uint32_t lease_epoch;
 		};
 	};
@@ -93,7 +93,7 @@ enum action_kind {
 	ACTION_RESET,	/* drop all entries of the shard, and log that: what came before is void */
 	ACTION_NOTE,	/* append a record that changes no key: its request took effect at ts */
 	ACTION_REJOIN,	/* log that what came before is unproven, and void about clients */
-	ACTION_FORGET,	/* log that the key's update at ts is void; remove entry, if not NULL */
+	ACTION_VOID,	/* log that the key's update at ts is void; remove entry, if not NULL */
 	ACTION_RAFT_SEND,    /* raft message to the nodes in `to`, in Raft frames of the shard */
 	ACTION_RAFT_PERSIST, /* append the Raft record to the log */
 };
@@ -103,13 +103,13 @@ struct action {
 	uint8_t to; /* SEND: bitmap of nodes */
 	bool lease; /* REPLY: a read; void if the clock, read after encoding, is past the lease */
 	union {
-		struct entry *entry;		  /* PERSIST, FORGET */
+		struct entry *entry;		  /* PERSIST, VOID */
 		const struct raft_message *raft;  /* RAFT_SEND */
 		const struct raft_record *record; /* RAFT_PERSIST */
 	};
 	uint64_t persist_seq;	      /* all that log: the sequence the log must give it */
 	struct request_id request_id; /* PERSIST, NOTE: goes into the record */
-	struct wire_message message;  /* SEND, REPLY; NOTE, FORGET: key, ts, flags (ENTRY_*) */
+	struct wire_message message;  /* SEND, REPLY; NOTE, VOID: key, ts, flags (ENTRY_*) */
 	uint64_t session;	      /* REPLY: goes into the frame header */
 	struct client_addr client;    /* REPLY */
 };
@@ -120,8 +120,8 @@ enum step_next {
 	STEP_TICK, /* call again with EVENT_TICK: there is more to say */
 	STEP_SAME, /* call again with this very event: its first half is done */
 	/*
-	 * Engine raft: call again with EVENT_APPLY and the entry that replica_apply_message asks
-	 * for. When that cannot be done now, a later step says so again.
+	 * Engine raft: call again with EVENT_APPLY and the entry that actions.apply asks for. When
+	 * that cannot be done now, a later step says so again.
 	 */
 	STEP_APPLY,
 	/*
@@ -136,6 +136,12 @@ enum step_next {
 
 struct actions {
 	uint32_t count;
+	uint32_t walk_from; /* STEP_WALK: the store index at which it goes on */
+	/*
+	 * STEP_APPLY: a key, and by type GET: its entry, NULL if there is none; PUT: made when
+	 * missing, with room for value_bytes, NULL only for want of room.
+	 */
+	const struct wire_message *apply;
 	struct action list[ACTIONS_MAX];
 };
 

@@ -8,7 +8,7 @@
  * The decider promises: a node leaves the write set, or stops being a member, only after its lease
  * has surely expired or its incarnation can surely not answer (M-LEASE-GAP); who left comes back in
  * a new incarnation only; a shadow becomes a
- * member only after it reported replica_joined() in an epoch from which on it was never left out;
+ * member only after it reported that it has joined in an epoch from which on it was never left out;
  * all nodes that ever see epoch e see the same view e.
  */
 #ifndef CAIRN_REPLICATION_CORE_VIEW_H

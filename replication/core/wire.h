@@ -2,7 +2,7 @@
 /*
  * wire.h: what travels in a UDP payload. One frame = one 32-byte header, then one or more messages,
  * each a 32-byte head, its key and its value. All integers little-endian, nothing aligned.
- * docs/wire.md shows the same tables; tests/unit/test_wire.c holds them together.
+ * docs/wire.md shows the same tables; tests/unit/replication/test_wire.c holds them together.
  *
  * Frame header (32 bytes)
  *   0  u16 magic 0x4e43      2  u8 format (4)         3  u8 kind (enum wire_kind; 0x80 is kept
@@ -52,7 +52,7 @@ enum wire_kind {
 	WIRE_REQUEST = 2, /* client to node */
 	WIRE_REPLY = 3,	  /* node to client */
 	WIRE_RAFT = 4,	  /* between nodes: Raft groups and the view service */
-	WIRE_PATH = 5,	  /* between nodes: how large may a frame be? (dataplane/worker_links.c) */
+	WIRE_PATH = 5,	  /* between nodes: how large may a frame be? (dataplane/links/links.c) */
 };
 
 /* Takes one byte, as in the message head. */
@@ -170,7 +170,7 @@ enum wire_walk {
 #define WIRE_NEVER	0xfffffffffffffeull
 #define WIRE_NEVER_BY	1u
 
-/* WIRE_COPIED value: u64 floor (replica_floor), u32 messages of the chunk, u8 flags, 3 zeros. */
+/* WIRE_COPIED value: u64 floor (questions.h), u32 messages of the chunk, u8 flags, 3 zeros. */
 #define WIRE_COPIED_BYTES    16u
 #define WIRE_COPIED_COUNT    8u
 #define WIRE_COPIED_FLAGS    12u

@@ -15,7 +15,7 @@ void execute_reply(struct replica *r, struct op *op, enum status status, struct 
 		.id = op->request,
 	};
 
-	request_finish(r, a, op, &m, false);
+	answer_op(r, a, op, &m, false);
 }
 
 /* key_ts: which version the key has; {0, 0}: absent, never written or long forgotten. */
@@ -33,7 +33,7 @@ static void reply_seen(struct replica *r, struct op *op, const struct wire_messa
 		execute_reply(r, op, STATUS_NOT_SERVING, (struct op_ts) { 0, 0 }, a);
 		return;
 	}
-	request_finish(r, a, op, m, true);
+	answer_op(r, a, op, m, true);
 }
 
 void execute_read(struct replica *r, struct op *op, const struct entry *e, struct actions *a)
@@ -159,7 +159,7 @@ bool execute_resolve(struct replica *r, const struct entry *e, struct op *op, st
 		m.value = (const uint8_t *)&o->number;
 		m.value_bytes = sizeof(o->number);
 	}
-	request_finish(r, a, op, &m, false);
+	answer_op(r, a, op, &m, false);
 	return true;
 }
 
@@ -184,7 +184,7 @@ static enum status obstacle(struct replica *r, const struct entry *e, const stru
 {
 	if (r->failed || execute_is_spent(r, e))
 		return STATUS_NOT_SERVING;
-	if (r->space == SPACE_FULL)
+	if (r->space == SPACE_OLD_FULL)
 		return STATUS_NO_SPACE;
 	if (op->expires_ns != 0 && r->now_ns >= op->expires_ns) {
 		r->counters.expired++; /* nobody waits for it: let the next one go */

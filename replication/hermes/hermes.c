@@ -86,11 +86,11 @@ static inline void send_inv_of(struct replica *r, const struct entry *e, uint8_t
 	r->counters.inv_sent++;
 }
 
-/* send_inv: the key's current update, whoever made it: a retransmission is also a replay. */
-static void send_inv(struct replica *r, const struct entry *e, uint8_t to, uint64_t id,
+/* hermes_send_inv: the key's current update, whoever made it: a retransmission is also a replay. */
+void hermes_send_inv(struct replica *r, const struct entry *e, uint8_t to, uint64_t id,
 		     struct actions *a)
 {
-	send_inv_of(r, e, to, id, outcome_request_id(r, e), a);
+	send_inv_of(r, e, to, id, hermes_shard_request_id(r, e), a);
 }
 
 static void send_val(struct replica *r, const struct entry *e, struct actions *a)
@@ -103,19 +103,15 @@ static void send_val(struct replica *r, const struct entry *e, struct actions *a
 	r->counters.val_sent++;
 }
 
-static uint64_t op_id(const struct op *op)
-{
-	return op->seq << WIRE_OP_BITS | op->index;
-}
-
-/* no_op_id: for an INV whose ACK nobody waits for. Its number grows, too (tombstone.c). */
-static uint64_t no_op_id(struct replica *r)
+/* hermes_no_op_id: for an INV whose ACK nobody waits for. Its number grows, too (tombstone.c). */
+uint64_t hermes_no_op_id(struct replica *r)
 {
 	return ++hermes_of(r)->op_seq << WIRE_OP_BITS | WIRE_OP_NONE;
 }
 
-/* arm_resend: what comes twice while the first waits for its turn only makes nodes slower. */
-static inline void arm_resend(struct replica *r, struct op *op, uint32_t shift)
+/* hermes_arm_resend: what comes twice while the first waits for its turn only makes nodes slower.
+ */
+inline void hermes_arm_resend(struct replica *r, struct op *op, uint32_t shift)
 {
 	uint64_t retransmit_ns = r->config.retransmit_ns;
 	uint64_t slow_ns = min_u64(2 * hermes_of(r)->commit_ns, retransmit_ns << SLOW_SHIFT_MAX);
@@ -123,17 +119,9 @@ static inline void arm_resend(struct replica *r, struct op *op, uint32_t shift)
 	timer_arm(r, op, max_u64(retransmit_ns << shift, slow_ns));
 }
 
-static void arm_backoff(struct replica *r, struct op *op)
-{
-	uint32_t shift = op->attempts < BACKOFF_SHIFT_MAX ? op->attempts : BACKOFF_SHIFT_MAX;
-
-	if (op->attempts < UINT8_MAX)
-		op->attempts++;
-	arm_resend(r, op, shift);
-}
-
-/* count_self: this node's own durable copy counts as an acknowledgement once it is on disk. */
-static inline void count_self(struct replica *r, const struct entry *e, struct op *op)
+/* hermes_count_self: this node's own durable copy counts as an acknowledgement once it is on disk.
+ */
+inline void hermes_count_self(struct replica *r, const struct entry *e, struct op *op)
 {
 	if (e->persist_seq <= r->durable_seq)
 		op->acks |= replica_bit(r->config.node);
@@ -142,39 +130,20 @@ static inline void count_self(struct replica *r, const struct entry *e, struct o
 	/* No room: a timer finds it durable. */
 }
 
-/* send_own: the front's update, overtaken here by a newer one (Trans), as it was first sent. */
-static void send_own(struct replica *r, const struct op *op, uint8_t to, struct actions *a)
-{
-	const struct entry *e = op->entry;
-	struct wire_message *m = replica_send(r, a, to, WIRE_INV);
-
-	m->flags = WIRE_OVERTAKEN | (op->type == WIRE_DEL ? WIRE_TOMBSTONE : 0) | op->meta;
-	m->key_bytes = e->key_bytes;
-	m->value_bytes = op->value_bytes;
-	m->ts = op->ts;
-	m->prior = op->base;
-	m->id = op_id(op);
-	m->request_id = (struct request_id) { session_request_id(&r->sessions, op->link).client,
-					      op->request };
-	m->key = e->blob;
-	m->value = op_value(r, op);
-	r->counters.inv_sent++;
-}
-
 /*
- * broadcast: asks every other replica to hold the key's update, made for this request; acks count
- * for `op`.
+ * hermes_broadcast: asks every other replica to hold the key's update, made for this request; acks
+ * count for `op`.
  */
-static inline void broadcast(struct replica *r, const struct entry *e, struct op *op,
+inline void hermes_broadcast(struct replica *r, const struct entry *e, struct op *op,
 			     struct request_id request_id, struct actions *a)
 {
 	op->target = entry_ts(e);
 	op->acks = 0;
 	op->newer = false;
-	count_self(r, e, op);
+	hermes_count_self(r, e, op);
 	send_inv_of(r, e, replica_others(r), op_id(op), request_id, a);
 	op->attempts = 1;
-	arm_resend(r, op, 0);
+	hermes_arm_resend(r, op, 0);
 }
 
 /* ---- finishing an operation ------------------------------------------------------------------ */
@@ -187,7 +156,7 @@ static void reply_committed(struct replica *r, struct op *op, struct actions *a)
 
 	hermes_of(r)->commit_ns += took_ns / 8 - hermes_of(r)->commit_ns / 8;
 	r->counters.commits++;
-	request_committed(r, a, op);
+	answer_committed(r, a, op);
 }
 
 /* release_front: the front op is done; the key may take the next one. */
@@ -208,6 +177,8 @@ inline void hermes_start(struct replica *r, struct entry *e, struct op *op, stru
 
 	must(o && o->running && o->request == op->request);
 	must(op_ts_compare(ts, entry_ts(e)) > 0);
+	must_dbg(e->op == op->index);
+	must_dbg(!op_started(op));
 	e->base = e->writer;
 	e->version = ts.version;
 	e->writer = ts.writer;
@@ -223,7 +194,7 @@ inline void hermes_start(struct replica *r, struct entry *e, struct op *op, stru
 	op->began_ns = r->now_ns;
 	hermes_move(e, HERMES_WRITE);
 	replica_persist(r, e, request_id, a);
-	broadcast(r, e, op, request_id, a);
+	hermes_broadcast(r, e, op, request_id, a);
 }
 
 /* ---- the queue of a key ---------------------------------------------------------------------- */
@@ -419,8 +390,9 @@ static enum step_next commit_overtaken(struct replica *r, struct entry *e, struc
 	return op_left(r);
 }
 
-/* is_held_by_all: every replica holds the op's target durably; no lease is needed to say so. */
-static inline bool is_held_by_all(const struct replica *r, const struct op *op)
+/* hermes_is_held_by_all: every replica holds the op's target durably; no lease is needed to say so.
+ */
+inline bool hermes_is_held_by_all(const struct replica *r, const struct op *op)
 {
 	uint8_t missing = hermes_of(r)->write_set & (uint8_t)~op->acks;
 
@@ -431,7 +403,11 @@ enum step_next hermes_commit(struct replica *r, struct op *op, struct actions *a
 {
 	struct entry *e = op->entry;
 
+	must(e->op == op->index);
+	must_dbg(hermes_is_held_by_all(r, op));
 	if (e->state == HERMES_TRANS) {
+		must(op_started(op));
+		must(op_ts_compare(op->ts, entry_ts(e)) < 0);
 		/* No VAL; the coordinator of the newer update will validate the key. */
 		if (op->validated)
 			return become_valid(r, e, op, false, a);
@@ -450,7 +426,7 @@ inline bool hermes_on_durable(struct replica *r, struct op *op, struct op_ts ts)
 	if (!op_ts_same(ts, op->target))
 		return false;
 	op->acks |= replica_bit(r->config.node);
-	return is_held_by_all(r, op);
+	return hermes_is_held_by_all(r, op);
 }
 
 static APART enum step_next on_last_ack(struct replica *r, struct op *op, struct actions *a)
@@ -464,9 +440,20 @@ static APART enum step_next on_last_ack(struct replica *r, struct op *op, struct
 static inline enum step_next count_ack(struct replica *r, const struct event *ev, struct op *op,
 				       struct actions *a)
 {
+	/* Whatever the frame claims, it has led to an op that awaits acknowledgements. */
+	must_dbg(op->seq != 0);
+	must_dbg(op->target.version != 0);
+	/* Only a key's front does, for no more than the key holds: that never goes back. */
+	must_dbg(op->entry->op == op->index);
+	must_dbg(op_ts_compare(op->target, entry_ts(op->entry)) <= 0);
+	/* What it has started is what it waits for; else it replays somebody else's. */
+	must_dbg(!op_started(op) || op_ts_same(op->ts, op->target));
+	/* If this is not the last one, a timer asks for the others. */
+	must_dbg(op->armed || op->entry->state == HERMES_VALID ||
+		 op->entry->state == HERMES_INVALID);
 	r->counters.ack_received++;
 	op->acks |= replica_bit(ev->header->from);
-	return is_held_by_all(r, op) ? on_last_ack(r, op, a) : STEP_DONE;
+	return hermes_is_held_by_all(r, op) ? on_last_ack(r, op, a) : STEP_DONE;
 }
 
 /* on_odd_ack: not of exactly what this op waits for. */
@@ -752,7 +739,7 @@ static APART enum step_next on_odd_inv(struct replica *r, const struct event *ev
 		 * beat it (the NACK of 3.6 and of 3.11).
 		 */
 		r->counters.inv_refused++;
-		send_inv(r, e, replica_bit(ev->header->from), no_op_id(r), a);
+		hermes_send_inv(r, e, replica_bit(ev->header->from), hermes_no_op_id(r), a);
 		return STEP_DONE;
 	}
 	/*
@@ -780,61 +767,4 @@ WITHIN enum step_next hermes_on_inv(struct replica *r, const struct event *ev, s
 	promise_ack(r, ev->header->from, m->id, e, e->persist_seq, a);
 	install_value(e, m);
 	return STEP_DONE; /* an INV for a Valid key comes only when nothing is left to do */
-}
-
-void hermes_on_epoch(struct replica *r, struct op *op)
-{
-	bool waits = op->target.version == 0;
-
-	if (waits && (front(r, op->entry) != op || !view_orphan(r, op->entry)))
-		return;
-	op->acks = 0;
-	op->newer = false;
-	op->attempts = 0;
-	timer_arm(r, op, 0);
-}
-
-/* ---- timers ---------------------------------------------------------------------------------- */
-
-void hermes_on_timer(struct replica *r, struct op *op, struct actions *a)
-{
-	struct entry *e = op->entry;
-
-	switch ((enum hermes_state)e->state) {
-	case HERMES_WRITE:
-	case HERMES_TRANS:
-	case HERMES_REPLAY: {
-		uint8_t self = replica_bit(r->config.node);
-		uint8_t missing = hermes_of(r)->write_set & (uint8_t)~op->acks;
-
-		/* Promised once, or each round of a slow disk would take places from others. */
-		if ((missing & self) && (op->attempts == 0 || e->persist_seq <= r->durable_seq))
-			count_self(r, e, op);
-		if (missing & ~self) {
-			r->counters.retransmits++;
-			if (e->state == HERMES_TRANS) {
-				/* First what is newer: only who holds it can take the older one. */
-				send_inv(r, e, missing & (uint8_t)~self, no_op_id(r), a);
-				send_own(r, op, missing & (uint8_t)~self, a);
-			} else {
-				send_inv(r, e, missing & (uint8_t)~self, op_id(op), a);
-			}
-		}
-		arm_backoff(r, op);
-		if (is_held_by_all(r, op))
-			hermes_commit(r, op, a);
-		return;
-	}
-	case HERMES_INVALID:
-		/* Nobody validated it in time: finish it, same ts, value, flags. */
-		r->counters.replays++;
-		hermes_move(e, HERMES_REPLAY);
-		broadcast(r, e, op, outcome_request_id(r, e), a);
-		if (is_held_by_all(r, op))
-			hermes_commit(r, op, a);
-		return;
-	case HERMES_VALID:
-	case HERMES_STATE_COUNT:
-		return;
-	}
 }

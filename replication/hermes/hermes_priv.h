@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * hermes_priv.h: the inside of a shard with engine Hermes, shared by hermes_shard.c (memory,
- * events, the engine's door), op.c (table of operations), timer.c (timer wheel), promise.c (what
- * waits for the disk), view.c (who takes part), request.c (clients), outcome.c (what became of
- * whose update), join.c (bulk copy), tombstone.c (when they may go), hermes.c (per-key protocol)
- * and execute.c (operations whose turn has come). Nobody else includes it, except tests that look
- * inside.
+ * hermes_priv.h: the inside of a shard with engine Hermes, and what its sources are for one
+ * another. A client's request goes one way: request.c (may it be taken?), hermes.c (the protocol of
+ * its key; execute.c when its turn has come), answer.c. Nobody else includes this, but tests.
  */
 #ifndef CAIRN_REPLICATION_HERMES_HERMES_PRIV_H
 #define CAIRN_REPLICATION_HERMES_HERMES_PRIV_H
@@ -212,6 +209,12 @@ static inline uint8_t *op_value(const struct replica *r, const struct op *op)
 	return hermes_of(r)->values + (size_t)op->index * VALUE_BYTES_MAX;
 }
 
+/* op_id: by that its INV is acknowledged. */
+static inline uint64_t op_id(const struct op *op)
+{
+	return op->seq << WIRE_OP_BITS | op->index;
+}
+
 void op_init(struct replica *r);
 
 static inline bool op_room(const struct replica *r)
@@ -241,6 +244,17 @@ static inline enum step_next op_left(const struct replica *r)
 
 	return h->ready_head != h->ready_tail ? STEP_TICK : STEP_DONE;
 }
+
+/* ---- hermes.c, for retransmit.c -------------------------------------------------------------- */
+
+void hermes_send_inv(struct replica *r, const struct entry *e, uint8_t to, uint64_t id,
+		     struct actions *a);
+void hermes_count_self(struct replica *r, const struct entry *e, struct op *op);
+void hermes_broadcast(struct replica *r, const struct entry *e, struct op *op,
+		      struct request_id request_id, struct actions *a);
+void hermes_arm_resend(struct replica *r, struct op *op, uint32_t shift);
+uint64_t hermes_no_op_id(struct replica *r);
+bool hermes_is_held_by_all(const struct replica *r, const struct op *op);
 
 /* ---- timer.c --------------------------------------------------------------------------------- */
 
@@ -289,11 +303,16 @@ enum step_next promise_keep(struct replica *r, struct actions *a);
 
 /* request_on: says what comes next, as hermes_on_inv does. */
 enum step_next request_on(struct replica *r, const struct event *ev, struct actions *a);
-/* request_finish: answers an op, and keeps the outcome of an update. */
-void request_finish(struct replica *r, struct actions *a, const struct op *op,
-		    const struct wire_message *result, bool lease);
-/* request_committed: the same for an update that is on every replica's disk. */
-void request_committed(struct replica *r, struct actions *a, const struct op *op);
+
+/* ---- answer.c -------------------------------------------------------------------------------- */
+
+/* answer_op: answers an op, and keeps the outcome of an update. */
+void answer_op(struct replica *r, struct actions *a, const struct op *op,
+	       const struct wire_message *result, bool lease);
+/* answer_committed: the same for an update that is on every replica's disk. */
+void answer_committed(struct replica *r, struct actions *a, const struct op *op);
+void answer_again(struct replica *r, const struct session *s, const struct session_outcome *o,
+		  struct actions *a);
 
 /* ---- outcome.c ------------------------------------------------------------------------------- */
 
@@ -315,8 +334,6 @@ uint32_t outcome_succeed(struct replica *r, const struct entry *e, const struct 
 /* outcome_note_stale: one overtaken before it came; returns the sequence of its record, or 0. */
 uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uint64_t key,
 			    struct actions *a);
-/* outcome_request_id: whose update the key's newest is; {0, 0} when that was forgotten. */
-struct request_id outcome_request_id(const struct replica *r, const struct entry *e);
 
 /* ---- view.c ---------------------------------------------------------------------------------- */
 
@@ -345,7 +362,7 @@ void view_dismiss(struct replica *r, struct actions *a);
 /* view_may_answer: what is read here now may be told, under a lease, or once it is confirmed. */
 static inline bool view_may_answer(const struct replica *r)
 {
-	return r->now_ns < r->lease_ns || r->config.confirm_reads;
+	return r->now_ns < r->lease_end_ns || r->config.confirm_reads;
 }
 
 /* ---- join.c ---------------------------------------------------------------------------------- */
@@ -366,11 +383,9 @@ static inline bool join_walk_due(const struct replica *r)
 
 	return j->active && j->sweeping && r->now_ns >= j->streams.paid_ns && !r->failed;
 }
-/* join_walk_max: how many entries this FETCH asks for at most. */
-uint32_t join_walk_max(const struct wire_message *fetch);
 uint64_t join_deadline_ns(const struct replica *r);
 
-/* join_unproven: replica_proven (replica.h) is false. */
+/* join_unproven: hermes_shard_proven is false. */
 static inline bool join_unproven(const struct replica *r, const struct entry *e)
 {
 	return (hermes_of(r)->join.guard & GUARD_UNPROVEN) && e->persist_seq == 0 &&

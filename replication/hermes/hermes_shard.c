@@ -170,8 +170,9 @@ static void on_tick(struct replica *r, uint64_t ready_limit, struct actions *a)
 }
 
 /* after_tick: what is left to do when all that waited for it has been said. */
-static enum step_next after_tick(const struct replica *r)
+static enum step_next after_tick(const struct replica *r, struct actions *a)
 {
+	a->walk_from = hermes_of(r)->join.sweep_at;
 	if (timer_due(r))
 		return STEP_TICK;
 	return join_walk_due(r) ? STEP_WALK : STEP_DONE;
@@ -215,7 +216,7 @@ static APART enum step_next on_other(struct replica *r, const struct event *even
 	if (promise_keep(r, actions) != STEP_DONE || op_left(r) != STEP_DONE ||
 	    h->view_change_pending)
 		return STEP_TICK;
-	return event->kind == EVENT_TICK ? after_tick(r) : STEP_DONE;
+	return event->kind == EVENT_TICK ? after_tick(r, actions) : STEP_DONE;
 }
 
 /* on_doubtful: a request while it is not known how much the ways to the others carry. */
@@ -252,7 +253,7 @@ enum step_next hermes_shard_step(struct replica *r, const struct event *event,
 		return on_durable(r, event, actions);
 	if (op_left(r) != STEP_DONE || event->kind != EVENT_REQUEST)
 		return on_other(r, event, actions);
-	if (r->sure_bytes != r->carry_bytes)
+	if (r->limits.sure_bytes != r->limits.carry_bytes)
 		return on_doubtful(r, event, actions);
 	return request_on(r, event, actions);
 }
@@ -274,11 +275,6 @@ bool hermes_shard_can_hold(const struct replica *r)
 	return promise_room(r);
 }
 
-bool hermes_shard_retired(const struct replica *r)
-{
-	return hermes_of(r)->retired;
-}
-
 uint32_t hermes_shard_ops(const struct replica *r)
 {
 	return hermes_of(r)->ops_open;
@@ -291,16 +287,6 @@ void hermes_shard_check(const struct replica *r)
 	must(h->held_tail - h->held_head <= r->config.held_max);
 	op_check(r);
 	timer_check(r);
-}
-
-uint32_t hermes_shard_walk(const struct wire_message *fetch)
-{
-	return (uint32_t)fetch->id != WALK_END ? join_walk_max(fetch) : 0;
-}
-
-uint32_t hermes_shard_walk_from(const struct replica *r)
-{
-	return hermes_of(r)->join.sweep_at;
 }
 
 bool hermes_shard_proven(const struct replica *r, const struct entry *e)
@@ -322,25 +308,22 @@ bool hermes_shard_settled(const struct replica *r)
 	return (j->active || j->done) && j->guard == 0;
 }
 
-bool hermes_shard_is_news(struct replica *r, struct session *s, uint64_t request)
+void hermes_shard_status(const struct replica *r, struct replica_status *s)
 {
-	struct session_outcome *o;
-	enum session_verdict verdict = session_check(&r->sessions, s, request, &o);
-
-	return verdict == SESSION_NEW || verdict == SESSION_KNOWN;
+	s->joined = hermes_shard_joined(r);
+	s->retired = hermes_of(r)->retired;
+	s->holders = r->view.members;
 }
 
-bool hermes_shard_answers(struct replica *r, struct session *s, uint64_t request)
+enum judgement hermes_shard_judge(struct replica *r, struct session *s,
+				  const struct wire_message *m)
 {
 	struct session_outcome *o;
+	enum session_verdict verdict = session_check(&r->sessions, s, m->id, &o);
 
-	return session_check(&r->sessions, s, request, &o) == SESSION_DONE;
-}
-
-bool hermes_shard_defers(const struct replica *r, uint32_t prior)
-{
-	return prior != 0 && prior != writer_make(r->config.node, r->config.incarnation) &&
-	       !view_gone(r, prior);
+	if (verdict != SESSION_NEW && verdict != SESSION_KNOWN)
+		return verdict == SESSION_DONE ? JUDGED_ANSWERED : JUDGED_DROPPED;
+	return replica_is_first_asked(r, m) || view_gone(r, m->prior) ? JUDGED_NEWS : JUDGED_WAITS;
 }
 
 /* names: the value that the op waits to write, or to write again, refers to this body. */

@@ -27,7 +27,7 @@
 static struct action *log_void(struct replica *r, struct entry *e, struct actions *a)
 {
 	struct hermes_shard *h = hermes_of(r);
-	struct action *action = replica_action(a, ACTION_FORGET);
+	struct action *action = replica_action(a, ACTION_VOID);
 
 	action->entry = NULL;
 	action->message = (struct wire_message) {
@@ -545,7 +545,7 @@ static void send_copy(struct replica *r, uint8_t to, const struct entry *e, uint
 		.value_bytes = e->value_bytes,
 		.ts = entry_ts(e),
 		.prior = e->base,
-		.request_id = outcome_request_id(r, e),
+		.request_id = hermes_shard_request_id(r, e),
 		.id = id,
 		.key = e->blob,
 		.value = entry_value(e),
@@ -575,7 +575,7 @@ static void send_stub(struct replica *r, uint8_t to, const struct entry *e, uint
 	m->value_bytes = WIRE_STUB_BYTES;
 }
 
-uint32_t join_walk_max(const struct wire_message *fetch)
+uint32_t hermes_shard_walk(const struct wire_message *fetch)
 {
 	if (fetch->ts.version == WIRE_WALK_SESSIONS)
 		return 0;

@@ -113,20 +113,21 @@ uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uin
 	session_seen(&r->sessions, &m->request_id, key, m->ts, OUTCOME_UNSURE, r->now_ns, &o);
 	if (o && (o->fate != OUTCOME_UNSURE || o->has_number))
 		return 0;
-	if (o && o->noted)
-		return (uint64_t)o->number;
+	if (o && o->noted) /* a forged frame may have left a number there: no record is awaited for
+			      ever */
+		return min_u64(o->persist_seq, r->persist_next - 1);
 	action = replica_action(a, ACTION_NOTE);
 	action->request_id = m->request_id;
 	action->message = *m;
 	action->persist_seq = r->persist_next++;
 	if (o) {
 		o->noted = true;
-		o->number = (int64_t)action->persist_seq;
+		o->persist_seq = action->persist_seq;
 	}
 	return action->persist_seq;
 }
 
-struct request_id outcome_request_id(const struct replica *r, const struct entry *e)
+struct request_id hermes_shard_request_id(const struct replica *r, const struct entry *e)
 {
 	if (!outcome_of(r, e))
 		return (struct request_id) { 0, 0 };

@@ -26,6 +26,9 @@ static struct held *hold(struct replica *r)
 WITHIN void promise_ack(struct replica *r, uint8_t to, uint64_t id, const struct entry *e,
 			uint64_t persist_seq, struct actions *a)
 {
+	/* The promise is of the key's update: it rests on that record, or on a later one. */
+	must_dbg(persist_seq >= e->persist_seq);
+	must_dbg(persist_seq < r->persist_next);
 	if (persist_seq <= r->durable_seq) {
 		send_ack(r, to, entry_ts(e), id, a);
 		return;

@@ -2,8 +2,8 @@
 /* What the log says about clients when a node starts: whose updates it holds. */
 #include "replication/hermes/hermes_priv.h"
 
-uint32_t hermes_shard_recover(struct replica *r, const struct entry *e,
-			      const struct wire_message *m, uint64_t hash, bool moved)
+static uint32_t recover_update(struct replica *r, const struct entry *e,
+			       const struct wire_message *m, uint64_t hash, bool moved)
 {
 	if (e && op_ts_compare(m->ts, entry_ts(e)) > 0)
 		outcome_settle_by(r, e, m);
@@ -18,37 +18,12 @@ uint32_t hermes_shard_recover(struct replica *r, const struct entry *e,
 	return outcome_note(r, m, hash, OUTCOME_SEEN);
 }
 
-void hermes_shard_recover_note(struct replica *r, const struct request_id *request_id,
-			       struct op_ts ts)
-{
-	struct wire_message m = { .type = WIRE_INV, .ts = ts, .request_id = *request_id };
-
-	outcome_note(r, &m, 0, OUTCOME_UNSURE);
-}
-
-void hermes_shard_recover_reset(struct replica *r)
-{
-	r->floor = 0;
-	session_table_clear(&r->sessions, false);
-}
-
-void hermes_shard_recover_rejoin(struct replica *r)
-{
-	/* Of keys that were confirmed later nothing was logged: whose they are is not known. */
-	session_table_clear(&r->sessions, false);
-}
-
 /* ---- written again, before the log's oldest part goes (core/restate.h) ------------------------
  */
 
 #define STATE_BYTES    16u
 #define STATE_COMPLETE 0x01u
 #define STATE_BLIND    0x02u
-
-struct request_id hermes_shard_request_id(const struct replica *r, const struct entry *e)
-{
-	return outcome_request_id(r, e);
-}
 
 bool hermes_shard_restate(const struct replica *r, uint64_t *cursor, struct restatement *ret)
 {
@@ -84,15 +59,7 @@ bool hermes_shard_restate(const struct replica *r, uint64_t *cursor, struct rest
 	       ((session & SESSION_PACK_ALL) || told <= session_bytes_max(&r->sessions));
 }
 
-/* A table that begins in the midst of things does not know whom it never met. */
-void hermes_shard_recover_begin(struct replica *r, enum log_kind kind)
-{
-	session_table_clear(&r->sessions, kind != LOG_PARTLY);
-	r->sessions.midst = kind == LOG_PARTLY;
-}
-
-bool hermes_shard_recover_state(struct replica *r, const uint8_t *data, uint32_t bytes,
-				bool goes_on)
+static bool recover_state(struct replica *r, const uint8_t *data, uint32_t bytes, bool goes_on)
 {
 	if (bytes != STATE_BYTES)
 		return false;
@@ -108,7 +75,47 @@ bool hermes_shard_recover_state(struct replica *r, const uint8_t *data, uint32_t
 	return true;
 }
 
-void hermes_shard_recover_stated(struct replica *r)
+struct recover_result hermes_shard_recover(struct replica *r, const struct recovered *in)
 {
-	session_told_all(&r->sessions);
+	const struct wire_message *m = in->message;
+	struct recover_result out = { 0 };
+
+	switch (in->kind) {
+	case RECOVER_BEGIN: /* a table that begins in the midst of things does not know whom it
+			       never met */
+		session_table_clear(&r->sessions, in->log != LOG_PARTLY);
+		r->sessions.midst = in->log == LOG_PARTLY;
+		break;
+	case RECOVER_UPDATE:
+		out.outcome = recover_update(r, in->entry, m, in->hash, in->moved);
+		break;
+	case RECOVER_NOTE:
+		outcome_note(r,
+			     &(struct wire_message) {
+				     .type = WIRE_INV, .ts = m->ts, .request_id = m->request_id },
+			     0, OUTCOME_UNSURE);
+		break;
+	case RECOVER_RESET:
+		r->floor = 0;
+		session_table_clear(&r->sessions, false);
+		break;
+	case RECOVER_REJOIN: /* of keys that were confirmed later nothing was logged: whose are
+				they? */
+		session_table_clear(&r->sessions, false);
+		break;
+	case RECOVER_STATE:
+		out.malformed = !recover_state(r, m->value, m->value_bytes, in->goes_on);
+		break;
+	case RECOVER_SESSION:
+		out.malformed = !session_restore(&r->sessions, m->value, m->value_bytes);
+		break;
+	case RECOVER_STATED:
+		session_told_all(&r->sessions);
+		break;
+	case RECOVER_RAFT:
+	case RECOVER_FORGET:
+	case RECOVER_END:
+		break;
+	}
+	return out;
 }

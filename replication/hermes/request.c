@@ -20,89 +20,6 @@ static APART void refuse(struct actions *a, const struct event *ev, enum status 
 	replica_reply(a, ev->header->session, &ev->from, &m);
 }
 
-/* ---- outcomes -------------------------------------------------------------------------------- */
-
-/* keep: what an update is answered with; number: an INCR's, else NULL. */
-static inline void keep(struct replica *r, const struct op *op, enum status status, struct op_ts ts,
-			const uint8_t *number, bool lease)
-{
-	struct session *s = session_find(&r->sessions, op->session);
-	struct session_outcome *o = s ? session_at(&r->sessions, op->link) : NULL;
-
-	if (!o || !o->running || o->request != op->request)
-		return;
-	session_stop(s, o);
-	/* This node, or another one, can still find out. */
-	if (status == STATUS_UNKNOWN || status == STATUS_WAIT)
-		return;
-	o->fate = OUTCOME_DONE;
-	o->status = (uint8_t)status;
-	o->ts = ts;
-	o->lease = lease;
-	o->has_number = number != NULL;
-	/* A resolved retry's value is this very number. */
-	o->number = number ? (int64_t)load_u64(number) : (int64_t)r->view_count;
-}
-
-inline void request_committed(struct replica *r, struct actions *a, const struct op *op)
-{
-	const uint8_t *number = op->type == WIRE_INCR ? (const uint8_t *)&op->result : NULL;
-	struct action *reply = replica_add(a, ACTION_REPLY);
-
-	keep(r, op, STATUS_OK, op->ts, number, false);
-	reply->lease = false;
-	reply->session = op->session;
-	reply->client = op->client;
-	reply->message = (struct wire_message) {
-		.type = WIRE_RESULT,
-		.durability = DURABILITY_ALL,
-		.value_bytes = number ? sizeof(op->result) : 0,
-		.ts = op->ts,
-		.id = op->request,
-		.value = number,
-	};
-}
-
-void request_finish(struct replica *r, struct actions *a, const struct op *op,
-		    const struct wire_message *result, bool lease)
-{
-	bool number = result->value_bytes == 8 && op->type == WIRE_INCR;
-
-	if (op->session == 0)
-		return; /* tombstone_assure */
-	if (op_is_update(op))
-		keep(r, op, (enum status)result->status, result->ts, number ? result->value : NULL,
-		     lease);
-	if (result->status != STATUS_OK) {
-		r->counters.busy += result->status == STATUS_BUSY;
-		r->counters.no_space += result->status == STATUS_NO_SPACE;
-	}
-	replica_reply(a, op->session, &op->client, result)->lease = lease;
-}
-
-/*
- * resend: the recorded outcome once more. A refusal that rested on a look at the key stands only if
- * the lease of then is known to have held: the view is the same, and there is a lease for it now.
- */
-static void resend(struct replica *r, const struct session *s, const struct session_outcome *o,
-		   struct actions *a)
-{
-	bool stands = !o->lease || ((uint64_t)o->number == r->view_count && view_may_answer(r));
-	struct wire_message m = {
-		.type = WIRE_RESULT,
-		.status = stands ? o->status : STATUS_NOT_SERVING,
-		.ts = stands ? o->ts : (struct op_ts) { 0, 0 },
-		.id = o->request,
-	};
-
-	if (o->has_number) {
-		m.value = (const uint8_t *)&o->number;
-		m.value_bytes = 8;
-	}
-	r->counters.replies_resent++;
-	replica_reply(a, s->id, &s->addr, &m)->lease = o->lease;
-}
-
 /* ---- execution ------------------------------------------------------------------------------- */
 
 /*
@@ -112,14 +29,14 @@ static void resend(struct replica *r, const struct session *s, const struct sess
  */
 static APART bool others_fit(struct replica *r, uint8_t *space)
 {
-	uint64_t until_ns = r->lease_ns != 0 ? r->lease_ns : UINT64_MAX;
+	uint64_t until_ns = r->lease_end_ns != 0 ? r->lease_end_ns : UINT64_MAX;
 	uint8_t shortest = SPACE_OK;
 
 	/*
 	 * Cut off: nothing begun now is done before the others go on without this node. The last
 	 * member is left out by nobody: a late thread may have cost it the lease, no more.
 	 */
-	if (replica_others(r) != 0 && r->lease_ns != 0 && r->now_ns >= r->lease_ns)
+	if (replica_others(r) != 0 && r->lease_end_ns != 0 && r->now_ns >= r->lease_end_ns)
 		return false;
 	for (uint32_t left = replica_others(r); left != 0; left &= left - 1) {
 		const struct peer *p = &r->peers[__builtin_ctz(left)];
@@ -193,7 +110,7 @@ static APART void turn_down(struct replica *r, const struct event *ev, uint32_t 
 	if (retry) /* nothing final can be said now */
 		m.status = STATUS_WAIT;
 	fill_op(r, &refused, ev);
-	request_finish(r, a, &refused, &m, false);
+	answer_op(r, a, &refused, &m, false);
 }
 
 /* submit: s, link: of an update: its client, and where its outcome will be; else NULL and 0. */
@@ -336,7 +253,7 @@ static void on_update(struct replica *r, const struct event *ev, struct session 
 		return;
 	case SESSION_DONE:
 		r->counters.duplicate_requests++;
-		resend(r, s, o, a);
+		answer_again(r, s, o, a);
 		return;
 	case SESSION_RUNNING:
 	case SESSION_OLD:

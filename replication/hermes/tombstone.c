@@ -119,12 +119,6 @@ void hermes_shard_collect(struct replica *r, const struct entry *e)
 	outcome_settle(r, e, true, entry_ts(e)); /* as if something had been made from it */
 }
 
-/* An update of this node's own that has to run again needs no more than its value takes now. */
-bool hermes_shard_can_shrink(const struct entry *e)
-{
-	return e->wait == OP_NONE && (e->op == OP_NONE || e->state == HERMES_WRITE);
-}
-
 bool hermes_shard_unsure(const struct replica *r, const struct entry *e)
 {
 	return r->member && is_idle(r, e) && e->state == HERMES_INVALID && is_old(r, e) &&

@@ -88,7 +88,7 @@ void view_install(struct replica *r, const struct view *v)
 		h->dismiss_next = 0;
 	r->member = member;
 	r->linked = r->member;
-	r->lease_ns = 0;
+	r->lease_end_ns = 0;
 	h->others_fit_ns = 0;
 	for (uint8_t n = 0; n < r->config.node_count; n++) {
 		bool takes_part = (view_write_set(v) & replica_bit(n)) != 0;
@@ -108,7 +108,7 @@ void view_lease(struct replica *r, const struct event *ev)
 {
 	if (!r->member || ev->lease_epoch != r->view.epoch)
 		return;
-	r->lease_ns = ev->lease_ns;
+	r->lease_end_ns = ev->lease_end_ns;
 	hermes_of(r)->others_fit_ns = 0;
 }
 
@@ -153,7 +153,7 @@ static void dismiss(struct replica *r, struct op *op, struct actions *a)
 	}
 	e->wait = OP_NONE;
 	timer_disarm(r, op);
-	request_finish(r, a, op, &m, false);
+	answer_op(r, a, op, &m, false);
 	op_free(r, op);
 }
 

@@ -20,9 +20,10 @@
 /* Two clocks may run apart, each by drift_ppm. */
 uint64_t lease_promise_ns(const struct membership *m)
 {
-	uint64_t lease_ns = m->config.lease_ns;
+	uint64_t lease_end_ns = m->config.lease_ns;
 
-	return lease_ns + lease_ns / 1000000u * 2u * m->config.drift_ppm + lease_ns / 1000u + 1000u;
+	return lease_end_ns + lease_end_ns / 1000000u * 2u * m->config.drift_ppm +
+	       lease_end_ns / 1000u + 1000u;
 }
 
 static uint32_t lease_us(const struct membership *m)
@@ -241,7 +242,7 @@ static void consider_giving_up(struct membership *m, struct membership_actions *
 	memset(m->leased.since, 0, sizeof(m->leased.since));
 	m->gave_up_seq = m->report_seq;
 	m->health.unleased = false; /* the next HEALTH tells */
-	m->lease_ns = 0;
+	m->lease_end_ns = 0;
 	lease = membership_act(a, MEMBERSHIP_ACTION_LEASE);
 	lease->epoch = m->view.epoch;
 }
@@ -330,9 +331,9 @@ void lease_on_peer_down(struct membership *m, uint8_t node, uint32_t incarnation
 /* leads_surely: nobody else has led since; without leases, as far as this node has heard. */
 static bool leads_surely(const struct membership *m)
 {
-	uint64_t lease_ns = raft_lease_ns(m->raft);
+	uint64_t lease_end_ns = raft_lease_end_ns(m->raft);
 
-	return membership_leads(m) && (lease_ns == 0 || lease_ns > m->now_ns);
+	return membership_leads(m) && (lease_end_ns == 0 || lease_end_ns > m->now_ns);
 }
 
 static void answer_report(struct membership *m, const struct membership_event *ev,
@@ -525,12 +526,12 @@ void lease_update(struct membership *m, struct membership_actions *a)
 		return;
 	/* A little longer is not worth a message to every worker. */
 	little_ns = min_u64(m->config.lease_ns / 16u, (until_ns - m->now_ns) / 2u);
-	if (m->lease_epoch == m->view.epoch && until_ns < m->lease_ns + little_ns)
+	if (m->lease_epoch == m->view.epoch && until_ns < m->lease_end_ns + little_ns)
 		return;
-	m->lease_ns = until_ns;
+	m->lease_end_ns = until_ns;
 	m->lease_epoch = m->view.epoch;
 	m->counters.leases++;
 	lease = membership_act(a, MEMBERSHIP_ACTION_LEASE);
 	lease->epoch = m->view.epoch;
-	lease->lease_ns = until_ns;
+	lease->lease_end_ns = until_ns;
 }

@@ -176,7 +176,7 @@ static void install(struct membership *m, struct membership_actions *a)
 	m->view = v;
 	/* Who comes under a number that was in use begins above a floor. */
 	m->view.first_disk = m->agreed.node[m->config.node].floor == 0;
-	m->lease_ns = 0;
+	m->lease_end_ns = 0;
 	m->counters.views++;
 	m->view_untold = true;
 	membership_act(a, MEMBERSHIP_ACTION_INSTALL);
@@ -619,9 +619,9 @@ const struct raft *membership_raft(const struct membership *m)
 	return m->raft;
 }
 
-uint64_t membership_lease_ns(const struct membership *m)
+uint64_t membership_lease_end_ns(const struct membership *m)
 {
-	return m->lease_ns;
+	return m->lease_end_ns;
 }
 
 const struct membership_peer *membership_peer(const struct membership *m, uint8_t node)

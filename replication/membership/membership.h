@@ -284,14 +284,15 @@ enum membership_action_kind {
 	MEMBERSHIP_ACTION_SEND,	   /* message to the nodes in `to` */
 	MEMBERSHIP_ACTION_PERSIST, /* record; its sequence: persist_seq */
 	MEMBERSHIP_ACTION_INSTALL, /* membership_installed() has changed: all workers install it */
-	MEMBERSHIP_ACTION_LEASE,   /* lease for `epoch` until lease_ns (0: given up), all workers */
-	MEMBERSHIP_ACTION_RESULT,  /* of the command `id`: code, index */
-	MEMBERSHIP_ACTION_NOTE,	   /* note, node, value: for the event log */
-	MEMBERSHIP_ACTION_PEERS,   /* addresses may have changed: membership_ip() */
-	MEMBERSHIP_ACTION_RESTART, /* this process must end, and start with an incarnation
-				    * above `value`; code 1: with less than it had promised */
-	MEMBERSHIP_ACTION_KNOWN,   /* this is the node of its number: its workers may speak */
-	MEMBERSHIP_ACTION_WHOLE,   /* it has made up for what its disk had forgotten */
+	MEMBERSHIP_ACTION_LEASE,  /* lease for `epoch` until lease_end_ns (0: given up), all workers
+				   */
+	MEMBERSHIP_ACTION_RESULT, /* of the command `id`: code, index */
+	MEMBERSHIP_ACTION_NOTE,	  /* note, node, value: for the event log */
+	MEMBERSHIP_ACTION_PEERS,  /* addresses may have changed: membership_ip() */
+	MEMBERSHIP_ACTION_RESTART,   /* this process must end, and start with an incarnation
+				      * above `value`; code 1: with less than it had promised */
+	MEMBERSHIP_ACTION_KNOWN,     /* this is the node of its number: its workers may speak */
+	MEMBERSHIP_ACTION_WHOLE,     /* it has made up for what its disk had forgotten */
 	MEMBERSHIP_ACTION_PEER_DOWN, /* node's incarnations up to `value` have ended */
 };
 
@@ -300,7 +301,7 @@ struct membership_action {
 	uint8_t to, node;
 	uint8_t code; /* RESULT: enum membership_result_code; NOTE: enum membership_note */
 	uint32_t epoch;
-	uint64_t lease_ns;
+	uint64_t lease_end_ns;
 	uint64_t persist_seq;
 	uint64_t id, index, value;
 	struct raft_message message;
@@ -425,8 +426,8 @@ bool membership_has_twin(const struct membership *m, uint8_t node);
 
 const struct raft *membership_raft(const struct membership *m);
 
-/* membership_lease_ns: of this node; what the last ACTION_LEASE said. */
-uint64_t membership_lease_ns(const struct membership *m);
+/* membership_lease_end_ns: of this node; what the last ACTION_LEASE said. */
+uint64_t membership_lease_end_ns(const struct membership *m);
 
 /*
  * Reads that rest on no clock (reads = "confirmed"). membership_asked: number of this node's newest

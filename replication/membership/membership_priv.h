@@ -184,7 +184,7 @@ struct membership {
 	struct membership_grants leased;    /* since: ns: when it was asked for */
 	struct membership_grants confirmed; /* since: number of the report answered */
 	uint64_t confirmed_seq;		    /* a majority has granted this report, or a later one */
-	uint64_t lease_ns;
+	uint64_t lease_end_ns;
 	uint32_t lease_epoch;
 	uint64_t gave_up_seq; /* grants for reports up to it are void */
 	bool giving_up;

@@ -215,6 +215,8 @@ void raft_append_matched(struct raft *r, uint8_t from, const struct raft_message
 	uint64_t received = min_u64(raft_append_received(m), r->last);
 	uint64_t index = m->flags & RAFT_VOID ? 0 : m->index;
 
+	must_dbg(r->role == RAFT_LEADER);
+	must_dbg(p->match <= r->last); /* a leader's log only grows */
 	if (m->index > r->last)
 		return;
 	if (m->flags & RAFT_VOID)
@@ -322,6 +324,8 @@ static void raft_append_commit(struct raft *r)
 		return;
 	if (raft_log_term(r, commit) != r->term && !crowded)
 		return;
+	must(commit <= r->last);
+	must(commit <= quorum);
 	r->commit = commit;
 	if (r->noop_index != 0 && commit >= r->noop_index)
 		r->ready = r->settled = true;

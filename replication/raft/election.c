@@ -63,7 +63,7 @@ static void raft_election_follow(struct raft *r)
 		r->counters.step_downs++;
 		r->ready = r->settled = r->noop_due = r->round_wanted = false;
 		r->beat_due = r->notice_due = r->leaving = r->regaining = 0;
-		r->lease_ns = 0;
+		r->lease_end_ns = 0;
 		r->transfer_to = RAFT_NODE_NONE;
 		r->transfer_sent = r->transfer_due = false;
 		r->matched = r->commit;

@@ -217,11 +217,11 @@ bool raft_can_propose(const struct raft *r, uint32_t bytes);
 bool raft_configuring(const struct raft *r);
 
 /*
- * raft_lease_ns: until then (this node's clock) no other node can have become leader, so a leader
- * that is raft_ready may answer reads from what it applied, once raft_commit at the read's arrival
- * is applied. 0: none. Given up before a transfer begins.
+ * raft_lease_end_ns: until then (this node's clock) no other node can have become leader, so a
+ * leader that is raft_ready may answer reads from what it applied, once raft_commit at the read's
+ * arrival is applied. 0: none. Given up before a transfer begins.
  */
-uint64_t raft_lease_ns(const struct raft *r);
+uint64_t raft_lease_end_ns(const struct raft *r);
 
 /*
  * raft_peer_down: that node's process has surely ended: what this node promised it as its leader is

@@ -189,7 +189,7 @@ struct raft {
 	uint8_t regaining;	      /* bitmap: whose regain_round is not 0 */
 	uint8_t beat_due, notice_due; /* bitmaps: heartbeat of this round, word of the commit */
 	uint64_t beat_ns;
-	uint64_t lease_ns;
+	uint64_t lease_end_ns;
 	uint8_t leaving; /* bitmap: left the conf, and shall hear so */
 	uint64_t leaving_ns;
 	uint8_t transfer_to;

@@ -66,7 +66,7 @@ void raft_read_round(struct raft *r)
 void raft_read_lead(struct raft *r)
 {
 	r->round = r->quorum_round = r->sent_tail = 0;
-	r->lease_ns = 0;
+	r->lease_end_ns = 0;
 	r->transfer_to = RAFT_NODE_NONE;
 	r->transfer_sent = r->transfer_due = false;
 	r->transfer_round = 0;
@@ -166,14 +166,14 @@ static void raft_read_lease(struct raft *r)
 		return;
 	if (r->quorum_round <= r->transfer_round)
 		return;
-	r->lease_ns = r->round_ns[r->quorum_round & (RAFT_ROUNDS - 1)] + promised_ns - drift_ns;
+	r->lease_end_ns = r->round_ns[r->quorum_round & (RAFT_ROUNDS - 1)] + promised_ns - drift_ns;
 }
 
-uint64_t raft_lease_ns(const struct raft *r)
+uint64_t raft_lease_end_ns(const struct raft *r)
 {
 	if (r->role != RAFT_LEADER || !r->ready || r->transfer_to != RAFT_NODE_NONE)
 		return 0;
-	return r->quorum_round > r->transfer_round ? r->lease_ns : 0;
+	return r->quorum_round > r->transfer_round ? r->lease_end_ns : 0;
 }
 
 /* raft_read_add: one more in the ring; there is room. */

@@ -79,10 +79,3 @@ bool raft_shard_reference(const struct replica *r, const struct raft_message *m,
 	       m->entry.index > raft_shard_of(r)->applied &&
 	       reference_of(m->entry.data, m->entry.bytes, ret);
 }
-
-uint32_t raft_shard_leads_in(const struct replica *r)
-{
-	const struct raft_shard *rs = raft_shard_of(r);
-
-	return raft_shard_leads(rs) ? raft_term(rs->raft) : 0;
-}

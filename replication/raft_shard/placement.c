@@ -52,7 +52,8 @@ static bool configure(struct replica *r, struct actions *a)
 	struct raft_event ev = { .kind = RAFT_EVENT_CONFIGURE };
 	struct raft_conf want = { .voters = v->members | v->witnesses, .learners = v->shadows };
 
-	if (v->epoch == 0 || r->old_view || !raft_settled(rs->raft) || raft_configuring(rs->raft))
+	if (v->epoch == 0 || r->limits.old_view || !raft_settled(rs->raft) ||
+	    raft_configuring(rs->raft))
 		return false;
 	for (uint8_t left = want.voters & (uint8_t)~c->voters; left; left &= left - 1) {
 		uint8_t n = (uint8_t)__builtin_ctz(left);
@@ -188,7 +189,7 @@ static bool yield(struct replica *r, struct actions *a)
 	if (next > raft_last(rs->raft) || next <= raft_base(rs->raft))
 		return false;
 	raft_entry(rs->raft, next, &e);
-	if (e.bytes <= r->carry_bytes + RAFT_ENTRY_BYTES_MAX - UPDATE_BYTES_MAX)
+	if (e.bytes <= r->limits.carry_bytes + RAFT_ENTRY_BYTES_MAX - UPDATE_BYTES_MAX)
 		return false;
 	for (uint8_t n = 0; n < r->config.node_count; n++)
 		if (n != r->config.node && peer_is_heard(r, &r->peers[n]) &&

@@ -123,7 +123,7 @@ static void look(struct replica *r)
 	struct raft_shard *rs = raft_shard_of(r);
 	uint8_t leader = raft_leader(rs->raft);
 
-	r->lease_ns = leader == r->config.node ? raft_lease_ns(rs->raft) : 0;
+	r->lease_end_ns = leader == r->config.node ? raft_lease_end_ns(rs->raft) : 0;
 	r->linked = leader != RAFT_NODE_NONE;
 	if (r->linked)
 		rs->leader_ns = r->now_ns;
@@ -440,6 +440,7 @@ enum step_next raft_shard_step(struct replica *r, const struct event *ev, struct
 	uint64_t steps = rs->steps;
 
 	a->count = 0;
+	a->apply = &rs->wanted;
 	if (ev->kind == EVENT_REQUEST && replica_in_doubt(r, ev->message))
 		return STEP_DONE;
 	must(ev->now_ns >= r->now_ns);
@@ -482,11 +483,6 @@ uint64_t raft_shard_deadline_ns(const struct replica *r)
 
 /* ---- what others may ask --------------------------------------------------------------------- */
 
-const struct wire_message *raft_shard_apply_message(const struct replica *r)
-{
-	return &raft_shard_of(r)->wanted;
-}
-
 /*
  * raft_shard_can_collect: in the order of the log nobody needs a tombstone; but who copies meets
  * parts of it again, and must see that the key has gone on.
@@ -504,7 +500,7 @@ bool raft_shard_can_collect(const struct replica *r, const struct entry *e)
 	 * there: since what it surely applies by itself when it starts again.
 	 */
 	return e->persist_seq <= r->durable_seq &&
-	       (e->version + rs->entries_max <= rs->all_have || r->tight);
+	       (e->version + rs->entries_max <= rs->all_have || r->limits.tight);
 }
 
 const struct raft *raft_shard_raft(const struct replica *r)
@@ -556,7 +552,7 @@ static bool is_current(const struct replica *r)
 	       raft_commit_term(rs->raft) == raft_term(rs->raft);
 }
 
-uint8_t raft_shard_nodes(const struct replica *r)
+static uint8_t nodes_of(const struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 	const struct raft_conf *c = raft_conf(rs->raft);
@@ -567,7 +563,7 @@ uint8_t raft_shard_nodes(const struct replica *r)
 	return sure ? c->voters | c->voters_old | c->learners : (uint8_t)~0u;
 }
 
-uint8_t raft_shard_holders(const struct replica *r)
+static uint8_t holders_of(const struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 	const struct raft_conf *c = raft_conf(rs->raft);
@@ -575,6 +571,15 @@ uint8_t raft_shard_holders(const struct replica *r)
 	if (!raft_shard_leads(rs) && raft_leader(rs->raft) < NODES_MAX)
 		return replica_bit(r->config.node) | replica_bit(raft_leader(rs->raft));
 	return (c->voters | c->voters_old) & (uint8_t)~c->witnesses;
+}
+
+void raft_shard_status(const struct replica *r, struct replica_status *s)
+{
+	s->joined = raft_shard_joined(r);
+	s->copying = raft_shard_copying(r);
+	s->holders = holders_of(r);
+	s->raft_nodes = nodes_of(r);
+	s->unapplied = raft_shard_unapplied(r);
 }
 
 uint32_t raft_shard_ops(const struct replica *r)

@@ -12,9 +12,9 @@
 #ifndef CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_H
 #define CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_H
 
+#include "replication/core/questions.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/restate.h"
-#include "replication/core/step.h"
 #include "replication/core/value_meta.h"
 
 struct raft;
@@ -22,7 +22,7 @@ struct replica;
 
 /* RAFT_RECORD_USER: term says what it is, index is the start of the pass. */
 enum raft_shard_record {
-	RAFT_SHARD_RECORD_NONE = 0,    /* in no log: what raft_shard_recover_to works on */
+	RAFT_SHARD_RECORD_NONE = 0,    /* in no log: what RECOVER_FORGET works on */
 	RAFT_SHARD_RECORD_BEGIN = 1,   /* a copy of the session table begins */
 	RAFT_SHARD_RECORD_SESSION = 2, /* one pack of it */
 	/* State and sessions are those of this index; u64 floor, dropped, applied until then. */
@@ -43,7 +43,6 @@ struct replica *raft_shard_init(void *mem, const struct replica_config *config);
 
 enum step_next raft_shard_step(struct replica *r, const struct event *ev, struct actions *a);
 uint64_t raft_shard_deadline_ns(const struct replica *r);
-const struct wire_message *raft_shard_apply_message(const struct replica *r);
 bool raft_shard_walk(const struct replica *r, const struct wire_message *fetch,
 		     uint64_t *ret_above);
 bool raft_shard_joined(const struct replica *r);
@@ -59,47 +58,31 @@ void raft_shard_set_patience(struct replica *r, uint64_t pause_ns);
 void raft_shard_set_room(struct replica *r, uint32_t keys);
 
 const struct raft *raft_shard_raft(const struct replica *r);
-uint8_t raft_shard_holders(const struct replica *r);
 
-/*
- * raft_shard_nodes: replica_raft_nodes. All ones while this node cannot say what has been agreed
- * on.
- */
-uint8_t raft_shard_nodes(const struct replica *r);
+/* raft_shard_status: raft_nodes is all ones while this node cannot say what was agreed on. */
+void raft_shard_status(const struct replica *r, struct replica_status *s);
 uint64_t raft_shard_unapplied(const struct replica *r);
 uint32_t raft_shard_ops(const struct replica *r);
 void raft_shard_check(const struct replica *r);
 
 enum step_next raft_shard_recover_raft(struct replica *r, const struct raft_record *record);
-/* raft_shard_recover_to: replica_recover_forget, of a tombstone made by the entry at this index. */
-enum step_next raft_shard_recover_to(struct replica *r, uint64_t index);
-bool raft_shard_recover_told(const struct replica *r);
-void raft_shard_recover_reset(struct replica *r);
+void raft_shard_void(struct replica *r); /* nothing is left of what the log was applied to */
+struct recover_result raft_shard_recover(struct replica *r, const struct recovered *in);
 
 bool raft_shard_restate(const struct replica *r, uint64_t *cursor, struct restatement *ret);
-uint64_t raft_shard_restate_bytes(const struct replica *r);
-uint64_t raft_shard_told_bytes(const struct replica *r);
-uint64_t raft_shard_open_bytes(const struct replica *r);
+uint64_t raft_shard_restate_bytes(const struct replica *r, bool told);
+struct replica_log raft_shard_log(const struct replica *r);
+void raft_shard_log_tell(struct replica *r, enum log_news news, uint64_t value);
 uint32_t raft_shard_entry_key(const uint8_t *data, uint32_t bytes, const uint8_t **ret_key);
 bool raft_shard_carried(const struct raft_message *m, struct wire_message *ret_update);
 bool raft_shard_tell_effects(struct replica *r, struct restatement *ret);
-uint64_t raft_shard_log_needs(const struct replica *r, bool entries);
-void raft_shard_hold_log(struct replica *r, bool hold);
 bool raft_shard_copy_waits(const struct replica *r, uint64_t *ret_bytes);
-void raft_shard_log_copy(struct replica *r);
-void raft_shard_log_copy_anew(struct replica *r);
-void raft_shard_logged_again(struct replica *r, uint64_t seq);
-void raft_shard_recover_begin(struct replica *r, enum log_kind kind);
-void raft_shard_recover_end(struct replica *r);
-bool raft_shard_recover_state(struct replica *r, const uint8_t *data, uint32_t bytes, bool goes_on);
-bool raft_shard_recover_session(struct replica *r, const uint8_t *data, uint32_t bytes);
 
 /* Bodies (body.c). */
 bool raft_shard_is_news(const struct replica *r, uint64_t client, uint64_t request);
 bool raft_shard_needs_body(const struct replica *r, struct op_ts name);
 bool raft_shard_reference(const struct replica *r, const struct raft_message *m,
 			  struct reference *ret);
-uint32_t raft_shard_leads_in(const struct replica *r); /* term; 0: it does not lead */
 
 /* raft_shard_state_is_void: of data of RESTATED_STATE: what was there is void, a copy not whole. */
 bool raft_shard_state_is_void(const uint8_t *data, uint32_t bytes);

@@ -132,5 +132,5 @@ bool shard_read_has_lease(const struct replica *r)
 
 	if (r->config.confirm_reads)
 		return false;
-	return !rs->is_void && r->now_ns < r->lease_ns && rs->applied >= raft_commit(rs->raft);
+	return !rs->is_void && r->now_ns < r->lease_end_ns && rs->applied >= raft_commit(rs->raft);
 }

@@ -115,25 +115,12 @@ enum step_next raft_shard_recover_raft(struct replica *r, const struct raft_reco
 	return STEP_DONE;
 }
 
-bool raft_shard_recover_told(const struct replica *r)
-{
-	return raft_shard_of(r)->replay.first != 0;
-}
-
-enum step_next raft_shard_recover_to(struct replica *r, uint64_t index)
-{
-	struct raft_record none = { .kind = RAFT_RECORD_USER };
-
-	none.entry = (struct raft_entry) { .index = index, .term = RAFT_SHARD_RECORD_NONE };
-	return raft_shard_recover_raft(r, &none);
-}
-
 /*
- * raft_shard_recover_reset: nothing is left of what the log was applied to. It may forget that:
+ * raft_shard_void: nothing is left of what the log was applied to. It may forget that:
  * what it got a snapshot of beyond its log is held by a majority without it. The log stays, and
  * with it this node's vote: others may need that to have a leader, and so somebody to copy from.
  */
-void raft_shard_recover_reset(struct replica *r)
+void raft_shard_void(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 
@@ -231,20 +218,14 @@ bool raft_shard_restate(const struct replica *r, uint64_t *cursor, struct restat
 	return true;
 }
 
-uint64_t raft_shard_restate_bytes(const struct replica *r)
+uint64_t raft_shard_restate_bytes(const struct replica *r, bool told)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 	bool logs = rs->receive.active && rs->receive.phase == RECEIVE_LOGGED;
 
+	if (told) /* what is copied takes the place of all of them */
+		return rs->receive.active ? 0 : session_told_bytes(&rs->sessions);
 	return max_u64(session_bytes(&rs->sessions), logs ? rs->receive.bytes : 0);
-}
-
-uint64_t raft_shard_told_bytes(const struct replica *r)
-{
-	const struct raft_shard *rs = raft_shard_of(r);
-
-	/* What is copied takes the place of all of them. */
-	return rs->receive.active ? 0 : session_told_bytes(&rs->sessions);
 }
 
 uint32_t raft_shard_entry_key(const uint8_t *data, uint32_t bytes, const uint8_t **ret_key)
@@ -257,36 +238,46 @@ uint32_t raft_shard_entry_key(const uint8_t *data, uint32_t bytes, const uint8_t
 	return c.key_bytes;
 }
 
-uint64_t raft_shard_open_bytes(const struct replica *r)
-{
-	const struct raft_shard *rs = raft_shard_of(r);
-
-	return raft_bytes_after(rs->raft, from(rs));
-}
-
-uint64_t raft_shard_log_needs(const struct replica *r, bool entries)
+struct replica_log raft_shard_log(const struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 	bool logs = rs->receive.active && rs->receive.logged_seq != 0;
 	uint64_t copy = logs ? rs->receive.logged_seq : UINT64_MAX;
-	uint64_t index = from(rs) + 1, seq;
+	uint64_t index = from(rs) + 1, seq = UINT64_MAX;
 
-	if (!entries || raft_last(rs->raft) == 0 || index > raft_last(rs->raft))
-		return copy;
-	seq = raft_entry_seq(rs->raft, index);
-	if (index <= rs->again_to)
-		seq = max_u64(seq, rs->again_seq);
-	return min_u64(seq, copy);
+	if (index <= raft_last(rs->raft))
+		seq = max_u64(raft_entry_seq(rs->raft, index),
+			      index <= rs->again_to ? rs->again_seq : 0);
+	return (struct replica_log) { .needs = copy,
+				      .needs_entries = min_u64(seq, copy),
+				      .open_bytes = raft_bytes_after(rs->raft, from(rs)) };
 }
 
-void raft_shard_hold_log(struct replica *r, bool hold)
+void raft_shard_log_tell(struct replica *r, enum log_news news, uint64_t value)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 
-	raft_hold_log(rs->raft, hold);
-	rs->log_held = hold;
-	rs->wants = false;
-	rs->more |= !hold;
+	switch (news) {
+	case LOG_HOLDS:
+		rs->log_held = value != 0;
+		raft_hold_log(rs->raft, rs->log_held);
+		rs->wants = false;
+		rs->more |= !rs->log_held;
+		break;
+	case LOG_REWROTE:
+		rs->again_to = raft_last(rs->raft);
+		rs->again_seq = value;
+		break;
+	case LOG_TAKES_COPY:
+		rs->receive.phase = RECEIVE_LOGGED;
+		break;
+	case LOG_WANTS_COPY:
+		rs->receive.logged_seq = 0;
+		rs->more = true;
+		break;
+	case LOG_DEFERS_COPY:
+		break;
+	}
 }
 
 bool raft_shard_copy_waits(const struct replica *r, uint64_t *ret_bytes)
@@ -299,50 +290,12 @@ bool raft_shard_copy_waits(const struct replica *r, uint64_t *ret_bytes)
 	return true;
 }
 
-void raft_shard_log_copy(struct replica *r)
-{
-	raft_shard_of(r)->receive.phase = RECEIVE_LOGGED;
-}
-
-void raft_shard_log_copy_anew(struct replica *r)
-{
-	raft_shard_of(r)->receive.logged_seq = 0;
-	raft_shard_of(r)->more = true;
-}
-
-void raft_shard_logged_again(struct replica *r, uint64_t seq)
-{
-	raft_shard_of(r)->again_to = raft_last(raft_shard_of(r)->raft);
-	raft_shard_of(r)->again_seq = seq;
-}
-
-void raft_shard_recover_begin(struct replica *r, enum log_kind kind)
-{
-	struct raft_shard *rs = raft_shard_of(r);
-
-	rs->log_kind = kind;
-	if (kind == LOG_PARTLY)
-		raft_recover_partly(rs->raft);
-}
-
-/*
- * raft_shard_recover_end: what was applied from this log is committed, though the Raft core knows
- * it of less: else the log would have to keep those entries until a leader says it again.
- */
-void raft_shard_recover_end(struct replica *r)
-{
-	const struct raft_shard *rs = raft_shard_of(r);
-
-	if (!r->failed)
-		raft_recover_committed(rs->raft, rs->replayed);
-}
-
 bool raft_shard_state_is_void(const uint8_t *data, uint32_t bytes)
 {
 	return bytes == STATE_BYTES && (data[24] & STATE_VOID) != 0;
 }
 
-bool raft_shard_recover_state(struct replica *r, const uint8_t *data, uint32_t bytes, bool goes_on)
+static bool recover_state(struct replica *r, const uint8_t *data, uint32_t bytes, bool goes_on)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 
@@ -363,7 +316,7 @@ bool raft_shard_recover_state(struct replica *r, const uint8_t *data, uint32_t b
 	return true;
 }
 
-bool raft_shard_recover_session(struct replica *r, const uint8_t *data, uint32_t bytes)
+static bool recover_session(struct replica *r, const uint8_t *data, uint32_t bytes)
 {
 	struct session_table *t = &raft_shard_of(r)->sessions;
 	struct session *s;
@@ -381,4 +334,51 @@ bool raft_shard_recover_session(struct replica *r, const uint8_t *data, uint32_t
 		snapshot_receive_unpack(t, s, data + at);
 	session_told(t, s);
 	return true;
+}
+
+struct recover_result raft_shard_recover(struct replica *r, const struct recovered *in)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	struct raft_record none = { .kind = RAFT_RECORD_USER,
+				    .entry.term = RAFT_SHARD_RECORD_NONE };
+	const struct wire_message *m = in->message;
+	struct recover_result out = { 0 };
+
+	switch (in->kind) {
+	case RECOVER_BEGIN:
+		rs->log_kind = in->log;
+		if (in->log == LOG_PARTLY)
+			raft_recover_partly(rs->raft);
+		break;
+	case RECOVER_RESET:
+		raft_shard_void(r);
+		break;
+	case RECOVER_FORGET: /* entries up to its version had been applied, and find it there */
+	case RECOVER_RAFT:
+		none.entry.index = m ? m->ts.version : 0;
+		if (raft_shard_recover_raft(r, m ? &none : in->raft) == STEP_APPLY)
+			out.apply = &rs->wanted;
+		out.told = rs->replay.first != 0;
+		break;
+	case RECOVER_STATE:
+		out.malformed = !recover_state(r, m->value, m->value_bytes, in->goes_on);
+		break;
+	case RECOVER_SESSION:
+		out.malformed = !recover_session(r, m->value, m->value_bytes);
+		break;
+	case RECOVER_END:
+		/*
+		 * What was applied from this log is committed, though the Raft core knows it of
+		 * less: else the log would have to keep those entries until a leader says it again.
+		 */
+		if (!r->failed)
+			raft_recover_committed(rs->raft, rs->replayed);
+		break;
+	case RECOVER_UPDATE:
+	case RECOVER_NOTE:
+	case RECOVER_REJOIN:
+	case RECOVER_STATED:
+		break;
+	}
+	return out;
 }

@@ -461,7 +461,7 @@ void shard_request_on_forward(struct replica *r, const struct event *ev, struct 
 	    !shard_apply_decode(m->payload, m->payload_bytes, &c))
 		return;
 	/* What cannot reach this node's followers would hold up all that comes after it. */
-	if ((uint32_t)c.key_bytes + c.value_bytes > r->sure_bytes)
+	if ((uint32_t)c.key_bytes + c.value_bytes > r->limits.sure_bytes)
 		return;
 	space = shard_request_space(r);
 	deletes = c.type == WIRE_DEL || shard_delete_is(&c);

@@ -379,7 +379,7 @@ static void empty(struct replica *r, struct actions *a)
 	r->counters.resets++;
 	r->emptied++;
 	rs->knew = max_u64(rs->knew, rs->applied);
-	raft_shard_recover_reset(r);
+	raft_shard_void(r);
 	effects_forget(rs);
 	rs->receive.above = 0;
 }

@@ -3,8 +3,8 @@
  * fuzz_frame.c: any Ethernet frame, for a fixed node and again for the node it is addressed to.
  * Payloads lie inside the frame, answers are never larger than the question (padding aside).
  */
-#include "dataplane/frame.h"
-#include "dataplane/netdev.h"
+#include "dataplane/port/frame.h"
+#include "dataplane/port/netdev.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_udp(const uint8_t *frame, uint32_t bytes, const struct frame_info *info)

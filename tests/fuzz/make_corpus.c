@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "dataplane/frame.h"
+#include "dataplane/port/frame.h"
 #include "mgmt/cairnd/down_notice.h"
 #include "mgmt/common/config.h"
 #include "replication/core/raft_wire.h"

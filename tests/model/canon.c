@@ -174,9 +174,9 @@ static void put_session(struct writer *out, struct replica *r, uint64_t client)
 	if (o->has_number)
 		put(out, (uint64_t)o->number);
 	else if (o->lease)
-		put(out, (uint64_t)o->number == r->view_count);
+		put(out, o->view_count == r->view_count);
 	else
-		put_seq(out, r, (uint64_t)o->number);
+		put_seq(out, r, o->persist_seq);
 }
 
 static void put_join(struct writer *out, const struct replica *r)
@@ -217,7 +217,7 @@ static void put_view(struct writer *out, const struct replica *r)
 	}
 	put(out, h->write_set);
 	put(out, r->member | r->failed << 1 | h->was_in << 2 | h->retired << 3);
-	put(out, r->lease_ns > r->now_ns);
+	put(out, r->lease_end_ns > r->now_ns);
 	put(out, r->floor);
 }
 

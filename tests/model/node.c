@@ -153,7 +153,7 @@ static void do_send(struct model *m, struct raw *w, const struct action *a, stru
 		.ts = wm->ts,
 		.id = wm->id,
 		.request_id = wm->request_id,
-		.epoch = replica_epoch(r),
+		.epoch = replica_view(r)->epoch,
 		.from_incarnation = w->incarnation,
 		.prior = wm->prior,
 		.key_bytes = wm->key_bytes,
@@ -278,7 +278,7 @@ static void do_action(struct model *m, struct raw *w, const struct action *a, st
 		d->flags = a->message.flags;
 		return;
 	case ACTION_REJOIN:
-	case ACTION_FORGET:
+	case ACTION_VOID:
 		must(false); /* join by delta */
 		return;
 	case ACTION_RAFT_SEND:
@@ -294,7 +294,7 @@ static struct op_ts held_ts(struct raw *w)
 {
 	if (w->has_entry && w->entry.version != 0)
 		return entry_ts(&w->entry);
-	return (struct op_ts) { w->alive ? replica_floor(raw_replica(w)) : 0, 0 };
+	return (struct op_ts) { w->alive ? replica_status(raw_replica(w)).floor : 0, 0 };
 }
 
 static void make_entry(struct raw *w)
@@ -536,7 +536,9 @@ static void install_view(struct model *m, struct raw *w, uint32_t arg, struct mo
 {
 	struct view v = *(const struct view *)intern_get(&m->views, arg >> 1);
 	struct event view = { .kind = EVENT_VIEW, .view = &v };
-	struct event lease = { .kind = EVENT_LEASE, .lease_epoch = v.epoch, .lease_ns = LEASE_NS };
+	struct event lease = { .kind = EVENT_LEASE,
+			       .lease_epoch = v.epoch,
+			       .lease_end_ns = LEASE_NS };
 
 	run(m, w, &view, o);
 	if (arg & 1)
@@ -577,7 +579,11 @@ static void merge(struct raw *w, const struct raw_record *d)
 				   .value = d->value };
 	struct replica *r = raw_replica(w);
 	uint32_t outcome =
-		replica_recover(r, w->has_entry ? &w->entry : NULL, &wm, KEY_HASH, false);
+		replica_recover(r, &(struct recovered) { .kind = RECOVER_UPDATE,
+							 .message = &wm,
+							 .entry = w->has_entry ? &w->entry : NULL,
+							 .hash = KEY_HASH })
+			.outcome;
 
 	if (w->has_entry && op_ts_compare(d->ts, entry_ts(&w->entry)) <= 0)
 		return;
@@ -609,9 +615,14 @@ static void restart(struct model *m, struct raw *w)
 		if (d->kind == RECORD_UPDATE) {
 			merge(w, d);
 		} else if (d->kind == RECORD_NOTE) {
-			replica_recover_note(raw_replica(w), &d->request_id, d->ts);
+			replica_recover(raw_replica(w),
+					&(struct recovered) { .kind = RECOVER_NOTE,
+							      .message = &(struct wire_message) {
+								      .request_id = d->request_id,
+								      .ts = d->ts } });
 		} else {
-			replica_recover_reset(raw_replica(w));
+			replica_recover(raw_replica(w),
+					&(struct recovered) { .kind = RECOVER_RESET });
 			w->has_entry = false;
 		}
 	}
@@ -673,7 +684,7 @@ static void dispatch(struct model *m, struct raw *w, uint32_t event, struct mode
 		return;
 	case MODEL_LAPSE:
 		ev.kind = EVENT_LEASE;
-		ev.lease_epoch = replica_epoch(raw_replica(w));
+		ev.lease_epoch = replica_view(raw_replica(w))->epoch;
 		run(m, w, &ev, o);
 		return;
 	case MODEL_CRASH:
@@ -728,7 +739,7 @@ static void listen(struct model *m, struct raw *w, struct local_facts *f)
 	struct hermes_shard *h = hermes_of(r);
 	struct {
 		uint32_t epoch, incarnation, chunk, node, live;
-	} voice = { .epoch = w->alive ? replica_epoch(r) : 0,
+	} voice = { .epoch = w->alive ? replica_view(r)->epoch : 0,
 		    .incarnation = w->incarnation,
 		    .node = w->node };
 	bool new;
@@ -771,15 +782,15 @@ static void look(struct model *m, struct raw *w, struct local_facts *f)
 	listen(m, w, f);
 	if (!w->alive)
 		return;
-	f->floor = replica_floor(r);
+	f->floor = replica_status(r).floor;
 	f->state = w->has_entry ? w->entry.state : 0;
-	f->epoch = replica_epoch(r);
+	f->epoch = replica_view(r)->epoch;
 	f->member = r->member;
 	f->write_set = h->write_set;
-	f->joined = replica_joined(r);
+	f->joined = replica_status(r).joined;
 	f->asks = h->periods.asks;
 	f->timer = h->armed != 0 || h->join.active;
-	f->collectable = w->has_entry && replica_can_collect(r, &w->entry);
+	f->collectable = w->has_entry && replica_tombstone(r, &w->entry) == TOMBSTONE_GOES;
 	put_away(m, w, f);
 	probe(m, w, f);
 }

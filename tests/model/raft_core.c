@@ -119,14 +119,14 @@ static void tidy_leader(struct raft *r)
 		r->noop_due = r->ready = r->round_wanted = false;
 		r->noop_index = r->round = r->quorum_round = r->transfer_round = 0;
 		r->beat_due = r->notice_due = r->leaving = 0;
-		r->beat_ns = r->lease_ns = r->leaving_ns = r->transfer_ns = 0;
+		r->beat_ns = r->lease_end_ns = r->leaving_ns = r->transfer_ns = 0;
 		memset(r->round_ns, 0, sizeof(r->round_ns));
 		memset(r->sent, 0, sizeof(r->sent));
 		r->sent_tail = 0;
 		return;
 	}
 	no_later(&r->beat_ns, r->now_ns);
-	no_later(&r->lease_ns, r->now_ns);
+	no_later(&r->lease_end_ns, r->now_ns);
 	if (r->leaving == 0)
 		r->leaving_ns = 0;
 	if (r->transfer_to == RAFT_NODE_NONE)
@@ -297,7 +297,7 @@ static void fill_core_facts(const struct raft *r, struct raft_facts *f)
 	f->vote = r->vote;
 	f->reads = (uint8_t)(r->read_tail - r->read_head);
 	f->ready = raft_ready(r);
-	f->lease = raft_lease_ns(r) > r->now_ns;
+	f->lease = raft_lease_end_ns(r) > r->now_ns;
 	f->due = raft_deadline_ns(r) <= r->now_ns;
 	f->can_propose = raft_can_propose(r, ENTRY_BYTES);
 	f->transferring = r->transfer_to != RAFT_NODE_NONE;

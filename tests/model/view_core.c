@@ -113,7 +113,7 @@ static void tidy(struct membership *m)
 	tidy_peers(m);
 	no_later(&m->boot_ns, now_ns);
 	no_later(&m->joint_ns, now_ns);
-	no_later(&m->lease_ns, now_ns);
+	no_later(&m->lease_end_ns, now_ns);
 	no_later(&m->hand_over_ns, now_ns);
 	no_later(&m->give_way_ns, now_ns);
 	long_ago(&m->awake_ns, now_ns);
@@ -222,9 +222,9 @@ static void act(const struct membership_action *a, struct explore_out *out)
 		w->lease_ns = w->lease_epoch = 0;
 		return;
 	case MEMBERSHIP_ACTION_LEASE:
-		w->lease_ns = a->lease_ns;
+		w->lease_ns = a->lease_end_ns;
 		w->lease_epoch = a->epoch;
-		w->unleased = a->lease_ns == 0;
+		w->unleased = a->lease_end_ns == 0;
 		return;
 	case MEMBERSHIP_ACTION_RESTART: /* this life ends here */
 		((struct view_said *)(void *)out->said)->restart = 1;

@@ -91,9 +91,9 @@ static void note_state(struct fuzz *f, const struct rig_node *n)
 		  (unsigned long long)n->mirror.base, (unsigned long long)n->mirror.last,
 		  n->mirror.log[n->mirror.last].term, n->told_count, n->record_count, c->voters,
 		  c->voters_old, c->learners, c->witnesses,
-		  raft_lease_ns(n->raft) == 0
+		  raft_lease_end_ns(n->raft) == 0
 			  ? -1
-			  : (long long)(raft_lease_ns(n->raft) - rig_clock(f->rig, n->node)));
+			  : (long long)(raft_lease_end_ns(n->raft) - rig_clock(f->rig, n->node)));
 }
 
 /* kick: starts a write of everything that waits, or of a part. */

@@ -570,7 +570,7 @@ static void watch_commit(struct rig *rig, struct rig_node *n, uint64_t commit)
 /* watch_lease: while it runs nobody else leads, and a ready leader knows all that is committed. */
 static void watch_lease(struct rig *rig, const struct rig_node *n)
 {
-	uint64_t lease_ns = raft_lease_ns(n->raft);
+	uint64_t lease_ns = raft_lease_end_ns(n->raft);
 
 	if (lease_ns == 0 || rig_clock(rig, n->node) >= lease_ns)
 		return;

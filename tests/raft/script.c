@@ -618,7 +618,7 @@ static void do_expect(struct story *s)
 	compare_number(s, "last", raft_last(r));
 	compare_number(s, "base", raft_base(r));
 	compare(s, "ready", raft_ready(r) ? "y" : "n");
-	compare(s, "lease", raft_lease_ns(r) > rig_clock(s->rig, node) ? "y" : "n");
+	compare(s, "lease", raft_lease_end_ns(r) > rig_clock(s->rig, node) ? "y" : "n");
 	compare(s, "configuring", raft_configuring(r) ? "y" : "n");
 	compare_nodes(s, "voters", raft_conf(r)->voters);
 	compare_nodes(s, "old", raft_conf(r)->voters_old);

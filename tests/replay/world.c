@@ -132,7 +132,7 @@ static void do_send(struct world *w, uint32_t node, const struct action *a)
 		p->header = (struct wire_header) {
 			.kind = WIRE_PEER,
 			.cluster = CLUSTER,
-			.epoch = replica_epoch(n->replica),
+			.epoch = replica_view(n->replica)->epoch,
 			.from_incarnation = n->incarnation,
 			.to_incarnation = replica_peer_incarnation(n->replica, (uint8_t)to),
 			.from = (uint8_t)node,
@@ -251,7 +251,7 @@ static void do_reply(struct world *w, uint32_t node, const struct action *a)
 {
 	const struct wire_message *m = &a->message;
 	struct world_client *c = &w->client[a->client.ip];
-	bool late = a->lease && w->now_ns >= replica_lease_ns(w->node[node].replica);
+	bool late = a->lease && w->now_ns >= replica_lease_end_ns(w->node[node].replica);
 
 	must(a->client.ip < WORLD_CLIENTS);
 	if (m->type == WIRE_OPENED) {
@@ -288,7 +288,7 @@ static void execute(struct world *w, uint32_t node, const struct action *a)
 	case ACTION_REJOIN:
 		do_rejoin(w, node, a);
 		return;
-	case ACTION_FORGET:
+	case ACTION_VOID:
 		do_forget(w, node, a);
 		return;
 	case ACTION_RAFT_SEND:
@@ -339,7 +339,7 @@ static void world_step(struct world *w, uint32_t node, struct event *ev)
 			ev->kind = EVENT_TICK;
 		if (next == STEP_WALK) {
 			ev->kind = EVENT_WALK;
-			walk(w, node, replica_walk_from(n->replica), ev, list);
+			walk(w, node, actions.walk_from, ev, list);
 		}
 	} while (next != STEP_DONE);
 	replica_check(n->replica);
@@ -642,7 +642,13 @@ static void recover_update(struct world_node *n, const struct world_record *r)
 				  .key = r->blob,
 				  .value = r->blob + r->key_bytes };
 	struct entry *e = world_entry(n, m.key, m.key_bytes);
-	uint32_t outcome = replica_recover(n->replica, e, &m, crc32c(m.key, m.key_bytes), false);
+	uint32_t outcome =
+		replica_recover(n->replica,
+				&(struct recovered) { .kind = RECOVER_UPDATE,
+						      .message = &m,
+						      .entry = e,
+						      .hash = crc32c(m.key, m.key_bytes) })
+			.outcome;
 
 	if (!e)
 		e = make_entry(n, m.key, m.key_bytes);
@@ -675,14 +681,18 @@ static void recover(struct world_node *n)
 		if (r->kind == WORLD_UPDATE) {
 			recover_update(n, r);
 		} else if (r->kind == WORLD_NOTE) {
-			replica_recover_note(n->replica, &r->request_id, r->ts);
+			replica_recover(n->replica,
+					&(struct recovered) { .kind = RECOVER_NOTE,
+							      .message = &(struct wire_message) {
+								      .request_id = r->request_id,
+								      .ts = r->ts } });
 		} else if (r->kind == WORLD_REJOIN) {
-			replica_recover_rejoin(n->replica);
+			replica_recover(n->replica, &(struct recovered) { .kind = RECOVER_REJOIN });
 		} else if (r->kind == WORLD_FORGET) {
 			recover_forget(n, r);
 		} else {
 			drop_entries(n);
-			replica_recover_reset(n->replica);
+			replica_recover(n->replica, &(struct recovered) { .kind = RECOVER_RESET });
 		}
 	}
 }
@@ -758,7 +768,7 @@ bool world_install(struct world *w, uint32_t node, uint32_t epoch)
 
 void world_lease(struct world *w, uint32_t node, uint32_t epoch, uint64_t lease_ns)
 {
-	struct event ev = { .kind = EVENT_LEASE, .lease_epoch = epoch, .lease_ns = lease_ns };
+	struct event ev = { .kind = EVENT_LEASE, .lease_epoch = epoch, .lease_end_ns = lease_ns };
 
 	world_step(w, node, &ev);
 }
@@ -767,7 +777,7 @@ void world_collect(struct world *w, uint32_t node, const char *key)
 {
 	struct world_node *n = &w->node[node];
 	struct entry *e = world_entry(n, (const uint8_t *)key, (uint32_t)strlen(key));
-	bool can = e && replica_can_collect(n->replica, e);
+	bool can = e && replica_tombstone(n->replica, e) == TOMBSTONE_GOES;
 
 	world_fold(w, &can, sizeof(can));
 	if (can) {
@@ -775,5 +785,6 @@ void world_collect(struct world *w, uint32_t node, const char *key)
 		e->key_bytes = 0;
 	}
 	fprintf(w->out, "  %c %s", world_letter(node), can ? "forgets" : "cannot forget");
-	fprintf(w->out, " %s, floor %llu\n", key, (unsigned long long)replica_floor(n->replica));
+	fprintf(w->out, " %s, floor %llu\n", key,
+		(unsigned long long)replica_status(n->replica).floor);
 }

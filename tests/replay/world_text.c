@@ -195,7 +195,7 @@ void world_queues(struct world *w)
 
 void world_joined(struct world *w, uint32_t node)
 {
-	bool joined = replica_joined(w->node[node].replica);
+	bool joined = replica_status(w->node[node].replica).joined;
 
 	world_fold(w, &joined, sizeof(joined));
 	fprintf(w->out, "  %c %s\n", world_letter(node), joined ? "joined" : "has not joined");

@@ -2,8 +2,8 @@
 /* The event loop: what is due next happens next. Phases: enum sim_phase. */
 #include "tests/sim/sim.h"
 
-#include "dataplane/control.h"
-#include "dataplane/view_board.h"
+#include "dataplane/service/view_board.h"
+#include "dataplane/watch/control.h"
 
 #include <stdarg.h>
 #include <stdlib.h>

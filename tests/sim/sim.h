@@ -366,6 +366,9 @@ void sim_node_clock_rate(struct sim *s, uint8_t node, uint32_t rate_ppm);
  */
 bool sim_node_install(struct sim *s, uint8_t node, const struct view *view);
 bool sim_node_lease(struct sim *s, uint8_t node, uint32_t epoch, uint64_t lease_ns);
+
+/* sim_node_trusts: the replica goes by what the entry holds; a joiner may not know yet. */
+bool sim_node_trusts(const struct replica *r, const struct entry *e);
 uint32_t sim_node_epoch(const struct sim *s, uint8_t node); /* oldest installed; 0: none, or down */
 bool sim_node_joined(const struct sim *s, uint8_t node);
 bool sim_node_holds(const struct sim *s, uint8_t node); /* is up, and no witness */

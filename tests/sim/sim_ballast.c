@@ -263,7 +263,7 @@ static uint64_t told(struct worker *w, const struct plan *p)
 
 	for (uint16_t i = 0; i < p->shards; i++)
 		if (worker_replica(w, i))
-			bytes += replica_restate_bytes(worker_replica(w, i));
+			bytes += replica_restate_bytes(worker_replica(w, i), false);
 	return SERVICE_BYTES + bytes + bytes / 4;
 }
 

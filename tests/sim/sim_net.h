@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sim_net.h: the simulated side of dataplane/netdev.h: one Ethernet segment in virtual time that
- * loses, doubles, delays, reorders, corrupts, cuts and partitions. Ports are nodes and clients; a
- * node's port has one queue (one struct netdev) per worker, steered by UDP destination port; all
- * that is not UDP reaches one queue, by its sender. No allocation after sim_net_create.
+ * sim_net.h: the simulated side of dataplane/port/netdev.h: one Ethernet segment in virtual time
+ * that loses, doubles, delays, reorders, corrupts, cuts and partitions. Ports are nodes and
+ * clients; a node's port has one queue (one struct netdev) per worker, steered by UDP destination
+ * port; all that is not UDP reaches one queue, by its sender. No allocation after sim_net_create.
  */
 #ifndef CAIRN_TESTS_SIM_SIM_NET_H
 #define CAIRN_TESTS_SIM_SIM_NET_H
 
-#include "dataplane/netdev.h"
+#include "dataplane/port/netdev.h"
 #include "tests/sim/rng.h"
 
 #define SIM_PORTS_MAX  24u

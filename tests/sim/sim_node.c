@@ -3,8 +3,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "dataplane/control.h"
-#include "dataplane/view_board.h"
+#include "dataplane/service/view_board.h"
+#include "dataplane/watch/control.h"
+#include "replication/hermes/hermes_shard.h"
 #include "replication/raft_shard/raft_shard.h"
 #include "tests/mutants/mutant.h"
 #include "tests/sim/sim.h"
@@ -751,4 +752,9 @@ uint32_t sim_node_ops(struct sim *s, uint8_t node)
 	for (uint16_t shard = 0; sim_node_holds(s, node) && shard < s->plan.shards; shard++)
 		ops += replica_ops(sim_node_replica(s, node, shard));
 	return ops;
+}
+
+bool sim_node_trusts(const struct replica *r, const struct entry *e)
+{
+	return replica_raft(r) || hermes_shard_proven(r, e);
 }

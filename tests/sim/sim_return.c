@@ -9,7 +9,7 @@
 static bool copies(struct sim *s, uint8_t node)
 {
 	for (uint16_t shard = 0; sim_is_raft(s) && shard < s->plan.shards; shard++)
-		if (replica_copying(sim_node_replica(s, node, shard)) ||
+		if (replica_status(sim_node_replica(s, node, shard)).copying ||
 		    sim_node_applied(s, node, shard) + s->plan.service.entries_max / 2 <
 			    sim_raft_committed(s->rafts, shard + 1u))
 			return true;

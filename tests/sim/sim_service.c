@@ -371,7 +371,7 @@ static void see_installed(struct sim *s, uint8_t node)
 	for (uint16_t shard = 0; shard < s->plan.shards; shard++) {
 		const struct replica *r = sim_node_replica(s, node, shard);
 
-		lease_ns = max_u64(lease_ns, replica_lease_ns(r));
+		lease_ns = max_u64(lease_ns, replica_lease_end_ns(r));
 		n->shard_epoch[shard] = replica_view(r)->epoch;
 	}
 	if (epoch == n->epoch && lease_ns == n->lease_ns)

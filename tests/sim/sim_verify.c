@@ -36,7 +36,7 @@ static bool absent(const struct entry *e)
 
 static uint64_t floor_of(struct sim *s, uint8_t node, uint32_t key)
 {
-	return replica_floor(sim_node_replica(s, node, s->key[key].shard));
+	return replica_status(sim_node_replica(s, node, s->key[key].shard)).floor;
 }
 
 /* ---- who must hold, who may serve ------------------------------------------------------------ */
@@ -63,7 +63,7 @@ static bool serves(struct sim *s, uint8_t node, uint16_t shard)
 		return false;
 	/* Where no clock can be trusted: who is still a member, whatever it knows. */
 	return s->plan.wild_clocks ? sim_view_member(s, node)
-				   : sim_node_clock(s, node) < replica_lease_ns(r);
+				   : sim_node_clock(s, node) < replica_lease_end_ns(r);
 }
 
 /*
@@ -257,7 +257,7 @@ static const struct entry *look_entry(struct sim *s, uint8_t node, uint32_t key)
 {
 	const struct entry *e = sim_node_entry(s, node, key);
 
-	if (e && !replica_proven(sim_node_replica(s, node, s->key[key].shard), e))
+	if (e && !sim_node_trusts(sim_node_replica(s, node, s->key[key].shard), e))
 		e = NULL; /* as good as dropped */
 	verify_mono(s, node, key, e);
 	return e;
@@ -465,7 +465,7 @@ void sim_verify_raft_nodes(struct sim *s, uint8_t node)
 		for (uint32_t key = 0; key < s->plan.keys; key++)
 			if (s->key[key].shard == shard)
 				look_entry(s, node, key);
-		if (!replica_joined(r))
+		if (!replica_status(r).joined)
 			continue;
 		verify_applied(s, node, shard, raft_shard_applied(r), ahead);
 		if (!ahead)

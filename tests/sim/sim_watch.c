@@ -107,9 +107,9 @@ static bool holds(struct sim *s, uint8_t node, uint32_t key, struct op_ts ts)
 	const struct replica *r = sim_node_replica(s, node, s->key[key].shard);
 	const struct entry *e = sim_node_entry(s, node, key);
 
-	if (e && replica_proven(r, e) && op_ts_compare(entry_ts(e), ts) >= 0)
+	if (e && sim_node_trusts(r, e) && op_ts_compare(entry_ts(e), ts) >= 0)
 		return true;
-	return sim_ledger_forgotten(s, key, ts, replica_floor(r));
+	return sim_ledger_forgotten(s, key, ts, replica_status(r).floor);
 }
 
 /*
@@ -121,7 +121,7 @@ static bool forgot_at_once(struct sim *s, uint8_t node, uint32_t key, struct op_
 	const struct replica *r = sim_node_replica(s, node, s->key[key].shard);
 
 	return replica_view(r)->members == 1u << node && !sim_node_entry(s, node, key) &&
-	       replica_floor(r) > ts.version;
+	       replica_status(r).floor > ts.version;
 }
 
 /*
@@ -406,7 +406,7 @@ static void on_read(struct sim *s, uint8_t node, const struct request *q,
 	if ((m->status != STATUS_OK && m->status != STATUS_NOT_FOUND) || sim_is_raft(s) ||
 	    s->plan.service.confirmed)
 		return;
-	if (sim_node_clock(s, node) >= replica_lease_ns(r) ||
+	if (sim_node_clock(s, node) >= replica_lease_end_ns(r) ||
 	    !(replica_view(r)->members >> node & 1))
 		sim_violation(s, "H-READ-VALID: node %u answers a read of key %u without a lease",
 			      node, q->key);

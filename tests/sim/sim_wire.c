@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/sim_wire.h"
 
-#include "dataplane/frame.h"
+#include "dataplane/port/frame.h"
 #include "replication/core/squeeze.h"
 
 #define ETHERTYPE_OFFSET 12u

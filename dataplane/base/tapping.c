@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the worker puts into its tap (tap.h). None of it is called unless somebody wants that. */
+#include "dataplane/base/base.h"
+
+static void count(_Atomic uint64_t *counter)
+{
+	atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + 1,
+			      memory_order_relaxed);
+}
+
+static bool is_wanted(const struct base *b, uint8_t kind)
+{
+	return kind == WIRE_REQUEST || kind == WIRE_REPLY ||
+	       (b->tap.want == TAP_ALL && (kind == WIRE_PEER || kind == WIRE_RAFT));
+}
+
+void tapping_frames(struct base *b, enum tap_kind kind, const struct netdev_buf *bufs,
+		    uint32_t frames)
+{
+	struct tap_ring *ring = b->config.tap;
+	uint64_t now_ns = frames != 0 ? base_shown_ns(b) : 0;
+
+	for (uint32_t i = 0; i < frames; i++) {
+		struct frame_info info;
+		const struct frame_addr *other = kind == TAP_CAME ? &info.source : &info.target;
+		struct tap_record r = { .at_ns = now_ns, .kind = kind & 0xf };
+		bool taken;
+
+		if (!frame_is_udp(bufs[i].data, bufs[i].bytes, &info) ||
+		    info.payload_bytes <= WIRE_HEADER_BYTES || info.payload_bytes > TAP_DATA_MAX ||
+		    !is_wanted(b, info.payload[WIRE_KIND_AT]))
+			continue;
+		r.ip = other->ip;
+		r.port = other->port;
+		r.bytes = info.payload_bytes & 0xfff;
+		taken = tap_put(ring, &r, info.payload);
+		if (info.payload[WIRE_KIND_AT] == WIRE_REQUEST)
+			count(taken ? &ring->taken : &ring->missed);
+	}
+}
+
+void tapping_logged(struct base *b, uint16_t shard, const struct action *a)
+{
+	struct tap_record r = { .value = a->persist_seq, .kind = TAP_LOGGED };
+	struct wire_message m;
+	struct {
+		struct tap_update update;
+		uint8_t key[KEY_BYTES_MAX];
+	} data;
+
+	data.update = (struct tap_update) { .shard = shard };
+	if (a->kind == ACTION_PERSIST) {
+		m = (struct wire_message) { .request_id = a->request_id,
+					    .key = a->entry->blob,
+					    .key_bytes = a->entry->key_bytes };
+	} else {
+		const struct raft_message carrier = { .type = RAFT_APPEND,
+						      .entry = a->record->entry };
+
+		if (a->record->kind != RAFT_RECORD_ENTRY || !replica_carried(&carrier, &m))
+			return;
+		data.update.index = a->record->entry.index;
+	}
+	data.update.request_id = m.request_id;
+	memcpy(data.key, m.key, m.key_bytes);
+	r.at_ns = base_shown_ns(b);
+	r.bytes = (sizeof(data.update) + m.key_bytes) & 0xfff;
+	(void)tap_put(b->config.tap, &r, &data);
+}
+
+static void tell(struct base *b, enum tap_kind kind, uint64_t seq, uint64_t *told)
+{
+	struct tap_record r = { .value = seq, .kind = kind & 0xf };
+
+	if (seq == *told)
+		return;
+	*told = seq;
+	r.at_ns = base_shown_ns(b);
+	(void)tap_put(b->config.tap, &r, NULL);
+}
+
+void tapping_log(struct base *b, uint64_t submitted, uint64_t durable)
+{
+	tell(b, TAP_SUBMITTED, submitted, &b->tap.submitted);
+	tell(b, TAP_DURABLE, durable, &b->tap.durable);
+}

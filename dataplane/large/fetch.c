@@ -1,0 +1,559 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Bodies that this worker needs and lacks (docs/large-values.md): they are asked for
+ * piece by piece, each piece is logged as it comes, and the message that named the body goes on
+ * when it is whole. That of a client's update goes on when the other nodes have it, too: then the
+ * key is held up no longer than by a small value.
+ */
+#include "dataplane/large/large_priv.h"
+#include "replication/core/crc.h"
+
+#define GIVEN_UP_NS   1000000000ull  /* without any new piece */
+#define PATIENCE_NS   10000000000ull /* for the log, or a table, to have room for the message */
+#define LENT_NS	      1000000000ull  /* for clients that still read it */
+#define FORGET_NS     1000000ull     /* between two looks at what may go */
+#define TURN_NS	      100000ull	     /* between two looks whether it is its turn */
+#define WAIT_MAX_NS   100000000ull
+#define CLIENT_PIECES 128u /* under way from all clients together */
+
+void large_init(struct large *l, struct shards *shards, struct large_messages *messages)
+{
+	l->base = shards->base;
+	l->tx = shards->tx;
+	l->log = shards->log;
+	l->shards = shards;
+	l->bodies = shards->log->bodies;
+	l->held = messages->held;
+	l->wait_ns = l->base->config.retransmit_ns / 4;
+	transfer_queue_init(&l->queue, messages->queued);
+}
+
+/* ---- what is said ---------------------------------------------------------------------------- */
+
+/* shortest_wait_ns: for pieces, before they count as lost; each time that was too short it doubles.
+ */
+static uint64_t shortest_wait_ns(const struct large *l)
+{
+	return l->base->config.retransmit_ns / 4;
+}
+
+/*
+ * waits_its_turn: enough others come from there, or from all clients: many at once would hold up
+ * all that is small. Who has waited for longer comes first.
+ */
+static bool waits_its_turn(const struct large *l, const struct transfer *t)
+{
+	uint32_t asked = 0, same = 0;
+
+	if (t->pieces.asked_count != 0 || l->open == 1)
+		return false;
+	for (uint32_t i = 0; i < l->end; i++) {
+		const struct transfer *other = &l->transfers[i];
+
+		/* Who sends nothing for so long holds up nobody. */
+		if (other->state != TRANSFER_COMING || other->from != t->from ||
+		    l->base->now_ns >= other->came_ns + WAIT_MAX_NS)
+			continue;
+		asked += other->pieces.asked_count;
+		if (t->from == WIRE_NODE_CLIENT && other->header.session != t->header.session)
+			continue;
+		same += other->pieces.asked_count;
+		if (other->pieces.asked_count == 0 && other->turn < t->turn)
+			return true;
+	}
+	return same >= PIECES_WINDOW || asked >= CLIENT_PIECES;
+}
+
+/* ask: for pieces, as many as may be under way. A client knows its value by the request. */
+void large_ask(struct large *l, struct transfer *t)
+{
+	bool client = t->from == WIRE_NODE_CLIENT;
+	uint8_t bitmap[WIRE_WANT_BYTES];
+	struct wire_message m = {
+		.type = WIRE_WANT,
+		.ts = client ? (struct op_ts) { t->request, 0 } : t->reference.name,
+		.value = bitmap,
+		.value_bytes = sizeof(bitmap),
+	};
+	uint64_t wanted;
+	uint32_t first;
+
+	/* This time does not count; what it was silent for before does. */
+	if (t->turn_ns != 0)
+		t->came_ns += l->base->now_ns - t->turn_ns;
+	t->turn_ns = waits_its_turn(l, t) ? l->base->now_ns : 0;
+	if (t->turn_ns != 0) {
+		t->again_ns = l->base->now_ns + TURN_NS;
+		return;
+	}
+	while ((wanted = pieces_ask(&t->pieces, &first)) != 0) {
+		store_u64(bitmap, wanted);
+		m.id = first | (client ? 0 : (uint64_t)t->turn << 32);
+		if (client)
+			tx_reply(l->tx, t->shard, t->header.session, &t->source, &m);
+		else
+			tx_peers(l->tx, t->shard, 1u << t->from, &m);
+	}
+	t->again_ns = l->base->now_ns + l->wait_ns;
+}
+
+/*
+ * begin: the first question; the next ones follow from pieces, and from time. Who needs the body
+ * here says so again and again: that must not put off asking for pieces that were lost.
+ */
+static struct transfer *begin(struct large *l, const struct frame_info *info,
+			      const struct wire_header *h, const struct reference *r,
+			      enum need need)
+{
+	struct transfer *t = transfer_begin(l, info, h, r, need);
+
+	if (t)
+		large_ask(l, t);
+	l->base->count.drop_no_room += !t;
+	return t;
+}
+
+/* tell: those that offered it: it is here. */
+static void tell(struct large *l, uint16_t shard, uint8_t nodes, struct op_ts name)
+{
+	struct wire_message m = { .type = WIRE_WANT, .ts = name };
+
+	tx_peers(l->tx, shard, nodes, &m);
+}
+
+/* ---- begin and end --------------------------------------------------------------------------- */
+
+void large_keep_message(struct transfer *t, const struct frame_info *info,
+			const struct wire_header *h, const struct wire_message *m)
+{
+	t->header = *h;
+	t->source = info->source;
+	t->message_bytes = (uint16_t)wire_message_bytes(m);
+	must(t->message_bytes <= sizeof(t->message));
+	wire_message_encode(t->message, m);
+}
+
+/*
+ * is_expected: a Raft message was lost for want of the body: it comes again, and must find it.
+ * Until then nothing else says that it is needed.
+ */
+static bool is_expected(const struct large *l, const struct transfer *t)
+{
+	return t->header.kind == WIRE_RAFT && l->base->now_ns < t->came_ns + GIVEN_UP_NS &&
+	       body_at(l->bodies, t->body)->owner == BODY_NO_OWNER &&
+	       !replica_needs_body(l->base->replica[t->shard], t->reference.name);
+}
+
+/* go_on: the message is given to its replica, as if it had just come. */
+static void go_on(struct large *l, struct transfer *t)
+{
+	struct frame_info info = { .source = t->source };
+	struct wire_message m;
+	uint32_t offset = 0;
+
+	if (t->message_bytes != 0 && l->base->now_ns < t->came_ns + PATIENCE_NS) {
+		must(wire_message_decode(t->message, t->message_bytes, t->header.kind, &offset,
+					 &m) == WIRE_OK);
+		if (!deliver_late(l->shards, &info, &t->header, &m))
+			return; /* no room: the next round tries again */
+	}
+	if (is_expected(l, t))
+		return;
+	transfer_move(l, t, TRANSFER_NONE);
+}
+
+/* ---- the other nodes get it, too ------------------------------------------------------------- */
+
+/* missing: who will need it, and has not got it yet. */
+static uint8_t missing(const struct large *l, const struct transfer *t)
+{
+	const struct replica *r = l->base->replica[t->shard];
+	const struct view *v = replica_view(r);
+
+	return (v->members | v->shadows) & replica_status(r).there & (uint8_t)~t->have;
+}
+
+static void offer(struct large *l, struct transfer *t)
+{
+	uint8_t value[WIRE_OFFER_BYTES];
+	struct wire_message m = {
+		.type = WIRE_OFFER,
+		.ts = t->reference.name,
+		.value = value,
+		.value_bytes = sizeof(value),
+	};
+
+	store_u32(value, t->reference.bytes);
+	store_u32(value + 4, t->reference.crc);
+	tx_peers(l->tx, t->shard, missing(l, t), &m);
+	t->again_ns = l->base->now_ns + l->base->config.retransmit_ns;
+}
+
+/*
+ * has_spread: the update may begin. With engine raft a majority will do; the others get as long
+ * again: who lacks the body when the entry comes falls behind for a moment. Who has not got it in
+ * the end asks when the update comes.
+ */
+static bool has_spread(struct large *l, struct transfer *t)
+{
+	uint32_t members =
+		(uint32_t)__builtin_popcount(replica_view(l->base->replica[t->shard])->members);
+
+	if (missing(l, t) == 0 || l->base->now_ns >= t->came_ns + GIVEN_UP_NS ||
+	    l->base->now_ns >= t->began_ns + PATIENCE_NS)
+		return true;
+	if (l->base->sb.engine != ENGINE_RAFT ||
+	    2 * ((uint32_t)__builtin_popcount(t->have) + 1) <= members)
+		return false;
+	if (t->enough_ns == 0)
+		t->enough_ns = 2 * l->base->now_ns - t->began_ns;
+	return l->base->now_ns >= t->enough_ns;
+}
+
+static void spread_on(struct large *l, struct transfer *t)
+{
+	if (!has_spread(l, t))
+		return;
+	transfer_move(l, t, TRANSFER_READY);
+	go_on(l, t);
+}
+
+/* ---- pieces ---------------------------------------------------------------------------------- */
+
+/* whole: all pieces are here, and in the log. */
+static void whole(struct large *l, struct transfer *t)
+{
+	if (~t->crc != t->reference.crc) {
+		l->base->count.drop_wire[WIRE_BAD_CHECKSUM]++;
+		transfer_drop(l, t);
+		return;
+	}
+	tell(l, t->shard, t->told, t->reference.name);
+	if (body_at(l->bodies, t->body)->owner == BODY_NO_OWNER)
+		body_keep(l->bodies, t->body); /* its time begins now, however long it took */
+	t->came_ns = t->began_ns = l->base->now_ns;
+	if (t->from == WIRE_NODE_CLIENT) {
+		transfer_move(l, t, TRANSFER_SPREAD);
+		offer(l, t);
+		spread_on(l, t);
+		return;
+	}
+	transfer_move(l, t, TRANSFER_READY);
+	go_on(l, t);
+}
+
+/* log_piece: before any record that refers to the body. */
+static void log_piece(struct large *l, const struct transfer *t, uint32_t piece)
+{
+	struct body *body = body_at(l->bodies, t->body);
+	struct record record;
+
+	body_came(l->bodies, t->body, piece);
+	record_of_piece(&record, t->shard, &t->reference, piece,
+			body_piece(l->bodies, t->body, piece));
+	wal_append(l->log->wal, &record);
+	if (body->segment == 0)
+		body_set_segment(l->bodies, t->body, wal_segment(l->log->wal));
+}
+
+/* sum: in order, as far as pieces are here. */
+static void sum(const struct large *l, struct transfer *t)
+{
+	for (; t->summed < t->pieces.count && pieces_has(&t->pieces, t->summed); t->summed++)
+		t->crc = crc32c_update(t->crc, body_piece(l->bodies, t->body, t->summed),
+				       piece_length(t->reference.bytes, t->summed));
+}
+
+/* on_gone: the sender has no such body any more. */
+static void on_gone(struct large *l, struct transfer *t, const struct wire_message *m)
+{
+	uint32_t term = (uint32_t)m->id;
+
+	if (t->from != WIRE_NODE_CLIENT && m->id >> 32 != t->turn)
+		return;
+	if (t->term != 0 && t->term == term)
+		l->gone[l->gone_next++ % ARRAY_LEN(l->gone)] = (struct body_gone) {
+			.name = t->reference.name, .term = term, .from = t->from
+		};
+	transfer_drop(l, t);
+}
+
+static void on_piece(struct large *l, struct transfer *t, const struct wire_message *m)
+{
+	uint32_t offset = (uint32_t)m->id, piece = offset / PIECE_BYTES;
+
+	if (m->value_bytes == 0) {
+		on_gone(l, t, m);
+		return;
+	}
+	if (!room_fits(l->log, 1, ROOM_BEGINS)) {
+		l->base->count.drop_no_room++; /* it is asked for again */
+		return;
+	}
+	if (m->id > UINT32_MAX || !pieces_take(&t->pieces, offset, m->value_bytes))
+		return;
+	memcpy(body_piece(l->bodies, t->body, piece) + offset % PIECE_BYTES, m->value,
+	       m->value_bytes);
+	t->came_ns = l->base->now_ns;
+	l->came = true;
+	l->wait_ns -= (l->wait_ns - min_u64(l->wait_ns, shortest_wait_ns(l))) / 16;
+	if (pieces_has(&t->pieces, piece)) {
+		log_piece(l, t, piece);
+		sum(l, t);
+	}
+	if (t->pieces.missing == 0)
+		whole(l, t);
+	else
+		large_ask(l, t);
+}
+
+/* ---- messages -------------------------------------------------------------------------------- */
+
+/*
+ * is_here: what a start found, and nobody waited for, counts in the log again when an update refers
+ * to it. Without room to write it again it has to come anew, as if it were not here.
+ */
+static bool is_here(struct large *l, struct op_ts name)
+{
+	uint32_t body = body_find(l->bodies, name);
+
+	if (body == BODY_NONE || !body_is_whole(l->bodies, body))
+		return false;
+	if (!body_at(l->bodies, body)->idle)
+		return true;
+	if (!room_bears(l->log, body_log_bytes(body_at(l->bodies, body)->reference.bytes)))
+		return false;
+	body_keep(l->bodies, body);
+	room_look(l->log);
+	return true;
+}
+
+static void on_offer(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		     const struct wire_message *m)
+{
+	struct reference r = { .name = m->ts,
+			       .bytes = load_u32(m->value),
+			       .crc = load_u32(m->value + 4) };
+	struct transfer *t = transfer_of(l, r.name);
+
+	if (r.bytes == 0 || r.bytes > BODY_BYTES_MAX)
+		return;
+	if (is_here(l, r.name)) {
+		tell(l, h->shard, (uint8_t)(1u << h->from), r.name);
+		return;
+	}
+	if (!t)
+		t = begin(l, info, h, &r, NEED_OFFERED);
+	if (t)
+		t->told |= (uint8_t)(1u << h->from);
+}
+
+static void on_have(struct large *l, const struct wire_header *h, const struct wire_message *m)
+{
+	struct transfer *t = transfer_of(l, m->ts);
+
+	if (!t || t->state != TRANSFER_SPREAD)
+		return;
+	t->have |= (uint8_t)(1u << h->from);
+	t->came_ns = l->base->now_ns;
+	spread_on(l, t);
+}
+
+/* is_served: a client, from where it has opened its session with this life of the node. */
+static bool is_served(struct large *l, const struct frame_info *info, const struct wire_header *h)
+{
+	struct replica_client client = replica_client(l->base->replica[h->shard], h->session);
+
+	return client.known && client.ip == info->source.ip &&
+	       h->to_incarnation == l->base->sb.incarnation;
+}
+
+void large_receive(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		   const struct wire_message *m)
+{
+	bool client = h->kind == WIRE_REQUEST;
+	struct transfer *t;
+
+	if (l->base->failed || (client && !is_served(l, info, h)))
+		return;
+	if (m->type == WIRE_OFFER) {
+		on_offer(l, info, h, m);
+	} else if (m->type == WIRE_WANT && m->value_bytes == 0 && !client) {
+		on_have(l, h, m);
+	} else if (m->type == WIRE_WANT && m->value_bytes == WIRE_WANT_BYTES) {
+		large_wanted(l, info, h, m);
+	} else if (m->type == WIRE_PIECE) {
+		t = client ? transfer_of_request(l, h, m->ts.version) : transfer_of(l, m->ts);
+		if (t && t->state == TRANSFER_COMING && (client || t->from == h->from))
+			on_piece(l, t, m);
+	}
+}
+
+/* ---- messages that refer to a body ----------------------------------------------------------- */
+
+/*
+ * has_gone: engine raft: who leads has applied a newer value of the key. The log is taken without
+ * the body: nobody reads it before this node has applied that, too. What anybody else says does not
+ * count: a body that this one lacks may still be needed.
+ */
+static bool has_gone(const struct large *l, struct op_ts name, uint8_t from, uint32_t term)
+{
+	for (uint32_t i = 0; i < ARRAY_LEN(l->gone); i++) {
+		const struct body_gone *g = &l->gone[i];
+
+		if (g->term == term && g->from == from && op_ts_same(g->name, name))
+			return true;
+	}
+	return false;
+}
+
+bool large_will_do(struct large *l, const struct wire_header *h, const struct reference *r,
+		   uint32_t term)
+{
+	if (is_here(l, r->name))
+		return true;
+	if (term == 0 || !has_gone(l, r->name, h->from, term))
+		return false;
+	wal_announce(l->log->wal, FEATURE_BODIES); /* the entry alone is news, too */
+	return true;
+}
+
+bool large_is_here(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		   const struct reference *r, uint32_t term)
+{
+	struct transfer *t;
+
+	if (large_will_do(l, h, r, term))
+		return true;
+	if (!transfer_of(l, r->name)) {
+		t = begin(l, info, h, r, NEED_NOW);
+		if (t)
+			t->term = term;
+	}
+	return false;
+}
+
+/*
+ * is_of_another: the body of another key, which no node refers to. Once that one let go of it, the
+ * log would refer to nothing.
+ */
+static bool is_of_another(struct large *l, struct op_ts name, const struct entry *e)
+{
+	uint32_t body = body_find(l->bodies, name);
+	uint32_t owner = body == BODY_NONE ? BODY_NO_OWNER : body_at(l->bodies, body)->owner;
+
+	return owner != BODY_NO_OWNER && store_entry(l->log->store, owner) != e;
+}
+
+static bool peer_awaits(struct large *l, const struct frame_info *info, const struct wire_header *h,
+			const struct wire_message *m, const struct reference *r)
+{
+	uint64_t hash = store_hash(l->log->store, m->key, m->key_bytes);
+	const struct entry *e = store_find(l->log->store, hash, m->key, m->key_bytes);
+	struct transfer *t;
+
+	if (!replica_takes_value(l->base->replica[h->shard], e, m))
+		return false;
+	if (is_of_another(l, r->name, e))
+		return true;
+	if (large_is_here(l, info, h, r, 0))
+		return false;
+	t = transfer_of(l, r->name);
+	if (t && t->from != WIRE_NODE_CLIENT)
+		large_keep_message(t, info, h, m);
+	return true;
+}
+
+bool large_awaits(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		  const struct wire_message *m)
+{
+	uint32_t skip = m->type == WIRE_CASV ? (uint32_t)m->ts.version : 0;
+	struct reference r;
+
+	if ((m->type == WIRE_COPY && (m->flags & WIRE_STUB)) ||
+	    !reference_decode(m->value + skip, &r))
+		return false;
+	return h->kind == WIRE_REQUEST ? large_client_awaits(l, info, h, m, &r)
+				       : peer_awaits(l, info, h, m, &r);
+}
+
+/* ---- time ------------------------------------------------------------------------------------ */
+
+static void late(struct large *l, struct transfer *t)
+{
+	if (l->base->now_ns >= t->came_ns + GIVEN_UP_NS) {
+		if (t->from == WIRE_NODE_CLIENT)
+			transfer_queue_drop(&l->queue, t->header.session);
+		transfer_drop(l, t);
+		return;
+	}
+	if (t->pieces.asked_count != 0)
+		l->wait_ns = min_u64(2 * l->wait_ns, WAIT_MAX_NS);
+	pieces_late(&t->pieces);
+	large_ask(l, t);
+}
+
+static void visit(struct large *l, struct transfer *t)
+{
+	switch ((enum transfer_state)t->state) {
+	case TRANSFER_COMING:
+		if (l->base->now_ns >= t->again_ns)
+			late(l, t);
+		else if (t->turn_ns != 0 && l->came)
+			large_ask(l, t);
+		return;
+	case TRANSFER_SPREAD:
+		if (l->base->now_ns >= t->again_ns)
+			offer(l, t);
+		spread_on(l, t);
+		return;
+	case TRANSFER_READY:
+		go_on(l, t);
+		return;
+	case TRANSFER_NONE:
+	case TRANSFER_STATE_COUNT:
+		return;
+	}
+}
+
+/* is_tight: before clients are refused, bodies go that are only there for who still reads them. */
+static bool is_tight(const struct large *l)
+{
+	struct store_usage u = store_usage(l->log->store);
+
+	return u.blob_bytes - u.blob_used < 2 * l->shards->low_blob;
+}
+
+void large_turn(struct large *l)
+{
+	l->bodies->now_ns = l->base->now_ns;
+	if (l->base->failed || l->base->apart ||
+	    (l->bodies->count == 0 && l->queue.count == 0 && l->held_head == l->held_tail))
+		return;
+	for (uint32_t i = 0; i < l->end; i++)
+		visit(l, &l->transfers[i]);
+	l->came = false;
+	large_release(l);
+	large_call(l);
+	if (l->base->now_ns < l->forget_ns)
+		return;
+	l->forget_ns = l->base->now_ns + FORGET_NS;
+	log_body_forget(l->log, is_tight(l) ? 0 : LENT_NS, LENT_NS);
+}
+
+uint64_t large_deadline_ns(const struct large *l)
+{
+	uint64_t deadline = UINT64_MAX;
+
+	if (l->wants_head != l->wants_tail)
+		return l->base->now_ns;
+	if (l->queue.count != 0)
+		deadline = l->base->now_ns + FORGET_NS;
+	for (uint32_t i = 0; i < l->end; i++) {
+		const struct transfer *t = &l->transfers[i];
+
+		if (t->state != TRANSFER_NONE)
+			deadline = min_u64(deadline, t->again_ns);
+	}
+	return deadline;
+}

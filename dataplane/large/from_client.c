@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Clients' updates with large values: which are refused before anything is
+ * fetched, and which are fetched first (docs/large-values.md).
+ */
+#include "dataplane/large/large_priv.h"
+
+#define TURN_NS 100000ull /* between two looks for memory */
+
+/* is_short: of memory or log, whatever goes that no key refers to: only deletes help. */
+static bool is_short(const struct large *l, uint32_t bytes)
+{
+	struct store_usage u = store_usage(l->log->store);
+
+	return u.blob_bytes - u.blob_used + l->bodies->loose_bytes <=
+		       transfer_room(l, bytes, NEED_CLIENT) ||
+	       !log_bears(l->log, bytes, true, 0);
+}
+
+/*
+ * refusal: why the value is not even fetched; most: bytes of the largest that all take. Who was
+ * asked before may have written it: then nothing final is said.
+ */
+static enum status refusal(const struct large *l, const struct wire_message *m, uint32_t bytes,
+			   uint32_t most, uint8_t old)
+{
+	bool fits = bytes <= most;
+
+	if (fits && !is_short(l, bytes))
+		return STATUS_OK;
+	if (m->prior != 0)
+		return STATUS_WAIT;
+	if (fits)
+		return STATUS_NO_SPACE;
+	return old != RAFT_NODE_NONE ? STATUS_OLD_RELEASE : STATUS_TOO_LARGE;
+}
+
+/* name: the body of a client's update gets its name, also in the message that waits for it. */
+static void name(struct transfer *t, const struct wire_message *m)
+{
+	uint32_t skip = m->type == WIRE_CASV ? (uint32_t)m->ts.version : 0;
+
+	reference_set_name(t->message + WIRE_MESSAGE_BYTES + m->key_bytes + skip,
+			   t->reference.name);
+}
+
+/* outcome: what becomes of a client's update whose value is to come. */
+enum outcome {
+	OUTCOME_ANSWERED, /* by the replica: the value is not looked at */
+	OUTCOME_TAKEN,	  /* its pieces are asked for; or it was refused */
+	OUTCOME_ENOUGH,	  /* not yet: enough is coming from this client */
+	OUTCOME_FULL,	  /* not yet: enough is coming */
+};
+
+/* is_answered: the replica answers from memory, or refuses. */
+static bool is_answered(const struct large *l, const struct wire_header *h,
+			const struct wire_message *m)
+{
+	return replica_judge(l->base->replica[h->shard], h, m) == JUDGED_ANSWERED ||
+	       l->base->count.space != SPACE_OK || l->shards->takes == 0;
+}
+
+/* fetch: unless it is refused its pieces are asked for, if they may come now. */
+static enum outcome fetch(struct large *l, const struct frame_info *info,
+			  const struct wire_header *h, const struct wire_message *m,
+			  struct reference *r)
+{
+	struct wire_message answer = { .type = WIRE_RESULT, .id = m->id };
+	uint32_t writer = writer_make(l->base->sb.node, l->base->sb.incarnation);
+	enum judgement judgement = replica_judge(l->base->replica[h->shard], h, m);
+	struct replica_status status = replica_status(l->base->replica[h->shard]);
+	struct transfer *t;
+
+	if (is_answered(l, h, m))
+		return OUTCOME_ANSWERED;
+	/* It is sent again. The replica must not see it: a moment later it may have room for it. */
+	if (judgement == JUDGED_DROPPED || status.value_bytes == 0)
+		return OUTCOME_TAKEN;
+	answer.status =
+		(uint8_t)(judgement == JUDGED_WAITS
+				  ? STATUS_WAIT
+				  : refusal(l, m, r->bytes, status.value_bytes, status.old_node));
+	if (answer.status != STATUS_OK) {
+		answer.ts.version = answer.status == STATUS_OLD_RELEASE ? status.old_node + 1u : 0;
+		tx_reply(l->tx, h->shard, h->session, &info->source, &answer);
+		return OUTCOME_TAKEN;
+	}
+	if (transfer_sends_enough(l, h, r->bytes))
+		return OUTCOME_ENOUGH;
+	r->name =
+		(struct op_ts) { ++l->number * WORKERS_MAX + l->base->config.worker_index, writer };
+	t = transfer_begin(l, info, h, r, NEED_CLIENT);
+	if (!t)
+		return OUTCOME_FULL;
+	t->request = m->id;
+	large_keep_message(t, info, h, m);
+	name(t, m);
+	large_ask(l, t);
+	return OUTCOME_TAKEN;
+}
+
+/* Who comes while others wait for their turn is behind them. */
+bool large_client_awaits(struct large *l, const struct frame_info *info,
+			 const struct wire_header *h, const struct wire_message *m,
+			 struct reference *r)
+{
+	struct transfer_queue *q = &l->queue;
+	enum outcome outcome = OUTCOME_FULL;
+
+	if (r->name.writer != 0)
+		return true; /* only nodes name bodies */
+	if (transfer_of_request(l, h, m->id))
+		return true; /* a copy */
+	if (q->count == 0 || is_answered(l, h, m))
+		outcome = fetch(l, info, h, m, r);
+	if (outcome >= OUTCOME_ENOUGH)
+		l->base->count.drop_no_room += !transfer_queue_add(q, info, h, m, l->base->now_ns);
+	return outcome != OUTCOME_ANSWERED;
+}
+
+/* fetch_queued: the update whose turn it is. */
+static enum outcome fetch_queued(struct large *l, const struct queue_message *queued)
+{
+	struct frame_info info = { .source = queued->source };
+	enum outcome outcome;
+	struct wire_message m;
+	struct reference r;
+	uint32_t offset = 0;
+
+	must(wire_message_decode(queued->message, queued->bytes, WIRE_REQUEST, &offset, &m) ==
+	     WIRE_OK);
+	must(reference_decode(m.value + (m.type == WIRE_CASV ? (uint32_t)m.ts.version : 0), &r));
+	if (m.patience_ms != 0)
+		m.patience_ms = (uint16_t)((queued->until_ns - l->base->now_ns - 1) / 1000000 + 1);
+	outcome = fetch(l, &info, &queued->header, &m, &r);
+	if (outcome == OUTCOME_ANSWERED)
+		l->base->count.drop_no_room += !deliver_late(l->shards, &info, &queued->header, &m);
+	return outcome;
+}
+
+void large_call(struct large *l)
+{
+	struct transfer_queue *q = &l->queue;
+	const struct queue_message *queued;
+	uint64_t lines = ~0ull;
+	uint32_t line;
+
+	if (q->count == 0 || l->base->now_ns < l->call_ns)
+		return;
+	admission_count(l->shards);
+	while (l->shards->takes != 0 && transfer_has_place(l, NEED_CLIENT) &&
+	       (queued = transfer_queue_next(q, lines, l->base->now_ns, &line)) != NULL) {
+		enum outcome outcome = fetch_queued(l, queued);
+
+		if (outcome == OUTCOME_FULL) {
+			l->call_ns = l->base->now_ns + TURN_NS;
+			return;
+		}
+		if (outcome == OUTCOME_ENOUGH)
+			lines &= ~(1ull << line);
+		else
+			transfer_queue_take(q, line);
+	}
+}

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Engine raft: messages that refer to a large value that is not here yet. Entries of a log go on
+ * in order: those that come behind one that waits wait, too. The sender would else find out a
+ * heartbeat later that they are missing.
+ */
+#include "dataplane/large/large_priv.h"
+
+#define GIVEN_UP_NS 1000000000ull
+
+_Static_assert((RAFT_HELD_MAX & (RAFT_HELD_MAX - 1)) == 0, "positions run free");
+
+static struct raft_held *place_at(struct large *l, uint32_t position)
+{
+	return &l->held[position % RAFT_HELD_MAX];
+}
+
+/* is_copy: who has no answer yet sends it again. */
+static bool is_copy(const struct raft_held *p, const struct wire_header *h,
+		    const struct raft_message *m)
+{
+	if (!p->waits || p->header.shard != h->shard || p->header.from != h->from ||
+	    p->index != m->entry.index)
+		return false;
+	if (p->index != 0)
+		return p->term == m->entry.term;
+	return p->bytes == raft_message_bytes(m) &&
+	       memcmp(p->message + RAFT_HEAD_BYTES, m->payload, m->payload_bytes) == 0;
+}
+
+static void keep(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		 const struct raft_message *m)
+{
+	struct raft_held *p;
+
+	for (uint32_t i = l->held_head; i != l->held_tail; i++)
+		if (is_copy(place_at(l, i), h, m))
+			return;
+	if (l->held_tail - l->held_head == RAFT_HELD_MAX) {
+		l->base->count.drop_no_room++;
+		return;
+	}
+	p = place_at(l, l->held_tail++);
+	p->came_ns = l->base->now_ns;
+	p->header = *h;
+	p->source = info->source;
+	p->waits = true;
+	p->fetches = false;
+	p->index = m->entry.index;
+	p->term = m->entry.term;
+	p->bytes = raft_message_bytes(m);
+	must(p->bytes <= sizeof(p->message));
+	raft_message_encode(p->message, m);
+	l->held_count[h->shard] += p->index != 0;
+}
+
+static uint32_t term_of(const struct raft_message *m)
+{
+	return m->type == RAFT_APPEND ? m->term : 0;
+}
+
+bool large_holds(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		 const struct raft_message *m)
+{
+	bool behind = m->entry.index != 0 && l->held_count[h->shard] != 0;
+	struct reference r;
+
+	if ((!replica_reference(l->base->replica[h->shard], m, &r) ||
+	     large_is_here(l, info, h, &r, term_of(m))) &&
+	    !behind)
+		return false;
+	keep(l, info, h, m);
+	return true;
+}
+
+/* is_ready: false: what the message refers to is on its way; *ret_lost: or nobody has it. */
+static bool is_ready(struct large *l, struct raft_held *p, const struct raft_message *m,
+		     bool *ret_lost)
+{
+	struct frame_info info = { .source = p->source };
+	struct reference r;
+
+	if (!replica_reference(l->base->replica[p->header.shard], m, &r) ||
+	    large_will_do(l, &p->header, &r, term_of(m)))
+		return true;
+	if (transfer_of(l, r.name))
+		p->fetches = true;
+	else if (p->fetches)
+		*ret_lost = true;
+	else
+		(void)large_is_here(l, &info, &p->header, &r, term_of(m));
+	return false;
+}
+
+/* goes_on: it is given to its replica, or is lost. */
+static bool goes_on(struct large *l, struct raft_held *p)
+{
+	struct raft_message m;
+	struct event ev = { .kind = EVENT_RAFT, .header = &p->header, .raft = &m };
+	bool lost = l->base->now_ns >= p->came_ns + GIVEN_UP_NS;
+	uint32_t offset = 0;
+
+	must(raft_message_decode(p->message, p->bytes, &offset, &m) == WIRE_OK);
+	if (!lost && is_ready(l, p, &m, &lost))
+		return shards_step(l->shards, p->header.shard, &ev);
+	return lost;
+}
+
+void large_release(struct large *l)
+{
+	uint64_t held = 0; /* bitmap of shards whose next entry waits */
+
+	if (l->held_head == l->held_tail || admission_frames(l->shards) == 0)
+		return;
+	for (uint32_t i = l->held_head; i != l->held_tail; i++) {
+		struct raft_held *p = place_at(l, i);
+		uint64_t shard = p->index != 0 ? 1ull << p->header.shard : 0;
+
+		if (!p->waits || (held & shard) != 0)
+			continue;
+		if (!goes_on(l, p)) {
+			held |= shard;
+			continue;
+		}
+		p->waits = false;
+		l->held_count[p->header.shard] -= p->index != 0;
+	}
+	while (l->held_head != l->held_tail && !place_at(l, l->held_head)->waits)
+		l->held_head++;
+}

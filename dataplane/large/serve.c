@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Pieces of bodies for who asks for them: a few in each round, behind
+ * everything else that leaves in it, and from all who ask in turn.
+ */
+#include "dataplane/large/large_priv.h"
+
+#define HEADS (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
+
+void large_wanted(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		  const struct wire_message *m)
+{
+	struct transfer *t = h->kind == WIRE_REQUEST ? NULL : transfer_of(l, m->ts);
+
+	if (t && t->state == TRANSFER_SPREAD)
+		t->came_ns = l->base->now_ns; /* its update waits for who is fetching it */
+	/* One without a place is lost, and is asked for again. */
+	if (l->wants_tail - l->wants_head == PIECE_WANTS_MAX || (uint32_t)m->id >= PIECES_MAX)
+		return;
+	l->wants[l->wants_tail++ % PIECE_WANTS_MAX] = (struct piece_want) {
+		.name = m->ts,
+		.wanted = load_u64(m->value),
+		.first = (uint32_t)m->id,
+		.turn = (uint32_t)(m->id >> 32),
+		.shard = h->shard,
+		.to = h->kind == WIRE_REQUEST ? WIRE_NODE_CLIENT : h->from,
+		.client = info->source,
+		.session = h->session,
+	};
+}
+
+static void send(struct large *l, const struct piece_want *want, const struct wire_message *m)
+{
+	if (want->to == WIRE_NODE_CLIENT)
+		tx_reply(l->tx, want->shard, want->session, &want->client, m);
+	else
+		tx_peers(l->tx, want->shard, 1u << want->to, m);
+}
+
+/* send_piece: whole, or in as many parts as the path needs. */
+static void send_piece(struct large *l, const struct piece_want *want, uint32_t body,
+		       uint32_t piece)
+{
+	struct bodies *b = l->bodies;
+	uint32_t length = piece_length(body_at(b, body)->reference.bytes, piece);
+	uint32_t room = want->to == WIRE_NODE_CLIENT ? routes_client_bytes(l->tx, want->client.ip)
+						     : l->tx->path[want->to].size;
+	uint32_t part = piece_part_bytes(room - min_u32(room, HEADS));
+	struct wire_message m = { .type = WIRE_PIECE, .ts = want->name };
+
+	for (uint32_t at = 0; part != 0 && at < length; at += part) {
+		m.id = piece * PIECE_BYTES + at;
+		m.value = body_piece(b, body, piece) + at;
+		m.value_bytes = (uint16_t)min_u32(part, length - at);
+		send(l, want, &m);
+	}
+}
+
+/*
+ * tell_gone: there is no such body here. With engine raft that tells a node something only if this
+ * one leads, in which term it says.
+ */
+static void tell_gone(struct large *l, const struct piece_want *want)
+{
+	struct wire_message m = { .type = WIRE_PIECE, .ts = want->name };
+	const struct raft *raft = replica_raft(l->base->replica[want->shard]);
+	uint32_t term = raft && raft_role(raft) == RAFT_LEADER ? raft_term(raft) : 0;
+
+	if (want->to != WIRE_NODE_CLIENT)
+		m.id = (uint64_t)want->turn << 32 | term;
+	send(l, want, &m);
+}
+
+/* serve: one piece; false: there is nothing more to say to this question. */
+static bool serve(struct large *l, struct piece_want *want)
+{
+	struct bodies *b = l->bodies;
+	uint32_t body = body_find(b, want->name), piece;
+
+	if (body == BODY_NONE) {
+		tell_gone(l, want);
+		return false;
+	}
+	if (want->wanted == 0 || !body_is_whole(b, body))
+		return false;
+	piece = want->first + (uint32_t)__builtin_ctzll(want->wanted);
+	want->wanted &= want->wanted - 1;
+	if (piece >= pieces_of(body_at(b, body)->reference.bytes))
+		return false;
+	send_piece(l, want, body, piece);
+	return want->wanted != 0;
+}
+
+uint32_t large_serve(struct large *l)
+{
+	uint32_t sent = 0;
+
+	for (; sent < PIECES_A_ROUND && l->wants_head != l->wants_tail; sent++) {
+		struct piece_want want = l->wants[l->wants_head++ % PIECE_WANTS_MAX];
+
+		if (serve(l, &want)) /* there is a place: its own */
+			l->wants[l->wants_tail++ % PIECE_WANTS_MAX] = want;
+	}
+	return sent;
+}

@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Bodies on their way to this worker: which there are, and which find room. */
+#include "dataplane/large/large_priv.h"
+
+#define STAGED_NS 200000000ull /* a body stays at least: the update that it came for follows */
+
+#define TO(state) (1u << (state))
+
+static const uint8_t moves[TRANSFER_STATE_COUNT] = {
+	[TRANSFER_NONE] = TO(TRANSFER_COMING),
+	[TRANSFER_COMING] = TO(TRANSFER_SPREAD) | TO(TRANSFER_READY) | TO(TRANSFER_NONE),
+	[TRANSFER_SPREAD] = TO(TRANSFER_READY) | TO(TRANSFER_NONE),
+	[TRANSFER_READY] = TO(TRANSFER_NONE),
+};
+
+/* count: by so many more, or fewer. */
+static void count(struct large *l, const struct transfer *t, int32_t more)
+{
+	body_at(l->bodies, t->body)->coming = more > 0;
+	l->open += (uint32_t)more;
+	if (t->from == WIRE_NODE_CLIENT) {
+		l->clients += (uint32_t)more;
+		l->client_log_bytes += more * (int64_t)body_log_bytes(t->reference.bytes);
+	}
+	l->end = max_u32(l->end, (uint32_t)(t - l->transfers) + 1);
+	while (l->end != 0 && l->transfers[l->end - 1].state == TRANSFER_NONE)
+		l->end--;
+}
+
+void transfer_move(struct large *l, struct transfer *t, enum transfer_state to)
+{
+	enum transfer_state was = t->state;
+
+	must(moves[was] & TO(to));
+	t->state = (uint8_t)to;
+	if (was == TRANSFER_NONE || to == TRANSFER_NONE)
+		count(l, t, was == TRANSFER_NONE ? 1 : -1);
+}
+
+struct transfer *transfer_of(struct large *l, struct op_ts name)
+{
+	for (uint32_t i = 0; i < l->end; i++) {
+		struct transfer *t = &l->transfers[i];
+
+		if (t->state != TRANSFER_NONE && op_ts_compare(t->reference.name, name) == 0)
+			return t;
+	}
+	return NULL;
+}
+
+struct transfer *transfer_of_request(struct large *l, const struct wire_header *h, uint64_t request)
+{
+	for (uint32_t i = 0; i < l->end; i++) {
+		struct transfer *t = &l->transfers[i];
+
+		if (t->state != TRANSFER_NONE && t->from == WIRE_NODE_CLIENT &&
+		    t->header.session == h->session && t->shard == h->shard &&
+		    t->request == request)
+			return t;
+	}
+	return NULL;
+}
+
+/* What is needed now has no share of its own: it may take the places of the others, too. */
+bool transfer_has_place(const struct large *l, enum need need)
+{
+	if (l->open == TRANSFERS_MAX)
+		return false;
+	if (need == NEED_CLIENT)
+		return l->clients < TRANSFERS_CLIENTS;
+	if (need == NEED_OFFERED)
+		return l->open - l->clients < TRANSFERS_OFFERED;
+	return true;
+}
+
+bool transfer_sends_enough(const struct large *l, const struct wire_header *h, uint32_t more)
+{
+	uint8_t from = h->kind == WIRE_REQUEST ? WIRE_NODE_CLIENT : h->from;
+	uint64_t bytes = more;
+
+	for (uint32_t i = 0; i < l->end; i++) {
+		const struct transfer *t = &l->transfers[i];
+
+		if (t->state == TRANSFER_COMING && t->from == from &&
+		    (from != WIRE_NODE_CLIENT || t->header.session == h->session))
+			bytes += t->reference.bytes;
+	}
+	return bytes > TRANSFER_PEER_BYTES;
+}
+
+uint64_t transfer_room(const struct large *l, uint32_t bytes, enum need need)
+{
+	return bytes + bytes / 16 + l->shards->low_blob / 4 / need;
+}
+
+/*
+ * log_has_room: the pieces lie there as well. Where the log is the smaller one its share is larger:
+ * what comes may be one of the largest values.
+ */
+static bool log_has_room(const struct large *l, uint32_t bytes, enum need need)
+{
+	uint64_t most = log_usable(l->log) * 2 / NEED_SHARES * need;
+
+	if (need == NEED_CLIENT && !log_bears(l->log, bytes, false, l->client_log_bytes))
+		return false;
+	return l->bodies->loose_bytes == 0 || need == NEED_NOW ||
+	       l->bodies->loose_bytes + bytes <= most;
+}
+
+/*
+ * has_room: small values must still find some afterwards. What nobody needs makes way, in memory
+ * and in the log.
+ */
+static bool has_room(struct large *l, const struct wire_header *h, uint32_t bytes, enum need need)
+{
+	uint64_t most = l->base->config.store.blob_bytes / NEED_SHARES * need;
+	struct store_usage u;
+
+	if (!transfer_has_place(l, need) ||
+	    (need != NEED_NOW && transfer_sends_enough(l, h, bytes)))
+		return false;
+	if (l->bodies->loose_bytes + bytes > most || !log_has_room(l, bytes, need))
+		log_body_forget(l->log, 0, need == NEED_NOW ? 0 : STAGED_NS);
+	u = store_usage(l->log->store);
+	return l->bodies->loose_bytes + bytes <= most && log_has_room(l, bytes, need) &&
+	       u.blob_bytes - u.blob_used > transfer_room(l, bytes, need);
+}
+
+/* drop: engine raft: a key may refer to it, whose entry was taken without the body. */
+static void drop(struct large *l, uint32_t body)
+{
+	body_disown(l->bodies, body);
+	log_body_drop(l->log, body);
+}
+
+struct transfer *transfer_begin(struct large *l, const struct frame_info *info,
+				const struct wire_header *h, const struct reference *r,
+				enum need need)
+{
+	struct transfer *t = l->transfers;
+	uint32_t body;
+
+	/* The name that a client's value is to get may have been offered by a forged frame. */
+	if (transfer_of(l, r->name) || !has_room(l, h, r->bytes, need))
+		return NULL;
+	body = body_find(l->bodies, r->name);
+	if (body != BODY_NONE) /* pieces that came before this start */
+		drop(l, body);
+	body = body_make(l->bodies, r);
+	if (body == BODY_NONE)
+		return NULL;
+	body_at(l->bodies, body)->shard = h->shard;
+	while (t->state != TRANSFER_NONE) {
+		t++;
+		must(t < l->transfers + TRANSFERS_MAX);
+	}
+	*t = (struct transfer) {
+		.reference = *r,
+		.body = body,
+		.from = h->kind == WIRE_REQUEST ? WIRE_NODE_CLIENT : h->from,
+		.shard = h->shard,
+		.crc = ~0u,
+		.came_ns = l->base->now_ns,
+		.header = *h,
+		.source = info->source,
+		.turn = ++l->turn,
+	};
+	transfer_move(l, t, TRANSFER_COMING);
+	pieces_begin(&t->pieces, r->bytes);
+	return t;
+}
+
+void transfer_drop(struct large *l, struct transfer *t)
+{
+	transfer_move(l, t, TRANSFER_NONE);
+	drop(l, t->body);
+}

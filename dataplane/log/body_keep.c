@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * How long bodies stay, and how the log keeps them (docs/large-values.md).
+ *
+ * Pieces stand in the log before the update that refers to them, and a record says when a body has
+ * gone. So a start, which reads them in this order, holds what this worker held at that place of
+ * the log, and needs no more memory.
+ */
+#include "dataplane/log/log_priv.h"
+
+#include <errno.h>
+
+#define LOOKS	    256u /* at a time */
+#define VALUE_SHARE 16u	 /* of log and store, for one value */
+#define VALUE_LEAST 10u	 /* log2 */
+
+void log_body_init(struct log *l)
+{
+	uint64_t most =
+		min_u64(l->base->config.store.blob_bytes, l->base->sb.device_bytes) / VALUE_SHARE;
+	uint8_t log2 = VALUE_LEAST;
+
+	while (log2 < 20 && 2ull << log2 <= most)
+		log2++;
+	l->body_bytes_max = body_log_bytes(1u << log2);
+	for (uint16_t i = 0; i < l->base->shard_count; i++)
+		replica_limits(l->base->own[i])->values = log2;
+}
+
+/* ---- bodies that no key refers to ------------------------------------------------------------ */
+
+void log_body_drop(struct log *l, uint32_t body)
+{
+	const struct body *at = body_at(l->bodies, body);
+	struct record record;
+
+	/* Without room for the record the next start keeps it for a while. */
+	if (at->segment != 0 && room_fits(l, 1, ROOM_GOES_ON)) {
+		record_of_piece(&record, at->shard, &at->reference, 0, NULL);
+		wal_append(l->wal, &record);
+	}
+	body_free(l->bodies, body);
+}
+
+/*
+ * is_needed: something that waits may yet refer to it. Who comes to wait for an idle one makes it
+ * count again (is_here). Old entries of a shard whose state has become void may name one without
+ * that: they do without it, as if it had gone already, and no room was kept to write it again.
+ */
+static bool is_needed(const struct log *l, uint32_t body)
+{
+	const struct body *at = body_at(l->bodies, body);
+
+	if (at->idle)
+		return false;
+	return at->coming || replica_needs_body(l->base->replica[at->shard], at->reference.name);
+}
+
+void log_body_forget(struct log *l, uint64_t left_ns, uint64_t new_ns)
+{
+	uint32_t body = l->bodies->oldest, next;
+
+	for (uint32_t i = 0; i < LOOKS && body != BODY_NONE; i++, body = next) {
+		const struct body *at = body_at(l->bodies, body);
+
+		next = at->after;
+		if (l->base->now_ns < at->loose_ns + (at->left ? left_ns : new_ns))
+			continue;
+		if (is_needed(l, body)) {
+			body_keep(l->bodies, body);
+			continue;
+		}
+		/* A start that does not read of its end keeps it, and may lack the room. */
+		if (at->segment != 0 && !wal_batches_fit(l->wal, 1 + l->reserve))
+			return;
+		log_body_drop(l, body);
+	}
+}
+
+/* ---- keys and their bodies ------------------------------------------------------------------- */
+
+bool log_body_has(const struct log *l, const struct entry *e)
+{
+	struct reference r;
+	uint32_t body;
+
+	if (!(e->flags & ENTRY_META) || !reference_decode(entry_value(e), &r))
+		return true;
+	body = body_find(l->bodies, r.name);
+	return body != BODY_NONE && body_is_whole(l->bodies, body);
+}
+
+/* ---- recovery -------------------------------------------------------------------------------- */
+
+/* useless: the oldest body that nothing may yet refer to; BODY_NONE: there is none. */
+static uint32_t useless(const struct log *l)
+{
+	uint32_t body = l->bodies->oldest;
+
+	while (body != BODY_NONE && is_needed(l, body))
+		body = body_at(l->bodies, body)->after;
+	return body;
+}
+
+/* expect: room for a body whose pieces are still to come; BODY_NONE: there is none. */
+static uint32_t expect(struct log *l, uint16_t shard, const struct reference *r)
+{
+	uint32_t body, old;
+
+	while ((body = body_make(l->bodies, r)) == BODY_NONE && (old = useless(l)) != BODY_NONE) {
+		/* Its end was not written down; or the update that names it is still to come. */
+		body_free(l->bodies, old);
+		l->crowded = true;
+	}
+	if (body != BODY_NONE)
+		body_at(l->bodies, body)->shard = shard;
+	return body;
+}
+
+/*
+ * The log may begin behind the pieces of a value: they stand further on once more, and after them
+ * the update. Engine raft: or the body has gone, as a later entry wrote the key, which is not
+ * applied yet: it must not take room from one that counts.
+ */
+int log_body_recover_entry(struct log *l, uint16_t shard, const struct entry *e)
+{
+	struct reference r;
+	uint32_t body;
+
+	if (l->base->sb.engine == ENGINE_HERMES && (e->flags & ENTRY_META) &&
+	    reference_decode(entry_value(e), &r) && body_find(l->bodies, r.name) == BODY_NONE &&
+	    expect(l, shard, &r) == BODY_NONE)
+		return -ENOSPC;
+	body = store_settle(l->store, e);
+	if (body != BODY_NONE)
+		log_body_settle(l, body);
+	return 0;
+}
+
+/*
+ * find_idle: after a start nobody waits for a loose body, but for entries of the Raft log. They all
+ * go soon; until then what the log has of them must not keep its oldest part.
+ */
+static void find_idle(struct log *l)
+{
+	uint32_t body = l->bodies->oldest;
+
+	for (; body != BODY_NONE; body = body_at(l->bodies, body)->after)
+		if (!is_needed(l, body))
+			body_set_idle(l->bodies, body, true);
+}
+
+void log_body_free_idle(struct log *l, uint32_t below)
+{
+	uint32_t body = l->bodies->oldest, next;
+
+	for (; body != BODY_NONE; body = next) {
+		const struct body *at = body_at(l->bodies, body);
+
+		next = at->after;
+		if (at->idle && at->segment < below)
+			body_free(l->bodies, body);
+	}
+}
+
+int log_body_recover(struct log *l, const struct record *record)
+{
+	struct reference r = record_reference(record);
+	uint32_t body = body_find(l->bodies, r.name);
+
+	if (record->value_bytes == 0) {
+		if (body != BODY_NONE && l->base->sb.engine == ENGINE_RAFT)
+			body_disown(l->bodies, body);
+		if (body != BODY_NONE && body_at(l->bodies, body)->owner == BODY_NO_OWNER)
+			body_free(l->bodies, body);
+		return 0;
+	}
+	if (body == BODY_NONE)
+		body = expect(l, record->shard, &r);
+	if (body == BODY_NONE)
+		return -ENOSPC;
+	memcpy(body_piece(l->bodies, body, record->base), record->value, record->value_bytes);
+	body_came(l->bodies, body, record->base);
+	log_body_place(l, body, record->base);
+	return 0;
+}
+
+/* Engine raft: a key may lack its value until more entries are applied: that tells nothing. */
+int log_body_recovered(struct log *l)
+{
+	bool hermes = l->base->sb.engine == ENGINE_HERMES;
+
+	find_idle(l);
+	if (l->base->config.old_count == 0)
+		log_body_resume(l);
+	if (hermes && l->bodies->unfinished == 0)
+		return 0;
+	if (l->crowded)
+		return -ENOSPC;
+	return hermes ? -EBADMSG : 0;
+}
+
+/* ---- the log's oldest part goes -------------------------------------------------------------- */
+
+/* A body goes from older segments to newer ones. One that had gone, and came again, has not begun.
+ */
+uint32_t log_body_half_moved(const struct log *l)
+{
+	const struct body_move *move = &l->move;
+	uint32_t body = move->piece == 0 ? BODY_NONE : body_find(l->bodies, move->name);
+	const struct body *at = body == BODY_NONE ? NULL : body_at(l->bodies, body);
+
+	return !at || at->idle || at->segment >= move->segment ? BODY_NONE : body;
+}
+
+bool log_body_move(struct log *l, uint32_t body)
+{
+	struct body_move *move = &l->move;
+	struct body *at = body_at(l->bodies, body);
+	struct record record;
+
+	if (log_body_half_moved(l) != body)
+		*move = (struct body_move) { .name = at->reference.name };
+	if (move->piece == 0)
+		move->segment = wal_segment(l->wal);
+	if (body_has(l->bodies, body, move->piece)) {
+		record_of_piece(&record, at->shard, &at->reference, move->piece,
+				body_piece(l->bodies, body, move->piece));
+		ring_append(l, &record);
+	}
+	if (++move->piece < pieces_of(at->reference.bytes))
+		return false;
+	body_set_segment(l->bodies, body, move->segment);
+	*move = (struct body_move) { .piece = 0 };
+	return true;
+}
+
+struct body_half log_body_half(const struct log *l)
+{
+	const struct body_move *move = &l->move;
+	uint32_t body = log_body_half_moved(l);
+
+	if (body == BODY_NONE)
+		return (struct body_half) { .from = 0 };
+	return (struct body_half) {
+		.moved = (uint64_t)move->piece * (RECORD_HEAD_BYTES + PIECE_BYTES),
+		.bytes = body_log_bytes(body_at(l->bodies, body)->reference.bytes),
+		.from = body_at(l->bodies, body)->segment,
+		.to = move->segment,
+	};
+}
+
+bool log_body_clear(struct log *l, uint32_t upto)
+{
+	uint32_t body = l->bodies->oldest, next;
+
+	for (; body != BODY_NONE; body = next) {
+		const struct body *at = body_at(l->bodies, body);
+
+		next = at->after;
+		if (at->segment - 1 >= upto)
+			continue; /* also 0: nothing of it is in the log */
+		/* Of one that is still coming what is here: else it might never end. */
+		if (is_needed(l, body))
+			log_body_move(l, body);
+		else
+			log_body_drop(l, body);
+		return false;
+	}
+	return true;
+}

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What is written to the log for the shards: one record for each action that asks for one. */
+#include "dataplane/log/log_priv.h"
+
+/*
+ * append: the engine numbers its records, from the sequence that its event names on: its promises
+ * must know at once which record they wait for. Nobody else appends until its actions are done.
+ */
+static inline void append(struct log *l, const struct record *record, const struct action *a)
+{
+	must(wal_append(l->wal, record) == a->persist_seq);
+}
+
+void log_update(struct log *l, uint16_t shard, const struct action *a)
+{
+	const struct entry *e = a->entry;
+	struct record record = {
+		.key = e->blob,
+		.value = entry_value(e),
+		.ts = entry_ts(e),
+		.request_id = a->request_id,
+		.epoch = replica_view(l->base->replica[shard])->epoch,
+		.base = e->base,
+		.key_bytes = e->key_bytes,
+		.value_bytes = e->value_bytes,
+		.shard = shard,
+		.flags = e->flags,
+		.kind = RECORD_UPDATE,
+	};
+
+	/* First: it waits for memory, and the record can be made meanwhile. */
+	store_logged(l->store, e, wal_segment(l->wal));
+	append(l, &record, a);
+	if ((e->flags & ENTRY_META) && l->base->sb.engine != ENGINE_RAFT)
+		must(log_body_has(l, e));
+}
+
+void log_note(struct log *l, uint16_t shard, const struct action *a)
+{
+	struct record record = {
+		.key = a->message.key,
+		.ts = a->message.ts,
+		.request_id = a->request_id,
+		.epoch = replica_view(l->base->replica[shard])->epoch,
+		.key_bytes = a->message.key_bytes,
+		.shard = shard,
+		.flags = a->message.flags & (ENTRY_RMW | ENTRY_TOMBSTONE),
+		.kind = RECORD_NOTE,
+	};
+
+	append(l, &record, a);
+}
+
+void log_reset(struct log *l, uint16_t shard, const struct action *a)
+{
+	struct record record = {
+		.epoch = replica_view(l->base->replica[shard])->epoch,
+		.shard = shard,
+		.kind = RECORD_RESET,
+	};
+
+	store_drop_shard(l->store, shard);
+	if (!l->base->failed)
+		append(l, &record, a);
+}
+
+void log_rejoin(struct log *l, uint16_t shard, const struct action *a)
+{
+	struct record record = {
+		.ts = { RECORD_RESET_CLIENTS, 0 },
+		.epoch = replica_view(l->base->replica[shard])->epoch,
+		.shard = shard,
+		.kind = RECORD_RESET,
+	};
+
+	append(l, &record, a);
+}
+
+void log_void(struct log *l, uint16_t shard, const struct action *a)
+{
+	struct record record = {
+		.key = a->message.key,
+		.ts = a->message.ts,
+		.epoch = replica_view(l->base->replica[shard])->epoch,
+		.key_bytes = a->message.key_bytes,
+		.shard = shard,
+		.kind = RECORD_FORGET,
+	};
+
+	append(l, &record, a);
+	if (a->entry)
+		store_remove(l->store, a->entry);
+}
+
+void log_raft(struct log *l, uint16_t shard, const struct action *a)
+{
+	struct record record;
+
+	record_of_raft(&record, shard, a->record);
+	append(l, &record, a);
+}
+
+void log_collect(struct log *l, uint16_t shard, struct entry *e)
+{
+	struct record record = {
+		.key = e->blob,
+		.ts = entry_ts(e),
+		.epoch = replica_view(l->base->replica[shard])->epoch,
+		.key_bytes = e->key_bytes,
+		.shard = shard,
+		.flags = e->flags,
+		.kind = RECORD_FORGET,
+	};
+
+	ring_tell(l, shard);
+	wal_append(l->wal, &record);
+	replica_collect(l->base->replica[shard], e);
+	store_remove(l->store, e);
+}

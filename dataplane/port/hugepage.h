@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * hugepage.h: huge pages that are really there. The kernel promises more than it gives: beyond the
+ * limit of a control group a mapping succeeds, and the first access ends the process (SIGBUS).
+ */
+#ifndef CAIRN_DATAPLANE_PORT_HUGEPAGE_H
+#define CAIRN_DATAPLANE_PORT_HUGEPAGE_H
+
+#include "replication/core/base.h"
+
+/*
+ * hugepage_map: private memory of zeros, every page of it present; bytes: a multiple of the page.
+ * page_bytes 0: pages of the machine's default size. flags: further ones for mmap(2), or 0. NULL:
+ * not to be had, for whatever reason.
+ */
+void *hugepage_map(uint64_t bytes, uint64_t page_bytes, int flags);
+
+/*
+ * hugepage_free_bytes: of any size, that nobody has or has reserved, and that this process may
+ * have. Tried out up to `wanted` bytes: what is beyond is neither looked at nor counted.
+ */
+uint64_t hugepage_free_bytes(uint64_t wanted);
+
+#endif

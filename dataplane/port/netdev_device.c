@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/port/netdev_device.h"
+
+#include <errno.h>
+#include <linux/ethtool.h>
+#include <linux/if_packet.h>
+#include <linux/sockios.h>
+#include <net/if.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define DESCRIPTORS_MAX 1024 /* ports are opened early: theirs are among the first */
+
+int netdev_fail(struct netdev_error *error, int code, const char *format, ...)
+{
+	va_list args;
+
+	error->code = code;
+	va_start(args, format);
+	vsnprintf(error->text, sizeof(error->text), format, args);
+	va_end(args);
+	return code;
+}
+
+static bool name_is_plain(const char *name)
+{
+	static const char allowed[] =
+		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+		"0123456789._-@:/";
+
+	return name[0] && strspn(name, allowed) == strlen(name);
+}
+
+static bool parse_memif(char *rest, struct netdev_device *device)
+{
+	char *colon = strrchr(rest, ':');
+	char *end;
+
+	if (!colon || colon == rest)
+		return false;
+	unsigned long id = strtoul(colon + 1, &end, 10);
+
+	if (end == colon + 1 || *end || id > UINT16_MAX)
+		return false;
+	*colon = 0;
+	device->id = (uint32_t)id;
+	return true;
+}
+
+int netdev_device_parse(const char *text, struct netdev_device *ret_device,
+			struct netdev_error *error)
+{
+	static const struct {
+		const char *prefix;
+		enum netdev_kind kind;
+	} kinds[] = {
+		{ "memif:", NETDEV_MEMIF },
+		{ "memif-server:", NETDEV_MEMIF_SERVER },
+		{ "af_packet:", NETDEV_AF_PACKET_IF },
+		{ "af_xdp:", NETDEV_AF_XDP_IF },
+		{ "pci:", NETDEV_PCI_NIC },
+		{ "vmbus:", NETDEV_VMBUS_NIC },
+	};
+	struct netdev_device device = { 0 };
+
+	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+		size_t n = strlen(kinds[i].prefix);
+
+		if (strncmp(text, kinds[i].prefix, n) != 0 ||
+		    strlen(text + n) >= NETDEV_DEVICE_BYTES)
+			continue;
+		device.kind = kinds[i].kind;
+		snprintf(device.name, sizeof(device.name), "%s", text + n);
+		if ((device.kind == NETDEV_MEMIF || device.kind == NETDEV_MEMIF_SERVER) &&
+		    !parse_memif(device.name, &device))
+			break;
+		if (!name_is_plain(device.name))
+			break;
+		*ret_device = device;
+		return 0;
+	}
+	return netdev_fail(error, -EINVAL,
+			   "'%s' is no device: use memif:SOCKET:ID, memif-server:SOCKET:ID, "
+			   "af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F or vmbus:UUID",
+			   text);
+}
+
+/* driver_of: the kernel's driver of a NIC, or "none". */
+static const char *driver_of(const struct netdev_device *nic, char target[200])
+{
+	char path[200];
+
+	snprintf(path, sizeof(path), "/sys/bus/%s/devices/%s/driver",
+		 nic->kind == NETDEV_VMBUS_NIC ? "vmbus" : "pci", nic->name);
+	ssize_t n = readlink(path, target, 199);
+
+	if (n <= 0)
+		return "none";
+	target[n] = 0;
+	return strrchr(target, '/') ? strrchr(target, '/') + 1 : target;
+}
+
+bool netdev_nic_needs_huge(const struct netdev_device *nic)
+{
+	char path[200], target[200], group[32] = "";
+
+	if (nic->kind == NETDEV_VMBUS_NIC)
+		return false; /* the host takes copies */
+	if (strstr(driver_of(nic, target), "uio"))
+		return true;
+	snprintf(path, sizeof(path), "/sys/bus/pci/devices/%s/iommu_group/name", nic->name);
+	FILE *f = fopen(path, "re");
+	bool known = f && fgets(group, sizeof(group), f);
+
+	if (f)
+		fclose(f);
+	return known && strncmp(group, "vfio-noiommu", 12) == 0;
+}
+
+bool netdev_nic_interrupts(const struct netdev_device *nic)
+{
+	char target[200];
+
+	return nic->kind == NETDEV_PCI_NIC && strcmp(driver_of(nic, target), "vfio-pci") == 0;
+}
+
+static int vmbus_check(const struct netdev_device *nic, struct netdev_error *error)
+{
+	char path[200], target[200];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "/sys/bus/vmbus/devices/%s", nic->name);
+	if (stat(path, &st) != 0)
+		return netdev_fail(error, -ENODEV,
+				   "no device %s of Hyper-V: see 'cairnctl nic list'", nic->name);
+	const char *driver = driver_of(nic, target);
+
+	if (strcmp(driver, "uio_hv_generic") != 0)
+		return netdev_fail(error, -ENODEV,
+				   "NIC %s has the driver %s: bind it to uio_hv_generic, as "
+				   "'cairnctl nic list' shows",
+				   nic->name, driver);
+	return 0;
+}
+
+int netdev_nic_check(const struct netdev_device *nic, struct netdev_error *error)
+{
+	char path[200], target[200];
+	struct stat st;
+
+	if (nic->kind == NETDEV_VMBUS_NIC)
+		return vmbus_check(nic, error);
+
+	snprintf(path, sizeof(path), "/sys/bus/pci/devices/%s", nic->name);
+	if (stat(path, &st) != 0)
+		return netdev_fail(error, -ENODEV,
+				   "no PCI device %s: see 'lspci -D' for the addresses", nic->name);
+	const char *driver = driver_of(nic, target);
+
+	if (strcmp(driver, "vfio-pci") != 0 && strstr(driver, "uio") == NULL &&
+	    strncmp(driver, "mlx", 3) != 0)
+		return netdev_fail(
+			error, -ENODEV,
+			"NIC %s has the driver %s: bind it to vfio-pci, for example with "
+			"'dpdk-devbind.py -b vfio-pci %s'",
+			nic->name, driver, nic->name);
+	return 0;
+}
+
+static int interface_find(const struct netdev_device *device, struct netdev_error *error)
+{
+	if (if_nametoindex(device->name) != 0)
+		return 0;
+	return netdev_fail(error, -ENODEV, "no network interface '%s': see 'ip link'",
+			   device->name);
+}
+
+int netdev_device_find(const char *text, struct netdev_error *ret_error)
+{
+	struct netdev_device device;
+	int r = netdev_device_parse(text, &device, ret_error);
+
+	if (r < 0 || device.kind == NETDEV_MEMIF || device.kind == NETDEV_MEMIF_SERVER)
+		return r;
+	return device.kind == NETDEV_PCI_NIC || device.kind == NETDEV_VMBUS_NIC
+		       ? netdev_nic_check(&device, ret_error)
+		       : interface_find(&device, ret_error);
+}
+
+int netdev_interface_check(const struct netdev_device *device, struct netdev_error *error)
+{
+	int r = interface_find(device, error);
+
+	if (r < 0)
+		return r;
+	int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
+
+	if (fd < 0 && errno == EPERM)
+		return netdev_fail(error, -EPERM,
+				   "no right to open '%s': run as root or with CAP_NET_RAW",
+				   device->name);
+	if (fd >= 0)
+		close(fd);
+	return 0;
+}
+
+int netdev_interface_read(int at, const char *name, struct netdev_link *ret_link)
+{
+	struct netdev_link link = { 0 };
+	struct ifreq request = { 0 };
+
+	if (strlen(name) >= sizeof(request.ifr_name))
+		return -ENODEV;
+	memcpy(request.ifr_name, name, strlen(name));
+	if (ioctl(at, SIOCGIFFLAGS, &request) < 0)
+		return -ENODEV;
+	link.up = (request.ifr_flags & IFF_UP) && (request.ifr_flags & IFF_RUNNING);
+	if (ioctl(at, SIOCGIFHWADDR, &request) < 0)
+		return -ENODEV;
+	memcpy(link.mac, request.ifr_hwaddr.sa_data, sizeof(link.mac));
+	if (ioctl(at, SIOCGIFMTU, &request) < 0)
+		return -ENODEV;
+	link.mtu = (uint16_t)min_u64((uint64_t)request.ifr_mtu, NETDEV_MTU_MAX);
+	if (ioctl(at, SIOCGIFINDEX, &request) < 0)
+		return -ENODEV;
+	*ret_link = link;
+	return request.ifr_ifindex;
+}
+
+int netdev_socket_after(int fd, int family, unsigned interface)
+{
+	while (++fd < DESCRIPTORS_MAX) {
+		struct sockaddr_ll at = { 0 };
+		socklen_t bytes = sizeof(int), at_bytes = sizeof(at);
+		int found;
+
+		if (getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &found, &bytes) != 0 || found != family)
+			continue;
+		if (interface == 0)
+			return fd;
+		if (getsockname(fd, (struct sockaddr *)&at, &at_bytes) == 0 &&
+		    at.sll_ifindex == (int)interface)
+			return fd;
+	}
+	return -1;
+}
+
+uint16_t netdev_interface_queues(const char *name)
+{
+	struct ethtool_channels channels = { .cmd = ETHTOOL_GCHANNELS };
+	struct ifreq request = { .ifr_data = (char *)&channels };
+	int at = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	uint32_t queues = 0;
+
+	snprintf(request.ifr_name, sizeof(request.ifr_name), "%s", name);
+	if (at >= 0 && ioctl(at, SIOCETHTOOL, &request) == 0)
+		queues = channels.combined_count + channels.rx_count;
+	if (at >= 0)
+		close(at);
+	return (uint16_t)min_u64(queues ? queues : 1, UINT16_MAX);
+}

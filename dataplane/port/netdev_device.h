@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * netdev_device.h: device strings (netdev_dpdk.h lists them) and what can be found out about a
+ * device before DPDK is asked, by programs without DPDK, too.
+ */
+#ifndef CAIRN_DATAPLANE_PORT_NETDEV_DEVICE_H
+#define CAIRN_DATAPLANE_PORT_NETDEV_DEVICE_H
+
+#include "dataplane/port/netdev_dpdk.h"
+
+enum netdev_kind {
+	NETDEV_MEMIF,
+	NETDEV_MEMIF_SERVER,
+	NETDEV_AF_PACKET_IF,
+	NETDEV_AF_XDP_IF,
+	NETDEV_PCI_NIC,
+	NETDEV_VMBUS_NIC, /* of Hyper-V */
+};
+
+struct netdev_device {
+	enum netdev_kind kind;
+	char name[NETDEV_DEVICE_BYTES]; /* socket, interface, PCI address or UUID */
+	uint32_t id;
+};
+
+/* netdev_fail: fills *error with code and the text of the format; returns code. */
+int netdev_fail(struct netdev_error *error, int code, const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
+
+/* netdev_device_parse: 0, or -EINVAL with *error filled. */
+int netdev_device_parse(const char *text, struct netdev_device *ret_device,
+			struct netdev_error *error);
+
+/*
+ * netdev_device_find: 0; -ENODEV: there is no such interface or NIC now, or a NIC has no driver for
+ * us; -EINVAL as above. Cheap enough to be asked all the time.
+ */
+int netdev_device_find(const char *text, struct netdev_error *ret_error);
+
+/* netdev_nic_check: -ENODEV with *error filled: no such NIC, or not bound to a driver for us. */
+int netdev_nic_check(const struct netdev_device *nic, struct netdev_error *error);
+
+/* netdev_interface_check: -ENODEV or -EPERM with *error filled. */
+int netdev_interface_check(const struct netdev_device *device, struct netdev_error *error);
+
+/*
+ * netdev_interface_read: what the kernel says of an interface now; `at` as for ioctl(2): any
+ * socket. The kernel's index of it, above 0, or -ENODEV: there is none of that name.
+ */
+int netdev_interface_read(int at, const char *name, struct netdev_link *ret_link);
+
+/*
+ * netdev_socket_after: the next descriptor of this process above fd that is a socket of that family
+ * and, if interface is not 0, bound to it; -1: there is none. fd -1: the first one.
+ */
+int netdev_socket_after(int fd, int family, unsigned interface);
+
+/* netdev_nic_interrupts: it is bound to the one driver that gives each queue an interrupt. */
+bool netdev_nic_interrupts(const struct netdev_device *nic);
+
+/* netdev_interface_queues: receive queues that the kernel fills; at least 1. */
+uint16_t netdev_interface_queues(const char *name);
+
+/*
+ * netdev_nic_needs_huge: no IOMMU translates for this NIC: it is told physical addresses, which
+ * only huge pages keep.
+ */
+bool netdev_nic_needs_huge(const struct netdev_device *nic);
+
+#endif

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* netdev_look.c: what the drivers of a port say of its link, left where the polling threads see it.
+ */
+#include "dataplane/port/netdev_priv.h"
+#include "dataplane/port/netdev_setup.h"
+
+void netdev_port_look(struct port *port)
+{
+	uint64_t more = 0;
+	bool up = false;
+
+	for (uint16_t i = 0; i < port->pair_count; i++) {
+		uint64_t before = port->pair_lost[i], now = before;
+
+		if (port->pair[i].queue != 0)
+			continue;
+		up |= netdev_setup_look(port->pair[i].device, &now);
+		more += now >= before ? now - before : now; /* a driver may begin anew */
+		port->pair_lost[i] = now;
+	}
+	atomic_store_explicit(&port->up, up, memory_order_relaxed);
+	atomic_fetch_add_explicit(&port->lost, more, memory_order_relaxed);
+}

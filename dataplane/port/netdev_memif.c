@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/port/netdev_memif.h"
+
+#include <fcntl.h>
+#include <pthread.h>
+#include <sys/mman.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define MESSAGE_BYTES 128u
+#define RING_BYTES    128u /* before its descriptors */
+#define FLAGS_AT      4u   /* in a ring */
+#define MASKED	      1u   /* in its flags: the receiver polls */
+
+/* Where the fields of a message are; they are packed, in the byte order of the machine. */
+#define INIT_ID	       4u
+#define REGION_INDEX   2u
+#define REGION_SIZE    4u
+#define RING_FLAGS     2u
+#define RING_INDEX     4u
+#define RING_REGION    6u
+#define RING_OFFSET    8u
+#define RING_TO_SERVER 1u
+
+enum message {
+	MESSAGE_INIT = 3,
+	MESSAGE_ADD_REGION = 4,
+	MESSAGE_ADD_RING = 5,
+	MESSAGE_CONNECT = 6,
+	MESSAGE_CONNECTED = 7,
+};
+
+/* Of the handshakes: a polling thread may close its link while another one is being made. */
+static struct {
+	pthread_mutex_t mutex;
+	struct memif_link *links;
+	struct memif_link *last; /* to be connected now */
+} memif = { .mutex = PTHREAD_MUTEX_INITIALIZER };
+
+void netdev_memif_add(struct memif_link *link, const char *name, uint32_t id, bool server)
+{
+	*link = (struct memif_link) { .name = name,
+				      .id = id,
+				      .server = server,
+				      .socket = -1,
+				      .ring = { { .event = -1 }, { .event = -1 } } };
+	pthread_mutex_lock(&memif.mutex);
+	link->next = memif.links;
+	memif.links = link;
+	pthread_mutex_unlock(&memif.mutex);
+}
+
+/* ---- the handshake ---- */
+
+static void forget(struct memif_link *link)
+{
+	if (link->region)
+		munmap(link->region, link->region_bytes);
+	for (uint32_t i = 0; i < 2; i++) {
+		if (link->ring[i].event >= 0)
+			close(link->ring[i].event);
+		link->ring[i].event = -1;
+	}
+	link->region = NULL;
+	link->device = NULL;
+	link->socket = -1;
+}
+
+/* is_at: the socket leads to the abstract name of the link; both ends know it as the server's. */
+static bool is_at(const struct memif_link *link, int socket)
+{
+	struct sockaddr_un address = { 0 };
+	socklen_t bytes = sizeof(address);
+	int r = link->server ? getsockname(socket, (struct sockaddr *)&address, &bytes)
+			     : getpeername(socket, (struct sockaddr *)&address, &bytes);
+
+	return r == 0 && address.sun_family == AF_UNIX && address.sun_path[0] == 0 &&
+	       strncmp(address.sun_path + 1, link->name, sizeof(address.sun_path) - 1) == 0;
+}
+
+/* begin: who has a link refuses another handshake for it. */
+static void begin(int socket, uint32_t id)
+{
+	for (struct memif_link *link = memif.links; link; link = link->next) {
+		if (link->socket == socket && !atomic_load(&link->up))
+			forget(link);
+		if (link->id != id || atomic_load(&link->up) || !is_at(link, socket))
+			continue;
+		forget(link);
+		link->socket = socket;
+	}
+}
+
+static struct memif_link *link_of(int socket)
+{
+	struct memif_link *link = memif.links;
+
+	while (link && (link->socket != socket || atomic_load(&link->up)))
+		link = link->next;
+	return link;
+}
+
+static int passed(const struct msghdr *message)
+{
+	struct msghdr *m = (struct msghdr *)(uintptr_t)message;
+	int fd = -1;
+
+	for (struct cmsghdr *c = CMSG_FIRSTHDR(m); c; c = CMSG_NXTHDR(m, c))
+		if (c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_RIGHTS)
+			memcpy(&fd, CMSG_DATA(c), sizeof(fd));
+	return fd;
+}
+
+/* A second map, since the driver's may go while we use it. Rings are in region 0. */
+static void add_region(struct memif_link *link, const uint8_t *m, int fd)
+{
+	uint64_t bytes = load_u64(m + REGION_SIZE);
+	void *map;
+
+	if (load_u16(m + REGION_INDEX) != 0 || link->region || fd < 0)
+		return;
+	map = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	if (map == MAP_FAILED)
+		return;
+	link->region = map;
+	link->region_bytes = bytes;
+}
+
+/* A port has one queue over memif: the first ring of each direction. */
+static void add_ring(struct memif_link *link, const uint8_t *m, int fd)
+{
+	struct memif_ring *ring = &link->ring[load_u16(m + RING_FLAGS) & RING_TO_SERVER];
+
+	if (load_u16(m + RING_INDEX) != 0 || load_u16(m + RING_REGION) != 0 || ring->event >= 0 ||
+	    fd < 0)
+		return;
+	ring->offset = load_u32(m + RING_OFFSET);
+	ring->event = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+}
+
+static void hear(int socket, const uint8_t *m, const struct msghdr *message)
+{
+	struct memif_link *link = link_of(socket);
+	uint16_t type = load_u16(m);
+
+	if (type == MESSAGE_INIT)
+		begin(socket, load_u32(m + INIT_ID));
+	if (!link)
+		return;
+	if (type == MESSAGE_ADD_REGION)
+		add_region(link, m, passed(message));
+	if (type == MESSAGE_ADD_RING)
+		add_ring(link, m, passed(message));
+	/* What the other end says last: after it the driver connects. */
+	if (type == (link->server ? MESSAGE_CONNECT : MESSAGE_CONNECTED))
+		memif.last = link;
+}
+
+void netdev_memif_hear(int socket, const struct msghdr *message)
+{
+	int type = 0;
+	socklen_t bytes = sizeof(type);
+
+	if (message->msg_iovlen != 1 || message->msg_iov[0].iov_len != MESSAGE_BYTES ||
+	    getsockopt(socket, SOL_SOCKET, SO_TYPE, &type, &bytes) != 0 || type != SOCK_SEQPACKET)
+		return;
+	pthread_mutex_lock(&memif.mutex);
+	hear(socket, message->msg_iov[0].iov_base, message);
+	pthread_mutex_unlock(&memif.mutex);
+}
+
+static _Atomic uint16_t *flags_of(const struct memif_link *link, const struct memif_ring *ring)
+{
+	if (ring->event < 0 || !link->region || link->region_bytes < RING_BYTES ||
+	    ring->offset > link->region_bytes - RING_BYTES || ring->offset % 2 != 0)
+		return NULL;
+	return (_Atomic uint16_t *)(void *)(link->region + ring->offset + FLAGS_AT);
+}
+
+void netdev_memif_connect(const void *device)
+{
+	struct memif_link *link;
+
+	pthread_mutex_lock(&memif.mutex);
+	link = memif.last;
+	memif.last = NULL;
+	if (link) {
+		const struct memif_ring *in = &link->ring[link->server];
+		const struct memif_ring *out = &link->ring[!link->server];
+
+		link->device = device;
+		link->receive_flags = flags_of(link, in);
+		link->receive_event = in->event;
+		link->send_flags = flags_of(link, out);
+		link->send_event = out->event;
+		atomic_store_explicit(&link->up, link->receive_flags && link->send_flags,
+				      memory_order_release);
+	}
+	pthread_mutex_unlock(&memif.mutex);
+}
+
+struct memif_link *netdev_memif_lose(const void *device)
+{
+	struct memif_link *link;
+
+	pthread_mutex_lock(&memif.mutex);
+	link = memif.links;
+	while (link && link->device != device)
+		link = link->next;
+	if (link)
+		atomic_store(&link->up, false);
+	pthread_mutex_unlock(&memif.mutex);
+	return link;
+}
+
+void netdev_memif_drop(struct memif_link *link)
+{
+	pthread_mutex_lock(&memif.mutex);
+	forget(link);
+	pthread_mutex_unlock(&memif.mutex);
+}
+
+/* ---- the polling thread: the receiver alone writes a ring's flags ---- */
+
+static inline bool is_up(const struct memif_link *link)
+{
+	return atomic_load_explicit(&link->up, memory_order_acquire);
+}
+
+int netdev_memif_arm(struct memif_link *link)
+{
+	uint16_t flags;
+
+	if (!is_up(link))
+		return -1;
+	flags = atomic_load_explicit(link->receive_flags, memory_order_relaxed);
+	if (flags & MASKED)
+		atomic_store_explicit(link->receive_flags, (uint16_t)(flags + 1u),
+				      memory_order_relaxed);
+	return link->receive_event;
+}
+
+void netdev_memif_disarm(struct memif_link *link)
+{
+	uint16_t flags;
+
+	if (!is_up(link))
+		return;
+	flags = atomic_load_explicit(link->receive_flags, memory_order_relaxed);
+	atomic_store_explicit(link->receive_flags, flags | MASKED, memory_order_relaxed);
+}
+
+uint16_t netdev_memif_before(const struct memif_link *link)
+{
+	return is_up(link) ? atomic_load_explicit(link->send_flags, memory_order_relaxed) : MASKED;
+}
+
+void netdev_memif_sent(struct memif_link *link, uint16_t before)
+{
+	const uint64_t one = 1;
+	uint16_t now;
+
+	if (!is_up(link))
+		return;
+	atomic_thread_fence(memory_order_seq_cst);
+	now = atomic_load_explicit(link->send_flags, memory_order_relaxed);
+	if ((now & MASKED) == 0 && now != before)
+		(void)!write(link->send_event, &one, sizeof(one));
+}

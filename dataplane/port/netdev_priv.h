@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * netdev_priv.h: what netdev_dpdk.c (ports come and go), netdev_look.c (their links),
+ * netdev_queue.c (the polling) and netdev_wake.c (the sleeping) share.
+ */
+#ifndef CAIRN_DATAPLANE_PORT_NETDEV_PRIV_H
+#define CAIRN_DATAPLANE_PORT_NETDEV_PRIV_H
+
+#include <stdatomic.h>
+
+#include "dataplane/port/netdev_device.h"
+#include "dataplane/port/netdev_dpdk.h"
+#include "dataplane/port/netdev_memif.h"
+#include "dataplane/port/sleeper.h"
+
+#define QUEUE_PAIRS_MAX 16u	    /* device queues of one port */
+#define LOCAL_QUEUE	WORKERS_MAX /* of programs of this machine, behind the workers' */
+
+struct rte_mempool;
+struct rte_ring;
+
+/* One for all ports; written by netdev_dpdk_start. */
+extern struct netdev_process {
+	struct rte_mempool *pool[WORKERS_MAX]; /* by worker; one for all at a NUMA node */
+	bool barrier_missing; /* no membarrier(): the bursts pay for a fence each */
+} netdev_process;
+
+struct port;
+
+/* One queue pair of DPDK's. AF_XDP has a device for each queue of the interface. */
+struct queue_pair {
+	uint16_t device, queue;
+};
+
+/*
+ * One worker's side of a port. Only its owner's thread writes it, but for `inbox` and `outbox`
+ * (any worker of the port puts in, the owner takes out) and `section` (read by the DPDK interrupt
+ * thread, see __wrap_memif_free_regions).
+ */
+struct netdev {
+	/* For whoever passes it a frame, too. */
+	_Alignas(THREAD_LINE_BYTES) struct port *port;
+	atomic_bool started; /* the device runs (memif: has reached its server once) */
+	bool has_queue;	     /* owns the queue pairs `index`, `index` + workers, and so on */
+	atomic_int event;    /* readable when a frame comes; not with memif */
+	struct sleeper *_Atomic sleeper; /* whom to ring for it; NULL: it does not sleep */
+	struct netdev *sender;		 /* who sends for it when it has none */
+	struct rte_mempool *pool;	 /* of the frames that it makes */
+	atomic_bool link_up;		 /* of queue 0 also read by workers without a queue */
+	uint16_t index;
+	struct rte_ring *inbox;	 /* frames others received for us; NULL: not shared */
+	struct rte_ring *outbox; /* frames to send for who has no queue; NULL: none */
+
+	/* The owner's alone, and written with each burst. */
+	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t section; /* odd: inside a driver's burst */
+	bool busy;     /* its queue pairs had frames when they were looked at last */
+	uint16_t turn; /* the queue pair to look at first */
+	uint64_t link_check_ns, link_restart_ns;
+	uint64_t lost;	 /* of port->lost: already in counters */
+	uint32_t opened; /* port->opened, as seen last */
+	struct netdev_counters counters;
+};
+
+struct port {
+	struct netdev_device device;
+	struct netdev_dpdk_port wanted; /* its device is `text` */
+	char text[NETDEV_DEVICE_BYTES + 16];
+	uint32_t number;
+	int interface;	   /* the kernel's index of it; 0: none, or it is gone */
+	uint32_t patience; /* calls of netdev_dpdk_watch until it is tried again */
+	uint16_t queue_count, device_queues, port_base;
+	uint16_t pair_count;
+	struct queue_pair pair[QUEUE_PAIRS_MAX];
+	struct memif_link memif;
+	/* Written by netdev_dpdk_open and netdev_dpdk_watch, read by all. */
+	_Atomic uint64_t identity; /* MAC address; the upper 16 bits: MTU */
+	atomic_bool carrier;	   /* false: the kernel says that its interface is down */
+	atomic_bool up;		   /* its driver says that the link is up */
+	_Atomic uint64_t lost;	   /* frames that its driver had no room for, since the start */
+	uint64_t pair_lost[QUEUE_PAIRS_MAX]; /* the driver's counts, as seen last */
+	_Atomic uint32_t opened;	     /* times it was opened again */
+	atomic_bool listening;		     /* netdev_dpdk_listen */
+	struct netdev queue[WORKERS_MAX + 1];
+};
+
+#define IDENTITY_MTU_SHIFT 48u
+
+/* netdev_port_start: starts its devices. 0 or a negative errno. */
+int netdev_port_start(struct port *port);
+
+/*
+ * netdev_port_look: asks its drivers for `up` and `lost`, which some take milliseconds for, or
+ * seconds, or a lock of the kernel's: never in a polling thread. memif's only read memory: there
+ * the owner of the queue asks, within a burst.
+ */
+void netdev_port_look(struct port *port);
+
+/* netdev_wake_open: finds out what wakes the owners of its queues. The port is started. */
+void netdev_wake_open(struct port *port);
+
+static inline bool port_is_memif(const struct port *port)
+{
+	return port->device.kind == NETDEV_MEMIF || port->device.kind == NETDEV_MEMIF_SERVER;
+}
+
+/* netdev_ring: its owner finds news at this netdev. */
+static inline void netdev_ring(struct netdev *dev)
+{
+	struct sleeper *sleeper = atomic_load_explicit(&dev->sleeper, memory_order_acquire);
+
+	if (sleeper)
+		sleeper_ring(sleeper);
+}
+
+/*
+ * burst_enter, burst_leave: around everything that uses the port's devices: nobody takes them away
+ * in between (netdev_dpdk.c, "a peer's death against a burst in progress").
+ */
+static inline void burst_enter(struct netdev *dev)
+{
+	uint64_t s = atomic_load_explicit(&dev->section, memory_order_relaxed);
+
+	atomic_store_explicit(&dev->section, s + 1, memory_order_relaxed);
+	if (netdev_process.barrier_missing)
+		atomic_thread_fence(memory_order_seq_cst);
+	else
+		atomic_signal_fence(memory_order_seq_cst);
+}
+
+static inline void burst_leave(struct netdev *dev)
+{
+	uint64_t s = atomic_load_explicit(&dev->section, memory_order_relaxed);
+
+	atomic_store_explicit(&dev->section, s + 1, memory_order_release);
+}
+
+#endif

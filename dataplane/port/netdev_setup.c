@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#define ALLOW_EXPERIMENTAL_API /* of DPDK: to hear of a NIC that is taken away */
+#include "dataplane/port/netdev_setup.h"
+
+#include <errno.h>
+#include <stdatomic.h>
+#include <stdio.h>
+
+#include <rte_dev.h>
+#include <rte_ethdev.h>
+#include <rte_mbuf.h>
+
+#include "dataplane/port/netdev_plan.h"
+
+static atomic_bool lost;
+
+static bool is_nic(enum netdev_kind kind)
+{
+	return kind == NETDEV_PCI_NIC || kind == NETDEV_VMBUS_NIC;
+}
+
+static uint64_t hashes_of(const struct rte_eth_dev_info *info)
+{
+	return info->flow_type_rss_offloads & (RTE_ETH_RSS_UDP | RTE_ETH_RSS_IP);
+}
+
+static uint16_t queues_wanted(const struct netdev_setup *wanted,
+			      const struct rte_eth_dev_info *info)
+{
+	struct netdev_offer offer = {
+		.driver = info->driver_name,
+		.queues = (uint16_t)min_u64(info->max_rx_queues, info->max_tx_queues),
+		/* The kernel spreads over packet sockets. memif peers must agree: one queue. */
+		.hashes = is_nic(wanted->kind) ? hashes_of(info) != 0
+					       : wanted->kind == NETDEV_AF_PACKET_IF,
+	};
+
+	return netdev_plan_queues(&offer, wanted->workers);
+}
+
+static int configure(uint16_t device, const struct netdev_setup *wanted,
+		     struct rte_eth_dev_info *info, uint16_t queues, bool wakes)
+{
+	uint64_t filter = wanted->vlan ? RTE_ETH_RX_OFFLOAD_VLAN_FILTER : 0;
+	struct rte_eth_conf conf = { .rxmode.offloads = filter & info->rx_offload_capa,
+				     .intr_conf.rxq = wakes };
+	uint16_t rx = wanted->descriptors ? wanted->descriptors : NETDEV_DESCRIPTORS, tx = rx;
+
+	if (queues > 1 && is_nic(wanted->kind) && hashes_of(info) != 0) {
+		conf.rxmode.mq_mode = RTE_ETH_MQ_RX_RSS;
+		conf.rx_adv_conf.rss_conf.rss_hf = hashes_of(info);
+	}
+	/* A queue that nobody empties must not hold up the others: its frames are dropped. */
+	info->default_rxconf.rx_drop_en = queues > 1;
+	int r = rte_eth_dev_configure(device, queues, queues, &conf);
+
+	if (r == 0)
+		r = rte_eth_dev_adjust_nb_rx_tx_desc(device, &rx, &tx);
+	for (uint16_t q = 0; r == 0 && q < queues; q++) {
+		r = rte_eth_rx_queue_setup(device, q, rx, SOCKET_ID_ANY, &info->default_rxconf,
+					   wanted->pool[(wanted->first + q) % wanted->workers]);
+		if (r == 0)
+			r = rte_eth_tx_queue_setup(device, q, tx, SOCKET_ID_ANY, NULL);
+	}
+	return r;
+}
+
+static struct rte_mempool *pool_make(uint32_t buffers, int node, uint16_t number)
+{
+	char name[16];
+
+	snprintf(name, sizeof(name), "frames%u", number);
+	/* 2^n - 1 is what the pool's ring holds best. */
+	return rte_pktmbuf_pool_create(name, buffers - 1, NETDEV_CACHE_BUFFERS, 0,
+				       RTE_MBUF_DEFAULT_BUF_SIZE, node);
+}
+
+bool netdev_setup_pools(uint32_t buffers, const int *node, uint16_t workers,
+			struct rte_mempool **ret_pool)
+{
+	for (uint16_t w = 0; w < WORKERS_MAX; w++) {
+		uint16_t same = node && w < workers ? netdev_plan_pool(node, w) : 0;
+
+		ret_pool[w] = same != w ? ret_pool[same]
+					: pool_make(buffers, node ? node[w] : SOCKET_ID_ANY, w);
+		if (!ret_pool[w]) /* no room there: one of another node will do */
+			ret_pool[w] = w != 0 ? ret_pool[0] : pool_make(buffers, SOCKET_ID_ANY, 0);
+	}
+	return ret_pool[0] != NULL;
+}
+
+/* set_up: some say only at their start that they cannot do what they offered. */
+static int set_up(uint16_t device, const struct netdev_setup *wanted, struct rte_eth_dev_info *info,
+		  uint16_t queues, bool wakes)
+{
+	int r = configure(device, wanted, info, queues, wakes);
+
+	return r == 0 && is_nic(wanted->kind) && (queues > 1 || wakes) ? rte_eth_dev_start(device)
+								       : r;
+}
+
+int netdev_setup_device(uint16_t device, const struct netdev_setup *wanted)
+{
+	struct rte_eth_dev_info info;
+	int r = rte_eth_dev_info_get(device, &info);
+
+	if (r < 0)
+		return r;
+	uint16_t queues = queues_wanted(wanted, &info);
+
+	for (uint16_t q = queues;; q = 1) {
+		bool wakes = wanted->wakes && netdev_plan_wakes(info.driver_name, q);
+
+		r = wakes ? set_up(device, wanted, &info, q, true) : -ENOTSUP;
+		if (r < 0)
+			r = set_up(device, wanted, &info, q, false);
+		if (r == 0 || q == 1)
+			return r < 0 ? r : q;
+	}
+}
+
+/* Some NICs, virtual ones above all, take no tagged frames before they are told of the VLAN. */
+int netdev_setup_vlan(uint16_t device, uint16_t vlan)
+{
+	struct rte_eth_conf conf;
+	int r = rte_eth_dev_conf_get(device, &conf);
+
+	if (r < 0 || (conf.rxmode.offloads & RTE_ETH_RX_OFFLOAD_VLAN_FILTER) == 0)
+		return r;
+	return rte_eth_dev_vlan_filter(device, vlan, 1);
+}
+
+uint32_t netdev_setup_buffers(uint16_t workers)
+{
+	const uint32_t planned = netdev_plan_buffers(NETDEV_PCI_NIC, workers, workers, 0);
+	uint32_t more = 0;
+
+	for (uint16_t device = 0; device < RTE_MAX_ETHPORTS; device++) {
+		uint16_t rx = NETDEV_DESCRIPTORS, tx = rx;
+
+		if (!rte_eth_dev_is_valid_port(device) ||
+		    rte_eth_dev_adjust_nb_rx_tx_desc(device, &rx, &tx) != 0)
+			continue;
+		uint16_t longest = rx > tx ? rx : tx;
+
+		if (longest > NETDEV_DESCRIPTORS)
+			more += netdev_plan_buffers(NETDEV_PCI_NIC, workers, workers, longest) -
+				planned;
+	}
+	return more;
+}
+
+bool netdev_setup_look(uint16_t device, uint64_t *ret_lost)
+{
+	struct rte_eth_link link = { 0 };
+	struct rte_eth_stats stats;
+
+	if (rte_eth_stats_get(device, &stats) == 0)
+		*ret_lost = stats.imissed + stats.rx_nombuf;
+	return rte_eth_link_get_nowait(device, &link) == 0 && link.link_status == RTE_ETH_LINK_UP;
+}
+
+/* In DPDK's interrupt thread: the kernel asks for the NIC back, or it is gone already. */
+static void nic_removed(const char *name, enum rte_dev_event_type type, void *context)
+{
+	(void)name, (void)context;
+	if (type == RTE_DEV_EVENT_REMOVE)
+		atomic_store(&lost, true);
+}
+
+/* Likewise: its driver gives up, or whoever lends it to this guest has reset it. */
+static int nic_failed(uint16_t device, enum rte_eth_event_type type, void *context, void *result)
+{
+	(void)device, (void)type, (void)context, (void)result;
+	atomic_store(&lost, true);
+	return 0;
+}
+
+void netdev_setup_watch(uint16_t device, const char *name)
+{
+	(void)rte_dev_event_callback_register(name, nic_removed, NULL);
+	(void)rte_eth_dev_callback_register(device, RTE_ETH_EVENT_INTR_RMV, nic_failed, NULL);
+	(void)rte_eth_dev_callback_register(device, RTE_ETH_EVENT_INTR_RESET, nic_failed, NULL);
+}
+
+bool netdev_setup_lost(void)
+{
+	return atomic_load(&lost);
+}

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/port/sleeper.h"
+
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define NS_PER_S 1000000000u
+/*
+ * Who says that something is due, and does nothing round after round, waits for something else. It
+ * must not keep the core from whoever brings that.
+ */
+#define DUE_ROUNDS 64u
+#define DUE_NS	   50000u
+
+static void add(struct sleeper *s, enum sleeper_end kind, struct netdev *port, int fd)
+{
+	must(s->source_count < SLEEPER_SOURCES_MAX);
+	s->source[s->source_count] = (struct sleeper_source) { kind, port };
+	s->fd[s->source_count++] = (struct pollfd) { .fd = fd, .events = POLLIN };
+}
+
+void sleeper_init(struct sleeper *s, enum idle_policy policy)
+{
+	s->bell = policy == IDLE_WAIT ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
+	if (policy == IDLE_WAIT && s->bell < 0)
+		policy = IDLE_ADAPTIVE;
+	idle_init(&s->idle, policy);
+	add(s, SLEEPER_BELL, NULL, s->bell);
+}
+
+void sleeper_add_port(struct sleeper *s, struct netdev *port)
+{
+	if (s->idle.policy == IDLE_WAIT)
+		netdev_dpdk_bell(port, s);
+	add(s, SLEEPER_PORT, port, -1);
+}
+
+void sleeper_add_disk(struct sleeper *s, int event)
+{
+	if (event >= 0)
+		add(s, SLEEPER_DISK, NULL, event);
+	else if (s->idle.policy == IDLE_WAIT)
+		s->idle.policy = IDLE_ADAPTIVE;
+}
+
+void sleeper_add_socket(struct sleeper *s, int fd)
+{
+	if (fd >= 0)
+		add(s, SLEEPER_SOCKET, NULL, fd);
+}
+
+static void empty(int event)
+{
+	uint64_t count;
+
+	(void)!read(event, &count, sizeof(count));
+}
+
+/*
+ * arm: from here on all sources wake us; again after each sleep, since what has woken us is used
+ * up. false: one of them cannot.
+ */
+static bool arm(struct sleeper *s)
+{
+	bool able = true;
+
+	for (uint32_t i = 0; i < s->source_count; i++) {
+		enum sleeper_end kind = s->source[i].kind;
+
+		/* A disk tells of all that has ended since, while we polled, too. */
+		if ((kind == SLEEPER_DISK && (!s->armed || s->fd[i].revents != 0)) ||
+		    (kind == SLEEPER_BELL && s->fd[i].revents != 0))
+			empty(s->fd[i].fd);
+		s->fd[i].revents = 0;
+		if (kind != SLEEPER_PORT)
+			continue;
+		s->fd[i].fd = netdev_dpdk_arm(s->source[i].port);
+		able &= s->fd[i].fd != NETDEV_SLEEPLESS;
+	}
+	s->armed = true;
+	s->woken = SLEEPER_AWAKE;
+	atomic_store_explicit(&s->asleep, true, memory_order_relaxed);
+	/* Who does not see this yet wrote its news before the round that follows. */
+	atomic_thread_fence(memory_order_seq_cst);
+	if (!able)
+		sleeper_wake(s);
+	return able;
+}
+
+void sleeper_wake(struct sleeper *s)
+{
+	for (uint32_t i = 0; i < s->source_count; i++)
+		if (s->source[i].port)
+			netdev_dpdk_disarm(s->source[i].port);
+	s->armed = false;
+	s->woken = SLEEPER_AWAKE;
+	if (!atomic_exchange(&s->asleep, false))
+		empty(s->bell);
+}
+
+void sleeper_woken(struct sleeper *s)
+{
+	/* With more to do it polls: then others need not wake it. */
+	if (s->woken == SLEEPER_AWAKE)
+		sleeper_wake(s);
+	else
+		(void)arm(s);
+}
+
+void sleeper_ring(struct sleeper *s)
+{
+	const uint64_t one = 1;
+
+	atomic_thread_fence(memory_order_seq_cst);
+	if (atomic_load_explicit(&s->asleep, memory_order_relaxed) &&
+	    atomic_exchange(&s->asleep, false))
+		(void)!write(s->bell, &one, sizeof(one));
+}
+
+/* settled: the last round left nothing behind in a port that no descriptor tells of. */
+static bool settled(const struct sleeper *s)
+{
+	for (uint32_t i = 0; i < s->source_count; i++)
+		if (s->source[i].port && !netdev_dpdk_settled(s->source[i].port))
+			return false;
+	return true;
+}
+
+/* end_of: what woke us. An error of a socket, such as a link that went down, is told only once. */
+static enum sleeper_end end_of(const struct sleeper *s)
+{
+	enum sleeper_end end = SLEEPER_DEADLINE;
+	socklen_t bytes = sizeof(int);
+	int error;
+
+	for (uint32_t i = 0; i < s->source_count; i++) {
+		if (s->fd[i].revents & POLLERR)
+			(void)getsockopt(s->fd[i].fd, SOL_SOCKET, SO_ERROR, &error, &bytes);
+		if (s->fd[i].revents != 0 && s->source[i].kind < end)
+			end = s->source[i].kind;
+	}
+	return end;
+}
+
+static enum sleeper_end sleep_until(struct sleeper *s, uint64_t deadline_ns)
+{
+	uint64_t now_ns = idle_clock_ns();
+	uint64_t left_ns = min_u64(deadline_ns - min_u64(now_ns, deadline_ns), SLEEPER_MAX_NS);
+	struct timespec left = { .tv_sec = (time_t)(left_ns / NS_PER_S),
+				 .tv_nsec = (long)(left_ns % NS_PER_S) };
+	int ready = ppoll(s->fd, s->source_count, &left, NULL);
+
+	s->woken = ready > 0 ? end_of(s) : ready < 0 ? SLEEPER_BELL : SLEEPER_DEADLINE;
+	s->ends[s->woken]++;
+	if (s->woken == SLEEPER_DEADLINE) {
+		now_ns = idle_clock_ns();
+		s->late_ns += now_ns - min_u64(now_ns, deadline_ns);
+	}
+	return s->woken;
+}
+
+enum sleeper_end sleeper_rest(struct sleeper *s, uint64_t now_ns, uint64_t deadline_ns)
+{
+	bool told = s->armed && s->woken == SLEEPER_AWAKE;
+
+	if (deadline_ns <= now_ns && s->idle.policy == IDLE_WAIT) {
+		if (s->due_rounds++ < DUE_ROUNDS)
+			return SLEEPER_AWAKE;
+		deadline_ns = now_ns + DUE_NS;
+	}
+	if (told && settled(s))
+		return sleep_until(s, deadline_ns);
+	s->vain += s->woken != SLEEPER_AWAKE && s->woken != SLEEPER_DEADLINE;
+	if (s->idle.policy != IDLE_WAIT || (!told && !arm(s)))
+		idle_wait(&s->idle, now_ns, deadline_ns);
+	return SLEEPER_AWAKE;
+}

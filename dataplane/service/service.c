@@ -1,0 +1,664 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The view service at worker 0: its events, its actions, how its orders reach all workers of the
+ * node and come back as confirmed.
+ */
+#include "dataplane/service/service.h"
+
+#define HEARD_HELLOS   4u /* a peer silent on data frames for so many intervals is not heard */
+#define SILENT_ROUNDS  8u /* reports of ours in which another worker has not gone round */
+#define TELLS_PER_BEAT 2u
+#define LATE_BEATS     1u /* the board hears of a worker without work so much later at most */
+#define SHARES	       2u /* of a beat: its timers are so late at most, to leave with others */
+
+#define LOOK_BEATS 4u /* no worker that can run looks at itself more seldom */
+
+_Static_assert(LATE_BEATS + 1 < SILENT_ROUNDS, "one that sleeps is not silent");
+_Static_assert(LATE_BEATS + 3 <= LOOK_BEATS, "nor is it late, though it may wake a little late");
+
+static bool hosted(const struct view_service *s)
+{
+	return s->membership != NULL;
+}
+
+/* ---- steps and their actions ----------------------------------------------------------------- */
+
+static void persist(struct view_service *s, const struct membership_action *a)
+{
+	struct record record;
+
+	if (s->base->failed)
+		return;
+	record_of_raft(&record, RECORD_SHARD_VIEW, &a->record);
+	must(wal_append(s->log->wal, &record) == a->persist_seq);
+}
+
+static void result(struct view_service *s, const struct membership_action *a)
+{
+	struct control_answer answer = {
+		.index = a->index,
+		.number = s->command_number,
+		.code = a->code,
+	};
+
+	if (s->base->config.control && a->id == s->command.id)
+		control_reply(s->base->config.control, &answer);
+}
+
+static void order_peers(struct view_service *s)
+{
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		uint32_t ip = membership_ip(s->membership, n);
+
+		if (ip != 0)
+			s->order.ip[n] = ip;
+	}
+}
+
+/* order_owners: true: shards must hear of it. */
+static bool order_owners(struct view_service *s)
+{
+	struct view_board_order *order = &s->order;
+	uint32_t disk_id[NODES_MAX];
+	uint8_t rivals = membership_owners(s->membership, disk_id);
+
+	if (rivals == order->rivals && memcmp(disk_id, order->disk_id, sizeof(disk_id)) == 0)
+		return false;
+	order->rivals = rivals;
+	memcpy(order->disk_id, disk_id, sizeof(disk_id));
+	return true;
+}
+
+static void restart(struct view_service *s, uint32_t above)
+{
+	uint64_t before = atomic_load_explicit(&s->restart, memory_order_relaxed);
+
+	atomic_store_explicit(&s->restart, max_u64(before, 1ull << 32 | above),
+			      memory_order_relaxed);
+}
+
+/* order_peer_down: it may have led shards of any worker. true: an order for them. */
+static bool order_peer_down(struct view_service *s, uint8_t node, uint32_t incarnation)
+{
+	if (s->base->sb.engine != ENGINE_RAFT || incarnation <= s->order.peer_down[node])
+		return false;
+	s->order.peer_down[node] = incarnation;
+	return true;
+}
+
+/* execute: returns true when there is a new order for all workers. */
+static bool execute(struct view_service *s)
+{
+	uint64_t first = wal_seq_next(s->log->wal);
+	bool ordered = false;
+
+	for (uint32_t i = 0; i < s->actions.count; i++) {
+		const struct membership_action *a = &s->actions.list[i];
+
+		switch (a->kind) {
+		case MEMBERSHIP_ACTION_SEND:
+			for (uint8_t n = 0; n < NODES_MAX; n++)
+				if (a->to & 1u << n)
+					tx_raft(s->tx, WIRE_SHARD_VIEW, n, &a->message);
+			break;
+		case MEMBERSHIP_ACTION_PERSIST:
+			persist(s, a);
+			break;
+		case MEMBERSHIP_ACTION_INSTALL:
+			s->order.view = *membership_installed(s->membership);
+			if (s->order.view.versions_above != 0)
+				wal_announce(s->log->wal, FEATURE_VERSIONS);
+			ordered = true;
+			break;
+		case MEMBERSHIP_ACTION_LEASE:
+			s->order.lease_epoch = a->epoch;
+			s->order.lease_end_ns = a->lease_end_ns;
+			ordered = true;
+			break;
+		case MEMBERSHIP_ACTION_PEERS:
+			order_peers(s);
+			ordered = true;
+			break;
+		case MEMBERSHIP_ACTION_RESULT:
+			result(s, a);
+			break;
+		case MEMBERSHIP_ACTION_NOTE:
+			if (s->base->config.control)
+				control_note(s->base->config.control, base_shown_ns(s->base),
+					     a->code, a->node, a->value);
+			break;
+		case MEMBERSHIP_ACTION_RESTART:
+			s->forgot = a->code != 0;
+			restart(s, (uint32_t)a->value);
+			break;
+		case MEMBERSHIP_ACTION_KNOWN:
+			s->order.known = true;
+			ordered = true;
+			break;
+		case MEMBERSHIP_ACTION_WHOLE:
+			wal_clear_forgot(s->log->wal);
+			s->order.whole = true;
+			ordered = true;
+			break;
+		case MEMBERSHIP_ACTION_PEER_DOWN:
+			ordered |= order_peer_down(s, a->node, (uint32_t)a->value);
+			break;
+		}
+	}
+	must_dbg(wal_seq_next(s->log->wal) - first <= MEMBERSHIP_RECORDS_MAX);
+	return ordered;
+}
+
+/* post: a new order for all workers of the node. */
+static void post(struct view_service *s)
+{
+	s->base->news = true;
+	if (s->base->config.board)
+		s->version = view_board_post(s->base->config.board, &s->order);
+	else
+		s->version += 2;
+}
+
+/* room: whatever a step appends will fit. */
+static bool room(struct view_service *s)
+{
+	return s->base->failed || room_fits(s->log, MEMBERSHIP_RECORDS_MAX, ROOM_SERVICE);
+}
+
+static bool step(struct view_service *s, struct membership_event *ev);
+
+/* tell_failed: before anything else: it must not promise what no log will keep. */
+static void tell_failed(struct view_service *s)
+{
+	struct membership_event ev = { .kind = MEMBERSHIP_EVENT_FAIL };
+
+	if (!s->base->failed || s->failed)
+		return;
+	s->failed = true;
+	(void)step(s, &ev);
+}
+
+/* step: one event, then whatever else there is to say. false: no room in the log for now. */
+static bool step(struct view_service *s, struct membership_event *ev)
+{
+	bool more = true, ordered = false;
+
+	if (!room(s))
+		return false;
+	tell_failed(s);
+	do {
+		ev->now_ns = s->base->now_ns;
+		ev->persist_seq_next = wal_seq_next(s->log->wal);
+		more = membership_step(s->membership, ev, &s->actions);
+		if (s->base->config.confirm) {
+			uint64_t confirmed = membership_confirmed(s->membership);
+
+			s->base->news |= confirmed != confirm_done(s->base->config.confirm);
+			confirm_tell(s->base->config.confirm, membership_asked(s->membership),
+				     confirmed);
+		}
+		ordered |= execute(s);
+		ev->kind = MEMBERSHIP_EVENT_TICK;
+	} while (more && room(s) && s->base->failed == s->failed);
+	s->more = more;
+	ordered |= order_owners(s);
+	ordered |= s->order.pause_ns != membership_pause_ns(s->membership);
+	s->order.pause_ns = membership_pause_ns(s->membership);
+	if (!s->order.current && membership_is_current(s->membership))
+		ordered = s->order.current = true;
+	if (ordered)
+		post(s);
+	return true;
+}
+
+/* ---- frames ---------------------------------------------------------------------------------- */
+
+/* locate: a node may have moved, and speak from where nobody has heard it yet. */
+static bool locate(struct view_service *s, const struct wire_header *h,
+		   const struct frame_info *info)
+{
+	struct membership *m = s->membership;
+	struct membership_sender from = {
+		.ip = info->source.ip,
+		.incarnation = h->from_incarnation,
+		.disk_id = h->disk_id,
+		.node = h->from,
+		.asks = membership_asks(info->payload + WIRE_HEADER_BYTES,
+					info->payload_bytes - WIRE_HEADER_BYTES),
+	};
+
+	if (!membership_accepts(m, h->from, h->from_incarnation) || !membership_locate(m, &from))
+		return false;
+	if (membership_ip(m, h->from) != s->base->config.ip[h->from]) {
+		order_peers(s);
+		post(s);
+		links_set_peers(s->links, s->order.ip);
+	}
+	return true;
+}
+
+/* asks_blindly: a cloned disk never learns our disk id: what we send goes to the one it copies. */
+static bool asks_blindly(const struct frame_info *info, const struct wire_header *h)
+{
+	return h->to_disk_id == 0 && membership_asks(info->payload + WIRE_HEADER_BYTES,
+						     info->payload_bytes - WIRE_HEADER_BYTES);
+}
+
+bool view_service_owns(const struct view_service *s, uint8_t node, uint32_t disk_id)
+{
+	const struct view_board_order *order = &s->order;
+	uint32_t owner = order->disk_id[node];
+
+	return !(order->rivals >> node & 1) && (disk_id == 0 || owner == 0 || owner == disk_id);
+}
+
+void view_service_receive(struct view_service *s, const struct frame_info *info,
+			  const struct wire_header *h)
+{
+	uint32_t offset = WIRE_HEADER_BYTES;
+
+	if (!hosted(s)) {
+		s->base->count.drop_shard++;
+		return;
+	}
+	if (!locate(s, h, info)) {
+		s->base->count.drop_unknown_peer++;
+		return;
+	}
+	/*
+	 * Restored on another machine it has another card, and must hear the answer before it
+	 * counts our silence as consent.
+	 */
+	if (membership_is_quiet(s->membership, h->from))
+		arp_asked(s->links, h->from, &info->source);
+	if (!routes_addressed(s->tx, info, h) && !asks_blindly(info, h))
+		return;
+	while (offset < info->payload_bytes) {
+		struct raft_message m;
+		struct membership_event ev = {
+			.kind = MEMBERSHIP_EVENT_MESSAGE,
+			.from = h->from,
+			.incarnation = h->from_incarnation,
+			.disk_id = h->disk_id,
+			.message = &m,
+		};
+		enum wire_verdict verdict =
+			raft_message_decode(info->payload, info->payload_bytes, &offset, &m);
+
+		if (verdict != WIRE_OK) {
+			s->base->count.drop_wire[verdict]++;
+			return;
+		}
+		s->base->count.rx_messages++;
+		if (m.type == GOSSIP_TYPE)
+			view_service_gossip(s, h, &m);
+		else
+			s->base->count.drop_no_room += !step(s, &ev);
+	}
+}
+
+/* ---- orders ---------------------------------------------------------------------------------- */
+
+static void take_order(struct view_service *s)
+{
+	struct view_board_order order;
+	uint32_t version;
+
+	if (hosted(s) || view_board_version(s->base->config.board) == s->version)
+		return;
+	if (!view_board_read(s->base->config.board, &order, &version))
+		return;
+	s->order = order;
+	s->version = version;
+}
+
+/* carry_out: the newest order; what the log has no room for now is tried again. */
+static bool carry_out(struct view_service *s)
+{
+	if (s->done == s->version)
+		return false;
+	links_set_peers(s->links, s->order.ip);
+	s->base->apart = !s->order.known;
+	if (s->order.whole)
+		wal_clear_forgot(s->log->wal);
+	for (uint16_t i = 0; i < s->base->shard_count; i++) {
+		replica_limits(s->base->own[i])->old_view = !s->order.current;
+		for (uint8_t n = 0; n < NODES_MAX; n++)
+			replica_peer_down(s->base->own[i], n, s->order.peer_down[n],
+					  s->base->now_ns);
+	}
+	if (s->order.view.epoch != 0 && !shards_take_view(s->shards, &s->order.view))
+		return false;
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		replica_set_patience(s->base->own[i], s->order.pause_ns);
+	if (!s->base->apart &&
+	    !shards_take_lease(s->shards, s->order.lease_epoch, s->order.lease_end_ns))
+		return false;
+	s->done = s->version;
+	return true;
+}
+
+/* ---- health ---------------------------------------------------------------------------------- */
+
+/*
+ * look_late: was there no round since the last look, though there should have been? Where writes
+ * block, whatever happens in a round may be the disk's fault, and only the time between them tells.
+ */
+static uint8_t look_late(struct view_service *s)
+{
+	struct late *late = &s->late;
+	uint64_t now_ns = s->round_ns; /* the time in this round is none between two */
+	uint64_t past_ns = now_ns - min_u64(late->looked_ns, now_ns);
+	uint64_t idle_ns = past_ns - min_u64(s->busy_ns, past_ns);
+	bool stood = idle_ns > LOOK_BEATS * s->base->config.membership.heartbeat_ns;
+
+	s->busy_ns = 0;
+	if (s->base->count.polls !=
+	    0) /* before the first round others may still be reading their logs */
+		late_look(late, now_ns, stood ? idle_ns : 0,
+			  1 + s->base->config.membership.slow_ns / 2);
+	return late_byte(late);
+}
+
+static struct view_board_health own_health(struct view_service *s)
+{
+	struct view_board_health h = {
+		.epoch = s->base->shard_count != 0 ? shards_epoch(s->shards)
+			 : s->done == s->version   ? s->order.view.epoch
+						   : 0,
+		.version = s->done,
+		.joined = shards_joined(s->shards),
+		.failed = s->base->failed,
+		.heard = (uint8_t)~0u,
+		.disk_ns = wal_latency_ns(s->log->wal, s->base->now_ns),
+		.rounds = s->base->count.polls,
+		.began = s->began,
+		.mark = wal_extent(s->log->wal),
+		.told = true,
+		.space = (uint8_t)s->base->count.space,
+		.late = look_late(s),
+		.keys = s->base->count.store_keys,
+	};
+
+	for (uint16_t i = 0; i < s->base->shard_count; i++) {
+		struct replica *r = s->base->own[i];
+		struct replica_status status = replica_status(r);
+
+		h.retired |= status.retired;
+		h.heard &=
+			replica_heard(r, s->base->now_ns, HEARD_HELLOS * s->base->config.hello_ns);
+		h.raft_nodes |= status.raft_nodes;
+		h.lacks_vote |= replica_raft(r) && raft_lacks_vote(replica_raft(r));
+		h.stuck |= replica_stuck(r, s->base->config.membership.detect_ns);
+	}
+	return h;
+}
+
+/* confirmed: every worker has carried out the newest order. */
+static bool confirmed(const struct view_service *s)
+{
+	if (s->done != s->version)
+		return false;
+	for (uint16_t i = 1; i < s->base->config.worker_count; i++) {
+		struct view_board_health h;
+
+		if (!view_board_health(s->base->config.board, i, &h) || h.version != s->version)
+			return false;
+	}
+	return true;
+}
+
+/* add_worker: what another worker says; whether it went round since it was last asked. */
+static void add_worker(struct view_service *s, uint16_t index, struct membership_health *sum)
+{
+	struct view_board_health *h = &s->heard_of[index];
+	uint64_t rounds = h->rounds;
+
+	(void)view_board_health(s->base->config.board, index, h);
+	s->silent[index] = h->rounds != rounds ? 0 : (uint8_t)min_u64(s->silent[index] + 1u, 255);
+	sum->epoch = (uint32_t)min_u64(sum->epoch, h->epoch);
+	sum->joined &= h->joined;
+	sum->retired |= h->retired;
+	sum->failed |= h->failed;
+	sum->progress &= s->silent[index] < SILENT_ROUNDS;
+	sum->heard &= h->heard;
+	sum->stuck |= h->stuck;
+	sum->raft_nodes |= h->raft_nodes;
+	sum->disk_ns = max_u64(sum->disk_ns, h->disk_ns);
+	sum->progress_count += h->rounds;
+	sum->began += h->began;
+	sum->mark += h->mark;
+	sum->lacks_vote |= h->lacks_vote;
+	sum->space = h->space > sum->space ? h->space : sum->space;
+	sum->late = late_worst(sum->late, h->late);
+	sum->keys += h->keys;
+}
+
+/* all_told: each worker has said how long its log was: the first sum must lack none. */
+static bool all_told(struct view_service *s)
+{
+	for (uint16_t i = 1; i < s->base->config.worker_count; i++) {
+		struct view_board_health *h = &s->heard_of[i];
+
+		if (!h->told && (!view_board_health(s->base->config.board, i, h) || !h->told))
+			return false;
+	}
+	return true;
+}
+
+static void report_health(struct view_service *s)
+{
+	struct view_board_health own = own_health(s);
+	struct membership_health sum = {
+		.epoch = own.epoch,
+		.joined = own.joined,
+		.retired = own.retired,
+		.failed = own.failed,
+		.progress = true,
+		.unleased = confirmed(s) && s->order.lease_end_ns == 0,
+		.heard = own.heard,
+		.stuck = own.stuck,
+		.raft_nodes = own.raft_nodes,
+		.disk_ns = own.disk_ns,
+		.progress_count = own.rounds,
+		.began = own.began,
+		.mark = own.mark,
+		.wrote = wal_last_incarnation(s->log->wal),
+		.lacks_vote = own.lacks_vote,
+		.space = own.space,
+		.late = own.late,
+		.keys = own.keys,
+	};
+	struct membership_event ev = { .kind = MEMBERSHIP_EVENT_HEALTH, .health = &sum };
+
+	if (!all_told(s))
+		return;
+	for (uint16_t i = 1; i < s->base->config.worker_count; i++)
+		add_worker(s, i, &sum);
+	s->health = sum;
+	if (!step(s, &ev))
+		return;
+	s->health_ns = s->base->now_ns + s->base->config.membership.heartbeat_ns;
+	s->waiting = !confirmed(s);
+}
+
+/* tell_board: how this worker, which is not the host, is. */
+static void tell_board(struct view_service *s, bool now)
+{
+	struct view_board_health own;
+
+	if (!now && s->base->now_ns < s->health_ns)
+		return;
+	s->health_ns = s->base->now_ns + s->base->config.membership.heartbeat_ns / TELLS_PER_BEAT;
+	own = own_health(s);
+	view_board_tell(s->base->config.board, s->base->config.worker_index, &own);
+	s->base->news |= now;
+}
+
+/* ---- the turn -------------------------------------------------------------------------------- */
+
+static void take_command(struct view_service *s)
+{
+	struct membership_event ev = { .kind = MEMBERSHIP_EVENT_COMMAND, .command = &s->command };
+
+	if (!s->commanded)
+		return;
+	s->commanded = !step(s, &ev);
+}
+
+/* tell_peers_down: who has surely ended need not be waited for. What finds no room comes again. */
+static void tell_peers_down(struct view_service *s)
+{
+	uint64_t done = s->down_told;
+	struct control_down_notice o;
+
+	for (; s->base->config.control &&
+	       control_next_down_notice(s->base->config.control, &s->down_told, &o);
+	     done = s->down_told) {
+		struct membership_event ev = { .kind = MEMBERSHIP_EVENT_PEER_DOWN,
+					       .from = o.node,
+					       .incarnation = o.incarnation };
+
+		if (!step(s, &ev)) {
+			s->down_told = done;
+			return;
+		}
+	}
+}
+
+/* ask_due: some worker has read, and nobody has asked since. */
+static bool ask_due(const struct view_service *s)
+{
+	return s->base->config.confirm &&
+	       confirm_due(s->base->config.confirm, s->base->config.worker_count);
+}
+
+static void give_events(struct view_service *s)
+{
+	struct membership_event durable = { .kind = MEMBERSHIP_EVENT_DURABLE,
+					    .durable_seq = s->log->durable };
+	struct membership_event tick = { .kind = MEMBERSHIP_EVENT_TICK };
+	struct membership_event ask = { .kind = MEMBERSHIP_EVENT_ASK };
+
+	tell_failed(s);
+	tell_peers_down(s);
+	if (s->durable != s->log->durable && step(s, &durable))
+		s->durable = s->log->durable;
+	take_command(s);
+	/* What all workers have carried out is news to the others: at once. */
+	if (s->base->now_ns >= s->health_ns || (s->waiting && confirmed(s)))
+		report_health(s);
+	if (s->more || s->base->now_ns >= membership_deadline_ns(s->membership))
+		(void)step(s, &tick);
+	if (ask_due(s))
+		(void)step(s, &ask);
+}
+
+uint32_t view_service_turn(struct view_service *s)
+{
+	uint32_t version = s->version;
+	bool done;
+
+	if (hosted(s))
+		give_events(s);
+	else
+		take_order(s);
+	s->waiting |= s->version != version;
+	done = carry_out(s);
+	if (!hosted(s))
+		tell_board(s, done);
+	else if (s->waiting && confirmed(s))
+		report_health(s);
+	return done;
+}
+
+void view_service_end(struct view_service *s)
+{
+	struct membership_event ev = { .kind = MEMBERSHIP_EVENT_END,
+				       .now_ns = s->base->now_ns,
+				       .persist_seq_next = wal_seq_next(s->log->wal) };
+
+	if (!hosted(s))
+		return;
+	membership_step(s->membership, &ev, &s->actions);
+	(void)execute(s);
+}
+
+uint64_t view_service_deadline_ns(const struct view_service *s)
+{
+	uint64_t late_ns = LATE_BEATS * s->base->config.membership.heartbeat_ns;
+
+	if (s->done != s->version)
+		return 0;
+	if (!hosted(s))
+		return view_board_version(s->base->config.board) != s->version
+			       ? 0
+			       : s->health_ns + min_u64(late_ns, s->base->config.lazy_ns);
+	if (s->more || s->commanded || (s->waiting && confirmed(s)) || ask_due(s))
+		return 0;
+	late_ns =
+		min_u64(s->base->config.membership.heartbeat_ns / SHARES, s->base->config.lazy_ns);
+	return min_u64(s->health_ns + s->base->config.lazy_ns,
+		       membership_deadline_ns(s->membership) + late_ns);
+}
+
+/* ---- start ----------------------------------------------------------------------------------- */
+
+uint64_t view_service_size(const struct worker_config *config)
+{
+	return config->service && config->worker_index == 0 ? membership_size(&config->membership)
+							    : 0;
+}
+
+void view_service_init(struct view_service *s, struct shards *shards, struct links *links,
+		       void *mem)
+{
+	s->base = shards->base;
+	s->tx = shards->tx;
+	s->log = shards->log;
+	s->links = links;
+	s->shards = shards;
+	must(!s->base->config.service || s->base->config.board ||
+	     s->base->config.worker_count == 1);
+	memcpy(s->order.ip, s->base->config.ip, sizeof(s->order.ip));
+	if (!s->base->config.service || s->base->config.worker_index != 0)
+		return;
+	if (s->base->config.first)
+		s->first = *s->base->config.first;
+	memcpy(s->base->config.membership.ip, s->base->config.ip, sizeof(s->base->config.ip));
+	s->membership = s->log->service = membership_init(mem, &s->base->config.membership);
+}
+
+bool view_service_recover(struct view_service *s, const struct record *record)
+{
+	struct raft_record raft;
+
+	if (!hosted(s))
+		return false;
+	record_to_raft(record, &raft);
+	membership_recover(s->membership, &raft);
+	return true;
+}
+
+void view_service_start(struct view_service *s, uint64_t extent)
+{
+	bool founds = s->base->config.first && !s->base->config.membership.joining;
+
+	if (!s->base->config.service)
+		return;
+	s->base->apart = true;
+	s->began = extent;
+	if (!hosted(s)) {
+		tell_board(s, true);
+		return;
+	}
+	s->base->now_ns = max_u64(s->base->now_ns, base_clock_ns(s->base));
+	membership_start(s->membership, founds ? &s->first : NULL, s->base->now_ns);
+	(void)order_owners(s);
+	s->more = true; /* its first event is a TICK */
+	s->order.known = membership_self(s->membership) == LIFE_KNOWN;
+	s->order.whole = !s->base->config.membership.forgot;
+	/* Where the nodes were when this one stopped: one that joined once was never told else. */
+	order_peers(s);
+	post(s);
+}

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What cairnd sees of the view service, its commands, and what daemons tell each other (gossip.h).
+ */
+#include "dataplane/service/service.h"
+
+static void send_gossip(struct view_service *s)
+{
+	uint8_t data[GOSSIP_BYTES];
+	const struct raft_message m = { .type = GOSSIP_TYPE,
+					.payload = data,
+					.payload_bytes = sizeof(data) };
+	const struct membership_state *state = membership_state(s->membership);
+	const struct gossip_slot *own;
+
+	if (!s->base->config.gossip || s->base->apart)
+		return;
+	own = &s->base->config.gossip->node[s->base->sb.node];
+	if (seqlock_version(&own->seq) == s->gossip_sent ||
+	    !seqlock_read(&own->seq, own->word, data, sizeof(data), &s->gossip_sent))
+		return;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (n != s->base->sb.node && s->tx->peer_known[n] &&
+		    state->node[n].want != WANT_NONE)
+			tx_raft(s->tx, WIRE_SHARD_VIEW, n, &m);
+}
+
+void view_service_gossip(struct view_service *s, const struct wire_header *h,
+			 const struct raft_message *m)
+{
+	uint8_t data[GOSSIP_BYTES] = { 0 };
+	struct gossip_slot *slot;
+
+	if (!s->base->config.gossip || m->payload_bytes == 0 ||
+	    !view_service_owns(s, h->from, h->disk_id))
+		return;
+	slot = &s->base->config.gossip->node[h->from];
+	memcpy(data, m->payload, min_u32(m->payload_bytes, sizeof(data)));
+	seqlock_write(&slot->seq, slot->word, data, sizeof(data));
+}
+
+static uint64_t age_of(uint64_t now_ns, uint64_t at_ns)
+{
+	return at_ns == 0 ? CONTROL_NEVER : now_ns - min_u64(now_ns, at_ns);
+}
+
+static struct control_peer control_peer_of(const struct view_service *s, uint8_t node)
+{
+	const struct membership *m = s->membership;
+	const struct membership_peer *p = membership_peer(m, node);
+	const struct raft *raft = membership_raft(m);
+
+	return (struct control_peer) {
+		.age_ns = age_of(s->base->now_ns, membership_heard_ns(m, node)),
+		.holddown_ns = p->holddown_ns - min_u64(p->holddown_ns, s->base->now_ns),
+		.disk_ns = p->disk_ns,
+		.rtt_ns = p->rtt_ns,
+		.raft_age_ns = age_of(s->base->now_ns, raft_heard_ns(raft, node)),
+		.match = raft_role(raft) == RAFT_LEADER ? raft_match(raft, node) : 0,
+		.incarnation = p->incarnation,
+		.epoch = p->epoch,
+		.heard = p->heard,
+		.stuck = p->stuck,
+		.joined = p->joined,
+		.failed = p->failed,
+		.progress = p->progress,
+		.slow = p->slow,
+		.mtu = links_mtu(s->links, node),
+		.refused_bytes = (uint16_t)s->links->refused[node],
+		.twin = membership_has_twin(m, node),
+		.usage = p->usage,
+	};
+}
+
+static uint8_t rivals_of(const struct membership *m)
+{
+	uint8_t rivals;
+	enum membership_apart apart = membership_apart(m, &rivals);
+
+	return (uint8_t)(rivals | (apart == APART_WAITS ? CONTROL_WAITS : 0));
+}
+
+static void publish(struct view_service *s)
+{
+	const struct membership *m = s->membership;
+	const struct raft *raft = membership_raft(m);
+	uint64_t lease_end_ns = membership_lease_end_ns(m);
+	struct control_status status = {
+		.updated_ns = base_shown_ns(s->base),
+		.state = *membership_state(m),
+		.installed = *membership_installed(m),
+		.health = s->health,
+		.counters = *membership_counters(m),
+		.raft = *raft_counters(raft),
+		.commit = raft_commit(raft),
+		.last = raft_last(raft),
+		.base = raft_base(raft),
+		.lease_left_ns = lease_end_ns - min_u64(lease_end_ns, s->base->now_ns),
+		.term = raft_term(raft),
+		.incarnation = s->base->sb.incarnation,
+		.disk_id = s->base->config.membership.disk_id,
+		.conf = *raft_conf(raft),
+		.configuring = raft_configuring(raft),
+		.node = s->base->sb.node,
+		.role = (uint8_t)raft_role(raft),
+		.leader = raft_leader(raft),
+		.engine = s->base->sb.engine,
+		.self = (uint8_t)membership_self(m),
+		.forgot = membership_forgot(m),
+		.rivals = rivals_of(m),
+	};
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		status.peer[n] = control_peer_of(s, n);
+	control_publish(s->base->config.control, &status);
+}
+
+void view_service_housekeep(struct view_service *s)
+{
+	if (!s->membership || !s->base->config.control)
+		return;
+	publish(s);
+	send_gossip(s);
+	if (!control_take(s->base->config.control, &s->command_number, &s->command))
+		return;
+	s->command.id = (uint64_t)s->base->sb.incarnation << 32 | s->command_number;
+	s->commanded = true;
+}

@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Messages go to the replica that they are for, with what it needs of the store. */
+#include "dataplane/shards/shards.h"
+#include "replication/core/slot.h"
+
+static inline struct entry *entry_of(struct shards *s, const struct keyed_message *in)
+{
+	return store_find_likely(s->store, in->likely, in->hash, in->m.key, in->m.key_bytes);
+}
+
+/* entry_with_room: the key's entry, with room for a value; *makes: so many new ones may come. */
+static struct entry *entry_with_room(struct shards *s, const struct keyed_message *in,
+				     uint32_t value_bytes, uint32_t *makes)
+{
+	const struct wire_message *m = &in->m;
+	struct entry *e = entry_of(s, in);
+
+	must(s->actions.count == 0); /* they point into blobs, and these may move now */
+	if (e)
+		return store_reserve(s->store, e, value_bytes) ? e : NULL;
+	if (*makes == 0)
+		return NULL;
+	e = store_insert(s->store, in->hash, m->key, m->key_bytes, value_bytes);
+	*makes -= e != NULL;
+	return e;
+}
+
+/* walk: what a FETCH is answered with. */
+static void walk(struct shards *s, uint16_t shard, struct event *ev)
+{
+	const struct wire_message *m = ev->message;
+	uint64_t above = 0;
+	uint32_t max;
+
+	ev->walk = s->walk;
+	ev->walk_count = 0;
+	ev->walk_next = (uint32_t)m->id;
+	max = replica_walk(s->base->replica[shard], m, &above);
+	if (max != 0)
+		ev->walk_count = store_walk(s->store, shard, above, &ev->walk_next, s->walk, max);
+}
+
+/* prepare: what the replica needs for any message but ACK and VAL; false: there is no room. */
+static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message *in,
+		    struct event *ev)
+{
+	const struct wire_message *m = &in->m;
+	uint32_t makes = 1;
+
+	if (!shards_step_fits(s, shard, ev))
+		return false;
+	if (m->type == WIRE_FETCH)
+		walk(s, shard, ev);
+	else if (m->type == WIRE_INV || m->type == WIRE_COPY)
+		ev->entry = entry_with_room(s, in, m->value_bytes, &makes);
+	else if (m->key_bytes)
+		ev->entry = entry_of(s, in);
+	return ev->entry || (m->type != WIRE_INV && m->type != WIRE_COPY);
+}
+
+bool deliver_peer(struct shards *s, const struct wire_header *h, const struct keyed_message *in)
+{
+	const struct wire_message *m = &in->m;
+	struct event ev = { .kind = EVENT_PEER, .header = h, .message = m };
+	struct entry *made;
+	bool done;
+
+	/* What a key is busy with only its own shard knows. */
+	if (m->key_bytes && s->base->shard_count > 1 &&
+	    slot_shard_of_key(m->key, m->key_bytes, s->base->sb.shard_count) != h->shard) {
+		s->base->count.drop_shard++;
+		return true;
+	}
+	if (m->type == WIRE_ACK)
+		follow_ack(&s->base->follow, s->base->now_ns, h->from, h->shard, m->id);
+	if (m->type > WIRE_VAL || m->type == WIRE_INV) {
+		if (!prepare(s, h->shard, in, &ev))
+			return false;
+	} else if (m->key_bytes) {
+		ev.entry = entry_of(s, in);
+	}
+	made = ev.entry;
+	done = shards_step(s, h->shard, &ev);
+	shards_drop_unused(s, made);
+	return done;
+}
+
+/* room_wanted: how large a value may become by this update. */
+static uint32_t room_wanted(const struct wire_message *m)
+{
+	uint32_t expected;
+
+	if (m->type == WIRE_INCR)
+		return INCR_BYTES_MAX;
+	if (m->type != WIRE_CASV)
+		return m->value_bytes;
+	expected = (uint32_t)min_u64(m->ts.version, m->value_bytes);
+	return (uint32_t)max_u64(expected, m->value_bytes - expected);
+}
+
+bool deliver_request(struct shards *s, const struct client_addr *from, const struct wire_header *h,
+		     const struct keyed_message *in, bool crowded)
+{
+	const struct wire_message *m = &in->m;
+	struct event ev = { .kind = EVENT_REQUEST, .header = h, .message = m, .from = *from };
+	struct replica *r = s->base->replica[h->shard];
+	uint32_t ops_before = replica_ops(r), ops;
+	struct entry *made;
+	bool done;
+
+	if (m->key_bytes &&
+	    slot_shard_of_key(m->key, m->key_bytes, s->base->sb.shard_count) != h->shard) {
+		s->base->count.drop_shard++;
+		return true;
+	}
+	if (m->type == WIRE_OPEN)
+		routes_set_client(s->tx, from->ip, load_u16(m->value + WIRE_OPEN_PAYLOAD));
+	if (m->type == WIRE_GET || m->type == WIRE_DEL || m->type == WIRE_DELV) {
+		ev.entry = entry_of(s, in);
+	} else if (s->base->sb.engine == ENGINE_RAFT || crowded) {
+		ev.entry = NULL; /* not before the update is agreed on, or not at all */
+	} else if (m->type != WIRE_OPEN && replica_client(r, h->session).known) {
+		bool none = s->makes == 0;
+
+		ev.entry = entry_with_room(s, in, room_wanted(m), &s->makes);
+		if (!ev.entry && none && s->base->count.space == SPACE_OK)
+			return false; /* until what is under way is done */
+	}
+	if (m->type >= WIRE_PUT && m->type <= WIRE_DELV)
+		follow_request(&s->base->follow, s->base->now_ns, h->session, m);
+	ev.crowded = crowded;
+	made = ev.entry;
+	done = shards_step(s, h->shard, &ev);
+	shards_drop_unused(s, made);
+	ops = replica_ops(r);
+	if (ops > ops_before)
+		s->takes -= min_u32(s->takes, ops - ops_before);
+	return done;
+}
+
+bool deliver_late(struct shards *s, const struct frame_info *info, const struct wire_header *h,
+		  const struct wire_message *m)
+{
+	struct keyed_message in = { .m = *m, .hash = store_hash(s->store, m->key, m->key_bytes) };
+	struct client_addr from = client_addr_of(&info->source);
+
+	return h->kind == WIRE_PEER ? deliver_peer(s, h, &in)
+				    : deliver_request(s, &from, h, &in, false);
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Listing keys: the store is walked for a SCAN, and the replica passes on what was found. */
+#include "dataplane/shards/shards.h"
+
+#define SCAN_LOOKS 512u /* places of the store that one question looks at: some 10 us */
+
+_Static_assert(SCAN_END == STORE_END, "the store's cursor is the protocol's");
+
+/*
+ * scan: what the store has for this question from its cursor on; NULL: nothing that the replica
+ * would pass on.
+ */
+static const struct scan_answer *scan(struct shards *s, const struct wire_header *h,
+				      const struct wire_message *m, uint32_t client_ip)
+{
+	uint32_t heads = WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES, looks = SCAN_LOOKS, place;
+	struct replica *r = s->base->replica[h->shard];
+	const struct entry *e;
+
+	if (!replica_client(r, h->session).known || !replica_scan(r, m, &place))
+		return NULL;
+	scan_begin(&s->scan, m->flags, routes_client_bytes(s->tx, client_ip) - heads);
+	do {
+		e = store_next_key(s->store, h->shard, m->key, m->key_bytes, &place, &looks);
+	} while (e && scan_add(&s->scan, e, place));
+	if (!e)
+		s->scan.place = place;
+	return &s->scan;
+}
+
+void shards_scan(struct shards *s, const struct client_addr *from, const struct wire_header *h,
+		 const struct wire_message *m)
+{
+	struct event ev = {
+		.kind = EVENT_REQUEST,
+		.header = h,
+		.message = m,
+		.from = *from,
+		.scan = scan(s, h, m, from->ip),
+	};
+
+	s->base->count.drop_no_room += !shards_step(s, h->shard, &ev);
+}

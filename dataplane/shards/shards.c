@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What all shards of a worker are told: of the disk, the time, views and leases. */
+#include "dataplane/shards/shards.h"
+
+void shards_init(struct shards *s, struct tx *tx, struct log *log)
+{
+	const struct store_config *store = &log->base->config.store;
+	uint64_t low = log->base->config.space_low_permille;
+
+	s->base = log->base;
+	s->tx = tx;
+	s->log = log;
+	s->store = log->store;
+	s->wal = log->wal;
+	s->low_blob = max_u64(store->blob_bytes / 1000 * low, 1);
+	/* The largest value that begins elsewhere at the same moment must fit, too. */
+	s->low_blob = max_u64(s->low_blob, min_u64(BODY_BYTES_MAX, store->blob_bytes / 16) * 5 / 4);
+	/* Each shard may always have one update of a new key under way: half of it is for those. */
+	s->low_keys = max_u64(store->keys_max * low / 1000, 1);
+	s->low_keys =
+		max_u64(s->low_keys, min_u64(2ull * s->base->shard_count, store->keys_max / 4));
+}
+
+void shards_fail(struct shards *s)
+{
+	s->base->failed = true;
+	s->log->fits_seq = 0;
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		replica_fail(s->base->own[i]);
+}
+
+uint32_t shards_durable(struct shards *s)
+{
+	uint32_t did = 0;
+
+	for (uint16_t i = 0; i < s->base->shard_count && s->stalled != 0; i++) {
+		struct event ev = { .kind = EVENT_TICK };
+
+		if (s->stalled & 1ull << s->base->shard[i])
+			shards_step(s, s->base->shard[i], &ev);
+	}
+	for (uint16_t i = 0; i < s->base->shard_count && !s->base->apart; i++) {
+		struct event ev = { .kind = EVENT_DURABLE, .durable_seq = s->log->durable };
+
+		if (s->durable_told[i] == s->log->durable ||
+		    !shards_step(s, s->base->shard[i], &ev))
+			continue;
+		s->durable_told[i] = s->log->durable;
+		did++;
+	}
+	return did;
+}
+
+uint32_t shards_tick(struct shards *s)
+{
+	uint32_t did = 0;
+
+	for (uint16_t i = 0; i < s->base->shard_count && !s->base->apart; i++) {
+		struct event ev = { .kind = EVENT_TICK };
+
+		if (replica_deadline_ns(s->base->own[i]) > s->base->now_ns)
+			continue;
+		shards_step(s, s->base->shard[i], &ev);
+		did += !(s->stalled &
+			 1ull << s->base->shard[i]); /* waiting for the log is idling */
+	}
+	return did;
+}
+
+uint64_t shards_deadline_ns(const struct shards *s)
+{
+	uint64_t deadline = UINT64_MAX;
+
+	for (uint16_t i = 0; i < s->base->shard_count && !s->base->apart; i++)
+		deadline = min_u64(deadline, replica_deadline_ns(s->base->own[i]));
+	return deadline;
+}
+
+bool shards_take_view(struct shards *s, const struct view *view)
+{
+	bool done = true;
+
+	must(view->epoch > 0);
+	for (uint16_t i = 0; i < s->base->shard_count; i++) {
+		struct event ev = { .kind = EVENT_VIEW, .view = view };
+
+		if (s->view_told[i] >= view->epoch)
+			continue;
+		if (shards_step(s, s->base->shard[i], &ev))
+			s->view_told[i] = view->epoch;
+		else
+			done = false;
+	}
+	return done;
+}
+
+bool shards_take_lease(struct shards *s, uint32_t epoch, uint64_t lease_end_ns)
+{
+	bool done = true;
+
+	for (uint16_t i = 0; i < s->base->shard_count; i++) {
+		struct event ev = { .kind = EVENT_LEASE,
+				    .lease_epoch = epoch,
+				    .lease_end_ns = lease_end_ns };
+
+		done &= shards_step(s, s->base->shard[i], &ev);
+	}
+	return done;
+}
+
+uint32_t shards_epoch(const struct shards *s)
+{
+	uint32_t epoch = UINT32_MAX;
+
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		epoch = (uint32_t)min_u64(epoch, replica_view(s->base->own[i])->epoch);
+	return epoch;
+}
+
+bool shards_joined(const struct shards *s)
+{
+	for (uint16_t i = 0; i < s->base->shard_count; i++) {
+		if (!replica_status(s->base->own[i]).joined)
+			return false;
+	}
+	return true;
+}

@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* One event to a shard's replica, and what it wants done: records, frames, entries of the store. */
+#include "dataplane/shards/shards.h"
+
+#define FITS_AHEAD 64u /* records that one look at the log is good for */
+
+_Static_assert(STORE_END == WALK_END, "the store's cursor is the protocol's");
+
+/* follow_inv: engine hermes: an update that others are to acknowledge. */
+static void follow_inv(struct shards *s, uint16_t shard, const struct action *a)
+{
+	if (a->message.type == WIRE_INV && follow_wants_update(&s->base->follow, s->base->now_ns) &&
+	    (a->message.id & WIRE_OP_NONE) != WIRE_OP_NONE)
+		follow_update(&s->base->follow, s->base->now_ns, shard, a->message.id, a->to);
+}
+
+/* follow_entry: engine raft: likewise; what a leader puts into its log goes to the others. */
+static void follow_entry(struct shards *s, uint16_t shard, const struct raft_record *record)
+{
+	const struct replica *r = s->base->replica[shard];
+
+	if (record->kind == RAFT_RECORD_ENTRY &&
+	    follow_wants_update(&s->base->follow, s->base->now_ns) &&
+	    raft_role(replica_raft(r)) == RAFT_LEADER)
+		follow_update(&s->base->follow, s->base->now_ns, shard, record->entry.index,
+			      replica_status(r).there & raft_conf(replica_raft(r))->voters);
+}
+
+/* execute_other: what is not done for nearly every message. */
+static __attribute__((noinline)) void execute_other(struct shards *s, uint16_t shard,
+						    const struct action *a)
+{
+	uint32_t all = (1u << s->base->sb.node_count) - 1;
+
+	switch (a->kind) {
+	case ACTION_SEND:
+	case ACTION_PERSIST:
+	case ACTION_REPLY:
+		break; /* execute does these */
+	case ACTION_RESET:
+		log_reset(s->log, shard, a);
+		s->shrink = NULL;
+		break;
+	case ACTION_NOTE:
+		log_note(s->log, shard, a);
+		break;
+	case ACTION_REJOIN:
+		log_rejoin(s->log, shard, a);
+		break;
+	case ACTION_VOID:
+		log_void(s->log, shard, a);
+		break;
+	case ACTION_RAFT_SEND:
+		for (uint32_t to = a->to & all; to != 0; to &= to - 1)
+			tx_raft(s->tx, shard, (uint8_t)__builtin_ctz(to), a->raft);
+		break;
+	case ACTION_RAFT_PERSIST:
+		follow_entry(s, shard, a->record);
+		log_raft(s->log, shard, a);
+		if (s->base->tap.want == TAP_ALL)
+			tapping_logged(s->base, shard, a);
+		break;
+	}
+}
+
+static void send(struct shards *s, uint16_t shard, const struct action *a)
+{
+	uint32_t all = (1u << s->base->sb.node_count) - 1;
+
+	follow_inv(s, shard, a);
+	tx_peers(s->tx, shard, a->to & all, &a->message);
+}
+
+static void reply(struct shards *s, uint16_t shard, const struct action *a)
+{
+	if (a->lease && s->tx->confirm.held) {
+		confirm_hold(s->tx, shard, a);
+		return;
+	}
+	follow_answer(&s->base->follow, s->base->now_ns, a->session, &a->message);
+	tx_client(s->tx, shard, a);
+}
+
+static inline void execute(struct shards *s, uint16_t shard)
+{
+	const struct action *end = s->actions.list + s->actions.count;
+
+	for (const struct action *a = s->actions.list; a < end; a++) {
+		if (a->kind == ACTION_SEND) {
+			send(s, shard, a);
+		} else if (a->kind == ACTION_REPLY) {
+			reply(s, shard, a);
+		} else if (a->kind == ACTION_PERSIST) {
+			log_update(s->log, shard, a);
+			s->shrink = a->entry;
+			if (s->base->tap.want == TAP_ALL)
+				tapping_logged(s->base, shard, a);
+		} else {
+			execute_other(s, shard, a);
+		}
+	}
+	s->actions.count = 0;
+}
+
+/* shrink: only once the event is done: actions, and its second half, count on the blob. */
+static inline void shrink(struct shards *s)
+{
+	if (s->shrink && s->shrink->version == 0)
+		shards_drop_unused(s, s->shrink);
+	else if (s->shrink && store_is_loose(s->shrink) && entry_can_shrink(s->shrink))
+		store_fit(s->store, s->shrink);
+	s->shrink = NULL;
+}
+
+/* BRINGS_VALUE: messages that ask for a record with a value. */
+#define BRINGS_VALUE                                                                   \
+	(1ull << WIRE_PUT | 1ull << WIRE_CAS | 1ull << WIRE_CASV | 1ull << WIRE_INCR | \
+	 1ull << WIRE_INV | 1ull << WIRE_COPY | 1ull << WIRE_COPY_SESSION)
+
+static bool brings_value(const struct wire_message *m)
+{
+	return (BRINGS_VALUE >> m->type & 1) != 0 &&
+	       !(m->type == WIRE_INV && (m->flags & ENTRY_TOMBSTONE));
+}
+
+/*
+ * use_of: when the log is short of room, what begins something has to wait, and must not keep from
+ * their end, or from this node, what is under way, deletes, and who is alive.
+ */
+static enum room_use use_of(const struct shards *s, const struct event *ev)
+{
+	if (ev->kind == EVENT_REQUEST && s->base->count.space != SPACE_OK)
+		return ROOM_GOES_ON; /* it is refused, if it brings anything */
+	if (ev->kind == EVENT_PEER || ev->kind == EVENT_REQUEST)
+		return brings_value(ev->message) ? ROOM_BEGINS : ROOM_GOES_ON;
+	if (ev->kind == EVENT_RAFT && ev->raft->type == RAFT_APPEND)
+		return ROOM_BEGINS;
+	return ROOM_GOES_ON;
+}
+
+/*
+ * look_for_room: is there room in the log for whatever a step may append? That takes several
+ * divisions to tell. So it asks for more at first, and then the next FITS_AHEAD records need no
+ * look; as many again make up for blocks that batches leave half empty. When a segment has to be
+ * begun, room_fits takes fits_seq back: that closes a batch.
+ */
+static __attribute__((noinline)) bool look_for_room(struct shards *s, struct event *ev)
+{
+	uint32_t records = s->log->reserve + ACTIONS_MAX + 2 * FITS_AHEAD;
+	bool fits;
+
+	s->log->fits_seq = ev->persist_seq_next + FITS_AHEAD;
+	if (room_fits_many(s->log, records, ROOM_BEGINS))
+		return true;
+	s->log->fits_seq = ev->persist_seq_next;
+	fits = room_fits(s->log, ACTIONS_MAX, use_of(s, ev));
+	if (!fits)
+		s->log->fits_seq = 0;
+	ev->persist_seq_next = wal_seq_next(s->wal); /* a segment begins with a record */
+	return fits;
+}
+
+/* log_fits: whatever the step appends will fit; the event is told where that will be. */
+static inline bool log_fits(struct shards *s, struct event *ev)
+{
+	ev->persist_seq_next = wal_seq_next(s->wal);
+	return ev->persist_seq_next <= s->log->fits_seq || look_for_room(s, ev);
+}
+
+static inline bool adopts(const struct event *ev)
+{
+	enum wire_type type;
+
+	if (ev->kind != EVENT_PEER)
+		return false;
+	type = ev->message->type;
+	return type == WIRE_INV || type == WIRE_COPY || type == WIRE_COPY_SESSION ||
+	       type == WIRE_COPIED;
+}
+
+bool shards_step_fits(struct shards *s, uint16_t shard, struct event *ev)
+{
+	if (!log_fits(s, ev))
+		return s->base->failed && ev->kind != EVENT_WALK && !adopts(ev);
+	return !adopts(ev) || replica_can_hold(s->base->replica[shard]);
+}
+
+void shards_apply(struct shards *s, struct event *ev)
+{
+	const struct wire_message *m = s->actions.apply;
+	uint64_t hash = store_hash(s->store, m->key, m->key_bytes);
+	struct entry *e = store_find(s->store, hash, m->key, m->key_bytes);
+
+	must(s->actions.count == 0); /* as in entry_with_room (deliver.c) */
+	if (m->type != WIRE_GET && e)
+		e = store_reserve(s->store, e, m->value_bytes) ? e : NULL;
+	else if (m->type != WIRE_GET)
+		e = store_insert(s->store, hash, m->key, m->key_bytes, m->value_bytes);
+	ev->kind = EVENT_APPLY;
+	ev->entry = s->shrink = e;
+}
+
+/* walk_own: the next entries of the shard, for a replica that looks through them. */
+static void walk_own(struct shards *s, uint16_t shard, struct event *ev)
+{
+	ev->kind = EVENT_WALK;
+	ev->walk = s->walk;
+	ev->walk_next = s->actions.walk_from;
+	ev->walk_count = store_walk(s->store, shard, 0, &ev->walk_next, s->walk, WALK_MAX);
+}
+
+/* go_on: makes of *ev what the replica wants next; false: that has to wait for the log. */
+static __attribute__((noinline)) bool go_on(struct shards *s, uint16_t shard, struct event *ev,
+					    enum step_next next)
+{
+	if (next != STEP_SAME)
+		ev->kind = EVENT_TICK;
+	if (next == STEP_WALK)
+		walk_own(s, shard, ev);
+	s->stalled &= ~(1ull << shard);
+	if (!shards_step_fits(s, shard, ev)) {
+		s->stalled |= 1ull << shard;
+		shrink(s);
+		return false;
+	}
+	if (next == STEP_APPLY)
+		shards_apply(s, ev);
+	return true;
+}
+
+/* step_apply: EVENT_APPLY: if it changes the key, that is how the log has it there. */
+static __attribute__((noinline)) enum step_next step_apply(struct shards *s, uint16_t shard,
+							   struct event *ev)
+{
+	uint64_t before = ev->entry ? ev->entry->version : 0;
+	enum step_next next = replica_step(s->base->replica[shard], ev, &s->actions);
+
+	if (ev->entry && ev->entry->version != before)
+		ring_applied(s->log, shard, ev->entry);
+	return next;
+}
+
+bool shards_step(struct shards *s, uint16_t shard, struct event *ev)
+{
+	enum step_next next = STEP_TICK;
+
+	if (ev->kind == EVENT_TICK) {
+		if (!go_on(s, shard, ev, next))
+			return true;
+	} else if (s->stalled >> shard & 1 || !(log_fits(s, ev) || s->base->failed)) {
+		return false;
+	}
+	do {
+		ev->now_ns = s->base->now_ns;
+		next = ev->kind == EVENT_APPLY
+			       ? step_apply(s, shard, ev)
+			       : replica_step(s->base->replica[shard], ev, &s->actions);
+		execute(s, shard);
+		if (s->shrink && next != STEP_SAME)
+			shrink(s);
+	} while (next != STEP_DONE && go_on(s, shard, ev, next));
+	return next != STEP_SAME;
+}

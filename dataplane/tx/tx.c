@@ -1,0 +1,461 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Messages are gathered into frames, frames into bursts; leases are checked last. */
+#include "dataplane/tx/tx.h"
+#include "replication/core/squeeze.h"
+
+_Static_assert(sizeof(struct tx_frame) == 64, "every message looks at one: a single cache line");
+
+void tx_init(struct tx *tx, struct base *base, void *held)
+{
+	tx->base = base;
+	tx->client_last = tx->to_client;
+	tx->confirm.held = confirm_size(&base->config, &base->sb) != 0 ? held : NULL;
+}
+
+static uint8_t *buf_payload(const struct netdev_buf *buf)
+{
+	return buf->data + FRAME_HEADERS_BYTES;
+}
+
+/* port_of: the view service is where shard 0 is. */
+static uint16_t port_of(const struct tx *tx, uint16_t shard)
+{
+	return (uint16_t)(tx->base->config.port_base + (shard == WIRE_SHARD_VIEW ? 0 : shard));
+}
+
+static struct frame_addr source_of(const struct tx *tx, uint16_t shard)
+{
+	struct frame_addr source = tx->base->self;
+
+	source.port = port_of(tx, shard);
+	return source;
+}
+
+/* void_reads: the frame's answers to reads become NOT_SERVING, without values. */
+static void void_reads(struct tx *tx, const struct leased_frame *l)
+{
+	struct frame_addr source = source_of(tx, l->shard);
+	struct netdev_buf *buf = &tx->out[l->index];
+	uint8_t *payload = buf_payload(buf);
+	uint32_t from = WIRE_HEADER_BYTES, to = WIRE_HEADER_BYTES;
+
+	for (uint32_t i = 0; from < l->bytes; i++) {
+		uint32_t start = from;
+		struct wire_message m;
+
+		must(wire_message_decode(payload, l->bytes, WIRE_REPLY, &from, &m) == WIRE_OK);
+		if (l->reads & 1ull << i) {
+			m.status = STATUS_NOT_SERVING;
+			m.ts = (struct op_ts) { 0, 0 };
+			m.value_bytes = 0;
+			m.flags = 0;
+			wire_message_encode(payload + to, &m);
+			to += wire_message_bytes(&m);
+			tx->base->count.reads_voided++;
+		} else {
+			memmove(payload + to, payload + start, from - start);
+			to += from - start;
+		}
+	}
+	wire_seal(payload, to);
+	buf->bytes = frame_udp_finish(buf->data, to, &source, &l->target);
+}
+
+/*
+ * check_leases: an answer that rests on a look at a key leaves only under a lease (H-READ-VALID).
+ * now_ns is from before the burst: this thread may have been stopped since, its lease may have run
+ * out, and the others may have gone on without it. So the clock is read once more, now that every
+ * value has been copied: what it finds still covered was read under the lease.
+ */
+static void check_leases(struct tx *tx)
+{
+	uint64_t now_ns = base_clock_ns(tx->base);
+
+	for (uint32_t i = 0; i < tx->leased_count; i++) {
+		const struct leased_frame *l = &tx->leased[i];
+
+		if (now_ns >= replica_lease_end_ns(tx->base->replica[l->shard]))
+			void_reads(tx, l);
+	}
+	tx->leased_count = 0;
+}
+
+/* transmit: the one way out, for frames that were full early, too. */
+static void transmit(struct tx *tx)
+{
+	if (tx->leased_count > 0)
+		check_leases(tx);
+	if (tx->base->tap.want)
+		tapping_frames(tx->base, TAP_LEFT, tx->out, tx->out_count);
+	if (tx->out_count > 0)
+		netdev_send(tx->base->net, tx->out, tx->out_count);
+	tx->out_count = 0;
+}
+
+void tx_buf(struct tx *tx, const struct netdev_buf *buf)
+{
+	tx->out[tx->out_count++] = *buf;
+	if (tx->out_count == NETDEV_BURST)
+		transmit(tx);
+}
+
+static uint8_t *frame_payload(const struct tx_frame *f)
+{
+	return buf_payload(&f->buf);
+}
+
+static void frame_leave(struct tx *tx, struct tx_frame *f, const struct frame_addr *target)
+{
+	struct frame_addr source = source_of(tx, f->shard);
+
+	f->buf.bytes = frame_udp_finish(f->buf.data, f->bytes, &source, target);
+	f->bytes = 0;
+	tx_buf(tx, &f->buf);
+}
+
+/*
+ * squeeze: one message that is larger than the path to that node goes without what its receiver
+ * knows. false: there is no path for it, and what is told of that names its size.
+ */
+static bool squeeze(struct tx *tx, struct tx_frame *f, uint8_t node)
+{
+	const struct links_path *path = &tx->path[node];
+	uint32_t bytes = 0;
+
+	if (path->knows)
+		bytes = squeeze_frame(frame_payload(f), f->bytes);
+	if (bytes == 0)
+		bytes = f->bytes;
+	if (bytes > path->carries) {
+		tx->base->count.drop_too_large++;
+		atomic_store_explicit(&tx->refused[node], f->bytes, memory_order_relaxed);
+		netdev_free(tx->base->net, &f->buf, 1);
+		f->bytes = 0;
+		return false;
+	}
+	f->bytes = bytes;
+	return true;
+}
+
+static uint32_t size_to(const struct tx *tx, uint8_t node)
+{
+	return tx->path[node].size;
+}
+
+/* frame_close: one for a node. */
+static void frame_close(struct tx *tx, struct tx_frame *f, uint8_t node)
+{
+	struct frame_addr target;
+
+	if (f->bytes == 0)
+		return;
+	target = tx->peer[node];
+	target.port = port_of(tx, f->shard);
+	wire_seal(frame_payload(f), f->bytes);
+	if (f->bytes <= size_to(tx, node) || squeeze(tx, f, node))
+		frame_leave(tx, f, &target);
+}
+
+static bool frame_open(struct tx *tx, struct tx_frame *f, const struct wire_header *header)
+{
+	if (!netdev_alloc(tx->base->net, &f->buf)) {
+		tx->base->count.drop_no_buffer++;
+		return false;
+	}
+	wire_header_encode(frame_payload(f), header);
+	f->messages = 0;
+	f->reads = 0;
+	f->shard = header->shard;
+	f->bytes = WIRE_HEADER_BYTES;
+	return true;
+}
+
+/* fits: one more message of that size; what is larger than the path carries travels alone. */
+static bool fits(const struct tx *tx, uint8_t node, const struct tx_frame *f, uint32_t bytes)
+{
+	return f->bytes + bytes <= size_to(tx, node);
+}
+
+/*
+ * begin_peer: a new frame to that node; the one it had leaves. The header names the epoch and
+ * incarnation the messages are meant for, so a frame never mixes those from before and after some
+ * member's restart. What happens once a frame is kept out of what every message goes through.
+ */
+static __attribute__((noinline)) struct tx_frame *begin_peer(struct tx *tx, uint16_t shard,
+							     uint32_t epoch, uint8_t node)
+{
+	struct tx_frame *f = &tx->to_peer[node];
+	struct wire_header header = {
+		.kind = WIRE_PEER,
+		.cluster = tx->base->sb.cluster,
+		.epoch = epoch,
+		.from_incarnation = tx->base->sb.incarnation,
+		.to_incarnation = replica_peer_incarnation(tx->base->replica[shard], node),
+		.from = tx->base->sb.node,
+		.to = node,
+		.shard = shard,
+	};
+
+	frame_close(tx, f, node);
+	f->epoch = epoch;
+	return frame_open(tx, f, &header) ? f : NULL;
+}
+
+/* tx_peers: the message is encoded once, and copied from one frame to the next. */
+void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m)
+{
+	uint32_t epoch = replica_view(tx->base->replica[shard])->epoch,
+		 bytes = wire_message_bytes(m);
+	const uint8_t *encoded = NULL;
+
+	for (; to != 0; to &= to - 1) {
+		uint8_t node = (uint8_t)__builtin_ctz(to), *out;
+		struct tx_frame *f = &tx->to_peer[node];
+
+		if (!tx->peer_known[node]) {
+			tx->base->count.drop_no_mac += tx->peer[node].ip != 0;
+			continue;
+		}
+		if (f->bytes == 0 || f->shard != shard || f->epoch != epoch ||
+		    !fits(tx, node, f, bytes))
+			f = begin_peer(tx, shard, epoch, node);
+		if (!f)
+			continue;
+		out = frame_payload(f) + f->bytes;
+		if (encoded)
+			memcpy(out, encoded, bytes);
+		else
+			wire_message_encode(out, m);
+		encoded = out;
+		f->bytes += bytes;
+		tx->base->count.tx_messages++;
+	}
+}
+
+static void close_raft(struct tx *tx, uint8_t node)
+{
+	frame_close(tx, &tx->to_raft[node], node);
+	tx->raft_open &= (uint8_t) ~(1u << node);
+}
+
+/* begin_raft: as begin_peer. */
+static __attribute__((noinline)) bool begin_raft(struct tx *tx, uint16_t shard, uint8_t node)
+{
+	struct wire_header header = {
+		.kind = WIRE_RAFT,
+		.cluster = tx->base->sb.cluster,
+		.disk_id = tx->base->config.membership.disk_id,
+		.to_disk_id = tx->peer_disk_id[node],
+		.from_incarnation = tx->base->sb.incarnation,
+		.from = tx->base->sb.node,
+		.to = node,
+		.shard = shard,
+	};
+
+	close_raft(tx, node);
+	if (!frame_open(tx, &tx->to_raft[node], &header))
+		return false;
+	tx->raft_open |= (uint8_t)(1u << node);
+	return true;
+}
+
+/* open_raft: a frame to that node with room for so many bytes is open; false: none can be. */
+static bool open_raft(struct tx *tx, uint16_t shard, uint8_t node, uint32_t bytes)
+{
+	const struct tx_frame *f = &tx->to_raft[node];
+
+	must_dbg(node < NODES_MAX && node != tx->base->sb.node);
+	if (!tx->peer_known[node]) {
+		tx->base->count.drop_no_mac += tx->peer[node].ip != 0;
+		return false;
+	}
+	if (f->bytes != 0 && f->shard == shard && fits(tx, node, f, bytes))
+		return true;
+	return begin_raft(tx, shard, node);
+}
+
+void tx_introduce(struct tx *tx, uint16_t shard, uint8_t node)
+{
+	(void)open_raft(tx, shard, node, 0);
+}
+
+void tx_raft(struct tx *tx, uint16_t shard, uint8_t node, const struct raft_message *m)
+{
+	struct tx_frame *f = &tx->to_raft[node];
+	uint32_t bytes = raft_message_bytes(m);
+
+	if (!open_raft(tx, shard, node, bytes))
+		return;
+	raft_message_encode(frame_payload(f) + f->bytes, m);
+	f->bytes += bytes;
+	tx->base->count.tx_messages++;
+}
+
+static void close_client(struct tx *tx, struct tx_frame *f)
+{
+	struct frame_addr target = { .port = f->client.port, .ip = f->client.ip };
+
+	if (f->bytes == 0)
+		return;
+	memcpy(target.mac, f->client.mac, sizeof(target.mac));
+	memcpy(target.mac, routes_mac(tx, &target), sizeof(target.mac));
+	if (f->reads != 0)
+		tx->leased[tx->leased_count++] = (struct leased_frame) {
+			.target = target,
+			.reads = f->reads,
+			.index = tx->out_count,
+			.bytes = f->bytes,
+			.shard = f->shard,
+		};
+	wire_seal(frame_payload(f), f->bytes);
+	frame_leave(tx, f, &target);
+}
+
+static bool is_for(const struct tx_frame *f, uint16_t shard, const struct action *a)
+{
+	return f->bytes != 0 && f->session == a->session && f->shard == shard &&
+	       memcmp(&f->client, &a->client, sizeof(f->client)) == 0;
+}
+
+/* client_frame: the open one for that client, or a free one. */
+static __attribute__((noinline)) struct tx_frame *client_frame(struct tx *tx, uint16_t shard,
+							       const struct action *a)
+{
+	struct tx_frame *free_one = NULL;
+
+	for (uint32_t i = 0; i < CLIENT_FRAMES; i++) {
+		struct tx_frame *f = &tx->to_client[i];
+
+		if (f->bytes == 0)
+			free_one = f;
+		else if (is_for(f, shard, a))
+			return f;
+	}
+	if (!free_one) {
+		free_one = &tx->to_client[tx->client_turn++ % CLIENT_FRAMES];
+		close_client(tx, free_one);
+	}
+	return free_one;
+}
+
+/* told: the session's number, as its client knows it. */
+static uint64_t told(struct tx *tx, uint64_t session, const struct client_addr *client)
+{
+	return session == 0 ? 0 : routes_session(tx, session, client->ip, client->port);
+}
+
+/* encode_opened: with the address of the node that the client asks for. */
+static void encode_opened(struct tx *tx, uint8_t *out, const struct action *a)
+{
+	uint8_t value[WIRE_OPEN_BYTES];
+	struct wire_message m = a->message;
+	uint32_t node = m.value[WIRE_OPENED_PEER] - 1u;
+
+	memcpy(value, m.value, sizeof(value));
+	store_u64(value, told(tx, load_u64(value), &a->client));
+	if (node < NODES_MAX) {
+		store_u32(value + WIRE_OPENED_PEER_IP,
+			  node == tx->base->sb.node ? tx->base->self.ip : tx->peer[node].ip);
+		store_u16(value + WIRE_OPENED_PEER_PORT, tx->base->config.port_base);
+	}
+	m.value = value;
+	wire_message_encode(out, &m);
+}
+
+/*
+ * fit: a value that does not get there, or that its client knows nothing of: it is told so, and not
+ * left to wait. Metadata is for nodes, but for a reference.
+ */
+static __attribute__((noinline)) void fit(struct tx *tx, uint16_t shard, uint64_t session,
+					  uint32_t bytes_max, struct wire_message *m)
+{
+	struct reference r;
+	bool known = true;
+
+	if (m->flags & WIRE_META && !reference_decode(m->value, &r)) {
+		m->flags = 0;
+		m->value_bytes -= m->value[0];
+		m->value += m->value[0];
+	} else if (m->flags & WIRE_META) {
+		known = replica_client(tx->base->replica[shard], session).knows_bodies;
+	}
+	if (known && WIRE_HEADER_BYTES + wire_message_bytes(m) <= bytes_max)
+		return;
+	tx->base->count.drop_too_large++;
+	m->status = STATUS_TOO_LARGE;
+	m->value_bytes = 0;
+	m->flags = 0;
+}
+
+static __attribute__((noinline)) bool begin_client(struct tx *tx, struct tx_frame *f,
+						   uint16_t shard, const struct action *a)
+{
+	bool moved = a->message.status == STATUS_NO_SESSION &&
+		     replica_client(tx->base->replica[shard], a->session).moved;
+	struct wire_header header = {
+		.kind = WIRE_REPLY,
+		.cluster = tx->base->sb.cluster,
+		.session = told(tx, a->session, &a->client),
+		.to_incarnation = moved ? 0 : tx->base->sb.incarnation,
+		.from = tx->base->sb.node,
+		.to = WIRE_NODE_CLIENT,
+		.shard = shard,
+	};
+
+	f->session = a->session;
+	f->client = a->client;
+	return frame_open(tx, f, &header);
+}
+
+void tx_client(struct tx *tx, uint16_t shard, const struct action *a)
+{
+	uint32_t bytes_max = routes_client_bytes(tx, a->client.ip);
+	const struct wire_message *m = &a->message;
+	uint32_t bytes = wire_message_bytes(m);
+	struct wire_message fitted;
+	struct tx_frame *f;
+
+	/* Most answers go where the last one went. */
+	if (!is_for(tx->client_last, shard, a))
+		tx->client_last = client_frame(tx, shard, a);
+	f = tx->client_last;
+	if (m->value_bytes != 0 &&
+	    ((m->flags & WIRE_META) || WIRE_HEADER_BYTES + bytes > bytes_max)) {
+		fitted = *m;
+		fit(tx, shard, a->session, bytes_max, &fitted);
+		m = &fitted;
+		bytes = wire_message_bytes(m);
+	}
+	if (f->bytes + bytes > bytes_max)
+		close_client(tx, f);
+	if (f->bytes == 0 && !begin_client(tx, f, shard, a))
+		return;
+	f->reads |= (uint64_t)a->lease << f->messages++;
+	if (m->type == WIRE_OPENED)
+		encode_opened(tx, frame_payload(f) + f->bytes, a);
+	else
+		wire_message_encode(frame_payload(f) + f->bytes, m);
+	f->bytes += bytes;
+	tx->base->count.tx_messages++;
+}
+
+void tx_reply(struct tx *tx, uint16_t shard, uint64_t session, const struct frame_addr *to,
+	      const struct wire_message *m)
+{
+	tx_client(tx, shard,
+		  &(struct action) { .kind = ACTION_REPLY,
+				     .session = session,
+				     .message = *m,
+				     .client = client_addr_of(to) });
+}
+
+void tx_flush(struct tx *tx)
+{
+	for (uint8_t n = 0; n < tx->base->sb.node_count; n++)
+		frame_close(tx, &tx->to_peer[n], n);
+	while (tx->raft_open != 0)
+		close_raft(tx, (uint8_t)__builtin_ctz(tx->raft_open));
+	for (uint32_t i = 0; i < CLIENT_FRAMES; i++)
+		close_client(tx, &tx->to_client[i]);
+	transmit(tx);
+}

@@ -1,0 +1,339 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the log brings back at a start; and another log for it, if there are other workers now. */
+#include "dataplane/worker_priv.h"
+
+#include <errno.h>
+
+/* tell: the replica, of a record whose fields speak for themselves. */
+static struct recover_result tell(struct replica *r, enum recovered_kind kind,
+				  const struct record *record, bool goes_on)
+{
+	struct wire_message m = { .ts = record->ts,
+				  .request_id = record->request_id,
+				  .value = record->value,
+				  .value_bytes = record->value_bytes };
+
+	return replica_recover(r, &(struct recovered) { kind, .message = &m, .goes_on = goes_on });
+}
+
+static int recover_update(struct worker *w, struct replica *r, const struct record *record)
+{
+	bool valid = w->base.sb.engine == ENGINE_RAFT;
+	uint8_t state = valid ? HERMES_VALID : HERMES_INVALID;
+	struct wire_message m = {
+		.type = WIRE_INV,
+		.flags = record->flags,
+		.key_bytes = record->key_bytes,
+		.value_bytes = record->value_bytes,
+		.ts = record->ts,
+		.prior = record->base,
+		.request_id = record->request_id,
+		.key = record->key,
+		.value = record->value,
+	};
+	uint64_t hash = store_hash(w->log.store, record->key, record->key_bytes);
+	struct entry *e = store_find(w->log.store, hash, record->key, record->key_bytes);
+	struct recovered in = { RECOVER_UPDATE, .message = &m, .entry = e, .hash = hash,
+				.moved = record->moved };
+	uint32_t link = replica_recover(r, &in).outcome;
+	int rc = store_merge(w->log.store, record, state, &e);
+
+	if (rc == 1)
+		e->outcome = link;
+	if (rc < 0 || !e || op_ts_compare(entry_ts(e), record->ts) != 0)
+		return rc < 0 ? rc : 0;
+	rc = log_body_recover_entry(&w->log, record->shard, e);
+	store_logged(w->log.store, e, wal_segment(w->log.wal));
+	return rc;
+}
+
+/* recover_entries: the log's entries, as far as recovery needs them now. */
+static void recover_entries(struct worker *w, uint16_t shard, struct recover_result recovery)
+{
+	enum step_next next = recovery.apply ? STEP_APPLY : STEP_DONE;
+	struct event ev = { .persist_seq_next = 1 };
+
+	w->shards.actions.apply = recovery.apply;
+	while (next != STEP_DONE) {
+		uint64_t version = 0;
+
+		ev.kind = EVENT_TICK;
+		if (next == STEP_APPLY) {
+			shards_apply(&w->shards, &ev);
+			version = ev.entry ? ev.entry->version : 0;
+		}
+		next = replica_step(w->base.replica[shard], &ev, &w->shards.actions);
+		if (ev.kind == EVENT_APPLY && ev.entry && ev.entry->version != version) {
+			(void)log_body_recover_entry(&w->log, shard, ev.entry);
+			if (recovery.told)
+				ring_applied(&w->log, shard, ev.entry);
+			else /* all that the key ever was counts, until its value is written */
+				store_set_segment(w->log.store, ev.entry, wal_first(w->log.wal));
+		}
+		must(w->shards.actions.count == 0);
+		shards_drop_unused(&w->shards, w->shards.shrink);
+		w->shards.shrink = NULL;
+	}
+}
+
+static void recover_forget(struct worker *w, struct replica *r, const struct record *record)
+{
+	uint64_t hash = store_hash(w->log.store, record->key, record->key_bytes);
+	struct entry *e;
+
+	if (record->flags & ENTRY_TOMBSTONE)
+		recover_entries(w, record->shard, tell(r, RECOVER_FORGET, record, false));
+	e = store_find(w->log.store, hash, record->key, record->key_bytes);
+	/* Of a key that was deleted an older value may have been written again meanwhile. */
+	if (e &&
+	    (op_ts_compare(entry_ts(e), record->ts) == 0 ||
+	     ((record->flags & ENTRY_TOMBSTONE) && op_ts_compare(entry_ts(e), record->ts) < 0)))
+		store_remove(w->log.store, e);
+	if (record->flags & ENTRY_TOMBSTONE)
+		tell(r, RECOVER_NOTE, &(struct record) { .ts = record->ts }, false);
+}
+
+static int recover_raft(struct worker *w, struct replica *r, const struct record *record)
+{
+	struct raft_record raft;
+
+	if (w->base.sb.engine != ENGINE_RAFT)
+		return -EBADMSG;
+	record_to_raft(record, &raft);
+	recover_entries(
+		w, record->shard,
+		replica_recover(r, &(struct recovered) { .kind = RECOVER_RAFT, .raft = &raft }));
+	return 0;
+}
+
+/* recover_restated: what was written again before the oldest part of the log went. */
+static int recover_restated(struct worker *w, const struct record *record)
+{
+	bool service = record->shard == RECORD_SHARD_VIEW;
+	struct replica *r;
+	struct recover_result recovery;
+
+	if (service ? !w->service.membership
+		    : record->shard >= w->base.sb.shard_count || !w->base.replica[record->shard])
+		return -EBADMSG;
+	if (record->kind == RECORD_STATED) {
+		ring_recover_stated(&w->log, record);
+		if (!service)
+			tell(w->base.replica[record->shard], RECOVER_STATED, record, false);
+		return 0;
+	}
+	if (record->kind == RECORD_STATE && record->ts.version < wal_first(w->log.wal))
+		return 0; /* a newer one follows */
+	if (service) {
+		membership_recover_restated(w->service.membership);
+		return 0;
+	}
+	r = w->base.replica[record->shard];
+	if (record->kind == RECORD_STATE)
+		recovery = tell(r, RECOVER_STATE, record, ring_recover_state(&w->log, record));
+	else
+		recovery = tell(r, RECOVER_SESSION, record, false);
+	return recovery.malformed ? -EBADMSG : 0;
+}
+
+/* is_elsewhere: the log was several workers', and this record is another one's now. */
+static bool is_elsewhere(const struct worker *w, const struct record *record)
+{
+	if (w->base.config.old_count == 0)
+		return false;
+	if (record->shard == RECORD_SHARD_VIEW)
+		return w->base.config.worker_index != 0;
+	return record->shard % w->base.config.worker_count != w->base.config.worker_index;
+}
+
+static int recover_record(struct worker *w, const struct record *record)
+{
+	struct replica *r;
+
+	if (record_is_raft(record) && record->shard == RECORD_SHARD_VIEW)
+		return view_service_recover(&w->service, record) ? 0 : -EBADMSG;
+
+	if (record->kind >= RECORD_STATE && record->kind <= RECORD_STATED)
+		return recover_restated(w, record);
+	if (record->shard >= w->base.sb.shard_count || !w->base.replica[record->shard])
+		return -EBADMSG;
+	r = w->base.replica[record->shard];
+	switch ((enum record_kind)record->kind) {
+	case RECORD_UPDATE:
+		return recover_update(w, r, record);
+	case RECORD_NOTE:
+		tell(r, RECOVER_NOTE, record, false);
+		break;
+	case RECORD_RESET:
+		if (record->ts.version == RECORD_RESET_CLIENTS) {
+			tell(r, RECOVER_REJOIN, record, false);
+			break;
+		}
+		store_drop_shard(w->log.store, record->shard);
+		tell(r, RECOVER_RESET, record, false);
+		break;
+	case RECORD_FORGET:
+		recover_forget(w, r, record);
+		break;
+	case RECORD_BODY:
+		return log_body_recover(&w->log, record);
+	case RECORD_RAFT_ENTRY:
+	case RECORD_RAFT_HARD:
+	case RECORD_RAFT_SNAPSHOT:
+	case RECORD_RAFT_USER:
+		return recover_raft(w, r, record);
+	case RECORD_SEGMENT:
+	case RECORD_STATE:
+	case RECORD_SESSION:
+	case RECORD_STATED:
+		break;
+	}
+	return 0;
+}
+
+/*
+ * begin: the first record is here: now the log knows where it begins. It tells of all our shards,
+ * or, with old_count, of those that were its worker's.
+ */
+static void begin(struct worker *w)
+{
+	enum log_kind kind = wal_segments(w->log.wal) == 0 ? LOG_OLD
+			     : wal_first(w->log.wal) > 1   ? LOG_PARTLY
+							   : LOG_WHOLE;
+	uint16_t old = w->base.config.old_count;
+
+	for (uint16_t i = 0; i < w->base.shard_count; i++)
+		if (old == 0 || w->base.shard[i] % old == w->logs.read)
+			replica_recover(w->base.own[i],
+					&(struct recovered) { .kind = RECOVER_BEGIN, .log = kind });
+	if (kind == LOG_PARTLY && w->service.membership && w->logs.read == 0)
+		membership_recover_partly(w->service.membership);
+	w->log.ring.below = wal_first(w->log.wal);
+	for (uint32_t i = 0; i <= w->base.shard_count; i++)
+		w->log.ring.stated_in[i] = w->log.ring.below;
+}
+
+/* end: of the log at hand. True: there is no other. */
+static bool end(struct worker *w)
+{
+	struct worker_logs *logs = &w->logs;
+
+	if (w->base.config.old_count == 0 || w->base.config.worker_index == 0)
+		logs->extent += wal_extent(w->log.wal);
+	if (logs->read == 0)
+		logs->wrote = wal_last_incarnation(w->log.wal);
+	logs->segment = max_u32(logs->segment, wal_segment(w->log.wal));
+	logs->read++;
+	logs->begun = false;
+	log_body_placed(&w->log);
+	if (w->base.config.old_count != 0) /* copies do not go on from one log to the next */
+		memset(w->log.copies, 0, sizeof(w->log.copies));
+	return logs->read >= w->base.config.old_count;
+}
+
+void worker_next_log(struct worker *w, const struct superblock *sb, struct blockdev *disk)
+{
+	must(w->logs.read != 0 && w->logs.read < w->base.config.old_count);
+	w->logs.features |= sb->features;
+	w->log.wal = wal_init(w->log.wal, &w->base.config.wal, disk, sb);
+}
+
+static uint64_t hash_of(const struct worker *w, const struct record *record)
+{
+	const uint8_t *key = record->key;
+	uint32_t bytes = record->key_bytes;
+
+	if (record->kind == RECORD_RAFT_ENTRY)
+		bytes = replica_entry_key(record->value, record->value_bytes, &key);
+	return bytes == 0 ? 0 : store_hash(w->log.store, key, bytes);
+}
+
+/* look_ahead: one more record is at hand. A key passes three steps: its place, entry, bytes. */
+static void look_ahead(struct worker *w)
+{
+	struct worker_ahead *a = &w->ahead;
+	struct record record;
+
+	a->done++;
+	if ((int32_t)(a->seen - a->done) < 0)
+		a->seen = a->done;
+	while (a->seen - a->done < AHEAD_MAX && wal_recover_ahead(w->log.wal, &record)) {
+		uint64_t *hash = &a->hash[a->seen++ % AHEAD_MAX];
+
+		*hash = hash_of(w, &record);
+		store_prefetch(w->log.store, *hash);
+	}
+	if (a->seen - a->done > AHEAD_MAX / 2)
+		store_prefetch_entry(w->log.store, a->hash[(a->done + AHEAD_MAX / 2) % AHEAD_MAX]);
+	if (a->seen - a->done > AHEAD_MAX / 4)
+		store_prefetch_blob(w->log.store, a->hash[(a->done + AHEAD_MAX / 4) % AHEAD_MAX]);
+}
+
+int worker_recover(struct worker *w, uint32_t records_max, uint64_t *ret_offset)
+{
+	struct record record;
+	int rc;
+
+	for (uint32_t i = 0; i < records_max; i++) {
+		rc = wal_recover_next(w->log.wal, &record, ret_offset);
+		w->base.count.recovered_torn_bytes = wal_recovered_torn(w->log.wal);
+		if (rc == 0 && end(w)) {
+			rc = log_body_recovered(&w->log);
+			if (rc < 0) {
+				*ret_offset = 0;
+				return rc;
+			}
+			ring_recovered(&w->log);
+			view_service_start(&w->service, w->logs.extent);
+			*w->stats = w->base.count; /* what was recovered; the rest is still zero */
+		}
+		if (rc <= 0)
+			return rc;
+		if (!w->logs.begun)
+			begin(w);
+		w->logs.begun = true;
+		look_ahead(w);
+		if (is_elsewhere(w, &record))
+			continue;
+		w->base.count.recovered_records++;
+		ring_look(&w->log);
+		rc = recover_record(w, &record);
+		if (rc != 0)
+			return rc;
+	}
+	return 1;
+}
+
+int worker_move_log(struct worker *w, struct superblock *sb, struct blockdev *disk)
+{
+	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
+	const struct worker_logs *logs = &w->logs;
+	uint32_t last = max_u32(logs->segment, 1), incarnation = w->base.sb.incarnation;
+	struct record record;
+	uint64_t offset;
+	int rc;
+
+	sb->moved = 0;
+	sb->features |= logs->features;
+	w->base.sb = *sb;
+	w->log.wal = wal_init(w->log.wal, &w->base.config.wal, disk, sb);
+	rc = wal_recover_next(w->log.wal, &record, &offset);
+	if (rc != 0)
+		return rc < 0 ? rc : -EEXIST;
+	memset(&w->log.ring, 0, sizeof(w->log.ring));
+	w->log.ring.below = 1;
+	if (logs->extent != 0 || w->base.count.recovered_records != 0) { /* else it begins as new */
+		wal_continue(w->log.wal, logs->extent, last, logs->wrote);
+		rc = ring_move_all(&w->log, last, disk);
+	}
+	if (rc != 0)
+		return rc;
+	sb->moved = wal_extent(w->log.wal) - logs->extent;
+	rc = superblock_advance(disk, scratch, sb, incarnation);
+	if (rc == 0)
+		wal_go_on(w->log.wal, sb);
+	w->base.sb = *sb;
+	log_body_init(&w->log); /* the log has another size */
+	ring_recovered(&w->log);
+	return rc;
+}

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Answers to clients. That of an update is kept, since its request may come again. */
+#include "replication/hermes/hermes_priv.h"
+
+/* keep: what an update is answered with; number: an INCR's, else NULL. */
+static inline void keep(struct replica *r, const struct op *op, enum status status, struct op_ts ts,
+			const uint8_t *number, bool lease)
+{
+	struct session *s = session_find(&r->sessions, op->session);
+	struct session_outcome *o = s ? session_at(&r->sessions, op->link) : NULL;
+
+	if (!o || !o->running || o->request != op->request)
+		return;
+	session_stop(s, o);
+	/* This node, or another one, can still find out. */
+	if (status == STATUS_UNKNOWN || status == STATUS_WAIT)
+		return;
+	o->fate = OUTCOME_DONE;
+	o->status = (uint8_t)status;
+	o->ts = ts;
+	o->lease = lease;
+	o->has_number = number != NULL;
+	/* A resolved retry's value is this very number. */
+	if (number)
+		o->number = (int64_t)load_u64(number);
+	else
+		o->view_count = r->view_count;
+}
+
+inline void answer_committed(struct replica *r, struct actions *a, const struct op *op)
+{
+	const uint8_t *number = op->type == WIRE_INCR ? (const uint8_t *)&op->result : NULL;
+	struct action *reply = replica_add(a, ACTION_REPLY);
+
+	keep(r, op, STATUS_OK, op->ts, number, false);
+	reply->lease = false;
+	reply->session = op->session;
+	reply->client = op->client;
+	reply->message = (struct wire_message) {
+		.type = WIRE_RESULT,
+		.durability = DURABILITY_ALL,
+		.value_bytes = number ? sizeof(op->result) : 0,
+		.ts = op->ts,
+		.id = op->request,
+		.value = number,
+	};
+}
+
+void answer_op(struct replica *r, struct actions *a, const struct op *op,
+	       const struct wire_message *result, bool lease)
+{
+	bool number = result->value_bytes == 8 && op->type == WIRE_INCR;
+
+	if (op->session == 0)
+		return; /* tombstone_assure */
+	if (op_is_update(op))
+		keep(r, op, (enum status)result->status, result->ts, number ? result->value : NULL,
+		     lease);
+	if (result->status != STATUS_OK) {
+		r->counters.busy += result->status == STATUS_BUSY;
+		r->counters.no_space += result->status == STATUS_NO_SPACE;
+	}
+	replica_reply(a, op->session, &op->client, result)->lease = lease;
+}
+
+/*
+ * answer_again: the recorded outcome once more. A refusal that rested on a look at the key stands
+ * only if the lease of then is known to have held: the view is the same, and there is a lease for
+ * it now.
+ */
+void answer_again(struct replica *r, const struct session *s, const struct session_outcome *o,
+		  struct actions *a)
+{
+	bool stands = !o->lease || (o->view_count == r->view_count && view_may_answer(r));
+	struct wire_message m = {
+		.type = WIRE_RESULT,
+		.status = stands ? o->status : STATUS_NOT_SERVING,
+		.ts = stands ? o->ts : (struct op_ts) { 0, 0 },
+		.id = o->request,
+	};
+
+	if (o->has_number) {
+		m.value = (const uint8_t *)&o->number;
+		m.value_bytes = 8;
+	}
+	r->counters.replies_resent++;
+	replica_reply(a, s->id, &s->addr, &m)->lease = o->lease;
+}

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What is not acknowledged in time is sent again, ever more slowly; what is not validated in time
+ * is replayed by whoever waits for it.
+ */
+#include "replication/hermes/hermes_priv.h"
+
+static void arm_backoff(struct replica *r, struct op *op)
+{
+	uint32_t shift = op->attempts < BACKOFF_SHIFT_MAX ? op->attempts : BACKOFF_SHIFT_MAX;
+
+	if (op->attempts < UINT8_MAX)
+		op->attempts++;
+	hermes_arm_resend(r, op, shift);
+}
+
+/* send_own: the front's update, overtaken here by a newer one (Trans), as it was first sent. */
+static void send_own(struct replica *r, const struct op *op, uint8_t to, struct actions *a)
+{
+	const struct entry *e = op->entry;
+	struct wire_message *m = replica_send(r, a, to, WIRE_INV);
+
+	m->flags = WIRE_OVERTAKEN | (op->type == WIRE_DEL ? WIRE_TOMBSTONE : 0) | op->meta;
+	m->key_bytes = e->key_bytes;
+	m->value_bytes = op->value_bytes;
+	m->ts = op->ts;
+	m->prior = op->base;
+	m->id = op_id(op);
+	m->request_id = (struct request_id) { session_request_id(&r->sessions, op->link).client,
+					      op->request };
+	m->key = e->blob;
+	m->value = op_value(r, op);
+	r->counters.inv_sent++;
+}
+
+void hermes_on_epoch(struct replica *r, struct op *op)
+{
+	bool waits = op->target.version == 0;
+
+	if (waits && (op->entry->op != op->index || !view_orphan(r, op->entry)))
+		return;
+	op->acks = 0;
+	op->newer = false;
+	op->attempts = 0;
+	timer_arm(r, op, 0);
+}
+
+void hermes_on_timer(struct replica *r, struct op *op, struct actions *a)
+{
+	struct entry *e = op->entry;
+
+	switch ((enum hermes_state)e->state) {
+	case HERMES_WRITE:
+	case HERMES_TRANS:
+	case HERMES_REPLAY: {
+		uint8_t self = replica_bit(r->config.node);
+		uint8_t missing = hermes_of(r)->write_set & (uint8_t)~op->acks;
+
+		/* Promised once, or each round of a slow disk would take places from others. */
+		if ((missing & self) && (op->attempts == 0 || e->persist_seq <= r->durable_seq))
+			hermes_count_self(r, e, op);
+		if (missing & ~self) {
+			r->counters.retransmits++;
+			if (e->state == HERMES_TRANS) {
+				/* First what is newer: only who holds it can take the older one. */
+				hermes_send_inv(r, e, missing & (uint8_t)~self, hermes_no_op_id(r),
+						a);
+				send_own(r, op, missing & (uint8_t)~self, a);
+			} else {
+				hermes_send_inv(r, e, missing & (uint8_t)~self, op_id(op), a);
+			}
+		}
+		arm_backoff(r, op);
+		if (hermes_is_held_by_all(r, op))
+			hermes_commit(r, op, a);
+		return;
+	}
+	case HERMES_INVALID:
+		/* Nobody validated it in time: finish it, same ts, value, flags. */
+		r->counters.replays++;
+		hermes_move(e, HERMES_REPLAY);
+		hermes_broadcast(r, e, op, hermes_shard_request_id(r, e), a);
+		if (hermes_is_held_by_all(r, op))
+			hermes_commit(r, op, a);
+		return;
+	case HERMES_VALID:
+	case HERMES_STATE_COUNT:
+		return;
+	}
+}

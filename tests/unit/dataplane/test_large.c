@@ -1,0 +1,646 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Large values from end to end: the client core on one side, whole workers on the other, with loss
+ * between them, nodes that die and come back, and joiners that copy.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "dataplane/client/core.h"
+#include "replication/raft_shard/raft_shard.h"
+#include "storage/body.h"
+#include "tests/unit/dataplane/worker_rig.h"
+
+#define LARGEST	     BODY_BYTES_MAX
+#define SMALL_RIG    (64u << 10) /* the largest value that the rig's stores take as they are */
+#define OPS	     16u
+#define CROWD	     200u /* operations, fewer than a session's window */
+#define CROWD_BYTES  5000u
+#define LAG	     100u     /* entries that a node lacks */
+#define HEARTBEAT_NS 1000000u /* of the rig */
+
+static struct client_core *core;
+static uint8_t value[LARGEST], room[LARGEST];
+static struct client_completion done;
+
+static void take(uint8_t from, const uint8_t *payload, uint32_t bytes)
+{
+	client_core_input(core, from, payload, bytes, rig.now_ns);
+}
+
+static void send_all(void)
+{
+	uint8_t data[NETDEV_FRAME_MAX], server;
+	uint16_t shard;
+	uint32_t bytes;
+
+	while ((bytes = client_core_output(core, data + FRAME_HEADERS_BYTES, &server, &shard,
+					   rig.now_ns)) != 0) {
+		struct frame_addr to = rig_addr(server, shard);
+		struct netdev_buf buf = { .data = data };
+
+		buf.bytes = frame_udp_finish(data, bytes, &rig_client, &to);
+		rig_deliver(&rig.node[server].net, &buf);
+	}
+}
+
+/* run: one operation, to its end. */
+static const struct client_completion *run(const struct client_op *op)
+{
+	assert_int_equal(client_core_submit(core, op, rig.now_ns), STATUS_OK);
+	for (uint32_t i = 0; i < 100000; i++) {
+		client_core_tick(core, rig.now_ns);
+		send_all();
+		rig_turn(100000);
+		if (client_core_complete(core, &done))
+			return &done;
+	}
+	fail_msg("no end");
+	return NULL;
+}
+
+static void fill(uint64_t seed, uint32_t bytes)
+{
+	for (uint32_t i = 0; i < bytes; i++)
+		value[i] = (uint8_t)((seed + i) * 0x9e3779b97f4a7c15ull >> 56);
+}
+
+static struct client_op op_of(enum wire_type type, const char *key)
+{
+	return (struct client_op) { .type = type,
+				    .any = true,
+				    .key = (const uint8_t *)key,
+				    .key_bytes = (uint32_t)strlen(key) };
+}
+
+static enum status put(const char *key, uint64_t seed, uint32_t bytes)
+{
+	struct client_op op = op_of(WIRE_PUT, key);
+
+	fill(seed, bytes);
+	op.body = value;
+	op.body_bytes = bytes;
+	return run(&op)->status;
+}
+
+static void expect(uint8_t server, const char *key, uint64_t seed, uint32_t bytes)
+{
+	struct client_op op = op_of(WIRE_GET, key);
+
+	op.server = server;
+	op.any = false;
+	op.body = room;
+	op.body_bytes = sizeof(room);
+	assert_int_equal(run(&op)->status, STATUS_OK);
+	assert_true(done.is_body);
+	assert_int_equal(done.value_bytes, bytes);
+	fill(seed, bytes);
+	assert_memory_equal(room, value, bytes);
+}
+
+/* begin_ops: stores, logs: their scale; ops_max: at once. */
+static void begin_ops(uint8_t nodes, uint8_t engine, uint32_t stores, uint32_t logs,
+		      uint32_t ops_max)
+{
+	struct client_core_config config = { .seed = 5,
+					     .cluster = RIG_CLUSTER,
+					     .retransmit_ns = 20000000,
+					     .timeout_ns = 5000000000,
+					     .failover_ns = 140000000,
+					     .ops_max = ops_max,
+					     .server_count = nodes,
+					     .shard_count = 1 };
+
+	rig_engine = engine;
+	rig_make(nodes, 1);
+	rig.to_client = take;
+	core = client_core_init(aligned_alloc(64, round_up(client_core_size(&config), 64)),
+				&config);
+	for (uint8_t n = 0; n < nodes; n++) {
+		rig.node[n].config.store.blob_bytes *= stores;
+		if (ops_max > OPS)
+			rig.node[n].config.session_window = SESSION_WINDOW;
+		rig_format(n, 1, RIG_DISK_BYTES * logs);
+		rig_start(n);
+	}
+	rig_serve();
+	rig_turn(100000000);
+}
+
+static void begin_at(uint8_t nodes, uint8_t engine, uint32_t scale)
+{
+	begin_ops(nodes, engine, scale, scale, OPS);
+}
+
+static void begin(uint8_t nodes, uint8_t engine)
+{
+	begin_at(nodes, engine, 1);
+}
+
+static void end(void)
+{
+	free(core);
+	rig_end();
+}
+
+/* ---- tests ----------------------------------------------------------------------------------- */
+
+static void all_sizes_through_loss(void **state)
+{
+	static const uint32_t sizes[] = { 849, 1300, 1361, 20000, SMALL_RIG };
+
+	for (uint32_t percent = 0; percent <= 10; percent += 5) {
+		begin(3, *state ? ENGINE_RAFT : ENGINE_HERMES);
+		rig.loss_percent = percent;
+		for (uint32_t i = 0; i < ARRAY_LEN(sizes); i++) {
+			assert_int_equal(put("k", i, sizes[i]), STATUS_OK);
+			expect((uint8_t)(i % 3), "k", i, sizes[i]);
+		}
+		end();
+	}
+}
+
+static void updates_of_all_kinds(void **state)
+{
+	struct client_op op;
+	struct op_ts ts;
+
+	begin(3, *state ? ENGINE_RAFT : ENGINE_HERMES);
+	assert_int_equal(put("k", 1, 30000), STATUS_OK);
+	ts = done.ts;
+	op = op_of(WIRE_GET, "k"); /* a program that knows nothing of large values */
+	assert_int_equal(run(&op)->status, STATUS_TOO_LARGE);
+	assert_int_equal(done.number, 30000);
+	assert_int_equal(done.value_bytes, 0);
+	op = op_of(WIRE_INCR, "k");
+	op.delta = 1;
+	assert_int_equal(run(&op)->status, STATUS_NOT_A_NUMBER);
+	fill(2, 40000);
+	op = op_of(WIRE_CAS, "k");
+	op.expected = ts;
+	op.body = value;
+	op.body_bytes = 40000;
+	assert_int_equal(run(&op)->status, STATUS_OK);
+	assert_int_equal(run(&op)->status, STATUS_CONFLICT);
+	expect(1, "k", 2, 40000);
+	op = op_of(WIRE_PUT, "k");
+	op.value = (const uint8_t *)"small";
+	op.value_bytes = 5;
+	assert_int_equal(run(&op)->status, STATUS_OK);
+	fill(3, 50000);
+	op = op_of(WIRE_CASV, "k");
+	op.compare = (const uint8_t *)"smalL";
+	op.compare_bytes = 5;
+	op.body = value;
+	op.body_bytes = 50000;
+	assert_int_equal(run(&op)->status, STATUS_CONFLICT);
+	op.compare = (const uint8_t *)"small";
+	assert_int_equal(run(&op)->status, STATUS_OK);
+	expect(2, "k", 3, 50000);
+	op = op_of(WIRE_DEL, "k");
+	assert_int_equal(run(&op)->status, STATUS_OK);
+	rig_turn(4000000000);
+	for (uint8_t n = 0; n < 3; n++)
+		assert_int_equal(store_bodies(worker_store(rig.node[n].worker))->count, 0);
+	end();
+}
+
+/* turn: a moment for all; true: an operation has ended, into `done`. */
+static bool turn(void)
+{
+	client_core_tick(core, rig.now_ns);
+	send_all();
+	rig_turn(100000);
+	return client_core_complete(core, &done);
+}
+
+/* More at once than there is memory for: some wait, and all succeed. */
+static void many_at_once(void **state)
+{
+	struct client_op op;
+	char key[OPS][8];
+	uint32_t ended = 0;
+
+	begin_at(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 16);
+	fill(5, 500000);
+	for (uint32_t i = 0; i < OPS; i++) {
+		snprintf(key[i], sizeof(key[i]), "k%u", i);
+		op = op_of(WIRE_PUT, key[i]);
+		op.server = (uint8_t)(i % 3);
+		op.body = value;
+		op.body_bytes = 500000;
+		assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+	}
+	for (uint32_t i = 0; i < 100000 && ended < OPS; i++) {
+		if (!turn())
+			continue;
+		assert_int_equal(done.status, STATUS_OK);
+		ended++;
+	}
+	assert_int_equal(ended, OPS);
+	for (uint32_t i = 0; i < OPS; i++)
+		expect((uint8_t)(i % 3), key[i], 5, 500000);
+	end();
+}
+
+/*
+ * Far more at once than may be under way: who waits has its turn, and nobody has to ask again,
+ * which takes 20 ms and more.
+ */
+static void far_more_at_once(void **state)
+{
+	static char key[CROWD][8];
+
+	begin_ops(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 16, 16, CROWD);
+	fill(5, CROWD_BYTES);
+	for (uint32_t round = 0; round < 2; round++) {
+		uint32_t ended = 0;
+
+		for (uint32_t i = 0; i < CROWD; i++) {
+			struct client_op op;
+
+			snprintf(key[i], sizeof(key[i]), "k%u", i);
+			op = op_of(round == 0 ? WIRE_PUT : WIRE_GET, key[i]);
+			op.body = round == 0 ? value : room + i * CROWD_BYTES;
+			op.body_bytes = CROWD_BYTES;
+			assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+		}
+		while (ended < CROWD)
+			for (bool more = turn(); more; more = client_core_complete(core, &done)) {
+				assert_int_equal(done.status, STATUS_OK);
+				ended++;
+			}
+		assert_int_equal(client_core_counters(core)->retransmits, 0);
+		for (uint32_t i = 0; round == 1 && i < CROWD; i++)
+			assert_memory_equal(room + i * CROWD_BYTES, value, CROWD_BYTES);
+	}
+	end();
+}
+
+/* Two are read at once from one node, with loss: neither ever gets a piece of the other. */
+static void two_reads_at_once(void **state)
+{
+	struct client_op op;
+	uint32_t ended = 0;
+
+	(void)state;
+	begin(1, ENGINE_HERMES);
+	assert_int_equal(put("a", 1, 50000), STATUS_OK);
+	assert_int_equal(put("b", 2, 50000), STATUS_OK);
+	rig.loss_percent = 10;
+	for (uint32_t i = 0; i < 2; i++) {
+		op = op_of(WIRE_GET, i == 0 ? "a" : "b");
+		op.body = room + i * 50000;
+		op.body_bytes = 50000;
+		assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+	}
+	for (uint32_t i = 0; i < 100000 && ended < 2; i++) {
+		if (!turn())
+			continue;
+		assert_int_equal(done.status, STATUS_OK);
+		ended++;
+	}
+	assert_int_equal(ended, 2);
+	for (uint32_t i = 0; i < 2; i++) {
+		fill(1 + i, 50000);
+		assert_memory_equal(room + i * 50000, value, 50000);
+	}
+	assert_int_equal(client_core_counters(core)->drop_wire[WIRE_BAD_CHECKSUM], 0);
+	end();
+}
+
+/* The node that has half of the value dies: another one is given it, and the update happens once.
+ */
+static void its_node_dies(void **state)
+{
+	struct view v = { .epoch = 2, .members = 6 };
+	struct client_op op;
+
+	begin_at(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 16);
+	assert_int_equal(put("k", 1, 1000), STATUS_OK);
+	fill(7, LARGEST);
+	op = op_of(WIRE_PUT, "k");
+	op.body = value;
+	op.body_bytes = LARGEST;
+	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+	for (uint32_t i = 0; i < 8; i++)
+		assert_false(turn());
+	rig_stop(0);
+	for (uint8_t n = 0; n < 3; n++) {
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+		v.since[n] = 1;
+	}
+	rig_install(&v);
+	for (uint32_t i = 0; i < 100000 && !turn(); i++)
+		;
+	assert_int_equal(done.status, STATUS_OK);
+	expect(1, "k", 7, LARGEST);
+	expect(2, "k", 7, LARGEST);
+	end();
+}
+
+/* Several of the largest, each read at every node, also after all have started again. */
+static void the_largest(void **state)
+{
+	char key[8];
+
+	begin_at(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 16);
+	rig.loss_percent = 5;
+	for (uint32_t i = 0; i < 4; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		assert_int_equal(put(key, i, LARGEST), STATUS_OK);
+		for (uint8_t n = 0; n < 3; n++)
+			expect(n, key, i, LARGEST);
+	}
+	end();
+}
+
+/*
+ * Engine raft: a node that lags is sent entries whose bodies nobody has any more. It takes them
+ * without, and in the end has what all have.
+ */
+static void who_lags_does_without(void **state)
+{
+	(void)state;
+	begin_at(3, ENGINE_RAFT, 4);
+	rig.node[2].net.down = true;
+	for (uint32_t i = 0; i < 20; i++)
+		assert_int_equal(put("k", i, 50000), STATUS_OK);
+	rig_turn(3000000000);
+	assert_int_equal(store_bodies(worker_store(rig.node[0].worker))->count, 1);
+	rig.node[2].net.down = false;
+	rig_turn(1000000000);
+	expect(2, "k", 19, 50000);
+	end();
+}
+
+/*
+ * Engine raft: a node that lacks many bodies fetches them side by side, and takes the entries in
+ * their order as soon as it can. It once took one with each heartbeat.
+ */
+static void who_lags_catches_up(void **state)
+{
+	uint64_t since_ns;
+	char key[8];
+
+	(void)state;
+	begin_at(3, ENGINE_RAFT, 16);
+	rig.node[2].net.down = true;
+	for (uint32_t i = 0; i < LAG; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		assert_int_equal(put(key, i, 5000), STATUS_OK);
+	}
+	rig.node[2].net.down = false;
+	since_ns = rig.now_ns;
+	while (raft_shard_applied(worker_replica(rig.node[2].worker, 0)) <
+	       raft_shard_applied(worker_replica(rig.node[0].worker, 0)))
+		rig_turn(100000);
+	assert_in_range(rig.now_ns - since_ns, 0, LAG * HEARTBEAT_NS / 4);
+	for (uint32_t i = 0; i < LAG; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		expect(2, key, i, 5000);
+	}
+	end();
+}
+
+/*
+ * A cluster with one node of an older release takes small values only, and says so. Engine raft: a
+ * node that comes back with an older release gets nothing that it would take for something else.
+ */
+static void an_older_release(void **state)
+{
+	struct view v = { .epoch = 2, .members = 7 };
+	struct replica *r;
+
+	begin_at(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 4);
+	replica_limits(worker_replica(rig.node[2].worker, 0))->values = 0;
+	rig_turn(100000000);
+	assert_int_equal(put("k", 1, 20000), STATUS_OLD_RELEASE);
+	assert_int_equal(put("k", 2, 500), STATUS_OK);
+	replica_limits(worker_replica(rig.node[2].worker, 0))->values = 20;
+	rig_turn(100000000);
+	assert_int_equal(put("k", 3, 20000), STATUS_OK);
+	if (!*state) {
+		end();
+		return;
+	}
+	rig_stop(2);
+	assert_int_equal(put("k", 4, 20000), STATUS_OK);
+	rig_start(2);
+	r = worker_replica(rig.node[2].worker, 0);
+	replica_limits(r)->values = 0;
+	for (uint8_t n = 0; n < 3; n++) {
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+		v.since[n] = n == 2 ? 2 : 1;
+	}
+	rig_install(&v);
+	rig_turn(1000000000);
+	assert_true(raft_shard_applied(r) <
+		    raft_shard_applied(worker_replica(rig.node[0].worker, 0)));
+	replica_limits(r)->values = 20;
+	rig_turn(1000000000);
+	expect(2, "k", 4, 20000);
+	end();
+}
+
+/*
+ * Engine raft: who starts while another node is away never hears what that one takes. That makes it
+ * no older release.
+ */
+static void while_one_is_away(void **state)
+{
+	struct view v = { .epoch = 2, .members = 7 };
+	struct client_op op = op_of(WIRE_PUT, "k");
+
+	(void)state;
+	begin_at(3, ENGINE_RAFT, 4);
+	rig_stop(2);
+	rig_stop(1);
+	rig_start(1);
+	for (uint8_t n = 0; n < 3; n++) {
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+		v.since[n] = n == 1 ? 2 : 1;
+	}
+	rig_install(&v);
+	rig_turn(1000000000);
+	fill(5, 20000);
+	op.server = 1;
+	op.any = false;
+	op.body = value;
+	op.body_bytes = 20000;
+	assert_int_equal(run(&op)->status, STATUS_OK);
+	expect(1, "k", 5, 20000);
+	end();
+}
+
+/*
+ * Far more is written than memory holds, to few keys, and then all start at once: what a start
+ * reads again needs no more memory than there was, and each node has its values itself.
+ */
+static void all_start_again(void **state)
+{
+	struct view v = { .epoch = 2, .members = 7, .recovered = 7 };
+	char key[8];
+
+	begin(3, *state ? ENGINE_RAFT : ENGINE_HERMES);
+	for (uint32_t i = 0; i < 8; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		assert_int_equal(put(key, i, SMALL_RIG), STATUS_OK);
+	}
+	for (uint32_t i = 0; i < 60; i++) {
+		assert_int_equal(put(i % 3 == 0 ? "a" : "b", i, SMALL_RIG - i), STATUS_OK);
+		rig_turn(100000000);
+	}
+	rig_turn(100000000);
+	for (uint8_t n = 0; n < 3; n++)
+		rig_stop(n);
+	for (uint8_t n = 0; n < 3; n++) {
+		rig_start(n);
+		assert_int_equal(store_bodies(worker_store(rig.node[n].worker))->unfinished, 0);
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+		v.since[n] = 2;
+	}
+	rig_install(&v);
+	rig_turn(1000000000);
+	for (uint8_t n = 0; n < 3; n++) {
+		expect(n, "a", 57, SMALL_RIG - 57);
+		expect(n, "b", 59, SMALL_RIG - 59);
+		for (uint32_t i = 0; i < 8; i++) {
+			snprintf(key, sizeof(key), "k%u", i);
+			expect(n, key, i, SMALL_RIG);
+		}
+	}
+	end();
+}
+
+/* go_on_without_2: the others are the members. take_in_2: it starts, and copies what there is. */
+static void go_on_without_2(struct view *v)
+{
+	for (uint8_t n = 0; n < 3; n++) {
+		v->incarnation[n] = rig.node[n].sb.incarnation;
+		v->since[n] = 1;
+	}
+	rig_install(v);
+}
+
+static void take_in_2(struct view *v)
+{
+	rig_start(2);
+	v->epoch = 3;
+	v->shadows = 4;
+	v->incarnation[2] = rig.node[2].sb.incarnation;
+	v->since[2] = 3;
+	rig_install(v);
+	for (uint32_t i = 0; i < 500 && !worker_joined(rig.node[2].worker); i++)
+		rig_turn(10000000);
+	assert_true(worker_joined(rig.node[2].worker));
+}
+
+/* A node that was away copies what it missed, large values too. */
+static void a_joiner_gets_them(void **state)
+{
+	struct view v = { .epoch = 2, .members = 3 };
+	char key[8];
+
+	begin_at(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 16);
+	assert_int_equal(put("old", 77, LARGEST), STATUS_OK);
+	rig_stop(2);
+	go_on_without_2(&v);
+	for (uint32_t i = 0; i < 40; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		assert_int_equal(put(key, i, 10000 + 9000 * i), STATUS_OK);
+	}
+	take_in_2(&v);
+	v.epoch = 4;
+	v.members = 7;
+	v.shadows = 0;
+	rig_install(&v);
+	expect(2, "old", 77, LARGEST);
+	for (uint32_t i = 0; i < 40; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		expect(2, key, i, 10000 + 9000 * i);
+	}
+	end();
+}
+
+/* fill_logs: all nodes are sent the largest values at once, until none takes any more. */
+static void fill_logs(uint32_t bytes)
+{
+	static char key[1000][8];
+	uint32_t keys = 0, refused = 0;
+
+	fill(5, bytes);
+	for (; refused < OPS; keys += OPS) {
+		refused = 0;
+		for (uint32_t i = keys; i < keys + OPS; i++) {
+			struct client_op op;
+
+			snprintf(key[i], sizeof(key[i]), "k%u", i);
+			op = op_of(WIRE_PUT, key[i]);
+			op.server = (uint8_t)(i % 3);
+			op.body = value;
+			op.body_bytes = bytes;
+			assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+		}
+		for (uint32_t ended = 0; ended < OPS;) {
+			if (!turn())
+				continue;
+			ended++;
+			refused += done.status == STATUS_NO_SPACE;
+			assert_true(done.status == STATUS_OK || done.status == STATUS_NO_SPACE);
+		}
+	}
+}
+
+/* However large the values, the members' logs never hold more than a new disk's takes in. */
+static void a_joiner_of_full_logs(void **state)
+{
+	struct view v = { .epoch = 2, .members = 3 };
+
+	begin_ops(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 32, 1, OPS);
+	fill_logs(LARGEST / 2);
+	rig_stop(2);
+	rig_format(2, 1, RIG_DISK_BYTES);
+	go_on_without_2(&v);
+	take_in_2(&v);
+	end();
+}
+
+int main(void)
+{
+	static int raft = 1;
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(all_sizes_through_loss),
+		cmocka_unit_test_prestate(all_sizes_through_loss, &raft),
+		cmocka_unit_test(updates_of_all_kinds),
+		cmocka_unit_test_prestate(updates_of_all_kinds, &raft),
+		cmocka_unit_test(the_largest),
+		cmocka_unit_test_prestate(the_largest, &raft),
+		cmocka_unit_test(many_at_once),
+		cmocka_unit_test_prestate(many_at_once, &raft),
+		cmocka_unit_test(far_more_at_once),
+		cmocka_unit_test_prestate(far_more_at_once, &raft),
+		cmocka_unit_test(two_reads_at_once),
+		cmocka_unit_test(its_node_dies),
+		cmocka_unit_test_prestate(its_node_dies, &raft),
+		cmocka_unit_test(who_lags_does_without),
+		cmocka_unit_test(who_lags_catches_up),
+		cmocka_unit_test(all_start_again),
+		cmocka_unit_test_prestate(all_start_again, &raft),
+		cmocka_unit_test(an_older_release),
+		cmocka_unit_test_prestate(an_older_release, &raft),
+		cmocka_unit_test(while_one_is_away),
+		cmocka_unit_test(a_joiner_gets_them),
+		cmocka_unit_test_prestate(a_joiner_gets_them, &raft),
+		cmocka_unit_test(a_joiner_of_full_logs),
+		cmocka_unit_test_prestate(a_joiner_of_full_logs, &raft),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

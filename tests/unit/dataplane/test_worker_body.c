@@ -1,0 +1,705 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Large values through whole workers: written, read, logged, copied, and still right after loss,
+ * restarts and many laps of the log. The client here speaks the protocol of its own.
+ */
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "dataplane/large/large_priv.h"
+#include "dataplane/log/log_priv.h"
+#include "dataplane/worker_priv.h"
+#include "replication/core/crc.h"
+#include "replication/core/pieces.h"
+#include "storage/body.h"
+#include "tests/unit/dataplane/worker_rig.h"
+
+#define LARGEST	   (64u << 10) /* a 16th of the rig's stores */
+#define TRIES	   400u
+#define LATE_BYTES 60000u
+
+static uint8_t value[LARGEST + 1], got[LARGEST + 1];
+static uint64_t request_id;
+static bool first_is_late; /* the first piece is not given yet */
+static bool only_last;	   /* of the pieces that were asked for only the last one is given yet */
+static bool garbled;	   /* the next piece has a wrong byte */
+
+/* ---- a client -------------------------------------------------------------------------------- */
+
+static void post(const struct wire_header *h, const struct frame_addr *from,
+		 const struct wire_message *m)
+{
+	struct frame_addr to = rig_addr(h->to, 0);
+	struct netdev_buf buf = { .data = calloc(1, NETDEV_FRAME_MAX) };
+	uint8_t *payload = buf.data + FRAME_HEADERS_BYTES;
+	uint32_t bytes = WIRE_HEADER_BYTES + wire_message_bytes(m);
+
+	wire_header_encode(payload, h);
+	wire_message_encode(payload + WIRE_HEADER_BYTES, m);
+	wire_seal(payload, bytes);
+	buf.bytes = frame_udp_finish(buf.data, bytes, from, &to);
+	rig_deliver(&rig.node[h->to].net, &buf);
+	free(buf.data);
+}
+
+static void send(uint8_t n, uint64_t session, const struct wire_message *m)
+{
+	struct wire_header h = { .kind = WIRE_REQUEST,
+				 .cluster = session == 0 ? 0 : RIG_CLUSTER,
+				 .session = session,
+				 .to_incarnation = session == 0 ? 0 : rig.node[n].sb.incarnation,
+				 .from = WIRE_NODE_CLIENT,
+				 .to = n };
+
+	post(&h, &rig_client, m);
+}
+
+static uint64_t open_session(uint8_t n)
+{
+	uint8_t open[WIRE_OPEN_BYTES] = { [WIRE_OPEN_KNOWS] = WIRE_KNOWS_BODIES };
+	struct wire_message m = {
+		.type = WIRE_OPEN, .id = 700, .value = open, .value_bytes = sizeof(open)
+	};
+
+	store_u64(open, ++request_id);
+	rig.replies = 0;
+	for (uint32_t i = 0; i < TRIES && rig.replies == 0; i++) {
+		send(n, 0, &m);
+		rig_turn(1000000);
+	}
+	assert_int_equal(rig.reply[0].status, STATUS_OK);
+	assert_true(rig.reply[0].value[WIRE_OPENED_KNOWS] & WIRE_KNOWS_BODIES);
+	return rig.reply[0].session;
+}
+
+/* give: the pieces that the node asked for. */
+static void give(uint8_t n, uint64_t session, const struct reply *want, uint32_t bytes)
+{
+	uint64_t wanted = load_u64(want->value);
+
+	for (uint32_t i = 0; i < 64; i++) {
+		uint32_t piece = (uint32_t)want->id + i;
+		struct wire_message m = { .type = WIRE_PIECE, .ts = want->ts };
+
+		if (!(wanted >> i & 1))
+			continue;
+		assert_true(piece < pieces_of(bytes) && piece < 64);
+		if ((first_is_late && piece == 0) || (only_last && wanted >> i != 1))
+			continue;
+		m.id = piece * PIECE_BYTES;
+		m.value = value + m.id;
+		m.value_bytes = (uint16_t)piece_length(bytes, piece);
+		value[m.id] ^= garbled;
+		send(n, session, &m);
+		value[m.id] ^= garbled;
+		garbled = false;
+	}
+}
+
+static void fill(uint64_t seed, uint32_t bytes)
+{
+	for (uint32_t i = 0; i < bytes; i++)
+		value[i] = (uint8_t)((seed + i) * 0x9e3779b97f4a7c15ull >> 56);
+}
+
+/* put: a value made from the seed; returns the status. */
+static enum status put(uint8_t n, uint64_t session, const char *key, uint64_t seed, uint32_t bytes)
+{
+	struct reference r = { .bytes = bytes };
+	uint8_t meta[META_REFERENCE_BYTES];
+	struct wire_message m = { .type = WIRE_PUT,
+				  .flags = WIRE_META,
+				  .id = ++request_id,
+				  .key = (const uint8_t *)key,
+				  .key_bytes = (uint16_t)strlen(key),
+				  .value = meta,
+				  .value_bytes = sizeof(meta) };
+
+	fill(seed, bytes);
+	r.crc = crc32c(value, bytes);
+	reference_encode(meta, &r);
+	for (uint32_t i = 0; i < TRIES; i++) {
+		if (i % 20 == 0)
+			send(n, session, &m);
+		rig.replies = 0;
+		rig_turn(500000);
+		for (uint32_t k = 0; k < rig.replies; k++) {
+			const struct reply *answer = &rig.reply[k];
+
+			if (answer->type == WIRE_RESULT && answer->id == m.id)
+				return (enum status)answer->status;
+			if (answer->type == WIRE_WANT && answer->ts.version == m.id)
+				give(n, session, answer, bytes);
+		}
+	}
+	return STATUS_UNKNOWN;
+}
+
+/*
+ * put_most: all but the first piece of a value of LATE_BYTES, as if that was lost; returns the
+ * request. put_rest: the same request again, and now that piece, too.
+ */
+static uint64_t put_most(uint64_t session, const char *key, uint64_t seed)
+{
+	first_is_late = true;
+	assert_int_equal(put(0, session, key, seed, LATE_BYTES), STATUS_UNKNOWN);
+	first_is_late = false;
+	return request_id;
+}
+
+static void put_rest(uint64_t session, const char *key, uint64_t seed, uint64_t request)
+{
+	uint64_t last = request_id;
+
+	request_id = request - 1;
+	assert_int_equal(put(0, session, key, seed, LATE_BYTES), STATUS_OK);
+	request_id = last;
+}
+
+/* fetch: the body that an answer refers to; false: it has gone. */
+static bool fetch(uint8_t n, uint64_t session, const struct reference *r)
+{
+	uint8_t bitmap[WIRE_WANT_BYTES];
+	struct wire_message m = {
+		.type = WIRE_WANT, .ts = r->name, .value = bitmap, .value_bytes = sizeof(bitmap)
+	};
+	struct pieces p;
+	uint64_t wanted;
+	uint32_t first;
+
+	pieces_begin(&p, r->bytes);
+	for (uint32_t i = 0; i < TRIES && p.missing != 0; i++) {
+		while ((wanted = pieces_ask(&p, &first)) != 0) {
+			store_u64(bitmap, wanted);
+			m.id = first;
+			send(n, session, &m);
+		}
+		rig.replies = 0;
+		rig_turn(500000);
+		for (uint32_t k = 0; k < rig.replies; k++) {
+			const struct reply *x = &rig.reply[k];
+
+			if (x->type != WIRE_PIECE || op_ts_compare(x->ts, r->name) != 0)
+				continue;
+			if (x->value_bytes == 0)
+				return false;
+			if (pieces_take(&p, (uint32_t)x->id, x->value_bytes))
+				memcpy(got + x->id, x->value, x->value_bytes);
+		}
+		if (rig.replies == 0)
+			pieces_late(&p);
+	}
+	assert_int_equal(p.missing, 0);
+	assert_int_equal(crc32c(got, r->bytes), r->crc);
+	return true;
+}
+
+/* expect: the key has the value made from that seed. */
+static void expect(uint8_t n, uint64_t session, const char *key, uint64_t seed, uint32_t bytes)
+{
+	struct wire_message m = { .type = WIRE_GET,
+				  .id = ++request_id,
+				  .key = (const uint8_t *)key,
+				  .key_bytes = (uint16_t)strlen(key) };
+	struct reference r = { 0 };
+
+	for (uint32_t i = 0; i < TRIES && r.bytes == 0; i++) {
+		send(n, session, &m);
+		rig.replies = 0;
+		rig_turn(1000000);
+		for (uint32_t k = 0; k < rig.replies; k++)
+			if (rig.reply[k].type == WIRE_RESULT && rig.reply[k].id == m.id &&
+			    rig.reply[k].status == STATUS_OK) {
+				assert_int_equal(rig.reply[k].flags, WIRE_META);
+				assert_true(reference_decode(rig.reply[k].value, &r));
+			}
+	}
+	assert_int_equal(r.bytes, bytes);
+	fill(seed, bytes);
+	assert_true(fetch(n, session, &r));
+	assert_memory_equal(got, value, bytes);
+}
+
+static struct bodies *bodies(uint8_t n)
+{
+	return store_bodies(worker_store(rig.node[n].worker));
+}
+
+static void begin(uint8_t nodes, uint8_t engine)
+{
+	rig_engine = engine;
+	rig_make(nodes, 1);
+	for (uint8_t n = 0; n < nodes; n++)
+		rig_start(n);
+	rig_serve();
+	if (engine == ENGINE_RAFT)
+		rig_turn(100000000);
+}
+
+/* ---- tests ----------------------------------------------------------------------------------- */
+
+static const uint32_t sizes[] = { 849, 1296, 1297, 1360, 1361, 5000, 40000, LARGEST };
+
+static void written_read_and_read_again(uint8_t nodes, uint8_t engine)
+{
+	uint64_t session;
+	char key[8];
+
+	begin(nodes, engine);
+	session = open_session(0);
+	for (uint32_t i = 0; i < ARRAY_LEN(sizes); i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		assert_int_equal(put(0, session, key, i, sizes[i]), STATUS_OK);
+	}
+	for (uint8_t n = 0; n < nodes; n++) {
+		session = open_session(n);
+		for (uint32_t i = 0; i < ARRAY_LEN(sizes); i++) {
+			snprintf(key, sizeof(key), "k%u", i);
+			expect(n, session, key, i, sizes[i]);
+		}
+	}
+	for (uint8_t n = 0; n < nodes; n++)
+		rig_stop(n);
+	for (uint8_t n = 0; n < nodes; n++)
+		rig_start(n);
+	rig_serve();
+	rig_turn(100000000);
+	session = open_session(nodes - 1);
+	for (uint32_t i = 0; i < ARRAY_LEN(sizes); i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		expect(nodes - 1, session, key, i, sizes[i]);
+	}
+	rig_end();
+}
+
+static void at_one_node(void **state)
+{
+	(void)state;
+	written_read_and_read_again(1, ENGINE_HERMES);
+}
+
+static void at_three_nodes(void **state)
+{
+	(void)state;
+	written_read_and_read_again(3, ENGINE_HERMES);
+}
+
+static void with_engine_raft(void **state)
+{
+	(void)state;
+	written_read_and_read_again(3, ENGINE_RAFT);
+}
+
+static void through_loss(void **state)
+{
+	uint64_t session;
+
+	(void)state;
+	begin(3, ENGINE_HERMES);
+	session = open_session(0);
+	rig.loss_percent = 5;
+	for (uint32_t i = 0; i < 10; i++) {
+		assert_int_equal(put(0, session, "k", i, 50000), STATUS_OK);
+		expect(0, session, "k", i, 50000);
+	}
+	rig_end();
+}
+
+/* Newer values take the place of older ones, in memory and in the log, for ever. */
+static void over_many_laps(void **state)
+{
+	uint64_t session;
+	char key[8];
+
+	begin(2, *state ? ENGINE_RAFT : ENGINE_HERMES);
+	session = open_session(0);
+	assert_int_equal(put(0, session, "cold", 9999, 30000), STATUS_OK);
+	for (uint32_t i = 0; i < 400; i++) {
+		snprintf(key, sizeof(key), "k%u", i % 5);
+		assert_int_equal(put(0, session, key, i, 20000 + 97 * i), STATUS_OK);
+	}
+	assert_true(wal_first(worker_wal(rig.node[1].worker)) > 32);
+	rig_turn(3000000000);
+	assert_int_equal(bodies(1)->count, 6);
+	assert_int_equal(bodies(1)->loose_bytes, 0);
+	for (uint8_t n = 0; n < 2; n++)
+		rig_stop(n);
+	for (uint8_t n = 0; n < 2; n++)
+		rig_start(n);
+	rig_serve();
+	rig_turn(100000000);
+	session = open_session(1);
+	expect(1, session, "cold", 9999, 30000);
+	for (uint32_t i = 395; i < 400; i++) {
+		snprintf(key, sizeof(key), "k%u", i % 5);
+		expect(1, session, key, i, 20000 + 97 * i);
+	}
+	rig_end();
+}
+
+/*
+ * The store has room for many old values that may still be read, and the log has not: they make way
+ * for new ones there, too, and no writer waits until they go by themselves.
+ */
+static void a_small_log_beside_a_large_store(void **state)
+{
+	uint64_t session, began_ns;
+
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	rig_make(1, 1);
+	rig.node[0].config.store.blob_bytes = 64 << 20;
+	rig_start(0);
+	rig_serve();
+	session = open_session(0);
+	began_ns = rig.now_ns;
+	for (uint32_t i = 0; i < 100; i++)
+		assert_int_equal(put(0, session, "k", i, LATE_BYTES), STATUS_OK);
+	assert_true(rig.now_ns - began_ns < 900000000);
+	rig_end();
+}
+
+/*
+ * Many large values may begin at the same moment, none of which has a piece in the log yet: no more
+ * than the log has room for, beside what counts there. The others wait for their turn.
+ */
+static void many_begin_at_once(void **state)
+{
+	struct reference r = { .bytes = 400u << 10, .crc = 1 };
+	uint8_t meta[META_REFERENCE_BYTES];
+	struct wire_message m = { .type = WIRE_PUT,
+				  .flags = WIRE_META,
+				  .key_bytes = 1,
+				  .value = meta,
+				  .value_bytes = sizeof(meta) };
+	uint64_t session;
+
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	rig_make(1, 1);
+	rig.node[0].config.store.blob_bytes = 64 << 20;
+	rig_start(0);
+	rig_serve();
+	session = open_session(0);
+	reference_encode(meta, &r);
+	for (uint32_t i = 0; i < 8; i++) {
+		m.id = ++request_id;
+		m.key = (const uint8_t *)&"abcdefgh"[i];
+		send(0, session, &m);
+	}
+	rig_turn(100000);
+	assert_in_range(bodies(0)->loose_bytes, r.bytes, RIG_DISK_BYTES / 4);
+	rig_end();
+}
+
+/*
+ * A piece that was lost comes late, when another segment of the log has begun. After a start the
+ * segment before must not go until the value was written again.
+ */
+static void a_late_piece(void **state)
+{
+	uint64_t session, request;
+	char key[8];
+
+	(void)state;
+	begin(1, ENGINE_HERMES);
+	session = open_session(0);
+	for (uint32_t i = 0; i < 6; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		request = put_most(session, key, i);
+		assert_int_equal(put(0, session, "hot", i, LATE_BYTES), STATUS_OK);
+		assert_int_equal(put(0, session, "hot", i, LATE_BYTES), STATUS_OK);
+		put_rest(session, key, i, request);
+	}
+	for (uint32_t i = 0; i < 100; i++) {
+		assert_int_equal(put(0, session, "hot", i, LATE_BYTES), STATUS_OK);
+		if (i % 2 == 0)
+			continue;
+		rig_stop(0);
+		rig_start(0);
+		rig_serve();
+		session = open_session(0);
+	}
+	assert_true(wal_first(worker_wal(rig.node[0].worker)) > 4);
+	for (uint32_t i = 0; i < 6; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		expect(0, session, key, i, LATE_BYTES);
+	}
+	rig_end();
+}
+
+/*
+ * Two updates stand between each other's pieces in the log, one of them of a key that had a large
+ * value already. A start with less memory than the three need frees what the log still names. It
+ * must say that it lacks memory: a log that counts as damaged is replaced. With enough memory all
+ * is there.
+ */
+static void a_start_with_less_memory(void **state)
+{
+	uint64_t session, request, enough;
+
+	begin(1, *state ? ENGINE_RAFT : ENGINE_HERMES);
+	session = open_session(0);
+	assert_int_equal(put(0, session, "b", 1, LATE_BYTES), STATUS_OK);
+	request = put_most(session, "a", 2);
+	assert_int_equal(put(0, session, "b", 3, LATE_BYTES), STATUS_OK);
+	/* This one takes the room of the old value, of whose end the log tells. */
+	assert_int_equal(put(0, session, "c", 4, 12000), STATUS_OK);
+	put_rest(session, "a", 2, request);
+	rig_stop(0);
+	enough = rig.node[0].config.store.blob_bytes;
+	rig.node[0].config.store.blob_bytes = 170u << 10;
+	assert_int_equal(rig_read(0), -ENOSPC);
+	rig_stop(0);
+	rig.node[0].config.store.blob_bytes = enough;
+	rig_start(0);
+	rig_serve();
+	rig_turn(100000000);
+	session = open_session(0);
+	expect(0, session, "a", 2, LATE_BYTES);
+	expect(0, session, "b", 3, LATE_BYTES);
+	expect(0, session, "c", 4, 12000);
+	rig_end();
+}
+
+/* Bytes that are not what the update announced never become a value: they are asked for again. */
+static void a_wrong_byte(void **state)
+{
+	uint64_t session;
+
+	(void)state;
+	begin(2, ENGINE_HERMES);
+	session = open_session(0);
+	garbled = true;
+	assert_int_equal(put(0, session, "k", 1, 5000), STATUS_OK);
+	assert_false(garbled);
+	expect(1, open_session(1), "k", 1, 5000);
+	rig_end();
+}
+
+/* asked_for: how many frames that begin with a question for pieces have come to node 1. */
+static uint32_t asked_for(void)
+{
+	struct netdev *net = &rig.node[1].net;
+	struct netdev_buf buf;
+	uint32_t count = 0;
+
+	while (netdev_receive(net, &buf, 1) == 1) {
+		count += buf.bytes > FRAME_HEADERS_BYTES + WIRE_HEADER_BYTES &&
+			 buf.data[FRAME_HEADERS_BYTES + WIRE_HEADER_BYTES] == WIRE_WANT;
+		netdev_free(net, &buf, 1);
+	}
+	return count;
+}
+
+/*
+ * Who waits for a node to have a value says so again and again. That once put off the moment at
+ * which pieces count as lost, for ever: they were never asked for again.
+ */
+static void offered_again_and_again(void **state)
+{
+	struct frame_addr from = rig_addr(1, 0);
+	struct wire_header h = { .kind = WIRE_PEER, .cluster = RIG_CLUSTER, .epoch = 1, .from = 1 };
+	uint8_t offer[WIRE_OFFER_BYTES];
+	struct wire_message m = { .type = WIRE_OFFER,
+				  .ts = { 16, writer_make(1, 1) },
+				  .value = offer,
+				  .value_bytes = sizeof(offer) };
+	uint32_t times = 0;
+
+	(void)state;
+	begin(2, ENGINE_HERMES);
+	h.from_incarnation = rig.node[1].sb.incarnation;
+	h.to_incarnation = rig.node[0].sb.incarnation;
+	rig_stop(1);
+	rig.node[1].net.down = false; /* what is sent there arrives, and no piece comes back */
+	store_u32(offer, 5000);
+	store_u32(offer + 4, 1);
+	for (uint32_t i = 0; i < 500; i++) {
+		post(&h, &from, &m);
+		rig_turn(100000);
+		times += asked_for() != 0;
+	}
+	assert_in_range(times, 2, 100);
+	rig_end();
+}
+
+/*
+ * Clients that are gone once kept their places for ever, when there were so many that their values
+ * took turns: then nobody else could write a large one. Those that wait for a place leave with
+ * them.
+ */
+static void clients_that_are_gone(void **state)
+{
+	struct reference r = { .bytes = 32 * PIECE_BYTES, .crc = 1 };
+	uint8_t meta[META_REFERENCE_BYTES];
+	struct wire_message m = { .type = WIRE_PUT,
+				  .flags = WIRE_META,
+				  .key = (const uint8_t *)"k",
+				  .key_bytes = 1,
+				  .value = meta,
+				  .value_bytes = sizeof(meta) };
+	uint64_t session;
+
+	(void)state;
+	begin(1, ENGINE_HERMES);
+	session = open_session(0);
+	reference_encode(meta, &r);
+	for (uint32_t i = 0; i < 30; i++) { /* 3 find room */
+		m.id = ++request_id;
+		send(0, session, &m);
+		rig_turn(100000);
+	}
+	assert_int_equal(put(0, session, "k", 1, 5000), STATUS_UNKNOWN);
+	rig_turn(3000000000);
+	assert_int_equal(put(0, session, "k", 1, 5000), STATUS_OK);
+	rig_end();
+}
+
+static void limits_are_told(void **state)
+{
+	uint64_t session;
+
+	(void)state;
+	begin(2, ENGINE_HERMES);
+	session = open_session(0);
+	assert_int_equal(put(0, session, "k", 1, LARGEST + 1), STATUS_TOO_LARGE);
+	assert_int_equal(put(0, session, "k", 1, LARGEST), STATUS_OK);
+	rig_end();
+}
+
+/* small: one of the updates that keep the log going; nobody waits for its answer. */
+static void small(uint64_t session)
+{
+	struct wire_message m = { .type = WIRE_PUT,
+				  .id = ++request_id,
+				  .key = (const uint8_t *)"small",
+				  .key_bytes = 5,
+				  .value = value,
+				  .value_bytes = 800 };
+
+	send(0, session, &m);
+	rig_turn(RIG_TURN_NS);
+	rig.replies = 0;
+}
+
+/* half_moved: of a value in the segments that are emptied now so many pieces were written again. */
+static bool half_moved(const struct worker *w, uint32_t pieces)
+{
+	uint32_t from = log_body_half(&w->log).from;
+
+	return from != 0 && from <= w->log.ring.upto && w->log.move.piece >= pieces;
+}
+
+/*
+ * Of a value one piece came first, and those before it when another segment had begun: after a
+ * start they count as written again. That must not make short lives forget how far they got with
+ * the values in front of it: the log would fill with beginnings.
+ */
+static void short_lives(void **state)
+{
+	uint64_t session, request;
+	char key[8];
+
+	(void)state;
+	begin(1, ENGINE_HERMES);
+	session = open_session(0);
+	for (uint32_t i = 0; i < 4; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		assert_int_equal(put(0, session, key, i, LATE_BYTES), STATUS_OK);
+	}
+	for (uint32_t i = 0; i < 16; i++)
+		assert_int_equal(put(0, session, "hot", i, LATE_BYTES), STATUS_OK);
+	only_last = true;
+	assert_int_equal(put(0, session, "late", 9, LATE_BYTES), STATUS_UNKNOWN);
+	only_last = false;
+	request = request_id;
+	for (uint32_t i = 0; i < 5; i++)
+		assert_int_equal(put(0, session, "hot", i, LATE_BYTES), STATUS_OK);
+	put_rest(session, "late", 9, request);
+	for (uint32_t life = 0; life < 60; life++) {
+		for (uint32_t i = 0; i < 20000 && !half_moved(rig.node[0].worker, 20); i++)
+			small(session);
+		rig_stop(0);
+		rig_start(0);
+		rig_serve();
+		session = open_session(0);
+	}
+	assert_true(worker_log_slack(rig.node[0].worker) > RIG_DISK_BYTES / 3);
+	expect(0, session, "late", 9, LATE_BYTES);
+	for (uint32_t i = 0; i < 4; i++) {
+		snprintf(key, sizeof(key), "k%u", i);
+		expect(0, session, key, i, LATE_BYTES);
+	}
+	rig_end();
+}
+
+/* begin_all: as many small bodies as may come for this reason. */
+static void begin_all(struct worker *w, enum need need)
+{
+	struct wire_header h = { .kind = need == NEED_CLIENT ? WIRE_REQUEST : WIRE_PEER,
+				 .from = 1 };
+	struct frame_info info = { .source = rig_addr(1, 0) };
+	struct reference r = { .bytes = 900, .name.writer = writer_make(1, 1) };
+
+	do
+		r.name.version = 1000 + ++request_id;
+	while (transfer_begin(&w->large, &info, &h, &r, need));
+}
+
+/*
+ * A follower that lags needs more bodies at once than there are places. Clients and offers have
+ * shares of their own, but no places then, in whatever order they come; later they have.
+ */
+static void all_places_are_taken(void **state)
+{
+	static const enum need needs[] = { NEED_CLIENT, NEED_OFFERED, NEED_NOW };
+
+	(void)state;
+	for (uint32_t first = 0; first < ARRAY_LEN(needs); first++) {
+		struct worker *w;
+
+		begin(3, ENGINE_HERMES);
+		w = rig.node[0].worker;
+		for (uint32_t i = 0; i < ARRAY_LEN(needs); i++)
+			begin_all(w, needs[(first + i) % ARRAY_LEN(needs)]);
+		assert_int_equal(w->large.open, TRANSFERS_MAX);
+		for (uint32_t i = 0; i < 10000 && w->large.open != 0; i++)
+			rig_turn(1000000);
+		assert_int_equal(put(0, open_session(0), "key", 1, 5000), STATUS_OK);
+		rig_end();
+	}
+}
+
+int main(void)
+{
+	static int raft = 1;
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(at_one_node),
+		cmocka_unit_test(at_three_nodes),
+		cmocka_unit_test(with_engine_raft),
+		cmocka_unit_test(through_loss),
+		cmocka_unit_test(over_many_laps),
+		cmocka_unit_test(limits_are_told),
+		cmocka_unit_test(a_small_log_beside_a_large_store),
+		cmocka_unit_test(many_begin_at_once),
+		cmocka_unit_test(a_late_piece),
+		cmocka_unit_test(short_lives),
+		cmocka_unit_test(a_wrong_byte),
+		cmocka_unit_test(a_start_with_less_memory),
+		cmocka_unit_test_prestate(a_start_with_less_memory, &raft),
+		cmocka_unit_test_prestate(over_many_laps, &raft),
+		cmocka_unit_test(offered_again_and_again),
+		cmocka_unit_test(clients_that_are_gone),
+		cmocka_unit_test(all_places_are_taken),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,385 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * test_worker_once.c: what clients asked for is done once, also when a node that dies again and
+ * again has told only some of what it knows about them to a small log.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "dataplane/worker_priv.h"
+#include "replication/core/number.h"
+#include "tests/unit/dataplane/worker_client.h"
+
+#define CLIENTS	  120u
+#define COUNTERS  8u /* of each client: so many of its requests are under way at once */
+#define AT_ONCE	  64u
+#define FEW	  40u
+#define SOME	  50u
+#define A_FRAME	  16u
+#define WRITER	  1u	      /* a client that turns the log */
+#define SELDOM	  2u	      /* one that asks for little */
+#define LOG_BYTES (16u << 20) /* told of a 32nd of it */
+
+static uint64_t asked[CLIENTS]; /* requests of each, all of them done */
+static uint64_t session[CLIENTS];
+static uint64_t writer, written, random_state;
+
+static uint64_t rnd(uint64_t below)
+{
+	random_state = random_state * 6364136223846793005ull + 1442695040888963407ull;
+	return (random_state >> 33) % below;
+}
+
+static void make(uint8_t engine)
+{
+	memset(asked, 0, sizeof(asked));
+	memset(session, 0, sizeof(session));
+	writer = written = 0;
+	rig_engine = engine;
+	rig_make(1, 1);
+	rig_format(0, 1, engine == ENGINE_RAFT ? LOG_BYTES / 2 : LOG_BYTES);
+	rig_engine = ENGINE_HERMES;
+	rig.node[0].config.sessions_max = CLIENTS + 8;
+	rig.node[0].config.clients_max = 16384;
+	rig.node[0].config.session_window = SESSION_WINDOW;
+	rig.node[0].config.store.keys_max = 4096;
+	rig.node[0].config.raft.entries_max = 4096;
+	rig.node[0].config.raft.bytes_max = 4 << 20;
+}
+
+static void live(void)
+{
+	rig_start(0);
+	/* What was told completely stays until the next telling has ended. */
+	if (wal_segment(rig.node[0].worker->log.wal) != 0)
+		assert_true(rig.node[0].worker->log.ring.below <=
+			    rig.node[0].worker->log.ring.stated_in[0]);
+	rig_serve();
+	rig_turn(20000000);
+	memset(session, 0, sizeof(session));
+	writer = open_at_once(0, WRITER, written + 1);
+}
+
+static void die(void)
+{
+	rig_stop(0);
+	rig.now_ns += 20000000;
+}
+
+static const char *counter(uint32_t client, uint64_t request)
+{
+	static char key[AT_ONCE][16];
+	char *name = key[request % AT_ONCE];
+
+	snprintf(name, sizeof(key[0]), "c%u.%u", client, (uint32_t)(request % COUNTERS));
+	return name;
+}
+
+/* count: the client's requests from this one on, one more each; answers come within so many turns.
+ */
+static void count(uint32_t client, uint64_t first, uint32_t requests, uint8_t flags, uint32_t turns)
+{
+	static const uint64_t one = 1;
+	struct wire_message m[AT_ONCE];
+
+	assert_true(requests <= AT_ONCE);
+	if (session[client] == 0)
+		session[client] = open_at_once(0, 100 + client, asked[client] + 1);
+	for (uint32_t i = 0; i < requests; i++) {
+		m[i] = message(WIRE_INCR, first + i, counter(client, first + i), "");
+		m[i].flags = flags;
+		m[i].prior = flags ? writer_make(0, rig.node[0].sb.incarnation - 1) : 0;
+		m[i].value = (const uint8_t *)&one;
+		m[i].value_bytes = sizeof(one);
+	}
+	rig.replies = 0;
+	for (uint32_t i = 0; i < requests; i += A_FRAME)
+		ask(0, session[client], m + i, min_u32(A_FRAME, requests - i));
+	for (uint32_t turn = 0; turn < turns && rig.replies < requests; turn++)
+		rig_turn(RIG_TURN_NS);
+}
+
+static void count_up(uint32_t client, uint32_t requests)
+{
+	for (uint32_t n; requests != 0; requests -= n) {
+		n = min_u32(requests, AT_ONCE);
+		count(client, asked[client] + 1, n, 0, 20000);
+		assert_int_equal(rig.replies, n);
+		for (uint32_t i = 0; i < n; i++)
+			assert_int_equal(rig.reply[i].status, STATUS_OK);
+		asked[client] += n;
+	}
+}
+
+/*
+ * repeat: it asks once more for what was done; whatever it is told, nothing is done again. Returns
+ * how often it was told that it is done.
+ */
+static uint32_t repeat(uint32_t client)
+{
+	uint32_t known = 0;
+	uint64_t sum = 0, first = asked[client] - min_u64(asked[client], SESSION_WINDOW) + 1;
+
+	for (uint64_t i = first; i <= asked[client]; i += AT_ONCE) {
+		count(client, i, min_u32((uint32_t)(asked[client] + 1 - i), AT_ONCE), WIRE_OLD,
+		      200);
+		for (uint32_t k = 0; k < rig.replies; k++)
+			known += rig.reply[k].status == STATUS_OK;
+	}
+	for (uint32_t k = 0; k < COUNTERS; k++) {
+		const struct entry *e = find(0, counter(client, k));
+		int64_t number = 0;
+
+		if (e && entry_exists(e))
+			assert_true(number_parse(entry_value(e), e->value_bytes, &number));
+		sum += (uint64_t)number;
+	}
+	if (sum != asked[client])
+		print_error("client %u: asked %lu, done %lu\n", client, asked[client], sum);
+	assert_int_equal(sum, asked[client]);
+	return known;
+}
+
+static void repeat_all(void)
+{
+	for (uint32_t c = 0; c < CLIENTS; c++)
+		if (asked[c] != 0)
+			repeat(c);
+}
+
+/* write_some: the log gets some more. */
+static void write_some(void)
+{
+	static char value[201];
+	struct wire_message m[A_FRAME / 4];
+	char key[ARRAY_LEN(m)][8];
+
+	memset(value, 'v', sizeof(value) - 1);
+	for (uint32_t i = 0; i < ARRAY_LEN(m); i++) {
+		snprintf(key[i], sizeof(key[i]), "w%u", i);
+		m[i] = message(WIRE_PUT, ++written, key[i], value);
+	}
+	rig.replies = 0;
+	ask(0, writer, m, ARRAY_LEN(m));
+	for (uint32_t turn = 0; turn < 10000 && rig.replies < ARRAY_LEN(m); turn++)
+		rig_turn(RIG_TURN_NS);
+	assert_int_equal(rig.replies, ARRAY_LEN(m));
+}
+
+/* put: old: asked for before, in another life of the node. */
+static void put(uint64_t to, uint64_t request, const char *key, const char *value, uint8_t old)
+{
+	struct wire_message m = message(WIRE_PUT, request, key, value);
+
+	m.flags = old;
+	m.prior = old ? writer_make(0, rig.node[0].sb.incarnation - 1) : 0;
+	rig.replies = 0;
+	ask(0, to, &m, 1);
+	for (uint32_t turn = 0; turn < 10000 && rig.replies == 0; turn++)
+		rig_turn(RIG_TURN_NS);
+	assert_int_equal(rig.replies, 1);
+}
+
+static const struct ring *ring(void)
+{
+	return &rig.node[0].worker->log.ring;
+}
+
+/* go_round: until nothing is needed any more that the log has now. */
+static void go_round(void)
+{
+	uint32_t segment = wal_segment(rig.node[0].worker->log.wal);
+
+	while (wal_first(rig.node[0].worker->log.wal) <= segment)
+		write_some();
+}
+
+/*
+ * tell: until so many bytes of what it knows of its clients have been written again, or all; or the
+ * log has gone round: of few it tells at once.
+ */
+static void tell(uint64_t bytes)
+{
+	const struct wal *wal = rig.node[0].worker->log.wal;
+	uint32_t segment = wal_segment(wal);
+	uint64_t all = 0;
+
+	while (ring()->piece != 0)
+		write_some();
+	for (uint32_t i = 0; wal_first(wal) <= segment; i++) {
+		if (i % 16 == 0) {
+			struct wire_message m = message(WIRE_PUT, ++written, "w", "some more");
+
+			rig.replies = 0;
+			ask(0, writer, &m, 1);
+		}
+		rig_turn(RIG_TURN_NS);
+		all = max_u64(all, ring()->half_told);
+		if (all != 0 && all - ring()->half_told >= bytes)
+			break;
+	}
+}
+
+/* Much is under way of many clients: more than a small log is told. None is told by half. */
+static void a_small_log_is_told_of_whole_clients(void **state)
+{
+	make(*state ? ENGINE_RAFT : ENGINE_HERMES);
+	live();
+	for (uint32_t c = 0; c < CLIENTS; c++)
+		count_up(c, SESSION_WINDOW);
+	go_round();
+	die();
+	live();
+	repeat_all();
+	rig_end();
+}
+
+/*
+ * A node dies while it tells of its clients. Before the next life does so, more have come than a
+ * small log is told of: who was not told of then is not taken for one that never was there.
+ */
+static void who_was_not_told_of_was_there(void **state)
+{
+	uint32_t stated, some = CLIENTS / 4;
+
+	make(*state ? ENGINE_RAFT : ENGINE_HERMES);
+	live();
+	for (uint32_t c = 0; c < some; c++)
+		count_up(c, SESSION_WINDOW);
+	go_round();
+	tell(80 << 10);
+	stated = ring()->stated_in[0];
+	die();
+	live();
+	assert_in_range(ring()->below, 1, stated);
+	for (uint32_t c = 0; c < some; c++)
+		count_up(c, 1);
+	for (uint32_t c = some; c < CLIENTS; c++)
+		count_up(c, SESSION_WINDOW);
+	while (ring()->told_since[0] != 0 || ring()->piece != 0)
+		write_some();
+	while (wal_first(rig.node[0].worker->log.wal) <= stated)
+		write_some();
+	die();
+	live();
+	repeat_all();
+	rig_end();
+}
+
+/*
+ * A node dies when it has told of some of its clients, and that there are no others. Before the
+ * next life goes on with it, so many have come that it tells only of those heard of lately. Who was
+ * silent was there, too, wherever the log begins: so many segments before that.
+ */
+static void who_was_silent_was_there(void **state)
+{
+	const uint32_t *before = *state;
+	uint32_t since;
+	uint64_t seldom;
+
+	make(ENGINE_HERMES);
+	live();
+	for (uint32_t c = 0; c < SOME / 4; c++)
+		count_up(c, SESSION_WINDOW - 1);
+	seldom = open_at_once(0, SELDOM, 1);
+	put(seldom, 1, "once", "first", 0);
+	for (uint32_t c = SOME / 4; c < SOME; c++)
+		count_up(c, SESSION_WINDOW - 1);
+	put(writer, ++written, "once", "last", 0);
+	go_round();
+	tell(16 << 10);
+	put(seldom, 2, "other", "v", 0);
+	assert_int_not_equal(ring()->piece, 0);
+	die();
+	live();
+	since = ring()->told_since[0];
+	assert_int_not_equal(since, 0);
+	rig.now_ns += 61000000000;
+	for (uint32_t i = 0; i < SESSIONS_MAX; i++)
+		open_at_once(0, 10000 + i, 1);
+	assert_int_equal(ring()->told_since[0], since);
+	while (wal_first(rig.node[0].worker->log.wal) < since - *before)
+		write_some();
+	die();
+	live();
+	repeat_all();
+	put(open_at_once(0, SELDOM, 3), 1, "once", "first", WIRE_OLD);
+	assert_int_equal(find(0, "once")->value_bytes, strlen("last"));
+	rig_end();
+}
+
+/*
+ * Many clients have asked for little each: all of that fits, though it might be more than a small
+ * log is told. A node that dies when most of it was told goes on with the rest, and forgets
+ * nothing.
+ */
+static void what_fits_is_told_in_the_end(void **state)
+{
+	(void)state;
+	make(ENGINE_HERMES);
+	live();
+	for (uint32_t c = 0; c < CLIENTS; c++)
+		count_up(c, FEW);
+	go_round();
+	tell(120 << 10);
+	assert_int_not_equal(ring()->piece, 0);
+	die();
+	live();
+	go_round();
+	die();
+	live();
+	for (uint32_t c = 0; c < CLIENTS; c++)
+		assert_int_equal(repeat(c), FEW);
+	rig_end();
+}
+
+/* Clients come and go, and so does the node. */
+static void by_chance(void **state)
+{
+	for (uint32_t seed = 1; seed <= 3; seed++) {
+		random_state = seed;
+		make(*state ? ENGINE_RAFT : ENGINE_HERMES);
+		live();
+		for (uint32_t life = 0; life < 6; life++) {
+			uint32_t clients = 1 + (uint32_t)rnd(CLIENTS);
+
+			for (uint32_t i = (uint32_t)rnd(40); i != 0; i--)
+				count_up((uint32_t)rnd(clients), 1 + (uint32_t)rnd(SESSION_WINDOW));
+			if (rnd(3) == 0)
+				go_round();
+			if (rnd(4) != 0)
+				tell(rnd(500) << 10);
+			die();
+			live();
+			for (uint32_t i = 0; i < 4; i++)
+				repeat((uint32_t)rnd(CLIENTS));
+		}
+		repeat_all();
+		rig_end();
+	}
+}
+
+int main(void)
+{
+	static char raft[] = "raft";
+	static uint32_t none = 0, some = 5;
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_prestate(a_small_log_is_told_of_whole_clients, NULL),
+		cmocka_unit_test_prestate(a_small_log_is_told_of_whole_clients, raft),
+		cmocka_unit_test_prestate(who_was_not_told_of_was_there, NULL),
+		cmocka_unit_test_prestate(who_was_not_told_of_was_there, raft),
+		cmocka_unit_test_prestate(who_was_silent_was_there, &none),
+		cmocka_unit_test_prestate(who_was_silent_was_there, &some),
+		cmocka_unit_test(what_fits_is_told_in_the_end),
+		cmocka_unit_test_prestate(by_chance, NULL),
+		cmocka_unit_test_prestate(by_chance, raft),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

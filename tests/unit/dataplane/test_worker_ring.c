@@ -1,0 +1,610 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * test_worker_ring.c: workers whose logs go round many times: what a start finds is what was there
+ * when the node died, whenever that is.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "dataplane/log/log_priv.h"
+#include "dataplane/worker_priv.h"
+#include "tests/unit/dataplane/worker_client.h"
+
+#define COUNTERS  1000u
+#define RESTING	  64000u /* keys that nobody touches any more */
+#define FULL_KEYS 24000u /* what a log of 16 MiB can keep of 200 bytes each, or nearly so */
+#define AT_ONCE	  64u
+#define A_FRAME	  4u
+#define CLIENTS	  120u
+#define KEYS_EACH (2 * AT_ONCE)
+#define LIVES	  40u
+
+static const char long_value[] =
+	"200 bytes: "
+	"..............................................................."
+	"..............................................................."
+	"...............................................................";
+
+static uint64_t session, request, random_state;
+static uint64_t asked[CLIENTS]; /* one request of each */
+
+static uint64_t rnd(uint64_t below)
+{
+	random_state = random_state * 6364136223846793005ull + 1442695040888963407ull;
+	return (random_state >> 33) % below;
+}
+
+/* serve: node 0 begins to, and its client has a session. */
+static void serve(void)
+{
+	rig_serve();
+	rig_turn(100000000);
+	session = open_session(0, 1, request + 1);
+}
+
+/* make_alone: one node, engine raft, with a log of 15 segments. */
+static void make_alone(void)
+{
+	request = 0;
+	random_state = 7;
+	rig_engine = ENGINE_RAFT;
+	rig_make(1, 1);
+	rig_format(0, 1, 4 << 20);
+	rig_engine = ENGINE_HERMES;
+	rig.node[0].config.store.keys_max = 4096;
+}
+
+/* done: like call, but time passes only until the answer is here. */
+static const struct reply *done(struct wire_message m)
+{
+	m.id = ++request;
+	rig.replies = 0;
+	for (uint32_t i = 0; i < 10000 && rig.replies == 0; i++) {
+		if (i % 1000 == 0)
+			ask(0, session, &m, 1);
+		rig_turn(RIG_TURN_NS);
+	}
+	assert_int_equal(rig.replies, 1);
+	assert_int_equal(rig.reply[0].status, STATUS_OK);
+	return &rig.reply[0];
+}
+
+static int64_t count_up(const char *key)
+{
+	const int64_t one = 1;
+	struct wire_message m = message(WIRE_INCR, 0, key, "");
+
+	m.value = (const uint8_t *)&one;
+	m.value_bytes = sizeof(one);
+	return (int64_t)load_u64(done(m)->value);
+}
+
+/* number_at: what node 0 holds. */
+static int64_t number_at(const char *key)
+{
+	const struct entry *e = find(0, key);
+	int64_t number = 0;
+
+	if (e && entry_exists(e))
+		assert_true(number_parse(entry_value(e), e->value_bytes, &number));
+	return number;
+}
+
+/*
+ * Each of many counters is counted up once in some twenty segments: what it rests on was written
+ * again meanwhile. After a death at any moment all have the sums that were told.
+ */
+static void counters_rest_on_what_was_moved(void **state)
+{
+	int64_t count[COUNTERS] = { 0 };
+	char key[16];
+
+	(void)state;
+	make_alone();
+	rig_start(0);
+	serve();
+	for (uint32_t i = 0; i < 12 * COUNTERS; i++) {
+		snprintf(key, sizeof(key), "c%u", i % COUNTERS);
+		assert_int_equal(count_up(key), ++count[i % COUNTERS]);
+		if (rnd(100) != 0)
+			continue;
+		rig_stop(0);
+		rig_start(0);
+		serve();
+		for (uint32_t k = 0; k < COUNTERS; k++) {
+			snprintf(key, sizeof(key), "c%u", k);
+			assert_int_equal(number_at(key), count[k]);
+		}
+	}
+	assert_true(wal_first(worker_wal(rig.node[0].worker)) > 45);
+	rig_end();
+}
+
+/*
+ * One counter that is counted up about once a round of the log, among keys that are written all the
+ * time: nothing has to be moved when the segment goes that its sum rests on. What the last entry
+ * made of it must be in the log by then: the entry alone would begin at 0.
+ */
+static void a_counter_rests_on_what_goes(void **state)
+{
+	int64_t count = 0;
+	uint32_t next = 0;
+	char key[16];
+
+	(void)state;
+	make_alone();
+	rig.node[0].config.raft.entries_max = 4096;
+	rig.node[0].config.raft.bytes_max = 4 << 20;
+	rig_start(0);
+	serve();
+	for (uint32_t i = 0; i < 10000; i++) {
+		if (i == next) {
+			assert_int_equal(count_up("slow"), ++count);
+			next += 200 + (uint32_t)rnd(300);
+		} else {
+			snprintf(key, sizeof(key), "hot%u", i % 20);
+			done(message(WIRE_PUT, 0, key, "v"));
+		}
+		if (rnd(150) != 0)
+			continue;
+		rig_stop(0);
+		rig_start(0);
+		serve();
+		assert_int_equal(number_at("slow"), count);
+	}
+	rig_end();
+}
+
+/*
+ * What is told of a shard counts together with what the log has since some segment. Each segment
+ * here begins with a state that rests on the first one, and is far from the truth without it.
+ */
+static void no_state_without_what_it_rests_on(void **state)
+{
+	struct restatement piece = { 0 };
+	struct record early = { .kind = RECORD_STATE, .ts = { 1, 0 } };
+	uint64_t cursor = 0;
+	uint32_t segment = 0;
+	int64_t count = 0;
+	char key[16];
+
+	(void)state;
+	make_alone();
+	rig_start(0);
+	serve();
+	assert_true(replica_restate(worker_replica(rig.node[0].worker, 0), &cursor, &piece));
+	store_u64(piece.data, 1ull << 40); /* applied up to here */
+	early.value = piece.data;
+	early.value_bytes = (uint16_t)piece.bytes;
+	for (uint32_t i = 0; i < 12000; i++) {
+		struct wal *wal = rig.node[0].worker->log.wal;
+
+		if (wal_segment(wal) != segment) {
+			segment = wal_segment(wal);
+			wal_append(wal, &early);
+		}
+		snprintf(key, sizeof(key), "hot%u", i % 20);
+		done(message(WIRE_PUT, 0, key, "v"));
+		if (i % 1000 != 999)
+			continue;
+		assert_int_equal(count_up("slow"), ++count);
+		rig_stop(0);
+		rig_start(0);
+		serve();
+		assert_int_equal(number_at("slow"), count);
+	}
+	assert_true(wal_first(worker_wal(rig.node[0].worker)) > 3);
+	rig_end();
+}
+
+/*
+ * A client counts up once, and rests while the log goes round. Its request comes again after a
+ * start, and is not done twice.
+ */
+static void clients_are_known_for_long(void **state)
+{
+	const int64_t one = 1;
+	struct wire_message m = message(WIRE_INCR, 1, "once", "");
+	uint64_t other;
+	char key[16];
+
+	m.value = (const uint8_t *)&one;
+	m.value_bytes = sizeof(one);
+	make_alone();
+	if (!*state)
+		rig_format(0, 1, 4 << 20); /* engine hermes */
+	rig_start(0);
+	serve();
+	other = open_session(0, 2, 1);
+	assert_int_equal(call(0, other, &m)->status, STATUS_OK);
+	for (uint32_t i = 0; i < 8000; i++) {
+		snprintf(key, sizeof(key), "hot%u", i % 20);
+		done(message(WIRE_PUT, 0, key, "v"));
+	}
+	assert_true(wal_first(worker_wal(rig.node[0].worker)) > 5);
+	rig_stop(0);
+	rig_start(0);
+	serve();
+	other = open_session(0, 2, 2);
+	m.flags = WIRE_OLD;
+	assert_int_equal(call(0, other, &m)->status, STATUS_OK);
+	assert_int_equal(number_at("once"), 1);
+	rig_end();
+}
+
+static const char *resting_key(uint32_t i)
+{
+	static char key[AT_ONCE][16];
+
+	snprintf(key[i % AT_ONCE], sizeof(key[0]), "r%u", i);
+	return key[i % AT_ONCE];
+}
+
+/* stored: how many of the last AT_ONCE requests; an answer may come twice. */
+static uint32_t stored(void)
+{
+	uint64_t done = 0;
+
+	for (uint32_t k = 0; k < rig.replies; k++) {
+		uint64_t place = rig.reply[k].id - (request + 1 - AT_ONCE);
+
+		if (place >= AT_ONCE) /* an earlier one's, once more */
+			continue;
+		assert_int_equal(rig.reply[k].status, STATUS_OK);
+		done |= 1ull << place;
+	}
+	return (uint32_t)__builtin_popcountll(done);
+}
+
+/* put_many: AT_ONCE of the resting keys, from the first on, round at `end`; all are stored. */
+static void put_many(uint32_t first, uint32_t end, const char *value)
+{
+	struct wire_message m[AT_ONCE];
+
+	for (uint32_t k = 0; k < AT_ONCE; k++)
+		m[k] = message(WIRE_PUT, ++request, resting_key((first + k) % end), value);
+	rig.replies = 0;
+	for (uint32_t k = 0; k < AT_ONCE; k += A_FRAME)
+		ask(0, session, m + k, A_FRAME);
+	for (uint32_t turn = 0; turn < 10000 && stored() < AT_ONCE; turn++)
+		rig_turn(RIG_TURN_NS);
+	assert_int_equal(stored(), AT_ONCE);
+}
+
+/*
+ * A log of many parts, half full of keys that rest, then others that are written all the time: the
+ * oldest parts are full of what must move, one behind the other, and there is room for few.
+ */
+static void full_parts_go_one_by_one(void **state)
+{
+	const char *value =
+		"a value that is long enough for sixteen records to fill a block of the"
+		" log, or nearly so: 110 bytes";
+
+	(void)state;
+	make_alone();
+	rig_format(0, 1, 40 << 20);
+	rig.node[0].config.session_window = AT_ONCE;
+	rig.node[0].config.store.keys_max = 2 * RESTING;
+	rig.node[0].config.store.blob_bytes = 32 << 20;
+	rig_start(0);
+	serve();
+	for (uint32_t i = 0; i < RESTING; i += AT_ONCE)
+		put_many(i, RESTING, value);
+	for (uint32_t i = 0; i < 16000; i++)
+		done(message(WIRE_PUT, 0, resting_key(RESTING + i % 50), "v"));
+	assert_true(wal_first(worker_wal(rig.node[0].worker)) > 160);
+	rig_stop(0);
+	rig_start(0);
+	serve();
+	for (uint32_t i = 0; i < RESTING; i++)
+		assert_non_null(find(0, resting_key(i)));
+	rig_end();
+}
+
+/*
+ * Nearly as much rests in the log as may, and a few keys are written over again and again, many at
+ * once, by a node that dies now and then: it always begins to serve again, and has room.
+ */
+static void a_full_log_serves_on(void **state)
+{
+	const char *value =
+		"200 bytes: "
+		"..............................................................."
+		"..............................................................."
+		"...............................................................";
+
+	request = 0;
+	rig_engine = *state ? ENGINE_RAFT : ENGINE_HERMES;
+	rig_make(1, 1);
+	rig_format(0, 1, 16 << 20);
+	rig_engine = ENGINE_HERMES;
+	rig.node[0].config.session_window = AT_ONCE;
+	rig.node[0].config.store.keys_max = 2 * RESTING;
+	rig.node[0].config.store.blob_bytes = 32 << 20;
+	rig.node[0].config.raft.entries_max = 4096;
+	rig.node[0].config.raft.bytes_max = 4 << 20;
+	rig_start(0);
+	serve();
+	for (uint32_t i = 0; i < FULL_KEYS; i += AT_ONCE)
+		put_many(i, FULL_KEYS, value);
+	for (uint32_t life = 0; life < 8; life++) {
+		for (uint32_t i = 0; i < 1000; i++) {
+			put_many(i * AT_ONCE, FULL_KEYS / 100, value);
+			assert_true(worker_log_slack(rig.node[0].worker) >= 0);
+		}
+		rig_stop(0);
+		rig_start(0);
+		assert_int_equal(worker_log_lacks(rig.node[0].worker), 0);
+		serve();
+	}
+	for (uint32_t i = 0; i < FULL_KEYS; i++)
+		assert_non_null(find(0, resting_key(i)));
+	rig_end();
+}
+
+/* put_one: the status of a PUT, whatever it is. */
+static enum status put_one(uint32_t key, const char *value)
+{
+	struct wire_message m = message(WIRE_PUT, ++request, resting_key(key), value);
+
+	return call(0, session, &m)->status;
+}
+
+/*
+ * What exceeds the log is refused, by the same limit before and after a restart, and deletes make
+ * room again.
+ */
+static void the_limit_stays(void **state)
+{
+	char value[VALUE_BYTES_MAX];
+	uint32_t keys = 0;
+
+	memset(value, 'v', sizeof(value));
+	value[sizeof(value) - 1] = 0;
+	request = 0;
+	rig_engine = *state ? ENGINE_RAFT : ENGINE_HERMES;
+	rig_make(1, 1);
+	rig_format(0, 1, 8 << 20);
+	rig_engine = ENGINE_HERMES;
+	rig.node[0].config.store.keys_max = 2 * RESTING;
+	rig.node[0].config.store.blob_bytes = 32 << 20;
+	rig_start(0);
+	serve();
+	while (put_one(keys, value) == STATUS_OK)
+		keys++;
+	assert_in_range(keys, 1000, 8000);
+	assert_int_equal(put_one(0, value), STATUS_NO_SPACE);
+	rig_stop(0);
+	rig_start(0);
+	serve();
+	assert_int_equal(put_one(0, value), STATUS_NO_SPACE);
+	for (uint32_t i = 0; i < keys / 10; i++)
+		done(message(WIRE_DEL, 0, resting_key(i), ""));
+	rig_turn(RIG_TURN_NS);
+	assert_int_equal(put_one(0, value), STATUS_OK);
+	rig_end();
+}
+
+/* fill_with_clients: what is known about many clients takes a part of a log that is nearly full. */
+static void fill_with_clients(uint8_t engine)
+{
+	uint32_t keys = 0;
+
+	request = 0;
+	rig_engine = engine;
+	rig_make(1, 1);
+	rig_format(0, 1, 16 << 20);
+	rig_engine = ENGINE_HERMES;
+	rig.node[0].config.sessions_max = CLIENTS + 8;
+	rig.node[0].config.session_window = KEYS_EACH;
+	rig.node[0].config.store.keys_max = 2 * RESTING;
+	rig.node[0].config.store.blob_bytes = 32 << 20;
+	rig.node[0].config.raft.entries_max = 4096;
+	rig.node[0].config.raft.bytes_max = 4 << 20;
+	rig_start(0);
+	serve();
+	for (uint32_t c = 0; c < CLIENTS; c++) {
+		session = open_session(0, 100 + c, request + 1);
+		for (uint32_t i = 0; i < KEYS_EACH; i += AT_ONCE, keys += AT_ONCE)
+			put_many(keys, FULL_KEYS, long_value);
+		asked[c] = request - 1; /* what is told of a client ends with this one */
+	}
+	session = open_session(0, 1, request + 1);
+	for (; keys < FULL_KEYS; keys += AT_ONCE)
+		put_many(keys, FULL_KEYS, long_value);
+}
+
+/* tell_of_clients: they go on until nearly all there is to tell about them was written again. */
+static void tell_of_clients(void)
+{
+	const struct worker *w = rig.node[0].worker;
+
+	for (uint32_t i = 0; w->log.ring.half_told < w->log.ring.state_bytes[0] / 2; i++)
+		put_many(i * AT_ONCE, FULL_KEYS / 100, long_value);
+	while (w->log.ring.half_told != 0)
+		rig_turn(RIG_TURN_NS);
+}
+
+/*
+ * A node with many clients dies when it has written again nearly all that it knows about them, and
+ * not yet that this was all. What was written in vain must not have taken the room that the next
+ * life needs to do it once more.
+ */
+static void dies_while_it_tells_of_clients(void **state)
+{
+	fill_with_clients(*state ? ENGINE_RAFT : ENGINE_HERMES);
+	for (uint32_t life = 0; life < 10; life++) {
+		tell_of_clients();
+		rig_stop(0);
+		rig_start(0);
+		assert_int_equal(worker_log_lacks(rig.node[0].worker), 0);
+		rig_turn(2000000); /* to make room */
+		serve();
+	}
+	rig_end();
+}
+
+/* restart: node 0 dies. To read a log takes a while. */
+static void restart(void)
+{
+	rig_stop(0);
+	rig.now_ns += 20000000;
+	rig_start(0);
+}
+
+/* live_a_moment: node 0 dies while the first that it writes again is under way. */
+static void live_a_moment(void)
+{
+	struct worker *w = rig.node[0].worker;
+	const struct view v = { .epoch = 1,
+				.first_disk = true,
+				.members = 1,
+				.recovered = 1,
+				.since = { 1 },
+				.incarnation = { rig.node[0].sb.incarnation } };
+
+	while (!worker_install_view(w, &v, rig.now_ns))
+		rig_turn(RIG_TURN_NS);
+	assert_true(worker_set_lease(w, v.epoch, UINT64_MAX, rig.now_ns));
+	for (uint32_t i = 0; i < 50 && w->log.ring.moved == 0; i++)
+		rig_turn(RIG_TURN_NS);
+	rig_turn(RIG_TURN_NS);
+	restart();
+}
+
+/* know_of_clients: what each asked for is not done once more. */
+static void know_of_clients(void)
+{
+	for (uint32_t c = 4; c < CLIENTS; c++) { /* keys of the first ones have changed */
+		const char *key = resting_key((c + 1) * KEYS_EACH - 2);
+		struct wire_message m = message(WIRE_PUT, asked[c], key, "once more");
+
+		session = open_session(0, 100 + c, request + 1);
+		assert_int_equal(call(0, session, &m)->status, STATUS_OK);
+		assert_int_equal(find(0, key)->value_bytes, strlen(long_value));
+	}
+}
+
+/*
+ * The same node, short of room, dies again and again, each time a moment after it has begun to tell
+ * of its clients: the next life goes on with that. When the log has gone round, all is known.
+ */
+static void many_lives_tell_of_clients(void **state)
+{
+	uint32_t segment;
+
+	fill_with_clients(*state ? ENGINE_RAFT : ENGINE_HERMES);
+	for (uint32_t i = 0;; i++) {
+		assert_true(i < 20);
+		tell_of_clients();
+		restart();
+		if (room_is_tight(&rig.node[0].worker->log))
+			break;
+		serve();
+	}
+	for (uint32_t life = 0; life < LIVES; life++) {
+		live_a_moment();
+		assert_int_equal(worker_log_lacks(rig.node[0].worker), 0);
+	}
+	assert_false(room_is_tight(&rig.node[0].worker->log));
+	segment = wal_segment(rig.node[0].worker->log.wal);
+	serve();
+	for (uint32_t i = 0; wal_first(rig.node[0].worker->log.wal) <= segment; i++)
+		put_many(i * AT_ONCE, FULL_KEYS / 100, long_value);
+	restart();
+	serve();
+	know_of_clients();
+	rig_end();
+}
+
+/* Who would take the room that moving needs waits; moving itself does not, and makes room. */
+static void others_wait_for_what_moves(void **state)
+{
+	struct wire_message m = message(WIRE_PUT, 1, "key", "v");
+	struct worker *w;
+
+	(void)state;
+	make_alone();
+	rig_start(0);
+	serve();
+	w = rig.node[0].worker;
+	w->log.ring.owed = room_free(&w->log); /* as if all that is free were needed */
+	assert_true(room_fits(&w->log, 1, ROOM_MOVES));
+	assert_false(room_fits(&w->log, 1, ROOM_GOES_ON));
+	assert_false(room_fits(&w->log, 1, ROOM_BEGINS));
+	rig.replies = 0;
+	ask(0, session, &m, 1);
+	rig_turn(1000000);
+	assert_int_equal(rig.replies, 0);
+	room_look(&w->log);
+	rig_turn(10000000);
+	assert_int_equal(rig.replies, 1);
+	assert_int_equal(rig.reply[0].status, STATUS_OK);
+	rig_end();
+}
+
+/*
+ * A start does not know which entries are agreed on: all since the last state count as open. They
+ * lie no further back than that state, or the start would lack room that the node had not kept.
+ */
+static void open_entries_lie_behind_the_state(void **state)
+{
+	char value[400] = { 0 };
+	uint32_t seen = 0;
+
+	(void)state;
+	make_alone();
+	rig_start(0);
+	serve();
+	memset(value, 'v', sizeof(value) - 1);
+	for (uint32_t i = 0; i < 2000; i++)
+		done(message(WIRE_PUT, 0, resting_key(100 + i), value));
+	for (uint32_t life = 0; life < 40; life++) {
+		const struct ring *ring;
+
+		for (uint32_t i = 0; i < 500 + rnd(500); i++)
+			done(message(WIRE_PUT, 0, resting_key(i % 20), "v"));
+		rig_stop(0);
+		rig_start(0);
+		ring = &rig.node[0].worker->log.ring;
+		if (ring->open_bytes[0] != 0 && ring->stated_in[0] > ring->below) {
+			assert_int_equal(ring->open_in[ring->below % SEGMENTS_MAX], 0);
+			seen++;
+		}
+		serve();
+	}
+	assert_true(seen > 0);
+	rig_end();
+}
+
+int main(void)
+{
+	static char raft[] = "raft";
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(counters_rest_on_what_was_moved),
+		cmocka_unit_test(a_counter_rests_on_what_goes),
+		cmocka_unit_test(no_state_without_what_it_rests_on),
+		cmocka_unit_test_prestate(clients_are_known_for_long, NULL),
+		cmocka_unit_test_prestate(clients_are_known_for_long, raft),
+		cmocka_unit_test(full_parts_go_one_by_one),
+		cmocka_unit_test(others_wait_for_what_moves),
+		cmocka_unit_test(open_entries_lie_behind_the_state),
+		cmocka_unit_test_prestate(a_full_log_serves_on, NULL),
+		cmocka_unit_test_prestate(a_full_log_serves_on, raft),
+		cmocka_unit_test_prestate(the_limit_stays, NULL),
+		cmocka_unit_test_prestate(the_limit_stays, raft),
+		cmocka_unit_test_prestate(dies_while_it_tells_of_clients, NULL),
+		cmocka_unit_test_prestate(dies_while_it_tells_of_clients, raft),
+		cmocka_unit_test_prestate(many_lives_tell_of_clients, NULL),
+		cmocka_unit_test_prestate(many_lives_tell_of_clients, raft),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What a node says of itself, and which reason it gives. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "mgmt/cairnd/cluster.h"
+#include "mgmt/common/ctl_proto.h"
+
+static char told[PROBLEM_TEXT_BYTES];
+static uint32_t tellings;
+
+static void warn(void *context, enum problem_id id, const char *text)
+{
+	(void)context;
+	if (id != PROBLEM_TWO_CLUSTERS)
+		return;
+	tellings++;
+	snprintf(told, sizeof(told), "%s", text);
+}
+
+static void warn_any(void *context, enum problem_id id, const char *text)
+{
+	(void)text;
+	*(enum problem_id *)context = id;
+}
+
+/* Whoever asks for fewer copies than is usual is told, once there are members for more. */
+static void few_copies(void **state)
+{
+	struct config config = { .timers_detect_us = 30000 };
+	struct control_status s = {
+		.state = { .revision = 9, .epoch = 5, .members = 7, .copies_min = 1 },
+		.conf = { .voters = 7 },
+		.disk_id = 1,
+	};
+	struct cluster_look look = { .config = &config, .service = &s };
+
+	(void)state;
+	for (uint8_t n = 0; n < 3; n++)
+		s.state.node[n] = (struct membership_node) { .want = WANT_DATA, .disk_id = n + 1u };
+	assert_int_equal(cluster_few_copies(&look), 2);
+	s.state.copies_min = 2;
+	assert_int_equal(cluster_few_copies(&look), 0);
+	s.state.copies_min = 1;
+	s.state.members = 1;
+	assert_int_equal(cluster_few_copies(&look), 0);
+	s.state.members = 7;
+	s.state.node[1].flags = s.state.node[2].flags = MEMBER_UNCOUNTED;
+	assert_int_equal(cluster_few_copies(&look), 0);
+}
+
+/* warn_late: counts, and keeps the last text. */
+static void warn_late(void *context, enum problem_id id, const char *text)
+{
+	(void)context;
+	if (id != PROBLEM_SHORT_OF_CPU)
+		return;
+	tellings++;
+	snprintf(told, sizeof(told), "%s", text);
+}
+
+/* Who lacks processor time is named, whether it is out, leads nothing, or is one of many. */
+static void late_nodes_are_named(void **state)
+{
+	static const struct {
+		uint8_t members, engine, flags, late;
+		const char *text;
+		uint32_t notices;
+	} cases[] = {
+		{ 7, ENGINE_HERMES, 0, 0x00, NULL, 0 },
+		{ 7, ENGINE_HERMES, 0, 0x6c, "node 2 gets too little processor time", 0 },
+		{ 3, ENGINE_HERMES, MEMBER_LEFT_OUT | MEMBER_LATE, 0x00, "node 2 got too little",
+		  0 },
+		{ 3, ENGINE_HERMES, MEMBER_LEFT_OUT | MEMBER_LATE, 0x6c, "is left out", 0 },
+		{ 3, ENGINE_HERMES, MEMBER_LEFT_OUT, 0x00, NULL, 0 },
+		{ 7, ENGINE_RAFT, MEMBER_LEFT_OUT | MEMBER_LATE, 0x00, "leads no shard", 0 },
+		{ 7, ENGINE_HERMES, 0, 0x51, NULL, 0 }, /* shorter than detect_us */
+		{ 7, ENGINE_HERMES, 0, 0x61, NULL, 1 },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct config config = { .timers_detect_us = 30000 };
+		struct control_status s = {
+			.state = { .revision = 9,
+				   .epoch = 5,
+				   .members = cases[i].members,
+				   .engine = cases[i].engine,
+				   .copies_min = 2 },
+			.installed = { .epoch = 5 },
+			.lease_left_ns = 1,
+			.conf = { .voters = 7 },
+			.engine = cases[i].engine,
+			.incarnation = 1,
+			.disk_id = 1,
+			.self = LIFE_KNOWN,
+		};
+		struct cluster_look look = { .config = &config, .service = &s };
+
+		for (uint8_t n = 0; n < 3; n++) {
+			s.state.node[n] = (struct membership_node) { .want = WANT_DATA,
+								     .disk_id = n + 1u,
+								     .incarnation = 1 };
+			s.peer[n].incarnation = 1;
+		}
+		s.state.node[2].flags = cases[i].flags;
+		s.peer[2].usage =
+			(struct membership_usage) { .known = true, .late = cases[i].late };
+		tellings = 0;
+		cluster_reasons(&look, warn_late, NULL);
+		assert_int_equal(tellings, cases[i].text != NULL);
+		if (cases[i].text)
+			assert_non_null(strstr(told, cases[i].text));
+		tellings = 0;
+		cluster_pauses(&look, warn_late, NULL);
+		assert_int_equal(tellings, cases[i].notices);
+	}
+}
+
+/* A log that was damaged and begun anew is no new node's: nobody need add it, nor empty it. */
+static void begun_anew(void **state)
+{
+	struct config config = { .timers_detect_us = 30000 };
+	struct control_status s = { .leader = RAFT_NODE_NONE };
+	struct cluster_look look = { .config = &config, .service = &s };
+	enum problem_id id = PROBLEM_NONE;
+
+	(void)state;
+	cluster_reasons(&look, warn_any, &id);
+	assert_int_equal(id, PROBLEM_NOT_ADDED);
+	s.forgot = true;
+	cluster_reasons(&look, warn_any, &id);
+	assert_int_equal(id, PROBLEM_LOG_BEGUN_ANEW);
+}
+
+/* Who takes no part says APART, whatever else it knows; who serves warns. */
+static void both_sides_say_so(void **state)
+{
+	static const struct {
+		uint8_t rivals;
+		bool led;
+		const char *state, *text;
+	} cases[] = {
+		{ 4 | CONTROL_WAITS, true, CTL_NODE_APART, "does not found an empty cluster" },
+		{ 4 | CONTROL_WAITS, false, CTL_NODE_APART, "does not found an empty cluster" },
+		{ 4, false, CTL_NODE_APART, "gives up nothing" },
+		{ 4, true, CTL_STATE_SERVING, "leaves them alone" },
+		{ 0, true, CTL_STATE_SERVING, NULL },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct config config = { .timers_detect_us = 30000 };
+		struct control_status s = {
+			.state = { .revision = 9, .epoch = 5, .members = 3, .copies_min = 2 },
+			.installed = { .epoch = 5 },
+			.lease_left_ns = cases[i].led,
+			.leader = cases[i].led ? 0 : RAFT_NODE_NONE,
+			.conf = { .voters = 3 },
+			.incarnation = 1,
+			.disk_id = 1,
+			.self = LIFE_KNOWN,
+			.rivals = cases[i].rivals,
+		};
+		struct cluster_look look = { .config = &config, .service = &s };
+
+		for (uint8_t n = 0; n < 2; n++) {
+			s.state.node[n] = (struct membership_node) { .want = WANT_DATA,
+								     .disk_id = n + 1u,
+								     .incarnation = 1 };
+			s.peer[n].incarnation = 1;
+		}
+		tellings = 0;
+		cluster_reasons(&look, warn, NULL);
+		assert_string_equal(cluster_node_state(&look, 0), cases[i].state);
+		assert_int_equal(tellings, cases[i].text != NULL);
+		if (cases[i].text) {
+			assert_non_null(strstr(told, cases[i].text));
+			assert_non_null(strstr(told, "node 2"));
+		}
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(both_sides_say_so),
+		cmocka_unit_test(few_copies),
+		cmocka_unit_test(begun_anew),
+		cmocka_unit_test(late_nodes_are_named),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

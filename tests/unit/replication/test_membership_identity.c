@@ -1,0 +1,757 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The view service: disks that were put back to an older copy, or run twice. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "replication/membership/membership_priv.h"
+#include "tests/unit/replication/membership_rig.h"
+
+#define SECOND (1000 * RIG_MS)
+
+static struct rig *served(uint32_t data, enum membership_engine engine)
+{
+	struct rig *r = rig_prepare(data, 0, engine);
+
+	r->lives = true;
+	rig_found(r);
+	assert_true(rig_until(r, rig_members, (1u << data) - 1, 4 * SECOND));
+	rig_run(r, 200 * RIG_MS);
+	return r;
+}
+
+static enum membership_self self(const struct rig *r, uint8_t node)
+{
+	return membership_self(r->node[node].service);
+}
+
+/* again: a new life, which writes to its log, so that the one before is history. */
+static void again(struct rig *r, uint8_t node)
+{
+	rig_kill(r, node);
+	rig_start(r, node);
+	assert_true(rig_until(r, rig_members, 7, 4 * SECOND));
+	rig_run(r, 100 * RIG_MS);
+}
+
+static bool is_whole(struct rig *r, uint32_t node)
+{
+	return r->node[node].up && !r->node[node].forgot && rig_members(r, 7);
+}
+
+/* An ordinary start costs a question and an answer, and nobody takes it for anything else. */
+static void restarts_are_no_copies(void **state)
+{
+	(void)state;
+	for (uint8_t node = 0; node < 3; node++) {
+		struct rig *r = served(3, ENGINE_HERMES);
+
+		for (uint32_t round = 0; round < 3; round++)
+			again(r, node);
+		for (uint8_t n = 0; n < 3; n++) {
+			assert_int_equal(r->node[n].notes[NOTE_OLD_COPY], 0);
+			assert_int_equal(r->node[n].notes[NOTE_TWIN], 0);
+			assert_int_equal(r->node[n].incarnation, n == node ? 4 : 1);
+		}
+		rig_destroy(r);
+	}
+}
+
+/*
+ * The copy is of the life before, or of before that: the incarnation it comes up with was used, and
+ * is in the view.
+ */
+static void incarnation_was_used(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 12; i++) {
+		struct rig *r = served(3, i % 2 ? ENGINE_RAFT : ENGINE_HERMES);
+		uint8_t node = (uint8_t)(i / 2 % 3);
+		struct rig_copy copy = rig_copy(r, node);
+
+		again(r, node);
+		if (i >= 6)
+			again(r, node);
+		rig_kill(r, node);
+		if (i % 4 < 2) /* the others go on without it meanwhile, or not yet */
+			rig_run(r, SECOND);
+		rig_put_back(r, node, copy, i % 3 == 0);
+		rig_start(r, node);
+		assert_true(rig_until(r, is_whole, node, 8 * SECOND));
+		assert_int_equal(r->node[node].notes[NOTE_OLD_COPY], 1);
+		assert_false(raft_lacks_vote(membership_raft(r->node[node].service)));
+		assert_true(rig_newest(r)->node[node].incarnation > 2);
+		rig_destroy(r);
+	}
+}
+
+/* A copy of the last life: its next incarnation is new, and only what others heard tells. */
+static void last_life_went_on(void **state)
+{
+	(void)state;
+	for (uint8_t node = 0; node < 3; node++) {
+		struct rig *r = served(3, ENGINE_RAFT);
+		struct rig_copy copy = rig_copy(r, node);
+
+		again(r, (uint8_t)((node + 1) % 3)); /* this one's log grows by that */
+		rig_kill(r, node);
+		rig_put_back(r, node, copy, true);
+		rig_start(r, node);
+		assert_true(rig_until(r, is_whole, node, 8 * SECOND));
+		assert_int_equal(r->node[node].notes[NOTE_OLD_COPY], 1);
+		rig_destroy(r);
+	}
+}
+
+/*
+ * All start from their disks, one of them an older copy: the logs of the others name a life of its
+ * that it does not know. The cluster begins with the intact ones; it copies.
+ */
+static void all_restart_with_a_copy(void **state)
+{
+	(void)state;
+	for (uint8_t node = 0; node < 3; node++) {
+		struct rig *r = served(3, ENGINE_HERMES);
+		struct rig_copy copy = rig_copy(r, node);
+		uint8_t first = (uint8_t)((node + 1) % 3);
+
+		again(r, node);
+		for (uint8_t n = 0; n < 3; n++)
+			rig_kill(r, n);
+		rig_put_back(r, node, copy, true);
+		rig_start(r, node); /* alone, it goes on with nothing */
+		rig_run(r, 2 * SECOND);
+		assert_int_equal(self(r, node), LIFE_ASKS);
+		rig_kill(r, node);
+		rig_start(r, node);
+		rig_run(r, SECOND);
+		rig_start(r, first);
+		rig_start(r, (uint8_t)((node + 2) % 3));
+		assert_true(rig_until(r, rig_members, 7u & ~(1u << node), 8 * SECOND));
+		assert_int_equal(rig_newest(r)->recovered & 1u << node, 0);
+		assert_true(rig_until(r, is_whole, node, 8 * SECOND));
+		rig_destroy(r);
+	}
+}
+
+/* The last member's older copy is no beginning for the others, who know even less. */
+static void last_member_is_a_copy(void **state)
+{
+	struct rig *r = served(3, ENGINE_HERMES);
+	uint8_t last = rig_leader(r), other = (uint8_t)((last + 1) % 3);
+	uint8_t third = (uint8_t)((last + 2) % 3);
+	struct rig_copy copy = rig_copy(r, last);
+
+	(void)state;
+	again(r, last);
+	rig_kill(r, other);
+	assert_true(rig_until(r, rig_members, 7u & ~(1u << other), SECOND));
+	rig_kill(r, third);
+	rig_start(r, other);
+	assert_true(rig_until(r, rig_members, 7u & ~(1u << third), 4 * SECOND));
+	rig_isolate(r, third, true);
+	rig_kill(r, other);
+	rig_kill(r, last);
+	rig_put_back(r, last, copy, true);
+	rig_isolate(r, third, false);
+	rig_start(r, last);
+	rig_start(r, third);
+	rig_run(r, 4 * SECOND);
+	/* Nobody of the last view is intact: nothing begins. */
+	assert_false(rig_leased(r, 1u << last));
+	assert_false(rig_leased(r, 1u << third));
+	rig_start(r, other);
+	assert_true(rig_until(r, rig_members, 7, 8 * SECOND));
+	rig_destroy(r);
+}
+
+/* A second machine with the node's disk is refused, by name, and costs the node nothing. */
+static void clone_is_refused(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 6; i++) {
+		struct rig *r = served(3, i % 2 ? ENGINE_RAFT : ENGINE_HERMES);
+		uint8_t node = (uint8_t)(i / 2);
+		struct rig_copy copy = rig_copy(r, node);
+		uint32_t epoch;
+
+		if (i >= 3) /* it begins with the incarnation that the node has */
+			again(r, node);
+		epoch = rig_newest(r)->epoch;
+		rig_clone(r, 5, node, copy);
+		rig_start(r, 5);
+		for (uint32_t ms = 0; ms < 2000; ms += 20) {
+			rig_run(r, 20 * RIG_MS);
+			assert_int_equal(self(r, 5), LIFE_REFUSED);
+			assert_int_equal(r->node[5].lease_ns, 0);
+			assert_int_equal(r->node[5].view.epoch, 0);
+		}
+		assert_int_equal(rig_newest(r)->epoch, epoch);
+		assert_int_equal(self(r, node), LIFE_KNOWN);
+		for (uint8_t n = 0; n < 3; n++) {
+			if (n != node)
+				assert_true(membership_has_twin(r->node[n].service, node));
+			assert_int_equal(r->node[n].notes[NOTE_TWIN], n != node);
+		}
+		/* The node ends: its copy may go on in its place, and copies what it lacks. */
+		rig_kill(r, node);
+		assert_true(rig_until(r, rig_led, 0, SECOND));
+		rig_run(r, 4 * SECOND);
+		assert_int_equal(self(r, 5), LIFE_KNOWN);
+		/* And then it is the node that is refused. */
+		rig_start(r, node);
+		rig_run(r, SECOND);
+		assert_int_equal(self(r, node), LIFE_REFUSED);
+		assert_int_equal(self(r, 5), LIFE_KNOWN);
+		rig_destroy(r);
+	}
+}
+
+/* Its end is not the node's: an earlier release would take its word for that. */
+static void refused_without_goodbye(void **state)
+{
+	struct rig *r = served(3, ENGINE_HERMES);
+	struct membership_event end = { .kind = MEMBERSHIP_EVENT_END };
+	struct membership_actions a;
+
+	(void)state;
+	rig_clone(r, 5, 1, rig_copy(r, 1));
+	rig_start(r, 5);
+	rig_run(r, SECOND);
+	end.now_ns = r->now_ns;
+	end.persist_seq_next = r->node[5].seq_next;
+	membership_step(r->node[5].service, &end, &a);
+	assert_int_equal(a.count, 0);
+	end.persist_seq_next = r->node[1].seq_next;
+	membership_step(r->node[1].service, &end, &a);
+	assert_int_equal(a.count, 1);
+	rig_destroy(r);
+}
+
+/* Under another address it is not even answered, while the node lives. */
+static void clone_elsewhere_is_not_heard(void **state)
+{
+	struct rig *r = served(3, ENGINE_HERMES);
+	uint32_t epoch = rig_newest(r)->epoch;
+
+	(void)state;
+	rig_clone(r, 5, 1, rig_copy(r, 1));
+	r->node[5].ip = 0x0a000063u;
+	rig_start(r, 5);
+	rig_run(r, 3 * SECOND);
+	assert_int_equal(self(r, 5), LIFE_ASKS);
+	assert_int_equal(r->node[5].view.epoch, 0);
+	assert_int_equal(rig_newest(r)->epoch, epoch);
+	assert_int_equal(r->node[0].notes[NOTE_STRAY], 1);
+	rig_kill(r, 1);
+	rig_run(r, 4 * SECOND);
+	assert_int_equal(self(r, 5), LIFE_KNOWN);
+	/* The clone ends, and the node begins again where it always was. */
+	rig_kill(r, 5);
+	rig_run(r, SECOND);
+	rig_start(r, 1);
+	assert_true(rig_until(r, rig_members, 7, 10 * SECOND));
+	rig_destroy(r);
+}
+
+/* Both begin at once: one of them is the node, and only one. */
+static void both_begin_at_once(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 12; i++) {
+		struct rig *r = served(3, i % 2 ? ENGINE_RAFT : ENGINE_HERMES);
+		uint8_t node = (uint8_t)(i % 3);
+		bool one, other;
+
+		r->random += i * 7919;
+		rig_kill(r, node);
+		rig_run(r, SECOND);
+		rig_clone(r, 5, node, rig_copy(r, node));
+		r->node[node].life = 0;
+		rig_start(r, 5);
+		rig_run(r, i / 6 * 30000);
+		rig_start(r, node);
+		rig_run(r, 5 * SECOND);
+		one = self(r, node) == LIFE_KNOWN;
+		other = self(r, 5) == LIFE_KNOWN;
+		assert_true(one != other);
+		assert_int_equal(self(r, one ? 5 : node), LIFE_REFUSED);
+		rig_destroy(r);
+	}
+}
+
+static struct membership_command add(const struct rig *r, uint8_t node)
+{
+	return (struct membership_command) {
+		.verb = VERB_ADD,
+		.node = node,
+		.want = WANT_DATA,
+		.ip = r->node[node].ip,
+		.name = { (char)('a' + node) },
+	};
+}
+
+static void grow(struct rig *r, uint8_t node)
+{
+	assert_int_equal(rig_command(r, rig_leader(r), add(r, node)), COMMAND_DONE);
+	assert_true(rig_until(r, rig_members, (2u << node) - 1, 8 * SECOND));
+	rig_run(r, SECOND); /* it votes, too */
+}
+
+/*
+ * The copy is of the first days: of before the node joined, so that it knows no voters, or of when
+ * it was the only one, and could decide everything alone.
+ */
+static void copies_of_the_first_days(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 4; i++) {
+		struct rig *r = served(1, i % 2 ? ENGINE_RAFT : ENGINE_HERMES);
+		struct rig_copy copy[3] = { rig_copy(r, 0) };
+		uint8_t node = i / 2 ? 0 : 2;
+
+		for (uint8_t n = 1; n < 3; n++) {
+			r->node[n].exists = true;
+			rig_new_disk(r, n);
+			rig_start(r, n);
+			rig_run(r, 100 * RIG_MS);
+			copy[n] = rig_copy(r, n);
+			grow(r, n);
+		}
+		rig_kill(r, node);
+		rig_run(r, SECOND);
+		rig_put_back(r, node, copy[node], true);
+		rig_start(r, node);
+		for (uint32_t turn = 0; r->node[node].notes[NOTE_OLD_COPY] == 0; turn++) {
+			assert_int_not_equal(self(r, node), LIFE_KNOWN); /* it was not told yet */
+			assert_true(turn < 20000);
+			rig_run(r, RIG_MS / 20);
+		}
+		assert_true(rig_until(r, is_whole, node, 8 * SECOND));
+		assert_int_equal(r->node[node].notes[NOTE_OLD_COPY], 1);
+		rig_destroy(r);
+	}
+}
+
+/* Two of four are no majority, so neither begins. People see all the same that they hear each
+ * other. */
+static void who_waits_hears_others(void **state)
+{
+	struct rig *r = served(4, ENGINE_HERMES);
+
+	(void)state;
+	for (uint8_t n = 0; n < 4; n++)
+		rig_kill(r, n);
+	rig_start(r, 0);
+	rig_start(r, 2);
+	rig_run(r, 2 * SECOND);
+	assert_int_equal(self(r, 0), LIFE_ASKS);
+	for (uint8_t n = 1; n < 4; n++) {
+		uint64_t heard_ns = membership_heard_ns(r->node[0].service, n);
+
+		if (n == 2)
+			assert_true(r->now_ns - heard_ns < SECOND / 10);
+		else
+			assert_int_equal(heard_ns, 0);
+	}
+	rig_destroy(r);
+}
+
+/*
+ * Asked by a stranger: one that was removed, or began elsewhere, is told so; one that knows no
+ * cluster waits.
+ */
+static void strangers_are_told_or_wait(void **state)
+{
+	static uint8_t bytes[MEMBERSHIP_QUESTION_BYTES];
+	struct raft_message m = { .type = MEMBERSHIP_QUESTION,
+				  .payload = bytes,
+				  .payload_bytes = sizeof(bytes) };
+	struct membership_event ev = { .kind = MEMBERSHIP_EVENT_MESSAGE,
+				       .from = 5,
+				       .incarnation = 1,
+				       .disk_id = 99,
+				       .message = &m };
+	struct rig *r = served(3, ENGINE_HERMES);
+	struct membership_actions a;
+
+	(void)state;
+	ev.now_ns = r->now_ns;
+	ev.persist_seq_next = r->node[0].seq_next;
+	store_u32(bytes, membership_life(7));
+	bytes[40] = QUESTION_ASKS;
+	membership_step(r->node[0].service, &ev, &a);
+	assert_int_equal(a.count, 0);
+	store_u64(bytes + 24, 1); /* revision */
+	membership_step(r->node[0].service, &ev, &a);
+	assert_int_equal(a.count, 2);
+	assert_int_equal(a.list[0].message.type, MEMBERSHIP_GRANT);
+	assert_int_equal(a.list[1].message.type, MEMBERSHIP_VERDICT);
+	rig_destroy(r);
+}
+
+/* A disk of the first moments names no other disk, and both others have moved since. */
+static void who_knows_no_disk_is_found(void **state)
+{
+	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
+	struct rig_copy copy;
+
+	(void)state;
+	r->lives = true;
+	rig_found(r);
+	rig_run(r, RIG_MS);
+	copy = rig_copy(r, 2);
+	assert_true(rig_until(r, rig_members, 7, 4 * SECOND));
+	rig_run(r, 200 * RIG_MS);
+	rig_kill(r, 2);
+	for (uint8_t n = 0; n < 2; n++) {
+		rig_kill(r, n);
+		rig_run(r, SECOND);
+		r->node[n].ip += 0x10000;
+		rig_start(r, n);
+		assert_true(rig_until(r, rig_members, 3, 4 * SECOND));
+		rig_run(r, SECOND);
+	}
+	rig_put_back(r, 2, copy, true);
+	rig_start(r, 2);
+	assert_true(rig_until(r, is_whole, 2, 8 * SECOND));
+	rig_destroy(r);
+}
+
+/* Who waits to be let in heard of another disk with that number: that is no word against this. */
+static void who_waits_accuses_nobody(void **state)
+{
+	static uint8_t bytes[MEMBERSHIP_QUESTION_BYTES];
+	struct raft_message m = { .type = MEMBERSHIP_QUESTION,
+				  .payload = bytes,
+				  .payload_bytes = sizeof(bytes) };
+	struct membership_event ev = {
+		.kind = MEMBERSHIP_EVENT_MESSAGE, .from = 1, .incarnation = 2, .message = &m
+	};
+	struct rig *r = served(3, ENGINE_HERMES);
+	struct membership_actions a;
+
+	(void)state;
+	r->node[3].exists = true;
+	rig_new_disk(r, 3);
+	rig_start(r, 3);
+	rig_run(r, SECOND);
+	rig_isolate(r, 3, true);
+	ev.now_ns = r->now_ns;
+	ev.persist_seq_next = r->node[3].seq_next;
+	ev.disk_id = r->node[1].disk_id;
+	store_u32(bytes, membership_life(7));
+	store_u64(bytes + 16, 1000); /* mark */
+	store_u32(bytes + 32, 2);    /* wrote */
+	membership_step(r->node[3].service, &ev, &a);
+	/* The same disk, put back, is told. Another one is not. */
+	for (uint32_t i = 0; i < 2; i++) {
+		ev.now_ns += SECOND;
+		ev.incarnation = 1;
+		ev.disk_id += i;
+		store_u32(bytes, membership_life(8 + i));
+		store_u64(bytes + 16, 0);
+		store_u32(bytes + 32, 0);
+		store_u32(bytes + 36, 1 + i);
+		bytes[40] = QUESTION_ASKS;
+		membership_step(r->node[3].service, &ev, &a);
+		assert_int_equal(a.count, 1);
+		assert_int_equal(a.list[0].message.payload[20] == VERDICT_FORGOT, i == 0);
+	}
+	rig_destroy(r);
+}
+
+/* Formatted for another engine it must learn that, to say so, although it takes no part. */
+static void of_another_engine(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 4; i++) {
+		struct rig *r = served(3, i % 2 ? ENGINE_RAFT : ENGINE_HERMES);
+		struct membership_command c = { .verb = VERB_REMOVE, .node = 2 };
+		uint8_t node = i / 2 ? 2 : 3;
+
+		if (i / 2) {
+			rig_kill(r, node);
+			assert_int_equal(rig_command(r, 0, c), COMMAND_DONE);
+		}
+		rig_new_disk(r, node);
+		r->node[node].odd = true;
+		rig_start(r, node);
+		c = (struct membership_command) { .verb = VERB_ADD,
+						  .node = node,
+						  .want = WANT_DATA,
+						  .ip = 0x0a000001u + node,
+						  .name = "odd" };
+		/* Heard by those who had to do with the former one, it waits. */
+		for (uint32_t turn = 0; rig_command(r, 0, c) != COMMAND_DONE; turn++) {
+			assert_true(turn < 100);
+			rig_run(r, 20 * RIG_MS);
+		}
+		rig_run(r, 4 * SECOND);
+		assert_true(membership_has_wrong_engine(r->node[node].service));
+		assert_int_equal(rig_newest(r)->node[node].disk_id, 0);
+		rig_destroy(r);
+	}
+}
+
+static bool is_refused(struct rig *r, uint32_t node)
+{
+	return r->node[node].up && self(r, (uint8_t)node) == LIFE_REFUSED;
+}
+
+/*
+ * One voter falls silent after it has spoken against the copy, the other one begins anew and has
+ * forgotten that it did: neither is a word for the copy.
+ */
+static void who_spoke_falls_silent(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 6; i++) {
+		struct rig *r = served(3, i % 2 ? ENGINE_RAFT : ENGINE_HERMES);
+		uint8_t node = (uint8_t)(i % 3);
+		uint8_t silent = (uint8_t)((node + 1) % 3), fresh = (uint8_t)((node + 2) % 3);
+		struct rig_copy copy = rig_copy(r, node);
+
+		again(r, silent); /* the log grows by that */
+		rig_kill(r, node);
+		rig_put_back(r, node, copy, true);
+		rig_isolate(r, silent, i >= 3); /* then only the other one has spoken */
+		rig_start(r, node);
+		assert_true(rig_until(r, is_refused, node, SECOND));
+		rig_isolate(r, silent, true);
+		rig_kill(r, fresh);
+		rig_start(r, fresh);
+		rig_run(r, 200 * RIG_MS);
+		assert_int_equal(self(r, node), LIFE_REFUSED);
+		rig_isolate(r, silent, false);
+		assert_true(rig_until(r, is_whole, node, 8 * SECOND));
+		assert_int_equal(r->node[node].notes[NOTE_OLD_COPY], 1);
+		rig_destroy(r);
+	}
+}
+
+/* One voter has just started, and has heard nothing yet; the one that knows answers later. */
+static void who_knows_answers_late(void **state)
+{
+	(void)state;
+	for (uint8_t node = 0; node < 3; node++) {
+		struct rig *r = served(3, node % 2 ? ENGINE_RAFT : ENGINE_HERMES);
+		struct rig_copy copy = rig_copy(r, node);
+		uint8_t knows = (uint8_t)((node + 1) % 3), fresh = (uint8_t)((node + 2) % 3);
+
+		again(r, knows); /* the log grows by that */
+		rig_kill(r, node);
+		rig_kill(r, fresh);
+		rig_run(r, 200 * RIG_MS);
+		rig_put_back(r, node, copy, true);
+		r->slow_ns[knows] = 4 * RIG_MS;
+		rig_start(r, node);
+		rig_start(r, fresh);
+		assert_true(rig_until(r, is_whole, node, 8 * SECOND));
+		assert_int_equal(r->node[node].notes[NOTE_OLD_COPY], 1);
+		rig_destroy(r);
+	}
+}
+
+/* Who spoke against a machine that was only booted, and died, does not keep it out for ever. */
+static void who_spoke_dies(void **state)
+{
+	struct rig *r = served(3, ENGINE_HERMES);
+
+	(void)state;
+	rig_kill(r, 0);
+	r->node[0].life = 0;
+	rig_start(r, 0);
+	assert_true(rig_until(r, is_refused, 0, SECOND));
+	rig_kill(r, 1);
+	rig_kill(r, 2);
+	rig_start(r, 2);
+	assert_true(rig_until(r, rig_members, 5, 4 * SECOND));
+	assert_int_equal(r->node[0].notes[NOTE_OLD_COPY], 0);
+	rig_destroy(r);
+}
+
+static bool has_made_up(struct rig *r, uint32_t node)
+{
+	return r->node[node].up && self(r, (uint8_t)node) == LIFE_KNOWN && !r->node[node].forgot &&
+	       r->node[node].notes[NOTE_OLD_COPY] != 0 && !membership_forgot(r->node[node].service);
+}
+
+/* A voter that was cut off meanwhile remembers a longer log: that is over and done with. */
+static void made_up_while_one_was_away(void **state)
+{
+	struct rig *r = served(4, ENGINE_RAFT);
+	struct rig_copy copy = rig_copy(r, 1);
+	uint32_t incarnation;
+
+	(void)state;
+	for (uint32_t i = 0; i < 8; i++) { /* this one's log grows by that */
+		rig_kill(r, 0);
+		rig_start(r, 0);
+		rig_run(r, SECOND);
+	}
+	rig_kill(r, 1);
+	rig_put_back(r, 1, copy, true);
+	rig_cut(r, 1, 3, true);
+	rig_cut(r, 3, 1, true);
+	rig_start(r, 1);
+	assert_true(rig_until(r, has_made_up, 1, 8 * SECOND));
+	incarnation = r->node[1].incarnation;
+	rig_cut(r, 1, 3, false);
+	rig_cut(r, 3, 1, false);
+	rig_run(r, SECOND);
+	assert_int_equal(r->node[1].incarnation, incarnation);
+	assert_int_equal(r->node[1].notes[NOTE_OLD_COPY], 1);
+	rig_destroy(r);
+}
+
+/* The voters were others when the copy was made. */
+static void voters_have_changed(void **state)
+{
+	struct membership_command drop = { .verb = VERB_REMOVE };
+	struct rig *r = served(5, ENGINE_HERMES);
+	struct rig_copy copy = rig_copy(r, 4);
+	uint8_t gone = rig_leader(r) == 3 ? 2 : 3;
+
+	(void)state;
+	drop.node = gone;
+	assert_int_equal(rig_command(r, rig_leader(r), drop), COMMAND_DONE);
+	rig_run(r, 2 * SECOND);
+	rig_kill(r, gone);
+	rig_kill(r, 4);
+	rig_run(r, SECOND);
+	rig_put_back(r, 4, copy, true);
+	rig_start(r, 4);
+	assert_true(rig_until(r, rig_members, 31u & ~(1u << gone), 8 * SECOND));
+	assert_int_equal(r->node[4].notes[NOTE_OLD_COPY], 1);
+	/* Removed, and started again, it is told so although it has no word to say. */
+	rig_start(r, gone);
+	rig_run(r, SECOND);
+	assert_int_not_equal(membership_state(r->node[gone].service)->node[gone].disk_id,
+			     r->node[gone].disk_id);
+	rig_destroy(r);
+}
+
+static bool believes_all(struct rig *r, uint32_t node)
+{
+	const struct membership *m = r->node[node].service;
+
+	return membership_state(m)->node[3].floor != 0 && membership_believes_all(m);
+}
+
+/*
+ * Cut off, a node is removed, and then hears only somebody who believes everybody: one that was
+ * removed, too, or a newcomer that still reads how its cluster came to be. From either it heard
+ * where the next disk of its number begins, and began there itself: the next one was taken for it.
+ */
+static void next_disk_begins_above(enum membership_engine engine, bool newcomer, bool lives)
+{
+	struct rig *r = served(5, engine);
+	struct membership_command c = { .verb = VERB_REMOVE, .node = 3 };
+	uint32_t last;
+
+	rig_isolate(r, 3, true);
+	rig_run(r, SECOND);
+	assert_int_equal(rig_command(r, 0, c), COMMAND_DONE);
+	rig_run(r, SECOND);
+	c.node = 4;
+	assert_int_equal(rig_command(r, 0, c), COMMAND_DONE);
+	if (newcomer) {
+		rig_run(r, SECOND);
+		rig_kill(r, 4);
+		rig_new_disk(r, 4);
+		rig_start(r, 4);
+		assert_int_equal(rig_command(r, 0, add(r, 4)), COMMAND_DONE);
+	}
+	assert_true(rig_until(r, believes_all, 4, SECOND));
+	rig_isolate(r, 4, true);
+	rig_cut(r, 3, 4, false);
+	rig_run(r, SECOND);
+	r->lives = lives; /* else it is of the first release */
+	rig_kill(r, 3);
+	rig_start(r, 3);
+	rig_run(r, SECOND);
+	r->lives = true;
+	last = r->node[3].incarnation;
+	rig_kill(r, 3);
+	rig_new_disk(r, 3);
+	rig_start(r, 3);
+	rig_isolate(r, 3, false);
+	rig_isolate(r, 4, false);
+	assert_int_equal(rig_command(r, 0, add(r, 3)), COMMAND_DONE);
+	assert_true(rig_until(r, rig_members, newcomer ? 0x1f : 0xf, 8 * SECOND));
+	assert_true(r->node[3].incarnation > last);
+	rig_destroy(r);
+}
+
+static void removed_ones_leave_room(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 8; i++)
+		next_disk_begins_above(i & 1 ? ENGINE_RAFT : ENGINE_HERMES, i & 2, i & 4);
+}
+
+/* Bad answers and questions change nothing. */
+static void odd_payloads(void **state)
+{
+	static uint8_t bytes[64];
+	struct rig *r = served(3, ENGINE_HERMES);
+	uint32_t epoch = rig_newest(r)->epoch;
+
+	(void)state;
+	for (uint32_t i = 0; i < 2000; i++) {
+		struct raft_message m = { .type = i % 2 ? MEMBERSHIP_QUESTION : MEMBERSHIP_VERDICT,
+					  .payload = bytes,
+					  .payload_bytes = (uint16_t)(i % 65) };
+		struct membership_event ev = { .kind = MEMBERSHIP_EVENT_MESSAGE,
+					       .from = 1,
+					       .incarnation = 1,
+					       .disk_id = r->node[1].disk_id,
+					       .message = &m,
+					       .now_ns = r->now_ns,
+					       .persist_seq_next = r->node[0].seq_next };
+		struct membership_actions a;
+
+		for (uint32_t k = 0; k < sizeof(bytes); k++)
+			bytes[k] = (uint8_t)((i * 2654435761u + k * 40503u) >> 11);
+		membership_step(r->node[0].service, &ev, &a);
+		for (uint32_t k = 0; k < a.count; k++)
+			assert_int_not_equal(a.list[k].kind, MEMBERSHIP_ACTION_RESTART);
+	}
+	rig_run(r, SECOND);
+	assert_int_equal(rig_newest(r)->epoch, epoch);
+	rig_destroy(r);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(restarts_are_no_copies),
+		cmocka_unit_test(incarnation_was_used),
+		cmocka_unit_test(last_life_went_on),
+		cmocka_unit_test(all_restart_with_a_copy),
+		cmocka_unit_test(last_member_is_a_copy),
+		cmocka_unit_test(clone_is_refused),
+		cmocka_unit_test(refused_without_goodbye),
+		cmocka_unit_test(clone_elsewhere_is_not_heard),
+		cmocka_unit_test(both_begin_at_once),
+		cmocka_unit_test(copies_of_the_first_days),
+		cmocka_unit_test(who_spoke_falls_silent),
+		cmocka_unit_test(who_spoke_dies),
+		cmocka_unit_test(who_knows_answers_late),
+		cmocka_unit_test(made_up_while_one_was_away),
+		cmocka_unit_test(who_waits_hears_others),
+		cmocka_unit_test(strangers_are_told_or_wait),
+		cmocka_unit_test(who_knows_no_disk_is_found),
+		cmocka_unit_test(who_waits_accuses_nobody),
+		cmocka_unit_test(of_another_engine),
+		cmocka_unit_test(voters_have_changed),
+		cmocka_unit_test(removed_ones_leave_room),
+		cmocka_unit_test(odd_payloads),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,676 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Nodes that lack processor time. One of three had a fifth of it: writes fell to a tenth, and
+ * nobody said why. On shared cores all were taken for dead in turn, and leaders came and went.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "replication/membership/late.h"
+#include "tests/unit/replication/membership_rig.h"
+
+#define SECOND (1000 * RIG_MS)
+#define WINDOW (125 * RIG_MS)
+
+#define FIFTH                                                                                      \
+	0x6cu	     /* as late_byte has it: three quarters of the time lost, 32 to 64 ms in a row \
+		      */
+#define THIRD  0x65u /* a third of it lost */
+#define SELDOM 0x60u /* as long, now and then */
+
+/* run: so long with a look every 2 ms. stand: and then so long without one. */
+static void run(struct late *l, uint64_t *now_ns, uint64_t ns)
+{
+	for (uint64_t end_ns = *now_ns + ns; *now_ns < end_ns;) {
+		*now_ns += 2 * RIG_MS;
+		late_look(l, *now_ns, 0, WINDOW);
+	}
+}
+
+static void stand(struct late *l, uint64_t *now_ns, uint64_t ns)
+{
+	*now_ns += ns;
+	late_look(l, *now_ns, ns, WINDOW);
+}
+
+static void a_fifth_is_noticed_and_one_pause_is_not(void **state)
+{
+	static const uint64_t off_ms[] = { 16, 80 };
+	struct late l = { 0 };
+	uint64_t now_ns = SECOND;
+
+	(void)state;
+	run(&l, &now_ns, SECOND);
+	assert_int_equal(late_byte(&l), 0);
+	for (uint32_t i = 0; i < ARRAY_LEN(off_ms); i++) {
+		for (uint32_t k = 0; k < 100; k++) {
+			stand(&l, &now_ns, off_ms[i] * RIG_MS);
+			run(&l, &now_ns, off_ms[i] / 4 * RIG_MS);
+			assert_true(k < 20 || late_share(late_byte(&l)) >= LATE_MUCH);
+		}
+		run(&l, &now_ns, SECOND);
+		assert_true(late_share(late_byte(&l)) == 0);
+	}
+	stand(&l, &now_ns, 300 * RIG_MS);
+	run(&l, &now_ns, WINDOW);
+	assert_true(late_share(late_byte(&l)) < LATE_MUCH);
+	assert_true(late_longest_ns(late_byte(&l)) >= 300 * RIG_MS);
+	assert_true(late_longest_ns(late_byte(&l)) <= 600 * RIG_MS);
+	run(&l, &now_ns, 600 * SECOND);
+	assert_int_equal(late_byte(&l), 0);
+}
+
+static void the_latest_thread_counts(void **state)
+{
+	(void)state;
+	assert_int_equal(late_worst(0x35, 0x53), 0x55);
+	assert_int_equal(late_worst(0x00, 0x1f), 0x1f);
+}
+
+/* Whichever it is, the others go on without it, and not for a moment only. */
+static void one_of_three_is_left_out(void **state)
+{
+	(void)state;
+	for (uint8_t node = 0; node < 3; node++) {
+		struct rig *r = rig_served(3, 0);
+		uint8_t others = (uint8_t)(7u & ~(1u << node));
+
+		rig_run(r, SECOND);
+		r->node[node].late = FIFTH;
+		assert_true(rig_until(r, rig_members, others, 400 * RIG_MS));
+		assert_true(rig_newest(r)->node[node].flags & MEMBER_LATE);
+		assert_int_equal(r->node[rig_leader(r)].notes[NOTE_LATE], 1);
+		/* There it has nothing to do, and is well. */
+		r->node[node].late = 0;
+		rig_run(r, 10 * SECOND);
+		assert_true(rig_members(r, others));
+		assert_true(rig_until(r, rig_members, 7, 10 * SECOND));
+		assert_false(rig_newest(r)->node[node].flags & (MEMBER_LATE | MEMBER_LEFT_OUT));
+		rig_destroy(r);
+	}
+}
+
+/* Without some of them the others would be no faster. */
+static void all_or_most_of_them_stay(void **state)
+{
+	(void)state;
+	for (uint8_t well = 0; well <= 3; well++) {
+		struct rig *r = rig_served(3, 0);
+		uint32_t epoch;
+
+		rig_run(r, SECOND);
+		epoch = rig_newest(r)->epoch;
+		for (uint8_t n = 0; n < 3; n++)
+			r->node[n].late = n == well ? 0 : FIFTH;
+		rig_run(r, 5 * SECOND);
+		assert_int_equal(rig_newest(r)->epoch, epoch);
+		rig_destroy(r);
+	}
+}
+
+/* Three of five run a release that does not say how late they are; all five are, more or less. */
+static void who_says_so_is_no_later_than_the_silent(void **state)
+{
+	struct rig *r = rig_served(5, 0);
+	uint8_t leader = rig_leader(r);
+	uint32_t epoch;
+
+	(void)state;
+	for (uint8_t n = 0; n < 5; n++)
+		r->node[n].old = n != leader && n != (leader + 1) % 5;
+	rig_run(r, SECOND);
+	epoch = rig_newest(r)->epoch;
+	for (uint8_t n = 0; n < 5; n++)
+		r->node[n].late = n == leader ? THIRD : FIFTH;
+	rig_run(r, 5 * SECOND);
+	assert_int_equal(rig_newest(r)->epoch, epoch);
+	rig_destroy(r);
+}
+
+/* 55 of each 100 ms, as a container's limit has it: the share goes up and down. */
+static void half_is_enough(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	struct late l = { 0 };
+	uint64_t now_ns = SECOND;
+
+	(void)state;
+	for (uint32_t i = 0; i < 20 && rig_members(r, 7); i++) {
+		stand(&l, &now_ns, 55 * RIG_MS);
+		for (uint32_t ms = 0; ms < 45; ms += 2) {
+			r->node[1].late = late_byte(&l);
+			rig_run(r, 4 * RIG_MS);
+			run(&l, &now_ns, 2 * RIG_MS);
+		}
+	}
+	assert_true(rig_members(r, 5));
+	assert_true(rig_newest(r)->node[1].flags & MEMBER_LATE);
+	rig_destroy(r);
+}
+
+/* Each time it comes back it is late again: it stays out longer and longer. */
+static void who_is_late_again_stays_out_for_longer(void **state)
+{
+	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
+	uint64_t out_ns = 0, last_ns = 0;
+
+	(void)state;
+	r->config.holddown_ns = 100 * RIG_MS;
+	rig_found(r);
+	assert_true(rig_until(r, rig_members, 7, 2 * SECOND));
+	for (uint32_t ms = 0; ms < 16000; ms += 5) {
+		bool in = rig_newest(r)->members >> 2 & 1;
+
+		r->node[2].late = in ? FIFTH : 0;
+		if (in && out_ns != 0)
+			last_ns = r->now_ns - out_ns;
+		out_ns = in ? 0 : out_ns != 0 ? out_ns : r->now_ns;
+		rig_run(r, 5 * RIG_MS);
+	}
+	assert_true(last_ns >= 32 * 100 * RIG_MS);
+	rig_destroy(r);
+}
+
+/* It copies for long, and is late whenever it takes part: most of the time the others are rid of
+ * it. */
+static void who_copies_in_vain_stays_out_for_longer(void **state)
+{
+	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
+	uint32_t times = 0, in = 0;
+	bool was = false;
+
+	(void)state;
+	r->config.holddown_ns = 100 * RIG_MS;
+	rig_found(r);
+	assert_true(rig_until(r, rig_members, 7, 2 * SECOND));
+	for (; times < 12000; times++) {
+		const struct membership_state *s = rig_newest(r);
+		bool copies = s->shadows >> 2 & 1, is = copies || (s->members >> 2 & 1);
+
+		if (copies && !was)
+			r->node[2].joined_ns = r->now_ns + 2 * SECOND;
+		was = copies;
+		r->node[2].late = is ? FIFTH : 0;
+		in += is;
+		rig_run(r, 5 * RIG_MS);
+	}
+	assert_in_range(in, times / 20, times / 4);
+	rig_destroy(r);
+}
+
+/* lead: that node is asked to, whether it is well or not. */
+static void lead(struct rig *r, uint8_t node)
+{
+	struct membership_command c = { .verb = VERB_TRANSFER, .node = node };
+
+	assert_int_equal(rig_command(r, rig_leader(r), c), COMMAND_DONE);
+}
+
+/* Elections do not look at who is late, nor does who hands over because it goes itself. */
+static void whoever_is_late_does_not_lead_for_long(void **state)
+{
+	(void)state;
+	for (uint8_t engine = ENGINE_HERMES; engine <= ENGINE_RAFT; engine++) {
+		struct rig *r = rig_create(5, 0, (enum membership_engine)engine);
+		uint32_t led;
+
+		assert_true(rig_until(r, rig_members, 31, 2 * SECOND));
+		r->node[0].late = FIFTH;
+		rig_run(r, SECOND);
+		assert_true(rig_newest(r)->node[0].flags & MEMBER_LATE);
+		lead(r, 0);
+		rig_run(r, SECOND);
+		assert_int_not_equal(rig_leader(r), 0);
+		led = r->node[0].notes[NOTE_LEADER];
+		r->node[rig_leader(r)].late = FIFTH;
+		rig_run(r, SECOND);
+		assert_int_equal(r->node[0].notes[NOTE_LEADER], led);
+		rig_destroy(r);
+	}
+}
+
+/* Engine raft: it stays, and leads nothing. */
+static void a_late_leader_gives_way(void **state)
+{
+	struct rig *r = rig_create(3, 0, ENGINE_RAFT);
+	uint8_t late;
+
+	(void)state;
+	assert_true(rig_until(r, rig_members, 7, 2 * SECOND));
+	rig_run(r, SECOND);
+	late = rig_leader(r);
+	r->node[late].late = FIFTH;
+	rig_run(r, SECOND);
+	assert_true(rig_members(r, 7));
+	assert_int_equal(r->node[late].view.slow, 1u << late);
+	assert_int_not_equal(rig_leader(r), late);
+	rig_destroy(r);
+}
+
+/* pause_all: one after the other stands still for 50 ms; true: nothing came of it. */
+static bool pause_all(struct rig *r)
+{
+	uint32_t epoch = rig_newest(r)->epoch;
+	uint8_t leader = rig_leader(r);
+	uint32_t term = raft_term(membership_raft(r->node[leader].service));
+
+	for (uint8_t n = 0; n < 3; n++) {
+		rig_pause(r, n, 50 * RIG_MS);
+		rig_run(r, 200 * RIG_MS);
+	}
+	return rig_newest(r)->epoch == epoch && rig_leader(r) == leader &&
+	       raft_term(membership_raft(r->node[leader].service)) == term;
+}
+
+/* Where all stand still now and then, nobody is dead for that, and leads on; the dead still go. */
+static void where_all_pause_nobody_is_dead(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	uint8_t dead;
+
+	(void)state;
+	rig_run(r, SECOND);
+	for (uint8_t n = 0; n < 3; n++)
+		r->node[n].late = SELDOM;
+	rig_run(r, 100 * RIG_MS);
+	assert_true(pause_all(r));
+	/* A write that had to wait for one says nothing about the disk. */
+	r->node[1].disk_ns = 40 * RIG_MS;
+	rig_run(r, SECOND);
+	assert_true(rig_members(r, 7));
+	r->node[1].disk_ns = 50000;
+	dead = rig_leader(r);
+	rig_kill(r, dead);
+	assert_true(rig_until(r, rig_members, 7u & ~(1u << dead), 400 * RIG_MS));
+	rig_destroy(r);
+}
+
+/* stutter: these nodes stand still for half of each 100 ms. */
+static void stutter(struct rig *r, uint8_t nodes, uint32_t times)
+{
+	for (uint32_t i = 0; i < times; i++) {
+		for (uint8_t n = 0; n < RIG_NODES; n++)
+			if (nodes >> n & 1)
+				rig_pause(r, n, 50 * RIG_MS);
+		rig_run(r, 100 * RIG_MS);
+	}
+}
+
+/* Who stands still again and again still notices who is dead. */
+static void where_all_stand_still_the_dead_go(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	uint8_t dead;
+
+	(void)state;
+	for (uint8_t n = 0; n < 3; n++)
+		r->node[n].late = FIFTH;
+	rig_run(r, 100 * RIG_MS);
+	stutter(r, 7, 10);
+	assert_true(rig_members(r, 7));
+	dead = (uint8_t)((rig_leader(r) + 1) % 3);
+	rig_kill(r, dead);
+	stutter(r, 7, 10);
+	assert_true(rig_members(r, 7u & ~(1u << dead)));
+	/* As a dead one: it may come back at once. */
+	assert_false(rig_newest(r)->node[dead].flags & MEMBER_LEFT_OUT);
+	rig_destroy(r);
+}
+
+/* Nor is who starts again on a machine that does not know its last life refused as its twin. */
+static void where_all_stand_still_who_died_comes_back(void **state)
+{
+	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
+	uint8_t dead;
+
+	(void)state;
+	r->lives = true;
+	rig_found(r);
+	assert_true(rig_until(r, rig_members, 7, 2 * SECOND));
+	for (uint8_t n = 0; n < 3; n++)
+		r->node[n].late = FIFTH;
+	stutter(r, 7, 10);
+	dead = (uint8_t)((rig_leader(r) + 1) % 3);
+	rig_kill(r, dead);
+	stutter(r, 7, 10);
+	r->node[dead].life = 0;
+	rig_start(r, dead);
+	stutter(r, 7, 50);
+	assert_true(rig_members(r, 7));
+	rig_destroy(r);
+}
+
+/* What a dead node said last is no reason to wait for the others. */
+static void the_dead_do_not_ask_for_patience(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	uint8_t dead = (uint8_t)((rig_leader(r) + 1) % 3);
+
+	(void)state;
+	r->node[dead].late = r->node[(dead + 1) % 3].late = SELDOM;
+	rig_run(r, 100 * RIG_MS);
+	assert_true(membership_pause_ns(r->node[rig_leader(r)].service) != 0);
+	rig_kill(r, dead);
+	rig_run(r, SECOND);
+	assert_int_equal(membership_pause_ns(r->node[rig_leader(r)].service), 0);
+	rig_destroy(r);
+}
+
+/* One that pauses does not make the others patient. */
+static void one_that_pauses_is_not_waited_for(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+
+	(void)state;
+	rig_run(r, SECOND);
+	r->node[1].late = SELDOM;
+	rig_run(r, 100 * RIG_MS);
+	assert_false(pause_all(r));
+	rig_destroy(r);
+}
+
+static bool is_shadow(const struct rig *r, uint8_t node)
+{
+	return rig_newest(r)->shadows >> node & 1;
+}
+
+/* Two stop for a moment, one after the other: the third alone takes no updates. */
+static void who_is_needed_is_not_held_down(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	uint8_t leader = rig_leader(r);
+
+	(void)state;
+	rig_run(r, SECOND);
+	for (uint8_t i = 1; i < 3; i++) {
+		rig_pause(r, (uint8_t)((leader + i) % 3), 200 * RIG_MS);
+		rig_run(r, 300 * RIG_MS);
+	}
+	rig_run(r, 100 * RIG_MS);
+	assert_true(raft_bits(rig_newest(r)->members) >= 2);
+	rig_destroy(r);
+}
+
+/*
+ * One copies for long when another one stops for a moment. If that went, too, there would be no
+ * updates before one of them had copied everything.
+ */
+static void who_is_needed_is_waited_for(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	uint8_t copying = (uint8_t)((rig_leader(r) + 1) % 3), other = (uint8_t)((copying + 1) % 3);
+	uint32_t members = 7u & ~(1u << copying), epoch;
+
+	(void)state;
+	rig_kill(r, copying);
+	assert_true(rig_until(r, rig_members, members, 2 * SECOND));
+	rig_start(r, copying);
+	for (uint32_t ms = 0; ms < 2000 && !is_shadow(r, copying); ms++)
+		rig_run(r, RIG_MS);
+	r->node[copying].joined_ns = r->now_ns + 60 * SECOND;
+	rig_run(r, SECOND);
+	assert_true(is_shadow(r, copying));
+	epoch = rig_newest(r)->epoch;
+	rig_pause(r, other, 300 * RIG_MS);
+	rig_run(r, SECOND);
+	assert_int_equal(rig_newest(r)->members, members);
+	assert_int_equal(rig_newest(r)->epoch, epoch);
+	/* Who does not come back goes. */
+	rig_kill(r, other);
+	rig_run(r, 2 * SECOND);
+	assert_int_equal(rig_newest(r)->members, members & ~(1u << other));
+	rig_destroy(r);
+}
+
+/* Nor is one whose disk is slow, once another one has died. */
+static void slow_is_better_than_nobody(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	uint8_t leader = rig_leader(r);
+	uint8_t slow = (uint8_t)((leader + 1) % 3), dead = (uint8_t)((leader + 2) % 3);
+
+	(void)state;
+	rig_run(r, SECOND);
+	r->node[slow].disk_ns = 8 * RIG_MS;
+	assert_true(rig_until(r, rig_members, 7u & ~(1u << slow), SECOND));
+	rig_kill(r, dead);
+	assert_true(rig_until(r, rig_members, 7u & ~(1u << dead), 2 * SECOND));
+	rig_run(r, 10 * SECOND);
+	assert_true(rig_members(r, 7u & ~(1u << dead)));
+	rig_destroy(r);
+}
+
+/* It is short of processor time only while it copies: a limit that it does not reach otherwise. */
+static void who_is_late_while_it_copies_gets_in(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	bool was = false;
+
+	(void)state;
+	rig_kill(r, 2);
+	assert_true(rig_until(r, rig_members, 3, 2 * SECOND));
+	rig_start(r, 2);
+	for (uint32_t ms = 0; ms < 20000 && !rig_members(r, 7); ms++) {
+		bool is = is_shadow(r, 2);
+
+		if (is && !was)
+			r->node[2].joined_ns = r->now_ns + SECOND; /* so long it copies */
+		was = is;
+		r->node[2].late = is ? FIFTH : 0;
+		rig_run(r, RIG_MS);
+	}
+	assert_true(rig_members(r, 7));
+	rig_destroy(r);
+}
+
+/* Nor is its disk a slow one because nobody else writes anything: at night. */
+static void who_alone_writes_is_not_slow(void **state)
+{
+	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
+	bool was = false;
+
+	(void)state;
+	r->config.slow_floor_ns = RIG_MS;
+	for (uint8_t n = 0; n < 3; n++)
+		r->node[n].disk_ns = 3 * RIG_MS;
+	rig_found(r);
+	assert_true(rig_until(r, rig_members, 7, 5 * SECOND));
+	rig_kill(r, 2);
+	assert_true(rig_until(r, rig_members, 3, 2 * SECOND));
+	rig_start(r, 2);
+	for (uint32_t ms = 0; ms < 30000 && !rig_members(r, 7); ms++) {
+		bool is = is_shadow(r, 2);
+
+		if (is && !was) {
+			r->node[2].joined_ns = r->now_ns + 20 * SECOND;
+			r->node[0].wrote_ns = r->node[1].wrote_ns = r->now_ns;
+		}
+		was = is;
+		rig_run(r, RIG_MS);
+	}
+	assert_true(rig_members(r, 7));
+	rig_destroy(r);
+}
+
+/* The same, with the pauses of a container's limit, which others see, too. */
+static void who_stands_still_while_it_copies_gets_in(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	uint8_t copying = (uint8_t)((rig_leader(r) + 1) % 3), others = 7u & ~(1u << copying);
+	bool was = false;
+
+	(void)state;
+	rig_kill(r, copying);
+	assert_true(rig_until(r, rig_members, others, 2 * SECOND));
+	rig_start(r, copying);
+	for (uint32_t ms = 0; ms < 20000 && !rig_members(r, 7); ms++) {
+		bool is = is_shadow(r, copying);
+
+		if (is && !was)
+			r->node[copying].joined_ns = r->now_ns + SECOND;
+		was = is;
+		r->node[copying].late = is ? FIFTH : 0;
+		if (is && ms % 100 == 0)
+			rig_pause(r, copying, 50 * RIG_MS);
+		rig_run(r, RIG_MS);
+	}
+	assert_true(rig_members(r, 7));
+	rig_destroy(r);
+}
+
+/* A learner that has copied everything is a shadow for good: nobody waits for ever for a late one.
+ */
+static void a_late_learner_goes(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	struct membership_command c = {
+		.verb = VERB_ADD,
+		.node = 3,
+		.want = WANT_DATA,
+		.ip = 0x0a000004,
+		.member_flags = MEMBER_LEARNER,
+	};
+
+	(void)state;
+	rig_new_disk(r, 3);
+	rig_start(r, 3);
+	assert_int_equal(rig_command(r, 0, c), COMMAND_DONE);
+	for (uint32_t ms = 0; ms < 5000 && !is_shadow(r, 3); ms++)
+		rig_run(r, RIG_MS);
+	rig_run(r, SECOND);
+	assert_true(is_shadow(r, 3));
+	r->node[3].late = FIFTH;
+	rig_run(r, 400 * RIG_MS);
+	assert_false(is_shadow(r, 3));
+	assert_true(rig_newest(r)->node[3].flags & MEMBER_LATE);
+	rig_destroy(r);
+}
+
+/*
+ * One has a slow disk, and is held down; then updates wait for another one, which lives, and may
+ * lead. Later it comes back, and is as it was: it goes again, and not the slow one.
+ */
+static void slow_is_better_than_stuck(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 6; i++) {
+		struct rig *r = rig_served(3, 0);
+		uint8_t stuck = (uint8_t)(i / 2), slow = (uint8_t)((stuck + 1 + i % 2) % 3);
+
+		rig_run(r, SECOND);
+		r->node[slow].disk_ns = 8 * RIG_MS;
+		assert_true(rig_until(r, rig_members, 7u & ~(1u << slow), SECOND));
+		lead(r, stuck);
+		for (uint8_t n = 0; n < 3; n++)
+			r->node[n].stuck = n != stuck ? (uint8_t)(1u << stuck) : 0;
+		assert_true(rig_until(r, rig_members, 7u & ~(1u << stuck), 3 * SECOND));
+		for (uint32_t ms = 0; ms < 20000; ms += 10) {
+			rig_run(r, 10 * RIG_MS);
+			assert_true(rig_newest(r)->members >> slow & 1);
+		}
+		rig_destroy(r);
+	}
+}
+
+/* One is slow, updates wait for another one, and only one of them can go. */
+static void who_stops_updates_goes_first(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	uint8_t leader = rig_leader(r);
+	uint8_t slow = leader == 0 ? 1 : 0, stuck = leader == 2 ? 1 : 2;
+	struct membership_command c = { .verb = VERB_COPIES, .value = 3 };
+
+	(void)state;
+	assert_int_equal(rig_command(r, leader, c), COMMAND_DONE);
+	r->node[slow].disk_ns = 8 * RIG_MS;
+	r->node[leader].stuck = (uint8_t)(1u << stuck);
+	rig_run(r, SECOND);
+	assert_true(rig_members(r, 7));
+	c.value = 2;
+	assert_int_equal(rig_command(r, leader, c), COMMAND_DONE);
+	assert_true(rig_until(r, rig_members, 7u & ~(1u << stuck), 100 * RIG_MS));
+	rig_destroy(r);
+}
+
+/* Each write takes 200 ms, one after the other. */
+static void the_slowest_disk_is_a_slow_one(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+
+	(void)state;
+	for (uint32_t i = 0; i < 10; i++) {
+		r->node[2].disk_ns = (200 + i % 2) * RIG_MS;
+		r->node[2].wrote_ns = r->now_ns;
+		rig_run(r, 200 * RIG_MS);
+	}
+	assert_int_equal(rig_newest(r)->members, 3);
+	rig_destroy(r);
+}
+
+/* Nobody hears anybody for a while. The one that is heard last is no dead one. */
+static void who_is_needed_may_be_heard_last(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	uint8_t copying = (uint8_t)((rig_leader(r) + 1) % 3), last = (uint8_t)((copying + 1) % 3);
+	uint8_t first = (uint8_t)((last + 1) % 3);
+	uint32_t members = 7u & ~(1u << copying), epoch;
+
+	(void)state;
+	rig_kill(r, copying);
+	assert_true(rig_until(r, rig_members, members, 2 * SECOND));
+	rig_start(r, copying);
+	for (uint32_t ms = 0; ms < 2000 && !is_shadow(r, copying); ms++)
+		rig_run(r, RIG_MS);
+	r->node[copying].joined_ns = r->now_ns + 60 * SECOND;
+	rig_run(r, 100 * RIG_MS);
+	epoch = rig_newest(r)->epoch;
+	for (uint8_t n = 0; n < 3; n++)
+		rig_isolate(r, n, true);
+	rig_run(r, 3 * SECOND);
+	rig_cut(r, copying, first, false);
+	rig_run(r, 200 * RIG_MS);
+	rig_cut(r, last, copying, false);
+	rig_cut(r, last, first, false);
+	rig_run(r, SECOND);
+	assert_int_equal(rig_newest(r)->members, members);
+	assert_int_equal(rig_newest(r)->epoch, epoch);
+	rig_destroy(r);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_fifth_is_noticed_and_one_pause_is_not),
+		cmocka_unit_test(the_latest_thread_counts),
+		cmocka_unit_test(one_of_three_is_left_out),
+		cmocka_unit_test(all_or_most_of_them_stay),
+		cmocka_unit_test(who_says_so_is_no_later_than_the_silent),
+		cmocka_unit_test(half_is_enough),
+		cmocka_unit_test(who_is_late_again_stays_out_for_longer),
+		cmocka_unit_test(who_copies_in_vain_stays_out_for_longer),
+		cmocka_unit_test(whoever_is_late_does_not_lead_for_long),
+		cmocka_unit_test(a_late_leader_gives_way),
+		cmocka_unit_test(where_all_pause_nobody_is_dead),
+		cmocka_unit_test(where_all_stand_still_the_dead_go),
+		cmocka_unit_test(where_all_stand_still_who_died_comes_back),
+		cmocka_unit_test(the_dead_do_not_ask_for_patience),
+		cmocka_unit_test(one_that_pauses_is_not_waited_for),
+		cmocka_unit_test(who_is_needed_is_not_held_down),
+		cmocka_unit_test(slow_is_better_than_nobody),
+		cmocka_unit_test(who_is_needed_is_waited_for),
+		cmocka_unit_test(who_is_late_while_it_copies_gets_in),
+		cmocka_unit_test(who_stands_still_while_it_copies_gets_in),
+		cmocka_unit_test(who_alone_writes_is_not_slow),
+		cmocka_unit_test(a_late_learner_goes),
+		cmocka_unit_test(slow_is_better_than_stuck),
+		cmocka_unit_test(who_stops_updates_goes_first),
+		cmocka_unit_test(the_slowest_disk_is_a_slow_one),
+		cmocka_unit_test(who_is_needed_may_be_heard_last),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

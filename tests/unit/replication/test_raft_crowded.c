@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Raft: a log that is full of what leaders began. Who may add something, and what is committed when
+ * nobody may.
+ */
+#include "tests/unit/replication/raft_rig.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+static const struct raft_conf three = { .voters = 0x07 };
+
+static int done(void **state)
+{
+	(void)state;
+	rig_end();
+	return 0;
+}
+
+static struct raft *core(uint8_t node)
+{
+	return rig.node[node].raft;
+}
+
+/* begun_in_vain: node 0 leads, and is cut off once it has begun, or cannot. */
+static void begun_in_vain(bool appends)
+{
+	uint64_t before = raft_last(core(0));
+
+	rig_heal();
+	for (uint32_t i = 0; i < 60 && raft_last(core(0)) == before; i++) {
+		while (raft_last(core(0)) == before && rig_deliver())
+			if (!appends)
+				rig_drop(1, RAFT_APPEND);
+		rig.now_ns = max_u64(rig.now_ns, raft_deadline_ns(core(0)));
+		rig_tick(0);
+		if (!appends)
+			rig_drop(1, RAFT_APPEND);
+	}
+	rig_cut(0, 1);
+	rig_settle();
+	rig_pass(3 * ELECTION);
+	rig_tick(0);
+	assert_int_not_equal(raft_role(core(0)), RAFT_LEADER);
+}
+
+static void two(void)
+{
+	struct raft_conf conf = { .voters = 0x03 };
+
+	rig_start(2, &conf);
+	rig_pass(4 * ELECTION);
+	rig_lead(0);
+	rig_settle();
+}
+
+/* Leader after leader that reaches nobody: their first entries leave room for those that will. */
+static void noops_leave_room(void **state)
+{
+	(void)state;
+	two();
+	for (uint32_t i = 0; i < 80; i++)
+		begun_in_vain(false);
+	assert_in_range(raft_last(core(0)) - raft_commit(core(0)), 20, 40);
+	rig_heal();
+	rig_run(20 * ELECTION);
+	assert_true(raft_ready(core(rig_leader())));
+}
+
+/* 5.4.2: where there is little room what every voter holds is committed, whatever its term. */
+static void full_log_is_settled(void **state)
+{
+	(void)state;
+	two();
+	for (uint32_t i = 0; i < 80; i++)
+		begun_in_vain(true);
+	rig_heal();
+	rig_run(20 * ELECTION);
+	for (uint8_t i = 0; i < 2; i++)
+		rig_compact(i, raft_commit(core(i)), "settled");
+	rig_run(20 * ELECTION);
+	assert_int_not_equal(rig_leader(), RAFT_NODE_NONE);
+	assert_true(raft_ready(core(rig_leader())));
+	assert_int_not_equal(rig_propose(rig_leader(), "room"), 0);
+}
+
+/* leads_unheard: this node is elected, and nothing that it sends as leader arrives. */
+static void leads_unheard(uint8_t node)
+{
+	for (uint32_t i = 0; i < 400 && raft_role(core(node)) != RAFT_LEADER; i++) {
+		rig.now_ns = max_u64(rig.now_ns, raft_deadline_ns(core(node)));
+		rig_tick(node);
+		while (raft_role(core(node)) != RAFT_LEADER && rig_deliver())
+			;
+	}
+	rig.packets_count = 0;
+}
+
+/*
+ * "Every voter" is of the confs in between, too: who voted in one of them may have a newer entry of
+ * its own behind that, and lead the others.
+ */
+static void confs_in_between_count(void **state)
+{
+	struct raft_conf learns = { .voters = 0x07, .learners = 0x08 }, four = { .voters = 0x0f };
+	uint64_t joint;
+
+	(void)state;
+	rig_start(4, &three);
+	rig_pass(4 * ELECTION);
+	rig_lead(0);
+	while (raft_last(core(0)) < 54)
+		rig_propose(0, "all"), rig_settle();
+	rig_configure(0, learns), rig_run(3 * ELECTION);
+	rig_configure(0, four), rig_run(3 * HEARTBEAT);
+	rig_transfer(0, 1); /* its log was cut for 3, that of 1 goes back to the beginning */
+	rig_run(2 * HEARTBEAT);
+	joint = rig_configure(1, three); /* everybody has that; what follows, 1 alone */
+	do
+		while (raft_last(core(1)) > joint && rig_drop(RAFT_NODE_ANY, RAFT_APPEND))
+			;
+	while (rig_deliver() || rig_propose(1, "alone") != 0);
+	assert_int_equal(raft_last(core(1)), 65); /* no room is left for a new leader's first */
+	rig_crash(1);
+	rig_cut(0, 2);
+	rig_pass(ELECTION);
+	leads_unheard(3);
+	rig_heal();
+	rig_isolate(3);
+	for (uint8_t i = 0; i < 3; i++) {
+		rig_crash(i);
+		rig_restart(i);
+	}
+	leads_unheard(1);
+	assert_true(raft_conf_index(core(1)) == joint + 1 && raft_commit(core(1)) < joint);
+	for (uint32_t k = 0; k < 4; k++, rig_pass(HEARTBEAT), rig_tick(1))
+		while (rig_deliver())
+			for (uint32_t i = 0; i < rig.packets_count; i++)
+				if (rig.packets[i].message.index == joint && rig.packets[i].to == 1)
+					rig.packets[i].to = 3; /* lost: nobody says "up to joint" */
+	assert_int_equal(raft_match(core(1), 0), 65);
+	assert_int_equal(raft_match(core(1), 2), 65);
+	assert_true(raft_commit(core(1)) <= joint); /* 3 leads them, if 1 dies now */
+	rig_heal();
+	rig_run(20 * ELECTION);
+	assert_int_equal(raft_commit(core(3)), 65);
+}
+
+/* So the word of a voter that was removed may be needed: it is asked, however long ago that was. */
+static void who_left_is_asked(void **state)
+{
+	struct raft_conf pair = { .voters = 0x03 }, learns = { .voters = 0x03, .learners = 0x08 };
+
+	(void)state;
+	rig_start(3, &three);
+	rig_pass(4 * ELECTION);
+	rig_lead(0);
+	rig_settle();
+	rig_configure(0, pair), rig_run(3 * HEARTBEAT);
+	rig_configure(0, learns), rig_run(3 * HEARTBEAT);
+	assert_int_equal(raft_conf(core(0))->learners, 0x08);
+	for (uint8_t i = 0; i < 2; i++) {
+		rig_crash(i);
+		rig_restart(i);
+		assert_int_equal(raft_commit(core(i)), 1); /* no update behind that tells of more */
+	}
+	rig_pass(4 * ELECTION);
+	for (uint32_t i = 0; i < 80; i++)
+		begun_in_vain(true);
+	rig_heal();
+	rig_run(20 * ELECTION);
+	for (uint8_t i = 0; i < 2; i++)
+		rig_compact(i, raft_commit(core(i)), "settled");
+	rig_run(20 * ELECTION);
+	assert_int_not_equal(rig_leader(), RAFT_NODE_NONE);
+	assert_true(raft_ready(core(rig_leader())));
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_teardown(noops_leave_room, done),
+		cmocka_unit_test_teardown(full_log_is_settled, done),
+		cmocka_unit_test_teardown(confs_in_between_count, done),
+		cmocka_unit_test_teardown(who_left_is_asked, done),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

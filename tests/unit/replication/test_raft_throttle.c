@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Clients write more during one pass of a copy than the leader's log holds. The node must return
+ * all the same; and clients must not pay for one that never will.
+ */
+#include "tests/unit/replication/raft_shard_rig.h"
+
+#define CLIENTS 60u
+#define STEP_MS 5u
+#define LATE_MS 20u
+#define DISK_US 3000u
+
+/* Bytes a second of the copy: a pass takes a fifth of a second, or eight. */
+#define SLOW	 150000u
+#define HOPELESS 4000u
+
+static uint64_t copy_bytes_per_s;
+static uint8_t away;
+
+static void slow_copy(struct replica_config *c)
+{
+	c->raft.entries_max = 1024;
+	c->raft.bytes_max = 1u << 20;
+	c->sessions_max = 128;
+	c->ops_max = 256;
+	c->join_streams = FETCH_STREAMS_MAX;
+	c->join_bytes_per_s = copy_bytes_per_s;
+}
+
+static const struct raft_shard *shard_of(int node)
+{
+	assert_true(node >= 0);
+	return raft_shard_of(rig.node[node].r);
+}
+
+static uint64_t committed(void)
+{
+	return raft_commit(shard_of(rig_leader())->raft);
+}
+
+static bool is_throttled(void)
+{
+	return shard_of(rig_leader())->throttle.gap_ns != 0;
+}
+
+static bool is_back(void)
+{
+	return !replica_status(rig.node[away].r).copying &&
+	       shard_of(away)->applied + CLIENTS >= committed();
+}
+
+/* updates: committed in so many milliseconds. */
+static uint64_t updates(uint64_t ms)
+{
+	uint64_t from = committed();
+
+	rig_run(ms);
+	return committed() - from;
+}
+
+static void run_until(bool (*is_so)(void), uint32_t ms_max)
+{
+	for (uint32_t ms = 0; !is_so(); ms += STEP_MS) {
+		assert_true(ms < ms_max);
+		rig_run(STEP_MS);
+	}
+}
+
+static void begin_with(uint8_t nodes, uint64_t bytes_per_s)
+{
+	copy_bytes_per_s = bytes_per_s;
+	rig_adjust = slow_copy;
+	rig_begin(nodes, 5, 0);
+	rig.clients = CLIENTS;
+	rig.in_order = true;
+	rig.disk_us = DISK_US;
+	rig_run(500);
+}
+
+/* take_away: the node so many places behind the leader. */
+static uint8_t take_away(int places, int nodes)
+{
+	uint8_t node = (uint8_t)((rig_leader() + places) % nodes);
+
+	rig_crash(node);
+	rig.asked &= (uint8_t) ~(1u << node);
+	return node;
+}
+
+/* begin: a node has been away and starts. Returns the updates of 100 ms without it. */
+static uint64_t begin(uint64_t bytes_per_s)
+{
+	uint64_t usual;
+
+	begin_with(3, bytes_per_s);
+	away = take_away(1, 3);
+	rig_run(300);
+	usual = updates(100);
+	rig_start(away, 0);
+	return usual;
+}
+
+static void end(void)
+{
+	rig_finish();
+	rig_end();
+	rig_adjust = NULL;
+}
+
+static uint64_t not_done(void)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t i = 0; i < CLIENTS; i++)
+		sum += rig.client[i].unknown + rig.client[i].refused + rig.client[i].evicted;
+	return sum;
+}
+
+static void returns_though_clients_outrun_it(void **state)
+{
+	uint64_t usual = begin(SLOW), before = not_done();
+
+	(void)state;
+	run_until(is_throttled, 2000);
+	run_until(is_back, 3000);
+	assert_int_equal(not_done(), before);
+	rig_run(2 * STEP_MS);
+	assert_true(updates(100) > usual * 3 / 4);
+	end();
+}
+
+/* The second begins to ask while clients pay for the first, and must not cut that one short. */
+static void two_return_one_after_the_other(void **state)
+{
+	const struct raft_shard *leader;
+	uint8_t second;
+
+	(void)state;
+	begin_with(5, SLOW);
+	leader = shard_of(rig_leader());
+	away = take_away(1, 5);
+	second = take_away(2, 5);
+	rig_run(400);
+	rig_start(away, 0);
+	run_until(is_throttled, 2000);
+	rig_start(second, 0);
+	for (uint32_t ms = 0; leader->send.active && leader->send.to == away; ms++) {
+		assert_true(ms < 3000);
+		rig_run(1);
+	}
+	/* The first has its copy. The rest of the log is late, and the second asks meanwhile. */
+	assert_true(is_throttled());
+	rig.cut[rig_leader()] = (uint8_t)(1u << away);
+	rig_run(LATE_MS);
+	assert_int_equal(leader->throttle.node, away);
+	rig.cut[rig_leader()] = 0;
+	run_until(is_back, 500);
+	away = second;
+	run_until(is_back, 2500);
+	end();
+}
+
+/* The story: at full rate the first fell behind again before the second was back. */
+static void the_second_takes_over_the_rate(void **state)
+{
+	uint64_t usual;
+	uint8_t second;
+
+	(void)state;
+	begin_with(5, SLOW);
+	away = take_away(1, 5);
+	second = take_away(2, 5);
+	rig_run(300);
+	usual = updates(100);
+	rig_start(away, 0);
+	run_until(is_throttled, 2000);
+	rig_start(second, 0);
+	run_until(is_back, 3000);
+	away = second;
+	assert_true(updates(100) < usual / 2);
+	run_until(is_back, 1000);
+	rig_run(2 * STEP_MS);
+	assert_true(updates(100) > usual * 3 / 4);
+	end();
+}
+
+/* The second is back after one pass. The third must not lose its turn for needing a little more. */
+static void the_third_takes_over_from_the_second(void **state)
+{
+	uint8_t node[3];
+
+	(void)state;
+	begin_with(7, SLOW);
+	for (int i = 0; i < 3; i++)
+		node[i] = take_away(i + 1, 7);
+	rig_run(400);
+	rig_start(node[0], 0);
+	run_until(is_throttled, 3000);
+	rig_start(node[1], 0);
+	rig_start(node[2], 0);
+	for (uint32_t ms = 0; is_throttled(); ms += STEP_MS) {
+		assert_true(ms < 3000);
+		rig_run(STEP_MS);
+	}
+	for (int i = 0; i < 3; i++)
+		assert_false(replica_status(rig.node[node[i]].r).copying);
+	end();
+}
+
+static void ends_when_the_node_dies(void **state)
+{
+	uint64_t usual = begin(SLOW);
+
+	(void)state;
+	run_until(is_throttled, 2000);
+	rig_crash(away);
+	rig_run(snapshot_send_timeout_ns(&shard_of(rig_leader())->common) / RIG_MS + 2 * STEP_MS);
+	assert_true(updates(100) > usual * 3 / 4);
+	end();
+}
+
+/* It says that it is still there, and fetches nothing. */
+static void ends_when_the_copy_stands_still(void **state)
+{
+	uint64_t usual = begin(SLOW);
+
+	(void)state;
+	run_until(is_throttled, 2000);
+	rig.node[away].r->config.join_bytes_per_s = 1;
+	rig_run(4000);
+	assert_true(updates(100) > usual * 3 / 4);
+	rig_crash(away);
+	end();
+}
+
+/* Not even at the lowest rate does the log last for one pass. */
+static void gives_up_on_a_hopeless_node(void **state)
+{
+	uint64_t usual = begin(HOPELESS), throttled_ms = 0;
+	const struct replica *leader = &shard_of(rig_leader())->common;
+	uint64_t least = raft_shard_open_max(&leader->config);
+
+	(void)state;
+	run_until(is_throttled, 60000);
+	for (; is_throttled(); throttled_ms += 2000) {
+		assert_true(updates(2000) >= least * 9 / 10);
+		assert_true(throttled_ms < 200000);
+	}
+	assert_false(is_back());
+	/* Four more passes: after two it would begin again. */
+	for (uint32_t i = 0; i < 32; i++)
+		assert_true(updates(1000) > 10 * usual * 3 / 4);
+	rig_crash(away);
+	copy_bytes_per_s = 0;
+	end();
+}
+
+static bool is_free(void)
+{
+	return !is_throttled();
+}
+
+static void a_hopeless_node_gives_way(void **state)
+{
+	uint8_t first, second;
+
+	(void)state;
+	begin_with(5, SLOW);
+	first = take_away(1, 5);
+	second = take_away(2, 5);
+	rig_run(400);
+	rig_start(first, 0);
+	run_until(is_throttled, 2000);
+	rig.node[first].r->config.join_bytes_per_s = 1;
+	rig_start(second, 0);
+	run_until(is_free, 4000);
+	away = second;
+	run_until(is_back, 2500);
+	rig_crash(first);
+	end();
+}
+
+/* Nobody writes, so this pass is its last. */
+static void a_last_pass_does_not_give_way(void **state)
+{
+	struct raft_shard *leader;
+	uint8_t second;
+
+	(void)state;
+	begin_with(5, HOPELESS);
+	leader = raft_shard_of(rig.node[rig_leader()].r);
+	away = take_away(1, 5);
+	second = take_away(2, 5);
+	rig_run(400);
+	rig.quiet = true;
+	rig_run(100);
+	leader->throttle.rest_ns[away] = UINT64_MAX;
+	rig_start(away, 0);
+	rig_run(200);
+	rig_start(second, 0);
+	rig_run(500);
+	assert_true(leader->send.active);
+	assert_int_equal(leader->send.to, away);
+	rig_crash(away);
+	rig_crash(second);
+	copy_bytes_per_s = 0;
+	end();
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(returns_though_clients_outrun_it),
+		cmocka_unit_test(two_return_one_after_the_other),
+		cmocka_unit_test(the_second_takes_over_the_rate),
+		cmocka_unit_test(the_third_takes_over_from_the_second),
+		cmocka_unit_test(ends_when_the_node_dies),
+		cmocka_unit_test(ends_when_the_copy_stands_still),
+		cmocka_unit_test(gives_up_on_a_hopeless_node),
+		cmocka_unit_test(a_hopeless_node_gives_way),
+		cmocka_unit_test(a_last_pass_does_not_give_way),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

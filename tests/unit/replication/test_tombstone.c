@@ -1,0 +1,308 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * When tombstones go while the view stays: once everybody has finished with what was begun before.
+ * What a new view does for them is in test_view.c.
+ */
+#include "tests/unit/replication/replica_rig.h"
+
+#define KEY   0
+#define OTHER 1
+#define ALL   0x07u
+
+static const struct op_ts none = { 0, 0 };
+
+static void adjust(struct replica_config *c)
+{
+	c->hello_ns = 10 * MS;
+}
+
+static int begin(void **state)
+{
+	(void)state;
+	rig_adjust = adjust;
+	rig_views(3, ALL);
+	return 0;
+}
+
+static int end(void **state)
+{
+	(void)state;
+	rig_adjust = NULL;
+	rig_free();
+	return 0;
+}
+
+static bool can_go(uint8_t n)
+{
+	return replica_tombstone(rig_nodes[n].r, rig_entry(n, KEY)) == TOMBSTONE_GOES;
+}
+
+static void collect(uint8_t n)
+{
+	assert_true(can_go(n));
+	replica_collect(rig_nodes[n].r, rig_entry(n, KEY));
+	rig_forget(n, KEY);
+}
+
+/* settle_but: no INV gets from one of these nodes to the other. */
+static void settle_but(int from, int to)
+{
+	bool moved = true;
+
+	while (moved) {
+		moved = false;
+		for (uint8_t n = 0; n < 3; n++)
+			rig_durable(n);
+		for (int type = WIRE_INV; type <= WIRE_HELLO; type++)
+			while (rig_find((enum wire_type)type, -1, -1)) {
+				struct rig_packet *p = rig_find((enum wire_type)type, -1, -1);
+
+				moved = true;
+				if (type == WIRE_INV && p->from == from && p->to == to)
+					p->used = false;
+				else
+					rig_deliver((enum wire_type)type, p->from, p->to);
+			}
+	}
+}
+
+/* put_and_delete: KEY, at node 0; the version of its tombstone is 4. */
+static void put_and_delete_but(int from, int to)
+{
+	rig_put(0, KEY, 1, "x");
+	settle_but(from, to);
+	rig_do(0, WIRE_DEL, KEY, 2, NULL, none);
+	settle_but(from, to);
+	rig_answered(2, STATUS_OK, 4);
+}
+
+static void put_and_delete(void)
+{
+	put_and_delete_but(-2, -2); /* every one gets there */
+}
+
+static void they_go_without_a_new_view(void **state)
+{
+	(void)state;
+	put_and_delete();
+	for (uint8_t n = 0; n < 3; n++)
+		assert_false(can_go(n));
+	rig_run(100);
+	for (uint8_t n = 0; n < 3; n++)
+		collect(n);
+	assert_int_equal(rig_counters(0)->views_installed, 1);
+	rig_put(1, KEY, 3, "y");
+	rig_settle();
+	rig_answered(3, STATUS_OK, 6);
+	rig_holds(0, KEY, HERMES_VALID, 6, "y");
+}
+
+static void what_is_under_way_holds_them_back(void **state)
+{
+	(void)state;
+	rig_put(1, OTHER, 5, "open");
+	put_and_delete_but(1, 2);
+	for (uint32_t i = 0; i < 100; i++) {
+		rig_now += 2 * MS;
+		for (uint8_t n = 0; n < 3; n++)
+			rig_tick(n, 0);
+		settle_but(1, 2); /* its INV is lost again and again */
+		assert_false(can_go(0));
+	}
+	assert_int_equal(rig_answers[5], 0);
+	rig_run(300);
+	assert_int_equal(rig_answers[5], 1);
+	collect(0);
+}
+
+static void a_late_invalidation_brings_nothing_back(void **state)
+{
+	struct rig_packet late;
+
+	(void)state;
+	rig_put(0, KEY, 1, "x");
+	late = *rig_find(WIRE_INV, 0, 2);
+	rig_settle();
+	rig_do(1, WIRE_DEL, KEY, 2, NULL, none);
+	rig_settle();
+	rig_run(100);
+	for (uint8_t n = 0; n < 3; n++)
+		collect(n);
+	rig_give(&late);
+	rig_settle();
+	assert_int_equal(rig_entry(2, KEY)->version, 0);
+	rig_get(2, KEY, 3);
+	rig_answered(3, STATUS_NOT_FOUND, 0);
+}
+
+/* A refusal tells of an update by an INV that belongs to no operation. */
+static void nor_does_a_late_refusal(void **state)
+{
+	struct rig_packet late;
+	uint8_t low = rig_newer(0, 1, 1) == 0 ? 1 : 0, high = (uint8_t)(1 - low);
+
+	(void)state;
+	rig_do(low, WIRE_INCR, KEY, 1, "1", none);
+	rig_do(high, WIRE_INCR, KEY, 2, "10", none);
+	rig_deliver(WIRE_INV, low, high);
+	assert_non_null(rig_find(WIRE_INV, high, low));
+	while (rig_find(WIRE_INV, high, low)) { /* the refusal is the last one */
+		late = *rig_find(WIRE_INV, high, low);
+		rig_deliver(WIRE_INV, high, low);
+	}
+	rig_settle();
+	rig_run(20);
+	assert_int_equal(rig_answers[1] + rig_answers[2], 2);
+	rig_do(2, WIRE_DEL, KEY, 3, NULL, none);
+	rig_settle();
+	rig_run(100);
+	for (uint8_t n = 0; n < 3; n++)
+		collect(n);
+	rig_give(&late);
+	assert_int_equal(rig_entry(low, KEY)->version, 0);
+}
+
+/* An earlier release says nothing of what it has finished: then only a new view helps. */
+static void an_earlier_release_holds_them_back(void **state)
+{
+	(void)state;
+	put_and_delete();
+	for (uint32_t i = 0; i < 100; i++) {
+		rig_now += 2 * MS;
+		for (uint8_t n = 0; n < 3; n++)
+			rig_tick(n, 0);
+		for (struct rig_packet *p = rig_net; p < rig_net + RIG_QUEUE; p++) {
+			if (!p->used || p->m.type != WIRE_HELLO || p->from != 1)
+				continue;
+			p->m.id = 0;
+			p->m.ts = none;
+		}
+		rig_settle();
+	}
+	assert_false(can_go(0));
+	assert_false(can_go(2));
+}
+
+/* The next life asks with the same numbers: answers to the last one are none. */
+static void an_answer_is_for_one_life(void **state)
+{
+	struct rig_packet late[2];
+
+	(void)state;
+	for (uint8_t n = 1; n < 3; n++) {
+		while (!rig_find(WIRE_HELLO, n, 0) ||
+		       (uint32_t)rig_find(WIRE_HELLO, n, 0)->m.id == 0) {
+			rig_settle();
+			rig_now += 10 * MS;
+			rig_tick(0, 0);
+			rig_deliver(WIRE_HELLO, 0, n);
+			rig_tick(n, 0);
+		}
+		late[n - 1] = *rig_find(WIRE_HELLO, n, 0);
+	}
+	rig_drop_all();
+	rig_recover(0, 2);
+	rig_install_all();
+	rig_settle();
+	rig_open(0, 5000, 1);
+	put_and_delete();
+	for (uint32_t i = 0; i < 6; i++) {
+		late[i % 2].m.id = (late[i % 2].m.id & ~0xffffffffull) | (1 + i / 2);
+		rig_give(&late[i % 2]);
+	}
+	assert_false(can_go(0));
+}
+
+/* The word that all have it is sent once. Who missed it finds out, though nobody asks for the key.
+ */
+static void a_lost_validation_is_made_up_for(void **state)
+{
+	struct event ev = { .kind = EVENT_ASSURE, .entry = rig_entry(2, KEY) };
+
+	(void)state;
+	rig_put(0, KEY, 1, "x");
+	rig_settle();
+	rig_do(0, WIRE_DEL, KEY, 2, NULL, none);
+	while (rig_answers[2] == 0) {
+		for (uint8_t n = 0; n < 3; n++)
+			rig_durable(n);
+		if (rig_find(WIRE_INV, 0, -1))
+			rig_deliver(WIRE_INV, 0, -1);
+		if (rig_find(WIRE_ACK, -1, 0))
+			rig_deliver(WIRE_ACK, -1, 0);
+	}
+	rig_drop(WIRE_VAL, 0, 2);
+	rig_settle();
+	assert_false(replica_tombstone(rig_nodes[2].r, rig_entry(2, KEY)) ==
+		     TOMBSTONE_UNSURE); /* it may yet come */
+	rig_run(100);
+	rig_holds(2, KEY, HERMES_INVALID, 4, "");
+	assert_false(can_go(2));
+	assert_true(replica_tombstone(rig_nodes[2].r, rig_entry(2, KEY)) == TOMBSTONE_UNSURE);
+	assert_false(replica_tombstone(rig_nodes[0].r, rig_entry(0, KEY)) == TOMBSTONE_UNSURE);
+	rig_step(2, &ev);
+	assert_int_equal(replica_ops(rig_nodes[2].r), 1);
+	rig_run(100);
+	rig_holds(2, KEY, HERMES_VALID, 4, "");
+	assert_int_equal(replica_ops(rig_nodes[2].r), 0);
+	assert_int_equal(rig_answers[0], 0); /* nobody had asked */
+	rig_run(100);
+	collect(2);
+}
+
+static void a_shadow_that_has_joined_forgets_too(void **state)
+{
+	struct view v = *replica_view(rig_nodes[0].r);
+
+	(void)state;
+	v.epoch++;
+	v.members = 0x3;
+	v.shadows = 0;
+	v.recovered = 0;
+	rig_install(&v);
+	rig_recover(2, 2);
+	v.epoch++;
+	v.shadows = 0x4;
+	v.incarnation[2] = 2;
+	v.since[2] = v.epoch;
+	rig_install(&v);
+	rig_run(20);
+	assert_true(replica_status(rig_nodes[2].r).joined);
+	put_and_delete();
+	assert_false(can_go(2));
+	rig_run(100);
+	collect(2);
+}
+
+/* Nobody is left whose frames could bring anything back. */
+static void a_node_alone_forgets_at_once(void **state)
+{
+	struct view v = *replica_view(rig_nodes[0].r);
+
+	(void)state;
+	v.epoch++;
+	v.members = 0x1;
+	v.recovered = 0;
+	rig_install(&v);
+	put_and_delete();
+	collect(0);
+}
+
+#define CASE(f) cmocka_unit_test_setup_teardown(f, begin, end)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(they_go_without_a_new_view),
+		CASE(what_is_under_way_holds_them_back),
+		CASE(a_late_invalidation_brings_nothing_back),
+		CASE(nor_does_a_late_refusal),
+		CASE(an_earlier_release_holds_them_back),
+		CASE(an_answer_is_for_one_life),
+		CASE(a_lost_validation_is_made_up_for),
+		CASE(a_shadow_that_has_joined_forgets_too),
+		CASE(a_node_alone_forgets_at_once),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
