@@ -200,7 +200,7 @@ static bool all_serve(const struct core_nodes *c, uint64_t now_ns, uint8_t *ret_
 			return false;
 		if (!raft && replica_lease_end_ns(r) <= now_ns)
 			return false;
-		if ((raft_role(replica_raft(r)) == RAFT_LEADER) != 0)
+		if (raft && raft_role(replica_raft(r)) == RAFT_LEADER)
 			reader = n;
 	}
 	*ret_reader = reader;

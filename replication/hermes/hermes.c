@@ -169,7 +169,7 @@ static void release_front(struct replica *r, struct entry *e, struct op *op)
 
 /* ---- starting updates ------------------------------------------------------------------------ */
 
-inline void hermes_start(struct replica *r, struct entry *e, struct op *op, struct op_ts ts,
+WITHIN void hermes_start(struct replica *r, struct entry *e, struct op *op, struct op_ts ts,
 			 struct actions *a)
 {
 	struct session_outcome *o = session_at(&r->sessions, op->link);
@@ -399,7 +399,7 @@ inline bool hermes_is_held_by_all(const struct replica *r, const struct op *op)
 	return missing == 0;
 }
 
-enum step_next hermes_commit(struct replica *r, struct op *op, struct actions *a)
+inline enum step_next hermes_commit(struct replica *r, struct op *op, struct actions *a)
 {
 	struct entry *e = op->entry;
 

@@ -23,6 +23,7 @@ import difflib
 import glob
 import os
 import re
+import shutil
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -159,6 +160,7 @@ def make_headers(folder, stamp, depfile):
     entries = all_entries()
     headers = sorted({place.path for entry in entries for place in entry.places
                       if place.path.endswith('.h')})
+    shutil.rmtree(folder, ignore_errors=True)  # a header that has lost its faults would stay
     for path in headers:
         write(os.path.join(folder, path), mutated(path, entries))
     write(os.path.abspath(stamp), '/* Made by tests/mutants/apply.py; says when. */\n')
