@@ -68,7 +68,7 @@ static struct op_ts next_ts(const struct replica *r, const struct entry *e, uint
 	return (struct op_ts) { version, writer_make(r->config.node, incarnation) };
 }
 
-inline void execute_write(struct replica *r, struct entry *e, struct op *op, const uint8_t *value,
+WITHIN void execute_write(struct replica *r, struct entry *e, struct op *op, const uint8_t *value,
 			  struct actions *a)
 {
 	uint8_t rmw = op->retry ? ENTRY_RMW : 0;

@@ -50,8 +50,8 @@ static uint8_t begin(bool raft, enum tap_want want)
 	}
 	rig_serve();
 	rig_turn(100 * MS);
-	origin = raft && (raft_role(replica_raft(worker_replica(rig.node[0].worker, 0))) ==
-			  RAFT_LEADER) != 0;
+	origin = raft &&
+		 raft_role(replica_raft(worker_replica(rig.node[0].worker, 0))) == RAFT_LEADER;
 	session = open_session(origin, 7, 1);
 	next_id = 1;
 	for (uint8_t n = 0; n < RIG_NODES; n++)
