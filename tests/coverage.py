@@ -104,7 +104,7 @@ def read_counters(build):
             sys.exit(f'coverage: FAILED: gcov {data}: {done.stderr[-500:]}')
         for entry in json.loads(done.stdout)['files']:
             path = re.search(r'(?:^|/)(replication/.*)', entry['file'])
-            if not path:
+            if not path or 'tests/' in entry['file']:
                 continue
             lines = files.setdefault(path[1], {})
             for line in entry['lines']:
