@@ -62,23 +62,26 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 {
 	const struct wire_message *m = &in->m;
 	struct event ev = { .kind = EVENT_PEER, .header = h, .message = m };
+	struct base *b = s->base;
 	struct entry *made;
 	bool done;
 
+	if (m->type == WIRE_ACK) {
+		follow_ack(&b->follow, b->now_ns, h->from, h->shard, m->id);
+		return shards_step(s, h->shard, &ev);
+	}
 	/* What a key is busy with only its own shard knows. */
-	if (m->key_bytes && s->base->shard_count > 1 &&
-	    slot_shard_of_key(m->key, m->key_bytes, s->base->sb.shard_count) != h->shard) {
-		s->base->count.drop_shard++;
+	if (m->key_bytes && b->shard_count > 1 &&
+	    slot_shard_of_key(m->key, m->key_bytes, b->sb.shard_count) != h->shard) {
+		b->count.drop_shard++;
 		return true;
 	}
-	if (m->type == WIRE_ACK)
-		follow_ack(&s->base->follow, s->base->now_ns, h->from, h->shard, m->id);
-	if (m->type > WIRE_VAL || m->type == WIRE_INV) {
-		if (!prepare(s, h->shard, in, &ev))
-			return false;
-	} else if (m->key_bytes) {
+	if (m->type == WIRE_VAL) {
 		ev.entry = entry_of(s, in);
+		return shards_step(s, h->shard, &ev);
 	}
+	if (!prepare(s, h->shard, in, &ev))
+		return false;
 	made = ev.entry;
 	done = shards_step(s, h->shard, &ev);
 	shards_drop_unused(s, made);

@@ -12,6 +12,7 @@ void shards_init(struct shards *s, struct tx *tx, struct log *log)
 	s->log = log;
 	s->store = log->store;
 	s->wal = log->wal;
+	s->nodes = (uint8_t)((1u << s->base->sb.node_count) - 1);
 	s->low_blob = max_u64(store->blob_bytes / 1000 * low, 1);
 	/* The largest value that begins elsewhere at the same moment must fit, too. */
 	s->low_blob = max_u64(s->low_blob, min_u64(BODY_BYTES_MAX, store->blob_bytes / 16) * 5 / 4);

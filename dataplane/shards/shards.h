@@ -19,6 +19,7 @@ struct shards {
 	struct log *log;
 	struct store *store; /* the log's, as is wal */
 	struct wal *wal;
+	uint8_t nodes;	  /* bitmap of all numbers that the cluster has */
 	uint64_t stalled; /* bitmap of shards with more to say than the log had room for */
 
 	/* Admission. */

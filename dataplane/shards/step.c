@@ -7,11 +7,11 @@
 _Static_assert(STORE_END == WALK_END, "the store's cursor is the protocol's");
 
 /* follow_inv: engine hermes: an update that others are to acknowledge. */
-static void follow_inv(struct shards *s, uint16_t shard, const struct action *a)
+static void follow_inv(struct base *b, uint16_t shard, const struct action *a)
 {
-	if (a->message.type == WIRE_INV && follow_wants_update(&s->base->follow, s->base->now_ns) &&
+	if (a->message.type == WIRE_INV && follow_wants_update(&b->follow, b->now_ns) &&
 	    (a->message.id & WIRE_OP_NONE) != WIRE_OP_NONE)
-		follow_update(&s->base->follow, s->base->now_ns, shard, a->message.id, a->to);
+		follow_update(&b->follow, b->now_ns, shard, a->message.id, a->to);
 }
 
 /* follow_entry: engine raft: likewise; what a leader puts into its log goes to the others. */
@@ -30,8 +30,6 @@ static void follow_entry(struct shards *s, uint16_t shard, const struct raft_rec
 static __attribute__((noinline)) void execute_other(struct shards *s, uint16_t shard,
 						    const struct action *a)
 {
-	uint32_t all = (1u << s->base->sb.node_count) - 1;
-
 	switch (a->kind) {
 	case ACTION_SEND:
 	case ACTION_PERSIST:
@@ -51,7 +49,7 @@ static __attribute__((noinline)) void execute_other(struct shards *s, uint16_t s
 		log_void(s->log, shard, a);
 		break;
 	case ACTION_RAFT_SEND:
-		for (uint32_t to = a->to & all; to != 0; to &= to - 1)
+		for (uint32_t to = a->to & s->nodes; to != 0; to &= to - 1)
 			tx_raft(s->tx, shard, (uint8_t)__builtin_ctz(to), a->raft);
 		break;
 	case ACTION_RAFT_PERSIST:
@@ -65,10 +63,8 @@ static __attribute__((noinline)) void execute_other(struct shards *s, uint16_t s
 
 static void send(struct shards *s, uint16_t shard, const struct action *a)
 {
-	uint32_t all = (1u << s->base->sb.node_count) - 1;
-
-	follow_inv(s, shard, a);
-	tx_peers(s->tx, shard, a->to & all, &a->message);
+	follow_inv(s->base, shard, a);
+	tx_peers(s->tx, shard, a->to & s->nodes, &a->message);
 }
 
 static void reply(struct shards *s, uint16_t shard, const struct action *a)
@@ -178,7 +174,7 @@ static inline bool adopts(const struct event *ev)
 	       type == WIRE_COPIED;
 }
 
-bool shards_step_fits(struct shards *s, uint16_t shard, struct event *ev)
+inline bool shards_step_fits(struct shards *s, uint16_t shard, struct event *ev)
 {
 	if (!log_fits(s, ev))
 		return s->base->failed && ev->kind != EVENT_WALK && !adopts(ev);
@@ -242,6 +238,7 @@ static __attribute__((noinline)) enum step_next step_apply(struct shards *s, uin
 
 bool shards_step(struct shards *s, uint16_t shard, struct event *ev)
 {
+	struct replica *r = s->base->replica[shard];
 	enum step_next next = STEP_TICK;
 
 	if (ev->kind == EVENT_TICK) {
@@ -252,9 +249,8 @@ bool shards_step(struct shards *s, uint16_t shard, struct event *ev)
 	}
 	do {
 		ev->now_ns = s->base->now_ns;
-		next = ev->kind == EVENT_APPLY
-			       ? step_apply(s, shard, ev)
-			       : replica_step(s->base->replica[shard], ev, &s->actions);
+		next = ev->kind == EVENT_APPLY ? step_apply(s, shard, ev)
+					       : replica_step(r, ev, &s->actions);
 		execute(s, shard);
 		if (s->shrink && next != STEP_SAME)
 			shrink(s);

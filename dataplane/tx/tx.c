@@ -204,8 +204,8 @@ static __attribute__((noinline)) struct tx_frame *begin_peer(struct tx *tx, uint
 /* tx_peers: the message is encoded once, and copied from one frame to the next. */
 void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m)
 {
-	uint32_t epoch = replica_view(tx->base->replica[shard])->epoch,
-		 bytes = wire_message_bytes(m);
+	struct base *b = tx->base;
+	uint32_t epoch = replica_view(b->replica[shard])->epoch, bytes = wire_message_bytes(m);
 	const uint8_t *encoded = NULL;
 
 	for (; to != 0; to &= to - 1) {
@@ -213,7 +213,7 @@ void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_mess
 		struct tx_frame *f = &tx->to_peer[node];
 
 		if (!tx->peer_known[node]) {
-			tx->base->count.drop_no_mac += tx->peer[node].ip != 0;
+			b->count.drop_no_mac += tx->peer[node].ip != 0;
 			continue;
 		}
 		if (f->bytes == 0 || f->shard != shard || f->epoch != epoch ||
@@ -228,7 +228,7 @@ void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_mess
 			wire_message_encode(out, m);
 		encoded = out;
 		f->bytes += bytes;
-		tx->base->count.tx_messages++;
+		b->count.tx_messages++;
 	}
 }
 

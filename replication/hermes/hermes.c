@@ -403,7 +403,7 @@ inline enum step_next hermes_commit(struct replica *r, struct op *op, struct act
 {
 	struct entry *e = op->entry;
 
-	must(e->op == op->index);
+	must_dbg(e->op == op->index);
 	must_dbg(hermes_is_held_by_all(r, op));
 	if (e->state == HERMES_TRANS) {
 		must(op_started(op));
