@@ -22,8 +22,9 @@ mutant_headers_dir = meson.current_build_dir() / 'headers'
 mutant_headers = custom_target('mutant-headers', output: 'mutant_headers.h',
   command: [python, apply_mutants, '--headers', mutant_headers_dir, '@OUTPUT@', '@DEPFILE@'],
   depfile: 'mutant_headers.d')
-# Before the product's own headers: -iquote comes first.
-mutant_args = ['-DCAIRN_MUTANTS', '-iquote', mutant_headers_dir]
+# Before the product's own headers: -iquote comes first. ninja does not know that those are made
+# anew in this run, but it knows the stamp: so every object includes that.
+mutant_args = ['-DCAIRN_MUTANTS', '-iquote', mutant_headers_dir, '-include', 'mutant_headers.h']
 mutant_core = static_library('mutant_core',
   mutant_sources.process(replication_sources, replication_other_sources,
     storage_sources,
