@@ -833,6 +833,7 @@ static void a_refused_update_leaves_no_entry(void **state)
 	cas.ts = (struct op_ts) { 8, writer_make(0, 1) };
 	expect_status(0, open_session(0, 700, 1), &cas, STATUS_CONFLICT);
 	assert_null(find(0, "absent"));
+	rig_end();
 }
 
 int main(void)
