@@ -288,5 +288,4 @@ def main() -> None:
     write(out, f"{program}.{section}", page + ending(program, section))
 
 
-if __name__ == "__main__":
-    main()
+main()
