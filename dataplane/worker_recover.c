@@ -71,8 +71,7 @@ static void recover_entries(struct worker *w, uint16_t shard, struct recover_res
 				store_set_segment(w->log.store, ev.entry, wal_first(w->log.wal));
 		}
 		must(w->shards.actions.count == 0);
-		shards_drop_unused(&w->shards, w->shards.shrink);
-		w->shards.shrink = NULL;
+		shards_shrink(&w->shards); /* or a start would need more memory than running did */
 	}
 }
 
@@ -175,6 +174,8 @@ static int recover_record(struct worker *w, const struct record *record)
 	case RECORD_FORGET:
 		recover_forget(w, r, record);
 		break;
+	case RECORD_CLOCKS:
+		return tell(r, RECOVER_CLOCKS, record, false).malformed ? -EBADMSG : 0;
 	case RECORD_BODY:
 		return log_body_recover(&w->log, record);
 	case RECORD_RAFT_ENTRY:

@@ -91,7 +91,7 @@ cli_sources = files('cli/add_node.c', 'cli/args.c', 'cli/ask.c', 'cli/backup_fil
 lab_sources = files('lab/lab.c', 'lab/lab_fault.c', 'lab/lab_folder.c', 'lab/lab_links.c',
   'lab/lab_nodes.c', 'lab/lab_options.c', 'lab/lab_process.c', 'lab/lab_state.c',
   'lab/switch_fault.c')
-kv_sources = files('kv/backup_folder.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_delete.c',
+kv_sources = files('kv/backup_folder.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_deadline.c', 'kv/kv_delete.c',
   'kv/kv_endpoints.c', 'kv/kv_export.c', 'kv/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
   'kv/kv_pipe_open.c', 'kv/kv_record.c', 'kv/kv_restore.c', 'kv/kv_scan.c', 'kv/kv_signal.c',
   'kv/kv_there.c')

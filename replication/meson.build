@@ -3,9 +3,9 @@
 
 # One translation unit: a step of engine Hermes passes through all of these files, and calls between
 # them cost.
-replication_sources = files('core/number.c', 'core/replica_common.c', 'core/scan.c',
+replication_sources = files('core/edit.c', 'core/number.c', 'core/replica_common.c', 'core/scan.c',
   'core/session.c', 'core/slot.c', 'core/types.c', 'core/value_meta.c', 'core/wire.c',
-  'hermes/answer.c', 'hermes/execute.c', 'hermes/hermes.c', 'hermes/retransmit.c',
+  'hermes/answer.c', 'hermes/execute.c', 'hermes/expiry.c', 'hermes/hermes.c', 'hermes/retransmit.c',
   'hermes/hermes_shard.c', 'hermes/op.c', 'hermes/outcome.c', 'hermes/promise.c',
   'hermes/request.c', 'hermes/timer.c', 'hermes/tombstone.c', 'hermes/view.c', 'replica.c')
 replication_lib = static_library('replication', replication_sources, include_directories: root,
@@ -14,14 +14,14 @@ replication_lib = static_library('replication', replication_sources, include_dir
 # The rest on its own, so that it moves nothing in the unit above.
 replication_other_sources = files('core/fetch_stream.c', 'core/pieces.c', 'core/raft_wire.c',
   'core/session_copy.c', 'core/session_forgot.c', 'core/squeeze.c',
-  'hermes/join.c', 'hermes/recover.c')
+  'core/clocks.c', 'core/deadlines.c', 'hermes/join.c', 'hermes/recover.c')
 raft_sources = files('raft/append.c', 'raft/conf.c', 'raft/early.c', 'raft/old_copy.c', 'raft/election.c', 'raft/log.c',
   'raft/raft.c', 'raft/read.c', 'raft/snapshot.c')
 membership_sources = files('membership/command.c', 'membership/copies.c', 'membership/usage.c', 'membership/lease.c',
   'membership/identity.c', 'membership/late.c', 'membership/log.c', 'membership/membership.c', 'membership/address.c',
   'membership/plan.c', 'membership/rival.c', 'membership/state.c', 'membership/watch.c', 'membership/wire.c')
 raft_shard_sources = files('raft_shard/apply.c', 'raft_shard/body.c', 'raft_shard/delete.c', 'raft_shard/effects.c',
-  'raft_shard/peer.c',
+  'raft_shard/expiry.c', 'raft_shard/peer.c',
   'raft_shard/pending.c', 'raft_shard/placement.c', 'raft_shard/raft_shard.c',
   'raft_shard/connectivity.c', 'raft_shard/read.c', 'raft_shard/recover.c', 'raft_shard/request.c',
   'raft_shard/snapshot_receive.c', 'raft_shard/snapshot_send.c', 'raft_shard/throttle.c')

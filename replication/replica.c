@@ -73,8 +73,7 @@ struct replica_client replica_client(struct replica *r, uint64_t number)
 	uint64_t slot = (number & 0xffff) - 1;
 
 	if (s)
-		return (struct replica_client) { true, false, s->knows & WIRE_KNOWS_BODIES,
-						 s->opened_ip };
+		return (struct replica_client) { true, false, s->knows, s->opened_ip };
 	return (struct replica_client) { .moved = slot < r->sessions.count &&
 						  r->sessions.list[slot].id != number &&
 						  (uint32_t)r->sessions.list[slot].id ==
@@ -286,10 +285,28 @@ void replica_collect(struct replica *r, const struct entry *e)
 	r->floor = max_u64(r->floor, e->version);
 }
 
+/* ---- deadlines ------------------------------------------------------------------------------- */
+
+int64_t replica_left_ms(struct replica *r, struct value v, uint64_t now_ns)
+{
+	return deadlines_left_ms(r, v, now_ns);
+}
+
+uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news)
+{
+	*ret_news = r->clocks.news;
+	return clocks_pack(&r->clocks, 0, now_ns, out);
+}
+
 /* ---- recovery -------------------------------------------------------------------------------- */
 
 struct recover_result replica_recover(struct replica *r, const struct recovered *in)
 {
+	if (in->kind == RECOVER_CLOCKS)
+		return (struct recover_result) {
+			.malformed = !clocks_merge(&r->clocks, r->config.node, in->message->value,
+						   in->message->value_bytes, 0)
+		};
 	if (in->kind != RECOVER_NOTE || in->message->request_id.client != 0)
 		return is_raft(r) ? raft_shard_recover(r, in) : hermes_shard_recover(r, in);
 	r->floor = max_u64(r->floor, in->message->ts.version);

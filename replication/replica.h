@@ -8,10 +8,11 @@
 #ifndef CAIRN_REPLICATION_REPLICA_H
 #define CAIRN_REPLICATION_REPLICA_H
 
+#include "replication/core/clocks.h"
+#include "replication/core/edit.h"
 #include "replication/core/questions.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/restate.h"
-#include "replication/core/value_meta.h"
 
 struct replica;
 
@@ -108,6 +109,14 @@ bool replica_scan(const struct replica *r, const struct wire_message *scan, uint
 /* replica_collect: of a tombstone that goes; the caller removes the entry next. */
 enum tombstone replica_tombstone(const struct replica *r, const struct entry *e);
 void replica_collect(struct replica *r, const struct entry *e);
+
+/*
+ * replica_left_ms: until the value's deadline; 0 or less: it has passed; INT64_MAX: it has none.
+ * replica_clocks: what a start is to know of the time (CLOCKS_BYTES_MAX); *ret_news grows when that
+ * should not wait.
+ */
+int64_t replica_left_ms(struct replica *r, struct value v, uint64_t now_ns);
+uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news);
 
 /*
  * Bodies (docs/large-values.md): the caller gives no message to a replica whose reference leads to

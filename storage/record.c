@@ -2,6 +2,7 @@
 /* record.c: encoding and checking of what the log consists of. Every check comes before the use. */
 #include "storage/record.h"
 
+#include "replication/core/clocks.h"
 #include "replication/core/crc.h"
 #include "replication/core/pieces.h"
 
@@ -23,7 +24,7 @@ static const struct lengths {
 	uint16_t key_min, key_max;
 	uint32_t value_max;
 } lengths[] = {
-	[RECORD_UPDATE] = { 1, KEY_BYTES_MAX, VALUE_BYTES_MAX },
+	[RECORD_UPDATE] = { 1, KEY_BYTES_MAX, FIELD_BYTES_MAX },
 	[RECORD_NOTE] = { 0, KEY_BYTES_MAX, 0 },
 	[RECORD_FORGET] = { 1, KEY_BYTES_MAX, 0 },
 	[RECORD_RAFT_ENTRY] = { .value_max = RAFT_ENTRY_BYTES_MAX },
@@ -32,17 +33,19 @@ static const struct lengths {
 	[RECORD_STATE] = { .value_max = RAFT_ENTRY_BYTES_MAX },
 	[RECORD_SESSION] = { .value_max = RAFT_ENTRY_BYTES_MAX },
 	[RECORD_BODY] = { .value_max = PIECE_BYTES },
+	[RECORD_CLOCKS] = { .value_max = CLOCKS_BYTES_MAX },
 };
 
-_Static_assert(ARRAY_LEN(lengths) == RECORD_BODY + 1, "all kinds");
+_Static_assert(ARRAY_LEN(lengths) == RECORD_KIND_COUNT, "all kinds");
 
 /* lengths_ok: an unknown kind is left to fields_ok: first of all its checksum must be right. */
 static inline bool lengths_ok(uint8_t kind, uint32_t key_bytes, uint32_t value_bytes)
 {
-	const struct lengths *may = &lengths[kind <= RECORD_BODY ? kind : RECORD_UPDATE];
+	const struct lengths *may = &lengths[kind < RECORD_KIND_COUNT ? kind : RECORD_UPDATE];
 
 	return key_bytes >= may->key_min && key_bytes <= may->key_max &&
-	       value_bytes <= may->value_max;
+	       value_bytes <= may->value_max &&
+	       key_bytes + value_bytes <= (key_bytes != 0 ? UPDATE_BYTES_MAX : may->value_max);
 }
 
 /* copy_data: key and value. In an entry, where most records come from, they lie together. */
@@ -154,6 +157,8 @@ static bool update_fields_ok(const uint8_t *p)
 {
 	uint8_t kind = p[23], may = kind == RECORD_UPDATE ? FLAG_MOVED | FLAG_META : 0;
 
+	if (p[22] & ENTRY_TOMBSTONE)
+		may |= ENTRY_EXPIRED;
 	if (load_u16(p + 20) >= SHARDS_MAX || (p[22] & ~(ENTRY_RMW | ENTRY_TOMBSTONE | may)) != 0)
 		return false;
 	if (kind != RECORD_UPDATE && load_u32(p + 28) != 0)
@@ -167,8 +172,9 @@ static bool update_fields_ok(const uint8_t *p)
 		return false;
 	if (kind == RECORD_FORGET && p[22] != 0 && !(p[22] & ENTRY_TOMBSTONE))
 		return false;
-	if ((p[22] & FLAG_META) &&
-	    !value_meta_ok(p + RECORD_HEAD_BYTES + load_u16(p + 4), load_u16(p + 6)))
+	if (p[22] & FLAG_META
+		    ? !value_meta_ok(p + RECORD_HEAD_BYTES + load_u16(p + 4), load_u16(p + 6))
+		    : load_u16(p + 6) > VALUE_BYTES_MAX)
 		return false;
 	return !(p[22] & ENTRY_TOMBSTONE) || load_u16(p + 6) == 0;
 }
@@ -178,7 +184,7 @@ static bool fields_ok(const uint8_t *p, uint32_t end, uint32_t total)
 {
 	uint8_t kind = p[23];
 
-	if (kind > RECORD_BODY || !padding_ok(p, end, total))
+	if (kind >= RECORD_KIND_COUNT || !padding_ok(p, end, total))
 		return false;
 	if (kind == RECORD_BODY)
 		return body_fields_ok(p);
@@ -228,7 +234,7 @@ enum record_verdict record_decode(const uint8_t *body, uint32_t bytes, uint32_t 
 	r.ts.version = load_u64(p + 8);
 	r.ts.writer = load_u32(p + 16);
 	r.shard = load_u16(p + 20);
-	r.flags = (p[22] & (ENTRY_RMW | ENTRY_TOMBSTONE)) | (p[22] & FLAG_META ? ENTRY_META : 0);
+	r.flags = (p[22] & ENTRY_FLAGS & ~ENTRY_META) | (p[22] & FLAG_META ? ENTRY_META : 0);
 	r.moved = (p[22] & FLAG_MOVED) != 0;
 	r.epoch = load_u32(p + 24);
 	r.base = load_u32(p + 28);

@@ -68,8 +68,10 @@ enum record_kind {
 	RECORD_STATED =
 		11,	  /* all of these of a shard have been written, from segment `version` on */
 	RECORD_BODY = 12, /* value: a piece of a body; none: the body is void (body.h) */
+	RECORD_CLOCKS = 13, /* value: a shard's clocks (core/clocks.h); may get lost */
 };
 
+#define RECORD_KIND_COUNT    (RECORD_CLOCKS + 1u)
 #define RECORD_RESET_CLIENTS 1u
 
 struct record {

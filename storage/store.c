@@ -181,7 +181,7 @@ struct entry *store_insert(struct store *s, uint64_t hash, const uint8_t *key, u
 
 	if (e != NULL)
 		return e;
-	must(key_bytes >= 1 && key_bytes <= KEY_BYTES_MAX && value_bytes <= VALUE_BYTES_MAX);
+	must(key_bytes >= 1 && key_bytes <= KEY_BYTES_MAX && value_bytes <= FIELD_BYTES_MAX);
 	if (s->keys == s->keys_max)
 		return NULL;
 	blob = blob_pool_take(&s->pool, entry_next(s), key_bytes + value_bytes, false, &capacity);
@@ -223,7 +223,7 @@ bool store_reserve(struct store *s, struct entry *e, uint32_t value_bytes)
 {
 	uint32_t bytes = e->key_bytes + value_bytes;
 
-	must(value_bytes <= VALUE_BYTES_MAX);
+	must(value_bytes <= FIELD_BYTES_MAX);
 	return bytes <= e->blob_capacity || blob_renew(s, e, bytes, false);
 }
 

@@ -107,8 +107,9 @@ bool store_reserve(struct store *s, struct entry *e, uint32_t value_bytes);
 static inline uint32_t store_wants(const struct entry *e)
 {
 	bool deleted = (e->flags & ENTRY_TOMBSTONE) != 0;
+	uint32_t number = NUMBER_BYTES_MAX + (e->flags & ENTRY_META ? META_TIMED_BYTES : 0);
 
-	return e->key_bytes + max_u32(e->value_bytes, deleted ? 0 : NUMBER_BYTES_MAX);
+	return e->key_bytes + max_u32(e->value_bytes, deleted ? 0 : number);
 }
 
 /* store_is_loose: more than an eighth of its blob is not wanted. store_fit: gives that back. */

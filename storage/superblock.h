@@ -72,7 +72,8 @@ struct superblock {
 #define FEATURE_BODIES	 0x01u /* there may be large values: RECORD_BODY, and metadata */
 #define FEATURE_VERSIONS 0x02u /* versions of the cluster begin above some number */
 #define FEATURE_BEGUN	 0x04u /* unsafe recovery is not finished: no node may start with it */
-#define FEATURES_KNOWN	 (FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN)
+#define FEATURE_EDITS	 0x08u /* there may be deadlines, RECORD_CLOCKS, and EDITs in a Raft log */
+#define FEATURES_KNOWN	 (FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS)
 
 /* superblock_segment_bytes: a good size of segments for a log file of so many bytes. */
 uint32_t superblock_segment_bytes(uint64_t device_bytes);

@@ -179,14 +179,22 @@ void wal_priv_close(struct wal *w)
 		close_open(w);
 }
 
+/* features_of: a record that not every release knows. */
+static __attribute__((noinline)) uint32_t features_of(const struct record *r)
+{
+	if (r->kind == RECORD_CLOCKS || (r->flags & ENTRY_EXPIRED))
+		return FEATURE_EDITS;
+	return FEATURE_BODIES | (value_is_timed(r->flags, r->value) ? FEATURE_EDITS : 0);
+}
+
 uint64_t wal_append(struct wal *w, const struct record *record)
 {
 	struct wal_batch *b = w->batch;
 	uint32_t bytes = record_bytes(record);
 
 	must(w->mode == WAL_WRITABLE && w->failed == 0);
-	if (record->kind == RECORD_BODY || (record->flags & ENTRY_META))
-		wal_announce(w, FEATURE_BODIES);
+	if (record->kind >= RECORD_BODY || (record->flags & (ENTRY_META | ENTRY_EXPIRED)))
+		wal_announce(w, features_of(record));
 	if (b->used + bytes > w->config.batch_bytes_max) {
 		close_open(w);
 		b = w->batch;

@@ -39,7 +39,7 @@ MODELS = {'cairn-model': ['again', 'cas', 'tombstone', 'writes'],  # seconds eac
                                'view_drain']}
 UNITS = ['base', 'crc', 'wire', 'session', 'hermes', 'view', 'replica', 'retry', 'raft',
          'raft_conf', 'raft_crowded', 'raft_wire', 'membership', 'membership_odd', 'raft_shard',
-         'raft_shard_story', 'join', 'session_copy']
+         'raft_shard_story', 'join', 'session_copy', 'clocks', 'deadlines']
 # A statement that begins with one of these, up to its semicolon.
 NOT_JUDGED = re.compile(r'^\s*(must|must_dbg|_Static_assert)\s*\(')
 
@@ -72,7 +72,7 @@ def rigs(build, seeds):
     found.append(('fuzz wire', 'tests/fuzz/fuzz_wire', [corpus]))
     if seeds > 0:
         found.append(('sim', 'tests/sim/cairn-sim', ['--seeds', str(seeds), '--from', '1']))
-        for profile in ('service', 'raft'):
+        for profile in ('service', 'raft', 'edits'):
             found.append((f'sim {profile}', 'tests/sim/cairn-sim',
                           ['--profile', profile, '--seeds', str(seeds // 8), '--from', '1']))
         found.append(('raft fuzz', 'tests/raft/cairn-raft-fuzz', ['--seeds', str(seeds)]))

@@ -59,9 +59,12 @@ BANNED = {"strcpy": "use memcpy with a checked length", "strcat": "use snprintf"
 # Start-up and program-side files that may do what the rest of their folder may not.
 MAY_ALLOC = {"storage/blockdev_file.c", "dataplane/port/netdev_dpdk.c", "dataplane/gateway_udp.c",
              "dataplane/client/client.c", "dataplane/client/scan.c"}
-MAY_PRINT = {"dataplane/client/example.c"}  # a program, for readers of cairn.h
+MAY_PRINT = {"dataplane/client/example.c",  # programs, for readers of cairn.h
+             "dataplane/client/example_lock.c"}
 MAY_CLOCK = {"dataplane/poller.c", "dataplane/port/idle.c", "dataplane/port/netdev_dpdk.c",
-             "dataplane/client/client.c", "storage/blockdev_file.c"}
+             "dataplane/client/client.c", "dataplane/client/example_lock.c",
+             "storage/blockdev_file.c"}
+MANUAL = "dataplane/client/cairn.h"  # one file for programs, and mostly text: as long as a source
 # Writers of a field called `state` besides the movers (*_move) and constructors (*_init).
 MAY_SET_STATE = {("storage/store.c", "store_merge"),
                  ("dataplane/worker_publish.c", "worker_publish")}  # a copy in the statistics
@@ -320,7 +323,8 @@ def check_text(t, path, lines):
 
 def check_c(t, path, text, lines):
     header = path.endswith(".h")
-    t.budget(path, len(lines), "file: lines", len(lines), HEADER if header else SOURCE)
+    t.budget(path, len(lines), "file: lines", len(lines),
+             HEADER if header and path != MANUAL else SOURCE)
     check_includes(t, path, text)
     code = strip_comments(text)
     plain = strip_preprocessor(code)

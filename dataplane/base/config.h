@@ -32,10 +32,12 @@ struct worker_config {
 	 * clock_ns: the clock that leases are told in, the one now_ns is from, read anew at each
 	 * call. Once per burst of frames that carries answers to reads. shown_ns: the clock of
 	 * whoever reads stats and control: a time service may slew it, and nothing here is counted
-	 * in it. NULL: the same.
+	 * in it. NULL: the same. wall_ms: since 1970; it may be wrong, and jump. NULL: no deadlines
+	 * are given.
 	 */
 	uint64_t (*clock_ns)(void *context);
 	uint64_t (*shown_ns)(void *context);
+	uint64_t (*wall_ms)(void *context);
 	void *clock_context;
 	/*
 	 * board: what all workers of a node share; NULL: worker 0 is the only one. service: views

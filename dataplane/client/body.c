@@ -148,7 +148,7 @@ static void fetch_end(struct client_core *c, struct body_fetch *f)
 }
 
 void body_begin(struct client_core *c, struct server_session *ss, struct op *op,
-		const struct wire_message *m)
+		const struct wire_message *m, int64_t left_ms)
 {
 	struct body_fetch *f = fetch_of(c, (uint32_t)(op - c->ops));
 	struct reference r;
@@ -163,6 +163,7 @@ void body_begin(struct client_core *c, struct server_session *ss, struct op *op,
 		return;
 	}
 	op->durability = m->durability;
+	op->number = left_ms;
 	op_move(c, op, OP_QUEUED, session_index(c, ss));
 	f = fetch_of(c, NONE);
 	if (f) {
@@ -206,7 +207,6 @@ static void finish(struct client_core *c, struct body_fetch *f)
 	op->is_body = true;
 	op->body_bytes = f->reference.bytes;
 	op->value_bytes = 0;
-	op->number = 0;
 	op_finish_at(c, op, STATUS_OK, f->session);
 }
 

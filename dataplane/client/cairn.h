@@ -22,7 +22,8 @@
  * the result of the first where the order matters.
  *
  * Keys are 1..CAIRN_KEY_BYTES_MAX bytes, values 0..CAIRN_LARGE_BYTES_MAX bytes, both any bytes.
- * A result has room for CAIRN_VALUE_BYTES_MAX; larger values are read with cairn_read.
+ * A result has room for CAIRN_VALUE_BYTES_MAX; larger values are read with cairn_read. A key may
+ * have a deadline, at which it is deleted: see cairn_put_ttl and cairn_edit.
  *
  *     struct cairn_options options = { .endpoints = "10.77.0.1:7400" };
  *     struct cairn_result result;
@@ -75,6 +76,9 @@ extern "C" {
 #define CAIRN_VALUE_BYTES_MAX	848u	 /* in a result */
 #define CAIRN_LARGE_BYTES_MAX	1048576u /* of any value; small stores and logs take less */
 #define CAIRN_COMPARE_BYTES_MAX 824u
+#define CAIRN_EDIT_BYTES_MAX	1328u /* see cairn_edit */
+#define CAIRN_AT_END		UINT32_MAX
+#define CAIRN_TIME_MAX		8000000000000000000ull /* some 250 years */
 #define CAIRN_SERVERS_MAX	7u
 #define CAIRN_OPERATIONS_MAX	65536u
 #define CAIRN_ANY_SERVER	0xffu
@@ -90,7 +94,7 @@ struct cairn; /* a handle */
 enum cairn_status {
 	CAIRN_OK = 0,
 	CAIRN_NOT_FOUND = 1, /* get, del: no such key; the version is that of its deletion */
-	/* cas, cas_value, del_version: not as expected; the result holds its version */
+	/* cas, cas_value, del_version, edit: not as expected; the result holds its version */
 	CAIRN_CONFLICT = 2,
 	CAIRN_BUSY = 3,	       /* too much to do, also after some pauses: try again later */
 	CAIRN_NO_SPACE = 4,    /* store or log of a node is nearly full: delete, or add room */
@@ -102,11 +106,10 @@ enum cairn_status {
 	/* 9 is internal: a server that forgot the session; the library opens a new one */
 	CAIRN_NOT_A_NUMBER = 10, /* incr: the value is no decimal number of 64 bits */
 	CAIRN_OVERFLOW = 11,	 /* incr: the sum would leave the range of int64_t */
-	CAIRN_BAD_REQUEST = 12,	 /* empty key, no such server, unknown kind */
+	CAIRN_BAD_REQUEST = 12,	 /* empty key, no such server, unknown kind, too long a time */
 	CAIRN_EVICTED = 13,	 /* sent, and forgotten by the nodes: may or may not take effect */
 	/* 14 is internal: a node that cannot tell yet; the library asks again */
-	/* del_version, large values: not before result.node runs this release; scans: no node does
-	 */
+	/* del_version, edit, large values: result.node runs an older release; scans: all do */
 	CAIRN_OLD_RELEASE = 15,
 };
 
@@ -138,6 +141,36 @@ enum cairn_kind {
 	CAIRN_INCR = 5,
 	CAIRN_CAS_VALUE = 6,
 	CAIRN_DEL_VERSION = 7,
+	CAIRN_EDIT = 8,
+	CAIRN_TTL = 9,
+};
+
+/* What a key must be like for an EDIT. */
+enum cairn_guard {
+	CAIRN_IF_ANY = 0,
+	CAIRN_IF_ABSENT = 1,
+	CAIRN_IF_PRESENT = 2,
+	CAIRN_IF_VERSION = 3, /* it exists, and has the version `expected` */
+	CAIRN_IF_VALUE = 4,   /* it has the value `compare` */
+};
+
+/* What an EDIT does to the value. */
+enum cairn_change {
+	CAIRN_CHANGE_NONE = 0,
+	CAIRN_CHANGE_PUT = 1, /* `value` */
+	CAIRN_CHANGE_DELETE = 2,
+	CAIRN_CHANGE_SPLICE = 3, /* writes `value` at `offset`; zeros fill a gap */
+	CAIRN_CHANGE_ADD = 4,	 /* `delta`, as cairn_incr does */
+};
+
+/* What an EDIT does to the deadline. */
+enum cairn_expiry {
+	CAIRN_EXPIRY_KEEP = 0,
+	CAIRN_EXPIRY_CLEAR = 1,
+	CAIRN_EXPIRY_IN = 2,	/* time_ns from now, whatever wall clocks do */
+	CAIRN_EXPIRY_AT = 3,	/* time_ns since 1970, by the wall clocks of most nodes */
+	CAIRN_EXPIRY_LATER = 4, /* by time_ns; a key without a deadline gets none */
+	CAIRN_EXPIRY_FIRST = 5, /* as IN, unless it has one: for counters of a time window */
 };
 
 /* cairn_bytes: some bytes of the caller. data may be NULL when bytes is 0. */
@@ -168,6 +201,12 @@ struct cairn_op {
 	int64_t delta;		       /* INCR */
 	uint64_t timeout_ns;	       /* 0: the handle's */
 	uint64_t tag;		       /* comes back in the result */
+	/* EDIT alone; it uses value, compare, expected and delta as these say. */
+	enum cairn_guard guard;
+	enum cairn_change change;
+	enum cairn_expiry expiry;
+	uint32_t offset;  /* in the value, or CAIRN_AT_END */
+	uint64_t time_ns; /* up to CAIRN_TIME_MAX; rounded up to milliseconds */
 };
 
 struct cairn_result {
@@ -177,8 +216,13 @@ struct cairn_result {
 	enum cairn_durability durability; /* of an update that is OK */
 	uint32_t server;		  /* that answered, or was asked last: place in endpoints */
 	struct cairn_version version;	  /* of the key; {0,0,0} when nothing is known */
-	int64_t number;			  /* INCR: the new value; GET, TOO_LARGE: bytes of it */
-	uint32_t value_bytes;		  /* GET; no zero follows the value */
+	/*
+	 * INCR, and an EDIT that adds: the sum; one that splices: bytes of the new value. GET and
+	 * TTL: the time until the key's deadline, 0: it has none. A GET that is TOO_LARGE: bytes of
+	 * the value.
+	 */
+	int64_t number;
+	uint32_t value_bytes; /* GET; no zero follows the value */
 	uint8_t value[CAIRN_VALUE_BYTES_MAX];
 	/*
 	 * Which node that server is; CAIRN_ANY_SERVER: it never answered. OLD_RELEASE: the node to
@@ -320,6 +364,45 @@ enum cairn_status cairn_cas_value(struct cairn *c, struct cairn_bytes key,
 				  struct cairn_result *result);
 enum cairn_status cairn_incr(struct cairn *c, struct cairn_bytes key, int64_t delta,
 			     struct cairn_result *result);
+
+/*
+ * cairn_edit: one guarded change of one key, and of its deadline: cairn_call with the kind
+ * CAIRN_EDIT, at CAIRN_ANY_SERVER. cairn_submit does the same without waiting. OK: the key has a
+ * new version. After these nothing has changed:
+ *   CONFLICT     the guard says no; the result holds the version, {0,0,0}: there is no such key
+ *   NOT_FOUND    there is no key to delete, or to give a deadline
+ *   TOO_LARGE    see below
+ *   OLD_RELEASE  the cluster is being upgraded
+ *
+ * `compare` and `value` may have CAIRN_VALUE_BYTES_MAX bytes together, and with the key
+ * CAIRN_EDIT_BYTES_MAX, which is also the limit of a key and its value with a deadline. A large
+ * value that is put counts as 24. A splice is of values up to CAIRN_VALUE_BYTES_MAX, before and
+ * after.
+ *
+ * A key is gone when the nodes have agreed on its deletion: who has seen it gone never sees it
+ * again. That is not before its deadline, less a thousandth of the time for clocks that run fast.
+ * The time begins after the call did: count a lease from before the call. It may last longer: time
+ * in which no node runs does not count. put, cas and cas_value clear a deadline, incr keeps it.
+ */
+enum cairn_status cairn_edit(struct cairn *c, const struct cairn_op *op,
+			     struct cairn_result *result);
+
+/*
+ * Short forms of it, and of the kind CAIRN_TTL.
+ *   put_ttl    writes the value; the key is deleted ttl_ns from now
+ *   expire     the same for the value that it has
+ *   keep       it has no deadline any more
+ *   del_value  deletes the key if its value is exactly `compare`
+ *   ttl        as get, without the value: the result's number is the time left, 0: no deadline
+ */
+enum cairn_status cairn_put_ttl(struct cairn *c, struct cairn_bytes key, struct cairn_bytes value,
+				uint64_t ttl_ns, struct cairn_result *result);
+enum cairn_status cairn_expire(struct cairn *c, struct cairn_bytes key, uint64_t ttl_ns,
+			       struct cairn_result *result);
+enum cairn_status cairn_keep(struct cairn *c, struct cairn_bytes key, struct cairn_result *result);
+enum cairn_status cairn_del_value(struct cairn *c, struct cairn_bytes key,
+				  struct cairn_bytes compare, struct cairn_result *result);
+enum cairn_status cairn_ttl(struct cairn *c, struct cairn_bytes key, struct cairn_result *result);
 
 /*
  * cairn_read: get, for values of any size: into `room`, which has so many bytes. OK: the value is

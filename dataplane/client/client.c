@@ -11,6 +11,7 @@
 #include <time.h>
 
 #define NS_PER_S	      1000000000ull
+#define NS_PER_MS	      1000000ull
 #define TIMEOUT_DEFAULT_NS    (5 * NS_PER_S)
 #define RETRANSMIT_DEFAULT_NS (NS_PER_S / 50)
 #define FAILOVER_RETRANSMITS  7u /* three requests: after 0, 1 and 3 times the first wait */
@@ -41,11 +42,16 @@ _Static_assert(CAIRN_VALUE_BYTES_MAX == VALUE_BYTES_MAX, "same limit");
 _Static_assert(CAIRN_LARGE_BYTES_MAX == BODY_BYTES_MAX, "same limit");
 _Static_assert(CAIRN_COMPARE_BYTES_MAX == VALUE_BYTES_MAX - META_REFERENCE_BYTES,
 	       "beside a reference");
+_Static_assert(CAIRN_EDIT_BYTES_MAX == EDIT_BYTES_MAX, "same limit");
+_Static_assert(CAIRN_TIME_MAX / NS_PER_MS < DEADLINE_MS_MAX, "within that limit");
+_Static_assert((int)CAIRN_IF_VALUE == EDIT_IF_VALUE, "same numbers");
+_Static_assert((int)CAIRN_CHANGE_ADD == EDIT_ADD, "same numbers");
+_Static_assert((int)CAIRN_EXPIRY_FIRST == EDIT_FIRST, "same numbers");
 _Static_assert(CAIRN_SERVERS_MAX + NODES_MAX <= CLIENT_SERVERS_MAX, "those told of, too");
 _Static_assert(CAIRN_OPERATIONS_MAX == CLIENT_OPS_MAX, "same limit");
 _Static_assert(CAIRN_ANY_SERVER == CLIENT_NODE_UNKNOWN, "no node has this number");
 /* Programs bring these along, and older ones know fewer fields: sizes and offsets stay. */
-_Static_assert(sizeof(struct cairn_op) == 96, "interface");
+_Static_assert(offsetof(struct cairn_op, guard) == 96, "what only CAIRN_EDIT may read");
 _Static_assert(sizeof(struct cairn_options) == 56, "interface");
 _Static_assert(sizeof(struct cairn_result) == 904, "interface");
 _Static_assert(offsetof(struct cairn_result, value) == 52, "interface");
@@ -282,18 +288,22 @@ static uint32_t next_server(const struct cairn *c, uint32_t server)
 static const enum wire_type wire_types[] = {
 	[CAIRN_GET] = WIRE_GET,		 [CAIRN_PUT] = WIRE_PUT,   [CAIRN_DEL] = WIRE_DEL,
 	[CAIRN_CAS] = WIRE_CAS,		 [CAIRN_INCR] = WIRE_INCR, [CAIRN_CAS_VALUE] = WIRE_CASV,
-	[CAIRN_DEL_VERSION] = WIRE_DELV,
+	[CAIRN_DEL_VERSION] = WIRE_DELV, [CAIRN_EDIT] = WIRE_EDIT, [CAIRN_TTL] = WIRE_GET,
 };
 
 static bool writes(const struct cairn_op *op)
 {
+	if (op->kind == CAIRN_EDIT)
+		return op->change == CAIRN_CHANGE_PUT || op->change == CAIRN_CHANGE_SPLICE;
 	return op->kind == CAIRN_PUT || op->kind == CAIRN_CAS || op->kind == CAIRN_CAS_VALUE;
 }
 
 /* compared: bytes of the old value that the request carries. */
 static size_t compared(const struct cairn_op *op)
 {
-	return op->kind == CAIRN_CAS_VALUE ? op->compare.bytes : 0;
+	bool edit = op->kind == CAIRN_EDIT && op->guard == CAIRN_IF_VALUE;
+
+	return edit || op->kind == CAIRN_CAS_VALUE ? op->compare.bytes : 0;
 }
 
 /* is_large: its value does not fit the request. */
@@ -304,11 +314,35 @@ static bool is_large(const struct cairn_op *op)
 
 static bool is_too_large(const struct cairn_op *op)
 {
-	if (op->key.bytes > KEY_BYTES_MAX || compared(op) > VALUE_BYTES_MAX)
+	size_t bytes = is_large(op) ? META_REFERENCE_BYTES : writes(op) ? op->value.bytes : 0;
+
+	if (op->key.bytes > KEY_BYTES_MAX || compared(op) > VALUE_BYTES_MAX - bytes ||
+	    (is_large(op) && op->value.bytes > BODY_BYTES_MAX))
 		return true;
-	if (is_large(op))
-		return op->value.bytes > BODY_BYTES_MAX || compared(op) > CAIRN_COMPARE_BYTES_MAX;
-	return writes(op) && compared(op) + op->value.bytes > VALUE_BYTES_MAX;
+	return op->kind == CAIRN_EDIT && (op->key.bytes + compared(op) + bytes > EDIT_BYTES_MAX ||
+					  (is_large(op) && op->change != CAIRN_CHANGE_PUT));
+}
+
+static bool is_bad_edit(const struct cairn_op *op)
+{
+	return (unsigned)op->guard > CAIRN_IF_VALUE || (unsigned)op->change > CAIRN_CHANGE_ADD ||
+	       (unsigned)op->expiry > CAIRN_EXPIRY_FIRST ||
+	       (op->expiry >= CAIRN_EXPIRY_IN && op->time_ns > CAIRN_TIME_MAX);
+}
+
+static struct edit edit_of_op(const struct cairn_op *op)
+{
+	struct edit edit = { .guard = (uint8_t)op->guard,
+			     .change = (uint8_t)op->change,
+			     .timing = (uint8_t)op->expiry };
+
+	if (op->change == CAIRN_CHANGE_ADD)
+		edit.number = op->delta;
+	if (op->change == CAIRN_CHANGE_SPLICE)
+		edit.number = op->offset == CAIRN_AT_END ? EDIT_AT_END : (int64_t)op->offset;
+	if (op->expiry >= CAIRN_EXPIRY_IN)
+		edit.deadline.due_ms = (op->time_ns + NS_PER_MS - 1) / NS_PER_MS;
+	return edit;
 }
 
 /*
@@ -356,9 +390,11 @@ static uint32_t place_of(struct cairn *c, const struct cairn_op *op, bool *ret_a
 
 static enum cairn_status submit_check(const struct cairn *c, const struct cairn_op *op)
 {
-	bool version = op->kind == CAIRN_CAS || op->kind == CAIRN_DEL_VERSION;
+	bool version = op->kind == CAIRN_CAS || op->kind == CAIRN_DEL_VERSION ||
+		       (op->kind == CAIRN_EDIT && op->guard == CAIRN_IF_VERSION);
 
-	if (op->kind < CAIRN_GET || op->kind > CAIRN_DEL_VERSION || op->key.bytes == 0)
+	if (op->kind < CAIRN_GET || op->kind > CAIRN_TTL || op->key.bytes == 0 ||
+	    (op->kind == CAIRN_EDIT && is_bad_edit(op)))
 		return CAIRN_BAD_REQUEST;
 	if (version &&
 	    (op->expected.node > UINT8_MAX || op->expected.incarnation > INCARNATION_MAX))
@@ -430,16 +466,19 @@ static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void
 		.key = op->key.data,
 		.key_bytes = (uint32_t)op->key.bytes,
 		.value = op->value.data,
-		.value_bytes = large ? 0 : (uint32_t)op->value.bytes,
+		.value_bytes = large || !writes(op) ? 0 : (uint32_t)op->value.bytes,
 		.body = large ? copy : room,
 		.body_bytes = (uint32_t)(large ? op->value.bytes : min_u64(bytes, BODY_BYTES_MAX)),
 		.compare = op->compare.data,
-		.compare_bytes = (uint32_t)op->compare.bytes,
+		.compare_bytes = (uint32_t)compared(op),
 		.expected = { op->expected.number,
 			      writer_make((uint8_t)op->expected.node, op->expected.incarnation) },
 		.delta = op->delta,
+		.only_left = op->kind == CAIRN_TTL,
 		.timeout_ns = op->timeout_ns,
 	};
+	if (op->kind == CAIRN_EDIT)
+		out.edit = edit_of_op(op);
 	slot = client_begin(c, &out, op->tag, op->kind);
 	c->slots[slot].any = op->server == CAIRN_ANY_SERVER;
 	c->slots[slot].copy = copy;
@@ -471,6 +510,8 @@ static void result_fill(const struct cairn *c, struct cairn_result *r, const str
 	r->version = (struct cairn_version) { done->ts.version, writer_node(done->ts.writer),
 					      writer_incarnation(done->ts.writer) };
 	r->number = done->number;
+	if (done->status == STATUS_OK && (s->kind == CAIRN_GET || s->kind == CAIRN_TTL))
+		r->number *= (int64_t)NS_PER_MS;
 	r->value_bytes = done->value_bytes;
 	if (!done->is_body)
 		memcpy(r->value, done->value, done->value_bytes);
@@ -718,94 +759,6 @@ enum cairn_status cairn_read(struct cairn *c, struct cairn_bytes key, void *room
 	struct cairn_op op = { .kind = CAIRN_GET, .server = CAIRN_ANY_SERVER, .key = key };
 
 	return call(c, &op, room, bytes, result);
-}
-
-enum cairn_status cairn_get(struct cairn *c, struct cairn_bytes key, struct cairn_result *result)
-{
-	struct cairn_op op = { .kind = CAIRN_GET, .server = CAIRN_ANY_SERVER, .key = key };
-
-	return cairn_call(c, &op, result);
-}
-
-enum cairn_status cairn_put(struct cairn *c, struct cairn_bytes key, struct cairn_bytes value,
-			    struct cairn_result *result)
-{
-	struct cairn_op op = {
-		.kind = CAIRN_PUT,
-		.server = CAIRN_ANY_SERVER,
-		.key = key,
-		.value = value,
-	};
-
-	return cairn_call(c, &op, result);
-}
-
-enum cairn_status cairn_del(struct cairn *c, struct cairn_bytes key, struct cairn_result *result)
-{
-	struct cairn_op op = { .kind = CAIRN_DEL, .server = CAIRN_ANY_SERVER, .key = key };
-
-	return cairn_call(c, &op, result);
-}
-
-enum cairn_status cairn_del_version(struct cairn *c, struct cairn_bytes key,
-				    struct cairn_version version, struct cairn_result *result)
-{
-	struct cairn_op op = {
-		.kind = CAIRN_DEL_VERSION,
-		.server = CAIRN_ANY_SERVER,
-		.key = key,
-		.expected = version,
-	};
-
-	return cairn_call(c, &op, result);
-}
-
-enum cairn_status cairn_cas(struct cairn *c, struct cairn_bytes key, struct cairn_version expected,
-			    struct cairn_bytes value, struct cairn_result *result)
-{
-	struct cairn_op op = {
-		.kind = CAIRN_CAS,
-		.server = CAIRN_ANY_SERVER,
-		.key = key,
-		.value = value,
-		.expected = expected,
-	};
-
-	return cairn_call(c, &op, result);
-}
-
-enum cairn_status cairn_cas_value(struct cairn *c, struct cairn_bytes key,
-				  struct cairn_bytes compare, struct cairn_bytes value,
-				  struct cairn_result *result)
-{
-	struct cairn_op op = {
-		.kind = CAIRN_CAS_VALUE,
-		.server = CAIRN_ANY_SERVER,
-		.key = key,
-		.value = value,
-		.compare = compare,
-	};
-
-	return cairn_call(c, &op, result);
-}
-
-enum cairn_status cairn_put_if_absent(struct cairn *c, struct cairn_bytes key,
-				      struct cairn_bytes value, struct cairn_result *result)
-{
-	return cairn_cas(c, key, (struct cairn_version) { 0 }, value, result);
-}
-
-enum cairn_status cairn_incr(struct cairn *c, struct cairn_bytes key, int64_t delta,
-			     struct cairn_result *result)
-{
-	struct cairn_op op = {
-		.kind = CAIRN_INCR,
-		.server = CAIRN_ANY_SERVER,
-		.key = key,
-		.delta = delta,
-	};
-
-	return cairn_call(c, &op, result);
 }
 
 int cairn_fd(const struct cairn *c)

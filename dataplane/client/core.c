@@ -415,6 +415,8 @@ static uint64_t value_bytes(const struct client_op *op)
 		return value;
 	case WIRE_CASV:
 		return (uint64_t)op->compare_bytes + value;
+	case WIRE_EDIT:
+		return (uint64_t)EDIT_HEAD_BYTES + op->compare_bytes + value;
 	case WIRE_INCR:
 		return 8;
 	default:
@@ -422,13 +424,19 @@ static uint64_t value_bytes(const struct client_op *op)
 	}
 }
 
+static uint32_t value_bytes_max(const struct client_op *op)
+{
+	return op->type == WIRE_EDIT ? min_u32(FIELD_BYTES_MAX, UPDATE_BYTES_MAX - op->key_bytes)
+				     : VALUE_BYTES_MAX;
+}
+
 static enum status submit_check(const struct client_core *c, const struct client_op *op)
 {
-	if (op->type < WIRE_GET || op->type > WIRE_SCAN || op->server >= c->config.server_count)
+	if (op->type < WIRE_GET || op->type > WIRE_EDIT || op->server >= c->config.server_count)
 		return STATUS_BAD_REQUEST;
 	if (op->type == WIRE_SCAN ? op->shard >= max_u32(c->shard_count, 1) : op->key_bytes == 0)
 		return STATUS_BAD_REQUEST;
-	if (op->key_bytes > KEY_BYTES_MAX || value_bytes(op) > VALUE_BYTES_MAX ||
+	if (op->key_bytes > KEY_BYTES_MAX || value_bytes(op) > value_bytes_max(op) ||
 	    (op->type != WIRE_GET && op->body_bytes > BODY_BYTES_MAX))
 		return STATUS_TOO_LARGE;
 	return c->free.head == NONE ? STATUS_BUSY : STATUS_OK;
@@ -436,11 +444,18 @@ static enum status submit_check(const struct client_core *c, const struct client
 
 static void value_copy(uint8_t *out, const struct client_op *op)
 {
-	uint32_t compare_bytes = op->type == WIRE_CASV ? op->compare_bytes : 0;
+	uint32_t compare_bytes = op->type >= WIRE_CASV ? op->compare_bytes : 0;
 
 	if (op->type == WIRE_INCR) {
 		store_u64(out, (uint64_t)op->delta);
 		return;
+	}
+	if (op->type == WIRE_EDIT) {
+		struct edit edit = op->edit;
+
+		edit.compare.bytes = (uint16_t)compare_bytes;
+		edit_encode(out, &edit);
+		out += EDIT_HEAD_BYTES;
 	}
 	if (compare_bytes)
 		memcpy(out, op->compare, compare_bytes);
@@ -466,6 +481,11 @@ static void op_begin(struct op *op, const struct client_op *submitted)
 	op->key_bytes = (uint16_t)submitted->key_bytes;
 	op->value_bytes = (uint16_t)value_bytes(submitted);
 	op->type = (uint8_t)submitted->type;
+	if (submitted->type == WIRE_EDIT && submitted->edit.change == EDIT_DELETE)
+		op->type = WIRE_EDIT_DEL;
+	op->counts = submitted->type == WIRE_INCR ||
+		     (submitted->type == WIRE_EDIT && edit_counts(&submitted->edit));
+	op->only_left = submitted->only_left;
 	op->home = op->retrier = SERVER_NONE;
 	op->any = submitted->any;
 	op->flags = submitted->type == WIRE_SCAN ? submitted->flags : 0;
@@ -491,8 +511,7 @@ enum status client_core_submit(struct client_core *c, const struct client_op *su
 	op->deadline_ns = timeout_ns > UINT64_MAX - now_ns ? UINT64_MAX : now_ns + timeout_ns;
 	if (submitted->type != WIRE_GET && submitted->body_bytes != 0)
 		op->flags = WIRE_META;
-	if (submitted->type == WIRE_CAS || submitted->type == WIRE_DELV ||
-	    submitted->type == WIRE_SCAN)
+	if (submitted->type == WIRE_CAS || submitted->type >= WIRE_DELV)
 		op->ts = submitted->expected;
 	if (submitted->type == WIRE_CAS && op->ts.version == WIRE_NEVER)
 		op->ts.version++; /* no key has that one either, and it is no DELV */
@@ -592,7 +611,8 @@ static uint32_t output_open(struct client_core *c, struct server_session *ss, ui
 	store_u64(value, s->id_next);
 	datagram_max_tell(c, ss, value);
 	value[WIRE_OPEN_ASKS] = peers_wanted(c, ss);
-	value[WIRE_OPEN_KNOWS] = WIRE_KNOWS_BODIES | (c->restores ? WIRE_KNOWS_CLOSED : 0);
+	value[WIRE_OPEN_KNOWS] =
+		WIRE_KNOWS_BODIES | WIRE_KNOWS_EDIT | (c->restores ? WIRE_KNOWS_CLOSED : 0);
 	wire_message_encode(payload + WIRE_HEADER_BYTES, &m);
 	if (ss->first == 0)
 		ss->first = s->id_next;
@@ -667,6 +687,8 @@ static struct op *next_op(const struct client_core *c, const struct server_sessi
 /* is_known: the node's release knows such a request; others drop it, and what comes behind it. */
 static bool is_known(const struct server_session *ss, const struct op *op)
 {
+	if (op->type >= WIRE_EDIT)
+		return (ss->knows & WIRE_KNOWS_EDIT) != 0;
 	if (op->flags & WIRE_META)
 		return (ss->knows & WIRE_KNOWS_BODIES) != 0;
 	return op->type != WIRE_SCAN || (ss->knows & WIRE_KNOWS_SCAN) != 0;

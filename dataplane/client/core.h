@@ -27,7 +27,7 @@
 #ifndef CAIRN_DATAPLANE_CLIENT_CORE_H
 #define CAIRN_DATAPLANE_CLIENT_CORE_H
 
-#include "replication/core/wire.h"
+#include "replication/core/edit.h"
 
 #define CLIENT_SERVERS_MAX  (2 * NODES_MAX) /* those of a list, and all that nodes tell of */
 #define CLIENT_OPS_MAX	    65536u
@@ -93,7 +93,7 @@ struct client_peer {
 
 /* One operation. key and value are copied by submit. */
 struct client_op {
-	enum wire_type type; /* WIRE_GET .. WIRE_SCAN */
+	enum wire_type type; /* WIRE_GET .. WIRE_EDIT */
 	uint8_t server;	     /* which server coordinates it */
 	bool any;	     /* or another one, if failover_ns allows */
 	const uint8_t *key;
@@ -107,14 +107,17 @@ struct client_op {
 	struct op_ts expected;
 	const uint8_t *compare; /* CASV: the value the key must have */
 	uint32_t compare_bytes;
-	int64_t delta;	     /* INCR */
+	int64_t delta; /* INCR */
+	/* EDIT: guard, change, timing, number, deadline.due_ms; the rest is in the fields above. */
+	struct edit edit;
+	bool only_left;	     /* GET: no value is wanted, only the time left */
 	uint16_t shard;	     /* SCAN; 0 while client_core_shard_count is 0 */
 	uint8_t flags;	     /* SCAN: WIRE_COUNT, WIRE_SUMS */
 	uint64_t timeout_ns; /* 0: the default */
 	uint64_t tag;	     /* the caller's, comes back in the completion */
 	/*
-	 * A value over VALUE_BYTES_MAX, not copied: PUT, CAS, CASV: instead of `value`, which is
-	 * empty then. GET: room for it; without it such a value is TOO_LARGE. It belongs to the
+	 * A value over VALUE_BYTES_MAX, not copied: PUT, CAS, CASV, EDIT: instead of `value`, which
+	 * is empty then. GET: room for it; without it such a value is TOO_LARGE. It belongs to the
 	 * core until the completion.
 	 */
 	uint8_t *body;
@@ -128,8 +131,9 @@ struct client_completion {
 	uint8_t server; /* that answered, or was asked last */
 	/* which node that is; CLIENT_NODE_UNKNOWN: it never answered; OLD_RELEASE: whose that is */
 	uint8_t node;
-	struct op_ts ts;      /* the key's version; {0,0} when nothing is known */
-	int64_t number;	      /* INCR: the new value; GET, TOO_LARGE: bytes of it, if known */
+	struct op_ts ts; /* the key's version; {0,0} when nothing is known */
+	int64_t number;	 /* INCR, EDIT: edit.h; GET: OK: ms left, 0: no deadline; TOO_LARGE: bytes,
+			    if known */
 	uint32_t value_bytes; /* GET; SCAN: scan.h */
 	bool is_body;	      /* GET: the value is where the operation had room for it */
 	uint8_t value[VALUE_BYTES_MAX];

@@ -49,7 +49,7 @@ struct op {
 	uint64_t id;	    /* request id, 0 while WAITING */
 	uint64_t tag;
 	struct op_ts ts; /* CAS: expected; once DONE: the answer's */
-	int64_t number;	 /* INCR: delta; once DONE: the new value */
+	int64_t number;	 /* of its completion */
 	uint32_t next, prev;
 	uint32_t session; /* where it waits, or was sent last */
 	uint32_t prior;	  /* retries of updates: writer word of the node asked first (retry.c) */
@@ -76,6 +76,8 @@ struct op {
 	bool forgotten;	 /* the home has lost its session: it may know of it all the same */
 	bool spared;	 /* its time ran out while nobody looked, and it got more */
 	uint8_t flags;	 /* SCAN; WIRE_META: its value is a reference */
+	bool counts;	 /* its answer has a number */
+	bool only_left;	 /* client_op */
 	bool is_body;	 /* GET, DONE: the value is in `body` */
 	uint8_t *body;	 /* client_op */
 	uint32_t body_bytes;
@@ -246,7 +248,7 @@ static inline uint64_t op_again_at(const struct client_core *c, const struct op 
 	return min_u64(at_ns, op->deadline_ns);
 }
 
-#define BLOB_BYTES (KEY_BYTES_MAX + VALUE_BYTES_MAX)
+#define BLOB_BYTES UPDATE_BYTES_MAX
 
 /* op_blob: its key, then its value. */
 static inline uint8_t *op_blob(const struct client_core *c, const struct op *op)
@@ -330,7 +332,7 @@ void body_init(struct client_core *c);
 void body_on_want(struct client_core *c, struct server_session *ss, const struct wire_message *m);
 void body_on_piece(struct client_core *c, struct server_session *ss, const struct wire_message *m);
 void body_begin(struct client_core *c, struct server_session *ss, struct op *op,
-		const struct wire_message *m);
+		const struct wire_message *m, int64_t left_ms);
 bool body_timer(struct client_core *c, struct op *op);
 void body_end(struct client_core *c, const struct op *op);
 uint32_t body_output(struct client_core *c, uint8_t *payload, uint32_t *ret_session);

@@ -165,25 +165,43 @@ static bool result_fits(const struct op *op, const struct wire_message *m)
 	if (!op_is_update(op) && (m->status == STATUS_UNKNOWN || m->status == STATUS_WAIT ||
 				  m->status == STATUS_EVICTED))
 		return false;
-	if (op->type == WIRE_INCR && m->status == STATUS_OK)
-		return m->value_bytes == 8;
+	if (op->counts && m->status == STATUS_OK)
+		return m->value_bytes == 8 && m->flags == 0;
 	return m->value_bytes == 0 || (!op_is_update(op) && m->status == STATUS_OK);
 }
 
 static void result_take(struct client_core *c, struct op *op, const struct wire_message *m,
-			uint32_t session)
+			int64_t left_ms, uint32_t session)
 {
 	op->ts = m->ts;
 	op->durability = m->durability;
-	op->number = 0;
+	op->number = left_ms;
 	op->value_bytes = 0;
-	if (op->type == WIRE_INCR && m->status == STATUS_OK) {
+	if (op->counts && m->status == STATUS_OK) {
 		op->number = (int64_t)load_u64(m->value);
-	} else if (m->value_bytes) {
+	} else if (m->value_bytes && !op->only_left) {
 		op->value_bytes = m->value_bytes;
 		memcpy(op_blob(c, op), m->value, m->value_bytes);
 	}
 	op_finish_at(c, op, (enum status)m->status, session);
+}
+
+/* on_meta: an answer that tells the time left, or refers to a body, or both. */
+static void on_meta(struct client_core *c, struct server_session *ss, struct op *op,
+		    struct wire_message *m)
+{
+	struct value v = { m->value, m->value_bytes, m->flags };
+	struct deadline left = { 0 };
+
+	(void)value_deadline(v, &left);
+	v = value_plain(v);
+	if (v.flags != 0 && !op->only_left) {
+		body_begin(c, ss, op, m, (int64_t)left.due_ms);
+		return;
+	}
+	m->value = v.data;
+	m->value_bytes = v.bytes;
+	result_take(c, op, m, (int64_t)left.due_ms, session_index(c, ss));
 }
 
 /*
@@ -239,14 +257,14 @@ static void on_result(struct client_core *c, struct server_session *ss, const st
 	if (!retry_result(c, op, ss->server, &status))
 		return;
 	if (m->flags & WIRE_META) {
-		body_begin(c, ss, op, m);
+		on_meta(c, ss, op, m);
 		return;
 	}
 	c->counters.outcomes_evicted += status == STATUS_EVICTED;
 	if (status == STATUS_UNKNOWN)
 		op_give_up(c, op);
 	else
-		result_take(c, op, m, session_index(c, ss));
+		result_take(c, op, m, 0, session_index(c, ss));
 }
 
 /*

@@ -7,7 +7,7 @@ client_core_lib = static_library('client_core', client_core_sources, include_dir
 client_core_dep = declare_dependency(link_with: client_core_lib, include_directories: root,
   dependencies: replication_dep)
 
-cairn_sources = files('client.c', 'datagrams.c', 'endpoint.c', 'lookup.c', 'must.c', 'places.c', 'scan.c', 'text.c')
+cairn_sources = files('client.c', 'datagrams.c', 'endpoint.c', 'forms.c', 'lookup.c', 'must.c', 'places.c', 'scan.c', 'text.c')
 cairn_static = static_library('cairn', cairn_sources, include_directories: root,
   link_with: [client_core_lib, replication_lib], install: true)
 cairn_map = meson.current_source_dir() / 'libcairn.map'
@@ -18,8 +18,13 @@ cairn_shared = shared_library('cairn', cairn_sources, include_directories: root,
 cairn_dep = declare_dependency(link_with: cairn_static, include_directories: root)
 
 install_headers('cairn.h')
-import('pkgconfig').generate(cairn_shared, name: 'cairn', filebase: 'cairn',
-  description: 'Client library of Cairn, a replicated, durable key-value store')
+foreach name : ['cairn', 'libcairn']
+  import('pkgconfig').generate(libraries: ['-L${libdir}', '-lcairn'], name: name, filebase: name,
+    version: meson.project_version(),
+    description: 'Client library of Cairn, a replicated, durable key-value store')
+endforeach
 
 cairn_example = executable('cairn-example', 'example.c', c_args: '-DCAIRN_IN_TREE', include_directories: root,
   link_with: cairn_shared)
+cairn_example_lock = executable('cairn-example-lock', 'example_lock.c', c_args: '-DCAIRN_IN_TREE',
+  include_directories: root, link_with: cairn_shared)

@@ -467,7 +467,7 @@ static bool peer_awaits(struct large *l, const struct frame_info *info, const st
 bool large_awaits(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		  const struct wire_message *m)
 {
-	uint32_t skip = m->type == WIRE_CASV ? (uint32_t)m->ts.version : 0;
+	uint32_t skip = edit_written_at(m);
 	struct reference r;
 
 	if ((m->type == WIRE_COPY && (m->flags & WIRE_STUB)) ||

@@ -6,6 +6,8 @@
 #include "dataplane/large/large_priv.h"
 
 #define TURN_NS 100000ull /* between two looks for memory */
+/* Of bodies in one life. The top 16 bits of a name are kept to tell groups of nodes apart. */
+#define NUMBERS_MAX ((1ull << 48) / WORKERS_MAX - 1)
 
 /* is_short: of memory or log, whatever goes that no key refers to: only deletes help. */
 static bool is_short(const struct large *l, uint32_t bytes)
@@ -38,7 +40,7 @@ static enum status refusal(const struct large *l, const struct wire_message *m, 
 /* name: the body of a client's update gets its name, also in the message that waits for it. */
 static void name(struct transfer *t, const struct wire_message *m)
 {
-	uint32_t skip = m->type == WIRE_CASV ? (uint32_t)m->ts.version : 0;
+	uint32_t skip = edit_written_at(m);
 
 	reference_set_name(t->message + WIRE_MESSAGE_BYTES + m->key_bytes + skip,
 			   t->reference.name);
@@ -87,6 +89,7 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 	}
 	if (transfer_sends_enough(l, h, r->bytes))
 		return OUTCOME_ENOUGH;
+	must(l->number < NUMBERS_MAX);
 	r->name =
 		(struct op_ts) { ++l->number * WORKERS_MAX + l->base->config.worker_index, writer };
 	t = transfer_begin(l, info, h, r, NEED_CLIENT);
@@ -129,7 +132,7 @@ static enum outcome fetch_queued(struct large *l, const struct queue_message *qu
 
 	must(wire_message_decode(queued->message, queued->bytes, WIRE_REQUEST, &offset, &m) ==
 	     WIRE_OK);
-	must(reference_decode(m.value + (m.type == WIRE_CASV ? (uint32_t)m.ts.version : 0), &r));
+	must(reference_decode(m.value + edit_written_at(&m), &r));
 	if (m.patience_ms != 0)
 		m.patience_ms = (uint16_t)((queued->until_ns - l->base->now_ns - 1) / 1000000 + 1);
 	outcome = fetch(l, &info, &queued->header, &m, &r);

@@ -31,8 +31,10 @@ void log_update(struct log *l, uint16_t shard, const struct action *a)
 	/* First: it waits for memory, and the record can be made meanwhile. */
 	store_logged(l->store, e, wal_segment(l->wal));
 	append(l, &record, a);
-	if ((e->flags & ENTRY_META) && l->base->sb.engine != ENGINE_RAFT)
-		must(log_body_has(l, e));
+	if (!(e->flags & (ENTRY_META | ENTRY_EXPIRED)) || l->base->sb.engine == ENGINE_RAFT)
+		return;
+	must(log_body_has(l, e));
+	l->base->count.keys_expired += (e->flags & ENTRY_EXPIRED) != 0;
 }
 
 void log_note(struct log *l, uint16_t shard, const struct action *a)
@@ -97,6 +99,9 @@ void log_raft(struct log *l, uint16_t shard, const struct action *a)
 	struct record record;
 
 	record_of_raft(&record, shard, a->record);
+	if (record.value_bytes != 0 && (record.value[0] & RAFT_ENTRY_EDITS) &&
+	    record.kind == RECORD_RAFT_ENTRY && a->record->entry.kind == RAFT_ENTRY_DATA)
+		wal_announce(l->wal, FEATURE_EDITS);
 	append(l, &record, a);
 }
 

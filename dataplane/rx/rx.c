@@ -52,7 +52,7 @@ static void tell_moved(struct rx *rx, const struct burst_frame *f)
 					     .status = STATUS_NO_SESSION,
 					     .id = in->m.id };
 
-		if (told || in->m.type < WIRE_GET || in->m.type > WIRE_SCAN)
+		if (told || !wire_is_operation(in->m.type))
 			continue;
 		tx_reply(rx->tx, f->header.shard, f->header.session, &f->info.source, &lost);
 		told = true;
@@ -246,6 +246,30 @@ static void on_raft(struct rx *rx, const struct frame_info *info, const struct w
 	}
 }
 
+#define RARE                                                                               \
+	(1ull << WIRE_OFFER | 1ull << WIRE_WANT | 1ull << WIRE_PIECE | 1ull << WIRE_SCAN | \
+	 1ull << WIRE_CLOCKS | 1ull << WIRE_EDIT)
+
+/* on_rare: of these types, or with metadata. False: it goes to its replica like any other. */
+static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_frame *f,
+					      const struct client_addr *from,
+					      const struct wire_message *m)
+{
+	if (wire_moves_body(m->type)) {
+		large_receive(rx->large, &f->info, &f->header, m);
+		return true;
+	}
+	if (m->type == WIRE_SCAN) {
+		shards_scan(rx->shards, from, &f->header, m);
+		return true;
+	}
+	if (m->type >= WIRE_EDIT || m->type == WIRE_CLOCKS ||
+	    (f->header.kind == WIRE_PEER && !(m->flags & WIRE_STUB) &&
+	     value_is_timed(m->flags, m->value)))
+		time_burst(rx); /* or a deadline would count from before it was asked for */
+	return (m->flags & WIRE_META) && large_awaits(rx->large, &f->info, &f->header, m);
+}
+
 static void on_messages(struct rx *rx, struct burst_frame *f)
 {
 	const struct wire_header *h = &f->header;
@@ -263,15 +287,11 @@ static void on_messages(struct rx *rx, struct burst_frame *f)
 		    passes_over(&rx->burst, fills_log(h, m->type)))
 			continue;
 		rx->base->count.rx_messages++;
-		if (wire_moves_body(m->type))
-			large_receive(rx->large, &f->info, h, m);
-		else if ((m->flags & WIRE_META) && large_awaits(rx->large, &f->info, h, m))
+		if (((RARE >> m->type & 1) || (m->flags & WIRE_META)) && on_rare(rx, f, &from, m))
 			continue;
-		else if (m->type == WIRE_SCAN)
-			shards_scan(rx->shards, &from, h, m);
-		else if (h->kind == WIRE_PEER ? !deliver_peer(rx->shards, h, in)
-					      : !deliver_request(rx->shards, &from, h, in,
-								 rx->shards->takes == 0))
+		if (h->kind == WIRE_PEER
+			    ? !deliver_peer(rx->shards, h, in)
+			    : !deliver_request(rx->shards, &from, h, in, rx->shards->takes == 0))
 			no_room(rx);
 	}
 	if (f->bad != WIRE_OK)

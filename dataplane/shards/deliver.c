@@ -8,12 +8,14 @@ static inline struct entry *entry_of(struct shards *s, const struct keyed_messag
 	return store_find_likely(s->store, in->likely, in->hash, in->m.key, in->m.key_bytes);
 }
 
-/* entry_with_room: the key's entry, with room for a value; *makes: so many new ones may come. */
+/* entry_with_room: the key's entry, with room for what this update leaves; *makes: so many new ones
+ * may come. */
 static struct entry *entry_with_room(struct shards *s, const struct keyed_message *in,
-				     uint32_t value_bytes, uint32_t *makes)
+				     uint32_t *makes)
 {
 	const struct wire_message *m = &in->m;
 	struct entry *e = entry_of(s, in);
+	uint32_t value_bytes = edit_room(m, e);
 
 	must(s->actions.count == 0); /* they point into blobs, and these may move now */
 	if (e)
@@ -52,7 +54,7 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 	if (m->type == WIRE_FETCH)
 		walk(s, shard, ev);
 	else if (m->type == WIRE_INV || m->type == WIRE_COPY)
-		ev->entry = entry_with_room(s, in, m->value_bytes, &makes);
+		ev->entry = entry_with_room(s, in, &makes);
 	else if (m->key_bytes)
 		ev->entry = entry_of(s, in);
 	return ev->entry || (m->type != WIRE_INV && m->type != WIRE_COPY);
@@ -88,19 +90,6 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 	return done;
 }
 
-/* room_wanted: how large a value may become by this update. */
-static uint32_t room_wanted(const struct wire_message *m)
-{
-	uint32_t expected;
-
-	if (m->type == WIRE_INCR)
-		return INCR_BYTES_MAX;
-	if (m->type != WIRE_CASV)
-		return m->value_bytes;
-	expected = (uint32_t)min_u64(m->ts.version, m->value_bytes);
-	return (uint32_t)max_u64(expected, m->value_bytes - expected);
-}
-
 bool deliver_request(struct shards *s, const struct client_addr *from, const struct wire_header *h,
 		     const struct keyed_message *in, bool crowded)
 {
@@ -118,18 +107,20 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 	}
 	if (m->type == WIRE_OPEN)
 		routes_set_client(s->tx, from->ip, load_u16(m->value + WIRE_OPEN_PAYLOAD));
-	if (m->type == WIRE_GET || m->type == WIRE_DEL || m->type == WIRE_DELV) {
+	if (m->type == WIRE_GET || m->type == WIRE_DEL || m->type == WIRE_DELV ||
+	    m->type == WIRE_EDIT_DEL) {
 		ev.entry = entry_of(s, in);
 	} else if (s->base->sb.engine == ENGINE_RAFT || crowded) {
-		ev.entry = NULL; /* not before the update is agreed on, or not at all */
+		/* None is made before the update is agreed on, or at all; but it may be overdue. */
+		ev.entry = m->type >= WIRE_CAS && !crowded ? entry_of(s, in) : NULL;
 	} else if (m->type != WIRE_OPEN && replica_client(r, h->session).known) {
 		bool none = s->makes == 0;
 
-		ev.entry = entry_with_room(s, in, room_wanted(m), &s->makes);
+		ev.entry = entry_with_room(s, in, &s->makes);
 		if (!ev.entry && none && s->base->count.space == SPACE_OK)
 			return false; /* until what is under way is done */
 	}
-	if (m->type >= WIRE_PUT && m->type <= WIRE_DELV)
+	if (m->type >= WIRE_PUT)
 		follow_request(&s->base->follow, s->base->now_ns, h->session, m);
 	ev.crowded = crowded;
 	made = ev.entry;

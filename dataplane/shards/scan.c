@@ -22,7 +22,8 @@ static const struct scan_answer *scan(struct shards *s, const struct wire_header
 	scan_begin(&s->scan, m->flags, routes_client_bytes(s->tx, client_ip) - heads);
 	do {
 		e = store_next_key(s->store, h->shard, m->key, m->key_bytes, &place, &looks);
-	} while (e && scan_add(&s->scan, e, place));
+	} while (e && scan_add(&s->scan, e, place,
+			       replica_left_ms(r, value_of_entry(e), s->base->now_ns) <= 0));
 	if (!e)
 		s->scan.place = place;
 	return &s->scan;

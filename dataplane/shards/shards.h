@@ -41,6 +41,13 @@ struct shards {
 	uint32_t sweep;			   /* store index the search for old tombstones is at */
 	uint32_t tombstones;		   /* that it has left there since it began anew */
 	uint64_t sweep_ns, sweep_seq;	   /* when it went on last; the log's next record then */
+
+	/* Deadlines (expiry.c). */
+	uint8_t timed; /* the sweep has met a key with one in this pass (2), or in the last (1) */
+	struct clocks_logged {
+		uint64_t ns;
+		uint32_t segment, news;
+	} clocks_logged[SHARDS_MAX]; /* as in base.own */
 };
 
 void shards_init(struct shards *s, struct tx *tx, struct log *log);
@@ -48,11 +55,19 @@ void shards_init(struct shards *s, struct tx *tx, struct log *log);
 /* shards_fail: no more promises; what was promised stands. */
 void shards_fail(struct shards *s);
 
-/* Their parts of a round: how far the log is; timers; tombstones. Each returns how much it did. */
+/* Their parts of a round: how far the log is; timers; tombstones and deadlines. Each returns how
+ * much it did. */
 uint32_t shards_durable(struct shards *s);
 uint32_t shards_tick(struct shards *s);
 void shards_sweep(struct shards *s);
 uint64_t shards_deadline_ns(const struct shards *s);
+
+/*
+ * expiry_keep: at housekeeping: replicas are told the wall clock, and the log their clocks.
+ * expiry_look: the sweep has met a key with metadata.
+ */
+void expiry_keep(struct shards *s);
+void expiry_look(struct shards *s, struct entry *e);
 
 /* As worker_install_view, _set_lease, _epoch and _joined; nothing is sent yet. */
 bool shards_take_view(struct shards *s, const struct view *view);
@@ -73,6 +88,9 @@ bool shards_step_fits(struct shards *s, uint16_t shard, struct event *ev);
 
 /* shards_apply: engine raft: gives the entry asked for by STEP_APPLY. */
 void shards_apply(struct shards *s, struct event *ev);
+
+/* shards_shrink: after an event of shards_apply: gives back what its entry does not need. */
+void shards_shrink(struct shards *s);
 
 /*
  * shards_drop_unused: an entry is made for one event, so that the engine needs no second one to ask

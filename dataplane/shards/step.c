@@ -108,10 +108,15 @@ static inline void shrink(struct shards *s)
 	s->shrink = NULL;
 }
 
+void shards_shrink(struct shards *s)
+{
+	shrink(s);
+}
+
 /* BRINGS_VALUE: messages that ask for a record with a value. */
 #define BRINGS_VALUE                                                                   \
 	(1ull << WIRE_PUT | 1ull << WIRE_CAS | 1ull << WIRE_CASV | 1ull << WIRE_INCR | \
-	 1ull << WIRE_INV | 1ull << WIRE_COPY | 1ull << WIRE_COPY_SESSION)
+	 1ull << WIRE_EDIT | 1ull << WIRE_INV | 1ull << WIRE_COPY | 1ull << WIRE_COPY_SESSION)
 
 static bool brings_value(const struct wire_message *m)
 {
@@ -189,9 +194,9 @@ void shards_apply(struct shards *s, struct event *ev)
 
 	must(s->actions.count == 0); /* as in entry_with_room (deliver.c) */
 	if (m->type != WIRE_GET && e)
-		e = store_reserve(s->store, e, m->value_bytes) ? e : NULL;
+		e = store_reserve(s->store, e, edit_room(m, e)) ? e : NULL;
 	else if (m->type != WIRE_GET)
-		e = store_insert(s->store, hash, m->key, m->key_bytes, m->value_bytes);
+		e = store_insert(s->store, hash, m->key, m->key_bytes, edit_room(m, NULL));
 	ev->kind = EVENT_APPLY;
 	ev->entry = s->shrink = e;
 }
@@ -231,8 +236,11 @@ static __attribute__((noinline)) enum step_next step_apply(struct shards *s, uin
 	uint64_t before = ev->entry ? ev->entry->version : 0;
 	enum step_next next = replica_step(s->base->replica[shard], ev, &s->actions);
 
-	if (ev->entry && ev->entry->version != before)
-		ring_applied(s->log, shard, ev->entry);
+	if (!ev->entry || ev->entry->version == before)
+		return next;
+	ring_applied(s->log, shard, ev->entry);
+	if (ev->entry->flags & ENTRY_EXPIRED)
+		s->base->count.keys_expired++;
 	return next;
 }
 

@@ -2,6 +2,7 @@
 /*
  * Tombstones that nothing older can meet any more are removed. Each that goes costs a record:
  * it joins a batch that is written anyway, and makes one of its own only when the log is idle.
+ * Keys with deadlines are looked at on the way (expiry.c).
  */
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
@@ -28,6 +29,7 @@ static struct entry *next_entry(struct shards *s, uint32_t end)
 		s->sweep = 0;
 		s->base->count.store_tombstones = s->tombstones;
 		s->tombstones = 0;
+		s->timed /= 2;
 	}
 	return store_entry(s->store, s->sweep++);
 }
@@ -82,6 +84,8 @@ void shards_sweep(struct shards *s)
 		must_dbg(!e || e->version != 0); /* shards_drop_unused */
 		if (e && !entry_exists(e))
 			asked += sweep_tombstone(s, e, asked < ASSURE_MAX);
+		else if (e && (e->flags & ENTRY_META))
+			expiry_look(s, e);
 	}
 	s->sweep_ns = s->base->now_ns;
 	s->sweep_seq = wal_seq_next(s->wal);

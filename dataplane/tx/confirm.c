@@ -15,7 +15,7 @@ struct confirm_held {
 	struct client_addr client;
 	uint16_t shard;
 	struct wire_message message; /* its value: below */
-	uint8_t value[VALUE_BYTES_MAX];
+	uint8_t value[FIELD_BYTES_MAX];
 };
 
 uint64_t confirm_size(const struct worker_config *config, const struct superblock *sb)

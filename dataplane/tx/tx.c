@@ -364,25 +364,32 @@ static void encode_opened(struct tx *tx, uint8_t *out, const struct action *a)
 
 /*
  * fit: a value that does not get there, or that its client knows nothing of: it is told so, and not
- * left to wait. Metadata is for nodes, but for a reference.
+ * left to wait. Of metadata it gets the reference, and the time left if it can take that.
  */
 static __attribute__((noinline)) void fit(struct tx *tx, uint16_t shard, uint64_t session,
 					  uint32_t bytes_max, struct wire_message *m)
 {
-	struct reference r;
-	bool known = true;
+	struct value v = { m->value, m->value_bytes, m->flags };
+	struct replica *r = tx->base->replica[shard];
+	struct replica_client client = replica_client(r, session);
+	int64_t left_ms = replica_left_ms(r, v, tx->base->now_ns);
+	struct deadline left = { .due_ms = (uint64_t)max_i64(left_ms, 1) }; /* it is not gone yet */
+	bool has_meta = (v.flags & WIRE_META) != 0;
+	bool known = value_plain(v).flags == 0 || (client.knows & WIRE_KNOWS_BODIES);
 
-	if (m->flags & WIRE_META && !reference_decode(m->value, &r)) {
-		m->flags = 0;
-		m->value_bytes -= m->value[0];
-		m->value += m->value[0];
-	} else if (m->flags & WIRE_META) {
-		known = replica_client(tx->base->replica[shard], session).knows_bodies;
-	}
-	if (known && WIRE_HEADER_BYTES + wire_message_bytes(m) <= bytes_max)
+	v = value_with(v, left_ms != INT64_MAX && (client.knows & WIRE_KNOWS_EDIT) ? &left : NULL,
+		       tx->fitted);
+	m->value = v.data;
+	m->value_bytes = v.bytes;
+	m->flags = v.flags;
+	if (!client.known && has_meta) { /* its session has ended meanwhile: what may it be told? */
+		m->status = STATUS_NOT_SERVING;
+	} else if (known && WIRE_HEADER_BYTES + wire_message_bytes(m) <= bytes_max) {
 		return;
-	tx->base->count.drop_too_large++;
-	m->status = STATUS_TOO_LARGE;
+	} else {
+		tx->base->count.drop_too_large++;
+		m->status = STATUS_TOO_LARGE;
+	}
 	m->value_bytes = 0;
 	m->flags = 0;
 }

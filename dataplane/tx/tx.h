@@ -70,7 +70,8 @@ struct tx {
 	struct tx_frame to_raft[NODES_MAX], to_client[CLIENT_FRAMES];
 	uint8_t raft_open; /* bitmap: frames in to_raft that are open */
 	uint32_t client_turn;
-	struct tx_frame *client_last; /* in to_client: where the last answer went */
+	uint8_t fitted[FIELD_BYTES_MAX]; /* a value as its client gets it */
+	struct tx_frame *client_last;	 /* in to_client: where the last answer went */
 	uint32_t out_count, leased_count;
 	struct netdev_buf out[NETDEV_BURST];
 	struct leased_frame leased[NETDEV_BURST];

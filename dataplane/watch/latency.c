@@ -21,12 +21,14 @@ const char *latency_stage_name(enum latency_stage stage)
 enum latency_op latency_op_of(enum wire_type type)
 {
 	static const uint8_t ops[] = {
-		[WIRE_GET] = LATENCY_GET,    [WIRE_SCAN] = LATENCY_SCAN,   [WIRE_PUT] = LATENCY_PUT,
-		[WIRE_DEL] = LATENCY_DELETE, [WIRE_DELV] = LATENCY_DELETE, [WIRE_CAS] = LATENCY_CAS,
-		[WIRE_CASV] = LATENCY_CAS,   [WIRE_INCR] = LATENCY_INCR,
+		[WIRE_GET] = LATENCY_GET,     [WIRE_SCAN] = LATENCY_SCAN,
+		[WIRE_PUT] = LATENCY_PUT,     [WIRE_DEL] = LATENCY_DELETE,
+		[WIRE_DELV] = LATENCY_DELETE, [WIRE_CAS] = LATENCY_CAS,
+		[WIRE_CASV] = LATENCY_CAS,    [WIRE_INCR] = LATENCY_INCR,
+		[WIRE_EDIT] = LATENCY_CAS,    [WIRE_EDIT_DEL] = LATENCY_DELETE,
 	};
 
-	must(type >= WIRE_GET && type <= WIRE_SCAN);
+	must(wire_is_operation(type));
 	return (enum latency_op)ops[type];
 }
 

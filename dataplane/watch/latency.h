@@ -58,7 +58,7 @@ struct latency_region {
 /* latency_stage_name: "appended", .., "acked_0", .. */
 const char *latency_stage_name(enum latency_stage stage);
 
-/* latency_op_of: of a request, WIRE_GET to WIRE_SCAN. latency_op_name: "get", .., "incr". */
+/* latency_op_of: of a request; an EDIT counts as cas, or delete. latency_op_name: "get", ... */
 enum latency_op latency_op_of(enum wire_type type);
 const char *latency_op_name(enum latency_op op);
 

@@ -70,7 +70,8 @@ struct worker_stats {
 	uint64_t store_tombstones; /* of the keys, when they were last looked through */
 	uint64_t wal_remaining_bytes, wal_device_bytes;	  /* room for more keys and values; size */
 	uint64_t recovered_records, recovered_torn_bytes; /* by worker_recover */
-	uint64_t ops_open;
+	uint32_t ops_open;
+	uint32_t keys_expired; /* it wraps; earlier releases say 0, as the upper half of ops_open */
 	uint8_t leader[SHARDS_MAX]; /* engine raft: of its shards: node, RAFT_NODE_NONE: unknown */
 	uint32_t space;		    /* enum space */
 	uint32_t led;		    /* engine raft: of its shards, those that this node leads */

@@ -181,9 +181,13 @@ static const struct ctl_option options_transfer[] = {
 };
 static const struct ctl_option options_kv[] = {OPTIONS_KV, {0}};
 static const struct ctl_option options_nodes[] = {OPTIONS_NODES, {0}};
+#define OPTIONS_DEADLINE \
+	{"ttl", "TIME", "the key is deleted so long from now, as in 30s or 7d", 0}, \
+	{"at", "DATE", "or then, as in 2031-05-01T12:00:00Z", 0}
 static const struct ctl_option options_del[] = {
 	OPTIONS_KV,
 	{"version", "V", "delete this version alone", 'v'},
+	{"value-is", "VALUE", "delete it if it has this value", 0},
 	{"prefix", "P", "all keys that begin so; says how many, and asks", 0},
 	{"yes", NULL, "do it unasked", 'y'},
 	{0},
@@ -197,12 +201,24 @@ static const struct ctl_option options_get[] = {
 static const struct ctl_option options_put[] = {
 	OPTIONS_KV,
 	{"if-absent", NULL, "only if there is no such key", 0},
+	OPTIONS_DEADLINE,
+	{0},
+};
+static const struct ctl_option options_expire[] = {
+	OPTIONS_KV, OPTIONS_DEADLINE,
+	{"value-is", "VALUE", "only if it has this value", 0},
+	{0},
+};
+static const struct ctl_option options_incr[] = {
+	OPTIONS_KV,
+	{"ttl", "TIME", "a key without a deadline gets this one", 0},
 	{0},
 };
 static const struct ctl_option options_cas[] = {
 	OPTIONS_KV,
 	{"value-is", "OLD", "or the value the key must have", 0},
 	{"version", "V", "the version the key must have; 0: it must not exist", 'v'},
+	OPTIONS_DEADLINE,
 	{0},
 };
 static const struct ctl_option options_import[] = {
@@ -391,7 +407,7 @@ static const struct ctl_command commands[] = {
 	 1, 1, CTL_LOOKS},
 	{"kv put", "KEY VALUE|-", "Write a key; prints its new version",
 	 "\"-\" takes the value from standard input. Keys have 1 to 512 bytes, values up to\n"
-	 "1 MiB.",
+	 "1 MiB. Without --ttl or --at the key has no deadline any more.",
 	 options_put, kv_put, 2, 2, CTL_CHANGES},
 	{"kv del", "[KEY]", "Delete a key, or all keys with a --prefix",
 	 "Prints the version of the deletion, or counts. KEY, and P, may be a line of kv list, as\n"
@@ -404,8 +420,18 @@ static const struct ctl_command commands[] = {
 	 "may have 848 bytes; beside a larger new one the old one may have 824.",
 	 options_cas, kv_cas, 2, 2, CTL_CHANGES},
 	{"kv incr", "KEY [DELTA]", "Add to the number a key holds; prints the sum",
-	 "A key that does not exist counts as 0. DELTA may be negative (default 1).", options_kv,
-	 kv_incr, 1, 2, CTL_CHANGES},
+	 "A key that does not exist counts as 0. DELTA may be negative (default 1). A\n"
+	 "deadline stays.", options_incr, kv_incr, 1, 2, CTL_CHANGES},
+	{"kv ttl", "KEY", "Show how long a key has left",
+	 "Prints seconds, as in 29.5s, or \"none\". Exit code 3: there is no such key.",
+	 options_kv, kv_ttl, 1, 1, CTL_LOOKS},
+	{"kv expire", "KEY", "Give a key a deadline, or another one: --ttl or --at",
+	 "Prints its new version. With --value-is this renews a lock that put --if-absent --ttl\n"
+	 "took. Exit code 3: there is no such key; 5: it is somebody else's, or gone.",
+	 options_expire, kv_expire, 1, 1, CTL_CHANGES},
+	{"kv keep", "KEY", "Take a key's deadline away",
+	 "Prints its new version. Exit code 3: there is no such key.", options_kv, kv_keep, 1, 1,
+	 CTL_CHANGES},
 	{"kv import", "FILE|-", "Write many records, with many requests in flight",
 	 "Reads what kv export prints, also with -o json: KEY<TAB>VALUE lines. A file that\n"
 	 "could be read in another way is refused at once, with the --format that says which:\n"
@@ -440,7 +466,8 @@ static const struct ctl_command commands[] = {
 	 "Everything is checked first. Backups that FILE builds on are found beside it, or may be\n"
 	 "named, too; a folder stands for the newest one in it. Programs may write meanwhile:\n"
 	 "what they have written stays. Of a cluster made by cluster init --for-backup versions\n"
-	 "go on above all that were given before and since.",
+	 "go on above all that were given before and since. Keys keep their deadlines; those that\n"
+	 "are overdue by this machine's clock are counted and left out.",
 	 options_restore, kv_restore, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
 	{"remote", "", "The far side of --host; made to be the forced command of an SSH key",
 	 "In authorized_keys of a node:\n"

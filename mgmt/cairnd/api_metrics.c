@@ -208,6 +208,7 @@ static void tell_room(struct scrape *s)
 	counted(s, "cairn_log_full", refuses && log);
 	counted(s, "cairn_log_stalled_seconds", t->log_wait_ds * 100000ull);
 	counted(s, "cairn_keys", t->keys);
+	counted(s, "cairn_keys_expired_total", s->sum.keys_expired);
 	counted(s, "cairn_store_used_bytes", t->blob_used);
 	counted(s, "cairn_store_used_ratio",
 		max_u64(millionths(t->keys, t->keys_max), millionths(t->blob_used, t->blob_bytes)));
@@ -252,6 +253,7 @@ static void add_worker(struct worker_stats *sum, const struct worker_stats *w)
 	sum->led += w->led;
 	sum->disk_error |= w->disk_error;
 	sum->reads_voided += w->reads_voided;
+	sum->keys_expired += w->keys_expired;
 	sum->wal.bytes += w->wal.bytes;
 	sum->wal.damaged += w->wal.damaged;
 	sum->netdev.rx_bytes += w->netdev.rx_bytes;

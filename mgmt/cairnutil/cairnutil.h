@@ -69,8 +69,9 @@ int cairnutil_compare(const struct cairnutil_options *o);
 /* cairnutil_backup: verify, or inspect (all), of a backup. */
 int cairnutil_backup(const struct cairnutil_options *o, bool all);
 
-/* cairnutil_rehearse: verify --restore. cairnutil_join: the command. */
+/* cairnutil_rehearse: verify --restore. cairnutil_join, _get: the commands. */
 int cairnutil_rehearse(const struct cairnutil_options *o);
 int cairnutil_join(const struct cairnutil_options *o);
+int cairnutil_get(const struct cairnutil_options *o);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * chain.c: backups with those that they build on: join writes them as one; verify --restore does
- * all that cairnctl restore does, but for the cluster.
+ * all that cairnctl restore does, but for the cluster; get finds one key.
  */
 #include "mgmt/common/backup_chain.h"
 
@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include <jansson.h>
 
@@ -109,4 +110,48 @@ int cairnutil_rehearse(const struct cairnutil_options *o)
 	}
 	backup_chain_close(&c);
 	return rc;
+}
+
+/* print_value: what was found; its deadline is said beside it. */
+static int print_value(const uint8_t *value, const struct backup_record *r)
+{
+	time_t seconds = (time_t)(r->expires_ms / 1000);
+	struct tm tm;
+	char text[32];
+
+	if (r->expires_ms != 0 && gmtime_r(&seconds, &tm) &&
+	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm) != 0)
+		fprintf(stderr, "its deadline is %s\n", text);
+	if (fwrite(value, 1, r->value_bytes, stdout) == r->value_bytes && fflush(stdout) == 0)
+		return CAIRNUTIL_DONE;
+	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0432", "write it where there is room",
+			      "standard output: %s", strerror(errno));
+}
+
+/* A key may come twice: the later value is the newer one. */
+int cairnutil_get(const struct cairnutil_options *o)
+{
+	static uint8_t value[BACKUP_VALUE_MAX];
+	struct backup_record record, found = { .key_bytes = 0 };
+	struct backup_chain c = { 0 };
+	int rc, next = 0;
+
+	if (o->name_count < 2)
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "cairnutil get KEY BACKUP",
+				      "get needs a key, and a backup");
+	rc = open_all(&c, o, 1);
+	while (!rc && (next = backup_chain_next(&c, &record)) == 1) {
+		if (record.key_bytes != strlen(o->name[0]) ||
+		    memcmp(record.key, o->name[0], record.key_bytes) != 0)
+			continue;
+		found = record;
+		memcpy(value, record.value, record.value_bytes);
+	}
+	if (!rc && next < 0)
+		rc = fail(&c, next);
+	backup_chain_close(&c);
+	if (!rc && found.key_bytes == 0)
+		return cairnutil_fail(CAIRNUTIL_NOT_FOUND, "CAIRN-0401", "try an earlier backup",
+				      "the backup has no key '%s'", o->name[0]);
+	return rc ? rc : print_value(value, &found);
 }

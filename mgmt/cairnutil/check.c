@@ -22,7 +22,7 @@ struct stream_report {
 	char path[STREAMS_PATH_BYTES];
 	struct superblock sb;
 	uint64_t records, bytes; /* of the log that could be read */
-	uint64_t kinds[RECORD_BODY + 1];
+	uint64_t kinds[RECORD_KIND_COUNT];
 	uint32_t places, first, last; /* of segments: how many; those in use, 0: none */
 	uint64_t torn_bytes;
 	uint64_t damage_offset; /* of rot, or of what cannot be read at the end */
@@ -195,9 +195,9 @@ static int survey(const char *data, struct stream_report *reports, uint32_t *ret
 static const char *const kind_names[] = { "update",	"note",	     "reset",	      "forget",
 					  "raft_entry", "raft_hard", "raft_snapshot", "raft_user",
 					  "segment",	"state",     "session",	      "stated",
-					  "body" };
+					  "body",	"clocks" };
 
-_Static_assert(ARRAY_LEN(kind_names) == RECORD_BODY + 1, "a name for every kind");
+_Static_assert(ARRAY_LEN(kind_names) == RECORD_KIND_COUNT, "a name for every kind");
 
 static json_t *bits_json(uint8_t set)
 {

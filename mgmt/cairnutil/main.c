@@ -47,6 +47,10 @@ static const struct command commands[] = {
 	  "make one backup of one that was made with --since and all that it builds on, which are"
 	  "\n      found beside it; later ones build on the new one as well",
 	  cairnutil_join },
+	{ "get", "cairnutil get KEY BACKUP|FOLDER ...",
+	  "write the value that a backup has of one key, as it is, also if its deadline has passed;"
+	  "\n      exit 3: it has no such key",
+	  cairnutil_get },
 	{ "recover",
 	  "cairnutil recover --unsafe --config FILE [--data DIR] [--confirm NAME | --yes]\n"
 	  "                    [--outdated] [--no-copy] [REPORT ...]",
@@ -297,7 +301,7 @@ static int parse(int argc, char **argv, struct cairnutil_options *o)
 		rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802",
 				    "cairnutil verify --restore BACKUP",
 				    "--restore is for verify, and needs a backup");
-	if (rc == 0 && (o->restore || argv[0][0] == 'j')) {
+	if (rc == 0 && (o->restore || argv[0][0] == 'j' || argv[0][0] == 'g')) {
 		o->name = (const char *const *)argv + optind;
 		o->name_count = (uint32_t)(argc - optind);
 		return 0;

@@ -306,8 +306,13 @@ static const struct suffix suffix_bytes[] = {
 	{ 0 },
 };
 static const struct suffix suffix_time[] = {
-	{ "us", 1000 },		 { "ms", 1000000 },	    { "s", 1000000000 },
-	{ "m", 60000000000ull }, { "h", 3600000000000ull }, { 0 },
+	{ "us", 1000 },
+	{ "ms", 1000000 },
+	{ "s", 1000000000 },
+	{ "m", 60000000000ull },
+	{ "h", 3600000000000ull },
+	{ "d", 86400000000000ull },
+	{ 0 },
 };
 
 static bool parse_suffixed(const char *text, const struct suffix *suffixes, uint64_t *ret_value)
@@ -332,7 +337,8 @@ static const char *unit_text(const struct suffix *suffixes, uint64_t limit, char
 	const struct suffix *best = suffixes;
 
 	for (const struct suffix *s = suffixes; s->name; s++)
-		if (s->factor > best->factor && limit != 0 && limit % s->factor == 0)
+		if (s->factor > best->factor && s->name[0] != 'd' && limit != 0 &&
+		    limit % s->factor == 0)
 			best = s;
 	snprintf(out, 32, "%" PRIu64 "%s", limit / best->factor, best->name);
 	return out;

@@ -16,7 +16,7 @@
  * Record (32 bytes, key, value)
  *   0  u8 enum backup_kind   1  u8 zero   2  u16 key bytes   4  u32 value bytes
  *   8  u64 version   16  u32 writer   20  u32 CRC32C of the value
- *  24  u64 expires, ms since 1970; 0: never (this release writes nothing else)
+ *  24  u64 expires, ms since 1970; 0: never; in VALUE records
  * End (64 bytes): struct backup_end, in its order; nothing comes behind it.
  */
 #ifndef CAIRN_MGMT_COMMON_BACKUP_H

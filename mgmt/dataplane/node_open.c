@@ -385,6 +385,15 @@ static uint64_t shown_ns(void *context)
 	return idle_shown_ns();
 }
 
+static uint64_t wall_ms(void *context)
+{
+	struct timespec t;
+
+	(void)context;
+	clock_gettime(CLOCK_REALTIME, &t);
+	return t.tv_sec < 0 ? 0 : (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
 static void membership_settings(const struct config *c, struct membership_config *m)
 {
 	/* A node without a name of its own keeps what it was added under. */
@@ -422,6 +431,7 @@ static void service_settings(const struct node_worker *w, struct worker_config *
 	ret->service = true;
 	ret->clock_ns = clock_ns;
 	ret->shown_ns = shown_ns;
+	ret->wall_ms = wall_ms;
 	membership_settings(node->config, &ret->membership);
 	raft_settings(node->config, &ret->raft);
 	ret->membership.seed = ret->seed;

@@ -10,12 +10,14 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/kv/kv_deadline.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_text.h"
 
 #define ASK_AGAIN_NS 20000000
+#define NS_PER_MS    1000000
 
 enum ctl_exit kv_exit(enum cairn_status status)
 {
@@ -110,7 +112,8 @@ static struct reason reason_of(enum cairn_status status)
 }
 
 /* What CONFLICT means depends on what was compared. */
-static struct reason conflict_of(const char *verb, const struct cairn_result *result)
+static struct reason conflict_of(const char *verb, const struct cairn_op *op,
+				 const struct cairn_result *result)
 {
 	struct reason r = reason_of(CAIRN_CONFLICT);
 
@@ -118,7 +121,7 @@ static struct reason conflict_of(const char *verb, const struct cairn_result *re
 		r.cure = NULL; /* it is somebody else's, and stays */
 		if (result->version.number == 0)
 			r.text = "there is no such key any more";
-	} else if (result->kind == CAIRN_CAS_VALUE) {
+	} else if (result->kind == CAIRN_CAS_VALUE || op->guard == CAIRN_IF_VALUE) {
 		r.text = "the key has another value, or there is no such key";
 		r.cure = "read it again and decide anew with its present value";
 	} else if (strcmp(verb, "put") == 0) {
@@ -131,7 +134,7 @@ static struct reason conflict_of(const char *verb, const struct cairn_result *re
 /* fail: prints why an operation failed. */
 static int fail(const char *verb, const struct cairn_op *op, const struct cairn_result *result)
 {
-	struct reason r = result->status == CAIRN_CONFLICT ? conflict_of(verb, result)
+	struct reason r = result->status == CAIRN_CONFLICT ? conflict_of(verb, op, result)
 							   : reason_of(result->status);
 	char version[CAIRN_VERSION_BYTES], cure[32], text[128];
 	bool known = result->version.number != 0;
@@ -142,7 +145,13 @@ static int fail(const char *verb, const struct cairn_op *op, const struct cairn_
 	}
 	if (result->status == CAIRN_NOT_SERVING && kv_endpoints_apart())
 		r.cure = kv_endpoints_apart();
-	if (result->status == CAIRN_TOO_LARGE && op->kind != CAIRN_GET) {
+	if (result->status == CAIRN_TOO_LARGE && op->kind == CAIRN_EDIT &&
+	    op->value.bytes <= CAIRN_VALUE_BYTES_MAX) {
+		r.text = "with a deadline, or --value-is, values may have 848 bytes together, and "
+			 "1328 "
+			 "with the key; a network link may carry less";
+		r.cure = "take a shorter key or value; cairnctl health names such a link";
+	} else if (result->status == CAIRN_TOO_LARGE && op->kind != CAIRN_GET) {
 		snprintf(text, sizeof(text), "key and value, %zu bytes, are %s",
 			 op->key.bytes + op->value.bytes + op->compare.bytes, r.text);
 		r.text = text;
@@ -281,6 +290,16 @@ static int read_value(const char *text, uint8_t *buffer, struct cairn_op *op)
 	return check_size("value", op->value.bytes, 0, CAIRN_LARGE_BYTES_MAX);
 }
 
+static bool adds(const struct cairn_op *op)
+{
+	return op->kind == CAIRN_INCR || op->change == CAIRN_CHANGE_ADD;
+}
+
+static bool reads(const struct cairn_op *op)
+{
+	return op->kind == CAIRN_GET || op->kind == CAIRN_TTL;
+}
+
 static int print_json(const struct cairn_op *op, const char *verb, const struct cairn_result *r)
 {
 	static const char *const durabilities[] = { "memory", "quorum", "all" };
@@ -292,11 +311,13 @@ static int print_json(const struct cairn_op *op, const char *verb, const struct 
 
 	if (op->kind == CAIRN_GET && r->status == CAIRN_OK)
 		json_object_set_new(o, "value", kv_text(op->value.data, op->value.bytes));
-	if (op->kind == CAIRN_INCR && r->status == CAIRN_OK) {
+	if (reads(op) && r->status == CAIRN_OK && r->number != 0)
+		json_object_set_new(o, "ttl_ms", json_integer(r->number / NS_PER_MS));
+	if (adds(op) && r->status == CAIRN_OK) {
 		snprintf(version, sizeof(version), "%" PRId64, r->number);
 		json_object_set_new(o, "number", json_string(version));
 	}
-	if (op->kind != CAIRN_GET && r->status == CAIRN_OK && r->durability <= CAIRN_DURABILITY_ALL)
+	if (!reads(op) && r->status == CAIRN_OK && r->durability <= CAIRN_DURABILITY_ALL)
 		json_object_set_new(o, "durability", json_string(durabilities[r->durability]));
 	json_object_set_new(o, "node",
 			    json_integer(r->node == CAIRN_ANY_SERVER ? r->server : r->node));
@@ -318,7 +339,12 @@ static int print_text(const struct ctl_call *call, const struct cairn_op *op,
 			printf("\t%s", version);
 		if (!args_option(call, "raw"))
 			putchar('\n');
-	} else if (op->kind == CAIRN_INCR) {
+	} else if (op->kind == CAIRN_TTL && r->number == 0) {
+		puts("none");
+	} else if (op->kind == CAIRN_TTL) {
+		printf("%" PRId64 ".%03" PRId64 "s\n", r->number / NS_PER_MS / 1000,
+		       r->number / NS_PER_MS % 1000);
+	} else if (adds(op)) {
 		printf("%" PRId64 "\n", r->number);
 	} else {
 		printf("%s\n", version);
@@ -412,7 +438,12 @@ static int run_operation(const struct ctl_call *call, struct cairn_op *op, const
 	FILE *history;
 	int rc;
 
-	rc = kv_key(call->argument[0], &op->key);
+	rc = kv_deadline_options(call, op);
+	if (!rc && op->kind >= CAIRN_EDIT && args_option(call, "record"))
+		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "leave --record out",
+				 "histories of --record know no deadlines, and no del --value-is");
+	if (!rc)
+		rc = kv_key(call->argument[0], &op->key);
 	if (!rc)
 		rc = check_size("key", op->key.bytes, 1, CAIRN_KEY_BYTES_MAX);
 	if (!rc)
@@ -464,12 +495,29 @@ static int read_version(const char *text, const char *cure, struct cairn_version
 	return output_fail(CTL_EXIT_USAGE, "CAIRN-0415", cure, "'%s' is not a version", text);
 }
 
+/* if_value: the EDIT gets the guard of --value-is, if that is given. */
+static struct cairn_op if_value(const struct ctl_call *call, struct cairn_op op)
+{
+	if (args_option(call, "value-is")) {
+		op.guard = CAIRN_IF_VALUE;
+		op.compare = cairn_text(args_option(call, "value-is"));
+	}
+	return op;
+}
+
 int kv_del(const struct ctl_call *call)
 {
 	struct cairn_op op = { .kind = CAIRN_DEL };
 	const char *version = args_option(call, "version"), *prefix = args_option(call, "prefix");
 	int rc = CTL_EXIT_OK;
 
+	if (args_option(call, "value-is")) {
+		if (version || prefix)
+			return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "leave one of them out",
+					   "kv del takes --value-is, --version or --prefix");
+		op = if_value(call, (struct cairn_op) { .kind = CAIRN_EDIT,
+							.change = CAIRN_CHANGE_DELETE });
+	}
 	if (prefix && call->argument_count == 0 && !version)
 		return kv_delete(call, prefix);
 	if (prefix)
@@ -535,4 +583,28 @@ int kv_incr(const struct ctl_call *call)
 				   "'%s' is not a whole number from %" PRId64 " to %" PRId64, text,
 				   INT64_MIN, INT64_MAX);
 	return run_operation(call, &op, "incr");
+}
+
+int kv_ttl(const struct ctl_call *call)
+{
+	struct cairn_op op = { .kind = CAIRN_TTL };
+
+	return run_operation(call, &op, "ttl");
+}
+
+int kv_expire(const struct ctl_call *call)
+{
+	struct cairn_op op = if_value(call, (struct cairn_op) { .kind = CAIRN_EDIT });
+
+	if (!args_option(call, "ttl") && !args_option(call, "at"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0705", "add --ttl 30s, or --at DATE",
+				   "kv expire needs a deadline");
+	return run_operation(call, &op, "expire");
+}
+
+int kv_keep(const struct ctl_call *call)
+{
+	struct cairn_op op = { .kind = CAIRN_EDIT, .expiry = CAIRN_EXPIRY_CLEAR };
+
+	return run_operation(call, &op, "keep");
 }

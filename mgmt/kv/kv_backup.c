@@ -8,7 +8,6 @@
 #include <inttypes.h>
 #include <string.h>
 #include <sys/random.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "mgmt/cli/backup_file.h"
@@ -17,6 +16,7 @@
 #include "mgmt/common/backup_output.h"
 #include "mgmt/kv/backup_folder.h"
 #include "mgmt/kv/kv_backup.h"
+#include "mgmt/kv/kv_deadline.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
@@ -47,14 +47,6 @@ struct backup {
 };
 
 static struct backup_output output; /* a signal removes it */
-
-static uint64_t wall_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_REALTIME, &t);
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
 
 void kv_backup_show(uint64_t done, uint64_t all, uint64_t bytes, uint64_t *shown_ns)
 {
@@ -145,17 +137,21 @@ static bool backup_done_key(void *user, const struct kv_record *r,
 		b->failed++;
 		return false;
 	}
-	add(b, &(struct backup_record) {
-		       .kind = BACKUP_VALUE,
-		       .key_bytes = (uint16_t)r->key_bytes,
-		       .value_bytes = (uint32_t)value.bytes,
-		       .version = result->version.number,
-		       .writer = writer_make((uint8_t)result->version.node,
-					     result->version.incarnation),
-		       .value_crc = crc32c(value.data, value.bytes),
-		       .key = r->key,
-		       .value = value.data,
-	       });
+	add(b,
+	    &(struct backup_record) {
+		    .kind = BACKUP_VALUE,
+		    .key_bytes = (uint16_t)r->key_bytes,
+		    .value_bytes = (uint32_t)value.bytes,
+		    .version = result->version.number,
+		    .writer =
+			    writer_make((uint8_t)result->version.node, result->version.incarnation),
+		    .value_crc = crc32c(value.data, value.bytes),
+		    .expires_ms = result->number != 0 ? kv_deadline_now_ms() +
+								(uint64_t)result->number / 1000000
+						      : 0,
+		    .key = r->key,
+		    .value = value.data,
+	    });
 	return !b->error;
 }
 
@@ -302,7 +298,7 @@ static int finish(struct backup *b, const char *path, const char *since)
 	if (!rc && b->base)
 		rc = each(b, since, &cluster);
 	if (!rc && !b->error)
-		b->error = backup_finish(&b->file, wall_ms());
+		b->error = backup_finish(&b->file, kv_deadline_now_ms());
 	if (!rc && b->error)
 		rc = fail_file(path, b->error);
 	if (!rc && output.file)
@@ -322,7 +318,7 @@ static int begin(struct backup *b, const char *path, FILE *out)
 	const struct cairn_scan_options options = { .checksums = b->base != 0 };
 	struct backup_head head = { .cluster = cairn_cluster(b->pipe.target.client),
 				    .base = b->base,
-				    .begun_ms = wall_ms(),
+				    .begun_ms = kv_deadline_now_ms(),
 				    .after = b->after };
 	int rc;
 

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "mgmt/kv/kv_deadline.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_signal.h"
 #include "replication/core/base.h"
@@ -58,6 +59,7 @@ bool kv_record_set(struct kv_record *r, uint64_t line, struct cairn_bytes key,
 	r->key_bytes = (uint32_t)key.bytes;
 	r->value_bytes = (uint32_t)value.bytes;
 	r->large = NULL;
+	r->ttl_ns = 0;
 	r->expected = (struct cairn_version) { 0 };
 	memcpy(r->key, key.data, key.bytes);
 	if (value.bytes > sizeof(r->value))
@@ -129,6 +131,11 @@ static void submit(struct run *r, uint32_t index)
 	};
 	struct cairn_result refused = { .tag = index, .kind = p->kind, .server = s->server };
 
+	if (s->record.ttl_ns != 0) {
+		kv_deadline_edit(&op);
+		op.expiry = CAIRN_EXPIRY_IN;
+		op.time_ns = s->record.ttl_ns;
+	}
 	s->start_ns = kv_record_now();
 	refused.status = p->kind == CAIRN_GET && s->record.large
 				 ? cairn_submit_read(p->target.client, &op, s->record.large,

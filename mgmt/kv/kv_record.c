@@ -137,6 +137,8 @@ static void print_argument(FILE *file, const struct cairn_op *op)
 		return;
 	case CAIRN_GET:
 	case CAIRN_DEL:
+	case CAIRN_EDIT: /* these two are not recorded */
+	case CAIRN_TTL:
 		break;
 	}
 	putc('-', file);

@@ -17,11 +17,13 @@
 #include "mgmt/cli/user.h"
 #include "mgmt/common/backup_chain.h"
 #include "mgmt/kv/kv_backup.h"
+#include "mgmt/kv/kv_deadline.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/kv/kv_text.h"
 #include "mgmt/kv/kv_there.h"
+#include "replication/core/base.h"
 
 #define WINDOW	  256u
 #define NAMED_MAX 10u
@@ -31,6 +33,8 @@ struct restore {
 	struct backup_chain chain;
 	struct kv_there there; /* with --force */
 	uint64_t restored, bytes, newer, large, failed, shown_ns;
+	uint64_t gone;		 /* of the newer ones: what was to be written over is no more */
+	uint64_t overdue, timed; /* left out; restored with a deadline */
 	enum cairn_status worst;
 	int error; /* of the files */
 	bool force, shows;
@@ -57,11 +61,27 @@ static int fail_chain(const struct backup_chain *c, int rc)
 
 /* ---- records --------------------------------------------------------------------------------- */
 
+/* next_due: as backup_chain_next; *ret_ttl_ms: 0, or what is left of its time. */
+static int next_due(struct restore *re, struct backup_record *r, uint64_t *ret_ttl_ms)
+{
+	/* A machine that has just started may take it for 1970. */
+	uint64_t now_ms =
+		max_u64(kv_deadline_now_ms(), backup_chain_newest(&re->chain)->head.begun_ms);
+	int rc;
+
+	while ((rc = backup_chain_next(&re->chain, r)) == 1 && r->expires_ms != 0 &&
+	       r->expires_ms <= now_ms)
+		re->overdue++;
+	*ret_ttl_ms = rc == 1 && r->expires_ms != 0 ? r->expires_ms - now_ms : 0;
+	return rc;
+}
+
 static bool restore_next(void *user, struct kv_record *record)
 {
 	struct restore *re = user;
 	struct backup_record r;
-	int rc = backup_chain_next(&re->chain, &r);
+	uint64_t ttl_ms;
+	int rc = next_due(re, &r, &ttl_ms);
 
 	if (rc == -EAGAIN)
 		return kv_pipe_await(&re->pipe, re->chain.reader.fd);
@@ -74,6 +94,7 @@ static bool restore_next(void *user, struct kv_record *record)
 		re->error = -ENOMEM;
 		return false;
 	}
+	record->ttl_ns = min_u64(ttl_ms, CAIRN_TIME_MAX / 1000000) * 1000000;
 	if (re->force)
 		record->expected =
 			kv_there_version(&re->there, (struct cairn_bytes) { r.key, r.key_bytes });
@@ -85,6 +106,7 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 	struct restore *re = user;
 
 	if (result->status == CAIRN_CONFLICT) {
+		re->gone += r->expected.number != 0 && result->version.number == 0;
 		re->newer++;
 		return true;
 	}
@@ -102,9 +124,10 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 	}
 	re->repeats |= result->version.number <= r->line; /* the one it had: restore_next */
 	re->restored++;
+	re->timed += r->ttl_ns != 0;
 	re->bytes += r->key_bytes + r->value_bytes;
 	if (re->shows)
-		kv_backup_show(re->restored + re->newer, re->chain.values, re->bytes,
+		kv_backup_show(re->restored + re->newer + re->overdue, re->chain.values, re->bytes,
 			       &re->shown_ns);
 	return true;
 }
@@ -196,7 +219,7 @@ static int check_all(const struct restore *re)
 
 	if (status != CAIRN_OK)
 		return kv_scan_fail(status);
-	if (sum.keys >= re->restored)
+	if (sum.keys >= re->restored - re->timed)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0436", "again with --missing",
 			   "the cluster has lost keys since they were restored: it has %" PRIu64,
@@ -231,9 +254,16 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 		fputs("\r                              \r", stderr);
 	output_note("%" PRIu64 " keys restored, %" PRIu64 " MiB", re->restored,
 		    (re->bytes + (1 << 19)) >> 20);
-	if (re->newer)
+	if (re->overdue)
+		output_note("%" PRIu64 " keys are past their deadlines, and left out", re->overdue);
+	if (re->newer > re->gone)
 		output_note("%" PRIu64 " keys have a newer value, or the same: it stays",
-			    re->newer);
+			    re->newer - re->gone);
+	if (re->gone)
+		output_note("%" PRIu64
+			    " keys expired or were deleted meanwhile, and are absent: "
+			    "--missing adds them",
+			    re->gone);
 	if (kv_signal_caught())
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425",
 				   re->force ? "again with --force, which also writes over what has"

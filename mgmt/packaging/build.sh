@@ -80,7 +80,7 @@ units=debian/tmp/usr/lib/systemd/system
 mv $units/cairn.service debian/
 mv $units/cairn-backup.service debian/cairn-tools.cairn-backup.service
 mv $units/cairn-backup.timer debian/cairn-tools.cairn-backup.timer
-cp -R "$root/docs" "$root/dataplane/client/example.c" .
+cp -R "$root/docs" "$root"/dataplane/client/example*.c .
 for list in debian/*.install; do
 	copyrights "$list"
 done
@@ -97,7 +97,7 @@ fi
 dh_install
 dh_installdocs
 dh_installdocs -p cairn-tools -X style -X testing docs/*.md
-dh_installexamples -p libcairn-dev example.c
+dh_installexamples -p libcairn-dev example*.c
 dh_installchangelogs
 dh_installsysusers
 dh_installsystemd

@@ -288,4 +288,5 @@ def main() -> None:
     write(out, f"{program}.{section}", page + ending(program, section))
 
 
-main()
+if __name__ == "__main__":
+    main()

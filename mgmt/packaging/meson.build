@@ -37,6 +37,13 @@ foreach name, about : manuals
     command: [manual, '@OUTDIR@', meson.project_version(), name, section, about[1], '@INPUT@'])
 endforeach
 
+library_manual = find_program('library_manual.py')
+header = files('../../dataplane/client/cairn.h')
+product += custom_target('library-manual', input: header, depend_files: 'manual.py', install: true,
+  output: run_command(library_manual, header, '--list', check: true).stdout().split(),
+  install_dir: get_option('prefix') / get_option('mandir') / 'man3',
+  command: [library_manual, '@INPUT@', meson.project_version(), '@OUTDIR@'])
+
 example = custom_target('configuration', output: 'example.toml', capture: true, install: true,
   install_dir: get_option('sysconfdir') / 'cairn', command: [cairnd, '--print-config-reference'])
 product += example

@@ -57,7 +57,7 @@ static inline bool packet_next_raft(struct packet *p, struct raft_message *ret_m
 
 static inline bool packet_is_request(const struct wire_message *m)
 {
-	return m->type >= WIRE_GET && m->type <= WIRE_SCAN;
+	return wire_is_operation(m->type);
 }
 
 /* packet_hash: of three numbers; never 0. */

@@ -17,8 +17,9 @@
 /* Flags of the stored update. They travel in INV and in log records. */
 #define ENTRY_RMW	0x01u /* installed by a read-modify-write; a replay needs to know (3.6) */
 #define ENTRY_TOMBSTONE 0x02u /* the update is a delete */
+#define ENTRY_EXPIRED	0x20u /* that delete is no client's: the key's deadline had passed */
 #define ENTRY_META	0x80u /* the value begins with metadata (value_meta.h) */
-#define ENTRY_FLAGS	(ENTRY_RMW | ENTRY_TOMBSTONE | ENTRY_META)
+#define ENTRY_FLAGS	(ENTRY_RMW | ENTRY_TOMBSTONE | ENTRY_EXPIRED | ENTRY_META)
 
 /* State of a key with engine Hermes; hermes.h shows which ways there are from one to another. */
 enum hermes_state {
@@ -35,7 +36,7 @@ struct entry {
 	uint8_t *blob;		/* key, then value; the store allocates and moves it */
 	uint64_t hash;		/* of the key */
 	uint16_t key_bytes;	/* 1..KEY_BYTES_MAX */
-	uint16_t value_bytes;	/* 0..VALUE_BYTES_MAX; 0 when a tombstone */
+	uint16_t value_bytes;	/* 0..FIELD_BYTES_MAX; 0 when a tombstone */
 	uint16_t blob_capacity; /* bytes blob can hold, >= key_bytes + value_bytes */
 
 	/* protocol: hermes.c alone writes these (recovery installs them through store_merge) */

@@ -16,6 +16,9 @@ struct replica_limits {
 	uint16_t carry_bytes, sure_bytes;
 	uint16_t payload_bytes; /* of the largest frame that this node's port takes, for clients */
 	uint8_t values; /* it takes values of up to 1 << values bytes; 0: what a message holds */
+	/* The wall clock, less now_ns, in ms. A node without one takes no part in keeping time. */
+	bool has_wall;
+	int64_t wall_offset_ms;
 	/* Engine raft: the store fills up: tombstones go though a node that is away could use them.
 	 */
 	bool tight;
@@ -45,10 +48,10 @@ struct replica_status {
 
 /* replica_client: of a session's number. */
 struct replica_client {
-	bool known; /* the session exists, so its requests may cost memory */
-	bool moved; /* it does but for the upper half: its client speaks from another address */
-	bool knows_bodies;
-	uint32_t ip; /* where it was opened from: nobody else is sent much for a short question */
+	bool known;    /* the session exists, so its requests may cost memory */
+	bool moved;    /* it does but for the upper half: its client speaks from another address */
+	uint8_t knows; /* WIRE_KNOWS_* */
+	uint32_t ip;   /* where it was opened from: nobody else is sent much for a short question */
 };
 
 /* What an update whose value is still to come would meet. */

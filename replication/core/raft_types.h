@@ -11,6 +11,8 @@
 
 /* Largest entry: one entry and its message head fit one frame (RAFT_HEAD_BYTES, raft_wire.h). */
 #define RAFT_ENTRY_BYTES_MAX (32u + KEY_BYTES_MAX + VALUE_BYTES_MAX)
+#define RAFT_ENTRY_EDITS \
+	0x08u /* in the first byte of a shard's data: who knows no EDIT cannot apply it */
 
 /* What other nodes may claim, so that no sum of it overflows. */
 #define RAFT_TERM_MAX  0xfffffff0u

@@ -7,6 +7,9 @@
 void replica_begin(struct replica *r, const struct replica_config *config, void *sessions)
 {
 	r->config = *config;
+	r->clocks.node = config->node;
+	r->clocks.incarnation = config->incarnation;
+	r->clocks.drift_ppm = config->raft.drift_ppm;
 	r->silent_ns = config->hello_ns * SILENT_HELLOS;
 	r->limits.carry_bytes = r->limits.sure_bytes = UPDATE_BYTES_MAX;
 	session_table_init(&r->sessions, sessions, replica_clients(config), config->session_window,
@@ -107,14 +110,34 @@ void replica_persist(struct replica *r, struct entry *e, struct request_id reque
 	action->persist_seq = seq;
 }
 
+/*
+ * edit_travels: also what it leaves, which is copied. What comes of the old value hermes checks
+ * when it runs; an entry of a Raft log cannot be refused for a link, so there the worst counts.
+ */
+static uint32_t edit_travels(const struct replica *r, const struct wire_message *m)
+{
+	struct edit edit = edit_of(m);
+	bool timed = edit.timing != EDIT_CLEAR && edit.change != EDIT_DELETE;
+	bool grows = edit.change == EDIT_SPLICE ||
+		     (edit.change == EDIT_NONE && timed && edit.timing != EDIT_KEEP);
+	uint32_t left = edit.change == EDIT_ADD ? INCR_BYTES_MAX : edit.value.bytes;
+
+	if (grows && r->both_values)
+		left = VALUE_BYTES_MAX;
+	left = min_u32(m->key_bytes + left + (timed ? META_TIMED_BYTES : 0), UPDATE_BYTES_MAX);
+	return max_u32(left, r->both_values ? m->key_bytes + m->value_bytes : 0);
+}
+
 uint32_t replica_travels(const struct replica *r, const struct wire_message *m)
 {
 	uint32_t value = m->value_bytes;
 
+	if (wire_is_edit(m->type))
+		return edit_travels(r, m);
 	if (m->type == WIRE_INCR)
 		value = INCR_BYTES_MAX;
-	else if (m->type == WIRE_CASV && !r->both_values)
-		value -= (uint32_t)min_u64(m->ts.version, value);
+	else if (m->type > WIRE_INCR && !r->both_values)
+		value -= edit_written_at(m);
 	return m->key_bytes + value;
 }
 
@@ -175,7 +198,7 @@ void replica_on_open(struct replica *r, const struct event *ev, struct actions *
 	store_u16(value + WIRE_OPENED_PAYLOAD, r->limits.payload_bytes);
 	if (ev->message->value[WIRE_OPEN_ASKS] <= NODES_MAX) /* who sends this adds the address */
 		value[WIRE_OPENED_PEER] = ev->message->value[WIRE_OPEN_ASKS];
-	value[WIRE_OPENED_KNOWS] = WIRE_KNOWS_SCAN |
+	value[WIRE_OPENED_KNOWS] = WIRE_KNOWS_SCAN | WIRE_KNOWS_EDIT |
 				   (r->limits.values != 0 ? WIRE_KNOWS_BODIES : 0) |
 				   (r->view.closed ? WIRE_KNOWS_CLOSED : 0);
 	replica_reply(a, s->id, &ev->from, &m);
@@ -215,18 +238,19 @@ static void fill_hello(struct replica *r)
 	memset(r->hello, 0, sizeof(r->hello));
 	r->hello[8] = r->space;
 	r->hello[WIRE_HELLO_VALUES] = r->limits.values;
+	r->hello[WIRE_HELLO_KNOWS] = WIRE_KNOWS_EDIT;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		store_u32(r->hello + 16 + 4 * n, r->peers[n].incarnation);
 }
 
-bool replica_send_hellos(struct replica *r, struct actions *a)
+uint8_t replica_send_hellos(struct replica *r, struct actions *a)
 {
 	struct wire_message m = {
 		.type = WIRE_HELLO,
 		.value = r->hello,
 		.value_bytes = WIRE_HELLO_BYTES,
 	};
-	bool sent = false;
+	uint8_t sent = 0;
 
 	for (uint8_t n = 0; n < r->config.node_count; n++) {
 		struct peer *p = &r->peers[n];
@@ -237,7 +261,7 @@ bool replica_send_hellos(struct replica *r, struct actions *a)
 		if (r->failed) /* a node that promises nothing any more had better look dead */
 			continue;
 		*replica_send(r, a, replica_bit(n), m.type) = m;
-		sent = true;
+		sent |= replica_bit(n);
 	}
 	if (sent)
 		fill_hello(r);
@@ -249,6 +273,7 @@ void replica_told(struct replica *r, const struct event *hello)
 	struct peer *p = &r->peers[hello->header->from];
 
 	p->values = hello->message->value[WIRE_HELLO_VALUES];
+	p->knows = hello->message->value[WIRE_HELLO_KNOWS];
 	p->told = hello->header->from_incarnation;
 }
 

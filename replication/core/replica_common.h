@@ -8,6 +8,8 @@
 #ifndef CAIRN_REPLICATION_CORE_REPLICA_COMMON_H
 #define CAIRN_REPLICATION_CORE_REPLICA_COMMON_H
 
+#include "replication/core/clocks.h"
+#include "replication/core/edit.h"
 #include "replication/core/questions.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/session.h"
@@ -26,6 +28,7 @@ struct peer {
 	uint64_t hello_ns; /* when the next HELLO is due */
 	uint8_t space;	   /* enum space it announced */
 	uint8_t values;	   /* log2 of the largest value it takes; 0: of an earlier release */
+	uint8_t knows;	   /* WIRE_KNOWS_EDIT */
 	uint32_t told;	   /* the incarnation that said so */
 };
 
@@ -61,7 +64,10 @@ struct replica {
 	uint64_t persist_next; /* sequence of the log's next record */
 	uint64_t durable_seq;
 
+	struct clocks clocks;
+
 	/* Bytes that actions point at until they are executed. */
+	uint8_t packed_clocks[CLOCKS_BYTES_MAX];
 	uint8_t hello[WIRE_HELLO_BYTES];
 	uint8_t opened[WIRE_OPEN_BYTES];
 	uint8_t copied[WIRE_COPIED_BYTES];
@@ -96,7 +102,8 @@ static inline uint8_t replica_bit(uint8_t node)
 /* type_deletes: it leaves no value behind, needs no room, and no entry where there is none. */
 static inline bool type_deletes(enum wire_type type)
 {
-	return type == WIRE_DEL || type == WIRE_DELV;
+	return type == WIRE_DEL || type == WIRE_DELV || type == WIRE_EDIT_DEL ||
+	       type == WIRE_EXPIRE;
 }
 
 /* space_refuses: who is short of room still takes deletes; who is full takes nothing. */
@@ -208,15 +215,36 @@ static inline bool replica_in_doubt(const struct replica *r, const struct wire_m
 	return bytes > r->limits.sure_bytes && bytes <= r->limits.carry_bytes;
 }
 
+/* ---- deadlines (deadlines.c) ----------------------------------------------------------------- */
+
+/*
+ * deadlines_refusal: why this node takes no EDIT now: OLD_RELEASE; BUSY: it has just begun, and has
+ * not heard enough of the others. deadlines_old_node: whose release that is, + 1; 0: nobody's.
+ */
+enum status deadlines_refusal(const struct replica *r, const struct wire_message *m);
+uint8_t deadlines_old_node(const struct replica *r);
+
+/* deadlines_left_ms: as replica_left_ms. deadlines_passed: the key has one, and it has. */
+int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns);
+
+static inline bool deadlines_passed(struct replica *r, const struct entry *e)
+{
+	return (e->flags & ENTRY_META) && deadlines_left_ms(r, value_of_entry(e), r->now_ns) <= 0;
+}
+
+/* deadlines_tell: the clocks, to those of these nodes that know them. _told: such a message. */
+void deadlines_tell(struct replica *r, uint8_t to, struct actions *a);
+void deadlines_told(struct replica *r, const struct event *ev);
+
 /* ---- peers ----------------------------------------------------------------------------------- */
 
 /*
- * replica_send_hellos: a HELLO to everybody to whom one is due; true: there are some. They say the
+ * replica_send_hellos: a HELLO to everybody to whom one is due; returns to whom. They say the
  * same; its first 8 bytes, and what else is of one engine, that engine then puts into r->hello.
  */
-bool replica_send_hellos(struct replica *r, struct actions *a);
+uint8_t replica_send_hellos(struct replica *r, struct actions *a);
 
-/* replica_told: how large values its sender takes, as this HELLO says. */
+/* replica_told: what its sender takes and knows, as this HELLO says. */
 void replica_told(struct replica *r, const struct event *hello);
 
 /* replica_hears: replica_heard (replica.h). */

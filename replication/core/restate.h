@@ -76,6 +76,7 @@ enum recovered_kind {
 	RECOVER_STATE,	 /* message: value; goes_on */
 	RECOVER_SESSION, /* message: value */
 	RECOVER_STATED,	 /* that was all that was restated */
+	RECOVER_CLOCKS,	 /* message: value, of replica_clocks */
 	RECOVER_END,
 };
 

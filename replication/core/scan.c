@@ -45,12 +45,12 @@ static bool name_key(struct scan_answer *a, const struct entry *e, uint32_t plac
 	return true;
 }
 
-bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place)
+bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool overdue)
 {
 	bool count = (a->flags & WIRE_COUNT) != 0;
-	bool exists = entry_exists(e);
+	bool exists = entry_exists(e) && !overdue;
 	/* A delete under way may yet be refused: then the key was there all the time. */
-	bool unsure = !exists && e->version != 0 && e->state != HERMES_VALID;
+	bool unsure = overdue || (!exists && e->version != 0 && e->state != HERMES_VALID);
 
 	if ((unsure || (exists && !count)) && !name_key(a, e, place, unsure))
 		return false;

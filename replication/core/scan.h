@@ -58,8 +58,11 @@ static inline uint32_t scan_place(struct op_ts cursor)
 /* scan_begin: bytes_max: what gets to the client; one key is named in any case. */
 void scan_begin(struct scan_answer *a, uint8_t flags, uint32_t bytes_max);
 
-/* scan_add: an entry, and the place behind it. false: the next answer has to take it. */
-bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place);
+/*
+ * scan_add: an entry, and the place behind it; overdue: a GET may have it deleted. false: the next
+ * answer has to take it.
+ */
+bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool overdue);
 
 /* scan_item_read: the item at *offset (the first: SCAN_HEAD_BYTES), which moves; false: no more. */
 bool scan_item_read(const uint8_t *value, uint32_t bytes, uint32_t *offset,

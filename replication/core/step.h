@@ -31,6 +31,8 @@ enum event_kind {
 	EVENT_APPLY,   /* the entry asked for by STEP_APPLY */
 	EVENT_WALK,    /* entries of the own shard, asked for by STEP_WALK */
 	EVENT_ASSURE,  /* of an entry that is TOMBSTONE_UNSURE: make sure */
+	EVENT_EXPIRE,  /* of an entry whose deadline has passed: have it deleted, if that is ours to
+			  do */
 };
 
 /* Entries of one chunk of the bulk copy to a shadow, at most. */
@@ -47,9 +49,9 @@ struct event {
 	/*
 	 * PEER and REQUEST: the message, valid during the step, and the entry of its key:
 	 * INV, COPY: never NULL, blob with room for the message's value;
-	 * PUT, CAS, CASV, INCR: with room for the value (INCR: INCR_BYTES_MAX; CASV: the larger of
-	 * both values), NULL when there is none;
-	 * GET, DEL, DELV, VAL: NULL when the key has no entry; without a key: NULL.
+	 * PUT, CAS, CASV, INCR, EDIT: with room for the value (edit_room), NULL when there is none;
+	 * engine raft: no room is needed, and of a PUT no entry;
+	 * GET, DEL, DELV, EDIT_DEL, VAL: NULL when the key has no entry; without a key: NULL.
 	 * APPLY: see STEP_APPLY. RAFT: header alone, and raft instead of message.
 	 */
 	const struct wire_header *header;
@@ -138,8 +140,8 @@ struct actions {
 	uint32_t count;
 	uint32_t walk_from; /* STEP_WALK: the store index at which it goes on */
 	/*
-	 * STEP_APPLY: a key, and by type GET: its entry, NULL if there is none; PUT: made when
-	 * missing, with room for value_bytes, NULL only for want of room.
+	 * STEP_APPLY: a key, and by type GET: its entry, NULL if there is none; else made when
+	 * missing, with room for that update (edit_room), NULL only for want of room.
 	 */
 	const struct wire_message *apply;
 	struct action list[ACTIONS_MAX];

@@ -12,6 +12,7 @@
 #define NODES_MAX	  7u	     /* replicas of one shard */
 #define KEY_BYTES_MAX	  512u	     /* keys are 1..512 bytes */
 #define VALUE_BYTES_MAX	  848u	     /* in a message, beside its key; what is larger is a body */
+#define FIELD_BYTES_MAX	  880u	     /* the same with a deadline, or an EDIT's head, in front */
 #define BODY_BYTES_MAX	  (1u << 20) /* docs/large-values.md */
 #define PIECE_BYTES	  1360u	     /* of a body, in a message, in memory, in the log */
 #define UPDATE_BYTES_MAX  (KEY_BYTES_MAX + VALUE_BYTES_MAX)
@@ -32,7 +33,8 @@
  * op_ts: the timestamp of an update; it decides every conflict (Hermes 3.2). writer = node << 24 |
  * incarnation, so a node that lost its memory never reuses a timestamp. Ordered by version, then by
  * a tie-break (op_ts_tie_break). {0, 0} is the timestamp of a key that was never written. Blind
- * writes advance the version by 2, read-modify-writes by 1.
+ * writes advance the version by 2, read-modify-writes by 1. The top bit of a writer is kept for
+ * updates that come from another group of nodes: no node has such a number, so it counts as gone.
  */
 struct op_ts {
 	uint64_t version;
@@ -113,7 +115,7 @@ enum status {
 	STATUS_EVICTED = 13,	  /* sent before, and the node has forgotten: applied or not */
 	STATUS_WAIT = 14,	  /* sent before; the node asked then may still do it: ask again */
 	STATUS_OLD_RELEASE = 15,  /* a node that decides does not know the request yet */
-	STATUS_COUNT
+	STATUS_COUNT /* 16 is kept for MOVED: to clients that say WIRE_KNOWS_MOVED alone */
 };
 
 /* status_name: "OK", "NOT_FOUND", ...; "INVALID" outside the enum. Static storage. */

@@ -2,11 +2,8 @@
 #include "replication/core/value_meta.h"
 
 #include "replication/core/crc.h"
-#include "replication/core/entry.h"
-#include "replication/core/number.h"
 
-/* What counts with numbers takes a reference for text, and must find that it is none. */
-_Static_assert(META_REFERENCE_BYTES > NUMBER_BYTES_MAX, "no number is as long");
+_Static_assert(META_TIMED_BYTES + VALUE_BYTES_MAX <= FIELD_BYTES_MAX, "any value may have one");
 
 void reference_encode(uint8_t *out, const struct reference *r)
 {
@@ -35,20 +32,88 @@ bool reference_decode(const uint8_t *value, struct reference *ret)
 	return true;
 }
 
+bool value_deadline(struct value v, struct deadline *ret)
+{
+	const uint8_t *in;
+
+	if (!value_is_timed(v.flags, v.data))
+		return false;
+	in = v.data + (v.data[1] & META_BODY ? META_REFERENCE_BYTES : META_HEAD_BYTES);
+	*ret = (struct deadline) { .due_ms = load_u64(in) };
+	if (v.data[1] & META_CLOCK) {
+		ret->clock = load_u32(in + 8);
+		ret->began_ms = load_u64(in + 12);
+	}
+	return true;
+}
+
+static bool deadline_ok(const uint8_t *value)
+{
+	struct deadline d;
+
+	if (!value_deadline((struct value) { value, 0, ENTRY_META }, &d))
+		return true;
+	return d.due_ms <= DEADLINE_MS_MAX && d.began_ms <= d.due_ms &&
+	       writer_node(d.clock) < NODES_MAX;
+}
+
 bool value_meta_ok(const uint8_t *value, uint32_t bytes)
 {
 	uint32_t least = META_HEAD_BYTES, length;
 
-	if (bytes < META_HEAD_BYTES || value[0] > bytes || load_u16(value + 2) != 0)
+	if (bytes < META_HEAD_BYTES || value[0] > bytes || value[1] == 0 ||
+	    load_u16(value + 2) > ((value[1] & META_DEADLINE) != 0))
 		return false;
 	least += value[1] & META_BODY ? META_BODY_BYTES : 0;
 	least += value[1] & META_DEADLINE ? META_DEADLINE_BYTES : 0;
-	if (value[0] < least || value[1] == 0)
+	least += value[1] & META_CLOCK ? META_CLOCK_BYTES : 0;
+	if (value[0] < least || !deadline_ok(value))
 		return false;
 	if (!(value[1] & META_BODY))
-		return true;
+		return bytes - value[0] <= VALUE_BYTES_MAX;
 	length = load_u32(value + 4);
 	return value[0] == bytes && length >= 1 && length <= BODY_BYTES_MAX;
+}
+
+struct value value_plain(struct value v)
+{
+	if (!(v.flags & ENTRY_META))
+		return (struct value) { v.data, v.bytes, 0 };
+	if (v.data[1] & META_BODY)
+		return (struct value) { v.data, v.bytes, ENTRY_META };
+	return (struct value) { v.data + v.data[0], (uint16_t)(v.bytes - v.data[0]), 0 };
+}
+
+struct value value_with(struct value v, const struct deadline *deadline, uint8_t *room)
+{
+	uint8_t at = META_HEAD_BYTES, fields = 0;
+
+	v = value_plain(v);
+	if (!deadline && v.flags == 0)
+		return v;
+	if (v.flags != 0) {
+		memcpy(room + at, v.data + at, META_BODY_BYTES);
+		at += META_BODY_BYTES;
+		fields |= META_BODY;
+		v.bytes = 0;
+	}
+	if (deadline) {
+		store_u64(room + at, deadline->due_ms);
+		at += META_DEADLINE_BYTES;
+		fields |= META_DEADLINE;
+	}
+	if (deadline && deadline->clock != 0) {
+		store_u32(room + at, deadline->clock);
+		store_u64(room + at + 4, deadline->began_ms);
+		at += META_CLOCK_BYTES;
+		fields |= META_CLOCK;
+	}
+	room[0] = at;
+	room[1] = fields;
+	store_u16(room + 2, deadline != NULL);
+	if (v.bytes != 0)
+		memmove(room + at, v.data, v.bytes);
+	return (struct value) { room, (uint16_t)(at + v.bytes), ENTRY_META };
 }
 
 uint32_t value_length(uint8_t flags, const uint8_t *value, uint32_t bytes)

@@ -2,8 +2,9 @@
 /* Frames and messages: the one place that knows their byte layout. */
 #include "replication/core/wire.h"
 
+#include "replication/core/clocks.h"
 #include "replication/core/crc.h"
-#include "replication/core/value_meta.h"
+#include "replication/core/edit.h"
 
 static const char *const verdict_names[WIRE_VERDICT_COUNT] = {
 	[WIRE_OK] = "ok",
@@ -33,8 +34,8 @@ struct shape {
 #define NO_KEY	     0, 0
 #define VALUE	     0, VALUE_BYTES_MAX
 #define EXACTLY(n)   n, n
-#define INV_FLAGS    (WIRE_RMW | WIRE_TOMBSTONE | WIRE_REPLAY | WIRE_OVERTAKEN | WIRE_META)
-#define COPY_FLAGS   (WIRE_RMW | WIRE_TOMBSTONE | WIRE_VALID | WIRE_STUB | WIRE_META)
+#define INV_FLAGS    (ENTRY_FLAGS | WIRE_REPLAY | WIRE_OVERTAKEN)
+#define COPY_FLAGS   (ENTRY_FLAGS | WIRE_VALID | WIRE_STUB)
 #define UPDATE_FLAGS (WIRE_OLD | WIRE_SURE)
 #define PEER	     (1u << WIRE_PEER)
 #define REQUEST	     (1u << WIRE_REQUEST)
@@ -61,6 +62,7 @@ static const struct shape shapes[] = {
 	[WIRE_OFFER] = { PEER, 0, false, NO_KEY, EXACTLY(WIRE_OFFER_BYTES) },
 	[WIRE_WANT] = { PEER | REQUEST | REPLY, 0, false, NO_KEY, 0, WIRE_WANT_BYTES },
 	[WIRE_PIECE] = { PEER | REQUEST | REPLY, 0, false, NO_KEY, 0, PIECE_BYTES },
+	[WIRE_CLOCKS] = { PEER, 0, false, NO_KEY, CLOCKS_HEAD_BYTES, CLOCKS_BYTES_MAX },
 	[WIRE_OPEN] = { REQUEST, 0, false, NO_KEY, EXACTLY(WIRE_OPEN_BYTES) },
 	[WIRE_GET] = { REQUEST, 0, false, KEY, EXACTLY(0) },
 	[WIRE_PUT] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
@@ -69,6 +71,9 @@ static const struct shape shapes[] = {
 	[WIRE_INCR] = { REQUEST, UPDATE_FLAGS, true, KEY, EXACTLY(8) },
 	[WIRE_CASV] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
 	[WIRE_SCAN] = { REQUEST, WIRE_COUNT | WIRE_SUMS, false, 0, KEY_BYTES_MAX, EXACTLY(0) },
+	[WIRE_EDIT] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, EDIT_HEAD_BYTES,
+			FIELD_BYTES_MAX },
+	[WIRE_EDIT_DEL] = { REQUEST, UPDATE_FLAGS, true, KEY, EDIT_HEAD_BYTES, FIELD_BYTES_MAX },
 	[WIRE_OPENED] = { REPLY, 0, false, NO_KEY, EXACTLY(WIRE_OPEN_BYTES) },
 	[WIRE_RESULT] = { REPLY, WIRE_META, false, NO_KEY, VALUE },
 };
@@ -208,7 +213,7 @@ void wire_message_encode(uint8_t *out, const struct wire_message *m)
 	uint8_t *key = out + WIRE_MESSAGE_BYTES;
 
 	must_dbg(m->key_bytes <= KEY_BYTES_MAX);
-	must_dbg(m->value_bytes <= (m->type == WIRE_PIECE ? PIECE_BYTES : VALUE_BYTES_MAX));
+	must_dbg(m->value_bytes <= (m->type == WIRE_PIECE ? PIECE_BYTES : FIELD_BYTES_MAX));
 	memcpy(out, m, ALIKE_BYTES);
 	if (m->patience_ms != 0)
 		store_u16(out + 6, m->patience_ms);
@@ -241,22 +246,28 @@ static bool version_ok(const uint8_t *in)
 static bool fields_ok(const uint8_t *in, enum wire_kind kind)
 {
 	if (kind == WIRE_REQUEST)
-		return in[0] != WIRE_CASV || load_u64(in + 8) <= load_u16(in + 4);
+		return true;
 	if (kind == WIRE_REPLY)
 		return in[6] < STATUS_COUNT && in[7] <= DURABILITY_ALL;
 	if (wire_has_request_id((enum wire_type)in[0]) && !version_ok(in))
 		return false;
-	return load_u16(in + 6) == 0;
+	return load_u16(in + 6) == 0 && (!(in[1] & WIRE_EXPIRED) || (in[1] & WIRE_TOMBSTONE));
 }
 
-/* meta_ok: what is said to begin with metadata does. A stub has a checksum instead. */
-static bool meta_ok(const uint8_t *in, const uint8_t *value, uint32_t value_bytes)
+/*
+ * meta_ok: what is said to begin with metadata does. A stub has a checksum instead. Only nodes give
+ * deadlines, and only a deadline makes a value longer than its limit.
+ */
+static bool meta_ok(const struct wire_message *m, enum wire_kind kind, uint32_t value_max)
 {
-	uint32_t skip = in[0] == WIRE_CASV ? (uint32_t)load_u64(in + 8) : 0;
+	uint32_t skip = edit_written_at(m);
 
-	if (!(in[1] & WIRE_META) || (in[0] == WIRE_COPY && (in[1] & WIRE_STUB)))
-		return true;
-	return value_meta_ok(value + skip, value_bytes - skip);
+	if (!(m->flags & WIRE_META) || (m->type == WIRE_COPY && (m->flags & WIRE_STUB)))
+		return m->value_bytes <= value_max;
+	if (!value_meta_ok(m->value + skip, m->value_bytes - skip))
+		return false;
+	return value_is_timed(m->flags, m->value + skip) ? kind != WIRE_REQUEST
+							 : m->value_bytes <= value_max;
 }
 
 /* fill: from a message that is right. */
@@ -289,6 +300,7 @@ static __attribute__((noinline)) enum wire_verdict decode_any(const uint8_t *in,
 {
 	uint32_t head_bytes = WIRE_MESSAGE_BYTES, key_bytes, value_bytes;
 	const struct shape *shape;
+	struct wire_message m;
 
 	if (left < WIRE_MESSAGE_BYTES)
 		return WIRE_SHORT;
@@ -299,7 +311,8 @@ static __attribute__((noinline)) enum wire_verdict decode_any(const uint8_t *in,
 	value_bytes = load_u16(in + 4);
 	if (key_bytes < shape->key_min || key_bytes > shape->key_max)
 		return WIRE_BAD_LENGTH;
-	if (value_bytes < shape->value_min || value_bytes > shape->value_max)
+	if (value_bytes < shape->value_min || key_bytes + value_bytes > UPDATE_BYTES_MAX ||
+	    value_bytes > (in[1] & shape->flags & WIRE_META ? FIELD_BYTES_MAX : shape->value_max))
 		return WIRE_BAD_LENGTH;
 	if (wire_has_request_id((enum wire_type)in[0]))
 		head_bytes += WIRE_REQUEST_ID_BYTES;
@@ -309,10 +322,13 @@ static __attribute__((noinline)) enum wire_verdict decode_any(const uint8_t *in,
 		return WIRE_BAD_FIELD;
 	if ((in[1] & WIRE_TOMBSTONE) && value_bytes != 0)
 		return WIRE_BAD_FIELD;
-	if (!fields_ok(in, kind) || !meta_ok(in, in + head_bytes + key_bytes, value_bytes))
+	if (!fields_ok(in, kind))
+		return WIRE_BAD_FIELD;
+	fill(&m, in, kind);
+	if ((kind == WIRE_REQUEST && !edit_ok(&m)) || !meta_ok(&m, kind, shape->value_max))
 		return WIRE_BAD_FIELD;
 	*offset += head_bytes + key_bytes + value_bytes;
-	fill(ret_message, in, kind);
+	*ret_message = m;
 	return WIRE_OK;
 }
 

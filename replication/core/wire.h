@@ -74,11 +74,12 @@ enum __attribute__((packed)) wire_type {
 	 * Bodies (docs/large-values.md); ts: the name. Client and node exchange WANT and PIECE,
 	 * too, with writer 0: the value of that request.
 	 */
-	WIRE_OFFER = 9,	 /* I have it; value: u32 bytes, u32 CRC32C */
-	WIRE_WANT = 10,	 /* id: first piece, between nodes + u32 turn << 32; value: u64 bitmap from
-			  * there on; none: I have it all */
-	WIRE_PIECE = 11, /* id: offset; value: the bytes; none: I have no such body; id: between
-			  * nodes u32 the Raft term in which I lead, u32 turn */
+	WIRE_OFFER = 9,	  /* I have it; value: u32 bytes, u32 CRC32C */
+	WIRE_WANT = 10,	  /* id: first piece, between nodes + u32 turn << 32; value: u64 bitmap from
+			   * there on; none: I have it all */
+	WIRE_PIECE = 11,  /* id: offset; value: the bytes; none: I have no such body; id: between
+			   * nodes u32 the Raft term in which I lead, u32 turn */
+	WIRE_CLOCKS = 12, /* with a HELLO, to who knows EDIT; value: clocks.h */
 	/* client to node */
 	WIRE_OPEN = 16, /* id: client nonce; value: WIRE_OPEN_BYTES, see below */
 	WIRE_GET = 17,	/* key */
@@ -90,9 +91,12 @@ enum __attribute__((packed)) wire_type {
 	WIRE_DELV = 23, /* key, version+writer to delete; travels as a CAS: see WIRE_DELV_BYTES */
 	WIRE_SCAN = 24, /* key: a prefix, or none; version+writer: cursor. Which keys are there?
 			 * scan.h; only to nodes that know it: WIRE_OPENED_KNOWS */
+	WIRE_EDIT = 25, /* key, value: edit.h; only to nodes that know it */
+	WIRE_EDIT_DEL = 26, /* the same, if it deletes: it needs no room */
+	WIRE_EXPIRE = 27, /* in a Raft log alone: deletes that version, whose deadline has passed */
 	/* node to client */
 	WIRE_OPENED = 32, /* id: nonce; value: WIRE_OPEN_BYTES, see below */
-	WIRE_RESULT = 33, /* id: request id; status, version; value: GET's, INCR's result */
+	WIRE_RESULT = 33, /* id: request id; status, version; value: GET's, or a number */
 };
 
 #define WIRE_OFFER_BYTES 8u
@@ -102,6 +106,17 @@ enum __attribute__((packed)) wire_type {
 static inline bool wire_moves_body(enum wire_type type)
 {
 	return type >= WIRE_OFFER && type <= WIRE_PIECE;
+}
+
+static inline bool wire_is_edit(enum wire_type type)
+{
+	return type == WIRE_EDIT || type == WIRE_EDIT_DEL;
+}
+
+/* wire_is_operation: a client asks for something of a key, or for keys. */
+static inline bool wire_is_operation(enum wire_type type)
+{
+	return type >= WIRE_GET && type <= WIRE_EDIT_DEL;
 }
 
 /* What a FETCH of engine Hermes asks for (docs/protocol.md, Join). */
@@ -137,6 +152,7 @@ enum wire_walk {
  * as a message holds, since it is of an earlier release.
  */
 #define WIRE_HELLO_VALUES 45u
+#define WIRE_HELLO_KNOWS  46u /* and one what else it knows: WIRE_KNOWS_EDIT */
 /*
  * WIRE_OPENED value: u64 session, u32 incarnation, u16 shards, u8 nodes, u8 node, u16 window,
  * u16 key bytes max, u16 value bytes max, u16 payload bytes that the node's port takes (0: not
@@ -160,6 +176,8 @@ enum wire_walk {
 #define WIRE_KNOWS_SCAN	      0x01u /* releases before it say 0 */
 #define WIRE_KNOWS_BODIES     0x02u /* references in PUT, CAS, CASV and RESULT */
 #define WIRE_KNOWS_CLOSED     0x04u /* data are still to be restored; OPEN: by this client */
+#define WIRE_KNOWS_EDIT	      0x08u /* and deadlines; OPEN: a RESULT may tell the time left */
+#define WIRE_KNOWS_MOVED      0x10u /* kept for clients that follow a key to other nodes */
 /*
  * DELV is for nodes of every release. It travels as a CAS that expects {WIRE_NEVER, WIRE_NEVER_BY},
  * which no key has; the value is u64 version, u32 writer. Who does not know it answers CONFLICT
@@ -179,14 +197,15 @@ enum wire_walk {
 #define WIRE_COPIED_WHOLE    0x04u /* raft: what the joiner holds is of no use: all comes anew */
 
 /*
- * The value begins with metadata (value_meta.h): INV, COPY, PUT, CAS, RESULT; CASV: the new value,
- * which then stands behind the expected one. Only to who knows bodies.
+ * The value begins with metadata (value_meta.h): INV, COPY, PUT, CAS, RESULT; CASV, EDIT: the new
+ * value (edit_written_at). Clients send references alone. Only to who knows bodies.
  */
 #define WIRE_META 0x80u
 
 /* Message flags of INV and COPY (the same bits as ENTRY_*). */
 #define WIRE_RMW       0x01u
 #define WIRE_TOMBSTONE 0x02u
+#define WIRE_EXPIRED   0x20u
 #define WIRE_REPLAY    0x04u /* INV, not kept; whoever holds something newer answers with that */
 #define WIRE_VALID     0x08u /* COPY: the donor has it Valid */
 /* INV: resent by a coordinator that holds something newer: not to be adopted. */

@@ -2,7 +2,7 @@
 /* Answers to clients. That of an update is kept, since its request may come again. */
 #include "replication/hermes/hermes_priv.h"
 
-/* keep: what an update is answered with; number: an INCR's, else NULL. */
+/* keep: what an update is answered with; number: NULL, if it has none. */
 static inline void keep(struct replica *r, const struct op *op, enum status status, struct op_ts ts,
 			const uint8_t *number, bool lease)
 {
@@ -29,7 +29,7 @@ static inline void keep(struct replica *r, const struct op *op, enum status stat
 
 inline void answer_committed(struct replica *r, struct actions *a, const struct op *op)
 {
-	const uint8_t *number = op->type == WIRE_INCR ? (const uint8_t *)&op->result : NULL;
+	const uint8_t *number = op->counts ? (const uint8_t *)&op->result : NULL;
 	struct action *reply = replica_add(a, ACTION_REPLY);
 
 	keep(r, op, STATUS_OK, op->ts, number, false);
@@ -49,10 +49,10 @@ inline void answer_committed(struct replica *r, struct actions *a, const struct 
 void answer_op(struct replica *r, struct actions *a, const struct op *op,
 	       const struct wire_message *result, bool lease)
 {
-	bool number = result->value_bytes == 8 && op->type == WIRE_INCR;
+	bool number = result->value_bytes == 8 && op->counts;
 
 	if (op->session == 0)
-		return; /* tombstone_assure */
+		return; /* op_visit */
 	if (op_is_update(op))
 		keep(r, op, (enum status)result->status, result->ts, number ? result->value : NULL,
 		     lease);

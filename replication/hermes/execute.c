@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/hermes/execute.h"
 
-#include "replication/core/number.h"
-
 /* ---- answers --------------------------------------------------------------------------------- */
 
 void execute_reply(struct replica *r, struct op *op, enum status status, struct op_ts ts,
@@ -36,7 +34,23 @@ static void reply_seen(struct replica *r, struct op *op, const struct wire_messa
 	answer_op(r, a, op, m, true);
 }
 
-void execute_read(struct replica *r, struct op *op, const struct entry *e, struct actions *a)
+static struct edit edit_of_op(const struct op *op, const uint8_t *value)
+{
+	struct wire_message m = op_request(op, value);
+
+	return edit_of(&m);
+}
+
+/* needs_key: its guard fails where there is none. */
+static bool needs_key(const struct op *op, const uint8_t *value)
+{
+	struct edit edit = edit_of_op(op, value);
+
+	return !edit_may(&edit, NULL);
+}
+
+void execute_read(struct replica *r, struct op *op, const struct entry *e, const uint8_t *value,
+		  struct actions *a)
 {
 	struct wire_message m = { .type = WIRE_RESULT, .id = op->request, .ts = key_ts(e) };
 
@@ -44,7 +58,7 @@ void execute_read(struct replica *r, struct op *op, const struct entry *e, struc
 		m.value = entry_value(e);
 		m.value_bytes = e->value_bytes;
 		m.flags = e->flags & ENTRY_META;
-	} else if (op->type == WIRE_DELV) {
+	} else if (op_is_update(op) && needs_key(op, value)) {
 		/* No version: that of its deletion may be the one named. */
 		m.status = STATUS_CONFLICT;
 		m.ts = (struct op_ts) { 0, 0 };
@@ -82,53 +96,48 @@ WITHIN void execute_write(struct replica *r, struct entry *e, struct op *op, con
 }
 
 /*
- * matches: CAS: the expected version is the key's (writer 0: the key must not exist). CASV: the key
- * has the expected value. DELV: the version, of a key that exists. That of a deletion is no key's:
- * nodes forget it at different times, so one would refuse what another has begun (H-ABORT).
- */
-static bool matches(const struct entry *e, const struct op *op, const uint8_t *value)
-{
-	if (op->type == WIRE_CASV)
-		return entry_exists(e) && !(e->flags & ENTRY_META) &&
-		       e->value_bytes == op->expected.version &&
-		       memcmp(entry_value(e), value, e->value_bytes) == 0;
-	if (op->expected.writer == 0 && op->type == WIRE_CAS)
-		return !entry_exists(e);
-	return entry_exists(e) && op_ts_compare(entry_ts(e), op->expected) == 0;
-}
-
-/*
  * start_rmw: from Valid only, because it must read the newest committed value (3.6). Returns the
  * status to refuse with, or STATUS_OK when it has started.
  */
 static enum status start_rmw(struct replica *r, struct entry *e, struct op *op,
 			     const uint8_t *value, struct actions *a)
 {
-	uint16_t skip = op->type == WIRE_CASV ? (uint16_t)op->expected.version : 0;
-	uint8_t text[INCR_BYTES_MAX];
-	int64_t number = 0;
+	struct edit edit = edit_of_op(op, value);
+	struct edit_result result;
+	enum status status;
+	uint32_t bytes;
 
-	if (op->type != WIRE_INCR) {
-		if (!matches(e, op, value))
-			return STATUS_CONFLICT;
-		outcome_settle(r, e, true, entry_ts(e));
-		entry_set_value(e, value + skip, (uint16_t)(op->value_bytes - skip),
-				op->type == WIRE_DELV ? ENTRY_RMW | ENTRY_TOMBSTONE
-						      : ENTRY_RMW | op->meta);
-	} else {
-		if (entry_exists(e) && !number_parse(entry_value(e), e->value_bytes, &number))
-			return STATUS_NOT_A_NUMBER;
-		if (__builtin_add_overflow(number, op->delta, &number))
-			return STATUS_OVERFLOW;
-		op->result = number;
-		outcome_settle(r, e, true, entry_ts(e));
-		entry_set_value(e, text, number_print(text, number), ENTRY_RMW);
-	}
+	if (edit_is_relative(&edit))
+		edit.deadline = clocks_begin(&r->clocks, edit.deadline.due_ms, r->now_ns);
+	status = edit_run(&edit, e, &result);
+	if (status != STATUS_OK)
+		return status;
+	/* What comes of the old value nobody could tell before: it may have grown since. */
+	bytes = (uint32_t)e->key_bytes + result.value.bytes;
+	if (result.is_derived && bytes > r->limits.carry_bytes)
+		return STATUS_TOO_LARGE;
+	if (bytes > e->blob_capacity)
+		return STATUS_BUSY;
+	op->result = result.number;
+	outcome_settle(r, e, true, entry_ts(e));
+	entry_set_value(e, result.value.data, result.value.bytes, ENTRY_RMW | result.value.flags);
 	hermes_start(r, e, op, next_ts(r, e, 1), a);
 	return STATUS_OK;
 }
 
-bool execute_resolve(struct replica *r, const struct entry *e, struct op *op, struct actions *a)
+/* knows_number: that its answer has. All nodes keep a sum; a length only the key itself tells. */
+static bool knows_number(struct session_outcome *o, const struct entry *e, const struct op *op,
+			 const uint8_t *value)
+{
+	struct edit edit = edit_of_op(op, value);
+
+	if (edit.change != EDIT_SPLICE)
+		return o->has_number;
+	return e && op_ts_same(entry_ts(e), o->ts) && edit_number(&edit, e, &o->number);
+}
+
+bool execute_resolve(struct replica *r, const struct entry *e, struct op *op, const uint8_t *value,
+		     struct actions *a)
 {
 	struct wire_message m = { .type = WIRE_RESULT, .id = op->request };
 	struct session_outcome *o = session_at(&r->sessions, op->link);
@@ -150,12 +159,12 @@ bool execute_resolve(struct replica *r, const struct entry *e, struct op *op, st
 		o->fate = OUTCOME_UNSURE;
 	}
 	r->counters.retries_resolved++;
-	if (o->fate != OUTCOME_TOOK || (op->type == WIRE_INCR && !o->has_number)) {
+	if (o->fate != OUTCOME_TOOK || (op->counts && !knows_number(o, e, op, value))) {
 		execute_reply(r, op, STATUS_UNKNOWN, (struct op_ts) { 0, 0 }, a);
 		return true;
 	}
 	m.ts = o->ts;
-	if (op->type == WIRE_INCR) {
+	if (op->counts) {
 		m.value = (const uint8_t *)&o->number;
 		m.value_bytes = sizeof(o->number);
 	}
@@ -199,12 +208,14 @@ bool execute_op(struct replica *r, struct entry *e, struct op *op, const uint8_t
 	enum status status;
 
 	if (op->session == 0)
-		return true; /* tombstone_assure: it is Valid now */
+		return !expiry_start(r, e, op, a); /* op_visit: it is Valid now */
 	/* An aborted update may have been carried out by another node meanwhile. */
-	if ((op->retry || op->tried.version != 0) && execute_resolve(r, e, op, a))
+	if ((op->retry || op->tried.version != 0) && execute_resolve(r, e, op, value, a))
 		return true;
+	if ((e->flags & ENTRY_META) && op->type != WIRE_PUT && expiry_start(r, e, op, a))
+		return false;
 	if (op->type == WIRE_GET || (type_deletes(op->type) && !entry_exists(e))) {
-		execute_read(r, op, e, a);
+		execute_read(r, op, e, value, a);
 		return true;
 	}
 	status = obstacle(r, e, op);
@@ -219,6 +230,11 @@ bool execute_op(struct replica *r, struct entry *e, struct op *op, const uint8_t
 	status = start_rmw(r, e, op, value, a);
 	if (status == STATUS_OK)
 		return false;
-	reply_refused(r, op, e, status, a);
+	if (status == STATUS_BUSY)
+		execute_reply(r, op, status, (struct op_ts) { 0, 0 }, a);
+	else if (status == STATUS_NOT_FOUND)
+		execute_read(r, op, e, value, a);
+	else
+		reply_refused(r, op, e, status, a);
 	return true;
 }

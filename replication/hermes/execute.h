@@ -10,7 +10,7 @@
 
 /*
  * execute_op: op is the front of e, which is Valid; value: as in its request. True: it is answered;
- * false: it has started an update.
+ * false: it has started an update, or waits for the key to expire.
  */
 bool execute_op(struct replica *r, struct entry *e, struct op *op, const uint8_t *value,
 		struct actions *a);
@@ -29,7 +29,8 @@ static inline bool execute_is_spent(const struct replica *r, const struct entry 
 }
 
 /* execute_read: the answer to a GET, or to what found nothing; e NULL: the key has no entry. */
-void execute_read(struct replica *r, struct op *op, const struct entry *e, struct actions *a);
+void execute_read(struct replica *r, struct op *op, const struct entry *e, const uint8_t *value,
+		  struct actions *a);
 
 /* execute_reply: an answer without a value. */
 void execute_reply(struct replica *r, struct op *op, enum status status, struct op_ts ts,
@@ -40,7 +41,8 @@ void execute_reply(struct replica *r, struct op *op, enum status status, struct 
  * effect then is answered, what may have is UNKNOWN for ever; what has not can be done now. e NULL:
  * the key has no entry. True: it is answered.
  */
-bool execute_resolve(struct replica *r, const struct entry *e, struct op *op, struct actions *a);
+bool execute_resolve(struct replica *r, const struct entry *e, struct op *op, const uint8_t *value,
+		     struct actions *a);
 
 /* hermes.c: installs what e holds now as op's update, under ts, and sends it (HWrite, HRMW). */
 void hermes_start(struct replica *r, struct entry *e, struct op *op, struct op_ts ts,

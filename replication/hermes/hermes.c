@@ -187,7 +187,7 @@ WITHIN void hermes_start(struct replica *r, struct entry *e, struct op *op, stru
 	o->key = e->hash;
 	o->fate = OUTCOME_SEEN;
 	o->noted = true;
-	o->has_number = op->type == WIRE_INCR;
+	o->has_number = op->counts;
 	o->number = op->result;
 	op->ts = ts;
 	op->tried = ts;
@@ -303,8 +303,8 @@ static APART void submit_oddly(struct replica *r, const struct event *ev, struct
 
 	if (!e) { /* never written: Valid and absent */
 		must(op->type == WIRE_GET || type_deletes(op->type));
-		if (!op->retry || !execute_resolve(r, NULL, op, a))
-			execute_read(r, op, NULL, a);
+		if (!op->retry || !execute_resolve(r, NULL, op, ev->message->value, a))
+			execute_read(r, op, NULL, ev->message->value, a);
 		op_free(r, op);
 		return;
 	}
@@ -329,7 +329,7 @@ void hermes_submit(struct replica *r, const struct event *ev, struct op *op, str
 		submit_oddly(r, ev, op, a);
 		return;
 	}
-	if (op->type == WIRE_CASV) /* may run again, and then needs what it expects once more */
+	if (op->type >= WIRE_CAS && op->value_bytes != 0) /* it may run again, or later */
 		memcpy(op_value(r, op), ev->message->value, op->value_bytes);
 	op->entry = e;
 	e->op = op->index;
@@ -552,10 +552,10 @@ static void abort_update(struct replica *r, struct op *op)
 	await_valid(r, op->entry, op);
 }
 
-/* save_value: an update may have to run again after its value was overwritten: keep it. */
+/* save_value: a PUT may have to run again after its value was overwritten: keep it. */
 static void save_value(struct replica *r, struct op *op)
 {
-	if (op->type != WIRE_CAS && op->type != WIRE_PUT)
+	if (op->type != WIRE_PUT)
 		return;
 	memcpy(op_value(r, op), entry_value(op->entry), op->entry->value_bytes);
 }
@@ -636,7 +636,7 @@ static uint32_t overtake(struct replica *r, struct entry *e, const struct wire_m
 	else
 		make_way(r, e, m, a);
 	outcome_settle_by(r, e, m);
-	if (m->request_id.client == 0 && m->type == WIRE_INV)
+	if (m->request_id.client == 0 && m->type == WIRE_INV && !(m->flags & WIRE_EXPIRED))
 		session_stray(&r->sessions, e->hash, r->now_ns);
 	return outcome_note(r, m, e->hash, OUTCOME_SEEN);
 }

@@ -33,23 +33,23 @@ struct op {
 	struct op_ts ts;       /* of its own update; {0,0}: not started (or an aborted RMW) */
 	struct op_ts tried;    /* newest ts it ever had: it may exist elsewhere */
 	struct op_ts target;   /* what acks must cover: own ts, or that of the update replayed */
-	struct op_ts expected; /* CAS, DELV; CASV: version is the bytes of the expected value */
-	int64_t delta;	       /* INCR */
+	struct op_ts expected; /* the version in its request */
 	uint32_t base;	       /* in Trans: writer of the version its own update was made from */
 	uint32_t index;	       /* its place among them: a division less, several times a write */
-	int64_t result;	       /* INCR, started: the new value */
+	int64_t result;	       /* `counts`, started: the number of its answer */
 	uint64_t session;
 	uint64_t owner; /* updates: number of the client who asked for it */
 	uint64_t request;
 	uint64_t expires_ns; /* its client has given up by then; 0: never */
 	uint64_t began_ns;   /* started: since then */
 	struct client_addr client;
-	enum wire_type type;  /* GET .. DELV */
+	enum wire_type type;  /* of its request */
 	uint32_t link;	      /* updates: its outcome in the session table */
 	uint16_t value_bytes; /* of its value in values[], while it waits */
 	uint8_t acks;	      /* bitmap of replicas known to hold >= target durably */
 	uint8_t attempts;
 	uint8_t meta;	/* ENTRY_META, if the value it writes begins with metadata */
+	bool counts;	/* its answer has a number */
 	bool newer;	/* somebody acknowledged with a newer ts than target */
 	bool validated; /* in Trans: the newer update is known to be committed */
 	bool retry;	/* was sent to another node before: RMW rules (docs/protocol.md) */
@@ -143,7 +143,7 @@ struct hermes_shard {
 
 	/* Operations (op.c). */
 	struct op *ops;
-	uint8_t *values;   /* VALUE_BYTES_MAX per op */
+	uint8_t *values;   /* FIELD_BYTES_MAX per op */
 	uint32_t ops_free; /* first of the free list */
 	uint32_t ops_open;
 	uint64_t op_seq;       /* highest number given to an op, or to an INV of no op */
@@ -206,7 +206,17 @@ static inline bool op_is_rmw(const struct op *op)
 
 static inline uint8_t *op_value(const struct replica *r, const struct op *op)
 {
-	return hermes_of(r)->values + (size_t)op->index * VALUE_BYTES_MAX;
+	return hermes_of(r)->values + (size_t)op->index * FIELD_BYTES_MAX;
+}
+
+/* op_request: as far as edit.h looks at it; value: as in the request, or op_value. */
+static inline struct wire_message op_request(const struct op *op, const uint8_t *value)
+{
+	return (struct wire_message) { .type = op->type,
+				       .flags = op->meta,
+				       .ts = op->expected,
+				       .value = value,
+				       .value_bytes = op->value_bytes };
 }
 
 /* op_id: by that its INV is acknowledged. */
@@ -226,6 +236,9 @@ static inline bool op_room(const struct replica *r)
 struct op *op_alloc(struct replica *r);
 struct op *op_take(struct replica *r);
 void op_free(struct replica *r, struct op *op);
+
+/* op_visit: a read of nobody's, where no op is and there is room: it does what a reader would. */
+void op_visit(struct replica *r, struct entry *e, struct actions *a);
 
 /* op_ready: the front of a key that could go on, and has to wait for room in struct actions. */
 void op_ready(struct replica *r, const struct op *op);
@@ -303,6 +316,18 @@ enum step_next promise_keep(struct replica *r, struct actions *a);
 
 /* request_on: says what comes next, as hermes_on_inv does. */
 enum step_next request_on(struct replica *r, const struct event *ev, struct actions *a);
+
+/* request_may_delete: a delete that began now would not hold up its key. */
+bool request_may_delete(struct replica *r);
+
+/* ---- expiry.c -------------------------------------------------------------------------------- */
+
+/*
+ * expiry_start: op is the front of e, which is Valid. True: the key's deadline has passed, and op
+ * goes on when it is deleted. expiry_on: EVENT_EXPIRE.
+ */
+bool expiry_start(struct replica *r, struct entry *e, struct op *op, struct actions *a);
+void expiry_on(struct replica *r, const struct event *ev, struct actions *a);
 
 /* ---- answer.c -------------------------------------------------------------------------------- */
 

@@ -16,7 +16,7 @@ static uint64_t layout(const struct replica_config *c, uint8_t *base, struct her
 	uint64_t offset = 0;
 	struct hermes_shard *h = replica_carve(base, &offset, sizeof(*h));
 	struct op *ops = replica_carve(base, &offset, c->ops_max * sizeof(struct op));
-	uint8_t *values = replica_carve(base, &offset, (uint64_t)c->ops_max * VALUE_BYTES_MAX);
+	uint8_t *values = replica_carve(base, &offset, (uint64_t)c->ops_max * FIELD_BYTES_MAX);
 	struct held *held = replica_carve(base, &offset, c->held_max * sizeof(struct held));
 	uint32_t *ready = replica_carve(base, &offset, c->ops_max * sizeof(uint32_t));
 
@@ -136,6 +136,10 @@ static APART enum step_next examine(struct replica *r, const struct event *ev, s
 		view_on_hello(r, ev);
 		return STEP_DONE;
 	}
+	if (ev->message->type == WIRE_CLOCKS) {
+		deadlines_told(r, ev);
+		return STEP_DONE;
+	}
 	if ((hermes_of(r)->closed && join_guards(r, ev, a)) || !view_accepts(r, ev))
 		return STEP_DONE;
 	return take(r, ev, a);
@@ -201,6 +205,9 @@ static APART enum step_next on_other(struct replica *r, const struct event *even
 		break;
 	case EVENT_ASSURE:
 		tombstone_assure(r, event, actions);
+		break;
+	case EVENT_EXPIRE:
+		expiry_on(r, event, actions);
 		break;
 	case EVENT_PEER:
 	case EVENT_REQUEST:
@@ -329,10 +336,11 @@ enum judgement hermes_shard_judge(struct replica *r, struct session *s,
 /* names: the value that the op waits to write, or to write again, refers to this body. */
 static bool names(const struct replica *r, const struct op *op, struct op_ts name)
 {
-	uint64_t skip = op->type == WIRE_CASV ? op->expected.version : 0;
+	struct wire_message m = op_request(op, op_value(r, op));
 	struct reference own;
 
-	return op->seq != 0 && op->meta != 0 && reference_decode(op_value(r, op) + skip, &own) &&
+	return op->seq != 0 && op->meta != 0 &&
+	       reference_decode(m.value + edit_written_at(&m), &own) &&
 	       op_ts_compare(own.name, name) == 0;
 }
 

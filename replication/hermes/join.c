@@ -83,7 +83,7 @@ static bool guard_inv(struct replica *r, const struct event *ev, struct actions 
 		return false;
 	}
 	prove(r, ev->entry, m);
-	if (m->request_id.client == 0)
+	if (m->request_id.client == 0 && !(m->flags & WIRE_EXPIRED))
 		session_stray(&r->sessions, ev->entry->hash, r->now_ns);
 	return false;
 }

@@ -59,6 +59,16 @@ void op_free(struct replica *r, struct op *op)
 	h->ops_open--;
 }
 
+void op_visit(struct replica *r, struct entry *e, struct actions *a)
+{
+	struct op *op = op_take(r);
+
+	op->type = WIRE_GET;
+	op->entry = e;
+	op->next = e->wait = op->index;
+	hermes_run(r, e, a);
+}
+
 void op_ready(struct replica *r, const struct op *op)
 {
 	struct hermes_shard *h = hermes_of(r);

@@ -64,8 +64,12 @@ uint32_t outcome_note(struct replica *r, const struct wire_message *m, uint64_t 
 	if (o)
 		o->noted = true;
 	/* Should it have been an INCR, then this is what its client is to be told. */
-	if (o && (m->flags & WIRE_RMW) && m->value_bytes <= INCR_BYTES_MAX)
-		o->has_number = number_parse(m->value, m->value_bytes, &o->number);
+	if (o && (m->flags & WIRE_RMW) && !(m->flags & WIRE_STUB)) {
+		struct value v = value_plain((struct value) { m->value, m->value_bytes, m->flags });
+
+		if (v.bytes <= INCR_BYTES_MAX)
+			o->has_number = number_parse(v.data, v.bytes, &o->number);
+	}
 	return link;
 }
 

@@ -11,7 +11,7 @@ static uint32_t recover_update(struct replica *r, const struct entry *e,
 	 * Whose it is was not known then, and is not now: it may be anybody's. What was only
 	 * written again had been forgotten in order.
 	 */
-	if (m->request_id.client == 0 && !moved) {
+	if (m->request_id.client == 0 && !moved && !(m->flags & WIRE_EXPIRED)) {
 		r->sessions.complete = r->sessions.whole = false;
 		session_stray(&r->sessions, hash, 0);
 	}
@@ -114,6 +114,7 @@ struct recover_result hermes_shard_recover(struct replica *r, const struct recov
 		break;
 	case RECOVER_RAFT:
 	case RECOVER_FORGET:
+	case RECOVER_CLOCKS:
 	case RECOVER_END:
 		break;
 	}

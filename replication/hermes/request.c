@@ -52,6 +52,14 @@ static APART bool others_fit(struct replica *r, uint8_t *space)
 	return true;
 }
 
+bool request_may_delete(struct replica *r)
+{
+	uint8_t space = SPACE_OK;
+
+	return !r->failed && r->linked && !r->view.read_only && promise_room(r) &&
+	       others_fit(r, &space) && !space_refuses(space, true);
+}
+
 /*
  * refusal: why this node cannot take the request now; STATUS_OK: it can. Before anything is sent:
  * some node that has no room, or is not heard of, would hold up the key at all others.
@@ -75,7 +83,7 @@ static inline enum status refusal(struct replica *r, const struct event *ev)
 		return STATUS_BUSY;
 	if (!ev->entry && !type_deletes(type))
 		return STATUS_NO_SPACE;
-	return STATUS_OK;
+	return wire_is_edit(type) ? deadlines_refusal(r, ev->message) : STATUS_OK;
 }
 
 static void fill_op(const struct replica *r, struct op *op, const struct event *ev)
@@ -91,8 +99,11 @@ static void fill_op(const struct replica *r, struct op *op, const struct event *
 	op->meta = m->flags & WIRE_META;
 	op->expires_ns = replica_patience_ns(r, m);
 	op->began_ns = r->now_ns;
-	if (m->type == WIRE_INCR)
-		op->delta = (int64_t)load_u64(m->value);
+	if (m->type >= WIRE_INCR) {
+		struct edit edit = edit_of(m);
+
+		op->counts = edit_counts(&edit);
+	}
 }
 
 /* turn_down: an operation that could not begin; retry: it may have taken effect before. */
@@ -109,6 +120,8 @@ static APART void turn_down(struct replica *r, const struct event *ev, uint32_t 
 	r->counters.not_linked += status == STATUS_NOT_SERVING;
 	if (retry) /* nothing final can be said now */
 		m.status = STATUS_WAIT;
+	if (m.status == STATUS_OLD_RELEASE)
+		m.ts.version = deadlines_old_node(r);
 	fill_op(r, &refused, ev);
 	answer_op(r, a, &refused, &m, false);
 }
@@ -134,14 +147,16 @@ static void submit(struct replica *r, const struct event *ev, const struct sessi
 
 /*
  * read_at_once: nearly every read: nobody is changing the key, so what it holds is the answer, and
- * no operation is needed. False: it is to take the long way.
+ * no operation is needed. False: it is to take the long way. Keys with the flags `slow` do.
  */
-static bool read_at_once(struct replica *r, const struct event *ev, struct actions *a)
+static WITHIN bool read_at_once(struct replica *r, const struct event *ev, uint8_t slow,
+				struct actions *a)
 {
 	const struct entry *e = ev->entry;
 	struct action *reply;
 
-	if (!e || e->state != HERMES_VALID || e->op != OP_NONE || !entry_exists(e))
+	if (!e || e->state != HERMES_VALID || e->op != OP_NONE || e->version == 0 ||
+	    (e->flags & slow))
 		return false;
 	if (r->failed || !r->linked || !view_may_answer(r))
 		return false;
@@ -279,12 +294,19 @@ static void on_scan(struct replica *r, const struct event *ev, struct actions *a
 		refuse(a, ev, status);
 }
 
+static void on_get(struct replica *r, const struct event *ev, struct actions *a)
+{
+	if (!ev->entry || deadlines_passed(r, ev->entry) ||
+	    !read_at_once(r, ev, ENTRY_TOMBSTONE, a))
+		submit(r, ev, NULL, 0, false, a);
+}
+
 /* on_request: the long way. */
 static APART enum step_next on_request(struct replica *r, const struct event *ev, struct session *s,
 				       struct actions *a)
 {
 	if (ev->message->type == WIRE_GET)
-		submit(r, ev, NULL, 0, false, a);
+		on_get(r, ev, a);
 	else if (ev->message->type == WIRE_SCAN)
 		on_scan(r, ev, a);
 	else
@@ -353,7 +375,7 @@ enum step_next request_on(struct replica *r, const struct event *ev, struct acti
 		s = replica_session(r, ev);
 	if (!s)
 		return on_stranger(r, ev, a);
-	if (m->type == WIRE_GET && read_at_once(r, ev, a))
+	if (m->type == WIRE_GET && read_at_once(r, ev, ENTRY_TOMBSTONE | ENTRY_META, a))
 		return STEP_DONE;
 	return write_at_once(r, ev, s, a);
 }

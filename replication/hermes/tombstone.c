@@ -127,13 +127,6 @@ bool hermes_shard_unsure(const struct replica *r, const struct entry *e)
 
 void tombstone_assure(struct replica *r, const struct event *ev, struct actions *a)
 {
-	struct entry *e = ev->entry;
-	struct op *op;
-
-	must(hermes_shard_unsure(r, e));
-	op = op_alloc(r);
-	op->type = WIRE_GET;
-	op->entry = e;
-	op->next = e->wait = op->index;
-	hermes_run(r, e, a);
+	must(hermes_shard_unsure(r, ev->entry));
+	op_visit(r, ev->entry, a);
 }

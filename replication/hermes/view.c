@@ -193,11 +193,13 @@ bool view_accepts(struct replica *r, const struct event *ev)
 void view_send_hellos(struct replica *r, struct actions *a)
 {
 	uint32_t first = a->count;
+	uint8_t to = replica_send_hellos(r, a);
 
-	if (!replica_send_hellos(r, a))
+	if (to == 0)
 		return;
 	store_u64(r->hello, r->config.fingerprint);
 	tombstone_tell(r, a, first);
+	deadlines_tell(r, to, a);
 }
 
 void view_on_hello(struct replica *r, const struct event *ev)

@@ -4,11 +4,12 @@
  * session. Everything that is decided here must come out the same at every replica: it may rest on
  * the entry, its index, the key's entry and the replicated session table, and on nothing else.
  */
-#include "replication/core/number.h"
-#include "replication/core/value_meta.h"
+#include "replication/raft_shard/effects.h"
+#include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
-_Static_assert(WIRE_CASV - WIRE_GET < 16, "a type is four bits");
+_Static_assert(WIRE_EXPIRE - WIRE_GET < 16, "a type is four bits");
+_Static_assert(WIRE_EDIT - WIRE_GET == RAFT_ENTRY_EDITS, "and from here on the highest is set");
 
 /* ---- bytes ----------------------------------------------------------------------------------- */
 
@@ -28,29 +29,44 @@ uint32_t shard_apply_encode(uint8_t *out, const struct command *c)
 	return RAFT_SHARD_HEAD_BYTES + c->key_bytes + c->value_bytes;
 }
 
-static bool lengths_ok(const struct command *c)
+struct wire_message shard_apply_update(const struct command *c)
 {
-	if (c->key_bytes < 1 || c->key_bytes > KEY_BYTES_MAX || c->value_bytes > VALUE_BYTES_MAX)
+	return (struct wire_message) {
+		.type = c->type == WIRE_EXPIRE ? WIRE_DELV : c->type,
+		.flags = c->flags & RAFT_SHARD_META ? WIRE_META : 0,
+		.key_bytes = c->key_bytes,
+		.value_bytes = c->value_bytes,
+		.ts = { c->expected, c->expected != 0 ? RAFT_SHARD_WRITER : 0 },
+		.key = c->key,
+		.value = c->value,
+	};
+}
+
+static struct edit edit_of_command(const struct command *c)
+{
+	struct wire_message m = shard_apply_update(c);
+
+	return edit_of(&m);
+}
+
+static bool value_ok(const struct command *c)
+{
+	struct wire_message m;
+	uint32_t skip;
+
+	if (c->value_bytes > (wire_is_edit(c->type) ? FIELD_BYTES_MAX : VALUE_BYTES_MAX))
 		return false;
-	if (c->type == WIRE_DEL)
-		return c->value_bytes == 0;
-	if (c->type == WIRE_INCR)
-		return c->value_bytes == 8;
-	return c->type != WIRE_CASV || c->expected <= c->value_bytes;
-}
-
-/* skipped: bytes of the value that are only compared. */
-static uint16_t skipped(const struct command *c)
-{
-	return c->type == WIRE_CASV ? (uint16_t)c->expected : 0;
-}
-
-static bool meta_ok(const struct command *c)
-{
-	if (!(c->flags & RAFT_SHARD_META))
+	if (c->type == WIRE_PUT && !(c->flags & RAFT_SHARD_META))
 		return true;
-	return c->type != WIRE_DEL && c->type != WIRE_INCR &&
-	       value_meta_ok(c->value + skipped(c), c->value_bytes - skipped(c));
+	if (c->type == WIRE_DEL || c->type == WIRE_EXPIRE || c->type == WIRE_INCR)
+		return c->value_bytes == (c->type == WIRE_INCR ? 8 : 0) &&
+		       !(c->flags & RAFT_SHARD_META);
+	m = shard_apply_update(c);
+	if (!edit_ok(&m))
+		return false;
+	skip = edit_written_at(&m);
+	return m.flags == 0 || (value_meta_ok(m.value + skip, m.value_bytes - skip) &&
+				!value_is_timed(m.flags, m.value + skip));
 }
 
 bool shard_apply_decode(const uint8_t *data, uint32_t bytes, struct command *ret_command)
@@ -70,20 +86,17 @@ bool shard_apply_decode(const uint8_t *data, uint32_t bytes, struct command *ret
 		.key_bytes = load_u16(data + 28),
 		.back = load_u16(data + 30),
 	};
-	if (c->type <= WIRE_GET || c->type > WIRE_CASV ||
+	if (c->type <= WIRE_GET || (c->type > WIRE_CASV && c->type < WIRE_EDIT) ||
+	    c->type > WIRE_EXPIRE ||
 	    (c->flags & ~(RAFT_SHARD_OLD | RAFT_SHARD_BELOW | RAFT_SHARD_META)))
 		return false;
 	if (c->key_bytes > bytes - RAFT_SHARD_HEAD_BYTES || !c->request_id.client ||
 	    !c->request_id.request)
 		return false;
 	c->value_bytes = (uint16_t)(bytes - RAFT_SHARD_HEAD_BYTES - c->key_bytes);
-	if (!lengths_ok(c))
-		return false;
 	c->key = data + RAFT_SHARD_HEAD_BYTES;
 	c->value = c->key + c->key_bytes;
-	if (!meta_ok(c))
-		return false;
-	return true;
+	return c->key_bytes >= 1 && c->key_bytes <= KEY_BYTES_MAX && value_ok(c);
 }
 
 /* ---- sessions -------------------------------------------------------------------------------- */
@@ -227,14 +240,9 @@ bool shard_apply_result(const struct session_outcome *o, struct wire_message *re
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-static void set(struct entry *e, const uint8_t *value, uint16_t bytes, uint8_t flags,
-		uint64_t index)
+static void set(struct entry *e, struct value v, uint64_t index)
 {
-	must((uint32_t)e->key_bytes + bytes <= e->blob_capacity);
-	if (bytes)
-		memcpy(e->blob + e->key_bytes, value, bytes);
-	e->value_bytes = bytes;
-	e->flags = flags;
+	entry_set_value(e, v.data, v.bytes, v.flags);
 	e->version = index;
 	e->writer = RAFT_SHARD_WRITER;
 	e->persist_seq = 0;
@@ -242,98 +250,70 @@ static void set(struct entry *e, const uint8_t *value, uint16_t bytes, uint8_t f
 	e->outcome = 0;
 }
 
-/* write: the value of a PUT, CAS or CASV. */
-static void write(struct entry *e, const struct command *c, uint64_t index)
+static bool is_plain_put(const struct command *c)
 {
-	uint16_t skip = skipped(c);
-
-	set(e, c->value + skip, (uint16_t)(c->value_bytes - skip),
-	    c->flags & RAFT_SHARD_META ? ENTRY_META : 0, index);
-}
-
-static bool matches(const struct entry *e, const struct command *c)
-{
-	if (c->type == WIRE_CASV)
-		return entry_exists(e) && !(e->flags & ENTRY_META) &&
-		       e->value_bytes == c->expected &&
-		       memcmp(entry_value(e), c->value, e->value_bytes) == 0;
-	return entry_exists(e) ? e->version == c->expected : c->expected == 0;
+	return c->type == WIRE_PUT && !(c->flags & RAFT_SHARD_META);
 }
 
 bool shard_apply_may_change(const struct entry *e, const struct command *c)
 {
-	if (c->type == WIRE_DEL)
-		return e && entry_exists(e);
-	if (c->type == WIRE_PUT || c->type == WIRE_INCR)
-		return true;
-	return e ? matches(e, c) : c->type == WIRE_CAS && c->expected == 0;
-}
+	struct edit edit = edit_of_command(c);
 
-static enum status increment(struct entry *e, const struct command *c, uint64_t index,
-			     struct session_outcome *o)
-{
-	uint8_t text[INCR_BYTES_MAX];
-	int64_t number = 0;
-
-	if (entry_exists(e) && !number_parse(entry_value(e), e->value_bytes, &number))
-		return STATUS_NOT_A_NUMBER;
-	if (__builtin_add_overflow(number, (int64_t)load_u64(c->value), &number))
-		return STATUS_OVERFLOW;
-	set(e, text, number_print(text, number), 0, index);
-	o->has_number = true;
-	o->number = number;
-	return STATUS_OK;
+	return edit_may(&edit, e) && (edit.change != EDIT_DELETE || (e && entry_exists(e)));
 }
 
 void shard_apply_known(struct entry *e, const struct command *c, uint64_t index, int64_t number)
 {
-	uint8_t text[INCR_BYTES_MAX];
+	struct edit edit = edit_of_command(c);
+	struct edit_result result;
 
 	if (!e || e->version >= index)
 		return; /* it came by copy, or was written again since */
-	if (c->type == WIRE_DEL)
-		set(e, NULL, 0, ENTRY_TOMBSTONE, index);
-	else if (c->type == WIRE_INCR)
-		set(e, text, number_print(text, number), 0, index);
-	else
-		write(e, c, index);
-}
-
-/* run: the command, at its place in the log. e is NULL for want of an entry (DEL). */
-static enum status run(struct entry *e, const struct command *c, uint64_t index,
-		       struct session_outcome *o)
-{
-	enum status status = STATUS_OK;
-
-	if (c->type == WIRE_DEL && (!e || !entry_exists(e)))
-		status = STATUS_NOT_FOUND;
-	else if (c->type == WIRE_DEL)
-		set(e, NULL, 0, ENTRY_TOMBSTONE, index);
-	else if (c->type == WIRE_INCR)
-		status = increment(e, c, index, o);
-	else if (c->type != WIRE_PUT && !matches(e, c))
-		status = STATUS_CONFLICT;
-	else
-		write(e, c, index);
-	/* Of an absent key no version is told: a tombstone is not there at every replica. */
-	if (e && (status == STATUS_OK || entry_exists(e)))
-		o->ts = entry_ts(e);
-	return status;
+	result.number = number;
+	edit_redo(&edit, &result);
+	result.value.flags |= c->type == WIRE_EXPIRE ? ENTRY_EXPIRED : 0;
+	set(e, result.value, index);
 }
 
 /*
- * skip: the key came by copy and holds this update already, or a later one. What the command
- * answered is known if it was the last one to change the key; else nobody here can tell, and a
- * client that asks this node is told so. That it was executed stands either way.
+ * run: the command, at its place in the log. e is NULL for want of an entry (deletes). True: what
+ * the key holds now is not known without what it held.
+ */
+static __attribute__((noinline)) bool run(struct entry *e, const struct command *c, uint64_t index,
+					  struct session_outcome *o)
+{
+	struct edit edit = edit_of_command(c);
+	struct edit_result result;
+
+	o->status = (uint8_t)edit_run(&edit, e, &result);
+	/* Of an absent key no version is told: a tombstone is not there at every replica. */
+	if (o->status != STATUS_OK) {
+		if (e && entry_exists(e))
+			o->ts = entry_ts(e);
+		return false;
+	}
+	set(e, result.value, index);
+	o->ts = entry_ts(e);
+	o->has_number = edit_counts(&edit);
+	o->number = result.number;
+	return result.is_derived;
+}
+
+/*
+ * skip: the key came by copy, or by a record of its own, and holds this update already, or a later
+ * one. What the command answered is known if it was the last one to change the key; else nobody
+ * here can tell, and a client that asks this node is told so. That it was executed stands either
+ * way.
  */
 static void skip(const struct entry *e, const struct command *c, uint64_t index,
 		 struct session_outcome *o)
 {
+	struct edit edit = edit_of_command(c);
 	bool known = e->version == index;
 
-	if (known && c->type == WIRE_INCR)
-		known = number_parse(entry_value(e), e->value_bytes, &o->number);
-	o->has_number = known && c->type == WIRE_INCR;
+	if (known && edit_counts(&edit))
+		known = edit_number(&edit, e, &o->number);
+	o->has_number = known && edit_counts(&edit);
 	o->fate = known ? OUTCOME_DONE : OUTCOME_UNSURE;
 	o->status = STATUS_OK;
 	o->ts = entry_ts(e);
@@ -344,6 +324,37 @@ static void fail(struct replica *r)
 	r->failed = true;
 }
 
+/*
+ * execute: a command that is here for the first time. The log is a ring, and may lose what the key
+ * held: a value that was made of that gets a record of its own.
+ */
+static void execute(struct replica *r, const struct command *c, struct entry *e,
+		    struct session_outcome *o, struct actions *a)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	uint64_t index = rs->applied + 1;
+	bool derived = false;
+
+	*o = (struct session_outcome) { .request = c->request_id.request,
+					.key = index,
+					.fate = OUTCOME_DONE };
+	if (e && e->version >= index) {
+		skip(e, c, index, o);
+		derived = c->type >= WIRE_EDIT || value_is_timed(e->flags, entry_value(e));
+	} else if (is_plain_put(c)) {
+		set(e, (struct value) { c->value, c->value_bytes, 0 }, index);
+		o->ts = entry_ts(e);
+	} else {
+		derived = run(e, c, index, o);
+		if (derived && rs->started)
+			replica_persist(r, e, (struct request_id) { 0, 0 }, a);
+	}
+	r->counters.commits++;
+	r->counters.conflicts += o->status == STATUS_CONFLICT;
+	if (rs->started)
+		effects_note_outcome(rs, index, o, derived);
+}
+
 /* apply: the entry behind `applied`. False: there is no room for its key: this node must stop. */
 static bool apply(struct replica *r, const struct command *c, struct entry *e, struct actions *a)
 {
@@ -352,27 +363,19 @@ static bool apply(struct replica *r, const struct command *c, struct entry *e, s
 	struct session_outcome *o;
 	enum verdict verdict;
 
+	if (!e && rs->wanted.type != WIRE_GET)
+		return false;
+	if (c->type == WIRE_EXPIRE) {
+		shard_expiry_apply(rs, c, e, index);
+		return true;
+	}
 	if (rs->replay.first != 0) {
-		if (!e && effects_replay_writes(rs, index))
-			return false;
 		effects_replay(r, c, e, index);
 		return true;
 	}
-	if (!e && c->type != WIRE_DEL)
-		return false;
 	verdict = judge(r, c, index, &o);
 	if (verdict == VERDICT_RUN) {
-		*o = (struct session_outcome) { .request = c->request_id.request,
-						.key = index,
-						.fate = OUTCOME_DONE };
-		if (e && e->version >= index)
-			skip(e, c, index, o);
-		else
-			o->status = (uint8_t)run(e, c, index, o);
-		r->counters.commits++;
-		r->counters.conflicts += o->status == STATUS_CONFLICT;
-		if (rs->started)
-			effects_note_outcome(rs, index, o);
+		execute(r, c, e, o, a);
 	} else if (rs->started) {
 		effects_note_judged(rs, index, verdict == VERDICT_FORGOTTEN);
 	}
@@ -401,15 +404,10 @@ void shard_apply_advance(struct raft_shard *rs, uint64_t index, uint32_t bytes)
 	rs->more |= (index & (rs->entries_max / LOG_LOOKS - 1)) == 0;
 }
 
-static uint32_t room_wanted(const struct command *c)
-{
-	return c->type == WIRE_INCR ? INCR_BYTES_MAX : (uint32_t)(c->value_bytes - skipped(c));
-}
-
 /* needs_entry: to be made if there is none. */
 static bool needs_entry(const struct raft_shard *rs, const struct command *c, uint64_t index)
 {
-	return rs->replay.first != 0 ? effects_replay_writes(rs, index) : c->type != WIRE_DEL;
+	return rs->replay.first != 0 ? effects_replay_writes(rs, index) : !type_deletes(c->type);
 }
 
 /* next_entry: of the log, up to limit, with a command; what has none is done. */
@@ -425,13 +423,10 @@ static bool next_entry(struct replica *r, uint64_t limit)
 		/* A witness that leaves may still be sent data: it has no place for them. */
 		if (re.kind == RAFT_ENTRY_DATA && !(re.flags & RAFT_STRIPPED) &&
 		    !r->config.witness && shard_apply_decode(re.data, re.bytes, c)) {
-			rs->wanted = (struct wire_message) {
-				.type = needs_entry(rs, c, re.index) ? WIRE_PUT : WIRE_GET,
-				.id = re.index,
-				.key = c->key,
-				.key_bytes = c->key_bytes,
-				.value_bytes = (uint16_t)room_wanted(c),
-			};
+			rs->wanted = shard_apply_update(c);
+			rs->wanted.id = re.index;
+			if (!needs_entry(rs, c, re.index))
+				rs->wanted.type = WIRE_GET;
 			return true;
 		}
 		shard_apply_advance(rs, re.index, re.bytes);

@@ -15,12 +15,14 @@ bool raft_shard_is_news(const struct replica *r, uint64_t client, uint64_t reque
 /* reference_of: what the update in an entry's data refers to; false: it holds its value itself. */
 static bool reference_of(const uint8_t *data, uint32_t bytes, struct reference *ret)
 {
+	struct wire_message m;
 	struct command c;
 
 	/* A look at the flags first: most entries hold their values. */
 	if (bytes == 0 || !(data[0] >> 4 & RAFT_SHARD_META) || !shard_apply_decode(data, bytes, &c))
 		return false;
-	return reference_decode(c.value + (c.type == WIRE_CASV ? c.expected : 0), ret);
+	m = shard_apply_update(&c);
+	return reference_decode(m.value + edit_written_at(&m), ret);
 }
 
 static bool names(const uint8_t *data, uint32_t bytes, struct op_ts name)
@@ -59,12 +61,14 @@ uint8_t raft_shard_takers(const struct replica *r, uint8_t to, const struct raft
 
 	if ((m->type != RAFT_SHARD_FORWARD &&
 	     (m->type != RAFT_APPEND || m->entry.kind != RAFT_ENTRY_DATA)) ||
-	    bytes == 0 || !(data[0] >> 4 & RAFT_SHARD_META))
+	    bytes == 0 || !(data[0] & (RAFT_SHARD_META << 4 | RAFT_ENTRY_EDITS)))
 		return to;
 	for (; to != 0; to &= to - 1) {
 		const struct peer *p = &r->peers[__builtin_ctz(to)];
 
-		if (p->values != 0 && p->told == p->incarnation)
+		if (p->told == p->incarnation &&
+		    (p->values != 0 || !(data[0] >> 4 & RAFT_SHARD_META)) &&
+		    ((p->knows & WIRE_KNOWS_EDIT) || !(data[0] & RAFT_ENTRY_EDITS)))
 			takers |= to & -to;
 	}
 	return takers;

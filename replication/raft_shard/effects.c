@@ -11,8 +11,7 @@
  *   0  u16 which entry, from that one   2  u8 what (enum effect)   3  u8 zero   4  u32, 8  u64: see
  *   there
  */
-#include "replication/core/number.h"
-#include "replication/raft_shard/raft_shard_priv.h"
+#include "replication/raft_shard/effects.h"
 
 #define HEAD_BYTES 8u
 #define ONE_BYTES  16u
@@ -26,6 +25,8 @@ enum effect {
 	EFFECT_FORGOTTEN,  /* it may have been */
 	EFFECT_SESSION,	   /* its client got a session: u32: slot; u64: floor */
 	EFFECT_DROPPED,	   /* and another one lost it: u64: raft_shard.dropped */
+	EFFECT_LOGGED,	   /* OK; the key has a record of its own. u32: 1 if there is a number; u64:
+			      that */
 };
 
 static void add(struct raft_shard *rs, uint64_t index, enum effect what, uint32_t small,
@@ -56,12 +57,15 @@ void effects_note_judged(struct raft_shard *rs, uint64_t index, bool forgotten)
 	add(rs, index, forgotten ? EFFECT_FORGOTTEN : EFFECT_KNOWN, 0, 0);
 }
 
-void effects_note_outcome(struct raft_shard *rs, uint64_t index, const struct session_outcome *o)
+void effects_note_outcome(struct raft_shard *rs, uint64_t index, const struct session_outcome *o,
+			  bool logged)
 {
 	if (o->fate == OUTCOME_UNSURE)
 		add(rs, index, EFFECT_UNSURE, 0, o->ts.version);
 	else if (o->status != STATUS_OK)
 		add(rs, index, EFFECT_REFUSED, o->status, o->ts.version);
+	else if (logged)
+		add(rs, index, EFFECT_LOGGED, o->has_number, (uint64_t)o->number);
 	else if (o->has_number)
 		add(rs, index, EFFECT_NUMBER, 0, (uint64_t)o->number);
 }
@@ -144,7 +148,7 @@ bool effects_replay_writes(const struct raft_shard *rs, uint64_t index)
 	while ((one = next(&p, index)) != NULL) {
 		enum effect what = load_u16(one + 2);
 
-		if (what >= EFFECT_REFUSED && what <= EFFECT_FORGOTTEN)
+		if ((what >= EFFECT_REFUSED && what <= EFFECT_FORGOTTEN) || what == EFFECT_LOGGED)
 			return false;
 	}
 	return true;
@@ -169,7 +173,7 @@ void effects_replay(struct replica *r, const struct command *c, struct entry *e,
 				     .key = index,
 				     .ts = { index, RAFT_SHARD_WRITER },
 				     .fate = OUTCOME_DONE };
-	bool judged = false, forgotten = false;
+	bool judged = false, forgotten = false, logged = false;
 	const uint8_t *one;
 
 	while ((one = next(&rs->replay, index)) != NULL) {
@@ -179,6 +183,11 @@ void effects_replay(struct replica *r, const struct command *c, struct entry *e,
 		switch ((enum effect)load_u16(one + 2)) {
 		case EFFECT_NUMBER:
 			o.has_number = true;
+			o.number = (int64_t)large;
+			break;
+		case EFFECT_LOGGED:
+			logged = true;
+			o.has_number = small != 0;
 			o.number = (int64_t)large;
 			break;
 		case EFFECT_REFUSED:
@@ -204,7 +213,7 @@ void effects_replay(struct replica *r, const struct command *c, struct entry *e,
 			break;
 		}
 	}
-	if (!judged && o.fate == OUTCOME_DONE && o.status == STATUS_OK)
+	if (!judged && !logged && o.fate == OUTCOME_DONE && o.status == STATUS_OK)
 		shard_apply_known(e, c, index, o.number);
 	/* A client that is not known yet will be: all that is known about it is written again. */
 	if (!s)

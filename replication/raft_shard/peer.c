@@ -75,10 +75,12 @@ void shard_peer_send_hellos(struct replica *r, struct actions *a)
 	uint8_t *value = r->hello;
 	const struct raft_conf *c = raft_conf(rs->raft);
 	uint8_t all = (c->voters | c->voters_old | c->learners) & (uint8_t)~c->witnesses;
+	uint8_t to = replica_send_hellos(r, a);
 	uint64_t have = UINT64_MAX;
 
-	if (!replica_send_hellos(r, a))
+	if (to == 0)
 		return;
+	deadlines_tell(r, to, a);
 	store_u64(value, shape(&r->config));
 	value[HELLO_HEARD] = shard_connectivity_heard(r);
 	if (!raft_shard_leads(rs))
@@ -103,7 +105,9 @@ void shard_peer_on(struct replica *r, const struct event *ev, struct actions *a)
 		r->counters.stale_incarnation++;
 		return;
 	}
-	if (ev->message->type == WIRE_FETCH)
+	if (ev->message->type == WIRE_CLOCKS)
+		deadlines_told(r, ev);
+	else if (ev->message->type == WIRE_FETCH)
 		snapshot_send_on_fetch(r, ev, a);
 	else if (ev->message->type == WIRE_COPY)
 		snapshot_receive_on_copy(r, ev, a);
@@ -181,7 +185,8 @@ bool raft_shard_carried(const struct raft_message *m, struct wire_message *ret_u
 
 	if (!(entry ? shard_apply_decode(m->entry.data, m->entry.bytes, &c)
 		    : m->type == RAFT_SHARD_FORWARD &&
-			      shard_apply_decode(m->payload, m->payload_bytes, &c)))
+			      shard_apply_decode(m->payload, m->payload_bytes, &c)) ||
+	    c.type == WIRE_EXPIRE)
 		return false;
 	*ret_update = (struct wire_message) {
 		.type = c.type, .key = c.key, .key_bytes = c.key_bytes, .request_id = c.request_id

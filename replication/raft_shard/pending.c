@@ -61,6 +61,20 @@ void pending_again(struct replica *r, struct pending_request *k)
 	list_append(raft_shard_of(r), k);
 }
 
+void pending_at_once(struct raft_shard *rs, struct pending_request *k)
+{
+	list_remove(rs, k);
+	k->again_ns = 0;
+	k->before = OP_NONE;
+	k->after = rs->oldest;
+	if (rs->oldest == OP_NONE)
+		rs->newest = pending_number(rs, k);
+	else
+		rs->pending[rs->oldest].before = pending_number(rs, k);
+	rs->oldest = pending_number(rs, k);
+	rs->more = true;
+}
+
 void pending_init(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -73,7 +87,7 @@ void pending_init(struct replica *r)
 										      : OP_NONE };
 	rs->pending_free = 0;
 	rs->oldest = rs->newest = OP_NONE;
-	rs->reads_waiting = rs->reads_asked = rs->reads_ready =
+	rs->reads_waiting = rs->reads_asked = rs->reads_ready = rs->reads_overdue =
 		(struct request_queue) { OP_NONE, OP_NONE };
 }
 

@@ -5,6 +5,8 @@
  */
 #include "replication/raft_shard/raft_shard.h"
 
+#include "replication/raft_shard/effects.h"
+#include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 /* ---- memory ---------------------------------------------------------------------------------- */
@@ -428,6 +430,9 @@ static void dispatch(struct replica *r, const struct event *ev, struct actions *
 	case EVENT_WALK:
 	case EVENT_ASSURE:
 		break; /* of Hermes */
+	case EVENT_EXPIRE:
+		shard_expiry_on(r, ev->entry, a);
+		break;
 	case EVENT_APPLY:
 		shard_apply_entry(r, ev->entry, a);
 		break;

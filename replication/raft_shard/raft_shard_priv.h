@@ -4,8 +4,9 @@
  * Raft wants done), peer.c (frames of other nodes), placement.c (who takes part, who leads),
  * connectivity.c (who reaches whom), request.c (updates), pending.c (the table of requests),
  * read.c, apply.c (log entries and sessions), effects.c (what entries did), delete.c (deletes of
- * one version), snapshot_receive.c and snapshot_send.c (bulk copy to who lags behind the log),
- * throttle.c (so that a copy ends) and recover.c. Only tests that look inside include it, too.
+ * one version), expiry.c (keys whose deadline has passed), snapshot_receive.c and snapshot_send.c
+ * (bulk copy to who lags behind the log), throttle.c (so that a copy ends) and recover.c. Only
+ * tests that look inside include it, too.
  */
 #ifndef CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_PRIV_H
 #define CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_PRIV_H
@@ -26,11 +27,10 @@
 
 /*
  * An entry's data (32-byte head, key, value; little-endian)
- *   0  u8 type (enum wire_type, less WIRE_GET) | flags << 4   1  u56 expected (CAS: version; CASV:
- *      bytes; see apply.c)   8  u64 client   16  u64 request
- *  24  u32 low half of the index up to which the node asked had applied the log
- *  28  u16 key bytes   30  u16 request less the first one the client had not used when it opened
- *      its session there; 0xffff: or more
+ *   0  u8 type (enum wire_type, less WIRE_GET) | flags << 4   1  u56 expected (CAS, EDIT, EXPIRE:
+ * version; CASV: bytes; see apply.c)   8  u64 client   16  u64 request 24  u32 low half of the
+ * index up to which the node asked had applied the log 28  u16 key bytes   30  u16 request less the
+ * first one the client had not used when it opened its session there; 0xffff: or more
  */
 #define RAFT_SHARD_HEAD_BYTES	32u
 #define RAFT_SHARD_SEEN_AT	24u
@@ -44,7 +44,7 @@ _Static_assert(RAFT_SHARD_HEAD_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX == RAFT_E
 
 /* command: an entry's data, decoded; key and value point into it. */
 struct command {
-	enum wire_type type; /* PUT .. CASV */
+	enum wire_type type; /* PUT .. CASV, EDIT .. EXPIRE */
 	uint8_t flags;
 	uint16_t key_bytes, value_bytes, back;
 	uint32_t seen;
@@ -75,6 +75,7 @@ struct pending_request {
 	bool fresh;		/* update: it is in nothing that this node has applied */
 	uint16_t bytes;		/* of its entry's data; reads: key bytes */
 	uint8_t type;		/* enum wire_type; 0: free */
+	bool expiring;		/* read: it has asked for its key to be deleted */
 	bool scan;		/* read: of no key: the beginning of a SCAN */
 };
 
@@ -222,11 +223,13 @@ struct raft_shard {
 	uint32_t pending_free, open;
 	uint32_t oldest, newest;				      /* timer list */
 	struct request_queue reads_waiting, reads_asked, reads_ready; /* reads */
-	uint64_t read_id; /* of the read request under way, or the last one */
-	uint64_t read_ns; /* not to be asked again before */
+	struct request_queue reads_overdue; /* were ready, and wait for their keys to be deleted */
+	uint64_t read_id;		    /* of the read request under way, or the last one */
+	uint64_t read_ns;		    /* not to be asked again before */
 	struct recent recent[RECENT_COUNT];
 	struct raft_message forward[FORWARDS_MAX]; /* of this step */
 	uint32_t forwards;
+	uint8_t expiry[RAFT_SHARD_HEAD_BYTES + KEY_BYTES_MAX]; /* of this step */
 
 	uint32_t entries_max; /* raft's */
 	uint64_t *size_to;    /* by index, of entries_max: bytes of all entries applied up to it */
@@ -303,7 +306,7 @@ static inline uint32_t raft_shard_open_max(const struct replica_config *c)
 
 /*
  * raft_shard_takers: which of these nodes get the message: an older release would take an update
- * with metadata for none, and go on. For it the entry is lost on the way.
+ * with metadata, or an EDIT, for none, and go on. For it the entry is lost on the way.
  */
 uint8_t raft_shard_takers(const struct replica *r, uint8_t to, const struct raft_message *m);
 
@@ -369,6 +372,11 @@ void shard_request_answer(struct replica *r, struct request_id request_id,
  */
 bool shard_request_propose(struct replica *r, struct request_id request_id, bool new_key,
 			   const uint8_t *data, uint32_t bytes, struct actions *a);
+/* shard_request_forward: to the leader; false: not now. The data stay until the step is over. */
+bool shard_request_forward(struct replica *r, const uint8_t *data, uint32_t bytes,
+			   struct actions *a);
+/* shard_request_may_delete: a delete could be agreed on now. */
+bool shard_request_may_delete(const struct replica *r);
 /* shard_request_space: the tightest of this node and of those it hears. */
 uint8_t shard_request_space(const struct replica *r);
 
@@ -385,6 +393,7 @@ struct pending_request *pending_alloc(struct replica *r, uint64_t client, const 
 /* pending_interval_ns, pending_again: after so long it is looked after again. */
 uint64_t pending_interval_ns(const struct replica *r);
 void pending_again(struct replica *r, struct pending_request *k);
+void pending_at_once(struct raft_shard *rs, struct pending_request *k);
 /*
  * pending_leave: nobody finds it any more; a read may still be in its queue. pending_release: it is
  * free.
@@ -404,6 +413,8 @@ void shard_read_on_index(struct replica *r, uint64_t id, uint64_t index);
 /* shard_read_ready: the next one that may be served from what is applied; NULL: none. */
 struct pending_request *shard_read_ready(const struct replica *r);
 void shard_read_serve(struct replica *r, const struct entry *e, struct actions *a);
+/* shard_read_wake: those that wait for their keys to be deleted look again. */
+void shard_read_wake(struct raft_shard *rs);
 /* shard_read_reply: e: NULL: the key has no entry. */
 void shard_read_reply(struct replica *r, const struct pending_request *k, const struct entry *e,
 		      bool lease, struct actions *a);
@@ -413,6 +424,8 @@ void shard_read_reply(struct replica *r, const struct pending_request *k, const 
 /* shard_apply_decode: false: it is none, and *ret_command means nothing. */
 bool shard_apply_decode(const uint8_t *data, uint32_t bytes, struct command *ret_command);
 uint32_t shard_apply_encode(uint8_t *out, const struct command *c);
+/* shard_apply_update: the request that the command was made of. */
+struct wire_message shard_apply_update(const struct command *c);
 /* shard_apply_wanted: something is to be applied or served; sets rs->wants and rs->wanted. */
 bool shard_apply_wanted(struct replica *r);
 /* shard_apply_entry: here is the entry of that key. */
@@ -427,28 +440,6 @@ bool shard_apply_may_change(const struct entry *e, const struct command *c);
 
 /* shard_apply_known: the command was executed; number: the sum of an INCR. */
 void shard_apply_known(struct entry *e, const struct command *c, uint64_t index, int64_t number);
-
-/* ---- effects.c ------------------------------------------------------------------------------- */
-
-/* effects_note_*: of the entry that is being applied, if it did not simply do what it says. */
-void effects_note_session(struct raft_shard *rs, uint64_t index, const struct session *s,
-			  bool dropped);
-void effects_note_judged(struct raft_shard *rs, uint64_t index, bool forgotten);
-void effects_note_outcome(struct raft_shard *rs, uint64_t index, const struct session_outcome *o);
-/* effects_tell: logs what is noted; _due: it must be now. _forget: nobody will ask for it. */
-static inline bool effects_due(const struct raft_shard *rs)
-{
-	const struct effects *f = &rs->effects;
-
-	return f->count + EFFECTS_PER_ENTRY > EFFECTS_MAX ||
-	       rs->applied - f->told >= rs->entries_max / 4;
-}
-void effects_tell(struct replica *r, struct actions *a);
-void effects_forget(struct raft_shard *rs);
-/* effects_replay: recovery: applies the entry as such a record, given to _begin, says. */
-bool effects_replay_begin(struct raft_shard *rs, const struct raft_entry *e);
-bool effects_replay_writes(const struct raft_shard *rs, uint64_t index);
-void effects_replay(struct replica *r, const struct command *c, struct entry *e, uint64_t index);
 
 /* ---- delete.c -------------------------------------------------------------------------------- */
 

@@ -3,6 +3,7 @@
  * Reads that no lease of this node's covers wait for a read index: what the leader had committed
  * when it was asked. One question is under way at a time, for all reads that came before it.
  */
+#include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 void shard_read_reply(struct replica *r, const struct pending_request *k, const struct entry *e,
@@ -109,6 +110,21 @@ struct pending_request *shard_read_ready(const struct replica *r)
 	return k && (k->session == 0 || k->index <= rs->applied) ? k : NULL;
 }
 
+/* put_off: until its key is deleted. */
+static void put_off(struct replica *r, struct pending_request *k, const struct entry *e,
+		    struct actions *a)
+{
+	queue_append(raft_shard_of(r), &raft_shard_of(r)->reads_overdue, k);
+	if (!k->expiring)
+		shard_expiry_ask(r, e, a);
+	k->expiring = true;
+}
+
+void shard_read_wake(struct raft_shard *rs)
+{
+	queue_move(rs, &rs->reads_ready, &rs->reads_overdue);
+}
+
 void shard_read_serve(struct replica *r, const struct entry *e, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -118,6 +134,10 @@ void shard_read_serve(struct replica *r, const struct entry *e, struct actions *
 	rs->reads_ready.first = k->queue;
 	if (rs->reads_ready.first == OP_NONE)
 		rs->reads_ready.last = OP_NONE;
+	if (k->session != 0 && shard_expiry_due(r, e)) {
+		put_off(r, k, e, a);
+		return;
+	}
 	if (k->session != 0) {
 		shard_read_reply(r, k, e, false, a);
 		pending_leave(rs, k);

@@ -5,6 +5,7 @@
  * releases have no such records, and all that was ever written: there entries are applied on the
  * way, before Raft forgets them, so that memory need not hold the whole log.
  */
+#include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 /* jump_to: entries up to this one were applied, and the log does not have all of them. */
@@ -378,6 +379,7 @@ struct recover_result raft_shard_recover(struct replica *r, const struct recover
 	case RECOVER_NOTE:
 	case RECOVER_REJOIN:
 	case RECOVER_STATED:
+	case RECOVER_CLOCKS:
 		break;
 	}
 	return out;

@@ -6,6 +6,7 @@
  * read is answered at once by a leader with a lease, else at a read index, one for all that came
  * meanwhile.
  */
+#include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 /* ---- answers --------------------------------------------------------------------------------- */
@@ -26,6 +27,8 @@ static void refuse(struct replica *r, const struct event *ev, enum status status
 				  .status = (uint8_t)status,
 				  .id = ev->message->id };
 
+	if (status == STATUS_OLD_RELEASE)
+		m.ts.version = deadlines_old_node(r);
 	r->counters.busy += status == STATUS_BUSY;
 	r->counters.no_space += status == STATUS_NO_SPACE;
 	r->counters.not_linked += status == STATUS_NOT_SERVING;
@@ -207,11 +210,18 @@ static bool leaderless(const struct replica *r)
 	return replica_silent(r, raft_shard_of(r)->leader_ns, 4 * r->config.raft.election_ns);
 }
 
+bool shard_request_may_delete(const struct replica *r)
+{
+	return !r->failed && r->member && !raft_shard_of(r)->is_void && !read_only(r) &&
+	       !space_refuses(shard_request_space(r), true);
+}
+
 /* refusal: why nothing can come of the request here; before anything is sent. */
 static enum status refusal(const struct replica *r, const struct wire_message *m)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 	enum wire_type type = m->type;
+	enum status status;
 	uint8_t space;
 
 	if (r->failed || !r->member || leaderless(r))
@@ -226,7 +236,8 @@ static enum status refusal(const struct replica *r, const struct wire_message *m
 	space = shard_request_space(r);
 	if (space_refuses(space, type_deletes(type)))
 		return STATUS_NO_SPACE;
-	return STATUS_OK;
+	status = wire_is_edit(type) ? deadlines_refusal(r, m) : STATUS_OK;
+	return status != STATUS_OK && m->prior != 0 ? STATUS_BUSY : status;
 }
 
 static struct recent *recent_of(struct raft_shard *rs, struct request_id request_id)
@@ -285,26 +296,35 @@ bool shard_request_propose(struct replica *r, struct request_id request_id, bool
 	return index != 0;
 }
 
-/* pass_on: to whoever leads. What is repeated becomes rarer. */
-static void pass_on(struct replica *r, struct pending_request *k, uint8_t leader, struct actions *a)
+bool shard_request_forward(struct replica *r, const uint8_t *data, uint32_t bytes,
+			   struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
+	uint8_t leader = raft_leader(rs->raft);
 	struct raft_message *m;
 	struct action *action;
 
-	if (rs->forwards == FORWARDS_MAX || !raft_shard_has_room(a, 1))
-		return;
-	if ((k->visits & (k->visits - 1)) != 0)
-		return;
-	k->sent = true;
+	if (leader >= r->config.node_count || leader == r->config.node ||
+	    rs->forwards == FORWARDS_MAX || !raft_shard_has_room(a, 1))
+		return false;
 	m = &rs->forward[rs->forwards++];
 	*m = (struct raft_message) { .type = RAFT_SHARD_FORWARD,
 				     .term = raft_term(rs->raft),
-				     .payload = pending_data(rs, k),
-				     .payload_bytes = k->bytes };
+				     .payload = data,
+				     .payload_bytes = (uint16_t)bytes };
 	action = replica_action(a, ACTION_RAFT_SEND);
 	action->to = raft_shard_takers(r, replica_bit(leader), m);
 	action->raft = m;
+	return true;
+}
+
+/* pass_on: to whoever leads. What is repeated becomes rarer. */
+static void pass_on(struct replica *r, struct pending_request *k, struct actions *a)
+{
+	if ((k->visits & (k->visits - 1)) != 0 ||
+	    !shard_request_forward(r, pending_data(raft_shard_of(r), k), k->bytes, a))
+		return;
+	k->sent = true;
 	r->counters.retransmits += k->visits > 0;
 }
 
@@ -313,7 +333,6 @@ static void move_on(struct replica *r, struct pending_request *k, struct actions
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct request_id request_id = { k->client, k->request };
-	uint8_t leader;
 
 	if (raft_shard_leads(rs)) {
 		if (k->term == raft_term(rs->raft) || read_only(r))
@@ -321,17 +340,26 @@ static void move_on(struct replica *r, struct pending_request *k, struct actions
 		if (k->type == WIRE_DELV) {
 			k->sent = true;
 			shard_delete_take(rs, request_id, pending_data(rs, k), k->bytes);
-		} else if (shard_request_propose(r, request_id, k->type != WIRE_DEL,
+		} else if (shard_request_propose(r, request_id, !type_deletes(k->type),
 						 pending_data(rs, k), k->bytes, a)) {
 			k->sent = true;
 			k->term = raft_term(rs->raft);
 		}
 	} else {
-		leader = raft_leader(rs->raft);
-		if (leader < r->config.node_count && leader != r->config.node)
-			pass_on(r, k, leader, a);
+		pass_on(r, k, a);
 	}
 	k->visits++;
+}
+
+/* begin_time: "in ten seconds" counts from now, by this node's clock. head: of the entry's EDIT. */
+static void begin_time(struct replica *r, const struct wire_message *m, uint8_t *head)
+{
+	struct edit edit = edit_of(m);
+
+	if (!edit_is_relative(&edit))
+		return;
+	edit.deadline = clocks_begin(&r->clocks, edit.deadline.due_ms, r->now_ns);
+	edit_stamp(head, &edit.deadline);
 }
 
 /*
@@ -359,11 +387,13 @@ static void fill(struct replica *r, struct pending_request *k, const struct wire
 		shard_delete_make(&c, m->ts, claim);
 	else if (m->type == WIRE_CASV)
 		c.expected = m->ts.version;
-	else if (m->type == WIRE_CAS && m->ts.writer != 0)
+	else if ((m->type == WIRE_CAS || wire_is_edit(m->type)) && m->ts.writer != 0)
 		c.expected = m->ts.writer == RAFT_SHARD_WRITER
 				     ? min_u64(m->ts.version, RAFT_SHARD_EXPECTED_MAX)
 				     : RAFT_SHARD_EXPECTED_MAX;
 	k->bytes = (uint16_t)shard_apply_encode(pending_data(rs, k), &c);
+	if (m->type == WIRE_EDIT)
+		begin_time(r, m, pending_data(rs, k) + RAFT_SHARD_HEAD_BYTES + m->key_bytes);
 }
 
 /*
@@ -446,7 +476,12 @@ static void on_update(struct replica *r, struct session *s, const struct event *
 	k->fresh = !session_forgot(s, m) && !in_doubt(raft_shard_of(r));
 	r->counters.retries += m->prior != 0;
 	fill(r, k, m);
-	move_on(r, k, a);
+	if (!shard_expiry_due(r, ev->entry)) {
+		move_on(r, k, a);
+		return;
+	}
+	shard_expiry_ask(r, ev->entry, a); /* first, so that the update finds no key */
+	pending_at_once(raft_shard_of(r), k);
 }
 
 void shard_request_on_forward(struct replica *r, const struct event *ev, struct actions *a)
@@ -464,7 +499,7 @@ void shard_request_on_forward(struct replica *r, const struct event *ev, struct 
 	if ((uint32_t)c.key_bytes + c.value_bytes > r->limits.sure_bytes)
 		return;
 	space = shard_request_space(r);
-	deletes = c.type == WIRE_DEL || shard_delete_is(&c);
+	deletes = type_deletes(c.type) || shard_delete_is(&c);
 	if (space_refuses(space, deletes))
 		return;
 	if (shard_apply_outcome(rs, c.request_id, &old) || old)
@@ -492,7 +527,7 @@ static void on_read(struct replica *r, struct session *s, const struct event *ev
 		replica_reply_scan(r, a, s->id, &ev->from, ev->message->id, ev->scan);
 		return;
 	}
-	if (status == STATUS_OK && shard_read_has_lease(r)) {
+	if (status == STATUS_OK && shard_read_has_lease(r) && !shard_expiry_due(r, ev->entry)) {
 		/* Only what an answer needs: the whole is large. */
 		at_once.session = s->id;
 		at_once.addr = ev->from;
@@ -582,6 +617,10 @@ static void visit(struct replica *r, struct pending_request *k, struct actions *
 {
 	bool lost = !r->member || r->failed || leaderless(r);
 
+	if (k->expiring) { /* what it has asked for may be lost */
+		k->expiring = false;
+		shard_read_wake(raft_shard_of(r));
+	}
 	if (k->expires_ns != 0 && r->now_ns >= k->expires_ns) {
 		r->counters.expired++;
 		give_up(r, k, STATUS_BUSY, a);

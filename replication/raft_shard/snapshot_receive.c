@@ -10,6 +10,7 @@
  * empty store, when the donor has forgotten tombstones since then, or when it has nothing to rely
  * on. hermes/join.c says why there are two kinds of copy.
  */
+#include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 #define RECEIVE_TRIES_MAX 8u  /* asked in vain so often: begin again with whoever leads */
@@ -338,7 +339,7 @@ void snapshot_receive_on_copy(struct replica *r, const struct event *ev, struct 
 		if (m->value_bytes)
 			memcpy(e->blob + e->key_bytes, m->value, m->value_bytes);
 		e->value_bytes = m->value_bytes;
-		e->flags = m->flags & (ENTRY_TOMBSTONE | ENTRY_META);
+		e->flags = m->flags & (ENTRY_FLAGS & ~ENTRY_RMW);
 		e->version = m->ts.version;
 		e->writer = RAFT_SHARD_WRITER;
 		e->base = 0;

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Builds that are slow take few small histories, and give up a search earlier.
 few = meson.is_cross_build() or get_option('b_sanitize') != 'none'
-check_lib = static_library('check', ['check.c', 'check_absent.c', 'check_file.c', 'check_hidden.c',
+check_lib = static_library('check', ['check.c', 'check_absent.c', 'check_edit.c', 'check_file.c', 'check_hidden.c',
   'check_sort.c', 'check_text.c'], c_args: few ? ['-DCHECK_SEARCH_MAX=100000000ull'] : [],
   include_directories: root)
 check_dep = declare_dependency(link_with: check_lib, dependencies: [replication_dep],
@@ -19,6 +19,8 @@ if not few
   test('check_all', test_check, args: '1000000', suite: ['unit', 'long'], timeout: 300)
 endif
 test('check_file', executable('test_check_file', ['../unit/test_check_file.c', '../unit/must.c'],
+  dependencies: [check_dep, cmocka_dep], include_directories: root), suite: 'unit')
+test('check_edit', executable('test_check_edit', ['../unit/test_check_edit.c', '../unit/must.c'],
   dependencies: [check_dep, cmocka_dep], include_directories: root), suite: 'unit')
 test('check_absences', cairn_check, args: ['--log', files('absences.txt')], suite: 'unit')
 test('check_chains', cairn_check, args: ['--log', files('chains.txt')], suite: 'unit')

@@ -233,6 +233,8 @@ static void make_op(struct recorder *r, struct slot *s, uint32_t server)
 		break;
 	case CAIRN_GET:
 	case CAIRN_DEL:
+	case CAIRN_EDIT:
+	case CAIRN_TTL:
 		break;
 	}
 }

@@ -14,6 +14,9 @@
 #define CASV(n, value) { .type = WIRE_CASV, .node = (n), .retry = NOBODY, .after = NOBODY, \
 			 .expect = (value) }
 #define THEN(t, n, op) { .type = (t), .node = (n), .retry = NOBODY, .after = (op) }
+#define LATE(t, n, op) { .type = (t), .node = (n), .retry = NOBODY, .after = (op), .late = true }
+#define KEEP(n, op) { .type = WIRE_EDIT, .node = (n), .retry = NOBODY, .after = (op), \
+		      .keeps = true }
 /* clang-format on */
 
 static const struct model_config configs[] = {
@@ -103,6 +106,26 @@ static const struct model_config configs[] = {
 	  .op_count = 2,
 	  .powers = 1,
 	  .disk = true,
+	  .epochs = 2,
+	  .ci = true },
+	{ .name = "expiry",
+	  .what = "a key with a deadline: a reader finds it overdue while another node takes that "
+		  "away",
+	  .op = { OP(WIRE_EDIT, 0), LATE(WIRE_GET, 1, 0), KEEP(2, 0) },
+	  .op_count = 3,
+	  .epochs = 1,
+	  .ci = true },
+	{ .name = "expiry_rivals",
+	  .what = "a counter with a deadline: two nodes find it overdue, one of them for an INCR",
+	  .op = { OP(WIRE_EDIT, 0), LATE(WIRE_GET, 1, 0), LATE(WIRE_INCR, 2, 0) },
+	  .op_count = 3,
+	  .epochs = 1,
+	  .ci = true },
+	{ .name = "expiry_crash",
+	  .what = "a reader finds a key overdue, an INCR does not; a node dies",
+	  .op = { OP(WIRE_EDIT, 0), LATE(WIRE_GET, 1, 0), THEN(WIRE_INCR, 2, 0) },
+	  .op_count = 3,
+	  .crashes = 1,
 	  .epochs = 2,
 	  .ci = true },
 	{ .name = "tombstone_join",

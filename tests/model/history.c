@@ -9,6 +9,7 @@
  *   H-COMMIT     an update answered OK is newer than all that was known when it was asked for
  *   H-RMW-EXCL   between a read-modify-write and what it was made from there is no other update
  *   H-DEL-ONE    nor are two deletes next to each other: the second had nothing to delete
+ *   D-EXPIRY     what nobody asked for deletes a version with a deadline; it is a read-modify-write
  *   S-ONCE       of one request at most one update takes effect; of one refused, none
  *
  * An update is committed here once a client was told of it or a node would show it to a reader.
@@ -62,7 +63,7 @@ static const char *check_exclusive(const struct history *h, const struct history
 
 		if (!u->committed || u == new)
 			continue;
-		if (u->op == new->op)
+		if (u->op == new->op && u->op != NOBODY)
 			return "S-ONCE: one request took effect twice";
 		if (deletes_twice(u, new))
 			return "H-DEL-ONE: two deletes of one value took effect";
@@ -83,7 +84,7 @@ static const char *commit(struct history *h, struct history_update *u)
 	u->committed = true;
 	if (below(h->known, u->ts))
 		h->known = u->ts;
-	if (said_no(&h->request[u->op]))
+	if (u->op != NOBODY && said_no(&h->request[u->op]))
 		return "H-ABORT: a request that was refused took effect";
 	wrong = check_exclusive(h, u);
 	if (!wrong && is_rmw(u) && u->base.writer != 0) {
@@ -110,14 +111,21 @@ const char *history_issue(struct history *h, uint8_t op, uint8_t incarnation)
 static bool follows(struct history *h, const struct model_config *c, const struct model_made *made)
 {
 	const struct history_update *base = made->base.writer ? find(h, made->base) : NULL;
-	const struct model_op *op = &c->op[made->op];
+	bool was_timed = base && (base->flags & ENTRY_META), timed = made->flags & ENTRY_META;
 	int64_t before = base ? base->value : 0;
+	const struct model_op *op;
 
 	if (made->base.writer != 0 && !base)
 		return false;
+	if (made->op == NOBODY)
+		return was_timed && made->flags == (ENTRY_RMW | ENTRY_TOMBSTONE | ENTRY_EXPIRED);
+	op = &c->op[made->op];
 	switch (op->type) {
+	case WIRE_EDIT:
+		return timed == !op->keeps &&
+		       made->value == (op->keeps ? before : model_put_value(made->op));
 	case WIRE_INCR:
-		return made->value == before + model_delta(made->op);
+		return made->value == before + model_delta(made->op) && timed == was_timed;
 	case WIRE_CAS:
 		return made->value == model_put_value(made->op) &&
 		       (op->expect == 0
@@ -146,7 +154,9 @@ const char *history_made(struct history *h, const struct model_config *c,
 			       : "H-UNIQUE-TS: one timestamp, two updates";
 	if (!made->own)
 		return "H-UNIQUE-TS: an update nobody made";
-	if (made->op >= c->op_count || h->request[made->op].state == REQUEST_NOT_YET)
+	if (made->op == NOBODY
+		    ? !(made->flags & ENTRY_EXPIRED)
+		    : made->op >= c->op_count || h->request[made->op].state == REQUEST_NOT_YET)
 		return "an update nobody asked for";
 	if (!follows(h, c, made))
 		return "H-RMW: the new value does not follow from the old one";

@@ -27,7 +27,7 @@
 #define MODEL_OPS	   6u
 #define MODEL_UPDATES	   16u
 #define MODEL_VIEWS	   10u
-#define MODEL_VALUE	   24u
+#define MODEL_VALUE	   32u
 #define MODEL_PACK	   256u /* value of a message: bytes, at most */
 #define MODEL_SENDS	   48u	/* messages of one event */
 #define MODEL_RECORDS	   24u	/* of one node's log, since its newest reset */
@@ -39,13 +39,16 @@
 /* ---- what to search -------------------------------------------------------------------------- */
 
 struct model_op {
-	uint8_t type;	     /* WIRE_GET .. WIRE_CASV */
+	uint8_t type;	     /* WIRE_GET .. WIRE_CASV; WIRE_EDIT: puts a value with a deadline */
 	uint8_t node;	     /* asked first */
 	uint8_t retry;	     /* asked when that one does not answer, or NOBODY */
 	uint8_t after;	     /* not before this op was answered, or NOBODY */
 	bool again;	     /* its request may arrive once more at the same node */
 	uint8_t expect_node; /* CAS: writer of the version expected, first incarnation */
 	uint8_t expect;	     /* CAS: version, 0: no key; CASV: the value as a number */
+	bool keeps;	     /* EDIT: it takes the deadline away instead, and leaves the value */
+	bool late; /* when it arrives its node takes every deadline for passed; else none ever does
+		    */
 };
 
 struct model_config {

@@ -10,6 +10,7 @@
 #include "tests/model/node_priv.h"
 
 /* Time stands still but for MODEL_TIMER: longer than every delay, shorter than the wheel. */
+#define DEADLINE_MS   (1ll << 40)
 #define RETRANSMIT_NS 8u
 #define REPLAY_NS     16u
 #define TIMER_NS      200u
@@ -136,12 +137,13 @@ static struct raw *bring_back(const struct model *m, uint32_t local)
 
 /* ---- executing actions ----------------------------------------------------------------------- */
 
-static int64_t number_of(const uint8_t *text, uint32_t bytes)
+static int64_t number_of(const uint8_t *text, uint16_t bytes, uint8_t flags)
 {
+	struct value v = value_plain((struct value) { text, bytes, flags });
 	char copy[MODEL_VALUE + 1] = { 0 };
 
 	must(bytes <= MODEL_VALUE);
-	memcpy(copy, text, bytes);
+	memcpy(copy, v.data, v.bytes);
 	return strtoll(copy, NULL, 10);
 }
 
@@ -221,7 +223,8 @@ static void do_persist(struct raw *w, const struct action *a, struct op_ts befor
 	*made = (struct model_made) {
 		.ts = d->ts,
 		.base = before,
-		.value = e->flags & ENTRY_TOMBSTONE ? 0 : number_of(d->value, d->value_bytes),
+		.value = e->flags & ENTRY_TOMBSTONE ? 0
+						    : number_of(d->value, d->value_bytes, d->flags),
 		.op = a->request_id.client >= MODEL_CLIENT
 			      ? (uint8_t)(a->request_id.client - MODEL_CLIENT)
 			      : NOBODY,
@@ -250,7 +253,7 @@ static void do_reply(const struct model *m, const struct action *a, struct model
 	if (reply->op < m->config->op_count && m->config->op[reply->op].type == WIRE_INCR)
 		reply->value = wm->value_bytes == 8 ? (int64_t)load_u64(wm->value) : 0;
 	else if (wm->value_bytes != 0)
-		reply->value = number_of(wm->value, wm->value_bytes);
+		reply->value = number_of(wm->value, wm->value_bytes, wm->flags);
 }
 
 static void do_action(struct model *m, struct raw *w, const struct action *a, struct op_ts before,
@@ -464,6 +467,30 @@ static void open_session(struct model *m, struct raw *w, uint64_t client, struct
 		client_sends(m, w, client, &wm, o);
 }
 
+/* edit_value: of the op's EDIT; returns its bytes. */
+static uint16_t edit_value(const struct model_op *mo, uint8_t op, uint8_t *out)
+{
+	struct edit put = { .change = EDIT_PUT, .timing = EDIT_AT, .deadline.due_ms = DEADLINE_MS };
+
+	edit_encode(out, mo->keeps ? &(struct edit) { .timing = EDIT_CLEAR } : &put);
+	return EDIT_HEAD_BYTES +
+	       (mo->keeps ? 0 : print_value(out + EDIT_HEAD_BYTES, model_put_value(op)));
+}
+
+/* tell_time: what HELLOs would have: all know EDIT; late: and all clocks are past the deadline. */
+static void tell_time(struct replica *r, bool late)
+{
+	r->limits.has_wall = late;
+	r->limits.wall_offset_ms = late ? DEADLINE_MS : 0;
+	r->clocks.told = late ? UINT8_MAX : 0;
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		r->peers[n].told = r->peers[n].incarnation;
+		r->peers[n].knows = WIRE_KNOWS_EDIT;
+		r->clocks.told_ns[n] = late ? r->now_ns : 0;
+		r->clocks.wall_offset_ms[n] = r->limits.wall_offset_ms;
+	}
+}
+
 static void request(struct model *m, struct raw *w, uint8_t op, uint32_t prior,
 		    struct model_outcome *o)
 {
@@ -481,6 +508,8 @@ static void request(struct model *m, struct raw *w, uint8_t op, uint32_t prior,
 		wm.value_bytes = 8;
 	} else if (mo->type == WIRE_PUT || mo->type == WIRE_CAS) {
 		wm.value_bytes = print_value(value, model_put_value(op));
+	} else if (mo->type == WIRE_EDIT) {
+		wm.value_bytes = edit_value(mo, op, value);
 	} else if (mo->type == WIRE_CASV) {
 		wm.ts.version = print_value(value, mo->expect);
 		wm.value_bytes = (uint16_t)(wm.ts.version + print_value(value + wm.ts.version,
@@ -488,7 +517,9 @@ static void request(struct model *m, struct raw *w, uint8_t op, uint32_t prior,
 	}
 	if (mo->type == WIRE_CAS && mo->expect != 0)
 		wm.ts = (struct op_ts) { mo->expect, writer_make(mo->expect_node, 1) };
+	tell_time(raw_replica(w), mo->late);
 	client_sends(m, w, MODEL_CLIENT + op, &wm, o);
+	tell_time(raw_replica(w), false);
 }
 
 static void issue(struct model *m, struct raw *w, uint8_t op, uint32_t prior,

@@ -103,7 +103,8 @@ static void print_request(const struct model_config *c, uint8_t op)
 	case WIRE_CASV:
 		printf("casv %c k %u %lld", n, mo->expect, value);
 		break;
-	default:
+	default: /* scripts know no deadlines: this one is for reading */
+		printf("edit %c k %s", n, mo->keeps ? "keep" : "put with a deadline");
 		break;
 	}
 	printf(" as %c\n", letter(op));

@@ -96,6 +96,8 @@ foreach name, sources : {
     'blob_pool': files(),
     'body': files(),
     'pieces': files(),
+    'clocks': files(),
+    'deadlines': files('../unit/dataplane/worker_rig.c'),
     'store': files(),
     'superblock': files(),
     'wal': files('../unit/storage/wal_rig.c'),

@@ -351,6 +351,7 @@ static struct sim_totals sum(const struct options *o, const struct job *jobs)
 		t.unchanged += j->unchanged;
 		t.scans += j->scans;
 		t.scanned += j->scanned;
+		t.edits += j->edits;
 #define SIM_FAULT(name) t.name += j->name;
 		SIM_FAULTS(SIM_FAULT)
 #undef SIM_FAULT
@@ -396,6 +397,8 @@ static void report(const struct options *o, const struct sim_totals *t, uint64_t
 	       (unsigned long long)t->scanned);
 	printf(", large values %llu, refused for want of room %llu", (unsigned long long)t->large,
 	       (unsigned long long)t->full);
+	if (t->edits != 0)
+		printf(", on keys with deadlines %llu", (unsigned long long)t->edits);
 	printf(", undecided %llu", (unsigned long long)t->undecided);
 	printf(", violations %llu, %llu events/s, digest %016llx\n",
 	       (unsigned long long)t->violations,

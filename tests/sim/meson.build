@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # cairn-sim: the production core over simulated seams.
-sim_rig_sources = files('main.c', 'plan.c', 'plan_busy.c', 'plan_disaster.c', 'plan_fill.c', 'sim.c', 'sim_ballast.c', 'sim_disk.c', 'sim_failover.c', 'sim_fault.c', 'sim_load.c',
+sim_rig_sources = files('main.c', 'plan.c', 'plan_busy.c', 'plan_disaster.c', 'plan_fill.c', 'sim.c', 'sim_ballast.c', 'sim_disk.c', 'sim_edits.c', 'sim_failover.c', 'sim_fault.c', 'sim_load.c',
   'sim_large.c', 'sim_ledger.c', 'sim_net.c', 'sim_node.c', 'sim_shrink.c', 'sim_trace.c', 'sim_verify.c',
   'sim_view.c', 'sim_watch.c', 'sim_wire.c', 'script.c', 'sim_authority.c', 'sim_copy.c', 'sim_asker.c', 'sim_disaster.c', 'sim_machine.c', 'sim_survivor.c', 'sim_move.c', 'sim_down_notice.c', 'sim_operator.c', 'sim_raft.c', 'sim_renew.c', 'sim_return.c', 'sim_scan.c', 'sim_service.c')
 
@@ -19,6 +19,12 @@ if not meson.is_cross_build()
     args: ['--disaster', '--seeds', sim_long ? '200' : '40'])
 endif
 
+# EDITs and deadlines, with wall clocks that are wrong.
+if not meson.is_cross_build()
+  test('sim_edits', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--profile', 'edits', '--seeds', sim_long ? '40' : '20'])
+endif
+
 if sim_long
   # With the number of operations that must be checked; logs that what counts fills; nodes that
   # return under load; disasters, of which everything that can happen must have; and what others
@@ -27,6 +33,7 @@ if sim_long
     'all': [['--seeds', '3300', '--ops-min', '30000000', '--views-min', '50000', '--partitions-min',
       '50000'], 2700],
     'full': [['--profile', 'full', '--seeds', '60'], 600],
+    'edits_all': [['--profile', 'edits', '--seeds', '400', '--from', '1001'], 900],
     'busy': [['--profile', 'busy', '--seeds', '200'], 600],
     'disasters': [['--disaster', '--seeds', '1000', '--from', '1001'], 900],
     'failover': [['--failover', '200', '--nodes', '3'], 900],

@@ -5,6 +5,7 @@
 
 #include "replication/core/squeeze.h"
 #include "tests/sim/sim_ballast.h"
+#include "tests/sim/sim_edits.h"
 #include "tests/sim/sim_large.h"
 
 #define US 1000ull
@@ -256,6 +257,7 @@ const char *const plan_profiles[PROFILE_COUNT][2] = {
 	[PROFILE_PRODUCTION_RAFT] = { "production-raft", "the same with the raft engine" },
 	[PROFILE_PRODUCTION_CONFIRMED] = { "production-confirmed",
 					   "production, with confirmed reads" },
+	[PROFILE_EDITS] = { "edits", "everything, with EDITs, deadlines and wrong wall clocks" },
 };
 
 static void no_net(struct plan *p)
@@ -550,8 +552,8 @@ static void draw(struct plan *p, uint64_t seed, uint32_t nodes, enum plan_profil
 void plan_draw(struct plan *p, uint64_t seed, uint32_t nodes, enum plan_profile profile)
 {
 	struct rng rng = rng_make(seed, 14); /* leaves the other seeds as they were */
-	bool full =
-		profile == PROFILE_FULL || (profile == PROFILE_DEFAULT && rng_chance(&rng, 125000));
+	bool all = profile == PROFILE_DEFAULT || profile == PROFILE_EDITS;
+	bool full = profile == PROFILE_FULL || (all && rng_chance(&rng, 125000));
 
 	if (profile == PROFILE_BUSY) {
 		plan_busy(p, seed, nodes);
@@ -559,9 +561,11 @@ void plan_draw(struct plan *p, uint64_t seed, uint32_t nodes, enum plan_profile 
 	}
 	if (full && nodes == 0 && rng_chance(&rng, 450000))
 		nodes = 1; /* its log has more to do than each of several */
-	draw(p, seed, nodes, profile == PROFILE_FULL ? PROFILE_DEFAULT : profile);
+	draw(p, seed, nodes, all || full ? PROFILE_DEFAULT : profile);
 	if (full)
 		plan_fill(p, seed);
+	if (profile == PROFILE_EDITS)
+		sim_edits_plan(p, seed);
 }
 
 /* The fields of a plan, by name, as traces carry them. */
@@ -716,6 +720,8 @@ static const struct field fields[] = {
 	FIELD(retransmit_ns),
 	FIELD(safety_ns),
 	FIELD(return_ns),
+	FIELD(edits_ms),
+	FIELD(edits_think_ns),
 	FIELD(scan_ns),
 	FIELD(failover_ns),
 	FIELD(any_ppm),

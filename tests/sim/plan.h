@@ -111,6 +111,9 @@ struct plan {
 	uint32_t renew_ppm;   /* completions after which an idle client gives way to a new one */
 	uint32_t hasty_ppm;   /* operations whose client gives up after about hasty_ns */
 	uint64_t hasty_ns;
+	uint32_t edits_ms; /* deadlines lie so far ahead, on average (sim_edits.h); 0: there are
+			      none */
+	uint64_t edits_think_ns;
 	uint64_t scan_ns;   /* between two scans of client 0; 0: it does none */
 	uint64_t return_ns; /* one crash, after which the node must be back within this; 0: any */
 	uint64_t safety_ns; /* the faulty phase ends here at the latest */
@@ -134,6 +137,7 @@ enum plan_profile {
 	PROFILE_PRODUCTION,
 	PROFILE_PRODUCTION_RAFT,
 	PROFILE_PRODUCTION_CONFIRMED,
+	PROFILE_EDITS,
 	PROFILE_COUNT
 };
 

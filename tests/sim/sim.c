@@ -51,17 +51,19 @@ struct sim *sim_create(void)
 	s->watch = sim_watch_create();
 	s->rafts = sim_raft_create();
 	s->ballast = sim_ballast_create();
+	s->edits = sim_edits_create();
 	s->scratch = aligned_alloc(BLOCK_BYTES, BLOCK_BYTES);
 	s->large = calloc(SIM_CLIENTS_MAX * SIM_SLOTS_MAX, SIM_LARGE_MAX);
 	for (uint32_t n = 0; n < SIM_NODES_MAX; n++) {
 		for (uint32_t w = 0; w < SIM_QUEUES_MAX; w++)
 			s->node[n].worker[w].disk = sim_disk_create(SIM_DEVICE_BYTES, 0, NULL);
+		s->node[n].sim = s;
 		s->node[n].board = aligned_alloc(THREAD_LINE_BYTES, sizeof(struct view_board));
 		s->node[n].control =
 			aligned_alloc(THREAD_LINE_BYTES, sizeof(struct control_region));
 		must(s->node[n].board && s->node[n].control);
 	}
-	if (s->net && s->scratch && s->large && s->watch && s->rafts && s->ballast) {
+	if (s->net && s->scratch && s->large && s->watch && s->rafts && s->ballast && s->edits) {
 		sim_net_watch(s->net, sim_watch_frame, s);
 		return s;
 	}
@@ -85,6 +87,7 @@ void sim_destroy(struct sim *s)
 	sim_watch_destroy(s->watch);
 	sim_raft_destroy(s->rafts);
 	sim_ballast_destroy(s->ballast);
+	sim_edits_destroy(s->edits);
 	free(s->scratch);
 	free(s->large);
 	free(s);
@@ -132,7 +135,7 @@ static void reset(struct sim *s, uint64_t seed, uint32_t nodes)
 	s->op_count = s->ops_open = s->ops_unknown = s->ops_large = s->shown_count = 0;
 	memset(s->renewed_ns, 0, sizeof(s->renewed_ns));
 	s->renewals = 0;
-	s->ballast_ops = s->ballast_refused = 0;
+	s->ballast_ops = s->ballast_refused = s->edits_ops = 0;
 	s->violated = s->returned = s->abandoned = s->is_disaster = false;
 	s->disasters = (struct sim_disasters) { 0 };
 	s->violation[0] = '\0';
@@ -170,6 +173,7 @@ static void reset(struct sim *s, uint64_t seed, uint32_t nodes)
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		sim_node_format(s, n);
 	sim_ballast_reset(s);
+	sim_edits_reset(s);
 	sim_load_start(s);
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		sim_node_start(s, n);
@@ -263,6 +267,7 @@ static void next_phase(struct sim *s)
 	 * that is forgotten: what a node measured fades by half each second (wal_latency_ns).
 	 */
 	s->phase_end_ns = all_ready_ns(s) + PHASE_BOUND_NS;
+	s->phase_end_ns += 20 * 1000000ull * s->plan.edits_ms; /* put off again and again */
 	if (s->plan.service.on)
 		s->phase_end_ns += 33 * s->plan.service.holddown_ns + SLOW_FADES_NS;
 	sim_trace(s, "phase %u", s->phase);
@@ -288,19 +293,23 @@ static bool caught_up(struct sim *s, uint8_t node)
 /* look_quiet: in the last phase the fault timer looks whether every node has come to rest. */
 static void look_quiet(struct sim *s)
 {
-	/* A node whose failed disk was replaced late is still coming back. */
-	if (!sim_view_whole(s))
+	uint64_t step_ns = s->plan.edits_ms != 0 ? QUIET_LOOK_NS / 50 : 1; /* that look is long */
+	bool gone = sim_edits_gone(s);
+
+	/* A node whose failed disk was replaced late is still coming back. Deletes need leases. */
+	if (!sim_view_whole(s) || !gone)
 		sim_fault_turn(s);
 	s->fault_due_ns = min_u64(s->phase == PHASE_QUIET ? s->now_ns + QUIET_LOOK_NS : SIM_NEVER,
-				  max_u64(s->fault_due_ns, s->now_ns + 1));
+				  max_u64(s->fault_due_ns, s->now_ns + step_ns));
 	/* Who has no operation may have said VAL just now: rest is when nothing is on its way. */
-	if (s->violated || !sim_view_whole(s) || s->now_ns - s->talked_ns < QUIET_LOOK_NS)
+	if (s->violated || !gone || !sim_view_whole(s) || s->now_ns - s->talked_ns < QUIET_LOOK_NS)
 		return;
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		if (sim_node_ops(s, n) != 0 || (sim_is_raft(s) && !caught_up(s, n)))
 			return;
 	}
 	sim_verify_quiet(s);
+	sim_edits_quiet(s);
 	s->phase = PHASE_DONE;
 	s->fault_due_ns = SIM_NEVER;
 }
@@ -335,6 +344,8 @@ static void stuck(struct sim *s)
 		busy += sim_node_ops(s, n);
 	if (s->plan.service.on && s->phase == PHASE_DRAIN)
 		sim_service_explain(s, why, sizeof(why));
+	if (s->phase == PHASE_QUIET && !sim_edits_gone(s))
+		snprintf(why, sizeof(why), "; D-GONE: a key with a deadline is still there");
 	explain_logs(s, logs, sizeof(logs));
 	sim_violation(s,
 		      "stuck in phase %u: %u client operations open, %u of %u final ones done, "
@@ -399,6 +410,8 @@ static void run(struct sim *s)
 		sim_verify_step(s);
 	if (!s->violated)
 		sim_verify_history(s);
+	if (!s->violated)
+		sim_edits_verify(s);
 	if (s->ends_badly && s->plan.service.on && !s->violated && !s->abandoned)
 		sim_disaster(s);
 }
@@ -411,7 +424,8 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->events += s->events + net->lost + net->burst_lost + net->duplicated + net->spiked +
 		     net->corrupted + net->truncated + net->misdelivered + net->replayed +
 		     net->cut + net->clogged;
-	t->ops += s->op_count + s->ballast_ops;
+	t->ops += s->op_count + s->ballast_ops + s->edits_ops;
+	t->edits += s->edits_ops;
 	t->unknown += s->ops_unknown;
 	t->large += s->ops_large;
 	t->full += s->ballast_refused;

@@ -20,6 +20,7 @@
 #include "tests/sim/sim_ballast.h"
 #include "tests/sim/sim_disaster.h"
 #include "tests/sim/sim_disk.h"
+#include "tests/sim/sim_edits.h"
 #include "tests/sim/sim_failover.h"
 #include "tests/sim/sim_large.h"
 #include "tests/sim/sim_move.h"
@@ -50,6 +51,7 @@ struct sim_totals {
 	uint64_t seeds, events, ops, unknown, violations, digest;
 	uint64_t views, leases, promotions, agreed, elections;
 	uint64_t scans, scanned; /* scanned: keys in them that could not be missing */
+	uint64_t edits;		 /* operations on keys with deadlines */
 	uint64_t large;		 /* large values written and read */
 	uint64_t full;		 /* updates refused for want of room, in seeds with ballast */
 	uint64_t undecided;	 /* keys with too many updates of unknown outcome to be judged */
@@ -90,6 +92,7 @@ struct sim_slewed {
 };
 
 struct sim_node {
+	struct sim *sim;
 	bool up;
 	uint16_t port;
 	struct sim_clock clock;
@@ -293,6 +296,8 @@ struct sim {
 	uint32_t op_count, ops_open, ops_unknown, ops_large;
 	uint64_t renewed_ns[SIM_RENEWALS_KEPT];
 	uint32_t renewals;
+	struct sim_edits *edits;
+	uint32_t edits_ops;
 	struct sim_ballast *ballast;
 	uint32_t ballast_ops, ballast_refused; /* for want of room */
 	uint64_t undecided;		       /* as in sim_totals */
@@ -331,6 +336,12 @@ static inline void sim_event(struct sim *s, uint64_t what)
 {
 	s->events++;
 	s->digest = rng_mix(s->digest ^ (s->now_ns * 0x9e3779b97f4a7c15ull)) + what;
+}
+
+/* sim_is_aside: a key beside those of the load: what happens to it is judged in the end. */
+static inline bool sim_is_aside(const struct sim *s, const uint8_t *key, uint32_t key_bytes)
+{
+	return sim_ballast_is(s, key, key_bytes) || sim_edits_is(s, key, key_bytes);
 }
 
 /* sim_node.c */

@@ -49,7 +49,8 @@ static void start_client(struct sim *s, uint32_t index)
 		.retransmit_ns = s->plan.retransmit_ns,
 		.timeout_ns = s->plan.timeout_ns,
 		.failover_ns = s->plan.failover_ns,
-		.ops_max = SIM_SLOTS_MAX + 1 + s->plan.ballast_slots, /* 1: a scan's */
+		.ops_max = SIM_SLOTS_MAX + 1 + s->plan.ballast_slots +
+			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 1: a scan's */
 		.server_count = s->plan.nodes,
 		.shard_count = s->plan.shards,
 		.servers_unused = s->plan.service.witness == 0
@@ -515,6 +516,8 @@ void sim_load_turn(struct sim *s, uint32_t client)
 	while (client_core_complete(c->core, &done)) {
 		if (done.tag == SIM_SCAN_TAG)
 			sim_scan_done(s, &done);
+		else if (done.tag & SIM_EDITS_TAG)
+			sim_edits_done(s, &done);
 		else if (done.tag & SIM_BALLAST_TAG)
 			sim_ballast_done(s, &done);
 		else
@@ -522,10 +525,12 @@ void sim_load_turn(struct sim *s, uint32_t client)
 	}
 	submit_due(s, client);
 	sim_ballast_turn(s, client);
+	sim_edits_turn(s, client);
 	if (client == 0)
 		sim_scan_turn(s);
 	sim_load_send(s, c);
 	due_ns = min_u64(client_core_deadline_ns(c->core), sim_ballast_due_ns(s, client));
+	due_ns = min_u64(due_ns, sim_edits_due_ns(s, client));
 	if (client == 0)
 		due_ns = min_u64(due_ns, s->scan.due_ns);
 	for (uint32_t slot = 0; slot < s->plan.slots; slot++)

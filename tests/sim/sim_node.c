@@ -94,6 +94,13 @@ static uint64_t clock_read(void *context)
 	return clock_at(c, *c->true_ns) + c->lag_ns;
 }
 
+static uint64_t wall_read(void *context)
+{
+	const struct sim_node *n = context;
+
+	return sim_edits_wall_ms(n->sim, (uint8_t)(n - n->sim->node));
+}
+
 uint64_t sim_node_clock(struct sim *s, uint8_t node)
 {
 	return clock_at(clock_of(&s->node[node]), s->now_ns);
@@ -162,6 +169,8 @@ static struct worker_config node_config(const struct sim *s, uint8_t node, uint1
 	c.store.shard_count = s->plan.shards;
 	c.clock_ns = clock_read;
 	c.shown_ns = slewed_read;
+	c.wall_ms = s->plan.edits_ms != 0 ? wall_read : NULL;
+	c.raft.drift_ppm = (uint16_t)s->plan.drift_ppm;
 	c.clock_context = (void *)&s->node[node];
 	if (s->plan.service.on)
 		service_config(s, node, &c);

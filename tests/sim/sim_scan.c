@@ -51,7 +51,7 @@ static void take_items(struct sim *s, const struct client_completion *done)
 	while (scan_item_read(done->value, done->value_bytes, &offset, &item)) {
 		uint32_t bit;
 
-		if (sim_ballast_is(s, item.key, item.key_bytes))
+		if (sim_is_aside(s, item.key, item.key_bytes))
 			continue;
 		bit = 1u << key_of(s, &item);
 		if (item.unsure)

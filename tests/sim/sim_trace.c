@@ -62,6 +62,13 @@ static const char *type_name(enum wire_type type)
 		return "INCR";
 	case WIRE_SCAN:
 		return "SCAN";
+	case WIRE_CLOCKS:
+		return "CLOCKS";
+	case WIRE_EDIT:
+	case WIRE_EDIT_DEL:
+		return "EDIT";
+	case WIRE_EXPIRE:
+		return "EXPIRE";
 	case WIRE_OPENED:
 		return "OPENED";
 	case WIRE_RESULT:

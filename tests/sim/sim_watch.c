@@ -178,9 +178,9 @@ static uint32_t key_named(const struct sim *s, const struct wire_message *m)
 	return index;
 }
 
-static bool is_ballast(const struct sim *s, const struct wire_message *m)
+static bool is_aside(const struct sim *s, const struct wire_message *m)
 {
-	return sim_ballast_is(s, m->key, m->key_bytes);
+	return sim_is_aside(s, m->key, m->key_bytes);
 }
 
 /* ---- between nodes --------------------------------------------------------------------------- */
@@ -315,10 +315,9 @@ static void on_val(struct sim *s, uint8_t node, const struct wire_header *h,
 static void peer_frame(struct sim *s, uint8_t node, const struct wire_header *h,
 		       const struct wire_message *m)
 {
-	if (m->type != WIRE_HELLO)
+	if (m->type != WIRE_HELLO && m->type != WIRE_CLOCKS)
 		s->talked_ns = s->now_ns;
-	if ((m->type == WIRE_INV || m->type == WIRE_COPY || m->type == WIRE_VAL) &&
-	    is_ballast(s, m))
+	if ((m->type == WIRE_INV || m->type == WIRE_COPY || m->type == WIRE_VAL) && is_aside(s, m))
 		return;
 	if (m->type == WIRE_INV || m->type == WIRE_COPY)
 		on_update(s, node, h, m);
@@ -350,7 +349,7 @@ static void request_frame(struct sim *s, uint32_t client, const struct wire_head
 		s->watch->client_number[client][h->shard % SHARDS] = m->id;
 		return;
 	}
-	if (is_ballast(s, m))
+	if (is_aside(s, m))
 		return;
 	key = m->type == WIRE_SCAN ? 0 : key_named(s, m);
 	q = request_find(s, client, h->shard, m->id);
@@ -506,7 +505,7 @@ static void reply_frame(struct sim *s, uint8_t node, const struct wire_header *h
 	if (owner->session != h->session || owner->client == SIM_NONE)
 		return;
 	q = request_find(s, owner->client, h->shard, m->id);
-	if (q->id == 0 && s->plan.ballast != 0)
+	if (q->id == 0 && (s->plan.ballast != 0 || s->plan.edits_ms != 0))
 		return; /* what it was about is not written down for so many */
 	if (q->id == 0)
 		sim_violation(s, "node %u answers what client %u never asked", node, owner->client);

@@ -124,6 +124,8 @@ class Lab:
         args = list(map(str, args))
         if args[0] != "kv" or not KV & set(args[1:2]) or {"-e", "--endpoints"} & set(args):
             return args
+        if any(arg.startswith("timed") for arg in args):
+            return args  # histories know no deadlines: such keys are judged by their tests
         where = args[args.index("--dir") + 1] if "--dir" in args else self.dir
         path = self.histories.setdefault(where, self.path(f"history-{time.monotonic_ns()}"))
         return args[:2] + ["--record", path] + args[2:]
@@ -282,6 +284,15 @@ class Lab:
                        data="".join(k + "\n" for k in keys), code=code).out
         rows = (line.split("\t") for line in out.splitlines())
         return {row[0]: (row[1], row[2]) for row in rows}
+
+
+def spent_ns(pid):
+    """Processor time of all its threads."""
+    total = 0
+    for path in glob.glob(f"/proc/{pid}/task/*/schedstat"):
+        with open(path) as f:
+            total += int(f.read().split()[0])
+    return total
 
 
 def dpkg_records(limit):

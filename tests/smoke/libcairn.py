@@ -40,6 +40,12 @@ class Op(ctypes.Structure):
                 ("timeout_ns", c_uint64), ("tag", c_uint64)]
 
 
+class Edit(Op):
+    """What the kind EDIT reads behind the fields of earlier releases."""
+    _fields_ = [("guard", c_int), ("change", c_int), ("expiry", c_int), ("offset", c_uint32),
+                ("time_ns", c_uint64)]
+
+
 class Outcome(ctypes.Structure):
     _fields_ = [("tag", c_uint64), ("kind", c_int), ("status", c_int), ("durability", c_int),
                 ("server", c_uint32), ("version", Version), ("number", c_int64),

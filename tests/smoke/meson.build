@@ -2,7 +2,8 @@
 # Real processes on this machine. Each test makes its own lab and removes it; none is parallel, since
 # they measure nothing but need the cores. The data are in /var/tmp, on a disk.
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
-  programs = [cairn_check, cairnctl, cairnd, cairn_dataplane, cairn_switch, cairnutil, cairn_example]
+  programs = [cairn_check, cairnctl, cairnd, cairn_dataplane, cairn_switch, cairnutil, cairn_example,
+    cairn_example_lock]
   smoke_env = ['PYTHONDONTWRITEBYTECODE=1']
   # name: seconds, and whether the raft engine takes it too
   smoke_tests = {
@@ -17,6 +18,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'rot': [180, true],
     'damaged': [120, true],
     'large': [180, true],
+    'deadlines': [180, true],
     'workers': [180, true],
     'clients': [120, true],
     'lives': [150, true],

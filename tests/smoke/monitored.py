@@ -7,7 +7,6 @@ and node. A dead node and a full log fire their alerts. Needs root.
 CAIRN_PICTURES names a folder for pictures of the page. Part `cost` is run only by its name: the
 processor time of a write with and without watchers, in turns."""
 import contextlib
-import glob
 import http.client
 import json
 import os
@@ -18,7 +17,7 @@ import threading
 import time
 
 from browser import Browser
-from lab import Lab, Skipped, expect, main, note, until
+from lab import Lab, Skipped, expect, main, note, spent_ns, until
 from remote import play_parts
 
 EVIL = "<img src=x onerror=alert(1)>"
@@ -256,14 +255,6 @@ def full(lab):
     lab.fires("CairnLogFull", 0)
     expect(all(name != "CairnStoreFull" for name, _ in lab.firing()), "the memory is not")
     expect(lab.browser.text("#word") == "READ_ONLY", "the page shows it")
-
-
-def spent_ns(pid):
-    total = 0
-    for path in glob.glob(f"/proc/{pid}/task/*/schedstat"):
-        with open(path) as f:
-            total += int(f.read().split()[0])
-    return total
 
 
 def scrape(targets, done):

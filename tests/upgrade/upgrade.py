@@ -8,6 +8,7 @@ for longer than the node that is upgraded needs to come back."""
 import argparse
 import os
 import signal
+import subprocess
 import sys
 import time
 
@@ -102,6 +103,23 @@ def old_node_returns(cluster, node):
     cluster.kill_node(node, "cairn-dataplane")
 
 
+def no_deadlines_yet(cluster, old):
+    """At every node: refused by name, and nothing is changed."""
+    for node in range(3):
+        said = cluster.error("CAIRN-0429", 1, "kv", "put", "timed", "x", "--ttl", "1h",
+                             "--node", node).err
+        expect(any(f"upgrade node {n} first" in said for n in old), f"it names one: {said}")
+    cluster.ctl("kv", "ttl", "timed", code=3)
+
+
+def deadlines(cluster):
+    """The old release's programs read such a key as any other."""
+    until(lambda: cluster.ctl("kv", "put", "timed", "x", "--ttl", "1h").code == 0, 20, "a deadline")
+    done = subprocess.run([os.path.join(cluster.old, "mgmt", "cairnctl"), "kv", "get", "timed"],
+                          env=cluster.env, capture_output=True, text=True, timeout=60, check=False)
+    expect(done.stdout == "x\n", f"the old cairnctl reads it: {done}")
+
+
 def run(cluster):
     cluster.start_lab()
     cluster.healthy()
@@ -116,9 +134,11 @@ def run(cluster):
     steps = [step(cluster, f"node {first} upgraded", lambda: cluster.upgrade(first), loads),
              step(cluster, f"old node {third} killed",
                   lambda: old_node_returns(cluster, third), loads),
-             step(cluster, f"node {second} upgraded", lambda: cluster.upgrade(second), loads),
-             step(cluster, f"node {third} upgraded", lambda: cluster.upgrade_daemon_first(third),
-                  loads)]
+             step(cluster, f"node {second} upgraded", lambda: cluster.upgrade(second), loads)]
+    no_deadlines_yet(cluster, [third])
+    steps.append(step(cluster, f"node {third} upgraded",
+                      lambda: cluster.upgrade_daemon_first(third), loads))
+    deadlines(cluster)
     cluster.load_records(RECORDS, 100, "after")
     for load in loads:
         load.stop()
@@ -147,6 +167,7 @@ def restart_all(cluster):
     cluster.healthy()
     for node in range(3):
         cluster.check_records("before", node)
+    expect(0 < cluster.ctl("kv", "ttl", "timed", "-o", "json").json()["ttl_ms"] < 3600000, "kept")
 
 
 def main():

@@ -153,7 +153,7 @@ static void serve_scan(struct server *s, uint64_t session, const struct wire_mes
 		blob[e->key_bytes] = e->value[0];
 		if ((e->exists || e->deleting) && e->key_bytes >= m->key_bytes &&
 		    memcmp(e->key, m->key, m->key_bytes) == 0)
-			assert_true(scan_add(&a, &entry, a.place));
+			assert_true(scan_add(&a, &entry, a.place, false));
 	}
 	if (m->ts.writer == self) {
 		r.ts.version = a.place == KEYS_MAX ? SCAN_END : a.place;

@@ -236,7 +236,7 @@ static void step(uint8_t n, struct event *ev)
 			const struct wire_message *m = a.apply;
 
 			ev->kind = EVENT_APPLY;
-			ev->entry = entry_of(n, key_of(m->key), m->type == WIRE_PUT);
+			ev->entry = entry_of(n, key_of(m->key), m->type != WIRE_GET);
 		} else {
 			ev->kind = EVENT_TICK;
 		}
@@ -259,7 +259,7 @@ static void recover_entries(uint8_t n, struct recover_result recovery)
 	while (next == STEP_APPLY) {
 		const struct wire_message *m = a.apply;
 
-		ev.entry = entry_of(n, key_of(m->key), m->type == WIRE_PUT);
+		ev.entry = entry_of(n, key_of(m->key), m->type != WIRE_GET);
 		next = replica_step(node->r, &ev, &a);
 		assert_int_equal(a.count, 0);
 	}

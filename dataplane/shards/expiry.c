@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Deadlines need no timers: who asks for a key finds out that it is overdue, and the sweep finds
+ * the others within a few seconds. So a deadline takes no memory beside its bytes in the value.
+ */
+#include "dataplane/shards/shards.h"
+#include "replication/core/slot.h"
+
+#define MS 1000000u
+/* So much a key may be late when all nodes lose their power. */
+#define LOG_CLOCKS_NS 10000000000ull
+
+void expiry_look(struct shards *s, struct entry *e)
+{
+	struct event ev = { .kind = EVENT_EXPIRE, .entry = e };
+	uint16_t shard;
+
+	if (!value_is_timed(e->flags, entry_value(e)))
+		return;
+	s->timed = 2;
+	shard = slot_shard_of_key(e->blob, e->key_bytes, s->base->sb.shard_count);
+	if (s->base->replica[shard] && !s->base->apart &&
+	    replica_left_ms(s->base->replica[shard], value_of_entry(e), s->base->now_ns) <= 0)
+		shards_step(s, shard, &ev);
+}
+
+/* log_clocks: also in each new segment: nobody writes these records again when an old one goes. */
+static void log_clocks(struct shards *s, uint16_t index)
+{
+	struct clocks_logged *last = &s->clocks_logged[index];
+	struct clocks_logged now = { s->base->now_ns, wal_segment(s->wal), 0 };
+	uint8_t bytes[CLOCKS_BYTES_MAX];
+	struct record record = { .kind = RECORD_CLOCKS,
+				 .shard = s->base->shard[index],
+				 .value = bytes };
+
+	record.value_bytes = replica_clocks(s->base->own[index], now.ns, bytes, &now.news);
+	/* A node's new life is written down at once, though the sweep has not met its keys yet. */
+	if (now.news == last->news &&
+	    (s->timed == 0 || (now.segment == last->segment && now.ns < last->ns + LOG_CLOCKS_NS)))
+		return;
+	if (record.value_bytes == CLOCKS_HEAD_BYTES || !room_spares(s->log, 1) ||
+	    !room_fits(s->log, 1, ROOM_BEGINS))
+		return;
+	wal_append(s->wal, &record);
+	*last = now;
+}
+
+void expiry_keep(struct shards *s)
+{
+	const struct worker_config *c = &s->base->config;
+	int64_t offset_ms;
+
+	if (!c->wall_ms)
+		return;
+	/* In this order: a thread that is stopped in between takes the wall clock for late. */
+	offset_ms = (int64_t)min_u64(c->wall_ms(c->clock_context), DEADLINE_MS_MAX);
+	offset_ms -= (int64_t)(base_clock_ns(s->base) / MS) + 1;
+	for (uint16_t i = 0; i < s->base->shard_count; i++) {
+		struct replica_limits *limits = replica_limits(s->base->own[i]);
+
+		limits->has_wall = true;
+		limits->wall_offset_ms = offset_ms;
+		if (!s->base->apart && !s->base->failed && s->stalled == 0)
+			log_clocks(s, i);
+	}
+}

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/kv/kv_deadline.h"
+
+#include <time.h>
+
+#define NS_PER_S 1000000000ull
+
+/* parse_date: with its zone: the nodes may be in another one than this machine. */
+static bool parse_date(const char *text, uint64_t *ret_ns)
+{
+	struct tm tm = { 0 };
+	const char *end = strptime(text, "%Y-%m-%dT%H:%M:%S%z", &tm);
+	long east = tm.tm_gmtoff;
+	int day = tm.tm_mday;
+	time_t seconds = timegm(&tm) - east;
+
+	if (!end || *end || tm.tm_mday != day || seconds < 0 ||
+	    (uint64_t)seconds > CAIRN_TIME_MAX / NS_PER_S)
+		return false;
+	*ret_ns = (uint64_t)seconds * NS_PER_S;
+	return true;
+}
+
+int kv_deadline_options(const struct ctl_call *call, struct cairn_op *op)
+{
+	const char *ttl = args_option(call, "ttl"), *at = args_option(call, "at");
+
+	if (!ttl && !at)
+		return CTL_EXIT_OK;
+	if (ttl && at)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "leave one of them out",
+				   "a key has one deadline: --ttl or --at");
+	kv_deadline_edit(op);
+	op->expiry = at				      ? CAIRN_EXPIRY_AT
+		     : op->change == CAIRN_CHANGE_ADD ? CAIRN_EXPIRY_FIRST
+						      : CAIRN_EXPIRY_IN;
+	if (ttl)
+		return args_duration(call, "ttl", (struct ctl_range) { 1, CAIRN_TIME_MAX },
+				     &op->time_ns);
+	if (parse_date(at, &op->time_ns))
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
+			   "write 2031-05-01T12:00:00Z, or 2031-05-01T14:00:00+02:00",
+			   "--at '%s' is no date from 1970 to 2222 with a time and its zone", at);
+}
+
+uint64_t kv_deadline_now_ms(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_REALTIME, &t);
+	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}

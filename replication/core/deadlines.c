@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What both engines do alike about deadlines: whose clocks count, and who knows of them. */
+#include "replication/core/replica_common.h"
+
+#define MS 1000000u
+
+/* present: whose wall clocks can be heard. A witness has a replica with the engine raft alone. */
+static uint8_t present(const struct replica *r)
+{
+	return r->view.members | (r->config.engine != 0 ? r->view.witnesses : 0);
+}
+
+static uint64_t own_wall_ms(const struct replica *r, uint64_t now_ns)
+{
+	int64_t ms = (int64_t)(now_ns / MS) + r->limits.wall_offset_ms;
+
+	return r->limits.has_wall ? min_u64((uint64_t)max_i64(ms, 1), DEADLINE_MS_MAX) : 0;
+}
+
+static uint64_t wall_ms(const struct replica *r, uint8_t nodes, uint64_t now_ns)
+{
+	return clocks_wall_ms(&r->clocks, nodes, own_wall_ms(r, now_ns), r->silent_ns, now_ns);
+}
+
+int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns)
+{
+	struct deadline d;
+	uint64_t now_ms;
+
+	if (!value_deadline(v, &d))
+		return INT64_MAX;
+	if (d.clock != 0)
+		return clocks_left_ms(&r->clocks, &d, now_ns);
+	/* Absent nodes count, too: else the one that is left would be a majority alone. */
+	now_ms = wall_ms(r, present(r) | r->view.homes, now_ns);
+	if (now_ms == 0) /* alone this node may guess, and no more */
+		return max_i64((int64_t)d.due_ms - (int64_t)own_wall_ms(r, now_ns), 1);
+	return (int64_t)d.due_ms - (int64_t)now_ms;
+}
+
+static uint8_t others_of(const struct replica *r)
+{
+	return (view_write_set(&r->view) | present(r) | r->view.homes) &
+	       (uint8_t)~replica_bit(r->config.node);
+}
+
+/* What a node said last holds until it says otherwise: it may be down for a moment. */
+uint8_t deadlines_old_node(const struct replica *r)
+{
+	for (uint8_t left = others_of(r); left != 0; left &= left - 1) {
+		const struct peer *p = &r->peers[__builtin_ctz(left)];
+
+		if (p->told != 0 && !(p->knows & WIRE_KNOWS_EDIT))
+			return (uint8_t)(__builtin_ctz(left) + 1);
+	}
+	return 0;
+}
+
+enum status deadlines_refusal(const struct replica *r, const struct wire_message *m)
+{
+	struct edit edit = edit_of(m);
+
+	if (deadlines_old_node(r) != 0)
+		return STATUS_OLD_RELEASE;
+	for (uint8_t left = others_of(r); left != 0; left &= left - 1) {
+		const struct peer *p = &r->peers[__builtin_ctz(left)];
+
+		if (p->told != p->incarnation && peer_is_heard(r, p))
+			return STATUS_BUSY;
+	}
+	/* Its clock must go on from what the others know, or its earlier deadlines are late. */
+	if (edit_is_relative(&edit) && r->clocks.life == 0 &&
+	    wall_ms(r, present(r), r->now_ns) == 0)
+		return STATUS_BUSY;
+	return STATUS_OK;
+}
+
+void deadlines_tell(struct replica *r, uint8_t to, struct actions *a)
+{
+	struct wire_message *m;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (!(r->peers[n].knows & WIRE_KNOWS_EDIT) ||
+		    r->peers[n].told != r->peers[n].incarnation)
+			to &= (uint8_t)~replica_bit(n);
+	if (to == 0 || !r->limits.has_wall)
+		return;
+	m = replica_send(r, a, to, WIRE_CLOCKS);
+	m->value = r->packed_clocks;
+	m->value_bytes =
+		clocks_pack(&r->clocks, own_wall_ms(r, r->now_ns), r->now_ns, r->packed_clocks);
+}
+
+void deadlines_told(struct replica *r, const struct event *ev)
+{
+	const struct wire_header *h = ev->header;
+
+	if (h->from_incarnation != r->peers[h->from].incarnation)
+		r->counters.stale_incarnation++;
+	else if (!clocks_merge(&r->clocks, h->from, ev->message->value, ev->message->value_bytes,
+			       r->now_ns))
+		r->counters.bad_request++;
+}

@@ -1,0 +1,386 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* EDITs and deadlines from end to end: the client core, and whole workers with either engine. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "dataplane/client/core.h"
+#include "replication/core/replica_common.h"
+#include "tests/unit/dataplane/worker_rig.h"
+
+#define MS	 1000000ull
+#define TODAY_MS 1800000000000ull
+#define LARGE	 5000u
+
+static struct client_core *core;
+static struct client_completion done;
+static uint8_t body[LARGE], room[LARGE];
+static uint64_t wall_at_0_ms[RIG_NODES];
+static uint8_t server;
+static uint32_t epoch;
+
+static uint64_t wall_0(void *now_ns)
+{
+	return wall_at_0_ms[0] + *(uint64_t *)now_ns / MS;
+}
+static uint64_t wall_1(void *now_ns)
+{
+	return wall_at_0_ms[1] + *(uint64_t *)now_ns / MS;
+}
+static uint64_t wall_2(void *now_ns)
+{
+	return wall_at_0_ms[2] + *(uint64_t *)now_ns / MS;
+}
+
+static void take(uint8_t from, const uint8_t *payload, uint32_t bytes)
+{
+	client_core_input(core, from, payload, bytes, rig.now_ns);
+}
+
+static void send_all(void)
+{
+	uint8_t data[NETDEV_FRAME_MAX], to_server;
+	uint16_t shard;
+	uint32_t bytes;
+
+	while ((bytes = client_core_output(core, data + FRAME_HEADERS_BYTES, &to_server, &shard,
+					   rig.now_ns)) != 0) {
+		struct frame_addr to = rig_addr(to_server, shard);
+		struct netdev_buf buf = { .data = data };
+
+		buf.bytes = frame_udp_finish(data, bytes, &rig_client, &to);
+		rig_deliver(&rig.node[to_server].net, &buf);
+	}
+}
+
+/* run: one operation at `server`, to its end. */
+static enum status run(const char *key, struct client_op op)
+{
+	op.server = server;
+	op.key = (const uint8_t *)key;
+	op.key_bytes = (uint32_t)strlen(key);
+	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+	do {
+		client_core_tick(core, rig.now_ns);
+		send_all();
+		rig_turn(RIG_TURN_NS);
+	} while (!client_core_complete(core, &done));
+	return done.status;
+}
+
+static enum status edit(const char *key, struct edit e, const char *compare, const char *value)
+{
+	return run(key, (struct client_op) { .type = WIRE_EDIT,
+					     .edit = e,
+					     .compare = (const uint8_t *)compare,
+					     .compare_bytes = (uint32_t)strlen(compare),
+					     .value = (const uint8_t *)value,
+					     .value_bytes = (uint32_t)strlen(value) });
+}
+
+static enum status put_for(const char *key, uint8_t timing, uint64_t ms)
+{
+	return edit(key,
+		    (struct edit) { .change = EDIT_PUT, .timing = timing, .deadline.due_ms = ms },
+		    "", "7");
+}
+
+static enum status get(const char *key)
+{
+	return run(key, (struct client_op) { .type = WIRE_GET, .body = room, .body_bytes = LARGE });
+}
+
+static void expect(const char *key, const char *value, uint32_t bytes, int64_t least_ms,
+		   int64_t most_ms)
+{
+	assert_int_equal(get(key), STATUS_OK);
+	assert_int_equal(done.value_bytes, bytes);
+	assert_memory_equal(done.is_body ? room : done.value, value, bytes);
+	assert_in_range(done.number, least_ms, most_ms);
+}
+
+static void begin(void **state)
+{
+	uint64_t (*const walls[])(void *) = { wall_0, wall_1, wall_2 };
+	struct client_core_config config = { .seed = 5,
+					     .cluster = RIG_CLUSTER,
+					     .retransmit_ns = 20 * MS,
+					     .timeout_ns = 2000 * MS,
+					     .failover_ns = 140 * MS,
+					     .ops_max = 4,
+					     .server_count = RIG_NODES,
+					     .shard_count = 1 };
+
+	rig_engine = *state ? ENGINE_RAFT : ENGINE_HERMES;
+	rig_make(RIG_NODES, 1);
+	rig.to_client = take;
+	core = client_core_init(aligned_alloc(64, round_up(client_core_size(&config), 64)),
+				&config);
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		wall_at_0_ms[n] = TODAY_MS;
+		rig.node[n].config.wall_ms = walls[n];
+		rig_start(n);
+	}
+	server = 0;
+	epoch = 1;
+	rig_serve();
+	rig_turn(100 * MS);
+}
+
+static void end(void)
+{
+	free(core);
+	rig_end();
+}
+
+/* power_cut: of all nodes, for so long. */
+static void power_cut(uint64_t ns)
+{
+	struct view v = { .epoch = ++epoch, .members = 7, .recovered = 7 };
+
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig_stop(n);
+	rig.now_ns += ns;
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		rig_start(n);
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+		v.since[n] = epoch;
+	}
+	rig_install(&v);
+	rig_turn(100 * MS);
+}
+
+static bool is_held(uint8_t node, const char *key)
+{
+	struct store *store = worker_store(rig.node[node].worker);
+	const uint8_t *text = (const uint8_t *)key;
+	uint32_t bytes = (uint32_t)strlen(key);
+	const struct entry *e = store_find(store, store_hash(store, text, bytes), text, bytes);
+
+	return e && entry_exists(e);
+}
+
+/* ---- tests ----------------------------------------------------------------------------------- */
+
+/* The sweep comes every 20 ms here: who asks in between does not wait for it. */
+static void who_asks_finds_it_gone(void **state)
+{
+	begin(state);
+	for (uint32_t i = 0; i < 3 * RIG_NODES; i++) {
+		server = (uint8_t)(i % RIG_NODES);
+		assert_int_equal(put_for("k", EDIT_IN, 5), STATUS_OK);
+		server = (uint8_t)(i / RIG_NODES);
+		expect("k", "7", 1, 3, 7);
+		rig_turn(7 * MS);
+		assert_int_equal(get("k"), STATUS_NOT_FOUND);
+		assert_int_equal(put_for("k", EDIT_IN, 5), STATUS_OK);
+		rig_turn(7 * MS);
+		assert_int_equal(run("k", (struct client_op) { .type = WIRE_INCR, .delta = 1 }),
+				 STATUS_OK);
+		assert_int_equal(done.number, 1);
+		expect("k", "1", 1, 0, 0);
+	}
+	end();
+}
+
+static void what_nobody_asks_for_goes_too(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 50), STATUS_OK);
+	rig_turn(45 * MS);
+	assert_true(is_held(0, "k"));
+	rig_turn(50 * MS);
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		assert_false(is_held(n, "k"));
+		assert_int_equal(rig.node[n].stats.keys_expired, 1);
+		/* That delete is nobody's, and must not pass for one whose client was forgotten. */
+		assert_int_equal(worker_replica(rig.node[n].worker, 0)->sessions.strays, 0);
+	}
+	power_cut(0);
+	assert_int_equal(worker_replica(rig.node[0].worker, 0)->sessions.strays, 0);
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	end();
+}
+
+static void a_lock(void **state)
+{
+	struct edit lock = { EDIT_IF_ABSENT, EDIT_PUT, EDIT_IN, .deadline.due_ms = 100 };
+	struct edit renew = { EDIT_IF_VALUE, EDIT_NONE, EDIT_IN, .deadline.due_ms = 100 };
+	struct edit give = { .guard = EDIT_IF_VALUE, .change = EDIT_DELETE };
+
+	begin(state);
+	assert_int_equal(edit("l", give, "mine", ""), STATUS_CONFLICT);
+	assert_int_equal(edit("l", lock, "", "mine"), STATUS_OK);
+	for (uint32_t i = 0; i < 5; i++) {
+		rig_turn(60 * MS);
+		server = (uint8_t)(i % RIG_NODES);
+		assert_int_equal(edit("l", lock, "", "yours"), STATUS_CONFLICT);
+		assert_int_equal(edit("l", renew, "yours", ""), STATUS_CONFLICT);
+		assert_int_equal(edit("l", renew, "mine", ""), STATUS_OK);
+	}
+	assert_int_equal(edit("l", give, "yours", ""), STATUS_CONFLICT);
+	assert_int_equal(edit("l", give, "mine", ""), STATUS_OK);
+	assert_int_equal(edit("l", (struct edit) { .timing = EDIT_CLEAR }, "", ""),
+			 STATUS_NOT_FOUND);
+	assert_int_equal(edit("l", (struct edit) { .change = EDIT_DELETE }, "", ""),
+			 STATUS_NOT_FOUND);
+	end();
+}
+
+/* Boards without a battery: all begin in 1970, and then the network tells them the time. */
+static void wall_clocks_jump(void **state)
+{
+	begin(state);
+	memset(wall_at_0_ms, 0, sizeof(wall_at_0_ms));
+	rig_turn(10 * MS);
+	assert_int_equal(put_for("in", EDIT_IN, 300), STATUS_OK);
+	assert_int_equal(put_for("at", EDIT_AT, TODAY_MS), STATUS_OK);
+	wall_at_0_ms[0] = TODAY_MS;
+	rig_turn(100 * MS);
+	assert_int_equal(get("at"), STATUS_OK);
+	wall_at_0_ms[1] = wall_at_0_ms[2] = TODAY_MS;
+	rig_turn(10 * MS);
+	assert_int_equal(get("at"), STATUS_NOT_FOUND);
+	expect("in", "7", 1, 180, 195);
+	rig_turn(200 * MS);
+	assert_int_equal(get("in"), STATUS_NOT_FOUND);
+	end();
+}
+
+/* The time goes on where the log has it last, also when that has gone round meanwhile. */
+static void all_lose_their_power(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 100000), STATUS_OK);
+	rig_turn(100 * MS);
+	for (uint32_t i = 0; i < 3000; i++) {
+		rig.now_ns += 5 * MS;
+		rig_turn(RIG_TURN_NS);
+	}
+	power_cut(3600000 * MS);
+	expect("k", "7", 1, 84000, 90100);
+	assert_true(rig.node[0].sb.features & FEATURE_EDITS);
+	end();
+}
+
+/* What is made of the old value outlives the records of that: splices, sums and renewals. */
+static void the_log_goes_round(void **state)
+{
+	struct client_op large = { .type = WIRE_PUT, .body = body, .body_bytes = LARGE };
+	struct edit later = { .timing = EDIT_LATER, .deadline.due_ms = 1000 };
+	char text[VALUE_BYTES_MAX] = "";
+
+	begin(state);
+	memset(body, 'x', LARGE);
+	assert_int_equal(run("large", large), STATUS_OK);
+	assert_int_equal(edit("large",
+			      (struct edit) { .timing = EDIT_IN, .deadline.due_ms = 500000 }, "",
+			      ""),
+			 STATUS_OK);
+	assert_int_equal(put_for("sum", EDIT_IN, 500000), STATUS_OK);
+	for (uint32_t i = 0; i < 400; i++) {
+		text[i] = (char)('a' + i % 26);
+		assert_int_equal(
+			edit("text", (struct edit) { .change = EDIT_SPLICE, .number = EDIT_AT_END },
+			     "", text + i),
+			STATUS_OK);
+		assert_int_equal(done.number, i + 1);
+		assert_int_equal(run("sum", (struct client_op) { .type = WIRE_INCR, .delta = 1 }),
+				 STATUS_OK);
+		assert_int_equal(edit("large", later, "", ""), STATUS_OK);
+		assert_int_equal(run("other", large), STATUS_OK);
+		if (i % 100 == 99)
+			power_cut(0);
+	}
+	assert_true(wal_first(worker_wal(rig.node[0].worker)) > 1);
+	for (server = 0; server < RIG_NODES; server++) {
+		expect("text", text, 400, 0, 0);
+		expect("sum", "407", 3, 490000, 500002);
+		expect("large", (const char *)body, LARGE, 890000, 900002);
+	}
+	end();
+}
+
+static void limits(void **state)
+{
+	struct edit in = { .timing = EDIT_IN, .deadline.due_ms = 1000 };
+	struct edit splice = { .change = EDIT_SPLICE, .number = VALUE_BYTES_MAX - 1 };
+	char key[KEY_BYTES_MAX + 1] = { 0 };
+
+	begin(state);
+	memset(key, 'k', KEY_BYTES_MAX);
+	memset(body, 0, LARGE);
+	body[VALUE_BYTES_MAX - 1] = 'x';
+	assert_int_equal(edit("k", splice, "", "xy"), STATUS_TOO_LARGE);
+	assert_int_equal(edit("k", splice, "", "x"), STATUS_OK);
+	assert_int_equal(edit("k", in, "", ""), STATUS_OK);
+	assert_int_equal(edit(key, splice, "", "x"), STATUS_OK);
+	assert_int_equal(edit(key, in, "", ""), STATUS_TOO_LARGE);
+	key[EDIT_BYTES_MAX - VALUE_BYTES_MAX] = 0;
+	assert_int_equal(edit(key, splice, "", "x"), STATUS_OK);
+	assert_int_equal(edit(key, in, "", ""), STATUS_OK);
+	power_cut(0);
+	expect("k", (const char *)body, VALUE_BYTES_MAX, 1, 1002);
+	expect(key, (const char *)body, VALUE_BYTES_MAX, 1, 1002);
+	assert_int_equal(edit("k", (struct edit) { .change = EDIT_ADD }, "", ""),
+			 STATUS_NOT_A_NUMBER);
+	end();
+}
+
+/* Of two nodes for data one is left out; the other one's wall clock is years ahead. */
+static void one_clock_is_no_majority(void **state)
+{
+	struct view v = { .epoch = 2, .members = 1, .homes = 3, .since = { 1 } };
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_AT, TODAY_MS + 100000 * MS), STATUS_OK);
+	wall_at_0_ms[0] = 2 * TODAY_MS;
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+	rig_install(&v);
+	rig_turn(200 * MS);
+	assert_int_equal(get("k"), STATUS_OK);
+	assert_int_equal(put_for("other", EDIT_IN, 5), STATUS_OK);
+	rig_turn(7 * MS);
+	assert_int_equal(get("other"), STATUS_NOT_FOUND);
+	end();
+}
+
+/* Between two HELLOs the others are made to believe it; tests/upgrade has real ones. */
+static void an_older_release(void **state)
+{
+	begin(state);
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	for (uint8_t n = 0; n < 2; n++)
+		worker_replica(rig.node[n].worker, 0)->peers[2].knows = 0;
+	assert_int_equal(put_for("k", EDIT_IN, 1000), STATUS_OLD_RELEASE);
+	assert_int_equal(done.node, 2);
+	rig_turn(100 * MS);
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	assert_int_equal(put_for("k", EDIT_IN, 1000), STATUS_OK);
+	end();
+}
+
+int main(void)
+{
+	static int raft = 1;
+#define BOTH(test) cmocka_unit_test(test), cmocka_unit_test_prestate(test, &raft)
+	const struct CMUnitTest tests[] = {
+		BOTH(who_asks_finds_it_gone),
+		BOTH(what_nobody_asks_for_goes_too),
+		BOTH(a_lock),
+		BOTH(wall_clocks_jump),
+		BOTH(all_lose_their_power),
+		BOTH(the_log_goes_round),
+		BOTH(limits),
+		cmocka_unit_test(one_clock_is_no_majority),
+		BOTH(an_older_release),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

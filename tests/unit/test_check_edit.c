@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The checker of EDITs and deadlines takes what may happen, and nothing else. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "tests/check/check_edit.h"
+
+#define MS 1000000ull
+#define TEXT(t)                                     \
+	{                                           \
+		(const uint8_t *)(t), sizeof(t) - 1 \
+	}
+
+/* lock: from 0 to 1 ms; it stays until 10 ms. */
+static struct check_edit lock(enum status outcome)
+{
+	return (struct check_edit) { 0,
+				     MS,
+				     outcome,
+				     false,
+				     EDIT_IF_ABSENT,
+				     EDIT_PUT,
+				     EDIT_IN,
+				     .ts = { 1, 1 },
+				     .value = TEXT("a"),
+				     .earliest_ns = 10 * MS,
+				     .longest_ms = 12 };
+}
+
+static struct check_edit found(uint64_t ms, int64_t left_ms)
+{
+	return (struct check_edit) { ms * MS,	     ms * MS + 1,	 STATUS_OK,	   true,
+				     .ts = { 1, 1 }, .value = TEXT("a"), .result = left_ms };
+}
+
+static struct check_edit missed(uint64_t ms)
+{
+	return (struct check_edit) { .start_ns = ms * MS,
+				     .end_ns = ms * MS + 1,
+				     .outcome = STATUS_NOT_FOUND,
+				     .reads = true };
+}
+
+/* WRONG: the place of the operation that cannot be; -1: none. */
+static int wrong(const struct check_edit *ops, uint32_t count)
+{
+	const struct check_edit *o = check_edits(ops, count);
+
+	return o ? (int)(o - ops) : -1;
+}
+#define WRONG(...)                                   \
+	wrong((struct check_edit[]) { __VA_ARGS__ }, \
+	      sizeof((struct check_edit[]) { __VA_ARGS__ }) / sizeof(struct check_edit))
+
+static void expiry(void **state)
+{
+	(void)state;
+	assert_int_equal(WRONG(lock(STATUS_OK), found(5, 5), found(20, 1), missed(21)), -1);
+	assert_int_equal(WRONG(lock(STATUS_OK), missed(10)), -1);
+	assert_int_equal(WRONG(lock(STATUS_OK), missed(9)), 1);		       /* early */
+	assert_int_equal(WRONG(lock(STATUS_OK), missed(11), found(12, 1)), 2); /* back again */
+	assert_int_equal(WRONG(lock(STATUS_OK), found(5, 0)), 1); /* it has a deadline */
+	assert_int_equal(WRONG(lock(STATUS_OK), found(5, 2)), 1);
+	assert_int_equal(WRONG(lock(STATUS_OK), found(5, 13)), 1);
+}
+
+static void unknown_outcomes(void **state)
+{
+	(void)state;
+	assert_int_equal(WRONG(lock(STATUS_UNKNOWN), missed(2), found(5, 5), missed(10)), -1);
+	assert_int_equal(WRONG(lock(STATUS_UNKNOWN), found(11, 1), missed(12), found(13, 1)), 3);
+	assert_int_equal(WRONG(lock(STATUS_BUSY), found(5, 5)), 1);
+	assert_int_equal(WRONG(lock(STATUS_CONFLICT)), 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = { cmocka_unit_test(expiry),
+					    cmocka_unit_test(unknown_outcomes) };
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
