@@ -64,7 +64,8 @@ MAY_PRINT = {"dataplane/client/example.c",  # programs, for readers of cairn.h
 MAY_CLOCK = {"dataplane/poller.c", "dataplane/port/idle.c", "dataplane/port/netdev_dpdk.c",
              "dataplane/client/client.c", "dataplane/client/example_lock.c",
              "storage/blockdev_file.c"}
-MANUAL = "dataplane/client/cairn.h"  # one file for programs, and mostly text: as long as a source
+# Headers that are installed side by side, so they name each other without a folder.
+INSTALLED = {"dataplane/client/cairn.h", "dataplane/client/cairn_scan.h"}
 # Writers of a field called `state` besides the movers (*_move) and constructors (*_init).
 MAY_SET_STATE = {("storage/store.c", "store_merge"),
                  ("dataplane/worker_publish.c", "worker_publish")}  # a copy in the statistics
@@ -221,6 +222,8 @@ def check_includes(t, path, text):
             if folder == "replication" and name not in CORE_HEADERS:
                 t.error(path, line, f"replication may not include <{name}>")
             continue
+        if path in INSTALLED and os.path.join(os.path.dirname(path), name) in INSTALLED:
+            continue
         target = name.split("/")[0]
         if "/" not in name or target not in LINE + ["tests", "perf"]:
             t.error(path, line, f'include "{name}": write it from the repository root')
@@ -323,8 +326,7 @@ def check_text(t, path, lines):
 
 def check_c(t, path, text, lines):
     header = path.endswith(".h")
-    t.budget(path, len(lines), "file: lines", len(lines),
-             HEADER if header and path != MANUAL else SOURCE)
+    t.budget(path, len(lines), "file: lines", len(lines), HEADER if header else SOURCE)
     check_includes(t, path, text)
     code = strip_comments(text)
     plain = strip_preprocessor(code)

@@ -28,6 +28,7 @@ struct worker_config {
 	bool join_delta;			  /* likewise */
 	uint64_t join_bytes_per_s;		  /* likewise, of each shard */
 	uint32_t join_streams, join_places;	  /* likewise */
+	uint64_t sweep_ns;			  /* a round through a large store; 0: 4 s */
 	/*
 	 * clock_ns: the clock that leases are told in, the one now_ns is from, read anew at each
 	 * call. Once per burst of frames that carries answers to reads. shown_ns: the clock of

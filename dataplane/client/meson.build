@@ -17,7 +17,7 @@ cairn_shared = shared_library('cairn', cairn_sources, include_directories: root,
   install: true)
 cairn_dep = declare_dependency(link_with: cairn_static, include_directories: root)
 
-install_headers('cairn.h')
+install_headers('cairn.h', 'cairn_scan.h')
 foreach name : ['cairn', 'libcairn']
   import('pkgconfig').generate(libraries: ['-L${libdir}', '-lcairn'], name: name, filebase: name,
     version: meson.project_version(),

@@ -17,10 +17,11 @@
 static uint32_t looks(const struct shards *s, uint32_t end)
 {
 	uint64_t ns = min_u64(s->base->now_ns - s->sweep_ns, IDLE_NS);
+	uint64_t pass_ns = s->base->config.sweep_ns != 0 ? s->base->config.sweep_ns : PASS_NS;
 
 	if (wal_seq_next(s->wal) == s->sweep_seq && ns < IDLE_NS)
 		return 0;
-	return (uint32_t)min_u64(ns * (end + PASS_LEAST) / PASS_NS, min_u64(end, LOOKS_MAX));
+	return (uint32_t)min_u64(ns * (end + PASS_LEAST) / pass_ns, min_u64(end, LOOKS_MAX));
 }
 
 static struct entry *next_entry(struct shards *s, uint32_t end)

@@ -44,9 +44,19 @@ def pages(header: str, version: str) -> dict[str, str]:
     return found
 
 
+def whole(path: str) -> str:
+    """The header, with what its part about scans declares."""
+    with open(path, encoding="utf-8") as f:
+        header = f.read()
+    with open(os.path.join(os.path.dirname(path), "cairn_scan.h"), encoding="utf-8") as f:
+        part = f.read()
+    end = header.rindex("#ifdef __cplusplus")
+    return (header[:end] + part[part.index("/*\n * Scans"):part.rindex("#ifdef __cplusplus")] +
+            header[end:])
+
+
 def main() -> None:
-    with open(sys.argv[1], encoding="utf-8") as f:
-        made = pages(f.read(), sys.argv[2])
+    made = pages(whole(sys.argv[1]), sys.argv[2])
     for name, text in made.items():
         if sys.argv[2] == "--list":
             print(f"{name}.3")

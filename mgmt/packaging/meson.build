@@ -39,7 +39,8 @@ endforeach
 
 library_manual = find_program('library_manual.py')
 header = files('../../dataplane/client/cairn.h')
-product += custom_target('library-manual', input: header, depend_files: 'manual.py', install: true,
+product += custom_target('library-manual', input: header, install: true,
+  depend_files: ['manual.py', '../../dataplane/client/cairn_scan.h'],
   output: run_command(library_manual, header, '--list', check: true).stdout().split(),
   install_dir: get_option('prefix') / get_option('mandir') / 'man3',
   command: [library_manual, '@INPUT@', meson.project_version(), '@OUTDIR@'])

@@ -667,6 +667,7 @@ static const struct field fields[] = {
 	FIELD(worker.retransmit_ns),
 	FIELD(worker.replay_ns),
 	FIELD(worker.hello_ns),
+	FIELD(worker.sweep_ns),
 	FIELD(worker.housekeeping_ns),
 	FIELD(worker.scrub_ns),
 	FIELD(worker.store.keys_max),
