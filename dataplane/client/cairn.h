@@ -106,7 +106,7 @@ enum cairn_status {
 	/* 9 is internal: a server that forgot the session; the library opens a new one */
 	CAIRN_NOT_A_NUMBER = 10, /* incr: the value is no decimal number of 64 bits */
 	CAIRN_OVERFLOW = 11,	 /* incr: the sum would leave the range of int64_t */
-	CAIRN_BAD_REQUEST = 12,	 /* empty key, no such server, unknown kind, too long a time */
+	CAIRN_BAD_REQUEST = 12,	 /* empty key, no such server, unknown kind or a bad time_ns */
 	CAIRN_EVICTED = 13,	 /* sent, and forgotten by the nodes: may or may not take effect */
 	/* 14 is internal: a node that cannot tell yet; the library asks again */
 	/* del_version, edit, large values: result.node runs an older release; scans: all do */
@@ -206,7 +206,7 @@ struct cairn_op {
 	enum cairn_change change;
 	enum cairn_expiry expiry;
 	uint32_t offset;  /* in the value, or CAIRN_AT_END */
-	uint64_t time_ns; /* up to CAIRN_TIME_MAX; rounded up to milliseconds */
+	uint64_t time_ns; /* up to CAIRN_TIME_MAX, not 0 for IN and FIRST; rounded up to ms */
 };
 
 struct cairn_result {
@@ -389,7 +389,7 @@ enum cairn_status cairn_edit(struct cairn *c, const struct cairn_op *op,
 
 /*
  * Short forms of it, and of the kind CAIRN_TTL.
- *   put_ttl    writes the value; the key is deleted ttl_ns from now
+ *   put_ttl    writes the value; the key is deleted ttl_ns from now, which must not be 0
  *   expire     the same for the value that it has
  *   keep       it has no deadline any more
  *   del_value  deletes the key if its value is exactly `compare`

@@ -325,6 +325,9 @@ static bool is_too_large(const struct cairn_op *op)
 
 static bool is_bad_edit(const struct cairn_op *op)
 {
+	/* A result says 0 for "no deadline": who writes that back does not mean "now". */
+	if (op->time_ns == 0 && (op->expiry == CAIRN_EXPIRY_IN || op->expiry == CAIRN_EXPIRY_FIRST))
+		return true;
 	return (unsigned)op->guard > CAIRN_IF_VALUE || (unsigned)op->change > CAIRN_CHANGE_ADD ||
 	       (unsigned)op->expiry > CAIRN_EXPIRY_FIRST ||
 	       (op->expiry >= CAIRN_EXPIRY_IN && op->time_ns > CAIRN_TIME_MAX);

@@ -44,7 +44,7 @@ static void step(void)
 /*
  * lease: takes the lock if it is absent, or renews it if its value is ours. The lease counts from
  * before the call. An UNKNOWN outcome promises nothing, and does no harm when it takes effect
- * later: it can only give the lock to us, and then that ends by itself.
+ * later: it can only give the lock to us, or make our lease longer, and that ends by itself.
  */
 static enum cairn_status lease(struct lock *l, enum cairn_guard guard)
 {
@@ -79,8 +79,12 @@ static int work(struct lock *l, long steps)
 	char version[CAIRN_VERSION_BYTES];
 	enum cairn_status status;
 	struct cairn_result r;
+	int unsure = 0;
 
 	while ((status = lease(l, CAIRN_IF_ABSENT)) != CAIRN_OK) {
+		unsure |= status == CAIRN_UNKNOWN || status == CAIRN_EVICTED;
+		if (unsure && lease(l, CAIRN_IF_VALUE) == CAIRN_OK)
+			break; /* it was ours already */
 		if (status != CAIRN_CONFLICT)
 			fprintf(stderr, "no lock yet: %s\n", cairn_status_name(status));
 		step();

@@ -15,6 +15,7 @@
 
 #include "mgmt/cairnutil/cairnutil.h"
 #include "mgmt/common/backup_output.h"
+#include "mgmt/common/escape.h"
 
 static int fail(const struct backup_chain *c, int rc)
 {
@@ -131,18 +132,28 @@ static int print_value(const uint8_t *value, const struct backup_record *r)
 /* A key may come twice: the later value is the newer one. */
 int cairnutil_get(const struct cairnutil_options *o)
 {
+	static char room[4 * KEY_BYTES_MAX + sizeof(ESCAPE_MARK)];
 	static uint8_t value[BACKUP_VALUE_MAX];
 	struct backup_record record, found = { .key_bytes = 0 };
 	struct backup_chain c = { 0 };
+	const char *key;
+	size_t bytes;
 	int rc, next = 0;
 
 	if (o->name_count < 2)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "cairnutil get KEY BACKUP",
 				      "get needs a key, and a backup");
+	bytes = strlen(o->name[0]);
+	key = bytes < sizeof(room) ? escape_argument(o->name[0], room, &bytes) : o->name[0];
+	if (!key)
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0406",
+				      "give a whole line of kv list, as it is",
+				      "'%s' begins like an escaped key, and is none", o->name[0]);
 	rc = open_all(&c, o, 1);
+	if (rc == CAIRNUTIL_NOT_FOUND)
+		rc = CAIRNUTIL_FAILED; /* that code is for the key */
 	while (!rc && (next = backup_chain_next(&c, &record)) == 1) {
-		if (record.key_bytes != strlen(o->name[0]) ||
-		    memcmp(record.key, o->name[0], record.key_bytes) != 0)
+		if (record.key_bytes != bytes || memcmp(record.key, key, bytes) != 0)
 			continue;
 		found = record;
 		memcpy(value, record.value, record.value_bytes);

@@ -352,10 +352,12 @@ static int fail_value(const char *name, const char *text, struct ctl_range range
 {
 	bool naked = *text && text[strspn(text, "0123456789")] == 0;
 	char low[32], high[32], cure[96];
+	uint64_t parsed;
 
 	snprintf(cure, sizeof(cure), "give a value from %s to %s",
 		 unit_text(suffixes, range.min, low), unit_text(suffixes, range.max, high));
-	if (suffixes == suffix_time && range.max > ENDLESS_NS)
+	if (suffixes == suffix_time && range.max > ENDLESS_NS &&
+	    !parse_suffixed(text, suffixes, &parsed))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
 				   "give a number and its unit, as in 30s, 10m or 2h",
 				   "--%s '%s' is no span of time", name, text);

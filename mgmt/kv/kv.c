@@ -146,10 +146,10 @@ static int fail(const char *verb, const struct cairn_op *op, const struct cairn_
 	if (result->status == CAIRN_NOT_SERVING && kv_endpoints_apart())
 		r.cure = kv_endpoints_apart();
 	if (result->status == CAIRN_TOO_LARGE && op->kind == CAIRN_EDIT &&
-	    op->value.bytes <= CAIRN_VALUE_BYTES_MAX) {
+	    (op->value.bytes <= CAIRN_VALUE_BYTES_MAX ||
+	     op->compare.bytes > CAIRN_COMPARE_BYTES_MAX)) {
 		r.text = "with a deadline, or --value-is, values may have 848 bytes together, and "
-			 "1328 "
-			 "with the key; a network link may carry less";
+			 "1328 with the key; a network link may carry less";
 		r.cure = "take a shorter key or value; cairnctl health names such a link";
 	} else if (result->status == CAIRN_TOO_LARGE && op->kind != CAIRN_GET) {
 		snprintf(text, sizeof(text), "key and value, %zu bytes, are %s",

@@ -249,7 +249,7 @@ static bool take_escaped(struct kv_source *s, char *text, char *end)
 		tab = memchr(text, '\t', (size_t)(end - text));
 		tab = tab ? tab : end;
 		bytes = (size_t)(tab - text);
-		if (count == 3 || !kv_text_unescape(text, &bytes))
+		if (count == 3 || !escape_undo(text, &bytes))
 			return false;
 		column[count] = (struct cairn_bytes) { text, bytes };
 	}
@@ -353,7 +353,7 @@ static bool take_cells(struct kv_source *s)
 		column += 2;
 		count -= 2;
 		for (uint32_t i = 0; i < count; i++) {
-			if (!kv_text_unescape((char *)column[i].data, &column[i].bytes))
+			if (!escape_undo((char *)column[i].data, &column[i].bytes))
 				return false;
 		}
 	}

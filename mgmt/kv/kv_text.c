@@ -104,56 +104,10 @@ void kv_text_print_key(FILE *out, struct cairn_bytes key, bool escaped)
 	putc('\n', out);
 }
 
-static int hex(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-bool kv_text_unescape(char *text, size_t *bytes)
-{
-	static const char names[] = "tnr\\", values[] = "\t\n\r\\";
-	size_t n = 0;
-
-	for (size_t i = 0; i < *bytes; i++) {
-		const char *name;
-
-		if (text[i] != '\\') {
-			text[n++] = text[i];
-			continue;
-		}
-		if (++i == *bytes)
-			return false;
-		name = text[i] ? strchr(names, text[i]) : NULL;
-		if (name) {
-			text[n++] = values[name - names];
-			continue;
-		}
-		if (text[i] != 'x' || *bytes - i < 3 || hex(text[i + 1]) < 0 ||
-		    hex(text[i + 2]) < 0)
-			return false;
-		text[n++] = (char)(hex(text[i + 1]) << 4 | hex(text[i + 2]));
-		i += 2;
-	}
-	*bytes = n;
-	return true;
-}
-
 bool kv_text_argument(const char *text, char *room, struct cairn_bytes *ret)
 {
-	size_t bytes = strlen(text);
-
-	*ret = (struct cairn_bytes) { text, bytes };
-	if (strncmp(text, KV_TEXT_MARK, KV_TEXT_MARK_BYTES) != 0)
-		return true;
-	bytes -= KV_TEXT_MARK_BYTES;
-	memcpy(room, text + KV_TEXT_MARK_BYTES, bytes);
-	if (memchr(room, '\t', bytes) || !kv_text_unescape(room, &bytes))
-		return false;
-	*ret = (struct cairn_bytes) { room, bytes };
-	return true;
+	ret->data = escape_argument(text, room, &ret->bytes);
+	return ret->data != NULL;
 }
 
 const char *kv_text_show(struct cairn_bytes key)

@@ -18,8 +18,9 @@
 #include <stdio.h>
 
 #include "dataplane/client/cairn.h"
+#include "mgmt/common/escape.h"
 
-#define KV_TEXT_MARK	   "\tescaped\t"
+#define KV_TEXT_MARK	   ESCAPE_MARK
 #define KV_TEXT_MARK_BYTES 9u
 
 /* kv_text_print: a line, its end too. version: NULL, or what follows. */
@@ -32,18 +33,12 @@ void kv_text_print(FILE *out, struct cairn_bytes key, struct cairn_bytes value,
  */
 void kv_text_print_key(FILE *out, struct cairn_bytes key, bool escaped);
 
-/* kv_text_unescape: in place. false: a backslash that begins no escape; some bytes are changed. */
-bool kv_text_unescape(char *text, size_t *bytes);
-
 bool kv_text_is_utf8(struct cairn_bytes b);
 
 /* kv_text_show: key for a message, on one line and cut when long. Static storage of one text. */
 const char *kv_text_show(struct cairn_bytes key);
 
-/*
- * kv_text_argument: a key as it was typed: its bytes, or a line of kv list, mark and all. room has
- * as many bytes as the text. false: what follows the mark is no such line.
- */
+/* kv_text_argument: escape_argument; false: that fails. */
 bool kv_text_argument(const char *text, char *room, struct cairn_bytes *ret);
 
 /* kv_text: bytes as a JSON string, or as {"base64": "..."} when they are no UTF-8. */

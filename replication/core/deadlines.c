@@ -45,15 +45,30 @@ static uint8_t others_of(const struct replica *r)
 }
 
 /* What a node said last holds until it says otherwise: it may be down for a moment. */
-uint8_t deadlines_old_node(const struct replica *r)
+static uint8_t old_among(const struct replica *r, uint8_t nodes)
 {
-	for (uint8_t left = others_of(r); left != 0; left &= left - 1) {
+	for (uint8_t left = nodes; left != 0; left &= left - 1) {
 		const struct peer *p = &r->peers[__builtin_ctz(left)];
 
 		if (p->told != 0 && !(p->knows & WIRE_KNOWS_EDIT))
 			return (uint8_t)(__builtin_ctz(left) + 1);
 	}
 	return 0;
+}
+
+uint8_t deadlines_old_node(const struct replica *r)
+{
+	return old_among(r, others_of(r));
+}
+
+bool deadlines_reach_all(const struct replica *r)
+{
+	return old_among(r, view_write_set(&r->view) & others_of(r)) == 0;
+}
+
+bool deadlines_may_begin(const struct replica *r)
+{
+	return r->clocks.life != 0 || wall_ms(r, present(r), r->now_ns) != 0;
 }
 
 enum status deadlines_refusal(const struct replica *r, const struct wire_message *m)
@@ -68,11 +83,7 @@ enum status deadlines_refusal(const struct replica *r, const struct wire_message
 		if (p->told != p->incarnation && peer_is_heard(r, p))
 			return STATUS_BUSY;
 	}
-	/* Its clock must go on from what the others know, or its earlier deadlines are late. */
-	if (edit_is_relative(&edit) && r->clocks.life == 0 &&
-	    wall_ms(r, present(r), r->now_ns) == 0)
-		return STATUS_BUSY;
-	return STATUS_OK;
+	return edit_is_relative(&edit) && !deadlines_may_begin(r) ? STATUS_BUSY : STATUS_OK;
 }
 
 void deadlines_tell(struct replica *r, uint8_t to, struct actions *a)

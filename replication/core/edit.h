@@ -7,7 +7,7 @@
  *   0  u8 guard | change << 4   1  u8 timing   2  u16 bytes to compare   4  u32 clock
  *   8  i64 number   16  u64 ms   24  u64 ms when the time began
  *  32  the bytes to compare, then those to write
- * Clients send no clock and no beginning: the node asked puts them in (edit_stamp).
+ * Clients send no clock and no beginning: the node that orders it puts them in (edit_stamp).
  */
 #ifndef CAIRN_REPLICATION_CORE_EDIT_H
 #define CAIRN_REPLICATION_CORE_EDIT_H

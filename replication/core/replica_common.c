@@ -128,7 +128,7 @@ static uint32_t edit_travels(const struct replica *r, const struct wire_message 
 	return max_u32(left, r->both_values ? m->key_bytes + m->value_bytes : 0);
 }
 
-uint32_t replica_travels(const struct replica *r, const struct wire_message *m)
+uint32_t replica_travels_any(const struct replica *r, const struct wire_message *m)
 {
 	uint32_t value = m->value_bytes;
 

@@ -197,7 +197,12 @@ static inline bool replica_is_first_asked(const struct replica *r, const struct 
  * replica_carries: that gets to enough of them, whatever becomes of it there. replica_in_doubt: an
  * update that may be too large for the ways to the others, as far as is known now.
  */
-uint32_t replica_travels(const struct replica *r, const struct wire_message *m);
+uint32_t replica_travels_any(const struct replica *r, const struct wire_message *m);
+
+static inline uint32_t replica_travels(const struct replica *r, const struct wire_message *m)
+{
+	return m->type < WIRE_INCR ? m->key_bytes + m->value_bytes : replica_travels_any(r, m);
+}
 
 static inline bool replica_carries(const struct replica *r, const struct wire_message *m)
 {
@@ -223,6 +228,12 @@ static inline bool replica_in_doubt(const struct replica *r, const struct wire_m
  */
 enum status deadlines_refusal(const struct replica *r, const struct wire_message *m);
 uint8_t deadlines_old_node(const struct replica *r);
+
+/* deadlines_reach_all: who must acknowledge an update now knows what an expiry is. */
+bool deadlines_reach_all(const struct replica *r);
+
+/* deadlines_may_begin: its clock can go on from what the others know, so no key is late by it. */
+bool deadlines_may_begin(const struct replica *r);
 
 /* deadlines_left_ms: as replica_left_ms. deadlines_passed: the key has one, and it has. */
 int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns);

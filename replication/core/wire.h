@@ -93,7 +93,7 @@ enum __attribute__((packed)) wire_type {
 			 * scan.h; only to nodes that know it: WIRE_OPENED_KNOWS */
 	WIRE_EDIT = 25, /* key, value: edit.h; only to nodes that know it */
 	WIRE_EDIT_DEL = 26, /* the same, if it deletes: it needs no room */
-	WIRE_EXPIRE = 27, /* in a Raft log alone: deletes that version, whose deadline has passed */
+	WIRE_EXPIRE = 27,   /* in a Raft log alone: deletes a key whose deadline has passed */
 	/* node to client */
 	WIRE_OPENED = 32, /* id: nonce; value: WIRE_OPEN_BYTES, see below */
 	WIRE_RESULT = 33, /* id: request id; status, version; value: GET's, or a number */

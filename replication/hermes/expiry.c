@@ -13,7 +13,7 @@ bool expiry_start(struct replica *r, struct entry *e, struct op *op, struct acti
 	const struct request_id nobody = { 0, 0 };
 
 	if (!deadlines_passed(r, e) || execute_is_spent(r, e) || !request_may_delete(r) ||
-	    deadlines_old_node(r) != 0)
+	    !deadlines_reach_all(r))
 		return false;
 	outcome_settle(r, e, true, entry_ts(e));
 	entry_set_value(e, NULL, 0, ENTRY_RMW | ENTRY_TOMBSTONE | ENTRY_EXPIRED);
@@ -52,6 +52,6 @@ void expiry_on(struct replica *r, const struct event *ev, struct actions *a)
 
 	if (e->op == OP_NONE && e->wait == OP_NONE && sweeps(r, e) &&
 	    hermes_of(r)->ops_open <= r->config.ops_max / 4 && op_room(r) &&
-	    request_may_delete(r) && deadlines_old_node(r) == 0)
+	    request_may_delete(r) && deadlines_reach_all(r))
 		op_visit(r, e, a);
 }

@@ -134,7 +134,7 @@ inline void hermes_count_self(struct replica *r, const struct entry *e, struct o
  * hermes_broadcast: asks every other replica to hold the key's update, made for this request; acks
  * count for `op`.
  */
-inline void hermes_broadcast(struct replica *r, const struct entry *e, struct op *op,
+WITHIN void hermes_broadcast(struct replica *r, const struct entry *e, struct op *op,
 			     struct request_id request_id, struct actions *a)
 {
 	op->target = entry_ts(e);

@@ -64,7 +64,7 @@ bool request_may_delete(struct replica *r)
  * refusal: why this node cannot take the request now; STATUS_OK: it can. Before anything is sent:
  * some node that has no room, or is not heard of, would hold up the key at all others.
  */
-static inline enum status refusal(struct replica *r, const struct event *ev)
+static WITHIN enum status refusal(struct replica *r, const struct event *ev)
 {
 	enum wire_type type = ev->message->type;
 	uint8_t space = r->space;

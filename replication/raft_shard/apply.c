@@ -78,7 +78,7 @@ bool shard_apply_decode(const uint8_t *data, uint32_t bytes, struct command *ret
 		return false;
 	word = load_u64(data);
 	*c = (struct command) {
-		.type = (enum wire_type)(WIRE_GET + (word & 0xf)),
+		.type = shard_apply_type(data),
 		.flags = word >> 4 & 0xf,
 		.expected = word >> 8,
 		.request_id = { load_u64(data + 8), load_u64(data + 16) },
@@ -259,6 +259,8 @@ bool shard_apply_may_change(const struct entry *e, const struct command *c)
 {
 	struct edit edit = edit_of_command(c);
 
+	if (c->type == WIRE_EXPIRE)
+		return shard_expiry_meets(e, c);
 	return edit_may(&edit, e) && (edit.change != EDIT_DELETE || (e && entry_exists(e)));
 }
 

@@ -1,28 +1,61 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Keys whose deadline has passed. Applying an entry looks at no clock: whoever finds such a key
- * asks for an entry that deletes this very version. It is no client's, and a second one does
- * nothing.
+ * asks for an entry that deletes it if it still has that very deadline. To name its version would
+ * not do: a busy counter has another one by then, each time. The entry is no client's, and a second
+ * one does nothing.
  */
 #include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/effects.h"
 
 #define NO_CLIENT (UINT64_MAX - 1)
 
+const uint8_t *shard_expiry_begin(struct replica *r, const uint8_t *data, uint32_t bytes)
+{
+	uint8_t *stamped = raft_shard_of(r)->stamped;
+	struct wire_message m;
+	struct command c;
+	struct edit edit;
+
+	must(shard_apply_decode(data, bytes, &c));
+	m = shard_apply_update(&c);
+	edit = edit_of(&m);
+	if (!edit_is_relative(&edit))
+		return data;
+	if (!deadlines_may_begin(r))
+		return NULL;
+	edit.deadline = clocks_begin(&r->clocks, edit.deadline.due_ms, r->now_ns);
+	memcpy(stamped, data, bytes);
+	edit_stamp(stamped + (c.value - data), &edit.deadline);
+	return stamped;
+}
+
 void shard_expiry_ask(struct replica *r, const struct entry *e, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct command c = { .type = WIRE_EXPIRE,
 			     .key_bytes = e->key_bytes,
-			     .expected = e->version,
 			     .request_id = { NO_CLIENT, e->version },
 			     .key = e->blob };
-	uint32_t bytes = shard_apply_encode(rs->expiry, &c);
+	struct deadline d;
+	uint32_t bytes;
 
+	must(value_deadline(value_of_entry(e), &d));
+	c.expected = d.due_ms;
+	c.seen = d.clock;
+	bytes = shard_apply_encode(rs->expiry, &c);
 	if (raft_shard_leads(rs))
 		shard_request_propose(r, c.request_id, false, rs->expiry, bytes, a);
 	else
 		shard_request_forward(r, rs->expiry, bytes, a);
+}
+
+bool shard_expiry_meets(const struct entry *e, const struct command *c)
+{
+	struct deadline d;
+
+	return e && entry_exists(e) && value_deadline(value_of_entry(e), &d) &&
+	       d.due_ms == c->expected && d.clock == c->seen;
 }
 
 /* The leader deletes what nobody asks for, and leaves half of what may be open to clients. */
@@ -36,8 +69,8 @@ void shard_expiry_on(struct replica *r, const struct entry *e, struct actions *a
 void shard_expiry_apply(struct raft_shard *rs, const struct command *c, struct entry *e,
 			uint64_t index)
 {
-	bool deletes = rs->replay.first != 0 ? effects_replay_writes(rs, index)
-					     : shard_apply_may_change(e, c);
+	bool deletes =
+		rs->replay.first != 0 ? effects_replay_writes(rs, index) : shard_expiry_meets(e, c);
 
 	if (deletes)
 		shard_apply_known(e, c, index, 0);

@@ -230,6 +230,7 @@ struct raft_shard {
 	struct raft_message forward[FORWARDS_MAX]; /* of this step */
 	uint32_t forwards;
 	uint8_t expiry[RAFT_SHARD_HEAD_BYTES + KEY_BYTES_MAX]; /* of this step */
+	uint8_t stamped[RAFT_ENTRY_BYTES_MAX];		       /* likewise */
 
 	uint32_t entries_max; /* raft's */
 	uint64_t *size_to;    /* by index, of entries_max: bytes of all entries applied up to it */
@@ -420,6 +421,12 @@ void shard_read_reply(struct replica *r, const struct pending_request *k, const 
 		      bool lease, struct actions *a);
 
 /* ---- apply.c --------------------------------------------------------------------------------- */
+
+/* shard_apply_type: of an entry that has its head. */
+static inline enum wire_type shard_apply_type(const uint8_t *data)
+{
+	return (enum wire_type)(WIRE_GET + (data[0] & 0xf));
+}
 
 /* shard_apply_decode: false: it is none, and *ret_command means nothing. */
 bool shard_apply_decode(const uint8_t *data, uint32_t bytes, struct command *ret_command);

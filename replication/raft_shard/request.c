@@ -290,7 +290,9 @@ bool shard_request_propose(struct replica *r, struct request_id request_id, bool
 		return true;
 	if ((new_key && crowded(r)) || !raft_can_propose(rs->raft, bytes))
 		return false;
-	index = raft_shard_step_raft(r, &ev, a);
+	if (shard_apply_type(data) == WIRE_EDIT)
+		ev.data = shard_expiry_begin(r, data, bytes);
+	index = ev.data ? raft_shard_step_raft(r, &ev, a) : 0;
 	if (index != 0)
 		*recent = (struct recent) { request_id, index, raft_term(rs->raft) };
 	return index != 0;
@@ -351,17 +353,6 @@ static void move_on(struct replica *r, struct pending_request *k, struct actions
 	k->visits++;
 }
 
-/* begin_time: "in ten seconds" counts from now, by this node's clock. head: of the entry's EDIT. */
-static void begin_time(struct replica *r, const struct wire_message *m, uint8_t *head)
-{
-	struct edit edit = edit_of(m);
-
-	if (!edit_is_relative(&edit))
-		return;
-	edit.deadline = clocks_begin(&r->clocks, edit.deadline.due_ms, r->now_ns);
-	edit_stamp(head, &edit.deadline);
-}
-
 /*
  * fill: its entry. A session that this makes takes all that its client may have open beside it: who
  * asks for something older says so.
@@ -392,8 +383,6 @@ static void fill(struct replica *r, struct pending_request *k, const struct wire
 				     ? min_u64(m->ts.version, RAFT_SHARD_EXPECTED_MAX)
 				     : RAFT_SHARD_EXPECTED_MAX;
 	k->bytes = (uint16_t)shard_apply_encode(pending_data(rs, k), &c);
-	if (m->type == WIRE_EDIT)
-		begin_time(r, m, pending_data(rs, k) + RAFT_SHARD_HEAD_BYTES + m->key_bytes);
 }
 
 /*

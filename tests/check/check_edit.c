@@ -10,7 +10,8 @@
 
 struct state {
 	uint64_t done[CHECK_EDIT_OPS_MAX / 64];
-	uint64_t now_ns; /* the last thing happened no earlier */
+	uint64_t now_ns;     /* the last thing happened no earlier */
+	uint64_t changed_ns; /* the last update was sent no earlier */
 	uint64_t earliest_ns, longest_ms;
 	struct op_ts ts;     /* {0, 0}: nobody was told it yet */
 	struct op_ts newest; /* that was told */
@@ -117,6 +118,9 @@ static void set_deadline(struct state *s, const struct check_edit *o)
 		   (o->timing == EDIT_FIRST && !s->timed)) {
 		s->timed = true;
 		s->earliest_ns = o->earliest_ns;
+		/* A renewal that comes late does not shorten the lease of a newer one. */
+		if (o->timing != EDIT_AT)
+			s->earliest_ns += s->changed_ns - o->start_ns;
 		s->longest_ms = o->longest_ms;
 	}
 }
@@ -131,6 +135,7 @@ static enum status edit(struct state *s, const struct check_edit *o, int64_t *re
 	if (!s->exists && (o->change == EDIT_NONE || o->change == EDIT_DELETE))
 		return STATUS_NOT_FOUND;
 	if (o->change == EDIT_DELETE) {
+		s->changed_ns = max_u64(s->changed_ns, o->start_ns);
 		vanish(s);
 		return STATUS_OK;
 	}
@@ -144,6 +149,7 @@ static enum status edit(struct state *s, const struct check_edit *o, int64_t *re
 	}
 	if (status != STATUS_OK)
 		return status;
+	s->changed_ns = max_u64(s->changed_ns, o->start_ns);
 	s->exists = true;
 	s->ts = (struct op_ts) { 0, 0 };
 	set_deadline(s, o);
@@ -211,7 +217,7 @@ static bool was_seen(struct search *search, const struct state *s)
 	const uint64_t words[] = { s->done[0],	 s->done[1],	    s->done[2],	      s->done[3],
 				   s->now_ns,	 s->earliest_ns,    s->longest_ms,    s->ts.version,
 				   s->ts.writer, s->newest.version, s->newest.writer, s->bytes,
-				   s->exists,	 s->timed };
+				   s->exists,	 s->timed,	    s->changed_ns };
 	uint64_t hash = 0x9e3779b97f4a7c15ull, *place;
 
 	for (uint32_t i = 0; i < ARRAY_LEN(words); i++)

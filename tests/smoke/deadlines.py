@@ -101,7 +101,10 @@ def backup(lab):
     lab.ctl("backup", path, code=0)
     brief = subprocess.run([*util, "timed", path], capture_output=True, text=True, check=False)
     expect((brief.returncode, brief.stdout) in ((0, "brief"), (3, "")), f"cairnutil get: {brief}")
-    expect(subprocess.check_output([*util, "timed-hour", path], text=True) == LARGE, "all of it")
+    expect(subprocess.check_output([*util, "\tescaped\ttimed\\x2dhour", path], text=True) == LARGE,
+           "all of it")
+    expect(subprocess.run([*util, "timed", path + "-none"], capture_output=True,
+                          check=False).returncode == 1, "no such file is not: no such key")
     await_gone(lab, "timed")
     lab.ctl("lab", "down", code=0)
     lab.up()

@@ -20,12 +20,13 @@ VIEWER, OPERATOR = (f"cairnctl remote --role {role} --name {name}"
 LOOK = {"cluster info", "member list", "leader show", "events", "status", "health", "latency",
         "top", "trace", "metrics", "support", "api",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
-        "backup"}
+        "kv ttl", "backup"}
 CHANGE = {"cluster restart",
           "cluster copies", "cluster open", "member add", "member promote", "member drain",
           "member undrain", "member remove", "member address", "member replace", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",
-          "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv import", "restore"}
+          "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire", "kv keep",
+          "kv import", "restore"}
 HERE = {"lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
         "lab partition", "cluster init", "remote", "help"}
 

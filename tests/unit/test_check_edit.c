@@ -77,10 +77,25 @@ static void unknown_outcomes(void **state)
 	assert_int_equal(WRONG(lock(STATUS_CONFLICT)), 0);
 }
 
+/* The lock was asked for at 0 ms, and taken after a delete that was sent at 5 ms. */
+static void a_late_request_has_all_its_time(void **state)
+{
+	struct check_edit put = { 2 * MS, 3 * MS, STATUS_OK, .change = EDIT_PUT, .ts = { 1, 1 } };
+	struct check_edit del = { 5 * MS, 6 * MS, STATUS_OK, .change = EDIT_DELETE };
+	struct check_edit late = lock(STATUS_UNKNOWN), seen = found(7, 9);
+
+	(void)state;
+	put.value = seen.value;
+	seen.ts.version = 3;
+	assert_int_equal(WRONG(late, put, del, seen, missed(15)), -1);
+	assert_int_equal(WRONG(late, put, del, seen, missed(14)), 4);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(expiry),
-					    cmocka_unit_test(unknown_outcomes) };
+					    cmocka_unit_test(unknown_outcomes),
+					    cmocka_unit_test(a_late_request_has_all_its_time) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -106,6 +106,9 @@ static void test_submit_refuses(void **state)
 	assert_int_equal(cairn_submit(c, &op), CAIRN_TOO_LARGE);
 	op.kind = (enum cairn_kind)(CAIRN_TTL + 1);
 	assert_int_equal(cairn_submit(c, &op), CAIRN_BAD_REQUEST);
+	op.kind = CAIRN_EDIT;
+	op.expiry = CAIRN_EXPIRY_IN; /* with the time that a key without a deadline tells */
+	assert_int_equal(cairn_submit(c, &op), CAIRN_BAD_REQUEST);
 	op.kind = CAIRN_GET;
 	for (uint32_t i = 0; i < 16; i++)
 		assert_int_equal(cairn_submit(c, &op), CAIRN_OK);

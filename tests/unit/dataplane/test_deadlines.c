@@ -112,7 +112,7 @@ static void begin(void **state)
 					     .retransmit_ns = 20 * MS,
 					     .timeout_ns = 2000 * MS,
 					     .failover_ns = 140 * MS,
-					     .ops_max = 4,
+					     .ops_max = 16,
 					     .server_count = RIG_NODES,
 					     .shard_count = 1 };
 
@@ -204,6 +204,31 @@ static void what_nobody_asks_for_goes_too(void **state)
 	power_cut(0);
 	assert_int_equal(worker_replica(rig.node[0].worker, 0)->sessions.strays, 0);
 	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	end();
+}
+
+/* A rate limit: one more increment is always on its way, and still the window ends. */
+static void a_busy_key_expires(void **state)
+{
+	struct client_op incr = {
+		.type = WIRE_INCR, .delta = 1, .key = (const uint8_t *)"k", .key_bytes = 1
+	};
+	uint64_t end_ns;
+	int64_t least = INT64_MAX;
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 5), STATUS_OK);
+	end_ns = rig.now_ns + 50 * MS;
+	while (rig.now_ns < end_ns) {
+		incr.server = server++ % RIG_NODES;
+		(void)client_core_submit(core, &incr, rig.now_ns); /* BUSY: enough are open */
+		client_core_tick(core, rig.now_ns);
+		send_all();
+		rig_turn(RIG_TURN_NS);
+		while (client_core_complete(core, &done))
+			least = done.status == STATUS_OK ? min_i64(least, done.number) : least;
+	}
+	assert_int_equal(least, 1);
 	end();
 }
 
@@ -366,6 +391,26 @@ static void an_older_release(void **state)
 	end();
 }
 
+/* One that is down, and was last heard with an older release, keeps no lock from ending. */
+static void an_older_node_that_is_away(void **state)
+{
+	struct view v = { .epoch = 2, .members = 3, .homes = 7, .since = { 1, 1 } };
+
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 50), STATUS_OK);
+	rig_stop(2);
+	rig_turn(MS);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+	rig_install(&v);
+	for (uint8_t n = 0; n < 2; n++)
+		worker_replica(rig.node[n].worker, 0)->peers[2].knows = 0;
+	rig_turn(100 * MS);
+	assert_int_equal(put_for("other", EDIT_IN, 1000), STATUS_OLD_RELEASE);
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	end();
+}
+
 int main(void)
 {
 	static int raft = 1;
@@ -373,6 +418,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		BOTH(who_asks_finds_it_gone),
 		BOTH(what_nobody_asks_for_goes_too),
+		BOTH(a_busy_key_expires),
 		BOTH(a_lock),
 		BOTH(wall_clocks_jump),
 		BOTH(all_lose_their_power),
@@ -380,6 +426,7 @@ int main(void)
 		BOTH(limits),
 		cmocka_unit_test(one_clock_is_no_majority),
 		BOTH(an_older_release),
+		cmocka_unit_test(an_older_node_that_is_away),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

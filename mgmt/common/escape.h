@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* escape.h: reads text in which \t \n \r \\ and \xHH stand for one byte each (kv/kv_text.h). */
+#ifndef CAIRN_MGMT_COMMON_ESCAPE_H
+#define CAIRN_MGMT_COMMON_ESCAPE_H
+#include <stdbool.h>
+#include <string.h>
+
+#define ESCAPE_MARK "\tescaped\t"
+
+static inline int escape_hex(char c)
+{
+	if (c >= '0' && c <= '9')
+		return c - '0';
+	c |= 0x20;
+	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+/* escape_undo: in place. false: a backslash that begins no escape; some bytes are changed. */
+static inline bool escape_undo(char *text, size_t *bytes)
+{
+	static const char names[] = "tnr\\", values[] = "\t\n\r\\";
+	size_t n = 0;
+
+	for (size_t i = 0; i < *bytes; i++) {
+		const char *name;
+
+		if (text[i] != '\\') {
+			text[n++] = text[i];
+			continue;
+		}
+		if (++i == *bytes)
+			return false;
+		name = text[i] ? strchr(names, text[i]) : NULL;
+		if (name) {
+			text[n++] = values[name - names];
+			continue;
+		}
+		if (text[i] != 'x' || *bytes - i < 3 || escape_hex(text[i + 1]) < 0 ||
+		    escape_hex(text[i + 2]) < 0)
+			return false;
+		text[n++] = (char)(escape_hex(text[i + 1]) << 4 | escape_hex(text[i + 2]));
+		i += 2;
+	}
+	*bytes = n;
+	return true;
+}
+
+/*
+ * escape_argument: a key as it was typed: its bytes, or a line of kv list, mark and all. room has
+ * as many bytes as the text. NULL: what follows the mark is no such line.
+ */
+static inline const char *escape_argument(const char *text, char *room, size_t *ret_bytes)
+{
+	*ret_bytes = strlen(text);
+	if (strncmp(text, ESCAPE_MARK, strlen(ESCAPE_MARK)) != 0)
+		return text;
+	*ret_bytes -= strlen(ESCAPE_MARK);
+	memcpy(room, text + strlen(ESCAPE_MARK), *ret_bytes);
+	return !memchr(room, '\t', *ret_bytes) && escape_undo(room, ret_bytes) ? room : NULL;
+}
+
+#endif
