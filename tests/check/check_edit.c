@@ -56,7 +56,11 @@ static bool lets(const struct state *s, const struct check_edit *o)
 	case EDIT_IF_PRESENT:
 		return s->exists;
 	case EDIT_IF_VERSION:
-		return s->exists && s->ts.writer != 0 && op_ts_same(s->ts, o->expected);
+		if (s->exists && s->ts.writer == 0) /* nobody was told it, but it may be guessed */
+			return o->outcome == STATUS_CONFLICT
+				       ? op_ts_same(o->ts, o->expected)
+				       : op_ts_compare(o->expected, s->newest) > 0;
+		return s->exists && op_ts_same(s->ts, o->expected);
 	case EDIT_IF_VALUE:
 		return s->exists && s->bytes <= VALUE_BYTES_MAX && holds(s, o->compare);
 	default:

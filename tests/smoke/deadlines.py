@@ -112,6 +112,9 @@ def backup(lab):
     expect(brief.returncode == 3 or "1 keys are past" in said, f"it is counted: {said}")
     lab.ctl("kv", "get", "timed", code=3)
     has_an_hour(lab, "timed-hour")
+    lab.ctl("restore", path, "--force", code=0)
+    lab.ctl("kv", "get", "timed", code=3)
+    has_an_hour(lab, "timed-hour")
     expect(left_ms(lab, "timed-never") is None, "no deadline is made up")
 
 

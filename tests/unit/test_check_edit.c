@@ -91,10 +91,26 @@ static void a_late_request_has_all_its_time(void **state)
 	assert_int_equal(WRONG(late, put, del, seen, missed(14)), 4);
 }
 
+static void a_version_that_nobody_was_told(void **state)
+{
+	struct check_edit del = { 5 * MS,
+				  6 * MS,
+				  STATUS_OK,
+				  .guard = EDIT_IF_VERSION,
+				  .change = EDIT_DELETE,
+				  .expected = { 1, 1 } };
+
+	(void)state;
+	assert_int_equal(WRONG(lock(STATUS_UNKNOWN), del), -1);
+	del.expected = (struct op_ts) { 0, 0 };
+	assert_int_equal(WRONG(lock(STATUS_UNKNOWN), del), 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(expiry),
 					    cmocka_unit_test(unknown_outcomes),
+					    cmocka_unit_test(a_version_that_nobody_was_told),
 					    cmocka_unit_test(a_late_request_has_all_its_time) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

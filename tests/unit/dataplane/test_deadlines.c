@@ -22,7 +22,7 @@ static struct client_completion done;
 static uint8_t body[LARGE], room[LARGE];
 static uint64_t wall_at_0_ms[RIG_NODES];
 static uint8_t server;
-static uint32_t epoch;
+static uint32_t epoch, narrow_mtu;
 
 static uint64_t wall_0(void *now_ns)
 {
@@ -124,9 +124,12 @@ static void begin(void **state)
 	for (uint8_t n = 0; n < RIG_NODES; n++) {
 		wall_at_0_ms[n] = TODAY_MS;
 		rig.node[n].config.wall_ms = walls[n];
+		if (narrow_mtu != 0)
+			rig.node[n].net.link.mtu = (uint16_t)narrow_mtu;
 		rig_start(n);
 	}
 	server = 0;
+	narrow_mtu = 0;
 	epoch = 1;
 	rig_serve();
 	rig_turn(100 * MS);
@@ -357,6 +360,23 @@ static void limits(void **state)
 	end();
 }
 
+/* The request is short, but the value with its deadline has to cross the links. */
+static void narrow_links(void **state)
+{
+	struct client_op put = { .type = WIRE_PUT, .value = body, .value_bytes = VALUE_BYTES_MAX };
+	struct edit in = { .timing = EDIT_IN, .deadline.due_ms = 1000 };
+
+	narrow_mtu = 700;
+	begin(state);
+	while (run("k", put) == STATUS_TOO_LARGE)
+		put.value_bytes--;
+	assert_in_range(put.value_bytes, 400, 699);
+	assert_int_equal(edit("k", in, "", ""), STATUS_TOO_LARGE);
+	expect("k", (const char *)body, put.value_bytes, 0, 0);
+	assert_int_equal(put_for("k", EDIT_IN, 1000), STATUS_OK);
+	end();
+}
+
 /* Of two nodes for data one is left out; the other one's wall clock is years ahead. */
 static void one_clock_is_no_majority(void **state)
 {
@@ -416,17 +436,12 @@ int main(void)
 	static int raft = 1;
 #define BOTH(test) cmocka_unit_test(test), cmocka_unit_test_prestate(test, &raft)
 	const struct CMUnitTest tests[] = {
-		BOTH(who_asks_finds_it_gone),
-		BOTH(what_nobody_asks_for_goes_too),
-		BOTH(a_busy_key_expires),
-		BOTH(a_lock),
-		BOTH(wall_clocks_jump),
-		BOTH(all_lose_their_power),
-		BOTH(the_log_goes_round),
-		BOTH(limits),
-		cmocka_unit_test(one_clock_is_no_majority),
-		BOTH(an_older_release),
-		cmocka_unit_test(an_older_node_that_is_away),
+		BOTH(who_asks_finds_it_gone), BOTH(what_nobody_asks_for_goes_too),
+		BOTH(a_busy_key_expires),     BOTH(a_lock),
+		BOTH(wall_clocks_jump),	      BOTH(all_lose_their_power),
+		BOTH(the_log_goes_round),     BOTH(limits),
+		BOTH(narrow_links),	      cmocka_unit_test(one_clock_is_no_majority),
+		BOTH(an_older_release),	      cmocka_unit_test(an_older_node_that_is_away),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
