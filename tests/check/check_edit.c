@@ -116,7 +116,8 @@ static void set_deadline(struct state *s, const struct check_edit *o)
 		s->timed = false;
 		s->earliest_ns = s->longest_ms = 0;
 	} else if (o->timing == EDIT_LATER && s->timed) {
-		s->earliest_ns += o->earliest_ns;
+		/* 0: its date lies before the history, by who knows how much. */
+		s->earliest_ns += s->earliest_ns != 0 ? o->earliest_ns : 0;
 		s->longest_ms += o->longest_ms;
 	} else if (o->timing == EDIT_IN || o->timing == EDIT_AT ||
 		   (o->timing == EDIT_FIRST && !s->timed)) {
