@@ -20,7 +20,7 @@ static struct check_edit lock(enum status outcome)
 {
 	return (struct check_edit) { 0,
 				     MS,
-				     outcome,
+				     (uint8_t)outcome,
 				     false,
 				     EDIT_IF_ABSENT,
 				     EDIT_PUT,
