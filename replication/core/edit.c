@@ -75,7 +75,8 @@ struct edit edit_of(const struct wire_message *m)
 		.change = EDIT_PUT,
 		.timing = EDIT_CLEAR,
 		.compare = { m->value, at, 0 },
-		.value = { m->value + at, (uint16_t)(m->value_bytes - at), m->flags & WIRE_META },
+		.value = { at != 0 ? m->value + at : m->value, (uint16_t)(m->value_bytes - at),
+			   m->flags & WIRE_META },
 	};
 
 	if (wire_is_edit(m->type)) {
