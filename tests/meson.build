@@ -243,9 +243,11 @@ foreach t : unit_tests
     [unit_sources[t['name']]] + [t.get('sources', [])], link_with: unit_must,
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"',
     dependencies: [t['deps'], cmocka_dep], include_directories: root)
-  # With sanitizers a test of many combinations takes a sample, and all of them in the long suite.
-  sample = t.get('sample', false) and get_option('b_sanitize') != 'none'
-  test(t['name'], exe, args: sample ? ['--sample'] : [], suite: 'unit',
+  # A test of many combinations takes a sample, and all of them in the long suite. That also has
+  # the one that takes minutes with sanitizers.
+  sample = t.get('sample', false)
+  is_long = t['name'] == 'worker_ring' and get_option('b_sanitize') != 'none'
+  test(t['name'], exe, args: sample ? ['--sample'] : [], suite: is_long ? ['unit', 'long'] : 'unit',
     timeout: t.get('timeout', 60), priority: t['name'] in unit_tests_slow ? 1 : 0)
   if sample
     test(t['name'] + '_all', exe, suite: ['unit', 'long'], timeout: t.get('timeout', 60))

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The same seeds give the same digest, in one process or in several, alone or after others.
 
-usage: digest.py <cairn-sim>
+usage: digest.py <cairn-sim> SEEDS
 """
 import subprocess
 import sys
@@ -16,11 +16,12 @@ def digest(*args):
 
 
 def main():
-    one_process = digest('--from', '1', '--seeds', '8', '--jobs', '1')
-    four_processes = digest('--from', '1', '--seeds', '8', '--jobs', '4')
+    seeds = int(sys.argv[2])
+    one_process = digest('--from', '1', '--seeds', str(seeds), '--jobs', '1')
+    four_processes = digest('--from', '1', '--seeds', str(seeds), '--jobs', '4')
     # The digest of several seeds is the sum of theirs.
-    alone = sum(digest('--seed', str(seed)) for seed in range(1, 9)) % 2**64
-    other = digest('--from', '9', '--seeds', '8')
+    alone = sum(digest('--seed', str(seed)) for seed in range(1, seeds + 1)) % 2**64
+    other = digest('--from', str(seeds + 1), '--seeds', str(seeds))
     print(f'one process {one_process:016x}, four {four_processes:016x}, alone {alone:016x}, '
           f'other seeds {other:016x}')
     if not one_process == four_processes == alone:

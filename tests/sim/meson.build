@@ -10,8 +10,9 @@ cairn_sim = executable('cairn-sim', sim_rig_sources, include_directories: root,
 # The mutants, and all that is long, are for the release build: suite long. Emulated machines run a few
 # seeds; quickstart checks that their digest is the same.
 sim_long = get_option('buildtype') == 'release' and not meson.is_cross_build()
-test('sim', cairn_sim, args: ['--seeds', meson.is_cross_build() ? '10' : '100'], suite: 'sim',
-  timeout: 900, is_parallel: false)
+sim_seeds = sim_long ? '60' : '100' # sim_all has the others
+test('sim', cairn_sim, args: ['--seeds', meson.is_cross_build() ? '10' : sim_seeds],
+  suite: 'sim', timeout: 900, is_parallel: false)
 
 # In the end all nodes are down, and disks are lost.
 if not meson.is_cross_build()
@@ -54,5 +55,7 @@ if not meson.is_cross_build()
   test('sim_traces', python, suite: 'sim', timeout: 300,
     args: [sim_traces, sim_traces_dir, cairn_sim])
   test('sim_digest', python, suite: 'sim', timeout: 300,
-    args: [files('digest.py'), cairn_sim])
+    args: [files('digest.py'), cairn_sim, '3'])
+  test('sim_digest_all', python, suite: ['sim', 'long'], timeout: 300,
+    args: [files('digest.py'), cairn_sim, '8'])
 endif
