@@ -40,8 +40,8 @@ cairnd_lib = static_library('cairnd',
   'cairnd/cluster_notes.c', 'cairnd/cluster_reasons.c', 'cairnd/command.c',
   'cairnd/config_machine.c', 'cairnd/core_wait.c', 'cairnd/daemon.c', 'cairnd/down_notice.c',
   'cairnd/down_sender.c', 'cairnd/events.c', 'cairnd/exposition.c', 'cairnd/growth.c',
-  'cairnd/http.c', 'cairnd/log_keep.c', 'cairnd/monitor.c', 'cairnd/notify.c', 'cairnd/region.c',
-  'cairnd/routes.c', 'cairnd/routes_watch.c', 'cairnd/service.c', 'cairnd/supervise.c',
+  'cairnd/http.c', 'cairnd/log_keep.c', 'cairnd/monitor.c', 'cairnd/notify.c', 'cairnd/redis.c',
+  'cairnd/region.c', 'cairnd/routes.c', 'cairnd/routes_watch.c', 'cairnd/service.c', 'cairnd/supervise.c',
   'cairnd/totals.c', '../dataplane/port/netdev_device.c',
   include_directories: root, dependencies: [watch_dep, microhttpd_dep])
 cairnd_dep = declare_dependency(link_with: cairnd_lib, include_directories: root,
@@ -54,6 +54,30 @@ cairn_dataplane = executable('cairn-dataplane',
   'dataplane/node_log.c', 'dataplane/node_open.c', 'dataplane/node_regions.c',
   'dataplane/node_workers.c',
   dependencies: [mgmt_dep, dataplane_dep, blockdev_file_dep], install: true)
+
+# cairn-redis. All but server/ does no I/O, and is a library, for tests.
+openssl_dep = dependency('openssl', include_type: 'system')
+redis_deps = [mgmt_dep, cairn_dep, client_core_dep, openssl_dep, cc.find_library('m')]
+redis_lib = static_library('redis',
+  'redis/resp/buffer.c', 'redis/resp/query.c', 'redis/resp/reply.c', 'redis/resp/table.c',
+  'redis/resp/text.c',
+  'redis/data/bits.c', 'redis/data/call.c', 'redis/data/hashes.c', 'redis/data/item.c',
+  'redis/data/keys.c', 'redis/data/lcs.c', 'redis/data/scripts.c', 'redis/data/strings.c',
+  'redis/store/bus.c', 'redis/store/layout.c', 'redis/store/outcome.c', 'redis/store/queue.c',
+  'redis/store/alarm.c', 'redis/store/walk.c',
+  'redis/gateway/acl.c', 'redis/gateway/clients.c', 'redis/gateway/command.c',
+  'redis/gateway/command_info.c', 'redis/gateway/command_table.c', 'redis/gateway/connection.c',
+  'redis/gateway/gateway.c', 'redis/gateway/info.c', 'redis/gateway/keyspace.c',
+  'redis/gateway/pubsub.c', 'redis/gateway/request.c', 'redis/gateway/basics.c',
+  'redis/gateway/settings.c', 'redis/gateway/several.c', 'redis/gateway/split.c',
+  'redis/gateway/transaction.c', 'redis/gateway/user.c',
+  include_directories: root, dependencies: redis_deps)
+redis_dep = declare_dependency(link_with: redis_lib, dependencies: redis_deps)
+cairn_redis = executable('cairn-redis',
+  'redis/server/cluster.c', 'redis/server/confine.c', 'redis/server/listener.c',
+  'redis/server/main.c', 'redis/server/own_node.c', 'redis/server/server.c',
+  'redis/server/stream.c', 'redis/server/tls.c',
+  dependencies: [redis_dep, dataplane_core_dep], install: true)
 
 # What a node's logs tell, and unsafe recovery: for tests, too.
 survivor_lib = static_library('survivor', 'cairnutil/plan.c', 'cairnutil/survivor_read.c', 'cairnutil/survivor_write.c',
@@ -98,7 +122,7 @@ kv_sources = files('kv/backup_folder.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_dea
 cairnctl = executable('cairnctl',
   'cairnctl/audit.c', 'cairnctl/cluster.c', 'cairnctl/events.c', 'cairnctl/latency.c',
   'cairnctl/latency_verdict.c', 'cairnctl/leader.c', 'cairnctl/main.c', 'cairnctl/member.c',
-  'cairnctl/metrics.c', 'cairnctl/nic.c', 'cairnctl/nic_list.c', 'cairnctl/node.c',
+  'cairnctl/metrics.c', 'cairnctl/nic.c', 'cairnctl/nic_list.c', 'cairnctl/node.c', 'cairnctl/redis.c',
   'cairnctl/remote.c', 'cairnctl/remote_frame.c', 'cairnctl/remote_scope.c',
   'cairnctl/remote_serve.c', 'cairnctl/restart.c', 'cairnctl/status.c', 'cairnctl/support.c',
   'cairnctl/system.c', 'cairnctl/top.c', 'cairnctl/trace.c',

@@ -45,6 +45,9 @@ unit_must = static_library('unit_must', 'unit/must.c', include_directories: root
 sim_disk_lib = static_library('sim_disk', 'sim/sim_disk.c', include_directories: root)
 sim_disk_dep = declare_dependency(link_with: sim_disk_lib)
 
+redis_rig_dep = declare_dependency(dependencies: redis_dep, link_whole: static_library('redis_rig',
+  'unit/mgmt/redis_rig.c', include_directories: root, dependencies: redis_dep))
+
 # Unit tests: unit/<folder of what it tests>/test_<name>.c, other sources it needs (from this folder), libraries.
 unit_tests = [
   {'name': 'base', 'deps': replication_dep},
@@ -206,6 +209,8 @@ unit_tests = [
   {'name': 'api_log', 'deps': cairnd_dep},
   {'name': 'cluster_reasons', 'deps': cairnd_dep},
   {'name': 'supervise', 'deps': cairnd_dep},
+  {'name': 'redis', 'deps': redis_rig_dep},
+  {'name': 'redis_random', 'deps': redis_rig_dep},
   {'name': 'notify', 'deps': cairnd_dep},
   {'name': 'log_keep', 'deps': cairnd_dep},
   {'name': 'place', 'deps': mgmt_dep},
@@ -249,12 +254,17 @@ foreach t : unit_tests
   is_long = t['name'] == 'worker_ring' and get_option('b_sanitize') != 'none'
   test(t['name'], exe, args: sample ? ['--sample'] : [], suite: is_long ? ['unit', 'long'] : 'unit',
     timeout: t.get('timeout', 60), priority: t['name'] in unit_tests_slow ? 1 : 0)
+  if t['name'] == 'redis_random' and not meson.is_cross_build()
+    test('redis_random_all', exe, args: get_option('b_sanitize') == 'none' ? '2000' : '200',
+      suite: ['unit', 'long'], timeout: 300)
+  endif
   if sample
     test(t['name'] + '_all', exe, suite: ['unit', 'long'], timeout: t.get('timeout', 60))
   endif
 endforeach
 
-foreach folder : ['raft', 'replay', 'model', 'fuzz', 'smoke', 'guests', 'image', 'cluster', 'upgrade']
+foreach folder : ['raft', 'replay', 'model', 'fuzz', 'smoke', 'guests', 'image', 'cluster', 'upgrade',
+    'redis']
   if fs.is_file(folder / 'meson.build')
     subdir(folder)
   endif

@@ -30,7 +30,9 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "kv": ["common", "cli", "lab"], "watch": ["common"],
                    "cairnctl": ["common", "cli", "kv", "lab", "watch"],
                    "cairnd": ["common", "watch"],
-                   "cairnutil": ["common"], "dataplane": ["common"]}}
+                   "cairnutil": ["common"], "dataplane": ["common"],
+                   "redis/resp": [], "redis/data": ["redis/resp"], "redis/store": ["redis/data"],
+                   "redis/gateway": ["common", "redis/store"], "redis/server": ["redis/gateway"]}}
 # What the folders above may include of replication/, besides its door replica.h.
 OPEN = {"core", "membership"}
 # They read and write the records of raft shards without a replica.

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* libcairn: the client core (core.h) behind one UDP socket (datagrams.c). */
 #include "dataplane/client/client_priv.h"
+#include "dataplane/client/direct.h"
 #include "replication/core/value_meta.h"
 
 #include <errno.h>
@@ -499,6 +500,33 @@ enum cairn_status cairn_submit_read(struct cairn *c, const struct cairn_op *op, 
 				    size_t bytes)
 {
 	return op->kind == CAIRN_GET && room ? submit(c, op, room, bytes) : CAIRN_BAD_REQUEST;
+}
+
+enum cairn_status direct_scan(struct cairn *c, const struct client_scan *s,
+			      const struct cairn_op *op)
+{
+	struct client_op out = { .timeout_ns = op->timeout_ns };
+	uint32_t place = place_of(c, op, &out.any);
+
+	if (place == NONE || (!out.any && (c->used & 1u << place) == 0))
+		return CAIRN_NOT_SERVING;
+	if (!client_has_room(c))
+		return CAIRN_BUSY;
+	out.server = (uint8_t)place;
+	client_scan_ask(s, &out);
+	client_begin(c, &out, op->tag, CAIRN_GET);
+	return CAIRN_OK;
+}
+
+uint32_t direct_shard_count(const struct cairn *c)
+{
+	return client_core_shard_count(c->core);
+}
+
+void direct_send(struct cairn *c)
+{
+	c->now_ns = client_clock_ns();
+	go_on(c);
 }
 
 static void result_fill(const struct cairn *c, struct cairn_result *r, const struct slot *s,

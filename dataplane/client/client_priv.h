@@ -55,6 +55,7 @@ struct cairn {
 	uint32_t place_count;  /* with those of nodes that others tell of, by number, behind them */
 	uint8_t told_by[CLIENT_SERVERS_MAX]; /* of those: the place in the list that led there */
 	uint16_t used;	       /* bitmap: places where operations for any server may go */
+	uint16_t unwanted;     /* bitmap: places of the list that direct_places has given up */
 	bool at_home;	       /* a node is where it says that it is: so are the others */
 	bool named;	       /* by names, some servers of the list */
 	struct lookup *lookup; /* under way; NULL: none */

@@ -5,6 +5,7 @@
  * again and again which ones there are.
  */
 #include "dataplane/client/client_priv.h"
+#include "dataplane/client/direct.h"
 
 #define NS_PER_S  1000000000ull
 #define LOOK_NS	  NS_PER_S	 /* at the MTU */
@@ -94,7 +95,7 @@ static void ask(struct cairn *c)
 static void use_list(struct cairn *c)
 {
 	for (uint8_t i = 0; i < c->server_count; i++)
-		if (c->server[i].ip != 0 && (c->used & 1u << i) == 0)
+		if (c->server[i].ip != 0 && ((c->used | c->unwanted) & 1u << i) == 0)
 			client_core_use(c->core, i, i);
 }
 
@@ -150,4 +151,32 @@ void places_look(struct cairn *c)
 	if (c->looked_ns == 0 || c->now_ns - c->looked_ns > LOOK_NS)
 		look_at_mtu(c);
 	c->used = client_core_used(c->core);
+}
+
+bool direct_places(struct cairn *c, const struct endpoint *place)
+{
+	uint16_t wanted = 0;
+
+	for (uint8_t i = 0; i < c->server_count; i++) {
+		if (place[i].ip == 0)
+			continue;
+		wanted |= (uint16_t)(1u << i);
+		if (place[i].ip != c->server[i].ip || place[i].port != c->server[i].port) {
+			c->looked_ns = 0;
+			client_core_moved(c->core, i);
+		}
+		c->server[i] = place[i];
+		if ((c->used & 1u << i) == 0)
+			client_core_use(c->core, i, i);
+	}
+	if (wanted == 0)
+		return false;
+	for (uint8_t i = 0; i < c->server_count; i++)
+		if ((wanted & 1u << i) == 0)
+			client_core_leave(c->core, i);
+	c->unwanted = (uint16_t)~wanted;
+	c->used = client_core_used(c->core);
+	if ((c->used & 1u << c->current) == 0)
+		c->current = (uint32_t)__builtin_ctz(wanted);
+	return true;
 }

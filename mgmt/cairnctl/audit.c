@@ -38,11 +38,14 @@ static void add(char out[AUDIT_TEXT_BYTES], const char *before, const char *word
 static void describe(const struct ctl_call *call, char out[AUDIT_TEXT_BYTES])
 {
 	const char *name = call->command->arguments;
+	bool rest_hidden = false;
 
 	out[0] = '\0';
 	add(out, "", call->command->path);
 	for (unsigned i = 0; i < call->argument_count; i++) {
-		add(out, " ", strncmp(name, "VALUE", 5) == 0 ? "..." : call->argument[i]);
+		rest_hidden |= strcmp(name, "[VALUE...]") == 0;
+		add(out, " ",
+		    rest_hidden || strncmp(name, "VALUE", 5) == 0 ? "..." : call->argument[i]);
 		name += strcspn(name, " ");
 		name += strspn(name, " ");
 	}

@@ -11,6 +11,7 @@
 #include "mgmt/cairnctl/metrics.h"
 #include "mgmt/cairnctl/nic_list.h"
 #include "mgmt/cairnctl/node.h"
+#include "mgmt/cairnctl/redis.h"
 #include "mgmt/cairnctl/remote.h"
 #include "mgmt/cairnctl/remote_serve.h"
 #include "mgmt/cairnctl/restart.h"
@@ -81,7 +82,7 @@ static const struct ctl_option options_lab[] = {OPTION_DIR, {0}};
 static const struct ctl_option options_lab_start[] = {OPTION_DIR, OPTION_WAIT, {0}};
 static const struct ctl_option options_lab_kill[] = {
 	OPTION_DIR,
-	{"only", "daemon|dataplane", "kill only this one of the two", 0},
+	{"only", "daemon|dataplane|redis", "kill only this one of its processes", 0},
 	{0},
 };
 static const struct ctl_option options_lab_add[] = {
@@ -469,6 +470,12 @@ static const struct ctl_command commands[] = {
 	 "go on above all that were given before and since. Keys keep their deadlines; those that\n"
 	 "are overdue by this machine's clock are counted and left out.",
 	 options_restore, kv_restore, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
+	{"redis", "COMMAND [KEY] [VALUE...]", "Give a Redis command to a gateway, as its operator",
+	 "It needs no password, and may do all. Users are made so, for all nodes at once:\n"
+	 "  cairnctl redis -- acl setuser shop on '>PASSWORD' '~shop:*' +@all -@admin\n"
+	 "Write -- before words that begin with a minus. Prints each element of the reply on a\n"
+	 "line. Exit code 1: an error; 6: nothing was done; 7: the outcome is unknown.",
+	 options_status, redis_run, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
 	{"remote", "", "The far side of --host; made to be the forced command of an SSH key",
 	 "In authorized_keys of a node:\n"
 	 "  restrict,command=\"cairnctl remote --role viewer --name alice\" ssh-ed25519 AAAA..\n"

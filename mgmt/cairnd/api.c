@@ -294,6 +294,17 @@ static json_t *status_local(const struct local_region *local)
 	return json_pack("{s:o, s:o}", "place", api_text(local->place), "ports", ports);
 }
 
+static json_t *status_redis(const struct config *c, const struct supervisor *s)
+{
+	char listen[24], tls_listen[24], socket[CONFIG_PATH_BYTES + 32];
+
+	config_runtime_path(c, CTL_FILE_REDIS_SOCKET, socket);
+	return json_pack("{s:i, s:i, s:s, s:s, s:o, s:o}", "pid", s->pid, "restarts",
+			 (int)s->restarts, "listen", config_endpoint_text(&c->redis_listen, listen),
+			 "tls_listen", config_endpoint_text(&c->redis_tls_listen, tls_listen),
+			 "socket", api_text(c->redis_socket), "operator_socket", api_text(socket));
+}
+
 json_t *api_status(const struct api_view *view)
 {
 	static const struct stats_region nothing;
@@ -317,6 +328,9 @@ json_t *api_status(const struct api_view *view)
 		api_set(object, "lag", status_lag(r));
 	if (view->local)
 		api_set(object, CTL_FIELD_LOCAL, status_local(view->local));
+	if (view->redis && config_has_redis(view->config))
+		api_set(object, CTL_FIELD_REDIS,
+			status_redis(view->config, &view->redis->supervisor));
 	api_set(object, CTL_FIELD_DATAPLANE, status_dataplane(view));
 	api_set(object, CTL_FIELD_DAEMON,
 		json_pack("{s:i, s:s, s:o}", "pid", view->daemon_pid, "version", version_text,

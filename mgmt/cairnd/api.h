@@ -15,7 +15,7 @@
 #include "dataplane/watch/stats.h"
 #include "mgmt/cairnd/core_wait.h"
 #include "mgmt/cairnd/growth.h"
-#include "mgmt/cairnd/supervise.h"
+#include "mgmt/cairnd/redis.h"
 #include "mgmt/common/config.h"
 
 struct events;
@@ -24,6 +24,7 @@ struct monitor;
 struct api_view {
 	const struct config *config;
 	const struct supervisor *supervisor;
+	const struct redis *redis;	      /* NULL: none */
 	const struct stats_region *region;    /* a copy of the running dataplane's; NULL: none */
 	const struct control_status *service; /* likewise, of its view service */
 	const struct local_region *local;     /* likewise, of programs of this machine */

@@ -426,6 +426,8 @@ json_t *api_warnings(const struct api_view *view)
 		must(json_array_append_new(list, api_problem(view->sender)) == 0);
 	if (view->metrics && view->metrics->id != PROBLEM_NONE)
 		add_problem(list, view->metrics);
+	if (view->redis && view->redis->trouble.id != PROBLEM_NONE)
+		add_problem(list, &view->redis->trouble);
 	if (view->small && view->small->id != PROBLEM_NONE && !api_too_small(view, &now))
 		must(json_array_append_new(list, api_problem(view->small)) == 0);
 	if (view->region && view->foreign) {

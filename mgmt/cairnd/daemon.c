@@ -54,6 +54,7 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 	*ret_view = (struct api_view) {
 		.config = &d->config,
 		.supervisor = &d->supervisor,
+		.redis = &d->redis,
 		.region = region,
 		.local = region && region_read_local(&d->config, pid, &d->local) ? &d->local : NULL,
 		.service = service_look(&d->service, region, now),
@@ -137,6 +138,7 @@ static void read_settings(struct daemon *d)
 	now->control_socket_mode = c->control_socket_mode;
 	now->control_listen = c->control_listen;
 	*c = *now;
+	redis_follow(&d->redis, config_has_redis(c) && !d->leaving, daemon_now_ns());
 }
 
 /* An interface may vanish and return: the dataplane opens it again; here is said why it waits. */
@@ -219,8 +221,8 @@ static void watch(struct daemon *d)
 
 /*
  * read_peers: nodes that came later may have been added to the file: where their cairnd is, who
- * tells of their end, and is told of ours. And where it is scraped. Nothing else of it is looked at
- * before the next start.
+ * tells of their end, and is told of ours. And where it is scraped, and [redis]. Nothing else of it
+ * is looked at before the next start.
  */
 static void read_peers(struct daemon *d)
 {
@@ -233,6 +235,10 @@ static void read_peers(struct daemon *d)
 	memcpy(d->config.peer, d->fresh.peer, sizeof(d->config.peer));
 	d->config.peer_count = d->fresh.peer_count;
 	d->config.metrics_listen = d->fresh.metrics_listen;
+	d->config.redis_listen = d->fresh.redis_listen;
+	d->config.redis_tls_listen = d->fresh.redis_tls_listen;
+	memcpy(d->config.redis_socket, d->fresh.redis_socket, sizeof(d->config.redis_socket));
+	redis_follow(&d->redis, config_has_redis(&d->config) && !d->leaving, daemon_now_ns());
 	log_event(LOG_LEVEL_INFO, "peers", "count=%u", d->config.peer_count);
 }
 
@@ -255,7 +261,7 @@ static void take_signal(struct daemon *d, int signals)
 		return;
 	}
 	d->leaving = true;
-	supervise_stop(&d->supervisor, daemon_now_ns());
+	redis_follow(&d->redis, false, daemon_now_ns());
 }
 
 static int wait_ms(const struct daemon *d)
@@ -264,7 +270,7 @@ static int wait_ms(const struct daemon *d)
 	uint64_t now = daemon_now_ns();
 	uint64_t deadline = min_u64(d->supervisor.deadline_ns, down_sender_deadline_ns(&d->sender));
 
-	deadline = min_u64(deadline, d->monitor.due_ns);
+	deadline = min_u64(deadline, min_u64(d->monitor.due_ns, d->redis.supervisor.deadline_ns));
 	if (d->capture.due_ns != 0)
 		deadline = min_u64(deadline, d->capture.due_ns);
 	return (int)min_u64(http_ms, deadline > now ? (deadline - now) / 1000000u + 1 : 0);
@@ -300,9 +306,18 @@ static void hear(struct daemon *d)
 	down_sender_receive(&d->sender, &d->service);
 }
 
+/* has_left: the gateway ends first: what it has under way needs the dataplane. */
+static bool has_left(struct daemon *d)
+{
+	if (!d->leaving || d->redis.supervisor.pid != 0)
+		return false;
+	supervise_stop(&d->supervisor, daemon_now_ns());
+	return d->supervisor.pid == 0;
+}
+
 static void loop(struct daemon *d, int signals)
 {
-	while (!d->quit && !(d->leaving && d->supervisor.pid == 0)) {
+	while (!d->quit && !has_left(d)) {
 		struct pollfd fds[] = {
 			{ .fd = signals, .events = POLLIN },
 			{ .fd = http_fd(d->http), .events = POLLIN },
@@ -310,6 +325,7 @@ static void loop(struct daemon *d, int signals)
 			{ .fd = d->sender.fd, .events = POLLIN },
 			{ .fd = d->service.watch.fd, .events = POLLIN },
 			{ .fd = http_fd(d->metrics.http), .events = POLLIN },
+			{ .fd = d->redis.supervisor.pidfd, .events = POLLIN },
 		};
 
 		int ready = poll(fds, ARRAY_LEN(fds), wait_ms(d));
@@ -322,11 +338,14 @@ static void loop(struct daemon *d, int signals)
 			workers_ended(d);
 		if (fds[2].revents)
 			dataplane_ended(d);
+		if (fds[6].revents)
+			supervise_ended(&d->redis.supervisor, daemon_now_ns());
 		if (fds[0].revents)
 			take_signal(d, signals);
 		if (fds[3].revents)
 			hear(d);
 		supervise_tick(&d->supervisor, daemon_now_ns());
+		redis_look(&d->redis, daemon_now_ns());
 		down_sender_tick(&d->sender, daemon_now_ns());
 		/* A scrape looks by itself, and cannot keep the monitor from its second. */
 		bool scraped = ready == 1 && fds[5].revents && daemon_now_ns() < d->monitor.due_ns;
@@ -431,9 +450,13 @@ int daemon_run(struct daemon *d, const char *program)
 	supervise_init(&d->supervisor, c, program);
 	/* A failure to start it is in the status, with the cure: stay and tell. */
 	(void)supervise_start(&d->supervisor, d->started_ns);
+	redis_init(&d->redis, c, d->started_ns);
+	redis_follow(&d->redis, config_has_redis(c), d->started_ns);
 	notify_ready();
 	loop(d, signals);
 	failed = d->exit_failed && d->supervisor.state == SUPERVISOR_FAILED;
+	if (failed)
+		redis_follow(&d->redis, false, daemon_now_ns());
 	log_event(LOG_LEVEL_INFO, "stopped", "dataplane_pid=%d", d->supervisor.pid);
 	service_leave(&d->service);
 	capture_leave(&d->capture);

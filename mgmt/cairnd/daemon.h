@@ -13,12 +13,14 @@
 #include "mgmt/cairnd/log_keep.h"
 #include "mgmt/cairnd/monitor.h"
 #include "mgmt/cairnd/notify.h"
+#include "mgmt/cairnd/redis.h"
 #include "mgmt/cairnd/service.h"
 
 struct daemon {
 	struct config config;
 	struct config fresh; /* read_peers: as the file is now */
 	struct supervisor supervisor;
+	struct redis redis;
 	struct stats_region region;
 	struct local_region local;
 	struct latency_region latency; /* read when it is asked for */

@@ -6,7 +6,7 @@
  *
  *   SIGTERM, SIGINT  stop the dataplane, then exit
  *   SIGQUIT          exit, the dataplane goes on serving
- *   SIGHUP           read the [[peer]] blocks and [metrics] anew
+ *   SIGHUP           read the [[peer]] blocks, [metrics] and [redis] anew
  */
 #include <getopt.h>
 #include <stdio.h>
@@ -18,7 +18,7 @@
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
 
-#define REFERENCE_BYTES 16384u
+#define REFERENCE_BYTES 32768u
 
 void must_failed(const char *expression, const char *file, int line)
 {
@@ -41,7 +41,7 @@ static void usage(FILE *out)
 	      "      --version                 print the version\n"
 	      "  -h, --help                    this text\n"
 	      "Signals: TERM, INT stop the dataplane and exit; QUIT exits, the dataplane goes on;\n"
-	      "HUP reads the [[peer]] blocks and [metrics] anew.\n"
+	      "HUP reads the [[peer]] blocks, [metrics] and [redis] anew.\n"
 	      "Exit: 0 done, 1 failed, 2 usage or configuration error.\n",
 	      out);
 }

@@ -19,6 +19,25 @@
 
 extern char **environ;
 
+static const struct {
+	const char *program, *name; /* the latter for people */
+	const char *lock, *error;
+	const char *pid_field, *started, *died, *stopped; /* in the log */
+	enum problem_id ended;
+} kinds[] = {
+	[SUPERVISE_DATAPLANE] = { "cairn-dataplane", "the dataplane", CTL_FILE_LOCK, CTL_FILE_ERROR,
+				  "dataplane_pid", "dataplane_started", "dataplane_died",
+				  "dataplane_stopped", PROBLEM_DATAPLANE_RESTARTED },
+	[SUPERVISE_REDIS] = { "cairn-redis", "cairn-redis", CTL_FILE_REDIS_LOCK,
+			      CTL_FILE_REDIS_ERROR, "redis_pid", "redis_started", "redis_died",
+			      "redis_stopped", PROBLEM_REDIS_FAILED },
+};
+
+static void log_process(const struct supervisor *s, const char *event)
+{
+	log_event(LOG_LEVEL_INFO, event, "%s=%d", kinds[s->kind].pid_field, s->pid);
+}
+
 static int pidfd_of(int pid)
 {
 	return (int)syscall(SYS_pidfd_open, pid, 0u);
@@ -31,9 +50,16 @@ static void pidfd_signal(int pidfd, int signal_number)
 
 void supervise_init(struct supervisor *s, const struct config *config, const char *program)
 {
+	supervise_init_as(s, SUPERVISE_DATAPLANE, config, program);
+}
+
+void supervise_init_as(struct supervisor *s, enum supervise_kind kind, const struct config *config,
+		       const char *program)
+{
 	char self[CONFIG_PATH_BYTES - 32];
 
-	*s = (struct supervisor) { .config = config,
+	*s = (struct supervisor) { .kind = kind,
+				   .config = config,
 				   .state = SUPERVISOR_STOPPED,
 				   .pidfd = -1,
 				   .deadline_ns = UINT64_MAX };
@@ -45,7 +71,7 @@ void supervise_init(struct supervisor *s, const struct config *config, const cha
 	char *slash = strrchr(self, '/');
 	if (slash)
 		slash[1] = 0;
-	snprintf(s->program, sizeof(s->program), "%scairn-dataplane", self);
+	snprintf(s->program, sizeof(s->program), "%s%.30s", self, kinds[kind].program);
 }
 
 const char *supervise_state_name(enum supervisor_state state)
@@ -73,20 +99,20 @@ static void running(struct supervisor *s, int pid, bool attached, uint64_t now_n
 	s->deadline_ns = s->failure.id == PROBLEM_NONE ? UINT64_MAX : now_ns + SUPERVISE_HOLDS_NS;
 }
 
+static int runtime_holder(const struct supervisor *s)
+{
+	char path[CONFIG_PATH_BYTES + 32];
+
+	config_runtime_path(s->config, kinds[s->kind].lock, path);
+	return lock_holder(path);
+}
+
 static int data_holder(const struct supervisor *s)
 {
 	char path[CONFIG_PATH_BYTES + 32];
 
 	snprintf(path, sizeof(path), "%s/" CTL_FILE_LOCK, s->config->node_data);
-	return lock_holder(path);
-}
-
-static int runtime_holder(const struct supervisor *s)
-{
-	char path[CONFIG_PATH_BYTES + 32];
-
-	config_runtime_path(s->config, CTL_FILE_LOCK, path);
-	return lock_holder(path);
+	return s->kind == SUPERVISE_DATAPLANE ? lock_holder(path) : runtime_holder(s);
 }
 
 bool supervise_attach(struct supervisor *s, uint64_t now_ns)
@@ -106,24 +132,26 @@ bool supervise_attach(struct supervisor *s, uint64_t now_ns)
 	}
 	s->pidfd = fd;
 	running(s, pid, true, now_ns);
-	log_event(LOG_LEVEL_INFO, "attached", "dataplane_pid=%d", pid);
+	log_process(s, "attached");
 	return true;
 }
 
-/* In a session of its own, with no signal blocked, reading nothing. */
+/* In a session of its own, reading nothing. A SIGHUP waits until cairn-redis can take it. */
 static int spawn(const struct supervisor *s, int *ret_pid)
 {
 	char *argv[] = { (char *)s->program, "--config", (char *)s->config->file, NULL };
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attributes;
-	sigset_t none, all;
+	sigset_t blocked, all;
 
-	sigemptyset(&none);
+	sigemptyset(&blocked);
+	if (s->kind == SUPERVISE_REDIS)
+		sigaddset(&blocked, SIGHUP);
 	sigfillset(&all);
 	posix_spawn_file_actions_init(&files);
 	posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
 	posix_spawnattr_init(&attributes);
-	posix_spawnattr_setsigmask(&attributes, &none);
+	posix_spawnattr_setsigmask(&attributes, &blocked);
 	posix_spawnattr_setsigdefault(&attributes, &all);
 	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK |
 						      POSIX_SPAWN_SETSIGDEF);
@@ -181,9 +209,9 @@ static int launch(struct supervisor *s, uint64_t now_ns)
 
 	if (s->failure.id == PROBLEM_ALREADY_RUNNING)
 		s->failure = (struct problem) { .id = PROBLEM_NONE };
-	if (supervise_attach(s, now_ns) || in_use(s, now_ns))
+	if (supervise_attach(s, now_ns) || (s->kind == SUPERVISE_DATAPLANE && in_use(s, now_ns)))
 		return 0;
-	config_runtime_path(s->config, CTL_FILE_ERROR, path);
+	config_runtime_path(s->config, kinds[s->kind].error, path);
 	unlink(path);
 	/* Asked first: not every system's posix_spawn() reports what happened in the child. */
 	int rc = access(s->program, X_OK) < 0 ? -errno : spawn(s, &pid);
@@ -194,13 +222,15 @@ static int launch(struct supervisor *s, uint64_t now_ns)
 	if (rc < 0) {
 		problem_set(&s->failure, PROBLEM_PROGRAM_MISSING, "cannot start %s: %s", s->program,
 			    strerror(-rc));
+		if (s->kind == SUPERVISE_REDIS)
+			problem_cure(&s->failure, "install cairn-redis beside cairnd");
 		log_problem(LOG_LEVEL_ERROR, "start_failed", &s->failure);
 		s->quick_deaths++;
 		pause_for(s, now_ns);
 		return -EINVAL;
 	}
 	running(s, pid, false, now_ns);
-	log_event(LOG_LEVEL_INFO, "dataplane_started", "dataplane_pid=%d", pid);
+	log_process(s, kinds[s->kind].started);
 	return 0;
 }
 
@@ -236,13 +266,19 @@ int supervise_restart(struct supervisor *s, uint64_t now_ns)
 	return supervise_start(s, now_ns);
 }
 
-/* The dataplane's own words, if it left any. */
-static bool read_failure(struct supervisor *s)
+void supervise_hang_up(struct supervisor *s, uint64_t now_ns)
+{
+	s->hung_up_ns = now_ns;
+	must(s->kind == SUPERVISE_REDIS);
+	pidfd_signal(s->pidfd, SIGHUP);
+}
+
+bool supervise_last_words(const struct supervisor *s, struct problem *ret_problem)
 {
 	char path[CONFIG_PATH_BYTES + 32], line[PROBLEM_TEXT_BYTES + PROBLEM_CURE_BYTES + 32];
 	unsigned id = 0;
 
-	config_runtime_path(s->config, CTL_FILE_ERROR, path);
+	config_runtime_path(s->config, kinds[s->kind].error, path);
 	FILE *f = fopen(path, "re");
 	if (!f)
 		return false;
@@ -254,27 +290,30 @@ static bool read_failure(struct supervisor *s)
 		return false;
 	*text++ = *cure++ = 0;
 	cure[strcspn(cure, "\n")] = 0;
-	problem_set(&s->failure, (enum problem_id)id, "%s", text);
-	problem_cure(&s->failure, "%s", cure);
+	problem_set(ret_problem, (enum problem_id)id, "%s", text);
+	problem_cure(ret_problem, "%s", cure);
 	return true;
 }
 
 static void describe_end(struct supervisor *s, const siginfo_t *info)
 {
-	if (read_failure(s))
+	enum problem_id id = kinds[s->kind].ended;
+	const char *name = kinds[s->kind].name;
+
+	/* cairn-redis also writes down what it lives with. */
+	if ((s->kind == SUPERVISE_DATAPLANE || info->si_code == CLD_EXITED) &&
+	    supervise_last_words(s, &s->failure))
 		return;
 	if (s->attached)
-		problem_set(&s->failure, PROBLEM_DATAPLANE_RESTARTED,
-			    "the dataplane (pid %d) ended", s->pid);
+		problem_set(&s->failure, id, "%s (pid %d) ended", name, s->pid);
 	else if (info->si_code == CLD_EXITED)
-		problem_set(&s->failure, PROBLEM_DATAPLANE_RESTARTED,
-			    "the dataplane (pid %d) ended with exit code %d", s->pid,
+		problem_set(&s->failure, id, "%s (pid %d) ended with exit code %d", name, s->pid,
 			    info->si_status);
 	else
-		problem_set(&s->failure, PROBLEM_DATAPLANE_RESTARTED,
-			    "the dataplane (pid %d) was killed by signal %d (%s)", s->pid,
-			    info->si_status, strsignal(info->si_status));
-	if (!s->attached && info->si_code == CLD_KILLED && info->si_status == SIGKILL)
+		problem_set(&s->failure, id, "%s (pid %d) was killed by signal %d (%s)", name,
+			    s->pid, info->si_status, strsignal(info->si_status));
+	if (s->kind == SUPERVISE_DATAPLANE && !s->attached && info->si_code == CLD_KILLED &&
+	    info->si_status == SIGKILL)
 		problem_cure(&s->failure,
 			     "if nobody did that, the machine or its container was"
 			     " short of memory: kernel messages tell; give it more, or"
@@ -301,7 +340,7 @@ static void died(struct supervisor *s, const siginfo_t *info, uint64_t now_ns)
 	bool quick = now_ns - s->started_ns < SUPERVISE_QUICK_NS;
 
 	describe_end(s, info);
-	log_problem(LOG_LEVEL_ERROR, "dataplane_died", &s->failure);
+	log_problem(LOG_LEVEL_ERROR, kinds[s->kind].died, &s->failure);
 	s->quick_deaths = quick ? s->quick_deaths + 1 : 0;
 	if (worth_retrying(s, info))
 		pause_for(s, now_ns);
@@ -309,12 +348,14 @@ static void died(struct supervisor *s, const siginfo_t *info, uint64_t now_ns)
 		give_up(s);
 }
 
-/* It left word, after this very start: see node_floor_write. */
-static bool left_out(const struct supervisor *s)
+/* It left word, after this very start: see node_floor_write. cairn-redis has just been asked. */
+static bool left_out(const struct supervisor *s, uint64_t now_ns)
 {
 	char path[CONFIG_PATH_BYTES + 32];
 
 	config_runtime_path(s->config, CTL_FILE_RESTART, path);
+	if (s->kind == SUPERVISE_REDIS)
+		return !s->attached || now_ns - s->hung_up_ns < SUPERVISE_OUTDATED_NS;
 	return access(path, F_OK) == 0;
 }
 
@@ -322,7 +363,8 @@ static void comes_back(struct supervisor *s, uint64_t now_ns)
 {
 	bool soon = s->return_ns != 0 && now_ns - s->return_ns < SUPERVISE_RETURN_NS;
 
-	log_event(LOG_LEVEL_WARNING, "dataplane_left_out", "dataplane_pid=%d", s->pid);
+	if (s->kind == SUPERVISE_DATAPLANE)
+		log_event(LOG_LEVEL_WARNING, "dataplane_left_out", "dataplane_pid=%d", s->pid);
 	s->returns++;
 	s->returning = true;
 	s->return_ns = now_ns;
@@ -344,12 +386,12 @@ bool supervise_ended(struct supervisor *s, uint64_t now_ns)
 	s->pidfd = -1;
 	bool wanted =
 		s->attached || (info.si_code == CLD_EXITED && info.si_status == CTL_EXIT_RESTART);
-	if (s->state != SUPERVISOR_STOPPING && wanted && left_out(s)) {
+	if (s->state != SUPERVISOR_STOPPING && wanted && left_out(s, now_ns)) {
 		comes_back(s, now_ns);
 	} else if (s->state != SUPERVISOR_STOPPING) {
 		died(s, &info, now_ns);
 	} else {
-		log_event(LOG_LEVEL_INFO, "dataplane_stopped", "dataplane_pid=%d", s->pid);
+		log_process(s, kinds[s->kind].stopped);
 		s->state = SUPERVISOR_STOPPED;
 		s->deadline_ns = UINT64_MAX;
 	}
@@ -372,8 +414,8 @@ void supervise_tick(struct supervisor *s, uint64_t now_ns)
 	} else if (s->state == SUPERVISOR_RUNNING) {
 		s->failure = (struct problem) { .id = PROBLEM_NONE };
 	} else if (s->state == SUPERVISOR_STOPPING) {
-		log_event(LOG_LEVEL_WARNING, "killing",
-			  "dataplane_pid=%d reason=\"SIGTERM had no effect\"", s->pid);
+		log_event(LOG_LEVEL_WARNING, "killing", "%s=%d reason=\"SIGTERM had no effect\"",
+			  kinds[s->kind].pid_field, s->pid);
 		pidfd_signal(s->pidfd, SIGKILL);
 	}
 }

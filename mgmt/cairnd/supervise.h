@@ -16,6 +16,9 @@
  *
  * A process that ends because its cluster left it out (CTL_FILE_RESTART) has not died: it is
  * started again at once, unless it does that all the time.
+ *
+ * cairn-redis is kept running in the same way. It holds no data, and asks to be started again when
+ * it is outdated.
  */
 #ifndef CAIRN_MGMT_CAIRND_SUPERVISE_H
 #define CAIRN_MGMT_CAIRND_SUPERVISE_H
@@ -29,6 +32,7 @@
 #define SUPERVISE_BACKOFF_NS	 200000000ull	/* first pause; doubles with quick deaths */
 #define SUPERVISE_BACKOFF_MAX_NS 30000000000ull
 #define SUPERVISE_RETURN_NS	 1000000000ull /* left out again sooner: pause like after a death */
+#define SUPERVISE_OUTDATED_NS	 4000000000ull /* for cairn-redis to end after SIGHUP */
 #define SUPERVISE_STOP_NS	 10000000000ull /* patience before SIGKILL */
 
 enum supervisor_state {
@@ -39,9 +43,12 @@ enum supervisor_state {
 	SUPERVISOR_FAILED,
 };
 
+enum supervise_kind { SUPERVISE_DATAPLANE, SUPERVISE_REDIS };
+
 struct supervisor {
+	enum supervise_kind kind;
 	const struct config *config;
-	char program[CONFIG_PATH_BYTES]; /* cairn-dataplane */
+	char program[CONFIG_PATH_BYTES];
 	enum supervisor_state state;
 	bool attached;	       /* not our child: it was running when we came */
 	bool start_again;      /* STOPPING is the first half of a restart */
@@ -51,13 +58,21 @@ struct supervisor {
 	bool returning;	       /* WAITING for that reason */
 	uint32_t quick_deaths; /* in a row; starts that failed, too */
 	uint64_t return_ns;    /* when it last ended for that */
-	uint64_t started_ns;
+	uint64_t started_ns, hung_up_ns;
 	uint64_t deadline_ns;	/* UINT64_MAX: none */
 	struct problem failure; /* why it died last; id NONE: it did not, or has held since */
 };
 
 /* supervise_init: program "": cairn-dataplane beside our own binary. */
 void supervise_init(struct supervisor *s, const struct config *config, const char *program);
+void supervise_init_as(struct supervisor *s, enum supervise_kind kind, const struct config *config,
+		       const char *program);
+
+/* supervise_hang_up: SIGHUP, for a cairn-redis that runs. */
+void supervise_hang_up(struct supervisor *s, uint64_t now_ns);
+
+/* supervise_last_words: the problem that the process has written down, if any. */
+bool supervise_last_words(const struct supervisor *s, struct problem *ret_problem);
 
 /* supervise_attach: true when a dataplane of this node runs; it is ours from now on. */
 bool supervise_attach(struct supervisor *s, uint64_t now_ns);

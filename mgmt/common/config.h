@@ -15,7 +15,7 @@
 #define CONFIG_PATH_BYTES     256u
 #define CONFIG_NAME_BYTES     MEMBERSHIP_NAME_BYTES
 #define CONFIG_DEVICE_BYTES   64u /* as NETDEV_DEVICE_BYTES */
-#define CONFIG_KEYS_MAX	      48u
+#define CONFIG_KEYS_MAX	      64u
 #define CONFIG_FILE_BYTES_MAX (1u << 20)
 #define CONFIG_CORES_MAX      WORKERS_MAX
 
@@ -29,6 +29,9 @@ enum config_idle {
 enum config_engine { CONFIG_ENGINE_AUTO = 0, CONFIG_ENGINE_HERMES = 1, CONFIG_ENGINE_RAFT = 2 };
 enum config_reads { CONFIG_READS_LEASE = 0, CONFIG_READS_CONFIRMED = 1 };
 enum config_hugepages { CONFIG_HUGEPAGES_AUTO = 0, CONFIG_HUGEPAGES_NEVER = 1 };
+
+enum config_pipeline { CONFIG_PIPELINE_BY_KEY = 0, CONFIG_PIPELINE_STRICT = 1 };
+enum config_exec { CONFIG_EXEC_IN_ORDER = 0, CONFIG_EXEC_ONE_KEY = 1 };
 
 struct config_cores {
 	uint32_t count; /* 0: no pinning */
@@ -104,6 +107,17 @@ struct config {
 
 	struct config_endpoint metrics_listen;
 
+	struct config_endpoint redis_listen, redis_tls_listen;
+	char redis_tls_cert[CONFIG_PATH_BYTES], redis_tls_key[CONFIG_PATH_BYTES];
+	char redis_tls_ca[CONFIG_PATH_BYTES], redis_socket[CONFIG_PATH_BYTES];
+	uint64_t redis_socket_mode;
+	uint64_t redis_open;	 /* 0 or 1 */
+	uint64_t redis_exec;	 /* enum config_exec */
+	uint64_t redis_pipeline; /* enum config_pipeline */
+	uint64_t redis_timeout_ms, redis_connections_max, redis_commands_max;
+	uint64_t redis_query_bytes, redis_output_bytes, redis_memory_bytes;
+	char redis_endpoints[CONFIG_PATH_BYTES];
+
 	uint32_t peer_count; /* [[peer]] blocks */
 	struct config_peer peer[NODES_MAX + 1u];
 
@@ -158,6 +172,10 @@ uint32_t config_key_count(void);
 const char *config_key_name(uint32_t index, char out[64]);
 const char *config_key_value(const struct config *c, uint32_t index, char *out, size_t bytes);
 bool config_key_is_default(const struct config *c, uint32_t index);
+
+/* config_has_redis: it wants a gateway. config_same_redis: both say the same in [redis]. */
+bool config_has_redis(const struct config *c);
+bool config_same_redis(const struct config *a, const struct config *b);
 
 /* config_stream_path: "<data>/stream-<i>.wal". config_runtime_path: "<runtime>/<file>". */
 void config_stream_path(const struct config *c, uint32_t stream, char out[CONFIG_PATH_BYTES + 32]);

@@ -382,12 +382,36 @@ static int check_socket(const struct config_check *k)
 	return problem_cure(k->p, "set a shorter [node] runtime or [control] socket");
 }
 
+static int check_redis(const struct config_check *k)
+{
+	const struct config *c = k->c;
+
+	if (c->redis_tls_listen.port != 0 && c->redis_tls_cert[0] == 0) {
+		config_check_fail(k, "redis.tls_listen", PROBLEM_CONFIG_MISSING,
+				  "\"tls_listen\" needs \"tls_cert\"");
+		return problem_cure(k->p, "name the certificate's file in [redis] tls_cert");
+	}
+	if (c->redis_tls_listen.port == 0 && c->redis_tls_cert[0] != 0) {
+		config_check_fail(k, "redis.tls_cert", PROBLEM_CONFIG_CONFLICT,
+				  "\"tls_cert\" has no effect without \"tls_listen\"");
+		return problem_cure(k->p,
+				    "write tls_listen instead of listen, which is never encrypted");
+	}
+	if (c->redis_listen.port != 0 && same_endpoint(&c->redis_listen, &c->redis_tls_listen))
+		return config_check_fail(k, "redis.tls_listen", PROBLEM_CONFIG_CONFLICT,
+					 "\"tls_listen\" is the same as \"listen\"");
+	if (strlen(c->redis_socket) > CTL_SOCKET_PATH_MAX)
+		return config_check_fail(k, "redis.socket", PROBLEM_CONFIG_OUT_OF_RANGE,
+					 "\"socket\" is longer than %u bytes", CTL_SOCKET_PATH_MAX);
+	return 0;
+}
+
 int config_validate(const struct config *c, const char *name, struct problem *p)
 {
 	static const config_rule rules[] = {
 		check_ranges,  check_names,   check_cpu,     check_device,
 		check_address, check_gateway, check_cluster, check_storage,
-		check_timers,  check_service, check_socket,
+		check_timers,  check_service, check_socket,  check_redis,
 	};
 	return config_check_all(&(struct config_check) { c, name, p }, rules, ARRAY_LEN(rules));
 }

@@ -202,11 +202,91 @@ const struct config_key config_keys[] = {
 		  "reaches it may look, but sees no keys and changes nothing. A network of the "
 		  "kernel's.\n"
 		  "Empty: both are on the control socket only." },
+
+	{ "redis", "listen", CONFIG_ENDPOINT, AT(redis_listen), .value = "\"\"",
+	  .help = "Address and TCP port, such as \"0.0.0.0:6379\", for clients of Redis; a network "
+		  "of the\n"
+		  "kernel's. With this, tls_listen or socket, cairnd runs cairn-redis. Empty: "
+		  "none." },
+	{ "redis", "tls_listen", CONFIG_ENDPOINT, AT(redis_tls_listen), .value = "\"\"",
+	  .help = "The same, with TLS." },
+	{ "redis", "tls_cert", CONFIG_TEXT, AT(redis_tls_cert), .value = "\"\"",
+	  .help = "File of its certificate and their chain, PEM. This and the next two are read "
+		  "again\n"
+		  "within a second when they change." },
+	{ "redis", "tls_key", CONFIG_TEXT, AT(redis_tls_key), .value = "\"\"",
+	  .help = "File of its private key. Empty: that is in tls_cert." },
+	{ "redis", "tls_ca", CONFIG_TEXT, AT(redis_tls_ca), .value = "\"\"",
+	  .help = "File of authorities; clients need a certificate from one. Empty: they need "
+		  "none." },
+	{ "redis", "socket", CONFIG_TEXT, AT(redis_socket), .value = "\"\"",
+	  .help = "UNIX socket for clients on this machine; not in /tmp, of which the service has "
+		  "its own.\n"
+		  "Empty: none." },
+	{ "redis", "socket_mode", CONFIG_MODE, AT(redis_socket_mode), .max = 0777,
+	  .value = "\"0660\"", .help = "Permissions of that socket, octal." },
+	{ "redis", "open", CONFIG_FLAG, AT(redis_open), .value = "false",
+	  .help = "An address that other machines can reach is listened at only when a user has a\n"
+		  "password, and everybody needs one there. true: it is as 127.0.0.1." },
+	{ "redis", "exec", CONFIG_CHOICE, AT(redis_exec), .value = "\"in-order\"",
+	  .choices = "in-order one-key",
+	  .help = "EXEC, MSET, RENAME and their kin on several keys. \"in-order\": they are done, "
+		  "and others\n"
+		  "may see a part of them. \"one-key\": they are refused." },
+	{ "redis", "pipeline", CONFIG_CHOICE, AT(redis_pipeline), .value = "\"by-key\"",
+	  .choices = "by-key strict",
+	  .help = "Commands that a client sends without waiting. \"by-key\": in order on one key, "
+		  "side by\n"
+		  "side on different ones. \"strict\": one after the other." },
+	{ "redis", "timeout_ms", CONFIG_NUMBER, AT(redis_timeout_ms), .min = 100, .max = 60000,
+	  .value = "900",
+	  .help = "A command that the cluster does not answer gets an error after so long. Keep it "
+		  "below\n"
+		  "the clients' own timeouts: they would send it again." },
+	{ "redis", "connections_max", CONFIG_NUMBER, AT(redis_connections_max), .min = 1,
+	  .max = 1000000, .value = "10000",
+	  .help = "When there are so many, the oldest that has not logged in, or never spoke, "
+		  "makes room." },
+	{ "redis", "commands_max", CONFIG_NUMBER, AT(redis_commands_max), .min = 1, .max = 65536,
+	  .value = "1024", .help = "Commands of one connection under way; then it is not read." },
+	{ "redis", "query_bytes", CONFIG_SIZE, AT(redis_query_bytes), .min = KIB(64),
+	  .max = MIB(512), .value = "\"16MiB\"",
+	  .help = "Size of one command, and of all behind one MULTI." },
+	{ "redis", "output_bytes", CONFIG_SIZE, AT(redis_output_bytes), .min = MIB(4),
+	  .max = GIB(1), .value = "\"64MiB\"",
+	  .help = "Replies and messages that a client has not read. At half of it the client is "
+		  "not read\n"
+		  "either; above it the connection is closed." },
+	{ "redis", "memory_bytes", CONFIG_SIZE, AT(redis_memory_bytes), .min = MIB(16),
+	  .max = GIB(1024), .value = "\"256MiB\"",
+	  .help = "Of all connections together; above it the one that has most is closed." },
+	{ "redis", "endpoints", CONFIG_TEXT, AT(redis_endpoints), .value = "\"\"",
+	  .help = "Where the gateway reaches the nodes, by their numbers, as CAIRN_ENDPOINTS. "
+		  "Empty:\n"
+		  "through this node's port, and at their addresses while its dataplane is down." },
 };
 
 const uint32_t config_keys_count = ARRAY_LEN(config_keys);
 
 _Static_assert(ARRAY_LEN(config_keys) <= CONFIG_KEYS_MAX, "room for every key's origin");
+
+bool config_has_redis(const struct config *c)
+{
+	return c->redis_listen.port != 0 || c->redis_tls_listen.port != 0 ||
+	       c->redis_socket[0] != 0;
+}
+
+bool config_same_redis(const struct config *a, const struct config *b)
+{
+	char one[2 * CONFIG_PATH_BYTES + 64], other[sizeof(one)];
+
+	for (uint32_t i = 0; i < config_keys_count; i++)
+		if (strcmp(config_keys[i].section, "redis") == 0 &&
+		    strcmp(config_key_value(a, i, one, sizeof(one)),
+			   config_key_value(b, i, other, sizeof(other))) != 0)
+			return false;
+	return true;
+}
 
 const char *config_choice(const char *choices, uint64_t index, char out[32])
 {

@@ -39,6 +39,10 @@
 #define CTL_FILE_ERROR	 "dataplane.error" /* runtime: last start error: "CAIRN-0nnn\ttext\tcure" */
 #define CTL_FILE_STREAM	 "stream-%u.wal"   /* data: log of worker %u */
 
+#define CTL_FILE_REDIS_LOCK   "redis.lock"  /* runtime: as CTL_FILE_LOCK, of cairn-redis */
+#define CTL_FILE_REDIS_ERROR  "redis.error" /* runtime: as CTL_FILE_ERROR; also while it runs */
+#define CTL_FILE_REDIS_SOCKET "redis.sock"  /* runtime: for operators, without a password */
+
 /*
  * GET  status    one node on one screen (fields below)
  * GET  health    {"schema", "healthy": bool, "state", "reasons": [{"id","text","cure"}]}
@@ -156,6 +160,8 @@
  *              when it leads some
  * "local"      {"place", "ports": [UDP port on 127.0.0.1 that leads to node i]}: for programs in
  *              the same place (place.h); only where the kernel has no way to the data port
+ * "redis"      {"pid": 0 while none runs, "restarts", "listen", "tls_listen", "socket",
+ *              "operator_socket"}: only with [redis]
  * "dataplane"  {"pid", "uptime_ms", "restarts", "returns", "workers", "idle", "hugepages": bool,
  *              "device", "disk": "io_uring"|"pwritev2", "direct": bool, "file_system",
  *              "next_start_ms", "version"}
@@ -193,6 +199,7 @@
 #define CTL_FIELD_RECOVERY  "recovery"
 #define CTL_FIELD_OPS	    "ops"
 #define CTL_FIELD_LOCAL	    "local"
+#define CTL_FIELD_REDIS	    "redis"
 #define CTL_FIELD_WARNINGS  "warnings"
 #define CTL_FIELD_NOTICES   "notices"
 #define CTL_FIELD_SLOW	    "slow"
@@ -214,7 +221,7 @@ enum ctl_exit {
 	CTL_EXIT_UNREACHABLE = 6, /* unreachable or timed out; nothing is known to have changed */
 	CTL_EXIT_UNKNOWN = 7,	  /* the request may or may not have taken effect */
 	CTL_EXIT_WARNINGS = 8,	  /* healthy with warnings (health only) */
-	CTL_EXIT_RESTART = 9,	  /* cairn-dataplane only: start me again, at once */
+	CTL_EXIT_RESTART = 9,	  /* cairn-dataplane, cairn-redis: start me again, at once */
 };
 
 #endif

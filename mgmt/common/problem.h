@@ -138,6 +138,13 @@
 	  " its container); if it cannot have more, raise [timers] at all nodes")                  \
 	X(METRICS_LISTEN, 140,                                                                     \
 	  "free the port; or correct [metrics] listen, then: systemctl reload cairn")              \
+	X(REDIS_FAILED, 141, "look for the reason in the log of cairnd, which starts it again")    \
+	X(REDIS_LISTEN, 142, "free the port; or correct [redis], then: systemctl reload cairn")    \
+	X(REDIS_NO_USERS, 143,                                                                     \
+	  "cairnctl redis acl setuser NAME on '>PASSWORD' '~*' '&*' +@all; or, on a network that"  \
+	  " you trust, [redis] open = true")                                                       \
+	X(REDIS_CERTIFICATE, 144,                                                                  \
+	  "put a PEM certificate and its key, without a password, where root may read them")       \
 	X(DATA_UNUSABLE, 201, "create the folder and give this user read and write permission")    \
 	X(NOT_FORMATTED, 202,                                                                      \
 	  "run: cairnutil format --engine E; for a node that comes into a"                         \

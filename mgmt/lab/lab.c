@@ -54,6 +54,7 @@ static unsigned stop_all(const char *dir, int signal)
 {
 	unsigned count = stop_program(dir, LAB_DAEMON, LAB_ALL_NODES, signal);
 
+	count += stop_program(dir, LAB_REDIS, LAB_ALL_NODES, signal);
 	count += stop_program(dir, LAB_DATAPLANE, LAB_ALL_NODES, signal);
 	return count + stop_program(dir, LAB_SWITCH, LAB_ALL_NODES, signal);
 }
@@ -80,6 +81,8 @@ static int bring_up(const struct ctl_call *call, struct lab *lab)
 	if (!rc)
 		rc = lab_state_save(lab); /* with the gateway's ports */
 	if (!rc)
+		rc = lab_nodes_add_redis(lab, all);
+	if (!rc)
 		rc = lab_nodes_start(lab, all);
 	if (!rc)
 		rc = lab_nodes_wait(lab, all, true, patience / 1000000);
@@ -89,7 +92,7 @@ static int bring_up(const struct ctl_call *call, struct lab *lab)
 
 static void print_endpoints(const struct lab *lab)
 {
-	char endpoint[32];
+	char endpoint[32], redis[LAB_PATH_BYTES];
 
 	fputs("reach it by UDP: CAIRN_ENDPOINTS=", stderr);
 	for (uint32_t i = 0; i < lab->nodes; i++) {
@@ -100,6 +103,12 @@ static void print_endpoints(const struct lab *lab)
 	if (!lab->veth)
 		output_note("watch it: cairnctl top, or http://%s/",
 			    lab_state_metrics(lab, 0, endpoint));
+	lab_state_redis(lab, 0, redis);
+	if (lab->veth)
+		output_note("or as Redis: redis-cli -s %s", redis);
+	else
+		output_note("or as Redis: redis-cli -h %.*s -p %u", (int)strcspn(redis, ":"), redis,
+			    LAB_REDIS_PORT);
 }
 
 int lab_up(const struct ctl_call *call)
@@ -188,6 +197,7 @@ int lab_kill(const struct ctl_call *call)
 	const char *which = args_option(call, "only");
 	bool daemon = !which || strcmp(which, "daemon") == 0;
 	bool dataplane = !which || strcmp(which, "dataplane") == 0;
+	bool redis = !which || strcmp(which, "redis") == 0;
 	unsigned count = 0;
 	struct lab lab;
 	uint32_t nodes;
@@ -195,9 +205,9 @@ int lab_kill(const struct ctl_call *call)
 
 	if (!rc)
 		rc = read_nodes(call, &lab, &nodes);
-	if (!rc && !daemon && !dataplane)
+	if (!rc && !daemon && !dataplane && !redis)
 		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0524", NULL,
-				 "--only '%s': use daemon or dataplane", which);
+				 "--only '%s': use daemon, dataplane or redis", which);
 	if (rc)
 		return rc;
 	/* The daemons first: they would start their dataplanes again. */
@@ -205,6 +215,8 @@ int lab_kill(const struct ctl_call *call)
 		count += stop_program(lab.dir, LAB_DAEMON, nodes, SIGKILL);
 	if (dataplane)
 		count += stop_program(lab.dir, LAB_DATAPLANE, nodes, SIGKILL);
+	if (redis)
+		count += stop_program(lab.dir, LAB_REDIS, nodes, SIGKILL);
 	output_note("%u processes killed", count);
 	return CTL_EXIT_OK;
 }
@@ -288,6 +300,8 @@ static int make_member(struct lab *lab, uint32_t node, uint64_t patience_ms)
 	if (!rc)
 		rc = lab_state_save(lab);
 	if (!rc)
+		rc = lab_nodes_add_redis(lab, bit);
+	if (!rc)
 		rc = lab_nodes_start(lab, bit);
 	return rc ? rc : lab_nodes_wait(lab, bit, false, patience_ms);
 }
@@ -339,7 +353,7 @@ static json_t *process_row(const struct lab *lab, const struct lab_processes *fo
 	pid_t pid = lab_process_of(found, program, node);
 	json_t *row = json_pack("{s:s, s:s}", "PROGRAM", lab_process_name(program), "STATE",
 				pid ? "running" : "gone");
-	char endpoint[32];
+	char endpoint[LAB_PATH_BYTES];
 
 	if (pid)
 		json_object_set_new(row, "PID", json_integer(pid));
@@ -349,6 +363,9 @@ static json_t *process_row(const struct lab *lab, const struct lab_processes *fo
 		lab_state_endpoint(lab, (uint32_t)node, endpoint);
 		json_object_set_new(row, "ENDPOINT", json_string(endpoint));
 	}
+	if (program == LAB_REDIS)
+		json_object_set_new(row, "ENDPOINT",
+				    json_string(lab_state_redis(lab, (uint32_t)node, endpoint)));
 	return row;
 }
 
@@ -376,6 +393,8 @@ int lab_status(const struct ctl_call *call)
 		json_array_append_new(rows, process_row(&lab, &found, LAB_DAEMON, (int)i));
 		json_array_append_new(rows, process_row(&lab, &found, LAB_DATAPLANE, (int)i));
 	}
+	for (uint32_t i = 0; i < lab.nodes && lab.redis; i++)
+		json_array_append_new(rows, process_row(&lab, &found, LAB_REDIS, (int)i));
 	lab_process_release(&found);
 	if (call->format == CTL_JSON) {
 		o = lab_state_json(&lab);

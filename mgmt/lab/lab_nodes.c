@@ -98,6 +98,31 @@ int lab_nodes_introduce(const struct lab *lab, uint32_t node)
 	return CTL_EXIT_OK;
 }
 
+int lab_nodes_add_redis(const struct lab *lab, uint32_t nodes)
+{
+	char path[LAB_PATH_BYTES], text[LAB_PATH_BYTES];
+
+	for (uint32_t i = 0; i < lab->nodes && lab->redis; i++) {
+		if (!(nodes >> i & 1))
+			continue;
+		lab_state_node_path(lab, i, "node.toml", path);
+		FILE *f = fopen(path, "ae");
+
+		if (!f)
+			return fail_path(path);
+		fprintf(f, "\n[redis]\n%s = \"%s\"\n", lab->veth ? "socket" : "listen",
+			lab_state_redis(lab, i, text));
+		for (uint32_t n = 0; n < lab->ports && !lab->veth; n++) {
+			lab_state_endpoint(lab, n, text);
+			fprintf(f, "%sgw:%s%s", n ? "," : "endpoints = \"", text,
+				n + 1 == lab->ports ? "\"\n" : "");
+		}
+		if (fclose(f) != 0)
+			return fail_path(path);
+	}
+	return CTL_EXIT_OK;
+}
+
 int lab_nodes_create(const struct lab *lab, uint32_t nodes)
 {
 	static const char *const folders[] = { "", "data" };

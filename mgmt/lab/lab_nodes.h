@@ -19,6 +19,9 @@ int lab_nodes_introduce(const struct lab *lab, uint32_t node);
 /* lab_nodes_format: as cluster init does, for the nodes in the bit set, all at once. */
 int lab_nodes_format(const struct lab *lab, uint32_t nodes);
 
+/* lab_nodes_add_redis: [redis] of their configurations, when the switch has told its ports. */
+int lab_nodes_add_redis(const struct lab *lab, uint32_t nodes);
+
 /* lab_nodes_switch: starts cairn-switch and waits for it; fills lab->gateway. */
 int lab_nodes_switch(struct lab *lab, uint64_t timeout_ms);
 

@@ -169,6 +169,7 @@ int lab_options_read(const struct ctl_call *call, struct lab *lab)
 	snprintf(lab->idle, sizeof(lab->idle), "%s", word);
 	rc = choose(call, "links", links, &word);
 	lab->veth = strcmp(word, "veth") == 0;
+	lab->redis = true;
 	lab->hugepages = args_option(call, "hugepages") != NULL;
 	if (!rc)
 		rc = lab_fault_check(fault ? fault : "off");

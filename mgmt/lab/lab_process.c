@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 static const char *const program_names[LAB_PROGRAM_COUNT] = { "cairn-switch", "cairnd",
-							      "cairn-dataplane" };
+							      "cairn-dataplane", "cairn-redis" };
 
 const char *lab_process_name(enum lab_program program)
 {

@@ -12,10 +12,16 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define LAB_PROCESSES_MAX 32u
+#define LAB_PROCESSES_MAX 48u
 #define LAB_NODE_NONE	  (-1)
 
-enum lab_program { LAB_SWITCH = 0, LAB_DAEMON = 1, LAB_DATAPLANE = 2, LAB_PROGRAM_COUNT };
+enum lab_program {
+	LAB_SWITCH = 0,
+	LAB_DAEMON = 1,
+	LAB_DATAPLANE = 2,
+	LAB_REDIS = 3,
+	LAB_PROGRAM_COUNT
+};
 
 struct lab_process {
 	enum lab_program program;

@@ -48,6 +48,14 @@ const char *lab_state_metrics(const struct lab *lab, uint32_t node, char out[32]
 	return own_address(lab, node, LAB_METRICS_PORT, out);
 }
 
+const char *lab_state_redis(const struct lab *lab, uint32_t node, char out[LAB_PATH_BYTES])
+{
+	if (!lab->veth)
+		return own_address(lab, node, LAB_REDIS_PORT, out);
+	snprintf(out, LAB_PATH_BYTES, "%s/node%u/clients.sock", lab->run, node);
+	return out;
+}
+
 void lab_state_control(const struct lab *lab, uint32_t node, char out[LAB_PATH_BYTES])
 {
 	lab_file_control(lab->run, node, out);
@@ -124,7 +132,7 @@ static void service_json(const struct lab *lab, json_t *o)
 
 json_t *lab_state_json(const struct lab *lab)
 {
-	json_t *gateway = json_array(), *control = json_array();
+	json_t *gateway = json_array(), *control = json_array(), *redis = json_array();
 	char text[LAB_PATH_BYTES], hex[24];
 	json_t *o;
 
@@ -133,6 +141,8 @@ json_t *lab_state_json(const struct lab *lab)
 		json_array_append_new(gateway, json_string(text));
 		lab_state_control(lab, i, text);
 		json_array_append_new(control, json_string(text));
+		if (lab->redis)
+			json_array_append_new(redis, json_string(lab_state_redis(lab, i, text)));
 	}
 	snprintf(hex, sizeof(hex), "%016" PRIx64, lab->cluster);
 	o = json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I}", "schema", "cairn.lab/1",
@@ -150,6 +160,7 @@ json_t *lab_state_json(const struct lab *lab)
 	json_object_set_new(o, "run", json_string(lab->run));
 	json_object_set_new(o, "control", control);
 	json_object_set_new(o, "gateway", gateway);
+	json_object_set_new(o, "redis", redis);
 	service_json(lab, o);
 	return links_json(lab, o);
 }
@@ -233,6 +244,7 @@ static bool lab_from_json(const json_t *o, struct lab *lab)
 	lab->workers = (uint32_t)number(o, "workers");
 	lab->port_base = (uint16_t)number(o, "port_base");
 	lab->hugepages = json_is_true(json_object_get(o, "hugepages"));
+	lab->redis = json_array_size(json_object_get(o, "redis")) > 0;
 	lab->keys = number(o, "keys");
 	lab->wal_bytes = number(o, "wal_bytes");
 	lab->value_bytes = number(o, "value_bytes");

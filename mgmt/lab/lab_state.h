@@ -22,7 +22,7 @@
  * PORT + s, with veth; memif only: "memif_socket" (abstract name), "memif_client_first",
  * "memif_clients": ids that are free for polled clients; "ports": of the switch, for nodes, and
  * "gateway_ports" of all of them; "metrics": ["ADDRESS:PORT", ..]; veth only: "bridge", "netns":
- * [..].
+ * [..]; "redis": ["ADDRESS:PORT", ..], with veth the paths of UNIX sockets.
  */
 #ifndef CAIRN_MGMT_LAB_LAB_STATE_H
 #define CAIRN_MGMT_LAB_LAB_STATE_H
@@ -38,6 +38,7 @@
 #define LAB_VALUE_BYTES_MIN (64ull << 20)
 #define LAB_LISTEN_PORT	    7390u /* of every cairnd, each at an address of its own */
 #define LAB_METRICS_PORT    7391u /* likewise */
+#define LAB_REDIS_PORT	    7379u /* not Redis' own, which may be taken at all addresses */
 
 /* [timers] of the view service at every node. Slower than the defaults: cores are shared. */
 #define LAB_TIMERS(X)           \
@@ -77,6 +78,7 @@ struct lab {
 	uint16_t gateway[NODES_MAX];
 	bool veth;
 	bool hugepages; /* use them when enough are free */
+	bool redis;	/* its nodes have gateways: no older release has made it */
 	bool up;
 };
 
@@ -122,6 +124,9 @@ const char *lab_state_listen(const struct lab *lab, uint32_t node, char out[32])
 
 /* lab_state_metrics: likewise, where it has its metrics and its status page. */
 const char *lab_state_metrics(const struct lab *lab, uint32_t node, char out[32]);
+
+/* lab_state_redis: likewise, for clients of Redis; with veth the path of a UNIX socket. */
+const char *lab_state_redis(const struct lab *lab, uint32_t node, char out[LAB_PATH_BYTES]);
 
 /* lab_state_endpoint: "ADDRESS:PORT" of a node for UDP clients. */
 void lab_state_endpoint(const struct lab *lab, uint32_t node, char out[32]);

@@ -12,12 +12,14 @@ manuals = {
   'cairnutil': ['8', 'formats, inspects and recovers the data folder of a Cairn node'],
   'cairnd': ['8', 'control daemon of a Cairn node'],
   'cairn-dataplane': ['8', 'the process of a Cairn node that holds its data'],
+  'cairn-redis': ['8', 'lets clients of Redis use a Cairn cluster'],
   'cairn-switch': ['8', 'links the nodes of a Cairn lab on one machine'],
   'cairn-bench': ['1', 'measures a Cairn cluster, and what the machine allows at best'],
 }
 programs_made = {
   'cairnctl': cairnctl, 'cairnutil': cairnutil, 'cairnd': cairnd,
   'cairn-dataplane': cairn_dataplane, 'cairn-switch': cairn_switch, 'cairn-bench': cairn_bench,
+  'cairn-redis': cairn_redis,
 }
 foreach name, about : manuals
   section = about[0]

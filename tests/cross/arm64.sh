@@ -9,7 +9,7 @@ set -eu
 
 packages=libc6-dev,libstdc++-12-dev,libdpdk-dev,liburing-dev,libnuma-dev,libbsd-dev,libbpf-dev
 packages+=,libxdp-dev,libcmocka-dev,libjansson-dev,libmicrohttpd-dev,libcurl4-openssl-dev
-packages+=,libsmartcols-dev,libbenchmark-dev
+packages+=,libsmartcols-dev,libbenchmark-dev,libssl-dev
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
 cache=${CAIRN_CACHE:-/var/cache/cairn}

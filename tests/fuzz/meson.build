@@ -9,6 +9,7 @@ fuzz_targets = {
   'config': mgmt_dep,
   'kv': kv_text_dep,
   'down_notice': cairnd_dep,
+  'redis': redis_rig_dep,
 }
 fuzz_must = static_library('fuzz_must', 'must.c', include_directories: root)
 fuzz_main = static_library('fuzz_main', 'main.c', include_directories: root)
@@ -18,7 +19,7 @@ foreach name, deps : fuzz_targets
   exe = executable('fuzz_' + name, source, link_with: [fuzz_main, fuzz_must], dependencies: deps,
     include_directories: root)
   test('fuzz_' + name, exe, suite: 'fuzz', timeout: 120,
-    args: [meson.current_source_dir() / 'corpus' / name])
+    args: (name == 'redis' ? ['--mutations', '5000'] : []) + [meson.current_source_dir() / 'corpus' / name])
   if fuzz_engine
     executable('engine_' + name, source, link_with: fuzz_must, dependencies: deps,
       include_directories: root, link_args: '-fsanitize=fuzzer')

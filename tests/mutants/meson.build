@@ -143,6 +143,15 @@ foreach name, sources : {
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"', dependencies: [mutant_dep, cmocka_dep,
       liburing_dep, dependency('threads'), name in ['slow', 'trace'] ? watch_dep : []])
 endforeach
+# The gateway's run on the product's own core, which libcairn brings along.
+foreach name : ['redis', 'redis_random']
+  mutant_rigs += executable('test_' + name + '_mutants', 'mutant_main.c', '../unit/must.c',
+    unit_sources[name], mutant_sources.process('../../mgmt/redis/store/queue.c',
+      '../../mgmt/redis/store/bus.c', '../../mgmt/redis/gateway/transaction.c',
+      '../../mgmt/redis/gateway/acl.c', preserve_path_from: repo_dir),
+    link_args: '-Wl,--wrap=main', c_args: ['-DCAIRN_MUTANTS', '-DSOURCE_ROOT="' + repo_dir + '"'],
+    dependencies: [redis_rig_dep, cmocka_dep], include_directories: root)
+endforeach
 alias_target('mutant-rigs', mutant_rigs)
 
 test('mutants', python, suite: ['sim', 'long'], timeout: 900, is_parallel: false,

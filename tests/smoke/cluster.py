@@ -267,7 +267,7 @@ def dead_dataplane(lab):
 
 def nothing_left(lab):
     pids, control = lab.processes(), [n["socket"] for n in lab.nodes()]
-    expect(len(pids) == 7 and len(control) == 3, f"seven processes: {pids}")
+    expect(len(pids) == 10 and len(control) == 3, f"ten processes: {pids}")
     memif, run = lab.description()["memif_socket"], lab.description()["run"]
     with open("/proc/net/unix") as f:
         expect(memif in f.read(), "the switch's abstract socket shows in /proc/net/unix")
@@ -322,8 +322,8 @@ def late_race(lab):
     expect(second.code == 5 and ("CAIRN-0506" in second.err or "CAIRN-0508" in second.err), second)
     lab.error("CAIRN-0508", 5, *up)
     lab.ctl("kv", "put", "a", "b", *where, code=0)
-    expect(len(lab.ctl("lab", "status", "-o", "json", *where, code=0).json()["processes"]) == 5,
-           "a switch, two daemons, two dataplanes")
+    expect(len(lab.ctl("lab", "status", "-o", "json", *where, code=0).json()["processes"]) == 7,
+           "a switch, two daemons, two dataplanes, two gateways")
     lab.ctl("lab", "down", *where, code=0)
 
 

@@ -21,7 +21,7 @@ import evidence
 
 KV = {"get", "put", "del", "cas", "incr", "import", "export"}
 ENGINE = os.environ.get("CAIRN_SMOKE_ENGINE", "hermes")
-PROGRAMS = {"cairn-switch", "cairnd", "cairn-dataplane"}
+PROGRAMS = {"cairn-switch", "cairnd", "cairn-dataplane", "cairn-redis"}
 CRASHES = signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGFPE
 
 
@@ -114,7 +114,8 @@ class Lab:
         test asks for that: the failure, or None."""
         for path in glob.glob(os.path.join(self.dir, "node*", "cairnd.log")):
             with open(path, errors="replace") as f:
-                for found in re.finditer(r"dataplane_died .*killed by signal (\d+).*", f.read()):
+                for found in re.finditer(r"(?:dataplane|redis)_died .*killed by signal (\d+).*",
+                                         f.read()):
                     if int(found[1]) in CRASHES:
                         return Failed(f"{path}: {found[0]}")
         return None

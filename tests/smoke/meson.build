@@ -3,7 +3,7 @@
 # they measure nothing but need the cores. The data are in /var/tmp, on a disk.
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   programs = [cairn_check, cairnctl, cairnd, cairn_dataplane, cairn_switch, cairnutil, cairn_example,
-    cairn_example_lock]
+    cairn_example_lock, cairn_redis]
   smoke_env = ['PYTHONDONTWRITEBYTECODE=1']
   # name: seconds, and whether the raft engine takes it too
   smoke_tests = {

@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/redis.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "mgmt/cli/ask.h"
+#include "mgmt/kv/kv_text.h"
+
+#define PATIENCE_S 600 /* FLUSHALL takes its time */
+#define DEPTH_MAX  16u
+#define BYTES_MAX  (64 << 20)
+
+struct answer {
+	FILE *in;
+	bool prints; /* each element on a line; else they are collected */
+	char *line;
+	size_t room;
+};
+
+static int connect_to(const char *path)
+{
+	struct sockaddr_un address = { .sun_family = AF_UNIX };
+	struct timeval patience = { .tv_sec = PATIENCE_S };
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	snprintf(address.sun_path, sizeof(address.sun_path), "%.107s", path);
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+	if (connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0)
+		return fd;
+	close(fd);
+	return -1;
+}
+
+/* find_gateway: the first that takes a connection. */
+static int find_gateway(const struct ctl_call *call, int *ret_fd)
+{
+	json_t *sockets, *answers;
+	const json_t *answer;
+	uint32_t answered;
+	int rc = ask_sockets(call, &sockets), fd = -1;
+	size_t i;
+
+	if (rc)
+		return rc;
+	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+	json_array_foreach(answers, i, answer)
+	{
+		const char *path =
+			ask_text(json_object_get(answer, CTL_FIELD_REDIS), "operator_socket", NULL);
+
+		fd = fd < 0 && path ? connect_to(path) : fd;
+	}
+	json_decref(answers);
+	json_decref(sockets);
+	if (answered == 0)
+		return ask_fail_silent(call);
+	*ret_fd = fd;
+	return fd >= 0 ? CTL_EXIT_OK
+		       : output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0440",
+				     "set [redis] listen, then: systemctl reload cairn; or see "
+				     "cairnctl health",
+				     "no gateway for clients of Redis runs here");
+}
+
+static json_t *element(const struct answer *a, const char *data, size_t bytes, json_t *otherwise)
+{
+	if (a->prints) {
+		if (isatty(STDOUT_FILENO))
+			output_text(stdout, data, bytes);
+		else
+			fwrite(data, 1, bytes, stdout);
+		fputc('\n', stdout);
+	}
+	return otherwise ? otherwise : kv_text(data, bytes);
+}
+
+static json_t *read_bulk(const struct answer *a, size_t bytes)
+{
+	char *data = malloc(bytes + 2);
+	json_t *read = data && fread(data, 1, bytes + 2, a->in) == bytes + 2
+			       ? element(a, data, bytes, NULL)
+			       : NULL;
+
+	free(data);
+	return read;
+}
+
+/* read_reply: NULL: it is cut short; or it is an error, which is the line. */
+static json_t *read_reply(struct answer *a, uint32_t depth)
+{
+	ssize_t bytes = getline(&a->line, &a->room, a->in);
+
+	if (bytes < 3 || depth > DEPTH_MAX || (a->line[0] == '-' && depth == 0))
+		return NULL;
+	long long number = strtoll(a->line + 1, NULL, 10);
+
+	if (a->line[0] != '$' && a->line[0] != '*')
+		return element(a, a->line + 1, (size_t)bytes - 3,
+			       a->line[0] == ':' ? json_integer(number) : NULL);
+	if (number < 0)
+		return element(a, "", 0, json_null());
+	if (a->line[0] == '$')
+		return number <= BYTES_MAX ? read_bulk(a, (size_t)number) : NULL;
+	json_t *array = json_array();
+
+	while (number-- > 0 && json_array_append_new(array, read_reply(a, depth + 1)) == 0)
+		continue;
+	if (number < 0)
+		return array;
+	json_decref(array);
+	return NULL;
+}
+
+static int fail_reply(const char *line)
+{
+	static const struct {
+		const char *kind;
+		enum ctl_exit code;
+	} kinds[] = { { "-UNKNOWN ", CTL_EXIT_UNKNOWN },
+		      { "-CLUSTERDOWN ", CTL_EXIT_UNREACHABLE },
+		      { "-TRYAGAIN ", CTL_EXIT_UNREACHABLE },
+		      { "-", CTL_EXIT_FAILED } };
+
+	for (size_t i = 0; line && i < sizeof(kinds) / sizeof(kinds[0]); i++)
+		if (strncmp(line, kinds[i].kind, strlen(kinds[i].kind)) == 0)
+			return output_fail(kinds[i].code, "CAIRN-0441", NULL, "%.*s",
+					   (int)strcspn(line + 1, "\r\n"), line + 1);
+	return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0442",
+			   "see cairnctl health, and look what has become of it",
+			   "the gateway did not answer: the command may have been done");
+}
+
+int redis_run(const struct ctl_call *call)
+{
+	struct answer a = { .prints = call->format != CTL_JSON };
+	int fd = -1, rc = find_gateway(call, &fd);
+
+	if (rc)
+		return rc;
+	signal(SIGPIPE, SIG_IGN);
+	dprintf(fd, "*%u\r\n", call->argument_count);
+	for (unsigned i = 0; i < call->argument_count; i++)
+		dprintf(fd, "$%zu\r\n%s\r\n", strlen(call->argument[i]), call->argument[i]);
+	a.in = fdopen(fd, "r");
+	json_t *reply = a.in ? read_reply(&a, 0) : NULL;
+
+	if (!reply)
+		rc = fail_reply(a.line);
+	else if (a.prints)
+		rc = output_flush();
+	else
+		rc = output_json("cairn.redis/1", json_pack("{s:O}", "reply", reply));
+	json_decref(reply);
+	free(a.line);
+	if (a.in)
+		fclose(a.in);
+	return rc;
+}

@@ -1,0 +1,421 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/data/hashes.h"
+
+#include <stdlib.h>
+
+#include "mgmt/redis/data/strings.h"
+#include "mgmt/redis/resp/table.h"
+
+#define RANDOM_MAX	(1 << 20)
+#define MATCH_STEPS_MAX (64u << 20)
+
+struct pair {
+	struct table_entry entry; /* has the name */
+	struct text value;
+	bool deleted;
+};
+
+/* A hash by names, so that a command with many of them does not walk it for each. */
+struct index {
+	struct table table;
+	struct pair *pair;
+	size_t count;
+};
+
+static bool next_pair(struct text *hash, struct text *ret_name, struct text *ret_value)
+{
+	return buffer_take_field(hash, ret_name) && buffer_take_field(hash, ret_value);
+}
+
+static size_t pair_count(struct text hash)
+{
+	struct text name, value;
+	size_t count = 0;
+
+	while (next_pair(&hash, &name, &value))
+		count++;
+	return count;
+}
+
+bool hashes_find(struct text hash, struct text name, struct text *ret_value)
+{
+	struct text other, value;
+
+	while (next_pair(&hash, &other, &value)) {
+		if (text_equal(other, name)) {
+			*ret_value = value;
+			return true;
+		}
+	}
+	return false;
+}
+
+static struct pair *index_find(const struct index *x, struct text name)
+{
+	uint64_t hash;
+	struct table_entry *e = table_find(&x->table, name, &hash);
+
+	return e ? CONTAINER(e, struct pair, entry) : NULL;
+}
+
+static void index_put(struct index *x, struct text name, struct text value)
+{
+	struct pair *p = index_find(x, name);
+
+	if (!p) {
+		p = &x->pair[x->count++];
+		*p = (struct pair) { .entry = { .name = name,
+						.hash = text_hash(name, x->table.seed) } };
+		table_add(&x->table, &p->entry);
+	}
+	p->value = value;
+}
+
+/* index_open: with room for so many more. */
+static struct index index_open(const struct call *c, struct text hash, size_t more)
+{
+	struct index x = { .table.seed = c->random };
+	struct text name, value;
+
+	x.pair = buffer_alloc(NULL, (pair_count(hash) + more + 1) * sizeof(struct pair));
+	while (next_pair(&hash, &name, &value))
+		index_put(&x, name, value);
+	return x;
+}
+
+static void index_close(struct index *x)
+{
+	free(x->table.bucket);
+	free(x->pair);
+}
+
+static bool fits(struct call *c, size_t bytes, size_t count)
+{
+	return (bytes <= HASHES_BYTES_MAX && count <= HASHES_FIELDS_MAX) ||
+	       reply_error(c->reply,
+			   "ERR hash exceeds maximum allowed size (64 KiB, %u fields): give the"
+			   " fields keys of their own",
+			   HASHES_FIELDS_MAX);
+}
+
+/* index_store: as the value of the first key. false: it has replied that it is too large. */
+static bool index_store(struct call *c, const struct index *x)
+{
+	size_t bytes = 0, count = 0;
+	struct buffer hash = { 0 };
+
+	for (const struct pair *p = x->pair; p < x->pair + x->count; p++) {
+		count += !p->deleted;
+		bytes += p->deleted ? 0 : p->entry.name.bytes + p->value.bytes;
+	}
+	if (!fits(c, bytes, count))
+		return false;
+	for (const struct pair *p = x->pair; p < x->pair + x->count; p++) {
+		if (p->deleted)
+			continue;
+		buffer_add_field(&hash, p->entry.name);
+		buffer_add_field(&hash, p->value);
+	}
+	if (count > 0)
+		item_copy(call_item(c, 0), ITEM_HASH, buffer_text(&hash), ITEM_KEEP);
+	else
+		item_delete(call_item(c, 0));
+	buffer_free(&hash);
+	return true;
+}
+
+/* ---- reading ---- */
+
+void hashes_get(struct call *c)
+{
+	struct text hash, value;
+
+	if (!call_value(c, 0, ITEM_HASH, &hash))
+		return;
+	if (hashes_find(hash, c->argv[2], &value))
+		reply_bulk(c->reply, value);
+	else
+		reply_null(c->reply);
+}
+
+void hashes_mget(struct call *c)
+{
+	struct text hash;
+
+	if (!call_value(c, 0, ITEM_HASH, &hash))
+		return;
+	struct index x = index_open(c, hash, 0);
+
+	reply_array(c->reply, c->argc - 2);
+	for (uint32_t i = 2; i < c->argc; i++) {
+		const struct pair *p = index_find(&x, c->argv[i]);
+
+		if (p)
+			reply_bulk(c->reply, p->value);
+		else
+			reply_null(c->reply);
+	}
+	index_close(&x);
+}
+
+void hashes_exists(struct call *c)
+{
+	struct text hash, value;
+
+	if (call_value(c, 0, ITEM_HASH, &hash))
+		reply_integer(c->reply, hashes_find(hash, c->argv[2], &value));
+}
+
+void hashes_strlen(struct call *c)
+{
+	struct text hash, value;
+
+	if (call_value(c, 0, ITEM_HASH, &hash))
+		reply_integer(c->reply,
+			      hashes_find(hash, c->argv[2], &value) ? (int64_t)value.bytes : 0);
+}
+
+void hashes_length(struct call *c)
+{
+	struct text hash;
+
+	if (call_value(c, 0, ITEM_HASH, &hash))
+		reply_integer(c->reply, (int64_t)pair_count(hash));
+}
+
+/* HGETALL, HKEYS and HVALS. */
+void hashes_all(struct call *c)
+{
+	bool names = !call_is(c, "hvals"), values = !call_is(c, "hkeys");
+	struct text hash, name, value;
+
+	if (!call_value(c, 0, ITEM_HASH, &hash))
+		return;
+	(names && values ? reply_map : reply_array)(c->reply, pair_count(hash));
+	while (next_pair(&hash, &name, &value)) {
+		if (names)
+			reply_bulk(c->reply, name);
+		if (values)
+			reply_bulk(c->reply, value);
+	}
+}
+
+static bool scan_options(struct call *c, struct text *pattern, bool *values)
+{
+	int64_t number;
+
+	if (!text_integer(c->argv[2], &number) || number < 0)
+		return reply_error(c->reply, "ERR invalid cursor");
+	for (uint32_t i = 3; i < c->argc; i++) {
+		bool more = i + 1 < c->argc;
+
+		if (text_is(c->argv[i], "novalues"))
+			*values = false;
+		else if (more && text_is(c->argv[i], "match"))
+			*pattern = c->argv[++i];
+		else if (!more || !text_is(c->argv[i], "count"))
+			return reply_error(c->reply, REPLY_SYNTAX);
+		else if (!call_integer(c, ++i, &number))
+			return false;
+	}
+	return call_is_pattern(c->reply, *pattern);
+}
+
+/* All at once, as Redis does with small hashes. */
+void hashes_scan(struct call *c)
+{
+	struct text hash, name, value, pattern = text_of("*");
+	struct reply found = reply_beside(c->reply);
+	bool values = true;
+	size_t count = 0;
+
+	if (!scan_options(c, &pattern, &values) || !call_value(c, 0, ITEM_HASH, &hash))
+		return;
+	if (pattern.bytes * hash.bytes > MATCH_STEPS_MAX) {
+		reply_error(c->reply,
+			    "ERR a pattern of %zu bytes is too long for this hash; at most %zu",
+			    pattern.bytes, MATCH_STEPS_MAX / hash.bytes);
+		return;
+	}
+	call_item(c, 0)->work += pattern.bytes * hash.bytes;
+	while (next_pair(&hash, &name, &value)) {
+		if (!text_matches(pattern, name))
+			continue;
+		reply_bulk(&found, name);
+		if (values)
+			reply_bulk(&found, value);
+		count += 1u + values;
+	}
+	reply_array(c->reply, 2);
+	reply_string(c->reply, "0");
+	reply_array(c->reply, count);
+	reply_take(c->reply, &found);
+}
+
+/* pick: so many of x, which is shuffled by that. Below 0: one may come again. */
+static void pick(struct call *c, struct index *x, int64_t count)
+{
+	bool values = c->argc == 4, nested = values && c->reply->resp3;
+	size_t picks = count < 0 && x->count ? (size_t)-count : min_u64((size_t)count, x->count);
+	uint64_t seed = text_hash(text_of("seed"), c->random * 0x9e3779b97f4a7c15ull);
+
+	if (c->argc > 2)
+		reply_array(c->reply, values && !nested ? 2 * picks : picks);
+	else if (picks == 0)
+		reply_null(c->reply);
+	for (size_t i = 0; i < picks && !c->reply->too_long; i++) {
+		size_t from = count < 0 ? 0 : i;
+		uint64_t lot = text_hash(text_of("lot"), seed + i * 0x9e3779b97f4a7c15ull);
+		struct pair *p = &x->pair[from + lot % (x->count - from)];
+
+		if (nested)
+			reply_array(c->reply, 2);
+		reply_bulk(c->reply, p->entry.name);
+		if (values)
+			reply_bulk(c->reply, p->value);
+		if (count >= 0)
+			*p = x->pair[i];
+	}
+}
+
+void hashes_random(struct call *c)
+{
+	struct text hash;
+	int64_t count = 1;
+
+	if (c->argc > 2 && !call_integer(c, 2, &count))
+		return;
+	if (c->argc > 4 || (c->argc == 4 && !text_is(c->argv[3], "withvalues"))) {
+		reply_error(c->reply, REPLY_SYNTAX);
+	} else if (count < -RANDOM_MAX) {
+		reply_error(c->reply, "ERR value is out of range");
+	} else if (call_value(c, 0, ITEM_HASH, &hash)) {
+		struct index x = index_open(c, hash, 0);
+
+		pick(c, &x, count);
+		index_close(&x);
+	}
+}
+
+/* ---- writing ---- */
+
+/* write_one: needs no index, which a pipeline of HSET would build for each. */
+static int64_t write_one(struct call *c, struct text hash, struct text name, struct text value)
+{
+	struct text before = hash, behind = text_of(""), rest = hash, other, old;
+	size_t bytes = name.bytes + value.bytes, count = 1;
+	struct buffer result = { 0 };
+
+	for (size_t at = 0; next_pair(&rest, &other, &old); at = hash.bytes - rest.bytes) {
+		if (text_equal(other, name)) {
+			before.bytes = at;
+			behind = rest;
+		} else {
+			bytes += other.bytes + old.bytes;
+			count++;
+		}
+	}
+	if (!fits(c, bytes, count))
+		return -1;
+	buffer_add(&result, before);
+	buffer_add_field(&result, name);
+	buffer_add_field(&result, value);
+	buffer_add(&result, behind);
+	item_copy(call_item(c, 0), ITEM_HASH, buffer_text(&result), ITEM_KEEP);
+	buffer_free(&result);
+	return before.bytes == hash.bytes;
+}
+
+int64_t hashes_write(struct call *c, const struct text *pairs, uint32_t count)
+{
+	struct text hash;
+
+	if (!call_value(c, 0, ITEM_HASH, &hash))
+		return -1;
+	if (count == 1)
+		return write_one(c, hash, pairs[0], pairs[1]);
+	struct index x = index_open(c, hash, min_u32(count, HASHES_FIELDS_MAX + 1));
+	size_t before = x.count;
+
+	for (uint32_t i = 0; i < count && x.count <= HASHES_FIELDS_MAX; i++)
+		index_put(&x, pairs[2 * i], pairs[2 * i + 1]);
+	int64_t added = index_store(c, &x) ? (int64_t)(x.count - before) : -1;
+
+	index_close(&x);
+	return added;
+}
+
+/* HSET and HMSET. */
+void hashes_set(struct call *c)
+{
+	if (c->argc % 2 != 0) {
+		reply_error(c->reply, REPLY_ARITY, c->name);
+		return;
+	}
+	int64_t added = hashes_write(c, &c->argv[2], c->argc / 2 - 1);
+
+	if (added >= 0 && call_is(c, "hmset"))
+		reply_ok(c->reply);
+	else if (added >= 0)
+		reply_integer(c->reply, added);
+}
+
+void hashes_setnx(struct call *c)
+{
+	struct text hash, value;
+
+	if (!call_value(c, 0, ITEM_HASH, &hash))
+		return;
+	if (hashes_find(hash, c->argv[2], &value))
+		reply_integer(c->reply, 0);
+	else
+		hashes_set(c);
+}
+
+void hashes_del(struct call *c)
+{
+	struct text hash;
+	int64_t count = 0;
+
+	if (!call_value(c, 0, ITEM_HASH, &hash))
+		return;
+	struct index x = index_open(c, hash, 0);
+
+	for (uint32_t i = 2; i < c->argc; i++) {
+		struct pair *p = index_find(&x, c->argv[i]);
+
+		count += p && !p->deleted;
+		if (p)
+			p->deleted = true;
+	}
+	if (count == 0 || index_store(c, &x))
+		reply_integer(c->reply, count);
+	index_close(&x);
+}
+
+void hashes_incr(struct call *c)
+{
+	struct text hash, old = text_of("0");
+	uint8_t room[TEXT_INTEGER_BYTES];
+	int64_t delta, sum;
+
+	if (!call_integer(c, 3, &delta) || !call_value(c, 0, ITEM_HASH, &hash))
+		return;
+	hashes_find(hash, c->argv[2], &old);
+	if (call_add(c, old, delta, "ERR hash value is not an integer", &sum) &&
+	    hashes_write(c, (struct text[]) { c->argv[2], text_of_integer(sum, room) }, 1) >= 0)
+		reply_integer(c->reply, sum);
+}
+
+void hashes_incrbyfloat(struct call *c)
+{
+	struct text hash, old = text_of("0"), sum;
+	uint8_t room[TEXT_FLOAT_BYTES];
+
+	if (!call_value(c, 0, ITEM_HASH, &hash))
+		return;
+	hashes_find(hash, c->argv[2], &old);
+	if (strings_add_float(c, old, "ERR hash value is not a float", room, &sum) &&
+	    hashes_write(c, (struct text[]) { c->argv[2], sum }, 1) >= 0)
+		reply_bulk(c->reply, sum);
+}

@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/data/item.h"
+
+static void rely(struct item *i, enum item_knowledge on)
+{
+	if (on > i->relied)
+		i->relied = on;
+}
+
+bool item_exists(struct item *i, bool likely)
+{
+	if (i->changes > 0)
+		return i->exists;
+	if (i->known == ITEM_NOTHING && i->relied == ITEM_NOTHING)
+		i->exists = i->existed = likely;
+	rely(i, ITEM_EXISTENCE);
+	return i->exists;
+}
+
+enum item_type item_type(struct item *i)
+{
+	if (!item_exists(i, true))
+		return ITEM_NONE;
+	if (!i->new_value)
+		rely(i, ITEM_VALUE);
+	return i->type;
+}
+
+struct text item_value(struct item *i)
+{
+	return item_type(i) == ITEM_NONE ? text_of("") : i->value;
+}
+
+int64_t item_left_ms(struct item *i, int64_t now_ms)
+{
+	if (!item_exists(i, true) || i->deadline.expiry == CAIRN_EXPIRY_CLEAR)
+		return 0;
+	if (i->deadline.expiry == CAIRN_EXPIRY_IN)
+		return i->deadline.ms;
+	/* Whether a date has passed the cluster says, not this machine's clock. */
+	if (i->deadline.expiry == CAIRN_EXPIRY_AT)
+		return max_i64(i->deadline.ms - now_ms, 1);
+	rely(i, ITEM_DEADLINE);
+	return i->left_ms;
+}
+
+struct cairn_version item_version(struct item *i)
+{
+	must(i->changes == 0);
+	if (!item_exists(i, true))
+		return (struct cairn_version) { 0 };
+	rely(i, ITEM_DEADLINE);
+	return i->version;
+}
+
+bool item_has_version(struct item *i, struct cairn_version version)
+{
+	return i->changes == 0 && cairn_version_compare(item_version(i), version) == 0;
+}
+
+void item_set(struct item *i, enum item_type type, struct text value, struct item_deadline d)
+{
+	i->changes++;
+	i->exists = i->new_value = true;
+	i->type = type;
+	i->value = value;
+	if (d.expiry != CAIRN_EXPIRY_KEEP)
+		i->deadline = d;
+}
+
+void item_copy(struct item *i, enum item_type type, struct text value, struct item_deadline d)
+{
+	i->own.bytes = 0;
+	buffer_add(&i->own, value);
+	item_set(i, type, buffer_text(&i->own), d);
+}
+
+uint8_t *item_edit(struct item *i, size_t bytes)
+{
+	struct text old = item_value(i);
+
+	if (old.data != i->own.data) {
+		i->own.bytes = 0;
+		buffer_add(&i->own, old);
+	}
+	if (bytes > old.bytes) {
+		memset(buffer_reserve(&i->own, bytes - old.bytes), 0, bytes - old.bytes);
+		i->own.bytes = bytes;
+	}
+	item_set(i, ITEM_STRING, buffer_text(&i->own), ITEM_KEEP);
+	return i->own.data;
+}
+
+void item_expire(struct item *i, struct item_deadline d)
+{
+	if (d.expiry != CAIRN_EXPIRY_CLEAR && d.ms <= 0) {
+		item_delete(i);
+		return;
+	}
+	i->changes++;
+	i->deadline = d;
+}
+
+void item_delete(struct item *i)
+{
+	i->changes++;
+	i->exists = false;
+	i->deadline = ITEM_CLEAR;
+}
+
+void item_assign(struct item *to, struct item *from, int64_t now_ms)
+{
+	int64_t left_ms = item_left_ms(from, now_ms);
+
+	if (item_type(from) == ITEM_NONE)
+		item_delete(to);
+	else
+		item_copy(to, from->type, from->value, left_ms ? item_in(left_ms) : ITEM_CLEAR);
+}
+
+bool item_differs(const struct item *i)
+{
+	bool was_absent = (i->known != ITEM_NOTHING || i->relied != ITEM_NOTHING) && !i->existed;
+
+	return i->changes > 0 && (i->exists || !was_absent);
+}

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/basics.h"
+
+#include "mgmt/redis/gateway/clients.h"
+#include "mgmt/redis/gateway/gateway.h"
+
+#define LOOK_AGAIN_NS (ALARM_MS / 2)
+#define PATIENCE_NS   (100 * ALARM_MS) /* for the node to say who its members are */
+
+bool basics_is_offline(const struct request *r)
+{
+	return !r->command || (r->command->flags & COMMAND_OFFLINE) ||
+	       (r->command->serve == basics_hello && r->argc <= 2);
+}
+
+void basics_ok(struct request *r)
+{
+	reply_ok(&r->reply);
+}
+
+void basics_not_busy(struct request *r)
+{
+	reply_error(&r->reply, "NOTBUSY No scripts in execution right now.");
+}
+
+void basics_ping(struct request *r)
+{
+	if (r->argc > 2) {
+		reply_error(&r->reply, REPLY_ARITY, "ping");
+	} else if (!r->reply.resp3 && pubsub_count(r->connection) > 0) {
+		reply_array(&r->reply, 2);
+		reply_string(&r->reply, "pong");
+		reply_bulk(&r->reply, r->argc == 2 ? r->argv[1] : text_of(""));
+	} else if (r->argc == 2) {
+		reply_bulk(&r->reply, r->argv[1]);
+	} else {
+		reply_status(&r->reply, "PONG");
+	}
+}
+
+void basics_echo(struct request *r)
+{
+	reply_bulk(&r->reply, r->argv[1]);
+}
+
+void basics_auth(struct request *r)
+{
+	if (r->argc > 3)
+		reply_error(&r->reply, REPLY_SYNTAX);
+	else if (acl_log_in(r, r->argc == 3 ? r->argv[1] : text_of("default"),
+			    r->argv[r->argc - 1]))
+		reply_ok(&r->reply);
+}
+
+static bool hello_options(struct request *r)
+{
+	const struct text *login = NULL, *name = NULL;
+
+	for (uint32_t i = 2; i < r->argc; i += 2) {
+		if (text_is(r->argv[i], "auth") && i + 2 < r->argc)
+			login = &r->argv[++i];
+		else if (text_is(r->argv[i], "setname") && i + 1 < r->argc)
+			name = &r->argv[i + 1];
+		else
+			return reply_error(&r->reply, "ERR Syntax error in HELLO option '%.*s'",
+					   TEXT_SHOWN(r->argv[i]));
+	}
+	if (login && !acl_log_in(r, login[0], login[1]))
+		return false;
+	if (!r->connection->user)
+		return reply_error(&r->reply,
+				   "NOAUTH HELLO must be called with the client already"
+				   " authenticated, or as HELLO <proto> AUTH <user> <pass>");
+	return !name || clients_label(r, CONNECTION_NAME, *name);
+}
+
+void basics_hello(struct request *r)
+{
+	struct connection *c = r->connection;
+	struct reply *reply = &r->reply;
+	int64_t protocol = c->resp3 ? 3 : 2;
+
+	if (r->argc > 1 && !text_integer(r->argv[1], &protocol))
+		reply_error(reply, "ERR Protocol version is not an integer or out of range");
+	else if (protocol != 2 && protocol != 3)
+		reply_error(reply, "NOPROTO unsupported protocol version");
+	if (reply_is_error(reply) || !hello_options(r))
+		return;
+	reply->resp3 = c->resp3 = protocol == 3;
+	reply_map(reply, 7);
+	reply_string(reply, "server");
+	reply_string(reply, "redis");
+	reply_string(reply, "version");
+	reply_string(reply, BASICS_REDIS_VERSION);
+	reply_string(reply, "proto");
+	reply_integer(reply, protocol);
+	reply_string(reply, "id");
+	reply_integer(reply, (int64_t)c->id);
+	reply_string(reply, "mode");
+	reply_string(reply, "standalone");
+	reply_string(reply, "role");
+	reply_string(reply, "master");
+	reply_string(reply, "modules");
+	reply_array(reply, 0);
+}
+
+void basics_select(struct request *r)
+{
+	int64_t db;
+
+	if (!text_integer(r->argv[1], &db)) {
+		reply_error(&r->reply, REPLY_INTEGER);
+	} else if (db < 0 || db >= CALL_DATABASES) {
+		reply_error(&r->reply, REPLY_NO_DB);
+	} else {
+		r->connection->db = (uint8_t)db;
+		reply_ok(&r->reply);
+	}
+}
+
+void basics_quit(struct request *r)
+{
+	connection_end(r->connection);
+	reply_ok(&r->reply);
+}
+
+void basics_reset(struct request *r)
+{
+	struct connection *c = r->connection;
+
+	transaction_clear(&c->transaction);
+	pubsub_leave(c);
+	acl_log_out(c);
+	buffer_free(&c->label[CONNECTION_NAME]);
+	c->db = 0;
+	c->resp3 = c->replies_off = r->silent = false;
+	reply_status(&r->reply, "RESET");
+}
+
+/* ---- WAIT and WAITAOF: there is nothing to wait for but the number ---- */
+
+static void tell_disks(struct request *r);
+
+static void look_again(struct alarm *t)
+{
+	tell_disks(CONTAINER(t, struct connection, alarm)->waits);
+}
+
+static void tell_disks(struct request *r)
+{
+	uint64_t wrote_ns = r->connection->wrote_ns;
+	struct backend_facts facts = backend_facts(r->gateway->queues.backend, wrote_ns);
+	int64_t wanted = 0;
+
+	text_integer(r->argv[r->argc - 2], &wanted);
+	if (!facts.exact && wanted >= facts.disks &&
+	    r->gateway->alarms.now_ns - wrote_ns < PATIENCE_NS) {
+		connection_wait(r, LOOK_AGAIN_NS, look_again);
+		return;
+	}
+	if (r->argc == 4) {
+		reply_array(&r->reply, 2);
+		reply_integer(&r->reply, 1);
+	}
+	reply_integer(&r->reply, facts.disks - 1);
+	request_finish(r, OUTCOME_OK);
+}
+
+void basics_wait(struct request *r)
+{
+	int64_t number = 0;
+
+	for (uint32_t i = 1; i < r->argc && !reply_is_error(&r->reply); i++)
+		if (!text_integer(r->argv[i], &number))
+			reply_error(&r->reply, REPLY_INTEGER);
+	if (number < 0 && !reply_is_error(&r->reply))
+		reply_error(&r->reply, "ERR timeout is negative");
+	if (reply_is_error(&r->reply))
+		request_finish(r, OUTCOME_OK);
+	else
+		tell_disks(r);
+}

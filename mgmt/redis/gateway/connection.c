@@ -1,0 +1,409 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/connection.h"
+
+#include "mgmt/redis/gateway/basics.h"
+#include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/gateway/split.h"
+
+#define STRANGER_BYTES_MAX 16384u /* of a query, before it has logged in */
+
+#define STRANGER_COMMANDS_MAX 64u
+/* In one turn: others have theirs, too. A command that is not on keys may take much longer. */
+#define TURN_COMMANDS  2048u
+#define TURN_ALONE     32u
+#define LINGER_NS      (5000 * ALARM_MS) /* one that ends may read nothing for so long */
+#define LINGER_STOP_NS (250 * ALARM_MS)	 /* all others wait for the next gateway */
+
+static void wake(struct connection *c)
+{
+	if (list_is_empty(&c->turn) && !c->advances)
+		list_add(&c->gateway->ready, &c->turn);
+}
+
+static void tell_owner(struct connection *c)
+{
+	if (c->owner && list_is_empty(&c->news))
+		list_add(&c->gateway->news, &c->news);
+}
+
+struct connection *connection_open(struct gateway *g, enum connection_origin origin, void *owner)
+{
+	struct connection *c = buffer_alloc(NULL, sizeof(*c));
+
+	*c = (struct connection) {
+		.owner = owner,
+		.gateway = g,
+		/* A query as it comes, as it is done, and behind MULTI; buffers grow by halves. */
+		.account = { .limit = 4 * g->settings.query_bytes + 2 * g->settings.output_bytes,
+			     .above = &g->memory },
+		.id = ++g->last_id,
+		.opened_ns = g->alarms.now_ns,
+		.received_ns = g->alarms.now_ns,
+		.in.account = &c->account,
+		.out.account = &c->account,
+		.origin = origin,
+	};
+	list_init(&c->link);
+	list_init(&c->turn);
+	list_init(&c->news);
+	list_init(&c->unproven);
+	alarm_init(&c->alarm, NULL);
+	list_add(&g->connections, &c->link);
+	list_add(&g->unproven, &c->unproven);
+	g->connection_count++;
+	g->count.connections++;
+	acl_log_out(c);
+	return c;
+}
+
+static void destroy(struct connection *c)
+{
+	alarm_stop(&c->alarm);
+	pubsub_leave(c);
+	transaction_clear(&c->transaction);
+	for (enum connection_label i = 0; i < CONNECTION_LABELS; i++)
+		buffer_free(&c->label[i]);
+	buffer_free(&c->login);
+	list_remove(&c->link);
+	list_remove(&c->turn);
+	must(c->account.bytes == 0);
+	buffer_release(NULL, c, 0);
+}
+
+void connection_close(struct connection *c)
+{
+	connection_kill(c);
+	c->owner = NULL;
+	list_remove(&c->news);
+	c->gateway->connection_count--;
+	list_add(&c->gateway->ready, &c->turn);
+}
+
+void connection_end(struct connection *c)
+{
+	c->is_ending = true;
+	if (c->next)
+		request_free(c->next);
+	c->next = NULL;
+	buffer_free(&c->in);
+	c->in_at = 0;
+	wake(c);
+	tell_owner(c);
+}
+
+static void linger_over(struct alarm *a)
+{
+	connection_kill(CONTAINER(a, struct connection, alarm));
+}
+
+static void linger(struct connection *c)
+{
+	if (!c->is_ending || c->under_way > 0 || connection_is_over(c))
+		return;
+	c->alarm.run = linger_over;
+	alarm_set(&c->gateway->alarms, &c->alarm, c->gateway->stops ? LINGER_STOP_NS : LINGER_NS);
+}
+
+void connection_kill(struct connection *c)
+{
+	c->account.closed = c->is_deaf = true;
+	list_remove(&c->unproven);
+	buffer_free(&c->out);
+	c->out_at = 0;
+	connection_end(c);
+}
+
+bool connection_is_over(const struct connection *c)
+{
+	return c->is_ending && (c->is_deaf || (c->under_way == 0 && c->out.bytes == 0));
+}
+
+struct text connection_user_name(const struct connection *c)
+{
+	return c->user ? c->user->entry.name : text_of("default");
+}
+
+void connection_wait(struct request *r, uint64_t ns, void (*then)(struct alarm *t))
+{
+	struct connection *c = r->connection;
+
+	c->waits = r;
+	c->alarm.run = then;
+	alarm_set(&c->gateway->alarms, &c->alarm, ns);
+}
+
+/* ---- out ---- */
+
+struct text connection_output(const struct connection *c)
+{
+	return text_from(buffer_text(&c->out), c->out_at);
+}
+
+static bool is_behind(const struct connection *c)
+{
+	return c->out.bytes - c->out_at > c->gateway->settings.output_bytes / 2;
+}
+
+void connection_sent(struct connection *c, size_t bytes)
+{
+	if (is_behind(c) || c->is_ending)
+		wake(c);
+	c->gateway->count.bytes_out += bytes;
+	c->out_at += bytes;
+	if (c->out_at == c->out.bytes)
+		buffer_free(&c->out);
+	else if (c->out_at > c->out.bytes / 2)
+		buffer_drop(&c->out, c->out_at);
+	else
+		return;
+	c->out_at = 0;
+}
+
+/* has_room: for so much more output; one that has not is ended. */
+static bool has_room(struct connection *c, size_t bytes)
+{
+	if (c->is_deaf)
+		return false;
+	if (c->out.bytes - c->out_at + bytes <= c->gateway->settings.output_bytes &&
+	    buffer_may_grow(&c->account, bytes)) {
+		tell_owner(c);
+		return true;
+	}
+	c->gateway->count.evicted++;
+	connection_kill(c);
+	return false;
+}
+
+void connection_say(struct connection *c, struct text bytes)
+{
+	if (has_room(c, bytes.bytes))
+		buffer_add(&c->out, bytes);
+}
+
+static void send_reply(struct connection *c, struct request *r)
+{
+	struct buffer *reply = &r->reply.out;
+
+	if (r->silent || !has_room(c, c->out.data ? reply->bytes : 0))
+		return;
+	if (c->out.data) {
+		buffer_add(&c->out, buffer_text(reply));
+	} else if (reply->bytes > 0) {
+		c->out = *reply;
+		*reply = (struct buffer) { 0 };
+	}
+}
+
+static void ended(struct request *ended_one)
+{
+	struct connection *c = ended_one->connection;
+
+	if (ended_one->changed)
+		c->wrote_ns = c->gateway->alarms.now_ns;
+	while (c->first && c->first->done) {
+		struct request *r = c->first;
+
+		c->first = r->next;
+		c->under_way--;
+		c->under_way_bytes -= r->bytes;
+		send_reply(c, r);
+		request_free(r);
+	}
+	if (c->next || c->is_ending || c->input_ended)
+		wake(c);
+}
+
+/* ---- in ---- */
+
+bool connection_wants_input(const struct connection *c)
+{
+	return !c->next && !c->is_ending && !c->input_ended;
+}
+
+void connection_input(struct connection *c, struct text bytes)
+{
+	c->received_ns = c->gateway->alarms.now_ns;
+	c->gateway->count.bytes_in += bytes.bytes;
+	c->input_ended = bytes.bytes == 0;
+	buffer_drop(&c->in, c->in_at);
+	c->in_at = 0;
+	buffer_add(&c->in, bytes);
+	connection_advance(c);
+}
+
+/* A web page can make a browser send anything here, behind these words. */
+static bool is_http(const struct request *r)
+{
+	return !r->command && (text_is(r->argv[0], "post") || text_is(r->argv[0], "host:"));
+}
+
+static void bad_query(struct connection *c, const char *error)
+{
+	struct request *r = buffer_alloc(&c->account, sizeof(*r));
+
+	*r = (struct request) { .connection = c,
+				.reply.out.account = &c->account,
+				.bytes = sizeof(*r) };
+	reply_error(&r->reply, "ERR Protocol error: %s", error);
+	c->gateway->count.protocol_errors++;
+	c->next = r;
+}
+
+/* read_next: false: there is no whole command. */
+static bool read_next(struct connection *c)
+{
+	bool is_stranger = !c->user && c->gateway->acl.asked_ns != 0;
+	size_t bytes_max = is_stranger ? STRANGER_BYTES_MAX : c->gateway->settings.query_bytes;
+	char error[QUERY_ERROR_BYTES];
+
+	while (!c->next && !c->is_ending) {
+		struct text input = text_from(buffer_text(&c->in), c->in_at);
+		enum query_verdict verdict = query_scan(&c->query, input, bytes_max, error);
+
+		if (verdict == QUERY_MORE)
+			break;
+		if (verdict == QUERY_BAD) {
+			bad_query(c, error);
+			break;
+		}
+		c->next = c->query.count > 0 ? request_new(c, &c->query, input.data) : NULL;
+		c->in_at += c->query.bytes;
+		c->query = (struct query) { 0 };
+		if (c->next && is_http(c->next))
+			connection_kill(c);
+	}
+	return c->next != NULL;
+}
+
+static enum connection_order order_of(const struct connection *c, const struct request *r)
+{
+	if (!r->command || c->transaction.is_open || c->gateway->settings.strict)
+		return CONNECTION_ALONE;
+	if (r->command->run &&
+	    (r->one_key || ((r->command->flags & COMMAND_SPLITS) && r->key_count <= SPLIT_AT_ONCE)))
+		return CONNECTION_KEYS;
+	return r->command->serve == pubsub_publish ? CONNECTION_MESSAGES : CONNECTION_ALONE;
+}
+
+static bool has_turn(const struct connection *c, enum connection_order order)
+{
+	const struct gateway *g = c->gateway;
+
+	if (is_behind(c))
+		return false;
+	return c->under_way == 0 ||
+	       (order != CONNECTION_ALONE && order == c->order &&
+		c->under_way < g->settings.commands_max &&
+		c->under_way_bytes + c->next->bytes <= g->settings.query_bytes &&
+		g->memory.bytes < g->memory.limit / 2);
+}
+
+/* admits: false: it has an error. */
+static bool admits(struct connection *c, struct request *r, enum acl_state state)
+{
+	bool has_users = c->gateway->acl.asked_ns != 0;
+
+	if (r->argc == 0) {
+		connection_end(c);
+		return false;
+	}
+	/* If that were refused, the commands behind it would be done one by one. */
+	if (state == ACL_STALE && !has_users && r->command &&
+	    r->command->serve == transaction_multi)
+		return true;
+	if (state == ACL_STALE && !has_users)
+		return reply_error(&r->reply,
+				   "LOADING the gateway has not reached its cluster yet; see"
+				   " cairnctl status");
+	if (state == ACL_STALE && !basics_is_offline(r)) {
+		outcome_reply(&r->reply, OUTCOME_DOWN);
+		return false;
+	}
+	return request_is_allowed(r);
+}
+
+static void begin(struct connection *c, struct request *r, enum acl_state state)
+{
+	r->reply.resp3 = c->resp3;
+	r->silent = (c->replies_off || c->skips_reply) &&
+		    !(r->command && (r->command->flags & COMMAND_PUSHES));
+	r->ended = ended;
+	c->skips_reply = false;
+	c->command = r->command;
+
+	bool admitted = admits(c, r, state);
+	bool is_queued =
+		admitted && c->transaction.is_open && !(r->command->flags & COMMAND_UNQUEUED);
+
+	if (is_queued && transaction_add(r)) {
+		connection_say(c, text_of(r->silent ? "" : "+QUEUED\r\n"));
+		return;
+	}
+	*(c->first ? &c->last->next : &c->first) = r;
+	c->last = r;
+	c->under_way++;
+	c->under_way_bytes += r->bytes;
+	if (admitted && !is_queued) {
+		request_begin(r);
+		return;
+	}
+	if (r->command)
+		c->gateway->count.command[command_index(r->command)].refused++;
+	transaction_refused(r);
+	r->done = true;
+	ended(r);
+}
+
+static void begin_all(struct connection *c)
+{
+	uint32_t spent = 0;
+
+	while (read_next(c)) {
+		struct request *r = c->next;
+
+		if (spent >= TURN_COMMANDS) {
+			list_add(&c->gateway->later, &c->turn);
+			return;
+		}
+		request_locate(r, c->transaction.is_open ? c->transaction.db : c->db);
+		enum connection_order order = order_of(c, r);
+
+		if (!has_turn(c, order))
+			return;
+		enum acl_state state = r->argc ? acl_state(c, !basics_is_offline(r)) : ACL_CURRENT;
+
+		if (state == ACL_WAIT)
+			return;
+		c->next = NULL;
+		c->order = order;
+		begin(c, r, state);
+		spent += order == CONNECTION_ALONE ? TURN_ALONE : 1;
+		if (c->user)
+			list_remove(&c->unproven);
+		else if (++c->strange_commands == STRANGER_COMMANDS_MAX)
+			connection_end(c);
+	}
+}
+
+void connection_advance(struct connection *c)
+{
+	bool wanted_input = connection_wants_input(c);
+
+	list_remove(&c->turn);
+	if (!c->owner && c->under_way == 0) {
+		destroy(c);
+		return;
+	}
+	c->advances = true;
+	begin_all(c);
+	if (c->in_at == c->in.bytes) {
+		buffer_free(&c->in);
+		c->in_at = 0;
+	}
+	if (c->input_ended && !c->next)
+		connection_end(c);
+	c->advances = false;
+	linger(c);
+	if (c->is_ending || connection_wants_input(c) != wanted_input)
+		tell_owner(c);
+}

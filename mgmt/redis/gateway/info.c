@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/info.h"
+
+#include <inttypes.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "mgmt/common/version.h"
+#include "mgmt/redis/gateway/basics.h"
+#include "mgmt/redis/gateway/gateway.h"
+
+#define NS_PER_S 1000000000u
+
+static void number(struct buffer *out, const char *name, uint64_t value)
+{
+	buffer_printf(out, "%s:%" PRIu64 "\r\n", name, value);
+}
+
+static void server(struct gateway *g, struct buffer *out)
+{
+	buffer_printf(out,
+		      "redis_version:" BASICS_REDIS_VERSION
+		      "\r\nserver_name:cairn\r\n"
+		      "cairn_version:%s\r\nredis_mode:standalone\r\narch_bits:64\r\n",
+		      version_text);
+	number(out, "process_id", (uint64_t)getpid());
+	number(out, "tcp_port", g->settings.port);
+	number(out, "uptime_in_seconds", (g->alarms.now_ns - g->started_ns) / NS_PER_S);
+	number(out, "uptime_in_days", (g->alarms.now_ns - g->started_ns) / NS_PER_S / 86400);
+}
+
+static void clients(struct gateway *g, struct buffer *out)
+{
+	uint64_t count = 0;
+
+	LIST_FOREACH (link, &g->connections)
+		count += !connection_is_over(CONTAINER(link, struct connection, link));
+	number(out, "connected_clients", count);
+	number(out, "maxclients", g->settings.connections_max);
+	number(out, "blocked_clients", 0);
+}
+
+static void memory(struct gateway *g, struct buffer *out)
+{
+	number(out, "used_memory", gateway_used_bytes(g));
+	number(out, "mem_clients_normal", g->memory.bytes);
+	number(out, "maxmemory", g->settings.maxmemory);
+	buffer_printf(out, "maxmemory_policy:noeviction\r\nmem_allocator:libc\r\n");
+}
+
+/* As of a Redis that has a log, and never saves a snapshot. */
+static void persistence(struct gateway *g, struct buffer *out)
+{
+	number(out, "loading", 0);
+	number(out, "rdb_changes_since_last_save", g->queues.count.changes);
+	number(out, "rdb_bgsave_in_progress", 0);
+	number(out, "aof_enabled", 1);
+	number(out, "aof_rewrite_in_progress", 0);
+}
+
+static void stats(struct gateway *g, struct buffer *out)
+{
+	uint64_t commands = 0, since_ns = g->alarms.now_ns - g->sample.ns;
+
+	for (size_t i = 0; i < COMMANDS_MAX; i++)
+		commands += g->count.command[i].done;
+	if (since_ns >= NS_PER_S / 10) {
+		g->sample.per_second =
+			(commands - g->sample.commands) * 1000 / (since_ns / ALARM_MS);
+		g->sample.commands = commands;
+		g->sample.ns = g->alarms.now_ns;
+	}
+	number(out, "total_connections_received", g->count.connections);
+	number(out, "total_commands_processed", commands);
+	number(out, "instantaneous_ops_per_sec", g->sample.per_second);
+	number(out, "total_net_input_bytes", g->count.bytes_in);
+	number(out, "total_net_output_bytes", g->count.bytes_out);
+	number(out, "rejected_connections", g->count.rejected);
+	number(out, "evicted_clients", g->count.evicted);
+	number(out, "evicted_keys", 0);
+	number(out, "protocol_errors", g->count.protocol_errors);
+	number(out, "acl_access_denied_auth", g->count.wrong_passwords);
+	number(out, "pubsub_channels", g->pubsub.topics[PUBSUB_CHANNEL].count);
+	number(out, "pubsub_patterns", g->pubsub.topics[PUBSUB_PATTERN].count);
+}
+
+static void replication(struct gateway *g, struct buffer *out)
+{
+	(void)g;
+	buffer_printf(out, "role:master\r\nconnected_slaves:0\r\nmaster_repl_offset:0\r\n");
+}
+
+static void seconds(struct buffer *out, const char *name, struct timeval t)
+{
+	buffer_printf(out, "used_cpu_%s:%ld.%06ld\r\n", name, (long)t.tv_sec, (long)t.tv_usec);
+}
+
+static void cpu(struct gateway *g, struct buffer *out)
+{
+	struct rusage usage = { 0 };
+
+	(void)g;
+	getrusage(RUSAGE_SELF, &usage);
+	seconds(out, "sys", usage.ru_stime);
+	seconds(out, "user", usage.ru_utime);
+}
+
+/* Tools want the fields of time. It is not measured: cairnctl latency has it. */
+static void commandstats(struct gateway *g, struct buffer *out)
+{
+	const struct command *c;
+
+	for (size_t i = 0; (c = command_at(i)); i++) {
+		const struct gateway_calls *n = &g->count.command[i];
+
+		if (n->done + n->refused > 0)
+			buffer_printf(out,
+				      "cmdstat_%s:calls=%" PRIu64
+				      ",usec=0,usec_per_call=0.00,"
+				      "rejected_calls=%" PRIu64 ",failed_calls=%" PRIu64 "\r\n",
+				      c->name, n->done, n->refused, n->failed);
+	}
+}
+
+static void cluster(struct gateway *g, struct buffer *out)
+{
+	(void)g;
+	number(out, "cluster_enabled", 0);
+}
+
+static void consensus(struct gateway *g, struct buffer *out)
+{
+	struct backend_facts facts = backend_facts(g->queues.backend, 0);
+
+	buffer_printf(out, "engine:%s\r\n", facts.raft ? "raft" : "hermes");
+	number(out, "node", facts.node);
+	number(out, "disks_per_write", facts.disks);
+	number(out, "store_reads", g->queues.count.reads);
+	number(out, "store_writes", g->queues.count.writes);
+	number(out, "store_conflicts", g->queues.count.conflicts);
+	number(out, "store_unknown", g->queues.count.unknown);
+}
+
+static const struct section {
+	const char *name, *title;
+	void (*write)(struct gateway *g, struct buffer *out); /* NULL: it is empty */
+} sections[] = {
+	{ "server", "Server", server },
+	{ "clients", "Clients", clients },
+	{ "memory", "Memory", memory },
+	{ "persistence", "Persistence", persistence },
+	{ "stats", "Stats", stats },
+	{ "replication", "Replication", replication },
+	{ "cpu", "CPU", cpu },
+	{ "commandstats", "Commandstats", commandstats },
+	{ "cluster", "Cluster", cluster },
+	{ "consensus", "Consensus", consensus },
+	{ "keyspace", "Keyspace", NULL }, /* keys would have to be counted: DBSIZE */
+};
+
+static bool is_wanted(const struct request *r, const struct section *s)
+{
+	bool is_usual = s->write != commandstats;
+
+	for (uint32_t i = 1; i < r->argc; i++)
+		if (text_is(r->argv[i], s->name) || text_is(r->argv[i], "all") ||
+		    text_is(r->argv[i], "everything") ||
+		    (is_usual && text_is(r->argv[i], "default")))
+			return true;
+	return r->argc == 1 && is_usual;
+}
+
+void info_show(struct request *r)
+{
+	struct buffer out = { 0 };
+
+	for (const struct section *s = sections; s < sections + ARRAY_LEN(sections); s++) {
+		if (!is_wanted(r, s))
+			continue;
+		buffer_printf(&out, "%s# %s\r\n", out.bytes > 0 ? "\r\n" : "", s->title);
+		if (s->write)
+			s->write(r->gateway, &out);
+	}
+	reply_lines(&r->reply, buffer_text(&out));
+	buffer_free(&out);
+}
+
+void info_reset(struct request *r)
+{
+	memset(&r->gateway->count, 0, sizeof(r->gateway->count));
+	r->gateway->sample.commands = 0;
+	reply_ok(&r->reply);
+}
+
+void info_role(struct request *r)
+{
+	reply_array(&r->reply, 3);
+	reply_string(&r->reply, "master");
+	reply_integer(&r->reply, 0);
+	reply_array(&r->reply, 0);
+}
+
+void info_time(struct request *r)
+{
+	uint8_t room[TEXT_INTEGER_BYTES];
+
+	reply_array(&r->reply, 2);
+	reply_bulk(&r->reply, text_of_integer(r->gateway->alarms.unix_us / 1000000, room));
+	reply_bulk(&r->reply, text_of_integer(r->gateway->alarms.unix_us % 1000000, room));
+}
+
+void info_version(struct request *r)
+{
+	struct buffer out = { 0 };
+
+	buffer_printf(&out, "Cairn %s\n", version_text);
+	reply_lines(&r->reply, buffer_text(&out));
+	buffer_free(&out);
+}
+
+void info_no_cluster(struct request *r)
+{
+	reply_error(&r->reply,
+		    "ERR This instance has cluster support disabled: every node has all"
+		    " keys; connect to any as to a single server");
+}

@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/keyspace.h"
+
+#include "mgmt/redis/data/keys.h"
+#include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/store/walk.h"
+
+#define COUNT_DEFAULT 10
+#define PAGES_MIN     64 /* SCAN looks at so many before it gives up on COUNT: some milliseconds */
+
+enum purpose { FOR_SCAN, FOR_KEYS, FOR_RANDOM, FOR_SIZE, FOR_FLUSH };
+
+/* A key of the page that has to be looked at, or deleted. */
+struct met {
+	struct job job;
+	struct search *search;
+	struct text name;
+	struct buffer key;
+	bool is_wanted;
+};
+
+struct search {
+	struct request *request;
+	enum purpose purpose;
+	bool all_databases;
+	struct text pattern, type; /* type: its data are NULL for any */
+	int64_t wanted, pages;
+	bool has_wrapped; /* in looking for any key */
+
+	struct reply found;
+	size_t count;
+	struct { /* what had been found when a shard began */
+		size_t bytes, count;
+		int32_t shard;
+	} mark;
+
+	struct walk walk;
+	enum outcome outcome;
+	uint32_t pending;
+	struct met met[SCAN_ITEMS_MAX];
+};
+
+static void finish(struct search *s, enum outcome outcome)
+{
+	struct request *r = s->request;
+
+	buffer_free(&s->found.out);
+	buffer_release(&r->connection->account, s, sizeof(*s));
+	request_finish(r, outcome_after(outcome, r->changed));
+}
+
+/* Nodes count the keys of a prefix themselves. Database 0 has none: its keys have to be named. */
+static void begin_matching(struct search *s, uint64_t cursor)
+{
+	uint8_t room[LAYOUT_NAME_BYTES];
+	struct key beginning = { text_literal(s->pattern), s->request->db };
+
+	s->mark.shard = -1;
+	walk_begin(&s->walk, s->all_databases ? text_of("") : layout_prefix(beginning, room),
+		   cursor, s->purpose == FOR_SIZE && beginning.db != 0);
+}
+
+static void wrap(struct search *s)
+{
+	s->has_wrapped = true;
+	begin_matching(s, 0);
+}
+
+static void reply_found(struct search *s)
+{
+	struct reply *reply = &s->request->reply;
+	uint8_t room[TEXT_INTEGER_BYTES];
+
+	if (s->purpose == FOR_SCAN) {
+		reply_array(reply, 2);
+		reply_bulk(reply, text_of_integer((int64_t)walk_cursor(&s->walk), room));
+	}
+	if (s->purpose == FOR_FLUSH)
+		reply_ok(reply);
+	else if (s->purpose == FOR_SIZE)
+		reply_integer(reply, (int64_t)(s->count +
+					       (s->request->db != 0 ? s->walk.scan.sum.keys : 0)));
+	else if (s->purpose != FOR_RANDOM)
+		reply_array(reply, s->count);
+	else if (s->count == 0)
+		reply_null(reply);
+	if (s->purpose == FOR_RANDOM)
+		s->request->gateway->random_cursor = walk_cursor(&s->walk);
+	reply_take(reply, &s->found);
+	finish(s, OUTCOME_OK);
+}
+
+static void page_done(struct search *s)
+{
+	bool ended = s->walk.scan.ended, is_dead = s->request->connection->account.closed;
+	bool enough = (int64_t)s->count >= s->wanted ||
+		      (s->purpose == FOR_SCAN && ++s->pages >= max_i64(s->wanted / 16, PAGES_MIN));
+
+	if (s->outcome != OUTCOME_OK || (is_dead && s->purpose != FOR_FLUSH))
+		finish(s, s->outcome);
+	else if (ended && s->purpose == FOR_RANDOM && s->count == 0 && !s->has_wrapped)
+		wrap(s);
+	else if (ended || enough || s->found.too_long)
+		reply_found(s);
+	else
+		walk_next(&s->walk);
+}
+
+static void take(struct search *s, struct text key)
+{
+	s->count++;
+	if (s->purpose == FOR_SIZE || s->purpose == FOR_FLUSH)
+		return;
+	if (s->purpose == FOR_RANDOM && gateway_random(s->request->gateway) % s->count != 0)
+		return;
+	if (s->purpose == FOR_RANDOM)
+		reply_clear(&s->found);
+	reply_bulk(&s->found, key);
+}
+
+static bool is_wanted(const struct search *s, struct text key)
+{
+	const struct user *user = s->request->connection->user;
+
+	return text_matches(s->pattern, key) && user &&
+	       user_may_use(user, key, s->purpose == FOR_FLUSH);
+}
+
+static size_t met_run(struct job *j, struct item *item)
+{
+	struct met *m = CONTAINER(j, struct met, job);
+	const struct search *s = m->search;
+	struct key key = { m->name, 0 };
+
+	if (s->purpose == FOR_SIZE) {
+		m->is_wanted = item_exists(item, true);
+		return 0;
+	}
+	layout_key(m->name, &key);
+	if (layout_is_long(m->name) && item_type(item) != ITEM_NONE && item->key.data)
+		key.text = item->key;
+	m->is_wanted = is_wanted(s, key.text) && item_exists(item, true) &&
+		       (!s->type.data || text_is(s->type, keys_type_name(item_type(item))));
+	m->key.bytes = 0;
+	buffer_add(&m->key, key.text);
+	if (m->is_wanted && s->purpose == FOR_FLUSH)
+		item_delete(item);
+	return 0;
+}
+
+static void met_done(struct job *j, enum outcome outcome)
+{
+	struct met *m = CONTAINER(j, struct met, job);
+	struct search *s = m->search;
+
+	s->request->changed |= (j->wrote && outcome == OUTCOME_OK) || outcome == OUTCOME_UNKNOWN;
+	if (outcome != OUTCOME_OK)
+		s->outcome = outcome;
+	else if (m->is_wanted)
+		take(s, buffer_text(&m->key));
+	buffer_free(&m->key);
+	if (--s->pending == 0)
+		page_done(s);
+}
+
+static void meet(struct search *s, const struct scan_item *item)
+{
+	struct text name = { item->key, item->key_bytes };
+	bool is_long = layout_is_long(name);
+	struct key key = { name, 0 };
+
+	if (!layout_key(name, &key) || (key.db != s->request->db && !s->all_databases) ||
+	    (!is_long && s->purpose != FOR_SIZE && !is_wanted(s, key.text)))
+		return;
+	if (!item->unsure && (!is_long || s->purpose == FOR_SIZE) && !s->type.data &&
+	    s->purpose != FOR_FLUSH) {
+		take(s, key.text);
+		return;
+	}
+	struct met *m = &s->met[s->pending++];
+
+	*m = (struct met) { .job = { .run = met_run, .done = met_done },
+			    .search = s,
+			    .name = name };
+	queue_add_named(s->walk.queues, name, &m->job);
+}
+
+static void page(struct walk *w, const struct scan_item *items, uint32_t count)
+{
+	struct search *s = CONTAINER(w, struct search, walk);
+
+	if (w->anew && s->mark.shard == w->shard && s->purpose != FOR_RANDOM) {
+		s->found.out.bytes = s->mark.bytes;
+		s->count = s->mark.count;
+	} else if (w->anew) {
+		s->mark.shard = w->shard;
+		s->mark.bytes = s->found.out.bytes;
+		s->mark.count = s->count;
+	}
+	for (uint32_t i = 0; i < count; i++)
+		meet(s, &items[i]);
+	if (s->pending == 0)
+		page_done(s);
+}
+
+static void failed(struct walk *w, enum outcome outcome)
+{
+	finish(CONTAINER(w, struct search, walk), outcome);
+}
+
+static struct search *search_new(struct request *r, enum purpose purpose)
+{
+	struct search *s = buffer_alloc(&r->connection->account, sizeof(*s));
+
+	*s = (struct search) {
+		.request = r,
+		.purpose = purpose,
+		.pattern = text_of("*"),
+		.wanted = INT64_MAX,
+		.found = reply_beside(&r->reply),
+		.walk = { .queues = &r->gateway->queues, .page = page, .failed = failed },
+	};
+	return s;
+}
+
+static bool scan_options(struct search *s, int64_t *ret_cursor)
+{
+	struct request *r = s->request;
+
+	if (!text_integer(r->argv[1], ret_cursor) || *ret_cursor < 0)
+		return reply_error(&r->reply, "ERR invalid cursor");
+	for (uint32_t i = 2; i < r->argc; i += 2) {
+		if (i + 1 == r->argc)
+			return reply_error(&r->reply, REPLY_SYNTAX);
+		if (text_is(r->argv[i], "match"))
+			s->pattern = r->argv[i + 1];
+		else if (text_is(r->argv[i], "type"))
+			s->type = r->argv[i + 1];
+		else if (!text_is(r->argv[i], "count"))
+			return reply_error(&r->reply, REPLY_SYNTAX);
+		else if (!text_integer(r->argv[i + 1], &s->wanted))
+			return reply_error(&r->reply, REPLY_INTEGER);
+	}
+	return s->wanted > 0 || reply_error(&r->reply, REPLY_SYNTAX);
+}
+
+void keyspace_scan(struct request *r)
+{
+	struct search *s = search_new(r, FOR_SCAN);
+	int64_t cursor;
+
+	s->wanted = COUNT_DEFAULT;
+	if (scan_options(s, &cursor) && call_is_pattern(&r->reply, s->pattern))
+		begin_matching(s, (uint64_t)cursor);
+	else
+		finish(s, OUTCOME_OK);
+}
+
+void keyspace_keys(struct request *r)
+{
+	struct search *s = search_new(r, FOR_KEYS);
+
+	s->pattern = r->argv[1];
+	if (call_is_pattern(&r->reply, s->pattern))
+		begin_matching(s, 0);
+	else
+		finish(s, OUTCOME_OK);
+}
+
+/* Each goes on where the last one has stopped, and draws one of the keys that it meets. */
+void keyspace_random(struct request *r)
+{
+	struct search *s = search_new(r, FOR_RANDOM);
+
+	s->wanted = 1;
+	begin_matching(s, r->gateway->random_cursor);
+}
+
+void keyspace_size(struct request *r)
+{
+	begin_matching(search_new(r, FOR_SIZE), 0);
+}
+
+void keyspace_flush(struct request *r)
+{
+	struct search *s = search_new(r, FOR_FLUSH);
+
+	s->all_databases = text_is(r->argv[0], "flushall");
+	if (r->argc == 1 ||
+	    (r->argc == 2 && (text_is(r->argv[1], "sync") || text_is(r->argv[1], "async")))) {
+		begin_matching(s, 0);
+		return;
+	}
+	reply_error(&r->reply, REPLY_SYNTAX);
+	finish(s, OUTCOME_OK);
+}

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * keyspace.h: commands that go through a database: SCAN, KEYS, RANDOMKEY, DBSIZE, FLUSHDB and
+ * FLUSHALL. Nothing stops for them. A user finds and deletes only the keys of its rights.
+ */
+#ifndef CAIRN_MGMT_REDIS_GATEWAY_KEYSPACE_H
+#define CAIRN_MGMT_REDIS_GATEWAY_KEYSPACE_H
+
+#include "mgmt/redis/gateway/request.h"
+
+request_function keyspace_scan, keyspace_keys, keyspace_random, keyspace_size, keyspace_flush;
+
+#endif

@@ -1,0 +1,348 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/pubsub.h"
+
+#include "mgmt/redis/gateway/gateway.h"
+
+/* A channel or a pattern that somebody subscribes to. */
+struct topic {
+	struct table_entry entry;
+	struct list subscriptions;
+	size_t count;
+	uint8_t name[];
+};
+
+struct subscription {
+	struct table_entry entry; /* of its connection; the name is the topic's */
+	struct list link;
+	struct topic *topic;
+	struct connection *connection;
+};
+
+struct waiting {
+	struct bus_waiter waiter;
+	struct request *request;
+};
+
+#define ENTRY_FOREACH(e, table) \
+	for (struct table_entry *e = table_next(table, NULL); e; e = table_next(table, e))
+
+static struct topic *topic_of(struct table_entry *e)
+{
+	return e ? CONTAINER(e, struct topic, entry) : NULL;
+}
+
+static struct topic *find(const struct pubsub *p, enum pubsub_kind kind, struct text name)
+{
+	uint64_t hash;
+
+	return topic_of(table_find(&p->topics[kind], name, &hash));
+}
+
+size_t pubsub_count(const struct connection *c)
+{
+	return c->subscribed[PUBSUB_CHANNEL].count + c->subscribed[PUBSUB_PATTERN].count;
+}
+
+/* Each subscriber pays for the topic, too: any may be the last one. */
+static size_t cost(struct text name)
+{
+	return sizeof(struct subscription) + sizeof(struct topic) + name.bytes;
+}
+
+static void subscribe(struct connection *c, enum pubsub_kind kind, struct text name)
+{
+	struct pubsub *p = &c->gateway->pubsub;
+	uint64_t hash;
+	struct topic *t = topic_of(table_find(&p->topics[kind], name, &hash));
+
+	c->subscribed[kind].seed = p->topics[kind].seed;
+	if (table_find(&c->subscribed[kind], name, &hash) ||
+	    !buffer_may_grow(&c->account, cost(name)))
+		return;
+	if (!t) {
+		t = buffer_alloc(NULL, sizeof(*t) + name.bytes);
+		*t = (struct topic) { .entry = { NULL, { t->name, name.bytes }, hash } };
+		memcpy(t->name, name.data, name.bytes);
+		list_init(&t->subscriptions);
+		table_add(&p->topics[kind], &t->entry);
+	}
+	struct subscription *s = buffer_alloc(&c->account, cost(name));
+
+	*s = (struct subscription) { .entry = t->entry, .topic = t, .connection = c };
+	list_init(&s->link);
+	list_add(&t->subscriptions, &s->link);
+	table_add(&c->subscribed[kind], &s->entry);
+	t->count++;
+	p->bus.listens = true;
+}
+
+static void unsubscribe(struct connection *c, enum pubsub_kind kind, struct table_entry *e)
+{
+	struct subscription *s = CONTAINER(e, struct subscription, entry);
+	struct pubsub *p = &c->gateway->pubsub;
+	struct topic *t = s->topic;
+
+	table_remove(&c->subscribed[kind], e);
+	list_remove(&s->link);
+	buffer_release(&c->account, s, cost(t->entry.name));
+	if (--t->count > 0)
+		return;
+	table_remove(&p->topics[kind], &t->entry);
+	buffer_release(NULL, t, 0);
+	p->bus.listens = p->topics[PUBSUB_CHANNEL].count + p->topics[PUBSUB_PATTERN].count > 0;
+}
+
+/* confirm: name: its data are NULL if there was nothing to leave. */
+static void confirm(struct request *r, struct text name, size_t count)
+{
+	reply_push(&r->reply, 3);
+	reply_string(&r->reply, r->command->name);
+	if (name.data)
+		reply_bulk(&r->reply, name);
+	else
+		reply_null(&r->reply);
+	reply_integer(&r->reply, (int64_t)count);
+}
+
+/* leave_all: r: who is told; NULL: nobody. */
+static void leave_all(struct connection *c, enum pubsub_kind kind, struct request *r)
+{
+	for (struct table_entry *e = table_next(&c->subscribed[kind], NULL), *next; e; e = next) {
+		next = table_next(&c->subscribed[kind], e);
+		if (r)
+			confirm(r, e->name, pubsub_count(c) - 1);
+		unsubscribe(c, kind, e);
+	}
+	table_free(&c->subscribed[kind]);
+}
+
+void pubsub_leave(struct connection *c)
+{
+	leave_all(c, PUBSUB_CHANNEL, NULL);
+	leave_all(c, PUBSUB_PATTERN, NULL);
+}
+
+bool pubsub_is_allowed(const struct connection *c)
+{
+	for (enum pubsub_kind kind = 0; kind < PUBSUB_KINDS; kind++) {
+		ENTRY_FOREACH (e, &c->subscribed[kind])
+			if (!c->user || !user_may_hear(c->user, e->name, kind == PUBSUB_PATTERN))
+				return false;
+	}
+	return true;
+}
+
+/* ---- messages ---- */
+
+static void push(const struct topic *t, bool pattern, struct text channel, struct text message)
+{
+	struct reply m = { 0 };
+
+	reply_push(&m, pattern ? 4 : 3);
+	reply_string(&m, pattern ? "pmessage" : "message");
+	if (pattern)
+		reply_bulk(&m, t->entry.name);
+	reply_bulk(&m, channel);
+	reply_bulk(&m, message);
+	LIST_FOREACH (link, &t->subscriptions) {
+		struct connection *c = CONTAINER(link, struct subscription, link)->connection;
+
+		m.out.data[0] = c->resp3 ? '>' : '*';
+		connection_say(c, buffer_text(&m.out));
+	}
+	buffer_free(&m.out);
+}
+
+/* receivers: how many there are. A message whose data are not NULL is sent to them. */
+static size_t receivers(const struct pubsub *p, struct text channel, struct text message)
+{
+	const struct topic *t = find(p, PUBSUB_CHANNEL, channel);
+	size_t count = t ? t->count : 0;
+
+	if (t && message.data)
+		push(t, false, channel, message);
+	ENTRY_FOREACH (e, &p->topics[PUBSUB_PATTERN]) {
+		if (!text_matches(e->name, channel))
+			continue;
+		count += topic_of(e)->count;
+		if (message.data)
+			push(topic_of(e), true, channel, message);
+	}
+	return count;
+}
+
+static void deliver(struct bus *b, struct text channel, struct text message)
+{
+	receivers(CONTAINER(b, struct pubsub, bus), channel, message);
+}
+
+/* As Redis does with those that fall behind: so they know. */
+static void missed(struct bus *b)
+{
+	struct gateway *g = CONTAINER(b, struct gateway, pubsub.bus);
+
+	LIST_FOREACH (link, &g->connections) {
+		struct connection *c = CONTAINER(link, struct connection, link);
+
+		if (pubsub_count(c) > 0 && !c->is_ending) {
+			g->count.evicted++;
+			connection_end(c);
+		}
+	}
+}
+
+void pubsub_init(struct pubsub *p, struct queues *queues, uint64_t seed)
+{
+	*p = (struct pubsub) { .bus = { .queues = queues, .deliver = deliver, .missed = missed },
+			       .topics = { { .seed = seed }, { .seed = seed } } };
+	bus_init(&p->bus);
+}
+
+void pubsub_free(struct pubsub *p)
+{
+	bus_free(&p->bus);
+	table_free(&p->topics[PUBSUB_CHANNEL]);
+	table_free(&p->topics[PUBSUB_PATTERN]);
+}
+
+/* ---- commands ---- */
+
+static struct bus_waiter *waiting_new(struct request *r,
+				      void (*done)(struct bus_waiter *, enum outcome))
+{
+	struct waiting *w = buffer_alloc(&r->connection->account, sizeof(*w));
+
+	*w = (struct waiting) { .waiter.done = done, .request = r };
+	return &w->waiter;
+}
+
+static struct request *waiting_end(struct bus_waiter *waiter)
+{
+	struct waiting *w = CONTAINER(waiter, struct waiting, waiter);
+	struct request *r = w->request;
+
+	buffer_release(&r->connection->account, w, sizeof(*w));
+	return r;
+}
+
+/* It is in the cluster: if it was not delivered here just now, it will be. */
+static void delivered(struct bus_waiter *w, enum outcome outcome)
+{
+	struct request *r = waiting_end(w);
+	size_t count = receivers(&r->gateway->pubsub, r->argv[1], (struct text) { NULL, 0 });
+
+	(void)outcome;
+	r->changed = true;
+	reply_integer(&r->reply, (int64_t)count);
+	request_finish(r, OUTCOME_OK);
+}
+
+static void sent(struct bus_waiter *w, enum outcome outcome)
+{
+	struct bus *bus = &CONTAINER(w, struct waiting, waiter)->request->gateway->pubsub.bus;
+
+	w->done = delivered;
+	if (outcome != OUTCOME_OK)
+		request_finish(waiting_end(w), outcome);
+	else if (bus->listens)
+		bus_catch_up(bus, w);
+	else
+		delivered(w, outcome);
+}
+
+void pubsub_publish(struct request *r)
+{
+	if (r->argv[1].bytes + r->argv[2].bytes > BUS_BYTES_MAX)
+		reply_error(&r->reply, "ERR channel and message have %zu bytes; at most %u",
+			    r->argv[1].bytes + r->argv[2].bytes, BUS_BYTES_MAX);
+	if (reply_is_error(&r->reply) || !call_is_pattern(&r->reply, r->argv[1])) {
+		request_finish(r, OUTCOME_OK);
+		return;
+	}
+	struct bus_waiter *w = waiting_new(r, sent);
+
+	w->channel = r->argv[1];
+	w->message = r->argv[2];
+	bus_send(&r->gateway->pubsub.bus, w);
+}
+
+static enum pubsub_kind kind_of(const struct request *r)
+{
+	return r->command->name[0] == 'p' ? PUBSUB_PATTERN : PUBSUB_CHANNEL;
+}
+
+/* So a subscriber gets what is published after its confirmation, and nothing from before. */
+static void caught_up(struct bus_waiter *w, enum outcome outcome)
+{
+	struct request *r = waiting_end(w);
+
+	for (uint32_t i = 1; i < r->argc && outcome == OUTCOME_OK; i++) {
+		subscribe(r->connection, kind_of(r), r->argv[i]);
+		confirm(r, r->argv[i], pubsub_count(r->connection));
+	}
+	if (!pubsub_is_allowed(r->connection))
+		connection_kill(r->connection);
+	request_finish(r, outcome);
+}
+
+void pubsub_subscribe(struct request *r)
+{
+	for (uint32_t i = 1; i < r->argc; i++) {
+		if (call_is_pattern(&r->reply, r->argv[i]))
+			continue;
+		request_finish(r, OUTCOME_OK);
+		return;
+	}
+	bus_catch_up(&r->gateway->pubsub.bus, waiting_new(r, caught_up));
+}
+
+void pubsub_unsubscribe(struct request *r)
+{
+	struct connection *c = r->connection;
+	enum pubsub_kind kind = kind_of(r);
+	uint64_t hash;
+
+	if (r->argc == 1 && c->subscribed[kind].count == 0)
+		confirm(r, (struct text) { NULL, 0 }, pubsub_count(c));
+	else if (r->argc == 1)
+		leave_all(c, kind, r);
+	for (uint32_t i = 1; i < r->argc; i++) {
+		struct table_entry *e = table_find(&c->subscribed[kind], r->argv[i], &hash);
+
+		if (e)
+			unsubscribe(c, kind, e);
+		confirm(r, r->argv[i], pubsub_count(c));
+	}
+}
+
+void pubsub_channels(struct request *r)
+{
+	struct reply names = reply_beside(&r->reply);
+	size_t count = 0;
+
+	ENTRY_FOREACH (e, &r->gateway->pubsub.topics[PUBSUB_CHANNEL]) {
+		if ((r->argc > 2 && !text_matches(r->argv[2], e->name)) || !r->connection->user ||
+		    !user_may_hear(r->connection->user, e->name, false))
+			continue;
+		reply_bulk(&names, e->name);
+		count++;
+	}
+	reply_array(&r->reply, count);
+	reply_take(&r->reply, &names);
+}
+
+void pubsub_numsub(struct request *r)
+{
+	reply_array(&r->reply, 2 * (r->argc - 2));
+	for (uint32_t i = 2; i < r->argc; i++) {
+		const struct topic *t = find(&r->gateway->pubsub, PUBSUB_CHANNEL, r->argv[i]);
+
+		reply_bulk(&r->reply, r->argv[i]);
+		reply_integer(&r->reply, t ? (int64_t)t->count : 0);
+	}
+}
+
+void pubsub_numpat(struct request *r)
+{
+	reply_integer(&r->reply, (int64_t)r->gateway->pubsub.topics[PUBSUB_PATTERN].count);
+}

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* pubsub.h: who subscribes to what at this gateway. Messages come and go by store/bus.h. */
+#ifndef CAIRN_MGMT_REDIS_GATEWAY_PUBSUB_H
+#define CAIRN_MGMT_REDIS_GATEWAY_PUBSUB_H
+
+#include "mgmt/redis/gateway/request.h"
+#include "mgmt/redis/store/bus.h"
+
+enum pubsub_kind { PUBSUB_CHANNEL, PUBSUB_PATTERN, PUBSUB_KINDS };
+
+struct pubsub {
+	struct bus bus;
+	struct table topics[PUBSUB_KINDS];
+};
+
+void pubsub_init(struct pubsub *p, struct queues *queues, uint64_t seed);
+void pubsub_free(struct pubsub *p);
+
+/* pubsub_count: a connection's subscriptions. pubsub_leave: ends them, without a word. */
+size_t pubsub_count(const struct connection *c);
+void pubsub_leave(struct connection *c);
+
+/* pubsub_is_allowed: its user may have all of them. */
+bool pubsub_is_allowed(const struct connection *c);
+
+request_function pubsub_publish, pubsub_subscribe, pubsub_unsubscribe, pubsub_channels,
+	pubsub_numsub, pubsub_numpat;
+
+#endif

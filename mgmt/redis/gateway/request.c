@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/request.h"
+
+#include "mgmt/redis/data/keys.h"
+#include "mgmt/redis/data/strings.h"
+#include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/gateway/several.h"
+#include "mgmt/redis/gateway/split.h"
+
+#define WORDS_SHOWN 3u
+
+struct request *request_new(struct connection *c, const struct query *q, const uint8_t *input)
+{
+	size_t head = sizeof(struct request) + q->count * sizeof(struct text);
+	struct request *r = buffer_alloc(&c->account, head + q->bytes);
+
+	*r = (struct request) {
+		.gateway = c->gateway,
+		.connection = c,
+		.reply.out.account = &c->account,
+		.query_bytes = q->bytes,
+		.bytes = head + q->bytes,
+		.argc = q->count,
+	};
+	query_split(q, input, (uint8_t *)r + head, r->argv);
+	r->command = command_find(r->argv, r->argc);
+	return r;
+}
+
+void request_free(struct request *r)
+{
+	buffer_free(&r->reply.out);
+	buffer_release(&r->connection->account, r, r->bytes);
+}
+
+struct key request_key(const struct request *r, uint32_t index)
+{
+	const struct command *c = r->command;
+
+	if (index == 1 && (c->flags & COMMAND_TO_DB))
+		return (struct key) { r->argv[c->last_key], r->target_db };
+	return (struct key) { r->argv[command_key_at(c, index)], r->db };
+}
+
+void request_locate(struct request *r, uint8_t db)
+{
+	const struct command *c = r->command;
+
+	r->db = db;
+	if (!c || !command_takes(c, r->argc))
+		return;
+	r->key_count = command_key_count(c, r->argv, r->argc);
+	if (c->flags & COMMAND_TO_DB) {
+		r->key_count = 2;
+		r->target_db = keys_target(r->argv, r->argc, db);
+	}
+	r->one_key = r->key_count > 0;
+	for (uint32_t i = 1; i < r->key_count && r->one_key; i++)
+		r->one_key = layout_same_key(request_key(r, 0), request_key(r, i));
+}
+
+/* ---- what is refused ---- */
+
+static bool unknown_command(struct request *r)
+{
+	const char *reason = command_refusal(r->argv[0]);
+	struct buffer words = { 0 };
+
+	if (reason)
+		return reply_error(&r->reply, "ERR unknown command '%.*s': %s",
+				   TEXT_SHOWN(r->argv[0]), reason);
+	for (uint32_t i = 1; i < r->argc && i <= WORDS_SHOWN; i++)
+		buffer_printf(&words, "'%.*s' ", TEXT_SHOWN(r->argv[i]));
+	reply_error(&r->reply, "ERR unknown command '%.*s', with args beginning with: %.*s",
+		    TEXT_SHOWN(r->argv[0]), TEXT_SHOWN(buffer_text(&words)));
+	buffer_free(&words);
+	return false;
+}
+
+void request_unknown_subcommand(struct request *r)
+{
+	reply_error(&r->reply, "ERR unknown subcommand '%.*s'. Try %s HELP.",
+		    TEXT_SHOWN(r->argv[1]), r->command->name);
+}
+
+void request_refuse_keys(struct reply *reply)
+{
+	reply_error(reply,
+		    "ERR this would change several keys, and not as a whole: [redis] exec ="
+		    " \"one-key\" refuses that. Send a command for each key");
+}
+
+static bool is_well_formed(struct request *r)
+{
+	const struct command *c = r->command;
+
+	if (!c)
+		return unknown_command(r);
+	if (!command_takes(c, r->argc))
+		return reply_error(&r->reply, REPLY_ARITY, c->name);
+	if (!c->run && !c->serve) {
+		request_unknown_subcommand(r);
+		return false;
+	}
+	for (uint32_t i = 0; i < r->key_count && r->query_bytes > LAYOUT_KEY_BYTES_MAX; i++)
+		if (request_key(r, i).text.bytes > LAYOUT_KEY_BYTES_MAX)
+			return reply_error(&r->reply, "ERR a key has %zu bytes; at most %u",
+					   request_key(r, i).text.bytes, LAYOUT_KEY_BYTES_MAX);
+	return true;
+}
+
+static bool fits_the_moment(struct request *r)
+{
+	const struct connection *link = r->connection;
+	const struct settings *s = &r->gateway->settings;
+	const struct command *c = r->command;
+
+	if (!link->resp3 && !(c->flags & COMMAND_SUBSCRIBER) && pubsub_count(link) > 0)
+		return reply_error(
+			&r->reply,
+			"ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING /"
+			" QUIT / RESET are allowed in this context",
+			c->name);
+	if (link->transaction.is_open && (c->flags & COMMAND_NO_MULTI))
+		return reply_error(&r->reply, "ERR Command not allowed inside a transaction");
+	if (s->maxmemory != 0 && (c->flags & COMMAND_GROWS) &&
+	    gateway_used_bytes(r->gateway) > s->maxmemory)
+		return reply_error(&r->reply,
+				   "OOM command not allowed when used memory > 'maxmemory'.");
+	if (s->one_key && r->key_count > 1 && !r->one_key && command_writes(c) &&
+	    c->run != keys_del) {
+		request_refuse_keys(&r->reply);
+		return false;
+	}
+	return true;
+}
+
+bool request_is_allowed(struct request *r)
+{
+	return is_well_formed(r) && acl_allows(r) && fits_the_moment(r);
+}
+
+/* ---- doing it ---- */
+
+struct call request_call(struct request *r, struct item *only, struct item **items)
+{
+	return (struct call) {
+		.name = r->command->name,
+		.argv = r->argv,
+		.argc = r->argc,
+		.item = items,
+		.only = only,
+		.key_count = r->key_count,
+		.reply = &r->reply,
+		.now_us = r->gateway->alarms.unix_us,
+		.random = r->gateway->random++,
+	};
+}
+
+size_t request_run(struct request *r, struct item *only, struct item **items)
+{
+	struct call call = request_call(r, only, items);
+
+	reply_clear(&r->reply);
+	r->command->run(&call);
+	return r->reply.out.bytes;
+}
+
+void request_finish(struct request *r, enum outcome outcome)
+{
+	struct gateway_calls *calls = &r->gateway->count.command[command_index(r->command)];
+
+	r->outcome = outcome;
+	r->done = true;
+	outcome_reply(&r->reply, outcome);
+	if (r->reply.too_long) {
+		reply_clear(&r->reply);
+		reply_error(&r->reply,
+			    "ERR the command was done, but its reply is over %u MiB: ask for"
+			    " less at once",
+			    REPLY_BYTES_MAX >> 20);
+	}
+	calls->done++;
+	calls->failed += reply_is_error(&r->reply);
+	r->ended(r);
+}
+
+static size_t job_run(struct job *j, struct item *item)
+{
+	return request_run(CONTAINER(j, struct request, job), item, NULL);
+}
+
+static void job_done(struct job *j, enum outcome outcome)
+{
+	struct request *r = CONTAINER(j, struct request, job);
+
+	r->changed = j->wrote && outcome == OUTCOME_OK;
+	request_finish(r, outcome);
+}
+
+void request_begin(struct request *r)
+{
+	const struct command *c = r->command;
+
+	if (c->serve) {
+		c->serve(r);
+		if (!(c->flags & COMMAND_LATER))
+			request_finish(r, OUTCOME_OK);
+	} else if (r->key_count == 0) {
+		request_run(r, NULL, NULL);
+		request_finish(r, OUTCOME_OK);
+	} else if (r->one_key) {
+		r->job.run = job_run;
+		r->job.done = job_done;
+		r->job.adds =
+			(c->flags & COMMAND_ADDS) && strings_delta(r->argv, r->argc, &r->job.delta);
+		queue_add(&r->gateway->queues, request_key(r, 0), &r->job);
+	} else if (c->flags & COMMAND_SPLITS) {
+		split_begin(r);
+	} else {
+		several_begin(r);
+	}
+}

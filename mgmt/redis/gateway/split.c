@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/split.h"
+
+#include "mgmt/redis/data/strings.h"
+#include "mgmt/redis/gateway/gateway.h"
+
+struct part {
+	struct job job;
+	struct split *split;
+	struct reply reply;
+	uint32_t key;
+	bool done;
+};
+
+struct split {
+	struct request *request;
+	size_t bytes;
+	uint32_t begun, joined; /* keys */
+	int64_t sum;
+	enum outcome outcome;
+	struct part part[]; /* of key i: i % SPLIT_AT_ONCE */
+};
+
+static size_t part_run(struct job *j, struct item *item)
+{
+	struct part *p = CONTAINER(j, struct part, job);
+	struct request *r = p->split->request;
+	struct call call = request_call(r, item, NULL);
+
+	call.argv += p->key * (uint32_t)r->command->key_step;
+	call.argc = 1u + (uint32_t)r->command->key_step;
+	call.key_count = 1;
+	call.reply = &p->reply;
+	reply_clear(&p->reply);
+	r->command->run(&call);
+	return p->reply.out.bytes;
+}
+
+/* join: a part says ":0" or ":1", "+OK", or has an array of one element. */
+static void join(struct split *s, struct part *p)
+{
+	struct text said = buffer_text(&p->reply.out), array = text_of("*1\r\n");
+
+	s->request->reply.too_long |= p->reply.too_long;
+	s->sum += text_begins(said, text_of(":1"));
+	if (text_begins(said, array))
+		reply_raw(&s->request->reply, text_from(said, array.bytes));
+	buffer_free(&p->reply.out);
+}
+
+static void finish(struct split *s)
+{
+	struct request *r = s->request;
+	enum outcome outcome = outcome_after(s->outcome, r->changed);
+
+	if (r->command->run == strings_mset)
+		reply_ok(&r->reply);
+	else if (r->command->run != strings_mget)
+		reply_integer(&r->reply, s->sum);
+	buffer_release(&r->connection->account, s, s->bytes);
+	request_finish(r, outcome);
+}
+
+static void part_done(struct job *j, enum outcome outcome);
+
+static void go_on(struct split *s)
+{
+	struct request *r = s->request;
+
+	while (s->joined < s->begun && s->part[s->joined % SPLIT_AT_ONCE].done)
+		join(s, &s->part[s->joined++ % SPLIT_AT_ONCE]);
+	while (s->begun < min_u32(r->key_count, s->joined + SPLIT_AT_ONCE) &&
+	       s->outcome == OUTCOME_OK && (!r->reply.too_long || command_writes(r->command))) {
+		struct part *p = &s->part[s->begun % SPLIT_AT_ONCE];
+
+		*p = (struct part) { .job = { .run = part_run, .done = part_done },
+				     .split = s,
+				     .reply = reply_beside(&r->reply),
+				     .key = s->begun++ };
+		queue_add(&r->gateway->queues, request_key(r, p->key), &p->job);
+	}
+	if (s->joined == s->begun)
+		finish(s);
+}
+
+static void part_done(struct job *j, enum outcome outcome)
+{
+	struct part *p = CONTAINER(j, struct part, job);
+	struct split *s = p->split;
+
+	p->done = true;
+	s->request->changed |= (j->wrote && outcome == OUTCOME_OK) || outcome == OUTCOME_UNKNOWN;
+	if (s->outcome == OUTCOME_OK)
+		s->outcome = outcome;
+	go_on(s);
+}
+
+/* is_wrong: a bad argument is found before any key is changed. */
+static bool is_wrong(struct request *r)
+{
+	struct item item;
+
+	item_init(&item);
+	request_run(r, &item, NULL);
+	item_free(&item);
+	if (reply_is_error(&r->reply))
+		return true;
+	reply_clear(&r->reply);
+	return false;
+}
+
+void split_begin(struct request *r)
+{
+	size_t bytes =
+		sizeof(struct split) + min_u32(r->key_count, SPLIT_AT_ONCE) * sizeof(struct part);
+
+	if (command_writes(r->command) && is_wrong(r)) {
+		request_finish(r, OUTCOME_OK);
+		return;
+	}
+	struct split *s = buffer_alloc(&r->connection->account, bytes);
+
+	*s = (struct split) { .request = r, .bytes = bytes };
+	if (r->command->run == strings_mget)
+		reply_array(&r->reply, r->key_count);
+	go_on(s);
+}

@@ -1,0 +1,303 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/transaction.h"
+
+#include "mgmt/redis/gateway/basics.h"
+#include "mgmt/redis/gateway/gateway.h"
+
+#define DISCARDED "EXECABORT Transaction discarded because of"
+
+static struct transaction *transaction_of(struct request *r)
+{
+	return &r->connection->transaction;
+}
+
+void transaction_clear(struct transaction *t)
+{
+	for (struct request *r = t->first, *next; r; r = next) {
+		next = r->next;
+		request_free(r);
+	}
+	buffer_free(&t->watched);
+	*t = (struct transaction) { 0 };
+}
+
+void transaction_multi(struct request *r)
+{
+	struct transaction *t = transaction_of(r);
+
+	if (t->is_open) {
+		reply_error(&r->reply, "ERR MULTI calls can not be nested");
+		return;
+	}
+	t->is_open = true;
+	t->db = r->db;
+	reply_ok(&r->reply);
+}
+
+void transaction_discard(struct request *r)
+{
+	if (!transaction_of(r)->is_open) {
+		reply_error(&r->reply, "ERR DISCARD without MULTI");
+		return;
+	}
+	transaction_clear(transaction_of(r));
+	reply_ok(&r->reply);
+}
+
+bool transaction_add(struct request *r)
+{
+	struct transaction *t = transaction_of(r);
+	size_t bytes_max = r->gateway->settings.query_bytes;
+	int64_t db;
+
+	if (t->bytes + r->bytes > bytes_max)
+		return reply_error(&r->reply,
+				   "ERR the commands behind MULTI take more than %zu bytes:"
+				   " send fewer, or raise [redis] query_bytes",
+				   bytes_max);
+	if (r->command->serve == basics_select && text_integer(r->argv[1], &db) && db >= 0 &&
+	    db < CALL_DATABASES)
+		t->db = (uint8_t)db;
+	*(t->last ? &t->last->next : &t->first) = r;
+	t->last = r;
+	t->count++;
+	t->bytes += r->bytes;
+	return true;
+}
+
+void transaction_refused(struct request *r)
+{
+	struct transaction *t = transaction_of(r);
+	request_function *serve = r->command ? r->command->serve : NULL;
+
+	t->is_refused |= t->is_open;
+	if (serve == transaction_exec)
+		transaction_clear(t);
+	if (serve == transaction_watch)
+		t->watch = TRANSACTION_LOST;
+}
+
+/* ---- WATCH ---- */
+
+static struct key watched_key(const struct transaction *t)
+{
+	return (struct key) { buffer_text(&t->watched), t->watched_db };
+}
+
+static size_t watch_run(struct job *j, struct item *item)
+{
+	transaction_of(CONTAINER(j, struct request, job))->version = item_version(item);
+	return 0;
+}
+
+static void watch_done(struct job *j, enum outcome outcome)
+{
+	struct request *r = CONTAINER(j, struct request, job);
+
+	transaction_of(r)->watch = outcome == OUTCOME_OK ? TRANSACTION_WATCHED : TRANSACTION_LOST;
+	request_finish(r, outcome);
+}
+
+void transaction_watch(struct request *r)
+{
+	struct transaction *t = transaction_of(r);
+	struct key key = request_key(r, 0);
+
+	if (t->is_open) {
+		reply_error(&r->reply, "ERR WATCH inside MULTI is not allowed");
+	} else if (!r->one_key ||
+		   (t->watch == TRANSACTION_WATCHED && !layout_same_key(key, watched_key(t)))) {
+		t->watch = TRANSACTION_LOST;
+		reply_error(&r->reply,
+			    "ERR WATCH takes one key: Cairn changes no two keys as a whole."
+			    " Keep what belongs together in one hash");
+	} else {
+		reply_ok(&r->reply);
+	}
+	if (reply_is_error(&r->reply) || t->watch != TRANSACTION_UNWATCHED) {
+		request_finish(r, OUTCOME_OK);
+		return;
+	}
+	t->watched = (struct buffer) { .account = &r->connection->account };
+	t->watched_db = key.db;
+	buffer_add(&t->watched, key.text);
+	r->job = (struct job) { .run = watch_run, .done = watch_done, .needs_version = true };
+	queue_add(&r->gateway->queues, key, &r->job);
+}
+
+void transaction_unwatch(struct request *r)
+{
+	struct transaction *t = transaction_of(r);
+
+	t->watch = TRANSACTION_UNWATCHED;
+	buffer_free(&t->watched);
+	reply_ok(&r->reply);
+}
+
+/* ---- EXEC ---- */
+
+static void finish(struct transaction *t, enum outcome outcome)
+{
+	struct request *exec = t->exec;
+
+	transaction_clear(t);
+	request_finish(exec, outcome_after(outcome, exec->changed));
+}
+
+static void go_on(struct transaction *t);
+
+static void step_ended(struct request *r)
+{
+	struct transaction *t = transaction_of(r);
+
+	/* What a command on the gateway has done cannot be told. */
+	t->exec->changed |= r->changed || (r->command->serve && r->outcome == OUTCOME_OK);
+	t->waits = false;
+	go_on(t);
+}
+
+static size_t group_run(struct job *j, struct item *item)
+{
+	struct transaction *t = CONTAINER(j, struct transaction, job);
+	size_t bytes = 0;
+
+	t->is_outdated = t->is_guarded && !item_has_version(item, t->version);
+	for (struct request *r = t->step; r != t->group_end && !t->is_outdated; r = r->next) {
+		if (!r->one_key)
+			continue;
+		/* The cluster cannot be asked in between: here this machine's clock decides. */
+		if (item->deadline.expiry == CAIRN_EXPIRY_AT &&
+		    item->deadline.ms <= r->gateway->alarms.unix_us / 1000)
+			item_delete(item);
+		bytes += request_run(r, item, NULL);
+	}
+	return bytes;
+}
+
+static void group_done(struct job *j, enum outcome outcome)
+{
+	struct transaction *t = CONTAINER(j, struct transaction, job);
+
+	if (outcome != OUTCOME_OK || t->is_outdated) {
+		reply_clear(&t->exec->reply);
+		reply_null_array(&t->exec->reply);
+		finish(t, outcome);
+		return;
+	}
+	t->exec->changed |= j->wrote;
+	t->is_guarded = false;
+	t->runs = true;
+	for (struct request *r = t->step; r != t->group_end; r = r->next)
+		if (r->one_key)
+			request_finish(r, OUTCOME_OK);
+	t->runs = t->waits = false;
+	go_on(t);
+}
+
+static void begin_group(struct transaction *t, struct key key, struct request *end)
+{
+	t->group_end = end;
+	t->waits = true;
+	t->job = (struct job) { .run = group_run, .done = group_done };
+	queue_add(&t->exec->gateway->queues, key, &t->job);
+}
+
+static void begin_step(struct transaction *t, struct request *r)
+{
+	struct request *end = r;
+
+	while (end && end->one_key && layout_same_key(request_key(r, 0), request_key(end, 0)))
+		end = end->next;
+	t->waits = true;
+	if (end != r)
+		begin_group(t, request_key(r, 0), end);
+	else
+		request_begin(r);
+}
+
+/* go_on: a loop, though steps call it when they end: they may be many, and end at once. */
+static void go_on(struct transaction *t)
+{
+	if (t->runs)
+		return;
+	t->runs = true;
+	while (t->step && !t->waits && t->step->outcome == OUTCOME_OK) {
+		struct request *r = t->step;
+
+		if (r->done) {
+			reply_take(&t->exec->reply, &r->reply);
+			t->step = r->next;
+		} else {
+			begin_step(t, r);
+		}
+	}
+	t->runs = false;
+	if (!t->waits)
+		finish(t, t->step ? t->step->outcome : OUTCOME_OK);
+}
+
+/* has_one_key: or none. *key: what is watched, else its text's data are NULL. */
+static bool has_one_key(const struct transaction *t, struct key *key)
+{
+	for (const struct request *r = t->first; r; r = r->next) {
+		if ((r->command->flags & COMMAND_ALL_KEYS) || (r->key_count > 0 && !r->one_key))
+			return false;
+		if (r->one_key && key->text.data && !layout_same_key(*key, request_key(r, 0)))
+			return false;
+		if (r->one_key)
+			*key = request_key(r, 0);
+	}
+	return true;
+}
+
+/* may_run: rights may have changed since its commands were queued. */
+static bool may_run(struct transaction *t, struct reply *reply, bool whole)
+{
+	if (t->is_refused)
+		return reply_error(reply, DISCARDED " previous errors.");
+	for (struct request *r = t->first; r; r = r->next) {
+		r->ended = step_ended;
+		if (!request_is_allowed(r))
+			return reply_error(reply, DISCARDED ": %.*s", (int)r->reply.out.bytes - 3,
+					   (const char *)r->reply.out.data + 1);
+	}
+	if (!whole && t->watch == TRANSACTION_WATCHED)
+		return reply_error(reply, DISCARDED
+				   ": with WATCH all commands must be on the key that"
+				   " is watched: Cairn changes no two keys as a whole");
+	if (!whole && t->exec->gateway->settings.one_key)
+		return reply_error(reply, DISCARDED
+				   ": it has several keys, and [redis] exec ="
+				   " \"one-key\" refuses that");
+	if (t->watch == TRANSACTION_LOST)
+		reply_null_array(reply);
+	return t->watch != TRANSACTION_LOST;
+}
+
+void transaction_exec(struct request *r)
+{
+	struct transaction *t = transaction_of(r);
+	struct key key = { { NULL, 0 }, 0 };
+
+	if (!t->is_open) {
+		reply_error(&r->reply, "ERR EXEC without MULTI");
+		request_finish(r, OUTCOME_OK);
+		return;
+	}
+	t->exec = r;
+	t->step = t->first;
+	t->is_guarded = t->watch == TRANSACTION_WATCHED;
+	if (t->is_guarded)
+		key = watched_key(t);
+	bool whole = has_one_key(t, &key);
+
+	if (!may_run(t, &r->reply, whole)) {
+		finish(t, OUTCOME_OK);
+		return;
+	}
+	reply_array(&r->reply, t->count);
+	if (whole && key.text.data)
+		begin_group(t, key, NULL);
+	else
+		go_on(t);
+}

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/resp/buffer.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define ROOM_MIN 112u
+
+static void charge(struct account *account, size_t before, size_t now)
+{
+	for (; account; account = account->above)
+		account->bytes += now - before;
+}
+
+void *buffer_alloc(struct account *account, size_t bytes)
+{
+	void *memory = malloc(bytes);
+
+	must(memory != NULL);
+	charge(account, 0, bytes);
+	return memory;
+}
+
+void buffer_release(struct account *account, void *memory, size_t bytes)
+{
+	charge(account, bytes, 0);
+	free(memory);
+}
+
+void buffer_grow(struct buffer *b, size_t more)
+{
+	size_t room = max_u64(max_u64(b->bytes + more, b->room + b->room / 2), ROOM_MIN);
+
+	b->data = b->data ? realloc(b->data, room) : malloc(room);
+	must(b->data != NULL);
+	charge(b->account, b->room, room);
+	b->room = room;
+}
+
+void buffer_vprintf(struct buffer *b, const char *format, va_list arguments)
+{
+	va_list again;
+
+	va_copy(again, arguments);
+	size_t bytes = (size_t)vsnprintf(NULL, 0, format, again);
+
+	va_end(again);
+	vsnprintf((char *)buffer_reserve(b, bytes + 1), bytes + 1, format, arguments);
+	b->bytes += bytes;
+}
+
+void buffer_printf(struct buffer *b, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	buffer_vprintf(b, format, arguments);
+	va_end(arguments);
+}
+
+void buffer_add_field(struct buffer *b, struct text t)
+{
+	store_u32(buffer_reserve(b, 4 + t.bytes), (uint32_t)t.bytes);
+	b->bytes += 4;
+	buffer_add(b, t);
+}
+
+bool buffer_take_field(struct text *rest, struct text *ret_field)
+{
+	if (rest->bytes < 4 || load_u32(rest->data) > rest->bytes - 4)
+		return false;
+	*ret_field = (struct text) { rest->data + 4, load_u32(rest->data) };
+	*rest = text_from(*rest, 4 + ret_field->bytes);
+	return true;
+}
+
+void buffer_drop(struct buffer *b, size_t bytes)
+{
+	if (bytes == 0)
+		return;
+	b->bytes -= bytes;
+	memmove(b->data, b->data + bytes, b->bytes);
+}
+
+void buffer_free(struct buffer *b)
+{
+	if (b->data)
+		buffer_release(b->account, b->data, b->room);
+	*b = (struct buffer) { .account = b->account };
+}

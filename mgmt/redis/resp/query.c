@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/resp/query.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define LENGTH_BYTES_MAX 23u /* a type, a number and CR LF */
+
+static enum query_verdict bad(char *error, const char *what)
+{
+	snprintf(error, QUERY_ERROR_BYTES, "%s", what);
+	return QUERY_BAD;
+}
+
+/* ---- lines ---- */
+
+/* unescape: what follows a backslash in double quotes, at line.data[*at]. */
+static uint8_t unescape(struct text line, size_t *at)
+{
+	static const char letters[] = "nrtba", meanings[] = "\n\r\t\b\a";
+	const uint8_t *p = line.data + (*at)++;
+	const char *letter = memchr(letters, *p, sizeof(letters) - 1);
+
+	if (*p == 'x' && *at + 1 < line.bytes && isxdigit(p[1]) && isxdigit(p[2])) {
+		*at += 2;
+		return (uint8_t)strtoul((const char[]) { (char)p[1], (char)p[2], 0 }, NULL, 16);
+	}
+	return letter ? (uint8_t)meanings[letter - letters] : *p;
+}
+
+/* word: the one at *at, into out unless that is NULL. Its bytes; -1: its quotes are unbalanced. */
+static int64_t word(struct text line, size_t *at, uint8_t *out)
+{
+	int64_t bytes = 0;
+	uint8_t quote = 0;
+
+	while (*at < line.bytes && (quote || !isspace(line.data[*at]))) {
+		uint8_t c = line.data[(*at)++];
+		bool more = *at < line.bytes;
+
+		if (!quote && (c == '"' || c == '\'')) {
+			quote = c;
+			continue;
+		}
+		if (quote && c == quote)
+			return more && !isspace(line.data[*at]) ? -1 : bytes;
+		if (c == '\\' && more && (quote == '"' || (quote && line.data[*at] == quote)))
+			c = unescape(line, at);
+		if (out)
+			out[bytes] = c;
+		bytes++;
+	}
+	return quote ? -1 : bytes;
+}
+
+/* words: how many there are, or -1. With room they are made, too. */
+static int64_t words(struct text line, uint8_t *room, struct text *argument)
+{
+	int64_t count = 0;
+
+	for (size_t at = 0; at < line.bytes;) {
+		if (isspace(line.data[at])) {
+			at++;
+			continue;
+		}
+		int64_t bytes = word(line, &at, room);
+
+		if (bytes < 0)
+			return -1;
+		if (room) {
+			argument[count] = (struct text) { room, (size_t)bytes };
+			room += bytes;
+		}
+		count++;
+	}
+	return count;
+}
+
+static enum query_verdict scan_line(struct query *q, struct text input, size_t bytes_max,
+				    char *error)
+{
+	size_t most = min_u64(bytes_max, QUERY_LINE_BYTES_MAX), within = min_u64(input.bytes, most);
+	size_t from = min_u64(q->looked, within);
+	const uint8_t *end = memchr(input.data + from, '\n', within - from);
+
+	q->looked = within;
+	if (!end)
+		return within < most ? QUERY_MORE : bad(error, "too big inline request");
+	q->bytes = (size_t)(end - input.data) + 1;
+	int64_t count = words((struct text) { input.data, q->bytes - 1 }, NULL, NULL);
+
+	if (count < 0)
+		return bad(error, "unbalanced quotes in request");
+	q->count = (uint32_t)count;
+	return QUERY_WHOLE;
+}
+
+/* ---- arrays ---- */
+
+/* scan_length: of the line that t begins with, behind its type. *ret_bytes: of that line. */
+static inline enum query_verdict scan_length(struct text t, int64_t *ret_length, size_t *ret_bytes)
+{
+	size_t end = 1;
+
+	while (end < t.bytes && end < LENGTH_BYTES_MAX && t.data[end] != '\r')
+		end++;
+	if (end == LENGTH_BYTES_MAX)
+		return QUERY_BAD;
+	if (end + 1 >= t.bytes)
+		return QUERY_MORE;
+	*ret_bytes = end + 2;
+	if (t.data[end + 1] != '\n')
+		return QUERY_BAD;
+	if (end == 2 && isdigit(t.data[1])) {
+		*ret_length = t.data[1] - '0';
+		return QUERY_WHOLE;
+	}
+	return text_integer((struct text) { t.data + 1, end - 1 }, ret_length) ? QUERY_WHOLE
+									       : QUERY_BAD;
+}
+
+static enum query_verdict scan_bulk(struct query *q, struct text t, size_t bytes_max, char *error)
+{
+	int64_t length = 0;
+	size_t head = 0;
+
+	if (t.bytes == 0)
+		return QUERY_MORE;
+	if (t.data[0] != '$') {
+		snprintf(error, QUERY_ERROR_BYTES, "expected '$', got '%c'",
+			 isprint(t.data[0]) ? t.data[0] : ' ');
+		return QUERY_BAD;
+	}
+	enum query_verdict verdict = scan_length(t, &length, &head);
+
+	if (verdict == QUERY_MORE)
+		return verdict;
+	if (verdict == QUERY_BAD || length < 0 ||
+	    (uint64_t)length + q->bytes + q->count * sizeof(struct text) > bytes_max)
+		return bad(error, "invalid bulk length");
+	if (t.bytes - head < (size_t)length + 2)
+		return QUERY_MORE;
+	if (memcmp(t.data + head + length, "\r\n", 2) != 0)
+		return bad(error, "bulk is longer than its length");
+	q->bytes += head + (size_t)length + 2;
+	q->left--;
+	return QUERY_WHOLE;
+}
+
+enum query_verdict query_scan(struct query *q, struct text input, size_t bytes_max,
+			      char error[QUERY_ERROR_BYTES])
+{
+	enum query_verdict verdict = QUERY_WHOLE;
+	int64_t count = 0;
+	size_t head = 0;
+
+	if (input.bytes == 0)
+		return QUERY_MORE;
+	if (input.data[0] != '*')
+		return scan_line(q, input, bytes_max, error);
+	if (q->bytes == 0) {
+		verdict = scan_length(input, &count, &head);
+		if (verdict == QUERY_MORE)
+			return verdict;
+		if (verdict == QUERY_BAD || count > (int64_t)(bytes_max / sizeof(struct text)))
+			return bad(error, "invalid multibulk length");
+		q->bytes = head;
+		q->count = q->left = (uint32_t)max_i64(count, 0);
+	}
+	while (q->left > 0 && verdict == QUERY_WHOLE)
+		verdict = scan_bulk(q, text_from(input, q->bytes), bytes_max, error);
+	return verdict;
+}
+
+void query_split(const struct query *q, const uint8_t *input, uint8_t *room, struct text *argument)
+{
+	const uint8_t *at = room;
+
+	if (input[0] != '*') {
+		words((struct text) { input, q->bytes - 1 }, room, argument);
+		return;
+	}
+	memcpy(room, input, q->bytes);
+	while (*at++ != '\n')
+		continue;
+	for (uint32_t i = 0; i < q->count; i++) {
+		size_t bytes = 0;
+
+		while (*++at != '\r')
+			bytes = 10 * bytes + *at - '0';
+		argument[i] = (struct text) { at + 2, bytes };
+		at += bytes + 4;
+	}
+}

@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/server/cluster.h"
+
+#include <time.h>
+
+#include "dataplane/client/direct.h"
+
+#define LOOK_NS	    (50 * ALARM_MS) /* at the node's files, while there is work */
+#define RESULTS_MAX 64u
+/* Seven places, to be moved; and as with any gateway, no other nodes are looked for. */
+#define PLACE  "gw:127.0.0.1:"
+#define PLACES PLACE "1," PLACE "2," PLACE "3," PLACE "4," PLACE "5," PLACE "6," PLACE "7"
+
+_Static_assert(NODES_MAX == 7 && CAIRN_SERVERS_MAX == NODES_MAX, "node n is server n");
+
+void cluster_read_clocks(struct alarms *alarms)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	alarms->now_ns = (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+}
+
+int cluster_open(struct backend *b, const struct config *config, struct alarms *alarms,
+		 struct problem *p)
+{
+	char error[CAIRN_ERROR_BYTES];
+	struct cairn_options options = {
+		.endpoints = PLACES,
+		.operations_max = 2 * BACKEND_OPERATIONS_MAX,
+		.error = error,
+	};
+
+	*b = (struct backend) { .alarms = alarms };
+	list_init(&b->refused);
+	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
+		if (cairn_connect(&options, &b->handle[h]) < 0)
+			return problem_set(p, PROBLEM_REDIS_FAILED, "%s", error);
+	return own_node_init(&b->node, config, p);
+}
+
+/* look: false: no node is known. */
+static bool look(struct backend *b)
+{
+	uint32_t own = (uint32_t)b->node.config->node_id;
+	struct endpoint place[NODES_MAX];
+
+	if (b->alarms->now_ns - b->looked_ns < LOOK_NS)
+		return b->has_places;
+	b->looked_ns = b->alarms->now_ns;
+	own_node_look(&b->node, place);
+	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
+		b->has_places = direct_places(b->handle[h], place);
+	b->server = place[own].ip != 0 ? CAIRN_BEGIN_AT(own) : CAIRN_ANY_SERVER;
+	return b->has_places;
+}
+
+static void submitted(struct backend *b, enum cluster_handle h, enum cairn_status status,
+		      struct backend_waiter *w)
+{
+	if (status == CAIRN_OK) {
+		b->open[h]++;
+		b->unsent[h] = true;
+		return;
+	}
+	w->status = status;
+	list_init(&w->link);
+	list_add(&b->refused, &w->link);
+}
+
+void backend_submit(struct backend *b, struct cairn_op *op, void *room, size_t room_bytes,
+		    struct backend_waiter *w)
+{
+	enum cluster_handle h = room || op->value.bytes > CAIRN_VALUE_BYTES_MAX	 ? CLUSTER_LONG
+				: op->kind == CAIRN_GET || op->kind == CAIRN_TTL ? CLUSTER_READS
+										 : CLUSTER_WRITES;
+	enum cairn_status status = CAIRN_NOT_SERVING;
+
+	if (look(b)) {
+		op->server = b->server;
+		op->tag = (uintptr_t)w;
+		status = room ? cairn_submit_read(b->handle[h], op, room, room_bytes)
+			      : cairn_submit(b->handle[h], op);
+	}
+	submitted(b, h, status, w);
+}
+
+void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
+		  uint64_t timeout_ns, struct backend_waiter *w)
+{
+	struct cairn_op op = { .timeout_ns = timeout_ns, .tag = (uintptr_t)w };
+	enum cairn_status status = CAIRN_NOT_SERVING;
+
+	/* Half of the handle is kept for the queues of keys, which never take more. */
+	if (b->open[CLUSTER_LONG] >= BACKEND_OPERATIONS_MAX) {
+		status = CAIRN_BUSY;
+	} else if (look(b)) {
+		op.server = node == CAIRN_ANY_SERVER ? b->server : node;
+		status = direct_scan(b->handle[CLUSTER_LONG], s, &op);
+	}
+	submitted(b, CLUSTER_LONG, status, w);
+}
+
+uint32_t backend_shard_count(const struct backend *b)
+{
+	return direct_shard_count(b->handle[CLUSTER_LONG]);
+}
+
+struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)
+{
+	look(b);
+	return own_node_facts(&b->node, since_ns, b->alarms->now_ns);
+}
+
+static void tell_refused(struct backend *b)
+{
+	static struct cairn_result result;
+	struct list told, *link;
+
+	list_init(&told);
+	list_join(&told, &b->refused);
+	while ((link = list_take(&told))) {
+		struct backend_waiter *w = CONTAINER(link, struct backend_waiter, link);
+
+		result.status = w->status;
+		w->done(w, &result);
+	}
+}
+
+static void receive(struct backend *b, enum cluster_handle h)
+{
+	static struct cairn_result results[RESULTS_MAX];
+	uint32_t count;
+
+	b->readable[h] = b->unsent[h] = false;
+	do {
+		count = cairn_poll(b->handle[h], results, RESULTS_MAX);
+		b->open[h] -= count;
+		if (count > 0)
+			cluster_read_clocks(b->alarms);
+		for (uint32_t i = 0; i < count; i++) {
+			struct backend_waiter *w =
+				(struct backend_waiter *)(uintptr_t)results[i].tag;
+
+			w->done(w, &results[i]);
+		}
+	} while (count == RESULTS_MAX);
+}
+
+void cluster_receive(struct backend *b)
+{
+	if (!list_is_empty(&b->refused))
+		tell_refused(b);
+	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++) {
+		if (b->open[h] > 0)
+			look(b);
+		if (b->readable[h] ||
+		    (b->open[h] > 0 && !b->unsent[h] && cairn_sleep_ns(b->handle[h]) == 0))
+			receive(b, h);
+	}
+}
+
+void cluster_send(struct backend *b)
+{
+	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++) {
+		if (b->unsent[h])
+			direct_send(b->handle[h]);
+		b->unsent[h] = false;
+	}
+}
+
+uint64_t cluster_sleep_ns(const struct backend *b)
+{
+	uint64_t ns = list_is_empty(&b->refused) ? UINT64_MAX : 0;
+
+	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
+		if (b->open[h] > 0)
+			ns = min_u64(ns, cairn_sleep_ns(b->handle[h]));
+	return ns;
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * cluster.h: store/backend.h by libcairn. A client's oldest request holds up those far behind it,
+ * so reads, writes and what takes long have a handle each. None has a session before it is used.
+ */
+#ifndef CAIRN_MGMT_REDIS_SERVER_CLUSTER_H
+#define CAIRN_MGMT_REDIS_SERVER_CLUSTER_H
+
+#include "mgmt/redis/server/own_node.h"
+#include "mgmt/redis/store/alarm.h"
+
+enum cluster_handle { CLUSTER_READS, CLUSTER_WRITES, CLUSTER_LONG, CLUSTER_HANDLES };
+
+struct backend {
+	struct alarms *alarms;
+	struct own_node node;
+	uint64_t looked_ns;
+	uint32_t server; /* where operations begin: this node, if it has data */
+	bool has_places;
+	struct cairn *handle[CLUSTER_HANDLES];
+	uint32_t open[CLUSTER_HANDLES];
+	bool readable[CLUSTER_HANDLES]; /* its descriptor, says who waits for it */
+	bool unsent[CLUSTER_HANDLES];
+	struct list refused; /* waiters whose operations never began */
+};
+
+/* cluster_open: 0, or -EINVAL and *p. */
+int cluster_open(struct backend *b, const struct config *config, struct alarms *alarms,
+		 struct problem *p);
+
+/* cluster_receive: calls waiters, after it has read the time. cluster_send: what was submitted. */
+void cluster_receive(struct backend *b);
+void cluster_send(struct backend *b);
+
+/* cluster_sleep_ns: cluster_receive is to be called after so long, in any case. */
+uint64_t cluster_sleep_ns(const struct backend *b);
+
+/* cluster_read_clocks: into alarms. */
+void cluster_read_clocks(struct alarms *alarms);
+
+#endif

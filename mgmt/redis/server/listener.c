@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/server/listener.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "mgmt/common/ctl_proto.h"
+
+#define BACKLOG 65535 /* the kernel takes less */
+
+void listener_init(struct listener *l, enum listener_kind kind, const struct config *c)
+{
+	*l = (struct listener) { .kind = kind, .fd = -1, .origin = CONNECTION_NEAR };
+	if (kind == LISTENER_OPERATOR) {
+		config_runtime_path(c, CTL_FILE_REDIS_SOCKET, l->where);
+		l->origin = CONNECTION_OPERATOR;
+	} else if (kind == LISTENER_UNIX) {
+		snprintf(l->where, sizeof(l->where), "%s", c->redis_socket);
+	} else {
+		l->at = kind == LISTENER_TCP ? c->redis_listen : c->redis_tls_listen;
+		config_endpoint_text(&l->at, l->where);
+		if (l->at.ip >> 24 != 127 && !c->redis_open)
+			l->origin = CONNECTION_FAR;
+	}
+	l->is_wanted = l->where[0] != 0;
+}
+
+static int bind_tcp(const struct listener *l)
+{
+	struct sockaddr_in address = { .sin_family = AF_INET,
+				       .sin_port = htons(l->at.port),
+				       .sin_addr.s_addr = htonl(l->at.ip) };
+	int on = 1;
+
+	setsockopt(l->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+	return bind(l->fd, (const struct sockaddr *)&address, sizeof(address));
+}
+
+/* is_left: a socket at which nobody listens any more. Any other file stays. */
+static bool is_left(const struct sockaddr_un *address)
+{
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	struct stat st;
+	bool left = lstat(address->sun_path, &st) == 0 && S_ISSOCK(st.st_mode) &&
+		    connect(fd, (const struct sockaddr *)address, sizeof(*address)) < 0 &&
+		    errno == ECONNREFUSED;
+
+	close(fd);
+	return left;
+}
+
+static int bind_unix(const struct listener *l, mode_t mode)
+{
+	struct sockaddr_un address = { .sun_family = AF_UNIX };
+
+	if (strlen(l->where) >= sizeof(address.sun_path)) {
+		errno = ENAMETOOLONG;
+		return -1;
+	}
+	memcpy(address.sun_path, l->where, strlen(l->where));
+	if (is_left(&address))
+		unlink(l->where);
+	mode_t before = umask(~mode & 0777);
+	int rc = bind(l->fd, (const struct sockaddr *)&address, sizeof(address));
+
+	umask(before);
+	return rc;
+}
+
+bool listener_open(struct listener *l, const struct config *c)
+{
+	bool is_tcp = l->kind >= LISTENER_TCP;
+	uint64_t mode = l->kind == LISTENER_UNIX ? c->redis_socket_mode : c->control_socket_mode;
+
+	l->fd = socket(is_tcp ? AF_INET : AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (l->fd >= 0 && (is_tcp ? bind_tcp(l) : bind_unix(l, (mode_t)mode)) == 0 &&
+	    listen(l->fd, BACKLOG) == 0) {
+		l->problem = (struct problem) { .id = PROBLEM_NONE };
+		return true;
+	}
+	problem_set(&l->problem, PROBLEM_REDIS_LISTEN, "[redis]: cannot listen at %.300s: %s",
+		    l->where, strerror(errno));
+	listener_close(l);
+	return false;
+}
+
+void listener_close(struct listener *l)
+{
+	if (l->fd >= 0)
+		close(l->fd);
+	l->fd = -1;
+}

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * cairn-redis: lets clients of Redis use the cluster (docs/redis.md). cairnd starts it when [redis]
+ * of the configuration names a place to listen at. It keeps no data.
+ *
+ *   SIGTERM, SIGINT  answer what is under way, then exit
+ *   SIGHUP           the same, to be started again, if [redis] or the program has changed
+ */
+#include <getopt.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "mgmt/common/ctl_proto.h"
+#include "mgmt/common/log.h"
+#include "mgmt/common/version.h"
+#include "mgmt/redis/gateway/command_info.h"
+#include "mgmt/redis/server/server.h"
+
+void must_failed(const char *expression, const char *file, int line)
+{
+	log_event(LOG_LEVEL_ERROR, "abort", "expression=\"%s\" file=%s line=%d", expression, file,
+		  line);
+	abort();
+}
+
+static int usage(FILE *out, int exit_code)
+{
+	fputs("usage: cairn-redis -c FILE\n"
+	      "  -c, --config FILE  configuration of the node; cairnd starts it so\n"
+	      "      --commands     list the commands and scripts that it has, and those it "
+	      "refuses\n"
+	      "      --version      print the version\n"
+	      "  -h, --help         this text\n"
+	      "Signals: TERM, INT answer what is under way, and exit; HUP does so, too, if "
+	      "[redis]\n"
+	      "or the program has changed.\n"
+	      "Exit: 0 done, 1 failed, 2 usage or configuration error, 9 start it again.\n",
+	      out);
+	return exit_code;
+}
+
+static int print_commands(void)
+{
+	struct buffer text = { 0 };
+
+	command_info_manual(&text);
+	fwrite(text.data, 1, text.bytes, stdout);
+	buffer_free(&text);
+	return fflush(stdout) == 0 ? CTL_EXIT_OK : CTL_EXIT_FAILED;
+}
+
+int main(int argc, char **argv)
+{
+	static const struct option options[] = {
+		{ "config", required_argument, NULL, 'c' },
+		{ "commands", no_argument, NULL, 'l' },
+		{ "version", no_argument, NULL, 'v' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
+	};
+	static struct config config;
+	const char *file = NULL;
+	struct problem problem;
+
+	for (int c; (c = getopt_long(argc, argv, "c:h", options, NULL)) != -1; file = optarg) {
+		if (c == 'l')
+			return print_commands();
+		if (c == 'v')
+			return printf("cairn-redis %s\n", version_text) < 0;
+		if (c != 'c')
+			return c == 'h' ? usage(stdout, CTL_EXIT_OK)
+					: usage(stderr, CTL_EXIT_USAGE);
+	}
+	if (!file || optind != argc)
+		return usage(stderr, CTL_EXIT_USAGE);
+	log_start("cairn-redis");
+	if (config_load(file, &config, &problem) < 0) {
+		log_problem(LOG_LEVEL_ERROR, "start_failed", &problem);
+		return CTL_EXIT_USAGE;
+	}
+	return server_run(&config);
+}

@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/server/own_node.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "dataplane/watch/stats.h"
+#include "mgmt/common/ctl_proto.h"
+
+#define LOOPBACK 0x7f000001u
+#define STORE_NS 100000000u /* its size is read that often */
+
+int own_node_init(struct own_node *n, const struct config *config, struct problem *p)
+{
+	char error[CAIRN_ERROR_BYTES];
+
+	*n = (struct own_node) { .config = config };
+	if (config->redis_endpoints[0] == 0 ||
+	    endpoint_parse(config->redis_endpoints, n->given, error) > 0)
+		return 0;
+	return problem_set(p, PROBLEM_REDIS_FAILED, "[redis] %s", error);
+}
+
+static int open_file(const struct own_node *n, const char *name)
+{
+	char path[CONFIG_PATH_BYTES + 32];
+
+	config_runtime_path(n->config, name, path);
+	return open(path, O_RDONLY | O_CLOEXEC);
+}
+
+/* read_file: its first bytes; false: it has none. */
+static bool read_file(const struct own_node *n, const char *name, void *data, size_t bytes)
+{
+	int fd = open_file(n, name);
+	bool has = fd >= 0 && read(fd, data, bytes) > 0;
+
+	if (fd >= 0)
+		close(fd);
+	return has;
+}
+
+static void unmap(struct own_node *n)
+{
+	if (n->control)
+		munmap((void *)n->control, sizeof(*n->control));
+	n->control = NULL;
+}
+
+static void map(struct own_node *n, uint64_t started_ns)
+{
+	int fd = open_file(n, CTL_FILE_CONTROL);
+	void *region = MAP_FAILED;
+	struct stat st;
+
+	unmap(n);
+	if (fd >= 0 && fstat(fd, &st) == 0 && st.st_size >= (off_t)sizeof(*n->control))
+		region = mmap(NULL, sizeof(*n->control), PROT_READ, MAP_SHARED, fd, 0);
+	if (fd >= 0)
+		close(fd);
+	n->control = region == MAP_FAILED ? NULL : region;
+	if (n->control && (!control_valid(n->control) || n->control->started_ns != started_ns))
+		unmap(n);
+}
+
+static void read_status(struct own_node *n)
+{
+	struct control_status status;
+
+	if (n->control && control_status(n->control, &status) && status.state.revision != 0)
+		n->status = status;
+}
+
+static void follow(struct own_node *n)
+{
+	static struct stats_region head;
+	struct local_region local = { 0 };
+
+	if (!read_file(n, CTL_FILE_STATS, &head, STATS_HEAD) || head.magic != STATS_MAGIC)
+		return;
+	n->pid = head.pid > 0 && (kill(head.pid, 0) == 0 || errno == EPERM) ? head.pid : 0;
+	if (!n->control || n->control->started_ns != head.started_ns)
+		map(n, head.started_ns);
+	read_status(n);
+	if (read_file(n, CTL_FILE_LOCAL, &local, sizeof(local)) && local.magic == LOCAL_MAGIC)
+		n->local = local;
+}
+
+void own_node_look(struct own_node *n, struct endpoint ret_place[NODES_MAX])
+{
+	const struct config *c = n->config;
+	const struct membership_state *state = &n->status.state;
+
+	follow(n);
+	for (uint32_t i = 0; i < NODES_MAX; i++) {
+		bool is_known = state->revision != 0;
+		bool has_data =
+			is_known ? state->node[i].want == WANT_DATA || (state->members >> i & 1)
+				 : (c->nodes & ~c->witnesses) >> i & 1;
+
+		if (!has_data)
+			ret_place[i] = (struct endpoint) { 0 };
+		else if (c->redis_endpoints[0] != 0)
+			ret_place[i] = n->given[i];
+		else if (n->local.port[i] != 0 && (n->pid == n->local.pid || i == c->node_id))
+			ret_place[i] =
+				(struct endpoint) { LOOPBACK, n->local.port[i], true, false };
+		else if (i != c->node_id)
+			ret_place[i] =
+				(struct endpoint) { .ip = is_known ? state->node[i].ip : c->ip[i],
+						    .port = (uint16_t)c->net_port };
+		else
+			ret_place[i] = (struct endpoint) { 0 };
+	}
+}
+
+static uint64_t store_bytes(struct own_node *n, uint64_t now_ns)
+{
+	static struct stats_region stats;
+
+	if (now_ns - n->store_ns < STORE_NS)
+		return n->store_bytes;
+	n->store_ns = now_ns;
+	if (!read_file(n, CTL_FILE_STATS, &stats, sizeof(stats)) || stats_is_foreign(&stats))
+		return n->store_bytes;
+	n->store_bytes = 0;
+	for (uint32_t i = 0; i < min_u32(stats.worker_count, WORKERS_MAX); i++)
+		n->store_bytes += stats.worker[i].store_blob_used;
+	return n->store_bytes;
+}
+
+/*
+ * With hermes every member has every write. A member with a lease took part in all of them, so the
+ * view that it shows afterwards is no older than theirs. Else only the least that the cluster ever
+ * accepts is sure.
+ */
+struct backend_facts own_node_facts(struct own_node *n, uint64_t since_ns, uint64_t now_ns)
+{
+	const struct control_status *s = &n->status;
+
+	read_status(n);
+	bool is_fresh = s->updated_ns > since_ns && now_ns < s->updated_ns + s->lease_left_ns;
+	bool is_member = s->installed.members >> n->config->node_id & 1;
+	struct backend_facts facts = {
+		.disks = max_u32(s->state.copies_min, 1),
+		.raft = s->state.engine == ENGINE_RAFT,
+		.node = (uint32_t)n->config->node_id,
+		.store_bytes = store_bytes(n, now_ns),
+		.store_bytes_max = n->config->memory_value_bytes,
+	};
+
+	facts.exact = facts.raft || !is_member || is_fresh;
+	if (!facts.raft && is_member && is_fresh)
+		facts.disks = (uint32_t)__builtin_popcount(s->installed.members);
+	return facts;
+}

@@ -1,0 +1,365 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/server/server.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/epoll.h>
+#include <sys/random.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "mgmt/common/ctl_proto.h"
+#include "mgmt/common/lock.h"
+#include "mgmt/common/log.h"
+#include "mgmt/common/version.h"
+#include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/server/cluster.h"
+#include "mgmt/redis/server/confine.h"
+#include "mgmt/redis/server/listener.h"
+#include "mgmt/redis/server/stream.h"
+#include "mgmt/redis/server/tls.h"
+
+#define EVENTS_MAX   256
+#define ACCEPTS_MAX  32u  /* in a round: those that are there have their turn, too */
+#define OWN_FILES    128u /* beside those of connections */
+#define TEND_NS	     (1000 * ALARM_MS)
+#define TEND_SOON_NS (100 * ALARM_MS) /* while something is amiss */
+#define STOP_NS	     (3000 * ALARM_MS)
+
+/* What epoll tells of, beside streams, whose numbers are their addresses. */
+enum { SIGNALS = LISTENER_KINDS, FIRST_HANDLE, FIRST_STREAM = FIRST_HANDLE + CLUSTER_HANDLES };
+
+struct server {
+	const struct config *config;
+	struct gateway gateway;
+	struct backend backend;
+	struct listener listener[LISTENER_KINDS];
+	struct tls tls;
+	struct alarm tend;
+	int poll, signals;
+	int trouble; /* CTL_FILE_REDIS_ERROR */
+	struct problem told;
+	int exit_code;
+	uint64_t stop_ns; /* it ends then, at the latest; 0: it goes on */
+};
+
+static void watch(const struct server *s, int fd, uint32_t events, uint64_t number)
+{
+	struct epoll_event event = { .events = events, .data.u64 = number };
+
+	must(epoll_ctl(s->poll, EPOLL_CTL_ADD, fd, &event) == 0);
+}
+
+static void read_clocks(struct alarms *alarms)
+{
+	struct timespec t;
+
+	cluster_read_clocks(alarms);
+	clock_gettime(CLOCK_REALTIME, &t);
+	alarms->unix_us = t.tv_sec * 1000000 + t.tv_nsec / 1000;
+}
+
+/* ---- listeners ---- */
+
+/* tell: cairnd, which shows it in the status, and the log. */
+static void tell(struct server *s, const struct problem *p)
+{
+	char code[16], line[PROBLEM_TEXT_BYTES + PROBLEM_CURE_BYTES + 32];
+	int bytes = snprintf(line, sizeof(line), "%s\t%s\t%s\n", problem_code(p->id, code), p->text,
+			     p->cure);
+
+	if (p->id == s->told.id && strcmp(p->text, s->told.text) == 0)
+		return;
+	s->told = *p;
+	if (ftruncate(s->trouble, 0) < 0 || p->id == PROBLEM_NONE)
+		return;
+	(void)!pwrite(s->trouble, line, (size_t)bytes, 0);
+	log_problem(LOG_LEVEL_WARNING, "trouble", p);
+}
+
+/* may_open: where others can reach it, only when somebody can log in. */
+static bool may_open(struct server *s, struct listener *l)
+{
+	if (l->origin == CONNECTION_FAR && !acl_has_passwords(&s->gateway.acl)) {
+		acl_refresh(&s->gateway);
+		if (s->gateway.acl.asked_ns != 0)
+			problem_set(
+				&l->problem, PROBLEM_REDIS_NO_USERS,
+				"[redis]: nobody listens at %.24s: others can reach it, and no user"
+				" has a password",
+				l->where);
+		return false;
+	}
+	return l->kind != LISTENER_TLS || s->tls.context;
+}
+
+static void tend(struct alarm *t)
+{
+	struct server *s = CONTAINER(t, struct server, tend);
+	const struct problem *trouble = &s->tls.problem;
+	bool waits = false;
+
+	tls_look(&s->tls);
+	for (struct listener *l = s->listener; l < s->listener + LISTENER_KINDS; l++) {
+		if (!l->is_wanted || l->fd >= 0)
+			continue;
+		if (may_open(s, l) && listener_open(l, s->config)) {
+			watch(s, l->fd, EPOLLIN, l->kind);
+			log_event(LOG_LEVEL_INFO, "listens", "at=%s", l->where);
+		}
+		waits |= l->fd < 0;
+		trouble = trouble->id == PROBLEM_NONE ? &l->problem : trouble;
+	}
+	tell(s, trouble);
+	if (waits || s->listener[LISTENER_TLS].is_wanted)
+		alarm_set(&s->gateway.alarms, t, waits ? TEND_SOON_NS : TEND_NS);
+}
+
+static void accept_some(struct server *s, const struct listener *l)
+{
+	static const char full[] = "-ERR max number of clients reached\r\n";
+
+	for (uint32_t i = 0; i < ACCEPTS_MAX && l->fd >= 0; i++) {
+		int fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+
+		if (fd < 0)
+			return;
+		/* Whoever has to find out why all places are taken gets one more. */
+		if (!gateway_has_room(&s->gateway) &&
+		    (l->kind != LISTENER_OPERATOR ||
+		     s->gateway.connection_count >= s->gateway.settings.connections_max + 4)) {
+			(void)send(fd, full, sizeof(full) - 1, MSG_NOSIGNAL);
+			close(fd);
+			continue;
+		}
+		struct stream *stream =
+			stream_open(&s->gateway, fd,
+				    l->kind == LISTENER_TLS ? s->tls.context : NULL, l->origin);
+
+		watch(s, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, (uintptr_t)stream);
+	}
+}
+
+/* ---- signals ---- */
+
+static void stop(struct server *s, int exit_code)
+{
+	s->exit_code = exit_code;
+	if (s->stop_ns != 0)
+		return;
+	s->stop_ns = s->gateway.alarms.now_ns + STOP_NS;
+	alarm_stop(&s->tend);
+	for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
+		listener_close(&s->listener[kind]);
+	gateway_stop(&s->gateway);
+}
+
+/* is_outdated: its settings have changed, or another release was installed. */
+static bool is_outdated(const struct server *s)
+{
+	static struct config now;
+	struct problem problem;
+	struct stat program;
+
+	if (stat("/proc/self/exe", &program) == 0 && program.st_nlink == 0)
+		return true;
+	/* A new one has the rights to read that, and to remove what others have left there. */
+	if ((access(s->config->file, R_OK) < 0 && errno == EACCES) ||
+	    (s->listener[LISTENER_UNIX].is_wanted && s->listener[LISTENER_UNIX].fd < 0))
+		return true;
+	return config_load(s->config->file, &now, &problem) == 0 &&
+	       !config_same_redis(s->config, &now);
+}
+
+static void take_signal(struct server *s)
+{
+	struct signalfd_siginfo info;
+
+	if (read(s->signals, &info, sizeof(info)) != (ssize_t)sizeof(info))
+		return;
+	if (info.ssi_signo != SIGHUP)
+		stop(s, CTL_EXIT_OK);
+	else if (s->stop_ns == 0 && is_outdated(s))
+		stop(s, CTL_EXIT_RESTART);
+	else if (s->stop_ns == 0)
+		tend(&s->tend);
+}
+
+/* ---- rounds ---- */
+
+/* take_news: whoever has more to read stays among them. */
+static void take_news(struct gateway *g)
+{
+	struct list news, *link;
+
+	list_init(&news);
+	list_join(&news, &g->news);
+	while ((link = list_take(&news))) {
+		struct connection *c = CONTAINER(link, struct connection, news);
+
+		stream_write(c->owner);
+		if (connection_is_over(c))
+			stream_close(c->owner);
+		else if (stream_can_read(c->owner))
+			list_add(&g->news, &c->news);
+	}
+}
+
+static void read_news(struct gateway *g)
+{
+	LIST_FOREACH (link, &g->news) {
+		struct stream *stream = CONTAINER(link, struct connection, news)->owner;
+
+		if (stream_can_read(stream))
+			stream_read(stream);
+	}
+}
+
+static void take_event(struct server *s, const struct epoll_event *event)
+{
+	uint64_t number = event->data.u64;
+
+	if (number >= FIRST_STREAM) {
+		struct stream *stream = event->data.ptr;
+
+		stream_note(stream, event->events);
+		list_add(&s->gateway.news, &stream->connection->news);
+	} else if (number >= FIRST_HANDLE) {
+		s->backend.readable[number - FIRST_HANDLE] = true;
+	} else if (number == SIGNALS) {
+		take_signal(s);
+	} else {
+		accept_some(s, &s->listener[number]);
+	}
+}
+
+static int sleep_ms(const struct server *s)
+{
+	const struct gateway *g = &s->gateway;
+	uint64_t due_ns = min_u64(gateway_due_ns(g), s->stop_ns ? s->stop_ns : UINT64_MAX);
+	uint64_t ns = due_ns == UINT64_MAX ? due_ns : due_ns - min_u64(due_ns, g->alarms.now_ns);
+
+	if (ns == 0 || !list_is_empty(&g->news))
+		return 0;
+	ns = min_u64(ns, cluster_sleep_ns(&s->backend));
+	return ns == UINT64_MAX ? -1 : (int)min_u64((ns + ALARM_MS - 1) / ALARM_MS, 60000);
+}
+
+static void serve(struct server *s)
+{
+	struct gateway *g = &s->gateway;
+	struct epoll_event events[EVENTS_MAX];
+
+	while (s->stop_ns == 0 ||
+	       (!list_is_empty(&g->connections) && g->alarms.now_ns < s->stop_ns)) {
+		int count = epoll_wait(s->poll, events, EVENTS_MAX, sleep_ms(s));
+
+		read_clocks(&g->alarms);
+		for (int i = 0; i < count; i++)
+			take_event(s, &events[i]);
+		read_news(g);
+		cluster_receive(&s->backend);
+		gateway_run(g);
+		cluster_send(&s->backend);
+		take_news(g);
+		gateway_evict(g);
+	}
+}
+
+/* ---- start ---- */
+
+static struct settings settings_of(const struct config *c, uint64_t files_max)
+{
+	struct settings s = {
+		.timeout_ms = c->redis_timeout_ms,
+		.connections_max = min_u64(c->redis_connections_max,
+					   max_u64(files_max, OWN_FILES + 1) - OWN_FILES),
+		.commands_max = c->redis_commands_max,
+		.query_bytes = c->redis_query_bytes,
+		.output_bytes = c->redis_output_bytes,
+		.memory_bytes = c->redis_memory_bytes,
+		.strict = c->redis_pipeline == CONFIG_PIPELINE_STRICT,
+		.one_key = c->redis_exec == CONFIG_EXEC_ONE_KEY,
+		.port = c->redis_listen.port,
+	};
+
+	if (s.port != 0)
+		config_ip_text(c->redis_listen.ip, s.bind);
+	if (s.connections_max < c->redis_connections_max)
+		log_event(LOG_LEVEL_WARNING, "few_files",
+			  "connections_max=%u cure=\"raise LimitNOFILE\"",
+			  (unsigned)s.connections_max);
+	return s;
+}
+
+static int open_files(struct server *s, struct problem *p)
+{
+	char path[CONFIG_PATH_BYTES + 32];
+	int lock, pid = 0;
+
+	config_runtime_path(s->config, CTL_FILE_REDIS_LOCK, path);
+	int rc = lock_take(path, &lock, &pid); /* held until the process ends */
+
+	if (rc == -EBUSY)
+		return problem_set(p, PROBLEM_ALREADY_RUNNING,
+				   "cairn-redis of this node runs already, as process %d", pid);
+	if (rc == 0) {
+		config_runtime_path(s->config, CTL_FILE_REDIS_ERROR, path);
+		s->trouble = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
+		rc = s->trouble < 0 ? -errno : 0;
+	}
+	return rc == 0 ? 0
+		       : problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: %s", path, strerror(-rc));
+}
+
+static void catch_signals(struct server *s)
+{
+	sigset_t set;
+
+	signal(SIGPIPE, SIG_IGN);
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGINT);
+	sigaddset(&set, SIGHUP);
+	sigprocmask(SIG_BLOCK, &set, NULL);
+	s->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+	watch(s, s->signals, EPOLLIN, SIGNALS);
+}
+
+int server_run(const struct config *config)
+{
+	static struct server s;
+	struct problem problem;
+	uint64_t seed = 0;
+
+	s = (struct server) { .config = config, .tls.config = config, .trouble = -1 };
+	s.poll = epoll_create1(EPOLL_CLOEXEC);
+	catch_signals(&s);
+	if (open_files(&s, &problem) < 0 ||
+	    cluster_open(&s.backend, config, &s.gateway.alarms, &problem) < 0) {
+		log_problem(LOG_LEVEL_ERROR, "start_failed", &problem);
+		tell(&s, &problem);
+		return CTL_EXIT_FAILED;
+	}
+	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
+		watch(&s, cairn_fd(s.backend.handle[h]), EPOLLIN, FIRST_HANDLE + h);
+	must(getrandom(&seed, sizeof(seed), 0) == sizeof(seed));
+	s.gateway.settings = settings_of(config, confine_resources(config));
+	read_clocks(&s.gateway.alarms);
+	gateway_init(&s.gateway, &s.backend, seed);
+	for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
+		listener_init(&s.listener[kind], kind, config);
+	alarm_init(&s.tend, tend);
+	tend(&s.tend);
+	log_event(LOG_LEVEL_INFO, "started", "version=%s landlock=%s", version_text,
+		  confine_rights() ? "yes" : "no");
+	serve(&s);
+	log_event(LOG_LEVEL_INFO, "stopped", "again=%s",
+		  s.exit_code == CTL_EXIT_RESTART ? "yes" : "no");
+	return s.exit_code;
+}

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/server/stream.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <netinet/tcp.h>
+#include <openssl/err.h>
+#include <stdio.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/server/cluster.h"
+
+#define READ_BYTES  65536u
+#define KEEPALIVE_S 60 /* a machine that is gone is found out after two or three minutes */
+
+#define HANDSHAKES_MAX 1024u /* each may make OpenSSL hold 200 KB: the oldest makes room */
+#define DRAINS_MAX     16u
+
+static uint8_t room[READ_BYTES];
+static struct list handshakes = { &handshakes, &handshakes };
+static uint32_t handshake_count;
+
+static void end_handshake(struct stream *s)
+{
+	handshake_count -= !list_is_empty(&s->handshake);
+	list_remove(&s->handshake);
+}
+
+static void begin_handshake(struct stream *s)
+{
+	if (handshake_count == HANDSHAKES_MAX) {
+		struct stream *oldest = CONTAINER(handshakes.next, struct stream, handshake);
+
+		end_handshake(oldest);
+		connection_kill(oldest->connection);
+	}
+	s->ssl = SSL_new(s->context);
+	must(s->ssl && SSL_set_fd(s->ssl, s->fd) == 1);
+	SSL_set_accept_state(s->ssl);
+	list_add(&handshakes, &s->handshake);
+	handshake_count++;
+}
+
+static void name_of(int fd, bool peer, char out[CONNECTION_ADDRESS_BYTES])
+{
+	struct sockaddr_in address = { 0 };
+	socklen_t bytes = sizeof(address);
+	char ip[INET_ADDRSTRLEN] = "unix";
+
+	if (peer)
+		getpeername(fd, (struct sockaddr *)&address, &bytes);
+	else
+		getsockname(fd, (struct sockaddr *)&address, &bytes);
+	if (address.sin_family == AF_INET)
+		inet_ntop(AF_INET, &address.sin_addr, ip, sizeof(ip));
+	snprintf(out, CONNECTION_ADDRESS_BYTES, "%s:%u", ip,
+		 address.sin_family == AF_INET ? ntohs(address.sin_port) : 0u);
+}
+
+struct stream *stream_open(struct gateway *g, int fd, SSL_CTX *context,
+			   enum connection_origin origin)
+{
+	struct stream *s = buffer_alloc(NULL, sizeof(*s));
+	int on = 1, idle = KEEPALIVE_S, interval = KEEPALIVE_S / 6;
+
+	/* A UNIX socket refuses these, and needs none. */
+	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof(idle));
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof(interval));
+	*s = (struct stream) { .fd = fd, .context = context, .writable = true };
+	list_init(&s->handshake);
+	if (context)
+		SSL_CTX_up_ref(context);
+	s->connection = connection_open(g, origin, s);
+	s->connection->fd = fd;
+	name_of(fd, true, s->connection->address);
+	name_of(fd, false, s->connection->own_address);
+	return s;
+}
+
+void stream_close(struct stream *s)
+{
+	if (s->ssl && !s->connection->is_deaf && SSL_is_init_finished(s->ssl))
+		SSL_shutdown(s->ssl);
+	/* With input that nobody has read the kernel would reset it, and drop the last replies. */
+	for (uint32_t i = 0; i < DRAINS_MAX && recv(s->fd, room, sizeof(room), 0) > 0; i++)
+		continue;
+	end_handshake(s);
+	SSL_free(s->ssl);
+	SSL_CTX_free(s->context);
+	close(s->fd);
+	connection_close(s->connection);
+	buffer_release(NULL, s, 0);
+}
+
+void stream_note(struct stream *s, uint32_t events)
+{
+	s->hung_up |= (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
+	/* TLS may have to write in order to read, and the other way round. */
+	s->readable |= (events & EPOLLIN) || s->hung_up || s->ssl;
+	s->writable |= (events & EPOLLOUT) || s->hung_up || s->ssl;
+}
+
+bool stream_can_read(const struct stream *s)
+{
+	return s->readable && connection_wants_input(s->connection);
+}
+
+/* as_system_call: what SSL_read or SSL_write has returned, as recv or send would say it. */
+static ssize_t as_system_call(const struct stream *s, int result)
+{
+	int error = result > 0 ? SSL_ERROR_NONE : SSL_get_error(s->ssl, result);
+
+	if (error == SSL_ERROR_NONE || error == SSL_ERROR_ZERO_RETURN)
+		return max_i64(result, 0);
+	ERR_clear_error();
+	errno = error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? EAGAIN : EPROTO;
+	return -1;
+}
+
+static ssize_t receive(struct stream *s)
+{
+	if (!s->context)
+		return recv(s->fd, room, READ_BYTES, 0);
+	if (!s->ssl)
+		begin_handshake(s);
+	ERR_clear_error();
+	int result = SSL_read(s->ssl, room, READ_BYTES);
+
+	if (SSL_is_init_finished(s->ssl))
+		end_handshake(s);
+	return as_system_call(s, result);
+}
+
+void stream_read(struct stream *s)
+{
+	ssize_t bytes = receive(s);
+
+	if (bytes < 0 && (errno == EAGAIN || errno == EINTR)) {
+		s->readable = errno == EINTR;
+		return;
+	}
+	if (bytes < 0) {
+		connection_kill(s->connection);
+		return;
+	}
+	/* Less than was asked for is all there is: that saves a call for each command. */
+	s->readable = bytes == READ_BYTES || s->ssl || s->hung_up;
+	cluster_read_clocks(&s->connection->gateway->alarms);
+	connection_input(s->connection, (struct text) { room, (size_t)bytes });
+}
+
+void stream_write(struct stream *s)
+{
+	struct text out;
+
+	while (s->writable && (out = connection_output(s->connection)).bytes > 0) {
+		ssize_t bytes =
+			s->ssl ? as_system_call(s, SSL_write(s->ssl, out.data, (int)out.bytes))
+			       : send(s->fd, out.data, out.bytes, MSG_NOSIGNAL);
+
+		if (bytes > 0)
+			connection_sent(s->connection, (size_t)bytes);
+		else if (bytes < 0 && (errno == EAGAIN || errno == EINTR))
+			s->writable = errno == EINTR;
+		else
+			connection_kill(s->connection);
+	}
+}

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/server/tls.h"
+
+#include <openssl/err.h>
+#include <sys/stat.h>
+
+#include "mgmt/common/log.h"
+
+static uint64_t stamp_of(const char *path, uint64_t stamp)
+{
+	struct stat st;
+
+	if (path[0] == 0 || stat(path, &st) < 0)
+		return stamp + 1;
+	uint64_t facts[] = { st.st_ino, (uint64_t)st.st_size, (uint64_t)st.st_ctim.tv_sec,
+			     (uint64_t)st.st_ctim.tv_nsec };
+
+	for (size_t i = 0; i < ARRAY_LEN(facts); i++)
+		stamp = (stamp ^ facts[i]) * 0x100000001b3ull + 1;
+	return stamp;
+}
+
+static bool fail(struct tls *t, const char *key, const char *path)
+{
+	unsigned long error = ERR_get_error();
+	const char *reason = ERR_SYSTEM_ERROR(error) ? strerror(ERR_GET_REASON(error))
+						     : ERR_reason_error_string(error);
+
+	problem_set(&t->problem, PROBLEM_REDIS_CERTIFICATE, "[redis] %s \"%.300s\": %s; %s", key,
+		    path, reason ? reason : "cannot be used",
+		    t->context ? "the certificate from before stays" : "no TLS until then");
+	return false;
+}
+
+static bool load(struct tls *t, SSL_CTX *context)
+{
+	const struct config *c = t->config;
+	const char *key = c->redis_tls_key[0] ? c->redis_tls_key : c->redis_tls_cert;
+
+	SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+	SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
+	SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE |
+					  SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
+					  SSL_MODE_RELEASE_BUFFERS);
+	SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+	SSL_CTX_set_session_id_context(context, (const uint8_t *)"cairn", 5);
+	SSL_CTX_set_default_passwd_cb_userdata(context,
+					       (void *)""); /* nobody is there to be asked */
+	if (SSL_CTX_use_certificate_chain_file(context, c->redis_tls_cert) != 1)
+		return fail(t, "tls_cert", c->redis_tls_cert);
+	if (SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) != 1 ||
+	    SSL_CTX_check_private_key(context) != 1)
+		return fail(t, "tls_key", key);
+	if (c->redis_tls_ca[0] == 0)
+		return true;
+	SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+	return SSL_CTX_load_verify_file(context, c->redis_tls_ca) == 1 ||
+	       fail(t, "tls_ca", c->redis_tls_ca);
+}
+
+void tls_look(struct tls *t)
+{
+	const struct config *c = t->config;
+	uint64_t stamp = stamp_of(c->redis_tls_cert,
+				  stamp_of(c->redis_tls_key, stamp_of(c->redis_tls_ca, 0)));
+
+	if (c->redis_tls_listen.port == 0 || stamp == t->stamp)
+		return;
+	SSL_CTX *context = SSL_CTX_new(TLS_server_method());
+
+	must(context != NULL);
+	t->stamp = stamp;
+	if (load(t, context)) {
+		SSL_CTX_free(t->context); /* connections keep theirs */
+		t->context = context;
+		t->problem = (struct problem) { .id = PROBLEM_NONE };
+		log_event(LOG_LEVEL_INFO, "certificate", "file=\"%s\"", c->redis_tls_cert);
+	} else {
+		SSL_CTX_free(context);
+	}
+	ERR_clear_error();
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* alarm.h: the time, as the program has read it last, and what is to be done later. */
+#ifndef CAIRN_MGMT_REDIS_STORE_ALARM_H
+#define CAIRN_MGMT_REDIS_STORE_ALARM_H
+
+#include "mgmt/redis/resp/list.h"
+
+#define ALARM_MS 1000000ull
+
+struct alarm {
+	struct list link;
+	uint64_t due_ns;
+	void (*run)(struct alarm *t);
+};
+
+struct alarms {
+	uint64_t now_ns; /* CLOCK_MONOTONIC */
+	int64_t unix_us;
+	struct list waiting; /* the soonest first */
+};
+
+void alarm_init(struct alarm *t, void (*run)(struct alarm *t));
+
+/* alarm_set: also of one that is set. alarm_stop: also of one that is not. */
+void alarm_set(struct alarms *all, struct alarm *t, uint64_t in_ns);
+
+static inline void alarm_stop(struct alarm *t)
+{
+	list_remove(&t->link);
+}
+
+/* alarm_run: all that are due. alarm_next_ns: when the next one is; UINT64_MAX: none is set. */
+void alarm_run(struct alarms *all);
+uint64_t alarm_next_ns(const struct alarms *all);
+
+#endif

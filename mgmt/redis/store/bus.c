@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/store/bus.h"
+
+#include <stdio.h>
+
+#define COUNTER	    LAYOUT_OWN "messages"
+#define BATCH_BYTES (256u << 10)
+#define KEPT_MS	    5000
+#define SHARE	    16u
+#define BURST_NS    (KEPT_MS / 4 * ALARM_MS)
+#define BEHIND_MAX  1000000 /* numbers: no cluster draws so many while they are kept */
+#define GAP_NS	    (250 * ALARM_MS)
+#define LIVELY_NS   (1000 * ALARM_MS) /* after a message the counter is looked at often */
+#define OFTEN_NS    ALARM_MS
+#define SELDOM_NS   (10 * ALARM_MS)
+
+static uint64_t now_ns(const struct bus *b)
+{
+	return b->queues->alarms->now_ns;
+}
+
+static int64_t number_in(struct item *counter)
+{
+	int64_t number = 0;
+
+	return text_integer(item_value(counter), &number) && number < INT64_MAX ? number : 0;
+}
+
+static void add_at(struct bus *b, int64_t number, struct job *j)
+{
+	char name[sizeof(COUNTER) + TEXT_INTEGER_BYTES + 1];
+
+	snprintf(name, sizeof(name), COUNTER "/%lld", (long long)number);
+	queue_add_named(b->queues, text_of(name), j);
+}
+
+static void tell(struct list *waiters, enum outcome outcome)
+{
+	struct list told, *link;
+
+	list_init(&told);
+	list_join(&told, waiters);
+	while ((link = list_take(&told))) {
+		struct bus_waiter *w = CONTAINER(link, struct bus_waiter, link);
+
+		w->done(w, outcome);
+	}
+}
+
+/* ---- sending ---- */
+
+static void draw(struct bus *b);
+
+static void sent(struct bus *b, enum outcome outcome)
+{
+	buffer_free(&b->send.batch);
+	if (outcome_passes(outcome) || outcome == OUTCOME_UNKNOWN)
+		tell(&b->send.waiting, OUTCOME_BUSY);
+	tell(&b->send.taken, outcome);
+}
+
+static size_t fill_run(struct job *j, struct item *item)
+{
+	struct bus *b = CONTAINER(j, struct bus, send.job);
+
+	b->send.was_free = !item_exists(item, false);
+	if (b->send.was_free)
+		item_set(item, ITEM_STRING, buffer_text(&b->send.batch), item_in(KEPT_MS));
+	return 0;
+}
+
+static void fill_done(struct job *j, enum outcome outcome)
+{
+	struct bus *b = CONTAINER(j, struct bus, send.job);
+
+	if (outcome != OUTCOME_OK || b->send.was_free)
+		sent(b, outcome);
+	else if (now_ns(b) - b->send.began_ns < b->queues->timeout_ns)
+		draw(b);
+	else
+		sent(b, OUTCOME_BUSY);
+}
+
+static size_t draw_run(struct job *j, struct item *item)
+{
+	struct bus *b = CONTAINER(j, struct bus, send.job);
+	uint8_t room[TEXT_INTEGER_BYTES];
+
+	b->send.number = number_in(item) + 1;
+	item_copy(item, ITEM_STRING, text_of_integer(b->send.number, room), ITEM_KEEP);
+	return 0;
+}
+
+static void draw_done(struct job *j, enum outcome outcome)
+{
+	struct bus *b = CONTAINER(j, struct bus, send.job);
+
+	if (outcome != OUTCOME_OK) {
+		sent(b, outcome == OUTCOME_UNKNOWN ? OUTCOME_DOWN : outcome);
+		return;
+	}
+	*j = (struct job) { .run = fill_run, .done = fill_done };
+	add_at(b, b->send.number, j);
+}
+
+static void draw(struct bus *b)
+{
+	b->send.job = (struct job) { .run = draw_run, .done = draw_done, .adds = true, .delta = 1 };
+	queue_add_named(b->queues, text_of(COUNTER), &b->send.job);
+}
+
+void bus_send(struct bus *b, struct bus_waiter *w)
+{
+	w->since_ns = now_ns(b);
+	list_init(&w->link);
+	list_add(&b->send.waiting, &w->link);
+}
+
+static struct bus_waiter *first_waiting(const struct bus *b)
+{
+	return list_is_empty(&b->send.waiting)
+		       ? NULL
+		       : CONTAINER(b->send.waiting.next, struct bus_waiter, link);
+}
+
+uint64_t bus_due_ns(const struct bus *b)
+{
+	if (!first_waiting(b) || !list_is_empty(&b->send.taken))
+		return UINT64_MAX;
+	return min_u64(b->send.paid_ns, first_waiting(b)->since_ns + b->queues->timeout_ns);
+}
+
+static void pay(struct bus *b, size_t bytes)
+{
+	uint64_t share = backend_facts(b->queues->backend, 0).store_bytes_max / SHARE;
+
+	b->send.paid_ns = max_u64(b->send.paid_ns, now_ns(b) - min_u64(now_ns(b), BURST_NS)) +
+			  bytes * KEPT_MS * ALARM_MS / share;
+}
+
+void bus_run(struct bus *b)
+{
+	struct buffer *batch = &b->send.batch;
+	struct bus_waiter *w;
+
+	while (bus_due_ns(b) <= now_ns(b) && b->send.paid_ns > now_ns(b)) {
+		w = CONTAINER(list_take(&b->send.waiting), struct bus_waiter, link);
+		w->done(w, OUTCOME_BUSY);
+	}
+	if (bus_due_ns(b) > now_ns(b))
+		return;
+	while ((w = first_waiting(b))) {
+		if (batch->bytes > 0 &&
+		    batch->bytes + w->channel.bytes + w->message.bytes > BATCH_BYTES)
+			break;
+		buffer_add_field(batch, w->channel);
+		buffer_add_field(batch, w->message);
+		list_add(&b->send.taken, &w->link);
+	}
+	pay(b, batch->bytes);
+	b->send.began_ns = now_ns(b);
+	draw(b);
+}
+
+/* ---- receiving ---- */
+
+static void count(struct bus *b);
+
+static void round_over(struct bus *b, enum outcome outcome)
+{
+	bool lively = now_ns(b) - b->receive.heard_ns < LIVELY_NS && outcome == OUTCOME_OK;
+
+	if (outcome == OUTCOME_OK)
+		b->receive.whole_ns = b->receive.asked_ns;
+	tell(&b->receive.taken, outcome);
+	b->receive.busy = false;
+	b->receive.follows &= b->listens;
+	if (!list_is_empty(&b->receive.waiting))
+		count(b);
+	else if (b->listens)
+		alarm_set(b->queues->alarms, &b->receive.alarm, lively ? OFTEN_NS : SELDOM_NS);
+}
+
+static size_t fetch_run(struct job *j, struct item *item)
+{
+	struct bus_place *p = CONTAINER(j, struct bus_place, job);
+
+	p->batch.bytes = 0;
+	buffer_add(&p->batch, item_value(item));
+	p->found = item_exists(item, true);
+	if (!p->found && now_ns(p->bus) - p->bus->receive.counted_ns > GAP_NS)
+		item_set(item, ITEM_STRING, text_of(""), item_in(KEPT_MS));
+	return 0;
+}
+
+static void skip(struct bus *b)
+{
+	b->missed(b);
+	b->receive.last = b->receive.counter;
+}
+
+/* deliver: what was fetched, up to a gap. false: there is one, and it may yet be filled. */
+static bool deliver(struct bus *b)
+{
+	/* What is absent, or was filled with nothing, may have been there. */
+	bool is_late = now_ns(b) - b->receive.whole_ns >= (KEPT_MS - 100) * ALARM_MS;
+
+	for (const struct bus_place *p = b->receive.place;
+	     p < b->receive.place + b->receive.place_count; p++) {
+		struct text rest = buffer_text(&p->batch), channel, message;
+
+		if (rest.bytes == 0 && is_late) {
+			skip(b);
+			return true;
+		}
+		if (!p->found && !p->job.wrote)
+			return false;
+		while (buffer_take_field(&rest, &channel) && buffer_take_field(&rest, &message))
+			b->deliver(b, channel, message);
+		b->receive.heard_ns = now_ns(b);
+		b->receive.last++;
+	}
+	return true;
+}
+
+static void fetch(struct bus *b);
+
+static void fetch_done(struct job *j, enum outcome outcome)
+{
+	struct bus *b = CONTAINER(j, struct bus_place, job)->bus;
+
+	if (outcome != OUTCOME_OK)
+		b->receive.outcome = outcome == OUTCOME_UNKNOWN ? OUTCOME_DOWN : outcome;
+	if (--b->receive.pending > 0)
+		return;
+	bool goes_on = b->receive.outcome == OUTCOME_OK && deliver(b);
+
+	for (uint32_t i = 0; i < b->receive.place_count; i++)
+		buffer_free(&b->receive.place[i].batch);
+	if (b->receive.outcome != OUTCOME_OK)
+		round_over(b, b->receive.outcome);
+	else if (goes_on)
+		fetch(b);
+	else
+		alarm_set(b->queues->alarms, &b->receive.alarm, OFTEN_NS);
+}
+
+static void fetch(struct bus *b)
+{
+	if (!b->listens)
+		b->receive.last = b->receive.counter;
+	if (b->receive.last == b->receive.counter) {
+		round_over(b, OUTCOME_OK);
+	} else if (b->receive.counted_ns < b->trusted_ns) {
+		b->receive.place_count =
+			(uint32_t)min_i64(b->receive.counter - b->receive.last, BUS_WINDOW);
+		b->receive.pending = b->receive.place_count;
+		b->receive.outcome = OUTCOME_OK;
+		for (uint32_t i = 0; i < b->receive.place_count; i++) {
+			struct bus_place *p = &b->receive.place[i];
+
+			*p = (struct bus_place) { .job = { .run = fetch_run, .done = fetch_done },
+						  .bus = b };
+			add_at(b, b->receive.last + 1 + i, &p->job);
+		}
+	} else if (now_ns(b) - b->receive.counted_ns < b->queues->timeout_ns) {
+		alarm_set(b->queues->alarms, &b->receive.alarm, OFTEN_NS);
+	} else {
+		round_over(b, OUTCOME_DOWN);
+	}
+}
+
+static size_t count_run(struct job *j, struct item *item)
+{
+	CONTAINER(j, struct bus, receive.job)->receive.counter = max_i64(number_in(item), 0);
+	return 0;
+}
+
+static void count_done(struct job *j, enum outcome outcome)
+{
+	struct bus *b = CONTAINER(j, struct bus, receive.job);
+	int64_t behind = b->receive.counter - b->receive.last;
+
+	if (outcome != OUTCOME_OK) {
+		round_over(b, outcome);
+		return;
+	}
+	/* A counter that went back is that of a cluster which was restored. */
+	if (!b->receive.follows)
+		b->receive.last = b->receive.counter;
+	else if (behind < 0 || behind > BEHIND_MAX)
+		skip(b);
+	b->receive.follows = true;
+	b->receive.counted_ns = now_ns(b);
+	fetch(b);
+}
+
+static void count(struct bus *b)
+{
+	alarm_stop(&b->receive.alarm);
+	list_join(&b->receive.taken, &b->receive.waiting);
+	b->receive.busy = true;
+	b->receive.asked_ns = now_ns(b);
+	b->receive.job = (struct job) { .run = count_run, .done = count_done };
+	queue_add_named(b->queues, text_of(COUNTER), &b->receive.job);
+}
+
+static void alarm_due(struct alarm *t)
+{
+	struct bus *b = CONTAINER(t, struct bus, receive.alarm);
+
+	(b->receive.busy ? fetch : count)(b);
+}
+
+void bus_catch_up(struct bus *b, struct bus_waiter *w)
+{
+	list_init(&w->link);
+	list_add(&b->receive.waiting, &w->link);
+	if (!b->receive.busy)
+		count(b);
+}
+
+void bus_init(struct bus *b)
+{
+	list_init(&b->send.waiting);
+	list_init(&b->send.taken);
+	list_init(&b->receive.waiting);
+	list_init(&b->receive.taken);
+	alarm_init(&b->receive.alarm, alarm_due);
+}
+
+void bus_free(struct bus *b)
+{
+	alarm_stop(&b->receive.alarm);
+}

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/store/outcome.h"
+
+enum outcome outcome_of(enum cairn_status status)
+{
+	switch ((int)status) {
+	case CAIRN_BUSY:
+	case CAIRN_CONFLICT:
+	case CAIRN_NOT_FOUND:
+		return OUTCOME_BUSY;
+	case CAIRN_NOT_SERVING:
+	case CAIRN_DENIED:
+	case CAIRN_BAD_REQUEST:
+		return OUTCOME_DOWN;
+	case CAIRN_NO_SPACE:
+		return OUTCOME_FULL;
+	case CAIRN_TOO_LARGE:
+		return OUTCOME_TOO_LARGE;
+	case CAIRN_OLD_RELEASE:
+		return OUTCOME_OLD_RELEASE;
+	default:
+		return OUTCOME_UNKNOWN;
+	}
+}
+
+void outcome_reply(struct reply *r, enum outcome o)
+{
+	static const char *const texts[] = {
+		[OUTCOME_BUSY] =
+			"TRYAGAIN the cluster, or this key, is too busy; nothing was changed",
+		[OUTCOME_DOWN] =
+			"CLUSTERDOWN no node can serve this now; nothing was changed. See"
+			" cairnctl status",
+		[OUTCOME_FULL] =
+			"OOM command not allowed when the cluster's memory or log is full."
+			" Delete keys; see cairnctl status",
+		[OUTCOME_TOO_LARGE] =
+			"ERR string exceeds maximum allowed size (1 MiB; less with a"
+			" small store, log or MTU)",
+		[OUTCOME_OLD_RELEASE] =
+			"ERR a node of the cluster is too old for this command;"
+			" nothing was changed. Upgrade all nodes",
+		[OUTCOME_UNKNOWN] =
+			"UNKNOWN the cluster did not answer: the command may have taken"
+			" effect, or may still",
+		[OUTCOME_PARTLY] =
+			"UNKNOWN the command has failed on its way through several keys: a"
+			" part of it may have taken effect. See cairnctl status",
+	};
+
+	if (o == OUTCOME_OK)
+		return;
+	reply_clear(r);
+	reply_error(r, "%s", texts[o]);
+}

@@ -1,0 +1,519 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/store/queue.h"
+
+#define BATCH_JOBS_MAX	4096u
+#define BATCH_BYTES_MAX (4u << 20) /* of replies: clients read while the next ones are made */
+#define BATCH_WORK_MAX	(8u << 20) /* of an item: others are served between batches */
+#define LARGE_BYTES_MAX (8u << 20) /* of values on their way; more would only time out */
+#define PAUSE_NS	(20 * ALARM_MS)
+#define MS_MAX		((int64_t)(CAIRN_TIME_MAX / ALARM_MS))
+
+struct queue {
+	struct table_entry entry;
+	struct queues *all;
+	struct job *first, **end;
+	uint32_t count;
+	uint32_t taken; /* the first jobs: those that the operation under way is for */
+	struct list link;
+	struct alarm pause;
+	struct backend_waiter waiter;
+	uint64_t since_ns; /* it waits in a list */
+	uint64_t began_ns; /* with the first job; 0: not yet */
+
+	/* Of the operation under way. */
+	enum item_knowledge relied;
+	bool existed, new_value;
+	int64_t delta;
+	void *room;
+	size_t room_bytes; /* what the last read said that the value needs; 0: it is small */
+	size_t large_bytes, large_wanted;
+
+	/* What has failed, and is done another way now. */
+	bool contended, no_adding, rewrites;
+	uint32_t one_by_one; /* so many jobs */
+	uint8_t name[];
+};
+
+static void begin(struct queue *q);
+static void run(struct queue *q, struct item *item);
+
+/* ---- coming and going ---- */
+
+void queue_init(struct queues *all)
+{
+	list_init(&all->ready);
+	list_init(&all->large);
+}
+
+static void release_large(struct queue *q)
+{
+	q->all->large_bytes -= q->large_bytes;
+	q->large_bytes = 0;
+}
+
+static void wait_in(struct queue *q, struct list *list)
+{
+	release_large(q);
+	q->since_ns = q->all->alarms->now_ns;
+	list_add(list, &q->link);
+}
+
+static void pause_over(struct alarm *t)
+{
+	struct queue *q = CONTAINER(t, struct queue, pause);
+
+	wait_in(q, &q->all->ready);
+}
+
+static struct queue *queue_of(struct queues *all, struct text name)
+{
+	uint64_t hash;
+	struct table_entry *e = table_find(&all->by_name, name, &hash);
+
+	if (e)
+		return CONTAINER(e, struct queue, entry);
+	struct queue *q = buffer_alloc(NULL, sizeof(*q) + name.bytes);
+
+	*q = (struct queue) { .entry = { NULL, { q->name, name.bytes }, hash }, .all = all };
+	memcpy(q->name, name.data, name.bytes);
+	q->end = &q->first;
+	list_init(&q->link);
+	alarm_init(&q->pause, pause_over);
+	table_add(&all->by_name, &q->entry);
+	wait_in(q, &all->ready);
+	return q;
+}
+
+static void add(struct queues *all, struct text name, struct job *j)
+{
+	struct queue *q = queue_of(all, name);
+
+	j->wrote = false;
+	j->version = (struct cairn_version) { 0 };
+	j->next = NULL;
+	*q->end = j;
+	q->end = &j->next;
+	q->count++;
+}
+
+void queue_add(struct queues *all, struct key key, struct job *j)
+{
+	uint8_t room[LAYOUT_NAME_BYTES];
+
+	j->key = key.text;
+	add(all, layout_name(key, room), j);
+}
+
+void queue_add_named(struct queues *all, struct text name, struct job *j)
+{
+	j->key = (struct text) { NULL, 0 };
+	add(all, name, j);
+}
+
+/* finish_first: whoever is told may add jobs, also here. */
+static void finish_first(struct queue *q, enum outcome outcome)
+{
+	struct job *j = q->first;
+
+	q->first = j->next;
+	if (!q->first)
+		q->end = &q->first;
+	q->count--;
+	q->taken -= q->taken > 0;
+	q->one_by_one -= q->one_by_one > 0;
+	q->began_ns = 0;
+	j->done(j, outcome);
+}
+
+/* finish: the jobs that were taken. Then it is the others' turn, or the queue is gone. */
+static void finish(struct queue *q, enum outcome outcome)
+{
+	while (q->taken > 0)
+		finish_first(q, outcome == OUTCOME_UNKNOWN && !q->first->wrote ? OUTCOME_BUSY
+									       : outcome);
+	if (q->first) {
+		q->no_adding = false;
+		wait_in(q, &q->all->ready);
+		return;
+	}
+	release_large(q);
+	table_remove(&q->all->by_name, &q->entry);
+	buffer_release(NULL, q, 0);
+}
+
+/* give_up: time is over. Those that wait behind would only wait as long again. */
+static void give_up(struct queue *q, enum outcome outcome)
+{
+	struct job *j = q->first;
+
+	for (uint32_t i = 0; j; i++, j = j->next)
+		j->wrote &= i < q->taken && outcome == OUTCOME_UNKNOWN;
+	q->taken = q->count;
+	finish(q, outcome);
+}
+
+static uint64_t spent_ns(const struct queue *q)
+{
+	return q->began_ns ? q->all->alarms->now_ns - q->began_ns : 0;
+}
+
+/* has_time: for another try; one in the last moment would end as UNKNOWN for nothing. */
+static bool has_time(const struct queue *q)
+{
+	return spent_ns(q) < q->all->timeout_ns / 4 * 3;
+}
+
+static void failed(struct queue *q, enum cairn_status status)
+{
+	enum outcome outcome = outcome_of(status);
+
+	if (outcome_passes(outcome) && has_time(q)) {
+		release_large(q);
+		alarm_set(q->all->alarms, &q->pause, PAUSE_NS);
+	} else if (outcome_passes(outcome) || outcome == OUTCOME_UNKNOWN) {
+		q->all->count.unknown += outcome == OUTCOME_UNKNOWN;
+		q->all->failed_ns = q->all->alarms->now_ns;
+		give_up(q, outcome);
+	} else if (q->taken > 1) {
+		q->one_by_one = q->taken; /* it may be the fault of only one */
+		begin(q);
+	} else {
+		finish(q, outcome);
+	}
+}
+
+/* ---- operations ---- */
+
+/* has_room: for a value of so many bytes; else it waits for that, and begins again. */
+static bool has_room(struct queue *q, size_t bytes)
+{
+	struct queues *all = q->all;
+
+	if (bytes <= CAIRN_VALUE_BYTES_MAX || bytes <= q->large_bytes)
+		return true;
+	if (all->large_bytes >= LARGE_BYTES_MAX ||
+	    (q->large_bytes == 0 && !list_is_empty(&all->large))) {
+		q->large_wanted = bytes;
+		wait_in(q, &all->large);
+		return false;
+	}
+	all->large_bytes += bytes - q->large_bytes;
+	q->large_bytes = bytes;
+	return true;
+}
+
+static void submit(struct queue *q, struct cairn_op *op,
+		   void (*done)(struct backend_waiter *w, const struct cairn_result *result))
+{
+	uint64_t timeout_ns = q->all->timeout_ns;
+
+	if (q->began_ns == 0)
+		q->began_ns = q->all->alarms->now_ns;
+	op->key = (struct cairn_bytes) { q->name, q->entry.name.bytes };
+	op->timeout_ns = timeout_ns - min_u64(spent_ns(q), timeout_ns / 8 * 7);
+	q->waiter.done = done;
+	q->all->active++;
+	backend_submit(q->all->backend, op, q->room, q->room ? q->room_bytes : 0, &q->waiter);
+}
+
+static struct queue *answered(struct backend_waiter *w)
+{
+	struct queue *q = CONTAINER(w, struct queue, waiter);
+
+	q->all->active--;
+	return q;
+}
+
+static void run_known(struct queue *q, enum item_knowledge known, bool exists)
+{
+	struct item item;
+
+	item_init(&item);
+	item.known = exists ? known : ITEM_VALUE;
+	item.exists = item.existed = exists;
+	run(q, &item);
+}
+
+static void read_item(struct queue *q, enum item_knowledge wanted);
+
+static void read_done(struct backend_waiter *w, const struct cairn_result *result)
+{
+	struct queue *q = answered(w);
+	uint8_t *room = q->room;
+	struct item item;
+
+	q->room = NULL;
+	if (result->status == CAIRN_OK) {
+		item_init(&item);
+		item.known = result->kind == CAIRN_GET ? ITEM_VALUE : ITEM_DEADLINE;
+		item.exists = item.existed = true;
+		item.version = result->version;
+		item.left_ms = result->number / (int64_t)ALARM_MS;
+		if (item.known == ITEM_VALUE)
+			layout_decode(&item, (struct text) { room ? room : result->value,
+							     result->value_bytes });
+		run(q, &item);
+	} else if (result->status == CAIRN_NOT_FOUND) {
+		run_known(q, ITEM_VALUE, false);
+	} else if (result->status == CAIRN_TOO_LARGE && q->room_bytes < ITEM_BYTES_MAX) {
+		/* One that has grown meanwhile may go on so. */
+		q->room_bytes = min_u64(max_u64((uint64_t)result->number, 2 * q->room_bytes + 1),
+					ITEM_BYTES_MAX);
+		read_item(q, ITEM_VALUE);
+	} else {
+		failed(q, result->status);
+	}
+	if (room)
+		buffer_release(NULL, room, 0);
+}
+
+static void read_item(struct queue *q, enum item_knowledge wanted)
+{
+	struct cairn_op op = { .kind = wanted == ITEM_VALUE ? CAIRN_GET : CAIRN_TTL };
+
+	if (op.kind == CAIRN_GET && q->room_bytes > 0) {
+		q->room_bytes = max_u64(q->room_bytes, CAIRN_VALUE_BYTES_MAX);
+		if (!has_room(q, q->room_bytes))
+			return;
+		q->room = buffer_alloc(NULL, q->room_bytes);
+	}
+	q->all->count.reads++;
+	submit(q, &op, read_done);
+}
+
+static void written(struct queue *q, struct cairn_version version)
+{
+	struct job *j = q->first, *last = j;
+
+	for (uint32_t i = 0; i < q->taken; i++, j = j->next) {
+		q->all->count.changes += j->wrote;
+		last = j->wrote ? j : last;
+	}
+	last->version = version;
+	finish(q, OUTCOME_OK);
+}
+
+static void write_done(struct backend_waiter *w, const struct cairn_result *result)
+{
+	struct queue *q = answered(w);
+	bool refused = result->status == CAIRN_CONFLICT || result->status == CAIRN_NOT_FOUND;
+
+	if (result->status == CAIRN_OK || (refused && q->relied == ITEM_NOTHING)) {
+		written(q, result->version);
+	} else if (refused && q->relied == ITEM_EXISTENCE && (has_time(q) || !q->contended)) {
+		q->contended |= !has_time(q);
+		run_known(q, ITEM_EXISTENCE, !q->existed); /* as good as a read */
+	} else if (refused && has_time(q)) {
+		q->all->count.conflicts++;
+		q->contended = true;
+		begin(q);
+	} else if (result->status == CAIRN_TOO_LARGE && !q->new_value && !q->rewrites) {
+		q->rewrites = true; /* with a deadline its value has to lie otherwise */
+		begin(q);
+	} else {
+		failed(q, result->status);
+	}
+}
+
+/* edit_for: all but the value. */
+static struct cairn_op edit_for(const struct item *i)
+{
+	struct cairn_op op = {
+		.kind = CAIRN_EDIT,
+		.change = !i->exists	 ? CAIRN_CHANGE_DELETE
+			  : i->new_value ? CAIRN_CHANGE_PUT
+					 : CAIRN_CHANGE_NONE,
+		.expiry = i->deadline.expiry,
+		.time_ns = (uint64_t)min_i64(i->deadline.ms, MS_MAX) * ALARM_MS,
+	};
+
+	if (i->relied != ITEM_NOTHING)
+		op.guard = !i->existed			 ? CAIRN_IF_ABSENT
+			   : i->relied == ITEM_EXISTENCE ? CAIRN_IF_PRESENT
+							 : CAIRN_IF_VERSION;
+	if (op.guard == CAIRN_IF_VERSION)
+		op.expected = i->version;
+	if (op.expiry == CAIRN_EXPIRY_KEEP &&
+	    (op.guard == CAIRN_IF_ABSENT || (op.guard == CAIRN_IF_VERSION && i->left_ms == 0)))
+		op.expiry = CAIRN_EXPIRY_CLEAR;
+	return op;
+}
+
+/* plainest: the kind that does the same for less, and with nodes of earlier releases, too. */
+static enum cairn_kind plainest(const struct cairn_op *op)
+{
+	if (op->change == CAIRN_CHANGE_DELETE)
+		return op->guard == CAIRN_IF_VERSION ? CAIRN_DEL_VERSION : CAIRN_DEL;
+	if (op->change == CAIRN_CHANGE_NONE || op->expiry != CAIRN_EXPIRY_CLEAR ||
+	    op->guard == CAIRN_IF_PRESENT)
+		return CAIRN_EDIT;
+	return op->guard == CAIRN_IF_ANY ? CAIRN_PUT : CAIRN_CAS;
+}
+
+static void write_item(struct queue *q, const struct item *i)
+{
+	struct cairn_op op = edit_for(i);
+	struct buffer room = { 0 };
+
+	op.kind = plainest(&op);
+	if (op.change == CAIRN_CHANGE_PUT) {
+		struct text value = layout_encode(i, q->entry.name, op.kind == CAIRN_EDIT, &room);
+
+		op.value = (struct cairn_bytes) { value.data, value.bytes };
+	}
+	q->relied = i->relied;
+	q->existed = i->existed;
+	q->new_value = op.change != CAIRN_CHANGE_NONE;
+	if (has_room(q, op.value.bytes)) {
+		q->all->count.writes++;
+		submit(q, &op, write_done);
+	}
+	buffer_free(&room);
+}
+
+/* ---- counters: the store adds, whatever other gateways do ---- */
+
+static void add_done(struct backend_waiter *w, const struct cairn_result *result)
+{
+	struct queue *q = answered(w);
+	uint8_t room[TEXT_INTEGER_BYTES];
+	struct job *j = q->first;
+	struct item item;
+	int64_t before;
+
+	if (result->status == CAIRN_NOT_A_NUMBER || result->status == CAIRN_OVERFLOW) {
+		q->no_adding = true; /* some may fit; and a hash is no string */
+		begin(q);
+		return;
+	}
+	if (result->status != CAIRN_OK ||
+	    __builtin_sub_overflow(result->number, q->delta, &before)) {
+		failed(q, result->status);
+		return;
+	}
+	item_init(&item);
+	item_set(&item, ITEM_STRING, text_of_integer(before, room), ITEM_KEEP);
+	for (uint32_t i = 0; i < q->taken; i++, j = j->next)
+		j->run(j, &item);
+	item_free(&item);
+	written(q, result->version);
+}
+
+/*
+ * add_all: the first jobs, if they all add, or if the key is fought over. They have one sign: then
+ * no sum on the way is beyond the last one.
+ */
+static bool add_all(struct queue *q)
+{
+	struct cairn_op op = { .kind = CAIRN_INCR };
+	uint32_t count = 0;
+	int64_t sum;
+
+	if (!q->first->adds || q->no_adding || layout_is_long(q->entry.name))
+		return false;
+	for (struct job *j = q->first; count < q->taken && j->adds; j = j->next, count++) {
+		if ((j->delta < 0) != (q->first->delta < 0) ||
+		    __builtin_add_overflow(op.delta, j->delta, &sum))
+			break;
+		op.delta = sum;
+		j->wrote = true;
+	}
+	if (count < q->taken && !q->contended)
+		return false;
+	q->taken = count;
+	q->delta = op.delta;
+	q->all->count.writes++;
+	submit(q, &op, add_done);
+	return true;
+}
+
+/* ---- jobs ---- */
+
+/* may_follow: whether a date has passed, and the key is gone, only the cluster can say. */
+static bool may_follow(const struct job *j, const struct item *item)
+{
+	return !(j->needs_version && item->changes > 0) && item->deadline.expiry != CAIRN_EXPIRY_AT;
+}
+
+/* run_jobs: those that change nothing, and know all they need, are done at once. */
+static void run_jobs(struct queue *q, struct item *item)
+{
+	struct job *j = q->first;
+	uint32_t count = 0;
+	size_t bytes = 0;
+
+	while (count < q->taken && bytes < BATCH_BYTES_MAX && item->work < BATCH_WORK_MAX &&
+	       may_follow(j, item)) {
+		struct job *next = j->next;
+		uint32_t changes = item->changes;
+		struct text key = item->key;
+
+		if (j->key.data)
+			item->key = j->key;
+		bytes += j->run(j, item);
+		j->wrote = item->changes != changes;
+		if (item->relied == ITEM_VALUE && item->known != ITEM_VALUE)
+			return;
+		if (count == 0 && !j->wrote && item->relied <= item->known) {
+			item->relied = ITEM_NOTHING;
+			item->key = key;
+			finish_first(q, OUTCOME_OK);
+		} else {
+			count++;
+		}
+		j = next;
+	}
+	q->taken = count;
+}
+
+/* run: frees the item. */
+static void run(struct queue *q, struct item *item)
+{
+	run_jobs(q, item);
+	if (q->rewrites && item_differs(item) && !item->new_value && item_type(item) != ITEM_NONE)
+		item->new_value = true;
+	bool differs = item_differs(item);
+
+	if (item->relied > item->known && !(item->relied == ITEM_EXISTENCE && differs))
+		read_item(q, item->relied);
+	else if (differs)
+		write_item(q, item);
+	else
+		finish(q, OUTCOME_OK);
+	item_free(item);
+}
+
+static void begin(struct queue *q)
+{
+	struct item item;
+
+	q->taken = min_u32(q->count, q->one_by_one ? 1 : BATCH_JOBS_MAX);
+	if (add_all(q))
+		return;
+	item_init(&item);
+	run(q, &item);
+}
+
+void queue_run(struct queues *all)
+{
+	while (all->active < BACKEND_OPERATIONS_MAX) {
+		bool large = all->large_bytes < LARGE_BYTES_MAX && !list_is_empty(&all->large);
+		struct list *link = list_take(large ? &all->large : &all->ready);
+
+		if (!link)
+			return;
+		struct queue *q = CONTAINER(link, struct queue, link);
+
+		if (large) {
+			q->large_bytes = q->large_wanted;
+			all->large_bytes += q->large_bytes;
+		}
+		/* Waiting behind others is not its own time, unless the cluster has failed them. */
+		if (q->began_ns != 0)
+			q->began_ns += all->alarms->now_ns - q->since_ns;
+		if (all->failed_ns > q->since_ns + all->timeout_ns / 2)
+			give_up(q, OUTCOME_BUSY);
+		else
+			begin(q);
+	}
+}

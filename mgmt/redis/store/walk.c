@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/store/walk.h"
+
+#define SHARD_AT 32u
+#define NODE_AT	 38u
+#define LIFE_AT	 41u
+#define PAUSE_NS (20 * ALARM_MS)
+
+_Static_assert(SHARDS_MAX <= 1u << (NODE_AT - SHARD_AT), "room in a cursor");
+_Static_assert(NODES_MAX < 1u << (LIFE_AT - NODE_AT), "room in a cursor");
+
+/* whose: a cursor from NODE_AT on. */
+static uint64_t whose(struct op_ts cursor)
+{
+	uint64_t life = (writer_incarnation(cursor.writer) & 0xff) | (cursor.version >> 32 & 0xf)
+									     << 8;
+
+	return cursor.writer == 0 ? 0
+				  : life << (LIFE_AT - NODE_AT) | (writer_node(cursor.writer) + 1u);
+}
+
+uint64_t walk_cursor(const struct walk *w)
+{
+	const struct client_scan *s = &w->scan;
+
+	if (s->ended)
+		return 0;
+	return whose(s->cursor) << NODE_AT | (uint64_t)s->shard << SHARD_AT | scan_place(s->cursor);
+}
+
+static void ask(struct walk *w)
+{
+	uint32_t shard_count = backend_shard_count(w->queues->backend);
+	uint32_t node = (w->resumes ? w->resumes >> NODE_AT : whose(w->scan.cursor)) & 7;
+	bool any = w->lost || node == 0;
+
+	/* A cursor may be made up. And only shard 0 is asked before their number is known. */
+	w->learns = w->scan.shard >= max_u32(shard_count, 1);
+	backend_scan(w->queues->backend, w->learns ? &(struct client_scan) { 0 } : &w->scan,
+		     any ? CAIRN_ANY_SERVER : node - 1, w->queues->timeout_ns / (any ? 2 : 4),
+		     &w->waiter);
+}
+
+static void pause_over(struct alarm *t)
+{
+	ask(CONTAINER(t, struct walk, pause));
+}
+
+static void take_page(struct walk *w, const struct cairn_result *r)
+{
+	struct scan_item items[SCAN_ITEMS_MAX];
+	uint32_t count = 0, offset = SCAN_HEAD_BYTES;
+
+	memcpy(w->answer, r->value, r->value_bytes);
+	while (count < SCAN_ITEMS_MAX && r->value_bytes >= SCAN_HEAD_BYTES &&
+	       scan_item_read(w->answer, r->value_bytes, &offset, &items[count]))
+		count++;
+	w->page(w, items, count);
+}
+
+static void take_answer(struct walk *w, const struct cairn_result *r, uint32_t shard_count)
+{
+	struct op_ts cursor = { r->version.number,
+				writer_make((uint8_t)r->version.node, r->version.incarnation) };
+
+	w->shard = w->scan.shard;
+	client_scan_answer(&w->scan, cursor, r->value, r->value_bytes, shard_count);
+	if (r->value_bytes >= SCAN_HEAD_BYTES) {
+		take_page(w, r);
+		return;
+	}
+	if (w->queues->alarms->now_ns - w->began_ns > w->queues->timeout_ns) {
+		w->failed(w, OUTCOME_DOWN); /* no node goes on with the cursor of the one before */
+		return;
+	}
+	w->anew = true;
+	if (w->resumes >> NODE_AT == whose(cursor))
+		w->scan.cursor.version = cursor.version >> 32 << 32 | (uint32_t)w->resumes;
+	w->resumes = 0;
+	ask(w);
+}
+
+static void answered(struct backend_waiter *waiter, const struct cairn_result *r)
+{
+	struct walk *w = CONTAINER(waiter, struct walk, waiter);
+	uint32_t shard_count = backend_shard_count(w->queues->backend);
+	struct alarms *alarms = w->queues->alarms;
+
+	w->lost = r->status != CAIRN_OK;
+	if (w->lost && outcome_passes(outcome_of(r->status)) &&
+	    alarms->now_ns - w->began_ns < w->queues->timeout_ns / 2) {
+		alarm_set(alarms, &w->pause, PAUSE_NS);
+	} else if (w->lost) {
+		w->failed(w, outcome_of(r->status));
+	} else if (w->scan.shard >= shard_count) {
+		w->scan.ended = true;
+		w->page(w, NULL, 0);
+	} else if (w->learns) {
+		ask(w);
+	} else {
+		take_answer(w, r, shard_count);
+	}
+}
+
+void walk_next(struct walk *w)
+{
+	w->began_ns = w->queues->alarms->now_ns;
+	w->anew = false;
+	ask(w);
+}
+
+void walk_begin(struct walk *w, struct text prefix, uint64_t cursor, bool counts)
+{
+	w->scan = (struct client_scan) {
+		.prefix_bytes = (uint16_t)prefix.bytes,
+		.flags = counts ? WIRE_COUNT : 0,
+		.shard = (uint16_t)(cursor >> SHARD_AT & (SHARDS_MAX - 1)),
+	};
+	memcpy(w->scan.prefix, prefix.data, prefix.bytes);
+	w->resumes = cursor;
+	w->lost = false;
+	w->waiter.done = answered;
+	alarm_init(&w->pause, pause_over);
+	walk_next(w);
+}

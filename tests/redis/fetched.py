@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""fetched.py: other people's programs and tests, from where this machine has its packages. They are
+kept beside the build folder, and never installed."""
+import glob
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+
+
+def run(command, folder):
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=900,
+                          check=False)
+    if done.returncode != 0:
+        raise RuntimeError(f"{' '.join(command)}: {done.stdout[-1000:]} {done.stderr[-2000:]}")
+
+
+def once(build, name, make):
+    """The folder of that name, which make(folder) has filled."""
+    cache = os.path.join(os.path.dirname(os.path.abspath(build)), "fetched")
+    folder = os.path.join(cache, name)
+    if not os.path.exists(folder):
+        os.makedirs(cache, exist_ok=True)
+        partial = tempfile.mkdtemp(dir=cache)
+        try:
+            make(partial)
+            os.chmod(partial, 0o755)
+            os.rename(partial, folder)
+        finally:
+            shutil.rmtree(partial, ignore_errors=True)
+    return folder
+
+
+def mirror():
+    """The first of this machine's sources that has Debian 12 itself."""
+    for path in ["/etc/apt/sources.list", *sorted(glob.glob("/etc/apt/sources.list.d/*"))]:
+        if os.path.isfile(path):
+            with open(path) as f:
+                found = re.search(r"^(?:deb (?:\[.*\] )?|URIs: )(\S+)(?: |\nSuites: )bookworm\s",
+                                  f.read(), re.M)
+            if found:
+                return found[1]
+    raise RuntimeError("no source of Debian 12 in /etc/apt")
+
+
+def source(build, package, suite):
+    """The upstream tree of a source package."""
+    def make(folder):
+        for part in ("lists/partial", "cache", "tree"):
+            os.makedirs(os.path.join(folder, part))
+        with open(os.path.join(folder, "sources.list"), "w") as f:
+            f.write("deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] "
+                    f"{mirror()} {suite} main\n")
+        apt = ["apt-get", "-q", f"-oDir::Etc::SourceList={folder}/sources.list",
+               "-oDir::Etc::SourceParts=/nonexistent", f"-oDir::State::Lists={folder}/lists",
+               f"-oDir::Cache={folder}/cache"]
+        run([*apt, "update"], folder)
+        run([*apt, "source", "--download-only", "--tar-only", package], folder)
+        archive, = glob.glob(os.path.join(folder, "*.orig.tar.*z"))
+        run(["tar", "-xf", archive, "-C", "tree", "--strip-components=1"], folder)
+        shutil.rmtree(os.path.join(folder, "lists"))
+
+    return os.path.join(once(build, f"{package}-{suite}", make), "tree")
+
+
+def npm(build, name, packages):
+    """A folder in which Node finds these packages."""
+    return once(build, name, lambda folder: run(
+        ["npm", "install", "--prefix", folder, "--ignore-scripts", "--legacy-peer-deps",
+         "--no-audit", "--no-fund", *packages], folder))
+
+
+def redis_server(folder):
+    """redis-tools has the server, too: it goes by the name that it is called by."""
+    path = os.path.join(folder, "redis-server")
+    if not os.path.exists(path):
+        os.symlink(shutil.which("redis-check-rdb"), path)
+    return path

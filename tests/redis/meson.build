@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+# Clients of Redis against labs. What needs no processes is in unit/mgmt/test_redis*.c.
+if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
+  test('redis_checker', python, args: files('linearizable.py'), suite: 'unit')
+  # name: seconds, and whether the raft engine takes it too
+  redis_tests = {
+    'first_use': [180, true],
+    'suite': [1200, true],
+    'libraries': [900, false],
+    'beside_redis': [300, false],
+    'histories': [600, true],
+    'hostile': [300, false],
+    'operated': [300, false],
+  }
+  foreach name, how : redis_tests
+    foreach engine : how[1] ? ['hermes', 'raft'] : ['hermes']
+      test('redis_' + name + (engine == 'raft' ? '_raft' : ''), python,
+        args: [files(name + '.py'), meson.project_build_root()], suite: 'smoke', depends: programs,
+        env: smoke_env + ['CAIRN_SMOKE_ENGINE=' + engine], is_parallel: false, timeout: how[0])
+    endforeach
+  endforeach
+endif

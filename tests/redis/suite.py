@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""suite.py BUILD_DIR [UNIT...]: Redis' own tests, against a gateway.
+
+First they run against a Redis that has only the commands below: what passes there, a right
+implementation of these commands passes. The gateway must pass all of that, but for the tests of
+suite_excused.txt; and those must fail, so that the list stays true.
+"""
+import collections
+import os
+import re
+import shutil
+import subprocess
+
+import fetched
+import reference
+from resp import Client, Lab, labs
+from lab import expect, note
+
+PASSED_MIN = 350
+UNITS = """type/string type/incr keyspace scan expire protocol quit multi info-command introspection
+    introspection-2 other pubsub bitops bitfield""".split()
+TAGS = "-slow -needs:debug -needs:repl -needs:save"
+COMMANDS = """get set del exists mget mset incr decr incrby decrby append strlen setnx setex psetex
+    getset getdel expire pexpire ttl pttl persist type scan ping echo hello client command info
+    config quit reset auth dbsize flushall flushdb function keys multi exec watch unwatch discard
+    unlink select msetnx incrbyfloat getrange substr setrange getex expireat pexpireat expiretime
+    pexpiretime touch randomkey rename renamenx object time lolwut wait memory readonly readwrite
+    role subscribe unsubscribe psubscribe punsubscribe publish pubsub setbit getbit bitcount bitpos
+    bitop bitfield bitfield_ro copy move lcs""".split()
+
+
+def run(tree, where, unit):
+    """The names of the tests that pass, with how often; and all that was printed."""
+    host, port = where.split(":")
+    done = subprocess.run(
+        ["tclsh", "tests/test_helper.tcl", "--host", host, "--port", port, "--single",
+         f"unit/{unit}", "--tags", TAGS, "--durable", "--clients", "1", "--timeout", "300"],
+        cwd=tree, env=dict(os.environ, TERM="dumb"), capture_output=True, text=True,
+        errors="replace", timeout=900, check=False)
+    return (collections.Counter(re.findall(r"^\[ok\]: (.*) \(\d+ ms\)$", done.stdout, re.M)),
+            done.stdout + done.stderr)
+
+
+def ceiling(lab, tree, units):
+    with reference.redis(lab.tmp) as where, Client(where) as client:
+        others = {row[0].decode() for row in client("COMMAND")} - set(COMMANDS)
+    with reference.redis(lab.tmp, *(f'rename-command {name} ""' for name in others)) as where:
+        return {unit: run(tree, where, unit)[0] for unit in units}
+
+
+def excused():
+    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "suite_excused.txt")) as f:
+        return {line.strip() for line in f if line.startswith("  ")}
+
+
+def test(build, args):
+    units = args or UNITS
+    with Lab(build) as lab:
+        tree = shutil.copytree(fetched.source(build, "redis", "bookworm") + "/tests",
+                               lab.path("suite", "tests")) + "/.."
+        right = ceiling(lab, tree, units)
+        lab.up_patient("--shards", "2")
+        passed, beyond, failed = 0, 0, set()
+        for unit in units:
+            own, printed = run(tree, lab.redis(1), unit)
+            passed += (own & right[unit]).total()
+            beyond += (own - right[unit]).total()
+            failed |= set(right[unit] - own)
+            note(f"unit/{unit}: {(own & right[unit]).total()} of {right[unit].total()}")
+            for name in set(right[unit] - own) - excused():
+                note(f"  FAILS: {name}: " + printed.partition(f"[err]: {name}")[2][:400])
+        note(f"{passed} of {sum(r.total() for r in right.values())}, and {beyond} beyond those")
+        expect(not failed - excused(), f"these fail: {failed - excused()}")
+        if not args:
+            expect(not excused() - failed, f"these need no excuse: {excused() - failed}")
+            expect(passed >= PASSED_MIN, f"fewer than {PASSED_MIN} pass")
+
+
+labs.main(test)

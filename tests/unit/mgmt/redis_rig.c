@@ -1,0 +1,451 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/unit/mgmt/redis_rig.h"
+
+#include <stdlib.h>
+
+#include "replication/core/number.h"
+
+#define STEP_NS	   200000u
+#define UNIX_MS	   1800000000000u
+#define SCAN_LOOKS 8u
+#define PATIENCE   100000u /* steps */
+
+struct operation {
+	struct list link;
+	struct backend_waiter *waiter; /* NULL: it was told UNKNOWN */
+	struct cairn_op op;
+	struct buffer key, value;
+	void *room;
+	size_t room_bytes;
+	bool is_scan, is_done;
+	struct client_scan scan;
+	uint64_t not_before_ns;
+	struct cairn_result result;
+};
+
+/* ---- the store ---- */
+
+static uint64_t now_ms(const struct rig *r)
+{
+	return UNIX_MS + r->now_ns / ALARM_MS;
+}
+
+static bool exists(const struct rig *r, struct rig_key *k)
+{
+	if (k->due_ms != 0 && k->due_ms <= now_ms(r))
+		k->name.bytes = 0;
+	return k->name.bytes > 0;
+}
+
+struct rig_key *rig_find(struct rig *r, struct text name)
+{
+	for (struct rig_key *k = r->key; k < r->key + r->key_count; k++)
+		if (exists(r, k) && text_equal(buffer_text(&k->name), name))
+			return k;
+	return NULL;
+}
+
+static struct rig_key *make(struct rig *r, struct text name)
+{
+	struct rig_key *k = r->key;
+
+	while (k < r->key + r->key_count && exists(r, k))
+		k++;
+	if (k == r->key + RIG_KEYS_MAX)
+		return NULL;
+	r->key_count += k == r->key + r->key_count;
+	k->value.bytes = k->due_ms = 0;
+	buffer_add(&k->name, name);
+	return k;
+}
+
+static enum cairn_status get(struct rig *r, struct operation *o, const struct rig_key *k)
+{
+	size_t room_bytes = o->room ? o->room_bytes : CAIRN_VALUE_BYTES_MAX;
+
+	r->count.reads++;
+	if (!k)
+		return CAIRN_NOT_FOUND;
+	o->result.version = (struct cairn_version) { k->version, 1, 1 };
+	o->result.number = k->due_ms ? (int64_t)((k->due_ms - now_ms(r)) * ALARM_MS) : 0;
+	if (o->op.kind == CAIRN_TTL)
+		return CAIRN_OK;
+	if (k->value.bytes > room_bytes) {
+		o->result.number = (int64_t)k->value.bytes;
+		return CAIRN_TOO_LARGE;
+	}
+	r->count.large_reads += k->value.bytes > CAIRN_VALUE_BYTES_MAX;
+	o->result.value_bytes = (uint32_t)k->value.bytes;
+	memcpy(o->room ? o->room : o->result.value, buffer_text(&k->value).data, k->value.bytes);
+	return CAIRN_OK;
+}
+
+/* as_edit: every update is a case of it. */
+static struct cairn_op as_edit(struct cairn_op op)
+{
+	bool deletes = op.kind == CAIRN_DEL || op.kind == CAIRN_DEL_VERSION;
+
+	if (op.kind == CAIRN_EDIT)
+		return op;
+	op.change = deletes		    ? CAIRN_CHANGE_DELETE
+		    : op.kind == CAIRN_INCR ? CAIRN_CHANGE_ADD
+					    : CAIRN_CHANGE_PUT;
+	op.expiry = op.kind == CAIRN_INCR ? CAIRN_EXPIRY_KEEP : CAIRN_EXPIRY_CLEAR;
+	op.guard = op.kind == CAIRN_CAS || op.kind == CAIRN_DEL_VERSION ? CAIRN_IF_VERSION
+									: CAIRN_IF_ANY;
+	if (op.kind == CAIRN_CAS && op.expected.number == 0)
+		op.guard = CAIRN_IF_ABSENT;
+	return op;
+}
+
+static bool may(const struct cairn_op *op, const struct rig_key *k)
+{
+	must(op->guard != CAIRN_IF_VALUE);
+	if (op->guard == CAIRN_IF_VERSION)
+		return k && k->version == op->expected.number;
+	return op->guard == CAIRN_IF_ANY || (op->guard == CAIRN_IF_PRESENT) == (k != NULL);
+}
+
+static enum cairn_status add(struct operation *o, const struct rig_key *k)
+{
+	uint8_t room[TEXT_INTEGER_BYTES];
+	int64_t *sum = &o->result.number;
+
+	if (k && !number_parse(buffer_text(&k->value).data, (uint32_t)k->value.bytes, sum))
+		return CAIRN_NOT_A_NUMBER;
+	if (__builtin_add_overflow(*sum, o->op.delta, sum))
+		return CAIRN_OVERFLOW;
+	buffer_add(&o->value, text_of_integer(*sum, room));
+	return CAIRN_OK;
+}
+
+static enum cairn_status update(struct rig *r, struct operation *o, struct rig_key *k)
+{
+	struct cairn_op op = as_edit(o->op);
+	enum cairn_status status = op.change == CAIRN_CHANGE_ADD ? add(o, k) : CAIRN_OK;
+	size_t bytes = op.change == CAIRN_CHANGE_NONE && k ? k->value.bytes : o->value.bytes;
+
+	r->count.updates++;
+	if (status != CAIRN_OK || !may(&op, k))
+		return status != CAIRN_OK ? status : CAIRN_CONFLICT;
+	if (!k && (op.change == CAIRN_CHANGE_NONE || op.change == CAIRN_CHANGE_DELETE))
+		return CAIRN_NOT_FOUND;
+	if (bytes > CAIRN_LARGE_BYTES_MAX ||
+	    (op.kind == CAIRN_EDIT && bytes <= CAIRN_VALUE_BYTES_MAX &&
+	     o->key.bytes + bytes > CAIRN_EDIT_BYTES_MAX))
+		return CAIRN_TOO_LARGE;
+	if (!k && !(k = make(r, buffer_text(&o->key))))
+		return CAIRN_NO_SPACE;
+	must(op.expiry < CAIRN_EXPIRY_IN || (op.time_ns > 0 && op.time_ns <= CAIRN_TIME_MAX));
+	k->version = ++r->last_version;
+	o->result.version = (struct cairn_version) { k->version, 1, 1 };
+	if (op.expiry != CAIRN_EXPIRY_KEEP)
+		k->due_ms = op.time_ns / ALARM_MS + (op.expiry == CAIRN_EXPIRY_IN ? now_ms(r) : 0);
+	if (op.change == CAIRN_CHANGE_DELETE)
+		k->name.bytes = 0;
+	if (op.change != CAIRN_CHANGE_NONE) {
+		k->value.bytes = 0;
+		buffer_add(&k->value, buffer_text(&o->value));
+	}
+	return CAIRN_OK;
+}
+
+/* In each life the keys lie in another order, as at another node. */
+static void scan(struct rig *r, struct operation *o)
+{
+	uint32_t place = scan_place(o->scan.cursor), looks = SCAN_LOOKS;
+	uint32_t end = (uint32_t)round_up(r->key_count, 64);
+	struct text prefix = { o->scan.prefix, o->scan.prefix_bytes };
+	struct scan_answer answer;
+
+	o->result.version = (struct cairn_version) { 0, 1, r->life };
+	if (o->scan.cursor.writer != writer_make(1, r->life))
+		return;
+	scan_begin(&answer, o->scan.flags, SCAN_BYTES_MAX);
+	for (; place < end && looks > 0; place++, looks--) {
+		struct rig_key *k = &r->key[place ^ (r->life * 37 % 64)];
+		struct entry e = { .blob = k->name.data,
+				   .key_bytes = (uint16_t)k->name.bytes,
+				   .version = 1,
+				   .writer = 1 };
+
+		if (exists(r, k) && text_begins(buffer_text(&k->name), prefix) &&
+		    text_hash(buffer_text(&k->name), 0) % RIG_SHARDS == o->scan.shard &&
+		    !scan_add(&answer, &e, place + 1, rng_below(&r->rng, 8) == 0))
+			break;
+	}
+	o->result.version.number = place < end ? place : SCAN_END;
+	o->result.value_bytes = answer.bytes;
+	memcpy(o->result.value, answer.value, answer.bytes);
+}
+
+static void execute(struct rig *r, struct operation *o)
+{
+	struct rig_key *k = rig_find(r, buffer_text(&o->key));
+	bool reads = o->op.kind == CAIRN_GET || o->op.kind == CAIRN_TTL;
+
+	o->is_done = true;
+	if (o->waiter && (r->is_down || rng_below(&r->rng, 100) < r->refused_percent))
+		o->result.status =
+			r->is_down || rng_below(&r->rng, 2) ? CAIRN_NOT_SERVING : CAIRN_BUSY;
+	else if (o->is_scan)
+		scan(r, o);
+	else if (reads)
+		o->result.status = get(r, o, k);
+	else
+		o->result.status = r->updates_end != CAIRN_OK ? r->updates_end : update(r, o, k);
+}
+
+static void destroy(struct operation *o)
+{
+	list_remove(&o->link);
+	buffer_free(&o->key);
+	buffer_free(&o->value);
+	free(o);
+}
+
+static void go_on(struct rig *r, struct operation *o)
+{
+	struct backend_waiter *waiter = o->waiter;
+	bool updates = !o->is_scan && o->op.kind != CAIRN_GET && o->op.kind != CAIRN_TTL;
+
+	if (waiter && updates && rng_below(&r->rng, 100) < r->unknown_percent) {
+		o->waiter = NULL;
+		o->is_done |= rng_below(&r->rng, 2);
+		o->not_before_ns = r->now_ns + rng_below(&r->rng, 30) * ALARM_MS;
+		waiter->done(waiter, &(struct cairn_result) { .status = CAIRN_UNKNOWN });
+	} else if (!o->is_done) {
+		execute(r, o);
+	} else {
+		if (waiter)
+			waiter->done(waiter, &o->result);
+		destroy(o);
+	}
+}
+
+static struct operation *operation_new(struct rig *r, struct backend_waiter *w)
+{
+	struct operation *o = calloc(1, sizeof(*o));
+
+	must(o != NULL);
+	o->waiter = w;
+	o->not_before_ns = r->now_ns + 1;
+	list_init(&o->link);
+	list_add(&r->operations, &o->link);
+	return o;
+}
+
+void backend_submit(struct backend *b, struct cairn_op *op, void *room, size_t room_bytes,
+		    struct backend_waiter *w)
+{
+	struct operation *o = operation_new(b->rig, w);
+
+	must(op->key.bytes >= 1 && op->key.bytes <= CAIRN_KEY_BYTES_MAX);
+	o->op = *op;
+	o->result.kind = op->kind;
+	o->room = room;
+	o->room_bytes = room_bytes;
+	buffer_add(&o->key, (struct text) { op->key.data, op->key.bytes });
+	if (op->value.bytes > 0)
+		buffer_add(&o->value, (struct text) { op->value.data, op->value.bytes });
+}
+
+void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
+		  uint64_t timeout_ns, struct backend_waiter *w)
+{
+	struct operation *o = operation_new(b->rig, w);
+
+	must(s->shard < RIG_SHARDS && timeout_ns > 0 &&
+	     (node < NODES_MAX || node == CAIRN_ANY_SERVER));
+	o->is_scan = true;
+	o->scan = *s;
+}
+
+uint32_t backend_shard_count(const struct backend *b)
+{
+	(void)b;
+	return RIG_SHARDS;
+}
+
+struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)
+{
+	bool exact = b->rig->now_ns > since_ns + ALARM_MS;
+
+	return (struct backend_facts) { .disks = exact ? 3 : 2,
+					.exact = exact,
+					.store_bytes = 1000,
+					.store_bytes_max = 64u << 20 };
+}
+
+/* ---- gateways ---- */
+
+static void set_time(struct rig *r)
+{
+	for (struct gateway *g = r->gateway; g < r->gateway + RIG_GATEWAYS; g++) {
+		g->alarms.now_ns = r->now_ns;
+		g->alarms.unix_us = (int64_t)(UNIX_MS * 1000 + r->now_ns / 1000);
+	}
+}
+
+struct rig *rig_new(uint64_t seed)
+{
+	struct rig *r = calloc(1, sizeof(*r));
+
+	must(r != NULL);
+	r->rng = rng_make(seed, 0);
+	r->now_ns = ALARM_MS;
+	r->life = 1;
+	r->backend.rig = r;
+	list_init(&r->operations);
+	set_time(r);
+	for (struct gateway *g = r->gateway; g < r->gateway + RIG_GATEWAYS; g++) {
+		g->settings = (struct settings) { .timeout_ms = 900,
+						  .connections_max = 100,
+						  .commands_max = 1024,
+						  .query_bytes = 2u << 20,
+						  .output_bytes = 4u << 20,
+						  .memory_bytes = 16u << 20 };
+		gateway_init(g, &r->backend, seed);
+	}
+	return r;
+}
+
+void rig_step(struct rig *r)
+{
+	r->now_ns += STEP_NS;
+	set_time(r);
+	for (struct list *link = r->operations.next, *next; link != &r->operations; link = next) {
+		struct operation *o = CONTAINER(link, struct operation, link);
+
+		next = link->next;
+		if (o->not_before_ns <= r->now_ns && rng_below(&r->rng, 3) > 0)
+			go_on(r, o);
+	}
+	/* Only when it says so: what it forgets to ask for is never done. */
+	for (struct gateway *g = r->gateway; g < r->gateway + RIG_GATEWAYS; g++) {
+		gateway_evict(g);
+		if (gateway_due_ns(g) <= r->now_ns || g->queues.by_name.count > 0)
+			gateway_run(g);
+	}
+}
+
+void rig_run(struct rig *r, uint64_t ms)
+{
+	for (uint64_t end_ns = r->now_ns + ms * ALARM_MS; r->now_ns < end_ns;)
+		rig_step(r);
+}
+
+void rig_free(struct rig *r)
+{
+	for (struct gateway *g = r->gateway; g < r->gateway + RIG_GATEWAYS; g++) {
+		for (uint32_t i = 0; !gateway_is_idle(g); i++) {
+			must(i < PATIENCE);
+			rig_step(r);
+		}
+		must(g->memory.bytes == 0 && g->queues.active == 0 && g->queues.large_bytes == 0);
+		gateway_free(g);
+	}
+	for (struct list *link; (link = list_take(&r->operations));)
+		destroy(CONTAINER(link, struct operation, link));
+	for (struct rig_key *k = r->key; k < r->key + r->key_count; k++) {
+		buffer_free(&k->name);
+		buffer_free(&k->value);
+	}
+	free(r);
+}
+
+/* ---- clients ---- */
+
+void rig_open(struct rig_client *c, struct rig *r, uint32_t gateway, enum connection_origin origin)
+{
+	*c = (struct rig_client) { .rig = r };
+	c->connection = connection_open(&r->gateway[gateway], origin, c);
+}
+
+void rig_close(struct rig_client *c)
+{
+	if (c->connection)
+		connection_close(c->connection);
+	buffer_free(&c->heard);
+	*c = (struct rig_client) { .rig = c->rig };
+}
+
+void rig_listen(struct rig_client *c)
+{
+	if (!c->connection)
+		return;
+	struct text out = connection_output(c->connection);
+
+	list_remove(&c->connection->news);
+	if (out.bytes > 0) {
+		buffer_add(&c->heard, out);
+		connection_sent(c->connection, out.bytes);
+	}
+	if (connection_is_over(c->connection)) {
+		connection_close(c->connection);
+		c->connection = NULL;
+	}
+}
+
+bool rig_send(struct rig_client *c, struct text bytes)
+{
+	for (uint32_t i = 0; c->connection && !connection_wants_input(c->connection); i++) {
+		must(i < PATIENCE);
+		rig_step(c->rig);
+		rig_listen(c);
+	}
+	if (c->connection)
+		connection_input(c->connection, bytes);
+	return c->connection != NULL;
+}
+
+/* skip: one element; false: it is not whole. Anything that is no RESP fails the test. */
+static bool skip(struct text *rest)
+{
+	int64_t count = 1, number = 0;
+
+	while (count-- > 0) {
+		if (!memchr(rest->data, '\n', rest->bytes))
+			return false;
+		struct text line = text_split(rest, '\n');
+
+		must(line.bytes >= 2 && line.data[--line.bytes] == '\r' &&
+		     memchr("+-:$=*%~>_", line.data[0], 10));
+		must(memchr("+-_", line.data[0], 3) || text_integer(text_from(line, 1), &number));
+		if (memchr("*%~>", line.data[0], 4) && number > 0)
+			count += line.data[0] == '%' ? 2 * number : number;
+		if (!memchr("$=", line.data[0], 2) || number < 0)
+			continue;
+		if (rest->bytes < (size_t)number + 2)
+			return false;
+		must(memcmp(rest->data + number, "\r\n", 2) == 0);
+		*rest = text_from(*rest, (size_t)number + 2);
+	}
+	return true;
+}
+
+bool rig_reply(struct rig_client *c, struct text *ret_reply)
+{
+	if (c->taken == c->heard.bytes)
+		c->taken = c->heard.bytes = 0;
+	struct text all = text_from(buffer_text(&c->heard), c->taken), rest = all;
+
+	if (!skip(&rest))
+		return false;
+	*ret_reply = (struct text) { all.data, all.bytes - rest.bytes };
+	c->taken += ret_reply->bytes;
+	return true;
+}
+
+struct text rig_await(struct rig_client *c)
+{
+	struct text reply = text_of("");
+
+	rig_listen(c);
+	for (uint32_t i = 0; !rig_reply(c, &reply) && c->connection; i++) {
+		must(i < PATIENCE);
+		rig_step(c->rig);
+		rig_listen(c);
+	}
+	return reply;
+}

@@ -1,0 +1,435 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_redis.c: the gateway in memory: what commands ask of the store, and what replies promise. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "mgmt/redis/gateway/command_info.h"
+#include "tests/unit/mgmt/redis_rig.h"
+
+#define MIB (1u << 20)
+
+static struct rig *rig;
+static struct rig_client a, b; /* at different gateways */
+static struct rig_client far;  /* on another machine; a test opens it */
+
+static int set_up(void **state)
+{
+	(void)state;
+	rig = rig_new(1);
+	rig_open(&a, rig, 0, CONNECTION_NEAR);
+	rig_open(&b, rig, 1, CONNECTION_NEAR);
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	rig_close(&a);
+	rig_close(&b);
+	rig_close(&far);
+	rig_free(rig);
+	return 0;
+}
+
+/* say: commands with ';' between them, all at once. A word "@N" stands for N letters. */
+static void say(struct rig_client *c, const char *commands)
+{
+	struct reply all = { 0 }, words = { 0 };
+
+	for (struct text rest = text_of(commands); rest.bytes > 0;) {
+		struct text line = text_split(&rest, ';');
+		size_t count = 0;
+
+		for (; line.bytes > 0; count++) {
+			struct text word = text_split(&line, ' ');
+			struct buffer letters = { 0 };
+			int64_t bytes = 0;
+
+			if (word.bytes > 0 && word.data[0] == '@' &&
+			    text_integer(text_from(word, 1), &bytes))
+				word = (struct text) { memset(buffer_reserve(&letters,
+									     (size_t)bytes),
+							      'x', (size_t)bytes),
+						       (size_t)bytes };
+			reply_bulk(&words, word);
+			buffer_free(&letters);
+		}
+		reply_array(&all, count);
+		reply_take(&all, &words);
+	}
+	assert_true(rig_send(c, buffer_text(&all.out)));
+	buffer_free(&all.out);
+}
+
+/* hears: replies with ';' between them; blanks for line ends. Each need only begin so. */
+static void hears(struct rig_client *c, const char *replies)
+{
+	for (struct text rest = text_of(replies); rest.bytes > 0;) {
+		struct text wanted = text_split(&rest, ';'), got = rig_await(c);
+		char flat[512];
+		size_t n = 0;
+
+		for (size_t i = 0; i < got.bytes && n < sizeof(flat); i++)
+			if (got.data[i] != '\n')
+				flat[n++] = got.data[i] == '\r' ? ' ' : (char)got.data[i];
+		if (!text_begins((struct text) { (uint8_t *)flat, n }, wanted))
+			fail_msg("of '%s': wanted '%.*s', got '%.*s'", replies, TEXT_SHOWN(wanted),
+				 (int)n, flat);
+	}
+}
+
+static void talk(struct rig_client *c, const char *commands, const char *replies)
+{
+	say(c, commands);
+	hears(c, replies);
+}
+
+/* costs: so many reads and updates of the store; users are not counted. */
+static void costs(const char *commands, const char *replies, uint32_t reads, uint32_t updates)
+{
+	struct rig_client c;
+
+	rig_open(&c, rig, 2, CONNECTION_OPERATOR);
+	rig_run(rig, 5);
+	memset(&rig->count, 0, sizeof(rig->count));
+	talk(&c, commands, replies);
+	rig_close(&c);
+	assert_int_equal(rig->count.reads, reads);
+	assert_int_equal(rig->count.updates, updates);
+}
+
+static void test_only_what_is_needed_is_read(void **state)
+{
+	(void)state;
+	costs("set k v", "+OK", 0, 1);
+	costs("set k w nx px 9000", "$-1", 0, 1);
+	costs("get k", "$1 v", 1, 0);
+	costs("del k", ":1", 0, 1);
+	costs("del k", ":0", 0, 1);
+	costs("set k 1 nx", "+OK", 0, 1);
+	costs("incrby k 5", ":6", 0, 1);
+	costs("append k 0", ":2", 1, 1);
+	costs("set k @100000", "+OK", 0, 1);
+	costs("expire k 10", ":1", 0, 1);
+	costs("ttl k;exists k", ":10;:1", 1, 0);
+	assert_int_equal(rig->count.large_reads, 0);
+}
+
+static void test_a_hot_key_is_written_once(void **state)
+{
+	(void)state;
+	costs("set k 1;incr k;get k;set k 7 ex 5;ttl k", "+OK;:2;$1 2;+OK;:5", 0, 1);
+	costs("incr k;incrby k 2;incr k", ":8;:10;:11", 0, 1);
+	costs("get k;get k;decr k;get k", "$2 11;$2 11;:10;$2 10", 1, 1);
+	costs("ttl k", ":5", 1, 0);
+	/* Its date has passed: what comes behind it finds no key. */
+	talk(&a, "expireat k 1;incr k;ttl k", ":1;:1;:-1");
+	talk(&a, "multi;expireat k 1;incr k;exec;ttl k", "+OK;+QUEUED;+QUEUED;*2 :1 :1;:-1");
+	/* The sum of all would fit, that of the first does not. */
+	talk(&a, "set k 9223372036854775806;ping;incrby k 5;incrby k -5;incr k",
+	     "+OK;+PONG;-ERR increment;:9223372036854775801;:9223372036854775802");
+	talk(&a, "incrby k 5;incr k;incr k", ":9223372036854775807;-ERR increment;-ERR increment");
+}
+
+static void test_long_work_lets_others_in(void **state)
+{
+	(void)state;
+	talk(&a, "set k @2000;hset h @30000 1", "+OK;:1");
+	/* One read finds the size, and one is for each batch. */
+	costs("lcs k k len;lcs k k len;lcs k k len;lcs k k len", ":2000;:2000;:2000;:2000", 3, 0);
+	talk(&a, "hscan h 0 match @4000", "-ERR a pattern");
+}
+
+static void test_each_command_draws_its_own_lot(void **state)
+{
+	bool seen[2] = { false };
+
+	(void)state;
+	talk(&a, "hset h a 1 b 2;multi", ":2;+OK");
+	for (uint32_t i = 0; i < 40; i++)
+		talk(&a, "hrandfield h", "+QUEUED");
+	say(&a, "exec");
+	struct text all = rig_await(&a);
+
+	for (uint32_t i = 0; i < 2; i++)
+		seen[i] = memchr(all.data, "ab"[i], all.bytes) != NULL;
+	assert_true(seen[0] && seen[1]);
+}
+
+static void test_a_lock_is_extended_by_less_than_nothing(void **state)
+{
+	(void)state;
+	talk(&a,
+	     "set l t ex 100;evalsha a4e8783852e6b949f9ef3a97212805108459a890 1 l t -40000 0;ttl l",
+	     "+OK;:1;:60");
+}
+
+static void test_keys_and_values_of_all_shapes(void **state)
+{
+	(void)state;
+	talk(&a, "set @1024 long;set @1025 longer;set @512 full;set  empty;set .redis/users mine",
+	     "+OK;+OK;+OK;+OK;+OK");
+	talk(&b,
+	     "get @1024;get @1025;get @512;get @513;get ;get .redis/users;incr @2000;incr @2000",
+	     "$4 long;$6 longer;$4 full;$-1;-ERR wrong number;$4 mine;:1;:2");
+	talk(&b, "dbsize;keys x*;keys .*;select 3;dbsize;keys *",
+	     ":6;*4 $;*1 $12 .redis/users;+OK;:0;*0");
+	assert_null(rig_find(rig, text_of(".redis/users")));
+	assert_non_null(rig_find(rig, text_of(".redis/0/")));
+	talk(&a, "set @65537 v;set k @1048577;set k @1048576;append k x;strlen k",
+	     "-ERR a key has;-ERR string exceeds;+OK;-ERR string exceeds;:1048576");
+	/* With a deadline these have no room as they are. */
+	talk(&a, "set @500 @840;ping;expire @500 9;ping;set @501 @848 ex 9",
+	     "+OK;+PONG;:1;+PONG;+OK");
+	talk(&a, "strlen @500;ttl @500;strlen @501", ":840;:9;:848");
+	talk(&a, "set m \xff\xfeRedish12345678", "+OK");
+	talk(&b, "select 0;type m;strlen m", "+OK;+string;:16");
+	talk(&a, "hset h f @65535;hset h g x;ping;incr h;hlen h",
+	     ":1;-ERR hash exceeds;+PONG;-WRONGTYPE;:1");
+}
+
+static void test_replies_tell_what_was_done(void **state)
+{
+	(void)state;
+	rig->is_down = true;
+	talk(&a, "multi;set k v;exec;ping", "+OK;-LOADING;-LOADING;-LOADING");
+	rig->is_down = false;
+	rig_run(rig, 1000);
+	talk(&a, "set k 1", "+OK");
+	rig->updates_end = CAIRN_UNKNOWN;
+	talk(&a, "incr k;get k;ping;mset x 1 y 2;rename k l",
+	     "-UNKNOWN;-TRYAGAIN;+PONG;-UNKNOWN;-UNKNOWN");
+	rig->updates_end = CAIRN_NO_SPACE;
+	talk(&a, "set k 2;get k", "-OOM;$1 1");
+	rig->updates_end = CAIRN_NOT_SERVING;
+	uint64_t began_ns = rig->now_ns;
+
+	talk(&a, "set k 2;set l 2", "-CLUSTERDOWN;-CLUSTERDOWN");
+	assert_in_range(rig->now_ns - began_ns, 500 * ALARM_MS, 900 * ALARM_MS);
+	talk(&a, "multi;get k;set l 2;exec", "+OK;+QUEUED;+QUEUED;-CLUSTERDOWN");
+	/* The first step is done: "send it again" would do it twice. */
+	rig->updates_end = CAIRN_OK;
+	say(&a, "multi;incr n;incr m;exec");
+	while (!rig_find(rig, text_of("n")))
+		rig_step(rig);
+	rig->updates_end = CAIRN_NOT_SERVING;
+	hears(&a, "+OK;+QUEUED;+QUEUED;-UNKNOWN");
+	rig->updates_end = CAIRN_OK;
+	talk(&a, "set k 3;wait 2 0;waitaof 1 2 0", "+OK;:2;*2 :1 :2");
+}
+
+static void test_watch(void **state)
+{
+	(void)state;
+	talk(&a, "set k 1;watch k", "+OK;+OK");
+	talk(&b, "set k 1", "+OK");
+	talk(&a, "multi;incr k;publish c m;exec;get k", "+OK;+QUEUED;+QUEUED;*-1;$1 1");
+	talk(&a, "watch k;multi;publish c m;incr k;exec", "+OK;+OK;+QUEUED;+QUEUED;*2 :0 :2");
+	talk(&a, "watch k;multi;incr other;exec", "+OK;+OK;+QUEUED;-EXECABORT");
+	talk(&a, "watch k;watch l;multi;incr k;exec;get k",
+	     "+OK;-ERR WATCH takes;+OK;+QUEUED;*-1;$1 2");
+	rig->gateway[0].settings.one_key = true;
+	talk(&a, "mset k 1 l 1;mset k 1 k 2;del x y;multi;get k;get l;exec",
+	     "-ERR this would;+OK;:0;+OK;+QUEUED;+QUEUED;-EXECABORT");
+}
+
+static void test_rights_hold_everywhere_at_once(void **state)
+{
+	(void)state;
+	rig_open(&far, rig, 1, CONNECTION_FAR);
+	talk(&far, "get k;auth anything", "-NOAUTH;-WRONGPASS");
+	talk(&a, "mset u:1 1 v:1 1 r:1 1;acl setuser u on >secret ~u:* %R~r:* &c +@all -@admin",
+	     "+OK;+OK");
+	talk(&far,
+	     "auth u secret;get u:1;get v:1;get r:1;set r:1 2;rename u:1 v:2;acl list;publish d m",
+	     "+OK;$1 1;-NOPERM;$1 1;-NOPERM;-NOPERM;-NOPERM;-NOPERM");
+	talk(&far, "keys *;flushall;dbsize", "*2;+OK;:2");
+	for (uint32_t i = 0; i < 20; i++) {
+		rig_run(rig, 13 * i);
+		talk(&far, "get u:1", i % 2 ? "-NOPERM" : "$-1");
+		talk(&a, i % 2 ? "acl setuser u +get" : "acl setuser u -get", "+OK");
+	}
+	talk(&far, "subscribe c", "*3 $9 subscribe");
+	talk(&a, "acl setuser u resetchannels", "+OK");
+	assert_int_equal(rig_await(&far).bytes, 0);
+	rig_close(&far);
+	/* Its gateway hears of nothing in between. */
+	rig_open(&far, rig, 2, CONNECTION_FAR);
+	talk(&far, "auth u secret", "+OK");
+	talk(&a, "acl deluser u;acl setuser u on >other ~* +@all -@write", ":1;+OK");
+	say(&far, "get r:1");
+	assert_int_equal(rig_await(&far).bytes, 0);
+	rig_close(&far);
+	talk(&a, "acl setuser default off;get k", "+OK;-NOAUTH");
+	talk(&b,
+	     "get k;auth u other;get u:1;evalsha c3f8721cbb97f72bc19e972846bd7aaf91901658 1 r:1 1",
+	     "-NOAUTH;+OK;$-1;-NOPERM");
+}
+
+static void test_messages_pass_a_sender_that_has_died(void **state)
+{
+	(void)state;
+	talk(&a, "publish c early", ":0");
+	talk(&b, "subscribe c;psubscribe c*", "*3;*3");
+	struct rig_key *counter = rig_find(rig, text_of(".redis/messages"));
+
+	counter->value.data[0]++; /* a number is drawn, and never used */
+	talk(&a, "publish c 1;publish d 2;publish c 3", ":0;:0;:0");
+	hears(&b, "*3 $7 message $1 c $1 1;*4 $8 pmessage;*3 $7 message $1 c $1 3;*4");
+	talk(&a, "dbsize", ":0");
+	/* They have expired before its gateway may look. */
+	rig->gateway[1].acl.reading_ns = 1;
+	rig_run(rig, 300);
+	talk(&a, "publish c 4", ":0");
+	rig_run(rig, 11000);
+	rig->gateway[1].acl.reading_ns = 0;
+	assert_int_equal(rig_await(&b).bytes, 0);
+}
+
+static void test_messages_leave_the_store_to_the_data(void **state)
+{
+	(void)state;
+	rig_run(rig, 2000);
+	talk(&a, "publish c @1000000;publish c @1000000;publish c m", ":0;:0;-TRYAGAIN");
+}
+
+static void test_a_scan_outlives_its_node(void **state)
+{
+	bool seen[200] = { false };
+	char command[64], cursor[24] = "0";
+	uint32_t calls = 0;
+
+	(void)state;
+	for (uint32_t i = 0; i < ARRAY_LEN(seen); i++) {
+		snprintf(command, sizeof(command), "set k%u v", i);
+		talk(&a, command, "+OK");
+	}
+	do {
+		struct rig_client *c = calls % 2 ? &a : &b;
+
+		rig->life += ++calls == 3 || calls == 14;
+		snprintf(command, sizeof(command), "scan %s", cursor);
+		say(c, command);
+		struct text rest = rig_await(c);
+
+		for (uint32_t i = 0; rest.bytes > 0; i++) {
+			struct text line = text_split(&rest, '\n');
+
+			if (i == 2)
+				snprintf(cursor, sizeof(cursor), "%.*s", (int)line.bytes - 1,
+					 line.data);
+			if (line.data[0] == 'k')
+				seen[strtoul((const char *)line.data + 1, NULL, 10)] = true;
+		}
+		assert_true(strtoull(cursor, NULL, 10) < 1ull << 53 && calls < 100);
+	} while (strcmp(cursor, "0") != 0);
+	for (uint32_t i = 0; i < ARRAY_LEN(seen); i++)
+		assert_true(seen[i]);
+	say(&a, "keys *;dbsize");
+	rig_run(rig, 12);
+	rig->life++;
+	hears(&a, "*200 ;:200 ");
+	talk(&a, "scan 9223372036854775807;flushdb;dbsize;randomkey", "*2 $1 0 *0;+OK;:0;$-1");
+}
+
+static void test_who_does_not_read_is_bounded(void **state)
+{
+	struct rig_client deaf[12];
+	size_t most = 0;
+
+	(void)state;
+	talk(&a, "set big @1000000", "+OK");
+	for (uint32_t i = 0; i < ARRAY_LEN(deaf); i++) {
+		rig_open(&deaf[i], rig, 0, CONNECTION_NEAR);
+		say(&deaf[i],
+		    i % 2 ? "get big;get big;get big" : "mget big big big big big big big big k");
+	}
+	for (uint32_t i = 0; i < 500; i++) {
+		rig_step(rig);
+		most = max_u64(most, rig->gateway[0].memory.bytes);
+	}
+	assert_in_range(most, 8 * MIB, 28 * MIB);
+	assert_in_range(rig->gateway[0].memory.bytes, 0, 16 * MIB);
+	talk(&a, "strlen big", ":1000000");
+	for (uint32_t i = 0; i < ARRAY_LEN(deaf); i++)
+		rig_close(&deaf[i]);
+}
+
+static void test_strangers_and_the_stubborn_are_closed(void **state)
+{
+	(void)state;
+	rig_open(&far, rig, 0, CONNECTION_FAR);
+	for (uint32_t i = 0; i < 1000 && connection_wants_input(far.connection);
+	     i++, rig_run(rig, 2))
+		connection_input(far.connection, text_of("x\n"));
+	assert_in_range(connection_output(far.connection).bytes, 1000, 10000);
+	assert_false(connection_is_over(far.connection));
+	rig_run(rig, 6000);
+	assert_true(connection_is_over(far.connection));
+	rig_close(&far);
+}
+
+static void test_commands_split_at_every_byte(void **state)
+{
+	struct text all =
+		text_of("*3\r\n$3\r\nSET\r\n$2\r\n\r\n\r\n$0\r\n\r\n\r\n*0\r\nstrlen \"\\r\\x0a\"\n"
+			"ECHO 'it\\'s'\r\n*1\r\n$4\r\nPING\r\n*1\r\n:1\r\n");
+
+	(void)state;
+	for (size_t i = 0; i < all.bytes; i++)
+		rig_send(&a, (struct text) { all.data + i, 1 });
+	hears(&a, "+OK;:0;$4 it's;+PONG;-ERR Protocol error: expected '$', got ':'");
+	assert_int_equal(rig_await(&a).bytes, 0);
+	/* What came before the end of the input is still done. */
+	say(&b, "set k v;ping;get k");
+	rig_send(&b, text_of(""));
+	hears(&b, "+OK;+PONG;$1 v");
+	assert_int_equal(rig_await(&b).bytes, 0);
+}
+
+static void test_the_manual_has_the_table(void **state)
+{
+	static char page[65536];
+	struct buffer table = { 0 };
+	FILE *f = fopen(SOURCE_ROOT "/docs/redis.md", "r");
+
+	(void)state;
+	assert_non_null(f);
+	size_t bytes = fread(page, 1, sizeof(page), f);
+
+	fclose(f);
+	command_info_manual(&table);
+	if (!memmem(page, bytes, table.data, table.bytes))
+		fail_msg("docs/redis.md lacks what cairn-redis --commands prints");
+	buffer_free(&table);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(test_only_what_is_needed_is_read),
+		TEST(test_a_hot_key_is_written_once),
+		TEST(test_long_work_lets_others_in),
+		TEST(test_each_command_draws_its_own_lot),
+		TEST(test_a_lock_is_extended_by_less_than_nothing),
+		TEST(test_keys_and_values_of_all_shapes),
+		TEST(test_replies_tell_what_was_done),
+		TEST(test_watch),
+		TEST(test_rights_hold_everywhere_at_once),
+		TEST(test_messages_pass_a_sender_that_has_died),
+		TEST(test_messages_leave_the_store_to_the_data),
+		TEST(test_a_scan_outlives_its_node),
+		TEST(test_who_does_not_read_is_bounded),
+		TEST(test_strangers_and_the_stubborn_are_closed),
+		TEST(test_commands_split_at_every_byte),
+		TEST(test_the_manual_has_the_table),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
