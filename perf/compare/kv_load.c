@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_load redis|memcached PORT put|get IN_FLIGHT VALUE_BYTES WARMUP SECS [PIPELINED]
+ * kv_load redis|gateway|memcached [ADDRESS:]PORT REQUEST IN_FLIGHT VALUE_BYTES WARMUP SECS
+ * [PIPELINED]
  *
  * Closed-loop load over TCP, with a connection for each request in flight. With Redis a put is SET
  * and WAIT for two replicas, sent together. Every reply is known beforehand, byte for byte; the
  * first other one ends the load with an error.
  *
- * PIPELINED: so many requests of each connection go and come together; a put is SET alone.
+ * REQUEST: put or get; behind "hot " all are of one key. The gateway is Cairn's: its OK needs no
+ * WAIT. PIPELINED: so many requests of each connection go and come together; a put is SET alone.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -36,7 +38,7 @@ struct connection {
 
 struct kv_load {
 	bool redis, put, alone; /* alone: there are no replicas */
-	uint32_t connection_count, pipelined, value_bytes;
+	uint32_t key_count, connection_count, pipelined, value_bytes;
 	double warmup, secs;
 	uint32_t to_fill; /* keys that are still to be written before the load */
 	uint64_t random;
@@ -49,7 +51,7 @@ struct kv_load {
 static uint32_t random_key(struct kv_load *l)
 {
 	l->random = l->random * 6364136223846793005u + 1442695040888963407u;
-	return (uint32_t)(l->random >> 33) % KEYS;
+	return (uint32_t)(l->random >> 33) % l->key_count;
 }
 
 /* expect: the reply of one more request. */
@@ -136,13 +138,17 @@ static uint64_t receive(struct kv_load *l, struct connection *c)
 	return now_ns;
 }
 
-static int open_connections(struct kv_load *l, uint16_t port)
+static int open_connections(struct kv_load *l, char *where)
 {
+	char *colon = strchr(where, ':');
+	uint16_t port = (uint16_t)outcome_number(colon ? colon + 1 : where, 1, UINT16_MAX);
 	struct sockaddr_in to = { .sin_family = AF_INET,
 				  .sin_port = htons(port),
 				  .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
 	int on = 1, poll = epoll_create1(EPOLL_CLOEXEC);
 
+	if (colon && inet_pton(AF_INET, strsep(&where, ":"), &to.sin_addr) != 1)
+		outcome_fail("that is no IPv4 address before the port");
 	for (uint32_t i = 0; i < l->connection_count; i++) {
 		struct connection *c = &l->connections[i];
 		struct epoll_event event = { .events = EPOLLIN, .data.ptr = c };
@@ -188,13 +194,15 @@ int main(int argc, char **argv)
 
 	if (argc != 8 && argc != 9)
 		outcome_fail(
-			"usage: kv_load redis|memcached PORT put|get IN_FLIGHT VALUE_BYTES "
-			"WARMUP SECS [PIPELINED]");
-	l.redis = strcmp(argv[1], "redis") == 0;
-	l.put = strcmp(argv[3], "put") == 0;
-	l.to_fill = l.put ? 0 : KEYS;
-	l.alone = argc == 9;
-	l.pipelined = l.alone ? (uint32_t)outcome_number(argv[8], 1, PIPELINED_MAX) : 1;
+			"usage: kv_load redis|gateway|memcached [ADDRESS:]PORT [hot ]put|get "
+			"IN_FLIGHT "
+			"VALUE_BYTES WARMUP SECS [PIPELINED]");
+	l.redis = strcmp(argv[1], "memcached") != 0;
+	l.put = strstr(argv[3], "put") != NULL;
+	l.key_count = strstr(argv[3], "hot") ? 1 : KEYS;
+	l.to_fill = l.put ? 0 : l.key_count;
+	l.alone = argc == 9 || strcmp(argv[1], "gateway") == 0;
+	l.pipelined = argc == 9 ? (uint32_t)outcome_number(argv[8], 1, PIPELINED_MAX) : 1;
 	l.connection_count = (uint32_t)outcome_number(argv[4], l.pipelined, IN_FLIGHT_MAX);
 	l.connection_count /= l.pipelined;
 	l.value_bytes = (uint32_t)outcome_number(argv[5], 1, VALUE_MAX);
@@ -202,7 +210,7 @@ int main(int argc, char **argv)
 	l.secs = outcome_number(argv[7], 0.01, 3600);
 	memset(l.value, 'v', l.value_bytes);
 	histogram_init(&l.latency);
-	run(&l, open_connections(&l, (uint16_t)outcome_number(argv[2], 1, UINT16_MAX)));
+	run(&l, open_connections(&l, argv[2]));
 	outcome_print(&l.latency, l.begin_ns, l.end_ns);
 	return 0;
 }

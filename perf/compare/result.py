@@ -13,7 +13,7 @@ DISTURBED = 0.25  # cores of other programs above which the table warns
 class Row:
     """A system, and the requests that it gets."""
     system: str  # with the way to it, where there are several
-    request: str  # put or get
+    request: str  # put or get; behind "hot " all are of one key
     in_flight: int
     value_bytes: int
     durable: str  # where a put is when it is answered
@@ -52,7 +52,7 @@ class Result:
         """Those to be compared with each other are together: put before get, few in flight first;
         within them the systems keep their order."""
         return sorted((row for row in self.samples if not row.core),
-                      key=lambda r: (r.request != "put", r.in_flight))
+                      key=lambda r: ("put" not in r.request, r.request, r.in_flight))
 
     def missing(self) -> list[Row]:
         return [row for row in self.samples if not self.median(row)]

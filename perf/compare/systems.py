@@ -10,6 +10,7 @@ import socket
 import subprocess
 import time
 from dataclasses import dataclass
+from typing import Any
 
 from place import Failed, Outcome, Place, core_sample, free_ports
 from result import Row, Sample
@@ -21,6 +22,7 @@ WARMUP_SECS = 0.5
 ALL, MAJORITY, NONE = "3 of 3 disks", "2 of 3 disks", "memory"
 PUTS = [("put", 1), ("put", MANY)]
 GETS = [("get", MANY)]
+HOT = [("hot put", MANY), ("hot get", MANY)]  # all of one key
 SETTLE_SECS = 20  # a cluster may take so long to be one
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 
@@ -106,10 +108,14 @@ class Cairn(System):
         return [self.row(f"{self.name}, {way}", *kind) for way in ways for kind in self.kinds
                 if kind in PUTS or not short]
 
+    def up(self, engine: str) -> dict[str, Any]:
+        self.ctl("up", "--engine", engine, "--wal-bytes", "1GiB", "--wait", "30s")
+        lab: dict[str, Any] = json.loads(self.ctl("status", "-o", "json"))
+        self.servers = [p["PID"] for p in lab["processes"] if p.get("PID")]
+        return lab
+
     def start(self) -> None:
-        self.ctl("up", "--engine", self.name, "--wal-bytes", "1GiB", "--wait", "30s")
-        processes = json.loads(self.ctl("status", "-o", "json"))["processes"]
-        self.servers = [p["PID"] for p in processes if p.get("PID")]
+        self.up(self.name)
 
     def load(self, row: Row) -> list[str]:
         warmup, secs = self.times()
@@ -185,15 +191,30 @@ class Etcd(System):
 class KeyValue(System):
     """What kv_load can ask."""
     port = 0
+    address, protocol = "127.0.0.1", ""  # "": as the row's system is called
 
     def load(self, row: Row) -> list[str]:
-        return [os.path.join(self.setting.build, "perf", "kv_load"), row.system, str(self.port),
-                row.request, str(row.in_flight), str(row.value_bytes), *self.times(),
-                *([str(MANY)] if row.core else [])]
+        return [os.path.join(self.setting.build, "perf", "kv_load"), self.protocol or row.system,
+                f"{self.address}:{self.port}", row.request, str(row.in_flight),
+                str(row.value_bytes), *self.times(), *([str(MANY)] if row.core else [])]
+
+
+class Gateway(KeyValue, Cairn):
+    """All connections go to the first node's."""
+    name, kinds = "gateway", PUTS + GETS + HOT
+    note = "gateway: hermes, by cairn-redis; a put is SET. All processes of the lab are servers."
+
+    def rows(self, short: bool) -> list[Row]:
+        return System.rows(self, short) + ([] if short else core_rows(self.name, short)[1:])
+
+    def start(self) -> None:
+        lab = self.up("hermes")
+        self.address, port = lab["redis"][0].split(":")
+        self.port = int(port)
 
 
 class Redis(KeyValue):
-    name = "redis"
+    name, kinds = "redis", PUTS + GETS + HOT[:1]
     note = "redis: appendonly yes, appendfsync always, no snapshots; a put is SET and WAIT 2."
 
     def prepare(self) -> None:
@@ -308,6 +329,14 @@ class RedisCore(KeyValue):
             self.place.fresh("redis"), "--save", "", "--appendonly", "no"], self.port)]
 
 
+class RedisPlain(RedisCore):
+    name, kinds, durable, protocol = "redis-plain", GETS + HOT[1:], NONE, "gateway"
+    note = "redis-plain: one process, volatile."
+
+    def rows(self, short: bool) -> list[Row]:
+        return System.rows(self, short)
+
+
 class MemcachedCore(Memcached):
     """Of its four threads that share the work each counts."""
     name, note = "memcached-core", RedisCore.note
@@ -316,5 +345,5 @@ class MemcachedCore(Memcached):
         return core_rows("memcached", short)
 
 
-SYSTEMS: list[type[System]] = [Hermes, Raft, Etcd, Redis, Libraft, Memcached, Floor, CairnCore,
-                               RedisCore, MemcachedCore]
+SYSTEMS: list[type[System]] = [Hermes, Raft, Gateway, Etcd, Redis, RedisPlain, Libraft, Memcached,
+                               Floor, CairnCore, RedisCore, MemcachedCore]

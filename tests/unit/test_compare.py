@@ -218,8 +218,11 @@ class Command(unittest.TestCase):
         self.assertEqual(len(set(names)), len(names))
         with Place(self.folder) as place:
             for system in SYSTEMS:
-                rows = system(Setting(self.folder, place, 1)).rows(True)
-                self.assertTrue(rows and all(r.request == "put" for r in rows), system.name)
+                made = system(Setting(self.folder, place, 1))
+                puts = [r for r in made.rows(False) if r.request == "put"]
+                self.assertTrue(made.rows(False), system.name)
+                self.assertEqual(bool(made.rows(True)), bool(puts), system.name)
+                self.assertTrue(all(r.request == "put" for r in made.rows(True)), system.name)
                 self.assertTrue(system.note and len(system.note) <= 100, system.name)
 
 
