@@ -8,6 +8,7 @@ suite_excused.txt; and those must fail, so that the list stays true.
 """
 import collections
 import os
+import random
 import re
 import shutil
 import subprocess
@@ -35,7 +36,8 @@ def run(tree, where, unit):
     host, port = where.split(":")
     done = subprocess.run(
         ["tclsh", "tests/test_helper.tcl", "--host", host, "--port", port, "--single",
-         f"unit/{unit}", "--tags", TAGS, "--durable", "--clients", "1", "--timeout", "300"],
+         f"unit/{unit}", "--tags", TAGS, "--durable", "--clients", "1", "--timeout", "300",
+         "--baseport", str(random.randrange(2000, 30000))],  # it looks for a free one from there
         cwd=tree, env=dict(os.environ, TERM="dumb"), capture_output=True, text=True,
         errors="replace", timeout=900, check=False)
     return (collections.Counter(re.findall(r"^\[ok\]: (.*) \(\d+ ms\)$", done.stdout, re.M)),
@@ -60,6 +62,7 @@ def test(build, args):
         tree = shutil.copytree(fetched.source(build, "redis", "bookworm") + "/tests",
                                lab.path("suite", "tests")) + "/.."
         right = ceiling(lab, tree, units)
+        expect(all(right.values()), f"each unit runs against Redis itself: {list(right)}")
         lab.up_patient("--shards", "2")
         passed, beyond, failed = 0, 0, set()
         for unit in units:

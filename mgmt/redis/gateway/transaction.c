@@ -98,6 +98,31 @@ static void watch_done(struct job *j, enum outcome outcome)
 	request_finish(r, outcome);
 }
 
+static void refuse_watch(struct request *r)
+{
+	reply_error(&r->reply,
+		    "ERR WATCH takes one key: Cairn changes no two keys as a whole."
+		    " Keep what belongs together in one hash");
+}
+
+/* Where the first key has changed, EXEC fails anyway: as in Redis, nothing more is watched. */
+static size_t second_run(struct job *j, struct item *item)
+{
+	struct request *r = CONTAINER(j, struct request, job);
+
+	reply_clear(&r->reply);
+	if (item_has_version(item, transaction_of(r)->version))
+		refuse_watch(r);
+	else
+		reply_ok(&r->reply);
+	return 0;
+}
+
+static void second_done(struct job *j, enum outcome outcome)
+{
+	request_finish(CONTAINER(j, struct request, job), outcome);
+}
+
 void transaction_watch(struct request *r)
 {
 	struct transaction *t = transaction_of(r);
@@ -105,12 +130,14 @@ void transaction_watch(struct request *r)
 
 	if (t->is_open) {
 		reply_error(&r->reply, "ERR WATCH inside MULTI is not allowed");
-	} else if (!r->one_key ||
-		   (t->watch == TRANSACTION_WATCHED && !layout_same_key(key, watched_key(t)))) {
+	} else if (!r->one_key) {
 		t->watch = TRANSACTION_LOST;
-		reply_error(&r->reply,
-			    "ERR WATCH takes one key: Cairn changes no two keys as a whole."
-			    " Keep what belongs together in one hash");
+		refuse_watch(r);
+	} else if (t->watch == TRANSACTION_WATCHED && !layout_same_key(key, watched_key(t))) {
+		t->watch = TRANSACTION_LOST;
+		r->job = (struct job) { .run = second_run, .done = second_done };
+		queue_add(&r->gateway->queues, watched_key(t), &r->job);
+		return;
 	} else {
 		reply_ok(&r->reply);
 	}

@@ -232,6 +232,8 @@ static void test_watch(void **state)
 	talk(&a, "watch k;multi;incr other;exec", "+OK;+OK;+QUEUED;-EXECABORT");
 	talk(&a, "watch k;watch l;multi;incr k;exec;get k",
 	     "+OK;-ERR WATCH takes;+OK;+QUEUED;*-1;$1 2");
+	talk(&a, "watch k;set k 2;watch l;multi;incr l;exec;get l",
+	     "+OK;+OK;+OK;+OK;+QUEUED;*-1;$-1");
 	rig->gateway[0].settings.one_key = true;
 	talk(&a, "mset k 1 l 1;mset k 1 k 2;del x y;multi;get k;get l;exec",
 	     "-ERR this would;+OK;:0;+OK;+QUEUED;+QUEUED;-EXECABORT");
