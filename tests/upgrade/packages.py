@@ -75,7 +75,10 @@ def first_release(packages, build, folder):
         os.makedirs(tree)
         run("dpkg-deb", "-R", packages[name], tree)
         for program in os.listdir(tree + "/usr/bin"):
-            shutil.copy(os.path.join(programs, program), tree + "/usr/bin")
+            if program == "cairn-redis":  # that release has none
+                os.unlink(os.path.join(tree, "usr/bin", program))
+            else:
+                shutil.copy(os.path.join(programs, program), tree + "/usr/bin")
         run("sed", "-i", "-E", r"s/^Version: .*/Version: 0.0.1/; s/\(= [^)]*\)/(= 0.0.1)/",
             tree + "/DEBIAN/control")
         if name == "cairn":
