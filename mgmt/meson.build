@@ -76,8 +76,8 @@ redis_dep = declare_dependency(link_with: redis_lib, dependencies: redis_deps)
 cairn_redis = executable('cairn-redis',
   'redis/server/cluster.c', 'redis/server/confine.c', 'redis/server/listener.c',
   'redis/server/main.c', 'redis/server/own_node.c', 'redis/server/server.c',
-  'redis/server/stream.c', 'redis/server/tls.c',
-  dependencies: [redis_dep, dataplane_core_dep], install: true)
+  'redis/server/stream.c', 'redis/server/tls.c', 'redis/server/transfer.c',
+  dependencies: [redis_dep, dataplane_core_dep, liburing_dep], install: true)
 
 # What a node's logs tell, and unsafe recovery: for tests, too.
 survivor_lib = static_library('survivor', 'cairnutil/plan.c', 'cairnutil/survivor_read.c', 'cairnutil/survivor_write.c',

@@ -211,6 +211,8 @@ unit_tests = [
   {'name': 'supervise', 'deps': cairnd_dep},
   {'name': 'redis', 'deps': redis_rig_dep},
   {'name': 'redis_random', 'deps': redis_rig_dep},
+  {'name': 'redis_transfer', 'sources': files('../mgmt/redis/server/transfer.c'),
+    'deps': [mgmt_dep, liburing_dep]},
   {'name': 'notify', 'deps': cairnd_dep},
   {'name': 'log_keep', 'deps': cairnd_dep},
   {'name': 'place', 'deps': mgmt_dep},

@@ -40,7 +40,7 @@ MAY_ENTER = {f"mgmt/cairnutil/survivor_{part}.c" for part in ("read", "write")}
 CORE_HEADERS = {"stdint.h", "stdbool.h", "stddef.h", "string.h"}
 SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
                        for part in ("dpdk", "queue", "setup", "wake")],
-              "liburing.h": ["storage/blockdev_file.c"]}
+              "liburing.h": ["storage/blockdev_file.c", "mgmt/redis/server/transfer.c"]}
 LINE_MAX = 100
 FUNCTION, FUNCTION_EXCEPTION, EXCEPTIONS_MAX = (50, 70), 120, 6
 SOURCE, HEADER = (600, 1000), (300, 500)

@@ -7,6 +7,8 @@
 
 #define LOOK_NS	    (50 * ALARM_MS) /* at the node's files, while there is work */
 #define RESULTS_MAX 64u
+#define GATHER_MAX  64u /* operations that wait for more to come */
+#define GATHER_NS   (ALARM_MS / 2)
 /* Seven places, to be moved; and as with any gateway, no other nodes are looked for. */
 #define PLACE  "gw:127.0.0.1:"
 #define PLACES PLACE "1," PLACE "2," PLACE "3," PLACE "4," PLACE "5," PLACE "6," PLACE "7"
@@ -60,7 +62,8 @@ static void submitted(struct backend *b, enum cluster_handle h, enum cairn_statu
 {
 	if (status == CAIRN_OK) {
 		b->open[h]++;
-		b->unsent[h] = true;
+		if (b->unsent[h]++ == 0)
+			b->unsent_ns[h] = b->alarms->now_ns;
 		return;
 	}
 	w->status = status;
@@ -132,7 +135,8 @@ static void receive(struct backend *b, enum cluster_handle h)
 	static struct cairn_result results[RESULTS_MAX];
 	uint32_t count;
 
-	b->readable[h] = b->unsent[h] = false;
+	b->readable[h] = false;
+	b->unsent[h] = 0;
 	do {
 		count = cairn_poll(b->handle[h], results, RESULTS_MAX);
 		b->open[h] -= count;
@@ -155,17 +159,25 @@ void cluster_receive(struct backend *b)
 		if (b->open[h] > 0)
 			look(b);
 		if (b->readable[h] ||
-		    (b->open[h] > 0 && !b->unsent[h] && cairn_sleep_ns(b->handle[h]) == 0))
+		    (b->open[h] > 0 && b->unsent[h] == 0 && cairn_sleep_ns(b->handle[h]) == 0))
 			receive(b, h);
 	}
 }
 
-void cluster_send(struct backend *b)
+/* may_gather: an operation that is alone never waits. */
+static bool may_gather(const struct backend *b, enum cluster_handle h)
+{
+	return b->open[h] > 1 && b->unsent[h] < GATHER_MAX &&
+	       b->alarms->now_ns - b->unsent_ns[h] < GATHER_NS;
+}
+
+void cluster_send(struct backend *b, bool is_busy)
 {
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++) {
-		if (b->unsent[h])
-			direct_send(b->handle[h]);
-		b->unsent[h] = false;
+		if (b->unsent[h] == 0 || (is_busy && may_gather(b, h)))
+			continue;
+		direct_send(b->handle[h]);
+		b->unsent[h] = 0;
 	}
 }
 

@@ -20,17 +20,23 @@ struct backend {
 	struct cairn *handle[CLUSTER_HANDLES];
 	uint32_t open[CLUSTER_HANDLES];
 	bool readable[CLUSTER_HANDLES]; /* its descriptor, says who waits for it */
-	bool unsent[CLUSTER_HANDLES];
-	struct list refused; /* waiters whose operations never began */
+	uint32_t unsent[CLUSTER_HANDLES];
+	uint64_t unsent_ns[CLUSTER_HANDLES]; /* when the first of them was submitted */
+	struct list refused;		     /* waiters whose operations never began */
 };
 
 /* cluster_open: 0, or -EINVAL and *p. */
 int cluster_open(struct backend *b, const struct config *config, struct alarms *alarms,
 		 struct problem *p);
 
-/* cluster_receive: calls waiters, after it has read the time. cluster_send: what was submitted. */
+/* cluster_receive: calls waiters, after it has read the time. */
 void cluster_receive(struct backend *b);
-void cluster_send(struct backend *b);
+
+/*
+ * cluster_send: what was submitted. A datagram costs more than several operations, so while the
+ * caller is busy they may wait a moment for others. It does not sleep then: cluster_sleep_ns is 0.
+ */
+void cluster_send(struct backend *b, bool is_busy);
 
 /* cluster_sleep_ns: cluster_receive is to be called after so long, in any case. */
 uint64_t cluster_sleep_ns(const struct backend *b);

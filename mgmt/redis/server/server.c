@@ -192,7 +192,25 @@ static void take_signal(struct server *s)
 
 /* ---- rounds ---- */
 
-/* take_news: whoever has more to read stays among them. */
+/* move_bytes: of all that have news, and can. */
+static void move_bytes(struct gateway *g, bool (*can)(const struct stream *s),
+		       void (*move)(struct stream *const *streams, uint32_t count))
+{
+	struct stream *streams[TRANSFERS_MAX];
+	uint32_t count = 0;
+
+	LIST_FOREACH (link, &g->news) {
+		streams[count] = CONTAINER(link, struct connection, news)->owner;
+		count += can(streams[count]);
+		if (count == TRANSFERS_MAX) {
+			move(streams, count);
+			count = 0;
+		}
+	}
+	move(streams, count);
+}
+
+/* take_news: whoever has more to read or write stays among them. */
 static void take_news(struct gateway *g)
 {
 	struct list news, *link;
@@ -202,21 +220,10 @@ static void take_news(struct gateway *g)
 	while ((link = list_take(&news))) {
 		struct connection *c = CONTAINER(link, struct connection, news);
 
-		stream_write(c->owner);
 		if (connection_is_over(c))
 			stream_close(c->owner);
-		else if (stream_can_read(c->owner))
+		else if (stream_can_read(c->owner) || stream_can_write(c->owner))
 			list_add(&g->news, &c->news);
-	}
-}
-
-static void read_news(struct gateway *g)
-{
-	LIST_FOREACH (link, &g->news) {
-		struct stream *stream = CONTAINER(link, struct connection, news)->owner;
-
-		if (stream_can_read(stream))
-			stream_read(stream);
 	}
 }
 
@@ -262,10 +269,11 @@ static void serve(struct server *s)
 		read_clocks(&g->alarms);
 		for (int i = 0; i < count; i++)
 			take_event(s, &events[i]);
-		read_news(g);
+		move_bytes(g, stream_can_read, stream_read);
 		cluster_receive(&s->backend);
 		gateway_run(g);
-		cluster_send(&s->backend);
+		cluster_send(&s->backend, count > 0);
+		move_bytes(g, stream_can_write, stream_write);
 		take_news(g);
 		gateway_evict(g);
 	}
@@ -356,8 +364,10 @@ int server_run(const struct config *config)
 		listener_init(&s.listener[kind], kind, config);
 	alarm_init(&s.tend, tend);
 	tend(&s.tend);
-	log_event(LOG_LEVEL_INFO, "started", "version=%s landlock=%s", version_text,
-		  confine_rights() ? "yes" : "no");
+	bool is_confined = confine_rights(), has_ring = transfer_open();
+
+	log_event(LOG_LEVEL_INFO, "started", "version=%s landlock=%s io_uring=%s", version_text,
+		  is_confined ? "yes" : "no", has_ring ? "yes" : "no");
 	serve(&s);
 	log_event(LOG_LEVEL_INFO, "stopped", "again=%s",
 		  s.exit_code == CTL_EXIT_RESTART ? "yes" : "no");

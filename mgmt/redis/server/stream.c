@@ -18,7 +18,7 @@
 #define HANDSHAKES_MAX 1024u /* each may make OpenSSL hold 200 KB: the oldest makes room */
 #define DRAINS_MAX     16u
 
-static uint8_t room[READ_BYTES];
+static uint8_t rooms[TRANSFERS_MAX][READ_BYTES];
 static struct list handshakes = { &handshakes, &handshakes };
 static uint32_t handshake_count;
 
@@ -86,7 +86,7 @@ void stream_close(struct stream *s)
 	if (s->ssl && !s->connection->is_deaf && SSL_is_init_finished(s->ssl))
 		SSL_shutdown(s->ssl);
 	/* With input that nobody has read the kernel would reset it, and drop the last replies. */
-	for (uint32_t i = 0; i < DRAINS_MAX && recv(s->fd, room, sizeof(room), 0) > 0; i++)
+	for (uint32_t i = 0; i < DRAINS_MAX && recv(s->fd, rooms[0], READ_BYTES, 0) > 0; i++)
 		continue;
 	end_handshake(s);
 	SSL_free(s->ssl);
@@ -109,22 +109,19 @@ bool stream_can_read(const struct stream *s)
 	return s->readable && connection_wants_input(s->connection);
 }
 
-/* as_system_call: what SSL_read or SSL_write has returned, as recv or send would say it. */
-static ssize_t as_system_call(const struct stream *s, int result)
+/* as_transfer: what SSL_read or SSL_write has returned, as the result of a transfer. */
+static ssize_t as_transfer(const struct stream *s, int result)
 {
 	int error = result > 0 ? SSL_ERROR_NONE : SSL_get_error(s->ssl, result);
 
 	if (error == SSL_ERROR_NONE || error == SSL_ERROR_ZERO_RETURN)
 		return max_i64(result, 0);
 	ERR_clear_error();
-	errno = error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? EAGAIN : EPROTO;
-	return -1;
+	return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? -EAGAIN : -EPROTO;
 }
 
-static ssize_t receive(struct stream *s)
+static ssize_t read_tls(struct stream *s, uint8_t *room)
 {
-	if (!s->context)
-		return recv(s->fd, room, READ_BYTES, 0);
 	if (!s->ssl)
 		begin_handshake(s);
 	ERR_clear_error();
@@ -132,41 +129,84 @@ static ssize_t receive(struct stream *s)
 
 	if (SSL_is_init_finished(s->ssl))
 		end_handshake(s);
-	return as_system_call(s, result);
+	return as_transfer(s, result);
 }
 
-void stream_read(struct stream *s)
+static void received(struct stream *s, const uint8_t *room, ssize_t result)
 {
-	ssize_t bytes = receive(s);
-
-	if (bytes < 0 && (errno == EAGAIN || errno == EINTR)) {
-		s->readable = errno == EINTR;
-		return;
-	}
-	if (bytes < 0) {
+	if (s->connection->is_ending)
+		return; /* by the command of another one, which was read together with it */
+	if (result == -EAGAIN || result == -EINTR) {
+		s->readable = result == -EINTR;
+	} else if (result < 0) {
 		connection_kill(s->connection);
-		return;
+	} else {
+		/* Less than was asked for is all there is: that saves a call for each command. */
+		s->readable = result == READ_BYTES || s->ssl || s->hung_up;
+		connection_input(s->connection, (struct text) { room, (size_t)result });
 	}
-	/* Less than was asked for is all there is: that saves a call for each command. */
-	s->readable = bytes == READ_BYTES || s->ssl || s->hung_up;
-	cluster_read_clocks(&s->connection->gateway->alarms);
-	connection_input(s->connection, (struct text) { room, (size_t)bytes });
 }
 
-void stream_write(struct stream *s)
+void stream_read(struct stream *const *streams, uint32_t count)
 {
-	struct text out;
+	struct transfer transfers[TRANSFERS_MAX];
+	uint32_t plain = 0;
 
-	while (s->writable && (out = connection_output(s->connection)).bytes > 0) {
-		ssize_t bytes =
-			s->ssl ? as_system_call(s, SSL_write(s->ssl, out.data, (int)out.bytes))
-			       : send(s->fd, out.data, out.bytes, MSG_NOSIGNAL);
+	for (uint32_t i = 0; i < count; i++)
+		if (!streams[i]->context)
+			transfers[plain++] =
+				(struct transfer) { streams[i]->fd, rooms[i], READ_BYTES, 0 };
+	transfer_all(TRANSFER_RECEIVE, transfers, plain);
+	plain = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		struct stream *s = streams[i];
+		ssize_t result = s->context ? read_tls(s, rooms[i]) : transfers[plain++].result;
 
-		if (bytes > 0)
-			connection_sent(s->connection, (size_t)bytes);
-		else if (bytes < 0 && (errno == EAGAIN || errno == EINTR))
-			s->writable = errno == EINTR;
-		else
-			connection_kill(s->connection);
+		/* A command's time is after it was read; all plain ones were read together. */
+		if (s->context || plain == 1)
+			cluster_read_clocks(&s->connection->gateway->alarms);
+		received(s, rooms[i], result);
+	}
+}
+
+static void sent(struct stream *s, ssize_t result)
+{
+	if (result > 0)
+		connection_sent(s->connection, (size_t)result);
+	else if (result == -EAGAIN || result == -EINTR)
+		s->writable = result == -EINTR;
+	else
+		connection_kill(s->connection);
+}
+
+bool stream_can_write(const struct stream *s)
+{
+	return s->writable && connection_output(s->connection).bytes > 0;
+}
+
+void stream_write(struct stream *const *streams, uint32_t count)
+{
+	struct transfer transfers[TRANSFERS_MAX];
+	uint32_t plain = 0;
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct text out = connection_output(streams[i]->connection);
+
+		if (!streams[i]->ssl)
+			transfers[plain++] = (struct transfer) { streams[i]->fd, (void *)out.data,
+								 out.bytes, 0 };
+	}
+	transfer_all(TRANSFER_SEND, transfers, plain);
+	plain = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		struct stream *s = streams[i];
+
+		if (!s->ssl)
+			sent(s, transfers[plain++].result);
+		while (s->ssl && stream_can_write(s)) {
+			struct text out = connection_output(s->connection);
+
+			sent(s, as_transfer(s, SSL_write(s->ssl, out.data, (int)out.bytes)));
+		}
 	}
 }

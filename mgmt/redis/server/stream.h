@@ -6,6 +6,7 @@
 #include <openssl/ssl.h>
 
 #include "mgmt/redis/gateway/connection.h"
+#include "mgmt/redis/server/transfer.h"
 
 /* Its descriptor is watched for edges: what it can do is remembered until that fails. */
 struct stream {
@@ -25,10 +26,12 @@ void stream_close(struct stream *s);
 /* stream_note: what epoll has said of it. */
 void stream_note(struct stream *s, uint32_t events);
 
-/* stream_can_read: stream_read has something to do. That reads once: others have their turn, too.
- */
+/* Whether stream_read or stream_write has something to do. */
 bool stream_can_read(const struct stream *s);
-void stream_read(struct stream *s);
-void stream_write(struct stream *s);
+bool stream_can_write(const struct stream *s);
+
+/* For up to TRANSFERS_MAX that can. Each is served once: others have their turn, too. */
+void stream_read(struct stream *const *streams, uint32_t count);
+void stream_write(struct stream *const *streams, uint32_t count);
 
 #endif
