@@ -4,8 +4,8 @@
  *
  * A node takes only what is addressed to it, and its number is not known before it has answered.
  * A client that was told of some nodes only asks the first that answers for the others' addresses,
- * one in each OPEN, first for its own. Nodes of older releases tell nothing, which is an answer,
- * too. What the addresses are good for the caller decides.
+ * one in each OPEN, first for its own. Nodes of older releases tell nothing.
+ * What the addresses are good for the caller decides.
  */
 #include "dataplane/client/core_priv.h"
 
@@ -64,11 +64,17 @@ bool peers_taken(const struct client_core *c, const struct server_session *ss, u
 
 /* ---- where the others are ---- */
 
+/* asking: after the last try another server may be asked; until then a late answer counts. */
+static bool asking(const struct peer_search *p)
+{
+	return p->left > 0 && p->tries <= TRIES_MAX;
+}
+
 void peers_begin(struct client_core *c, struct server_session *ss)
 {
 	struct peer_search *p = &c->search;
 
-	if (!c->config.find_peers || p->left > 0)
+	if (!c->config.find_peers || asking(p))
 		return;
 	*p = (struct peer_search) { .session = session_index(c, ss),
 				    .node = ss->node,
@@ -80,14 +86,8 @@ void peers_timer(struct client_core *c, struct server_session *ss)
 {
 	struct peer_search *p = &c->search;
 
-	if (p->left == 0 || p->session != session_index(c, ss))
-		return;
-	if (p->tries++ == TRIES_MAX) {
-		p->left = 0;
-		p->session = (ss->server + 1u) % c->config.server_count * c->shards_max;
-		return;
-	}
-	session_inquire(c, ss);
+	if (asking(p) && p->session == session_index(c, ss) && p->tries++ < TRIES_MAX)
+		session_inquire(c, ss);
 }
 
 uint8_t peers_wanted(const struct client_core *c, const struct server_session *ss)
@@ -104,9 +104,7 @@ void peers_told(struct client_core *c, struct server_session *ss, const uint8_t 
 
 	if (p->left == 0 || p->session != session_index(c, ss))
 		return;
-	if (told == 0)
-		p->left = 0; /* it does not know how */
-	if (told != p->node + 1)
+	if (told != p->node + 1) /* it answers an earlier OPEN, or does not know how */
 		return;
 	c->peers[p->node] = (struct client_peer) {
 		.ip = load_u32(value + WIRE_OPENED_PEER_IP),
@@ -125,11 +123,13 @@ void peers_told(struct client_core *c, struct server_session *ss, const uint8_t 
 /* Whoever answers is as good as any. */
 void client_core_ask_peers(struct client_core *c)
 {
-	for (uint32_t i = 0; i < c->session_count && c->config.find_peers; i++) {
-		uint32_t index = (c->search.session + i) % c->session_count;
-		struct server_session *ss = &c->sessions[index];
+	/* Where a search got no answer, the next server comes first. */
+	uint32_t first = c->search.session + (c->search.left > 0 ? c->shards_max : 0);
 
-		if (c->search.left > 0)
+	for (uint32_t i = 0; i < c->session_count && c->config.find_peers; i++) {
+		struct server_session *ss = &c->sessions[(first + i) % c->session_count];
+
+		if (asking(&c->search))
 			return;
 		if (ss->state == SESSION_OPEN && ss->ping_ns == 0 && ss->avoid_ns == 0)
 			peers_begin(c, ss);

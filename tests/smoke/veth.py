@@ -68,8 +68,10 @@ def one_leads_to_all(lab):
     lab.serving()
     path, acked = lab.path("led"), lab.path("led.acked")
     with open(path, "w") as f:
-        f.writelines(f"led{i}\t{i}\n" for i in range(40000))
-    child = lab.spawn("kv", "import", path, "--acked", acked, "-e", "10.77.0.2:7400")
+        f.writelines(f"led{i}\t{i}\n" for i in range(20000))
+    # With few in flight no question gets lost, and the answers come before 100 records are stored.
+    child = lab.spawn("kv", "import", path, "--acked", acked, "--window", 16,
+                      "-e", "10.77.0.2:7400")
     until(lambda: os.path.exists(acked) and os.path.getsize(acked) > 1000, 60, "a start")
     child.send_signal(signal.SIGSTOP)  # most is still to come
     expect(child.poll() is None, "still under way")

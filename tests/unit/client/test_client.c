@@ -227,6 +227,51 @@ static void test_finds_others(void **state)
 	close(s[1].fd);
 }
 
+/* unanswered: for longer than the client asks again. */
+static void unanswered(struct cairn *c)
+{
+	struct cairn_result r;
+
+	for (uint32_t i = 0; i < 20; i++) {
+		assert_int_equal(cairn_poll(c, &r, 1), 0);
+		usleep(2000);
+	}
+}
+
+/*
+ * A node stands still at the first OPEN, and so answers it several times; then again while it is
+ * asked for the others. Neither ends the search.
+ */
+static void test_finds_others_late(void **state)
+{
+	struct cairn_op op = { .kind = CAIRN_GET, .key = cairn_text("k") };
+	char endpoints[64];
+	struct cairn_options o = { .endpoints = endpoints,
+				   .retransmit_ns = NS_PER_S / 1000,
+				   .timeout_ns = 60 * NS_PER_S };
+	struct cairn_result r;
+	struct server s;
+	struct cairn *c;
+
+	(void)state;
+	server_open(&s, 5);
+	s.tells[5] = s.port;
+	snprintf(endpoints, sizeof(endpoints), "127.0.0.1:%u", s.port);
+	assert_int_equal(cairn_connect(&o, &c), 0);
+	cairn_submit(c, &op);
+	unanswered(c);
+	run(c, &s, 1, &r, 1);
+	unanswered(c);
+	for (uint32_t i = 0; i < 20; i++) {
+		while (server_step(&s, false))
+			;
+		cairn_poll(c, &r, 1);
+	}
+	assert_int_equal(s.asked, (1u << NODES_MAX) - 1);
+	cairn_close(c);
+	close(s.fd);
+}
+
 static void test_near(void **state)
 {
 	const uint32_t here = 0x0a4d0001, loopback = INADDR_LOOPBACK, link = 0xa9fe0102;
@@ -773,14 +818,23 @@ static void test_scan_refuses(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_async),	     cmocka_unit_test(test_submit_refuses),
-		cmocka_unit_test(test_any_server),   cmocka_unit_test(test_spread),
-		cmocka_unit_test(test_late_program), cmocka_unit_test(test_no_room),
-		cmocka_unit_test(test_finds_others), cmocka_unit_test(test_near),
-		cmocka_unit_test(test_timeouts),     cmocka_unit_test(test_foreign_datagrams),
-		cmocka_unit_test(test_blocking),     cmocka_unit_test(test_options),
-		cmocka_unit_test(test_text),	     cmocka_unit_test(test_scan),
-		cmocka_unit_test(test_scan_refuses), cmocka_unit_test(test_scan_recovered),
+		cmocka_unit_test(test_async),
+		cmocka_unit_test(test_submit_refuses),
+		cmocka_unit_test(test_any_server),
+		cmocka_unit_test(test_spread),
+		cmocka_unit_test(test_late_program),
+		cmocka_unit_test(test_no_room),
+		cmocka_unit_test(test_finds_others),
+		cmocka_unit_test(test_finds_others_late),
+		cmocka_unit_test(test_near),
+		cmocka_unit_test(test_timeouts),
+		cmocka_unit_test(test_foreign_datagrams),
+		cmocka_unit_test(test_blocking),
+		cmocka_unit_test(test_options),
+		cmocka_unit_test(test_text),
+		cmocka_unit_test(test_scan),
+		cmocka_unit_test(test_scan_refuses),
+		cmocka_unit_test(test_scan_recovered),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
