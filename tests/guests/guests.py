@@ -58,11 +58,24 @@ def read_records(cluster: Cluster) -> None:
         expect(found == wanted, f"node {node} has all {wanted.count(chr(10))} records")
 
 
+def answer_at_0(cluster: Cluster, *command: object) -> str:
+    """An emulated machine that waited for its core does not serve until it has caught up: that
+    (exit 6) and a write in doubt (7) are tried again, anything else is a failure."""
+    for _ in range(5):
+        done = cluster.at(0, *command)
+        if done.code not in (6, 7):
+            break
+        note(f"again: {done.err.splitlines()[0]}")
+        cluster.serving()
+    expect(done.code == 0, f"wanted exit 0: {done}")
+    return done.out
+
+
 def by_management(cluster: Cluster) -> None:
     """The same by ssh, on a machine whose kernel has no data port."""
-    cluster.at(0, "kv", "put", "greeting", "hello", code=0)
+    answer_at_0(cluster, "kv", "put", "greeting", "hello")
     for node in range(cluster.nodes_count):
-        found = cluster.at(0, "kv", "get", "greeting", "--node", node, code=0).out
+        found = answer_at_0(cluster, "kv", "get", "greeting", "--node", node)
         expect(found == "hello\n", f"node {node}, asked from the machine of node 0: {found}")
     text = cluster.at(0, "support", "-", code=0).out
     expect("] started node=" in text and "greeting" not in text, f"support: {text[-2000:]}")
