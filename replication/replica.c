@@ -292,6 +292,11 @@ int64_t replica_left_ms(struct replica *r, struct value v, uint64_t now_ns)
 	return deadlines_left_ms(r, v, now_ns);
 }
 
+int64_t replica_ttl_ms(struct replica *r, struct value v, uint64_t now_ns)
+{
+	return deadlines_ttl_ms(r, v, now_ns);
+}
+
 uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news)
 {
 	*ret_news = r->clocks.news;

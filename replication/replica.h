@@ -112,10 +112,12 @@ void replica_collect(struct replica *r, const struct entry *e);
 
 /*
  * replica_left_ms: until the value's deadline; 0 or less: it has passed; INT64_MAX: it has none.
+ * replica_ttl_ms: that, as a client is told it: never more than the key was given.
  * replica_clocks: what a start is to know of the time (CLOCKS_BYTES_MAX); *ret_news grows when that
  * should not wait.
  */
 int64_t replica_left_ms(struct replica *r, struct value v, uint64_t now_ns);
+int64_t replica_ttl_ms(struct replica *r, struct value v, uint64_t now_ns);
 uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news);
 
 /*

@@ -372,7 +372,7 @@ static __attribute__((noinline)) void fit(struct tx *tx, uint16_t shard, uint64_
 	struct value v = { m->value, m->value_bytes, m->flags };
 	struct replica *r = tx->base->replica[shard];
 	struct replica_client client = replica_client(r, session);
-	int64_t left_ms = replica_left_ms(r, v, tx->base->now_ns);
+	int64_t left_ms = replica_ttl_ms(r, v, tx->base->now_ns);
 	struct deadline left = { .due_ms = (uint64_t)max_i64(left_ms, 1) }; /* it is not gone yet */
 	bool has_meta = (v.flags & WIRE_META) != 0;
 	bool known = value_plain(v).flags == 0 || (client.knows & WIRE_KNOWS_BODIES);

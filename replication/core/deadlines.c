@@ -2,7 +2,9 @@
 /* What both engines do alike about deadlines: whose clocks count, and who knows of them. */
 #include "replication/core/replica_common.h"
 
-#define MS 1000000u
+#define MS		1000000u
+#define WALL_ROUNDED_MS 2   /* own_wall_ms is late by so much at most */
+#define WALL_AGREES_MS	100 /* a clock that is further ahead of the majority is wrong */
 
 /* present: whose wall clocks can be heard. A witness has a replica with the engine raft alone. */
 static uint8_t present(const struct replica *r)
@@ -36,6 +38,23 @@ int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns)
 	if (now_ms == 0) /* alone this node may guess, and no more */
 		return max_i64((int64_t)d.due_ms - (int64_t)own_wall_ms(r, now_ns), 1);
 	return (int64_t)d.due_ms - (int64_t)now_ms;
+}
+
+/*
+ * Deadlines are rounded up and others' clocks are known late, so that no key goes early. Who is
+ * told the time left must not get that on top: it would be more than was asked for.
+ */
+int64_t deadlines_ttl_ms(struct replica *r, struct value v, uint64_t now_ns)
+{
+	int64_t left_ms = deadlines_left_ms(r, v, now_ns), most_ms;
+	struct deadline d;
+
+	if (!value_deadline(v, &d))
+		return left_ms;
+	if (d.clock != 0)
+		return min_i64(left_ms, (int64_t)(d.due_ms - d.began_ms) - 1);
+	most_ms = (int64_t)d.due_ms - (int64_t)own_wall_ms(r, now_ns) - WALL_ROUNDED_MS;
+	return left_ms - most_ms <= WALL_AGREES_MS ? min_i64(left_ms, most_ms) : left_ms;
 }
 
 static uint8_t others_of(const struct replica *r)

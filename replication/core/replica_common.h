@@ -235,8 +235,9 @@ bool deadlines_reach_all(const struct replica *r);
 /* deadlines_may_begin: its clock can go on from what the others know, so no key is late by it. */
 bool deadlines_may_begin(const struct replica *r);
 
-/* deadlines_left_ms: as replica_left_ms. deadlines_passed: the key has one, and it has. */
+/* As replica_left_ms and replica_ttl_ms. deadlines_passed: the key has one, and it has. */
 int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns);
+int64_t deadlines_ttl_ms(struct replica *r, struct value v, uint64_t now_ns);
 
 static inline bool deadlines_passed(struct replica *r, const struct entry *e)
 {

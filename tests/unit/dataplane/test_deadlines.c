@@ -280,6 +280,28 @@ static void wall_clocks_jump(void **state)
 	end();
 }
 
+/* Clocks are rounded so that no key goes early. Nobody is told of more time than was given. */
+static void no_more_time_than_given(void **state)
+{
+	begin(state);
+	rig_turn(100 * MS); /* until the leader is where it stays */
+	for (uint8_t i = 0; i < 30; i++) {
+		uint64_t date_ms = TODAY_MS + rig.now_ns / MS + 10000;
+
+		server = i % RIG_NODES;
+		assert_int_equal(put_for("at", EDIT_AT, date_ms), STATUS_OK);
+		server = i / 10;
+		expect("at", "7", 1, 9950, 10000);
+		assert_int_equal(put_for("in", EDIT_IN, 10000), STATUS_OK);
+		server = i % RIG_NODES;
+		expect("in", "7", 1, 9950, 10000);
+	}
+	wall_at_0_ms[server] += 5000; /* a wrong clock has no say */
+	rig_turn(10 * MS);
+	expect("at", "7", 1, 9900, 10000);
+	end();
+}
+
 /* The time goes on where the log has it last, also when that has gone round meanwhile. */
 static void all_lose_their_power(void **state)
 {
@@ -436,12 +458,19 @@ int main(void)
 	static int raft = 1;
 #define BOTH(test) cmocka_unit_test(test), cmocka_unit_test_prestate(test, &raft)
 	const struct CMUnitTest tests[] = {
-		BOTH(who_asks_finds_it_gone), BOTH(what_nobody_asks_for_goes_too),
-		BOTH(a_busy_key_expires),     BOTH(a_lock),
-		BOTH(wall_clocks_jump),	      BOTH(all_lose_their_power),
-		BOTH(the_log_goes_round),     BOTH(limits),
-		BOTH(narrow_links),	      cmocka_unit_test(one_clock_is_no_majority),
-		BOTH(an_older_release),	      cmocka_unit_test(an_older_node_that_is_away),
+		BOTH(who_asks_finds_it_gone),
+		BOTH(what_nobody_asks_for_goes_too),
+		BOTH(a_busy_key_expires),
+		BOTH(a_lock),
+		BOTH(wall_clocks_jump),
+		BOTH(all_lose_their_power),
+		BOTH(the_log_goes_round),
+		BOTH(limits),
+		BOTH(narrow_links),
+		cmocka_unit_test(one_clock_is_no_majority),
+		BOTH(no_more_time_than_given),
+		BOTH(an_older_release),
+		cmocka_unit_test(an_older_node_that_is_away),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
