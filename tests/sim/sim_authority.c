@@ -106,6 +106,7 @@ static void publish(struct sim *s, const struct view *v)
 	must(v->members != 0 && (v->members & v->shadows) == 0);
 	a->epoch = v->epoch;
 	*view_at(s, v->epoch) = *v;
+	sim_edits_view(s, v);
 	sim_event(s, (uint64_t)v->epoch << 16 | (uint64_t)v->members << 8 | v->shadows);
 	sim_trace(s, "view %u: members %02x shadows %02x recovered %02x", v->epoch, v->members,
 		  v->shadows, v->recovered);
@@ -131,7 +132,7 @@ void sim_authority_start(struct sim *s)
 		a->install_ns = a->renew_ns = a->back_ns = a->ready_ns = SIM_NEVER;
 		a->notice_ns = SIM_NEVER;
 	}
-	v.recovered = v.members;
+	v.recovered = v.homes = v.members;
 	publish(s, &v);
 	schedule(s);
 }

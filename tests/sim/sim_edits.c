@@ -43,6 +43,7 @@ struct wall {
 struct sim_edits {
 	struct rng rng;
 	struct wall wall[NODES_MAX];
+	uint32_t clocks_needed; /* for a date to come: 2, or 1 if the cluster was ever so small */
 	uint32_t live[LIVE], keys;
 	struct edits_slot slot[SIM_EDITS_SLOTS];
 	struct edits_key key[SIM_EDITS_KEYS];
@@ -126,6 +127,12 @@ uint64_t sim_edits_wall_ms(const struct sim *s, uint8_t node)
 	return (s->now_ns / w->every_ns % 2 ? w->other_ms : w->ms) + s->now_ns / MS;
 }
 
+void sim_edits_view(struct sim *s, const struct view *v)
+{
+	if (__builtin_popcount(v->members | v->homes | (sim_is_raft(s) ? v->witnesses : 0)) < 2)
+		s->edits->clocks_needed = 1;
+}
+
 /* ---- clients --------------------------------------------------------------------------------- */
 
 static uint32_t new_key(struct sim_edits *e)
@@ -146,6 +153,7 @@ void sim_edits_reset(struct sim *s)
 
 	e->rng = rng_make(s->seed, STREAM);
 	e->keys = 0;
+	e->clocks_needed = 2;
 	draw_walls(s);
 	for (uint32_t i = 0; i < LIVE && s->plan.edits_ms != 0; i++)
 		e->live[i] = new_key(e);
@@ -414,27 +422,10 @@ void sim_edits_quiet(struct sim *s)
 	}
 }
 
-/* keepers: the fewest nodes whose wall clocks have been a majority in any view. */
-static uint32_t keepers(const struct sim *s)
-{
-	const struct view *latest = sim_view_latest(s);
-	uint32_t fewest = NODES_MAX;
-
-	for (uint32_t epoch = 1; latest && epoch <= latest->epoch; epoch++) {
-		const struct view *v = sim_view_of(s, epoch);
-
-		if (v)
-			fewest = min_u32(fewest,
-					 (uint32_t)__builtin_popcount(
-						 v->members | (sim_is_raft(s) ? v->witnesses : 0)));
-	}
-	return fewest / 2 + 1;
-}
-
 /* set_times: a date comes when enough clocks may show it. Wild clocks promise nothing. */
 static void set_times(const struct sim *s, struct edits_key *k)
 {
-	uint64_t zero_ms = furthest_ms(s, min_u32(keepers(s), 2));
+	uint64_t zero_ms = furthest_ms(s, s->edits->clocks_needed);
 	bool wild = s->plan.wild_clocks;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++)

@@ -19,6 +19,7 @@
 struct plan;
 struct sim;
 struct sim_edits;
+struct view;
 
 /* sim_edits_create: NULL when out of memory. One serves many seeds. */
 struct sim_edits *sim_edits_create(void);
@@ -33,6 +34,9 @@ bool sim_edits_is(const struct sim *s, const uint8_t *key, uint32_t key_bytes);
 
 /* sim_edits_wall_ms: what that node's wall clock shows now. */
 uint64_t sim_edits_wall_ms(const struct sim *s, uint8_t node);
+
+/* sim_edits_view: each new view is told, since it says whose wall clocks count. */
+void sim_edits_view(struct sim *s, const struct view *v);
 
 /* As for ballast (sim_ballast.h). */
 void sim_edits_turn(struct sim *s, uint32_t client);

@@ -183,6 +183,7 @@ static void publish(struct sim *s, const struct view *v)
 		check_node(s, n, v, before);
 	}
 	service->view[service->views++ % SIM_SERVICE_VIEWS] = *v;
+	sim_edits_view(s, v);
 	sim_service_copies(s);
 }
 
