@@ -238,6 +238,11 @@ if not meson.is_cross_build()
 endif
 # These begin first: at the end each would leave the other cores idle.
 unit_tests_slow = ['membership_rival', 'worker_ring', 'client_lives']
+# A test's own code takes longer to optimise than to run. The libraries stay as they are shipped.
+unit_options = get_option('optimization') == '3' ? ['optimization=1'] : []
+# Rigs make and drop whole nodes, again and again. Memory that malloc keeps need not be faulted in
+# each time.
+unit_env = ['GLIBC_TUNABLES=glibc.malloc.mmap_max=0:glibc.malloc.trim_threshold=4000000000']
 unit_sources = {}
 foreach t : unit_tests
   foreach folder : ['replication', 'storage', 'dataplane', 'client', 'mgmt']
@@ -248,14 +253,14 @@ foreach t : unit_tests
   endforeach
   exe = executable('test_' + t['name'],
     [unit_sources[t['name']]] + [t.get('sources', [])], link_with: unit_must,
-    c_args: '-DSOURCE_ROOT="' + repo_dir + '"',
+    c_args: '-DSOURCE_ROOT="' + repo_dir + '"', override_options: unit_options,
     dependencies: [t['deps'], cmocka_dep], include_directories: root)
   # A test of many combinations takes a sample, and all of them in the long suite. That also has
   # the one that takes minutes with sanitizers.
   sample = t.get('sample', false)
   is_long = t['name'] == 'worker_ring' and get_option('b_sanitize') != 'none'
   test(t['name'], exe, args: sample ? ['--sample'] : [], suite: is_long ? ['unit', 'long'] : 'unit',
-    timeout: t.get('timeout', 60), priority: t['name'] in unit_tests_slow ? 1 : 0)
+    env: unit_env, timeout: t.get('timeout', 60), priority: t['name'] in unit_tests_slow ? 1 : 0)
   if t['name'] == 'redis_random' and not meson.is_cross_build()
     test('redis_random_all', exe, args: get_option('b_sanitize') == 'none' ? '2000' : '200',
       suite: ['unit', 'long'], timeout: 300)

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""backup.py BUILD_DIR [latency [MIB]]: a backup of a cluster under load has all that was
+"""backup.py BUILD_DIR [short | latency [MIB]]: a backup of a cluster under load has all that was
 acknowledged before, also when a node dies meanwhile; restored elsewhere the export is identical;
-what was cut, damaged or interrupted is void. Writes keep their latency beside it: `latency 1000`
-shows that with 1 GB."""
+what was cut, damaged or interrupted is void. `short` ends after the first restore. Writes keep
+their latency beside a backup: `latency 1000` shows that with 1 GB."""
 import glob
 import os
 import signal
@@ -237,7 +237,7 @@ def latency(lab, mib):
 
 def test(build, args):
     with Remote(build) as lab:
-        if args:
+        if args[:1] == ["latency"]:
             mib = int(args[1]) if len(args) > 1 else 64
             lab.up("--keys", max(400000, mib * 3300), "--wal-bytes", f"{max(256, mib * 4)}MiB")
             latency(lab, mib)
@@ -249,6 +249,8 @@ def test(build, args):
             case(lab)
         note("restored")
         restored(lab, before)
+        if args == ["short"]:
+            return
         from_elsewhere(lab)
         two_clusters(lab)
         same_id(lab)

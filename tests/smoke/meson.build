@@ -66,6 +66,8 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
       depends: programs + cairn_shared, env: smoke_env + ['CAIRN_SMOKE_ENGINE=' + engine],
       is_parallel: false, timeout: 120)
   endforeach
+  test('smoke_backup_short', python, args: [files('backup.py'), meson.project_build_root(), 'short'],
+    suite: 'smoke', depends: programs, env: smoke_env, is_parallel: false, timeout: 180)
   test('smoke_backup_latency', python, args: [files('backup.py'), meson.project_build_root(), 'latency'],
     suite: 'smoke', depends: programs + cairn_bench, env: smoke_env, is_parallel: false, timeout: 200)
   test('smoke_monitored', python, args: [files('monitored.py'), meson.project_build_root()],
