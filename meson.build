@@ -32,7 +32,7 @@ endif
 
 root = include_directories('.')
 
-# Dependency order; arrows only to the left (docs/architecture.md).
+# Dependency order; arrows only to the left (docs/internals/architecture.md).
 fs = import('fs')
 foreach folder : ['replication', 'storage', 'dataplane', 'mgmt', 'perf']
   if fs.is_file(folder / 'meson.build')

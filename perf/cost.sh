@@ -5,7 +5,7 @@
 # three replicas in memory, and what is spent inside replica_step (its callees included). Each
 # figure is the difference between a run of 2 K and one of K operations, so that start and warm-up
 # cancel out; it is exact, and the same on every run of one binary. Fails when a figure is more than
-# 10 % above the limits file (docs/performance.md, Instructions per operation).
+# 10 % above the limits file (docs/reference/benchmarks.md, Instructions per operation).
 set -u
 build=$(cd "${1:?usage: cost.sh BUILD_DIR [LIMITS_FILE]}" && pwd) || exit 1
 limits=${2:-$(dirname "$0")/cost_limits.txt}

@@ -121,11 +121,11 @@ int64_t replica_ttl_ms(struct replica *r, struct value v, uint64_t now_ns);
 uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news);
 
 /*
- * Bodies (docs/large-values.md): the caller gives no message to a replica whose reference leads to
- * a body that is not here whole. replica_judge: of a client's update. replica_takes_value: the
- * value of this INV or COPY would become e's (NULL: no entry yet). replica_reference: that of an
- * update in a Raft message; false: there is none, or it is applied. replica_needs_body: something
- * that waits here may yet write this reference into a key.
+ * Bodies (docs/internals/large-values.md): the caller gives no message to a replica whose reference
+ * leads to a body that is not here whole. replica_judge: of a client's update. replica_takes_value:
+ * the value of this INV or COPY would become e's (NULL: no entry yet). replica_reference: that of
+ * an update in a Raft message; false: there is none, or it is applied. replica_needs_body:
+ * something that waits here may yet write this reference into a key.
  */
 enum judgement replica_judge(struct replica *r, const struct wire_header *h,
 			     const struct wire_message *m);

@@ -5,7 +5,8 @@
  */
 #include "storage/blob_pool.h"
 
-#define PAGE_SHIFT	 13u /* larger ones would take too long to empty (docs/performance.md) */
+#define PAGE_SHIFT 13u /* larger ones would take too long to empty (docs/reference/benchmarks.md) \
+			*/
 #define PAGE_SHIFT_SMALL 12u
 #define SMALL_BYTES	 (8u << 20) /* less: many classes would each hold much of it open */
 #define PLACE_BYTES_MIN	 16u

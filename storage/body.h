@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * body.h: the bodies of large values (docs/large-values.md), in the store's memory. Each piece has
- * a place of its own in the pool of blobs, so that any mix of small and large values fills it.
+ * body.h: the bodies of large values (docs/internals/large-values.md), in the store's memory. Each
+ * piece has a place of its own in the pool of blobs, so that any mix of small and large values
+ * fills it.
  *
  * A body is found by its name, and belongs to the entry whose value refers to it, or to none: it is
  * loose then: on its way here, not in use yet, or not any more. Loose ones are a list, the oldest

@@ -8,7 +8,7 @@ cmocka_dep = dependency('cmocka')
 tests_dir = meson.current_source_dir()
 repo_dir = meson.project_source_root()
 
-# Style: rules of docs/style.md that a machine can check, and the checker's own test.
+# Style: rules of docs/development/style.md that a machine can check, and the checker's own test.
 if not meson.is_cross_build()
   tidy = files('tidy.py')
   test('tidy', python, args: [tidy, '--root', repo_dir], suite: 'style')

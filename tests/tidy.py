@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""tidy: the rules of docs/style.md that a machine can check, in about a second.
+"""tidy: the rules of docs/development/style.md that a machine can check, in about a second.
 
   tests/tidy.py [--root DIR]      check the tree; exit 1 if a rule is broken
   tests/tidy.py --report          the same, with warnings and densities per folder

@@ -2,7 +2,7 @@
 /*
  * base.h: what all parts of a worker may look at: who it is, the time, its replicas, and what it
  * counts. Each part has a structure of its own beside this, and knows only those below it
- * (docs/architecture.md).
+ * (docs/internals/architecture.md).
  */
 #ifndef CAIRN_DATAPLANE_BASE_BASE_H
 #define CAIRN_DATAPLANE_BASE_BASE_H

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * body.c: values too large for a message (docs/large-values.md). An update says how long its value
- * is, and the node asks for the pieces. An answer that refers to a body ends its operation when the
- * body is here; until then the node is asked for pieces.
+ * body.c: values too large for a message (docs/internals/large-values.md). An update says how long
+ * its value is, and the node asks for the pieces. An answer that refers to a body ends its
+ * operation when the body is here; until then the node is asked for pieces.
  */
 #include "dataplane/client/core_priv.h"
 #include "replication/core/crc.h"

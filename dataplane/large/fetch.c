@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Bodies that this worker needs and lacks (docs/large-values.md): they are asked for
+ * Bodies that this worker needs and lacks (docs/internals/large-values.md): they are asked for
  * piece by piece, each piece is logged as it comes, and the message that named the body goes on
  * when it is whole. That of a client's update goes on when the other nodes have it, too: then the
  * key is held up no longer than by a small value.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Clients' updates with large values: which are refused before anything is
- * fetched, and which are fetched first (docs/large-values.md).
+ * fetched, and which are fetched first (docs/internals/large-values.md).
  */
 #include "dataplane/large/large_priv.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * large.h: large values on their way between clients and nodes (docs/large-values.md). A message
- * that refers to a body that is not here waits, and goes on by itself when that has come, or is
- * lost.
+ * large.h: large values on their way between clients and nodes (docs/internals/large-values.md). A
+ * message that refers to a body that is not here waits, and goes on by itself when that has come,
+ * or is lost.
  */
 #ifndef CAIRN_DATAPLANE_LARGE_LARGE_H
 #define CAIRN_DATAPLANE_LARGE_LARGE_H

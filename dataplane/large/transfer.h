@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * transfer.h: a body on its way to a worker, and the message that waits for it
- * (docs/large-values.md). A worker has TRANSFERS_MAX of them.
+ * (docs/internals/large-values.md). A worker has TRANSFERS_MAX of them.
  *
  *             asked for             whole                     all have it
  *     NONE -------------> COMING ---------> SPREAD ------------------------> READY ----> NONE

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * transfer_queue.h: clients' updates whose large values are not fetched yet, as many others are on
- * their way (docs/large-values.md). Clients stand in lines, each line has its turn, and each client
- * is served in order: one with much to write, or on a slow path, does not hold up the others.
+ * their way (docs/internals/large-values.md). Clients stand in lines, each line has its turn, and
+ * each client is served in order: one with much to write, or on a slow path, does not hold up the
+ * others.
  */
 #ifndef CAIRN_DATAPLANE_LARGE_TRANSFER_QUEUE_H
 #define CAIRN_DATAPLANE_LARGE_TRANSFER_QUEUE_H

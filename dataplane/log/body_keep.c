@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * How long bodies stay, and how the log keeps them (docs/large-values.md).
+ * How long bodies stay, and how the log keeps them (docs/internals/large-values.md).
  *
  * Pieces stand in the log before the update that refers to them, and a record says when a body has
  * gone. So a start, which reads them in this order, holds what this worker held at that place of

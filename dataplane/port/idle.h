@@ -22,7 +22,7 @@ enum idle_policy {
 	IDLE_WAIT = 2,
 };
 
-/* One constant set: measured on two shared cores, see docs/performance.md. */
+/* One constant set: measured on two shared cores, see docs/reference/benchmarks.md. */
 #define IDLE_YIELDS	   64u		/* empty rounds that only yield */
 #define IDLE_HOT_NS	   300000u	/* yield for this long at least: a slow durable write */
 #define IDLE_SLEEP_NS	   15000u	/* the shortest sleep */
@@ -85,7 +85,7 @@ void idle_wait(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns);
 
 /*
  * idle_clock_ns: the polling thread's clock, in which leases, promises, elections and all timeouts
- * of a node are counted (docs/membership.md, Clocks). No time service slews it
+ * of a node are counted (docs/internals/membership.md, Clocks). No time service slews it
  * (CLOCK_MONOTONIC_RAW), and time in which the machine was suspended has passed on it, too. The
  * same for all threads of the process; never goes back in one of them. No system call.
  */

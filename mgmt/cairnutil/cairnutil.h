@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * cairnutil.h: what the sources of cairnutil share: exit codes (the contract of
- * docs/messages.md), options, and one failure printed in one form.
+ * docs/reference/error-codes.md), options, and one failure printed in one form.
  */
 #ifndef CAIRN_MGMT_CAIRNUTIL_CAIRNUTIL_H
 #define CAIRN_MGMT_CAIRNUTIL_CAIRNUTIL_H
@@ -40,7 +40,10 @@ struct cairnutil_options {
 	uint32_t device_count;
 };
 
-/* cairnutil_fail: prints id (of docs/messages.md), text and cure to stderr; returns code. */
+/*
+ * cairnutil_fail: prints id (of docs/reference/error-codes.md), text and cure to stderr; returns
+ * code.
+ */
 int cairnutil_fail(enum cairnutil_exit code, const char *id, const char *cure, const char *format,
 		   ...) __attribute__((format(printf, 4, 5)));
 

@@ -119,7 +119,7 @@ static int fail_recovered(const struct recovery *r)
 	return cairnutil_fail(
 		CAIRNUTIL_CONFLICT, "CAIRN-0203",
 		"if the other nodes are lost, set that as [cluster] id in the configuration; if"
-		" they are back: docs/recovery.md, A recovery was interrupted",
+		" they are back: docs/operations/disaster-recovery.md, A recovery was interrupted",
 		"%s: was recovered before: its cluster id is %016" PRIx64, path, first(r)->cluster);
 }
 
@@ -194,11 +194,13 @@ static int join(const struct cairnutil_options *o, struct recovery *r)
 			CAIRNUTIL_CONFLICT, "CAIRN-0816",
 			survivor_is_done(&r->survivor)
 				? "it was recovered with other reports: give those; or"
-				  " go back first, see docs/recovery.md, A recovery"
+				  " go back first, see docs/operations/disaster-recovery.md, A "
+				  "recovery"
 				  " was interrupted"
 				: "make new ones, for all nodes: cairnutil inspect --data"
 				  " DIR -o json; where recovery has ended with these, go"
-				  " back first: docs/recovery.md, A recovery was"
+				  " back first: docs/operations/disaster-recovery.md, A recovery "
+				  "was"
 				  " interrupted",
 			"%s: none of the reports is on this node as it is now",
 			r->config.node_data);
@@ -254,12 +256,12 @@ static int refuse(const struct cairnutil_options *o, const struct recovery *r)
 				: "node %u never was a node of the cluster",
 			(unsigned)r->config.node_id);
 	if (!s->agreed && !o->outdated)
-		return cairnutil_fail(
-			CAIRNUTIL_CONFLICT, "CAIRN-0813",
-			"choose one whose disk has data; if none has: docs/recovery.md, Only a"
-			" backup is left",
-			"node %u has nothing of the cluster: its disk is new",
-			(unsigned)r->config.node_id);
+		return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813",
+				      "choose one whose disk has data; if none has: "
+				      "docs/operations/disaster-recovery.md, Only a"
+				      " backup is left",
+				      "node %u has nothing of the cluster: its disk is new",
+				      (unsigned)r->config.node_id);
 	for (uint16_t shard = 0; shard < first(r)->shard_count; shard++)
 		if (survivor_is_part(s, shard) && s->from[shard] == first(r)->node)
 			return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813",
@@ -312,10 +314,10 @@ static int confirm(const struct cairnutil_options *o, const struct recovery *r)
 				return 0;
 		}
 	}
-	return cairnutil_fail(
-		CAIRNUTIL_USAGE, "CAIRN-0811",
-		"read docs/recovery.md, Most disks are lost; then give --confirm NAME",
-		"not confirmed: the cluster is named \"%s\"", name);
+	return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0811",
+			      "read docs/operations/disaster-recovery.md, Most disks are lost; "
+			      "then give --confirm NAME",
+			      "not confirmed: the cluster is named \"%s\"", name);
 }
 
 static int check(const struct cairnutil_options *o, struct recovery *r)
@@ -324,11 +326,11 @@ static int check(const struct cairnutil_options *o, struct recovery *r)
 	char code[16];
 
 	if (!o->unsafe)
-		return cairnutil_fail(
-			CAIRNUTIL_USAGE, "CAIRN-0811",
-			"start the missing nodes instead; else read docs/recovery.md, Most disks"
-			" are lost",
-			"recover can lose acknowledged updates: --unsafe is missing");
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0811",
+				      "start the missing nodes instead; else read "
+				      "docs/operations/disaster-recovery.md, Most disks"
+				      " are lost",
+				      "recover can lose acknowledged updates: --unsafe is missing");
 	if (!o->config)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0803", "give --config FILE",
 				      "which node?");

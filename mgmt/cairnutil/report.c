@@ -267,7 +267,8 @@ int report_plan(const struct report *reports, const char *const *from, uint32_t 
 				    " one before",
 				    "leave it out" },
 		[PLAN_BEHIND] = { "of this node and the first one only one was recovered by force",
-				  "has that one not served since? Go back there (docs/recovery.md,"
+				  "has that one not served since? Go back there "
+				  "(docs/operations/disaster-recovery.md,"
 				  " A recovery was interrupted), and make new reports. Else leave"
 				  " out the other one" },
 		[PLAN_WITNESS] = { "is of a witness, which holds no data",
@@ -281,7 +282,8 @@ int report_plan(const struct report *reports, const char *const *from, uint32_t 
 				 "leave it out, and format that node anew when the others serve" },
 		[PLAN_RIVAL] = { "is of another cluster than one before it, with the same id: one"
 				 " of them was founded on new disks",
-				 "leave out the new disks, or the old ones: docs/recovery.md, New"
+				 "leave out the new disks, or the old ones: "
+				 "docs/operations/disaster-recovery.md, New"
 				 " disks beside old data; format none before the others serve" },
 		[PLAN_REPLACED] = { "is of a disk whose place another one took, or whose node was"
 				    " removed",

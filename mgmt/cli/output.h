@@ -3,7 +3,7 @@
  * output.h: everything cairnctl prints. Data goes to standard output as a table, as JSON or
  * plain (tab separated); errors, notes and progress go to standard error. An error says what failed
  * with which value and what was wanted, then what cures it, and carries a stable id that
- * docs/messages.md lists.
+ * docs/reference/error-codes.md lists.
  */
 #ifndef CAIRN_MGMT_CLI_OUTPUT_H
 #define CAIRN_MGMT_CLI_OUTPUT_H

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backup.h: the files that cairnctl backup makes (docs/storage-format.md, Backups): written from
- * beginning to end, and read in the same order. A file without its end is void. Numbers are
- * little-endian.
+ * backup.h: the files that cairnctl backup makes (docs/internals/storage-format.md, Backups):
+ * written from beginning to end, and read in the same order. A file without its end is void.
+ * Numbers are little-endian.
  *
  * Head (96 bytes)
  *   0  u64 magic "CAIRNBAK"   8  u32 format (1)   12  u32 CRC32C of bytes 16..95

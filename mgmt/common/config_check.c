@@ -334,7 +334,7 @@ static int wrong_timer(const struct config_check *k, const char *key, const char
 	return problem_cure(k->p, "raise %s, or lower what it is measured against", name);
 }
 
-/* What the times of the view service must be to each other; why: docs/membership.md. */
+/* What the times of the view service must be to each other; why: docs/internals/membership.md. */
 static int check_service(const struct config_check *k)
 {
 	const struct config *c = k->c;
@@ -460,12 +460,12 @@ static int not_finished(const struct config *c, const char *path, struct problem
 		p, PROBLEM_RECOVERY_BEGUN,
 		"%s: an unsafe recovery of this node was interrupted: it is to be finished first",
 		path);
-	return problem_cure(
-		p,
-		"if the others are back: docs/recovery.md, A recovery was interrupted. If"
-		" they are lost, type it once more, with the node stopped: cairnutil"
-		" recover --unsafe --config %s, and the reports, if it had any",
-		c->file);
+	return problem_cure(p,
+			    "if the others are back: docs/operations/disaster-recovery.md, A "
+			    "recovery was interrupted. If"
+			    " they are lost, type it once more, with the node stopped: cairnutil"
+			    " recover --unsafe --config %s, and the reports, if it had any",
+			    c->file);
 }
 
 int config_owns_log(const struct config *c, const struct superblock *sb, uint16_t stream,
@@ -479,7 +479,8 @@ int config_owns_log(const struct config *c, const struct superblock *sb, uint16_
 			p,
 			"this node was recovered by force, and goes on without the others"
 			" under a new id. If they are lost: set [cluster] id = \"%016llx\"."
-			" If they are back: docs/recovery.md, A recovery was interrupted",
+			" If they are back: docs/operations/disaster-recovery.md, A recovery was "
+			"interrupted",
 			(unsigned long long)sb->cluster);
 	}
 	if (sb->cluster != c->cluster_id)

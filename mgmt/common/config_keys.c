@@ -160,7 +160,7 @@ const struct config_key config_keys[] = {
 		  "before.\n"
 		  "At least 8 heartbeats. No leader is needed for it. To change it while the "
 		  "cluster serves,\n"
-		  "restart one node after the other; see operating.md, Changing timers." },
+		  "restart one node after the other; see docs/operations/timers.md." },
 	{ "timers", "detect_us", CONFIG_NUMBER, AT(timers_detect_us), .min = 1000, .max = 60000000,
 	  .value = "30000",
 	  .help = "A node silent for so long is taken for dead. At least 4 heartbeats." },

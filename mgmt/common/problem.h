@@ -6,7 +6,7 @@
  *
  * CAIRN-00xx: configuration. CAIRN-01xx: a warning about a running node. CAIRN-02xx: a node or
  * daemon that could not start. CAIRN-03xx: a request that the daemon, or the cluster, refused. Ids
- * are never reused; docs/messages.md lists them all (a unit test compares).
+ * are never reused; docs/reference/error-codes.md lists them all (a unit test compares).
  */
 #ifndef CAIRN_MGMT_COMMON_PROBLEM_H
 #define CAIRN_MGMT_COMMON_PROBLEM_H

@@ -127,7 +127,7 @@ static int not_formatted(struct node_worker *w, const char *path, const char *wh
 	return problem_cure(&w->problem,
 			    "is its disk mounted? If the node is new: cairnctl cluster init -c"
 			    " %s, with --join if its cluster runs. If it had data:"
-			    " docs/recovery.md",
+			    " docs/operations/disaster-recovery.md",
 			    w->node->config->file);
 }
 

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * kv_record.h: `cairnctl kv ... --record FILE`: what was asked and answered, appended to a history
- * that cairn-check judges (docs/testing.md, Histories). One operation a line, written with one
- * call: several commands may record into one file at the same time, if it is on this machine.
+ * that cairn-check judges (docs/development/testing.md, Histories). One operation a line, written
+ * with one call: several commands may record into one file at the same time, if it is on this
+ * machine.
  */
 #ifndef CAIRN_MGMT_KV_KV_RECORD_H
 #define CAIRN_MGMT_KV_KV_RECORD_H

@@ -96,7 +96,7 @@ fi
 
 dh_install
 dh_installdocs
-dh_installdocs -p cairn-tools -X style -X testing docs/*.md
+dh_installdocs -p cairn-tools docs/*
 dh_installexamples -p libcairn-dev example*.c
 dh_installchangelogs
 dh_installsysusers

@@ -46,7 +46,7 @@ def verbatim(text: str) -> str:
 
 
 PAGES = ["cairnctl(1)", "cairn-node.toml(5)", "cairnd(8)", "cairnutil(8)"]
-MANUAL = "/usr/share/doc/cairn-tools/operating.md"  # of the package cairn-tools
+MANUAL = "/usr/share/doc/cairn-tools/README.md"  # of the package cairn-tools
 
 
 def heading(program: str, section: str, version: str, summary: str) -> str:

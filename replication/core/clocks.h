@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * clocks.h: when a deadline has passed (docs/deadlines.md). Clocks only say when a node proposes to
- * delete a key; it is gone when that has been agreed on.
+ * clocks.h: when a deadline has passed (docs/clients/ttl-and-locks.md). Clocks only say when a node
+ * proposes to delete a key; it is gone when that has been agreed on.
  *
  * "At noon" goes by the wall clock: the time that a majority of the nodes has reached.
  *

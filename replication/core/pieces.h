@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * pieces.h: a body on its way to who asked for it: which pieces have come, which are under way, and
- * which to ask for next (docs/large-values.md). The caller sends the questions, keeps the bytes,
- * and says when nothing has come for too long.
+ * which to ask for next (docs/internals/large-values.md). The caller sends the questions, keeps the
+ * bytes, and says when nothing has come for too long.
  *
  * Pieces come in the order in which they were asked for. So one that PIECES_OVERTAKEN later ones
  * have overtaken is lost, and is asked for again, alone. On a narrow path a piece comes in halves

@@ -38,10 +38,10 @@ struct replica_config {
 	uint64_t replay_ns;	/* how long a waited-for key may stay Invalid before a replay */
 	uint64_t hello_ns;	/* interval of HELLO to each peer */
 	/*
-	 * A joiner (docs/protocol.md, Join). join_delta: with engine Hermes a node that comes back
-	 * compares what it holds with a member's, else it drops it. How fast it may copy (a quarter
-	 * of what is only compared counts), 0: as fast as it can; how many questions may be under
-	 * way, and of how many places of the donor's store each may go on by itself
+	 * A joiner (docs/internals/hermes.md, Join). join_delta: with engine Hermes a node that
+	 * comes back compares what it holds with a member's, else it drops it. How fast it may copy
+	 * (a quarter of what is only compared counts), 0: as fast as it can; how many questions may
+	 * be under way, and of how many places of the donor's store each may go on by itself
 	 * (fetch_stream.h), 0: 1 and FETCH_STREAM_PLACES.
 	 */
 	bool join_delta;

@@ -13,7 +13,7 @@
 #define KEY_BYTES_MAX	  512u	     /* keys are 1..512 bytes */
 #define VALUE_BYTES_MAX	  848u	     /* in a message, beside its key; what is larger is a body */
 #define FIELD_BYTES_MAX	  880u	     /* the same with a deadline, or an EDIT's head, in front */
-#define BODY_BYTES_MAX	  (1u << 20) /* docs/large-values.md */
+#define BODY_BYTES_MAX	  (1u << 20) /* docs/internals/large-values.md */
 #define PIECE_BYTES	  1360u	     /* of a body, in a message, in memory, in the log */
 #define UPDATE_BYTES_MAX  (KEY_BYTES_MAX + VALUE_BYTES_MAX)
 #define SHARDS_MAX	  64u	    /* shards of one cluster, fixed at format */

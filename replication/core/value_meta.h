@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * value_meta.h: metadata in front of a value (ENTRY_META): what is known of it, and where it is. A
- * value too large for a message is a body, kept and sent by itself (docs/large-values.md); then the
- * metadata is all there is, and names it. Engines take metadata for a part of the value.
+ * value too large for a message is a body, kept and sent by itself
+ * (docs/internals/large-values.md); then the metadata is all there is, and names it. Engines take
+ * metadata for a part of the value.
  *
  *   0  u8 bytes of all metadata   1  u8 which fields follow, in this order
  *   2  u16 1: the deadline is in force, and earlier releases refuse the value; else 0

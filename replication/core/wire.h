@@ -2,7 +2,8 @@
 /*
  * wire.h: what travels in a UDP payload. One frame = one 32-byte header, then one or more messages,
  * each a 32-byte head, its key and its value. All integers little-endian, nothing aligned.
- * docs/wire.md shows the same tables; tests/unit/replication/test_wire.c holds them together.
+ * docs/internals/wire-format.md shows the same tables; tests/unit/replication/test_wire.c holds
+ * them together.
  *
  * Frame header (32 bytes)
  *   0  u16 magic 0x4e43      2  u8 format (4)         3  u8 kind (enum wire_kind; 0x80 is kept
@@ -71,8 +72,8 @@ enum __attribute__((packed)) wire_type {
 	WIRE_COPY_SESSION = 7, /* answer: outcomes of one session; id likewise; value: session.h */
 	WIRE_COPIED = 8,       /* end of it: id: chunk number << 32 | next cursor; value: below */
 	/*
-	 * Bodies (docs/large-values.md); ts: the name. Client and node exchange WANT and PIECE,
-	 * too, with writer 0: the value of that request.
+	 * Bodies (docs/internals/large-values.md); ts: the name. Client and node exchange WANT and
+	 * PIECE, too, with writer 0: the value of that request.
 	 */
 	WIRE_OFFER = 9,	  /* I have it; value: u32 bytes, u32 CRC32C */
 	WIRE_WANT = 10,	  /* id: first piece, between nodes + u32 turn << 32; value: u64 bitmap from
@@ -119,7 +120,7 @@ static inline bool wire_is_operation(enum wire_type type)
 	return type >= WIRE_GET && type <= WIRE_EDIT_DEL;
 }
 
-/* What a FETCH of engine Hermes asks for (docs/protocol.md, Join). */
+/* What a FETCH of engine Hermes asks for (docs/internals/hermes.md, Join). */
 enum wire_walk {
 	WIRE_WALK_KEYS = 0,	/* keys with their values */
 	WIRE_WALK_SESSIONS = 1, /* session tables */
@@ -210,7 +211,7 @@ enum wire_walk {
 #define WIRE_VALID     0x08u /* COPY: the donor has it Valid */
 /* INV: resent by a coordinator that holds something newer: not to be adopted. */
 #define WIRE_OVERTAKEN 0x10u
-/* COPY: the value is left out: who holds this ts has it (docs/protocol.md, Join). */
+/* COPY: the value is left out: who holds this ts has it (docs/internals/hermes.md, Join). */
 #define WIRE_STUB 0x40u
 /*
  * Updates from clients: sent before, when this session was not open yet (S-EVICT). SURE: but not so

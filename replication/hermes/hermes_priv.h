@@ -52,7 +52,7 @@ struct op {
 	bool counts;	/* its answer has a number */
 	bool newer;	/* somebody acknowledged with a newer ts than target */
 	bool validated; /* in Trans: the newer update is known to be committed */
-	bool retry;	/* was sent to another node before: RMW rules (docs/protocol.md) */
+	bool retry;	/* was sent to another node before: RMW rules (docs/internals/hermes.md) */
 	bool armed;	/* on the timer wheel */
 	bool ready;	/* its index is in the ready ring (survives free and alloc) */
 	uint32_t wheel_next, wheel_prev;
@@ -76,7 +76,10 @@ struct held {
 #define GUARD_RESET    0x01u /* what this node holds is void, and must go first */
 #define GUARD_UNPROVEN 0x02u /* some of it is unproven: absent, until a member confirms it */
 
-/* join: how a shadow copies everything from a member, chunk by chunk (docs/protocol.md, Join). */
+/*
+ * join: how a shadow copies everything from a member, chunk by chunk (docs/internals/hermes.md,
+ * Join).
+ */
 struct join {
 	bool active, done;
 	uint8_t guard;	/* GUARD_* */

@@ -22,7 +22,7 @@ static struct session_outcome *outcome_of(const struct replica *r, const struct 
  * false: nobody knows. If it was made from this very update, then everybody has that, and it took
  * effect. If not, they are rivals: nobody ever validated an RMW that has a rival, and never will;
  * while a blind write may have happened just before, or be known to nobody else
- * (docs/protocol.md, Retries).
+ * (docs/internals/hermes.md, Retries).
  */
 inline void outcome_settle(struct replica *r, const struct entry *e, bool known, struct op_ts base)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Bodies (docs/large-values.md): which of them entries and requests refer to. */
+/* Bodies (docs/internals/large-values.md): which of them entries and requests refer to. */
 #include "replication/raft_shard/raft_shard_priv.h"
 
 bool raft_shard_is_news(const struct replica *r, uint64_t client, uint64_t request)

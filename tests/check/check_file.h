@@ -4,8 +4,9 @@
  *
  *   client op key argument result version start_ns end_ns outcome
  *
- * docs/testing.md, Histories, defines the fields. Lines that begin with # and empty ones mean
- * nothing. Keys appear in struct check_op as numbers: the reader counts the distinct ones.
+ * docs/development/testing.md, Histories, defines the fields. Lines that begin with # and empty
+ * ones mean nothing. Keys appear in struct check_op as numbers: the reader counts the distinct
+ * ones.
  */
 #ifndef CAIRN_TESTS_CHECK_FILE_H
 #define CAIRN_TESTS_CHECK_FILE_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cairn-check: judges histories in files (docs/testing.md, Histories), and measures the checker.
+ * cairn-check: judges histories in files (docs/development/testing.md, Histories), and measures the
+ * checker.
  */
 #include <errno.h>
 #include <inttypes.h>

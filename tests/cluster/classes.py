@@ -295,7 +295,7 @@ def partition_all(rig):
     rig.word_is("NO_QUORUM")
 
 
-SERVED_S = 5  # the product's figure is the simulator's (docs/performance.md)
+SERVED_S = 5  # the product's figure is the simulator's (docs/reference/benchmarks.md)
 
 
 def served_at(rig, nodes, seconds):

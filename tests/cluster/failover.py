@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """failover.py BUILD_DIR [options]: how long writes stop when one of three is killed, beside etcd
-with its default settings on the same machine in the same run. docs/performance.md.
+with its default settings on the same machine in the same run. docs/reference/benchmarks.md.
 
 The clusters are never up at the same time; they take turns. Two kinds of kill: "process", SIGKILL
 of the process that has the data (cairn-dataplane, its cairnd lives; etcd), and "node", of both

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * cairn-recorder: clients of rig R2. Puts a bounded load on a cluster through libcairn, as users
- * do, and writes down every operation as a history (docs/testing.md, Histories).
+ * do, and writes down every operation as a history (docs/development/testing.md, Histories).
  *
  * Each slot is a client with a handle, and so a session, of its own: one operation at a time, the
  * next when its answer is there and its time has come. The first --slots slots take any node, each

@@ -6,7 +6,7 @@ clients reach at most. Says how long each took and what it did to the latency of
 operations are all checked; one line for each in the end, over all of its runs: on a machine with
 fewer cores than nodes the p99 of two spells without a fault differs more than twice, by who shares
 a core with whom. Exit 1 when a node is no member in time, or the p99 of the clients is more than
-twice what it was before. docs/performance.md, Rejoin and replacement."""
+twice what it was before. docs/reference/benchmarks.md, Rejoin and replacement."""
 import argparse
 import functools
 import json

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """run.py BUILD_DIR [options]: rig R2: real processes, one fault class a run, every client operation
-recorded and checked. docs/testing.md, "Real processes". Exit 0: no violation, nothing
+recorded and checked. docs/development/testing.md, "Real processes". Exit 0: no violation, nothing
 acknowledged lost, and the cluster healthy again after every fault."""
 import argparse
 import json

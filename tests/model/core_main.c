@@ -2,7 +2,7 @@
 /*
  * cairn-core-model: searches everything that can happen to a Raft group (raft_*) and to the view
  * service (view_*) in small situations, with the production cores. runs.h has the options;
- * docs/testing.md, Model, says what this can show.
+ * docs/development/testing.md, Model, says what this can show.
  */
 #include "tests/model/runs.h"
 #include "tests/model/view_model.h"

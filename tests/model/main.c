@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * cairn-model: searches everything that can happen to three replicas in small situations, with the
- * production step function. runs.h has the options; docs/testing.md, Model, says what this can
- * show.
+ * production step function. runs.h has the options; docs/development/testing.md, Model, says what
+ * this can show.
  */
 #include <stdio.h>
 

@@ -7,7 +7,7 @@ cairn_model = executable('cairn-model', model_sources, include_directories: root
   dependencies: replication_dep)
 
 # With every change some situations that have something of everything. The whole CI set is long, and
-# for the release build alone (docs/performance.md has the figures).
+# for the release build alone (docs/reference/benchmarks.md has the figures).
 test('model', cairn_model, args: ['--config', 'again', '--config', 'cas', '--config', 'old'],
   suite: 'model', timeout: 900, is_parallel: false)
 

@@ -89,7 +89,7 @@ static void draw_weather(struct fuzz_plan *p, struct rng *r)
 /*
  * crowd: a small memory that is full of what leaders began, few updates among it, nothing dropped
  * in time: after a power failure nobody knows of most of it whether it was committed. Who has left
- * keeps its disk: it may have to say so (docs/raft.md, Known holes).
+ * keeps its disk: it may have to say so (docs/internals/raft.md, Known holes).
  */
 static void crowd(struct fuzz_plan *p, struct raft_config *c, struct rng *r)
 {

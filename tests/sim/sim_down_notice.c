@@ -10,9 +10,10 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_service.h"
 
-#define SOON_NS	  50000ull   /* up to 64 times that, on average */
-#define LATE_NS	  3000000ull /* beyond the outage */
-#define TOLD_NS	  6000000ull /* as measured: docs/performance.md, When only the dataplane dies */
+#define SOON_NS 50000ull   /* up to 64 times that, on average */
+#define LATE_NS 3000000ull /* beyond the outage */
+#define TOLD_NS \
+	6000000ull /* as measured: docs/reference/benchmarks.md, When only the dataplane dies */
 #define STREAM	  192u
 #define GOODBYE	  224u
 #define LOST_PPM  200000u

@@ -20,9 +20,9 @@ MIB = 1 << 20
 
 
 def ids_documented(_lab):
-    """Every error id in the sources and in the problem table has its line in docs/messages.md."""
+    """docs/reference/error-codes.md lists every error ID in the sources and the problem table."""
     root = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-    with open(os.path.join(root, "docs", "messages.md")) as f:
+    with open(os.path.join(root, "docs/reference/error-codes.md")) as f:
         text_of_docs = f.read()
     documented = set(re.findall(r"CAIRN-0\d{3}", text_of_docs))
     used = set()
@@ -180,7 +180,7 @@ def counters(lab):
 
 
 def frame(body=b"", magic=0x4e43, fmt=4, kind=2, cluster=0, shard=0):
-    """A client's frame with a right checksum (see docs/wire.md)."""
+    """A client's frame with a right checksum (see docs/internals/wire-format.md)."""
     head = struct.pack("<HBBIQQIBBH", magic, fmt, kind, 0, cluster, 0, 0, 255, 0, shard)
     whole = bytearray(head + body)
     struct.pack_into("<I", whole, 4, crc32c(bytes(whole)))

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""guide.py BUILD_DIR: who follows docs/guide.md to the letter gets a cluster that is HEALTHY. The
+"""guide.py BUILD_DIR: following docs/getting-started.md yields a HEALTHY cluster. The
 configuration and the number of huge pages are those of the page; sizes are smaller here, and timers
 are those of a lab, since three nodes share the cores. Needs root."""
 import os
@@ -26,7 +26,7 @@ SMALLER = {'"4GiB"': '"16MiB"', '"16GiB"': '"64MiB"'}
 
 def read_guide():
     """(configuration of the first node, huge pages)"""
-    with open(os.path.join(ROOT, "docs", "guide.md"), encoding="utf-8") as f:
+    with open(os.path.join(ROOT, "docs/getting-started.md"), encoding="utf-8") as f:
         text = f.read()
     config = re.search(r"^    \[node\]\n(?:(?:    .*)?\n)+", text, re.M)
     pages = re.search(r"^    echo vm\.nr_hugepages=(\d+) > /etc/sysctl.d/", text, re.M)

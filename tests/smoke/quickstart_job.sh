@@ -143,6 +143,6 @@ Try next:
   cairnctl kv put greeting hello       then: cairnctl kv get greeting --node 2
   cairnctl status                      and: cairnctl lab kill 1; cairnctl health; cairnctl lab start
   cairnctl lab fault drop=5%,dup=5%    the switch loses and repeats frames
-  cairnctl help                        all commands; docs/operating.md tells the rest
+  cairnctl help                        all commands; the manual is docs/README.md
   ./quickstart test                    what a change may break; --all: everything
 END

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""worst_night.py BUILD_DIR [PART...]: docs/recovery.md as an operator uses it who has nothing else:
+"""worst_night.py BUILD_DIR [PART...]: docs/operations/disaster-recovery.md, followed step by step:
 disks are lost, damaged and formatted anew, logs run full, ports are down. What the nodes say has to
 lead to the right part of the page, and its commands, typed as they stand there, bring back every
 key. Parts are disks, anew, drained and network."""
@@ -15,7 +15,7 @@ from lab import ENGINE, Lab, expect, main, note, until
 RAFT = ENGINE == "raft"
 WITNESS = 3
 HERE = os.path.dirname(os.path.abspath(__file__))
-SOURCE = os.path.join(HERE, "..", "..", "docs", "recovery.md")
+SOURCE = os.path.join(HERE, "..", "..", "docs/operations/disaster-recovery.md")
 FIRST = "Recovery"  # the heading of what is typed once, before all else
 LEFT = 'left="node0 node2"; reports="node0.json node2.json"\n'
 KEYS = 60

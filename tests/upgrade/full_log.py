@@ -109,7 +109,7 @@ def interrupted(path, copies):
 
 
 def on_a_device(lab, kept):
-    """It cannot grow: the node says so, and how to go on. As docs/troubleshooting.md has it."""
+    """The log cannot grow: the node reports the fix in docs/operations/troubleshooting.md."""
     path = lab.log()
     with Device(lab.path("disk"), os.path.getsize(kept)) as device:
         run("dd", f"if={kept}", f"of={device.name}", "bs=1M", "status=none")

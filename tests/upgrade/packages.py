@@ -96,7 +96,7 @@ def install(machine, packages, *names):
 
 
 def found(machine, packages):
-    """As docs/operating.md tells operators to do it."""
+    """As docs/operations/upgrades.md tells operators to do it."""
     number = machine.number
     machine.boot()
     install(machine, packages, "cairn-tools", "cairn")

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """replace.py: a machine is lost for good, and another one takes its place. An operator sits at a
-third one, with ssh and cairnctl, and types what docs/operating.md says ("A machine that is lost"),
+third one, with ssh and cairnctl, and types what docs/operations/membership.md says,
 line by line."""
 import os
 import re
@@ -8,7 +8,7 @@ import re
 from lab import expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-PAGE = os.path.join(HERE, "..", "..", "docs", "operating.md")
+PAGE = os.path.join(HERE, "..", "..", "docs/operations/membership.md")
 # Any name will do that ssh finds: there, the machines are called as their nodes are.
 SSH_CONFIG = "Host *\nStrictHostKeyChecking accept-new\nLogLevel ERROR\n"
 # The page says what to change, and the operator does it by hand.

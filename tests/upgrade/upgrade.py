@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """upgrade.py BUILD_DIR [--engine E] [--release COMMIT] [--build-only]: a running cluster of an
-earlier release is upgraded to this one, node by node, as docs/operating.md tells operators to do
+earlier release is upgraded to this one, node by node, as docs/operations/upgrades.md describes
 it, under load from programs that use the old and the new libcairn; the last one's cairnd before
 its dataplane. Nothing acknowledged is lost, every history is linearizable, and writes never stop
 for longer than the node that is upgraded needs to come back."""

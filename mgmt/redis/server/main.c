@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cairn-redis: lets clients of Redis use the cluster (docs/redis.md). cairnd starts it when [redis]
- * of the configuration names a place to listen at. It keeps no data.
+ * cairn-redis: lets clients of Redis use the cluster (docs/clients/redis.md). cairnd starts it when
+ * [redis] of the configuration names a place to listen at. It keeps no data.
  *
  *   SIGTERM, SIGINT  answer what is under way, then exit
  *   SIGHUP           the same, to be started again, if [redis] or the program has changed

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * layout.h: how Redis' keys and values lie in the cluster (docs/redis.md). A string of database 0
- * is a key of the cluster as it is, so that cairnctl and C programs share it. All else is marked.
+ * layout.h: how Redis' keys and values lie in the cluster (docs/clients/redis.md). A string of
+ * database 0 is a key of the cluster as it is, so that cairnctl and C programs share it. All else
+ * is marked.
  *
  * Names:  KEY                     database 0, unless it is empty or begins with .redis/
  *         .redis/DB/KEY           others

@@ -685,7 +685,10 @@ static void test_shards_learned(void **state)
 	shards_learned(*state, 1);
 }
 
-/* The example of docs/wire.md, sent by the core itself: every byte, with its checksum. */
+/*
+ * The example of docs/internals/wire-format.md, sent by the core itself: every byte, with its
+ * checksum.
+ */
 static void test_wire_example(void **state)
 {
 	static const uint8_t example[] = {

@@ -426,7 +426,7 @@ static void survives_damage(void **state)
 static void manual_lists_every_problem(void **state)
 {
 	static char manual[131072];
-	FILE *f = fopen(SOURCE_ROOT "/docs/messages.md", "re");
+	FILE *f = fopen(SOURCE_ROOT "/docs/reference/error-codes.md", "re");
 	char code[16];
 
 	(void)state;
@@ -437,7 +437,7 @@ static void manual_lists_every_problem(void **state)
 	for (enum problem_id id = problem_next(PROBLEM_NONE); id != PROBLEM_NONE;
 	     id = problem_next(id)) {
 		if (!strstr(manual, problem_code(id, code)))
-			fail_msg("docs/messages.md does not list %s", code);
+			fail_msg("docs/reference/error-codes.md does not list %s", code);
 		assert_true(problem_default_cure(id)[0] != 0);
 	}
 }

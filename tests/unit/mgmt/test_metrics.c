@@ -124,7 +124,7 @@ static void rules_name_metrics_that_there_are(void **state)
 	}
 }
 
-/* write_manual: the two tables of docs/metrics.md. */
+/* write_manual: the two tables of docs/reference/metrics.md. */
 static void write_manual(FILE *out)
 {
 	fputs("## Alerts\n\n| alert | severity | after | says | cure |\n|---|---|---|---|---|\n",
@@ -150,7 +150,7 @@ static void write_manual(FILE *out)
 static void the_manual_has_the_table(void **state)
 {
 	static char manual[sizeof(text)];
-	FILE *in = fopen(SOURCE_ROOT "/docs/metrics.md", "re"),
+	FILE *in = fopen(SOURCE_ROOT "/docs/reference/metrics.md", "re"),
 	     *out = fmemopen(text, sizeof(text), "w");
 
 	(void)state;
@@ -161,7 +161,8 @@ static void the_manual_has_the_table(void **state)
 	fclose(out);
 	if (!strstr(manual, "## Alerts") || strcmp(strstr(manual, "## Alerts"), text) != 0)
 		fail_msg(
-			"from \"## Alerts\" on docs/metrics.md must be what test_metrics --manual "
+			"from \"## Alerts\" on docs/reference/metrics.md must be what test_metrics "
+			"--manual "
 			"prints");
 }
 

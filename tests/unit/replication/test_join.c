@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * How a node comes back with what it holds (docs/protocol.md, Join): what still stands is kept,
- * what does not is replaced or goes, whatever happens in between, and for good.
+ * How a node comes back with what it holds (docs/internals/hermes.md, Join): what still stands is
+ * kept, what does not is replaced or goes, whatever happens in between, and for good.
  */
 #include "replication/hermes/hermes_shard.h"
 #include "tests/unit/replication/replica_rig.h"

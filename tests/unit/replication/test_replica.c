@@ -459,8 +459,8 @@ static void a_replay_makes_way(void **state)
 }
 
 /*
- * Its replay is answered by ACKs of something newer: committed, but no VAL (docs/protocol.md, Where
- * we differ, 2).
+ * Its replay is answered by ACKs of something newer: committed, but no VAL
+ * (docs/internals/hermes.md, Where we differ, 2).
  */
 static void a_replay_with_a_rival_validates_nothing(void **state)
 {
