@@ -8,7 +8,7 @@ dataplane_core_sources = files(
   'base/tapping.c',
   'large/fetch.c', 'large/from_client.c', 'large/raft_hold.c', 'large/serve.c', 'large/transfer.c', 'large/transfer_queue.c',
   'links/arp.c', 'links/links.c', 'links/neighbour.c', 'links/path.c',
-  'log/body_keep.c', 'log/body_place.c', 'log/full.c', 'log/records.c', 'log/ring.c', 'log/room.c',
+  'log/body_retention.c', 'log/body_location.c', 'log/capacity.c', 'log/records.c', 'log/compaction.c', 'log/space.c',
   'port/frame.c',
   'rx/burst.c', 'rx/rx.c',
   'service/service.c', 'service/status.c', 'service/view_board.c',

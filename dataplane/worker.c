@@ -79,7 +79,7 @@ uint32_t worker_poll(struct worker *w, uint64_t now_ns)
 	if (now_ns >= w->housekeeping_ns)
 		housekeep(w);
 	shards_sweep(&w->shards);
-	did += ring_turn(&w->log);
+	did += compaction_poll(&w->log);
 	send_and_write(w);
 	if (w->base.config.disk_blocks)
 		w->service.busy_ns +=
@@ -192,14 +192,14 @@ bool worker_wants_restart(const struct worker *w, uint32_t *ret_above)
 
 uint64_t worker_log_lacks(const struct worker *w)
 {
-	return log_lacks(&w->log);
+	return log_shortfall(&w->log);
 }
 
 /* ---- for tests ------------------------------------------------------------------------------- */
 
 int64_t worker_log_slack(const struct worker *w)
 {
-	return room_left(&w->log);
+	return space_slack(&w->log);
 }
 
 const struct wal *worker_wal(const struct worker *w)

@@ -112,7 +112,7 @@ void worker_count_ends(struct worker *w, const struct worker_ends *ends);
 
 /*
  * worker_log_slack: what the log has free beyond all that must be written again to free its oldest
- * part (log/room.c): never below 0. worker_log_lacks: after worker_recover: bytes by which the
+ * part (log/space.c): never below 0. worker_log_lacks: after worker_recover: bytes by which the
  * log must be longer so that this holds, and the view service can begin; 0, unless a release wrote
  * it that knew no such rule, or it was small and full when the node died.
  */

@@ -66,7 +66,7 @@ static void recover_entries(struct worker *w, uint16_t shard, struct recover_res
 		if (ev.kind == EVENT_APPLY && ev.entry && ev.entry->version != version) {
 			(void)log_body_recover_entry(&w->log, shard, ev.entry);
 			if (recovery.told)
-				ring_applied(&w->log, shard, ev.entry);
+				compaction_on_apply(&w->log, shard, ev.entry);
 			else /* all that the key ever was counts, until its value is written */
 				store_set_segment(w->log.store, ev.entry, wal_first(w->log.wal));
 		}
@@ -116,7 +116,7 @@ static int recover_restated(struct worker *w, const struct record *record)
 		    : record->shard >= w->base.sb.shard_count || !w->base.replica[record->shard])
 		return -EBADMSG;
 	if (record->kind == RECORD_STATED) {
-		ring_recover_stated(&w->log, record);
+		compaction_recover_stated(&w->log, record);
 		if (!service)
 			tell(w->base.replica[record->shard], RECOVER_STATED, record, false);
 		return 0;
@@ -129,7 +129,8 @@ static int recover_restated(struct worker *w, const struct record *record)
 	}
 	r = w->base.replica[record->shard];
 	if (record->kind == RECORD_STATE)
-		recovery = tell(r, RECOVER_STATE, record, ring_recover_state(&w->log, record));
+		recovery =
+			tell(r, RECOVER_STATE, record, compaction_recover_state(&w->log, record));
 	else
 		recovery = tell(r, RECOVER_SESSION, record, false);
 	return recovery.malformed ? -EBADMSG : 0;
@@ -211,7 +212,7 @@ static void begin(struct worker *w)
 		membership_recover_partly(w->service.membership);
 	w->log.ring.below = wal_first(w->log.wal);
 	for (uint32_t i = 0; i <= w->base.shard_count; i++)
-		w->log.ring.stated_in[i] = w->log.ring.below;
+		w->log.ring.checkpoint_segment[i] = w->log.ring.below;
 }
 
 /* end: of the log at hand. True: there is no other. */
@@ -284,7 +285,7 @@ int worker_recover(struct worker *w, uint32_t records_max, uint64_t *ret_offset)
 				*ret_offset = 0;
 				return rc;
 			}
-			ring_recovered(&w->log);
+			compaction_recovered(&w->log);
 			view_service_start(&w->service, w->logs.extent);
 			*w->stats = w->base.count; /* what was recovered; the rest is still zero */
 		}
@@ -297,7 +298,7 @@ int worker_recover(struct worker *w, uint32_t records_max, uint64_t *ret_offset)
 		if (is_elsewhere(w, &record))
 			continue;
 		w->base.count.recovered_records++;
-		ring_look(&w->log);
+		compaction_track_segment(&w->log);
 		rc = recover_record(w, &record);
 		if (rc != 0)
 			return rc;
@@ -325,7 +326,7 @@ int worker_move_log(struct worker *w, struct superblock *sb, struct blockdev *di
 	w->log.ring.below = 1;
 	if (logs->extent != 0 || w->base.count.recovered_records != 0) { /* else it begins as new */
 		wal_continue(w->log.wal, logs->extent, last, logs->wrote);
-		rc = ring_move_all(&w->log, last, disk);
+		rc = compaction_migrate(&w->log, last, disk);
 	}
 	if (rc != 0)
 		return rc;
@@ -335,6 +336,6 @@ int worker_move_log(struct worker *w, struct superblock *sb, struct blockdev *di
 		wal_go_on(w->log.wal, sb);
 	w->base.sb = *sb;
 	log_body_init(&w->log); /* the log has another size */
-	ring_recovered(&w->log);
+	compaction_recovered(&w->log);
 	return rc;
 }

@@ -349,13 +349,13 @@ void replica_log_tell(struct replica *r, enum log_news news, uint64_t value)
 		hermes_shard_copy_later(r, value);
 }
 
-bool replica_restate(const struct replica *r, uint64_t *cursor, struct restatement *ret)
+bool replica_restate(const struct replica *r, uint64_t *cursor, struct checkpoint_part *ret)
 {
 	return is_raft(r) ? raft_shard_restate(r, cursor, ret)
 			  : hermes_shard_restate(r, cursor, ret);
 }
 
-bool replica_tell_effects(struct replica *r, struct restatement *ret)
+bool replica_tell_effects(struct replica *r, struct checkpoint_part *ret)
 {
 	return is_raft(r) && raft_shard_tell_effects(r, ret);
 }

@@ -8,11 +8,11 @@
 #ifndef CAIRN_REPLICATION_REPLICA_H
 #define CAIRN_REPLICATION_REPLICA_H
 
+#include "replication/core/checkpoint.h"
 #include "replication/core/clocks.h"
 #include "replication/core/edit.h"
 #include "replication/core/questions.h"
 #include "replication/core/replica_config.h"
-#include "replication/core/restate.h"
 
 struct replica;
 
@@ -135,7 +135,8 @@ bool replica_reference(const struct replica *r, const struct raft_message *m,
 		       struct reference *ret);
 bool replica_needs_body(const struct replica *r, struct op_ts name);
 
-/* ---- the log, which is the caller's, too (core/restate.h) ------------------------------------ */
+/* ---- the log, which is the caller's, too (core/checkpoint.h) ------------------------------------
+ */
 
 /* replica_recover: what a start reads, before the first step. */
 struct recover_result replica_recover(struct replica *r, const struct recovered *in);
@@ -147,9 +148,9 @@ struct recover_result replica_recover(struct replica *r, const struct recovered 
  * replica_tell_effects: engine raft: a record that must come before those, and before a key that is
  * written again; false: none. replica_request_id: whose update that key's is; {0, 0}: not known.
  */
-bool replica_restate(const struct replica *r, uint64_t *cursor, struct restatement *ret);
+bool replica_restate(const struct replica *r, uint64_t *cursor, struct checkpoint_part *ret);
 uint64_t replica_restate_bytes(const struct replica *r, bool told);
-bool replica_tell_effects(struct replica *r, struct restatement *ret);
+bool replica_tell_effects(struct replica *r, struct checkpoint_part *ret);
 struct request_id replica_request_id(const struct replica *r, const struct entry *e);
 
 struct replica_log replica_log(const struct replica *r);

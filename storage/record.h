@@ -61,9 +61,9 @@ enum record_kind {
 	RECORD_RAFT_HARD = 5,
 	RECORD_RAFT_SNAPSHOT = 6,
 	RECORD_RAFT_USER = 7,
-	RECORD_SEGMENT = 8,  /* the first record of a segment; wal.c alone writes and reads it */
-	RECORD_STATE = 9,    /* value: what a shard knows beside keys and sessions (core/restate.h);
-			      * version: it counts if the log begins no later than that segment */
+	RECORD_SEGMENT = 8, /* the first record of a segment; wal.c alone writes and reads it */
+	RECORD_STATE = 9, /* value: what a shard knows beside keys and sessions (core/checkpoint.h);
+			   * version: it counts if the log begins no later than that segment */
 	RECORD_SESSION = 10, /* value: of a session of a client */
 	RECORD_STATED =
 		11,	  /* all of these of a shard have been written, from segment `version` on */

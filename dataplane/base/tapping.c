@@ -68,19 +68,19 @@ void tapping_logged(struct base *b, uint16_t shard, const struct action *a)
 	(void)tap_put(b->config.tap, &r, &data);
 }
 
-static void tell(struct base *b, enum tap_kind kind, uint64_t seq, uint64_t *told)
+static void put_mark(struct base *b, enum tap_kind kind, uint64_t seq, uint64_t *last)
 {
 	struct tap_record r = { .value = seq, .kind = kind & 0xf };
 
-	if (seq == *told)
+	if (seq == *last)
 		return;
-	*told = seq;
+	*last = seq;
 	r.at_ns = base_shown_ns(b);
 	(void)tap_put(b->config.tap, &r, NULL);
 }
 
 void tapping_log(struct base *b, uint64_t submitted, uint64_t durable)
 {
-	tell(b, TAP_SUBMITTED, submitted, &b->tap.submitted);
-	tell(b, TAP_DURABLE, durable, &b->tap.durable);
+	put_mark(b, TAP_SUBMITTED, submitted, &b->tap.submitted);
+	put_mark(b, TAP_DURABLE, durable, &b->tap.durable);
 }

@@ -286,7 +286,7 @@ static void on_piece(struct large *l, struct transfer *t, const struct wire_mess
 		on_gone(l, t, m);
 		return;
 	}
-	if (!room_fits(l->log, 1, ROOM_BEGINS)) {
+	if (!space_fits(l->log, 1, APPEND_NEW)) {
 		l->base->count.drop_no_room++; /* it is asked for again */
 		return;
 	}
@@ -321,10 +321,10 @@ static bool is_here(struct large *l, struct op_ts name)
 		return false;
 	if (!body_at(l->bodies, body)->idle)
 		return true;
-	if (!room_bears(l->log, body_log_bytes(body_at(l->bodies, body)->reference.bytes)))
+	if (!space_can_hold(l->log, body_log_bytes(body_at(l->bodies, body)->reference.bytes)))
 		return false;
 	body_keep(l->bodies, body);
-	room_look(l->log);
+	space_refresh(l->log);
 	return true;
 }
 
@@ -538,7 +538,7 @@ void large_turn(struct large *l)
 	if (l->base->now_ns < l->forget_ns)
 		return;
 	l->forget_ns = l->base->now_ns + FORGET_NS;
-	log_body_forget(l->log, is_tight(l) ? 0 : LENT_NS, LENT_NS);
+	log_body_collect(l->log, is_tight(l) ? 0 : LENT_NS, LENT_NS);
 }
 
 uint64_t large_deadline_ns(const struct large *l)

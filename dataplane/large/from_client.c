@@ -16,7 +16,7 @@ static bool is_short(const struct large *l, uint32_t bytes)
 
 	return u.blob_bytes - u.blob_used + l->bodies->loose_bytes <=
 		       transfer_room(l, bytes, NEED_CLIENT) ||
-	       !log_bears(l->log, bytes, true, 0);
+	       !log_admits_body(l->log, bytes, true, 0);
 }
 
 /*

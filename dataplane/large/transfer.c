@@ -101,7 +101,7 @@ static bool log_has_room(const struct large *l, uint32_t bytes, enum need need)
 {
 	uint64_t most = log_usable(l->log) * 2 / NEED_SHARES * need;
 
-	if (need == NEED_CLIENT && !log_bears(l->log, bytes, false, l->client_log_bytes))
+	if (need == NEED_CLIENT && !log_admits_body(l->log, bytes, false, l->client_log_bytes))
 		return false;
 	return l->bodies->loose_bytes == 0 || need == NEED_NOW ||
 	       l->bodies->loose_bytes + bytes <= most;
@@ -120,7 +120,7 @@ static bool has_room(struct large *l, const struct wire_header *h, uint32_t byte
 	    (need != NEED_NOW && transfer_sends_enough(l, h, bytes)))
 		return false;
 	if (l->bodies->loose_bytes + bytes > most || !log_has_room(l, bytes, need))
-		log_body_forget(l->log, 0, need == NEED_NOW ? 0 : STAGED_NS);
+		log_body_collect(l->log, 0, need == NEED_NOW ? 0 : STAGED_NS);
 	u = store_usage(l->log->store);
 	return l->bodies->loose_bytes + bytes <= most && log_has_room(l, bytes, need) &&
 	       u.blob_bytes - u.blob_used > transfer_room(l, bytes, need);

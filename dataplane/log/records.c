@@ -117,7 +117,7 @@ void log_collect(struct log *l, uint16_t shard, struct entry *e)
 		.kind = RECORD_FORGET,
 	};
 
-	ring_tell(l, shard);
+	compaction_log_effects(l, shard);
 	wal_append(l->wal, &record);
 	replica_collect(l->base->replica[shard], e);
 	store_remove(l->store, e);

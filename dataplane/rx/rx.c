@@ -175,7 +175,8 @@ static bool shard_waits(struct rx *rx, const struct wire_header *h)
 
 	if (rx->base->apart || h->shard >= SHARDS_MAX || !rx->base->replica[h->shard])
 		return false;
-	if (!(rx->shards->stalled >> h->shard & 1) && room_fits(rx->log, ACTIONS_MAX, ROOM_GOES_ON))
+	if (!(rx->shards->stalled >> h->shard & 1) &&
+	    space_fits(rx->log, ACTIONS_MAX, APPEND_IN_FLIGHT))
 		return false;
 	b->left = b->whole = true;
 	return true;
@@ -204,7 +205,7 @@ static __attribute__((noinline)) void put_off(struct rx *rx, const struct netdev
  */
 static __attribute__((noinline)) void no_room(struct rx *rx)
 {
-	if (rx->base->failed || room_fits(rx->log, ACTIONS_MAX, ROOM_BEGINS))
+	if (rx->base->failed || space_fits(rx->log, ACTIONS_MAX, APPEND_NEW))
 		rx->base->count.drop_no_room++;
 	else
 		rx->burst.left = true;

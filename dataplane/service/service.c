@@ -162,7 +162,7 @@ static void post(struct view_service *s)
 /* room: whatever a step appends will fit. */
 static bool room(struct view_service *s)
 {
-	return s->base->failed || room_fits(s->log, MEMBERSHIP_RECORDS_MAX, ROOM_SERVICE);
+	return s->base->failed || space_fits(s->log, MEMBERSHIP_RECORDS_MAX, APPEND_SERVICE);
 }
 
 static bool step(struct view_service *s, struct membership_event *ev);
@@ -346,18 +346,18 @@ static bool carry_out(struct view_service *s)
  */
 static uint8_t look_late(struct view_service *s)
 {
-	struct late *late = &s->late;
+	struct stall *late = &s->late;
 	uint64_t now_ns = s->round_ns; /* the time in this round is none between two */
-	uint64_t past_ns = now_ns - min_u64(late->looked_ns, now_ns);
+	uint64_t past_ns = now_ns - min_u64(late->sampled_ns, now_ns);
 	uint64_t idle_ns = past_ns - min_u64(s->busy_ns, past_ns);
 	bool stood = idle_ns > LOOK_BEATS * s->base->config.membership.heartbeat_ns;
 
 	s->busy_ns = 0;
 	if (s->base->count.polls !=
 	    0) /* before the first round others may still be reading their logs */
-		late_look(late, now_ns, stood ? idle_ns : 0,
-			  1 + s->base->config.membership.slow_ns / 2);
-	return late_byte(late);
+		stall_sample(late, now_ns, stood ? idle_ns : 0,
+			     1 + s->base->config.membership.slow_ns / 2);
+	return stall_encode(late);
 }
 
 static struct view_board_health own_health(struct view_service *s)
@@ -430,7 +430,7 @@ static void add_worker(struct view_service *s, uint16_t index, struct membership
 	sum->mark += h->mark;
 	sum->lacks_vote |= h->lacks_vote;
 	sum->space = h->space > sum->space ? h->space : sum->space;
-	sum->late = late_worst(sum->late, h->late);
+	sum->late = stall_worst(sum->late, h->late);
 	sum->keys += h->keys;
 }
 

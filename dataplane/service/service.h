@@ -9,7 +9,7 @@
 #include "dataplane/links/links.h"
 #include "dataplane/service/view_board.h"
 #include "dataplane/shards/shards.h"
-#include "replication/membership/late.h"
+#include "replication/membership/stall.h"
 
 struct view_service {
 	struct base *base;
@@ -26,7 +26,7 @@ struct view_service {
 	uint32_t done;	    /* version carried out, all of it */
 	uint64_t health_ns; /* when to report, or to tell the board, how this worker is */
 	uint64_t began;	    /* wal_extent then */
-	struct late late;   /* this worker's rounds */
+	struct stall late;  /* this worker's rounds */
 	uint64_t round_ns;  /* when this round began */
 	uint64_t busy_ns;   /* with disk_blocks: since it was looked at, its rounds took so long */
 

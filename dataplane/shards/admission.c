@@ -10,8 +10,8 @@ static bool store_below(const struct store_usage *u, uint64_t keys, uint64_t blo
 /* space_of: deletes are always taken: they are the way out. */
 static enum space space_of(const struct shards *s, const struct store_usage *u)
 {
-	return s->log->fill != LOG_HAS_ROOM || store_below(u, s->low_keys, s->low_blob) ? SPACE_LOW
-											: SPACE_OK;
+	return s->log->fill != LOG_HAS_SPACE || store_below(u, s->low_keys, s->low_blob) ? SPACE_LOW
+											 : SPACE_OK;
 }
 
 /* makes_way: what there is from before a copy goes first. */
@@ -68,7 +68,7 @@ static void count_room(struct shards *s, const struct store_usage *u)
 		s->spare = (uint32_t)((keys - min_u64(keys, open)) / s->base->shard_count);
 		return;
 	}
-	nodes = log_takers(s->log);
+	nodes = log_coordinators(s->log);
 	s->begins = (uint32_t)min_u64(max_u64(log_updates_left(s->log) / nodes, 1), UINT32_MAX);
 	keys /= nodes;
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
@@ -94,7 +94,7 @@ void admission_look(struct shards *s)
 	enum space space;
 	bool full;
 
-	ring_admit(s->log);
+	compaction_admit_transfers(s->log);
 	s->log->fill = log_fill(s->log);
 	space = space_of(s, &u);
 	/* Bodies of large values that no key has make way for those that count. */
@@ -122,9 +122,9 @@ uint32_t admission_frames(const struct shards *s)
 
 	if (s->base->failed)
 		return frames;
-	if (s->stalled != 0 || room_pauses(s->log))
+	if (s->stalled != 0 || space_is_throttled(s->log))
 		return 0;
-	while (frames > 0 && !room_spares(s->log, 2 * frames))
+	while (frames > 0 && !space_keeps_batch_reserve(s->log, 2 * frames))
 		frames /= 2;
 	return frames;
 }

@@ -39,8 +39,8 @@ static void log_clocks(struct shards *s, uint16_t index)
 	if (now.news == last->news &&
 	    (s->timed == 0 || (now.segment == last->segment && now.ns < last->ns + LOG_CLOCKS_NS)))
 		return;
-	if (record.value_bytes == CLOCKS_HEAD_BYTES || !room_spares(s->log, 1) ||
-	    !room_fits(s->log, 1, ROOM_BEGINS))
+	if (record.value_bytes == CLOCKS_HEAD_BYTES || !space_keeps_batch_reserve(s->log, 1) ||
+	    !space_fits(s->log, 1, APPEND_NEW))
 		return;
 	wal_append(s->wal, &record);
 	*last = now;

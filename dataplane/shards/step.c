@@ -128,22 +128,22 @@ static bool brings_value(const struct wire_message *m)
  * use_of: when the log is short of room, what begins something has to wait, and must not keep from
  * their end, or from this node, what is under way, deletes, and who is alive.
  */
-static enum room_use use_of(const struct shards *s, const struct event *ev)
+static enum append_priority use_of(const struct shards *s, const struct event *ev)
 {
 	if (ev->kind == EVENT_REQUEST && s->base->count.space != SPACE_OK)
-		return ROOM_GOES_ON; /* it is refused, if it brings anything */
+		return APPEND_IN_FLIGHT; /* it is refused, if it brings anything */
 	if (ev->kind == EVENT_PEER || ev->kind == EVENT_REQUEST)
-		return brings_value(ev->message) ? ROOM_BEGINS : ROOM_GOES_ON;
+		return brings_value(ev->message) ? APPEND_NEW : APPEND_IN_FLIGHT;
 	if (ev->kind == EVENT_RAFT && ev->raft->type == RAFT_APPEND)
-		return ROOM_BEGINS;
-	return ROOM_GOES_ON;
+		return APPEND_NEW;
+	return APPEND_IN_FLIGHT;
 }
 
 /*
  * look_for_room: is there room in the log for whatever a step may append? That takes several
  * divisions to tell. So it asks for more at first, and then the next FITS_AHEAD records need no
  * look; as many again make up for blocks that batches leave half empty. When a segment has to be
- * begun, room_fits takes fits_seq back: that closes a batch.
+ * begun, space_fits takes fits_seq back: that closes a batch.
  */
 static __attribute__((noinline)) bool look_for_room(struct shards *s, struct event *ev)
 {
@@ -151,10 +151,10 @@ static __attribute__((noinline)) bool look_for_room(struct shards *s, struct eve
 	bool fits;
 
 	s->log->fits_seq = ev->persist_seq_next + FITS_AHEAD;
-	if (room_fits_many(s->log, records, ROOM_BEGINS))
+	if (space_fits_in_segment(s->log, records, APPEND_NEW))
 		return true;
 	s->log->fits_seq = ev->persist_seq_next;
-	fits = room_fits(s->log, ACTIONS_MAX, use_of(s, ev));
+	fits = space_fits(s->log, ACTIONS_MAX, use_of(s, ev));
 	if (!fits)
 		s->log->fits_seq = 0;
 	ev->persist_seq_next = wal_seq_next(s->wal); /* a segment begins with a record */
@@ -238,7 +238,7 @@ static __attribute__((noinline)) enum step_next step_apply(struct shards *s, uin
 
 	if (!ev->entry || ev->entry->version == before)
 		return next;
-	ring_applied(s->log, shard, ev->entry);
+	compaction_on_apply(s->log, shard, ev->entry);
 	if (ev->entry->flags & ENTRY_EXPIRED)
 		s->base->count.keys_expired++;
 	return next;

@@ -66,7 +66,8 @@ static void tell_tight(struct shards *s, const struct store_usage *u)
 static bool fits(struct shards *s)
 {
 	return wal_seq_next(s->wal) <= s->log->fits_seq ||
-	       (room_spares(s->log, 0) && room_fits(s->log, ACTIONS_MAX, ROOM_GOES_ON));
+	       (space_keeps_batch_reserve(s->log, 0) &&
+		space_fits(s->log, ACTIONS_MAX, APPEND_IN_FLIGHT));
 }
 
 void shards_sweep(struct shards *s)

@@ -6,7 +6,7 @@
 
 #include "mgmt/common/ctl_proto.h"
 #include "replication/core/squeeze.h"
-#include "replication/membership/late.h"
+#include "replication/membership/stall.h"
 
 #define FIND_OUT	4u /* silences that are noticed and told of one after the other */
 #define FIND_OUT_HELLOS 8u
@@ -59,7 +59,7 @@ static bool tell_late(const struct cluster_look *look, const struct reasons *r, 
 {
 	const struct membership_state *s = cluster_agreed(look);
 	uint8_t flags = s->node[node].flags;
-	bool late = late_share(look->service->peer[node].usage.late) >= LATE_MUCH;
+	bool late = stall_share(look->service->peer[node].usage.late) >= STALL_HIGH;
 	bool marked = (flags & MEMBER_LEFT_OUT) && (flags & MEMBER_LATE);
 	const char *then = ": it answers late";
 	char name[NODE_TEXT_BYTES];
@@ -299,10 +299,10 @@ void cluster_pauses(const struct cluster_look *look, cluster_warn *warn, void *c
 
 	for (uint8_t n = 0; cluster_quorum(look) && n < NODES_MAX; n++) {
 		uint8_t late = look->service->peer[n].usage.late;
-		uint64_t least_ns = late_longest_ns(late) / 2;
+		uint64_t least_ns = stall_longest_ns(late) / 2;
 
 		if (cluster_agreed(look)->node[n].want == WANT_NONE || !cluster_heard(look, n) ||
-		    late_share(late) >= LATE_MUCH ||
+		    stall_share(late) >= STALL_HIGH ||
 		    least_ns < look->config->timers_detect_us * 1000u)
 			continue;
 		tell(&r, PROBLEM_SHORT_OF_CPU,

@@ -5,7 +5,7 @@
 
 #include "mgmt/cairnd/api_priv.h"
 #include "mgmt/cairnd/region.h"
-#include "replication/membership/late.h"
+#include "replication/membership/stall.h"
 
 /* follow: the dataplane, from process to process. */
 static void follow(struct monitor *m, const struct api_view *view)
@@ -117,7 +117,7 @@ static struct slow_measure measure_of(const struct monitor *m, const struct clus
 		.there = true,
 		.member = s->state.members >> node & 1,
 		.left_out = flags & MEMBER_LEFT_OUT,
-		.late = late_share(late) >= LATE_MUCH ||
+		.late = stall_share(late) >= STALL_HIGH ||
 			((flags & MEMBER_LEFT_OUT) && (flags & MEMBER_LATE)),
 		.disk_us = (uint32_t)min_u64(disk_ns / 1000, UINT32_MAX),
 		.wait_us = m->node[node].wait_us,

@@ -10,7 +10,7 @@
 /*
  * What is stored takes room in the log, in thousandths of what fits there: from LOG_HALF on that is
  * said, from LOG_LOW on it is a warning. From LOG_REFUSES on all updates but deletes are refused,
- * until it is below LOG_TIGHT (dataplane/log/full.c).
+ * until it is below LOG_TIGHT (dataplane/log/capacity.c).
  */
 #define LOG_HALF    500u
 #define LOG_LOW	    700u

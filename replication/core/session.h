@@ -367,7 +367,7 @@ uint32_t session_pack_gap(uint8_t *out);
 /*
  * When a node starts: session_tells: what the log has from here on is told of all sessions;
  * goes_on: but for those told before. session_was_told: the log has all of this one, from a telling
- * (restate.h) that a death ended. session_told_bytes: what those are of session_bytes.
+ * (checkpoint.h) that a death ended. session_told_bytes: what those are of session_bytes.
  */
 void session_tells(struct session_table *t, bool goes_on);
 static inline void session_told(struct session_table *t, struct session *s)

@@ -3,8 +3,8 @@
 #include "replication/hermes/hermes_priv.h"
 
 /* keep: what an update is answered with; number: NULL, if it has none. */
-static inline void keep(struct replica *r, const struct op *op, enum status status, struct op_ts ts,
-			const uint8_t *number, bool lease)
+static inline void record_outcome(struct replica *r, const struct op *op, enum status status,
+				  struct op_ts ts, const uint8_t *number, bool lease)
 {
 	struct session *s = session_find(&r->sessions, op->session);
 	struct session_outcome *o = s ? session_at(&r->sessions, op->link) : NULL;
@@ -32,7 +32,7 @@ inline void answer_committed(struct replica *r, struct actions *a, const struct 
 	const uint8_t *number = op->counts ? (const uint8_t *)&op->result : NULL;
 	struct action *reply = replica_add(a, ACTION_REPLY);
 
-	keep(r, op, STATUS_OK, op->ts, number, false);
+	record_outcome(r, op, STATUS_OK, op->ts, number, false);
 	reply->lease = false;
 	reply->session = op->session;
 	reply->client = op->client;
@@ -54,8 +54,8 @@ void answer_op(struct replica *r, struct actions *a, const struct op *op,
 	if (op->session == 0)
 		return; /* op_visit */
 	if (op_is_update(op))
-		keep(r, op, (enum status)result->status, result->ts, number ? result->value : NULL,
-		     lease);
+		record_outcome(r, op, (enum status)result->status, result->ts,
+			       number ? result->value : NULL, lease);
 	if (result->status != STATUS_OK) {
 		r->counters.busy += result->status == STATUS_BUSY;
 		r->counters.no_space += result->status == STATUS_NO_SPACE;
@@ -71,11 +71,11 @@ void answer_op(struct replica *r, struct actions *a, const struct op *op,
 void answer_again(struct replica *r, const struct session *s, const struct session_outcome *o,
 		  struct actions *a)
 {
-	bool stands = !o->lease || (o->view_count == r->view_count && view_may_answer(r));
+	bool valid = !o->lease || (o->view_count == r->view_count && view_may_answer(r));
 	struct wire_message m = {
 		.type = WIRE_RESULT,
-		.status = stands ? o->status : STATUS_NOT_SERVING,
-		.ts = stands ? o->ts : (struct op_ts) { 0, 0 },
+		.status = valid ? o->status : STATUS_NOT_SERVING,
+		.ts = valid ? o->ts : (struct op_ts) { 0, 0 },
 		.id = o->request,
 	};
 

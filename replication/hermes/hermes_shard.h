@@ -6,9 +6,9 @@
 #ifndef CAIRN_REPLICATION_HERMES_HERMES_SHARD_H
 #define CAIRN_REPLICATION_HERMES_HERMES_SHARD_H
 
+#include "replication/core/checkpoint.h"
 #include "replication/core/questions.h"
 #include "replication/core/replica_config.h"
-#include "replication/core/restate.h"
 
 struct replica;
 
@@ -47,7 +47,7 @@ void hermes_shard_collect(struct replica *r, const struct entry *e);
 
 struct recover_result hermes_shard_recover(struct replica *r, const struct recovered *in);
 struct request_id hermes_shard_request_id(const struct replica *r, const struct entry *e);
-bool hermes_shard_restate(const struct replica *r, uint64_t *cursor, struct restatement *ret);
+bool hermes_shard_restate(const struct replica *r, uint64_t *cursor, struct checkpoint_part *ret);
 bool hermes_shard_copies_clients(const struct replica *r);
 void hermes_shard_copy_later(struct replica *r, uint64_t until_ns);
 

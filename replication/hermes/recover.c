@@ -18,14 +18,15 @@ static uint32_t recover_update(struct replica *r, const struct entry *e,
 	return outcome_note(r, m, hash, OUTCOME_SEEN);
 }
 
-/* ---- written again, before the log's oldest part goes (core/restate.h) ------------------------
+/* ---- written again, before the log's oldest part goes (core/checkpoint.h)
+ * ------------------------
  */
 
 #define STATE_BYTES    16u
 #define STATE_COMPLETE 0x01u
 #define STATE_BLIND    0x02u
 
-bool hermes_shard_restate(const struct replica *r, uint64_t *cursor, struct restatement *ret)
+bool hermes_shard_restate(const struct replica *r, uint64_t *cursor, struct checkpoint_part *ret)
 {
 	uint32_t session = (uint32_t)(*cursor - min_u64(*cursor, 1));
 	uint64_t told = *cursor >> 32; /* bytes */
@@ -36,14 +37,14 @@ bool hermes_shard_restate(const struct replica *r, uint64_t *cursor, struct rest
 		store_u64(ret->data, r->floor);
 		ret->data[8] = (uint8_t)((all ? STATE_COMPLETE : 0) |
 					 (r->sessions.stray_ns != 0 ? STATE_BLIND : 0));
-		ret->kind = RESTATED_STATE;
+		ret->kind = CHECKPOINT_STATE;
 		ret->bytes = STATE_BYTES;
 		*cursor = 1 + (all ? SESSION_PACK_ALL : 0);
 		if (ret->goes_on)
 			*cursor += session_told_bytes(&r->sessions) << 32 | SESSION_PACK_REST;
 		return true;
 	}
-	ret->kind = RESTATED_SESSION;
+	ret->kind = CHECKPOINT_SESSION;
 	/* The state has promised all sessions, and one has made room since: a start must know. */
 	if ((session & SESSION_PACK_ALL) && !r->sessions.complete) {
 		ret->bytes = session_pack_gap(ret->data);

@@ -25,7 +25,7 @@ uint8_t membership_usual_copies(const struct membership_state *s)
 	return membership_copies(data, witness);
 }
 
-static bool follows(const struct membership_state *s)
+static bool is_automatic(const struct membership_state *s)
 {
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (s->node[n].want != WANT_NONE && (s->node[n].flags & MEMBER_COPIES_KEPT))
@@ -34,7 +34,7 @@ static bool follows(const struct membership_state *s)
 }
 
 /* there: members that hold copies now, and are to go on with that. */
-static uint8_t there(const struct membership *m, const struct membership_state *s)
+static uint8_t present_members(const struct membership *m, const struct membership_state *s)
 {
 	uint8_t set = 0;
 
@@ -66,11 +66,11 @@ static void uncount(struct membership_state *s, uint8_t present)
 			s->node[n].flags |= MEMBER_UNCOUNTED;
 }
 
-static void keep(struct membership_state *s, bool kept)
+static void set_pinned(struct membership_state *s, bool pinned)
 {
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		s->node[n].flags &= (uint8_t)~MEMBER_COPIES_KEPT;
-		if (kept && s->node[n].want != WANT_NONE)
+		if (pinned && s->node[n].want != WANT_NONE)
 			s->node[n].flags |= MEMBER_COPIES_KEPT;
 	}
 }
@@ -78,11 +78,11 @@ static void keep(struct membership_state *s, bool kept)
 void copies_follow(const struct membership *m, const struct membership_state *before,
 		   struct membership_state *s)
 {
-	uint8_t present = there(m, s);
+	uint8_t present = present_members(m, s);
 
 	count(s, present);
-	if (!follows(before)) {
-		keep(s, true);
+	if (!is_automatic(before)) {
+		set_pinned(s, true);
 		return;
 	}
 	/* Without its witness a cluster of two asks for both: only when both are there. */
@@ -93,15 +93,15 @@ void copies_follow(const struct membership *m, const struct membership_state *be
 
 void copies_choose(const struct membership *m, struct membership_state *s, uint8_t copies)
 {
-	count(s, there(m, s));
+	count(s, present_members(m, s));
 	s->copies_min = copies;
-	keep(s, copies != membership_usual_copies(s));
+	set_pinned(s, copies != membership_usual_copies(s));
 }
 
 bool copies_plan(struct membership *m)
 {
 	struct membership_state s = m->agreed;
-	uint8_t present = there(m, &s);
+	uint8_t present = present_members(m, &s);
 	bool changed = false;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)

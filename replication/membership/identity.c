@@ -21,7 +21,7 @@
  * Releases without lives answer none of this. Their reports, which name no life, count as consent.
  */
 #include "replication/membership/membership_priv.h"
-#include "replication/membership/rival.h"
+#include "replication/membership/split_brain.h"
 
 #define ASK_BEATS  2u  /* heartbeats it waits for those who have not answered, if a quorum has */
 #define TWIN_WORDS 8u  /* so often somebody else has spoken: no late frame does that */
@@ -239,11 +239,11 @@ static void tell_rival(struct membership *m, const struct membership_event *ev,
 		.life = q->life,
 		.count = q->count,
 		.verdict = VERDICT_RIVAL,
-		.data = rival_has_data(m),
-		.led = rival_is_led(m),
+		.data = split_brain_has_data(m),
+		.led = split_brain_has_leader(m),
 	};
 
-	if (!v.data && !rival_is(m, ev->from, ev->disk_id))
+	if (!v.data && !split_brain_is_foreign_disk(m, ev->from, ev->disk_id))
 		return;
 	answer_encode(m->answer_out, &v);
 	membership_send(a, membership_bit(ev->from), MEMBERSHIP_VERDICT, m->answer_out,
@@ -260,9 +260,9 @@ static void on_question(struct membership *m, const struct membership_event *ev,
 
 	if (!question_decode(ev->message, &q))
 		return;
-	if (rival_is_doubtful(m, ev, (q.flags & QUESTION_DATA) != 0) &&
+	if (split_brain_is_suspect(m, ev, (q.flags & QUESTION_DATA) != 0) &&
 	    membership_is_known(m, ev)) {
-		membership_show_state(m, ev, rival_proof(m), a);
+		membership_show_state(m, ev, split_brain_proof(m), a);
 		return;
 	}
 	if (!membership_is_known(m, ev)) {
@@ -273,7 +273,7 @@ static void on_question(struct membership *m, const struct membership_event *ev,
 		}
 		return;
 	}
-	if (rival_must_wait(m))
+	if (split_brain_must_wait(m))
 		return; /* it founds nothing, and knows nothing of its own */
 	v.life = q.life;
 	v.count = q.count;
@@ -370,7 +370,7 @@ void identity_send(struct membership *m, struct membership_actions *a)
 		return;
 	q.flags = (uint8_t)((identity_is_known(m) ? 0 : QUESTION_ASKS) |
 			    (m->self.forgot ? QUESTION_FORGOT : 0) |
-			    (rival_has_data(m) ? QUESTION_DATA : 0));
+			    (split_brain_has_data(m) ? QUESTION_DATA : 0));
 	question_encode(m->question_out, &q);
 	membership_send(a, to, MEMBERSHIP_QUESTION, m->question_out, MEMBERSHIP_QUESTION_BYTES);
 }
@@ -406,7 +406,7 @@ static bool vouched(const struct membership *m)
 	uint8_t set = membership_bit(m->config.node), sure = set;
 	uint64_t waited_ns = m->now_ns - m->self.answered_ns;
 
-	if (rival_must_wait(m))
+	if (split_brain_must_wait(m))
 		return false;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (m->self.verdict[n] != VERDICT_WELL)
@@ -500,7 +500,7 @@ static void on_answer(struct membership *m, const struct membership_event *ev,
 		overhear_twin(m, &v);
 		return;
 	}
-	if (rival_answers(m, ev, &v))
+	if (split_brain_on_answer(m, ev, &v))
 		return;
 	if (v.count <= m->self.settled)
 		return; /* to a question of before it was known: it is in views by now */
@@ -545,16 +545,16 @@ static void overhear_state(struct membership *m, const struct membership_event *
 {
 	const struct membership_node *self = &s->node[m->config.node];
 
-	if (rival_shows(m, ev, s))
+	if (split_brain_on_state(m, ev, s))
 		return;
-	if (rival_consents(m, ev, s)) {
+	if (split_brain_peer_lags(m, ev, s)) {
 		consent(m, ev->from);
 		m->self.voter_asks[ev->from] = true;
 	}
 	if (s->revision <= m->agreed.revision)
 		return;
 	if (membership_is_settled(self) && self->disk_id != m->config.disk_id &&
-	    rival_follows(m, s))
+	    split_brain_is_successor(m, s))
 		membership_adopt(m, s, a);
 	else
 		address_shown(m, s);

@@ -15,7 +15,7 @@
  * have named it.
  */
 #include "replication/membership/membership_priv.h"
-#include "replication/membership/rival.h"
+#include "replication/membership/split_brain.h"
 
 /* Two clocks may run apart, each by drift_ppm. */
 uint64_t lease_promise_ns(const struct membership *m)
@@ -367,9 +367,9 @@ static void answer_report(struct membership *m, const struct membership_event *e
 		promise(m, ev->from, ev->incarnation);
 		g.flags |= GRANT_GIVEN;
 	}
-	if (r->revision < rival_proof(m)->revision) {
+	if (r->revision < split_brain_proof(m)->revision) {
 		g.flags |= GRANT_STATE;
-		g.state = *rival_proof(m);
+		g.state = *split_brain_proof(m);
 	}
 	if (leads_surely(m))
 		g.flags |= GRANT_LEADS;
@@ -457,7 +457,8 @@ void lease_on_grant(struct membership *m, const struct membership_event *ev,
 	struct membership_grant g;
 
 	if (!membership_grant_decode(ev->message->payload, ev->message->payload_bytes, &g) ||
-	    ((g.flags & GRANT_STATE) && rival_shows(m, ev, &g.state)) || g.seq > m->report_seq ||
+	    ((g.flags & GRANT_STATE) && split_brain_on_state(m, ev, &g.state)) ||
+	    g.seq > m->report_seq ||
 	    g.seq >> MEMBERSHIP_LIFE_SHIFT != m->report_seq >> MEMBERSHIP_LIFE_SHIFT ||
 	    g.sent_ns > m->now_ns)
 		return;

@@ -6,7 +6,7 @@
  * must bring each key before one is applied; a state of the cluster is applied here at once.
  */
 #include "replication/membership/membership_priv.h"
-#include "replication/membership/rival.h"
+#include "replication/membership/split_brain.h"
 
 static void apply(struct membership *m, uint64_t index, struct membership_actions *a)
 {
@@ -27,8 +27,8 @@ static void apply(struct membership *m, uint64_t index, struct membership_action
 	command_applied(m, index, e.term, took, a);
 }
 
-/* look_at_role: who leads now; a plan of an earlier leadership is void. */
-static void look_at_role(struct membership *m)
+/* update_role: who leads now; a plan of an earlier leadership is void. */
+static void update_role(struct membership *m)
 {
 	bool lead = raft_role(m->raft) == RAFT_LEADER;
 
@@ -64,7 +64,8 @@ static void restore(struct membership *m, const struct raft_message *message,
 	if (message->payload_bytes < RAFT_CONF_BYTES ||
 	    !membership_state_decode(message->payload + RAFT_CONF_BYTES,
 				     message->payload_bytes - RAFT_CONF_BYTES, &s) ||
-	    message->index >= UINT32_MAX || !membership_state_is_whole(&s) || rival_made(m, &s))
+	    message->index >= UINT32_MAX || !membership_state_is_whole(&s) ||
+	    split_brain_is_foreign_state(m, &s))
 		return;
 	m->applied = max_u64(m->applied, message->index);
 	if (s.revision > m->agreed.revision)
@@ -114,7 +115,7 @@ uint64_t membership_give(struct membership *m, struct raft_event *ev, struct mem
 	m->raft_again = raft_step(m->raft, ev, &m->raft_actions);
 	proposed = m->raft_actions.proposed;
 	take_actions(m, a);
-	look_at_role(m);
+	update_role(m);
 	while (m->applied < raft_commit(m->raft) && a->count + 6 < MEMBERSHIP_ACTIONS_MAX)
 		apply(m, m->applied + 1, a);
 	before = m->latest;
@@ -280,7 +281,7 @@ void membership_recover(struct membership *m, const struct raft_record *record)
 /* ---- written again, before the log's oldest part goes -----------------------------------------
  */
 
-bool membership_restate(const struct membership *m, uint64_t *cursor, struct restatement *ret)
+bool membership_restate(const struct membership *m, uint64_t *cursor, struct checkpoint_part *ret)
 {
 	const struct raft *raft = m->raft;
 	struct raft_record core[2];
@@ -288,11 +289,11 @@ bool membership_restate(const struct membership *m, uint64_t *cursor, struct res
 	uint64_t index = raft_base(raft) + at - 2;
 
 	if (at == 0) {
-		ret->kind = RESTATED_STATE;
+		ret->kind = CHECKPOINT_STATE;
 		ret->bytes = 0;
 		return true;
 	}
-	ret->kind = RESTATED_RAFT;
+	ret->kind = CHECKPOINT_RAFT;
 	if (at < 3) {
 		raft_restate(raft, raft_base(raft), ret->data, core);
 		ret->raft = core[at - 1];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The door of the view service, and what follows from agreed states. */
 #include "replication/membership/membership_priv.h"
-#include "replication/membership/rival.h"
+#include "replication/membership/split_brain.h"
 
 _Static_assert(RAFT_ACTIONS_MAX + 16 + NODES_MAX <= MEMBERSHIP_ACTIONS_MAX, "a step fits");
 
@@ -285,7 +285,7 @@ bool membership_is_owner(const struct membership *m, const struct membership_eve
 /* A node that is not itself named by what it knows reads the history of others. */
 bool membership_is_known(const struct membership *m, const struct membership_event *ev)
 {
-	return !rival_is(m, ev->from, ev->disk_id) &&
+	return !split_brain_is_foreign_disk(m, ev->from, ev->disk_id) &&
 	       (membership_believes_all(m) || membership_is_owner(m, ev));
 }
 
@@ -313,7 +313,7 @@ void membership_show_state(struct membership *m, const struct membership_event *
 void membership_show(struct membership *m, const struct membership_event *ev, uint64_t revision,
 		     struct membership_actions *a)
 {
-	const struct membership_state *s = rival_proof(m);
+	const struct membership_state *s = split_brain_proof(m);
 
 	if (revision < s->revision && (s->node[ev->from].want == WANT_NONE || revision != 0))
 		membership_show_state(m, ev, s, a);
@@ -327,8 +327,8 @@ void membership_show(struct membership *m, const struct membership_event *ev, ui
 void membership_dismiss(struct membership *m, const struct membership_event *ev, uint64_t revision,
 			struct membership_actions *a)
 {
-	if (membership_is_settled(&rival_proof(m)->node[ev->from]) &&
-	    (rival_is_led(m) || !rival_has_data(m)))
+	if (membership_is_settled(&split_brain_proof(m)->node[ev->from]) &&
+	    (split_brain_has_leader(m) || !split_brain_has_data(m)))
 		membership_show(m, ev, revision, a);
 }
 
@@ -346,7 +346,7 @@ static void introduced(struct membership *m, const struct membership_event *ev,
 	if (ev->message->type != MEMBERSHIP_GRANT ||
 	    !membership_grant_decode(ev->message->payload, ev->message->payload_bytes, &g) ||
 	    !(g.flags & GRANT_STATE) || g.state.revision <= m->agreed.revision ||
-	    g.state.node[ev->from].disk_id != ev->disk_id || rival_shows(m, ev, &g.state))
+	    g.state.node[ev->from].disk_id != ev->disk_id || split_brain_on_state(m, ev, &g.state))
 		return;
 	membership_adopt(m, &g.state, a);
 }

@@ -18,7 +18,7 @@
 #ifndef CAIRN_REPLICATION_MEMBERSHIP_MEMBERSHIP_H
 #define CAIRN_REPLICATION_MEMBERSHIP_MEMBERSHIP_H
 
-#include "replication/core/restate.h"
+#include "replication/core/checkpoint.h"
 #include "replication/core/view.h"
 #include "replication/raft/raft.h"
 
@@ -40,7 +40,7 @@ enum membership_want {
 /* Release a5a34e5 passes these on, and makes nothing of them. */
 #define MEMBER_UNCOUNTED   0x10u /* was no member yet: copies_min does not reckon with it */
 #define MEMBER_COPIES_KEPT 0x20u /* at all nodes: copies_min was chosen, and does not follow */
-#define MEMBER_LATE	   0x40u /* with LEFT_OUT: for want of processor time (late.h) */
+#define MEMBER_LATE	   0x40u /* with LEFT_OUT: for want of processor time (stall.h) */
 
 struct membership_node {
 	uint8_t want;	  /* enum membership_want */
@@ -161,7 +161,7 @@ struct membership_health {
 	uint32_t wrote;		 /* newest incarnation that wrote to the log before this start */
 	bool lacks_vote;	 /* this node has no vote in some raft shard yet */
 	uint8_t space;		 /* enum space; this and keys are for people to see */
-	uint8_t late;		 /* late_byte of the workers' rounds */
+	uint8_t late;		 /* stall_encode of the workers' rounds */
 	uint64_t keys;
 };
 
@@ -323,12 +323,12 @@ struct membership *membership_init(void *mem, const struct membership_config *co
 void membership_recover(struct membership *m, const struct raft_record *record);
 
 /*
- * The log is a ring (core/restate.h). membership_restate: the piece at *cursor, from 0 on, of all
- * that a start must know of the view service; false: that was all. They are written in one go,
+ * The log is a ring (core/checkpoint.h). membership_restate: the piece at *cursor, from 0 on, of
+ * all that a start must know of the view service; false: that was all. They are written in one go,
  * between steps. membership_recover_partly: before the first record: the oldest are gone.
- * membership_recover_restated: a RESTATED_STATE was read; the other pieces follow.
+ * membership_recover_restated: a CHECKPOINT_STATE was read; the other pieces follow.
  */
-bool membership_restate(const struct membership *m, uint64_t *cursor, struct restatement *ret);
+bool membership_restate(const struct membership *m, uint64_t *cursor, struct checkpoint_part *ret);
 void membership_recover_partly(struct membership *m);
 void membership_recover_restated(struct membership *m);
 
@@ -401,8 +401,8 @@ enum membership_self membership_self(const struct membership *m);
 bool membership_asks(const uint8_t *messages, uint32_t bytes);
 
 /*
- * membership_apart: two clusters have this id (rival.c): one whose disks are left, and one that was
- * founded without them, or is about to be. ret_rivals: bitmap: nodes of the other one.
+ * membership_apart: two clusters have this id (split_brain.c): one whose disks are left, and one
+ * that was founded without them, or is about to be. ret_rivals: bitmap: nodes of the other one.
  */
 enum membership_apart {
 	APART_NOT = 0,
@@ -447,7 +447,7 @@ struct membership_usage {
 	uint32_t up_s;
 	uint8_t space;	 /* enum space */
 	bool known;	 /* false: it has not said yet, or is of an earlier release */
-	uint8_t late;	 /* late.h */
+	uint8_t late;	 /* stall.h */
 	bool tells_late; /* false: of release a5a34e5, which does not say: late is 0 */
 };
 

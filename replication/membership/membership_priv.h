@@ -3,7 +3,7 @@
  * membership_priv.h: the inside of the view service, shared by membership.c (door, states), log.c,
  * lease.c (reports, grants, promises), plan.c (the leader's next step), watch.c (the leader's
  * picture of the nodes), address.c (their addresses and names), identity.c (is this the one process
- * of its node?), rival.c (is there another cluster?), usage.c (what nodes hold), command.c
+ * of its node?), split_brain.c (is there another cluster?), usage.c (what nodes hold), command.c
  * (operators), state.c and wire.c (bytes).
  * Nobody else includes it, except tests that look inside.
  */

@@ -6,7 +6,7 @@
  */
 #include "replication/core/since.h"
 #include "replication/membership/membership_priv.h"
-#include "replication/membership/rival.h"
+#include "replication/membership/split_brain.h"
 
 #define HAND_OVERS_MAX 3u
 #define UNHEARD_STARTS 256u /* more often no process starts before anybody hears of it */
@@ -697,7 +697,7 @@ static bool may_lead(const struct membership *m)
 {
 	uint32_t disk_id = m->agreed.node[m->config.node].disk_id;
 
-	return (disk_id == 0 || disk_id == m->config.disk_id) && !rival_must_wait(m);
+	return (disk_id == 0 || disk_id == m->config.disk_id) && !split_brain_must_wait(m);
 }
 
 void plan_next(struct membership *m)

@@ -4,13 +4,14 @@
  * has three bytes left that earlier releases send as zeros and do not read. Four reports in a row
  * carry a whole, so it costs neither a message nor a byte; a lost one costs a turn.
  *
- *   0  u8 1 + space; 0: not told    1  u48 keys    7  u8 late (late.h; a5a34e5: zero, not read)
+ *   0  u8 1 + space; 0: not told    1  u48 keys    7  u8 late (stall.h; a5a34e5: zero, not read)
  *   8  u32 seconds since it started
  */
 #include "replication/membership/membership_priv.h"
 
-#define PARTS	   (USAGE_BYTES / USAGE_PART)
-#define NEVER_LATE 0xf0u /* no late_byte is that, and 0 is what those say who do not know of it */
+#define PARTS (USAGE_BYTES / USAGE_PART)
+#define NEVER_LATE \
+	0xf0u /* no stall_encode is that, and 0 is what those say who do not know of it */
 
 _Static_assert(USAGE_BYTES % USAGE_PART == 0 && PARTS <= 8, "a bitmap has room for them");
 

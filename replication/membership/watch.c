@@ -7,8 +7,8 @@
  * better lead a shard is decided there, from the shard's own messages (raft_shard/connectivity.c).
  */
 #include "replication/core/since.h"
-#include "replication/membership/late.h"
 #include "replication/membership/membership_priv.h"
+#include "replication/membership/stall.h"
 
 /* Patience grows by how long nodes stand still, but not beyond so many times the timers. */
 #define PAUSE_TIMES   3u
@@ -143,7 +143,7 @@ static uint64_t usual_pause_ns(const struct membership *m)
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (m->agreed.node[n].want != WANT_NONE && m->peer[n].usage.known)
 			list[count++] =
-				watch_alive(m, n) ? late_longest_ns(m->peer[n].usage.late) : 0;
+				watch_alive(m, n) ? stall_longest_ns(m->peer[n].usage.late) : 0;
 	return count == 0 ? 0 : middle(list, count, false);
 }
 
@@ -155,19 +155,19 @@ static uint64_t usual_pause_ns(const struct membership *m)
  */
 static bool looks_late(const struct membership *m, uint8_t node)
 {
-	uint32_t least = m->watch[node].late ? LATE_MUCH - 2 : LATE_MUCH;
+	uint32_t least = m->watch[node].late ? STALL_HIGH - 2 : STALL_HIGH;
 	uint64_t list[NODES_MAX];
 	uint32_t count = 0;
 
-	if (late_share(m->peer[node].usage.late) < least)
+	if (stall_share(m->peer[node].usage.late) < least)
 		return false;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		const struct membership_usage *u = &m->peer[n].usage;
 
 		if (n != node && membership_has(m->agreed.members, n) && watch_alive(m, n))
-			list[count++] = u->tells_late ? late_share(u->late) : LATE_MUCH;
+			list[count++] = u->tells_late ? stall_share(u->late) : STALL_HIGH;
 	}
-	return count != 0 && middle(list, count, true) <= LATE_LITTLE;
+	return count != 0 && middle(list, count, true) <= STALL_LOW;
 }
 
 /* pair_rtt_us: the better of what the two say about the way between them; 0: not known. */
@@ -232,7 +232,7 @@ static bool looks_slow(const struct membership *m, uint8_t node)
 	 * has copied everything would hold up the others for ever.
 	 */
 	if (membership_has(m->agreed.shadows, node) && !m->peer[node].joined &&
-	    late_share(m->peer[node].usage.late) > LATE_LITTLE)
+	    stall_share(m->peer[node].usage.late) > STALL_LOW)
 		return false;
 	return m->watch[node].late || exceeds(m, disk_ns(m, node), median_disk_ns(m, node)) ||
 	       exceeds(m, best_rtt_ns(m, node, false), best_rtt_ns(m, node, true));
@@ -252,7 +252,7 @@ void watch_tell_slow(struct membership *m, uint8_t node)
 {
 	if (m->watch[node].late)
 		membership_note(m, NOTE_LATE, node,
-				late_share(m->peer[node].usage.late) * 1000u / 16u);
+				stall_share(m->peer[node].usage.late) * 1000u / 16u);
 	else if (exceeds(m, disk_ns(m, node), median_disk_ns(m, node)))
 		membership_note(m, NOTE_SLOW_DISK, node, disk_ns(m, node));
 	else

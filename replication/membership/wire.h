@@ -77,7 +77,7 @@ enum membership_verdict {
 	VERDICT_TWIN,
 	VERDICT_FORGOT,
 	VERDICT_LOW,   /* its incarnation is not above `floor` */
-	VERDICT_RIVAL, /* it is of another founding (rival.c); releases before ignore it */
+	VERDICT_RIVAL, /* it is of another founding (split_brain.c); releases before ignore it */
 };
 
 struct membership_answer {

@@ -95,15 +95,14 @@ void raft_recover(struct raft *r, const struct raft_record *record);
 uint64_t raft_recover_apply(const struct raft *r);
 
 /*
- * The log on disk is a ring (core/restate.h). raft_restate: what a start must know beside entries
- * above `index`, which is committed: ret[0]: term and vote; ret[1]: the snapshot that the log goes
- * on from there, its data in `data` (RESTATED_BYTES); its index is 0 if there is none yet.
- * raft_hold_log: until it is called again the log takes no entries.
- * raft_recover_partly: before the first record: the log begins in the midst of things; until
- * raft_recover_restated, behind which these two follow, entries may be missing
- * (raft_recover_lacks). They may again, if a crash cut that short: then it comes once more.
- * raft_recover_room: one more entry fits; else entries up to what is known to be committed
- * (raft_recover_committed) must be compacted first.
+ * The log on disk is a ring (core/checkpoint.h). raft_restate: what a start must know beside
+ * entries above `index`, which is committed: ret[0]: term and vote; ret[1]: the snapshot that the
+ * log goes on from there, its data in `data` (CHECKPOINT_PART_BYTES); its index is 0 if there is
+ * none yet. raft_hold_log: until it is called again the log takes no entries. raft_recover_partly:
+ * before the first record: the log begins in the midst of things; until raft_recover_restated,
+ * behind which these two follow, entries may be missing (raft_recover_lacks). They may again, if a
+ * crash cut that short: then it comes once more. raft_recover_room: one more entry fits; else
+ * entries up to what is known to be committed (raft_recover_committed) must be compacted first.
  */
 void raft_restate(const struct raft *r, uint64_t index, uint8_t *data, struct raft_record ret[2]);
 void raft_hold_log(struct raft *r, bool hold);

@@ -93,13 +93,13 @@ void effects_tell(struct replica *r, struct actions *a)
 	raft_shard_note(r, RAFT_SHARD_RECORD_EFFECTS, rs->applied, rs->effects.data, bytes, a);
 }
 
-bool raft_shard_tell_effects(struct replica *r, struct restatement *ret)
+bool raft_shard_tell_effects(struct replica *r, struct checkpoint_part *ret)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 
 	if (rs->applied <= rs->effects.told || r->failed || !rs->started)
 		return false;
-	ret->kind = RESTATED_RAFT;
+	ret->kind = CHECKPOINT_RAFT;
 	ret->raft = (struct raft_record) { .kind = RAFT_RECORD_USER };
 	ret->raft.entry.term = RAFT_SHARD_RECORD_EFFECTS;
 	ret->raft.entry.bytes = (uint16_t)take(rs);

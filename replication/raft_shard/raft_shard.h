@@ -12,9 +12,9 @@
 #ifndef CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_H
 #define CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_H
 
+#include "replication/core/checkpoint.h"
 #include "replication/core/questions.h"
 #include "replication/core/replica_config.h"
-#include "replication/core/restate.h"
 #include "replication/core/value_meta.h"
 
 struct raft;
@@ -69,13 +69,13 @@ enum step_next raft_shard_recover_raft(struct replica *r, const struct raft_reco
 void raft_shard_void(struct replica *r); /* nothing is left of what the log was applied to */
 struct recover_result raft_shard_recover(struct replica *r, const struct recovered *in);
 
-bool raft_shard_restate(const struct replica *r, uint64_t *cursor, struct restatement *ret);
+bool raft_shard_restate(const struct replica *r, uint64_t *cursor, struct checkpoint_part *ret);
 uint64_t raft_shard_restate_bytes(const struct replica *r, bool told);
 struct replica_log raft_shard_log(const struct replica *r);
 void raft_shard_log_tell(struct replica *r, enum log_news news, uint64_t value);
 uint32_t raft_shard_entry_key(const uint8_t *data, uint32_t bytes, const uint8_t **ret_key);
 bool raft_shard_carried(const struct raft_message *m, struct wire_message *ret_update);
-bool raft_shard_tell_effects(struct replica *r, struct restatement *ret);
+bool raft_shard_tell_effects(struct replica *r, struct checkpoint_part *ret);
 bool raft_shard_copy_waits(const struct replica *r, uint64_t *ret_bytes);
 
 /* Bodies (body.c). */
@@ -84,7 +84,8 @@ bool raft_shard_needs_body(const struct replica *r, struct op_ts name);
 bool raft_shard_reference(const struct replica *r, const struct raft_message *m,
 			  struct reference *ret);
 
-/* raft_shard_state_is_void: of data of RESTATED_STATE: what was there is void, a copy not whole. */
+/* raft_shard_state_is_void: of data of CHECKPOINT_STATE: what was there is void, a copy not whole.
+ */
 bool raft_shard_state_is_void(const uint8_t *data, uint32_t bytes);
 
 /* raft_shard_applied: the index up to which this node has applied the log. For tests. */

@@ -134,7 +134,8 @@ void raft_shard_void(struct replica *r)
 	session_table_clear(&rs->sessions, true);
 }
 
-/* ---- written again, before the log's oldest part goes (core/restate.h) ------------------------
+/* ---- written again, before the log's oldest part goes (core/checkpoint.h)
+ * ------------------------
  */
 
 #define STATE_BYTES    32u
@@ -149,7 +150,7 @@ static bool is_untouched(const struct raft_shard *rs)
 	return raft_shard_is_blank(&rs->common) && raft_term(rs->raft) == 0;
 }
 
-static void restate_state(const struct raft_shard *rs, struct restatement *ret)
+static void restate_state(const struct raft_shard *rs, struct checkpoint_part *ret)
 {
 	memset(ret->data, 0, STATE_BYTES);
 	store_u64(ret->data, rs->applied);
@@ -158,7 +159,7 @@ static void restate_state(const struct raft_shard *rs, struct restatement *ret)
 	ret->data[24] = (uint8_t)((rs->is_void ? STATE_VOID : 0) |
 				  (rs->sessions.complete ? STATE_COMPLETE : 0) |
 				  (is_untouched(rs) ? STATE_BLANK : 0));
-	ret->kind = RESTATED_STATE;
+	ret->kind = CHECKPOINT_STATE;
 	ret->bytes = STATE_BYTES;
 }
 
@@ -168,7 +169,8 @@ static uint64_t from(const struct raft_shard *rs)
 	return max_u64(raft_base(rs->raft), min_u64(rs->applied, raft_commit(rs->raft)));
 }
 
-static bool restate_sessions(const struct raft_shard *rs, uint64_t *cursor, struct restatement *ret)
+static bool restate_sessions(const struct raft_shard *rs, uint64_t *cursor,
+			     struct checkpoint_part *ret)
 {
 	const struct session_table *t = &rs->sessions;
 	uint32_t slot = (uint32_t)(*cursor - AT_SESSIONS) >> 16, at = *cursor & 0xffff;
@@ -180,13 +182,13 @@ static bool restate_sessions(const struct raft_shard *rs, uint64_t *cursor, stru
 	}
 	if (slot == t->count)
 		return false;
-	ret->kind = RESTATED_SESSION;
+	ret->kind = CHECKPOINT_SESSION;
 	ret->bytes = snapshot_send_pack(&t->list[slot], t->window, &at, slot, ret->data);
 	*cursor = AT_SESSIONS + (at < t->window ? slot << 16 | at : (slot + 1) << 16);
 	return true;
 }
 
-bool raft_shard_restate(const struct replica *r, uint64_t *cursor, struct restatement *ret)
+bool raft_shard_restate(const struct replica *r, uint64_t *cursor, struct checkpoint_part *ret)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 	struct raft_record core[2];
@@ -199,7 +201,7 @@ bool raft_shard_restate(const struct replica *r, uint64_t *cursor, struct restat
 		*cursor = is_untouched(rs) ? AT_SESSIONS : 1;
 		return true;
 	}
-	ret->kind = RESTATED_RAFT;
+	ret->kind = CHECKPOINT_RAFT;
 	if (*cursor < AT_ENTRIES) {
 		raft_restate(rs->raft, from(rs), ret->data, core);
 		ret->raft = core[*cursor - 1];

@@ -5,7 +5,7 @@
  */
 #include "tests/unit/dataplane/service_rig.h"
 
-#include "replication/membership/late.h"
+#include "replication/membership/stall.h"
 
 /* stand_still: one worker of these nodes runs for 3 ms of 15, for so long. */
 static void stand_still(uint8_t nodes, uint8_t worker, uint64_t ns)

@@ -593,7 +593,7 @@ static void small(uint64_t session)
 /* half_moved: of a value in the segments that are emptied now so many pieces were written again. */
 static bool half_moved(const struct worker *w, uint32_t pieces)
 {
-	uint32_t from = log_body_half(&w->log).from;
+	uint32_t from = log_body_progress(&w->log).from;
 
 	return from != 0 && from <= w->log.ring.upto && w->log.move.piece >= pieces;
 }

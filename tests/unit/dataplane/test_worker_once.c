@@ -59,7 +59,7 @@ static void live(void)
 	/* What was told completely stays until the next telling has ended. */
 	if (wal_segment(rig.node[0].worker->log.wal) != 0)
 		assert_true(rig.node[0].worker->log.ring.below <=
-			    rig.node[0].worker->log.ring.stated_in[0]);
+			    rig.node[0].worker->log.ring.checkpoint_segment[0]);
 	rig_serve();
 	rig_turn(20000000);
 	memset(session, 0, sizeof(session));
@@ -220,8 +220,8 @@ static void tell(uint64_t bytes)
 			ask(0, writer, &m, 1);
 		}
 		rig_turn(RIG_TURN_NS);
-		all = max_u64(all, ring()->half_told);
-		if (all != 0 && all - ring()->half_told >= bytes)
+		all = max_u64(all, ring()->checkpoint_left);
+		if (all != 0 && all - ring()->checkpoint_left >= bytes)
 			break;
 	}
 }
@@ -254,7 +254,7 @@ static void who_was_not_told_of_was_there(void **state)
 		count_up(c, SESSION_WINDOW);
 	go_round();
 	tell(80 << 10);
-	stated = ring()->stated_in[0];
+	stated = ring()->checkpoint_segment[0];
 	die();
 	live();
 	assert_in_range(ring()->below, 1, stated);
@@ -262,7 +262,7 @@ static void who_was_not_told_of_was_there(void **state)
 		count_up(c, 1);
 	for (uint32_t c = some; c < CLIENTS; c++)
 		count_up(c, SESSION_WINDOW);
-	while (ring()->told_since[0] != 0 || ring()->piece != 0)
+	while (ring()->partial_segment[0] != 0 || ring()->piece != 0)
 		write_some();
 	while (wal_first(rig.node[0].worker->log.wal) <= stated)
 		write_some();
@@ -298,12 +298,12 @@ static void who_was_silent_was_there(void **state)
 	assert_int_not_equal(ring()->piece, 0);
 	die();
 	live();
-	since = ring()->told_since[0];
+	since = ring()->partial_segment[0];
 	assert_int_not_equal(since, 0);
 	rig.now_ns += 61000000000;
 	for (uint32_t i = 0; i < SESSIONS_MAX; i++)
 		open_at_once(0, 10000 + i, 1);
-	assert_int_equal(ring()->told_since[0], since);
+	assert_int_equal(ring()->partial_segment[0], since);
 	while (wal_first(rig.node[0].worker->log.wal) < since - *before)
 		write_some();
 	die();

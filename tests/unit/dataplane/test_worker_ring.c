@@ -167,7 +167,7 @@ static void a_counter_rests_on_what_goes(void **state)
  */
 static void no_state_without_what_it_rests_on(void **state)
 {
-	struct restatement piece = { 0 };
+	struct checkpoint_part piece = { 0 };
 	struct record early = { .kind = RECORD_STATE, .ts = { 1, 0 } };
 	uint64_t cursor = 0;
 	uint32_t segment = 0;
@@ -426,9 +426,9 @@ static void tell_of_clients(void)
 {
 	const struct worker *w = rig.node[0].worker;
 
-	for (uint32_t i = 0; w->log.ring.half_told < w->log.ring.state_bytes[0] / 2; i++)
+	for (uint32_t i = 0; w->log.ring.checkpoint_left < w->log.ring.state_bytes[0] / 2; i++)
 		put_many(i * AT_ONCE, FULL_KEYS / 100, long_value);
-	while (w->log.ring.half_told != 0)
+	while (w->log.ring.checkpoint_left != 0)
 		rig_turn(RIG_TURN_NS);
 }
 
@@ -505,7 +505,7 @@ static void many_lives_tell_of_clients(void **state)
 		assert_true(i < 20);
 		tell_of_clients();
 		restart();
-		if (room_is_tight(&rig.node[0].worker->log))
+		if (space_is_tight(&rig.node[0].worker->log))
 			break;
 		serve();
 	}
@@ -513,7 +513,7 @@ static void many_lives_tell_of_clients(void **state)
 		live_a_moment();
 		assert_int_equal(worker_log_lacks(rig.node[0].worker), 0);
 	}
-	assert_false(room_is_tight(&rig.node[0].worker->log));
+	assert_false(space_is_tight(&rig.node[0].worker->log));
 	segment = wal_segment(rig.node[0].worker->log.wal);
 	serve();
 	for (uint32_t i = 0; wal_first(rig.node[0].worker->log.wal) <= segment; i++)
@@ -535,15 +535,15 @@ static void others_wait_for_what_moves(void **state)
 	rig_start(0);
 	serve();
 	w = rig.node[0].worker;
-	w->log.ring.owed = room_free(&w->log); /* as if all that is free were needed */
-	assert_true(room_fits(&w->log, 1, ROOM_MOVES));
-	assert_false(room_fits(&w->log, 1, ROOM_GOES_ON));
-	assert_false(room_fits(&w->log, 1, ROOM_BEGINS));
+	w->log.ring.owed = space_free(&w->log); /* as if all that is free were needed */
+	assert_true(space_fits(&w->log, 1, APPEND_COMPACTION));
+	assert_false(space_fits(&w->log, 1, APPEND_IN_FLIGHT));
+	assert_false(space_fits(&w->log, 1, APPEND_NEW));
 	rig.replies = 0;
 	ask(0, session, &m, 1);
 	rig_turn(1000000);
 	assert_int_equal(rig.replies, 0);
-	room_look(&w->log);
+	space_refresh(&w->log);
 	rig_turn(10000000);
 	assert_int_equal(rig.replies, 1);
 	assert_int_equal(rig.reply[0].status, STATUS_OK);
@@ -574,7 +574,7 @@ static void open_entries_lie_behind_the_state(void **state)
 		rig_stop(0);
 		rig_start(0);
 		ring = &rig.node[0].worker->log.ring;
-		if (ring->open_bytes[0] != 0 && ring->stated_in[0] > ring->below) {
+		if (ring->open_bytes[0] != 0 && ring->checkpoint_segment[0] > ring->below) {
 			assert_int_equal(ring->open_in[ring->below % SEGMENTS_MAX], 0);
 			seen++;
 		}

@@ -54,7 +54,7 @@ struct rig_node {
 	uint64_t lease_ns;
 	bool unleased;
 	uint8_t stuck, raft_nodes;
-	uint8_t late; /* late_byte */
+	uint8_t late; /* stall_encode */
 	bool old;     /* of a release that does not say how late it is */
 	/* With rig.lives: of this process, and the one before it on this machine. */
 	uint32_t life, previous_life;

@@ -189,7 +189,7 @@ static void log_forget(uint8_t n, uint8_t key)
 /* log_effects: as the worker does before it forgets a key: what entries did until now. */
 static void log_effects(uint8_t n)
 {
-	struct restatement piece = { 0 };
+	struct checkpoint_part piece = { 0 };
 	struct rig_record *rec;
 
 	if (!replica_tell_effects(rig.node[n].r, &piece))

@@ -10,65 +10,65 @@
 
 #include <cmocka.h>
 
-#include "replication/membership/late.h"
+#include "replication/membership/stall.h"
 #include "tests/unit/replication/membership_rig.h"
 
 #define SECOND (1000 * RIG_MS)
 #define WINDOW (125 * RIG_MS)
 
-#define FIFTH                                                                                      \
-	0x6cu	     /* as late_byte has it: three quarters of the time lost, 32 to 64 ms in a row \
-		      */
+#define FIFTH                                                                                  \
+	0x6cu /* as stall_encode has it: three quarters of the time lost, 32 to 64 ms in a row \
+	       */
 #define THIRD  0x65u /* a third of it lost */
 #define SELDOM 0x60u /* as long, now and then */
 
 /* run: so long with a look every 2 ms. stand: and then so long without one. */
-static void run(struct late *l, uint64_t *now_ns, uint64_t ns)
+static void run(struct stall *l, uint64_t *now_ns, uint64_t ns)
 {
 	for (uint64_t end_ns = *now_ns + ns; *now_ns < end_ns;) {
 		*now_ns += 2 * RIG_MS;
-		late_look(l, *now_ns, 0, WINDOW);
+		stall_sample(l, *now_ns, 0, WINDOW);
 	}
 }
 
-static void stand(struct late *l, uint64_t *now_ns, uint64_t ns)
+static void stand(struct stall *l, uint64_t *now_ns, uint64_t ns)
 {
 	*now_ns += ns;
-	late_look(l, *now_ns, ns, WINDOW);
+	stall_sample(l, *now_ns, ns, WINDOW);
 }
 
 static void a_fifth_is_noticed_and_one_pause_is_not(void **state)
 {
 	static const uint64_t off_ms[] = { 16, 80 };
-	struct late l = { 0 };
+	struct stall l = { 0 };
 	uint64_t now_ns = SECOND;
 
 	(void)state;
 	run(&l, &now_ns, SECOND);
-	assert_int_equal(late_byte(&l), 0);
+	assert_int_equal(stall_encode(&l), 0);
 	for (uint32_t i = 0; i < ARRAY_LEN(off_ms); i++) {
 		for (uint32_t k = 0; k < 100; k++) {
 			stand(&l, &now_ns, off_ms[i] * RIG_MS);
 			run(&l, &now_ns, off_ms[i] / 4 * RIG_MS);
-			assert_true(k < 20 || late_share(late_byte(&l)) >= LATE_MUCH);
+			assert_true(k < 20 || stall_share(stall_encode(&l)) >= STALL_HIGH);
 		}
 		run(&l, &now_ns, SECOND);
-		assert_true(late_share(late_byte(&l)) == 0);
+		assert_true(stall_share(stall_encode(&l)) == 0);
 	}
 	stand(&l, &now_ns, 300 * RIG_MS);
 	run(&l, &now_ns, WINDOW);
-	assert_true(late_share(late_byte(&l)) < LATE_MUCH);
-	assert_true(late_longest_ns(late_byte(&l)) >= 300 * RIG_MS);
-	assert_true(late_longest_ns(late_byte(&l)) <= 600 * RIG_MS);
+	assert_true(stall_share(stall_encode(&l)) < STALL_HIGH);
+	assert_true(stall_longest_ns(stall_encode(&l)) >= 300 * RIG_MS);
+	assert_true(stall_longest_ns(stall_encode(&l)) <= 600 * RIG_MS);
 	run(&l, &now_ns, 600 * SECOND);
-	assert_int_equal(late_byte(&l), 0);
+	assert_int_equal(stall_encode(&l), 0);
 }
 
 static void the_latest_thread_counts(void **state)
 {
 	(void)state;
-	assert_int_equal(late_worst(0x35, 0x53), 0x55);
-	assert_int_equal(late_worst(0x00, 0x1f), 0x1f);
+	assert_int_equal(stall_worst(0x35, 0x53), 0x55);
+	assert_int_equal(stall_worst(0x00, 0x1f), 0x1f);
 }
 
 /* Whichever it is, the others go on without it, and not for a moment only. */
@@ -135,14 +135,14 @@ static void who_says_so_is_no_later_than_the_silent(void **state)
 static void half_is_enough(void **state)
 {
 	struct rig *r = rig_served(3, 0);
-	struct late l = { 0 };
+	struct stall l = { 0 };
 	uint64_t now_ns = SECOND;
 
 	(void)state;
 	for (uint32_t i = 0; i < 20 && rig_members(r, 7); i++) {
 		stand(&l, &now_ns, 55 * RIG_MS);
 		for (uint32_t ms = 0; ms < 45; ms += 2) {
-			r->node[1].late = late_byte(&l);
+			r->node[1].late = stall_encode(&l);
 			rig_run(r, 4 * RIG_MS);
 			run(&l, &now_ns, 2 * RIG_MS);
 		}

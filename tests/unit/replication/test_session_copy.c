@@ -106,7 +106,7 @@ static void a_start_forgets_between_two_packs(void **state)
 static bool tell_all(bool newcomer)
 {
 	static struct replica live, started;
-	static struct restatement piece;
+	static struct checkpoint_part piece;
 	uint64_t cursor = 0;
 	bool evicted;
 
@@ -118,7 +118,7 @@ static bool tell_all(bool newcomer)
 	hermes_shard_recover(&started,
 			     &(struct recovered) { .kind = RECOVER_BEGIN, .log = LOG_PARTLY });
 	while (hermes_shard_restate(&live, &cursor, &piece)) {
-		if (piece.kind == RESTATED_STATE) {
+		if (piece.kind == CHECKPOINT_STATE) {
 			struct wire_message m = { .value = piece.data,
 						  .value_bytes = (uint16_t)piece.bytes };
 

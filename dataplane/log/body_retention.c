@@ -10,17 +10,17 @@
 
 #include <errno.h>
 
-#define LOOKS	    256u /* at a time */
-#define VALUE_SHARE 16u	 /* of log and store, for one value */
-#define VALUE_LEAST 10u	 /* log2 */
+#define COLLECT_MAX    256u /* at a time */
+#define VALUE_SHARE    16u  /* of log and store, for one value */
+#define VALUE_LOG2_MIN 10u  /* log2 */
 
 void log_body_init(struct log *l)
 {
-	uint64_t most =
+	uint64_t limit =
 		min_u64(l->base->config.store.blob_bytes, l->base->sb.device_bytes) / VALUE_SHARE;
-	uint8_t log2 = VALUE_LEAST;
+	uint8_t log2 = VALUE_LOG2_MIN;
 
-	while (log2 < 20 && 2ull << log2 <= most)
+	while (log2 < 20 && 2ull << log2 <= limit)
 		log2++;
 	l->body_bytes_max = body_log_bytes(1u << log2);
 	for (uint16_t i = 0; i < l->base->shard_count; i++)
@@ -35,7 +35,7 @@ void log_body_drop(struct log *l, uint32_t body)
 	struct record record;
 
 	/* Without room for the record the next start keeps it for a while. */
-	if (at->segment != 0 && room_fits(l, 1, ROOM_GOES_ON)) {
+	if (at->segment != 0 && space_fits(l, 1, APPEND_IN_FLIGHT)) {
 		record_of_piece(&record, at->shard, &at->reference, 0, NULL);
 		wal_append(l->wal, &record);
 	}
@@ -56,11 +56,11 @@ static bool is_needed(const struct log *l, uint32_t body)
 	return at->coming || replica_needs_body(l->base->replica[at->shard], at->reference.name);
 }
 
-void log_body_forget(struct log *l, uint64_t left_ns, uint64_t new_ns)
+void log_body_collect(struct log *l, uint64_t left_ns, uint64_t new_ns)
 {
 	uint32_t body = l->bodies->oldest, next;
 
-	for (uint32_t i = 0; i < LOOKS && body != BODY_NONE; i++, body = next) {
+	for (uint32_t i = 0; i < COLLECT_MAX && body != BODY_NONE; i++, body = next) {
 		const struct body *at = body_at(l->bodies, body);
 
 		next = at->after;
@@ -93,7 +93,7 @@ bool log_body_has(const struct log *l, const struct entry *e)
 /* ---- recovery -------------------------------------------------------------------------------- */
 
 /* useless: the oldest body that nothing may yet refer to; BODY_NONE: there is none. */
-static uint32_t useless(const struct log *l)
+static uint32_t oldest_unneeded(const struct log *l)
 {
 	uint32_t body = l->bodies->oldest;
 
@@ -103,14 +103,15 @@ static uint32_t useless(const struct log *l)
 }
 
 /* expect: room for a body whose pieces are still to come; BODY_NONE: there is none. */
-static uint32_t expect(struct log *l, uint16_t shard, const struct reference *r)
+static uint32_t allocate(struct log *l, uint16_t shard, const struct reference *r)
 {
 	uint32_t body, old;
 
-	while ((body = body_make(l->bodies, r)) == BODY_NONE && (old = useless(l)) != BODY_NONE) {
+	while ((body = body_make(l->bodies, r)) == BODY_NONE &&
+	       (old = oldest_unneeded(l)) != BODY_NONE) {
 		/* Its end was not written down; or the update that names it is still to come. */
 		body_free(l->bodies, old);
-		l->crowded = true;
+		l->evicted_body = true;
 	}
 	if (body != BODY_NONE)
 		body_at(l->bodies, body)->shard = shard;
@@ -129,7 +130,7 @@ int log_body_recover_entry(struct log *l, uint16_t shard, const struct entry *e)
 
 	if (l->base->sb.engine == ENGINE_HERMES && (e->flags & ENTRY_META) &&
 	    reference_decode(entry_value(e), &r) && body_find(l->bodies, r.name) == BODY_NONE &&
-	    expect(l, shard, &r) == BODY_NONE)
+	    allocate(l, shard, &r) == BODY_NONE)
 		return -ENOSPC;
 	body = store_settle(l->store, e);
 	if (body != BODY_NONE)
@@ -176,7 +177,7 @@ int log_body_recover(struct log *l, const struct record *record)
 		return 0;
 	}
 	if (body == BODY_NONE)
-		body = expect(l, record->shard, &r);
+		body = allocate(l, record->shard, &r);
 	if (body == BODY_NONE)
 		return -ENOSPC;
 	memcpy(body_piece(l->bodies, body, record->base), record->value, record->value_bytes);
@@ -195,7 +196,7 @@ int log_body_recovered(struct log *l)
 		log_body_resume(l);
 	if (hermes && l->bodies->unfinished == 0)
 		return 0;
-	if (l->crowded)
+	if (l->evicted_body)
 		return -ENOSPC;
 	return hermes ? -EBADMSG : 0;
 }
@@ -204,7 +205,7 @@ int log_body_recovered(struct log *l)
 
 /* A body goes from older segments to newer ones. One that had gone, and came again, has not begun.
  */
-uint32_t log_body_half_moved(const struct log *l)
+uint32_t log_body_moving(const struct log *l)
 {
 	const struct body_move *move = &l->move;
 	uint32_t body = move->piece == 0 ? BODY_NONE : body_find(l->bodies, move->name);
@@ -219,14 +220,14 @@ bool log_body_move(struct log *l, uint32_t body)
 	struct body *at = body_at(l->bodies, body);
 	struct record record;
 
-	if (log_body_half_moved(l) != body)
+	if (log_body_moving(l) != body)
 		*move = (struct body_move) { .name = at->reference.name };
 	if (move->piece == 0)
 		move->segment = wal_segment(l->wal);
 	if (body_has(l->bodies, body, move->piece)) {
 		record_of_piece(&record, at->shard, &at->reference, move->piece,
 				body_piece(l->bodies, body, move->piece));
-		ring_append(l, &record);
+		compaction_append(l, &record);
 	}
 	if (++move->piece < pieces_of(at->reference.bytes))
 		return false;
@@ -235,14 +236,14 @@ bool log_body_move(struct log *l, uint32_t body)
 	return true;
 }
 
-struct body_half log_body_half(const struct log *l)
+struct body_progress log_body_progress(const struct log *l)
 {
 	const struct body_move *move = &l->move;
-	uint32_t body = log_body_half_moved(l);
+	uint32_t body = log_body_moving(l);
 
 	if (body == BODY_NONE)
-		return (struct body_half) { .from = 0 };
-	return (struct body_half) {
+		return (struct body_progress) { .from = 0 };
+	return (struct body_progress) {
 		.moved = (uint64_t)move->piece * (RECORD_HEAD_BYTES + PIECE_BYTES),
 		.bytes = body_log_bytes(body_at(l->bodies, body)->reference.bytes),
 		.from = body_at(l->bodies, body)->segment,

@@ -23,7 +23,7 @@ static uint32_t oldest(const struct body_copy *copy, uint32_t pieces)
 
 static uint32_t body_of(const struct log *l, const struct body_copy *copy)
 {
-	return copy->met == 0 ? BODY_NONE : body_find(l->bodies, copy->name);
+	return copy->seen == 0 ? BODY_NONE : body_find(l->bodies, copy->name);
 }
 
 /* settle: all that is known of this body is in its place. */
@@ -44,10 +44,10 @@ static struct body_copy *find(struct log *l, struct op_ts name)
 	struct body_copy *copies = l->copies;
 	uint32_t i = l->copy;
 
-	if (copies[i].met != 0 && op_ts_compare(copies[i].name, name) == 0)
+	if (copies[i].seen != 0 && op_ts_compare(copies[i].name, name) == 0)
 		return &copies[i];
 	for (i = 0; i < ARRAY_LEN(l->copies); i++)
-		if (copies[i].met != 0 && op_ts_compare(copies[i].name, name) == 0)
+		if (copies[i].seen != 0 && op_ts_compare(copies[i].name, name) == 0)
 			return &copies[l->copy = i];
 	return NULL;
 }
@@ -59,7 +59,7 @@ static struct body_copy *make(struct log *l, struct op_ts name)
 	uint32_t last = 0;
 
 	for (uint32_t i = 1; i < ARRAY_LEN(l->copies); i++)
-		if (copies[i].met < copies[last].met)
+		if (copies[i].seen < copies[last].seen)
 			last = i;
 	settle(l, &copies[last]);
 	copies[last] = (struct body_copy) { .name = name };
@@ -76,7 +76,7 @@ void log_body_place(struct log *l, uint32_t body, uint32_t piece)
 		body_set_segment(l->bodies, body, wal_segment(l->wal));
 		memset(copy->segment, 0, sizeof(copy->segment));
 	}
-	copy->met = ++l->met;
+	copy->seen = ++l->seen;
 	copy->segment[piece] = (uint16_t)(wal_segment(l->wal) - wal_first(l->wal) + 1);
 }
 

@@ -3,9 +3,9 @@
  * The log is a ring of segments, and never full as long as what counts fits it. What was last
  * written in its oldest segments is written again, from memory, a little with each write; then they
  * are given up. A pass looks at all keys, by the segment of each (store_next_in), and at what each
- * shard must tell beside them (core/restate.h).
+ * shard must tell beside them (core/checkpoint.h).
  *
- * How much is due, and what room there is for it, says room.c. What fits into the last block
+ * How much is due, and what room there is for it, says space.c. What fits into the last block
  * of a batch costs no longer write, so it goes first.
  */
 #include "dataplane/log/log_priv.h"
@@ -14,17 +14,17 @@
 
 #include "replication/core/slot.h"
 
-#define LOOKS		 4096u	      /* at places of the store, in one round, */
-#define LOOKS_TIGHT	 (64 * LOOKS) /* or when others wait for room */
-#define TURN_BYTES	 (32u << 10)  /* written again in one round, at most, */
-#define TURN_BYTES_DUE	 (128u << 10) /* or when so much is due */
-#define AHEAD_BYTES	 (64 << 10)   /* so much may be done before it is due, if it is for free */
-#define LATE_BYTES	 (16 << 10)   /* so much may wait for a place that is for free */
-#define RESTATED_AT_ONCE 3u	      /* of a shard: its state, and what its Raft core says */
-#define SERVICE_BYTES	 (MEMBERSHIP_ACTIONS_MAX * RECORD_BYTES_MAX)
-#define COUNTS		 16u	     /* in one segment, of what shards must tell */
-#define COPIED_BYTES	 (64u << 10) /* more than a copy brings of clients in one round */
-#define COPY_WAITS_NS	 1000000u    /* before it looks again whether there is room */
+#define SCAN_SLOTS	  4096u		    /* at places of the store, in one round, */
+#define SCAN_SLOTS_TIGHT  (64 * SCAN_SLOTS) /* or when others wait for room */
+#define POLL_BYTES	  (32u << 10)	    /* written again in one round, at most, */
+#define POLL_BYTES_DUE	  (128u << 10)	    /* or when so much is due */
+#define AHEAD_BYTES	  (64 << 10) /* so much may be done before it is due, if it is for free */
+#define LATE_BYTES	  (16 << 10) /* so much may wait for a place that is for free */
+#define HEADER_PARTS	  3u	     /* of a shard: its state, and what its Raft core says */
+#define SERVICE_BYTES	  (MEMBERSHIP_ACTIONS_MAX * RECORD_BYTES_MAX)
+#define COUNTS		  16u	      /* in one segment, of what shards must tell */
+#define TRANSFER_BYTES	  (64u << 10) /* more than a copy brings of clients in one round */
+#define TRANSFER_RETRY_NS 1000000u    /* before it looks again whether there is room */
 
 static uint32_t service_unit(const struct log *l)
 {
@@ -40,23 +40,24 @@ static uint32_t service_unit(const struct log *l)
 static void count_state(struct log *l, uint32_t unit, uint64_t bytes)
 {
 	struct ring *ring = &l->ring;
-	uint64_t told = 0;
+	uint64_t partial = 0;
 
-	if (ring->told_since[unit] != 0)
-		told = min_u64(replica_restate_bytes(l->base->own[unit], true), bytes);
-	ring->states_in[ring->state_at[unit]] -= ring->state_bytes[unit] - ring->told_bytes[unit];
-	ring->states_in[ring->told_at[unit]] -= ring->told_bytes[unit];
-	ring->pieces += bytes - ring->state_bytes[unit];
+	if (ring->partial_segment[unit] != 0)
+		partial = min_u64(replica_restate_bytes(l->base->own[unit], true), bytes);
+	ring->states_in[ring->state_at[unit]] -=
+		ring->state_bytes[unit] - ring->partial_bytes[unit];
+	ring->states_in[ring->partial_at[unit]] -= ring->partial_bytes[unit];
+	ring->checkpoint_bytes += bytes - ring->state_bytes[unit];
 	ring->state_bytes[unit] = bytes;
-	ring->told_bytes[unit] = told;
+	ring->partial_bytes[unit] = partial;
 	/* A new log has not been told yet: all that there was lies in it. */
-	ring->state_at[unit] = max_u32(ring->stated_in[unit], ring->below) % SEGMENTS_MAX;
-	ring->told_at[unit] = ring->told_since[unit] % SEGMENTS_MAX;
-	ring->states_in[ring->state_at[unit]] += bytes - told;
-	ring->states_in[ring->told_at[unit]] += told;
+	ring->state_at[unit] = max_u32(ring->checkpoint_segment[unit], ring->below) % SEGMENTS_MAX;
+	ring->partial_at[unit] = ring->partial_segment[unit] % SEGMENTS_MAX;
+	ring->states_in[ring->state_at[unit]] += bytes - partial;
+	ring->states_in[ring->partial_at[unit]] += partial;
 }
 
-static uint64_t with_room_to_grow(uint64_t bytes)
+static uint64_t with_headroom(uint64_t bytes)
 {
 	return bytes + bytes / 4;
 }
@@ -65,15 +66,16 @@ static uint64_t state_bytes(const struct log *l, uint32_t unit)
 {
 	if (unit == service_unit(l))
 		return l->service ? SERVICE_BYTES : 0;
-	return with_room_to_grow(replica_restate_bytes(l->base->own[unit], false));
+	return with_headroom(replica_restate_bytes(l->base->own[unit], false));
 }
 
 /*
- * ring_look: a start does not look at a segment without records, so several may have begun
- * since the last look. Each is taken to begin behind all entries there are now. So segment_of may
- * name one that is too old, and a key is moved early; with one that is too new it would be lost.
+ * compaction_track_segment: a start does not look at a segment without records, so several may have
+ * begun since the last look. Each is taken to begin behind all entries there are now. So segment_of
+ * may name one that is too old, and a key is moved early; with one that is too new it would be
+ * lost.
  */
-void ring_look(struct log *l)
+void compaction_track_segment(struct log *l)
 {
 	struct ring *ring = &l->ring;
 	uint32_t begun = min_u32(wal_segment(l->wal) - ring->segment, SEGMENTS_KNOWN);
@@ -91,10 +93,10 @@ void ring_look(struct log *l)
 }
 
 /*
- * ring_count: where that takes a while, one shard after the other: each of a few once a
- * segment, many more often, so that none has outgrown its room by then.
+ * compaction_count_checkpoints: where that takes a while, one shard after the other: each of a few
+ * once a segment, many more often, so that none has outgrown its room by then.
  */
-void ring_count(struct log *l)
+void compaction_count_checkpoints(struct log *l)
 {
 	uint32_t shards = l->base->shard_count, round = COUNTS * min_u32(max_u32(shards, 1), 4);
 	uint32_t turn = l->ring.turn++ % round;
@@ -104,9 +106,9 @@ void ring_count(struct log *l)
 			count_state(l, i, state_bytes(l, i));
 }
 
-/* admit_clients: engine hermes: a copy brings them bit by bit. Each counts before the next comes.
+/* admit_sessions: engine hermes: a copy brings them bit by bit. Each counts before the next comes.
  */
-static void admit_clients(struct log *l, uint32_t unit)
+static void admit_sessions(struct log *l, uint32_t unit)
 {
 	struct ring *ring = &l->ring;
 	uint64_t before = ring->state_bytes[unit];
@@ -114,45 +116,45 @@ static void admit_clients(struct log *l, uint32_t unit)
 	count_state(l, unit, state_bytes(l, unit));
 	if (ring->state_bytes[unit] > before) {
 		if (ring->piece != 0 && ring->unit == unit)
-			ring->half_told += ring->state_bytes[unit] - before;
-		room_look(l);
+			ring->checkpoint_left += ring->state_bytes[unit] - before;
+		space_refresh(l);
 	}
-	if (room_bears(l, COPIED_BYTES))
+	if (space_can_hold(l, TRANSFER_BYTES))
 		return;
-	ring->coming = COPIED_BYTES; /* all shards wait for the same */
-	replica_log_tell(l->base->own[unit], LOG_DEFERS_COPY, l->base->now_ns + COPY_WAITS_NS);
+	ring->deferred_bytes = TRANSFER_BYTES; /* all shards wait for the same */
+	replica_log_tell(l->base->own[unit], LOG_DEFERS_COPY, l->base->now_ns + TRANSFER_RETRY_NS);
 }
 
 /*
- * ring_admit: engine raft: what a shard must tell grows at once by the end of a copy, and
- * has to be written again when the segment goes where it was told last, which may be the oldest
- * one.
+ * compaction_admit_transfers: engine raft: what a shard must tell grows at once by the end of a
+ * copy, and has to be written again when the segment goes where it was told last, which may be the
+ * oldest one.
  */
-void ring_admit(struct log *l)
+void compaction_admit_transfers(struct log *l)
 {
 	struct ring *ring = &l->ring;
 	uint64_t bytes;
 
-	ring->coming = 0;
+	ring->deferred_bytes = 0;
 	for (uint16_t i = 0; i < l->base->shard_count && !l->base->failed; i++) {
 		struct replica *r = l->base->own[i];
 		struct replica_copy copy = replica_copy(r);
-		bool half = ring->piece != 0 && ring->unit == i;
+		bool in_checkpoint = ring->piece != 0 && ring->unit == i;
 
 		if (copy.comes)
-			admit_clients(l, i);
+			admit_sessions(l, i);
 		if (copy.waits_bytes == 0)
 			continue;
-		bytes = with_room_to_grow(copy.waits_bytes);
-		bytes -= min_u64(bytes, ring->state_bytes[i] - ring->told_bytes[i]);
-		if (!room_bears(l, half ? 2 * bytes : bytes)) {
-			ring->coming += bytes;
+		bytes = with_headroom(copy.waits_bytes);
+		bytes -= min_u64(bytes, ring->state_bytes[i] - ring->partial_bytes[i]);
+		if (!space_can_hold(l, in_checkpoint ? 2 * bytes : bytes)) {
+			ring->deferred_bytes += bytes;
 			continue;
 		}
 		replica_log_tell(r, LOG_TAKES_COPY, 0);
-		ring->half_told += half ? bytes : 0;
+		ring->checkpoint_left += in_checkpoint ? bytes : 0;
 		count_state(l, i, state_bytes(l, i));
-		room_look(l);
+		space_refresh(l);
 	}
 }
 
@@ -161,7 +163,8 @@ void ring_admit(struct log *l)
 /* fits: nobody waits for what moves: it leaves batches free to others while some are written. */
 static bool fits(struct log *l, uint32_t n)
 {
-	return (room_spares(l, n) || !wal_busy(l->wal)) && room_fits(l, n, ROOM_MOVES);
+	return (space_keeps_batch_reserve(l, n) || !wal_busy(l->wal)) &&
+	       space_fits(l, n, APPEND_COMPACTION);
 }
 
 /*
@@ -180,11 +183,11 @@ static uint32_t segment_of(const struct log *l, uint32_t unit, uint64_t index)
 	return index > ring->last_at[unit][segment % SEGMENTS_KNOWN] ? segment : ring->below;
 }
 
-void ring_count_open(struct log *l)
+void compaction_count_unapplied(struct log *l)
 {
 	struct ring *ring = &l->ring;
 
-	ring->open = 0;
+	ring->unapplied = 0;
 	for (uint16_t i = 0; i < l->base->shard_count; i++) {
 		struct replica_log log = replica_log(l->base->own[i]);
 		uint32_t oldest = wal_segment_of(l->wal, log.needs_entries);
@@ -194,23 +197,23 @@ void ring_count_open(struct log *l)
 		if (ring->entries && ring->unit == i)
 			bytes = min_u64(bytes, ring->entries_left);
 		else
-			oldest = max_u32(oldest, ring->stated_in[i]);
+			oldest = max_u32(oldest, ring->checkpoint_segment[i]);
 		ring->open_in[ring->open_at[i]] -= ring->open_bytes[i];
 		ring->open_bytes[i] = bytes;
 		ring->open_at[i] =
 			max_u32(min_u32(oldest, ring->segment), ring->below) % SEGMENTS_MAX;
 		ring->open_in[ring->open_at[i]] += ring->open_bytes[i];
-		ring->open += log.open_bytes;
+		ring->unapplied += log.open_bytes;
 	}
 }
 
-void ring_applied(struct log *l, uint16_t shard, const struct entry *e)
+void compaction_on_apply(struct log *l, uint16_t shard, const struct entry *e)
 {
 	uint32_t unit = shard / l->base->config.worker_count;
 	uint64_t before = store_logged(l->store, e, segment_of(l, unit, e->version));
 
-	l->ring.untold_of[unit] += before;
-	l->ring.untold += before;
+	l->ring.unlogged_of[unit] += before;
+	l->ring.unlogged += before;
 }
 
 /*
@@ -222,87 +225,87 @@ static void skip_empty(struct log *l)
 	for (uint16_t i = 0; i < l->base->shard_count; i++)
 		if (replica_log(l->base->own[i]).needs != UINT64_MAX)
 			return;
-	while (l->ring.below < wal_segment(l->wal) && room_counts_in(l, l->ring.below) == 0)
+	while (l->ring.below < wal_segment(l->wal) && space_retained_in(l, l->ring.below) == 0)
 		l->ring.below++;
 	log_body_free_idle(l, l->ring.below);
 }
 
 /*
- * look_at_half: a large value whose pieces came out of order, or twice, looks half moved, and what
- * is must be finished first, wherever it lies. It need not be: what leaves more room is right.
+ * choose_body_resume: a large value whose pieces came out of order, or twice, looks half moved, and
+ * what is must be finished first, wherever it lies. It need not be: what leaves more room is right.
  */
-static void look_at_half(struct log *l)
+static void choose_body_resume(struct log *l)
 {
 	const struct body_move move = l->move;
 	int64_t left;
 
-	room_look(l);
-	left = room_left(l);
+	space_refresh(l);
+	left = space_slack(l);
 	if (move.piece == 0)
 		return;
 	l->move = (struct body_move) { .piece = 0 };
-	room_look(l);
-	if (room_left(l) > left)
+	space_refresh(l);
+	if (space_slack(l) > left)
 		return;
 	l->move = move;
-	room_look(l);
+	space_refresh(l);
 }
 
-void ring_recovered(struct log *l)
+void compaction_recovered(struct log *l)
 {
 	for (uint16_t i = 0; i < l->base->shard_count; i++)
 		replica_recover(l->base->own[i], &(struct recovered) { .kind = RECOVER_END });
-	l->ring.untold = 0;
-	memset(l->ring.untold_of, 0, sizeof(l->ring.untold_of));
+	l->ring.unlogged = 0;
+	memset(l->ring.unlogged_of, 0, sizeof(l->ring.unlogged_of));
 	if (wal_segments(l->wal) == 0) /* of the format before: it will be moved */
 		return;
 	for (uint32_t i = 0; i <= l->base->shard_count; i++)
 		count_state(l, i, state_bytes(l, i));
-	ring_count_open(l);
+	compaction_count_unapplied(l);
 	skip_empty(l);
-	look_at_half(l);
-	l->ring.short_at_start = log_lacks(l) != 0;
+	choose_body_resume(l);
+	l->ring.short_at_start = log_shortfall(l) != 0;
 }
 
 /* ---- what is written again ------------------------------------------------------------------- */
 
-uint64_t ring_append(struct log *l, const struct record *record)
+uint64_t compaction_append(struct log *l, const struct record *record)
 {
 	uint32_t bytes = record_bytes(record);
 
 	l->ring.moved += bytes;
-	l->ring.alone += bytes;
+	l->ring.moved_idle += bytes;
 	l->ring.records++;
 	l->ring.due -= bytes;
 	return wal_append_again(l->wal, record);
 }
 
 /* needs: a state counts only together with what the log has since that segment. */
-static uint64_t append_piece(struct log *l, uint16_t shard, const struct restatement *piece,
-			     uint32_t needs)
+static uint64_t append_part(struct log *l, uint16_t shard, const struct checkpoint_part *piece,
+			    uint32_t needs)
 {
 	struct record record = {
-		.kind = piece->kind == RESTATED_STATE ? RECORD_STATE : RECORD_SESSION,
-		.ts = { piece->kind == RESTATED_STATE ? needs : 0, 0 },
+		.kind = piece->kind == CHECKPOINT_STATE ? RECORD_STATE : RECORD_SESSION,
+		.ts = { piece->kind == CHECKPOINT_STATE ? needs : 0, 0 },
 		.shard = shard,
 		.value = piece->data,
 		.value_bytes = (uint16_t)piece->bytes,
 	};
 
-	if (piece->kind == RESTATED_RAFT)
+	if (piece->kind == CHECKPOINT_RAFT)
 		record_of_raft(&record, shard, &piece->raft);
-	return ring_append(l, &record);
+	return compaction_append(l, &record);
 }
 
-void ring_tell(struct log *l, uint16_t shard)
+void compaction_log_effects(struct log *l, uint16_t shard)
 {
-	uint64_t *untold = &l->ring.untold_of[shard / l->base->config.worker_count];
-	struct restatement piece = { 0 };
+	uint64_t *unlogged = &l->ring.unlogged_of[shard / l->base->config.worker_count];
+	struct checkpoint_part piece = { 0 };
 
 	if (replica_tell_effects(l->base->replica[shard], &piece))
-		append_piece(l, shard, &piece, 0);
-	l->ring.untold -= *untold;
-	*untold = 0;
+		append_part(l, shard, &piece, 0);
+	l->ring.unlogged -= *unlogged;
+	*unlogged = 0;
 }
 
 /* move_key: false: its value is large, and there is more of it. */
@@ -329,78 +332,79 @@ static bool move_key(struct log *l, struct entry *e)
 	if (body != BODY_NONE && body_is_whole(l->bodies, body) &&
 	    body_at(l->bodies, body)->segment <= l->ring.upto && !log_body_move(l, body))
 		return false;
-	ring_append(l, &record);
+	compaction_append(l, &record);
 	store_logged(l->store, e, wal_segment(l->wal));
 	return true;
 }
 
 /* move_keys: one key of the segments that are emptied. False: there is none left, or no room. */
-static bool move_keys(struct log *l, uint32_t *looks)
+static bool move_keys(struct log *l, uint32_t *scan_budget)
 {
 	struct entry *e = NULL;
 	uint32_t cursor = l->ring.cursor;
 
-	*looks -= store_next_in(l->store, &l->ring.cursor, l->ring.upto, *looks, &e);
+	*scan_budget -= store_next_in(l->store, &l->ring.cursor, l->ring.upto, *scan_budget, &e);
 	if (!e)
-		return *looks != 0;
+		return *scan_budget != 0;
 	if (!fits(l, 3)) {
 		l->ring.cursor = cursor;
 		return false;
 	}
-	ring_tell(l, slot_shard_of_key(e->blob, e->key_bytes, l->base->sb.shard_count));
+	compaction_log_effects(l,
+			       slot_shard_of_key(e->blob, e->key_bytes, l->base->sb.shard_count));
 	if (!move_key(l, e)) /* this key again */
 		l->ring.cursor = l->ring.cursor == STORE_END ? cursor : l->ring.cursor - 1;
 	return true;
 }
 
 /* stated: the shard, or the view service, has told all that it must; a start learns that, too. */
-static void stated(struct log *l, uint32_t unit, uint16_t shard)
+static void end_checkpoint(struct log *l, uint32_t unit, uint16_t shard)
 {
 	struct record record = { .kind = RECORD_STATED,
 				 .shard = shard,
-				 .ts = { l->ring.stated_in[unit], 0 } };
+				 .ts = { l->ring.checkpoint_segment[unit], 0 } };
 
-	ring_append(l, &record);
+	compaction_append(l, &record);
 }
 
-/* restate_service: all of it at once; its log is short. */
-static bool restate_service(struct log *l)
+/* checkpoint_service: all of it at once; its log is short. */
+static bool checkpoint_service(struct log *l)
 {
 	struct membership *m = l->service;
-	struct restatement piece = { 0 };
+	struct checkpoint_part piece = { 0 };
 	uint64_t cursor = 0;
 
-	if (!m || l->ring.stated_in[service_unit(l)] > l->ring.upto)
+	if (!m || l->ring.checkpoint_segment[service_unit(l)] > l->ring.upto)
 		return true;
 	if (!fits(l, MEMBERSHIP_ACTIONS_MAX))
 		return false;
-	l->ring.stated_in[service_unit(l)] = wal_segment(l->wal);
+	l->ring.checkpoint_segment[service_unit(l)] = wal_segment(l->wal);
 	while (membership_restate(m, &cursor, &piece))
-		append_piece(l, RECORD_SHARD_VIEW, &piece, wal_segment(l->wal));
-	stated(l, service_unit(l), RECORD_SHARD_VIEW);
+		append_part(l, RECORD_SHARD_VIEW, &piece, wal_segment(l->wal));
+	end_checkpoint(l, service_unit(l), RECORD_SHARD_VIEW);
 	count_state(l, service_unit(l), SERVICE_BYTES);
 	return true;
 }
 
-/* moves_log: all is written into another log, and nothing happens meanwhile. */
-static bool moves_log(const struct log *l)
+/* is_migrating: all is written into another log, and nothing happens meanwhile. */
+static bool is_migrating(const struct log *l)
 {
 	return wal_first(l->wal) > l->ring.upto;
 }
 
-/* go_on_telling: what the last life told before it died need not be told again, if it stays. */
-static void go_on_telling(struct log *l, uint32_t *stated_in)
+/* resume_checkpoint: what the last life told before it died need not be told again, if it stays. */
+static void resume_checkpoint(struct log *l, uint32_t *checkpoint_segment)
 {
 	struct ring *ring = &l->ring;
-	uint32_t *since = &ring->told_since[ring->unit];
+	uint32_t *since = &ring->partial_segment[ring->unit];
 
 	ring->goes_on = *since > ring->upto;
 	if (ring->goes_on)
-		*stated_in = min_u32(*stated_in, *since);
+		*checkpoint_segment = min_u32(*checkpoint_segment, *since);
 	else
 		*since = 0;
 	count_state(l, ring->unit, state_bytes(l, ring->unit));
-	ring->half_told = ring->state_bytes[ring->unit] - ring->told_bytes[ring->unit];
+	ring->checkpoint_left = ring->state_bytes[ring->unit] - ring->partial_bytes[ring->unit];
 	*since = 0;
 	count_state(l, ring->unit, ring->state_bytes[ring->unit]);
 }
@@ -413,26 +417,27 @@ static void go_on_telling(struct log *l, uint32_t *stated_in)
 static bool begin_shard(struct log *l, struct replica *r)
 {
 	struct ring *ring = &l->ring;
-	uint32_t *stated_in = &ring->stated_in[ring->unit], since;
+	uint32_t *checkpoint_segment = &ring->checkpoint_segment[ring->unit], since;
 
-	if (wal_segment_of(l->wal, replica_log(r).needs) <= ring->upto && !moves_log(l)) {
-		if (room_is_tight(l)) /* else it may end by itself */
+	if (wal_segment_of(l->wal, replica_log(r).needs) <= ring->upto && !is_migrating(l)) {
+		if (space_is_tight(l)) /* else it may end by itself */
 			replica_log_tell(r, LOG_WANTS_COPY, 0);
 		return false;
 	}
-	if (!fits(l, RESTATED_AT_ONCE + 2))
+	if (!fits(l, HEADER_PARTS + 2))
 		return false;
-	ring_tell(l, l->base->shard[ring->unit]);
+	compaction_log_effects(l, l->base->shard[ring->unit]);
 	since = wal_segment_of(l->wal, replica_log(r).needs_entries);
-	ring->entries = since <= ring->upto || moves_log(l);
+	ring->entries = since <= ring->upto || is_migrating(l);
 	ring->from = wal_seq_next(l->wal);
 	ring->entries_left = replica_log(r).open_bytes;
 	replica_log_tell(r, LOG_HOLDS, ring->entries);
 	/* What a copy under way began with is not among the pieces; entries are, if asked for. */
-	*stated_in = min_u32(wal_segment(l->wal), wal_segment_of(l->wal, replica_log(r).needs));
+	*checkpoint_segment =
+		min_u32(wal_segment(l->wal), wal_segment_of(l->wal, replica_log(r).needs));
 	if (!ring->entries)
-		*stated_in = min_u32(*stated_in, since);
-	go_on_telling(l, stated_in);
+		*checkpoint_segment = min_u32(*checkpoint_segment, since);
+	resume_checkpoint(l, checkpoint_segment);
 	return true;
 }
 
@@ -446,43 +451,47 @@ static void entries_done(struct log *l, struct replica *r)
 	replica_log_tell(r, LOG_HOLDS, false);
 }
 
-/* restate_piece: false: there was none left. */
-static bool restate_piece(struct log *l, struct replica *r)
+/* checkpoint_next_part: false: there was none left. */
+static bool checkpoint_next_part(struct log *l, struct replica *r)
 {
-	struct restatement piece = { .entries = l->ring.entries, .goes_on = l->ring.goes_on };
+	struct checkpoint_part piece = { .entries = l->ring.entries, .goes_on = l->ring.goes_on };
 
 	if (!replica_restate(r, &l->ring.piece, &piece))
 		return false;
-	if (piece.kind == RESTATED_SESSION)
+	if (piece.kind == CHECKPOINT_SESSION)
 		entries_done(l, r);
-	append_piece(l, l->base->shard[l->ring.unit], &piece, l->ring.stated_in[l->ring.unit]);
-	if (piece.kind == RESTATED_RAFT && piece.raft.kind == RAFT_RECORD_ENTRY)
+	append_part(l, l->base->shard[l->ring.unit], &piece,
+		    l->ring.checkpoint_segment[l->ring.unit]);
+	if (piece.kind == CHECKPOINT_RAFT && piece.raft.kind == RAFT_RECORD_ENTRY)
 		l->ring.entries_left -=
 			min_u64(l->ring.entries_left, RECORD_HEAD_BYTES + piece.raft.entry.bytes);
-	l->ring.half_told -= min_u64(l->ring.half_told, RECORD_HEAD_BYTES + piece.bytes);
+	l->ring.checkpoint_left -=
+		min_u64(l->ring.checkpoint_left, RECORD_HEAD_BYTES + piece.bytes);
 	return true;
 }
 
-/* restate_shard: the next pieces of the shard whose turn it is. False: no room, or it must wait. */
-static bool restate_shard(struct log *l)
+/* checkpoint_shard: the next pieces of the shard whose turn it is. False: no room, or it must wait.
+ */
+static bool checkpoint_shard(struct log *l)
 {
 	struct replica *r = l->base->own[l->ring.unit];
-	uint32_t pieces = l->ring.piece == 0 ? RESTATED_AT_ONCE : 1;
+	uint32_t pieces = l->ring.piece == 0 ? HEADER_PARTS : 1;
 
-	if (l->ring.piece == 0 && l->ring.stated_in[l->ring.unit] > l->ring.upto) {
+	if (l->ring.piece == 0 && l->ring.checkpoint_segment[l->ring.unit] > l->ring.upto) {
 		l->ring.unit++;
 		return true;
 	}
 	if (l->ring.piece == 0 ? !begin_shard(l, r) : !fits(l, 2))
 		return false;
-	ring_tell(l, l->base->shard[l->ring.unit]); /* a piece says what became of all applied */
-	while (pieces > 0 && restate_piece(l, r))
+	compaction_log_effects(
+		l, l->base->shard[l->ring.unit]); /* a piece says what became of all applied */
+	while (pieces > 0 && checkpoint_next_part(l, r))
 		pieces--;
 	if (pieces == 0)
 		return true;
 	entries_done(l, r);
-	stated(l, l->ring.unit, l->base->shard[l->ring.unit]);
-	l->ring.half_told = 0;
+	end_checkpoint(l, l->ring.unit, l->base->shard[l->ring.unit]);
+	l->ring.checkpoint_left = 0;
 	l->ring.piece = 0;
 	l->ring.unit++;
 	return true;
@@ -500,7 +509,7 @@ static bool end_pass(struct log *l)
 	for (uint16_t i = 0; i < l->base->shard_count; i++) {
 		if (!fits(l, 2))
 			return false;
-		ring_tell(l, l->base->shard[i]);
+		compaction_log_effects(l, l->base->shard[i]);
 	}
 	for (uint32_t segment = min_u32(ring->below, ring->upto); segment <= ring->upto; segment++)
 		if (store_in_segment(l->store, segment) != 0)
@@ -509,7 +518,7 @@ static bool end_pass(struct log *l)
 		return true;
 	ring->below = ring->upto + 1;
 	ring->upto = 0;
-	room_look(l);
+	space_refresh(l);
 	return true;
 }
 
@@ -520,23 +529,23 @@ static bool end_pass(struct log *l)
 static uint32_t pass_end(const struct log *l)
 {
 	const uint32_t below = l->ring.below, newest = wal_segment(l->wal);
-	int64_t room = room_free(l) / 2, live = room_counts_in(l, below);
+	int64_t available = space_free(l) / 2, live = space_retained_in(l, below);
 	uint32_t end = below;
 
 	while (end + 1 < newest && end - below < (newest + 1 - below) / 16) {
-		live += room_counts_in(l, end + 1);
-		if (live > room)
+		live += space_retained_in(l, end + 1);
+		if (live > available)
 			break;
 		end++;
 	}
 	return end;
 }
 
-/* go_on: the next bit of the pass. False: not now. */
-static bool go_on(struct log *l, uint32_t *looks)
+/* pass_step: the next bit of the pass. False: not now. */
+static bool pass_step(struct log *l, uint32_t *scan_budget)
 {
 	struct ring *ring = &l->ring;
-	uint32_t body = log_body_half_moved(l);
+	uint32_t body = log_body_moving(l);
 
 	if (ring->upto == 0) {
 		ring->upto = pass_end(l);
@@ -551,10 +560,10 @@ static bool go_on(struct log *l, uint32_t *looks)
 		return true;
 	}
 	if (ring->cursor != STORE_END)
-		return move_keys(l, looks);
+		return move_keys(l, scan_budget);
 	if (ring->unit < l->base->shard_count)
-		return restate_shard(l);
-	return restate_service(l) && end_pass(l);
+		return checkpoint_shard(l);
+	return checkpoint_service(l) && end_pass(l);
 }
 
 /*
@@ -567,9 +576,9 @@ static bool is_due(const struct log *l)
 
 	if (ring->entries) /* a shard takes nothing until that is done */
 		return true;
-	if (ring->alone > room_counts(l) + 2 * l->base->sb.segment_bytes)
+	if (ring->moved_idle > space_retained(l) + 2 * l->base->sb.segment_bytes)
 		return false;
-	if (room_is_tight(l) || ring->coming != 0)
+	if (space_is_tight(l) || ring->deferred_bytes != 0)
 		return true;
 	if (ring->early)
 		return false;
@@ -582,16 +591,17 @@ static bool is_due(const struct log *l)
  * mend: the log is damaged, and what counts there is in memory: all up to that segment must be
  * emptied, and then a new one be begun. Returns that segment, if it can be emptied now; or 0.
  */
-static uint32_t mend(struct log *l)
+static uint32_t repair(struct log *l)
 {
 	uint32_t damaged = wal_damaged(l->wal);
 
 	if (damaged == 0)
 		return 0;
 	/* What is left of the newest one stays empty. */
-	if (damaged < l->ring.below || (damaged == wal_segment(l->wal) &&
-					room_left(l) >= room_ease(l) + (int64_t)wal_room(l->wal)))
-		room_begin(l);
+	if (damaged < l->ring.below ||
+	    (damaged == wal_segment(l->wal) &&
+	     space_slack(l) >= space_slack_target(l) + (int64_t)wal_room(l->wal)))
+		space_begin_segment(l);
 	return damaged < wal_segment(l->wal) ? wal_damaged(l->wal) : 0;
 }
 
@@ -601,7 +611,7 @@ static void account(struct log *l)
 	const struct wal_counters *c = wal_counters(l->wal);
 	struct ring *ring = &l->ring;
 	uint64_t others = c->records - c->segments - ring->records;
-	uint64_t counts = room_counts(l);
+	uint64_t counts = space_retained(l);
 
 	ring->due += (int64_t)((c->bytes - ring->written) * ring->rate / RATE_UNIT);
 	if (ring->early)
@@ -609,72 +619,73 @@ static void account(struct log *l)
 	ring->written = c->bytes;
 	/* Also what counts no more leaves gaps, and old values go without a record. */
 	if (others != ring->others || counts < ring->counted)
-		ring->alone = 0;
+		ring->moved_idle = 0;
 	ring->others = others;
 	ring->counted = counts;
 }
 
 /* most: bytes to write again in this round. */
-static uint64_t most(const struct log *l)
+static uint64_t poll_budget(const struct log *l)
 {
-	if (room_is_tight(l))
+	if (space_is_tight(l))
 		return UINT64_MAX;
-	return (uint64_t)max_i64(TURN_BYTES, min_i64(l->ring.due, TURN_BYTES_DUE));
+	return (uint64_t)max_i64(POLL_BYTES, min_i64(l->ring.due, POLL_BYTES_DUE));
 }
 
 /*
- * tell_all: engine raft: once a segment, and when much is untold. After a start entries count that
- * nobody has told of, beside all that their keys were before: they must not be old, nor many.
+ * log_all_effects: engine raft: once a segment, and when much is untold. After a start entries
+ * count that nobody has told of, beside all that their keys were before: they must not be old, nor
+ * many.
  */
-static void tell_all(struct log *l)
+static void log_all_effects(struct log *l)
 {
 	for (uint16_t i = 0; i < l->base->shard_count; i++) {
 		if (!fits(l, 2))
 			return;
-		ring_tell(l, l->base->shard[i]);
+		compaction_log_effects(l, l->base->shard[i]);
 	}
-	l->ring.told = l->ring.segment;
+	l->ring.effects_segment = l->ring.segment;
 }
 
-bool ring_turn(struct log *l)
+bool compaction_poll(struct log *l)
 {
-	uint32_t looks = room_is_tight(l) ? LOOKS_TIGHT : LOOKS;
-	uint32_t damaged = l->base->apart ? 0 : mend(l);
+	uint32_t scan_budget = space_is_tight(l) ? SCAN_SLOTS_TIGHT : SCAN_SLOTS;
+	uint32_t damaged = l->base->apart ? 0 : repair(l);
 	/* With nothing else to write it goes on at once. */
 	bool idle = damaged != 0 && !wal_busy(l->wal);
 	uint64_t moved = l->ring.moved, end;
 
 	account(l);
-	room_turn(l);
+	space_poll(l);
 	/* A life that writes to the log says by it that the others knew it (identity.c). */
-	l->ring.moves = false;
+	l->ring.active = false;
 	if (l->base->apart || l->base->failed || l->ring.below >= wal_segment(l->wal))
 		return false;
-	if (l->base->sb.engine == ENGINE_RAFT &&
-	    (l->ring.told != l->ring.segment || l->ring.untold > room_untold(l)))
-		tell_all(l);
-	end = moved + min_u64(most(l), UINT64_MAX - moved);
-	while (looks != 0 && l->ring.moved < end &&
+	if (l->base->sb.engine == ENGINE_RAFT && (l->ring.effects_segment != l->ring.segment ||
+						  l->ring.unlogged > space_unlogged_limit(l)))
+		log_all_effects(l);
+	end = moved + min_u64(poll_budget(l), UINT64_MAX - moved);
+	while (scan_budget != 0 && l->ring.moved < end &&
 	       ((idle && l->ring.below <= damaged) || is_due(l)))
-		if (!go_on(l, &looks))
+		if (!pass_step(l, &scan_budget))
 			break;
-	l->ring.moves = l->ring.moved != moved || looks == 0;
-	return l->ring.moves;
+	l->ring.active = l->ring.moved != moved || scan_budget == 0;
+	return l->ring.active;
 }
 
-void ring_recover_stated(struct log *l, const struct record *record)
+void compaction_recover_stated(struct log *l, const struct record *record)
 {
 	uint32_t unit = record->shard == RECORD_SHARD_VIEW
 				? service_unit(l)
 				: record->shard / l->base->config.worker_count;
 
-	l->ring.stated_in[unit] = max_u32(l->ring.below, (uint32_t)record->ts.version);
-	l->ring.told_since[unit] = 0;
+	l->ring.checkpoint_segment[unit] = max_u32(l->ring.below, (uint32_t)record->ts.version);
+	l->ring.partial_segment[unit] = 0;
 }
 
-bool ring_recover_state(struct log *l, const struct record *record)
+bool compaction_recover_state(struct log *l, const struct record *record)
 {
-	uint32_t *since = &l->ring.told_since[record->shard / l->base->config.worker_count];
+	uint32_t *since = &l->ring.partial_segment[record->shard / l->base->config.worker_count];
 	uint32_t before = *since;
 
 	*since = (uint32_t)record->ts.version;
@@ -697,7 +708,7 @@ static int flush(struct log *l, struct blockdev *disk)
 	return rc != 0 ? rc : wal_failed(l->wal);
 }
 
-int ring_move_all(struct log *l, uint32_t last, struct blockdev *disk)
+int compaction_migrate(struct log *l, uint32_t last, struct blockdev *disk)
 {
 	int rc = 0;
 
@@ -705,13 +716,13 @@ int ring_move_all(struct log *l, uint32_t last, struct blockdev *disk)
 	l->ring.below = last + 1;
 	l->ring.upto = last;
 	for (uint32_t i = 0; i <= l->base->shard_count; i++)
-		l->ring.stated_in[i] = last;
+		l->ring.checkpoint_segment[i] = last;
 	while (rc == 0 && l->ring.upto != 0) {
-		uint32_t looks = LOOKS;
+		uint32_t scan_budget = SCAN_SLOTS;
 
-		if (go_on(l, &looks))
+		if (pass_step(l, &scan_budget))
 			continue;
-		if (looks != 0 && !wal_busy(l->wal))
+		if (scan_budget != 0 && !wal_busy(l->wal))
 			return -ENOSPC;
 		rc = flush(l, disk);
 	}

@@ -13,12 +13,12 @@
  * VERDICT_RIVAL). What follows from what: a number keeps its disk until an operator removes it, and
  * from then on it has a floor, at least as high as all incarnations of that disk.
  */
-#include "replication/membership/rival.h"
+#include "replication/membership/split_brain.h"
 
-#define RIVAL_WORDS 8u /* so often it has spoken: no node on its way out does that */
+#define MESSAGES_MIN 8u /* so often it has spoken: no node on its way out does that */
 
 /* surely: the newest state that was agreed on for certain: known to be, or others follow it. */
-static const struct membership_state *surely(const struct membership *m)
+static const struct membership_state *last_committed(const struct membership *m)
 {
 	return m->sure.revision > m->agreed.revision ? &m->sure : &m->agreed;
 }
@@ -34,9 +34,9 @@ static bool is_named(const struct membership *m, const struct membership_state *
 	return s->node[m->config.node].disk_id == m->config.disk_id && m->config.disk_id != 0;
 }
 
-bool rival_has_data(const struct membership *m)
+bool split_brain_has_data(const struct membership *m)
 {
-	return is_named(m, surely(m)) && had_view(&m->latest);
+	return is_named(m, last_committed(m)) && had_view(&m->latest);
 }
 
 bool membership_follows(const struct membership_state *before, const struct membership_state *s)
@@ -51,12 +51,12 @@ bool membership_follows(const struct membership_state *before, const struct memb
 	return true;
 }
 
-bool rival_follows(const struct membership *m, const struct membership_state *s)
+bool split_brain_is_successor(const struct membership *m, const struct membership_state *s)
 {
-	return !rival_has_data(m) || membership_follows(surely(m), s);
+	return !split_brain_has_data(m) || membership_follows(last_committed(m), s);
 }
 
-bool rival_is(const struct membership *m, uint8_t node, uint32_t disk_id)
+bool split_brain_is_foreign_disk(const struct membership *m, uint8_t node, uint32_t disk_id)
 {
 	const struct membership_node *n = &m->latest.node[node];
 	/*
@@ -70,23 +70,23 @@ bool rival_is(const struct membership *m, uint8_t node, uint32_t disk_id)
 	return disk_id != 0 && m->rival[node].disk_id == disk_id && !is_ours;
 }
 
-static bool hears_any(const struct membership *m)
+static bool knows_foreign_disk(const struct membership *m)
 {
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (rival_is(m, n, m->rival[n].disk_id))
+		if (split_brain_is_foreign_disk(m, n, m->rival[n].disk_id))
 			return true;
 	return false;
 }
 
-/* came_later: its log names this disk, and there was a cluster before: it founds nothing. */
-static bool came_later(const struct membership *m)
+/* joined_later: its log names this disk, and there was a cluster before: it founds nothing. */
+static bool joined_later(const struct membership *m)
 {
-	return is_named(m, &m->latest) && had_view(surely(m));
+	return is_named(m, &m->latest) && had_view(last_committed(m));
 }
 
-bool rival_must_wait(const struct membership *m)
+bool split_brain_must_wait(const struct membership *m)
 {
-	return !rival_has_data(m) && !came_later(m) && hears_any(m);
+	return !split_brain_has_data(m) && !joined_later(m) && knows_foreign_disk(m);
 }
 
 static void mark(struct membership *m, const struct membership_event *ev, bool data, bool led)
@@ -98,23 +98,24 @@ static void mark(struct membership *m, const struct membership_event *ev, bool d
 	r->data = data;
 	r->led = led;
 	r->heard_ns = m->now_ns;
-	if (++r->words == RIVAL_WORDS && data && !led)
+	if (++r->words == MESSAGES_MIN && data && !led)
 		membership_note(m, NOTE_RIVAL, ev->from, 0);
 	m->self.verdict[ev->from] = VERDICT_NONE;
 }
 
-bool rival_made(const struct membership *m, const struct membership_state *s)
+bool split_brain_is_foreign_state(const struct membership *m, const struct membership_state *s)
 {
-	bool is_older = s->revision <= surely(m)->revision && membership_follows(s, surely(m));
+	bool is_older = s->revision <= last_committed(m)->revision &&
+			membership_follows(s, last_committed(m));
 
 	/* An older state of this cluster is no other one's. */
-	return !rival_follows(m, s) && !is_older;
+	return !split_brain_is_successor(m, s) && !is_older;
 }
 
-bool rival_shows(struct membership *m, const struct membership_event *ev,
-		 const struct membership_state *s)
+bool split_brain_on_state(struct membership *m, const struct membership_event *ev,
+			  const struct membership_state *s)
 {
-	if (!rival_made(m, s))
+	if (!split_brain_is_foreign_state(m, s))
 		return false;
 	mark(m, ev, had_view(s), false);
 	return true;
@@ -122,7 +123,7 @@ bool rival_shows(struct membership *m, const struct membership_event *ev,
 
 /* ---- questions ------------------------------------------------------------------------------- */
 
-bool rival_is_doubtful(struct membership *m, const struct membership_event *ev, bool has_data)
+bool split_brain_is_suspect(struct membership *m, const struct membership_event *ev, bool has_data)
 {
 	const struct membership_node *node = &m->latest.node[ev->from];
 
@@ -132,12 +133,12 @@ bool rival_is_doubtful(struct membership *m, const struct membership_event *ev, 
 	       node->disk_id == 0 && node->floor == 0;
 }
 
-const struct membership_state *rival_proof(const struct membership *m)
+const struct membership_state *split_brain_proof(const struct membership *m)
 {
-	return surely(m);
+	return last_committed(m);
 }
 
-bool rival_is_led(const struct membership *m)
+bool split_brain_has_leader(const struct membership *m)
 {
 	return identity_is_known(m) && raft_leader(m->raft) < NODES_MAX && watch_hears_majority(m);
 }
@@ -145,23 +146,23 @@ bool rival_is_led(const struct membership *m)
 /* ---- answers --------------------------------------------------------------------------------- */
 
 /*
- * began_without: it has the number of a disk that is known here, and knows nothing of this one, not
- * even that it is gone: it did not come after that disk, but instead of the cluster.
+ * bootstrapped_separately: it has the number of a disk that is known here, and knows nothing of
+ * this one, not even that it is gone: it did not come after that disk, but instead of the cluster.
  */
-static bool began_without(const struct membership *m, const struct membership_event *ev,
-			  const struct membership_answer *v)
+static bool bootstrapped_separately(const struct membership *m, const struct membership_event *ev,
+				    const struct membership_answer *v)
 {
-	const struct membership_node *self = &surely(m)->node[m->config.node];
-	uint32_t disk_id = surely(m)->node[ev->from].disk_id;
+	const struct membership_node *self = &last_committed(m)->node[m->config.node];
+	uint32_t disk_id = last_committed(m)->node[ev->from].disk_id;
 
 	/* One that names no voters was formatted to join, and waits to be told of a cluster. */
-	return rival_has_data(m) && self->want == WANT_DATA && disk_id != 0 &&
+	return split_brain_has_data(m) && self->want == WANT_DATA && disk_id != 0 &&
 	       disk_id != ev->disk_id && m->latest.node[ev->from].disk_id != ev->disk_id &&
 	       v->conf.voters != 0 && v->floor < max_u32(self->incarnation, 1);
 }
 
-bool rival_answers(struct membership *m, const struct membership_event *ev,
-		   const struct membership_answer *v)
+bool split_brain_on_answer(struct membership *m, const struct membership_event *ev,
+			   const struct membership_answer *v)
 {
 	if (v->verdict == VERDICT_RIVAL) {
 		/* One that was away may not know yet which disk has this number now. */
@@ -170,7 +171,7 @@ bool rival_answers(struct membership *m, const struct membership_event *ev,
 			mark(m, ev, v->data, v->led);
 		return true;
 	}
-	if (began_without(m, ev, v)) {
+	if (bootstrapped_separately(m, ev, v)) {
 		mark(m, ev, false, false);
 		return true;
 	}
@@ -179,12 +180,12 @@ bool rival_answers(struct membership *m, const struct membership_event *ev,
 	return false;
 }
 
-bool rival_consents(const struct membership *m, const struct membership_event *ev,
-		    const struct membership_state *s)
+bool split_brain_peer_lags(const struct membership *m, const struct membership_event *ev,
+			   const struct membership_state *s)
 {
-	uint32_t disk_id = surely(m)->node[ev->from].disk_id;
+	uint32_t disk_id = last_committed(m)->node[ev->from].disk_id;
 
-	return rival_has_data(m) && s->node[m->config.node].disk_id == 0 &&
+	return split_brain_has_data(m) && s->node[m->config.node].disk_id == 0 &&
 	       s->node[m->config.node].floor == 0 && (disk_id == 0 || disk_id == ev->disk_id);
 }
 
@@ -193,8 +194,8 @@ uint8_t membership_owners(const struct membership *m, uint32_t ret_disk[NODES_MA
 	uint8_t rivals = 0;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		ret_disk[n] = surely(m)->node[n].disk_id;
-		if (rival_is(m, n, m->rival[n].disk_id))
+		ret_disk[n] = last_committed(m)->node[n].disk_id;
+		if (split_brain_is_foreign_disk(m, n, m->rival[n].disk_id))
 			rivals |= membership_bit(n);
 	}
 	return rivals;
@@ -205,15 +206,15 @@ uint8_t membership_owners(const struct membership *m, uint32_t ret_disk[NODES_MA
 enum membership_apart membership_apart(const struct membership *m, uint8_t *ret_rivals)
 {
 	uint64_t late_ns = 2u * m->config.detect_ns + 1000000000u;
-	bool waits = rival_must_wait(m), led = rival_is_led(m);
+	bool waits = split_brain_must_wait(m), led = split_brain_has_leader(m);
 	uint8_t rivals = 0;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		const struct membership_rival *r = &m->rival[n];
 		bool is_late = m->now_ns - r->heard_ns > late_ns;
 
-		if (rival_is(m, n, r->disk_id) && (waits ? !r->led : !is_late) &&
-		    (r->data || !(waits || led)) && r->words >= RIVAL_WORDS)
+		if (split_brain_is_foreign_disk(m, n, r->disk_id) && (waits ? !r->led : !is_late) &&
+		    (r->data || !(waits || led)) && r->words >= MESSAGES_MIN)
 			rivals |= membership_bit(n);
 	}
 	*ret_rivals = rivals;
