@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * base.h: what all parts of a worker may look at: who it is, the time, its replicas, and what it
- * counts. Each part has a structure of its own beside this, and knows only those below it
- * (docs/internals/architecture.md).
+ * State shared by all components of a worker: identity, time, replicas and counters. Each component
+ * also has its own structure and depends only on lower layers (docs/internals/architecture.md).
  */
 #ifndef CAIRN_DATAPLANE_BASE_BASE_H
 #define CAIRN_DATAPLANE_BASE_BASE_H
@@ -11,45 +10,45 @@
 #include "dataplane/watch/follow.h"
 
 struct base {
-	uint64_t now_ns;      /* of this round; never goes back */
-	bool failed;	      /* the disk: no more promises; what was promised stands */
-	bool apart;	      /* not known as the node yet: its shards neither speak nor listen */
-	bool news;	      /* worker_has_news */
-	uint16_t shard_count; /* that it owns, */
-	uint16_t shard[SHARDS_MAX];	     /* their numbers, */
-	struct replica *own[SHARDS_MAX];     /* and their replicas */
-	struct replica *replica[SHARDS_MAX]; /* the same by number; NULL: another worker's */
-	struct worker_config config;	     /* ip follows the view service */
+	uint64_t now_ns; /* time of this poll iteration; monotonic */
+	bool failed;	 /* the disk failed: acknowledge nothing new; earlier acks remain valid */
+	bool apart; /* peers have not confirmed our identity: shards neither send nor receive */
+	bool news;  /* see worker_has_news */
+	uint16_t shard_count;		     /* shards owned by this worker */
+	uint16_t shard[SHARDS_MAX];	     /* their shard numbers */
+	struct replica *own[SHARDS_MAX];     /* their replicas */
+	struct replica *replica[SHARDS_MAX]; /* by shard number; NULL if not owned */
+	struct worker_config config;	     /* the view service keeps `ip` current */
 	struct superblock sb;
 	struct netdev *net;
 	struct frame_addr self;
 
-	/* For those who watch. Nothing that a worker decides rests on these, but on count.space. */
+	/* Telemetry. Apart from count.space, none of it affects the worker's decisions. */
 	struct follow follow;
 	struct {
-		uint32_t want;		     /* enum tap_want, in this round */
-		uint64_t submitted, durable; /* of the log, as told last */
+		uint32_t want;		     /* enum tap_want, for this poll iteration */
+		uint64_t submitted, durable; /* log sequences last written to the tap */
 	} tap;
-	struct worker_stats count; /* copied out at housekeeping */
+	struct worker_stats count; /* published during housekeeping */
 };
 
-/* base_shown_ns: now, for whoever reads it outside this process. */
+/* Returns the current time on the clock that other processes use to read telemetry. */
 static inline uint64_t base_shown_ns(const struct base *b)
 {
 	return b->config.shown_ns ? b->config.shown_ns(b->config.clock_context) : b->now_ns;
 }
 
-/* base_clock_ns: now, for all that is promised and relied on. */
+/* Reads the clock used for leases and all other timing guarantees. */
 static inline uint64_t base_clock_ns(const struct base *b)
 {
 	return b->config.clock_ns(b->config.clock_context);
 }
 
-/* tapping_frames: those that came or leave, while anything is wanted. */
+/* Copies received or sent frames to the tap. Call only while the tap is enabled. */
 void tapping_frames(struct base *b, enum tap_kind kind, const struct netdev_buf *bufs,
 		    uint32_t frames);
 
-/* While TAP_ALL is: tapping_logged: an action that logs. tapping_log: how far the disk is. */
+/* Record a logging action and the log's progress. Call only in TAP_ALL mode. */
 void tapping_logged(struct base *b, uint16_t shard, const struct action *a);
 void tapping_log(struct base *b, uint64_t submitted, uint64_t durable);
 

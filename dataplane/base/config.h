@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* config.h: what a worker is told when it is made (worker.h). */
+/* The configuration of a worker (worker.h). */
 #ifndef CAIRN_DATAPLANE_BASE_CONFIG_H
 #define CAIRN_DATAPLANE_BASE_CONFIG_H
 
@@ -9,77 +9,83 @@
 #include "dataplane/watch/stats.h"
 #include "dataplane/watch/tap.h"
 
-/* WORKER_BATCH_BYTES_MIN: a log batch must take the records of one step, with room to go on. */
+/* A log batch and a segment must each hold the records of one step, with space to spare. */
 #define WORKER_BATCH_BYTES_MIN	 (128u * 1024u)
-#define WORKER_SEGMENT_BYTES_MIN (2u * WORKER_BATCH_BYTES_MIN) /* of the log, likewise */
+#define WORKER_SEGMENT_BYTES_MIN (2u * WORKER_BATCH_BYTES_MIN)
 
 struct worker_config {
 	uint64_t seed;
 	uint64_t retransmit_ns, replay_ns, hello_ns; /* as in replica_config */
-	uint64_t housekeeping_ns; /* counters, space, link, ARP: at least this often */
-	/* lazy_ns: but so much later if nothing else needs a round; likewise how a worker is. */
+	uint64_t housekeeping_ns; /* interval for updating counters, space, link state and ARP */
+	/* How long an otherwise idle worker may delay housekeeping and health reports. */
 	uint64_t lazy_ns;
 	struct store_config store;
 	struct wal_config wal;			  /* batch_bytes_max >= WORKER_BATCH_BYTES_MIN */
 	uint64_t secret[2];			  /* as in replica_config */
-	uint32_t ops_max, held_max, sessions_max; /* of each shard; likewise */
-	uint32_t clients_max;			  /* likewise */
-	uint16_t session_window;		  /* likewise */
-	bool join_delta;			  /* likewise */
-	uint64_t join_bytes_per_s;		  /* likewise, of each shard */
-	uint32_t join_streams, join_places;	  /* likewise */
-	uint64_t sweep_ns;			  /* a round through a large store; 0: 4 s */
+	uint32_t ops_max, held_max, sessions_max; /* as in replica_config, per shard */
+	uint32_t clients_max;			  /* as in replica_config */
+	uint16_t session_window;		  /* as in replica_config */
+	bool join_delta;			  /* as in replica_config */
+	uint64_t join_bytes_per_s;		  /* as in replica_config, per shard */
+	uint32_t join_streams, join_places;	  /* as in replica_config */
+	uint64_t sweep_ns;			  /* time to sweep a large store; 0 means 4 s */
 	/*
-	 * clock_ns: the clock that leases are told in, the one now_ns is from, read anew at each
-	 * call. Once per burst of frames that carries answers to reads. shown_ns: the clock of
-	 * whoever reads stats and control: a time service may slew it, and nothing here is counted
-	 * in it. NULL: the same. wall_ms: since 1970; it may be wrong, and jump. NULL: no deadlines
-	 * are given.
+	 * clock_ns reads the lease clock, which is also the source of now_ns. It must not cache.
+	 * The worker calls it once per burst of frames that carries read responses.
+	 *
+	 * shown_ns reads the clock used by readers of the stats and control regions. A time service
+	 * may slew it, so the worker measures nothing with it. If NULL, now_ns is used.
+	 *
+	 * wall_ms returns Unix time, which may be wrong or jump. If NULL, TTLs cannot be set.
 	 */
 	uint64_t (*clock_ns)(void *context);
 	uint64_t (*shown_ns)(void *context);
 	uint64_t (*wall_ms)(void *context);
 	void *clock_context;
 	/*
-	 * board: what all workers of a node share; NULL: worker 0 is the only one. service: views
-	 * come from the view service, which worker 0 hosts; the others follow it through the board;
-	 * every program sets it. The simulator and tests that decide on views themselves do not,
-	 * and call worker_install_view and worker_set_lease. membership: its times, seed, and in
-	 * all workers the disk id, worker_disk_id() of worker 0; node, incarnation and joining are
-	 * filled in from the superblock. first: the state that founding nodes begin with; NULL at
-	 * one that joins. control: worker 0: how it is seen and told from outside; NULL: not at
-	 * all. A worker of a node that was formatted as witness has no shards (engine Hermes).
+	 * With `service`, views come from the view service. Worker 0 hosts it and the other workers
+	 * follow through `board`, which may be NULL if there is only one worker. All binaries set
+	 * `service`. Simulations and tests that choose their own views call worker_install_view and
+	 * worker_set_lease instead.
+	 *
+	 * `membership` holds the service's timers and seed and, in every worker, worker_disk_id()
+	 * of worker 0. Its node, incarnation and joining fields come from the superblock. `first`
+	 * is the bootstrap state, or NULL on a joining node. `control` is worker 0's status and
+	 * command region, or NULL.
+	 *
+	 * With the Hermes engine, the workers of a witness have no shards.
 	 */
 	bool service;
 	struct membership_config membership;
 	const struct membership_state *first; /* copied */
 	struct view_board *board;
 	struct control_region *control;
-	/* What stages of writes take, and requests, is shown there; or both are NULL. */
+	/* Latency histograms per write stage and per operation. Set both or neither. */
 	struct latency_worker *latency;
 	struct latency_ops *latency_ops;
-	struct tap_ring *tap;	      /* this worker's; or NULL */
-	struct gossip_region *gossip; /* of worker 0, with control; or NULL */
+	struct tap_ring *tap;	      /* this worker's ring, or NULL */
+	struct gossip_region *gossip; /* worker 0 only, requires `control`; or NULL */
 	/*
-	 * confirm: with service, the same for all workers of the node: reads rest on a majority's
-	 * word, not on clocks (confirm.h); NULL: on leases.
+	 * If set, a majority confirms each read (confirm.h). If NULL, reads rely on leases.
+	 * Requires `service` and is shared by all workers of the node.
 	 */
 	struct confirm_board *confirm;
-	struct raft_config raft; /* engine raft: as in replica_config */
-	uint32_t ip[NODES_MAX];	 /* by node, host byte order; 0: not known (yet) */
-	uint32_t netmask;	 /* of our own address */
-	uint32_t gateway;	 /* for what lies outside; 0: everybody is reached directly */
+	struct raft_config raft; /* Raft engine: as in replica_config */
+	uint32_t ip[NODES_MAX];	 /* by node, in host byte order; 0 if unknown */
+	uint32_t netmask;	 /* of this node's address */
+	uint32_t gateway;	 /* router for other subnets; 0 if all hosts are on-link */
 	uint16_t port_base;	 /* UDP port of shard 0; shard s is at port_base + s */
 	uint16_t worker_index;	 /* owns shards s with s % worker_count == worker_index */
 	uint16_t worker_count;
 	/*
-	 * old_count: 0; or the node's logs are of so many workers, not of worker_count: each worker
-	 * reads all of them (worker_next_log), and then writes one of its own (worker_move_log).
+	 * The previous number of workers if it has changed, otherwise 0. Each worker then reads all
+	 * old logs (worker_next_log) and writes a new one (worker_move_log).
 	 */
 	uint16_t old_count;
-	uint32_t space_low_permille; /* less of store or log free: SPACE_LOW; FULL at half of it */
-	uint64_t scrub_ns;	     /* as round_ns of wal_scrub */
-	/* disk_blocks: it has no io_uring: a write keeps the thread until it has ended. */
+	/* SPACE_LOW applies below this much free store or log, and SPACE_FULL below half of it. */
+	uint32_t space_low_permille;
+	uint64_t scrub_ns; /* the round_ns argument of wal_scrub */
+	/* The disk does not use io_uring, so each write blocks the thread. */
 	bool disk_blocks;
 };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the worker puts into its tap (tap.h). None of it is called unless somebody wants that. */
+/* Writes frames and log events to the worker's tap (tap.h). Runs only while the tap is enabled. */
 #include "dataplane/base/base.h"
 
 static void count(_Atomic uint64_t *counter)

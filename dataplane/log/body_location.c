@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Where bodies lie in the log that a start reads. The running node knew: a
- * body counts in the oldest segment that has a piece which was not written again since. What a
- * start takes for older than it is keeps a part of the log that others may have filled by now.
+ * Reconstructs during recovery which segment each body belongs to: the oldest segment that holds
+ * the latest copy of one of its fragments. The result must match what the running node knew. An
+ * answer that is too old would make compaction need space that may already have been used.
  *
- * Pieces come in any order, some twice, and those of other bodies stand between them. So of the
- * bodies met last it is known where each piece was met last.
+ * Fragments can be out of order, duplicated and interleaved with those of other bodies. Recovery
+ * therefore tracks the latest segment of each fragment for the most recently seen bodies.
  */
 #include "dataplane/log/log_priv.h"
 
 #include "replication/core/pieces.h"
 
-/* oldest: of the first `pieces` pieces, relative to the log's first segment, from 1; 0: unknown. */
+/*
+ * Returns the oldest segment of the first `pieces` fragments, counting the log's first segment as
+ * 1. Returns 0 if a fragment has not been seen.
+ */
 static uint32_t oldest(const struct body_copy *copy, uint32_t pieces)
 {
 	uint32_t least = UINT32_MAX;
@@ -26,7 +29,7 @@ static uint32_t body_of(const struct log *l, const struct body_copy *copy)
 	return copy->seen == 0 ? BODY_NONE : body_find(l->bodies, copy->name);
 }
 
-/* settle: all that is known of this body is in its place. */
+/* Stores the tracked location in the body, if all of its fragments have been seen. */
 static void settle(struct log *l, const struct body_copy *copy)
 {
 	uint32_t body = body_of(l, copy), at;
@@ -38,7 +41,7 @@ static void settle(struct log *l, const struct body_copy *copy)
 		body_set_segment(l->bodies, body, wal_first(l->wal) + at - 1);
 }
 
-/* find: among the bodies met last; NULL: it is none of them. */
+/* Looks the body up among those seen recently. Returns NULL if it is not tracked. */
 static struct body_copy *find(struct log *l, struct op_ts name)
 {
 	struct body_copy *copies = l->copies;
@@ -52,7 +55,7 @@ static struct body_copy *find(struct log *l, struct op_ts name)
 	return NULL;
 }
 
-/* make: the one met longest ago makes room. */
+/* Starts tracking a body, evicting the least recently seen one. */
 static struct body_copy *make(struct log *l, struct op_ts name)
 {
 	struct body_copy *copies = l->copies;
@@ -72,7 +75,7 @@ void log_body_place(struct log *l, uint32_t body, uint32_t piece)
 	struct body_copy *copy = find(l, at->reference.name);
 
 	copy = copy ? copy : make(l, at->reference.name);
-	if (at->segment == 0) { /* also one that had gone, and came again */
+	if (at->segment == 0) { /* new, or dropped and fetched again */
 		body_set_segment(l->bodies, body, wal_segment(l->wal));
 		memset(copy->segment, 0, sizeof(copy->segment));
 	}
@@ -95,8 +98,8 @@ void log_body_placed(struct log *l)
 }
 
 /*
- * moved: pieces from the first one on that were written again since the oldest one, and not so long
- * ago that all would have to be written once more soon.
+ * Returns how many leading fragments were already relocated. Only copies in the newer half of the
+ * log count, because older ones would soon have to move again.
  */
 static uint32_t moved(const struct log *l, const struct body_copy *copy, uint32_t body)
 {
@@ -110,8 +113,8 @@ static uint32_t moved(const struct log *l, const struct body_copy *copy, uint32_
 }
 
 /*
- * log_body_resume: of several it is the one that lies in the oldest segment: its turn comes
- * first, and whoever begins with another one forgets how far this one got.
+ * If several bodies are partly relocated, resume the one in the oldest segment. Compaction reaches
+ * it first, and starting on any other body discards the saved progress.
  */
 void log_body_resume(struct log *l)
 {

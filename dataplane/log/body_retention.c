@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * How long bodies stay, and how the log keeps them (docs/internals/large-values.md).
+ * Retention, recovery and compaction of large-value bodies (docs/internals/large-values.md).
  *
- * Pieces stand in the log before the update that refers to them, and a record says when a body has
- * gone. So a start, which reads them in this order, holds what this worker held at that place of
- * the log, and needs no more memory.
+ * Fragments precede the update that refers to them in the log, and dropping a body is logged too.
+ * At each log position, recovery therefore holds the same bodies as the running worker did and
+ * needs no additional memory.
  */
 #include "dataplane/log/log_priv.h"
 
 #include <errno.h>
 
-#define COLLECT_MAX    256u /* at a time */
-#define VALUE_SHARE    16u  /* of log and store, for one value */
-#define VALUE_LOG2_MIN 10u  /* log2 */
+#define COLLECT_MAX    256u /* bodies examined per call */
+#define VALUE_SHARE    16u  /* one value may take 1/16 of the log and of the store */
+#define VALUE_LOG2_MIN 10u
 
 void log_body_init(struct log *l)
 {
@@ -27,14 +27,14 @@ void log_body_init(struct log *l)
 		replica_limits(l->base->own[i])->values = log2;
 }
 
-/* ---- bodies that no key refers to ------------------------------------------------------------ */
+/* ---- unreferenced bodies --------------------------------------------------------------------- */
 
 void log_body_drop(struct log *l, uint32_t body)
 {
 	const struct body *at = body_at(l->bodies, body);
 	struct record record;
 
-	/* Without room for the record the next start keeps it for a while. */
+	/* If the record does not fit, the next recovery keeps the body for a while. */
 	if (at->segment != 0 && space_fits(l, 1, APPEND_IN_FLIGHT)) {
 		record_of_piece(&record, at->shard, &at->reference, 0, NULL);
 		wal_append(l->wal, &record);
@@ -43,9 +43,10 @@ void log_body_drop(struct log *l, uint32_t body)
 }
 
 /*
- * is_needed: something that waits may yet refer to it. Who comes to wait for an idle one makes it
- * count again (is_here). Old entries of a shard whose state has become void may name one without
- * that: they do without it, as if it had gone already, and no room was kept to write it again.
+ * Returns whether a pending operation may still refer to the body. An operation that starts to wait
+ * for an idle body makes it live again (fetch.c). Old entries of a shard whose state was discarded
+ * can name an idle body without doing so. They treat it as already dropped, and no space is
+ * reserved to relocate it.
  */
 static bool is_needed(const struct log *l, uint32_t body)
 {
@@ -70,7 +71,7 @@ void log_body_collect(struct log *l, uint64_t left_ns, uint64_t new_ns)
 			body_keep(l->bodies, body);
 			continue;
 		}
-		/* A start that does not read of its end keeps it, and may lack the room. */
+		/* If the drop is not logged, recovery keeps the body and may run out of memory. */
 		if (at->segment != 0 && !wal_batches_fit(l->wal, 1 + l->reserve))
 			return;
 		log_body_drop(l, body);
@@ -92,7 +93,7 @@ bool log_body_has(const struct log *l, const struct entry *e)
 
 /* ---- recovery -------------------------------------------------------------------------------- */
 
-/* useless: the oldest body that nothing may yet refer to; BODY_NONE: there is none. */
+/* Returns the oldest body that nothing can still refer to, or BODY_NONE. */
 static uint32_t oldest_unneeded(const struct log *l)
 {
 	uint32_t body = l->bodies->oldest;
@@ -102,14 +103,14 @@ static uint32_t oldest_unneeded(const struct log *l)
 	return body;
 }
 
-/* expect: room for a body whose pieces are still to come; BODY_NONE: there is none. */
+/* Allocates a body whose fragments are yet to be replayed. Returns BODY_NONE if memory is full. */
 static uint32_t allocate(struct log *l, uint16_t shard, const struct reference *r)
 {
 	uint32_t body, old;
 
 	while ((body = body_make(l->bodies, r)) == BODY_NONE &&
 	       (old = oldest_unneeded(l)) != BODY_NONE) {
-		/* Its end was not written down; or the update that names it is still to come. */
+		/* Either its drop was not logged, or the update that refers to it comes later. */
 		body_free(l->bodies, old);
 		l->evicted_body = true;
 	}
@@ -119,9 +120,10 @@ static uint32_t allocate(struct log *l, uint16_t shard, const struct reference *
 }
 
 /*
- * The log may begin behind the pieces of a value: they stand further on once more, and after them
- * the update. Engine raft: or the body has gone, as a later entry wrote the key, which is not
- * applied yet: it must not take room from one that counts.
+ * The log may start after a value's fragments. In that case compaction has rewritten them further
+ * on, followed by the update. With the Raft engine the body may instead have been dropped, because
+ * a later, still unapplied entry overwrote the key. Such a body is not allocated, since it could
+ * displace a live one.
  */
 int log_body_recover_entry(struct log *l, uint16_t shard, const struct entry *e)
 {
@@ -139,8 +141,8 @@ int log_body_recover_entry(struct log *l, uint16_t shard, const struct entry *e)
 }
 
 /*
- * find_idle: after a start nobody waits for a loose body, but for entries of the Raft log. They all
- * go soon; until then what the log has of them must not keep its oldest part.
+ * After a restart only Raft entries can be waiting for an unreferenced body. The other bodies will
+ * be collected soon, and are marked idle so that they do not pin the oldest segments meanwhile.
  */
 static void find_idle(struct log *l)
 {
@@ -186,7 +188,9 @@ int log_body_recover(struct log *l, const struct record *record)
 	return 0;
 }
 
-/* Engine raft: a key may lack its value until more entries are applied: that tells nothing. */
+/*
+ * With the Raft engine a missing body is not corruption: unapplied entries may overwrite its key.
+ */
 int log_body_recovered(struct log *l)
 {
 	bool hermes = l->base->sb.engine == ENGINE_HERMES;
@@ -201,9 +205,11 @@ int log_body_recovered(struct log *l)
 	return hermes ? -EBADMSG : 0;
 }
 
-/* ---- the log's oldest part goes -------------------------------------------------------------- */
+/* ---- compaction ------------------------------------------------------------------------------ */
 
-/* A body goes from older segments to newer ones. One that had gone, and came again, has not begun.
+/*
+ * Bodies move only to newer segments. If a body was dropped and fetched again, the saved progress
+ * does not apply to it.
  */
 uint32_t log_body_moving(const struct log *l)
 {
@@ -260,8 +266,8 @@ bool log_body_clear(struct log *l, uint32_t upto)
 
 		next = at->after;
 		if (at->segment - 1 >= upto)
-			continue; /* also 0: nothing of it is in the log */
-		/* Of one that is still coming what is here: else it might never end. */
+			continue; /* includes segment 0, which means not logged */
+		/* Relocate a partly received body too, or its transfer might never finish. */
 		if (is_needed(l, body))
 			log_body_move(l, body);
 		else

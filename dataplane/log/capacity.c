@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How much of the log counts, and when it is full. */
+/* Measures the live data in the log and decides when the log is full. */
 #include "dataplane/log/log_priv.h"
 
-#define SPARE_SEGMENTS 3u /* that data may never take */
+#define SPARE_SEGMENTS 3u /* never available for live data */
 
-/* Percent of what the log can hold. */
-#define LOG_LOW	  85u  /* more: clients are refused */
-#define LOG_OPEN  92u  /* it may become so much by what is under way then */
-#define LOG_LARGE 97u  /* likewise by large values */
-#define LOG_FULL  100u /* more: a node that joins gives up */
+/* Thresholds in percent of log_usable(). */
+#define LOG_LOW	  85u  /* above this, client writes are refused */
+#define LOG_OPEN  92u  /* limit including updates in flight */
+#define LOG_LARGE 97u  /* limit including large values in flight */
+#define LOG_FULL  100u /* above this, a joining node abandons its state transfer */
 
 uint64_t log_live(const struct log *l)
 {
@@ -19,8 +19,8 @@ uint64_t log_live(const struct log *l)
 }
 
 /*
- * log_usable: the largest sum for which moving always finds room, with one large value in
- * the oldest segment; and never more than leaves something to turn round in.
+ * The most live data for which compaction always finds space, even with a maximum-size value in the
+ * oldest segment. At least SPARE_SEGMENTS remain as working space.
  */
 uint64_t log_usable(const struct log *l)
 {
@@ -33,10 +33,7 @@ uint64_t log_usable(const struct log *l)
 	return (uint64_t)max_i64(limit, segment / 4);
 }
 
-/*
- * log_fill: what counts must fit the log, with room to turn round in. What it said before stays
- * until there is a little more room than it takes to say so.
- */
+/* Each level has hysteresis: it ends slightly below the threshold at which it starts. */
 enum log_fill log_fill(const struct log *l)
 {
 	uint64_t live = (log_live(l) + l->ring.deferred_bytes) * 100;

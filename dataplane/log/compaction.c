@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The log is a ring of segments, and never full as long as what counts fits it. What was last
- * written in its oldest segments is written again, from memory, a little with each write; then they
- * are given up. A pass looks at all keys, by the segment of each (store_next_in), and at what each
- * shard must tell beside them (core/checkpoint.h).
+ * Log compaction. The log is a ring of segments and never fills up as long as the live data fits.
+ * Compaction incrementally rewrites the live records of the oldest segments from memory, then
+ * releases those segments. A pass scans the store for keys logged in them (store_next_in) and
+ * writes a checkpoint of each shard's other state (core/checkpoint.h).
  *
- * How much is due, and what room there is for it, says space.c. What fits into the last block
- * of a batch costs no longer write, so it goes first.
+ * space.c computes how much work is due and how much space is available. Records that fit in the
+ * padding of a batch's last block cost no extra I/O, so compaction fills the padding first.
  */
 #include "dataplane/log/log_priv.h"
 
@@ -14,28 +14,28 @@
 
 #include "replication/core/slot.h"
 
-#define SCAN_SLOTS	  4096u		    /* at places of the store, in one round, */
-#define SCAN_SLOTS_TIGHT  (64 * SCAN_SLOTS) /* or when others wait for room */
-#define POLL_BYTES	  (32u << 10)	    /* written again in one round, at most, */
-#define POLL_BYTES_DUE	  (128u << 10)	    /* or when so much is due */
-#define AHEAD_BYTES	  (64 << 10) /* so much may be done before it is due, if it is for free */
-#define LATE_BYTES	  (16 << 10) /* so much may wait for a place that is for free */
-#define HEADER_PARTS	  3u	     /* of a shard: its state, and what its Raft core says */
+#define SCAN_SLOTS	  4096u		    /* store slots scanned per poll iteration */
+#define SCAN_SLOTS_TIGHT  (64 * SCAN_SLOTS) /* the same while writers wait for space */
+#define POLL_BYTES	  (32u << 10)	    /* bytes relocated per poll iteration */
+#define POLL_BYTES_DUE	  (128u << 10)	    /* the maximum when there is a backlog */
+#define AHEAD_BYTES	  (64 << 10)	    /* may be relocated early to fill padding */
+#define LATE_BYTES	  (16 << 10)	    /* backlog that may wait for padding */
+#define HEADER_PARTS	  3u		    /* state and Raft records, which are written together */
 #define SERVICE_BYTES	  (MEMBERSHIP_ACTIONS_MAX * RECORD_BYTES_MAX)
-#define COUNTS		  16u	      /* in one segment, of what shards must tell */
-#define TRANSFER_BYTES	  (64u << 10) /* more than a copy brings of clients in one round */
-#define TRANSFER_RETRY_NS 1000000u    /* before it looks again whether there is room */
+#define COUNTS		  16u	      /* checkpoint size updates per segment */
+#define TRANSFER_BYTES	  (64u << 10) /* bound on session bytes received per poll iteration */
+#define TRANSFER_RETRY_NS 1000000u    /* delay before a deferred transfer checks for space again */
 
 static uint32_t service_unit(const struct log *l)
 {
 	return l->base->shard_count;
 }
 
-/* ---- what units must tell -------------------------------------------------------------------- */
+/* ---- checkpoint accounting ------------------------------------------------------------------- */
 
 /*
- * count_state: what a unit must tell, with room to grow, lies where it was told last; but for what
- * the last life told once more before it died.
+ * Accounts `bytes` to the segment of the unit's last checkpoint. Any part that an interrupted
+ * checkpoint already rewrote is accounted to that checkpoint's segment instead.
  */
 static void count_state(struct log *l, uint32_t unit, uint64_t bytes)
 {
@@ -50,7 +50,7 @@ static void count_state(struct log *l, uint32_t unit, uint64_t bytes)
 	ring->checkpoint_bytes += bytes - ring->state_bytes[unit];
 	ring->state_bytes[unit] = bytes;
 	ring->partial_bytes[unit] = partial;
-	/* A new log has not been told yet: all that there was lies in it. */
+	/* A new log has no checkpoint yet, because it still holds the complete history. */
 	ring->state_at[unit] = max_u32(ring->checkpoint_segment[unit], ring->below) % SEGMENTS_MAX;
 	ring->partial_at[unit] = ring->partial_segment[unit] % SEGMENTS_MAX;
 	ring->states_in[ring->state_at[unit]] += bytes - partial;
@@ -70,10 +70,9 @@ static uint64_t state_bytes(const struct log *l, uint32_t unit)
 }
 
 /*
- * compaction_track_segment: a start does not look at a segment without records, so several may have
- * begun since the last look. Each is taken to begin behind all entries there are now. So segment_of
- * may name one that is too old, and a key is moved early; with one that is too new it would be
- * lost.
+ * Recovery skips segments without records, so several may have been opened since the last call.
+ * Each is assumed to start after all current entries. segment_of may then return a segment that is
+ * too old, which only relocates a key early. One that is too new would lose the key.
  */
 void compaction_track_segment(struct log *l)
 {
@@ -93,8 +92,8 @@ void compaction_track_segment(struct log *l)
 }
 
 /*
- * compaction_count_checkpoints: where that takes a while, one shard after the other: each of a few
- * once a segment, many more often, so that none has outgrown its room by then.
+ * Shards that are expensive to measure take turns. Each is measured at least once in four segments,
+ * before it can outgrow its headroom.
  */
 void compaction_count_checkpoints(struct log *l)
 {
@@ -106,8 +105,7 @@ void compaction_count_checkpoints(struct log *l)
 			count_state(l, i, state_bytes(l, i));
 }
 
-/* admit_sessions: engine hermes: a copy brings them bit by bit. Each counts before the next comes.
- */
+/* Hermes engine: sessions arrive in chunks. Account for each before the next is requested. */
 static void admit_sessions(struct log *l, uint32_t unit)
 {
 	struct ring *ring = &l->ring;
@@ -121,14 +119,14 @@ static void admit_sessions(struct log *l, uint32_t unit)
 	}
 	if (space_can_hold(l, TRANSFER_BYTES))
 		return;
-	ring->deferred_bytes = TRANSFER_BYTES; /* all shards wait for the same */
+	ring->deferred_bytes = TRANSFER_BYTES; /* all shards wait for the same space */
 	replica_log_tell(l->base->own[unit], LOG_DEFERS_COPY, l->base->now_ns + TRANSFER_RETRY_NS);
 }
 
 /*
- * compaction_admit_transfers: engine raft: what a shard must tell grows at once by the end of a
- * copy, and has to be written again when the segment goes where it was told last, which may be the
- * oldest one.
+ * With the Raft engine a shard's checkpoint grows in one step at the end of a state transfer. It
+ * must be rewritten when the segment of the last checkpoint is released, and that may be the oldest
+ * segment.
  */
 void compaction_admit_transfers(struct log *l)
 {
@@ -160,7 +158,7 @@ void compaction_admit_transfers(struct log *l)
 
 /* ---- segments -------------------------------------------------------------------------------- */
 
-/* fits: nobody waits for what moves: it leaves batches free to others while some are written. */
+/* Compaction is background work, so it leaves the batch reserve alone while the disk is busy. */
 static bool fits(struct log *l, uint32_t n)
 {
 	return (space_keeps_batch_reserve(l, n) || !wal_busy(l->wal)) &&
@@ -168,8 +166,8 @@ static bool fits(struct log *l, uint32_t n)
 }
 
 /*
- * segment_of: where the log has the entry of this index, or an older one. What a later leader
- * replaced may lie in a newer one, which does no harm.
+ * Returns the segment that holds this Raft index, or an older one. An entry that a later leader
+ * replaced may be in a newer segment, which is harmless.
  */
 static uint32_t segment_of(const struct log *l, uint32_t unit, uint64_t index)
 {
@@ -193,7 +191,7 @@ void compaction_count_unapplied(struct log *l)
 		uint32_t oldest = wal_segment_of(l->wal, log.needs_entries);
 		uint64_t bytes = log.open_bytes;
 
-		/* Of those from before this start only that is known. */
+		/* For entries from before the restart, only the checkpoint's segment is known. */
 		if (ring->entries && ring->unit == i)
 			bytes = min_u64(bytes, ring->entries_left);
 		else
@@ -217,8 +215,9 @@ void compaction_on_apply(struct log *l, uint16_t shard, const struct entry *e)
 }
 
 /*
- * skip_empty: segments that the last life had emptied, and not given up yet: that needs no room
- * now, and there may be none. What a shard was receiving lies anywhere.
+ * Skips segments that were compacted but not released before the restart. This needs no free space,
+ * of which there may be none. It is unsafe while a shard has a partial state transfer, whose
+ * records may be in any segment.
  */
 static void skip_empty(struct log *l)
 {
@@ -231,8 +230,8 @@ static void skip_empty(struct log *l)
 }
 
 /*
- * choose_body_resume: a large value whose pieces came out of order, or twice, looks half moved, and
- * what is must be finished first, wherever it lies. It need not be: what leaves more room is right.
+ * A body with reordered or duplicate fragments looks partly relocated, and such a body is finished
+ * first wherever it is. Resuming is optional, so choose the alternative that leaves more slack.
  */
 static void choose_body_resume(struct log *l)
 {
@@ -257,7 +256,7 @@ void compaction_recovered(struct log *l)
 		replica_recover(l->base->own[i], &(struct recovered) { .kind = RECOVER_END });
 	l->ring.unlogged = 0;
 	memset(l->ring.unlogged_of, 0, sizeof(l->ring.unlogged_of));
-	if (wal_segments(l->wal) == 0) /* of the format before: it will be moved */
+	if (wal_segments(l->wal) == 0) /* a format 3 log, which will be migrated */
 		return;
 	for (uint32_t i = 0; i <= l->base->shard_count; i++)
 		count_state(l, i, state_bytes(l, i));
@@ -267,7 +266,7 @@ void compaction_recovered(struct log *l)
 	l->ring.short_at_start = log_shortfall(l) != 0;
 }
 
-/* ---- what is written again ------------------------------------------------------------------- */
+/* ---- relocation and checkpoints -------------------------------------------------------------- */
 
 uint64_t compaction_append(struct log *l, const struct record *record)
 {
@@ -280,7 +279,7 @@ uint64_t compaction_append(struct log *l, const struct record *record)
 	return wal_append_again(l->wal, record);
 }
 
-/* needs: a state counts only together with what the log has since that segment. */
+/* A state record is valid only while the log retains all segments from `needs` onwards. */
 static uint64_t append_part(struct log *l, uint16_t shard, const struct checkpoint_part *piece,
 			    uint32_t needs)
 {
@@ -308,7 +307,7 @@ void compaction_log_effects(struct log *l, uint16_t shard)
 	*unlogged = 0;
 }
 
-/* move_key: false: its value is large, and there is more of it. */
+/* Returns false if the key has a large value with more fragments to relocate. */
 static bool move_key(struct log *l, struct entry *e)
 {
 	uint32_t body = store_settle(l->store, e);
@@ -337,7 +336,7 @@ static bool move_key(struct log *l, struct entry *e)
 	return true;
 }
 
-/* move_keys: one key of the segments that are emptied. False: there is none left, or no room. */
+/* Relocates at most one key. Returns false if the scan budget or the space has run out. */
 static bool move_keys(struct log *l, uint32_t *scan_budget)
 {
 	struct entry *e = NULL;
@@ -352,12 +351,12 @@ static bool move_keys(struct log *l, uint32_t *scan_budget)
 	}
 	compaction_log_effects(l,
 			       slot_shard_of_key(e->blob, e->key_bytes, l->base->sb.shard_count));
-	if (!move_key(l, e)) /* this key again */
+	if (!move_key(l, e)) /* revisit this key */
 		l->ring.cursor = l->ring.cursor == STORE_END ? cursor : l->ring.cursor - 1;
 	return true;
 }
 
-/* stated: the shard, or the view service, has told all that it must; a start learns that, too. */
+/* Logs that the unit's checkpoint is complete. */
 static void end_checkpoint(struct log *l, uint32_t unit, uint16_t shard)
 {
 	struct record record = { .kind = RECORD_STATED,
@@ -367,7 +366,7 @@ static void end_checkpoint(struct log *l, uint32_t unit, uint16_t shard)
 	compaction_append(l, &record);
 }
 
-/* checkpoint_service: all of it at once; its log is short. */
+/* The view service's Raft log is short, so its checkpoint is written in one step. */
 static bool checkpoint_service(struct log *l)
 {
 	struct membership *m = l->service;
@@ -386,13 +385,13 @@ static bool checkpoint_service(struct log *l)
 	return true;
 }
 
-/* is_migrating: all is written into another log, and nothing happens meanwhile. */
+/* Returns whether all data is being copied to a new log. Nothing else runs meanwhile. */
 static bool is_migrating(const struct log *l)
 {
 	return wal_first(l->wal) > l->ring.upto;
 }
 
-/* resume_checkpoint: what the last life told before it died need not be told again, if it stays. */
+/* Resumes a checkpoint that a crash interrupted, unless this pass releases its segments. */
 static void resume_checkpoint(struct log *l, uint32_t *checkpoint_segment)
 {
 	struct ring *ring = &l->ring;
@@ -410,9 +409,9 @@ static void resume_checkpoint(struct log *l, uint32_t *checkpoint_segment)
 }
 
 /*
- * begin_shard: engine raft: where entries that are not applied lie in segments that go, they are
- * written again, too; meanwhile the shard takes no others, so that they stand in order. False: it
- * must wait.
+ * Starts a shard's checkpoint, or returns false if it must wait. With the Raft engine, unapplied
+ * entries in the segments being released are rewritten too. The shard accepts no new entries
+ * meanwhile, so that they stay in order.
  */
 static bool begin_shard(struct log *l, struct replica *r)
 {
@@ -420,7 +419,7 @@ static bool begin_shard(struct log *l, struct replica *r)
 	uint32_t *checkpoint_segment = &ring->checkpoint_segment[ring->unit], since;
 
 	if (wal_segment_of(l->wal, replica_log(r).needs) <= ring->upto && !is_migrating(l)) {
-		if (space_is_tight(l)) /* else it may end by itself */
+		if (space_is_tight(l)) /* otherwise give the transfer time to finish */
 			replica_log_tell(r, LOG_WANTS_COPY, 0);
 		return false;
 	}
@@ -432,7 +431,7 @@ static bool begin_shard(struct log *l, struct replica *r)
 	ring->from = wal_seq_next(l->wal);
 	ring->entries_left = replica_log(r).open_bytes;
 	replica_log_tell(r, LOG_HOLDS, ring->entries);
-	/* What a copy under way began with is not among the pieces; entries are, if asked for. */
+	/* A checkpoint omits the start of a running transfer, and entries unless requested. */
 	*checkpoint_segment =
 		min_u32(wal_segment(l->wal), wal_segment_of(l->wal, replica_log(r).needs));
 	if (!ring->entries)
@@ -441,7 +440,7 @@ static bool begin_shard(struct log *l, struct replica *r)
 	return true;
 }
 
-/* entries_done: all entries of the shard that are not applied have been written again. */
+/* Lets the shard accept entries again once its unapplied ones have been rewritten. */
 static void entries_done(struct log *l, struct replica *r)
 {
 	if (!l->ring.entries)
@@ -451,7 +450,7 @@ static void entries_done(struct log *l, struct replica *r)
 	replica_log_tell(r, LOG_HOLDS, false);
 }
 
-/* checkpoint_next_part: false: there was none left. */
+/* Returns false if the checkpoint has no more parts. */
 static bool checkpoint_next_part(struct log *l, struct replica *r)
 {
 	struct checkpoint_part piece = { .entries = l->ring.entries, .goes_on = l->ring.goes_on };
@@ -470,8 +469,7 @@ static bool checkpoint_next_part(struct log *l, struct replica *r)
 	return true;
 }
 
-/* checkpoint_shard: the next pieces of the shard whose turn it is. False: no room, or it must wait.
- */
+/* Continues the current shard's checkpoint. Returns false if it lacks space or must wait. */
 static bool checkpoint_shard(struct log *l)
 {
 	struct replica *r = l->base->own[l->ring.unit];
@@ -483,8 +481,8 @@ static bool checkpoint_shard(struct log *l)
 	}
 	if (l->ring.piece == 0 ? !begin_shard(l, r) : !fits(l, 2))
 		return false;
-	compaction_log_effects(
-		l, l->base->shard[l->ring.unit]); /* a piece says what became of all applied */
+	/* A checkpoint part reflects every entry applied so far. */
+	compaction_log_effects(l, l->base->shard[l->ring.unit]);
 	while (pieces > 0 && checkpoint_next_part(l, r))
 		pieces--;
 	if (pieces == 0)
@@ -498,9 +496,9 @@ static bool checkpoint_shard(struct log *l)
 }
 
 /*
- * end_pass: the segments go if nothing that counts lies in them. What applied entries did must be
- * known without what was there before; and an entry of the log may have been applied, and changed
- * its key, when the walk had passed that one: then it goes round again. False: no room.
+ * Ends the pass if its segments hold no live data. Effects are logged first, because recovery will
+ * no longer see the values that the entries were applied to. If an entry in these segments was
+ * applied after the scan passed its key, the scan restarts. Returns false if space is lacking.
  */
 static bool end_pass(struct log *l)
 {
@@ -523,8 +521,8 @@ static bool end_pass(struct log *l)
 }
 
 /*
- * pass_end: up to which segment the next pass goes. One look at all keys is enough for several; but
- * none of them is free before all are, so what counts in them must fit the room there is now.
+ * Chooses the last segment of the next pass. One scan of the store can serve several segments, but
+ * none is freed until the pass ends, so their live data must fit in the current free space.
  */
 static uint32_t pass_end(const struct log *l)
 {
@@ -541,7 +539,7 @@ static uint32_t pass_end(const struct log *l)
 	return end;
 }
 
-/* pass_step: the next bit of the pass. False: not now. */
+/* Does the next step of the pass. Returns false if it cannot proceed now. */
 static bool pass_step(struct log *l, uint32_t *scan_budget)
 {
 	struct ring *ring = &l->ring;
@@ -567,14 +565,14 @@ static bool pass_step(struct log *l, uint32_t *scan_budget)
 }
 
 /*
- * is_due: more is to be written again in this round. When nobody else has written anything while
- * all that counts was, it would only go round.
+ * Returns whether to relocate more in this poll iteration. If all live data has been relocated
+ * since the last other write, further compaction would gain nothing.
  */
 static bool is_due(const struct log *l)
 {
 	const struct ring *ring = &l->ring;
 
-	if (ring->entries) /* a shard takes nothing until that is done */
+	if (ring->entries) /* the shard accepts no entries until this is done */
 		return true;
 	if (ring->moved_idle > space_retained(l) + 2 * l->base->sb.segment_bytes)
 		return false;
@@ -588,8 +586,9 @@ static bool is_due(const struct log *l)
 }
 
 /*
- * mend: the log is damaged, and what counts there is in memory: all up to that segment must be
- * emptied, and then a new one be begun. Returns that segment, if it can be emptied now; or 0.
+ * Repairs corruption from the live data in memory, by compacting all segments up to the damaged one
+ * and then opening a new segment. Returns the damaged segment if it can be compacted now, otherwise
+ * 0.
  */
 static uint32_t repair(struct log *l)
 {
@@ -597,7 +596,7 @@ static uint32_t repair(struct log *l)
 
 	if (damaged == 0)
 		return 0;
-	/* What is left of the newest one stays empty. */
+	/* Opening a segment wastes the rest of the current one. */
 	if (damaged < l->ring.below ||
 	    (damaged == wal_segment(l->wal) &&
 	     space_slack(l) >= space_slack_target(l) + (int64_t)wal_room(l->wal)))
@@ -605,7 +604,7 @@ static uint32_t repair(struct log *l)
 	return damaged < wal_segment(l->wal) ? wal_damaged(l->wal) : 0;
 }
 
-/* account: what others have written since the last round must be paid for. */
+/* Adds compaction work in proportion to the bytes written since the last poll iteration. */
 static void account(struct log *l)
 {
 	const struct wal_counters *c = wal_counters(l->wal);
@@ -617,14 +616,14 @@ static void account(struct log *l)
 	if (ring->early)
 		ring->due = min_i64(ring->due, 0);
 	ring->written = c->bytes;
-	/* Also what counts no more leaves gaps, and old values go without a record. */
+	/* Garbage can also appear without a new record, for example when old values are dropped. */
 	if (others != ring->others || counts < ring->counted)
 		ring->moved_idle = 0;
 	ring->others = others;
 	ring->counted = counts;
 }
 
-/* most: bytes to write again in this round. */
+/* Returns the bytes to relocate in this poll iteration. */
 static uint64_t poll_budget(const struct log *l)
 {
 	if (space_is_tight(l))
@@ -633,9 +632,9 @@ static uint64_t poll_budget(const struct log *l)
 }
 
 /*
- * log_all_effects: engine raft: once a segment, and when much is untold. After a start entries
- * count that nobody has told of, beside all that their keys were before: they must not be old, nor
- * many.
+ * Raft engine: called once per segment and when ring.unlogged exceeds its limit. After a restart,
+ * entries without logged effects are live together with their keys' previous values, so they must
+ * be few and recent.
  */
 static void log_all_effects(struct log *l)
 {
@@ -651,13 +650,13 @@ bool compaction_poll(struct log *l)
 {
 	uint32_t scan_budget = space_is_tight(l) ? SCAN_SLOTS_TIGHT : SCAN_SLOTS;
 	uint32_t damaged = l->base->apart ? 0 : repair(l);
-	/* With nothing else to write it goes on at once. */
+	/* Repair at full speed while there is nothing else to write. */
 	bool idle = damaged != 0 && !wal_busy(l->wal);
 	uint64_t moved = l->ring.moved, end;
 
 	account(l);
 	space_poll(l);
-	/* A life that writes to the log says by it that the others knew it (identity.c). */
+	/* Writing to the log implies that peers have accepted this process (identity.c). */
 	l->ring.active = false;
 	if (l->base->apart || l->base->failed || l->ring.below >= wal_segment(l->wal))
 		return false;
@@ -692,9 +691,9 @@ bool compaction_recover_state(struct log *l, const struct record *record)
 	return *since == before;
 }
 
-/* ---- another log ----------------------------------------------------------------------------- */
+/* ---- migration to a new log ------------------------------------------------------------------ */
 
-/* flush: until nothing is under way; blocks. */
+/* Blocks until no write is in flight. */
 static int flush(struct log *l, struct blockdev *disk)
 {
 	int rc = 0;

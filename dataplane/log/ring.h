@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ring.h: what the log knows of its ring of segments, and of large values in it. */
+/* Accounting for the log's ring of segments and for the large values stored in it. */
 #ifndef CAIRN_DATAPLANE_LOG_RING_H
 #define CAIRN_DATAPLANE_LOG_RING_H
 
@@ -7,82 +7,78 @@
 #include "storage/wal.h"
 
 #define RATE_UNIT      1024u
-#define SEGMENTS_KNOWN 8u /* the newest ones: where in the log of a Raft shard they began */
+#define SEGMENTS_KNOWN 8u /* recent segments whose starting Raft index is remembered */
 
 /*
- * ring: what of the log still counts, and where it lies (compaction.c); and what that
- * leaves to others (space.c). A unit is a shard, by index in base.own, or, behind them, the
- * view service.
+ * The location of live data (compaction.c) and the space that remains for other writers (space.c).
+ * A "unit" is something that writes checkpoints: a shard, numbered by its index in base.own, or the
+ * view service, which follows the last shard.
  */
 struct ring {
-	uint32_t below;	  /* nothing that counts lies in segments below this one */
-	uint32_t upto;	  /* the pass under way empties all up to this one; 0: there is none */
-	uint32_t cursor;  /* of that pass, in the store; STORE_END: all keys were looked at */
-	uint32_t segment; /* the newest one, when last looked at */
-	uint32_t
-		effects_segment; /* in that segment all shards have told of what they had applied */
-	uint64_t written;	 /* by the log, when last looked at */
-	uint64_t moved;		 /* bytes written again */
-	uint64_t records;	 /* that did so */
-	uint64_t others;	 /* records of others, when last looked at */
-	uint64_t counted;	 /* bytes that counted, when last looked at */
-	uint64_t moved_idle; /* bytes written again since one of those came, or some counted no more
-			      */
-	uint32_t unit;	     /* that is being restated */
-	uint64_t piece;	     /* of that; 0: none yet */
-	bool goes_on;	     /* where the last life stopped */
-	bool entries;	     /* with those of its Raft log that are not applied, */
-	uint64_t from;	     /* written from this sequence on */
+	uint32_t below;	  /* segments before this one hold no live data */
+	uint32_t upto;	  /* last segment that the current pass empties; 0 between passes */
+	uint32_t cursor;  /* the pass's position in the store; STORE_END after the last key */
+	uint32_t segment; /* newest segment at the last check */
+	uint32_t effects_segment; /* last segment in which all shards logged their effects */
+	uint64_t written;	  /* bytes written to the log at the last check */
+	uint64_t moved;		  /* bytes written by compaction */
+	uint64_t records;	  /* records written by compaction */
+	uint64_t others;	  /* records from other writers at the last check */
+	uint64_t counted;	  /* retained bytes at the last check */
+	uint64_t moved_idle;	  /* bytes moved since `others` grew or `counted` shrank */
+	uint32_t unit;		  /* unit being checkpointed */
+	uint64_t piece;		  /* cursor in its checkpoint; 0 before the start */
+	bool goes_on;		  /* the checkpoint resumes one that a crash interrupted */
+	bool entries;		  /* the checkpoint includes unapplied Raft entries */
+	uint64_t from;		  /* log sequence from which those entries are rewritten */
 
-	int64_t owed;		     /* room that moving needs, when last looked at, */
-	uint64_t moved_at_refresh;   /* `moved` then, */
-	uint64_t written_at_refresh; /* and what the log had written */
-	uint32_t rate;		     /* bytes to write again for each RATE_UNIT that is written */
-	bool early;		     /* nothing needs to move yet */
-	bool short_at_start; /* the log broke the rule when it was read, and may for a while */
-	int64_t due;	     /* bytes to write again now */
-	bool active;	     /* in the last round some were */
+	int64_t owed;		     /* space that compaction needed at the last space_refresh */
+	uint64_t moved_at_refresh;   /* `moved` at that time */
+	uint64_t written_at_refresh; /* bytes written to the log at that time */
+	uint32_t rate;		     /* bytes to relocate per RATE_UNIT bytes written */
+	bool early;		     /* compaction need not start yet */
+	bool short_at_start; /* the recovered log may violate the space invariant for a while */
+	int64_t due;	     /* bytes to relocate now */
+	bool active;	     /* compaction made progress in the last poll iteration */
 
-	uint32_t checkpoint_segment[SHARDS_MAX +
-				    1];	      /* by unit: the segment from which on it has all */
-	uint64_t state_bytes[SHARDS_MAX + 1]; /* by unit: that it must tell, with room to grow */
-	uint32_t state_at[SHARDS_MAX + 1];    /* by unit: where in states_in they count */
-	/* Of that, what the log has of a telling which a death ended, */
+	/* Per unit: the oldest segment that its checkpoint needs. */
+	uint32_t checkpoint_segment[SHARDS_MAX + 1];
+	uint64_t state_bytes[SHARDS_MAX + 1]; /* checkpoint size, with headroom */
+	uint32_t state_at[SHARDS_MAX + 1];    /* index in states_in to which it is accounted */
+	/* The part of state_bytes that an interrupted checkpoint already wrote. */
 	uint64_t partial_bytes[SHARDS_MAX + 1];
-	uint32_t partial_segment[SHARDS_MAX + 1]; /* from this segment on; 0: there is none */
-	uint32_t partial_at[SHARDS_MAX + 1];	  /* and where they count */
-	uint64_t states_in[SEGMENTS_MAX];	  /* their sums, by segment % SEGMENTS_MAX */
-	uint32_t turn;		   /* to be counted: see compaction_count_checkpoints */
-	uint64_t checkpoint_bytes; /* the sum of all */
-	uint64_t checkpoint_left;  /* what the unit under way has still to tell */
-	uint64_t crash_reserve;	   /* what deaths may leave of that, and later lives tell again */
-	uint64_t deferred_bytes;   /* what shards will have to tell that were copied, and wait for
-				      room */
-	/* Engine raft: entries that are not applied, when last counted. */
+	uint32_t partial_segment[SHARDS_MAX + 1]; /* first segment of that part, or 0 */
+	uint32_t partial_at[SHARDS_MAX + 1];	  /* its index in states_in */
+	uint64_t states_in[SEGMENTS_MAX];	  /* checkpoint bytes by segment % SEGMENTS_MAX */
+	uint32_t turn;				  /* see compaction_count_checkpoints */
+	uint64_t checkpoint_bytes;		  /* sum of state_bytes */
+	uint64_t checkpoint_left;		  /* unwritten bytes of the current checkpoint */
+	uint64_t crash_reserve;			  /* space that interrupted checkpoints may waste */
+	uint64_t deferred_bytes; /* checkpoint growth from state transfers waiting for space */
+	/* Raft engine only. Figures for unapplied entries are as of the last count. */
 	uint64_t unlogged;		  /* see compaction_on_apply */
-	uint64_t unlogged_of[SHARDS_MAX]; /* by shard */
-	uint64_t unapplied;		  /* their bytes in the log, */
-	uint64_t open_bytes[SHARDS_MAX];  /* by shard those that may have to be written again, */
-	uint32_t open_at[SHARDS_MAX];	  /* where its oldest one lies, as in state_at, */
-	uint64_t open_in[SEGMENTS_MAX];	  /* and their sums by that */
-	uint64_t entries_left; /* what of them the unit under way has still to write again */
-	/* Engine raft: last log index when the newest segments began, by segment % SEGMENTS_KNOWN.
-	 */
+	uint64_t unlogged_of[SHARDS_MAX]; /* the same per shard */
+	uint64_t unapplied;		  /* log bytes of unapplied entries */
+	uint64_t open_bytes[SHARDS_MAX];  /* per shard: those that may need rewriting */
+	uint32_t open_at[SHARDS_MAX];	  /* index in open_in of the shard's oldest one */
+	uint64_t open_in[SEGMENTS_MAX];	  /* open_bytes by segment % SEGMENTS_MAX */
+	uint64_t entries_left; /* entry bytes that the current checkpoint has yet to rewrite */
+	/* Last Raft index when each recent segment was opened, by segment % SEGMENTS_KNOWN. */
 	uint64_t last_at[SHARDS_MAX][SEGMENTS_KNOWN];
 };
 
-/* body_move: a body that is written again, since the log's oldest part goes. */
+/* The body that compaction is relocating. */
 struct body_move {
 	struct op_ts name;
-	uint32_t piece;	  /* next one */
-	uint32_t segment; /* where the first one went */
+	uint32_t piece;	  /* next fragment */
+	uint32_t segment; /* segment that received the first fragment */
 };
 
-/* body_copy: a body that a start has met in the log (body_location.c). */
+/* A body seen during recovery (body_location.c). */
 struct body_copy {
 	struct op_ts name;
-	uint32_t seen;		      /* the higher, the later; 0: there is none */
-	uint16_t segment[PIECES_MAX]; /* that has each piece, from the log's first one = 1 on */
+	uint32_t seen;		      /* LRU stamp; 0 if the slot is unused */
+	uint16_t segment[PIECES_MAX]; /* per fragment; the log's first segment is 1 */
 };
 
 #endif

@@ -1,59 +1,61 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * How much room the log has, and who may take it.
+ * Free-space accounting and backpressure for the log.
  *
- * The log is a ring. Its oldest segment is free once all that counts there has been written again
- * (compaction.c), and that takes room itself. So this always holds:
+ * The oldest segment can be freed only after its live data has been relocated (compaction.c), which
+ * itself takes space. The log therefore maintains this invariant:
  *
  *     free >= owed
  *
- * free is what the rest of the newest segment takes in, and the segments that can be begun. owed is
- * what moving needs at its worst moment: what counts in the k oldest segments, less the k - 1 that
- * are free by then, for the k that makes it largest.
+ * `free` is the rest of the newest segment plus all segments that can be opened. `owed` is the peak
+ * space that compaction needs: the maximum over k of the live data in the k oldest segments, minus
+ * the k - 1 segments freed by then.
  *
- * Moving keeps it: it takes as much from free as from owed, and each segment that it has emptied is
- * free. Nobody else breaks it: others append only while free - owed stays above a level, lower for
- * those whose records make an end of something, or room; and what they append counts in the newest
- * segment, which is in no sum but the last. That one is all that counts, and is kept small by
- * refusing clients in time (capacity.c). So moving never comes to a stand. Once it has gone
- * round, all that counts is packed, and free - owed is above all levels: who had to wait goes on.
+ * Compaction preserves the invariant, because it reduces both sides equally and frees each segment
+ * that it empties. Other writers may append only while the slack, free - owed, stays above a
+ * watermark, which is lower for records that complete work or free space. Their records go to the
+ * newest segment and so affect only the term for the largest k. That term covers all live data,
+ * which capacity.c bounds by refusing client writes. Compaction therefore never stalls. After a
+ * full cycle the live data is packed, the slack exceeds every watermark, and blocked writers
+ * resume.
  *
- * It holds for the next start, too, which has only what is durable: that must not find more in old
- * segments than this life did. So a start learns exactly where things lie (body_location.c),
- * and what only a record that is still to come makes old counts until then (ring.untold).
+ * The invariant must also hold after a crash, so recovery must not find more live data in old
+ * segments than the running node did. Recovery reconstructs exact locations (body_location.c), and
+ * a superseded value stays accounted until the record that supersedes it is logged (ring.unlogged).
  *
- * Nobody should have to wait so long. Each byte that comes in pays for what it will displace: the
- * rate is the share of all writing that moving needs, so that the room there is now lasts until
- * the oldest segments are empty, however full they are.
+ * To keep writers from blocking at all, compaction is paced. Its rate is the fraction of all writes
+ * that it needs in order to empty the oldest segments before the current free space runs out.
  */
 #include "dataplane/log/log_priv.h"
 
-#define BATCH_RESERVE_MAX 128u	      /* records, at most: space_keeps_batch_reserve */
-#define SEGMENTS_USED	  8u	      /* nothing moves before */
-#define LIVE_SHARE	  4u	      /* nor before so many times what counts is in use */
-#define PADDING		  64u	      /* at most such a part of what is written in large batches */
-#define REFRESH_SHARE	  16u	      /* of a segment, is written between two looks */
-#define BLOCKS_CUT	  3	      /* ends of batches that are not full, in one step */
-#define DUE_MAX		  (256 << 10) /* so much may be due before others wait */
-#define RATE_EARLY	  (RATE_UNIT / 4 * 3) /* below this rate compaction waits */
-#define RATE_ABOVE	  16u /* by such a part more is written again than must be */
-#define RATE_MAX	  (RATE_UNIT / 16u * 15u)
+#define BATCH_RESERVE_MAX 128u	      /* records; see space_keeps_batch_reserve */
+#define SEGMENTS_USED	  8u	      /* the log may always grow to this many segments */
+#define LIVE_SHARE	  4u	      /* and to this multiple of the live data */
+#define PADDING		  64u	      /* padding is at most 1/64 of large batches */
+#define REFRESH_SHARE	  16u	      /* refreshes per segment written */
+#define BLOCKS_CUT	  3	      /* partly filled blocks that one step can leave */
+#define DUE_MAX		  (256 << 10) /* backlog above which new work waits */
+/* Below this rate compaction waits, since much of the data may yet be overwritten. */
+#define RATE_EARLY (RATE_UNIT / 4 * 3)
+#define RATE_ABOVE 16u /* compact 1/16 faster than necessary */
+#define RATE_MAX   (RATE_UNIT / 16u * 15u)
 
-/* What is left empty at the end of a segment when only moving goes on. */
+/* Space left unused at the end of a segment when only compaction writes. */
 #define TAIL_BYTES    (8 * RECORD_BYTES_MAX + 4 * BLOCK_BYTES)
 #define STEP_BYTES    (ACTIONS_MAX * RECORD_BYTES_MAX)
 #define SERVICE_BYTES (MEMBERSHIP_RECORDS_MAX * RECORD_BYTES_MAX)
 
 /*
- * What a start must have, since nothing moves before others were heard: a step of the view service.
- * Many lives may end before that: each has written a little, and a death leaves a gap.
+ * A starting node cannot compact until its peers respond, so it needs space for one step of the
+ * view service. It may also crash repeatedly before then, each time writing a little and leaving a
+ * gap.
  */
 #define START_BYTES    (SERVICE_BYTES + BLOCKS_CUT * BLOCK_BYTES)
 #define RESTARTS_BYTES (16 * BLOCK_BYTES)
 
-/* ---- how full it is -------------------------------------------------------------------------- */
+/* ---- free space ------------------------------------------------------------------------------ */
 
-/* space_retained: also what nobody refers to yet, or any more. */
+/* Includes unreferenced bodies and unapplied Raft entries. */
 uint64_t space_retained(const struct log *l)
 {
 	return log_live(l) + l->bodies->loose_log_bytes + l->ring.unapplied;
@@ -64,11 +66,12 @@ int64_t space_per_segment(const struct log *l)
 	return (int64_t)l->base->sb.segment_bytes - TAIL_BYTES;
 }
 
-/* level: so much stays free of what is owed when somebody has appended. */
+/* Returns the slack that must remain after an append at this priority. */
 static int64_t watermark(const struct log *l, enum append_priority priority)
 {
 	int64_t start = l->reserve == 0 ? 0 : START_BYTES;
-	int64_t all = RESTARTS_BYTES + 2 * start; /* the service goes on when others wait */
+	/* The view service must keep running when other writers are blocked. */
+	int64_t all = RESTARTS_BYTES + 2 * start;
 
 	switch (priority) {
 	case APPEND_COMPACTION:
@@ -94,7 +97,7 @@ static uint32_t used(const struct log *l)
 	return wal_segment(l->wal) + 1 - l->ring.below;
 }
 
-/* spare: segments that can be begun now. */
+/* Returns the number of segments that can be opened now. */
 static uint32_t spare(const struct log *l)
 {
 	return wal_spare_segments(l->wal) + l->ring.below - wal_first(l->wal);
@@ -124,24 +127,24 @@ uint64_t log_shortfall(const struct log *l)
 {
 	int64_t left = space_slack(l), least = l->reserve == 0 ? 0 : START_BYTES;
 
-	/* If it grows, then so much that nobody has to wait when the node begins to serve. */
+	/* If the log must grow, add enough that no writer blocks when the node starts serving. */
 	return left >= least ? 0 : (uint64_t)(space_slack_target(l) - left);
 }
 
-/* ---- what is owed, and how fast it must be paid ---------------------------------------------- */
+/* ---- compaction debt and pacing -------------------------------------------------------------- */
 
 int64_t space_retained_in(const struct log *l, uint32_t segment)
 {
 	uint32_t slot = segment % SEGMENTS_MAX;
 
-	/* A shard's entries that are not applied are written again together. */
+	/* A shard's unapplied entries are rewritten together. */
 	return (int64_t)(store_in_segment(l->store, segment) + l->bodies->in_segment[slot] +
 			 l->ring.states_in[slot] + l->ring.open_in[slot]);
 }
 
 /*
- * horizon: bytes that may be written until moving must be done. A log is not filled without need: a
- * start reads all that is in use.
+ * Returns the bytes that may be written before compaction must have finished. The used part of the
+ * log is kept small even if there is space, because recovery reads all of it.
  */
 static int64_t horizon(const struct log *l)
 {
@@ -159,17 +162,16 @@ struct share {
 	uint64_t part, of;
 };
 
-/* higher: without a division: there may be thousands of segments. */
+/* Avoids division, because this runs for each of possibly thousands of segments. */
 static struct share higher(struct share a, struct share b)
 {
 	return (u128)a.part * b.of >= (u128)b.part * a.of ? a : b;
 }
 
 /*
- * crash_reserve: what a shard must tell is written again as a whole. Who dies before its end leaves
- * some that the next life tells again, and that takes room for a round of the log: the shard's
- * state, and the session it was at. All of it, if the sessions are others by then: Hermes copies
- * them.
+ * A crash during a checkpoint leaves records that are written again after the restart and waste
+ * space for one cycle of the log. Usually these are the shard's state and one session. The whole
+ * checkpoint is wasted if a Hermes state transfer has replaced the sessions by then.
  */
 static uint64_t crash_reserve(const struct log *l)
 {
@@ -191,9 +193,9 @@ void space_refresh(struct log *l)
 	compaction_count_unapplied(l);
 	ring->crash_reserve = crash_reserve(l);
 	until = horizon(l);
-	/* What has begun is finished first, wherever it lies. */
+	/* Work in progress is finished first, whichever segment it is in. */
 	sum = (int64_t)(ring->checkpoint_left + progress.bytes - progress.moved);
-	/* None of a pass is free before all are. */
+	/* The segments of a pass are freed together at its end. */
 	for (uint32_t segment = ring->below; segment <= newest; segment++) {
 		sum += space_retained_in(l, segment);
 		if (segment == progress.from)
@@ -225,7 +227,7 @@ void space_poll(struct log *l)
 	space_refresh(l);
 }
 
-/* ---- who may take it ------------------------------------------------------------------------- */
+/* ---- admission of appends -------------------------------------------------------------------- */
 
 bool space_is_tight(const struct log *l)
 {
@@ -238,19 +240,19 @@ bool space_can_hold(const struct log *l, uint64_t bytes)
 }
 
 /*
- * space_is_throttled: only while something moves: what that may have to wait for, such as a copy
- * that ends, must not wait for it.
+ * Throttle only while compaction makes progress. It may itself be waiting for other work, such as
+ * the end of a state transfer, and blocking that work would deadlock.
  */
 bool space_is_throttled(const struct log *l)
 {
 	return l->ring.active && (l->ring.due > DUE_MAX || space_is_tight(l));
 }
 
-/* may_append: so many bytes; rest: what stays empty behind the newest record. */
+/* `rest` is the space that would be abandoned at the end of the current segment. */
 static bool may_append(const struct log *l, enum append_priority priority, uint64_t bytes,
 		       uint64_t rest)
 {
-	int64_t lost = max_i64((int64_t)rest - TAIL_BYTES, 0); /* of what counts as free */
+	int64_t lost = max_i64((int64_t)rest - TAIL_BYTES, 0); /* was counted as free */
 	int64_t left = space_slack(l) - (int64_t)bytes - lost - BLOCKS_CUT * BLOCK_BYTES;
 
 	if (priority == APPEND_COMPACTION)
@@ -291,8 +293,8 @@ bool space_fits_in_segment(const struct log *l, uint32_t n, enum append_priority
 }
 
 /*
- * While all other batches are being written, the one that is left must still take frames, if it is
- * large enough: with a slow disk it is always like that.
+ * With a slow disk all batches but one are usually in flight. Size the reserve so that the
+ * remaining batch can still accept frames, if it is large enough for that at all.
  */
 static uint32_t batch_reserve_of(const struct log *l)
 {

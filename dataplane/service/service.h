@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * service.h: with config.service: at worker 0 the view service; at every worker what it has ordered
- * last, and how far this worker has followed. Versions are those of the board.
+ * Connects workers to the view service when config.service is set. Worker 0 hosts the service.
+ * Every worker tracks the service's latest order and its own progress in carrying it out. Version
+ * numbers are those of the view board.
  */
 #ifndef CAIRN_DATAPLANE_SERVICE_SERVICE_H
 #define CAIRN_DATAPLANE_SERVICE_SERVICE_H
@@ -17,57 +18,61 @@ struct view_service {
 	struct links *links;
 	struct log *log;
 	struct shards *shards;
-	struct membership *membership; /* NULL: not hosted here */
+	struct membership *membership; /* NULL unless hosted by this worker */
 	struct membership_actions actions;
 	struct membership_state first;
 	struct membership_health health; /* as last reported */
 	struct view_board_order order;
-	uint32_t version;   /* of order */
-	uint32_t done;	    /* version carried out, all of it */
-	uint64_t health_ns; /* when to report, or to tell the board, how this worker is */
-	uint64_t began;	    /* wal_extent then */
-	struct stall late;  /* this worker's rounds */
-	uint64_t round_ns;  /* when this round began */
-	uint64_t busy_ns;   /* with disk_blocks: since it was looked at, its rounds took so long */
+	uint32_t version;   /* of `order` */
+	uint32_t done;	    /* last version carried out completely */
+	uint64_t health_ns; /* when this worker's next health report is due */
+	uint64_t began;	    /* wal_extent at startup */
+	struct stall late;  /* stalls of this worker */
+	uint64_t round_ns;  /* start of this poll iteration */
+	uint64_t busy_ns;   /* with disk_blocks: time spent polling since the last sample */
 
-	/* Of the host. */
+	/* Worker 0 only. */
 	bool waiting;	      /* some worker has not confirmed the newest order yet */
-	bool more;	      /* it has more to say than the log had room for */
-	bool failed;	      /* it knows that the disk failed */
-	bool commanded;	      /* command has not been given to it yet */
-	uint64_t durable;     /* as it was told */
-	uint64_t down_told;   /* sequence of the last down notice it was told */
-	uint32_t gossip_sent; /* version of this node's slot */
+	bool more;	      /* the service has more output but the log lacked space */
+	bool failed;	      /* the service was notified of the disk failure */
+	bool commanded;	      /* `command` is waiting to be delivered */
+	uint64_t durable;     /* last durable sequence delivered */
+	uint64_t down_told;   /* sequence of the last down notice delivered */
+	uint32_t gossip_sent; /* last sent version of this node's gossip slot */
 	uint32_t command_number;
 	struct membership_command command;
 	struct view_board_health heard_of[WORKERS_MAX]; /* by worker, as last read */
-	uint8_t silent[WORKERS_MAX]; /* reports of ours since it last went round */
-	_Atomic bool forgot;	     /* then: its disk lacks what it had promised */
-	_Atomic uint64_t restart;    /* 1 << 32 | above; 0: no. The main thread looks at it */
+	uint8_t silent[WORKERS_MAX]; /* reports sent since each worker last polled */
+	_Atomic bool forgot;	     /* with `restart`: the disk has lost acknowledged data */
+	/* Restart request for the main thread: 1 << 32 | incarnation to exceed, or 0. */
+	_Atomic uint64_t restart;
 };
 
 uint64_t view_service_size(const struct worker_config *config);
 void view_service_init(struct view_service *s, struct shards *shards, struct links *links,
 		       void *mem);
 
-/*
- * view_service_recover: one of its records; false: none belongs in this log. _start: all were read;
- * extent: wal_extent of the logs that this worker answers for. _end: as worker_end.
- */
+/* Replays a view service record. Returns false if this log should not contain one. */
 bool view_service_recover(struct view_service *s, const struct record *record);
+
+/*
+ * Call after recovery. `extent` is the wal_extent of the logs that this worker is responsible for.
+ */
 void view_service_start(struct view_service *s, uint64_t extent);
+
+/* See worker_end. */
 void view_service_end(struct view_service *s);
 
-/* view_service_owns: shards may listen to who speaks as this node, with this disk (0: unsaid). */
+/* Returns whether shards may accept messages from this node and disk (0 if unspecified). */
 bool view_service_owns(const struct view_service *s, uint8_t node, uint32_t disk_id);
 
-/* view_service_receive: a frame for WIRE_SHARD_VIEW. _gossip: a message of GOSSIP_TYPE in it. */
+/* Handle a frame for WIRE_SHARD_VIEW, and a GOSSIP_TYPE message within such a frame. */
 void view_service_receive(struct view_service *s, const struct frame_info *info,
 			  const struct wire_header *h);
 void view_service_gossip(struct view_service *s, const struct wire_header *h,
 			 const struct raft_message *m);
 
-/* view_service_turn: its part of a round; returns how much it did. */
+/* Call once per poll iteration. Returns the amount of work done. */
 uint32_t view_service_turn(struct view_service *s);
 void view_service_housekeep(struct view_service *s);
 uint64_t view_service_deadline_ns(const struct view_service *s);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What cairnd sees of the view service, its commands, and what daemons tell each other (gossip.h).
+/*
+ * Publishes the view service's status to cairnd, takes its commands and relays gossip (gossip.h).
  */
 #include "dataplane/service/service.h"
 

@@ -1,82 +1,84 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * checkpoint.h: what a start must know of a shard beside its keys. The log on disk is a ring, so
- * this is written again before it is lost: a state, what the shard's Raft core says, then what is
- * known about clients. Each piece is one record.
+ * Checkpoints hold the state of a shard other than its keys. Compaction writes a new checkpoint
+ * before it releases the segment that holds the previous one. A checkpoint consists of the engine's
+ * state, the Raft core's records and the client sessions, in that order. Each part is one record.
  *
- * A start may begin to read anywhere in the ring. So it meets records of a shard before it knows
- * the shard's state: these only tell of keys. From the state on all is as it was when it was
- * written, and what follows adds to that.
+ * Recovery can start anywhere in the ring, so it may read a shard's records before its checkpoint.
+ * Those records restore only keys. The checkpoint restores the state as of its writing, and later
+ * records apply on top of it.
  *
- * A node may die before it has told all. The next life goes on with the sessions that are missing:
- * of the others the log has all that came later, as if nobody had died.
+ * If a crash interrupts a checkpoint, the restarted node writes only the missing sessions. For the
+ * sessions already written, the log holds every later change.
  */
 #ifndef CAIRN_REPLICATION_CORE_CHECKPOINT_H
 #define CAIRN_REPLICATION_CORE_CHECKPOINT_H
 
 #include "replication/core/step.h"
 
-/* log_kind: what a start reads. */
+/* How much history the log contains at recovery. */
 enum log_kind {
-	LOG_WHOLE,  /* all that was ever written */
-	LOG_PARTLY, /* the oldest part is gone */
-	LOG_OLD,    /* all; of releases whose raft engine did not write down what entries did */
+	LOG_WHOLE,  /* everything ever written */
+	LOG_PARTLY, /* the oldest part has been compacted */
+	LOG_OLD,    /* everything, in format 3, which does not record the effects of Raft entries */
 };
 
 enum checkpoint_part_kind {
-	CHECKPOINT_STATE,   /* data: the engine's */
-	CHECKPOINT_RAFT,    /* raft */
-	CHECKPOINT_SESSION, /* data: a part of what is known about one client */
+	CHECKPOINT_STATE,   /* `data` holds the engine's state */
+	CHECKPOINT_RAFT,    /* `raft` holds a Raft record */
+	CHECKPOINT_SESSION, /* `data` holds part of one client session */
 };
 
 #define CHECKPOINT_PART_BYTES RAFT_ENTRY_BYTES_MAX
 
 struct checkpoint_part {
-	bool entries; /* the caller's: engine raft: also those that are not applied */
-	bool goes_on; /* the caller's: without sessions that a start found told already */
+	bool entries; /* input, Raft engine: include unapplied entries */
+	bool goes_on; /* input: skip sessions that the interrupted checkpoint wrote */
 	enum checkpoint_part_kind kind;
 	uint32_t bytes;
 	uint8_t data[CHECKPOINT_PART_BYTES];
-	struct raft_record raft; /* its data lies in the replica */
+	struct raft_record raft; /* points into the replica */
 };
 
-/* Sequences of the oldest records that must stay. 0: one of before this start; UINT64_MAX: none. */
+/*
+ * What a replica needs the log to retain. A sequence of 0 means a record from before the restart,
+ * and UINT64_MAX means none.
+ */
 struct replica_log {
-	uint64_t needs;		/* beside keys and pieces */
-	uint64_t needs_entries; /* the same, if the pieces have no entries */
-	uint64_t open_bytes;	/* what those take in the log */
-	bool is_counted;	/* replica_restate_bytes takes no time */
+	uint64_t needs;		/* oldest record needed besides keys and the checkpoint */
+	uint64_t needs_entries; /* the same if the checkpoint omits unapplied entries */
+	uint64_t open_bytes;	/* log bytes of unapplied entries */
+	bool is_counted;	/* replica_restate_bytes is cheap to call */
 };
 
-/* replica_copy: what a copy from another node brings of clients. */
+/* Client sessions arriving by state transfer. */
 struct replica_copy {
-	uint64_t waits_bytes; /* engine raft: all is here but in the log, and will take so much; or
-				 0 */
-	bool comes;	      /* engine hermes: it comes now, and counts at once */
+	uint64_t waits_bytes; /* Raft engine: size of a received table waiting to be logged, or 0 */
+	bool comes;	      /* Hermes engine: sessions are arriving and become live immediately */
 };
 
-/* log_news: what the log tells a replica. */
+/* Notifications from the log to a replica. */
 enum log_news {
-	LOG_HOLDS,	 /* engine raft, value 1 or 0: the shard's log takes no entries meanwhile */
-	LOG_REWROTE,	 /* its entries were written again, from sequence `value` on */
-	LOG_TAKES_COPY,	 /* the copy that waits may go into the log, and is counted from now on */
-	LOG_WANTS_COPY,	 /* it goes there once more: what it began with is to go */
-	LOG_DEFERS_COPY, /* engine hermes: the next of it is asked for at `value` ns */
+	LOG_HOLDS,	 /* Raft engine: stop (value 1) or resume (0) accepting entries */
+	LOG_REWROTE,	 /* the entries were rewritten starting at sequence `value` */
+	LOG_TAKES_COPY,	 /* the waiting transfer is now accounted for and may be logged */
+	LOG_WANTS_COPY,	 /* log the transfer again, so that its first segment can be released */
+	LOG_DEFERS_COPY, /* Hermes engine: request the next chunk at time `value` (ns) */
 };
 
-/* What a start reads, in the order of the log, and what of `struct recovered` it comes with. */
+/* Recovery events, delivered in log order, with the fields of `struct recovered` that each uses. */
 enum recovered_kind {
 	RECOVER_BEGIN,	 /* log */
 	RECOVER_UPDATE,	 /* message, as an INV would carry it; entry, hash, moved */
-	RECOVER_NOTE,	 /* message: request_id, ts; without client it carries a floor */
-	RECOVER_RESET,	 /* all keys go */
-	RECOVER_REJOIN,	 /* keys stay, what is known about clients goes */
-	RECOVER_FORGET,	 /* message: ts of a tombstone that is to be removed next */
+	RECOVER_NOTE,	 /* message: request_id, ts; carries a version floor if it has no client */
+	RECOVER_RESET,	 /* discard all keys */
+	RECOVER_REJOIN,	 /* keep the keys and discard the sessions */
+	RECOVER_FORGET,	 /* message: ts of the tombstone about to be removed */
 	RECOVER_RAFT,	 /* raft */
 	RECOVER_STATE,	 /* message: value; goes_on */
 	RECOVER_SESSION, /* message: value */
-	RECOVER_STATED,	 /* that was all that was restated */
-	RECOVER_CLOCKS,	 /* message: value, of replica_clocks */
+	RECOVER_STATED,	 /* end of the checkpoint */
+	RECOVER_CLOCKS,	 /* message: value, as produced by replica_clocks */
 	RECOVER_END,
 };
 
@@ -85,18 +87,18 @@ struct recovered {
 	enum log_kind log;
 	const struct wire_message *message;
 	const struct raft_record *raft;
-	const struct entry *entry; /* that it is about to be merged into; NULL: the key has none */
-	uint64_t hash;		   /* the key's, as the store knows it */
-	bool moved;		   /* it was written again */
-	bool goes_on;		   /* with what was restated before this state */
+	const struct entry *entry; /* entry to merge into, or NULL for a new key */
+	uint64_t hash;		   /* the store's hash of the key */
+	bool moved;		   /* the record was relocated by compaction */
+	bool goes_on;		   /* the state resumes an interrupted checkpoint */
 };
 
 struct recover_result {
-	uint32_t outcome; /* UPDATE: for the entry, if it is merged; with engine raft as Valid */
+	/* UPDATE: the entry's outcome if merged; the Raft engine merges as Valid */
+	uint32_t outcome;
 	bool malformed;
-	bool told; /* the entries to apply do what the log says that they did; else what they say */
-	/* Not NULL: before the next record, go on as after STEP_APPLY. There are no actions then.
-	 */
+	bool told; /* apply the entries' logged effects instead of executing their commands */
+	/* If set, proceed as after STEP_APPLY before the next record. No actions result. */
 	const struct wire_message *apply;
 };
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Answers to clients. That of an update is kept, since its request may come again. */
+/* Replies to clients. The outcome of an update is recorded, because the client may retry it. */
 #include "replication/hermes/hermes_priv.h"
 
-/* keep: what an update is answered with; number: NULL, if it has none. */
+/* Records an update's outcome in its session. `number` is NULL if there is no numeric result. */
 static inline void record_outcome(struct replica *r, const struct op *op, enum status status,
 				  struct op_ts ts, const uint8_t *number, bool lease)
 {
@@ -12,7 +12,7 @@ static inline void record_outcome(struct replica *r, const struct op *op, enum s
 	if (!o || !o->running || o->request != op->request)
 		return;
 	session_stop(s, o);
-	/* This node, or another one, can still find out. */
+	/* Not final: a retry on this or another node can still determine the outcome. */
 	if (status == STATUS_UNKNOWN || status == STATUS_WAIT)
 		return;
 	o->fate = OUTCOME_DONE;
@@ -20,7 +20,7 @@ static inline void record_outcome(struct replica *r, const struct op *op, enum s
 	o->ts = ts;
 	o->lease = lease;
 	o->has_number = number != NULL;
-	/* A resolved retry's value is this very number. */
+	/* For a resolved retry, `number` points to o->number itself. */
 	if (number)
 		o->number = (int64_t)load_u64(number);
 	else
@@ -52,7 +52,7 @@ void answer_op(struct replica *r, struct actions *a, const struct op *op,
 	bool number = result->value_bytes == 8 && op->counts;
 
 	if (op->session == 0)
-		return; /* op_visit */
+		return; /* internal operation, see op_visit */
 	if (op_is_update(op))
 		record_outcome(r, op, (enum status)result->status, result->ts,
 			       number ? result->value : NULL, lease);
@@ -64,9 +64,9 @@ void answer_op(struct replica *r, struct actions *a, const struct op *op,
 }
 
 /*
- * answer_again: the recorded outcome once more. A refusal that rested on a look at the key stands
- * only if the lease of then is known to have held: the view is the same, and there is a lease for
- * it now.
+ * Resends a recorded outcome. A refusal that was based on reading the key is valid only if the
+ * lease is known to have held at that time. This is the case if the view is unchanged and the node
+ * holds a lease for it now.
  */
 void answer_again(struct replica *r, const struct session *s, const struct session_outcome *o,
 		  struct actions *a)

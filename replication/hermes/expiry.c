@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Keys whose deadline has passed. Who finds one deletes it, by a read-modify-write like any other:
- * a renewal or a PUT beats it, or comes after it. Nobody is told what became of it, so it is made
- * as if it were somebody else's, and replayed: whoever waits goes on when the key is Valid again.
+ * Key expiry. A node that finds an expired key deletes it with an ordinary read-modify-write, so a
+ * concurrent renewal or PUT either wins or is ordered after it. No client awaits the result, so the
+ * delete runs as a replay. Requests queued on the key resume when it is Valid again.
  */
 #include "replication/hermes/execute.h"
 
-#define GRACE_HELLOS 200u /* longer than a sweep takes */
+#define GRACE_HELLOS 200u /* HELLO intervals; longer than one sweep */
 
 bool expiry_start(struct replica *r, struct entry *e, struct op *op, struct actions *a)
 {
@@ -29,8 +29,9 @@ bool expiry_start(struct replica *r, struct entry *e, struct op *op, struct acti
 }
 
 /*
- * sweeps: one member of each shard deletes what nobody asks for. The others do what it leaves: it
- * may hold a newer update, of a node that died before it told anybody else.
+ * One member per shard deletes expired keys that no client accesses. The other members step in
+ * after a grace period, because that member may hold a newer update whose coordinator crashed
+ * before sending it to any other node.
  */
 static bool sweeps(struct replica *r, const struct entry *e)
 {

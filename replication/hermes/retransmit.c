@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What is not acknowledged in time is sent again, ever more slowly; what is not validated in time
- * is replayed by whoever waits for it.
+ * Retransmits unacknowledged updates with exponential backoff. If an update is not validated in
+ * time, a node that is waiting for it replays it.
  */
 #include "replication/hermes/hermes_priv.h"
 
@@ -14,7 +14,7 @@ static void arm_backoff(struct replica *r, struct op *op)
 	hermes_arm_resend(r, op, shift);
 }
 
-/* send_own: the front's update, overtaken here by a newer one (Trans), as it was first sent. */
+/* Resends the operation's original update after a newer one has superseded it here (Trans). */
 static void send_own(struct replica *r, const struct op *op, uint8_t to, struct actions *a)
 {
 	const struct entry *e = op->entry;
@@ -56,13 +56,19 @@ void hermes_on_timer(struct replica *r, struct op *op, struct actions *a)
 		uint8_t self = replica_bit(r->config.node);
 		uint8_t missing = hermes_of(r)->write_set & (uint8_t)~op->acks;
 
-		/* Promised once, or each round of a slow disk would take places from others. */
+		/*
+		 * Queue the local acknowledgement only once. Otherwise every timeout on a slow disk
+		 * would take another slot from other operations.
+		 */
 		if ((missing & self) && (op->attempts == 0 || e->persist_seq <= r->durable_seq))
 			hermes_count_self(r, e, op);
 		if (missing & ~self) {
 			r->counters.retransmits++;
 			if (e->state == HERMES_TRANS) {
-				/* First what is newer: only who holds it can take the older one. */
+				/*
+				 * Send the newer update first: a peer needs it to accept the older
+				 * one.
+				 */
 				hermes_send_inv(r, e, missing & (uint8_t)~self, hermes_no_op_id(r),
 						a);
 				send_own(r, op, missing & (uint8_t)~self, a);
@@ -76,7 +82,7 @@ void hermes_on_timer(struct replica *r, struct op *op, struct actions *a)
 		return;
 	}
 	case HERMES_INVALID:
-		/* Nobody validated it in time: finish it, same ts, value, flags. */
+		/* No VAL arrived in time. Replay with the same timestamp, value and flags. */
 		r->counters.replays++;
 		hermes_move(e, HERMES_REPLAY);
 		hermes_broadcast(r, e, op, hermes_shard_request_id(r, e), a);

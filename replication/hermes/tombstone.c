@@ -1,21 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * When a tombstone may go. A late INV must not bring a deleted value back. When the tombstone is
- * Valid here, everybody holds it or something newer, so whatever a node begins from then on is no
- * older. What it had begun before may be, and the network may keep a copy of it. So:
+ * Tombstone garbage collection. A delayed INV must not resurrect a deleted value. Once a tombstone
+ * is Valid here, every replica holds it or something newer, so no later operation is older than it.
+ * An earlier operation may be older, and its INV may still be in the network. Two mechanisms
+ * exclude this:
+ * - INVs carry increasing operation numbers. Each HELLO announces the number below which all of the
+ *   sender's operations have finished, and receivers drop such INVs from then on.
+ * - Time is divided into periods. At the start of a period this node probes its peers in its
+ *   HELLOs. A peer responds once the operations that it had in flight have finished. The period
+ *   ends when all peers have responded.
  *
- * - The numbers in INVs grow. A HELLO says below which number its sender has finished with all of
- *   them. Those are dropped from then on: nobody waits for the answer.
- * - Time is cut into periods. At the beginning of each this node asks the others, in its HELLOs;
- *   who has finished with what it had begun by then answers. When all have, the period is over.
- *
- * A tombstone may go once a whole period has passed since it became Valid. A new view ends two at
- * once: frames of the one before count no more. Who runs an earlier release answers nothing, and
- * then only a new view helps.
+ * A tombstone can be collected once a full period has passed since it became Valid. A view change
+ * ends two periods, because frames of the previous view are rejected. If a peer's release does not
+ * support the probe, only view changes end periods.
  */
 #include "replication/hermes/hermes_priv.h"
 
-/* peer_of: what is known of that life of the node. */
+/* Returns the state kept for this incarnation of the peer. */
 static struct period_peer *peer_of(struct replica *r, uint8_t node, uint32_t incarnation)
 {
 	struct period_peer *p = &hermes_of(r)->periods.peer[node];
@@ -39,7 +40,7 @@ void tombstone_on_view(struct replica *r)
 
 /* ---- HELLO ----------------------------------------------------------------------------------- */
 
-/* lowest_open: all ops with lower numbers have ended. */
+/* Returns the number below which all operations have finished. */
 static uint64_t lowest_open(const struct replica *r)
 {
 	const struct hermes_shard *h = hermes_of(r);
@@ -90,15 +91,15 @@ void tombstone_on_hello(struct replica *r, const struct event *ev)
 		begin_period(own, 1);
 }
 
-/* ---- what the sweep asks --------------------------------------------------------------------- */
+/* ---- interface for the sweep ----------------------------------------------------------------- */
 
-/* is_old: a whole period has passed since the entry became what it is. */
+/* Returns whether a full period has passed since the entry last changed. */
 static bool is_old(const struct replica *r, const struct entry *e)
 {
 	return hermes_of(r)->periods.ended - e->period >= 2;
 }
 
-/* is_idle: a tombstone, durable, nobody is busy with it, and this node holds everything. */
+/* True for a durable tombstone without pending operations, on a node that is fully caught up. */
 static bool is_idle(const struct replica *r, const struct entry *e)
 {
 	if (!(e->flags & ENTRY_TOMBSTONE) || e->op != OP_NONE || e->wait != OP_NONE ||
@@ -116,7 +117,7 @@ bool hermes_shard_can_collect(const struct replica *r, const struct entry *e)
 
 void hermes_shard_collect(struct replica *r, const struct entry *e)
 {
-	outcome_settle(r, e, true, entry_ts(e)); /* as if something had been made from it */
+	outcome_settle(r, e, true, entry_ts(e)); /* as if a later update were based on it */
 }
 
 bool hermes_shard_unsure(const struct replica *r, const struct entry *e)

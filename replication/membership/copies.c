@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * copies_min follows the size of the cluster: who is a member for the first time counts from then
- * on, who was removed no longer. What somebody has chosen himself stays.
+ * Adjusts copies_min to the cluster size. A node counts from when it first becomes a member until
+ * it is removed. A value that an operator has set is never adjusted.
  */
 #include "replication/membership/membership_priv.h"
 
@@ -33,7 +33,7 @@ static bool is_automatic(const struct membership_state *s)
 	return s->copies_min == membership_usual_copies(s);
 }
 
-/* there: members that hold copies now, and are to go on with that. */
+/* Returns the live members that are neither drained nor leaving. */
 static uint8_t present_members(const struct membership *m, const struct membership_state *s)
 {
 	uint8_t set = 0;
@@ -45,8 +45,7 @@ static uint8_t present_members(const struct membership *m, const struct membersh
 	return set;
 }
 
-/* count: those that are there for the first time, once that asks for no more copies than there are.
- */
+/* Starts counting new members, unless that would require more replicas than are present. */
 static void count(struct membership_state *s, uint8_t present)
 {
 	struct membership_state all = *s;
@@ -58,7 +57,7 @@ static void count(struct membership_state *s, uint8_t present)
 		*s = all;
 }
 
-/* uncount: all that are not there. */
+/* Stops counting absent data nodes. */
 static void uncount(struct membership_state *s, uint8_t present)
 {
 	for (uint8_t n = 0; n < NODES_MAX; n++)
@@ -85,7 +84,9 @@ void copies_follow(const struct membership *m, const struct membership_state *be
 		set_pinned(s, true);
 		return;
 	}
-	/* Without its witness a cluster of two asks for both: only when both are there. */
+	/*
+	 * Two data nodes that lose their witness require both replicas, but only once both are up.
+	 */
 	if (membership_usual_copies(s) > max_u32(before->copies_min, raft_bits(present)))
 		uncount(s, present);
 	s->copies_min = membership_usual_copies(s);

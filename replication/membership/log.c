@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The view service's log: gives the Raft core its events, one in a step at most, and applies what
- * it has committed. What else there is to give waits in `pending` for the next TICK. A raft shard
- * has a driver of its own (raft_shard/raft_shard.c): its entries change the store, so the worker
- * must bring each key before one is applied; a state of the cluster is applied here at once.
+ * Drives the view service's Raft core and applies committed entries. The core receives at most one
+ * event per step; others wait in `pending` for the next TICK. Raft shards have a separate driver
+ * (raft_shard/raft_shard.c), because the worker must look up a key before each of their entries is
+ * applied, whereas a cluster state can be applied immediately.
  */
 #include "replication/membership/membership_priv.h"
 #include "replication/membership/split_brain.h"
@@ -27,7 +27,7 @@ static void apply(struct membership *m, uint64_t index, struct membership_action
 	command_applied(m, index, e.term, took, a);
 }
 
-/* update_role: who leads now; a plan of an earlier leadership is void. */
+/* Tracks leadership changes and discards plans made in an earlier term. */
 static void update_role(struct membership *m)
 {
 	bool lead = raft_role(m->raft) == RAFT_LEADER;
@@ -47,8 +47,8 @@ static void update_role(struct membership *m)
 	m->lead = lead;
 	m->lead_term = raft_term(m->raft);
 	/*
-	 * A node that is known to be down, perhaps the last leader, is left out now, not at the
-	 * next beat.
+	 * Exclude a node known to be down, such as the previous leader, without waiting for the
+	 * next heartbeat.
 	 */
 	if (membership_leads(m) && !m->ready && watch_has_down_member(m))
 		m->report_ns = m->now_ns;
@@ -60,7 +60,7 @@ static void restore(struct membership *m, const struct raft_message *message,
 {
 	struct membership_state s;
 
-	/* A snapshot that cannot be read is not taken; the leader sends it again. */
+	/* Ignore an invalid snapshot. The leader will resend it. */
 	if (message->payload_bytes < RAFT_CONF_BYTES ||
 	    !membership_state_decode(message->payload + RAFT_CONF_BYTES,
 				     message->payload_bytes - RAFT_CONF_BYTES, &s) ||
@@ -101,10 +101,7 @@ static void take_actions(struct membership *m, struct membership_actions *a)
 	}
 }
 
-/*
- * membership_give: one event for the Raft core, and all that follows from it. Returns what was
- * proposed.
- */
+/* Passes one event to the Raft core and handles the results. Returns the proposed index, if any. */
 uint64_t membership_give(struct membership *m, struct raft_event *ev, struct membership_actions *a)
 {
 	struct membership_state before;
@@ -139,7 +136,7 @@ static void compact(struct membership *m, struct membership_actions *a)
 	membership_give(m, &ev, a);
 }
 
-/* changes_view: what replicas see of it is not what they see now: it needs an epoch of its own. */
+/* Returns whether `next` changes the view that replicas see, and so needs a new epoch. */
 static bool changes_view(const struct membership_state *now, const struct membership_state *next)
 {
 	struct view a, b;
@@ -150,7 +147,9 @@ static bool changes_view(const struct membership_state *now, const struct member
 	return !view_same(&a, &b);
 }
 
-/* propose: the leader's next state. Its own index is not known yet: MEMBERSHIP_SELF. */
+/*
+ * Proposes the leader's next state. MEMBERSHIP_SELF stands for its index, which is not known yet.
+ */
 static void propose(struct membership *m, struct membership_actions *a)
 {
 	struct membership_pending *p = &m->pending;
@@ -183,8 +182,8 @@ void membership_give_durable(struct membership *m, struct membership_actions *a)
 }
 
 /*
- * membership_give_pending: true: something was given. What is held comes before what is durable:
- * the Raft core would acknowledge an entry that must wait.
+ * Delivers one pending event and returns whether there was one. HOLD must precede DURABLE, or the
+ * Raft core would acknowledge an entry that has to wait.
  */
 bool membership_give_pending(struct membership *m, struct membership_actions *a)
 {
@@ -235,7 +234,7 @@ bool membership_has_pending(const struct membership *m)
 	       m->applied < raft_commit(m->raft);
 }
 
-/* recover_apply: while the log is read nothing is told; membership_start does it. */
+/* Applies entries during recovery without emitting actions; membership_start emits them. */
 static void recover_apply(struct membership *m, uint64_t upto)
 {
 	uint8_t state[MEMBERSHIP_STATE_BYTES];
@@ -262,7 +261,7 @@ void membership_recover(struct membership *m, const struct raft_record *record)
 	uint64_t upto;
 
 	must(!m->started);
-	/* What was written again was cut short by a crash: it comes once more. */
+	/* A gap means that a crash interrupted a checkpoint. A complete one follows. */
 	m->partly |= record->kind == RAFT_RECORD_ENTRY && raft_last(m->raft) != 0 &&
 		     record->entry.index > raft_last(m->raft) + 1;
 	if (m->partly ||
@@ -278,8 +277,7 @@ void membership_recover(struct membership *m, const struct raft_record *record)
 	m->applied = record->entry.index;
 }
 
-/* ---- written again, before the log's oldest part goes -----------------------------------------
- */
+/* ---- checkpoints ----------------------------------------------------------------------------- */
 
 bool membership_restate(const struct membership *m, uint64_t *cursor, struct checkpoint_part *ret)
 {

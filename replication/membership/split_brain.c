@@ -1,29 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Two clusters under one id. When most disks are lost, and their machines are formatted as if there
- * had never been a cluster, these are a majority that knows nothing: left alone they would found an
- * empty cluster, and the last disk with data would have to follow it. So:
+ * Split-brain protection. If most disks are lost and their nodes are formatted as initial members
+ * again, the new disks form a majority with no history. Unchecked, they would bootstrap an empty
+ * cluster and force the last disk with data to follow it. Two rules prevent this:
+ * - A disk that has belonged to a cluster with a view accepts only states that can descend from its
+ *   last committed state. It ignores disks that bootstrapped without it, and stays isolated.
+ * - A node that is about to bootstrap waits if it receives a message from such a disk.
  *
- * - A disk that was in a cluster with a view takes no state that cannot have come from what it
- *   knows to be agreed on, and no word from disks that began without it. It stays apart.
- * - Who is about to found, and hears such a disk, waits.
+ * An operator must then choose between the clusters. A node ignores all messages from a foreign
+ * disk (a "rival") and responds with VERDICT_RIVAL.
  *
- * Somebody has to decide which of the two is to be. Who has found out that a disk is of another
- * founding, a rival, treats it as a stranger: nothing it says counts, and it is told so (VERDICT,
- * VERDICT_RIVAL). What follows from what: a number keeps its disk until an operator removes it, and
- * from then on it has a floor, at least as high as all incarnations of that disk.
+ * Descent is tested with this invariant: a node ID keeps its disk until an operator removes the
+ * node, and from then on has a floor at least as high as every incarnation of that disk.
  */
 #include "replication/membership/split_brain.h"
 
-#define MESSAGES_MIN 8u /* so often it has spoken: no node on its way out does that */
+#define MESSAGES_MIN 8u /* before reporting; more than a departing node would send */
 
-/* surely: the newest state that was agreed on for certain: known to be, or others follow it. */
+/* Returns the newest state known to be committed, directly or because later states build on it. */
 static const struct membership_state *last_committed(const struct membership *m)
 {
 	return m->sure.revision > m->agreed.revision ? &m->sure : &m->agreed;
 }
 
-/* had_view: a cluster is founded with its first view. */
+/* Bootstrap is complete with the first view. */
 static bool had_view(const struct membership_state *s)
 {
 	return s->members != 0 || s->epoch > 1;
@@ -60,11 +60,12 @@ bool split_brain_is_foreign_disk(const struct membership *m, uint8_t node, uint3
 {
 	const struct membership_node *n = &m->latest.node[node];
 	/*
-	 * An operator has taken the number from its last disk: it waits for this one. That may have
-	 * been away, and say of this node, which has a new disk, too, that it is the rival.
+	 * An operator removed the ID's previous disk, so the cluster expects a new one. That disk
+	 * may have been offline and may wrongly call this node foreign, if this node's disk is new
+	 * too.
 	 */
 	bool is_awaited = n->want != WANT_NONE && n->disk_id == 0 && n->floor != 0;
-	/* What a new disk was told of the cluster whose number it has makes it no part of that. */
+	/* A new disk does not belong to a cluster merely because it has received its state. */
 	bool is_ours = is_named(m, &m->latest) && (n->disk_id == disk_id || is_awaited);
 
 	return disk_id != 0 && m->rival[node].disk_id == disk_id && !is_ours;
@@ -78,7 +79,7 @@ static bool knows_foreign_disk(const struct membership *m)
 	return false;
 }
 
-/* joined_later: its log names this disk, and there was a cluster before: it founds nothing. */
+/* Returns whether this disk was added to an existing cluster and so will not bootstrap. */
 static bool joined_later(const struct membership *m)
 {
 	return is_named(m, &m->latest) && had_view(last_committed(m));
@@ -108,7 +109,7 @@ bool split_brain_is_foreign_state(const struct membership *m, const struct membe
 	bool is_older = s->revision <= last_committed(m)->revision &&
 			membership_follows(s, last_committed(m));
 
-	/* An older state of this cluster is no other one's. */
+	/* An older state of this cluster is not foreign. */
 	return !split_brain_is_successor(m, s) && !is_older;
 }
 
@@ -121,13 +122,13 @@ bool split_brain_on_state(struct membership *m, const struct membership_event *e
 	return true;
 }
 
-/* ---- questions ------------------------------------------------------------------------------- */
+/* ---- identity probes ------------------------------------------------------------------------- */
 
 bool split_brain_is_suspect(struct membership *m, const struct membership_event *ev, bool has_data)
 {
 	const struct membership_node *node = &m->latest.node[ev->from];
 
-	if (m->rival[ev->from].disk_id != ev->disk_id) /* what was there has gone */
+	if (m->rival[ev->from].disk_id != ev->disk_id) /* the disk has been replaced */
 		m->rival[ev->from] = (struct membership_rival) { 0 };
 	return has_data && is_named(m, &m->latest) && node->want != WANT_NONE &&
 	       node->disk_id == 0 && node->floor == 0;
@@ -143,11 +144,11 @@ bool split_brain_has_leader(const struct membership *m)
 	return identity_is_known(m) && raft_leader(m->raft) < NODES_MAX && watch_hears_majority(m);
 }
 
-/* ---- answers --------------------------------------------------------------------------------- */
+/* ---- responses to probes --------------------------------------------------------------------- */
 
 /*
- * bootstrapped_separately: it has the number of a disk that is known here, and knows nothing of
- * this one, not even that it is gone: it did not come after that disk, but instead of the cluster.
+ * Returns whether the sender uses the ID of a disk known here, yet has no record of this node's
+ * disk, not even of its removal. Such a sender is not a replacement but part of a new cluster.
  */
 static bool bootstrapped_separately(const struct membership *m, const struct membership_event *ev,
 				    const struct membership_answer *v)
@@ -155,7 +156,7 @@ static bool bootstrapped_separately(const struct membership *m, const struct mem
 	const struct membership_node *self = &last_committed(m)->node[m->config.node];
 	uint32_t disk_id = last_committed(m)->node[ev->from].disk_id;
 
-	/* One that names no voters was formatted to join, and waits to be told of a cluster. */
+	/* A sender without voters was formatted to join and is waiting to be added. */
 	return split_brain_has_data(m) && self->want == WANT_DATA && disk_id != 0 &&
 	       disk_id != ev->disk_id && m->latest.node[ev->from].disk_id != ev->disk_id &&
 	       v->conf.voters != 0 && v->floor < max_u32(self->incarnation, 1);
@@ -165,7 +166,7 @@ bool split_brain_on_answer(struct membership *m, const struct membership_event *
 			   const struct membership_answer *v)
 {
 	if (v->verdict == VERDICT_RIVAL) {
-		/* One that was away may not know yet which disk has this number now. */
+		/* A peer that was offline may not know yet which disk has our ID. */
 		if (is_named(m, &m->latest) ? m->latest.node[ev->from].disk_id != ev->disk_id
 					    : !m->config.joining)
 			mark(m, ev, v->data, v->led);
@@ -201,7 +202,7 @@ uint8_t membership_owners(const struct membership *m, uint32_t ret_disk[NODES_MA
 	return rivals;
 }
 
-/* ---- for people to see ----------------------------------------------------------------------- */
+/* ---- status reporting ------------------------------------------------------------------------ */
 
 enum membership_apart membership_apart(const struct membership *m, uint8_t *ret_rivals)
 {

@@ -3,9 +3,9 @@
 
 #define SHARE_UNIT   1024u
 #define HALF_LIFE_NS 60000000000ull
-#define UNIT_NS	     1000000u /* the longest pause is told as a power of two of these */
+#define UNIT_NS	     1000000u /* the longest stall is encoded as a power of two of this unit */
 #define NIBBLE_MAX   15u
-#define LONGEST_NS   1000000000u /* longer ones are outages: nobody is to expect the next */
+#define LONGEST_NS   1000000000u /* longer stalls are outages and do not predict another */
 
 void stall_sample(struct stall *s, uint64_t now_ns, uint64_t stalled_ns, uint64_t window_ns)
 {
@@ -19,7 +19,7 @@ void stall_sample(struct stall *s, uint64_t now_ns, uint64_t stalled_ns, uint64_
 		s->halved_ns = now_ns;
 	}
 	s->longest_ns = max_u64(s->longest_ns, min_u64(stalled_ns, LONGEST_NS));
-	/* The mean of a window that moves with the time, without a list of what was in it. */
+	/* An exponential moving average, which needs no history. */
 	s->share =
 		(uint32_t)((s->share * window_ns + SHARE_UNIT * min_u64(stalled_ns, elapsed_ns)) /
 			   (window_ns + elapsed_ns));

@@ -1,52 +1,53 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * wire.h: what the view service's own messages carry. Their bytes: wire.c; of questions and
- * verdicts, by which a process makes itself known: identity.c.
+ * Messages of the view service. wire.c encodes them, except for identity probes (QUESTION) and
+ * their responses (VERDICT), which identity.c encodes. A "life" is the instance ID that each
+ * process draws at startup.
  */
 #ifndef CAIRN_REPLICATION_MEMBERSHIP_WIRE_H
 #define CAIRN_REPLICATION_MEMBERSHIP_WIRE_H
 
 #include "replication/membership/membership.h"
 
-#define REPORT_ASK	0x01u /* a lease, please */
-#define REPORT_GAVE_UP	0x02u /* what was granted before is void: no read rests on it any more */
+#define REPORT_ASK	0x01u /* requests a lease */
+#define REPORT_GAVE_UP	0x02u /* releases earlier grants: no read relies on them any more */
 #define REPORT_JOINED	0x04u
 #define REPORT_FAILED	0x08u
 #define REPORT_PROGRESS 0x10u
-#define REPORT_ENDED	0x40u /* the last word: it answers nobody any more */
-#define REPORT_ANSWER	0x20u /* an answer is wanted (round trip, newest state) */
+#define REPORT_ENDED	0x40u /* final report: the sender has stopped serving */
+#define REPORT_ANSWER	0x20u /* requests a response, for the round-trip time and newest state */
 
 #define USAGE_BYTES 12u
 #define USAGE_PART  3u
 
 struct membership_report {
-	uint64_t seq;	   /* grows by one with every report of an incarnation */
+	uint64_t seq;	   /* incremented with each report of an incarnation */
 	uint64_t revision; /* of the sender's state */
-	uint64_t sent_ns;  /* the sender's clock; echoed */
+	uint64_t sent_ns;  /* on the sender's clock; echoed in the grant */
 	uint64_t disk_ns;
 	uint32_t epoch;
 	uint32_t rtt_us[NODES_MAX];
 	uint8_t flags;
-	uint8_t seen; /* bitmap: nodes whose reports arrive */
+	uint8_t seen; /* bitmap of nodes whose reports arrive */
 	uint8_t stuck, heard, raft_nodes;
-	uint8_t part[USAGE_PART]; /* usage.c */
+	uint8_t part[USAGE_PART]; /* see usage.c */
 };
 #define MEMBERSHIP_REPORT_BYTES 72u
 
 #define GRANT_GIVEN 0x01u
-#define GRANT_STATE 0x02u /* the newest state follows: the asker's is older */
-#define GRANT_LOW   0x04u /* the asker's incarnation is not above `floor`: it must restart */
-#define GRANT_LEADS \
-	0x08u /* the sender leads: there is no newer state; older releases never say so */
+#define GRANT_STATE 0x02u /* the requester's state is stale; the newest one follows */
+#define GRANT_LOW   0x04u /* the requester must restart with an incarnation above `floor` */
+/* The sender is the leader, so no newer state exists. Not every release sets this flag. */
+#define GRANT_LEADS 0x08u
 
 struct membership_grant {
-	uint64_t seq, sent_ns; /* of the report answered */
-	uint64_t conf_index;   /* of conf: the newest in the voter's log */
+	uint64_t seq, sent_ns; /* copied from the report */
+	uint64_t conf_index;   /* index of `conf`, the newest in the voter's log */
 	uint32_t floor;
-	uint32_t lease_us; /* the voter promises for so long */
+	uint32_t lease_us; /* duration of the grant */
 	struct raft_conf conf;
 	uint8_t flags;
-	struct membership_state state; /* GRANT_STATE */
+	struct membership_state state; /* only with GRANT_STATE */
 };
 #define MEMBERSHIP_GRANT_BYTES 40u
 #define MEMBERSHIP_GRANT_MAX   (MEMBERSHIP_GRANT_BYTES + MEMBERSHIP_STATE_BYTES)
@@ -61,41 +62,41 @@ struct membership_grant {
  */
 struct membership_question {
 	uint32_t life, previous_life;
-	uint64_t began, mark; /* health.mark when this life began; now */
+	uint64_t began, mark; /* health.mark at process start, and now */
 	uint64_t revision;
 	uint32_t wrote;
-	uint32_t count; /* grows with every question */
+	uint32_t count; /* incremented with each probe */
 	uint8_t flags;
 };
-#define QUESTION_ASKS	0x01u /* an answer is wanted: it takes part in nothing yet */
-#define QUESTION_FORGOT 0x02u /* it knows that its disk lacks something */
-#define QUESTION_DATA	0x04u /* its disk was in a cluster that had a view */
+#define QUESTION_ASKS	0x01u /* requests a verdict; the sender is not participating yet */
+#define QUESTION_FORGOT 0x02u /* the sender knows that its disk has lost data */
+#define QUESTION_DATA	0x04u /* the sender's disk has belonged to a cluster with a view */
 
 enum membership_verdict {
-	VERDICT_NONE = 0, /* no word for it, nor against it */
+	VERDICT_NONE = 0, /* neither accepted nor rejected */
 	VERDICT_WELL,
 	VERDICT_TWIN,
 	VERDICT_FORGOT,
-	VERDICT_LOW,   /* its incarnation is not above `floor` */
-	VERDICT_RIVAL, /* it is of another founding (split_brain.c); releases before ignore it */
+	VERDICT_LOW,   /* the incarnation is not above `floor` */
+	VERDICT_RIVAL, /* foreign disk (split_brain.c); ignored by releases up to a5a34e5 */
 };
 
 struct membership_answer {
-	uint32_t life; /* that asked */
+	uint32_t life; /* instance ID of the requester */
 	uint32_t floor;
 	uint64_t conf_index;
-	struct raft_conf conf; /* newest in the log of who answers */
+	struct raft_conf conf; /* newest in the responder's log */
 	uint8_t verdict;
-	bool asks;	/* who answers is not known itself: it may have heard little */
-	bool data, led; /* RIVAL: who answers has data; and has a leader */
-	uint32_t count; /* of the question */
+	bool asks;	/* the responder is itself unconfirmed and may know little */
+	bool data, led; /* VERDICT_RIVAL: the responder has data; it has a leader */
+	uint32_t count; /* copied from the probe */
 };
 #define MEMBERSHIP_QUESTION_BYTES 48u
 #define MEMBERSHIP_ANSWER_BYTES	  32u
 
 /*
- * The sequence of a report: life << MEMBERSHIP_LIFE_SHIFT | its number. Below MEMBERSHIP_LIFE_MIN
- * it is no life, but the incarnation, or nothing: releases without lives.
+ * A report's sequence is life << MEMBERSHIP_LIFE_SHIFT | counter. An upper part below
+ * MEMBERSHIP_LIFE_MIN comes from a release without instance IDs and is the incarnation or zero.
  */
 #define MEMBERSHIP_LIFE_SHIFT 40u
 
