@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# dataplane_core: no DPDK, no OS; the simulator links it with simulated seams.
-# dataplane: the real seams and the polling threads.
-
-fs = import('fs')
+# dataplane_core uses neither DPDK nor system calls, so the simulator can link it.
+# dataplane adds the real network port and the polling threads.
 
 dataplane_core_sources = files(
   'base/tapping.c',
@@ -22,13 +20,17 @@ dataplane_core_lib = static_library('dataplane_core', dataplane_core_sources,
 dataplane_core_dep = declare_dependency(link_with: dataplane_core_lib, include_directories: root,
   dependencies: storage_dep)
 
-# DPDK: only its headers come from pkg-config. Its drivers register themselves in constructors, so
-# the chosen ones are linked whole and static: 0.1 s to start and 7 MB, where the shared build loads
-# some 120 plug-ins. One argument each, so that neither Meson nor the compiler reorders the parts.
-# Static are also the libraries that NVIDIA's drivers need, so that a machine needs none of them;
-# not libnl, whose licence (LGPL) asks for more then.
-dpdk_headers = dependency('libdpdk', include_type: 'system', version: '>=22.11').partial_dependency(
-  compile_args: true, includes: true)
+# Only DPDK's headers come from pkg-config. Its drivers register themselves in constructors, so the
+# selected ones are linked statically as whole archives; a shared build would load about 120 plug-ins
+# at every start. Each list is one linker argument, so that Meson cannot reorder it. The libraries
+# of NVIDIA's drivers are static too, except libnl, which is under the LGPL.
+dpdk = dependency('libdpdk', include_type: 'system', version: '>=22.11',
+  not_found_message: 'Install libdpdk-dev, or pass -Dclient_only=true to build only libcairn.')
+if dpdk.version().version_compare('>=25')
+  warning('Cairn supports DPDK 22.11 to 24.11. With DPDK ' + dpdk.version() +
+    ', the library lists in dataplane/meson.build may need changes.')
+endif
+dpdk_headers = dpdk.partial_dependency(compile_args: true, includes: true)
 dpdk_links = ['bus_vdev', 'bus_pci', 'mempool_ring', 'net_memif', 'net_af_packet', 'net_af_xdp']
 dpdk_nics = [
   'net_virtio', 'net_vmxnet3', 'net_e1000', 'net_igc', 'net_ixgbe', 'net_i40e', 'net_ice',
@@ -40,11 +42,14 @@ dpdk_parts = [
   'rte_mempool', 'rte_ring', 'rte_rcu', 'rte_pci', 'rte_timer', 'rte_eal', 'rte_telemetry',
   'rte_kvargs',
 ]
+if dpdk.version().version_compare('>=23.11')
+  dpdk_parts += 'rte_log' # part of rte_eal in earlier versions
+endif
 dpdk_nic_parts = ['mlx4', 'mlx5', 'ibverbs']
 dpdk_libs = [cc.find_library('bsd'), cc.find_library('numa'), cc.find_library('dl'),
   cc.find_library('m'), dependency('threads'), dependency('libxdp', include_type: 'system'),
   dependency('libbpf', include_type: 'system')]
-# netdev_dpdk.c, "a peer's death"
+# port/netdev_dpdk.c intercepts these calls to survive the exit of a memif peer.
 dpdk_wrap = '-Wl,--wrap=memif_free_regions,--wrap=memif_connect,--wrap=sendmsg,--wrap=recvmsg'
 
 dpdk_whole = '-Wl,--whole-archive,-l:librte_' + '.a,-l:librte_'.join(dpdk_links)
@@ -59,7 +64,7 @@ dpdk_dep = declare_dependency(sources: files('port/netdev_drivers.c'),
   link_args: [dpdk_whole + '.a,--no-whole-archive', dpdk_rest + '.a,--end-group', dpdk_wrap,
     '-Wl,--wrap=rte_vmbus_map_device']) # netdev_drivers.c
 
-# Which NICs these drivers know, for programs without DPDK.
+# The PCI IDs that these drivers support, for programs that do not link DPDK.
 nic_ids_c = custom_target('nic_ids', output: 'nic_ids.c', input: 'port/nic_ids.py',
   command: [find_program('python3'), '@INPUT@', '@OUTPUT@', dpdk_nics, '--', cc.cmd_array()])
 nic_ids_dep = declare_dependency(include_directories: root,
@@ -74,10 +79,6 @@ dataplane_lib = static_library('dataplane',
     dependency('libbpf', include_type: 'system')])
 dataplane_dep = declare_dependency(link_with: dataplane_lib, include_directories: root,
   dependencies: [dataplane_core_dep, nic_ids_dep, dpdk_headers, dpdk_dep])
-# Without the drivers of NICs, for the switch: 1 MB instead of 11.
+# The lab switch needs no NIC drivers, which reduces it from 11 MB to 1 MB.
 dataplane_links_dep = declare_dependency(link_with: dataplane_lib, include_directories: root,
   dependencies: [dataplane_core_dep, nic_ids_dep, dpdk_links_dep])
-
-if fs.exists('client/meson.build')
-  subdir('client')
-endif

@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-# The programs, one folder each, and what they share; tests/tidy.py says which folder may include
-# which. All are made here: build/mgmt/cairnctl is a program, not a folder.
+# The executables and their support libraries. They are all defined here rather than in their
+# subdirectories, so that BUILD/mgmt/cairnctl is the executable and BUILD/mgmt can go on the PATH.
 
-# Looked up at each build. A new commit changes this one file, so programs are only linked again.
+# The commit ID is confined to one file, so a new commit only causes relinking.
 version_c = vcs_tag(input: 'common/version.c.in', output: 'version.c', fallback: 'unknown',
   command: ['git', '-c', 'safe.directory=*', 'describe', '--always', '--dirty', '--abbrev=8',
     '--exclude=*'])
 version_lib = static_library('version', version_c, include_directories: root,
   c_args: '-DCAIRN_RELEASE="@0@"'.format(meson.project_version()))
 
-# common: what programs, and unit tests, share: libc only.
+# Code shared by the executables. It needs only libc.
 mgmt_lib = static_library('mgmt',
   'common/backup.c', 'common/backup_chain.c', 'common/backup_output.c', 'common/backup_set.c',
   'common/config.c', 'common/config_check.c', 'common/config_keys.c', 'common/config_show.c',
@@ -22,7 +22,7 @@ mgmt_dep = declare_dependency(link_with: [mgmt_lib, version_lib], include_direct
 jansson_dep = dependency('jansson', include_type: 'system')
 microhttpd_dep = dependency('libmicrohttpd', include_type: 'system')
 
-# watch: what the daemon measures, and cairnctl shows: no files, no sockets, no clocks.
+# Metrics, alerts and traces for cairnd and cairnctl. This code does no I/O.
 page_c = custom_target('page', input: 'watch/page.html', output: 'page.c',
   command: [find_program('watch/page.py'), '@INPUT@', '@OUTPUT@'])
 watch_lib = static_library('watch',
@@ -33,7 +33,7 @@ watch_lib = static_library('watch',
 watch_dep = declare_dependency(link_with: watch_lib,
   dependencies: [mgmt_dep, dataplane_core_dep, jansson_dep])
 
-# cairnd; all but its main() is a library, for unit tests.
+# Everything except main() is a library, which the unit tests link.
 cairnd_lib = static_library('cairnd',
   'cairnd/api.c', 'cairnd/api_counters.c', 'cairnd/api_latency.c', 'cairnd/api_metrics.c',
   'cairnd/api_overview.c', 'cairnd/api_warnings.c', 'cairnd/capture.c', 'cairnd/cluster.c',
@@ -49,13 +49,16 @@ cairnd_dep = declare_dependency(link_with: cairnd_lib, include_directories: root
 cairnd = executable('cairnd', 'cairnd/main.c', dependencies: cairnd_dep,
   install: true)
 
-cairn_dataplane = executable('cairn-dataplane',
-  'dataplane/main.c', 'dataplane/node.c', 'dataplane/node_life.c', 'dataplane/node_local.c',
+# Node start-up, shared with the benchmarks.
+node_lib = static_library('node',
+  'dataplane/node.c', 'dataplane/node_life.c', 'dataplane/node_local.c',
   'dataplane/node_log.c', 'dataplane/node_open.c', 'dataplane/node_regions.c',
   'dataplane/node_workers.c',
+  include_directories: root)
+cairn_dataplane = executable('cairn-dataplane', 'dataplane/main.c', link_with: node_lib,
   dependencies: [mgmt_dep, dataplane_dep, blockdev_file_dep], install: true)
 
-# cairn-redis. All but server/ does no I/O, and is a library, for tests.
+# The Redis gateway. Only server/ does I/O; the rest is a library, which the tests link.
 openssl_dep = dependency('openssl', include_type: 'system')
 redis_deps = [mgmt_dep, cairn_dep, client_core_dep, openssl_dep, cc.find_library('m')]
 redis_lib = static_library('redis',
@@ -79,8 +82,10 @@ cairn_redis = executable('cairn-redis',
   'redis/server/stream.c', 'redis/server/tls.c', 'redis/server/transfer.c',
   dependencies: [redis_dep, dataplane_core_dep, liburing_dep], install: true)
 
-# What a node's logs tell, and unsafe recovery: for tests, too.
-survivor_lib = static_library('survivor', 'cairnutil/plan.c', 'cairnutil/survivor_read.c', 'cairnutil/survivor_write.c',
+# Log inspection and unsafe recovery, shared with the simulator.
+survivor_sources = files('cairnutil/plan.c', 'cairnutil/survivor_read.c',
+  'cairnutil/survivor_write.c')
+survivor_lib = static_library('survivor', survivor_sources,
   include_directories: root, dependencies: storage_dep)
 survivor_dep = declare_dependency(link_with: survivor_lib, dependencies: storage_dep)
 cairnutil = executable('cairnutil',
@@ -89,22 +94,21 @@ cairnutil = executable('cairnutil',
   'cairnutil/report.c',
   dependencies: [mgmt_dep, survivor_dep, blockdev_file_dep, jansson_dep], install: true)
 
-# The lab's switch; cairn-bench has one of its own.
+# The lab switch, which cairn-bench also embeds.
 switch_lib = static_library('switch', 'lab/switch.c', 'lab/switch_control.c', 'lab/switch_fault.c',
   include_directories: root, dependencies: dataplane_core_dep)
 switch_dep = declare_dependency(link_with: switch_lib, include_directories: root)
 cairn_switch = executable('cairn-switch', 'lab/switch_main.c',
   dependencies: [switch_dep, dataplane_links_dep], install: true)
 
-# Records as text: cairnctl, and its unit and fuzz tests.
+# The import and export formats.
 kv_text_lib = static_library('kv_text', 'kv/kv_ambiguous.c', 'kv/kv_cells.c', 'kv/kv_json.c',
   'kv/kv_other.c', 'kv/kv_reader.c', 'kv/kv_source.c', 'kv/kv_text.c',
   include_directories: root, dependencies: [cairn_dep, jansson_dep])
 kv_text_dep = declare_dependency(link_with: kv_text_lib, include_directories: root,
   dependencies: [cairn_dep, jansson_dep])
 
-# cairnctl needs libcairn and the text of faults, not DPDK.
-# It loads libcurl only when it has to ask a daemon (cli/http_client.c).
+# cairnctl does not link DPDK, and loads libcurl only when it queries a daemon (cli/http_client.c).
 curl_dep = [dependency('libcurl', include_type: 'system').partial_dependency(compile_args: true),
   dependency('dl')]
 smartcols_dep = dependency('smartcols', include_type: 'system')

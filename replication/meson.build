@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-# The sans-I/O core: no dependencies at all. tests/tidy.py says which folder may include which.
+# The protocol core. It does no I/O and has no dependencies.
 
-# One translation unit: a step of engine Hermes passes through all of these files, and calls between
-# them cost.
+# A Hermes step passes through all of these files. They form one translation unit so that the
+# compiler can inline the calls between them.
 replication_sources = files('core/edit.c', 'core/number.c', 'core/replica_common.c', 'core/scan.c',
   'core/session.c', 'core/slot.c', 'core/types.c', 'core/value_meta.c', 'core/wire.c',
   'hermes/answer.c', 'hermes/execute.c', 'hermes/expiry.c', 'hermes/hermes.c', 'hermes/retransmit.c',
@@ -11,7 +11,7 @@ replication_sources = files('core/edit.c', 'core/number.c', 'core/replica_common
 replication_lib = static_library('replication', replication_sources, include_directories: root,
   override_options: ['unity=on', 'unity_size=100'])
 
-# The rest on its own, so that it moves nothing in the unit above.
+# The remaining files are compiled separately, so that they do not affect inlining above.
 replication_other_sources = files('core/fetch_stream.c', 'core/pieces.c', 'core/raft_wire.c',
   'core/session_copy.c', 'core/session_forgot.c', 'core/squeeze.c',
   'core/clocks.c', 'core/deadlines.c', 'hermes/join.c', 'hermes/recover.c')

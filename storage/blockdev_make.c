@@ -129,7 +129,7 @@ int blockdev_file_extend(const char *path, uint64_t bytes)
 	else if (rc == 0 && (uint64_t)st.st_size < bytes)
 		rc = fill(fd, (uint64_t)st.st_size, bytes);
 	if (rc < 0 && S_ISREG(st.st_mode))
-		(void)ftruncate(fd, st.st_size);
+		(void)!ftruncate(fd, st.st_size);
 	close(fd);
 	return rc;
 }

@@ -1,26 +1,30 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""lint: runs one of the usual tools over the whole tree. Each is a test of the style suite.
+"""Runs one linter. Each linter is a test in the style suite.
 
-  tests/lint.py clang-format         formatting of C, as .ci/clang-format says
-  tests/lint.py clang-tidy BUILD     faults in C that .ci/clang-tidy lists; BUILD: a build folder
-  tests/lint.py shellcheck           shell scripts
-  tests/lint.py flake8               Python
-  tests/lint.py mypy                 types of Python that is not a test
+  tests/lint.py clang-format       C formatting, configured in .clang-format
+  tests/lint.py clang-tidy BUILD   likely bugs in C, configured in .clang-tidy
+  tests/lint.py shellcheck         shell scripts
+  tests/lint.py flake8             Python style
+  tests/lint.py mypy               Python types, outside tests/
+  tests/lint.py headers CC...      every header outside tests/ compiles on its own
 
-Prints what the tool finds and the command that mends it, or looks again. Exit code 0: nothing is
-found; 1: something is; 77: the tool is not installed.
+The first five skip the files listed in tests/before-linters.txt. The exit status is 0 if there are
+no findings, 1 if there are, and 77 if the tool is not installed.
 """
 import concurrent.futures
 import json
 import os
+import platform
 import re
+import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
 
 ROOT = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
+MARCH = {"x86_64": "-march=x86-64-v2", "aarch64": "-march=armv8-a+crc"}
 FINDING = re.compile(r"^(\S+?)(:\d+:\d+: (?:warning|error|note): )", re.M)
 
 
@@ -33,8 +37,8 @@ def said(result):
     return result.stdout or (result.stderr if result.returncode else "")
 
 
-def tree(*suffixes):
-    """The files of the repository whose names end so; not what is built from them."""
+def all_files(*suffixes):
+    """The source files with one of these suffixes, excluding build directories."""
     for folder, folders, names in os.walk("."):
         folders[:] = [f for f in folders if (f == ".ci" or f[0] != ".")
                       and not os.path.exists(os.path.join(folder, f, "meson-private"))]
@@ -43,13 +47,19 @@ def tree(*suffixes):
                 yield os.path.normpath(os.path.join(folder, name))
 
 
+def tree(*suffixes):
+    """The files with one of these suffixes that the linters cover."""
+    with open("tests/before-linters.txt", encoding="utf-8") as f:
+        return sorted(set(all_files(*suffixes)) - set(f.read().splitlines()))
+
+
 def is_shell(path):
     with open(path, "rb") as f:
         return re.match(rb"#!.*\bsh$|#!.*\bbash$|# shellcheck shell=", f.readline(80).strip())
 
 
 def clang_format():
-    command = ["clang-format", "--style=file:.ci/clang-format"]
+    command = ["clang-format"]
     result = run(*command, "--dry-run", *tree(".c", ".h", ".cc"))
     files = sorted(set(re.findall(r"^(\S+?):\d+:\d+: warning: ", result.stderr, re.M)))
     found = "".join(f"{path}: not formatted\n" for path in files)
@@ -57,14 +67,19 @@ def clang_format():
 
 
 def sources(build):
-    """One compiler command for each source: many are compiled for more than one program. Of what is
-    generated only those files matter in which Meson collects the sources of a library."""
+    """One compiler command for each covered source file, also for those of a unity build."""
+    covered = {os.path.join(ROOT, path) for path in tree(".c", ".cc")}
     commands = {}
     with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
         for entry in json.load(f):
             path = os.path.realpath(os.path.join(entry["directory"], entry["file"]))
-            if not path.startswith(build + "/") or "-unity" in path:
-                commands.setdefault(path, {**entry, "file": path})
+            members = [path]
+            if "-unity" in os.path.basename(path):
+                with open(path, encoding="utf-8") as unit:
+                    members = re.findall(r"#include *<(.*)>", unit.read())
+            for member in covered.intersection(map(os.path.realpath, members)):
+                command = entry["command"].rpartition(" -c ")[0] + " -c " + shlex.quote(member)
+                commands.setdefault(member, {**entry, "file": member, "command": command})
     return commands
 
 
@@ -77,8 +92,8 @@ def clang_tidy(build):
             len(os.sched_getaffinity(0))) as pool:
         with open(os.path.join(folder, "compile_commands.json"), "w", encoding="utf-8") as f:
             json.dump(list(commands.values()), f)
-        command = ["clang-tidy", "--quiet", "--config-file=.ci/clang-tidy", "-p", folder,
-                   f"--header-filter=^{re.escape(ROOT)}/"]
+        command = ["clang-tidy", "--quiet", "-p", folder,
+                   f"--header-filter=/({'|'.join(tree('.h'))})$"]
         parts = [files[at:at + 8] for at in range(0, len(files), 8)]
         for result in pool.map(lambda part: run(*command, *part), parts):
             text = FINDING.sub(lambda m: os.path.relpath(os.path.realpath(
@@ -86,7 +101,7 @@ def clang_tidy(build):
             for block in re.split(r"^(?=\S+:\d+:\d+: (?:warning|error): )", text, flags=re.M):
                 found[block] = True  # a header's finding comes with each source that includes it
     names = sorted({block.split(":")[0] for block in found if block.strip()})
-    again = ["clang-tidy", "--config-file=.ci/clang-tidy", "-p", os.path.relpath(build), *names]
+    again = ["clang-tidy", "-p", os.path.relpath(build), *names]
     return "".join(found), " ".join(again)
 
 
@@ -100,32 +115,46 @@ def shellcheck():
 
 def flake8():
     command = ["flake8", "--max-line-length=100"]
-    return said(run(*command, *sorted(tree(".py")))), " ".join([*command, "."])
+    return said(run(*command, *tree(".py"))), "tests/lint.py flake8"
 
 
 def mypy():
     files = [path for path in sorted(tree(".py")) if not path.startswith("tests/")]
-    command = ["mypy", "--strict", "--cache-dir=/dev/null", *files]
+    command = ["mypy", "--strict", "--follow-imports=silent", "--cache-dir=/dev/null", *files]
     result = run(*command)
     return said(result) if result.returncode else "", " ".join(command)
 
 
+def headers(*compiler):
+    """The build already checks each header that some source file includes first."""
+    unchecked = {path for path in all_files(".h") if not path.startswith("tests/")}
+    for path in all_files(".c"):
+        with open(path, encoding="utf-8") as f:
+            first = re.search(r"^#include .(.*).$", f.read(), re.M)
+        if first and not path.startswith("replication/"):  # a unity build proves nothing
+            unchecked.discard(first[1])
+    command = [*compiler, "-std=gnu17", "-D_GNU_SOURCE", "-I.", "-fsyntax-only",
+               "-Werror=implicit-function-declaration", MARCH[platform.machine()]]
+    return said(run(*command, *sorted(unchecked))), " ".join([*command, "HEADER"])
+
+
 def main():
     tools = {"clang-format": clang_format, "clang-tidy": clang_tidy, "shellcheck": shellcheck,
-             "flake8": flake8, "mypy": mypy}
-    name, *build = sys.argv[1:] or [""]
-    if name not in tools or len(build) != (name == "clang-tidy"):
+             "flake8": flake8, "mypy": mypy, "headers": headers}
+    name, *args = sys.argv[1:] or [""]
+    if name not in tools or bool(args) != (name in ("clang-tidy", "headers")):
         sys.exit(__doc__)
-    if not shutil.which(name):
+    if name != "headers" and not shutil.which(name):
         print(f"lint: {name} is not installed: apt install {name}")
         return 77
-    build = [os.path.realpath(folder) for folder in build]
+    if name == "clang-tidy":
+        args = [os.path.realpath(args[0])]
     os.chdir(ROOT)
-    found, command = tools[name](*build)
+    found, command = tools[name](*args)
     if not found:
         return 0
     print(found)
-    print(f"{'To mend it' if name == 'clang-format' else 'Mend it, then look again'}:\n{command}")
+    print(f"{'To fix this' if name == 'clang-format' else 'To check again'}, run:\n{command}")
     return 1
 
 

@@ -1,45 +1,41 @@
 # SPDX-License-Identifier: Apache-2.0
-# Suites: style, unit, replay, sim, fuzz, smoke. Smoke tests start real processes and are not
-# parallel; everything else is.
-fs = import('fs')
+# A test's Meson suites decide when it runs (see runner/parts.py):
+#
+#   neither `long` nor `smoke`   the short suite; needs no root, network or Git history
+#   `long`                       the long suite; slow or privileged
+#   `smoke`                      the long suite; starts real nodes
+#   `smoke` and `short`          the short suite; starts real nodes as an ordinary user
+#
+# Timeouts exist only to end a hung test, so they are multiplied generously.
+test_env = ['PYTHONDONTWRITEBYTECODE=1']
+add_test_setup('fast', exclude_suites: ['long', 'smoke', 'style'], env: test_env,
+  timeout_multiplier: 10, is_default: true)
+add_test_setup('all', env: test_env, timeout_multiplier: 10)
+
 python = import('python').find_installation()
 bash = find_program('bash')
 cmocka_dep = dependency('cmocka')
-tests_dir = meson.current_source_dir()
 repo_dir = meson.project_source_root()
 
-# Style: rules of docs/development/style.md that a machine can check, and the checker's own test.
 if not meson.is_cross_build()
   tidy = files('tidy.py')
   test('tidy', python, args: [tidy, '--root', repo_dir], suite: 'style')
   test('tidy_self', python, args: [tidy, '--self-test'], suite: 'style')
   test('compare', python, args: files('unit/test_compare.py'), suite: 'unit')
 
-  # The usual tools over the whole tree, with what they are given besides.
+  # Each linter, with its extra arguments.
   tools = {'clang-format': [], 'clang-tidy': [meson.project_build_root()], 'shellcheck': [],
-    'flake8': [], 'mypy': []}
+    'flake8': [], 'mypy': [], 'headers': cc.cmd_array()}
   foreach tool, arguments : tools
     test('style_' + tool.underscorify(), python, args: [files('lint.py'), tool, arguments],
       suite: 'style', timeout: 300)
   endforeach
 endif
 
-# Every header below tests/ compiles alone.
-header_units = []
-foreach header : run_command(python, 'tidy.py', '--list-headers', check: true).stdout().split()
-  header_units += configure_file(input: 'header.c.in', output: header.underscorify() + '.c',
-    configuration: {'header': header, 'index': header.underscorify()})
-endforeach
-static_library('headers_alone', header_units, include_directories: root)
+subdir('check')
+subdir('sim')
 
-# What the tests below build on: the linearizability checker and the simulated seams.
-foreach folder : ['check', 'sim']
-  if fs.is_file(folder / 'meson.build')
-    subdir(folder)
-  endif
-endforeach
-
-# What a failed must() does in a unit test, and the simulated disk, compiled once.
+# Turns a failed must() into a cmocka failure.
 unit_must = static_library('unit_must', 'unit/must.c', include_directories: root,
   dependencies: cmocka_dep)
 sim_disk_lib = static_library('sim_disk', 'sim/sim_disk.c', include_directories: root)
@@ -48,62 +44,84 @@ sim_disk_dep = declare_dependency(link_with: sim_disk_lib)
 redis_rig_dep = declare_dependency(dependencies: redis_dep, link_whole: static_library('redis_rig',
   'unit/mgmt/redis_rig.c', include_directories: root, dependencies: redis_dep))
 
-# Unit tests: unit/<folder of what it tests>/test_<name>.c, other sources it needs (from this folder), libraries.
+worker_deps = [dataplane_core_dep, sim_disk_dep]
+
+# Test code takes longer to optimise than to run. The product libraries keep the release flags.
+unit_options = get_option('optimization') == '3' ? ['optimization=1'] : []
+
+# Fixtures that several unit tests share. Each is compiled once.
+rig_sources = {
+  'client': files('unit/client/client_rig.c'),
+  'client_server': files('unit/client/client_server.c'),
+  'membership': files('unit/replication/membership_rig.c'),
+  'raft': files('unit/replication/raft_rig.c'),
+  'raft_shard': files('unit/replication/raft_shard_rig.c'),
+  'replica': files('unit/replication/replica_rig.c'),
+  'service': files('unit/dataplane/service_rig.c'),
+  'wal': files('unit/storage/wal_rig.c'),
+  'worker': files('unit/dataplane/worker_rig.c'),
+  'worker_client': files('unit/dataplane/worker_client.c'),
+}
+rig_libs = {}
+foreach name, sources : rig_sources
+  rig_libs += {name: static_library('rig_' + name, sources, include_directories: root,
+    dependencies: cmocka_dep)}
+endforeach
+
+# One entry for each unit/DIRECTORY/test_NAME.c. The optional keys are:
+#   rigs      fixtures from rig_sources
+#   sources   further source files
+#   timeout   in seconds, before the multiplier (default 60)
+#   long      the test needs root or is slow, so only the long suite runs it
+#   sample    the short suite passes --sample, and the long suite runs every combination
 unit_tests = [
   {'name': 'base', 'deps': replication_dep},
   {'name': 'crc', 'deps': replication_dep},
   {'name': 'wire', 'deps': replication_dep},
   {'name': 'clocks', 'deps': replication_dep},
   {'name': 'pieces', 'deps': replication_dep},
-  {'name': 'raft', 'deps': replication_dep, 'sources': files('unit/replication/raft_rig.c')},
-  {'name': 'raft_conf', 'deps': replication_dep, 'sources': files('unit/replication/raft_rig.c')},
-  {'name': 'raft_crowded', 'deps': replication_dep, 'sources': files('unit/replication/raft_rig.c')},
-  {'name': 'raft_old_copy', 'deps': replication_dep, 'sources': files('unit/replication/raft_rig.c')},
-  {'name': 'raft_lease', 'deps': replication_dep, 'sources': files('unit/replication/raft_rig.c')},
+  {'name': 'raft', 'deps': replication_dep, 'rigs': ['raft']},
+  {'name': 'raft_conf', 'deps': replication_dep, 'rigs': ['raft']},
+  {'name': 'raft_crowded', 'deps': replication_dep, 'rigs': ['raft']},
+  {'name': 'raft_old_copy', 'deps': replication_dep, 'rigs': ['raft']},
+  {'name': 'raft_lease', 'deps': replication_dep, 'rigs': ['raft']},
   {'name': 'raft_wire', 'deps': replication_dep},
   {'name': 'squeeze', 'deps': replication_dep},
-  {'name': 'raft_witness', 'deps': replication_dep, 'sources': files('unit/replication/raft_rig.c')},
+  {'name': 'raft_witness', 'deps': replication_dep, 'rigs': ['raft']},
   {'name': 'session', 'deps': replication_dep},
   {'name': 'session_copy', 'deps': replication_dep},
-  {'name': 'hermes', 'deps': replication_dep, 'sources': files('unit/replication/replica_rig.c')},
-  {'name': 'view', 'deps': replication_dep, 'sources': files('unit/replication/replica_rig.c')},
-  {'name': 'tombstone', 'deps': replication_dep, 'sources': files('unit/replication/replica_rig.c')},
-  {'name': 'join', 'deps': replication_dep, 'sources': files('unit/replication/replica_rig.c')},
-  {'name': 'replica', 'deps': replication_dep, 'sources': files('unit/replication/replica_rig.c')},
-  {'name': 'retry', 'deps': replication_dep, 'sources': files('unit/replication/replica_rig.c')},
-  {'name': 'raft_shard', 'deps': replication_dep, 'sources': files('unit/replication/raft_shard_rig.c')},
-  {'name': 'raft_shard_story', 'deps': replication_dep, 'sources': files('unit/replication/raft_shard_rig.c'),
+  {'name': 'hermes', 'deps': replication_dep, 'rigs': ['replica']},
+  {'name': 'view', 'deps': replication_dep, 'rigs': ['replica']},
+  {'name': 'tombstone', 'deps': replication_dep, 'rigs': ['replica']},
+  {'name': 'join', 'deps': replication_dep, 'rigs': ['replica']},
+  {'name': 'replica', 'deps': replication_dep, 'rigs': ['replica']},
+  {'name': 'retry', 'deps': replication_dep, 'rigs': ['replica']},
+  {'name': 'raft_shard', 'deps': replication_dep, 'rigs': ['raft_shard']},
+  {'name': 'raft_shard_story', 'deps': replication_dep, 'rigs': ['raft_shard'],
     'timeout': 240},
-  {'name': 'raft_shard_delete', 'deps': replication_dep, 'sources': files('unit/replication/raft_shard_rig.c')},
-  {'name': 'raft_shard_session', 'deps': replication_dep, 'sources': files('unit/replication/raft_shard_rig.c')},
-  {'name': 'raft_shard_void', 'deps': replication_dep, 'sources': files('unit/replication/raft_shard_rig.c')},
-  {'name': 'raft_order', 'deps': replication_dep, 'sources': files('unit/replication/raft_shard_rig.c')},
-  {'name': 'raft_throttle', 'deps': replication_dep, 'sources': files('unit/replication/raft_shard_rig.c')},
-  {'name': 'membership', 'deps': replication_dep, 'sources': files('unit/replication/membership_rig.c')},
-  {'name': 'membership_down', 'deps': replication_dep,
-    'sources': files('unit/replication/membership_rig.c')},
-  {'name': 'membership_identity', 'deps': replication_dep,
-    'sources': files('unit/replication/membership_rig.c')},
-  {'name': 'membership_rival', 'deps': replication_dep,
-    'sources': files('unit/replication/membership_rig.c'), 'timeout': 240, 'sample': true},
+  {'name': 'raft_shard_delete', 'deps': replication_dep, 'rigs': ['raft_shard']},
+  {'name': 'raft_shard_session', 'deps': replication_dep, 'rigs': ['raft_shard']},
+  {'name': 'raft_shard_void', 'deps': replication_dep, 'rigs': ['raft_shard']},
+  {'name': 'raft_order', 'deps': replication_dep, 'rigs': ['raft_shard']},
+  {'name': 'raft_throttle', 'deps': replication_dep, 'rigs': ['raft_shard']},
+  {'name': 'membership', 'deps': replication_dep, 'rigs': ['membership']},
+  {'name': 'membership_down', 'deps': replication_dep, 'rigs': ['membership']},
+  {'name': 'membership_identity', 'deps': replication_dep, 'rigs': ['membership']},
+  {'name': 'membership_rival', 'deps': replication_dep, 'rigs': ['membership'], 'timeout': 240, 'sample': true},
   {'name': 'membership_usage', 'deps': replication_dep},
-  {'name': 'membership_late', 'deps': replication_dep, 'sources': files('unit/replication/membership_rig.c')},
-  {'name': 'membership_lease', 'deps': replication_dep, 'sources': files('unit/replication/membership_rig.c')},
-  {'name': 'membership_odd', 'deps': replication_dep,
-    'sources': files('unit/replication/membership_rig.c')},
-  {'name': 'membership_address', 'deps': replication_dep,
-    'sources': files('unit/replication/membership_rig.c')},
-  {'name': 'membership_confirm', 'deps': replication_dep,
-    'sources': files('unit/replication/membership_rig.c')},
-  {'name': 'membership_change', 'deps': replication_dep,
-    'sources': files('unit/replication/membership_rig.c')},
+  {'name': 'membership_late', 'deps': replication_dep, 'rigs': ['membership']},
+  {'name': 'membership_lease', 'deps': replication_dep, 'rigs': ['membership']},
+  {'name': 'membership_odd', 'deps': replication_dep, 'rigs': ['membership']},
+  {'name': 'membership_address', 'deps': replication_dep, 'rigs': ['membership']},
+  {'name': 'membership_confirm', 'deps': replication_dep, 'rigs': ['membership']},
+  {'name': 'membership_change', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'record', 'deps': storage_dep},
   {'name': 'blob_pool', 'deps': storage_dep},
   {'name': 'body', 'deps': storage_dep},
   {'name': 'store', 'deps': storage_dep},
   {'name': 'superblock', 'deps': [storage_dep, sim_disk_dep]},
   {'name': 'pace', 'deps': storage_dep},
-  {'name': 'wal', 'deps': [storage_dep, sim_disk_dep], 'sources': files('unit/storage/wal_rig.c')},
+  {'name': 'wal', 'deps': [storage_dep, sim_disk_dep], 'rigs': ['wal']},
   {'name': 'wal_ring', 'deps': [storage_dep, sim_disk_dep]},
   {'name': 'wal_unreadable', 'deps': storage_dep},
   {'name': 'plan', 'deps': survivor_dep},
@@ -122,58 +140,35 @@ unit_tests = [
       '../dataplane/port/netdev_plan.c')},
   {'name': 'nic', 'deps': [nic_ids_dep, replication_dep], 'sources': files('../mgmt/cairnctl/nic.c')},
   {'name': 'confirm', 'deps': replication_dep},
-  {'name': 'latency', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/worker_client.c', 'unit/dataplane/worker_rig.c')},
+  {'name': 'latency', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'latency_verdict', 'deps': replication_dep,
     'sources': files('../mgmt/cairnctl/latency_verdict.c')},
   {'name': 'control', 'deps': [dataplane_core_dep, dependency('threads')]},
-  {'name': 'worker', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/worker_client.c', 'unit/dataplane/worker_rig.c')},
-  {'name': 'burst', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/worker_client.c', 'unit/dataplane/worker_rig.c')},
-  {'name': 'worker_ring', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/worker_client.c', 'unit/dataplane/worker_rig.c')},
-  {'name': 'worker_clients', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/worker_client.c', 'unit/dataplane/worker_rig.c')},
-  {'name': 'worker_once', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/worker_client.c', 'unit/dataplane/worker_rig.c')},
-  {'name': 'worker_copy', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/worker_client.c', 'unit/dataplane/worker_rig.c')},
-  {'name': 'worker_wait', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/worker_client.c', 'unit/dataplane/worker_rig.c')},
+  {'name': 'worker', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
+  {'name': 'burst', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
+  {'name': 'worker_ring', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
+  {'name': 'worker_clients', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
+  {'name': 'worker_once', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
+  {'name': 'worker_copy', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
+  {'name': 'worker_wait', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'transfer_queue', 'deps': [dataplane_core_dep]},
-  {'name': 'worker_body', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/worker_rig.c')},
-  {'name': 'large', 'deps': [dataplane_core_dep, sim_disk_dep, client_core_dep],
-    'sources': files('unit/dataplane/worker_rig.c')},
-  {'name': 'deadlines', 'deps': [dataplane_core_dep, sim_disk_dep, client_core_dep],
-    'sources': files('unit/dataplane/worker_rig.c')},
-  {'name': 'moved', 'deps': [dataplane_core_dep, sim_disk_dep, client_core_dep],
-    'sources': files('unit/dataplane/worker_rig.c')},
-  {'name': 'worker_life', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/worker_rig.c')},
-  {'name': 'scrub', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/worker_client.c', 'unit/dataplane/worker_rig.c')},
-  {'name': 'scan', 'deps': [dataplane_core_dep, sim_disk_dep, client_core_dep],
-    'sources': files('unit/dataplane/worker_rig.c')},
-  {'name': 'service', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/service_rig.c')},
-  {'name': 'service_wait', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/service_rig.c')},
-  {'name': 'service_late', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/service_rig.c')},
-  {'name': 'service_versions', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/service_rig.c')},
-  {'name': 'service_workers', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/service_rig.c')},
-  {'name': 'service_survivors', 'deps': [survivor_dep, dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/service_rig.c')},
-  {'name': 'service_rivals', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/service_rig.c')},
-  {'name': 'service_rot', 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/service_rig.c')},
-  {'name': 'forged', 'timeout': 240, 'deps': [dataplane_core_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/forger.c', 'unit/dataplane/service_rig.c')},
+  {'name': 'worker_body', 'deps': worker_deps, 'rigs': ['worker']},
+  {'name': 'large', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
+  {'name': 'deadlines', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
+  {'name': 'moved', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
+  {'name': 'worker_life', 'deps': worker_deps, 'rigs': ['worker']},
+  {'name': 'scrub', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
+  {'name': 'scan', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
+  {'name': 'service', 'deps': worker_deps, 'rigs': ['service']},
+  {'name': 'service_wait', 'deps': worker_deps, 'rigs': ['service']},
+  {'name': 'service_late', 'deps': worker_deps, 'rigs': ['service']},
+  {'name': 'service_versions', 'deps': worker_deps, 'rigs': ['service']},
+  {'name': 'service_workers', 'deps': worker_deps, 'rigs': ['service']},
+  {'name': 'service_survivors', 'deps': [survivor_dep, dataplane_core_dep, sim_disk_dep], 'rigs': ['service']},
+  {'name': 'service_rivals', 'deps': worker_deps, 'rigs': ['service']},
+  {'name': 'service_rot', 'deps': worker_deps, 'rigs': ['service']},
+  {'name': 'forged', 'timeout': 240, 'deps': worker_deps, 'rigs': ['service'],
+    'sources': files('unit/dataplane/forger.c')},
   {'name': 'switch_fault', 'deps': dataplane_core_dep,
     'sources': files('../mgmt/lab/switch_fault.c')},
   {'name': 'switch', 'deps': dataplane_core_dep,
@@ -181,13 +176,11 @@ unit_tests = [
       '../mgmt/lab/switch_control.c', '../mgmt/lab/switch_fault.c')},
   {'name': 'local', 'deps': dataplane_core_dep,
     'sources': files('../dataplane/gateway_udp.c', '../dataplane/port/idle.c', '../dataplane/local.c')},
-  {'name': 'client_core', 'deps': client_core_dep, 'sources': files('unit/client/client_rig.c')},
-  {'name': 'client_retry', 'deps': client_core_dep, 'sources': files('unit/client/client_rig.c')},
-  {'name': 'client_scan', 'deps': client_core_dep, 'sources': files('unit/client/client_rig.c')},
-  {'name': 'client', 'deps': [cairn_dep, replication_dep, dependency('threads')],
-    'sources': files('unit/client/client_server.c')},
-  {'name': 'client_lives', 'deps': [cairn_dep, replication_dep],
-    'sources': files('unit/client/client_server.c')},
+  {'name': 'client_core', 'deps': client_core_dep, 'rigs': ['client']},
+  {'name': 'client_retry', 'deps': client_core_dep, 'rigs': ['client']},
+  {'name': 'client_scan', 'deps': client_core_dep, 'rigs': ['client']},
+  {'name': 'client', 'deps': [cairn_dep, replication_dep, dependency('threads')], 'rigs': ['client_server']},
+  {'name': 'client_lives', 'deps': [cairn_dep, replication_dep], 'rigs': ['client_server']},
   {'name': 'kv_pipe', 'deps': [kv_text_dep, mgmt_dep],
     'sources': files('../mgmt/kv/kv_pipe.c', '../mgmt/kv/kv_scan.c',
       '../mgmt/kv/kv_signal.c', '../mgmt/kv/kv_there.c')},
@@ -204,8 +197,7 @@ unit_tests = [
   {'name': 'api_latency', 'deps': cairnd_dep},
   {'name': 'metrics', 'deps': cairnd_dep},
   {'name': 'slow', 'deps': watch_dep},
-  {'name': 'trace', 'deps': [watch_dep, sim_disk_dep],
-    'sources': files('unit/dataplane/worker_client.c', 'unit/dataplane/worker_rig.c')},
+  {'name': 'trace', 'deps': [watch_dep, sim_disk_dep], 'rigs': ['worker', 'worker_client']},
   {'name': 'api_log', 'deps': cairnd_dep},
   {'name': 'cluster_reasons', 'deps': cairnd_dep},
   {'name': 'supervise', 'deps': cairnd_dep},
@@ -218,47 +210,45 @@ unit_tests = [
   {'name': 'place', 'deps': mgmt_dep},
   {'name': 'liveness', 'deps': [mgmt_dep, dependency('threads')]},
 ]
-# They mount a file system, and poll with DPDK, which a machine that is only emulated cannot.
+# User-mode emulation supports neither mounts nor DPDK.
 if not meson.is_cross_build()
-  unit_tests += {'name': 'blockdev_fuse', 'deps': blockdev_file_dep,
+  unit_tests += {'name': 'blockdev_fuse', 'long': true, 'deps': blockdev_file_dep,
     'sources': files('unit/storage/fuse_rig.c')}
   unit_tests += {'name': 'netdev_queue', 'deps': dataplane_links_dep}
   unit_tests += {'name': 'netdev_look', 'deps': [dataplane_links_dep,
     declare_dependency(link_args: '-Wl,--wrap=netdev_setup_look')]}
-  unit_tests += {'name': 'netdev_watch', 'deps': [dataplane_links_dep,
+  unit_tests += {'name': 'netdev_watch', 'long': true, 'deps': [dataplane_links_dep,
     declare_dependency(link_args: '-Wl,--wrap=netdev_setup_look')]}
-  unit_tests += {'name': 'netdev_eal', 'deps': dataplane_links_dep}
+  unit_tests += {'name': 'netdev_eal', 'long': true, 'deps': dataplane_links_dep}
   unit_tests += {'name': 'node_workers',
-    'deps': [mgmt_dep, dataplane_links_dep, blockdev_file_dep],
-    'sources': files('../mgmt/dataplane/node.c', '../mgmt/dataplane/node_life.c',
-      '../mgmt/dataplane/node_local.c', '../mgmt/dataplane/node_log.c',
-      '../mgmt/dataplane/node_open.c', '../mgmt/dataplane/node_regions.c',
-      '../mgmt/dataplane/node_workers.c', '../perf/one_node.c')}
+    'deps': [mgmt_dep, dataplane_links_dep, blockdev_file_dep, declare_dependency(link_with: node_lib)],
+    'sources': files('../perf/one_node.c')}
   unit_tests += {'name': 'sleeper', 'deps': [dataplane_links_dep, blockdev_file_dep]}
 endif
-# These begin first: at the end each would leave the other cores idle.
+# These start first, so that no core idles while they finish.
 unit_tests_slow = ['membership_rival', 'worker_ring', 'client_lives']
-# A test's own code takes longer to optimise than to run. The libraries stay as they are shipped.
-unit_options = get_option('optimization') == '3' ? ['optimization=1'] : []
-# Rigs make and drop whole nodes, again and again. Memory that malloc keeps need not be faulted in
-# each time.
+# Fixtures create and destroy nodes repeatedly. Keeping freed memory avoids the page faults.
 unit_env = ['GLIBC_TUNABLES=glibc.malloc.mmap_max=0:glibc.malloc.trim_threshold=4000000000']
 unit_sources = {}
+unit_rigs = {}
 foreach t : unit_tests
-  foreach folder : ['replication', 'storage', 'dataplane', 'client', 'mgmt']
-    source = 'unit' / folder / 'test_' + t['name'] + '.c'
+  foreach directory : ['replication', 'storage', 'dataplane', 'client', 'mgmt']
+    source = 'unit' / directory / 'test_' + t['name'] + '.c'
     if fs.is_file(source)
       unit_sources += {t['name']: files(source)}
     endif
   endforeach
+  unit_rigs += {t['name']: t.get('rigs', [])}
+  rigs = []
+  foreach rig : t.get('rigs', [])
+    rigs += rig_libs[rig]
+  endforeach
   exe = executable('test_' + t['name'],
-    [unit_sources[t['name']]] + [t.get('sources', [])], link_with: unit_must,
+    unit_sources[t['name']], t.get('sources', []), link_whole: rigs, link_with: unit_must,
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"', override_options: unit_options,
     dependencies: [t['deps'], cmocka_dep], include_directories: root)
-  # A test of many combinations takes a sample, and all of them in the long suite. That also has
-  # the one that takes minutes with sanitizers.
   sample = t.get('sample', false)
-  is_long = t['name'] == 'worker_ring' and get_option('b_sanitize') != 'none'
+  is_long = t.get('long', t['name'] == 'worker_ring' and get_option('b_sanitize') != 'none')
   test(t['name'], exe, args: sample ? ['--sample'] : [], suite: is_long ? ['unit', 'long'] : 'unit',
     env: unit_env, timeout: t.get('timeout', 60), priority: t['name'] in unit_tests_slow ? 1 : 0)
   if t['name'] == 'redis_random' and not meson.is_cross_build()
@@ -270,16 +260,12 @@ foreach t : unit_tests
   endif
 endforeach
 
-foreach folder : ['raft', 'replay', 'model', 'fuzz', 'smoke', 'guests', 'image', 'cluster', 'upgrade',
+foreach directory : ['raft', 'replay', 'model', 'fuzz', 'smoke', 'guests', 'image', 'cluster', 'upgrade',
     'redis']
-  if fs.is_file(folder / 'meson.build')
-    subdir(folder)
-  endif
+  subdir(directory)
 endforeach
 mutants = files('mutants/mutants.py')
-if sim_long
-  test('mutants_table', python, suite: 'style', args: [mutants, '--check'])
-endif
-if sim_long and get_option('auto_features').enabled()
+test('mutants_table', python, suite: 'style', args: [mutants, '--check'])
+if get_option('mutants')
   subdir('mutants')
 endif

@@ -5,7 +5,6 @@
   tests/tidy.py [--root DIR]      check the tree; exit 1 if a rule is broken
   tests/tidy.py --report          the same, with warnings and densities per folder
   tests/tidy.py --self-test       feed it one known-bad snippet per rule; each must be caught
-  tests/tidy.py --list-headers    public headers, for the target that compiles each one alone
 """
 import argparse
 import glob
@@ -15,7 +14,7 @@ import stat
 import sys
 
 TOP = {"meson.build", "dataplane", "replication", "storage", "mgmt", "tests", "perf", "docs",
-       "README.md", "LICENSE", "quickstart"}
+       "README.md", "LICENSE", "quickstart", "meson_options.txt"}
 LINE = ["replication", "storage", "dataplane", "mgmt"]  # include direction: only to the left
 # The same for the folders inside one of them. A list is a line, too; in a dict each folder names
 # some before it, and may include those and what they may. So there is no circle. Files beside the
@@ -450,10 +449,6 @@ def report(t):
     print(f"annotated long functions: {t.long_exceptions} of at most {EXCEPTIONS_MAX}")
 
 
-def public_headers(root):
-    return [p for p in tree(root) if p.endswith(".h") and not p.startswith("tests/")]
-
-
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -461,16 +456,12 @@ def main():
     parser.add_argument("--root", default=here)
     parser.add_argument("--report", action="store_true")
     parser.add_argument("--self-test", action="store_true")
-    parser.add_argument("--list-headers", action="store_true")
     args = parser.parse_args()
     if args.self_test:
         sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
         sys.dont_write_bytecode = True
         import tidy_cases
         return tidy_cases.run(check_tree, INSIDE)
-    if args.list_headers:
-        print("\n".join(public_headers(args.root)))
-        return 0
     t = check_tree(args.root)
     if args.report:
         report(t)

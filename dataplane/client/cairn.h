@@ -88,6 +88,10 @@ extern "C" {
 #define CAIRN_ERROR_BYTES	160u
 #define CAIRN_VERSION_BYTES	40u /* text of a version, with its terminating zero */
 
+/* The release of this header. The number is major * 10000 + minor * 100 + patch. */
+#define LIBCAIRN_VERSION	"0.2.0"
+#define LIBCAIRN_VERSION_NUMBER 200
+
 struct cairn; /* a handle */
 
 /* How an operation ended. Numbers are part of the interface. */

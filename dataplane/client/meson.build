@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# client_core: the protocol without I/O (simulator, bench). cairn: the library users link.
+# client_core is the client protocol without I/O. libcairn adds sockets and the public API.
 client_core_sources = files('anew.c', 'body.c', 'client_scan.c', 'core.c', 'datagram_max.c', 'input.c', 'peers.c',
   'retry.c', 'wheel.c')
 client_core_lib = static_library('client_core', client_core_sources, include_directories: root,
@@ -11,12 +11,14 @@ cairn_sources = files('client.c', 'datagrams.c', 'endpoint.c', 'forms.c', 'looku
 cairn_static = static_library('cairn', cairn_sources, include_directories: root,
   link_with: [client_core_lib, replication_lib], install: true)
 cairn_map = meson.current_source_dir() / 'libcairn.map'
-cairn_shared = shared_library('cairn', cairn_sources, include_directories: root,
-  link_with: [client_core_lib, replication_lib], version: '0.1.0', soversion: '0',
+cairn_shared = shared_library('cairn', objects: cairn_static.extract_all_objects(recursive: false),
+  link_with: [client_core_lib, replication_lib], version: meson.project_version(), soversion: '0',
   link_args: ['-Wl,--version-script=' + cairn_map, '-Wl,-z,nodelete'], link_depends: files('libcairn.map'),
   install: true)
 cairn_dep = declare_dependency(link_with: cairn_static, include_directories: root)
 
+assert(fs.read('cairn.h').contains('"@0@"'.format(meson.project_version())),
+  'LIBCAIRN_VERSION in cairn.h must equal the project version, ' + meson.project_version())
 install_headers('cairn.h', 'cairn_scan.h')
 foreach name : ['cairn', 'libcairn']
   import('pkgconfig').generate(libraries: ['-L${libdir}', '-lcairn'], name: name, filebase: name,

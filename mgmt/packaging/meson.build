@@ -1,6 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-# What is installed beside programs and library: man pages and completion, made at build time from
-# what the programs say of themselves; the systemd unit; the reference of the configuration.
+# Man pages, shell completions, the example configuration and the systemd units. All but the units
+# are generated from cairn.h and from the programs' own help.
+library_manual = find_program('library_manual.py')
+header = files('../../dataplane/client/cairn.h')
+product += custom_target('library-manual', input: header, install: true,
+  depend_files: ['manual.py', '../../dataplane/client/cairn_scan.h'],
+  output: run_command(library_manual, header, '--list', check: true).stdout().split(),
+  install_dir: get_option('prefix') / get_option('mandir') / 'man3',
+  command: [library_manual, '@INPUT@', meson.project_version(), '@OUTDIR@'])
+if client_only
+  subdir_done()
+endif
+
 manual = find_program('manual.py')
 bindir = get_option('prefix') / get_option('bindir')
 datadir = get_option('prefix') / get_option('datadir')
@@ -9,12 +20,12 @@ bash_dir = datadir / 'bash-completion' / 'completions'
 # program: section, summary
 manuals = {
   'cairnctl': ['1', 'manages a Cairn cluster, and reads and writes its data'],
-  'cairnutil': ['8', 'formats, inspects and recovers the data folder of a Cairn node'],
+  'cairnutil': ['8', 'formats, inspects and recovers the data directory of a Cairn node'],
   'cairnd': ['8', 'control daemon of a Cairn node'],
-  'cairn-dataplane': ['8', 'the process of a Cairn node that holds its data'],
-  'cairn-redis': ['8', 'lets clients of Redis use a Cairn cluster'],
-  'cairn-switch': ['8', 'links the nodes of a Cairn lab on one machine'],
-  'cairn-bench': ['1', 'measures a Cairn cluster, and what the machine allows at best'],
+  'cairn-dataplane': ['8', 'storage and replication process of a Cairn node'],
+  'cairn-redis': ['8', 'Redis protocol gateway for a Cairn cluster'],
+  'cairn-switch': ['8', 'software switch for a single-machine Cairn lab'],
+  'cairn-bench': ['1', 'benchmarks a Cairn cluster and the underlying hardware'],
 }
 programs_made = {
   'cairnctl': cairnctl, 'cairnutil': cairnutil, 'cairnd': cairnd,
@@ -24,28 +35,20 @@ programs_made = {
 foreach name, about : manuals
   section = about[0]
   man_dir = get_option('prefix') / get_option('mandir') / 'man' + section
-  said = [custom_target(name + '-help', output: name + '.help', capture: true,
+  inputs = [custom_target(name + '-help', output: name + '.help', capture: true,
     command: [programs_made[name], '--help'])]
   outputs = [name, name + '.' + section]
-  folders = [bash_dir, man_dir]
+  directories = [bash_dir, man_dir]
   if name == 'cairnctl'
-    said += custom_target('commands', output: 'commands.json', capture: true,
+    inputs += custom_target('commands', output: 'commands.json', capture: true,
       command: [cairnctl, '--dump-commands'])
     outputs += ['_' + name, name + '.fish']
-    folders += [datadir / 'zsh' / 'vendor-completions', datadir / 'fish' / 'vendor_completions.d']
+    directories += [datadir / 'zsh' / 'vendor-completions', datadir / 'fish' / 'vendor_completions.d']
   endif
-  product += custom_target(name + '-manual', input: said, output: outputs, install: true,
-    install_dir: folders,
+  product += custom_target(name + '-manual', input: inputs, output: outputs, install: true,
+    install_dir: directories,
     command: [manual, '@OUTDIR@', meson.project_version(), name, section, about[1], '@INPUT@'])
 endforeach
-
-library_manual = find_program('library_manual.py')
-header = files('../../dataplane/client/cairn.h')
-product += custom_target('library-manual', input: header, install: true,
-  depend_files: ['manual.py', '../../dataplane/client/cairn_scan.h'],
-  output: run_command(library_manual, header, '--list', check: true).stdout().split(),
-  install_dir: get_option('prefix') / get_option('mandir') / 'man3',
-  command: [library_manual, '@INPUT@', meson.project_version(), '@OUTDIR@'])
 
 example = custom_target('configuration', output: 'example.toml', capture: true, install: true,
   install_dir: get_option('sysconfdir') / 'cairn', command: [cairnd, '--print-config-reference'])

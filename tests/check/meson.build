@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Builds that are slow take few small histories, and give up a search earlier.
+# Sanitized and emulated builds check fewer histories and abandon a search earlier.
 few = meson.is_cross_build() or get_option('b_sanitize') != 'none'
 check_lib = static_library('check', ['check.c', 'check_absent.c', 'check_edit.c', 'check_file.c', 'check_hidden.c',
   'check_sort.c', 'check_text.c'], c_args: few ? ['-DCHECK_SEARCH_MAX=100000000ull'] : [],
@@ -12,7 +12,7 @@ cairn_check = executable('cairn-check', ['brute.c', 'main.c', 'make.c'], depende
 test_check = executable('test_check',
   ['../unit/test_check.c', '../unit/must.c', 'brute.c', 'make.c'],
   dependencies: [check_dep, cmocka_dep], include_directories: root)
-# Where a search may take all its steps, that is left to the long suite.
+# The case that exhausts the search limit is left to the long suite.
 test('check', test_check, args: few ? ['10000'] : ['10000', 'test_undecided'], suite: 'unit',
   timeout: 300, priority: 1)
 if not few

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Rig R2: real processes, faults, every client operation recorded and checked. The suite runs some
-# classes of every group; `./quickstart faults` runs all of them.
+# Fault injection on real processes, with every client operation recorded and checked. These tests
+# run a sample of each group of faults; `./quickstart faults` runs them all.
 if not meson.is_cross_build()
   test('cluster_evicted', python, args: files('test_evicted.py'), suite: 'unit')
 endif
@@ -18,7 +18,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   foreach name, options : cluster_tests
     test('cluster_' + name, python,
       args: [files('run.py'), meson.project_build_root(), '--class', 'short_' + name] + options,
-      suite: 'smoke', env: ['PYTHONDONTWRITEBYTECODE=1'], is_parallel: false, timeout: 240,
+      suite: ['smoke', name == 'kill' ? 'short' : 'cluster'], is_parallel: false, timeout: 240,
       depends: [cairn_check, cairnctl, cairnd, cairn_dataplane, cairn_recorder, cairn_redis,
         cairn_switch, cairnutil])
   endforeach

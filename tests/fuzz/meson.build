@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Fuzz targets over their corpus, without an engine, in every build; with clang's engine in the build
-# that ./quickstart fuzz makes.
+# Every build runs the fuzz targets over their corpus. `./quickstart fuzz` links them with libFuzzer.
 fuzz_targets = {
   'wire': replication_dep,
   'raft': replication_dep,

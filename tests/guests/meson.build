@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-# A node on PCI NICs, in emulated machines of this architecture's own kind. `./quickstart nics` is
-# the long form.
+# A node on emulated PCI NICs. `./quickstart nics` tests more configurations.
 if host_machine.cpu_family() == 'x86_64' and get_option('b_sanitize') == 'none'
-  test('smoke_nics', files('nics.sh'), suite: 'smoke', is_parallel: false, timeout: 700,
+  test('smoke_nics', files('nics.sh'), suite: ['smoke', 'appliance'], is_parallel: false, timeout: 700,
     args: [meson.project_build_root(), '--records', '1000', 'virtio:4:4', 'vmxnet3:4:4'],
     depends: [cairnctl, cairn_dataplane, cairnutil])
 endif
 if not meson.is_cross_build()
-  test('promises', python, args: [files('promises_test.py'), cairn_check], suite: 'unit',
-    env: ['PYTHONDONTWRITEBYTECODE=1'])
+  test('promises', python, args: [files('promises_test.py'), cairn_check], suite: 'unit')
 endif

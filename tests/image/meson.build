@@ -1,18 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-# The appliance's scripts without a guest: what they make of values; first start and menu; its two
-# systems; where its data are; and whether the manual's commands for QEMU can be copied.
+# Tests of the appliance's scripts that need no virtual machine, and of the documented QEMU commands.
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   test('image_values', python, args: [files('values.py'), meson.project_build_root()],
-    suite: 'smoke', env: ['PYTHONDONTWRITEBYTECODE=1'], depends: cairnd, timeout: 300)
+    suite: ['smoke', 'appliance'], depends: cairnd, timeout: 300)
   test('first_boot', python, args: [files('first_boot.py'), meson.project_build_root()],
-    suite: 'smoke', env: ['PYTHONDONTWRITEBYTECODE=1'], depends: [cairnctl, cairnd, cairnutil],
+    suite: ['smoke', 'appliance'], depends: [cairnctl, cairnd, cairnutil],
     timeout: 600)
   test('image_disk', python, args: [files('disk.py'), meson.project_build_root()],
-    suite: 'smoke', env: ['PYTHONDONTWRITEBYTECODE=1'], timeout: 600)
+    suite: ['smoke', 'appliance'], timeout: 600)
   test('system', python, args: [files('system.py'), meson.project_build_root()],
-    suite: 'smoke', env: ['PYTHONDONTWRITEBYTECODE=1'], depends: [cairnctl, cairnd], timeout: 600)
+    suite: ['smoke', 'appliance'], depends: [cairnctl, cairnd], timeout: 600)
   if host_machine.cpu_family() == 'x86_64'
-    test('image_qemu', python, args: files('qemu.py'), suite: 'smoke',
-      env: ['PYTHONDONTWRITEBYTECODE=1'], timeout: 120)
+    test('image_qemu', python, args: files('qemu.py'), suite: ['smoke', 'appliance'], timeout: 120)
   endif
 endif

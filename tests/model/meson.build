@@ -1,13 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-# cairn-model: a search through all states of small situations, with the production step function.
-# With the deliberate faults compiled in it is one of the rigs of tests/mutants.
+# cairn-model explores every state of small configurations, using the production step function.
 model_sources = files('canon.c', 'configs.c', 'history.c', 'intern.c', 'main.c', 'node.c',
   'runs.c', 'search.c', 'trace.c')
 cairn_model = executable('cairn-model', model_sources, include_directories: root,
   dependencies: replication_dep)
 
-# With every change some situations that have something of everything. The whole CI set is long, and
-# for the release build alone (docs/reference/benchmarks.md has the figures).
+# The short suite explores a representative sample of the configurations.
 test('model', cairn_model, args: ['--config', 'again', '--config', 'cas', '--config', 'old'],
   suite: 'model', timeout: 900, is_parallel: false)
 

@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-# The Raft core alone: random runs (cairn-raft-fuzz) and stories (cairn-raft-script), with the
-# invariants R-* looked at after every step.
+# Tests of the Raft core in isolation: random runs (cairn-raft-fuzz) and scripted scenarios
+# (cairn-raft-script). Both check the R-* invariants after every step.
 raft_rig_sources = files('rig.c', 'rig_log.c', 'rig_watch.c')
-raft_fuzz_sources = raft_rig_sources + files('fuzz.c', 'fuzz_fault.c', 'fuzz_load.c',
+raft_fuzz_sources = files('fuzz.c', 'fuzz_fault.c', 'fuzz_load.c',
   'fuzz_main.c', 'fuzz_net.c', 'fuzz_plan.c')
-raft_script_sources = raft_rig_sources + files('script.c')
+raft_script_sources = files('script.c')
+raft_rig_lib = static_library('raft_rig', raft_rig_sources, include_directories: root)
 cairn_raft_fuzz = executable('cairn-raft-fuzz', raft_fuzz_sources, include_directories: root,
-  dependencies: replication_dep)
+  link_whole: raft_rig_lib, dependencies: replication_dep)
 cairn_raft_script = executable('cairn-raft-script', raft_script_sources, include_directories: root,
-  dependencies: replication_dep)
+  link_whole: raft_rig_lib, dependencies: replication_dep)
 
 test('raft_fuzz', cairn_raft_fuzz, args: ['--seeds', meson.is_cross_build() ? '10' : '100'],
   suite: 'sim', timeout: 900)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-# Clients of Redis against labs. What needs no processes is in unit/mgmt/test_redis*.c.
+# Real Redis clients against a lab. The gateway's unit tests are unit/mgmt/test_redis*.c.
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   test('redis_checker', python, args: files('linearizable.py'), suite: 'unit')
-  # name: seconds, and whether the raft engine takes it too
+  # name: [timeout, whether it also runs with the Raft engine]
   redis_tests = {
     'first_use': [180, true],
     'suite': [1200, true],
@@ -14,9 +14,10 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   }
   foreach name, how : redis_tests
     foreach engine : how[1] ? ['hermes', 'raft'] : ['hermes']
+      part = name == 'first_use' and engine == 'hermes' ? 'short' : 'redis'
       test('redis_' + name + (engine == 'raft' ? '_raft' : ''), python,
-        args: [files(name + '.py'), meson.project_build_root()], suite: 'smoke', depends: programs,
-        env: smoke_env + ['CAIRN_SMOKE_ENGINE=' + engine], is_parallel: false, timeout: how[0])
+        args: [files(name + '.py'), meson.project_build_root()], suite: ['smoke', part], depends: programs,
+        env: ['CAIRN_SMOKE_ENGINE=' + engine], is_parallel: false, timeout: how[0])
     endforeach
   endforeach
 endif

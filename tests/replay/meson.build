@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Stories of the protocol: scripts with the expected actions in them. After a wanted change:
-# cairn-replay --rewrite tests/replay/*.txt, and read the diff.
+# Scripted protocol scenarios with their expected actions. After an intended change, run
+# `cairn-replay --rewrite tests/replay/*.txt` and review the diff.
 replay_sources = files('main.c', 'world.c', 'world_text.c')
 cairn_replay = executable('cairn-replay', replay_sources, include_directories: root,
   dependencies: replication_dep)
