@@ -2,7 +2,7 @@
 # The executables and their support libraries. They are all defined here rather than in their
 # subdirectories, so that BUILD/mgmt/cairnctl is the executable and BUILD/mgmt can go on the PATH.
 
-# The commit ID is confined to one file, so a new commit only causes relinking.
+# The commit ID is sandboxd to one file, so a new commit only causes relinking.
 version_c = vcs_tag(input: 'common/version.c.in', output: 'version.c', fallback: 'unknown',
   command: ['git', '-c', 'safe.directory=*', 'describe', '--always', '--dirty', '--abbrev=8',
     '--exclude=*'])
@@ -11,7 +11,7 @@ version_lib = static_library('version', version_c, include_directories: root,
 
 # Code shared by the executables. It needs only libc.
 mgmt_lib = static_library('mgmt',
-  'common/backup.c', 'common/backup_chain.c', 'common/backup_output.c', 'common/backup_set.c',
+  'backup/format.c', 'backup/chain.c', 'backup/output.c', 'backup/key_set.c',
   'common/config.c', 'common/config_check.c', 'common/config_keys.c', 'common/config_show.c',
   'common/liveness.c', 'common/lock.c', 'common/log.c', 'common/place.c', 'common/problem.c',
   'common/streams.c', 'common/toml.c',
@@ -72,14 +72,14 @@ redis_lib = static_library('redis',
   'redis/gateway/command_info.c', 'redis/gateway/command_table.c', 'redis/gateway/connection.c',
   'redis/gateway/gateway.c', 'redis/gateway/info.c', 'redis/gateway/keyspace.c',
   'redis/gateway/pubsub.c', 'redis/gateway/request.c', 'redis/gateway/basics.c',
-  'redis/gateway/settings.c', 'redis/gateway/several.c', 'redis/gateway/split.c',
-  'redis/gateway/transaction.c', 'redis/gateway/user.c',
+  'redis/gateway/settings.c', 'redis/gateway/multi_key.c', 'redis/gateway/fanout.c',
+  'redis/gateway/auth.c', 'redis/gateway/transaction.c', 'redis/gateway/user.c',
   include_directories: root, dependencies: redis_deps)
 redis_dep = declare_dependency(link_with: redis_lib, dependencies: redis_deps)
 cairn_redis = executable('cairn-redis',
-  'redis/server/cluster.c', 'redis/server/confine.c', 'redis/server/listener.c',
-  'redis/server/main.c', 'redis/server/own_node.c', 'redis/server/server.c',
-  'redis/server/stream.c', 'redis/server/tls.c', 'redis/server/transfer.c',
+  'redis/server/cluster.c', 'redis/server/sandbox.c', 'redis/server/listener.c',
+  'redis/server/main.c', 'redis/server/local_node.c', 'redis/server/server.c',
+  'redis/server/stream.c', 'redis/server/tls.c', 'redis/server/batch_io.c',
   dependencies: [redis_dep, dataplane_core_dep, liburing_dep], install: true)
 
 # Log inspection and unsafe recovery, shared with the simulator.
@@ -102,7 +102,7 @@ cairn_switch = executable('cairn-switch', 'lab/switch_main.c',
   dependencies: [switch_dep, dataplane_links_dep], install: true)
 
 # The import and export formats.
-kv_text_lib = static_library('kv_text', 'kv/kv_ambiguous.c', 'kv/kv_cells.c', 'kv/kv_json.c',
+kv_text_lib = static_library('kv_text', 'kv/kv_ambiguous.c', 'kv/csv.c', 'kv/kv_json.c',
   'kv/kv_other.c', 'kv/kv_reader.c', 'kv/kv_source.c', 'kv/kv_text.c',
   include_directories: root, dependencies: [cairn_dep, jansson_dep])
 kv_text_dep = declare_dependency(link_with: kv_text_lib, include_directories: root,
@@ -119,10 +119,10 @@ cli_sources = files('cli/add_node.c', 'cli/args.c', 'cli/ask.c', 'cli/backup_fil
 lab_sources = files('lab/lab.c', 'lab/lab_fault.c', 'lab/lab_folder.c', 'lab/lab_links.c',
   'lab/lab_nodes.c', 'lab/lab_options.c', 'lab/lab_process.c', 'lab/lab_state.c',
   'lab/switch_fault.c')
-kv_sources = files('kv/backup_folder.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_deadline.c', 'kv/kv_delete.c',
+kv_sources = files('kv/backup_directory.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_ttl.c', 'kv/kv_delete.c',
   'kv/kv_endpoints.c', 'kv/kv_export.c', 'kv/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
   'kv/kv_pipe_open.c', 'kv/kv_record.c', 'kv/kv_restore.c', 'kv/kv_scan.c', 'kv/kv_signal.c',
-  'kv/kv_there.c')
+  'kv/existing_keys.c')
 cairnctl = executable('cairnctl',
   'cairnctl/audit.c', 'cairnctl/cluster.c', 'cairnctl/events.c', 'cairnctl/latency.c',
   'cairnctl/latency_verdict.c', 'cairnctl/leader.c', 'cairnctl/main.c', 'cairnctl/member.c',

@@ -25,11 +25,12 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                         "tx": ["base"], "links": ["tx"], "log": ["base"], "shards": ["tx", "log"],
                         "large": ["shards"], "service": ["links", "shards"],
                         "rx": ["large", "service"]},
-          "mgmt": {"common": [], "cli": ["common"], "lab": ["common", "cli"],
+          "mgmt": {"common": [], "backup": [], "cli": ["common", "backup"],
+                   "lab": ["common", "cli"],
                    "kv": ["common", "cli", "lab"], "watch": ["common"],
                    "cairnctl": ["common", "cli", "kv", "lab", "watch"],
                    "cairnd": ["common", "watch"],
-                   "cairnutil": ["common"], "dataplane": ["common"],
+                   "cairnutil": ["common", "backup"], "dataplane": ["common"],
                    "redis/resp": [], "redis/data": ["redis/resp"], "redis/store": ["redis/data"],
                    "redis/gateway": ["common", "redis/store"], "redis/server": ["redis/gateway"]}}
 # What the folders above may include of replication/, besides its door replica.h.
@@ -39,7 +40,7 @@ MAY_ENTER = {f"mgmt/cairnutil/survivor_{part}.c" for part in ("read", "write")}
 CORE_HEADERS = {"stdint.h", "stdbool.h", "stddef.h", "string.h"}
 SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
                        for part in ("dpdk", "queue", "setup", "wake")],
-              "liburing.h": ["storage/blockdev_file.c", "mgmt/redis/server/transfer.c"]}
+              "liburing.h": ["storage/blockdev_file.c", "mgmt/redis/server/batch_io.c"]}
 LINE_MAX = 100
 FUNCTION, FUNCTION_EXCEPTION, EXCEPTIONS_MAX = (50, 70), 120, 6
 SOURCE, HEADER = (600, 1000), (300, 500)

@@ -9,10 +9,10 @@
 #include <sys/utsname.h>
 #include <time.h>
 
+#include "mgmt/backup/output.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/http_client.h"
-#include "mgmt/common/backup_output.h"
 #include "mgmt/common/version.h"
 #include "mgmt/watch/words.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* backup.c: inspect and verify of a file that cairnctl backup made. */
-#include "mgmt/common/backup.h"
+#include "mgmt/backup/format.h"
 
 #include <errno.h>
 #include <fcntl.h>

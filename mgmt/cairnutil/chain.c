@@ -3,7 +3,7 @@
  * chain.c: backups with those that they build on: join writes them as one; verify --restore does
  * all that cairnctl restore does, but for the cluster; get finds one key.
  */
-#include "mgmt/common/backup_chain.h"
+#include "mgmt/backup/chain.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -13,8 +13,8 @@
 
 #include <jansson.h>
 
+#include "mgmt/backup/output.h"
 #include "mgmt/cairnutil/cairnutil.h"
-#include "mgmt/common/backup_output.h"
 #include "mgmt/common/escape.h"
 
 static int fail(const struct backup_chain *c, int rc)

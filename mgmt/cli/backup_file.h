@@ -3,8 +3,8 @@
 #ifndef CAIRN_MGMT_CLI_BACKUP_FILE_H
 #define CAIRN_MGMT_CLI_BACKUP_FILE_H
 
+#include "mgmt/backup/format.h"
 #include "mgmt/cli/args.h"
-#include "mgmt/common/backup.h"
 
 /* backup_file_fail: prints why one cannot be read (backup_open, backup_next); the exit code. */
 int backup_file_fail(const char *path, const struct backup_reader *r, int rc);

@@ -10,11 +10,11 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
-#include "mgmt/kv/kv_deadline.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_text.h"
+#include "mgmt/kv/kv_ttl.h"
 
 #define ASK_AGAIN_NS 20000000
 #define NS_PER_MS    1000000
@@ -438,7 +438,7 @@ static int run_operation(const struct ctl_call *call, struct cairn_op *op, const
 	FILE *history;
 	int rc;
 
-	rc = kv_deadline_options(call, op);
+	rc = kv_ttl_options(call, op);
 	if (!rc && op->kind >= CAIRN_EDIT && args_option(call, "record"))
 		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "leave --record out",
 				 "histories of --record know no deadlines, and no del --value-is");

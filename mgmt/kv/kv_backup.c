@@ -10,17 +10,17 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "mgmt/backup/chain.h"
+#include "mgmt/backup/output.h"
 #include "mgmt/cli/backup_file.h"
 #include "mgmt/cli/user.h"
-#include "mgmt/common/backup_chain.h"
-#include "mgmt/common/backup_output.h"
-#include "mgmt/kv/backup_folder.h"
+#include "mgmt/kv/backup_directory.h"
 #include "mgmt/kv/kv_backup.h"
-#include "mgmt/kv/kv_deadline.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/kv/kv_ttl.h"
 #include "replication/core/crc.h"
 #include "replication/core/types.h"
 
@@ -137,21 +137,20 @@ static bool backup_done_key(void *user, const struct kv_record *r,
 		b->failed++;
 		return false;
 	}
-	add(b,
-	    &(struct backup_record) {
-		    .kind = BACKUP_VALUE,
-		    .key_bytes = (uint16_t)r->key_bytes,
-		    .value_bytes = (uint32_t)value.bytes,
-		    .version = result->version.number,
-		    .writer =
-			    writer_make((uint8_t)result->version.node, result->version.incarnation),
-		    .value_crc = crc32c(value.data, value.bytes),
-		    .expires_ms = result->number != 0 ? kv_deadline_now_ms() +
-								(uint64_t)result->number / 1000000
-						      : 0,
-		    .key = r->key,
-		    .value = value.data,
-	    });
+	add(b, &(struct backup_record) {
+		       .kind = BACKUP_VALUE,
+		       .key_bytes = (uint16_t)r->key_bytes,
+		       .value_bytes = (uint32_t)value.bytes,
+		       .version = result->version.number,
+		       .writer = writer_make((uint8_t)result->version.node,
+					     result->version.incarnation),
+		       .value_crc = crc32c(value.data, value.bytes),
+		       .expires_ms = result->number != 0
+					     ? kv_ttl_now_ms() + (uint64_t)result->number / 1000000
+					     : 0,
+		       .key = r->key,
+		       .value = value.data,
+	       });
 	return !b->error;
 }
 
@@ -298,7 +297,7 @@ static int finish(struct backup *b, const char *path, const char *since)
 	if (!rc && b->base)
 		rc = each(b, since, &cluster);
 	if (!rc && !b->error)
-		b->error = backup_finish(&b->file, kv_deadline_now_ms());
+		b->error = backup_finish(&b->file, kv_ttl_now_ms());
 	if (!rc && b->error)
 		rc = fail_file(path, b->error);
 	if (!rc && output.file)
@@ -318,7 +317,7 @@ static int begin(struct backup *b, const char *path, FILE *out)
 	const struct cairn_scan_options options = { .checksums = b->base != 0 };
 	struct backup_head head = { .cluster = cairn_cluster(b->pipe.target.client),
 				    .base = b->base,
-				    .begun_ms = kv_deadline_now_ms(),
+				    .begun_ms = kv_ttl_now_ms(),
 				    .after = b->after };
 	int rc;
 
@@ -363,7 +362,7 @@ static int run_into_folder(struct backup *b, const struct ctl_call *call, uint64
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0438",
 				   "cairnctl backup --keep N FOLDER; it finds out what to build on",
 				   "--keep takes a folder, and no --since");
-	rc = backup_folder_next(folder, path, since);
+	rc = backup_directory_next(folder, path, since);
 	if (!rc)
 		rc = open_file(path, &out);
 	if (!rc)
@@ -372,7 +371,7 @@ static int run_into_folder(struct backup *b, const struct ctl_call *call, uint64
 		return rc;
 	puts(path);
 	rc = output_flush();
-	return rc ? rc : backup_folder_thin(folder, path, keep);
+	return rc ? rc : backup_directory_thin(folder, path, keep);
 }
 
 int kv_backup(const struct ctl_call *call)

@@ -8,9 +8,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "mgmt/kv/kv_deadline.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/kv/kv_ttl.h"
 #include "replication/core/base.h"
 
 #define RESULTS_MAX    64u
@@ -132,7 +132,7 @@ static void submit(struct run *r, uint32_t index)
 	struct cairn_result refused = { .tag = index, .kind = p->kind, .server = s->server };
 
 	if (s->record.ttl_ns != 0) {
-		kv_deadline_edit(&op);
+		kv_ttl_edit(&op);
 		op.expiry = CAIRN_EXPIRY_IN;
 		op.time_ns = s->record.ttl_ns;
 	}

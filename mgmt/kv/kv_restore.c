@@ -13,16 +13,16 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "mgmt/backup/chain.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
-#include "mgmt/common/backup_chain.h"
+#include "mgmt/kv/existing_keys.h"
 #include "mgmt/kv/kv_backup.h"
-#include "mgmt/kv/kv_deadline.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/kv/kv_text.h"
-#include "mgmt/kv/kv_there.h"
+#include "mgmt/kv/kv_ttl.h"
 #include "replication/core/base.h"
 
 #define WINDOW	  256u
@@ -31,7 +31,7 @@
 struct restore {
 	struct kv_pipe pipe;
 	struct backup_chain chain;
-	struct kv_there there; /* with --force */
+	struct existing_keys there; /* with --force */
 	uint64_t restored, bytes, newer, large, failed, shown_ns;
 	uint64_t gone;		 /* of the newer ones: what was to be written over is no more */
 	uint64_t overdue, timed; /* left out; restored with a deadline */
@@ -65,8 +65,7 @@ static int fail_chain(const struct backup_chain *c, int rc)
 static int next_due(struct restore *re, struct backup_record *r, uint64_t *ret_ttl_ms)
 {
 	/* A machine that has just started may take it for 1970. */
-	uint64_t now_ms =
-		max_u64(kv_deadline_now_ms(), backup_chain_newest(&re->chain)->head.begun_ms);
+	uint64_t now_ms = max_u64(kv_ttl_now_ms(), backup_chain_newest(&re->chain)->head.begun_ms);
 	int rc;
 
 	while ((rc = backup_chain_next(&re->chain, r)) == 1 && r->expires_ms != 0 &&
@@ -96,8 +95,8 @@ static bool restore_next(void *user, struct kv_record *record)
 	}
 	record->ttl_ns = min_u64(ttl_ms, CAIRN_TIME_MAX / 1000000) * 1000000;
 	if (re->force)
-		record->expected =
-			kv_there_version(&re->there, (struct cairn_bytes) { r.key, r.key_bytes });
+		record->expected = existing_keys_version(
+			&re->there, (struct cairn_bytes) { r.key, r.key_bytes });
 	return true;
 }
 
@@ -140,12 +139,12 @@ static int look_around(struct restore *re)
 	const struct cairn_found *found;
 	struct cairn_scan *scan = NULL;
 	enum cairn_status status = CAIRN_NOT_FOUND;
-	int rc = kv_there_init(&re->there), code;
+	int rc = existing_keys_init(&re->there), code;
 
 	code = rc ? CTL_EXIT_OK : kv_scan_open(&re->pipe.target, NULL, &scan);
 	while (!rc && !code &&
 	       (status = kv_scan_next(scan, re->pipe.record_ns, &found)) == CAIRN_OK)
-		rc = kv_there_add(&re->there, found);
+		rc = existing_keys_add(&re->there, found);
 	cairn_scan_close(scan);
 	if (rc)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc));
@@ -355,7 +354,7 @@ int kv_restore(const struct ctl_call *call)
 	cairn_restores(re.pipe.target.client);
 	rc = run(&re, call);
 	backup_chain_close(&re.chain);
-	kv_there_free(&re.there);
+	existing_keys_free(&re.there);
 	cairn_close(re.pipe.target.client);
 	if (kv_signal_caught()) /* scripts know a restore to end by the signal */
 		raise(kv_signal_caught());

@@ -190,7 +190,7 @@ int kv_source_open(struct kv_source *s, int fd, struct cairn_bytes data,
 void kv_source_close(struct kv_source *s)
 {
 	kv_reader_close(&s->reader);
-	kv_cells_free(&s->cells);
+	csv_free(&s->cells);
 	kv_json_free(&s->objects);
 	json_decref(s->json);
 	free(s->scratch);
@@ -340,13 +340,13 @@ static bool take_md5sum(struct kv_source *s, char *text, size_t bytes)
 
 static bool take_cells(struct kv_source *s)
 {
-	struct cairn_bytes all[KV_CELLS_COLUMNS], *column = all;
+	struct cairn_bytes all[CSV_COLUMNS], *column = all;
 	uint32_t count = 0;
 
 	if (s->cells.wrong)
 		return false;
-	for (; count < s->cells.count && count < KV_CELLS_COLUMNS; count++)
-		all[count] = kv_cells_column(&s->cells, count); /* further ones are empty */
+	for (; count < s->cells.count && count < CSV_COLUMNS; count++)
+		all[count] = csv_column(&s->cells, count); /* further ones are empty */
 	/* An export that a spreadsheet has saved again: its cells are as they were. */
 	if (count > (s->keys ? 2 : 3) && all[0].bytes == 0 && all[1].bytes == 7 &&
 	    memcmp(all[1].data, "escaped", 7) == 0) {
@@ -400,7 +400,7 @@ static enum kv_taken ended(struct kv_source *s, bool open, const char *wrong)
 
 static enum kv_taken next_line(struct kv_source *s)
 {
-	struct kv_cells *c = &s->cells;
+	struct csv *c = &s->cells;
 
 	for (;;) {
 		if (!kv_reader_next(&s->reader))
@@ -413,7 +413,7 @@ static enum kv_taken next_line(struct kv_source *s)
 		s->shown = (struct cairn_bytes) { s->reader.line, s->reader.line_bytes };
 		if (!s->format.quoted)
 			break;
-		kv_cells_line(c, s->shown, s->format.separator);
+		csv_line(c, s->shown, s->format.separator);
 		s->shown = (struct cairn_bytes) { c->text, c->bytes };
 		if (!c->open)
 			break;

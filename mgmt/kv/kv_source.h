@@ -14,8 +14,8 @@
 
 #include <jansson.h>
 
+#include "mgmt/kv/csv.h"
 #include "mgmt/kv/kv_ambiguous.h"
-#include "mgmt/kv/kv_cells.h"
 #include "mgmt/kv/kv_json.h"
 #include "mgmt/kv/kv_reader.h"
 
@@ -64,7 +64,7 @@ struct kv_source {
 	struct kv_format format;
 	bool keys;	  /* only keys are wanted; a line may be just one */
 	bool own_columns; /* a third plain column is the version: kv export wrote the file */
-	struct kv_cells cells;
+	struct csv cells;
 	struct kv_json objects;
 	char *scratch; /* what was base64 */
 	size_t scratch_size;

@@ -8,8 +8,8 @@
 /* Clients choose their commands by it. Valkey says the same. */
 #define BASICS_REDIS_VERSION "7.2.4"
 
-request_function basics_ping, basics_echo, basics_hello, basics_auth, basics_select, basics_quit,
-	basics_reset, basics_wait, basics_ok, basics_not_busy;
+request_function basics_ping, basics_echo, basics_select, basics_quit, basics_reset, basics_wait,
+	basics_ok, basics_not_busy;
 
 /* basics_is_offline: it may be judged by rules that are old: it touches no data, nor logs in. */
 bool basics_is_offline(const struct request *r);

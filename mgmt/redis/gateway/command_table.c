@@ -7,6 +7,7 @@
 #include "mgmt/redis/data/scripts.h"
 #include "mgmt/redis/data/strings.h"
 #include "mgmt/redis/gateway/acl.h"
+#include "mgmt/redis/gateway/auth.h"
 #include "mgmt/redis/gateway/basics.h"
 #include "mgmt/redis/gateway/clients.h"
 #include "mgmt/redis/gateway/command_info.h"
@@ -183,9 +184,9 @@ static const struct command commands[] = {
 
 	{ "ping", -1, LINK | FAST, OFFLINE | COMMAND_SUBSCRIBER, HERE(basics_ping), "Answers" },
 	{ "echo", 2, LINK | FAST, OFFLINE, HERE(basics_echo), "Answers the same" },
-	{ "hello", -1, LINK | FAST, COMMAND_NO_AUTH | NO_MULTI, HERE(basics_hello),
+	{ "hello", -1, LINK | FAST, COMMAND_NO_AUTH | NO_MULTI, HERE(auth_hello),
 	  "Chooses RESP2 or RESP3; AUTH, SETNAME" },
-	{ "auth", -2, LINK | FAST, COMMAND_NO_AUTH | NO_MULTI, HERE(basics_auth), "Logs in" },
+	{ "auth", -2, LINK | FAST, COMMAND_NO_AUTH | NO_MULTI, HERE(auth_login), "Logs in" },
 	{ "select", 2, LINK | FAST, OFFLINE, HERE(basics_select), "Chooses a database, 0 to 15" },
 	{ "quit", -1, LINK | FAST, ANY_TIME, HERE(basics_quit), "Ends the connection" },
 	{ "reset", 1, LINK | FAST, ANY_TIME, HERE(basics_reset), "Makes the connection as new" },

@@ -2,8 +2,8 @@
 #include "mgmt/redis/gateway/connection.h"
 
 #include "mgmt/redis/gateway/basics.h"
+#include "mgmt/redis/gateway/fanout.h"
 #include "mgmt/redis/gateway/gateway.h"
-#include "mgmt/redis/gateway/split.h"
 
 #define STRANGER_BYTES_MAX 16384u /* of a query, before it has logged in */
 
@@ -280,7 +280,7 @@ static enum connection_order order_of(const struct connection *c, const struct r
 	if (!r->command || c->transaction.is_open || c->gateway->settings.strict)
 		return CONNECTION_ALONE;
 	if (r->command->run &&
-	    (r->one_key || ((r->command->flags & COMMAND_SPLITS) && r->key_count <= SPLIT_AT_ONCE)))
+	    (r->one_key || ((r->command->flags & COMMAND_SPLITS) && r->key_count <= FANOUT_WINDOW)))
 		return CONNECTION_KEYS;
 	return r->command->serve == pubsub_publish ? CONNECTION_MESSAGES : CONNECTION_ALONE;
 }

@@ -3,9 +3,9 @@
 
 #include "mgmt/redis/data/keys.h"
 #include "mgmt/redis/data/strings.h"
+#include "mgmt/redis/gateway/fanout.h"
 #include "mgmt/redis/gateway/gateway.h"
-#include "mgmt/redis/gateway/several.h"
-#include "mgmt/redis/gateway/split.h"
+#include "mgmt/redis/gateway/multi_key.h"
 
 #define WORDS_SHOWN 3u
 
@@ -216,8 +216,8 @@ void request_begin(struct request *r)
 			(c->flags & COMMAND_ADDS) && strings_delta(r->argv, r->argc, &r->job.delta);
 		queue_add(&r->gateway->queues, request_key(r, 0), &r->job);
 	} else if (c->flags & COMMAND_SPLITS) {
-		split_begin(r);
+		fanout_begin(r);
 	} else {
-		several_begin(r);
+		multi_key_begin(r);
 	}
 }

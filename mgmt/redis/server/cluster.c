@@ -38,7 +38,7 @@ int cluster_open(struct backend *b, const struct config *config, struct alarms *
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
 		if (cairn_connect(&options, &b->handle[h]) < 0)
 			return problem_set(p, PROBLEM_REDIS_FAILED, "%s", error);
-	return own_node_init(&b->node, config, p);
+	return local_node_init(&b->node, config, p);
 }
 
 /* look: false: no node is known. */
@@ -50,7 +50,7 @@ static bool look(struct backend *b)
 	if (b->alarms->now_ns - b->looked_ns < LOOK_NS)
 		return b->has_places;
 	b->looked_ns = b->alarms->now_ns;
-	own_node_look(&b->node, place);
+	local_node_look(&b->node, place);
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
 		b->has_places = direct_places(b->handle[h], place);
 	b->server = place[own].ip != 0 ? CAIRN_BEGIN_AT(own) : CAIRN_ANY_SERVER;
@@ -112,7 +112,7 @@ uint32_t backend_shard_count(const struct backend *b)
 struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)
 {
 	look(b);
-	return own_node_facts(&b->node, since_ns, b->alarms->now_ns);
+	return local_node_facts(&b->node, since_ns, b->alarms->now_ns);
 }
 
 static void tell_refused(struct backend *b)

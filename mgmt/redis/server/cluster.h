@@ -6,14 +6,14 @@
 #ifndef CAIRN_MGMT_REDIS_SERVER_CLUSTER_H
 #define CAIRN_MGMT_REDIS_SERVER_CLUSTER_H
 
-#include "mgmt/redis/server/own_node.h"
+#include "mgmt/redis/server/local_node.h"
 #include "mgmt/redis/store/alarm.h"
 
 enum cluster_handle { CLUSTER_READS, CLUSTER_WRITES, CLUSTER_LONG, CLUSTER_HANDLES };
 
 struct backend {
 	struct alarms *alarms;
-	struct own_node node;
+	struct local_node node;
 	uint64_t looked_ns;
 	uint32_t server; /* where operations begin: this node, if it has data */
 	bool has_places;

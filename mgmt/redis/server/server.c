@@ -19,8 +19,8 @@
 #include "mgmt/common/version.h"
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/server/cluster.h"
-#include "mgmt/redis/server/confine.h"
 #include "mgmt/redis/server/listener.h"
+#include "mgmt/redis/server/sandbox.h"
 #include "mgmt/redis/server/stream.h"
 #include "mgmt/redis/server/tls.h"
 
@@ -357,14 +357,14 @@ int server_run(const struct config *config)
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
 		watch(&s, cairn_fd(s.backend.handle[h]), EPOLLIN, FIRST_HANDLE + h);
 	must(getrandom(&seed, sizeof(seed), 0) == sizeof(seed));
-	s.gateway.settings = settings_of(config, confine_resources(config));
+	s.gateway.settings = settings_of(config, sandbox_resources(config));
 	read_clocks(&s.gateway.alarms);
 	gateway_init(&s.gateway, &s.backend, seed);
 	for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
 		listener_init(&s.listener[kind], kind, config);
 	alarm_init(&s.tend, tend);
 	tend(&s.tend);
-	bool is_confined = confine_rights(), has_ring = transfer_open();
+	bool is_confined = sandbox_rights(), has_ring = batch_io_open();
 
 	log_event(LOG_LEVEL_INFO, "started", "version=%s landlock=%s io_uring=%s", version_text,
 		  is_confined ? "yes" : "no", has_ring ? "yes" : "no");

@@ -156,7 +156,7 @@ void stream_read(struct stream *const *streams, uint32_t count)
 		if (!streams[i]->context)
 			transfers[plain++] =
 				(struct transfer) { streams[i]->fd, rooms[i], READ_BYTES, 0 };
-	transfer_all(TRANSFER_RECEIVE, transfers, plain);
+	batch_io_all(TRANSFER_RECEIVE, transfers, plain);
 	plain = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		struct stream *s = streams[i];
@@ -196,7 +196,7 @@ void stream_write(struct stream *const *streams, uint32_t count)
 			transfers[plain++] = (struct transfer) { streams[i]->fd, (void *)out.data,
 								 out.bytes, 0 };
 	}
-	transfer_all(TRANSFER_SEND, transfers, plain);
+	batch_io_all(TRANSFER_SEND, transfers, plain);
 	plain = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		struct stream *s = streams[i];

@@ -6,7 +6,7 @@
 #include <openssl/ssl.h>
 
 #include "mgmt/redis/gateway/connection.h"
-#include "mgmt/redis/server/transfer.h"
+#include "mgmt/redis/server/batch_io.h"
 
 /* Its descriptor is watched for edges: what it can do is remembered until that fails. */
 struct stream {

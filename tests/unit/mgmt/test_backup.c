@@ -13,7 +13,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "mgmt/common/backup.h"
+#include "mgmt/backup/format.h"
 #include "replication/core/base.h"
 
 #define RECORDS 40u

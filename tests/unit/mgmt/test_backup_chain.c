@@ -17,8 +17,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mgmt/common/backup_chain.h"
-#include "mgmt/common/backup_output.h"
+#include "mgmt/backup/chain.h"
+#include "mgmt/backup/output.h"
 #include "replication/core/base.h"
 #include "replication/core/crc.h"
 

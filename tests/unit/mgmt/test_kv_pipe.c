@@ -14,11 +14,11 @@
 
 #include <cmocka.h>
 
+#include "mgmt/kv/existing_keys.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_signal.h"
-#include "mgmt/kv/kv_there.h"
 #include "replication/core/base.h"
 
 #define RECORDS	    600u
@@ -425,24 +425,24 @@ static void test_patience(void **unused)
 /* A scan may meet a key again: what was written since is not what was there. */
 static void test_there(void **unused)
 {
-	struct kv_there t = { 0 };
+	struct existing_keys t = { 0 };
 	char key[16];
 
 	(void)unused;
-	assert_int_equal(kv_there_init(&t), 0);
+	assert_int_equal(existing_keys_init(&t), 0);
 	for (uint32_t i = 0; i < 10000; i++) {
 		struct cairn_found found = { .version = { .number = i + 1 } };
 
 		snprintf(key, sizeof(key), "%u", i % 5000);
 		found.key = cairn_text(key);
-		assert_int_equal(kv_there_add(&t, &found), 0);
+		assert_int_equal(existing_keys_add(&t, &found), 0);
 	}
 	for (uint32_t i = 0; i < 5001; i++) {
 		snprintf(key, sizeof(key), "%u", i);
-		assert_int_equal(kv_there_version(&t, cairn_text(key)).number,
+		assert_int_equal(existing_keys_version(&t, cairn_text(key)).number,
 				 i < 5000 ? i + 1 : 0);
 	}
-	kv_there_free(&t);
+	existing_keys_free(&t);
 }
 
 /* ---- signals --------------------------------------------------------------------------------- */

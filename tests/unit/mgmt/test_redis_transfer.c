@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/redis/server/transfer.h"
+#include "mgmt/redis/server/batch_io.h"
 
 /* What the other end of socket i does: i % PEERS. */
 enum peer { SPEAKS, IS_STUCK, HAS_LEFT, PEERS };
@@ -38,10 +38,10 @@ static void echo(uint8_t count)
 		open_pair(pairs[i], i);
 		transfers[i] = (struct transfer) { pairs[i][0], data[i], 2, -1 };
 	}
-	transfer_all(TRANSFER_RECEIVE, transfers, count);
+	batch_io_all(TRANSFER_RECEIVE, transfers, count);
 	for (uint8_t i = 0; i < count; i++)
 		assert_int_equal(transfers[i].result, received[i % PEERS]);
-	transfer_all(TRANSFER_SEND, transfers, count);
+	batch_io_all(TRANSFER_SEND, transfers, count);
 	for (uint8_t i = 0; i < count; i++) {
 		assert_int_equal(transfers[i].result, sent[i % PEERS]);
 		if (i % PEERS == SPEAKS) {
@@ -58,7 +58,7 @@ static void any_number_of_sockets(void **state)
 	(void)state;
 	for (uint8_t count = 0; count <= TRANSFERS_MAX; count++)
 		echo(count);
-	(void)transfer_open(); /* an emulator has no ring */
+	(void)batch_io_open(); /* an emulator has no ring */
 	for (uint8_t count = 0; count <= TRANSFERS_MAX; count++)
 		echo(count);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/common/backup_output.h"
+#include "mgmt/backup/output.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mgmt/common/backup.h"
+#include "mgmt/backup/format.h"
 
 #define PART	  ".partial"
 #define NAMES_MAX 100u /* that are tried when the wanted one is taken */

@@ -19,8 +19,8 @@
  *  24  u64 expires, ms since 1970; 0: never; in VALUE records
  * End (64 bytes): struct backup_end, in its order; nothing comes behind it.
  */
-#ifndef CAIRN_MGMT_COMMON_BACKUP_H
-#define CAIRN_MGMT_COMMON_BACKUP_H
+#ifndef CAIRN_MGMT_BACKUP_FORMAT_H
+#define CAIRN_MGMT_BACKUP_FORMAT_H
 
 #include <stdbool.h>
 #include <stddef.h>

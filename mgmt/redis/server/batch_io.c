@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/redis/server/transfer.h"
+#include "mgmt/redis/server/batch_io.h"
 
 #include <errno.h>
 #include <liburing.h>
@@ -12,13 +12,13 @@
 static struct io_uring ring;
 static bool has_ring;
 
-bool transfer_open(void)
+bool batch_io_open(void)
 {
 	has_ring = io_uring_queue_init(TRANSFERS_MAX, &ring, 0) == 0;
 	return has_ring;
 }
 
-static void by_system_call(enum transfer_way way, struct transfer *t)
+static void by_system_call(enum batch_io_way way, struct transfer *t)
 {
 	t->result = way == TRANSFER_SEND ? send(t->fd, t->data, t->bytes, MSG_NOSIGNAL)
 					 : recv(t->fd, t->data, t->bytes, 0);
@@ -27,7 +27,7 @@ static void by_system_call(enum transfer_way way, struct transfer *t)
 }
 
 /* Without MSG_DONTWAIT the ring would wait for the socket, even for one that does not block. */
-static void prepare(enum transfer_way way, struct transfer *t)
+static void prepare(enum batch_io_way way, struct transfer *t)
 {
 	struct io_uring_sqe *sqe = io_uring_get_sqe(&ring);
 	size_t bytes = min_u64(t->bytes, INT32_MAX);
@@ -56,7 +56,7 @@ static void complete(uint32_t count)
 	}
 }
 
-void transfer_all(enum transfer_way way, struct transfer *transfers, uint32_t count)
+void batch_io_all(enum batch_io_way way, struct transfer *transfers, uint32_t count)
 {
 	must(count <= TRANSFERS_MAX);
 	if (!has_ring || count < RING_FROM) {

@@ -4,10 +4,10 @@
  * known by hashes alone, seeded anew in each process: 127 bits tell keys apart, 62 the values of
  * one key.
  */
-#ifndef CAIRN_MGMT_COMMON_BACKUP_SET_H
-#define CAIRN_MGMT_COMMON_BACKUP_SET_H
+#ifndef CAIRN_MGMT_BACKUP_KEY_SET_H
+#define CAIRN_MGMT_BACKUP_KEY_SET_H
 
-#include "mgmt/common/backup.h"
+#include "mgmt/backup/format.h"
 
 struct backup_set_place {
 	uint64_t key[2]; /* key[0] 0: free */

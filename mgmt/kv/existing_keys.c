@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/kv/kv_there.h"
+#include "mgmt/kv/existing_keys.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-int kv_there_init(struct kv_there *t)
+int existing_keys_init(struct existing_keys *t)
 {
 	return backup_set_init(&t->keys);
 }
 
-int kv_there_add(struct kv_there *t, const struct cairn_found *found)
+int existing_keys_add(struct existing_keys *t, const struct cairn_found *found)
 {
 	const struct backup_record r = { .key = found->key.data,
 					 .key_bytes = (uint16_t)found->key.bytes };
@@ -31,14 +31,14 @@ int kv_there_add(struct kv_there *t, const struct cairn_found *found)
 	return 0;
 }
 
-struct cairn_version kv_there_version(const struct kv_there *t, struct cairn_bytes key)
+struct cairn_version existing_keys_version(const struct existing_keys *t, struct cairn_bytes key)
 {
 	const uint64_t *mark = backup_set_find(&t->keys, key.data, key.bytes);
 
 	return mark ? t->version[*mark - 1] : (struct cairn_version) { 0 };
 }
 
-void kv_there_free(struct kv_there *t)
+void existing_keys_free(struct existing_keys *t)
 {
 	backup_set_free(&t->keys);
 	free(t->version);

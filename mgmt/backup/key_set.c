@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/common/backup_set.h"
+#include "mgmt/backup/key_set.h"
 
 #include <errno.h>
 #include <stdlib.h>

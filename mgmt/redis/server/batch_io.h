@@ -3,8 +3,8 @@
  * transfer.h: recv and send on many sockets with one system call, by io_uring; where the kernel
  * refuses that, with one each. None of them waits, and no buffer is the kernel's afterwards.
  */
-#ifndef CAIRN_MGMT_REDIS_SERVER_TRANSFER_H
-#define CAIRN_MGMT_REDIS_SERVER_TRANSFER_H
+#ifndef CAIRN_MGMT_REDIS_SERVER_BATCH_IO_H
+#define CAIRN_MGMT_REDIS_SERVER_BATCH_IO_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -12,7 +12,7 @@
 
 #define TRANSFERS_MAX 32u
 
-enum transfer_way { TRANSFER_RECEIVE, TRANSFER_SEND };
+enum batch_io_way { TRANSFER_RECEIVE, TRANSFER_SEND };
 
 struct transfer {
 	int fd;
@@ -21,10 +21,10 @@ struct transfer {
 	ssize_t result; /* bytes, or -errno */
 };
 
-/* transfer_open: once. false: the kernel refuses io_uring. */
-bool transfer_open(void);
+/* batch_io_open: once. false: the kernel refuses io_uring. */
+bool batch_io_open(void);
 
-/* transfer_all: up to TRANSFERS_MAX, on sockets that do not block. */
-void transfer_all(enum transfer_way way, struct transfer *transfers, uint32_t count);
+/* batch_io_all: up to TRANSFERS_MAX, on sockets that do not block. */
+void batch_io_all(enum batch_io_way way, struct transfer *transfers, uint32_t count);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/common/backup.h"
+#include "mgmt/backup/format.h"
 
 #include <errno.h>
 #include <inttypes.h>

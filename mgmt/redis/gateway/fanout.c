@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/redis/gateway/split.h"
+#include "mgmt/redis/gateway/fanout.h"
 
 #include "mgmt/redis/data/strings.h"
 #include "mgmt/redis/gateway/gateway.h"
 
 struct part {
 	struct job job;
-	struct split *split;
+	struct fanout *split;
 	struct reply reply;
 	uint32_t key;
 	bool done;
 };
 
-struct split {
+struct fanout {
 	struct request *request;
 	size_t bytes;
 	uint32_t begun, joined; /* keys */
 	int64_t sum;
 	enum outcome outcome;
-	struct part part[]; /* of key i: i % SPLIT_AT_ONCE */
+	struct part part[]; /* of key i: i % FANOUT_WINDOW */
 };
 
 static size_t part_run(struct job *j, struct item *item)
@@ -37,7 +37,7 @@ static size_t part_run(struct job *j, struct item *item)
 }
 
 /* join: a part says ":0" or ":1", "+OK", or has an array of one element. */
-static void join(struct split *s, struct part *p)
+static void join(struct fanout *s, struct part *p)
 {
 	struct text said = buffer_text(&p->reply.out), array = text_of("*1\r\n");
 
@@ -48,7 +48,7 @@ static void join(struct split *s, struct part *p)
 	buffer_free(&p->reply.out);
 }
 
-static void finish(struct split *s)
+static void finish(struct fanout *s)
 {
 	struct request *r = s->request;
 	enum outcome outcome = outcome_after(s->outcome, r->changed);
@@ -63,15 +63,15 @@ static void finish(struct split *s)
 
 static void part_done(struct job *j, enum outcome outcome);
 
-static void go_on(struct split *s)
+static void go_on(struct fanout *s)
 {
 	struct request *r = s->request;
 
-	while (s->joined < s->begun && s->part[s->joined % SPLIT_AT_ONCE].done)
-		join(s, &s->part[s->joined++ % SPLIT_AT_ONCE]);
-	while (s->begun < min_u32(r->key_count, s->joined + SPLIT_AT_ONCE) &&
+	while (s->joined < s->begun && s->part[s->joined % FANOUT_WINDOW].done)
+		join(s, &s->part[s->joined++ % FANOUT_WINDOW]);
+	while (s->begun < min_u32(r->key_count, s->joined + FANOUT_WINDOW) &&
 	       s->outcome == OUTCOME_OK && (!r->reply.too_long || command_writes(r->command))) {
-		struct part *p = &s->part[s->begun % SPLIT_AT_ONCE];
+		struct part *p = &s->part[s->begun % FANOUT_WINDOW];
 
 		*p = (struct part) { .job = { .run = part_run, .done = part_done },
 				     .split = s,
@@ -86,7 +86,7 @@ static void go_on(struct split *s)
 static void part_done(struct job *j, enum outcome outcome)
 {
 	struct part *p = CONTAINER(j, struct part, job);
-	struct split *s = p->split;
+	struct fanout *s = p->split;
 
 	p->done = true;
 	s->request->changed |= (j->wrote && outcome == OUTCOME_OK) || outcome == OUTCOME_UNKNOWN;
@@ -109,18 +109,18 @@ static bool is_wrong(struct request *r)
 	return false;
 }
 
-void split_begin(struct request *r)
+void fanout_begin(struct request *r)
 {
 	size_t bytes =
-		sizeof(struct split) + min_u32(r->key_count, SPLIT_AT_ONCE) * sizeof(struct part);
+		sizeof(struct fanout) + min_u32(r->key_count, FANOUT_WINDOW) * sizeof(struct part);
 
 	if (command_writes(r->command) && is_wrong(r)) {
 		request_finish(r, OUTCOME_OK);
 		return;
 	}
-	struct split *s = buffer_alloc(&r->connection->account, bytes);
+	struct fanout *s = buffer_alloc(&r->connection->account, bytes);
 
-	*s = (struct split) { .request = r, .bytes = bytes };
+	*s = (struct fanout) { .request = r, .bytes = bytes };
 	if (r->command->run == strings_mget)
 		reply_array(&r->reply, r->key_count);
 	go_on(s);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/redis/server/own_node.h"
+#include "mgmt/redis/server/local_node.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,18 +14,18 @@
 #define LOOPBACK 0x7f000001u
 #define STORE_NS 100000000u /* its size is read that often */
 
-int own_node_init(struct own_node *n, const struct config *config, struct problem *p)
+int local_node_init(struct local_node *n, const struct config *config, struct problem *p)
 {
 	char error[CAIRN_ERROR_BYTES];
 
-	*n = (struct own_node) { .config = config };
+	*n = (struct local_node) { .config = config };
 	if (config->redis_endpoints[0] == 0 ||
 	    endpoint_parse(config->redis_endpoints, n->given, error) > 0)
 		return 0;
 	return problem_set(p, PROBLEM_REDIS_FAILED, "[redis] %s", error);
 }
 
-static int open_file(const struct own_node *n, const char *name)
+static int open_file(const struct local_node *n, const char *name)
 {
 	char path[CONFIG_PATH_BYTES + 32];
 
@@ -34,7 +34,7 @@ static int open_file(const struct own_node *n, const char *name)
 }
 
 /* read_file: its first bytes; false: it has none. */
-static bool read_file(const struct own_node *n, const char *name, void *data, size_t bytes)
+static bool read_file(const struct local_node *n, const char *name, void *data, size_t bytes)
 {
 	int fd = open_file(n, name);
 	bool has = fd >= 0 && read(fd, data, bytes) > 0;
@@ -44,14 +44,14 @@ static bool read_file(const struct own_node *n, const char *name, void *data, si
 	return has;
 }
 
-static void unmap(struct own_node *n)
+static void unmap(struct local_node *n)
 {
 	if (n->control)
 		munmap((void *)n->control, sizeof(*n->control));
 	n->control = NULL;
 }
 
-static void map(struct own_node *n, uint64_t started_ns)
+static void map(struct local_node *n, uint64_t started_ns)
 {
 	int fd = open_file(n, CTL_FILE_CONTROL);
 	void *region = MAP_FAILED;
@@ -67,7 +67,7 @@ static void map(struct own_node *n, uint64_t started_ns)
 		unmap(n);
 }
 
-static void read_status(struct own_node *n)
+static void read_status(struct local_node *n)
 {
 	struct control_status status;
 
@@ -75,7 +75,7 @@ static void read_status(struct own_node *n)
 		n->status = status;
 }
 
-static void follow(struct own_node *n)
+static void follow(struct local_node *n)
 {
 	static struct stats_region head;
 	struct local_region local = { 0 };
@@ -90,7 +90,7 @@ static void follow(struct own_node *n)
 		n->local = local;
 }
 
-void own_node_look(struct own_node *n, struct endpoint ret_place[NODES_MAX])
+void local_node_look(struct local_node *n, struct endpoint ret_place[NODES_MAX])
 {
 	const struct config *c = n->config;
 	const struct membership_state *state = &n->status.state;
@@ -118,7 +118,7 @@ void own_node_look(struct own_node *n, struct endpoint ret_place[NODES_MAX])
 	}
 }
 
-static uint64_t store_bytes(struct own_node *n, uint64_t now_ns)
+static uint64_t store_bytes(struct local_node *n, uint64_t now_ns)
 {
 	static struct stats_region stats;
 
@@ -138,7 +138,7 @@ static uint64_t store_bytes(struct own_node *n, uint64_t now_ns)
  * view that it shows afterwards is no older than theirs. Else only the least that the cluster ever
  * accepts is sure.
  */
-struct backend_facts own_node_facts(struct own_node *n, uint64_t since_ns, uint64_t now_ns)
+struct backend_facts local_node_facts(struct local_node *n, uint64_t since_ns, uint64_t now_ns)
 {
 	const struct control_status *s = &n->status;
 

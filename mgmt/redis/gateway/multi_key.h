@@ -8,13 +8,13 @@
  *
  * Others may see a part of it, and a gateway that dies leaves a part.
  */
-#ifndef CAIRN_MGMT_REDIS_GATEWAY_SEVERAL_H
-#define CAIRN_MGMT_REDIS_GATEWAY_SEVERAL_H
+#ifndef CAIRN_MGMT_REDIS_GATEWAY_MULTI_KEY_H
+#define CAIRN_MGMT_REDIS_GATEWAY_MULTI_KEY_H
 
 #include "mgmt/redis/gateway/request.h"
 
-#define SEVERAL_KEYS_MAX 1024u
+#define MULTI_KEY_KEYS_MAX 1024u
 
-request_function several_begin;
+request_function multi_key_begin;
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/redis/gateway/several.h"
+#include "mgmt/redis/gateway/multi_key.h"
 
 #include <stdlib.h>
 
@@ -9,14 +9,14 @@
 
 struct slot {
 	struct job job;
-	struct several *several;
+	struct multi_key *several;
 	struct key key;
 	struct item before, after;
 	struct cairn_version version; /* that was read, and then that was written */
 	bool was_same;
 };
 
-struct several {
+struct multi_key {
 	struct request *request;
 	size_t bytes;
 	uint32_t count;	  /* of different keys */
@@ -30,7 +30,7 @@ struct several {
 	struct slot slot[];
 };
 
-static int64_t now_ms(const struct several *s)
+static int64_t now_ms(const struct multi_key *s)
 {
 	return s->request->gateway->alarms.unix_us / 1000;
 }
@@ -42,7 +42,7 @@ static void add(struct slot *slot, size_t (*run)(struct job *, struct item *),
 	queue_add(&slot->several->request->gateway->queues, slot->key, &slot->job);
 }
 
-static void finish(struct several *s, enum outcome outcome)
+static void finish(struct multi_key *s, enum outcome outcome)
 {
 	struct request *r = s->request;
 
@@ -68,7 +68,7 @@ static size_t undo_run(struct job *j, struct item *item)
 	return 0;
 }
 
-static void undo(struct several *s);
+static void undo(struct multi_key *s);
 
 static void undo_done(struct job *j, enum outcome outcome)
 {
@@ -83,7 +83,7 @@ static void undo_done(struct job *j, enum outcome outcome)
 		finish(slot->several, outcome);
 }
 
-static void undo(struct several *s)
+static void undo(struct multi_key *s)
 {
 	struct gateway *g = s->request->gateway;
 
@@ -116,12 +116,12 @@ static size_t write_run(struct job *j, struct item *item)
 	return 0;
 }
 
-static void write_next(struct several *s);
+static void write_next(struct multi_key *s);
 
 static void write_done(struct job *j, enum outcome outcome)
 {
 	struct slot *slot = CONTAINER(j, struct slot, job);
-	struct several *s = slot->several;
+	struct multi_key *s = slot->several;
 
 	if (outcome != OUTCOME_OK) {
 		finish(s, outcome);
@@ -135,7 +135,7 @@ static void write_done(struct job *j, enum outcome outcome)
 	}
 }
 
-static void write_next(struct several *s)
+static void write_next(struct multi_key *s)
 {
 	if (s->written == s->to_write)
 		finish(s, OUTCOME_OK);
@@ -155,7 +155,7 @@ static int compare(const void *first, const void *second)
 	return memcmp(a->key.text.data, b->key.text.data, a->key.text.bytes);
 }
 
-static void run(struct several *s)
+static void run(struct multi_key *s)
 {
 	for (struct slot *slot = s->slot; slot < s->slot + s->count; slot++) {
 		struct item *after = &slot->after;
@@ -182,7 +182,7 @@ static void run(struct several *s)
 static size_t read_run(struct job *j, struct item *item)
 {
 	struct slot *slot = CONTAINER(j, struct slot, job);
-	struct several *s = slot->several;
+	struct multi_key *s = slot->several;
 
 	slot->version = item_version(item);
 	if (buffer_may_grow(&s->request->connection->account, item_value(item).bytes))
@@ -194,7 +194,7 @@ static size_t read_run(struct job *j, struct item *item)
 
 static void read_done(struct job *j, enum outcome outcome)
 {
-	struct several *s = CONTAINER(j, struct slot, job)->several;
+	struct multi_key *s = CONTAINER(j, struct slot, job)->several;
 
 	if (outcome != OUTCOME_OK)
 		s->outcome = outcome;
@@ -208,14 +208,14 @@ static void read_done(struct job *j, enum outcome outcome)
 
 static void read_all(struct alarm *t)
 {
-	struct several *s = CONTAINER(t, struct several, pause);
+	struct multi_key *s = CONTAINER(t, struct multi_key, pause);
 
 	s->pending = s->count;
 	for (uint32_t i = 0; i < s->count; i++)
 		add(&s->slot[i], read_run, read_done);
 }
 
-static struct slot *slot_of(struct several *s, struct key key)
+static struct slot *slot_of(struct multi_key *s, struct key key)
 {
 	struct slot *slot = s->slot;
 
@@ -230,22 +230,22 @@ static struct slot *slot_of(struct several *s, struct key key)
 	return slot;
 }
 
-void several_begin(struct request *r)
+void multi_key_begin(struct request *r)
 {
 	size_t each = sizeof(struct slot) + sizeof(struct item *) + sizeof(struct slot *);
-	size_t bytes = sizeof(struct several) + r->key_count * each;
+	size_t bytes = sizeof(struct multi_key) + r->key_count * each;
 
-	if (r->key_count > SEVERAL_KEYS_MAX) {
+	if (r->key_count > MULTI_KEY_KEYS_MAX) {
 		reply_error(&r->reply, "ERR '%s' has %u keys; at most %u", r->command->name,
-			    r->key_count, SEVERAL_KEYS_MAX);
+			    r->key_count, MULTI_KEY_KEYS_MAX);
 		request_finish(r, OUTCOME_OK);
 		return;
 	}
-	struct several *s = buffer_alloc(&r->connection->account, bytes);
+	struct multi_key *s = buffer_alloc(&r->connection->account, bytes);
 
-	*s = (struct several) { .request = r,
-				.bytes = bytes,
-				.began_ns = r->gateway->alarms.now_ns };
+	*s = (struct multi_key) { .request = r,
+				  .bytes = bytes,
+				  .began_ns = r->gateway->alarms.now_ns };
 	s->item = (struct item **)(s->slot + r->key_count);
 	s->order = (struct slot **)(s->item + r->key_count);
 	for (uint32_t i = 0; i < r->key_count; i++)

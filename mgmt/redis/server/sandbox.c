@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/redis/server/confine.h"
+#include "mgmt/redis/server/sandbox.h"
 
 #include <fcntl.h>
 #include <linux/capability.h>
@@ -14,7 +14,7 @@
 	(1ull << 14) /* from Landlock's third version on, which our headers do not know \
 		      */
 
-uint64_t confine_resources(const struct config *c)
+uint64_t sandbox_resources(const struct config *c)
 {
 	struct rlimit files = { 0 };
 	cpu_set_t cpus;
@@ -38,7 +38,7 @@ uint64_t confine_resources(const struct config *c)
 	return files.rlim_cur;
 }
 
-bool confine_rights(void)
+bool sandbox_rights(void)
 {
 	struct __user_cap_header_struct who = { .version = _LINUX_CAPABILITY_VERSION_3 };
 	struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = { 0 };

@@ -4,11 +4,11 @@
  * has, each with its value, wherever that is. Files that are not named are looked for beside those
  * that are. A value is known to be the right one by its version and checksum.
  */
-#ifndef CAIRN_MGMT_COMMON_BACKUP_CHAIN_H
-#define CAIRN_MGMT_COMMON_BACKUP_CHAIN_H
+#ifndef CAIRN_MGMT_BACKUP_CHAIN_H
+#define CAIRN_MGMT_BACKUP_CHAIN_H
 
-#include "mgmt/common/backup.h"
-#include "mgmt/common/backup_set.h"
+#include "mgmt/backup/format.h"
+#include "mgmt/backup/key_set.h"
 
 struct backup_link {
 	char *path;

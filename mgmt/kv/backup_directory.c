@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/kv/backup_folder.h"
+#include "mgmt/kv/backup_directory.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -11,9 +11,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "mgmt/backup/chain.h"
+#include "mgmt/backup/output.h"
 #include "mgmt/cli/output.h"
-#include "mgmt/common/backup_chain.h"
-#include "mgmt/common/backup_output.h"
 
 #define NAME_TIME "cairn-%Y-%m-%dT%H%M%SZ"
 #define NAMES	  "cairn-[0-9]*T[0-9]*Z"
@@ -68,7 +68,7 @@ static void name_it(const char *folder, char path[PATH_MAX])
 	}
 }
 
-int backup_folder_next(const char *folder, char path[PATH_MAX], char since[PATH_MAX])
+int backup_directory_next(const char *folder, char path[PATH_MAX], char since[PATH_MAX])
 {
 	int lock = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc;
 	char text[BACKUP_CHAIN_REASON_BYTES];
@@ -144,7 +144,7 @@ static bool is_needed(const struct backup_chain *c, const struct backup_link *li
 	return false;
 }
 
-int backup_folder_thin(const char *folder, const char *made, uint64_t keep)
+int backup_directory_thin(const char *folder, const char *made, uint64_t keep)
 {
 	struct backup_chain c = { 0 };
 	struct backup_link **ours;

@@ -4,8 +4,8 @@
  * only a name that is free: nothing is ever replaced. Until then it is NAME.partial, which one
  * process at a time can have; what an interrupted one left there is used again.
  */
-#ifndef CAIRN_MGMT_COMMON_BACKUP_OUTPUT_H
-#define CAIRN_MGMT_COMMON_BACKUP_OUTPUT_H
+#ifndef CAIRN_MGMT_BACKUP_OUTPUT_H
+#define CAIRN_MGMT_BACKUP_OUTPUT_H
 
 #include <limits.h>
 #include <stdbool.h>

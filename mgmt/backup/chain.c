@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/common/backup_chain.h"
+#include "mgmt/backup/chain.h"
 
 #include <dirent.h>
 #include <errno.h>

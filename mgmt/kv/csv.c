@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/kv/kv_cells.h"
+#include "mgmt/kv/csv.h"
 
 #include <stdlib.h>
 
 /* keep: one more byte of a cell. What is too much is left out, and the record is wrong. */
-static void keep(struct kv_cells *c, char byte)
+static void keep(struct csv *c, char byte)
 {
 	char *larger;
 
-	if (c->count >= KV_CELLS_COLUMNS || c->bytes >= KV_CELLS_BYTES) {
+	if (c->count >= CSV_COLUMNS || c->bytes >= CSV_BYTES) {
 		c->wrong = true;
 		return;
 	}
@@ -24,34 +24,34 @@ static void keep(struct kv_cells *c, char byte)
 	c->text[c->bytes++] = byte;
 }
 
-static void column_end(struct kv_cells *c)
+static void column_end(struct csv *c)
 {
-	if (c->count < KV_CELLS_COLUMNS)
+	if (c->count < CSV_COLUMNS)
 		c->end[c->count] = c->bytes;
 	c->count++;
-	c->state = KV_CELLS_BEGIN;
+	c->state = CSV_BEGIN;
 }
 
-static void take(struct kv_cells *c, char byte, char separator)
+static void take(struct csv *c, char byte, char separator)
 {
 	switch (c->state) {
-	case KV_CELLS_BEGIN:
+	case CSV_BEGIN:
 		if (byte == '"') {
-			c->state = KV_CELLS_QUOTED;
+			c->state = CSV_QUOTED;
 			return;
 		}
-		c->state = KV_CELLS_PLAIN;
+		c->state = CSV_PLAIN;
 		break;
-	case KV_CELLS_PLAIN:
+	case CSV_PLAIN:
 		break;
-	case KV_CELLS_QUOTED:
+	case CSV_QUOTED:
 		if (byte == '"')
-			c->state = KV_CELLS_QUOTE;
+			c->state = CSV_QUOTE;
 		else
 			keep(c, byte);
 		return;
-	case KV_CELLS_QUOTE:
-		c->state = byte == '"' ? KV_CELLS_QUOTED : KV_CELLS_PLAIN;
+	case CSV_QUOTE:
+		c->state = byte == '"' ? CSV_QUOTED : CSV_PLAIN;
 		c->wrong |= byte != '"' && byte != separator;
 		if (byte == '"') {
 			keep(c, byte);
@@ -65,7 +65,7 @@ static void take(struct kv_cells *c, char byte, char separator)
 		keep(c, byte);
 }
 
-void kv_cells_line(struct kv_cells *c, struct cairn_bytes line, char separator)
+void csv_line(struct csv *c, struct cairn_bytes line, char separator)
 {
 	const char *p = line.data;
 
@@ -74,27 +74,27 @@ void kv_cells_line(struct kv_cells *c, struct cairn_bytes line, char separator)
 			keep(c, '\r');
 		keep(c, '\n');
 	} else {
-		c->state = KV_CELLS_BEGIN;
+		c->state = CSV_BEGIN;
 		c->bytes = c->count = 0;
 		c->wrong = c->no_memory = false;
 	}
 	c->cr = line.bytes > 0 && p[line.bytes - 1] == '\r';
 	for (size_t i = 0; i < line.bytes - c->cr; i++)
 		take(c, p[i], separator);
-	c->open = c->state == KV_CELLS_QUOTED;
+	c->open = c->state == CSV_QUOTED;
 	if (!c->open)
 		column_end(c);
 }
 
-struct cairn_bytes kv_cells_column(const struct kv_cells *c, uint32_t index)
+struct cairn_bytes csv_column(const struct csv *c, uint32_t index)
 {
 	size_t from = index ? c->end[index - 1] : 0;
 
 	return (struct cairn_bytes) { c->text ? c->text + from : "", c->end[index] - from };
 }
 
-void kv_cells_free(struct kv_cells *c)
+void csv_free(struct csv *c)
 {
 	free(c->text);
-	*c = (struct kv_cells) { 0 };
+	*c = (struct csv) { 0 };
 }

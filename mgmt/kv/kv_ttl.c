@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/kv/kv_deadline.h"
+#include "mgmt/kv/kv_ttl.h"
 
 #include <time.h>
 
@@ -21,7 +21,7 @@ static bool parse_date(const char *text, uint64_t *ret_ns)
 	return true;
 }
 
-int kv_deadline_options(const struct ctl_call *call, struct cairn_op *op)
+int kv_ttl_options(const struct ctl_call *call, struct cairn_op *op)
 {
 	const char *ttl = args_option(call, "ttl"), *at = args_option(call, "at");
 
@@ -30,7 +30,7 @@ int kv_deadline_options(const struct ctl_call *call, struct cairn_op *op)
 	if (ttl && at)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "leave one of them out",
 				   "a key has one deadline: --ttl or --at");
-	kv_deadline_edit(op);
+	kv_ttl_edit(op);
 	op->expiry = at				      ? CAIRN_EXPIRY_AT
 		     : op->change == CAIRN_CHANGE_ADD ? CAIRN_EXPIRY_FIRST
 						      : CAIRN_EXPIRY_IN;
@@ -44,7 +44,7 @@ int kv_deadline_options(const struct ctl_call *call, struct cairn_op *op)
 			   "--at '%s' is no date from 1970 to 2222 with a time and its zone", at);
 }
 
-uint64_t kv_deadline_now_ms(void)
+uint64_t kv_ttl_now_ms(void)
 {
 	struct timespec t;
 
