@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Bodies that this worker needs and lacks (docs/internals/large-values.md): they are asked for
- * piece by piece, each piece is logged as it comes, and the message that named the body goes on
- * when it is whole. That of a client's update goes on when the other nodes have it, too: then the
- * key is held up no longer than by a small value.
+ * Fetches missing bodies (docs/internals/large-values.md). Each fragment is logged on arrival, and
+ * the message that refers to the body is delivered when the body is complete. A client's update
+ * also waits until the peers have the body, so that it blocks its key no longer than a small value
+ * would.
  */
 #include "dataplane/large/large_priv.h"
 #include "replication/core/crc.h"
 
-#define GIVEN_UP_NS   1000000000ull  /* without any new piece */
-#define PATIENCE_NS   10000000000ull /* for the log, or a table, to have room for the message */
-#define LENT_NS	      1000000000ull  /* for clients that still read it */
-#define FORGET_NS     1000000ull     /* between two looks at what may go */
-#define TURN_NS	      100000ull	     /* between two looks whether it is its turn */
+#define GIVEN_UP_NS   1000000000ull  /* without a new fragment */
+#define PATIENCE_NS   10000000000ull /* for space in the log or a table */
+#define LENT_NS	      1000000000ull  /* keeps a released body for clients still reading */
+#define FORGET_NS     1000000ull     /* between garbage collections */
+#define TURN_NS	      100000ull	     /* between checks while yielding */
 #define WAIT_MAX_NS   100000000ull
-#define CLIENT_PIECES 128u /* under way from all clients together */
+#define CLIENT_PIECES 128u /* fragments in flight from all clients */
 
 void large_init(struct large *l, struct shards *shards, struct large_messages *messages)
 {
@@ -28,18 +28,17 @@ void large_init(struct large *l, struct shards *shards, struct large_messages *m
 	transfer_queue_init(&l->queue, messages->queued);
 }
 
-/* ---- what is said ---------------------------------------------------------------------------- */
+/* ---- outgoing messages ----------------------------------------------------------------------- */
 
-/* shortest_wait_ns: for pieces, before they count as lost; each time that was too short it doubles.
- */
+/* The minimum retransmission timeout. The actual timeout doubles each time that it expires. */
 static uint64_t shortest_wait_ns(const struct large *l)
 {
 	return l->base->config.retransmit_ns / 4;
 }
 
 /*
- * waits_its_turn: enough others come from there, or from all clients: many at once would hold up
- * all that is small. Who has waited for longer comes first.
+ * Returns whether too many fragments are in flight from this sender or from all clients, which
+ * would delay small messages. Older transfers have priority.
  */
 static bool waits_its_turn(const struct large *l, const struct transfer *t)
 {
@@ -50,7 +49,7 @@ static bool waits_its_turn(const struct large *l, const struct transfer *t)
 	for (uint32_t i = 0; i < l->end; i++) {
 		const struct transfer *other = &l->transfers[i];
 
-		/* Who sends nothing for so long holds up nobody. */
+		/* A stalled transfer does not block others. */
 		if (other->state != TRANSFER_COMING || other->from != t->from ||
 		    l->base->now_ns >= other->came_ns + WAIT_MAX_NS)
 			continue;
@@ -64,7 +63,7 @@ static bool waits_its_turn(const struct large *l, const struct transfer *t)
 	return same >= PIECES_WINDOW || asked >= CLIENT_PIECES;
 }
 
-/* ask: for pieces, as many as may be under way. A client knows its value by the request. */
+/* A client identifies its value by the request ID, since it does not know the body's name. */
 void large_ask(struct large *l, struct transfer *t)
 {
 	bool client = t->from == WIRE_NODE_CLIENT;
@@ -78,7 +77,7 @@ void large_ask(struct large *l, struct transfer *t)
 	uint64_t wanted;
 	uint32_t first;
 
-	/* This time does not count; what it was silent for before does. */
+	/* Time spent yielding does not count towards the idle timeout. */
 	if (t->turn_ns != 0)
 		t->came_ns += l->base->now_ns - t->turn_ns;
 	t->turn_ns = waits_its_turn(l, t) ? l->base->now_ns : 0;
@@ -98,8 +97,8 @@ void large_ask(struct large *l, struct transfer *t)
 }
 
 /*
- * begin: the first question; the next ones follow from pieces, and from time. Who needs the body
- * here says so again and again: that must not put off asking for pieces that were lost.
+ * Starts a transfer and sends its first request. Only fragments and timeouts trigger further
+ * requests, so that repeated messages about the body cannot postpone a retransmission.
  */
 static struct transfer *begin(struct large *l, const struct frame_info *info,
 			      const struct wire_header *h, const struct reference *r,
@@ -113,7 +112,7 @@ static struct transfer *begin(struct large *l, const struct frame_info *info,
 	return t;
 }
 
-/* tell: those that offered it: it is here. */
+/* Notifies the nodes that offered the body that it has arrived. */
 static void tell(struct large *l, uint16_t shard, uint8_t nodes, struct op_ts name)
 {
 	struct wire_message m = { .type = WIRE_WANT, .ts = name };
@@ -121,7 +120,7 @@ static void tell(struct large *l, uint16_t shard, uint8_t nodes, struct op_ts na
 	tx_peers(l->tx, shard, nodes, &m);
 }
 
-/* ---- begin and end --------------------------------------------------------------------------- */
+/* ---- delivery -------------------------------------------------------------------------------- */
 
 void large_keep_message(struct transfer *t, const struct frame_info *info,
 			const struct wire_header *h, const struct wire_message *m)
@@ -134,8 +133,8 @@ void large_keep_message(struct transfer *t, const struct frame_info *info,
 }
 
 /*
- * is_expected: a Raft message was lost for want of the body: it comes again, and must find it.
- * Until then nothing else says that it is needed.
+ * A Raft message that was dropped for lack of the body will be resent. Until then only the transfer
+ * keeps the body from being collected.
  */
 static bool is_expected(const struct large *l, const struct transfer *t)
 {
@@ -144,7 +143,7 @@ static bool is_expected(const struct large *l, const struct transfer *t)
 	       !replica_needs_body(l->base->replica[t->shard], t->reference.name);
 }
 
-/* go_on: the message is given to its replica, as if it had just come. */
+/* Delivers the saved message to its replica as if it had just arrived. */
 static void go_on(struct large *l, struct transfer *t)
 {
 	struct frame_info info = { .source = t->source };
@@ -155,16 +154,16 @@ static void go_on(struct large *l, struct transfer *t)
 		must(wire_message_decode(t->message, t->message_bytes, t->header.kind, &offset,
 					 &m) == WIRE_OK);
 		if (!deliver_late(l->shards, &info, &t->header, &m))
-			return; /* no room: the next round tries again */
+			return; /* no space; retry in the next poll iteration */
 	}
 	if (is_expected(l, t))
 		return;
 	transfer_move(l, t, TRANSFER_NONE);
 }
 
-/* ---- the other nodes get it, too ------------------------------------------------------------- */
+/* ---- replication to peers -------------------------------------------------------------------- */
 
-/* missing: who will need it, and has not got it yet. */
+/* Returns the reachable nodes that will need the body and do not have it yet. */
 static uint8_t missing(const struct large *l, const struct transfer *t)
 {
 	const struct replica *r = l->base->replica[t->shard];
@@ -190,9 +189,9 @@ static void offer(struct large *l, struct transfer *t)
 }
 
 /*
- * has_spread: the update may begin. With engine raft a majority will do; the others get as long
- * again: who lacks the body when the entry comes falls behind for a moment. Who has not got it in
- * the end asks when the update comes.
+ * Returns whether the update may start. With the Raft engine a majority suffices, but the other
+ * nodes get the same time again, because a node without the body briefly falls behind. Any node
+ * that still lacks the body requests it when the update arrives.
  */
 static bool has_spread(struct large *l, struct transfer *t)
 {
@@ -218,9 +217,9 @@ static void spread_on(struct large *l, struct transfer *t)
 	go_on(l, t);
 }
 
-/* ---- pieces ---------------------------------------------------------------------------------- */
+/* ---- fragments ------------------------------------------------------------------------------- */
 
-/* whole: all pieces are here, and in the log. */
+/* Called when all fragments have been received and logged. */
 static void whole(struct large *l, struct transfer *t)
 {
 	if (~t->crc != t->reference.crc) {
@@ -230,7 +229,7 @@ static void whole(struct large *l, struct transfer *t)
 	}
 	tell(l, t->shard, t->told, t->reference.name);
 	if (body_at(l->bodies, t->body)->owner == BODY_NO_OWNER)
-		body_keep(l->bodies, t->body); /* its time begins now, however long it took */
+		body_keep(l->bodies, t->body); /* restart its retention time */
 	t->came_ns = t->began_ns = l->base->now_ns;
 	if (t->from == WIRE_NODE_CLIENT) {
 		transfer_move(l, t, TRANSFER_SPREAD);
@@ -242,7 +241,7 @@ static void whole(struct large *l, struct transfer *t)
 	go_on(l, t);
 }
 
-/* log_piece: before any record that refers to the body. */
+/* Fragments must be logged before any record that refers to the body. */
 static void log_piece(struct large *l, const struct transfer *t, uint32_t piece)
 {
 	struct body *body = body_at(l->bodies, t->body);
@@ -256,7 +255,7 @@ static void log_piece(struct large *l, const struct transfer *t, uint32_t piece)
 		body_set_segment(l->bodies, t->body, wal_segment(l->log->wal));
 }
 
-/* sum: in order, as far as pieces are here. */
+/* Extends the checksum over the contiguous fragments received so far. */
 static void sum(const struct large *l, struct transfer *t)
 {
 	for (; t->summed < t->pieces.count && pieces_has(&t->pieces, t->summed); t->summed++)
@@ -264,7 +263,7 @@ static void sum(const struct large *l, struct transfer *t)
 				       piece_length(t->reference.bytes, t->summed));
 }
 
-/* on_gone: the sender has no such body any more. */
+/* Handles a report that the sender no longer has the body. */
 static void on_gone(struct large *l, struct transfer *t, const struct wire_message *m)
 {
 	uint32_t term = (uint32_t)m->id;
@@ -287,7 +286,7 @@ static void on_piece(struct large *l, struct transfer *t, const struct wire_mess
 		return;
 	}
 	if (!space_fits(l->log, 1, APPEND_NEW)) {
-		l->base->count.drop_no_room++; /* it is asked for again */
+		l->base->count.drop_no_room++; /* it will be requested again */
 		return;
 	}
 	if (m->id > UINT32_MAX || !pieces_take(&t->pieces, offset, m->value_bytes))
@@ -307,11 +306,11 @@ static void on_piece(struct large *l, struct transfer *t, const struct wire_mess
 		large_ask(l, t);
 }
 
-/* ---- messages -------------------------------------------------------------------------------- */
+/* ---- incoming messages ----------------------------------------------------------------------- */
 
 /*
- * is_here: what a start found, and nobody waited for, counts in the log again when an update refers
- * to it. Without room to write it again it has to come anew, as if it were not here.
+ * An idle body found by recovery becomes live again when an update refers to it. If the log lacks
+ * the space to relocate it, the body is treated as missing and is fetched again.
  */
 static bool is_here(struct large *l, struct op_ts name)
 {
@@ -359,7 +358,7 @@ static void on_have(struct large *l, const struct wire_header *h, const struct w
 	spread_on(l, t);
 }
 
-/* is_served: a client, from where it has opened its session with this life of the node. */
+/* A client must use the address that opened its session, and the node's current incarnation. */
 static bool is_served(struct large *l, const struct frame_info *info, const struct wire_header *h)
 {
 	struct replica_client client = replica_client(l->base->replica[h->shard], h->session);
@@ -392,9 +391,10 @@ void large_receive(struct large *l, const struct frame_info *info, const struct 
 /* ---- messages that refer to a body ----------------------------------------------------------- */
 
 /*
- * has_gone: engine raft: who leads has applied a newer value of the key. The log is taken without
- * the body: nobody reads it before this node has applied that, too. What anybody else says does not
- * count: a body that this one lacks may still be needed.
+ * Raft engine: returns whether the leader has dropped the body after applying a newer value. The
+ * entry is then accepted without it, since the key cannot be read until this node has applied the
+ * newer value too. Only the leader's report counts: a body that another node lacks may still be
+ * needed.
  */
 static bool has_gone(const struct large *l, struct op_ts name, uint8_t from, uint32_t term)
 {
@@ -414,7 +414,7 @@ bool large_will_do(struct large *l, const struct wire_header *h, const struct re
 		return true;
 	if (term == 0 || !has_gone(l, r->name, h->from, term))
 		return false;
-	wal_announce(l->log->wal, FEATURE_BODIES); /* the entry alone is news, too */
+	wal_announce(l->log->wal, FEATURE_BODIES); /* the reference alone needs the feature */
 	return true;
 }
 
@@ -434,8 +434,8 @@ bool large_is_here(struct large *l, const struct frame_info *info, const struct 
 }
 
 /*
- * is_of_another: the body of another key, which no node refers to. Once that one let go of it, the
- * log would refer to nothing.
+ * Returns whether the body belongs to a different key. No correct peer sends such a reference, and
+ * it would dangle in the log once that key released the body.
  */
 static bool is_of_another(struct large *l, struct op_ts name, const struct entry *e)
 {
@@ -477,7 +477,7 @@ bool large_awaits(struct large *l, const struct frame_info *info, const struct w
 				       : peer_awaits(l, info, h, m, &r);
 }
 
-/* ---- time ------------------------------------------------------------------------------------ */
+/* ---- timers ---------------------------------------------------------------------------------- */
 
 static void late(struct large *l, struct transfer *t)
 {
@@ -516,7 +516,7 @@ static void visit(struct large *l, struct transfer *t)
 	}
 }
 
-/* is_tight: before clients are refused, bodies go that are only there for who still reads them. */
+/* When memory is low, drop bodies kept only for readers before refusing any writes. */
 static bool is_tight(const struct large *l)
 {
 	struct store_usage u = store_usage(l->log->store);

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Clients' updates with large values: which are refused before anything is
- * fetched, and which are fetched first (docs/internals/large-values.md).
+ * Admission of client updates with large values: each is refused, queued or fetched
+ * (docs/internals/large-values.md).
  */
 #include "dataplane/large/large_priv.h"
 
-#define TURN_NS 100000ull /* between two looks for memory */
-/* Of bodies in one life. The top 16 bits of a name are kept to tell groups of nodes apart. */
+#define TURN_NS 100000ull /* between checks for free memory */
+/* Bodies per incarnation. The top 16 bits of a name are reserved to distinguish node groups. */
 #define NUMBERS_MAX ((1ull << 48) / WORKERS_MAX - 1)
 
-/* is_short: of memory or log, whatever goes that no key refers to: only deletes help. */
+/* Returns whether memory or log space would be lacking even without unreferenced bodies. */
 static bool is_short(const struct large *l, uint32_t bytes)
 {
 	struct store_usage u = store_usage(l->log->store);
@@ -20,8 +20,9 @@ static bool is_short(const struct large *l, uint32_t bytes)
 }
 
 /*
- * refusal: why the value is not even fetched; most: bytes of the largest that all take. Who was
- * asked before may have written it: then nothing final is said.
+ * Returns the reason not to fetch the value, or STATUS_OK. `limit` is the largest value that all
+ * nodes accept. If the client tried another node first, that node may have written the value, so
+ * the reply must not be final.
  */
 static enum status refusal(const struct large *l, const struct wire_message *m, uint32_t bytes,
 			   uint32_t most, uint8_t old)
@@ -37,7 +38,7 @@ static enum status refusal(const struct large *l, const struct wire_message *m, 
 	return old != RAFT_NODE_NONE ? STATUS_OLD_RELEASE : STATUS_TOO_LARGE;
 }
 
-/* name: the body of a client's update gets its name, also in the message that waits for it. */
+/* Writes the body's new name into the saved message. */
 static void name(struct transfer *t, const struct wire_message *m)
 {
 	uint32_t skip = edit_written_at(m);
@@ -46,15 +47,15 @@ static void name(struct transfer *t, const struct wire_message *m)
 			   t->reference.name);
 }
 
-/* outcome: what becomes of a client's update whose value is to come. */
+/* The result of admitting an update. */
 enum outcome {
-	OUTCOME_ANSWERED, /* by the replica: the value is not looked at */
-	OUTCOME_TAKEN,	  /* its pieces are asked for; or it was refused */
-	OUTCOME_ENOUGH,	  /* not yet: enough is coming from this client */
-	OUTCOME_FULL,	  /* not yet: enough is coming */
+	OUTCOME_ANSWERED, /* the replica replies without needing the value */
+	OUTCOME_TAKEN,	  /* being fetched, or refused */
+	OUTCOME_ENOUGH,	  /* deferred: this client is at its limit */
+	OUTCOME_FULL,	  /* deferred: the worker is at its limit */
 };
 
-/* is_answered: the replica answers from memory, or refuses. */
+/* Returns whether the replica will refuse the update or reply from its session table. */
 static bool is_answered(const struct large *l, const struct wire_header *h,
 			const struct wire_message *m)
 {
@@ -62,7 +63,7 @@ static bool is_answered(const struct large *l, const struct wire_header *h,
 	       l->base->count.space != SPACE_OK || l->shards->takes == 0;
 }
 
-/* fetch: unless it is refused its pieces are asked for, if they may come now. */
+/* Starts fetching the value, unless the update is refused or deferred. */
 static enum outcome fetch(struct large *l, const struct frame_info *info,
 			  const struct wire_header *h, const struct wire_message *m,
 			  struct reference *r)
@@ -75,7 +76,7 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 
 	if (is_answered(l, h, m))
 		return OUTCOME_ANSWERED;
-	/* It is sent again. The replica must not see it: a moment later it may have room for it. */
+	/* The client will retry. Do not deliver it: the replica might accept it a moment later. */
 	if (judgement == JUDGED_DROPPED || status.value_bytes == 0)
 		return OUTCOME_TAKEN;
 	answer.status =
@@ -102,7 +103,7 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 	return OUTCOME_TAKEN;
 }
 
-/* Who comes while others wait for their turn is behind them. */
+/* A new update never bypasses the queue. */
 bool large_client_awaits(struct large *l, const struct frame_info *info,
 			 const struct wire_header *h, const struct wire_message *m,
 			 struct reference *r)
@@ -111,9 +112,9 @@ bool large_client_awaits(struct large *l, const struct frame_info *info,
 	enum outcome outcome = OUTCOME_FULL;
 
 	if (r->name.writer != 0)
-		return true; /* only nodes name bodies */
+		return true; /* only nodes assign body names */
 	if (transfer_of_request(l, h, m->id))
-		return true; /* a copy */
+		return true; /* duplicate */
 	if (q->count == 0 || is_answered(l, h, m))
 		outcome = fetch(l, info, h, m, r);
 	if (outcome >= OUTCOME_ENOUGH)
@@ -121,7 +122,6 @@ bool large_client_awaits(struct large *l, const struct frame_info *info,
 	return outcome != OUTCOME_ANSWERED;
 }
 
-/* fetch_queued: the update whose turn it is. */
 static enum outcome fetch_queued(struct large *l, const struct queue_message *queued)
 {
 	struct frame_info info = { .source = queued->source };

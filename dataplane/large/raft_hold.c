@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Engine raft: messages that refer to a large value that is not here yet. Entries of a log go on
- * in order: those that come behind one that waits wait, too. The sender would else find out a
- * heartbeat later that they are missing.
+ * Holds Raft messages that refer to a missing large value. Entries must be delivered in order, so
+ * the shard's later entries are held too. If they were dropped, the leader would notice only at the
+ * next heartbeat.
  */
 #include "dataplane/large/large_priv.h"
 
@@ -15,7 +15,7 @@ static struct raft_held *place_at(struct large *l, uint32_t position)
 	return &l->held[position % RAFT_HELD_MAX];
 }
 
-/* is_copy: who has no answer yet sends it again. */
+/* Detects a retransmission of a held message. */
 static bool is_copy(const struct raft_held *p, const struct wire_header *h,
 		    const struct raft_message *m)
 {
@@ -73,7 +73,7 @@ bool large_holds(struct large *l, const struct frame_info *info, const struct wi
 	return true;
 }
 
-/* is_ready: false: what the message refers to is on its way; *ret_lost: or nobody has it. */
+/* Returns false while the body is missing, and sets *ret_lost if fetching it has failed. */
 static bool is_ready(struct large *l, struct raft_held *p, const struct raft_message *m,
 		     bool *ret_lost)
 {
@@ -92,7 +92,7 @@ static bool is_ready(struct large *l, struct raft_held *p, const struct raft_mes
 	return false;
 }
 
-/* goes_on: it is given to its replica, or is lost. */
+/* Returns true if the message was delivered or dropped. */
 static bool goes_on(struct large *l, struct raft_held *p)
 {
 	struct raft_message m;
@@ -108,7 +108,7 @@ static bool goes_on(struct large *l, struct raft_held *p)
 
 void large_release(struct large *l)
 {
-	uint64_t held = 0; /* bitmap of shards whose next entry waits */
+	uint64_t held = 0; /* bitmap of shards whose next entry is still held */
 
 	if (l->held_head == l->held_tail || admission_frames(l->shards) == 0)
 		return;

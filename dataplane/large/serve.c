@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Pieces of bodies for who asks for them: a few in each round, behind
- * everything else that leaves in it, and from all who ask in turn.
+ * Serves fragment requests round-robin. Each poll iteration sends a few fragments, after all other
+ * messages.
  */
 #include "dataplane/large/large_priv.h"
 
@@ -13,8 +13,8 @@ void large_wanted(struct large *l, const struct frame_info *info, const struct w
 	struct transfer *t = h->kind == WIRE_REQUEST ? NULL : transfer_of(l, m->ts);
 
 	if (t && t->state == TRANSFER_SPREAD)
-		t->came_ns = l->base->now_ns; /* its update waits for who is fetching it */
-	/* One without a place is lost, and is asked for again. */
+		t->came_ns = l->base->now_ns; /* keep the update waiting while a peer fetches */
+	/* Drop the request if the queue is full. The requester will repeat it. */
 	if (l->wants_tail - l->wants_head == PIECE_WANTS_MAX || (uint32_t)m->id >= PIECES_MAX)
 		return;
 	l->wants[l->wants_tail++ % PIECE_WANTS_MAX] = (struct piece_want) {
@@ -37,7 +37,7 @@ static void send(struct large *l, const struct piece_want *want, const struct wi
 		tx_peers(l->tx, want->shard, 1u << want->to, m);
 }
 
-/* send_piece: whole, or in as many parts as the path needs. */
+/* Sends one fragment, split into parts if the path MTU requires it. */
 static void send_piece(struct large *l, const struct piece_want *want, uint32_t body,
 		       uint32_t piece)
 {
@@ -57,8 +57,8 @@ static void send_piece(struct large *l, const struct piece_want *want, uint32_t 
 }
 
 /*
- * tell_gone: there is no such body here. With engine raft that tells a node something only if this
- * one leads, in which term it says.
+ * Reports that the body does not exist here. A Raft follower relies on this only if it comes from
+ * the leader, so a leader includes its term.
  */
 static void tell_gone(struct large *l, const struct piece_want *want)
 {
@@ -71,7 +71,7 @@ static void tell_gone(struct large *l, const struct piece_want *want)
 	send(l, want, &m);
 }
 
-/* serve: one piece; false: there is nothing more to say to this question. */
+/* Sends one fragment. Returns false when the request is finished. */
 static bool serve(struct large *l, struct piece_want *want)
 {
 	struct bodies *b = l->bodies;
@@ -98,7 +98,7 @@ uint32_t large_serve(struct large *l)
 	for (; sent < PIECES_A_ROUND && l->wants_head != l->wants_tail; sent++) {
 		struct piece_want want = l->wants[l->wants_head++ % PIECE_WANTS_MAX];
 
-		if (serve(l, &want)) /* there is a place: its own */
+		if (serve(l, &want)) /* its own slot has just been freed */
 			l->wants[l->wants_tail++ % PIECE_WANTS_MAX] = want;
 	}
 	return sent;

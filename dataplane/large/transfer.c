@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Bodies on their way to this worker: which there are, and which find room. */
+/* The table of incoming transfers and their resource limits. */
 #include "dataplane/large/large_priv.h"
 
-#define STAGED_NS 200000000ull /* a body stays at least: the update that it came for follows */
+#define STAGED_NS 200000000ull /* minimum time that a body is kept for its update */
 
 #define TO(state) (1u << (state))
 
@@ -13,7 +13,7 @@ static const uint8_t moves[TRANSFER_STATE_COUNT] = {
 	[TRANSFER_READY] = TO(TRANSFER_NONE),
 };
 
-/* count: by so many more, or fewer. */
+/* Updates the totals when a transfer starts (+1) or ends (-1). */
 static void count(struct large *l, const struct transfer *t, int32_t more)
 {
 	body_at(l->bodies, t->body)->coming = more > 0;
@@ -61,7 +61,7 @@ struct transfer *transfer_of_request(struct large *l, const struct wire_header *
 	return NULL;
 }
 
-/* What is needed now has no share of its own: it may take the places of the others, too. */
+/* NEED_NOW has no quota and may take any free slot. */
 bool transfer_has_place(const struct large *l, enum need need)
 {
 	if (l->open == TRANSFERS_MAX)
@@ -94,8 +94,8 @@ uint64_t transfer_room(const struct large *l, uint32_t bytes, enum need need)
 }
 
 /*
- * log_has_room: the pieces lie there as well. Where the log is the smaller one its share is larger:
- * what comes may be one of the largest values.
+ * Fragments take log space too. The log's quota is twice the store's, so that a value of maximum
+ * size still fits if the log is the smaller of the two.
  */
 static bool log_has_room(const struct large *l, uint32_t bytes, enum need need)
 {
@@ -107,10 +107,7 @@ static bool log_has_room(const struct large *l, uint32_t bytes, enum need need)
 	       l->bodies->loose_bytes + bytes <= most;
 }
 
-/*
- * has_room: small values must still find some afterwards. What nobody needs makes way, in memory
- * and in the log.
- */
+/* Leaves space for small values, and collects unneeded bodies if memory or log space is short. */
 static bool has_room(struct large *l, const struct wire_header *h, uint32_t bytes, enum need need)
 {
 	uint64_t most = l->base->config.store.blob_bytes / NEED_SHARES * need;
@@ -126,7 +123,7 @@ static bool has_room(struct large *l, const struct wire_header *h, uint32_t byte
 	       u.blob_bytes - u.blob_used > transfer_room(l, bytes, need);
 }
 
-/* drop: engine raft: a key may refer to it, whose entry was taken without the body. */
+/* With the Raft engine, a key whose entry was accepted without the body may refer to it. */
 static void drop(struct large *l, uint32_t body)
 {
 	body_disown(l->bodies, body);
@@ -140,11 +137,11 @@ struct transfer *transfer_begin(struct large *l, const struct frame_info *info,
 	struct transfer *t = l->transfers;
 	uint32_t body;
 
-	/* The name that a client's value is to get may have been offered by a forged frame. */
+	/* A forged offer may already have used the name chosen for a client's value. */
 	if (transfer_of(l, r->name) || !has_room(l, h, r->bytes, need))
 		return NULL;
 	body = body_find(l->bodies, r->name);
-	if (body != BODY_NONE) /* pieces that came before this start */
+	if (body != BODY_NONE) /* fragments from before the restart */
 		drop(l, body);
 	body = body_make(l->bodies, r);
 	if (body == BODY_NONE)

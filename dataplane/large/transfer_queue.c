@@ -13,7 +13,7 @@ static struct queue_message *message_at(const struct transfer_queue *q, uint32_t
 	return &q->messages[place - 1];
 }
 
-/* line_of: session numbers of one node differ in few bits. */
+/* Hashes the session ID, because the IDs of one node differ in only a few bits. */
 static uint32_t line_of(uint64_t session)
 {
 	return (uint32_t)(session * 0x9e3779b97f4a7c15ull >> 58);
@@ -26,7 +26,7 @@ static uint64_t until_ns(const struct wire_message *m, uint64_t now_ns)
 	return m->patience_ms == 0 ? UINT64_MAX : now_ns + m->patience_ms * NS_PER_MS;
 }
 
-/* place_make: 0: all are taken. */
+/* Returns 0 if all slots are in use. */
 static uint16_t place_make(struct transfer_queue *q)
 {
 	uint16_t place = q->free;
@@ -74,7 +74,7 @@ bool transfer_queue_add(struct transfer_queue *q, const struct frame_info *info,
 	return true;
 }
 
-/* leave: the place behind `before` in that line, 0: the first, is free. */
+/* Frees the slot after `before` in the lane, or the first slot if `before` is 0. */
 static void leave(struct transfer_queue *q, uint32_t line, uint16_t before)
 {
 	uint16_t *link = before == 0 ? &q->line[line].first : &q->place[before].next;

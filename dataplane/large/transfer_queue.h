@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * transfer_queue.h: clients' updates whose large values are not fetched yet, as many others are on
- * their way (docs/internals/large-values.md). Clients stand in lines, each line has its turn, and
- * each client is served in order: one with much to write, or on a slow path, does not hold up the
- * others.
+ * A fair queue of client updates whose large values cannot be fetched yet, because too many
+ * transfers are in flight (docs/internals/large-values.md). Sessions hash to FIFO lanes that are
+ * served round-robin, so a busy or slow client does not delay the others.
  */
 #ifndef CAIRN_DATAPLANE_LARGE_TRANSFER_QUEUE_H
 #define CAIRN_DATAPLANE_LARGE_TRANSFER_QUEUE_H
@@ -11,57 +10,54 @@
 #include "dataplane/port/frame.h"
 #include "replication/core/wire.h"
 
-#define QUEUE_MAX   1024u /* updates; who finds no place asks again */
-#define QUEUE_LINES 64u	  /* a word has a bit for each; clients may share one */
+#define QUEUE_MAX   1024u /* updates; beyond this they are dropped and clients retry */
+#define QUEUE_LINES 64u	  /* one bit each in a word; clients may share a lane */
 
-/* queue_message: the update as it came. */
+/* An update as received. */
 struct queue_message {
-	uint64_t until_ns; /* its client waits no longer */
+	uint64_t until_ns; /* when the client times out */
 	struct wire_header header;
 	struct frame_addr source;
 	uint16_t bytes;
 	uint8_t message[WIRE_MESSAGE_BYTES + UPDATE_BYTES_MAX];
 };
 
-/* queue_place: what a copy is known by, and the next one in its line, from 1 on; 0: none. */
+/* Identifies an update for deduplication. `next` is the next slot in the lane, from 1, or 0. */
 struct queue_place {
 	uint64_t session, request;
 	uint16_t shard, next;
 };
 
 struct transfer_queue {
-	struct queue_message *messages; /* QUEUE_MAX, by place */
-	uint64_t busy;			/* bitmap: lines where somebody stands */
-	uint32_t turn;			/* the line that comes next */
+	struct queue_message *messages; /* QUEUE_MAX elements, by slot */
+	uint64_t busy;			/* bitmap of non-empty lanes */
+	uint32_t turn;			/* lane to serve next */
 	uint32_t count;
-	uint16_t made, free; /* places: so many were ever used; the first of those free again */
+	uint16_t made, free; /* slots ever used; head of the free list */
 	struct {
 		uint16_t first, last;
 	} line[QUEUE_LINES];
 	struct queue_place place[QUEUE_MAX + 1];
 };
 
-/* transfer_queue_init: *q is all zeros; messages stay the caller's, and need not be cleared. */
+/* *q must be zeroed. The caller owns `messages`, which need not be zeroed. */
 void transfer_queue_init(struct transfer_queue *q, struct queue_message *messages);
 
-/*
- * transfer_queue_add: a client's update, at the end of its line; a copy of one that is there only
- * says that it is still waited for. false: there is no place.
- */
+/* Appends an update to its lane. A duplicate only renews the timeout. Returns false if full. */
 bool transfer_queue_add(struct transfer_queue *q, const struct frame_info *info,
 			const struct wire_header *h, const struct wire_message *m, uint64_t now_ns);
 
 /*
- * transfer_queue_next: whose turn it is, of these lines (bitmap): the first of its line, which
- * stays there; *ret_line says which. NULL: nobody stands there. Who is waited for no longer goes.
+ * Returns, without removing it, the first update of the next lane in the bitmap `lanes`, or NULL.
+ * Sets *ret_lane and discards updates that have timed out.
  */
 struct queue_message *transfer_queue_next(struct transfer_queue *q, uint64_t lines, uint64_t now_ns,
 					  uint32_t *ret_line);
 
-/* transfer_queue_take: the first of that line leaves; the next turn is another line's. */
+/* Removes the first update of the lane and advances to the next lane. */
 void transfer_queue_take(struct transfer_queue *q, uint32_t line);
 
-/* transfer_queue_drop: all updates of that session leave: its client is silent. */
+/* Removes all updates of a session whose client has stopped responding. */
 void transfer_queue_drop(struct transfer_queue *q, uint64_t session);
 
 #endif

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * ARP: where the peers and the gateway are (neighbour.h). Any worker answers who asks for this
- * node, and tells worker 0 what it hears; worker 0 alone asks.
+ * ARP for peers and the gateway (neighbour.h). Every worker responds to requests and forwards what
+ * it learns to worker 0. Only worker 0 sends requests.
  */
 #include "dataplane/links/links.h"
 
 #define ANNOUNCES	 3u
-#define ANNOUNCE_WAIT_NS 200000000ull /* after the first; then five times as long */
+#define ANNOUNCE_WAIT_NS 200000000ull /* after the first; five times as long after the second */
 
 static void take(struct links *l, uint32_t link, uint64_t mac, bool by_frame)
 {
@@ -18,7 +18,7 @@ static void take(struct links *l, uint32_t link, uint64_t mac, bool by_frame)
 		neighbour_claim(n, mac, l->base->now_ns);
 }
 
-/* tell: worker 0 may be in the midst of anything: it looks when it keeps house. */
+/* Posts an address for worker 0, which picks it up during its housekeeping. */
 static void tell(struct links *l, uint32_t link, uint64_t mac, bool by_frame)
 {
 	_Atomic uint64_t *heard = &l->board->heard[l->base->config.worker_index].link[link];
@@ -81,7 +81,7 @@ static void send_arp(struct links *l, uint32_t ip, const uint8_t *to)
 	tx_buf(l->tx, &buf);
 }
 
-/* collect: what the other workers have heard since. */
+/* Collects the addresses that other workers have posted. */
 static void collect(struct links *l)
 {
 	for (uint32_t i = 1; i < l->base->config.worker_count; i++) {
@@ -97,7 +97,7 @@ static void collect(struct links *l)
 	}
 }
 
-/* announce: where we are, to whom it may concern: at the start, and when the port comes back. */
+/* Sends gratuitous ARP at startup and when the link comes up or its MAC address changes. */
 static void announce(struct links *l, const struct netdev_link *link)
 {
 	if (link->up && (!l->up || memcmp(link->mac, l->base->self.mac, 6) != 0)) {
@@ -121,7 +121,7 @@ void arp_asked(struct links *l, uint8_t from, const struct frame_addr *source)
 
 	arp_frame(l, from, source);
 	if (!l->tx->peer_known[from])
-		return; /* nor how large a frame to it may be: that takes a round */
+		return; /* the path MTU is unknown too, until the next housekeeping */
 	links_put(l, &l->board->mac[link], l->neighbour[link].mac);
 	links_look(l);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What the paths to the peers carry: worker 0 probes them (path.h), and writes that on the board.
- * All workers take it from there into their routes, and tell their replicas.
+ * Path MTU discovery. Worker 0 probes the peers (path.h) and publishes the results on the board.
+ * Every worker copies them into its routes and its replicas' limits.
  */
 #include "dataplane/links/links.h"
 #include "replication/core/squeeze.h"
@@ -9,7 +9,7 @@
 #define DOUBT_NS      2000000000ull
 #define NOTE_AGAIN_NS 60000000000ull
 
-/* The body of a path frame, behind the header; a probe goes on with zeros. */
+/* Layout of a path frame after the header. A probe is padded with zeros. */
 #define PROBE_KIND   (WIRE_HEADER_BYTES + 0)
 #define PROBE_BYTES  (WIRE_HEADER_BYTES + 2)
 #define PROBE_PORT   (WIRE_HEADER_BYTES + 4)
@@ -21,7 +21,7 @@ _Static_assert(PATH_PROBE_MIN == WIRE_HEADER_BYTES + 16, "the smallest ask is it
 
 /* ---- probes ---------------------------------------------------------------------------------- */
 
-/* send: a path frame of that many bytes, to whom it may concern. */
+/* Sends a probe of `asked` bytes, or the response to one. */
 static void send(struct links *l, uint8_t kind, uint32_t round, uint32_t asked, uint8_t node,
 		 const struct frame_addr *to)
 {
@@ -78,7 +78,7 @@ void links_receive(struct links *l, const struct frame_info *info, const struct 
 		send(l, PROBE_ANSWER, round, asked, h->from, &info->source);
 }
 
-/* ---- worker 0 keeps the board ---------------------------------------------------------------- */
+/* ---- board maintenance on worker 0 ----------------------------------------------------------- */
 
 void links_put(struct links *l, _Atomic uint64_t *word, uint64_t value)
 {
@@ -120,14 +120,14 @@ uint16_t links_mtu(const struct links *l, uint8_t node)
 		       : 0;
 }
 
-/* note: what has changed, and what could not be sent, for the operator. */
+/* Reports MTU changes and oversized messages to the operator. */
 static void note(struct links *l, uint8_t node)
 {
 	uint16_t mtu = links_mtu(l, node);
 	uint32_t refused =
 		atomic_exchange_explicit(&l->board->refused[node], 0, memory_order_relaxed);
 
-	/* While it is being found out nothing new is said. */
+	/* Report nothing while discovery is in progress. */
 	if (mtu != l->told[node] && (mtu != 0 || l->tx->path[node].size >= FRAME_PAYLOAD_MAX)) {
 		control_note(l->base->config.control, base_shown_ns(l->base), NOTE_FRAMES, node,
 			     mtu != 0 ? mtu : NETDEV_MTU_MAX);
@@ -145,13 +145,13 @@ static void note(struct links *l, uint8_t node)
 	l->refused[node] = refused;
 }
 
-/* ---- how large an update may be -------------------------------------------------------------- */
+/* ---- maximum update size --------------------------------------------------------------------- */
 
-/* What stands in front of key and value, with what the receiver does not know. */
+/* Uncompressed header bytes that precede the key and value. */
 #define INV_HEADS    (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES + WIRE_REQUEST_ID_BYTES)
 #define APPEND_HEADS (WIRE_HEADER_BYTES + RAFT_HEAD_BYTES + RAFT_ENTRY_BYTES_MAX - UPDATE_BYTES_MAX)
 
-/* room_to: bytes of key and value that get to that node; sure: certainly, else perhaps. */
+/* Returns the key and value bytes that reach the node: a lower bound if `sure`, else an upper. */
 static uint32_t room_to(const struct links *l, uint8_t node, bool sure)
 {
 	const struct links_path *path = &l->tx->path[node];
@@ -167,8 +167,9 @@ static uint32_t room_to(const struct links *l, uint8_t node, bool sure)
 }
 
 /*
- * carry: an update of a larger key and value would not get to most of the others: it is refused at
- * once. One that only a few cannot get is made: they are left out, as when they are cut off.
+ * Returns the largest update that reaches `wanted` of the peers. Larger ones are refused
+ * immediately. An update that only a minority cannot receive proceeds, and those nodes are excluded
+ * as if they were partitioned.
  */
 static uint32_t carry(const struct links *l, uint8_t others, uint32_t wanted, bool sure)
 {
@@ -191,8 +192,8 @@ static uint32_t carry(const struct links *l, uint8_t others, uint32_t wanted, bo
 }
 
 /*
- * limit_updates: what is in doubt waits for the paths to be measured, which takes some round trips.
- * Whoever has not answered by then does not, and holds nothing up.
+ * An update that may not fit waits for MTU discovery, which takes a few round trips. After
+ * DOUBT_NS, unresponsive peers no longer delay it.
  */
 static void limit_updates(struct links *l)
 {
@@ -208,7 +209,7 @@ static void limit_updates(struct links *l)
 		uint32_t majority = (uint32_t)__builtin_popcount(holders) / 2;
 		uint32_t perhaps, sure;
 
-		/* Who is off has no say in what gets to the others. */
+		/* Offline nodes do not limit the update size. */
 		perhaps = carry(l, there, majority, false);
 		if ((uint32_t)__builtin_popcount(there) < majority)
 			there = holders & (uint8_t) ~(1u << l->base->sb.node);
@@ -222,7 +223,7 @@ static void limit_updates(struct links *l)
 		l->measured_ns = l->base->now_ns;
 }
 
-/* heard: the peers that any of our shards hears. */
+/* Returns the peers that any local shard has heard from recently. */
 static uint8_t heard(const struct links *l)
 {
 	uint8_t nodes = 0;
@@ -252,7 +253,7 @@ void links_keep(struct links *l)
 	limit_updates(l);
 }
 
-/* ---- what all workers use -------------------------------------------------------------------- */
+/* ---- all workers ----------------------------------------------------------------------------- */
 
 static void look(struct links *l)
 {

@@ -12,7 +12,7 @@ void burst_begin(struct burst *b, uint32_t count)
 		b->group[i].count = 0;
 }
 
-/* expand: the frame as it was before its sender left out what we know (squeeze.h), or nothing. */
+/* Restores a frame's compressed headers (squeeze.h). A malformed frame becomes empty. */
 static void expand(struct burst *b, struct frame_info *info)
 {
 	const struct squeeze_receiver self = { b->base->sb.cluster,
@@ -23,7 +23,10 @@ static void expand(struct burst *b, struct frame_info *info)
 	info->payload = b->room;
 }
 
-/* open_next: parses a frame; false: it is squeezed, and has room only when its turn has come. */
+/*
+ * Parses the next frame. Returns false for a compressed frame that is not the current one, because
+ * there is only one decompression buffer.
+ */
 static bool open_next(struct burst *b)
 {
 	const struct netdev_buf *buf = &b->bufs[b->opened];
@@ -56,7 +59,7 @@ struct burst_frame *burst_frame(struct burst *b)
 	return &b->frame[b->turn];
 }
 
-/* decode: the frame's next messages into next..end; returns where the one after them goes. */
+/* Decodes the frame's next messages into next..end and returns the first unused element. */
 static struct keyed_message *decode(struct burst *b, uint32_t frame, struct keyed_message *next,
 				    const struct keyed_message *end)
 {
@@ -81,7 +84,7 @@ static struct keyed_message *decode(struct burst *b, uint32_t frame, struct keye
 	return next;
 }
 
-/* read_on: fills a group; the messages of several frames may be in it. */
+/* Fills a group, possibly from several frames. */
 static void read_on(struct burst *b, struct burst_group *g)
 {
 	struct keyed_message *next = g->message, *end = next + BURST_GROUP;

@@ -1,30 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * burst.h: the frames of one burst, read ahead of their turn. A store is larger than any
- * cache, and each step on the way to a value needs what the one before has read. So while messages
- * are handled, those behind them are decoded, and what their keys lead to is fetched: the index
- * first, then the entry, then the value, for a few messages at a time.
+ * A prefetch pipeline for one burst of frames. The store is larger than any CPU cache, and a lookup
+ * is a chain of dependent loads. While one group of messages is handled, the following groups are
+ * decoded and their index slots, entries and values are prefetched in successive stages.
  *
- * Frames and messages are handled in the order in which they came. What is read ahead rests on
- * their bytes alone, and never on what those before them have done; where a key's entry seems to be
- * is a hint (store_find_likely).
+ * Frames and messages are still handled in arrival order. Read-ahead depends only on a message's
+ * bytes, never on the effects of earlier messages. A prefetched entry is only a hint
+ * (store_find_likely).
  */
 #ifndef CAIRN_DATAPLANE_RX_BURST_H
 #define CAIRN_DATAPLANE_RX_BURST_H
 
 #include "dataplane/shards/shards.h"
 
-/* A processor has some 20 lines on their way at once; a key takes one, one, and two or three. */
+/* A CPU sustains about 20 outstanding cache misses. A key's stages take 1, 1 and 2-3 lines. */
 #define BURST_GROUP  8u
-#define BURST_GROUPS 4u /* the one that is handled, and one for each step behind it */
+#define BURST_GROUPS 4u /* the current group and one per pipeline stage */
 
 struct burst_frame {
 	enum frame_verdict verdict;
-	enum wire_verdict wire; /* FRAME_UDP: of its header */
-	enum wire_verdict bad;	/* of its first bad message, which condemns the rest */
+	enum wire_verdict wire; /* FRAME_UDP: result of decoding the header */
+	enum wire_verdict bad;	/* first message error; the rest of the frame is dropped */
 	struct frame_info info;
 	struct wire_header header;
-	uint32_t offset, end; /* of the messages that are still to be decoded */
+	uint32_t offset, end; /* range of the messages not yet decoded */
 };
 
 struct burst_group {
@@ -32,41 +31,41 @@ struct burst_group {
 	struct keyed_message message[BURST_GROUP];
 };
 
-/* Which messages of the frame at hand are handled. */
+/* Selects which messages of the current frame are handled. */
 enum burst_sift {
 	BURST_ALL,
-	BURST_LIGHT, /* those that need no room in the log; the others are left for later */
-	BURST_REST,  /* those that were left */
+	BURST_LIGHT, /* those that need no log space; the others are deferred */
+	BURST_REST,  /* those that were deferred */
 };
 
 struct burst {
 	const struct base *base;
 	const struct store *store;
 	enum burst_sift sift;
-	bool left;	  /* BURST_LIGHT: something of the frame at hand is */
-	bool whole;	  /* all of it is */
-	uint32_t count;	  /* frames */
-	uint32_t turn;	  /* the one that is handled now */
-	uint32_t opened;  /* those before this one are parsed, and their headers checked */
-	uint32_t reading; /* all messages of those before this one are decoded */
-	uint32_t first;	  /* group that is handled now */
-	struct keyed_message *next, *end; /* in it */
+	bool left;			  /* BURST_LIGHT: part of the current frame is deferred */
+	bool whole;			  /* the entire frame is deferred */
+	uint32_t count;			  /* frames */
+	uint32_t turn;			  /* index of the current frame */
+	uint32_t opened;		  /* frames whose headers have been parsed and checked */
+	uint32_t reading;		  /* frames whose messages have all been decoded */
+	uint32_t first;			  /* index of the current group */
+	struct keyed_message *next, *end; /* its unhandled messages */
 	struct burst_group group[BURST_GROUPS];
 	struct netdev_buf bufs[NETDEV_BURST];
 	struct burst_frame frame[NETDEV_BURST];
-	uint8_t room[FRAME_PAYLOAD_MAX]; /* of a frame that came squeezed; only at its turn */
+	uint8_t room[FRAME_PAYLOAD_MAX]; /* the current frame, if it had to be decompressed */
 };
 
-/* burst_begin: bufs has so many frames. burst_frame: the one whose turn it is. */
+/* burst_begin starts on `count` frames in bufs. burst_frame returns the current frame. */
 void burst_begin(struct burst *b, uint32_t count);
 struct burst_frame *burst_frame(struct burst *b);
 
-/* burst_fetch: each group goes on by a step, until there is one to handle, or no message left. */
+/* Advances the pipeline until a group is ready or no message remains. */
 void burst_fetch(struct burst *b);
 
 /*
- * burst_next: the next message of the frame whose turn it is, until the next call; NULL: it has no
- * more. All must be taken before the next frame's turn.
+ * Returns the current frame's next message, valid until the next call, or NULL. The caller must
+ * consume all of a frame's messages before moving to the next frame.
  */
 static inline struct keyed_message *burst_next(struct burst *b)
 {

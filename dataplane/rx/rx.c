@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Frames in: checked, and handed to whom they are for, or kept until the log has room. */
+/* Validates and dispatches received frames, or defers them until the log has space. */
 #include "dataplane/rx/rx.h"
 
-#define VAIN_MAX 4096u /* rounds that a frame may have to wait when there seems to be room */
+#define VAIN_MAX 4096u /* for a deferred frame, while the log appears to have space */
 
 void rx_init(struct rx *rx, struct large *large, struct view_service *service)
 {
@@ -17,7 +17,7 @@ void rx_init(struct rx *rx, struct large *large, struct view_service *service)
 	rx->burst.store = large->log->store;
 }
 
-/* accept_header: the frame is for a shard of ours, and says truly where it comes from. */
+/* Checks that the frame is for a local shard and that its source address matches its sender. */
 static bool accept_header(struct rx *rx, const struct frame_info *info, const struct wire_header *h)
 {
 	if (h->to != rx->base->sb.node || h->shard >= rx->base->sb.shard_count ||
@@ -41,7 +41,7 @@ static bool accept_header(struct rx *rx, const struct frame_info *info, const st
 	return true;
 }
 
-/* tell_moved: once for each frame, which is longer than that. */
+/* Sends one NO_SESSION per frame, so that the reply is never larger than the request. */
 static void tell_moved(struct rx *rx, const struct burst_frame *f)
 {
 	struct keyed_message *in;
@@ -61,10 +61,10 @@ static void tell_moved(struct rx *rx, const struct burst_frame *f)
 }
 
 /*
- * accept_session: a client's header has the replica's number of its session from here on. False:
- * the number was told to another address, so the client has moved, or is somebody else. It hears
- * that its session is lost, in no incarnation: it opens it again, and asks what became of its
- * updates. The session itself goes on.
+ * Translates the session ID in a client's header to the replica's ID. Returns false if the ID was
+ * issued to another address, which means that the client has moved or the sender is spoofing. The
+ * sender gets NO_SESSION without an incarnation, so a real client reopens the session and queries
+ * the outcome of its updates. The session itself is unaffected.
  */
 static bool accept_session(struct rx *rx, struct burst_frame *f)
 {
@@ -79,8 +79,7 @@ static bool accept_session(struct rx *rx, struct burst_frame *f)
 	return false;
 }
 
-/* accept_raft: as accept_header; where its sender may be the view service decides, for its frames.
- */
+/* Like accept_header, except that the view service checks the source of its own frames. */
 static bool accept_raft(struct rx *rx, const struct frame_info *info, const struct wire_header *h)
 {
 	bool view = h->shard == WIRE_SHARD_VIEW;
@@ -102,8 +101,8 @@ static bool accept_raft(struct rx *rx, const struct frame_info *info, const stru
 		return false;
 	}
 	/*
-	 * Who is not known as that node yet, or not at this address, shows nobody where it is (a
-	 * cloned disk, a stray frame).
+	 * Do not learn a MAC address from a sender whose identity or IP address is unconfirmed. It
+	 * could be a cloned disk or a stray frame.
 	 */
 	if (info->source.ip == rx->base->config.ip[h->from] &&
 	    (!view || !membership_asks(info->payload + WIRE_HEADER_BYTES,
@@ -113,8 +112,8 @@ static bool accept_raft(struct rx *rx, const struct frame_info *info, const stru
 }
 
 /*
- * time_burst: what this node promises others from here on counts from a clock read after their
- * frames came in: this thread may have been stopped in between (M-LEASE-GAP).
+ * A lease grant must be timed from a clock read after the request arrived, because this thread may
+ * have been paused since the start of the poll iteration (M-LEASE-GAP).
  */
 static void time_burst(struct rx *rx)
 {
@@ -124,7 +123,7 @@ static void time_burst(struct rx *rx)
 	rx->base->now_ns = max_u64(rx->base->now_ns, base_clock_ns(rx->base));
 }
 
-/* follow_match: engine raft: the sender has the log durably up to an index. */
+/* Raft engine: passes a follower's durable index to the latency sampler. */
 static void follow_match(struct rx *rx, const struct wire_header *h, const struct raft_message *m)
 {
 	if ((m->type == RAFT_APPEND_ACK || m->type == RAFT_HEARTBEAT_ACK) && m->flags == 0)
@@ -132,11 +131,11 @@ static void follow_match(struct rx *rx, const struct wire_header *h, const struc
 			   min_u64(m->index, rx->base->follow.update.id));
 }
 
-/* ---- what the log has no room for ------------------------------------------------------------ */
+/* ---- backpressure from the log --------------------------------------------------------------- */
 
 /*
- * fills_log: the message brings records of its own. All others bring none, or as few as the log
- * always has room for: reads, acknowledgements, whatever says who is there and how far he is.
+ * Returns whether the message produces log records of its own. Reads, acknowledgements and
+ * heartbeats produce none, or few enough for the log's reserve.
  */
 static bool fills_log(const struct wire_header *h, enum wire_type type)
 {
@@ -151,7 +150,7 @@ static bool raft_fills_log(const struct raft_message *m)
 	return m->entry.index != 0 || m->type == RAFT_SNAPSHOT || m->type >= RAFT_TYPE_USER;
 }
 
-/* passes_over: this message is not to be handled now. */
+/* Returns whether the burst's filter excludes this message for now. */
 static bool passes_over(struct burst *b, bool fills)
 {
 	if (b->sift == BURST_REST)
@@ -160,7 +159,7 @@ static bool passes_over(struct burst *b, bool fills)
 	return fills;
 }
 
-/* is_refused: an update that is told BUSY, or NO_SPACE, needs no room. */
+/* An update that will get BUSY or NO_SPACE needs no log space. */
 static bool is_refused(const struct rx *rx, const struct wire_header *h, enum wire_type type)
 {
 	return rx->burst.sift == BURST_LIGHT &&
@@ -168,7 +167,7 @@ static bool is_refused(const struct rx *rx, const struct wire_header *h, enum wi
 	       h->kind == WIRE_REQUEST && type != WIRE_PIECE;
 }
 
-/* shard_waits: the frame's shard can make no step at all: nothing of the frame is handled. */
+/* Defers the entire frame if its shard cannot take any step. */
 static bool shard_waits(struct rx *rx, const struct wire_header *h)
 {
 	struct burst *b = &rx->burst;
@@ -182,7 +181,7 @@ static bool shard_waits(struct rx *rx, const struct wire_header *h)
 	return true;
 }
 
-/* put_off: what is left of the frame at hand waits. */
+/* Adds the current frame to the backlog. */
 static __attribute__((noinline)) void put_off(struct rx *rx, const struct netdev_buf *buf)
 {
 	struct rx_wait *wait = &rx->wait;
@@ -200,8 +199,8 @@ static __attribute__((noinline)) void put_off(struct rx *rx, const struct netdev
 }
 
 /*
- * no_room: for a message at hand. If the log lacks it, which had it when the burst began, the frame
- * waits; what of it has been done is done again then, as if it had been sent twice.
+ * Handles a message that could not be delivered. If the log filled up during the burst, the frame
+ * is deferred. Messages that were already handled are then repeated, like network duplicates.
  */
 static __attribute__((noinline)) void no_room(struct rx *rx)
 {
@@ -251,7 +250,7 @@ static void on_raft(struct rx *rx, const struct frame_info *info, const struct w
 	(1ull << WIRE_OFFER | 1ull << WIRE_WANT | 1ull << WIRE_PIECE | 1ull << WIRE_SCAN | \
 	 1ull << WIRE_CLOCKS | 1ull << WIRE_EDIT)
 
-/* on_rare: of these types, or with metadata. False: it goes to its replica like any other. */
+/* Handles RARE types and messages with metadata. Returns false to request normal delivery. */
 static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_frame *f,
 					      const struct client_addr *from,
 					      const struct wire_message *m)
@@ -267,7 +266,7 @@ static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_
 	if (m->type >= WIRE_EDIT || m->type == WIRE_CLOCKS ||
 	    (f->header.kind == WIRE_PEER && !(m->flags & WIRE_STUB) &&
 	     value_is_timed(m->flags, m->value)))
-		time_burst(rx); /* or a deadline would count from before it was asked for */
+		time_burst(rx); /* otherwise a TTL could start before its request arrived */
 	return (m->flags & WIRE_META) && large_awaits(rx->large, &f->info, &f->header, m);
 }
 
@@ -299,7 +298,7 @@ static void on_messages(struct rx *rx, struct burst_frame *f)
 		rx->base->count.drop_wire[f->bad]++;
 }
 
-/* pass_by: the frame's messages were read ahead in vain. */
+/* Discards the frame's prefetched messages. */
 static void pass_by(struct rx *rx)
 {
 	while (burst_next(&rx->burst))
@@ -322,7 +321,7 @@ static void on_udp(struct rx *rx, struct burst_frame *f)
 		on_messages(rx, f);
 }
 
-/* on_frame: returns true when the buffer became an answer and is on its way out. */
+/* Returns true if the buffer now holds a reply that the caller must send. */
 static bool on_frame(struct rx *rx, struct burst_frame *f, struct netdev_buf *buf)
 {
 	switch (f->verdict) {
@@ -374,7 +373,7 @@ static void begin(struct rx *rx, uint32_t count)
 	burst_begin(&rx->burst, count);
 }
 
-/* waits_on: there was no room for the frame after all. One that finds none for too long is lost. */
+/* Returns whether the frame must stay in the backlog. Drops it after RETRIES_MAX attempts. */
 static bool waits_on(struct rx *rx)
 {
 	bool left = rx->burst.left;
@@ -387,7 +386,7 @@ static bool waits_on(struct rx *rx)
 	return false;
 }
 
-/* take_waiting: as many of the frames that wait as there is room for. */
+/* Handles up to `count` deferred frames. */
 static uint32_t take_waiting(struct rx *rx, uint32_t count)
 {
 	struct rx_wait *wait = &rx->wait;
@@ -411,8 +410,8 @@ static uint32_t take_waiting(struct rx *rx, uint32_t count)
 }
 
 /*
- * take_short: the log has not got room for a burst of anything. Who waits already comes first. What
- * comes now is taken in all the same: most of it needs no room, and some of it makes room.
+ * Called when the log may lack space for a full burst. The backlog is served first. New frames are
+ * still received, because most need no space and some free it.
  */
 static __attribute__((noinline)) uint32_t take_short(struct rx *rx, uint32_t frames)
 {

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rx.h: frames in. They are checked, and handed to links, view service, large values or shards.
+ * The receive path. Validates frames and dispatches them to the links, view service, large-value
+ * and shards components.
  *
- * A worker takes frames always: whoever takes none hears nobody, is left out by the others, and
- * keeps back what came in at its queue for other workers. Only messages that bring records of their
- * own need room in the log: updates, and what is copied. Without room they wait in memory, in
- * order; the rest of their frame is handled at once.
+ * A worker never stops receiving. If it did, it would miss heartbeats, be excluded from the view
+ * and block frames that arrive on its queue for other workers. Only updates and state transfers
+ * need log space. When there is none, they wait in an in-memory FIFO backlog, and the rest of their
+ * frame is handled immediately.
  */
 #ifndef CAIRN_DATAPLANE_RX_RX_H
 #define CAIRN_DATAPLANE_RX_RX_H
@@ -14,18 +15,18 @@
 #include "dataplane/rx/burst.h"
 #include "dataplane/service/service.h"
 
-/* Frames that may wait: a power of two; as many as a port's queue has places for. */
+/* Capacity of the backlog: a power of two, equal to the size of a port's queue. */
 #define WAIT_FRAMES 1024u
 
-/* rx_wait: copies of them. What finds no place is lost, as on the network: it is sent again. */
+/* Copies of deferred frames. On overflow a frame is dropped and its sender retransmits. */
 struct rx_wait {
 	uint32_t head, tail; /* free running */
-	uint32_t vain;	     /* times that the first one found no room */
+	uint32_t vain;	     /* failed attempts to handle the first frame */
 	struct wait_frame {
 		uint32_t bytes;
-		bool whole; /* nothing of it has been handled */
+		bool whole; /* none of its messages has been handled */
 		uint8_t data[NETDEV_FRAME_MAX];
-	} frame[WAIT_FRAMES]; /* seldom used, and need not be cleared */
+	} frame[WAIT_FRAMES]; /* rarely used; need not be zeroed */
 };
 
 struct rx {
@@ -36,17 +37,17 @@ struct rx {
 	struct shards *shards;
 	struct large *large;
 	struct view_service *service;
-	bool burst_timed; /* the clock was read after this burst came in */
+	bool burst_timed; /* the clock has been read since this burst arrived */
 	struct burst burst;
 	struct rx_wait wait;
 };
 
 void rx_init(struct rx *rx, struct large *large, struct view_service *service);
 
-/* rx_turn: takes what the port has; returns how many frames. */
+/* Receives and handles one burst. Returns the number of frames. */
 uint32_t rx_turn(struct rx *rx);
 
-/* rx_due: there is room now for some of the frames that wait. */
+/* Returns whether the log now has space for some deferred frames. */
 bool rx_due(const struct rx *rx);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Admission: how much room store and log have left, and how many updates may begin. */
+/* Admission control: limits new updates by the free space in the store and the log. */
 #include "dataplane/shards/shards.h"
 
 static bool store_below(const struct store_usage *u, uint64_t keys, uint64_t blob)
@@ -7,14 +7,14 @@ static bool store_below(const struct store_usage *u, uint64_t keys, uint64_t blo
 	return u->keys_max - u->keys < keys || u->blob_bytes - u->blob_used < blob;
 }
 
-/* space_of: deletes are always taken: they are the way out. */
+/* Deletes are always accepted, because they are the way to free space. */
 static enum space space_of(const struct shards *s, const struct store_usage *u)
 {
 	return s->log->fill != LOG_HAS_SPACE || store_below(u, s->low_keys, s->low_blob) ? SPACE_LOW
 											 : SPACE_OK;
 }
 
-/* makes_way: what there is from before a copy goes first. */
+/* Returns whether a shard can free space by discarding data from before its state transfer. */
 static bool makes_way(struct shards *s)
 {
 	bool some = false;
@@ -25,8 +25,8 @@ static bool makes_way(struct shards *s)
 }
 
 /*
- * joins_in_vain: what it has to copy does not fit its log, or its store, though it fits the
- * members'. As long as it is in the write set nobody's updates fit it either.
+ * Returns whether the data being transferred fits on the members but not in this node's log or
+ * store. While such a node is in the write set, it blocks all updates.
  */
 static bool joins_in_vain(const struct shards *s)
 {
@@ -43,9 +43,9 @@ static bool joins_in_vain(const struct shards *s)
 }
 
 /*
- * count_room: new keys that may come before the next look: what is under way here may not have its
- * entries yet (engine raft), or not at the others, who begin as much meanwhile (Hermes). One may
- * always be: the reserve has room for it.
+ * Computes how many new keys to allow until the next refresh. Updates in flight may not have store
+ * entries yet, either here (Raft) or on peers that admit updates concurrently (Hermes). One update
+ * is always allowed, since the reserve covers it.
  */
 static void count_room(struct shards *s, const struct store_usage *u)
 {
@@ -56,10 +56,10 @@ static void count_room(struct shards *s, const struct store_usage *u)
 	keys -= min_u64(keys, s->low_keys / 2);
 	keys = min_u64(min_u64(keys, store_updates_left(s->store)), log_updates_left(s->log));
 	if (s->base->sb.engine == ENGINE_RAFT) {
-		if (s->base->shard_count > 1) /* others may lead some: seen late, so count twice */
+		if (s->base->shard_count > 1) /* remote leaders' updates are seen late */
 			keys /= 2;
 		if (keys / s->base->shard_count >= s->base->config.raft.entries_max) {
-			s->makes = UINT32_MAX; /* no log holds so many */
+			s->makes = UINT32_MAX; /* more than a Raft log can hold */
 			return;
 		}
 		for (uint16_t i = 0; i < s->base->shard_count; i++)
@@ -77,8 +77,8 @@ static void count_room(struct shards *s, const struct store_usage *u)
 }
 
 /*
- * shard_room: updates of a shard that may be in its log and not applied: its share, and of what no
- * shard uses now. The others keep what they were given when there was more.
+ * Returns how many unapplied updates a shard may have: at most its share, and only as far as the
+ * budget is unused. Other shards keep what they were granted when more was free.
  */
 static uint32_t shard_room(const struct shards *s, const struct replica *r)
 {
@@ -97,7 +97,7 @@ void admission_look(struct shards *s)
 	compaction_admit_transfers(s->log);
 	s->log->fill = log_fill(s->log);
 	space = space_of(s, &u);
-	/* Bodies of large values that no key has make way for those that count. */
+	/* Unreferenced bodies can be evicted, so they count as free memory. */
 	kept.blob_used -= min_u64(kept.blob_used, s->log->bodies->loose_bytes);
 	full = s->log->fill == LOG_OVERFULL || store_below(&kept, s->low_keys / 2, s->low_blob / 2);
 
@@ -115,7 +115,7 @@ void admission_look(struct shards *s)
 	}
 }
 
-/* Each frame makes at most as many bytes of records as two of the largest have. */
+/* One frame produces at most the bytes of two maximum-size records. */
 uint32_t admission_frames(const struct shards *s)
 {
 	uint32_t frames = NETDEV_BURST;
@@ -130,10 +130,9 @@ uint32_t admission_frames(const struct shards *s)
 }
 
 /*
- * Updates that come faster than they are done would wait ever longer, while their
- * clients ask again. So all shards together let no more of them wait than one has places for; the
- * rest is told BUSY while that is still cheap. So are all when the log has stood still for long,
- * and who comes when what is under way may fill it.
+ * Under overload, queues would grow without bound while clients retry. All shards together
+ * therefore queue at most ops_max updates and reject the rest with BUSY, while that is still cheap.
+ * Updates also get BUSY if the log has stalled for long, or if those in flight could fill it.
  */
 void admission_count(struct shards *s)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Messages go to the replica that they are for, with what it needs of the store. */
+/* Delivers each message to its replica, together with the store entries that it needs. */
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
 
@@ -8,8 +8,7 @@ static inline struct entry *entry_of(struct shards *s, const struct keyed_messag
 	return store_find_likely(s->store, in->likely, in->hash, in->m.key, in->m.key_bytes);
 }
 
-/* entry_with_room: the key's entry, with room for what this update leaves; *makes: so many new ones
- * may come. */
+/* Returns the key's entry, sized for the update's result. A new entry consumes *key_budget. */
 static struct entry *entry_with_room(struct shards *s, const struct keyed_message *in,
 				     uint32_t *makes)
 {
@@ -17,7 +16,7 @@ static struct entry *entry_with_room(struct shards *s, const struct keyed_messag
 	struct entry *e = entry_of(s, in);
 	uint32_t value_bytes = edit_room(m, e);
 
-	must(s->actions.count == 0); /* they point into blobs, and these may move now */
+	must(s->actions.count == 0); /* actions point into blobs, which may move now */
 	if (e)
 		return store_reserve(s->store, e, value_bytes) ? e : NULL;
 	if (*makes == 0)
@@ -27,7 +26,7 @@ static struct entry *entry_with_room(struct shards *s, const struct keyed_messag
 	return e;
 }
 
-/* walk: what a FETCH is answered with. */
+/* Collects the entries for the response to a FETCH. */
 static void walk(struct shards *s, uint16_t shard, struct event *ev)
 {
 	const struct wire_message *m = ev->message;
@@ -42,7 +41,7 @@ static void walk(struct shards *s, uint16_t shard, struct event *ev)
 		ev->walk_count = store_walk(s->store, shard, above, &ev->walk_next, s->walk, max);
 }
 
-/* prepare: what the replica needs for any message but ACK and VAL; false: there is no room. */
+/* Prepares the event for any message but ACK and VAL. Returns false if space is lacking. */
 static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message *in,
 		    struct event *ev)
 {
@@ -72,7 +71,7 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 		follow_ack(&b->follow, b->now_ns, h->from, h->shard, m->id);
 		return shards_step(s, h->shard, &ev);
 	}
-	/* What a key is busy with only its own shard knows. */
+	/* Only a key's own shard knows its pending operations. */
 	if (m->key_bytes && b->shard_count > 1 &&
 	    slot_shard_of_key(m->key, m->key_bytes, b->sb.shard_count) != h->shard) {
 		b->count.drop_shard++;
@@ -111,14 +110,14 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 	    m->type == WIRE_EDIT_DEL) {
 		ev.entry = entry_of(s, in);
 	} else if (s->base->sb.engine == ENGINE_RAFT || crowded) {
-		/* None is made before the update is agreed on, or at all; but it may be overdue. */
+		/* Create no entry for an uncommitted or refused update, but check for expiry. */
 		ev.entry = m->type >= WIRE_CAS && !crowded ? entry_of(s, in) : NULL;
 	} else if (m->type != WIRE_OPEN && replica_client(r, h->session).known) {
 		bool none = s->makes == 0;
 
 		ev.entry = entry_with_room(s, in, &s->makes);
 		if (!ev.entry && none && s->base->count.space == SPACE_OK)
-			return false; /* until what is under way is done */
+			return false; /* until the updates in flight complete */
 	}
 	if (m->type >= WIRE_PUT)
 		follow_request(&s->base->follow, s->base->now_ns, h->session, m);

@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Listing keys: the store is walked for a SCAN, and the replica passes on what was found. */
+/* Walks the store for a SCAN request. The replica then sends the result. */
 #include "dataplane/shards/shards.h"
 
-#define SCAN_LOOKS 512u /* places of the store that one question looks at: some 10 us */
+#define SCAN_LOOKS 512u /* store slots examined per request, about 10 us */
 
 _Static_assert(SCAN_END == STORE_END, "the store's cursor is the protocol's");
 
-/*
- * scan: what the store has for this question from its cursor on; NULL: nothing that the replica
- * would pass on.
- */
+/* Builds the response from the request's cursor. Returns NULL if the replica would not send it. */
 static const struct scan_answer *scan(struct shards *s, const struct wire_header *h,
 				      const struct wire_message *m, uint32_t client_ip)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What all shards of a worker are told: of the disk, the time, views and leases. */
+/* Delivers disk progress, timers, views and leases to all shards of a worker. */
 #include "dataplane/shards/shards.h"
 
 void shards_init(struct shards *s, struct tx *tx, struct log *log)
@@ -14,9 +14,9 @@ void shards_init(struct shards *s, struct tx *tx, struct log *log)
 	s->wal = log->wal;
 	s->nodes = (uint8_t)((1u << s->base->sb.node_count) - 1);
 	s->low_blob = max_u64(store->blob_bytes / 1000 * low, 1);
-	/* The largest value that begins elsewhere at the same moment must fit, too. */
+	/* Leave space for a maximum-size value that another node admits concurrently. */
 	s->low_blob = max_u64(s->low_blob, min_u64(BODY_BYTES_MAX, store->blob_bytes / 16) * 5 / 4);
-	/* Each shard may always have one update of a new key under way: half of it is for those. */
+	/* Each shard may always have one new key in flight. Half of the reserve is for those. */
 	s->low_keys = max_u64(store->keys_max * low / 1000, 1);
 	s->low_keys =
 		max_u64(s->low_keys, min_u64(2ull * s->base->shard_count, store->keys_max / 4));
@@ -62,8 +62,8 @@ uint32_t shards_tick(struct shards *s)
 		if (replica_deadline_ns(s->base->own[i]) > s->base->now_ns)
 			continue;
 		shards_step(s, s->base->shard[i], &ev);
-		did += !(s->stalled &
-			 1ull << s->base->shard[i]); /* waiting for the log is idling */
+		/* A shard that waits for the log counts as idle. */
+		did += !(s->stalled & 1ull << s->base->shard[i]);
 	}
 	return did;
 }

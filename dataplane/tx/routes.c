@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Where frames go, and how large they may be there. */
+/* Next hops, payload limits and address validation. */
 #include "dataplane/tx/tx.h"
 #include "replication/core/session_id.h"
 
@@ -19,7 +19,7 @@ uint64_t routes_session(struct tx *tx, uint64_t number, uint32_t ip, uint16_t po
 	return number ^ p->bits;
 }
 
-/* What a client has sent to open its session it can receive, whatever it says. */
+/* Whatever it announces, a client can receive a datagram as large as its own OPEN. */
 #define CLIENT_BYTES_MIN (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES + WIRE_OPEN_BYTES)
 
 static uint32_t place_of(uint32_t ip)
@@ -56,7 +56,7 @@ bool routes_addressed(struct tx *tx, const struct frame_info *info, const struct
 	if (h->to_disk_id == tx->base->config.membership.disk_id)
 		return true;
 	tx->base->count.drop_other_disk++;
-	/* Frames without messages are not answered: two strangers would never end. */
+	/* Never respond to an empty frame, or two mismatched nodes would loop forever. */
 	if (asks)
 		tx_introduce(tx, h->shard, h->from);
 	return false;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tx.h: frames out. Messages are gathered into frames by where they go, and leave when a frame is
- * full, or at tx_flush. An answer to a read leaves only under a lease, or when it is confirmed.
- * What cannot be sent is counted and lost, as on the network.
+ * The transmit path. Messages are batched into frames by destination and sent when a frame is full
+ * or at tx_flush. A read response is sent only under a valid lease or after confirmation. A message
+ * that cannot be sent is counted and dropped, like any packet loss.
  */
 #ifndef CAIRN_DATAPLANE_TX_TX_H
 #define CAIRN_DATAPLANE_TX_TX_H
@@ -11,25 +11,25 @@
 #include "dataplane/tx/confirm.h"
 #include "replication/core/raft_wire.h"
 
-#define CLIENT_FRAMES  8u    /* replies to as many clients are gathered at once */
-#define CLIENT_PATHS   1024u /* clients with a narrow path that are remembered; a power of 2 */
-#define SESSION_PLACES 256u  /* clients' addresses that need no look at the secret; likewise */
+#define CLIENT_FRAMES  8u    /* client frames open at the same time */
+#define CLIENT_PATHS   1024u /* remembered clients with a small MTU; a power of two */
+#define SESSION_PLACES 256u  /* cached hashes of client addresses; a power of two */
 
 _Static_assert(FRAME_PAYLOAD_MAX / WIRE_MESSAGE_BYTES <= 64, "reads of a frame are one word");
 
-/* tx_frame: a frame being filled; bytes counts its payload. */
+/* A frame being filled. */
 struct tx_frame {
 	struct netdev_buf buf;
-	uint32_t bytes; /* 0: not open */
+	uint32_t bytes; /* payload length; 0 if the frame is not open */
 	uint16_t shard;
-	uint16_t messages; /* client frames: how many are in it */
+	uint16_t messages; /* client frames: number of messages */
 	uint64_t session;  /* client frames */
-	uint64_t reads;	   /* client frames: bitmap of messages that rest on the lease */
+	uint64_t reads;	   /* client frames: bitmap of messages that depend on the lease */
 	struct client_addr client;
-	uint32_t epoch; /* peer frames: what its header says */
+	uint32_t epoch; /* peer frames: the epoch in the header */
 };
 
-/* leased_frame: a closed frame, out[index], with answers that rest on its shard's lease. */
+/* A finished frame, out[index], with responses that depend on its shard's lease. */
 struct leased_frame {
 	struct frame_addr target;
 	uint64_t reads;
@@ -38,65 +38,68 @@ struct leased_frame {
 	uint16_t shard;
 };
 
-/* links_path: how large a payload may be. */
+/* Payload limits of the path to a peer. */
 struct links_path {
-	uint16_t size;	  /* so much comes through: fill no frame beyond it */
-	uint16_t carries; /* more certainly does not */
-	uint16_t sure;	  /* so much does, whatever is found out about more */
-	bool knows;	  /* the peer understands what this release sends (squeeze.h) */
-	bool silent;	  /* it does not; neither: not known yet */
+	uint16_t size;	  /* current working size; frames are filled up to it */
+	uint16_t carries; /* upper bound */
+	uint16_t sure;	  /* lower bound, whatever further probes find */
+	bool knows;	  /* the peer supports header compression (squeeze.h) */
+	bool silent;	  /* the peer does not; both are false until this is known */
 };
 
 struct tx {
 	struct base *base;
 
-	/* Routes to peers; links.h keeps them. */
+	/* Routes to peers, maintained by links.h. */
 	struct frame_addr peer[NODES_MAX];
 	bool peer_known[NODES_MAX], gateway_known;
 	uint8_t gateway_mac[6];
 	struct links_path path[NODES_MAX];
-	uint16_t port_bytes;	   /* payload that our own port carries */
-	_Atomic uint32_t *refused; /* by node: a message so large was not sent */
+	uint16_t port_bytes;	   /* largest payload of the local port */
+	_Atomic uint32_t *refused; /* by node: size of a message that was too large to send */
 
-	uint32_t peer_disk_id[NODES_MAX];    /* as its last frame said; 0: not known */
-	uint16_t client_bytes[CLIENT_PATHS]; /* routes_set_client */
+	uint32_t peer_disk_id[NODES_MAX];    /* from the peer's last frame; 0 if unknown */
+	uint16_t client_bytes[CLIENT_PATHS]; /* see routes_set_client */
 	uint32_t client_ip[CLIENT_PATHS];
 	struct session_place {
-		uint64_t addr; /* 0: none */
-		uint64_t bits; /* what session numbers told to that address differ in */
+		uint64_t addr; /* 0 if unused */
+		uint64_t bits; /* XOR mask for session IDs sent to this address */
 	} session_places[SESSION_PLACES];
 
 	_Alignas(64) struct tx_frame to_peer[NODES_MAX];
 	struct tx_frame to_raft[NODES_MAX], to_client[CLIENT_FRAMES];
-	uint8_t raft_open; /* bitmap: frames in to_raft that are open */
+	uint8_t raft_open; /* bitmap of the open frames in to_raft */
 	uint32_t client_turn;
-	uint8_t fitted[FIELD_BYTES_MAX]; /* a value as its client gets it */
-	struct tx_frame *client_last;	 /* in to_client: where the last answer went */
+	uint8_t fitted[FIELD_BYTES_MAX]; /* a value converted for its client */
+	struct tx_frame *client_last;	 /* the to_client frame used most recently */
 	uint32_t out_count, leased_count;
 	struct netdev_buf out[NETDEV_BURST];
 	struct leased_frame leased[NETDEV_BURST];
 	struct confirm {
-		struct confirm_held *held;     /* NULL: reads rest on leases */
-		uint32_t head, numbered, tail; /* free running; numbered: those below have one */
+		struct confirm_held *held; /* NULL if reads rely on leases */
+		/* Free-running positions. Entries before `numbered` have a confirmation number. */
+		uint32_t head, numbered, tail;
 	} confirm;
 };
 
-/* tx_init: *tx is zeros, as are all parts before their init. held: confirm_size() bytes. */
+/* As for every component, *tx must be zeroed first. `held` has confirm_size() bytes. */
 void tx_init(struct tx *tx, struct base *base, void *held);
 
-/* tx_peers: to the nodes in the bitmap. tx_raft: a Raft message of a shard, or WIRE_SHARD_VIEW. */
+/* Sends a message to the nodes in the bitmap `to`. */
 void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m);
+
+/* Sends a Raft message of a shard or of WIRE_SHARD_VIEW. */
 void tx_raft(struct tx *tx, uint16_t shard, uint8_t node, const struct raft_message *m);
 
-/* tx_introduce: a Raft frame leaves for that node, if need be without messages. */
+/* Ensures that a Raft frame is sent to the node, even an empty one. */
 void tx_introduce(struct tx *tx, uint16_t shard, uint8_t node);
 
-/* tx_client: a replica's answer. tx_reply: one that rests on no lease. */
+/* tx_client sends a replica's reply. tx_reply sends a reply that does not depend on a lease. */
 void tx_client(struct tx *tx, uint16_t shard, const struct action *a);
 void tx_reply(struct tx *tx, uint16_t shard, uint64_t session, const struct frame_addr *to,
 	      const struct wire_message *m);
 
-/* tx_buf: a whole frame; the buffer is given away. tx_flush: everything leaves now. */
+/* tx_buf queues a complete frame and takes ownership of it. tx_flush sends everything queued. */
 void tx_buf(struct tx *tx, const struct netdev_buf *buf);
 void tx_flush(struct tx *tx);
 
@@ -108,37 +111,37 @@ static inline struct client_addr client_addr_of(const struct frame_addr *addr)
 	return client;
 }
 
-/* routes_is_direct: on our own segment, or nobody said how to get elsewhere. */
+/* Returns whether the address is on the local subnet or no gateway is configured. */
 bool routes_is_direct(const struct tx *tx, uint32_t ip);
 
-/* routes_mac: where frames for a client go: to->mac, or the gateway's. */
+/* Returns the next-hop MAC address for a client: to->mac or the gateway's. */
 const uint8_t *routes_mac(const struct tx *tx, const struct frame_addr *to);
 
 /*
- * routes_set_client: the client at that address said what it can receive, 0: nothing.
- * routes_client_bytes: what a reply to it may be. A client that shares its place in the table with
- * another one may be forgotten; it says so again when answers fail to come.
+ * Set and get the largest payload that a client can receive. Setting 0 means unspecified. A hash
+ * collision may evict a client, which announces its limit again when replies stop arriving.
  */
 void routes_set_client(struct tx *tx, uint32_t ip, uint32_t bytes);
 uint32_t routes_client_bytes(const struct tx *tx, uint32_t ip);
 
 /*
- * routes_session: the number of a replica's session, as the client at that address is told it, or
- * the other way round. Its upper half depends on the address, and on a secret: so who uses a number
- * receives there, and nobody can have answers sent to somebody else.
+ * Converts between a replica's session ID and the ID given to the client at this address. The upper
+ * half is masked with a keyed hash of the address. A valid ID therefore proves that its sender
+ * receives at that address, which prevents reflection attacks.
  */
 uint64_t routes_session(struct tx *tx, uint64_t number, uint32_t ip, uint16_t port);
 
 /*
- * routes_addressed: a Raft frame, its source checked, is for this very disk. One for a disk that
- * had this node's number before is not: the network may have kept it, and who is blank believes
- * what it is told first. Its sender is told of this disk, by a frame without messages.
+ * Returns whether a Raft frame from a validated source is addressed to this disk. A delayed frame
+ * for this node's previous disk must be rejected, because a blank node trusts the first state that
+ * it receives. The sender learns the current disk ID from an empty frame.
  */
 bool routes_addressed(struct tx *tx, const struct frame_info *info, const struct wire_header *h);
 
 /*
- * With confirm.held. confirm_hold: keeps the answer to a read; or says BUSY at once. confirm_turn:
- * its part of a round, before that of the view service; returns how much it did.
+ * Confirmed reads, used if confirm.held is set. confirm_hold queues a read response or replies
+ * BUSY. confirm_poll runs before the view service in each poll iteration and returns the amount of
+ * work done.
  */
 uint64_t confirm_size(const struct worker_config *config, const struct superblock *sb);
 void confirm_hold(struct tx *tx, uint16_t shard, const struct action *a);

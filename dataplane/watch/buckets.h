@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * buckets.h: the buckets of a histogram that is exact for small values and has the same relative
- * width for all others: below 2 << sub_bits each value has one of its own, and every further power
- * of two has 1 << sub_bits of them.
+ * Log-linear histogram buckets. Each value below 2 << sub_bits has its own bucket, and each further
+ * power of two is divided into 1 << sub_bits buckets.
  */
 #ifndef CAIRN_DATAPLANE_WATCH_BUCKETS_H
 #define CAIRN_DATAPLANE_WATCH_BUCKETS_H
 
 #include "replication/core/base.h"
 
-/* buckets_of: the bucket of a value. */
+/* Returns the bucket that contains the value. */
 static inline uint32_t buckets_of(uint64_t value, uint32_t sub_bits)
 {
 	uint32_t shift;
@@ -20,7 +19,7 @@ static inline uint32_t buckets_of(uint64_t value, uint32_t sub_bits)
 	return (shift << sub_bits) + (uint32_t)(value >> shift);
 }
 
-/* buckets_last: the largest value of a bucket. */
+/* Returns the largest value in the bucket. */
 static inline uint64_t buckets_last(uint32_t bucket, uint32_t sub_bits)
 {
 	uint32_t shift;

@@ -18,7 +18,7 @@ static void count(struct follow *f, uint32_t stage, uint64_t from_ns, uint64_t t
 	latency_add(&f->to->stage[stage], (to_ns - min_u64(from_ns, to_ns)) / 1000, 1);
 }
 
-/* ---- a client's request ---------------------------------------------------------------------- */
+/* ---- client requests ------------------------------------------------------------------------- */
 
 static uint64_t bit_of(const struct follow_request *r)
 {
@@ -54,7 +54,7 @@ void follow_frame(struct follow *f, uint64_t now_ns, uint64_t session, const uin
 	uint32_t offset = WIRE_HEADER_BYTES;
 	struct wire_message m;
 
-	f->read.next_ns = now_ns + FOLLOW_PAUSE_NS; /* also frames without reads cost a look */
+	f->read.next_ns = now_ns + FOLLOW_PAUSE_NS; /* also rate-limit frames without reads */
 	while (offset < bytes &&
 	       wire_message_decode(payload, bytes, WIRE_REQUEST, &offset, &m) == WIRE_OK) {
 		if (is_read(&m)) {
@@ -64,7 +64,7 @@ void follow_frame(struct follow *f, uint64_t now_ns, uint64_t session, const uin
 	}
 }
 
-/* ends: true: this is its answer. */
+/* If `m` is the reply to the sampled request, ends the sample and returns true. */
 static bool ends(struct follow_request *r, uint64_t session, const struct wire_message *m)
 {
 	if (r->id == 0 || r->id != m->id || r->session != session)
@@ -85,13 +85,13 @@ void follow_end_request(struct follow *f, uint64_t now_ns, uint64_t session,
 			count(f, LATENCY_ANSWERED, f->request.began_ns, now_ns);
 	}
 	if (ends(&f->read, session, m) && done) {
-		f->read.next_ns = UINT64_MAX; /* until it is counted */
+		f->read.next_ns = UINT64_MAX; /* until sampler_sent records it */
 		f->read_ends = f->stamps = true;
 	}
 	f->ids = bit_of(&f->request) | bit_of(&f->read);
 }
 
-/* ---- an update that other nodes acknowledge -------------------------------------------------- */
+/* ---- replicated updates ---------------------------------------------------------------------- */
 
 void follow_update(struct follow *f, uint64_t now_ns, uint16_t shard, uint64_t id, uint8_t to)
 {
@@ -112,7 +112,7 @@ void follow_acked(struct follow *f, uint64_t now_ns, uint8_t from)
 	count(f, LATENCY_ACKED + from, max_u64(f->update.began_ns, f->update.sent_ns), now_ns);
 }
 
-/* ---- a record of the log --------------------------------------------------------------------- */
+/* ---- log records ----------------------------------------------------------------------------- */
 
 void follow_begin_record(struct follow *f, uint64_t now_ns)
 {
@@ -140,7 +140,7 @@ void follow_sent(struct follow *f, uint64_t now_ns, uint64_t clock_ns)
 	count(f, LATENCY_APPENDED, now_ns, clock_ns);
 }
 
-/* end_stage: the round may have begun before the stage did. */
+/* now_ns is the start of the poll iteration, which may precede the start of the stage. */
 static void end_stage(struct follow *f, enum latency_stage stage, uint64_t now_ns)
 {
 	now_ns = max_u64(now_ns, f->record.stage_ns);

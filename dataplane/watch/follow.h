@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * follow.h: follows some of a worker's writes through their stages (latency.h): at any time one
- * record of the log, whoever wrote it; one update that was sent to other nodes; one update of a
- * client, and one read. The next of its kind begins FOLLOW_PAUSE_NS after the last one at the
- * earliest, so it costs the same however many requests there are: at most 30,000 looks at the clock
- * a second. All other times are those of the rounds.
+ * Latency sampling (latency.h). At any time a worker samples at most one log record, one replicated
+ * update, one client update and one read. Samples of a kind start at least SAMPLE_INTERVAL_NS
+ * apart, so the cost is independent of the load: at most 30,000 clock reads per second. All other
+ * timestamps are those of the poll iterations.
  */
 #ifndef CAIRN_DATAPLANE_WATCH_FOLLOW_H
 #define CAIRN_DATAPLANE_WATCH_FOLLOW_H
@@ -12,57 +11,57 @@
 #include "dataplane/watch/latency.h"
 
 #define FOLLOW_PAUSE_NS	   100000u
-#define FOLLOW_PATIENCE_NS 5000000000ull /* what takes longer is lost, and does not count */
+#define FOLLOW_PATIENCE_NS 5000000000ull /* a sample that takes longer is discarded */
 
-/* follow_request: a client's; the first two fields are as in struct follow. */
+/* A sampled client request. struct sampler describes the first two fields. */
 struct follow_request {
 	uint64_t next_ns, began_ns;
-	uint64_t id; /* 0: none is followed */
+	uint64_t id; /* 0 if no sample is active */
 	uint64_t session;
 	enum latency_op op;
 };
 
 /*
- * Each kind has next_ns: when another one may begin: after the pause, or when the one at hand
- * counts as lost. began_ns: of the one at hand, or of the last one.
+ * For each kind, next_ns is the earliest start of the next sample: the end of the interval, or the
+ * timeout of the active sample. began_ns is the start of the latest sample.
  */
 struct follow {
 	struct latency_worker *to;
 	struct latency_ops *ops;
-	uint64_t appended; /* newest record of the log, when last looked */
-	bool stamps;	   /* something began in this round: it needs the clock */
+	uint64_t appended; /* newest log record at the last check */
+	bool stamps;	   /* a sample needs a clock read in this poll iteration */
 
 	struct {
 		uint64_t next_ns, began_ns;
-		uint64_t seq;	   /* in the log; 0: none is followed */
-		uint64_t stage_ns; /* when the stage before ended; 0: the first one has not */
+		uint64_t seq;	   /* log sequence; 0 if no sample is active */
+		uint64_t stage_ns; /* end of the previous stage; 0 during the first */
 		bool submitted;
 	} record;
 
 	struct {
 		uint64_t next_ns, began_ns;
-		uint64_t id;	  /* it is acknowledged by that */
-		uint64_t sent_ns; /* 0: not yet */
+		uint64_t id;	  /* identifies the update in acknowledgements */
+		uint64_t sent_ns; /* 0 until sent */
 		uint16_t shard;
-		uint8_t awaited; /* bitmap of nodes; 0: none is followed */
+		uint8_t awaited; /* bitmap of nodes; 0 if no sample is active */
 	} update;
 
 	struct follow_request request, read;
-	uint64_t ids;	/* a bit for the id of each of the two: most answers are of neither */
-	bool read_ends; /* it is answered in this round, which may be the one that it came in */
+	uint64_t ids;	/* bit (id & 63) of both requests, to skip most replies cheaply */
+	bool read_ends; /* the read completes in this poll iteration, possibly its first */
 };
 
-/* follow_init: `to`, `ops`: where it counts; NULL, both: nothing is ever followed. */
+/* `to` and `ops` receive the samples. If both are NULL, sampling is disabled. */
 void follow_init(struct follow *f, struct latency_worker *to, struct latency_ops *ops);
 
-/* ---- a client's request ---------------------------------------------------------------------- */
+/* ---- client requests ------------------------------------------------------------------------- */
 
 void follow_begin_request(struct follow *f, uint64_t now_ns, uint64_t session,
 			  const struct wire_message *m);
 void follow_end_request(struct follow *f, uint64_t now_ns, uint64_t session,
 			const struct wire_message *m);
 
-/* follow_request: an update has come. */
+/* Call when an update arrives. */
 static inline void follow_request(struct follow *f, uint64_t now_ns, uint64_t session,
 				  const struct wire_message *m)
 {
@@ -70,7 +69,7 @@ static inline void follow_request(struct follow *f, uint64_t now_ns, uint64_t se
 		follow_begin_request(f, now_ns, session, m);
 }
 
-/* follow_wants_read: it is time for one. follow_frame: the first of this frame's, if it has any. */
+/* Returns whether a read sample is due. If so, sampler_frame samples a frame's first read. */
 static inline bool follow_wants_read(const struct follow *f, uint64_t now_ns)
 {
 	return now_ns >= f->read.next_ns;
@@ -79,7 +78,7 @@ static inline bool follow_wants_read(const struct follow *f, uint64_t now_ns)
 void follow_frame(struct follow *f, uint64_t now_ns, uint64_t session, const uint8_t *payload,
 		  uint32_t bytes);
 
-/* follow_answer: a request is answered. One that is refused does not count. */
+/* Call for each reply. Refused requests are not counted. */
 static inline void follow_answer(struct follow *f, uint64_t now_ns, uint64_t session,
 				 const struct wire_message *m)
 {
@@ -87,9 +86,9 @@ static inline void follow_answer(struct follow *f, uint64_t now_ns, uint64_t ses
 		follow_end_request(f, now_ns, session, m);
 }
 
-/* ---- an update that other nodes acknowledge -------------------------------------------------- */
+/* ---- replicated updates ---------------------------------------------------------------------- */
 
-/* follow_wants_update: it is time for one. follow_update: this one is sent to these nodes now. */
+/* Returns whether a sample is due. If so, call sampler_update when sending an update. */
 static inline bool follow_wants_update(const struct follow *f, uint64_t now_ns)
 {
 	return now_ns >= f->update.next_ns;
@@ -97,7 +96,7 @@ static inline bool follow_wants_update(const struct follow *f, uint64_t now_ns)
 
 void follow_update(struct follow *f, uint64_t now_ns, uint16_t shard, uint64_t id, uint8_t to);
 
-/* follow_ack: that node has the update durably. */
+/* Call when a node has acknowledged an update as durable. */
 void follow_acked(struct follow *f, uint64_t now_ns, uint8_t from);
 
 static inline void follow_ack(struct follow *f, uint64_t now_ns, uint8_t from, uint16_t shard,
@@ -107,13 +106,13 @@ static inline void follow_ack(struct follow *f, uint64_t now_ns, uint8_t from, u
 		follow_acked(f, now_ns, from);
 }
 
-/* ---- a record of the log --------------------------------------------------------------------- */
+/* ---- log records ----------------------------------------------------------------------------- */
 
 void follow_begin_record(struct follow *f, uint64_t now_ns);
 
 /*
- * follow_round: the round that began at now_ns has sent its frames; `last`: sequence of the log's
- * newest record. True: follow_sent wants to know what the clock says now.
+ * Call after the poll iteration that started at now_ns has sent its frames. `last` is the newest
+ * log sequence. If the result is true, read the clock and call sampler_sent.
  */
 static inline bool follow_round(struct follow *f, uint64_t now_ns, uint64_t last)
 {
@@ -127,7 +126,10 @@ static inline bool follow_round(struct follow *f, uint64_t now_ns, uint64_t last
 
 void follow_sent(struct follow *f, uint64_t now_ns, uint64_t clock_ns);
 
-/* follow_waits: its write has not begun. follow_submitted: of all up to this sequence it has. */
+/*
+ * Returns whether the sampled record is still unsubmitted. If so, pass the last submitted sequence
+ * to sampler_submitted.
+ */
 static inline bool follow_waits(const struct follow *f)
 {
 	return f->record.seq != 0 && !f->record.submitted;
@@ -135,7 +137,7 @@ static inline bool follow_waits(const struct follow *f)
 
 void follow_submitted(struct follow *f, uint64_t now_ns, uint64_t seq);
 
-/* follow_durable: all up to this sequence are on the disk. */
+/* Call sampler_durable with the last durable sequence. */
 void follow_wrote(struct follow *f, uint64_t now_ns);
 
 static inline void follow_durable(struct follow *f, uint64_t now_ns, uint64_t seq)

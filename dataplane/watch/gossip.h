@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * gossip.h: how the daemons of a cluster tell each other a few bytes about their nodes, with no
- * network of their own: a file mapped by cairnd and by worker 0, with a slot for each node. What
- * cairnd writes into its node's slot is sent to the others once, and put into the same slot there
- * (service/status.c). It may be lost, or forged, and is only for people to see
- * (mgmt/watch/summary.h).
+ * Lets the daemons exchange short node summaries over the data network. cairnd and worker 0 map a
+ * file with one slot per node. Whatever cairnd writes to its own slot is sent once to each peer and
+ * stored in the same slot there (service/status.c). Gossip can be lost or forged, so it is used
+ * only for display (mgmt/watch/summary.h).
  */
 #ifndef CAIRN_DATAPLANE_WATCH_GOSSIP_H
 #define CAIRN_DATAPLANE_WATCH_GOSSIP_H
@@ -13,9 +12,9 @@
 #include "replication/core/raft_types.h"
 
 #define GOSSIP_MAGIC	     0x31534f474e524143ull
-#define GOSSIP_BYTES	     192u /* a shorter one is filled with zeros, a longer one cut */
+#define GOSSIP_BYTES	     192u /* messages are zero-padded or truncated to this size */
 #define GOSSIP_VERSION_BYTES 32u
-#define GOSSIP_TYPE	     (RAFT_TYPE_USER + 31) /* in frames of the view service */
+#define GOSSIP_TYPE	     (RAFT_TYPE_USER + 31) /* message type in view service frames */
 
 struct gossip_slot {
 	_Alignas(THREAD_LINE_BYTES) _Atomic uint32_t seq;
@@ -25,7 +24,7 @@ struct gossip_slot {
 struct gossip_region {
 	uint64_t magic;
 	int32_t pid;			    /* of the dataplane */
-	char version[GOSSIP_VERSION_BYTES]; /* likewise */
+	char version[GOSSIP_VERSION_BYTES]; /* of the dataplane */
 	struct gossip_slot node[NODES_MAX];
 };
 

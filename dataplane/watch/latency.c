@@ -99,7 +99,7 @@ uint64_t latency_mean_us(const struct latency *l)
 	return latency_sum_us(l) / max_u64(latency_count(l), 1);
 }
 
-/* The times of one bucket count as spread evenly over it. */
+/* Interpolates linearly within a bucket. */
 uint64_t latency_percentile_us(const struct latency *l, uint32_t percent)
 {
 	uint64_t rank = (latency_count(l) * percent + 99) / 100, below = 0;

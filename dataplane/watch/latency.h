@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * latency.h: where the time of a write goes: histograms of what each of its stages took, in a file
- * that others read. Each worker has a part of its own, which it alone writes, and counts the writes
- * there that it has followed (follow.h). Counts only grow; a reader may miss the newest.
+ * Latency histograms for each stage of a write, in a file that other processes read. Each worker
+ * records its samples (follow.h) in its own part. Counts only increase, and a reader may miss the
+ * latest increments.
  */
 #ifndef CAIRN_DATAPLANE_WATCH_LATENCY_H
 #define CAIRN_DATAPLANE_WATCH_LATENCY_H
@@ -10,21 +10,21 @@
 #include "replication/core/wire.h"
 
 #define LATENCY_MAGIC	 0x3154414c4e524143ull
-#define LATENCY_SUB_BITS 3u  /* a bucket is at most an eighth wide (buckets.h) */
-#define LATENCY_MAX_BITS 24u /* in us: from 16 s on all are in the last one */
+#define LATENCY_SUB_BITS 3u  /* relative bucket width of at most 12.5% (buckets.h) */
+#define LATENCY_MAX_BITS 24u /* in us; the last bucket holds everything from 16 s */
 #define LATENCY_BUCKETS	 ((LATENCY_MAX_BITS - LATENCY_SUB_BITS + 1) << LATENCY_SUB_BITS)
 
-/* latency_stage: each begins where the one before ends, but for ACKED and ANSWERED. */
+/* Each stage starts when the previous one ends, except ANSWERED and ACKED. */
 enum latency_stage {
-	LATENCY_APPENDED,  /* from its frame until it is in the log's next batch, and sent */
-	LATENCY_SUBMITTED, /* until the write of that batch begins */
-	LATENCY_DURABLE,   /* until that is on the disk */
-	LATENCY_ANSWERED,  /* a client's update, from its frame to the answer */
-	LATENCY_ACKED,	   /* + node: from when it was sent until that node has it durably */
+	LATENCY_APPENDED,  /* from receipt until appended to the open batch and sent */
+	LATENCY_SUBMITTED, /* until the batch is submitted to the disk */
+	LATENCY_DURABLE,   /* until the batch is durable */
+	LATENCY_ANSWERED,  /* a client's update, from receipt to reply */
+	LATENCY_ACKED,	   /* plus node ID: from sending until that node's acknowledgement */
 	LATENCY_STAGES = LATENCY_ACKED + NODES_MAX,
 };
 
-/* latency_op: kinds of requests, each from its frame to its answer. */
+/* Request types, each measured from receipt to reply. */
 enum latency_op {
 	LATENCY_GET,
 	LATENCY_SCAN,
@@ -36,7 +36,7 @@ enum latency_op {
 };
 
 struct latency {
-	uint64_t bucket[LATENCY_BUCKETS]; /* by time in us */
+	uint64_t bucket[LATENCY_BUCKETS]; /* by duration in us */
 };
 
 struct latency_worker {
@@ -52,28 +52,28 @@ struct latency_region {
 	int32_t pid; /* of the dataplane */
 	uint32_t worker_count;
 	struct latency_worker worker[WORKERS_MAX];
-	struct latency_ops ops[WORKERS_MAX]; /* the file of an earlier release ends before them */
+	struct latency_ops ops[WORKERS_MAX]; /* absent from files written by a5a34e5 */
 };
 
-/* latency_stage_name: "appended", .., "acked_0", .. */
+/* Returns a name such as "appended" or "acked_0". */
 const char *latency_stage_name(enum latency_stage stage);
 
-/* latency_op_of: of a request; an EDIT counts as cas, or delete. latency_op_name: "get", ... */
+/* Classify a request and name the class, such as "get". An EDIT counts as cas or delete. */
 enum latency_op latency_op_of(enum wire_type type);
 const char *latency_op_name(enum latency_op op);
 
-/* latency_add: so many times of so many us. */
+/* Adds `count` samples of `us` microseconds. */
 void latency_add(struct latency *l, uint64_t us, uint64_t count);
 
-/* latency_merge: adds all of `from`. latency_subtract: what came since it was `before`. */
+/* latency_merge adds `from`. latency_subtract leaves the samples taken since `before`. */
 void latency_merge(struct latency *l, const struct latency *from);
 void latency_subtract(struct latency *l, const struct latency *before);
 
-/* latency_gather: sums over all workers; stages and ops are overwritten. */
+/* Overwrites both arrays with the sums over all workers. */
 void latency_gather(const struct latency_region *r, struct latency ret_stages[LATENCY_STAGES],
 		    struct latency ret_ops[LATENCY_OPS]);
 
-/* All of them 0 when it is empty. latency_percentile_us: percent 1..100. */
+/* All return 0 for an empty histogram. `percent` is 1..100. */
 uint64_t latency_count(const struct latency *l);
 uint64_t latency_sum_us(const struct latency *l);
 uint64_t latency_mean_us(const struct latency *l);

@@ -9,7 +9,7 @@ static uint64_t size_of(const struct tap_record *r)
 	return sizeof(*r) + round_up(r->bytes, 8);
 }
 
-/* write_at: returns where the next one goes. */
+/* Returns the position of the next record. */
 static uint64_t write_at(struct tap_ring *ring, uint64_t head, const struct tap_record *r,
 			 const void *data)
 {

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tap.h: a capture of what a worker receives, sends and logs, for `cairnctl top` and `trace`: a
- * ring in a file, which the worker writes (base/tapping.c) while cairnd wants it. All decoding is
- * the reader's work. The worker never waits: when the ring is full it leaves out everything until
- * it is empty again, so what is there has few gaps, and each is marked. A reader that dies thus
- * ends it.
+ * Captures what a worker receives, sends and logs, for `cairnctl top` and `cairnctl trace`. While
+ * cairnd has enabled the tap, the worker writes to a ring in a shared file (base/tapping.c). The
+ * reader does all decoding.
+ *
+ * The worker never waits. When the ring is full, it drops all records until the ring is empty
+ * again, so gaps are few and each is marked. This also ends the capture if the reader dies.
  */
 #ifndef CAIRN_DATAPLANE_WATCH_TAP_H
 #define CAIRN_DATAPLANE_WATCH_TAP_H
@@ -19,17 +20,17 @@
 
 enum tap_want {
 	TAP_NOTHING,
-	TAP_CLIENTS, /* their frames, and the answers */
-	TAP_ALL,     /* frames of shards, too, and the log */
+	TAP_CLIENTS, /* client requests and replies */
+	TAP_ALL,     /* also replication frames and log events */
 };
 
 enum tap_kind {
-	TAP_CAME,      /* data: a UDP payload, not checked; ip, port: from where */
-	TAP_LEFT,      /* likewise; to where */
-	TAP_LOGGED,    /* value: sequence of an update's record; data: struct tap_update, its key */
-	TAP_SUBMITTED, /* value: the write of all records up to it has begun */
-	TAP_DURABLE,   /* value: they are on the disk */
-	TAP_GAP,       /* something was left out before this */
+	TAP_CAME,      /* data: unvalidated UDP payload; ip, port: source */
+	TAP_LEFT,      /* data: UDP payload; ip, port: destination */
+	TAP_LOGGED,    /* value: an update's log sequence; data: struct tap_update, then the key */
+	TAP_SUBMITTED, /* value: last sequence submitted to the disk */
+	TAP_DURABLE,   /* value: last durable sequence */
+	TAP_GAP,       /* records were dropped before this one */
 };
 
 struct tap_record {
@@ -37,23 +38,23 @@ struct tap_record {
 	uint64_t value;
 	uint32_t ip;
 	uint16_t port;
-	uint16_t bytes : 12; /* of the data behind it */
+	uint16_t bytes : 12; /* length of the data that follows */
 	uint16_t kind : 4;
 };
 
 struct tap_update {
 	struct request_id request_id;
-	uint64_t index; /* engine raft: of its entry; 0 */
+	uint64_t index; /* Raft log index; 0 with the Hermes engine */
 	uint64_t shard;
 };
 
-/* Positions are bytes, and run free. A record that begins near the end goes on beyond it. */
+/* Positions are free-running byte counts. A record near the end overhangs instead of wrapping. */
 struct tap_ring {
-	/* The worker's. Of the frames that clients sent, so many are in the ring; so many not. */
+	/* Written by the worker. `taken` and `missed` count captured and dropped client frames. */
 	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t head;
 	_Atomic uint64_t taken, missed;
-	_Atomic bool full; /* it leaves out everything */
-	/* The reader's. It gives `data` its memory before it wants anything. */
+	_Atomic bool full; /* records are being dropped */
+	/* Written by the reader, which allocates the pages of `data` before enabling the tap. */
 	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t tail;
 	_Alignas(THREAD_LINE_BYTES) _Atomic uint32_t want; /* enum tap_want */
 	_Alignas(THREAD_LINE_BYTES)
@@ -72,12 +73,12 @@ static inline size_t tap_region_bytes(uint32_t worker_count)
 	return sizeof(struct tap_region) + worker_count * sizeof(struct tap_ring);
 }
 
-/* tap_put: the worker adds a record, with r->bytes of data. false: it is left out. */
+/* Appends a record with r->bytes of data. Returns false if it was dropped. */
 bool tap_put(struct tap_ring *ring, const struct tap_record *r, const void *data);
 
 /*
- * tap_first: the oldest record, whose data follow it; NULL: there is none. It stays the reader's
- * until tap_drop. tap_clear: drops all.
+ * tap_first returns the oldest record, followed by its data, or NULL. The record stays valid until
+ * tap_drop. tap_clear drops all records.
  */
 const struct tap_record *tap_first(const struct tap_ring *ring);
 void tap_drop(struct tap_ring *ring, const struct tap_record *first);

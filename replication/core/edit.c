@@ -6,7 +6,7 @@
 _Static_assert(EDIT_HEAD_BYTES + VALUE_BYTES_MAX <= FIELD_BYTES_MAX, "any value fits an EDIT");
 _Static_assert(META_TIMED_BYTES <= EDIT_HEAD_BYTES, "and what that leaves fits an INV");
 
-/* ---- bytes ----------------------------------------------------------------------------------- */
+/* ---- encoding -------------------------------------------------------------------------------- */
 
 void edit_stamp(uint8_t *head, const struct deadline *deadline)
 {
@@ -112,14 +112,14 @@ uint32_t edit_room_of_any(const struct wire_message *m, const struct entry *e)
 	if (edit.change == EDIT_ADD)
 		bytes = NUMBER_BYTES_MAX;
 	else if (edit.change == EDIT_SPLICE)
-		bytes = VALUE_BYTES_MAX; /* other splices may come first */
+		bytes = VALUE_BYTES_MAX; /* other splices may be applied first */
 	else if (edit.change == EDIT_NONE)
 		bytes = now;
 	return min_u32(bytes + META_TIMED_BYTES,
 		       min_u32(FIELD_BYTES_MAX, UPDATE_BYTES_MAX - m->key_bytes));
 }
 
-/* ---- what it does ---------------------------------------------------------------------------- */
+/* ---- execution ------------------------------------------------------------------------------- */
 
 bool edit_may(const struct edit *edit, const struct entry *e)
 {
@@ -143,7 +143,7 @@ static void print(struct edit_result *r)
 	r->value = (struct value) { text, number_print(text, r->number), 0 };
 }
 
-/* copy: a value that is to be written over itself. A reference value_with copies anyway. */
+/* Copies a value that is about to overwrite itself. value_with already copies references. */
 static struct value copy(struct value v, struct edit_result *r)
 {
 	if (v.flags == 0)
@@ -151,7 +151,7 @@ static struct value copy(struct value v, struct edit_result *r)
 	return v;
 }
 
-/* add, splice: old: plain; its data are NULL if there is no key. */
+/* In add and splice, `old` comes from value_plain. Its data is NULL if the key does not exist. */
 static enum status add(const struct edit *edit, struct value old, struct edit_result *r)
 {
 	if (old.data && (old.flags != 0 || !number_parse(old.data, old.bytes, &r->number)))
@@ -179,7 +179,7 @@ static enum status splice(const struct edit *edit, struct value old, struct edit
 	return STATUS_OK;
 }
 
-/* give_deadline: to r->value; old: the key's, or NULL. */
+/* Sets the expiry time of r->value. `old` is the key's current expiry time, or NULL. */
 static void give_deadline(const struct edit *edit, struct deadline *old, struct edit_result *r)
 {
 	const struct deadline *deadline = old;

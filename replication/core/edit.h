@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * edit.h: what an update does to a key: a guard, a change, and what becomes of the deadline. Every
- * request is a case of this, so both engines decide by edit_run. It looks at no clock.
+ * The effect of an update on a key, expressed as a guard, a change to the value and a change to the
+ * TTL. Every update request maps to this form, so both engines execute it with edit_run, which
+ * reads no clock.
  *
- * The value of an EDIT; the version that its guard names is in the message's head:
- *   0  u8 guard | change << 4   1  u8 timing   2  u16 bytes to compare   4  u32 clock
- *   8  i64 number   16  u64 ms   24  u64 ms when the time began
- *  32  the bytes to compare, then those to write
- * Clients send no clock and no beginning: the node that orders it puts them in (edit_stamp).
+ * The value of an EDIT message follows. The guard's version is in the message header.
+ *
+ *   0  u8 guard | change << 4   1  u8 timing   2  u16 length to compare   4  u32 clock
+ *   8  i64 number   16  u64 ms   24  u64 start of the TTL in ms
+ *  32  the bytes to compare, then the bytes to write
+ *
+ * Clients leave the clock and the start zero. The node that orders the update sets them
+ * (edit_stamp).
  */
 #ifndef CAIRN_REPLICATION_CORE_EDIT_H
 #define CAIRN_REPLICATION_CORE_EDIT_H
@@ -15,7 +19,7 @@
 #include "replication/core/wire.h"
 
 #define EDIT_HEAD_BYTES 32u
-/* Of key and value together, in an EDIT or with a deadline. */
+/* Limit on key plus value, for an EDIT or a key with a TTL. */
 #define EDIT_BYTES_MAX (UPDATE_BYTES_MAX - EDIT_HEAD_BYTES)
 #define EDIT_AT_END    (-1)
 
@@ -23,27 +27,27 @@ enum edit_guard {
 	EDIT_IF_ANY,
 	EDIT_IF_ABSENT,
 	EDIT_IF_PRESENT,
-	EDIT_IF_VERSION, /* of a key that exists: nodes forget a deletion's at different times */
+	EDIT_IF_VERSION, /* existing keys only: nodes collect tombstones at different times */
 	EDIT_IF_VALUE,
 	EDIT_GUARD_COUNT
 };
 
 enum edit_change {
-	EDIT_NONE, /* the same value, in a new version */
+	EDIT_NONE, /* keep the value, but create a new version */
 	EDIT_PUT,
 	EDIT_DELETE,
-	EDIT_SPLICE, /* at the offset `number`, or EDIT_AT_END; a gap is filled with zeros */
-	EDIT_ADD,    /* `number` to a decimal one; no key counts as 0 */
+	EDIT_SPLICE, /* write at offset `number` or EDIT_AT_END; a gap is zero-filled */
+	EDIT_ADD,    /* add `number` to a decimal value; a missing key counts as 0 */
 	EDIT_CHANGE_COUNT
 };
 
 enum edit_timing {
 	EDIT_KEEP,
 	EDIT_CLEAR,
-	EDIT_IN,    /* ms from now */
-	EDIT_AT,    /* ms since 1970 */
-	EDIT_LATER, /* by ms; a key without a deadline gets none */
-	EDIT_FIRST, /* as EDIT_IN, unless it has one */
+	EDIT_IN,    /* expire `ms` from now */
+	EDIT_AT,    /* expire at Unix time `ms` */
+	EDIT_LATER, /* extend by `ms`; no effect on a key without a TTL */
+	EDIT_FIRST, /* like EDIT_IN, but only if the key has no TTL */
 	EDIT_TIMING_COUNT
 };
 
@@ -51,42 +55,43 @@ struct edit {
 	uint8_t guard, change, timing;
 	struct op_ts version;
 	int64_t number;
-	struct deadline deadline; /* due_ms: `ms`, until it is stamped */
+	struct deadline deadline; /* due_ms holds `ms` until the edit is stamped */
 	struct value compare, value;
 };
 
 struct edit_result {
-	struct value value; /* may lie in the request, or in `room` */
-	int64_t number;	    /* ADD: the sum; SPLICE: bytes of the value */
-	bool is_derived;    /* the edit and that number do not tell the value: the key did */
+	struct value value; /* points into the request or into `room` */
+	int64_t number;	    /* ADD: the sum; SPLICE: the new length */
+	bool is_derived;    /* the value cannot be rebuilt from the edit and `number` alone */
 	uint8_t room[FIELD_BYTES_MAX];
 };
 
-/* edit_counts: its answer has a number. edit_is_relative: it needs a stamp. */
+/* Returns whether the reply carries a number. */
 static inline bool edit_counts(const struct edit *edit)
 {
 	return edit->change == EDIT_ADD || edit->change == EDIT_SPLICE;
 }
 
+/* Returns whether the edit needs edit_stamp. */
 static inline bool edit_is_relative(const struct edit *edit)
 {
 	return edit->timing == EDIT_IN || edit->timing == EDIT_FIRST;
 }
 
-/* edit_ok: what an update's value says of itself holds; metadata are not looked at. */
+/* Validates the structure of an update's value. Does not check value metadata. */
 bool edit_ok(const struct wire_message *m);
 
-/* edit_encode: the head of an EDIT's value. edit_stamp: puts a node's deadline into one. */
+/* edit_encode writes the header of an EDIT's value, and edit_stamp sets the expiry time in it. */
 void edit_encode(uint8_t *out, const struct edit *edit);
 void edit_stamp(uint8_t *head, const struct deadline *deadline);
 
-/* edit_of: of any update that was decoded: PUT to DELV, EDIT, EDIT_DEL. */
+/* Converts any decoded update (PUT to DELV, EDIT, EDIT_DEL). */
 struct edit edit_of(const struct wire_message *m);
 
-/* edit_written_at: where in such an update's value the one begins that it writes. */
+/* Returns the offset of the bytes to write within the update's value. */
 uint32_t edit_written_at(const struct wire_message *m);
 
-/* edit_room: bytes that the key's value may take after it; e: as it is now, or NULL. */
+/* Returns the maximum size of the value after the update. `e` is the current entry, or NULL. */
 uint32_t edit_room_of_any(const struct wire_message *m, const struct entry *e);
 
 static inline uint32_t edit_room(const struct wire_message *m, const struct entry *e)
@@ -94,19 +99,20 @@ static inline uint32_t edit_room(const struct wire_message *m, const struct entr
 	return m->type < WIRE_INCR ? m->value_bytes : edit_room_of_any(m, e);
 }
 
-/* edit_may: its guard lets it. e NULL: the key has no entry. */
+/* Returns whether the guard holds. `e` is NULL if the key has no entry. */
 bool edit_may(const struct edit *edit, const struct entry *e);
 
 /*
- * edit_run: OK: *ret is what the key is to hold; e is not changed. Else CONFLICT; NOT_FOUND: there
- * is nothing to keep or to delete; NOT_A_NUMBER, OVERFLOW; TOO_LARGE: also a splice of a body.
+ * Computes the key's new value in *ret without changing `e`. Returns OK, CONFLICT, NOT_FOUND
+ * (nothing to keep or delete), NOT_A_NUMBER, OVERFLOW or TOO_LARGE (also for a splice of a large
+ * value).
  */
 enum status edit_run(const struct edit *edit, const struct entry *e, struct edit_result *ret);
 
-/* edit_redo: of one that was OK, with ret->number, and not derived: the same without its key. */
+/* Rebuilds the result of a successful, non-derived edit from ret->number, without the key. */
 void edit_redo(const struct edit *edit, struct edit_result *ret);
 
-/* edit_number: what it answered, if the entry holds what it left; false: that does not tell. */
+/* Recovers the reply's number from an entry that holds the edit's result. False if it cannot. */
 bool edit_number(const struct edit *edit, const struct entry *e, int64_t *ret_number);
 
 #endif

@@ -9,7 +9,7 @@ void pieces_begin(struct pieces *p, uint32_t bytes)
 	p->count = p->missing = pieces_of(bytes);
 }
 
-/* parts_until: bitmap of the parts of a piece up to this byte of it. */
+/* Returns the bitmap of the parts that cover the first `end` bytes of a fragment. */
 static uint32_t parts_until(uint32_t end)
 {
 	return (1u << (end + PIECE_PART_BYTES - 1) / PIECE_PART_BYTES) - 1;
@@ -20,7 +20,7 @@ bool pieces_has(const struct pieces *p, uint32_t piece)
 	return p->parts[piece] == parts_until(piece_length(p->bytes, piece));
 }
 
-/* ---- questions ------------------------------------------------------------------------------- */
+/* ---- requests -------------------------------------------------------------------------------- */
 
 static bool is_lost(const struct pieces *p, uint32_t piece)
 {
@@ -48,7 +48,7 @@ static uint32_t first_lost(const struct pieces *p)
 	return word * 64 + (uint32_t)__builtin_ctzll(p->lost[word]);
 }
 
-/* ask_from: for pieces among 64, as far as the window allows; 0: all that were due are here. */
+/* Requests among the 64 fragments from `first`, within the window. Returns 0 if none is needed. */
 static uint64_t ask_from(struct pieces *p, uint32_t first)
 {
 	uint64_t wanted = 0;
@@ -91,16 +91,16 @@ void pieces_late(struct pieces *p)
 	p->asked_count = 0;
 }
 
-/* ---- answers --------------------------------------------------------------------------------- */
+/* ---- responses ------------------------------------------------------------------------------- */
 
-/* arrived: this piece is whole. What was asked for before it should have come before it. */
+/* Handles a completed fragment. Any fragment requested before it should already have arrived. */
 static void arrived(struct pieces *p, uint32_t piece)
 {
 	uint32_t at = 0, kept = 0;
 
 	while (at < p->asked_count && p->asked[at].piece != piece)
 		at++;
-	if (at == p->asked_count) { /* it had been given up */
+	if (at == p->asked_count) { /* already presumed lost */
 		if (is_lost(p, piece))
 			find(p, piece);
 		return;

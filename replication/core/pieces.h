@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * pieces.h: a body on its way to who asked for it: which pieces have come, which are under way, and
- * which to ask for next (docs/internals/large-values.md). The caller sends the questions, keeps the
- * bytes, and says when nothing has come for too long.
+ * Receiver state for the transfer of a large value: which fragments ("pieces") have arrived, which
+ * are in flight and which to request next (docs/internals/large-values.md). The caller sends the
+ * requests, stores the data and reports timeouts.
  *
- * Pieces come in the order in which they were asked for. So one that PIECES_OVERTAKEN later ones
- * have overtaken is lost, and is asked for again, alone. On a narrow path a piece comes in halves
- * or quarters.
+ * Fragments normally arrive in the order requested. Once PIECES_OVERTAKEN later ones have arrived,
+ * a fragment is presumed lost and is requested again selectively. On a path with a small MTU, a
+ * fragment arrives in halves or quarters.
  */
 #ifndef CAIRN_REPLICATION_CORE_PIECES_H
 #define CAIRN_REPLICATION_CORE_PIECES_H
@@ -14,8 +14,8 @@
 #include "replication/core/types.h"
 
 #define PIECES_MAX	 ((BODY_BYTES_MAX + PIECE_BYTES - 1) / PIECE_BYTES)
-#define PIECES_WINDOW	 32u /* under way at once */
-#define PIECES_AT_ONCE	 8u  /* one question asks for so many, or for all that are left */
+#define PIECES_WINDOW	 32u /* fragments in flight */
+#define PIECES_AT_ONCE	 8u  /* window space needed before the next request */
 #define PIECES_OVERTAKEN 8u
 #define PIECE_PARTS	 4u
 #define PIECE_PART_BYTES (PIECE_BYTES / PIECE_PARTS)
@@ -23,36 +23,32 @@
 _Static_assert(PIECE_PART_BYTES *PIECE_PARTS == PIECE_BYTES, "parts are equal");
 
 struct pieces {
-	uint32_t bytes; /* of the body */
+	uint32_t bytes; /* size of the value */
 	uint32_t count, missing;
-	uint32_t next; /* no piece from here on was asked for yet */
+	uint32_t next; /* first fragment not yet requested */
 	uint32_t lost_count;
 	uint32_t asked_count;
 	struct {
 		uint16_t piece;
-		uint16_t overtaken; /* by so many */
-	} asked[PIECES_WINDOW];	    /* in this order */
+		uint16_t overtaken; /* later fragments that have arrived */
+	} asked[PIECES_WINDOW];	    /* in request order */
 	uint64_t lost[(PIECES_MAX + 63) / 64];
-	uint8_t parts[PIECES_MAX]; /* bitmap of those that have come */
+	uint8_t parts[PIECES_MAX]; /* per fragment: bitmap of received parts */
 };
 
-/* pieces_begin: of a body of 1..BODY_BYTES_MAX bytes. */
+/* Starts the transfer of a value of 1..BODY_BYTES_MAX bytes. */
 void pieces_begin(struct pieces *p, uint32_t bytes);
 
-/*
- * pieces_ask: the next question: the pieces *ret_first + i for each bit i of the result; 0: none
- * now.
- */
+/* Returns the next request, in which bit i stands for fragment *ret_first + i, or 0 if none. */
 uint64_t pieces_ask(struct pieces *p, uint32_t *ret_first);
 
-/*
- * pieces_take: these bytes have come; false: they were here already, or are no part of a piece.
- * pieces_has: all of that piece is here.
- */
+/* Records a received range. Returns false if it is a duplicate or not a valid part. */
 bool pieces_take(struct pieces *p, uint32_t offset, uint32_t bytes);
+
+/* Returns whether the fragment is complete. */
 bool pieces_has(const struct pieces *p, uint32_t piece);
 
-/* pieces_late: nothing has come for too long: what is under way is lost. */
+/* Marks all fragments in flight as lost. */
 void pieces_late(struct pieces *p);
 
 static inline uint32_t pieces_of(uint32_t bytes)
@@ -60,13 +56,13 @@ static inline uint32_t pieces_of(uint32_t bytes)
 	return (bytes + PIECE_BYTES - 1) / PIECE_BYTES;
 }
 
-/* piece_length: of that piece of a body of so many bytes. */
+/* Returns the length of the given fragment of a value of `bytes`. */
 static inline uint32_t piece_length(uint32_t bytes, uint32_t piece)
 {
 	return min_u32(bytes - piece * PIECE_BYTES, PIECE_BYTES);
 }
 
-/* piece_part_bytes: how a piece is cut for messages with room for so many bytes; 0: too few. */
+/* Returns the largest part size that fits in `room` bytes, or 0 if none does. */
 static inline uint32_t piece_part_bytes(uint32_t room)
 {
 	for (uint32_t bytes = PIECE_BYTES; bytes >= PIECE_PART_BYTES; bytes /= 2)

@@ -1,71 +1,73 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* questions.h: what a replica is told beside events, and what it answers (replica.h). */
+/* Types for configuring and querying a replica outside its event interface (replica.h). */
 #ifndef CAIRN_REPLICATION_CORE_QUESTIONS_H
 #define CAIRN_REPLICATION_CORE_QUESTIONS_H
 
 #include "replication/core/types.h"
 
-/* replica_limits: the caller's part of a replica; it writes there between steps. */
+/* Fields that the caller sets between steps. */
 struct replica_limits {
 	/*
-	 * What the network carries now. An update of a larger key and value than carry_bytes is
-	 * refused as TOO_LARGE. One above sure_bytes, which is no more than that, may be too large:
-	 * it is taken as lost on its way here; its client sends it again, and by then more is
-	 * known.
+	 * Path MTU limits on key plus value, with sure_bytes <= carry_bytes. An update above
+	 * carry_bytes is refused with TOO_LARGE. One between the two may not fit and is dropped. By
+	 * the time that the client retries, MTU discovery will have progressed.
 	 */
 	uint16_t carry_bytes, sure_bytes;
-	uint16_t payload_bytes; /* of the largest frame that this node's port takes, for clients */
-	uint8_t values; /* it takes values of up to 1 << values bytes; 0: what a message holds */
-	/* The wall clock, less now_ns, in ms. A node without one takes no part in keeping time. */
+	uint16_t payload_bytes; /* largest payload that this node's port accepts from clients */
+	uint8_t values;		/* log2 of the largest value accepted; 0 disables large values */
+	/* Wall clock minus now_ns, in ms. A node without one takes no part in timekeeping. */
 	bool has_wall;
 	int64_t wall_offset_ms;
-	/* Engine raft: the store fills up: tombstones go though a node that is away could use them.
-	 */
+	/* Raft engine: memory is low, so collect even tombstones that an offline node could use. */
 	bool tight;
 	/*
-	 * Engine raft: the view may be one from before this node began. The shard does not follow
-	 * that: a node that it names may be gone, and its number be given away.
+	 * Raft engine: the view may predate this node's start. The shard must not follow it,
+	 * because a node in it may have been removed and its ID reused.
 	 */
 	bool old_view;
 };
 
 struct replica_status {
-	bool linked;  /* this node is a member of the view; engine raft: it knows who leads */
-	bool joined;  /* this shadow holds, durably, everything committed: it may become a member */
-	bool retired; /* it was in the write set, and was left out: it must be started again */
-	bool copying; /* engine raft: it lacks more than the log in memory holds; reads wait */
-	bool others_have_room; /* all other members are heard, and say so */
-	uint8_t there;	       /* bitmap: the others that were heard lately */
-	/* Who has to get an update, this node too; engine raft: who follows sends to the leader. */
+	bool linked;  /* this node is a member of the view; Raft engine: it knows the leader */
+	bool joined;  /* this shadow has all committed updates on disk and can be promoted */
+	bool retired; /* this node was excluded from the write set and must restart */
+	bool copying; /* Raft engine: lags beyond the in-memory log, so reads wait */
+	bool others_have_room; /* all other members are reachable and report free space */
+	uint8_t there;	       /* bitmap of peers heard from recently */
+	/*
+	 * Nodes that must receive an update, including this one. A Raft follower sends updates to
+	 * the leader.
+	 */
 	uint8_t holders;
-	uint8_t raft_nodes; /* that a raft shard may count on: they must not be forgotten yet */
-	uint8_t old_node;   /* one whose release knows no large values; RAFT_NODE_NONE: all do */
-	uint32_t
-		value_bytes; /* the largest that all of the view take; 0: one has not said it yet */
-	uint64_t unapplied;  /* engine raft: entries of the log */
-	uint64_t floor;	     /* no tombstone that this node has forgotten had a larger version */
+	uint8_t raft_nodes;   /* nodes that a Raft shard may still rely on; not yet removable */
+	uint8_t old_node;     /* a node without large-value support, or RAFT_NODE_NONE */
+	uint32_t value_bytes; /* largest value that the whole view accepts; 0 until all report */
+	uint64_t unapplied;   /* Raft engine: unapplied log entries */
+	uint64_t floor;	      /* upper bound on the versions of collected tombstones */
 };
 
-/* replica_client: of a session's number. */
+/* The result of looking up a session ID. */
 struct replica_client {
-	bool known;    /* the session exists, so its requests may cost memory */
-	bool moved;    /* it does but for the upper half: its client speaks from another address */
+	bool known;    /* the session exists, so its requests may allocate memory */
+	bool moved;    /* only the ID's upper half differs: the client's address has changed */
 	uint8_t knows; /* WIRE_KNOWS_* */
-	uint32_t ip;   /* where it was opened from: nobody else is sent much for a short question */
+	/*
+	 * Address that opened the session. Only it gets large responses, to prevent amplification.
+	 */
+	uint32_t ip;
 };
 
-/* What an update whose value is still to come would meet. */
+/* How the replica would handle an update whose large value has not been fetched yet. */
 enum judgement {
-	JUDGED_ANSWERED, /* it is answered without the value, from what is known */
-	JUDGED_DROPPED,	 /* it is sent again */
-	JUDGED_WAITS,	 /* the node asked before may still execute it: the answer is WAIT */
-	JUDGED_NEWS,	 /* it may have to be executed here */
+	JUDGED_ANSWERED, /* it can reply without the value */
+	JUDGED_DROPPED,	 /* it drops the update and the client retries */
+	JUDGED_WAITS,	 /* it replies WAIT: the previous node may still execute the update */
+	JUDGED_NEWS,	 /* it may have to execute the update */
 };
 
 enum tombstone {
-	TOMBSTONE_STAYS,  /* or it is none */
-	TOMBSTONE_UNSURE, /* word that all have it was lost, or was before this life: EVENT_ASSURE
-			   */
+	TOMBSTONE_STAYS,  /* must be kept, or is not a tombstone */
+	TOMBSTONE_UNSURE, /* its validation was lost or predates the restart: send EVENT_ASSURE */
 	TOMBSTONE_GOES,
 };
 

@@ -22,7 +22,7 @@ static uint32_t length_of(const struct entry *e)
 	return value_length(e->flags, entry_value(e), e->value_bytes);
 }
 
-/* name_key: false: it does not fit beside those that are there. */
+/* Appends an item for the key. Returns false if the response is full. */
 static bool name_key(struct scan_answer *a, const struct entry *e, uint32_t place, bool unsure)
 {
 	uint32_t bytes = SCAN_ITEM_BYTES + e->key_bytes;
@@ -49,7 +49,7 @@ bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool
 {
 	bool count = (a->flags & WIRE_COUNT) != 0;
 	bool exists = entry_exists(e) && !overdue;
-	/* A delete under way may yet be refused: then the key was there all the time. */
+	/* A delete in flight may still fail, in which case the key existed throughout. */
 	bool unsure = overdue || (!exists && e->version != 0 && e->state != HERMES_VALID);
 
 	if ((unsure || (exists && !count)) && !name_key(a, e, place, unsure))

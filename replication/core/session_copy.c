@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What is known about clients, as bytes: for a node that joins, and for the log. */
+/* Serialises client sessions for state transfer and for checkpoints. */
 #include "replication/core/session.h"
 
 _Static_assert(SESSION_PACK_BYTES <= VALUE_BYTES_MAX, "a pack travels as one message's value");
 
-#define RECENT_NS  60000000000ull
-#define NOBODY	   UINT64_MAX /* a client, to the release before: so that can read the log still */
-#define PLACE_BITS 9u	      /* of SESSION_PACK_PLACE; the others hold `narrowed` */
+#define RECENT_NS 60000000000ull
+/* Marks a gap. Releases that do not know the marker read it as an ordinary client. */
+#define NOBODY	   UINT64_MAX
+#define PLACE_BITS 9u /* of SESSION_PACK_PLACE; the other bits hold `narrowed` */
 
 _Static_assert(OWN_PLACES + SESSION_WINDOW < 1u << PLACE_BITS, "a cursor names each place");
 
-/* worth_copying: a refusal is not: what was refused did not happen. */
+/* Refusals are omitted, because a refused update had no effect. */
 static bool worth_copying(const struct session_outcome *o)
 {
 	if (o->request == 0 || o->fate == OUTCOME_NONE || o->fate == OUTCOME_DEAD)
@@ -29,7 +30,7 @@ static void pack_one(uint8_t *out, const struct session_outcome *o)
 	store_u64(out + 24, (uint64_t)o->number);
 }
 
-/* is_told: of a large table only what is recent is told, once it is many. */
+/* Once a large table holds many sessions, only the recently used ones are serialised. */
 static bool is_told(const struct session_table *t, const struct session *s, uint32_t what)
 {
 	if (s->client == 0 || ((what & SESSION_PACK_REST) && session_was_told(t, s)))
@@ -38,7 +39,7 @@ static bool is_told(const struct session_table *t, const struct session *s, uint
 	       t->newest_ns - min_u64(t->newest_ns, max_u64(s->used_ns, t->began_ns)) < RECENT_NS;
 }
 
-/* places: of this session, its own first. */
+/* Returns the session's number of outcome slots: its own, followed by any shared window. */
 static uint32_t places(const struct session_table *t, const struct session *s)
 {
 	return (1u << t->own_shift) + (s->wide != 0 ? t->window : 0);
@@ -54,8 +55,9 @@ static const struct session_outcome *outcome_at(const struct session_table *t,
 }
 
 /*
- * A cursor is slot << 16 | place, and what is told. SESSION_PACK_ALL: as many were there when it
- * began as a small table holds. A session is told even if it were only for its floor.
+ * A cursor is session slot << 16 | outcome slot, plus flags. SESSION_PACK_ALL means that the table
+ * held at most SESSIONS_MAX sessions when packing started. A session without outcomes is still
+ * packed, for the sake of its floor.
  */
 uint32_t session_pack(const struct session_table *t, uint32_t *cursor, uint8_t *out)
 {
@@ -74,7 +76,7 @@ uint32_t session_pack(const struct session_table *t, uint32_t *cursor, uint8_t *
 		return 0;
 	s = &t->list[slot];
 	end = places(t, s);
-	/* One that has lost its window meanwhile has moved outcomes to places already passed. */
+	/* Restart a session that lost its window, which moves outcomes to slots already passed. */
 	at = at >> PLACE_BITS == s->narrowed ? at & ((1u << PLACE_BITS) - 1) : 0;
 	for (; at < end && count < SESSION_PACK_MAX; at++)
 		if (worth_copying(outcome_at(t, s, at)))
@@ -104,7 +106,7 @@ static void unpack_one(struct session_table *t, struct session *s, const uint8_t
 
 	if (!o || (o->request == request && op_ts_compare(o->ts, ts) > 0))
 		return;
-	/* What happened to it here since then is newer than what the donor knew. */
+	/* A locally resolved outcome is newer than what the donor knew. */
 	if (o->request == request && op_ts_compare(o->ts, ts) == 0 && o->fate != OUTCOME_SEEN)
 		return;
 	*o = (struct session_outcome) { .request = request,
@@ -132,10 +134,10 @@ bool session_unpack(struct session_table *t, const uint8_t *in, uint32_t bytes, 
 			return false;
 	}
 	s = session_of(t, client);
-	if (!s) /* it may have made room since its last pack */
+	if (!s) /* it may have been evicted since its previous pack */
 		s = session_make(t, client, UINT64_MAX, &evicted);
 	if (!s)
-		return true; /* no room: forgotten, and the table knows that it forgets */
+		return true; /* the table is full and has recorded the loss */
 	session_use(t, s, now_ns);
 	s->told = false;
 	s->floor = t->dropped == 0 ? load_u64(in + 8) : max_u64(s->floor, load_u64(in + 8));
@@ -170,7 +172,7 @@ bool session_restore(struct session_table *t, const uint8_t *in, uint32_t bytes)
 		s->floor = before;
 		return true;
 	}
-	/* There is no other reason for a floor, if its client ever said how far it was. */
+	/* If the client ever reported its progress, only lost outcomes can explain a floor. */
 	if (t->whole && s->floor != 0 && s->floor != UINT64_MAX) {
 		s->lost = s->floor;
 		s->newest = max_u64(s->newest, s->lost - 1);
@@ -189,8 +191,8 @@ void session_tells(struct session_table *t, bool goes_on)
 }
 
 /*
- * session_told_all: until then a client that is not here may just not have been told of yet. Who
- * came while all were told of had never been here before.
+ * Until the checkpoint ends, a missing client may simply not have been read yet. A client that
+ * appeared during a complete checkpoint without being part of it is new.
  */
 void session_told_all(struct session_table *t)
 {
@@ -202,7 +204,7 @@ void session_told_all(struct session_table *t)
 			t->list[i].floor = 0;
 }
 
-/* bytes_exactly: told: of those that were told. */
+/* With `told`, counts only the sessions that an interrupted checkpoint already wrote. */
 static uint64_t bytes_exactly(const struct session_table *t, bool told)
 {
 	uint64_t bytes = 0;
@@ -221,7 +223,7 @@ static uint64_t bytes_exactly(const struct session_table *t, bool told)
 	return bytes;
 }
 
-/* bytes_at_most: of so many sessions of a large table, some of which have a window. */
+/* Upper bound for `sessions` sessions of a large table, of which `wides` have a window. */
 static uint64_t bytes_at_most(const struct session_table *t, uint32_t sessions, uint32_t wides)
 {
 	uint64_t one = SESSION_RECORD_BYTES + OWN_PLACES * SESSION_PACK_ONE;
@@ -246,6 +248,6 @@ bool session_fits_log(const struct session_table *t)
 
 uint64_t session_told_bytes(const struct session_table *t)
 {
-	/* No more than all of them: what was told before must not look as if it were void. */
+	/* Cap at the total, or the previous checkpoint would appear to be garbage. */
 	return min_u64(bytes_exactly(t, true), session_bytes(t));
 }

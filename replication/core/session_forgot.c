@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the table does not know: whom it has forgotten, and whose updates came without a name. */
+/* Tracks gaps in the session table: evicted clients, and updates received without a request ID. */
 #include "replication/core/session.h"
 
-/* Of a time that is told: clients' clocks may be slewed by a tenth, and threads are held up. */
+/* Margin on reported durations: a client's clock may be slewed by 10%, and threads may stall. */
 #define MARGIN_SHARE 8u
 #define MARGIN_NS    1000000ull
 

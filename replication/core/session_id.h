@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * session_id.h: numbers that nobody can guess who knows others of them: SipHash-2-4 (Aumasson and
- * Bernstein, 2012) of a count, under a secret.
+ * Session IDs that cannot be predicted from other IDs: SipHash-2-4 (Aumasson and Bernstein, 2012)
+ * of a counter under a secret key.
  */
 #ifndef CAIRN_REPLICATION_CORE_SESSION_ID_H
 #define CAIRN_REPLICATION_CORE_SESSION_ID_H
@@ -38,7 +38,7 @@ static inline void sip_word(struct sip *s, uint64_t word)
 	s->a ^= word;
 }
 
-/* session_id_of: of the 16 bytes that two words are, little-endian. */
+/* Hashes the 16-byte little-endian encoding of two words. */
 static inline uint64_t session_id_of(const uint64_t secret[2], uint64_t first, uint64_t second)
 {
 	struct sip s = { secret[0] ^ 0x736f6d6570736575ull, secret[1] ^ 0x646f72616e646f6dull,

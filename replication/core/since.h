@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * since.h: since when something has been so without a break, and whether that is long enough to act
- * on it: a link that is cut, a disk that is slow. Whoever asks keeps a time for each such thing; 0:
- * it is not so now. One moment at which it is not, and the time begins anew.
+ * Tracks how long a condition, such as a broken link or a slow disk, has held without interruption.
+ * The caller keeps one timestamp per condition, which is 0 while the condition is false.
  */
 #ifndef CAIRN_REPLICATION_CORE_SINCE_H
 #define CAIRN_REPLICATION_CORE_SINCE_H
 
 #include "replication/core/base.h"
 
-/* since_note: it is so now, or it is not; to be called whenever somebody has looked. */
+/* Call whenever the condition has been evaluated. */
 static inline void since_note(uint64_t *since_ns, bool is_so, uint64_t now_ns)
 {
 	if (!is_so)

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * value_meta.h: metadata in front of a value (ENTRY_META): what is known of it, and where it is. A
- * value too large for a message is a body, kept and sent by itself
- * (docs/internals/large-values.md); then the metadata is all there is, and names it. Engines take
- * metadata for a part of the value.
+ * Metadata that precedes a value (ENTRY_META). A value too large for one message is stored and sent
+ * separately as a "body" (docs/internals/large-values.md), and the entry then holds only metadata
+ * that refers to it. The engines treat metadata as part of the value.
  *
- *   0  u8 bytes of all metadata   1  u8 which fields follow, in this order
- *   2  u16 1: the deadline is in force, and earlier releases refuse the value; else 0
- *      0x01  reference to the body: u32 bytes, u32 CRC32C, u32 writer, u64 number
- *      0x02  deadline: u64 ms since 1970, or by the clock that follows. To a client: ms left
- *      0x04  a node's clock (clocks.h): u32 which, u64 ms that it showed when the time began
- * Behind the metadata comes the value, unless it is a body.
+ *   0  u8 length of the metadata   1  u8 bitmap of the fields that follow, in this order
+ *   2  u16 1 if the expiry time applies (releases without TTLs reject this), otherwise 0
+ *      0x01  body reference: u32 bytes, u32 CRC32C, u32 writer, u64 number
+ *      0x02  expiry time: u64 ms, as Unix time or on the clock below; to clients, ms remaining
+ *      0x04  node clock (clocks.h): u32 clock ID, u64 its reading in ms at the start of the TTL
+ *
+ * The value follows the metadata unless it is a body.
  */
 #ifndef CAIRN_REPLICATION_CORE_VALUE_META_H
 #define CAIRN_REPLICATION_CORE_VALUE_META_H
@@ -27,9 +27,9 @@
 #define META_CLOCK_BYTES     12u
 #define META_TIMED_BYTES     (META_HEAD_BYTES + META_DEADLINE_BYTES + META_CLOCK_BYTES)
 
-#define DEADLINE_MS_MAX ((1ull << 43) - 1) /* 278 years: as nanoseconds it fits 63 bits */
+#define DEADLINE_MS_MAX ((1ull << 43) - 1) /* 278 years; fits 63 bits in nanoseconds */
 
-/* value: as an entry or a message has it; flags: ENTRY_*. */
+/* A value as stored in an entry or message. `flags` are ENTRY_*. */
 struct value {
 	const uint8_t *data;
 	uint16_t bytes;
@@ -42,14 +42,14 @@ static inline struct value value_of_entry(const struct entry *e)
 }
 
 struct deadline {
-	uint64_t due_ms;   /* up to DEADLINE_MS_MAX */
-	uint64_t began_ms; /* of a node's clock; not above due_ms */
-	uint32_t clock;	   /* 0: the wall clock */
+	uint64_t due_ms;   /* at most DEADLINE_MS_MAX */
+	uint64_t began_ms; /* on a node's clock; at most due_ms */
+	uint32_t clock;	   /* 0 for the wall clock */
 };
 
 /*
- * reference: to a body. name: its writer and a number, never used for another content. A client's
- * request says writer 0: nobody has named it yet.
+ * A reference to a body. `name` consists of a writer and a number and is never reused for other
+ * content. In a client's request the writer is 0, because nodes assign the names.
  */
 struct reference {
 	struct op_ts name;
@@ -57,19 +57,19 @@ struct reference {
 	uint32_t crc;
 };
 
-/* reference_encode: META_REFERENCE_BYTES of metadata with nothing but this reference. */
+/* Writes META_REFERENCE_BYTES of metadata that contain only this reference. */
 void reference_encode(uint8_t *out, const struct reference *r);
 
-/* reference_set_name: of a value that refers to a body, whatever else its metadata say. */
+/* Sets the name in an encoded reference and leaves other metadata unchanged. */
 void reference_set_name(uint8_t *value, struct op_ts name);
 
-/* reference_decode: of a value with metadata that value_meta_ok let through; false: no body. */
+/* The metadata must have passed value_meta_ok. Returns false if it has no reference. */
 bool reference_decode(const uint8_t *value, struct reference *ret);
 
-/* value_meta_ok: a value that is said to begin with metadata does. */
+/* Validates the metadata of a value flagged with ENTRY_META. */
 bool value_meta_ok(const uint8_t *value, uint32_t bytes);
 
-/* value_deadline: false: it has none. value_is_timed: it has. */
+/* Both return false if the value has no expiry time. */
 bool value_deadline(struct value v, struct deadline *ret);
 
 static inline bool value_is_timed(uint8_t flags, const uint8_t *value)
@@ -77,16 +77,17 @@ static inline bool value_is_timed(uint8_t flags, const uint8_t *value)
 	return (flags & ENTRY_META) && value[2] != 0;
 }
 
-/* value_plain: what the user wrote, without flags; a body's reference stays as it is. */
+/* Strips the metadata and flags. A body reference is returned unchanged. */
 struct value value_plain(struct value v);
 
 /*
- * value_with: the same value with this deadline, NULL: with none. It may be made in `room`, which
- * has FIELD_BYTES_MAX bytes; a plain value may lie there already, from META_TIMED_BYTES on.
+ * Returns the value with this expiry time, or with none if it is NULL. The result may be built in
+ * `room`, a buffer of FIELD_BYTES_MAX bytes. A plain input value may already be in that buffer at
+ * offset META_TIMED_BYTES.
  */
 struct value value_with(struct value v, const struct deadline *deadline, uint8_t *room);
 
-/* value_length, value_crc: of the value that the user wrote; flags: ENTRY_*. */
+/* Length and checksum of the value as the client wrote it. `flags` are ENTRY_*. */
 uint32_t value_length(uint8_t flags, const uint8_t *value, uint32_t bytes);
 uint32_t value_crc(uint8_t flags, const uint8_t *value, uint32_t bytes);
 
