@@ -12,7 +12,7 @@ dataplane_core_sources = files(
   'service/service.c', 'service/status.c', 'service/view_board.c',
   'shards/admission.c', 'shards/deliver.c', 'shards/expiry.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
   'tx/confirm.c', 'tx/routes.c', 'tx/tx.c',
-  'watch/control.c', 'watch/follow.c', 'watch/latency.c', 'watch/tap.c',
+  'watch/control.c', 'watch/sampler.c', 'watch/latency.c', 'watch/tap.c',
   'worker.c', 'worker_publish.c', 'worker_recover.c', 'worker_start.c',
 )
 dataplane_core_lib = static_library('dataplane_core', dataplane_core_sources,

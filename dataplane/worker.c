@@ -14,7 +14,7 @@ static uint32_t complete(struct worker *w)
 	if (wal_failed(w->log.wal) != 0 && !w->base.failed)
 		shards_fail(&w->shards);
 	w->log.durable = durable;
-	follow_durable(&w->base.follow, w->base.now_ns, durable);
+	sampler_durable(&w->base.sampler, w->base.now_ns, durable);
 	if (w->base.tap.want == TAP_ALL)
 		tapping_log(&w->base, wal_submitted(w->log.wal), w->log.durable);
 	return shards_durable(&w->shards);
@@ -24,7 +24,7 @@ static void housekeep(struct worker *w)
 {
 	w->housekeeping_ns = w->base.now_ns + w->base.config.housekeeping_ns;
 	w->link_up = netdev_maintain(w->base.net, w->base.now_ns);
-	links_keep(&w->links);
+	links_housekeep(&w->links);
 	expiry_keep(&w->shards);
 	wal_scrub(w->log.wal, w->base.now_ns, w->base.config.scrub_ns);
 	w->log.fits_seq = 0; /* it may have found that the disk fails */
@@ -47,13 +47,13 @@ static void send(struct worker *w)
 static void send_and_write(struct worker *w)
 {
 	send(w);
-	if (follow_round(&w->base.follow, w->base.now_ns, wal_seq_next(w->log.wal) - 1))
-		follow_sent(&w->base.follow, w->base.now_ns, base_clock_ns(&w->base));
+	if (sampler_poll(&w->base.sampler, w->base.now_ns, wal_seq_next(w->log.wal) - 1))
+		sampler_sent(&w->base.sampler, w->base.now_ns, base_clock_ns(&w->base));
 	w->log.fits_seq = 0; /* batches are closed */
 	if (wal_submit(w->log.wal, w->base.now_ns) != 0 && !w->base.failed)
 		shards_fail(&w->shards);
-	if (follow_waits(&w->base.follow))
-		follow_submitted(&w->base.follow, w->base.now_ns, wal_submitted(w->log.wal));
+	if (sampler_waits(&w->base.sampler))
+		sampler_submitted(&w->base.sampler, w->base.now_ns, wal_submitted(w->log.wal));
 	if (w->base.tap.want == TAP_ALL)
 		tapping_log(&w->base, wal_submitted(w->log.wal), w->log.durable);
 }
@@ -67,15 +67,15 @@ uint32_t worker_poll(struct worker *w, uint64_t now_ns)
 	if (w->base.config.tap)
 		w->base.tap.want =
 			atomic_load_explicit(&w->base.config.tap->want, memory_order_acquire);
-	links_look(&w->links);
-	admission_look(&w->shards);
+	links_refresh(&w->links);
+	admission_refresh(&w->shards);
 	did = complete(w);
-	did += rx_turn(&w->rx);
-	large_turn(&w->large);
+	did += rx_poll(&w->rx);
+	large_poll(&w->large);
 	did += shards_tick(&w->shards);
-	did += confirm_turn(&w->tx);
+	did += confirm_poll(&w->tx);
 	if (w->base.config.service)
-		did += view_service_turn(&w->service);
+		did += view_service_poll(&w->service);
 	if (now_ns >= w->housekeeping_ns)
 		housekeep(w);
 	shards_sweep(&w->shards);

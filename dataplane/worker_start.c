@@ -107,7 +107,7 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 	w->base.net = net;
 	w->base.self.ip = config->ip[sb->node];
 	memcpy(w->base.self.mac, netdev_link(net).mac, sizeof(w->base.self.mac));
-	follow_init(&w->base.follow, config->latency, config->latency_ops);
+	sampler_init(&w->base.sampler, config->latency, config->latency_ops);
 	complete_membership(w);
 	for (uint64_t i = 0; i < owned_shards(config, sb); i++) {
 		uint16_t s = (uint16_t)(config->worker_index + i * config->worker_count);

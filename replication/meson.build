@@ -13,7 +13,7 @@ replication_lib = static_library('replication', replication_sources, include_dir
 
 # The remaining files are compiled separately, so that they do not affect inlining above.
 replication_other_sources = files('core/fetch_stream.c', 'core/pieces.c', 'core/raft_wire.c',
-  'core/session_copy.c', 'core/session_forgot.c', 'core/squeeze.c',
+  'core/session_copy.c', 'core/session_gaps.c', 'core/squeeze.c',
   'core/clocks.c', 'core/deadlines.c', 'hermes/join.c', 'hermes/recover.c')
 raft_sources = files('raft/append.c', 'raft/conf.c', 'raft/early.c', 'raft/old_copy.c', 'raft/election.c', 'raft/log.c',
   'raft/raft.c', 'raft/read.c', 'raft/snapshot.c')

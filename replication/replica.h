@@ -11,8 +11,8 @@
 #include "replication/core/checkpoint.h"
 #include "replication/core/clocks.h"
 #include "replication/core/edit.h"
-#include "replication/core/questions.h"
 #include "replication/core/replica_config.h"
+#include "replication/core/replica_query.h"
 
 struct replica;
 

@@ -7,7 +7,7 @@
 #define CAIRN_DATAPLANE_BASE_BASE_H
 
 #include "dataplane/base/config.h"
-#include "dataplane/watch/follow.h"
+#include "dataplane/watch/sampler.h"
 
 struct base {
 	uint64_t now_ns; /* time of this poll iteration; monotonic */
@@ -24,7 +24,7 @@ struct base {
 	struct frame_addr self;
 
 	/* Telemetry. Apart from count.space, none of it affects the worker's decisions. */
-	struct follow follow;
+	struct sampler sampler;
 	struct {
 		uint32_t want;		     /* enum tap_want, for this poll iteration */
 		uint64_t submitted, durable; /* log sequences last written to the tap */

@@ -22,7 +22,7 @@ void tapping_frames(struct base *b, enum tap_kind kind, const struct netdev_buf 
 
 	for (uint32_t i = 0; i < frames; i++) {
 		struct frame_info info;
-		const struct frame_addr *other = kind == TAP_CAME ? &info.source : &info.target;
+		const struct frame_addr *other = kind == TAP_RX ? &info.source : &info.target;
 		struct tap_record r = { .at_ns = now_ns, .kind = kind & 0xf };
 		bool taken;
 

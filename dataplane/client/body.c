@@ -246,7 +246,7 @@ bool body_timer(struct client_core *c, struct op *op)
 		fetch_end(c, f);
 		return false;
 	}
-	pieces_late(&f->pieces);
+	pieces_timeout(&f->pieces);
 	f->due = true;
 	wait_on(c, f);
 	return true;
@@ -289,7 +289,7 @@ static uint32_t output_want(struct client_core *c, struct body_fetch *f, uint8_t
 		f->came_ns = c->now_ns; /* this time does not count */
 		return 0;
 	}
-	wanted = ss->state == SESSION_OPEN ? pieces_ask(&f->pieces, &first) : 0;
+	wanted = ss->state == SESSION_OPEN ? pieces_request(&f->pieces, &first) : 0;
 	f->due = wanted != 0;
 	if (wanted == 0)
 		return 0;

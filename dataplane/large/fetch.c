@@ -8,13 +8,13 @@
 #include "dataplane/large/large_priv.h"
 #include "replication/core/crc.h"
 
-#define GIVEN_UP_NS   1000000000ull  /* without a new fragment */
-#define PATIENCE_NS   10000000000ull /* for space in the log or a table */
-#define LENT_NS	      1000000000ull  /* keeps a released body for clients still reading */
-#define FORGET_NS     1000000ull     /* between garbage collections */
-#define TURN_NS	      100000ull	     /* between checks while yielding */
-#define WAIT_MAX_NS   100000000ull
-#define CLIENT_PIECES 128u /* fragments in flight from all clients */
+#define IDLE_TIMEOUT_NS	    1000000000ull  /* without a new fragment */
+#define DELIVERY_TIMEOUT_NS 10000000000ull /* for space in the log or a table */
+#define LINGER_NS	    1000000000ull  /* keeps a released body for clients still reading */
+#define COLLECT_NS	    1000000ull	   /* between garbage collections */
+#define RECHECK_NS	    100000ull	   /* between checks while yielding */
+#define WAIT_MAX_NS	    100000000ull
+#define CLIENT_PIECES	    128u /* fragments in flight from all clients */
 
 void large_init(struct large *l, struct shards *shards, struct large_messages *messages)
 {
@@ -40,7 +40,7 @@ static uint64_t shortest_wait_ns(const struct large *l)
  * Returns whether too many fragments are in flight from this sender or from all clients, which
  * would delay small messages. Older transfers have priority.
  */
-static bool waits_its_turn(const struct large *l, const struct transfer *t)
+static bool must_yield(const struct large *l, const struct transfer *t)
 {
 	uint32_t asked = 0, same = 0;
 
@@ -50,8 +50,8 @@ static bool waits_its_turn(const struct large *l, const struct transfer *t)
 		const struct transfer *other = &l->transfers[i];
 
 		/* A stalled transfer does not block others. */
-		if (other->state != TRANSFER_COMING || other->from != t->from ||
-		    l->base->now_ns >= other->came_ns + WAIT_MAX_NS)
+		if (other->state != TRANSFER_FETCHING || other->from != t->from ||
+		    l->base->now_ns >= other->received_ns + WAIT_MAX_NS)
 			continue;
 		asked += other->pieces.asked_count;
 		if (t->from == WIRE_NODE_CLIENT && other->header.session != t->header.session)
@@ -64,7 +64,7 @@ static bool waits_its_turn(const struct large *l, const struct transfer *t)
 }
 
 /* A client identifies its value by the request ID, since it does not know the body's name. */
-void large_ask(struct large *l, struct transfer *t)
+void large_request(struct large *l, struct transfer *t)
 {
 	bool client = t->from == WIRE_NODE_CLIENT;
 	uint8_t bitmap[WIRE_WANT_BYTES];
@@ -78,14 +78,14 @@ void large_ask(struct large *l, struct transfer *t)
 	uint32_t first;
 
 	/* Time spent yielding does not count towards the idle timeout. */
-	if (t->turn_ns != 0)
-		t->came_ns += l->base->now_ns - t->turn_ns;
-	t->turn_ns = waits_its_turn(l, t) ? l->base->now_ns : 0;
-	if (t->turn_ns != 0) {
-		t->again_ns = l->base->now_ns + TURN_NS;
+	if (t->yielded_ns != 0)
+		t->received_ns += l->base->now_ns - t->yielded_ns;
+	t->yielded_ns = must_yield(l, t) ? l->base->now_ns : 0;
+	if (t->yielded_ns != 0) {
+		t->retry_ns = l->base->now_ns + RECHECK_NS;
 		return;
 	}
-	while ((wanted = pieces_ask(&t->pieces, &first)) != 0) {
+	while ((wanted = pieces_request(&t->pieces, &first)) != 0) {
 		store_u64(bitmap, wanted);
 		m.id = first | (client ? 0 : (uint64_t)t->turn << 32);
 		if (client)
@@ -93,7 +93,7 @@ void large_ask(struct large *l, struct transfer *t)
 		else
 			tx_peers(l->tx, t->shard, 1u << t->from, &m);
 	}
-	t->again_ns = l->base->now_ns + l->wait_ns;
+	t->retry_ns = l->base->now_ns + l->wait_ns;
 }
 
 /*
@@ -107,13 +107,13 @@ static struct transfer *begin(struct large *l, const struct frame_info *info,
 	struct transfer *t = transfer_begin(l, info, h, r, need);
 
 	if (t)
-		large_ask(l, t);
+		large_request(l, t);
 	l->base->count.drop_no_room += !t;
 	return t;
 }
 
 /* Notifies the nodes that offered the body that it has arrived. */
-static void tell(struct large *l, uint16_t shard, uint8_t nodes, struct op_ts name)
+static void acknowledge_offer(struct large *l, uint16_t shard, uint8_t nodes, struct op_ts name)
 {
 	struct wire_message m = { .type = WIRE_WANT, .ts = name };
 
@@ -122,7 +122,7 @@ static void tell(struct large *l, uint16_t shard, uint8_t nodes, struct op_ts na
 
 /* ---- delivery -------------------------------------------------------------------------------- */
 
-void large_keep_message(struct transfer *t, const struct frame_info *info,
+void large_save_message(struct transfer *t, const struct frame_info *info,
 			const struct wire_header *h, const struct wire_message *m)
 {
 	t->header = *h;
@@ -138,19 +138,19 @@ void large_keep_message(struct transfer *t, const struct frame_info *info,
  */
 static bool is_expected(const struct large *l, const struct transfer *t)
 {
-	return t->header.kind == WIRE_RAFT && l->base->now_ns < t->came_ns + GIVEN_UP_NS &&
+	return t->header.kind == WIRE_RAFT && l->base->now_ns < t->received_ns + IDLE_TIMEOUT_NS &&
 	       body_at(l->bodies, t->body)->owner == BODY_NO_OWNER &&
 	       !replica_needs_body(l->base->replica[t->shard], t->reference.name);
 }
 
 /* Delivers the saved message to its replica as if it had just arrived. */
-static void go_on(struct large *l, struct transfer *t)
+static void deliver(struct large *l, struct transfer *t)
 {
 	struct frame_info info = { .source = t->source };
 	struct wire_message m;
 	uint32_t offset = 0;
 
-	if (t->message_bytes != 0 && l->base->now_ns < t->came_ns + PATIENCE_NS) {
+	if (t->message_bytes != 0 && l->base->now_ns < t->received_ns + DELIVERY_TIMEOUT_NS) {
 		must(wire_message_decode(t->message, t->message_bytes, t->header.kind, &offset,
 					 &m) == WIRE_OK);
 		if (!deliver_late(l->shards, &info, &t->header, &m))
@@ -185,7 +185,7 @@ static void offer(struct large *l, struct transfer *t)
 	store_u32(value, t->reference.bytes);
 	store_u32(value + 4, t->reference.crc);
 	tx_peers(l->tx, t->shard, missing(l, t), &m);
-	t->again_ns = l->base->now_ns + l->base->config.retransmit_ns;
+	t->retry_ns = l->base->now_ns + l->base->config.retransmit_ns;
 }
 
 /*
@@ -193,52 +193,52 @@ static void offer(struct large *l, struct transfer *t)
  * nodes get the same time again, because a node without the body briefly falls behind. Any node
  * that still lacks the body requests it when the update arrives.
  */
-static bool has_spread(struct large *l, struct transfer *t)
+static bool is_replicated(struct large *l, struct transfer *t)
 {
 	uint32_t members =
 		(uint32_t)__builtin_popcount(replica_view(l->base->replica[t->shard])->members);
 
-	if (missing(l, t) == 0 || l->base->now_ns >= t->came_ns + GIVEN_UP_NS ||
-	    l->base->now_ns >= t->began_ns + PATIENCE_NS)
+	if (missing(l, t) == 0 || l->base->now_ns >= t->received_ns + IDLE_TIMEOUT_NS ||
+	    l->base->now_ns >= t->began_ns + DELIVERY_TIMEOUT_NS)
 		return true;
 	if (l->base->sb.engine != ENGINE_RAFT ||
 	    2 * ((uint32_t)__builtin_popcount(t->have) + 1) <= members)
 		return false;
-	if (t->enough_ns == 0)
-		t->enough_ns = 2 * l->base->now_ns - t->began_ns;
-	return l->base->now_ns >= t->enough_ns;
+	if (t->grace_end_ns == 0)
+		t->grace_end_ns = 2 * l->base->now_ns - t->began_ns;
+	return l->base->now_ns >= t->grace_end_ns;
 }
 
-static void spread_on(struct large *l, struct transfer *t)
+static void deliver_if_replicated(struct large *l, struct transfer *t)
 {
-	if (!has_spread(l, t))
+	if (!is_replicated(l, t))
 		return;
 	transfer_move(l, t, TRANSFER_READY);
-	go_on(l, t);
+	deliver(l, t);
 }
 
 /* ---- fragments ------------------------------------------------------------------------------- */
 
 /* Called when all fragments have been received and logged. */
-static void whole(struct large *l, struct transfer *t)
+static void on_complete(struct large *l, struct transfer *t)
 {
 	if (~t->crc != t->reference.crc) {
 		l->base->count.drop_wire[WIRE_BAD_CHECKSUM]++;
 		transfer_drop(l, t);
 		return;
 	}
-	tell(l, t->shard, t->told, t->reference.name);
+	acknowledge_offer(l, t->shard, t->offered_by, t->reference.name);
 	if (body_at(l->bodies, t->body)->owner == BODY_NO_OWNER)
 		body_keep(l->bodies, t->body); /* restart its retention time */
-	t->came_ns = t->began_ns = l->base->now_ns;
+	t->received_ns = t->began_ns = l->base->now_ns;
 	if (t->from == WIRE_NODE_CLIENT) {
-		transfer_move(l, t, TRANSFER_SPREAD);
+		transfer_move(l, t, TRANSFER_REPLICATING);
 		offer(l, t);
-		spread_on(l, t);
+		deliver_if_replicated(l, t);
 		return;
 	}
 	transfer_move(l, t, TRANSFER_READY);
-	go_on(l, t);
+	deliver(l, t);
 }
 
 /* Fragments must be logged before any record that refers to the body. */
@@ -293,17 +293,17 @@ static void on_piece(struct large *l, struct transfer *t, const struct wire_mess
 		return;
 	memcpy(body_piece(l->bodies, t->body, piece) + offset % PIECE_BYTES, m->value,
 	       m->value_bytes);
-	t->came_ns = l->base->now_ns;
-	l->came = true;
+	t->received_ns = l->base->now_ns;
+	l->received = true;
 	l->wait_ns -= (l->wait_ns - min_u64(l->wait_ns, shortest_wait_ns(l))) / 16;
 	if (pieces_has(&t->pieces, piece)) {
 		log_piece(l, t, piece);
 		sum(l, t);
 	}
 	if (t->pieces.missing == 0)
-		whole(l, t);
+		on_complete(l, t);
 	else
-		large_ask(l, t);
+		large_request(l, t);
 }
 
 /* ---- incoming messages ----------------------------------------------------------------------- */
@@ -338,24 +338,24 @@ static void on_offer(struct large *l, const struct frame_info *info, const struc
 	if (r.bytes == 0 || r.bytes > BODY_BYTES_MAX)
 		return;
 	if (is_here(l, r.name)) {
-		tell(l, h->shard, (uint8_t)(1u << h->from), r.name);
+		acknowledge_offer(l, h->shard, (uint8_t)(1u << h->from), r.name);
 		return;
 	}
 	if (!t)
 		t = begin(l, info, h, &r, NEED_OFFERED);
 	if (t)
-		t->told |= (uint8_t)(1u << h->from);
+		t->offered_by |= (uint8_t)(1u << h->from);
 }
 
 static void on_have(struct large *l, const struct wire_header *h, const struct wire_message *m)
 {
 	struct transfer *t = transfer_of(l, m->ts);
 
-	if (!t || t->state != TRANSFER_SPREAD)
+	if (!t || t->state != TRANSFER_REPLICATING)
 		return;
 	t->have |= (uint8_t)(1u << h->from);
-	t->came_ns = l->base->now_ns;
-	spread_on(l, t);
+	t->received_ns = l->base->now_ns;
+	deliver_if_replicated(l, t);
 }
 
 /* A client must use the address that opened its session, and the node's current incarnation. */
@@ -380,10 +380,10 @@ void large_receive(struct large *l, const struct frame_info *info, const struct 
 	} else if (m->type == WIRE_WANT && m->value_bytes == 0 && !client) {
 		on_have(l, h, m);
 	} else if (m->type == WIRE_WANT && m->value_bytes == WIRE_WANT_BYTES) {
-		large_wanted(l, info, h, m);
+		large_on_want(l, info, h, m);
 	} else if (m->type == WIRE_PIECE) {
 		t = client ? transfer_of_request(l, h, m->ts.version) : transfer_of(l, m->ts);
-		if (t && t->state == TRANSFER_COMING && (client || t->from == h->from))
+		if (t && t->state == TRANSFER_FETCHING && (client || t->from == h->from))
 			on_piece(l, t, m);
 	}
 }
@@ -407,8 +407,8 @@ static bool has_gone(const struct large *l, struct op_ts name, uint8_t from, uin
 	return false;
 }
 
-bool large_will_do(struct large *l, const struct wire_header *h, const struct reference *r,
-		   uint32_t term)
+bool large_is_available(struct large *l, const struct wire_header *h, const struct reference *r,
+			uint32_t term)
 {
 	if (is_here(l, r->name))
 		return true;
@@ -418,12 +418,12 @@ bool large_will_do(struct large *l, const struct wire_header *h, const struct re
 	return true;
 }
 
-bool large_is_here(struct large *l, const struct frame_info *info, const struct wire_header *h,
-		   const struct reference *r, uint32_t term)
+bool large_ensure(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		  const struct reference *r, uint32_t term)
 {
 	struct transfer *t;
 
-	if (large_will_do(l, h, r, term))
+	if (large_is_available(l, h, r, term))
 		return true;
 	if (!transfer_of(l, r->name)) {
 		t = begin(l, info, h, r, NEED_NOW);
@@ -437,7 +437,7 @@ bool large_is_here(struct large *l, const struct frame_info *info, const struct 
  * Returns whether the body belongs to a different key. No correct peer sends such a reference, and
  * it would dangle in the log once that key released the body.
  */
-static bool is_of_another(struct large *l, struct op_ts name, const struct entry *e)
+static bool belongs_to_other_key(struct large *l, struct op_ts name, const struct entry *e)
 {
 	uint32_t body = body_find(l->bodies, name);
 	uint32_t owner = body == BODY_NONE ? BODY_NO_OWNER : body_at(l->bodies, body)->owner;
@@ -454,13 +454,13 @@ static bool peer_awaits(struct large *l, const struct frame_info *info, const st
 
 	if (!replica_takes_value(l->base->replica[h->shard], e, m))
 		return false;
-	if (is_of_another(l, r->name, e))
+	if (belongs_to_other_key(l, r->name, e))
 		return true;
-	if (large_is_here(l, info, h, r, 0))
+	if (large_ensure(l, info, h, r, 0))
 		return false;
 	t = transfer_of(l, r->name);
 	if (t && t->from != WIRE_NODE_CLIENT)
-		large_keep_message(t, info, h, m);
+		large_save_message(t, info, h, m);
 	return true;
 }
 
@@ -479,9 +479,9 @@ bool large_awaits(struct large *l, const struct frame_info *info, const struct w
 
 /* ---- timers ---------------------------------------------------------------------------------- */
 
-static void late(struct large *l, struct transfer *t)
+static void on_timeout(struct large *l, struct transfer *t)
 {
-	if (l->base->now_ns >= t->came_ns + GIVEN_UP_NS) {
+	if (l->base->now_ns >= t->received_ns + IDLE_TIMEOUT_NS) {
 		if (t->from == WIRE_NODE_CLIENT)
 			transfer_queue_drop(&l->queue, t->header.session);
 		transfer_drop(l, t);
@@ -489,26 +489,26 @@ static void late(struct large *l, struct transfer *t)
 	}
 	if (t->pieces.asked_count != 0)
 		l->wait_ns = min_u64(2 * l->wait_ns, WAIT_MAX_NS);
-	pieces_late(&t->pieces);
-	large_ask(l, t);
+	pieces_timeout(&t->pieces);
+	large_request(l, t);
 }
 
 static void visit(struct large *l, struct transfer *t)
 {
 	switch ((enum transfer_state)t->state) {
-	case TRANSFER_COMING:
-		if (l->base->now_ns >= t->again_ns)
-			late(l, t);
-		else if (t->turn_ns != 0 && l->came)
-			large_ask(l, t);
+	case TRANSFER_FETCHING:
+		if (l->base->now_ns >= t->retry_ns)
+			on_timeout(l, t);
+		else if (t->yielded_ns != 0 && l->received)
+			large_request(l, t);
 		return;
-	case TRANSFER_SPREAD:
-		if (l->base->now_ns >= t->again_ns)
+	case TRANSFER_REPLICATING:
+		if (l->base->now_ns >= t->retry_ns)
 			offer(l, t);
-		spread_on(l, t);
+		deliver_if_replicated(l, t);
 		return;
 	case TRANSFER_READY:
-		go_on(l, t);
+		deliver(l, t);
 		return;
 	case TRANSFER_NONE:
 	case TRANSFER_STATE_COUNT:
@@ -524,7 +524,7 @@ static bool is_tight(const struct large *l)
 	return u.blob_bytes - u.blob_used < 2 * l->shards->low_blob;
 }
 
-void large_turn(struct large *l)
+void large_poll(struct large *l)
 {
 	l->bodies->now_ns = l->base->now_ns;
 	if (l->base->failed || l->base->apart ||
@@ -532,13 +532,13 @@ void large_turn(struct large *l)
 		return;
 	for (uint32_t i = 0; i < l->end; i++)
 		visit(l, &l->transfers[i]);
-	l->came = false;
+	l->received = false;
 	large_release(l);
-	large_call(l);
-	if (l->base->now_ns < l->forget_ns)
+	large_start_queued(l);
+	if (l->base->now_ns < l->collect_ns)
 		return;
-	l->forget_ns = l->base->now_ns + FORGET_NS;
-	log_body_collect(l->log, is_tight(l) ? 0 : LENT_NS, LENT_NS);
+	l->collect_ns = l->base->now_ns + COLLECT_NS;
+	log_body_collect(l->log, is_tight(l) ? 0 : LINGER_NS, LINGER_NS);
 }
 
 uint64_t large_deadline_ns(const struct large *l)
@@ -548,12 +548,12 @@ uint64_t large_deadline_ns(const struct large *l)
 	if (l->wants_head != l->wants_tail)
 		return l->base->now_ns;
 	if (l->queue.count != 0)
-		deadline = l->base->now_ns + FORGET_NS;
+		deadline = l->base->now_ns + COLLECT_NS;
 	for (uint32_t i = 0; i < l->end; i++) {
 		const struct transfer *t = &l->transfers[i];
 
 		if (t->state != TRANSFER_NONE)
-			deadline = min_u64(deadline, t->again_ns);
+			deadline = min_u64(deadline, t->retry_ns);
 	}
 	return deadline;
 }

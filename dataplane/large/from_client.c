@@ -5,7 +5,7 @@
  */
 #include "dataplane/large/large_priv.h"
 
-#define TURN_NS 100000ull /* between checks for free memory */
+#define RECHECK_NS 100000ull /* between checks for free memory */
 /* Bodies per incarnation. The top 16 bits of a name are reserved to distinguish node groups. */
 #define NUMBERS_MAX ((1ull << 48) / WORKERS_MAX - 1)
 
@@ -15,7 +15,7 @@ static bool is_short(const struct large *l, uint32_t bytes)
 	struct store_usage u = store_usage(l->log->store);
 
 	return u.blob_bytes - u.blob_used + l->bodies->loose_bytes <=
-		       transfer_room(l, bytes, NEED_CLIENT) ||
+		       transfer_memory_needed(l, bytes, NEED_CLIENT) ||
 	       !log_admits_body(l->log, bytes, true, 0);
 }
 
@@ -25,9 +25,9 @@ static bool is_short(const struct large *l, uint32_t bytes)
  * the reply must not be final.
  */
 static enum status refusal(const struct large *l, const struct wire_message *m, uint32_t bytes,
-			   uint32_t most, uint8_t old)
+			   uint32_t limit, uint8_t old)
 {
-	bool fits = bytes <= most;
+	bool fits = bytes <= limit;
 
 	if (fits && !is_short(l, bytes))
 		return STATUS_OK;
@@ -49,10 +49,10 @@ static void name(struct transfer *t, const struct wire_message *m)
 
 /* The result of admitting an update. */
 enum outcome {
-	OUTCOME_ANSWERED, /* the replica replies without needing the value */
-	OUTCOME_TAKEN,	  /* being fetched, or refused */
-	OUTCOME_ENOUGH,	  /* deferred: this client is at its limit */
-	OUTCOME_FULL,	  /* deferred: the worker is at its limit */
+	OUTCOME_ANSWERED,     /* the replica replies without needing the value */
+	OUTCOME_TAKEN,	      /* being fetched, or refused */
+	OUTCOME_CLIENT_LIMIT, /* deferred: this client is at its limit */
+	OUTCOME_FULL,	      /* deferred: the worker is at its limit */
 };
 
 /* Returns whether the replica will refuse the update or reply from its session table. */
@@ -60,7 +60,7 @@ static bool is_answered(const struct large *l, const struct wire_header *h,
 			const struct wire_message *m)
 {
 	return replica_judge(l->base->replica[h->shard], h, m) == JUDGED_ANSWERED ||
-	       l->base->count.space != SPACE_OK || l->shards->takes == 0;
+	       l->base->count.space != SPACE_OK || l->shards->update_budget == 0;
 }
 
 /* Starts fetching the value, unless the update is refused or deferred. */
@@ -88,8 +88,8 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 		tx_reply(l->tx, h->shard, h->session, &info->source, &answer);
 		return OUTCOME_TAKEN;
 	}
-	if (transfer_sends_enough(l, h, r->bytes))
-		return OUTCOME_ENOUGH;
+	if (transfer_over_limit(l, h, r->bytes))
+		return OUTCOME_CLIENT_LIMIT;
 	must(l->number < NUMBERS_MAX);
 	r->name =
 		(struct op_ts) { ++l->number * WORKERS_MAX + l->base->config.worker_index, writer };
@@ -97,9 +97,9 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 	if (!t)
 		return OUTCOME_FULL;
 	t->request = m->id;
-	large_keep_message(t, info, h, m);
+	large_save_message(t, info, h, m);
 	name(t, m);
-	large_ask(l, t);
+	large_request(l, t);
 	return OUTCOME_TAKEN;
 }
 
@@ -117,7 +117,7 @@ bool large_client_awaits(struct large *l, const struct frame_info *info,
 		return true; /* duplicate */
 	if (q->count == 0 || is_answered(l, h, m))
 		outcome = fetch(l, info, h, m, r);
-	if (outcome >= OUTCOME_ENOUGH)
+	if (outcome >= OUTCOME_CLIENT_LIMIT)
 		l->base->count.drop_no_room += !transfer_queue_add(q, info, h, m, l->base->now_ns);
 	return outcome != OUTCOME_ANSWERED;
 }
@@ -141,27 +141,27 @@ static enum outcome fetch_queued(struct large *l, const struct queue_message *qu
 	return outcome;
 }
 
-void large_call(struct large *l)
+void large_start_queued(struct large *l)
 {
 	struct transfer_queue *q = &l->queue;
 	const struct queue_message *queued;
-	uint64_t lines = ~0ull;
-	uint32_t line;
+	uint64_t lanes = ~0ull;
+	uint32_t lane;
 
-	if (q->count == 0 || l->base->now_ns < l->call_ns)
+	if (q->count == 0 || l->base->now_ns < l->dequeue_ns)
 		return;
 	admission_count(l->shards);
-	while (l->shards->takes != 0 && transfer_has_place(l, NEED_CLIENT) &&
-	       (queued = transfer_queue_next(q, lines, l->base->now_ns, &line)) != NULL) {
+	while (l->shards->update_budget != 0 && transfer_has_slot(l, NEED_CLIENT) &&
+	       (queued = transfer_queue_next(q, lanes, l->base->now_ns, &lane)) != NULL) {
 		enum outcome outcome = fetch_queued(l, queued);
 
 		if (outcome == OUTCOME_FULL) {
-			l->call_ns = l->base->now_ns + TURN_NS;
+			l->dequeue_ns = l->base->now_ns + RECHECK_NS;
 			return;
 		}
-		if (outcome == OUTCOME_ENOUGH)
-			lines &= ~(1ull << line);
+		if (outcome == OUTCOME_CLIENT_LIMIT)
+			lanes &= ~(1ull << lane);
 		else
-			transfer_queue_take(q, line);
+			transfer_queue_take(q, lane);
 	}
 }

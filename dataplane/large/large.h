@@ -16,7 +16,7 @@ _Static_assert(BODY_COPIES == TRANSFERS_MAX + 1, "a start knows of all that were
 
 /* A held Raft message. */
 struct raft_held {
-	uint64_t came_ns;
+	uint64_t received_ns;
 	struct wire_header header;
 	struct frame_addr source;
 	bool waits;	/* false once delivered or dropped */
@@ -46,15 +46,15 @@ struct large {
 	uint32_t gone_next;
 	uint32_t turn;			 /* last attempt number given to a transfer */
 	uint64_t number;		 /* counter for body names */
-	uint64_t forget_ns;		 /* time of the next garbage collection of bodies */
+	uint64_t collect_ns;		 /* time of the next garbage collection of bodies */
 	uint64_t wait_ns;		 /* retransmission timeout for fragments */
 	uint32_t open;			 /* active transfers */
 	uint32_t clients;		 /* active transfers from clients */
 	uint64_t client_log_bytes;	 /* their total size in the log */
 	uint32_t end;			 /* transfers from this index on are unused */
-	uint64_t call_ns;		 /* when to retry the queued updates */
+	uint64_t dequeue_ns;		 /* when to retry the queued updates */
 	uint32_t wants_head, wants_tail; /* free running */
-	bool came;			 /* a fragment arrived in this poll iteration */
+	bool received;			 /* a fragment arrived in this poll iteration */
 	struct piece_want wants[PIECE_WANTS_MAX];
 	struct transfer transfers[TRANSFERS_MAX];
 	struct transfer_queue queue;
@@ -76,7 +76,7 @@ void large_receive(struct large *l, const struct frame_info *info, const struct 
 		   const struct wire_message *m);
 
 /* Call both once per poll iteration. large_serve sends a few fragments and returns the count. */
-void large_turn(struct large *l);
+void large_poll(struct large *l);
 uint32_t large_serve(struct large *l);
 uint64_t large_deadline_ns(const struct large *l);
 

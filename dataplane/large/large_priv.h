@@ -11,10 +11,10 @@ struct transfer *transfer_of_request(struct large *l, const struct wire_header *
 				     uint64_t request);
 
 /* Returns whether a transfer slot is available at this priority. */
-bool transfer_has_place(const struct large *l, enum need need);
+bool transfer_has_slot(const struct large *l, enum need need);
 
 /* Returns whether `more` bytes would exceed the sender's limit on bytes in flight. */
-bool transfer_sends_enough(const struct large *l, const struct wire_header *h, uint32_t more);
+bool transfer_over_limit(const struct large *l, const struct wire_header *h, uint32_t more);
 
 /* Starts receiving a body. Returns NULL if there is no capacity for it now. */
 struct transfer *transfer_begin(struct large *l, const struct frame_info *info,
@@ -28,27 +28,27 @@ void transfer_drop(struct large *l, struct transfer *t);
 void transfer_move(struct large *l, struct transfer *t, enum transfer_state to);
 
 /* Returns the amount that the store's free memory must exceed to accept a body of `bytes`. */
-uint64_t transfer_room(const struct large *l, uint32_t bytes, enum need need);
+uint64_t transfer_memory_needed(const struct large *l, uint32_t bytes, enum need need);
 
 /*
  * Return whether a message that refers to this body can be delivered. If not, large_ensure also
  * requests the body. `term` is the sender's term for a Raft entry, and 0 for other messages.
  */
-bool large_will_do(struct large *l, const struct wire_header *h, const struct reference *r,
-		   uint32_t term);
-bool large_is_here(struct large *l, const struct frame_info *info, const struct wire_header *h,
-		   const struct reference *r, uint32_t term);
+bool large_is_available(struct large *l, const struct wire_header *h, const struct reference *r,
+			uint32_t term);
+bool large_ensure(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		  const struct reference *r, uint32_t term);
 
 /* Requests as many fragments as the window allows. */
-void large_ask(struct large *l, struct transfer *t);
+void large_request(struct large *l, struct transfer *t);
 
 /* Saves a message for delivery when the body is complete, replacing any saved earlier. */
-void large_keep_message(struct transfer *t, const struct frame_info *info,
+void large_save_message(struct transfer *t, const struct frame_info *info,
 			const struct wire_header *h, const struct wire_message *m);
 
 /* Queues a request for fragments. */
-void large_wanted(struct large *l, const struct frame_info *info, const struct wire_header *h,
-		  const struct wire_message *m);
+void large_on_want(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		   const struct wire_message *m);
 
 /* Like large_awaits, for a client's update. */
 bool large_client_awaits(struct large *l, const struct frame_info *info,
@@ -56,7 +56,7 @@ bool large_client_awaits(struct large *l, const struct frame_info *info,
 			 struct reference *r);
 
 /* Called in each poll iteration to start queued client updates and deliver held Raft messages. */
-void large_call(struct large *l);
+void large_start_queued(struct large *l);
 void large_release(struct large *l);
 
 #endif

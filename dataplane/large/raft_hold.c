@@ -6,18 +6,18 @@
  */
 #include "dataplane/large/large_priv.h"
 
-#define GIVEN_UP_NS 1000000000ull
+#define IDLE_TIMEOUT_NS 1000000000ull
 
 _Static_assert((RAFT_HELD_MAX & (RAFT_HELD_MAX - 1)) == 0, "positions run free");
 
-static struct raft_held *place_at(struct large *l, uint32_t position)
+static struct raft_held *held_at(struct large *l, uint32_t position)
 {
 	return &l->held[position % RAFT_HELD_MAX];
 }
 
 /* Detects a retransmission of a held message. */
-static bool is_copy(const struct raft_held *p, const struct wire_header *h,
-		    const struct raft_message *m)
+static bool is_duplicate(const struct raft_held *p, const struct wire_header *h,
+			 const struct raft_message *m)
 {
 	if (!p->waits || p->header.shard != h->shard || p->header.from != h->from ||
 	    p->index != m->entry.index)
@@ -28,20 +28,20 @@ static bool is_copy(const struct raft_held *p, const struct wire_header *h,
 	       memcmp(p->message + RAFT_HEAD_BYTES, m->payload, m->payload_bytes) == 0;
 }
 
-static void keep(struct large *l, const struct frame_info *info, const struct wire_header *h,
+static void hold(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		 const struct raft_message *m)
 {
 	struct raft_held *p;
 
 	for (uint32_t i = l->held_head; i != l->held_tail; i++)
-		if (is_copy(place_at(l, i), h, m))
+		if (is_duplicate(held_at(l, i), h, m))
 			return;
 	if (l->held_tail - l->held_head == RAFT_HELD_MAX) {
 		l->base->count.drop_no_room++;
 		return;
 	}
-	p = place_at(l, l->held_tail++);
-	p->came_ns = l->base->now_ns;
+	p = held_at(l, l->held_tail++);
+	p->received_ns = l->base->now_ns;
 	p->header = *h;
 	p->source = info->source;
 	p->waits = true;
@@ -66,10 +66,10 @@ bool large_holds(struct large *l, const struct frame_info *info, const struct wi
 	struct reference r;
 
 	if ((!replica_reference(l->base->replica[h->shard], m, &r) ||
-	     large_is_here(l, info, h, &r, term_of(m))) &&
+	     large_ensure(l, info, h, &r, term_of(m))) &&
 	    !behind)
 		return false;
-	keep(l, info, h, m);
+	hold(l, info, h, m);
 	return true;
 }
 
@@ -81,23 +81,23 @@ static bool is_ready(struct large *l, struct raft_held *p, const struct raft_mes
 	struct reference r;
 
 	if (!replica_reference(l->base->replica[p->header.shard], m, &r) ||
-	    large_will_do(l, &p->header, &r, term_of(m)))
+	    large_is_available(l, &p->header, &r, term_of(m)))
 		return true;
 	if (transfer_of(l, r.name))
 		p->fetches = true;
 	else if (p->fetches)
 		*ret_lost = true;
 	else
-		(void)large_is_here(l, &info, &p->header, &r, term_of(m));
+		(void)large_ensure(l, &info, &p->header, &r, term_of(m));
 	return false;
 }
 
 /* Returns true if the message was delivered or dropped. */
-static bool goes_on(struct large *l, struct raft_held *p)
+static bool try_release(struct large *l, struct raft_held *p)
 {
 	struct raft_message m;
 	struct event ev = { .kind = EVENT_RAFT, .header = &p->header, .raft = &m };
-	bool lost = l->base->now_ns >= p->came_ns + GIVEN_UP_NS;
+	bool lost = l->base->now_ns >= p->received_ns + IDLE_TIMEOUT_NS;
 	uint32_t offset = 0;
 
 	must(raft_message_decode(p->message, p->bytes, &offset, &m) == WIRE_OK);
@@ -113,18 +113,18 @@ void large_release(struct large *l)
 	if (l->held_head == l->held_tail || admission_frames(l->shards) == 0)
 		return;
 	for (uint32_t i = l->held_head; i != l->held_tail; i++) {
-		struct raft_held *p = place_at(l, i);
+		struct raft_held *p = held_at(l, i);
 		uint64_t shard = p->index != 0 ? 1ull << p->header.shard : 0;
 
 		if (!p->waits || (held & shard) != 0)
 			continue;
-		if (!goes_on(l, p)) {
+		if (!try_release(l, p)) {
 			held |= shard;
 			continue;
 		}
 		p->waits = false;
 		l->held_count[p->header.shard] -= p->index != 0;
 	}
-	while (l->held_head != l->held_tail && !place_at(l, l->held_head)->waits)
+	while (l->held_head != l->held_tail && !held_at(l, l->held_head)->waits)
 		l->held_head++;
 }

@@ -5,15 +5,15 @@
  */
 #include "dataplane/large/large_priv.h"
 
-#define HEADS (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
+#define HEADER_BYTES (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
 
-void large_wanted(struct large *l, const struct frame_info *info, const struct wire_header *h,
-		  const struct wire_message *m)
+void large_on_want(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		   const struct wire_message *m)
 {
 	struct transfer *t = h->kind == WIRE_REQUEST ? NULL : transfer_of(l, m->ts);
 
-	if (t && t->state == TRANSFER_SPREAD)
-		t->came_ns = l->base->now_ns; /* keep the update waiting while a peer fetches */
+	if (t && t->state == TRANSFER_REPLICATING)
+		t->received_ns = l->base->now_ns; /* keep the update waiting while a peer fetches */
 	/* Drop the request if the queue is full. The requester will repeat it. */
 	if (l->wants_tail - l->wants_head == PIECE_WANTS_MAX || (uint32_t)m->id >= PIECES_MAX)
 		return;
@@ -43,9 +43,10 @@ static void send_piece(struct large *l, const struct piece_want *want, uint32_t 
 {
 	struct bodies *b = l->bodies;
 	uint32_t length = piece_length(body_at(b, body)->reference.bytes, piece);
-	uint32_t room = want->to == WIRE_NODE_CLIENT ? routes_client_bytes(l->tx, want->client.ip)
-						     : l->tx->path[want->to].size;
-	uint32_t part = piece_part_bytes(room - min_u32(room, HEADS));
+	uint32_t payload = want->to == WIRE_NODE_CLIENT
+				   ? routes_client_bytes(l->tx, want->client.ip)
+				   : l->tx->path[want->to].size;
+	uint32_t part = piece_part_bytes(payload - min_u32(payload, HEADER_BYTES));
 	struct wire_message m = { .type = WIRE_PIECE, .ts = want->name };
 
 	for (uint32_t at = 0; part != 0 && at < length; at += part) {
@@ -60,7 +61,7 @@ static void send_piece(struct large *l, const struct piece_want *want, uint32_t 
  * Reports that the body does not exist here. A Raft follower relies on this only if it comes from
  * the leader, so a leader includes its term.
  */
-static void tell_gone(struct large *l, const struct piece_want *want)
+static void send_gone(struct large *l, const struct piece_want *want)
 {
 	struct wire_message m = { .type = WIRE_PIECE, .ts = want->name };
 	const struct raft *raft = replica_raft(l->base->replica[want->shard]);
@@ -78,7 +79,7 @@ static bool serve(struct large *l, struct piece_want *want)
 	uint32_t body = body_find(b, want->name), piece;
 
 	if (body == BODY_NONE) {
-		tell_gone(l, want);
+		send_gone(l, want);
 		return false;
 	}
 	if (want->wanted == 0 || !body_is_whole(b, body))
@@ -95,7 +96,7 @@ uint32_t large_serve(struct large *l)
 {
 	uint32_t sent = 0;
 
-	for (; sent < PIECES_A_ROUND && l->wants_head != l->wants_tail; sent++) {
+	for (; sent < PIECES_PER_POLL && l->wants_head != l->wants_tail; sent++) {
 		struct piece_want want = l->wants[l->wants_head++ % PIECE_WANTS_MAX];
 
 		if (serve(l, &want)) /* its own slot has just been freed */

@@ -7,9 +7,9 @@
 #define TO(state) (1u << (state))
 
 static const uint8_t moves[TRANSFER_STATE_COUNT] = {
-	[TRANSFER_NONE] = TO(TRANSFER_COMING),
-	[TRANSFER_COMING] = TO(TRANSFER_SPREAD) | TO(TRANSFER_READY) | TO(TRANSFER_NONE),
-	[TRANSFER_SPREAD] = TO(TRANSFER_READY) | TO(TRANSFER_NONE),
+	[TRANSFER_NONE] = TO(TRANSFER_FETCHING),
+	[TRANSFER_FETCHING] = TO(TRANSFER_REPLICATING) | TO(TRANSFER_READY) | TO(TRANSFER_NONE),
+	[TRANSFER_REPLICATING] = TO(TRANSFER_READY) | TO(TRANSFER_NONE),
 	[TRANSFER_READY] = TO(TRANSFER_NONE),
 };
 
@@ -62,7 +62,7 @@ struct transfer *transfer_of_request(struct large *l, const struct wire_header *
 }
 
 /* NEED_NOW has no quota and may take any free slot. */
-bool transfer_has_place(const struct large *l, enum need need)
+bool transfer_has_slot(const struct large *l, enum need need)
 {
 	if (l->open == TRANSFERS_MAX)
 		return false;
@@ -73,7 +73,7 @@ bool transfer_has_place(const struct large *l, enum need need)
 	return true;
 }
 
-bool transfer_sends_enough(const struct large *l, const struct wire_header *h, uint32_t more)
+bool transfer_over_limit(const struct large *l, const struct wire_header *h, uint32_t more)
 {
 	uint8_t from = h->kind == WIRE_REQUEST ? WIRE_NODE_CLIENT : h->from;
 	uint64_t bytes = more;
@@ -81,14 +81,14 @@ bool transfer_sends_enough(const struct large *l, const struct wire_header *h, u
 	for (uint32_t i = 0; i < l->end; i++) {
 		const struct transfer *t = &l->transfers[i];
 
-		if (t->state == TRANSFER_COMING && t->from == from &&
+		if (t->state == TRANSFER_FETCHING && t->from == from &&
 		    (from != WIRE_NODE_CLIENT || t->header.session == h->session))
 			bytes += t->reference.bytes;
 	}
 	return bytes > TRANSFER_PEER_BYTES;
 }
 
-uint64_t transfer_room(const struct large *l, uint32_t bytes, enum need need)
+uint64_t transfer_memory_needed(const struct large *l, uint32_t bytes, enum need need)
 {
 	return bytes + bytes / 16 + l->shards->low_blob / 4 / need;
 }
@@ -97,30 +97,30 @@ uint64_t transfer_room(const struct large *l, uint32_t bytes, enum need need)
  * Fragments take log space too. The log's quota is twice the store's, so that a value of maximum
  * size still fits if the log is the smaller of the two.
  */
-static bool log_has_room(const struct large *l, uint32_t bytes, enum need need)
+static bool log_has_space(const struct large *l, uint32_t bytes, enum need need)
 {
-	uint64_t most = log_usable(l->log) * 2 / NEED_SHARES * need;
+	uint64_t limit = log_usable(l->log) * 2 / NEED_SHARES * need;
 
 	if (need == NEED_CLIENT && !log_admits_body(l->log, bytes, false, l->client_log_bytes))
 		return false;
 	return l->bodies->loose_bytes == 0 || need == NEED_NOW ||
-	       l->bodies->loose_bytes + bytes <= most;
+	       l->bodies->loose_bytes + bytes <= limit;
 }
 
 /* Leaves space for small values, and collects unneeded bodies if memory or log space is short. */
-static bool has_room(struct large *l, const struct wire_header *h, uint32_t bytes, enum need need)
+static bool has_capacity(struct large *l, const struct wire_header *h, uint32_t bytes,
+			 enum need need)
 {
-	uint64_t most = l->base->config.store.blob_bytes / NEED_SHARES * need;
+	uint64_t limit = l->base->config.store.blob_bytes / NEED_SHARES * need;
 	struct store_usage u;
 
-	if (!transfer_has_place(l, need) ||
-	    (need != NEED_NOW && transfer_sends_enough(l, h, bytes)))
+	if (!transfer_has_slot(l, need) || (need != NEED_NOW && transfer_over_limit(l, h, bytes)))
 		return false;
-	if (l->bodies->loose_bytes + bytes > most || !log_has_room(l, bytes, need))
+	if (l->bodies->loose_bytes + bytes > limit || !log_has_space(l, bytes, need))
 		log_body_collect(l->log, 0, need == NEED_NOW ? 0 : STAGED_NS);
 	u = store_usage(l->log->store);
-	return l->bodies->loose_bytes + bytes <= most && log_has_room(l, bytes, need) &&
-	       u.blob_bytes - u.blob_used > transfer_room(l, bytes, need);
+	return l->bodies->loose_bytes + bytes <= limit && log_has_space(l, bytes, need) &&
+	       u.blob_bytes - u.blob_used > transfer_memory_needed(l, bytes, need);
 }
 
 /* With the Raft engine, a key whose entry was accepted without the body may refer to it. */
@@ -138,7 +138,7 @@ struct transfer *transfer_begin(struct large *l, const struct frame_info *info,
 	uint32_t body;
 
 	/* A forged offer may already have used the name chosen for a client's value. */
-	if (transfer_of(l, r->name) || !has_room(l, h, r->bytes, need))
+	if (transfer_of(l, r->name) || !has_capacity(l, h, r->bytes, need))
 		return NULL;
 	body = body_find(l->bodies, r->name);
 	if (body != BODY_NONE) /* fragments from before the restart */
@@ -157,12 +157,12 @@ struct transfer *transfer_begin(struct large *l, const struct frame_info *info,
 		.from = h->kind == WIRE_REQUEST ? WIRE_NODE_CLIENT : h->from,
 		.shard = h->shard,
 		.crc = ~0u,
-		.came_ns = l->base->now_ns,
+		.received_ns = l->base->now_ns,
 		.header = *h,
 		.source = info->source,
 		.turn = ++l->turn,
 	};
-	transfer_move(l, t, TRANSFER_COMING);
+	transfer_move(l, t, TRANSFER_FETCHING);
 	pieces_begin(&t->pieces, r->bytes);
 	return t;
 }

@@ -23,7 +23,7 @@
 #define TRANSFERS_OFFERED   64u	       /* slots for offered bodies: the load of two peers */
 #define TRANSFER_PEER_BYTES (4u << 20) /* in flight from one node or client */
 #define PIECE_WANTS_MAX	    128u
-#define PIECES_A_ROUND	    8u
+#define PIECES_PER_POLL	    8u
 #define NEED_SHARES	    8u /* unreferenced bodies may use need/8 of the store */
 
 /*
@@ -35,27 +35,27 @@ enum need { NEED_CLIENT = 1, NEED_OFFERED = 2, NEED_NOW = NEED_SHARES };
 
 enum transfer_state {
 	TRANSFER_NONE,
-	TRANSFER_COMING, /* requesting fragments */
-	TRANSFER_SPREAD, /* complete here; the peers are fetching it */
-	TRANSFER_READY,	 /* the saved message can be delivered */
+	TRANSFER_FETCHING,    /* requesting fragments */
+	TRANSFER_REPLICATING, /* complete here; the peers are fetching it */
+	TRANSFER_READY,	      /* the saved message can be delivered */
 	TRANSFER_STATE_COUNT
 };
 
 struct transfer {
 	struct reference reference;
-	uint32_t body; /* index in the store */
-	uint8_t state; /* enum transfer_state */
-	uint8_t from;  /* node, or WIRE_NODE_CLIENT */
-	uint8_t told;  /* bitmap of nodes that offered it and await an acknowledgement */
-	uint8_t have;  /* REPLICATING: nodes that have it */
+	uint32_t body;	    /* index in the store */
+	uint8_t state;	    /* enum transfer_state */
+	uint8_t from;	    /* node, or WIRE_NODE_CLIENT */
+	uint8_t offered_by; /* bitmap of nodes that offered it and await an acknowledgement */
+	uint8_t have;	    /* REPLICATING: nodes that have it */
 	uint16_t shard;
-	uint16_t message_bytes;	    /* length of the saved message, or 0 */
-	uint32_t summed;	    /* fragments included in `crc` */
-	uint32_t crc;		    /* running checksum */
-	uint64_t began_ns, came_ns; /* start of REPLICATING; time of the last progress */
-	uint64_t again_ns;	    /* when to repeat the request or offer */
-	uint64_t turn_ns;	    /* FETCHING: when it last yielded to other transfers, or 0 */
-	uint64_t enough_ns; /* REPLICATING: end of the grace period after reaching a majority */
+	uint16_t message_bytes;		/* length of the saved message, or 0 */
+	uint32_t summed;		/* fragments included in `crc` */
+	uint32_t crc;			/* running checksum */
+	uint64_t began_ns, received_ns; /* start of REPLICATING; time of the last progress */
+	uint64_t retry_ns;		/* when to repeat the request or offer */
+	uint64_t yielded_ns;   /* FETCHING: when it last yielded to other transfers, or 0 */
+	uint64_t grace_end_ns; /* REPLICATING: end of the grace period after reaching a majority */
 	struct wire_header header; /* header and source of the saved message */
 	struct frame_addr source;
 	uint64_t request;

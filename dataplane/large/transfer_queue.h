@@ -11,7 +11,7 @@
 #include "replication/core/wire.h"
 
 #define QUEUE_MAX   1024u /* updates; beyond this they are dropped and clients retry */
-#define QUEUE_LINES 64u	  /* one bit each in a word; clients may share a lane */
+#define QUEUE_LANES 64u	  /* one bit each in a word; clients may share a lane */
 
 /* An update as received. */
 struct queue_message {
@@ -23,7 +23,7 @@ struct queue_message {
 };
 
 /* Identifies an update for deduplication. `next` is the next slot in the lane, from 1, or 0. */
-struct queue_place {
+struct queue_slot {
 	uint64_t session, request;
 	uint16_t shard, next;
 };
@@ -36,8 +36,8 @@ struct transfer_queue {
 	uint16_t made, free; /* slots ever used; head of the free list */
 	struct {
 		uint16_t first, last;
-	} line[QUEUE_LINES];
-	struct queue_place place[QUEUE_MAX + 1];
+	} lane[QUEUE_LANES];
+	struct queue_slot slot[QUEUE_MAX + 1];
 };
 
 /* *q must be zeroed. The caller owns `messages`, which need not be zeroed. */
@@ -51,11 +51,11 @@ bool transfer_queue_add(struct transfer_queue *q, const struct frame_info *info,
  * Returns, without removing it, the first update of the next lane in the bitmap `lanes`, or NULL.
  * Sets *ret_lane and discards updates that have timed out.
  */
-struct queue_message *transfer_queue_next(struct transfer_queue *q, uint64_t lines, uint64_t now_ns,
-					  uint32_t *ret_line);
+struct queue_message *transfer_queue_next(struct transfer_queue *q, uint64_t lanes, uint64_t now_ns,
+					  uint32_t *ret_lane);
 
 /* Removes the first update of the lane and advances to the next lane. */
-void transfer_queue_take(struct transfer_queue *q, uint32_t line);
+void transfer_queue_take(struct transfer_queue *q, uint32_t lane);
 
 /* Removes all updates of a session whose client has stopped responding. */
 void transfer_queue_drop(struct transfer_queue *q, uint64_t session);

@@ -8,7 +8,7 @@
 #define ANNOUNCES	 3u
 #define ANNOUNCE_WAIT_NS 200000000ull /* after the first; five times as long after the second */
 
-static void take(struct links *l, uint32_t link, uint64_t mac, bool by_frame)
+static void learn(struct links *l, uint32_t link, uint64_t mac, bool by_frame)
 {
 	struct neighbour *n = &l->neighbour[link];
 
@@ -19,7 +19,7 @@ static void take(struct links *l, uint32_t link, uint64_t mac, bool by_frame)
 }
 
 /* Posts an address for worker 0, which picks it up during its housekeeping. */
-static void tell(struct links *l, uint32_t link, uint64_t mac, bool by_frame)
+static void post(struct links *l, uint32_t link, uint64_t mac, bool by_frame)
 {
 	_Atomic uint64_t *heard = &l->board->heard[l->base->config.worker_index].link[link];
 	uint64_t before = atomic_load_explicit(heard, memory_order_relaxed);
@@ -42,9 +42,9 @@ void arp_claim(struct links *l, const struct frame_addr *source)
 		if (ip != source->ip || i == l->base->sb.node)
 			continue;
 		if (l->base->config.worker_index == 0)
-			take(l, i, mac, false);
+			learn(l, i, mac, false);
 		else
-			tell(l, i, mac, false);
+			post(l, i, mac, false);
 	}
 }
 
@@ -62,9 +62,9 @@ void arp_frame(struct links *l, uint8_t from, const struct frame_addr *source)
 	if (l->base->config.worker_index == 0 && link == LINKS_GATEWAY)
 		neighbour_heard(&l->neighbour[link], l->base->now_ns);
 	else if (l->base->config.worker_index == 0)
-		take(l, from, neighbour_number(source->mac), true);
+		learn(l, from, neighbour_number(source->mac), true);
 	else if (link != LINKS_GATEWAY && memcmp(source->mac, l->tx->peer[from].mac, 6) != 0)
-		tell(l, from, neighbour_number(source->mac), true);
+		post(l, from, neighbour_number(source->mac), true);
 }
 
 static void send_arp(struct links *l, uint32_t ip, const uint8_t *to)
@@ -92,7 +92,7 @@ static void collect(struct links *l)
 			if (heard == l->heard[i][link])
 				continue;
 			l->heard[i][link] = heard;
-			take(l, link, heard & LINKS_MAC_MASK, (heard & LINKS_BY_FRAME) != 0);
+			learn(l, link, heard & LINKS_MAC_MASK, (heard & LINKS_BY_FRAME) != 0);
 		}
 	}
 }
@@ -123,10 +123,10 @@ void arp_asked(struct links *l, uint8_t from, const struct frame_addr *source)
 	if (!l->tx->peer_known[from])
 		return; /* the path MTU is unknown too, until the next housekeeping */
 	links_put(l, &l->board->mac[link], l->neighbour[link].mac);
-	links_look(l);
+	links_refresh(l);
 }
 
-static void keep_neighbour(struct links *l, uint32_t link)
+static void poll_neighbour(struct links *l, uint32_t link)
 {
 	struct neighbour *n = &l->neighbour[link];
 	uint32_t ip = link == LINKS_GATEWAY ? l->base->config.gateway : l->base->config.ip[link];
@@ -149,10 +149,10 @@ static void keep_neighbour(struct links *l, uint32_t link)
 	links_put(l, &l->board->mac[link], n->mac);
 }
 
-void arp_keep(struct links *l, const struct netdev_link *link)
+void arp_housekeep(struct links *l, const struct netdev_link *link)
 {
 	collect(l);
 	announce(l, link);
 	for (uint32_t i = 0; i < LINKS_COUNT; i++)
-		keep_neighbour(l, i);
+		poll_neighbour(l, i);
 }

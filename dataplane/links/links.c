@@ -10,12 +10,12 @@
 #define NOTE_AGAIN_NS 60000000000ull
 
 /* Layout of a path frame after the header. A probe is padded with zeros. */
-#define PROBE_KIND   (WIRE_HEADER_BYTES + 0)
-#define PROBE_BYTES  (WIRE_HEADER_BYTES + 2)
-#define PROBE_PORT   (WIRE_HEADER_BYTES + 4)
-#define PROBE_ROUND  (WIRE_HEADER_BYTES + 8)
-#define PROBE_IS     1u
-#define PROBE_ANSWER 2u
+#define PROBE_KIND    (WIRE_HEADER_BYTES + 0)
+#define PROBE_BYTES   (WIRE_HEADER_BYTES + 2)
+#define PROBE_PORT    (WIRE_HEADER_BYTES + 4)
+#define PROBE_ROUND   (WIRE_HEADER_BYTES + 8)
+#define PROBE_REQUEST 1u
+#define PROBE_ANSWER  2u
 
 _Static_assert(PATH_PROBE_MIN == WIRE_HEADER_BYTES + 16, "the smallest ask is its body");
 
@@ -29,7 +29,7 @@ static void send(struct links *l, uint8_t kind, uint32_t round, uint32_t asked, 
 				      .cluster = l->base->sb.cluster,
 				      .from = l->base->sb.node,
 				      .to = node };
-	uint32_t bytes = kind == PROBE_IS ? asked : PATH_PROBE_MIN;
+	uint32_t bytes = kind == PROBE_REQUEST ? asked : PATH_PROBE_MIN;
 	struct frame_addr source = l->base->self;
 	struct netdev_buf buf;
 	uint8_t *payload;
@@ -74,7 +74,7 @@ void links_receive(struct links *l, const struct frame_info *info, const struct 
 	path_told(&l->path[h->from], load_u16(payload + PROBE_PORT), l->base->now_ns);
 	if (payload[PROBE_KIND] == PROBE_ANSWER)
 		path_answer(&l->path[h->from], round, asked, l->base->now_ns);
-	else if (payload[PROBE_KIND] == PROBE_IS && asked == info->payload_bytes)
+	else if (payload[PROBE_KIND] == PROBE_REQUEST && asked == info->payload_bytes)
 		send(l, PROBE_ANSWER, round, asked, h->from, &info->source);
 }
 
@@ -89,7 +89,7 @@ void links_put(struct links *l, _Atomic uint64_t *word, uint64_t value)
 	l->base->news = true;
 }
 
-static void keep_path(struct links *l, uint8_t node, bool heard)
+static void poll_path(struct links *l, uint8_t node, bool heard)
 {
 	struct path *p = &l->path[node];
 	struct links_path path;
@@ -104,7 +104,7 @@ static void keep_path(struct links *l, uint8_t node, bool heard)
 
 		to.port = l->base->config.port_base;
 		for (uint32_t i = 0; i < probes.count; i++)
-			send(l, PROBE_IS, probes.round, probes.bytes[i], node, &to);
+			send(l, PROBE_REQUEST, probes.round, probes.bytes[i], node, &to);
 	}
 	path = (struct links_path) { p->size, (uint16_t)path_carries(p), (uint16_t)path_sure(p),
 				     path_knows(p), path_silent(p) };
@@ -128,10 +128,11 @@ static void note(struct links *l, uint8_t node)
 		atomic_exchange_explicit(&l->board->refused[node], 0, memory_order_relaxed);
 
 	/* Report nothing while discovery is in progress. */
-	if (mtu != l->told[node] && (mtu != 0 || l->tx->path[node].size >= FRAME_PAYLOAD_MAX)) {
+	if (mtu != l->reported_mtu[node] &&
+	    (mtu != 0 || l->tx->path[node].size >= FRAME_PAYLOAD_MAX)) {
 		control_note(l->base->config.control, base_shown_ns(l->base), NOTE_FRAMES, node,
 			     mtu != 0 ? mtu : NETDEV_MTU_MAX);
-		l->told[node] = mtu;
+		l->reported_mtu[node] = mtu;
 	}
 	if (refused == 0 && l->base->now_ns >= l->noted_ns[node] + NOTE_AGAIN_NS)
 		l->refused[node] = 0;
@@ -148,22 +149,23 @@ static void note(struct links *l, uint8_t node)
 /* ---- maximum update size --------------------------------------------------------------------- */
 
 /* Uncompressed header bytes that precede the key and value. */
-#define INV_HEADS    (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES + WIRE_REQUEST_ID_BYTES)
-#define APPEND_HEADS (WIRE_HEADER_BYTES + RAFT_HEAD_BYTES + RAFT_ENTRY_BYTES_MAX - UPDATE_BYTES_MAX)
+#define INV_HEADERS (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES + WIRE_REQUEST_ID_BYTES)
+#define APPEND_HEADERS \
+	(WIRE_HEADER_BYTES + RAFT_HEAD_BYTES + RAFT_ENTRY_BYTES_MAX - UPDATE_BYTES_MAX)
 
 /* Returns the key and value bytes that reach the node: a lower bound if `sure`, else an upper. */
-static uint32_t room_to(const struct links *l, uint8_t node, bool sure)
+static uint32_t update_bytes_to(const struct links *l, uint8_t node, bool sure)
 {
 	const struct links_path *path = &l->tx->path[node];
 	uint32_t carries = sure ? path->sure : path->carries;
 	bool raft = l->base->sb.engine == ENGINE_RAFT;
-	uint32_t heads = raft ? APPEND_HEADS : INV_HEADS;
+	uint32_t headers = raft ? APPEND_HEADERS : INV_HEADERS;
 
 	if (carries >= FRAME_PAYLOAD_MAX)
 		return UPDATE_BYTES_MAX;
 	if (path->knows || (!sure && !path->silent))
-		heads -= raft ? SQUEEZE_APPEND_SAVES : SQUEEZE_PEER_SAVES;
-	return carries > heads ? carries - heads : 0;
+		headers -= raft ? SQUEEZE_APPEND_SAVES : SQUEEZE_PEER_SAVES;
+	return carries > headers ? carries - headers : 0;
 }
 
 /*
@@ -171,7 +173,7 @@ static uint32_t room_to(const struct links *l, uint8_t node, bool sure)
  * immediately. An update that only a minority cannot receive proceeds, and those nodes are excluded
  * as if they were partitioned.
  */
-static uint32_t carry(const struct links *l, uint8_t others, uint32_t wanted, bool sure)
+static uint32_t quorum_bytes(const struct links *l, uint8_t others, uint32_t wanted, bool sure)
 {
 	uint32_t largest = UPDATE_BYTES_MAX;
 
@@ -181,10 +183,10 @@ static uint32_t carry(const struct links *l, uint8_t others, uint32_t wanted, bo
 		for (uint32_t left = others; left != 0; left &= left - 1) {
 			uint8_t n = (uint8_t)__builtin_ctz(left);
 
-			if (room_to(l, n, sure) > room_to(l, best, sure))
+			if (update_bytes_to(l, n, sure) > update_bytes_to(l, best, sure))
 				best = n;
 		}
-		largest = room_to(l, best, sure);
+		largest = update_bytes_to(l, best, sure);
 		others &= (uint8_t) ~(1u << best);
 		wanted--;
 	}
@@ -210,10 +212,10 @@ static void limit_updates(struct links *l)
 		uint32_t perhaps, sure;
 
 		/* Offline nodes do not limit the update size. */
-		perhaps = carry(l, there, majority, false);
+		perhaps = quorum_bytes(l, there, majority, false);
 		if ((uint32_t)__builtin_popcount(there) < majority)
 			there = holders & (uint8_t) ~(1u << l->base->sb.node);
-		sure = carry(l, there, majority, true);
+		sure = quorum_bytes(l, there, majority, true);
 		doubt |= sure < perhaps;
 		limits->payload_bytes = l->tx->port_bytes;
 		limits->carry_bytes = (uint16_t)perhaps;
@@ -233,7 +235,7 @@ static uint8_t heard(const struct links *l)
 	return nodes;
 }
 
-void links_keep(struct links *l)
+void links_housekeep(struct links *l)
 {
 	struct netdev_link link = netdev_link(l->base->net);
 
@@ -241,11 +243,11 @@ void links_keep(struct links *l)
 	if (l->base->config.worker_index == 0) {
 		uint8_t there = heard(l);
 
-		arp_keep(l, &link);
-		links_look(l);
+		arp_housekeep(l, &link);
+		links_refresh(l);
 		for (uint8_t n = 0; n < NODES_MAX; n++)
-			keep_path(l, n, there >> n & 1);
-		links_look(l);
+			poll_path(l, n, there >> n & 1);
+		links_refresh(l);
 		for (uint8_t n = 0; n < NODES_MAX && l->base->config.control; n++)
 			note(l, n);
 	}
@@ -255,7 +257,7 @@ void links_keep(struct links *l)
 
 /* ---- all workers ----------------------------------------------------------------------------- */
 
-static void look(struct links *l)
+static void copy_routes(struct links *l)
 {
 	uint8_t mac[8];
 
@@ -276,14 +278,14 @@ static void look(struct links *l)
 	l->tx->gateway_known = load_u64(mac) != 0;
 }
 
-void links_look(struct links *l)
+void links_refresh(struct links *l)
 {
 	uint32_t version = atomic_load_explicit(&l->board->version, memory_order_acquire);
 
 	if (version == l->version)
 		return;
 	l->version = version;
-	look(l);
+	copy_routes(l);
 }
 
 void links_set_peers(struct links *l, const uint32_t *ip)
@@ -297,7 +299,7 @@ void links_set_peers(struct links *l, const uint32_t *ip)
 			path_init(&l->path[n], l->base->config.hello_ns);
 			links_put(l, &l->board->mac[n], 0);
 		}
-		look(l);
+		copy_routes(l);
 	}
 }
 

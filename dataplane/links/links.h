@@ -25,7 +25,7 @@ struct links {
 	uint64_t announce_ns;			  /* time of the next gratuitous ARP */
 	uint64_t noted_ns[NODES_MAX];		  /* when an oversized message was last reported */
 	uint32_t refused[NODES_MAX];		  /* size of the last oversized message */
-	uint16_t told[NODES_MAX];		  /* last reported path MTU; 0 if unrestricted */
+	uint16_t reported_mtu[NODES_MAX];	  /* last reported path MTU; 0 if unrestricted */
 	uint8_t announced;
 	bool up;
 };
@@ -37,10 +37,10 @@ void links_init(struct links *l, struct tx *tx, struct links_board *board);
 void links_set_peers(struct links *l, const uint32_t *ip);
 
 /* Copies changes from the board. Costs one load if there are none. */
-void links_look(struct links *l);
+void links_refresh(struct links *l);
 
 /* Periodic work. Worker 0 also sends ARP requests and MTU probes. */
-void links_keep(struct links *l);
+void links_housekeep(struct links *l);
 
 /* Worker 0: writes one word of the board. */
 void links_put(struct links *l, _Atomic uint64_t *word, uint64_t value);
@@ -66,6 +66,8 @@ void arp_frame(struct links *l, uint8_t from, const struct frame_addr *source);
 
 /* Worker 0: like arp_frame, but updates the route immediately so that the response uses it. */
 void arp_asked(struct links *l, uint8_t from, const struct frame_addr *source);
-void arp_keep(struct links *l, const struct netdev_link *link);
+
+/* The ARP part of links_housekeep. */
+void arp_housekeep(struct links *l, const struct netdev_link *link);
 
 #endif

@@ -6,7 +6,7 @@
 void burst_begin(struct burst *b, uint32_t count)
 {
 	b->count = count;
-	b->turn = b->opened = b->reading = 0;
+	b->current = b->opened = b->reading = 0;
 	b->next = b->end = NULL;
 	for (uint32_t i = 0; i < BURST_GROUPS; i++)
 		b->group[i].count = 0;
@@ -19,8 +19,9 @@ static void expand(struct burst *b, struct frame_info *info)
 					       b->base->config.membership.disk_id,
 					       b->base->sb.node };
 
-	info->payload_bytes = squeeze_expand(info->payload, info->payload_bytes, &self, b->room);
-	info->payload = b->room;
+	info->payload_bytes =
+		squeeze_expand(info->payload, info->payload_bytes, &self, b->expanded);
+	info->payload = b->expanded;
 }
 
 /*
@@ -37,7 +38,7 @@ static bool open_next(struct burst *b)
 	f->verdict = frame_parse(buf->data, buf->bytes, &b->base->self, &f->info);
 	if (f->verdict == FRAME_UDP) {
 		if (squeeze_is(f->info.payload, f->info.payload_bytes)) {
-			if (b->opened != b->turn)
+			if (b->opened != b->current)
 				return false;
 			expand(b, &f->info);
 		}
@@ -54,9 +55,9 @@ static bool open_next(struct burst *b)
 
 struct burst_frame *burst_frame(struct burst *b)
 {
-	while (b->opened <= b->turn)
+	while (b->opened <= b->current)
 		open_next(b);
-	return &b->frame[b->turn];
+	return &b->frame[b->current];
 }
 
 /* Decodes the frame's next messages into next..end and returns the first unused element. */
@@ -85,7 +86,7 @@ static struct keyed_message *decode(struct burst *b, uint32_t frame, struct keye
 }
 
 /* Fills a group, possibly from several frames. */
-static void read_on(struct burst *b, struct burst_group *g)
+static void decode_group(struct burst *b, struct burst_group *g)
 {
 	struct keyed_message *next = g->message, *end = next + BURST_GROUP;
 
@@ -122,7 +123,7 @@ void burst_fetch(struct burst *b)
 			g[i] = &b->group[(b->first + i) % BURST_GROUPS];
 		fetch_values(g[1]);
 		fetch_entries(b, g[2]);
-		read_on(b, g[3]);
+		decode_group(b, g[3]);
 	} while (g[0]->count == 0 && (g[1]->count | g[2]->count | g[3]->count) != 0);
 	b->next = g[0]->message;
 	b->end = b->next + g[0]->count;

@@ -32,7 +32,7 @@ struct burst_group {
 };
 
 /* Selects which messages of the current frame are handled. */
-enum burst_sift {
+enum burst_filter {
 	BURST_ALL,
 	BURST_LIGHT, /* those that need no log space; the others are deferred */
 	BURST_REST,  /* those that were deferred */
@@ -41,11 +41,11 @@ enum burst_sift {
 struct burst {
 	const struct base *base;
 	const struct store *store;
-	enum burst_sift sift;
-	bool left;			  /* BURST_LIGHT: part of the current frame is deferred */
+	enum burst_filter filter;
+	bool deferred;			  /* BURST_LIGHT: part of the current frame is deferred */
 	bool whole;			  /* the entire frame is deferred */
 	uint32_t count;			  /* frames */
-	uint32_t turn;			  /* index of the current frame */
+	uint32_t current;		  /* index of the current frame */
 	uint32_t opened;		  /* frames whose headers have been parsed and checked */
 	uint32_t reading;		  /* frames whose messages have all been decoded */
 	uint32_t first;			  /* index of the current group */
@@ -53,7 +53,7 @@ struct burst {
 	struct burst_group group[BURST_GROUPS];
 	struct netdev_buf bufs[NETDEV_BURST];
 	struct burst_frame frame[NETDEV_BURST];
-	uint8_t room[FRAME_PAYLOAD_MAX]; /* the current frame, if it had to be decompressed */
+	uint8_t expanded[FRAME_PAYLOAD_MAX]; /* the current frame, if it had to be decompressed */
 };
 
 /* burst_begin starts on `count` frames in bufs. burst_frame returns the current frame. */
@@ -71,7 +71,7 @@ static inline struct keyed_message *burst_next(struct burst *b)
 {
 	if (b->next == b->end)
 		burst_fetch(b);
-	if (b->next == b->end || b->next->frame != b->turn)
+	if (b->next == b->end || b->next->frame != b->current)
 		return NULL;
 	return b->next++;
 }

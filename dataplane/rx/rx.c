@@ -2,7 +2,7 @@
 /* Validates and dispatches received frames, or defers them until the log has space. */
 #include "dataplane/rx/rx.h"
 
-#define VAIN_MAX 4096u /* for a deferred frame, while the log appears to have space */
+#define RETRIES_MAX 4096u /* for a deferred frame, while the log appears to have space */
 
 void rx_init(struct rx *rx, struct large *large, struct view_service *service)
 {
@@ -42,20 +42,20 @@ static bool accept_header(struct rx *rx, const struct frame_info *info, const st
 }
 
 /* Sends one NO_SESSION per frame, so that the reply is never larger than the request. */
-static void tell_moved(struct rx *rx, const struct burst_frame *f)
+static void reply_no_session(struct rx *rx, const struct burst_frame *f)
 {
 	struct keyed_message *in;
-	bool told = false;
+	bool replied = false;
 
 	while ((in = burst_next(&rx->burst)) != NULL) {
 		struct wire_message lost = { .type = WIRE_RESULT,
 					     .status = STATUS_NO_SESSION,
 					     .id = in->m.id };
 
-		if (told || !wire_is_operation(in->m.type))
+		if (replied || !wire_is_operation(in->m.type))
 			continue;
 		tx_reply(rx->tx, f->header.shard, f->header.session, &f->info.source, &lost);
-		told = true;
+		replied = true;
 	}
 	rx->base->count.drop_unknown_peer++;
 }
@@ -75,7 +75,7 @@ static bool accept_session(struct rx *rx, struct burst_frame *f)
 	h->session = routes_session(rx->tx, h->session, f->info.source.ip, f->info.source.port);
 	if (!replica_client(rx->base->replica[h->shard], h->session).moved)
 		return true;
-	tell_moved(rx, f);
+	reply_no_session(rx, f);
 	return false;
 }
 
@@ -124,11 +124,11 @@ static void time_burst(struct rx *rx)
 }
 
 /* Raft engine: passes a follower's durable index to the latency sampler. */
-static void follow_match(struct rx *rx, const struct wire_header *h, const struct raft_message *m)
+static void sample_match(struct rx *rx, const struct wire_header *h, const struct raft_message *m)
 {
 	if ((m->type == RAFT_APPEND_ACK || m->type == RAFT_HEARTBEAT_ACK) && m->flags == 0)
-		follow_ack(&rx->base->follow, rx->base->now_ns, h->from, h->shard,
-			   min_u64(m->index, rx->base->follow.update.id));
+		sampler_ack(&rx->base->sampler, rx->base->now_ns, h->from, h->shard,
+			    min_u64(m->index, rx->base->sampler.update.id));
 }
 
 /* ---- backpressure from the log --------------------------------------------------------------- */
@@ -151,19 +151,19 @@ static bool raft_fills_log(const struct raft_message *m)
 }
 
 /* Returns whether the burst's filter excludes this message for now. */
-static bool passes_over(struct burst *b, bool fills)
+static bool is_filtered(struct burst *b, bool fills)
 {
-	if (b->sift == BURST_REST)
+	if (b->filter == BURST_REST)
 		return !fills;
-	b->left |= fills;
+	b->deferred |= fills;
 	return fills;
 }
 
 /* An update that will get BUSY or NO_SPACE needs no log space. */
 static bool is_refused(const struct rx *rx, const struct wire_header *h, enum wire_type type)
 {
-	return rx->burst.sift == BURST_LIGHT &&
-	       (rx->shards->takes == 0 || rx->base->count.space != SPACE_OK) &&
+	return rx->burst.filter == BURST_LIGHT &&
+	       (rx->shards->update_budget == 0 || rx->base->count.space != SPACE_OK) &&
 	       h->kind == WIRE_REQUEST && type != WIRE_PIECE;
 }
 
@@ -177,14 +177,14 @@ static bool shard_waits(struct rx *rx, const struct wire_header *h)
 	if (!(rx->shards->stalled >> h->shard & 1) &&
 	    space_fits(rx->log, ACTIONS_MAX, APPEND_IN_FLIGHT))
 		return false;
-	b->left = b->whole = true;
+	b->deferred = b->whole = true;
 	return true;
 }
 
 /* Adds the current frame to the backlog. */
-static __attribute__((noinline)) void put_off(struct rx *rx, const struct netdev_buf *buf)
+static __attribute__((noinline)) void defer_frame(struct rx *rx, const struct netdev_buf *buf)
 {
-	struct rx_wait *wait = &rx->wait;
+	struct rx_backlog *wait = &rx->wait;
 	struct wait_frame *f = &wait->frame[wait->tail % WAIT_FRAMES];
 
 	if (wait->tail - wait->head == WAIT_FRAMES) {
@@ -195,19 +195,19 @@ static __attribute__((noinline)) void put_off(struct rx *rx, const struct netdev
 		f->whole = rx->burst.whole;
 		memcpy(f->data, buf->data, buf->bytes);
 	}
-	rx->burst.left = rx->burst.whole = false;
+	rx->burst.deferred = rx->burst.whole = false;
 }
 
 /*
  * Handles a message that could not be delivered. If the log filled up during the burst, the frame
  * is deferred. Messages that were already handled are then repeated, like network duplicates.
  */
-static __attribute__((noinline)) void no_room(struct rx *rx)
+static __attribute__((noinline)) void on_no_space(struct rx *rx)
 {
 	if (rx->base->failed || space_fits(rx->log, ACTIONS_MAX, APPEND_NEW))
 		rx->base->count.drop_no_room++;
 	else
-		rx->burst.left = true;
+		rx->burst.deferred = true;
 }
 
 /* ---- frames ---------------------------------------------------------------------------------- */
@@ -235,14 +235,14 @@ static void on_raft(struct rx *rx, const struct frame_info *info, const struct w
 			rx->base->count.drop_wire[verdict]++;
 			return;
 		}
-		if (rx->burst.sift != BURST_ALL && passes_over(&rx->burst, raft_fills_log(&m)))
+		if (rx->burst.filter != BURST_ALL && is_filtered(&rx->burst, raft_fills_log(&m)))
 			continue;
 		rx->base->count.rx_messages++;
-		follow_match(rx, h, &m);
+		sample_match(rx, h, &m);
 		if (large_holds(rx->large, info, h, &m))
 			continue;
 		if (!shards_step(rx->shards, h->shard, &ev))
-			no_room(rx);
+			on_no_space(rx);
 	}
 }
 
@@ -276,30 +276,30 @@ static void on_messages(struct rx *rx, struct burst_frame *f)
 	struct client_addr from = client_addr_of(&f->info.source);
 	struct keyed_message *in;
 
-	if (follow_wants_read(&rx->base->follow, rx->base->now_ns) && h->kind == WIRE_REQUEST &&
-	    rx->burst.sift != BURST_REST)
-		follow_frame(&rx->base->follow, rx->base->now_ns, h->session, f->info.payload,
-			     f->info.payload_bytes);
+	if (sampler_wants_read(&rx->base->sampler, rx->base->now_ns) && h->kind == WIRE_REQUEST &&
+	    rx->burst.filter != BURST_REST)
+		sampler_frame(&rx->base->sampler, rx->base->now_ns, h->session, f->info.payload,
+			      f->info.payload_bytes);
 	while ((in = burst_next(&rx->burst)) != NULL) {
 		const struct wire_message *m = &in->m;
 
-		if (rx->burst.sift != BURST_ALL && !is_refused(rx, h, m->type) &&
-		    passes_over(&rx->burst, fills_log(h, m->type)))
+		if (rx->burst.filter != BURST_ALL && !is_refused(rx, h, m->type) &&
+		    is_filtered(&rx->burst, fills_log(h, m->type)))
 			continue;
 		rx->base->count.rx_messages++;
 		if (((RARE >> m->type & 1) || (m->flags & WIRE_META)) && on_rare(rx, f, &from, m))
 			continue;
-		if (h->kind == WIRE_PEER
-			    ? !deliver_peer(rx->shards, h, in)
-			    : !deliver_request(rx->shards, &from, h, in, rx->shards->takes == 0))
-			no_room(rx);
+		if (h->kind == WIRE_PEER ? !deliver_peer(rx->shards, h, in)
+					 : !deliver_request(rx->shards, &from, h, in,
+							    rx->shards->update_budget == 0))
+			on_no_space(rx);
 	}
 	if (f->bad != WIRE_OK)
 		rx->base->count.drop_wire[f->bad]++;
 }
 
 /* Discards the frame's prefetched messages. */
-static void pass_by(struct rx *rx)
+static void skip_messages(struct rx *rx)
 {
 	while (burst_next(&rx->burst))
 		;
@@ -311,12 +311,12 @@ static void on_udp(struct rx *rx, struct burst_frame *f)
 		rx->base->count.drop_wire[f->wire]++;
 	else if (f->header.kind == WIRE_PATH)
 		links_receive(rx->links, &f->info, &f->header);
-	else if (rx->burst.sift == BURST_LIGHT && shard_waits(rx, &f->header))
-		pass_by(rx);
+	else if (rx->burst.filter == BURST_LIGHT && shard_waits(rx, &f->header))
+		skip_messages(rx);
 	else if (f->header.kind == WIRE_RAFT)
 		on_raft(rx, &f->info, &f->header);
 	else if (!accept_header(rx, &f->info, &f->header) || rx->base->apart)
-		pass_by(rx);
+		skip_messages(rx);
 	else if (accept_session(rx, f))
 		on_messages(rx, f);
 }
@@ -374,22 +374,22 @@ static void begin(struct rx *rx, uint32_t count)
 }
 
 /* Returns whether the frame must stay in the backlog. Drops it after RETRIES_MAX attempts. */
-static bool waits_on(struct rx *rx)
+static bool stays_deferred(struct rx *rx)
 {
-	bool left = rx->burst.left;
+	bool deferred = rx->burst.deferred;
 
-	rx->burst.left = false;
-	if (left && ++rx->wait.vain < VAIN_MAX)
+	rx->burst.deferred = false;
+	if (deferred && ++rx->wait.retries < RETRIES_MAX)
 		return true;
-	rx->base->count.drop_no_room += left;
-	rx->wait.vain = 0;
+	rx->base->count.drop_no_room += deferred;
+	rx->wait.retries = 0;
 	return false;
 }
 
 /* Handles up to `count` deferred frames. */
-static uint32_t take_waiting(struct rx *rx, uint32_t count)
+static uint32_t drain_backlog(struct rx *rx, uint32_t count)
 {
-	struct rx_wait *wait = &rx->wait;
+	struct rx_backlog *wait = &rx->wait;
 	struct burst *b = &rx->burst;
 
 	count = min_u32(count, waiting(rx));
@@ -398,58 +398,58 @@ static uint32_t take_waiting(struct rx *rx, uint32_t count)
 
 		b->bufs[i] = (struct netdev_buf) { f->data, f->bytes, NULL };
 	}
-	for (begin(rx, count); b->turn < count && rx->shards->stalled == 0; b->turn++) {
-		b->sift = wait->frame[wait->head % WAIT_FRAMES].whole ? BURST_ALL : BURST_REST;
-		(void)on_frame(rx, burst_frame(b), &b->bufs[b->turn]);
-		if (waits_on(rx))
+	for (begin(rx, count); b->current < count && rx->shards->stalled == 0; b->current++) {
+		b->filter = wait->frame[wait->head % WAIT_FRAMES].whole ? BURST_ALL : BURST_REST;
+		(void)on_frame(rx, burst_frame(b), &b->bufs[b->current]);
+		if (stays_deferred(rx))
 			break;
 		wait->head++;
 	}
-	b->sift = BURST_ALL;
-	return b->turn;
+	b->filter = BURST_ALL;
+	return b->current;
 }
 
 /*
  * Called when the log may lack space for a full burst. The backlog is served first. New frames are
  * still received, because most need no space and some free it.
  */
-static __attribute__((noinline)) uint32_t take_short(struct rx *rx, uint32_t frames)
+static __attribute__((noinline)) uint32_t apply_backpressure(struct rx *rx, uint32_t frames)
 {
 	uint32_t did = 0;
 
 	if (frames != 0) {
 		rx->shards->waits_since_ns = 0;
-		did = take_waiting(rx, frames);
+		did = drain_backlog(rx, frames);
 	} else if (rx->shards->waits_since_ns == 0) {
 		rx->shards->waits_since_ns = rx->base->now_ns;
 	}
 	if (admission_frames(rx->shards) < NETDEV_BURST || waiting(rx) != 0)
-		rx->burst.sift = BURST_LIGHT;
+		rx->burst.filter = BURST_LIGHT;
 	return did;
 }
 
-uint32_t rx_turn(struct rx *rx)
+uint32_t rx_poll(struct rx *rx)
 {
 	struct burst *b = &rx->burst;
 	uint32_t frames = admission_frames(rx->shards), kept = 0, did = 0, count;
 
 	if (frames < NETDEV_BURST || waiting(rx) != 0 || rx->shards->waits_since_ns != 0)
-		did = take_short(rx, frames);
+		did = apply_backpressure(rx, frames);
 	count = netdev_receive(rx->base->net, b->bufs, NETDEV_BURST);
 	if (rx->base->tap.want)
-		tapping_frames(rx->base, TAP_CAME, b->bufs, count);
-	for (begin(rx, count); b->turn < count; b->turn++) {
-		struct netdev_buf *buf = &b->bufs[b->turn];
+		tapping_frames(rx->base, TAP_RX, b->bufs, count);
+	for (begin(rx, count); b->current < count; b->current++) {
+		struct netdev_buf *buf = &b->bufs[b->current];
 
 		if (on_frame(rx, burst_frame(b), buf)) {
 			tx_buf(rx->tx, buf);
 			continue;
 		}
-		if (b->left)
-			put_off(rx, buf);
+		if (b->deferred)
+			defer_frame(rx, buf);
 		b->bufs[kept++] = *buf;
 	}
-	b->sift = BURST_ALL;
+	b->filter = BURST_ALL;
 	if (kept > 0)
 		netdev_free(rx->base->net, b->bufs, kept);
 	return count + did;

@@ -19,9 +19,9 @@
 #define WAIT_FRAMES 1024u
 
 /* Copies of deferred frames. On overflow a frame is dropped and its sender retransmits. */
-struct rx_wait {
+struct rx_backlog {
 	uint32_t head, tail; /* free running */
-	uint32_t vain;	     /* failed attempts to handle the first frame */
+	uint32_t retries;    /* failed attempts to handle the first frame */
 	struct wait_frame {
 		uint32_t bytes;
 		bool whole; /* none of its messages has been handled */
@@ -39,13 +39,13 @@ struct rx {
 	struct view_service *service;
 	bool burst_timed; /* the clock has been read since this burst arrived */
 	struct burst burst;
-	struct rx_wait wait;
+	struct rx_backlog wait;
 };
 
 void rx_init(struct rx *rx, struct large *large, struct view_service *service);
 
 /* Receives and handles one burst. Returns the number of frames. */
-uint32_t rx_turn(struct rx *rx);
+uint32_t rx_poll(struct rx *rx);
 
 /* Returns whether the log now has space for some deferred frames. */
 bool rx_due(const struct rx *rx);

@@ -554,7 +554,7 @@ static void give_events(struct view_service *s)
 		(void)step(s, &ask);
 }
 
-uint32_t view_service_turn(struct view_service *s)
+uint32_t view_service_poll(struct view_service *s)
 {
 	uint32_t version = s->version;
 	bool done;

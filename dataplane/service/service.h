@@ -73,7 +73,7 @@ void view_service_gossip(struct view_service *s, const struct wire_header *h,
 			 const struct raft_message *m);
 
 /* Call once per poll iteration. Returns the amount of work done. */
-uint32_t view_service_turn(struct view_service *s);
+uint32_t view_service_poll(struct view_service *s);
 void view_service_housekeep(struct view_service *s);
 uint64_t view_service_deadline_ns(const struct view_service *s);
 

@@ -15,7 +15,7 @@ static enum space space_of(const struct shards *s, const struct store_usage *u)
 }
 
 /* Returns whether a shard can free space by discarding data from before its state transfer. */
-static bool makes_way(struct shards *s)
+static bool can_evict_stale(struct shards *s)
 {
 	bool some = false;
 
@@ -28,7 +28,7 @@ static bool makes_way(struct shards *s)
  * Returns whether the data being transferred fits on the members but not in this node's log or
  * store. While such a node is in the write set, it blocks all updates.
  */
-static bool joins_in_vain(const struct shards *s)
+static bool join_cannot_fit(const struct shards *s)
 {
 	uint8_t shadows = s->base->shard_count ? replica_view(s->base->own[0])->shadows : 0;
 
@@ -47,7 +47,7 @@ static bool joins_in_vain(const struct shards *s)
  * entries yet, either here (Raft) or on peers that admit updates concurrently (Hermes). One update
  * is always allowed, since the reserve covers it.
  */
-static void count_room(struct shards *s, const struct store_usage *u)
+static void compute_budgets(struct shards *s, const struct store_usage *u)
 {
 	uint64_t keys = u->keys_max - u->keys, open = 0, nodes;
 
@@ -59,36 +59,37 @@ static void count_room(struct shards *s, const struct store_usage *u)
 		if (s->base->shard_count > 1) /* remote leaders' updates are seen late */
 			keys /= 2;
 		if (keys / s->base->shard_count >= s->base->config.raft.entries_max) {
-			s->makes = UINT32_MAX; /* more than a Raft log can hold */
+			s->key_budget = UINT32_MAX; /* more than a Raft log can hold */
 			return;
 		}
 		for (uint16_t i = 0; i < s->base->shard_count; i++)
 			open += replica_status(s->base->own[i]).unapplied;
-		s->makes = (uint32_t)(keys / s->base->shard_count);
+		s->key_budget = (uint32_t)(keys / s->base->shard_count);
 		s->spare = (uint32_t)((keys - min_u64(keys, open)) / s->base->shard_count);
 		return;
 	}
 	nodes = log_coordinators(s->log);
-	s->begins = (uint32_t)min_u64(max_u64(log_updates_left(s->log) / nodes, 1), UINT32_MAX);
+	s->in_flight_max =
+		(uint32_t)min_u64(max_u64(log_updates_left(s->log) / nodes, 1), UINT32_MAX);
 	keys /= nodes;
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		open += replica_ops(s->base->own[i]);
-	s->makes = (uint32_t)(keys > open ? keys - open : open == 0);
+	s->key_budget = (uint32_t)(keys > open ? keys - open : open == 0);
 }
 
 /*
  * Returns how many unapplied updates a shard may have: at most its share, and only as far as the
  * budget is unused. Other shards keep what they were granted when more was free.
  */
-static uint32_t shard_room(const struct shards *s, const struct replica *r)
+static uint32_t shard_budget(const struct shards *s, const struct replica *r)
 {
-	if (s->base->count.space != SPACE_OK || s->makes == UINT32_MAX ||
+	if (s->base->count.space != SPACE_OK || s->key_budget == UINT32_MAX ||
 	    s->base->sb.engine != ENGINE_RAFT)
-		return s->makes;
-	return (uint32_t)max_u64(min_u64(s->makes, replica_status(r).unapplied + s->spare), 1);
+		return s->key_budget;
+	return (uint32_t)max_u64(min_u64(s->key_budget, replica_status(r).unapplied + s->spare), 1);
 }
 
-void admission_look(struct shards *s)
+void admission_refresh(struct shards *s)
 {
 	struct store_usage u = store_usage(s->store), kept = u;
 	enum space space;
@@ -101,17 +102,17 @@ void admission_look(struct shards *s)
 	kept.blob_used -= min_u64(kept.blob_used, s->log->bodies->loose_bytes);
 	full = s->log->fill == LOG_OVERFULL || store_below(&kept, s->low_keys / 2, s->low_blob / 2);
 
-	if (full && !s->base->failed && !makes_way(s) && joins_in_vain(s))
+	if (full && !s->base->failed && !can_evict_stale(s) && join_cannot_fit(s))
 		shards_fail(s);
 	s->base->count.space = space;
-	s->makes = 0;
-	s->begins = UINT32_MAX;
+	s->key_budget = 0;
+	s->in_flight_max = UINT32_MAX;
 	if (space == SPACE_OK)
-		count_room(s, &u);
+		compute_budgets(s, &u);
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica *r = s->base->own[i];
 
-		replica_set_space(r, space, shard_room(s, r));
+		replica_set_space(r, space, shard_budget(s, r));
 	}
 }
 
@@ -136,9 +137,9 @@ uint32_t admission_frames(const struct shards *s)
  */
 void admission_count(struct shards *s)
 {
-	s->takes = min_u32(s->base->config.ops_max, s->begins);
+	s->update_budget = min_u32(s->base->config.ops_max, s->in_flight_max);
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		s->takes -= min_u32(s->takes, replica_ops(s->base->own[i]));
+		s->update_budget -= min_u32(s->update_budget, replica_ops(s->base->own[i]));
 	if (s->waits_since_ns != 0 && s->base->now_ns >= s->waits_since_ns + STATS_MOMENT_NS)
-		s->takes = 0;
+		s->update_budget = 0;
 }

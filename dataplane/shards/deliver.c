@@ -9,8 +9,8 @@ static inline struct entry *entry_of(struct shards *s, const struct keyed_messag
 }
 
 /* Returns the key's entry, sized for the update's result. A new entry consumes *key_budget. */
-static struct entry *entry_with_room(struct shards *s, const struct keyed_message *in,
-				     uint32_t *makes)
+static struct entry *reserve_entry(struct shards *s, const struct keyed_message *in,
+				   uint32_t *key_budget)
 {
 	const struct wire_message *m = &in->m;
 	struct entry *e = entry_of(s, in);
@@ -19,10 +19,10 @@ static struct entry *entry_with_room(struct shards *s, const struct keyed_messag
 	must(s->actions.count == 0); /* actions point into blobs, which may move now */
 	if (e)
 		return store_reserve(s->store, e, value_bytes) ? e : NULL;
-	if (*makes == 0)
+	if (*key_budget == 0)
 		return NULL;
 	e = store_insert(s->store, in->hash, m->key, m->key_bytes, value_bytes);
-	*makes -= e != NULL;
+	*key_budget -= e != NULL;
 	return e;
 }
 
@@ -46,14 +46,14 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 		    struct event *ev)
 {
 	const struct wire_message *m = &in->m;
-	uint32_t makes = 1;
+	uint32_t key_budget = 1;
 
 	if (!shards_step_fits(s, shard, ev))
 		return false;
 	if (m->type == WIRE_FETCH)
 		walk(s, shard, ev);
 	else if (m->type == WIRE_INV || m->type == WIRE_COPY)
-		ev->entry = entry_with_room(s, in, &makes);
+		ev->entry = reserve_entry(s, in, &key_budget);
 	else if (m->key_bytes)
 		ev->entry = entry_of(s, in);
 	return ev->entry || (m->type != WIRE_INV && m->type != WIRE_COPY);
@@ -68,7 +68,7 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 	bool done;
 
 	if (m->type == WIRE_ACK) {
-		follow_ack(&b->follow, b->now_ns, h->from, h->shard, m->id);
+		sampler_ack(&b->sampler, b->now_ns, h->from, h->shard, m->id);
 		return shards_step(s, h->shard, &ev);
 	}
 	/* Only a key's own shard knows its pending operations. */
@@ -113,21 +113,21 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 		/* Create no entry for an uncommitted or refused update, but check for expiry. */
 		ev.entry = m->type >= WIRE_CAS && !crowded ? entry_of(s, in) : NULL;
 	} else if (m->type != WIRE_OPEN && replica_client(r, h->session).known) {
-		bool none = s->makes == 0;
+		bool none = s->key_budget == 0;
 
-		ev.entry = entry_with_room(s, in, &s->makes);
+		ev.entry = reserve_entry(s, in, &s->key_budget);
 		if (!ev.entry && none && s->base->count.space == SPACE_OK)
 			return false; /* until the updates in flight complete */
 	}
 	if (m->type >= WIRE_PUT)
-		follow_request(&s->base->follow, s->base->now_ns, h->session, m);
+		sampler_request(&s->base->sampler, s->base->now_ns, h->session, m);
 	ev.crowded = crowded;
 	made = ev.entry;
 	done = shards_step(s, h->shard, &ev);
 	shards_drop_unused(s, made);
 	ops = replica_ops(r);
 	if (ops > ops_before)
-		s->takes -= min_u32(s->takes, ops - ops_before);
+		s->update_budget -= min_u32(s->update_budget, ops - ops_before);
 	return done;
 }
 

@@ -2,7 +2,7 @@
 /* Walks the store for a SCAN request. The replica then sends the result. */
 #include "dataplane/shards/shards.h"
 
-#define SCAN_LOOKS 512u /* store slots examined per request, about 10 us */
+#define SCAN_SLOTS 512u /* store slots examined per request, about 10 us */
 
 _Static_assert(SCAN_END == STORE_END, "the store's cursor is the protocol's");
 
@@ -10,15 +10,15 @@ _Static_assert(SCAN_END == STORE_END, "the store's cursor is the protocol's");
 static const struct scan_answer *scan(struct shards *s, const struct wire_header *h,
 				      const struct wire_message *m, uint32_t client_ip)
 {
-	uint32_t heads = WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES, looks = SCAN_LOOKS, place;
+	uint32_t headers = WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES, budget = SCAN_SLOTS, place;
 	struct replica *r = s->base->replica[h->shard];
 	const struct entry *e;
 
 	if (!replica_client(r, h->session).known || !replica_scan(r, m, &place))
 		return NULL;
-	scan_begin(&s->scan, m->flags, routes_client_bytes(s->tx, client_ip) - heads);
+	scan_begin(&s->scan, m->flags, routes_client_bytes(s->tx, client_ip) - headers);
 	do {
-		e = store_next_key(s->store, h->shard, m->key, m->key_bytes, &place, &looks);
+		e = store_next_key(s->store, h->shard, m->key, m->key_bytes, &place, &budget);
 	} while (e && scan_add(&s->scan, e, place,
 			       replica_left_ms(r, value_of_entry(e), s->base->now_ns) <= 0));
 	if (!e)

@@ -43,10 +43,10 @@ uint32_t shards_durable(struct shards *s)
 	for (uint16_t i = 0; i < s->base->shard_count && !s->base->apart; i++) {
 		struct event ev = { .kind = EVENT_DURABLE, .durable_seq = s->log->durable };
 
-		if (s->durable_told[i] == s->log->durable ||
+		if (s->durable_delivered[i] == s->log->durable ||
 		    !shards_step(s, s->base->shard[i], &ev))
 			continue;
-		s->durable_told[i] = s->log->durable;
+		s->durable_delivered[i] = s->log->durable;
 		did++;
 	}
 	return did;
@@ -85,10 +85,10 @@ bool shards_take_view(struct shards *s, const struct view *view)
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct event ev = { .kind = EVENT_VIEW, .view = view };
 
-		if (s->view_told[i] >= view->epoch)
+		if (s->view_delivered[i] >= view->epoch)
 			continue;
 		if (shards_step(s, s->base->shard[i], &ev))
-			s->view_told[i] = view->epoch;
+			s->view_delivered[i] = view->epoch;
 		else
 			done = false;
 	}

@@ -23,9 +23,9 @@ struct shards {
 	uint64_t stalled; /* bitmap of shards whose actions are waiting for log space */
 
 	/* Admission. */
-	uint32_t takes;		     /* client updates that may still be queued in this burst */
-	uint32_t begins;	     /* updates in flight that the log's capacity allows */
-	uint32_t makes;		     /* new keys allowed until the next admission_refresh */
+	uint32_t update_budget;	     /* client updates that may still be queued in this burst */
+	uint32_t in_flight_max;	     /* updates in flight that the log's capacity allows */
+	uint32_t key_budget;	     /* new keys allowed until the next admission_refresh */
 	uint32_t spare;		     /* Raft engine: each shard's share of the unused key budget */
 	uint64_t low_blob, low_keys; /* SPACE_LOW applies when less than this is free */
 	uint64_t waits_since_ns;     /* since when the log has had no space for a frame, or 0 */
@@ -36,11 +36,11 @@ struct shards {
 	struct entry *walk[WALK_STUBS_MAX];
 	struct scan_answer scan;
 
-	uint64_t durable_told[SHARDS_MAX]; /* last sequence delivered, indexed like base.own */
-	uint32_t view_told[SHARDS_MAX];	   /* last epoch delivered, indexed like base.own */
-	uint32_t sweep;			   /* store position of the tombstone sweep */
-	uint32_t tombstones;		   /* tombstones kept so far in this pass */
-	uint64_t sweep_ns, sweep_seq;	   /* time and next log sequence at the last sweep step */
+	uint64_t durable_delivered[SHARDS_MAX]; /* last sequence delivered, indexed like base.own */
+	uint32_t view_delivered[SHARDS_MAX];	/* last epoch delivered, indexed like base.own */
+	uint32_t sweep;				/* store position of the tombstone sweep */
+	uint32_t tombstones;			/* tombstones kept so far in this pass */
+	uint64_t sweep_ns, sweep_seq; /* time and next log sequence at the last sweep step */
 
 	/* Key expiry (expiry.c). */
 	uint8_t timed; /* the sweep found a key with a TTL in this pass (2) or the previous (1) */
@@ -128,7 +128,7 @@ bool deliver_late(struct shards *s, const struct frame_info *info, const struct 
 		  const struct wire_message *m);
 
 /* Recomputes free space and the shards' budgets. Call once per poll iteration. */
-void admission_look(struct shards *s);
+void admission_refresh(struct shards *s);
 
 /* Updates update_budget. Call before delivering client updates. */
 void admission_count(struct shards *s);

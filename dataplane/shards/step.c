@@ -9,9 +9,9 @@ _Static_assert(STORE_END == WALK_END, "the store's cursor is the protocol's");
 /* follow_inv: engine hermes: an update that others are to acknowledge. */
 static void follow_inv(struct base *b, uint16_t shard, const struct action *a)
 {
-	if (a->message.type == WIRE_INV && follow_wants_update(&b->follow, b->now_ns) &&
+	if (a->message.type == WIRE_INV && sampler_wants_update(&b->sampler, b->now_ns) &&
 	    (a->message.id & WIRE_OP_NONE) != WIRE_OP_NONE)
-		follow_update(&b->follow, b->now_ns, shard, a->message.id, a->to);
+		sampler_update(&b->sampler, b->now_ns, shard, a->message.id, a->to);
 }
 
 /* follow_entry: engine raft: likewise; what a leader puts into its log goes to the others. */
@@ -20,10 +20,10 @@ static void follow_entry(struct shards *s, uint16_t shard, const struct raft_rec
 	const struct replica *r = s->base->replica[shard];
 
 	if (record->kind == RAFT_RECORD_ENTRY &&
-	    follow_wants_update(&s->base->follow, s->base->now_ns) &&
+	    sampler_wants_update(&s->base->sampler, s->base->now_ns) &&
 	    raft_role(replica_raft(r)) == RAFT_LEADER)
-		follow_update(&s->base->follow, s->base->now_ns, shard, record->entry.index,
-			      replica_status(r).there & raft_conf(replica_raft(r))->voters);
+		sampler_update(&s->base->sampler, s->base->now_ns, shard, record->entry.index,
+			       replica_status(r).there & raft_conf(replica_raft(r))->voters);
 }
 
 /* execute_other: what is not done for nearly every message. */
@@ -73,7 +73,7 @@ static void reply(struct shards *s, uint16_t shard, const struct action *a)
 		confirm_hold(s->tx, shard, a);
 		return;
 	}
-	follow_answer(&s->base->follow, s->base->now_ns, a->session, &a->message);
+	sampler_reply(&s->base->sampler, s->base->now_ns, a->session, &a->message);
 	tx_client(s->tx, shard, a);
 }
 

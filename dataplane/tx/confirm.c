@@ -47,7 +47,7 @@ static void answer(struct tx *tx, const struct confirm_held *h, enum status stat
 		a.message.flags = 0;
 		tx->base->count.reads_voided++;
 	}
-	follow_answer(&tx->base->follow, tx->base->now_ns, a.session, &a.message);
+	sampler_reply(&tx->base->sampler, tx->base->now_ns, a.session, &a.message);
 	tx_client(tx, h->shard, &a);
 }
 
@@ -99,7 +99,7 @@ static bool hopeless(const struct tx *tx, const struct confirm_held *h)
 	       tx->base->now_ns - h->since_ns >= patience_ns(tx);
 }
 
-uint32_t confirm_turn(struct tx *tx)
+uint32_t confirm_poll(struct tx *tx)
 {
 	struct confirm *c = &tx->confirm;
 	uint64_t done;

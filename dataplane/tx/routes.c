@@ -3,14 +3,13 @@
 #include "dataplane/tx/tx.h"
 #include "replication/core/session_id.h"
 
-_Static_assert((SESSION_PLACES & (SESSION_PLACES - 1)) == 0, "a mask");
+_Static_assert((SESSION_MASKS & (SESSION_MASKS - 1)) == 0, "a mask");
 
 uint64_t routes_session(struct tx *tx, uint64_t number, uint32_t ip, uint16_t port)
 {
 	uint64_t addr = (uint64_t)port << 32 | ip;
-	struct session_place *p =
-		&tx->session_places[(ip * 0x9e3779b1u ^ port * 0x85ebca6bu) >> 16 &
-				    (SESSION_PLACES - 1)];
+	struct session_mask *p = &tx->session_masks[(ip * 0x9e3779b1u ^ port * 0x85ebca6bu) >> 16 &
+						    (SESSION_MASKS - 1)];
 
 	if (p->addr != addr) {
 		p->addr = addr;
@@ -22,30 +21,29 @@ uint64_t routes_session(struct tx *tx, uint64_t number, uint32_t ip, uint16_t po
 /* Whatever it announces, a client can receive a datagram as large as its own OPEN. */
 #define CLIENT_BYTES_MIN (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES + WIRE_OPEN_BYTES)
 
-static uint32_t place_of(uint32_t ip)
+static uint32_t slot_of(uint32_t ip)
 {
 	return ip * 0x9e3779b1u >> 16 & (CLIENT_PATHS - 1);
 }
 
 void routes_set_client(struct tx *tx, uint32_t ip, uint32_t bytes)
 {
-	uint32_t place = place_of(ip);
+	uint32_t slot = slot_of(ip);
 
 	if (bytes != 0 && bytes < FRAME_PAYLOAD_MAX) {
-		tx->client_ip[place] = ip;
-		tx->client_bytes[place] = (uint16_t)max_u32(bytes, CLIENT_BYTES_MIN);
-	} else if (tx->client_ip[place] == ip) {
-		tx->client_ip[place] = 0;
+		tx->client_ip[slot] = ip;
+		tx->client_bytes[slot] = (uint16_t)max_u32(bytes, CLIENT_BYTES_MIN);
+	} else if (tx->client_ip[slot] == ip) {
+		tx->client_ip[slot] = 0;
 	}
 }
 
 uint32_t routes_client_bytes(const struct tx *tx, uint32_t ip)
 {
-	uint32_t place = place_of(ip);
+	uint32_t slot = slot_of(ip);
 
-	return tx->client_ip[place] == ip
-		       ? (uint32_t)min_u64(tx->client_bytes[place], tx->port_bytes)
-		       : tx->port_bytes;
+	return tx->client_ip[slot] == ip ? (uint32_t)min_u64(tx->client_bytes[slot], tx->port_bytes)
+					 : tx->port_bytes;
 }
 
 bool routes_addressed(struct tx *tx, const struct frame_info *info, const struct wire_header *h)

@@ -86,7 +86,7 @@ static void transmit(struct tx *tx)
 	if (tx->leased_count > 0)
 		check_leases(tx);
 	if (tx->base->tap.want)
-		tapping_frames(tx->base, TAP_LEFT, tx->out, tx->out_count);
+		tapping_frames(tx->base, TAP_TX, tx->out, tx->out_count);
 	if (tx->out_count > 0)
 		netdev_send(tx->base->net, tx->out, tx->out_count);
 	tx->out_count = 0;

@@ -11,9 +11,9 @@
 #include "dataplane/tx/confirm.h"
 #include "replication/core/raft_wire.h"
 
-#define CLIENT_FRAMES  8u    /* client frames open at the same time */
-#define CLIENT_PATHS   1024u /* remembered clients with a small MTU; a power of two */
-#define SESSION_PLACES 256u  /* cached hashes of client addresses; a power of two */
+#define CLIENT_FRAMES 8u    /* client frames open at the same time */
+#define CLIENT_PATHS  1024u /* remembered clients with a small MTU; a power of two */
+#define SESSION_MASKS 256u  /* cached hashes of client addresses; a power of two */
 
 _Static_assert(FRAME_PAYLOAD_MAX / WIRE_MESSAGE_BYTES <= 64, "reads of a frame are one word");
 
@@ -61,10 +61,10 @@ struct tx {
 	uint32_t peer_disk_id[NODES_MAX];    /* from the peer's last frame; 0 if unknown */
 	uint16_t client_bytes[CLIENT_PATHS]; /* see routes_set_client */
 	uint32_t client_ip[CLIENT_PATHS];
-	struct session_place {
+	struct session_mask {
 		uint64_t addr; /* 0 if unused */
 		uint64_t bits; /* XOR mask for session IDs sent to this address */
-	} session_places[SESSION_PLACES];
+	} session_masks[SESSION_MASKS];
 
 	_Alignas(64) struct tx_frame to_peer[NODES_MAX];
 	struct tx_frame to_raft[NODES_MAX], to_client[CLIENT_FRAMES];
@@ -145,7 +145,7 @@ bool routes_addressed(struct tx *tx, const struct frame_info *info, const struct
  */
 uint64_t confirm_size(const struct worker_config *config, const struct superblock *sb);
 void confirm_hold(struct tx *tx, uint16_t shard, const struct action *a);
-uint32_t confirm_turn(struct tx *tx);
+uint32_t confirm_poll(struct tx *tx);
 uint64_t confirm_deadline_ns(const struct tx *tx);
 
 #endif

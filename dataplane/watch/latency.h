@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Latency histograms for each stage of a write, in a file that other processes read. Each worker
- * records its samples (follow.h) in its own part. Counts only increase, and a reader may miss the
+ * records its samples (sampler.h) in its own part. Counts only increase, and a reader may miss the
  * latest increments.
  */
 #ifndef CAIRN_DATAPLANE_WATCH_LATENCY_H

@@ -25,8 +25,8 @@ enum tap_want {
 };
 
 enum tap_kind {
-	TAP_CAME,      /* data: unvalidated UDP payload; ip, port: source */
-	TAP_LEFT,      /* data: UDP payload; ip, port: destination */
+	TAP_RX,	       /* data: unvalidated UDP payload; ip, port: source */
+	TAP_TX,	       /* data: UDP payload; ip, port: destination */
 	TAP_LOGGED,    /* value: an update's log sequence; data: struct tap_update, then the key */
 	TAP_SUBMITTED, /* value: last sequence submitted to the disk */
 	TAP_DURABLE,   /* value: last durable sequence */

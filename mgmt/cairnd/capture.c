@@ -131,7 +131,7 @@ static uint64_t take(struct capture *c, uint32_t worker, uint32_t bytes)
 	     tap_drop(ring, r)) {
 		taken += (uint32_t)sizeof(*r) + r->bytes;
 		w->in_gap = false;
-		c->frames.seen += r->kind == TAP_CAME &&
+		c->frames.seen += r->kind == TAP_RX &&
 				  ((const uint8_t *)(r + 1))[WIRE_KIND_AT] == WIRE_REQUEST;
 		if (r->kind == TAP_GAP)
 			gap(c, worker);

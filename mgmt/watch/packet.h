@@ -31,8 +31,8 @@ static inline bool packet_open(const struct tap_record *r, const struct packet_o
 	*p = (struct packet) { .payload = (const uint8_t *)(r + 1),
 			       .bytes = r->bytes,
 			       .offset = WIRE_HEADER_BYTES,
-			       .came = r->kind == TAP_CAME };
-	if ((!p->came && r->kind != TAP_LEFT) ||
+			       .came = r->kind == TAP_RX };
+	if ((!p->came && r->kind != TAP_TX) ||
 	    wire_header_decode(p->payload, p->bytes, &p->header) != WIRE_OK ||
 	    h->shard >= SHARDS_MAX || (p->came && h->to != owner->node))
 		return false;

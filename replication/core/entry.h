@@ -4,8 +4,8 @@
  * entries by key; the protocol (hermes.c) owns every field below "protocol". One cache line.
  *
  * A key that has no entry is a key that is Valid and absent, at timestamp {0, 0}; its next update
- * gets a version above the floor (questions.h). A delete leaves a tombstone, which may be removed
- * when no frame from before it can arrive any more (replica_tombstone).
+ * gets a version above the floor (replica_query.h). A delete leaves a tombstone, which may be
+ * removed when no frame from before it can arrive any more (replica_tombstone).
  */
 #ifndef CAIRN_REPLICATION_CORE_ENTRY_H
 #define CAIRN_REPLICATION_CORE_ENTRY_H

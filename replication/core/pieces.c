@@ -71,7 +71,7 @@ static uint64_t ask_from(struct pieces *p, uint32_t first)
 	return wanted;
 }
 
-uint64_t pieces_ask(struct pieces *p, uint32_t *ret_first)
+uint64_t pieces_request(struct pieces *p, uint32_t *ret_first)
 {
 	uint64_t wanted = 0;
 
@@ -84,7 +84,7 @@ uint64_t pieces_ask(struct pieces *p, uint32_t *ret_first)
 	return wanted;
 }
 
-void pieces_late(struct pieces *p)
+void pieces_timeout(struct pieces *p)
 {
 	for (uint32_t i = 0; i < p->asked_count; i++)
 		lose(p, p->asked[i].piece);

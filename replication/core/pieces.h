@@ -40,7 +40,7 @@ struct pieces {
 void pieces_begin(struct pieces *p, uint32_t bytes);
 
 /* Returns the next request, in which bit i stands for fragment *ret_first + i, or 0 if none. */
-uint64_t pieces_ask(struct pieces *p, uint32_t *ret_first);
+uint64_t pieces_request(struct pieces *p, uint32_t *ret_first);
 
 /* Records a received range. Returns false if it is a duplicate or not a valid part. */
 bool pieces_take(struct pieces *p, uint32_t offset, uint32_t bytes);
@@ -49,7 +49,7 @@ bool pieces_take(struct pieces *p, uint32_t offset, uint32_t bytes);
 bool pieces_has(const struct pieces *p, uint32_t piece);
 
 /* Marks all fragments in flight as lost. */
-void pieces_late(struct pieces *p);
+void pieces_timeout(struct pieces *p);
 
 static inline uint32_t pieces_of(uint32_t bytes)
 {

@@ -10,8 +10,8 @@
 
 #include "replication/core/clocks.h"
 #include "replication/core/edit.h"
-#include "replication/core/questions.h"
 #include "replication/core/replica_config.h"
+#include "replication/core/replica_query.h"
 #include "replication/core/session.h"
 #include "replication/core/step.h"
 

@@ -23,7 +23,7 @@ static uint32_t length_of(const struct entry *e)
 }
 
 /* Appends an item for the key. Returns false if the response is full. */
-static bool name_key(struct scan_answer *a, const struct entry *e, uint32_t place, bool unsure)
+static bool append_item(struct scan_answer *a, const struct entry *e, uint32_t place, bool unsure)
 {
 	uint32_t bytes = SCAN_ITEM_BYTES + e->key_bytes;
 	bool sum = (a->flags & WIRE_SUMS) != 0 && !unsure;
@@ -52,7 +52,7 @@ bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool
 	/* A delete in flight may still fail, in which case the key existed throughout. */
 	bool unsure = overdue || (!exists && e->version != 0 && e->state != HERMES_VALID);
 
-	if ((unsure || (exists && !count)) && !name_key(a, e, place, unsure))
+	if ((unsure || (exists && !count)) && !append_item(a, e, place, unsure))
 		return false;
 	if (exists) {
 		store_u32(a->value, load_u32(a->value) + 1);

@@ -6,7 +6,7 @@ _Static_assert(SESSION_PACK_BYTES <= VALUE_BYTES_MAX, "a pack travels as one mes
 
 #define RECENT_NS 60000000000ull
 /* Marks a gap. Releases that do not know the marker read it as an ordinary client. */
-#define NOBODY	   UINT64_MAX
+#define GAP_CLIENT UINT64_MAX
 #define PLACE_BITS 9u /* of SESSION_PACK_PLACE; the other bits hold `narrowed` */
 
 _Static_assert(OWN_PLACES + SESSION_WINDOW < 1u << PLACE_BITS, "a cursor names each place");
@@ -31,7 +31,7 @@ static void pack_one(uint8_t *out, const struct session_outcome *o)
 }
 
 /* Once a large table holds many sessions, only the recently used ones are serialised. */
-static bool is_told(const struct session_table *t, const struct session *s, uint32_t what)
+static bool should_pack(const struct session_table *t, const struct session *s, uint32_t what)
 {
 	if (s->client == 0 || ((what & SESSION_PACK_REST) && session_was_told(t, s)))
 		return false;
@@ -40,7 +40,7 @@ static bool is_told(const struct session_table *t, const struct session *s, uint
 }
 
 /* Returns the session's number of outcome slots: its own, followed by any shared window. */
-static uint32_t places(const struct session_table *t, const struct session *s)
+static uint32_t outcome_slots(const struct session_table *t, const struct session *s)
 {
 	return (1u << t->own_shift) + (s->wide != 0 ? t->window : 0);
 }
@@ -68,14 +68,14 @@ uint32_t session_pack(const struct session_table *t, uint32_t *cursor, uint8_t *
 	uint32_t count = 0, end;
 	const struct session *s;
 
-	while (slot < slots && !is_told(t, &t->list[slot], what)) {
+	while (slot < slots && !should_pack(t, &t->list[slot], what)) {
 		slot++;
 		at = 0;
 	}
 	if (slot >= slots)
 		return 0;
 	s = &t->list[slot];
-	end = places(t, s);
+	end = outcome_slots(t, s);
 	/* Restart a session that lost its window, which moves outcomes to slots already passed. */
 	at = at >> PLACE_BITS == s->narrowed ? at & ((1u << PLACE_BITS) - 1) : 0;
 	for (; at < end && count < SESSION_PACK_MAX; at++)
@@ -92,7 +92,7 @@ uint32_t session_pack(const struct session_table *t, uint32_t *cursor, uint8_t *
 
 uint32_t session_pack_gap(uint8_t *out)
 {
-	store_u64(out, NOBODY);
+	store_u64(out, GAP_CLIENT);
 	store_u64(out + 8, UINT64_MAX);
 	store_u64(out + 16, 0);
 	return SESSION_PACK_HEAD;
@@ -158,7 +158,7 @@ bool session_restore(struct session_table *t, const uint8_t *in, uint32_t bytes)
 	struct session *s = bytes < SESSION_PACK_HEAD ? NULL : session_of(t, load_u64(in));
 	uint64_t before = s ? s->floor : UINT64_MAX;
 
-	if (bytes == SESSION_PACK_HEAD && load_u64(in) == NOBODY && load_u64(in + 16) == 0) {
+	if (bytes == SESSION_PACK_HEAD && load_u64(in) == GAP_CLIENT && load_u64(in + 16) == 0) {
 		t->complete = t->whole = false;
 		return true;
 	}
@@ -215,7 +215,7 @@ static uint64_t bytes_exactly(const struct session_table *t, bool told)
 
 		if (s->client == 0 || (told && !session_was_told(t, s)))
 			continue;
-		for (uint32_t k = 0; k < places(t, s); k++)
+		for (uint32_t k = 0; k < outcome_slots(t, s); k++)
 			count += outcome_at(t, s, k)->request != 0;
 		bytes += count * SESSION_PACK_ONE +
 			 (count / SESSION_PACK_MAX + 1) * SESSION_RECORD_BYTES;

@@ -12,7 +12,7 @@ struct sip {
 	uint64_t a, b, c, d;
 };
 
-static inline uint64_t sip_turn(uint64_t x, unsigned bits)
+static inline uint64_t sip_rotate(uint64_t x, unsigned bits)
 {
 	return x << bits | x >> (64 - bits);
 }
@@ -21,13 +21,13 @@ static inline void sip_round(struct sip *s)
 {
 	s->a += s->b;
 	s->c += s->d;
-	s->b = sip_turn(s->b, 13) ^ s->a;
-	s->d = sip_turn(s->d, 16) ^ s->c;
-	s->a = sip_turn(s->a, 32) + s->d;
+	s->b = sip_rotate(s->b, 13) ^ s->a;
+	s->d = sip_rotate(s->d, 16) ^ s->c;
+	s->a = sip_rotate(s->a, 32) + s->d;
 	s->c += s->b;
-	s->d = sip_turn(s->d, 21) ^ s->a;
-	s->b = sip_turn(s->b, 17) ^ s->c;
-	s->c = sip_turn(s->c, 32);
+	s->d = sip_rotate(s->d, 21) ^ s->a;
+	s->b = sip_rotate(s->b, 17) ^ s->c;
+	s->c = sip_rotate(s->c, 32);
 }
 
 static inline void sip_word(struct sip *s, uint64_t word)

@@ -9,17 +9,17 @@
 #include "replication/core/base.h"
 
 /* Call whenever the condition has been evaluated. */
-static inline void since_note(uint64_t *since_ns, bool is_so, uint64_t now_ns)
+static inline void since_note(uint64_t *since_ns, bool holds, uint64_t now_ns)
 {
-	if (!is_so)
+	if (!holds)
 		*since_ns = 0;
 	else if (*since_ns == 0)
 		*since_ns = now_ns;
 }
 
-static inline bool since_lasts(uint64_t since_ns, uint64_t how_long_ns, uint64_t now_ns)
+static inline bool since_lasts(uint64_t since_ns, uint64_t duration_ns, uint64_t now_ns)
 {
-	return since_ns != 0 && now_ns - since_ns >= how_long_ns;
+	return since_ns != 0 && now_ns - since_ns >= duration_ns;
 }
 
 #endif

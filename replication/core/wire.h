@@ -189,7 +189,7 @@ enum wire_walk {
 #define WIRE_NEVER	0xfffffffffffffeull
 #define WIRE_NEVER_BY	1u
 
-/* WIRE_COPIED value: u64 floor (questions.h), u32 messages of the chunk, u8 flags, 3 zeros. */
+/* WIRE_COPIED value: u64 floor (replica_query.h), u32 messages of the chunk, u8 flags, 3 zeros. */
 #define WIRE_COPIED_BYTES    16u
 #define WIRE_COPIED_COUNT    8u
 #define WIRE_COPIED_FLAGS    12u

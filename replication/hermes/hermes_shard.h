@@ -7,8 +7,8 @@
 #define CAIRN_REPLICATION_HERMES_HERMES_SHARD_H
 
 #include "replication/core/checkpoint.h"
-#include "replication/core/questions.h"
 #include "replication/core/replica_config.h"
+#include "replication/core/replica_query.h"
 
 struct replica;
 

@@ -13,8 +13,8 @@
 #define CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_H
 
 #include "replication/core/checkpoint.h"
-#include "replication/core/questions.h"
 #include "replication/core/replica_config.h"
+#include "replication/core/replica_query.h"
 #include "replication/core/value_meta.h"
 
 struct raft;

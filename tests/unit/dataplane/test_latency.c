@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/watch/follow.h"
+#include "dataplane/watch/sampler.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define US	    1000u
@@ -62,29 +62,29 @@ static void times_come_back(void **state)
 static void one_request_at_a_time(void **state)
 {
 	struct latency_worker t = { 0 };
-	uint64_t now = FOLLOW_PATIENCE_NS;
-	struct follow f;
+	uint64_t now = SAMPLE_TIMEOUT_NS;
+	struct sampler f;
 
 	(void)state;
-	follow_init(&f, &t, &ops[0]);
-	follow_request(&f, now, 1, PUT(10));
-	follow_request(&f, now + 200 * US, 1, PUT(11));
-	follow_answer(&f, now + 300 * US, 1, ANSWER(11, STATUS_OK));
-	follow_answer(&f, now + 300 * US, 2, ANSWER(10, STATUS_OK));
+	sampler_init(&f, &t, &ops[0]);
+	sampler_request(&f, now, 1, PUT(10));
+	sampler_request(&f, now + 200 * US, 1, PUT(11));
+	sampler_reply(&f, now + 300 * US, 1, ANSWER(11, STATUS_OK));
+	sampler_reply(&f, now + 300 * US, 2, ANSWER(10, STATUS_OK));
 	assert_int_equal(count(&t, LATENCY_ANSWERED), 0);
-	follow_answer(&f, now + 50 * US, 1, ANSWER(10, STATUS_OK));
-	follow_answer(&f, now + 60 * US, 1, ANSWER(10, STATUS_OK));
+	sampler_reply(&f, now + 50 * US, 1, ANSWER(10, STATUS_OK));
+	sampler_reply(&f, now + 60 * US, 1, ANSWER(10, STATUS_OK));
 	assert_int_equal(count(&t, LATENCY_ANSWERED), 1);
 	assert_in_range(latency_mean_us(&t.stage[LATENCY_ANSWERED]), 45, 55);
-	follow_request(&f, now + FOLLOW_PAUSE_NS - 1, 1, PUT(12)); /* too early */
-	follow_answer(&f, now + 300 * US, 1, ANSWER(12, STATUS_OK));
+	sampler_request(&f, now + SAMPLE_INTERVAL_NS - 1, 1, PUT(12)); /* too early */
+	sampler_reply(&f, now + 300 * US, 1, ANSWER(12, STATUS_OK));
 	assert_int_equal(count(&t, LATENCY_ANSWERED), 1);
-	follow_request(&f, now + FOLLOW_PAUSE_NS, 1, PUT(13));
-	follow_answer(&f, now + 300 * US, 1, ANSWER(13, STATUS_BUSY)); /* refused */
+	sampler_request(&f, now + SAMPLE_INTERVAL_NS, 1, PUT(13));
+	sampler_reply(&f, now + 300 * US, 1, ANSWER(13, STATUS_BUSY)); /* refused */
 	assert_int_equal(count(&t, LATENCY_ANSWERED), 1);
-	follow_request(&f, now + 400 * US, 1, PUT(14)); /* nobody answers it */
-	follow_request(&f, now + 400 * US + FOLLOW_PATIENCE_NS, 1, PUT(15));
-	follow_answer(&f, now + 500 * US + FOLLOW_PATIENCE_NS, 1, ANSWER(15, STATUS_OK));
+	sampler_request(&f, now + 400 * US, 1, PUT(14)); /* nobody answers it */
+	sampler_request(&f, now + 400 * US + SAMPLE_TIMEOUT_NS, 1, PUT(15));
+	sampler_reply(&f, now + 500 * US + SAMPLE_TIMEOUT_NS, 1, ANSWER(15, STATUS_OK));
 	assert_int_equal(count(&t, LATENCY_ANSWERED), 2);
 }
 
@@ -94,67 +94,67 @@ static void reads_beside_updates(void **state)
 	const struct wire_message put = message(WIRE_PUT, 74, "key", "value");
 	const struct wire_message get = message(WIRE_GET, 10, "key", "");
 	uint32_t bytes = WIRE_HEADER_BYTES + wire_message_bytes(&put);
-	uint64_t now = FOLLOW_PATIENCE_NS;
+	uint64_t now = SAMPLE_TIMEOUT_NS;
 	struct latency_worker t = { 0 };
 	struct latency_ops counted = { 0 };
 	uint8_t payload[256];
-	struct follow f;
+	struct sampler f;
 
 	(void)state;
 	wire_message_encode(payload + WIRE_HEADER_BYTES, &put);
 	wire_message_encode(payload + bytes, &get);
-	follow_init(&f, &t, &counted);
-	follow_frame(&f, now, 1, payload, bytes + wire_message_bytes(&get));
-	follow_request(&f, now, 1, &put);
-	follow_answer(&f, now, 1, ANSWER(10, STATUS_NOT_FOUND));
-	assert_true(follow_round(&f, now, 0));
-	follow_sent(&f, now, now + 7 * US);
-	follow_answer(&f, now + 12 * US, 1, ANSWER(74, STATUS_OK));
+	sampler_init(&f, &t, &counted);
+	sampler_frame(&f, now, 1, payload, bytes + wire_message_bytes(&get));
+	sampler_request(&f, now, 1, &put);
+	sampler_reply(&f, now, 1, ANSWER(10, STATUS_NOT_FOUND));
+	assert_true(sampler_poll(&f, now, 0));
+	sampler_sent(&f, now, now + 7 * US);
+	sampler_reply(&f, now + 12 * US, 1, ANSWER(74, STATUS_OK));
 	assert_int_equal(latency_mean_us(&counted.op[LATENCY_GET]), 7);
 	assert_int_equal(latency_mean_us(&counted.op[LATENCY_PUT]), 12);
-	assert_false(follow_wants_read(&f, now + FOLLOW_PAUSE_NS - 1));
-	assert_true(follow_wants_read(&f, now + FOLLOW_PAUSE_NS));
+	assert_false(sampler_wants_read(&f, now + SAMPLE_INTERVAL_NS - 1));
+	assert_true(sampler_wants_read(&f, now + SAMPLE_INTERVAL_NS));
 }
 
 /* The stages of a record follow one another; the clock is read once for all that began. */
 static void a_record_has_stages(void **state)
 {
 	struct latency_worker t = { 0 };
-	uint64_t now = FOLLOW_PATIENCE_NS;
-	struct follow f, nobody;
+	uint64_t now = SAMPLE_TIMEOUT_NS;
+	struct sampler f, nobody;
 
 	(void)state;
-	follow_init(&f, &t, &ops[0]);
-	follow_init(&nobody, NULL, NULL);
-	assert_false(follow_round(&f, now, 0));
-	follow_update(&f, now, 3, 77, 1u << 1 | 1u << 2);
-	assert_true(follow_round(&f, now, 5));
-	follow_sent(&f, now, now + 8 * US);
-	follow_submitted(&f, now, 4);
-	follow_durable(&f, now + 20 * US, 4);
+	sampler_init(&f, &t, &ops[0]);
+	sampler_init(&nobody, NULL, NULL);
+	assert_false(sampler_poll(&f, now, 0));
+	sampler_update(&f, now, 3, 77, 1u << 1 | 1u << 2);
+	assert_true(sampler_poll(&f, now, 5));
+	sampler_sent(&f, now, now + 8 * US);
+	sampler_submitted(&f, now, 4);
+	sampler_durable(&f, now + 20 * US, 4);
 	assert_int_equal(count(&t, LATENCY_SUBMITTED), 0);
-	assert_false(follow_round(&f, now + 20 * US, 9)); /* others come, and are not followed */
-	follow_submitted(&f, now + 20 * US, 9);
-	follow_durable(&f, now + 200 * US, 9);
-	follow_durable(&f, now + 300 * US, 9);
+	assert_false(sampler_poll(&f, now + 20 * US, 9)); /* others come, and are not followed */
+	sampler_submitted(&f, now + 20 * US, 9);
+	sampler_durable(&f, now + 200 * US, 9);
+	sampler_durable(&f, now + 300 * US, 9);
 	assert_int_equal(latency_mean_us(&t.stage[LATENCY_APPENDED]), 8);
 	assert_int_equal(latency_mean_us(&t.stage[LATENCY_SUBMITTED]), 12);
 	assert_in_range(latency_mean_us(&t.stage[LATENCY_DURABLE]), 170, 190);
 	assert_int_equal(count(&t, LATENCY_DURABLE), 1);
-	follow_ack(&f, now + 18 * US, 1, 3, 76); /* of another update, another shard */
-	follow_ack(&f, now + 18 * US, 1, 2, 77);
+	sampler_ack(&f, now + 18 * US, 1, 3, 76); /* of another update, another shard */
+	sampler_ack(&f, now + 18 * US, 1, 2, 77);
 	assert_int_equal(count(&t, LATENCY_ACKED + 1), 0);
-	follow_ack(&f, now + 18 * US, 1, 3, 77);
-	follow_ack(&f, now + 28 * US, 1, 3, 77); /* once more */
+	sampler_ack(&f, now + 18 * US, 1, 3, 77);
+	sampler_ack(&f, now + 28 * US, 1, 3, 77); /* once more */
 	assert_int_equal(count(&t, LATENCY_ACKED + 1), 1);
 	assert_int_equal(latency_mean_us(&t.stage[LATENCY_ACKED + 1]), 10);
-	assert_false(follow_wants_update(&f, now + 500 * US)); /* node 2 is still awaited */
-	follow_ack(&f, now + 600 * US, 2, 3, 77);
+	assert_false(sampler_wants_update(&f, now + 500 * US)); /* node 2 is still awaited */
+	sampler_ack(&f, now + 600 * US, 2, 3, 77);
 	assert_int_equal(count(&t, LATENCY_ACKED + 2), 1);
-	assert_true(follow_wants_update(&f, now + 600 * US));
-	assert_false(follow_wants_update(&nobody, now));
-	follow_request(&nobody, now, 1, PUT(10));
-	assert_false(follow_round(&nobody, now, 5));
+	assert_true(sampler_wants_update(&f, now + 600 * US));
+	assert_false(sampler_wants_update(&nobody, now));
+	sampler_request(&nobody, now, 1, PUT(10));
+	assert_false(sampler_poll(&nobody, now, 5));
 }
 
 /* ---- workers --------------------------------------------------------------------------------- */

@@ -176,7 +176,7 @@ static bool fetch(uint8_t n, uint64_t session, const struct reference *r)
 
 	pieces_begin(&p, r->bytes);
 	for (uint32_t i = 0; i < TRIES && p.missing != 0; i++) {
-		while ((wanted = pieces_ask(&p, &first)) != 0) {
+		while ((wanted = pieces_request(&p, &first)) != 0) {
 			store_u64(bitmap, wanted);
 			m.id = first;
 			send(n, session, &m);
@@ -194,7 +194,7 @@ static bool fetch(uint8_t n, uint64_t session, const struct reference *r)
 				memcpy(got + x->id, x->value, x->value_bytes);
 		}
 		if (rig.replies == 0)
-			pieces_late(&p);
+			pieces_timeout(&p);
 	}
 	assert_int_equal(p.missing, 0);
 	assert_int_equal(crc32c(got, r->bytes), r->crc);

@@ -133,14 +133,14 @@ static void the_ring_marks_its_gaps(void **state)
 	(void)state;
 	memset(&ring[0], 0, offsetof(struct tap_ring, data));
 	for (uint32_t lap = 0; lap < 3; lap++) {
-		struct tap_record record = { .kind = TAP_CAME };
+		struct tap_record record = { .kind = TAP_RX };
 
 		do {
 			record.value = put_count;
 			record.bytes = put_count * 37 % (TAP_DATA_MAX + 1) & 0xfff;
 			memset(data, (int)(put_count & 0xff), sizeof(data));
 		} while (tap_put(&ring[0], &record, data) && ++put_count);
-		assert_int_equal(tap_first(&ring[0])->kind, lap == 0 ? TAP_CAME : TAP_GAP);
+		assert_int_equal(tap_first(&ring[0])->kind, lap == 0 ? TAP_RX : TAP_GAP);
 		for (; (r = tap_first(&ring[0])) != NULL; tap_drop(&ring[0], r)) {
 			assert_false(tap_put(&ring[0], &record, data));
 			if (r->kind == TAP_GAP)
@@ -274,7 +274,7 @@ static void add_request(struct busiest *b, uint16_t port, uint64_t id, const cha
 	struct {
 		struct tap_record r;
 		uint8_t payload[128];
-	} frame = { .r = { .at_ns = id * 1000, .kind = TAP_CAME, .ip = 0x0a000001, .port = port } };
+	} frame = { .r = { .at_ns = id * 1000, .kind = TAP_RX, .ip = 0x0a000001, .port = port } };
 	struct wire_message m = message(WIRE_GET, id, key, "");
 
 	wire_header_encode(frame.payload, &(struct wire_header) { .kind = WIRE_REQUEST,
@@ -329,7 +329,7 @@ static void forged_frames_do_no_harm(void **state)
 	put(origin, "key");
 	expect_get(origin, session, "key", "value");
 	for (; (r = tap_first(&ring[origin])) != NULL; tap_drop(&ring[origin], r)) {
-		for (uint32_t i = 0; r->kind <= TAP_LEFT && i < 500; i++) {
+		for (uint32_t i = 0; r->kind <= TAP_TX && i < 500; i++) {
 			memcpy(&forged, r, sizeof(*r) + r->bytes);
 			random = packet_hash(random, 0, 0);
 			forged.payload[random % r->bytes] = (uint8_t)(random >> 32);

@@ -78,7 +78,7 @@ static void ask_all(struct pieces *p, struct line *l)
 	uint32_t first;
 	uint64_t wanted;
 
-	while ((wanted = pieces_ask(p, &first)) != 0) {
+	while ((wanted = pieces_request(p, &first)) != 0) {
 		assert_true(p->asked_count <= PIECES_WINDOW);
 		answer(l, p->bytes, first, wanted);
 	}
@@ -98,7 +98,7 @@ static uint32_t fetch(struct line *l, uint32_t bytes)
 
 		ask_all(&p, l);
 		if (l->count == 0) {
-			pieces_late(&p);
+			pieces_timeout(&p);
 			assert_true(++late < 1000);
 			continue;
 		}

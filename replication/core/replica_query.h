@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Types for configuring and querying a replica outside its event interface (replica.h). */
-#ifndef CAIRN_REPLICATION_CORE_QUESTIONS_H
-#define CAIRN_REPLICATION_CORE_QUESTIONS_H
+#ifndef CAIRN_REPLICATION_CORE_REPLICA_QUERY_H
+#define CAIRN_REPLICATION_CORE_REPLICA_QUERY_H
 
 #include "replication/core/types.h"
 
