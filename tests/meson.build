@@ -21,6 +21,8 @@ if not meson.is_cross_build()
   tidy = files('tidy.py')
   test('tidy', python, args: [tidy, '--root', repo_dir], suite: 'style')
   test('tidy_self', python, args: [tidy, '--self-test'], suite: 'style')
+  test('runner', python, args: [files('runner/test_runner.py'), meson.project_build_root()],
+    suite: 'runner')
   test('compare', python, args: files('unit/test_compare.py'), suite: 'unit')
 
   # Each linter, with its extra arguments.

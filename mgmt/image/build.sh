@@ -33,7 +33,8 @@ mkdir -p "$cache/lists/partial" "$cache/archives/partial"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 root=$work/root
-export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$here" log -1 --format=%ct)}
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$here" log -1 --format=%ct 2> /dev/null ||
+	stat -c %Y "$0")}
 
 # list FILE: its words, without comments.
 list() {

@@ -20,7 +20,7 @@ contained() {
 	[ -n "$libraries" ] || return 0
 	owned=$(LC_ALL=C grep -E "/(${libraries//$'\n'/|})\$" /var/lib/dpkg/info/*.list)
 	[ "$(sed -n 's|.*/||p' <<< "$owned" | sort -u)" = "$libraries" ] || {
-		echo "build.sh: $1 has a static library that is of no Debian package" >&2
+		echo "build.sh: $1 links a static library that no Debian package owns" >&2
 		return 1
 	}
 	sed -n 's|.*/info/\([^:.]*\).*|\1|p' <<< "$owned" | sort -u
@@ -38,7 +38,7 @@ copyrights() {
 	parts=$(printf '%s\n' $parts | sort -u)
 	[ -n "$parts" ] || return 0
 	{
-		echo "Programs of this package contain parts of others:" $parts
+		echo "The programs in this package include code from:" $parts
 		for name in debian/copyright $parts; do
 			printf '\n======== %s\n\n' "${name#debian/}"
 			cat "$name" 2> /dev/null || cat "/usr/share/doc/$name/copyright"
@@ -72,7 +72,7 @@ version+=+$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S)
 cat > debian/changelog <<END
 cairn ($version) unstable; urgency=medium
 
-  * Built from the repository as it was then.
+  * See /usr/share/doc/cairn-tools/CHANGELOG.md.
 
  -- Cairn maintainers <cairn@example.org>  $(date -u -R -d "@$SOURCE_DATE_EPOCH")
 END

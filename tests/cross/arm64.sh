@@ -7,7 +7,8 @@
 # libdpdk-dev:arm64 would remove the host's own.
 set -eu
 
-packages=libc6-dev,libstdc++-12-dev,libdpdk-dev,liburing-dev,libnuma-dev,libbsd-dev,libbpf-dev
+packages=libc6-dev,libstdc++-$(aarch64-linux-gnu-gcc -dumpversion)-dev
+packages+=,libdpdk-dev,liburing-dev,libnuma-dev,libbsd-dev,libbpf-dev
 packages+=,libxdp-dev,libcmocka-dev,libjansson-dev,libmicrohttpd-dev,libcurl4-openssl-dev
 packages+=,libsmartcols-dev,libbenchmark-dev,libssl-dev
 

@@ -73,7 +73,8 @@ class Lab:
     def __init__(self, build):
         self.bin = os.path.join(os.path.abspath(build), "mgmt")
         self.ctl_path = os.path.join(self.bin, "cairnctl")
-        self.tmp = tempfile.mkdtemp(prefix="cairn-smoke-", dir="/var/tmp")
+        run = os.environ.get("CAIRN_TEST_RUN", "smoke")  # see tests/runner/cleanup.py
+        self.tmp = tempfile.mkdtemp(prefix=f"cairn-{run}-", dir="/var/tmp")
         self.dir = os.path.join(self.tmp, "lab")
         self.env = dict(os.environ, CAIRN_LAB_DIR=self.dir)
         self.env.pop("CAIRN_ENDPOINTS", None)
@@ -88,7 +89,7 @@ class Lab:
 
     def __exit__(self, kind, value, trace):
         crash = self.crash() if kind is None else None
-        if kind not in (None, Skipped) or crash:
+        if kind not in (None, Skipped, SystemExit, KeyboardInterrupt) or crash:
             self.keep_evidence(crash or value)
         for child in self.children:
             if child.poll() is None:

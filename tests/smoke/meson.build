@@ -50,6 +50,7 @@ smoke_tests = {
       'args': 'latency'},
     'backup_short': {'timeout': 180, 'engines': ['hermes'], 'script': 'backup',
       'args': 'short', 'short': ['hermes']},
+    'client_only': {'timeout': 120, 'engines': ['hermes']},
     'clients': {'timeout': 120},
     'deadlines': {'timeout': 180},
     'imports': {'timeout': 120},

@@ -1,10 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
-# The main job of ./quickstart: quickstart_job.sh BUILD_DIR
-# Three nodes on this machine take every path and checksum of Debian's package database, give them
-# back from each replica, are killed without warning, start again, and give them back once more.
-# A small machine's database is topped up from its own index of packages, to 100,000 records.
-# Exit 0 only if every comparison was equal. Everything it starts or makes is gone at its end.
+# quickstart_job.sh BUILD_DIR: the demo that ./quickstart runs.
+# Imports about 100,000 records that describe this machine's files into a three-node lab, verifies
+# each replica, kills and restarts all nodes, and verifies them again. Removes the lab on exit.
 set -u
 build=${1:?usage: quickstart_job.sh BUILD_DIR}
 bin=$(cd "$build" && pwd)/mgmt
@@ -42,7 +40,7 @@ trap 'exit 143' TERM
 # The package lists as KEY<TAB>VALUE, paths absolute. A path that several packages list is taken
 # once: both records would have the same key.
 collect() {
-	find /var/lib/dpkg/info -name '*.md5sums' -exec cat {} + |
+	find /var/lib/dpkg/info -name '*.md5sums' -exec cat {} + 2> /dev/null |
 		sed -nE 's|^([0-9a-f]{32}) [ *]/?(.+)$|/\2\t\1|p' |
 		sort -t "$(printf '\t')" -k 1,1 -u
 }
@@ -50,7 +48,7 @@ collect() {
 # The index of Debian packages that apt keeps: file and SHA-256 of each package; or, under "md5/",
 # file and MD5.
 collect_index() {
-	apt-cache dumpavail | awk -v field="$1" -v prefix="$2" '
+	apt-cache dumpavail 2> /dev/null | awk -v field="$1" -v prefix="$2" '
 		$1 == "Filename:" { file = $2 }
 		$1 == field { sum = $2 }
 		$0 == "" { if (file && sum) print prefix file "\t" sum; file = sum = "" }
@@ -65,7 +63,8 @@ top_up() {
 	[ "$before" -ge "$wanted" ] && return
 	collect_index "$2" "$3" >> "$tmp/records"
 	after=$(wc -l < "$tmp/records")
-	say "  $((after - before)) records: $1 of each package in apt's index"
+	[ "$after" -eq "$before" ] ||
+		say "  $((after - before)) records: $1 of each package in apt's index"
 }
 
 # read_back WHEN: reads every key from each replica and compares, byte by byte.
@@ -74,7 +73,7 @@ read_back() {
 	for node in 0 1 2; do
 		"$ctl" kv export --node "$node" --keys "$tmp/keys" > "$tmp/back" 2> "$tmp/err" ||
 			{ cat "$tmp/err" >&2; die "reading from node $node"; }
-		cmp "$tmp/records" "$tmp/back" || die "node $node gave back something else"
+		cmp "$tmp/records" "$tmp/back" || die "node $node returned different records"
 		say "  node $node: $(wc -l < "$tmp/back") records read back $1, all identical"
 	done
 }
@@ -84,32 +83,35 @@ measure() {
 	local label=$1 line
 	shift
 	line=$("$bench" run --target "lab:$CAIRN_LAB_DIR" --transport memif --closed \
-		--result --secs 2 --warmup 0.5 "$@" 2> "$tmp/err" | grep '^RESULT ') ||
+		--result --secs 1 --warmup 0.3 "$@" 2> "$tmp/err" | grep '^RESULT ') ||
 		{ cat "$tmp/err" >&2; die "cairn-bench run $*"; }
 	# shellcheck disable=SC2086
 	set -- $line
 	printf '        %-44s %9.0f/s   p50 %8.1f us   p99 %8.1f us\n' "$label" "$2" "$3" "$4"
 }
 
-say "collecting the paths and checksums in Debian's package database"
-collect > "$tmp/records" || die "no package database in /var/lib/dpkg/info"
-say "  $(wc -l < "$tmp/records") records: path and MD5 of each file of the installed packages"
-top_up "file and SHA-256" SHA256: ""
-top_up "file and MD5" MD5sum: md5/
+say "Collecting sample data from this machine"
+collect > "$tmp/records"
+if [ -s "$tmp/records" ]; then
+	say "  $(wc -l < "$tmp/records") records: path and MD5 of each installed file"
+else # no dpkg database
+	find /usr -type f -regex '[-+./_0-9A-Za-z]*' -printf '%p\t%s\n' 2> /dev/null |
+		awk 'length < 500' | head -n "$wanted" > "$tmp/records"
+	say "  $(wc -l < "$tmp/records") records: path and size of files under /usr"
+fi
+top_up "file name and SHA-256" SHA256: ""
+top_up "file name and MD5" MD5sum: md5/
 cut -f 1 "$tmp/records" > "$tmp/keys"
 count=$(wc -l < "$tmp/records")
-[ "$count" -ge "$wanted" ] || die "only $count records in /var/lib/dpkg/info and in apt's index," \
-	"of $wanted; 'apt-get update' fetches the index"
-say "  $count records in all"
+[ "$count" -gt 0 ] || die "found no sample data in /var/lib/dpkg/info or /usr"
 
-say "starting three nodes: DPDK dataplane, durable log, control daemon each; memif links"
+say "Starting three nodes, connected by shared memory (DPDK memif)"
 "$ctl" lab up --keys 1000000 > /dev/null || die "cairnctl lab up"
 "$ctl" status -o json > "$tmp/status" || die "cairnctl status"
-say "  logs are written by:" \
-	"$(sed -nE 's/^ *"disk": "([^"]*)".*/\1/p' "$tmp/status" | sort | uniq -c | xargs)" \
-	"nodes; past the page cache: $(grep -c '"direct": true' "$tmp/status") of 3"
+say "  disk I/O: $(sed -nE 's/^ *"disk": "([^"]*)".*/\1/p' "$tmp/status" | sort -u | xargs)," \
+	"with O_DIRECT on $(grep -c '"direct": true' "$tmp/status") of 3 nodes"
 
-say "importing through cairnctl kv import; acknowledged means: on all three disks"
+say "Importing $count records; each is acknowledged once it is durable on all three nodes"
 "$ctl" kv import "$tmp/records" --acked "$tmp/acked" -o table > "$tmp/summary" || {
 	cat "$tmp/summary"
 	die "the import"
@@ -121,28 +123,30 @@ say "  $(wc -l < "$tmp/acked") records acknowledged"
 
 read_back "after the import"
 
-say "killing all three nodes at once, without warning"
+say "Killing all three nodes with SIGKILL"
 "$ctl" lab kill all || die "cairnctl lab kill"
-say "starting them again on the same logs"
+say "Restarting the nodes from their logs"
 "$ctl" lab start || die "cairnctl lab start"
-read_back "after the kill"
+read_back "after the restart"
 
-say "a short look at speed; everything shares this machine's $(nproc) cores"
-say "  durability: all (3 disks before each acknowledgement); transport: memif through the switch"
-say "  closed loops of 64-byte values: an impression, not latency under a given load"
+say "Running a brief closed-loop benchmark with 64-byte values over memif"
+say "  The nodes and the client share $(nproc) CPU cores, so the results are only indicative."
 measure "durable write, 1 in flight" --op put --inflight 1
 measure "durable write, 64 in flight" --op put --inflight 64
 measure "linearizable read, 64 in flight" --op get --inflight 64
 
-say "done: $count records imported, read back from each replica, killed, read back again: no loss"
+say "Done: all $count records survived the crash on every replica."
 cat <<END
 
-Try next:
+Next steps:
   export PATH=$bin:\$PATH
-  cairnctl lab up                      a lab of your own; stays until 'cairnctl lab down'
-  cairnctl kv put greeting hello       then: cairnctl kv get greeting --node 2
-  cairnctl status                      and: cairnctl lab kill 1; cairnctl health; cairnctl lab start
-  cairnctl lab fault drop=5%,dup=5%    the switch loses and repeats frames
-  cairnctl help                        all commands; the manual is docs/README.md
-  ./quickstart test                    what a change may break; --all: everything
+  cairnctl lab up                      start a local cluster
+  cairnctl kv put greeting hello       write a key
+  cairnctl kv get greeting --node 2    read it from another node
+  cairnctl lab kill 1                  crash a node ('cairnctl lab start' restarts it)
+  cairnctl status                      show the state of each node
+  cairnctl lab down                    remove the cluster
+  ./quickstart test                    run the short test suite
+
+The manual starts at docs/README.md.
 END

@@ -1,0 +1,112 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+# Sourced by quickstart and the test runner, from the repository root: the builds under .build/.
+. mgmt/quickstart/process.sh
+. mgmt/quickstart/dependencies.sh
+
+host_arch=$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')
+
+# configure NAME MESON-OPTION...: creates .build/NAME, or updates it if the options have changed.
+configure() {
+	local name=$1 dir=.build/$1 mode=()
+	set -- --prefix=/usr -Dwerror="${CAIRN_WERROR:-false}" "${@:2}"
+	if [ -f "$dir/build.ninja" ]; then
+		[ "$(cat "$dir/quickstart-options" 2> /dev/null)" = "$*" ] && return 0
+		mode=(--reconfigure)
+		# Meson rejects newly added options until it has regenerated the directory.
+		ninja -C "$dir" build.ninja > /dev/null 2>&1
+	else
+		rm -rf "$dir"
+	fi
+	logged "configure-$name" meson setup "${mode[@]}" "$dir" . "$@" &&
+		echo "$*" > "$dir/quickstart-options"
+}
+
+configure_sanitized() {
+	CC=clang CXX=clang++ configure "$@" --buildtype=debug -Dbenchmarks=disabled \
+		-Db_sanitize=address,undefined -Db_lundef=false
+}
+
+configure_cross() {
+	logged sysroot tests/cross/arm64.sh && configure "$@" --cross-file .build/arm64.cross
+}
+
+# hardening_flags ARCH VARIABLE: the distribution's flags, without its default -g -O2.
+hardening_flags() {
+	DEB_HOST_ARCH=$1 DEB_BUILD_MAINT_OPTIONS='hardening=+all reproducible=-all' \
+		DEB_CFLAGS_MAINT_STRIP='-g -O2' dpkg-buildflags --get "$2"
+}
+
+configure_package() {
+	local arch=$1 how=configure
+	[ "$arch" = "$host_arch" ] || how=configure_cross
+	$how "package-$arch" -Dtests=false -Dbenchmarks=disabled \
+		--libdir="lib/$(dpkg-architecture -a "$arch" -q DEB_HOST_MULTIARCH 2> /dev/null)" \
+		-Dc_args="$(hardening_flags "$arch" CPPFLAGS) $(hardening_flags "$arch" CFLAGS)" \
+		-Dc_link_args="$(hardening_flags "$arch" LDFLAGS)"
+}
+
+# One compiler per CPU, but at most one per 512 MiB of available memory.
+build_jobs() {
+	awk -v cpus="$(nproc)" '$1 == "MemAvailable:" {
+		jobs = int($2 / 524288)
+		print (jobs < 1 ? 1 : jobs < cpus ? jobs : cpus)
+	}' /proc/meminfo
+}
+
+# build KIND [TARGET...]: configures and compiles. The first three kinds share .build/release.
+# The target build.ninja only configures.
+build() {
+	local kind=$1 name=$1 develop=(-Dtests=true -Dbenchmarks=enabled)
+	case $kind in product | mutants) name=release ;; esac
+	[ "${2:-}" = build.ninja ] || report "Building in .build/$name"
+	case $kind in
+	product)
+		[ -f .build/release/build.ninja ] ||
+			configure release -Dtests=false -Dbenchmarks=disabled
+		;;
+	release) configure release "${develop[@]}" -Dmutants=false ;;
+	mutants) configure release "${develop[@]}" -Dmutants=true ;;
+	asan)
+		configure_sanitized asan -Doptimization=2 \
+			-Dc_args='-fno-sanitize-recover=all -gline-tables-only'
+		;;
+	fuzz) configure_sanitized fuzz -Doptimization=1 -Dc_args=-fsanitize=fuzzer-no-link ;;
+	coverage) CC=gcc CXX=g++ configure coverage --buildtype=debug -Db_coverage=true ;;
+	arm64) configure_cross arm64 ;;
+	package-*) configure_package "${kind#package-}" ;;
+	esac && logged "build-$name" ninja -j "$(build_jobs)" -C ".build/$name" "${@:2}"
+}
+
+# build_packages [ARCH]
+build_packages() {
+	local arch=${1:-$host_arch} groups=(build package)
+	if [ "$arch" != "$host_arch" ]; then
+		if [ "$arch" != arm64 ]; then
+			report "Cannot build for '$arch' on $host_arch." \
+				"Omit the architecture, or cross-compile for arm64 on amd64."
+			return 2
+		fi
+		groups+=(cross)
+	fi
+	install_dependencies "${groups[@]}" && build "package-$arch" product &&
+		logged "package-$arch" mgmt/packaging/build.sh ".build/package-$arch" "$arch" \
+			".build/packages/$arch" || return
+	report "The packages are in .build/packages/$arch:"
+	(cd ".build/packages/$arch" && du -h --apparent-size -- *.deb)
+}
+
+# build_image [ARCH]
+build_image() {
+	local arch=${1:-$host_arch}
+	# The image is assembled from the host's release, and its boot layout is Debian 12's.
+	grep -qx VERSION_CODENAME=bookworm /etc/os-release ||
+		fail "The appliance image must be built on Debian 12. Use a container or a chroot."
+	build_packages "$arch" && install_dependencies image || return
+	report "Building the appliance image for $arch"
+	mkdir -p .build/image
+	logged "image-$arch" mgmt/image/build.sh "$arch" ".build/packages/$arch" \
+		".build/image/cairn-$arch.img" || return
+	report "The image is in .build/image. The .efi file updates an existing appliance."
+	(cd .build/image && du -h -- "cairn-$arch".*)
+}

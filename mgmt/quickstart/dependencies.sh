@@ -1,0 +1,103 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+# Sourced by quickstart: installs the packages that a command needs, or lists the missing ones.
+
+# Each word is a Debian package, optionally followed by "=" and the probe that detects it on a
+# system without apt (see is_available). The default probe is a program named like the package.
+declare -A dependencies=(
+	[build]="gcc libc6-dev=libc.so meson ninja-build=ninja pkg-config python3 iproute2=-
+		libdpdk-dev=libdpdk.pc liburing-dev=liburing.pc libnuma-dev=numa.pc
+		libbsd-dev=libbsd.pc libbpf-dev=libbpf.pc libxdp-dev=libxdp.pc
+		libibverbs-dev=libibverbs.a libnl-route-3-dev=libnl-route-3.0.pc
+		libjansson-dev=jansson.pc libmicrohttpd-dev=libmicrohttpd.pc
+		libcurl4-openssl-dev=libcurl.pc libsmartcols-dev=smartcols.pc libssl-dev=openssl.pc"
+	[develop]="g++ libcmocka-dev=cmocka.pc libbenchmark-dev=benchmark.pc"
+	[clang]="clang llvm=llvm-symbolizer libclang-rt-dev=-"
+	[lint]="clang-format clang-tidy shellcheck flake8 mypy"
+	[lab]="curl gdb procps=ps util-linux=setsid redis-tools=redis-cli python3-redis=redis.py"
+	[network]="iproute2=ip iputils-ping=ping mount tcpdump openssh-client=ssh
+		dropbear-bin=dropbear systemd=systemctl"
+	[browser]="chromium fonts-dejavu-core=-"
+	[redis]="ca-certificates=- tcl=tclsh openssl xz-utils=xz python3-asgiref=asgiref.py
+		python3-sqlparse=sqlparse.py"
+	[cost]="valgrind"
+	[guest]="qemu-system-x86=qemu-system-x86_64 ovmf=- busybox-static=busybox cpio xz-utils=xz
+		openssh-client=ssh"
+	[cross]="gcc-aarch64-linux-gnu=aarch64-linux-gnu-gcc mmdebstrap
+		g++-aarch64-linux-gnu=aarch64-linux-gnu-g++ qemu-user-static=qemu-aarch64-static"
+	[package]="debhelper=dh git"
+	[image]="squashfs-tools=mksquashfs mtools dosfstools=mkfs.fat fdisk kmod cpio
+		systemd=systemctl"
+	[libraft]="libraft-dev=raft.pc libuv1-dev=libuv.pc"
+	[etcd]="golang-go=go golang-etcd-server-dev=-"
+	[caches]="redis-tools=redis-cli libevent-2.1-7=- libsasl2-2=-"
+)
+# Debian's npm would remove a Node.js from another source, which includes its own npm.
+command -v npm > /dev/null || dependencies[redis]+=" npm"
+
+has_apt() {
+	command -v apt-get > /dev/null && command -v dpkg-query > /dev/null
+}
+
+# is_available PROBE: a pkg-config module, a library, a Python module or a program.
+is_available() {
+	case $1 in
+	-) ;; # optional, or packaged separately only on Debian
+	*.pc) pkg-config --exists "${1%.pc}" ;;
+	*.a | *.so) [ -f "$(gcc -print-file-name="$1")" ] ;;
+	*.py) python3 -c "import ${1%.py}" ;;
+	*) command -v "$1" ;;
+	esac > /dev/null 2>&1
+}
+
+# list_missing GROUP...: prints one line for each missing dependency.
+list_missing() {
+	local group entry installed
+	has_apt && installed=$(dpkg-query -W -f=' ${Package}=${db:Status-Status} ')
+	for group in "$@"; do
+		for entry in ${dependencies[$group]}; do
+			if has_apt; then
+				[[ $installed = *" ${entry%=*}=installed "* ]] || echo "${entry%=*}"
+			elif ! is_available "${entry#*=}"; then
+				echo "${entry#*=} (Debian package ${entry%=*})"
+			fi
+		done
+	done | sort -u
+}
+
+# install_dependencies GROUP...
+install_dependencies() {
+	local missing
+	mapfile -t missing < <(list_missing "$@")
+	[ ${#missing[@]} -eq 0 ] && return 0
+	if ! has_apt; then
+		report "This system has no apt. Install the following, then run the command again:"
+		printf '  %s\n' "${missing[@]}" >&2
+		return 1
+	fi
+	report "Installing ${#missing[@]} packages: ${missing[*]}"
+	as_root apt-install sh -c \
+		"apt-get -q update && apt-get -q -y install --no-install-recommends ${missing[*]}"
+}
+
+# A fresh container has no package lists.
+fetch_package_lists() {
+	! has_apt || compgen -G '/var/lib/apt/lists/*_Packages*' > /dev/null ||
+		as_root apt-update apt-get -q update
+}
+
+# unpack_programs PACKAGE...: unpacks servers into .build/peers, because installing them would start
+# a system service. Without apt, the servers must already be on the PATH.
+unpack_programs() {
+	local package status=0 peers=$PWD/.build/peers
+	has_apt || return 0
+	mkdir -p "$peers/packages"
+	for package in "$@"; do
+		compgen -G "$peers/packages/${package}_*.deb" > /dev/null && continue
+		report "Downloading $package"
+		fetch_package_lists
+		logged "fetch-$package" env -C "$peers/packages" apt-get -q download "$package" &&
+			dpkg-deb -x "$peers/packages/$package"_*.deb "$peers" || status=1
+	done
+	return $status
+}

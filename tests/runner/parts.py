@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The parts of the test suite, and the rule that assigns each Meson test to exactly one of them."""
+import platform
+import random
+from dataclasses import dataclass
+
+X86 = platform.machine() == "x86_64"
+
+
+@dataclass(frozen=True)
+class Part:
+    summary: str
+    dependencies: str = ""  # groups in mgmt/quickstart/dependencies.sh
+    root: bool = False
+    build: str = "release"  # the build that contains its Meson tests; empty if it has none
+    before: object = None  # further steps: functions of a Runner
+    after: object = None
+
+
+def part_of(name, suites):
+    """The part that runs a test of the release build."""
+    if "short" in suites or not suites & {"long", "smoke"}:
+        return "short"
+    if "sim" in suites and name != "sim_all":
+        return "sim-profiles"
+    for part in PARTS:
+        if part in suites and PARTS[part].build:
+            return part
+    return "operations" if "smoke" in suites else "unit"
+
+
+def short_sanitizers(runner):
+    def selected(name, suites):
+        return part_of(name, suites) == "short" and suites & {"unit", "replay", "fuzz"}
+
+    runner.build_and_test("asan", selected)
+
+
+def long_sanitizers(runner):
+    # Detecting stack use after return slows the tests by a quarter, so the short suite omits it.
+    runner.build_and_test("asan", lambda _, suites: suites & {"unit", "replay", "fuzz", "sim"},
+                          ASAN_OPTIONS="strict_string_checks=1:detect_stack_use_after_return=1")
+
+
+def fresh_seeds(runner):
+    first = random.randrange(1 << 30)
+    runner.check(f"60 random simulator seeds from {first}",
+                 "logged seeds .build/release/tests/sim/cairn-sim "
+                 f"--seeds 60 --from {first} --output .build/log/seed.trace")
+
+
+def cost(runner):
+    if X86:  # the limits count x86-64 instructions
+        runner.check("instruction counts",
+                     "build release perf/cairn-cost && run perf/cost.sh .build/release")
+
+
+def coverage(runner):
+    runner.check("coverage of replication/",
+                 "build coverage build.ninja && logged coverage tests/coverage.py .build/coverage")
+
+
+def arm64(runner):
+    runner.check("cross-compile the product", "build arm64 product")
+    runner.build_and_test("arm64", lambda _, suites: "smoke" not in suites)
+    runner.check("the simulator digest is the same on x86-64 and arm64",
+                 "build release tests/sim/cairn-sim && logged digest tests/cross/digest.sh")
+
+
+def prometheus(runner):
+    runner.check("download Prometheus", "unpack_programs prometheus")
+
+
+def guests(runner):
+    runner.check("three virtual machines from the appliance image",
+                 "CAIRN_IMAGE_FAST=1 build_image && run ./quickstart guests --short")
+
+
+PARTS = {
+    "short": Part("the short suite", "clang lint lab", after=short_sanitizers),
+    "unit": Part("slow and privileged unit tests, instruction counts", "cost", root=True,
+                 after=cost),
+    "sim": Part("thousands of simulator seeds, and some random ones", after=fresh_seeds),
+    "sim-profiles": Part("specialised simulator profiles, random runs of the Raft core"),
+    "model": Part("the model checkers"),
+    "mutants": Part("every injected bug is detected", build="mutants"),
+    "sanitizers": Part("all unit tests and the simulator under ASan and UBSan", "clang",
+                       root=True, build="", after=long_sanitizers),
+    "coverage": Part("line and branch coverage of replication/", build="", after=coverage),
+    "cluster": Part("membership, networking and fault injection", "lab network", root=True),
+    "storage": Part("crashes, corruption, compaction and recovery", "lab network", root=True),
+    "clients": Part("libcairn, import, backup and TTLs", "lab network", root=True),
+    "operations": Part("command line, remote access and monitoring", "lab network browser",
+                       root=True, before=prometheus),
+    "redis": Part("the gateway against Redis's tests and client libraries", "lab network redis",
+                  root=True),
+    "upgrade": Part("rolling upgrades and Debian packages", "lab network package", root=True),
+    "appliance": Part("the appliance's scripts, emulated NICs", "lab network guest image",
+                      root=True),
+}
+if X86:
+    PARTS["guests"] = Part("a cluster booted from the appliance image",
+                           "lab network package guest image", root=True, build="", after=guests)
+    PARTS["arm64"] = Part("a cross build, tested under emulation", "cross", root=True, build="",
+                          after=arm64)
