@@ -4,7 +4,7 @@
 #include <numa.h>
 #include <numaif.h>
 
-#define LOOKS	  256u /* at pages, spread over the memory */
+#define LOOKS	  256u /* pages, spread evenly over the memory */
 #define NODES	  1024u
 #define WORD_BITS (8u * sizeof(unsigned long))
 
@@ -22,7 +22,7 @@ void memory_node_prefer(int node)
 	if (node < 0 || node >= (int)NODES)
 		return;
 	mask[(unsigned)node / WORD_BITS] = 1ul << (unsigned)node % WORD_BITS;
-	/* Containers may forbid it: then the kernel takes the node that the thread runs on. */
+	/* If a container forbids this, the kernel uses the node that the thread runs on. */
 	(void)set_mempolicy(MPOL_PREFERRED, mask, NODES);
 }
 

@@ -1,20 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * blob_pool.c: the pages, then what is known of each. The end of a page names the owner of each of
- * its places, backwards: the first place's is the last word.
+ * The pool's memory holds the pages, followed by their descriptors. Each page ends with the owner
+ * numbers of its slots in reverse order, so the last word belongs to the first slot.
  */
 #include "storage/blob_pool.h"
 
-#define PAGE_SHIFT 13u /* larger ones would take too long to empty (docs/reference/benchmarks.md) \
-			*/
+#define PAGE_SHIFT	 13u /* larger pages would take too long to evacuate */
 #define PAGE_SHIFT_SMALL 12u
-#define SMALL_BYTES	 (8u << 20) /* less: many classes would each hold much of it open */
+#define SMALL_BYTES	 (8u << 20) /* below this, partial pages would waste too much */
 #define PLACE_BYTES_MIN	 16u
 #define PAGE_NONE	 UINT32_MAX
 #define PLACE_NONE	 UINT16_MAX
-#define OWNER_NONE	 0x80000000u /* the place is free; the low half is the next free one */
-#define PAGES_LOOKED_AT	 32u	     /* for one that is easily emptied */
-#define OWNERS_AHEAD	 8u	     /* fetched into the cache while others move */
+#define OWNER_NONE	 0x80000000u /* free slot; the low half links to the next one */
+#define PAGES_LOOKED_AT	 32u	     /* pages examined to find a sparse one */
+#define OWNERS_AHEAD	 8u	     /* prefetch distance during evacuation */
 
 _Static_assert(UPDATE_BYTES_MAX % BLOB_UNIT == 0, "the largest class is exact");
 
@@ -41,7 +40,7 @@ uint64_t blob_pool_size(uint64_t blob_bytes)
 	       round_up(page_count(blob_bytes) * sizeof(struct blob_page), 64);
 }
 
-/* place_bytes: how large places can be if a page has so many. */
+/* Returns the largest slot size for this number of slots per page. */
 static uint32_t place_bytes(const struct blob_pool *p, uint32_t places)
 {
 	uint32_t bytes = (1u << p->page_shift) / places - (uint32_t)sizeof(uint32_t);
@@ -49,7 +48,7 @@ static uint32_t place_bytes(const struct blob_pool *p, uint32_t places)
 	return bytes / BLOB_UNIT * BLOB_UNIT;
 }
 
-/* places_after: of the next class: by an eighth larger, or what comes next if pages have few. */
+/* Returns the slots per page of the next class: about 12.5% larger, or the next possible size. */
 static uint32_t places_after(const struct blob_pool *p, uint32_t bytes)
 {
 	uint32_t wanted = bytes + max_u32(bytes / 8 / BLOB_UNIT * BLOB_UNIT, BLOB_UNIT);
@@ -101,7 +100,7 @@ void blob_pool_share(struct blob_pool *p, uint8_t **others)
 	p->others = others;
 }
 
-/* blob_of: where the owner of that number keeps its place. */
+/* Returns the location of the owner's blob pointer. */
 static uint8_t **blob_of(const struct blob_pool *p, uint32_t number)
 {
 	return number & BLOB_SHARED ? &p->others[number & ~BLOB_SHARED] : &p->entries[number].blob;
@@ -117,7 +116,7 @@ static uint32_t *owner_at(const struct blob_pool *p, uint32_t page, uint32_t pla
 	return (uint32_t *)(void *)page_at(p, page + 1) - 1 - place;
 }
 
-/* ---- pages of a class that have free places -------------------------------------------------- */
+/* ---- partial pages --------------------------------------------------------------------------- */
 
 static void page_link(struct blob_pool *p, struct blob_class *c, uint32_t page)
 {
@@ -144,7 +143,7 @@ static void page_unlink(struct blob_pool *p, struct blob_class *c, uint32_t page
 		p->pages[g->next].previous = g->previous;
 }
 
-/* place_take: from the first of these pages. */
+/* Allocates from the class's first partial page. */
 static uint8_t *place_take(struct blob_pool *p, struct blob_class *c, uint32_t number)
 {
 	uint32_t page = c->first;
@@ -170,8 +169,8 @@ static void page_give(struct blob_pool *p, uint32_t page)
 }
 
 /*
- * sparse_page: one of the class with most pages more than it needs. Pages that were filled last
- * stand in front, so those with few blobs are rather at the end.
+ * Picks a page to evacuate from the class with the most surplus pages. Recently filled pages are at
+ * the front of the list, so the search starts at the end.
  */
 static uint32_t sparse_page(const struct blob_pool *p)
 {
@@ -192,7 +191,7 @@ static uint32_t sparse_page(const struct blob_pool *p)
 	return best;
 }
 
-/* fetch_owner: its entry will be changed soon. */
+/* Prefetches an owner pointer that is about to be updated. */
 static void fetch_owner(const struct blob_pool *p, uint32_t page, uint32_t place)
 {
 	uint32_t number = place < p->pages[page].begun ? *owner_at(p, page, place) : OWNER_NONE;
@@ -201,7 +200,7 @@ static void fetch_owner(const struct blob_pool *p, uint32_t page, uint32_t place
 		__builtin_prefetch(blob_of(p, number), 1);
 }
 
-/* page_clear: what is in the page moves to others of its class, which have room for it. */
+/* Moves the page's blobs to other pages of its class, which must have enough free slots. */
 static void page_clear(struct blob_pool *p, uint32_t page)
 {
 	const struct blob_page *g = &p->pages[page];
@@ -223,7 +222,7 @@ static void page_clear(struct blob_pool *p, uint32_t page)
 	page_give(p, page);
 }
 
-/* page_take: an empty page. The caller knows that there is one, or that one can be emptied. */
+/* Returns an empty page. The caller guarantees that one exists or can be evacuated. */
 static uint32_t page_take(struct blob_pool *p)
 {
 	uint32_t page;
@@ -246,7 +245,7 @@ static void page_open(struct blob_pool *p, struct blob_class *c, uint8_t class_i
 	page_link(p, c, page);
 }
 
-/* ---- places ---------------------------------------------------------------------------------- */
+/* ---- slots ----------------------------------------------------------------------------------- */
 
 uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bool last,
 			uint16_t *ret_capacity)

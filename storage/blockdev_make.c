@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* blockdev_make.c: log files: made, made longer, named; each is whole and durable, or not there. */
+/* Creates, extends and renames log files. A new file is either complete and durable or absent. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -12,7 +12,6 @@
 
 #include "storage/blockdev_file.h"
 
-/* write_zeros: from `at` to `end`. */
 static int write_zeros(int fd, uint64_t at, uint64_t end)
 {
 	void *zeros = mmap(NULL, BLOCKDEV_TRANSFER_MAX, PROT_READ | PROT_WRITE,
@@ -36,7 +35,7 @@ static int write_zeros(int fd, uint64_t at, uint64_t end)
 	return rc;
 }
 
-/* sync_directory: makes the name of a new file durable. */
+/* Makes the directory entry of a new file durable. */
 static int sync_directory(const char *path)
 {
 	const char *slash = strrchr(path, '/');
@@ -64,18 +63,18 @@ static void set_direct(int fd, bool direct)
 		(void)fcntl(fd, F_SETFL, direct ? flags | O_DIRECT : flags & ~O_DIRECT);
 }
 
-/* fill: the file gets zeros from `at` to `end`, durably. */
+/* Durably zero-fills the file from `at` to `end`. */
 static int fill(int fd, uint64_t at, uint64_t end)
 {
 	int rc = 0;
 
-	/* One long extent, and a full disk shows before minutes of writing; not all can do it. */
+	/* Where supported, this gives contiguous extents and detects a full disk early. */
 	if (fallocate(fd, 0, (off_t)at, (off_t)(end - at)) < 0 && errno != EOPNOTSUPP &&
 	    errno != ENOSYS)
 		return -errno;
 	set_direct(fd, true);
 	rc = write_zeros(fd, at, end);
-	if (rc == -EINVAL) { /* refused at open, or only at the first transfer */
+	if (rc == -EINVAL) { /* O_DIRECT may be rejected only at the first write */
 		set_direct(fd, false);
 		rc = write_zeros(fd, at, end);
 	}
@@ -104,7 +103,7 @@ int blockdev_file_create(const char *path, uint64_t bytes)
 int blockdev_file_rename(const char *from, const char *to)
 {
 	if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) < 0) {
-		/* Some file systems have no such flag. */
+		/* Some file systems do not support RENAME_NOREPLACE. */
 		if (errno != EINVAL && errno != ENOSYS)
 			return -errno;
 		if (access(to, F_OK) == 0)
@@ -143,7 +142,7 @@ void blockdev_file_reserve(int fd)
 	if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) || fstatvfs(fd, &fs) < 0)
 		return;
 	has = (uint64_t)st.st_blocks * 512;
-	/* Half of it would help nobody, and might take the last room. */
+	/* A partial allocation would be useless and could fill the file system. */
 	if (has < (uint64_t)st.st_size &&
 	    (uint64_t)st.st_size - has < (uint64_t)fs.f_bavail * fs.f_frsize)
 		(void)fallocate(fd, 0, 0, st.st_size);

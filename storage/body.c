@@ -5,15 +5,16 @@
 #include "storage/record.h"
 
 /*
- * The first place of a body has `struct body`, and behind it the bytes of a small one, or the slots
- * of its pieces. Those of a large one do not fit there: then it has the slots of lists.
+ * A body's first allocation holds `struct body`, followed by the data if it fits, and otherwise by
+ * the slot numbers of the fragments. If those do not fit either, it holds the slot numbers of
+ * indirect lists.
  */
 #define FIRST_ROOM (UPDATE_BYTES_MAX - (uint32_t)sizeof(struct body))
 #define DIRECT_MAX (FIRST_ROOM / (uint32_t)sizeof(uint32_t))
 #define LIST_MAX   (PIECE_BYTES / (uint32_t)sizeof(uint32_t))
-#define SLOT_BYTES 480u /* of memory, at least, goes with each: if the last piece has 1 byte */
+#define SLOT_BYTES 480u /* minimum memory per slot, reached with a 1-byte last fragment */
 #define HEAD_BYTES 4096u
-#define CAME	   0x80000000u /* with the slot of a piece: it is here */
+#define CAME	   0x80000000u /* flag in a fragment's slot number */
 
 _Static_assert(PIECE_BYTES == UPDATE_BYTES_MAX, "a piece has the largest place");
 _Static_assert(sizeof(struct body) % 8 == 0 && BLOB_UNIT % 8 == 0, "aligned");
@@ -60,7 +61,7 @@ struct body *body_at(const struct bodies *b, uint32_t body)
 	return (struct body *)(void *)b->slots[body];
 }
 
-/* A piece but the last one is a multiple of 8 bytes, as records are. */
+/* Like records, all fragments but the last are multiples of 8 bytes. */
 _Static_assert(PIECE_BYTES % 8 == 0, "only the last piece is rounded up");
 
 uint64_t body_log_bytes(uint32_t bytes)
@@ -68,7 +69,7 @@ uint64_t body_log_bytes(uint32_t bytes)
 	return (uint64_t)pieces_of(bytes) * RECORD_HEAD_BYTES + round_up(bytes, 8);
 }
 
-/* logged_bytes: as far as the log has it. */
+/* Returns the live log bytes of the fragments received so far. */
 static uint64_t logged_bytes(const struct body *at)
 {
 	if (at->segment == 0 || at->idle)
@@ -78,7 +79,7 @@ static uint64_t logged_bytes(const struct body *at)
 	return (uint64_t)at->came * (RECORD_HEAD_BYTES + PIECE_BYTES);
 }
 
-/* recount: it counted so many bytes where it still is. */
+/* Updates the totals after logged_bytes has changed from `before`. */
 static void recount(struct bodies *b, const struct body *at, uint64_t before)
 {
 	uint64_t more = logged_bytes(at) - before;
@@ -129,7 +130,7 @@ static void loosen(struct bodies *b, uint32_t body)
 	b->loose_log_bytes += logged_bytes(at);
 }
 
-/* take: it is loose no more. */
+/* Removes the body from the loose list. */
 static void take(struct bodies *b, uint32_t body)
 {
 	struct body *at = body_at(b, body);
@@ -148,7 +149,7 @@ static void take(struct bodies *b, uint32_t body)
 
 /* ---- memory ---------------------------------------------------------------------------------- */
 
-/* place_take: so many bytes, under a number of their own; BODY_NONE: no room. */
+/* Allocates `bytes` and returns the slot number, or BODY_NONE if memory is full. */
 static uint32_t place_take(struct bodies *b, uint32_t bytes)
 {
 	uint32_t slot = b->slot_free != 0 ? b->slot_free : b->slot_end;
@@ -175,7 +176,7 @@ static void place_give(struct bodies *b, uint32_t slot)
 	b->slot_free = slot;
 }
 
-/* is_one: the bytes lie in the first place. */
+/* Returns whether the data is stored directly after the header. */
 static bool is_one(uint32_t bytes)
 {
 	return bytes <= FIRST_ROOM;
@@ -186,7 +187,7 @@ static uint32_t *list_at(const struct bodies *b, uint32_t body)
 	return (uint32_t *)(void *)(body_at(b, body) + 1);
 }
 
-/* slot_at: where the number of a piece's slot is kept. */
+/* Returns the location of a fragment's slot number. */
 static uint32_t *slot_at(const struct bodies *b, uint32_t body, uint32_t pieces, uint32_t piece)
 {
 	uint32_t *list = list_at(b, body);
@@ -196,7 +197,7 @@ static uint32_t *slot_at(const struct bodies *b, uint32_t body, uint32_t pieces,
 	return (uint32_t *)(void *)b->slots[list[piece / LIST_MAX]] + piece % LIST_MAX;
 }
 
-/* give_back: the first so many pieces, and the first so many lists. */
+/* Frees the first `count` fragments, the first `lists` lists and the header. */
 static void give_back(struct bodies *b, uint32_t body, uint32_t count, uint32_t lists)
 {
 	uint32_t pieces = pieces_of(body_at(b, body)->reference.bytes);
@@ -222,7 +223,7 @@ static uint32_t first_bytes(uint32_t bytes)
 	return (uint32_t)(sizeof(struct body) + (slots == 0 ? pieces : slots) * sizeof(uint32_t));
 }
 
-/* fill: the places behind the first one; false: no room: all is given back. */
+/* Allocates the lists and fragments. On failure, frees the whole body and returns false. */
 static bool fill(struct bodies *b, uint32_t body, uint32_t bytes)
 {
 	uint32_t pieces = is_one(bytes) ? 0 : pieces_of(bytes), lists = lists_of(pieces), slot;
@@ -364,7 +365,7 @@ void body_disown(struct bodies *b, uint32_t body)
 	uint32_t owner = body_at(b, body)->owner;
 
 	if (owner != BODY_NO_OWNER)
-		(void)body_settle(b, owner, 0, NULL); /* an entry has no more than one */
+		(void)body_settle(b, owner, 0, NULL); /* an entry owns at most one body */
 }
 
 uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint8_t *value)
@@ -391,8 +392,7 @@ uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint
 	}
 	if (body == BODY_NONE || body_at(b, body)->owner == entry)
 		return body;
-	/* A name is of one update, that of one key: another one has made it up, and lacks the body.
-	 */
+	/* A name belongs to one update of one key. A second key's reference to it is forged. */
 	if (body_at(b, body)->owner != BODY_NO_OWNER)
 		return BODY_NONE;
 	body_set_idle(b, body, false);

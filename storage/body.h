@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * body.h: the bodies of large values (docs/internals/large-values.md), in the store's memory. Each
- * piece has a place of its own in the pool of blobs, so that any mix of small and large values
- * fills it.
+ * In-memory storage for the payloads ("bodies") of large values (docs/internals/large-values.md).
+ * Each fragment ("piece") is allocated separately from the blob pool, so any mix of value sizes can
+ * use all of the memory.
  *
- * A body is found by its name, and belongs to the entry whose value refers to it, or to none: it is
- * loose then: on its way here, not in use yet, or not any more. Loose ones are a list, the oldest
- * first, and whoever owns the store decides when they go.
+ * A body is looked up by name and is owned by the entry whose value refers to it. A body without an
+ * owner is "loose": still arriving, not yet referenced, or superseded. Loose bodies form a list,
+ * oldest first, and the store's user decides when to free them.
  *
- * Functions that take places of the pool may move all blobs and bodies: as in store.h, only between
- * two steps. Pointers returned here are good until then.
+ * An allocation may move any blob or body, so it is allowed only between replica steps (see
+ * store.h). Returned pointers are valid until the next allocation.
  */
 #ifndef CAIRN_STORAGE_BODY_H
 #define CAIRN_STORAGE_BODY_H
@@ -18,90 +18,89 @@
 #include "storage/blob_pool.h"
 #include "storage/superblock.h"
 
-#define BODY_NONE     0u /* no body has this number */
+#define BODY_NONE     0u /* never a valid body number */
 #define BODY_NO_OWNER UINT32_MAX
 
-/* body: what stands in front of its pieces. Numbers of bodies are their places in `slots`. */
+/* The header of a body. A body's number is the index of its header in `slots`. */
 struct body {
 	struct reference reference;
-	uint64_t loose_ns; /* since then it has had no owner */
-	uint32_t owner;	   /* entry, by number, or BODY_NO_OWNER */
-	uint32_t segment;  /* of the log, that has its first piece; 0: none has */
+	uint64_t loose_ns; /* when it became loose */
+	uint32_t owner;	   /* entry number, or BODY_NO_OWNER */
+	uint32_t segment;  /* log segment of its first fragment; 0 if not logged */
 	uint32_t by_name, by_owner;
-	uint32_t before, after; /* loose ones */
-	uint32_t came;		/* pieces that are here */
-	uint16_t shard;		/* the store's owner's */
-	bool left : 1;		/* a value referred to it once */
-	bool idle : 1;		/* it need not be written again: see body_set_idle */
-	bool coming : 1;	/* the store's owner's: a message waits for it */
-	/* Then the only piece, if there is room for it; else the slots of the pieces, or of lists.
-	 */
+	uint32_t before, after; /* links in the loose list */
+	uint32_t came;		/* fragments present */
+	uint16_t shard;		/* set by the store's user */
+	bool left : 1;		/* an entry has referred to it and released it */
+	bool idle : 1;		/* compaction need not relocate it; see body_set_idle */
+	bool coming : 1;	/* set by the store's user while a message waits for it */
+	/* Followed by inline data, or by the slot numbers of fragments or of indirect lists. */
 };
 
 struct bodies {
 	struct blob_pool *pool;
-	uint8_t **slots; /* places, by number; 0 is unused */
+	uint8_t **slots; /* allocations by number; 0 is unused */
 	uint32_t slot_max, slot_end, slot_free;
-	uint32_t *by_name, *by_owner; /* first of each chain */
+	uint32_t *by_name, *by_owner; /* hash chain heads */
 	uint32_t chain_mask;
 	uint32_t count;
-	uint32_t oldest, newest; /* loose */
+	uint32_t oldest, newest; /* ends of the loose list */
 	uint64_t bytes, loose_bytes;
 	uint64_t in_segment[SEGMENTS_MAX]; /* body_log_bytes, by body.segment % SEGMENTS_MAX */
 	uint64_t log_bytes;		   /* their sum */
-	uint64_t loose_log_bytes;	   /* of it, those without an owner */
-	uint32_t unfinished; /* that have an owner, and are not whole: only while a log is read */
-	uint64_t now_ns;     /* the owner's */
+	uint64_t loose_log_bytes;	   /* the part that belongs to loose bodies */
+	uint32_t unfinished;		   /* owned but incomplete bodies; only during recovery */
+	uint64_t now_ns;		   /* set by the store's user */
 };
 
-/* bodies_size: bytes of mem, 64-byte aligned, that bodies_init needs beside the pool's own. */
+/* Returns the size of the 64-byte-aligned memory that bodies_init needs besides the pool. */
 uint64_t bodies_size(uint64_t blob_bytes);
 void bodies_init(struct bodies *b, void *mem, uint64_t blob_bytes, struct blob_pool *pool);
 
-/* body_find: by name; BODY_NONE: it is not here. */
+/* Returns the body with this name, or BODY_NONE. */
 uint32_t body_find(const struct bodies *b, struct op_ts name);
 
-/* body_at: what is known of it. */
+/* Returns the body's header. */
 struct body *body_at(const struct bodies *b, uint32_t body);
 
 /*
- * body_make: takes all the memory that the body needs. It is loose, and its pieces are whatever was
- * there. No other one has its name. BODY_NONE: no room, and nothing has changed.
+ * Allocates all memory for a loose body with uninitialised fragments. The name must be unused.
+ * Returns BODY_NONE and changes nothing if memory is full.
  */
 uint32_t body_make(struct bodies *b, const struct reference *reference);
 
-/*
- * body_piece: the bytes of a piece. body_came: they are right now; true: for the first time.
- * body_has: they are. body_is_whole: all are.
- */
+/* Returns a fragment's data. */
 uint8_t *body_piece(const struct bodies *b, uint32_t body, uint32_t piece);
+
+/* Marks a fragment as present. Returns false if it already was. */
 bool body_came(struct bodies *b, uint32_t body, uint32_t piece);
+
+/* Return whether one fragment, or every fragment, is present. */
 bool body_has(const struct bodies *b, uint32_t body, uint32_t piece);
 bool body_is_whole(const struct bodies *b, uint32_t body);
 
 /*
- * body_settle: the entry's value is this now, of so many bytes, with these flags: a body that it
- * refers to is its own, and any other one that it had is loose. Returns its body, or BODY_NONE.
+ * Call when an entry's value has changed. The entry takes ownership of the body that the value
+ * refers to and releases any other. Returns its body, or BODY_NONE.
  */
 uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint8_t *value);
 
-/* body_disown: it is loose, whatever its entry says. */
+/* Makes the body loose even if its entry still refers to it. */
 void body_disown(struct bodies *b, uint32_t body);
 
-/*
- * body_log_bytes: what the records of all pieces take in the log. body_set_segment: the segment of
- * the log that has its first piece.
- */
+/* Returns the log space taken by all fragment records of a value of `bytes`. */
 uint64_t body_log_bytes(uint32_t bytes);
+
+/* Records the log segment that holds the body's first fragment. */
 void body_set_segment(struct bodies *b, uint32_t body, uint32_t segment);
 
 /*
- * body_set_idle: a loose one that nobody waits for: it stays as long as there is room for it, but
- * does not count in the log, until it is kept, or belongs to an entry.
+ * Marks a loose body that nothing waits for. It stays while memory allows, but is not live in the
+ * log until body_keep is called or an entry takes ownership.
  */
 void body_set_idle(struct bodies *b, uint32_t body, bool idle);
 
-/* body_keep: a loose one is the newest of them again. body_free: its memory is free. */
+/* body_keep moves a loose body to the newest end of the list. body_free frees a loose body. */
 void body_keep(struct bodies *b, uint32_t body);
 void body_free(struct bodies *b, uint32_t body);
 

@@ -6,7 +6,7 @@
 #define GONE_ON	 (1ull << 48)
 #define GONE_MAX 0xffffu
 
-#define LIKELY_NEAR 4u /* buckets from home on; one key in ten is not at home */
+#define LIKELY_NEAR 4u /* buckets probed after home; 10% of keys overflow */
 
 static uint64_t buckets_for(uint32_t keys_max)
 {
@@ -31,7 +31,7 @@ static inline uint8_t tag_of(uint64_t hash)
 	return (uint8_t)hash == 0 ? 1 : (uint8_t)hash;
 }
 
-/* slots_with: the top bit of the byte of each slot that has this tag. */
+/* Returns a mask with the top bit set in the byte of each slot that has this tag. */
 static inline uint64_t slots_with(const struct key_bucket *b, uint8_t tag)
 {
 	uint64_t other = b->head ^ tag * ONES;
@@ -39,7 +39,7 @@ static inline uint64_t slots_with(const struct key_bucket *b, uint8_t tag)
 	return ~(((other & LOW) + LOW) | other | LOW);
 }
 
-/* slot_of: the first of these. */
+/* Returns the first slot in such a mask. */
 static inline uint32_t slot_of(uint64_t slots)
 {
 	return (uint32_t)__builtin_ctzll(slots) / 8;
@@ -50,7 +50,7 @@ static inline struct key_bucket *next(const struct key_index *x, struct key_buck
 	return ++b == x->buckets + x->bucket_count ? x->buckets : b;
 }
 
-/* search: all slots with the key's tag, from its home on. */
+/* The slow path: checks every slot with a matching tag, starting at the home bucket. */
 static __attribute__((noinline)) struct entry *search(const struct key_index *x, uint64_t hash,
 						      const uint8_t *key, uint32_t key_bytes)
 {
@@ -80,7 +80,7 @@ static inline struct entry *fetch(const struct key_index *x, const struct key_bu
 	return e;
 }
 
-/* likely_near: of a key that may have had to go on from here. */
+/* Looks for a candidate that has overflowed from bucket `b`. */
 static __attribute__((noinline)) struct entry *likely_near(const struct key_index *x,
 							   struct key_bucket *b, uint8_t tag)
 {
@@ -100,7 +100,7 @@ struct entry *key_index_likely(const struct key_index *x, uint64_t hash)
 	return slots != 0 ? fetch(x, b, slots) : likely_near(x, b, tag_of(hash));
 }
 
-/* The first slot at home with the tag is nearly always the right one: that much is done here. */
+/* The fast path: the first matching tag in the home bucket is almost always the right one. */
 struct entry *key_index_find(const struct key_index *x, uint64_t hash, const uint8_t *key,
 			     uint32_t key_bytes)
 {

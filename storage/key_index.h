@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * key_index.h: finds a key's entry: a hash table of small buckets, two to a cache line. The hash
- * names a key's home, where it is unless that was full: then it is in the next bucket with room,
- * and all in between count it. So a search ends where no key has ever had to go on, or all of them
- * have been removed since. A find reads one line here, the entry, and the key in its blob.
+ * The hash index from keys to entries, with two buckets per cache line. A key goes in its home
+ * bucket or, if that is full, in the next bucket with a free slot. Each bucket that it skips counts
+ * the overflow, so a search can stop at the first bucket with a count of zero. A typical lookup
+ * reads one index line, the entry, and the key in its blob.
  */
 #ifndef CAIRN_STORAGE_KEY_INDEX_H
 #define CAIRN_STORAGE_KEY_INDEX_H
@@ -16,11 +16,11 @@ __extension__ typedef unsigned __int128 u128;
 
 struct key_bucket {
 	/*
-	 * From the lowest: a byte for each slot, 0 when it is empty, else a part of the key's hash,
-	 * by which most other keys are told apart; 16 bits: how many keys have gone on from here.
+	 * The low six bytes hold one tag per slot: 0 if empty, otherwise a byte of the hash that
+	 * rules out most other keys. The top 16 bits are the overflow count.
 	 */
 	uint64_t head;
-	uint32_t entry[KEY_BUCKET_SLOTS]; /* numbers */
+	uint32_t entry[KEY_BUCKET_SLOTS]; /* entry numbers */
 };
 
 _Static_assert(sizeof(struct key_bucket) == 32, "two to a cache line");
@@ -31,23 +31,20 @@ struct key_index {
 	uint64_t bucket_count;
 };
 
-/* key_index_size: bytes of mem that key_index_init needs, 64-byte aligned. */
+/* Returns the size of the 64-byte-aligned memory that key_index_init needs. */
 uint64_t key_index_size(uint32_t keys_max);
 void key_index_init(struct key_index *x, void *mem, struct entry *entries, uint32_t keys_max);
 
-/* key_index_home: takes the hash as a part of 2^64, so there can be any number of buckets. */
+/* Scales the hash as a fraction of 2^64, which works for any number of buckets. */
 static inline struct key_bucket *key_index_home(const struct key_index *x, uint64_t hash)
 {
 	return &x->buckets[(uint64_t)((u128)hash * x->bucket_count >> 64)];
 }
 
-/*
- * key_index_likely: the first entry to compare with a key of this hash, on its way into the cache;
- * NULL: none at home or near it.
- */
+/* Prefetches and returns the first candidate in or near the home bucket, or returns NULL. */
 struct entry *key_index_likely(const struct key_index *x, uint64_t hash);
 
-/* key_index_same: words that overlap cover most keys; a call would cost more than they do. */
+/* Compares keys with overlapping word loads, which for most keys is cheaper than a call. */
 static inline bool key_index_same(const uint8_t *a, const uint8_t *b, uint32_t n)
 {
 	if (n >= 8 && n <= 16)
@@ -63,17 +60,17 @@ static inline bool key_index_same(const uint8_t *a, const uint8_t *b, uint32_t n
 	return load_u64(a + n - 8) == load_u64(b + n - 8);
 }
 
-/* key_index_is_of: the entry is the key's; one that is not in use has no key_bytes. */
+/* Returns whether the entry has this key. An unused entry has key_bytes 0 and never matches. */
 static inline bool key_index_is_of(const struct entry *e, const uint8_t *key, uint32_t key_bytes)
 {
 	return e->key_bytes == key_bytes && key_index_same(e->blob, key, key_bytes);
 }
 
-/* key_index_find: the key's entry, or NULL. */
+/* Returns the key's entry, or NULL. */
 struct entry *key_index_find(const struct key_index *x, uint64_t hash, const uint8_t *key,
 			     uint32_t key_bytes);
 
-/* key_index_add: an entry that is not in it, with its hash. _remove: one that is. */
+/* Add an entry that is not indexed yet, or remove one that is. e->hash must be set. */
 void key_index_add(struct key_index *x, const struct entry *e);
 void key_index_remove(struct key_index *x, const struct entry *e);
 

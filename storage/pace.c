@@ -25,7 +25,7 @@ static void ease(struct pace *p, uint64_t now_ns)
 		return;
 	p->eased_ns = now_ns;
 	p->pause_ns -= (p->pause_ns + 63) / 64;
-	/* Nearer than a write takes they come anyway. */
+	/* An interval well below the write time has no effect. */
 	if (p->pause_ns < p->usual_ns / 2)
 		p->pause_ns = 0;
 }
@@ -39,6 +39,6 @@ void pace_done(struct pace *p, uint64_t now_ns, uint64_t took_ns, uint32_t recor
 		stalled(p, now_ns);
 	else
 		ease(p, now_ns);
-	/* What is slow for good becomes usual, a single stall hardly shows. */
+	/* Clamp the sample, so that a lasting slowdown moves the average but one stall does not. */
 	p->usual_ns += min_u64(took_ns, 2 * p->usual_ns) / 16 - p->usual_ns / 16;
 }

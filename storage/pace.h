@@ -1,42 +1,42 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * pace.h: how soon one batch may follow the other.
+ * Adaptive pacing of log writes.
  *
- * On most disks at once. But many virtual disks allow so many writes in a moment, and when these
- * are used up all wait for its end: 16 ms of every 100 on one that we met. Fewer, larger batches
- * carry as much there and never wait so long. So when writes stall, batches begin further apart,
- * until they stall no more, and then slowly nearer again. If that does not help it was something
- * else, and they follow at once for a while.
+ * Most disks need no pacing. Many virtual disks, however, allow a fixed number of writes per time
+ * slice and then block until the slice ends, for example for 16 ms in every 100 ms. Fewer, larger
+ * batches give the same throughput without those stalls. When writes stall, the interval between
+ * batches therefore grows until the stalls stop, and then slowly shrinks. If pacing does not help,
+ * it is disabled for a while.
  *
- * Who has only a few records to write would wait for nothing: nobody adds to the batch.
+ * A light load is never paced, because waiting would not make its batches larger.
  */
 #ifndef CAIRN_STORAGE_PACE_H
 #define CAIRN_STORAGE_PACE_H
 
 #include "replication/core/base.h"
 
-#define PACE_STALL_NS	 3000000u     /* a shorter write has not stalled, */
-#define PACE_STALL_TIMES 8u	      /* nor one of less than so many usual ones */
-#define PACE_APART_NS	 20000000u    /* stalls of one moment count as one */
-#define PACE_EASE_NS	 100000000u   /* so often it comes nearer again, by a 64th */
-#define PACE_TIMES_MAX	 4u	      /* the longest pause, in usual writes */
-#define PACE_VAIN_MAX	 16u	      /* so many stalls in spite of that: it does not help */
-#define PACE_REST_NS	 10000000000u /* and is not tried for so long */
-#define PACE_FEW	 4u	      /* records that are not worth a pause */
+#define PACE_STALL_NS	 3000000u     /* a stall takes at least this long */
+#define PACE_STALL_TIMES 8u	      /* and at least this multiple of a typical write */
+#define PACE_APART_NS	 20000000u    /* stalls closer together count as one */
+#define PACE_EASE_NS	 100000000u   /* the interval shrinks by 1/64 this often */
+#define PACE_TIMES_MAX	 4u	      /* maximum interval, in typical write times */
+#define PACE_VAIN_MAX	 16u	      /* stalls at that maximum before giving up */
+#define PACE_REST_NS	 10000000000u /* how long pacing then stays disabled */
+#define PACE_FEW	 4u	      /* batches with fewer records are not paced */
 
-/* All zeros: no write has been seen yet. */
+/* The initial state is all zeros. */
 struct pace {
-	uint64_t pause_ns;   /* from the beginning of one batch to that of the next; 0: none */
-	uint64_t usual_ns;   /* what a write takes, stalls left out */
-	uint64_t began_ns;   /* the newest batch */
-	uint64_t stalled_ns; /* the last stall was seen then */
+	uint64_t pause_ns;   /* minimum interval between batch starts, or 0 */
+	uint64_t usual_ns;   /* typical write time, excluding stalls */
+	uint64_t began_ns;   /* start of the latest batch */
+	uint64_t stalled_ns; /* time of the latest stall */
 	uint64_t eased_ns;
-	uint64_t rest_ns; /* no pauses before */
-	uint32_t vain;	  /* stalls in a row that the longest pause did not prevent */
-	uint32_t records; /* new ones, in the last batch that became durable */
+	uint64_t rest_ns; /* pacing is disabled until then */
+	uint32_t vain;	  /* consecutive stalls despite the maximum interval */
+	uint32_t records; /* new records in the last durable batch */
 };
 
-/* pace_done: a write has taken so long, with so many records that somebody waited for. */
+/* Records a completed write. `records` counts only those that an operation was waiting for. */
 void pace_done(struct pace *p, uint64_t now_ns, uint64_t took_ns, uint32_t records);
 
 static inline void pace_began(struct pace *p, uint64_t now_ns)
@@ -44,7 +44,7 @@ static inline void pace_began(struct pace *p, uint64_t now_ns)
 	p->began_ns = now_ns;
 }
 
-/* pace_next_ns: a batch that still has room should not begin before. */
+/* Returns the earliest time at which to submit a batch that is not full. */
 static inline uint64_t pace_next_ns(const struct pace *p)
 {
 	return p->records < PACE_FEW ? 0 : p->began_ns + p->pause_ns;

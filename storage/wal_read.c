@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * wal_read.c: how recovery reads the device: in a window, one read ahead. A read that fails says
- * only that something in it cannot be read. So that stretch is read again, block by block, as far
- * as somebody needs it: what lies beside a bad sector is as good as ever.
+ * Reads the device during recovery through a sliding window, with one read ahead. A failed read
+ * does not identify the bad sector, so the needed part of its range is reread block by block. Data
+ * next to a bad sector thus remains usable.
  */
 #include <errno.h>
 
@@ -31,14 +31,14 @@ void wal_priv_seek(struct wal *w, uint64_t offset, uint64_t end)
 {
 	struct wal_reader *r = &w->recovery.reader;
 
-	(void)wal_priv_settle(w); /* nobody needs what it was to bring */
+	(void)wal_priv_settle(w); /* the pending read is no longer needed */
 	r->base = offset;
 	r->end = end;
 	r->have = 0;
 	r->singly = 0;
 }
 
-/* read_on: starts the next read if there is more and the window has room. */
+/* Starts the next read if data remains and the window has space. */
 static int read_on(struct wal *w)
 {
 	struct wal_reader *r = &w->recovery.reader;
@@ -55,7 +55,7 @@ static int read_on(struct wal *w)
 	return rc;
 }
 
-/* make_room: the window begins no earlier than `offset`, if it must. */
+/* Slides the window forward to `offset` if it is exhausted or nearly full. */
 static void make_room(struct wal_reader *r, uint64_t offset)
 {
 	if (offset >= r->base + r->have) {

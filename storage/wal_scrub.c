@@ -1,23 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * wal_scrub.c: reads what counts in the log while it is in use, so that rot is found as long as its
- * owner still has in memory what was there.
+ * Background scrubbing of the log, which detects corruption while the affected data is still in
+ * memory.
  *
- * It goes the way of a start: from the oldest segment that is needed, along sequence and chain. A
- * segment has no mark at its end: where the next batch is missing, it either ended, and the next
- * segment goes on with that very batch; or it is damaged. All segments but the newest are complete
- * and durable when that one's first batch is. Of the newest only the first head is looked at, to
- * see that the one before is whole.
+ * Like recovery, the scrubber follows batch sequences and the checksum chain from the oldest needed
+ * segment. Segments have no end marker. If the next batch is missing, either the following segment
+ * starts with that batch or the current one is corrupt. All older segments are complete and durable
+ * once the newest segment's first batch is. In the newest segment only the first header is read, to
+ * verify that the previous segment is complete.
  *
- * A segment may be given up while a read of it is under way, and its place be written to. So its
- * number is looked at after the read.
+ * A segment can be released and overwritten during a read, so its number is checked again
+ * afterwards.
  */
 #include "replication/core/crc.h"
 #include "storage/wal_priv.h"
 
-#define READ_BYTES (32u << 10) /* a write that comes meanwhile waits behind no more */
+#define READ_BYTES (32u << 10) /* small, because a write may queue behind it */
 
-/* memory: recovery's; its first part may be in use for the superblock. */
+/* Reuses the recovery buffer, except for its start, which may hold the superblock. */
 static uint8_t *memory(const struct wal *w)
 {
 	return w->recovery.reader.data + BLOCKDEV_TRANSFER_MAX;
@@ -42,7 +42,7 @@ static void enter(struct wal *w, uint32_t segment)
 	s->left = 0;
 }
 
-/* leave: there is no more to see in this segment. */
+/* Moves on to the next segment, or ends the pass. */
 static void leave(struct wal *w)
 {
 	if (w->scrub.newest) {
@@ -63,7 +63,7 @@ static void found(struct wal *w, uint32_t segment, uint64_t offset)
 	w->counters.damaged++;
 }
 
-/* missing: the next batch is not there. No segment ends before its first one. */
+/* Handles a missing batch. That is certainly corruption if it is the segment's first. */
 static void missing(struct wal *w, uint64_t offset)
 {
 	if (w->scrub.starts)
@@ -73,7 +73,7 @@ static void missing(struct wal *w, uint64_t offset)
 	leave(w);
 }
 
-/* begin_batch: false: the next batch does not begin there. */
+/* Returns false if the expected batch does not start at this offset. */
 static bool begin_batch(struct wal *w, const uint8_t *data, uint32_t bytes, uint64_t offset)
 {
 	struct wal_scrub *s = &w->scrub;
@@ -87,7 +87,7 @@ static bool begin_batch(struct wal *w, const uint8_t *data, uint32_t bytes, uint
 	if (s->starts && (!wal_priv_segment_read(w, data + BATCH_HEAD_BYTES, bytes, &info) ||
 			  info.number != s->segment))
 		return false;
-	/* This segment begins as it should, so there was more in the one before. */
+	/* This segment starts correctly, so the gap is at the end of the previous one. */
 	if (s->starts && s->chained && head.seq > s->seq + 1)
 		found(w, s->segment - 1, s->ended);
 	if (s->chained && (head.seq != s->seq + 1 || head.previous_crc != s->chain_crc))
@@ -100,7 +100,7 @@ static bool begin_batch(struct wal *w, const uint8_t *data, uint32_t bytes, uint
 	return true;
 }
 
-/* end_batch: all of it has come. False: its body is not what was written. */
+/* Finishes a completely read batch. Returns false on a checksum mismatch. */
 static bool end_batch(struct wal_scrub *s)
 {
 	if (~s->body_crc != s->head.body_crc)
@@ -112,7 +112,7 @@ static bool end_batch(struct wal_scrub *s)
 	return true;
 }
 
-/* look: through what was read; a batch may go on in the next read. */
+/* Verifies the data from one read. A batch may continue in the next read. */
 static void look(struct wal *w, const uint8_t *data, uint32_t bytes)
 {
 	struct wal_scrub *s = &w->scrub;
@@ -159,7 +159,7 @@ void wal_priv_scrubbed(struct wal *w, int32_t result)
 		look(w, memory(w), bytes);
 		return;
 	}
-	found(w, s->segment, s->next); /* the disk itself says so */
+	found(w, s->segment, s->next); /* I/O error */
 	leave(w);
 }
 
@@ -168,7 +168,7 @@ uint32_t wal_damaged(const struct wal *w)
 	return w->scrub.damaged >= w->ring.first ? w->scrub.damaged : 0;
 }
 
-/* pause_between: half as long as it might be: a read may have to wait for its moment. */
+/* Uses half of the available interval, since a read may be delayed while the log is busy. */
 static uint64_t pause_between(const struct wal *w, uint64_t round_ns)
 {
 	uint64_t bytes = (uint64_t)(w->ring.last - w->ring.first) * w->sb.segment_bytes;

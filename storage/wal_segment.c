@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * wal_segment.c: the ring. A segment lies in any place that was free when the one before it was
- * begun; that one names it. So a start finds its way, and a log that was made longer has more
- * places, no more.
+ * The ring of segments. The file is divided into slots ("places"). When a segment is opened, it
+ * picks a free slot for its successor and records it. Recovery follows these links, and growing the
+ * log simply adds slots.
  *
- * A place is written to again only when a durable segment has said that what lies there is not
- * needed. For the first batch of a segment is sent when all before it is durable (wal_submit), and
- * it goes to the place that the segment before it had named as free.
+ * A slot is reused only after a durable segment has declared its contents obsolete. This holds
+ * because a segment's first batch is submitted only when all earlier batches are durable
+ * (wal_submit), and it goes to the slot that the previous segment recorded as free.
  */
 #include "storage/wal_priv.h"
 
@@ -30,11 +30,11 @@ void wal_priv_ring(struct wal *w)
 		return;
 	w->ring.count = superblock_segments(&w->sb);
 	w->ring.first = 1;
-	/* Nothing is written before a segment is begun. */
+	/* Nothing can be written until a segment is opened. */
 	w->offset_end = w->offset_next;
 }
 
-/* free_place: one where nothing lies that is needed, beside the newest segment's own. */
+/* Returns a slot that holds no needed segment and is not the current one. */
 static uint32_t free_place(const struct wal_ring *ring)
 {
 	uint32_t place = 0;
@@ -83,7 +83,7 @@ uint32_t wal_segment_of(const struct wal *w, uint64_t seq)
 	return segment;
 }
 
-/* places_left: when the next segment is begun; it must name one for the segment after it. */
+/* Returns the slots left after opening the next segment, which needs one for its successor. */
 static uint32_t places_left(const struct wal *w, uint32_t first)
 {
 	uint32_t needed = w->ring.last + 1 - first + 1;

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * anew.c: a core goes on as another client: its numbers are no longer its own alone, or mean
- * nothing to the cluster that is there now.
+ * Gives the client core a new identity. This is needed after fork(), when another process shares
+ * its IDs, and when the cluster is replaced by one that does not know them.
  */
 #include "dataplane/client/core_priv.h"
 
-/* wait_anew: nobody can have executed it, or it changes nothing. */
+/* Restarts a read, or an update that no node can have executed. */
 static void wait_anew(struct client_core *c, struct op *op)
 {
 	uint32_t server = op->session / c->shards_max;
@@ -71,7 +71,7 @@ void client_core_anew(struct client_core *c, uint64_t seed, bool copied, uint64_
 		if (op_is_update(op) && (copied || op->id != 0))
 			end(c, op, STATUS_UNKNOWN);
 		else if (op->type == WIRE_SCAN && !copied)
-			end(c, op, STATUS_NOT_SERVING); /* its place is one in the other cluster */
+			end(c, op, STATUS_NOT_SERVING); /* its cursor is for the old cluster */
 		else
 			wait_anew(c, op);
 	}

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * body.c: values too large for a message (docs/internals/large-values.md). An update says how long
- * its value is, and the node asks for the pieces. An answer that refers to a body ends its
- * operation when the body is here; until then the node is asked for pieces.
+ * Client side of large values (docs/internals/large-values.md). An update announces the length of
+ * its value, and the node then requests the fragments. If a read returns a reference, the client
+ * requests the fragments and completes the read when it has them all.
  */
 #include "dataplane/client/core_priv.h"
 #include "replication/core/crc.h"
 
 #define HEADS	  (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
-#define LATE_MOST 8u /* in retransmit_ns: no piece for so long: the value is asked for anew */
+#define LATE_MOST 8u /* retransmit intervals without a fragment before retrying the read */
 
 void body_init(struct client_core *c)
 {
@@ -18,9 +18,9 @@ void body_init(struct client_core *c)
 	c->wants_head = c->wants_tail;
 }
 
-/* ---- values that go to a node ---------------------------------------------------------------- */
+/* ---- uploads --------------------------------------------------------------------------------- */
 
-/* update_of: the open update with that request id whose value this node may ask for; NULL: none. */
+/* Returns the large-value update in flight with this request ID, or NULL. */
 static struct op *update_of(struct client_core *c, const struct server_session *ss,
 			    uint64_t request)
 {
@@ -37,7 +37,7 @@ void body_on_want(struct client_core *c, struct server_session *ss, const struct
 	if (m->ts.writer != 0 || m->value_bytes != WIRE_WANT_BYTES || m->id >= PIECES_MAX ||
 	    c->wants_tail - c->wants_head == BODY_WANTS)
 		return;
-	ss->ping_ns = 0; /* it lives, and works for this update */
+	ss->ping_ns = 0; /* the node is alive and working on this update */
 	if (op)
 		op->silent_ns = op_again_at(c, op, c->config.failover_ns);
 	c->wants[c->wants_tail++ % BODY_WANTS] = (struct body_want) {
@@ -48,7 +48,7 @@ void body_on_want(struct client_core *c, struct server_session *ss, const struct
 	};
 }
 
-/* next_part: of the next piece that is wanted; false: there is none any more. */
+/* Fills `m` with the next part of a requested fragment. Returns false if there is none. */
 static bool next_part(const struct op *op, struct body_want *want, uint32_t bytes,
 		      struct wire_message *m)
 {
@@ -69,8 +69,8 @@ static bool next_part(const struct op *op, struct body_want *want, uint32_t byte
 }
 
 /*
- * output_piece: 0: nothing more is wanted. When the update is over its node is told: others may
- * wait for their turn there.
+ * Returns 0 when the request is exhausted. If the update has ended, sends an empty fragment so that
+ * the node can start other transfers.
  */
 static uint32_t output_piece(struct client_core *c, struct body_want *want, uint8_t *payload)
 {
@@ -90,7 +90,7 @@ static uint32_t output_piece(struct client_core *c, struct body_want *want, uint
 	return WIRE_HEADER_BYTES + wire_message_bytes(&m);
 }
 
-/* ---- values that come ------------------------------------------------------------------------ */
+/* ---- downloads ------------------------------------------------------------------------------- */
 
 static struct body_fetch *fetch_of(struct client_core *c, uint32_t op)
 {
@@ -123,8 +123,8 @@ static void fetch_begin(struct client_core *c, struct body_fetch *f, const struc
 }
 
 /*
- * fetch_end: the next one that waits begins. Where a node was found silent its values are not
- * waited for one after another: they are read elsewhere.
+ * Ends a download and starts the next queued one. Reads queued for an unresponsive node fail over
+ * immediately instead of timing out one by one.
  */
 static void fetch_end(struct client_core *c, struct body_fetch *f)
 {
@@ -183,7 +183,7 @@ void body_end(struct client_core *c, const struct op *op)
 		fetch_end(c, f);
 }
 
-/* read_again: the key has another value by now, or nothing comes any more. */
+/* Repeats the read, because the value has been replaced or its transfer has failed. */
 static void read_again(struct client_core *c, struct body_fetch *f)
 {
 	struct op *op = &c->ops[f->op];
@@ -253,8 +253,7 @@ bool body_timer(struct client_core *c, struct op *op)
 }
 
 /*
- * waits_its_turn: nodes that answer all at once would fill the socket. Who has waited for longer
- * comes first.
+ * Limits fragments in flight so that the socket buffer cannot overflow. Older downloads go first.
  */
 static bool waits_its_turn(const struct client_core *c, const struct body_fetch *f)
 {
@@ -286,7 +285,7 @@ static uint32_t output_want(struct client_core *c, struct body_fetch *f, uint8_t
 	uint64_t wanted;
 
 	if (waits_its_turn(c, f)) {
-		f->came_ns = c->now_ns; /* this time does not count */
+		f->came_ns = c->now_ns; /* yielding does not count towards the timeout */
 		return 0;
 	}
 	wanted = ss->state == SESSION_OPEN ? pieces_request(&f->pieces, &first) : 0;
@@ -300,7 +299,7 @@ static uint32_t output_want(struct client_core *c, struct body_fetch *f, uint8_t
 	return WIRE_HEADER_BYTES + wire_message_bytes(&m);
 }
 
-/* ---- out ------------------------------------------------------------------------------------- */
+/* ---- output ---------------------------------------------------------------------------------- */
 
 uint32_t body_output(struct client_core *c, uint8_t *payload, uint32_t *ret_session)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cairn_scan.h: the part of cairn.h that lists and counts keys. Programs include cairn.h. */
+/* The part of libcairn that lists and counts keys. Applications include cairn.h instead. */
 #ifndef CAIRN_SCAN_H
 #define CAIRN_SCAN_H
 
@@ -10,7 +10,7 @@ extern "C" {
 #endif
 
 /*
- * Scans find out which keys there are:
+ * Scans iterate over keys:
  *
  *     struct cairn_scan_options options = { .prefix = cairn_text("user:") };
  *     const struct cairn_found *found;
@@ -22,47 +22,49 @@ extern "C" {
  *             cairn_scan_close(scan);
  *     }
  *
- * Each key that is there from the beginning to the end of the scan comes at least once. One that is
- * written or deleted meanwhile comes or does not. Any may come again, mostly when a node dies. They
- * have no order. Nothing stops for a scan, so it shows no single moment: each value is the newest
- * when it is read.
+ * Every key that exists for the whole duration of a scan is returned at least once. Keys created or
+ * deleted meanwhile may or may not be returned. Keys are unordered and may repeat, mainly after a
+ * node failure. A scan blocks no writes and is not a snapshot: each value is current when it is
+ * read.
  */
 struct cairn_scan;
 
-/* Initialise with zeros before setting fields. */
+/* Zero-initialise before setting fields. */
 struct cairn_scan_options {
-	struct cairn_bytes prefix; /* keys that begin so; no bytes: all. Copied */
-	const char *place;	   /* to go on there: cairn_scan_place; NULL: from the beginning */
-	uint32_t values;	   /* not 0: with their values */
-	uint32_t checksums;	   /* not 0: with checksums of the values */
-	uint64_t zeros[4];	   /* for what may be added */
+	struct cairn_bytes prefix; /* key prefix, empty for all keys; copied */
+	const char *place;	   /* cursor from cairn_scan_place, or NULL to start */
+	uint32_t values;	   /* nonzero to fetch values */
+	uint32_t checksums;	   /* nonzero to fetch value checksums */
+	uint64_t zeros[4];	   /* reserved */
 };
 
-/* A key that was found. More may be added behind the last field. */
+/* One key returned by a scan. Fields may be appended. */
 struct cairn_found {
 	struct cairn_bytes key;
-	struct cairn_bytes value; /* if values are wanted */
-	uint64_t value_bytes;	  /* in any case */
+	struct cairn_bytes value; /* only if requested */
+	uint64_t value_bytes;	  /* always set */
 	struct cairn_version version;
-	uint32_t checksum; /* if wanted: CRC32C of the value */
+	uint32_t checksum; /* CRC32C of the value, only if requested */
 };
 
 #define CAIRN_PLACE_BYTES 48u
 
 /*
- * cairn_scan_open: 0, or -ENOMEM, or -EINVAL: no key has so long a prefix, or `place` is none.
- * cairn_scan_close: frees it, before the handle is closed. NULL is allowed.
+ * cairn_scan_open returns 0, -ENOMEM, or -EINVAL if the prefix is longer than a key or `place` is
+ * invalid. cairn_scan_close frees the scan, which may be NULL. Close a scan before its handle.
  *
- * cairn_scan_next: CAIRN_OK: the next key; *ret_found belongs to the scan, and is good until its
- * next call. CAIRN_NOT_FOUND: that was all. Else the reason why it does not go on, after the
- * handle's timeout; nothing is lost, and the next call tries again: CAIRN_NOT_SERVING;
- * CAIRN_OLD_RELEASE: no node that can be reached knows scans; CAIRN_BUSY: operations_max are open,
- * collect results first; CAIRN_TOO_LARGE: what a network link carries has no room for some key;
- * CAIRN_CONFLICT: the handle has gone on to a cluster that was recovered from this one: scan anew.
+ * cairn_scan_next returns CAIRN_OK and the next key, or CAIRN_NOT_FOUND at the end. *ret_found is
+ * valid until the next call. After an error the scan keeps its position, and the next call retries:
  *
- * cairn_scan_place: where it is, behind the key that came last, into text, which has
- * CAIRN_PLACE_BYTES bytes; returns text. Another scan of this cluster with the same prefix goes on
- * there, in any process and at any time; the promise holds for both together.
+ *   CAIRN_NOT_SERVING  no node served the request within the handle's timeout
+ *   CAIRN_OLD_RELEASE  no reachable node supports scans
+ *   CAIRN_BUSY         operations_max is reached; collect results first
+ *   CAIRN_TOO_LARGE    a key does not fit the path MTU
+ *   CAIRN_CONFLICT     the handle has moved to a recovered cluster; start a new scan
+ *
+ * cairn_scan_place writes a cursor for the position after the last returned key into `text`, a
+ * buffer of CAIRN_PLACE_BYTES bytes, and returns `text`. Any process can later resume from it with
+ * the same cluster and prefix. The at-least-once guarantee covers both scans together.
  */
 int cairn_scan_open(struct cairn *c, const struct cairn_scan_options *options,
 		    struct cairn_scan **ret);
@@ -71,8 +73,8 @@ enum cairn_status cairn_scan_next(struct cairn_scan *scan, const struct cairn_fo
 char *cairn_scan_place(const struct cairn_scan *scan, char *text);
 
 /*
- * cairn_count: how many keys begin with this prefix, and the bytes of these keys and of their
- * values; true if nothing changes meanwhile. Results as of cairn_scan_next, *ret only with
+ * Counts the keys with this prefix and the total sizes of those keys and their values. The result
+ * is exact if there are no concurrent writes. Fails like cairn_scan_next, and sets *ret only on
  * CAIRN_OK.
  */
 struct cairn_sum {

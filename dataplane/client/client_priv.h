@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * client_priv.h: a handle of libcairn from inside, shared by client.c (operations),
- * datagrams.c (the socket) and scan.c.
- */
+/* The internals of a libcairn handle, shared by the sources that perform I/O. */
 #ifndef CAIRN_DATAPLANE_CLIENT_CLIENT_PRIV_H
 #define CAIRN_DATAPLANE_CLIENT_CLIENT_PRIV_H
 
@@ -17,19 +14,19 @@
 #include "dataplane/client/endpoint.h"
 #include "dataplane/client/lookup.h"
 
-#define BATCH	       32u   /* datagrams of one system call */
-#define DATAGRAM_BYTES 1536u /* one more than the largest shows that it was larger */
+#define BATCH	       32u   /* datagrams per system call */
+#define DATAGRAM_BYTES 1536u /* above the largest valid size, to detect truncation */
 #define NONE	       UINT32_MAX
 
-/* What the core does not need to know about an operation. Index = its tag in the core. */
+/* Per-operation state that the core does not need. The index is the operation's tag in the core. */
 struct slot {
 	uint64_t tag;
-	uint32_t next; /* free slots */
+	uint32_t next; /* free list */
 	uint8_t kind;
-	uint8_t place; /* where it began */
-	bool any;      /* CAIRN_ANY_SERVER: its outcome says where later ones begin */
-	void *copy;    /* of a large value that is written; NULL: none */
-	void *room;    /* for the value that is read; NULL: the result */
+	uint8_t place; /* index of the first server tried */
+	bool any;      /* CAIRN_ANY_SERVER: the outcome updates `current` */
+	void *copy;    /* private copy of a large value being written, or NULL */
+	void *room;    /* the caller's read buffer, or NULL to use the result */
 	size_t room_bytes;
 };
 
@@ -44,68 +41,65 @@ struct batch {
 	struct iovec part[BATCH];
 	struct sockaddr_in address[BATCH];
 	uint8_t data[BATCH][DATAGRAM_BYTES];
-	uint32_t count; /* filled */
-	uint32_t done;	/* of those, sent */
+	uint32_t count; /* datagrams filled */
+	uint32_t done;	/* datagrams sent */
 };
 
 struct cairn {
 	struct client_core *core;
 	struct endpoint server[CLIENT_SERVERS_MAX];
-	uint32_t server_count; /* in the list */
-	uint32_t place_count;  /* with those of nodes that others tell of, by number, behind them */
-	uint8_t told_by[CLIENT_SERVERS_MAX]; /* of those: the place in the list that led there */
-	uint16_t used;	       /* bitmap: places where operations for any server may go */
-	uint16_t unwanted;     /* bitmap: places of the list that direct_places has given up */
-	bool at_home;	       /* a node is where it says that it is: so are the others */
-	bool named;	       /* by names, some servers of the list */
-	struct lookup *lookup; /* under way; NULL: none */
-	uint64_t looked_up_ns; /* when one began last */
+	uint32_t server_count; /* configured endpoints */
+	uint32_t place_count;  /* those plus the discovered nodes, which follow by node ID */
+	uint8_t told_by[CLIENT_SERVERS_MAX]; /* configured endpoint that led to each node */
+	uint16_t used;			     /* bitmap of servers eligible for CAIRN_ANY_SERVER */
+	uint16_t unwanted;		     /* bitmap of endpoints disabled by direct_places */
+	bool at_home;			     /* a node is reachable at its advertised address */
+	bool named;			     /* some endpoints are host names */
+	struct lookup *lookup;		     /* name resolution in progress, or NULL */
+	uint64_t looked_up_ns;		     /* start of the last name resolution */
 	char endpoints[ENDPOINTS_BYTES];
-	uint64_t asked_ns;  /* which nodes there are */
-	uint64_t asked_for; /* requests that had been sent then */
-	uint32_t current;   /* where CAIRN_ANY_SERVER begins */
-	uint32_t spread;    /* where CAIRN_SPREAD began last */
-	/* Of each server: operations that began there, and until when CAIRN_SPREAD avoids it. */
+	uint64_t asked_ns;  /* time of the last discovery request */
+	uint64_t asked_for; /* requests sent by that time */
+	uint32_t current;   /* first server for CAIRN_ANY_SERVER */
+	uint32_t spread;    /* server last chosen by CAIRN_SPREAD */
+	/* Per server: operations started there, and until when CAIRN_SPREAD avoids it. */
 	uint32_t begun[CLIENT_SERVERS_MAX];
 	uint64_t poor_ns[CLIENT_SERVERS_MAX];
-	int fd; /* -1: none could be had */
+	int fd; /* -1 if the socket could not be opened */
 	uint64_t fd_device, fd_inode;
-	uint32_t *own; /* 0: this process is a copy of the one that wrote it; NULL: ask pid */
+	uint32_t *own; /* reads 0 in a forked child; if NULL, compare `pid` instead */
 	pid_t pid;
-	uint64_t now_ns;  /* when it was looked at last */
-	uint64_t tick_ns; /* the kernel's clock when an operation looked at the time last */
-	uint64_t nap_ns;  /* receiving may sleep if there is more time than this */
-	bool quiet;	  /* nothing came while it slept last */
-	bool waited;	  /* cairn_wait has just received */
+	uint64_t now_ns;  /* last clock reading */
+	uint64_t tick_ns; /* coarse clock when an operation last read the time */
+	uint64_t nap_ns;  /* use a blocking receive only if more time than this remains */
+	bool quiet;	  /* the last sleep ended without input */
+	bool waited;	  /* cairn_wait has just read the socket */
 	uint32_t open;
-	bool unsent; /* something was submitted since */
+	bool unsent; /* operations were submitted since the last send */
 	uint32_t slot_count;
 	uint32_t slot_free;
 	struct slot *slots;
 	struct kept *kept_free, *kept_head, **kept_tail;
 	struct kept *kept;
 	uint64_t timeout_ns;
-	bool brisk; /* its servers have less than some ticks of the kernel's clock to answer */
-	uint64_t looked_ns; /* at the MTU to the servers */
-	int64_t asleep_ns;  /* the machine was suspended for so long since it started */
+	bool brisk;	    /* response timeouts are only a few kernel ticks long */
+	uint64_t looked_ns; /* time of the last MTU check */
+	int64_t asleep_ns;  /* total time suspended since boot */
 	uint64_t versions_above;
 	uint64_t oversized, foreign_source, send_errors;
-	struct client_completion completion; /* the last one taken */
+	struct client_completion completion; /* the most recent completion */
 	struct batch out, in;
 };
 
 uint64_t client_clock_ns(void);
 
-/*
- * client_clocks_differ: so much more does the first clock show; less than that for who loses the
- * core between the two.
- */
+/* Returns first minus second. Preemption between the two reads can only lower the result. */
 int64_t client_clocks_differ(clockid_t first, clockid_t second);
 
 /*
- * client_anew: with numbers of its own (client_core_anew), and, for a copy of the process, a socket
- * of its own. client_own: that, if this process has got the handle by fork(); before anything is
- * begun, sent or received.
+ * Gives the handle a new client identity (client_core_anew), and a new socket if `copied` by
+ * fork(). client_own does this if the process has forked, and must precede any submit, send or
+ * receive.
  */
 void client_anew(struct cairn *c, bool copied);
 
@@ -121,55 +115,52 @@ static inline void client_own(struct cairn *c)
 }
 
 /*
- * places_look: takes what nodes have told of others, and asks again. While nobody answers: looks up
- * names, and goes over to a cluster that goes on with the data of this one.
+ * Runs node discovery. While no node responds, it also resolves the names again and switches to a
+ * successor cluster that has taken over the data.
  */
 void places_look(struct cairn *c);
 
-/*
- * datagrams_open: the socket, into c->fd. 0, or a negative errno; then there may be one all the
- * same. _again: another one under the same number, for programs wait for that. _close: unless the
- * program has closed it, and the number is somebody else's.
- */
+/* Opens c->fd. Returns 0 or a negative errno, in which case c->fd may still need closing. */
 int datagrams_open(struct cairn *c);
+
+/* Replaces the socket but keeps the descriptor number, which the application may be polling. */
 void datagrams_open_again(struct cairn *c);
+
+/* Closes the socket, unless the application has closed it and the number was reused. */
 void datagrams_close(struct cairn *c);
 
-/* datagrams_send: what the core has to say; what the socket has no room for stays. */
+/* Sends the core's output. Datagrams that do not fit in the socket buffer stay queued. */
 void datagrams_send(struct cairn *c);
 
-/*
- * datagrams_receive: gives the core what has arrived, and sets c->now_ns. Never sleeps. all: until
- * nothing is left.
- */
+/* Passes input to the core without blocking and sets c->now_ns. `all` drains the socket. */
 void datagrams_receive(struct cairn *c, bool all);
 
 /*
- * datagrams_wait: the same, but sleeps until something arrives, the core's next timer, or
- * timeout_ns from c->now_ns. 0, or -EINTR: a signal handler ran.
+ * Like datagrams_receive, but sleeps until input, the core's next timer, or c->now_ns + timeout_ns.
+ * Returns 0, or -EINTR if a signal handler ran.
  */
 int datagrams_wait(struct cairn *c, uint64_t timeout_ns);
 
-/* client_has_room: an operation can be begun. */
+/* Returns whether another operation can be started. */
 static inline bool client_has_room(const struct cairn *c)
 {
 	return c->open < c->slot_count;
 }
 
 /*
- * client_begin: hands an operation to the core; there is room. Returns its slot. tag, kind: for its
- * result.
+ * Starts an operation and returns its slot, which must be available. `tag` and `kind` are copied to
+ * the result.
  */
 uint32_t client_begin(struct cairn *c, struct client_op *op, uint64_t tag, enum cairn_kind kind);
 
 /*
- * client_collect: waits until the operations of these slots (NONE: none) have ended, and stores
- * their results in the same order. Those of others are kept for cairn_poll.
+ * Waits for the operations in `slots`, skipping NONE, and stores their results in the same order.
+ * Other results are kept for cairn_poll.
  */
 void client_collect(struct cairn *c, const uint32_t *slots, uint32_t count,
 		    struct cairn_result *results);
 
-/* client_rest: waits so long, while everything under way goes on. */
+/* Waits for `ns` while continuing to process operations in flight. */
 void client_rest(struct cairn *c, uint64_t ns);
 
 #endif

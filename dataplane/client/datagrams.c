@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * datagrams.c: the socket of a handle. It is not connected: a node's shards are at different ports,
- * and one descriptor for everything is what an event loop wants; whose datagram it is follows from
- * the sender's address. A system call takes as long as several requests do, so there are few: one
- * to send, one to sleep and receive.
+ * The handle's UDP socket. It is unconnected, because shards use different ports and event loops
+ * prefer a single descriptor. The source address identifies the server. A system call costs as much
+ * as several requests, so the usual cycle makes only two: one to send, and one to sleep and
+ * receive.
  */
 #include "dataplane/client/client_priv.h"
 #include "replication/core/wire.h"
@@ -16,12 +16,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#define RECEIVE_ROUNDS_MAX  8u	 /* batches of one cairn_poll */
-#define RECEIVE_ALL_MAX	    256u /* more than a socket holds */
+#define RECEIVE_ROUNDS_MAX  8u	 /* batches per cairn_poll */
+#define RECEIVE_ALL_MAX	    256u /* more batches than a socket buffer holds */
 #define SOCKET_BUFFER_BYTES (1 << 20)
 #define NS_PER_S	    1000000000ull
-#define NAP_FACTOR	    3u	    /* in ticks: a nap of one tick may take two */
-#define SLEEP_MIN_NS	    1000000 /* no machine sleeps and wakes in less */
+#define NAP_FACTOR	    3u	    /* ticks; a one-tick timeout may take two */
+#define SLEEP_MIN_NS	    1000000 /* no suspend and resume is shorter */
 
 _Static_assert(DATAGRAM_BYTES > FRAME_PAYLOAD_MAX, "larger ones are noticed");
 
@@ -39,7 +39,7 @@ static void batch_init(struct batch *b)
 	}
 }
 
-/* nap_set: a receive that sleeps wakes up after one tick of the kernel's clock. */
+/* Makes a blocking receive time out after one kernel tick. */
 static void nap_set(struct cairn *c)
 {
 	struct timespec tick = { 0 };
@@ -67,14 +67,14 @@ int datagrams_open(struct cairn *c)
 		return -errno;
 	c->fd_device = st.st_dev;
 	c->fd_inode = st.st_ino;
-	/* Larger buffers only help; the system may grant less. */
+	/* Best effort: the kernel may grant smaller buffers. */
 	(void)setsockopt(c->fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
 	(void)setsockopt(c->fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof(size));
 	nap_set(c);
 	return bind(c->fd, (const struct sockaddr *)&any, sizeof(any)) < 0 ? -errno : 0;
 }
 
-/* is_there: who becomes a daemon closes all that is open, and other files get these numbers. */
+/* Checks that c->fd is still our socket. A daemon may have closed it and reused the number. */
 static bool is_there(const struct cairn *c)
 {
 	struct stat st;
@@ -95,7 +95,7 @@ void datagrams_open_again(struct cairn *c)
 	int number = is_there(c) ? c->fd : -1;
 
 	c->out.count = c->out.done = 0;
-	(void)datagrams_open(c); /* if it fails: datagrams_send */
+	(void)datagrams_open(c); /* on failure datagrams_send retries */
 	if (number < 0)
 		return;
 	if (c->fd < 0 || dup3(c->fd, number, O_CLOEXEC) < 0) {
@@ -108,7 +108,7 @@ void datagrams_open_again(struct cairn *c)
 
 /* ---- send ---- */
 
-/* flush: sends what lies in the batch; what the socket has no room for stays. */
+/* Sends the batch. Datagrams that do not fit in the socket buffer stay queued. */
 static void flush(struct cairn *c)
 {
 	struct batch *b = &c->out;
@@ -123,13 +123,13 @@ static void flush(struct cairn *c)
 		}
 		if (errno == EAGAIN || errno == EINTR)
 			return;
-		b->done++; /* no way to there now: as good as lost */
+		b->done++; /* unreachable; treat it as packet loss */
 		c->send_errors++;
 	}
 	b->count = b->done = 0;
 }
 
-/* fill: the core's next datagrams, into the batch. false: it has no more. */
+/* Fills the batch from the core. Returns false if the core has no more output. */
 static bool fill(struct cairn *c)
 {
 	struct batch *b = &c->out;
@@ -172,8 +172,8 @@ void datagrams_send(struct cairn *c)
 /* ---- receive ---- */
 
 /*
- * server_of: whose datagram it is; NONE when no server of ours sends from there. Nodes of one host
- * may have overlapping port ranges: the nearest one below wins.
+ * Returns the server that sends from this address, or NONE. If nodes on one host have overlapping
+ * port ranges, the highest matching base port wins.
  */
 static uint32_t server_of(const struct cairn *c, const struct sockaddr_in *from)
 {
@@ -185,7 +185,7 @@ static uint32_t server_of(const struct cairn *c, const struct sockaddr_in *from)
 		const struct endpoint *e = &c->server[i];
 		uint32_t ports = e->gateway ? 1 : SHARDS_MAX;
 
-		/* Whoever was told to be there before may have moved, and another one come. */
+		/* A discovered node may have moved, and another may now have its address. */
 		if (i >= c->server_count && (c->used & 1u << i) == 0)
 			continue;
 		if (e->ip != ip || port < e->port || port >= e->port + ports)
@@ -197,8 +197,9 @@ static uint32_t server_of(const struct cairn *c, const struct sockaddr_in *from)
 }
 
 /*
- * look_for_sleep: before it is told how far back a node remembers: updates are as old as they are,
- * also when the clock has stood still. Too much sleep does no harm, too little would.
+ * Detects a system suspend, during which the monotonic clock stops. The core must know the true age
+ * of its updates before it learns how far back a node remembers requests. Overestimating the
+ * suspend is harmless, but underestimating it is not.
  */
 static void look_for_sleep(struct cairn *c)
 {
@@ -208,7 +209,7 @@ static void look_for_sleep(struct cairn *c)
 	client_core_slept(c->core, c->now_ns);
 }
 
-/* receive: one batch, with the flags of recvmmsg. Returns how many datagrams, or -EINTR. */
+/* Receives one batch with these recvmmsg flags. Returns the number of datagrams or -EINTR. */
 static int receive(struct cairn *c, int flags)
 {
 	struct batch *b = &c->in;
@@ -233,7 +234,7 @@ static int receive(struct cairn *c, int flags)
 	return count > 0 ? count : status;
 }
 
-/* receive_rest: behind a first batch of so many. */
+/* Keeps receiving while batches are full. `count` is the size of the first batch. */
 static void receive_rest(struct cairn *c, int count, uint32_t rounds)
 {
 	while (--rounds > 0 && count == (int)BATCH)
@@ -257,7 +258,7 @@ int datagrams_wait(struct cairn *c, uint64_t timeout_ns)
 	};
 	int count;
 
-	/* After a nap without an answer the next one is awaited with a timer, which is exact. */
+	/* After a blocking receive has timed out, use ppoll, whose timeout is precise. */
 	if (!c->quiet && sleep_ns > c->nap_ns && c->out.count == 0) {
 		count = receive(c, MSG_WAITFORONE);
 	} else {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cairn-example-lock: a lock with a lease that is renewed. Start it twice, and kill who has the
- * lock: the other one gets it when the lease has run out.
+ * cairn-example-lock: a lock with a renewable lease. Run two instances and kill the lock holder.
+ * The other instance acquires the lock when the lease expires.
  *
  *   cairn-example-lock host:port,host:port,host:port [STEPS]
  */
@@ -17,15 +17,15 @@
 #endif
 
 #define LEASE_NS 3000000000ull
-#define SURE_NS	 (LEASE_NS - LEASE_NS / 100) /* clocks do not run quite alike */
+#define SURE_NS	 (LEASE_NS - LEASE_NS / 100) /* allow for clock drift */
 #define STEP_NS	 100000000
 
 struct lock {
 	struct cairn *c;
 	struct cairn_bytes key;
-	char mine[17];		    /* its value while it is ours: nobody else has this one */
-	uint64_t until_ns;	    /* ours for sure until then, by this machine's clock */
-	struct cairn_version token; /* grows with each holder: for those whom it must convince */
+	char mine[17];		    /* unique value that identifies this holder */
+	uint64_t until_ns;	    /* the lock is certainly held until this local time */
+	struct cairn_version token; /* fencing token; increases with each holder */
 };
 
 static uint64_t now_ns(void)
@@ -42,9 +42,9 @@ static void step(void)
 }
 
 /*
- * lease: takes the lock if it is absent, or renews it if its value is ours. The lease counts from
- * before the call. An UNKNOWN outcome promises nothing, and does no harm when it takes effect
- * later: it can only give the lock to us, or make our lease longer, and that ends by itself.
+ * Acquires the lock (CAIRN_IF_ABSENT) or renews it (CAIRN_IF_VALUE). The lease is measured from
+ * before the call. An UNKNOWN outcome grants nothing, and a late effect is harmless: it can only
+ * give us the lock or extend our lease, which then expires.
  */
 static enum cairn_status lease(struct lock *l, enum cairn_guard guard)
 {
@@ -66,7 +66,7 @@ static enum cairn_status lease(struct lock *l, enum cairn_guard guard)
 	return r.status;
 }
 
-/* holds: renews it when a third of its time is over. 0: it is lost: stop at once. */
+/* Renews the lease after a third of its duration. On 0 the lock is lost and work must stop. */
 static int holds(struct lock *l)
 {
 	if (now_ns() + LEASE_NS * 2 / 3 > l->until_ns && lease(l, CAIRN_IF_VALUE) == CAIRN_CONFLICT)
@@ -84,7 +84,7 @@ static int work(struct lock *l, long steps)
 	while ((status = lease(l, CAIRN_IF_ABSENT)) != CAIRN_OK) {
 		unsure |= status == CAIRN_UNKNOWN || status == CAIRN_EVICTED;
 		if (unsure && lease(l, CAIRN_IF_VALUE) == CAIRN_OK)
-			break; /* it was ours already */
+			break; /* an earlier attempt had succeeded */
 		if (status != CAIRN_CONFLICT)
 			fprintf(stderr, "no lock yet: %s\n", cairn_status_name(status));
 		step();
@@ -95,7 +95,8 @@ static int work(struct lock *l, long steps)
 		step();
 	printf("%s\n", steps == 0 ? "done" : "lost the lock");
 	fflush(stdout);
-	cairn_del_value(l->c, l->key, cairn_text(l->mine), &r); /* else it ends by itself */
+	/* If this fails, the lease expires anyway. */
+	cairn_del_value(l->c, l->key, cairn_text(l->mine), &r);
 	return steps == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The short forms of libcairn: each fills in an operation, and waits for its result. */
+/* The blocking shorthands of libcairn. Each builds an operation and waits for its result. */
 #include "dataplane/client/cairn.h"
 
 enum cairn_status cairn_get(struct cairn *c, struct cairn_bytes key, struct cairn_result *result)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Datagrams from servers: what they say of sessions, and answers to what was asked. */
+/* Handles datagrams from servers: session handshakes, capabilities and operation results. */
 #include "dataplane/client/core_priv.h"
 
 /*
- * session_lost: the server does not know the session any more. What it was asked may or may not
- * have been done; what was never sent just waits.
+ * The server has lost the session. Requests already sent have an unknown outcome, and unsent ones
+ * wait for the session to reopen.
  */
 static void session_lost(struct client_core *c, struct server_session *ss, uint32_t incarnation)
 {
@@ -24,13 +24,13 @@ static void session_lost(struct client_core *c, struct server_session *ss, uint3
 	session_wake(c, ss);
 }
 
-/* session_refused: the server will not open a session now: nothing was sent in it. */
+/* The server has refused to open a session, so no request was sent in it. */
 static void session_refused(struct client_core *c, struct server_session *ss, enum status status)
 {
 	c->counters.opens_refused++;
 	if (status != STATUS_BUSY && status != STATUS_DENIED)
 		status = STATUS_NOT_SERVING;
-	/* Still OPENING, so that op_finish does not open again while the lists empty. */
+	/* Stay in OPENING while draining the lists, so that op_finish does not reopen. */
 	ss->open_due = false;
 	while (ss->waiting.head != NONE)
 		retry_refused(c, &c->ops[ss->waiting.head], status);
@@ -39,7 +39,7 @@ static void session_refused(struct client_core *c, struct server_session *ss, en
 	session_move(c, ss, SESSION_CLOSED);
 }
 
-/* shards_learned: what waits in the sessions of shard 0 goes where it belongs. */
+/* Moves operations, which wait on shard 0 until the shard count is known, to their real shards. */
 static void shards_learned(struct client_core *c, uint32_t shard_count)
 {
 	c->shard_count = shard_count;
@@ -58,14 +58,14 @@ static void shards_learned(struct client_core *c, uint32_t shard_count)
 	}
 }
 
-/* heard: the server lives. */
+/* Records that the server is alive. */
 static void heard(struct server_session *ss)
 {
 	ss->ping_ns = 0;
 	ss->avoid_ns = 0;
 }
 
-/* on_pong: the server lives, in the same incarnation or in another one; or another node does. */
+/* Handles the response to a liveness probe, which may reveal a restart or a different node. */
 static void on_pong(struct client_core *c, struct server_session *ss, uint8_t node, uint8_t status,
 		    uint32_t incarnation)
 {
@@ -83,7 +83,7 @@ static void on_pong(struct client_core *c, struct server_session *ss, uint8_t no
 		session_lost(c, ss, incarnation);
 }
 
-/* note_time: an answer came so long after the request was first sent; 1/8 of that counts. */
+/* Updates the moving average (weight 1/8) of the time from first transmission to response. */
 static void note_time(struct client_core *c, uint8_t server, const struct op *op)
 {
 	uint64_t took_ns = min_u64(c->now_ns - op->sent_ns, c->config.retransmit_ns << SLOW_MAX);
@@ -159,7 +159,7 @@ static void on_opened(struct client_core *c, struct server_session *ss, uint8_t 
 	session_wake(c, ss);
 }
 
-/* result_fits: whether this request can have this answer. */
+/* Returns whether the response is valid for this type of request. */
 static bool result_fits(const struct op *op, const struct wire_message *m)
 {
 	if (!op_is_update(op) && (m->status == STATUS_UNKNOWN || m->status == STATUS_WAIT ||
@@ -186,7 +186,7 @@ static void result_take(struct client_core *c, struct op *op, const struct wire_
 	op_finish_at(c, op, (enum status)m->status, session);
 }
 
-/* on_meta: an answer that tells the time left, or refers to a body, or both. */
+/* Handles a result that carries a remaining TTL, a body reference, or both. */
 static void on_meta(struct client_core *c, struct server_session *ss, struct op *op,
 		    struct wire_message *m)
 {
@@ -205,8 +205,8 @@ static void on_meta(struct client_core *c, struct server_session *ss, struct op 
 }
 
 /*
- * delv_result: a node of an earlier release looks at a DELV, and says CONFLICT with the very
- * version it was to delete (wire.h).
+ * A node without DELV support returns CONFLICT with the very version that it was asked to delete
+ * (wire.h). Translate that to the proper status.
  */
 static void delv_result(const struct op *op, const struct wire_header *h, struct wire_message *m)
 {
@@ -216,7 +216,7 @@ static void delv_result(const struct op *op, const struct wire_header *h, struct
 		m->status = STATUS_CONFLICT;
 		m->ts = (struct op_ts) { 0 };
 	} else if (m->status == STATUS_CONFLICT && same && op->prior != 0) {
-		m->status = STATUS_UNKNOWN; /* who was asked before may have begun it */
+		m->status = STATUS_UNKNOWN; /* the previous node may have started it */
 		m->ts = (struct op_ts) { 0 };
 	} else if (m->status == STATUS_CONFLICT && same) {
 		m->status = STATUS_OLD_RELEASE;
@@ -268,9 +268,9 @@ static void on_result(struct client_core *c, struct server_session *ss, const st
 }
 
 /*
- * on_stranger: a node of another cluster is at this address, and answers what we have asked. What
- * was sent to the one before it can tell nothing of. If it opens a session all the same, its
- * cluster goes on with the data of ours; but some insist on that.
+ * A node of a different cluster has responded at this address. It cannot know the outcome of
+ * requests sent to its predecessor. If it accepts the session, its cluster has taken over our data
+ * and is a successor, unless the application has pinned the cluster ID.
  */
 static void on_stranger(struct client_core *c, uint8_t server, const struct wire_header *h,
 			const uint8_t *payload, uint32_t bytes)
@@ -298,7 +298,7 @@ static void on_stranger(struct client_core *c, uint8_t server, const struct wire
 		session_refused(c, ss, STATUS_NOT_SERVING);
 }
 
-/* input_session: the session a frame belongs to; NULL: dropped and counted. */
+/* Returns the frame's session, or counts a drop and returns NULL. */
 static struct server_session *input_session(struct client_core *c, uint8_t server,
 					    const struct wire_header *h)
 {
@@ -322,9 +322,9 @@ static struct server_session *input_session(struct client_core *c, uint8_t serve
 }
 
 /*
- * is_of_past: a session from before the node's newest start: the answer was long on its way. Or the
- * cluster was set up anew with the same id: then nobody answers in any other way. One that was made
- * for a backup says so, however often its nodes have started.
+ * Detects an OPENED from an older incarnation than the newest one seen. Either the response was
+ * delayed, or the cluster was rebuilt with the same ID, in which case all responses look like this.
+ * A cluster created for a restore is recognised by its origin, whatever its incarnations.
  */
 static bool is_of_past(struct client_core *c, const struct server_session *ss,
 		       const struct wire_header *h, const uint8_t *payload, uint32_t bytes)
@@ -340,7 +340,7 @@ static bool is_of_past(struct client_core *c, const struct server_session *ss,
 		(h->from == ss->node && load_u32(m.value + 8) < ss->newest_incarnation));
 }
 
-/* served: the cluster is here. Nodes that open no session are there in any case: witnesses, too. */
+/* Only an open session proves that the cluster is here, since even witnesses send refusals. */
 static void served(struct client_core *c)
 {
 	c->silence_ns = 0;

@@ -8,10 +8,10 @@
 #include <string.h>
 #include <sys/mman.h>
 
-/* In pages of its own: whoever is done with it last gives them back. */
+/* Mapped separately. The handle or the thread, whichever finishes last, unmaps it. */
 struct lookup {
 	atomic_bool done;
-	atomic_bool left; /* by the first */
+	atomic_bool left; /* one of the two has finished */
 	struct endpoint list[CAIRN_SERVERS_MAX];
 	char endpoints[ENDPOINTS_BYTES];
 };
@@ -22,7 +22,7 @@ static void leave(struct lookup *l)
 		munmap(l, sizeof(*l));
 }
 
-/* look: each entry by itself: some may have no address now. */
+/* Resolves each entry separately, since some names may currently have no address. */
 static void *look(void *argument)
 {
 	struct endpoint found[CAIRN_SERVERS_MAX];
@@ -55,7 +55,7 @@ struct lookup *lookup_begin(const char *endpoints)
 	if (l == MAP_FAILED)
 		return NULL;
 	snprintf(l->endpoints, sizeof(l->endpoints), "%s", endpoints);
-	/* Signals are the program's. */
+	/* Signals must go to the application's threads. */
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &old);
 	status = pthread_create(&thread, NULL, look, l);

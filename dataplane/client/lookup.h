@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lookup.h: the names of an endpoint list, looked up once more while its handle goes on. A name
- * server may take longer than an operation has time, and cairn_poll never sleeps: so a thread does
- * it, and ends.
+ * Resolves the host names of an endpoint list in a short-lived thread. A name server may take
+ * longer than an operation's timeout, and cairn_poll must never block.
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_LOOKUP_H
 #define CAIRN_DATAPLANE_CLIENT_LOOKUP_H
@@ -11,14 +10,13 @@
 
 struct lookup;
 
-/* lookup_begin: NULL: not now. lookup_done: it can be ended without waiting. */
+/* lookup_begin returns NULL if it cannot start. lookup_done returns whether the result is ready. */
 struct lookup *lookup_begin(const char *endpoints);
 bool lookup_done(const struct lookup *l);
 
 /*
- * lookup_end: gives its memory back, sooner or later. list, if it is done: addresses of the
- * entries; one that was not found has ip 0. copied: this process has forked since, and has no such
- * thread.
+ * Releases the lookup. If it is done, `list` may be given and receives the addresses, with ip 0 for
+ * unresolved entries. Set `copied` in a forked child, where the thread does not exist.
  */
 void lookup_end(struct lookup *l, struct endpoint *list, bool copied);
 

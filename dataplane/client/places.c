@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * places.c: where the servers of a handle are. Those of the list have the first places; behind them
- * each node that others tell of has one, by its number. Programs run longer than nodes: so they ask
- * again and again which ones there are.
+ * The handle's server list and node discovery. Configured endpoints come first, followed by one
+ * slot per node ID for discovered nodes. Clients can outlive nodes, so discovery repeats
+ * periodically.
  */
 #include "dataplane/client/client_priv.h"
 #include "dataplane/client/direct.h"
 
 #define NS_PER_S  1000000000ull
-#define LOOK_NS	  NS_PER_S	 /* at the MTU */
-#define ASK_NS	  (5 * NS_PER_S) /* which nodes there are; who sends much asks each second */
-#define MUCH	  64u		 /* requests */
-#define SILENT_NS NS_PER_S	 /* so long nobody answers: the cluster may be elsewhere */
-#define AGAIN_NS  (5 * NS_PER_S) /* names are looked up */
+#define LOOK_NS	  NS_PER_S	 /* between MTU checks */
+#define ASK_NS	  (5 * NS_PER_S) /* between discoveries; 1 s for a busy client */
+#define MUCH	  64u		 /* requests that make a client busy */
+#define SILENT_NS NS_PER_S	 /* after this much silence the cluster may have moved */
+#define AGAIN_NS  (5 * NS_PER_S) /* between name resolutions */
 #define STALE_NS  (60 * NS_PER_S)
 
-/* look_at_mtu: the kernel knows the MTU to each server, and it may change. */
+/* Queries the kernel for the path MTU to each server, which can change. */
 static void look_at_mtu(struct cairn *c)
 {
 	c->looked_ns = c->now_ns;
@@ -29,7 +29,9 @@ static bool is_at(const struct endpoint *e, const struct client_peer *peer)
 	return e->ip == peer->ip && e->port == peer->port;
 }
 
-/* take_one: a node that is told to be elsewhere has moved, and one without an address is gone. */
+/*
+ * Applies one discovered node. A new address means that it has moved, and none that it was removed.
+ */
 static void take_one(struct cairn *c, const struct client_peer *peer)
 {
 	uint8_t place = (uint8_t)(c->server_count + peer->node);
@@ -59,8 +61,8 @@ static void take_one(struct cairn *c, const struct client_peer *peer)
 }
 
 /*
- * take: nodes that were told of. Only where a node is at the very address it knows itself by can
- * the others be expected at theirs: else there is a gateway, or a network behind another one.
+ * Applies discovery results. Advertised addresses are used only if some node was reached at its own
+ * advertised address. Otherwise a gateway or NAT is in between.
  */
 static void take(struct cairn *c)
 {
@@ -91,7 +93,7 @@ static void ask(struct cairn *c)
 	client_core_ask_peers(c->core);
 }
 
-/* use_list: whoever had left it may be back. */
+/* Re-enables the configured endpoints, since a node may have returned. */
 static void use_list(struct cairn *c)
 {
 	for (uint8_t i = 0; i < c->server_count; i++)
@@ -99,7 +101,7 @@ static void use_list(struct cairn *c)
 			client_core_use(c->core, i, i);
 }
 
-/* go_over: as a handle that is made now: with the list, and the cluster that answers. */
+/* Starts afresh like a new handle, with the configured endpoints and the cluster found there. */
 static void go_over(struct cairn *c)
 {
 	client_anew(c, false);
@@ -107,7 +109,7 @@ static void go_over(struct cairn *c)
 		client_core_leave(c->core, (uint8_t)i);
 }
 
-/* take_names: what the names of the list stand for now. */
+/* Applies the result of a name resolution. */
 static void take_names(struct cairn *c)
 {
 	struct endpoint list[CAIRN_SERVERS_MAX];
@@ -115,7 +117,7 @@ static void take_names(struct cairn *c)
 	lookup_end(c->lookup, list, false);
 	c->lookup = NULL;
 	if (c->now_ns - c->looked_up_ns > STALE_NS)
-		return; /* the program did something else meanwhile */
+		return; /* the handle was idle and the result is stale */
 	for (uint8_t i = 0; i < c->server_count; i++) {
 		if (list[i].ip == 0 || list[i].ip == c->server[i].ip)
 			continue;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Scans. One question is under way at a time; values, and keys that may be deleted just now, are
- * asked for by as many reads at once as its answer names keys. Between two calls nothing is under
- * way.
+ * The scan API. One SCAN request is in flight at a time. Values and possibly deleted keys are then
+ * read concurrently for all keys in its response. Nothing is in flight between calls.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -13,7 +12,7 @@
 #include "replication/core/crc.h"
 
 #define ASK_AGAIN_NS 20000000u
-/* A node has so long to go on with a shard, or this part of the handle's timeout. */
+/* Wait this long for the cursor's node, or a quarter of the handle's timeout if that is less. */
 #define LOST_NS	    2000000000u
 #define LOST_FACTOR 4u
 
@@ -22,21 +21,21 @@ _Static_assert(sizeof(struct cairn_sum) == 24, "interface");
 
 struct cairn_scan {
 	struct cairn *c;
-	struct client_scan scan; /* behind the answer at hand */
+	struct client_scan scan; /* position after the current response */
 	bool values;
-	uint64_t cluster; /* of the first answer */
-	uint8_t server;	  /* whose cursor that is */
-	bool lost;	  /* that one does not answer: another one may begin the shard anew */
-	/* The answer at hand, and the question: which shard, from where on. */
+	uint64_t cluster; /* cluster ID in the first response */
+	uint8_t server;	  /* server that issued the cursor */
+	bool lost;	  /* that server is unresponsive, so another may restart the shard */
+	/* The current response, with the shard and cursor of its request. */
 	uint16_t shard;
 	struct op_ts from;
-	uint32_t count, next; /* keys, and the first that was not given yet */
+	uint32_t count, next; /* number of keys; next one to return */
 	struct scan_item item[SCAN_ITEMS_MAX];
-	bool read[SCAN_ITEMS_MAX]; /* result[i] is what became of reading it */
+	bool read[SCAN_ITEMS_MAX]; /* result[i] is valid */
 	struct cairn_result result[SCAN_ITEMS_MAX];
 	uint8_t answer[SCAN_BYTES_MAX];
 	struct cairn_found found;
-	uint8_t *large; /* the value at hand, if a result has no room for it */
+	uint8_t *large; /* the current value, if too large for a result */
 	size_t large_bytes;
 };
 
@@ -106,9 +105,9 @@ char *cairn_scan_place(const struct cairn_scan *s, char *text)
 	return text;
 }
 
-/* ---- questions ---- */
+/* ---- requests -------------------------------------------------------------------------------- */
 
-/* take_answer: what result[0] says. */
+/* Processes the SCAN response in result[0]. */
 static void take_answer(struct cairn_scan *s, uint32_t shard_count)
 {
 	const struct cairn_result *r = &s->result[0];
@@ -138,7 +137,7 @@ static enum cairn_status ask(struct cairn_scan *s)
 		.timeout_ns = any ? 0 : min_u64(s->c->timeout_ns / LOST_FACTOR, LOST_NS)
 	};
 	uint32_t shard_count = client_core_shard_count(s->c->core), slot;
-	/* How many shards there are the first answer tells, which only shard 0 is asked for. */
+	/* Only shard 0 can be addressed until a response reveals the shard count. */
 	const struct client_scan first = { 0 };
 	bool learns = shard_count == 0 && s->scan.shard != 0;
 
@@ -165,7 +164,7 @@ static bool needs_read(const struct cairn_scan *s, uint32_t i)
 	return (s->values || s->item[i].unsure) && !s->read[i];
 }
 
-/* read_ahead: the next key that was not given yet, and as many behind it as there is room for. */
+/* Reads the next key, and as many following keys as there are free operation slots. */
 static void read_ahead(struct cairn_scan *s)
 {
 	uint32_t slots[SCAN_ITEMS_MAX];
@@ -188,7 +187,7 @@ static void read_ahead(struct cairn_scan *s)
 
 /* ---- keys ---- */
 
-/* read_large: the value of the next key, which was told to be so long. */
+/* Rereads the next key into a larger buffer if its read returned TOO_LARGE. */
 static void read_large(struct cairn_scan *s)
 {
 	const struct scan_item *item = &s->item[s->next];
@@ -207,7 +206,7 @@ static void read_large(struct cairn_scan *s)
 	}
 }
 
-/* give: the next key that was found out about. false: it is deleted, or could not be read. */
+/* Puts the next key in s->found. Returns false if it was deleted or could not be read. */
 static bool give(struct cairn_scan *s, enum cairn_status *ret_status)
 {
 	const struct scan_item *item = &s->item[s->next];
@@ -221,7 +220,7 @@ static bool give(struct cairn_scan *s, enum cairn_status *ret_status)
 		value = s->large;
 	*ret_status = read && r->status != CAIRN_NOT_FOUND ? r->status : CAIRN_OK;
 	if (*ret_status != CAIRN_OK) {
-		s->read[s->next] = false; /* it is asked for again */
+		s->read[s->next] = false; /* retry the read */
 		return false;
 	}
 	s->next++;
@@ -251,7 +250,7 @@ enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found
 
 		if (s->next == s->count && s->scan.ended)
 			return CAIRN_NOT_FOUND;
-		/* Another one has taken its place: this one's mean nothing there. */
+		/* The cluster has been replaced, which invalidates the cursor. */
 		if (s->cluster != 0 && s->cluster != client_core_cluster(s->c->core))
 			return CAIRN_CONFLICT;
 		if (s->next < s->count && !needs_read(s, s->next)) {
@@ -268,7 +267,7 @@ enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found
 		}
 		if (status == CAIRN_OK)
 			continue;
-		/* A failover is shorter than callers are patient. */
+		/* Keep retrying, since a failover is normally shorter than the timeout. */
 		if ((status != CAIRN_NOT_SERVING && status != CAIRN_BUSY) ||
 		    client_clock_ns() - start_ns >= s->c->timeout_ns)
 			return status;
@@ -287,7 +286,7 @@ enum cairn_status cairn_count(struct cairn *c, struct cairn_bytes prefix, struct
 	if (rc)
 		return rc == -EINVAL ? CAIRN_TOO_LARGE : CAIRN_BUSY;
 	s->scan.flags = WIRE_COUNT;
-	/* Only the keys that had to be read come one by one. */
+	/* Only keys that needed a GET are returned individually. */
 	while ((status = cairn_scan_next(s, &found)) == CAIRN_OK) {
 		s->scan.sum.keys++;
 		s->scan.sum.key_bytes += found->key.bytes;

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* netdev_look.c: what the drivers of a port say of its link, left where the polling threads see it.
- */
+/* Queries a port's drivers for link state and drops, and publishes them to the polling threads. */
 #include "dataplane/port/netdev_priv.h"
 #include "dataplane/port/netdev_setup.h"
 
@@ -15,7 +14,7 @@ void netdev_port_look(struct port *port)
 		if (port->pair[i].queue != 0)
 			continue;
 		up |= netdev_setup_look(port->pair[i].device, &now);
-		more += now >= before ? now - before : now; /* a driver may begin anew */
+		more += now >= before ? now - before : now; /* a driver may reset its counter */
 		port->pair_lost[i] = now;
 	}
 	atomic_store_explicit(&port->up, up, memory_order_relaxed);

@@ -8,11 +8,11 @@
 #include <unistd.h>
 
 #define MESSAGE_BYTES 128u
-#define RING_BYTES    128u /* before its descriptors */
-#define FLAGS_AT      4u   /* in a ring */
-#define MASKED	      1u   /* in its flags: the receiver polls */
+#define RING_BYTES    128u /* ring header, before the descriptors */
+#define FLAGS_AT      4u   /* offset in the ring header */
+#define MASKED	      1u   /* flag: the receiver polls and needs no wakeup */
 
-/* Where the fields of a message are; they are packed, in the byte order of the machine. */
+/* Field offsets in handshake messages, which are packed and in host byte order. */
 #define INIT_ID	       4u
 #define REGION_INDEX   2u
 #define REGION_SIZE    4u
@@ -30,11 +30,11 @@ enum message {
 	MESSAGE_CONNECTED = 7,
 };
 
-/* Of the handshakes: a polling thread may close its link while another one is being made. */
+/* Locked, because a polling thread may close its link during another link's handshake. */
 static struct {
 	pthread_mutex_t mutex;
 	struct memif_link *links;
-	struct memif_link *last; /* to be connected now */
+	struct memif_link *last; /* the link that the driver will connect next */
 } memif = { .mutex = PTHREAD_MUTEX_INITIALIZER };
 
 void netdev_memif_add(struct memif_link *link, const char *name, uint32_t id, bool server)
@@ -66,7 +66,7 @@ static void forget(struct memif_link *link)
 	link->socket = -1;
 }
 
-/* is_at: the socket leads to the abstract name of the link; both ends know it as the server's. */
+/* Returns whether the server end of the socket has the link's abstract name. */
 static bool is_at(const struct memif_link *link, int socket)
 {
 	struct sockaddr_un address = { 0 };
@@ -78,7 +78,7 @@ static bool is_at(const struct memif_link *link, int socket)
 	       strncmp(address.sun_path + 1, link->name, sizeof(address.sun_path) - 1) == 0;
 }
 
-/* begin: who has a link refuses another handshake for it. */
+/* Starts a handshake. A link that is already up rejects a second one. */
 static void begin(int socket, uint32_t id)
 {
 	for (struct memif_link *link = memif.links; link; link = link->next) {
@@ -111,7 +111,7 @@ static int passed(const struct msghdr *message)
 	return fd;
 }
 
-/* A second map, since the driver's may go while we use it. Rings are in region 0. */
+/* Maps region 0, which holds the rings, again, because the driver may unmap its own mapping. */
 static void add_region(struct memif_link *link, const uint8_t *m, int fd)
 {
 	uint64_t bytes = load_u64(m + REGION_SIZE);
@@ -126,7 +126,7 @@ static void add_region(struct memif_link *link, const uint8_t *m, int fd)
 	link->region_bytes = bytes;
 }
 
-/* A port has one queue over memif: the first ring of each direction. */
+/* A memif port has one queue, so only the first ring of each direction matters. */
 static void add_ring(struct memif_link *link, const uint8_t *m, int fd)
 {
 	struct memif_ring *ring = &link->ring[load_u16(m + RING_FLAGS) & RING_TO_SERVER];
@@ -151,7 +151,7 @@ static void hear(int socket, const uint8_t *m, const struct msghdr *message)
 		add_region(link, m, passed(message));
 	if (type == MESSAGE_ADD_RING)
 		add_ring(link, m, passed(message));
-	/* What the other end says last: after it the driver connects. */
+	/* The driver connects after the peer's final handshake message. */
 	if (type == (link->server ? MESSAGE_CONNECT : MESSAGE_CONNECTED))
 		memif.last = link;
 }
@@ -220,7 +220,7 @@ void netdev_memif_drop(struct memif_link *link)
 	pthread_mutex_unlock(&memif.mutex);
 }
 
-/* ---- the polling thread: the receiver alone writes a ring's flags ---- */
+/* ---- polling thread; only a ring's receiver writes its flags --------------------------------- */
 
 static inline bool is_up(const struct memif_link *link)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* netdev_wake.c: how a port wakes the thread that sleeps over one of its queues (sleeper.h). */
-#define ALLOW_EXPERIMENTAL_API /* of DPDK: to ask how a NIC was set up */
+/* Receive wakeups for a thread that sleeps on one of a port's queues (sleeper.h). */
+#define ALLOW_EXPERIMENTAL_API /* for rte_eth_dev_conf_get */
 #include <net/if.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -11,9 +11,9 @@
 #include "dataplane/port/netdev_plan.h"
 #include "dataplane/port/netdev_priv.h"
 
-/* ---- at the start ---- */
+/* ---- setup ----------------------------------------------------------------------------------- */
 
-/* interrupt_of: vmxnet3 without enough vectors says yes, and has no descriptor. */
+/* With too few vectors, vmxnet3 reports that interrupts are enabled but has no descriptor. */
 static int interrupt_of(const struct queue_pair *pair)
 {
 	struct rte_eth_conf conf;
@@ -23,7 +23,7 @@ static int interrupt_of(const struct queue_pair *pair)
 	return rte_eth_dev_rx_intr_ctl_q_get_fd(pair->device, pair->queue);
 }
 
-/* descriptors_find: what is readable when a frame has come, for each queue pair; -1: nothing. */
+/* Finds, for each queue pair, a descriptor that becomes readable on receive, or -1. */
 static void descriptors_find(const struct port *port, int fd[QUEUE_PAIRS_MAX])
 {
 	unsigned interface = if_nametoindex(port->device.name);
@@ -49,7 +49,7 @@ static void descriptors_find(const struct port *port, int fd[QUEUE_PAIRS_MAX])
 	}
 }
 
-/* join: one descriptor for all queue pairs of a worker. */
+/* Returns a single descriptor for all of a worker's queue pairs. */
 static int join(const struct port *port, const int *fd, uint16_t worker)
 {
 	int all = fd[worker];
@@ -90,14 +90,14 @@ bool netdev_dpdk_wakes(const struct netdev *dev)
 	return true;
 }
 
-/* ---- the owner of a queue ---- */
+/* ---- called by the queue's owner ------------------------------------------------------------- */
 
 void netdev_dpdk_bell(struct netdev *dev, struct sleeper *sleeper)
 {
 	atomic_store_explicit(&dev->sleeper, sleeper, memory_order_release);
 }
 
-/* A link that is up, but was made without our hearing of it, cannot wake. */
+/* A link whose handshake was not observed cannot wake the thread. */
 static int memif_arm(struct netdev *dev)
 {
 	int fd = netdev_memif_arm(&dev->port->memif);
@@ -105,7 +105,7 @@ static int memif_arm(struct netdev *dev)
 	return fd < 0 && dev->link_up ? NETDEV_SLEEPLESS : fd;
 }
 
-/* What has come until now is found by the round that follows. */
+/* Pending interrupts can be discarded, because the next poll finds their frames. */
 static int nic_arm(struct netdev *dev)
 {
 	const struct queue_pair *pair = &dev->port->pair[dev->index];

@@ -7,8 +7,8 @@
 
 #define NS_PER_S 1000000000u
 /*
- * Who says that something is due, and does nothing round after round, waits for something else. It
- * must not keep the core from whoever brings that.
+ * A thread whose deadline has passed but that repeatedly finds no work is waiting for another
+ * thread. It must sleep briefly so that the other thread can have the CPU.
  */
 #define DUE_ROUNDS 64u
 #define DUE_NS	   50000u
@@ -57,10 +57,7 @@ static void empty(int event)
 	(void)!read(event, &count, sizeof(count));
 }
 
-/*
- * arm: from here on all sources wake us; again after each sleep, since what has woken us is used
- * up. false: one of them cannot.
- */
+/* Arms all sources, which is needed again after each wakeup. Returns false if one cannot wake. */
 static bool arm(struct sleeper *s)
 {
 	bool able = true;
@@ -68,7 +65,7 @@ static bool arm(struct sleeper *s)
 	for (uint32_t i = 0; i < s->source_count; i++) {
 		enum sleeper_end kind = s->source[i].kind;
 
-		/* A disk tells of all that has ended since, while we polled, too. */
+		/* A disk's eventfd also counts completions that were already polled. */
 		if ((kind == SLEEPER_DISK && (!s->armed || s->fd[i].revents != 0)) ||
 		    (kind == SLEEPER_BELL && s->fd[i].revents != 0))
 			empty(s->fd[i].fd);
@@ -81,7 +78,7 @@ static bool arm(struct sleeper *s)
 	s->armed = true;
 	s->woken = SLEEPER_AWAKE;
 	atomic_store_explicit(&s->asleep, true, memory_order_relaxed);
-	/* Who does not see this yet wrote its news before the round that follows. */
+	/* If a thread misses this store, the next poll is guaranteed to see its work. */
 	atomic_thread_fence(memory_order_seq_cst);
 	if (!able)
 		sleeper_wake(s);
@@ -101,7 +98,7 @@ void sleeper_wake(struct sleeper *s)
 
 void sleeper_woken(struct sleeper *s)
 {
-	/* With more to do it polls: then others need not wake it. */
+	/* Under sustained work, disarm so that other threads need not send wakeups. */
 	if (s->woken == SLEEPER_AWAKE)
 		sleeper_wake(s);
 	else
@@ -118,7 +115,7 @@ void sleeper_ring(struct sleeper *s)
 		(void)!write(s->bell, &one, sizeof(one));
 }
 
-/* settled: the last round left nothing behind in a port that no descriptor tells of. */
+/* Returns whether no port has pending work that its descriptor would not signal. */
 static bool settled(const struct sleeper *s)
 {
 	for (uint32_t i = 0; i < s->source_count; i++)
@@ -127,7 +124,7 @@ static bool settled(const struct sleeper *s)
 	return true;
 }
 
-/* end_of: what woke us. An error of a socket, such as a link that went down, is told only once. */
+/* Returns the wakeup reason. Clears socket errors, such as link down, so that they fire once. */
 static enum sleeper_end end_of(const struct sleeper *s)
 {
 	enum sleeper_end end = SLEEPER_DEADLINE;

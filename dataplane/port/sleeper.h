@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sleeper.h: the one place where a polling thread sleeps, until a frame, a disk, a socket or
- * another thread has something for it, or its own next deadline comes:
+ * The only place where a polling thread sleeps. It wakes for a frame, a disk completion, a socket,
+ * another thread or its next timer:
  *
- *	while (!stop) {
- *		uint64_t now_ns = idle_clock_ns();
+ *     while (!stop) {
+ *             uint64_t now_ns = idle_clock_ns();
  *
- *		if (poll(now_ns) > 0)
- *			sleeper_work(&sleeper);
- *		else
- *			sleeper_rest(&sleeper, now_ns, deadline_ns());
- *	}
+ *             if (poll(now_ns) > 0)
+ *                     sleeper_work(&sleeper);
+ *             else
+ *                     sleeper_rest(&sleeper, now_ns, deadline_ns());
+ *     }
  *
- * The first sleeper_rest only tells everybody that it must be woken from now on. One more round
- * then finds what came before they knew. Only if that did nothing either, the next one sleeps.
- * After a sleep they go on to wake it, until two rounds in a row had something to do.
+ * The first sleeper_rest only arms the wakeup sources. The following poll finds any event that
+ * arrived before they were armed. If that poll is idle too, the next call sleeps. After a sleep the
+ * sources stay armed until two consecutive polls have found work.
  *
- * With the policies spin and adaptive (idle.h) it sleeps as these say, and with adaptive also over
- * a port that cannot wake. One thread owns a sleeper; any thread may ring. It must last as long as
- * the process: somebody may be about to ring.
+ * The spin and adaptive policies behave as described in idle.h. Adaptive is also the fallback for a
+ * port that cannot wake the thread. One thread owns a sleeper, but any thread may ring it at any
+ * time, so it must live as long as the process.
  */
 #ifndef CAIRN_DATAPLANE_PORT_SLEEPER_H
 #define CAIRN_DATAPLANE_PORT_SLEEPER_H
@@ -30,11 +30,11 @@
 #include "dataplane/port/netdev_dpdk.h"
 
 #define SLEEPER_SOURCES_MAX (NETDEV_PORTS_MAX + NODES_MAX + 5u)
-#define SLEEPER_MAX_NS	    1000000000u /* it looks around so often, whatever the deadline */
+#define SLEEPER_MAX_NS	    1000000000u /* longest sleep, regardless of the deadline */
 
-/* What ended a sleep. Of several that came together the first in this list. */
+/* The reason for a wakeup. If several apply, the first in this list is reported. */
 enum sleeper_end {
-	SLEEPER_AWAKE, /* there was none */
+	SLEEPER_AWAKE, /* did not sleep */
 	SLEEPER_SOCKET,
 	SLEEPER_BELL,
 	SLEEPER_DISK,
@@ -49,48 +49,50 @@ struct sleeper_source {
 };
 
 struct sleeper {
-	/* For whoever rings. asleep: or about to be; who rings takes it down. */
+	/* Shared. `asleep` is set shortly before sleeping and is cleared by sleeper_ring. */
 	_Alignas(THREAD_LINE_BYTES) atomic_bool asleep;
 	int bell;
 
-	/* The owner's alone, and written in each round. */
+	/* Private to the owner, and written in every poll iteration. */
 	_Alignas(THREAD_LINE_BYTES) struct idle idle;
-	bool armed;		/* all sources know that they must wake us */
-	enum sleeper_end woken; /* the last sleep; SLEEPER_AWAKE: it was of use */
-	uint32_t due_rounds;	/* in a row that were due and did nothing */
+	bool armed;		/* all wakeup sources are armed */
+	enum sleeper_end woken; /* last wakeup; SLEEPER_AWAKE once it has been handled */
+	uint32_t due_rounds;	/* consecutive idle polls with an expired deadline */
 	uint32_t source_count;
 	struct sleeper_source source[SLEEPER_SOURCES_MAX];
 	struct pollfd fd[SLEEPER_SOURCES_MAX];
-	/* The owner's to read. */
+	/* Statistics, for the owner to read. */
 	uint64_t ends[SLEEPER_ENDS];
-	uint64_t vain;	  /* of them, those after which there was nothing to do */
-	uint64_t late_ns; /* from deadlines to the ends of their sleeps, summed up */
+	uint64_t vain;	  /* wakeups that found no work */
+	uint64_t late_ns; /* total time slept beyond deadlines */
 };
 
 /*
- * sleeper_init: in the thread that will sleep. The memory was all zeros from its beginning, since
- * others may ring before. Then what can wake it: ports; the event of a disk (blockdev_file_event),
- * which is emptied before each sleep; anything else that becomes readable and stays so until it was
- * read (negative: it is left out). Without an event of its disk it does not wait, but is adaptive.
+ * Call sleeper_init in the owning thread. The memory must have been zero from the start, because
+ * other threads may ring earlier. Then add the wakeup sources:
+ * - Ports.
+ * - A disk's eventfd (blockdev_file_event), which is drained before each sleep. If the disk has
+ *   none, the policy falls back to adaptive.
+ * - Any descriptor that stays readable until it is read. Negative ones are ignored.
  */
 void sleeper_init(struct sleeper *s, enum idle_policy policy);
 void sleeper_add_port(struct sleeper *s, struct netdev *port);
 void sleeper_add_disk(struct sleeper *s, int event);
 void sleeper_add_socket(struct sleeper *s, int fd);
 
-/* sleeper_rest: after a round that did nothing. deadline_ns: as for idle_wait. */
+/* Call after a poll that found no work. deadline_ns is as for idle_wait. */
 enum sleeper_end sleeper_rest(struct sleeper *s, uint64_t now_ns, uint64_t deadline_ns);
 
 /*
- * sleeper_ring: there is news that this thread finds when it goes round: first write the news, then
- * ring. From any thread, or a signal handler. No system call while it is awake.
+ * Wakes the owner. Publish the work first, then ring. Safe in any thread or signal handler, and
+ * makes no system call while the owner is awake.
  */
 void sleeper_ring(struct sleeper *s);
 
-/* sleeper_wake: nobody need wake it any more. */
+/* Disarms all wakeup sources. */
 void sleeper_wake(struct sleeper *s);
 
-/* sleeper_work: after a round that did something. sleeper_woken: its rare part. */
+/* Call sleeper_work after a poll that found work. sleeper_woken is its slow path. */
 void sleeper_woken(struct sleeper *s);
 
 static inline void sleeper_work(struct sleeper *s)
