@@ -71,8 +71,8 @@ nic_ids_dep = declare_dependency(include_directories: root,
   link_with: static_library('nic_ids', nic_ids_c, include_directories: root))
 
 dataplane_lib = static_library('dataplane',
-  'gateway_udp.c', 'port/hugepage.c', 'port/idle.c', 'local.c', 'memory_node.c', 'port/netdev_device.c', 'port/netdev_dpdk.c',
-  'port/netdev_eal.c', 'port/netdev_log.c', 'port/netdev_look.c', 'port/netdev_memif.c', 'port/netdev_plan.c', 'port/netdev_queue.c', 'port/netdev_setup.c',
+  'gateway_udp.c', 'port/hugepage.c', 'port/idle.c', 'local.c', 'numa_placement.c', 'port/netdev_device.c', 'port/netdev_dpdk.c',
+  'port/netdev_eal.c', 'port/netdev_log.c', 'port/netdev_status.c', 'port/netdev_memif.c', 'port/netdev_plan.c', 'port/netdev_queue.c', 'port/netdev_setup.c',
   'port/netdev_wake.c', 'poller.c', 'port/sleeper.c',
   include_directories: root,
   dependencies: [storage_dep, nic_ids_dep, dpdk_headers, dependency('libxdp', include_type: 'system'),

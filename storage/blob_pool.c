@@ -8,11 +8,11 @@
 #define PAGE_SHIFT	 13u /* larger pages would take too long to evacuate */
 #define PAGE_SHIFT_SMALL 12u
 #define SMALL_BYTES	 (8u << 20) /* below this, partial pages would waste too much */
-#define PLACE_BYTES_MIN	 16u
+#define SLOT_BYTES_MIN	 16u
 #define PAGE_NONE	 UINT32_MAX
-#define PLACE_NONE	 UINT16_MAX
+#define SLOT_NONE	 UINT16_MAX
 #define OWNER_NONE	 0x80000000u /* free slot; the low half links to the next one */
-#define PAGES_LOOKED_AT	 32u	     /* pages examined to find a sparse one */
+#define PAGES_EXAMINED	 32u	     /* pages examined to find a sparse one */
 #define OWNERS_AHEAD	 8u	     /* prefetch distance during evacuation */
 
 _Static_assert(UPDATE_BYTES_MAX % BLOB_UNIT == 0, "the largest class is exact");
@@ -41,36 +41,36 @@ uint64_t blob_pool_size(uint64_t blob_bytes)
 }
 
 /* Returns the largest slot size for this number of slots per page. */
-static uint32_t place_bytes(const struct blob_pool *p, uint32_t places)
+static uint32_t slot_bytes(const struct blob_pool *p, uint32_t slots)
 {
-	uint32_t bytes = (1u << p->page_shift) / places - (uint32_t)sizeof(uint32_t);
+	uint32_t bytes = (1u << p->page_shift) / slots - (uint32_t)sizeof(uint32_t);
 
 	return bytes / BLOB_UNIT * BLOB_UNIT;
 }
 
 /* Returns the slots per page of the next class: about 12.5% larger, or the next possible size. */
-static uint32_t places_after(const struct blob_pool *p, uint32_t bytes)
+static uint32_t next_class_slots(const struct blob_pool *p, uint32_t bytes)
 {
 	uint32_t wanted = bytes + max_u32(bytes / 8 / BLOB_UNIT * BLOB_UNIT, BLOB_UNIT);
-	uint32_t places = (1u << p->page_shift) / (wanted + (uint32_t)sizeof(uint32_t));
+	uint32_t slots = (1u << p->page_shift) / (wanted + (uint32_t)sizeof(uint32_t));
 
-	if (place_bytes(p, places) > wanted && place_bytes(p, places + 1) > bytes)
-		places++;
-	return places;
+	if (slot_bytes(p, slots) > wanted && slot_bytes(p, slots + 1) > bytes)
+		slots++;
+	return slots;
 }
 
 static void init_classes(struct blob_pool *p)
 {
-	uint32_t bytes = PLACE_BYTES_MIN - BLOB_UNIT, unit = 0;
+	uint32_t bytes = SLOT_BYTES_MIN - BLOB_UNIT, unit = 0;
 
 	while (unit < ARRAY_LEN(p->class_of)) {
 		struct blob_class *c = &p->classes[p->class_count];
-		uint32_t places = places_after(p, bytes);
+		uint32_t slots = next_class_slots(p, bytes);
 
-		must(p->class_count < BLOB_CLASSES_MAX && places < PLACE_NONE);
-		bytes = place_bytes(p, places);
+		must(p->class_count < BLOB_CLASSES_MAX && slots < SLOT_NONE);
+		bytes = slot_bytes(p, slots);
 		*c = (struct blob_class) { .bytes = bytes,
-					   .places = places,
+					   .slots = slots,
 					   .inverse = UINT32_MAX / bytes + 1,
 					   .first = PAGE_NONE,
 					   .last = PAGE_NONE };
@@ -111,9 +111,9 @@ static uint8_t *page_at(const struct blob_pool *p, uint32_t page)
 	return p->arena + ((uint64_t)page << p->page_shift);
 }
 
-static uint32_t *owner_at(const struct blob_pool *p, uint32_t page, uint32_t place)
+static uint32_t *owner_at(const struct blob_pool *p, uint32_t page, uint32_t slot)
 {
-	return (uint32_t *)(void *)page_at(p, page + 1) - 1 - place;
+	return (uint32_t *)(void *)page_at(p, page + 1) - 1 - slot;
 }
 
 /* ---- partial pages --------------------------------------------------------------------------- */
@@ -144,25 +144,25 @@ static void page_unlink(struct blob_pool *p, struct blob_class *c, uint32_t page
 }
 
 /* Allocates from the class's first partial page. */
-static uint8_t *place_take(struct blob_pool *p, struct blob_class *c, uint32_t number)
+static uint8_t *slot_alloc(struct blob_pool *p, struct blob_class *c, uint32_t number)
 {
 	uint32_t page = c->first;
 	struct blob_page *g = &p->pages[page];
-	uint32_t place = g->free;
+	uint32_t slot = g->free;
 
-	if (place == PLACE_NONE)
-		place = g->begun++;
+	if (slot == SLOT_NONE)
+		slot = g->begun++;
 	else
-		g->free = (uint16_t)*owner_at(p, page, place);
-	*owner_at(p, page, place) = number;
-	if (++g->used == c->places)
+		g->free = (uint16_t)*owner_at(p, page, slot);
+	*owner_at(p, page, slot) = number;
+	if (++g->used == c->slots)
 		page_unlink(p, c, page);
-	return page_at(p, page) + (uint64_t)place * c->bytes;
+	return page_at(p, page) + (uint64_t)slot * c->bytes;
 }
 
 /* ---- whole pages ----------------------------------------------------------------------------- */
 
-static void page_give(struct blob_pool *p, uint32_t page)
+static void page_free(struct blob_pool *p, uint32_t page)
 {
 	p->pages[page].next = p->empty;
 	p->empty = page;
@@ -183,7 +183,7 @@ static uint32_t sparse_page(const struct blob_pool *p)
 	}
 	must(c->pages > c->needed);
 	best = c->last;
-	for (uint32_t i = 0, page = best; i < PAGES_LOOKED_AT && page != PAGE_NONE; i++) {
+	for (uint32_t i = 0, page = best; i < PAGES_EXAMINED && page != PAGE_NONE; i++) {
 		if (p->pages[page].used < p->pages[best].used)
 			best = page;
 		page = p->pages[page].previous;
@@ -192,16 +192,16 @@ static uint32_t sparse_page(const struct blob_pool *p)
 }
 
 /* Prefetches an owner pointer that is about to be updated. */
-static void fetch_owner(const struct blob_pool *p, uint32_t page, uint32_t place)
+static void fetch_owner(const struct blob_pool *p, uint32_t page, uint32_t slot)
 {
-	uint32_t number = place < p->pages[page].begun ? *owner_at(p, page, place) : OWNER_NONE;
+	uint32_t number = slot < p->pages[page].begun ? *owner_at(p, page, slot) : OWNER_NONE;
 
 	if (!(number & OWNER_NONE))
 		__builtin_prefetch(blob_of(p, number), 1);
 }
 
 /* Moves the page's blobs to other pages of its class, which must have enough free slots. */
-static void page_clear(struct blob_pool *p, uint32_t page)
+static void page_evacuate(struct blob_pool *p, uint32_t page)
 {
 	const struct blob_page *g = &p->pages[page];
 	struct blob_class *c = &p->classes[g->class_index];
@@ -214,23 +214,23 @@ static void page_clear(struct blob_pool *p, uint32_t page)
 		fetch_owner(p, page, i + OWNERS_AHEAD);
 		if (number & OWNER_NONE)
 			continue;
-		blob = place_take(p, c, number);
+		blob = slot_alloc(p, c, number);
 		memcpy(blob, *blob_of(p, number), c->bytes);
 		*blob_of(p, number) = blob;
 	}
 	c->pages--;
-	page_give(p, page);
+	page_free(p, page);
 }
 
 /* Returns an empty page. The caller guarantees that one exists or can be evacuated. */
-static uint32_t page_take(struct blob_pool *p)
+static uint32_t page_alloc(struct blob_pool *p)
 {
 	uint32_t page;
 
 	if (p->empty == PAGE_NONE && p->page_begun < p->page_count)
 		return p->page_begun++;
 	if (p->empty == PAGE_NONE)
-		page_clear(p, sparse_page(p));
+		page_evacuate(p, sparse_page(p));
 	page = p->empty;
 	p->empty = p->pages[page].next;
 	return page;
@@ -238,9 +238,9 @@ static uint32_t page_take(struct blob_pool *p)
 
 static void page_open(struct blob_pool *p, struct blob_class *c, uint8_t class_index)
 {
-	uint32_t page = page_take(p);
+	uint32_t page = page_alloc(p);
 
-	p->pages[page] = (struct blob_page) { .free = PLACE_NONE, .class_index = class_index };
+	p->pages[page] = (struct blob_page) { .free = SLOT_NONE, .class_index = class_index };
 	c->pages++;
 	page_link(p, c, page);
 }
@@ -259,10 +259,10 @@ uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bo
 		page_open(p, c, class_index);
 	p->needed += c->over == 0;
 	c->needed += c->over == 0;
-	if (++c->over == c->places)
+	if (++c->over == c->slots)
 		c->over = 0;
 	*ret_capacity = (uint16_t)c->bytes;
-	return place_take(p, c, number);
+	return slot_alloc(p, c, number);
 }
 
 void blob_pool_give(struct blob_pool *p, const uint8_t *blob)
@@ -271,20 +271,19 @@ void blob_pool_give(struct blob_pool *p, const uint8_t *blob)
 	uint32_t page = (uint32_t)(offset >> p->page_shift);
 	struct blob_page *g = &p->pages[page];
 	struct blob_class *c = &p->classes[g->class_index];
-	uint32_t place =
-		(uint32_t)((offset - ((uint64_t)page << p->page_shift)) * c->inverse >> 32);
+	uint32_t slot = (uint32_t)((offset - ((uint64_t)page << p->page_shift)) * c->inverse >> 32);
 
-	*owner_at(p, page, place) = OWNER_NONE | g->free;
-	g->free = (uint16_t)place;
-	if (g->used-- == c->places)
+	*owner_at(p, page, slot) = OWNER_NONE | g->free;
+	g->free = (uint16_t)slot;
+	if (g->used-- == c->slots)
 		page_link(p, c, page);
 	if (g->used == 0) {
 		page_unlink(p, c, page);
 		c->pages--;
-		page_give(p, page);
+		page_free(p, page);
 	}
 	if (c->over == 0)
-		c->over = c->places;
+		c->over = c->slots;
 	c->over--;
 	p->needed -= c->over == 0;
 	c->needed -= c->over == 0;

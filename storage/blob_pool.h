@@ -28,7 +28,7 @@ struct blob_page {
 
 struct blob_class {
 	uint32_t bytes;	      /* per slot */
-	uint32_t places;      /* per page */
+	uint32_t slots;	      /* per page */
 	uint32_t inverse;     /* 2^32 / bytes, rounded up, to avoid division */
 	uint32_t first, last; /* pages with free slots; the first is filled next */
 	uint32_t pages;

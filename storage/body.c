@@ -9,12 +9,12 @@
  * the slot numbers of the fragments. If those do not fit either, it holds the slot numbers of
  * indirect lists.
  */
-#define FIRST_ROOM (UPDATE_BYTES_MAX - (uint32_t)sizeof(struct body))
-#define DIRECT_MAX (FIRST_ROOM / (uint32_t)sizeof(uint32_t))
-#define LIST_MAX   (PIECE_BYTES / (uint32_t)sizeof(uint32_t))
-#define SLOT_BYTES 480u /* minimum memory per slot, reached with a 1-byte last fragment */
-#define HEAD_BYTES 4096u
-#define CAME	   0x80000000u /* flag in a fragment's slot number */
+#define INLINE_BYTES (UPDATE_BYTES_MAX - (uint32_t)sizeof(struct body))
+#define DIRECT_MAX   (INLINE_BYTES / (uint32_t)sizeof(uint32_t))
+#define LIST_MAX     (PIECE_BYTES / (uint32_t)sizeof(uint32_t))
+#define SLOT_BYTES   480u /* minimum memory per slot, reached with a 1-byte last fragment */
+#define HEAD_BYTES   4096u
+#define PRESENT	     0x80000000u /* flag in a fragment's slot number */
 
 _Static_assert(PIECE_BYTES == UPDATE_BYTES_MAX, "a piece has the largest place");
 _Static_assert(sizeof(struct body) % 8 == 0 && BLOB_UNIT % 8 == 0, "aligned");
@@ -131,7 +131,7 @@ static void loosen(struct bodies *b, uint32_t body)
 }
 
 /* Removes the body from the loose list. */
-static void take(struct bodies *b, uint32_t body)
+static void unlink_loose(struct bodies *b, uint32_t body)
 {
 	struct body *at = body_at(b, body);
 
@@ -150,26 +150,26 @@ static void take(struct bodies *b, uint32_t body)
 /* ---- memory ---------------------------------------------------------------------------------- */
 
 /* Allocates `bytes` and returns the slot number, or BODY_NONE if memory is full. */
-static uint32_t place_take(struct bodies *b, uint32_t bytes)
+static uint32_t slot_alloc(struct bodies *b, uint32_t bytes)
 {
 	uint32_t slot = b->slot_free != 0 ? b->slot_free : b->slot_end;
 	uint16_t capacity;
-	uint8_t *place;
+	uint8_t *blob;
 
 	if (slot == b->slot_max)
 		return BODY_NONE;
-	place = blob_pool_take(b->pool, BLOB_SHARED | slot, bytes, false, &capacity);
-	if (!place)
+	blob = blob_pool_take(b->pool, BLOB_SHARED | slot, bytes, false, &capacity);
+	if (!blob)
 		return BODY_NONE;
 	if (slot == b->slot_end)
 		b->slot_end++;
 	else
 		b->slot_free = (uint32_t)(uintptr_t)b->slots[slot];
-	b->slots[slot] = place;
+	b->slots[slot] = blob;
 	return slot;
 }
 
-static void place_give(struct bodies *b, uint32_t slot)
+static void slot_free(struct bodies *b, uint32_t slot)
 {
 	blob_pool_give(b->pool, b->slots[slot]);
 	b->slots[slot] = (uint8_t *)(uintptr_t)b->slot_free;
@@ -177,9 +177,9 @@ static void place_give(struct bodies *b, uint32_t slot)
 }
 
 /* Returns whether the data is stored directly after the header. */
-static bool is_one(uint32_t bytes)
+static bool is_inline(uint32_t bytes)
 {
-	return bytes <= FIRST_ROOM;
+	return bytes <= INLINE_BYTES;
 }
 
 static uint32_t *list_at(const struct bodies *b, uint32_t body)
@@ -198,15 +198,15 @@ static uint32_t *slot_at(const struct bodies *b, uint32_t body, uint32_t pieces,
 }
 
 /* Frees the first `count` fragments, the first `lists` lists and the header. */
-static void give_back(struct bodies *b, uint32_t body, uint32_t count, uint32_t lists)
+static void free_parts(struct bodies *b, uint32_t body, uint32_t count, uint32_t lists)
 {
 	uint32_t pieces = pieces_of(body_at(b, body)->reference.bytes);
 
 	for (uint32_t i = 0; i < count; i++)
-		place_give(b, *slot_at(b, body, pieces, i) & ~CAME);
+		slot_free(b, *slot_at(b, body, pieces, i) & ~PRESENT);
 	for (uint32_t i = 0; i < lists; i++)
-		place_give(b, list_at(b, body)[i]);
-	place_give(b, body);
+		slot_free(b, list_at(b, body)[i]);
+	slot_free(b, body);
 }
 
 static uint32_t lists_of(uint32_t pieces)
@@ -218,7 +218,7 @@ static uint32_t first_bytes(uint32_t bytes)
 {
 	uint32_t pieces = pieces_of(bytes), slots = lists_of(pieces);
 
-	if (is_one(bytes))
+	if (is_inline(bytes))
 		return (uint32_t)sizeof(struct body) + bytes;
 	return (uint32_t)(sizeof(struct body) + (slots == 0 ? pieces : slots) * sizeof(uint32_t));
 }
@@ -226,20 +226,20 @@ static uint32_t first_bytes(uint32_t bytes)
 /* Allocates the lists and fragments. On failure, frees the whole body and returns false. */
 static bool fill(struct bodies *b, uint32_t body, uint32_t bytes)
 {
-	uint32_t pieces = is_one(bytes) ? 0 : pieces_of(bytes), lists = lists_of(pieces), slot;
+	uint32_t pieces = is_inline(bytes) ? 0 : pieces_of(bytes), lists = lists_of(pieces), slot;
 
 	for (uint32_t i = 0; i < lists; i++) {
-		slot = place_take(b, LIST_MAX * (uint32_t)sizeof(uint32_t));
+		slot = slot_alloc(b, LIST_MAX * (uint32_t)sizeof(uint32_t));
 		if (slot == BODY_NONE) {
-			give_back(b, body, 0, i);
+			free_parts(b, body, 0, i);
 			return false;
 		}
 		list_at(b, body)[i] = slot;
 	}
 	for (uint32_t i = 0; i < pieces; i++) {
-		slot = place_take(b, piece_length(bytes, i));
+		slot = slot_alloc(b, piece_length(bytes, i));
 		if (slot == BODY_NONE) {
-			give_back(b, body, i, lists);
+			free_parts(b, body, i, lists);
 			return false;
 		}
 		*slot_at(b, body, pieces, i) = slot;
@@ -249,7 +249,7 @@ static bool fill(struct bodies *b, uint32_t body, uint32_t bytes)
 
 uint32_t body_make(struct bodies *b, const struct reference *reference)
 {
-	uint32_t body = place_take(b, first_bytes(reference->bytes)), *chain;
+	uint32_t body = slot_alloc(b, first_bytes(reference->bytes)), *chain;
 
 	must_dbg(body_find(b, reference->name) == BODY_NONE);
 	if (body == BODY_NONE)
@@ -270,9 +270,9 @@ uint8_t *body_piece(const struct bodies *b, uint32_t body, uint32_t piece)
 {
 	uint32_t bytes = body_at(b, body)->reference.bytes;
 
-	if (is_one(bytes))
+	if (is_inline(bytes))
 		return (uint8_t *)list_at(b, body);
-	return b->slots[*slot_at(b, body, pieces_of(bytes), piece) & ~CAME];
+	return b->slots[*slot_at(b, body, pieces_of(bytes), piece) & ~PRESENT];
 }
 
 bool body_is_whole(const struct bodies *b, uint32_t body)
@@ -285,25 +285,25 @@ bool body_has(const struct bodies *b, uint32_t body, uint32_t piece)
 	const struct body *at = body_at(b, body);
 	uint32_t bytes = at->reference.bytes;
 
-	if (is_one(bytes))
+	if (is_inline(bytes))
 		return at->came != 0;
-	return (*slot_at(b, body, pieces_of(bytes), piece) & CAME) != 0;
+	return (*slot_at(b, body, pieces_of(bytes), piece) & PRESENT) != 0;
 }
 
-bool body_came(struct bodies *b, uint32_t body, uint32_t piece)
+bool body_mark_present(struct bodies *b, uint32_t body, uint32_t piece)
 {
 	struct body *at = body_at(b, body);
 	uint32_t bytes = at->reference.bytes, *slot;
 	uint64_t before;
 
-	if (is_one(bytes)) {
+	if (is_inline(bytes)) {
 		if (at->came != 0)
 			return false;
 	} else {
 		slot = slot_at(b, body, pieces_of(bytes), piece);
-		if (*slot & CAME)
+		if (*slot & PRESENT)
 			return false;
-		*slot |= CAME;
+		*slot |= PRESENT;
 	}
 	before = logged_bytes(at);
 	at->came++;
@@ -337,14 +337,14 @@ void body_set_idle(struct bodies *b, uint32_t body, bool idle)
 void body_keep(struct bodies *b, uint32_t body)
 {
 	body_set_idle(b, body, false);
-	take(b, body);
+	unlink_loose(b, body);
 	loosen(b, body);
 }
 
 void body_free(struct bodies *b, uint32_t body)
 {
 	struct body *at = body_at(b, body);
-	uint32_t bytes = at->reference.bytes, pieces = is_one(bytes) ? 0 : pieces_of(bytes);
+	uint32_t bytes = at->reference.bytes, pieces = is_inline(bytes) ? 0 : pieces_of(bytes);
 	uint32_t *link = chain_of_name(b, at->reference.name);
 
 	must(at->owner == BODY_NO_OWNER);
@@ -352,10 +352,10 @@ void body_free(struct bodies *b, uint32_t body)
 	while (*link != body)
 		link = &body_at(b, *link)->by_name;
 	*link = at->by_name;
-	take(b, body);
+	unlink_loose(b, body);
 	b->count--;
 	b->bytes -= bytes;
-	give_back(b, body, pieces, lists_of(pieces));
+	free_parts(b, body, pieces, lists_of(pieces));
 }
 
 /* ---- owners ---------------------------------------------------------------------------------- */
@@ -396,7 +396,7 @@ uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint
 	if (body_at(b, body)->owner != BODY_NO_OWNER)
 		return BODY_NONE;
 	body_set_idle(b, body, false);
-	take(b, body);
+	unlink_loose(b, body);
 	body_at(b, body)->owner = entry;
 	b->unfinished += !body_is_whole(b, body);
 	link = chain_of_owner(b, entry);

@@ -73,7 +73,7 @@ uint32_t body_make(struct bodies *b, const struct reference *reference);
 uint8_t *body_piece(const struct bodies *b, uint32_t body, uint32_t piece);
 
 /* Marks a fragment as present. Returns false if it already was. */
-bool body_came(struct bodies *b, uint32_t body, uint32_t piece);
+bool body_mark_present(struct bodies *b, uint32_t body, uint32_t piece);
 
 /* Return whether one fragment, or every fragment, is present. */
 bool body_has(const struct bodies *b, uint32_t body, uint32_t piece);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/key_index.h"
 
-#define ONES	 0x010101010101ull     /* 1 in each slot's byte */
-#define LOW	 0xffff7f7f7f7f7f7full /* all but the top bits of these bytes */
-#define GONE_ON	 (1ull << 48)
-#define GONE_MAX 0xffffu
+#define ONES	     0x010101010101ull	   /* 1 in each slot's byte */
+#define LOW	     0xffff7f7f7f7f7f7full /* all but the top bits of these bytes */
+#define OVERFLOW_ONE (1ull << 48)
+#define OVERFLOW_MAX 0xffffu
 
 #define LIKELY_NEAR 4u /* buckets probed after home; 10% of keys overflow */
 
@@ -65,7 +65,7 @@ static __attribute__((noinline)) struct entry *search(const struct key_index *x,
 			if (key_index_is_of(e, key, key_bytes))
 				return e;
 		}
-		if (b->head < GONE_ON)
+		if (b->head < OVERFLOW_ONE)
 			return NULL;
 	}
 	return NULL;
@@ -84,7 +84,7 @@ static inline struct entry *fetch(const struct key_index *x, const struct key_bu
 static __attribute__((noinline)) struct entry *likely_near(const struct key_index *x,
 							   struct key_bucket *b, uint8_t tag)
 {
-	for (uint32_t i = 0; b->head >= GONE_ON && i < LIKELY_NEAR; i++) {
+	for (uint32_t i = 0; b->head >= OVERFLOW_ONE && i < LIKELY_NEAR; i++) {
 		b = next(x, b);
 		if (slots_with(b, tag) != 0)
 			return fetch(x, b, slots_with(b, tag));
@@ -107,7 +107,7 @@ struct entry *key_index_find(const struct key_index *x, uint64_t hash, const uin
 	const struct key_bucket *b = key_index_home(x, hash);
 	uint64_t slots = slots_with(b, tag_of(hash));
 
-	if (slots == 0 && b->head < GONE_ON)
+	if (slots == 0 && b->head < OVERFLOW_ONE)
 		return NULL;
 	if (slots != 0) {
 		struct entry *e = &x->entries[b->entry[slot_of(slots)]];
@@ -124,8 +124,8 @@ void key_index_add(struct key_index *x, const struct entry *e)
 	uint32_t slot;
 
 	while (slots_with(b, 0) == 0) {
-		must(b->head / GONE_ON < GONE_MAX);
-		b->head += GONE_ON;
+		must(b->head / OVERFLOW_ONE < OVERFLOW_MAX);
+		b->head += OVERFLOW_ONE;
 		b = next(x, b);
 	}
 	slot = slot_of(slots_with(b, 0));
@@ -147,7 +147,7 @@ void key_index_remove(struct key_index *x, const struct entry *e)
 			b->head &= ~(0xffull << 8 * slot_of(slots));
 			return;
 		}
-		must(b->head >= GONE_ON);
-		b->head -= GONE_ON;
+		must(b->head >= OVERFLOW_ONE);
+		b->head -= OVERFLOW_ONE;
 	}
 }

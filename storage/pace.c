@@ -3,18 +3,18 @@
 
 static void stalled(struct pace *p, uint64_t now_ns)
 {
-	uint64_t most_ns = PACE_TIMES_MAX * p->usual_ns, longer_ns = p->pause_ns + p->pause_ns / 4;
+	uint64_t max_ns = PACE_TIMES_MAX * p->usual_ns, longer_ns = p->pause_ns + p->pause_ns / 4;
 
 	if (now_ns < p->stalled_ns + PACE_APART_NS)
 		return;
 	p->stalled_ns = p->eased_ns = now_ns;
 	if (now_ns < p->rest_ns || p->records < PACE_FEW)
 		return;
-	p->vain = longer_ns >= most_ns ? p->vain + 1 : 0;
-	p->pause_ns = min_u64(max_u64(p->usual_ns, longer_ns), most_ns);
-	if (p->vain == PACE_VAIN_MAX) {
+	p->failures = longer_ns >= max_ns ? p->failures + 1 : 0;
+	p->pause_ns = min_u64(max_u64(p->usual_ns, longer_ns), max_ns);
+	if (p->failures == PACE_FAILURES_MAX) {
 		p->pause_ns = 0;
-		p->vain = 0;
+		p->failures = 0;
 		p->rest_ns = now_ns + PACE_REST_NS;
 	}
 }

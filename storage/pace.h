@@ -15,14 +15,14 @@
 
 #include "replication/core/base.h"
 
-#define PACE_STALL_NS	 3000000u     /* a stall takes at least this long */
-#define PACE_STALL_TIMES 8u	      /* and at least this multiple of a typical write */
-#define PACE_APART_NS	 20000000u    /* stalls closer together count as one */
-#define PACE_EASE_NS	 100000000u   /* the interval shrinks by 1/64 this often */
-#define PACE_TIMES_MAX	 4u	      /* maximum interval, in typical write times */
-#define PACE_VAIN_MAX	 16u	      /* stalls at that maximum before giving up */
-#define PACE_REST_NS	 10000000000u /* how long pacing then stays disabled */
-#define PACE_FEW	 4u	      /* batches with fewer records are not paced */
+#define PACE_STALL_NS	  3000000u     /* a stall takes at least this long */
+#define PACE_STALL_TIMES  8u	       /* and at least this multiple of a typical write */
+#define PACE_APART_NS	  20000000u    /* stalls closer together count as one */
+#define PACE_EASE_NS	  100000000u   /* the interval shrinks by 1/64 this often */
+#define PACE_TIMES_MAX	  4u	       /* maximum interval, in typical write times */
+#define PACE_FAILURES_MAX 16u	       /* stalls at that maximum before giving up */
+#define PACE_REST_NS	  10000000000u /* how long pacing then stays disabled */
+#define PACE_FEW	  4u	       /* batches with fewer records are not paced */
 
 /* The initial state is all zeros. */
 struct pace {
@@ -31,9 +31,9 @@ struct pace {
 	uint64_t began_ns;   /* start of the latest batch */
 	uint64_t stalled_ns; /* time of the latest stall */
 	uint64_t eased_ns;
-	uint64_t rest_ns; /* pacing is disabled until then */
-	uint32_t vain;	  /* consecutive stalls despite the maximum interval */
-	uint32_t records; /* new records in the last durable batch */
+	uint64_t rest_ns;  /* pacing is disabled until then */
+	uint32_t failures; /* consecutive stalls despite the maximum interval */
+	uint32_t records;  /* new records in the last durable batch */
 };
 
 /* Records a completed write. `records` counts only those that an operation was waiting for. */

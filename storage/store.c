@@ -395,7 +395,7 @@ uint64_t store_updates_left(const struct store *s)
 	uint64_t pages = blob_pool_left(&s->pool), open = s->pool.class_count;
 
 	/* At worst each is the first of its class in a new page, and then the last of them. */
-	return max_u64(pages, pages > open ? (pages - open) * largest->places : 0);
+	return max_u64(pages, pages > open ? (pages - open) * largest->slots : 0);
 }
 
 struct entry *store_entry(struct store *s, uint32_t index)

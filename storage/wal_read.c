@@ -39,7 +39,7 @@ void wal_priv_seek(struct wal *w, uint64_t offset, uint64_t end)
 }
 
 /* Starts the next read if data remains and the window has space. */
-static int read_on(struct wal *w)
+static int read_ahead(struct wal *w)
 {
 	struct wal_reader *r = &w->recovery.reader;
 	uint64_t from = r->base + r->have;
@@ -56,7 +56,7 @@ static int read_on(struct wal *w)
 }
 
 /* Slides the window forward to `offset` if it is exhausted or nearly full. */
-static void make_room(struct wal_reader *r, uint64_t offset)
+static void slide_window(struct wal_reader *r, uint64_t offset)
 {
 	if (offset >= r->base + r->have) {
 		r->base = offset;
@@ -83,13 +83,13 @@ int wal_priv_need(struct wal *w, uint64_t offset, uint32_t bytes, const uint8_t 
 			return rc;
 		if (offset + bytes <= r->base + r->have)
 			break;
-		make_room(r, offset);
-		rc = read_on(w);
+		slide_window(r, offset);
+		rc = read_ahead(w);
 		if (rc < 0)
 			return rc;
 	}
 	if (r->pending_bytes == 0)
-		rc = read_on(w);
+		rc = read_ahead(w);
 	if (rc < 0)
 		return rc;
 	*ret = r->data + (offset - r->base);

@@ -53,7 +53,7 @@ static void leave(struct wal *w)
 	enter(w, w->scrub.segment + 1);
 }
 
-static void found(struct wal *w, uint32_t segment, uint64_t offset)
+static void report_damage(struct wal *w, uint32_t segment, uint64_t offset)
 {
 	w->scrub.chained = false;
 	if (segment < w->ring.first)
@@ -67,7 +67,7 @@ static void found(struct wal *w, uint32_t segment, uint64_t offset)
 static void missing(struct wal *w, uint64_t offset)
 {
 	if (w->scrub.starts)
-		found(w, w->scrub.segment, offset);
+		report_damage(w, w->scrub.segment, offset);
 	else
 		w->scrub.ended = offset;
 	leave(w);
@@ -89,7 +89,7 @@ static bool begin_batch(struct wal *w, const uint8_t *data, uint32_t bytes, uint
 		return false;
 	/* This segment starts correctly, so the gap is at the end of the previous one. */
 	if (s->starts && s->chained && head.seq > s->seq + 1)
-		found(w, s->segment - 1, s->ended);
+		report_damage(w, s->segment - 1, s->ended);
 	if (s->chained && (head.seq != s->seq + 1 || head.previous_crc != s->chain_crc))
 		return false;
 	s->head = head;
@@ -113,7 +113,7 @@ static bool end_batch(struct wal_scrub *s)
 }
 
 /* Verifies the data from one read. A batch may continue in the next read. */
-static void look(struct wal *w, const uint8_t *data, uint32_t bytes)
+static void verify(struct wal *w, const uint8_t *data, uint32_t bytes)
 {
 	struct wal_scrub *s = &w->scrub;
 	const uint64_t from = s->next;
@@ -156,10 +156,10 @@ void wal_priv_scrubbed(struct wal *w, int32_t result)
 	if (s->segment < w->ring.first)
 		return;
 	if (result == (int32_t)bytes) {
-		look(w, memory(w), bytes);
+		verify(w, memory(w), bytes);
 		return;
 	}
-	found(w, s->segment, s->next); /* I/O error */
+	report_damage(w, s->segment, s->next); /* I/O error */
 	leave(w);
 }
 

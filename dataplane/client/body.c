@@ -7,8 +7,8 @@
 #include "dataplane/client/core_priv.h"
 #include "replication/core/crc.h"
 
-#define HEADS	  (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
-#define LATE_MOST 8u /* retransmit intervals without a fragment before retrying the read */
+#define HEADER_BYTES   (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
+#define IDLE_INTERVALS 8u /* retransmit intervals without a fragment before retrying the read */
 
 void body_init(struct client_core *c)
 {
@@ -76,7 +76,7 @@ static uint32_t output_piece(struct client_core *c, struct body_want *want, uint
 {
 	struct server_session *ss = &c->sessions[want->session];
 	const struct op *op = update_of(c, ss, want->request);
-	uint32_t room = datagram_max_bytes(c, ss->server) - HEADS;
+	uint32_t room = datagram_max_bytes(c, ss->server) - HEADER_BYTES;
 	struct wire_message m = { .type = WIRE_PIECE, .ts = { want->request, 0 } };
 
 	if (ss->state != SESSION_OPEN || want->wanted == 0)
@@ -100,7 +100,7 @@ static struct body_fetch *fetch_of(struct client_core *c, uint32_t op)
 	return NULL;
 }
 
-static void wait_on(struct client_core *c, struct body_fetch *f)
+static void arm_timers(struct client_core *c, struct body_fetch *f)
 {
 	struct op *op = &c->ops[f->op];
 
@@ -119,7 +119,7 @@ static void fetch_begin(struct client_core *c, struct body_fetch *f, const struc
 	f->reference = *r;
 	pieces_begin(&f->pieces, r->bytes);
 	c->fetch_count++;
-	wait_on(c, f);
+	arm_timers(c, f);
 }
 
 /*
@@ -233,7 +233,7 @@ void body_on_piece(struct client_core *c, struct server_session *ss, const struc
 	if (f->pieces.missing == 0)
 		finish(c, f);
 	else
-		wait_on(c, f);
+		arm_timers(c, f);
 }
 
 bool body_timer(struct client_core *c, struct op *op)
@@ -242,20 +242,20 @@ bool body_timer(struct client_core *c, struct op *op)
 
 	if (!f)
 		return false;
-	if (c->now_ns >= f->came_ns + LATE_MOST * c->config.retransmit_ns) {
+	if (c->now_ns >= f->came_ns + IDLE_INTERVALS * c->config.retransmit_ns) {
 		fetch_end(c, f);
 		return false;
 	}
 	pieces_timeout(&f->pieces);
 	f->due = true;
-	wait_on(c, f);
+	arm_timers(c, f);
 	return true;
 }
 
 /*
  * Limits fragments in flight so that the socket buffer cannot overflow. Older downloads go first.
  */
-static bool waits_its_turn(const struct client_core *c, const struct body_fetch *f)
+static bool must_yield(const struct client_core *c, const struct body_fetch *f)
 {
 	uint32_t asked = 0;
 
@@ -284,7 +284,7 @@ static uint32_t output_want(struct client_core *c, struct body_fetch *f, uint8_t
 	uint32_t first = 0;
 	uint64_t wanted;
 
-	if (waits_its_turn(c, f)) {
+	if (must_yield(c, f)) {
 		f->came_ns = c->now_ns; /* yielding does not count towards the timeout */
 		return 0;
 	}

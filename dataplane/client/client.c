@@ -164,7 +164,7 @@ static void own_begin(struct cairn *c)
 	*c->own = 1;
 }
 
-void client_anew(struct cairn *c, bool copied)
+void client_reset_identity(struct cairn *c, bool copied)
 {
 	uint64_t seed = client_clock_ns() ^ (uint64_t)getpid() << 40;
 
@@ -176,11 +176,11 @@ void client_anew(struct cairn *c, bool copied)
 		if (c->lookup)
 			lookup_end(c->lookup, NULL, true);
 		c->lookup = NULL;
-		datagrams_open_again(c);
+		datagrams_reopen(c);
 	}
 	c->now_ns = client_clock_ns();
 	c->unsent = true;
-	client_core_anew(c->core, seed, copied, c->now_ns);
+	client_core_reset_identity(c->core, seed, copied, c->now_ns);
 }
 
 void cairn_close(struct cairn *c)
@@ -189,7 +189,7 @@ void cairn_close(struct cairn *c)
 		return;
 	datagrams_close(c);
 	if (c->lookup)
-		lookup_end(c->lookup, NULL, client_is_copy(c));
+		lookup_end(c->lookup, NULL, client_has_forked(c));
 	if (c->own)
 		munmap(c->own, OWN_BYTES);
 	for (uint32_t i = 0; i < c->slot_count; i++)
@@ -233,7 +233,7 @@ int cairn_connect(const struct cairn_options *options, struct cairn **ret)
 		goto fail;
 	config.retransmit_ns = min_u64(config.retransmit_ns, 3600 * NS_PER_S);
 	config.failover_ns = failover_ns(options, config.retransmit_ns);
-	c->brisk = config.failover_ns != 0 && config.failover_ns < NS_PER_S / 10;
+	c->short_timeouts = config.failover_ns != 0 && config.failover_ns < NS_PER_S / 10;
 	config.away_ns = AWAY_NS;
 	config.find_peers = may_find(c, config.failover_ns);
 	c->place_count = c->server_count + (config.find_peers ? NODES_MAX : 0);
@@ -252,7 +252,7 @@ int cairn_connect(const struct cairn_options *options, struct cairn **ret)
 	}
 	own_begin(c);
 	c->now_ns = c->asked_ns = client_clock_ns();
-	places_look(c);
+	server_list_poll(c);
 	*ret = c;
 	return 0;
 fail:
@@ -270,7 +270,7 @@ static void go_on(struct cairn *c)
 
 	if (client_core_deadline_ns(c->core) <= due_ns)
 		datagrams_receive(c, true);
-	places_look(c);
+	server_list_poll(c);
 	client_core_tick(c->core, due_ns);
 	datagrams_send(c);
 	c->unsent = false;
@@ -365,7 +365,7 @@ static uint32_t least_used(struct cairn *c)
 		place = place + 1 < c->place_count ? place + 1 : 0;
 		if ((c->used & 1u << place) == 0)
 			continue;
-		poor = c->now_ns < c->poor_ns[place];
+		poor = c->now_ns < c->avoid_until_ns[place];
 		if (best != NONE && (poor != best_poor ? poor : c->begun[place] >= c->begun[best]))
 			continue;
 		best = place;
@@ -420,7 +420,7 @@ static void look_at_clock(struct cairn *c, uint64_t timeout_ns)
 
 	clock_gettime(CLOCK_MONOTONIC_COARSE, &tick);
 	tick_ns = (uint64_t)tick.tv_sec * NS_PER_S + (uint64_t)tick.tv_nsec;
-	if (timeout_ns < NS_PER_S || c->brisk || c->tick_ns != tick_ns)
+	if (timeout_ns < NS_PER_S || c->short_timeouts || c->tick_ns != tick_ns)
 		c->now_ns = client_clock_ns();
 	c->tick_ns = tick_ns;
 }
@@ -431,7 +431,7 @@ uint32_t client_begin(struct cairn *c, struct client_op *op, uint64_t tag, enum 
 	struct slot *s = &c->slots[slot];
 	uint8_t place = op->server;
 
-	client_own(c);
+	client_check_fork(c);
 	op->tag = slot;
 	look_at_clock(c, op->timeout_ns ? op->timeout_ns : c->timeout_ns);
 	must(client_core_submit(c->core, op, c->now_ns) == STATUS_OK);
@@ -510,7 +510,7 @@ enum cairn_status direct_scan(struct cairn *c, const struct client_scan *s,
 
 	if (place == NONE || (!out.any && (c->used & 1u << place) == 0))
 		return CAIRN_NOT_SERVING;
-	if (!client_has_room(c))
+	if (!client_has_slot(c))
 		return CAIRN_BUSY;
 	out.server = (uint8_t)place;
 	client_scan_ask(s, &out);
@@ -536,7 +536,7 @@ static void result_fill(const struct cairn *c, struct cairn_result *r, const str
 	r->kind = (enum cairn_kind)s->kind;
 	r->status = (enum cairn_status)done->status;
 	r->durability = (enum cairn_durability)done->durability;
-	r->server = done->server < c->server_count ? done->server : c->told_by[done->server];
+	r->server = done->server < c->server_count ? done->server : c->discovered_by[done->server];
 	r->node = done->node;
 	r->version = (struct cairn_version) { done->ts.version, writer_node(done->ts.writer),
 					      writer_incarnation(done->ts.writer) };
@@ -589,7 +589,7 @@ static bool take(struct cairn *c, struct cairn_result *result, uint32_t *ret_slo
 		prefer(c);
 	c->begun[s->place]--;
 	if (passed_on(s, &c->completion))
-		c->poor_ns[s->place] = c->now_ns + POOR_NS;
+		c->avoid_until_ns[s->place] = c->now_ns + POOR_NS;
 	result_fill(c, result, s, &c->completion);
 	free(s->copy);
 	s->copy = NULL;
@@ -674,7 +674,7 @@ uint64_t cairn_sleep_ns(const struct cairn *c)
 {
 	uint64_t timer_ns;
 
-	if (c->unsent || c->kept_head || client_core_finished(c->core) || client_is_copy(c))
+	if (c->unsent || c->kept_head || client_core_finished(c->core) || client_has_forked(c))
 		return 0;
 	timer_ns = client_core_deadline_ns(c->core);
 	if (timer_ns != UINT64_MAX)
@@ -819,7 +819,7 @@ uint64_t cairn_cluster(const struct cairn *c)
 
 uint64_t cairn_other_cluster(const struct cairn *c)
 {
-	return client_core_stranger(c->core);
+	return client_core_foreign_cluster(c->core);
 }
 
 uint64_t cairn_versions_above(const struct cairn *c)

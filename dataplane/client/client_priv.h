@@ -50,13 +50,13 @@ struct cairn {
 	struct endpoint server[CLIENT_SERVERS_MAX];
 	uint32_t server_count; /* configured endpoints */
 	uint32_t place_count;  /* those plus the discovered nodes, which follow by node ID */
-	uint8_t told_by[CLIENT_SERVERS_MAX]; /* configured endpoint that led to each node */
-	uint16_t used;			     /* bitmap of servers eligible for CAIRN_ANY_SERVER */
-	uint16_t unwanted;		     /* bitmap of endpoints disabled by direct_places */
-	bool at_home;			     /* a node is reachable at its advertised address */
-	bool named;			     /* some endpoints are host names */
-	struct lookup *lookup;		     /* name resolution in progress, or NULL */
-	uint64_t looked_up_ns;		     /* start of the last name resolution */
+	uint8_t discovered_by[CLIENT_SERVERS_MAX]; /* configured endpoint that led to each node */
+	uint16_t used;		 /* bitmap of servers eligible for CAIRN_ANY_SERVER */
+	uint16_t unwanted;	 /* bitmap of endpoints disabled by direct_places */
+	bool directly_reachable; /* a node is reachable at its advertised address */
+	bool named;		 /* some endpoints are host names */
+	struct lookup *lookup;	 /* name resolution in progress, or NULL */
+	uint64_t looked_up_ns;	 /* start of the last name resolution */
 	char endpoints[ENDPOINTS_BYTES];
 	uint64_t asked_ns;  /* time of the last discovery request */
 	uint64_t asked_for; /* requests sent by that time */
@@ -64,7 +64,7 @@ struct cairn {
 	uint32_t spread;    /* server last chosen by CAIRN_SPREAD */
 	/* Per server: operations started there, and until when CAIRN_SPREAD avoids it. */
 	uint32_t begun[CLIENT_SERVERS_MAX];
-	uint64_t poor_ns[CLIENT_SERVERS_MAX];
+	uint64_t avoid_until_ns[CLIENT_SERVERS_MAX];
 	int fd; /* -1 if the socket could not be opened */
 	uint64_t fd_device, fd_inode;
 	uint32_t *own; /* reads 0 in a forked child; if NULL, compare `pid` instead */
@@ -82,9 +82,9 @@ struct cairn {
 	struct kept *kept_free, *kept_head, **kept_tail;
 	struct kept *kept;
 	uint64_t timeout_ns;
-	bool brisk;	    /* response timeouts are only a few kernel ticks long */
-	uint64_t looked_ns; /* time of the last MTU check */
-	int64_t asleep_ns;  /* total time suspended since boot */
+	bool short_timeouts;	 /* response timeouts are only a few kernel ticks long */
+	uint64_t mtu_checked_ns; /* time of the last MTU check */
+	int64_t asleep_ns;	 /* total time suspended since boot */
 	uint64_t versions_above;
 	uint64_t oversized, foreign_source, send_errors;
 	struct client_completion completion; /* the most recent completion */
@@ -97,34 +97,34 @@ uint64_t client_clock_ns(void);
 int64_t client_clocks_differ(clockid_t first, clockid_t second);
 
 /*
- * Gives the handle a new client identity (client_core_anew), and a new socket if `copied` by
- * fork(). client_own does this if the process has forked, and must precede any submit, send or
- * receive.
+ * Gives the handle a new client identity (client_core_reset_identity), and a new socket if `copied`
+ * by fork(). client_check_fork does this if the process has forked, and must precede any submit,
+ * send or receive.
  */
-void client_anew(struct cairn *c, bool copied);
+void client_reset_identity(struct cairn *c, bool copied);
 
-static inline bool client_is_copy(const struct cairn *c)
+static inline bool client_has_forked(const struct cairn *c)
 {
 	return c->own ? *c->own == 0 : c->pid != getpid();
 }
 
-static inline void client_own(struct cairn *c)
+static inline void client_check_fork(struct cairn *c)
 {
-	if (client_is_copy(c))
-		client_anew(c, true);
+	if (client_has_forked(c))
+		client_reset_identity(c, true);
 }
 
 /*
  * Runs node discovery. While no node responds, it also resolves the names again and switches to a
  * successor cluster that has taken over the data.
  */
-void places_look(struct cairn *c);
+void server_list_poll(struct cairn *c);
 
 /* Opens c->fd. Returns 0 or a negative errno, in which case c->fd may still need closing. */
 int datagrams_open(struct cairn *c);
 
 /* Replaces the socket but keeps the descriptor number, which the application may be polling. */
-void datagrams_open_again(struct cairn *c);
+void datagrams_reopen(struct cairn *c);
 
 /* Closes the socket, unless the application has closed it and the number was reused. */
 void datagrams_close(struct cairn *c);
@@ -142,7 +142,7 @@ void datagrams_receive(struct cairn *c, bool all);
 int datagrams_wait(struct cairn *c, uint64_t timeout_ns);
 
 /* Returns whether another operation can be started. */
-static inline bool client_has_room(const struct cairn *c)
+static inline bool client_has_slot(const struct cairn *c)
 {
 	return c->open < c->slot_count;
 }

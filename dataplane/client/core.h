@@ -189,22 +189,23 @@ bool client_core_complete(struct client_core *c, struct client_completion *ret_c
 bool client_core_finished(const struct client_core *c);
 
 /*
- * client_core_anew: it goes on as another client, with numbers of its own (seed: as at first) and
- * new sessions. copied: the process has forked, and the other one keeps the old numbers: updates
- * that are open may yet be done by it, and end as UNKNOWN. Else another cluster has taken the place
- * of this one, and is learnt anew: only what was sent is UNKNOWN. Reads are asked again.
+ * client_core_reset_identity: it goes on as another client, with numbers of its own (seed: as at
+ * first) and new sessions. copied: the process has forked, and the other one keeps the old numbers:
+ * updates that are open may yet be done by it, and end as UNKNOWN. Else another cluster has taken
+ * the place of this one, and is learnt anew: only what was sent is UNKNOWN. Reads are asked again.
  */
-void client_core_anew(struct client_core *c, uint64_t seed, bool copied, uint64_t now_ns);
+void client_core_reset_identity(struct client_core *c, uint64_t seed, bool copied, uint64_t now_ns);
 
 /*
  * client_core_silence_ns: for so long it has asked, without times when it was idle, and nobody of
- * this cluster had a session for it. client_core_stranger: another one that has meanwhile; 0: none.
- * client_core_heirs: bitmap of servers that have opened a session all the same: their cluster goes
- * on with the data of this one. client_core_moved: this server has another address now.
+ * this cluster had a session for it. client_core_foreign_cluster: another one that has meanwhile;
+ * 0: none. client_core_successors: bitmap of servers that have opened a session all the same: their
+ * cluster goes on with the data of this one. client_core_moved: this server has another address
+ * now.
  */
 uint64_t client_core_silence_ns(const struct client_core *c);
-uint64_t client_core_stranger(const struct client_core *c);
-uint16_t client_core_heirs(const struct client_core *c);
+uint64_t client_core_foreign_cluster(const struct client_core *c);
+uint16_t client_core_successors(const struct client_core *c);
 void client_core_moved(struct client_core *c, uint8_t server);
 
 /*

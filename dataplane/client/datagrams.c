@@ -75,7 +75,7 @@ int datagrams_open(struct cairn *c)
 }
 
 /* Checks that c->fd is still our socket. A daemon may have closed it and reused the number. */
-static bool is_there(const struct cairn *c)
+static bool owns_fd(const struct cairn *c)
 {
 	struct stat st;
 
@@ -85,14 +85,14 @@ static bool is_there(const struct cairn *c)
 
 void datagrams_close(struct cairn *c)
 {
-	if (is_there(c))
+	if (owns_fd(c))
 		close(c->fd);
 	c->fd = -1;
 }
 
-void datagrams_open_again(struct cairn *c)
+void datagrams_reopen(struct cairn *c)
 {
-	int number = is_there(c) ? c->fd : -1;
+	int number = owns_fd(c) ? c->fd : -1;
 
 	c->out.count = c->out.done = 0;
 	(void)datagrams_open(c); /* on failure datagrams_send retries */
@@ -159,7 +159,7 @@ void datagrams_send(struct cairn *c)
 {
 	bool more = true;
 
-	client_own(c);
+	client_check_fork(c);
 	if (c->fd < 0 && datagrams_open(c) != 0)
 		return;
 	flush(c);
@@ -201,7 +201,7 @@ static uint32_t server_of(const struct cairn *c, const struct sockaddr_in *from)
  * of its updates before it learns how far back a node remembers requests. Overestimating the
  * suspend is harmless, but underestimating it is not.
  */
-static void look_for_sleep(struct cairn *c)
+static void detect_suspend(struct cairn *c)
 {
 	if (-client_clocks_differ(CLOCK_MONOTONIC, CLOCK_BOOTTIME) - c->asleep_ns <= SLEEP_MIN_NS)
 		return;
@@ -222,7 +222,7 @@ static int receive(struct cairn *c, int flags)
 
 		b->header[i].msg_hdr.msg_namelen = sizeof(b->address[i]);
 		if (b->data[i][WIRE_HEADER_BYTES] == WIRE_OPENED)
-			look_for_sleep(c);
+			detect_suspend(c);
 		if (server == NONE)
 			c->foreign_source++;
 		else if (b->header[i].msg_len > FRAME_PAYLOAD_MAX)
@@ -243,7 +243,7 @@ static void receive_rest(struct cairn *c, int count, uint32_t rounds)
 
 void datagrams_receive(struct cairn *c, bool all)
 {
-	client_own(c);
+	client_check_fork(c);
 	receive_rest(c, receive(c, MSG_DONTWAIT), all ? RECEIVE_ALL_MAX : RECEIVE_ROUNDS_MAX);
 }
 

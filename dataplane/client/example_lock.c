@@ -105,18 +105,18 @@ int main(int argc, char **argv)
 	char error[CAIRN_ERROR_BYTES] = "no random numbers";
 	struct cairn_options options = { .endpoints = argc > 1 ? argv[1] : NULL, .error = error };
 	struct lock l = { .key = cairn_text("example/lock") };
-	unsigned long long chance;
+	unsigned long long nonce;
 	int status;
 
 	if (argc < 2 || argc > 3) {
 		fprintf(stderr, "usage: cairn-example-lock host:port,host:port,... [STEPS]\n");
 		return 2;
 	}
-	if (getrandom(&chance, sizeof(chance), 0) < 0 || cairn_connect(&options, &l.c) < 0) {
+	if (getrandom(&nonce, sizeof(nonce), 0) < 0 || cairn_connect(&options, &l.c) < 0) {
 		fprintf(stderr, "cairn-example-lock: %s\n", error);
 		return 2;
 	}
-	snprintf(l.mine, sizeof(l.mine), "%016llx", chance);
+	snprintf(l.mine, sizeof(l.mine), "%016llx", nonce);
 	status = work(&l, argc == 3 ? strtol(argv[2], NULL, 10) : 100);
 	cairn_close(l.c);
 	return status;

@@ -272,8 +272,8 @@ static void on_result(struct client_core *c, struct server_session *ss, const st
  * requests sent to its predecessor. If it accepts the session, its cluster has taken over our data
  * and is a successor, unless the application has pinned the cluster ID.
  */
-static void on_stranger(struct client_core *c, uint8_t server, const struct wire_header *h,
-			const uint8_t *payload, uint32_t bytes)
+static void on_foreign_cluster(struct client_core *c, uint8_t server, const struct wire_header *h,
+			       const uint8_t *payload, uint32_t bytes)
 {
 	uint32_t offset = WIRE_HEADER_BYTES;
 	struct server_session *ss;
@@ -326,8 +326,8 @@ static struct server_session *input_session(struct client_core *c, uint8_t serve
  * delayed, or the cluster was rebuilt with the same ID, in which case all responses look like this.
  * A cluster created for a restore is recognised by its origin, whatever its incarnations.
  */
-static bool is_of_past(struct client_core *c, const struct server_session *ss,
-		       const struct wire_header *h, const uint8_t *payload, uint32_t bytes)
+static bool is_stale_open(struct client_core *c, const struct server_session *ss,
+			  const struct wire_header *h, const uint8_t *payload, uint32_t bytes)
 {
 	uint32_t offset = WIRE_HEADER_BYTES;
 	struct wire_message m;
@@ -364,11 +364,11 @@ void client_core_input(struct client_core *c, uint8_t server, const uint8_t *pay
 		return;
 	}
 	if (c->cluster && h.cluster != c->cluster)
-		on_stranger(c, server, &h, payload, bytes);
+		on_foreign_cluster(c, server, &h, payload, bytes);
 	ss = input_session(c, server, &h);
 	if (!ss)
 		return;
-	if (is_of_past(c, ss, &h, payload, bytes)) {
+	if (is_stale_open(c, ss, &h, payload, bytes)) {
 		c->counters.drop_open++;
 		c->heirs |= server_bit(server);
 		return;

@@ -16,14 +16,14 @@ struct lookup {
 	char endpoints[ENDPOINTS_BYTES];
 };
 
-static void leave(struct lookup *l)
+static void release(struct lookup *l)
 {
 	if (atomic_exchange(&l->left, true))
 		munmap(l, sizeof(*l));
 }
 
 /* Resolves each entry separately, since some names may currently have no address. */
-static void *look(void *argument)
+static void *resolve(void *argument)
 {
 	struct endpoint found[CAIRN_SERVERS_MAX];
 	char error[CAIRN_ERROR_BYTES];
@@ -40,7 +40,7 @@ static void *look(void *argument)
 		entry = comma ? comma + 1 : NULL;
 	}
 	atomic_store(&l->done, true);
-	leave(l);
+	release(l);
 	return NULL;
 }
 
@@ -58,7 +58,7 @@ struct lookup *lookup_begin(const char *endpoints)
 	/* Signals must go to the application's threads. */
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &old);
-	status = pthread_create(&thread, NULL, look, l);
+	status = pthread_create(&thread, NULL, resolve, l);
 	pthread_sigmask(SIG_SETMASK, &old, NULL);
 	if (status != 0) {
 		munmap(l, sizeof(*l));
@@ -80,5 +80,5 @@ void lookup_end(struct lookup *l, struct endpoint *list, bool copied)
 	if (copied)
 		munmap(l, sizeof(*l));
 	else
-		leave(l);
+		release(l);
 }

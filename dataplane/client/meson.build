@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # client_core is the client protocol without I/O. libcairn adds sockets and the public API.
-client_core_sources = files('anew.c', 'body.c', 'client_scan.c', 'core.c', 'datagram_max.c', 'input.c', 'peers.c',
+client_core_sources = files('identity_reset.c', 'body.c', 'client_scan.c', 'core.c', 'datagram_max.c', 'input.c', 'peers.c',
   'retry.c', 'wheel.c')
 client_core_lib = static_library('client_core', client_core_sources, include_directories: root,
   dependencies: replication_dep)
 client_core_dep = declare_dependency(link_with: client_core_lib, include_directories: root,
   dependencies: replication_dep)
 
-cairn_sources = files('client.c', 'datagrams.c', 'endpoint.c', 'forms.c', 'lookup.c', 'must.c', 'places.c', 'scan.c', 'text.c')
+cairn_sources = files('client.c', 'datagrams.c', 'endpoint.c', 'sync_api.c', 'lookup.c', 'must.c', 'server_list.c', 'scan.c', 'text.c')
 cairn_static = static_library('cairn', cairn_sources, include_directories: root,
   link_with: [client_core_lib, replication_lib], install: true)
 cairn_map = meson.current_source_dir() / 'libcairn.map'

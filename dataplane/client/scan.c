@@ -11,7 +11,7 @@
 #include "dataplane/client/client_scan.h"
 #include "replication/core/crc.h"
 
-#define ASK_AGAIN_NS 20000000u
+#define RETRY_NS 20000000u
 /* Wait this long for the cursor's node, or a quarter of the handle's timeout if that is less. */
 #define LOST_NS	    2000000000u
 #define LOST_FACTOR 4u
@@ -39,7 +39,7 @@ struct cairn_scan {
 	size_t large_bytes;
 };
 
-static int place_parse(const char *text, struct client_scan *ret_scan)
+static int cursor_parse(const char *text, struct client_scan *ret_scan)
 {
 	struct cairn_version cursor;
 	char *version;
@@ -71,7 +71,7 @@ int cairn_scan_open(struct cairn *c, const struct cairn_scan_options *options,
 	s->scan.prefix_bytes = (uint16_t)options->prefix.bytes;
 	if (options->prefix.bytes)
 		memcpy(s->scan.prefix, options->prefix.data, options->prefix.bytes);
-	if (options->place && place_parse(options->place, &s->scan) != 0) {
+	if (options->place && cursor_parse(options->place, &s->scan) != 0) {
 		free(s);
 		return -EINVAL;
 	}
@@ -108,7 +108,7 @@ char *cairn_scan_place(const struct cairn_scan *s, char *text)
 /* ---- requests -------------------------------------------------------------------------------- */
 
 /* Processes the SCAN response in result[0]. */
-static void take_answer(struct cairn_scan *s, uint32_t shard_count)
+static void on_response(struct cairn_scan *s, uint32_t shard_count)
 {
 	const struct cairn_result *r = &s->result[0];
 	struct op_ts cursor = { r->version.number,
@@ -128,7 +128,7 @@ static void take_answer(struct cairn_scan *s, uint32_t shard_count)
 		s->read[s->count++] = false;
 }
 
-static enum cairn_status ask(struct cairn_scan *s)
+static enum cairn_status request_page(struct cairn_scan *s)
 {
 	bool any = s->lost || s->scan.cursor.writer == 0;
 	struct client_op op = {
@@ -153,7 +153,7 @@ static enum cairn_status ask(struct cairn_scan *s)
 		return CAIRN_OK;
 	if (!s->lost && !learns) {
 		s->server = s->c->completion.server;
-		take_answer(s, client_core_shard_count(s->c->core));
+		on_response(s, client_core_shard_count(s->c->core));
 		s->cluster = client_core_cluster(s->c->core);
 	}
 	return s->result[0].status;
@@ -177,7 +177,7 @@ static void read_ahead(struct cairn_scan *s)
 					.key_bytes = s->item[i].key_bytes };
 
 		slots[i] = NONE;
-		if (i < s->next || !needs_read(s, i) || !client_has_room(s->c))
+		if (i < s->next || !needs_read(s, i) || !client_has_slot(s->c))
 			continue;
 		slots[i] = client_begin(s->c, &op, 0, CAIRN_GET);
 		s->read[i] = true;
@@ -193,7 +193,7 @@ static void read_large(struct cairn_scan *s)
 	const struct scan_item *item = &s->item[s->next];
 	struct cairn_result *r = &s->result[s->next];
 
-	while (r->status == CAIRN_TOO_LARGE && r->number > 0 && client_has_room(s->c)) {
+	while (r->status == CAIRN_TOO_LARGE && r->number > 0 && client_has_slot(s->c)) {
 		size_t bytes = (size_t)r->number;
 		uint8_t *large = bytes > s->large_bytes ? realloc(s->large, bytes) : s->large;
 
@@ -207,7 +207,7 @@ static void read_large(struct cairn_scan *s)
 }
 
 /* Puts the next key in s->found. Returns false if it was deleted or could not be read. */
-static bool give(struct cairn_scan *s, enum cairn_status *ret_status)
+static bool yield_key(struct cairn_scan *s, enum cairn_status *ret_status)
 {
 	const struct scan_item *item = &s->item[s->next];
 	const struct cairn_result *r = &s->result[s->next];
@@ -254,16 +254,16 @@ enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found
 		if (s->cluster != 0 && s->cluster != client_core_cluster(s->c->core))
 			return CAIRN_CONFLICT;
 		if (s->next < s->count && !needs_read(s, s->next)) {
-			if (give(s, &status)) {
+			if (yield_key(s, &status)) {
 				*ret_found = &s->found;
 				return CAIRN_OK;
 			}
-		} else if (!client_has_room(s->c)) {
+		} else if (!client_has_slot(s->c)) {
 			return CAIRN_BUSY;
 		} else if (s->next < s->count) {
 			read_ahead(s);
 		} else {
-			status = ask(s);
+			status = request_page(s);
 		}
 		if (status == CAIRN_OK)
 			continue;
@@ -271,7 +271,7 @@ enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found
 		if ((status != CAIRN_NOT_SERVING && status != CAIRN_BUSY) ||
 		    client_clock_ns() - start_ns >= s->c->timeout_ns)
 			return status;
-		client_rest(s->c, ASK_AGAIN_NS);
+		client_rest(s->c, RETRY_NS);
 	}
 }
 

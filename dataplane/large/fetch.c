@@ -247,7 +247,7 @@ static void log_piece(struct large *l, const struct transfer *t, uint32_t piece)
 	struct body *body = body_at(l->bodies, t->body);
 	struct record record;
 
-	body_came(l->bodies, t->body, piece);
+	body_mark_present(l->bodies, t->body, piece);
 	record_of_piece(&record, t->shard, &t->reference, piece,
 			body_piece(l->bodies, t->body, piece));
 	wal_append(l->log->wal, &record);

@@ -183,7 +183,7 @@ int log_body_recover(struct log *l, const struct record *record)
 	if (body == BODY_NONE)
 		return -ENOSPC;
 	memcpy(body_piece(l->bodies, body, record->base), record->value, record->value_bytes);
-	body_came(l->bodies, body, record->base);
+	body_mark_present(l->bodies, body, record->base);
 	log_body_place(l, body, record->base);
 	return 0;
 }

@@ -375,7 +375,7 @@ static int port_start(struct port *port, struct netdev_error *error)
 		return netdev_fail(error, -EIO, "cannot start %s: %s (%s)", port->text,
 				   rte_strerror(-r), netdev_log_last(said));
 	if (!port_is_memif(port))
-		netdev_port_look(port);
+		netdev_port_refresh(port);
 	netdev_wake_open(port);
 	return 0;
 }
@@ -557,7 +557,7 @@ ssize_t __wrap_sendmsg(int fd, const struct msghdr *message, int flags)
 	socklen_t size = sizeof(type);
 
 	if (n > 0)
-		netdev_memif_hear(fd, message);
+		netdev_memif_observe(fd, message);
 	if (n >= 0 || (errno != EPIPE && errno != ECONNRESET && errno != ENOTCONN))
 		return n;
 	if (getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size) != 0 || type != SOCK_SEQPACKET)
@@ -573,7 +573,7 @@ ssize_t __wrap_recvmsg(int fd, struct msghdr *message, int flags)
 	ssize_t n = __real_recvmsg(fd, message, flags);
 
 	if (n > 0)
-		netdev_memif_hear(fd, message);
+		netdev_memif_observe(fd, message);
 	return n;
 }
 
@@ -641,7 +641,7 @@ enum netdev_presence netdev_dpdk_watch(void)
 		struct port *port = dpdk.port[i];
 
 		if (!port_is_memif(port))
-			netdev_port_look(port);
+			netdev_port_refresh(port);
 		if (!of_kernel(port))
 			continue;
 		int index = interface_read(port);

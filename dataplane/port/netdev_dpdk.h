@@ -51,7 +51,7 @@ struct netdev_dpdk_options {
 	uint16_t queue_count;  /* of each port, as in netdev_dpdk_port; 0: 1 */
 	uint32_t buffers;      /* frame buffers of the process; 0: as many as these ports need */
 	enum netdev_memory memory;
-	const int *memory_node; /* of each queue's thread (memory_node.h); NULL: any */
+	const int *memory_node; /* of each queue's thread (numa_placement.h); NULL: any */
 };
 
 struct netdev_dpdk_port {

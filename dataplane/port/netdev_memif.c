@@ -138,7 +138,7 @@ static void add_ring(struct memif_link *link, const uint8_t *m, int fd)
 	ring->event = fcntl(fd, F_DUPFD_CLOEXEC, 0);
 }
 
-static void hear(int socket, const uint8_t *m, const struct msghdr *message)
+static void on_message(int socket, const uint8_t *m, const struct msghdr *message)
 {
 	struct memif_link *link = link_of(socket);
 	uint16_t type = load_u16(m);
@@ -156,7 +156,7 @@ static void hear(int socket, const uint8_t *m, const struct msghdr *message)
 		memif.last = link;
 }
 
-void netdev_memif_hear(int socket, const struct msghdr *message)
+void netdev_memif_observe(int socket, const struct msghdr *message)
 {
 	int type = 0;
 	socklen_t bytes = sizeof(type);
@@ -165,7 +165,7 @@ void netdev_memif_hear(int socket, const struct msghdr *message)
 	    getsockopt(socket, SOL_SOCKET, SO_TYPE, &type, &bytes) != 0 || type != SOCK_SEQPACKET)
 		return;
 	pthread_mutex_lock(&memif.mutex);
-	hear(socket, message->msg_iov[0].iov_base, message);
+	on_message(socket, message->msg_iov[0].iov_base, message);
 	pthread_mutex_unlock(&memif.mutex);
 }
 

@@ -52,7 +52,7 @@ struct memif_link {
 void netdev_memif_add(struct memif_link *link, const char *name, uint32_t id, bool server);
 
 /* Inspects a sent or received socket message. Ignores anything that is not memif. */
-void netdev_memif_hear(int socket, const struct msghdr *message);
+void netdev_memif_observe(int socket, const struct msghdr *message);
 
 /* Call when the driver has set up its rings for the handshake that this thread last observed. */
 void netdev_memif_connect(const void *device);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * netdev_priv.h: what netdev_dpdk.c (ports come and go), netdev_look.c (their links),
+ * netdev_priv.h: what netdev_dpdk.c (ports come and go), netdev_status.c (their links),
  * netdev_queue.c (the polling) and netdev_wake.c (the sleeping) share.
  */
 #ifndef CAIRN_DATAPLANE_PORT_NETDEV_PRIV_H
@@ -89,11 +89,11 @@ struct port {
 int netdev_port_start(struct port *port);
 
 /*
- * netdev_port_look: asks its drivers for `up` and `lost`, which some take milliseconds for, or
+ * netdev_port_refresh: asks its drivers for `up` and `lost`, which some take milliseconds for, or
  * seconds, or a lock of the kernel's: never in a polling thread. memif's only read memory: there
  * the owner of the queue asks, within a burst.
  */
-void netdev_port_look(struct port *port);
+void netdev_port_refresh(struct port *port);
 
 /* netdev_wake_open: finds out what wakes the owners of its queues. The port is started. */
 void netdev_wake_open(struct port *port);

@@ -394,7 +394,7 @@ static void memif_look(struct netdev *dev)
 {
 	burst_enter(dev);
 	if (atomic_load_explicit(&dev->started, memory_order_acquire))
-		netdev_port_look(dev->port);
+		netdev_port_refresh(dev->port);
 	burst_leave(dev);
 }
 

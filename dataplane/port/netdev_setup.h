@@ -44,7 +44,7 @@ uint32_t netdev_setup_buffers(uint16_t workers);
 
 /*
  * netdev_setup_look: asks the driver: true: the link is up. *ret_lost: frames that it had no room
- * for; untouched if it does not tell. It may take its time (netdev_priv.h, netdev_port_look).
+ * for; untouched if it does not tell. It may take its time (netdev_priv.h, netdev_port_refresh).
  */
 bool netdev_setup_look(uint16_t device, uint64_t *ret_lost);
 

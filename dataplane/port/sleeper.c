@@ -50,7 +50,7 @@ void sleeper_add_socket(struct sleeper *s, int fd)
 		add(s, SLEEPER_SOCKET, NULL, fd);
 }
 
-static void empty(int event)
+static void drain(int event)
 {
 	uint64_t count;
 
@@ -68,7 +68,7 @@ static bool arm(struct sleeper *s)
 		/* A disk's eventfd also counts completions that were already polled. */
 		if ((kind == SLEEPER_DISK && (!s->armed || s->fd[i].revents != 0)) ||
 		    (kind == SLEEPER_BELL && s->fd[i].revents != 0))
-			empty(s->fd[i].fd);
+			drain(s->fd[i].fd);
 		s->fd[i].revents = 0;
 		if (kind != SLEEPER_PORT)
 			continue;
@@ -93,7 +93,7 @@ void sleeper_wake(struct sleeper *s)
 	s->armed = false;
 	s->woken = SLEEPER_AWAKE;
 	if (!atomic_exchange(&s->asleep, false))
-		empty(s->bell);
+		drain(s->bell);
 }
 
 void sleeper_woken(struct sleeper *s)
@@ -159,17 +159,17 @@ static enum sleeper_end sleep_until(struct sleeper *s, uint64_t deadline_ns)
 
 enum sleeper_end sleeper_rest(struct sleeper *s, uint64_t now_ns, uint64_t deadline_ns)
 {
-	bool told = s->armed && s->woken == SLEEPER_AWAKE;
+	bool may_sleep = s->armed && s->woken == SLEEPER_AWAKE;
 
 	if (deadline_ns <= now_ns && s->idle.policy == IDLE_WAIT) {
 		if (s->due_rounds++ < DUE_ROUNDS)
 			return SLEEPER_AWAKE;
 		deadline_ns = now_ns + DUE_NS;
 	}
-	if (told && settled(s))
+	if (may_sleep && settled(s))
 		return sleep_until(s, deadline_ns);
 	s->vain += s->woken != SLEEPER_AWAKE && s->woken != SLEEPER_DEADLINE;
-	if (s->idle.policy != IDLE_WAIT || (!told && !arm(s)))
+	if (s->idle.policy != IDLE_WAIT || (!may_sleep && !arm(s)))
 		idle_wait(&s->idle, now_ns, deadline_ns);
 	return SLEEPER_AWAKE;
 }

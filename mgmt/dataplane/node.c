@@ -7,7 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "dataplane/memory_node.h"
+#include "dataplane/numa_placement.h"
 #include "dataplane/port/netdev_device.h"
 #include "dataplane/port/netdev_dpdk.h"
 #include "mgmt/common/liveness.h"
@@ -40,7 +40,7 @@ static int meet(struct node_worker *w, int rc)
 /* tell_elsewhere: memory that the worker reaches by way of another processor works, but slower. */
 static void tell_elsewhere(const struct node_worker *w)
 {
-	uint32_t percent = memory_node_elsewhere(w->mem, w->mem_bytes, w->memory_node);
+	uint32_t percent = numa_remote_percent(w->mem, w->mem_bytes, w->memory_node);
 
 	if (percent != 0)
 		log_event(LOG_LEVEL_WARNING, "memory_elsewhere",
@@ -200,7 +200,7 @@ static void *worker_thread(void *argument)
 	snprintf(name, sizeof(name), "cairn-w%u", w->index);
 	pthread_setname_np(pthread_self(), name);
 	liveness_hold(&w->node->control->liveness, w->index);
-	memory_node_prefer(w->memory_node); /* of the disk's queue, too */
+	numa_prefer_node(w->memory_node); /* of the disk's queue, too */
 	if (meet(w, node_workers_change(w->node) ? 0 : node_disk_open(w)) == NODE_STEP_RECOVER &&
 	    meet(w, recover(w)) == NODE_STEP_RUN) {
 		if (w->poller.policy == IDLE_WAIT)
@@ -301,7 +301,7 @@ static int start_threads(struct node *node, struct problem *p)
 			(struct poller) { .stop = &node->stop,
 					  .core = c->cpu_cores.count ? c->cpu_cores.core[i] : -1,
 					  .disk_event = -1 };
-		w->memory_node = memory_node_of(w->poller.core);
+		w->memory_node = numa_node_of_core(w->poller.core);
 		int rc = pthread_create(&w->thread, NULL, worker_thread, w);
 		if (rc != 0)
 			return problem_set(p, PROBLEM_NO_MEMORY, "cannot start a thread: %s",
@@ -380,7 +380,7 @@ static int open_net(struct node *node, struct problem *p)
 		return rc;
 	for (uint16_t i = 0; i < node->worker_count; i++)
 		memory_node[i] = node->worker[i].memory_node;
-	memory_node_prefer(memory_node[0]);
+	numa_prefer_node(memory_node[0]);
 	if (netdev_dpdk_start(&options, &error) < 0)
 		return net_problem(p, &error, c->net_device);
 	node->net_started = true;

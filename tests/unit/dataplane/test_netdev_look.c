@@ -78,14 +78,14 @@ static void who_polls_never_asks(void **state)
 		for (uint16_t n = 0; n < 100; n++)
 			assert_false(look(n % 2));
 		assert_int_equal(driver.asked, 0);
-		netdev_port_look(&port);
+		netdev_port_refresh(&port);
 		assert_true(driver.asked > 0);
 		driver.asked = 0;
 		assert_true(look(0) && look(1) && netdev_link(&port.queue[1]).up);
 		driver.up = false;
 		assert_true(look(0) && look(1));
 		assert_int_equal(driver.asked, 0);
-		netdev_port_look(&port);
+		netdev_port_refresh(&port);
 		assert_false(look(0) || look(1) || netdev_link(&port.queue[1]).up);
 	}
 }
@@ -114,20 +114,20 @@ static void frames_are_counted_once(void **state)
 	port_new(NETDEV_AF_XDP_IF);
 	driver.lost[0] = 5;
 	driver.lost[1] = 2;
-	netdev_port_look(&port);
+	netdev_port_refresh(&port);
 	assert_int_equal(lost(), 7);
 	assert_int_equal(lost(), 7);
 	driver.lost[1] = 4;
-	netdev_port_look(&port);
-	netdev_port_look(&port);
+	netdev_port_refresh(&port);
+	netdev_port_refresh(&port);
 	assert_int_equal(lost(), 9);
 	driver.silent = true;
-	netdev_port_look(&port);
+	netdev_port_refresh(&port);
 	driver.silent = false;
-	netdev_port_look(&port);
+	netdev_port_refresh(&port);
 	assert_int_equal(lost(), 9);
 	driver.lost[0] = 1; /* it began anew */
-	netdev_port_look(&port);
+	netdev_port_refresh(&port);
 	assert_int_equal(lost(), 10);
 }
 

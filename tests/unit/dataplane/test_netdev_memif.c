@@ -90,8 +90,8 @@ static void say(uint8_t message[128], int fd)
 		m.msg_controllen = sizeof(control);
 		memcpy(CMSG_DATA(&control.head), &fd, sizeof(fd));
 	}
-	netdev_memif_hear(at[CLIENT], &m);
-	netdev_memif_hear(at[SERVER], &m);
+	netdev_memif_observe(at[CLIENT], &m);
+	netdev_memif_observe(at[SERVER], &m);
 }
 
 static void say_ring(uint16_t to_server, uint32_t offset)

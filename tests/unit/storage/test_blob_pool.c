@@ -69,8 +69,8 @@ static bool full(const struct rig *rig, uint32_t bytes)
 		if (rig->entries[i].blob)
 			used[p->class_of[rig->entries[i].blob_capacity / 8]]++;
 	for (uint32_t c = 0; c < p->class_count; c++)
-		needed += (used[c] + p->classes[c].places - 1) / p->classes[c].places;
-	return used[mine - p->classes] % mine->places == 0 && needed >= p->page_count - 1;
+		needed += (used[c] + p->classes[c].slots - 1) / p->classes[c].slots;
+	return used[mine - p->classes] % mine->slots == 0 && needed >= p->page_count - 1;
 }
 
 static bool take(struct rig *rig, uint32_t number, uint32_t bytes)
@@ -106,7 +106,7 @@ static uint32_t check_page(const struct rig *rig, uint32_t page)
 	const uint32_t *owner = (uint32_t *)(void *)(start + (1u << p->page_shift));
 	uint32_t used = 0, free_places = 0;
 
-	assert_true(c->places * (c->bytes + 4) <= 1u << p->page_shift && g->begun <= c->places);
+	assert_true(c->slots * (c->bytes + 4) <= 1u << p->page_shift && g->begun <= c->slots);
 	for (uint32_t i = 0; i < g->begun; i++) {
 		uint32_t number = *(owner - 1 - i);
 
@@ -138,14 +138,14 @@ static void check(const struct rig *rig)
 			assert_int_equal(p->pages[page].class_index, i);
 			assert_int_equal(p->pages[page].previous, previous);
 			used += check_page(rig, page);
-			assert_in_range(p->pages[page].used, 1, c->places - 1);
+			assert_in_range(p->pages[page].used, 1, c->slots - 1);
 			previous = page;
 			open++;
 		}
 		assert_int_equal(c->last, previous);
-		used += (c->pages - open) * c->places; /* those not listed are full */
-		assert_int_equal(c->needed, (used + c->places - 1) / c->places);
-		assert_int_equal(c->over, used % c->places);
+		used += (c->pages - open) * c->slots; /* those not listed are full */
+		assert_int_equal(c->needed, (used + c->slots - 1) / c->slots);
+		assert_int_equal(c->over, used % c->slots);
 		found += used;
 		pages += c->pages;
 		needed += c->needed;
@@ -223,7 +223,7 @@ static void places_fit_closely(void **state)
 
 		assert_in_range(c->bytes, i == 0 ? 16 : before + 1,
 				before + max_u32(before / 5, 8));
-		assert_in_range(c->places * (c->bytes + 4), 8192 - 8192 / 30, 8192);
+		assert_in_range(c->slots * (c->bytes + 4), 8192 - 8192 / 30, 8192);
 		before = c->bytes;
 	}
 	assert_int_equal(before, UPDATE_BYTES_MAX);

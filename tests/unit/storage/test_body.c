@@ -87,8 +87,8 @@ static uint32_t make(struct rig *rig, uint32_t bytes)
 		assert_false(body_is_whole(rig->bodies, body));
 		memset(body_piece(rig->bodies, body, i), mark(rig->name, i),
 		       piece_length(bytes, i));
-		assert_true(body_came(rig->bodies, body, i));
-		assert_false(body_came(rig->bodies, body, i));
+		assert_true(body_mark_present(rig->bodies, body, i));
+		assert_false(body_mark_present(rig->bodies, body, i));
 	}
 	assert_true(body_is_whole(rig->bodies, body));
 	return body;

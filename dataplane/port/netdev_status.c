@@ -3,7 +3,7 @@
 #include "dataplane/port/netdev_priv.h"
 #include "dataplane/port/netdev_setup.h"
 
-void netdev_port_look(struct port *port)
+void netdev_port_refresh(struct port *port)
 {
 	uint64_t more = 0;
 	bool up = false;

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "dataplane/memory_node.h"
+#include "dataplane/numa_placement.h"
 
 #include <numa.h>
 #include <numaif.h>
 
-#define LOOKS	  256u /* pages, spread evenly over the memory */
+#define SAMPLES	  256u /* pages, spread evenly over the memory */
 #define NODES	  1024u
 #define WORD_BITS (8u * sizeof(unsigned long))
 
-int memory_node_of(int core)
+int numa_node_of_core(int core)
 {
 	if (core < 0 || numa_available() < 0 || numa_num_configured_nodes() < 2)
 		return -1;
 	return numa_node_of_cpu(core);
 }
 
-void memory_node_prefer(int node)
+void numa_prefer_node(int node)
 {
 	unsigned long mask[NODES / WORD_BITS] = { 0 };
 
@@ -26,19 +26,19 @@ void memory_node_prefer(int node)
 	(void)set_mempolicy(MPOL_PREFERRED, mask, NODES);
 }
 
-uint32_t memory_node_elsewhere(const void *mem, uint64_t bytes, int node)
+uint32_t numa_remote_percent(const void *mem, uint64_t bytes, int node)
 {
-	void *page[LOOKS];
-	int lies[LOOKS];
-	uint32_t away = 0;
+	void *page[SAMPLES];
+	int page_node[SAMPLES];
+	uint32_t remote = 0;
 
 	if (node < 0)
 		return 0;
-	for (uint32_t i = 0; i < LOOKS; i++)
-		page[i] = (uint8_t *)(uintptr_t)mem + bytes / LOOKS * i;
-	if (move_pages(0, LOOKS, page, NULL, lies, 0) != 0)
+	for (uint32_t i = 0; i < SAMPLES; i++)
+		page[i] = (uint8_t *)(uintptr_t)mem + bytes / SAMPLES * i;
+	if (move_pages(0, SAMPLES, page, NULL, page_node, 0) != 0)
 		return 0;
-	for (uint32_t i = 0; i < LOOKS; i++)
-		away += lies[i] >= 0 && lies[i] != node;
-	return (away * 100 + LOOKS - 1) / LOOKS;
+	for (uint32_t i = 0; i < SAMPLES; i++)
+		remote += page_node[i] >= 0 && page_node[i] != node;
+	return (remote * 100 + SAMPLES - 1) / SAMPLES;
 }

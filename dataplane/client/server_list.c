@@ -7,18 +7,18 @@
 #include "dataplane/client/client_priv.h"
 #include "dataplane/client/direct.h"
 
-#define NS_PER_S  1000000000ull
-#define LOOK_NS	  NS_PER_S	 /* between MTU checks */
-#define ASK_NS	  (5 * NS_PER_S) /* between discoveries; 1 s for a busy client */
-#define MUCH	  64u		 /* requests that make a client busy */
-#define SILENT_NS NS_PER_S	 /* after this much silence the cluster may have moved */
-#define AGAIN_NS  (5 * NS_PER_S) /* between name resolutions */
-#define STALE_NS  (60 * NS_PER_S)
+#define NS_PER_S      1000000000ull
+#define CHECK_NS      NS_PER_S	     /* between MTU checks */
+#define DISCOVER_NS   (5 * NS_PER_S) /* between discoveries; 1 s for a busy client */
+#define BUSY_REQUESTS 64u	     /* requests that make a client busy */
+#define SILENT_NS     NS_PER_S	     /* after this much silence the cluster may have moved */
+#define RESOLVE_NS    (5 * NS_PER_S) /* between name resolutions */
+#define STALE_NS      (60 * NS_PER_S)
 
 /* Queries the kernel for the path MTU to each server, which can change. */
-static void look_at_mtu(struct cairn *c)
+static void refresh_mtu(struct cairn *c)
 {
-	c->looked_ns = c->now_ns;
+	c->mtu_checked_ns = c->now_ns;
 	for (uint32_t i = 0; i < c->place_count; i++)
 		if (c->server[i].ip != 0)
 			client_core_carries(c->core, (uint8_t)i, endpoint_carries(&c->server[i]));
@@ -32,7 +32,7 @@ static bool is_at(const struct endpoint *e, const struct client_peer *peer)
 /*
  * Applies one discovered node. A new address means that it has moved, and none that it was removed.
  */
-static void take_one(struct cairn *c, const struct client_peer *peer)
+static void apply_peer(struct cairn *c, const struct client_peer *peer)
 {
 	uint8_t place = (uint8_t)(c->server_count + peer->node);
 	bool near = endpoint_is_near(c->server[peer->server].ip, peer->ip, peer->port);
@@ -53,10 +53,10 @@ static void take_one(struct cairn *c, const struct client_peer *peer)
 		return;
 	}
 	if (!is_at(&c->server[place], peer))
-		c->looked_ns = 0;
+		c->mtu_checked_ns = 0;
 	c->server[place] = (struct endpoint) { .ip = peer->ip, .port = peer->port };
-	c->told_by[place] =
-		peer->server < c->server_count ? peer->server : c->told_by[peer->server];
+	c->discovered_by[place] =
+		peer->server < c->server_count ? peer->server : c->discovered_by[peer->server];
 	client_core_use(c->core, place, peer->node);
 }
 
@@ -64,29 +64,29 @@ static void take_one(struct cairn *c, const struct client_peer *peer)
  * Applies discovery results. Advertised addresses are used only if some node was reached at its own
  * advertised address. Otherwise a gateway or NAT is in between.
  */
-static void take(struct cairn *c)
+static void apply_peers(struct cairn *c)
 {
 	struct client_peer peer;
 
 	while (client_core_peer(c->core, &peer)) {
 		if (!peer.self) {
-			take_one(c, &peer);
+			apply_peer(c, &peer);
 		} else if (is_at(&c->server[peer.server], &peer)) {
-			c->at_home = true;
-		} else if (!c->at_home) {
+			c->directly_reachable = true;
+		} else if (!c->directly_reachable) {
 			client_core_peers_end(c->core);
 			return;
 		}
 	}
 }
 
-static void ask(struct cairn *c)
+static void discover(struct cairn *c)
 {
 	uint64_t requests = client_core_counters(c->core)->requests_sent;
 	uint64_t since_ns = c->now_ns - c->asked_ns;
 
-	if (c->open == 0 || since_ns < LOOK_NS ||
-	    (since_ns < ASK_NS && requests - c->asked_for < MUCH))
+	if (c->open == 0 || since_ns < CHECK_NS ||
+	    (since_ns < DISCOVER_NS && requests - c->asked_for < BUSY_REQUESTS))
 		return;
 	c->asked_ns = c->now_ns;
 	c->asked_for = requests;
@@ -102,15 +102,15 @@ static void use_list(struct cairn *c)
 }
 
 /* Starts afresh like a new handle, with the configured endpoints and the cluster found there. */
-static void go_over(struct cairn *c)
+static void switch_cluster(struct cairn *c)
 {
-	client_anew(c, false);
+	client_reset_identity(c, false);
 	for (uint32_t i = c->server_count; i < c->place_count; i++)
 		client_core_leave(c->core, (uint8_t)i);
 }
 
 /* Applies the result of a name resolution. */
-static void take_names(struct cairn *c)
+static void apply_names(struct cairn *c)
 {
 	struct endpoint list[CAIRN_SERVERS_MAX];
 
@@ -122,36 +122,36 @@ static void take_names(struct cairn *c)
 		if (list[i].ip == 0 || list[i].ip == c->server[i].ip)
 			continue;
 		c->server[i].ip = list[i].ip;
-		c->looked_ns = 0;
+		c->mtu_checked_ns = 0;
 		client_core_moved(c->core, i);
 	}
 }
 
-static void look_up(struct cairn *c)
+static void resolve_names(struct cairn *c)
 {
-	if (c->lookup || (c->looked_up_ns != 0 && c->now_ns - c->looked_up_ns < AGAIN_NS))
+	if (c->lookup || (c->looked_up_ns != 0 && c->now_ns - c->looked_up_ns < RESOLVE_NS))
 		return;
 	c->looked_up_ns = c->now_ns;
 	c->lookup = lookup_begin(c->endpoints);
 }
 
-void places_look(struct cairn *c)
+void server_list_poll(struct cairn *c)
 {
 	uint32_t listed = (1u << c->server_count) - 1;
 	bool silent = client_core_silence_ns(c->core) >= SILENT_NS;
 
-	take(c);
-	ask(c);
+	apply_peers(c);
+	discover(c);
 	if (c->lookup && lookup_done(c->lookup))
-		take_names(c);
+		apply_names(c);
 	if (silent)
 		use_list(c);
 	if (silent && c->named)
-		look_up(c);
-	if (silent && (client_core_heirs(c->core) & listed) != 0)
-		go_over(c);
-	if (c->looked_ns == 0 || c->now_ns - c->looked_ns > LOOK_NS)
-		look_at_mtu(c);
+		resolve_names(c);
+	if (silent && (client_core_successors(c->core) & listed) != 0)
+		switch_cluster(c);
+	if (c->mtu_checked_ns == 0 || c->now_ns - c->mtu_checked_ns > CHECK_NS)
+		refresh_mtu(c);
 	c->used = client_core_used(c->core);
 }
 
@@ -164,7 +164,7 @@ bool direct_places(struct cairn *c, const struct endpoint *place)
 			continue;
 		wanted |= (uint16_t)(1u << i);
 		if (place[i].ip != c->server[i].ip || place[i].port != c->server[i].port) {
-			c->looked_ns = 0;
+			c->mtu_checked_ns = 0;
 			client_core_moved(c->core, i);
 		}
 		c->server[i] = place[i];

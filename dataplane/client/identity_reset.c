@@ -6,7 +6,7 @@
 #include "dataplane/client/core_priv.h"
 
 /* Restarts a read, or an update that no node can have executed. */
-static void wait_anew(struct client_core *c, struct op *op)
+static void restart_op(struct client_core *c, struct op *op)
 {
 	uint32_t server = op->session / c->shards_max;
 	uint32_t shard = c->shard_count ? op_shard_index(c, op) : 0;
@@ -49,7 +49,7 @@ static void forget_cluster(struct client_core *c)
 	}
 }
 
-void client_core_anew(struct client_core *c, uint64_t seed, bool copied, uint64_t now_ns)
+void client_core_reset_identity(struct client_core *c, uint64_t seed, bool copied, uint64_t now_ns)
 {
 	c->now_ns = now_ns;
 	c->nonce_state += seed;
@@ -73,7 +73,7 @@ void client_core_anew(struct client_core *c, uint64_t seed, bool copied, uint64_
 		else if (op->type == WIRE_SCAN && !copied)
 			end(c, op, STATUS_NOT_SERVING); /* its cursor is for the old cluster */
 		else
-			wait_anew(c, op);
+			restart_op(c, op);
 	}
 }
 
@@ -97,12 +97,12 @@ uint64_t client_core_silence_ns(const struct client_core *c)
 	return c->silence_ns;
 }
 
-uint64_t client_core_stranger(const struct client_core *c)
+uint64_t client_core_foreign_cluster(const struct client_core *c)
 {
 	return c->stranger;
 }
 
-uint16_t client_core_heirs(const struct client_core *c)
+uint16_t client_core_successors(const struct client_core *c)
 {
 	return c->heirs;
 }
