@@ -20,7 +20,7 @@ exec sed -i '0,/^id = .*/s//id = 3/; s/^address = .*/address = "10.77.0.4\/24"/'
 def documented():
     """The commands of the page."""
     with open(PAGE) as f:
-        section = f.read().split("**A machine that is lost**", 1)[1]
+        section = f.read().split("## Replacing a failed machine", 1)[1]
     block = re.search(r"\n\n((?:    .*\n)+)\n", section).group(1)
     return [line.strip() for line in block.splitlines()]
 
