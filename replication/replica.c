@@ -243,7 +243,9 @@ bool replica_takes_value(const struct replica *r, const struct entry *e,
 
 	if (m->type == WIRE_COPY ? (m->flags & WIRE_STUB) != 0 : (m->flags & WIRE_OVERTAKEN) != 0)
 		return false;
-	return order > 0 || (order < 0 && e && !is_raft(r) && !hermes_shard_proven(r, e));
+	if (is_raft(r))
+		return raft_shard_takes_copy(r, e, m);
+	return order > 0 || (order < 0 && e && !hermes_shard_proven(r, e));
 }
 
 enum judgement replica_judge(struct replica *r, const struct wire_header *h,

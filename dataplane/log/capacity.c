@@ -45,6 +45,16 @@ enum log_fill log_fill(const struct log *l)
 									 : LOG_HAS_SPACE;
 }
 
+uint64_t log_excess(struct log *l)
+{
+	uint64_t live = log_live(l) + l->ring.deferred_bytes, usable = log_usable(l);
+
+	if (live + l->ring.unapplied <= usable)
+		return 0;
+	compaction_count_unapplied(l); /* otherwise only writes refresh the count */
+	return max_u64(live + l->ring.unapplied, usable) - usable;
+}
+
 uint64_t log_updates_left(const struct log *l)
 {
 	uint64_t limit = log_usable(l) / 100 * LOG_OPEN;

@@ -67,6 +67,9 @@ uint64_t log_live(const struct log *l);
 uint64_t log_usable(const struct log *l);
 enum log_fill log_fill(const struct log *l);
 
+/* Bytes by which live data and unapplied Raft entries together exceed log_usable(), or 0. */
+uint64_t log_excess(struct log *l);
+
 /*
  * Returns how many updates of maximum size may be in flight without overfilling the log, at least
  * 1. The limit is needed because an update raises the fill level only when it completes.

@@ -86,6 +86,7 @@ void log_void(struct log *l, uint16_t shard, const struct action *a)
 		.epoch = replica_view(l->base->replica[shard])->epoch,
 		.key_bytes = a->message.key_bytes,
 		.shard = shard,
+		.flags = a->message.flags,
 		.kind = RECORD_FORGET,
 	};
 

@@ -89,6 +89,24 @@ static uint32_t shard_budget(const struct shards *s, const struct replica *r)
 	return (uint32_t)max_u64(min_u64(s->key_budget, replica_status(r).unapplied + s->spare), 1);
 }
 
+/*
+ * Raft engine: stops snapshots from growing the data while space is short. Once no shard has
+ * obsolete keys left, they may use the store's reserve and half of the log's spare segment.
+ */
+static void limit_snapshots(struct shards *s, bool full)
+{
+	uint64_t excess = log_excess(s->log);
+	bool prunes = (full || excess != 0) && !s->base->failed && can_evict_stale(s);
+	bool exhausted = !prunes && excess > s->base->sb.segment_bytes / 2;
+
+	for (uint16_t i = 0; i < s->base->shard_count; i++) {
+		struct replica_limits *limits = replica_limits(s->base->own[i]);
+
+		limits->defer_growth = prunes || exhausted;
+		limits->log_exhausted = exhausted;
+	}
+}
+
 void admission_refresh(struct shards *s)
 {
 	struct store_usage u = store_usage(s->store), kept = u;
@@ -102,6 +120,8 @@ void admission_refresh(struct shards *s)
 	kept.blob_used -= min_u64(kept.blob_used, s->log->bodies->loose_bytes);
 	full = s->log->fill == LOG_OVERFULL || store_below(&kept, s->low_keys / 2, s->low_blob / 2);
 
+	if (s->base->sb.engine == ENGINE_RAFT)
+		limit_snapshots(s, full);
 	if (full && !s->base->failed && !can_evict_stale(s) && join_cannot_fit(s))
 		shards_fail(s);
 	s->base->count.space = space;

@@ -50,6 +50,14 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 
 	if (!shards_step_fits(s, shard, ev))
 		return false;
+	/* A Raft shard must see every key of a snapshot, including those that do not fit. */
+	if (m->type == WIRE_COPY && s->base->sb.engine == ENGINE_RAFT) {
+		if (replica_takes_value(s->base->replica[shard], entry_of(s, in), m))
+			ev->entry = reserve_entry(s, in, &key_budget);
+		if (!ev->entry)
+			ev->entry = entry_of(s, in);
+		return true;
+	}
 	if (m->type == WIRE_FETCH)
 		walk(s, shard, ev);
 	else if (m->type == WIRE_INV || m->type == WIRE_COPY)

@@ -25,6 +25,10 @@ struct replica_limits {
 	 * because a node in it may have been removed and its ID reused.
 	 */
 	bool old_view;
+	/* Raft engine: space is short, so a snapshot must not add or enlarge keys for now. */
+	bool defer_growth;
+	/* Raft engine: the log is full, and no shard has obsolete keys left to remove. */
+	bool log_exhausted;
 };
 
 struct replica_status {

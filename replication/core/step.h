@@ -50,7 +50,7 @@ struct event {
 	 * PEER and REQUEST: the message, valid during the step, and the entry of its key:
 	 * INV, COPY: never NULL, blob with room for the message's value;
 	 * PUT, CAS, CASV, INCR, EDIT: with room for the value (edit_room), NULL when there is none;
-	 * engine raft: no room is needed, and of a PUT no entry;
+	 * engine raft: no room is needed, and of a PUT no entry; a COPY may lack either;
 	 * GET, DEL, DELV, EDIT_DEL, VAL: NULL when the key has no entry; without a key: NULL.
 	 * APPLY: see STEP_APPLY. RAFT: header alone, and raft instead of message.
 	 */

@@ -175,6 +175,9 @@ void raft_snapshot_on_snapshot(struct raft *r, uint8_t from, const struct raft_m
 		r->ack_due = r->ack_now = true;
 		return;
 	}
+	/* One leader wrote the last entry and the snapshot's, so the whole log is committed. */
+	if (m->index > r->last && raft_log_term(r, r->last) == m->log_term)
+		r->commit = r->matched = r->last;
 	r->restoring = m->index;
 	r->restoring_term = m->log_term;
 	r->restore_due = true;

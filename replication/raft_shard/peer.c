@@ -2,7 +2,8 @@
 /* Frames of other nodes: whose count, and what HELLOs say. */
 #include "replication/raft_shard/raft_shard_priv.h"
 
-#define HELLO_HEARD 44u /* offset in HELLO: bitmap of whom its sender hears, itself too */
+#define HELLO_HEARD	 44u /* offset in HELLO: bitmap of whom its sender hears, itself too */
+#define HELLO_UP_TO_DATE 47u /* 1: its sender is a data node that follows the log */
 
 /* accept: not from an older life of its sender than is known. */
 static bool accept(struct replica *r, const struct wire_header *h)
@@ -62,6 +63,9 @@ static void on_hello(struct replica *r, const struct event *ev)
 	r->peers[ev->header->from].space = ev->message->value[8];
 	replica_told(r, ev);
 	rs->heard_by[from] = ev->message->value[HELLO_HEARD];
+	rs->up_to_date &= (uint8_t)~replica_bit(from);
+	if (ev->message->value[HELLO_UP_TO_DATE] != 0)
+		rs->up_to_date |= replica_bit(from);
 	rs->all_have = max_u64(rs->all_have, load_u64(ev->message->value + 8) >> 8);
 }
 
@@ -83,6 +87,7 @@ void shard_peer_send_hellos(struct replica *r, struct actions *a)
 	deadlines_tell(r, to, a);
 	store_u64(value, shape(&r->config));
 	value[HELLO_HEARD] = shard_connectivity_heard(r);
+	value[HELLO_UP_TO_DATE] = !r->config.witness && raft_shard_joined(r);
 	if (!raft_shard_leads(rs))
 		return;
 	for (uint8_t left = all; left; left &= left - 1)

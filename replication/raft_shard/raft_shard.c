@@ -225,6 +225,7 @@ static void start(struct replica *r)
 	/* What the replicated table forgot before, the life before this one knew. */
 	r->sessions.complete = rs->sessions.complete && rs->dropped == 0;
 	effects_forget(rs);
+	snapshot_merge_update_void(r);
 	raft_start(rs->raft, r->now_ns);
 	rs->leader_ns = r->now_ns;
 }
@@ -343,15 +344,25 @@ static bool raft_due(const struct replica *r)
 	       (raft_deadline_ns(rs->raft) <= r->now_ns && rs->ticked_ns != r->now_ns);
 }
 
-/* restored: raft waits for a snapshot, and what this node holds is no older. */
+/*
+ * Lets Raft replace its log with the snapshot that it waits for, once the state has reached that
+ * index. As a last resort for a full log this happens earlier.
+ */
 static bool restored(struct replica *r, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct raft_event ev = { .kind = RAFT_EVENT_RESTORED, .index = rs->restore };
 
-	if (rs->restore == 0 || ((rs->is_void || rs->applied < rs->restore) && !r->config.witness))
+	if (rs->restore == 0)
 		return false;
-	rs->applied = max_u64(rs->applied, rs->restore); /* a witness holds nothing */
+	if (r->config.witness) { /* it has no state */
+		rs->applied = max_u64(rs->applied, rs->restore);
+	} else if (rs->is_void || rs->applied < rs->restore) {
+		if (!snapshot_merge_drops_log(r))
+			return false;
+		effects_tell(r, a);
+		snapshot_merge_set_void(r);
+	}
 	rs->restore = 0;
 	raft_shard_step_raft(r, &ev, a);
 	return true;
@@ -428,6 +439,8 @@ static void dispatch(struct replica *r, const struct event *ev, struct actions *
 		shard_peer_on_raft(r, ev, a);
 		break;
 	case EVENT_WALK:
+		snapshot_receive_on_walk(r, ev, a);
+		break;
 	case EVENT_ASSURE:
 		break; /* of Hermes */
 	case EVENT_EXPIRE:
@@ -466,7 +479,12 @@ enum step_next raft_shard_step(struct replica *r, const struct event *ev, struct
 		return STEP_APPLY;
 	if (rs->recovering)
 		return raft_shard_recover_raft(r, NULL);
-	return rs->more || rs->raft_more ? STEP_TICK : STEP_DONE;
+	if (rs->more || rs->raft_more)
+		return STEP_TICK;
+	if (rs->receive.prune_steps == 0)
+		return STEP_DONE;
+	a->walk_from = rs->receive.prune_at;
+	return STEP_WALK;
 }
 
 uint64_t raft_shard_deadline_ns(const struct replica *r)

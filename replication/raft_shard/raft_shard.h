@@ -48,6 +48,8 @@ bool raft_shard_walk(const struct replica *r, const struct wire_message *fetch,
 bool raft_shard_joined(const struct replica *r);
 bool raft_shard_copying(const struct replica *r);
 bool raft_shard_makes_way(struct replica *r);
+bool raft_shard_takes_copy(const struct replica *r, const struct entry *e,
+			   const struct wire_message *m);
 bool raft_shard_can_collect(const struct replica *r, const struct entry *e);
 void raft_shard_peer_down(struct replica *r, uint8_t node, uint32_t incarnation, uint64_t now_ns);
 
@@ -66,7 +68,6 @@ uint32_t raft_shard_ops(const struct replica *r);
 void raft_shard_check(const struct replica *r);
 
 enum step_next raft_shard_recover_raft(struct replica *r, const struct raft_record *record);
-void raft_shard_void(struct replica *r); /* nothing is left of what the log was applied to */
 struct recover_result raft_shard_recover(struct replica *r, const struct recovered *in);
 
 bool raft_shard_restate(const struct replica *r, uint64_t *cursor, struct checkpoint_part *ret);

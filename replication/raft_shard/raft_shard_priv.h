@@ -11,10 +11,10 @@
 #ifndef CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_PRIV_H
 #define CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_PRIV_H
 
-#include "replication/core/fetch_stream.h"
 #include "replication/core/replica_common.h"
 #include "replication/raft/raft.h"
 #include "replication/raft_shard/raft_shard.h"
+#include "replication/raft_shard/snapshot.h"
 #include "replication/raft_shard/throttle.h"
 
 /* Versions are log indices, so nobody else ever writes the same one: one writer for all. */
@@ -104,45 +104,6 @@ struct pending_delete {
 
 #define FORWARDS_MAX 8u /* updates sent to the leader in one step */
 
-/* snapshot_receive: this node fetches everything that it lacks and the log no longer has. */
-struct snapshot_receive {
-	bool active;
-	enum receive_phase {
-		RECEIVE_SESSIONS,
-		RECEIVE_KEYS,
-		RECEIVE_COPIED, /* all is there; raft_shard_log_copy is awaited */
-		RECEIVE_LOGGED, /* the sessions go into the log on disk */
-	} phase;
-	uint8_t donor;
-	uint32_t donor_incarnation;
-	struct fetch_streams streams;
-	uint64_t stay_ns; /* when to say that it is still there, if nothing else is asked */
-	bool lacks_room;  /* what this node holds goes first */
-	bool whole;	  /* that, or by the answer to the first question it is void: it has gone */
-	uint32_t again;	  /* places below this were copied before, and what changed there is not */
-	uint32_t walks;	  /* begun for that */
-	uint64_t start;	  /* the index the donor's session table is of; 0: not known yet */
-	uint64_t floor;
-	uint64_t above;	     /* only what is newer than this */
-	uint64_t bytes;	     /* COPIED, LOGGED: session_bytes of what was copied */
-	uint64_t logged_seq; /* of the record that the sessions begin with there; 0: none yet */
-	uint32_t logged;     /* so many of them: slot << 16 | place */
-};
-
-/*
- * snapshot_send: a node that this one lets copy: its session table as of `start` stays what it was.
- */
-struct snapshot_send {
-	bool active;
-	uint8_t to;
-	uint32_t to_incarnation;
-	uint32_t chunk; /* newest first question */
-	uint64_t start;
-	uint64_t until_ns;		    /* given up when nothing is heard of it by then */
-	uint64_t dropped;		    /* as of start */
-	uint64_t frozen[SESSIONS_MAX / 64]; /* bitmap: in stage is what the slot was at start */
-};
-
 /*
  * disconnected: two nodes that live and do not hear each other; since when; believed until
  * (hold-down).
@@ -194,9 +155,10 @@ struct raft_shard {
 	uint64_t stage_dropped;
 	uint64_t dropped; /* newest index at which a session was used that has had to make room */
 	uint64_t applied;
-	uint64_t knew;	  /* the same, when this life dropped its state; 0: it has not */
+	uint64_t knew;	  /* the same, before a snapshot moved it back; 0: none has */
 	uint64_t restore; /* index of the snapshot that raft waits for; 0: none */
 	bool is_void;	  /* entries and sessions are not those of `applied`: nothing is applied */
+	bool erased;	  /* void because of a RESET record, which only release 0.1.0 writes */
 	bool started, recovered;	  /* recovered: the log had something for this shard */
 	bool more;			  /* there is something to do at once */
 	bool failure_told;		  /* to raft: the disk failed */
@@ -214,6 +176,7 @@ struct raft_shard {
 	uint64_t ticked_ns;
 	uint64_t look_ns;	     /* when to look again who reaches whom */
 	uint8_t heard_by[NODES_MAX]; /* bitmap: whom that node hears, it says; 0: it has not told */
+	uint8_t up_to_date; /* bitmap: data nodes whose last HELLO reported a current state */
 	struct disconnected disconnected[NODES_MAX][NODES_MAX]; /* [a][b], b < a */
 
 	struct pending_request *pending;
@@ -323,6 +286,11 @@ void raft_shard_note(struct replica *r, enum raft_shard_record kind, uint64_t in
  * still counts on for what the last disk held.
  */
 bool raft_shard_is_blank(const struct replica *r);
+
+/* ---- recover.c ------------------------------------------------------------------------------- */
+
+/* The index of a checkpoint taken now. Entries up to it may already be gone from the disk. */
+uint64_t shard_recover_index(const struct raft_shard *rs);
 
 /* ---- peer.c ---------------------------------------------------------------------------------- */
 
@@ -470,6 +438,7 @@ uint64_t snapshot_receive_deadline_ns(const struct replica *r);
 void snapshot_receive_on_copy(struct replica *r, const struct event *ev, struct actions *a);
 void snapshot_receive_on_copy_session(struct replica *r, const struct event *ev, struct actions *a);
 void snapshot_receive_on_copied(struct replica *r, const struct event *ev, struct actions *a);
+void snapshot_receive_on_walk(struct replica *r, const struct event *ev, struct actions *a);
 void snapshot_receive_recover(struct replica *r, const struct raft_record *record);
 /* snapshot_receive_unpack: one outcome of a pack, PACK_ONE bytes. */
 void snapshot_receive_unpack(struct session_table *t, const struct session *s, const uint8_t *in);

@@ -117,18 +117,16 @@ enum step_next raft_shard_recover_raft(struct replica *r, const struct raft_reco
 }
 
 /*
- * raft_shard_void: nothing is left of what the log was applied to. It may forget that:
- * what it got a snapshot of beyond its log is held by a majority without it. The log stays, and
- * with it this node's vote: others may need that to have a leader, and so somebody to copy from.
+ * Replays a RESET record, with which release 0.1.0 erased a shard before a full snapshot. The Raft
+ * log remains, and with it the vote that the other nodes may need to elect a donor.
  */
-void raft_shard_void(struct replica *r)
+static void recover_reset(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 
 	rs->recovered = true;
-	rs->is_void = true;
-	raft_set_void(rs->raft, rs->is_void);
-	rs->applied = rs->is_void ? 0 : rs->applied;
+	rs->is_void = rs->erased = true;
+	rs->applied = 0;
 	rs->dropped = 0;
 	r->floor = 0;
 	session_table_clear(&rs->sessions, true);
@@ -156,15 +154,14 @@ static void restate_state(const struct raft_shard *rs, struct checkpoint_part *r
 	store_u64(ret->data, rs->applied);
 	store_u64(ret->data + 8, rs->common.floor);
 	store_u64(ret->data + 16, rs->dropped);
-	ret->data[24] = (uint8_t)((rs->is_void ? STATE_VOID : 0) |
+	ret->data[24] = (uint8_t)((rs->erased ? STATE_VOID : 0) |
 				  (rs->sessions.complete ? STATE_COMPLETE : 0) |
 				  (is_untouched(rs) ? STATE_BLANK : 0));
 	ret->kind = CHECKPOINT_STATE;
 	ret->bytes = STATE_BYTES;
 }
 
-/* from: the snapshot that the log goes on from, as it is written again. */
-static uint64_t from(const struct raft_shard *rs)
+uint64_t shard_recover_index(const struct raft_shard *rs)
 {
 	return max_u64(raft_base(rs->raft), min_u64(rs->applied, raft_commit(rs->raft)));
 }
@@ -203,9 +200,9 @@ bool raft_shard_restate(const struct replica *r, uint64_t *cursor, struct checkp
 	}
 	ret->kind = CHECKPOINT_RAFT;
 	if (*cursor < AT_ENTRIES) {
-		raft_restate(rs->raft, from(rs), ret->data, core);
+		raft_restate(rs->raft, shard_recover_index(rs), ret->data, core);
 		ret->raft = core[*cursor - 1];
-		*cursor = *cursor == 1 ? 2 : AT_ENTRIES + from(rs) + 1;
+		*cursor = *cursor == 1 ? 2 : AT_ENTRIES + shard_recover_index(rs) + 1;
 		if (ret->raft.kind == RAFT_RECORD_HARD || ret->raft.entry.index != 0)
 			return true;
 	}
@@ -246,14 +243,15 @@ struct replica_log raft_shard_log(const struct replica *r)
 	const struct raft_shard *rs = raft_shard_of(r);
 	bool logs = rs->receive.active && rs->receive.logged_seq != 0;
 	uint64_t copy = logs ? rs->receive.logged_seq : UINT64_MAX;
-	uint64_t index = from(rs) + 1, seq = UINT64_MAX;
+	uint64_t index = shard_recover_index(rs) + 1, seq = UINT64_MAX;
 
 	if (index <= raft_last(rs->raft))
 		seq = max_u64(raft_entry_seq(rs->raft, index),
 			      index <= rs->again_to ? rs->again_seq : 0);
 	return (struct replica_log) { .needs = copy,
 				      .needs_entries = min_u64(seq, copy),
-				      .open_bytes = raft_bytes_after(rs->raft, from(rs)) };
+				      .open_bytes =
+					      raft_bytes_after(rs->raft, shard_recover_index(rs)) };
 }
 
 void raft_shard_log_tell(struct replica *r, enum log_news news, uint64_t value)
@@ -309,8 +307,7 @@ static bool recover_state(struct replica *r, const uint8_t *data, uint32_t bytes
 	if (rs->log_kind != LOG_PARTLY && !raft_recover_lacks(rs->raft)) /* it is known already */
 		return true;
 	rs->log_kind = LOG_WHOLE;
-	rs->is_void = raft_shard_state_is_void(data, bytes);
-	raft_set_void(rs->raft, rs->is_void);
+	rs->is_void = rs->erased = raft_shard_state_is_void(data, bytes);
 	jump_to(rs, load_u64(data));
 	r->floor = load_u64(data + 8);
 	rs->dropped = load_u64(data + 16);
@@ -354,7 +351,7 @@ struct recover_result raft_shard_recover(struct replica *r, const struct recover
 			raft_recover_partly(rs->raft);
 		break;
 	case RECOVER_RESET:
-		raft_shard_void(r);
+		recover_reset(r);
 		break;
 	case RECOVER_FORGET: /* entries up to its version had been applied, and find it there */
 	case RECOVER_RAFT:

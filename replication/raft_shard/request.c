@@ -79,8 +79,8 @@ static const struct session_outcome *outcome_of(struct replica *r, struct reques
 }
 
 /*
- * in_doubt: this node has dropped its state in this life, and not applied as much again: it may
- * have executed anything that it is asked for, and lost the answer.
+ * A snapshot has moved the state back, and the node has not applied as much again. It may have
+ * executed any request and lost the outcome.
  */
 static bool in_doubt(const struct raft_shard *rs)
 {

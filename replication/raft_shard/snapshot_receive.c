@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * How a node comes by what the log in memory no longer tells it: it fetches that from the leader,
- * chunk by chunk, several under way (fetch_stream.h), while both go on. First the session table as
- * it was at one index, the start; then the keys, each as it is when its turn comes, which may be
- * later. What was applied to a key between the start and its copy the node meets again in the log,
- * and skips by the key's version (skip, apply.c). When the last key is there, the session table
- * goes into the log on disk, in one go: so however long the copy takes, nothing there has to wait
- * for its end. Of keys it gets those newer than what it has applied itself; all of them, into an
- * empty store, when the donor has forgotten tombstones since then, or when it has nothing to rely
- * on. hermes/join.c says why there are two kinds of copy.
+ * The receiver of a snapshot: a follower that needs entries which the leader no longer has. It
+ * fetches the leader's state in chunks (fetch_stream.h) while the leader keeps serving.
+ *
+ * A pass first fetches the session table as of one index, the start. It then fetches each key as it
+ * is at that moment, and merges it into the store (snapshot_merge.c). A key may thus be newer than
+ * the start; apply.c skips the entries that it already reflects. The session table is logged last,
+ * so that a long transfer does not hold up compaction.
  */
 #include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 #define RECEIVE_TRIES_MAX 8u  /* asked in vain so often: begin again with whoever leads */
 #define RECEIVE_WALKS_MAX 32u /* for want of room, in one pass */
+#define IDLE_WALKS_MAX	  2u  /* the second one may use the reserve of store and log */
+#define PRUNE_STEPS	  64u /* in one poll iteration */
 
 /* ---- sessions as bytes ----------------------------------------------------------------------- */
 
@@ -98,9 +98,10 @@ static void install(struct replica *r, uint64_t start, uint64_t floor, uint64_t 
 	forget_local(r, &table, dropped > rs->applied);
 	session_unpacked(&r->sessions, false, r->now_ns);
 	rs->dropped = dropped;
-	r->floor = max_u64(r->floor, floor);
+	/* A floor above the start stems from pruning, which the completed full pass supersedes. */
+	r->floor = r->floor > start ? floor : max_u64(r->floor, floor);
 	rs->applied = start;
-	rs->is_void = false;
+	rs->is_void = rs->erased = false;
 	raft_set_void(rs->raft, false);
 	for (uint32_t i = 0; i < rs->entries_max; i++)
 		rs->size_to[i] = rs->size;
@@ -133,7 +134,9 @@ static void begin(struct replica *r)
 	*p = (struct snapshot_receive) { .active = true,
 					 .donor = RAFT_NODE_NONE,
 					 .streams = p->streams,
-					 .lacks_room = p->lacks_room };
+					 .mark = p->mark + 1,
+					 .exhausted = p->exhausted && !p->active };
+	snapshot_merge_update_void(r);
 	fetch_streams_begin(&p->streams, r->config.join_streams, session_places(r));
 	if (leader >= r->config.node_count || leader == r->config.node) {
 		p->streams.list[0].ask_ns = r->now_ns + r->config.retransmit_ns;
@@ -142,7 +145,18 @@ static void begin(struct replica *r)
 	rs->send.active = false;
 	p->donor = leader;
 	p->donor_incarnation = r->peers[leader].incarnation;
-	p->above = rs->is_void || p->lacks_room ? 0 : rs->applied;
+	p->whole = rs->is_void;
+	p->above = p->whole ? 0 : rs->applied;
+}
+
+/* Ends the pass without a result. The next one starts after the delay. */
+static void abandon(struct replica *r, uint64_t delay_ns)
+{
+	struct snapshot_receive *p = &raft_shard_of(r)->receive;
+
+	p->active = false;
+	p->resume_ns = r->now_ns + delay_ns;
+	snapshot_merge_update_void(r);
 }
 
 /*
@@ -163,12 +177,6 @@ static void stay(struct replica *r, struct actions *a)
 	m->ts.writer = FETCH_KEYS;
 }
 
-/* is_again: all was copied there before, and what has changed since is asked for. */
-static bool is_again(const struct snapshot_receive *p, const struct fetch_stream *stream)
-{
-	return p->phase == RECEIVE_KEYS && stream->cursor < p->again;
-}
-
 static void ask(struct replica *r, struct fetch_stream *stream, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -185,7 +193,7 @@ static void ask(struct replica *r, struct fetch_stream *stream, struct actions *
 	}
 	m = replica_send(r, a, replica_bit(p->donor), WIRE_FETCH);
 	m->id = fetch_stream_ask(&p->streams, stream, r->now_ns, r->config.retransmit_ns);
-	m->ts.version = (sessions && !first) || is_again(p, stream) ? p->start : p->above;
+	m->ts.version = first ? p->above : sessions ? p->start : p->walk_above;
 	m->ts.writer = sessions ? FETCH_SESSIONS : FETCH_KEYS;
 }
 
@@ -194,7 +202,7 @@ static struct fetch_stream *answered(struct replica *r, const struct event *ev)
 {
 	struct snapshot_receive *p = &raft_shard_of(r)->receive;
 
-	if (!p->active || p->phase >= RECEIVE_COPIED || raft_shard_leads(raft_shard_of(r)) ||
+	if (!p->active || p->phase > RECEIVE_KEYS || raft_shard_leads(raft_shard_of(r)) ||
 	    ev->header->from != p->donor || ev->header->from_incarnation != p->donor_incarnation)
 		return NULL;
 	return fetch_stream_asked(&p->streams, ev->message->id >> 32);
@@ -245,9 +253,10 @@ static void finish(struct replica *r, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct snapshot_receive *p = &rs->receive;
-	uint64_t applied = rs->is_void ? 0 : rs->applied;
+	uint64_t applied = rs->erased ? 0 : rs->applied;
 
-	p->active = p->lacks_room = false;
+	p->active = p->exhausted = false;
+	rs->knew = max_u64(rs->knew, applied);
 	r->counters.joins++;
 	effects_tell(r, a);
 	install(r, p->start, p->floor, rs->stage_dropped);
@@ -256,12 +265,15 @@ static void finish(struct replica *r, struct actions *a)
 	shard_request_retry_all(r);
 }
 
-/* is_newer: what was copied leads further than what this node has applied. */
+/*
+ * Whether the snapshot is recent enough to install. A void state may move back, as far as the log
+ * reaches: a new leader may be unable to commit anything newer without this node.
+ */
 static bool is_newer(const struct raft_shard *rs)
 {
 	const struct snapshot_receive *p = &rs->receive;
 
-	return rs->is_void ? p->start >= raft_base(rs->raft) : p->start > rs->applied;
+	return rs->is_void ? p->start >= shard_recover_index(rs) : p->start > rs->applied;
 }
 
 /* pack: the copied sessions from p->logged (slot << 16 | place) on; 0: there are none left. */
@@ -290,7 +302,7 @@ static void log_sessions(struct replica *r, struct actions *a)
 
 	rs->more = true;
 	if (!is_newer(rs)) {
-		p->active = false;
+		abandon(r, 0);
 	} else if (p->logged_seq == 0) {
 		effects_tell(r, a);
 		p->logged_seq = r->persist_next;
@@ -303,6 +315,67 @@ static void log_sessions(struct replica *r, struct actions *a)
 	}
 }
 
+static void begin_walk(struct replica *r, uint64_t above)
+{
+	struct snapshot_receive *p = &raft_shard_of(r)->receive;
+
+	p->phase = RECEIVE_KEYS;
+	p->walk_above = above;
+	p->deferred = 0;
+	p->resized = false;
+	fetch_streams_begin(&p->streams, r->config.join_streams, r->config.join_places);
+}
+
+/*
+ * Walks again if keys were deferred. If they do not fit at all, the receiver pauses until the donor
+ * has dropped the pass and can collect tombstones, so that deleting keys resolves the shortage.
+ */
+static void end_walk(struct replica *r)
+{
+	struct snapshot_receive *p = &raft_shard_of(r)->receive;
+
+	p->walks++;
+	p->idle_walks = p->resized ? 0 : p->idle_walks + 1;
+	p->exhausted = !p->resized || p->walks >= RECEIVE_WALKS_MAX;
+	if (p->deferred == 0) {
+		p->phase = RECEIVE_COPIED;
+		p->bytes = session_bytes(&raft_shard_of(r)->stage);
+	} else if (p->idle_walks < IDLE_WALKS_MAX && p->walks <= RECEIVE_WALKS_MAX) {
+		begin_walk(r, min_u64(p->deferred - 1, p->start));
+	} else {
+		abandon(r, 2 * snapshot_send_timeout_ns(r));
+	}
+}
+
+/* Pruning follows the first walk of a full pass, or of a pass that is short of space. */
+static void end_keys(struct replica *r)
+{
+	struct snapshot_receive *p = &raft_shard_of(r)->receive;
+
+	if (p->walks != 0 || (!p->whole && p->deferred == 0)) {
+		end_walk(r);
+		return;
+	}
+	p->phase = RECEIVE_PRUNE;
+	if (p->whole)
+		snapshot_merge_set_void(r);
+}
+
+void snapshot_receive_on_walk(struct replica *r, const struct event *ev, struct actions *a)
+{
+	struct snapshot_receive *p = &raft_shard_of(r)->receive;
+
+	if (p->prune_steps == 0)
+		return;
+	snapshot_merge_prune(r, ev, a);
+	p->prune_at = ev->walk_next;
+	p->prune_steps = p->prune_at == WALK_END ? 0 : p->prune_steps - 1;
+	if (p->prune_at != WALK_END)
+		return;
+	p->resume_ns = 0;
+	end_walk(r);
+}
+
 static void advance(struct replica *r, struct fetch_stream *stream, struct actions *a)
 {
 	struct snapshot_receive *p = &raft_shard_of(r)->receive;
@@ -311,13 +384,15 @@ static void advance(struct replica *r, struct fetch_stream *stream, struct actio
 		return;
 	fetch_stream_answered(&p->streams, stream, r->now_ns);
 	if (!fetch_stream_advance(&p->streams, stream)) {
-		if (p->phase == RECEIVE_KEYS) {
-			p->phase = RECEIVE_COPIED;
-			p->bytes = session_bytes(&raft_shard_of(r)->stage);
+		if (!is_newer(raft_shard_of(r))) {
+			abandon(r, r->config.retransmit_ns);
 			return;
 		}
-		p->phase = RECEIVE_KEYS;
-		fetch_streams_begin(&p->streams, r->config.join_streams, r->config.join_places);
+		if (p->phase == RECEIVE_KEYS) {
+			end_keys(r);
+			return;
+		}
+		begin_walk(r, p->above);
 		stream = &p->streams.list[0];
 	}
 	if (stream->open)
@@ -327,25 +402,13 @@ static void advance(struct replica *r, struct fetch_stream *stream, struct actio
 void snapshot_receive_on_copy(struct replica *r, const struct event *ev, struct actions *a)
 {
 	const struct wire_message *m = ev->message;
-	struct entry *e = ev->entry;
 	bool awaited = raft_shard_of(r)->receive.phase == RECEIVE_KEYS;
 	/* Stubs are of the other engine. */
 	struct fetch_stream *stream = awaited && !(m->flags & WIRE_STUB) ? take(r, ev) : NULL;
 
 	if (!stream)
 		return;
-	if (m->ts.version > e->version) {
-		must((uint32_t)e->key_bytes + m->value_bytes <= e->blob_capacity);
-		if (m->value_bytes)
-			memcpy(e->blob + e->key_bytes, m->value, m->value_bytes);
-		e->value_bytes = m->value_bytes;
-		e->flags = m->flags & (ENTRY_FLAGS & ~ENTRY_RMW);
-		e->version = m->ts.version;
-		e->writer = RAFT_SHARD_WRITER;
-		e->base = 0;
-		e->outcome = 0;
-		replica_persist(r, e, (struct request_id) { 0, 0 }, a);
-	}
+	snapshot_merge_key(r, ev->entry, m, a);
 	advance(r, stream, a);
 }
 
@@ -370,21 +433,6 @@ void snapshot_receive_on_copy_session(struct replica *r, const struct event *ev,
 	advance(r, stream, a);
 }
 
-/* empty: entries and sessions go: they are not those of any index any more. */
-static void empty(struct replica *r, struct actions *a)
-{
-	struct raft_shard *rs = raft_shard_of(r);
-	struct action *action = replica_action(a, ACTION_RESET);
-
-	action->persist_seq = r->persist_next++;
-	r->counters.resets++;
-	r->emptied++;
-	rs->knew = max_u64(rs->knew, rs->applied);
-	raft_shard_void(r);
-	effects_forget(rs);
-	rs->receive.above = 0;
-}
-
 void snapshot_receive_on_copied(struct replica *r, const struct event *ev, struct actions *a)
 {
 	const struct wire_message *m = ev->message;
@@ -393,8 +441,6 @@ void snapshot_receive_on_copied(struct replica *r, const struct event *ev, struc
 
 	if (!stream || m->ts.version > RAFT_INDEX_MAX || !fetch_stream_end(stream, m, WALK_MAX))
 		return;
-	if (is_again(p, stream)) /* what follows was not copied before */
-		stream->next = min_u32(stream->next, p->again);
 	if (p->start != 0 && m->ts.version != p->start) {
 		begin(r); /* the donor's sessions are of another index by now */
 		return;
@@ -409,11 +455,11 @@ void snapshot_receive_on_copied(struct replica *r, const struct event *ev, struc
 	}
 	begun(r, m->ts.version, a);
 	p->floor = max_u64(p->floor, load_u64(m->value));
-	/* Later, keys that this pass has brought would go, too: then another one begins. */
 	if (p->phase == RECEIVE_SESSIONS && !p->whole &&
-	    (p->lacks_room || (m->value[WIRE_COPIED_FLAGS] & WIRE_COPIED_WHOLE))) {
+	    (m->value[WIRE_COPIED_FLAGS] & WIRE_COPIED_WHOLE)) {
 		p->whole = true;
-		empty(r, a);
+		p->above = 0;
+		r->counters.resets++;
 	}
 	advance(r, stream, a);
 }
@@ -439,46 +485,15 @@ void snapshot_receive_recover(struct replica *r, const struct raft_record *recor
 	}
 }
 
-/*
- * walk_again: keys that were copied may have been deleted since, and others come in their place: so
- * this copy may hold more than its donor ever did. What has changed where it has been is asked for,
- * then it goes on. False: that has brought too little.
- */
-static bool walk_again(struct replica *r)
-{
-	struct snapshot_receive *p = &raft_shard_of(r)->receive;
-	uint32_t been = WALK_END;
-
-	if (p->phase == RECEIVE_SESSIONS)
-		return false;
-	for (uint32_t i = 0; i < p->streams.count && p->phase == RECEIVE_KEYS; i++)
-		if (p->streams.list[i].open)
-			been = min_u32(been, p->streams.list[i].cursor);
-	if (been < p->again || p->phase == RECEIVE_LOGGED)
-		return true; /* it has not come that far again */
-	if (been == p->again || p->walks == RECEIVE_WALKS_MAX)
-		return false;
-	p->walks++;
-	p->again = been;
-	p->phase = RECEIVE_KEYS;
-	fetch_streams_begin(&p->streams, r->config.join_streams, r->config.join_places);
-	return true;
-}
-
-/*
- * raft_shard_makes_way: keys come in another order than they were written and deleted in: there may
- * be no room for new ones beside those that are still to go. So a pass empties the store first; and
- * what goes while it copies, goes here before the rest is copied.
- */
 bool raft_shard_makes_way(struct replica *r)
 {
 	struct snapshot_receive *p = &raft_shard_of(r)->receive;
 
-	if (!raft_shard_copying(r))
+	if (!raft_shard_copying(r) || p->exhausted)
 		return false;
-	if (p->active && p->whole)
-		return walk_again(r);
-	p->lacks_room = needs(r);
+	/* The sessions do not fit. Keys that were deleted since the start may free the space. */
+	if (p->active && p->phase == RECEIVE_COPIED)
+		begin_walk(r, p->start);
 	return true;
 }
 
@@ -510,12 +525,18 @@ void snapshot_receive_tick(struct replica *r, struct actions *a)
 
 	snapshot_send_expire(r);
 	if (!needs(r) || raft_shard_leads(raft_shard_of(r))) {
-		p->active = p->lacks_room = false;
+		p->active = p->exhausted = false;
+		p->prune_steps = 0;
+		p->resume_ns = 0;
 		return;
 	}
-	if (p->active && p->lacks_room && !p->whole && p->phase != RECEIVE_SESSIONS)
-		begin(r);
-	if (p->active && p->phase >= RECEIVE_COPIED) {
+	if (r->now_ns < p->resume_ns)
+		return;
+	if (p->active && p->phase == RECEIVE_PRUNE) {
+		p->prune_steps = PRUNE_STEPS;
+		p->resume_ns = r->now_ns + 1;
+	}
+	if (p->active && p->phase > RECEIVE_KEYS) {
 		stay(r, a); /* the log from the start on is needed next */
 		if (p->phase == RECEIVE_LOGGED)
 			log_sessions(r, a);
@@ -541,6 +562,8 @@ uint64_t snapshot_receive_deadline_ns(const struct replica *r)
 	const struct raft_shard *rs = raft_shard_of(r);
 	uint64_t deadline = rs->send.active ? rs->send.until_ns : UINT64_MAX;
 
+	if (rs->receive.active ? rs->receive.phase == RECEIVE_PRUNE : rs->receive.resume_ns != 0)
+		return min_u64(deadline, rs->receive.resume_ns);
 	if (!rs->receive.active)
 		return deadline;
 	if (rs->receive.phase == RECEIVE_LOGGED)

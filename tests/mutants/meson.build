@@ -60,7 +60,7 @@ mutant_units = [
   'membership_lease', 'membership_odd', 'membership_rival', 'moved', 'neighbour',
   'netdev_memif', 'pace', 'pieces', 'plan', 'raft', 'raft_conf', 'raft_crowded',
   'raft_lease', 'raft_old_copy', 'raft_order', 'raft_shard', 'raft_shard_delete',
-  'raft_shard_session', 'raft_shard_story', 'raft_shard_void', 'raft_throttle',
+  'raft_shard_session', 'raft_shard_story', 'raft_shard_void', 'raft_snapshot', 'raft_throttle',
   'raft_witness', 'record', 'replica', 'scan', 'scrub', 'service', 'service_late',
   'service_rivals', 'service_survivors', 'service_versions', 'service_wait',
   'service_workers', 'session', 'session_copy', 'slow', 'store', 'superblock', 'survivor',

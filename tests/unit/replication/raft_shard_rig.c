@@ -59,6 +59,15 @@ static struct entry *entry_of(uint8_t n, uint8_t key, bool make)
 	return e;
 }
 
+uint32_t rig_keys(uint8_t n)
+{
+	uint32_t count = 0;
+
+	for (uint8_t k = 0; k < RIG_KEYS; k++)
+		count += rig.node[n].present[k] && rig.node[n].e[k].version != 0;
+	return count;
+}
+
 int64_t rig_value(uint8_t n, uint8_t key)
 {
 	const struct entry *e = entry_of(n, key, false);
@@ -165,9 +174,10 @@ static void log_append(uint8_t n, const struct action *x)
 		rec->bytes = x->entry->value_bytes;
 		data = entry_value(x->entry);
 	} else {
-		assert_int_equal(x->kind, ACTION_RESET);
-		memset(node->present, 0, sizeof(node->present));
-		node->resets++;
+		assert_int_equal(x->kind, ACTION_VOID);
+		rec->key = (uint8_t)(x->entry - node->e);
+		rec->version = x->message.ts.version;
+		node->present[rec->key] = false;
 	}
 	rec->data = malloc(rec->bytes + 1u);
 	if (rec->bytes)
@@ -220,6 +230,18 @@ static void execute(uint8_t n, const struct actions *a)
 	}
 }
 
+/* Fills in the entries of a node's store from `at` on whose version is above `above`. */
+static void walk(uint8_t n, uint32_t at, uint64_t above, struct event *ev)
+{
+	static struct entry *found[WALK_MAX];
+
+	for (ev->walk_count = 0; at < RIG_KEYS && ev->walk_count < WALK_MAX; at++)
+		if (rig.node[n].present[at] && rig.node[n].e[at].version > above)
+			found[ev->walk_count++] = &rig.node[n].e[at];
+	ev->walk = found;
+	ev->walk_next = at < RIG_KEYS ? at : WALK_END;
+}
+
 static void step(uint8_t n, struct event *ev)
 {
 	struct rig_node *node = &rig.node[n];
@@ -237,6 +259,9 @@ static void step(uint8_t n, struct event *ev)
 
 			ev->kind = EVENT_APPLY;
 			ev->entry = entry_of(n, key_of(m->key), m->type != WIRE_GET);
+		} else if (next == STEP_WALK) {
+			ev->kind = EVENT_WALK;
+			walk(n, a.walk_from, 0, ev);
 		} else {
 			ev->kind = EVENT_TICK;
 		}
@@ -278,7 +303,7 @@ static void recover_forget(uint8_t n, const struct rig_record *rec)
 							 .message = &(struct wire_message) {
 								 .ts.version = rec->version } }));
 	e = entry_of(n, rec->key, false);
-	if (e && e->version == rec->version)
+	if (e && e->version <= rec->version)
 		node->present[rec->key] = false;
 	replica_recover(node->r,
 			&(struct recovered) { .kind = RECOVER_NOTE,
@@ -399,6 +424,13 @@ void rig_record(uint8_t n, const struct raft_record *raft)
 	if (bytes)
 		memcpy(rec->data, raft->entry.data, bytes);
 	node->log_durable = node->log_count;
+}
+
+void rig_erase(uint8_t n)
+{
+	assert_null(rig.node[n].r);
+	*log_next(&rig.node[n]) = (struct rig_record) { .kind = ACTION_RESET };
+	rig.node[n].log_durable = rig.node[n].log_count;
 }
 
 void rig_pause(uint8_t n, uint64_t ms)
@@ -707,7 +739,6 @@ static void give(struct packet *p)
 				 .from = p->from,
 				 .to = p->to };
 	struct event ev = { .header = &h };
-	struct entry *walk[WALK_MAX];
 	struct raft_message raft;
 	uint32_t offset = 0;
 	uint64_t above;
@@ -724,16 +755,10 @@ static void give(struct packet *p)
 	p->m.key = p->data;
 	p->m.value = p->data + p->m.key_bytes;
 	if (p->m.type == WIRE_COPY)
-		ev.entry = entry_of(p->to, key_of(p->m.key), true);
-	if (p->m.type == WIRE_FETCH && replica_walk(rig.node[p->to].r, &p->m, &above)) {
-		uint32_t at = (uint32_t)p->m.id;
-
-		for (; at < RIG_KEYS && ev.walk_count < WALK_MAX; at++)
-			if (rig.node[p->to].present[at] && rig.node[p->to].e[at].version > above)
-				walk[ev.walk_count++] = &rig.node[p->to].e[at];
-		ev.walk = walk;
-		ev.walk_next = at < RIG_KEYS ? at : WALK_END;
-	}
+		ev.entry = entry_of(p->to, key_of(p->m.key),
+				    rig.keys_max == 0 || rig_keys(p->to) < rig.keys_max);
+	if (p->m.type == WIRE_FETCH && replica_walk(rig.node[p->to].r, &p->m, &above))
+		walk(p->to, (uint32_t)p->m.id, above, &ev);
 	step(p->to, &ev);
 }
 

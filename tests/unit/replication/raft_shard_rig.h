@@ -50,7 +50,7 @@ struct rig_node {
 	uint64_t session[RIG_CLIENTS_MAX + 1];
 	uint64_t opening_ns[RIG_CLIENTS_MAX + 1];
 	uint64_t sure_ns[RIG_CLIENTS_MAX + 1]; /* wire_sure_from_ns */
-	uint32_t resets, forgotten;
+	uint32_t forgotten;
 	uint64_t paused_ns, stale_ns; /* stopped until; and what it takes the time for then */
 };
 
@@ -83,13 +83,14 @@ struct rig_world {
 	struct wire_message result; /* of the last reply to one of them */
 	uint8_t result_value[VALUE_BYTES_MAX];
 	uint32_t results;
-	uint32_t prior;	  /* of requests made by hand */
-	uint64_t old_ns;  /* likewise: first sent then, before this session was open; 0: now */
-	bool by_hand;	  /* no client does anything by itself */
-	uint64_t hand_id; /* the first of those requests: what is older the client made itself */
-	bool greedy;	  /* tombstones are collected as soon as can be */
-	uint32_t room;	  /* for new keys in each store; 0: it never runs out */
-	bool quiet;	  /* clients begin nothing new */
+	uint32_t prior;	   /* of requests made by hand */
+	uint64_t old_ns;   /* likewise: first sent then, before this session was open; 0: now */
+	bool by_hand;	   /* no client does anything by itself */
+	uint64_t hand_id;  /* the first of those requests: what is older the client made itself */
+	bool greedy;	   /* tombstones are collected as soon as can be */
+	uint32_t room;	   /* for new keys in each store; 0: it never runs out */
+	uint32_t keys_max; /* a snapshot finds no entry for further keys; 0: no limit */
+	bool quiet;	   /* clients begin nothing new */
 	bool old_logs; /* starts read logs as those of format 3, which do not say what entries did
 			*/
 	uint8_t asked; /* bitmap: nodes that clients use */
@@ -107,6 +108,8 @@ void rig_crash(uint8_t n);
 void rig_wipe(uint8_t n);
 /* rig_record: one more record in the log of a node that is down. */
 void rig_record(uint8_t n, const struct raft_record *raft);
+/* Appends the RESET record of release 0.1.0 to the log of a node that is down. */
+void rig_erase(uint8_t n);
 void rig_pause(uint8_t n, uint64_t ms);
 /* rig_run: so much time passes. rig_until: until cond, or the test fails after ms. */
 void rig_run(uint64_t ms);
@@ -117,6 +120,7 @@ void rig_cut(uint8_t a, uint8_t b, bool on);
 void rig_heal(void);
 void rig_view(const struct view *v);
 uint64_t rig_rand(uint64_t below);
+uint32_t rig_keys(uint8_t n); /* including tombstones */
 int64_t rig_value(uint8_t n, uint8_t key);
 /* rig_check_same: all nodes hold the same, sessions included. */
 void rig_check_same(void);

@@ -349,7 +349,7 @@ static void copies_what_the_log_lacks(void **state)
 	assert_true(behind > 0);
 	assert_false(replica_status(rig.node[away].r).copying);
 	assert_true(replica_counters(rig.node[away].r)->joins > 0);
-	assert_int_equal(rig.node[away].resets, 0);
+	assert_int_equal(replica_counters(rig.node[away].r)->resets, 0);
 	rig_finish();
 	rig_end();
 }

@@ -247,7 +247,7 @@ static void waited_for_without_state(void **state)
 	rig.delay_max_us = 6000; /* the copy takes long enough for the node to try again */
 	rig_heal();
 	rig_run(600);
-	assert_int_equal(rig.node[n].resets, 1);
+	assert_int_equal(replica_counters(rig.node[n].r)->resets, 1);
 	assert_int_equal(rig_value(l, COUNTER), sum);
 	assert_int_equal(rig.result.status, STATUS_EVICTED);
 	rig_end();

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A node that has dropped its entries for a full copy (WIRE_COPIED_WHOLE): it has its log still,
- * and votes with it; it does not lead, acknowledges nothing, and asks for nothing in its clients'
- * name.
+ * A node whose state is void, here because release 0.1.0 erased it for a full snapshot. It votes
+ * with its log, but does not lead, acknowledge entries or propose updates.
  */
 #include "tests/unit/replication/raft_shard_rig.h"
 
@@ -30,27 +29,21 @@ static void begin(uint64_t seed, uint8_t *ret_away)
 	*ret_away = (uint8_t)((rig_leader() + 1) % 3);
 }
 
-/* drops: it copies over a slow network, and has just dropped its entries; whom from. */
-static uint8_t drops(uint8_t away)
-{
-	struct rig_node *node = &rig.node[away];
-
-	rig.delay_max_us = 3000;
-	for (uint32_t ms = 0; node->resets == 0 && ms < 1000; ms++)
-		rig_run(1);
-	assert_int_equal(node->resets, 1);
-	assert_true(empty(away));
-	assert_true(rig_leader() >= 0 && rig_leader() != away);
-	return (uint8_t)rig_leader();
-}
-
-/* come_back: a node that is down starts when the others have forgotten deletes, and drops all. */
+/* Starts an erased node after a long absence, on a slow network. Returns its donor. */
 static uint8_t come_back(uint8_t away)
 {
 	rig_run(3000);
+	rig_erase(away);
 	rig_start(away, 0);
 	assert_true(raft_last(replica_raft(rig.node[away].r)) > 1);
-	return drops(away);
+	rig.delay_max_us = 3000;
+	for (uint32_t ms = 0; raft_shard_of(rig.node[away].r)->receive.start == 0; ms++) {
+		assert_true(ms < 1000);
+		rig_run(1);
+	}
+	assert_true(empty(away));
+	assert_true(rig_leader() >= 0 && rig_leader() != away);
+	return (uint8_t)rig_leader();
 }
 
 /* emptied: a node that came back and has just dropped its entries. *ret_leader: its donor. */
@@ -327,8 +320,7 @@ static void reads_outlive_it(void **state)
 
 /*
  * Who knows nothing cannot say up to where it knew its clients (beyond index 2^32 the low half of
- * that would be taken for another index): it takes nothing, and its clients go elsewhere. That
- * nothing became of it this node cannot tell, either.
+ * that would be taken for another index): it takes nothing, and its clients go elsewhere.
  */
 static void asks_for_nothing(void **state)
 {
@@ -339,7 +331,7 @@ static void asks_for_nothing(void **state)
 	rig.quiet = true;
 	rig_request(away, WIRE_PUT, 30, 1000, "x", (struct op_ts) { 0, 0 });
 	assert_int_equal(rig.result.id, 1000);
-	assert_int_equal(rig.result.status, STATUS_UNKNOWN);
+	assert_int_equal(rig.result.status, STATUS_NOT_SERVING);
 	for (uint32_t ms = 0; ms < 2000 && empty(away); ms++)
 		rig_run(1);
 	assert_false(empty(away));
@@ -351,9 +343,8 @@ static void asks_for_nothing(void **state)
 }
 
 /*
- * S-ONCE: it executed an update whose answer was lost, and dropped its state in the same life: a
- * copy of that request is not told that it was not applied, and nothing more certain than that
- * before this node has applied as much again, whatever else it would refuse it for.
+ * The outcome of an update survives a full snapshot. If a snapshot has moved the state back, the
+ * node answers UNKNOWN where it would otherwise refuse.
  */
 static void denies_nothing_it_may_have_done(void **state)
 {
@@ -370,14 +361,8 @@ static void denies_nothing_it_may_have_done(void **state)
 		rig_cut(away, n, n != away);
 	rig_run(3000);
 	rig_heal();
-	(void)drops(away);
-	by_hand(away, 1000);
-	assert_int_equal(rig.result.status, STATUS_UNKNOWN);
-	by_hand(away, 1001); /* this one it has not seen; it cannot know that */
-	assert_int_equal(rig.result.status, STATUS_UNKNOWN);
-	for (uint32_t ms = 0; ms < 2000 && empty(away); ms++)
-		rig_run(1);
-	assert_false(empty(away));
+	rig_run(500);
+	assert_int_equal(replica_counters(rig.node[away].r)->resets, 1);
 	by_hand(away, 1000);
 	assert_int_equal(rig.result.status, STATUS_OK);
 	assert_int_equal((int64_t)load_u64(rig.result_value), sum);
@@ -391,90 +376,6 @@ static void denies_nothing_it_may_have_done(void **state)
 	by_hand(away, 1002);
 	assert_int_equal(rig.result.status, STATUS_UNKNOWN);
 	rig_end();
-}
-
-/*
- * All may have changed while a node was away: if it has no room for what is new beside what it
- * holds, that goes first, also when it has begun to copy.
- */
-static void makes_way_for_a_copy(void **state)
-{
-	(void)state;
-	for (uint32_t wait_ms = 0; wait_ms < 40; wait_ms += 20) {
-		struct rig_node *node;
-		uint32_t again = 0;
-		uint8_t away;
-
-		rig_begin(3, 4, 0);
-		rig.clients = 12;
-		rig_run(500);
-		away = (uint8_t)((rig_leader() + 1) % 3);
-		node = &rig.node[away];
-		assert_false(replica_makes_way(node->r));
-		rig_crash(away);
-		rig_run(4000);
-		rig.delay_max_us = 3000;
-		rig_start(away, 0);
-		rig_run(wait_ms);
-		assert_true(replica_makes_way(node->r));
-		for (uint32_t ms = 0; node->resets == 0 && ms < 1000; ms++) {
-			assert_true(replica_makes_way(node->r));
-			rig_run(1);
-		}
-		assert_int_equal(node->resets, 1);
-		assert_false(replica_makes_way(node->r)); /* there is nothing left */
-		/* Later there is what was deleted since it came; so that is asked for, and goes. */
-		for (uint32_t ms = 0; replica_status(node->r).copying && ms < 1000; ms++) {
-			again += replica_makes_way(node->r);
-			rig_run(1);
-		}
-		assert_true(again > 0);
-		rig.delay_max_us = 100;
-		rig_finish();
-		assert_int_equal(node->resets, 1);
-		rig_end();
-	}
-}
-
-/* copies_keys: this node copies what is newer than what it has, and some of it is there. */
-static bool copies_keys(const struct rig_node *node)
-{
-	const struct snapshot_receive *p = &raft_shard_of(node->r)->receive;
-
-	return p->active && p->phase == RECEIVE_KEYS &&
-	       replica_counters(node->r)->copies_merged > 8;
-}
-
-/* What it has copied in this pass goes, too: so another one begins, whatever arrives meanwhile. */
-static void makes_way_in_the_midst(void **state)
-{
-	uint32_t caught = 0;
-
-	(void)state;
-	for (uint64_t seed = 1; seed <= 4 * SEEDS; seed++) {
-		struct rig_node *node;
-		uint8_t away;
-
-		rig_begin(3, seed, 0);
-		rig.clients = 12;
-		rig_run(500);
-		away = (uint8_t)((rig_leader() + 1) % 3);
-		node = &rig.node[away];
-		rig_crash(away);
-		rig_run(2000);
-		rig.delay_max_us = 3000;
-		rig_start(away, 0);
-		for (uint32_t ms = 0; ms < 300 && !copies_keys(node); ms++)
-			rig_run(1);
-		if (copies_keys(node)) {
-			caught++;
-			assert_true(replica_makes_way(node->r));
-		}
-		rig.delay_max_us = 100;
-		rig_finish();
-		rig_end();
-	}
-	assert_true(caught > SEEDS);
 }
 
 /*
@@ -526,8 +427,6 @@ int main(void)
 		cmocka_unit_test(reads_outlive_it),
 		cmocka_unit_test(asks_for_nothing),
 		cmocka_unit_test(denies_nothing_it_may_have_done),
-		cmocka_unit_test(makes_way_for_a_copy),
-		cmocka_unit_test(makes_way_in_the_midst),
 		cmocka_unit_test(deletes_forgotten_in_the_midst),
 	};
 

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* snapshot.h: the state of a snapshot transfer at the receiver and at the donor. */
+#ifndef CAIRN_REPLICATION_RAFT_SHARD_SNAPSHOT_H
+#define CAIRN_REPLICATION_RAFT_SHARD_SNAPSHOT_H
+
+#include "replication/core/fetch_stream.h"
+#include "replication/core/replica_common.h"
+
+/*
+ * One pass of a receiver. A pass fetches the session table and then walks the donor's keys, more
+ * than once if some did not fit.
+ *
+ *   SESSIONS --> KEYS --> PRUNE --> COPIED --> LOGGED
+ *                 ^---------+---------+  short of space
+ */
+struct snapshot_receive {
+	bool active;
+	enum receive_phase {
+		RECEIVE_SESSIONS,
+		RECEIVE_KEYS,
+		RECEIVE_PRUNE,	/* removing keys that the donor no longer has */
+		RECEIVE_COPIED, /* waiting for log space for the sessions */
+		RECEIVE_LOGGED, /* writing the sessions to the log */
+	} phase;
+	uint8_t donor;
+	uint32_t donor_incarnation;
+	struct fetch_streams streams;
+	uint64_t stay_ns; /* when the next keepalive is due */
+	bool whole;	  /* a full pass: it fetches every key */
+	uint32_t mark;	  /* entry.period of the keys that the donor has sent in this pass */
+	uint64_t start;	  /* index of the donor's session table; 0: not known yet */
+	uint64_t floor;	  /* the donor's tombstone floor */
+	uint64_t above;	  /* the pass covers versions above this */
+
+	uint32_t walks;	      /* completed in this pass */
+	uint32_t idle_walks;  /* consecutive walks that changed the size of no key */
+	uint64_t walk_above;  /* the current walk requests versions above this */
+	uint64_t deferred;    /* lowest version that the current walk has deferred; 0: none */
+	bool resized;	      /* the current walk has added, removed or resized a key */
+	bool exhausted;	      /* another walk would free no space */
+	uint32_t prune_at;    /* PRUNE: cursor in the local store */
+	uint32_t prune_steps; /* PRUNE: steps left before the worker does other work */
+	uint64_t resume_ns;   /* the next pass, or slice of pruning, does not start before this */
+
+	uint64_t bytes;	     /* COPIED, LOGGED: session_bytes() of the received table */
+	uint64_t logged_seq; /* log sequence of the BEGIN record; 0: not written yet */
+	uint32_t logged;     /* next session to write: slot << 16 | outcome */
+};
+
+/* The pass that a donor is serving. Its session table as of `start` is preserved copy-on-write. */
+struct snapshot_send {
+	bool active;
+	uint8_t to;
+	uint32_t to_incarnation;
+	uint32_t chunk; /* number of the request that started the pass */
+	uint64_t start;
+	uint64_t until_ns;		    /* the pass ends if the receiver is silent until then */
+	uint64_t dropped;		    /* raft_shard.dropped as of `start` */
+	uint64_t frozen[SESSIONS_MAX / 64]; /* bitmap: slots saved in raft_shard.stage */
+};
+
+/* ---- snapshot_merge.c ------------------------------------------------------------------------ */
+
+/* Merges a COPY into its entry, or defers it. `e` is NULL if the key has no entry. */
+void snapshot_merge_key(struct replica *r, struct entry *e, const struct wire_message *m,
+			struct actions *a);
+
+/* Removes the obsolete keys among those of an EVENT_WALK. */
+void snapshot_merge_prune(struct replica *r, const struct event *ev, struct actions *a);
+
+/* Derives raft_shard.is_void from the state that the log on disk describes. */
+void snapshot_merge_update_void(struct replica *r);
+
+/* Marks the state void until the current pass ends. */
+void snapshot_merge_set_void(struct replica *r);
+
+/* Whether the snapshot fits only without the unapplied Raft entries, and they may be dropped. */
+bool snapshot_merge_drops_log(const struct replica *r);
+
+#endif

@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A snapshot is merged into the receiver's keys, so an interrupted transfer loses nothing. */
+#include "tests/unit/replication/raft_shard_rig.h"
+
+/* Keys below KEPT never change. While AWAY is down, those up to OLD give way to those up to NEW. */
+#define KEPT 10u
+#define OLD  25u
+#define NEW  40u
+#define HOT  (NEW - 1)
+
+#define LEADER 0
+#define THIRD  1
+#define AWAY   2
+
+#define RUN_UNTIL(condition)                                          \
+	for (uint32_t waited = 0; !(condition); waited++, rig_run(1)) \
+	assert_true(waited < 5000)
+
+static uint64_t request;
+
+static struct raft_shard *shard(uint8_t n)
+{
+	return raft_shard_of(rig.node[n].r);
+}
+
+static void update(enum wire_type type, uint8_t key)
+{
+	rig_request(LEADER, type, key, ++request, type == WIRE_PUT ? "7" : NULL,
+		    (struct op_ts) { 0, 0 });
+	RUN_UNTIL(rig.result.id == request);
+	assert_int_equal(rig.result.status, STATUS_OK);
+}
+
+static void update_range(enum wire_type type, uint8_t from, uint8_t to)
+{
+	for (uint8_t key = from; key < to; key++)
+		update(type, key);
+}
+
+static void restart(uint8_t n)
+{
+	rig_crash(n);
+	rig_start(n, 0);
+}
+
+/* AWAY starts after missing more than the log holds, including deletes that left no tombstone. */
+static void fall_behind(bool new_term)
+{
+	request = 0;
+	rig_begin(3, 1, 0);
+	rig.greedy = true;
+	RUN_UNTIL(rig_leader() == LEADER);
+	update_range(WIRE_PUT, 0, OLD);
+	rig_run(5);
+	rig_crash(AWAY);
+	if (new_term)
+		restart(LEADER);
+	RUN_UNTIL(rig_leader() == LEADER);
+	update_range(WIRE_DEL, KEPT, OLD);
+	update_range(WIRE_PUT, OLD, NEW);
+	for (uint32_t i = 0; i < 300; i++)
+		update(WIRE_PUT, HOT);
+	assert_int_equal(rig_keys(LEADER), KEPT + NEW - OLD);
+	rig.in_order = true;
+	rig.delay_max_us = 1000;
+	rig_start(AWAY, 0);
+}
+
+static void assert_kept(void)
+{
+	for (uint8_t key = 0; key < KEPT; key++)
+		assert_int_equal(rig_value(AWAY, key), 7);
+}
+
+static void finish(void)
+{
+	rig_settle(10000);
+	rig_check_same();
+	rig_end();
+}
+
+/* The receiver recovers its keys from every prefix of the records that a transfer writes. */
+static void crash_at_any_record_keeps_keys(void **state)
+{
+	struct rig_node *node = &rig.node[AWAY];
+	uint32_t voids = 0;
+	bool last = false;
+
+	(void)state;
+	for (uint32_t records = 1; !last; records++) {
+		fall_behind(false);
+		RUN_UNTIL(shard(AWAY)->receive.start != 0);
+		uint32_t keep = node->log_count + records;
+
+		RUN_UNTIL(replica_counters(node->r)->joins == 1);
+		last = keep == node->log_count;
+		node->log_durable = keep;
+		node->writing = 0;
+		restart(AWAY);
+		assert_kept();
+		/* Without a key that the next entries refer to, nothing may be applied. */
+		if (rig_value(AWAY, KEPT) == 0 && shard(AWAY)->applied < shard(LEADER)->applied)
+			assert_true(shard(AWAY)->is_void);
+		voids += shard(AWAY)->is_void;
+		finish();
+	}
+	assert_true(voids >= OLD - KEPT);
+}
+
+static void full_store_prunes_first(void **state)
+{
+	(void)state;
+	fall_behind(false);
+	rig.keys_max = OLD;
+	RUN_UNTIL(shard(AWAY)->receive.start != 0);
+	for (uint32_t ms = 0; ms < 100; ms++, rig_run(1))
+		assert_kept();
+	assert_int_equal(replica_counters(rig.node[AWAY].r)->joins, 1);
+	assert_int_equal(replica_counters(rig.node[AWAY].r)->join_voided, OLD - KEPT);
+	finish();
+}
+
+static void deletes_let_an_oversized_snapshot_fit(void **state)
+{
+	(void)state;
+	fall_behind(false);
+	rig.keys_max = OLD - 5;
+	RUN_UNTIL(!replica_makes_way(rig.node[AWAY].r));
+	rig_run(3000);
+	assert_true(replica_status(rig.node[AWAY].r).copying);
+	assert_kept();
+	update_range(WIRE_DEL, OLD, OLD + 5);
+	finish();
+}
+
+static void void_receiver_elects_the_next_donor(void **state)
+{
+	(void)state;
+	fall_behind(false);
+	replica_limits(rig.node[AWAY].r)->defer_growth = true;
+	RUN_UNTIL(!replica_makes_way(rig.node[AWAY].r));
+	assert_int_equal(rig_keys(AWAY), KEPT);
+	rig_wipe(LEADER);
+	restart(THIRD);
+	restart(AWAY);
+	assert_true(shard(AWAY)->is_void);
+	finish();
+}
+
+/* Entries of an older term stay unapplied, and may be the second copy of acknowledged writes. */
+static void full_log_drops_entries_only_with_two_other_disks(void **state)
+{
+	struct replica_limits *limits;
+
+	(void)state;
+	fall_behind(true);
+	limits = replica_limits(rig.node[AWAY].r);
+	limits->defer_growth = limits->log_exhausted = true;
+	rig_cut(AWAY, THIRD, true);
+	rig_run(500);
+	assert_int_not_equal(replica_log(rig.node[AWAY].r).open_bytes, 0);
+	rig_heal();
+	RUN_UNTIL(replica_log(rig.node[AWAY].r).open_bytes == 0);
+	rig_run(5);
+	restart(AWAY);
+	assert_true(shard(AWAY)->is_void);
+	finish();
+}
+
+/* After an unsafe recovery a survivor may hold a version that the new leader never had. */
+static void abandoned_version_is_replaced(void **state)
+{
+	(void)state;
+	fall_behind(false);
+	RUN_UNTIL(shard(AWAY)->receive.active);
+	rig.node[AWAY].e[0].version = replica_status(rig.node[LEADER].r).floor;
+	finish();
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(crash_at_any_record_keeps_keys),
+		cmocka_unit_test(full_store_prunes_first),
+		cmocka_unit_test(deletes_let_an_oversized_snapshot_fit),
+		cmocka_unit_test(void_receiver_elects_the_next_donor),
+		cmocka_unit_test(full_log_drops_entries_only_with_two_other_disks),
+		cmocka_unit_test(abandoned_version_is_replaced),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
