@@ -36,7 +36,7 @@ struct view {
 	uint8_t recovered;
 	uint8_t witnesses; /* bitmap: vote without data (raft engine); take no part in Hermes */
 	uint8_t slow;	   /* raft engine: bitmap of members that should lead no shard now */
-	uint8_t homes;	   /* bitmap of the nodes for data, absent ones too, unless drained */
+	uint8_t homes;	   /* bitmap of the nodes for data, including absent and drained ones */
 	/* Fewer members than copies asked for: updates are refused, none completes (M-MIN-SIZE). */
 	bool read_only;
 	uint8_t copies_min; /* raft engine: that many copies; updates wait, or are refused */

@@ -65,6 +65,11 @@ static bool configure(struct replica *r, struct actions *a)
 		want.voters &= (uint8_t)~replica_bit(n);
 		want.learners |= replica_bit(n);
 	}
+	/*
+	 * A drained node keeps its vote, also while it returns as a shadow. Without it, three nodes
+	 * would have two voters, and losing either would stop the shard for good.
+	 */
+	want.voters |= c->voters & v->homes;
 	/* While none of them that holds data may vote, those who vote now stay. */
 	if ((want.voters & (uint8_t)~v->witnesses) == 0)
 		want.voters |= c->voters;
@@ -149,7 +154,7 @@ static bool transfer(struct replica *r, struct actions *a)
 	struct raft_event ev = { .kind = RAFT_EVENT_TRANSFER, .node = preferred(r, UINT8_MAX) };
 	uint8_t both = replica_bit(r->config.node) | replica_bit(ev.node);
 	bool slow = (r->view.slow & replica_bit(r->config.node)) != 0;
-	bool unfit = slow || shard_connectivity_best(r, both) == replica_bit(ev.node);
+	bool unfit = slow || !r->member || shard_connectivity_best(r, both) == replica_bit(ev.node);
 	uint64_t patience_ns = unfit ? 0 : calm_ns(r);
 
 	/* Who is away relieves nobody. */

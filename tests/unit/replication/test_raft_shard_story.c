@@ -785,9 +785,43 @@ static void what_may_get_nowhere_waits(void **state)
 	rig_end();
 }
 
+/* One node is drained and another is lost. The remaining two are a majority with every write. */
+static void drained_node_keeps_its_vote(void **state)
+{
+	(void)state;
+	for (uint8_t drained = 0; drained < 3; drained++) {
+		uint8_t lost = (uint8_t)((drained + 1) % 3), left = (uint8_t)((drained + 2) % 3);
+
+		rig_begin(3, 1, 0);
+		rig.clients = 4;
+		rig.asked = replica_bit(left);
+		rig_run(500);
+		rig.view.epoch++;
+		rig.view.homes = 7;
+		rig.view.members &= (uint8_t)~replica_bit(drained);
+		rig.view.copies_min = 2;
+		rig_view(&rig.view);
+		rig_run(100);
+		assert_true(rig_leader() == lost || rig_leader() == left);
+		rig_wipe(lost);
+		rig_run(500);
+		assert_int_equal(rig_leader(), left);
+		rig.quiet = true;
+		rig_settle(1000);
+		rig_request(left, WIRE_PUT, RIG_COUNTERS, 100000, "1", (struct op_ts) { 0, 0 });
+		rig_run(20);
+		assert_int_equal(rig.result.id, 100000);
+		assert_int_equal(rig.result.status, STATUS_OK);
+		rig_check_same();
+		rig_check_counts();
+		rig_end();
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(drained_node_keeps_its_vote),
 		cmocka_unit_test(state_before_its_index),
 		cmocka_unit_test(a_copy_holds_no_log),
 		cmocka_unit_test(versions_stay),
