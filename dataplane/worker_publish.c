@@ -70,7 +70,8 @@ void worker_publish(struct worker *w)
 	memset(c->leader, RAFT_NODE_NONE, sizeof(c->leader));
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		c->lag[n] = n == w->base.sb.node ? 0 : STATS_LAG_UNKNOWN;
-	c->led = c->copying = 0;
+	c->led = c->throttled = 0;
+	c->copying = 0;
 	for (uint16_t i = 0; i < w->base.shard_count; i++) {
 		const struct replica *r = w->base.own[i];
 		struct replica_status status = replica_status(r);
@@ -80,6 +81,7 @@ void worker_publish(struct worker *w)
 			c->leader[w->base.shard[i]] = raft_leader(replica_raft(r));
 			measure_lag(c, replica_raft(r), w->base.sb.node);
 			c->copying += status.copying;
+			c->throttled += status.throttled;
 		}
 		c->linked_peers += (uint32_t)__builtin_popcount(status.there);
 		c->ops_open += replica_ops(r);

@@ -74,7 +74,8 @@ struct worker_stats {
 	uint32_t keys_expired; /* it wraps; earlier releases say 0, as the upper half of ops_open */
 	uint8_t leader[SHARDS_MAX]; /* engine raft: of its shards: node, RAFT_NODE_NONE: unknown */
 	uint32_t space;		    /* enum space */
-	uint32_t led;		    /* engine raft: of its shards, those that this node leads */
+	uint16_t led;		    /* engine raft: of its shards, those that this node leads */
+	uint16_t throttled;	    /* of those, the throttled ones; release 0.1.0 writes 0 */
 	uint32_t copying;     /* engine raft: of its shards, those that copy what their log lacks */
 	uint16_t log_wait;    /* enum stats_wait; earlier releases say 0 */
 	uint16_t log_wait_ds; /* then: tenths of a second, so far; UINT16_MAX: or more */

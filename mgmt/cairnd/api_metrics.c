@@ -120,6 +120,7 @@ static void tell_cluster(struct scrape *s)
 	one(s, "cairn_server_is_learner", c != NULL, c && is_state(s, c->node, CTL_NODE_LEARNER));
 	one(s, "cairn_server_leader_changes_seen_total", true, m->leader_changes);
 	one(s, "cairn_server_shards_led", c && c->engine == ENGINE_RAFT, s->sum.led);
+	one(s, "cairn_server_shards_throttled", c && c->engine == ENGINE_RAFT, s->sum.throttled);
 }
 
 static void tell_members(struct scrape *s)
@@ -251,6 +252,7 @@ static void add_worker(struct worker_stats *sum, const struct worker_stats *w)
 	for (uint8_t n = 0; n < NODES_MAX && w->led != 0; n++)
 		sum->lag[n] = max_u64(sum->lag[n], w->lag[n]);
 	sum->led += w->led;
+	sum->throttled += w->throttled;
 	sum->disk_error |= w->disk_error;
 	sum->reads_voided += w->reads_voided;
 	sum->keys_expired += w->keys_expired;

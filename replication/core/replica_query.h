@@ -32,10 +32,11 @@ struct replica_limits {
 };
 
 struct replica_status {
-	bool linked;  /* this node is a member of the view; Raft engine: it knows the leader */
-	bool joined;  /* this shadow has all committed updates on disk and can be promoted */
-	bool retired; /* this node was excluded from the write set and must restart */
-	bool copying; /* Raft engine: lags beyond the in-memory log, so reads wait */
+	bool linked;	/* this node is a member of the view; Raft engine: it knows the leader */
+	bool joined;	/* this shadow has all committed updates on disk and can be promoted */
+	bool retired;	/* this node was excluded from the write set and must restart */
+	bool copying;	/* Raft engine: lags beyond the in-memory log, so reads wait */
+	bool throttled; /* Raft engine: this leader limits its commit rate */
 	bool others_have_room; /* all other members are reachable and report free space */
 	uint8_t there;	       /* bitmap of peers heard from recently */
 	/*

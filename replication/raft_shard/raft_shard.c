@@ -600,6 +600,7 @@ void raft_shard_status(const struct replica *r, struct replica_status *s)
 {
 	s->joined = raft_shard_joined(r);
 	s->copying = raft_shard_copying(r);
+	s->throttled = raft_shard_of(r)->throttle.gap_ns != 0;
 	s->holders = holders_of(r);
 	s->raft_nodes = nodes_of(r);
 	s->unapplied = raft_shard_unapplied(r);

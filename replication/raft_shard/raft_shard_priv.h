@@ -222,6 +222,7 @@ struct raft_shard {
 
 	struct snapshot_receive receive;
 	struct snapshot_send send;
+	struct snapshot_progress progress;
 	struct throttle throttle;
 	uint8_t packs[PACKS_MAX][PACK_BYTES];
 };

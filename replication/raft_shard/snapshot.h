@@ -59,6 +59,14 @@ struct snapshot_send {
 	uint64_t frozen[SESSIONS_MAX / 64]; /* bitmap: slots saved in raft_shard.stage */
 };
 
+/* The furthest point that the current receiver has reached, over all passes of its turn. */
+struct snapshot_progress {
+	uint64_t applied;     /* as reported at the start of a pass */
+	uint64_t position;    /* highest cursor requested since; those of keys have bit 32 set */
+	uint64_t advanced_ns; /* when either last increased */
+	uint8_t stalls[NODES_MAX]; /* turns that a node has lost since it last caught up */
+};
+
 /* ---- snapshot_merge.c ------------------------------------------------------------------------ */
 
 /* Merges a COPY into its entry, or defers it. `e` is NULL if the key has no entry. */

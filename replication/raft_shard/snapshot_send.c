@@ -6,6 +6,8 @@
  */
 #include "replication/raft_shard/raft_shard_priv.h"
 
+#define STALLS_MAX 16u
+
 static void pack_one(uint8_t *out, const struct session_outcome *o)
 {
 	memset(out, 0, PACK_ONE);
@@ -76,6 +78,44 @@ void snapshot_send_keep(struct raft_shard *rs, uint32_t slot)
 	memcpy(window, rs->sessions.list[slot].window, rs->sessions.window * sizeof(*window));
 }
 
+/* Neither a keepalive nor repeating the beginning of an interrupted pass counts as progress. */
+static void track_progress(struct replica *r, const struct wire_message *fetch)
+{
+	struct snapshot_progress *p = &raft_shard_of(r)->progress;
+	uint32_t cursor = (uint32_t)fetch->id;
+	uint64_t position = (uint64_t)(fetch->ts.writer == FETCH_KEYS) << 32 | cursor;
+
+	if (position == 0 && fetch->ts.version > p->applied)
+		p->applied = fetch->ts.version;
+	else if (position <= p->position || cursor == WALK_END)
+		return;
+	p->position = position;
+	p->advanced_ns = r->now_ns;
+}
+
+/*
+ * Whether the current receiver has stalled long enough for `waiter` to take its turn. The timeout
+ * doubles with each turn that the waiter has lost itself. Healthy nodes therefore come first, and
+ * two slow nodes cannot interrupt each other forever.
+ */
+static bool is_stalled(const struct replica *r, uint8_t waiter)
+{
+	const struct snapshot_progress *p = &raft_shard_of(r)->progress;
+
+	return r->now_ns - p->advanced_ns >= (2 * snapshot_send_timeout_ns(r) << p->stalls[waiter]);
+}
+
+static void begin_turn(struct replica *r, uint8_t node)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	struct snapshot_progress *p = &rs->progress;
+
+	if (rs->send.active && is_stalled(r, node) && p->stalls[rs->send.to] < STALLS_MAX)
+		p->stalls[rs->send.to]++;
+	p->applied = p->position = 0;
+	p->advanced_ns = r->now_ns;
+}
+
 /*
  * has_to_wait: another node copies, or has its copy and needs the throttle to catch up with the
  * log. One that has had its throttle may go on for ever, so it gives way to one that has not;
@@ -88,7 +128,7 @@ static bool has_to_wait(const struct replica *r, uint8_t node)
 
 	if (shard_throttle_is_for_other(r, node))
 		return true;
-	if (!v->active || v->to == node)
+	if (!v->active || v->to == node || is_stalled(r, node))
 		return false;
 	if (v->start >= raft_base(raft_shard_of(r)->raft))
 		return true;
@@ -113,6 +153,8 @@ static bool admit(struct replica *r, const struct wire_header *h, uint32_t chunk
 	}
 	if (same && chunk <= v->chunk)
 		return false;
+	if (!v->active || v->to != h->from)
+		begin_turn(r, h->from);
 	*v = (struct snapshot_send) { .active = true,
 				      .to = h->from,
 				      .to_incarnation = h->from_incarnation,
@@ -201,6 +243,7 @@ void snapshot_send_on_fetch(struct replica *r, const struct event *ev, struct ac
 	    v->to_incarnation != ev->header->from_incarnation)
 		return;
 	v->until_ns = r->now_ns + snapshot_send_timeout_ns(r);
+	track_progress(r, fetch);
 	if (first)
 		shard_throttle_on_pass(r, v->to, fetch->ts.version);
 	if (sessions)
@@ -227,6 +270,8 @@ void snapshot_send_expire(struct replica *r)
 	struct snapshot_send *v = &rs->send;
 	bool has_it = raft_shard_leads(rs) && raft_match(rs->raft, v->to) >= v->start;
 
+	if (v->active && has_it)
+		rs->progress.stalls[v->to] = 0;
 	if (v->active && (has_it || r->now_ns >= v->until_ns))
 		v->active = false;
 }

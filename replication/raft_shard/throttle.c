@@ -6,24 +6,28 @@
  * next death would stop the shard: so the leader halves the rate at which it commits, pass by pass,
  * as hypervisors do to move a busy machine. Updates wait in the log meanwhile.
  *
- * A node that is sick must not hold the others up for good. So the rate has a floor, the leader
- * gives up if even that is too much, and it throttles for one node a fifth of the time at most. The
- * rest is counted by node: one that has waited for its turn must not pay for the one before it.
+ * The rate falls as far as the receiver needs. To protect clients from a faulty receiver, the
+ * throttle lasts only while passes keep completing, and is active for at most a fifth of the time
+ * per node.
  */
 #include "replication/raft_shard/raft_shard_priv.h"
 
-/* At the lowest rate no update waits longer in the log than either: clients give up soon. */
+/* An update waits in the log for at most the shorter of these, because clients time out. */
 #define WAIT_ELECTIONS 50u
 #define WAIT_MAX_NS    1000000000ull
+
+/* A pass that fails although it spans only this fraction of the log has another problem. */
+#define SHORT_PASS_SHARE 32u
 
 #define PATIENCE_TIMES 4u /* a pass may take so many times as long as the one before */
 #define REST_TIMES     4u /* no throttle for so many times as long as the last one lasted */
 
-static uint64_t gap_max_ns(const struct replica *r)
+bool shard_throttle_is_backlogged(const struct replica *r)
 {
+	const struct raft_shard *rs = raft_shard_of(r);
 	uint64_t wait_ns = min_u64(WAIT_ELECTIONS * r->config.raft.election_ns, WAIT_MAX_NS);
 
-	return wait_ns / raft_shard_open_max(&r->config);
+	return (raft_last(rs->raft) - raft_commit(rs->raft)) * rs->throttle.gap_ns >= wait_ns;
 }
 
 void shard_throttle_end(struct replica *r)
@@ -49,13 +53,13 @@ static void slow_down(struct replica *r, uint64_t entries, uint64_t took_ns)
 
 	if (shard_throttle_rests(r, t->node))
 		return;
-	if (t->gap_ns == gap_max_ns(r) && entries >= t->entries) {
+	if (entries <= r->config.raft.entries_max / SHORT_PASS_SHARE) {
 		shard_throttle_end(r);
 		return;
 	}
 	if (t->gap_ns == 0)
 		t->since_ns = r->now_ns;
-	t->gap_ns = min_u64(2 * max_u64(t->gap_ns, took_ns / entries + 1), gap_max_ns(r));
+	t->gap_ns = 2 * max_u64(t->gap_ns, took_ns / entries + 1);
 }
 
 /* passed: the node has finished a pass, and needs another one. */

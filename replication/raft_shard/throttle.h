@@ -25,6 +25,8 @@ void shard_throttle_on_wait(struct replica *r, uint8_t node);
 bool shard_throttle_is_for_other(const struct replica *r, uint8_t node);
 /* shard_throttle_rests: this node has had its throttle, and gets none for now. */
 bool shard_throttle_rests(const struct replica *r, uint8_t node);
+/* Whether a new entry would wait too long for its commit at the current rate. */
+bool shard_throttle_is_backlogged(const struct replica *r);
 /* shard_throttle_turn: with every tick; true: it took a step of raft. */
 bool shard_throttle_turn(struct replica *r, struct actions *a);
 uint64_t shard_throttle_deadline_ns(const struct replica *r);

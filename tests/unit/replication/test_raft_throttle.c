@@ -12,7 +12,7 @@
 
 /* Bytes a second of the copy: a pass takes a fifth of a second, or eight. */
 #define SLOW	 150000u
-#define HOPELESS 4000u
+#define CRAWLING 4000u
 
 static uint64_t copy_bytes_per_s;
 static uint8_t away;
@@ -40,7 +40,7 @@ static uint64_t committed(void)
 
 static bool is_throttled(void)
 {
-	return shard_of(rig_leader())->throttle.gap_ns != 0;
+	return replica_status(&shard_of(rig_leader())->common).throttled;
 }
 
 static bool is_back(void)
@@ -228,30 +228,76 @@ static void ends_when_the_copy_stands_still(void **state)
 	run_until(is_throttled, 2000);
 	rig.node[away].r->config.join_bytes_per_s = 1;
 	rig_run(4000);
+	assert_true(shard_throttle_rests(&shard_of(rig_leader())->common, away));
 	assert_true(updates(100) > usual * 3 / 4);
 	rig_crash(away);
 	end();
 }
 
-/* Not even at the lowest rate does the log last for one pass. */
-static void gives_up_on_a_hopeless_node(void **state)
+/* One pass takes as long as clients need to fill the log a hundred times. */
+static void returns_however_long_a_pass_takes(void **state)
 {
-	uint64_t usual = begin(HOPELESS), throttled_ms = 0;
-	const struct replica *leader = &shard_of(rig_leader())->common;
-	uint64_t least = raft_shard_open_max(&leader->config);
+	uint64_t usual = begin(CRAWLING);
 
 	(void)state;
 	run_until(is_throttled, 60000);
-	for (; is_throttled(); throttled_ms += 2000) {
-		assert_true(updates(2000) >= least * 9 / 10);
-		assert_true(throttled_ms < 200000);
+	for (uint32_t seconds = 0; !is_back(); seconds++) {
+		assert_true(updates(1000) > 0);
+		assert_true(seconds < 200);
 	}
-	assert_false(is_back());
-	/* Four more passes: after two it would begin again. */
-	for (uint32_t i = 0; i < 32; i++)
-		assert_true(updates(1000) > 10 * usual * 3 / 4);
-	rig_crash(away);
-	copy_bytes_per_s = 0;
+	rig_run(100);
+	assert_true(updates(100) > usual * 3 / 4);
+	end();
+}
+
+/* The first receiver either stalls or keeps restarting. It never completes a pass. */
+static void stalled_receiver_loses_its_turn(void **state)
+{
+	(void)state;
+	for (int restarts = 0; restarts < 2; restarts++) {
+		uint8_t first;
+
+		begin_with(5, restarts ? CRAWLING : 1);
+		first = take_away(1, 5);
+		away = take_away(2, 5);
+		rig_run(400);
+		rig.quiet = true;
+		rig_start(first, 0);
+		rig_run(200);
+		assert_int_equal(shard_of(rig_leader())->send.to, first);
+		rig_start(away, 0);
+		rig.node[away].r->config.join_bytes_per_s = SLOW;
+		for (uint32_t ms = 0; !is_back(); ms += 200) {
+			assert_true(ms < 4000);
+			if (restarts) {
+				rig_crash(first);
+				rig_start(first, 0);
+			}
+			rig_run(200);
+		}
+		rig_crash(first);
+		copy_bytes_per_s = 0;
+		end();
+	}
+}
+
+/* The rate limit of each receiver causes pauses that look like a stall. */
+static void two_slow_receivers_both_return(void **state)
+{
+	uint8_t node[2];
+
+	(void)state;
+	begin_with(5, CRAWLING / 4);
+	for (int i = 0; i < 2; i++)
+		node[i] = take_away(i + 1, 5);
+	rig_run(400);
+	rig.quiet = true;
+	for (int i = 0; i < 2; i++)
+		rig_start(node[i], 0);
+	rig_run(10000);
+	assert_true(shard_of(rig_leader())->progress.stalls[node[0]] > 0);
+	rig.clients = 0;
+	rig_settle(200000);
 	end();
 }
 
@@ -272,8 +318,12 @@ static void a_hopeless_node_gives_way(void **state)
 	rig_start(first, 0);
 	run_until(is_throttled, 2000);
 	rig.node[first].r->config.join_bytes_per_s = 1;
-	rig_start(second, 0);
 	run_until(is_free, 4000);
+	rig_run(200); /* the log outruns its pass */
+	raft_shard_of(rig.node[rig_leader()].r)->progress.advanced_ns = rig.now;
+	rig_start(second, 0);
+	rig_run(300);
+	assert_int_equal(shard_of(rig_leader())->send.to, second);
 	away = second;
 	run_until(is_back, 2500);
 	rig_crash(first);
@@ -287,7 +337,7 @@ static void a_last_pass_does_not_give_way(void **state)
 	uint8_t second;
 
 	(void)state;
-	begin_with(5, HOPELESS);
+	begin_with(5, CRAWLING);
 	leader = raft_shard_of(rig.node[rig_leader()].r);
 	away = take_away(1, 5);
 	second = take_away(2, 5);
@@ -316,7 +366,9 @@ int main(void)
 		cmocka_unit_test(the_third_takes_over_from_the_second),
 		cmocka_unit_test(ends_when_the_node_dies),
 		cmocka_unit_test(ends_when_the_copy_stands_still),
-		cmocka_unit_test(gives_up_on_a_hopeless_node),
+		cmocka_unit_test(returns_however_long_a_pass_takes),
+		cmocka_unit_test(stalled_receiver_loses_its_turn),
+		cmocka_unit_test(two_slow_receivers_both_return),
 		cmocka_unit_test(a_hopeless_node_gives_way),
 		cmocka_unit_test(a_last_pass_does_not_give_way),
 	};
