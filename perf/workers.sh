@@ -7,7 +7,7 @@ set -u
 program=$(cd "${1:?usage: workers.sh BUILD_DIR}" && pwd)/perf/cairn-workers || exit 1
 count=16000 # reads of all workers together
 toggles=()
-for function in rx_turn tx_flush netdev_receive netdev_send; do
+for function in rx_poll tx_flush netdev_receive netdev_send; do
 	toggles+=("--toggle-collect=$function")
 done
 
