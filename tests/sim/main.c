@@ -14,6 +14,7 @@
 
 #define JOBS_MAX	    64u
 #define DISASTERS_SHOW_ALL  1000u
+#define OVERLAPS_SHOW_ALL   1000u
 #define UNCHANGED_BY_CHANCE 6u
 
 #ifdef CAIRN_MUTANTS
@@ -24,7 +25,8 @@ struct options {
 	uint64_t from, count, ops_min, views_min, cuts_min, shrink_events;
 	uint32_t nodes, jobs;
 	enum plan_profile profile;
-	bool trace, digest_only, one, shrink, failover, disaster;
+	int engine; /* enum membership_engine; -1: chosen by the seed */
+	bool trace, events, digest_only, one, shrink, keep_going, no_audits, failover, disaster;
 	const char *history, *replay, *output;
 };
 
@@ -43,28 +45,51 @@ struct board {
 
 static void usage(FILE *out)
 {
-	fputs("usage: cairn-sim [--seeds N] [--from S] [--nodes 1..7] [--profile NAME]\n"
-	      "                 [--jobs J] [--digest-only]\n"
-	      "                 [--ops-min N]: fail with fewer operations checked\n"
-	      "                 [--views-min N] [--partitions-min N]: or with fewer of these\n"
-	      "       cairn-sim --seed S [--nodes 1..7] [--profile NAME] [--trace]\n"
-	      "                 [--history FILE]\n"
-	      "       cairn-sim --replay FILE [--trace] [--history FILE]\n"
+	fputs("usage: cairn-sim [--seeds N] [--from S] [OPTION]...\n"
+	      "       cairn-sim --seed S | --replay FILE [OPTION]...\n"
 	      "       cairn-sim --failover N [--from S] [--nodes 3|5] [--profile service|raft]\n"
-	      "                 N seeds of each fault, production timers: how long others wait\n"
-	      "       --disaster: short seeds that end with the worst night (with --profile: its "
-	      "seeds)\n"
-	      "       --no-shrink: leave a failing seed as it is\n"
-	      "       --shrink-events N: simulate at most N events to make it short (40000000)\n"
-	      "       --output FILE: where its shortest trace goes (sim-SEED.trace)\n"
+	      "\n"
+	      "Simulate a cluster in virtual time, inject faults and check invariants.\n"
+	      "\n"
+	      "What to run:\n"
+	      "  --seeds N           run N seeds (default 100)\n"
+	      "  --from S            start at seed S (default 1)\n"
+	      "  --seed S            run one seed\n"
+	      "  --replay FILE       run a saved trace\n"
+	      "  --profile NAME      choose the workload and the faults (see below)\n"
+	      "  --nodes N           use 1 to 7 nodes (default: chosen by the seed)\n"
+	      "  --engine NAME       use hermes or raft; only with --profile overlap\n"
+	      "  --disaster          end each seed with a total outage and lost disks\n"
+	      "  --failover N        measure failover time, with N seeds for each fault\n"
+	      "  --no-durability     skip the DURABILITY check, to see what a loss leads to\n"
+	      "  --jobs N            use N processes (default: one for each CPU)\n"
 #ifdef CAIRN_MUTANTS
-	      "       --mutant N: with this deliberate fault (tests/mutants)\n"
+	      "  --mutant N          enable deliberate bug N from tests/mutants\n"
 #endif
-	      "A whole cluster in virtual time. Exit: 0 clean, 1 violation or too little done, "
-	      "2 wrong usage.\nProfiles:\n",
+	      "\n"
+	      "Output (the first three need --seed or --replay):\n"
+	      "  --events            print faults, restarts, elections, views and rejoins\n"
+	      "  --trace             also print every frame and client operation\n"
+	      "  --history FILE      write the client history for cairn-check\n"
+	      "  --digest-only       print only the digest of the run\n"
+	      "\n"
+	      "When a seed fails:\n"
+	      "  --keep-going        report it without shrinking, and run the other seeds\n"
+	      "  --no-shrink         do not search for a shorter failing run\n"
+	      "  --shrink-events N   limit that search to N events (default 40000000)\n"
+	      "  --output FILE       save the shortest run here (default sim-SEED.trace)\n"
+	      "\n"
+	      "Required coverage:\n"
+	      "  --ops-min N         fail if fewer than N operations were checked\n"
+	      "  --views-min N       fail if fewer than N views were agreed on\n"
+	      "  --partitions-min N  fail if fewer than N partitions were injected\n"
+	      "\n"
+	      "Exit status: 0 success, 1 violation or too little coverage, 2 usage error.\n"
+	      "\n"
+	      "Profiles:\n",
 	      out);
 	for (int i = 0; i < PROFILE_COUNT; i++)
-		fprintf(out, "  %-15s %s\n", plan_profiles[i][0], plan_profiles[i][1]);
+		fprintf(out, "  %-21s %s\n", plan_profiles[i][0], plan_profiles[i][1]);
 }
 
 static enum plan_profile profile_named(const char *name)
@@ -73,7 +98,20 @@ static enum plan_profile profile_named(const char *name)
 		if (strcmp(plan_profiles[i][0], name) == 0)
 			return (enum plan_profile)i;
 	}
-	fprintf(stderr, "cairn-sim: --profile %s: there is no such one; --help lists them\n", name);
+	fprintf(stderr, "cairn-sim: --profile %s: unknown profile; --help lists the profiles\n",
+		name);
+	exit(2);
+}
+
+static const char *const engine_names[] = { [ENGINE_HERMES] = "hermes", [ENGINE_RAFT] = "raft" };
+
+static int engine_named(const char *name)
+{
+	for (size_t i = 0; i < ARRAY_LEN(engine_names); i++) {
+		if (strcmp(engine_names[i], name) == 0)
+			return (int)i;
+	}
+	fprintf(stderr, "cairn-sim: --engine %s: unknown engine; use hermes or raft\n", name);
 	exit(2);
 }
 
@@ -113,6 +151,14 @@ static void parse_one(struct options *o, int code, const char *name)
 		o->jobs = (uint32_t)number(name, optarg, 1, JOBS_MAX);
 	} else if (code == 't') {
 		o->trace = true;
+	} else if (code == 'e') {
+		o->events = true;
+	} else if (code == 'k') {
+		o->keep_going = true;
+	} else if (code == 'A') {
+		o->no_audits = true;
+	} else if (code == 'g') {
+		o->engine = engine_named(optarg);
 	} else if (code == 'd') {
 		o->digest_only = true;
 	} else if (code == 'h') {
@@ -135,7 +181,7 @@ static void parse_one(struct options *o, int code, const char *name)
 		o->one = true;
 #ifdef CAIRN_MUTANTS
 	} else if (code == 'm') {
-		mutant_active = (int)number(name, optarg, 0, 1000);
+		mutant_active = (int)number(name, optarg, 0, 9999);
 #endif
 	} else {
 		usage(code == 'H' ? stdout : stderr);
@@ -155,6 +201,10 @@ static void parse(int argc, char **argv, struct options *o)
 		{ "partitions-min", required_argument, NULL, 'P' },
 		{ "jobs", required_argument, NULL, 'j' },
 		{ "trace", no_argument, NULL, 't' },
+		{ "events", no_argument, NULL, 'e' },
+		{ "keep-going", no_argument, NULL, 'k' },
+		{ "no-durability", no_argument, NULL, 'A' },
+		{ "engine", required_argument, NULL, 'g' },
 		{ "digest-only", no_argument, NULL, 'd' },
 		{ "history", required_argument, NULL, 'h' },
 		{ "profile", required_argument, NULL, 'p' },
@@ -173,14 +223,20 @@ static void parse(int argc, char **argv, struct options *o)
 	long cores = sysconf(_SC_NPROCESSORS_ONLN);
 	int code, which = 0;
 
-	*o = (struct options) {
-		.from = 1, .count = 100, .shrink = true, .shrink_events = SIM_SHRINK_EVENTS
-	};
+	*o = (struct options) { .from = 1,
+				.count = 100,
+				.engine = -1,
+				.shrink = true,
+				.shrink_events = SIM_SHRINK_EVENTS };
 	o->jobs = cores < 1 ? 1 : cores > JOBS_MAX ? JOBS_MAX : (uint32_t)cores;
 	while ((code = getopt_long(argc, argv, "", longs, &which)) != -1)
 		parse_one(o, code, longs[which].name);
-	if (optind != argc || (!o->one && (o->trace || o->history))) {
+	if (optind != argc || (!o->one && (o->trace || o->events || o->history))) {
 		usage(stderr);
+		exit(2);
+	}
+	if (o->engine >= 0 && o->profile != PROFILE_OVERLAP) {
+		fputs("cairn-sim: --engine requires --profile overlap\n", stderr);
 		exit(2);
 	}
 	if (o->one)
@@ -191,6 +247,7 @@ static void parse(int argc, char **argv, struct options *o)
 
 static void explain(const struct sim *s, const struct options *o)
 {
+	fflush(stdout);
 	fprintf(stderr, "seed %llu: VIOLATION after %llu events: %s\n", (unsigned long long)s->seed,
 		(unsigned long long)s->events, s->violation);
 	fprintf(stderr, "seed %llu: replay: cairn-sim --seed %llu", (unsigned long long)s->seed,
@@ -199,12 +256,16 @@ static void explain(const struct sim *s, const struct options *o)
 		fprintf(stderr, " --nodes %u", o->nodes);
 	if (o->profile != PROFILE_DEFAULT)
 		fprintf(stderr, " --profile %s", plan_profiles[o->profile][0]);
+	if (o->profile == PROFILE_OVERLAP)
+		fprintf(stderr, " --engine %s", engine_names[s->plan.service.engine]);
+	if (o->no_audits)
+		fputs(" --no-durability", stderr);
 	if (o->disaster)
 		fputs(" --disaster", stderr);
 #ifdef CAIRN_MUTANTS
 	fprintf(stderr, " --mutant %d", mutant_active);
 #endif
-	fputs(" --trace\n", stderr);
+	fputs(" --events\n", stderr);
 }
 
 /* shrink: the shortest trace that shows the same violation, into a file. */
@@ -268,7 +329,10 @@ static void work(const struct options *o, struct board *board, uint32_t index)
 		fputs("cairn-sim: out of memory\n", stderr);
 		exit(1);
 	}
-	s->trace = o->trace ? stdout : NULL;
+	s->trace = o->trace || o->events ? stdout : NULL;
+	s->trace_all = o->trace;
+	s->engine = o->engine;
+	s->no_audits = o->no_audits;
 	s->profile = o->profile;
 	s->ends_badly = o->disaster;
 	if (o->history) {
@@ -289,7 +353,9 @@ static void work(const struct options *o, struct board *board, uint32_t index)
 		if (sim_run(s, job->seed, o->nodes, &job->totals))
 			continue;
 		explain(s, o);
-		if (o->shrink)
+		if (o->keep_going)
+			continue;
+		if (o->shrink && !s->trace)
 			shrink(s, o, job->seed);
 		break;
 	}
@@ -356,6 +422,7 @@ static struct sim_totals sum(const struct options *o, const struct job *jobs)
 		SIM_FAULTS(SIM_FAULT)
 #undef SIM_FAULT
 		sim_disasters_add(&t.disasters, &j->disasters);
+		sim_overlaps_add(&t.overlaps, &j->overlaps);
 	}
 	return t;
 }
@@ -404,6 +471,8 @@ static void report(const struct options *o, const struct sim_totals *t, uint64_t
 	       (unsigned long long)t->violations,
 	       (unsigned long long)(t->events * 1000 / (spent_ns / 1000000 + 1)),
 	       (unsigned long long)t->digest);
+	if (o->profile == PROFILE_OVERLAP)
+		sim_overlaps_print(&t->overlaps, stdout);
 	if (!o->disaster)
 		return;
 	printf("disaster:");
@@ -433,6 +502,9 @@ static bool all_drawn(const struct options *o, const struct sim_totals *t)
 {
 	bool all = true;
 
+	if (o->profile == PROFILE_OVERLAP && o->nodes == 0 && o->engine < 0 &&
+	    t->seeds >= OVERLAPS_SHOW_ALL)
+		return sim_overlaps_complete(&t->overlaps);
 	if (!o->disaster || t->seeds < DISASTERS_SHOW_ALL)
 		return true;
 #define SIM_DISASTER(name)                                                \

@@ -258,6 +258,7 @@ const char *const plan_profiles[PROFILE_COUNT][2] = {
 	[PROFILE_PRODUCTION_CONFIRMED] = { "production-confirmed",
 					   "production, with confirmed reads" },
 	[PROFILE_EDITS] = { "edits", "everything, with EDITs, deadlines and wrong wall clocks" },
+	[PROFILE_OVERLAP] = { "overlap", "crashes and disk damage while other nodes recover" },
 };
 
 static void no_net(struct plan *p)
@@ -559,6 +560,10 @@ void plan_draw(struct plan *p, uint64_t seed, uint32_t nodes, enum plan_profile 
 		plan_busy(p, seed, nodes);
 		return;
 	}
+	if (profile == PROFILE_OVERLAP) {
+		plan_overlap(p, seed, nodes);
+		return;
+	}
 	if (full && nodes == 0 && rng_chance(&rng, 450000))
 		nodes = 1; /* its log has more to do than each of several */
 	draw(p, seed, nodes, all || full ? PROFILE_DEFAULT : profile);
@@ -627,6 +632,7 @@ static const struct field fields[] = {
 	FIELD(disk.stall_ns),
 	FIELD(disk.stalls_per_million),
 	FIELD(disk.in_order),
+	FIELD(disk.undo),
 	FIELD(views.lease_ns),
 	FIELD(views.renew_ns),
 	FIELD(views.margin_ns),
@@ -663,6 +669,12 @@ static const struct field fields[] = {
 	FAULT(service.flap),
 	FAULT(service.slow_node),
 	FAULT(service.old_copy),
+	FAULT(overlap.burst),
+	FIELD(overlap.drain_ppm),
+	FIELD(overlap.lost_tail_ppm),
+	FIELD(overlap.corruption_ppm),
+	FIELD(overlap.disk_loss_ppm),
+	FIELD(audit_batches),
 	FIELD(worker.seed),
 	FIELD(worker.retransmit_ns),
 	FIELD(worker.replay_ns),

@@ -64,6 +64,12 @@ struct plan_service {
 	struct plan_fault command, flap, slow_node, old_copy;
 };
 
+/* Overlapping faults (sim_overlap.h). */
+struct plan_overlap {
+	struct plan_fault burst; /* length_ns is the mean outage of a crashed node */
+	uint32_t drain_ppm, lost_tail_ppm, corruption_ppm, disk_loss_ppm; /* chances per fault */
+};
+
 struct plan {
 	uint8_t nodes;
 	uint16_t shards, workers;
@@ -84,6 +90,9 @@ struct plan {
 	struct sim_disk_options disk;
 	struct plan_views views;
 	struct plan_service service;
+	struct plan_overlap overlap;
+	uint32_t
+		audit_batches; /* log writes between two audits of a rejoining node; 0: no audits */
 
 	uint64_t log_bytes; /* of each worker's ring, in segments */
 	uint32_t segment_bytes;
@@ -138,6 +147,7 @@ enum plan_profile {
 	PROFILE_PRODUCTION_RAFT,
 	PROFILE_PRODUCTION_CONFIRMED,
 	PROFILE_EDITS,
+	PROFILE_OVERLAP,
 	PROFILE_COUNT
 };
 
@@ -154,6 +164,9 @@ void plan_fill(struct plan *plan, uint64_t seed);
 
 /* plan_busy: of a seed in which a node is away, and returns while clients write all they can. */
 void plan_busy(struct plan *plan, uint64_t seed, uint32_t nodes);
+
+/* Draw a plan with overlapping faults. If nodes is 0, the cluster has three or five. */
+void plan_overlap(struct plan *plan, uint64_t seed, uint32_t nodes);
 
 /* plan_no_faults: takes all of them out of a plan with the view service. */
 void plan_no_faults(struct plan *plan);

@@ -37,7 +37,11 @@
 	X(demote)     /* node */                                                                   \
 	X(command)    /* node: asked; other: verb, more: of which node; n: value, flags */         \
 	X(slow_disk)  /* node; n: factor; length */                                                \
-	X(old_copy)   /* node; length: the disks of now are put back then; more: 1: reboot */
+	X(old_copy)   /* node; length: the disks of now are put back then; more: 1: reboot */      \
+	X(disk_loss)  /* node, which must be down */                                               \
+	X(bit_flip)   /* node; other: worker; n: in its n-th last write; arg: which bit */         \
+	X(lost_tail)  /* node, which must be down; other: worker; n: number of writes */           \
+	X(availability) /* starts a check; arg: bitmap of the nodes that stay down */
 
 enum script_kind {
 #define SCRIPT_KIND(name) SCRIPT_##name,

@@ -52,6 +52,9 @@ struct sim *sim_create(void)
 	s->rafts = sim_raft_create();
 	s->ballast = sim_ballast_create();
 	s->edits = sim_edits_create();
+	s->acked = sim_acked_create();
+	s->images = sim_images_create();
+	s->engine = -1;
 	s->scratch = aligned_alloc(BLOCK_BYTES, BLOCK_BYTES);
 	s->large = calloc(SIM_CLIENTS_MAX * SIM_SLOTS_MAX, SIM_LARGE_MAX);
 	for (uint32_t n = 0; n < SIM_NODES_MAX; n++) {
@@ -88,6 +91,8 @@ void sim_destroy(struct sim *s)
 	sim_raft_destroy(s->rafts);
 	sim_ballast_destroy(s->ballast);
 	sim_edits_destroy(s->edits);
+	sim_acked_destroy(s->acked);
+	sim_images_destroy(s->images);
 	free(s->scratch);
 	free(s->large);
 	free(s);
@@ -100,7 +105,7 @@ static void reset_node(struct sim_node *n)
 	n->restart_ns = n->disk_error_ns = n->clock_end_ns = SIM_NEVER;
 	n->stale_ns = n->outage_ns = n->tear = n->clock_frozen_ns = 0;
 	n->tried_incarnation = 0;
-	n->damaged = n->blank = false;
+	n->damaged = n->corrupt = n->lost_state = n->blank = false;
 	n->life = n->previous_life = n->lives = 0;
 	n->forgot = n->told = n->old = n->noticed = false;
 	n->copy_ns = SIM_NEVER;
@@ -116,6 +121,26 @@ static void draw_plan(struct sim *s, uint64_t seed, uint32_t nodes)
 		plan_disaster(&s->plan, seed, nodes);
 	else
 		plan_draw(&s->plan, seed, nodes, s->profile);
+	if (s->engine >= 0)
+		s->plan.service.engine = (uint8_t)s->engine;
+	if (s->no_audits)
+		s->plan.audit_batches = 0;
+}
+
+static void reset_disk_checks(struct sim *s)
+{
+	const struct plan *p = &s->plan;
+
+	s->overlaps = (struct sim_overlaps) { 0 };
+	sim_acked_reset(s);
+	sim_durability_reset(s);
+	sim_availability_reset(s);
+	sim_trace(s,
+		  "%s: nodes %u, witness %d, copies_min %u, shards %u, workers %u, keys %u, "
+		  "keys_max %u, log %llu KiB",
+		  sim_is_raft(s) ? "raft" : "hermes", p->nodes, p->service.witness - 1,
+		  p->service.copies_min, p->shards, p->workers, sim_acked_keys(s),
+		  p->worker.store.keys_max, (unsigned long long)p->log_bytes >> 10);
 }
 
 static void reset(struct sim *s, uint64_t seed, uint32_t nodes)
@@ -175,6 +200,7 @@ static void reset(struct sim *s, uint64_t seed, uint32_t nodes)
 	sim_ballast_reset(s);
 	sim_edits_reset(s);
 	sim_load_start(s);
+	reset_disk_checks(s);
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		sim_node_start(s, n);
 	sim_fault_start(s);
@@ -227,6 +253,8 @@ static bool phase_over(const struct sim *s)
 {
 	switch (s->phase) {
 	case PHASE_FAULTS:
+		if (s->availability.active)
+			return false;
 		if (s->plan.return_ns != 0)
 			return s->returned || (s->crashes == 0 && s->now_ns >= s->plan.safety_ns);
 		if (s->plan.ballast != 0 && s->now_ns < s->plan.safety_ns && !sim_ballast_over(s))
@@ -269,7 +297,8 @@ static void next_phase(struct sim *s)
 	s->phase_end_ns = all_ready_ns(s) + PHASE_BOUND_NS;
 	s->phase_end_ns += 20 * 1000000ull * s->plan.edits_ms; /* put off again and again */
 	if (s->plan.service.on)
-		s->phase_end_ns += 33 * s->plan.service.holddown_ns + SLOW_FADES_NS;
+		s->phase_end_ns += 33 * s->plan.service.holddown_ns +
+				   (sim_overlap_is_on(s) ? 0 : SLOW_FADES_NS);
 	sim_trace(s, "phase %u", s->phase);
 	if (s->phase == PHASE_DRAIN)
 		sim_fault_stop(s);
@@ -309,6 +338,9 @@ static void look_quiet(struct sim *s)
 			return;
 	}
 	sim_verify_quiet(s);
+	sim_ballast_quiet(s);
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		sim_durability_audit(s, n);
 	sim_edits_quiet(s);
 	s->phase = PHASE_DONE;
 	s->fault_due_ns = SIM_NEVER;
@@ -337,12 +369,12 @@ static void explain_logs(const struct sim *s, char *out, size_t bytes)
 
 static void stuck(struct sim *s)
 {
-	char why[512] = "", logs[512];
+	char why[768] = "", logs[512];
 	uint32_t busy = 0;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		busy += sim_node_ops(s, n);
-	if (s->plan.service.on && s->phase == PHASE_DRAIN)
+	if (s->plan.service.on)
 		sim_service_explain(s, why, sizeof(why));
 	if (s->phase == PHASE_QUIET && !sim_edits_gone(s))
 		snprintf(why, sizeof(why), "; D-GONE: a key with a deadline is still there");
@@ -477,6 +509,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->abandoned += s->abandoned;
 	t->old_copies += s->copies;
 	sim_disasters_add(&t->disasters, &s->disasters);
+	sim_overlaps_add(&t->overlaps, &s->overlaps);
 	t->unchanged += !sim_view_changed(s);
 	t->slow_nodes += s->injected[SCRIPT_slow_disk];
 	t->elections += sim_raft_elections(s->rafts);

@@ -17,14 +17,18 @@
 #include "tests/sim/plan.h"
 #include "tests/sim/script.h"
 #include "tests/sim/sim_authority.h"
+#include "tests/sim/sim_availability.h"
 #include "tests/sim/sim_ballast.h"
 #include "tests/sim/sim_disaster.h"
 #include "tests/sim/sim_disk.h"
+#include "tests/sim/sim_durability.h"
 #include "tests/sim/sim_edits.h"
 #include "tests/sim/sim_failover.h"
+#include "tests/sim/sim_image.h"
 #include "tests/sim/sim_large.h"
 #include "tests/sim/sim_move.h"
 #include "tests/sim/sim_net.h"
+#include "tests/sim/sim_overlap.h"
 #include "tests/sim/sim_raft.h"
 #include "tests/sim/sim_service.h"
 #include "tests/sim/sim_watch.h"
@@ -61,6 +65,7 @@ struct sim_totals {
 	SIM_FAULTS(SIM_FAULT)
 #undef SIM_FAULT
 	struct sim_disasters disasters;
+	struct sim_overlaps overlaps;
 };
 
 /* One polling thread of a node. */
@@ -102,8 +107,10 @@ struct sim_node {
 	uint64_t stale_ns;	  /* 0, or: the clock was read then, and nothing done since */
 	uint64_t outage_ns, tear; /* of the next crash: how long, and what tears */
 	uint32_t tried_incarnation;
-	bool damaged; /* its disk holds something wrong; until it is formatted */
-	bool blank;   /* formatted since it was a member last */
+	bool damaged;	 /* its disk holds something wrong; until it is formatted */
+	bool corrupt;	 /* a bit of a log was flipped, and the node has not started since */
+	bool lost_state; /* it lost a log or its tail, and has not recovered yet */
+	bool blank;	 /* formatted since it was a member last */
 	/* Its processes (membership/identity.c), and an older copy of its disks (sim_copy.c). */
 	uint32_t life, previous_life, lives;
 	bool forgot; /* its superblock says so; told: its process was, and it will */
@@ -141,6 +148,7 @@ struct sim_node {
 	/* Engine raft: by copy, until; the newest version of each key it must have; applied to. */
 	uint64_t copied[SHARDS_MAX], copied_index[SHARDS_MAX];
 	uint64_t due[SIM_KEYS_MAX], due_index[SHARDS_MAX];
+	struct sim_durability durability;
 };
 
 struct sim_key {
@@ -246,12 +254,16 @@ enum sim_fault {
 	FAULT_FLAP,
 	FAULT_SLOW_NODE,
 	FAULT_OLD_COPY,
+	FAULT_OVERLAP,
 	FAULT_COUNT
 };
 
 struct sim {
 	/* Options. */
 	FILE *trace, *history;
+	bool trace_all; /* the trace includes frames and client operations */
+	int engine;	/* replaces the drawn enum membership_engine; -1: does not */
+	bool no_audits;
 	enum plan_profile profile;
 	struct script *record;	       /* what is drawn goes in here, or NULL */
 	struct script *follow;	       /* nothing is drawn, this is done instead, or NULL */
@@ -289,6 +301,11 @@ struct sim {
 	struct sim_move move;
 	struct sim_scan scan;
 	struct sim_rafts *rafts;
+	struct sim_acked *acked;
+	struct sim_images *images;
+	struct sim_availability availability;
+	struct sim_burst burst;
+	struct sim_overlaps overlaps;
 	jmp_buf step;  /* where a node lands that crashes in the middle of a round */
 	bool stepping; /* stepping_node is in the middle of a round */
 	uint8_t stepping_node;
@@ -341,10 +358,25 @@ static inline void sim_event(struct sim *s, uint64_t what)
 /* sim_is_aside: a key beside those of the load: what happens to it is judged in the end. */
 static inline bool sim_is_aside(const struct sim *s, const uint8_t *key, uint32_t key_bytes)
 {
-	return sim_ballast_is(s, key, key_bytes) || sim_edits_is(s, key, key_bytes);
+	return sim_ballast_is(s, key, key_bytes) || sim_edits_is(s, key, key_bytes) ||
+	       (key_bytes != 0 && key[0] == SIM_CANARY_PREFIX);
+}
+
+static inline uint8_t sim_bit(uint8_t node)
+{
+	return (uint8_t)(1u << node);
+}
+
+static inline bool sim_overlap_is_on(const struct sim *s)
+{
+	return s->plan.overlap.burst.every_ns != 0;
 }
 
 /* sim_node.c */
+struct worker_config sim_node_config(const struct sim *s, uint8_t node, uint16_t worker);
+/* Initialise w->worker from w->disk. Returns the result of worker_recover(). */
+int sim_worker_recover(struct sim_worker *w, const struct worker_config *config,
+		       const struct superblock *sb, struct netdev *net);
 void sim_node_format(struct sim *s, uint8_t node);
 void sim_node_start(struct sim *s, uint8_t node);
 void sim_node_crash(struct sim *s, uint8_t node);
@@ -382,7 +414,9 @@ bool sim_node_lease(struct sim *s, uint8_t node, uint32_t epoch, uint64_t lease_
 bool sim_node_trusts(const struct replica *r, const struct entry *e);
 uint32_t sim_node_epoch(const struct sim *s, uint8_t node); /* oldest installed; 0: none, or down */
 bool sim_node_joined(const struct sim *s, uint8_t node);
-bool sim_node_holds(const struct sim *s, uint8_t node); /* is up, and no witness */
+bool sim_node_holds(const struct sim *s, uint8_t node);	  /* is up, and no witness */
+bool sim_node_is_rejoining(struct sim *s, uint8_t node);  /* a state transfer to it is running */
+bool sim_node_is_full(const struct sim *s, uint8_t node); /* up, and short of space */
 
 /* sim_pass: time passes in a disaster (sim_disaster.h). */
 void sim_pass(struct sim *s, uint64_t until_ns);
@@ -405,6 +439,8 @@ bool sim_fault_precious(struct sim *s, uint8_t node); /* leave it alone for now 
 void sim_fault_start(struct sim *s);
 void sim_fault_turn(struct sim *s);
 void sim_fault_stop(struct sim *s);
+void sim_fault_happen(struct sim *s, struct script_event e); /* records and injects a drawn fault */
+void sim_fault_heal(struct sim *s);			     /* ends all network faults */
 
 /*
  * sim_copy.c: any: a node is not whole yet; untold: nor has anybody spoken against its copy.
@@ -454,6 +490,7 @@ void sim_verify_history(struct sim *s);
 
 /* sim_trace.c: one line per event, only when s->trace. */
 void sim_trace(struct sim *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
+#define sim_trace_detail(s, ...) ((s)->trace_all ? sim_trace(s, __VA_ARGS__) : (void)0)
 void sim_trace_frame(struct sim *s, const struct sim_delivery *delivery);
 
 #endif

@@ -177,9 +177,9 @@ static void answered(struct sim *s, uint8_t machine, const struct client_complet
 	if ((done->status != STATUS_OK && done->status != STATUS_NOT_FOUND) || !s->node[machine].up)
 		return;
 	line = sim_disaster_line(s, machine);
-	sim_trace(s, "asker %u: %s key %u: %s %llu.%u, line %u", machine, a->puts ? "put" : "get",
-		  a->key, status_name(done->status), (unsigned long long)done->ts.version,
-		  done->ts.writer, line);
+	sim_trace_detail(s, "asker %u: %s key %u: %s %llu.%u, line %u", machine,
+			 a->puts ? "put" : "get", a->key, status_name(done->status),
+			 (unsigned long long)done->ts.version, done->ts.writer, line);
 	s->disasters.reads += !a->puts;
 	s->disasters.writes += a->puts;
 	if (line == SIM_LINE_NEW)

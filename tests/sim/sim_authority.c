@@ -111,8 +111,8 @@ static void publish(struct sim *s, const struct view *v)
 	sim_trace(s, "view %u: members %02x shadows %02x recovered %02x", v->epoch, v->members,
 		  v->shadows, v->recovered);
 	for (uint8_t n = 0; s->trace && n < s->plan.nodes; n++)
-		sim_trace(s, "view %u: node %u incarnation %u since %u", v->epoch, n,
-			  v->incarnation[n], v->since[n]);
+		sim_trace_detail(s, "view %u: node %u incarnation %u since %u", v->epoch, n,
+				 v->incarnation[n], v->since[n]);
 	announce(s);
 }
 

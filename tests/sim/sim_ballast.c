@@ -12,7 +12,6 @@
 #define STREAM	      14u	   /* of chance, for what is done when */
 #define VALUES	      (1ull << 60) /* from here on each write has one of its own */
 #define OPEN_MAX      6u /* a key with so many writes of unknown outcome rests from then on */
-#define NAME_MAX      12u
 #define SERVICE_BYTES (MEMBERSHIP_ACTIONS_MAX * RECORD_BYTES_MAX) /* the view service, at most */
 #define TRIES	      8u
 #define RETRY_NS      200000ull
@@ -74,9 +73,9 @@ void sim_ballast_reset(struct sim *s)
 
 /* ---- names and values ------------------------------------------------------------------------ */
 
-static uint32_t name_of(uint32_t key, char out[NAME_MAX])
+uint32_t sim_ballast_name(uint32_t key, char out[SIM_BALLAST_NAME_BYTES])
 {
-	return (uint32_t)snprintf(out, NAME_MAX, "b%u", key);
+	return (uint32_t)snprintf(out, SIM_BALLAST_NAME_BYTES, "b%u", key);
 }
 
 bool sim_ballast_is(const struct sim *s, const uint8_t *key, uint32_t key_bytes)
@@ -187,14 +186,14 @@ static void submit(struct sim *s, uint32_t client, uint32_t index)
 {
 	struct ballast_slot *slot = &s->ballast->slot[client][index];
 	struct ballast_key *k = &s->ballast->key[slot->key];
-	char name[NAME_MAX];
+	char name[SIM_BALLAST_NAME_BYTES];
 	struct client_op op = {
 		.type = is_delete(s, slot->key, ++k->begun) ? WIRE_DEL : WIRE_PUT,
 		.server = draw_server(s),
 		.any = true,
 		.timeout_ns = PATIENCE * s->plan.timeout_ns,
 		.key = (const uint8_t *)name,
-		.key_bytes = name_of(slot->key, name),
+		.key_bytes = sim_ballast_name(slot->key, name),
 		.tag = SIM_BALLAST_TAG | client << 8 | index,
 	};
 	uint8_t *body =
@@ -211,6 +210,8 @@ static void submit(struct sim *s, uint32_t client, uint32_t index)
 			op.value_bytes = bytes;
 		}
 	}
+	if (op.type == WIRE_DEL)
+		sim_acked_delete_sent(s, s->plan.keys + slot->key);
 	must(client_core_submit(s->client[client].core, &op, s->now_ns) == STATUS_OK);
 	slot->due_ns = SIM_NEVER;
 	s->ops_open++;
@@ -275,8 +276,8 @@ static uint64_t told(struct worker *w, const struct plan *p)
 static bool has_room(const struct sim *s, uint32_t key)
 {
 	uint64_t large = s->plan.nodes * body_log_bytes(s->plan.ballast_large_max);
-	char name[NAME_MAX];
-	uint32_t bytes = name_of(key, name);
+	char name[SIM_BALLAST_NAME_BYTES];
+	uint32_t bytes = sim_ballast_name(key, name);
 	uint16_t shard = slot_shard_of_key((const uint8_t *)name, bytes, s->plan.shards);
 	uint32_t under_way = 2u * s->plan.nodes * s->plan.clients * s->plan.ballast_slots;
 
@@ -322,6 +323,7 @@ void sim_ballast_done(struct sim *s, const struct client_completion *done)
 
 	s->ops_open--;
 	s->ballast_ops++;
+	sim_acked_completed(s, s->plan.keys + slot->key, deletes, done);
 	if (done_it)
 		k->acked = k->begun;
 	if (done->status == STATUS_UNKNOWN || done->status == STATUS_EVICTED)
@@ -329,8 +331,9 @@ void sim_ballast_done(struct sim *s, const struct client_completion *done)
 	if (done->status == STATUS_NO_SPACE)
 		refused(s, slot->key, deletes);
 	sim_event(s, done->tag ^ (uint64_t)done->status << 32 ^ done->ts.version);
-	sim_trace(s, "c%llu b%u write %u ends %s", (unsigned long long)(done->tag >> 8 & 0xff),
-		  slot->key, k->begun, status_name(done->status));
+	sim_trace_detail(s, "c%llu b%u write %u ends %s",
+			 (unsigned long long)(done->tag >> 8 & 0xff), slot->key, k->begun,
+			 status_name(done->status));
 	slot->due_ns = s->now_ns + (done_it			      ? 0
 				    : done->status == STATUS_NO_SPACE ? 10 * RETRY_NS
 								      : RETRY_NS);
@@ -393,9 +396,9 @@ static bool is_right(struct sim *s, struct worker *w, uint32_t key, const struct
 void sim_ballast_quiet(struct sim *s)
 {
 	for (uint32_t key = 0; key < s->plan.ballast && !s->violated; key++) {
-		char name[NAME_MAX];
+		char name[SIM_BALLAST_NAME_BYTES];
 		const uint8_t *text = (const uint8_t *)name;
-		uint32_t bytes = name_of(key, name);
+		uint32_t bytes = sim_ballast_name(key, name);
 		uint16_t shard = slot_shard_of_key(text, bytes, s->plan.shards);
 		struct op_ts first = { 0, 0 };
 		bool any = false;

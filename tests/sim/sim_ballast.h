@@ -11,10 +11,11 @@
 
 #include "dataplane/client/core.h"
 
-#define SIM_BALLAST_MAX	      8192u
-#define SIM_BALLAST_SLOTS_MAX 64u
-#define SIM_BALLAST_LARGE_MAX (1u << 20)   /* all that a client writes at once */
-#define SIM_BALLAST_TAG	      (1ull << 33) /* no operation of the load has it, nor a scan */
+#define SIM_BALLAST_MAX	       8192u
+#define SIM_BALLAST_NAME_BYTES 12u
+#define SIM_BALLAST_SLOTS_MAX  64u
+#define SIM_BALLAST_LARGE_MAX  (1u << 20)   /* all that a client writes at once */
+#define SIM_BALLAST_TAG	       (1ull << 33) /* no operation of the load has it, nor a scan */
 
 struct plan;
 struct sim;
@@ -27,6 +28,9 @@ void sim_ballast_reset(struct sim *s);
 
 /* sim_ballast_bytes: of the value that the write with this number gives the key. */
 uint32_t sim_ballast_bytes(const struct plan *plan, uint64_t seed, uint32_t key, uint32_t number);
+
+/* Write the name of a key to out and return its length. */
+uint32_t sim_ballast_name(uint32_t key, char out[SIM_BALLAST_NAME_BYTES]);
 
 /* sim_ballast_is: it is the name of such a key. */
 bool sim_ballast_is(const struct sim *s, const uint8_t *key, uint32_t key_bytes);

@@ -99,6 +99,7 @@ void sim_copy_put_back(struct sim *s, uint8_t node, bool may)
 	sim_net_prompt(s->net, true);
 	sim_watch_lied(s, node);
 	sim_raft_lied(s, node);
+	sim_durability_excuse(s, node);
 	n->incarnation = n->floor = 0;
 	n->old = n->blank = true;
 	n->noticed = false;

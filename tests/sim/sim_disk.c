@@ -6,6 +6,9 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
+#include "storage/superblock.h"
+
+#define FLIP_BYTES 128u		/* a batch header and the start of its first record */
 #define KEPT_BYTES (8ull << 20) /* of an image, from one seed to the next; more goes back */
 
 struct sim_transfer {
@@ -18,6 +21,13 @@ struct sim_transfer {
 	uint64_t sum; /* of source at submission */
 	int error;    /* the write fails with this, 0: succeeds */
 	bool lost;    /* it says it succeeds */
+};
+
+/* What a write replaced. */
+struct sim_undo {
+	uint64_t offset;
+	uint32_t bytes;
+	uint8_t *data;
 };
 
 struct blockdev {
@@ -45,6 +55,8 @@ struct blockdev {
 	uint32_t running_count, finished_count;
 	struct sim_transfer running[BLOCKDEV_DEPTH];
 	struct blockdev_completion finished[BLOCKDEV_DEPTH];
+	struct sim_undo undo[SIM_DISK_UNDO_MAX]; /* a ring */
+	uint32_t undo_count;
 };
 
 static uint64_t next_random(struct blockdev *dev)
@@ -87,6 +99,13 @@ static void wipe(struct blockdev *dev)
 	dev->image = blank_image(dev->bytes);
 }
 
+static void free_copies(struct blockdev *dev)
+{
+	free(dev->kept);
+	for (uint32_t i = 0; i < SIM_DISK_UNDO_MAX; i++)
+		free(dev->undo[i].data);
+}
+
 void sim_disk_reset(struct blockdev *dev, uint64_t seed, const struct sim_disk_options *options)
 {
 	struct blockdev fresh = { .bytes = dev->bytes, .random = seed };
@@ -95,7 +114,7 @@ void sim_disk_reset(struct blockdev *dev, uint64_t seed, const struct sim_disk_o
 	if (dev->cache != NULL)
 		must(munmap(dev->cache, dev->bytes) == 0);
 	fresh.image = dev->image;
-	free(dev->kept);
+	free_copies(dev);
 	if (options != NULL)
 		fresh.options = *options;
 	if (fresh.options.latency_base_ns == 0)
@@ -127,7 +146,7 @@ void sim_disk_destroy(struct blockdev *dev)
 	must(munmap(dev->image, dev->bytes) == 0);
 	if (dev->cache != NULL)
 		must(munmap(dev->cache, dev->bytes) == 0);
-	free(dev->kept);
+	free_copies(dev);
 	free(dev);
 }
 
@@ -158,6 +177,20 @@ void sim_disk_slow(struct blockdev *dev, uint32_t factor, uint64_t until_ns)
 static void touch(struct blockdev *dev, uint64_t end)
 {
 	dev->touched = max_u64(dev->touched, end);
+}
+
+static void save_undo(struct blockdev *dev, const struct sim_transfer *t)
+{
+	struct sim_undo *u = &dev->undo[dev->undo_count % SIM_DISK_UNDO_MAX];
+
+	if (!dev->options.undo || t->offset < LOG_OFFSET) {
+		dev->undo_count = 0;
+		return;
+	}
+	*u = (struct sim_undo) { t->offset, t->bytes, realloc(u->data, t->bytes) };
+	must(u->data != NULL);
+	memcpy(u->data, dev->image + t->offset, t->bytes);
+	dev->undo_count++;
 }
 
 /* write_torn: any subset of the sectors; now and then a plain prefix or suffix, as disks do. */
@@ -212,6 +245,7 @@ static void finish(struct blockdev *dev, const struct sim_transfer *t)
 	if (t->error == 0 && is_bad(dev, t))
 		dev->unreadable = 0;
 	must(sum_of(t->source, t->bytes) == t->sum);
+	save_undo(dev, t);
 	if (dev->cache != NULL)
 		memcpy(dev->cache + t->offset, t->source, t->bytes);
 	if (t->error != 0) {
@@ -269,6 +303,7 @@ void sim_disk_crash(struct blockdev *dev)
 
 		if (t->source == NULL || fate == 0)
 			continue;
+		save_undo(dev, t);
 		if (fate == 1) {
 			memcpy(dev->image + t->offset, t->source, t->bytes);
 			touch(dev, t->offset + t->bytes);
@@ -372,6 +407,40 @@ void sim_disk_put_back(struct blockdev *dev)
 	memset(dev->image + dev->kept_bytes, 0, dev->touched - dev->kept_bytes);
 	free(dev->kept);
 	dev->kept = NULL;
+}
+
+uint32_t sim_disk_undo(struct blockdev *dev, uint32_t n)
+{
+	n = min_u32(n, min_u32(dev->undo_count, SIM_DISK_UNDO_MAX));
+	for (uint32_t i = 1; i <= n; i++) {
+		const struct sim_undo *u = &dev->undo[(dev->undo_count - i) % SIM_DISK_UNDO_MAX];
+
+		memcpy(dev->image + u->offset, u->data, u->bytes);
+	}
+	dev->undo_count = 0;
+	return n;
+}
+
+void sim_disk_flip_recent(struct blockdev *dev, uint32_t n, uint64_t word)
+{
+	uint64_t offset;
+
+	n = min_u32(n, min_u32(dev->undo_count, SIM_DISK_UNDO_MAX));
+	if (n == 0)
+		return;
+	offset = dev->undo[(dev->undo_count - n) % SIM_DISK_UNDO_MAX].offset;
+	dev->image[offset + word / 8 % FLIP_BYTES] ^= (uint8_t)(1u << word % 8);
+}
+
+struct blockdev *sim_disk_reader(const struct blockdev *dev)
+{
+	static struct blockdev reader;
+
+	reader = (struct blockdev) { .bytes = dev->bytes,
+				     .image = dev->image,
+				     .touched = dev->touched,
+				     .unreadable = dev->unreadable };
+	return &reader;
 }
 
 uint8_t *sim_disk_image(struct blockdev *dev)

@@ -12,7 +12,8 @@
 
 #include "storage/blockdev.h"
 
-#define SIM_SECTOR_BYTES 512u
+#define SIM_SECTOR_BYTES  512u
+#define SIM_DISK_UNDO_MAX 32u
 
 struct sim_disk_options {
 	uint64_t latency_base_ns;    /* every transfer takes at least this; 0: 20 us */
@@ -20,6 +21,7 @@ struct sim_disk_options {
 	uint64_t stall_ns;	     /* length of a stall; 0: 5 ms */
 	uint32_t stalls_per_million; /* transfers that stall */
 	bool in_order;		     /* completions never overtake */
+	bool undo;		     /* remember the last SIM_DISK_UNDO_MAX writes to the log */
 };
 
 /* sim_disk_create: zeroed. options may be NULL. Aborts when memory is short. destroy: frees. */
@@ -80,6 +82,24 @@ void sim_disk_rot(struct blockdev *dev, uint64_t offset);
 /* sim_disk_keep: a copy of all that is on it now. sim_disk_put_back: it is that again. */
 void sim_disk_keep(struct blockdev *dev);
 void sim_disk_put_back(struct blockdev *dev);
+
+/*
+ * With options.undo: revert the last n writes, as a volatile write cache does at a power failure.
+ * Stops at the last superblock write. Returns the number reverted and forgets all earlier ones.
+ */
+uint32_t sim_disk_undo(struct blockdev *dev, uint32_t n);
+
+/*
+ * With options.undo: flip one bit, chosen by word, near the start of the n-th last write, or of the
+ * oldest one remembered. Repeating the call restores the bit.
+ */
+void sim_disk_flip_recent(struct blockdev *dev, uint32_t n, uint64_t word);
+
+/*
+ * Return a device for reading the present contents of dev without affecting it. It must not be
+ * written to, and is valid until dev changes or this function is called again.
+ */
+struct blockdev *sim_disk_reader(const struct blockdev *dev);
 
 /* For tests: the image (blockdev_bytes), and how many writes were submitted, ever. */
 uint8_t *sim_disk_image(struct blockdev *dev);

@@ -108,8 +108,8 @@ static void arrive(struct sim *s, const struct sim_down_notice *o)
 	control_peer_down(s->node[o->to].control, o->node, o->incarnation);
 	s->service.peer_down++;
 	sim_event(s, (uint64_t)o->incarnation << 16 | (uint64_t)o->to << 8 | o->node);
-	sim_trace(s, "node %u is told that incarnation %u of node %u has ended", o->to,
-		  o->incarnation, o->node);
+	sim_trace_detail(s, "node %u is told that incarnation %u of node %u has ended", o->to,
+			 o->incarnation, o->node);
 }
 
 void sim_down_notice_turn(struct sim *s)

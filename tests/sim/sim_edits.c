@@ -297,9 +297,9 @@ static void submit(struct sim *s, uint32_t client, uint32_t index)
 	slot->op = k->count++;
 	must(client_core_submit(s->client[client].core, &op, s->now_ns) == STATUS_OK);
 	s->ops_open++;
-	sim_trace(s, "c%u %s op %u type %u guard %u change %u timing %u ms %llu at n%u", client,
-		  name, slot->op, op.type, o->guard, o->change, o->timing,
-		  (unsigned long long)op.edit.deadline.due_ms, op.server);
+	sim_trace_detail(s, "c%u %s op %u type %u guard %u change %u timing %u ms %llu at n%u",
+			 client, name, slot->op, op.type, o->guard, o->change, o->timing,
+			 (unsigned long long)op.edit.deadline.due_ms, op.server);
 }
 
 void sim_edits_turn(struct sim *s, uint32_t client)
@@ -354,9 +354,9 @@ void sim_edits_done(struct sim *s, const struct client_completion *done)
 	s->ops_open--;
 	s->edits_ops++;
 	sim_event(s, done->tag ^ (uint64_t)done->status << 32 ^ done->ts.version);
-	sim_trace(s, "e%u op %u ends %s at %llu.%u, number %lld, %u bytes", slot->key, slot->op,
-		  status_name(done->status), (unsigned long long)done->ts.version, done->ts.writer,
-		  (long long)done->number, done->value_bytes);
+	sim_trace_detail(s, "e%u op %u ends %s at %llu.%u, number %lld, %u bytes", slot->key,
+			 slot->op, status_name(done->status), (unsigned long long)done->ts.version,
+			 done->ts.writer, (long long)done->number, done->value_bytes);
 	slot->due_ns = s->now_ns + rng_exponential(&s->edits->rng, s->plan.edits_think_ns);
 }
 

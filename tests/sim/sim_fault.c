@@ -67,6 +67,7 @@ static const struct plan_fault *plan_of(const struct sim *s, enum sim_fault faul
 		[FAULT_FLAP] = &p->service.flap,
 		[FAULT_SLOW_NODE] = &p->service.slow_node,
 		[FAULT_OLD_COPY] = &p->service.old_copy,
+		[FAULT_OVERLAP] = &p->overlap.burst,
 	};
 
 	return faults[fault];
@@ -76,7 +77,7 @@ static const struct plan_fault *plan_of(const struct sim *s, enum sim_fault faul
 static void fault_schedule(struct sim *s)
 {
 	const struct script_event *e = NULL;
-	uint64_t due_ns = min_u64(s->view_due_ns, s->change_ns);
+	uint64_t due_ns = min_u64(min_u64(s->view_due_ns, s->change_ns), s->availability.review_ns);
 
 	if (s->follow && s->phase == PHASE_FAULTS)
 		e = script_peek(s->follow, SCRIPT_FAULTS);
@@ -142,6 +143,7 @@ void sim_fault_start(struct sim *s)
 {
 	memset(s->injected, 0, sizeof(s->injected));
 	s->flaps = 0;
+	s->burst = (struct sim_burst) { 0 };
 	set_clocks(s);
 	if (s->plan.ballast != 0)
 		fill_first(s);
@@ -153,12 +155,12 @@ void sim_fault_start(struct sim *s)
 }
 
 /*
- * sim_fault_precious: while a disk is damaged, or a new one not yet filled, all other nodes are
- * left alone: one damage at a time, and what it hit is whole elsewhere.
+ * Unless faults may overlap, all other nodes are spared while a disk is damaged or its replacement
+ * is still catching up.
  */
 bool sim_fault_precious(struct sim *s, uint8_t node)
 {
-	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+	for (uint8_t n = 0; n < s->plan.nodes && !sim_overlap_is_on(s); n++) {
 		if (n != node && (s->node[n].damaged || s->node[n].blank))
 			return true;
 	}
@@ -223,6 +225,7 @@ static void inject_crash(struct sim *s, const struct script_event *e)
 		sim_node_arm(s, e->node, e->n, e->more);
 		return;
 	}
+	sim_overlap_count(s, OVERLAP_CRASH, e->node);
 	sim_down_notice_goodbye(s, e->node);
 	sim_node_crash(s, e->node);
 }
@@ -267,6 +270,7 @@ static void inject_disk(struct sim *s, const struct script_event *e)
 			return;
 		}
 		n->damaged = true;
+		sim_durability_excuse(s, e->node);
 		if (e->kind == SCRIPT_lost_write)
 			sim_disk_lose_write(disk, e->n);
 		else if (e->kind == SCRIPT_misdirect)
@@ -305,6 +309,8 @@ static void inject_slow_disk(struct sim *s, const struct script_event *e)
 
 static void inject(struct sim *s, const struct script_event *e)
 {
+	if (s->availability.active)
+		return;
 	sim_trace(s, "fault %s node %u other %u more %u n %u length %llu arg %llx",
 		  script_kind_name(e->kind), e->node, e->other, e->more, e->n,
 		  (unsigned long long)e->length_ns, (unsigned long long)e->arg);
@@ -329,12 +335,16 @@ static void inject(struct sim *s, const struct script_event *e)
 		sim_copy_take(s, e);
 	else if (e->kind == SCRIPT_slow_disk)
 		inject_slow_disk(s, e);
+	else if (e->kind == SCRIPT_availability)
+		sim_availability_start(s, (uint8_t)e->arg);
+	else if (e->kind == SCRIPT_disk_loss || e->kind == SCRIPT_bit_flip ||
+		 e->kind == SCRIPT_lost_tail)
+		sim_damage_inject(s, e);
 	else
 		inject_disk(s, e);
 }
 
-/* happen: a drawn fault. */
-static void happen(struct sim *s, struct script_event e)
+void sim_fault_happen(struct sim *s, struct script_event e)
 {
 	e.ns = s->now_ns;
 	if (s->record)
@@ -366,7 +376,7 @@ static void crash_one(struct sim *s, uint8_t node)
 		e.more = (uint8_t)rng_below(&s->fault_rng, 4);
 		e.n = (uint32_t)rng_range(&s->fault_rng, 1, STEP_MAX);
 	}
-	happen(s, e);
+	sim_fault_happen(s, e);
 }
 
 /* draw_crash: SIM_NEVER when done, or when to look again. */
@@ -448,7 +458,7 @@ static void client_link(struct sim *s, struct script_event e)
 	e.arg = 0;
 	e.node = out ? node : client;
 	e.other = out ? client : node;
-	happen(s, e);
+	sim_fault_happen(s, e);
 }
 
 /* Standing still, crawling, racing: parts per million of the true time. */
@@ -463,7 +473,7 @@ static void slow_down(struct sim *s, const struct script_event *cut)
 				  .n = wild_rates[rng_below(&s->fault_rng, WILD_SLOW)],
 				  .length_ns = cut->length_ns };
 
-	happen(s, e);
+	sim_fault_happen(s, e);
 }
 
 static void draw_links(struct sim *s, enum sim_fault fault)
@@ -500,7 +510,7 @@ static void draw_links(struct sim *s, enum sim_fault fault)
 	if (rng_chance(r, 600000))
 		e.arg = both_ways(e.arg);
 	if (e.arg != 0)
-		happen(s, e);
+		sim_fault_happen(s, e);
 	if (s->plan.wild_clocks && fault == FAULT_PARTITION)
 		slow_down(s, &e);
 }
@@ -528,7 +538,7 @@ static void draw_replay(struct sim *s)
 			e.other = some_node(s);
 		if (rng_chance(r, 100000))
 			e.arg = rng_range(r, 1, 200);
-		happen(s, e);
+		sim_fault_happen(s, e);
 	}
 }
 
@@ -547,7 +557,7 @@ static void draw_disk(struct sim *s, enum sim_fault fault)
 		e.kind = SCRIPT_misdirect;
 	else if (fault == FAULT_ROT)
 		e.kind = SCRIPT_rot;
-	happen(s, e);
+	sim_fault_happen(s, e);
 }
 
 static void draw_node(struct sim *s, enum sim_fault fault)
@@ -570,7 +580,7 @@ static void draw_node(struct sim *s, enum sim_fault fault)
 	} else {
 		e.kind = fault == FAULT_EXCLUDE ? SCRIPT_exclude : SCRIPT_demote;
 	}
-	happen(s, e);
+	sim_fault_happen(s, e);
 }
 
 /* draw_flap: one node, or one pair, cut off and back again and again; when to go on. */
@@ -592,7 +602,7 @@ static uint64_t draw_flap(struct sim *s)
 			s->flap.arg = both_ways(s->flap.arg);
 	}
 	if (s->flap.arg != 0)
-		happen(s, s->flap);
+		sim_fault_happen(s, s->flap);
 	return --s->flaps == 0 ? SIM_NEVER : s->now_ns + 2 * length_ns;
 }
 
@@ -609,7 +619,7 @@ static void draw_slow_node(struct sim *s)
 		e.arg = both_ways(shape_bits(s, 0, e.node, 0));
 	}
 	if (e.kind == SCRIPT_slow_disk || e.arg != 0)
-		happen(s, e);
+		sim_fault_happen(s, e);
 }
 
 static void draw_copy(struct sim *s)
@@ -618,7 +628,7 @@ static void draw_copy(struct sim *s)
 
 	e.length_ns = 4 * length_of(s, &s->plan.service.old_copy);
 	e.more = rng_chance(&s->fault_rng, 500000);
-	happen(s, e);
+	sim_fault_happen(s, e);
 }
 
 static void draw_command(struct sim *s)
@@ -626,7 +636,7 @@ static void draw_command(struct sim *s)
 	struct script_event e;
 
 	if (sim_operator_draw(s, &e))
-		happen(s, e);
+		sim_fault_happen(s, e);
 }
 
 /* see_to_change: no seed is to end with everybody where they were; what is refused comes again. */
@@ -680,6 +690,8 @@ static uint64_t draw(struct sim *s, enum sim_fault fault)
 	case FAULT_OLD_COPY:
 		draw_copy(s);
 		break;
+	case FAULT_OVERLAP:
+		return sim_overlap_draw(s);
 	case FAULT_COUNT:
 		break;
 	}
@@ -748,19 +760,26 @@ void sim_fault_turn(struct sim *s)
 		sim_failover_turn(s);
 	if (s->view_due_ns <= s->now_ns && !s->violated)
 		sim_view_turn(s);
+	if (s->availability.review_ns <= s->now_ns && !s->violated)
+		sim_availability_review(s);
 	fault_schedule(s);
 }
 
-void sim_fault_stop(struct sim *s)
+void sim_fault_heal(struct sim *s)
 {
 	struct sim_net_faults healthy = { .delay_min_ns = s->plan.net.delay_min_ns,
 					  .delay_jitter_ns = s->plan.net.delay_jitter_ns };
 
+	sim_net_set_faults(s->net, &healthy);
+	sim_net_heal(s->net);
+}
+
+void sim_fault_stop(struct sim *s)
+{
 	for (uint32_t f = 0; f < FAULT_COUNT; f++)
 		s->fault_ns[f] = SIM_NEVER;
 	s->change_ns = s->fill_end_ns = SIM_NEVER;
-	sim_net_set_faults(s->net, &healthy);
-	sim_net_heal(s->net);
+	sim_fault_heal(s);
 	sim_trace(s, "faults stop");
 	for (uint8_t n = 0; n < s->plan.nodes && !s->violated; n++) {
 		if (s->node[n].clock_end_ns != SIM_NEVER)

@@ -150,13 +150,15 @@ static void submit(struct sim *s, uint32_t index)
 	}
 	if (sim_is_large(more->value_bytes) || (o->kind == CHECK_GET && s->plan.large_ppm != 0))
 		sim_large_submit(s, index, &op);
+	if (o->kind == CHECK_DEL)
+		sim_acked_delete_sent(s, (uint32_t)o->key);
 	o->start_ns = s->now_ns;
 	more->floor = s->key[o->key].acked;
 	must(client_core_submit(c->core, &op, s->now_ns) == STATUS_OK);
 	c->slot_ns[more->slot] = SIM_NEVER;
 	s->ops_open++;
-	sim_trace(s, "c%u op %u kind %u key %u at n%u", more->client, index, o->kind,
-		  (uint32_t)o->key, more->server);
+	sim_trace_detail(s, "c%u op %u kind %u key %u at n%u", more->client, index, o->kind,
+			 (uint32_t)o->key, more->server);
 }
 
 static uint32_t new_op(struct sim *s, uint32_t client, uint32_t slot)
@@ -483,10 +485,11 @@ static void on_completion(struct sim *s, const struct client_completion *done)
 		s->key[o->key].open_updates += o->kind != CHECK_GET;
 	}
 	learn(s, o, more, done);
+	sim_acked_completed(s, (uint32_t)o->key, o->kind == CHECK_DEL, done);
 	remember(s, o, more, done, (uint32_t)done->tag);
 	sim_event(s, done->tag ^ (uint64_t)done->status << 32 ^ rng_mix(o->version ^ o->value));
-	sim_trace(s, "c%u op %u ends %s at %llu.%u", more->client, (uint32_t)done->tag,
-		  status_name(done->status), (unsigned long long)o->version, o->writer);
+	sim_trace_detail(s, "c%u op %u ends %s at %llu.%u", more->client, (uint32_t)done->tag,
+			 status_name(done->status), (unsigned long long)o->version, o->writer);
 	c->slot_ns[more->slot] =
 		s->follow ? scripted_ns(s, more->client, more->slot)
 			  : s->now_ns + rng_exponential(&s->load_rng, s->plan.think_ns);
@@ -516,6 +519,8 @@ void sim_load_turn(struct sim *s, uint32_t client)
 	while (client_core_complete(c->core, &done)) {
 		if (done.tag == SIM_SCAN_TAG)
 			sim_scan_done(s, &done);
+		else if (done.tag == SIM_CANARY_TAG)
+			sim_availability_completed(s, &done);
 		else if (done.tag & SIM_EDITS_TAG)
 			sim_edits_done(s, &done);
 		else if (done.tag & SIM_BALLAST_TAG)
@@ -526,13 +531,15 @@ void sim_load_turn(struct sim *s, uint32_t client)
 	submit_due(s, client);
 	sim_ballast_turn(s, client);
 	sim_edits_turn(s, client);
-	if (client == 0)
+	if (client == 0) {
 		sim_scan_turn(s);
+		sim_availability_submit(s);
+	}
 	sim_load_send(s, c);
 	due_ns = min_u64(client_core_deadline_ns(c->core), sim_ballast_due_ns(s, client));
 	due_ns = min_u64(due_ns, sim_edits_due_ns(s, client));
 	if (client == 0)
-		due_ns = min_u64(due_ns, s->scan.due_ns);
+		due_ns = min_u64(due_ns, min_u64(s->scan.due_ns, s->availability.canary_ns));
 	for (uint32_t slot = 0; slot < s->plan.slots; slot++)
 		due_ns = min_u64(due_ns, c->slot_ns[slot]);
 	/* Whatever is due now has just been looked at: time must pass. */

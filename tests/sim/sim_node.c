@@ -5,8 +5,9 @@
 
 #include "dataplane/service/view_board.h"
 #include "dataplane/watch/control.h"
+#include "dataplane/worker_priv.h"
 #include "replication/hermes/hermes_shard.h"
-#include "replication/raft_shard/raft_shard.h"
+#include "replication/raft_shard/raft_shard_priv.h"
 #include "tests/mutants/mutant.h"
 #include "tests/sim/sim.h"
 
@@ -154,7 +155,7 @@ static void service_config(const struct sim *s, uint8_t node, struct worker_conf
 	};
 }
 
-static struct worker_config node_config(const struct sim *s, uint8_t node, uint16_t worker)
+struct worker_config sim_node_config(const struct sim *s, uint8_t node, uint16_t worker)
 {
 	struct worker_config c = s->plan.worker;
 
@@ -274,7 +275,8 @@ void sim_node_reformat(struct sim *s, uint8_t node)
 	}
 	sim_watch_lied(s, node);
 	sim_raft_lied(s, node);
-	n->damaged = false;
+	sim_durability_excuse(s, node);
+	n->damaged = n->corrupt = n->lost_state = false;
 	n->damaged_starts = 0;
 }
 
@@ -319,6 +321,32 @@ static void *grown(void *mem, uint64_t *bytes, uint64_t needed)
 	return mem;
 }
 
+int sim_worker_recover(struct sim_worker *w, const struct worker_config *config,
+		       const struct superblock *sb, struct netdev *net)
+{
+	uint64_t offset = 0;
+
+	w->mem = grown(w->mem, &w->mem_bytes, worker_size(config, sb));
+	memset(&w->stats, 0, sizeof(w->stats));
+	w->worker = worker_init(w->mem, config, sb, net, w->disk, &w->stats);
+	return worker_recover(w->worker, UINT32_MAX, &offset);
+}
+
+/* As in the dataplane, the highest incarnation and the forgot flag of any log apply to all. */
+static void merge_superblocks(struct sim *s, struct sim_node *n)
+{
+	struct superblock sb;
+
+	n->forgot = n->told;
+	n->told = false;
+	for (uint16_t i = 0; i < s->plan.workers; i++) {
+		if (superblock_read(sim_disk_reader(n->worker[i].disk), s->scratch, &sb) != 0)
+			continue;
+		n->forgot |= sb.forgot;
+		n->floor = max_u32(n->floor, sb.incarnation);
+	}
+}
+
 /* start_worker: what the dataplane program does before its first poll. */
 static int start_worker(struct sim *s, uint8_t node, uint16_t index)
 {
@@ -326,27 +354,23 @@ static int start_worker(struct sim *s, uint8_t node, uint16_t index)
 	struct sim_worker *w = &n->worker[index];
 	struct worker_config config;
 	struct superblock sb;
-	uint64_t offset = 0;
 	int rc;
 
 	rc = superblock_read(w->disk, s->scratch, &sb);
 	if (rc == 0 && s->is_disaster)
 		rc = sim_machine_owns(s, node, index, &sb);
-	if (rc == 0 && index == 0) {
-		n->forgot = sb.forgot |= n->told;
-		n->told = false;
-	}
+	sb.forgot = n->forgot;
 	if (rc == 0)
 		rc = superblock_advance(w->disk, s->scratch, &sb, n->floor + 1);
 	if (rc != 0)
 		return rc;
 	n->incarnation = sb.incarnation;
-	config = node_config(s, node, index);
-	w->mem = grown(w->mem, &w->mem_bytes, worker_size(&config, &sb));
-	memset(&w->stats, 0, sizeof(w->stats));
-	w->worker = worker_init(w->mem, &config, &sb, sim_net_queue(s->net, n->port, index),
-				w->disk, &w->stats);
-	return worker_recover(w->worker, UINT32_MAX, &offset);
+	config = sim_node_config(s, node, index);
+	rc = sim_worker_recover(w, &config, &sb, sim_net_queue(s->net, n->port, index));
+	if (rc != -EBADMSG || !n->corrupt)
+		return rc;
+	sim_damage_set_aside(s, node, index);
+	return -ERESTART;
 }
 
 /* disk_time: start-up blocks on the disk, whose own time has gone on: one more read tells. */
@@ -367,7 +391,7 @@ static void restarted(struct sim *s, struct sim_node *n)
 {
 	n->up = true;
 	n->paused_ns = n->stale_ns = 0;
-	n->retired = false;
+	n->retired = n->corrupt = false;
 	n->restart_ns = SIM_NEVER;
 	n->disk_error_ns = SIM_NEVER;
 	n->member_epoch = 0;
@@ -395,6 +419,7 @@ static int start_workers(struct sim *s, uint8_t node)
 	n->tried_incarnation = n->incarnation + 1;
 	n->previous_life = n->life;
 	n->life = membership_life((uint32_t)rng_mix(s->seed + 1000ull * node + n->lives++));
+	merge_superblocks(s, n);
 	view_board_init(n->board);
 	memset(&n->confirm, 0, sizeof(n->confirm));
 	control_init(n->control, CLUSTER_ID, s->now_ns);
@@ -438,7 +463,9 @@ void sim_node_start(struct sim *s, uint8_t node)
 
 	must(!n->up);
 	sim_move_started(s, node);
-	rc = start_workers(s, node);
+	do
+		rc = start_workers(s, node);
+	while (rc == -ERESTART);
 	/*
 	 * What a start does not see is found sooner or later: the disk is replaced all the same.
 	 * A voter of the view service must not come back without what it promised: at once.
@@ -455,8 +482,8 @@ void sim_node_start(struct sim *s, uint8_t node)
 	}
 	restarted(s, n);
 	sim_event(s, node);
-	sim_trace(s, "node %u starts, incarnation %u, ready at %llu ns", node, n->incarnation,
-		  (unsigned long long)n->ready_ns);
+	sim_trace(s, "node %u starts, incarnation %u, ready at %llu ns%s", node, n->incarnation,
+		  (unsigned long long)n->ready_ns, n->forgot ? ", marked forgot" : "");
 	if (n->incarnation <= before)
 		sim_violation(s, "M-INCARN: node %u starts as incarnation %u after %u", node,
 			      n->incarnation, before);
@@ -498,6 +525,7 @@ void sim_node_crash(struct sim *s, uint8_t node)
 	s->crashes++;
 	sim_event(s, node);
 	sim_trace(s, "node %u crashes", node);
+	sim_durability_audit(s, node);
 }
 
 /* ---- rounds ---------------------------------------------------------------------------------- */
@@ -533,7 +561,7 @@ void sim_node_clock_rate(struct sim *s, uint8_t node, uint32_t rate_ppm)
 	set_rate(&n->clock, s->now_ns, rate_ppm);
 	for (uint16_t i = 0; n->up && i < s->plan.workers; i++)
 		schedule(s, node, i);
-	sim_trace(s, "the clock of node %u runs at %u ppm", node, rate_ppm);
+	sim_trace_detail(s, "the clock of node %u runs at %u ppm", node, rate_ppm);
 }
 
 void sim_node_pause(struct sim *s, uint8_t node, uint64_t until_ns, bool stale)
@@ -628,6 +656,7 @@ static void look_service(struct sim *s, uint8_t node, uint16_t worker)
 		if (i != worker)
 			schedule(s, node, i);
 	sim_service_look(s, node);
+	sim_damage_poll(s, node);
 }
 
 void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
@@ -650,6 +679,7 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 	schedule(s, node, worker);
 	if (s->plan.service.on)
 		look_service(s, node, worker);
+	sim_durability_poll(s, node);
 	if (did != 0)
 		sim_event(s, (uint64_t)node << 8 | worker);
 }
@@ -696,8 +726,8 @@ bool sim_node_lease(struct sim *s, uint8_t node, uint32_t epoch, uint64_t lease_
 		schedule(s, node, i);
 	}
 	sim_event(s, (uint64_t)epoch << 8 | node);
-	sim_trace(s, "node %u has a lease for view %u until %llu of its clock", node, epoch,
-		  (unsigned long long)lease_ns);
+	sim_trace_detail(s, "node %u has a lease for view %u until %llu of its clock", node, epoch,
+			 (unsigned long long)lease_ns);
 	sim_verify_view(s, node);
 	return all;
 }
@@ -725,6 +755,29 @@ bool sim_node_joined(const struct sim *s, uint8_t node)
 bool sim_node_holds(const struct sim *s, uint8_t node)
 {
 	return s->node[node].up && sim_view_holds(s, node);
+}
+
+bool sim_node_is_rejoining(struct sim *s, uint8_t node)
+{
+	for (uint16_t shard = 0; sim_node_holds(s, node) && shard < s->plan.shards; shard++) {
+		const struct replica *r = sim_node_replica(s, node, shard);
+		const struct view *v = replica_view(r);
+
+		if ((v->shadows & sim_bit(node)) &&
+		    v->incarnation[node] == s->node[node].incarnation)
+			return true;
+		if (sim_is_raft(s) && raft_shard_of(r)->receive.active)
+			return true;
+	}
+	return false;
+}
+
+bool sim_node_is_full(const struct sim *s, uint8_t node)
+{
+	for (uint16_t i = 0; sim_node_holds(s, node) && i < s->plan.workers; i++)
+		if (s->node[node].worker[i].worker->base.count.space != SPACE_OK)
+			return true;
+	return false;
 }
 
 const struct membership *sim_node_service(const struct sim *s, uint8_t node)

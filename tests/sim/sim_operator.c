@@ -144,6 +144,8 @@ void sim_operator_turn(struct sim *s)
 	uint8_t asked = (uint8_t)(s->service.turn++ % s->plan.nodes);
 
 	s->service.operator_ns = s->now_ns + TURN_NS;
+	if (s->availability.active)
+		return;
 	for (uint8_t n = 0; n < s->plan.nodes && !s->violated; n++)
 		clean_up(s, n);
 	if (!s->violated && s->service.newest.revision != 0 && can_ask(s, asked) && needed(s, &c))

@@ -68,6 +68,11 @@ uint64_t sim_raft_committed(const struct sim_rafts *rafts, uint32_t group)
 	return rafts->group[group].committed;
 }
 
+uint32_t sim_raft_term(const struct sim_rafts *rafts, uint32_t group, uint64_t index)
+{
+	return rafts->group[group].log[index].term;
+}
+
 uint64_t sim_raft_held(const struct sim_rafts *rafts, uint32_t group, uint8_t node)
 {
 	return rafts->group[group].member[node].held.index;

@@ -82,6 +82,9 @@ uint32_t sim_raft_key(const struct sim_rafts *rafts, uint32_t group, uint64_t in
 /* sim_raft_counts_on: a shard's group that the node is in, as was last committed; 0: none. */
 uint32_t sim_raft_counts_on(const struct sim_rafts *rafts, uint8_t node);
 
+/* Return the term of a committed entry, or 0 if no node has shown it. */
+uint32_t sim_raft_term(const struct sim_rafts *rafts, uint32_t group, uint64_t index);
+
 /* Over all members: committed up to, leaders of all groups so far. */
 uint64_t sim_raft_held(const struct sim_rafts *rafts, uint32_t group, uint8_t node);
 uint64_t sim_raft_committed(const struct sim_rafts *rafts, uint32_t group);

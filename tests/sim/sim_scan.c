@@ -103,7 +103,7 @@ static void check(struct sim *s)
 		scan->sure += was && !(deleted >> k & 1);
 	}
 	sim_event(s, scan->listed);
-	sim_trace(s, "c0 has listed %x", scan->listed);
+	sim_trace_detail(s, "c0 has listed %x", scan->listed);
 }
 
 static void begin(struct sim *s)
@@ -125,7 +125,7 @@ static void begin(struct sim *s)
 		else if (key->deleted.version != 0 && !sim_ledger_committed(s, k, key->deleted))
 			scan->maybe |= 1u << k; /* the delete may come to nothing */
 	}
-	sim_trace(s, "c0 begins to list '%s', there are %x", prefix, scan->there);
+	sim_trace_detail(s, "c0 begins to list '%s', there are %x", prefix, scan->there);
 	ask(s);
 }
 

@@ -178,11 +178,12 @@ static void publish(struct sim *s, const struct view *v)
 		  v->read_only ? " read-only" : "");
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		if (s->trace)
-			sim_trace(s, "view %u: node %u incarnation %u since %u", v->epoch, n,
-				  v->incarnation[n], v->since[n]);
+			sim_trace_detail(s, "view %u: node %u incarnation %u since %u", v->epoch, n,
+					 v->incarnation[n], v->since[n]);
 		check_node(s, n, v, before);
 	}
 	service->view[service->views++ % SIM_SERVICE_VIEWS] = *v;
+	service->up_to_date = v->members | (v->read_only ? service->up_to_date : 0);
 	sim_edits_view(s, v);
 	sim_service_copies(s);
 }
@@ -194,7 +195,7 @@ void sim_service_copies(struct sim *s)
 	for (uint8_t n = 0; v && n < s->plan.nodes; n++)
 		if (has(v->members, n) && !s->node[n].blank)
 			return;
-	if (!v || s->phase == PHASE_DONE)
+	if (!v || s->phase == PHASE_DONE || sim_overlap_is_on(s))
 		return;
 	sim_trace(s, "the last member's disk is gone: nothing more to see here");
 	s->abandoned = true;
@@ -379,7 +380,7 @@ static void see_installed(struct sim *s, uint8_t node)
 		return;
 	if (epoch != n->epoch) {
 		sim_event(s, (uint64_t)epoch << 8 | node);
-		sim_trace(s, "node %u has installed view %u", node, epoch);
+		sim_trace_detail(s, "node %u has installed view %u", node, epoch);
 	}
 	for (uint16_t shard = 0; epoch != n->epoch && shard < s->plan.shards; shard++) {
 		const struct view *v = replica_view(sim_node_replica(s, node, shard));
@@ -512,12 +513,15 @@ void sim_service_explain(const struct sim *s, char *out, size_t bytes)
 	for (uint8_t n = 0; n < s->plan.nodes && at > 0 && (size_t)at < bytes; n++) {
 		const struct membership_node *m = &s->service.newest.node[n];
 
-		at += snprintf(out + at, bytes - (size_t)at, "; %u: want %u flags %x%s%s%s view %u",
-			       n, m->want, m->flags,
-			       !s->node[n].up	 ? " down"
-			       : is_asking(s, n) ? " not known yet"
-						 : "",
-			       s->node[n].blank ? " blank" : "",
-			       own_disk(s, n) ? "" : " other disk", s->service.node[n].epoch);
+		at += snprintf(
+			out + at, bytes - (size_t)at, "; %u: want %u flags %x%s%s%s%s%s view %u", n,
+			m->want, m->flags,
+			!s->node[n].up	  ? " down"
+			: is_asking(s, n) ? " not known yet"
+					  : "",
+			s->node[n].blank ? " blank" : "",
+			s->node[n].up && membership_forgot(sim_node_service(s, n)) ? " forgot" : "",
+			sim_node_is_full(s, n) ? " full" : "", own_disk(s, n) ? "" : " other disk",
+			s->service.node[n].epoch);
 	}
 }

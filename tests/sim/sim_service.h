@@ -61,6 +61,7 @@ struct sim_service {
 	uint64_t goodbyes;
 	uint32_t turn;
 	bool calm;
+	uint8_t up_to_date; /* members of the last view that accepted writes, or of a later one */
 	/* node + 1; 0: none: who is the witness; who has a disk to take its place. */
 	uint8_t witness, next_witness;
 };

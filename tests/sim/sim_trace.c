@@ -165,7 +165,7 @@ void sim_trace_frame(struct sim *s, const struct sim_delivery *delivery)
 	struct wire_message m;
 	uint32_t bytes, offset = WIRE_HEADER_BYTES;
 
-	if (!s->trace)
+	if (!s->trace || !s->trace_all)
 		return;
 	fprintf(s->trace, "%12llu %s->%s", (unsigned long long)s->now_ns,
 		port_name(s, delivery->from, from, sizeof(from)),

@@ -57,6 +57,7 @@ struct sim_watch {
 	uint64_t client_number[SIM_CLIENTS_MAX][SHARDS];
 	struct session_owner owner[NODES_MAX][SHARDS][SESSIONS];
 	uint32_t requests;
+	struct request *used[REQUEST_SLOTS]; /* a reset clears only these, not the whole table */
 	struct request request[REQUEST_SLOTS];
 	struct sim_ledger *ledger;
 };
@@ -83,7 +84,9 @@ void sim_watch_destroy(struct sim_watch *w)
 
 void sim_watch_reset(struct sim_watch *w)
 {
-	memset(w, 0, offsetof(struct sim_watch, ledger));
+	for (uint32_t i = 0; i < w->requests; i++)
+		*w->used[i] = (struct request) { 0 };
+	memset(w, 0, offsetof(struct sim_watch, used));
 	sim_ledger_reset(w->ledger);
 }
 
@@ -361,6 +364,7 @@ static void request_frame(struct sim *s, uint32_t client, const struct wire_head
 					.key = (uint8_t)key,
 					.first_ns = s->now_ns };
 		sim_renew_note(s, q->lives);
+		s->watch->used[s->watch->requests] = q;
 		must(++s->watch->requests < REQUEST_SLOTS / 8 * 7);
 	}
 	if (q->key != key || q->type != m->type)

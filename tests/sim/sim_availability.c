@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/sim/sim_availability.h"
+
+#include "replication/core/slot.h"
+#include "tests/sim/sim.h"
+#include "tests/sim/sim_quorum.h"
+
+#define REVIEW_ELECTIONS 10u	       /* election timeouts before the first review */
+#define DEADLINE_NS	 1000000000ull /* in addition to the longest hold-down */
+#define HOLDDOWNS_MAX	 33u
+
+void sim_availability_reset(struct sim *s)
+{
+	s->availability =
+		(struct sim_availability) { .review_ns = SIM_NEVER, .canary_ns = SIM_NEVER };
+}
+
+/* The interval doubles, so that a long wait costs few disk reads. */
+static void schedule_review(struct sim *s)
+{
+	struct sim_availability *a = &s->availability;
+
+	a->review_ns = s->now_ns + max_u64(s->now_ns - a->start_ns,
+					   REVIEW_ELECTIONS * s->plan.service.election_ns);
+}
+
+void sim_availability_start(struct sim *s, uint8_t absent)
+{
+	struct sim_availability *a = &s->availability;
+
+	if (a->in_flight || !s->plan.service.on)
+		return;
+	*a = (struct sim_availability) { .active = true,
+					 .start_ns = s->now_ns,
+					 .canary_ns = s->now_ns };
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		if (s->node[n].up)
+			continue;
+		a->absent |= absent & sim_bit(n);
+		if (absent & sim_bit(n))
+			s->node[n].restart_ns = SIM_NEVER;
+	}
+	sim_trace(s, "availability check starts; nodes %02x stay down", a->absent);
+	sim_fault_heal(s);
+	schedule_review(s);
+	s->client[0].due_ns = s->now_ns;
+}
+
+static void finish(struct sim *s, const char *outcome)
+{
+	struct sim_availability *a = &s->availability;
+
+	sim_trace(s, "availability check ends: %s", outcome);
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (a->absent & sim_bit(n))
+			s->node[n].restart_ns = s->now_ns;
+	a->active = false;
+	a->absent = 0;
+	a->review_ns = a->canary_ns = SIM_NEVER;
+	sim_net_set_faults(s->net, &s->plan.net);
+	s->fault_due_ns = s->now_ns;
+}
+
+/* ---- the canary ------------------------------------------------------------------------------ */
+
+void sim_availability_submit(struct sim *s)
+{
+	struct sim_availability *a = &s->availability;
+	uint8_t key[] = { SIM_CANARY_PREFIX, 'A' };
+	struct client_op op = { .type = WIRE_GET,
+				.key = key,
+				.key_bytes = sizeof(key),
+				.timeout_ns = 4 * s->plan.service.election_ns,
+				.tag = SIM_CANARY_TAG };
+
+	if (a->canary_ns > s->now_ns)
+		return;
+	while (slot_shard_of_key(key, sizeof(key), s->plan.shards) != a->step / 2)
+		key[1]++;
+	if (a->step % 2 == 0) {
+		op.type = WIRE_PUT;
+		op.value = key;
+		op.value_bytes = sizeof(key);
+	}
+	for (uint8_t i = 0; i < s->plan.nodes && !sim_view_member(s, a->server); i++)
+		a->server = (uint8_t)((a->server + 1) % s->plan.nodes);
+	if (!sim_view_member(s, a->server)) {
+		a->status = STATUS_NOT_SERVING;
+		a->canary_ns = s->now_ns + s->plan.service.heartbeat_ns;
+		return;
+	}
+	op.server = a->server;
+	must(client_core_submit(s->client[0].core, &op, s->now_ns) == STATUS_OK);
+	a->canary_ns = SIM_NEVER;
+	a->in_flight = true;
+	s->ops_open++;
+}
+
+void sim_availability_completed(struct sim *s, const struct client_completion *done)
+{
+	struct sim_availability *a = &s->availability;
+
+	a->in_flight = false;
+	s->ops_open--;
+	if (!a->active)
+		return;
+	a->status = done->status;
+	a->canary_ns = s->now_ns;
+	/* A full cluster serves by refusing the write, after which the key may be missing. */
+	if (a->status != STATUS_OK && a->status != STATUS_NO_SPACE &&
+	    a->status != STATUS_NOT_FOUND) {
+		a->server = (uint8_t)((a->server + 1) % s->plan.nodes);
+		a->canary_ns += s->plan.service.heartbeat_ns;
+	} else if (++a->step == 2u * s->plan.shards) {
+		s->overlaps.served++;
+		s->overlaps.served_with_nodes_down += a->absent != 0;
+		finish(s, "served");
+	}
+}
+
+/* ---- reviews --------------------------------------------------------------------------------- */
+
+static void report(struct sim *s)
+{
+	const struct sim_availability *a = &s->availability;
+	uint8_t complete = 0;
+	char state[768];
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (sim_quorum_missing_keys(s, sim_bit(n)) == 0)
+			complete |= sim_bit(n);
+	sim_service_explain(s, state, sizeof(state));
+	sim_violation(s,
+		      "AVAILABILITY: shard %u has served no %s (%s) since faults ended at %llu ns; "
+		      "nodes %02x are down, disks %02x hold every acknowledged write%s",
+		      a->step / 2, a->step % 2 == 0 ? "write" : "read", status_name(a->status),
+		      (unsigned long long)a->start_ns, a->absent, complete, state);
+}
+
+void sim_availability_review(struct sim *s)
+{
+	uint64_t *const counters[] = {
+		[EXEMPT_NO_QUORUM] = &s->overlaps.exempt_no_quorum,
+		[EXEMPT_NO_SHARD_QUORUM] = &s->overlaps.exempt_no_shard_quorum,
+		[EXEMPT_DATA_MISSING] = &s->overlaps.exempt_data_missing,
+		[EXEMPT_UNPROVABLE] = &s->overlaps.exempt_unprovable,
+		[EXEMPT_FEW_COPIES] = &s->overlaps.exempt_few_copies,
+	};
+	enum sim_exemption exemption;
+
+	schedule_review(s);
+	sim_image_read_all(s);
+	exemption = sim_quorum_exemption(s, (uint8_t)~s->availability.absent);
+	if (exemption != EXEMPT_NONE) {
+		++*counters[exemption];
+		finish(s, sim_exemption_text(exemption));
+	} else if (s->now_ns - s->availability.start_ns >
+		   DEADLINE_NS + HOLDDOWNS_MAX * s->plan.service.holddown_ns) {
+		report(s);
+	}
+}

@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/sim/sim_durability.h"
+
+#include "tests/sim/sim.h"
+
+#define STEADY_FACTOR 32u /* audits are this much rarer while the node is not rejoining */
+
+void sim_durability_reset(struct sim *s)
+{
+	for (uint8_t node = 0; node < s->plan.nodes; node++)
+		memset(&s->node[node].durability, 0, sizeof(struct sim_durability));
+}
+
+void sim_durability_excuse(struct sim *s, uint8_t node)
+{
+	struct sim_durability *d = &s->node[node].durability;
+
+	d->fault_ns = s->now_ns;
+	for (uint32_t key = 0; key < sim_acked_keys(s); key++) {
+		if (d->required[key].version != 0)
+			d->before_fault[key] = d->required[key];
+		d->required[key] = (struct op_ts) { 0, 0 };
+	}
+}
+
+/* A missing entry is a valid successor of any write that a delete may have followed. */
+static bool is_recoverable(const struct sim *s, uint8_t node, uint32_t key, struct op_ts ts)
+{
+	const struct sim_image *image = sim_image_of(s, node);
+	const struct sim_acked_key *k = sim_acked_key(s, key);
+
+	if (op_ts_compare(image->key[key].held, ts) >= 0)
+		return true;
+	return image->key[key].stored.version == 0 &&
+	       (k->open_deletes != 0 || op_ts_compare(k->deleted, ts) >= 0);
+}
+
+/*
+ * Count the other disks that hold a write. A copy that a fault destroyed still counts if the node
+ * could not have known of the fault when it discarded its own, some time after its last audit.
+ */
+static uint32_t other_copies(const struct sim *s, uint8_t node, uint32_t key, struct op_ts ts)
+{
+	const struct plan_service *timers = &s->plan.service;
+	uint64_t notice_ns = timers->detect_ns + timers->lease_ns + 2 * timers->election_ns;
+	uint32_t copies = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		const struct sim_node *other = &s->node[n];
+		bool unnoticed =
+			other->damaged || other->corrupt ||
+			other->durability.fault_ns + notice_ns >= s->node[node].durability.audit_ns;
+
+		if (n == node || other->witness)
+			continue;
+		copies +=
+			is_recoverable(s, n, key, ts) ||
+			(unnoticed && op_ts_compare(other->durability.before_fault[key], ts) >= 0);
+	}
+	return copies;
+}
+
+/* The node has discarded a write, one of `lost`. All disks have just been read. */
+static void check_discard(struct sim *s, uint8_t node, uint32_t key, uint32_t lost)
+{
+	const struct sim_durability *d = &s->node[node].durability;
+	const struct sim_acked_key *k = sim_acked_key(s, key);
+	struct op_ts ts = d->required[key];
+	uint32_t copies = other_copies(s, node, key, ts);
+	uint32_t needed = max_u32(2, s->service.newest.copies_min);
+
+	if (d->low_space && copies >= needed)
+		return;
+	sim_violation(
+		s,
+		"DURABILITY: node %u discarded acknowledged writes of %u keys after %llu ns, "
+		"%s; its disk held %.*s at %llu.%u.%u and now has version %llu; other disks "
+		"with that write: %u (an exception needs %u)",
+		node, lost, (unsigned long long)d->audit_ns,
+		d->low_space ? "while short of space" : "with space to spare",
+		(int)min_u32(k->bytes, 16), (const char *)k->text, (unsigned long long)ts.version,
+		writer_node(ts.writer), writer_incarnation(ts.writer),
+		(unsigned long long)sim_image_of(s, node)->key[key].stored.version, copies, needed);
+}
+
+static void compare(struct sim *s, uint8_t node)
+{
+	struct sim_durability *d = &s->node[node].durability;
+	const struct sim_image *image = sim_image_of(s, node);
+	uint32_t lost = 0;
+
+	for (uint32_t key = 0; key < sim_acked_keys(s); key++)
+		lost += !is_recoverable(s, node, key, d->required[key]);
+	if (lost != 0) {
+		sim_trace(s, "node %u has discarded acknowledged writes of %u keys", node, lost);
+		sim_image_read_all(s);
+		s->overlaps.discards_for_space++;
+	}
+	for (uint32_t key = 0; key < sim_acked_keys(s); key++) {
+		const struct sim_image_key *found = &image->key[key];
+
+		if (!is_recoverable(s, node, key, d->required[key])) {
+			check_discard(s, node, key, lost);
+			d->required[key] = (struct op_ts) { 0, 0 };
+		}
+		if (op_ts_compare(found->proven, d->required[key]) > 0)
+			d->required[key] = found->proven;
+	}
+}
+
+static uint64_t durable_batches(const struct sim *s, uint8_t node)
+{
+	uint64_t batches = 0;
+
+	for (uint16_t log = 0; log < s->plan.workers; log++)
+		batches += wal_extent(worker_wal(s->node[node].worker[log].worker));
+	return batches;
+}
+
+static bool is_audited(const struct sim *s, uint8_t node)
+{
+	const struct sim_node *n = &s->node[node];
+
+	return s->plan.audit_batches != 0 && !s->is_disaster && !n->witness && !n->damaged &&
+	       !n->corrupt;
+}
+
+void sim_durability_audit(struct sim *s, uint8_t node)
+{
+	struct sim_durability *d = &s->node[node].durability;
+	const struct sim_image *image;
+
+	if (!is_audited(s, node))
+		return;
+	image = sim_image_read(s, node);
+	for (uint16_t log = 0; log < s->plan.workers; log++)
+		if (image->error[log] != 0)
+			sim_violation(s,
+				      "DURABILITY: intact log %u of node %u is unrecoverable: %s",
+				      log, node, strerror(-image->error[log]));
+	compare(s, node);
+	d->audit_ns = s->now_ns;
+	d->low_space &= d->rejoining;
+}
+
+void sim_durability_poll(struct sim *s, uint8_t node)
+{
+	struct sim_durability *d = &s->node[node].durability;
+	uint64_t batches, interval = s->plan.audit_batches;
+	bool rejoining;
+
+	if (!is_audited(s, node))
+		return;
+	rejoining = sim_node_is_rejoining(s, node);
+	batches = durable_batches(s, node);
+	d->low_space |= sim_node_is_full(s, node);
+	if (!rejoining)
+		interval *= STEADY_FACTOR;
+	if (rejoining != d->rejoining)
+		sim_trace(s, "node %u %s catching up%s", node, rejoining ? "starts" : "stops",
+			  d->low_space ? ", short of space" : "");
+	else if (batches - d->audit_batches < interval)
+		return;
+	d->audit_batches = batches;
+	d->rejoining = rejoining;
+	sim_durability_audit(s, node);
+}

@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/sim/sim_image.h"
+
+#include <stdlib.h>
+
+#include "dataplane/watch/control.h"
+#include "replication/raft/raft_priv.h"
+#include "replication/raft_shard/raft_shard_priv.h"
+#include "tests/sim/sim.h"
+
+struct sim_images {
+	/* Private stand-ins for everything that a starting worker writes to. */
+	struct view_board board;
+	struct control_region control;
+	struct confirm_board confirm;
+	struct sim_worker scratch;
+
+	struct sim_image node[SIM_NODES_MAX], saved;
+};
+
+struct sim_images *sim_images_create(void)
+{
+	struct sim_images *images = aligned_alloc(_Alignof(struct sim_images), sizeof(*images));
+
+	must(images != NULL);
+	memset(images, 0, sizeof(*images));
+	return images;
+}
+
+void sim_images_destroy(struct sim_images *images)
+{
+	free(images->scratch.mem);
+	free(images);
+}
+
+static void read_group(const struct sim *s, uint32_t group, const struct raft *r,
+		       struct sim_image_group *g)
+{
+	*g = (struct sim_image_group) {
+		.base = raft_base(r),
+		.last = raft_last(r),
+		.matched = min_u64(raft_last(r), sim_raft_committed(s->rafts, group)),
+		.term = raft_term(r),
+		.last_term = raft_log_term(r, raft_last(r)),
+		.vote = r->vote,
+		.conf = *raft_conf(r),
+	};
+	while (g->matched > g->base &&
+	       raft_log_term(r, g->matched) != sim_raft_term(s->rafts, group, g->matched))
+		g->matched--;
+}
+
+static void read_key(struct sim *s, struct store *store, uint32_t key, struct sim_image *image)
+{
+	const struct sim_acked_key *k = sim_acked_key(s, key);
+	const struct sim_image_group *g = &image->group[k->shard + 1];
+	const struct entry *e =
+		store_find(store, store_hash(store, k->text, k->bytes), k->text, k->bytes);
+	struct sim_image_key *found = &image->key[key];
+	struct op_ts logged =
+		sim_acked_up_to(s, key, (struct op_ts) { g->matched, RAFT_SHARD_WRITER });
+
+	if (e && e->version != 0)
+		found->stored = entry_ts(e);
+	else
+		found->held = sim_acked_deleted_up_to(s, key, image->floor[k->shard]);
+	found->proven = sim_acked_up_to(s, key, found->stored);
+	/* With the Raft engine a version is a log index, and the entry need not be applied yet. */
+	if (logged.version > g->base && op_ts_compare(logged, found->proven) > 0)
+		found->proven = logged;
+	if (op_ts_compare(found->proven, found->held) > 0)
+		found->held = found->proven;
+}
+
+static void read_worker(struct sim *s, uint8_t node, struct worker *w, struct sim_image *image)
+{
+	if (worker_membership(w))
+		read_group(s, SIM_GROUP_VIEW, membership_raft(worker_membership(w)),
+			   &image->group[SIM_GROUP_VIEW]);
+	for (uint16_t shard = 0; shard < s->plan.shards; shard++) {
+		const struct replica *r = worker_replica(w, shard);
+
+		if (r)
+			image->floor[shard] = replica_status(r).floor;
+		if (r && replica_raft(r))
+			read_group(s, shard + 1u, replica_raft(r), &image->group[shard + 1]);
+	}
+	for (uint32_t key = 0; sim_view_holds(s, node) && key < sim_acked_keys(s); key++)
+		if (worker_replica(w, sim_acked_key(s, key)->shard))
+			read_key(s, worker_store(w), key, image);
+}
+
+static int read_log(struct sim *s, uint8_t node, uint16_t log, struct sim_image *image)
+{
+	struct sim_images *images = s->images;
+	struct worker_config config = sim_node_config(s, node, log);
+	struct superblock sb;
+	int rc = superblock_read(images->scratch.disk, s->scratch, &sb);
+
+	if (rc != 0)
+		return rc;
+	sb.incarnation++;
+	image->forgot |= sb.forgot;
+	view_board_init(&images->board);
+	config.board = &images->board;
+	config.control = config.control ? &images->control : NULL;
+	config.confirm = config.confirm ? &images->confirm : NULL;
+	config.membership.forgot = sb.forgot;
+	rc = sim_worker_recover(&images->scratch, &config, &sb,
+				sim_net_queue(s->net, s->node[node].port, log));
+	if (rc == 0)
+		read_worker(s, node, images->scratch.worker, image);
+	return rc;
+}
+
+static size_t used_bytes(const struct sim *s)
+{
+	return offsetof(struct sim_image, key) + sim_acked_keys(s) * sizeof(struct sim_image_key);
+}
+
+const struct sim_image *sim_image_read(struct sim *s, uint8_t node)
+{
+	struct sim_image *image = &s->images->node[node];
+
+	memset(image, 0, used_bytes(s));
+	image->readable = true;
+	for (uint16_t log = 0; log < s->plan.workers; log++) {
+		s->images->scratch.disk = sim_disk_reader(s->node[node].worker[log].disk);
+		image->error[log] = read_log(s, node, log, image);
+		image->readable &= image->error[log] == 0;
+	}
+	s->overlaps.disks_read++;
+	return image;
+}
+
+void sim_image_read_all(struct sim *s)
+{
+	for (uint8_t node = 0; node < s->plan.nodes; node++)
+		sim_image_read(s, node);
+}
+
+const struct sim_image *sim_image_of(const struct sim *s, uint8_t node)
+{
+	return &s->images->node[node];
+}
+
+const struct sim_image *sim_image_save(struct sim *s, uint8_t node)
+{
+	return memcpy(&s->images->saved, sim_image_of(s, node), used_bytes(s));
+}

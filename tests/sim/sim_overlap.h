@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * sim_overlap.h: overlapping faults. They come in bursts. Within a burst, each fault after the
+ * first usually waits until some node is catching up, and an availability check may follow the
+ * last one. sim_overlap.c draws the faults and sim_damage.c applies those that destroy data.
+ */
+#ifndef CAIRN_TESTS_SIM_SIM_OVERLAP_H
+#define CAIRN_TESTS_SIM_SIM_OVERLAP_H
+
+#include <stdio.h>
+
+#include "replication/core/base.h"
+
+enum sim_overlap_fault {
+	OVERLAP_CRASH,
+	OVERLAP_DISK_LOSS,
+	OVERLAP_CORRUPTION,
+	OVERLAP_LOST_TAIL,
+	OVERLAP_FAULT_COUNT
+};
+
+/* The circumstances of a fault. Several can apply at the same time. */
+enum sim_overlap_state {
+	WHILE_ANY,
+	WHILE_REJOINING, /* these five describe some other node */
+	WHILE_DRAINED,
+	WHILE_FULL,
+	WHILE_DOWN,
+	WHILE_DAMAGED,
+	WHILE_ALL_DOWN,
+	WHILE_FIVE_NODES,
+	WHILE_WITNESS,
+	WHILE_RAFT,
+	WHILE_COUNT
+};
+
+/* clang-format off */
+#define SIM_OVERLAPS(X)                                                                            \
+	X(disks_read) X(discards_for_space) X(logs_set_aside) X(withheld_losses)                   \
+	X(withheld_tails) X(served) X(served_with_nodes_down) X(exempt_no_quorum)                  \
+	X(exempt_no_shard_quorum) X(exempt_data_missing) X(exempt_unprovable) X(exempt_few_copies)
+/* clang-format on */
+
+/* Counters of one seed, or their sums. */
+struct sim_overlaps {
+	uint64_t faults[OVERLAP_FAULT_COUNT][WHILE_COUNT];
+#define SIM_OVERLAP(name) uint64_t name;
+	SIM_OVERLAPS(SIM_OVERLAP)
+#undef SIM_OVERLAP
+};
+
+/* The burst in progress. */
+struct sim_burst {
+	uint32_t faults_left;
+	uint64_t wait_end_ns; /* the next fault waits for a rejoin until then */
+};
+
+struct script_event;
+struct sim;
+
+/* Draw the next fault. Returns when to be called again, or SIM_NEVER at the end of a burst. */
+uint64_t sim_overlap_draw(struct sim *s);
+
+/* Count a fault that hits the node now. */
+void sim_overlap_count(struct sim *s, enum sim_overlap_fault fault, uint8_t node);
+
+void sim_overlaps_add(struct sim_overlaps *sum, const struct sim_overlaps *more);
+void sim_overlaps_print(const struct sim_overlaps *counts, FILE *out);
+
+/* Test whether every fault occurred in every circumstance. Reports the gaps on stderr. */
+bool sim_overlaps_complete(const struct sim_overlaps *counts);
+
+/* Apply a disk_loss, bit_flip or lost_tail event, unless no protocol could survive it. */
+void sim_damage_inject(struct sim *s, const struct script_event *e);
+
+/* Call after each poll iteration. Clears lost_state once the node participates fully again. */
+void sim_damage_poll(struct sim *s, uint8_t node);
+
+/* Replace a log that recovery found corrupt, as a starting dataplane does. */
+void sim_damage_set_aside(struct sim *s, uint8_t node, uint16_t log);
+
+#endif

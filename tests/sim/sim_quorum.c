@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/sim/sim_quorum.h"
+
+#include "tests/sim/sim.h"
+
+static uint32_t group_count(const struct sim *s)
+{
+	return sim_is_raft(s) ? s->plan.shards + 1u : 1;
+}
+
+/* A disk that was replaced, or has lost state, cannot vouch for its earlier votes. */
+static uint8_t intact_disks(const struct sim *s)
+{
+	uint8_t set = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		const struct sim_image *image = sim_image_of(s, n);
+		/* A forgot flag is no excuse on a disk that no fault has touched. */
+		bool forgot = image->forgot && s->node[n].durability.fault_ns != 0;
+
+		if (image->readable && !forgot && !s->node[n].lost_state &&
+		    s->service.newest.node[n].disk_id == s->service.node[n].disk_id)
+			set |= sim_bit(n);
+	}
+	return set;
+}
+
+static uint8_t data_nodes(const struct sim *s)
+{
+	uint8_t set = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (sim_view_holds(s, n))
+			set |= sim_bit(n);
+	return set;
+}
+
+/* Raft's order of logs (section 5.4.1 of the paper). */
+static bool is_behind(const struct sim_image_group *a, const struct sim_image_group *b)
+{
+	return a->last_term != b->last_term ? a->last_term < b->last_term : a->last < b->last;
+}
+
+static const struct sim_image_group *newest_log(const struct sim *s, uint8_t nodes, uint32_t group)
+{
+	static const struct sim_image_group empty;
+	const struct sim_image_group *newest = &empty;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if ((nodes & sim_bit(n)) && is_behind(newest, &sim_image_of(s, n)->group[group]))
+			newest = &sim_image_of(s, n)->group[group];
+	return newest;
+}
+
+/* ---- availability ---------------------------------------------------------------------------- */
+
+const char *sim_exemption_text(enum sim_exemption exemption)
+{
+	static const char *const texts[] = {
+		[EXEMPT_NONE] = "no exemption applies",
+		[EXEMPT_NO_QUORUM] = "the intact disks are no majority",
+		[EXEMPT_NO_SHARD_QUORUM] = "the intact disks are no majority of a shard's voters",
+		[EXEMPT_DATA_MISSING] = "an acknowledged write is on no intact disk",
+		[EXEMPT_UNPROVABLE] = "the intact disks cannot prove that they are up to date",
+		[EXEMPT_FEW_COPIES] = "fewer than copies_min data nodes are left",
+	};
+
+	return texts[exemption];
+}
+
+uint32_t sim_quorum_missing_keys(const struct sim *s, uint8_t nodes)
+{
+	uint32_t missing = 0;
+
+	for (uint32_t key = 0; key < sim_acked_keys(s); key++) {
+		struct op_ts newest = sim_acked_key(s, key)->newest;
+		bool held = false;
+
+		for (uint8_t n = 0; n < s->plan.nodes && !held; n++)
+			held = (nodes & sim_bit(n)) &&
+			       op_ts_compare(sim_image_of(s, n)->key[key].held, newest) >= 0;
+		missing += !held;
+	}
+	return missing;
+}
+
+/*
+ * With Hermes, every acknowledged write reached all members of the last view that could accept
+ * writes. With Raft, an entry that only a witness knows of may be an acknowledged write.
+ */
+static bool is_provable(const struct sim *s, uint8_t nodes)
+{
+	if (!sim_is_raft(s))
+		return sim_quorum_missing_keys(s, nodes & s->service.up_to_date) == 0;
+	for (uint32_t group = 1; group < group_count(s); group++)
+		if (is_behind(newest_log(s, nodes & data_nodes(s), group),
+			      newest_log(s, nodes, group)))
+			return false;
+	return true;
+}
+
+static uint32_t possible_copies(const struct sim *s, uint8_t nodes)
+{
+	uint32_t copies = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		const struct membership_node *m = &s->service.newest.node[n];
+
+		copies += (nodes & sim_bit(n)) && m->want == WANT_DATA &&
+			  m->disk_id == s->service.node[n].disk_id &&
+			  !(m->flags & (MEMBER_DRAINED | MEMBER_LEARNER | MEMBER_LEAVING));
+	}
+	return copies;
+}
+
+enum sim_exemption sim_quorum_exemption(const struct sim *s, uint8_t nodes)
+{
+	uint8_t intact = nodes & intact_disks(s);
+
+	for (uint32_t group = 0; group < group_count(s); group++)
+		if (!raft_conf_quorum(&newest_log(s, intact, group)->conf, intact))
+			return group == SIM_GROUP_VIEW ? EXEMPT_NO_QUORUM : EXEMPT_NO_SHARD_QUORUM;
+	if (sim_quorum_missing_keys(s, intact) != 0)
+		return EXEMPT_DATA_MISSING;
+	if (!is_provable(s, intact))
+		return EXEMPT_UNPROVABLE;
+	if (possible_copies(s, nodes) < s->service.newest.copies_min)
+		return EXEMPT_FEW_COPIES;
+	return EXEMPT_NONE;
+}
+
+/* ---- silent rollback ------------------------------------------------------------------------- */
+
+/* Test whether the nodes outside `informed` are a majority by any configuration on their disks. */
+static bool can_be_outvoted(const struct sim *s, uint32_t group, uint8_t informed)
+{
+	uint8_t others = (uint8_t) ~(informed & intact_disks(s));
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (raft_conf_quorum(&sim_image_of(s, n)->group[group].conf, others))
+			return true;
+	return false;
+}
+
+/* A lost vote is harmless once its election is over, as an entry of that term shows. */
+static bool group_survives(const struct sim *s, uint8_t node, uint32_t group,
+			   const struct sim_image_group *before)
+{
+	const struct sim_image_group *after = &sim_image_of(s, node)->group[group];
+	bool lost_vote = after->term != before->term || after->vote != before->vote;
+	uint8_t informed = 0;
+
+	if (!lost_vote && !is_behind(after, before))
+		return true;
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		const struct sim_image_group *g = &sim_image_of(s, n)->group[group];
+
+		if (!is_behind(g, before) && (!lost_vote || g->last_term >= before->term))
+			informed |= sim_bit(n);
+	}
+	return !can_be_outvoted(s, group, informed);
+}
+
+/* The node may have acknowledged any version on its disk to a coordinator that is still running. */
+static bool key_survives(const struct sim *s, uint8_t node, uint32_t key,
+			 const struct sim_image_key *before)
+{
+	uint8_t informed = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		const struct sim_image_key *k = &sim_image_of(s, n)->key[key];
+
+		if (op_ts_compare(k->held, before->held) >= 0 &&
+		    (op_ts_compare(k->stored, before->stored) >= 0 ||
+		     op_ts_compare(k->held, before->stored) >= 0))
+			informed |= sim_bit(n);
+	}
+	return (informed & sim_bit(node)) || !can_be_outvoted(s, SIM_GROUP_VIEW, informed);
+}
+
+bool sim_quorum_survives_rollback(const struct sim *s, uint8_t node, const struct sim_image *before)
+{
+	for (uint32_t group = 0; group < group_count(s); group++)
+		if (!group_survives(s, node, group, &before->group[group]))
+			return false;
+	for (uint32_t key = 0; !sim_is_raft(s) && key < sim_acked_keys(s); key++)
+		if (!key_survives(s, node, key, &before->key[key]))
+			return false;
+	return true;
+}

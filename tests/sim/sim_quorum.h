@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * sim_quorum.h: the limits of what a protocol can survive, derived from the disks' contents. Every
+ * exemption from the fault model and from the AVAILABILITY invariant is decided here. The caller
+ * must have read all disks (sim_image_read_all). Sets of nodes are bitmaps.
+ */
+#ifndef CAIRN_TESTS_SIM_SIM_QUORUM_H
+#define CAIRN_TESTS_SIM_SIM_QUORUM_H
+
+#include "tests/sim/sim_image.h"
+
+/* Why a set of nodes need not serve. */
+enum sim_exemption {
+	EXEMPT_NONE,
+	EXEMPT_NO_QUORUM,	/* its intact disks are no majority of the voters */
+	EXEMPT_NO_SHARD_QUORUM, /* the same, for the voters of a Raft shard */
+	EXEMPT_DATA_MISSING,	/* an acknowledged write is on none of its intact disks */
+	EXEMPT_UNPROVABLE,	/* the absent nodes could have acknowledged writes without it */
+	EXEMPT_FEW_COPIES,	/* it has fewer undrained data nodes than copies_min */
+};
+
+const char *sim_exemption_text(enum sim_exemption exemption);
+
+/* Return the first exemption that applies when only `nodes` are running. */
+enum sim_exemption sim_quorum_exemption(const struct sim *s, uint8_t nodes);
+
+/*
+ * Test whether the cluster can survive that a disk silently went back from `before` to its present
+ * contents. That requires every majority to include a disk that still has what was lost.
+ */
+bool sim_quorum_survives_rollback(const struct sim *s, uint8_t node,
+				  const struct sim_image *before);
+
+/* Count the keys whose newest acknowledged write is on no disk of `nodes`. */
+uint32_t sim_quorum_missing_keys(const struct sim *s, uint8_t nodes);
+
+#endif
