@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cairn-bench client: what a request costs the program that makes it: a closed loop over the public
- * interface of libcairn, in one thread, and the processor time that the process took for it. That
- * hardly depends on who else uses the machine; the rate does.
+ * cairn-bench client measures the client-side CPU time per request, using a single-threaded closed
+ * loop over libcairn's public API. Unlike throughput, this figure barely depends on other load on
+ * the machine.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -36,7 +36,7 @@ struct settings {
 	const char *lab_dir, *endpoints;
 	uint64_t in_flight, take, requests, warmup, keys, value_bytes;
 	enum cairn_kind kind;
-	uint32_t server; /* as in an operation; CAIRN_BEGIN_AT(0): in turn */
+	uint32_t server; /* as in cairn_op; CAIRN_BEGIN_AT(0) selects round-robin */
 	bool json;
 };
 
@@ -48,14 +48,14 @@ struct run {
 	uint64_t begun, ended, failed;
 	uint64_t now_ns;
 	uint64_t sent_ns[IN_FLIGHT_MAX]; /* by tag */
-	uint32_t free[IN_FLIGHT_MAX];	 /* tags; those in use are behind free_count */
+	uint32_t free[IN_FLIGHT_MAX];	 /* stack of unused tags */
 	uint32_t free_count;
 	struct histogram latency;
 	struct cairn_result results[IN_FLIGHT_MAX];
-	enum cairn_status failure; /* the last one */
+	enum cairn_status failure; /* the most recent failure */
 };
 
-/* What was used up at one moment. */
+/* A snapshot of resource usage. */
 struct spent {
 	uint64_t ns, user_us, system_us, sent, received, switches;
 };
@@ -129,7 +129,7 @@ static int parse_options(int argc, char **argv, struct settings *s)
 	return bench_options_parse(argc, argv, &o, s);
 }
 
-/* lab_endpoints: of a lab's nodes, as libcairn takes them. */
+/* Formats a lab's nodes as a libcairn endpoint list. */
 static int lab_endpoints(const struct settings *s, char *out, size_t bytes)
 {
 	struct target t;
@@ -153,7 +153,7 @@ static uint64_t random_u64(struct run *r)
 	return r->random;
 }
 
-/* begin: one request; put: for the key of that number, while the keys are written. */
+/* Submits one request for the key with this number. */
 static void begin(struct run *r, enum cairn_kind kind, uint64_t key)
 {
 	uint8_t key_bytes[16], value[CAIRN_VALUE_BYTES_MAX];
@@ -189,7 +189,7 @@ static void end(struct run *r, const struct cairn_result *result)
 	r->failure = result->status;
 }
 
-/* load: so many requests, until one fails; in_order: of one key after the other. */
+/* Runs the requests, stopping at a failure. Keys are sequential if in_order, otherwise random. */
 static void load(struct run *r, enum cairn_kind kind, uint64_t requests, bool in_order)
 {
 	uint32_t in_flight = (uint32_t)r->settings->in_flight;

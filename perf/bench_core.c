@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cairn-bench core: how much one core does. One thread plays three nodes and their clients, by
- * turns, and only what the nodes take is counted. After each turn bare code sends the same frames
- * back: the least that port and frames cost.
+ * cairn-bench core measures throughput per CPU core. One thread alternates between three nodes and
+ * their clients, and only the nodes' time is counted. After each exchange a bare echo of the same
+ * frames measures the floor: the cost of the port and framing alone.
  *
- * Instructions a request: callgrind with --toggle-collect=core_nodes_serve for gets, or
- * core_nodes_answer for puts; what --requests N --turns 2 collects more than --turns 1 is for N.
+ * To count instructions, run callgrind with --toggle-collect=core_nodes_serve for gets or
+ * core_nodes_answer for puts. With --requests N, the difference between --turns 2 and --turns 1 is
+ * the cost of N requests.
  */
 #include <inttypes.h>
 #include <jansson.h>
@@ -47,12 +48,12 @@ struct settings {
 	bool engine[2]; /* by enum membership_engine */
 	bool get, put, memory, disk, json;
 	uint64_t keys[SIZES_MAX], key_count, clients, in_flight, turns;
-	uint64_t requests; /* 0: secs count */
+	uint64_t requests; /* per run; if 0, `secs` applies */
 	const char *dir;
 	double secs;
 };
 
-/* Time of the whole process, by the processor and by the clock. */
+/* CPU and wall-clock time of the process. */
 struct spent {
 	uint64_t cpu_ns, wall_ns;
 };
@@ -66,11 +67,11 @@ struct row {
 	enum membership_engine engine;
 	bool put, disk;
 	uint64_t keys;
-	char skipped[PROBLEM_TEXT_BYTES]; /* why there are no figures */
+	char skipped[PROBLEM_TEXT_BYTES]; /* why the row was not measured */
 	uint64_t requests;
-	double per_frame;			     /* requests that came in one frame */
-	double cpu_ns, wall_ns, floor_ns, client_ns; /* of one request, medians */
-	uint64_t least_ns; /* of cpu_ns, when nobody disturbs: a tenth of all exchanges took less */
+	double per_frame;			     /* requests per frame */
+	double cpu_ns, wall_ns, floor_ns, client_ns; /* medians per request */
+	uint64_t least_ns; /* 10th percentile of cpu_ns: the cost without interference */
 };
 
 struct core {
@@ -78,8 +79,8 @@ struct core {
 	struct core_nodes *nodes;
 	struct core_clients *clients;
 	struct netdev *echo;
-	struct spent charged;	    /* until then */
-	struct histogram exchanges; /* processor time of a request, by exchange */
+	struct spent charged;	    /* time already accounted for */
+	struct histogram exchanges; /* CPU time per request, one sample per exchange */
 	struct frame_addr node[CORE_NODES];
 	struct row rows[ROWS_MAX];
 	uint32_t row_count;
@@ -96,7 +97,7 @@ static struct spent look(void)
 				idle_clock_ns() };
 }
 
-/* charge: what was spent since the last call goes to this part; NULL: to none. */
+/* Adds the time since the last call to `to`, or discards it if `to` is NULL. */
 static void charge(struct core *c, struct spent *to)
 {
 	struct spent now = look();
@@ -108,7 +109,7 @@ static void charge(struct core *c, struct spent *to)
 	c->charged = now;
 }
 
-/* send_back: the floor: frames are looked at, and go back to where they came from. */
+/* The floor: parses each frame and returns it to its sender. */
 static void send_back(struct core *c)
 {
 	struct netdev_buf bufs[NETDEV_BURST];
@@ -128,8 +129,8 @@ static void send_back(struct core *c)
 }
 
 /*
- * exchange: clients, nodes, clients, and the floor with copies of the clients' frames. False: there
- * is no answer.
+ * Sends requests, runs the nodes, receives the responses, and then echoes copies of the request
+ * frames. Returns false if the nodes do not respond.
  */
 static bool exchange(struct core *c, enum core_request request, struct turn *t)
 {
@@ -161,13 +162,13 @@ static bool exchange(struct core *c, enum core_request request, struct turn *t)
 	must(core_clients_drop(c->clients) == frames);
 	for (uint8_t n = 0; request == CORE_GET && n < CORE_NODES; n++)
 		if (n != reader)
-			core_nodes_serve(c->nodes, n); /* the leases go on */
+			core_nodes_serve(c->nodes, n); /* keep the leases renewed */
 	return answered;
 }
 
 /*
- * run: exchanges until so many requests have ended; with 0 for so long; with neither until all have
- * ended.
+ * Runs until `requests` have completed or, if that is 0, for `secs`. If both are 0, runs until no
+ * request is left.
  */
 static int run(struct core *c, enum core_request request, uint64_t requests, double secs,
 	       struct turn *t)
@@ -214,7 +215,7 @@ static int measure(struct core *c, struct row *row)
 	double figure[4][TURNS_MAX];
 	struct turn t;
 
-	if (run(c, request, s->requests / 5, s->secs / 5, &t) < 0) /* caches, the log's ring */
+	if (run(c, request, s->requests / 5, s->secs / 5, &t) < 0) /* warm up caches and log */
 		return -1;
 	histogram_init(&c->exchanges);
 	before = core_clients_sent(c->clients);
@@ -241,7 +242,7 @@ static int measure(struct core *c, struct row *row)
 	return run(c, CORE_REST, 0, 0, &t);
 }
 
-/* check_writes: what was written last is what a node answers. */
+/* Verifies that reads return the last value written. */
 static int check_writes(struct core *c, uint64_t keys)
 {
 	struct turn t;
@@ -274,7 +275,7 @@ static int measure_rows(struct core *c, const struct core_nodes_options *o, stru
 	return rc == 0 && clients.writes ? check_writes(c, o->keys) : rc;
 }
 
-/* add_rows: one cluster, and the rows that are measured on it: a get, a put, or both. */
+/* Starts a cluster and measures gets, puts or both on it. */
 static int add_rows(struct core *c, const struct core_nodes_options *o, bool get, bool put)
 {
 	struct row *rows = &c->rows[c->row_count];
@@ -398,7 +399,7 @@ static void print_json(const struct core *c)
 
 /* ---- options --------------------------------------------------------------------------------- */
 
-/* choose: one of two things that are both wanted at first. */
+/* Selects one of two alternatives that are both enabled by default. */
 static bool choose(const char *option, const char *text, const char *const names[2], bool *a,
 		   bool *b)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * bench_options.h: the options of a command of cairn-bench. What reads a value says itself what is
- * wrong with it, and how it should look, and returns false.
+ * Option parsing for cairn-bench. Given an invalid value, each parser prints an error with the
+ * expected form and returns false.
  */
 #ifndef CAIRN_PERF_BENCH_OPTIONS_H
 #define CAIRN_PERF_BENCH_OPTIONS_H
@@ -10,24 +10,24 @@
 
 #include "perf/cairn_bench.h"
 
-/* bench_number: a decimal number (suffix k or m allowed) in min..max. bench_size: a whole one. */
+/* Parse a number in min..max with an optional k or m suffix. bench_size requires an integer. */
 bool bench_number(const char *option, const char *text, double min, double max, double *ret_value);
 bool bench_size(const char *option, const char *text, uint64_t min, uint64_t max,
 		uint64_t *ret_value);
 
-/* bench_word: one of two words. */
+/* Accepts either of two keywords. */
 bool bench_word(const char *option, const char *text, const char *a, const char *b, bool *ret_is_b);
 
-/* bench_target: lab, or lab:DIR, whose folder it gives. */
+/* Parses "lab" or "lab:DIR". Sets *ret_lab_dir only for the latter. */
 bool bench_target(const char *text, const char **ret_lab_dir);
 
 struct bench_options {
-	const char *help; /* what --help prints */
+	const char *help; /* printed by --help */
 	const struct option *options;
-	bool (*parse)(int option, const char *text, void *settings); /* one of them */
+	bool (*parse)(int option, const char *text, void *settings); /* handles one option */
 };
 
-/* bench_options_parse: all of a command's arguments: BENCH_EXIT_OK, or BENCH_EXIT_USAGE. */
+/* Parses a command's arguments. Returns BENCH_EXIT_OK or BENCH_EXIT_USAGE. */
 int bench_options_parse(int argc, char **argv, const struct bench_options *o, void *settings);
 
 #endif

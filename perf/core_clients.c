@@ -15,7 +15,7 @@
 #define RETRANSMIT_NS 1000000000u
 #define FAILOVER_NS   2000000000u
 #define TIMEOUT_NS    20000000000u
-#define UPDATES_MAX   1024u /* a node that has more under way says BUSY */
+#define UPDATES_MAX   1024u /* with more in flight a node replies BUSY */
 
 struct written {
 	struct op_ts ts;
@@ -25,12 +25,12 @@ struct written {
 struct core_clients {
 	struct core_clients_options options;
 	struct netdev *port;
-	struct frame_addr self; /* of the first one; the others have the next UDP ports */
-	uint32_t updates;	/* that a client may have in flight */
-	uint64_t filled;	/* keys that CORE_FILL has written, or is writing */
+	struct frame_addr self; /* first client; the others use consecutive UDP ports */
+	uint32_t updates;	/* in-flight limit per client */
+	uint64_t filled;	/* keys that CORE_FILL has started to write */
 	uint64_t random;
-	uint32_t writes;	 /* made so far by CORE_PUT */
-	struct written *written; /* by key: the newest; NULL: there is only CORE_FILL's */
+	uint32_t writes;	 /* issued so far by CORE_PUT */
+	struct written *written; /* newest write per key; NULL without CORE_PUT */
 	char fault[160];
 	struct client_core *core[CORE_CLIENTS_MAX];
 	struct client_completion completion;
@@ -105,7 +105,7 @@ void core_clients_destroy(struct core_clients *c)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-/* A request's tag, and the first word of the value it writes: which write of which key. */
+/* Identifies a write of a key. Used as the request's tag and the first word of its value. */
 static uint64_t tag_of(uint64_t key, uint32_t write)
 {
 	return key << 32 | write;
@@ -188,7 +188,7 @@ void core_clients_send(struct core_clients *c, enum core_request request)
 	}
 }
 
-/* ---- answers --------------------------------------------------------------------------------- */
+/* ---- responses ------------------------------------------------------------------------------- */
 
 static void finish(struct core_clients *c, const struct client_completion *done)
 {

@@ -14,9 +14,9 @@
 #include "perf/target.h"
 #include "storage/blockdev_file.h"
 
-#define KEY_ROOM_BYTES	160u /* memory of a key of 12 bytes and its value of 64, with a reserve */
+#define KEY_ROOM_BYTES	160u /* a 12-byte key and 64-byte value, with headroom */
 #define FILE_BYTES	(64ull << 20)
-#define MEMORY_BYTES	(16ull << 30) /* a log that is kept nowhere can be long */
+#define MEMORY_BYTES	(16ull << 30) /* costs nothing, since writes are discarded */
 #define HUGE_PAGE_BYTES (2ull << 20)  /* what node_memory rounds up to */
 #define PATIENCE_NS	20000000000ull
 #define REST_NS		1000000u
@@ -26,13 +26,13 @@
 
 struct core_node {
 	struct config config;
-	struct node node; /* as cairn-dataplane has it, but for threads, folders and devices */
+	struct node node; /* as in cairn-dataplane, without threads, directories or devices */
 };
 
 struct core_nodes {
 	struct core_nodes_options options;
 	uint8_t reader;
-	struct pollfd disk[CORE_NODES]; /* readable: a write has ended; with files */
+	struct pollfd disk[CORE_NODES]; /* completion events of file-backed logs */
 	struct core_node *of[CORE_NODES];
 };
 
@@ -42,8 +42,8 @@ static struct node_worker *worker_of(const struct core_nodes *c, uint8_t n)
 }
 
 /*
- * The nodes' clock. It hardly goes on while this thread is held up, or plays somebody else: to a
- * node that would look like a disk that stalls, or like peers that are silent.
+ * The nodes' virtual clock. It barely advances while this thread is preempted or runs the clients,
+ * which a node would otherwise take for a stalled disk or silent peers.
  */
 static struct {
 	uint64_t real_ns, shown_ns;
@@ -75,7 +75,7 @@ static void configure(struct config *c, const struct core_nodes_options *o, uint
 	c->net_address = (struct config_net_address) { target_node_addr(n, 0).ip, 24 };
 	c->memory_keys_max = o->keys * 5 / 4 + 1024;
 	c->memory_value_bytes = round_up(o->keys * KEY_ROOM_BYTES + (64u << 20), 4096);
-	c->storage_scrub_hours = 0; /* there is nothing to be read in memory */
+	c->storage_scrub_hours = 0; /* a discarded log cannot be read back */
 	for (uint8_t p = 0; p < CORE_NODES; p++)
 		if (p != n)
 			c->peer[c->peer_count++] =
@@ -83,7 +83,7 @@ static void configure(struct config *c, const struct core_nodes_options *o, uint
 	config_finish(c);
 }
 
-/* make_file: without a name as soon as it is open, so that nothing is ever left of it. */
+/* Unlinks the log as soon as it is open, so that no file is ever left behind. */
 static int make_file(const struct core_nodes *c, uint8_t n, struct superblock *sb,
 		     struct problem *p)
 {
@@ -128,7 +128,7 @@ static int make_log(const struct core_nodes *c, uint8_t n, struct problem *p)
 	return rc == 0 ? 0 : problem_set(p, PROBLEM_DISK_ERROR, "%s", strerror(-rc));
 }
 
-/* make_regions: what others would read of a node, and what its workers share. */
+/* Allocates the node's telemetry regions and its workers' shared board. */
 static bool make_regions(struct node *node)
 {
 	node->region = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->region));
@@ -187,7 +187,7 @@ static int make_node(struct core_nodes *c, uint8_t n, struct problem *p)
 	return rc == 0 ? 0 : problem_set(p, PROBLEM_DISK_ERROR, "a new log: %s", strerror(-rc));
 }
 
-/* all_serve: each has the view of all, and a lease; or there is a leader: who reads. */
+/* Returns whether all nodes have the full view, plus a lease (Hermes) or a leader (Raft). */
 static bool all_serve(const struct core_nodes *c, uint64_t now_ns, uint8_t *ret_reader)
 {
 	bool raft = c->options.engine == ENGINE_RAFT;
@@ -207,7 +207,7 @@ static bool all_serve(const struct core_nodes *c, uint64_t now_ns, uint8_t *ret_
 	return reader < CORE_NODES;
 }
 
-/* await_service: until it stays as it is: a leader soon makes way for a better one. */
+/* Waits until the cluster is stable, since the first leader may soon transfer leadership. */
 static int await_service(struct core_nodes *c, struct problem *p)
 {
 	uint64_t start_ns = clock_ns(NULL), now_ns = start_ns, since_ns = start_ns;
@@ -273,7 +273,7 @@ void core_nodes_stop(struct core_nodes *c)
 	free(c);
 }
 
-/* ---- rounds ---------------------------------------------------------------------------------- */
+/* ---- polling --------------------------------------------------------------------------------- */
 
 uint8_t core_nodes_reader(const struct core_nodes *c)
 {
@@ -294,7 +294,7 @@ void core_nodes_serve(struct core_nodes *c, uint8_t node)
 	while (memory_port_waiting(w->net) > 0);
 }
 
-/* rest: until a disk has something for a node, or a node's next timer is due. */
+/* Sleeps until a disk write completes or a node's timer is due. */
 static void rest(struct core_nodes *c, uint64_t now_ns)
 {
 	uint64_t deadline_ns = now_ns + REST_NS, ended;
@@ -313,7 +313,7 @@ static void rest(struct core_nodes *c, uint64_t now_ns)
 	go_on(REST_NS);
 }
 
-/* all_round: true: some had something to do, or write to their logs. */
+/* Polls every node once. Returns whether any did work or has a write in flight. */
 static bool all_round(struct core_nodes *c)
 {
 	uint64_t now_ns = 0;

@@ -13,10 +13,10 @@
 #include "replication/core/slot.h"
 
 #define CLIENTS	      16u
-#define IN_FLIGHT     32u /* of each client */
+#define IN_FLIGHT     32u /* per client */
 #define CLIENT_PORT   9000u
 #define BUFFERS	      2048u
-#define BUFFER_BYTES  (13u * THREAD_LINE_BYTES) /* odd: frames do not share the same cache sets */
+#define BUFFER_BYTES  (13u * THREAD_LINE_BYTES) /* odd, to spread frames over cache sets */
 #define RETRANSMIT_NS 1000000000u
 #define TIMEOUT_NS    20000000000u
 #define KEY_BYTES     12u
@@ -24,22 +24,22 @@
 _Static_assert(BUFFER_BYTES >= NETDEV_FRAME_MAX, "a frame fits its buffer");
 
 struct netdev {
-	/* Written by the thread that asks for load. */
-	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t wanted; /* requests, ever */
+	/* Written by the controlling thread. */
+	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t wanted; /* cumulative request target */
 	_Atomic uint32_t request;			     /* enum load_port_request */
-	_Atomic uint32_t keys;				     /* that are filled, or being filled */
+	_Atomic uint32_t keys;				     /* keys written or being written */
 	struct sleeper *_Atomic sleeper;
 
-	/* For that thread: what the worker's has seen of `wanted`, and done. */
+	/* Published by the worker: the last `wanted` that it saw, and its progress. */
 	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t told_wanted;
 	_Atomic uint64_t told_begun, told_ended;
 
-	/* The worker's alone. */
+	/* Private to the worker. */
 	_Alignas(THREAD_LINE_BYTES) uint64_t begun;
 	uint64_t ended, random;
-	uint32_t turn; /* whose frames come next */
+	uint32_t turn; /* the client that sends next */
 	uint32_t free_count;
-	struct frame_addr node, client; /* client: the first one; the others have the next ports */
+	struct frame_addr node, client; /* further clients use consecutive ports */
 	struct netdev_counters counters;
 	struct client_core *core[CLIENTS];
 	uint8_t *free[BUFFERS];
@@ -131,7 +131,7 @@ static void submit(struct netdev *dev, struct client_core *core, uint64_t now_ns
 	dev->begun++;
 }
 
-/* next_frame: of the client whose turn it is; false: it has nothing more to say. */
+/* Builds the current client's next frame. Returns false if there is none. */
 static bool next_frame(struct netdev *dev, struct netdev_buf *ret_buf, uint64_t now_ns)
 {
 	struct frame_addr client = dev->client;
@@ -175,7 +175,7 @@ uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t ma
 	return count;
 }
 
-/* ---- answers --------------------------------------------------------------------------------- */
+/* ---- responses ------------------------------------------------------------------------------- */
 
 static void finish(struct netdev *dev, const struct client_completion *done)
 {
@@ -219,7 +219,7 @@ uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count
 	return count;
 }
 
-/* ---- buffers, and what else a port has ------------------------------------------------------- */
+/* ---- buffers and the rest of the port interface ---------------------------------------------- */
 
 bool netdev_alloc(struct netdev *dev, struct netdev_buf *ret_buf)
 {
@@ -342,7 +342,7 @@ void netdev_dpdk_stop(void)
 {
 }
 
-/* ---- whoever asks for load ------------------------------------------------------------------- */
+/* ---- control interface ----------------------------------------------------------------------- */
 
 void load_port_begin(struct netdev *dev, enum load_port_request request, uint64_t count)
 {

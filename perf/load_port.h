@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * load_port.h: a port without a wire. Behind the netdev of each worker are clients that the
- * worker's own thread plays: it receives their requests, and what it sends are their answers. So
- * nothing but the node itself is between two workers. The whole of netdev.h and netdev_dpdk.h for a
- * program that plays one node.
+ * A load generator that implements netdev.h and netdev_dpdk.h for a single-node benchmark. Each
+ * worker's thread also runs its clients: receiving produces their requests, and sending delivers
+ * the responses. Any contention between workers therefore comes from the node itself.
  *
- * Each client is a client core, as libcairn has it. The keys of a worker's clients are all in its
- * first shard.
+ * Each client runs libcairn's client core and uses only keys in its worker's first shard.
  */
 #ifndef CAIRN_PERF_LOAD_PORT_H
 #define CAIRN_PERF_LOAD_PORT_H
@@ -14,19 +12,21 @@
 #include "dataplane/port/netdev.h"
 
 #define LOAD_PORT_VALUE_BYTES 64u
-#define LOAD_PORT_KEYS	      10000u /* of each worker, at most */
+#define LOAD_PORT_KEYS	      10000u /* maximum per worker */
 
 enum load_port_request {
-	LOAD_PORT_FILL, /* writes that many keys: the others then take these */
-	LOAD_PORT_GET,	/* keys at random */
-	LOAD_PORT_PUT,	/* likewise */
+	LOAD_PORT_FILL, /* write the keys that the other modes use */
+	LOAD_PORT_GET,	/* read random keys */
+	LOAD_PORT_PUT,	/* write random keys */
 };
 
 /*
- * For another thread than the worker's. load_port_begin: so many requests, when it rests.
- * load_port_stop: no new ones. load_port_rests: all that were wanted have their answers.
- * load_port_ended: how many so far, ever. load_port_fault: when it rests: NULL, or what was wrong
- * with the first answer that was.
+ * Control interface for a thread other than the worker:
+ * - load_port_begin starts `count` requests on an idle port.
+ * - load_port_stop stops issuing new requests.
+ * - load_port_rests returns whether all requests have completed.
+ * - load_port_ended returns the total number of completed requests.
+ * - load_port_fault, on an idle port, describes the first incorrect response or returns NULL.
  */
 void load_port_begin(struct netdev *dev, enum load_port_request request, uint64_t count);
 void load_port_stop(struct netdev *dev);

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-/* As DPDK's: an odd number of cache lines, so that frames do not share the same few cache sets. */
+/* As in DPDK, an odd number of cache lines spreads frames over the cache sets. */
 #define BUFFER_BYTES 2368u
 #define HEADROOM     256u
 #define MAC_MASK     0xffffffffffffull
@@ -13,7 +13,7 @@ _Static_assert(HEADROOM + NETDEV_FRAME_MAX <= BUFFER_BYTES, "a frame fits its bu
 struct netdev {
 	struct netdev_link link;
 	uint64_t mac;
-	uint32_t head, tail; /* free running; 0 whenever it is empty, so that few places are used */
+	uint32_t head, tail; /* reset to 0 when empty, to keep the working set small */
 	struct netdev_counters counters;
 	struct netdev_buf queue[MEMORY_FRAMES_MAX];
 };
@@ -23,10 +23,10 @@ static struct {
 	uint32_t port_count;
 	uint8_t *memory;
 	uint32_t free_count;
-	uint8_t *free[MEMORY_BUFFERS_MAX]; /* data of each; the last one given back is warm */
+	uint8_t *free[MEMORY_BUFFERS_MAX]; /* a stack, so that reused buffers are cache-hot */
 } net;
 
-/* The real side, and what is called in its place. */
+/* The real functions and their wrappers. */
 __typeof__(netdev_link) __real_netdev_link, __wrap_netdev_link;
 __typeof__(netdev_receive) __real_netdev_receive, __wrap_netdev_receive;
 __typeof__(netdev_alloc) __real_netdev_alloc, __wrap_netdev_alloc;
@@ -111,7 +111,7 @@ void memory_port_copy(const struct netdev *dev, const struct netdev *sender, str
 	}
 }
 
-/* carry: to whom the frame is for; to nobody, if there is no such port. */
+/* Delivers a frame by destination MAC address, or drops it if no port matches. */
 static inline void carry(const struct netdev *from, const struct netdev_buf *buf)
 {
 	uint64_t target = load_u64(buf->data) & MAC_MASK;

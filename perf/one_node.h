@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * one_node.h: a cluster of one node, with new log files in a folder of its own. node_start
- * (mgmt/dataplane/node.h) then starts it in this process, as cairn-dataplane does.
+ * Prepares a single-node cluster with new log files in a temporary directory. node_start
+ * (mgmt/dataplane/node.h) can then run it in this process, as cairn-dataplane does.
  */
 #ifndef CAIRN_PERF_ONE_NODE_H
 #define CAIRN_PERF_ONE_NODE_H
@@ -10,12 +10,12 @@
 
 struct one_node {
 	char folder[64];
-	struct config config; /* the caller's to change before the start */
+	struct config config; /* the caller may change it before starting the node */
 };
 
 /*
- * one_node_make: a folder in `parent`, and a log file for each worker. 0, or a negative errno; the
- * folder may be there all the same. one_node_remove: it is gone, with all that is in it.
+ * one_node_make creates a directory in `parent` with one log per worker. It returns 0 or a negative
+ * errno. Even after a failure, call one_node_remove to delete the directory.
  */
 int one_node_make(struct one_node *n, const char *parent, uint16_t workers, uint16_t shards,
 		  uint64_t log_bytes);

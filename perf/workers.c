@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cairn-workers get|put WORKERS [COUNT]: do the workers of a node hold each other up? One node, as
- * cairn-dataplane starts it; each worker has a core and a shard, and makes its own load
- * (load_port.h). By turns each of them has load alone, then all have. Logs are in memory. Processor
- * time counts: who waits for a line that another core has spends more of it, and whatever else runs
- * on this machine does not matter.
+ * cairn-workers get|put WORKERS [COUNT] measures contention between a node's workers. Each worker
+ * has its own core and shard and generates its own load (load_port.h). The logs are in memory. Runs
+ * alternate between loading each worker alone and all together. Rates are per CPU second, which
+ * includes cache-line contention but not other processes.
  *
- * With COUNT each does exactly so many requests, all at the same time, on whatever cores there are:
- * for a counting profiler. What two counts differ in is what the requests between cost.
+ * With COUNT, all workers concurrently execute exactly that many requests without CPU pinning. This
+ * is for instruction counting: the difference between two counts is the cost of the additional
+ * requests.
  */
 #include <errno.h>
 #include <sched.h>
@@ -23,18 +23,18 @@
 
 #define PARENT	    "/dev/shm"
 #define LOG_BYTES   (16ull << 20)
-#define VALUE_BYTES (8ull << 20) /* memory for keys and values, of each worker */
+#define VALUE_BYTES (8ull << 20) /* store memory per worker */
 #define TURNS	    15u
 #define TURN_NS	    200000000u
 #define LOOK_NS	    1000000u
 #define PATIENCE_NS 20000000000ull
 #define COUNT_MAX   1000000000ull
-#define COUNT_KEYS  500u /* a profiler is slow */
+#define COUNT_KEYS  500u /* fewer keys, because profilers are slow */
 
 struct options {
 	enum load_port_request request;
 	uint16_t workers;
-	uint64_t count; /* 0: take the time */
+	uint64_t count; /* 0 selects a timed run */
 };
 
 struct done {
@@ -60,7 +60,7 @@ static bool never(void)
 
 /* ---- load ------------------------------------------------------------------------------------ */
 
-/* finish: all rest. false: an answer was wrong. */
+/* Waits until all ports are idle. Returns false if any response was incorrect. */
 static bool finish(const struct node *node)
 {
 	for (uint16_t i = 0; i < node->worker_count; i++) {
@@ -83,7 +83,7 @@ static bool do_all(const struct node *node, enum load_port_request request, uint
 	return finish(node);
 }
 
-/* look: what a worker has done so far, and how long a core worked for it. */
+/* Returns a worker's completed requests and CPU time so far. */
 static struct done look(const struct node_worker *w)
 {
 	struct timespec time = { 0 };
@@ -96,8 +96,8 @@ static struct done look(const struct node_worker *w)
 }
 
 /*
- * take_turn: requests that workers first .. last - 1 do together in a second of their cores;
- * negative: a wrong answer.
+ * Returns the summed requests per CPU second of workers first..last-1, or -1 after an incorrect
+ * response.
  */
 static double take_turn(const struct node *node, enum load_port_request request, uint16_t first,
 			uint16_t last)
@@ -107,7 +107,7 @@ static double take_turn(const struct node *node, enum load_port_request request,
 
 	for (uint16_t i = first; i < last; i++)
 		load_port_begin(node->worker[i].net, request, UINT64_MAX / 2);
-	pause_ns(TURN_NS / 10); /* caches, branches */
+	pause_ns(TURN_NS / 10); /* warm up caches and branch predictors */
 	for (uint16_t i = first; i < last; i++)
 		before[i] = look(&node->worker[i]);
 	pause_ns(TURN_NS);
@@ -177,7 +177,7 @@ static bool await_service(struct node *node)
 	return state == DATAPLANE_SERVING;
 }
 
-/* take_cores: false: there are too few. */
+/* Assigns one core to each worker. Returns false if there are too few. */
 static bool take_cores(struct config *c, uint16_t workers)
 {
 	cpu_set_t cpus;
@@ -203,17 +203,17 @@ static bool run(struct one_node *one, const struct options *o)
 
 	one->config.memory_keys_max = 2ull * LOAD_PORT_KEYS * o->workers;
 	one->config.memory_value_bytes = VALUE_BYTES * o->workers;
-	/* Whoever loses its core for a moment must not cost the node its lease. */
+	/* A briefly preempted worker must not cost the node its lease. */
 	one->config.timers_lease_us = 2000000;
 	one->config.timers_detect_us = 1000000;
-	one->config.cpu_idle = CONFIG_IDLE_WAIT; /* who is not at work leaves the machine alone */
+	one->config.cpu_idle = CONFIG_IDLE_WAIT; /* idle workers must not use CPU */
 	if (o->count == 0 && !take_cores(&one->config, o->workers))
 		return false;
 	if (node_start(&one->config, never, &node, &problem) < 0) {
 		fprintf(stderr, "cairn-workers: %s\n  fix: %s\n", problem.text, problem.cure);
 		return false;
 	}
-	one_node_remove(one); /* it has its files open: nothing is left, however this ends */
+	one_node_remove(one); /* the files are open, so nothing is left even after a crash */
 	ok = await_service(node) &&
 	     do_all(node, LOAD_PORT_FILL, o->count ? COUNT_KEYS : LOAD_PORT_KEYS);
 	if (ok)

@@ -1,17 +1,17 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
-# workers.sh BUILD_DIR: how much more two workers do than one, on two cores; and what a read costs a
-# worker, in instructions, beside up to 15 others. valgrind counts these from the frame to the
-# answer, without the clients; a figure is the difference of two runs, as in cost.sh.
+# workers.sh BUILD_DIR measures the speedup of two workers over one, and the instructions per read
+# with up to 16 workers. Callgrind counts from request to response and excludes the clients. As in
+# cost.sh, each figure is the difference between two runs.
 set -u
 program=$(cd "${1:?usage: workers.sh BUILD_DIR}" && pwd)/perf/cairn-workers || exit 1
-count=16000 # reads of all workers together
+count=16000 # total reads over all workers
 toggles=()
 for function in rx_poll tx_flush netdev_receive netdev_send; do
 	toggles+=("--toggle-collect=$function")
 done
 
-# instructions WORKERS COUNT: of one run.
+# instructions WORKERS COUNT prints the instruction count of one run.
 instructions() {
 	valgrind --tool=callgrind --callgrind-out-file=/dev/null "${toggles[@]}" \
 		"$program" get "$@" 2>&1 |

@@ -23,7 +23,7 @@ def say(words: str) -> None:
 
 
 def on_signal(number: int, _: object) -> None:
-    """Tidying up is not to be disturbed by a second signal."""
+    """Exit, ignoring further signals so that they cannot interrupt the cleanup."""
     for s in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(s, signal.SIG_IGN)
     sys.exit(128 + number)
@@ -36,7 +36,7 @@ def machine() -> str:
 
 
 def take_turn(system: System, result: Result, short: bool) -> None:
-    """All rows of one system. After one that fails the next gets fresh servers."""
+    """Measure all rows of one system, restarting its servers after a failed row."""
     started = False
     try:
         for row in system.rows(short):

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Closed-loop load on one member of etcd: as many clients as requests in flight share a connection.
-// Prints the same JSON object as the loads in C, see outcome.h.
+// Closed-loop load on one etcd member, with one goroutine per request in flight on a shared
+// connection. Prints the same JSON object as the C load generators (outcome.h).
 package main
 
 import (

@@ -3,12 +3,12 @@
  * kv_load redis|gateway|memcached [ADDRESS:]PORT REQUEST IN_FLIGHT VALUE_BYTES WARMUP SECS
  * [PIPELINED]
  *
- * Closed-loop load over TCP, with a connection for each request in flight. With Redis a put is SET
- * and WAIT for two replicas, sent together. Every reply is known beforehand, byte for byte; the
- * first other one ends the load with an error.
+ * A closed-loop TCP load generator with one connection per request in flight. For Redis, a put is a
+ * SET sent together with a WAIT for two replicas. Cairn's gateway needs no WAIT. Each reply is
+ * compared with the expected bytes, and a mismatch is fatal.
  *
- * REQUEST: put or get; behind "hot " all are of one key. The gateway is Cairn's: its OK needs no
- * WAIT. PIPELINED: so many requests of each connection go and come together; a put is SET alone.
+ * REQUEST is put or get, and the prefix "hot " uses a single key. PIPELINED is the number of
+ * requests that each connection sends together, in which case a put is a plain SET.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -27,22 +27,22 @@
 #define PIPELINED_MAX 64u
 #define VALUE_MAX     1024u
 #define TEXT_MAX      (VALUE_MAX + 256u)
-#define SILENCE_MS    6000 /* longer than WAIT waits */
+#define SILENCE_MS    6000 /* longer than the WAIT timeout */
 
 struct connection {
 	int socket;
 	uint64_t sent_ns;
 	uint32_t reply_bytes, got_bytes;
-	char *reply; /* what must come: TEXT_MAX for each request that is pipelined */
+	char *reply; /* expected bytes; TEXT_MAX per pipelined request */
 };
 
 struct kv_load {
-	bool redis, put, alone; /* alone: there are no replicas */
+	bool redis, put, alone; /* `alone` omits the WAIT */
 	uint32_t key_count, connection_count, pipelined, value_bytes;
 	double warmup, secs;
-	uint32_t to_fill; /* keys that are still to be written before the load */
+	uint32_t to_fill; /* keys left to preload */
 	uint64_t random;
-	uint64_t begin_ns, end_ns; /* the measured part; UINT64_MAX while keys are written */
+	uint64_t begin_ns, end_ns; /* measurement interval; UINT64_MAX while preloading */
 	struct histogram latency;
 	char value[VALUE_MAX + 1];
 	struct connection connections[IN_FLIGHT_MAX];
@@ -54,7 +54,7 @@ static uint32_t random_key(struct kv_load *l)
 	return (uint32_t)(l->random >> 33) % l->key_count;
 }
 
-/* expect: the reply of one more request. */
+/* Appends one expected reply. */
 __attribute__((format(printf, 2, 3))) static void expect(struct connection *c, const char *format,
 							 ...)
 {
@@ -78,7 +78,7 @@ static int put_text(const struct kv_load *l, const char *key, struct connection 
 			l->alone ? "" : "*3\r\n$4\r\nWAIT\r\n$1\r\n2\r\n$4\r\n5000\r\n");
 }
 
-/* get_text: number i of the requests that go together; memcached is asked for all keys in one. */
+/* Formats request i of a pipeline. For memcached, the pipeline is one multi-key get. */
 static int get_text(const struct kv_load *l, const char *key, uint32_t i, struct connection *c,
 		    char *request)
 {
@@ -118,7 +118,7 @@ static void send_next(struct kv_load *l, struct connection *c)
 		outcome_fail("send: %s", strerror(errno));
 }
 
-/* Returns the time if that was the end of a reply, else 0. */
+/* Returns the current time if the reply is now complete, otherwise 0. */
 static uint64_t receive(struct kv_load *l, struct connection *c)
 {
 	static char text[PIPELINED_MAX * TEXT_MAX];

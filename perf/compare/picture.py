@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The table of `./quickstart compare` as an SVG picture. A panel for each kind of request: with one
-in flight a line from p50 to p99, with several a bar for the rate."""
+"""Draws the results of `./quickstart compare` as SVG, with one panel per workload: a line from p50
+to p99 for one request in flight, and a throughput bar for several."""
 import math
 from xml.sax.saxutils import escape
 
@@ -10,7 +10,7 @@ from result import Result, Row, Sample, caption, warning
 WIDTH, LEFT, RIGHT = 880, 200, 215  # the names are on the left, the figures on the right
 PLOT = WIDTH - LEFT - RIGHT
 LINE, HEAD = 24, 46
-OWN, OTHER, LOOSE = "#1f6feb", "#6e7781", "#c4cad1"  # Cairn; others; nothing on a disk
+OWN, OTHER, LOOSE = "#1f6feb", "#6e7781", "#c4cad1"  # Cairn; other systems; not durable
 INK, PALE = "#1f2328", "#59636e"
 OURS = ("hermes", "raft,")
 
@@ -26,7 +26,7 @@ def colour(row: Row) -> str:
 
 
 def latency_marks(measured: dict[Row, Sample], at: dict[Row, float]) -> list[str]:
-    """Logarithmic: p99 may be a hundred times p50."""
+    """Use a logarithmic scale, because p99 can be 100 times p50."""
     low = math.log10(min(m.p50_us for m in measured.values())) - 0.1
     high = math.log10(max(m.p99_us for m in measured.values())) + 0.02
     out = []

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Where things run for `./quickstart compare`: a folder of its own, processes that end with it, and
-what processor time they took."""
+"""The workspace of `./quickstart compare`: a temporary directory, child processes that exit with
+it, and their CPU accounting."""
 import json
 import os
 import shutil
@@ -14,20 +14,20 @@ from typing import Any
 from result import Sample
 
 TICKS = os.sysconf("SC_CLK_TCK")
-START_SECS = 20  # a server may take so long
-EXTRA_SECS = 40  # a load may take so much longer than it measures
+START_SECS = 20  # timeout for starting a server
+EXTRA_SECS = 40  # time allowed to a load generator beyond its measurement
 SAMPLE_SECS = 0.1
-# Whatever ends compare.py, a lab's daemons and the folder go, too. A command that is still making
-# the lab has its lock.
+# Removes the lab and the directory however compare.py exits. flock waits for any command that is
+# still creating the lab.
 GUARD = """cat; [ ! -d "$1/lab" ] || { flock "$1/lab" true; "$2" lab down --dir "$1/lab"; }
 rm -rf -- "$1" """
 
-# A process that begins after its parent's death would never hear of it.
+# Check PPID, because the signal never arrives if the parent has already died.
 WITH_PARENT = ["setpriv", "--pdeathsig", "KILL", "sh", "-c", '[ "$PPID" = "$0" ] && exec "$@"']
 
 
 class Failed(Exception):
-    """What could not be measured, in words for the table."""
+    """A failed measurement. The message appears in the table."""
 
 
 def free_ports(count: int) -> list[int]:
@@ -41,12 +41,12 @@ def free_ports(count: int) -> list[int]:
 
 
 def clock_ns() -> int:
-    """The clock of all loads."""
+    """Read the clock that all load generators use."""
     return time.clock_gettime_ns(time.CLOCK_MONOTONIC_RAW)
 
 
 def tree(pid: int) -> list[int]:
-    """A process and those that it started."""
+    """Return a process and its descendants."""
     with open(f"/proc/{pid}/task/{pid}/children", encoding="ascii") as f:
         return [pid] + [p for child in f.read().split() for p in tree(int(child))]
 
@@ -62,11 +62,11 @@ def cpu_secs(pids: list[int]) -> float:
 
 @dataclass(frozen=True)
 class Mark:
-    """Processor time so far, in seconds."""
+    """Cumulative CPU time in seconds."""
     at_ns: int
     load: float
     servers: float
-    everybody: float  # on this machine
+    everybody: float  # all processes on this machine
 
 
 def mark(load: int, servers: list[int]) -> Mark:
@@ -78,20 +78,20 @@ def mark(load: int, servers: list[int]) -> Mark:
 
 @dataclass(frozen=True)
 class Outcome:
-    """What a load says of its measured part."""
+    """A load generator's result for its measurement interval."""
     requests: int
     p50_us: float
     p99_us: float
     begin_ns: int
     end_ns: int
-    durability: str | None  # only Cairn's answers tell it
+    durability: str | None  # reported only by Cairn
 
 
 def outcome(text: str) -> Outcome:
-    """Reads what a load printed; Failed if it is no figure to rely on."""
+    """Parse a load generator's output. Raise Failed if the result is unreliable."""
     try:
         found: dict[str, Any] = json.loads(text)
-        figures = found.get("all", found)  # as cairn-bench run says it, or the others
+        figures = found.get("all", found)  # only cairn-bench run nests them under "all"
         requests = figures["count"] if "all" in found else figures["requests"]
         out = Outcome(int(requests), float(figures["p50_us"]), float(figures["p99_us"]),
                       int(found["begin_ns"]), int(found["end_ns"]), found.get("durability"))
@@ -109,7 +109,7 @@ def outcome(text: str) -> Outcome:
 
 
 def sample(found: Outcome, marks: list[Mark], own_servers: bool) -> Sample:
-    """Processor time is taken from what lies within the measured part."""
+    """Compute CPU time from the marks inside the measurement interval."""
     within = [m for m in marks if found.begin_ns <= m.at_ns <= found.end_ns]
     if len(within) < 2:
         raise Failed("measured too shortly to tell the processor time")
@@ -123,8 +123,8 @@ def sample(found: Outcome, marks: list[Mark], own_servers: bool) -> Sample:
 
 
 def core_sample(text: str, marks: list[Mark]) -> tuple[Outcome, Sample]:
-    """What `cairn-bench core` says of its one row. It is all in one process, and tells by itself
-    what its nodes took."""
+    """Parse the single row of `cairn-bench core`, which runs in one process and therefore reports
+    its nodes' CPU time itself."""
     try:
         row = json.loads(text)["rows"][0]
         nodes_us, client_us = float(row["cpu_ns"]) / 1e3, float(row["client_ns"]) / 1e3
@@ -139,7 +139,7 @@ def core_sample(text: str, marks: list[Mark]) -> tuple[Outcome, Sample]:
 
 
 class Place:
-    """Servers started here listen on 127.0.0.1 alone, and end with stop(), or with this process."""
+    """Servers started here listen only on 127.0.0.1 and exit on stop() or with this process."""
 
     def __init__(self, build: str) -> None:
         self.ctl = os.path.join(build, "mgmt", "cairnctl")
@@ -198,7 +198,7 @@ class Place:
         return "it says nothing"
 
     def stop(self) -> None:
-        """Ends everything that was started here."""
+        """Terminate all processes started here."""
         for process in self.running:
             process.terminate()
         for process in self.running:
@@ -211,7 +211,7 @@ class Place:
 
     def watch(self, command: list[str], servers: list[int],
               secs: float) -> tuple[str, list[Mark]]:
-        """Runs a load to its end: what it printed. After Failed it may still run: stop()."""
+        """Run a load generator and return its output and CPU marks. After Failed, call stop()."""
         load = self.spawn("load", command)
         marks: list[Mark] = []
         end = time.monotonic() + secs + EXTRA_SECS

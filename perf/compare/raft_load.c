@@ -2,9 +2,9 @@
 /*
  * raft_load DIR PORT PORT PORT IN_FLIGHT VALUE_BYTES WARMUP SECS
  *
- * Three servers of libraft with its own disk and TCP parts, a process each. The library has no
- * protocol for clients: whoever becomes leader proposes entries from within, and ends the load.
- * Built by compare.py, because libraft is not needed otherwise.
+ * Runs three libraft servers in separate processes, with the library's own disk and TCP backends.
+ * libraft has no client protocol, so the leader proposes entries in-process and ends the run.
+ * compare.py builds this file, because nothing else needs libraft.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -26,10 +26,10 @@
 #define IN_FLIGHT_MAX 1024u
 #define FILES_MAX     64
 #define TICK_MS	      50u
-#define SETTLE_NS     1000000000u /* from the election until both followers keep up */
+#define SETTLE_NS     1000000000u /* for the followers to catch up after the election */
 
 struct proposal {
-	struct raft_apply apply; /* first: the library hands it back */
+	struct raft_apply apply; /* must be first: the callback receives its address */
 	uint64_t sent_ns;
 };
 
@@ -92,8 +92,8 @@ static void propose(struct proposal *p)
 }
 
 /*
- * The library leaves Nagle's algorithm on, which with several entries under way costs 40 ms now and
- * then. Its sockets are not to be had, so every file is tried.
+ * libraft leaves Nagle's algorithm on, which causes occasional 40 ms delays with several entries in
+ * flight. It does not expose its sockets, so try every descriptor.
  */
 static void send_at_once(void)
 {
@@ -143,7 +143,7 @@ static void start(const char *folder, uint32_t id, char **ports)
 	check(raft_init(&server.raft, &server.io, &server.machine, id, address[id - 1]), "init");
 	check(raft_bootstrap(&server.raft, &members), "bootstrap");
 	raft_configuration_close(&members);
-	raft_set_snapshot_threshold(&server.raft, 1u << 30); /* none while it is measured */
+	raft_set_snapshot_threshold(&server.raft, 1u << 30); /* no snapshots during the run */
 	raft_uv_set_connect_retry_delay(&server.io, 100);
 	check(raft_start(&server.raft), "start");
 	uv_timer_init(&server.loop, &server.timer);
@@ -152,7 +152,7 @@ static void start(const char *folder, uint32_t id, char **ports)
 	outcome_fail("libraft: server %u ended", id);
 }
 
-/* The first process that ends is the leader, or a failure; the others end with this one. */
+/* The first child to exit is the leader or has failed. The others die with the parent. */
 int main(int argc, char **argv)
 {
 	int status = 1;

@@ -1,34 +1,34 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""What `./quickstart compare` measured: rows, the medians of their turns, and the table."""
+"""Results of `./quickstart compare`: rows, their medians over all runs, and the text tables."""
 import json
 import statistics
 from dataclasses import asdict, astuple, dataclass, field
 from typing import Any
 
-DISTURBED = 0.25  # cores of other programs above which the table warns
+DISTURBED = 0.25  # warn if other processes used more cores than this
 
 
 @dataclass(frozen=True)
 class Row:
-    """A system, and the requests that it gets."""
-    system: str  # with the way to it, where there are several
-    request: str  # put or get; behind "hot " all are of one key
+    """A system and a workload."""
+    system: str  # includes the transport if there are several
+    request: str  # put or get; the prefix "hot " uses a single key
     in_flight: int
     value_bytes: int
-    durable: str  # where a put is when it is answered
-    core: bool = False  # what counts is how much one core does
+    durable: str  # where a put is stored when it is acknowledged
+    core: bool = False  # measures throughput per core
 
 
 @dataclass(frozen=True)
 class Sample:
-    """One turn of a row. Processor time is for one request."""
+    """One run of a row. CPU times are per request."""
     rate: float
     p50_us: float
     p99_us: float
-    cpu_us: float  # of all processes, the client's, too
-    server_us: float | None  # without the client's; None where one process is both
-    others: float  # cores that programs outside of the comparison used meanwhile
+    cpu_us: float  # all processes, including the client
+    server_us: float | None  # excluding the client; None if one process is both
+    others: float  # cores used by unrelated processes
 
 
 @dataclass
@@ -41,7 +41,7 @@ class Result:
     notes: list[str] = field(default_factory=list)
 
     def median(self, row: Row) -> Sample | None:
-        """None unless every turn was measured."""
+        """Return None unless every run succeeded."""
         if row in self.faults or len(self.samples.get(row, [])) != self.turns:
             return None
         values: list[Any] = [None if None in column else statistics.median(column)
@@ -49,8 +49,8 @@ class Result:
         return Sample(*values)
 
     def rows(self) -> list[Row]:
-        """Those to be compared with each other are together: put before get, few in flight first;
-        within them the systems keep their order."""
+        """Group comparable rows: puts before gets, then by concurrency. Within a group the systems
+        keep their order."""
         return sorted((row for row in self.samples if not row.core),
                       key=lambda r: ("put" not in r.request, r.request, r.in_flight))
 
@@ -69,7 +69,7 @@ class Result:
 
 
 def load(text: str) -> Result:
-    """What dump() wrote."""
+    """Parse the output of dump()."""
     found = json.loads(text)
     result = Result(found["turns"], found["secs"], found["machine"], notes=found["notes"])
     for entry in found["rows"]:
@@ -112,8 +112,8 @@ def table(result: Result) -> str:
 
 
 def ratios(result: Result) -> str:
-    """The first system beside all others, where both did the same: latency of one request in
-    flight, rate and p99 of several."""
+    """Compare the first system with each other one on shared workloads: latency for one request in
+    flight, and throughput and p99 for several."""
     measured = {row: m for row in result.rows() if (m := result.median(row))}
     if not measured:
         return ""
@@ -141,7 +141,7 @@ def ratios(result: Result) -> str:
 
 
 def cores(result: Result) -> str:
-    """How many requests one core serves; the first system's figure, divided by each."""
+    """Tabulate requests per CPU second, and the first system's ratio to each system."""
     lines: list[str] = []
     for request in ("put", "get"):
         rows = [row for row in result.samples if row.core and row.request == request]
@@ -162,7 +162,7 @@ def cores(result: Result) -> str:
 
 
 def text(result: Result) -> str:
-    """All that the command prints."""
+    """Return the complete report."""
     parts = [table(result) if result.rows() else "", ratios(result), cores(result), "\n".join([
         caption(result) + ".",
         "CPU: processor time of all processes for one request; servers: without the client's.",

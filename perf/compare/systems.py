@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The systems of `./quickstart compare`: how each is started, and put under load. All have three
-nodes on 127.0.0.1 and logs on the same disk, and only settings that their own manuals name."""
+"""How `./quickstart compare` starts and loads each system. Replicated systems run three nodes on
+127.0.0.1 with logs on the same disk. All use only documented settings."""
 import http.client
 import json
 import os
@@ -17,21 +17,21 @@ from result import Row, Sample
 
 VALUE_BYTES = 64
 MANY = 64  # requests in flight
-CORE = 16 * MANY  # the same, of 16 clients: enough to keep a core busy
+CORE = 16 * MANY  # in flight from 16 clients, enough to saturate a core
 WARMUP_SECS = 0.5
 ALL, MAJORITY, NONE = "3 of 3 disks", "2 of 3 disks", "memory"
 PUTS = [("put", 1), ("put", MANY)]
 GETS = [("get", MANY)]
-HOT = [("hot put", MANY), ("hot get", MANY)]  # all of one key
-SETTLE_SECS = 20  # a cluster may take so long to be one
+HOT = [("hot put", MANY), ("hot get", MANY)]  # on a single key
+SETTLE_SECS = 20  # timeout for forming a cluster
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 
 
 @dataclass(frozen=True)
 class Setting:
-    build: str  # Meson's folder
+    build: str  # Meson build directory
     place: Place
-    secs: float  # that a load measures
+    secs: float  # duration of each measurement
 
 
 def program(name: str) -> str:
@@ -42,7 +42,7 @@ def program(name: str) -> str:
 
 
 def compile_load(command: list[str], package: str, **more: str) -> None:
-    """Builds a load that needs something of the system it is for."""
+    """Build a load generator that depends on the measured system's libraries."""
     program(command[0])
     done = subprocess.run(command, capture_output=True, text=True, check=False, cwd=ROOT,
                           env={**os.environ, **more}, timeout=600)
@@ -52,11 +52,11 @@ def compile_load(command: list[str], package: str, **more: str) -> None:
 
 
 class System:
-    """One system. prepare() once, then for each turn start(), a load for each row, stop()."""
+    """Call prepare() once. Each run then calls start(), measure() for each row, and stop()."""
     name = ""
     kinds = PUTS + GETS
     durable = ALL
-    answer: str | None = None  # what Cairn's answers say of it
+    answer: str | None = None  # durability that Cairn's responses must report
     note = ""
 
     def __init__(self, setting: Setting) -> None:
@@ -70,10 +70,10 @@ class System:
         return Row(system, request, in_flight, VALUE_BYTES, self.durable)
 
     def prepare(self) -> None:
-        """What is needed once, or Failed."""
+        """Do one-time setup, or raise Failed."""
 
     def start(self) -> None:
-        """Fresh servers without data."""
+        """Start empty servers."""
 
     def load(self, row: Row) -> list[str]:
         raise NotImplementedError
@@ -90,11 +90,11 @@ class System:
 
 
 class Cairn(System):
-    """A lab. Its switch stands for the network, so it counts as a server."""
+    """A Cairn lab. Its switch replaces the network, so its CPU time counts as server time."""
     note = "hermes, raft: Cairn's lab with its defaults; its switch counts as a server."
 
     def ctl(self, *arguments: str) -> str:
-        """A signal does not end it: half a lab would stay. stop() waits for it."""
+        """Run in a new session, so that a signal cannot leave a partial lab. stop() waits."""
         command = subprocess.Popen(
             [self.place.ctl, "lab", *arguments, "--dir", self.place.path("lab")], text=True,
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True)
@@ -189,9 +189,9 @@ class Etcd(System):
 
 
 class KeyValue(System):
-    """What kv_load can ask."""
+    """A system driven by kv_load."""
     port = 0
-    address, protocol = "127.0.0.1", ""  # "": as the row's system is called
+    address, protocol = "127.0.0.1", ""  # an empty protocol means the row's system name
 
     def load(self, row: Row) -> list[str]:
         return [os.path.join(self.setting.build, "perf", "kv_load"), self.protocol or row.system,
@@ -200,7 +200,7 @@ class KeyValue(System):
 
 
 class Gateway(KeyValue, Cairn):
-    """All connections go to the first node's."""
+    """All connections go to the first node's gateway."""
     name, kinds = "gateway", PUTS + GETS + HOT
     note = "gateway: hermes, by cairn-redis; a put is SET. All processes of the lab are servers."
 
@@ -271,7 +271,7 @@ class Libraft(System):
 
 
 class Floor(System):
-    """Bare processes that send and write as much, without a product."""
+    """Minimal processes that do the same network and disk I/O and nothing else."""
     name = "floor"
     note = "floor: three bare processes that pass a request on, and write it durably."
 
@@ -290,7 +290,7 @@ class Floor(System):
 
 
 class CairnCore(System):
-    """Three nodes, their ports and their logs in the memory of one thread."""
+    """Three nodes in one thread, with in-memory ports and logs."""
     name = "cairn-core"
     note = "cairn-core: no NIC, no disk; a get takes one node, a put three on one core."
 
@@ -338,7 +338,7 @@ class RedisPlain(RedisCore):
 
 
 class MemcachedCore(Memcached):
-    """Of its four threads that share the work each counts."""
+    """The CPU time of all four worker threads is counted."""
     name, note = "memcached-core", RedisCore.note
 
     def rows(self, short: bool) -> list[Row]:

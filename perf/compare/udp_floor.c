@@ -2,10 +2,10 @@
 /*
  * udp_floor DIR IN_FLIGHT VALUE_BYTES WARMUP SECS
  *
- * The least that a replicated durable write can cost over the kernel's sockets. A client sends to a
- * leader, which sends on to two followers; each of the three writes to a file of its own in DIR and
- * waits for the disk; the leader answers when it has both acknowledgements, too. There is no
- * protocol and no store. What arrived meanwhile is sent and written at once.
+ * Measures the minimum cost of a replicated durable write over kernel sockets. A client sends to a
+ * leader, which forwards to two followers. All three write synchronously to their own files in DIR,
+ * and the leader replies after both acknowledgements. There is no protocol and no store. Requests
+ * that arrive meanwhile form the next batch.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -20,7 +20,7 @@
 #include "perf/compare/outcome.h"
 
 #define BATCH_MAX   256
-#define HEAD_BYTES  32u /* number, and room for what else a product would say */
+#define HEAD_BYTES  32u /* request number, padded to a realistic header size */
 #define VALUE_MAX   1024u
 #define MESSAGE_MAX (HEAD_BYTES + VALUE_MAX)
 #define BLOCK_BYTES 4096u
@@ -32,7 +32,7 @@ struct batch {
 	int count;
 	struct mmsghdr header[BATCH_MAX];
 	struct iovec part[BATCH_MAX];
-	uint8_t text[BATCH_MAX][MESSAGE_MAX]; /* each begins with the number of its request */
+	uint8_t text[BATCH_MAX][MESSAGE_MAX]; /* each starts with its request number */
 };
 
 struct log {
@@ -46,7 +46,7 @@ struct address {
 	struct sockaddr_in name;
 };
 
-/* The sockets are open before the processes part, so that nobody has to look for anybody. */
+/* All sockets are opened before forking, so the processes know each other's addresses. */
 struct floor {
 	struct address client, leader, acks, follower[FOLLOWERS];
 	const char *dir;
@@ -72,7 +72,7 @@ static uint64_t batch_number(const struct batch *b, int i)
 	return load_u64(b->text[i]);
 }
 
-/* Waits for one message, and takes all that are there. */
+/* Waits for a message, then receives all that are available. */
 static void batch_receive(struct batch *b, int socket)
 {
 	int fresh = b->count > 0 ? b->count : BATCH_MAX;
@@ -102,7 +102,7 @@ static void batch_send(struct batch *b, int socket, struct address *to, uint32_t
 	}
 }
 
-/* The file is written in full first: a later write changes no metadata. */
+/* Writes the whole file first, so that later writes change no metadata. */
 static struct log log_open(const char *dir, int node)
 {
 	size_t room = round_up(BATCH_MAX * MESSAGE_MAX, BLOCK_BYTES);
@@ -171,7 +171,7 @@ static _Noreturn void lead(struct floor *f)
 	}
 }
 
-/* The measured part begins some time after the first answer: logs are made before. */
+/* The warm-up starts at the first reply, when the logs have been created. */
 static void ask(struct floor *f)
 {
 	static struct batch b;
@@ -226,7 +226,7 @@ int main(int argc, char **argv)
 			outcome_fail("fork: %s", strerror(errno));
 		if (pid > 0)
 			continue;
-		prctl(PR_SET_PDEATHSIG, SIGKILL); /* they end with the client */
+		prctl(PR_SET_PDEATHSIG, SIGKILL); /* exit with the client */
 		if (node < FOLLOWERS)
 			follow(&f, node);
 		lead(&f);

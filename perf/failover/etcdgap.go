@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Writes to etcd in a closed loop, each client with failover over all endpoints, and writes down
-// when each acknowledged write ended, in ns of the monotonic clock: one line "CLIENT END_NS". A
-// request without an answer after -timeout is given up and asked at the next endpoint; a client
-// whose connection is refused goes to the next one at once. Ends when its input ends.
+// Writes to etcd in a closed loop and prints "CLIENT END_NS" (monotonic clock) for each
+// acknowledged write. A client fails over to the next endpoint after -timeout, or immediately if
+// its connection is refused. Exits when standard input is closed.
 package main
 
 import (
@@ -38,12 +37,12 @@ func main() {
 	ep := strings.Split(*eps, ",")
 	var done sync.WaitGroup
 	var lock sync.Mutex
-	// Kept in memory: writing a file may wait for the disk, and would look like a gap of etcd.
+	// Buffer in memory, because a blocking file write would look like an etcd outage.
 	out := bufio.NewWriterSize(os.Stdout, 64<<20)
 	end := make(chan struct{})
 	go func() { io.Copy(io.Discard, os.Stdin); close(end) }()
 	for w := 0; w < *clients; w++ {
-		// One connection per endpoint, kept: failing over is asking the next one.
+		// Keep a connection to every endpoint, so that failover needs no reconnect.
 		cs := make([]*clientv3.Client, len(ep))
 		for i := range ep {
 			c, err := clientv3.New(clientv3.Config{Endpoints: []string{ep[i]}})
