@@ -108,7 +108,7 @@ int gateway_udp_open(const struct gateway_udp_config *config, struct gateway_udp
 	uint32_t node = 0;
 
 	ret_error->code = -ENOMEM;
-	snprintf(ret_error->text, sizeof(ret_error->text), "no memory for the UDP gateway");
+	snprintf(ret_error->text, sizeof(ret_error->text), "out of memory for the UDP gateway");
 	if (!g)
 		return -ENOMEM;
 	g->config = *config;
@@ -123,10 +123,9 @@ int gateway_udp_open(const struct gateway_udp_config *config, struct gateway_udp
 	}
 	ret_error->code = r;
 	snprintf(ret_error->text, sizeof(ret_error->text),
-		 r == -EADDRINUSE
-			 ? "UDP port 127.0.0.1:%u (node %u) is taken: choose another, or 0 "
-			   "for a free one"
-			 : "cannot open UDP port 127.0.0.1:%u (node %u): %s",
+		 r == -EADDRINUSE ? "UDP port 127.0.0.1:%u (node %u) is in use: choose another, or "
+				    "0 for any free port"
+				  : "cannot open UDP port 127.0.0.1:%u (node %u): %s",
 		 config->listen_port[node], node, strerror(-r));
 	sockets_close(g);
 	free(g);

@@ -21,16 +21,19 @@
 
 static const char help[] =
 	"usage: cairn-bench client [options]\n\n"
-	"  --target lab[:DIR]   the lab of 'cairnctl lab up' (default: lab)\n"
-	"  --endpoints LIST     or nodes as libcairn takes them: HOST:PORT,gw:HOST:PORT,..\n"
-	"  --op get|put         (default get)\n"
-	"  --inflight N         requests under way at once (default 64)\n"
-	"  --take N             results that the program takes at once (default: all there are)\n"
-	"  --requests N         (default 200k)   --warmup N       (default 10k)\n"
-	"  --keys N             (default 10k)    --value BYTES    8 to 848 (default 64)\n"
-	"  --servers HOW        spread: libcairn divides the requests (default); turn: this\n"
-	"                       program does, in turn; any: one node\n"
-	"  -o table|json        (default table)\n";
+	"Measure the client-side CPU time per request.\n\n"
+	"  --target lab[:DIR]  lab started by 'cairnctl lab up' (default lab)\n"
+	"  --endpoints LIST    use these nodes instead: HOST:PORT,gw:HOST:PORT,...\n"
+	"  --op get|put        operation (default get)\n"
+	"  --inflight N        requests in flight (default 64)\n"
+	"  --take N            results collected per poll (default: all available)\n"
+	"  --requests N        requests to measure (default 200k)\n"
+	"  --warmup N          requests before measuring (default 10k)\n"
+	"  --keys N            number of keys (default 10k)\n"
+	"  --value BYTES       value size, 8 to 848 (default 64)\n"
+	"  --servers POLICY    spread: libcairn balances the load (default);\n"
+	"                      turn: round-robin; any: a single node\n"
+	"  -o table|json       output format (default table)\n";
 
 struct settings {
 	const char *lab_dir, *endpoints;
@@ -75,7 +78,7 @@ static bool parse_servers(const char *text, struct settings *s)
 		s->server = ways[i].server;
 		return true;
 	}
-	return bench_fail(0, "--servers '%s': spread, turn or any", text);
+	return bench_fail(0, "--servers '%s': expected spread, turn or any", text);
 }
 
 static bool parse_option(int option, const char *text, void *settings)
@@ -260,8 +263,8 @@ static void print(const struct run *r, const struct spent *a, const struct spent
 	}
 	printf("%s, %" PRIu64 " in flight, %" PRIu64 " B values, one thread\n", op, s->in_flight,
 	       s->value_bytes);
-	printf("of a request: %.2f us of processor time (%.2f user, %.2f system),\n"
-	       "  %.3f datagrams sent, %.3f received, %.3f times asleep\n",
+	printf("per request: %.2f us of CPU time (%.2f user, %.2f system),\n"
+	       "  %.3f datagrams sent, %.3f received, %.3f sleeps\n",
 	       user + system, user, system, sent, received, waits);
 	printf("%.0f requests/s, p50 %.1f us, p99 %.1f us\n", rate, p50, p99);
 }

@@ -31,18 +31,19 @@
 
 static const char help[] =
 	"usage: cairn-bench core [options]\n\n"
-	"One thread plays three nodes and their clients. Only the nodes' time counts: that of one\n"
-	"for a get, of all three for a put. Every answer is checked.\n\n"
-	"  --engine hermes|raft  (default: both)\n"
-	"  --op get|put          (default: both)\n"
-	"  --keys N,..           get: a row for each; put: the first one (default 10k,10m)\n"
-	"  --log memory|disk     put: log on a disk that takes no time and keeps nothing, or in\n"
-	"                        files (default: both)\n"
-	"  --dir DIR             folder for those; they have no names (default .)\n"
-	"  --clients N           (default 16)    --inflight N  of each client (default 64)\n"
-	"  --turns N             (default 5)     --secs S      of each (default 0.5)\n"
-	"  --requests N          of each turn, instead of --secs: to count instructions\n"
-	"  -o table|json         (default table)\n";
+	"Run three nodes and their clients in one thread and verify every response. Only\n"
+	"the nodes' time is counted: one node for a get, all three for a put.\n\n"
+	"  --engine hermes|raft  replication engine (default: both)\n"
+	"  --op get|put          operation (default: both)\n"
+	"  --keys N,...          key counts; puts use only the first (default 10k,10m)\n"
+	"  --log memory|disk     discard log writes, or write to files (default: both)\n"
+	"  --dir DIR             directory for the temporary log files (default .)\n"
+	"  --clients N           number of clients (default 16)\n"
+	"  --inflight N          requests in flight per client (default 64)\n"
+	"  --turns N             number of runs (default 5)\n"
+	"  --secs S              duration of each run (default 0.5)\n"
+	"  --requests N          requests per run instead of --secs, for profiling\n"
+	"  -o table|json         output format (default table)\n";
 
 struct settings {
 	bool engine[2]; /* by enum membership_engine */
@@ -180,7 +181,7 @@ static int run(struct core *c, enum core_request request, uint64_t requests, dou
 	*t = (struct turn) { .requests = 0 };
 	while (goes_on && !fault) {
 		if (!exchange(c, request, t))
-			return bench_fail(-1, "the nodes do not answer");
+			return bench_fail(-1, "the nodes did not respond");
 		fault = core_clients_fault(c->clients);
 		if (requests > 0)
 			goes_on = t->requests < requests;
@@ -189,7 +190,7 @@ static int run(struct core *c, enum core_request request, uint64_t requests, dou
 		else
 			goes_on = core_clients_open(c->clients) > 0;
 	}
-	return fault ? bench_fail(-1, "a wrong answer: %s", fault) : 0;
+	return fault ? bench_fail(-1, "incorrect response: %s", fault) : 0;
 }
 
 /* ---- rows ------------------------------------------------------------------------------------ */
@@ -299,7 +300,9 @@ static int add_rows(struct core *c, const struct core_nodes_options *o, bool get
 	if (rc < 0)
 		return 0;
 	if (o->keys >= MANY_KEYS)
-		fprintf(stderr, "cairn-bench: %" PRIu64 " keys are written first: some minutes\n",
+		fprintf(stderr,
+			"cairn-bench: %" PRIu64
+			" keys must be preloaded, which takes a few minutes\n",
 			o->keys);
 	rc = measure_rows(c, o, rows, count);
 	core_clients_destroy(c->clients);
@@ -338,9 +341,11 @@ static void print_table(const struct core *c)
 {
 	const struct settings *s = c->settings;
 
-	printf("one core: get: one node of three; put: all three; %u B values, %" PRIu64
+	printf("one core (a get uses one node, a put all three); %u B values, %" PRIu64
 	       " clients with %" PRIu64 " in flight\neach (closed loop), medians of %" PRIu64
-	       " turns;\nleast: when nobody disturbs; floor: the same frames, only sent back\n",
+	       " runs\n"
+	       "least: 10th percentile of CPU ns; floor: ns to echo the same frames;\n"
+	       "part: floor / CPU ns; client: client CPU ns; per frame: requests per frame\n",
 	       CORE_VALUE_BYTES, s->clients, s->in_flight, s->turns);
 	printf("%-6s %-3s %8s %-6s %10s %10s %7s %6s %6s %6s %7s %9s\n", "engine", "op", "keys",
 	       "log", "ops/CPU s", "ops/s", "CPU ns", "least", "floor", "part", "client",
@@ -405,7 +410,8 @@ static bool choose(const char *option, const char *text, const char *const names
 {
 	*a = strcmp(text, names[0]) == 0;
 	*b = strcmp(text, names[1]) == 0;
-	return *a || *b || bench_fail(0, "--%s '%s': %s or %s", option, text, names[0], names[1]);
+	return *a || *b ||
+	       bench_fail(0, "--%s '%s': expected %s or %s", option, text, names[0], names[1]);
 }
 
 static bool parse_keys(const char *text, struct settings *s)
@@ -420,7 +426,7 @@ static bool parse_keys(const char *text, struct settings *s)
 		if (!bench_size("keys", part, 1, KEYS_MAX - 1, &s->keys[s->key_count++]))
 			return false;
 	}
-	return s->key_count > 0 || bench_fail(0, "--keys: give a number");
+	return s->key_count > 0 || bench_fail(0, "--keys: expected a number");
 }
 
 static bool parse_option(int option, const char *text, void *settings)

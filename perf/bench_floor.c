@@ -12,23 +12,26 @@
 
 static const char floor_help[] =
 	"usage: cairn-bench floor [options]\n\n"
-	"A private switch and three bare echo processes with one durable 4 KiB write each.\n\n"
-	"  --secs S      (default 3)      --value BYTES  of the write it stands for (default 64)\n"
-	"  --dir DIR     where the files go; the disk that is measured (default .)\n"
-	"  --idle wait|spin|adaptive      (default wait)\n"
-	"  -o table|json\n";
+	"Measure the minimum cost of a replicated write, using a private switch and three\n"
+	"echo processes that each make one durable 4 KiB write per request.\n\n"
+	"  --secs S       duration (default 3)\n"
+	"  --value BYTES  value size (default 64)\n"
+	"  --dir DIR      directory on the disk to measure (default .)\n"
+	"  --idle wait|spin|adaptive  idle policy (default wait)\n"
+	"  -o table|json  output format (default table)\n";
 
 static const char latency_help[] =
 	"usage: cairn-bench latency [options]\n\n"
-	"Durable writes, one in flight, over a polled port of the lab's switch, beside the floor:\n"
-	"short slices of both in turn, medians over the slices.\n\n"
-	"  --target lab[:DIR]  (default lab)      --slices N  of each (default 5)\n"
-	"  --secs S            of one slice (default 1)\n"
-	"  --value BYTES       (default 64)       --dir DIR   files of the floor (default: the "
-	"lab's)\n"
+	"Compare durable write latency with the floor, with one request in flight on a\n"
+	"polled port of the lab's switch. Reports medians over short alternating slices.\n\n"
+	"  --target lab[:DIR]  lab started by 'cairnctl lab up' (default lab)\n"
+	"  --slices N          slices for each of Cairn and the floor (default 5)\n"
+	"  --secs S            duration of a slice (default 1)\n"
+	"  --value BYTES       value size (default 64)\n"
+	"  --dir DIR           directory for the floor's files (default: the lab's)\n"
 	"  --client J          client port of the lab (default 0)\n"
-	"  --max-ratio R       fail when p50 is more than R times the floor's\n"
-	"  -o table|json\n";
+	"  --max-ratio R       fail if p50 exceeds R times the floor's\n"
+	"  -o table|json       output format (default table)\n";
 
 struct settings {
 	const char *help, *dir, *lab_dir;
@@ -54,7 +57,7 @@ static bool parse_option(int option, const char *text, void *settings)
 		return true;
 	case 'i':
 		return idle_policy_parse(text, &s->idle) ||
-		       bench_fail(0, "--idle '%s': wait, spin or adaptive", text);
+		       bench_fail(0, "--idle '%s': expected wait, spin or adaptive", text);
 	case 'o':
 		return bench_word("output", text, "table", "json", &s->json);
 	case 't':
@@ -222,9 +225,9 @@ static int print_latency(const struct settings *s, const struct slices *t)
 		       (unsigned long)s->value);
 	} else {
 		printf("durable put, all disks, memif through a switch, %lu B values, 1 in flight "
-		       "(closed "
-		       "loop),\nmedians of %lu slices of %g s, floor and product in turn (the floor"
-		       " is stopped while the product runs)\n",
+		       "(closed loop),\n"
+		       "medians of %lu slices of %g s, alternating with the floor (which is paused "
+		       "while Cairn runs)\n",
 		       (unsigned long)s->value, (unsigned long)s->slices, s->secs);
 		printf("%-8s %9s %9s\n", "", "p50 us", "p99 us");
 		printf("%-8s %9.1f %9.1f\n%-8s %9.1f %9.1f\n", "floor", p50[0], p99[0], "put",

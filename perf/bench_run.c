@@ -12,25 +12,30 @@
 
 static const char help[] =
 	"usage: cairn-bench run [options]\n\n"
-	"  --target lab[:DIR]   the lab of 'cairnctl lab up' (default: lab)\n"
-	"  --endpoints LIST     or UDP addresses: ADDRESS:PORT,.. in the order of the nodes\n"
-	"  --transport memif|udp  memif: polled port of the lab's switch (default for a lab)\n"
+	"Generate load, verify every response and report latencies.\n\n"
+	"  --target lab[:DIR]   lab started by 'cairnctl lab up' (default lab)\n"
+	"  --endpoints LIST     use these nodes instead: ADDRESS:PORT,... in node order\n"
+	"  --transport memif|udp  memif polls a port of the lab's switch (default for a lab)\n"
 	"  --op KIND            get, put, del, cas, incr or casv (default put)\n"
-	"  --mix KIND:N,..      several kinds by weight: get:50,put:50\n"
-	"  --rate R             open loop: R operations per second (suffix k, m; default 10k)\n"
-	"  --closed             closed loop instead, with --inflight N (default 64) operations\n"
-	"  --inflight N         open loop: what is due while N are under way is not sent\n"
-	"  --keys N             (default 10k)    --value BYTES  8 to 848 (default 64)\n"
-	"  --secs S             (default 5)      --warmup S     (default 1)\n"
-	"  --servers all|I      all nodes in turn, or node I only (default all)\n"
-	"  --seed N             --timeout SECONDS (default 5)\n"
-	"  --failover SECONDS   ask another node when one is silent so long (default: never)\n"
-	"  --client J           which of the lab's client ports, 0.. (default 0)\n"
-	"  --idle wait|spin|adaptive (default: as the lab's nodes)\n"
-	"  --record FILE        write the history, one operation a line\n"
+	"  --mix KIND:N,...     weighted mix of operations, such as get:50,put:50\n"
+	"  --rate R             open loop: operations per second (suffix k, m; default 10k)\n"
+	"  --closed             use a closed loop instead\n"
+	"  --inflight N         closed loop: operations in flight (default 64);\n"
+	"                       open loop: skip operations while N are in flight\n"
+	"  --keys N             number of keys (default 10k)\n"
+	"  --value BYTES        value size, 8 to 848 (default 64)\n"
+	"  --secs S             duration of the measurement (default 5)\n"
+	"  --warmup S           duration of the warm-up (default 1)\n"
+	"  --servers all|I      all nodes round-robin, or only node I (default all)\n"
+	"  --seed N             random seed\n"
+	"  --timeout SECONDS    timeout per operation (default 5)\n"
+	"  --failover SECONDS   try another node after this much silence (default: never)\n"
+	"  --client J           client port of the lab (default 0)\n"
+	"  --idle wait|spin|adaptive  idle policy (default: that of the lab's nodes)\n"
+	"  --record FILE        write the history, one operation per line\n"
 	"  --result             also print: RESULT ops_s p50_us p99_us\n"
-	"  --halt               stop after the load, before it is checked, until SIGCONT\n"
-	"  -o table|json        (default table)\n";
+	"  --halt               pause between load and verification until SIGCONT\n"
+	"  -o table|json        output format (default table)\n";
 
 #define SHED_RATE_MAX 2e5 /* operations a second that get through when most are not sent */
 
@@ -54,7 +59,7 @@ static int parse_kind(const char *text, size_t bytes)
 static bool parse_mix(const char *text, struct settings *s)
 {
 	if (s->op_given)
-		return bench_fail(0, "give --op or --mix once");
+		return bench_fail(0, "specify --op or --mix only once");
 	s->op_given = true;
 	for (const char *p = text; *p;) {
 		size_t bytes = strcspn(p, ","), name = strcspn(p, ":,");
@@ -63,11 +68,10 @@ static bool parse_mix(const char *text, struct settings *s)
 		int kind = parse_kind(p, name);
 
 		if (kind < 0 || weight > 1000000 || (end && end != p + bytes))
-			return bench_fail(
-				0,
-				"'%s': write KIND:WEIGHT,.. with the kinds get, put, del, "
-				"cas, incr, casv",
-				text);
+			return bench_fail(0,
+					  "'%s': expected KIND:WEIGHT,... where KIND is get, put, "
+					  "del, cas, incr or casv",
+					  text);
 		s->load.weight[kind] += (uint32_t)weight;
 		p += bytes + (p[bytes] == ',');
 	}
@@ -158,7 +162,7 @@ static bool parse_option(int option, const char *text, void *settings)
 	case 'i':
 		s->idle_given = true;
 		return idle_policy_parse(text, &s->load.idle) ||
-		       bench_fail(0, "--idle '%s': wait, spin or adaptive", text);
+		       bench_fail(0, "--idle '%s': expected wait, spin or adaptive", text);
 	case 'f':
 		s->record = text;
 		return true;
@@ -196,10 +200,12 @@ static int parse_options(int argc, char **argv, struct settings *s)
 	if (bench_options_parse(argc, argv, &o, s) != BENCH_EXIT_OK)
 		return BENCH_EXIT_USAGE;
 	if (s->closed && s->rate_given)
-		return bench_fail(BENCH_EXIT_USAGE, "--rate is open loop: leave out --closed");
+		return bench_fail(
+			BENCH_EXIT_USAGE,
+			"--rate selects an open loop and cannot be combined with --closed");
 	if (s->load.weight[CHECK_CASV] && 2 * s->load.value_bytes > VALUE_BYTES_MAX)
 		return bench_fail(BENCH_EXIT_USAGE,
-				  "--value %u: casv sends two values, so %u at most",
+				  "--value %u: casv sends two values, so the maximum is %u",
 				  s->load.value_bytes, VALUE_BYTES_MAX / 2);
 	if (!s->op_given)
 		s->load.weight[CHECK_PUT] = 1;
@@ -214,14 +220,14 @@ static int find_target(struct settings *s, struct target *t)
 		return BENCH_EXIT_FAILED;
 	if (s->memif && !t->memif)
 		return bench_fail(BENCH_EXIT_USAGE,
-				  "--transport memif: only with a lab on memif links");
+				  "--transport memif requires a lab with memif links");
 	s->memif = !s->udp && t->memif;
 	if (s->memif && s->load.client >= t->memif_clients)
 		return bench_fail(BENCH_EXIT_USAGE,
 				  "--client %u: this lab has client ports 0 to %u", s->load.client,
 				  t->memif_clients - 1);
 	if (s->load.server >= (int32_t)t->node_count)
-		return bench_fail(BENCH_EXIT_USAGE, "--servers %d: there are nodes 0 to %u",
+		return bench_fail(BENCH_EXIT_USAGE, "--servers %d: expected a node from 0 to %u",
 				  s->load.server, t->node_count - 1);
 	if (!s->idle_given)
 		s->load.idle = t->idle;

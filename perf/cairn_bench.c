@@ -32,11 +32,12 @@ struct command {
 };
 
 static const struct command commands[] = {
-	{ "run", bench_run, "put load on a cluster, check every reply, report latencies" },
-	{ "client", bench_client, "what a request costs the program that makes it" },
-	{ "floor", bench_floor, "what a replicated durable write costs at least on this machine" },
-	{ "latency", bench_latency, "durable writes one at a time beside the floor, in turn" },
-	{ "core", bench_core, "what one core does: gets at one node, puts at all three" },
+	{ "run", bench_run, "generate load, verify every response and report latencies" },
+	{ "client", bench_client, "measure the client-side CPU time per request" },
+	{ "floor", bench_floor,
+	  "measure this machine's minimum cost of a replicated durable write" },
+	{ "latency", bench_latency, "compare durable write latency with that floor" },
+	{ "core", bench_core, "measure throughput per CPU core" },
 	{ "floor-switch", bench_floor_switch, NULL },
 	{ "floor-node", bench_floor_node, NULL },
 };
@@ -65,7 +66,7 @@ int main(int argc, char **argv)
 		if (strcmp(argv[1], commands[i].name) == 0)
 			return commands[i].run(argc - 1, argv + 1);
 	if (argc > 1)
-		bench_fail(0, "'%s' is no command", argv[1]);
+		bench_fail(0, "unknown command '%s'", argv[1]);
 	print_help(stderr);
 	return BENCH_EXIT_USAGE;
 }

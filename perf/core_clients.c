@@ -200,7 +200,7 @@ static void finish(struct core_clients *c, const struct client_completion *done)
 	if (c->fault[0])
 		return;
 	if (done->status != STATUS_OK) {
-		snprintf(c->fault, sizeof(c->fault), "a %s of key %" PRIu64 " ended as %s",
+		snprintf(c->fault, sizeof(c->fault), "a %s of key %" PRIu64 " failed with %s",
 			 get ? "get" : "put", key, status_name(done->status));
 		return;
 	}

@@ -184,7 +184,9 @@ static int make_node(struct core_nodes *c, uint8_t n, struct problem *p)
 	do
 		rc = worker_recover(w->worker, UINT32_MAX, &offset);
 	while (rc == 1);
-	return rc == 0 ? 0 : problem_set(p, PROBLEM_DISK_ERROR, "a new log: %s", strerror(-rc));
+	return rc == 0 ? 0
+		       : problem_set(p, PROBLEM_DISK_ERROR, "cannot open the new log: %s",
+				     strerror(-rc));
 }
 
 /* Returns whether all nodes have the full view, plus a lease (Hermes) or a leader (Raft). */
@@ -217,7 +219,7 @@ static int await_service(struct core_nodes *c, struct problem *p)
 
 		if (now_ns > start_ns + PATIENCE_NS)
 			return problem_set(p, PROBLEM_CONFIG_CONFLICT,
-					   "the three nodes do not find together");
+					   "the three nodes did not form a cluster");
 		for (uint8_t n = 0; n < CORE_NODES; n++)
 			worker_poll(worker_of(c, n)->worker, now_ns);
 		now_ns = clock_ns(NULL);

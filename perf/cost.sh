@@ -14,7 +14,7 @@ count=6000
 tolerance_percent=10
 export LC_ALL=C
 
-[ -x "$program" ] || { echo "cost: $program is not there: build it first" >&2; exit 1; }
+[ -x "$program" ] || { echo "cost: $program does not exist; build it first" >&2; exit 1; }
 [ -r "$limits" ] || { echo "cost: $limits cannot be read" >&2; exit 1; }
 tmp=$(mktemp -d "${TMPDIR:-/var/tmp}/cairn-cost.XXXXXX") || exit 1
 trap 'rm -rf "$tmp"' EXIT

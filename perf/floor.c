@@ -155,7 +155,7 @@ static int request(struct floor *f, uint64_t *ret_ns)
 		if (now_ns > resend_ns) {
 			if (now_ns > start_ns + GIVE_UP_NS || dead_process(f))
 				return bench_fail(-ETIMEDOUT,
-						  "the floor's processes do not answer");
+						  "the floor's processes did not respond");
 			floor_send(f->net, FLOOR_CLIENT, 0, f->payload_bytes, &m);
 			resend_ns = now_ns + RESEND_NS;
 			f->resent++;

@@ -99,7 +99,7 @@ int load_create(const struct load_config *config, struct load **ret_load)
 	struct load *l = calloc(1, sizeof(*l));
 
 	if (!l)
-		return bench_fail(-ENOMEM, "no memory");
+		return bench_fail(-ENOMEM, "out of memory");
 	l->config = *config;
 	l->random = config->seed;
 	l->key_count = config->keys * (config->weight[CHECK_INCR] ? 2 : 1);
@@ -111,8 +111,8 @@ int load_create(const struct load_config *config, struct load **ret_load)
 	if (!allocate(l)) {
 		load_destroy(l);
 		return bench_fail(-ENOMEM,
-				  "no memory to remember %" PRIu64 " operations of %" PRIu64
-				  " keys; ask for fewer seconds, a lower rate or fewer keys",
+				  "not enough memory to record %" PRIu64 " operations on %" PRIu64
+				  " keys; reduce the duration, the rate or the number of keys",
 				  config->records_max, config->keys);
 	}
 	*ret_load = l;

@@ -185,7 +185,7 @@ static void finish(struct netdev *dev, const struct client_completion *done)
 	if (dev->fault[0])
 		return;
 	if (done->status != STATUS_OK)
-		snprintf(dev->fault, sizeof(dev->fault), "a request for %s ended as %s", key,
+		snprintf(dev->fault, sizeof(dev->fault), "a request for %s failed with %s", key,
 			 status_name(done->status));
 	else if (done->value_bytes != 0 && (done->value_bytes != LOAD_PORT_VALUE_BYTES ||
 					    memcmp(done->value, key, KEY_BYTES) != 0))

@@ -73,9 +73,9 @@ part() {
 
 [ $# -gt 0 ] && pass_through "$@"
 
-say "the floor: three bare processes that echo and write 4 KiB durably, no product in it"
+say "measuring the floor: three bare processes that echo and write 4 KiB durably"
 part floor floor --dir "$tmp"
-say "a lab: three nodes, each with 1 GiB of log, in $tmp"
+say "starting a three-node lab with 1 GiB logs in $tmp"
 if ! "$ctl" lab up --dir "$tmp/lab" --wal-bytes 1GiB > /dev/null; then
 	echo "bench: FAILED: cairnctl lab up"
 	exit 1
@@ -95,7 +95,7 @@ floor=$(row latency floor 2) put=$(row latency put 2)
 puts=$(row put put 2) gets=$(row get get 2)
 for figure in "$floor" "$put" "$ratio" "$puts" "$gets" "$durability" "$transport"; do
 	if [ -z "$figure" ]; then
-		echo "bench: FAILED: a figure is missing in what cairn-bench printed"
+		echo "bench: FAILED: a figure is missing from the output of cairn-bench"
 		exit 1
 	fi
 done

@@ -64,7 +64,7 @@ static void print_head(const struct report *r)
 		printf("closed loop: not latency under load; %u in flight\n", c->in_flight);
 	printf("%u nodes, %s, durability %s, %u B values, %" PRIu64
 	       " keys, transport %s, idle %s, %.1f s\n",
-	       c->target->node_count, c->server < 0 ? "all asked in turn" : "one asked",
+	       c->target->node_count, c->server < 0 ? "round-robin" : "one targeted",
 	       durability_name(r->result->durability), c->value_bytes, c->keys, r->transport,
 	       idle_policy_name(c->idle), r->result->secs);
 }
@@ -87,15 +87,14 @@ void report_table(const struct report *r)
 		print_row("all", &r->result->all, r->result->secs);
 	print_outcomes(r);
 	if (r->core->retransmits > 0)
-		printf("      requests sent again: %" PRIu64 "\n", r->core->retransmits);
+		printf("      requests retransmitted: %" PRIu64 "\n", r->core->retransmits);
 	if (r->core->pauses > 0)
-		printf("      refused as BUSY, and asked again later: %" PRIu64 "\n",
-		       r->core->pauses);
+		printf("      refused with BUSY and retried: %" PRIu64 "\n", r->core->pauses);
 	if (r->result->unsent > 0)
 		printf("      overload: %" PRIu64 " operations were due and could not be sent\n",
 		       r->result->unsent);
 	if (r->result->records_full)
-		printf("      ended early: no more operations could be remembered\n");
+		printf("      ended early: the history buffer is full\n");
 	printf("check %" PRIu64 " operations on %" PRIu64 " keys, %" PRIu64
 	       " unknown, %s, %.2f s\n",
 	       r->checked, r->check.keys, r->check.unknown_applied + r->check.unknown_dropped,

@@ -59,14 +59,14 @@ int target_endpoints(const char *list, struct target *ret_target)
 		if (!parse_endpoint(p, bytes, &t.udp[t.node_count++]))
 			return bench_fail(
 				-EINVAL,
-				"--endpoints '%s': write ADDRESS:PORT,ADDRESS:PORT,.. with "
-				"IPv4 addresses, one per node",
+				"--endpoints '%s': expected ADDRESS:PORT,ADDRESS:PORT,... with one "
+				"IPv4 address per node",
 				list);
 		p += bytes + (p[bytes] == ',');
 	}
 	t.idle = IDLE_WAIT;
 	if (t.node_count == 0)
-		return bench_fail(-EINVAL, "--endpoints: name at least one ADDRESS:PORT");
+		return bench_fail(-EINVAL, "--endpoints: specify at least one ADDRESS:PORT");
 	*ret_target = t;
 	return 0;
 }
@@ -133,8 +133,8 @@ int target_lab(const char *dir, struct target *ret_target)
 		snprintf(path, sizeof(path), "/var/tmp/cairn-lab-%u/lab.json", (unsigned)getuid());
 	if (access(path, R_OK) != 0)
 		return bench_fail(-ENOENT,
-				  "no lab at %s: %s; start one with 'cairnctl lab up', or "
-				  "name its folder with --target lab:DIR",
+				  "no lab at %s: %s; start one with 'cairnctl lab up', or specify "
+				  "its directory with --target lab:DIR",
 				  path, strerror(errno));
 	o = json_load_file(path, 0, &error);
 	if (!o)
@@ -142,7 +142,7 @@ int target_lab(const char *dir, struct target *ret_target)
 	ok = fill_lab(o, &t);
 	json_decref(o);
 	if (!ok)
-		return bench_fail(-EINVAL, "%s: not the description of a lab that is up", path);
+		return bench_fail(-EINVAL, "%s does not describe a running lab", path);
 	*ret_target = t;
 	return 0;
 }

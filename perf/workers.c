@@ -154,8 +154,8 @@ static bool measure(const struct node *node, const struct options *o)
 	}
 	one = median(alone);
 	together = median(all);
-	printf("%s: in a second of its core one worker does %.0f, %u together %.0f: %.2f times"
-	       " (medians of %u turns)\n",
+	printf("%s: requests per CPU second: one worker %.0f, %u workers %.0f, speedup %.2f "
+	       "(medians of %u runs)\n",
 	       o->request == LOAD_PORT_GET ? "get" : "put", one, o->workers, together,
 	       together / one, TURNS);
 	return true;
@@ -173,7 +173,7 @@ static bool await_service(struct node *node)
 		node_watch(node, &state);
 	}
 	if (state != DATAPLANE_SERVING)
-		fprintf(stderr, "cairn-workers: the node does not serve\n");
+		fprintf(stderr, "cairn-workers: the node did not start serving\n");
 	return state == DATAPLANE_SERVING;
 }
 
@@ -189,8 +189,8 @@ static bool take_cores(struct config *c, uint16_t workers)
 			c->cpu_cores.core[c->cpu_cores.count++] = core;
 	if (c->cpu_cores.count < workers)
 		fprintf(stderr,
-			"cairn-workers: %u workers need a core each, and there are %u: give a"
-			" COUNT, or fewer workers\n",
+			"cairn-workers: %u workers need a core each, but only %u are available: "
+			"specify a COUNT or fewer workers\n",
 			workers, c->cpu_cores.count);
 	return c->cpu_cores.count == workers;
 }
@@ -259,7 +259,7 @@ int main(int argc, char **argv)
 	}
 	rc = one_node_make(&one, PARENT, o.workers, o.workers, LOG_BYTES);
 	if (rc < 0)
-		fprintf(stderr, "cairn-workers: cannot make logs in %s: %s\n", one.folder,
+		fprintf(stderr, "cairn-workers: cannot create logs in %s: %s\n", one.folder,
 			strerror(-rc));
 	ok = rc == 0 && run(&one, &o);
 	one_node_remove(&one);

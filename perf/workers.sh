@@ -26,5 +26,5 @@ for workers in 1 2 4 8 16; do
 		echo "workers.sh: callgrind gave no figure (is valgrind installed?)" >&2
 		exit 1
 	fi
-	echo "$workers workers: $(((three - one) / (2 * count))) instructions a read"
+	echo "$workers workers: $(((three - one) / (2 * count))) instructions per read"
 done

@@ -88,7 +88,7 @@ static int options_check(const struct cairn_options *o, struct cairn *c, char *e
 	int count;
 
 	if (!o->endpoints) {
-		snprintf(error, CAIRN_ERROR_BYTES, "endpoints: missing; write host:port,...");
+		snprintf(error, CAIRN_ERROR_BYTES, "endpoints: missing; expected host:port,...");
 		return -EINVAL;
 	}
 	count = endpoint_parse(o->endpoints, c->server, error);
@@ -247,7 +247,7 @@ int cairn_connect(const struct cairn_options *options, struct cairn **ret)
 	if (!status)
 		status = memory_make(c, &config);
 	if (status) {
-		snprintf(error, CAIRN_ERROR_BYTES, "cannot make a handle: errno %d", -status);
+		snprintf(error, CAIRN_ERROR_BYTES, "cannot create a handle: errno %d", -status);
 		goto fail;
 	}
 	own_begin(c);

@@ -88,15 +88,15 @@ static int entry_parse(const char *text, size_t bytes, struct endpoint *ret, cha
 	}
 	snprintf(entry, sizeof(entry), "%.*s", (int)(bytes < sizeof(entry) ? bytes : 0), text);
 	if (bytes >= sizeof(entry))
-		return wrong(error, text, "too long; write host:port", -EINVAL);
+		return wrong(error, text, "too long; expected host:port", -EINVAL);
 	if (strpbrk(entry, blank))
-		return wrong(error, entry, "there is a blank in it; write a comma between two",
+		return wrong(error, entry, "contains a space; separate endpoints with commas",
 			     -EINVAL);
 	e.gateway = strncmp(entry, "gw:", 3) == 0;
 	memcpy(host, entry + (e.gateway ? 3 : 0), strlen(entry) + 1 - (e.gateway ? 3 : 0));
 	colon = strrchr(host, ':');
 	if (!colon || colon == host)
-		return wrong(error, entry, "write host:port or gw:host:port", -EINVAL);
+		return wrong(error, entry, "expected host:port or gw:host:port", -EINVAL);
 	*colon = '\0';
 	e.port = port_parse(colon + 1, e.gateway ? UINT16_MAX : UINT16_MAX - SHARDS_MAX + 1);
 	if (e.port == 0)
@@ -106,9 +106,10 @@ static int entry_parse(const char *text, size_t bytes, struct endpoint *ret, cha
 			     -EINVAL);
 	status = host_resolve(host, &e.ip, &e.named);
 	if (status == -EAGAIN)
-		return wrong(error, entry, "the name server did not answer; try again", status);
+		return wrong(error, entry, "the name server did not respond; try again", status);
 	if (status)
-		return wrong(error, entry, "no IPv4 address for this name; check it", status);
+		return wrong(error, entry, "no IPv4 address for this name; check the spelling",
+			     status);
 	if (e.ip == 0)
 		return wrong(error, entry, "0.0.0.0 is not the address of a node", -EINVAL);
 	*ret = e;
@@ -144,15 +145,15 @@ int endpoint_parse(const char *text, struct endpoint *list, char *error)
 		int status;
 
 		if (count == CAIRN_SERVERS_MAX) {
-			snprintf(error, CAIRN_ERROR_BYTES, "endpoints: more than %u; one per node",
-				 CAIRN_SERVERS_MAX);
+			snprintf(error, CAIRN_ERROR_BYTES,
+				 "endpoints: more than %u; list one per node", CAIRN_SERVERS_MAX);
 			return -EINVAL;
 		}
 		status = entry_parse(text, bytes, &list[count], error);
 		if (status)
 			return status;
 		if (endpoint_repeated(list, count))
-			return wrong(error, text, "given twice; each node has its own", -EINVAL);
+			return wrong(error, text, "given twice; list each node once", -EINVAL);
 		any = any || list[count].ip != 0;
 		count++;
 		if (text[bytes] == '\0')
@@ -161,7 +162,8 @@ int endpoint_parse(const char *text, struct endpoint *list, char *error)
 	}
 	if (!any) {
 		snprintf(error, CAIRN_ERROR_BYTES,
-			 "endpoints: empty; write host:port,host:port,... one per node");
+			 "endpoints: empty; expected host:port,host:port,... with one entry per "
+			 "node");
 		return -EINVAL;
 	}
 	return (int)count;

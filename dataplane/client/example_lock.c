@@ -102,7 +102,7 @@ static int work(struct lock *l, long steps)
 
 int main(int argc, char **argv)
 {
-	char error[CAIRN_ERROR_BYTES] = "no random numbers";
+	char error[CAIRN_ERROR_BYTES] = "getrandom failed";
 	struct cairn_options options = { .endpoints = argc > 1 ? argv[1] : NULL, .error = error };
 	struct lock l = { .key = cairn_text("example/lock") };
 	unsigned long long nonce;

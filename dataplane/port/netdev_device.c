@@ -85,7 +85,7 @@ int netdev_device_parse(const char *text, struct netdev_device *ret_device,
 		return 0;
 	}
 	return netdev_fail(error, -EINVAL,
-			   "'%s' is no device: use memif:SOCKET:ID, memif-server:SOCKET:ID, "
+			   "invalid device '%s': use memif:SOCKET:ID, memif-server:SOCKET:ID, "
 			   "af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F or vmbus:UUID",
 			   text);
 }
@@ -136,8 +136,8 @@ static int vmbus_check(const struct netdev_device *nic, struct netdev_error *err
 
 	snprintf(path, sizeof(path), "/sys/bus/vmbus/devices/%s", nic->name);
 	if (stat(path, &st) != 0)
-		return netdev_fail(error, -ENODEV,
-				   "no device %s of Hyper-V: see 'cairnctl nic list'", nic->name);
+		return netdev_fail(error, -ENODEV, "no Hyper-V device %s: see 'cairnctl nic list'",
+				   nic->name);
 	const char *driver = driver_of(nic, target);
 
 	if (strcmp(driver, "uio_hv_generic") != 0)
@@ -202,7 +202,7 @@ int netdev_interface_check(const struct netdev_device *device, struct netdev_err
 
 	if (fd < 0 && errno == EPERM)
 		return netdev_fail(error, -EPERM,
-				   "no right to open '%s': run as root or with CAP_NET_RAW",
+				   "no permission to open '%s': run as root or with CAP_NET_RAW",
 				   device->name);
 	if (fd >= 0)
 		close(fd);

@@ -55,7 +55,7 @@ static int eal_start(struct netdev_eal *eal, const int *memory_node, struct netd
 
 	if (r < 0)
 		return netdev_fail(error, rte_errno == ENOMEM ? -ENOMEM : -EIO,
-				   "DPDK does not start (%s memory): %s", dpdk.memory,
+				   "cannot initialise DPDK (%s memory): %s", dpdk.memory,
 				   netdev_log_last(said));
 	if (eal->nic_count > 0)
 		eal->buffers += netdev_setup_buffers(eal->workers);
@@ -73,12 +73,14 @@ int netdev_dpdk_start(const struct netdev_dpdk_options *options, struct netdev_e
 	uint32_t buffers = options->buffers;
 
 	if (dpdk.started)
-		return netdev_fail(ret_error, -EALREADY, "DPDK was started before in this process");
+		return netdev_fail(ret_error, -EALREADY,
+				   "DPDK is already initialised in this process");
 	if (buffers && (buffers < NETDEV_BUFFERS_MIN || buffers > NETDEV_BUFFERS_MAX))
-		return netdev_fail(ret_error, -EINVAL, "%u frame buffers: give %u to %u", buffers,
+		return netdev_fail(ret_error, -EINVAL,
+				   "%u frame buffers: the number must be %u to %u", buffers,
 				   NETDEV_BUFFERS_MIN, NETDEV_BUFFERS_MAX);
 	if (options->device_count > NETDEV_PORTS_MAX)
-		return netdev_fail(ret_error, -EINVAL, "%u ports: at most %u",
+		return netdev_fail(ret_error, -EINVAL, "%u ports: at most %u are supported",
 				   options->device_count, NETDEV_PORTS_MAX);
 	FILE *log = netdev_log_open();
 	if (!log)
@@ -191,16 +193,17 @@ static int device_probe(const struct port *port, uint16_t pair, uint16_t *ret_de
 		r = rte_vdev_init(name, args);
 	if (r < 0 && device->kind == NETDEV_MEMIF_SERVER && strstr(netdev_log_last(said), "in use"))
 		return netdev_fail(error, -EBUSY,
-				   "the memif socket '%s' is taken: stop the other switch or "
+				   "the memif socket '%s' is in use: stop the other switch or "
 				   "choose another name",
 				   device->name);
 	if (r < 0)
 		return netdev_fail(error, -EIO, "cannot open %s: %s", port->text,
 				   netdev_log_last(said));
 	if (rte_eth_dev_get_port_by_name(name, ret_device) != 0)
-		return netdev_fail(error, -EIO,
-				   "DPDK has no driver for %s, or it was not named at the start",
-				   port->text);
+		return netdev_fail(
+			error, -EIO,
+			"DPDK has no driver for %s, or the device was not listed at initialisation",
+			port->text);
 	return 0;
 }
 
@@ -231,7 +234,7 @@ static int queue_pairs_open(struct port *port, struct netdev_error *error)
 
 	if (devices > QUEUE_PAIRS_MAX)
 		return netdev_fail(error, -ENOTSUP,
-				   "%s has %u receive queues, at most %u can be polled: "
+				   "%s has %u receive queues, but at most %u can be polled: run "
 				   "ethtool -L %s combined %u",
 				   port->text, devices, QUEUE_PAIRS_MAX, port->device.name,
 				   port->queue_count);
@@ -401,14 +404,17 @@ int netdev_dpdk_open(const struct netdev_dpdk_port *wanted, struct netdev **ret_
 		return r;
 	must(netdev_process.pool[0]);
 	if (wanted->queue_count == 0 || wanted->queue_count > WORKERS_MAX)
-		return netdev_fail(ret_error, -EINVAL, "%u queues for %s: give 1 to %u",
+		return netdev_fail(ret_error, -EINVAL,
+				   "%u queues for %s: the number must be 1 to %u",
 				   wanted->queue_count, wanted->device, WORKERS_MAX);
 	if (wanted->descriptors && (wanted->descriptors < 64 || wanted->descriptors > 16384))
-		return netdev_fail(ret_error, -EINVAL, "%u descriptors for %s: give 64 to 16384",
+		return netdev_fail(ret_error, -EINVAL,
+				   "%u descriptors for %s: the number must be 64 to 16384",
 				   wanted->descriptors, wanted->device);
 	if (dpdk.port_count == NETDEV_PORTS_MAX)
-		return netdev_fail(ret_error, -ENOSPC, "%s is one port too many: at most %u",
-				   wanted->device, NETDEV_PORTS_MAX);
+		return netdev_fail(ret_error, -ENOSPC,
+				   "cannot open %s: at most %u ports are supported", wanted->device,
+				   NETDEV_PORTS_MAX);
 	if (device.kind == NETDEV_AF_PACKET_IF || device.kind == NETDEV_AF_XDP_IF) {
 		r = netdev_interface_check(&device, ret_error);
 		if (r < 0)

@@ -142,8 +142,8 @@ static int choose_memory(struct netdev_eal *eal, enum netdev_memory memory, cons
 		return 0;
 	if (physical && memory == NETDEV_MEMORY_NORMAL)
 		return netdev_fail(error, -ENOTSUP,
-				   "NIC %s has no IOMMU and so needs huge pages, which are ruled "
-				   "out: allow them, or bind it to vfio-pci with an IOMMU",
+				   "NIC %s has no IOMMU and so needs huge pages, which are "
+				   "disabled: enable them, or bind it to vfio-pci with an IOMMU",
 				   physical);
 	if (physical)
 		return netdev_fail(error, -ENOTSUP,

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""compare.py BUILD_DIR [options]: Cairn, other systems and the floor in one run, by turns in random
-order; a table, and a picture. Exit code 1: some row could not be measured, and says why."""
+"""Benchmark Cairn, other systems and the I/O floor in interleaved runs in random order, then print
+a table and draw a chart. Exits with status 1 if any row could not be measured."""
 import argparse
 import os
 import random
@@ -32,7 +32,7 @@ def on_signal(number: int, _: object) -> None:
 def machine() -> str:
     with open("/proc/cpuinfo", encoding="utf-8") as f:
         names = [line.partition(":")[2].strip() for line in f if line.startswith("model name")]
-    return f"{len(os.sched_getaffinity(0))} cores for everything, {names[0] if names else 'CPU'}"
+    return f"{len(os.sched_getaffinity(0))} shared cores, {names[0] if names else 'CPU'}"
 
 
 def take_turn(system: System, result: Result, short: bool) -> None:
@@ -48,7 +48,7 @@ def take_turn(system: System, result: Result, short: bool) -> None:
                     started = True
                 found, sample = system.measure(row)
                 if found.durability != system.answer:
-                    raise Failed(f"answers mean '{found.durability}', not '{system.answer}'")
+                    raise Failed(f"durability is '{found.durability}', not '{system.answer}'")
                 result.samples[row].append(sample)
                 say(f"  {row.system}: {row.request}, {row.in_flight} in flight: "
                     f"{sample.rate:,.0f}/s")
@@ -66,7 +66,7 @@ def measure(args: argparse.Namespace) -> Result:
     with Place(args.build) as place:
         setting = Setting(args.build, place, args.secs)
         systems = [s(setting) for s in SYSTEMS if s.name in args.only]
-        say("preparing the loads, which takes minutes the first time")
+        say("building the load generators, which takes a few minutes the first time")
         for system in systems:
             rows = system.rows(args.short)
             result.samples.update({row: [] for row in rows})
@@ -77,7 +77,7 @@ def measure(args: argparse.Namespace) -> Result:
                 say(f"{system.name}: {e}")
                 result.faults.update({row: str(e) for row in rows})
         for turn in range(args.turns):
-            say(f"turn {turn + 1} of {args.turns}")
+            say(f"run {turn + 1} of {args.turns}")
             for system in random.sample(systems, len(systems)):
                 take_turn(system, result, args.short)
     return result
@@ -87,27 +87,27 @@ def names(value: str) -> list[str]:
     known, wanted = [s.name for s in SYSTEMS], value.split(",")
     for name in wanted:
         if name not in known:
-            raise argparse.ArgumentTypeError(f"there is no '{name}', only {', '.join(known)}")
+            raise argparse.ArgumentTypeError(f"unknown system '{name}'; use {', '.join(known)}")
     return wanted
 
 
 def options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./quickstart compare", description=__doc__)
-    parser.add_argument("build", metavar="BUILD_DIR", help="quickstart gives it")
-    parser.add_argument("--turns", type=int, default=5, help="of each system (default 5)")
-    parser.add_argument("--secs", type=float, help="for each figure (default 2)")
+    parser.add_argument("build", metavar="BUILD_DIR", help="supplied by quickstart")
+    parser.add_argument("--turns", type=int, default=5, help="runs per system (default 5)")
+    parser.add_argument("--secs", type=float, help="seconds per measurement (default 2)")
     parser.add_argument("--only", type=names, default=[s.name for s in SYSTEMS], metavar="NAMES",
                         help=",".join(s.name for s in SYSTEMS))
     parser.add_argument("--short", action="store_true",
-                        help="writes only, of Cairn only by memif; --secs 1")
+                        help="measure only writes, and Cairn only over memif; implies --secs 1")
     parser.add_argument("--picture", metavar="FILE", help="default: .build/compare.svg; the "
-                        "figures of all turns are beside it, in a .json file")
+                        "raw results go to a .json file of the same name")
     parser.add_argument("--from", dest="stored", metavar="FILE.json",
-                        help="measure nothing: show the figures of an earlier run")
+                        help="display saved results instead of measuring")
     args = parser.parse_args()
     args.secs = args.secs if args.secs is not None else 1 if args.short else 2
     if args.turns < 1 or not 0.5 <= args.secs <= 600:
-        parser.error("--turns from 1, --secs from 0.5 to 600")
+        parser.error("--turns must be at least 1, and --secs between 0.5 and 600")
     args.build = os.path.realpath(args.build)
     args.picture = args.picture or os.path.join(os.path.dirname(args.build), "compare.svg")
     return args

@@ -126,9 +126,10 @@ static uint64_t receive(struct kv_load *l, struct connection *c)
 	uint64_t now_ns;
 
 	if (bytes <= 0)
-		outcome_fail("the server hung up: %s", strerror(bytes < 0 ? errno : 0));
+		outcome_fail("the server closed the connection: %s",
+			     strerror(bytes < 0 ? errno : 0));
 	if (memcmp(text, c->reply + c->got_bytes, (size_t)bytes) != 0)
-		outcome_fail("an answer is wrong: %.*s", (int)bytes, text);
+		outcome_fail("incorrect response: %.*s", (int)bytes, text);
 	c->got_bytes += (uint32_t)bytes;
 	if (c->got_bytes < c->reply_bytes)
 		return 0;
@@ -148,14 +149,14 @@ static int open_connections(struct kv_load *l, char *where)
 	int on = 1, poll = epoll_create1(EPOLL_CLOEXEC);
 
 	if (colon && inet_pton(AF_INET, strsep(&where, ":"), &to.sin_addr) != 1)
-		outcome_fail("that is no IPv4 address before the port");
+		outcome_fail("expected an IPv4 address before the port");
 	for (uint32_t i = 0; i < l->connection_count; i++) {
 		struct connection *c = &l->connections[i];
 		struct epoll_event event = { .events = EPOLLIN, .data.ptr = c };
 
 		c->reply = calloc(l->pipelined, TEXT_MAX);
 		if (!c->reply)
-			outcome_fail("no memory");
+			outcome_fail("out of memory");
 		c->socket = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 		if (connect(c->socket, (const struct sockaddr *)&to, sizeof(to)) != 0 ||
 		    setsockopt(c->socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) != 0 ||
@@ -176,7 +177,7 @@ static void run(struct kv_load *l, int poll)
 		int count = epoll_wait(poll, events, ARRAY_LEN(events), SILENCE_MS);
 
 		if (count <= 0)
-			outcome_fail("no answer for %d ms", SILENCE_MS);
+			outcome_fail("no response for %d ms", SILENCE_MS);
 		for (int i = 0; i < count; i++) {
 			uint64_t end_ns = receive(l, events[i].data.ptr);
 

@@ -48,6 +48,6 @@ double outcome_number(const char *text, double min, double max)
 	double value = strtod(text, &end);
 
 	if (end == text || *end || !(value >= min && value <= max))
-		outcome_fail("'%s': a number from %g to %g", text, min, max);
+		outcome_fail("'%s': expected a number from %g to %g", text, min, max);
 	return value;
 }

@@ -77,7 +77,7 @@ def picture(result: Result) -> str:
         body += panel(result, rows, top)
         top += HEAD + LINE * len(rows)
     sizes = sorted({row.value_bytes for row in result.samples})
-    for line in (f"Blue: Cairn; pale: not on a disk. Values of {' and '.join(map(str, sizes))} "
+    for line in (f"Blue: Cairn; pale: not durable. Values of {' and '.join(map(str, sizes))} "
                  f"bytes; {caption(result)}.", warning(result)):
         top += 18
         body.append(words(12, top, line, PALE, ' font-size="11"'))
@@ -85,5 +85,5 @@ def picture(result: Result) -> str:
     return "\n".join([
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height:g}" '
         f'viewBox="0 0 {WIDTH} {height:g}" font-family="sans-serif" font-size="13" role="img">',
-        "<title>Cairn beside other systems</title>",
+        "<title>Cairn compared with other systems</title>",
         f'<rect width="{WIDTH}" height="{height:g}" fill="#ffffff"/>', *body, "</svg>", ""])

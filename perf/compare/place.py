@@ -96,15 +96,15 @@ def outcome(text: str) -> Outcome:
         out = Outcome(int(requests), float(figures["p50_us"]), float(figures["p99_us"]),
                       int(found["begin_ns"]), int(found["end_ns"]), found.get("durability"))
     except (ValueError, KeyError, TypeError, AttributeError) as e:
-        raise Failed(f"the load printed no figures: {text[:60]!r}") from e
+        raise Failed(f"the load generator printed no results: {text[:60]!r}") from e
     refused = {status: count for kind in found.get("ops", {}).values()
                for status, count in kind["outcomes"].items() if status != "OK"}
     if refused:
         raise Failed(f"not every request succeeded: {refused}")
     if found.get("ended_early") or not found.get("linearizable", True):
-        raise Failed("the load ended early, or an answer was wrong")
+        raise Failed("the load generator stopped early or received an incorrect response")
     if out.requests < 1 or out.p50_us <= 0 or out.end_ns <= out.begin_ns:
-        raise Failed("no request was answered in time")
+        raise Failed("no request completed in time")
     return out
 
 
@@ -112,7 +112,7 @@ def sample(found: Outcome, marks: list[Mark], own_servers: bool) -> Sample:
     """Compute CPU time from the marks inside the measurement interval."""
     within = [m for m in marks if found.begin_ns <= m.at_ns <= found.end_ns]
     if len(within) < 2:
-        raise Failed("measured too shortly to tell the processor time")
+        raise Failed("the run was too short to measure CPU time")
     first, last = within[0], within[-1]
     secs = (last.at_ns - first.at_ns) / 1e9
     load, servers = last.load - first.load, last.servers - first.servers
@@ -187,7 +187,7 @@ class Place:
                 return process.pid
             except OSError:
                 time.sleep(0.05)
-        raise Failed(f"{name} does not start: {self.last_words(name)}")
+        raise Failed(f"{name} failed to start: {self.last_words(name)}")
 
     def last_words(self, name: str) -> str:
         for end in (".err", ".out"):
@@ -195,7 +195,7 @@ class Place:
                 lines = [line.strip() for line in f if line.strip()]
             if lines:
                 return lines[-1]
-        return "it says nothing"
+        return "no output"
 
     def stop(self) -> None:
         """Terminate all processes started here."""
@@ -222,7 +222,7 @@ class Place:
                 marks.append(mark(load.pid, servers))
             except (OSError, IndexError) as e:
                 if any(not os.path.exists(f"/proc/{pid}") for pid in servers):
-                    raise Failed("a server ended under load") from e
+                    raise Failed("a server exited under load") from e
             try:
                 load.wait(timeout=SAMPLE_SECS)
             except subprocess.TimeoutExpired:

@@ -85,7 +85,7 @@ static void propose(struct proposal *p)
 
 	entry.base = raft_malloc(entry.len);
 	if (!entry.base)
-		outcome_fail("no memory");
+		outcome_fail("out of memory");
 	memset(entry.base, 'v', entry.len);
 	p->sent_ns = outcome_clock_ns();
 	check(raft_apply(&server.raft, &p->apply, &entry, 1, on_applied), "raft_apply");
@@ -149,7 +149,7 @@ static void start(const char *folder, uint32_t id, char **ports)
 	uv_timer_init(&server.loop, &server.timer);
 	uv_timer_start(&server.timer, on_tick, 0, TICK_MS);
 	uv_run(&server.loop, UV_RUN_DEFAULT);
-	outcome_fail("libraft: server %u ended", id);
+	outcome_fail("libraft: server %u exited", id);
 }
 
 /* The first child to exit is the leader or has failed. The others die with the parent. */

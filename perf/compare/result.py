@@ -81,14 +81,14 @@ def load(text: str) -> Result:
 
 
 def caption(result: Result) -> str:
-    turns = "one turn" if result.turns == 1 else f"medians of {result.turns} turns"
+    turns = "one run" if result.turns == 1 else f"medians of {result.turns} runs"
     return f"{turns} of {result.secs:g} s; {result.machine}"
 
 
 def warning(result: Result) -> str:
     others = result.others()
     return "" if others <= DISTURBED else (
-        f"Other programs took up to {others:.1f} cores meanwhile: repeat it on an idle machine.")
+        f"Other processes used up to {others:.1f} cores. Repeat the benchmark on an idle machine.")
 
 
 def table(result: Result) -> str:
@@ -103,7 +103,7 @@ def table(result: Result) -> str:
                 f"{row.durable:12} ")
         m = result.median(row)
         if not m:
-            lines.append(f"{head}not measured: {result.faults.get(row, 'a turn is missing')}")
+            lines.append(f"{head}not measured: {result.faults.get(row, 'a run is missing')}")
             continue
         servers = "" if m.server_us is None else f"{m.server_us:,.1f}"
         lines.append(f"{head}{m.rate:10,.0f} {m.p50_us:8,.0f} {m.p99_us:8,.0f} {m.cpu_us:7,.1f} "
@@ -150,7 +150,7 @@ def cores(result: Result) -> str:
         for row in rows:
             head = f"{row.request:7} {row.in_flight:9} {row.value_bytes:5}  {row.system:13} "
             if row not in rates:
-                lines.append(f"{head}not measured: {result.faults.get(row, 'a turn is missing')}")
+                lines.append(f"{head}not measured: {result.faults.get(row, 'a run is missing')}")
                 continue
             ratio = f"{rates[rows[0]] / rates[row]:8.2f}" if rows[0] in rates else ""
             lines.append(f"{head}{rates[row]:14,.0f} {1e9 / rates[row]:8,.0f}{ratio}")
@@ -158,14 +158,14 @@ def cores(result: Result) -> str:
         return ""
     first = next(row.system for row in result.samples if row.core)
     return "\n".join([f"{'request':7} in flight bytes  {'one core':13} {'per CPU second':>14} "
-                      f"{'CPU ns':>8}  {first}, divided by it", *lines]) + "\n"
+                      f"{'CPU ns':>8}  {first} / this system", *lines]) + "\n"
 
 
 def text(result: Result) -> str:
     """Return the complete report."""
     parts = [table(result) if result.rows() else "", ratios(result), cores(result), "\n".join([
         caption(result) + ".",
-        "CPU: processor time of all processes for one request; servers: without the client's.",
+        "CPU: CPU time per request over all processes; servers: the same without the client.",
         *result.notes]) + "\n"]
     if warning(result):
         parts.append(warning(result) + "\n")

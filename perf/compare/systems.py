@@ -48,7 +48,7 @@ def compile_load(command: list[str], package: str, **more: str) -> None:
                           env={**os.environ, **more}, timeout=600)
     if done.returncode != 0:
         reason = [line for line in done.stderr.splitlines() if "error" in line or "cannot" in line]
-        raise Failed(f"no {package}? {(reason or ['its load cannot be built'])[0]}")
+        raise Failed(f"is {package} installed? {(reason or ['the build failed'])[0]}")
 
 
 class System:
@@ -202,7 +202,7 @@ class KeyValue(System):
 class Gateway(KeyValue, Cairn):
     """All connections go to the first node's gateway."""
     name, kinds = "gateway", PUTS + GETS + HOT
-    note = "gateway: hermes, by cairn-redis; a put is SET. All processes of the lab are servers."
+    note = "gateway: Hermes via cairn-redis; a put is SET. All lab processes count as servers."
 
     def rows(self, short: bool) -> list[Row]:
         return System.rows(self, short) + ([] if short else core_rows(self.name, short)[1:])
@@ -232,7 +232,7 @@ class Redis(KeyValue):
         end = time.monotonic() + SETTLE_SECS
         while self.replication().count("state=online") < 2:
             if time.monotonic() > end:
-                raise Failed("Redis' replicas do not connect")
+                raise Failed("the Redis replicas did not connect")
             time.sleep(0.1)
 
     def replication(self) -> str:
@@ -258,7 +258,7 @@ class Memcached(KeyValue):
 
 class Libraft(System):
     name, kinds, durable = "libraft", PUTS, MAJORITY
-    note = "libraft: proposed inside the leader, without a client's way; sockets with TCP_NODELAY."
+    note = "libraft: proposed inside the leader, with no client hop; sockets with TCP_NODELAY."
 
     def prepare(self) -> None:
         compile_load(["cc", "-O2", "-D_GNU_SOURCE", "-I.", "-o", self.place.path("raft_load"),
@@ -273,7 +273,7 @@ class Libraft(System):
 class Floor(System):
     """Minimal processes that do the same network and disk I/O and nothing else."""
     name = "floor"
-    note = "floor: three bare processes that pass a request on, and write it durably."
+    note = "floor: three bare processes that forward a request and write it durably."
 
     def rows(self, short: bool) -> list[Row]:
         return [self.row("floor, memif", "put", 1), self.row("floor, UDP", "put", 1),
@@ -292,7 +292,7 @@ class Floor(System):
 class CairnCore(System):
     """Three nodes in one thread, with in-memory ports and logs."""
     name = "cairn-core"
-    note = "cairn-core: no NIC, no disk; a get takes one node, a put three on one core."
+    note = "cairn-core: no NIC, no disk; a get runs on one node, a put on three sharing a core."
 
     def rows(self, short: bool) -> list[Row]:
         return [row for engine in ("hermes", "raft") for row in core_rows(engine, short)]
@@ -314,7 +314,7 @@ def core_rows(system: str, short: bool) -> list[Row]:
 
 class RedisCore(KeyValue):
     name = "redis-core"
-    note = "redis-core, memcached-core: alone, volatile; 16 connections, 64 pipelined in each."
+    note = "redis-core, memcached-core: standalone, volatile; 16 connections, pipeline depth 64."
 
     def rows(self, short: bool) -> list[Row]:
         return core_rows("redis", short)

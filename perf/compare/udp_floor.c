@@ -83,7 +83,7 @@ static void batch_receive(struct batch *b, int socket)
 	}
 	b->count = recvmmsg(socket, b->header, BATCH_MAX, MSG_WAITFORONE, NULL);
 	if (b->count <= 0)
-		outcome_fail("no message: %s", strerror(errno));
+		outcome_fail("recvmmsg: %s", strerror(errno));
 }
 
 static void batch_send(struct batch *b, int socket, struct address *to, uint32_t bytes)
@@ -130,7 +130,7 @@ static void log_write(struct log *log, const struct batch *b, uint32_t message_b
 	if (log->at + bytes > LOG_BYTES)
 		log->at = 0;
 	if (pwrite(log->file, log->blocks, bytes, (off_t)log->at) != (ssize_t)bytes)
-		outcome_fail("the disk: %s", strerror(errno));
+		outcome_fail("disk write: %s", strerror(errno));
 	log->at += bytes;
 }
 

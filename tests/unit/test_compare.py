@@ -136,9 +136,9 @@ class Shown(unittest.TestCase):
 
     def test_others_at_work(self):
         result = stored()
-        self.assertNotIn("Other programs", text(result))
+        self.assertNotIn("Other processes", text(result))
         result.samples[row("redis")] = [Sample(1500, 250, 500, 90, 50, 0.9)] * 3
-        self.assertIn("Other programs took up to 0.9 cores", text(result))
+        self.assertIn("Other processes used up to 0.9 cores", text(result))
 
     def test_picture(self):
         svg = ElementTree.fromstring(picture(stored()))

@@ -568,7 +568,7 @@ static void test_options(void **state)
 		{ "", -EINVAL, "empty" },
 		{ ",,", -EINVAL, "empty" },
 		{ " ,\n", -EINVAL, "empty" },
-		{ "127.0.0.1:7000 127.0.0.1:7001", -EINVAL, "blank" },
+		{ "127.0.0.1:7000 127.0.0.1:7001", -EINVAL, "space" },
 		{ "localhost", -EINVAL, "host:port" },
 		{ ":7000", -EINVAL, "host:port" },
 		{ "127.0.0.1:", -EINVAL, "1..65472" },

@@ -103,7 +103,7 @@ static void an_interface_and_its_right(void **state)
 		return;
 	assert_int_equal(config_machine(&c, "f", &p), 0);
 	assert_int_equal(seteuid(65534), 0);
-	refused(&c, PROBLEM_NIC_UNUSABLE, "no right to open 'lo'");
+	refused(&c, PROBLEM_NIC_UNUSABLE, "no permission to open 'lo'");
 	assert_int_equal(seteuid(0), 0);
 }
 
