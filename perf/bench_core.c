@@ -89,7 +89,7 @@ struct core {
 
 /* ---- an exchange ----------------------------------------------------------------------------- */
 
-static struct spent look(void)
+static struct spent read_usage(void)
 {
 	struct timespec t;
 
@@ -101,7 +101,7 @@ static struct spent look(void)
 /* Adds the time since the last call to `to`, or discards it if `to` is NULL. */
 static void charge(struct core *c, struct spent *to)
 {
-	struct spent now = look();
+	struct spent now = read_usage();
 
 	if (to) {
 		to->cpu_ns += now.cpu_ns - c->charged.cpu_ns;
@@ -176,19 +176,19 @@ static int run(struct core *c, enum core_request request, uint64_t requests, dou
 {
 	uint64_t end_ns = idle_clock_ns() + (uint64_t)(secs * 1e9);
 	const char *fault = NULL;
-	bool goes_on = true;
+	bool running = true;
 
 	*t = (struct turn) { .requests = 0 };
-	while (goes_on && !fault) {
+	while (running && !fault) {
 		if (!exchange(c, request, t))
 			return bench_fail(-1, "the nodes did not respond");
 		fault = core_clients_fault(c->clients);
 		if (requests > 0)
-			goes_on = t->requests < requests;
+			running = t->requests < requests;
 		else if (secs > 0)
-			goes_on = idle_clock_ns() < end_ns;
+			running = idle_clock_ns() < end_ns;
 		else
-			goes_on = core_clients_open(c->clients) > 0;
+			running = core_clients_open(c->clients) > 0;
 	}
 	return fault ? bench_fail(-1, "incorrect response: %s", fault) : 0;
 }

@@ -177,11 +177,11 @@ static void send_frames(struct core_clients *c, uint32_t i, uint64_t now_ns)
 
 void core_clients_send(struct core_clients *c, enum core_request request)
 {
-	uint32_t most = request == CORE_GET ? c->options.in_flight : c->updates;
+	uint32_t limit = request == CORE_GET ? c->options.in_flight : c->updates;
 	uint64_t now_ns = idle_clock_ns();
 
 	for (uint32_t i = 0; i < c->options.clients; i++) {
-		while (request != CORE_REST && client_core_open(c->core[i]) < most &&
+		while (request != CORE_REST && client_core_open(c->core[i]) < limit &&
 		       (request != CORE_FILL || c->filled < c->options.keys))
 			submit(c, i, request, now_ns);
 		send_frames(c, i, now_ns);

@@ -14,14 +14,14 @@
 #include "perf/target.h"
 #include "storage/blockdev_file.h"
 
-#define KEY_ROOM_BYTES	160u /* a 12-byte key and 64-byte value, with headroom */
+#define BYTES_PER_KEY	160u /* a 12-byte key and 64-byte value, with headroom */
 #define FILE_BYTES	(64ull << 20)
 #define MEMORY_BYTES	(16ull << 30) /* costs nothing, since writes are discarded */
 #define HUGE_PAGE_BYTES (2ull << 20)  /* what node_memory rounds up to */
-#define PATIENCE_NS	20000000000ull
+#define TIMEOUT_NS	20000000000ull
 #define REST_NS		1000000u
 #define STEADY_NS	400000000u
-#define HELD_UP_NS	100000u
+#define STEP_MAX_NS	100000u
 #define ALL		((1u << CORE_NODES) - 1)
 
 struct core_node {
@@ -49,11 +49,11 @@ static struct {
 	uint64_t real_ns, shown_ns;
 } now;
 
-static uint64_t go_on(uint64_t most_ns)
+static uint64_t advance_clock(uint64_t max_ns)
 {
 	uint64_t real_ns = idle_clock_ns();
 
-	now.shown_ns += min_u64(real_ns - now.real_ns, most_ns);
+	now.shown_ns += min_u64(real_ns - now.real_ns, max_ns);
 	now.real_ns = real_ns;
 	return now.shown_ns;
 }
@@ -61,7 +61,7 @@ static uint64_t go_on(uint64_t most_ns)
 static uint64_t clock_ns(void *context)
 {
 	(void)context;
-	return go_on(HELD_UP_NS);
+	return advance_clock(STEP_MAX_NS);
 }
 
 /* ---- start ----------------------------------------------------------------------------------- */
@@ -74,7 +74,7 @@ static void configure(struct config *c, const struct core_nodes_options *o, uint
 	c->net_port = CORE_PORT;
 	c->net_address = (struct config_net_address) { target_node_addr(n, 0).ip, 24 };
 	c->memory_keys_max = o->keys * 5 / 4 + 1024;
-	c->memory_value_bytes = round_up(o->keys * KEY_ROOM_BYTES + (64u << 20), 4096);
+	c->memory_value_bytes = round_up(o->keys * BYTES_PER_KEY + (64u << 20), 4096);
 	c->storage_scrub_hours = 0; /* a discarded log cannot be read back */
 	for (uint8_t p = 0; p < CORE_NODES; p++)
 		if (p != n)
@@ -217,7 +217,7 @@ static int await_service(struct core_nodes *c, struct problem *p)
 	while (now_ns < since_ns + STEADY_NS) {
 		uint8_t reader = c->reader;
 
-		if (now_ns > start_ns + PATIENCE_NS)
+		if (now_ns > start_ns + TIMEOUT_NS)
 			return problem_set(p, PROBLEM_CONFIG_CONFLICT,
 					   "the three nodes did not form a cluster");
 		for (uint8_t n = 0; n < CORE_NODES; n++)
@@ -312,11 +312,11 @@ static void rest(struct core_nodes *c, uint64_t now_ns)
 	for (uint32_t n = 0; n < CORE_NODES && woken > 0; n++)
 		if (c->disk[n].revents & POLLIN)
 			(void)!read(c->disk[n].fd, &ended, sizeof(ended));
-	go_on(REST_NS);
+	advance_clock(REST_NS);
 }
 
 /* Polls every node once. Returns whether any did work or has a write in flight. */
-static bool all_round(struct core_nodes *c)
+static bool poll_all(struct core_nodes *c)
 {
 	uint64_t now_ns = 0;
 	bool busy = false, did = false;
@@ -335,9 +335,9 @@ static bool all_round(struct core_nodes *c)
 
 bool core_nodes_answer(struct core_nodes *c, const struct netdev *clients)
 {
-	uint64_t end_ns = clock_ns(NULL) + PATIENCE_NS;
+	uint64_t end_ns = clock_ns(NULL) + TIMEOUT_NS;
 
-	while (all_round(c) || memory_port_waiting(clients) == 0)
+	while (poll_all(c) || memory_port_waiting(clients) == 0)
 		if (now.shown_ns > end_ns)
 			return false;
 	return true;

@@ -31,8 +31,8 @@ struct netdev {
 	struct sleeper *_Atomic sleeper;
 
 	/* Published by the worker: the last `wanted` that it saw, and its progress. */
-	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t told_wanted;
-	_Atomic uint64_t told_begun, told_ended;
+	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t published_wanted;
+	_Atomic uint64_t published_begun, published_ended;
 
 	/* Private to the worker. */
 	_Alignas(THREAD_LINE_BYTES) uint64_t begun;
@@ -169,8 +169,8 @@ uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t ma
 		if (count < max)
 			dev->turn = (dev->turn + 1) % CLIENTS;
 	}
-	atomic_store_explicit(&dev->told_begun, dev->begun, memory_order_relaxed);
-	atomic_store_explicit(&dev->told_wanted, wanted, memory_order_release);
+	atomic_store_explicit(&dev->published_begun, dev->begun, memory_order_relaxed);
+	atomic_store_explicit(&dev->published_wanted, wanted, memory_order_release);
 	dev->counters.rx_frames += count;
 	return count;
 }
@@ -214,7 +214,7 @@ uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count
 	for (uint32_t i = 0; i < count; i++)
 		take(dev, &bufs[i], now_ns);
 	netdev_free(dev, bufs, count);
-	atomic_store_explicit(&dev->told_ended, dev->ended, memory_order_release);
+	atomic_store_explicit(&dev->published_ended, dev->ended, memory_order_release);
 	dev->counters.tx_frames += count;
 	return count;
 }
@@ -348,7 +348,7 @@ void load_port_begin(struct netdev *dev, enum load_port_request request, uint64_
 {
 	struct sleeper *sleeper = atomic_load(&dev->sleeper);
 
-	must(load_port_rests(dev));
+	must(load_port_is_idle(dev));
 	must(request != LOAD_PORT_FILL || (count <= LOAD_PORT_KEYS && load_port_ended(dev) == 0));
 	if (request == LOAD_PORT_FILL)
 		atomic_store_explicit(&dev->keys, (uint32_t)count, memory_order_relaxed);
@@ -363,19 +363,19 @@ void load_port_stop(struct netdev *dev)
 	atomic_store(&dev->wanted, 0);
 }
 
-bool load_port_rests(const struct netdev *dev)
+bool load_port_is_idle(const struct netdev *dev)
 {
 	uint64_t wanted = atomic_load(&dev->wanted), begun;
 
-	if (atomic_load_explicit(&dev->told_wanted, memory_order_acquire) != wanted)
+	if (atomic_load_explicit(&dev->published_wanted, memory_order_acquire) != wanted)
 		return false;
-	begun = atomic_load_explicit(&dev->told_begun, memory_order_relaxed);
+	begun = atomic_load_explicit(&dev->published_begun, memory_order_relaxed);
 	return begun >= wanted && begun == load_port_ended(dev);
 }
 
 uint64_t load_port_ended(const struct netdev *dev)
 {
-	return atomic_load_explicit(&dev->told_ended, memory_order_acquire);
+	return atomic_load_explicit(&dev->published_ended, memory_order_acquire);
 }
 
 const char *load_port_fault(const struct netdev *dev)

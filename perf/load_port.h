@@ -24,13 +24,13 @@ enum load_port_request {
  * Control interface for a thread other than the worker:
  * - load_port_begin starts `count` requests on an idle port.
  * - load_port_stop stops issuing new requests.
- * - load_port_rests returns whether all requests have completed.
+ * - load_port_is_idle returns whether all requests have completed.
  * - load_port_ended returns the total number of completed requests.
  * - load_port_fault, on an idle port, describes the first incorrect response or returns NULL.
  */
 void load_port_begin(struct netdev *dev, enum load_port_request request, uint64_t count);
 void load_port_stop(struct netdev *dev);
-bool load_port_rests(const struct netdev *dev);
+bool load_port_is_idle(const struct netdev *dev);
 uint64_t load_port_ended(const struct netdev *dev);
 const char *load_port_fault(const struct netdev *dev);
 

@@ -112,7 +112,7 @@ void memory_port_copy(const struct netdev *dev, const struct netdev *sender, str
 }
 
 /* Delivers a frame by destination MAC address, or drops it if no port matches. */
-static inline void carry(const struct netdev *from, const struct netdev_buf *buf)
+static inline void deliver(const struct netdev *from, const struct netdev_buf *buf)
 {
 	uint64_t target = load_u64(buf->data) & MAC_MASK;
 
@@ -169,7 +169,7 @@ uint32_t __wrap_netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_
 		return __real_netdev_send(dev, bufs, count);
 	for (uint32_t i = 0; i < count; i++) {
 		dev->counters.tx_bytes += bufs[i].bytes;
-		carry(dev, &bufs[i]);
+		deliver(dev, &bufs[i]);
 	}
 	dev->counters.tx_frames += count;
 	return count;

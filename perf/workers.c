@@ -26,8 +26,8 @@
 #define VALUE_BYTES (8ull << 20) /* store memory per worker */
 #define TURNS	    15u
 #define TURN_NS	    200000000u
-#define LOOK_NS	    1000000u
-#define PATIENCE_NS 20000000000ull
+#define POLL_NS	    1000000u
+#define TIMEOUT_NS  20000000000ull
 #define COUNT_MAX   1000000000ull
 #define COUNT_KEYS  500u /* fewer keys, because profilers are slow */
 
@@ -66,8 +66,8 @@ static bool finish(const struct node *node)
 	for (uint16_t i = 0; i < node->worker_count; i++) {
 		const struct netdev *port = node->worker[i].net;
 
-		while (!load_port_rests(port))
-			pause_ns(LOOK_NS);
+		while (!load_port_is_idle(port))
+			pause_ns(POLL_NS);
 		if (!load_port_fault(port))
 			continue;
 		fprintf(stderr, "cairn-workers: worker %u: %s\n", i, load_port_fault(port));
@@ -84,7 +84,7 @@ static bool do_all(const struct node *node, enum load_port_request request, uint
 }
 
 /* Returns a worker's completed requests and CPU time so far. */
-static struct done look(const struct node_worker *w)
+static struct done read_usage(const struct node_worker *w)
 {
 	struct timespec time = { 0 };
 	clockid_t clock;
@@ -99,8 +99,8 @@ static struct done look(const struct node_worker *w)
  * Returns the summed requests per CPU second of workers first..last-1, or -1 after an incorrect
  * response.
  */
-static double take_turn(const struct node *node, enum load_port_request request, uint16_t first,
-			uint16_t last)
+static double measure_rate(const struct node *node, enum load_port_request request, uint16_t first,
+			   uint16_t last)
 {
 	struct done before[WORKERS_MAX];
 	double rate = 0;
@@ -109,10 +109,10 @@ static double take_turn(const struct node *node, enum load_port_request request,
 		load_port_begin(node->worker[i].net, request, UINT64_MAX / 2);
 	pause_ns(TURN_NS / 10); /* warm up caches and branch predictors */
 	for (uint16_t i = first; i < last; i++)
-		before[i] = look(&node->worker[i]);
+		before[i] = read_usage(&node->worker[i]);
 	pause_ns(TURN_NS);
 	for (uint16_t i = first; i < last; i++) {
-		struct done after = look(&node->worker[i]);
+		struct done after = read_usage(&node->worker[i]);
 
 		rate += (double)(after.requests - before[i].requests) * 1e9 /
 			(after.cpu_ns - before[i].cpu_ns);
@@ -142,13 +142,13 @@ static bool measure(const struct node *node, const struct options *o)
 	for (uint32_t turn = 0; turn < TURNS; turn++) {
 		alone[turn] = 0;
 		for (uint16_t i = 0; i < o->workers; i++) {
-			double rate = take_turn(node, o->request, i, i + 1);
+			double rate = measure_rate(node, o->request, i, i + 1);
 
 			if (rate < 0)
 				return false;
 			alone[turn] += rate / o->workers;
 		}
-		all[turn] = take_turn(node, o->request, 0, o->workers);
+		all[turn] = measure_rate(node, o->request, 0, o->workers);
 		if (all[turn] < 0)
 			return false;
 	}
@@ -168,8 +168,8 @@ static bool await_service(struct node *node)
 	uint64_t start_ns = idle_clock_ns();
 	uint32_t state = DATAPLANE_STARTING;
 
-	while (state != DATAPLANE_SERVING && idle_clock_ns() < start_ns + PATIENCE_NS) {
-		pause_ns(LOOK_NS);
+	while (state != DATAPLANE_SERVING && idle_clock_ns() < start_ns + TIMEOUT_NS) {
+		pause_ns(POLL_NS);
 		node_watch(node, &state);
 	}
 	if (state != DATAPLANE_SERVING)

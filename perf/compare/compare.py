@@ -11,7 +11,7 @@ import sys
 import time
 
 from picture import picture
-from place import Failed, Place
+from workspace import Failed, Workspace
 from result import Result, load, text
 from systems import SYSTEMS, Setting, System
 
@@ -35,7 +35,7 @@ def machine() -> str:
     return f"{len(os.sched_getaffinity(0))} shared cores, {names[0] if names else 'CPU'}"
 
 
-def take_turn(system: System, result: Result, short: bool) -> None:
+def run_system(system: System, result: Result, short: bool) -> None:
     """Measure all rows of one system, restarting its servers after a failed row."""
     started = False
     try:
@@ -63,8 +63,8 @@ def take_turn(system: System, result: Result, short: bool) -> None:
 
 def measure(args: argparse.Namespace) -> Result:
     result = Result(args.turns, args.secs, machine())
-    with Place(args.build) as place:
-        setting = Setting(args.build, place, args.secs)
+    with Workspace(args.build) as work:
+        setting = Setting(args.build, work, args.secs)
         systems = [s(setting) for s in SYSTEMS if s.name in args.only]
         say("building the load generators, which takes a few minutes the first time")
         for system in systems:
@@ -79,7 +79,7 @@ def measure(args: argparse.Namespace) -> Result:
         for turn in range(args.turns):
             say(f"run {turn + 1} of {args.turns}")
             for system in random.sample(systems, len(systems)):
-                take_turn(system, result, args.short)
+                run_system(system, result, args.short)
     return result
 
 

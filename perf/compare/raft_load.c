@@ -95,7 +95,7 @@ static void propose(struct proposal *p)
  * libraft leaves Nagle's algorithm on, which causes occasional 40 ms delays with several entries in
  * flight. It does not expose its sockets, so try every descriptor.
  */
-static void send_at_once(void)
+static void disable_nagle(void)
 {
 	int on = 1;
 
@@ -110,7 +110,7 @@ static void on_tick(uv_timer_t *timer)
 	(void)timer;
 	if (server.end_ns != 0)
 		return;
-	send_at_once();
+	disable_nagle();
 	if (raft_state(&server.raft) != RAFT_LEADER) {
 		server.leader_ns = now_ns;
 		return;

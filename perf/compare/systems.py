@@ -12,7 +12,7 @@ import time
 from dataclasses import dataclass
 from typing import Any
 
-from place import Failed, Outcome, Place, core_sample, free_ports
+from workspace import Failed, Outcome, Workspace, core_sample, free_ports
 from result import Row, Sample
 
 VALUE_BYTES = 64
@@ -30,7 +30,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__
 @dataclass(frozen=True)
 class Setting:
     build: str  # Meson build directory
-    place: Place
+    work: Workspace
     secs: float  # duration of each measurement
 
 
@@ -60,7 +60,7 @@ class System:
     note = ""
 
     def __init__(self, setting: Setting) -> None:
-        self.setting, self.place = setting, setting.place
+        self.setting, self.work = setting, setting.work
         self.servers: list[int] = []
 
     def rows(self, short: bool) -> list[Row]:
@@ -79,10 +79,10 @@ class System:
         raise NotImplementedError
 
     def measure(self, row: Row) -> tuple[Outcome, Sample]:
-        return self.place.measure(self.load(row), self.servers, WARMUP_SECS + self.setting.secs)
+        return self.work.measure(self.load(row), self.servers, WARMUP_SECS + self.setting.secs)
 
     def stop(self) -> None:
-        self.place.stop()
+        self.work.stop()
         self.servers = []
 
     def times(self) -> list[str]:
@@ -96,16 +96,16 @@ class Cairn(System):
     def ctl(self, *arguments: str) -> str:
         """Run in a new session, so that a signal cannot leave a partial lab. stop() waits."""
         command = subprocess.Popen(
-            [self.place.ctl, "lab", *arguments, "--dir", self.place.path("lab")], text=True,
+            [self.work.ctl, "lab", *arguments, "--dir", self.work.path("lab")], text=True,
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True)
-        out, said = command.communicate(timeout=120)
+        out, errors = command.communicate(timeout=120)
         if command.returncode != 0:
-            raise Failed(f"cairnctl lab {arguments[0]}: {said.strip()[:200]}")
+            raise Failed(f"cairnctl lab {arguments[0]}: {errors.strip()[:200]}")
         return out
 
     def rows(self, short: bool) -> list[Row]:
-        ways = ["memif"] if short else ["memif", "UDP"]
-        return [self.row(f"{self.name}, {way}", *kind) for way in ways for kind in self.kinds
+        transports = ["memif"] if short else ["memif", "UDP"]
+        return [self.row(f"{self.name}, {t}", *kind) for t in transports for kind in self.kinds
                 if kind in PUTS or not short]
 
     def up(self, engine: str) -> dict[str, Any]:
@@ -120,15 +120,15 @@ class Cairn(System):
     def load(self, row: Row) -> list[str]:
         warmup, secs = self.times()
         return [os.path.join(self.setting.build, "perf", "cairn-bench"), "run",
-                "--target", f"lab:{self.place.path('lab')}", "--transport",
+                "--target", f"lab:{self.work.path('lab')}", "--transport",
                 row.system.rpartition(" ")[2].lower(), "--closed", "--inflight",
                 str(row.in_flight), "--op", row.request, "--value", str(row.value_bytes),
                 "--warmup", warmup, "--secs", secs, "-o", "json"]
 
     def stop(self) -> None:
         super().stop()
-        if os.path.exists(self.place.path("lab")):
-            subprocess.run(["flock", self.place.path("lab"), "true"], check=True, timeout=120)
+        if os.path.exists(self.work.path("lab")):
+            subprocess.run(["flock", self.work.path("lab"), "true"], check=True, timeout=120)
             self.ctl("down")
 
 
@@ -147,26 +147,26 @@ class Etcd(System):
     def prepare(self) -> None:
         program("etcd")
         cache = os.path.join(os.path.dirname(self.setting.build), "go")
-        compile_load(["go", "build", "-o", self.place.path("etcd_load"),
+        compile_load(["go", "build", "-o", self.work.path("etcd_load"),
                       "perf/compare/etcd_load.go"], "golang-etcd-server-dev", GO111MODULE="off",
                      GOFLAGS="", GOPATH="/usr/share/gocode", GOCACHE=os.path.abspath(cache))
 
     def start(self) -> None:
-        folder, ports = self.place.fresh("etcd"), free_ports(6)
+        folder, ports = self.work.fresh("etcd"), free_ports(6)
         urls = [f"http://127.0.0.1:{port}" for port in ports]
         cluster = ",".join(f"m{i}={urls[i + 3]}" for i in range(3))
         for i in range(3):
-            self.place.spawn(f"etcd{i}", [
+            self.work.spawn(f"etcd{i}", [
                 program("etcd"), "--name", f"m{i}", "--data-dir", f"{folder}/m{i}",
                 "--listen-client-urls", urls[i], "--advertise-client-urls", urls[i],
                 "--listen-peer-urls", urls[i + 3], "--initial-advertise-peer-urls", urls[i + 3],
                 "--initial-cluster", cluster, "--initial-cluster-state", "new",
                 "--logger", "zap", "--log-level", "error"])
-        self.servers = [process.pid for process in self.place.running]
+        self.servers = [process.pid for process in self.work.running]
         end = time.monotonic() + SETTLE_SECS
         while not (leader := next((p for p in ports[:3] if self.leads(p)), None)):
             if time.monotonic() > end:
-                raise Failed(f"etcd has no leader: {self.place.last_words('etcd0')}")
+                raise Failed(f"etcd has no leader: {self.work.last_output('etcd0')}")
             time.sleep(0.1)
         self.leader = leader
 
@@ -182,7 +182,7 @@ class Etcd(System):
 
     def load(self, row: Row) -> list[str]:
         warmup, secs = self.times()
-        return [self.place.path("etcd_load"), "-endpoint", f"127.0.0.1:{self.leader}",
+        return [self.work.path("etcd_load"), "-endpoint", f"127.0.0.1:{self.leader}",
                 f"-get={'true' if row.request == 'get' else 'false'}", "-inflight",
                 str(row.in_flight), "-value", str(row.value_bytes), "-warmup", warmup,
                 "-secs", secs]
@@ -225,9 +225,9 @@ class Redis(KeyValue):
         self.port = ports[0]
         for i, port in enumerate(ports):
             replica = ["--replicaof", "127.0.0.1", str(self.port)] if i > 0 else []
-            self.servers.append(self.place.serve(f"redis{i}", [
+            self.servers.append(self.work.serve(f"redis{i}", [
                 program("redis-server"), "--bind", "127.0.0.1", "--port", str(port), "--dir",
-                self.place.fresh(f"redis{i}"), "--save", "", "--appendonly", "yes",
+                self.work.fresh(f"redis{i}"), "--save", "", "--appendonly", "yes",
                 "--appendfsync", "always", "--repl-diskless-sync-delay", "0", *replica], port))
         end = time.monotonic() + SETTLE_SECS
         while self.replication().count("state=online") < 2:
@@ -251,7 +251,7 @@ class Memcached(KeyValue):
     def start(self) -> None:
         self.port = free_ports(1)[0]
         user = ["-u", "root"] if os.getuid() == 0 else []
-        self.servers = [self.place.serve("memcached", [
+        self.servers = [self.work.serve("memcached", [
             program("memcached"), "-l", "127.0.0.1", "-p", str(self.port), "-U", "0", *user],
             self.port)]
 
@@ -261,12 +261,12 @@ class Libraft(System):
     note = "libraft: proposed inside the leader, with no client hop; sockets with TCP_NODELAY."
 
     def prepare(self) -> None:
-        compile_load(["cc", "-O2", "-D_GNU_SOURCE", "-I.", "-o", self.place.path("raft_load"),
+        compile_load(["cc", "-O2", "-D_GNU_SOURCE", "-I.", "-o", self.work.path("raft_load"),
                       "perf/compare/raft_load.c", "perf/compare/outcome.c", "perf/histogram.c",
                       "-lraft", "-luv"], "libraft-dev")
 
     def load(self, row: Row) -> list[str]:
-        return [self.place.path("raft_load"), self.place.fresh("raft"),
+        return [self.work.path("raft_load"), self.work.fresh("raft"),
                 *map(str, free_ports(3)), str(row.in_flight), str(row.value_bytes), *self.times()]
 
 
@@ -280,7 +280,7 @@ class Floor(System):
                 self.row("floor, UDP", "put", MANY)]
 
     def load(self, row: Row) -> list[str]:
-        folder = self.place.fresh("floor")
+        folder = self.work.fresh("floor")
         if row.system == "floor, memif":
             return [os.path.join(self.setting.build, "perf", "cairn-bench"), "floor", "--dir",
                     folder, "--secs", str(self.setting.secs), "--value", str(row.value_bytes),
@@ -304,7 +304,7 @@ class CairnCore(System):
                 str(self.setting.secs), "-o", "json"]
 
     def measure(self, row: Row) -> tuple[Outcome, Sample]:
-        return core_sample(*self.place.watch(self.load(row), [], self.setting.secs))
+        return core_sample(*self.work.watch(self.load(row), [], self.setting.secs))
 
 
 def core_rows(system: str, short: bool) -> list[Row]:
@@ -324,9 +324,9 @@ class RedisCore(KeyValue):
 
     def start(self) -> None:
         self.port = free_ports(1)[0]
-        self.servers = [self.place.serve("redis", [
+        self.servers = [self.work.serve("redis", [
             program("redis-server"), "--bind", "127.0.0.1", "--port", str(self.port), "--dir",
-            self.place.fresh("redis"), "--save", "", "--appendonly", "no"], self.port)]
+            self.work.fresh("redis"), "--save", "", "--appendonly", "no"], self.port)]
 
 
 class RedisPlain(RedisCore):

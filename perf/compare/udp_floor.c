@@ -172,7 +172,7 @@ static _Noreturn void lead(struct floor *f)
 }
 
 /* The warm-up starts at the first reply, when the logs have been created. */
-static void ask(struct floor *f)
+static void run_client(struct floor *f)
 {
 	static struct batch b;
 	static struct histogram latency;
@@ -232,6 +232,6 @@ int main(int argc, char **argv)
 		lead(&f);
 	}
 	setsockopt(f.client.socket, SOL_SOCKET, SO_RCVTIMEO, &silence, sizeof(silence));
-	ask(&f);
+	run_client(&f);
 	return 0;
 }

@@ -21,7 +21,7 @@ sys.dont_write_bytecode = True
 
 import compare  # noqa: E402
 from picture import LEFT, PLOT, picture  # noqa: E402
-from place import Failed, Mark, Place, core_sample, outcome, sample  # noqa: E402
+from workspace import Failed, Mark, Workspace, core_sample, outcome, sample  # noqa: E402
 from result import Result, Row, Sample, cores, load, ratios, table, text  # noqa: E402
 from systems import SYSTEMS, Setting  # noqa: E402
 
@@ -208,7 +208,7 @@ class Command(unittest.TestCase):
         system = Broken()
         result.samples = {r: [] for r in system.rows(False)}
         with contextlib.redirect_stderr(io.StringIO()):
-            compare.take_turn(system, result, False)
+            compare.run_system(system, result, False)
         self.assertEqual(result.faults, {row("broken"): "it fell over"})
         self.assertEqual(result.missing(), [row("broken")])
         self.assertEqual(system.starts, 4, "two starts, two stops")
@@ -216,9 +216,9 @@ class Command(unittest.TestCase):
     def test_names(self):
         names = [s.name for s in SYSTEMS]
         self.assertEqual(len(set(names)), len(names))
-        with Place(self.folder) as place:
+        with Workspace(self.folder) as work:
             for system in SYSTEMS:
-                made = system(Setting(self.folder, place, 1))
+                made = system(Setting(self.folder, work, 1))
                 puts = [r for r in made.rows(False) if r.request == "put"]
                 self.assertTrue(made.rows(False), system.name)
                 self.assertEqual(bool(made.rows(True)), bool(puts), system.name)
@@ -229,9 +229,9 @@ class Command(unittest.TestCase):
 KILLED = """
 import sys, time
 sys.path.insert(0, sys.argv[1])
-from place import Place
-with Place("/nowhere") as place:
-    print(place.folder, place.spawn("sleep", ["sleep", "600"]).pid, flush=True)
+from workspace import Workspace
+with Workspace("/nowhere") as work:
+    print(work.folder, work.spawn("sleep", ["sleep", "600"]).pid, flush=True)
     time.sleep(600)
 """
 

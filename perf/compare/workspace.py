@@ -66,7 +66,7 @@ class Mark:
     at_ns: int
     load: float
     servers: float
-    everybody: float  # all processes on this machine
+    machine: float  # all processes on this machine
 
 
 def mark(load: int, servers: list[int]) -> Mark:
@@ -117,7 +117,7 @@ def sample(found: Outcome, marks: list[Mark], own_servers: bool) -> Sample:
     secs = (last.at_ns - first.at_ns) / 1e9
     load, servers = last.load - first.load, last.servers - first.servers
     rate = found.requests / ((found.end_ns - found.begin_ns) / 1e9)
-    others = (last.everybody - first.everybody - load - servers) / secs
+    others = (last.machine - first.machine - load - servers) / secs
     return Sample(rate, found.p50_us, found.p99_us, (load + servers) / secs / rate * 1e6,
                   servers / secs / rate * 1e6 if own_servers else None, max(0.0, others))
 
@@ -134,11 +134,11 @@ def core_sample(text: str, marks: list[Mark]) -> tuple[Outcome, Sample]:
         raise Failed(f"cairn-bench core printed no figures: {text[:60]!r}") from e
     first, last = marks[0], marks[-1]
     secs = max((last.at_ns - first.at_ns) / 1e9, SAMPLE_SECS)
-    others = (last.everybody - first.everybody - (last.load - first.load)) / secs
+    others = (last.machine - first.machine - (last.load - first.load)) / secs
     return found, Sample(rate, 0, 0, nodes_us + client_us, nodes_us, max(0.0, others))
 
 
-class Place:
+class Workspace:
     """Servers started here listen only on 127.0.0.1 and exit on stop() or with this process."""
 
     def __init__(self, build: str) -> None:
@@ -146,7 +146,7 @@ class Place:
         self.folder = ""
         self.running: list[subprocess.Popen[bytes]] = []
 
-    def __enter__(self) -> "Place":
+    def __enter__(self) -> "Workspace":
         base = os.environ.get("TMPDIR", "/var/tmp")
         self.folder = os.path.join(base, f"cairn-compare-{os.getpid()}")
         os.mkdir(self.folder, 0o700)
@@ -187,9 +187,9 @@ class Place:
                 return process.pid
             except OSError:
                 time.sleep(0.05)
-        raise Failed(f"{name} failed to start: {self.last_words(name)}")
+        raise Failed(f"{name} failed to start: {self.last_output(name)}")
 
-    def last_words(self, name: str) -> str:
+    def last_output(self, name: str) -> str:
         for end in (".err", ".out"):
             with open(self.path(name + end), encoding="utf-8", errors="replace") as f:
                 lines = [line.strip() for line in f if line.strip()]
@@ -229,7 +229,7 @@ class Place:
                 pass
         self.running.remove(load)
         if load.returncode != 0:
-            raise Failed(self.last_words("load"))
+            raise Failed(self.last_output("load"))
         with open(self.path("load.out"), encoding="utf-8") as f:
             return f.read(), marks
 
