@@ -120,11 +120,17 @@ enum cairn_status cairn_expire(struct cairn *c, struct cairn_bytes key, uint64_t
 	return cairn_edit(c, &op, result);
 }
 
-enum cairn_status cairn_keep(struct cairn *c, struct cairn_bytes key, struct cairn_result *result)
+enum cairn_status cairn_persist(struct cairn *c, struct cairn_bytes key,
+				struct cairn_result *result)
 {
 	struct cairn_op op = { .key = key, .expiry = CAIRN_EXPIRY_CLEAR };
 
 	return cairn_edit(c, &op, result);
+}
+
+enum cairn_status cairn_keep(struct cairn *c, struct cairn_bytes key, struct cairn_result *result)
+{
+	return cairn_persist(c, key, result);
 }
 
 enum cairn_status cairn_del_value(struct cairn *c, struct cairn_bytes key,

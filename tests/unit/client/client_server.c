@@ -61,7 +61,7 @@ static void reply_opened(struct server *s, const struct wire_message *open)
 	value[14] = 3;
 	value[15] = s->node;
 	store_u16(value + 16, SESSION_WINDOW);
-	value[WIRE_OPENED_KNOWS] = (uint8_t)(s->old ? 0 : WIRE_KNOWS_SCAN);
+	value[WIRE_OPENED_KNOWS] = (uint8_t)(s->old ? 0 : WIRE_KNOWS_SCAN | WIRE_KNOWS_EDIT);
 	if (open->value[WIRE_OPEN_ASKS] && s->tells[s->node]) { /* whose address? */
 		uint16_t port = s->tells[open->value[WIRE_OPEN_ASKS] - 1];
 

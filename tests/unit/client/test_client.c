@@ -24,6 +24,7 @@
 #include "dataplane/client/cairn.h"
 #include "dataplane/client/endpoint.h"
 #include "replication/core/crc.h"
+#include "replication/core/edit.h"
 #include "replication/core/wire.h"
 #include "tests/unit/client/client_server.h"
 
@@ -501,6 +502,36 @@ static void *server_thread(void *argument)
 	return NULL;
 }
 
+static void test_persist(void **state)
+{
+	struct cairn_result r;
+	struct sockaddr_in to;
+	socklen_t size = sizeof(to);
+	struct server s;
+	pthread_t thread;
+	struct cairn *c;
+
+	(void)state;
+	server_open(&s, 0);
+	c = connect_to(&s, 1, "gw:", 60 * NS_PER_S);
+	assert_int_equal(pthread_create(&thread, NULL, server_thread, &s), 0);
+	assert_int_equal(cairn_persist(c, cairn_text("a"), &r), CAIRN_OK);
+	assert_int_equal(cairn_keep(c, cairn_text("b"), &r), CAIRN_OK);
+	assert_int_equal(getsockname(s.fd, (struct sockaddr *)&to, &size), 0);
+	sendto(cairn_fd(c), "quit", 4, 0, (struct sockaddr *)&to, size);
+	pthread_join(thread, NULL);
+	/* The test server stores each EDIT verbatim. Both must clear only the TTL. */
+	for (uint32_t i = 0; i < 2; i++) {
+		uint8_t expected[EDIT_HEAD_BYTES];
+
+		edit_encode(expected, &(struct edit) { .change = EDIT_NONE, .timing = EDIT_CLEAR });
+		assert_int_equal(s.records[i].value_bytes, sizeof(expected));
+		assert_memory_equal(s.records[i].value, expected, sizeof(expected));
+	}
+	cairn_close(c);
+	close(s.fd);
+}
+
 static void test_blocking(void **state)
 {
 	struct cairn_version none = { 0 }, first;
@@ -830,6 +861,7 @@ int main(void)
 		cmocka_unit_test(test_timeouts),
 		cmocka_unit_test(test_foreign_datagrams),
 		cmocka_unit_test(test_blocking),
+		cmocka_unit_test(test_persist),
 		cmocka_unit_test(test_options),
 		cmocka_unit_test(test_text),
 		cmocka_unit_test(test_scan),
