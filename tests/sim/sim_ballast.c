@@ -6,6 +6,7 @@
 #include "replication/core/crc.h"
 #include "replication/core/pieces.h"
 #include "replication/core/slot.h"
+#include "replication/hermes/hermes.h"
 #include "storage/body.h"
 #include "tests/sim/sim.h"
 
@@ -419,6 +420,10 @@ void sim_ballast_quiet(struct sim *s)
 					      "acknowledged, and this is not its value",
 					      n, key, (unsigned long long)ts.version,
 					      s->ballast->key[key].acked);
+			/* After a restart, an unfinished write is replayed at the key's next use.
+			 */
+			if (e && e->state != HERMES_VALID)
+				continue;
 			if (any && op_ts_compare(first, ts) != 0)
 				sim_violation(
 					s, "H-AGREE: node %u differs on key b%u when all is quiet",
