@@ -8,7 +8,7 @@
 #define US	  1000ull
 #define MS	  1000000ull
 #define SECOND	  1000000000ull
-#define LENGTH_NS (200 * MS)
+#define LENGTH_NS (250 * MS)
 
 static void draw_cluster(struct plan *p, struct rng *r)
 {
@@ -38,14 +38,14 @@ static void draw_timers(struct plan *p, struct rng *r)
 	v->heartbeat_ns = v->election_ns / 4;
 	v->lease_ns = v->election_ns * RNG_PICK(r, 1, 2);
 	v->detect_ns = v->election_ns;
-	v->recover_ns = v->election_ns * RNG_PICK(r, 1, 4);
+	v->recover_ns = v->election_ns * RNG_PICK(r, 1, 4, 4);
 	v->holddown_ns = v->election_ns * 2;
 	v->slow_ns = v->election_ns * 4;
 	v->slow_floor_ns = 1 * MS;
 	p->worker.retransmit_ns = p->worker.replay_ns = p->retransmit_ns = 1 * MS;
 	p->worker.hello_ns = 1 * MS;
 	p->timeout_ns = 10 * MS;
-	p->failover_ns = 3 * MS;
+	p->failover_ns = 2 * MS;
 	p->safety_ns = LENGTH_NS;
 }
 
@@ -100,7 +100,7 @@ static void draw_faults(struct plan *p, struct rng *r)
 {
 	struct plan_overlap *o = &p->overlap;
 
-	o->burst.every_ns = RNG_PICK(r, 10 * MS, 25 * MS);
+	o->burst.every_ns = RNG_PICK(r, 5 * MS, 20 * MS);
 	o->burst.length_ns = RNG_PICK(r, 500 * US, 5 * MS, 20 * MS);
 	o->drain_ppm = (uint32_t)RNG_PICK(r, 0, 0, 250000);
 	o->lost_tail_ppm = (uint32_t)RNG_PICK(r, 0, 200000, 600000);

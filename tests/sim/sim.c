@@ -372,6 +372,11 @@ static void stuck(struct sim *s)
 	char why[768] = "", logs[512];
 	uint32_t busy = 0;
 
+	if (sim_availability_lost_only_copy(s)) {
+		s->abandoned = true;
+		s->phase = PHASE_DONE;
+		return;
+	}
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		busy += sim_node_ops(s, n);
 	if (s->plan.service.on)

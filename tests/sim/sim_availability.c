@@ -5,7 +5,7 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_quorum.h"
 
-#define REVIEW_ELECTIONS 10u	       /* election timeouts before the first review */
+#define REVIEW_ELECTIONS 6u	       /* election timeouts before the first review */
 #define DEADLINE_NS	 1000000000ull /* in addition to the longest hold-down */
 #define HOLDDOWNS_MAX	 33u
 
@@ -44,6 +44,14 @@ void sim_availability_start(struct sim *s, uint8_t absent)
 	sim_fault_heal(s);
 	schedule_review(s);
 	s->client[0].due_ns = s->now_ns;
+}
+
+void sim_availability_restart_all(struct sim *s, uint8_t damaged)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		s->node[n].restart_ns = s->now_ns + s->plan.service.election_ns;
+	sim_availability_start(s, 0);
+	s->availability.awaited = &s->node[damaged];
 }
 
 static void finish(struct sim *s, const char *outcome)
@@ -111,7 +119,11 @@ void sim_availability_completed(struct sim *s, const struct client_completion *d
 	    a->status != STATUS_NOT_FOUND) {
 		a->server = (uint8_t)((a->server + 1) % s->plan.nodes);
 		a->canary_ns += s->plan.service.heartbeat_ns;
-	} else if (++a->step == 2u * s->plan.shards) {
+	} else if (a->step + 1 < 2u * s->plan.shards) {
+		a->step++;
+	} else if (a->awaited && a->awaited->lost_state) {
+		a->canary_ns += s->plan.service.heartbeat_ns;
+	} else {
 		s->overlaps.served++;
 		s->overlaps.served_with_nodes_down += a->absent != 0;
 		finish(s, "served");
@@ -158,4 +170,16 @@ void sim_availability_review(struct sim *s)
 		   DEADLINE_NS + HOLDDOWNS_MAX * s->plan.service.holddown_ns) {
 		report(s);
 	}
+}
+
+bool sim_availability_lost_only_copy(struct sim *s)
+{
+	enum sim_exemption exemption;
+
+	if (!sim_overlap_is_on(s) || s->plan.service.copies_min != 1)
+		return false;
+	sim_image_read_all(s);
+	exemption = sim_quorum_exemption(s, UINT8_MAX);
+	sim_trace(s, "the cluster has stalled: %s", sim_exemption_text(exemption));
+	return exemption == EXEMPT_DATA_MISSING || exemption == EXEMPT_UNPROVABLE;
 }

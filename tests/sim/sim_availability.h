@@ -17,7 +17,8 @@
 
 struct sim_availability {
 	bool active;
-	uint8_t absent; /* bitmap of the nodes that stay down */
+	uint8_t absent;			/* bitmap of the nodes that stay down */
+	const struct sim_node *awaited; /* must also recover from its lost state; may be NULL */
 	uint64_t start_ns;
 	uint64_t review_ns; /* when to read the disks next; SIM_NEVER: no review is pending */
 
@@ -34,6 +35,15 @@ void sim_availability_reset(struct sim *s);
 
 /* Start a check. Those nodes of `absent` that are down now stay down until it ends. */
 void sim_availability_start(struct sim *s, uint8_t absent);
+
+/* With all nodes down: start them together, in a check that lasts until `damaged` recovers. */
+void sim_availability_restart_all(struct sim *s, uint8_t damaged);
+
+/*
+ * Test whether a stalled cluster has lost the only up-to-date disk, which copies_min 1 permits.
+ * Corruption that was survivable when injected can stay latent until that is the case.
+ */
+bool sim_availability_lost_only_copy(struct sim *s);
 
 /* Read the disks and look for an exemption. Call at review_ns. */
 void sim_availability_review(struct sim *s);

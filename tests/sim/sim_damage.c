@@ -6,6 +6,8 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_quorum.h"
 
+#define START_ELECTIONS 4u /* election timeouts in which any node can read its logs and speak */
+
 /* The node no longer has to hold what it acknowledged to its peers. */
 static void release_promises(struct sim *s, uint8_t node)
 {
@@ -55,12 +57,26 @@ static void flip_bit(struct sim *s, const struct script_event *e)
 	sim_durability_excuse(s, e->node);
 }
 
+/*
+ * A rollback that some majority would not notice is still survivable if all nodes return from a
+ * power failure within recover_ns of each other, because they can then compare all disks.
+ */
+static bool can_restart_together(const struct sim *s)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (s->node[n].up)
+			return false;
+	return s->plan.service.recover_ns >= START_ELECTIONS * s->plan.service.election_ns &&
+	       !s->availability.in_flight;
+}
+
 static void lose_tail(struct sim *s, const struct script_event *e)
 {
 	struct sim_node *n = &s->node[e->node];
 	struct blockdev *disk = n->worker[e->other].disk;
 	const struct sim_image *before = sim_image_save(s, e->node);
 	uint32_t missing = sim_quorum_missing_keys(s, sim_bit(e->node)), writes;
+	bool noticed;
 
 	if (n->up || !before->readable || !survives_loss(s, e->node))
 		return;
@@ -68,8 +84,9 @@ static void lose_tail(struct sim *s, const struct script_event *e)
 	writes = sim_disk_undo(disk, e->n);
 	if (writes == 0)
 		return;
-	if (!sim_image_read(s, e->node)->readable ||
-	    !sim_quorum_survives_rollback(s, e->node, before)) {
+	must(sim_image_read(s, e->node)->readable);
+	noticed = sim_quorum_survives_rollback(s, e->node, before);
+	if (!noticed && !can_restart_together(s)) {
 		sim_trace(s, "withheld: a majority would not know what node %u lost", e->node);
 		s->overlaps.withheld_tails++;
 		sim_disk_put_back(disk);
@@ -80,6 +97,10 @@ static void lose_tail(struct sim *s, const struct script_event *e)
 	sim_overlap_count(s, OVERLAP_LOST_TAIL, e->node);
 	release_promises(s, e->node);
 	n->life = 0; /* the power failure has also cleared the runtime directory */
+	if (noticed)
+		return;
+	s->overlaps.restarts_together++;
+	sim_availability_restart_all(s, e->node);
 }
 
 void sim_damage_inject(struct sim *s, const struct script_event *e)

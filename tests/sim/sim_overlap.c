@@ -4,7 +4,7 @@
 #include "tests/sim/sim.h"
 
 #define BURST_MAX      4u
-#define WAIT_ELECTIONS 12u /* election timeouts for which a fault waits for a rejoin */
+#define WAIT_ELECTIONS 5u /* election timeouts for which a fault waits for a rejoin */
 #define WAIT_POLL_NS   100000ull
 
 static uint8_t rejoining_nodes(struct sim *s)
@@ -119,10 +119,15 @@ uint64_t sim_overlap_draw(struct sim *s)
 		b->wait_end_ns = 0;
 		return s->now_ns + 1 + rng_exponential(r, election_ns / RNG_PICK(r, 1, 4));
 	}
-	if (b->faults_left == 0)
-		b->faults_left = (uint32_t)rng_range(r, 1, BURST_MAX);
 	victim = draw_victim(s);
-	draw_fault(s, victim);
+	if (b->faults_left == 0 && rng_chance(r, 400000)) { /* a node returns far behind */
+		b->faults_left = (uint32_t)rng_range(r, 2, BURST_MAX);
+		crash(s, victim, election_ns * rng_range(r, 4, 9));
+	} else {
+		if (b->faults_left == 0)
+			b->faults_left = (uint32_t)rng_range(r, 1, BURST_MAX);
+		draw_fault(s, victim);
+	}
 	if (--b->faults_left == 0) {
 		if (rng_chance(r, 700000))
 			draw_check(s, victim);
@@ -130,7 +135,9 @@ uint64_t sim_overlap_draw(struct sim *s)
 	}
 	if (rng_chance(r, 200000))
 		return s->now_ns + 1 + rng_exponential(r, 2 * election_ns);
-	b->wait_end_ns = s->now_ns + WAIT_ELECTIONS * election_ns + s->plan.overlap.burst.length_ns;
+	b->wait_end_ns = s->now_ns + WAIT_ELECTIONS * election_ns;
+	if (!s->node[victim].up)
+		b->wait_end_ns += s->node[victim].outage_ns;
 	return s->now_ns + election_ns;
 }
 
