@@ -112,10 +112,14 @@ kv_text_dep = declare_dependency(link_with: kv_text_lib, include_directories: ro
 curl_dep = [dependency('libcurl', include_type: 'system').partial_dependency(compile_args: true),
   dependency('dl')]
 smartcols_dep = dependency('smartcols', include_type: 'system')
-cli_sources = files('cli/add_node.c', 'cli/args.c', 'cli/ask.c', 'cli/backup_file.c', 'cli/change.c',
+cli_deps = [mgmt_dep, jansson_dep, curl_dep, smartcols_dep]
+cli_lib = static_library('cli',
+  'cli/add_node.c', 'cli/args.c', 'cli/ask.c', 'cli/backup_file.c', 'cli/change.c',
   'cli/clock.c', 'cli/host.c', 'cli/hosts.c',
   'cli/http_client.c', 'cli/lab_file.c', 'cli/members.c', 'cli/output.c', 'cli/process.c',
-  'cli/user.c')
+  'cli/user.c',
+  dependencies: cli_deps)
+cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_deps)
 lab_sources = files('lab/lab.c', 'lab/lab_fault.c', 'lab/lab_folder.c', 'lab/lab_links.c',
   'lab/lab_nodes.c', 'lab/lab_options.c', 'lab/lab_process.c', 'lab/lab_state.c',
   'lab/switch_fault.c')
@@ -130,7 +134,11 @@ cairnctl = executable('cairnctl',
   'cairnctl/remote.c', 'cairnctl/remote_frame.c', 'cairnctl/remote_scope.c',
   'cairnctl/remote_serve.c', 'cairnctl/restart.c', 'cairnctl/status.c', 'cairnctl/support.c',
   'cairnctl/system.c', 'cairnctl/top.c', 'cairnctl/trace.c',
-  cli_sources, kv_sources, lab_sources,
-  dependencies: [watch_dep, cairn_dep, kv_text_dep, nic_ids_dep, curl_dep,
-    smartcols_dep],
+  kv_sources, lab_sources,
+  dependencies: [watch_dep, cairn_dep, kv_text_dep, nic_ids_dep, cli_dep],
   install: true)
+
+# `ninja reference` regenerates the CLI and configuration references in the source tree.
+reference_script = find_program('packaging/reference.py')
+reference_programs = [cairnctl, cairnutil, cairnd]
+run_target('reference', command: [reference_script, reference_programs])

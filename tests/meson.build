@@ -23,6 +23,7 @@ if not meson.is_cross_build()
   test('tidy_self', python, args: [tidy, '--self-test'], suite: 'style')
   test('runner', python, args: [files('runner/test_runner.py'), meson.project_build_root()],
     suite: 'runner')
+  test('reference', reference_script, args: ['--check', reference_programs], suite: 'unit')
   test('compare', python, args: files('unit/test_compare.py'), suite: 'unit')
 
   # Each linter, with its extra arguments.
@@ -203,6 +204,7 @@ unit_tests = [
   {'name': 'trace', 'deps': [watch_dep, sim_disk_dep], 'rigs': ['worker', 'worker_client']},
   {'name': 'api_log', 'deps': cairnd_dep},
   {'name': 'cluster_reasons', 'deps': cairnd_dep},
+  {'name': 'member_display', 'deps': [cairnd_dep, cli_dep]},
   {'name': 'supervise', 'deps': cairnd_dep},
   {'name': 'redis', 'deps': redis_rig_dep},
   {'name': 'redis_random', 'deps': redis_rig_dep},

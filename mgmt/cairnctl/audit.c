@@ -98,7 +98,7 @@ static bool is_kept(const char *socket, const json_t *record, char error[HTTP_CL
 			clock_sleep_ms(POLL_MS);
 	}
 	if (!kept)
-		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "its log does not reach the disk");
+		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "its log could not be synced to disk");
 	return kept;
 }
 
@@ -115,7 +115,7 @@ static bool take_down(const char *socket, const char *path, char error[HTTP_CLIE
 	if (!done)
 		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "%s",
 			 ask_text(json_object_get(body, CTL_FIELD_ERROR), CTL_FIELD_TEXT,
-				  "it is of an older release"));
+				  "it runs an older release"));
 	done = done && is_kept(socket, json_object_get(body, "record"), error);
 	json_decref(body);
 	return done;
@@ -123,7 +123,7 @@ static bool take_down(const char *socket, const char *path, char error[HTTP_CLIE
 
 int audit_record(const struct ctl_call *call, const char *name)
 {
-	char text[AUDIT_TEXT_BYTES], error[HTTP_CLIENT_ERROR_BYTES] = "none runs";
+	char text[AUDIT_TEXT_BYTES], error[HTTP_CLIENT_ERROR_BYTES] = "cairnd is not running";
 	char what[3 * AUDIT_TEXT_BYTES], who[100], path[sizeof(what) + sizeof(who) + 32];
 	const char *socket = "";
 	bool done = false, own = is_own_record(call);
@@ -146,12 +146,10 @@ int audit_record(const struct ctl_call *call, const char *name)
 		done = take_down(socket, path, error);
 	}
 	if (!done && !own)
-		rc = output_fail(
-			CTL_EXIT_UNREACHABLE, "CAIRN-0908",
-			"start cairnd there, of this release; see whether its disk is well",
-			"no cairnd takes down who changes what ('%s': %s); nothing"
-			" was done",
-			socket, error);
+		rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0908",
+				 "start or upgrade cairnd on that machine, and check its disk",
+				 "cannot write the audit record ('%s': %s); nothing was done",
+				 socket, error);
 	json_decref(sockets);
 	return rc;
 }

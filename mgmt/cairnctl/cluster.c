@@ -26,12 +26,13 @@ int cluster_init(const struct ctl_call *call)
 
 	if (!config)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0609",
-				   "write one (cairnd --print-config-reference) and give --config",
-				   "the configuration of this node is not given");
+				   "create a file (see cairnd --print-config-reference) and pass "
+				   "it with --config",
+				   "no configuration file was specified");
 	if (process_sibling("cairnutil", program) != 0)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0514",
-				   "install it, or build it, in the folder of cairnctl",
-				   "the program 'cairnutil' is not beside cairnctl: '%s'", program);
+				   "install it in the same directory as cairnctl",
+				   "cannot find 'cairnutil' at '%s'", program);
 	argv[0] = program;
 	rc = backup_file_above(call, &versions_above, NULL);
 	if (rc)
@@ -53,11 +54,12 @@ int cluster_init(const struct ctl_call *call)
 	spawn.inherit = true;
 	rc = process_run(&spawn);
 	bool packaged = strcmp(config, CTL_CONFIG_PACKAGED) == 0;
-	const char *then = "; the same on every founding node; then: cairnctl status";
+	const char *then = "; repeat on every initial member, then run: cairnctl status";
 	if (args_option(call, "join"))
-		then = "; then, anywhere: cairnctl member add";
+		then = "; then, on an existing node: cairnctl member add";
 	else if (args_option(call, "for-backup"))
-		then = "; the same on every founding node; then, at one: cairnctl restore";
+		then = "; repeat on every initial member, then run on one of them: cairnctl "
+		       "restore";
 	if (rc == 0)
 		output_note("next, on this node: %s%s%s",
 			    packaged ? "systemctl start cairn" : "cairnd --config ",

@@ -16,6 +16,15 @@
 #define FEW_RECORDS 5u /* fewer may be a node's own */
 #define STAGE	    "STAGE"
 
+static const char legend[] =
+	"\nEach cell is median/99th percentile, measured on the node in that column.\n"
+	"  appended   from receiving a write until it is in the next log batch\n"
+	"  submitted  from then until the batch is submitted to the disk\n"
+	"  durable    from then until the batch is durable\n"
+	"  by NODE    from sending the write to NODE until NODE acknowledges it\n"
+	"  answered   the whole request, from receipt to response\n"
+	"  processor  wait for a CPU each time the worker had work (mean only)\n";
+
 /* node_times: what one node says. */
 struct node_times {
 	bool asked; /* false: its cairnd does not answer, or knows nothing of this */
@@ -201,11 +210,12 @@ static void say(const struct look *l)
 	switch (v->cause) {
 	case LATENCY_NOTHING:
 		output_note(any ? "no writes were seen"
-				: "no node tells: it does not run, or is of an earlier release");
+				: "no latency data: the dataplanes are not running, or their "
+				  "release does not report it");
 		break;
 	case LATENCY_CORE:
 		output_note("writes wait longest for %s itself, %" PRIu64
-			    " us: it has much to do, or waits for a processor",
+			    " us: it is overloaded or waiting for a CPU",
 			    name, v->us);
 		break;
 	case LATENCY_DISK:
@@ -213,8 +223,8 @@ static void say(const struct look *l)
 		break;
 	case LATENCY_PEER:
 		output_note("writes wait longest for %s, %" PRIu64 " us: %s", name, v->us,
-			    l->known ? "it has much to do, or waits for a processor"
-				     : "cairnctl latency on that machine says why");
+			    l->known ? "it is overloaded or waiting for a CPU"
+				     : "run cairnctl latency on that machine for details");
 		break;
 	case LATENCY_NETWORK:
 		output_note("writes wait longest for the network between %s and %s, %" PRIu64 " us",
@@ -342,6 +352,8 @@ static int print_table(const struct ctl_call *call, const struct look *l, const 
 	json_array_append_new(rows, stage_row(l, LATENCY_ANSWERED, columns));
 	json_array_append_new(rows, wait_row(l, columns));
 	output_rows(call->format, call->no_header, columns, rows);
+	if (call->format == CTL_TABLE && !call->no_header)
+		puts(legend);
 	json_decref(rows);
 	json_decref(names);
 	free(columns);

@@ -64,8 +64,8 @@ static int refuse_change(const struct change *change, const json_t *member)
 	    strcmp(ask_text(member, "role", ""), "witness") != 0)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_USAGE, "CAIRN-0320",
-			   "for maintenance just stop it, if all data nodes are well; for good:"
-			   " cairnctl member remove NODE",
+			   "for maintenance, stop the witness while all data nodes are healthy. To "
+			   "remove it permanently, run: cairnctl member remove NODE",
 			   "'%s' is a witness: it holds no data and cannot be drained",
 			   ask_text(member, "name", "?"));
 }
@@ -131,7 +131,7 @@ int member_remove(const struct ctl_call *call)
 {
 	return change_node(call,
 			   &(struct change) { "remove", is_gone, NULL,
-					      "node '%s' leaves the cluster for good", "removed" });
+					      "node '%s' will be removed permanently", "removed" });
 }
 
 /* check_address: text is one that a node can have. name: of where it was given. */
@@ -140,11 +140,11 @@ static int check_address(const char *name, const char *text)
 	struct in_addr ip;
 
 	if (inet_pton(AF_INET, text, &ip) != 1)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608", "give it as 10.77.0.4",
-				   "%s '%s' is no IPv4 address", name, text);
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608", "use an address such as 10.77.0.4",
+				   "%s '%s' is not an IPv4 address", name, text);
 	if (!config_ip_is_host(ntohl(ip.s_addr)))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608", "give that of its [net] port",
-				   "%s '%s' cannot be a node's", name, text);
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608", "use the node's [net] address",
+				   "%s '%s' is not a host address", name, text);
 	return CTL_EXIT_OK;
 }
 
@@ -163,14 +163,15 @@ static int read_add(const struct ctl_call *call, const char *name, struct new_no
 		return rc;
 	if (!add->address)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608", "add --address ADDRESS",
-				   "the address of node '%s' is not given", name);
+				   "no address was specified for node '%s'", name);
 	rc = check_address("--address", add->address);
 	if (rc)
 		return rc;
 	if (!*name || !config_name_ok(name))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608",
-				   "use 1 to 15 letters, digits, '-', '_', '.'; not digits alone",
-				   "'%s' cannot be the name of a node", name);
+				   "use 1 to 15 letters, digits, '-', '_' or '.', including at "
+				   "least one non-digit",
+				   "'%s' is not a valid node name", name);
 	return CTL_EXIT_OK;
 }
 
@@ -201,7 +202,7 @@ int member_replace(const struct ctl_call *call)
 	member = members_find(answer, call->argument[0]);
 	if (!member)
 		rc = members_fail(answer, call->argument[0]);
-	snprintf(what, sizeof(what), "node '%s' leaves the cluster for good when '%s' is a member",
+	snprintf(what, sizeof(what), "node '%s' will be removed permanently once '%s' is a member",
 		 call->argument[0], call->argument[1]);
 	if (!rc)
 		rc = change_confirm(call, answer, what);
@@ -221,9 +222,9 @@ static int refuse_address(const json_t *member, const char *address)
 	if (!json_is_true(json_object_get(member, "heard")) || strcmp(now, address) == 0)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
-			   "to move it: stop it, change [net] address in its configuration,"
-			   " start it: the cluster follows by itself",
-			   "node %u (%s) is heard at %s: it is not at %s",
+			   "to move the node, stop it, change its [net] address and start it; the "
+			   "cluster adopts the new address automatically",
+			   "node %u (%s) is responding at %s, not at %s",
 			   (unsigned)members_number(member), ask_text(member, "name", "-"), now,
 			   address);
 }

@@ -22,8 +22,8 @@ static int print_answer(const struct ctl_call *call, const char *path, bool firs
 	if (rc)
 		return rc;
 	if (json_array_size(sockets) > 1 && !first)
-		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0612", "name its --socket",
-				 "which node? From here there are %zu, such as %s",
+		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0612", "select one with --socket",
+				 "%zu nodes are reachable from this machine, for example %s",
 				 json_array_size(sockets),
 				 json_string_value(json_array_get(sockets, 0)));
 	for (size_t i = 0; !rc && !text && i < json_array_size(sockets); i++)
@@ -46,8 +46,8 @@ int metrics_api(const struct ctl_call *call)
 	while (path[plain] > ' ' && path[plain] <= '~')
 		plain++;
 	if (path[0] != '/' || path[plain] != '\0' || plain > PATH_BYTES)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0304", "cairnctl api /v1/counters",
-				   "'%.200s' is no path of the API", path);
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0304", "use a path such as /v1/counters",
+				   "'%.200s' is not a valid API path", path);
 	return print_answer(call, path, false);
 }
 
@@ -76,7 +76,7 @@ static int print_list(const struct ctl_call *call)
 	if (json_array_size(rows) == 0) {
 		json_decref(rows);
 		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0615", "cairnctl metrics --list",
-				   "no metric has '%s' in its name, or in its name in etcd", word);
+				   "no metric name or etcd equivalent contains '%s'", word);
 	}
 	if (call->format == CTL_JSON)
 		return output_json("cairn.metrics/1", json_pack("{s:o}", "metrics", rows));
@@ -92,9 +92,8 @@ int metrics_show(const struct ctl_call *call)
 	json_t *dashboard;
 
 	if (list + rules + board > 1)
-		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0616", "one at a time",
-			"--list, --alerts and --dashboard each make a file of their own");
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0616", "use only one of these options",
+				   "--list, --alerts and --dashboard are mutually exclusive");
 	if (list)
 		return print_list(call);
 	if (rules) {

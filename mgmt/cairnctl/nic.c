@@ -237,7 +237,7 @@ static void check_own(struct nic *nic, const char *root, const struct nic_id *id
 		return;
 	if (!iommu && !bound && !id->uio) {
 		lack(nic, "IOMMU",
-		     "turn it on in the firmware (VT-d, AMD-Vi, SMMU) or for the guest; on Intel "
+		     "enable it in the firmware (VT-d, AMD-Vi, SMMU) or hypervisor; on Intel, also "
 		     "boot Linux with intel_iommu=on");
 		return;
 	}
@@ -259,7 +259,7 @@ static void check_pci(struct nic *nic, const char *root)
 
 	nic->dpdk = id->driver;
 	if (!id->driver)
-		lack(nic, "a DPDK driver", "none is built in for PCI id %04x:%04x",
+		lack(nic, "a DPDK driver", "this build has no driver for PCI id %04x:%04x",
 		     (unsigned)vendor, (unsigned)device);
 	else if (id->kernel)
 		check_shared(nic, root, id->kernel);
@@ -305,14 +305,14 @@ static void port_finish(struct nic *nic, const char *root, const char *bus)
 	else if (hyperv)
 		check_hyperv(nic);
 	else
-		lack(nic, "a DPDK driver", "there is none for ports that are not on a PCI bus");
+		lack(nic, "a DPDK driver",
+		     "no driver is available for ports that are not on a PCI bus");
 	/* Whoever followed a cure would cut the branch that he sits on. */
 	if (nic->dpdk && nic->carries[0]) {
 		nic->device[0] = 0;
 		nic->lack_count = 0;
 		lack(nic, "a port of its own",
-		     "this one carries what is the machine's (%s): leave it to the kernel",
-		     nic->carries);
+		     "the host is using this port (%s), so leave it to the kernel", nic->carries);
 	}
 	if (nic->device[0] == 0 && nic->interface[0])
 		snprintf(nic->device, sizeof(nic->device), "af_packet:%s", nic->interface);

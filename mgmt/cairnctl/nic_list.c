@@ -85,7 +85,7 @@ static json_t *nic_row(const struct nic *nic, const char *node)
 static void advise(const struct nic *nic)
 {
 	for (uint32_t i = 0; i < nic->lack_count; i++)
-		output_note("%s lacks %s: %s", nic->interface[0] ? nic->interface : nic->address,
+		output_note("%s needs %s: %s", nic->interface[0] ? nic->interface : nic->address,
 			    nic->lack[i].what, nic->lack[i].cure);
 }
 

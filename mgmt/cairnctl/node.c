@@ -59,12 +59,12 @@ static int choose(const struct ctl_call *call, const json_t *answers, const json
 	if (names[0] == '\0')
 		return ask_fail_silent(call);
 	if (found > 1 || (!text && json_array_size(answers) > 1))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0612", "name it, or its --socket",
-				   "which node? From here there are %s", names);
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0612", "specify a node name or --socket",
+				   "several nodes are reachable from this machine: %s", names);
 	if (found == 0)
 		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0604",
-				   "run it on that node's machine, or name its --socket",
-				   "'%s' is no node whose cairnd answers here: there are %s", text,
+				   "run the command on that node's machine, or specify --socket",
+				   "cannot reach a cairnd for node '%s'; reachable nodes: %s", text,
 				   names);
 	return CTL_EXIT_OK;
 }
@@ -123,15 +123,16 @@ static int await(const char *socket, const char *name, bool stop, uint64_t wait_
 				break;
 		}
 		if (clock_now_ms() >= end_ms)
-			return output_fail(CTL_EXIT_FAILED, "CAIRN-0613",
-					   "it goes on: cairnctl status tells more",
-					   "%s is %s after %.0f s", name,
-					   rc == 0 ? last : "not answering", (double)wait_ns / 1e9);
+			return output_fail(
+				CTL_EXIT_FAILED, "CAIRN-0613",
+				"the operation continues in the background; check cairnctl status",
+				"%s is %s after %.0f s", name, rc == 0 ? last : "not responding",
+				(double)wait_ns / 1e9);
 		clock_sleep_ms(POLL_MS);
 	}
 	if (stop || !is_one_of(last, failed))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0107", "cairnctl status tells the reason",
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0107", "run cairnctl status to see the cause",
 			   "%s is %s", name, last);
 }
 
@@ -162,8 +163,8 @@ static int act(const struct ctl_call *call, const char *path)
 			bool unsent = rc == -ENOENT || rc == -ECONNREFUSED || rc == -EACCES;
 
 			rc = output_fail(unsent ? CTL_EXIT_UNREACHABLE : CTL_EXIT_UNKNOWN,
-					 "CAIRN-0602", "cairnctl status", "the cairnd of %s: %s",
-					 name, error);
+					 "CAIRN-0602", "cairnctl status", "cairnd on %s: %s", name,
+					 error);
 		} else {
 			rc = status >= 400 ? fail_refused(body) : CTL_EXIT_OK;
 			json_decref(body);

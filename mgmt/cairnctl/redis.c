@@ -64,9 +64,9 @@ static int find_gateway(const struct ctl_call *call, int *ret_fd)
 	*ret_fd = fd;
 	return fd >= 0 ? CTL_EXIT_OK
 		       : output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0440",
-				     "set [redis] listen, then: systemctl reload cairn; or see "
-				     "cairnctl health",
-				     "no gateway for clients of Redis runs here");
+				     "set [redis] listen and run 'systemctl reload cairn'; if it "
+				     "is already set, check cairnctl health",
+				     "no Redis gateway is running on this machine");
 }
 
 static json_t *element(const struct answer *a, const char *data, size_t bytes, json_t *otherwise)
@@ -133,8 +133,8 @@ static int fail_reply(const char *line)
 			return output_fail(kinds[i].code, "CAIRN-0441", NULL, "%.*s",
 					   (int)strcspn(line + 1, "\r\n"), line + 1);
 	return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0442",
-			   "see cairnctl health, and look what has become of it",
-			   "the gateway did not answer: the command may have been done");
+			   "check cairnctl health, and verify the result before retrying",
+			   "the gateway did not respond; the command may have been executed");
 }
 
 int redis_run(const struct ctl_call *call)

@@ -140,21 +140,20 @@ static int fail_start(const struct remote *r, int status)
 
 	if (code == 255)
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0902",
-				   "what ssh says is above; 'ssh HOST' must work without"
-				   " cairnctl, too: name, key, known host",
-				   "no connection to '%s'; nothing was done", r->host);
+				   "see the ssh error above, and check the host name, key and "
+				   "known_hosts until 'ssh HOST' works",
+				   "cannot connect to '%s'; nothing was done", r->host);
 	if (code == 127 || code == 126)
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0903",
-				   "install Cairn there, with cairnctl in the PATH that ssh"
-				   " gives; and ssh here",
-				   "'%s' does not run, or there is no cairnctl at '%s'; nothing"
-				   " was done",
-				   ssh && *ssh ? ssh : "ssh", r->host);
+		return output_fail(
+			CTL_EXIT_UNREACHABLE, "CAIRN-0903",
+			"install ssh on this machine, and make sure that cairnctl is in the PATH "
+			"of SSH sessions on the remote machine",
+			"cannot run '%s', or cairnctl is not installed on '%s'; nothing was done",
+			ssh && *ssh ? ssh : "ssh", r->host);
 	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0903",
-			   "upgrade Cairn there; a forced command must be 'cairnctl remote'",
-			   "what answers at '%s' is no cairnctl that can be used from here;"
-			   " nothing was done",
-			   r->host);
+			   "upgrade Cairn on that machine; if the key has a forced command, it "
+			   "must be 'cairnctl remote'",
+			   "'%s' is not running a compatible cairnctl; nothing was done", r->host);
 }
 
 static int read_signal(const struct remote *r)
@@ -336,8 +335,8 @@ static int print(const struct remote_frame *f)
 	if (errno == EPIPE)
 		die_by(SIGPIPE);
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0709",
-			   "give standard output a place with enough room", "standard output: %s",
-			   strerror(errno));
+			   "redirect standard output to a writable location with enough free space",
+			   "standard output: %s", strerror(errno));
 }
 
 static int write_file(struct remote *r, const struct remote_frame *f)
@@ -386,18 +385,18 @@ static int fail_lost(const struct remote *r, const char *how)
 {
 	bool changes = r->call->command->effect == CTL_CHANGES;
 
-	return output_fail(changes ? CTL_EXIT_UNKNOWN : CTL_EXIT_UNREACHABLE, "CAIRN-0907",
-			   changes ? "look what came of it: cairnctl events, kv get; then"
-				     " perhaps again"
-				   : "try again",
-			   "the connection to '%s' %s%s", r->host, how,
-			   changes ? ": it may or may not have been done" : "");
+	return output_fail(
+		changes ? CTL_EXIT_UNKNOWN : CTL_EXIT_UNREACHABLE, "CAIRN-0907",
+		changes ? "check the result with cairnctl events or cairnctl kv get before retrying"
+			: "try again",
+		"the connection to '%s' %s%s", r->host, how,
+		changes ? "; the command may or may not have been applied" : "");
 }
 
 /* give_up: nobody there answers, and the user has had enough. */
 _Noreturn static void give_up(const struct remote *r)
 {
-	fail_lost(r, "is silent");
+	fail_lost(r, "is not responding");
 	leave(r, r->last);
 }
 
@@ -441,7 +440,7 @@ static int carry(struct remote *r)
 				return rc;
 		}
 		if (rc < 0)
-			return fail_lost(r, "ended before the command did");
+			return fail_lost(r, "closed before the command finished");
 		/* Before the input's end: what a signal cut short is not whole. */
 		if (r->signal && r->queued < QUEUE_SIGNAL) {
 			push_numbers(r, FRAME_SIGNAL, 0, (uint32_t)r->signal, 0);
@@ -557,12 +556,11 @@ int remote_run(const struct ctl_call *call, const char *host)
 	if (rc)
 		return rc;
 	if (!*host || *host == '-')
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0901",
-				   "give [USER@]NAME, as ssh takes it",
-				   "'%s' is no name of a machine", host);
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0901", "use [USER@]NAME, as for ssh",
+				   "'%s' is not a valid host name", host);
 	if (!spell(call, &words))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0901", "make it shorter",
-				   "a command line for '%s' may have %u bytes", host,
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0901", "shorten the command line",
+				   "the command line for '%s' exceeds %u bytes", host,
 				   REMOTE_FRAME_WORDS_MAX);
 	rc = start_ssh(&r);
 	if (rc)

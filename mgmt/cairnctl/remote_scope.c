@@ -48,12 +48,12 @@ static int check_option(const struct ctl_option *option, enum ctl_role role)
 
 	if (naming == CTL_NAMES_HERE)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904",
-				   "leave it out, or run the command on that machine",
-				   "--%s has no meaning from another machine", option->name);
+				   "omit the option, or run the command on that machine",
+				   "--%s cannot be used with --host", option->name);
 	if (naming == CTL_NAMES_MACHINE && role != CTL_ROLE_NONE)
 		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905",
-				   "leave it out: the machine knows its own",
-				   "this key may not choose --%s", option->name);
+				   "omit the option; the remote machine uses its own setting",
+				   "this SSH key is not allowed to use --%s", option->name);
 	return CTL_EXIT_OK;
 }
 
@@ -69,7 +69,7 @@ static int check_files(const struct ctl_call *call)
 				   call->command->path);
 	if (strcmp(call->command->arguments, "FILE...") == 0 && call->argument_count > 1)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904", "run the command on that machine",
-				   "'%s' takes one file from another machine", call->command->path);
+				   "'%s' accepts only one file with --host", call->command->path);
 	return CTL_EXIT_OK;
 }
 
@@ -79,11 +79,12 @@ int remote_scope_check(const struct ctl_call *call, enum ctl_role role)
 	int rc = CTL_EXIT_OK;
 
 	if (c->effect != CTL_LOOKS && c->effect != CTL_CHANGES)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904", "run it on that machine",
-				   "'%s' is not for other machines", c->path);
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904", "run the command on that machine",
+				   "'%s' cannot be used with --host", c->path);
 	if (c->effect != CTL_LOOKS && role == CTL_ROLE_VIEWER)
-		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905", "ask an operator of the cluster",
-				   "'%s' changes something, and this key may only look", c->path);
+		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905",
+				   "use a key with the operator role",
+				   "'%s' makes changes, but this SSH key is read-only", c->path);
 	rc = check_files(call);
 	for (unsigned i = 0; !rc && i < call->option_count; i++)
 		rc = check_option(call->option[i], role);

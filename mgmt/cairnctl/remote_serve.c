@@ -379,8 +379,9 @@ static int run(const struct ctl_call *call, enum ctl_role role, const char *name
 	if (!inner.command || inner.help)
 		return args_help(call->table, NULL, stdout);
 	if (args_option(&inner, "host"))
-		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905", "go there directly",
-				   "from here no other machine is reached");
+		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905",
+				   "connect to the target machine directly",
+				   "a remote command cannot use --host");
 	inner.by = name;
 	rc = remote_scope_check(&inner, role);
 	if (!rc && role != CTL_ROLE_NONE && inner.command->effect == CTL_CHANGES)
@@ -400,12 +401,12 @@ static int read_role(const struct ctl_call *call, enum ctl_role *ret_role)
 	else if (role && strcmp(role, "operator") == 0)
 		*ret_role = CTL_ROLE_OPERATOR;
 	else
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", "viewer or operator",
-				   "--role '%s' is none", role ? role : "");
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", "use viewer or operator",
+				   "--role '%s' is not a valid role", role ? role : "");
 	if (!name || !audit_name_ok(name))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
-				   "up to 31 letters, digits, '-', '.', '_', '@', '+'",
-				   "--name '%s' is no name of a key", name ? name : "");
+				   "use up to 31 letters, digits, '-', '.', '_', '@' or '+'",
+				   "--name '%s' is not a valid key name", name ? name : "");
 	return CTL_EXIT_OK;
 }
 
@@ -428,8 +429,8 @@ int remote_serve(const struct ctl_call *call)
 		return rc;
 	if (!is_called(role))
 		return output_fail(CTL_EXIT_DENIED, "CAIRN-0906",
-				   "on your own machine: cairnctl --host [USER@]NAME COMMAND",
-				   "this opens cairnctl, and no shell");
+				   "on your own machine, run: cairnctl --host [USER@]NAME COMMAND",
+				   "this login runs only cairnctl and provides no shell");
 	/* Whatever has started us may ignore them; the user here did not say so. */
 	for (size_t i = 0; i < ARRAY_LEN(user_signals); i++)
 		signal(user_signals[i], SIG_DFL);
@@ -437,8 +438,8 @@ int remote_serve(const struct ctl_call *call)
 	printf(REMOTE_FRAME_GREETING "%s\n", version_text);
 	if (fflush(stdout) != 0 || !move() || !hear_command())
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0906",
-				   "on your own machine: cairnctl --host [USER@]NAME COMMAND",
-				   "what came is no command from 'cairnctl --host'");
+				   "on your own machine, run: cairnctl --host [USER@]NAME COMMAND",
+				   "the input is not a request from 'cairnctl --host'");
 	start_listener();
 	use_far_streams();
 	rc = run(call, role, args_option(call, "name"));

@@ -78,7 +78,7 @@ static bool is_well(const struct restart *r, const json_t *member, char text[TEX
 		return false;
 	if (members_state_is(own, CTL_NODE_LEARNER))
 		return true; /* nobody counts on it */
-	snprintf(text, TEXT_BYTES, "%s does not do its part", name);
+	snprintf(text, TEXT_BYTES, "%s is unhealthy", name);
 	if (!json_is_true(json_object_get(own, CTL_FIELD_HEALTHY)))
 		return false;
 	json_array_foreach(r->answers, i, other)
@@ -88,7 +88,7 @@ static bool is_well(const struct restart *r, const json_t *member, char text[TEX
 
 		if (!json_is_true(json_object_get(other, CTL_FIELD_HEALTHY)))
 			continue;
-		snprintf(text, TEXT_BYTES, "%s is %s, says %s", name,
+		snprintf(text, TEXT_BYTES, "%s is %s according to %s", name,
 			 works(seen) ? "catching up" : ask_text(seen, CTL_FIELD_STATE, "unknown"),
 			 ask_text(json_object_get(other, CTL_FIELD_NODE), "name", "?"));
 		if (!works(seen) || members_incarnation(seen) != life_of(own) ||
@@ -108,7 +108,7 @@ static bool all_well(const struct restart *r, char text[TEXT_BYTES])
 		if (members_is_wanted(member) && !is_well(r, member, text))
 			return false;
 	}
-	snprintf(text, TEXT_BYTES, "a change of the cluster is under way");
+	snprintf(text, TEXT_BYTES, "a membership change is in progress");
 	return best && members_settled(best);
 }
 
@@ -130,22 +130,24 @@ static int check(const struct ctl_call *call, const struct restart *r)
 	json_array_foreach(json_object_get(r->plan, CTL_FIELD_MEMBERS), i, member)
 	{
 		if (members_is_wanted(member) && !own_answer(r, members_number(member)))
-			return output_fail(
-				CTL_EXIT_UNREACHABLE, "CAIRN-0604",
-				"start it; or name all machines: --hosts root@a,root@b,root@c",
-				"the cairnd of %s does not answer here; nothing was restarted",
-				ask_text(member, "name", "?"));
+			return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0604",
+					   "start cairnd, or list all machines with --hosts "
+					   "root@a,root@b,root@c",
+					   "cannot reach cairnd on %s; nothing was restarted",
+					   ask_text(member, "name", "?"));
 	}
 	if (!all_well(r, text))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619", "cairnctl status says why",
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
+				   "run cairnctl status to see the cause",
 				   "%s; nothing was restarted", text);
 	if (can_spare_one(ask_best(r->answers)))
 		return CTL_EXIT_OK;
 	if (r->force)
-		return change_confirm(call, r->plan, "--force: the cluster stops for each node");
+		return change_confirm(call, r->plan,
+				      "--force: each restart will interrupt service");
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
-			   "add a node; or accept that, with --force",
-			   "this cluster stops while one node is away; nothing was restarted");
+			   "add a node, or accept the interruption with --force",
+			   "this cluster cannot serve with one node down; nothing was restarted");
 }
 
 /* ask_to: false, and why: it may or may not restart. */
@@ -174,7 +176,7 @@ static bool ask_to(const char *socket, char error[HTTP_CLIENT_ERROR_BYTES])
 
 static int fail(const char *name, const char *why)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0620", "cairnctl status says more",
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0620", "run cairnctl status for details",
 			   "stopped at %s: %s; no further node was restarted", name, why);
 }
 
@@ -187,7 +189,7 @@ static int restart_one(struct restart *r, uint64_t node)
 	char text[HTTP_CLIENT_ERROR_BYTES] = "it has left the cluster";
 
 	if (!r->force && !can_spare_one(ask_best(r->answers)))
-		return fail(name, "by now the cluster would stop without it");
+		return fail(name, "the cluster can no longer serve without it");
 	output_note("%s: restarting", name);
 	if (!own || !ask_to(ask_text(own, "socket", ""), text))
 		return fail(name, text);
@@ -206,8 +208,7 @@ static int restart_one(struct restart *r, uint64_t node)
 		if (clock_now_ms() - began_ms >= r->wait_ms)
 			return fail(name, all_well(r, text) ? "it has not restarted yet" : text);
 	}
-	output_note("%s: well again after %.1f s", name,
-		    (double)(clock_now_ms() - began_ms) / 1000);
+	output_note("%s: healthy after %.1f s", name, (double)(clock_now_ms() - began_ms) / 1000);
 	return CTL_EXIT_OK;
 }
 
@@ -227,7 +228,7 @@ static int restart_all(struct restart *r)
 				    members_at(ask_best(r->answers), members_number(member))))
 				rc = restart_one(r, members_number(member));
 			else
-				output_note("%s: left alone: it is drained, or leaves",
+				output_note("%s: skipped because it is drained or being removed",
 					    ask_text(member, "name", "?"));
 		}
 	}

@@ -7,6 +7,7 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
+#include "mgmt/cli/members.h"
 #include "replication/core/base.h"
 
 const char *const status_columns[] = { "NODE", "ID",  "ROLE",  "STATE",	      "HEARD",	 "RTT",
@@ -132,9 +133,9 @@ static json_t *member_row(const json_t *member, const json_t *own, const json_t 
 	json_object_set(row, "ADDRESS", json_object_get(member, "address"));
 	json_object_set_new(
 		row, "ROLE",
-		json_sprintf("%s%s", ask_text(member, "role", "?"),
+		json_sprintf("%s%s", members_display_role(member),
 			     json_is_true(json_object_get(member, "leader")) ? "*" : ""));
-	json_object_set(row, "STATE", json_object_get(member, "state"));
+	json_object_set_new(row, "STATE", json_string(members_display_state(member)));
 	if (json_is_integer(heard))
 		set_text(row, "HEARD", "%" PRIu64 "ms", (uint64_t)json_integer_value(heard));
 	set_us(row, "RTT", json_object_get(member, "rtt_us"));
@@ -401,8 +402,8 @@ static void print_reasons(const json_t *answers)
 
 	if (other)
 		output_note(
-			"%s: CAIRN-0611 nodes of two clusters answer: ids %s and %s\n"
-			"  fix: stop the nodes of the one that is not to be, and keep clients off "
+			"%s: CAIRN-0611 nodes of two clusters responded, with IDs %s and %s\n"
+			"  fix: stop the nodes of the unwanted cluster, and keep clients away from "
 			"it",
 			ask_text(json_object_get(other, CTL_FIELD_NODE), "name", "-"),
 			json_string_value(group(best, CTL_FIELD_CLUSTER, "id")),
@@ -417,7 +418,7 @@ static void print_reasons(const json_t *answers)
 		const char *id;
 
 		if (text)
-			output_note("%s: the daemon does not answer: %s",
+			output_note("%s: cairnd is not responding: %s",
 				    ask_text(answer, "socket", "?"), text);
 		json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), j, reason)
 		{
@@ -455,7 +456,7 @@ static void print_heading(const json_t *answers)
 	printf(" %s  %s", ask_text(cluster, "name", "-"), status_word(answers));
 	if (cluster)
 		printf("   %s   epoch %" JSON_INTEGER_FORMAT "   %s, %" JSON_INTEGER_FORMAT
-		       " of %" JSON_INTEGER_FORMAT " voters heard   %" JSON_INTEGER_FORMAT
+		       " of %" JSON_INTEGER_FORMAT " voters up   %" JSON_INTEGER_FORMAT
 		       " of %" JSON_INTEGER_FORMAT
 		       " members   leader %s, term %" JSON_INTEGER_FORMAT,
 		       ask_text(cluster, "engine", "-"),

@@ -33,15 +33,16 @@ static int begin(struct system *s)
 	if (s->socket >= 0 && connect(s->socket, (struct sockaddr *)&address, sizeof(address)) == 0)
 		return CTL_EXIT_OK;
 	if (errno == ENOENT)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0909",
-				   "apt upgrade; then, for Cairn itself: cairnctl node restart",
-				   "this machine is no appliance: its system is not Cairn's");
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0909",
+			"update the packages with apt upgrade, then run: cairnctl node restart",
+			"this machine is not a Cairn appliance");
 	if (errno == EACCES)
 		return output_fail(CTL_EXIT_DENIED, "CAIRN-0909",
-				   "as root, or as a user of the group cairn",
-				   "you may not ask for another system");
+				   "run the command as root or as a member of the group cairn",
+				   "this user is not allowed to manage system images");
 	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0912",
-			   "try again; or use the menu of the machine", "'%s': %s", SYSTEM_SOCKET,
+			   "try again, or use the appliance console", "'%s': %s", SYSTEM_SOCKET,
 			   strerror(errno));
 }
 
@@ -81,8 +82,8 @@ static int send_input(const struct system *s, int input, const char *path)
 			continue;
 		if (n < 0)
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-0414",
-					   "name a readable file; nothing has changed", "'%s': %s",
-					   path, strerror(user_errno(errno)));
+					   "specify a readable file; nothing has changed",
+					   "'%s': %s", path, strerror(user_errno(errno)));
 		if (!send_all(s, data, (size_t)n))
 			break;
 		sent += (uint64_t)n;
@@ -112,7 +113,7 @@ static int fail_refused(struct system *s, int code)
 	return output_fail(code == CTL_EXIT_CONFLICT || code == CTL_EXIT_UNREACHABLE
 				   ? (enum ctl_exit)code
 				   : CTL_EXIT_FAILED,
-			   id, cure ? cure : "look at the menu of the machine", "%s", s->text);
+			   id, cure ? cure : "check the appliance console", "%s", s->text);
 }
 
 /* hear: the answer, to its end. Closes the socket. */
@@ -147,7 +148,8 @@ static int hear(struct system *s, const struct ctl_call *call)
 		return fail_refused(s, code);
 	}
 	return output_fail(changes ? CTL_EXIT_UNKNOWN : CTL_EXIT_UNREACHABLE, "CAIRN-0912",
-			   "cairnctl system status", "the machine did not answer to the end");
+			   "cairnctl system status",
+			   "the response from the appliance was incomplete");
 }
 
 /* change: asks for it, and says what came of it. path: a file to send; NULL: none. */
@@ -163,7 +165,7 @@ static int change(const struct ctl_call *call, const char *verb, const char *pat
 		if (input < 0)
 			return output_fail(errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_NOT_FOUND,
 					   "CAIRN-0421",
-					   "name a readable file, or - for standard input",
+					   "specify a readable file, or - for standard input",
 					   "'%s': %s", path, strerror(errno));
 	}
 	rc = begin(&s);
@@ -290,16 +292,15 @@ static int check_others(const struct ctl_call *call)
 		return CTL_EXIT_OK;
 	rc = ask_cluster(call, &answer);
 	if (force) {
-		rc = change_confirm(call, answer, "--force: the cluster may stop");
+		rc = change_confirm(call, answer, "--force: the cluster may become unavailable");
 	} else if (rc) {
 		output_note(
-			"so nobody tells how the other nodes are; restart all the same:"
-			" --force");
+			"the health of the other nodes is unknown; use --force to restart anyway");
 	} else if ((member = sick(answer))) {
 		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0913",
-				 "wait until cairnctl health says HEALTHY; or --force",
-				 "node %s is %s: without this machine, too, the cluster may"
-				 " stop",
+				 "wait until cairnctl health reports HEALTHY, or use --force",
+				 "node %s is %s, so restarting this machine may make the cluster "
+				 "unavailable",
 				 ask_text(member, "name", "?"),
 				 ask_text(member, CTL_FIELD_STATE, "?"));
 	}

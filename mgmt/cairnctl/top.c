@@ -20,6 +20,11 @@
 #define LINES_USUAL   48u /* of a screen whose size is not known */
 #define EVENTS_SHOWN  3u
 
+static const char *const legend[] = {
+	"P50, P99: write latency. DISK: mean log write time. RTT: round trip. *: leader.",
+	"Graphs: last 60 s, from _ (zero) to # (peak). OLDEST: oldest request in flight.",
+};
+
 struct top {
 	const struct ctl_call *call;
 	json_t *sockets, *living;    /* those of them that have answered last */
@@ -134,10 +139,10 @@ static void ask_busiest(struct top *t)
 	}
 	if (json_array_size(answers) < members)
 		json_array_append_new(t->remarks,
-				      json_sprintf("programs and keys of %zu of %zu nodes%s",
+				      json_sprintf("clients and keys cover %zu of %zu nodes%s",
 						   json_array_size(answers), members,
 						   json_array_size(t->sockets) < members
-							   ? "; --hosts asks others"
+							   ? "; use --hosts to include the rest"
 							   : ""));
 	json_decref(answers);
 }
@@ -190,9 +195,8 @@ static void print_nodes(const struct top *t, const json_t *members)
 		json_array_append_new(
 			rows,
 			json_pack("{s:s, s:s+, s:s, s:o?, s:o?, s:o?, s:o?, s:o?, s:o?, s:o?}",
-				  "NODE", ask_text(m, "name", "?"), "ROLE",
-				  ask_text(m, "role", "?"), leads ? "*" : "", "STATE",
-				  ask_text(m, CTL_FIELD_STATE, "?"), "WRITES/S",
+				  "NODE", ask_text(m, "name", "?"), "ROLE", members_display_role(m),
+				  leads ? "*" : "", "STATE", members_display_state(m), "WRITES/S",
 				  count_cell(load, "writes_s"), "P50",
 				  time_cell(load, "write_p50_us"), "P99",
 				  time_cell(load, "write_p99_us"), "READS/S",
@@ -249,7 +253,9 @@ static size_t print_texts(const json_t *list, const char *before, size_t max)
 /* print_programs: the last line is for who waits longest, however little it sends. */
 static void print_programs(const struct top *t, size_t lines)
 {
-	static const char *const columns[] = { "PROGRAM", "REQUESTS/S", "BYTES/S", "OLDEST", NULL };
+	/* Scripts depend on the column name in plain output. */
+	const char *client = t->call->format == CTL_TABLE ? "CLIENT" : "PROGRAM";
+	const char *const columns[] = { client, "REQUESTS/S", "BYTES/S", "OLDEST", NULL };
 	json_t *rows = json_array(), *p;
 	uint64_t oldest_us = 0;
 	size_t i;
@@ -263,7 +269,7 @@ static void print_programs(const struct top *t, size_t lines)
 			continue;
 		if (i >= lines)
 			json_array_remove(rows, lines - 1);
-		json_array_append_new(rows, json_pack("{s:s, s:o, s:o, s:o?}", "PROGRAM",
+		json_array_append_new(rows, json_pack("{s:s, s:o, s:o, s:o?}", client,
 						      ask_text(p, "address", "?"), "REQUESTS/S",
 						      count_cell(p, "requests_s"), "BYTES/S",
 						      count_cell(p, "bytes_s"), "OLDEST",
@@ -311,11 +317,14 @@ static void print_screen(const struct top *t)
 	print_curve(t, "writes/s", "writes_s");
 	print_curve(t, "write p99", "write_p99_us");
 	print_curve(t, "reads/s", "reads_s");
-	lines = screen_lines() - min_u64(screen_lines(), used + EVENTS_SHOWN);
+	lines = screen_lines() - min_u64(screen_lines(), used + ARRAY_LEN(legend) + EVENTS_SHOWN);
 	lines = min_u64(max_u64(lines / 2, 2), 10);
 	print_programs(t, lines);
 	print_keys(t, lines);
 	putchar('\n');
+	if (t->call->format == CTL_TABLE && !t->call->no_header)
+		for (size_t i = 0; i < ARRAY_LEN(legend); i++)
+			puts(legend[i]);
 	print_texts(json_object_get(t->overview, "events"), "", EVENTS_SHOWN);
 }
 

@@ -45,8 +45,8 @@ static int read_options(const struct ctl_call *call, uint64_t *for_ns, char path
 		return rc;
 	if (key && (*key == '\0' || strlen(key) > KEY_BYTES_MAX))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", NULL,
-				   "--key has %zu bytes; a key has 1 to %u", strlen(key),
-				   KEY_BYTES_MAX);
+				   "--key is %zu bytes long; keys must be 1 to %u bytes",
+				   strlen(key), KEY_BYTES_MAX);
 	n = snprintf(path, PATH_BYTES, CTL_PATH_TRACE "?for_ms=%" PRIu64 "&slower_us=%" PRIu64 "%s",
 		     *for_ns / 1000000 + MARGIN_MS, slower_ns / 1000, key ? "&key=" : "");
 	for (; key && *key; key++)
@@ -119,7 +119,7 @@ static json_t *watch(const json_t *sockets, const char *path, uint64_t for_ns)
 		json_array_remove(begun, i);
 	}
 	if (json_array_size(begun) > 0) {
-		output_note("watching for %s; Ctrl-C ends it sooner",
+		output_note("tracing for %s; press Ctrl-C to stop early",
 			    words_time(for_ns / 1000, time));
 		pause_for(for_ns);
 	}
@@ -174,20 +174,21 @@ static json_t *cause_text(const struct trace *t, const struct timeline *line)
 	switch (line->cause) {
 	case TIMELINE_QUEUE:
 		return json_sprintf(
-			"its turn at %s: behind others of its key, or for room or a leader", node);
+			"the queue on %s (earlier requests for the key, free space or a leader)",
+			node);
 	case TIMELINE_DISK:
 		return json_sprintf("the disk of %s", node);
 	case TIMELINE_LINK:
-		return json_sprintf("the link between %s and %s, unless one of them was stopped",
+		return json_sprintf("the link between %s and %s (or one of them was paused)",
 				    members_name(t->best, line->other), node);
 	case TIMELINE_PROCESSOR:
-		return json_sprintf("%s, which lacked a processor", node);
+		return json_sprintf("%s, which was waiting for a CPU", node);
 	case TIMELINE_PEER:
 		return json_sprintf("%s, or the link to it", node);
 	case TIMELINE_SILENT:
 		break;
 	}
-	return json_sprintf("%s, which did not answer", node);
+	return json_sprintf("%s, which did not respond", node);
 }
 
 static json_t *node_json(uint8_t node)
@@ -259,7 +260,7 @@ static void print_request(const struct trace *t, const json_t *r)
 	put_line(json_sprintf("%s.%03uZ %s '%s' from %s: %s after %s", clock,
 			      (unsigned)(ask_number(r, "unix_us") / 1000 % 1000),
 			      ask_text(r, "op", ""), ask_text(r, "key", ""),
-			      ask_text(r, "program", ""), ask_text(r, "status", "no answer"),
+			      ask_text(r, "program", ""), ask_text(r, "status", "no response"),
 			      words_time(ask_number(r, "us"), time)));
 	json_array_foreach(json_object_get(r, "steps"), i, step)
 	{
@@ -268,7 +269,7 @@ static void print_request(const struct trace *t, const json_t *r)
 				      members_name(t->best, ask_number(step, "node")),
 				      ask_text(step, "text", "")));
 	}
-	put_line(json_sprintf("  waited longest, %s, for %s\n",
+	put_line(json_sprintf("  longest wait: %s for %s\n",
 			      words_time(ask_number(longest, "us"), time),
 			      ask_text(longest, "text", "")));
 }
@@ -308,17 +309,19 @@ static void say_what_lacks(const struct trace *t)
 		const json_t *told = t->told[members_number(member) % NODES_MAX];
 
 		if (!told)
-			output_note("%s was not watched; --hosts reaches other machines",
+			output_note("%s was not traced; use --hosts to include other machines",
 				    ask_text(member, "name", "?"));
 		else if (json_is_true(json_object_get(told, "restarted")))
 			output_note(
-				"the dataplane of %s ended meanwhile: what it had under way is "
-				"missing",
+				"the dataplane of %s exited during the trace; its in-flight "
+				"requests are missing",
 				ask_text(member, "name", "?"));
 		else if (ask_number(told, "seen_permille") < 990)
-			output_note("%s is too busy to be watched all the time: %u %% were seen",
-				    ask_text(member, "name", "?"),
-				    (unsigned)(ask_number(told, "seen_permille") / 10));
+			output_note(
+				"%s was too busy for a full trace: %u%% of request frames were "
+				"captured",
+				ask_text(member, "name", "?"),
+				(unsigned)(ask_number(told, "seen_permille") / 10));
 	}
 }
 
@@ -345,9 +348,9 @@ static int report(const struct ctl_call *call, struct trace *t, uint64_t shown)
 					     "commonest", most, "requests", requests));
 	json_array_foreach(requests, i, r) print_request(t, r);
 	if (judged == 0)
-		puts("no such request came");
+		puts("no matching requests");
 	else
-		put_line(json_sprintf("%" PRIu64 " such requests; of the slowest %zu, %" PRIu64
+		put_line(json_sprintf("%" PRIu64 " matching requests; of the slowest %zu, %" PRIu64
 				      " waited longest for %s",
 				      matched, judged, ask_number(most, "requests"),
 				      ask_text(most, "text", "")));

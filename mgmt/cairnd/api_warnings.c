@@ -40,26 +40,26 @@ static void starting_text(const struct api_view *view, char text[PROBLEM_TEXT_BY
 	text[0] = 0;
 	if (s->state == SUPERVISOR_WAITING && s->returning)
 		snprintf(text, PROBLEM_TEXT_BYTES,
-			 "the cluster went on without it: it starts anew, to come back");
+			 "the node was excluded from the view and is restarting to rejoin");
 	if (s->state != SUPERVISOR_RUNNING || (r && r->state > DATAPLANE_RECOVERING))
 		return;
 	if (!r || r->state == DATAPLANE_STARTING) {
-		snprintf(text, PROBLEM_TEXT_BYTES, "it %s the port %.200s",
-			 port_missing(view) ? "waits for" : "opens its log files and",
+		snprintf(text, PROBLEM_TEXT_BYTES, "the node is %s the port %.200s",
+			 port_missing(view) ? "waiting for" : "opening its log files and",
 			 view->config->net_device);
 		return;
 	}
 	for (uint16_t i = 0; i < totals_workers(r); i++)
 		read += r->worker[i].state > DATAPLANE_RECOVERING;
-	snprintf(text, PROBLEM_TEXT_BYTES, "it reads its logs: %u of %u are done", read,
+	snprintf(text, PROBLEM_TEXT_BYTES, "the node is replaying its logs: %u of %u done", read,
 		 totals_workers(r));
 }
 
 void api_foreign(int pid, struct problem *p)
 {
 	problem_set(p, PROBLEM_OTHER_RELEASE,
-		    "the dataplane, process %d, is of another release than its cairnd: it goes on"
-		    " serving, and little is known of it",
+		    "the dataplane (process %d) runs a different release than cairnd; it keeps "
+		    "serving, but only limited status is available",
 		    pid);
 }
 
@@ -77,14 +77,14 @@ static void warn_died(const struct api_view *view, json_t *list)
 
 	if (s->state == SUPERVISOR_WAITING)
 		problem_set(&p, PROBLEM_DATAPLANE_RESTARTED,
-			    "the dataplane is started again in %llu s, after %u short lives; last:"
-			    " %.400s",
+			    "the dataplane will restart in %llu s after %u early exits; last "
+			    "failure: %.400s",
 			    (unsigned long long)((left_ns + 999999999u) / 1000000000u),
 			    s->quick_deaths, s->failure.text);
 	else
 		problem_set(&p, PROBLEM_DATAPLANE_RESTARTED,
-			    "the dataplane was restarted %u times; last: %.400s", s->restarts,
-			    s->failure.text);
+			    "the dataplane was restarted %u times; last failure: %.400s",
+			    s->restarts, s->failure.text);
 	problem_cure(&p, "%s", s->failure.cure);
 	add_problem(list, &p);
 }
@@ -95,10 +95,10 @@ static void warn_process(const struct api_view *view, json_t *list)
 	char text[PROBLEM_TEXT_BYTES];
 
 	if (s->state == SUPERVISOR_STOPPED || s->state == SUPERVISOR_STOPPING)
-		warn(list, PROBLEM_DATAPLANE_STOPPED, "the dataplane is stopped, by request");
+		warn(list, PROBLEM_DATAPLANE_STOPPED, "the dataplane was stopped by an operator");
 	if (s->state == SUPERVISOR_FAILED) {
-		warn(list, PROBLEM_DATAPLANE_FAILED, "the dataplane is not started again: %.400s",
-		     s->failure.text);
+		warn(list, PROBLEM_DATAPLANE_FAILED,
+		     "the dataplane failed and will not be restarted: %.400s", s->failure.text);
 		add_problem(list, &s->failure);
 	} else if (s->failure.id == PROBLEM_ALREADY_RUNNING) {
 		add_problem(list, &s->failure); /* nobody died: another one has the data */
@@ -116,8 +116,8 @@ void api_reason(const struct api_view *view, char text[PROBLEM_TEXT_BYTES])
 
 	starting_text(view, text);
 	if (s->state == SUPERVISOR_WAITING && !text[0])
-		snprintf(text, PROBLEM_TEXT_BYTES, "it is started again after a pause; %.400s",
-			 s->failure.text);
+		snprintf(text, PROBLEM_TEXT_BYTES,
+			 "the dataplane will restart after a delay; %.400s", s->failure.text);
 	if (s->state == SUPERVISOR_FAILED)
 		snprintf(text, PROBLEM_TEXT_BYTES, "%.300s; %.200s", s->failure.text,
 			 s->failure.cure);
@@ -126,8 +126,8 @@ void api_reason(const struct api_view *view, char text[PROBLEM_TEXT_BYTES])
 /* refusal: of the log or the store, whichever it is that is to blame. */
 static const char *refusal(const struct totals *t, bool tight)
 {
-	return tight && t->space != SPACE_OK ? "updates except deletes are refused now"
-					     : "updates will soon be refused";
+	return tight && t->space != SPACE_OK ? "all writes except deletes are being rejected"
+					     : "writes will soon be rejected";
 }
 
 /* left_text: "", or when the log will refuse updates. */
@@ -147,7 +147,7 @@ static void left_text(const struct api_view *view, char text[64])
 	while (i + 1 < ARRAY_LEN(units) && left_s < 2 * units[i].seconds)
 		i++;
 	count = left_s / units[i].seconds + 1;
-	snprintf(text, 64, "; as it grows now, within %llu %s", count, units[i].name);
+	snprintf(text, 64, "; at this growth rate, within %llu %s", count, units[i].name);
 }
 
 /* say_log: what is stored outgrows the log. */
@@ -157,9 +157,9 @@ static void say_log(const struct api_view *view, const struct totals *t, json_t 
 	char left[64];
 
 	left_text(view, left);
-	warn(list, PROBLEM_LOG_LOW, "what is stored takes %u %% of what the log can hold: %s%s",
+	warn(list, PROBLEM_LOG_LOW, "live data uses %u%% of the log's usable capacity: %s%s",
 	     t->log_permille / 10,
-	     t->log_permille < LOG_LOW ? "from 85 % on only deletes are taken"
+	     t->log_permille < LOG_LOW ? "only deletes are accepted from 85%"
 				       : refusal(t, tight || !t->store_tight),
 	     tight ? "" : left);
 }
@@ -179,8 +179,8 @@ static void warn_space(const struct api_view *view, const struct totals *t, json
 static void too_small(const struct totals *t, struct problem *p)
 {
 	problem_set(p, PROBLEM_STORE_TOO_SMALL,
-		    "what the members hold does not fit %llu keys and %llu bytes: this node has"
-		    " given up copying it, and is left out",
+		    "the cluster's data does not fit in %llu keys and %llu bytes, so this node "
+		    "abandoned catch-up and is excluded",
 		    (unsigned long long)t->keys_max, (unsigned long long)t->blob_bytes);
 }
 
@@ -232,17 +232,17 @@ static void warn_log_waits(const struct stats_region *r, json_t *list)
 		if (w->log_wait == STATS_WAIT_NONE)
 			continue;
 		problem_set(&p, PROBLEM_LOG_WAITS,
-			    "the log of worker %u has taken no new records for %u.%u s: %s; what is"
-			    " stored takes %u %% of what it can hold",
+			    "the log of worker %u has been stalled for %u.%u s: %s; live data uses "
+			    "%u%% of its usable capacity",
 			    i, w->log_wait_ds / 10, w->log_wait_ds % 10,
-			    disk ? "a write to its disk does not end"
-				 : "it makes room, which takes long",
+			    disk ? "a disk write has not completed"
+				 : "compaction is still freeing space",
 			    totals_log_permille(w) / 10);
 		if (!disk)
 			problem_cure(&p,
-				     "wait: it goes on by itself; if this comes again, delete"
-				     " keys, or raise [storage] wal_bytes at all nodes, and"
-				     " restart one after the other: cairnctl node restart");
+				     "writes resume automatically. If this recurs, delete keys, or "
+				     "raise [storage] wal_bytes on all nodes and restart them one "
+				     "at a time with cairnctl node restart");
 		add_problem(list, &p);
 	}
 }
@@ -260,8 +260,7 @@ static void warn_leaderless(const struct api_view *view, json_t *list)
 	if (n != 0)
 		warn(list, PROBLEM_LEADERLESS, "no leader is known for shards%s", shards);
 	else
-		warn(list, PROBLEM_LEADERLESS,
-		     "some shards copy what they lack, or have no leader");
+		warn(list, PROBLEM_LEADERLESS, "some shards are catching up or have no leader");
 }
 
 /* What the log lies on: whether it lasts, and whether it is as fast as it could be. */
@@ -271,30 +270,32 @@ static void warn_disk(const struct stats_region *r, json_t *list)
 
 	if (r->disk_note == MEDIUM_FORGETS) {
 		warn(list, PROBLEM_DISK_FORGETS,
-		     "the log is on %.20s, which is memory: nothing of it outlives the machine's"
-		     " next start",
+		     "the log is on %.20s, an in-memory file system, and will be lost at the next "
+		     "reboot",
 		     r->disk_type);
 		return;
 	}
 	if (r->disk_note == MEDIUM_UNSAFE) {
 		problem_set(&p, PROBLEM_DISK_FORGETS,
-			    "the log's file system, %.20s, is mounted with %.23s: it does not wait"
-			    " for the disk, and a power cut may take what was acknowledged",
+			    "the log's file system (%.20s) is mounted with %.23s and does not "
+			    "flush to disk, so a power failure can lose acknowledged writes",
 			    r->disk_type, r->disk_option);
 		problem_cure(&p, "mount it without %.23s", r->disk_option);
 		add_problem(list, &p);
 	}
 	if (r->disk_note == MEDIUM_COPIES) {
 		problem_set(&p, PROBLEM_DISK_BACKEND,
-			    "the log is on btrfs, which makes a copy at each write, by helper"
-			    " threads through the page cache: slower");
+			    "the log is on btrfs with copy-on-write, so writes take a slower path "
+			    "through kernel threads and the page cache");
 		problem_cure(&p,
-			     "with the node stopped, for each stream-N.wal of its data folder:"
-			     " touch new; chattr +C new; cat stream-N.wal > new; mv new"
-			     " stream-N.wal; or put the data on ext4 or xfs");
+			     "move the data to ext4 or xfs, or stop the node and run for each "
+			     "stream-N.wal in its data directory: touch new; chattr +C new; cat "
+			     "stream-N.wal > new; mv new stream-N.wal");
 		add_problem(list, &p);
 	} else if (!(r->disk_uring && r->disk_direct)) {
-		warn(list, PROBLEM_DISK_BACKEND, "the log on %.20s is written by %s%s: slower",
+		warn(list, PROBLEM_DISK_BACKEND,
+		     "the log on %.20s is written with %s%s, which is slower than io_uring with "
+		     "direct I/O",
 		     r->disk_type[0] ? r->disk_type : "its disk",
 		     r->disk_uring ? "io_uring" : "pwritev2",
 		     r->disk_direct ? "" : " through the page cache");
@@ -311,8 +312,8 @@ static void warn_name(const struct config *c, const struct control_status *s, js
 		    strcmp(self->name, c->node_name) != 0 &&
 		    strcmp(s->state.node[n].name, c->node_name) == 0)
 			warn(list, PROBLEM_NAME_TAKEN,
-			     "[node] name = \"%s\" is the name of node %u: the others call this one"
-			     " %.15s",
+			     "[node] name = \"%s\" is already used by node %u, so the cluster "
+			     "still calls this node %.15s",
 			     c->node_name, n, self->name);
 }
 
@@ -325,14 +326,14 @@ static void warn_place(const struct api_view *view, json_t *list)
 
 	if (known != 0)
 		warn(list, PROBLEM_OTHER_ADDRESS,
-		     "the cluster knows this node at %s, and its [net] address is %s now",
+		     "this node is registered at %s, but its [net] address is now %s",
 		     config_ip_text(known, told),
 		     config_ip_text(view->config->net_address.ip, there));
 	for (uint8_t n = 0; s && view->stray && n < NODES_MAX; n++)
 		if (view->stray[n] != 0 && s->state.node[n].want != WANT_NONE)
 			warn(list, PROBLEM_STRAY,
-			     "somebody at %s says to be node %u (%.15s), which the cluster knows at"
-			     " %s, and is not believed",
+			     "ignoring a sender at %s that claims to be node %u (%.15s), which is "
+			     "registered at %s",
 			     config_ip_text(view->stray[n], there), n, s->state.node[n].name,
 			     config_ip_text(s->state.node[n].ip, told));
 }
@@ -342,7 +343,7 @@ static void warn_pages(const struct config *c, json_t *list)
 	struct problem p;
 
 	problem_set(&p, PROBLEM_NO_HUGEPAGES,
-		    "too few huge pages were free: normal pages are used");
+		    "not enough huge pages were free, so the node uses normal pages");
 	config_machine_cure_pages(c, &p);
 	add_problem(list, &p);
 }
@@ -355,7 +356,7 @@ static void warn_node(const struct api_view *view, const struct totals *t, json_
 	if (r->state == DATAPLANE_DISK_FAILED)
 		warn_failed(r, t, list);
 	if (api_stalled(view, t))
-		warn(list, PROBLEM_DATAPLANE_STALLED, "a worker has made no round for %llu ms",
+		warn(list, PROBLEM_DATAPLANE_STALLED, "a worker has been stalled for %llu ms",
 		     (unsigned long long)((view->now_ns - t->updated_ns) / 1000000u));
 	if (totals_polling(r)) {
 		warn_log_waits(r, list);
@@ -366,7 +367,8 @@ static void warn_node(const struct api_view *view, const struct totals *t, json_
 	if (totals_polling(r) && view->leaderless)
 		warn_leaderless(view, list);
 	if (api_is_copying(view))
-		warn(list, PROBLEM_COPYING, "it was away for long, and copies %u shards",
+		warn(list, PROBLEM_COPYING,
+		     "the node is catching up on %u shards after a long absence",
 		     totals_copying(r));
 	warn_space(view, t, list);
 	if (totals_polling(r) && !r->memory_huge &&
@@ -386,10 +388,10 @@ static void say_copies(const struct api_view *view, json_t *list)
 	if (usual == 0)
 		return;
 	problem_set(&p, PROBLEM_FEW_COPIES,
-		    "copies_min is %u, and %u is usual for a cluster of this size: updates would go"
-		    " on with fewer members than a majority",
+		    "copies_min is %u, below the default of %u for a cluster of this size, so "
+		    "writes can continue on a minority of the data nodes",
 		    view->service->state.copies_min, usual);
-	problem_cure(&p, "cairnctl cluster copies %u; or leave it, if it is meant", usual);
+	problem_cure(&p, "unless this is intended, run: cairnctl cluster copies %u", usual);
 	add_problem(list, &p);
 }
 

@@ -99,7 +99,8 @@ static int provide(const struct capture *c, struct problem *p)
 
 	if (!c->tap)
 		return problem_set(p, PROBLEM_API_NO_SERVICE,
-				   "the dataplane does not run, or is of an earlier release");
+				   "the dataplane is not running, or its release does not support "
+				   "top and trace");
 	config_runtime_path(c->config, CTL_FILE_TAP, path);
 	int fd = open(path, O_RDWR | O_CLOEXEC);
 	int error = fd < 0 ? errno : ESTALE;
@@ -221,7 +222,7 @@ static json_t *answer_of(const struct capture *c, const char *schema, double see
 
 static void *fail_memory(struct problem *p)
 {
-	problem_set(p, PROBLEM_NO_MEMORY, "cairnd has no memory for it");
+	problem_set(p, PROBLEM_NO_MEMORY, "cairnd is out of memory");
 	problem_cure(p, "free some memory on that machine");
 	return NULL;
 }
@@ -277,9 +278,9 @@ json_t *capture_trace_end(struct capture *c, uint64_t number, uint64_t now_ns, u
 	json_t *answer;
 
 	if (!c->trace.spans || number != c->trace.number) {
-		problem_set(
-			p, PROBLEM_API_NO_TRACE,
-			"that trace is gone: another one took its place, or cairnd was restarted");
+		problem_set(p, PROBLEM_API_NO_TRACE,
+			    "the trace no longer exists: a newer trace replaced it, or cairnd "
+			    "restarted");
 		return NULL;
 	}
 	take_all(c, now_ns, TAP_RING_BYTES);

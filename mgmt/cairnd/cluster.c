@@ -223,8 +223,8 @@ void cluster_other_engine_text(const struct cluster_look *look, char out[PROBLEM
 	const char *cluster = engine_name(cluster_agreed(look)->engine);
 
 	snprintf(out, PROBLEM_TEXT_BYTES,
-		 "this node's data folder is formatted for engine %s, the cluster's is %s: it takes"
-		 " no part, and must be formatted with --engine %s",
+		 "this node is formatted for engine %s but the cluster uses %s; it cannot join "
+		 "until it is reformatted with --engine %s",
 		 engine_name(look->service->engine), cluster, cluster);
 }
 
@@ -340,6 +340,19 @@ static void member_holding(const struct cluster_look *look, uint8_t node, json_t
 	set(o, "uptime_ms", known ? json_integer((json_int_t)h->up_s * 1000) : json_null());
 }
 
+/* is_pending: the node is outside the view only because it has not joined for the first time. */
+static bool is_pending(const struct cluster_look *look, uint8_t node)
+{
+	const struct membership_node *n = &cluster_agreed(look)->node[node];
+	const char *state = cluster_node_state(look, node);
+
+	if (n->flags & (MEMBER_DRAINED | MEMBER_LEAVING | MEMBER_LEFT_OUT))
+		return false;
+	if (strcmp(state, CTL_NODE_DEAD) == 0)
+		return n->disk_id == 0;
+	return strcmp(state, CTL_NODE_OUT) == 0 && n->incarnation <= n->floor;
+}
+
 json_t *cluster_members_json(const struct cluster_look *look)
 {
 	json_t *list = json_array();
@@ -360,6 +373,7 @@ json_t *cluster_members_json(const struct cluster_look *look)
 			      (node->flags & MEMBER_DRAINED) != 0, "leader",
 			      look->service->leader == n);
 		set(o, "incarnation", text_u64(incarnation_of(look, n)));
+		set(o, "pending", json_boolean(is_pending(look, n)));
 		set(o, "evictions", json_integer(node->evictions));
 		set(o, "replaces", node->replaces ? json_integer(node->replaces - 1) : json_null());
 		member_measures(look, n, o);

@@ -61,17 +61,17 @@ static bool tell_late(const struct cluster_look *look, const struct reasons *r, 
 	uint8_t flags = s->node[node].flags;
 	bool late = stall_share(look->service->peer[node].usage.late) >= STALL_HIGH;
 	bool marked = (flags & MEMBER_LEFT_OUT) && (flags & MEMBER_LATE);
-	const char *then = ": it answers late";
+	const char *then = " and responds late";
 	char name[NODE_TEXT_BYTES];
 
 	if ((!late && !marked) || (flags & (MEMBER_DRAINED | MEMBER_LEAVING)))
 		return false;
 	if (s->node[node].want == WANT_DATA && !cluster_in(s->members | s->shadows, node))
-		then = ", and is left out: it comes back once it has been well for its hold-down";
+		then = " and is excluded until it has been healthy for its hold-down period";
 	else if (marked)
-		then = ": it leads no shard until it has been well for its hold-down";
-	tell(r, PROBLEM_SHORT_OF_CPU, "%s %s too little processor time%s",
-	     cluster_node_text(s, node, name), late ? "gets" : "got", then);
+		then = " and leads no shard until it has been healthy for its hold-down period";
+	tell(r, PROBLEM_SHORT_OF_CPU, "%s %s starved of CPU time%s",
+	     cluster_node_text(s, node, name), late ? "is" : "was", then);
 	return true;
 }
 
@@ -80,50 +80,55 @@ static void tell_node(const struct cluster_look *look, const struct reasons *r, 
 	const struct membership_state *s = cluster_agreed(look);
 	const char *state = cluster_node_state(look, node);
 	uint64_t age_ns = cluster_heard_age_ns(look, node);
-	char name[NODE_TEXT_BYTES], age[48] = "was not heard yet";
+	char name[NODE_TEXT_BYTES], age[48] = "has not responded yet";
 
 	if (cluster_heard(look, node) && !cluster_quorum(look))
 		return; /* nothing can be done about it before there is a majority */
 	cluster_node_text(s, node, name);
 	if (age_ns != CONTROL_NEVER)
-		snprintf(age, sizeof(age), "is silent: not heard for %llu ms",
+		snprintf(age, sizeof(age), "has not responded for %llu ms",
 			 (unsigned long long)(age_ns / 1000000));
 	if (!cluster_heard(look, node) && heard_elsewhere(look, node))
-		tell(r, PROBLEM_LINK_CUT, "%s %s; others hear it: the link is cut", name, age);
+		tell(r, PROBLEM_LINK_CUT, "%s %s, but other nodes can reach it: the link is down",
+		     name, age);
 	else if (!cluster_heard(look, node))
 		tell(r, PROBLEM_PEERS_NOT_LINKED, "%s %s%s", name, age,
 		     cluster_in(s->members, node) ? "; it is still a member" : "");
 	else if (strcmp(state, CTL_STATE_DISK_FAILED) == 0)
 		tell(r, PROBLEM_NODE_OUT,
-		     "the disk of %s failed, or is too small, or its store: its status says", name);
+		     "the disk of %s failed, or its log or store is too small; see that node's "
+		     "status",
+		     name);
 	else if (tell_late(look, r, node))
 		return;
 	else if (strcmp(state, CTL_NODE_OUT) == 0)
-		tell(r, PROBLEM_NODE_OUT, "%s is left out%s%s", name,
+		tell(r, PROBLEM_NODE_OUT, "%s is excluded from the view%s%s", name,
 		     s->node[node].flags & MEMBER_LEFT_OUT
 			     ? ": it was slow or unreachable, or its log or store is too small"
 			     : "",
-		     look->service->peer[node].holddown_ns ? "; comes back after its hold-down"
-							   : "");
+		     look->service->peer[node].holddown_ns
+			     ? "; it will rejoin after its hold-down period"
+			     : "");
 	else if (strcmp(state, CTL_NODE_DRAINED) == 0)
 		tell(r, PROBLEM_NODE_DRAINED, "%s is drained", name);
 	else if (strcmp(state, CTL_NODE_JOINING) == 0 || strcmp(state, CTL_NODE_LEARNER) == 0)
 		tell(r, PROBLEM_NODE_JOINING,
-		     s->node[node].want == WANT_WITNESS ? "%s does not vote yet"
-							: "%s copies data and is no member yet",
+		     s->node[node].want == WANT_WITNESS
+			     ? "%s does not vote yet"
+			     : "%s is catching up and is not a member yet",
 		     name);
 	else if (strcmp(state, CTL_NODE_LEAVING) == 0)
-		tell(r, PROBLEM_NODE_JOINING, "%s is on its way out for good%s", name,
-		     silent_voters(look) ? ": voters are silent, which may be what it waits for:"
-					   " start them, or remove them"
+		tell(r, PROBLEM_NODE_JOINING, "%s is being removed%s", name,
+		     silent_voters(look) ? "; unreachable voters may be blocking the removal, so "
+					   "start or remove them"
 					 : "");
 	else if (strcmp(state, CTL_STATE_WAITING) == 0)
-		tell(r, PROBLEM_NODE_JOINING, "%s is a member and cannot serve at the moment",
+		tell(r, PROBLEM_NODE_JOINING, "%s is a member but cannot serve at the moment",
 		     name);
 	else if (cluster_in(s->members, node) && (s->node[node].flags & MEMBER_LEFT_OUT))
 		tell(r, PROBLEM_NODE_OUT,
-		     "%s is slow, its disk or its links: until it has been well for its hold-down"
-		     " it leads no shard",
+		     "%s has a slow disk or network and leads no shard until it has been healthy "
+		     "for its hold-down period",
 		     name);
 }
 
@@ -136,10 +141,10 @@ static void tell_frames(const struct cluster_look *look, const struct reasons *r
 	if (p->mtu == 0 || p->mtu >= SQUEEZE_MTU)
 		return;
 	if (p->refused_bytes != 0)
-		snprintf(refused, sizeof(refused), ": an update of %u bytes was too large for them",
+		snprintf(refused, sizeof(refused), "; an update of %u bytes was too large to send",
 			 p->refused_bytes);
 	tell(r, PROBLEM_SMALL_FRAMES,
-	     "frames to %s carry %u bytes (MTU), the largest updates need %u%s",
+	     "the path MTU to %s is %u bytes, but the largest updates need %u%s",
 	     cluster_node_text(cluster_agreed(look), node, name), p->mtu, SQUEEZE_MTU, refused);
 }
 
@@ -151,7 +156,7 @@ static void tell_disconnected(const struct cluster_look *look, const struct reas
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (cluster_in(disconnected, n))
-			tell(r, PROBLEM_LINK_CUT, "%s does not hear %s: their link is cut",
+			tell(r, PROBLEM_LINK_CUT, "%s receives nothing from %s: the link is down",
 			     cluster_node_text(cluster_agreed(look), node, name),
 			     cluster_node_text(cluster_agreed(look), n, other));
 }
@@ -164,23 +169,26 @@ static void tell_whole(const struct cluster_look *look, const struct reasons *r)
 	bool led = look->service->leader < NODES_MAX;
 
 	if (strcmp(state, CTL_CLUSTER_NO_QUORUM) == 0)
-		tell(r, PROBLEM_NO_QUORUM, "no majority: this node hears %u of %u voters%s%s",
+		tell(r, PROBLEM_NO_QUORUM, "no quorum: this node can reach %u of %u voters%s%s",
 		     raft_bits(voters & cluster_heard_set(look)), raft_bits(voters),
-		     led ? "" : ", and no leader",
+		     led ? "" : " and knows no leader",
 		     led || !raft_conf_quorum(&look->service->conf, cluster_heard_set(look))
 			     ? ""
-			     : ": they elect one, or do not hear each other, or who has the newest"
-			       " log is not there: start all nodes; or they do not count this"
-			       " node: was its disk formatted anew?");
+			     : ". An election may be in progress, the voters may be unable to "
+			       "reach each other, or the node with the newest log may be down. If "
+			       "this node's disk was reformatted, its vote does not count");
 	else if (strcmp(state, CTL_CLUSTER_READ_ONLY) == 0)
-		tell(r, PROBLEM_READ_ONLY, "%u members%s, copies_min is %u: updates are refused",
-		     cluster_copies(look), s->engine == ENGINE_RAFT ? " live" : "", s->copies_min);
+		tell(r, PROBLEM_READ_ONLY,
+		     "writes are rejected: %u members%s, but copies_min is %u",
+		     cluster_copies(look), s->engine == ENGINE_RAFT ? " reachable" : "",
+		     s->copies_min);
 	else if (strcmp(state, CTL_CLUSTER_RECOVERING) == 0 && s->closed)
 		tell(r, PROBLEM_UNRESTORED,
-		     "the cluster was made for a backup: programs wait until that is restored");
+		     "the cluster was created with --for-backup and serves no clients until the "
+		     "backup is restored");
 	else if (strcmp(state, CTL_CLUSTER_RECOVERING) == 0)
 		tell(r, PROBLEM_RECOVERING,
-		     "the cluster starts from its disks: %u of %u voters heard",
+		     "the cluster is recovering from its disks: %u of %u voters reachable",
 		     raft_bits(voters & cluster_heard_set(look)), raft_bits(voters));
 }
 
@@ -199,18 +207,18 @@ static void tell_rivals(const struct cluster_look *look, const struct reasons *r
 		return;
 	if (look->service->rivals & CONTROL_WAITS)
 		tell(r, PROBLEM_TWO_CLUSTERS,
-		     "data of a cluster with this id are on %s, and the disk of this node is new:"
-		     " it does not found an empty cluster beside them",
+		     "data from a cluster with this ID exists on %s, so this newly formatted node "
+		     "will not bootstrap an empty cluster",
 		     names);
 	else if (cluster_is_apart(look))
 		tell(r, PROBLEM_TWO_CLUSTERS,
-		     "this node has data of a cluster that is unknown to %s, formatted as if there"
-		     " had been none: it gives up nothing, and takes no part",
+		     "this node has data from a cluster unknown to the newly formatted %s; it "
+		     "keeps its data and does not participate",
 		     names);
 	else
 		tell(r, PROBLEM_TWO_CLUSTERS,
-		     "data of an older cluster with this id are on %s: this cluster began without"
-		     " them, and leaves them alone",
+		     "data from an older cluster with this ID exists on %s; this cluster was "
+		     "bootstrapped without that data and leaves it untouched",
 		     names);
 }
 
@@ -221,14 +229,12 @@ static void tell_copies(const struct cluster_look *look, const struct reasons *r
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (look->service->peer[n].twin)
-			tell(r, PROBLEM_TWIN,
-			     "a second process with the same disk as %s wants to be that node:"
-			     " it is refused",
+			tell(r, PROBLEM_TWIN, "rejected a second process with the same disk as %s",
 			     cluster_node_text(cluster_agreed(look), n, name));
 	if (look->service->forgot)
 		tell(r, PROBLEM_OLD_COPY,
-		     "the data folder of this node is an older copy: it lacks what the node had"
-		     " promised, copies that, and votes again after it");
+		     "this node's data directory is an older copy that lacks acknowledged state; "
+		     "the node will vote again after catching up");
 }
 
 void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *context)
@@ -239,14 +245,13 @@ void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *
 		return;
 	if (cluster_agreed(look)->revision == 0 && look->service->forgot) {
 		tell(&r, PROBLEM_LOG_BEGUN_ANEW,
-		     "the log of this node was damaged: it waits for a majority of the others, to "
-		     "copy"
-		     " everything from them");
+		     "this node's log was damaged; the node is waiting for a majority of the other "
+		     "nodes to start a full state transfer");
 		return;
 	}
 	if (cluster_agreed(look)->revision == 0) {
 		tell(&r, PROBLEM_NOT_ADDED,
-		     "this node was formatted to join, and no cluster knows it");
+		     "this node was formatted with --join but has not been added to a cluster");
 		return;
 	}
 	if (!cluster_known(look))
@@ -264,20 +269,20 @@ void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *
 	}
 	if (strcmp(cluster_node_state(look, look->service->node), CTL_NODE_OTHER) == 0) {
 		tell(&r, PROBLEM_OTHER_DISK,
-		     "the cluster knows node %u with another disk: this one was formatted anew, or"
-		     " is an old one",
+		     "node %u is registered with a different disk; this disk was reformatted or is "
+		     "outdated",
 		     look->service->node);
 		return;
 	}
 	if (strcmp(cluster_node_state(look, look->service->node), CTL_NODE_REMOVED) == 0) {
-		tell(&r, PROBLEM_REMOVED, "this node was removed%s: it is none of the cluster's",
-		     cluster_is_of_another(look) ? ", and its number is another disk's" : "");
+		tell(&r, PROBLEM_REMOVED, "this node was removed from the cluster%s",
+		     cluster_is_of_another(look) ? ", and its ID now belongs to another disk" : "");
 		return; /* what it knows of the others is of before */
 	}
 	if (look->service->self == LIFE_REFUSED) {
 		tell(&r, PROBLEM_TWIN,
-		     "another process runs with the same disk as this one, as node %u: this one is"
-		     " refused, and takes no part",
+		     "another process with the same disk is already running as node %u, so the "
+		     "cluster rejects this one",
 		     look->service->node);
 		return;
 	}
@@ -306,8 +311,8 @@ void cluster_pauses(const struct cluster_look *look, cluster_warn *warn, void *c
 		    least_ns < look->config->timers_detect_us * 1000u)
 			continue;
 		tell(&r, PROBLEM_SHORT_OF_CPU,
-		     "%s got no processor time for %llu ms or more within the last minutes: others"
-		     " may take it for dead then",
+		     "%s got no CPU time for at least %llu ms in the last few minutes; such pauses "
+		     "can cause it to be presumed dead",
 		     cluster_node_text(cluster_agreed(look), n, name),
 		     (unsigned long long)(least_ns / 1000000u));
 	}

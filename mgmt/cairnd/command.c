@@ -22,9 +22,9 @@ const char *command_name(uint8_t verb)
 
 static int bad(struct problem *p, const char *name, const char *value, const char *wanted)
 {
-	problem_set(p, PROBLEM_API_ARGUMENT, "%s=%.60s: not %s", name, value ? value : "(missing)",
-		    wanted);
-	return problem_cure(p, "give %s %s", name, wanted);
+	problem_set(p, PROBLEM_API_ARGUMENT, "%s=%.60s: expected %s", name,
+		    value ? value : "(missing)", wanted);
+	return problem_cure(p, "set %s to %s", name, wanted);
 }
 
 static bool small_number(const char *text, uint8_t max, uint8_t *ret)
@@ -61,7 +61,7 @@ static int read_address(const struct http_request *request, const struct config_
 		return bad(p, "address", address, "an IPv4 address");
 	c->ip = ntohl(ip.s_addr);
 	if (!config_ip_is_host(c->ip) || is_edge(net, c->ip))
-		return bad(p, "address", address, "the address of a node's port");
+		return bad(p, "address", address, "a valid host address");
 	return 0;
 }
 
@@ -82,7 +82,7 @@ static int read_add(const struct http_request *request, const struct config_net_
 	c->want = want && strcmp(want, "witness") == 0 ? WANT_WITNESS : WANT_DATA;
 	c->member_flags = flag(request, "learner") ? MEMBER_LEARNER : 0;
 	if (replaces && !small_number(replaces, NODES_MAX - 1, &node))
-		return bad(p, "replaces", replaces, "the number of a node, 0 to 6");
+		return bad(p, "replaces", replaces, "a node ID from 0 to 6");
 	c->replaces = replaces ? (uint8_t)(node + 1) : 0;
 	return 0;
 }
@@ -105,9 +105,9 @@ int command_read(const struct http_request *request, const struct config_net_add
 		c.node = RAFT_NODE_ANY;
 	else if (c.verb != VERB_COPIES && c.verb != VERB_OPEN &&
 		 !small_number(node, NODES_MAX - 1, &c.node))
-		return bad(p, "node", node, "the number of a node, 0 to 6");
+		return bad(p, "node", node, "a node ID from 0 to 6");
 	if (c.verb == VERB_COPIES && !small_number(value, NODES_MAX, &c.value))
-		return bad(p, "value", value, "a number of copies, 1 to 7");
+		return bad(p, "value", value, "a replica count from 1 to 7");
 	if (c.verb == VERB_ADD)
 		rc = read_add(request, net, &c, p);
 	if (c.verb == VERB_ADDRESS)

@@ -43,16 +43,18 @@ static int check_port(const struct config_check *k)
 			return 0;
 		config_check_fail(k, "net.device", PROBLEM_NIC_UNUSABLE, "\"device\" = \"%s\": %s",
 				  device, error.text);
-		return problem_cure(k->p, "check, and start it, as the user that cairnd runs as");
+		return problem_cure(k->p,
+				    "run the check and start the node as the user that cairnd "
+				    "normally runs as");
 	}
 	config_check_fail(k, "net.device", PROBLEM_NIC_UNUSABLE, "\"device\" = \"%s\": %s", device,
 			  error.text);
 	if (strncmp(device, "pci:", 4) == 0)
 		return problem_cure(k->p,
-				    "write pci:DDDD:BB:DD.F with the address as 'lspci -D' "
-				    "shows it, and bind the card to vfio-pci");
+				    "use pci:DDDD:BB:DD.F with the address from 'lspci -D', and "
+				    "bind the NIC to vfio-pci");
 	if (strncmp(device, "af_", 3) == 0 && strlen(name) >= IFNAMSIZ)
-		return problem_cure(k->p, "the name of an interface has at most %u bytes",
+		return problem_cure(k->p, "use an interface name of at most %u bytes",
 				    IFNAMSIZ - 1u);
 	return -EINVAL;
 }
@@ -67,9 +69,10 @@ static int check_cores(const struct config_check *k)
 		if (exists("/sys/devices/system/cpu/cpu%s", number))
 			continue;
 		config_check_fail(k, "cpu.cores", PROBLEM_CONFIG_OUT_OF_RANGE,
-				  "\"cores\" names core %u, which this machine does not have",
+				  "\"cores\" lists core %u, which this machine does not have",
 				  cores->core[i]);
-		return problem_cure(k->p, "'lscpu' counts the cores; the first one is 0");
+		return problem_cure(k->p,
+				    "run 'lscpu' to list the cores, which are numbered from 0");
 	}
 	return 0;
 }
@@ -83,8 +86,8 @@ static int check_memory(const struct config_check *k)
 	if (wanted <= there || c->node_witness)
 		return 0;
 	return config_check_fail(k, "memory.value_bytes", PROBLEM_NO_MEMORY,
-				 "\"value_bytes\" and \"keys_max\" take %llu MiB and more, "
-				 "this machine has %llu",
+				 "\"value_bytes\" and \"keys_max\" need at least %llu MiB, but "
+				 "this machine has %llu MiB",
 				 (unsigned long long)(wanted >> 20),
 				 (unsigned long long)(there >> 20));
 }
@@ -104,7 +107,7 @@ static int check_room(const struct config_check *k)
 	if (wanted <= there)
 		return 0;
 	return config_check_fail(k, "storage.wal_bytes", PROBLEM_DISK_FULL,
-				 "the logs take %llu MiB, %s has room for %llu",
+				 "the logs need %llu MiB, but %s has only %llu MiB free",
 				 (unsigned long long)(wanted >> 20), c->node_data,
 				 (unsigned long long)(there >> 20));
 }
@@ -115,9 +118,8 @@ static int check_data(const struct config_check *k)
 
 	if (data[0] != '/') {
 		config_check_fail(k, "node.data", PROBLEM_DATA_UNUSABLE,
-				  "\"data\" = \"%s\" is another folder wherever cairnd is started",
-				  data);
-		return problem_cure(k->p, "write the whole path, from / on");
+				  "\"data\" = \"%s\" is a relative path", data);
+		return problem_cure(k->p, "use an absolute path");
 	}
 	if (access(data, F_OK) < 0 || access(data, R_OK | W_OK | X_OK) == 0)
 		return 0;
@@ -147,9 +149,10 @@ static int check_runtime(const struct config_check *k)
 		folder_of(path);
 	if (access(path, W_OK | X_OK) == 0 && stat(path, &st) == 0 && S_ISDIR(st.st_mode))
 		return 0;
-	return config_check_fail(k, "node.runtime", PROBLEM_RUNTIME_UNUSABLE,
-				 "\"runtime\" = \"%s\": %s is no folder that this user may write",
-				 k->c->node_runtime, path);
+	return config_check_fail(
+		k, "node.runtime", PROBLEM_RUNTIME_UNUSABLE,
+		"\"runtime\" = \"%s\": %s is not a directory that this user can write to",
+		k->c->node_runtime, path);
 }
 
 /* Nobody makes the folder of a socket that is elsewhere. */
@@ -164,7 +167,9 @@ static int check_socket(const struct config_check *k)
 		return 0;
 	config_check_fail(k, "control.socket", PROBLEM_RUNTIME_UNUSABLE,
 			  "\"socket\" = \"%s\": %s: %s", c->control_socket, path, strerror(errno));
-	return problem_cure(k->p, "make the folder %s for this user, or leave [control] socket out",
+	return problem_cure(k->p,
+			    "create the directory %s and make it writable by this user, or remove "
+			    "[control] socket",
 			    path);
 }
 
@@ -225,8 +230,8 @@ bool config_machine_lacks_pages(const struct config *c, struct problem *p)
 	if (there >= wanted)
 		return false;
 	problem_set(p, PROBLEM_NO_HUGEPAGES,
-		    "%llu huge pages are reserved, and this node takes %llu: it will do with normal"
-		    " memory, which is slower, and the cluster shows WARNINGS",
+		    "%llu huge pages are reserved but this node needs %llu; it will use slower "
+		    "normal pages, and the cluster status will be WARNINGS",
 		    there, (unsigned long long)wanted);
 	config_machine_cure_pages(c, p);
 	return true;
@@ -235,8 +240,9 @@ bool config_machine_lacks_pages(const struct config *c, struct problem *p)
 void config_machine_cure_pages(const struct config *c, struct problem *p)
 {
 	problem_cure(p,
-		     "echo vm.nr_hugepages=%llu > /etc/sysctl.d/cairn.conf; sysctl -p"
-		     " /etc/sysctl.d/cairn.conf; cairnctl node restart (more, if other programs"
-		     " use some); or accept slower memory with [memory] hugepages = \"never\"",
+		     "echo vm.nr_hugepages=%llu > /etc/sysctl.d/cairn.conf; sysctl -p "
+		     "/etc/sysctl.d/cairn.conf; cairnctl node restart (reserve more if other "
+		     "applications use huge pages). To accept slower memory instead, set [memory] "
+		     "hugepages = \"never\"",
 		     (unsigned long long)config_machine_pages(c));
 }

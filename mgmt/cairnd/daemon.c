@@ -154,8 +154,8 @@ static void note_port(struct daemon *d)
 		problem_set(&d->port, PROBLEM_NIC_UNUSABLE, "[net] device \"%s\": %s",
 			    d->config.net_device, error.text);
 		problem_cure(&d->port,
-			     "bring it back, or correct [net] device: the node waits for"
-			     " it, and opens it by itself");
+			     "restore the port or correct [net] device; the node opens the port "
+			     "automatically when it appears");
 	}
 	daemon_add_event(d, missing ? "port_missing" : "port_back",
 			 missing ? d->port.text : d->config.net_device);
@@ -180,7 +180,7 @@ static void keep_listening(struct daemon *d)
 	if (rc == 0)
 		return;
 	problem_set(&d->metrics.problem, PROBLEM_METRICS_LISTEN,
-		    "[metrics] listen: cannot listen at %s: %s", config_endpoint_text(at, where),
+		    "[metrics] listen: cannot listen on %s: %s", config_endpoint_text(at, where),
 		    strerror(-rc));
 	if (!said)
 		log_problem(LOG_LEVEL_WARNING, "listen", &d->metrics.problem);
@@ -206,15 +206,16 @@ static void watch(struct daemon *d)
 	if (s->pid != 0)
 		read_settings(d);
 	if (s->pid != 0)
-		snprintf(text, sizeof(text), "the dataplane of %s runs as process %d",
+		snprintf(text, sizeof(text), "the dataplane of %s is running as process %d",
 			 d->config.node_name, s->pid);
 	else if (s->returning && s->state == SUPERVISOR_WAITING)
-		snprintf(text, sizeof(text), "the dataplane of %s ended: the cluster left it out",
+		snprintf(text, sizeof(text),
+			 "the dataplane of %s exited because it was excluded from the view",
 			 d->config.node_name);
 	else
-		snprintf(text, sizeof(text), "the dataplane of %s ended: %.100s",
+		snprintf(text, sizeof(text), "the dataplane of %s exited: %.100s",
 			 d->config.node_name,
-			 s->failure.id != PROBLEM_NONE ? s->failure.text : "by request");
+			 s->failure.id != PROBLEM_NONE ? s->failure.text : "stop requested");
 	daemon_add_event(d, s->pid != 0 ? "dataplane_started" : "dataplane_ended", text);
 	d->seen_pid = s->pid;
 }
@@ -372,7 +373,7 @@ static int make_runtime(const struct config *c, struct problem *p)
 	}
 	if (mkdir(part, 0750) == 0 || errno == EEXIST)
 		return 0;
-	return problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: cannot make folder: %s", part,
+	return problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: cannot create directory: %s", part,
 			   strerror(errno));
 }
 
@@ -388,8 +389,8 @@ static int take_lock(const struct config *c, struct problem *p)
 	if (rc != -EBUSY)
 		return problem_set(p, rc == -ENOSPC ? PROBLEM_DISK_FULL : PROBLEM_RUNTIME_UNUSABLE,
 				   "%s: cannot lock: %s", path, strerror(-rc));
-	problem_set(p, PROBLEM_ALREADY_RUNNING, "cairnd of this node runs already, as process %d",
-		    pid);
+	problem_set(p, PROBLEM_ALREADY_RUNNING,
+		    "cairnd is already running for this node as process %d", pid);
 	return problem_cure(p, "stop process %d first, or use its socket %s", pid,
 			    c->control_socket);
 }

@@ -50,7 +50,7 @@ void down_sender_open(struct down_sender *s, const struct config *config)
 	s->fd = open_socket(&config->control_listen);
 	if (s->fd >= 0)
 		return;
-	problem_set(&s->problem, PROBLEM_CONTROL_LISTEN, "cannot listen at %s: %s",
+	problem_set(&s->problem, PROBLEM_CONTROL_LISTEN, "cannot listen on %s: %s",
 		    config_endpoint_text(&config->control_listen, where), strerror(-s->fd));
 	log_problem(LOG_LEVEL_WARNING, "listen", &s->problem);
 	s->fd = -1;

@@ -54,8 +54,8 @@ static int clear_path(const struct sockaddr_un *address, struct problem *p)
 				   strerror(errno));
 	}
 	if (!S_ISSOCK(st.st_mode)) {
-		problem_set(p, PROBLEM_SOCKET_TAKEN, "%s exists and is no socket", path);
-		return problem_cure(p, "move it away, or set another [control] socket");
+		problem_set(p, PROBLEM_SOCKET_TAKEN, "%s exists and is not a socket", path);
+		return problem_cure(p, "move the file, or set a different [control] socket");
 	}
 	int rc = connected(address);
 	if (rc == 1)

@@ -30,19 +30,20 @@ void must_failed(const char *expression, const char *file, int line)
 static void usage(FILE *out)
 {
 	fputs("usage: cairnd -c FILE [-n] [--dataplane PROGRAM] [--exit-on-failure]\n"
-	      "  -c, --config FILE             configuration of the node\n"
+	      "  -c, --config FILE             node configuration file\n"
 	      "  -n, --check                   check the configuration and exit\n"
-	      "      --dataplane PROGRAM       cairn-dataplane; default: the one beside cairnd\n"
-	      "      --exit-on-failure         exit with code 1, not stay to say why, when the\n"
-	      "                                dataplane fails for what waiting cannot cure\n"
-	      "      --show-config             every setting in force with that file, and exit\n"
-	      "      --print-config-reference  every key, its default and its meaning\n"
-	      "      --foreground              accepted; cairnd always stays in the foreground\n"
+	      "      --dataplane PROGRAM       path of cairn-dataplane (default: next to cairnd)\n"
+	      "      --exit-on-failure         exit with code 1 if the dataplane fails "
+	      "permanently\n"
+	      "                                (default: keep running and report the failure)\n"
+	      "      --show-config             print the effective settings and exit\n"
+	      "      --print-config-reference  print every key with its default and description\n"
+	      "      --foreground              ignored; cairnd always runs in the foreground\n"
 	      "      --version                 print the version\n"
-	      "  -h, --help                    this text\n"
-	      "Signals: TERM, INT stop the dataplane and exit; QUIT exits, the dataplane goes on;\n"
-	      "HUP reads the [[peer]] blocks, [metrics] and [redis] anew.\n"
-	      "Exit: 0 done, 1 failed, 2 usage or configuration error.\n",
+	      "  -h, --help                    show this help\n"
+	      "Signals: TERM and INT stop the dataplane and exit. QUIT exits and leaves the\n"
+	      "dataplane running. HUP reloads the [[peer]] blocks, [metrics] and [redis].\n"
+	      "Exit codes: 0 success, 1 failure, 2 usage or configuration error.\n",
 	      out);
 }
 
@@ -146,8 +147,8 @@ static int check_machine(const struct config *c, const char *file)
 		if (config_machine_is_home(c))
 			return CTL_EXIT_USAGE;
 		fprintf(stderr,
-			"  that does not count: %s is not here, so this may be meant for "
-			"another machine\n",
+			"  ignored: %s does not exist, so this file may be meant for another "
+			"machine\n",
 			c->node_data);
 	}
 	if (config_machine_lacks_pages(c, &problem))

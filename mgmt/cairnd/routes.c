@@ -56,7 +56,8 @@ static unsigned get_command(struct daemon *d, const struct http_request *request
 	bool done = service_answer(&d->service, number, &answer, &known);
 
 	if (!known) {
-		problem_set(&p, PROBLEM_COMMAND_UNKNOWN, "nothing is known of command %u", number);
+		problem_set(&p, PROBLEM_COMMAND_UNKNOWN, "there is no record of command %u",
+			    number);
 		return refuse(&p, 404, body);
 	}
 	enum problem_id id = done ? cluster_result_problem(answer.code) : PROBLEM_NONE;
@@ -64,9 +65,11 @@ static unsigned get_command(struct daemon *d, const struct http_request *request
 		problem_set(&p, id, "%s", cluster_result_text(answer.code));
 		if (answer.code == COMMAND_BAD && d->service.command_verb == VERB_ADDRESS) {
 			problem_set(&p, id,
-				    "refused: the node that leads is of an older release,"
-				    " which does not know this command");
-			problem_cure(&p, "cairnctl leader transfer to a node of this release");
+				    "refused: the leader runs an older release that does not "
+				    "support this command");
+			problem_cure(&p,
+				     "move leadership to an upgraded node with cairnctl leader "
+				     "transfer");
 		}
 		return refuse(&p, 409, body);
 	}
@@ -133,14 +136,17 @@ static unsigned post_audit(struct daemon *d, const struct http_request *request,
 	struct problem p;
 
 	if (!by || !*by || !what || !*what) {
-		problem_set(&p, PROBLEM_API_ARGUMENT, "by and text: who does what");
+		problem_set(&p, PROBLEM_API_ARGUMENT,
+			    "the arguments 'by' (operator name) and 'text' (command) are required");
 		return refuse(&p, 400, body);
 	}
 	snprintf(text, sizeof(text), "%.31s: %s", by, what);
 	daemon_add_event(d, "operator", text);
 	if (!events_record(&d->service.events)) {
-		problem_set(&p, PROBLEM_API_REFUSED, "the log of cairnd takes no more lines");
-		problem_cure(&p, "see whether its disk is full, and its reader runs");
+		problem_set(&p, PROBLEM_API_REFUSED, "cairnd cannot write to its log");
+		problem_cure(
+			&p,
+			"check that the disk has free space and that the log collector is running");
 		return refuse(&p, 500, body);
 	}
 	daemon_look(d, &view);
@@ -230,15 +236,15 @@ static unsigned handle(struct daemon *d, const struct route *table,
 			route = r;
 	}
 	if (!path_known) {
-		problem_set(&p, PROBLEM_API_NO_SUCH_PATH, "there is no %.200s", request->path);
+		problem_set(&p, PROBLEM_API_NO_SUCH_PATH, "unknown path %.200s", request->path);
 		if (table == routes_of_strangers)
-			problem_cure(
-				&p,
-				"GET /, /metrics, /v1/health; all else is on the control socket");
+			problem_cure(&p,
+				     "this port serves GET /, /metrics and /v1/health; use the "
+				     "control socket for other paths");
 		return refuse(&p, 404, body);
 	}
 	if (!route) {
-		problem_set(&p, PROBLEM_API_METHOD, "%s does not take %.20s", request->path,
+		problem_set(&p, PROBLEM_API_METHOD, "%s does not support %.20s", request->path,
 			    request->method);
 		return refuse(&p, 405, body);
 	}

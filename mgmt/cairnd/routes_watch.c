@@ -142,9 +142,10 @@ static json_t *begin_trace(struct daemon *d, const struct http_request *request,
 
 	if (ms == 0 || ms > CAPTURE_TRACE_MS_MAX || filter.slower_us == UINT64_MAX ||
 	    (key && !read_key(key, &filter))) {
-		problem_set(p, PROBLEM_API_ARGUMENT,
-			    "for_ms: 1 to %u; slower_us: a number; key: 1 to %u bytes, in hex",
-			    CAPTURE_TRACE_MS_MAX, KEY_BYTES_MAX);
+		problem_set(
+			p, PROBLEM_API_ARGUMENT,
+			"for_ms must be 1 to %u, slower_us a number, and key 1 to %u bytes in hex",
+			CAPTURE_TRACE_MS_MAX, KEY_BYTES_MAX);
 		return NULL;
 	}
 	if (capture_trace(&d->capture, &filter, now, now + ms * 1000000, p) < 0)

@@ -170,7 +170,7 @@ static void audit(struct service *s)
 	if (s->status.state.revision == 0 || s->status.state.unsafe == s->unsafe)
 		return;
 	s->unsafe = s->status.state.unsafe;
-	snprintf(text, sizeof(text), "unsafe recoveries of this cluster since its format: %u",
+	snprintf(text, sizeof(text), "unsafe recoveries since this cluster was created: %u",
 		 s->unsafe);
 	events_add(&s->events, unix_ns(), "unsafe_recovery", -1, text);
 	events_log(&s->events);
@@ -214,13 +214,13 @@ uint32_t service_command(struct service *s, const struct membership_command *com
 
 	if (!s->region || !s->known) {
 		problem_set(p, PROBLEM_API_NO_SERVICE,
-			    "the view service of this node does not run");
+			    "the view service is not running on this node");
 		return 0;
 	}
 	/* The service answers within an election or so; what it never answers is given up. */
 	if (s->command != 0 && now_ns - s->command_ns < SERVICE_ANSWER_NS &&
 	    !control_answer(s->region, s->command, &answer)) {
-		problem_set(p, PROBLEM_COMMAND_BUSY, "another command has no answer yet");
+		problem_set(p, PROBLEM_COMMAND_BUSY, "another command is still in progress");
 		return 0;
 	}
 	s->command = control_command(s->region, command);
@@ -245,8 +245,9 @@ void service_peer_down(struct service *s, uint8_t node, uint32_t incarnation)
 		return;
 	s->peer_down[node] = incarnation;
 	control_peer_down(s->region, node, incarnation);
-	snprintf(text, sizeof(text), "node %u (%.15s): incarnation %u was reaped, says its cairnd",
-		 node, name, incarnation);
+	snprintf(text, sizeof(text),
+		 "node %u (%.15s): its cairnd reports that incarnation %u has exited", node, name,
+		 incarnation);
 	events_add(&s->events, unix_ns(), "obituary", node, text);
 	events_log(&s->events);
 }

@@ -191,12 +191,13 @@ static bool in_use(struct supervisor *s, uint64_t now_ns)
 	if (pid <= 0 || (kill(pid, 0) < 0 && errno == ESRCH))
 		return false;
 	problem_set(&s->failure, PROBLEM_ALREADY_RUNNING,
-		    "%.300s is in use by process %d, no dataplane of this configuration",
+		    "%.300s is in use by process %d, which was not started with this configuration",
 		    s->config->node_data, pid);
-	problem_cure(&s->failure,
-		     "stop process %d first; if it is this node's dataplane, use the [node] runtime"
-		     " it has; or give this node a data folder of its own",
-		     pid);
+	problem_cure(
+		&s->failure,
+		"stop process %d first, or give this node its own data directory. If the process "
+		"is this node's dataplane, use the [node] runtime that it was started with",
+		pid);
 	s->quick_deaths++;
 	pause_for(s, now_ns);
 	return true;
@@ -223,7 +224,8 @@ static int launch(struct supervisor *s, uint64_t now_ns)
 		problem_set(&s->failure, PROBLEM_PROGRAM_MISSING, "cannot start %s: %s", s->program,
 			    strerror(-rc));
 		if (s->kind == SUPERVISE_REDIS)
-			problem_cure(&s->failure, "install cairn-redis beside cairnd");
+			problem_cure(&s->failure,
+				     "install cairn-redis in the same directory as cairnd");
 		log_problem(LOG_LEVEL_ERROR, "start_failed", &s->failure);
 		s->quick_deaths++;
 		pause_for(s, now_ns);
@@ -305,19 +307,19 @@ static void describe_end(struct supervisor *s, const siginfo_t *info)
 	    supervise_last_words(s, &s->failure))
 		return;
 	if (s->attached)
-		problem_set(&s->failure, id, "%s (pid %d) ended", name, s->pid);
+		problem_set(&s->failure, id, "%s (pid %d) exited", name, s->pid);
 	else if (info->si_code == CLD_EXITED)
-		problem_set(&s->failure, id, "%s (pid %d) ended with exit code %d", name, s->pid,
-			    info->si_status);
+		problem_set(&s->failure, id, "%s (pid %d) terminated with exit code %d", name,
+			    s->pid, info->si_status);
 	else
 		problem_set(&s->failure, id, "%s (pid %d) was killed by signal %d (%s)", name,
 			    s->pid, info->si_status, strsignal(info->si_status));
 	if (s->kind == SUPERVISE_DATAPLANE && !s->attached && info->si_code == CLD_KILLED &&
 	    info->si_status == SIGKILL)
-		problem_cure(&s->failure,
-			     "if nobody did that, the machine or its container was"
-			     " short of memory: kernel messages tell; give it more, or"
-			     " lower [memory] at all nodes");
+		problem_cure(
+			&s->failure,
+			"unless an operator killed it, the machine or container ran out of memory. "
+			"Check the kernel log, then add memory or lower [memory] on all nodes");
 }
 
 /* Trying again helps against a missing link or a busy file, not against a wrong configuration. */

@@ -35,12 +35,12 @@ static int check_free(const json_t *answer, uint64_t node, const char *address)
 		if (members_number(member) != node && !same)
 			continue;
 		snprintf(cure, sizeof(cure),
-			 "choose another; or, if that node is lost for good, first: cairnctl member"
-			 " remove %u",
+			 "choose another one. If that node is permanently lost, first run: "
+			 "cairnctl member remove %u",
 			 (unsigned)members_number(member));
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315", cure,
-				   "the %s is that of node %u (%s) already",
-				   same ? "address" : "number", (unsigned)members_number(member),
+				   "the %s is already used by node %u (%s)",
+				   same ? "address" : "ID", (unsigned)members_number(member),
 				   ask_text(member, "name", "-"));
 	}
 	return CTL_EXIT_OK;
@@ -56,14 +56,13 @@ int add_node(const struct ctl_call *call, const struct new_node *add)
 		return rc;
 	uint64_t node = add->node < NODES_MAX ? add->node : members_free(answer);
 	if (members_find(answer, add->name))
-		rc = output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0315",
-			"choose another name: cairnctl member list; or, if that node is lost for"
-			" good, first: cairnctl member remove NODE",
-			"the cluster has a node of the name '%s'", add->name);
+		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
+				 "choose another name (see cairnctl member list). If that node is "
+				 "permanently lost, first run: cairnctl member remove NODE",
+				 "the cluster already has a node named '%s'", add->name);
 	else if (node == NODES_MAX)
 		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0607", "cairnctl member remove NODE",
-				 "the cluster has %u nodes already", NODES_MAX);
+				 "the cluster already has the maximum of %u nodes", NODES_MAX);
 	else
 		rc = check_free(answer, node, add->address);
 	if (add->replaces >= 0)
@@ -72,10 +71,10 @@ int add_node(const struct ctl_call *call, const struct new_node *add)
 		 (unsigned)node, add->name, add->address, add->witness ? "witness" : "data",
 		 add->learner ? "&learner=1" : "", replaces);
 	snprintf(hint, sizeof(hint),
-		 "node %u has not been heard yet. Its machine needs the packages, and another"
-		 " node's configuration, in which are its own\n"
+		 "node %u has not responded yet. Install Cairn on its machine, copy another node's "
+		 "configuration and set:\n"
 		 "  [node] id = %u, name = \"%s\"%s; [net] device, address = \"%s/..\"\n"
-		 "then, there: cairnctl cluster init --join --engine %s "
+		 "then run there: cairnctl cluster init --join --engine %s "
 		 "--config " CTL_CONFIG_PACKAGED "; systemctl start cairn",
 		 (unsigned)node, (unsigned)node, add->name, add->witness ? ", witness = true" : "",
 		 add->address, ask_text(json_object_get(answer, CTL_FIELD_CLUSTER), "engine", "E"));

@@ -10,10 +10,10 @@
 
 static const struct ctl_option common_options[] = {
 	{ "output", "table|json|plain",
-	  "format of the data (default: table on a terminal, else plain)", 'o' },
-	{ "no-header", NULL, "no heading line", 'H' },
-	{ "host", "[USER@]NAME", "run it on that machine, by ssh (CAIRN_HOST)", 0 },
-	{ "help", NULL, "this help", 'h' },
+	  "output format (default: table on a terminal, otherwise plain)", 'o' },
+	{ "no-header", NULL, "omit the header line", 'H' },
+	{ "host", "[USER@]NAME", "run the command on this host over SSH (CAIRN_HOST)", 0 },
+	{ "help", NULL, "show this help", 'h' },
 	{ 0 },
 };
 
@@ -120,7 +120,7 @@ static int fail_option(const struct ctl_command *command, const char *word)
 		snprintf(cure, sizeof(cure), "cairnctl help%s%s", command ? " " : "",
 			 command ? command->path : "");
 	return output_fail(CTL_EXIT_USAGE, "CAIRN-0702", cure, "unknown option '%s'%s%s", word,
-			   command ? " of " : "", command ? command->path : "");
+			   command ? " for " : "", command ? command->path : "");
 }
 
 static int fail_command(const struct ctl_command *table, const char *path)
@@ -164,7 +164,7 @@ static int parse_option(struct ctl_call *call, int argc, char **argv, int *index
 				   o->value ? "needs a value: " : "takes no value",
 				   o->value ? o->value : "");
 	if (call->option_count == CTL_OPTIONS_MAX)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0703", "give each option once",
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0703", "specify each option only once",
 				   "more than %u options", CTL_OPTIONS_MAX);
 	call->option[call->option_count] = o;
 	call->value[call->option_count++] = value ? value : "";
@@ -203,7 +203,7 @@ static int parse_common(struct ctl_call *call)
 	call->no_header = args_option(call, "no-header") != NULL;
 	if (!output_format(output, &call->format))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0704", "use table, json or plain",
-				   "output format '%s' does not exist", output);
+				   "unknown output format '%s'", output);
 	return CTL_EXIT_OK;
 }
 
@@ -218,8 +218,9 @@ static int check_count(const struct ctl_call *call, unsigned count)
 		 c->arguments);
 	if (c->argument_max != c->argument_min)
 		snprintf(most, sizeof(most), " to %u", c->argument_max);
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0705", cure, "%s got %u argument%s, wants %u%s",
-			   c->path, count, count == 1 ? "" : "s", c->argument_min, most);
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0705", cure,
+			   "%s got %u argument%s, expected %u%s", c->path, count,
+			   count == 1 ? "" : "s", c->argument_min, most);
 }
 
 int args_parse(const struct ctl_command *table, int argc, char **argv, struct ctl_call *ret_call)
@@ -354,21 +355,21 @@ static int fail_value(const char *name, const char *text, struct ctl_range range
 	char low[32], high[32], cure[96];
 	uint64_t parsed;
 
-	snprintf(cure, sizeof(cure), "give a value from %s to %s",
+	snprintf(cure, sizeof(cure), "use a value from %s to %s",
 		 unit_text(suffixes, range.min, low), unit_text(suffixes, range.max, high));
 	if (suffixes == suffix_time && range.max > ENDLESS_NS &&
 	    !parse_suffixed(text, suffixes, &parsed))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
-				   "give a number and its unit, as in 30s, 10m or 2h",
-				   "--%s '%s' is no span of time", name, text);
+				   "use a number with a unit, such as 30s, 10m or 2h",
+				   "--%s '%s' is not a valid duration", name, text);
 	if (suffixes == suffix_time && naked)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
-				   "write the unit: us, ms, s, m or h, as in 500ms or 5s",
+				   "add a unit (us, ms, s, m or h), as in 500ms or 5s",
 				   "--%s '%s' has no unit", name, text);
 	return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", cure, "--%s '%s' is not %s", name, text,
-			   suffixes == suffix_time    ? "a time in this range"
-			   : suffixes == suffix_bytes ? "a size in this range"
-						      : "a number in this range");
+			   suffixes == suffix_time    ? "a duration in the allowed range"
+			   : suffixes == suffix_bytes ? "a size in the allowed range"
+						      : "a number in the allowed range");
 }
 
 static int option_value(const struct ctl_call *call, const char *name, struct ctl_range range,
@@ -452,9 +453,9 @@ int args_help(const struct ctl_command *table, const char *path, FILE *out)
 	fprintf(out, "usage: cairnctl COMMAND [ARGUMENTS] [OPTIONS]\n\ncommands:\n");
 	help_list(table, path, out);
 	fprintf(out,
-		"\n'cairnctl help COMMAND' tells more. Exit codes: 0 done, 1 failed, 2 usage,\n"
-		"3 not found, 4 denied, 5 conflict, 6 unreachable, 7 outcome unknown, "
-		"8 warnings.\n");
+		"\nRun 'cairnctl help COMMAND' for details.\n"
+		"Exit codes: 0 success, 1 failure, 2 usage error, 3 not found, 4 denied,\n"
+		"5 conflict, 6 unreachable, 7 outcome unknown, 8 warnings.\n");
 	return CTL_EXIT_OK;
 }
 

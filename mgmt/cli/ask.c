@@ -92,10 +92,10 @@ int ask_sockets(const struct ctl_call *call, json_t **ret_sockets)
 	*ret_sockets = NULL;
 	if (host_look(&word))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0601", word.cure, "%s", word.text);
-	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0601",
-			   "cairnctl lab up; or start cairnd; or name its --socket",
-			   "no control daemon: no lab in '%s' and no socket in %s", dir,
-			   CTL_RUNTIME_DEFAULT);
+	return output_fail(
+		CTL_EXIT_UNREACHABLE, "CAIRN-0601",
+		"start cairnd, specify its --socket, or create a test cluster with cairnctl lab up",
+		"cannot find cairnd: no lab in '%s' and no socket in %s", dir, CTL_RUNTIME_DEFAULT);
 }
 
 int ask_fail_silent(const struct ctl_call *call)
@@ -109,15 +109,15 @@ int ask_fail_silent(const struct ctl_call *call)
 		return rc;
 	if (args_option(call, "hosts"))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602",
-				   "cairnctl --host HOST status says why",
-				   "no daemon answers at '%s'", args_option(call, "hosts"));
+				   "run 'cairnctl --host HOST status' to see the cause",
+				   "no cairnd is responding at '%s'", args_option(call, "hosts"));
 	if (path)
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602", "start its cairnd",
-				   "no daemon answers at '%s'", path);
+		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602", "start cairnd",
+				   "no cairnd is responding at '%s'", path);
 	if (!lab_file_exists(dir) && host_look(&word))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602", word.cure, "%s", word.text);
 	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602",
-			   "cairnctl lab status; cairnctl lab start", "no daemon answers");
+			   "cairnctl lab status; cairnctl lab start", "no cairnd is responding");
 }
 
 json_t *ask_all(const json_t *sockets, const char *path, uint32_t *ret_answered)
@@ -217,7 +217,7 @@ int ask_cluster(const struct ctl_call *call, json_t **ret_answer)
 	if (answered == 0)
 		return ask_fail_silent(call);
 	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0603", "cairnctl status",
-			   "no node that answers knows of a cluster");
+			   "none of the responding nodes has cluster information");
 }
 
 /* local_ports: of that answer, if they are the same ports here; NULL. */
@@ -394,8 +394,8 @@ static int try_long(const struct ctl_call *call, struct attempt *a, json_t **ans
 		if (!not_now(a, rc) || now_ms + (now_ms - began_ms) + RETRY_MS >= a->end_ms)
 			break;
 		if (!told)
-			output_note("not agreed on yet, trying again: %s",
-				    ask_text(a->error, CTL_FIELD_TEXT, "no answer"));
+			output_note("not committed yet, retrying: %s",
+				    ask_text(a->error, CTL_FIELD_TEXT, "no response"));
 		told = true;
 		clock_sleep_ms(RETRY_MS);
 		ask_elsewhere(a, sockets, answer);
@@ -422,7 +422,7 @@ int ask_command(const struct ctl_call *call, const json_t *answer, const char *a
 		rc = exit_of(id);
 	if (rc == CTL_EXIT_UNKNOWN)
 		output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0313", "cairnctl member list; cairnctl events",
-			    "no answer in time: it may or may not have been done");
+			    "timed out; the command may or may not have been applied");
 	else if (rc != CTL_EXIT_OK)
 		output_fail((enum ctl_exit)rc, id, ask_text(a.error, CTL_FIELD_CURE, NULL), "%s",
 			    ask_text(a.error, CTL_FIELD_TEXT, "refused"));

@@ -11,8 +11,8 @@ int backup_file_fail(const char *path, const struct backup_reader *r, int rc)
 
 	backup_reason(r, rc, text);
 	return output_fail(rc == -ENOENT ? CTL_EXIT_NOT_FOUND : CTL_EXIT_FAILED, "CAIRN-0433",
-			   "take another file; cairnutil verify FILE checks one", "'%s': %s", path,
-			   text);
+			   "use a different backup; cairnutil verify FILE checks its integrity",
+			   "'%s': %s", path, text);
 }
 
 int backup_file_above(const struct ctl_call *call, uint64_t *ret_above, uint64_t *ret_cluster)

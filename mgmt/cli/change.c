@@ -40,8 +40,8 @@ static void progress(const struct change_goal *goal, const json_t *answer, char 
 
 	if (goal->node >= NODES_MAX)
 		return;
-	snprintf(now, sizeof(now), "%s %s", ask_text(member, "role", "gone"),
-		 ask_text(member, CTL_FIELD_STATE, ""));
+	snprintf(now, sizeof(now), "%s%s%s", member ? members_display_role(member) : "removed",
+		 member ? " " : "", member ? members_display_state(member) : "");
 	if (strcmp(now, last) == 0)
 		return;
 	memcpy(last, now, NAME_TEXT);
@@ -75,8 +75,8 @@ int change_options(const struct ctl_call *call)
 	int rc = read_wait(call, &unused_ns);
 
 	if (!rc && args_option(call, "witness") && args_option(call, "learner"))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608", "leave one of them out",
-				   "--witness and --learner: a witness has nothing to learn");
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608", "use only one of these options",
+				   "--witness and --learner are mutually exclusive");
 	return rc ? rc : ask_timeout(call, &unused_ns);
 }
 
@@ -123,14 +123,31 @@ int change_await(const struct ctl_call *call, struct change_goal *goal)
 	if (ended == ENDED_DONE)
 		return CTL_EXIT_OK;
 	if (ended == ENDED_COUNTERMANDED)
-		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0610", "cairnctl events; cairnctl member list",
-			"agreed on, and taken back by a later command before it was done: node %u",
-			(unsigned)goal->node);
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0610",
+				   "cairnctl events; cairnctl member list",
+				   "the change to node %u was committed, but a later command "
+				   "cancelled it before it completed",
+				   (unsigned)goal->node);
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0605", "cairnctl status; cairnctl events",
-			   "agreed on, but not done after %" PRIu64
-			   " ms: it goes on by itself as soon as it can",
+			   "the change was committed but is not complete after %" PRIu64
+			   " ms; it continues in the background",
 			   clock_now_ms() - started);
+}
+
+/* done_text: the display form of a "done" value. The JSON values are a stable interface. */
+static const char *done_text(const char *done)
+{
+	static const char *const texts[][2] = {
+		{ "agreed on", "committed" },
+		{ "a member again", "back in service" },
+		{ "found there", "reachable at the new address" },
+		{ "open for programs", "open to clients" },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+		if (strcmp(done, texts[i][0]) == 0)
+			return texts[i][1];
+	return done;
 }
 
 int change_report(const struct ctl_call *call, const char *what, uint64_t started_ms)
@@ -143,7 +160,7 @@ int change_report(const struct ctl_call *call, const char *what, uint64_t starte
 		return output_json("cairn.done/1",
 				   json_pack("{s:s, s:I}", "done", what, "duration_ms",
 					     (json_int_t)(clock_now_ms() - started_ms)));
-	output_note("%s, %.1f s", what, seconds);
+	output_note("%s, %.1f s", done_text(what), seconds);
 	return output_flush();
 }
 
@@ -159,9 +176,13 @@ int change_confirm(const struct ctl_call *call, const json_t *answer, const char
 	if (args_option(call, "yes"))
 		return CTL_EXIT_OK;
 	if (!user_is_terminal(STDIN_FILENO))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0606", "add --yes to do it unasked",
-				   "%s: not confirmed, and standard input is no terminal", what);
-	fprintf(stderr, "%s\ntype the cluster's name, %s: ", what, name);
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0606",
+				   "add --yes to skip the confirmation",
+				   "%s: not confirmed, and standard input is not a terminal", what);
+	fprintf(stderr,
+		"%s\n"
+		"to confirm, type the cluster's name, %s: ",
+		what, name);
 	user_open("-", &unused);
 	if (fgets(line, sizeof(line), stdin)) {
 		line[strcspn(line, "\n")] = 0;

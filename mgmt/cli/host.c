@@ -51,7 +51,7 @@ static bool look_appliance(struct host_word *word)
 		return false;
 	read_line(SETUP_REPORT, false, line);
 	snprintf(word->text, sizeof(word->text), "this machine has no node yet: %s", line);
-	word->cure = "plug in a disk with a configuration, or choose from the menu on its screen";
+	word->cure = "attach a disk with a configuration, or use the appliance console";
 	return true;
 }
 
@@ -66,15 +66,16 @@ bool host_look(struct host_word *ret_word)
 		return false;
 	if (sysinfo(&machine) == 0 && machine.uptime < STARTS_S) {
 		snprintf(ret_word->text, sizeof(ret_word->text),
-			 "the node of this machine does not run yet: the machine was started %ld s"
-			 " ago",
+			 "the local node is not running yet; the machine booted %ld s ago",
 			 machine.uptime);
-		ret_word->cure = appliance ? "wait; if it lasts, the menu on its screen says why"
-					   : "wait; if it lasts: systemctl status cairn";
+		ret_word->cure = appliance ? "wait; if this persists, check the appliance console"
+					   : "wait; if this persists, check systemctl status cairn";
 		return true;
 	}
-	snprintf(ret_word->text, sizeof(ret_word->text), "the node of this machine does not run");
-	ret_word->cure = appliance ? "cairnctl system restart; the menu on its screen says why"
-				   : "systemctl start cairn; journalctl -u cairn says why it ended";
+	snprintf(ret_word->text, sizeof(ret_word->text), "the local node is not running");
+	ret_word->cure = appliance ? "check the appliance console for the cause, then run: "
+				     "cairnctl system restart"
+				   : "check journalctl -u cairn for the cause, then run: systemctl "
+				     "start cairn";
 	return true;
 }

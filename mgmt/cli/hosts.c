@@ -22,10 +22,10 @@ int hosts_sockets(const char *list, json_t **ret_sockets)
 		    json_array_append_new(sockets, json_sprintf(PREFIX "%.*s", (int)bytes, at)) <
 			    0) {
 			json_decref(sockets);
-			return output_fail(
-				CTL_EXIT_USAGE, "CAIRN-0614", "--hosts root@a,root@b,root@c",
-				"--hosts '%s': wanted 1 to %u machines, with commas between them",
-				list, NODES_MAX);
+			return output_fail(CTL_EXIT_USAGE, "CAIRN-0614",
+					   "--hosts root@a,root@b,root@c",
+					   "--hosts '%s': expected 1 to %u comma-separated hosts",
+					   list, NODES_MAX);
 		}
 		at += bytes;
 	} while (*at++ == ',');

@@ -174,7 +174,7 @@ int http_client_request(const char *socket_path, const char *path, bool post, ui
 	free(text);
 	if (!json_is_object(body)) {
 		json_decref(body);
-		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "the answer is not a JSON object");
+		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "the response is not a JSON object");
 		return -EPROTO;
 	}
 	*ret_body = body;

@@ -32,9 +32,9 @@ int lab_file_dir(const struct ctl_call *call, char out[LAB_DIR_BYTES])
 			*slash = '\0';
 		real = realpath(!slash ? "." : *text ? text : "/", NULL);
 		if (!real)
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0501",
-					   "create it, or use another --dir",
-					   "folder '%s' for the lab: %s", text, strerror(errno));
+			return output_fail(
+				CTL_EXIT_USAGE, "CAIRN-0501", "create it, or use another --dir",
+				"parent directory '%s' of the lab: %s", text, strerror(errno));
 		snprintf(path, sizeof(path), "%s/%s", strcmp(real, "/") ? real : "",
 			 slash ? slash + 1 : text);
 	} else {
@@ -42,9 +42,10 @@ int lab_file_dir(const struct ctl_call *call, char out[LAB_DIR_BYTES])
 	}
 	free(real);
 	if (strlen(path) > 80)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0502", "use a shorter --dir",
-				   "lab folder '%s' has %zu bytes, at most 80 fit a socket path",
-				   path, strlen(path));
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0502", "use a shorter --dir",
+			"lab directory '%s' is %zu bytes long; socket paths limit it to 80", path,
+			strlen(path));
 	memcpy(out, path, strlen(path) + 1);
 	return CTL_EXIT_OK;
 }
@@ -60,8 +61,8 @@ bool lab_file_exists(const char *dir)
 int lab_file_fail(const char *dir, const char *why)
 {
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0505",
-			   "remove the folder if nothing in it is needed",
-			   "'%s/lab.json' is not the file of a lab: %s", dir, why);
+			   "delete the directory if you no longer need its contents",
+			   "'%s/lab.json' is not a valid lab file: %s", dir, why);
 }
 
 int lab_file_load(const char *dir, json_t **ret_file)
@@ -74,10 +75,10 @@ int lab_file_load(const char *dir, json_t **ret_file)
 
 	if (!lab_file_exists(dir))
 		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0504",
-				   "cairnctl lab up, or name the lab's folder with --dir",
+				   "run cairnctl lab up, or specify the lab directory with --dir",
 				   "there is no lab in '%s'", dir);
 	if (stat(dir, &st) < 0 || (geteuid() != 0 && st.st_uid != geteuid()))
-		return output_fail(CTL_EXIT_DENIED, "CAIRN-0526", "use a --dir of your own",
+		return output_fail(CTL_EXIT_DENIED, "CAIRN-0526", "use a --dir that you own",
 				   "the lab in '%s' belongs to user %u", dir, (unsigned)st.st_uid);
 	snprintf(path, sizeof(path), "%s/lab.json", dir);
 	file = json_load_file(path, 0, &parse);

@@ -42,7 +42,7 @@ int members_fail(const json_t *answer, const char *text)
 					      (unsigned)members_number(member));
 	}
 	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0604", "cairnctl member list",
-			   "'%s' is no node of this cluster: it has %s", text, names);
+			   "the cluster has no node '%s'; its nodes are %s", text, names);
 }
 
 const json_t *members_at(const json_t *answer, uint64_t node)
@@ -66,6 +66,23 @@ const char *members_name(const json_t *answer, uint64_t node)
 bool members_state_is(const json_t *member, const char *state)
 {
 	return strcmp(ask_text(member, CTL_FIELD_STATE, ""), state) == 0;
+}
+
+static bool is_pending(const json_t *member)
+{
+	return json_is_true(json_object_get(member, "pending"));
+}
+
+const char *members_display_role(const json_t *member)
+{
+	const char *role = ask_text(member, "role", "?");
+
+	return is_pending(member) && strcmp(role, "out") == 0 ? "new" : role;
+}
+
+const char *members_display_state(const json_t *member)
+{
+	return is_pending(member) ? "PENDING" : ask_text(member, CTL_FIELD_STATE, "?");
 }
 
 uint64_t members_incarnation(const json_t *member)

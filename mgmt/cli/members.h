@@ -30,6 +30,13 @@ uint64_t members_number(const json_t *member);
 uint64_t members_incarnation(const json_t *member);
 bool members_state_is(const json_t *member, const char *state);
 
+/*
+ * members_display_role, members_display_state: the role and state to show to an operator. A node
+ * that has not joined yet is "new" and "PENDING"; the API reports it as "out" and DEAD or OUT.
+ */
+const char *members_display_role(const json_t *member);
+const char *members_display_state(const json_t *member);
+
 /* members_is_wanted: it is to be in the cluster: neither drained nor removed. */
 bool members_is_wanted(const json_t *member);
 

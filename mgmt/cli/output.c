@@ -208,8 +208,8 @@ int output_flush(void)
 			broken_errno = errno ? errno : EIO;
 	}
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0709",
-			   "give standard output a place with enough room", "standard output: %s",
-			   strerror(broken_errno));
+			   "redirect standard output to a writable location with enough free space",
+			   "standard output: %s", strerror(broken_errno));
 }
 
 int output_json(const char *schema, json_t *object)

@@ -111,7 +111,7 @@ static int unknown_key(struct parse *s, const struct toml_item *item)
 	if (near)
 		return problem_cure(s->p, "did you mean \"%s\"?", near);
 	if (elsewhere)
-		return problem_cure(s->p, "\"%s\" belongs to [%s]", item->name, elsewhere);
+		return problem_cure(s->p, "\"%s\" belongs in [%s]", item->name, elsewhere);
 	return -EINVAL;
 }
 
@@ -240,14 +240,14 @@ static int wrong_type(struct parse *s, const struct toml_item *item, const char 
 
 	fail(s, PROBLEM_CONFIG_WRONG_TYPE, v->pos, "\"%s\" is %s", item->name,
 	     toml_type_name(v->type));
-	return problem_cure(s->p, "write %s", wanted);
+	return problem_cure(s->p, "use %s", wanted);
 }
 
 static int bad_text(struct parse *s, const struct toml_item *item, const char *wanted)
 {
 	fail(s, PROBLEM_CONFIG_WRONG_TYPE, item->value.pos, "\"%s\" = \"%s\" is not %s", item->name,
 	     item->value.string, wanted);
-	return problem_cure(s->p, "write %s", wanted);
+	return problem_cure(s->p, "use %s", wanted);
 }
 
 static int set_text(struct parse *s, const struct toml_item *item, char *out, uint32_t bytes)
@@ -258,12 +258,12 @@ static int set_text(struct parse *s, const struct toml_item *item, char *out, ui
 		return wrong_type(s, item, "a string in quotes");
 	if (strlen(text) >= bytes)
 		return fail(s, PROBLEM_CONFIG_OUT_OF_RANGE, item->value.pos,
-			    "\"%s\" is %zu bytes long; at most %u", item->name, strlen(text),
+			    "\"%s\" is %zu bytes long; the limit is %u", item->name, strlen(text),
 			    bytes - 1);
 	for (const char *at = text; *at; at++)
 		if ((unsigned char)*at < ' ' || *at == 127)
 			return fail(s, PROBLEM_CONFIG_OUT_OF_RANGE, item->value.pos,
-				    "\"%s\" holds control character 0x%02x", item->name,
+				    "\"%s\" contains control character 0x%02x", item->name,
 				    (unsigned)(unsigned char)*at);
 	memcpy(out, text, strlen(text) + 1);
 	return 0;
@@ -322,7 +322,7 @@ static int set_cores(struct parse *s, const struct toml_item *item, struct confi
 		return wrong_type(s, item, "an array of core numbers such as [2, 3]");
 	if (v->count > CONFIG_CORES_MAX)
 		return fail(s, PROBLEM_CONFIG_OUT_OF_RANGE, v->pos,
-			    "\"%s\" has %u cores; at most %u", item->name, v->count,
+			    "\"%s\" has %u cores; the limit is %u", item->name, v->count,
 			    CONFIG_CORES_MAX);
 	for (uint32_t i = 0; i < v->count; i++) {
 		if (v->integers[i] < 0 || v->integers[i] > 1023)
@@ -524,8 +524,8 @@ static int take_key(struct parse *s, const struct toml_item *item)
 	if (s->in_peer)
 		return peer_key(s, item);
 	if (s->section[0] == 0) {
-		fail(s, PROBLEM_CONFIG_UNKNOWN_KEY, item->pos, "key \"%s\" stands before any table",
-		     item->name);
+		fail(s, PROBLEM_CONFIG_UNKNOWN_KEY, item->pos,
+		     "key \"%s\" appears before any table", item->name);
 		return problem_cure(s->p, "put it under its [table]");
 	}
 	for (uint32_t i = 0; i < config_keys_count; i++) {
@@ -534,7 +534,7 @@ static int take_key(struct parse *s, const struct toml_item *item)
 			continue;
 		if (s->c->origin[i].line != 0)
 			return fail(s, PROBLEM_CONFIG_DUPLICATE, item->pos,
-				    "\"%s\" was set already in line %u", item->name,
+				    "\"%s\" is already set in line %u", item->name,
 				    s->c->origin[i].line);
 		s->c->origin[i] = item->value.pos;
 		return set_value(s, &config_keys[i], item);
@@ -591,9 +591,9 @@ static int bad_syntax(struct parse *s, const struct toml_reader *r)
 
 	fail(s, PROBLEM_CONFIG_SYNTAX, r->error_pos, "%s", r->error);
 	if (byte >= 0xfe || (byte < ' ' && byte != '\t' && byte != '\r' && byte != '\n'))
-		return problem_cure(s->p, "this is no plain text: save it as such, in UTF-8");
+		return problem_cure(s->p, "save the file as plain text in UTF-8");
 	if (has_curly_quote(r))
-		return problem_cure(s->p, "write straight quotes, as in \"text\"");
+		return problem_cure(s->p, "use straight quotes, as in \"text\"");
 	return -EINVAL;
 }
 

@@ -80,7 +80,7 @@ bool config_name_ok(const char *name)
 	       (name[0] == 0 || name[strspn(name, "0123456789")] != 0);
 }
 
-#define NAME_RULE "may hold letters, digits, '-', '_' and '.' only, and not digits alone"
+#define NAME_RULE "may contain only letters, digits, '-', '_' and '.', and must not be all digits"
 
 static int check_names(const struct config_check *k)
 {
@@ -103,22 +103,21 @@ static int check_cpu(const struct config_check *k)
 
 	if (cores->count != 0 && cores->count != c->cpu_workers) {
 		config_check_fail(k, "cpu.cores", PROBLEM_CONFIG_CONFLICT,
-				  "\"cores\" names %u cores for %u workers", cores->count,
+				  "\"cores\" lists %u cores for %u workers", cores->count,
 				  (unsigned)c->cpu_workers);
-		return problem_cure(k->p, "name one core per worker, or none");
+		return problem_cure(k->p, "list one core per worker, or none");
 	}
 	for (uint32_t i = 0; i < cores->count; i++)
 		for (uint32_t j = 0; j < i; j++)
 			if (cores->core[i] == cores->core[j])
 				return config_check_fail(k, "cpu.cores", PROBLEM_CONFIG_CONFLICT,
-							 "\"cores\" names core %u twice",
+							 "\"cores\" lists core %u twice",
 							 cores->core[i]);
 	if (c->cluster_shards != 0 && c->cpu_workers > c->cluster_shards) {
 		config_check_fail(k, "cpu.workers", PROBLEM_CONFIG_CONFLICT,
-				  "\"workers\" = %u, but only %u shards", (unsigned)c->cpu_workers,
-				  (unsigned)c->cluster_shards);
-		return problem_cure(k->p,
-				    "a worker without a shard is idle: at most one per shard");
+				  "\"workers\" = %u, but there are only %u shards",
+				  (unsigned)c->cpu_workers, (unsigned)c->cluster_shards);
+		return problem_cure(k->p, "use at most one worker per shard");
 	}
 	return 0;
 }
@@ -141,7 +140,7 @@ static int check_device(const struct config_check *k)
 	for (const char *at = device; *at; at++)
 		if ((unsigned char)*at <= ' ' || (unsigned char)*at > '~')
 			return config_check_fail(k, "net.device", PROBLEM_CONFIG_OUT_OF_RANGE,
-						 "\"device\" may hold printable ASCII only");
+						 "\"device\" may contain only printable ASCII");
 	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
 		const char *name = device + strlen(kinds[i]);
 
@@ -150,10 +149,10 @@ static int check_device(const struct config_check *k)
 			return 0;
 	}
 	config_check_fail(k, "net.device", PROBLEM_CONFIG_OUT_OF_RANGE,
-			  "\"device\" = \"%s\" names no device", device);
+			  "\"device\" = \"%s\" is not a valid device", device);
 	return problem_cure(k->p,
-			    "write memif:SOCKET:ID, af_packet:IFNAME, af_xdp:IFNAME,"
-			    " pci:DDDD:BB:DD.F or vmbus:UUID");
+			    "use memif:SOCKET:ID, af_packet:IFNAME, af_xdp:IFNAME, "
+			    "pci:DDDD:BB:DD.F or vmbus:UUID");
 }
 
 static uint32_t net_mask(const struct config_net_address *a)
@@ -173,7 +172,7 @@ static int check_address(const struct config_check *k)
 					 a->prefix_bits);
 	if (host == 0 || host == ~net_mask(a) || !config_ip_is_host(a->ip))
 		return config_check_fail(k, "net.address", PROBLEM_CONFIG_OUT_OF_RANGE,
-					 "\"address\" = \"%s/%u\" is no host address",
+					 "\"address\" = \"%s/%u\" is not a host address",
 					 config_ip_text(a->ip, text), a->prefix_bits);
 	return 0;
 }
@@ -187,10 +186,10 @@ static int check_gateway(const struct config_check *k)
 	if (gateway == 0 || (((gateway ^ a->ip) & net_mask(a)) == 0 && gateway != a->ip &&
 			     host != 0 && host != ~net_mask(a)))
 		return 0;
-	return config_check_fail(k, "net.gateway", PROBLEM_CONFIG_CONFLICT,
-				 "\"gateway\" = \"%s\" is no other host in the subnet of [net]"
-				 " address",
-				 config_ip_text(gateway, text));
+	return config_check_fail(
+		k, "net.gateway", PROBLEM_CONFIG_CONFLICT,
+		"\"gateway\" = \"%s\" must be another host in the subnet of [net] address",
+		config_ip_text(gateway, text));
 }
 
 static int fail_peer(const struct config_check *k, const struct config_peer *peer, const char *what)
@@ -214,13 +213,16 @@ static int check_control(const struct config_check *k, uint32_t index)
 	if (peer->control.port == 0)
 		return 0;
 	if (peer->control.ip >> 24 == 0 || peer->control.ip >> 28 >= 14)
-		return fail_peer(k, peer, "control is no host address");
+		return fail_peer(k, peer, "control is not a host address");
 	if (listen->port == 0) {
 		fail_peer(k, peer, "control is set, but [control] listen is not");
-		return problem_cure(k->p, "set [control] listen at every node, or control at none");
+		return problem_cure(k->p,
+				    "set [control] listen on every node, or remove control from "
+				    "all [[peer]] blocks");
 	}
 	if (peer->id == c->node_id && !same_endpoint(&peer->control, listen))
-		return fail_peer(k, peer, "is this node, but control is not [control] listen");
+		return fail_peer(k, peer,
+				 "is this node, but control differs from [control] listen");
 	if (peer->id != c->node_id && same_endpoint(&peer->control, listen))
 		return fail_peer(k, peer, "has this node's own control address");
 	for (uint32_t j = 0; j < index; j++)
@@ -239,16 +241,16 @@ static int check_peer(const struct config_check *k, uint32_t index)
 	if (!config_name_ok(peer->name))
 		return fail_peer(k, peer, "its name " NAME_RULE);
 	if (self && peer->witness != (c->node_witness != 0))
-		return fail_peer(k, peer, "is this node, but witness is not [node] witness");
+		return fail_peer(k, peer, "is this node, but witness differs from [node] witness");
 	if (self && peer->name[0] && c->node_name[0] && strcmp(peer->name, c->node_name) != 0)
-		return fail_peer(k, peer, "is this node, but name is not [node] name");
+		return fail_peer(k, peer, "is this node, but name differs from [node] name");
 	if (self && peer->ip != c->net_address.ip)
-		return fail_peer(k, peer, "is this node, but addr is not [net] address");
+		return fail_peer(k, peer, "is this node, but addr differs from [net] address");
 	if (!self && peer->ip == c->net_address.ip)
 		return fail_peer(k, peer, "has this node's own address");
 	if ((peer->ip & mask) != (c->net_address.ip & mask) && c->net_gateway == 0) {
 		fail_peer(k, peer, "addr is outside the subnet of [net] address");
-		return problem_cure(k->p, "name the router between them: [net] gateway");
+		return problem_cure(k->p, "set [net] gateway to the router between the subnets");
 	}
 	for (uint32_t j = 0; j < index; j++) {
 		if (c->peer[j].id == peer->id)
@@ -293,7 +295,8 @@ static int check_cluster(const struct config_check *k)
 		config_check_fail(k, "cluster.copies_min", PROBLEM_CONFIG_CONFLICT,
 				  "\"copies_min\" = %u, but only %u nodes hold data",
 				  (unsigned)c->cluster_copies_min, data);
-		return problem_cure(k->p, "no update could ever succeed: lower it, or add nodes");
+		return problem_cure(
+			k->p, "lower copies_min or add data nodes; otherwise no write can succeed");
 	}
 	return 0;
 }
@@ -302,14 +305,14 @@ static int check_storage(const struct config_check *k)
 {
 	if (k->c->storage_wal_bytes % 4096 != 0)
 		return config_check_fail(k, "storage.wal_bytes", PROBLEM_CONFIG_OUT_OF_RANGE,
-					 "\"wal_bytes\" = %llu is no multiple of 4096",
+					 "\"wal_bytes\" = %llu is not a multiple of 4096",
 					 (unsigned long long)k->c->storage_wal_bytes);
 	if (k->c->storage_durability == DURABILITY_ALL)
 		return 0;
 	config_check_fail(k, "storage.durability", PROBLEM_CONFIG_NOT_AVAILABLE,
-			  "\"durability\" = \"%s\" is not available at this stage",
+			  "\"durability\" = \"%s\" is not implemented",
 			  k->c->storage_durability == DURABILITY_MEMORY ? "memory" : "quorum");
-	return problem_cure(k->p, "write durability = \"all\"");
+	return problem_cure(k->p, "set durability = \"all\"");
 }
 
 /* The core's timer wheel spans 16 retransmissions, and a replay must fit half of it. */
@@ -329,9 +332,10 @@ static int wrong_timer(const struct config_check *k, const char *key, const char
 {
 	const char *name = strchr(key, '.') + 1;
 
-	config_check_fail(k, key, PROBLEM_CONFIG_OUT_OF_RANGE, "\"%s\" is too short: %s, %llu us",
-			  name, rule, (unsigned long long)limit_us);
-	return problem_cure(k->p, "raise %s, or lower what it is measured against", name);
+	config_check_fail(k, key, PROBLEM_CONFIG_OUT_OF_RANGE,
+			  "\"%s\" is too short: it must be %s (%llu us)", name, rule,
+			  (unsigned long long)limit_us);
+	return problem_cure(k->p, "raise %s, or lower the timer that it depends on", name);
 }
 
 /* What the times of the view service must be to each other; why: docs/internals/membership.md. */
@@ -369,8 +373,9 @@ static int check_socket(const struct config_check *k)
 
 	if (listen->port != 0 && (listen->ip >> 24 == 0 || listen->ip >> 28 >= 14)) {
 		config_check_fail(k, "control.listen", PROBLEM_CONFIG_OUT_OF_RANGE,
-				  "\"listen\" is no host address");
-		return problem_cure(k->p, "give the address that the other nodes know this one by");
+				  "\"listen\" is not a host address");
+		return problem_cure(k->p,
+				    "use the address at which the other nodes reach this machine");
 	}
 
 	config_finish(&finished);
@@ -389,13 +394,13 @@ static int check_redis(const struct config_check *k)
 	if (c->redis_tls_listen.port != 0 && c->redis_tls_cert[0] == 0) {
 		config_check_fail(k, "redis.tls_listen", PROBLEM_CONFIG_MISSING,
 				  "\"tls_listen\" needs \"tls_cert\"");
-		return problem_cure(k->p, "name the certificate's file in [redis] tls_cert");
+		return problem_cure(k->p, "set [redis] tls_cert to the certificate file");
 	}
 	if (c->redis_tls_listen.port == 0 && c->redis_tls_cert[0] != 0) {
 		config_check_fail(k, "redis.tls_cert", PROBLEM_CONFIG_CONFLICT,
 				  "\"tls_cert\" has no effect without \"tls_listen\"");
 		return problem_cure(k->p,
-				    "write tls_listen instead of listen, which is never encrypted");
+				    "use tls_listen instead of listen, which is never encrypted");
 	}
 	if (c->redis_listen.port != 0 && same_endpoint(&c->redis_listen, &c->redis_tls_listen))
 		return config_check_fail(k, "redis.tls_listen", PROBLEM_CONFIG_CONFLICT,
@@ -458,14 +463,14 @@ static int not_finished(const struct config *c, const char *path, struct problem
 {
 	problem_set(
 		p, PROBLEM_RECOVERY_BEGUN,
-		"%s: an unsafe recovery of this node was interrupted: it is to be finished first",
+		"%s: an unsafe recovery of this node was interrupted and must be finished first",
 		path);
-	return problem_cure(p,
-			    "if the others are back: docs/operations/disaster-recovery.md, A "
-			    "recovery was interrupted. If"
-			    " they are lost, type it once more, with the node stopped: cairnutil"
-			    " recover --unsafe --config %s, and the reports, if it had any",
-			    c->file);
+	return problem_cure(
+		p,
+		"if the other nodes are back, roll the recovery back (see "
+		"docs/operations/disaster-recovery.md). If they are lost, stop the node and rerun, "
+		"with the same report files if any: cairnutil recover --unsafe --config %s",
+		c->file);
 }
 
 int config_owns_log(const struct config *c, const struct superblock *sb, uint16_t stream,
@@ -477,10 +482,9 @@ int config_owns_log(const struct config *c, const struct superblock *sb, uint16_
 		not_ours(p, path, "cluster", sb->cluster, c->cluster_id);
 		return problem_cure(
 			p,
-			"this node was recovered by force, and goes on without the others"
-			" under a new id. If they are lost: set [cluster] id = \"%016llx\"."
-			" If they are back: docs/operations/disaster-recovery.md, A recovery was "
-			"interrupted",
+			"an unsafe recovery gave this node a new cluster ID. If the other nodes "
+			"are lost, set [cluster] id = \"%016llx\". If they are back, roll the "
+			"recovery back (see docs/operations/disaster-recovery.md)",
 			(unsigned long long)sb->cluster);
 	}
 	if (sb->cluster != c->cluster_id)
@@ -492,9 +496,10 @@ int config_owns_log(const struct config *c, const struct superblock *sb, uint16_
 	if (sb->stream != stream)
 		return not_ours(p, path, "worker", sb->stream, stream);
 	if (c->cluster_engine != CONFIG_ENGINE_AUTO && sb->engine + 1u != c->cluster_engine)
-		return problem_set(p, PROBLEM_WRONG_DATA,
-				   "%s: was formatted for engine %s, [cluster] engine is another",
-				   path, sb->engine == ENGINE_RAFT ? "raft" : "hermes");
+		return problem_set(
+			p, PROBLEM_WRONG_DATA,
+			"%s: was formatted for engine %s, which differs from [cluster] engine",
+			path, sb->engine == ENGINE_RAFT ? "raft" : "hermes");
 	if (c->node_witness && !(sb->flags & SUPERBLOCK_WITNESS))
 		return problem_set(p, PROBLEM_WRONG_DATA, "%s: was not formatted for a witness",
 				   path);

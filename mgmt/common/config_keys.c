@@ -11,259 +11,246 @@
 
 const struct config_key config_keys[] = {
 	{ "node", "name", CONFIG_TEXT, AT(node_name), .value = "\"\"",
-	  .help = "Name of this node, everywhere. Empty: what it was added as, or \"node<id>\"." },
+	  .help = "Name of this node throughout the cluster. If empty, the node uses the name\n"
+		  "it was added under, or \"node<id>\"." },
 	{ "node", "id", CONFIG_NUMBER, AT(node_id), .required = true, .max = NODES_MAX - 1,
 	  .value = "0",
-	  .help = "Number of this node in its cluster: 0, 1, ... without gaps. Fixed at format." },
+	  .help = "ID of this node. It must be unique within the cluster and cannot change\n"
+		  "after formatting." },
 	{ "node", "data", CONFIG_TEXT, AT(node_data), .required = true,
 	  .value = "\"/var/lib/cairn\"",
-	  .help = "Folder of the write-ahead log, one file per worker, made by \"cairnutil "
-		  "format\"." },
+	  .help = "Data directory. It holds one write-ahead log file per worker, created by\n"
+		  "\"cairnutil format\"." },
 	{ "node", "runtime", CONFIG_TEXT, AT(node_runtime), .value = "\"\"",
-	  .help = "Folder of the lock, the counters and the control socket. Empty:\n"
-		  "/run/cairn/<name>." },
+	  .help = "Directory for the lock file, shared counters and control socket. If empty,\n"
+		  "/run/cairn/<name> is used." },
 	{ "node", "witness", CONFIG_FLAG, AT(node_witness), .value = "false",
-	  .help = "This node votes on who takes part, and holds no data. Fixed at format." },
+	  .help = "If true, this node votes on membership but stores no data. Cannot change\n"
+		  "after formatting." },
 
 	{ "cluster", "id", CONFIG_HEX, AT(cluster_id), .required = true, .min = 1,
 	  .max = UINT64_MAX, .value = "\"c0ffee\"",
-	  .help = "Number of the cluster, up to 16 hex digits; frames of other clusters are "
-		  "dropped.\n"
-		  "Fixed at format." },
+	  .help = "Cluster ID, up to 16 hex digits. Nodes drop frames from other clusters.\n"
+		  "Cannot change after formatting." },
 	{ "cluster", "shards", CONFIG_NUMBER, AT(cluster_shards), .max = SHARDS_MAX, .value = "0",
-	  .help = "Shards of the cluster, fixed at format. 0: whatever the data folder was "
-		  "formatted\n"
-		  "with; another number must agree with it." },
+	  .help = "Number of shards, which also limits [cpu] workers. Cannot change after\n"
+		  "formatting. 0 uses the value stored in the data directory; any other value\n"
+		  "must match it." },
 	{ "cluster", "name", CONFIG_TEXT, AT(cluster_name), .value = "\"\"",
-	  .help = "Name of the cluster, typed to confirm what could lose data. Empty: \"cairn\"." },
+	  .help = "Cluster name. Operators type it to confirm commands that can lose data. If\n"
+		  "empty, \"cairn\" is used." },
 	{ "cluster", "engine", CONFIG_CHOICE, AT(cluster_engine), .value = "\"auto\"",
 	  .choices = "auto hermes raft",
-	  .help = "How the nodes agree on data; the same everywhere, fixed at format. \"hermes\": "
-		  "every\n"
-		  "node reads and writes by itself, one round trip. \"raft\": a leader for each "
-		  "shard.\n"
-		  "\"auto\": whatever the data folder was formatted with." },
+	  .help = "Replication engine. Must be the same on every node and cannot change after\n"
+		  "formatting. With \"hermes\", every member serves reads locally and commits\n"
+		  "writes in one round trip. With \"raft\", each shard has a leader. \"auto\"\n"
+		  "uses the engine stored in the data directory." },
 	{ "cluster", "copies_min", CONFIG_NUMBER, AT(cluster_copies_min), .max = NODES_MAX,
 	  .value = "0",
-	  .help = "Members, that is durable copies, below which updates stop. For a new cluster; "
-		  "later\n"
-		  "\"cairnctl cluster copies\" changes it. 0: the majority of the data nodes; 1 "
-		  "for "
-		  "two data\n"
-		  "nodes and a witness." },
+	  .help = "Minimum number of members (durable replicas) required to accept writes.\n"
+		  "Applies only at bootstrap; change it later with \"cairnctl cluster copies\".\n"
+		  "0 selects a majority of the data nodes, or 1 for two data nodes and a\n"
+		  "witness." },
 	{ "cluster", "reads", CONFIG_CHOICE, AT(cluster_reads), .value = "\"lease\"",
 	  .choices = "lease confirmed",
-	  .help = "What an answer to a read rests on; the same on every node. \"lease\": a "
-		  "promise for a\n"
-		  "time, which needs clocks that run at about the same rate: no messages. "
-		  "\"confirmed\":\n"
-		  "the word of a majority, asked after the value was read: no clocks, one more "
-		  "round trip." },
+	  .help = "How a node ensures that a read is not stale. Must be the same on every node.\n"
+		  "\"lease\" needs no messages but assumes that clocks run at about the same\n"
+		  "rate. \"confirmed\" checks with a majority after reading the value, which\n"
+		  "adds a round trip but does not depend on clocks." },
 
 	{ "cpu", "workers", CONFIG_NUMBER, AT(cpu_workers), .min = 1, .max = WORKERS_MAX,
 	  .value = "1",
-	  .help = "Polling threads. Each owns a part of the shards and one log file. A start "
-		  "with another\n"
-		  "number writes the log files anew, beside the old ones." },
+	  .help = "Number of polling threads. Each owns a subset of the shards and one log\n"
+		  "file. After a change, the next start rewrites the logs and needs disk space\n"
+		  "for both the old and the new files." },
 	{ "cpu", "idle", CONFIG_CHOICE, AT(cpu_idle), .value = "\"auto\"",
 	  .choices = "adaptive spin auto wait",
-	  .help = "What a worker does when there is nothing to do. \"spin\" keeps its core busy: "
-		  "fastest,\n"
-		  "for cores of its own. \"wait\" sleeps until there is something. \"adaptive\" "
-		  "yields, then\n"
-		  "sleeps some microseconds; so does \"wait\" with a port that cannot wake it. "
-		  "\"auto\"\n"
-		  "waits, and spins only when [cpu] cores names a core for each worker and others "
-		  "remain." },
+	  .help = "Behaviour of an idle worker. \"spin\" busy-polls, which is fastest but needs\n"
+		  "dedicated cores. \"wait\" sleeps until work arrives. \"adaptive\" yields,\n"
+		  "then sleeps for a few microseconds; \"wait\" falls back to this if the port\n"
+		  "cannot wake the worker. \"auto\" selects \"spin\" if [cpu] cores pins every\n"
+		  "worker and leaves other cores free, and \"wait\" otherwise." },
 	{ "cpu", "cores", CONFIG_CORES, AT(cpu_cores), .max = 1023, .value = "[]",
-	  .help = "One core number per worker to pin it to; its memory lies beside that core "
-		  "(NUMA). Empty:\n"
-		  "no pinning." },
+	  .help = "CPU cores to pin the workers to, one per worker. Each worker allocates its\n"
+		  "memory on the NUMA node of its core. If empty, workers are not pinned." },
 
 	{ "memory", "keys_max", CONFIG_NUMBER, AT(memory_keys_max), .min = 1024, .max = 1u << 31,
 	  .value = "1_000_000",
-	  .help = "Keys this node can hold, tombstones of deleted ones included. 75 bytes each,\n"
-		  "taken at start." },
+	  .help = "Maximum number of keys, including tombstones of deleted keys. The node\n"
+		  "allocates 75 bytes per key at startup." },
 	{ "memory", "value_bytes", CONFIG_SIZE, AT(memory_value_bytes), .min = MIB(1),
 	  .max = GIB(1024), .value = "\"256MiB\"",
-	  .help = "Memory for keys and values, taken at start." },
+	  .help = "Memory for keys and values, allocated at startup." },
 	{ "memory", "hugepages", CONFIG_CHOICE, AT(memory_hugepages), .value = "\"auto\"",
 	  .choices = "auto never",
-	  .help = "\"auto\" uses huge pages when enough are free and says in the status when "
-		  "not.\n\"never\" reserves none; the kernel may still find some." },
+	  .help = "\"auto\" uses huge pages if enough are free and reports a warning otherwise.\n"
+		  "\"never\" uses no reserved huge pages, although the kernel may still provide\n"
+		  "transparent ones." },
 
 	{ "net", "device", CONFIG_TEXT, AT(net_device), .required = true,
 	  .value = "\"af_packet:eth1\"",
-	  .help = "Port of the dataplane: \"memif:SOCKET:ID\", \"af_packet:IFNAME\", "
-		  "\"af_xdp:IFNAME\",\n"
-		  "\"pci:DDDD:BB:DD.F\" or \"vmbus:UUID\" (NICs past the kernel). 'cairnctl nic "
-		  "list' shows\nwhat this machine has." },
+	  .help = "Network port of the dataplane: \"memif:SOCKET:ID\", \"af_packet:IFNAME\",\n"
+		  "\"af_xdp:IFNAME\", \"pci:DDDD:BB:DD.F\" or \"vmbus:UUID\". The last two\n"
+		  "drive the NIC directly and bypass the kernel. Run \"cairnctl nic list\" to\n"
+		  "see the available ports." },
 	{ "net", "address", CONFIG_ADDRESS, AT(net_address), .required = true,
 	  .value = "\"10.77.0.1/24\"",
-	  .help = "IPv4 address of this node on that port. The kernel must not have it too." },
+	  .help = "IPv4 address and prefix length of the dataplane. Do not also assign this\n"
+		  "address to a kernel interface." },
 	{ "net", "port", CONFIG_NUMBER, AT(net_port), .min = 1024, .max = 65535 - SHARDS_MAX + 1,
 	  .value = "7400",
-	  .help = "UDP port of shard 0; shard s is at port + s. The same on every node." },
+	  .help = "UDP port of shard 0. Shard N uses port + N. Must be the same on every node." },
 	{ "net", "vlan", CONFIG_NUMBER, AT(net_vlan), .max = 4094, .value = "0",
-	  .help = "VLAN of the data network: frames leave with this tag, and none without it is "
-		  "taken.\n"
-		  "0: no tag." },
+	  .help = "VLAN ID of the data network. The node tags outgoing frames and drops\n"
+		  "incoming frames without this tag. 0 disables tagging." },
 	{ "net", "gateway", CONFIG_IP, AT(net_gateway), .value = "\"\"",
-	  .help = "Router to nodes and clients outside the subnet of \"address\". Empty: all are "
-		  "in it." },
+	  .help = "Router for reaching nodes and clients outside the subnet of \"address\".\n"
+		  "Leave empty if they are all in that subnet." },
 	{ "net", "join_mib_s", CONFIG_NUMBER, AT(net_join_mib_s), .max = 100000, .value = "64",
-	  .help = "A node that joins, or comes back, pulls what it lacks at this rate, in MiB/s; "
-		  "of what\n"
-		  "it only compares a quarter counts. 0: as fast as it can, whatever that does to "
-		  "clients." },
+	  .help = "Rate limit in MiB/s for catch-up when this node joins or rejoins. Data that\n"
+		  "is only compared, not transferred, counts at 25 percent of its size. 0\n"
+		  "removes the limit, which can increase client latency." },
 
 	{ "storage", "wal_bytes", CONFIG_SIZE, AT(storage_wal_bytes), .min = MIB(8),
 	  .max = GIB(16384), .value = "\"1GiB\"",
-	  .help = "Size of each worker's log file; a multiple of 4096. Take four times [memory] "
-		  "value_bytes\n"
-		  "for all of them together. When this is raised the file grows at the next start; "
-		  "it\n"
-		  "never shrinks." },
+	  .help = "Size of each worker's log file, a multiple of 4096. The recommended total\n"
+		  "across all workers is four times [memory] value_bytes. If you raise this\n"
+		  "value, the file grows at the next start. It never shrinks." },
 	{ "storage", "durability", CONFIG_CHOICE, AT(storage_durability), .value = "\"all\"",
 	  .choices = "memory quorum all",
-	  .help = "When a write is acknowledged. \"all\": when it is on every member's disk; the "
-		  "raft engine\n"
-		  "makes that a majority of the disks. The others are not available at this "
-		  "stage." },
+	  .help = "When a write is acknowledged. With \"all\", the write must be durable on\n"
+		  "every member (Hermes) or on a majority of the members (Raft). The other\n"
+		  "values are reserved and are rejected." },
 	{ "storage", "scrub_hours", CONFIG_NUMBER, AT(storage_scrub_hours), .max = 8760,
 	  .value = "72",
-	  .help = "In this time all that counts in the logs is read once, in the background, and "
-		  "what is\n"
-		  "damaged is written again from memory. 0: never." },
+	  .help = "Period of the background scrub, which reads all live data in the logs and\n"
+		  "repairs corrupt records from memory. 0 disables scrubbing." },
 
 	{ "timers", "retransmit_us", CONFIG_NUMBER, AT(timers_retransmit_us), .min = 20,
 	  .max = 10000000, .value = "10000",
-	  .help = "A coordinator repeats unanswered messages after this time." },
+	  .help = "Time after which a coordinator retransmits unacknowledged messages." },
 	{ "timers", "replay_us", CONFIG_NUMBER, AT(timers_replay_us), .min = 20, .max = 10000000,
 	  .value = "20000",
-	  .help = "A key someone waits for is replayed when its writer is silent for this long." },
+	  .help = "Time that a request waits on an uncommitted write before this node replays\n"
+		  "the write in place of its coordinator. At most 8 times retransmit_us." },
 	{ "timers", "hello_us", CONFIG_NUMBER, AT(timers_hello_us), .min = 100, .max = 10000000,
-	  .value = "50000", .help = "Interval of the messages by which nodes find each other." },
+	  .value = "50000", .help = "Interval between peer discovery messages." },
 	{ "timers", "heartbeat_us", CONFIG_NUMBER, AT(timers_heartbeat_us), .min = 200,
 	  .max = 10000000, .value = "2000",
-	  .help = "View service, here and below; the same on every node. Interval of its messages: "
-		  "reports\n"
-		  "to the voters, requests for leases, and the leader's heartbeats." },
+	  .help = "Interval between view service messages: reports to the voters, lease\n"
+		  "requests and leader heartbeats. This and the following timers must be the\n"
+		  "same on every node." },
 	{ "timers", "election_us", CONFIG_NUMBER, AT(timers_election_us), .min = 1000,
 	  .max = 60000000, .value = "20000",
-	  .help = "Without word from a leader for one to two of these, a node stands for "
-		  "election.\n"
-		  "At least 5 heartbeats." },
+	  .help = "Election timeout. A node starts an election after one to two times this\n"
+		  "period without contact from a leader. At least 5 times heartbeat_us." },
 	{ "timers", "lease_us", CONFIG_NUMBER, AT(timers_lease_us), .min = 2000, .max = 60000000,
 	  .value = "40000",
-	  .help = "A member serves for so long after a majority last heard it, and is not replaced "
-		  "before.\n"
-		  "At least 8 heartbeats. No leader is needed for it. To change it while the "
-		  "cluster serves,\n"
-		  "restart one node after the other; see docs/operations/timers.md." },
+	  .help = "Lease duration. A member may serve for this long after its last contact with\n"
+		  "a majority, and is not replaced until then. Renewal does not need a leader.\n"
+		  "At least 8 times heartbeat_us. To change it on a running cluster, restart\n"
+		  "the nodes one at a time as described in docs/operations/timers.md." },
 	{ "timers", "detect_us", CONFIG_NUMBER, AT(timers_detect_us), .min = 1000, .max = 60000000,
 	  .value = "30000",
-	  .help = "A node silent for so long is taken for dead. At least 4 heartbeats." },
+	  .help = "Failure detection timeout. A node that sends nothing for this long is\n"
+		  "presumed dead. At least 4 times heartbeat_us." },
 	{ "timers", "recover_ms", CONFIG_NUMBER, AT(timers_recover_ms), .min = 10, .max = 600000,
 	  .value = "1000",
-	  .help = "When the whole cluster starts again: how long a majority of the last members "
-		  "waits for\n"
-		  "the rest. At least one lease." },
+	  .help = "After a cluster-wide restart, how long a majority of the previous members\n"
+		  "waits for the remaining members. At least one lease duration." },
 	{ "timers", "holddown_ms", CONFIG_NUMBER, AT(timers_holddown_ms), .min = 10, .max = 600000,
 	  .value = "2000",
-	  .help = "A node that was left out alive, slow or unreachable, stays out for so long; "
-		  "longer each\n"
-		  "time it happens again, up to 32 times. At least one lease." },
+	  .help = "Hold-down period: how long a running node that was excluded as slow or\n"
+		  "unreachable must wait before rejoining. The period grows with each repeated\n"
+		  "exclusion, up to 32 times this value. At least one lease duration." },
 	{ "timers", "slow_ms", CONFIG_NUMBER, AT(timers_slow_ms), .min = 10, .max = 600000,
 	  .value = "250",
-	  .help = "A member whose disk or link is slower than slow_factor times the others', and "
-		  "slower than\n"
-		  "slow_floor_us, for so long is left out. At least detect_us." },
+	  .help = "A member is excluded if, for this long, its disk or network latency exceeds\n"
+		  "both slow_floor_us and slow_factor times that of the other members. At least\n"
+		  "detect_us." },
 	{ "timers", "slow_floor_us", CONFIG_NUMBER, AT(timers_slow_floor_us), .min = 100,
-	  .max = 60000000, .value = "1000", .help = "What is faster than this is never slow." },
+	  .max = 60000000, .value = "1000",
+	  .help = "Latency below this threshold never counts as slow. See slow_ms." },
 	{ "timers", "slow_factor", CONFIG_NUMBER, AT(timers_slow_factor), .max = 1000000,
-	  .value = "20", .help = "See slow_ms. 0: no member is left out for being slow." },
+	  .value = "20",
+	  .help = "How many times slower than the other members a member must be to count as\n"
+		  "slow. See slow_ms. 0 disables the exclusion of slow members." },
 
 	{ "control", "socket", CONFIG_TEXT, AT(control_socket), .value = "\"\"",
-	  .help = "UNIX socket of cairnd. Empty: <runtime>/cairnd.sock." },
+	  .help = "Path of cairnd's control socket. If empty, <runtime>/cairnd.sock is used." },
 	{ "control", "socket_mode", CONFIG_MODE, AT(control_socket_mode), .max = 0777,
-	  .value = "\"0660\"", .help = "Permissions of the socket, octal." },
+	  .value = "\"0660\"", .help = "Permissions of the control socket, in octal." },
 	{ "control", "listen", CONFIG_ENDPOINT, AT(control_listen), .value = "\"\"",
-	  .help = "Address and UDP port, such as \"192.168.1.1:7390\", where cairnd hears from "
-		  "the cairnd\n"
-		  "of other nodes that their dataplane has ended, and tells them of its own: a "
-		  "crash then\n"
-		  "costs no lease. A network of the kernel's, trusted, not that of [net]. Empty: "
-		  "neither." },
+	  .help = "Address and UDP port, such as \"192.168.1.1:7390\", on which cairnd\n"
+		  "exchanges dataplane crash notices with the other nodes. These let failover\n"
+		  "proceed without waiting for a lease to expire. Use a trusted network on a\n"
+		  "kernel interface, not the [net] address. Empty disables the notices." },
 
 	{ "metrics", "listen", CONFIG_ENDPOINT, AT(metrics_listen), .value = "\"\"",
-	  .help = "Address and TCP port, such as \"0.0.0.0:7391\", of /metrics and the status "
-		  "page. Whoever\n"
-		  "reaches it may look, but sees no keys and changes nothing. A network of the "
-		  "kernel's.\n"
-		  "Empty: both are on the control socket only." },
+	  .help = "Address and TCP port on a kernel interface, such as \"0.0.0.0:7391\", for\n"
+		  "/metrics and the status page. Access is unauthenticated and read-only, and\n"
+		  "exposes no keys. If empty, both are served only on the control socket." },
 
 	{ "redis", "listen", CONFIG_ENDPOINT, AT(redis_listen), .value = "\"\"",
-	  .help = "Address and TCP port, such as \"0.0.0.0:6379\", for clients of Redis; a network "
-		  "of the\n"
-		  "kernel's. With this, tls_listen or socket, cairnd runs cairn-redis. Empty: "
-		  "none." },
+	  .help = "Address and TCP port on a kernel interface, such as \"0.0.0.0:6379\", for\n"
+		  "Redis clients. cairnd runs the cairn-redis gateway if listen, tls_listen or\n"
+		  "socket is set. Empty disables this listener." },
 	{ "redis", "tls_listen", CONFIG_ENDPOINT, AT(redis_tls_listen), .value = "\"\"",
-	  .help = "The same, with TLS." },
+	  .help = "Address and TCP port for Redis clients that use TLS. Empty disables TLS." },
 	{ "redis", "tls_cert", CONFIG_TEXT, AT(redis_tls_cert), .value = "\"\"",
-	  .help = "File of its certificate and their chain, PEM. This and the next two are read "
-		  "again\n"
-		  "within a second when they change." },
+	  .help = "PEM file with the server certificate and its chain. The gateway reloads the\n"
+		  "tls_cert, tls_key and tls_ca files within a second of a change." },
 	{ "redis", "tls_key", CONFIG_TEXT, AT(redis_tls_key), .value = "\"\"",
-	  .help = "File of its private key. Empty: that is in tls_cert." },
+	  .help = "PEM file with the private key. If empty, the key is read from tls_cert." },
 	{ "redis", "tls_ca", CONFIG_TEXT, AT(redis_tls_ca), .value = "\"\"",
-	  .help = "File of authorities; clients need a certificate from one. Empty: they need "
-		  "none." },
+	  .help = "PEM file with CA certificates. If set, clients must present a certificate\n"
+		  "issued by one of these CAs." },
 	{ "redis", "socket", CONFIG_TEXT, AT(redis_socket), .value = "\"\"",
-	  .help = "UNIX socket for clients on this machine; not in /tmp, of which the service has "
-		  "its own.\n"
-		  "Empty: none." },
+	  .help = "UNIX socket for local Redis clients. Do not put it in /tmp, which is private\n"
+		  "to the systemd service. Empty disables the socket." },
 	{ "redis", "socket_mode", CONFIG_MODE, AT(redis_socket_mode), .max = 0777,
-	  .value = "\"0660\"", .help = "Permissions of that socket, octal." },
+	  .value = "\"0660\"", .help = "Permissions of the Redis socket, in octal." },
 	{ "redis", "open", CONFIG_FLAG, AT(redis_open), .value = "false",
-	  .help = "An address that other machines can reach is listened at only when a user has a\n"
-		  "password, and everybody needs one there. true: it is as 127.0.0.1." },
+	  .help = "If false, the gateway listens on a non-loopback address only once a user has\n"
+		  "a password, and clients on that address must authenticate. If true, the\n"
+		  "gateway treats every address like 127.0.0.1." },
 	{ "redis", "exec", CONFIG_CHOICE, AT(redis_exec), .value = "\"in-order\"",
 	  .choices = "in-order one-key",
-	  .help = "EXEC, MSET, RENAME and their kin on several keys. \"in-order\": they are done, "
-		  "and others\n"
-		  "may see a part of them. \"one-key\": they are refused." },
+	  .help = "Handling of multi-key commands such as EXEC, MSET and RENAME. \"in-order\"\n"
+		  "executes them without atomicity, so other clients may see partial results.\n"
+		  "\"one-key\" rejects them." },
 	{ "redis", "pipeline", CONFIG_CHOICE, AT(redis_pipeline), .value = "\"by-key\"",
 	  .choices = "by-key strict",
-	  .help = "Commands that a client sends without waiting. \"by-key\": in order on one key, "
-		  "side by\n"
-		  "side on different ones. \"strict\": one after the other." },
+	  .help = "Ordering of pipelined commands. \"by-key\" runs commands on the same key in\n"
+		  "order and commands on different keys concurrently. \"strict\" runs one\n"
+		  "command at a time." },
 	{ "redis", "timeout_ms", CONFIG_NUMBER, AT(redis_timeout_ms), .min = 100, .max = 60000,
 	  .value = "900",
-	  .help = "A command that the cluster does not answer gets an error after so long. Keep it "
-		  "below\n"
-		  "the clients' own timeouts: they would send it again." },
+	  .help = "How long the gateway waits for the cluster before returning an error. Keep\n"
+		  "this below the client timeout, or clients may retry the command." },
 	{ "redis", "connections_max", CONFIG_NUMBER, AT(redis_connections_max), .min = 1,
 	  .max = 1000000, .value = "10000",
-	  .help = "When there are so many, the oldest that has not logged in, or never spoke, "
-		  "makes room." },
+	  .help = "Maximum number of connections. At the limit, the gateway closes the oldest\n"
+		  "connection that has not authenticated or has never sent a command." },
 	{ "redis", "commands_max", CONFIG_NUMBER, AT(redis_commands_max), .min = 1, .max = 65536,
-	  .value = "1024", .help = "Commands of one connection under way; then it is not read." },
+	  .value = "1024",
+	  .help = "Maximum number of commands in flight per connection. At the limit, the\n"
+		  "gateway pauses reading from the connection." },
 	{ "redis", "query_bytes", CONFIG_SIZE, AT(redis_query_bytes), .min = KIB(64),
 	  .max = MIB(512), .value = "\"16MiB\"",
-	  .help = "Size of one command, and of all behind one MULTI." },
+	  .help = "Maximum size of one command, or of all commands queued by one MULTI." },
 	{ "redis", "output_bytes", CONFIG_SIZE, AT(redis_output_bytes), .min = MIB(4),
 	  .max = GIB(1), .value = "\"64MiB\"",
-	  .help = "Replies and messages that a client has not read. At half of it the client is "
-		  "not read\n"
-		  "either; above it the connection is closed." },
+	  .help = "Output buffer limit per connection. The gateway pauses reading from the\n"
+		  "client at half this size and closes the connection above it." },
 	{ "redis", "memory_bytes", CONFIG_SIZE, AT(redis_memory_bytes), .min = MIB(16),
 	  .max = GIB(1024), .value = "\"256MiB\"",
-	  .help = "Of all connections together; above it the one that has most is closed." },
+	  .help = "Memory limit for all connections combined. Above it, the gateway closes the\n"
+		  "connection that uses the most memory." },
 	{ "redis", "endpoints", CONFIG_TEXT, AT(redis_endpoints), .value = "\"\"",
-	  .help = "Where the gateway reaches the nodes, by their numbers, as CAIRN_ENDPOINTS. "
-		  "Empty:\n"
-		  "through this node's port, and at their addresses while its dataplane is down." },
+	  .help = "Node endpoints for the gateway, in node ID order and in the format of\n"
+		  "CAIRN_ENDPOINTS. If empty, the gateway uses the local dataplane's port, and\n"
+		  "falls back to the nodes' data addresses while that dataplane is down." },
 };
 
 const uint32_t config_keys_count = ARRAY_LEN(config_keys);

@@ -18,6 +18,11 @@ static const struct {
 #undef PROBLEM_ROW
 };
 
+#define PROBLEM_FITS(name, number, cure) \
+	_Static_assert(sizeof(cure) <= PROBLEM_CURE_BYTES, "the fix for " #name " is too long");
+PROBLEMS(PROBLEM_FITS)
+#undef PROBLEM_FITS
+
 static int find(enum problem_id id)
 {
 	for (size_t i = 0; i < ARRAY_LEN(table); i++)

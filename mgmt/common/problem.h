@@ -17,186 +17,192 @@
 #define PROBLEM_CURE_BYTES 384u
 
 /* Which disk has most, and what to type there, nobody knows before. */
-#define PROBLEM_COMPARE                                                                      \
-	"compare the disks that are left: with cairnd stopped, cairnutil inspect --data DIR" \
-	" -o json > REPORT at each; then cairnutil inspect REPORT ... says what to type"
+#define PROBLEM_COMPARE                                                                \
+	"stop cairnd and run 'cairnutil inspect --data DIR -o json > REPORT' on each " \
+	"surviving node, then follow the output of 'cairnutil inspect REPORT ...'"
 
 /* name, number, cure (used when the place of failure has no better one) */
 #define PROBLEMS(X)                                                                                \
-	X(CONFIG_UNREADABLE, 1, "give an existing, readable file with -c FILE")                    \
-	X(CONFIG_SYNTAX, 2, "correct the line; cairnd --print-config-reference shows the form")    \
+	X(CONFIG_UNREADABLE, 1, "specify a readable file with -c FILE")                            \
+	X(CONFIG_SYNTAX, 2, "correct the line; cairnd --print-config-reference shows the syntax")  \
 	X(CONFIG_UNKNOWN_KEY, 3, "cairnd --print-config-reference lists every key")                \
 	X(CONFIG_WRONG_TYPE, 4, "cairnd --print-config-reference shows the type of each key")      \
-	X(CONFIG_OUT_OF_RANGE, 5, "choose a value inside the range")                               \
-	X(CONFIG_DUPLICATE, 6, "keep one of the two")                                              \
+	X(CONFIG_OUT_OF_RANGE, 5, "choose a value within the allowed range")                       \
+	X(CONFIG_DUPLICATE, 6, "remove the duplicate")                                             \
 	X(CONFIG_MISSING, 7, "add the key")                                                        \
-	X(CONFIG_CONFLICT, 8, "make the two settings agree")                                       \
+	X(CONFIG_CONFLICT, 8, "change one of the conflicting settings")                            \
 	X(CONFIG_NOT_AVAILABLE, 9, "use the value named in the message")                           \
 	X(NO_HUGEPAGES, 101,                                                                       \
-	  "reserve some: sysctl vm.nr_hugepages=N; or accept slower memory"                        \
-	  " with [memory] hugepages = \"never\"")                                                  \
+	  "reserve huge pages with 'sysctl vm.nr_hugepages=N', or accept slower memory by "        \
+	  "setting [memory] hugepages = \"never\"")                                                \
 	X(PEERS_NOT_LINKED, 102,                                                                   \
-	  "start it; check its address and the link; if it is lost, and a majority"                \
-	  " lives: cairnctl member replace")                                                       \
+	  "start the node and check its address and network link. If it is permanently lost and"   \
+	  " a majority is running, use cairnctl member replace")                                   \
 	X(STORE_LOW, 103,                                                                          \
-	  "delete keys, or restart with larger [memory] keys_max, value_bytes, at all"             \
-	  " nodes")                                                                                \
+	  "delete keys, or raise [memory] keys_max and value_bytes on all nodes and restart "      \
+	  "them")                                                                                  \
 	X(LOG_LOW, 104,                                                                            \
-	  "raise [storage] wal_bytes at all nodes, and restart one after the other:"               \
-	  " cairnctl node restart; or delete keys")                                                \
-	X(DISK_FAILED, 105, "check the disk and its kernel messages, then: cairnctl node restart") \
-	X(DATAPLANE_RESTARTED, 106, "look for the reason in the log of cairnd")                    \
-	X(DATAPLANE_FAILED, 107, "cure the reason given, then: cairnctl node start")               \
+	  "delete keys, or raise [storage] wal_bytes on all nodes and restart them one at a "      \
+	  "time with cairnctl node restart")                                                       \
+	X(DISK_FAILED, 105, "check the disk and the kernel log, then run: cairnctl node restart")  \
+	X(DATAPLANE_RESTARTED, 106, "check the cairnd log for the cause")                          \
+	X(DATAPLANE_FAILED, 107, "fix the reported cause, then run: cairnctl node start")          \
 	X(DATAPLANE_STOPPED, 108, "cairnctl node start")                                           \
 	X(DATAPLANE_STALLED, 109,                                                                  \
-	  "its polling thread makes no progress: look at CPU load and"                             \
-	  " core pinning; cairnctl node restart")                                                  \
+	  "check CPU load and core pinning. If the polling thread stays stalled, run: cairnctl "   \
+	  "node restart")                                                                          \
 	X(DISK_BACKEND, 110,                                                                       \
-	  "allow io_uring (sysctl kernel.io_uring_disabled, rules of the"                          \
-	  " container), and put the data on a file system with O_DIRECT")                          \
+	  "enable io_uring (check sysctl kernel.io_uring_disabled and the container's seccomp "    \
+	  "profile), and use a file system that supports O_DIRECT")                                \
 	X(NODE_OUT, 111,                                                                           \
-	  "it comes back by itself when its hold-down is over; look at its disk"                   \
-	  " and link: cairnctl events; if it comes and goes for ever, its log or"                  \
-	  " [memory] is smaller than the others'")                                                 \
-	X(NODE_JOINING, 112, "wait; cairnctl status shows how far it is")                          \
-	X(NODE_DRAINED, 113, "cairnctl member undrain NODE, when its maintenance is done")         \
+	  "the node rejoins automatically after its hold-down period. Check its disk, its "        \
+	  "network link and cairnctl events. If it is excluded repeatedly, check that its log "    \
+	  "and [memory] settings are as large as on the other nodes")                              \
+	X(NODE_JOINING, 112, "wait for the node to catch up; cairnctl status shows its progress")  \
+	X(NODE_DRAINED, 113, "when maintenance is complete, run: cairnctl member undrain NODE")    \
 	X(NO_QUORUM, 114,                                                                          \
-	  "start the missing nodes or mend the links; if a majority is lost for "                  \
-	  "good, " PROBLEM_COMPARE)                                                                \
-	X(READ_ONLY, 115, "bring members back; or accept fewer copies: cairnctl cluster copies N") \
+	  "start the missing nodes or repair the network. If a majority is permanently "           \
+	  "lost, " PROBLEM_COMPARE)                                                                \
+	X(READ_ONLY, 115,                                                                          \
+	  "restore the missing members, or accept fewer replicas with: cairnctl cluster copies "   \
+	  "N")                                                                                     \
 	X(UNRESTORED, 139,                                                                         \
-	  "cairnctl restore FILE; or, to go on with what is there: cairnctl cluster open")         \
+	  "run 'cairnctl restore FILE', or serve the current contents with 'cairnctl cluster "     \
+	  "open'")                                                                                 \
 	X(RECOVERING, 116,                                                                         \
-	  "start the missing nodes: those of the last view are needed; if they are lost for "      \
-	  "good, " PROBLEM_COMPARE)                                                                \
+	  "start all members of the last view. If they are permanently lost, " PROBLEM_COMPARE)    \
 	X(NOT_ADDED, 117,                                                                          \
-	  "on a node of the cluster: cairnctl member add NAME --address ADDRESS"                   \
-	  " --id ID; if ID is a lost disk's still, first: cairnctl member remove"                  \
-	  " ID")                                                                                   \
+	  "on an existing node, run 'cairnctl member add NAME --address ADDRESS --id ID'. If "     \
+	  "the ID still belongs to a lost disk, first run 'cairnctl member remove ID'")            \
 	X(CONTROL_LISTEN, 118,                                                                     \
-	  "correct [control] listen, or free the port, and restart cairnd:"                        \
-	  " until then a crash of the dataplane costs a lease")                                    \
-	X(LINK_CUT, 119, "mend the network between the two; clients reach the others meanwhile")   \
+	  "correct [control] listen or free the port, then restart cairnd. Until then, failover"   \
+	  " after a dataplane crash must wait for the lease to expire")                            \
+	X(LINK_CUT, 119,                                                                           \
+	  "repair the network between the two nodes; clients can use the other nodes in the "      \
+	  "meantime")                                                                              \
 	X(REMOVED, 120,                                                                            \
-	  "stop its cairnd; to bring the machine back, as a new node: empty its"                   \
-	  " data folder, cairnctl cluster init --join --engine E (the cluster's),"                 \
-	  " cairnctl member add")                                                                  \
+	  "stop cairnd on this node. To add the machine again as a new node, empty its data "      \
+	  "directory, then run 'cairnctl cluster init --join --engine E' with the cluster's "      \
+	  "engine and 'cairnctl member add'")                                                      \
 	X(LEADERLESS, 121,                                                                         \
-	  "its leader, or a majority of the members, does not reach this node:"                    \
-	  " mend the links, start what is silent; others may serve")                               \
+	  "start any stopped nodes and repair the network so that this node can reach the shard"   \
+	  " leaders and a majority of the members; other nodes may still be serving")              \
 	X(OTHER_DISK, 122,                                                                         \
-	  "give it the disk it had; if that is lost: cairnctl member remove ID"                    \
-	  " (this node's number), empty its data folder, cairnctl cluster init"                    \
-	  " --join --engine E (the cluster's), cairnctl member add NAME --id ID"                   \
-	  " --address ADDRESS")                                                                    \
+	  "reinstall the node's original disk. If that disk is lost, run 'cairnctl member "        \
+	  "remove ID' with this node's ID, empty its data directory, then run 'cairnctl cluster"   \
+	  " init --join --engine E' with the cluster's engine and 'cairnctl member add NAME "      \
+	  "--id ID --address ADDRESS'")                                                            \
 	X(OTHER_ENGINE, 123,                                                                       \
-	  "stop its cairnd, empty its data folder, cairnctl cluster init"                          \
-	  " --join --engine E (the cluster's), and start it again")                                \
-	X(COPYING, 124, "wait; cairnctl status shows how far it is")                               \
+	  "stop cairnd on this node, empty its data directory, run 'cairnctl cluster init "        \
+	  "--join --engine E' with the cluster's engine, and start cairnd again")                  \
+	X(COPYING, 124, "wait for the node to catch up; cairnctl status shows its progress")       \
 	X(SMALL_FRAMES, 125,                                                                       \
-	  "give the links between the nodes an MTU of 1460 bytes or more, on"                      \
-	  " ports, switches and tunnels")                                                          \
+	  "set an MTU of 1460 bytes or more on all ports, switches and tunnels between the "       \
+	  "nodes")                                                                                 \
 	X(TWIN, 126,                                                                               \
-	  "stop one of the two; if both machines are to stay, empty the data folder of"            \
-	  " one, cairnctl cluster init --join --engine E (the cluster's), cairnctl"                \
-	  " member add")                                                                           \
+	  "stop one of the two processes. To keep both machines, empty the data directory on "     \
+	  "one, then run 'cairnctl cluster init --join --engine E' with the cluster's engine "     \
+	  "and 'cairnctl member add'")                                                             \
 	X(OLD_COPY, 127,                                                                           \
-	  "wait until it has copied what it lacks; never put an older copy of a"                   \
-	  " data folder back; if it stays so, start the missing nodes")                            \
+	  "wait for the node to catch up, and start any missing nodes if it does not. Never "      \
+	  "restore an older copy of a data directory")                                             \
 	X(DISK_FORGETS, 128,                                                                       \
-	  "for data that must last put [node] data on a disk; a lab or a test"                     \
-	  " may stay")                                                                             \
-	X(STARTING, 129, "wait; if it comes back again and again, its cairnd's log says why")      \
+	  "put [node] data on persistent storage, unless this is a lab or test cluster")           \
+	X(STARTING, 129, "wait; if the node restarts repeatedly, check its cairnd log")            \
 	X(OTHER_ADDRESS, 130,                                                                      \
-	  "wait: the others follow as soon as a majority hears it. If nobody"                      \
-	  " does: write all new addresses into the [[peer]] blocks of every"                       \
-	  " node and restart them; or: cairnctl member address NODE ADDRESS")                      \
+	  "the cluster adopts the new address once a majority can reach the node. Otherwise, "     \
+	  "write the new addresses into the [[peer]] blocks on every node and restart them, or "   \
+	  "run: cairnctl member address NODE ADDRESS")                                             \
 	X(STRAY, 131,                                                                              \
-	  "stop it if it is the clone of that node's disk; if it is the node, and was"             \
-	  " added with a wrong address: cairnctl member address NODE ADDRESS")                     \
+	  "if the sender runs on a clone of the node's disk, stop it. If it is the real node "     \
+	  "and was added with the wrong address, run: cairnctl member address NODE ADDRESS")       \
 	X(OTHER_RELEASE, 132,                                                                      \
-	  "when the other nodes are well: cairnctl node restart, which starts"                     \
-	  " the release that is installed")                                                        \
-	X(NAME_TAKEN, 133, "give it a [node] name that no other node has; cairnctl node restart")  \
+	  "once the other nodes are healthy, start the installed release with: cairnctl node "     \
+	  "restart")                                                                               \
+	X(NAME_TAKEN, 133, "set a unique [node] name, then run: cairnctl node restart")            \
 	X(LOG_WAITS, 134,                                                                          \
-	  "look at the disk: what else uses it, and the kernel's messages; if it stays"            \
-	  " so: cairnctl node restart, or replace the disk")                                       \
+	  "check the kernel log and other load on the disk. If the stall persists, run "           \
+	  "'cairnctl node restart' or replace the disk")                                           \
 	X(TWO_CLUSTERS, 135,                                                                       \
-	  "start every node that still has its disk; if they are no majority, decide. Keep the"    \
-	  " old data: " PROBLEM_COMPARE                                                            \
-	  "; format the new nodes with --join. Give them up: empty"                                \
-	  " the old nodes' data folders, cairnctl cluster init --join --engine E")                 \
+	  "start all nodes that have old data. If they are a minority, choose. To keep the "       \
+	  "data, " PROBLEM_COMPARE                                                                 \
+	  " and format the new nodes with --join. To discard it, empty"                            \
+	  " the old data directories and run 'cairnctl cluster init --join --engine E'")           \
 	X(FEW_COPIES, 136,                                                                         \
-	  "cairnctl cluster copies N, N being the usual number; or leave it, if it is meant")      \
+	  "unless this is intended, restore the default with: cairnctl cluster copies N")          \
 	X(LOG_BEGUN_ANEW, 137,                                                                     \
-	  "start all nodes; if no majority of them has a whole log, " PROBLEM_COMPARE              \
-	  ". Until the data are served again, empty no data folder: the damaged log is kept "      \
+	  "start all nodes. If no majority has an intact log, " PROBLEM_COMPARE                    \
+	  ". Do not empty"                                                                         \
+	  " any data directory until the cluster is serving again: the damaged log is kept "       \
 	  "there")                                                                                 \
 	X(SHORT_OF_CPU, 138,                                                                       \
-	  "look at what else runs on its machine, and on the host of a virtual one; give it"       \
-	  " cores of its own ([cpu] cores), or raise its limit (CPUQuota of its unit, --cpus of"   \
-	  " its container); if it cannot have more, raise [timers] at all nodes")                  \
+	  "check for other load on the machine or its hypervisor. Give the node dedicated cores"   \
+	  " ([cpu] cores) or raise its CPU limit (systemd CPUQuota, container --cpus). If that "   \
+	  "is not possible, raise [timers] on all nodes")                                          \
 	X(METRICS_LISTEN, 140,                                                                     \
-	  "free the port; or correct [metrics] listen, then: systemctl reload cairn")              \
-	X(REDIS_FAILED, 141, "look for the reason in the log of cairnd, which starts it again")    \
-	X(REDIS_LISTEN, 142, "free the port; or correct [redis], then: systemctl reload cairn")    \
+	  "free the port, or correct [metrics] listen and run: systemctl reload cairn")            \
+	X(REDIS_FAILED, 141,                                                                       \
+	  "check the cairnd log for the cause; cairnd restarts the gateway automatically")         \
+	X(REDIS_LISTEN, 142,                                                                       \
+	  "free the port, or correct the [redis] settings and run: systemctl reload cairn")        \
 	X(REDIS_NO_USERS, 143,                                                                     \
-	  "cairnctl redis acl setuser NAME on '>PASSWORD' '~*' '&*' +@all; or, on a network that"  \
-	  " you trust, [redis] open = true")                                                       \
+	  "create a user: cairnctl redis acl setuser NAME on '>PASSWORD' '~*' '&*' +@all; on a "   \
+	  "trusted network you can set [redis] open = true instead")                               \
 	X(REDIS_CERTIFICATE, 144,                                                                  \
-	  "put a PEM certificate and its key, without a password, where root may read them")       \
-	X(DATA_UNUSABLE, 201, "create the folder and give this user read and write permission")    \
+	  "provide a PEM certificate and an unencrypted private key, both readable by root")       \
+	X(DATA_UNUSABLE, 201, "create the directory and give this user read and write permission") \
 	X(NOT_FORMATTED, 202,                                                                      \
-	  "run: cairnutil format --engine E; for a node that comes into a"                         \
-	  " cluster: the cluster's engine, and --join")                                            \
-	X(WRONG_DATA, 203, "point [node] data at this node's own folder")                          \
+	  "run 'cairnutil format --engine E'. To join an existing cluster, use that cluster's "    \
+	  "engine and add --join")                                                                 \
+	X(WRONG_DATA, 203, "set [node] data to this node's own data directory")                    \
 	X(LOG_ROT, 204,                                                                            \
-	  "keep it: cairnutil verify shows the damage. While the cluster lives:"                   \
-	  " cairnctl member replace; never put an older copy of the folder back")                  \
+	  "keep the log; cairnutil verify locates the corruption. If the cluster is still "        \
+	  "serving, use cairnctl member replace. Never restore an older copy of the data "         \
+	  "directory")                                                                             \
 	X(STORE_TOO_SMALL, 205, "raise [memory] keys_max and value_bytes")                         \
 	X(ALREADY_RUNNING, 206, "stop the other process first")                                    \
-	X(RUNTIME_UNUSABLE, 207, "set [node] runtime to a folder this user may write")             \
-	X(SOCKET_TAKEN, 208, "stop the other cairnd, or set another [control] socket")             \
+	X(RUNTIME_UNUSABLE, 207, "set [node] runtime to a directory that this user can write to")  \
+	X(SOCKET_TAKEN, 208, "stop the other cairnd, or set a different [control] socket")         \
 	X(NIC_UNUSABLE, 209,                                                                       \
-	  "check [net] device: the name, that the port exists and is up,"                          \
-	  " and permissions")                                                                      \
+	  "check that [net] device names a port that exists, is up and is accessible to this "     \
+	  "user")                                                                                  \
 	X(NO_MEMORY, 210, "lower [memory] keys_max and value_bytes, or add memory")                \
-	X(DISK_ERROR, 211, "check the disk and its kernel messages")                               \
-	X(FORMAT_NEWER, 212, "use the Cairn release that wrote it, or a newer one")                \
-	X(INCARNATIONS_USED, 213, "copy the data out, format anew, and import it")                 \
+	X(DISK_ERROR, 211, "check the disk and the kernel log")                                    \
+	X(FORMAT_NEWER, 212, "use the Cairn release that wrote the log, or a newer one")           \
+	X(INCARNATIONS_USED, 213, "export the data, reformat the node and import the data again")  \
 	X(PROGRAM_MISSING, 214,                                                                    \
-	  "install cairn-dataplane beside cairnd, or name it with"                                 \
-	  " --dataplane")                                                                          \
+	  "install cairn-dataplane in the same directory as cairnd, or specify it with "           \
+	  "--dataplane")                                                                           \
 	X(DISK_FULL, 215, "free some space on that file system")                                   \
-	X(INTERNAL, 216, "report it with the log")                                                 \
+	X(INTERNAL, 216, "report this as a bug and include the log")                               \
 	X(FORMAT_OLDER, 217,                                                                       \
-	  "run the Cairn release that wrote it and export the data; then move"                     \
-	  " the folder away, cairnutil format, and import them")                                   \
-	X(RECOVERY_BEGUN, 220, "finish it: cairnutil recover --unsafe --config FILE")              \
+	  "export the data with the Cairn release that wrote the log, move the data directory "    \
+	  "aside, run cairnutil format and import the data")                                       \
+	X(RECOVERY_BEGUN, 220,                                                                     \
+	  "finish the recovery with: cairnutil recover --unsafe --config FILE")                    \
 	X(API_NO_SUCH_PATH, 301,                                                                   \
 	  "GET /metrics, /v1/status, health, counters, config, events, command; POST"              \
 	  " /v1/command, /v1/dataplane/start, stop, restart")                                      \
-	X(API_METHOD, 302, "use GET to ask, POST to act")                                          \
-	X(API_REFUSED, 303, "look at GET /v1/status")                                              \
-	X(API_ARGUMENT, 304, "give each argument a value inside its range")                        \
-	X(API_NO_SERVICE, 305, "start the dataplane of this node, or ask another node")            \
-	X(API_NO_TRACE, 306, "run it again: a node has one trace at a time, the newest")           \
+	X(API_METHOD, 302, "use GET for queries and POST for changes")                             \
+	X(API_REFUSED, 303, "check GET /v1/status")                                                \
+	X(API_ARGUMENT, 304, "set each argument to a value within its range")                      \
+	X(API_NO_SERVICE, 305, "start the dataplane on this node, or use another node")            \
+	X(API_NO_TRACE, 306, "run the trace again; a node keeps only its most recent trace")       \
 	X(COMMAND_NO_LEADER, 311,                                                                  \
-	  "nothing was changed: try again when cairnctl status shows a"                            \
-	  " quorum")                                                                               \
-	X(COMMAND_BUSY, 312, "nothing was changed: another change is under way, try again")        \
-	X(COMMAND_UNKNOWN, 313,                                                                    \
-	  "the leader changed meanwhile: cairnctl member list shows what"                          \
-	  " came of it")                                                                           \
+	  "nothing was changed; retry when cairnctl status shows a quorum")                        \
+	X(COMMAND_BUSY, 312, "nothing was changed; retry when the current change has finished")    \
+	X(COMMAND_UNKNOWN, 313, "run cairnctl member list to see whether the change was applied")  \
 	X(COMMAND_NO_SUCH_NODE, 314, "cairnctl member list shows the nodes")                       \
 	X(COMMAND_EXISTS, 315,                                                                     \
-	  "choose another number, name or address: cairnctl member list; if"                       \
-	  " its node is lost for good, first: cairnctl member remove NODE")                        \
-	X(COMMAND_LAST_MEMBER, 316, "add a member and wait for it first: no copy would be left")   \
-	X(COMMAND_TOO_FEW, 317, "add a member first; or accept that updates stop, with --force")   \
-	X(COMMAND_QUORUM, 318, "start the silent voters first: those left would be no majority")   \
-	X(COMMAND_NOT_READY, 319, "wait until it has caught up: cairnctl status")                  \
-	X(COMMAND_BAD, 320, "choose a value inside the range")
+	  "choose an unused ID, name and address (see cairnctl member list). If the existing "     \
+	  "node is permanently lost, first run: cairnctl member remove NODE")                      \
+	X(COMMAND_LAST_MEMBER, 316, "first add another member and wait for it to catch up")        \
+	X(COMMAND_TOO_FEW, 317,                                                                    \
+	  "add a member first, or use --force to accept that writes will stop")                    \
+	X(COMMAND_QUORUM, 318, "start the unreachable voters first")                               \
+	X(COMMAND_NOT_READY, 319,                                                                  \
+	  "wait for the node to catch up; cairnctl status shows its progress")                     \
+	X(COMMAND_BAD, 320, "choose a value within the allowed range")
 
 enum problem_id {
 	PROBLEM_NONE = 0,

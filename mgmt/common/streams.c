@@ -151,9 +151,9 @@ int streams_can_change(const char *path, const struct superblock *sb, uint64_t w
 	if (sb->stream_count == workers || stat(path, &st) < 0 || !S_ISBLK(st.st_mode))
 		return 0;
 	problem_set(p, PROBLEM_WRONG_DATA,
-		    "%s: is a device, formatted for %u workers, not %llu: logs for another number"
-		    " need room of their own",
+		    "%s: is a device, formatted for %u workers, not %llu: changing the worker "
+		    "count needs space for new log files",
 		    path, sb->stream_count, (unsigned long long)workers);
-	return problem_cure(p, "set [cpu] workers = %u, or let a new node take this one's place",
+	return problem_cure(p, "set [cpu] workers = %u, or replace this node with a new one",
 			    sb->stream_count);
 }

@@ -147,7 +147,8 @@ static int read_name(struct toml_reader *r, const char *what, char out[TOML_NAME
 	size_t n = 0;
 
 	if (peek(r) == '"' || peek(r) == '\'')
-		return fail(r, pos, "quoted %s names are not supported here: write it bare", what);
+		return fail(r, pos, "quoted %s names are not supported here: remove the quotes",
+			    what);
 	while (is_name_byte(peek(r))) {
 		if (n == TOML_NAME_BYTES_MAX)
 			return fail(r, pos, "%s name is longer than %u bytes", what,
@@ -307,7 +308,7 @@ static int read_digits(struct toml_reader *r, struct toml_pos pos, unsigned base
 			break;
 		if (__builtin_mul_overflow(number, base, &number) ||
 		    __builtin_add_overflow(number, (unsigned)digit, &number))
-			return fail(r, pos, "number does not fit 64 bits");
+			return fail(r, pos, "number does not fit in 64 bits");
 		digits++;
 	}
 	if (peek(r) == '.' || peek(r) == 'e' || peek(r) == 'E')
@@ -332,7 +333,7 @@ static int read_integer(struct toml_reader *r, int64_t *ret_integer)
 	if (rc < 0)
 		return rc;
 	if (number > (uint64_t)INT64_MAX + (negative ? 1 : 0))
-		return fail(r, pos, "number does not fit 64 bits");
+		return fail(r, pos, "number does not fit in 64 bits");
 	*ret_integer = negative ? (int64_t)(0 - number) : (int64_t)number;
 	return 0;
 }
@@ -380,12 +381,12 @@ static int read_array_item(struct toml_reader *r, struct toml_value *value, stru
 	if (value->count == TOML_ARRAY_MAX)
 		return fail(r, pos, "array has more than %u items", TOML_ARRAY_MAX);
 	if (peek(r) == '[')
-		return fail(r, pos, "arrays in arrays are not supported here");
+		return fail(r, pos, "nested arrays are not supported here");
 	int rc = read_scalar(r, value, out);
 	if (rc < 0)
 		return rc;
 	if (value->type == TOML_BOOLEAN)
-		return fail(r, pos, "arrays hold integers or strings");
+		return fail(r, pos, "arrays may contain only integers or strings");
 	if (value->count == 0)
 		value->item_type = value->type;
 	if (value->type != value->item_type)
@@ -395,7 +396,7 @@ static int read_array_item(struct toml_reader *r, struct toml_value *value, stru
 	else if (out->used + 1 < out->bytes)
 		out->data[++out->used] = 0; /* keep this string's NUL, start the next one */
 	else
-		return fail(r, pos, "strings of the array are longer than %u bytes together",
+		return fail(r, pos, "the strings in this array exceed %u bytes in total",
 			    TOML_STRING_BYTES_MAX);
 	value->count++;
 	return 0;

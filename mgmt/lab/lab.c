@@ -94,21 +94,21 @@ static void print_endpoints(const struct lab *lab)
 {
 	char endpoint[32], redis[LAB_PATH_BYTES];
 
-	fputs("reach it by UDP: CAIRN_ENDPOINTS=", stderr);
+	fputs("UDP clients:   CAIRN_ENDPOINTS=", stderr);
 	for (uint32_t i = 0; i < lab->nodes; i++) {
 		lab_state_endpoint(lab, i, endpoint);
 		fprintf(stderr, "%s%s%s", i ? "," : "", lab->veth ? "" : "gw:", endpoint);
 	}
 	fputc('\n', stderr);
 	if (!lab->veth)
-		output_note("watch it: cairnctl top, or http://%s/",
+		output_note("Monitoring:    cairnctl top, or http://%s/",
 			    lab_state_metrics(lab, 0, endpoint));
 	lab_state_redis(lab, 0, redis);
 	if (lab->veth)
-		output_note("or as Redis: redis-cli -s %s", redis);
+		output_note("Redis clients: redis-cli -s %s", redis);
 	else
-		output_note("or as Redis: redis-cli -h %.*s -p %u", (int)strcspn(redis, ":"), redis,
-			    LAB_REDIS_PORT);
+		output_note("Redis clients: redis-cli -h %.*s -p %u", (int)strcspn(redis, ":"),
+			    redis, LAB_REDIS_PORT);
 }
 
 int lab_up(const struct ctl_call *call)
@@ -131,14 +131,17 @@ int lab_up(const struct ctl_call *call)
 	if (rc) {
 		stop_all(dir, SIGTERM);
 		lab_links_down(&lab);
-		output_note("the folder '%s' is left for inspection; lab down removes it", dir);
+		output_note(
+			"the directory '%s' was kept for inspection; cairnctl lab down removes it",
+			dir);
 		return rc;
 	}
 	if (call->format == CTL_JSON)
 		return output_json("cairn.lab/1", lab_state_json(&lab));
 	printf("%s\n", dir);
-	output_note("%u nodes, %s, links %s, %u shards, durability %s, up in %.1f s", lab.nodes,
-		    lab.engine, lab.veth ? "veth" : "memif", lab.shards,
+	output_note("%u node%s, %s engine, %s links, %u shard%s, durability %s, up in %.1f s",
+		    lab.nodes, lab.nodes == 1 ? "" : "s", lab.engine, lab.veth ? "veth" : "memif",
+		    lab.shards, lab.shards == 1 ? "" : "s",
 		    strcmp(lab.engine, "raft") == 0 ? "quorum" : "all",
 		    (double)(clock_now_ms() - started) / 1000);
 	print_endpoints(&lab);
@@ -160,8 +163,8 @@ int lab_down(const struct ctl_call *call)
 			return CTL_EXIT_OK;
 		}
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0509",
-				   "name the lab's own folder with --dir",
-				   "'%s' is not a lab: nothing in it is touched", dir);
+				   "specify the lab directory with --dir",
+				   "'%s' is not a lab; nothing was removed", dir);
 	}
 	rc = lab_state_lock(dir);
 	if (!rc)
@@ -186,7 +189,7 @@ static int read_nodes(const struct ctl_call *call, const struct lab *lab, uint32
 		return CTL_EXIT_OK;
 	if (!args_u64(text, &node) || node >= lab->nodes)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0523", NULL,
-				   "'%s' is no node of this lab: use 0 to %u, or all", text,
+				   "this lab has no node '%s': use 0 to %u, or all", text,
 				   lab->nodes - 1);
 	*ret_nodes = 1u << node;
 	return CTL_EXIT_OK;
@@ -323,8 +326,8 @@ int lab_add(const struct ctl_call *call)
 				 &replaces);
 	if (!rc && lab.nodes == lab.ports)
 		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0528",
-				 "make a lab with more --spare ports",
-				 "this lab has room for %u nodes, all taken", lab.ports);
+				 "create a lab with more --spare ports",
+				 "all %u node ports of this lab are in use", lab.ports);
 	if (rc)
 		return rc;
 	add.node = lab.nodes;
@@ -342,7 +345,7 @@ int lab_add(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	output_note("node %u %s, %.1f s", (unsigned)add.node,
-		    args_option(call, "no-wait") ? "agreed on" : "added",
+		    args_option(call, "no-wait") ? "addition committed" : "added",
 		    (double)(clock_now_ms() - started) / 1000);
 	return CTL_EXIT_OK;
 }

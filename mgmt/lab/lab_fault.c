@@ -21,12 +21,13 @@ int lab_fault_check(const char *text)
 
 	if (strlen(text) >= LAB_FAULT_BYTES)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0519", NULL,
-				   "the fault text has over %u bytes", LAB_FAULT_BYTES - 1);
+				   "the fault specification exceeds %u bytes", LAB_FAULT_BYTES - 1);
 	if (strcmp(text, "off") == 0 || switch_fault_parse(text, &spec, &bad, &bytes) == 0)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0519",
-			   "such as seed=7,drop=2%,dup=1%,delay=5%,hold=50-500,corrupt=1%, or off",
-			   "fault '%s': '%.*s' is wrong", text, (int)bytes, bad);
+	return output_fail(
+		CTL_EXIT_USAGE, "CAIRN-0519",
+		"use off, or a list such as seed=7,drop=2%,dup=1%,delay=5%,hold=50-500,corrupt=1%",
+		"fault '%s': '%.*s' is invalid", text, (int)bytes, bad);
 }
 
 /* One command line to the switch; its reply line, or a negative errno. */
@@ -64,15 +65,16 @@ static int switch_command(const struct lab *lab, const char *command)
 	int rc;
 
 	if (lab->veth)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0521", "make the lab with --links memif",
-				   "a veth lab has no switch that could make faults");
+		return output_fail(
+			CTL_EXIT_FAILED, "CAIRN-0521", "create the lab with --links memif",
+			"fault injection needs the switch, which a veth lab does not have");
 	rc = switch_ask(lab, command, reply);
 	if (rc)
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0525", "cairnctl lab start",
-				   "the switch does not answer: %s", strerror(-rc));
+				   "the switch is not responding: %s", strerror(-rc));
 	if (strncmp(reply, "ok", 2) != 0)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0519", "cairnctl help lab fault",
-				   "'%s': the switch says: %s", command, reply);
+				   "the switch rejected '%s': %s", command, reply);
 	printf("%s\n", reply);
 	return output_flush();
 }

@@ -22,8 +22,8 @@ static int remove_contents(const char *dir)
 {
 	if (nftw(dir, remove_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0503", "remove it by hand",
-			   "cannot remove '%s' wholly: %s", dir, strerror(errno));
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0503", "remove it manually",
+			   "cannot remove the contents of '%s': %s", dir, strerror(errno));
 }
 
 int lab_folder_remove(const char *dir)
@@ -32,7 +32,7 @@ int lab_folder_remove(const char *dir)
 
 	if (rc || rmdir(dir) == 0)
 		return rc;
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0503", "remove it by hand",
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0503", "remove it manually",
 			   "cannot remove '%s': %s", dir, strerror(errno));
 }
 
@@ -72,7 +72,7 @@ int lab_folder_prepare(const char *dir)
 
 	if (mkdir(dir, 0700) < 0 && errno != EEXIST)
 		return output_fail(errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED,
-				   "CAIRN-0503", "use another --dir", "cannot make '%s': %s", dir,
+				   "CAIRN-0503", "use another --dir", "cannot create '%s': %s", dir,
 				   strerror(errno));
 	rc = lab_state_lock(dir);
 	if (rc)
@@ -83,8 +83,8 @@ int lab_folder_prepare(const char *dir)
 		rc = lab_state_load(dir, &old);
 		if (!rc && (old.up || found.count > 0))
 			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0508",
-					   "cairnctl lab down, or another --dir",
-					   "there is a lab in '%s' already, with %u processes", dir,
+					   "run cairnctl lab down, or use another --dir",
+					   "there is already a lab in '%s', with %u processes", dir,
 					   found.count);
 		if (!rc) {
 			lab_links_down(&old);
@@ -94,7 +94,7 @@ int lab_folder_prepare(const char *dir)
 		return rc;
 	}
 	if (!folder_empty(dir))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0507", "use an empty or a new folder",
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0507", "use an empty or new directory",
 				   "'%s' is not empty and not a lab", dir);
 	if (chmod(dir, 0700) == 0)
 		return CTL_EXIT_OK;

@@ -65,7 +65,7 @@ int lab_links_check(void)
 	if (geteuid() != 0)
 		return output_fail(
 			CTL_EXIT_DENIED, "CAIRN-0511", "run it as root, or use --links memif",
-			"user %u cannot make network namespaces: --links veth needs root",
+			"user %u cannot create network namespaces: --links veth needs root",
 			(unsigned)geteuid());
 	if (!ip_program())
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0512", "apt-get install iproute2",
@@ -208,8 +208,8 @@ static int fail_links(const struct lab *lab)
 	lab_state_path(lab, "links.log", log);
 	process_tail(log);
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0513",
-			   "needs CAP_NET_ADMIN and CAP_SYS_ADMIN; else use --links memif",
-			   "cannot make the namespaces and links; see '%s'", log);
+			   "run with CAP_NET_ADMIN and CAP_SYS_ADMIN, or use --links memif",
+			   "cannot create the namespaces and links; see '%s'", log);
 }
 
 int lab_links_up(const struct lab *lab)

@@ -66,8 +66,8 @@ static int read_numbers(const struct ctl_call *call, struct lab *lab)
 				 &port_base);
 	if (!rc && workers > shards)
 		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0520", "raise --shards",
-				 "%u workers share %u shards: some would have none",
-				 (unsigned)workers, (unsigned)shards);
+				 "there are more workers (%u) than shards (%u)", (unsigned)workers,
+				 (unsigned)shards);
 	lab->wal_bytes &= ~4095ull;
 	lab->nodes = lab->founders = (uint32_t)nodes;
 	lab->ports = (uint32_t)min_u64(nodes + spare, NODES_MAX);
@@ -119,11 +119,10 @@ static int read_timers(const char *text, struct lab_timers *timers)
 							2000, 250,   1000,  20 };
 		else if ((bytes != 3 || strncmp(at, "lab", 3) != 0) &&
 			 (!timer || !args_u64(value, timer)))
-			return output_fail(
-				CTL_EXIT_USAGE, "CAIRN-0706",
-				"write lab, production, or pairs such as lease_us=200000,detect_us="
-				"120000: keys of [timers]",
-				"--timers '%.*s' is wrong", (int)bytes, at);
+			return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
+					   "use lab, production, or [timers] settings such as "
+					   "lease_us=200000,detect_us=120000",
+					   "--timers '%.*s' is invalid", (int)bytes, at);
 	}
 	if (!text || !strstr(text, "heartbeat_us="))
 		fit_heartbeat(timers);
@@ -144,7 +143,7 @@ static int read_service(const struct ctl_call *call, struct lab *lab)
 				 &witnesses);
 	if (!rc && witnesses >= lab->nodes)
 		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0527", "lower --witnesses",
-				 "%u witnesses among %u nodes: none would hold data",
+				 "%u witnesses among %u nodes would leave no data node",
 				 (unsigned)witnesses, lab->nodes);
 	lab->witnesses = ((1u << witnesses) - 1) << (lab->nodes - witnesses);
 	return rc ? rc : read_timers(args_option(call, "timers"), &lab->timers);

@@ -79,8 +79,8 @@ int lab_state_make_run(struct lab *lab)
 	return CTL_EXIT_OK;
 
 failed:
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0503", "make the folder writable",
-			   "cannot make '%s': %s", lab->run, strerror(errno));
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0503", "make the directory writable",
+			   "cannot create '%s': %s", lab->run, strerror(errno));
 }
 
 static json_t *links_json(const struct lab *lab, json_t *o)
@@ -178,8 +178,8 @@ int lab_state_save(const struct lab *lab)
 	if (rc == 0 && rename(next, path) == 0)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0503",
-			   "make the folder writable, with some room", "cannot write '%s': %s",
-			   path, strerror(errno));
+			   "check the directory's permissions and free space",
+			   "cannot write '%s': %s", path, strerror(errno));
 }
 
 static void copy_text(const json_t *o, const char *name, char *out, size_t bytes)
@@ -279,14 +279,14 @@ int lab_state_lock(const char *dir)
 
 	if (fd < 0)
 		return output_fail(errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED,
-				   "CAIRN-0503", "use a folder that is this user's own",
+				   "CAIRN-0503", "use a directory that this user owns",
 				   "cannot open '%s': %s", dir, strerror(errno));
 	/* It may have been removed, and made anew, while we were on the way to its lock. */
 	if (flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &held) == 0 && stat(dir, &named) == 0 &&
 	    held.st_dev == named.st_dev && held.st_ino == named.st_ino)
 		return CTL_EXIT_OK; /* held, on purpose, until this process ends */
 	close(fd);
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0506", "wait for it to end",
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0506", "wait for it to finish",
 			   "another cairnctl is changing the lab in '%s'", dir);
 }
 

@@ -73,8 +73,10 @@ static int run_partition(struct switch_plane *sw, const char *text, char *reply)
 
 		if (count == SWITCH_FAULT_PORTS ||
 		    !parse_ports(s, end, switch_port_count(sw), &group[count]))
-			return refuse(reply, "partition '%.*s': port numbers 0 to %u, as in 0|1,2",
-				      (int)(end - s), s, switch_port_count(sw) - 1);
+			return refuse(
+				reply,
+				"partition '%.*s': expected port numbers 0 to %u, as in 0|1,2",
+				(int)(end - s), s, switch_port_count(sw) - 1);
 		if (seen & group[count])
 			return refuse(reply, "partition '%s': a port is in two groups", text);
 		seen |= group[count++];
@@ -83,7 +85,8 @@ static int run_partition(struct switch_plane *sw, const char *text, char *reply)
 		s = end + 1;
 	}
 	if (count < 2)
-		return refuse(reply, "partition '%s': two groups at least, as in 0|1,2", text);
+		return refuse(reply, "partition '%s': expected at least two groups, as in 0|1,2",
+			      text);
 	switch_fault_heal(fault);
 	for (uint32_t i = 0; i < count; i++)
 		switch_fault_block(fault, group[i], seen & ~group[i]);
@@ -98,7 +101,7 @@ static int run_block(struct switch_plane *sw, const char *text, char *reply)
 
 	if (!arrow || !parse_ports(text, arrow, switch_port_count(sw), &from) ||
 	    !parse_ports(arrow + 1, text + strlen(text), switch_port_count(sw), &to))
-		return refuse(reply, "block '%s': port numbers 0 to %u, as in 0>1,2", text,
+		return refuse(reply, "block '%s': expected port numbers 0 to %u, as in 0>1,2", text,
 			      switch_port_count(sw) - 1);
 	switch_fault_block(switch_faults(sw), from, to);
 	snprintf(reply, SWITCH_CONTROL_REPLY, "ok block %s", text);
@@ -252,8 +255,8 @@ int switch_control_open(void *mem, const char *path, struct switch_control **ret
 		return 0;
 	}
 	ret_error->code = r;
-	snprintf(ret_error->text, sizeof(ret_error->text), "cannot listen at %.120s: %s", path,
-		 r == -EADDRINUSE ? "a running switch answers there, or it is no socket file"
+	snprintf(ret_error->text, sizeof(ret_error->text), "cannot listen on %.120s: %s", path,
+		 r == -EADDRINUSE ? "another switch is using it, or it is not a socket"
 				  : strerror(-r));
 	if (c->fd >= 0)
 		close(c->fd);

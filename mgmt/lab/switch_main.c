@@ -20,21 +20,20 @@
 #define PORT_BASE_DEFAULT 7400u
 
 static const char usage[] =
-	"usage: cairn-switch --socket NAME --nodes N [options]\n"
-	"\n"
-	"  --socket NAME       abstract memif socket name; nodes are ids 0.., clients follow\n"
-	"  --nodes N           ports for nodes, 1 to 7\n"
-	"  --clients M         further ports, for clients (default 1)\n"
+	"usage: cairn-switch --socket NAME --nodes N [options]\n\n"
+	"  --socket NAME       abstract memif socket; nodes use IDs from 0, then clients\n"
+	"  --nodes N           number of node ports, 1 to 7\n"
+	"  --clients M         number of client ports (default 1)\n"
 	"  --port-base P       UDP port of shard 0 on the nodes (default 7400)\n"
 	"  --gateway 127.0.0.1:P0,P1,..\n"
-	"                      one UDP port per node that leads to it; 0: any free one\n"
-	"  --control PATH      UNIX socket for: fault SPEC|off, partition 0|1,2, block 0>1, heal, "
-	"stats\n"
-	"  --fault SPEC        faults from the start: seed=7,drop=2%,dup=1%,delay=5%,hold=50-500,\n"
+	"                      UDP port to forward to each node; 0 picks a free port\n"
+	"  --control PATH      UNIX socket for the commands fault SPEC|off,\n"
+	"                      partition 0|1,2, block 0>1, heal and stats\n"
+	"  --fault SPEC        initial faults: seed=7,drop=2%,dup=1%,delay=5%,hold=50-500,\n"
 	"                      corrupt=1%,truncate=1%,replay=1%\n"
-	"  --ready-file PATH   written as JSON when everything is open\n"
-	"  --idle wait|spin|adaptive  (default wait)\n"
-	"  --buffers N         frame buffers (default 8192)\n";
+	"  --ready-file PATH   JSON file to write once all ports are open\n"
+	"  --idle wait|spin|adaptive  behaviour when idle (default wait)\n"
+	"  --buffers N         number of frame buffers (default 8192)\n";
 
 struct settings {
 	const char *socket, *control, *fault, *ready_file, *gateway;
@@ -100,20 +99,20 @@ static int set_option(struct settings *s, int option, const char *value)
 	case 'n':
 		return parse_u32(value, 1, NODES_MAX, &s->nodes)
 			       ? 0
-			       : bad_option("nodes", value, "a number, 1 to 7");
+			       : bad_option("nodes", value, "expected 1 to 7");
 	case 'm':
 		return parse_u32(value, 0, SWITCH_PORTS_MAX - NODES_MAX, &s->clients)
 			       ? 0
-			       : bad_option("clients", value, "a number, 0 to 25");
+			       : bad_option("clients", value, "expected 0 to 25");
 	case 'p':
 		if (!parse_u32(value, 1, UINT16_MAX - SHARDS_MAX, &number))
-			return bad_option("port-base", value, "a port, 1 to 65471");
+			return bad_option("port-base", value, "expected a port from 1 to 65471");
 		s->port_base = (uint16_t)number;
 		return 0;
 	case 'b':
 		return parse_u32(value, NETDEV_BUFFERS_MIN, NETDEV_BUFFERS_MAX, &s->buffers)
 			       ? 0
-			       : bad_option("buffers", value, "a number, 1024 to 1048576");
+			       : bad_option("buffers", value, "expected 1024 to 1048576");
 	case 'g':
 		s->gateway = value;
 		return 0;
@@ -129,7 +128,7 @@ static int set_option(struct settings *s, int option, const char *value)
 	case 'i':
 		return idle_policy_parse(value, &s->idle)
 			       ? 0
-			       : bad_option("idle", value, "wait, spin or adaptive");
+			       : bad_option("idle", value, "expected wait, spin or adaptive");
 	default:
 		return EXIT_USAGE; /* getopt has said what it does not know */
 	}
@@ -158,10 +157,13 @@ static int parse_options(int argc, char **argv, struct settings *s)
 			return r;
 	}
 	if (optind < argc)
-		return bad_option("socket", argv[optind], "no arguments besides options");
+		return bad_option("socket", argv[optind], "unexpected argument");
 	if (s->socket && s->nodes)
 		return 0;
-	fprintf(stderr, "cairn-switch: --socket and --nodes are needed\n%s", usage);
+	fprintf(stderr,
+		"cairn-switch: --socket and --nodes are required\n"
+		"%s",
+		usage);
 	return EXIT_USAGE;
 }
 
@@ -177,7 +179,7 @@ static int parse_gateway(const struct settings *s, struct gateway_udp_config *co
 {
 	static const char prefix[] = "127.0.0.1:";
 	const char *p = s->gateway + sizeof(prefix) - 1;
-	static const char cure[] = "127.0.0.1:PORT,PORT,.. with one port (or 0) for each node";
+	static const char cure[] = "expected 127.0.0.1:PORT,PORT,.. with one port (or 0) per node";
 
 	if (strncmp(s->gateway, prefix, sizeof(prefix) - 1) != 0)
 		return bad_option("gateway", s->gateway, cure);
@@ -328,7 +330,7 @@ static int check_fault(struct running *r)
 
 	if (!r->set.fault || switch_fault_parse(r->set.fault, &r->fault, &bad, &bytes) == 0)
 		return 0;
-	fprintf(stderr, "cairn-switch: --fault '%s': '%.*s' is wrong: see --help\n", r->set.fault,
+	fprintf(stderr, "cairn-switch: --fault '%s': '%.*s' is invalid; see --help\n", r->set.fault,
 		(int)bytes, bad);
 	return EXIT_USAGE;
 }

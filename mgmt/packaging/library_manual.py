@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""library_manual.py HEADER VERSION OUT_DIR: makes the man pages of section 3 from cairn.h, so that
-they cannot differ: libcairn(3), with the types, and a page for each function. Functions that the
-header explains together have the same text. With --list instead of the last two it names them."""
+"""Usage: library_manual.py HEADER VERSION OUT_DIR, or library_manual.py HEADER --list
+
+Generate the section 3 man pages from cairn.h: libcairn(3) with the types, and one page per
+function. Functions that share a comment share their text. --list only prints the file names."""
 import os
 import re
 import sys
 import textwrap
 
-sys.dont_write_bytecode = True  # a build leaves nothing among the sources
+sys.dont_write_bytecode = True  # keep the source tree clean
 from manual import heading, verbatim  # noqa: E402
 
 # A comment, and the declarations of functions up to the next empty line.
@@ -28,7 +29,7 @@ def pages(header: str, version: str) -> dict[str, str]:
         if names:
             rest = rest.replace(group[0], "")
         for name in names:
-            found[name] = (heading(name, "3", version, "a call of the client library of Cairn") +
+            found[name] = (heading(name, "3", version, "Cairn client library function") +
                            ".SH LIBRARY\nlibcairn: pkg\\-config \\-\\-cflags \\-\\-libs libcairn\n"
                            ".SH SYNOPSIS\n" + verbatim("#include <cairn.h>\n\n" + group[2]) +
                            ".SH DESCRIPTION\n" + verbatim(prose(group[1])) +
@@ -37,15 +38,15 @@ def pages(header: str, version: str) -> dict[str, str]:
     if missing:
         sys.exit(f"library_manual.py: write a comment right above {', '.join(sorted(missing))}")
     about = header[header.index("cairn.h:"):header.index("*/\n#ifndef")]
-    found["libcairn"] = (heading("libcairn", "3", version, "the client library of Cairn") +
+    found["libcairn"] = (heading("libcairn", "3", version, "Cairn client library") +
                          ".SH DESCRIPTION\n" + verbatim(prose(" * " + about)) +
                          ".SH TYPES\n" + verbatim(re.sub(r"\n{3,}", "\n\n", rest).expandtabs()) +
                          ".SH SEE ALSO\n" + ", ".join(f"{name}(3)" for name in found) + "\n")
     return found
 
 
-def whole(path: str) -> str:
-    """The header, with what its part about scans declares."""
+def merged_header(path: str) -> str:
+    """Return cairn.h with the declarations of cairn_scan.h merged in."""
     with open(path, encoding="utf-8") as f:
         header = f.read()
     with open(os.path.join(os.path.dirname(path), "cairn_scan.h"), encoding="utf-8") as f:
@@ -56,7 +57,7 @@ def whole(path: str) -> str:
 
 
 def main() -> None:
-    made = pages(whole(sys.argv[1]), sys.argv[2])
+    made = pages(merged_header(sys.argv[1]), sys.argv[2])
     for name, text in made.items():
         if sys.argv[2] == "--list":
             print(f"{name}.3")

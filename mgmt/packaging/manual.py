@@ -93,8 +93,8 @@ def page_environment(table: Table) -> str:
     text = ".SH ENVIRONMENT\n"
     for name, o in options.items():
         for variable in re.findall(r"CAIRN_\w+", o["help"]):
-            text += f".TP\n.B {variable}\nWhat \\-\\-{roff(name)} is when it is not given.\n"
-    return text + ".TP\n.B CAIRN_SSH\nThe command that \\-\\-host uses, with options, not ssh.\n"
+            text += f".TP\n.B {variable}\nDefault value of \\-\\-{roff(name)}.\n"
+    return text + ".TP\n.B CAIRN_SSH\nCommand and options that \\-\\-host runs instead of ssh.\n"
 
 
 def page_of_commands(table: Table, help_text: str) -> str:
@@ -105,7 +105,7 @@ def page_of_commands(table: Table, help_text: str) -> str:
         if c["help"]:
             text += ".PP\n" + re.sub(r"^( .*)$", r"\1\n.br", roff(c["help"]), flags=re.M) + "\n"
         text += page_options(c["options"])
-    text += ".SH OPTIONS OF EVERY COMMAND\n" + page_options(table["common_options"])
+    text += ".SH GLOBAL OPTIONS\n" + page_options(table["common_options"])
     codes = re.search(r"Exit codes: (.*)", help_text, re.S)
     if not codes:
         sys.exit("manual.py: this help does not end with \"Exit codes: ...\":\n" + help_text)
@@ -132,7 +132,7 @@ def levels(table: Table) -> dict[str, dict[str, str]]:
     return found
 
 
-BASH = """# Bash completion for cairnctl, made from its table of commands.
+BASH = """# Bash completion for cairnctl, generated from its command table.
 _cairnctl_after() # the words of a command so far: what may follow; 1: no such command
 {
     words= options= valued= files=
@@ -209,7 +209,7 @@ def bash_options(program: str, text: str) -> str:
     """A program without a table: the options and commands that its help names."""
     words = sorted(set(re.findall(r"(?<![\w-])--[a-z][a-z-]*", text)) |
                    set(re.findall(rf"^ +{program} ([a-z]+)\b", text, re.M)))
-    return (f"# Bash completion for {program}, made from its help.\n"
+    return (f"# Bash completion for {program}, generated from its help.\n"
             f'complete -o default -W "{" ".join(words)}" {program}\n')
 
 
@@ -218,7 +218,7 @@ def quoted(text: str) -> str:
 
 
 def fish_commands(table: Table) -> str:
-    text = "# Completion for cairnctl, made from its table of commands.\n"
+    text = "# Completion for cairnctl, generated from its command table.\n"
     at = "__fish_seen_subcommand_from"
     for path, following in levels(table).items():
         when = f"{at} {path}; and not {at} {' '.join(following)}"
@@ -250,7 +250,7 @@ def zsh_commands(table: Table) -> str:
         tail = f"[{plain(option['help'])}]" + (f":{plain(value)}:{action}" if value else "")
         return " ".join(quoted(name + tail) for name in option_names(option))
 
-    text = "#compdef cairnctl\n# Made from the table of commands of cairnctl.\n"
+    text = "#compdef cairnctl\n# Generated from the cairnctl command table.\n"
     text += 'local -a words_here\ncase "${(j: :)words[2,CURRENT-1]}" in\n'
     for path, following in levels(table).items():
         here = " ".join(quoted(f"{w}:{plain(s)}") for w, s in following.items())

@@ -19,7 +19,7 @@ bash_dir = datadir / 'bash-completion' / 'completions'
 
 # program: section, summary
 manuals = {
-  'cairnctl': ['1', 'manages a Cairn cluster, and reads and writes its data'],
+  'cairnctl': ['1', 'manage a Cairn cluster and read and write its data'],
   'cairnutil': ['8', 'formats, inspects and recovers the data directory of a Cairn node'],
   'cairnd': ['8', 'control daemon of a Cairn node'],
   'cairn-dataplane': ['8', 'storage and replication process of a Cairn node'],

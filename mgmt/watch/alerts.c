@@ -11,69 +11,73 @@
 
 const struct alert alerts[] = {
 	{ "CairnNoQuorum", "cairn_cluster_has_quorum", "max by (job) (@) == 0", "15s", "critical",
-	  "No node hears a majority: nothing is served",
-	  "start the missing nodes, or mend the links" },
+	  "The cluster has no quorum and cannot serve requests",
+	  "Start the missing nodes or repair the network" },
 	{ "CairnNodeDown", "cairn_member_heard", "max by (job, node) (@" IN_QUORUM ") == 0", "15s",
-	  "critical", NODE " is not heard",
-	  "start it, and check its link; if it is lost: cairnctl member replace" },
+	  "critical", NODE " is unreachable",
+	  "Start the node and check its link. If it is permanently lost, run cairnctl member "
+	  "replace" },
 	{ "CairnNodeOut", "cairn_member_working",
 	  "max by (job, node) (@" IN_QUORUM
 	  ") == 0 and max by (job, node) (cairn_member_heard) == 1",
-	  "15m", "warning", NODE " lives, and does not serve", "cairnctl status says why" },
+	  "15m", "warning", NODE " is running but not serving",
+	  "Run cairnctl status to see the cause" },
 	{ "CairnUnreachable", "cairn_node_info",
 	  "max by (job) (up) == 0 and on (job) last_over_time(@[7d])", "1m", "critical",
-	  "No cairnd of the cluster answers", "look at its machines, and at the network to them" },
+	  "No cairnd in the cluster is responding",
+	  "Check the machines and the network path from Prometheus" },
 	{ "CairnDaemonDown", "cairn_node_info", "up == 0 and on (job) last_over_time(@[7d])", "1m",
-	  "warning", "cairnd at {{ $labels.instance }} does not answer",
-	  "systemctl status cairn, on that machine" },
+	  "warning", "cairnd at {{ $labels.instance }} is not responding",
+	  "Run systemctl status cairn on that machine" },
 	{ "CairnReadOnly", "cairn_cluster_state", "max by (job) (@{state=\"READ_ONLY\"}) == 1",
-	  "15s", "critical", "Too few members: updates are refused",
-	  "bring members back; or accept fewer copies: cairnctl cluster copies N" },
+	  "15s", "critical", "The cluster has too few members and rejects writes",
+	  "Restore the missing members, or accept fewer replicas with cairnctl cluster copies N" },
 	{ "CairnLogFull", "cairn_log_full", "(@ == 1)" NAMED, "15s", "critical",
-	  "The log of " NODE " is full: updates are refused",
-	  "delete keys; or raise [storage] wal_bytes, then: cairnctl cluster restart" },
+	  "The log on " NODE " is full and writes are rejected",
+	  "Delete keys, or raise [storage] wal_bytes and run cairnctl cluster restart" },
 	{ "CairnLogFilling", "cairn_log_used_ratio",
 	  "(@ > 0.7 unless on (job, instance) cairn_log_full == 1)" NAMED, "5m", "warning",
-	  "The log of " NODE " will soon be full",
-	  "delete keys; or raise [storage] wal_bytes, then: cairnctl cluster restart" },
+	  "The log on " NODE " is nearly full",
+	  "Delete keys, or raise [storage] wal_bytes and run cairnctl cluster restart" },
 	{ "CairnStoreFull", "cairn_store_full", "(@ == 1)" NAMED, "15s", "critical",
-	  "The memory of " NODE " is full: updates are refused",
-	  "delete keys; or raise [memory] keys_max and value_bytes, then: cairnctl cluster "
+	  "The in-memory store on " NODE " is full and writes are rejected",
+	  "Delete keys, or raise [memory] keys_max and value_bytes and run cairnctl cluster "
 	  "restart" },
 	{ "CairnStoreFilling", "cairn_store_used_ratio",
 	  "(@ > 0.8 unless on (job, instance) cairn_store_full == 1)" NAMED, "5m", "warning",
-	  "The memory of " NODE " will soon be full",
-	  "delete keys; or raise [memory] keys_max and value_bytes, then: cairnctl cluster "
+	  "The in-memory store on " NODE " is nearly full",
+	  "Delete keys, or raise [memory] keys_max and value_bytes and run cairnctl cluster "
 	  "restart" },
 	{ "CairnDiskFailed", "cairn_disk_failed", "(@ == 1)" NAMED, "0s", "critical",
 	  "The disk of " NODE " has failed",
-	  "check the disk and the kernel's messages, then: cairnctl node restart" },
+	  "Check the disk and the kernel log, then run cairnctl node restart" },
 	{ "CairnDiskDamaged", "cairn_disk_damaged_total", "(increase(@[1h]) > 0)" NAMED, "0s",
-	  "warning", "The log of " NODE " was damaged",
-	  "it is written again from memory; replace the disk" },
+	  "warning", "Corruption was found in the log on " NODE "",
+	  "Replace the disk. In the meantime the node repairs the log from memory" },
 	{ "CairnDiskSlow", "cairn_member_slow", SLOW("disk"), "15s", "warning",
-	  "The disk of " NODE " is slow",
-	  "look at what else uses it, and at the kernel's messages" },
+	  "The disk of " NODE " is slow", "Check the kernel log and other load on the disk" },
 	{ "CairnLinkSlow", "cairn_member_slow", SLOW("link"), "15s", "warning",
-	  "A link of " NODE " is slow",
-	  "cairnctl latency names it; look at port, cable and switch" },
+	  "A network link of " NODE " is slow",
+	  "Identify the link with cairnctl latency, then check its port, cable and switch" },
 	{ "CairnProcessorStarved", "cairn_member_slow", SLOW("processor"), "15s", "warning",
-	  NODE " gets too little processor time",
-	  "give it cores of its own ([cpu] cores), or raise its limit" },
+	  NODE " is starved of CPU time",
+	  "Give the node dedicated cores ([cpu] cores) or raise its CPU limit" },
 	{ "CairnOverloaded", "cairn_requests_refused_total",
 	  "(rate(@{reason=\"busy\"}[2m]) > 1)" NAMED, "5m", "warning",
-	  NODE " gets more requests than it can do", "cairnctl top shows who sends them" },
+	  NODE " is overloaded and rejects requests",
+	  "Run cairnctl top to find the busiest clients" },
 	{ "CairnRestarts", "cairn_dataplane_restarts_total", "(increase(@[15m]) > 1)" NAMED, "0s",
-	  "warning", "The dataplane of " NODE " dies again and again", "cairnctl events says why" },
+	  "warning", "The dataplane on " NODE " is crashing repeatedly",
+	  "Run cairnctl events to see the cause" },
 	{ "CairnLeaderChanges", "cairn_server_leader_changes_seen_total",
 	  "max by (job) (increase(@[15m])) > 5", "5m", "warning",
-	  "The voters' leader changes often",
-	  "look for lost frames, and for nodes that stand still: cairnctl events" },
+	  "The view service leader is changing frequently",
+	  "Check for packet loss, and check cairnctl events for stalled nodes" },
 	{ "CairnWarning", "cairn_node_warning", "max by (job, id) (@) == 1", "30m", "info",
-	  "Warning {{ $labels.id }} does not go away", "cairnctl health names its cure" },
+	  "Warning {{ $labels.id }} persists", "Run cairnctl health to see the suggested fix" },
 	{ "CairnVersionsDiffer", "cairn_build_info",
 	  "count by (job) (count by (job, version) (@{version!=\"\"})) > 1", "1d", "info",
-	  "The nodes run different versions", "finish the upgrade" },
+	  "The nodes run different versions", "Finish the rolling upgrade" },
 	{ 0 },
 };
 
@@ -88,8 +92,10 @@ static void print_text(FILE *out, const char *before, json_t *text)
 
 void alerts_print(FILE *out)
 {
-	fputs("# Made by cairnctl metrics --alerts. Scrape each cluster by a job of its own.\n"
-	      "groups:\n- name: cairn\n  rules:\n",
+	fputs("# Generated by cairnctl metrics --alerts. Use one scrape job per cluster.\n"
+	      "groups:\n"
+	      "- name: cairn\n"
+	      "  rules:\n",
 	      out);
 	for (const struct alert *a = alerts; a->name; a++) {
 		const struct metric *m = metrics_find(a->metric);
@@ -103,6 +109,6 @@ void alerts_print(FILE *out)
 			a->lasting, a->severity);
 		print_text(out, "      summary: ", json_string(a->summary));
 		print_text(out, "      description: ",
-			   json_sprintf("Cure: %s. %s: %s", a->cure, m->name, m->help));
+			   json_sprintf("%s. %s: %s", a->cure, m->name, m->help));
 	}
 }

@@ -140,13 +140,13 @@ const char *slow_text(const struct slow_finding *f, const char *name, const char
 
 	words_time(f->us, time);
 	if (f->cause == SLOW_DISK)
-		snprintf(out, 128, "the disk of %s is slow: %s for a write", name, time);
+		snprintf(out, 128, "the disk of %s is slow: %s per write", name, time);
 	else if (f->cause == SLOW_LINK && f->other == SLOW_NOBODY)
-		snprintf(out, 128, "the links of %s are slow: %s there and back", name, time);
+		snprintf(out, 128, "the links of %s are slow: %s round trip", name, time);
 	else if (f->cause == SLOW_LINK)
-		snprintf(out, 128, "the link between %s and %s is slow: %s there and back", other,
-			 name, time);
+		snprintf(out, 128, "the link between %s and %s is slow: %s round trip", other, name,
+			 time);
 	else
-		snprintf(out, 128, "%s gets too little processor time", name);
+		snprintf(out, 128, "%s is starved of CPU time", name);
 	return out;
 }

@@ -14,23 +14,23 @@
 #define SPAN_NOBODY    0xffu
 
 /* Name; as people read it, before the other node. What leaves is followed by its arrival. */
-#define SPAN_WHATS(X)                                       \
-	X(PASSED, "passed", "passed on to")                 \
-	X(TAKEN, "taken", "taken over from")                \
-	X(SENT, "sent", "update sent to")                   \
-	X(RECEIVED, "received", "update came from")         \
-	X(ACK_SENT, "ack_sent", "acknowledged to")          \
-	X(ACKED, "acked", "acknowledged by")                \
-	X(COMMIT_SENT, "commit_sent", "commit sent to")     \
-	X(COMMIT_CAME, "commit_came", "commit came from")   \
-	X(RESENT, "resent", "update sent again to")         \
-	X(ASKED, "asked", "request came")                   \
-	X(ASKED_AGAIN, "asked_again", "request came again") \
-	X(PUT_OFF, "put_off", "told to ask again")          \
-	X(LOGGED, "logged", "in the log's next batch")      \
-	X(SUBMITTED, "submitted", "disk write begun")       \
-	X(DURABLE, "durable", "on the disk")                \
-	X(ANSWERED, "answered", "answer left")
+#define SPAN_WHATS(X)                                         \
+	X(PASSED, "passed", "forwarded to")                   \
+	X(TAKEN, "taken", "forwarded by")                     \
+	X(SENT, "sent", "update sent to")                     \
+	X(RECEIVED, "received", "update received from")       \
+	X(ACK_SENT, "ack_sent", "acknowledgement sent to")    \
+	X(ACKED, "acked", "acknowledged by")                  \
+	X(COMMIT_SENT, "commit_sent", "commit sent to")       \
+	X(COMMIT_CAME, "commit_came", "commit received from") \
+	X(RESENT, "resent", "update retransmitted to")        \
+	X(ASKED, "asked", "request received")                 \
+	X(ASKED_AGAIN, "asked_again", "retry received")       \
+	X(PUT_OFF, "put_off", "client told to retry")         \
+	X(LOGGED, "logged", "appended to log batch")          \
+	X(SUBMITTED, "submitted", "disk write submitted")     \
+	X(DURABLE, "durable", "durable on disk")              \
+	X(ANSWERED, "answered", "response sent")
 
 enum span_what {
 #define SPAN_ENUM(what, name, text) SPAN_##what,

@@ -140,7 +140,7 @@ def test_words(machine):
     says("no node yet: This machine has no configuration", "menu")
     machine.plug(node_toml=CONFIG)
     taken(machine)
-    says("the node of this machine does not run", "menu")
+    says("the local node is not running", "menu")
     machine.play({"journalctl": """case "$*" in
         *-b*) echo "of this run" ;;
         *) echo "of the last run" ;;
@@ -154,7 +154,7 @@ def test_words(machine):
         menu.see(word)
         menu.close()
     run("rm", "-r", machine.path("run/cairn-setup"))  # a server: there is no menu
-    says("the node of this machine does not run", "systemctl")
+    says("the local node is not running", "systemctl")
     os.makedirs(machine.path("run/cairn/node0"))
     machine.write("run/cairn/node0/cairnd.sock", "")  # left by one that was killed
     done = machine.do("cairnctl", "status")
@@ -357,7 +357,7 @@ def test_card(machine):
     machine.play(PLAYED)
     machine.bind_card("ixgbe")
     machine.plug(node_toml=config + "[cpu]\nworkers = 1\ncores = [70]\n")
-    refused(machine, "no such core", "node.toml:.*names core 70")
+    refused(machine, "no such core", "node.toml:.*lists core 70")
     expect(machine.read(CARD + "/driver_override") == "\n" and
            machine.read("sys/bus/pci/drivers_probe") == "0000:03:00.0\n", "the kernel has it back")
     machine.bind_card("ixgbe")

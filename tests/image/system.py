@@ -201,7 +201,7 @@ def test_keys(a):
     posts = len(a.cairnd.posts)
     new = a.file("new.efi", system("1.10.0"))
     for words in (["update", new], ["back"], ["restart"], ["restart", "--force", "--yes"]):
-        a.refused("CAIRN-0905", 4, "may only look", "system", *words, role="viewer")
+        a.refused("CAIRN-0905", 4, "is read-only", "system", *words, role="viewer")
     expect(len(a.cairnd.posts) == posts, f"a viewer's key: {a.cairnd.posts[posts:]}")
     mode = os.stat(a.path("/run/cairn-system.sock"))
     group = a.do("getent", "group", "cairn").split(":")[2]

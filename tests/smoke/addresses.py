@@ -35,7 +35,7 @@ def one_moves(lab):
     lab.serving()
     until(lambda: addresses(lab) == ["10.77.0.1", "10.77.0.77", "10.77.0.3"], 10, "it is agreed on")
     expect(lab.ctl("kv", "get", "k", "--node", 1, code=0).out == "meanwhile\n", "what it missed")
-    expect("10.77.0.77, before: 10.77.0.2" in lab.ctl("events", code=0).out, "an event says so")
+    expect("10.77.0.77 (previously 10.77.0.2)" in lab.ctl("events", code=0).out, "an event")
     lab.error("CAIRN-0315", 5, "member", "address", 1, "10.77.0.78")
     lab.error("CAIRN-0608", 2, "member", "address", 1, "10.77.0")
     lab.ctl("member", "address", 1, "10.77.0.77", code=0)
@@ -50,8 +50,8 @@ def all_move(lab):
     for node in (0, 2):
         edit(lab, node, '"10.88.0.2"', '"10.88.0.77"')
     lab.ctl("lab", "start", 2, "--wait", "1s")
-    until(lambda: warned(lab, 2, "CAIRN-0130", "10.77.0.3, and its [net] address is 10.88.0.3"), 10,
-          "alone it names both addresses")
+    until(lambda: warned(lab, 2, "CAIRN-0130", "10.77.0.3, but its [net] address is now 10.88.0.3"),
+          10, "alone it names both addresses")
     lab.ctl("lab", "start", code=0)
     lab.serving()
     wanted = ["10.88.0.1", "10.88.0.77", "10.88.0.3"]

@@ -47,9 +47,9 @@ def command_lines(lab):
     lab.error("CAIRN-0703", 2, "kv", "get", "a", "--node")
     lab.error("CAIRN-0703", 2, "lab", "up", "--hugepages=yes")
     lab.error("CAIRN-0704", 2, "status", "-o", "xml")
-    wanted = {("kv", "put", "a"): "got 1 argument, wants 2\n",
-              ("kv", "get", "a", "b"): "got 2 arguments, wants 1\n",
-              ("kv", "incr"): "got 0 arguments, wants 1 to 2\n"}
+    wanted = {("kv", "put", "a"): "got 1 argument, expected 2\n",
+              ("kv", "get", "a", "b"): "got 2 arguments, expected 1\n",
+              ("kv", "incr"): "got 0 arguments, expected 1 to 2\n"}
     for words, text in wanted.items():
         expect(text in lab.error("CAIRN-0705", 2, *words).err, f"{words}: {text}")
     for bad in ("0", "8", "-1", "three", "3x", "", "99999999999999999999"):
@@ -61,7 +61,7 @@ def command_lines(lab):
     for choice in ("adaptive", "spin", "auto"):
         expect(choice in result.err, f"every choice of --idle is named: {result}")
     expect("has no unit" in lab.error("CAIRN-0706", 2, "health", "--wait", "5").err, "a unit")
-    expect("as in 30s" in lab.error("CAIRN-0706", 2, "events", "--since", "yesterday").err, "how")
+    expect("such as 30s" in lab.error("CAIRN-0706", 2, "events", "--since", "yesterday").err, "how")
     expect("-o json" in lab.error("CAIRN-0702", 2, "status", "--json").err, "the form")
     expect("from 0us to 1h" in lab.error("CAIRN-0706", 2, "health", "--wait", "2000m").err,
            "limits are written as the user writes them")

@@ -239,7 +239,7 @@ def lone_daemon(lab):
         os.kill(daemon, signal.SIGKILL)
         until(lambda: lab.pid("cairnd", 1) == 0, 10, "the daemon is gone")
         result = lab.ctl("health", code=8)
-        expect(result.out == "WARNINGS\n" and "does not answer" in result.err,
+        expect(result.out == "WARNINGS\n" and "is not responding" in result.err,
                f"health tells that a daemon does not answer: {result}")
         expect(lab.pid("cairn-dataplane", 1) == dataplane, "its dataplane lives")
         lab.ctl("kv", "put", "alone", "yes", "--node", 1, code=0)

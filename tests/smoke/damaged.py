@@ -53,7 +53,7 @@ def night(lab):
     until(lambda: "CAIRN-0137" in lab.ctl("health").err, 60, "node 1 says that it begins anew")
     until(lambda: "CAIRN-0114" in lab.ctl("health").err, 60, "node 0 hears no majority")
     said = lab.ctl("health", code=1).err
-    expect("cairnutil inspect REPORT ... says what to type" in said, f"and names a cure: {said}")
+    expect("cairnutil inspect REPORT ..." in said, f"and names a cure: {said}")
     expect("CAIRN-0204" in said, f"node 2 names its damage: {said}")
     lab.ctl("member", "remove", ROT, "--yes", "--timeout", "1s", code=7)
     again = lab.error("CAIRN-0315", 5, "member", "add", "node1", "--id", ROT, "--address",

@@ -67,7 +67,7 @@ class Node:
 def pages_of(node):
     """What --check says that it takes."""
     said = node.run("cairnd", "-c", node.config, "--check").stderr
-    found = re.search(r"this node takes (\d+):.*\n  fix: echo vm\.nr_hugepages=\1 ", said)
+    found = re.search(r"this node needs (\d+);.*\n  fix: echo vm\.nr_hugepages=\1 ", said)
     expect(found, f"it counts the huge pages: {said}")
     return int(found[1])
 
@@ -79,7 +79,7 @@ def reserves_enough(lab, config, pages):
         f.write(config)
     said = subprocess.run([f"{lab.bin}/cairnd", "-c", whole, "--check"], capture_output=True,
                           text=True, check=False).stderr
-    expect(f"takes {pages}:" in said, f"the guide reserves {pages}: {said}")
+    expect(f"needs {pages};" in said, f"the guide reserves {pages}: {said}")
 
 
 def is_healthy(nodes):

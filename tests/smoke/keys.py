@@ -26,7 +26,7 @@ CHANGE = {"cluster restart",
           "member undrain", "member remove", "member address", "member replace", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",
           "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire", "kv keep",
-          "kv import", "restore", "redis"}
+          "kv persist", "kv import", "restore", "redis"}
 HERE = {"lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
         "lab partition", "cluster init", "remote", "help"}
 

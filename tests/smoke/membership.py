@@ -192,7 +192,7 @@ def grow(lab):
         lab.serving()
     incarnation = lab.members()[3]["incarnation"]
     os.kill(lab.pid("cairn-dataplane", 3), signal.SIGKILL)
-    until(lambda: happened(lab, "obituary", 3, f"incarnation {incarnation} was reaped"), 30,
+    until(lambda: happened(lab, "obituary", 3, f"incarnation {incarnation} has exited"), 30,
           "nodes that came later tell of their end, too")
     lab.serving()
     holds(lab, 3, "d", "after")
@@ -216,7 +216,7 @@ def patient(lab):
     lab.await_word("NO_QUORUM")  # until then the command may go to one of them
     child = lab.spawn("lab", "add", "--wait", "100s", stderr=subprocess.PIPE, text=True)
     said = ["begin"]
-    while said[-1] and "not agreed on yet" not in said[-1]:
+    while said[-1] and "not committed yet" not in said[-1]:
         said.append(child.stderr.readline())
     for pid in held:
         os.kill(pid, signal.SIGCONT)

@@ -232,7 +232,7 @@ def processor(lab):
     with writing(lab, 1, "2k"), lab.limited(
             1, (v1, {"cpu.cfs_period_us": 20000, "cpu.cfs_quota_us": 1000}),
             (v2, {"cpu.max": "1000 20000"})):
-        named(lab, 1, "processor", "CairnProcessorStarved", "node1 gets too little processor time")
+        named(lab, 1, "processor", "CairnProcessorStarved", "node1 is starved of CPU time")
 
 
 def dead(lab):

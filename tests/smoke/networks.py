@@ -53,7 +53,7 @@ def small_frames(lab):
 
     def named():
         health = lab.ctl("health", judge=False)
-        return "1280 bytes (MTU)" in health.out + health.err
+        return "is 1280 bytes" in health.out + health.err
     until(named, 20, "health names the frame size")
     for node in range(3):
         mtu(lab, node, 1280)
@@ -135,7 +135,7 @@ def router(lab):
     lab.ctl("lab", "start", code=0)
     lab.serving()
     events = lab.ctl("events", code=0).out
-    told = set(re.findall(r"frames to node ([0-9])", events))
+    told = set(re.findall(r"path MTU to node ([0-9])", events))
     expect(told and told <= set("012"), f"only nodes that exist are named: {events}")
     for node, at in enumerate(("10.77.0.1", "10.77.0.2", "10.78.0.3")):
         largest(lab, f"routed{node}", "-e", f"{at}:7400", code=0)

@@ -126,7 +126,7 @@ def only_agreed_on(lab):
     for words in (("drain", 2), ("add", "x", "--address", "10.77.0.9"),
                   ("replace", 1, "x", "--address", "10.77.0.9", "--yes")):
         result = lab.ctl("member", *words, "--no-wait", code=0)
-        expect("agreed on, " in result.err, f"no more is known: {result}")
+        expect("committed, " in result.err, f"no more is known: {result}")
         result = lab.ctl("member", *words, "--no-wait", "-o", "json", code=0)
         expect(result.json()["done"] == "agreed on", f"no more is known: {result}")
     expect(len(played.posts) == 6, f"{played.posts}")

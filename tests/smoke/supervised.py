@@ -89,7 +89,7 @@ def killed(build, folder):
         f.write("#!/bin/sh\nkill -KILL $$\n")
     os.chmod(program, 0o700)
     daemon = Daemon(build, folder, "--exit-on-failure", "--dataplane", program)
-    assert "signal 9" in daemon.hear("is started again after a pause")
+    assert "signal 9" in daemon.hear("will restart after a delay")
     end = time.monotonic() + SECS
     while True:
         status = daemon.status()

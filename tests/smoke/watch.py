@@ -135,6 +135,10 @@ def top(lab):
                    program["bytes_s"] > 100 * program["requests_s"], f"{seen}")
         screen = lab.ctl("top", "-o", "table", code=0).out
         expect("\x1b" not in screen and "onerror" in screen and "node2" in screen, screen)
+        expect("CLIENT" in screen and "OLDEST: " in screen, f"top has a legend: {screen}")
+        for style in "table", "plain":
+            screen = lab.ctl("latency", "--for", "0s", "-o", style, code=0).out
+            expect(("percentile" in screen) == (style == "table"), f"latency legend: {screen}")
     long = "k" * 100 + "\u009b"
     with writing(lab, long + "1"), writing(lab, long + "2", 0), writing(lab, "\u009b2J"):
         os.kill(lab.pid("cairnd", 2), signal.SIGSTOP)
@@ -159,9 +163,9 @@ def trace(lab):
                 disks = order[:order.index("answered")].count("durable")
                 expect(order[0] == "asked" and disks >= (2 if ENGINE == "raft" else 3), f"{steps}")
     quiet = lab.ctl("trace", "--slower-than", "1m", "--for", "10ms", code=0)
-    expect(quiet.out == "no such request came\n", f"{quiet}")
+    expect(quiet.out == "no matching requests\n", f"{quiet}")
     child = lab.spawn("trace", "--for", "50m", stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
-    expect(b"watching" in child.stderr.readline(), "it has begun")
+    expect(b"tracing" in child.stderr.readline(), "it has begun")
     lab.ctl("lab", "kill", 1, "--only", "daemon", code=0)
     lab.ctl("lab", "start", 1, code=0)
     child.terminate()
@@ -249,7 +253,7 @@ def spared(lab):
     lab.ctl("node", "start", first, code=0)
     set_copies(lab, 3)
     child.send_signal(signal.SIGCONT)
-    expect("would stop" in child.stderr.read() and child.wait() == 1, "it goes no further")
+    expect("no longer serve" in child.stderr.read() and child.wait() == 1, "it goes no further")
 
 
 def test(build, args):

@@ -74,7 +74,7 @@ class Cluster(Rig):
                f"a warning says why little is known, if so: {status['warnings']}")
         expect('cairn_node_state{state="SERVING"} 1' in
                self.ctl("metrics", *self.socket(node), code=0).out, "it has metrics of it")
-        expect("earlier release" in self.ctl("trace", *self.socket(node), code=1).err, "no trace")
+        expect("not support" in self.ctl("trace", *self.socket(node), code=1).err, "no trace")
         other = self.socket((node + 1) % 3)
         until(lambda: [m["version"] is None for m in self.status(*other)["members"]] ==
               [n == node for n in range(3)], 20, "the upgraded ones know each other's versions")

@@ -224,9 +224,9 @@ static void warnings_have_their_reasons(void **state)
 	region.worker[0].space = SPACE_LOW;
 	h = api_health(&view);
 	assert_non_null(strstr(json_string_value(at(json_array_get(at(h, "reasons"), 0), "text")),
-			       "except deletes are refused now"));
+			       "except deletes are being rejected"));
 	assert_non_null(strstr(json_string_value(at(json_array_get(at(h, "reasons"), 1), "text")),
-			       "will soon be refused"));
+			       "will soon be rejected"));
 	json_decref(h);
 	region.worker[0].space = SPACE_OK;
 	service.peer[2].age_ns = CONTROL_NEVER;
@@ -396,9 +396,9 @@ static void words_of_the_cluster(void **state)
 		{ "2 no copy", "READ_ONLY", "SERVING", "SILENT", "CAIRN-0115 CAIRN-0102", false },
 	};
 	static const char *const said[ARRAY_LEN(cases)] = {
-		[22] = "formatted anew",
-		[23] = "formatted anew",
-		[24] = "voters are silent",
+		[22] = "reformatted",
+		[23] = "reformatted",
+		[24] = "unreachable voters",
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -433,7 +433,7 @@ static void addresses_are_named(void **state)
 	s = api_status(&view);
 	expect_text(s, "state", "SERVING"); /* the next state agreed on says where it is */
 	expect_warnings(at(s, "warnings"), "CAIRN-0130");
-	expect_last(at(s, "warnings"), "10.77.0.77, and its [net] address is 10.77.0.2");
+	expect_last(at(s, "warnings"), "10.77.0.77, but its [net] address is now 10.77.0.2");
 	json_decref(s);
 	service.peer[0].age_ns = service.peer[2].age_ns = CONTROL_NEVER;
 	service.leader = RAFT_NODE_NONE;
@@ -447,7 +447,7 @@ static void addresses_are_named(void **state)
 	service.state.node[2].ip = 0x0a4d0003;
 	s = api_status(&view);
 	expect_warnings(at(s, "warnings"), "CAIRN-0131");
-	expect_last(at(s, "warnings"), "somebody at 10.77.0.9 says to be node 2");
+	expect_last(at(s, "warnings"), "a sender at 10.77.0.9 that claims to be node 2");
 	expect_last(at(s, "warnings"), "10.77.0.3");
 	json_decref(s);
 }
@@ -466,7 +466,7 @@ static void a_name_that_is_taken_is_named(void **state)
 	s = api_status(&view);
 	expect_warnings(at(s, "warnings"), "CAIRN-0133");
 	expect_last(at(s, "warnings"),
-		    "\"b\" is the name of node 2: the others call this one node1");
+		    "\"b\" is already used by node 2, so the cluster still calls this node node1");
 	json_decref(s);
 }
 
@@ -618,10 +618,10 @@ static void events_are_sentences(void **state)
 	}
 	e.note = NOTE_DEAD;
 	assert_string_equal(cluster_note_text(&service.state, &e, text, sizeof(text)),
-			    "node 2 (node2) is dead: incarnation 7000 has ended");
+			    "node 2 (node2) is dead: incarnation 7000 has exited");
 	e.value = 0;
 	assert_string_equal(cluster_note_text(&service.state, &e, text, sizeof(text)),
-			    "node 2 (node2) is taken for dead: silent");
+			    "node 2 (node2) stopped responding and is presumed dead");
 	e.value = 7000;
 	e.note = NOTE_SLOW_LINK;
 	assert_string_equal(cluster_note_text(&service.state, &e, text, sizeof(text)),
@@ -764,19 +764,20 @@ static void starting_has_a_reason(void **state)
 {
 	(void)state;
 	region.state = DATAPLANE_STARTING;
-	first_text("it opens its log files and the port memif:x:1", NULL);
+	first_text("the node is opening its log files and the port memif:x:1", NULL);
 	region.state = region.worker[1].state = DATAPLANE_RECOVERING;
 	region.worker[0].state = DATAPLANE_WAITING;
-	first_text("it reads its logs: 1 of 2 are done", NULL);
+	first_text("the node is replaying its logs: 1 of 2 done", NULL);
 	region.state = DATAPLANE_STARTING;
 	view.region = NULL;
-	first_text("it opens its log files and the port memif:x:1", NULL);
+	first_text("the node is opening its log files and the port memif:x:1", NULL);
 	supervisor.state = SUPERVISOR_WAITING;
 	supervisor.quick_deaths = 4;
 	supervisor.deadline_ns = view.now_ns + 1500000000;
 	problem_set(&supervisor.failure, PROBLEM_NIC_UNUSABLE, "no such port");
-	first_text("the dataplane is started again in 2 s, after 4 short lives; last: no such port",
-		   "it is started again after a pause; no such port");
+	first_text(
+		"the dataplane will restart in 2 s after 4 early exits; last failure: no such port",
+		"the dataplane will restart after a delay; no such port");
 	json_t *s = api_status(&view);
 	expect_number(s, "dataplane.next_start_ms", 1500);
 	expect_text(json_array_get(at(s, "warnings"), 0), "cure",
@@ -784,7 +785,7 @@ static void starting_has_a_reason(void **state)
 	json_decref(s);
 	supervisor.failure.id = PROBLEM_NONE;
 	supervisor.returning = true;
-	first_text("the cluster went on without it: it starts anew, to come back", NULL);
+	first_text("the node was excluded from the view and is restarting to rejoin", NULL);
 }
 
 /* What the logs lie on is named, with what it means. */
@@ -795,9 +796,9 @@ static void disks_are_named(void **state)
 		const char *type, *warnings, *part;
 	} cases[] = {
 		{ MEDIUM_FINE, "ext4", "", "" },
-		{ MEDIUM_FORGETS, "tmpfs", "CAIRN-0128", "is on tmpfs, which is memory" },
-		{ MEDIUM_COPIES, "btrfs", "CAIRN-0110", "on btrfs, which makes a copy" },
-		{ MEDIUM_UNSAFE, "overlay", "CAIRN-0128", "overlay, is mounted with volatile" },
+		{ MEDIUM_FORGETS, "tmpfs", "CAIRN-0128", "is on tmpfs, an in-memory" },
+		{ MEDIUM_COPIES, "btrfs", "CAIRN-0110", "on btrfs with copy-on-write" },
+		{ MEDIUM_UNSAFE, "overlay", "CAIRN-0128", "overlay) is mounted with volatile" },
 	};
 
 	(void)state;

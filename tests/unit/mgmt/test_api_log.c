@@ -68,10 +68,11 @@ static void a_log_that_gets_too_small(void **state)
 		const char *list, *says;
 	} cases[] = {
 		{ 51, NULL, NULL },
-		{ 50, "notices", "takes 50 % of what the log can hold: from 85 % on" },
-		{ 31, "notices", "takes 69 % of" },
-		{ 30, "warnings", "takes 70 % of what the log can hold: updates will soon" },
-		{ 15, "warnings", "except deletes are refused now" },
+		{ 50, "notices",
+		  "uses 50% of the log's usable capacity: only deletes are accepted from 85%" },
+		{ 31, "notices", "uses 69% of" },
+		{ 30, "warnings", "uses 70% of the log's usable capacity: writes will soon" },
+		{ 15, "warnings", "except deletes are being rejected" },
 	};
 
 	(void)state;
@@ -111,7 +112,7 @@ static void a_log_that_fills(void **state)
 	json_t *s = api_status(&view);
 	assert_int_equal(log_number(s, "left_s"), 30 * 10 * 3600);
 	assert_non_null(
-		strstr(said(s, "notices", "CAIRN-0104"), "as it grows now, within 13 days"));
+		strstr(said(s, "notices", "CAIRN-0104"), "at this growth rate, within 13 days"));
 	json_decref(s);
 	growth_look(&g, 545, start + 20 * hour); /* it comes and goes; and takes longer now */
 	assert_int_equal(growth_left_s(&g, start + 30 * hour), 305 * 2 * 3600);
@@ -138,13 +139,12 @@ static void a_log_that_waits(void **state)
 	text = said(s, "warnings", "CAIRN-0134");
 	assert_non_null(text);
 	assert_string_equal(text,
-			    "the log of worker 1 has taken no new records for 3.1 s: a write"
-			    " to its disk does not end; what is stored takes 40 % of what it"
-			    " can hold");
+			    "the log of worker 1 has been stalled for 3.1 s: a disk write has not "
+			    "completed; live data uses 40% of its usable capacity");
 	json_decref(s);
 	region.worker[1].log_wait = STATS_WAIT_ROOM;
 	s = api_status(&view);
-	assert_non_null(strstr(said(s, "warnings", "CAIRN-0134"), "it makes room"));
+	assert_non_null(strstr(said(s, "warnings", "CAIRN-0134"), "compaction"));
 	json_decref(s);
 }
 

@@ -73,10 +73,9 @@ static void late_nodes_are_named(void **state)
 		uint32_t notices;
 	} cases[] = {
 		{ 7, ENGINE_HERMES, 0, 0x00, NULL, 0 },
-		{ 7, ENGINE_HERMES, 0, 0x6c, "node 2 gets too little processor time", 0 },
-		{ 3, ENGINE_HERMES, MEMBER_LEFT_OUT | MEMBER_LATE, 0x00, "node 2 got too little",
-		  0 },
-		{ 3, ENGINE_HERMES, MEMBER_LEFT_OUT | MEMBER_LATE, 0x6c, "is left out", 0 },
+		{ 7, ENGINE_HERMES, 0, 0x6c, "node 2 is starved of CPU time", 0 },
+		{ 3, ENGINE_HERMES, MEMBER_LEFT_OUT | MEMBER_LATE, 0x00, "node 2 was starved", 0 },
+		{ 3, ENGINE_HERMES, MEMBER_LEFT_OUT | MEMBER_LATE, 0x6c, "is excluded", 0 },
 		{ 3, ENGINE_HERMES, MEMBER_LEFT_OUT, 0x00, NULL, 0 },
 		{ 7, ENGINE_RAFT, MEMBER_LEFT_OUT | MEMBER_LATE, 0x00, "leads no shard", 0 },
 		{ 7, ENGINE_HERMES, 0, 0x51, NULL, 0 }, /* shorter than detect_us */
@@ -146,10 +145,10 @@ static void both_sides_say_so(void **state)
 		bool led;
 		const char *state, *text;
 	} cases[] = {
-		{ 4 | CONTROL_WAITS, true, CTL_NODE_APART, "does not found an empty cluster" },
-		{ 4 | CONTROL_WAITS, false, CTL_NODE_APART, "does not found an empty cluster" },
-		{ 4, false, CTL_NODE_APART, "gives up nothing" },
-		{ 4, true, CTL_STATE_SERVING, "leaves them alone" },
+		{ 4 | CONTROL_WAITS, true, CTL_NODE_APART, "will not bootstrap an empty cluster" },
+		{ 4 | CONTROL_WAITS, false, CTL_NODE_APART, "will not bootstrap an empty cluster" },
+		{ 4, false, CTL_NODE_APART, "keeps its data" },
+		{ 4, true, CTL_STATE_SERVING, "leaves it untouched" },
 		{ 0, true, CTL_STATE_SERVING, NULL },
 	};
 

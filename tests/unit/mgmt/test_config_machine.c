@@ -163,7 +163,7 @@ static void more_than_there_is(void **state)
 	refused(&c, PROBLEM_NO_MEMORY, "this machine has");
 	possible(&c);
 	c.storage_wal_bytes = 1ull << 60;
-	refused(&c, PROBLEM_DISK_FULL, "has room for");
+	refused(&c, PROBLEM_DISK_FULL, "MiB free");
 }
 
 static void a_folder_that_moves(void **state)
@@ -173,7 +173,7 @@ static void a_folder_that_moves(void **state)
 	(void)state;
 	possible(&c);
 	set(c.node_data, "data");
-	refused(&c, PROBLEM_DATA_UNUSABLE, "wherever cairnd is started");
+	refused(&c, PROBLEM_DATA_UNUSABLE, "is a relative path");
 }
 
 /* cairnd makes its runtime folder, where it may; nobody makes that of another socket. */

@@ -127,19 +127,19 @@ static void rules_name_metrics_that_there_are(void **state)
 /* write_manual: the two tables of docs/reference/metrics.md. */
 static void write_manual(FILE *out)
 {
-	fputs("## Alerts\n\n| alert | severity | after | says | cure |\n|---|---|---|---|---|\n",
+	fputs("## Alerts\n\n| Alert | Severity | For | Summary | Fix |\n|---|---|---|---|---|\n",
 	      out);
 	for (const struct alert *a = alerts; a->name; a++) {
 		const char *from = strstr(a->summary, "{{"), *to = strstr(a->summary, "}}");
 
 		fprintf(out, "| %s | %s | %s | %.*s%s%s | %s |\n", a->name, a->severity, a->lasting,
-			from ? (int)(from - a->summary) : 0, a->summary, from ? "X" : "",
+			from ? (int)(from - a->summary) : 0, a->summary, from ? "*X*" : "",
 			from ? to + 2 : a->summary, a->cure);
 	}
 	for (const struct metric *m = metrics; m->name; m++) {
 		if (m->group)
 			fprintf(out,
-				"\n## %s\n\n| metric | type | labels | meaning | in etcd "
+				"\n## %s\n\n| Metric | Type | Labels | Description | etcd equivalent "
 				"|\n|---|---|---|---|---|\n",
 				m->group);
 		fprintf(out, "| `%s` | %s | %s | %s | %s |\n", m->name, metrics_type_name(m->type),

@@ -81,7 +81,7 @@ static void started_for_ever(void **state)
 		assert_int_equal(s.state, SUPERVISOR_WAITING);
 		assert_int_equal(s.restarts, i);
 		assert_non_null(strstr(s.failure.text, "signal 9"));
-		assert_non_null(strstr(s.failure.cure, "short of memory"));
+		assert_non_null(strstr(s.failure.cure, "out of memory"));
 		pause_ns = s.deadline_ns - now_ns;
 		assert_true(pause_ns == (last_ns == 0
 						 ? SUPERVISE_BACKOFF_NS

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How cairnctl displays the member list that cairnd reports. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "mgmt/cairnd/cluster.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/members.h"
+
+/* Node 0 is the only member; `node` is node 1. */
+static void expect_display(struct membership_node node, bool reachable, const char *api_state,
+			   const char *displayed)
+{
+	struct config config = { .timers_detect_us = 30000 };
+	struct control_status s = {
+		.state = { .revision = 9, .epoch = 5, .members = 1, .copies_min = 1 },
+		.conf = { .voters = 1 },
+		.disk_id = 1,
+	};
+	struct cluster_look look = { .config = &config, .service = &s };
+	char text[32];
+
+	s.state.node[0] = (struct membership_node) { .want = WANT_DATA, .disk_id = 1 };
+	s.state.node[1] = node;
+	s.peer[1].age_ns = s.peer[1].raft_age_ns = reachable ? 0 : CONTROL_NEVER;
+
+	json_t *members = cluster_members_json(&look), *member = json_array_get(members, 1);
+
+	assert_string_equal(ask_text(member, "state", ""), api_state);
+	snprintf(text, sizeof(text), "%s %s", members_display_role(member),
+		 members_display_state(member));
+	assert_string_equal(text, displayed);
+	json_decref(members);
+}
+
+static void added_node_is_pending_until_it_joins(void **state)
+{
+	struct membership_node node = { .want = WANT_DATA, .incarnation = 4, .floor = 4 };
+
+	(void)state;
+	expect_display(node, false, "DEAD", "new PENDING");
+	node.disk_id = 2;
+	expect_display(node, true, "OUT", "new PENDING");
+	node = (struct membership_node) { .want = WANT_WITNESS };
+	expect_display(node, false, "DEAD", "witness PENDING");
+}
+
+static void failed_or_removed_node_is_not_pending(void **state)
+{
+	struct membership_node node = { .want = WANT_DATA, .disk_id = 2, .incarnation = 1 };
+
+	(void)state;
+	expect_display(node, false, "DEAD", "out DEAD");
+	expect_display(node, true, "OUT", "out OUT");
+	node = (struct membership_node) { .want = WANT_WITNESS, .disk_id = 2 };
+	expect_display(node, false, "DEAD", "witness DEAD");
+	node = (struct membership_node) { .want = WANT_DATA, .flags = MEMBER_LEAVING };
+	expect_display(node, false, "DEAD", "out DEAD");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(added_node_is_pending_until_it_joins),
+		cmocka_unit_test(failed_or_removed_node_is_not_pending),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
