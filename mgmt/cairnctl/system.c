@@ -182,7 +182,7 @@ static int change(const struct ctl_call *call, const char *verb, const char *pat
 				   json_pack("{s:s, s:s, s:I}", "done", done, "text", s.text,
 					     "duration_ms",
 					     (json_int_t)(clock_now_ms() - started)));
-	output_note("%s", s.text[0] ? s.text : done);
+	output_note("%s", s.text[0] ? s.text : change_done_text(done));
 	return output_flush();
 }
 

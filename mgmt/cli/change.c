@@ -134,14 +134,14 @@ int change_await(const struct ctl_call *call, struct change_goal *goal)
 			   clock_now_ms() - started);
 }
 
-/* done_text: the display form of a "done" value. The JSON values are a stable interface. */
-static const char *done_text(const char *done)
+const char *change_done_text(const char *done)
 {
 	static const char *const texts[][2] = {
 		{ "agreed on", "committed" },
 		{ "a member again", "back in service" },
 		{ "found there", "reachable at the new address" },
 		{ "open for programs", "open to clients" },
+		{ "the machine starts again", "rebooting" },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(texts); i++)
@@ -160,7 +160,7 @@ int change_report(const struct ctl_call *call, const char *what, uint64_t starte
 		return output_json("cairn.done/1",
 				   json_pack("{s:s, s:I}", "done", what, "duration_ms",
 					     (json_int_t)(clock_now_ms() - started_ms)));
-	output_note("%s, %.1f s", done_text(what), seconds);
+	output_note("%s, %.1f s", change_done_text(what), seconds);
 	return output_flush();
 }
 

@@ -47,4 +47,7 @@ int change_await(const struct ctl_call *call, struct change_goal *goal);
 /* change_report: what was done, and how long it took. An exit code. */
 int change_report(const struct ctl_call *call, const char *what, uint64_t started_ms);
 
+/* change_done_text: the display form of a "done" value. The JSON values are a stable interface. */
+const char *change_done_text(const char *done);
+
 #endif

@@ -128,7 +128,7 @@ def test_two_disks(machine):
     machine.install("vda")
     machine.install("vdb")
     code, text, _ = machine.start()
-    expect(code == 1 and "  fix: take all but one out" in text, f"which one? {code} {text}")
+    expect(code == 1 and "  fix: remove all but one" in text, f"which one? {code} {text}")
     os.rename(machine.path("dev/vda"), machine.path("dev/away"))
     machine.start()
     machine.put("vdb")
@@ -141,7 +141,7 @@ def test_two_disks(machine):
 def test_small(machine):
     machine.install(mib=514)
     code, text, _ = machine.start()
-    expect(code == 1 and "no room" in text and "  fix: " in text, f"too small: {code} {text}")
+    expect(code == 1 and "no space" in text and "  fix: " in text, f"too small: {code} {text}")
 
 
 def test_counted(machine):

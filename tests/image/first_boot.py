@@ -62,9 +62,9 @@ def is_untouched(machine):
 def test_sources(machine):
     """None: it waits. Strings that a hypervisor sets; a disk comes first."""
     code, text = machine.setup()
-    expect(code == 1 and "waits" in text and "CAIRN-CONFIG" in text, f"it waits: {text}")
+    expect(code == 1 and "waiting" in text and "CAIRN-CONFIG" in text, f"it waits: {text}")
     expect('\n    device = "af_packet:eth1"' in text, f"it names the ports for node.toml: {text}")
-    for strings, place in (({"config": CONFIG, "joins": ""}, "the strings.*cairn.joins is unknown"),
+    for strings, place in (({"config": CONFIG, "joins": ""}, "the firmware.*joins is unknown"),
                            ({"config": CONFIG + "x"}, "node.toml:14:2: ")):
         machine.firmware(**strings)
         refused(machine, strings, place)
@@ -73,7 +73,7 @@ def test_sources(machine):
     machine.plug(node_toml=CONFIG + "x")
     refused(machine, "the disk's", "node.toml:14:2: ")
     machine.unplug()
-    taken(machine, "from the strings of the firmware is taken over")
+    taken(machine, "from the firmware strings was applied")
     is_running(machine, CONFIG)
     shown = machine.do("cairnutil", "inspect", "--data", "/var/lib/cairn").stdout
     expect("join" in shown, f"formatted to join: {shown}")
@@ -133,14 +133,14 @@ def test_words(machine):
 
     os.makedirs(machine.path("run/cairn-setup"))
     says("this machine is starting", "fix: wait")
-    machine.write("run/cairn-setup/report.new", "A\nMaking the log files\n")
-    says("this machine is starting: Making the log files", "fix: wait")
+    machine.write("run/cairn-setup/report.new", "A\nCreating the log files\n")
+    says("this machine is starting: Creating the log files", "fix: wait")
     os.unlink(machine.path("run/cairn-setup/report.new"))
     machine.setup()
-    says("no node yet: This machine has no configuration", "menu")
+    says("no node yet: This machine is waiting for a configuration", "console")
     machine.plug(node_toml=CONFIG)
     taken(machine)
-    says("the local node is not running", "menu")
+    says("the local node is not running", "console")
     machine.play({"journalctl": """case "$*" in
         *-b*) echo "of this run" ;;
         *) echo "of the last run" ;;
@@ -148,7 +148,7 @@ def test_words(machine):
     for state, word in (("ActiveState=inactive\\nJob=12", "The node is starting"),
                         ("ActiveState=activating", "The node is starting"),
                         ("ActiveState=deactivating", "The node is stopping"),
-                        ("ActiveState=failed", r"The node does not run:\s+of this run")):
+                        ("ActiveState=failed", r"The node is not running:\s+of this run")):
         machine.play({"systemctl": f"printf '{state}\\n'"})
         menu = Menu(machine)
         menu.see(word)
@@ -215,7 +215,7 @@ def test_wrong(machine):
         machine.plug(node_toml=config)
         text = refused(machine, name, place)
         note(f"{name}:\n{text}")
-        expect("is refused" in text, f"it says so: {text}")
+        expect("was rejected" in text, f"it says so: {text}")
         is_untouched(machine)
     machine.plug(node_toml=CONFIG)
     taken(machine)
@@ -224,18 +224,19 @@ def test_wrong(machine):
 
 ADDRESS = "address = 192.168.1.10/24\n"
 WRONG_FILES = {
-    "network": {"address = 192.168.1.10\n": "1:1: .*size is missing",
-                "\n address = 192.168.1.300/24\n": "2:2: .*no IPv4 address",
+    "network": {"address = 192.168.1.10\n": "1:1: .*prefix length is missing",
+                "\n address = 192.168.1.300/24\n": "2:2: .*not an IPv4 address",
                 ADDRESS + "router = 192.168.1.1\n": "2:1: unknown key",
-                ADDRESS + "port = eth0\ngateway = 192.168.2.1\n": "3:1: .*does not reach it",
-                "gateway = 192.168.1.1\n": "1:1: .*DHCP",
-                ADDRESS: "1:1: .*of which port.*eth0 eth2",
-                "port = eth8\n": "1:1: .*no port", "port = eth1\n": "1:1: .*no port",
+                ADDRESS + "port = eth0\ngateway = 192.168.2.1\n": "3:1: .*outside the subnet",
+                "gateway = 192.168.1.1\n": "1:1: .*static address",
+                ADDRESS: "1:1: .*a port is required.*eth0 eth2",
+                "port = eth8\n": "1:1: .*not a management port",
+                "port = eth1\n": "1:1: .*not a management port",
                 "dhcp\n": "1:1: not of the form"},
-    "operators": {"-----BEGIN OPENSSH PRIVATE KEY-----\n": "1:1: .*secret half",
-                  f"{KEYS[0]} alice\nssh-ed25519 AAAA bob\n": "2:1: no SSH key"},
-    "shell": {f'command="x" {KEYS[0]}\n': "1:1: no SSH key"},
-    "viewers": {f"\n{KEYS[2]} bob\n": "2:1: this key is an operator's"},
+    "operators": {"-----BEGIN OPENSSH PRIVATE KEY-----\n": "1:1: .*private key",
+                  f"{KEYS[0]} alice\nssh-ed25519 AAAA bob\n": "2:1: not an SSH key"},
+    "shell": {f'command="x" {KEYS[0]}\n': "1:1: not an SSH key"},
+    "viewers": {f"\n{KEYS[2]} bob\n": "2:1: this key is also an operator key"},
 }
 
 
@@ -280,7 +281,7 @@ def test_management(machine):
     machine.setup()
     expect(machine.read("run/cairn-setup/keys/cairn") == shown, "an operator is not a viewer, too")
     machine.plug(node_toml=CONFIG, viewers=KEYS[0] + " alice\n", operators="", replace="node0")
-    taken(machine, "is taken over")
+    taken(machine, "was applied")
     expect("operator" not in machine.read("run/cairn-setup/keys/cairn"), "now she is")
     os.rename(machine.path("sys/class/net/eth0"), machine.path("sys/eth0"))
     os.unlink(machine.path("run/systemd/network/20-management.network"))
@@ -405,7 +406,7 @@ def test_watch(machine):
         until(lambda: text in (machine.read("run/cairn-setup/report") or ""), 120, text)
 
     try:
-        says("has no configuration")
+        says("is waiting for a configuration")
         machine.plug(node_toml=config + "x")
         says("node.toml:14:2: ")
         machine.plug(node_toml=config)
@@ -431,17 +432,17 @@ def test_create(machine):
     """The menu makes the first of three nodes; wrong answers are told, and asked again."""
     machine.setup()
     menu = Menu(machine)
-    menu.see("waits for one")
+    menu.see("waiting for a configuration")
     menu.answer("Number, then Enter: ", "3")
     port = menu.see(r" (\d)  eth1")[1]
     menu.answer("Number: ", "9")
-    menu.see("fix: a number from 1 to 3")
+    menu.see("fix: enter a number from 1 to 3")
     menu.answer("Number: ", port)
     menu.answer("Addresses: ", "10.77.0.1 10.77.0.300")
-    menu.see("no IPv4 address")
+    menu.see("not an IPv4 address")
     menu.answer("Addresses: ", "10.77.0.1 10.77.0.2 10.77.0.3")
     menu.answer("Number: ", "2")
-    menu.answer("Id .*?: ", "c0ffee")
+    menu.answer("ID .*?: ", "c0ffee")
     menu.answer("MiB .*?: ", "4")
     menu.answer("MiB .*?: ", "8")
     menu.answer("Bits .24.: ", "")
@@ -464,7 +465,7 @@ def test_menu(machine):
     menu.answer("Number: ", port)
     menu.answer("Address: ", "192.168.1.10/24")
     menu.answer("Router .none.: ", "192.168.1")
-    menu.see("no IPv4 address")
+    menu.see("not an IPv4 address")
     menu.answer("Router .none.: ", "192.168.1.1")
     menu.answer("Name server .none.: ", "")
     menu.answer("Time server.*?: ", "192.168.1.2")
@@ -477,7 +478,7 @@ def test_menu(machine):
     menu.answer("type node0: ", "node1")
     menu.see("that is not node1|that is not node0")
     menu.answer("type node0: ", "node0")
-    menu.answer("is taken over.*?back to the menu", "")
+    menu.answer("was applied.*?back to the menu", "")
     is_running(machine, better)
     menu.answer("then Enter: ", "6")
     menu.answer("1  CAIRN-CONFIG.*?Number: ", "1")
@@ -487,7 +488,7 @@ def test_menu(machine):
     expect("/settings" in listed.stdout and "/journal" in listed.stdout, f"has {listed.stdout}")
     machine.write("boot/EFI/Linux/cairn-1.2.3.efi", "")
     menu.answer("then Enter: ", "10")
-    menu.answer("cairn-1.2.3: good, runs.*?Number: ", "1")
+    menu.answer("cairn-1.2.3: good, running.*?Number: ", "1")
     menu.answer("1  CAIRN-CONFIG.*?Number: ", "1")
     menu.answer("no .efi file.*?back to the menu", "")
     menu.answer("then Enter: ", "10")

@@ -149,7 +149,7 @@ def test_update(a):
     expect(rows == "RELEASE\tSTATE\tRUNS\tNEXT\n1.9.0\tGOOD\tyes\tyes\n", f"one system: {rows}")
     new = a.file("new.efi", system("1.10.0"))
     result = a.ctl("system", "update", new, code=0)
-    expect("cairn-1.10.0 is taken at the next start" in result.err, f"{result}")
+    expect("cairn-1.10.0 will be used at the next boot" in result.err, f"{result}")
     expect(a.names() == ["cairn-1.10.0+3.efi", "cairn-1.9.0.efi"], f"on trial: {a.names()}")
     with open(a.path(f"{SYSTEMS}/cairn-1.10.0+3.efi"), "rb") as f:
         expect(f.read() == system("1.10.0"), "every byte has come")
@@ -180,19 +180,19 @@ def test_refused(a):
     good = system("1.10.0")
     other = next(p for m, p in PROCESSORS.items() if m != platform.machine())
     for text, data in {
-            "no system of Cairn": b"", "is no system": b"<html>Not found</html>" * 9999,
-            "damaged, or not all": good[:-1], "or not all of it": good[:700000],
+            "not a Cairn system image": b"", "not a Cairn": b"<html>Not found</html>" * 9999,
+            "damaged or incomplete": good[:-1], "incomplete": good[:700000],
             "damaged": good[:500000] + b"!" + good[500001:],
-            "another processor": system("1.10.0", processor=other),
-            "larger than the room": system("1.10.0", size=40 << 20),
-            "does not tell its release": system("$(reboot)"),
-            "runs already": system("1.9.0")}.items():
+            "another architecture": system("1.10.0", processor=other),
+            "too large": system("1.10.0", size=40 << 20),
+            "has no version": system("$(reboot)"),
+            "is already running": system("1.9.0")}.items():
         a.refused("CAIRN-0910", 5, text, "system", "update", a.file("x.efi", data))
     a.refused("CAIRN-0421", 3, "No such file", "system", "update", a.folder + "/none.efi")
     # A whole disk of 512 MiB is not carried there first.
     with open(a.folder + "/x.img", "wb") as f:
         f.truncate(512 << 20)
-    a.refused("CAIRN-0910", 5, "is no system", "system", "update", a.folder + "/x.img")
+    a.refused("CAIRN-0910", 5, "not a Cairn", "system", "update", a.folder + "/x.img")
 
 
 def test_keys(a):
@@ -229,7 +229,7 @@ def test_two(a):
         until(lambda: "new" in a.names(), 60, "the first one is being written")
         new = a.file("new.efi", system("1.11.0"))
         for words in (["update", new], ["back"], ["restart"]):
-            a.refused("CAIRN-0911", 6, "somebody else", "system", *words)
+            a.refused("CAIRN-0911", 6, "in progress", "system", *words)
         a.ctl("system", "status", code=0)
         end(peer)
         until(lambda: a.names() == before, 60, "what has come is deleted")
@@ -250,11 +250,11 @@ def test_back(a):
     expect(a.names() == ["cairn-1.10.0+3.efi", "cairn-1.9.0.efi"], f"to a newer: {a.names()}")
     a.holds("cairn-1.9.0.efi", "cairn-1.10.0+0-3.efi")
     expect("1.10.0\tFAILED\tno\tno\n" in a.ctl("system", "status", "-o", "plain").out, "it is told")
-    a.refused("CAIRN-0910", 5, "did not work", "system", "back")
+    a.refused("CAIRN-0910", 5, "failed its trial", "system", "back")
     a.holds("cairn-1.9.0+2-1.efi", "cairn-1.8.0.efi")
     new = a.file("new.efi", system("1.10.0"))
     for words in (["back"], ["update", new]):
-        a.refused("CAIRN-0910", 5, "runs on trial", "system", *words)
+        a.refused("CAIRN-0910", 5, "still on trial", "system", *words)
     a.write("/run/cairn-setup/report", "Node node0\n")
     a.write("/data/config/node.toml", "[node]\n")
     a.do("mv", "/run/cairn", "/run/silent")
@@ -312,7 +312,8 @@ EVENT = 'event name=operator text="alice: {}"'
 HELPS = {
     "cairnd": (EVENT.format("kv put secret ..."), EVENT.format("restore /home/alice/monday"),
                EVENT.format("member drain node2"), "dataplane_started"),
-    "setup": ("the disk X has no file node.toml; it has: alice.pub", "Node node0 of cluster"),
+    "setup": ("the disk X has no file node.toml; it has: alice.pub", "Node node0 of cluster",
+              "The configuration from the directory /home/alice was applied."),
 }
 
 
@@ -383,7 +384,7 @@ def test_restart(a):
     a.cairnd.members[0] = member(0, "DRAINED")
     a.cairnd.members[2] = member(2, "VOTING", "witness")
     result = a.ctl("system", "restart", code=0)
-    expect("starts again" in result.err, f"{result}")
+    expect("rebooting" in result.err, f"{result}")
     expect(a.process.wait(120) != 0, "the machine ends")
 
 

@@ -111,7 +111,7 @@ def test_port(folder):
     for device in bad_devices(folder):
         for action in ("take", "give"):
             code, said, calls = folder.run("port", action, device)
-            expect(code == 1 and f'"{device}" names no device\n  fix: ' in said,
+            expect(code == 1 and f'"{device}" is not a valid device\n  fix: ' in said,
                    f"{action} {device!r} is refused, with a cure: {code} {said}")
             expect(calls == "" and folder.files() == before, f"{device!r} changes {calls}")
     code, said, calls = folder.run("port", "take", "af_packet:eth1")
@@ -147,7 +147,7 @@ def test_setup(folder):
     for device in ("pci:../../../../elsewhere", "af_packet:*", f"pci:x;{touch}"):
         folder.write("stick/node.toml", CONFIG % device)
         code, said, calls = folder.run("setup", f"{folder.root}/stick")
-        expect(code == 1 and f'node.toml:7:10: "device" = "{device}" names no device' in said and
+        expect(code == 1 and f'node.toml:7:10: "device" = "{device}" is not a valid' in said and
                "\n  fix: " in said and calls == "", f"{device} is refused: {code} {said} {calls}")
     for name in ("node.toml join", "network operators", "\033[2J$(reboot)"):
         folder.write("stick/" + name, "")
@@ -164,13 +164,13 @@ def test_others(folder):
     for port in ("eth0 eth1", "eth*", "$(reboot)", "../eth0"):
         folder.write("network", f"port = {port}\n")
         code, said, calls = folder.run("network", "check", "network")
-        expect(code == 1 and "no port for management" in said and calls == "",
+        expect(code == 1 and "not a management port" in said and calls == "",
                f"{port!r} is refused: {code} {said} {calls}")
     for size in ("024", "0x18", "24;reboot", "a[$(reboot)]"):
         folder.write("network", f"address = 192.168.1.10/{size}\nport = eth0\n"
                                 "gateway = 192.168.1.1\n")
         code, said, _ = folder.run("network", "check", "network")
-        expect(code == 1 and "is no network's size" in said, f"/{size} is refused: {said}")
+        expect(code == 1 and "not a valid prefix length" in said, f"/{size} is refused: {said}")
     folder.write("keys/viewers", f'{KEY} --role"$(touch {folder.hacked})\n')
     code, said, _ = folder.run("keys", "use", cwd="keys")
     line = folder.read("run/cairn-setup/keys/cairn")
