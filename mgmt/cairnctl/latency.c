@@ -13,7 +13,7 @@
 #include "mgmt/cli/members.h"
 
 #define WATCH_NS    1000000000u
-#define FEW_RECORDS 5u /* fewer may be a node's own */
+#define FEW_RECORDS 5u /* fewer may be internal records rather than client writes */
 #define STAGE	    "STAGE"
 
 static const char legend[] =
@@ -25,25 +25,25 @@ static const char legend[] =
 	"  answered   the whole request, from receipt to response\n"
 	"  processor  wait for a CPU each time the worker had work (mean only)\n";
 
-/* node_times: what one node says. */
+/* The measurements of one node. */
 struct node_times {
-	bool asked; /* false: its cairnd does not answer, or knows nothing of this */
+	bool asked; /* false if its cairnd did not respond or has no latency data */
 	uint8_t node;
 	struct latency stage[LATENCY_STAGES];
 	uint64_t waited_us, times, rounds; /* as in the API */
 };
 
-/* The nodes whose daemons were asked, and what all of them know. */
+/* The combined measurements of all queried nodes. */
 struct look {
 	struct node_times *list;
 	size_t count;
-	const json_t *best; /* the status of the best informed one; NULL */
-	bool since_start;   /* nothing was written while they were watched */
+	const json_t *best; /* status from the most up-to-date node, or NULL */
+	bool since_start;   /* the figures cover the time since startup */
 	struct latency_verdict verdict;
-	bool known; /* the node that it is about has told its own times */
+	bool known; /* the node named in the verdict reported its own measurements */
 };
 
-/* ---- answers --------------------------------------------------------------------------------- */
+/* ---- responses ------------------------------------------------------------------------------- */
 
 static void read_answer(const json_t *answer, struct node_times *t)
 {
@@ -70,7 +70,7 @@ static void read_answer(const json_t *answer, struct node_times *t)
 	t->rounds = ask_number(core, "rounds");
 }
 
-/* subtract: leaves what came since then. After a restart of the node that is less than all. */
+/* Reduce `t` to the change since `before`. This undercounts if the node restarted. */
 static void subtract(struct node_times *t, const struct node_times *before)
 {
 	for (uint32_t i = 0; i < LATENCY_STAGES; i++)
@@ -89,7 +89,7 @@ static uint64_t sent(const struct node_times *t)
 	return most;
 }
 
-/* writes: followed at all nodes; sent_only: those that went to other nodes. */
+/* Count sampled writes on all nodes. With sent_only, count only those sent to peers. */
 static uint64_t writes(const struct look *l, bool sent_only)
 {
 	uint64_t sum = 0;
@@ -101,8 +101,8 @@ static uint64_t writes(const struct look *l, bool sent_only)
 }
 
 /*
- * wait_us: mean, each time there was something to do. A thread that sleeps is also woken for
- * nothing, and one that never sleeps works on without waiting: the more frequent of the two counts.
+ * Mean CPU wait each time the worker had work. A sleeping thread also has idle wakeups, and a
+ * spinning thread is rarely rescheduled, so divide by the larger of the two counts.
  */
 static uint64_t wait_us(const struct node_times *t)
 {
@@ -111,13 +111,13 @@ static uint64_t wait_us(const struct node_times *t)
 
 /* ---- the verdict ----------------------------------------------------------------------------- */
 
-/* mean: at least 1 where there are any. */
+/* The mean, which is 0 only if there are no samples. */
 static uint64_t mean(const struct latency *l)
 {
 	return latency_count(l) == 0 ? 0 : max_u64(1, latency_mean_us(l));
 }
 
-/* told: a node that was not asked has told the others of its last second. */
+/* The node's last gossiped summary, for nodes that were not queried directly. */
 static struct latency_node told(const struct look *l, uint8_t node)
 {
 	const json_t *load = json_object_get(members_at(l->best, node), "load");
@@ -133,7 +133,7 @@ static struct latency_node told(const struct look *l, uint8_t node)
 	return n;
 }
 
-/* blame_processor: long pauses of a starved node are in no mean, and look like disk or network. */
+/* Prefer a CPU starvation finding: long pauses otherwise look like disk or network time. */
 static void blame_processor(struct look *l)
 {
 	struct latency_verdict *v = &l->verdict;
@@ -195,7 +195,6 @@ static json_t *name_of(const struct look *l, uint8_t node)
 	return json_sprintf("node %u", node);
 }
 
-/* say: the verdict, as a sentence. */
 static void say(const struct look *l)
 {
 	const struct latency_verdict *v = &l->verdict;
@@ -283,7 +282,7 @@ static const char *time_text(uint64_t us, char out[24])
 	return out;
 }
 
-/* stage_row: NULL: no node has any. */
+/* Returns NULL for a peer stage that has no samples on any node. */
 static json_t *stage_row(const struct look *l, enum latency_stage stage, const char *const *columns)
 {
 	json_t *row = json_object(), *name;
@@ -326,7 +325,7 @@ static json_t *wait_row(const struct look *l, const char *const *columns)
 	return row;
 }
 
-/* A column for each daemon that was asked, named after its node. */
+/* Print one column per queried node. */
 static int print_table(const struct ctl_call *call, const struct look *l, const json_t *sockets)
 {
 	const char **columns = calloc(l->count + 2, sizeof(*columns));
@@ -362,7 +361,7 @@ static int print_table(const struct ctl_call *call, const struct look *l, const 
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
-/* written: records went into a log: updates of nodes that were not asked. */
+/* Whether any log received records, which may come from nodes that were not queried. */
 static bool written(const struct look *l)
 {
 	uint64_t records = 0;
@@ -372,7 +371,7 @@ static bool written(const struct look *l)
 	return records >= FEW_RECORDS;
 }
 
-/* watch: what the nodes have seen in so long; of a quiet cluster, all they ever have. */
+/* Sample for watch_ns. If the cluster was idle, use the totals since startup instead. */
 static void watch(struct look *l, const json_t *sockets, uint64_t watch_ns)
 {
 	struct node_times *before = calloc(l->count + 1, sizeof(*before));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * latency.h: `cairnctl latency`: how long each stage of a write takes at each node, side by side,
- * and what writes wait for longest. The daemons asked are those of `status`.
+ * `cairnctl latency` shows the duration of each write stage on each node and identifies the
+ * bottleneck. It queries the same daemons as `status`.
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_LATENCY_H
 #define CAIRN_MGMT_CAIRNCTL_LATENCY_H

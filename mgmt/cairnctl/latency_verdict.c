@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnctl/latency_verdict.h"
 
-/* A write wakes the node that sends it when it comes, and when the last node has it. */
+/* A write wakes its coordinator twice: on arrival and on the last acknowledgement. */
 #define WAKES 2u
 
 const char *latency_cause_name(enum latency_cause cause)
@@ -16,7 +16,7 @@ static uint64_t less(uint64_t a, uint64_t b)
 	return a - min_u64(a, b);
 }
 
-/* own_us: what the worker itself makes a write wait. */
+/* The delay that the worker itself adds to a write. */
 static uint64_t own_us(const struct latency_node *n)
 {
 	return n->core_us + WAKES * n->wait_us;
@@ -31,7 +31,7 @@ static void consider(struct latency_verdict *v, enum latency_cause cause, uint8_
 	v->us = us;
 }
 
-/* last_needed: the node whose disk completes a write. */
+/* The node whose durable write completes the required set. */
 static uint8_t last_needed(const uint64_t us[NODES_MAX], uint32_t needed)
 {
 	uint32_t count = 0;
@@ -51,7 +51,7 @@ static uint8_t last_needed(const uint64_t us[NODES_MAX], uint32_t needed)
 	return last;
 }
 
-/* consider_peer: what its acknowledgement is made of. */
+/* Split a peer's acknowledgement time into disk, CPU and network. */
 static void consider_peer(struct latency_verdict *v, const struct latency_node *at,
 			  const struct latency_node *peer, uint8_t n)
 {

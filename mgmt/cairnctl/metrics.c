@@ -11,7 +11,7 @@
 #define ANSWER_MS  3000u
 #define PATH_BYTES 1500u
 
-/* print_answer: of the one daemon there is; `first`: or of the first of several that answers. */
+/* Print the response of the only daemon or, with `first`, of the first that responds. */
 static int print_answer(const struct ctl_call *call, const char *path, bool first)
 {
 	char error[HTTP_CLIENT_ERROR_BYTES], *text = NULL;

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * metrics.h: `cairnctl metrics` and `api`: what one daemon answers, as it is; and what is made from
- * the table of metrics.
+ * `cairnctl metrics` and `cairnctl api` print a daemon's raw response, or output generated from the
+ * metrics table.
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_METRICS_H
 #define CAIRN_MGMT_CAIRNCTL_METRICS_H
 
 #include "mgmt/cli/args.h"
 
-/* Handlers of the command table. */
+/* Command handlers. */
 int metrics_show(const struct ctl_call *call);
 int metrics_api(const struct ctl_call *call);
 

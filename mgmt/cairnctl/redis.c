@@ -13,13 +13,13 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/kv/kv_text.h"
 
-#define PATIENCE_S 600 /* FLUSHALL takes its time */
+#define PATIENCE_S 600 /* FLUSHALL can take minutes */
 #define DEPTH_MAX  16u
 #define BYTES_MAX  (64 << 20)
 
 struct answer {
 	FILE *in;
-	bool prints; /* each element on a line; else they are collected */
+	bool prints; /* print each element on a line while parsing */
 	char *line;
 	size_t room;
 };
@@ -38,7 +38,7 @@ static int connect_to(const char *path)
 	return -1;
 }
 
-/* find_gateway: the first that takes a connection. */
+/* Connect to the first gateway that accepts. */
 static int find_gateway(const struct ctl_call *call, int *ret_fd)
 {
 	json_t *sockets, *answers;
@@ -92,7 +92,7 @@ static json_t *read_bulk(const struct answer *a, size_t bytes)
 	return read;
 }
 
-/* read_reply: NULL: it is cut short; or it is an error, which is the line. */
+/* Returns NULL if the reply is truncated or is an error, which is then in a->line. */
 static json_t *read_reply(struct answer *a, uint32_t depth)
 {
 	ssize_t bytes = getline(&a->line, &a->room, a->in);

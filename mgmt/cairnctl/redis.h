@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* redis.h: `cairnctl redis`: one command to a gateway, as its operator; users are made so. */
+/* `cairnctl redis` sends one command to a gateway's privileged operator socket. */
 #ifndef CAIRN_MGMT_CAIRNCTL_REDIS_H
 #define CAIRN_MGMT_CAIRNCTL_REDIS_H
 

@@ -13,13 +13,13 @@
 
 #define ANSWER_MS  3000u
 #define WAIT_NS	   600000000000ull
-#define LAG_MAX	   4096u /* updates; engine raft: who lacks more cannot stand in for another yet */
+#define LAG_MAX	   4096u /* a Raft follower that lags by more updates is not caught up */
 #define TEXT_BYTES 160u
 
 struct restart {
 	json_t *sockets;
-	json_t *answers; /* their statuses, as last asked */
-	json_t *plan;	 /* a status at the beginning */
+	json_t *answers; /* latest status from each socket */
+	json_t *plan;	 /* cluster status when the command started */
 	uint64_t wait_ms;
 	bool force;
 };
@@ -37,7 +37,7 @@ static const json_t *part(const json_t *answer, const char *group, const char *n
 	return json_object_get(json_object_get(answer, group), name);
 }
 
-/* own_answer: of that node's daemon; NULL: it gives none. */
+/* The status from the node's own daemon, or NULL if it did not respond. */
 static const json_t *own_answer(const struct restart *r, uint64_t node)
 {
 	const json_t *answer;
@@ -64,7 +64,10 @@ static bool works(const json_t *node)
 	       members_state_is(node, CTL_NODE_VOTING) || members_state_is(node, CTL_NODE_LEARNER);
 }
 
-/* is_well: it says so, and so do the others, of this very life. Else text says what is wrong. */
+/*
+ * Whether the node and all healthy peers agree that its current incarnation is in service. If not,
+ * `text` gives the reason.
+ */
 static bool is_well(const struct restart *r, const json_t *member, char text[TEXT_BYTES])
 {
 	const char *name = ask_text(member, "name", "?");
@@ -77,7 +80,7 @@ static bool is_well(const struct restart *r, const json_t *member, char text[TEX
 	if (!works(own))
 		return false;
 	if (members_state_is(own, CTL_NODE_LEARNER))
-		return true; /* nobody counts on it */
+		return true; /* no quorum depends on a learner */
 	snprintf(text, TEXT_BYTES, "%s is unhealthy", name);
 	if (!json_is_true(json_object_get(own, CTL_FIELD_HEALTHY)))
 		return false;
@@ -112,7 +115,7 @@ static bool all_well(const struct restart *r, char text[TEXT_BYTES])
 	return best && members_settled(best);
 }
 
-/* can_spare_one: the cluster serves while any one node is away. */
+/* Whether the cluster keeps serving with any one node down. */
 static bool can_spare_one(const json_t *status)
 {
 	const json_t *c = json_object_get(status, CTL_FIELD_CLUSTER);
@@ -150,7 +153,7 @@ static int check(const struct ctl_call *call, const struct restart *r)
 			   "this cluster cannot serve with one node down; nothing was restarted");
 }
 
-/* ask_to: false, and why: it may or may not restart. */
+/* Returns false with `error` set on failure, in which case the node may still restart. */
 static bool ask_to(const char *socket, char error[HTTP_CLIENT_ERROR_BYTES])
 {
 	static const char *const words[] = { "node", "restart", "--wait", "0s", NULL };
@@ -180,7 +183,7 @@ static int fail(const char *name, const char *why)
 			   "stopped at %s: %s; no further node was restarted", name, why);
 }
 
-/* restart_one: all are well before, and after. */
+/* Restart one node of a healthy cluster, and wait until all nodes are healthy again. */
 static int restart_one(struct restart *r, uint64_t node)
 {
 	const char *name = members_name(r->plan, node);
@@ -212,7 +215,7 @@ static int restart_one(struct restart *r, uint64_t node)
 	return CTL_EXIT_OK;
 }
 
-/* restart_all: who leads comes last, so that there is one election only. */
+/* Restart the leader last, so that only one election is needed. */
 static int restart_all(struct restart *r)
 {
 	const json_t *member;

@@ -19,13 +19,13 @@
 #define ANSWER_MS     3000u
 #define JOURNAL_MS    20000u
 #define HOUR_S	      3600
-#define LOG_BYTES_MAX (32l << 20) /* of the end of a file */
+#define LOG_BYTES_MAX (32l << 20) /* read at most this much from the end of a log */
 #define OPERATOR      "name=operator text=\""
 
 struct support {
 	FILE *out;
-	bool journal;	  /* it is in the file */
-	uint32_t lacking; /* parts that could not be had */
+	bool journal;	  /* the journal has already been written */
+	uint32_t lacking; /* number of sections that could not be collected */
 };
 
 static void heading(struct support *s, const char *node, const char *what)
@@ -42,7 +42,7 @@ static void lacks(struct support *s, const char *node, const char *what, const c
 	s->lacking++;
 }
 
-/* time_text: as lines of the log begin. */
+/* Format a time like the prefix of a log line. */
 static const char *time_text(time_t when, char out[32])
 {
 	struct tm utc;
@@ -53,7 +53,7 @@ static const char *time_text(time_t when, char out[32])
 
 /* ---- logs ------------------------------------------------------------------------------------ */
 
-/* copy_log: since: lines that begin with an earlier time are left out, and what follows them. */
+/* Copy and redact a log, omitting entries before `since` and their continuation lines. */
 static void copy_log(struct support *s, FILE *log, const char *since)
 {
 	char *line = NULL, discreet[WORDS_DISCREET_BYTES];
@@ -128,7 +128,7 @@ static void add_log(struct support *s, const char *node, const char *socket)
 	copy_log(s, log, time_text(time(NULL) - HOUR_S, since));
 }
 
-/* ---- what a daemon says ---------------------------------------------------------------------- */
+/* ---- daemon responses ------------------------------------------------------------------------ */
 
 static void add_events(struct support *s, const char *node, const char *socket)
 {
@@ -166,7 +166,7 @@ static void add_events(struct support *s, const char *node, const char *socket)
 
 static void add_node(struct support *s, const json_t *status)
 {
-	/* No setting is a secret. One that is must be left out here. */
+	/* No setting is secret. If one is added, it must be redacted here. */
 	static const char *const parts[][2] = { { "settings", CTL_PATH_CONFIG },
 						{ "counters", CTL_PATH_COUNTERS },
 						{ "latencies", CTL_PATH_LATENCY },
@@ -200,7 +200,7 @@ static void add_node(struct support *s, const json_t *status)
 	add_log(s, node, socket);
 }
 
-/* add_host: what the same command gives there, also if that lacks something. */
+/* Run `support` on a remote host and include its output, even if incomplete. */
 static void add_host(struct support *s, const char *host)
 {
 	char error[PROCESS_ERROR_BYTES];
@@ -217,8 +217,7 @@ static void add_host(struct support *s, const char *host)
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
-/* say_who_lacks: in the file, too. Where enough were asked, those that are silent have been named.
- */
+/* Report nodes that were not queried. Unresponsive nodes have already been reported. */
 static void say_who_lacks(struct support *s, const json_t *statuses)
 {
 	const json_t *members = json_object_get(ask_best(statuses), CTL_FIELD_MEMBERS);
@@ -279,7 +278,7 @@ int support_write(const struct ctl_call *call)
 	struct support s = { .out = stdout };
 	int rc = ask_sockets(call, &sockets);
 
-	if (rc && rc != CTL_EXIT_UNREACHABLE) /* without any daemon there still is a journal */
+	if (rc && rc != CTL_EXIT_UNREACHABLE) /* the journal is useful even without a daemon */
 		return rc;
 	rc = piped ? 0 : backup_output_open(&file, path);
 	if (rc == 0) {

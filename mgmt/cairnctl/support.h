@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * support.h: `cairnctl support`: what somebody needs who is to help, in one text file that can be
- * read before it is sent. No keys, no values, no names of operators.
+ * `cairnctl support` collects diagnostics in one text file that the operator can review before
+ * sending. It contains no keys, values or operator names.
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_SUPPORT_H
 #define CAIRN_MGMT_CAIRNCTL_SUPPORT_H
 
 #include "mgmt/cli/args.h"
 
-/* Handler of the command table. */
+/* Command handler. */
 int support_write(const struct ctl_call *call);
 
 #endif

@@ -17,7 +17,7 @@
 #define EVERY_MS      1000u
 #define REST_MS	      30000u
 #define CURVE_SAMPLES 60u
-#define LINES_USUAL   48u /* of a screen whose size is not known */
+#define LINES_USUAL   48u /* assumed if the terminal height is unknown */
 #define EVENTS_SHOWN  3u
 
 static const char *const legend[] = {
@@ -27,18 +27,21 @@ static const char *const legend[] = {
 
 struct top {
 	const struct ctl_call *call;
-	json_t *sockets, *living;    /* those of them that have answered last */
-	uint64_t all_ms;	     /* when all are asked again */
-	json_t *statuses, *overview; /* the overview of the daemon that knows best; NULL */
-	json_t *samples;	     /* its last ones */
+	json_t *sockets, *living;    /* all sockets; those that responded last time */
+	uint64_t all_ms;	     /* when to query all sockets again */
+	json_t *statuses, *overview; /* overview from the most up-to-date node, or NULL */
+	json_t *samples;	     /* recent samples from that overview */
 	char source[CTL_SOCKET_PATH_MAX + 1];
-	json_t *programs, *keys; /* of all that were asked, the busiest first */
-	json_t *remarks;	 /* on what these lack */
+	json_t *programs, *keys; /* merged across nodes, busiest first */
+	json_t *remarks;	 /* notes about missing data */
 };
 
-/* ---- asking ---------------------------------------------------------------------------------- */
+/* ---- queries --------------------------------------------------------------------------------- */
 
-/* ask_statuses: who keeps it waiting is left alone for a while: the others would stop counting. */
+/*
+ * Skip a hung daemon for a while. Otherwise its timeouts would delay polling so much that the other
+ * daemons would stop counting.
+ */
 static void ask_statuses(struct top *t)
 {
 	uint64_t began_ms = clock_now_ms();
@@ -85,7 +88,7 @@ static void ask_overview(struct top *t)
 	json_decref(sockets);
 }
 
-/* merge: one program may ask several nodes. Rates add up; of times the longest counts. */
+/* Merge a row from another node into the sorted list: add rates and keep maximum times. */
 static void merge(json_t *list, const char *name, json_t *row)
 {
 	uint64_t requests;
@@ -207,7 +210,7 @@ static void print_nodes(const struct top *t, const json_t *members)
 	print_table(t, columns, rows);
 }
 
-/* print_curve: a mark for each second: of a rate the sum of all nodes, of a time the longest. */
+/* Print one character per second: the sum over all nodes for a rate, the maximum for a time. */
 static void print_curve(const struct top *t, const char *title, const char *field)
 {
 	static const char marks[] = "_.:-=+*#";
@@ -233,7 +236,7 @@ static void print_curve(const struct top *t, const char *title, const char *fiel
 	printf(" #=%s\n", time ? words_time(most, text) : words_count(most, text));
 }
 
-/* print_texts: of the last `max` objects of a list. Returns how many. */
+/* Print the text of the last `max` items. Returns the number printed. */
 static size_t print_texts(const json_t *list, const char *before, size_t max)
 {
 	size_t count = min_u64(json_array_size(list), max);
@@ -250,7 +253,7 @@ static size_t print_texts(const json_t *list, const char *before, size_t max)
 	return count;
 }
 
-/* print_programs: the last line is for who waits longest, however little it sends. */
+/* Always include the client with the oldest request, on the last line if necessary. */
 static void print_programs(const struct top *t, size_t lines)
 {
 	/* Scripts depend on the column name in plain output. */
@@ -360,7 +363,7 @@ static int turn(struct top *t, bool in_place)
 
 int top_show(const struct ctl_call *call)
 {
-	static char buffer[1 << 16]; /* a screen is written at once, so it does not flicker */
+	static char buffer[1 << 16]; /* write each screen in one call to avoid flicker */
 	bool in_place = user_is_terminal(STDOUT_FILENO) && call->format == CTL_TABLE;
 	uint64_t count = in_place ? UINT64_MAX : 1, due_ms;
 	struct top t = { .call = call };
@@ -377,7 +380,7 @@ int top_show(const struct ctl_call *call)
 	t.remarks = json_array();
 	t.living = json_array();
 	ask_statuses(&t);
-	ask_busiest(&t); /* from now on the daemons count */
+	ask_busiest(&t); /* the first request makes the daemons start counting */
 	due_ms = clock_now_ms();
 	if (json_array_size(t.living) == 0)
 		rc = ask_fail_silent(call);

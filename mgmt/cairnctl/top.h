@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * top.h: `cairnctl top`: the status page in a terminal, with the busiest programs and keys.
- */
+/* `cairnctl top` is a live terminal view of the nodes and the busiest clients and keys. */
 #ifndef CAIRN_MGMT_CAIRNCTL_TOP_H
 #define CAIRN_MGMT_CAIRNCTL_TOP_H
 
 #include "mgmt/cli/args.h"
 
-/* Handler of the command table. */
+/* Command handler. */
 int top_show(const struct ctl_call *call);
 
 #endif

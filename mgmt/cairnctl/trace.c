@@ -20,17 +20,17 @@
 #define HOUR_NS	   3600000000000ull
 #define SHOWN	   3u
 #define ANSWER_MS  5000u
-#define MARGIN_MS  90000u /* a daemon keeps the trace so much longer, and then forgets it */
+#define MARGIN_MS  90000u /* a daemon discards an uncollected trace after this extra time */
 #define PATH_BYTES (2 * KEY_BYTES_MAX + 128)
 
 struct trace {
-	const json_t *told[NODES_MAX]; /* by node: its answer; NULL */
-	const json_t *best;	       /* a status, at the end; NULL */
+	const json_t *told[NODES_MAX]; /* each node's response, or NULL */
+	const json_t *best;	       /* cluster status at the end, or NULL */
 	enum slow_cause slow[NODES_MAX];
-	size_t next[NODES_MAX]; /* in its requests */
+	size_t next[NODES_MAX]; /* index of each node's next unprocessed request */
 };
 
-/* ---- watching -------------------------------------------------------------------------------- */
+/* ---- capture --------------------------------------------------------------------------------- */
 
 static int read_options(const struct ctl_call *call, uint64_t *for_ns, char path[PATH_BYTES])
 {
@@ -54,7 +54,7 @@ static int read_options(const struct ctl_call *call, uint64_t *for_ns, char path
 	return CTL_EXIT_OK;
 }
 
-/* pause_for: Ctrl-C ends the wait, and what there is by then is shown. */
+/* Sleep, but return early on Ctrl-C so that the partial trace is still shown. */
 static void pause_for(uint64_t ns)
 {
 	uint64_t end_ms = clock_now_ms() + ns / 1000000, now_ms;
@@ -74,7 +74,7 @@ static void pause_for(uint64_t ns)
 	sigprocmask(SIG_SETMASK, &before, NULL);
 }
 
-/* end_all: those that have begun; their answers, a new array. */
+/* End all started traces. Returns a new array of the responses. */
 static json_t *end_all(const json_t *begun)
 {
 	struct http_client_question q[HTTP_CLIENT_AT_ONCE] = { 0 };
@@ -130,7 +130,7 @@ static json_t *watch(const json_t *sockets, const char *path, uint64_t for_ns)
 
 /* ---- one request ----------------------------------------------------------------------------- */
 
-/* take_slowest: of those that are left; NULL: none is. */
+/* Take the slowest remaining request, or return NULL. */
 static const json_t *take_slowest(struct trace *t, uint8_t *ret_node)
 {
 	const json_t *slowest = NULL;
@@ -149,8 +149,7 @@ static const json_t *take_slowest(struct trace *t, uint8_t *ret_node)
 	return slowest;
 }
 
-/* part_of: what that node did for the request; it may have been asked for it, too. NULL: not known.
- */
+/* Find a node's span for the request, or NULL. The client may also have retried at that node. */
 static const json_t *part_of(const json_t *told, const json_t *request)
 {
 	static const char *const lists[] = { "parts", "requests" };
@@ -239,7 +238,7 @@ static json_t *request_json(const struct trace *t, const json_t *request, uint8_
 
 /* ---- output ---------------------------------------------------------------------------------- */
 
-/* put_line: takes the reference. */
+/* Steals the reference. */
 static void put_line(json_t *text)
 {
 	output_text(stdout, json_string_value(text), json_string_length(text));
@@ -274,7 +273,7 @@ static void print_request(const struct trace *t, const json_t *r)
 			      ask_text(longest, "text", "")));
 }
 
-/* commonest: what most of them waited for longest, with "requests": how many. A new reference. */
+/* Return a new object for the most common bottleneck, with its count in "requests". */
 static json_t *commonest(const json_t *requests)
 {
 	json_t *counts = json_object(), *best = NULL, *r;

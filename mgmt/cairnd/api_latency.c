@@ -5,7 +5,7 @@
 
 #include "dataplane/watch/buckets.h"
 
-/* counts: {"<us>": times}, of the buckets that have any; us: the longest time of the bucket. */
+/* Return {"<upper bound in us>": count} for the non-empty buckets. */
 static json_t *counts(const struct latency_region *r, uint32_t stage)
 {
 	struct latency sum = { 0 };

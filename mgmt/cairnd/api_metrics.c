@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The values of the metrics, in the order of their table. What is not known has no sample. */
+/* Emits metric samples in table order. A metric whose value is unknown has no sample. */
 #include "mgmt/cairnd/api_priv.h"
 
 #include "mgmt/cairnd/exposition.h"
@@ -12,11 +12,11 @@ struct scrape {
 	struct exposition e;
 	const struct api_view *view;
 	struct cluster_look look;
-	const struct control_status *service; /* NULL: no cluster is known */
-	uint8_t nodes, peers;		      /* bitmaps: of the cluster; and but this one */
-	bool counts;			      /* the dataplane's counters are known */
+	const struct control_status *service; /* NULL if the cluster is unknown */
+	uint8_t nodes, peers;		      /* bitmaps: all nodes; all except this one */
+	bool counts;			      /* the dataplane's counters are available */
 	struct totals totals;
-	struct worker_stats sum; /* what totals lacks */
+	struct worker_stats sum; /* counters that `totals` does not include */
 	struct latency stage[LATENCY_STAGES], op[LATENCY_OPS];
 };
 
@@ -44,7 +44,7 @@ static void timed_as(struct scrape *s, const char *label, const struct latency *
 		exposition_histogram(&s->e, &label, l);
 }
 
-/* next: the first node of the set from n on; NODES_MAX. */
+/* Return the first node in `set` with an ID of at least n, or NODES_MAX. */
 static uint8_t next(uint8_t set, uint8_t n)
 {
 	while (n < NODES_MAX && !(set >> n & 1))

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the status page and `top` show, and what a status has of it. */
+/* The overview behind the status page and `top`, and the monitoring fields of the status. */
 #include "mgmt/cairnd/api_priv.h"
 
 #include "mgmt/cairnd/events.h"
@@ -47,7 +47,7 @@ void api_add_monitored(const struct api_view *view, json_t *status)
 	api_set(status, CTL_FIELD_SLOW, slow);
 }
 
-/* hears: as far as this node knows. */
+/* Whether node a receives from node b, as far as this node knows. */
 static bool hears(const struct api_view *view, uint8_t a, uint8_t b)
 {
 	struct cluster_look look = api_look(view);
@@ -55,7 +55,7 @@ static bool hears(const struct api_view *view, uint8_t a, uint8_t b)
 
 	if (a == view->service->node)
 		return cluster_heard(&look, b);
-	if (told) /* what is not heard has no round trip there; nor has who does not vote */
+	if (told) /* a reports no RTT for unreachable nodes, nor for non-voters */
 		return view->monitor->node[a].rtt_us[b] != 0 ||
 		       (cluster_heard(&look, b) && !(view->service->conf.voters >> b & 1));
 	return cluster_heard(&look, a) && cluster_heard(&look, b);

@@ -11,12 +11,12 @@
 #include "mgmt/cairnd/region.h"
 
 /*
- * A round takes so much of each ring, some tenths of a millisecond: down notices must not wait.
- * `top` pauses after it, and makes do with a sample; a trace goes on at once.
+ * Limit the bytes drained per ring and poll to under a millisecond of work, so that crash notices
+ * are not delayed. `top` then pauses and accepts sampling; a trace continues immediately.
  */
 #define ROUND_BYTES (128u << 10)
 #define PAUSE_NS    2000000u
-#define WINDOW_NS   500000000ull /* who asks top sooner is told the same again */
+#define WINDOW_NS   500000000ull /* top requests within this window get the cached result */
 
 static void gap(struct capture *c, uint32_t worker)
 {
@@ -88,10 +88,10 @@ static void follow(struct capture *c, int pid)
 		c->tap = NULL;
 	}
 	if (c->tap)
-		tell_workers(c, TAP_NOTHING); /* whatever the daemon before this one wanted */
+		tell_workers(c, TAP_NOTHING); /* reset what a previous cairnd requested */
 }
 
-/* provide: memory for the rings. A worker that wrote where there is none would be killed. */
+/* Allocate the rings' backing store. A worker would get SIGBUS if a page could not be backed. */
 static int provide(const struct capture *c, struct problem *p)
 {
 	char path[CONFIG_PATH_BYTES + 32];
@@ -115,7 +115,7 @@ static int provide(const struct capture *c, struct problem *p)
 			   "%s needs %zu MiB: %s", path, c->tap_bytes >> 20, strerror(error));
 }
 
-/* take: about so many bytes of a worker's ring. Returns the time of what is left; 0: nothing is. */
+/* Drain about `bytes` from a worker's ring. Returns the next record's time, or 0 if empty. */
 static uint64_t take(struct capture *c, uint32_t worker, uint32_t bytes)
 {
 	struct capture_worker *w = &c->worker[worker];
@@ -141,7 +141,7 @@ static uint64_t take(struct capture *c, uint32_t worker, uint32_t bytes)
 		if (c->trace.spans)
 			spans_add(c->trace.spans, &from, r);
 	}
-	if (!r && ring->full && !w->in_gap) { /* the mark comes only with the next record */
+	if (!r && ring->full && !w->in_gap) { /* the gap marker arrives only with the next record */
 		gap(c, worker);
 		w->in_gap = true;
 	}
@@ -159,11 +159,11 @@ static void take_all(struct capture *c, uint64_t now_ns, uint32_t bytes)
 	}
 }
 
-/* adjust: the tap gives what is needed now. */
+/* Set the tap to the level that the active consumers need, and schedule the next poll. */
 static void adjust(struct capture *c, uint64_t now_ns)
 {
 	enum tap_want want = c->trace.spans ? TAP_ALL : c->top.busiest ? TAP_CLIENTS : TAP_NOTHING;
-	/* Workers that have just started have no threads yet whose waits could be read. */
+	/* Just after startup the worker threads do not exist yet, so retry opening their stats. */
 	bool blind = want == TAP_ALL && c->worker[0].wait_fd < 0;
 	struct problem p;
 
@@ -201,7 +201,7 @@ static struct packet_owner owner_of(const struct capture *c)
 	return (struct packet_owner) { c->config->cluster_id, (uint8_t)c->config->node_id };
 }
 
-/* seen_part: of the frames that have come since then. */
+/* The fraction of received frames that were captured since the given snapshot. */
 static double seen_part(const struct capture *c, const struct capture_frames *since)
 {
 	uint64_t came = c->frames.came - since->came, seen = c->frames.seen - since->seen;
@@ -209,7 +209,7 @@ static double seen_part(const struct capture *c, const struct capture_frames *si
 	return seen >= came ? 1 : (double)seen / (double)came;
 }
 
-/* answer_of: takes the reference of `more`. */
+/* Build a response. Steals the reference to `more`. */
 static json_t *answer_of(const struct capture *c, const char *schema, double seen, json_t *more)
 {
 	json_t *answer = api_answer(schema);
@@ -258,7 +258,7 @@ int capture_trace(struct capture *c, const struct spans_filter *filter, uint64_t
 	if (provide(c, p) < 0)
 		return -EINVAL;
 	end_trace(c);
-	take_all(c, now_ns, TAP_RING_BYTES); /* what is there for top is older than the trace */
+	take_all(c, now_ns, TAP_RING_BYTES); /* records queued for top predate the trace */
 	c->trace.spans = spans_new(&owner, filter);
 	if (!c->trace.spans) {
 		fail_memory(p);

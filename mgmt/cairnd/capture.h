@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * capture.h: cairnd's end of the tap (dataplane/watch/tap.h). It is on while somebody watches: for
- * `top` as long as that keeps asking, for a trace as long as was said. Nothing is kept when neither
- * does.
+ * The consumer side of the dataplane's tap (dataplane/watch/tap.h). The tap is enabled only while
+ * `top` keeps polling or a trace is running. No captured data is retained otherwise.
  */
 #ifndef CAIRN_MGMT_CAIRND_CAPTURE_H
 #define CAIRN_MGMT_CAIRND_CAPTURE_H
@@ -12,59 +11,60 @@
 #include "mgmt/watch/busiest.h"
 #include "mgmt/watch/spans.h"
 
-#define CAPTURE_TOP_NS	     5000000000ull /* after the last question */
+#define CAPTURE_TOP_NS	     5000000000ull /* keep counting this long after the last request */
 #define CAPTURE_TRACE_MS_MAX 3700000u
 
-/* Frames of clients, of all processes that there were: those that came, and that were looked at. */
+/* Client frames received and captured, summed across dataplane restarts. */
 struct capture_frames {
 	uint64_t came, seen;
 };
 
-/* Zeros at first, but for config. */
+/* Zero-initialise, then set `config`. */
 struct capture {
 	const struct config *config;
-	struct tap_region *tap; /* of the dataplane that runs; NULL: it has none (yet) */
+	struct tap_region *tap; /* NULL until the running dataplane's tap is mapped */
 	size_t tap_bytes;
-	enum tap_want want; /* as it was told */
+	enum tap_want want; /* level last requested from the workers */
 	struct capture_worker {
-		int wait_fd;	       /* while it is told TAP_ALL */
-		uint64_t waited_us[2]; /* for a processor: at the last look, and at that before */
+		int wait_fd;	       /* schedstat file, valid during TAP_ALL */
+		uint64_t waited_us[2]; /* total CPU wait at the last two polls, newest first */
 		uint64_t came;
-		bool in_gap; /* it leaves out everything, and that was seen to */
+		bool in_gap; /* the ring is full and the gap has been handled */
 	} worker[WORKERS_MAX];
 	struct capture_frames frames;
-	uint64_t seen_ns; /* all that came before then was looked at */
-	uint64_t due_ns;  /* of the next round; 0: none is needed */
+	uint64_t seen_ns; /* all earlier records have been processed */
+	uint64_t due_ns;  /* time of the next poll, or 0 if none is needed */
 	struct {
-		struct busiest *busiest; /* NULL: nobody asks */
+		struct busiest *busiest; /* NULL unless top is active */
 		uint64_t since_ns, until_ns;
 		struct capture_frames frames; /* at since_ns */
 		json_t *told;
 	} top;
 	struct {
-		struct spans *spans; /* NULL: none runs */
+		struct spans *spans; /* NULL unless a trace is running */
 		uint64_t number, until_ns;
-		bool broken;		      /* a dataplane has ended meanwhile */
-		struct capture_frames frames; /* at its begin */
+		bool broken;		      /* the dataplane exited during the trace */
+		struct capture_frames frames; /* at the start of the trace */
 	} trace;
 };
 
-/* capture_round: in each round of the daemon, and at c->due_ns. pid: of the dataplane; 0: none. */
+/* Call in every event loop iteration and at c->due_ns. `pid` is the dataplane's, or 0. */
 void capture_round(struct capture *c, int pid, uint64_t now_ns);
 
-/* capture_top: a new answer (ctl_proto.h); or NULL and *p. */
+/* Return a new reference to the top response (ctl_proto.h), or NULL with *p set. */
 json_t *capture_top(struct capture *c, uint64_t now_ns, struct problem *p);
 
 /*
- * capture_trace: begins one, in place of any other. It is forgotten at until_ns. 0, or -EINVAL and
- * *p. capture_trace_end: a new answer, if that is the number of the one that runs; or NULL and *p.
+ * capture_trace starts a trace that replaces any other and is discarded at until_ns. It returns 0,
+ * or -EINVAL with *p set. capture_trace_end stops the trace and returns a new response, or NULL
+ * with *p set if `number` does not identify the running trace.
  */
 int capture_trace(struct capture *c, const struct spans_filter *filter, uint64_t now_ns,
 		  uint64_t until_ns, struct problem *p);
 json_t *capture_trace_end(struct capture *c, uint64_t number, uint64_t now_ns, uint64_t unix_ns,
 			  struct problem *p);
 
-/* capture_leave: when cairnd stops; the dataplane may live on. */
+/* Disable and unmap the tap. The dataplane may outlive cairnd. */
 void capture_leave(struct capture *c);
 
 #endif

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define WORKER_NAME "cairn-w" /* their threads' names begin so (mgmt/dataplane/node.c) */
+#define WORKER_NAME "cairn-w" /* thread name prefix (mgmt/dataplane/node.c) */
 
 static int open_file(int pid, const char *thread, const char *name)
 {
@@ -17,7 +17,7 @@ static int open_file(int pid, const char *thread, const char *name)
 	return open(path, O_RDONLY | O_CLOEXEC);
 }
 
-/* read_text: the beginning of a file; "" if it has none. */
+/* Read the start of a file. Returns "" on error. */
 static const char *read_text(int fd, char text[128])
 {
 	ssize_t n = pread(fd, text, 127, 0);

@@ -1,25 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * core_wait.h: how long the polling threads of a dataplane have waited for a processor, ready to
- * go on, as the kernel counts it.
- */
+/* Reads from schedstat how long a dataplane's polling threads have waited for a CPU. */
 #ifndef CAIRN_MGMT_CAIRND_CORE_WAIT_H
 #define CAIRN_MGMT_CAIRND_CORE_WAIT_H
 
 #include "replication/core/types.h"
 
-/* Sums over all polling threads, since they began. */
+/* Totals for all polling threads since they started. */
 struct core_wait {
 	uint64_t waited_us;
-	uint64_t times; /* that they got a processor */
+	uint64_t times; /* number of times a thread was scheduled */
 };
 
-/* core_wait_read: false: there is no such process, or this kernel does not count. */
+/* Returns false if the process does not exist or the kernel provides no schedstat. */
 bool core_wait_read(int pid, struct core_wait *ret_wait);
 
 /*
- * For many looks. core_wait_open: a file for each worker, the caller's to close; -1: there is none.
- * core_wait_add: adds what one says now; false: nothing.
+ * For repeated sampling. core_wait_open returns one descriptor per worker, or -1; the caller closes
+ * them. core_wait_add adds one worker's current totals to *sum, and returns false on failure.
  */
 void core_wait_open(int pid, int ret_fd[WORKERS_MAX]);
 bool core_wait_add(int fd, struct core_wait *sum);

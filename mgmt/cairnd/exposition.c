@@ -5,7 +5,7 @@
 
 #include "dataplane/watch/buckets.h"
 
-/* A line is put together by hand: there are a thousand, and printf would take most of a scrape. */
+/* Lines are built by hand because printf would dominate a scrape of about 1000 lines. */
 struct line {
 	size_t bytes;
 	char text[640];
@@ -23,7 +23,7 @@ static void add_text(struct line *l, const char *text)
 	add(l, text, strlen(text));
 }
 
-/* add_number: millionths: of one, and written without zeros at the end. */
+/* Append n, or n / 1e6 without trailing zeros if `millionths` is set. */
 static void add_number(struct line *l, uint64_t n, bool millionths)
 {
 	char digits[24], *at = digits + sizeof(digits);
@@ -40,7 +40,7 @@ static void add_number(struct line *l, uint64_t n, bool millionths)
 	add(l, at, (size_t)(digits + sizeof(digits) - at));
 }
 
-/* add_value: names of nodes come from the network. */
+/* Append a sanitised label value. Node names come from the network and are untrusted. */
 static void add_value(struct line *l, const char *value)
 {
 	for (size_t i = 0; value[i] && i < 64; i++)
@@ -51,7 +51,7 @@ static void add_value(struct line *l, const char *value)
 		    1);
 }
 
-/* name_line: the name and its labels, each behind a comma or the brace; returns what comes next. */
+/* Start a line with the name and labels. Returns the separator for a further label. */
 static const char *name_line(struct line *l, const struct metric *m, const char *suffix,
 			     const char *const *values)
 {
@@ -93,7 +93,7 @@ static void put(struct exposition *e, const char *suffix, const char *const *lab
 static void describe(struct exposition *e, const char *what, const char *text)
 {
 	const struct metric *m = e->metric;
-	/* OpenMetrics speaks of a counter without its ending. */
+	/* OpenMetrics metadata names a counter without its _total suffix. */
 	size_t cut = e->open && m->type == METRIC_COUNTER ? strlen("_total") : 0;
 	struct line l;
 
@@ -112,7 +112,7 @@ static void describe(struct exposition *e, const char *what, const char *text)
 
 void exposition_begin(struct exposition *e, const char *name)
 {
-	/* They come in the order of the table. */
+	/* Metrics must be emitted in table order. */
 	const struct metric *m = e->metric ? e->metric + 1 : metrics;
 
 	must(m->name && strcmp(m->name, name) == 0);
@@ -130,7 +130,7 @@ void exposition_sample(struct exposition *e, const char *const *labels, uint64_t
 	put(e, "", labels, value, strcmp(unit, "seconds") == 0 || strcmp(unit, "ratio") == 0);
 }
 
-/* Times were cut to whole us: those of buckets below a power of two are shorter than that. */
+/* Samples are truncated to microseconds, so buckets below 2^n hold only times below 2^n us. */
 void exposition_histogram(struct exposition *e, const char *const *labels, const struct latency *l)
 {
 	struct line line;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * exposition.h: writes metrics of the table (mgmt/watch/metrics.h) as Prometheus reads them. The
- * values of a sample's labels are given in the order of the table's names; NULL where it has none.
+ * Writes the metrics of mgmt/watch/metrics.h in the Prometheus exposition formats. Pass label
+ * values in the order of the table's label names, or NULL for a metric without labels.
  */
 #ifndef CAIRN_MGMT_CAIRND_EXPOSITION_H
 #define CAIRN_MGMT_CAIRND_EXPOSITION_H
@@ -11,14 +11,14 @@
 
 struct exposition {
 	FILE *out;
-	bool open;		     /* OpenMetrics; else the older text format */
-	const struct metric *metric; /* that samples are of */
+	bool open;		     /* OpenMetrics rather than the Prometheus text format */
+	const struct metric *metric; /* the metric being written */
 };
 
-/* exposition_begin: the samples that follow are of this metric. */
+/* Start the next metric in the table. */
 void exposition_begin(struct exposition *e, const char *name);
 
-/* exposition_sample: of a metric in seconds the value is in us; of a ratio in millionths. */
+/* Pass microseconds for a metric in seconds, and millionths for a ratio. */
 void exposition_sample(struct exposition *e, const char *const *labels, uint64_t value);
 void exposition_histogram(struct exposition *e, const char *const *labels, const struct latency *l);
 

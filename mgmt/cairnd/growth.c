@@ -3,7 +3,7 @@
 
 #include "mgmt/cairnd/totals.h"
 
-#define STEP	   10u /* thousandths: less than that comes and goes */
+#define STEP	   10u /* permille; smaller changes are noise */
 #define LEFT_S_MAX (5ull * 365 * 86400)
 
 void growth_look(struct growth *g, uint32_t permille, uint64_t now_ns)
@@ -22,7 +22,7 @@ void growth_look(struct growth *g, uint32_t permille, uint64_t now_ns)
 
 uint64_t growth_left_s(const struct growth *g, uint64_t now_ns)
 {
-	uint64_t step_ns = max_u64(g->step_ns, now_ns - g->since_ns); /* it may have slowed down */
+	uint64_t step_ns = max_u64(g->step_ns, now_ns - g->since_ns); /* growth may have slowed */
 	uint64_t left_s =
 		(LOG_REFUSES - min_u64(g->now, LOG_REFUSES)) * (step_ns / 1000000) / (STEP * 1000);
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * growth.h: how long the log will do, should what counts in it go on growing as it does now: so
- * long as the last hundredth took, for each one that is left. Nobody stores anything for that: a
- * cairnd that has just started does not know yet.
+ * Estimates when the log will be full by extrapolating from the time that live data took to grow by
+ * the last 1%. The state is not persisted, so there is no estimate just after cairnd starts.
  */
 #ifndef CAIRN_MGMT_CAIRND_GROWTH_H
 #define CAIRN_MGMT_CAIRND_GROWTH_H
@@ -10,16 +9,16 @@
 #include <stdint.h>
 
 struct growth {
-	uint64_t since_ns; /* 0: not looked yet */
-	uint64_t step_ns;  /* that the last hundredth took; 0: there was none */
-	uint32_t from;	   /* what counted at since_ns, in thousandths of the log */
+	uint64_t since_ns; /* start of the current step; 0 before the first sample */
+	uint64_t step_ns;  /* duration of the last 1% of growth, or 0 */
+	uint32_t from;	   /* log usage at since_ns, in permille */
 	uint32_t now;
 };
 
-/* growth_look: now and then; permille as in struct totals. */
+/* Call periodically with log_permille from struct totals. */
 void growth_look(struct growth *g, uint32_t permille, uint64_t now_ns);
 
-/* growth_left_s: seconds until updates are refused; 0: not known, or not in years. */
+/* Seconds until writes are rejected, or 0 if unknown or more than five years. */
 uint64_t growth_left_s(const struct growth *g, uint64_t now_ns);
 
 #endif

@@ -10,10 +10,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Varlink: an object and a zero byte, either way. It is answered when all is done. */
+/* Varlink messages are NUL-terminated JSON. journald replies once the sync is complete. */
 static const char question[] = "{\"method\":\"io.systemd.Journal.Synchronize\"}";
 
-/* is_journal: standard error is what the service manager says that the journal reads. */
+/* Whether standard error is the journal stream that systemd announced. */
 static bool is_journal(void)
 {
 	const char *stream = getenv("JOURNAL_STREAM");
@@ -32,7 +32,7 @@ void log_keep_init(struct log_keep *keep, const char *journal)
 	*keep = (struct log_keep) { .fd = -1, .journal = is_journal() ? journal : NULL };
 }
 
-/* send_question: -1: there is no journal that would take it from this user. */
+/* Return a socket with the request pending, or -1 if journald is not accessible. */
 static int send_question(const char *journal)
 {
 	struct sockaddr_un at = { .sun_family = AF_UNIX };
@@ -59,7 +59,7 @@ uint32_t log_keep_ask(struct log_keep *keep)
 {
 	keep->asked++;
 	if (!keep->journal) {
-		(void)fdatasync(STDERR_FILENO); /* of a pipe or a terminal: nothing */
+		(void)fdatasync(STDERR_FILENO); /* no effect on a pipe or terminal */
 		keep->kept = keep->asked;
 	} else if (keep->fd < 0) {
 		begin(keep);
@@ -67,7 +67,7 @@ uint32_t log_keep_ask(struct log_keep *keep)
 	return keep->asked;
 }
 
-/* hear: the answer to the open question, if it has come. */
+/* Consume the reply to the pending request, if it has arrived. */
 static void hear(struct log_keep *keep)
 {
 	char text[512];
@@ -82,7 +82,7 @@ static void hear(struct log_keep *keep)
 	keep->fd = -1;
 	if (n > 0)
 		keep->kept = keep->covered;
-	/* The journal may have been restarted; and what was asked for meanwhile is not covered. */
+	/* Sync again if journald restarted or if more requests arrived in the meantime. */
 	if (keep->kept != keep->asked)
 		begin(keep);
 }

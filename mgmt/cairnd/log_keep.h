@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * log_keep.h: sees to it that what was logged outlives a power cut. The journal writes to its disk
- * minutes later, unless it is asked to; nobody here waits for its answer. A log that is a file is
- * synced at once. Of any other log nothing is known.
+ * Makes cairnd's log output durable, for audit records. journald normally syncs minutes later, so
+ * this module requests a sync asynchronously. A log file is synced immediately. Other destinations
+ * offer no guarantee.
  */
 #ifndef CAIRN_MGMT_CAIRND_LOG_KEEP_H
 #define CAIRN_MGMT_CAIRND_LOG_KEEP_H
@@ -13,20 +13,20 @@
 #define LOG_KEEP_JOURNAL "/run/systemd/journal/io.systemd.journal"
 
 struct log_keep {
-	const char *journal; /* its socket; NULL: the log is none of its */
-	int fd;		     /* a question that has no answer yet; -1: none */
-	uint32_t asked;	     /* so often */
-	uint32_t covered;    /* by the question that is open */
-	uint32_t kept;	     /* of those asked for, these are on the disk */
+	const char *journal; /* journald's socket, or NULL if the log goes elsewhere */
+	int fd;		     /* socket of the pending sync, or -1 */
+	uint32_t asked;	     /* number of the latest request */
+	uint32_t covered;    /* latest request that the pending sync covers */
+	uint32_t kept;	     /* latest request known to be durable */
 };
 
-/* log_keep_init: for standard error as it is now. journal: a string that stays. */
+/* Initialise for the current standard error. `journal` must outlive the structure. */
 void log_keep_init(struct log_keep *keep, const char *journal);
 
-/* log_keep_ask: for all that was logged until now. Returns a number for log_keep_done. */
+/* Request a sync of everything logged so far. Returns a number for log_keep_done. */
 uint32_t log_keep_ask(struct log_keep *keep);
 
-/* log_keep_done: it is on the disk, or nobody can say. */
+/* Whether the request is complete. Also true if durability cannot be determined. */
 bool log_keep_done(struct log_keep *keep, uint32_t number);
 
 #endif

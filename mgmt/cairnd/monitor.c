@@ -7,7 +7,7 @@
 #include "mgmt/cairnd/region.h"
 #include "replication/membership/stall.h"
 
-/* follow: the dataplane, from process to process. */
+/* Map the gossip region, and remap it when the dataplane restarts. */
 static void follow(struct monitor *m, const struct api_view *view)
 {
 	int pid = view->supervisor->pid;
@@ -27,10 +27,10 @@ static void follow(struct monitor *m, const struct api_view *view)
 	}
 	if (!m->gossip)
 		return;
-	for (uint8_t n = 0; n < NODES_MAX; n++) /* what is there may be of any age */
+	for (uint8_t n = 0; n < NODES_MAX; n++) /* existing entries may be stale */
 		m->told[n].seq = seqlock_version(&m->gossip->node[n].seq);
 	own = &m->gossip->node[view->config->node_id];
-	own->seq += own->seq % 2; /* the daemon before this one may have died while it wrote */
+	own->seq += own->seq % 2; /* a previous cairnd may have crashed in mid-write */
 }
 
 static void hear(struct monitor *m, const struct api_view *view)
@@ -65,8 +65,7 @@ static void sum_up(struct monitor *m, const struct api_view *view, const struct 
 	m->now.reads = c->reads;
 	m->now.writes = c->writes + c->deletes + c->cas + c->incrs;
 	m->now.waited_us = m->wait.waited_us;
-	/* A thread that never sleeps works on without waiting: the more frequent of the two counts.
-	 */
+	/* A thread that never sleeps is rarely rescheduled, so use the larger of the two counts. */
 	m->now.wakes = max_u64(m->wait.times, totals_busy_rounds(view->region));
 	m->now.workers = totals_workers(view->region);
 	if (pid != m->pid)

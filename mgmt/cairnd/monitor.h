@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * monitor.h: what cairnd measures once a second, asked or not: a summary of its node, which it
- * tells the other daemons, and theirs; the history of those; and who is slow.
+ * Continuous monitoring. Once per second cairnd summarises its node, exchanges summaries with the
+ * other daemons, records their history and detects slow nodes.
  */
 #ifndef CAIRN_MGMT_CAIRND_MONITOR_H
 #define CAIRN_MGMT_CAIRND_MONITOR_H
@@ -11,34 +11,34 @@
 #include "mgmt/watch/slow.h"
 
 #define MONITOR_EVERY_NS 1000000000ull
-#define MONITOR_STALE_NS 3500000000ull /* a summary that is older says nothing of now */
+#define MONITOR_STALE_NS 3500000000ull /* older summaries are ignored */
 
-/* Zeros at first. */
+/* Zero-initialise before use. */
 struct monitor {
 	uint64_t due_ns;
-	struct gossip_region *gossip; /* of the dataplane that runs; NULL: it has none (yet) */
+	struct gossip_region *gossip; /* NULL until the running dataplane's region is mapped */
 	size_t gossip_bytes;
 	struct {
 		struct summary last;
-		uint32_t seq; /* of its slot, then */
+		uint32_t seq; /* slot version when `last` was read */
 		uint64_t at_ns;
 	} told[NODES_MAX];
-	struct summary node[NODES_MAX]; /* those of them that are not stale */
+	struct summary node[NODES_MAX]; /* the summaries that are not stale */
 	struct history history;
 	struct slow slow;
-	struct latency rtt[NODES_MAX]; /* what the view service said of it, each second */
-	struct core_wait wait;	       /* at the last look */
+	struct latency rtt[NODES_MAX]; /* view service RTT, sampled once per second */
+	struct core_wait wait;	       /* at the last sample */
 	uint64_t leader_changes;
-	uint8_t leader; /* + 1; 0: none was seen yet */
-	int pid;	/* of the dataplane that `before` is of */
+	uint8_t leader; /* node ID + 1, or 0 if no leader has been seen */
+	int pid;	/* the dataplane process that `before` describes */
 	struct summary_sums before, now;
-	struct latency_region latency; /* room to read it */
+	struct latency_region latency; /* scratch buffer */
 };
 
-/* monitor_look: in each round of the daemon, and at m->due_ns. */
+/* Call in every event loop iteration and at m->due_ns. */
 void monitor_look(struct monitor *m, const struct api_view *view, uint64_t unix_ns);
 
-/* monitor_version: of that node's dataplane; NULL: not known. m may be NULL. */
+/* The version of the node's dataplane, or NULL if unknown. `m` may be NULL. */
 const char *monitor_version(const struct monitor *m, const struct api_view *view, uint8_t node);
 
 #endif

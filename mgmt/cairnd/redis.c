@@ -17,7 +17,7 @@ void redis_follow(struct redis *r, bool wanted, uint64_t now_ns)
 	else if (r->supervisor.state == SUPERVISOR_RUNNING)
 		supervise_hang_up(&r->supervisor, now_ns);
 	else
-		(void)supervise_start(&r->supervisor, now_ns); /* a failure is in the status */
+		(void)supervise_start(&r->supervisor, now_ns); /* the status reports any failure */
 }
 
 void redis_look(struct redis *r, uint64_t now_ns)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* redis.h: cairnd and the gateway for clients of Redis: it runs while [redis] wants one. */
+/* Supervises the Redis gateway, which runs whenever [redis] configures a listener. */
 #ifndef CAIRN_MGMT_CAIRND_REDIS_H
 #define CAIRN_MGMT_CAIRND_REDIS_H
 
@@ -7,18 +7,17 @@
 
 struct redis {
 	struct supervisor supervisor;
-	struct problem trouble; /* why it does not serve, wherever it should; id NONE */
+	struct problem trouble; /* why a listener is not serving, or PROBLEM_NONE */
 	uint64_t looked_ns;
 };
 
-/* redis_init: takes over one that runs. */
+/* Initialise, adopting a gateway that is already running. */
 void redis_init(struct redis *r, const struct config *config, uint64_t now_ns);
 
-/* redis_follow: the configuration was read. One that runs finds out itself whether it is outdated.
- */
+/* Call after loading the configuration. A running gateway is signalled to check it for changes. */
 void redis_follow(struct redis *r, bool wanted, uint64_t now_ns);
 
-/* redis_look: once a round. */
+/* Call in every event loop iteration. */
 void redis_look(struct redis *r, uint64_t now_ns);
 
 #endif

@@ -11,7 +11,7 @@
 #define OPENMETRICS "application/openmetrics-text"
 #define RECENT_NS   500000000ull
 
-/* Prometheus asks for OpenMetrics. Who does not, as curl before promtool, gets the older format. */
+/* Prometheus requests OpenMetrics. Other clients get the text format, which promtool needs. */
 static bool wants_open(const struct http_request *request)
 {
 	const char *accept = http_header(request, "Accept");
@@ -45,7 +45,7 @@ unsigned routes_watch_metrics(struct daemon *d, const struct http_request *reque
 	return 200;
 }
 
-/* However many scrape, and however often: the metrics are put together twice a second at most. */
+/* Bound the cost of scraping by rendering each format at most twice per second. */
 unsigned routes_watch_recent(struct daemon *d, const struct http_request *request,
 			     struct http_body *body)
 {
@@ -71,7 +71,7 @@ unsigned routes_watch_page(struct daemon *d, const struct http_request *request,
 	return 200;
 }
 
-/* number_of: of an argument; UINT64_MAX: it is none. */
+/* Parse a numeric query argument. Returns UINT64_MAX if it is malformed. */
 static uint64_t number_of(const struct http_request *request, const char *name, uint64_t absent)
 {
 	const char *text = http_argument(request, name);
@@ -106,7 +106,7 @@ unsigned routes_watch_discreet(struct daemon *d, const struct http_request *requ
 	return overview(d, request, true, body);
 }
 
-/* answer: with that, or with the problem if there is none. */
+/* Respond with `json`, or with the problem if `json` is NULL. */
 static unsigned answer(json_t *json, const struct problem *p, struct http_body *body)
 {
 	body->json = json ? json : api_error(p);

@@ -8,19 +8,19 @@
 
 #include "mgmt/common/ctl_proto.h"
 
-/* Of an appliance (mgmt/image/files/usr/lib/cairn/setup): what it found, and what it does now. */
+/* The last and the in-progress report of mgmt/image/files/usr/lib/cairn/setup. */
 #define SETUP_FOLDER "/run/cairn-setup"
 #define SETUP_REPORT SETUP_FOLDER "/report"
 #define SETUP_NOW    SETUP_FOLDER "/report.new"
 #define SETUP_BYTES  160u
-#define STARTS_S     180 /* so long after its start a machine may still be busy with that */
+#define STARTS_S     180 /* a machine may still be booting up to this uptime */
 
 static bool exists(const char *path)
 {
 	return access(path, F_OK) == 0;
 }
 
-/* read_line: the first line of a file, or its last; "": there is none. */
+/* Read the first or last non-empty line of a file, or "" if there is none. */
 static void read_line(const char *path, bool last, char out[SETUP_BYTES])
 {
 	char line[SETUP_BYTES];

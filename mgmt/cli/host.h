@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * host.h: a machine that has a node, or is an appliance, and where no cairnd answers: what it is
- * doing. It may only just have started.
- */
+/* Explains why no cairnd responds on a configured machine or an appliance. */
 #ifndef CAIRN_MGMT_CLI_HOST_H
 #define CAIRN_MGMT_CLI_HOST_H
 
@@ -15,7 +12,7 @@ struct host_word {
 	const char *cure;	    /* static */
 };
 
-/* host_look: false: nothing says that this machine is to have a node. */
+/* Returns false if nothing indicates that this machine should run a node. */
 bool host_look(struct host_word *ret_word);
 
 #endif

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* escape.h: reads text in which \t \n \r \\ and \xHH stand for one byte each (kv/kv_text.h). */
+/*
+ * Decodes text in which C-style escapes for tab, newline, carriage return, backslash and \xHH each
+ * represent one byte (see kv/kv_text.h).
+ */
 #ifndef CAIRN_MGMT_COMMON_ESCAPE_H
 #define CAIRN_MGMT_COMMON_ESCAPE_H
 #include <stdbool.h>
@@ -15,7 +18,7 @@ static inline int escape_hex(char c)
 	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* escape_undo: in place. false: a backslash that begins no escape; some bytes are changed. */
+/* Unescape in place. Returns false on an invalid escape, leaving the text partly modified. */
 static inline bool escape_undo(char *text, size_t *bytes)
 {
 	static const char names[] = "tnr\\", values[] = "\t\n\r\\";
@@ -46,8 +49,8 @@ static inline bool escape_undo(char *text, size_t *bytes)
 }
 
 /*
- * escape_argument: a key as it was typed: its bytes, or a line of kv list, mark and all. room has
- * as many bytes as the text. NULL: what follows the mark is no such line.
+ * Decode a key argument, which is either literal or an escaped line from `kv list`. `buffer` must
+ * be as large as `text`. Returns NULL if an escaped line is malformed.
  */
 static inline const char *escape_argument(const char *text, char *room, size_t *ret_bytes)
 {

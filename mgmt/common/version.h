@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * version.h: which build this is: the release, and behind a plus the commit that it was made from:
- * "0.1.0+39598b6f"; with "-dirty" if files were changed; "unknown" for sources without their
- * history.
+ * The build version: the release and the commit, such as "0.2.0+39598b6f". The commit has the
+ * suffix "-dirty" if the tree was modified, and is "unknown" outside a Git checkout.
  */
 #ifndef CAIRN_MGMT_COMMON_VERSION_H
 #define CAIRN_MGMT_COMMON_VERSION_H

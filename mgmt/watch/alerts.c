@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The alert rules. Like etcd's, they take all nodes that one job scrapes for one cluster. */
+/* Alert rules. Like etcd's, they assume that one scrape job covers exactly one cluster. */
 #include "mgmt/watch/metrics.h"
 #include "replication/core/base.h"
 
-/* Who is cut off hears nobody, and is not asked about the others. */
+/* An isolated node sees every peer as down, so only nodes with a quorum report on peers. */
 #define IN_QUORUM   " and on (job, instance) cairn_cluster_has_quorum == 1"
 #define NAMED	    " * on (job, instance) group_left (node) cairn_node_info"
 #define NODE	    "{{ $labels.node }}"
@@ -81,7 +81,7 @@ const struct alert alerts[] = {
 	{ 0 },
 };
 
-/* print_text: JSON's strings are YAML's, too. Takes the reference. */
+/* Print a JSON string, which is also valid YAML. Steals the reference. */
 static void print_text(FILE *out, const char *before, json_t *text)
 {
 	fputs(before, out);

@@ -7,12 +7,15 @@
 #include "mgmt/watch/words.h"
 #include "replication/core/crc.h"
 
-#define WAYS	   8u /* places where one thing may be */
+#define WAYS	   8u /* associativity of the hash tables */
 #define TALLY_SETS 1024u
 #define OPEN_SETS  8192u
-#define FORGET_NS  3000000000ull /* a program that still waits asks again sooner */
+#define FORGET_NS  3000000000ull /* a client that is still waiting retries sooner */
 
-/* A program or a key. Those who find no place wear down the weakest, until that gives way. */
+/*
+ * Counters for one client or key. When a set is full, each miss reduces the weight of its lightest
+ * entry until that entry is evicted, so heavy hitters stay.
+ */
 struct tally {
 	uint64_t hash; /* 0: free */
 	uint64_t strength;
@@ -41,7 +44,7 @@ struct busiest *busiest_new(const struct packet_owner *owner)
 	return b;
 }
 
-/* tally_of: NULL: it has no place yet. */
+/* Find or insert an entry. Returns NULL if no entry can be evicted yet. */
 static struct tally *tally_of(struct tally *table, const uint8_t *name, uint32_t bytes,
 			      uint64_t weight)
 {
@@ -70,7 +73,7 @@ static struct tally *program_of(struct busiest *b, uint64_t address, uint64_t we
 	return tally_of(b->programs, (const uint8_t *)&address, sizeof(address), weight);
 }
 
-/* open_of: the request's place; if it has none, the one that was heard of longest ago. */
+/* Return the request's slot, or the least recently seen slot in its set. */
 static struct open_request *open_of(struct busiest *b, uint64_t hash)
 {
 	struct open_request *set = b->open + hash % OPEN_SETS * WAYS, *stalest = set;
@@ -149,7 +152,7 @@ static void note_oldest(struct busiest *b, uint64_t now_ns)
 	}
 }
 
-/* take: the busiest of those that are left, or who has waited longest; NULL: none is left. */
+/* Take the busiest remaining entry or, with `waiting`, the longest waiting. NULL if none. */
 static struct tally *take(struct tally *table, bool waiting)
 {
 	struct tally *best = NULL;

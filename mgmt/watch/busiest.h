@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * busiest.h: which programs send most to a node, and which keys they ask for most, counted from its
- * tap (dataplane/watch/tap.h). Memory is fixed: of many who send little some are not counted; who
- * sends much always is.
+ * Finds a node's busiest clients and keys from its tap (dataplane/watch/tap.h). Memory is fixed, so
+ * infrequent clients and keys may be missed, but heavy hitters are always counted.
  */
 #ifndef CAIRN_MGMT_WATCH_BUSIEST_H
 #define CAIRN_MGMT_WATCH_BUSIEST_H
@@ -11,23 +10,26 @@
 
 #include "mgmt/watch/packet.h"
 
-#define BUSIEST_TOLD 20u /* programs, and keys; and as many programs that wait longest */
+#define BUSIEST_TOLD 20u /* limit for each of: busiest clients, waiting clients, keys */
 
 struct busiest;
 
-/* busiest_new: NULL: no memory. It is given back with free(). */
+/* Returns NULL if out of memory. Release with free(). */
 struct busiest *busiest_new(const struct packet_owner *owner);
 
 void busiest_add(struct busiest *b, const struct tap_record *r);
 
-/* busiest_gap: something was left out: perhaps answers, so nothing counts as open any more. */
+/* The tap dropped records, possibly responses, so discard all requests in flight. */
 void busiest_gap(struct busiest *b);
 
 /*
- * busiest_tell: what has come since it told last, a new object: {"programs": [{"address",
- * "requests_s", "bytes_s", "oldest_us"}], "keys": [{"hash", "key", "requests_s", "writes_s"}]}, the
- * busiest first. key: its beginning; hash: of all of it; bytes: both ways; oldest: open request, as
- * far as it has seen. per_second: what makes a rate of a count.
+ * Report and reset the counters. Returns a new object, sorted busiest first: {"programs":
+ * [{"address", "requests_s", "bytes_s", "oldest_us"}], "keys": [{"hash", "key", "requests_s",
+ * "writes_s"}]}.
+ *
+ * "key" is a prefix, while "hash" covers the whole key. "bytes_s" counts both directions.
+ * "oldest_us" is the age of the oldest observed request in flight. Counts are multiplied by
+ * per_second to obtain rates.
  */
 json_t *busiest_tell(struct busiest *b, uint64_t now_ns, double per_second);
 

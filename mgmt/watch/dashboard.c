@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A dashboard for Grafana: a row for each group of metrics, a panel for each that has a title. */
+/* The Grafana dashboard: one row per metric group, and one panel per metric with a title. */
 #include <string.h>
 
 #include "mgmt/watch/metrics.h"
 
 #define COLUMNS 3
-#define WIDTH	8 /* Grafana's grid has 24 */
+#define WIDTH	8 /* of Grafana's 24 grid columns */
 #define HEIGHT	7
 #define CHOSEN	"{job=\"$job\", instance=~\"$instance\"}"
 
@@ -28,7 +28,7 @@ static json_t *query_of(const struct metric *m)
 	return json_sprintf("%s" CHOSEN "%s", m->name, *m->labels ? " > 0" : "");
 }
 
-/* legend_of: "{{instance}} {{op}}". */
+/* Build a legend template such as "{{instance}} {{op}}". */
 static json_t *legend_of(const struct metric *m)
 {
 	char text[128] = "{{instance}}";

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * history.h: the last minutes of all nodes, a sample a second: what curves are drawn from.
- */
+/* A ring of per-second samples of all nodes, from which the charts are drawn. */
 #ifndef CAIRN_MGMT_WATCH_HISTORY_H
 #define CAIRN_MGMT_WATCH_HISTORY_H
 
@@ -9,9 +7,9 @@
 
 #define HISTORY_SAMPLES 300u
 
-/* Zeros at first. */
+/* Zero-initialise before use. */
 struct history {
-	uint64_t count; /* ever; the newest one's number */
+	uint64_t count; /* total samples added, and the number of the newest */
 	struct history_sample {
 		uint64_t unix_ms;
 		struct summary node[NODES_MAX];
@@ -21,9 +19,9 @@ struct history {
 void history_add(struct history *h, uint64_t unix_ms, const struct summary node[NODES_MAX]);
 
 /*
- * history_json: those after that number, oldest first, as a new array of {"number", "unix_ms",
+ * Return the samples numbered above `after`, oldest first, as a new array of {"number", "unix_ms",
  * "nodes": [null, or {"reads_s", "writes_s", "read_p99_us", "write_p50_us", "write_p99_us",
- * "disk_us"}]}. After a number that there never was come all.
+ * "disk_us"}]}. If `after` is beyond the newest sample, return all of them.
  */
 json_t *history_json(const struct history *h, uint64_t after);
 

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * metrics.h: the one table of what GET /metrics tells. The answer (mgmt/cairnd/api_metrics.c), the
- * list in the manual, the alert rules and the dashboard are all made from it.
+ * The table of exported metrics. GET /metrics (mgmt/cairnd/api_metrics.c), the reference page, the
+ * alert rules and the dashboard are all generated from it.
  *
- * A metric that means what one of etcd's does has that one's name, with cairn_ for etcd_; where
- * that would name a part that only etcd has, the table tells the other name. Labels have values
- * from the source, or are the names of nodes: nothing that a client sends becomes one.
+ * A metric with an etcd equivalent uses etcd's name with the prefix cairn_, unless that name refers
+ * to a component that only etcd has. Label values are constants or node names, never client data.
  */
 #ifndef CAIRN_MGMT_WATCH_METRICS_H
 #define CAIRN_MGMT_WATCH_METRICS_H
@@ -16,19 +15,19 @@
 enum metric_type { METRIC_GAUGE, METRIC_COUNTER, METRIC_HISTOGRAM };
 
 struct metric {
-	const char *group; /* a heading; NULL: that of the one before */
+	const char *group; /* section heading; NULL continues the previous section */
 	const char *name;  /* NULL ends the table */
 	enum metric_type type;
 	const char *unit;   /* "seconds", "bytes", "ratio", or "" */
-	const char *labels; /* with ", " between them */
-	const char *panel;  /* its title on the dashboard; NULL: it has none */
+	const char *labels; /* separated by ", " */
+	const char *panel;  /* dashboard panel title, or NULL for no panel */
 	const char *help;
-	const char *etcd; /* its name there; NULL: it has none */
+	const char *etcd; /* equivalent etcd metric, or NULL */
 };
 
 extern const struct metric metrics[];
 
-/* metrics_find: by its name; NULL. metrics_type_name: "gauge", "counter", "histogram". */
+/* metrics_find returns NULL for an unknown name. Type names are those of Prometheus. */
 const struct metric *metrics_find(const char *name);
 const char *metrics_type_name(enum metric_type type);
 
@@ -37,16 +36,16 @@ struct alert {
 	const char *metric;
 	const char *rule; /* PromQL, with @ for the metric */
 	const char *lasting, *severity;
-	const char *summary; /* may name labels, as Prometheus does */
+	const char *summary; /* may use Prometheus label templates */
 	const char *cure;
 };
 
 extern const struct alert alerts[];
 
-/* alerts_print: a file of rules for Prometheus. */
+/* Write a Prometheus rule file. */
 void alerts_print(FILE *out);
 
-/* dashboard_json: for Grafana; a new object. */
+/* Return the Grafana dashboard as a new object. */
 json_t *dashboard_json(void);
 
 #endif

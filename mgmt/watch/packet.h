@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * packet.h: a frame in the tap (dataplane/watch/tap.h), as messages. The worker has not checked it.
- */
+/* Decodes frames from the tap (dataplane/watch/tap.h). The worker has not validated them. */
 #ifndef CAIRN_MGMT_WATCH_PACKET_H
 #define CAIRN_MGMT_WATCH_PACKET_H
 
 #include "dataplane/watch/tap.h"
 #include "replication/core/raft_wire.h"
 
-/* Whose tap it is. */
+/* The node that the tap belongs to. */
 struct packet_owner {
 	uint64_t cluster;
 	uint8_t node;
@@ -18,11 +16,11 @@ struct packet {
 	struct wire_header header;
 	const uint8_t *payload;
 	uint32_t bytes, offset;
-	bool came;    /* else it left */
-	uint8_t peer; /* between nodes: the other one, below NODES_MAX */
+	bool came;    /* received rather than sent */
+	uint8_t peer; /* for peer traffic, the other node; below NODES_MAX */
 };
 
-/* packet_open: false: the record is no frame between this node and a client, or another's shard. */
+/* Returns false unless the record is a client or shard replication frame of this node. */
 static inline bool packet_open(const struct tap_record *r, const struct packet_owner *owner,
 			       struct packet *p)
 {
@@ -42,7 +40,7 @@ static inline bool packet_open(const struct tap_record *r, const struct packet_o
 	return h->kind != WIRE_PATH && h->cluster == owner->cluster && p->peer < NODES_MAX;
 }
 
-/* packet_next, and in a frame of WIRE_RAFT packet_next_raft: false: it has no more. */
+/* Decode the next message, or return false. Use packet_next_raft for WIRE_RAFT frames. */
 static inline bool packet_next(struct packet *p, struct wire_message *ret_message)
 {
 	return p->offset < p->bytes && wire_message_decode(p->payload, p->bytes, p->header.kind,
@@ -60,7 +58,7 @@ static inline bool packet_is_request(const struct wire_message *m)
 	return wire_is_operation(m->type);
 }
 
-/* packet_hash: of three numbers; never 0. */
+/* Hash three numbers. The result is never 0. */
 static inline uint64_t packet_hash(uint64_t a, uint64_t b, uint64_t c)
 {
 	const uint64_t parts[] = { a, b, c };

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * page.h: the status page, page.html, as it is built into cairnd.
- */
+/* The status page, page.html, embedded in cairnd. */
 #ifndef CAIRN_MGMT_WATCH_PAGE_H
 #define CAIRN_MGMT_WATCH_PAGE_H
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""page.py PAGE OUTPUT: makes the source of page.h from page.html."""
+"""page.py PAGE OUTPUT: generate the C array that page.h declares from page.html."""
 import sys
 
 

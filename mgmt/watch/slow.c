@@ -6,7 +6,7 @@
 #include "mgmt/watch/words.h"
 
 #define STARVED_PERMILLE 500u
-#define WAKES		 2u /* of a node, for what it does for a write */
+#define WAKES		 2u /* wakeups of a node per write */
 
 const char *slow_cause_name(enum slow_cause cause)
 {
@@ -15,7 +15,7 @@ const char *slow_cause_name(enum slow_cause cause)
 	return names[cause];
 }
 
-/* exceeds: best: of the others; UINT64_MAX: there are none. */
+/* `best` is the lowest latency among the other nodes, or UINT64_MAX if there are none. */
 static bool exceeds(uint64_t us, uint64_t best)
 {
 	return us > SLOW_ANYWAY_US || (us > SLOW_FLOOR_US && us / SLOW_FACTOR > best);
@@ -48,7 +48,7 @@ static bool has_slow_disk(const struct slow_measure *m, uint8_t node)
 	return exceeds(less(m[node].disk_us, WAKES * (uint64_t)m[node].wait_us), best);
 }
 
-/* link_us: the round trip between two nodes, less their waits; 0: it cannot be told. */
+/* The round-trip time between two nodes minus their CPU waits, or 0 if unknown. */
 static uint64_t link_us(const struct slow_measure *m, uint8_t a, uint8_t b)
 {
 	uint64_t there = m[a].rtt_us[b], back = m[b].rtt_us[a];
@@ -59,7 +59,7 @@ static uint64_t link_us(const struct slow_measure *m, uint8_t a, uint8_t b)
 	return max_u64(less(us, WAKES * ((uint64_t)m[a].wait_us + m[b].wait_us)), 1);
 }
 
-/* Bitmaps by node: to whom its link is known, and slow. */
+/* Per-node bitmaps of the peers whose link has been measured, and of those that are slow. */
 struct links {
 	uint8_t known[NODES_MAX], slow[NODES_MAX];
 };
@@ -84,13 +84,13 @@ static struct links links_of(const struct slow_measure *m)
 	return l;
 }
 
-/* all_slow: of two links or more. */
+/* Whether the node has at least two measured links and all are slow. */
 static bool all_slow(const struct links *l, uint8_t node)
 {
 	return l->slow[node] == l->known[node] && (l->slow[node] & (l->slow[node] - 1)) != 0;
 }
 
-/* A slow link is said once: of the node whose links are all slow, else of its later end. */
+/* Report each slow link once: at a node whose links are all slow, or else at its higher ID. */
 static struct slow_finding slow_link(const struct slow_measure *m, const struct links *l,
 				     uint8_t node)
 {

@@ -1,42 +1,44 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * slow.h: which node is slow, and why: what the status page, `top`, `latency` and the alerts say. A
- * node that waits for a processor also seems to have a slow disk and slow links, so that is asked
- * first, and its waits are taken off the rest. Only for people: who is left out for being slow, the
- * view service decides (replication/membership/watch.c).
+ * Diagnoses slow nodes for the status page, `top`, `latency` and the alerts. A CPU-starved node
+ * also appears to have a slow disk and slow links, so starvation is checked first and CPU waits are
+ * subtracted from the other times.
+ *
+ * The result is only informational. The view service decides separately which nodes to exclude
+ * (replication/membership/watch.c).
  */
 #ifndef CAIRN_MGMT_WATCH_SLOW_H
 #define CAIRN_MGMT_WATCH_SLOW_H
 
 #include "replication/core/types.h"
 
-/* Slow is what takes SLOW_FACTOR times as long as elsewhere, or SLOW_ANYWAY_US. */
+/* A latency is slow above SLOW_FACTOR times the best of the other nodes, or SLOW_ANYWAY_US. */
 #define SLOW_FACTOR    5u
-#define SLOW_FLOOR_US  2000u /* nothing below it is */
+#define SLOW_FLOOR_US  2000u /* lower latencies are never slow */
 #define SLOW_ANYWAY_US 20000u
-#define SLOW_LOOKS     2u /* in a row, before it is said */
-#define SLOW_HOLDS     5u /* and for so many more */
+#define SLOW_LOOKS     2u /* consecutive samples before a finding is reported */
+#define SLOW_HOLDS     5u /* samples for which it is still reported afterwards */
 #define SLOW_NOBODY    0xffu
 
 enum slow_cause { SLOW_NOT, SLOW_DISK, SLOW_LINK, SLOW_PROCESSOR, SLOW_CAUSES };
 
-/* What is known of a node now. Times of 0 are not known. */
+/* Current measurements of a node. A time of 0 is unknown. */
 struct slow_measure {
-	bool there;    /* it is heard */
-	bool member;   /* its disk has work, so others can be compared with it */
-	bool left_out; /* for being slow: it has little to do, and so little is measured */
-	bool late;     /* its polling threads stand still for much of the time */
+	bool there;    /* responding to this node */
+	bool member;   /* its disk is under load, so it can serve as a baseline */
+	bool left_out; /* excluded as slow, so it is mostly idle and has few samples */
+	bool late;     /* its polling threads are stalled much of the time */
 	uint32_t disk_us, wait_us, wait_permille;
 	uint32_t rtt_us[NODES_MAX];
 };
 
 struct slow_finding {
 	enum slow_cause cause;
-	uint8_t other; /* SLOW_LINK: its other end; SLOW_NOBODY: all its links */
-	uint32_t us;   /* of a write, a round trip, a wait; 0: not known */
+	uint8_t other; /* for SLOW_LINK, the peer, or SLOW_NOBODY for all links */
+	uint32_t us;   /* write, round-trip or CPU wait time; 0 if unknown */
 };
 
-/* Zeros at first. */
+/* Zero-initialise before use. */
 struct slow {
 	struct slow_finding node[NODES_MAX];
 	struct {
@@ -45,13 +47,13 @@ struct slow {
 	} since[NODES_MAX];
 };
 
-/* slow_look: once a second. */
+/* Call once per second. */
 void slow_look(struct slow *s, const struct slow_measure m[NODES_MAX]);
 
 /* slow_cause_name: "none", "disk", "link", "processor". */
 const char *slow_cause_name(enum slow_cause cause);
 
-/* slow_text: a finding as a sentence, with the names of its node and of the other. Returns out. */
+/* Describe a finding, given the names of its node and of the peer. Returns `out`. */
 const char *slow_text(const struct slow_finding *f, const char *name, const char *other,
 		      char out[128]);
 

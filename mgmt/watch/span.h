@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * span.h: what one node did for one request, and when. cairnd makes spans from the tap (spans.h);
- * `cairnctl trace` puts those of all nodes on one time line (timeline.h).
+ * A span records the steps that one node performed for one request. cairnd builds spans from the
+ * tap (spans.h), and `cairnctl trace` merges them across nodes (timeline.h).
  */
 #ifndef CAIRN_MGMT_WATCH_SPAN_H
 #define CAIRN_MGMT_WATCH_SPAN_H
@@ -13,7 +13,10 @@
 #define SPAN_STEPS_MAX 40u
 #define SPAN_NOBODY    0xffu
 
-/* Name; as people read it, before the other node. What leaves is followed by its arrival. */
+/*
+ * Step, JSON name and display text, which precedes the peer's name. Each send step must be directly
+ * followed by its receive step.
+ */
 #define SPAN_WHATS(X)                                         \
 	X(PASSED, "passed", "forwarded to")                   \
 	X(TAKEN, "taken", "forwarded by")                     \
@@ -40,28 +43,28 @@ enum span_what {
 };
 
 struct span_step {
-	uint32_t us; /* since the first one */
+	uint32_t us; /* since the first step */
 	uint8_t what;
 	uint8_t peer; /* or SPAN_NOBODY */
 };
 
 struct span {
-	struct request_id request_id; /* client 0: not known; no other node has a span of it */
-	uint32_t us;		      /* of a request until its answer; else until the last step */
-	uint32_t waited_us;	      /* about then its worker waited so long for a processor */
-	uint32_t step_count;	      /* in the order of time; of each kind the first */
+	struct request_id request_id; /* client 0 means unknown; no other node has a span then */
+	uint32_t us;		      /* until the response, or until the last step on a peer */
+	uint32_t waited_us;	      /* approximate CPU wait of the worker during the span */
+	uint32_t step_count;	      /* in time order; repeats of a step are omitted */
 	struct span_step step[SPAN_STEPS_MAX];
 };
 
-/* span_at: when that step was; peer SPAN_NOBODY: with any. -1: never. */
+/* The time of a step, or -1 if it did not occur. SPAN_NOBODY matches any peer. */
 int64_t span_at(const struct span *s, enum span_what what, uint8_t peer);
 
 const char *span_what_name(enum span_what what);
 const char *span_what_text(enum span_what what);
 
 /*
- * span_json: a new object: {"client", "request", "us", "waited_us", "steps": [[us, what, peer or
- * null]]}. span_read: from such an object, or any other; steps that are none are left out.
+ * span_json returns a new object {"client", "request", "us", "waited_us", "steps": [[us, what, peer
+ * or null]]}. span_read parses one; it accepts any JSON and skips invalid steps.
  */
 json_t *span_json(const struct span *s);
 void span_read(const json_t *object, struct span *ret_span);

@@ -8,32 +8,32 @@
 #include "replication/core/crc.h"
 #include "replication/replica.h"
 
-#define POOL	   16384u /* spans under way, and lately done */
-#define SKIPS_MAX  64u	  /* of those under way, in the search for a place */
+#define POOL	   16384u /* in-flight and recently completed spans */
+#define SKIPS_MAX  64u	  /* in-flight spans to skip when looking for a slot */
 #define NAME_SETS  32768u
 #define WAYS	   8u
 #define SESSIONS   4096u
-#define STRIDE_MAX 4096u /* numbers that one acknowledgement is taken to be about */
+#define STRIDE_MAX 4096u /* most sequence numbers processed for one cumulative ack */
 
-/* Each message knows its request by something else. */
+/* Message types identify their request differently, so spans have several index keys. */
 enum name_kind {
 	BY_REQUEST, /* session, id */
 	BY_KEY,	    /* key, id: a request whose client is not known yet */
 	BY_CLIENT,  /* struct request_id */
-	BY_OP,	    /* engine hermes: shard and coordinator, id of the INV */
-	BY_TS,	    /* likewise: key and writer, version */
-	BY_INDEX,   /* engine raft: shard, index */
+	BY_OP,	    /* Hermes: shard and coordinator, ID of the INV */
+	BY_TS,	    /* Hermes: key and writer, version */
+	BY_INDEX,   /* Raft: shard, index */
 	BY_RECORD,  /* worker, sequence in its log */
 };
 
 struct open_span {
 	struct span span;
-	uint64_t serial; /* 0: free; it is in pool[serial % POOL] */
+	uint64_t serial; /* 0 if free; the slot is pool[serial % POOL] */
 	uint64_t began_ns, waited_before_us;
 	uint32_t worker;
-	bool done; /* what may still come is not waited for */
-	/* Of a request: */
-	uint8_t type; /* 0: it is none */
+	bool done; /* complete, although further steps may still be added */
+	/* Only for requests that a client sent to this node: */
+	uint8_t type; /* 0 for other spans */
 	uint8_t status;
 	uint16_t port, key_bytes;
 	uint32_t ip;
@@ -41,7 +41,7 @@ struct open_span {
 	uint8_t key[WORDS_KEY_BYTES];
 };
 
-/* The longest so far: between max and twice as many, none of them shorter than floor_us. */
+/* The longest spans so far. On reaching 2 * max the list is trimmed, raising floor_us. */
 struct longest {
 	uint32_t count, max, floor_us;
 	struct open_span *list;
@@ -50,11 +50,11 @@ struct longest {
 struct spans {
 	struct packet_owner owner;
 	struct spans_filter filter;
-	struct spans_source from; /* of the record at hand */
-	uint64_t at_ns;		  /* likewise */
+	struct spans_source from; /* source of the current record */
+	uint64_t at_ns;		  /* time of the current record */
 	uint64_t serial, matched;
 	struct longest requests, parts;
-	/* How far logs were, and what Raft has said: by kind of step, from SPAN_ACK_SENT on. */
+	/* Log progress per worker, and Raft indexes by step type starting at SPAN_ACK_SENT. */
 	uint64_t submitted[WORKERS_MAX], durable[WORKERS_MAX];
 	uint64_t said[SHARDS_MAX][NODES_MAX][4];
 	struct {
@@ -79,7 +79,7 @@ struct spans *spans_new(const struct packet_owner *owner, const struct spans_fil
 	return s;
 }
 
-/* ---- what is kept ---------------------------------------------------------------------------- */
+/* ---- longest spans --------------------------------------------------------------------------- */
 
 static int longer_first(const void *a, const void *b)
 {
@@ -103,7 +103,7 @@ static uint32_t age_us(const struct spans *s, const struct open_span *e)
 	return (uint32_t)min_u64((s->at_ns - min_u64(e->began_ns, s->at_ns)) / 1000, INT32_MAX);
 }
 
-/* retire: its place is free. What is not done has taken until now, at least. */
+/* Free the slot, keeping the span if it is among the longest. An incomplete span ends now. */
 static void retire(struct spans *s, struct open_span *e)
 {
 	struct longest *l = e->type != 0 ? &s->requests : &s->parts;
@@ -123,9 +123,9 @@ static void retire(struct spans *s, struct open_span *e)
 		cut(l);
 }
 
-/* ---- spans and their names ------------------------------------------------------------------- */
+/* ---- span index ------------------------------------------------------------------------------ */
 
-/* begin: NULL: the key is not the one that is wanted. */
+/* Start a span. Returns NULL if the filter excludes the key. */
 static struct open_span *begin(struct spans *s, const struct wire_message *m)
 {
 	struct open_span *e;
@@ -137,7 +137,7 @@ static struct open_span *begin(struct spans *s, const struct wire_message *m)
 	do
 		e = &s->pool[++s->serial % POOL];
 	while (e->serial != 0 && !e->done && skips++ < SKIPS_MAX);
-	if (e->done) /* of one that is pushed out nobody knows how long it takes */
+	if (e->done) /* an evicted in-flight span is dropped because its duration is unknown */
 		retire(s, e);
 	*e = (struct open_span) { .serial = s->serial,
 				  .began_ns = s->at_ns,
@@ -171,7 +171,7 @@ static void call(struct spans *s, const struct open_span *e, enum name_kind kind
 	*place = (struct name) { hash, e->serial };
 }
 
-/* find: the newest of that name. BY_KEY: the oldest that still lacks its client. NULL: none. */
+/* Find the newest matching span or, for BY_KEY, the oldest without a client. NULL if none. */
 static struct open_span *find(struct spans *s, enum name_kind kind, uint64_t a, uint64_t b)
 {
 	uint64_t hash = packet_hash(kind, a, b);
@@ -189,7 +189,7 @@ static struct open_span *find(struct spans *s, enum name_kind kind, uint64_t a, 
 	return found;
 }
 
-/* step: e may be NULL. The last place is kept for the answer. */
+/* Record a step; `e` may be NULL. The last slot is reserved for the response. */
 static void step(struct spans *s, struct open_span *e, enum span_what what, uint8_t peer)
 {
 	struct span *span = e ? &e->span : NULL;
@@ -208,7 +208,7 @@ static void step(struct spans *s, struct open_span *e, enum span_what what, uint
 			       : what == SPAN_ACK_SENT || what == SPAN_COMMIT_SENT;
 }
 
-/* steps: that step, for all with a number after *last and up to this one. */
+/* Record a step for every span with a sequence number in (*last, number]. */
 static void steps(struct spans *s, enum name_kind kind, uint64_t scope, uint64_t *last,
 		  uint64_t number, struct span_step is)
 {
@@ -228,7 +228,10 @@ static void learn(struct spans *s, uint64_t session, uint64_t client)
 	s->session[packet_hash(session, 0, 0) % SESSIONS].client = client;
 }
 
-/* update_of: the span of an update. own: it may be that of a request which came here. Or NULL. */
+/*
+ * Find or start the span of an update, or return NULL. With `own`, it may belong to a request that
+ * a client sent to this node.
+ */
 static struct open_span *update_of(struct spans *s, const struct wire_message *m, bool own)
 {
 	const struct request_id *id = &m->request_id;
@@ -250,7 +253,7 @@ static struct open_span *update_of(struct spans *s, const struct wire_message *m
 
 /* ---- clients --------------------------------------------------------------------------------- */
 
-/* ask_again: an answer that said "later" was not the end. */
+/* Record a retry, reopening the span if the previous response asked the client to retry. */
 static void ask_again(struct spans *s, struct open_span *e)
 {
 	struct span *span = &e->span;
@@ -423,7 +426,7 @@ void spans_add(struct spans *s, const struct spans_source *from, const struct ta
 		on_frame(s, r, &p);
 }
 
-/* ---- the end --------------------------------------------------------------------------------- */
+/* ---- results --------------------------------------------------------------------------------- */
 
 void spans_gap(struct spans *s, uint32_t worker)
 {

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * spans.h: makes spans (span.h) of what is in a node's tap (dataplane/watch/tap.h), and keeps the
- * longest: of requests that programs sent here, and of this node's part in those sent elsewhere. No
- * node knows which the others will find slow. But a write that is slow anywhere lasts long at all
- * of them, from its update to its commit, so they keep much the same ones.
+ * Builds spans (span.h) from a node's tap (dataplane/watch/tap.h). It keeps the longest requests
+ * that clients sent to this node, and the longest parts that this node played in requests sent
+ * elsewhere.
+ *
+ * Nodes do not coordinate their selection. A write that is slow anywhere takes long from update to
+ * commit on every node, so they keep largely the same requests.
  */
 #ifndef CAIRN_MGMT_WATCH_SPANS_H
 #define CAIRN_MGMT_WATCH_SPANS_H
@@ -11,16 +13,16 @@
 #include "mgmt/watch/packet.h"
 #include "mgmt/watch/span.h"
 
-#define SPANS_REQUESTS 100u  /* are kept */
-#define SPANS_PARTS    1000u /* likewise */
+#define SPANS_REQUESTS 100u  /* client requests kept */
+#define SPANS_PARTS    1000u /* parts of other nodes' requests kept */
 
 struct spans_filter {
-	uint64_t slower_us; /* requests that take at least so long */
-	uint32_t key_bytes; /* 0: of any key */
+	uint64_t slower_us; /* minimum request duration */
+	uint32_t key_bytes; /* 0 matches any key */
 	uint8_t key[KEY_BYTES_MAX];
 };
 
-/* Where records come from. That worker's waits for a processor, in all: before them, and after. */
+/* The worker that produced a batch of records, and its total CPU wait before and after. */
 struct spans_source {
 	uint32_t worker;
 	uint64_t before_us, after_us;
@@ -28,18 +30,18 @@ struct spans_source {
 
 struct spans;
 
-/* spans_new: NULL: no memory. It is given back with free(). */
+/* Returns NULL if out of memory. Release with free(). */
 struct spans *spans_new(const struct packet_owner *owner, const struct spans_filter *filter);
 
 void spans_add(struct spans *s, const struct spans_source *from, const struct tap_record *r);
 
-/* spans_gap: something of that worker was left out: what is under way there is forgotten. */
+/* The worker's tap dropped records, so discard its in-flight spans. */
 void spans_gap(struct spans *s, uint32_t worker);
 
 /*
- * spans_tell: the end. A new object: {"matched": so many requests, "requests": [..], "parts":
- * [..]}, the longest first. Requests also have "op", "key", "program", "unix_us" and "status",
- * which is null without an answer. unix_ns: what the wall clock says at now_ns.
+ * Finish the trace. Returns a new object {"matched": request count, "requests": [..], "parts":
+ * [..]}, sorted longest first. Requests also have "op", "key", "program", "unix_us" and "status",
+ * which is null if there was no response. unix_ns is the wall-clock time at now_ns.
  */
 json_t *spans_tell(struct spans *s, uint64_t now_ns, uint64_t unix_ns);
 

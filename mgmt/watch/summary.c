@@ -11,14 +11,14 @@ static uint64_t grown(uint64_t before, uint64_t now)
 	return now - min_u64(before, now);
 }
 
-/* gather: adds what has come to a histogram since it was `before`. */
+/* Add the difference between two snapshots of a histogram to *sum. */
 static void gather(struct latency *sum, const struct latency *before, const struct latency *now)
 {
 	latency_merge(sum, now);
 	latency_subtract(sum, before);
 }
 
-/* mean_us: at least 1 where there are any; *most: the largest count of those asked about. */
+/* The mean, which is 0 only without samples. Raises *most, if given, to the sample count. */
 static uint32_t mean_us(const struct summary_sums *before, const struct summary_sums *now,
 			uint32_t stage, uint32_t *most)
 {

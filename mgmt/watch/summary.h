@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * summary.h: one second of one node, in a few numbers. Each cairnd makes that of its own node, and
- * gets those of the others as gossip (dataplane/watch/gossip.h): so any one of them can show all.
+ * A summary of one second on one node. Each cairnd computes its own and receives the others by
+ * gossip (dataplane/watch/gossip.h), so any node can display the whole cluster.
  */
 #ifndef CAIRN_MGMT_WATCH_SUMMARY_H
 #define CAIRN_MGMT_WATCH_SUMMARY_H
@@ -12,8 +12,9 @@
 #include "dataplane/watch/latency.h"
 
 /*
- * Times are in us; 0: nothing was measured. followed: writes that were measured; core, disk: as in
- * latency_verdict.h; wait: for a processor, each time, and as a part of the second.
+ * Times are in microseconds, or 0 if not measured. `followed` counts sampled writes. See
+ * latency_verdict.h for core_us, disk_us and wait_us. wait_permille is the share of the second
+ * spent waiting for a CPU.
  */
 /* clang-format off */
 #define SUMMARY_NUMBERS(X) \
@@ -21,11 +22,11 @@
 	X(followed) X(core_us) X(disk_us) X(wait_us) X(wait_permille) X(log_percent)
 /* clang-format on */
 
-/* It travels as it is, little-endian. A later release adds fields at the end. */
+/* This structure is the wire format, little-endian. Add new fields only at the end. */
 struct summary {
-	char version[GOSSIP_VERSION_BYTES]; /* of the dataplane */
+	char version[GOSSIP_VERSION_BYTES]; /* dataplane version */
 	uint32_t incarnation;		    /* 0: there is no summary */
-	uint32_t acked_us[NODES_MAX];	    /* by node: until that had an update of this one */
+	uint32_t acked_us[NODES_MAX];	    /* time until each peer acknowledged */
 	uint32_t rtt_us[NODES_MAX];
 #define SUMMARY_FIELD(name) uint32_t name;
 	SUMMARY_NUMBERS(SUMMARY_FIELD)
@@ -34,7 +35,7 @@ struct summary {
 
 _Static_assert(sizeof(struct summary) <= GOSSIP_BYTES, "it fits its slot");
 
-/* What a dataplane has done since it started. */
+/* Cumulative totals since the dataplane started. */
 struct summary_sums {
 	uint64_t at_ns;
 	uint64_t reads, writes;
@@ -43,14 +44,14 @@ struct summary_sums {
 	struct latency stage[LATENCY_STAGES], op[LATENCY_OPS];
 };
 
-/* summary_measure: sets the rates and times of *s, but for rtt_us: what came between the two. */
+/* Set the rates and times in *s, except rtt_us, from the difference between two totals. */
 void summary_measure(struct summary *s, const struct summary_sums *before,
 		     const struct summary_sums *now);
 
-/* summary_check: of any bytes; afterwards its version is plain text. */
+/* Sanitise a summary from the network so that its version is printable text. */
 void summary_check(struct summary *s);
 
-/* summary_json: its numbers, by their names; a new object. */
+/* Return the numeric fields as a new object. */
 json_t *summary_json(const struct summary *s);
 
 #endif

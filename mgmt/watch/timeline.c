@@ -12,7 +12,7 @@ const char *timeline_cause_name(enum timeline_cause cause)
 	return names[cause];
 }
 
-/* when: as span_at; `never` if it was not. */
+/* Like span_at, but returns `never` if the step did not occur. */
 static int64_t when(const struct span *s, enum span_what what, uint8_t peer, int64_t never)
 {
 	int64_t us = span_at(s, what, peer);
@@ -20,9 +20,9 @@ static int64_t when(const struct span *s, enum span_what what, uint8_t peer, int
 	return us < 0 ? never : us;
 }
 
-/* ---- one line -------------------------------------------------------------------------------- */
+/* ---- alignment ------------------------------------------------------------------------------- */
 
-/* way: the least that a frame took from one to the other, each by its own clock; or NONE. */
+/* The minimum one-way frame delay, including the offset between the spans' clocks, or NONE. */
 static int64_t way(const struct span *const *at, uint8_t from, uint8_t to)
 {
 	int64_t least = NONE;
@@ -36,7 +36,7 @@ static int64_t way(const struct span *const *at, uint8_t from, uint8_t to)
 	return least;
 }
 
-/* place: gives a begin to all that have exchanged frames with this node, which has one. */
+/* Given this node's start offset, derive those of the nodes that it sent frames to. */
 static void place(const struct span *const *at, uint8_t node, int64_t begin[NODES_MAX])
 {
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
@@ -64,7 +64,7 @@ static void line_up(const struct span *const *at, uint8_t origin, struct timelin
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		begin[n] = n == origin ? 0 : NONE;
-	for (uint32_t i = 0; i < 2 * NODES_MAX; i++) { /* by way of a leader, too */
+	for (uint32_t i = 0; i < 2 * NODES_MAX; i++) { /* two passes reach nodes through a leader */
 		uint8_t n = (uint8_t)((origin + i) % NODES_MAX);
 
 		if (begin[n] != NONE)
@@ -98,7 +98,7 @@ static void offer(struct search *s, enum timeline_cause cause, uint8_t node, uin
 	s->best->us = us;
 }
 
-/* consider: a part of the way. As far as its ends waited for a processor, that is the cause. */
+/* Consider one segment of the path. CPU wait at either end is attributed to the CPU instead. */
 static void consider(struct search *s, enum timeline_cause cause, uint8_t node, uint8_t other,
 		     int64_t us)
 {
@@ -115,7 +115,7 @@ static void consider(struct search *s, enum timeline_cause cause, uint8_t node, 
 	offer(s, cause, node, other, left);
 }
 
-/* consider_peer: the sender has waited so long for it to have the update. */
+/* Break down the `us` that the sender waited for this peer's acknowledgement. */
 static void consider_peer(struct search *s, uint8_t sender, uint8_t peer, int64_t us)
 {
 	const struct span *p = s->at[peer];
@@ -135,8 +135,7 @@ static void consider_peer(struct search *s, uint8_t sender, uint8_t peer, int64_
 	consider(s, TIMELINE_LINK, peer, sender, us - inside);
 }
 
-/* had_it: when that node's disk had the update, as far as the sender knows; -1: it was not asked.
- */
+/* When the sender knew the update to be durable on `node`, or -1 if it was not sent there. */
 static int64_t had_it(const struct span *span, uint8_t sender, uint8_t node)
 {
 	if (node == sender)
@@ -147,9 +146,9 @@ static int64_t had_it(const struct span *span, uint8_t sender, uint8_t node)
 }
 
 /*
- * consider_sender: the node that sends the update to the others, between two of its times. Of the
- * disks that had it before the commit the last one decided. But if the commit came much later, it
- * has waited for one that was given up.
+ * Break down the coordinator's time between `begin` and `end`. The last node to become durable
+ * before the commit is normally the bottleneck. If the commit came much later, the coordinator was
+ * waiting for a node that it eventually gave up on.
  */
 static void consider_sender(struct search *s, uint8_t sender, int64_t begin, int64_t end)
 {
@@ -180,7 +179,7 @@ static void consider_sender(struct search *s, uint8_t sender, int64_t begin, int
 		consider_peer(s, sender, decides, last - when(span, SPAN_SENT, decides, start));
 }
 
-/* consider_leader: engine raft: the request was passed on. */
+/* Break down a request that was forwarded to the Raft leader. */
 static void consider_leader(struct search *s, uint8_t origin, const struct span_step *passed)
 {
 	const struct span *own = s->at[origin], *leader = s->at[passed->peer];
@@ -202,7 +201,7 @@ static void consider_leader(struct search *s, uint8_t origin, const struct span_
 	consider_sender(s, passed->peer, taken, told);
 }
 
-/* explain: what a span cannot show: a process that was stopped, or a node that has none. */
+/* Refine the cause with slow-node findings, which cover paused processes and missing spans. */
 static void explain(struct timeline *t, const enum slow_cause *slow)
 {
 	if (t->cause == TIMELINE_LINK && slow[t->other] != SLOW_NOT && slow[t->node] == SLOW_NOT) {
@@ -232,8 +231,7 @@ void timeline_make(const struct span *const at[NODES_MAX], uint8_t origin,
 			passed = &own->step[i];
 	if (!passed && span_at(own, SPAN_LOGGED, SPAN_NOBODY) < 0 &&
 	    span_at(own, SPAN_ANSWERED, SPAN_NOBODY) < 0)
-		offer(&s, TIMELINE_SILENT, origin, SPAN_NOBODY,
-		      own->us); /* it may have dropped it */
+		offer(&s, TIMELINE_SILENT, origin, SPAN_NOBODY, own->us); /* possibly dropped */
 	else if (passed && span_at(own, SPAN_SENT, SPAN_NOBODY) < 0)
 		consider_leader(&s, origin, passed);
 	else

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * timeline.h: the spans of one request at all nodes on one time line, and what it waited for
- * longest. No two clocks are compared: another node's span is put where frames take as long to get
- * there as to come back. So it is right however the clocks are set, and nothing arrives before it
- * has left.
+ * Merges the spans of one request into a timeline and identifies its longest wait. Spans are
+ * aligned by assuming equal network delay in both directions. The result therefore does not depend
+ * on clock offsets, and no frame arrives before it was sent.
  */
 #ifndef CAIRN_MGMT_WATCH_TIMELINE_H
 #define CAIRN_MGMT_WATCH_TIMELINE_H
@@ -12,16 +11,16 @@
 #include "mgmt/watch/span.h"
 
 enum timeline_cause {
-	TIMELINE_QUEUE,	    /* behind others: of its key, or for room, a leader or a lease */
-	TIMELINE_DISK,	    /* of `node` */
-	TIMELINE_LINK,	    /* between `node` and `other`; frames that were lost, too */
-	TIMELINE_PROCESSOR, /* of `node` */
-	TIMELINE_PEER,	    /* `node`, which has no span of it */
-	TIMELINE_SILENT,    /* likewise, and it never answered */
+	TIMELINE_QUEUE,	    /* waiting for earlier requests, free space, a leader or a lease */
+	TIMELINE_DISK,	    /* on `node` */
+	TIMELINE_LINK,	    /* between `node` and `other`, including frame loss */
+	TIMELINE_PROCESSOR, /* on `node` */
+	TIMELINE_PEER,	    /* `node`, which recorded no span */
+	TIMELINE_SILENT,    /* `node`, which never responded */
 };
 
 struct timeline_step {
-	int64_t us; /* since the request came */
+	int64_t us; /* since the request arrived */
 	uint8_t node;
 	uint8_t what, peer; /* as in struct span_step */
 };
@@ -29,14 +28,14 @@ struct timeline_step {
 struct timeline {
 	enum timeline_cause cause;
 	uint8_t node, other;
-	int64_t us; /* that it cost */
+	int64_t us; /* duration of the longest wait */
 	uint32_t step_count;
 	struct timeline_step step[NODES_MAX * SPAN_STEPS_MAX];
 };
 
 /*
- * timeline_make: at: by node, NULL: none; origin: where the request came, which has one. slow: by
- * node, what is known to be wrong with it at about that time.
+ * `at` holds each node's span or NULL. `origin` is the node that received the request and must have
+ * a span. `slow` holds each node's slow-node finding from about the same time.
  */
 void timeline_make(const struct span *const at[NODES_MAX], uint8_t origin,
 		   const enum slow_cause slow[NODES_MAX], struct timeline *ret_line);

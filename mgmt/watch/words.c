@@ -5,7 +5,7 @@
 
 #include "mgmt/common/config.h"
 
-/* three_digits: of n, with the unit that fits; each unit is a thousand of the one before. */
+/* Format n with three significant digits. Each unit is 1000 times the previous one. */
 static const char *three_digits(uint64_t n, const char *const *units, char out[WORDS_BYTES])
 {
 	double x = (double)n;
@@ -32,7 +32,7 @@ const char *words_count(uint64_t n, char out[WORDS_BYTES])
 	return three_digits(n, units, out);
 }
 
-/* spell: high: bytes above ASCII stay. NULL: that is no UTF-8. */
+/* Escape a key. If `high` is set, keep non-ASCII bytes and return NULL for invalid UTF-8. */
 static json_t *spell(const uint8_t *key, uint32_t bytes, bool high)
 {
 	char text[4 * WORDS_KEY_BYTES + 4];
