@@ -23,14 +23,14 @@ jansson_dep = dependency('jansson', include_type: 'system')
 microhttpd_dep = dependency('libmicrohttpd', include_type: 'system')
 
 # Metrics, alerts and traces for cairnd and cairnctl. This code does no I/O.
-page_c = custom_target('page', input: 'watch/page.html', output: 'page.c',
-  command: [find_program('watch/page.py'), '@INPUT@', '@OUTPUT@'])
-watch_lib = static_library('watch',
-  'watch/alerts.c', 'watch/busiest.c', 'watch/dashboard.c', 'watch/history.c', 'watch/metrics.c',
-  'watch/slow.c', 'watch/span.c', 'watch/spans.c', 'watch/summary.c', 'watch/timeline.c',
-  'watch/words.c', page_c,
+page_c = custom_target('page', input: 'telemetry/page.html', output: 'page.c',
+  command: [find_program('telemetry/page.py'), '@INPUT@', '@OUTPUT@'])
+telemetry_lib = static_library('telemetry',
+  'telemetry/alerts.c', 'telemetry/busiest.c', 'telemetry/dashboard.c', 'telemetry/display.c',
+  'telemetry/history.c', 'telemetry/metrics.c', 'telemetry/slow.c', 'telemetry/span.c',
+  'telemetry/spans.c', 'telemetry/summary.c', 'telemetry/timeline.c', page_c,
   include_directories: root, dependencies: [mgmt_dep, dataplane_core_dep, jansson_dep])
-watch_dep = declare_dependency(link_with: watch_lib,
+telemetry_dep = declare_dependency(link_with: telemetry_lib,
   dependencies: [mgmt_dep, dataplane_core_dep, jansson_dep])
 
 # Everything except main() is a library, which the unit tests link.
@@ -40,12 +40,12 @@ cairnd_lib = static_library('cairnd',
   'cairnd/cluster_notes.c', 'cairnd/cluster_reasons.c', 'cairnd/command.c',
   'cairnd/config_machine.c', 'cairnd/core_wait.c', 'cairnd/daemon.c', 'cairnd/down_notice.c',
   'cairnd/down_sender.c', 'cairnd/events.c', 'cairnd/exposition.c', 'cairnd/growth.c',
-  'cairnd/http.c', 'cairnd/log_keep.c', 'cairnd/monitor.c', 'cairnd/notify.c', 'cairnd/redis.c',
-  'cairnd/region.c', 'cairnd/routes.c', 'cairnd/routes_watch.c', 'cairnd/service.c', 'cairnd/supervise.c',
-  'cairnd/totals.c', '../dataplane/port/netdev_device.c',
-  include_directories: root, dependencies: [watch_dep, microhttpd_dep])
+  'cairnd/http.c', 'cairnd/log_sync.c', 'cairnd/monitor.c', 'cairnd/notify.c', 'cairnd/redis.c',
+  'cairnd/region.c', 'cairnd/routes.c', 'cairnd/routes_telemetry.c', 'cairnd/service.c',
+  'cairnd/supervise.c', 'cairnd/totals.c', '../dataplane/port/netdev_device.c',
+  include_directories: root, dependencies: [telemetry_dep, microhttpd_dep])
 cairnd_dep = declare_dependency(link_with: cairnd_lib, include_directories: root,
-  dependencies: [watch_dep, microhttpd_dep])
+  dependencies: [telemetry_dep, microhttpd_dep])
 cairnd = executable('cairnd', 'cairnd/main.c', dependencies: cairnd_dep,
   install: true)
 
@@ -115,7 +115,7 @@ smartcols_dep = dependency('smartcols', include_type: 'system')
 cli_deps = [mgmt_dep, jansson_dep, curl_dep, smartcols_dep]
 cli_lib = static_library('cli',
   'cli/add_node.c', 'cli/args.c', 'cli/ask.c', 'cli/backup_file.c', 'cli/change.c',
-  'cli/clock.c', 'cli/host.c', 'cli/hosts.c',
+  'cli/clock.c', 'cli/local_node.c', 'cli/hosts.c',
   'cli/http_client.c', 'cli/lab_file.c', 'cli/members.c', 'cli/output.c', 'cli/process.c',
   'cli/user.c',
   dependencies: cli_deps)
@@ -135,7 +135,7 @@ cairnctl = executable('cairnctl',
   'cairnctl/remote_serve.c', 'cairnctl/restart.c', 'cairnctl/status.c', 'cairnctl/support.c',
   'cairnctl/system.c', 'cairnctl/top.c', 'cairnctl/trace.c',
   kv_sources, lab_sources,
-  dependencies: [watch_dep, cairn_dep, kv_text_dep, nic_ids_dep, cli_dep],
+  dependencies: [telemetry_dep, cairn_dep, kv_text_dep, nic_ids_dep, cli_dep],
   install: true)
 
 # `ninja reference` regenerates the CLI and configuration references in the source tree.

@@ -27,9 +27,9 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                         "rx": ["large", "service"]},
           "mgmt": {"common": [], "backup": [], "cli": ["common", "backup"],
                    "lab": ["common", "cli"],
-                   "kv": ["common", "cli", "lab"], "watch": ["common"],
-                   "cairnctl": ["common", "cli", "kv", "lab", "watch"],
-                   "cairnd": ["common", "watch"],
+                   "kv": ["common", "cli", "lab"], "telemetry": ["common"],
+                   "cairnctl": ["common", "cli", "kv", "lab", "telemetry"],
+                   "cairnd": ["common", "telemetry"],
                    "cairnutil": ["common", "backup"], "dataplane": ["common"],
                    "redis/resp": [], "redis/data": ["redis/resp"], "redis/store": ["redis/data"],
                    "redis/gateway": ["common", "redis/store"], "redis/server": ["redis/gateway"]}}

@@ -3,7 +3,7 @@
  * Lets the daemons exchange short node summaries over the data network. cairnd and worker 0 map a
  * file with one slot per node. Whatever cairnd writes to its own slot is sent once to each peer and
  * stored in the same slot there (service/status.c). Gossip can be lost or forged, so it is used
- * only for display (mgmt/watch/summary.h).
+ * only for display (mgmt/telemetry/summary.h).
  */
 #ifndef CAIRN_DATAPLANE_WATCH_GOSSIP_H
 #define CAIRN_DATAPLANE_WATCH_GOSSIP_H

@@ -27,14 +27,14 @@ static const char legend[] =
 
 /* The measurements of one node. */
 struct node_times {
-	bool asked; /* false if its cairnd did not respond or has no latency data */
+	bool reported; /* false if its cairnd did not respond or has no latency data */
 	uint8_t node;
 	struct latency stage[LATENCY_STAGES];
 	uint64_t waited_us, times, rounds; /* as in the API */
 };
 
 /* The combined measurements of all queried nodes. */
-struct look {
+struct measurement {
 	struct node_times *list;
 	size_t count;
 	const json_t *best; /* status from the most up-to-date node, or NULL */
@@ -52,8 +52,8 @@ static void read_answer(const json_t *answer, struct node_times *t)
 	const char *us;
 
 	memset(t, 0, sizeof(*t));
-	t->asked = json_is_object(stages) && ask_number(answer, CTL_FIELD_NODE) < NODES_MAX;
-	if (!t->asked)
+	t->reported = json_is_object(stages) && ask_number(answer, CTL_FIELD_NODE) < NODES_MAX;
+	if (!t->reported)
 		return;
 	t->node = (uint8_t)ask_number(answer, CTL_FIELD_NODE);
 	for (uint32_t i = 0; i < LATENCY_STAGES; i++) {
@@ -90,7 +90,7 @@ static uint64_t sent(const struct node_times *t)
 }
 
 /* Count sampled writes on all nodes. With sent_only, count only those sent to peers. */
-static uint64_t writes(const struct look *l, bool sent_only)
+static uint64_t writes(const struct measurement *l, bool sent_only)
 {
 	uint64_t sum = 0;
 
@@ -118,10 +118,11 @@ static uint64_t mean(const struct latency *l)
 }
 
 /* The node's last gossiped summary, for nodes that were not queried directly. */
-static struct latency_node told(const struct look *l, uint8_t node)
+static struct latency_node from_gossip(const struct measurement *l, uint8_t node)
 {
 	const json_t *load = json_object_get(members_at(l->best, node), "load");
-	struct latency_node n = { .asked = json_is_object(load) && ask_number(load, "core_us") != 0,
+	struct latency_node n = { .reported =
+					  json_is_object(load) && ask_number(load, "core_us") != 0,
 				  .writes = l->since_start ? 0 : ask_number(load, "followed"),
 				  .core_us = ask_number(load, "core_us"),
 				  .disk_us = ask_number(load, "disk_us"),
@@ -134,7 +135,7 @@ static struct latency_node told(const struct look *l, uint8_t node)
 }
 
 /* Prefer a CPU starvation finding: long pauses otherwise look like disk or network time. */
-static void blame_processor(struct look *l)
+static void blame_processor(struct measurement *l)
 {
 	struct latency_verdict *v = &l->verdict;
 	const json_t *slow;
@@ -153,7 +154,7 @@ static void blame_processor(struct look *l)
 	}
 }
 
-static void judge(struct look *l)
+static void find_bottleneck(struct measurement *l)
 {
 	struct latency_node node[NODES_MAX] = { 0 };
 	const json_t *cluster = json_object_get(l->best, CTL_FIELD_CLUSTER);
@@ -161,14 +162,14 @@ static void judge(struct look *l)
 	bool alone = writes(l, true) == 0;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		node[n] = told(l, n);
+		node[n] = from_gossip(l, n);
 	for (size_t i = 0; i < l->count; i++) {
 		const struct node_times *t = &l->list[i];
 		struct latency_node *n = &node[t->node];
 
-		if (!t->asked)
+		if (!t->reported)
 			continue;
-		n->asked = true;
+		n->reported = true;
 		n->writes = alone ? latency_count(&t->stage[LATENCY_ANSWERED]) : sent(t);
 		n->core_us = mean(&t->stage[LATENCY_APPENDED]);
 		n->disk_us = mean(&t->stage[LATENCY_SUBMITTED]) + mean(&t->stage[LATENCY_DURABLE]);
@@ -179,10 +180,10 @@ static void judge(struct look *l)
 	l->verdict =
 		latency_verdict(node, raft ? (uint32_t)ask_number(cluster, "voters") / 2 + 1 : 0);
 	blame_processor(l);
-	l->known = node[l->verdict.node].asked;
+	l->known = node[l->verdict.node].reported;
 }
 
-static json_t *name_of(const struct look *l, uint8_t node)
+static json_t *name_of(const struct measurement *l, uint8_t node)
 {
 	const json_t *member;
 	size_t i;
@@ -195,7 +196,7 @@ static json_t *name_of(const struct look *l, uint8_t node)
 	return json_sprintf("node %u", node);
 }
 
-static void say(const struct look *l)
+static void print_verdict(const struct measurement *l)
 {
 	const struct latency_verdict *v = &l->verdict;
 	json_t *node = name_of(l, v->node), *at = name_of(l, v->at);
@@ -203,7 +204,7 @@ static void say(const struct look *l)
 	bool any = false;
 
 	for (size_t i = 0; i < l->count; i++)
-		any |= l->list[i].asked;
+		any |= l->list[i].reported;
 	if (l->since_start && v->cause != LATENCY_NOTHING)
 		output_note("since the nodes started:");
 	switch (v->cause) {
@@ -245,7 +246,7 @@ static json_t *stage_json(const struct latency *l)
 			 (json_int_t)latency_percentile_us(l, 99));
 }
 
-static int print_json(const struct look *l)
+static int print_json(const struct measurement *l)
 {
 	const struct latency_verdict *v = &l->verdict;
 	json_t *nodes = json_array();
@@ -259,7 +260,7 @@ static int print_json(const struct look *l)
 				json_object_set_new(stages,
 						    latency_stage_name((enum latency_stage)s),
 						    stage_json(&t->stage[s]));
-		if (t->asked)
+		if (t->reported)
 			json_array_append_new(nodes, json_pack("{s:i, s:o, s:o, s:I}", "node",
 							       t->node, "name", name_of(l, t->node),
 							       "stages", stages, "core_wait_us",
@@ -283,11 +284,12 @@ static const char *time_text(uint64_t us, char out[24])
 }
 
 /* Returns NULL for a peer stage that has no samples on any node. */
-static json_t *stage_row(const struct look *l, enum latency_stage stage, const char *const *columns)
+static json_t *stage_row(const struct measurement *l, enum latency_stage stage,
+			 const char *const *columns)
 {
 	json_t *row = json_object(), *name;
 	bool any = stage < LATENCY_ACKED;
-	char half[24], most[24];
+	char median[24], most[24];
 
 	if (stage < LATENCY_ACKED) {
 		json_object_set_new(row, STAGE, json_string(latency_stage_name(stage)));
@@ -304,7 +306,7 @@ static json_t *stage_row(const struct look *l, enum latency_stage stage, const c
 		any = true;
 		json_object_set_new(
 			row, columns[i + 1],
-			json_sprintf("%s/%s", time_text(latency_percentile_us(times, 50), half),
+			json_sprintf("%s/%s", time_text(latency_percentile_us(times, 50), median),
 				     time_text(latency_percentile_us(times, 99), most)));
 	}
 	if (any)
@@ -313,7 +315,7 @@ static json_t *stage_row(const struct look *l, enum latency_stage stage, const c
 	return NULL;
 }
 
-static json_t *wait_row(const struct look *l, const char *const *columns)
+static json_t *wait_row(const struct measurement *l, const char *const *columns)
 {
 	json_t *row = json_pack("{s:s}", STAGE, "processor");
 	char text[24];
@@ -326,7 +328,8 @@ static json_t *wait_row(const struct look *l, const char *const *columns)
 }
 
 /* Print one column per queried node. */
-static int print_table(const struct ctl_call *call, const struct look *l, const json_t *sockets)
+static int print_table(const struct ctl_call *call, const struct measurement *l,
+		       const json_t *sockets)
 {
 	const char **columns = calloc(l->count + 2, sizeof(*columns));
 	json_t *rows = json_array(), *names = json_array();
@@ -336,8 +339,8 @@ static int print_table(const struct ctl_call *call, const struct look *l, const 
 	for (size_t i = 0; i < l->count; i++) {
 		const struct node_times *t = &l->list[i];
 
-		json_array_append_new(names, t->asked ? name_of(l, t->node)
-						      : json_incref(json_array_get(sockets, i)));
+		json_array_append_new(names, t->reported ? name_of(l, t->node)
+							 : json_incref(json_array_get(sockets, i)));
 		columns[i + 1] = json_string_value(json_array_get(names, i));
 	}
 	for (uint32_t s = 0; s < LATENCY_ANSWERED; s++)
@@ -362,7 +365,7 @@ static int print_table(const struct ctl_call *call, const struct look *l, const 
 /* ---- the command ----------------------------------------------------------------------------- */
 
 /* Whether any log received records, which may come from nodes that were not queried. */
-static bool written(const struct look *l)
+static bool written(const struct measurement *l)
 {
 	uint64_t records = 0;
 
@@ -372,7 +375,7 @@ static bool written(const struct look *l)
 }
 
 /* Sample for watch_ns. If the cluster was idle, use the totals since startup instead. */
-static void watch(struct look *l, const json_t *sockets, uint64_t watch_ns)
+static void measure(struct measurement *l, const json_t *sockets, uint64_t watch_ns)
 {
 	struct node_times *before = calloc(l->count + 1, sizeof(*before));
 	uint32_t answered;
@@ -405,7 +408,7 @@ int latency_show(const struct ctl_call *call)
 {
 	uint64_t watch_ns = WATCH_NS;
 	json_t *sockets, *status;
-	struct look look = { 0 };
+	struct measurement measurement = { 0 };
 	uint32_t answered;
 	int rc = args_duration(call, "for", (struct ctl_range) { 0, 3600000000000ull }, &watch_ns);
 
@@ -413,19 +416,20 @@ int latency_show(const struct ctl_call *call)
 		rc = ask_sockets(call, &sockets);
 	if (rc)
 		return rc;
-	look.count = json_array_size(sockets);
-	look.list = calloc(look.count + 1, sizeof(*look.list));
-	must(look.list != NULL);
-	watch(&look, sockets, watch_ns);
+	measurement.count = json_array_size(sockets);
+	measurement.list = calloc(measurement.count + 1, sizeof(*measurement.list));
+	must(measurement.list != NULL);
+	measure(&measurement, sockets, watch_ns);
 	status = ask_all(sockets, CTL_PATH_STATUS, &answered);
-	look.best = ask_best(status);
-	judge(&look);
-	rc = call->format == CTL_JSON ? print_json(&look) : print_table(call, &look, sockets);
+	measurement.best = ask_best(status);
+	find_bottleneck(&measurement);
+	rc = call->format == CTL_JSON ? print_json(&measurement)
+				      : print_table(call, &measurement, sockets);
 	if (call->format != CTL_JSON && answered != 0)
-		say(&look);
+		print_verdict(&measurement);
 	json_decref(status);
 	json_decref(sockets);
-	free(look.list);
+	free(measurement.list);
 	if (answered > 0)
 		return rc;
 	return ask_fail_silent(call);

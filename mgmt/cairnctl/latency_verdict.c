@@ -11,7 +11,7 @@ const char *latency_cause_name(enum latency_cause cause)
 	return names[cause];
 }
 
-static uint64_t less(uint64_t a, uint64_t b)
+static uint64_t saturating_sub(uint64_t a, uint64_t b)
 {
 	return a - min_u64(a, b);
 }
@@ -41,11 +41,11 @@ static uint8_t last_needed(const uint64_t us[NODES_MAX], uint32_t needed)
 		count += us[n] != 0;
 	needed = needed == 0 ? count : min_u32(needed, count);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		uint32_t place = 1;
+		uint32_t rank = 1;
 
 		for (uint8_t m = 0; m < NODES_MAX; m++)
-			place += us[m] != 0 && (us[m] < us[n] || (us[m] == us[n] && m < n));
-		if (us[n] != 0 && place == needed)
+			rank += us[m] != 0 && (us[m] < us[n] || (us[m] == us[n] && m < n));
+		if (us[n] != 0 && rank == needed)
 			last = n;
 	}
 	return last;
@@ -55,15 +55,16 @@ static uint8_t last_needed(const uint64_t us[NODES_MAX], uint32_t needed)
 static void consider_peer(struct latency_verdict *v, const struct latency_node *at,
 			  const struct latency_node *peer, uint8_t n)
 {
-	uint64_t us = less(at->acked_us[n], at->wait_us);
+	uint64_t us = saturating_sub(at->acked_us[n], at->wait_us);
 
-	if (!peer->asked) {
+	if (!peer->reported) {
 		consider(v, LATENCY_PEER, n, us);
 		return;
 	}
-	consider(v, LATENCY_DISK, n, less(peer->disk_us, peer->wait_us));
+	consider(v, LATENCY_DISK, n, saturating_sub(peer->disk_us, peer->wait_us));
 	consider(v, LATENCY_PEER, n, own_us(peer));
-	consider(v, LATENCY_NETWORK, n, less(us, peer->disk_us + peer->core_us + peer->wait_us));
+	consider(v, LATENCY_NETWORK, n,
+		 saturating_sub(us, peer->disk_us + peer->core_us + peer->wait_us));
 }
 
 struct latency_verdict latency_verdict(const struct latency_node node[NODES_MAX], uint32_t needed)
@@ -82,7 +83,8 @@ struct latency_verdict latency_verdict(const struct latency_node node[NODES_MAX]
 	last = last_needed(us, needed);
 	consider(&v, LATENCY_CORE, v.at, own_us(&node[v.at]));
 	if (last == v.at)
-		consider(&v, LATENCY_DISK, last, less(node[last].disk_us, node[last].wait_us));
+		consider(&v, LATENCY_DISK, last,
+			 saturating_sub(node[last].disk_us, node[last].wait_us));
 	else
 		consider_peer(&v, &node[v.at], &node[last], last);
 	return v;

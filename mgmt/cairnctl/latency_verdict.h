@@ -11,7 +11,7 @@
 
 /* Mean times in microseconds, or 0 if unknown. */
 struct latency_node {
-	bool asked;		      /* the node reported the following fields */
+	bool reported;		      /* the node reported the following fields */
 	uint64_t writes;	      /* writes sent to peers or completed */
 	uint64_t core_us;	      /* processing time in the worker */
 	uint64_t disk_us;	      /* from log append until durable */

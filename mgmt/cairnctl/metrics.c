@@ -6,7 +6,7 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/http_client.h"
-#include "mgmt/watch/metrics.h"
+#include "mgmt/telemetry/metrics.h"
 
 #define ANSWER_MS  3000u
 #define PATH_BYTES 1500u

@@ -13,25 +13,25 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/kv/kv_text.h"
 
-#define PATIENCE_S 600 /* FLUSHALL can take minutes */
-#define DEPTH_MAX  16u
-#define BYTES_MAX  (64 << 20)
+#define TIMEOUT_S 600 /* FLUSHALL can take minutes */
+#define DEPTH_MAX 16u
+#define BYTES_MAX (64 << 20)
 
 struct answer {
 	FILE *in;
 	bool prints; /* print each element on a line while parsing */
 	char *line;
-	size_t room;
+	size_t capacity;
 };
 
 static int connect_to(const char *path)
 {
 	struct sockaddr_un address = { .sun_family = AF_UNIX };
-	struct timeval patience = { .tv_sec = PATIENCE_S };
+	struct timeval timeout = { .tv_sec = TIMEOUT_S };
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
 	snprintf(address.sun_path, sizeof(address.sun_path), "%.107s", path);
-	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
 	if (connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0)
 		return fd;
 	close(fd);
@@ -95,7 +95,7 @@ static json_t *read_bulk(const struct answer *a, size_t bytes)
 /* Returns NULL if the reply is truncated or is an error, which is then in a->line. */
 static json_t *read_reply(struct answer *a, uint32_t depth)
 {
-	ssize_t bytes = getline(&a->line, &a->room, a->in);
+	ssize_t bytes = getline(&a->line, &a->capacity, a->in);
 
 	if (bytes < 3 || depth > DEPTH_MAX || (a->line[0] == '-' && depth == 0))
 		return NULL;

@@ -24,7 +24,7 @@ struct restart {
 	bool force;
 };
 
-static void look(struct restart *r)
+static void refresh(struct restart *r)
 {
 	uint32_t answered;
 
@@ -38,7 +38,7 @@ static const json_t *part(const json_t *answer, const char *group, const char *n
 }
 
 /* The status from the node's own daemon, or NULL if it did not respond. */
-static const json_t *own_answer(const struct restart *r, uint64_t node)
+static const json_t *own_status(const struct restart *r, uint64_t node)
 {
 	const json_t *answer;
 	size_t i;
@@ -53,12 +53,12 @@ static const json_t *own_answer(const struct restart *r, uint64_t node)
 	return NULL;
 }
 
-static uint64_t life_of(const json_t *own)
+static uint64_t incarnation_of(const json_t *own)
 {
 	return members_incarnation(json_object_get(own, CTL_FIELD_NODE));
 }
 
-static bool works(const json_t *node)
+static bool in_service(const json_t *node)
 {
 	return members_state_is(node, CTL_STATE_SERVING) ||
 	       members_state_is(node, CTL_NODE_VOTING) || members_state_is(node, CTL_NODE_LEARNER);
@@ -68,16 +68,16 @@ static bool works(const json_t *node)
  * Whether the node and all healthy peers agree that its current incarnation is in service. If not,
  * `text` gives the reason.
  */
-static bool is_well(const struct restart *r, const json_t *member, char text[TEXT_BYTES])
+static bool is_healthy(const struct restart *r, const json_t *member, char text[TEXT_BYTES])
 {
 	const char *name = ask_text(member, "name", "?");
 	uint64_t node = members_number(member);
-	const json_t *own = own_answer(r, node), *other;
+	const json_t *own = own_status(r, node), *other;
 	size_t i;
 
 	snprintf(text, TEXT_BYTES, "%s is %s", name,
 		 ask_text(own, CTL_FIELD_STATE, ASK_UNREACHABLE));
-	if (!works(own))
+	if (!in_service(own))
 		return false;
 	if (members_state_is(own, CTL_NODE_LEARNER))
 		return true; /* no quorum depends on a learner */
@@ -92,23 +92,24 @@ static bool is_well(const struct restart *r, const json_t *member, char text[TEX
 		if (!json_is_true(json_object_get(other, CTL_FIELD_HEALTHY)))
 			continue;
 		snprintf(text, TEXT_BYTES, "%s is %s according to %s", name,
-			 works(seen) ? "catching up" : ask_text(seen, CTL_FIELD_STATE, "unknown"),
+			 in_service(seen) ? "catching up"
+					  : ask_text(seen, CTL_FIELD_STATE, "unknown"),
 			 ask_text(json_object_get(other, CTL_FIELD_NODE), "name", "?"));
-		if (!works(seen) || members_incarnation(seen) != life_of(own) ||
+		if (!in_service(seen) || members_incarnation(seen) != incarnation_of(own) ||
 		    json_integer_value(lag) > LAG_MAX)
 			return false;
 	}
 	return true;
 }
 
-static bool all_well(const struct restart *r, char text[TEXT_BYTES])
+static bool all_healthy(const struct restart *r, char text[TEXT_BYTES])
 {
 	const json_t *best = ask_best(r->answers), *member;
 	size_t i;
 
 	json_array_foreach(json_object_get(best ? best : r->plan, CTL_FIELD_MEMBERS), i, member)
 	{
-		if (members_is_wanted(member) && !is_well(r, member, text))
+		if (members_is_wanted(member) && !is_healthy(r, member, text))
 			return false;
 	}
 	snprintf(text, TEXT_BYTES, "a membership change is in progress");
@@ -132,14 +133,14 @@ static int check(const struct ctl_call *call, const struct restart *r)
 
 	json_array_foreach(json_object_get(r->plan, CTL_FIELD_MEMBERS), i, member)
 	{
-		if (members_is_wanted(member) && !own_answer(r, members_number(member)))
+		if (members_is_wanted(member) && !own_status(r, members_number(member)))
 			return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0604",
 					   "start cairnd, or list all machines with --hosts "
 					   "root@a,root@b,root@c",
 					   "cannot reach cairnd on %s; nothing was restarted",
 					   ask_text(member, "name", "?"));
 	}
-	if (!all_well(r, text))
+	if (!all_healthy(r, text))
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
 				   "run cairnctl status to see the cause",
 				   "%s; nothing was restarted", text);
@@ -154,7 +155,7 @@ static int check(const struct ctl_call *call, const struct restart *r)
 }
 
 /* Returns false with `error` set on failure, in which case the node may still restart. */
-static bool ask_to(const char *socket, char error[HTTP_CLIENT_ERROR_BYTES])
+static bool request_restart(const char *socket, char error[HTTP_CLIENT_ERROR_BYTES])
 {
 	static const char *const words[] = { "node", "restart", "--wait", "0s", NULL };
 	json_t *body;
@@ -187,20 +188,20 @@ static int fail(const char *name, const char *why)
 static int restart_one(struct restart *r, uint64_t node)
 {
 	const char *name = members_name(r->plan, node);
-	const json_t *own = own_answer(r, node);
-	uint64_t before = life_of(own), began_ms = clock_now_ms();
+	const json_t *own = own_status(r, node);
+	uint64_t before = incarnation_of(own), began_ms = clock_now_ms();
 	char text[HTTP_CLIENT_ERROR_BYTES] = "it has left the cluster";
 
 	if (!r->force && !can_spare_one(ask_best(r->answers)))
 		return fail(name, "the cluster can no longer serve without it");
 	output_note("%s: restarting", name);
-	if (!own || !ask_to(ask_text(own, "socket", ""), text))
+	if (!own || !request_restart(ask_text(own, "socket", ""), text))
 		return fail(name, text);
 	for (;;) {
 		clock_pause(began_ms);
-		look(r);
-		own = own_answer(r, node);
-		if (all_well(r, text) && life_of(own) > before)
+		refresh(r);
+		own = own_status(r, node);
+		if (all_healthy(r, text) && incarnation_of(own) > before)
 			break;
 		if (members_state_is(own, CTL_STATE_FAILED) ||
 		    members_state_is(own, CTL_STATE_DISK_FAILED))
@@ -209,7 +210,7 @@ static int restart_one(struct restart *r, uint64_t node)
 						     json_object_get(own, CTL_FIELD_WARNINGS), 0),
 					     CTL_FIELD_TEXT, text));
 		if (clock_now_ms() - began_ms >= r->wait_ms)
-			return fail(name, all_well(r, text) ? "it has not restarted yet" : text);
+			return fail(name, all_healthy(r, text) ? "it has not restarted yet" : text);
 	}
 	output_note("%s: healthy after %.1f s", name, (double)(clock_now_ms() - began_ms) / 1000);
 	return CTL_EXIT_OK;
@@ -252,7 +253,7 @@ int restart_cluster(const struct ctl_call *call)
 	if (!rc) {
 		r.wait_ms = wait_ns / 1000000;
 		r.force = args_option(call, "force") != NULL;
-		look(&r);
+		refresh(&r);
 		rc = check(call, &r);
 	}
 	if (!rc)

@@ -14,7 +14,7 @@
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/common/version.h"
-#include "mgmt/watch/words.h"
+#include "mgmt/telemetry/display.h"
 
 #define ANSWER_MS     3000u
 #define JOURNAL_MS    20000u
@@ -25,7 +25,7 @@
 struct support {
 	FILE *out;
 	bool journal;	  /* the journal has already been written */
-	uint32_t lacking; /* number of sections that could not be collected */
+	uint32_t missing; /* number of sections that could not be collected */
 };
 
 static void heading(struct support *s, const char *node, const char *what)
@@ -35,11 +35,11 @@ static void heading(struct support *s, const char *node, const char *what)
 	fprintf(s->out, ": %s\n", what);
 }
 
-static void lacks(struct support *s, const char *node, const char *what, const char *why)
+static void report_missing(struct support *s, const char *node, const char *what, const char *why)
 {
 	fprintf(s->out, "(unavailable: %s)\n", why);
 	output_note("%s: could not collect %s: %s", node, what, why);
-	s->lacking++;
+	s->missing++;
 }
 
 /* Format a time like the prefix of a log line. */
@@ -56,18 +56,18 @@ static const char *time_text(time_t when, char out[32])
 /* Copy and redact a log, omitting entries before `since` and their continuation lines. */
 static void copy_log(struct support *s, FILE *log, const char *since)
 {
-	char *line = NULL, discreet[WORDS_DISCREET_BYTES];
+	char *line = NULL, redacted[DISPLAY_REDACTED_BYTES];
 	bool wanted = *since == '\0';
-	size_t room = 0;
+	size_t capacity = 0;
 
-	while (getline(&line, &room, log) > 0) {
+	while (getline(&line, &capacity, log) > 0) {
 		const char *text = strstr(line, OPERATOR);
 
 		if (isdigit((unsigned char)line[0]) && strlen(line) > 10 && line[10] == 'T')
 			wanted = strcmp(line, since) >= 0;
 		if (wanted && text)
 			fprintf(s->out, "%.*s" OPERATOR "%s\"\n", (int)(text - line), line,
-				words_discreet(text + strlen(OPERATOR), discreet));
+				display_redacted(text + strlen(OPERATOR), redacted));
 		else if (wanted)
 			fputs(line, s->out);
 	}
@@ -100,11 +100,11 @@ static void add_journal(struct support *s, const char *node)
 	if (code >= 0)
 		copy_log(s, log, "");
 	if (code != 0)
-		lacks(s, node, "log from journalctl", error);
+		report_missing(s, node, "log from journalctl", error);
 	else if (first == EOF)
-		lacks(s, node, "log",
-		      "the journal has no entries, or this user is not in the group "
-		      "systemd-journal");
+		report_missing(s, node, "log",
+			       "the journal has no entries, or this user is not in the group "
+			       "systemd-journal");
 }
 
 static void add_log(struct support *s, const char *node, const char *socket)
@@ -120,7 +120,7 @@ static void add_log(struct support *s, const char *node, const char *socket)
 	}
 	heading(s, node, "log of the last hour");
 	if (!log) {
-		lacks(s, node, "log", strerror(errno));
+		report_missing(s, node, "log", strerror(errno));
 		return;
 	}
 	if (fseek(log, -LOG_BYTES_MAX, SEEK_END) == 0)
@@ -132,7 +132,7 @@ static void add_log(struct support *s, const char *node, const char *socket)
 
 static void add_events(struct support *s, const char *node, const char *socket)
 {
-	char error[HTTP_CLIENT_ERROR_BYTES], path[64], discreet[WORDS_DISCREET_BYTES];
+	char error[HTTP_CLIENT_ERROR_BYTES], path[64], redacted[DISPLAY_REDACTED_BYTES];
 	uint64_t after = 0;
 	bool more = true;
 
@@ -145,7 +145,7 @@ static void add_events(struct support *s, const char *node, const char *socket)
 		snprintf(path, sizeof(path), CTL_PATH_EVENTS "?after=%" PRIu64, after);
 		if (http_client_request(socket, path, false, ANSWER_MS, &status, &answer, error) <
 		    0) {
-			lacks(s, node, "events", error);
+			report_missing(s, node, "events", error);
 			return;
 		}
 		json_array_foreach(json_object_get(answer, "events"), i, e)
@@ -154,7 +154,7 @@ static void add_events(struct support *s, const char *node, const char *socket)
 				   *text = ask_text(e, "text", "");
 
 			fprintf(s->out, "%s %s %s\n", ask_text(e, "time", ""), name,
-				strcmp(name, "operator") == 0 ? words_discreet(text, discreet)
+				strcmp(name, "operator") == 0 ? display_redacted(text, redacted)
 							      : text);
 		}
 		more = json_is_true(json_object_get(answer, "more")) &&
@@ -178,7 +178,7 @@ static void add_node(struct support *s, const json_t *status)
 
 	heading(s, node, "status");
 	if (ask_trouble(status)) {
-		lacks(s, node, "status", ask_trouble(status));
+		report_missing(s, node, "status", ask_trouble(status));
 		add_log(s, node, socket);
 		return;
 	}
@@ -189,12 +189,13 @@ static void add_node(struct support *s, const json_t *status)
 		heading(s, node, parts[i][0]);
 		if (http_client_text(socket, parts[i][1], false, ANSWER_MS, &code, &text, error) <
 		    0) {
-			lacks(s, node, parts[i][0], error);
+			report_missing(s, node, parts[i][0], error);
 			continue;
 		}
 		fprintf(s->out, "%s\n", text);
 		if (code >= 400)
-			lacks(s, node, parts[i][0], "not supported by this release of cairnd");
+			report_missing(s, node, parts[i][0],
+				       "not supported by this release of cairnd");
 		free(text);
 	}
 	add_log(s, node, socket);
@@ -212,13 +213,13 @@ static void add_host(struct support *s, const char *host)
 	if (code >= 0)
 		copy_log(s, text, "");
 	if (code != 0)
-		lacks(s, host, "a complete report", error);
+		report_missing(s, host, "a complete report", error);
 }
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
 /* Report nodes that were not queried. Unresponsive nodes have already been reported. */
-static void say_who_lacks(struct support *s, const json_t *statuses)
+static void report_unqueried(struct support *s, const json_t *statuses)
 {
 	const json_t *members = json_object_get(ask_best(statuses), CTL_FIELD_MEMBERS);
 	size_t asked = json_array_size(statuses), all = json_array_size(members);
@@ -252,10 +253,10 @@ static void add_all(struct support *s, const json_t *sockets)
 			add_node(s, status);
 	}
 	if (json_array_size(statuses) == 0) {
-		lacks(s, machine.nodename, "status", "cairnd is not running");
+		report_missing(s, machine.nodename, "status", "cairnd is not running");
 		add_journal(s, machine.nodename);
 	}
-	say_who_lacks(s, statuses);
+	report_unqueried(s, statuses);
 	json_decref(statuses);
 }
 
@@ -292,7 +293,7 @@ int support_write(const struct ctl_call *call)
 	backup_output_close(&file);
 	json_decref(sockets);
 	rc = rc ? fail_file(path, rc) : output_flush();
-	if (rc || s.lacking == 0)
+	if (rc || s.missing == 0)
 		return rc;
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0618",
 			   "send the file anyway; it is still useful",

@@ -12,12 +12,12 @@
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/user.h"
-#include "mgmt/watch/words.h"
+#include "mgmt/telemetry/display.h"
 
 #define EVERY_MS      1000u
-#define REST_MS	      30000u
+#define BACKOFF_MS    30000u
 #define CURVE_SAMPLES 60u
-#define LINES_USUAL   48u /* assumed if the terminal height is unknown */
+#define DEFAULT_LINES 48u /* assumed if the terminal height is unknown */
 #define EVENTS_SHOWN  3u
 
 static const char *const legend[] = {
@@ -27,13 +27,13 @@ static const char *const legend[] = {
 
 struct top {
 	const struct ctl_call *call;
-	json_t *sockets, *living;    /* all sockets; those that responded last time */
-	uint64_t all_ms;	     /* when to query all sockets again */
-	json_t *statuses, *overview; /* overview from the most up-to-date node, or NULL */
-	json_t *samples;	     /* recent samples from that overview */
+	json_t *sockets, *responsive; /* all sockets; those that responded last time */
+	uint64_t all_ms;	      /* when to query all sockets again */
+	json_t *statuses, *overview;  /* overview from the most up-to-date node, or NULL */
+	json_t *samples;	      /* recent samples from that overview */
 	char source[CTL_SOCKET_PATH_MAX + 1];
-	json_t *programs, *keys; /* merged across nodes, busiest first */
-	json_t *remarks;	 /* notes about missing data */
+	json_t *clients, *keys; /* merged across nodes, busiest first */
+	json_t *remarks;	/* notes about missing data */
 };
 
 /* ---- queries --------------------------------------------------------------------------------- */
@@ -42,7 +42,7 @@ struct top {
  * Skip a hung daemon for a while. Otherwise its timeouts would delay polling so much that the other
  * daemons would stop counting.
  */
-static void ask_statuses(struct top *t)
+static void query_statuses(struct top *t)
 {
 	uint64_t began_ms = clock_now_ms();
 	uint32_t answered;
@@ -50,19 +50,19 @@ static void ask_statuses(struct top *t)
 	size_t i;
 
 	json_decref(t->statuses);
-	t->statuses =
-		ask_all(began_ms < t->all_ms ? t->living : t->sockets, CTL_PATH_STATUS, &answered);
+	t->statuses = ask_all(began_ms < t->all_ms ? t->responsive : t->sockets, CTL_PATH_STATUS,
+			      &answered);
 	if (answered < json_array_size(t->statuses) && clock_now_ms() - began_ms > EVERY_MS)
-		t->all_ms = clock_now_ms() + REST_MS;
-	json_array_clear(t->living);
+		t->all_ms = clock_now_ms() + BACKOFF_MS;
+	json_array_clear(t->responsive);
 	json_array_foreach(t->statuses, i, status)
 	{
 		if (!ask_trouble(status))
-			json_array_append(t->living, json_object_get(status, "socket"));
+			json_array_append(t->responsive, json_object_get(status, "socket"));
 	}
 }
 
-static void ask_overview(struct top *t)
+static void query_overview(struct top *t)
 {
 	const char *best = ask_text(ask_best(t->statuses), "socket", NULL);
 	json_t *sockets, *answers;
@@ -119,14 +119,14 @@ static void merge(json_t *list, const char *name, json_t *row)
 	json_array_insert(list, i, row);
 }
 
-static void ask_busiest(struct top *t)
+static void query_busiest(struct top *t)
 {
 	uint32_t answered;
-	json_t *answers = ask_all(t->living, CTL_PATH_TOP, &answered), *answer, *row;
+	json_t *answers = ask_all(t->responsive, CTL_PATH_TOP, &answered), *answer, *row;
 	size_t members = json_array_size(json_object_get(ask_best(t->statuses), CTL_FIELD_MEMBERS));
 	size_t i, k;
 
-	json_array_clear(t->programs);
+	json_array_clear(t->clients);
 	json_array_clear(t->keys);
 	json_array_clear(t->remarks);
 	json_array_foreach(answers, i, answer)
@@ -136,7 +136,7 @@ static void ask_busiest(struct top *t)
 					      json_sprintf("%s: %s", ask_text(answer, "socket", ""),
 							   ask_trouble(answer)));
 		json_array_foreach(json_object_get(answer, "programs"), k, row)
-			merge(t->programs, "address", row);
+			merge(t->clients, "address", row);
 		json_array_foreach(json_object_get(answer, "keys"), k, row)
 			merge(t->keys, "hash", row);
 	}
@@ -161,18 +161,18 @@ static void put_line(const char *before, const char *text)
 
 static json_t *count_cell(const json_t *object, const char *name)
 {
-	char text[WORDS_BYTES];
+	char text[DISPLAY_BYTES];
 
-	return json_is_object(object) ? json_string(words_count(ask_number(object, name), text))
+	return json_is_object(object) ? json_string(display_count(ask_number(object, name), text))
 				      : NULL;
 }
 
 static json_t *time_cell(const json_t *object, const char *name)
 {
 	uint64_t us = ask_number(object, name);
-	char text[WORDS_BYTES];
+	char text[DISPLAY_BYTES];
 
-	return us == 0 ? NULL : json_string(words_time(us, text));
+	return us == 0 ? NULL : json_string(display_time(us, text));
 }
 
 static void print_table(const struct top *t, const char *const *columns, json_t *rows)
@@ -217,7 +217,7 @@ static void print_curve(const struct top *t, const char *title, const char *fiel
 	uint64_t value[CURVE_SAMPLES] = { 0 }, most = 0;
 	bool time = strstr(field, "_us");
 	json_t *sample, *node;
-	char text[WORDS_BYTES];
+	char text[DISPLAY_BYTES];
 	size_t i, n;
 
 	json_array_foreach(t->samples, i, sample)
@@ -233,7 +233,7 @@ static void print_curve(const struct top *t, const char *title, const char *fiel
 	printf("%-9s %*s", title, (int)(CURVE_SAMPLES - json_array_size(t->samples)), "");
 	for (i = 0; i < json_array_size(t->samples); i++)
 		putchar(marks[value[i] == 0 ? 0 : 1 + value[i] * (sizeof(marks) - 3) / most]);
-	printf(" #=%s\n", time ? words_time(most, text) : words_count(most, text));
+	printf(" #=%s\n", time ? display_time(most, text) : display_count(most, text));
 }
 
 /* Print the text of the last `max` items. Returns the number printed. */
@@ -254,7 +254,7 @@ static size_t print_texts(const json_t *list, const char *before, size_t max)
 }
 
 /* Always include the client with the oldest request, on the last line if necessary. */
-static void print_programs(const struct top *t, size_t lines)
+static void print_clients(const struct top *t, size_t lines)
 {
 	/* Scripts depend on the column name in plain output. */
 	const char *client = t->call->format == CTL_TABLE ? "CLIENT" : "PROGRAM";
@@ -263,7 +263,7 @@ static void print_programs(const struct top *t, size_t lines)
 	uint64_t oldest_us = 0;
 	size_t i;
 
-	json_array_foreach(t->programs, i, p)
+	json_array_foreach(t->clients, i, p)
 	{
 		bool older = ask_number(p, "oldest_us") > oldest_us;
 
@@ -302,7 +302,7 @@ static size_t screen_lines(void)
 	struct winsize size;
 
 	return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row != 0 ? size.ws_row
-										: LINES_USUAL;
+										: DEFAULT_LINES;
 }
 
 static void print_screen(const struct top *t)
@@ -322,7 +322,7 @@ static void print_screen(const struct top *t)
 	print_curve(t, "reads/s", "reads_s");
 	lines = screen_lines() - min_u64(screen_lines(), used + ARRAY_LEN(legend) + EVENTS_SHOWN);
 	lines = min_u64(max_u64(lines / 2, 2), 10);
-	print_programs(t, lines);
+	print_clients(t, lines);
 	print_keys(t, lines);
 	putchar('\n');
 	if (t->call->format == CTL_TABLE && !t->call->no_header)
@@ -338,7 +338,7 @@ static void print_json(const struct top *t)
 			      "cairn.top/1", CTL_FIELD_STATE, status_word(t->statuses),
 			      CTL_FIELD_MEMBERS, json_object_get(best, CTL_FIELD_MEMBERS),
 			      CTL_FIELD_SLOW, json_object_get(best, CTL_FIELD_SLOW), "programs",
-			      t->programs, "keys", t->keys, "notes", t->remarks);
+			      t->clients, "keys", t->keys, "notes", t->remarks);
 
 	json_dumpf(o, stdout, JSON_COMPACT | JSON_ENSURE_ASCII);
 	putchar('\n');
@@ -347,15 +347,15 @@ static void print_json(const struct top *t)
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
-static int turn(struct top *t, bool in_place)
+static int refresh(struct top *t, bool in_place)
 {
-	ask_statuses(t);
-	ask_busiest(t);
+	query_statuses(t);
+	query_busiest(t);
 	if (t->call->format == CTL_JSON) {
 		print_json(t);
 		return output_flush();
 	}
-	ask_overview(t);
+	query_overview(t);
 	fputs(in_place ? "\033[H\033[J" : "", stdout);
 	print_screen(t);
 	return output_flush();
@@ -375,21 +375,21 @@ int top_show(const struct ctl_call *call)
 		return rc;
 	setvbuf(stdout, buffer, _IOFBF, sizeof(buffer));
 	t.samples = json_array();
-	t.programs = json_array();
+	t.clients = json_array();
 	t.keys = json_array();
 	t.remarks = json_array();
-	t.living = json_array();
-	ask_statuses(&t);
-	ask_busiest(&t); /* the first request makes the daemons start counting */
+	t.responsive = json_array();
+	query_statuses(&t);
+	query_busiest(&t); /* the first request makes the daemons start counting */
 	due_ms = clock_now_ms();
-	if (json_array_size(t.living) == 0)
+	if (json_array_size(t.responsive) == 0)
 		rc = ask_fail_silent(call);
 	for (uint64_t i = 0; i < count && !rc; i++) {
 		due_ms = max_u64(due_ms + EVERY_MS, clock_now_ms());
 		clock_sleep_ms(due_ms - min_u64(clock_now_ms(), due_ms));
-		rc = turn(&t, in_place && !args_option(call, "count"));
+		rc = refresh(&t, in_place && !args_option(call, "count"));
 	}
-	json_decref(json_pack("[o, o, o?, o?, o, o, o, o]", t.sockets, t.living, t.statuses,
-			      t.overview, t.samples, t.programs, t.keys, t.remarks));
+	json_decref(json_pack("[o, o, o?, o?, o, o, o, o]", t.sockets, t.responsive, t.statuses,
+			      t.overview, t.samples, t.clients, t.keys, t.remarks));
 	return rc;
 }

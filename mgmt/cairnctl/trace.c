@@ -12,9 +12,9 @@
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/members.h"
-#include "mgmt/watch/spans.h"
-#include "mgmt/watch/timeline.h"
-#include "mgmt/watch/words.h"
+#include "mgmt/telemetry/display.h"
+#include "mgmt/telemetry/spans.h"
+#include "mgmt/telemetry/timeline.h"
 
 #define FOR_NS	   10000000000ull
 #define HOUR_NS	   3600000000000ull
@@ -24,8 +24,8 @@
 #define PATH_BYTES (2 * KEY_BYTES_MAX + 128)
 
 struct trace {
-	const json_t *told[NODES_MAX]; /* each node's response, or NULL */
-	const json_t *best;	       /* cluster status at the end, or NULL */
+	const json_t *response[NODES_MAX]; /* each node's response, or NULL */
+	const json_t *best;		   /* cluster status at the end, or NULL */
 	enum slow_cause slow[NODES_MAX];
 	size_t next[NODES_MAX]; /* index of each node's next unprocessed request */
 };
@@ -104,11 +104,11 @@ static json_t *end_all(const json_t *begun)
 	return answers;
 }
 
-static json_t *watch(const json_t *sockets, const char *path, uint64_t for_ns)
+static json_t *capture(const json_t *sockets, const char *path, uint64_t for_ns)
 {
 	uint32_t answered;
 	json_t *begun = ask_all(sockets, path, &answered), *answers;
-	char time[WORDS_BYTES];
+	char time[DISPLAY_BYTES];
 
 	for (size_t i = json_array_size(begun); i-- > 0;) {
 		const json_t *b = json_array_get(begun, i);
@@ -120,7 +120,7 @@ static json_t *watch(const json_t *sockets, const char *path, uint64_t for_ns)
 	}
 	if (json_array_size(begun) > 0) {
 		output_note("tracing for %s; press Ctrl-C to stop early",
-			    words_time(for_ns / 1000, time));
+			    display_time(for_ns / 1000, time));
 		pause_for(for_ns);
 	}
 	answers = end_all(begun);
@@ -137,7 +137,7 @@ static const json_t *take_slowest(struct trace *t, uint8_t *ret_node)
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		const json_t *r =
-			json_array_get(json_object_get(t->told[n], "requests"), t->next[n]);
+			json_array_get(json_object_get(t->response[n], "requests"), t->next[n]);
 
 		if (r && (!slowest || ask_number(r, "us") > ask_number(slowest, "us"))) {
 			slowest = r;
@@ -150,14 +150,14 @@ static const json_t *take_slowest(struct trace *t, uint8_t *ret_node)
 }
 
 /* Find a node's span for the request, or NULL. The client may also have retried at that node. */
-static const json_t *part_of(const json_t *told, const json_t *request)
+static const json_t *part_of(const json_t *response, const json_t *request)
 {
 	static const char *const lists[] = { "parts", "requests" };
 	const json_t *part;
 	size_t i;
 
 	for (size_t k = 0; k < ARRAY_LEN(lists) && ask_number(request, "client") != 0; k++)
-		json_array_foreach(json_object_get(told, lists[k]), i, part)
+		json_array_foreach(json_object_get(response, lists[k]), i, part)
 		{
 			if (ask_number(part, "request") == ask_number(request, "request") &&
 			    ask_number(part, "client") == ask_number(request, "client"))
@@ -192,7 +192,7 @@ static json_t *cause_text(const struct trace *t, const struct timeline *line)
 
 static json_t *node_json(uint8_t node)
 {
-	return node == SPAN_NOBODY ? json_null() : json_integer(node);
+	return node == SPAN_NO_PEER ? json_null() : json_integer(node);
 }
 
 static json_t *steps_json(const struct trace *t, const struct timeline *line)
@@ -200,7 +200,7 @@ static json_t *steps_json(const struct trace *t, const struct timeline *line)
 	json_t *steps = json_array();
 
 	for (const struct timeline_step *s = line->step; s < line->step + line->step_count; s++) {
-		bool peer = s->peer != SPAN_NOBODY;
+		bool peer = s->peer != SPAN_NO_PEER;
 
 		json_array_append_new(steps,
 				      json_pack("{s:I, s:i, s:s, s:o, s:s++}", "us",
@@ -219,21 +219,21 @@ static json_t *request_json(const struct trace *t, const json_t *request, uint8_
 	struct span span[NODES_MAX];
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		const json_t *part = n == origin ? request : part_of(t->told[n], request);
+		const json_t *part = n == origin ? request : part_of(t->response[n], request);
 
 		span_read(part, &span[n]);
 		at[n] = part ? &span[n] : NULL;
 	}
 	timeline_make(at, origin, t->slow, &line);
-	return json_pack("{s:s, s:s, s:s, s:i, s:I, s:I, s:s?, s:{s:s, s:i, s:o, s:I, s:o}, s:o}",
-			 "op", ask_text(request, "op", "?"), "key", ask_text(request, "key", "?"),
-			 "program", ask_text(request, "program", "?"), "node", origin, "unix_us",
-			 (json_int_t)ask_number(request, "unix_us"), "us",
-			 (json_int_t)span[origin].us, "status", ask_text(request, "status", NULL),
-			 "longest", "cause", timeline_cause_name(line.cause), "node", line.node,
-			 "other", node_json(line.cause == TIMELINE_LINK ? line.other : SPAN_NOBODY),
-			 "us", (json_int_t)line.us, "text", cause_text(t, &line), "steps",
-			 steps_json(t, &line));
+	return json_pack(
+		"{s:s, s:s, s:s, s:i, s:I, s:I, s:s?, s:{s:s, s:i, s:o, s:I, s:o}, s:o}", "op",
+		ask_text(request, "op", "?"), "key", ask_text(request, "key", "?"), "program",
+		ask_text(request, "program", "?"), "node", origin, "unix_us",
+		(json_int_t)ask_number(request, "unix_us"), "us", (json_int_t)span[origin].us,
+		"status", ask_text(request, "status", NULL), "longest", "cause",
+		timeline_cause_name(line.cause), "node", line.node, "other",
+		node_json(line.cause == TIMELINE_LINK ? line.other : SPAN_NO_PEER), "us",
+		(json_int_t)line.us, "text", cause_text(t, &line), "steps", steps_json(t, &line));
 }
 
 /* ---- output ---------------------------------------------------------------------------------- */
@@ -250,7 +250,7 @@ static void print_request(const struct trace *t, const json_t *r)
 {
 	const json_t *longest = json_object_get(r, "longest"), *step;
 	time_t seconds = (time_t)(ask_number(r, "unix_us") / 1000000);
-	char time[WORDS_BYTES], clock[16] = "";
+	char time[DISPLAY_BYTES], clock[16] = "";
 	struct tm utc;
 	size_t i;
 
@@ -260,7 +260,7 @@ static void print_request(const struct trace *t, const json_t *r)
 			      (unsigned)(ask_number(r, "unix_us") / 1000 % 1000),
 			      ask_text(r, "op", ""), ask_text(r, "key", ""),
 			      ask_text(r, "program", ""), ask_text(r, "status", "no response"),
-			      words_time(ask_number(r, "us"), time)));
+			      display_time(ask_number(r, "us"), time)));
 	json_array_foreach(json_object_get(r, "steps"), i, step)
 	{
 		put_line(json_sprintf("%11.3f ms  %-8s %s",
@@ -269,7 +269,7 @@ static void print_request(const struct trace *t, const json_t *r)
 				      ask_text(step, "text", "")));
 	}
 	put_line(json_sprintf("  longest wait: %s for %s\n",
-			      words_time(ask_number(longest, "us"), time),
+			      display_time(ask_number(longest, "us"), time),
 			      ask_text(longest, "text", "")));
 }
 
@@ -298,29 +298,29 @@ static json_t *commonest(const json_t *requests)
 	return best;
 }
 
-static void say_what_lacks(const struct trace *t)
+static void report_gaps(const struct trace *t)
 {
 	const json_t *member;
 	size_t i;
 
 	json_array_foreach(json_object_get(t->best, CTL_FIELD_MEMBERS), i, member)
 	{
-		const json_t *told = t->told[members_number(member) % NODES_MAX];
+		const json_t *response = t->response[members_number(member) % NODES_MAX];
 
-		if (!told)
+		if (!response)
 			output_note("%s was not traced; use --hosts to include other machines",
 				    ask_text(member, "name", "?"));
-		else if (json_is_true(json_object_get(told, "restarted")))
+		else if (json_is_true(json_object_get(response, "restarted")))
 			output_note(
 				"the dataplane of %s exited during the trace; its in-flight "
 				"requests are missing",
 				ask_text(member, "name", "?"));
-		else if (ask_number(told, "seen_permille") < 990)
+		else if (ask_number(response, "seen_permille") < 990)
 			output_note(
 				"%s was too busy for a full trace: %u%% of request frames were "
 				"captured",
 				ask_text(member, "name", "?"),
-				(unsigned)(ask_number(told, "seen_permille") / 10));
+				(unsigned)(ask_number(response, "seen_permille") / 10));
 	}
 }
 
@@ -335,12 +335,12 @@ static int report(const struct ctl_call *call, struct trace *t, uint64_t shown)
 	while (json_array_size(requests) < SPANS_REQUESTS && (request = take_slowest(t, &origin)))
 		json_array_append_new(requests, request_json(t, request, origin));
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		matched += ask_number(t->told[n], "matched");
+		matched += ask_number(t->response[n], "matched");
 	judged = json_array_size(requests);
 	most = commonest(requests);
 	while (json_array_size(requests) > shown)
 		json_array_remove(requests, shown);
-	say_what_lacks(t);
+	report_gaps(t);
 	if (call->format == CTL_JSON)
 		return output_json("cairn.trace/1",
 				   json_pack("{s:I, s:o, s:o}", "matched", (json_int_t)matched,
@@ -360,13 +360,13 @@ static int report(const struct ctl_call *call, struct trace *t, uint64_t shown)
 	return output_flush();
 }
 
-static void sort_out(struct trace *t, const json_t *answers)
+static void index_responses(struct trace *t, const json_t *answers)
 {
 	const json_t *one;
 	size_t i;
 
 	json_array_foreach((json_t *)answers, i, one)
-		t->told[ask_number(one, CTL_FIELD_NODE) % NODES_MAX] = one;
+		t->response[ask_number(one, CTL_FIELD_NODE) % NODES_MAX] = one;
 	json_array_foreach(json_object_get(t->best, CTL_FIELD_SLOW), i, one)
 	{
 		for (enum slow_cause cause = SLOW_DISK; cause < SLOW_CAUSES; cause++)
@@ -390,10 +390,10 @@ int trace_show(const struct ctl_call *call)
 		rc = ask_sockets(call, &sockets);
 	if (rc)
 		return rc;
-	answers = watch(sockets, path, for_ns);
+	answers = capture(sockets, path, for_ns);
 	statuses = ask_all(sockets, CTL_PATH_STATUS, &answered);
 	t.best = ask_best(statuses);
-	sort_out(&t, answers);
+	index_responses(&t, answers);
 	if (json_array_size(answers) > 0)
 		rc = report(call, &t, shown);
 	else if (answered == 0)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * `cairnctl trace` captures requests on all nodes and shows a timeline for each of the slowest
- * (mgmt/watch/timeline.h).
+ * (mgmt/telemetry/timeline.h).
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_TRACE_H
 #define CAIRN_MGMT_CAIRNCTL_TRACE_H

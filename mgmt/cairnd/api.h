@@ -75,9 +75,9 @@ json_t *api_command(uint32_t number, bool done, uint64_t index);
 json_t *api_latency(const struct api_view *view, const struct latency_region *latency,
 		    const struct core_wait *wait);
 
-/* api_overview: samples after that number. discreet: for strangers (words_discreet). */
+/* api_overview: samples after that number. discreet: for strangers (display_redacted). */
 json_t *api_overview(const struct api_view *view, const struct events *events, uint64_t after,
-		     bool discreet);
+		     bool redacted);
 
 /*
  * api_metrics: as OpenMetrics has them, or in the older text of Prometheus. latency: NULL: not

@@ -20,7 +20,7 @@ struct scrape {
 	struct latency stage[LATENCY_STAGES], op[LATENCY_OPS];
 };
 
-static void one(struct scrape *s, const char *name, bool known, uint64_t value)
+static void emit_value(struct scrape *s, const char *name, bool known, uint64_t value)
 {
 	exposition_begin(&s->e, name);
 	if (known)
@@ -29,7 +29,7 @@ static void one(struct scrape *s, const char *name, bool known, uint64_t value)
 
 static void counted(struct scrape *s, const char *name, uint64_t value)
 {
-	one(s, name, s->counts, value);
+	emit_value(s, name, s->counts, value);
 }
 
 static void counted_as(struct scrape *s, const char *label, uint64_t value)
@@ -64,9 +64,9 @@ static bool is_state(const struct scrape *s, uint8_t node, const char *state)
 	return s->service && strcmp(cluster_node_state(&s->look, node), state) == 0;
 }
 
-static void tell_warnings(struct scrape *s)
+static void emit_warnings(struct scrape *s)
 {
-	json_t *warnings = api_warnings(s->view), *said = json_object(), *w;
+	json_t *warnings = api_warnings(s->view), *emitted = json_object(), *w;
 	size_t i;
 
 	exposition_begin(&s->e, "cairn_node_warning");
@@ -74,15 +74,15 @@ static void tell_warnings(struct scrape *s)
 	{
 		const char *id = json_string_value(json_object_get(w, CTL_FIELD_ID));
 
-		if (!json_object_get(said, id))
+		if (!json_object_get(emitted, id))
 			exposition_sample(&s->e, &id, 1);
-		api_set(said, id, json_true());
+		api_set(emitted, id, json_true());
 	}
-	json_decref(said);
+	json_decref(emitted);
 	json_decref(warnings);
 }
 
-static void tell_node(struct scrape *s)
+static void emit_node(struct scrape *s)
 {
 	const struct api_view *v = s->view;
 	const char *version = monitor_version(v->monitor, v, (uint8_t)v->config->node_id);
@@ -97,33 +97,35 @@ static void tell_node(struct scrape *s)
 	exposition_sample(&s->e, LABELS(v->config->cluster_name, api_name(v), id, engine), 1);
 	exposition_begin(&s->e, "cairn_node_state");
 	exposition_sample(&s->e, LABELS(api_state(v)), 1);
-	one(s, "cairn_node_healthy", true, api_healthy(v));
-	tell_warnings(s);
-	one(s, "cairn_dataplane_uptime_seconds", v->region != NULL,
-	    v->region ? (v->now_ns - min_u64(v->region->started_ns, v->now_ns)) / 1000 : 0);
-	one(s, "cairn_dataplane_restarts_total", true, v->supervisor->restarts);
+	emit_value(s, "cairn_node_healthy", true, api_healthy(v));
+	emit_warnings(s);
+	emit_value(s, "cairn_dataplane_uptime_seconds", v->region != NULL,
+		   v->region ? (v->now_ns - min_u64(v->region->started_ns, v->now_ns)) / 1000 : 0);
+	emit_value(s, "cairn_dataplane_restarts_total", true, v->supervisor->restarts);
 }
 
-static void tell_cluster(struct scrape *s)
+static void emit_cluster(struct scrape *s)
 {
 	const struct control_status *c = s->service;
 	const struct monitor *m = s->view->monitor;
 
 	exposition_begin(&s->e, "cairn_cluster_state");
 	exposition_sample(&s->e, LABELS(cluster_status(&s->look)), 1);
-	one(s, "cairn_cluster_has_quorum", !s->view->foreign, cluster_quorum(&s->look));
-	one(s, "cairn_cluster_members", c != NULL, c ? raft_bits(c->state.members) : 0);
-	one(s, "cairn_cluster_copies_min", c != NULL, c ? c->state.copies_min : 0);
-	one(s, "cairn_cluster_epoch", c != NULL, c ? c->state.epoch : 0);
-	one(s, "cairn_server_has_leader", !s->view->foreign, c && c->leader < NODES_MAX);
-	one(s, "cairn_server_is_leader", !s->view->foreign, c && c->leader == c->node);
-	one(s, "cairn_server_is_learner", c != NULL, c && is_state(s, c->node, CTL_NODE_LEARNER));
-	one(s, "cairn_server_leader_changes_seen_total", true, m->leader_changes);
-	one(s, "cairn_server_shards_led", c && c->engine == ENGINE_RAFT, s->sum.led);
-	one(s, "cairn_server_shards_throttled", c && c->engine == ENGINE_RAFT, s->sum.throttled);
+	emit_value(s, "cairn_cluster_has_quorum", !s->view->foreign, cluster_quorum(&s->look));
+	emit_value(s, "cairn_cluster_members", c != NULL, c ? raft_bits(c->state.members) : 0);
+	emit_value(s, "cairn_cluster_copies_min", c != NULL, c ? c->state.copies_min : 0);
+	emit_value(s, "cairn_cluster_epoch", c != NULL, c ? c->state.epoch : 0);
+	emit_value(s, "cairn_server_has_leader", !s->view->foreign, c && c->leader < NODES_MAX);
+	emit_value(s, "cairn_server_is_leader", !s->view->foreign, c && c->leader == c->node);
+	emit_value(s, "cairn_server_is_learner", c != NULL,
+		   c && is_state(s, c->node, CTL_NODE_LEARNER));
+	emit_value(s, "cairn_server_leader_changes_seen_total", true, m->leader_changes);
+	emit_value(s, "cairn_server_shards_led", c && c->engine == ENGINE_RAFT, s->sum.led);
+	emit_value(s, "cairn_server_shards_throttled", c && c->engine == ENGINE_RAFT,
+		   s->sum.throttled);
 }
 
-static void tell_members(struct scrape *s)
+static void emit_members(struct scrape *s)
 {
 	const struct slow *slow = &s->view->monitor->slow;
 
@@ -146,7 +148,7 @@ static void tell_members(struct scrape *s)
 			exposition_sample(&s->e, LABELS(name_of(s, n)), s->sum.lag[n]);
 }
 
-static void tell_stages(struct scrape *s)
+static void emit_stages(struct scrape *s)
 {
 	struct latency peers = { 0 }, network = { 0 };
 
@@ -162,7 +164,7 @@ static void tell_stages(struct scrape *s)
 	timed_as(s, "network", &network);
 }
 
-static void tell_requests(struct scrape *s)
+static void emit_requests(struct scrape *s)
 {
 	const struct replica_counters *c = &s->totals.replica;
 
@@ -181,7 +183,7 @@ static void tell_requests(struct scrape *s)
 	exposition_begin(&s->e, "cairn_request_duration_seconds");
 	for (enum latency_op op = 0; op < LATENCY_OPS; op++)
 		timed_as(s, latency_op_name(op), &s->op[op]);
-	tell_stages(s);
+	emit_stages(s);
 	counted(s, "cairn_server_proposals_committed_total", c->commits);
 	counted(s, "cairn_server_proposals_pending", s->totals.ops_open);
 	counted(s, "cairn_retransmits_total", c->retransmits);
@@ -193,7 +195,7 @@ static uint64_t millionths(uint64_t part, uint64_t whole)
 	return whole == 0 ? 0 : (uint64_t)(1e6 * (double)part / (double)whole);
 }
 
-static void tell_room(struct scrape *s)
+static void emit_storage(struct scrape *s)
 {
 	const struct totals *t = &s->totals;
 	bool refuses = t->space != SPACE_OK, log = t->log_permille >= LOG_TIGHT;
@@ -216,7 +218,7 @@ static void tell_room(struct scrape *s)
 	counted(s, "cairn_store_full", refuses && (t->store_tight || !log));
 }
 
-static void tell_network(struct scrape *s)
+static void emit_network(struct scrape *s)
 {
 	const struct netdev_counters *port = &s->sum.netdev;
 
@@ -233,11 +235,12 @@ static void tell_network(struct scrape *s)
 	counted_as(s, "queue_full", port->tx_dropped);
 	counted_as(s, "no_room", s->sum.drop_no_room);
 	counted_as(s, "damaged", s->sum.drop_wire[WIRE_BAD_CHECKSUM]);
-	one(s, "cairn_worker_wait_seconds_total", s->counts && s->view->monitor->wait.times != 0,
-	    s->view->monitor->wait.waited_us);
+	emit_value(s, "cairn_worker_wait_seconds_total",
+		   s->counts && s->view->monitor->wait.times != 0,
+		   s->view->monitor->wait.waited_us);
 }
 
-static void tell_counter(void *context, const char *group, const char *name, uint64_t value)
+static void emit_raw_counter(void *context, const char *group, const char *name, uint64_t value)
 {
 	char full[64], *at = mempcpy(full, group, strlen(group));
 
@@ -286,13 +289,13 @@ void api_metrics(const struct api_view *view, const struct latency_region *laten
 		totals_sum(view->region, &s.totals);
 	if (latency)
 		latency_gather(latency, s.stage, s.op);
-	tell_node(&s);
-	tell_cluster(&s);
-	tell_members(&s);
-	tell_requests(&s);
-	tell_room(&s);
-	tell_network(&s);
+	emit_node(&s);
+	emit_cluster(&s);
+	emit_members(&s);
+	emit_requests(&s);
+	emit_storage(&s);
+	emit_network(&s);
 	exposition_begin(&s.e, "cairn_counters_total");
-	api_each_counter(view, tell_counter, &s);
+	api_each_counter(view, emit_raw_counter, &s);
 	exposition_end(&s.e);
 }

@@ -14,9 +14,9 @@
  * Limit the bytes drained per ring and poll to under a millisecond of work, so that crash notices
  * are not delayed. `top` then pauses and accepts sampling; a trace continues immediately.
  */
-#define ROUND_BYTES (128u << 10)
-#define PAUSE_NS    2000000u
-#define WINDOW_NS   500000000ull /* top requests within this window get the cached result */
+#define POLL_BYTES (128u << 10)
+#define PAUSE_NS   2000000u
+#define WINDOW_NS  500000000ull /* top requests within this window get the cached result */
 
 static void gap(struct capture *c, uint32_t worker)
 {
@@ -38,7 +38,7 @@ static uint64_t waited_us(const struct capture_worker *w)
 	return core_wait_add(w->wait_fd, &wait) ? wait.waited_us : w->waited_us[0];
 }
 
-static void tell_workers(struct capture *c, enum tap_want want)
+static void set_tap_level(struct capture *c, enum tap_want want)
 {
 	int fd[WORKERS_MAX];
 
@@ -55,18 +55,18 @@ static void tell_workers(struct capture *c, enum tap_want want)
 			continue;
 		if (c->want == TAP_NOTHING) {
 			tap_clear(&c->tap->ring[i]);
-			w->came = frames_of(&c->tap->ring[i]);
+			w->received = frames_of(&c->tap->ring[i]);
 		}
 		atomic_store_explicit(&c->tap->ring[i].want, want, memory_order_release);
 	}
 	c->want = want;
 }
 
-void capture_leave(struct capture *c)
+void capture_close(struct capture *c)
 {
 	if (!c->tap)
 		return;
-	tell_workers(c, TAP_NOTHING);
+	set_tap_level(c, TAP_NOTHING);
 	for (uint32_t i = 0; i < c->tap->worker_count; i++)
 		gap(c, i);
 	munmap(c->tap, c->tap_bytes);
@@ -74,10 +74,10 @@ void capture_leave(struct capture *c)
 	c->trace.broken = true;
 }
 
-static void follow(struct capture *c, int pid)
+static void attach(struct capture *c, int pid)
 {
 	if (c->tap && c->tap->pid != pid)
-		capture_leave(c);
+		capture_close(c);
 	if (c->tap || pid == 0)
 		return;
 	c->tap = region_map(c->config, CTL_FILE_TAP, (struct region_owner) { TAP_MAGIC, pid },
@@ -88,11 +88,11 @@ static void follow(struct capture *c, int pid)
 		c->tap = NULL;
 	}
 	if (c->tap)
-		tell_workers(c, TAP_NOTHING); /* reset what a previous cairnd requested */
+		set_tap_level(c, TAP_NOTHING); /* reset what a previous cairnd requested */
 }
 
 /* Allocate the rings' backing store. A worker would get SIGBUS if a page could not be backed. */
-static int provide(const struct capture *c, struct problem *p)
+static int allocate_rings(const struct capture *c, struct problem *p)
 {
 	char path[CONFIG_PATH_BYTES + 32];
 	struct tap_region head;
@@ -116,18 +116,18 @@ static int provide(const struct capture *c, struct problem *p)
 }
 
 /* Drain about `bytes` from a worker's ring. Returns the next record's time, or 0 if empty. */
-static uint64_t take(struct capture *c, uint32_t worker, uint32_t bytes)
+static uint64_t drain(struct capture *c, uint32_t worker, uint32_t bytes)
 {
 	struct capture_worker *w = &c->worker[worker];
 	struct tap_ring *ring = &c->tap->ring[worker];
 	struct spans_source from = { worker, w->waited_us[1], waited_us(w) };
-	uint64_t came = frames_of(ring);
+	uint64_t received = frames_of(ring);
 	const struct tap_record *r;
 
 	w->waited_us[1] = w->waited_us[0];
 	w->waited_us[0] = from.after_us;
-	c->frames.came += came - w->came;
-	w->came = came;
+	c->frames.received += received - w->received;
+	w->received = received;
 	for (uint32_t taken = 0; (r = tap_first(ring)) != NULL && taken < bytes;
 	     tap_drop(ring, r)) {
 		taken += (uint32_t)sizeof(*r) + r->bytes;
@@ -148,11 +148,11 @@ static uint64_t take(struct capture *c, uint32_t worker, uint32_t bytes)
 	return r ? r->at_ns : 0;
 }
 
-static void take_all(struct capture *c, uint64_t now_ns, uint32_t bytes)
+static void drain_all(struct capture *c, uint64_t now_ns, uint32_t bytes)
 {
 	c->seen_ns = now_ns;
 	for (uint32_t i = 0; c->tap && c->want != TAP_NOTHING && i < c->tap->worker_count; i++) {
-		uint64_t left_ns = take(c, i, bytes);
+		uint64_t left_ns = drain(c, i, bytes);
 
 		if (left_ns != 0)
 			c->seen_ns = min_u64(c->seen_ns, left_ns);
@@ -167,8 +167,9 @@ static void adjust(struct capture *c, uint64_t now_ns)
 	bool blind = want == TAP_ALL && c->worker[0].wait_fd < 0;
 	struct problem p;
 
-	if (c->tap && (want != c->want || blind) && (c->want != TAP_NOTHING || provide(c, &p) == 0))
-		tell_workers(c, want);
+	if (c->tap && (want != c->want || blind) &&
+	    (c->want != TAP_NOTHING || allocate_rings(c, &p) == 0))
+		set_tap_level(c, want);
 	c->due_ns = want == TAP_NOTHING			     ? 0
 		    : want == TAP_ALL && c->seen_ns < now_ns ? now_ns
 							     : now_ns + PAUSE_NS;
@@ -180,15 +181,15 @@ static void end_trace(struct capture *c)
 	c->trace.spans = NULL;
 }
 
-void capture_round(struct capture *c, int pid, uint64_t now_ns)
+void capture_poll(struct capture *c, int pid, uint64_t now_ns)
 {
 	if (now_ns < c->due_ns)
 		return;
-	take_all(c, now_ns, ROUND_BYTES);
-	follow(c, pid);
+	drain_all(c, now_ns, POLL_BYTES);
+	attach(c, pid);
 	if (c->top.busiest && now_ns >= c->top.until_ns) {
 		free(c->top.busiest);
-		json_decref(c->top.told);
+		json_decref(c->top.response);
 		memset(&c->top, 0, sizeof(c->top));
 	}
 	if (now_ns >= c->trace.until_ns)
@@ -202,15 +203,16 @@ static struct packet_owner owner_of(const struct capture *c)
 }
 
 /* The fraction of received frames that were captured since the given snapshot. */
-static double seen_part(const struct capture *c, const struct capture_frames *since)
+static double captured_fraction(const struct capture *c, const struct capture_frames *since)
 {
-	uint64_t came = c->frames.came - since->came, seen = c->frames.seen - since->seen;
+	uint64_t received = c->frames.received - since->received,
+		 seen = c->frames.seen - since->seen;
 
-	return seen >= came ? 1 : (double)seen / (double)came;
+	return seen >= received ? 1 : (double)seen / (double)received;
 }
 
 /* Build a response. Steals the reference to `more`. */
-static json_t *answer_of(const struct capture *c, const char *schema, double seen, json_t *more)
+static json_t *make_response(const struct capture *c, const char *schema, double seen, json_t *more)
 {
 	json_t *answer = api_answer(schema);
 
@@ -230,24 +232,24 @@ static void *fail_memory(struct problem *p)
 json_t *capture_top(struct capture *c, uint64_t now_ns, struct problem *p)
 {
 	struct packet_owner owner = owner_of(c);
-	double seen = seen_part(c, &c->top.frames),
+	double seen = captured_fraction(c, &c->top.frames),
 	       seconds = (double)(now_ns - c->top.since_ns) / 1e9;
 
-	if (c->want == TAP_NOTHING && provide(c, p) < 0)
+	if (c->want == TAP_NOTHING && allocate_rings(c, p) < 0)
 		return NULL;
 	c->top.until_ns = now_ns + CAPTURE_TOP_NS;
 	if (c->top.busiest && now_ns < c->top.since_ns + WINDOW_NS)
-		return json_incref(c->top.told);
+		return json_incref(c->top.response);
 	if (!c->top.busiest && !(c->top.busiest = busiest_new(&owner)))
 		return fail_memory(p);
-	json_decref(c->top.told);
-	c->top.told = answer_of(
+	json_decref(c->top.response);
+	c->top.response = make_response(
 		c, CTL_SCHEMA_TOP, c->top.since_ns ? seen : 0,
-		busiest_tell(c->top.busiest, c->seen_ns, seen > 0 ? 1 / seen / seconds : 0));
+		busiest_report(c->top.busiest, c->seen_ns, seen > 0 ? 1 / seen / seconds : 0));
 	c->top.since_ns = now_ns;
 	c->top.frames = c->frames;
 	adjust(c, now_ns);
-	return json_incref(c->top.told);
+	return json_incref(c->top.response);
 }
 
 int capture_trace(struct capture *c, const struct spans_filter *filter, uint64_t now_ns,
@@ -255,10 +257,10 @@ int capture_trace(struct capture *c, const struct spans_filter *filter, uint64_t
 {
 	struct packet_owner owner = owner_of(c);
 
-	if (provide(c, p) < 0)
+	if (allocate_rings(c, p) < 0)
 		return -EINVAL;
 	end_trace(c);
-	take_all(c, now_ns, TAP_RING_BYTES); /* records queued for top predate the trace */
+	drain_all(c, now_ns, TAP_RING_BYTES); /* records queued for top predate the trace */
 	c->trace.spans = spans_new(&owner, filter);
 	if (!c->trace.spans) {
 		fail_memory(p);
@@ -283,9 +285,10 @@ json_t *capture_trace_end(struct capture *c, uint64_t number, uint64_t now_ns, u
 			    "restarted");
 		return NULL;
 	}
-	take_all(c, now_ns, TAP_RING_BYTES);
-	answer = answer_of(c, CTL_SCHEMA_TRACE, seen_part(c, &c->trace.frames),
-			   spans_tell(c->trace.spans, c->seen_ns, unix_ns - (now_ns - c->seen_ns)));
+	drain_all(c, now_ns, TAP_RING_BYTES);
+	answer = make_response(
+		c, CTL_SCHEMA_TRACE, captured_fraction(c, &c->trace.frames),
+		spans_report(c->trace.spans, c->seen_ns, unix_ns - (now_ns - c->seen_ns)));
 	api_set(answer, "restarted", json_boolean(c->trace.broken));
 	end_trace(c);
 	adjust(c, now_ns);

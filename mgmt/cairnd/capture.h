@@ -8,15 +8,15 @@
 
 #include "mgmt/cairnd/core_wait.h"
 #include "mgmt/common/config.h"
-#include "mgmt/watch/busiest.h"
-#include "mgmt/watch/spans.h"
+#include "mgmt/telemetry/busiest.h"
+#include "mgmt/telemetry/spans.h"
 
 #define CAPTURE_TOP_NS	     5000000000ull /* keep counting this long after the last request */
 #define CAPTURE_TRACE_MS_MAX 3700000u
 
 /* Client frames received and captured, summed across dataplane restarts. */
 struct capture_frames {
-	uint64_t came, seen;
+	uint64_t received, seen;
 };
 
 /* Zero-initialise, then set `config`. */
@@ -28,7 +28,7 @@ struct capture {
 	struct capture_worker {
 		int wait_fd;	       /* schedstat file, valid during TAP_ALL */
 		uint64_t waited_us[2]; /* total CPU wait at the last two polls, newest first */
-		uint64_t came;
+		uint64_t received;
 		bool in_gap; /* the ring is full and the gap has been handled */
 	} worker[WORKERS_MAX];
 	struct capture_frames frames;
@@ -38,7 +38,7 @@ struct capture {
 		struct busiest *busiest; /* NULL unless top is active */
 		uint64_t since_ns, until_ns;
 		struct capture_frames frames; /* at since_ns */
-		json_t *told;
+		json_t *response;
 	} top;
 	struct {
 		struct spans *spans; /* NULL unless a trace is running */
@@ -49,7 +49,7 @@ struct capture {
 };
 
 /* Call in every event loop iteration and at c->due_ns. `pid` is the dataplane's, or 0. */
-void capture_round(struct capture *c, int pid, uint64_t now_ns);
+void capture_poll(struct capture *c, int pid, uint64_t now_ns);
 
 /* Return a new reference to the top response (ctl_proto.h), or NULL with *p set. */
 json_t *capture_top(struct capture *c, uint64_t now_ns, struct problem *p);
@@ -65,6 +65,6 @@ json_t *capture_trace_end(struct capture *c, uint64_t number, uint64_t now_ns, u
 			  struct problem *p);
 
 /* Disable and unmap the tap. The dataplane may outlive cairnd. */
-void capture_leave(struct capture *c);
+void capture_close(struct capture *c);
 
 #endif

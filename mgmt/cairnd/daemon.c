@@ -96,7 +96,7 @@ static void note_growth(struct daemon *d, const struct api_view *view)
 	if (!view->region || view->foreign || !totals_polling(view->region))
 		return;
 	totals_sum(view->region, &totals);
-	growth_look(&d->growth, totals.log_permille, view->now_ns);
+	growth_sample(&d->growth, totals.log_permille, view->now_ns);
 }
 
 /* A node of another engine waits for an operator: said once. */
@@ -138,7 +138,7 @@ static void read_settings(struct daemon *d)
 	now->control_socket_mode = c->control_socket_mode;
 	now->control_listen = c->control_listen;
 	*c = *now;
-	redis_follow(&d->redis, config_has_redis(c) && !d->leaving, daemon_now_ns());
+	redis_reconfigure(&d->redis, config_has_redis(c) && !d->leaving, daemon_now_ns());
 }
 
 /* An interface may vanish and return: the dataplane opens it again; here is said why it waits. */
@@ -199,7 +199,7 @@ static void watch(struct daemon *d)
 	note_growth(d, &view);
 	note_other_engine(d, &view);
 	tell_manager(d, &view);
-	monitor_look(&d->monitor, &view, daemon_unix_ns());
+	monitor_poll(&d->monitor, &view, daemon_unix_ns());
 	keep_listening(d);
 	if (s->pid == d->seen_pid)
 		return;
@@ -239,7 +239,7 @@ static void read_peers(struct daemon *d)
 	d->config.redis_listen = d->fresh.redis_listen;
 	d->config.redis_tls_listen = d->fresh.redis_tls_listen;
 	memcpy(d->config.redis_socket, d->fresh.redis_socket, sizeof(d->config.redis_socket));
-	redis_follow(&d->redis, config_has_redis(&d->config) && !d->leaving, daemon_now_ns());
+	redis_reconfigure(&d->redis, config_has_redis(&d->config) && !d->leaving, daemon_now_ns());
 	log_event(LOG_LEVEL_INFO, "peers", "count=%u", d->config.peer_count);
 }
 
@@ -262,7 +262,7 @@ static void take_signal(struct daemon *d, int signals)
 		return;
 	}
 	d->leaving = true;
-	redis_follow(&d->redis, false, daemon_now_ns());
+	redis_reconfigure(&d->redis, false, daemon_now_ns());
 }
 
 static int wait_ms(const struct daemon *d)
@@ -346,13 +346,13 @@ static void loop(struct daemon *d, int signals)
 		if (fds[3].revents)
 			hear(d);
 		supervise_tick(&d->supervisor, daemon_now_ns());
-		redis_look(&d->redis, daemon_now_ns());
+		redis_poll(&d->redis, daemon_now_ns());
 		down_sender_tick(&d->sender, daemon_now_ns());
 		/* A scrape looks by itself, and cannot keep the monitor from its second. */
 		bool scraped = ready == 1 && fds[5].revents && daemon_now_ns() < d->monitor.due_ns;
 		if (!scraped)
 			watch(d);
-		capture_round(&d->capture, d->supervisor.pid, daemon_now_ns());
+		capture_poll(&d->capture, d->supervisor.pid, daemon_now_ns());
 		if (!scraped)
 			http_run(d->http);
 		http_run(d->metrics.http);
@@ -443,7 +443,7 @@ int daemon_run(struct daemon *d, const char *program)
 	}
 	log_event(LOG_LEVEL_INFO, "started", "node=%s version=%s socket=%s", c->node_name,
 		  version_text, c->control_socket);
-	log_keep_init(&d->log_keep, LOG_KEEP_JOURNAL);
+	log_sync_init(&d->log_sync, LOG_SYNC_JOURNAL);
 	link_log(c);
 	d->capture.config = c;
 	service_init(&d->service, c);
@@ -452,15 +452,15 @@ int daemon_run(struct daemon *d, const char *program)
 	/* A failure to start it is in the status, with the cure: stay and tell. */
 	(void)supervise_start(&d->supervisor, d->started_ns);
 	redis_init(&d->redis, c, d->started_ns);
-	redis_follow(&d->redis, config_has_redis(c), d->started_ns);
+	redis_reconfigure(&d->redis, config_has_redis(c), d->started_ns);
 	notify_ready();
 	loop(d, signals);
 	failed = d->exit_failed && d->supervisor.state == SUPERVISOR_FAILED;
 	if (failed)
-		redis_follow(&d->redis, false, daemon_now_ns());
+		redis_reconfigure(&d->redis, false, daemon_now_ns());
 	log_event(LOG_LEVEL_INFO, "stopped", "dataplane_pid=%d", d->supervisor.pid);
 	service_leave(&d->service);
-	capture_leave(&d->capture);
+	capture_close(&d->capture);
 	http_stop(d->metrics.http);
 	http_stop(d->http);
 	return failed ? CTL_EXIT_FAILED : CTL_EXIT_OK;

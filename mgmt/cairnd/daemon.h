@@ -10,7 +10,7 @@
 #include "mgmt/cairnd/capture.h"
 #include "mgmt/cairnd/down_sender.h"
 #include "mgmt/cairnd/http.h"
-#include "mgmt/cairnd/log_keep.h"
+#include "mgmt/cairnd/log_sync.h"
 #include "mgmt/cairnd/monitor.h"
 #include "mgmt/cairnd/notify.h"
 #include "mgmt/cairnd/redis.h"
@@ -42,7 +42,7 @@ struct daemon {
 	} scraped[2]; /* what the port answered last: in the older format, and as OpenMetrics */
 	struct monitor monitor;
 	struct capture capture;
-	struct log_keep log_keep; /* of who changes what */
+	struct log_sync log_sync; /* of who changes what */
 	int seen_pid;		  /* of the dataplane, for events */
 	uint64_t started_ns;
 	struct notify notify;

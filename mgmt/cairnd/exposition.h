@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Writes the metrics of mgmt/watch/metrics.h in the Prometheus exposition formats. Pass label
+ * Writes the metrics of mgmt/telemetry/metrics.h in the Prometheus exposition formats. Pass label
  * values in the order of the table's label names, or NULL for a metric without labels.
  */
 #ifndef CAIRN_MGMT_CAIRND_EXPOSITION_H
 #define CAIRN_MGMT_CAIRND_EXPOSITION_H
 
 #include "dataplane/watch/latency.h"
-#include "mgmt/watch/metrics.h"
+#include "mgmt/telemetry/metrics.h"
 
 struct exposition {
 	FILE *out;

@@ -6,7 +6,7 @@
 #define STEP	   10u /* permille; smaller changes are noise */
 #define LEFT_S_MAX (5ull * 365 * 86400)
 
-void growth_look(struct growth *g, uint32_t permille, uint64_t now_ns)
+void growth_sample(struct growth *g, uint32_t permille, uint64_t now_ns)
 {
 	g->now = permille;
 	if (g->since_ns == 0 || permille + STEP <= g->from) {

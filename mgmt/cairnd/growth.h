@@ -16,7 +16,7 @@ struct growth {
 };
 
 /* Call periodically with log_permille from struct totals. */
-void growth_look(struct growth *g, uint32_t permille, uint64_t now_ns);
+void growth_sample(struct growth *g, uint32_t permille, uint64_t now_ns);
 
 /* Seconds until writes are rejected, or 0 if unknown or more than five years. */
 uint64_t growth_left_s(const struct growth *g, uint64_t now_ns);

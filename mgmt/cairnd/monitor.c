@@ -8,7 +8,7 @@
 #include "replication/membership/stall.h"
 
 /* Map the gossip region, and remap it when the dataplane restarts. */
-static void follow(struct monitor *m, const struct api_view *view)
+static void attach(struct monitor *m, const struct api_view *view)
 {
 	int pid = view->supervisor->pid;
 	struct gossip_slot *own;
@@ -28,27 +28,27 @@ static void follow(struct monitor *m, const struct api_view *view)
 	if (!m->gossip)
 		return;
 	for (uint8_t n = 0; n < NODES_MAX; n++) /* existing entries may be stale */
-		m->told[n].seq = seqlock_version(&m->gossip->node[n].seq);
+		m->latest[n].seq = seqlock_version(&m->gossip->node[n].seq);
 	own = &m->gossip->node[view->config->node_id];
 	own->seq += own->seq % 2; /* a previous cairnd may have crashed in mid-write */
 }
 
-static void hear(struct monitor *m, const struct api_view *view)
+static void read_gossip(struct monitor *m, const struct api_view *view)
 {
 	for (uint8_t n = 0; m->gossip && n < NODES_MAX; n++) {
 		const struct gossip_slot *slot = &m->gossip->node[n];
 		struct summary s;
 
-		if (n == view->config->node_id || seqlock_version(&slot->seq) == m->told[n].seq ||
-		    !seqlock_read(&slot->seq, slot->word, &s, sizeof(s), &m->told[n].seq))
+		if (n == view->config->node_id || seqlock_version(&slot->seq) == m->latest[n].seq ||
+		    !seqlock_read(&slot->seq, slot->word, &s, sizeof(s), &m->latest[n].seq))
 			continue;
 		summary_check(&s);
-		m->told[n].last = s;
-		m->told[n].at_ns = view->now_ns;
+		m->latest[n].last = s;
+		m->latest[n].at_ns = view->now_ns;
 	}
 }
 
-static void sum_up(struct monitor *m, const struct api_view *view, const struct totals *t)
+static void sample_totals(struct monitor *m, const struct api_view *view, const struct totals *t)
 {
 	const struct replica_counters *c = &t->replica;
 	int pid = view->supervisor->pid;
@@ -73,15 +73,15 @@ static void sum_up(struct monitor *m, const struct api_view *view, const struct 
 	m->pid = pid;
 }
 
-static void tell(struct monitor *m, const struct api_view *view)
+static void publish_summary(struct monitor *m, const struct api_view *view)
 {
 	struct cluster_look look = api_look(view);
 	uint8_t self = (uint8_t)view->config->node_id;
-	struct summary *s = &m->told[self].last;
+	struct summary *s = &m->latest[self].last;
 	struct totals totals;
 
 	totals_sum(view->region, &totals);
-	sum_up(m, view, &totals);
+	sample_totals(m, view, &totals);
 	*s = (struct summary) { .incarnation = view->region->incarnation,
 				.log_percent = totals.log_permille / 10 };
 	summary_measure(s, &m->before, &m->now);
@@ -92,7 +92,7 @@ static void tell(struct monitor *m, const struct api_view *view)
 			(uint32_t)min_u64(look.service->peer[n].rtt_ns / 1000 + 1, UINT32_MAX);
 		latency_add(&m->rtt[n], s->rtt_us[n], 1);
 	}
-	m->told[self].at_ns = view->now_ns;
+	m->latest[self].at_ns = view->now_ns;
 	if (!m->gossip)
 		return;
 	memcpy(s->version, m->gossip->version, sizeof(s->version));
@@ -113,9 +113,9 @@ static struct slow_measure measure_of(const struct monitor *m, const struct clus
 	late = node == s->node ? s->health.late : s->peer[node].usage.late;
 	disk_ns = node == s->node ? s->health.disk_ns : s->peer[node].disk_ns;
 	measure = (struct slow_measure) {
-		.there = true,
+		.reachable = true,
 		.member = s->state.members >> node & 1,
-		.left_out = flags & MEMBER_LEFT_OUT,
+		.excluded = flags & MEMBER_LEFT_OUT,
 		.late = stall_share(late) >= STALL_HIGH ||
 			((flags & MEMBER_LEFT_OUT) && (flags & MEMBER_LATE)),
 		.disk_us = (uint32_t)min_u64(disk_ns / 1000, UINT32_MAX),
@@ -126,7 +126,7 @@ static struct slow_measure measure_of(const struct monitor *m, const struct clus
 	return measure;
 }
 
-static void note_leader(struct monitor *m, const struct control_status *s)
+static void track_leader(struct monitor *m, const struct control_status *s)
 {
 	if (!s || s->leader >= NODES_MAX || s->leader + 1 == m->leader)
 		return;
@@ -134,33 +134,33 @@ static void note_leader(struct monitor *m, const struct control_status *s)
 	m->leader = s->leader + 1;
 }
 
-void monitor_look(struct monitor *m, const struct api_view *view, uint64_t unix_ns)
+void monitor_poll(struct monitor *m, const struct api_view *view, uint64_t unix_ns)
 {
 	struct cluster_look look = api_look(view);
 	struct slow_measure measures[NODES_MAX];
 
-	follow(m, view);
-	hear(m, view);
-	note_leader(m, look.service);
+	attach(m, view);
+	read_gossip(m, view);
+	track_leader(m, look.service);
 	if (view->now_ns < m->due_ns)
 		return;
 	m->due_ns = view->now_ns + MONITOR_EVERY_NS;
 	if (view->region && !view->foreign && totals_polling(view->region))
-		tell(m, view);
+		publish_summary(m, view);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		bool fresh = cluster_heard(&look, n) &&
-			     view->now_ns - m->told[n].at_ns < MONITOR_STALE_NS;
+			     view->now_ns - m->latest[n].at_ns < MONITOR_STALE_NS;
 
-		m->node[n] = fresh ? m->told[n].last : (struct summary) { 0 };
+		m->node[n] = fresh ? m->latest[n].last : (struct summary) { 0 };
 		measures[n] = measure_of(m, &look, n);
 	}
 	history_add(&m->history, unix_ns / 1000000, m->node);
-	slow_look(&m->slow, measures);
+	slow_update(&m->slow, measures);
 }
 
 const char *monitor_version(const struct monitor *m, const struct api_view *view, uint8_t node)
 {
-	const struct summary *s = m ? &m->told[node].last : NULL;
+	const struct summary *s = m ? &m->latest[node].last : NULL;
 
 	if (m && node == view->config->node_id)
 		return m->gossip && m->gossip->pid == view->supervisor->pid ? m->gossip->version

@@ -7,8 +7,8 @@
 #define CAIRN_MGMT_CAIRND_MONITOR_H
 
 #include "mgmt/cairnd/api.h"
-#include "mgmt/watch/history.h"
-#include "mgmt/watch/slow.h"
+#include "mgmt/telemetry/history.h"
+#include "mgmt/telemetry/slow.h"
 
 #define MONITOR_EVERY_NS 1000000000ull
 #define MONITOR_STALE_NS 3500000000ull /* older summaries are ignored */
@@ -22,7 +22,7 @@ struct monitor {
 		struct summary last;
 		uint32_t seq; /* slot version when `last` was read */
 		uint64_t at_ns;
-	} told[NODES_MAX];
+	} latest[NODES_MAX];
 	struct summary node[NODES_MAX]; /* the summaries that are not stale */
 	struct history history;
 	struct slow slow;
@@ -36,7 +36,7 @@ struct monitor {
 };
 
 /* Call in every event loop iteration and at m->due_ns. */
-void monitor_look(struct monitor *m, const struct api_view *view, uint64_t unix_ns);
+void monitor_poll(struct monitor *m, const struct api_view *view, uint64_t unix_ns);
 
 /* The version of the node's dataplane, or NULL if unknown. `m` may be NULL. */
 const char *monitor_version(const struct monitor *m, const struct api_view *view, uint8_t node);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnd/redis.h"
 
-#define LOOK_NS 100000000u
+#define POLL_NS 100000000u
 
 void redis_init(struct redis *r, const struct config *config, uint64_t now_ns)
 {
@@ -10,7 +10,7 @@ void redis_init(struct redis *r, const struct config *config, uint64_t now_ns)
 	supervise_attach(&r->supervisor, now_ns);
 }
 
-void redis_follow(struct redis *r, bool wanted, uint64_t now_ns)
+void redis_reconfigure(struct redis *r, bool wanted, uint64_t now_ns)
 {
 	if (!wanted)
 		supervise_stop(&r->supervisor, now_ns);
@@ -20,14 +20,14 @@ void redis_follow(struct redis *r, bool wanted, uint64_t now_ns)
 		(void)supervise_start(&r->supervisor, now_ns); /* the status reports any failure */
 }
 
-void redis_look(struct redis *r, uint64_t now_ns)
+void redis_poll(struct redis *r, uint64_t now_ns)
 {
 	const struct supervisor *s = &r->supervisor;
 
 	supervise_tick(&r->supervisor, now_ns);
-	if (now_ns - r->looked_ns < LOOK_NS)
+	if (now_ns - r->polled_ns < POLL_NS)
 		return;
-	r->looked_ns = now_ns;
+	r->polled_ns = now_ns;
 	if (s->state == SUPERVISOR_STOPPED)
 		r->trouble = (struct problem) { .id = PROBLEM_NONE };
 	else if (s->state != SUPERVISOR_RUNNING || !supervise_last_words(s, &r->trouble))

@@ -8,16 +8,16 @@
 struct redis {
 	struct supervisor supervisor;
 	struct problem trouble; /* why a listener is not serving, or PROBLEM_NONE */
-	uint64_t looked_ns;
+	uint64_t polled_ns;
 };
 
 /* Initialise, adopting a gateway that is already running. */
 void redis_init(struct redis *r, const struct config *config, uint64_t now_ns);
 
 /* Call after loading the configuration. A running gateway is signalled to check it for changes. */
-void redis_follow(struct redis *r, bool wanted, uint64_t now_ns);
+void redis_reconfigure(struct redis *r, bool wanted, uint64_t now_ns);
 
 /* Call in every event loop iteration. */
-void redis_look(struct redis *r, uint64_t now_ns);
+void redis_poll(struct redis *r, uint64_t now_ns);
 
 #endif

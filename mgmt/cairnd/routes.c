@@ -7,7 +7,7 @@
 #include "mgmt/cairnd/command.h"
 #include "mgmt/cairnd/daemon.h"
 #include "mgmt/cairnd/region.h"
-#include "mgmt/cairnd/routes_watch.h"
+#include "mgmt/cairnd/routes_telemetry.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 
@@ -151,7 +151,7 @@ static unsigned post_audit(struct daemon *d, const struct http_request *request,
 	}
 	daemon_look(d, &view);
 	body->json = api_action(&view, "audit");
-	json_object_set_new(body->json, "record", json_integer(log_keep_ask(&d->log_keep)));
+	json_object_set_new(body->json, "record", json_integer(log_sync_request(&d->log_sync)));
 	return 200;
 }
 
@@ -164,7 +164,7 @@ static unsigned get_audit(struct daemon *d, const struct http_request *request,
 
 	daemon_look(d, &view);
 	body->json = api_action(&view, "audit");
-	json_object_set_new(body->json, "kept", json_boolean(log_keep_done(&d->log_keep, number)));
+	json_object_set_new(body->json, "kept", json_boolean(log_sync_done(&d->log_sync, number)));
 	return 200;
 }
 
@@ -202,19 +202,19 @@ static const struct route routes[] = {
 	{ CTL_PATH_STOP, "POST", NULL, "stop", NULL },
 	{ CTL_PATH_START, "POST", NULL, "start", NULL },
 	{ CTL_PATH_RESTART, "POST", NULL, "restart", NULL },
-	{ CTL_PATH_METRICS, "GET", NULL, NULL, routes_watch_metrics },
-	{ CTL_PATH_PAGE, "GET", NULL, NULL, routes_watch_page },
-	{ CTL_PATH_OVERVIEW, "GET", NULL, NULL, routes_watch_overview },
-	{ CTL_PATH_TOP, "GET", NULL, NULL, routes_watch_top },
-	{ CTL_PATH_TRACE, "GET", NULL, NULL, routes_watch_trace },
+	{ CTL_PATH_METRICS, "GET", NULL, NULL, routes_telemetry_metrics },
+	{ CTL_PATH_PAGE, "GET", NULL, NULL, routes_telemetry_page },
+	{ CTL_PATH_OVERVIEW, "GET", NULL, NULL, routes_telemetry_overview },
+	{ CTL_PATH_TOP, "GET", NULL, NULL, routes_telemetry_top },
+	{ CTL_PATH_TRACE, "GET", NULL, NULL, routes_telemetry_trace },
 	{ 0 },
 };
 
 static const struct route routes_of_strangers[] = {
 	{ CTL_PATH_HEALTH, "GET", NULL, NULL, get_health },
-	{ CTL_PATH_METRICS, "GET", NULL, NULL, routes_watch_recent },
-	{ CTL_PATH_PAGE, "GET", NULL, NULL, routes_watch_page },
-	{ CTL_PATH_OVERVIEW, "GET", NULL, NULL, routes_watch_discreet },
+	{ CTL_PATH_METRICS, "GET", NULL, NULL, routes_telemetry_cached },
+	{ CTL_PATH_PAGE, "GET", NULL, NULL, routes_telemetry_page },
+	{ CTL_PATH_OVERVIEW, "GET", NULL, NULL, routes_telemetry_redacted },
 	{ 0 },
 };
 

@@ -8,10 +8,10 @@
 #include <string.h>
 
 #include "mgmt/cli/clock.h"
-#include "mgmt/cli/host.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/lab_file.h"
+#include "mgmt/cli/local_node.h"
 #include "mgmt/common/place.h"
 #include "replication/core/base.h"
 
@@ -69,7 +69,7 @@ static const char *named_socket(const struct ctl_call *call)
 int ask_sockets(const struct ctl_call *call, json_t **ret_sockets)
 {
 	const char *path = named_socket(call);
-	struct host_word word;
+	struct local_node_diagnosis word;
 	char dir[LAB_DIR_BYTES];
 	int rc;
 
@@ -90,7 +90,7 @@ int ask_sockets(const struct ctl_call *call, json_t **ret_sockets)
 		return CTL_EXIT_OK;
 	json_decref(*ret_sockets);
 	*ret_sockets = NULL;
-	if (host_look(&word))
+	if (local_node_diagnose(&word))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0601", word.cure, "%s", word.text);
 	return output_fail(
 		CTL_EXIT_UNREACHABLE, "CAIRN-0601",
@@ -101,7 +101,7 @@ int ask_sockets(const struct ctl_call *call, json_t **ret_sockets)
 int ask_fail_silent(const struct ctl_call *call)
 {
 	const char *path = named_socket(call);
-	struct host_word word;
+	struct local_node_diagnosis word;
 	char dir[LAB_DIR_BYTES];
 	int rc = path ? CTL_EXIT_OK : lab_file_dir(call, dir);
 
@@ -114,7 +114,7 @@ int ask_fail_silent(const struct ctl_call *call)
 	if (path)
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602", "start cairnd",
 				   "no cairnd is responding at '%s'", path);
-	if (!lab_file_exists(dir) && host_look(&word))
+	if (!lab_file_exists(dir) && local_node_diagnose(&word))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602", word.cure, "%s", word.text);
 	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602",
 			   "cairnctl lab status; cairnctl lab start", "no cairnd is responding");

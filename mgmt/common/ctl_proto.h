@@ -51,17 +51,20 @@
  * GET  latency   {"schema", "node": id, "stages": {"<stage>": {"<us>": writes}}, "core":
  *                {"waited_us", "times", "rounds"}}: sums that only grow; us: at most so many;
  *                stages: dataplane/watch/latency.h; core: how long, and how often, polling threads
- * waited for a processor, and how many of their rounds found work. null: not known GET  config
- * {"schema", "file", "settings": {"<section>.<key>": value}, "peers": [..]} GET  events?after=N
- * {"events": [..], "last": "N"} POST command?verb=..       202, {"command": "N"} GET
- * command?command=N     {"command", "done": bool, "index"}, or its error POST audit?by=..&text=..
- * 200, {"record": n}: it is in the log GET  audit?record=n        {"kept": bool}: and on the disk
+ *                waited for a CPU, and how many poll iterations found work. null: not known
+ * GET  config    {"schema", "file", "settings": {"<section>.<key>": value}, "peers": [..]}
+ * GET  events?after=N        {"events": [..], "last": "N"}
+ * POST command?verb=..       202, {"command": "N"}
+ * GET  command?command=N     {"command", "done": bool, "index"}, or its error
+ * POST audit?by=..&text=..   200, {"record": n}: the record has been logged
+ * GET  audit?record=n        {"kept": bool}: the record is durable
  * GET  overview?after=N      {"status", "links": [{"a", "b", "up", "rtt_us"}], "samples": those
- * after N, mgmt/watch/history.h; "events": the newest} GET  top       {"node", "seen_permille": of
- * the requests, "programs", "keys"}: mgmt/watch/busiest.h, of the time since it was asked last; the
- * first time of none GET  trace?for_ms=..&slower_us=..&key=HEX  {"trace": "N"}: it has begun GET
- * trace?end=N           {"node", "seen_permille", "restarted": bool, ..}: mgmt/watch/spans.h POST
- * stop, start, restart: answered at once, 202, {"schema", "action", "state"}; poll status
+ *                after N (mgmt/telemetry/history.h), "events": the newest}
+ * GET  top       {"node", "seen_permille": share of requests captured, "programs", "keys"} since
+ *                the previous request; empty the first time (mgmt/telemetry/busiest.h)
+ * GET  trace?for_ms=..&slower_us=..&key=HEX  {"trace": "N"}: the trace has started
+ * GET  trace?end=N           {"node", "seen_permille", "restarted", ..} (mgmt/telemetry/spans.h)
+ * POST stop, start, restart  202 immediately, {"schema", "action", "state"}; poll status
  */
 #define CTL_PATH_EVENTS	  "/v1/events"
 #define CTL_PATH_COMMAND  "/v1/command"
@@ -74,7 +77,7 @@
 #define CTL_PATH_OVERVIEW "/v1/overview"
 #define CTL_PATH_TOP	  "/v1/top"
 #define CTL_PATH_TRACE	  "/v1/trace"
-#define CTL_PATH_METRICS  "/metrics" /* no JSON: mgmt/watch/metrics.h */
+#define CTL_PATH_METRICS  "/metrics" /* no JSON: mgmt/telemetry/metrics.h */
 #define CTL_PATH_PAGE	  "/"	     /* nor this */
 #define CTL_PATH_STOP	  "/v1/dataplane/stop"
 #define CTL_PATH_START	  "/v1/dataplane/start"
@@ -153,9 +156,9 @@
  *              "replaces", "keys", "space", "uptime_ms", "version", "load", "pending": bool}]
  *              pending: the state is DEAD or OUT only because the node has not joined yet;
  *              lag: of the view service's log; from keys on: as that node says; load: its last
- *              second, mgmt/watch/summary.h
+ *              second, mgmt/telemetry/summary.h
  * "slow"       [{"node", "cause": "disk"|"link"|"processor", "other": node, "us", "text"}]:
- *              mgmt/watch/slow.h
+ *              mgmt/telemetry/slow.h
  * "leaders"    engine raft: who leads each shard: [node or null]
  * "lag"        by node, what it lacks of the shards that this node leads: [updates or null]; only
  *              when it leads some

@@ -52,14 +52,14 @@ static inline bool escape_undo(char *text, size_t *bytes)
  * Decode a key argument, which is either literal or an escaped line from `kv list`. `buffer` must
  * be as large as `text`. Returns NULL if an escaped line is malformed.
  */
-static inline const char *escape_argument(const char *text, char *room, size_t *ret_bytes)
+static inline const char *escape_argument(const char *text, char *buffer, size_t *ret_bytes)
 {
 	*ret_bytes = strlen(text);
 	if (strncmp(text, ESCAPE_MARK, strlen(ESCAPE_MARK)) != 0)
 		return text;
 	*ret_bytes -= strlen(ESCAPE_MARK);
-	memcpy(room, text + strlen(ESCAPE_MARK), *ret_bytes);
-	return !memchr(room, '\t', *ret_bytes) && escape_undo(room, ret_bytes) ? room : NULL;
+	memcpy(buffer, text + strlen(ESCAPE_MARK), *ret_bytes);
+	return !memchr(buffer, '\t', *ret_bytes) && escape_undo(buffer, ret_bytes) ? buffer : NULL;
 }
 
 #endif

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/host.h"
+#include "mgmt/cli/local_node.h"
 #include "mgmt/lab/lab_state.h"
 
 static bool apart;
@@ -73,12 +73,12 @@ int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 	char dir[LAB_DIR_BYTES], endpoint[32];
 	struct lab lab;
 	size_t n = 0;
-	struct host_word word;
+	struct local_node_diagnosis word;
 	int rc = lab_file_dir(call, dir);
 
 	if (!rc && !lab_file_exists(dir) && has_daemon())
 		return cluster_endpoints(call, out);
-	if (!rc && !lab_file_exists(dir) && host_look(&word))
+	if (!rc && !lab_file_exists(dir) && local_node_diagnose(&word))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0412", word.cure,
 				   "no endpoints given, and %s", word.text);
 	if (!rc && !lab_file_exists(dir))

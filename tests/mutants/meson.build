@@ -72,7 +72,7 @@ mutant_extra_sources = {
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
     '../../storage/medium.c'),
   'netdev_memif': files('../../dataplane/port/netdev_memif.c'),
-  'slow': files('../../mgmt/watch/slow.c'),
+  'slow': files('../../mgmt/telemetry/slow.c'),
 }
 mutant_rig_libs = {}
 foreach name, sources : rig_sources + {'main': files('mutant_main.c', '../unit/must.c')}
@@ -91,7 +91,7 @@ foreach name : mutant_units
   mutant_rigs += executable('test_' + name + '_mutants', sources, link_whole: rigs,
     link_args: '-Wl,--wrap=main', override_options: unit_options,
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"', dependencies: [mutant_dep, cmocka_dep,
-      liburing_dep, dependency('threads'), name in ['slow', 'trace'] ? watch_dep : []])
+      liburing_dep, dependency('threads'), name in ['slow', 'trace'] ? telemetry_dep : []])
 endforeach
 # The gateway tests use the unpatched core that libcairn contains.
 foreach name : ['redis', 'redis_random']

@@ -101,10 +101,10 @@ static void a_log_that_fills(void **state)
 	struct growth g = { 0 };
 
 	(void)state;
-	growth_look(&g, 540, start);
-	growth_look(&g, 549, start + 9 * hour);
+	growth_sample(&g, 540, start);
+	growth_sample(&g, 549, start + 9 * hour);
 	assert_int_equal(growth_left_s(&g, start + 9 * hour), 0);
-	growth_look(&g, 550, start + 10 * hour);
+	growth_sample(&g, 550, start + 10 * hour);
 	assert_int_equal(growth_left_s(&g, start + 10 * hour), 30 * 10 * 3600);
 	view.growth = &g;
 	view.now_ns = start + 10 * hour;
@@ -114,9 +114,9 @@ static void a_log_that_fills(void **state)
 	assert_non_null(
 		strstr(said(s, "notices", "CAIRN-0104"), "at this growth rate, within 13 days"));
 	json_decref(s);
-	growth_look(&g, 545, start + 20 * hour); /* it comes and goes; and takes longer now */
+	growth_sample(&g, 545, start + 20 * hour); /* it comes and goes; and takes longer now */
 	assert_int_equal(growth_left_s(&g, start + 30 * hour), 305 * 2 * 3600);
-	growth_look(&g, 530, start + 31 * hour); /* much was deleted */
+	growth_sample(&g, 530, start + 31 * hour); /* much was deleted */
 	assert_int_equal(growth_left_s(&g, start + 31 * hour), 0);
 }
 

@@ -18,7 +18,7 @@ static int make_nodes(void **state)
 	memset(node, 0, sizeof(node));
 	for (uint8_t n = 0; n < 3; n++)
 		node[n] = (struct latency_node) {
-			.asked = true, .writes = 5, .core_us = 4, .disk_us = 200, .wait_us = 5
+			.reported = true, .writes = 5, .core_us = 4, .disk_us = 200, .wait_us = 5
 		};
 	node[1].writes = 1000;
 	node[1].acked_us[0] = 240;
@@ -97,7 +97,9 @@ static void one_node_alone(void **state)
 {
 	(void)state;
 	memset(node, 0, sizeof(node));
-	node[1] = (struct latency_node) { .asked = true, .writes = 9, .core_us = 3, .disk_us = 80 };
+	node[1] = (struct latency_node) {
+		.reported = true, .writes = 9, .core_us = 3, .disk_us = 80
+	};
 	expect(0, LATENCY_DISK, 1, 80);
 	expect(1, LATENCY_DISK, 1, 80);
 }

@@ -9,8 +9,8 @@
 #include <cmocka.h>
 
 #include "mgmt/cairnd/monitor.h"
-#include "mgmt/watch/metrics.h"
-#include "mgmt/watch/words.h"
+#include "mgmt/telemetry/display.h"
+#include "mgmt/telemetry/metrics.h"
 
 static const char settings[] =
 	"[node]\nid = 0\ndata = \"/d\"\n[cluster]\nid = \"1\"\n"
@@ -132,14 +132,15 @@ static void write_manual(FILE *out)
 	for (const struct alert *a = alerts; a->name; a++) {
 		const char *from = strstr(a->summary, "{{"), *to = strstr(a->summary, "}}");
 
-		fprintf(out, "| %s | %s | %s | %.*s%s%s | %s |\n", a->name, a->severity, a->lasting,
-			from ? (int)(from - a->summary) : 0, a->summary, from ? "*X*" : "",
-			from ? to + 2 : a->summary, a->cure);
+		fprintf(out, "| %s | %s | %s | %.*s%s%s | %s |\n", a->name, a->severity,
+			a->duration, from ? (int)(from - a->summary) : 0, a->summary,
+			from ? "*X*" : "", from ? to + 2 : a->summary, a->fix);
 	}
 	for (const struct metric *m = metrics; m->name; m++) {
 		if (m->group)
 			fprintf(out,
-				"\n## %s\n\n| Metric | Type | Labels | Description | etcd equivalent "
+				"\n## %s\n\n| Metric | Type | Labels | Description | etcd "
+				"equivalent "
 				"|\n|---|---|---|---|---|\n",
 				m->group);
 		fprintf(out, "| `%s` | %s | %s | %s | %s |\n", m->name, metrics_type_name(m->type),
@@ -177,11 +178,11 @@ static void strangers_read_no_keys_and_no_names(void **state)
 		{ "otto: kv ", "somebody: kv " },
 		{ "secret", "somebody: " },
 	};
-	char out[WORDS_DISCREET_BYTES];
+	char out[DISPLAY_REDACTED_BYTES];
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-		assert_string_equal(words_discreet(cases[i][0], out), cases[i][1]);
+		assert_string_equal(display_redacted(cases[i][0], out), cases[i][1]);
 }
 
 /* It was taken for news, however long ago it had come. */
@@ -201,18 +202,18 @@ static void gossip_before_the_daemon_is_stale(void **state)
 	assert_int_equal(fwrite(&gossip, sizeof(gossip), 1, f), 1);
 	fclose(f);
 	supervisor.pid = 77;
-	monitor_look(&monitor, &view, 0);
+	monitor_poll(&monitor, &view, 0);
 	remove(path);
 	remove(folder);
 	assert_int_equal(monitor.node[1].writes_s, 0);
 	seqlock_write(&monitor.gossip->node[1].seq, monitor.gossip->node[1].word, &old,
 		      sizeof(old));
 	view.now_ns += MONITOR_EVERY_NS;
-	monitor_look(&monitor, &view, 0);
+	monitor_poll(&monitor, &view, 0);
 	assert_int_equal(monitor.node[1].writes_s, 1500);
 	assert_string_equal(monitor.node[1].version, "0.1?[2J");
 	view.now_ns += MONITOR_STALE_NS;
-	monitor_look(&monitor, &view, 0);
+	monitor_poll(&monitor, &view, 0);
 	assert_int_equal(monitor.node[1].writes_s, 0);
 }
 

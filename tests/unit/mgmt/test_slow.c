@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/watch/slow.h"
+#include "mgmt/telemetry/slow.h"
 
 static struct slow_measure m[NODES_MAX];
 static struct slow slow;
@@ -26,7 +26,7 @@ static int make_nodes(void **state)
 	memset(&slow, 0, sizeof(slow));
 	for (uint8_t n = 0; n < 3; n++)
 		m[n] = (struct slow_measure) {
-			.there = true, .member = true, .disk_us = 200, .wait_us = 5
+			.reachable = true, .member = true, .disk_us = 200, .wait_us = 5
 		};
 	for (uint8_t n = 0; n < 3; n++)
 		set_link(n, (uint8_t)((n + 1) % 3), 100);
@@ -39,7 +39,7 @@ static void expect(uint32_t looks, const char *causes)
 	char said[4] = "";
 
 	while (looks-- > 0)
-		slow_look(&slow, m);
+		slow_update(&slow, m);
 	for (uint8_t n = 0; n < 3; n++)
 		said[n] = slow_cause_name(slow.node[n].cause)[0];
 	assert_string_equal(said, causes);
@@ -51,10 +51,10 @@ static void a_disk_is_slow_for_a_while(void **state)
 	m[1].disk_us = 1900; /* slower than the others, and fast enough */
 	expect(9, "nnn");
 	m[1].disk_us = 3000;
-	expect(SLOW_LOOKS - 1, "nnn");
+	expect(SLOW_CONFIRM_SAMPLES - 1, "nnn");
 	expect(1, "ndn");
 	m[1].disk_us = 200;
-	expect(SLOW_HOLDS - 1, "ndn");
+	expect(SLOW_HOLD_SAMPLES - 1, "ndn");
 	expect(1, "nnn");
 }
 
@@ -78,7 +78,7 @@ static void one_link_or_all_of_a_node(void **state)
 	assert_int_equal(slow.node[2].other, 0);
 	set_link(0, 1, 5000);
 	expect(9, "lnn");
-	assert_int_equal(slow.node[0].other, SLOW_NOBODY);
+	assert_int_equal(slow.node[0].other, SLOW_NO_PEER);
 }
 
 /* Its disk and its links seem slow, too. */
@@ -109,12 +109,12 @@ static void the_cause_stays_while_it_is_out(void **state)
 {
 	(void)state;
 	m[2].disk_us = 90000;
-	m[2].left_out = true;
+	m[2].excluded = true;
 	expect(1, "nnd");
 	m[2].disk_us = 0;
 	expect(99, "nnd");
-	m[2].there = false;
-	expect(SLOW_HOLDS, "nnn");
+	m[2].reachable = false;
+	expect(SLOW_HOLD_SAMPLES, "nnn");
 }
 
 int main(void)

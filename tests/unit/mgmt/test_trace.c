@@ -11,9 +11,9 @@
 
 #include <cmocka.h>
 
-#include "mgmt/watch/busiest.h"
-#include "mgmt/watch/spans.h"
-#include "mgmt/watch/timeline.h"
+#include "mgmt/telemetry/busiest.h"
+#include "mgmt/telemetry/spans.h"
+#include "mgmt/telemetry/timeline.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define MS 1000000ull
@@ -79,7 +79,7 @@ static void tell(const struct spans_filter *filter)
 		for (; (r = tap_first(&ring[n])) != NULL; tap_drop(&ring[n], r))
 			spans_add(spans[n], &(struct spans_source) { 0 }, r);
 		json_decref(told[n]);
-		told[n] = spans_tell(spans[n], rig.now_ns, rig.now_ns);
+		told[n] = spans_report(spans[n], rig.now_ns, rig.now_ns);
 		free(spans[n]);
 	}
 }
@@ -178,13 +178,13 @@ static void a_write_at_three_nodes(void **state)
 	tell(&filter);
 	assert_int_equal(number(told[origin], "matched"), 1);
 	line = slowest(origin, 7);
-	assert_int_equal(place_of(line, origin, SPAN_ASKED, SPAN_NOBODY), 0);
+	assert_int_equal(place_of(line, origin, SPAN_ASKED, SPAN_NO_PEER), 0);
 	for (uint8_t n = 0; n < RIG_NODES; n++) {
-		uint32_t durable = place_of(line, n, SPAN_DURABLE, SPAN_NOBODY);
+		uint32_t durable = place_of(line, n, SPAN_DURABLE, SPAN_NO_PEER);
 
-		assert_true(place_of(line, n, SPAN_LOGGED, SPAN_NOBODY) < durable);
+		assert_true(place_of(line, n, SPAN_LOGGED, SPAN_NO_PEER) < durable);
 		disks += line->step[durable].us <=
-			 line->step[place_of(line, origin, SPAN_ANSWERED, SPAN_NOBODY)].us;
+			 line->step[place_of(line, origin, SPAN_ANSWERED, SPAN_NO_PEER)].us;
 	}
 	assert_true(disks >= (*state ? 2 : 3));
 	for (const struct timeline_step *s = line->step; s < line->step + line->step_count; s++)
@@ -239,7 +239,7 @@ static void what_is_never_answered(void **state)
 /* Of the time between sending and its acknowledgement the peer accounts for little. */
 static void the_link_or_a_processor(void **state)
 {
-	const uint8_t none = SPAN_NOBODY;
+	const uint8_t none = SPAN_NO_PEER;
 	struct span sender = { .us = 9020,
 			       .step_count = 6,
 			       .step = { { 0, SPAN_ASKED, none },
@@ -300,7 +300,7 @@ static void the_busiest_of_many(void **state)
 		snprintf(name, sizeof(name), "key%u", i % 50 == 0 ? 0 : i);
 		add_request(b, i % 50 == 0 ? 0 : (uint16_t)i, i, name);
 	}
-	all = busiest_tell(b, 50 * MS, 2);
+	all = busiest_report(b, 50 * MS, 2);
 	program = json_array_get(json_object_get(all, "programs"), 0);
 	key = json_array_get(json_object_get(all, "keys"), 0);
 	assert_string_equal(json_string_value(json_object_get(program, "address")), "10.0.0.1:0");
@@ -339,9 +339,9 @@ static void forged_frames_do_no_harm(void **state)
 		}
 	}
 	json_decref(told[0]);
-	told[0] = spans_tell(s, rig.now_ns, rig.now_ns);
+	told[0] = spans_report(s, rig.now_ns, rig.now_ns);
 	assert_true(number(told[0], "matched") > 10);
-	json_decref(busiest_tell(b, rig.now_ns, 1));
+	json_decref(busiest_report(b, rig.now_ns, 1));
 	free(s);
 	free(b);
 	rig_end();

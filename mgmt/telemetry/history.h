@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A ring of per-second samples of all nodes, from which the charts are drawn. */
-#ifndef CAIRN_MGMT_WATCH_HISTORY_H
-#define CAIRN_MGMT_WATCH_HISTORY_H
+#ifndef CAIRN_MGMT_TELEMETRY_HISTORY_H
+#define CAIRN_MGMT_TELEMETRY_HISTORY_H
 
-#include "mgmt/watch/summary.h"
+#include "mgmt/telemetry/summary.h"
 
 #define HISTORY_SAMPLES 300u
 

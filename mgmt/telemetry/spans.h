@@ -7,11 +7,11 @@
  * Nodes do not coordinate their selection. A write that is slow anywhere takes long from update to
  * commit on every node, so they keep largely the same requests.
  */
-#ifndef CAIRN_MGMT_WATCH_SPANS_H
-#define CAIRN_MGMT_WATCH_SPANS_H
+#ifndef CAIRN_MGMT_TELEMETRY_SPANS_H
+#define CAIRN_MGMT_TELEMETRY_SPANS_H
 
-#include "mgmt/watch/packet.h"
-#include "mgmt/watch/span.h"
+#include "mgmt/telemetry/packet.h"
+#include "mgmt/telemetry/span.h"
 
 #define SPANS_REQUESTS 100u  /* client requests kept */
 #define SPANS_PARTS    1000u /* parts of other nodes' requests kept */
@@ -43,6 +43,6 @@ void spans_gap(struct spans *s, uint32_t worker);
  * [..]}, sorted longest first. Requests also have "op", "key", "program", "unix_us" and "status",
  * which is null if there was no response. unix_ns is the wall-clock time at now_ns.
  */
-json_t *spans_tell(struct spans *s, uint64_t now_ns, uint64_t unix_ns);
+json_t *spans_report(struct spans *s, uint64_t now_ns, uint64_t unix_ns);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Alert rules. Like etcd's, they assume that one scrape job covers exactly one cluster. */
-#include "mgmt/watch/metrics.h"
+#include "mgmt/telemetry/metrics.h"
 #include "replication/core/base.h"
 
 /* An isolated node sees every peer as down, so only nodes with a quorum report on peers. */
@@ -106,9 +106,9 @@ void alerts_print(FILE *out)
 		print_text(out, "    expr: ",
 			   json_sprintf("%.*s%s%s", (int)(at - a->rule), a->rule, m->name, at + 1));
 		fprintf(out, "    for: %s\n    labels:\n      severity: %s\n    annotations:\n",
-			a->lasting, a->severity);
+			a->duration, a->severity);
 		print_text(out, "      summary: ", json_string(a->summary));
 		print_text(out, "      description: ",
-			   json_sprintf("%s. %s: %s", a->cure, m->name, m->help));
+			   json_sprintf("%s. %s: %s", a->fix, m->name, m->help));
 	}
 }

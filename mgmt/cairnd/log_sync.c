@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/cairnd/log_keep.h"
+#include "mgmt/cairnd/log_sync.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 /* Varlink messages are NUL-terminated JSON. journald replies once the sync is complete. */
-static const char question[] = "{\"method\":\"io.systemd.Journal.Synchronize\"}";
+static const char sync_request[] = "{\"method\":\"io.systemd.Journal.Synchronize\"}";
 
 /* Whether standard error is the journal stream that systemd announced. */
 static bool is_journal(void)
@@ -27,69 +27,70 @@ static bool is_journal(void)
 	return strcmp(stream, here) == 0;
 }
 
-void log_keep_init(struct log_keep *keep, const char *journal)
+void log_sync_init(struct log_sync *sync, const char *journal)
 {
-	*keep = (struct log_keep) { .fd = -1, .journal = is_journal() ? journal : NULL };
+	*sync = (struct log_sync) { .fd = -1, .journal = is_journal() ? journal : NULL };
 }
 
 /* Return a socket with the request pending, or -1 if journald is not accessible. */
-static int send_question(const char *journal)
+static int send_request(const char *journal)
 {
 	struct sockaddr_un at = { .sun_family = AF_UNIX };
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
 	snprintf(at.sun_path, sizeof(at.sun_path), "%s", journal);
 	if (fd >= 0 && connect(fd, (const struct sockaddr *)&at, sizeof(at)) == 0 &&
-	    send(fd, question, sizeof(question), MSG_NOSIGNAL) == (ssize_t)sizeof(question))
+	    send(fd, sync_request, sizeof(sync_request), MSG_NOSIGNAL) ==
+		    (ssize_t)sizeof(sync_request))
 		return fd;
 	if (fd >= 0)
 		close(fd);
 	return -1;
 }
 
-static void begin(struct log_keep *keep)
+static void start_sync(struct log_sync *sync)
 {
-	keep->covered = keep->asked;
-	keep->fd = send_question(keep->journal);
-	if (keep->fd < 0)
-		keep->kept = keep->covered;
+	sync->covered = sync->requested;
+	sync->fd = send_request(sync->journal);
+	if (sync->fd < 0)
+		sync->durable = sync->covered;
 }
 
-uint32_t log_keep_ask(struct log_keep *keep)
+uint32_t log_sync_request(struct log_sync *sync)
 {
-	keep->asked++;
-	if (!keep->journal) {
+	sync->requested++;
+	if (!sync->journal) {
 		(void)fdatasync(STDERR_FILENO); /* no effect on a pipe or terminal */
-		keep->kept = keep->asked;
-	} else if (keep->fd < 0) {
-		begin(keep);
+		sync->durable = sync->requested;
+	} else if (sync->fd < 0) {
+		start_sync(sync);
 	}
-	return keep->asked;
+	return sync->requested;
 }
 
 /* Consume the reply to the pending request, if it has arrived. */
-static void hear(struct log_keep *keep)
+static void read_reply(struct log_sync *sync)
 {
 	char text[512];
 	ssize_t n;
 
 	do
-		n = recv(keep->fd, text, sizeof(text), 0);
+		n = recv(sync->fd, text, sizeof(text), 0);
 	while (n > 0 && text[n - 1] != 0);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
-	close(keep->fd);
-	keep->fd = -1;
+	close(sync->fd);
+	sync->fd = -1;
 	if (n > 0)
-		keep->kept = keep->covered;
+		sync->durable = sync->covered;
 	/* Sync again if journald restarted or if more requests arrived in the meantime. */
-	if (keep->kept != keep->asked)
-		begin(keep);
+	if (sync->durable != sync->requested)
+		start_sync(sync);
 }
 
-bool log_keep_done(struct log_keep *keep, uint32_t number)
+bool log_sync_done(struct log_sync *sync, uint32_t number)
 {
-	if (keep->fd >= 0)
-		hear(keep);
-	return (int32_t)(keep->kept - number) >= 0;
+	if (sync->fd >= 0)
+		read_reply(sync);
+	return (int32_t)(sync->durable - number) >= 0;
 }

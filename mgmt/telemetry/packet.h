@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decodes frames from the tap (dataplane/watch/tap.h). The worker has not validated them. */
-#ifndef CAIRN_MGMT_WATCH_PACKET_H
-#define CAIRN_MGMT_WATCH_PACKET_H
+#ifndef CAIRN_MGMT_TELEMETRY_PACKET_H
+#define CAIRN_MGMT_TELEMETRY_PACKET_H
 
 #include "dataplane/watch/tap.h"
 #include "replication/core/raft_wire.h"
@@ -16,8 +16,8 @@ struct packet {
 	struct wire_header header;
 	const uint8_t *payload;
 	uint32_t bytes, offset;
-	bool came;    /* received rather than sent */
-	uint8_t peer; /* for peer traffic, the other node; below NODES_MAX */
+	bool received; /* received rather than sent */
+	uint8_t peer;  /* for peer traffic, the other node; below NODES_MAX */
 };
 
 /* Returns false unless the record is a client or shard replication frame of this node. */
@@ -29,14 +29,14 @@ static inline bool packet_open(const struct tap_record *r, const struct packet_o
 	*p = (struct packet) { .payload = (const uint8_t *)(r + 1),
 			       .bytes = r->bytes,
 			       .offset = WIRE_HEADER_BYTES,
-			       .came = r->kind == TAP_RX };
-	if ((!p->came && r->kind != TAP_TX) ||
+			       .received = r->kind == TAP_RX };
+	if ((!p->received && r->kind != TAP_TX) ||
 	    wire_header_decode(p->payload, p->bytes, &p->header) != WIRE_OK ||
-	    h->shard >= SHARDS_MAX || (p->came && h->to != owner->node))
+	    h->shard >= SHARDS_MAX || (p->received && h->to != owner->node))
 		return false;
-	p->peer = p->came ? h->from : h->to;
+	p->peer = p->received ? h->from : h->to;
 	if (h->kind == WIRE_REQUEST || h->kind == WIRE_REPLY)
-		return p->came == (h->kind == WIRE_REQUEST);
+		return p->received == (h->kind == WIRE_REQUEST);
 	return h->kind != WIRE_PATH && h->cluster == owner->cluster && p->peer < NODES_MAX;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/watch/history.h"
+#include "mgmt/telemetry/history.h"
 
 void history_add(struct history *h, uint64_t unix_ms, const struct summary node[NODES_MAX])
 {

@@ -3,14 +3,14 @@
  * Finds a node's busiest clients and keys from its tap (dataplane/watch/tap.h). Memory is fixed, so
  * infrequent clients and keys may be missed, but heavy hitters are always counted.
  */
-#ifndef CAIRN_MGMT_WATCH_BUSIEST_H
-#define CAIRN_MGMT_WATCH_BUSIEST_H
+#ifndef CAIRN_MGMT_TELEMETRY_BUSIEST_H
+#define CAIRN_MGMT_TELEMETRY_BUSIEST_H
 
 #include <jansson.h>
 
-#include "mgmt/watch/packet.h"
+#include "mgmt/telemetry/packet.h"
 
-#define BUSIEST_TOLD 20u /* limit for each of: busiest clients, waiting clients, keys */
+#define BUSIEST_REPORTED 20u /* limit for each of: busiest clients, waiting clients, keys */
 
 struct busiest;
 
@@ -31,6 +31,6 @@ void busiest_gap(struct busiest *b);
  * "oldest_us" is the age of the oldest observed request in flight. Counts are multiplied by
  * per_second to obtain rates.
  */
-json_t *busiest_tell(struct busiest *b, uint64_t now_ns, double per_second);
+json_t *busiest_report(struct busiest *b, uint64_t now_ns, double per_second);
 
 #endif

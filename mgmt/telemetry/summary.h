@@ -3,8 +3,8 @@
  * A summary of one second on one node. Each cairnd computes its own and receives the others by
  * gossip (dataplane/watch/gossip.h), so any node can display the whole cluster.
  */
-#ifndef CAIRN_MGMT_WATCH_SUMMARY_H
-#define CAIRN_MGMT_WATCH_SUMMARY_H
+#ifndef CAIRN_MGMT_TELEMETRY_SUMMARY_H
+#define CAIRN_MGMT_TELEMETRY_SUMMARY_H
 
 #include <jansson.h>
 

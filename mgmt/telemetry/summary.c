@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/watch/summary.h"
+#include "mgmt/telemetry/summary.h"
 
 static uint32_t narrow(uint64_t n)
 {

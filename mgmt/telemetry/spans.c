@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/watch/spans.h"
+#include "mgmt/telemetry/spans.h"
 
 #include <stdlib.h>
 
 #include "dataplane/watch/latency.h"
-#include "mgmt/watch/words.h"
+#include "mgmt/telemetry/display.h"
 #include "replication/core/crc.h"
 #include "replication/replica.h"
 
@@ -38,7 +38,7 @@ struct open_span {
 	uint16_t port, key_bytes;
 	uint32_t ip;
 	uint64_t session;
-	uint8_t key[WORDS_KEY_BYTES];
+	uint8_t key[DISPLAY_KEY_BYTES];
 };
 
 /* The longest spans so far. On reaching 2 * max the list is trimmed, raising floor_us. */
@@ -56,7 +56,7 @@ struct spans {
 	struct longest requests, parts;
 	/* Log progress per worker, and Raft indexes by step type starting at SPAN_ACK_SENT. */
 	uint64_t submitted[WORKERS_MAX], durable[WORKERS_MAX];
-	uint64_t said[SHARDS_MAX][NODES_MAX][4];
+	uint64_t raft_index[SHARDS_MAX][NODES_MAX][4];
 	struct {
 		uint64_t session, client;
 	} session[SESSIONS];
@@ -89,7 +89,7 @@ static int longer_first(const void *a, const void *b)
 	return x > y ? -1 : x < y;
 }
 
-static void cut(struct longest *l)
+static void trim(struct longest *l)
 {
 	qsort(l->list, l->count, sizeof(*l->list), longer_first);
 	if (l->count <= l->max)
@@ -120,13 +120,13 @@ static void retire(struct spans *s, struct open_span *e)
 		return;
 	l->list[l->count++] = *e;
 	if (l->count == 2 * l->max)
-		cut(l);
+		trim(l);
 }
 
 /* ---- span index ------------------------------------------------------------------------------ */
 
 /* Start a span. Returns NULL if the filter excludes the key. */
-static struct open_span *begin(struct spans *s, const struct wire_message *m)
+static struct open_span *start_span(struct spans *s, const struct wire_message *m)
 {
 	struct open_span *e;
 	uint32_t skips = 0;
@@ -153,22 +153,22 @@ static struct open_span *named(struct spans *s, const struct name *n)
 	return n->serial != 0 && e->serial == n->serial ? e : NULL;
 }
 
-static void call(struct spans *s, const struct open_span *e, enum name_kind kind, uint64_t a,
-		 uint64_t b)
+static void index_span(struct spans *s, const struct open_span *e, enum name_kind kind, uint64_t a,
+		       uint64_t b)
 {
 	uint64_t hash = packet_hash(kind, a, b);
-	struct name *set = s->name + hash % NAME_SETS * WAYS, *place = set;
+	struct name *set = s->name + hash % NAME_SETS * WAYS, *slot = set;
 
 	for (struct name *n = set; n < set + WAYS; n++) {
 		if (!named(s, n) ||
 		    (n->hash == hash && (kind != BY_KEY || n->serial == e->serial))) {
-			place = n;
+			slot = n;
 			break;
 		}
-		if (n->serial < place->serial)
-			place = n;
+		if (n->serial < slot->serial)
+			slot = n;
 	}
-	*place = (struct name) { hash, e->serial };
+	*slot = (struct name) { hash, e->serial };
 }
 
 /* Find the newest matching span or, for BY_KEY, the oldest without a client. NULL if none. */
@@ -222,7 +222,7 @@ static uint64_t key_hash(const struct wire_message *m)
 	return crc32c(m->key, m->key_bytes);
 }
 
-static void learn(struct spans *s, uint64_t session, uint64_t client)
+static void remember_session(struct spans *s, uint64_t session, uint64_t client)
 {
 	s->session[packet_hash(session, 0, 0) % SESSIONS].session = session;
 	s->session[packet_hash(session, 0, 0) % SESSIONS].client = client;
@@ -241,20 +241,20 @@ static struct open_span *update_of(struct spans *s, const struct wire_message *m
 		return e;
 	e = own ? find(s, BY_KEY, key_hash(m), id->request) : NULL;
 	if (e)
-		learn(s, e->session, id->client);
+		remember_session(s, e->session, id->client);
 	else
-		e = begin(s, m);
+		e = start_span(s, m);
 	if (!e)
 		return NULL;
 	e->span.request_id = *id;
-	call(s, e, BY_CLIENT, id->client, id->request);
+	index_span(s, e, BY_CLIENT, id->client, id->request);
 	return e;
 }
 
 /* ---- clients --------------------------------------------------------------------------------- */
 
 /* Record a retry, reopening the span if the previous response asked the client to retry. */
-static void ask_again(struct spans *s, struct open_span *e)
+static void on_retry(struct spans *s, struct open_span *e)
 {
 	struct span *span = &e->span;
 
@@ -264,27 +264,27 @@ static void ask_again(struct spans *s, struct open_span *e)
 
 		if (last->what != SPAN_ANSWERED)
 			return;
-		if (span_at(span, SPAN_PUT_OFF, SPAN_NOBODY) < 0 &&
+		if (span_at(span, SPAN_PUT_OFF, SPAN_NO_PEER) < 0 &&
 		    span->step_count < SPAN_STEPS_MAX)
 			last->what = SPAN_PUT_OFF;
 		else
 			span->step_count--;
 		e->done = false;
 	}
-	step(s, e, SPAN_ASKED_AGAIN, SPAN_NOBODY);
+	step(s, e, SPAN_ASKED_AGAIN, SPAN_NO_PEER);
 }
 
 static void on_request(struct spans *s, const struct tap_record *r, uint64_t session,
 		       const struct wire_message *m)
 {
 	struct open_span *e = find(s, BY_REQUEST, session, m->id);
-	uint64_t place = packet_hash(session, 0, 0) % SESSIONS;
+	uint64_t slot = packet_hash(session, 0, 0) % SESSIONS;
 
 	if (e) {
-		ask_again(s, e);
+		on_retry(s, e);
 		return;
 	}
-	e = begin(s, m);
+	e = start_span(s, m);
 	if (!e)
 		return;
 	e->type = m->type;
@@ -295,77 +295,77 @@ static void on_request(struct spans *s, const struct tap_record *r, uint64_t ses
 	if (m->key_bytes != 0)
 		memcpy(e->key, m->key, min_u32(m->key_bytes, sizeof(e->key)));
 	e->span.request_id.request = m->id;
-	step(s, e, SPAN_ASKED, SPAN_NOBODY);
-	call(s, e, BY_REQUEST, session, m->id);
+	step(s, e, SPAN_ASKED, SPAN_NO_PEER);
+	index_span(s, e, BY_REQUEST, session, m->id);
 	if (m->type == WIRE_GET || m->type == WIRE_SCAN)
 		return;
-	if (s->session[place].session == session)
-		e->span.request_id.client = s->session[place].client;
+	if (s->session[slot].session == session)
+		e->span.request_id.client = s->session[slot].client;
 	if (e->span.request_id.client != 0)
-		call(s, e, BY_CLIENT, e->span.request_id.client, m->id);
+		index_span(s, e, BY_CLIENT, e->span.request_id.client, m->id);
 	else
-		call(s, e, BY_KEY, key_hash(m), m->id);
+		index_span(s, e, BY_KEY, key_hash(m), m->id);
 }
 
-static void on_answer(struct spans *s, uint64_t session, const struct wire_message *m)
+static void on_response(struct spans *s, uint64_t session, const struct wire_message *m)
 {
 	struct open_span *e = find(s, BY_REQUEST, session, m->id);
 
 	if (!e || e->done)
 		return;
 	e->status = m->status;
-	step(s, e, SPAN_ANSWERED, SPAN_NOBODY);
+	step(s, e, SPAN_ANSWERED, SPAN_NO_PEER);
 }
 
 /* ---- other nodes, and the log ---------------------------------------------------------------- */
 
-static void carried(struct spans *s, struct open_span *e, const struct packet *p)
+static void record_transfer(struct spans *s, struct open_span *e, const struct packet *p)
 {
 	bool again = e && span_at(&e->span, SPAN_SENT, p->peer) >= 0;
 
-	step(s, e, p->came ? SPAN_RECEIVED : again ? SPAN_RESENT : SPAN_SENT, p->peer);
+	step(s, e, p->received ? SPAN_RECEIVED : again ? SPAN_RESENT : SPAN_SENT, p->peer);
 }
 
 static void on_hermes(struct spans *s, const struct packet *p, const struct wire_message *m)
 {
-	bool of_peer = p->came == (m->type == WIRE_INV);
+	bool of_peer = p->received == (m->type == WIRE_INV);
 	uint64_t coordinator = (uint64_t)p->header.shard << 8 | (of_peer ? p->peer : s->owner.node);
 	uint64_t key = m->key_bytes == 0 ? 0 : key_hash(m) << 32 | m->ts.writer;
 	struct open_span *e;
 
 	if (m->type == WIRE_ACK)
-		step(s, find(s, BY_OP, coordinator, m->id), p->came ? SPAN_ACKED : SPAN_ACK_SENT,
-		     p->peer);
+		step(s, find(s, BY_OP, coordinator, m->id),
+		     p->received ? SPAN_ACKED : SPAN_ACK_SENT, p->peer);
 	if (m->type == WIRE_VAL)
 		step(s, find(s, BY_TS, key, m->ts.version),
-		     p->came ? SPAN_COMMIT_CAME : SPAN_COMMIT_SENT, p->peer);
-	if (m->type != WIRE_INV || !(e = update_of(s, m, !p->came)))
+		     p->received ? SPAN_COMMIT_CAME : SPAN_COMMIT_SENT, p->peer);
+	if (m->type != WIRE_INV || !(e = update_of(s, m, !p->received)))
 		return;
-	carried(s, e, p);
-	call(s, e, BY_TS, key, m->ts.version);
+	record_transfer(s, e, p);
+	index_span(s, e, BY_TS, key, m->ts.version);
 	if ((m->id & WIRE_OP_NONE) != WIRE_OP_NONE)
-		call(s, e, BY_OP, coordinator, m->id);
+		index_span(s, e, BY_OP, coordinator, m->id);
 }
 
 static void on_raft(struct spans *s, const struct packet *p, const struct raft_message *m)
 {
 	uint16_t shard = p->header.shard;
 	bool acks = (m->type == RAFT_APPEND_ACK || m->type == RAFT_HEARTBEAT_ACK) && m->flags == 0;
-	uint8_t what = (uint8_t)((acks ? SPAN_ACK_SENT : SPAN_COMMIT_SENT) + p->came);
+	uint8_t what = (uint8_t)((acks ? SPAN_ACK_SENT : SPAN_COMMIT_SENT) + p->received);
 	struct wire_message update;
 
 	if (replica_carried(m, &update)) {
-		struct open_span *e = update_of(s, &update, !p->came);
+		struct open_span *e = update_of(s, &update, !p->received);
 
 		if (m->type != RAFT_APPEND) {
-			step(s, e, p->came ? SPAN_TAKEN : SPAN_PASSED, p->peer);
+			step(s, e, p->received ? SPAN_TAKEN : SPAN_PASSED, p->peer);
 		} else if (e) {
-			carried(s, e, p);
-			call(s, e, BY_INDEX, shard, m->entry.index);
+			record_transfer(s, e, p);
+			index_span(s, e, BY_INDEX, shard, m->entry.index);
 		}
 	}
 	if (acks || m->type == RAFT_APPEND || m->type == RAFT_HEARTBEAT)
-		steps(s, BY_INDEX, shard, &s->said[shard][p->peer][what - SPAN_ACK_SENT],
+		steps(s, BY_INDEX, shard, &s->raft_index[shard][p->peer][what - SPAN_ACK_SENT],
 		      acks ? m->index : m->commit, (struct span_step) { 0, what, p->peer });
 }
 
@@ -382,10 +382,10 @@ static void on_logged(struct spans *s, const struct tap_record *r)
 	e = update_of(s, &m, true);
 	if (!e)
 		return;
-	step(s, e, SPAN_LOGGED, SPAN_NOBODY);
-	call(s, e, BY_RECORD, s->from.worker, r->value);
+	step(s, e, SPAN_LOGGED, SPAN_NO_PEER);
+	index_span(s, e, BY_RECORD, s->from.worker, r->value);
 	if (u->index != 0)
-		call(s, e, BY_INDEX, u->shard, u->index);
+		index_span(s, e, BY_INDEX, u->shard, u->index);
 }
 
 static void on_frame(struct spans *s, const struct tap_record *r, struct packet *p)
@@ -401,9 +401,9 @@ static void on_frame(struct spans *s, const struct tap_record *r, struct packet 
 		else if (packet_is_request(&m))
 			on_request(s, r, p->header.session, &m);
 		else if (m.type == WIRE_RESULT)
-			on_answer(s, p->header.session, &m);
+			on_response(s, p->header.session, &m);
 		else if (m.type == WIRE_OPENED && m.value_bytes == WIRE_OPEN_BYTES)
-			learn(s, load_u64(m.value), m.id);
+			remember_session(s, load_u64(m.value), m.id);
 	}
 }
 
@@ -418,10 +418,10 @@ void spans_add(struct spans *s, const struct spans_source *from, const struct ta
 		on_logged(s, r);
 	else if (r->kind == TAP_SUBMITTED)
 		steps(s, BY_RECORD, w, &s->submitted[w], r->value,
-		      (struct span_step) { 0, SPAN_SUBMITTED, SPAN_NOBODY });
+		      (struct span_step) { 0, SPAN_SUBMITTED, SPAN_NO_PEER });
 	else if (r->kind == TAP_DURABLE)
 		steps(s, BY_RECORD, w, &s->durable[w], r->value,
-		      (struct span_step) { 0, SPAN_DURABLE, SPAN_NOBODY });
+		      (struct span_step) { 0, SPAN_DURABLE, SPAN_NO_PEER });
 	else if (packet_open(r, &s->owner, &p))
 		on_frame(s, r, &p);
 }
@@ -445,22 +445,22 @@ static json_t *request_json(const struct open_span *e, uint64_t unix_ns)
 
 	json_object_update_new(o, json_pack("{s:s, s:o, s:o, s:I, s:s?}", "op",
 					    latency_op_name(latency_op_of((enum wire_type)e->type)),
-					    "key", words_key(e->key, e->key_bytes), "program",
-					    words_address(e->ip, e->port), "unix_us",
+					    "key", display_key(e->key, e->key_bytes), "program",
+					    display_address(e->ip, e->port), "unix_us",
 					    (json_int_t)(unix_ns / 1000), "status",
 					    e->done ? status_name((enum status)e->status) : NULL));
 	return o;
 }
 
-json_t *spans_tell(struct spans *s, uint64_t now_ns, uint64_t unix_ns)
+json_t *spans_report(struct spans *s, uint64_t now_ns, uint64_t unix_ns)
 {
 	json_t *requests = json_array(), *parts = json_array();
 
 	s->at_ns = now_ns;
 	for (struct open_span *e = s->pool; e < s->pool + POOL; e++)
 		retire(s, e);
-	cut(&s->requests);
-	cut(&s->parts);
+	trim(&s->requests);
+	trim(&s->parts);
 	for (uint32_t i = 0; i < s->requests.count; i++) {
 		const struct open_span *e = &s->requests.list[i];
 

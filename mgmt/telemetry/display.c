@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/watch/words.h"
+#include "mgmt/telemetry/display.h"
 
 #include <stdio.h>
 
 #include "mgmt/common/config.h"
 
 /* Format n with three significant digits. Each unit is 1000 times the previous one. */
-static const char *three_digits(uint64_t n, const char *const *units, char out[WORDS_BYTES])
+static const char *three_digits(uint64_t n, const char *const *units, char out[DISPLAY_BYTES])
 {
 	double x = (double)n;
 	int decimals;
@@ -14,18 +14,18 @@ static const char *three_digits(uint64_t n, const char *const *units, char out[W
 	for (; x >= 999.5 && units[1]; units++)
 		x /= 1000;
 	decimals = n < 1000 || x >= 99.95 ? 0 : x >= 9.995 ? 1 : 2;
-	snprintf(out, WORDS_BYTES, "%.*f%s", decimals, x, *units);
+	snprintf(out, DISPLAY_BYTES, "%.*f%s", decimals, x, *units);
 	return out;
 }
 
-const char *words_time(uint64_t us, char out[WORDS_BYTES])
+const char *display_time(uint64_t us, char out[DISPLAY_BYTES])
 {
 	static const char *const units[] = { "us", "ms", "s", NULL };
 
 	return three_digits(us, units, out);
 }
 
-const char *words_count(uint64_t n, char out[WORDS_BYTES])
+const char *display_count(uint64_t n, char out[DISPLAY_BYTES])
 {
 	static const char *const units[] = { "", "k", "M", "G", "T", NULL };
 
@@ -33,35 +33,35 @@ const char *words_count(uint64_t n, char out[WORDS_BYTES])
 }
 
 /* Escape a key. If `high` is set, keep non-ASCII bytes and return NULL for invalid UTF-8. */
-static json_t *spell(const uint8_t *key, uint32_t bytes, bool high)
+static json_t *escape_key(const uint8_t *key, uint32_t bytes, bool high)
 {
-	char text[4 * WORDS_KEY_BYTES + 4];
+	char text[4 * DISPLAY_KEY_BYTES + 4];
 	size_t n = 0;
 
-	for (uint32_t i = 0; i < bytes && i < WORDS_KEY_BYTES; i++) {
+	for (uint32_t i = 0; i < bytes && i < DISPLAY_KEY_BYTES; i++) {
 		bool plain = key[i] >= ' ' && key[i] != 0x7f && (key[i] < 0x80 || high);
 
 		n += (size_t)snprintf(text + n, sizeof(text) - n, plain ? "%c" : "\\x%02x", key[i]);
 	}
-	snprintf(text + n, sizeof(text) - n, "%s", bytes > WORDS_KEY_BYTES ? "..." : "");
+	snprintf(text + n, sizeof(text) - n, "%s", bytes > DISPLAY_KEY_BYTES ? "..." : "");
 	return json_string(text);
 }
 
-json_t *words_key(const uint8_t *key, uint32_t bytes)
+json_t *display_key(const uint8_t *key, uint32_t bytes)
 {
-	json_t *text = spell(key, bytes, true);
+	json_t *text = escape_key(key, bytes, true);
 
-	return text ? text : spell(key, bytes, false);
+	return text ? text : escape_key(key, bytes, false);
 }
 
-json_t *words_address(uint32_t ip, uint16_t port)
+json_t *display_address(uint32_t ip, uint16_t port)
 {
 	char text[16];
 
 	return json_sprintf("%s:%u", config_ip_text(ip, text), port);
 }
 
-static bool begins_with_one(const char *text, const char *const *words)
+static bool has_any_prefix(const char *text, const char *const *words)
 {
 	for (; *words; words++)
 		if (strncmp(text, *words, strlen(*words)) == 0)
@@ -69,7 +69,7 @@ static bool begins_with_one(const char *text, const char *const *words)
 	return false;
 }
 
-const char *words_discreet(const char *text, char out[WORDS_DISCREET_BYTES])
+const char *display_redacted(const char *text, char out[DISPLAY_REDACTED_BYTES])
 {
 	static const char *const about_nodes[] = { "member ", "leader ", "cluster ", "node ",
 						   NULL };
@@ -78,11 +78,11 @@ const char *words_discreet(const char *text, char out[WORDS_DISCREET_BYTES])
 	const char *colon = strstr(text, ": "), *command = colon ? colon + 2 : "";
 	size_t kept = strspn(command, letters);
 
-	if (begins_with_one(command, about_nodes))
+	if (has_any_prefix(command, about_nodes))
 		kept = strcspn(command, "\"\n");
-	else if (begins_with_one(command, groups))
+	else if (has_any_prefix(command, groups))
 		kept += 1 + strspn(command + kept + 1, letters);
-	snprintf(out, WORDS_DISCREET_BYTES, "somebody: %.*s%s", (int)min_u64(kept, 150), command,
+	snprintf(out, DISPLAY_REDACTED_BYTES, "somebody: %.*s%s", (int)min_u64(kept, 150), command,
 		 command[kept] == ' ' ? " ..." : "");
 	return out;
 }

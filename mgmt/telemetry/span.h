@@ -3,15 +3,15 @@
  * A span records the steps that one node performed for one request. cairnd builds spans from the
  * tap (spans.h), and `cairnctl trace` merges them across nodes (timeline.h).
  */
-#ifndef CAIRN_MGMT_WATCH_SPAN_H
-#define CAIRN_MGMT_WATCH_SPAN_H
+#ifndef CAIRN_MGMT_TELEMETRY_SPAN_H
+#define CAIRN_MGMT_TELEMETRY_SPAN_H
 
 #include <jansson.h>
 
 #include "replication/core/types.h"
 
 #define SPAN_STEPS_MAX 40u
-#define SPAN_NOBODY    0xffu
+#define SPAN_NO_PEER   0xffu
 
 /*
  * Step, JSON name and display text, which precedes the peer's name. Each send step must be directly
@@ -45,7 +45,7 @@ enum span_what {
 struct span_step {
 	uint32_t us; /* since the first step */
 	uint8_t what;
-	uint8_t peer; /* or SPAN_NOBODY */
+	uint8_t peer; /* or SPAN_NO_PEER */
 };
 
 struct span {
@@ -56,7 +56,7 @@ struct span {
 	struct span_step step[SPAN_STEPS_MAX];
 };
 
-/* The time of a step, or -1 if it did not occur. SPAN_NOBODY matches any peer. */
+/* The time of a step, or -1 if it did not occur. SPAN_NO_PEER matches any peer. */
 int64_t span_at(const struct span *s, enum span_what what, uint8_t peer);
 
 const char *span_what_name(enum span_what what);

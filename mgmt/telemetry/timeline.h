@@ -4,11 +4,11 @@
  * aligned by assuming equal network delay in both directions. The result therefore does not depend
  * on clock offsets, and no frame arrives before it was sent.
  */
-#ifndef CAIRN_MGMT_WATCH_TIMELINE_H
-#define CAIRN_MGMT_WATCH_TIMELINE_H
+#ifndef CAIRN_MGMT_TELEMETRY_TIMELINE_H
+#define CAIRN_MGMT_TELEMETRY_TIMELINE_H
 
-#include "mgmt/watch/slow.h"
-#include "mgmt/watch/span.h"
+#include "mgmt/telemetry/slow.h"
+#include "mgmt/telemetry/span.h"
 
 enum timeline_cause {
 	TIMELINE_QUEUE,	    /* waiting for earlier requests, free space, a leader or a lease */

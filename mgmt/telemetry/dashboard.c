@@ -2,12 +2,12 @@
 /* The Grafana dashboard: one row per metric group, and one panel per metric with a title. */
 #include <string.h>
 
-#include "mgmt/watch/metrics.h"
+#include "mgmt/telemetry/metrics.h"
 
-#define COLUMNS 3
-#define WIDTH	8 /* of Grafana's 24 grid columns */
-#define HEIGHT	7
-#define CHOSEN	"{job=\"$job\", instance=~\"$instance\"}"
+#define COLUMNS	 3
+#define WIDTH	 8 /* of Grafana's 24 grid columns */
+#define HEIGHT	 7
+#define SELECTOR "{job=\"$job\", instance=~\"$instance\"}"
 
 static json_t *source(void)
 {
@@ -21,11 +21,11 @@ static json_t *query_of(const struct metric *m)
 	if (m->type == METRIC_HISTOGRAM)
 		return json_sprintf(
 			"histogram_quantile($quantile, sum by (le, instance%s%s) "
-			"(rate(%s_bucket" CHOSEN "[$__rate_interval])))",
+			"(rate(%s_bucket" SELECTOR "[$__rate_interval])))",
 			comma, m->labels, m->name);
 	if (m->type == METRIC_COUNTER)
-		return json_sprintf("rate(%s" CHOSEN "[$__rate_interval])", m->name);
-	return json_sprintf("%s" CHOSEN "%s", m->name, *m->labels ? " > 0" : "");
+		return json_sprintf("rate(%s" SELECTOR "[$__rate_interval])", m->name);
+	return json_sprintf("%s" SELECTOR "%s", m->name, *m->labels ? " > 0" : "");
 }
 
 /* Build a legend template such as "{{instance}} {{op}}". */
@@ -53,7 +53,7 @@ static const char *unit_of(const struct metric *m)
 	return m->type == METRIC_COUNTER ? "ops" : "short";
 }
 
-static json_t *place(int x, int y, int width, int height)
+static json_t *grid_position(int x, int y, int width, int height)
 {
 	return json_pack("{s:i, s:i, s:i, s:i}", "x", x, "y", y, "w", width, "h", height);
 }
@@ -65,9 +65,9 @@ static json_t *panel_of(const struct metric *m, int x, int y)
 			 json_sprintf("%s%s", m->panel,
 				      m->type == METRIC_HISTOGRAM ? ", quantile $quantile" : ""),
 			 "description", m->help, "datasource", source(), "gridPos",
-			 place(x, y, WIDTH, HEIGHT), "fieldConfig", "defaults", "unit", unit_of(m),
-			 "min", 0, "targets", "refId", "A", "expr", query_of(m), "legendFormat",
-			 legend_of(m));
+			 grid_position(x, y, WIDTH, HEIGHT), "fieldConfig", "defaults", "unit",
+			 unit_of(m), "min", 0, "targets", "refId", "A", "expr", query_of(m),
+			 "legendFormat", legend_of(m));
 }
 
 static json_t *panels(void)
@@ -82,9 +82,10 @@ static json_t *panels(void)
 			y += HEIGHT;
 		}
 		if (m->group)
-			json_array_append_new(list, json_pack("{s:s, s:s, s:o}", "type", "row",
-							      "title", m->group, "gridPos",
-							      place(0, y++, COLUMNS * WIDTH, 1)));
+			json_array_append_new(list,
+					      json_pack("{s:s, s:s, s:o}", "type", "row", "title",
+							m->group, "gridPos",
+							grid_position(0, y++, COLUMNS * WIDTH, 1)));
 		if (m->panel)
 			json_array_append_new(list, panel_of(m, WIDTH * column++, y));
 	}
@@ -93,7 +94,7 @@ static json_t *panels(void)
 	return list;
 }
 
-static json_t *choice(const char *name, const char *query, int many)
+static json_t *query_variable(const char *name, const char *query, int many)
 {
 	return json_pack("{s:s, s:s, s:o, s:s, s:i, s:b, s:b}", "name", name, "type", "query",
 			 "datasource", source(), "query", query, "refresh", 2, "multi", many,
@@ -102,15 +103,17 @@ static json_t *choice(const char *name, const char *query, int many)
 
 json_t *dashboard_json(void)
 {
-	json_t *choices = json_pack(
+	json_t *variables = json_pack(
 		"[{s:s, s:s, s:s}, o, o, {s:s, s:s, s:s, s:{s:s, s:s}}]", "name", "source", "type",
 		"datasource", "query", "prometheus",
-		choice("job", "label_values(cairn_node_info, job)", 0),
-		choice("instance", "label_values(cairn_node_info{job=\"$job\"}, instance)", 1),
+		query_variable("job", "label_values(cairn_node_info, job)", 0),
+		query_variable("instance", "label_values(cairn_node_info{job=\"$job\"}, instance)",
+			       1),
 		"name", "quantile", "type", "custom", "query", "0.5,0.9,0.99", "current", "text",
 		"0.99", "value", "0.99");
 
 	return json_pack("{s:s, s:s, s:i, s:s, s:{s:s, s:s}, s:{s:o}, s:o}", "title", "Cairn",
 			 "uid", "cairn", "schemaVersion", 36, "refresh", "10s", "time", "from",
-			 "now-1h", "to", "now", "templating", "list", choices, "panels", panels());
+			 "now-1h", "to", "now", "templating", "list", variables, "panels",
+			 panels());
 }

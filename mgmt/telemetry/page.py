@@ -8,7 +8,7 @@ def main(page: str, output: str) -> None:
     with open(page, "rb") as f:
         lines = [",".join(map(str, line)) + ",\n" for line in f]
     with open(output, "w", encoding="ascii") as out:
-        out.write('#include "mgmt/watch/page.h"\n\nconst unsigned char page_html[] = {\n')
+        out.write('#include "mgmt/telemetry/page.h"\n\nconst unsigned char page_html[] = {\n')
         out.writelines(lines)
         out.write("};\nconst size_t page_bytes = sizeof(page_html);\n")
 

@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/log_keep.h"
+#include "mgmt/cairnd/log_sync.h"
 
 static char path[64];
 static int journal;
@@ -71,63 +71,63 @@ static int end(void **state)
 /* Of three changes the second and the third come while the journal is at work for the first. */
 static void only_what_was_asked_for(void **state)
 {
-	struct log_keep keep;
+	struct log_sync keep;
 
 	(void)state;
-	log_keep_init(&keep, path);
-	uint32_t one = log_keep_ask(&keep);
+	log_sync_init(&keep, path);
+	uint32_t one = log_sync_request(&keep);
 	int first = hears();
-	uint32_t two = log_keep_ask(&keep), three = log_keep_ask(&keep);
+	uint32_t two = log_sync_request(&keep), three = log_sync_request(&keep);
 
 	assert_int_equal(hears(), -1);
-	assert_false(log_keep_done(&keep, one));
+	assert_false(log_sync_done(&keep, one));
 	assert_int_equal(send(first, "{}", 2, 0), 2);
-	assert_false(log_keep_done(&keep, one)); /* not all of the answer */
+	assert_false(log_sync_done(&keep, one)); /* not all of the answer */
 	assert_int_equal(send(first, "", 1, 0), 1);
-	assert_true(log_keep_done(&keep, one));
-	assert_false(log_keep_done(&keep, two));
+	assert_true(log_sync_done(&keep, one));
+	assert_false(log_sync_done(&keep, two));
 	close(first);
 
 	int second = hears();
-	assert_false(log_keep_done(&keep, three));
+	assert_false(log_sync_done(&keep, three));
 	assert_int_equal(send(second, "{}", 3, 0), 3);
-	assert_true(log_keep_done(&keep, three));
-	assert_true(log_keep_done(&keep, two));
+	assert_true(log_sync_done(&keep, three));
+	assert_true(log_sync_done(&keep, two));
 	assert_int_equal(hears(), -1);
 	close(second);
 }
 
 static void a_journal_that_restarts(void **state)
 {
-	struct log_keep keep;
+	struct log_sync keep;
 
 	(void)state;
-	log_keep_init(&keep, path);
-	uint32_t one = log_keep_ask(&keep);
+	log_sync_init(&keep, path);
+	uint32_t one = log_sync_request(&keep);
 
 	close(hears());
-	assert_false(log_keep_done(&keep, one));
+	assert_false(log_sync_done(&keep, one));
 	int again = hears();
 	assert_int_equal(send(again, "{}", 3, 0), 3);
-	assert_true(log_keep_done(&keep, one));
+	assert_true(log_sync_done(&keep, one));
 	close(again);
-	log_keep_ask(&keep);
+	log_sync_request(&keep);
 	close(hears());
 	close(journal);
-	assert_true(log_keep_done(&keep, 2)); /* nobody is there, so nobody can say */
-	assert_true(log_keep_done(&keep, log_keep_ask(&keep)));
+	assert_true(log_sync_done(&keep, 2)); /* nobody is there, so nobody can say */
+	assert_true(log_sync_done(&keep, log_sync_request(&keep)));
 	listen_here();
 }
 
 /* A file, as in a lab, or a stream that was left behind: the journal is not asked. */
 static void another_log(void **state)
 {
-	struct log_keep keep;
+	struct log_sync keep;
 
 	(void)state;
 	setenv("JOURNAL_STREAM", "1:2", 1);
-	log_keep_init(&keep, path);
-	assert_true(log_keep_done(&keep, log_keep_ask(&keep)));
+	log_sync_init(&keep, path);
+	assert_true(log_sync_done(&keep, log_sync_request(&keep)));
 	assert_int_equal(hears(), -1);
 }
 

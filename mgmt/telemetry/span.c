@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/watch/span.h"
+#include "mgmt/telemetry/span.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -25,7 +25,7 @@ const char *span_what_text(enum span_what what)
 int64_t span_at(const struct span *s, enum span_what what, uint8_t peer)
 {
 	for (uint32_t i = 0; i < s->step_count; i++)
-		if (s->step[i].what == what && (peer == SPAN_NOBODY || s->step[i].peer == peer))
+		if (s->step[i].what == what && (peer == SPAN_NO_PEER || s->step[i].peer == peer))
 			return s->step[i].us;
 	return -1;
 }
@@ -38,7 +38,7 @@ json_t *span_json(const struct span *s)
 		json_array_append_new(
 			steps,
 			json_pack("[I, s, o]", (json_int_t)t->us, whats[t->what].name,
-				  t->peer == SPAN_NOBODY ? json_null() : json_integer(t->peer)));
+				  t->peer == SPAN_NO_PEER ? json_null() : json_integer(t->peer)));
 	return json_pack("{s:o, s:o, s:I, s:I, s:o}", "client",
 			 json_sprintf("%" PRIu64, s->request_id.client), "request",
 			 json_sprintf("%" PRIu64, s->request_id.request), "us", (json_int_t)s->us,
@@ -56,11 +56,11 @@ static void read_step(const json_t *step, struct span *s)
 {
 	const char *name = json_string_value(json_array_get(step, 1));
 	const json_t *peer = json_array_get(step, 2);
-	uint64_t node = json_is_integer(peer) ? (uint64_t)json_integer_value(peer) : SPAN_NOBODY;
+	uint64_t node = json_is_integer(peer) ? (uint64_t)json_integer_value(peer) : SPAN_NO_PEER;
 
 	for (uint8_t what = 0; name && what < SPAN_WHAT_COUNT; what++)
 		if (strcmp(name, whats[what].name) == 0 && s->step_count < SPAN_STEPS_MAX &&
-		    (what <= SPAN_RESENT ? node < NODES_MAX : node == SPAN_NOBODY))
+		    (what <= SPAN_RESENT ? node < NODES_MAX : node == SPAN_NO_PEER))
 			s->step[s->step_count++] = (struct span_step) {
 				(uint32_t)json_integer_value(json_array_get(step, 0)), what,
 				(uint8_t)node

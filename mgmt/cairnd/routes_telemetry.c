@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/cairnd/routes_watch.h"
+#include "mgmt/cairnd/routes_telemetry.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 
 #include "mgmt/cairnd/api_priv.h"
 #include "mgmt/cairnd/region.h"
-#include "mgmt/watch/page.h"
+#include "mgmt/telemetry/page.h"
 
 #define OPENMETRICS "application/openmetrics-text"
-#define RECENT_NS   500000000ull
+#define CACHE_NS    500000000ull
 
 /* Prometheus requests OpenMetrics. Other clients get the text format, which promtool needs. */
-static bool wants_open(const struct http_request *request)
+static bool wants_openmetrics(const struct http_request *request)
 {
 	const char *accept = http_header(request, "Accept");
 
@@ -28,10 +28,10 @@ static struct http_body copy_of(const char *type, const void *text, size_t bytes
 	return (struct http_body) { .type = type, .text = copy, .bytes = bytes };
 }
 
-unsigned routes_watch_metrics(struct daemon *d, const struct http_request *request,
-			      struct http_body *body)
+unsigned routes_telemetry_metrics(struct daemon *d, const struct http_request *request,
+				  struct http_body *body)
 {
-	bool open = wants_open(request);
+	bool open = wants_openmetrics(request);
 	bool timed = region_read_latency(&d->config, d->supervisor.pid, &d->latency);
 	FILE *out = open_memstream(&body->text, &body->bytes);
 	struct api_view view;
@@ -46,24 +46,24 @@ unsigned routes_watch_metrics(struct daemon *d, const struct http_request *reque
 }
 
 /* Bound the cost of scraping by rendering each format at most twice per second. */
-unsigned routes_watch_recent(struct daemon *d, const struct http_request *request,
-			     struct http_body *body)
+unsigned routes_telemetry_cached(struct daemon *d, const struct http_request *request,
+				 struct http_body *body)
 {
-	bool open = wants_open(request);
-	struct http_body *kept = &d->scraped[open].body;
+	bool open = wants_openmetrics(request);
+	struct http_body *cached = &d->scraped[open].body;
 	uint64_t now = daemon_now_ns();
 
 	if (now >= d->scraped[open].until_ns) {
-		free(kept->text);
-		routes_watch_metrics(d, request, kept);
-		d->scraped[open].until_ns = now + RECENT_NS;
+		free(cached->text);
+		routes_telemetry_metrics(d, request, cached);
+		d->scraped[open].until_ns = now + CACHE_NS;
 	}
-	*body = copy_of(kept->type, kept->text, kept->bytes);
+	*body = copy_of(cached->type, cached->text, cached->bytes);
 	return 200;
 }
 
-unsigned routes_watch_page(struct daemon *d, const struct http_request *request,
-			   struct http_body *body)
+unsigned routes_telemetry_page(struct daemon *d, const struct http_request *request,
+			       struct http_body *body)
 {
 	(void)d;
 	(void)request;
@@ -82,45 +82,45 @@ static uint64_t number_of(const struct http_request *request, const char *name, 
 								 : UINT64_MAX;
 }
 
-static unsigned overview(struct daemon *d, const struct http_request *request, bool discreet,
+static unsigned overview(struct daemon *d, const struct http_request *request, bool redacted,
 			 struct http_body *body)
 {
 	struct api_view view;
 
 	daemon_look(d, &view);
 	body->json =
-		api_overview(&view, &d->service.events, number_of(request, "after", 0), discreet);
+		api_overview(&view, &d->service.events, number_of(request, "after", 0), redacted);
 	body->compact = true;
 	return 200;
 }
 
-unsigned routes_watch_overview(struct daemon *d, const struct http_request *request,
-			       struct http_body *body)
+unsigned routes_telemetry_overview(struct daemon *d, const struct http_request *request,
+				   struct http_body *body)
 {
 	return overview(d, request, false, body);
 }
 
-unsigned routes_watch_discreet(struct daemon *d, const struct http_request *request,
-			       struct http_body *body)
+unsigned routes_telemetry_redacted(struct daemon *d, const struct http_request *request,
+				   struct http_body *body)
 {
 	return overview(d, request, true, body);
 }
 
 /* Respond with `json`, or with the problem if `json` is NULL. */
-static unsigned answer(json_t *json, const struct problem *p, struct http_body *body)
+static unsigned respond(json_t *json, const struct problem *p, struct http_body *body)
 {
 	body->json = json ? json : api_error(p);
 	body->compact = json != NULL;
 	return json ? 200 : p->id == PROBLEM_API_ARGUMENT ? 400 : 409;
 }
 
-unsigned routes_watch_top(struct daemon *d, const struct http_request *request,
-			  struct http_body *body)
+unsigned routes_telemetry_top(struct daemon *d, const struct http_request *request,
+			      struct http_body *body)
 {
 	struct problem p;
 
 	(void)request;
-	return answer(capture_top(&d->capture, daemon_now_ns(), &p), &p, body);
+	return respond(capture_top(&d->capture, daemon_now_ns(), &p), &p, body);
 }
 
 static bool read_key(const char *hex, struct spans_filter *f)
@@ -155,14 +155,14 @@ static json_t *begin_trace(struct daemon *d, const struct http_request *request,
 	return json;
 }
 
-unsigned routes_watch_trace(struct daemon *d, const struct http_request *request,
-			    struct http_body *body)
+unsigned routes_telemetry_trace(struct daemon *d, const struct http_request *request,
+				struct http_body *body)
 {
 	struct problem p;
 
 	if (!http_argument(request, "end"))
-		return answer(begin_trace(d, request, &p), &p, body);
-	return answer(capture_trace_end(&d->capture, number_of(request, "end", 0), daemon_now_ns(),
-					daemon_unix_ns(), &p),
-		      &p, body);
+		return respond(begin_trace(d, request, &p), &p, body);
+	return respond(capture_trace_end(&d->capture, number_of(request, "end", 0), daemon_now_ns(),
+					 daemon_unix_ns(), &p),
+		       &p, body);
 }

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/watch/busiest.h"
+#include "mgmt/telemetry/busiest.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "mgmt/watch/words.h"
+#include "mgmt/telemetry/display.h"
 #include "replication/core/crc.h"
 
-#define WAYS	   8u /* associativity of the hash tables */
-#define TALLY_SETS 1024u
-#define OPEN_SETS  8192u
-#define FORGET_NS  3000000000ull /* a client that is still waiting retries sooner */
+#define WAYS		  8u /* associativity of the hash tables */
+#define TALLY_SETS	  1024u
+#define OPEN_SETS	  8192u
+#define REQUEST_EXPIRY_NS 3000000000ull /* a client that is still waiting retries sooner */
 
 /*
  * Counters for one client or key. When a set is full, each miss reduces the weight of its lightest
@@ -21,7 +21,7 @@ struct tally {
 	uint64_t strength;
 	uint64_t requests, writes, bytes, oldest_us;
 	uint32_t name_bytes;
-	uint8_t name[WORDS_KEY_BYTES];
+	uint8_t name[DISPLAY_KEY_BYTES];
 };
 
 struct open_request {
@@ -31,7 +31,7 @@ struct open_request {
 
 struct busiest {
 	struct packet_owner owner;
-	struct tally programs[TALLY_SETS * WAYS], keys[TALLY_SETS * WAYS];
+	struct tally clients[TALLY_SETS * WAYS], keys[TALLY_SETS * WAYS];
 	struct open_request open[OPEN_SETS * WAYS];
 };
 
@@ -68,9 +68,9 @@ static struct tally *tally_of(struct tally *table, const uint8_t *name, uint32_t
 	return weakest;
 }
 
-static struct tally *program_of(struct busiest *b, uint64_t address, uint64_t weight)
+static struct tally *client_tally(struct busiest *b, uint64_t address, uint64_t weight)
 {
-	return tally_of(b->programs, (const uint8_t *)&address, sizeof(address), weight);
+	return tally_of(b->clients, (const uint8_t *)&address, sizeof(address), weight);
 }
 
 /* Return the request's slot, or the least recently seen slot in its set. */
@@ -102,7 +102,7 @@ void busiest_add(struct busiest *b, const struct tap_record *r)
 {
 	uint64_t address = (uint64_t)r->ip << 16 | r->port, requests = 0;
 	struct wire_message m;
-	struct tally *program;
+	struct tally *client;
 	struct packet p;
 
 	if (!packet_open(r, &b->owner, &p) ||
@@ -122,11 +122,11 @@ void busiest_add(struct busiest *b, const struct tap_record *r)
 		count_key(b, &m);
 		requests++;
 	}
-	program = program_of(b, address, 1 + requests);
-	if (!program)
+	client = client_tally(b, address, 1 + requests);
+	if (!client)
 		return;
-	program->requests += requests;
-	program->bytes += r->bytes;
+	client->requests += requests;
+	client->bytes += r->bytes;
 }
 
 void busiest_gap(struct busiest *b)
@@ -134,21 +134,21 @@ void busiest_gap(struct busiest *b)
 	memset(b->open, 0, sizeof(b->open));
 }
 
-static void note_oldest(struct busiest *b, uint64_t now_ns)
+static void update_oldest(struct busiest *b, uint64_t now_ns)
 {
 	for (struct open_request *o = b->open; o < b->open + ARRAY_LEN(b->open); o++) {
-		struct tally *program;
+		struct tally *client;
 
 		if (o->hash == 0)
 			continue;
-		if (o->last_ns + FORGET_NS < now_ns) {
+		if (o->last_ns + REQUEST_EXPIRY_NS < now_ns) {
 			*o = (struct open_request) { 0 };
 			continue;
 		}
-		program = program_of(b, o->address, 1);
-		if (program)
-			program->oldest_us = max_u64(
-				program->oldest_us, (now_ns - min_u64(o->first_ns, now_ns)) / 1000);
+		client = client_tally(b, o->address, 1);
+		if (client)
+			client->oldest_us = max_u64(client->oldest_us,
+						    (now_ns - min_u64(o->first_ns, now_ns)) / 1000);
 	}
 }
 
@@ -159,11 +159,11 @@ static struct tally *take(struct tally *table, bool waiting)
 	uint64_t most = 0;
 
 	for (struct tally *t = table; t < table + TALLY_SETS * WAYS; t++) {
-		uint64_t much = waiting ? t->oldest_us : t->requests;
+		uint64_t score = waiting ? t->oldest_us : t->requests;
 
-		if (t->strength != 0 && much > most) {
+		if (t->strength != 0 && score > most) {
 			best = t;
-			most = much;
+			most = score;
 		}
 	}
 	if (best)
@@ -176,32 +176,32 @@ static json_int_t rate(uint64_t count, double per_second)
 	return (json_int_t)((double)count * per_second + 0.5);
 }
 
-static json_t *program_json(const struct tally *t, double per_second)
+static json_t *client_json(const struct tally *t, double per_second)
 {
 	uint64_t address = load_u64(t->name);
 
 	return json_pack("{s:o, s:I, s:I, s:I}", "address",
-			 words_address((uint32_t)(address >> 16), (uint16_t)address), "requests_s",
-			 rate(t->requests, per_second), "bytes_s", rate(t->bytes, per_second),
-			 "oldest_us", (json_int_t)t->oldest_us);
+			 display_address((uint32_t)(address >> 16), (uint16_t)address),
+			 "requests_s", rate(t->requests, per_second), "bytes_s",
+			 rate(t->bytes, per_second), "oldest_us", (json_int_t)t->oldest_us);
 }
 
-json_t *busiest_tell(struct busiest *b, uint64_t now_ns, double per_second)
+json_t *busiest_report(struct busiest *b, uint64_t now_ns, double per_second)
 {
-	json_t *programs = json_array(), *keys = json_array();
+	json_t *clients = json_array(), *keys = json_array();
 	const struct tally *t;
 
-	note_oldest(b, now_ns);
+	update_oldest(b, now_ns);
 	for (int waiting = 0; waiting < 2; waiting++)
-		for (uint32_t i = 0; i < BUSIEST_TOLD && (t = take(b->programs, waiting)); i++)
-			json_array_append_new(programs, program_json(t, per_second));
-	for (uint32_t i = 0; i < BUSIEST_TOLD && (t = take(b->keys, false)); i++)
+		for (uint32_t i = 0; i < BUSIEST_REPORTED && (t = take(b->clients, waiting)); i++)
+			json_array_append_new(clients, client_json(t, per_second));
+	for (uint32_t i = 0; i < BUSIEST_REPORTED && (t = take(b->keys, false)); i++)
 		json_array_append_new(keys, json_pack("{s:o, s:o, s:I, s:I}", "hash",
 						      json_sprintf("%016" PRIx64, t->hash), "key",
-						      words_key(t->name, t->name_bytes),
+						      display_key(t->name, t->name_bytes),
 						      "requests_s", rate(t->requests, per_second),
 						      "writes_s", rate(t->writes, per_second)));
-	memset(b->programs, 0, sizeof(b->programs));
+	memset(b->clients, 0, sizeof(b->clients));
 	memset(b->keys, 0, sizeof(b->keys));
-	return json_pack("{s:o, s:o}", "programs", programs, "keys", keys);
+	return json_pack("{s:o, s:o}", "programs", clients, "keys", keys);
 }

@@ -6,8 +6,8 @@
  * A metric with an etcd equivalent uses etcd's name with the prefix cairn_, unless that name refers
  * to a component that only etcd has. Label values are constants or node names, never client data.
  */
-#ifndef CAIRN_MGMT_WATCH_METRICS_H
-#define CAIRN_MGMT_WATCH_METRICS_H
+#ifndef CAIRN_MGMT_TELEMETRY_METRICS_H
+#define CAIRN_MGMT_TELEMETRY_METRICS_H
 
 #include <jansson.h>
 #include <stdio.h>
@@ -35,9 +35,9 @@ struct alert {
 	const char *name; /* NULL ends the table */
 	const char *metric;
 	const char *rule; /* PromQL, with @ for the metric */
-	const char *lasting, *severity;
+	const char *duration, *severity;
 	const char *summary; /* may use Prometheus label templates */
-	const char *cure;
+	const char *fix;
 };
 
 extern const struct alert alerts[];

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/watch/metrics.h"
+#include "mgmt/telemetry/metrics.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The status page, page.html, embedded in cairnd. */
-#ifndef CAIRN_MGMT_WATCH_PAGE_H
-#define CAIRN_MGMT_WATCH_PAGE_H
+#ifndef CAIRN_MGMT_TELEMETRY_PAGE_H
+#define CAIRN_MGMT_TELEMETRY_PAGE_H
 
 #include <stddef.h>
 
