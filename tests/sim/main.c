@@ -123,8 +123,8 @@ static uint64_t number(const char *name, const char *text, uint64_t low, uint64_
 	errno = 0;
 	n = strtoull(text, &end, 10);
 	if (errno != 0 || end == text || *end != '\0' || *text == '-' || n < low || n > high) {
-		fprintf(stderr, "cairn-sim: --%s %s: give a number from %llu to %llu\n", name, text,
-			(unsigned long long)low, (unsigned long long)high);
+		fprintf(stderr, "cairn-sim: --%s %s: expected a number from %llu to %llu\n", name,
+			text, (unsigned long long)low, (unsigned long long)high);
 		exit(2);
 	}
 	return n;
@@ -285,14 +285,15 @@ static void shrink(struct sim *s, const struct options *o, uint64_t seed)
 		snprintf(note, sizeof(note), "seed %llu: %s", (unsigned long long)seed,
 			 shrunk.violation);
 		rc = script_write(&script, o->output ? o->output : path, note);
-		fprintf(stderr, "seed %llu: %u of %u decisions do it (%u runs, %llu events): %s\n",
+		fprintf(stderr,
+			"seed %llu: %u of %u decisions reproduce it (%u runs, %llu events): %s\n",
 			(unsigned long long)seed, script.count, shrunk.before, shrunk.runs,
 			(unsigned long long)shrunk.events, shrunk.violation);
 		fprintf(stderr, "seed %llu: cairn-sim --replay %s --trace%s%s\n",
 			(unsigned long long)seed, o->output ? o->output : path, rc == 0 ? "" : ": ",
 			rc == 0 ? "" : strerror(-rc));
 	} else {
-		fprintf(stderr, "seed %llu: recorded, it does not fail the same way again\n",
+		fprintf(stderr, "seed %llu: the recorded run does not reproduce the failure\n",
 			(unsigned long long)seed);
 	}
 	script_free(&script);
@@ -462,10 +463,10 @@ static void report(const struct options *o, const struct sim_totals *t, uint64_t
 	printf(", unchanged %llu", (unsigned long long)t->unchanged);
 	printf(", scans %llu (%llu keys)", (unsigned long long)t->scans,
 	       (unsigned long long)t->scanned);
-	printf(", large values %llu, refused for want of room %llu", (unsigned long long)t->large,
+	printf(", large values %llu, refused for lack of space %llu", (unsigned long long)t->large,
 	       (unsigned long long)t->full);
 	if (t->edits != 0)
-		printf(", on keys with deadlines %llu", (unsigned long long)t->edits);
+		printf(", on keys with a TTL %llu", (unsigned long long)t->edits);
 	printf(", undecided %llu", (unsigned long long)t->undecided);
 	printf(", violations %llu, %llu events/s, digest %016llx\n",
 	       (unsigned long long)t->violations,
@@ -509,7 +510,7 @@ static bool all_drawn(const struct options *o, const struct sim_totals *t)
 		return true;
 #define SIM_DISASTER(name)                                                \
 	if (t->disasters.name == 0) {                                     \
-		fputs("cairn-sim: there never was: " #name "\n", stderr); \
+		fputs("cairn-sim: no seed covered: " #name "\n", stderr); \
 		all = false;                                              \
 	}
 	SIM_DISASTERS(SIM_DISASTER)

@@ -197,7 +197,7 @@ void sim_service_copies(struct sim *s)
 			return;
 	if (!v || s->phase == PHASE_DONE || sim_overlap_is_on(s))
 		return;
-	sim_trace(s, "the last member's disk is gone: nothing more to see here");
+	sim_trace(s, "abandoned: the last member's disk is lost");
 	s->abandoned = true;
 	s->phase = PHASE_DONE;
 }
@@ -407,7 +407,7 @@ static void see_wish(struct sim *s, uint8_t node)
 	n->told |= worker_has_forgotten(host(s, node));
 	n->disk_error_ns = min_u64(n->disk_error_ns, s->now_ns + 1 + s->plan.service.spawn_ns);
 	s->fault_due_ns = min_u64(s->fault_due_ns, n->disk_error_ns);
-	sim_trace(s, "node %u wants to start anew, above incarnation %u", node, n->floor);
+	sim_trace(s, "node %u requests a restart above incarnation %u", node, n->floor);
 }
 
 /* see_answer: of an operator's command. */
