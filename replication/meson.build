@@ -14,12 +14,13 @@ replication_lib = static_library('replication', replication_sources, include_dir
 # The remaining files are compiled separately, so that they do not affect inlining above.
 replication_other_sources = files('core/fetch_stream.c', 'core/pieces.c', 'core/raft_wire.c',
   'core/session_copy.c', 'core/session_gaps.c', 'core/squeeze.c',
-  'core/clocks.c', 'core/deadlines.c', 'hermes/join.c', 'hermes/recover.c')
+  'core/clocks.c', 'core/deadlines.c', 'hermes/donor.c', 'hermes/generation.c', 'hermes/join.c',
+  'hermes/reconcile.c', 'hermes/recover.c')
 raft_sources = files('raft/append.c', 'raft/conf.c', 'raft/early.c', 'raft/old_copy.c', 'raft/election.c', 'raft/log.c',
   'raft/raft.c', 'raft/read.c', 'raft/snapshot.c')
 membership_sources = files('membership/command.c', 'membership/copies.c', 'membership/usage.c', 'membership/lease.c',
   'membership/identity.c', 'membership/stall.c', 'membership/log.c', 'membership/membership.c', 'membership/address.c',
-  'membership/plan.c', 'membership/split_brain.c', 'membership/state.c', 'membership/watch.c', 'membership/wire.c')
+  'membership/plan.c', 'membership/restart.c', 'membership/split_brain.c', 'membership/state.c', 'membership/watch.c', 'membership/wire.c')
 raft_shard_sources = files('raft_shard/apply.c', 'raft_shard/body.c', 'raft_shard/delete.c', 'raft_shard/effects.c',
   'raft_shard/expiry.c', 'raft_shard/peer.c',
   'raft_shard/pending.c', 'raft_shard/placement.c', 'raft_shard/raft_shard.c',

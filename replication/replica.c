@@ -245,6 +245,8 @@ bool replica_takes_value(const struct replica *r, const struct entry *e,
 		return false;
 	if (is_raft(r))
 		return raft_shard_takes_copy(r, e, m);
+	if (hermes_shard_defers(r, e, m))
+		return false;
 	return order > 0 || (order < 0 && e && !hermes_shard_proven(r, e));
 }
 
@@ -317,6 +319,8 @@ struct recover_result replica_recover(struct replica *r, const struct recovered 
 	if (in->kind != RECOVER_NOTE || in->message->request_id.client != 0)
 		return is_raft(r) ? raft_shard_recover(r, in) : hermes_shard_recover(r, in);
 	r->floor = max_u64(r->floor, in->message->ts.version);
+	if (!is_raft(r) && in->message->request_id.request != 0)
+		return hermes_shard_recover(r, in); /* the note carries a generation */
 	return (struct recover_result) { 0 };
 }
 

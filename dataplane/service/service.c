@@ -385,6 +385,7 @@ static struct view_board_health own_health(struct view_service *s)
 		struct replica_status status = replica_status(r);
 
 		h.retired |= status.retired;
+		h.unverified |= status.unverified;
 		h.heard &=
 			replica_heard(r, s->base->now_ns, HEARD_HELLOS * s->base->config.hello_ns);
 		h.raft_nodes |= status.raft_nodes;
@@ -419,6 +420,7 @@ static void add_worker(struct view_service *s, uint16_t index, struct membership
 	sum->epoch = (uint32_t)min_u64(sum->epoch, h->epoch);
 	sum->joined &= h->joined;
 	sum->retired |= h->retired;
+	sum->unverified |= h->unverified;
 	sum->failed |= h->failed;
 	sum->progress &= s->silent[index] < SILENT_ROUNDS;
 	sum->heard &= h->heard;
@@ -453,6 +455,7 @@ static void report_health(struct view_service *s)
 		.epoch = own.epoch,
 		.joined = own.joined,
 		.retired = own.retired,
+		.unverified = own.unverified,
 		.failed = own.failed,
 		.progress = true,
 		.unleased = confirmed(s) && s->order.lease_end_ns == 0,

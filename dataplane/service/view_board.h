@@ -35,7 +35,7 @@ struct view_board_order {
 struct view_board_health {
 	uint32_t epoch;	  /* worker_epoch */
 	uint32_t version; /* of the newest order it has carried out, all of it */
-	bool joined, retired, failed;
+	bool joined, retired, failed, unverified;
 	uint8_t heard, stuck, raft_nodes; /* as in membership_health */
 	uint64_t disk_ns;
 	uint64_t rounds;      /* grows while it goes round */

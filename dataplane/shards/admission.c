@@ -107,6 +107,15 @@ static void limit_snapshots(struct shards *s, bool full)
 	}
 }
 
+/* Hermes: stops joins from growing the data while space is short and obsolete keys may remain. */
+static void limit_joins(struct shards *s, enum space space)
+{
+	bool defer = space != SPACE_OK && can_evict_stale(s);
+
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		replica_limits(s->base->own[i])->defer_growth = defer;
+}
+
 void admission_refresh(struct shards *s)
 {
 	struct store_usage u = store_usage(s->store), kept = u;
@@ -122,6 +131,8 @@ void admission_refresh(struct shards *s)
 
 	if (s->base->sb.engine == ENGINE_RAFT)
 		limit_snapshots(s, full);
+	else if (space != SPACE_OK || s->base->count.space != SPACE_OK)
+		limit_joins(s, space);
 	if (full && !s->base->failed && !can_evict_stale(s) && join_cannot_fit(s))
 		shards_fail(s);
 	s->base->count.space = space;

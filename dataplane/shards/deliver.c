@@ -58,6 +58,11 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 			ev->entry = entry_of(s, in);
 		return true;
 	}
+	if (m->type == WIRE_COPY) {
+		ev->entry = entry_of(s, in);
+		if (!replica_takes_value(s->base->replica[shard], ev->entry, m))
+			return true; /* stubs and deferred keys need no space */
+	}
 	if (m->type == WIRE_FETCH)
 		walk(s, shard, ev);
 	else if (m->type == WIRE_INV || m->type == WIRE_COPY)

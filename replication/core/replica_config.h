@@ -47,6 +47,8 @@ struct replica_config {
 	bool join_delta;
 	uint64_t join_bytes_per_s;
 	uint32_t join_streams, join_places;
+	/* Hermes: compare disks after a restart. Needs a view service to restart stale nodes. */
+	bool reconcile;
 	uint8_t engine; /* enum membership_engine; what follows is of raft */
 	/*
 	 * founders: bitmap: whom the raft shard began with, the same at all of them; 0 at a node

@@ -25,18 +25,19 @@ struct replica_limits {
 	 * because a node in it may have been removed and its ID reused.
 	 */
 	bool old_view;
-	/* Raft engine: space is short, so a snapshot must not add or enlarge keys for now. */
+	/* Space is short, so a state transfer must not add or enlarge keys for now. */
 	bool defer_growth;
 	/* Raft engine: the log is full, and no shard has obsolete keys left to remove. */
 	bool log_exhausted;
 };
 
 struct replica_status {
-	bool linked;	/* this node is a member of the view; Raft engine: it knows the leader */
-	bool joined;	/* this shadow has all committed updates on disk and can be promoted */
-	bool retired;	/* this node was excluded from the write set and must restart */
-	bool copying;	/* Raft engine: lags beyond the in-memory log, so reads wait */
-	bool throttled; /* Raft engine: this leader limits its commit rate */
+	bool linked;	 /* this node is a member of the view; Raft engine: it knows the leader */
+	bool joined;	 /* this shadow has all committed updates on disk and can be promoted */
+	bool retired;	 /* this node was excluded from the write set and must restart */
+	bool unverified; /* Hermes: this member awaits reconciliation and does not serve yet */
+	bool copying;	 /* Raft engine: lags beyond the in-memory log, so reads wait */
+	bool throttled;	 /* Raft engine: this leader limits its commit rate */
 	bool others_have_room; /* all other members are reachable and report free space */
 	uint8_t there;	       /* bitmap of peers heard from recently */
 	/*

@@ -48,7 +48,7 @@ struct event {
 	uint64_t persist_seq_next; /* log sequence the next ACTION_PERSIST will get */
 	/*
 	 * PEER and REQUEST: the message, valid during the step, and the entry of its key:
-	 * INV, COPY: never NULL, blob with room for the message's value;
+	 * INV, and COPY if replica_takes_value: never NULL, with space for the message's value;
 	 * PUT, CAS, CASV, INCR, EDIT: with room for the value (edit_room), NULL when there is none;
 	 * engine raft: no room is needed, and of a PUT no entry; a COPY may lack either;
 	 * GET, DEL, DELV, EDIT_DEL, VAL: NULL when the key has no entry; without a key: NULL.

@@ -30,8 +30,8 @@ struct view {
 	uint32_t since[NODES_MAX];
 	/*
 	 * recovered: bitmap, subset of members: begin with what their disks hold (restart of the
-	 * whole cluster, 3.11): all of them intact members of the last view before.
-	 * A node keeps its bit in later views until it is known to have installed one.
+	 * whole cluster, 3.11; return of a standby). No write has committed without them.
+	 * A node keeps its bit in later views until it is known to have reconciled.
 	 */
 	uint8_t recovered;
 	uint8_t witnesses; /* bitmap: vote without data (raft engine); take no part in Hermes */

@@ -81,6 +81,7 @@ enum __attribute__((packed)) wire_type {
 	WIRE_PIECE = 11,  /* id: offset; value: the bytes; none: I have no such body; id: between
 			   * nodes u32 the Raft term in which I lead, u32 turn */
 	WIRE_CLOCKS = 12, /* with a HELLO, to who knows EDIT; value: clocks.h */
+	WIRE_DIGEST = 13, /* hermes/reconcile.h; id: bucket count << 32 | first bucket */
 	/* client to node */
 	WIRE_OPEN = 16, /* id: client nonce; value: WIRE_OPEN_BYTES, see below */
 	WIRE_GET = 17,	/* key */
@@ -100,8 +101,9 @@ enum __attribute__((packed)) wire_type {
 	WIRE_RESULT = 33, /* id: request id; status, version; value: GET's, or a number */
 };
 
-#define WIRE_OFFER_BYTES 8u
-#define WIRE_WANT_BYTES	 8u
+#define WIRE_DIGEST_BYTES 256u /* u64 sums of a response; a request has no value */
+#define WIRE_OFFER_BYTES  8u
+#define WIRE_WANT_BYTES	  8u
 
 /* wire_moves_body: the message is about a body, and not for a replica. */
 static inline bool wire_moves_body(enum wire_type type)
@@ -154,6 +156,10 @@ enum wire_walk {
  */
 #define WIRE_HELLO_VALUES 45u
 #define WIRE_HELLO_KNOWS  46u /* and one what else it knows: WIRE_KNOWS_EDIT */
+/* Hermes, with WIRE_KNOWS_DIGEST: bytes 9 to 13 hold the sender's generation, and this its pass. */
+#define WIRE_HELLO_PASS	     47u
+#define WIRE_PASS_UNVERIFIED 0x01u
+#define WIRE_PASS_DONE	     0x02u
 /*
  * WIRE_OPENED value: u64 session, u32 incarnation, u16 shards, u8 nodes, u8 node, u16 window,
  * u16 key bytes max, u16 value bytes max, u16 payload bytes that the node's port takes (0: not
@@ -179,6 +185,7 @@ enum wire_walk {
 #define WIRE_KNOWS_CLOSED     0x04u /* data are still to be restored; OPEN: by this client */
 #define WIRE_KNOWS_EDIT	      0x08u /* and deadlines; OPEN: a RESULT may tell the time left */
 #define WIRE_KNOWS_MOVED      0x10u /* kept for clients that follow a key to other nodes */
+#define WIRE_KNOWS_DIGEST     0x20u /* HELLO: reconciliation and generations */
 /*
  * DELV is for nodes of every release. It travels as a CAS that expects {WIRE_NEVER, WIRE_NEVER_BY},
  * which no key has; the value is u64 version, u32 writer. Who does not know it answers CONFLICT

@@ -343,6 +343,7 @@ static void validate(const struct replica *r, struct entry *e)
 {
 	hermes_move(e, HERMES_VALID);
 	e->period = hermes_of(r)->periods.ended;
+	hermes_of(r)->generation.validated |= e->flags;
 }
 
 /*
@@ -464,6 +465,8 @@ static APART enum step_next on_odd_ack(struct replica *r, const struct event *ev
 	bool ours = op && op->seq != 0 && op->seq == m->id >> WIRE_OP_BITS;
 	int order = ours ? op_ts_compare(m->ts, op->target) : -1;
 
+	if (!op)
+		reconcile_on_ack(r, ev);
 	if (order < 0 || op->target.version == 0) {
 		r->counters.ack_unmatched++; /* late, duplicate, or for what a replay replaced */
 		return STEP_DONE;

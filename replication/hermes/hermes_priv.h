@@ -9,8 +9,10 @@
 
 #include "replication/core/fetch_stream.h"
 #include "replication/core/replica_common.h"
+#include "replication/hermes/generation.h"
 #include "replication/hermes/hermes.h"
 #include "replication/hermes/hermes_shard.h"
+#include "replication/hermes/reconcile.h"
 
 #define WHEEL_SLOTS	     256u
 #define TICKS_PER_RETRANSMIT 8u
@@ -82,17 +84,19 @@ struct held {
  */
 struct join {
 	bool active, done;
-	uint8_t guard;	/* GUARD_* */
-	bool stubs;	/* ask what there is before asking for it */
-	bool keys_done; /* the donor's keys have all been seen */
-	bool sessions;	/* second half: session tables */
-	bool sweeping;	/* what is still unproven is being removed */
+	uint8_t guard; /* GUARD_* */
+	bool stubs;    /* ask what there is before asking for it */
+	bool deferred; /* this walk has skipped keys for lack of space */
+	bool pruned;   /* the keys that the donor lacks have been removed */
+	bool sessions; /* second half: session tables */
+	bool sweeping; /* what is still unproven is being removed */
 	uint8_t donor;
 	uint32_t donor_incarnation;
 	struct fetch_streams streams;
 	uint32_t whole; /* chunks to ask for without stubs, since stubs were of no use lately */
 	uint32_t sweep_at;
-	bool complete;	      /* the donor's session table is */
+	uint32_t walk; /* number of the current walk; entry->period of the keys that it deferred */
+	bool complete; /* the donor's session table is */
 	uint64_t persist_seq; /* of the last merge */
 	uint64_t proof_seq;   /* of the record that began the join: a proof rests on it */
 };
@@ -136,6 +140,8 @@ struct hermes_shard {
 	uint64_t commit_ns;	  /* from start to commit, as updates have taken lately, smoothed */
 	struct join join;
 	struct periods periods;
+	struct generation generation;
+	struct reconcile reconcile;
 
 	/* Timer wheel (timer.c). */
 	uint64_t tick_ns;
@@ -368,6 +374,10 @@ uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uin
 void view_start(struct replica *r);
 void view_install(struct replica *r, const struct view *v);
 void view_lease(struct replica *r, const struct event *ev);
+/* view_retire: the disk has lost durable records. This incarnation takes no further part. */
+void view_retire(struct replica *r);
+/* view_announce: the next tick sends a HELLO to the rest of the write set. */
+void view_announce(struct replica *r);
 /* view_set_closed: closed: frames from peers need a closer look. After each change of view, too. */
 void view_set_closed(struct replica *r, bool closed);
 /* view_accepts: the frame comes from and goes to whom the view means, in its epoch. Counts. */
@@ -399,7 +409,9 @@ static inline bool view_may_answer(const struct replica *r)
 bool join_guards(struct replica *r, const struct event *ev, struct actions *a);
 void join_on_walk(struct replica *r, const struct event *ev, struct actions *a);
 void join_view(struct replica *r, bool from_nothing);
-void join_on_fetch(struct replica *r, const struct event *ev, struct actions *a);
+/* join_key_sum: checksum of a key at its position in a chunk. */
+uint32_t join_key_sum(uint32_t index, const uint8_t *key, uint32_t key_bytes);
+void join_on_fetch(struct replica *r, const struct event *ev, struct actions *a); /* donor.c */
 void join_on_copy(struct replica *r, const struct event *ev, struct actions *a);
 void join_on_copy_session(struct replica *r, const struct event *ev, struct actions *a);
 void join_on_copied(struct replica *r, const struct event *ev, struct actions *a);

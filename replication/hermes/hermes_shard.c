@@ -19,6 +19,8 @@ static uint64_t layout(const struct replica_config *c, uint8_t *base, struct her
 	uint8_t *values = replica_carve(base, &offset, (uint64_t)c->ops_max * FIELD_BYTES_MAX);
 	struct held *held = replica_carve(base, &offset, c->held_max * sizeof(struct held));
 	uint32_t *ready = replica_carve(base, &offset, c->ops_max * sizeof(uint32_t));
+	struct reconcile_pass *pass =
+		c->reconcile ? replica_carve(base, &offset, sizeof(*pass)) : NULL;
 
 	must(c->retransmit_ns >= TICKS_PER_RETRANSMIT);
 	must(c->replay_ns <= c->retransmit_ns << BACKOFF_SHIFT_MAX >> 1);
@@ -31,6 +33,7 @@ static uint64_t layout(const struct replica_config *c, uint8_t *base, struct her
 		h->held = held;
 		h->held_mask = c->held_max - 1;
 		h->ready = ready;
+		h->reconcile.pass = pass;
 	}
 	*ret_h = h;
 	return offset;
@@ -69,6 +72,7 @@ static handler *const handlers[] = {
 	[WIRE_COPY] = join_on_copy,
 	[WIRE_COPY_SESSION] = join_on_copy_session,
 	[WIRE_COPIED] = join_on_copied,
+	[WIRE_DIGEST] = reconcile_on_digest,
 };
 
 /* on_awaited_inv: readers and the next update first: they have waited for the version it names. */
@@ -120,6 +124,20 @@ static WITHIN enum step_next take(struct replica *r, const struct event *ev, str
 	return on_copying(r, ev, a);
 }
 
+/*
+ * take_anonymous: adopts an update without its request ID. This node then reports earlier requests
+ * for the key as possibly executed, instead of executing their retries (S-ONCE).
+ */
+static enum step_next take_anonymous(struct replica *r, const struct event *ev, struct actions *a)
+{
+	struct wire_message m = *ev->message;
+	struct event anonymous = *ev;
+
+	m.request_id = (struct request_id) { 0, 0 };
+	anonymous.message = &m;
+	return on_inv(r, &anonymous, a);
+}
+
 /* examine: may this message be taken, and if not, why? */
 static APART enum step_next examine(struct replica *r, const struct event *ev, struct actions *a)
 {
@@ -134,7 +152,7 @@ static APART enum step_next examine(struct replica *r, const struct event *ev, s
 		return STEP_DONE;
 	if (ev->message->type == WIRE_HELLO) {
 		view_on_hello(r, ev);
-		return STEP_DONE;
+		return view_dismissing(r) ? STEP_TICK : STEP_DONE;
 	}
 	if (ev->message->type == WIRE_CLOCKS) {
 		deadlines_told(r, ev);
@@ -142,7 +160,7 @@ static APART enum step_next examine(struct replica *r, const struct event *ev, s
 	}
 	if ((hermes_of(r)->closed && join_guards(r, ev, a)) || !view_accepts(r, ev))
 		return STEP_DONE;
-	return take(r, ev, a);
+	return reconcile_reveals_gap(r, ev) ? take_anonymous(r, ev, a) : take(r, ev, a);
 }
 
 /* is_usual: nearly all frames between members are: examine would find nothing wrong. */
@@ -164,21 +182,34 @@ static inline enum step_next on_peer(struct replica *r, const struct event *ev, 
 
 /* ---- one event ------------------------------------------------------------------------------- */
 
+static uint64_t generation_deadline_ns(const struct replica *r)
+{
+	const struct generation *g = &hermes_of(r)->generation;
+
+	return g->persist_seq != 0 && g->persist_seq <= r->durable_seq ? 0 : g->due_ns;
+}
+
 static void on_tick(struct replica *r, uint64_t ready_limit, struct actions *a)
 {
 	replica_turn(r);
+	if (reconcile_is_running(&hermes_of(r)->reconcile))
+		reconcile_tick(r, a);
 	timer_turn(r, a);
+	if (generation_deadline_ns(r) <= r->now_ns)
+		generation_tick(r, a);
 	view_send_hellos(r, a);
 	op_resume(r, ready_limit, a);
 	join_tick(r, a);
 }
 
 /* after_tick: what is left to do when all that waited for it has been said. */
-static enum step_next after_tick(const struct replica *r, struct actions *a)
+static enum step_next after_tick(struct replica *r, struct actions *a)
 {
 	a->walk_from = hermes_of(r)->join.sweep_at;
 	if (timer_due(r))
 		return STEP_TICK;
+	if (reconcile_is_running(&hermes_of(r)->reconcile))
+		return reconcile_next_step(r, a);
 	return join_walk_due(r) ? STEP_WALK : STEP_DONE;
 }
 
@@ -201,7 +232,10 @@ static APART enum step_next on_other(struct replica *r, const struct event *even
 		view_lease(r, event);
 		break;
 	case EVENT_WALK:
-		join_on_walk(r, event, actions);
+		if (reconcile_is_running(&h->reconcile))
+			reconcile_on_walk(r, event, actions);
+		else
+			join_on_walk(r, event, actions);
 		break;
 	case EVENT_ASSURE:
 		tombstone_assure(r, event, actions);
@@ -223,6 +257,8 @@ static APART enum step_next on_other(struct replica *r, const struct event *even
 	if (promise_keep(r, actions) != STEP_DONE || op_left(r) != STEP_DONE ||
 	    h->view_change_pending)
 		return STEP_TICK;
+	if (event->kind == EVENT_WALK && reconcile_is_running(&h->reconcile))
+		return reconcile_next_step(r, actions);
 	return event->kind == EVENT_TICK ? after_tick(r, actions) : STEP_DONE;
 }
 
@@ -269,6 +305,9 @@ uint64_t hermes_shard_deadline_ns(const struct replica *r)
 {
 	uint64_t deadline = min_u64(join_deadline_ns(r), timer_deadline_ns(r));
 
+	deadline = min_u64(deadline, generation_deadline_ns(r));
+	if (reconcile_is_running(&hermes_of(r)->reconcile))
+		deadline = min_u64(deadline, reconcile_deadline_ns(r));
 	for (uint8_t n = 0; n < r->config.node_count; n++)
 		if (n != r->config.node)
 			deadline = min_u64(deadline, r->peers[n].hello_ns);
@@ -305,20 +344,21 @@ bool hermes_shard_joined(const struct replica *r)
 {
 	const struct join *j = &hermes_of(r)->join;
 
-	return j->done && j->persist_seq <= r->durable_seq;
+	return j->done && !hermes_of(r)->generation.incomplete && j->persist_seq <= r->durable_seq;
 }
 
 bool hermes_shard_settled(const struct replica *r)
 {
 	const struct join *j = &hermes_of(r)->join;
 
-	return (j->active || j->done) && j->guard == 0;
+	return (j->active || j->done) && (j->guard == 0 || j->pruned);
 }
 
 void hermes_shard_status(const struct replica *r, struct replica_status *s)
 {
 	s->joined = hermes_shard_joined(r);
 	s->retired = hermes_of(r)->retired;
+	s->unverified = hermes_of(r)->reconcile.unverified;
 	s->holders = r->view.members;
 }
 
@@ -374,6 +414,8 @@ uint8_t hermes_shard_stuck(struct replica *r, uint64_t older_ns)
 	uint8_t nobody = replica_bit(r->config.node) | replica_bit(PEER_NOBODY);
 	uint32_t attempts, left = h->ops_open;
 
+	if (reconcile_is_running(&h->reconcile) && reconcile_stuck(r, older_ns) != 0)
+		return reconcile_stuck(r, older_ns);
 	/* Nothing was sent again since: nothing has grown old. */
 	if (h->stuck == 0 && r->counters.retransmits == h->stuck_seen)
 		return 0;

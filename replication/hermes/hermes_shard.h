@@ -33,6 +33,9 @@ uint32_t hermes_shard_walk(const struct wire_message *fetch);
 bool hermes_shard_proven(const struct replica *r, const struct entry *e);
 bool hermes_shard_joined(const struct replica *r);
 bool hermes_shard_settled(const struct replica *r);
+/* hermes_shard_defers: this COPY would grow the data while space is short. e may be NULL. */
+bool hermes_shard_defers(const struct replica *r, const struct entry *e,
+			 const struct wire_message *m);
 
 /* Bodies. */
 struct session;

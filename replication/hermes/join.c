@@ -5,15 +5,18 @@
  * store at once (fetch_stream.h): first every key, then the session tables. Fetching needs no state
  * at the donor, and a lost message costs one chunk.
  *
- * What it held before is void when it missed a view: the donor knows, it does not. Either it drops
- * all of that, or every key of it is absent to everybody until an answer or an INV of this very
- * epoch shows that it stands: unproven. Such entries are those that this life has not logged
- * anything about. What is left of them in the end the donor does not have: it goes.
+ * A returning node keeps its keys, but they are unproven: they count as absent until a COPY or an
+ * INV of this epoch confirms or replaces them. It removes a key only after a complete walk has
+ * shown that the donor lacks it, so the disk never loses a committed write.
+ *
+ * While space is short, the walk defers keys that would grow the data. The node then removes the
+ * keys that the donor lacks, and fetches the deferred keys in another walk.
  *
  * A raft shard has a copy of its own kind (raft_shard/snapshot_receive.c): that one must fit the
  * log at one index, while here every key is right by itself, whenever it comes.
  */
 #include "replication/core/crc.h"
+#include "replication/core/value_meta.h"
 #include "replication/hermes/hermes_priv.h"
 
 #define JOIN_ASKS_MAX  8u  /* asked so often without an answer: try another donor */
@@ -153,6 +156,27 @@ static void begin_sessions(struct join *j)
 	fetch_streams_begin(&j->streams, 1, WALK_END);
 }
 
+static void begin_walk(struct replica *r)
+{
+	struct join *j = &hermes_of(r)->join;
+
+	j->sessions = j->sweeping = j->deferred = false;
+	j->stubs |= r->config.join_delta && j->streams.chunk != 0;
+	j->whole = 0;
+	j->walk++;
+	fetch_streams_begin(&j->streams, r->config.join_streams, r->config.join_places);
+}
+
+static void end_walk(struct replica *r)
+{
+	struct join *j = &hermes_of(r)->join;
+
+	if (j->deferred)
+		begin_walk(r);
+	else
+		begin_sessions(j);
+}
+
 /* choose_donor: the next member after the last one, around. What is proven stays so. */
 static void choose_donor(struct replica *r)
 {
@@ -162,11 +186,7 @@ static void choose_donor(struct replica *r)
 		j->donor = (uint8_t)((j->donor + 1u) % r->config.node_count);
 	while (!(r->view.members & replica_bit(j->donor)));
 	j->donor_incarnation = r->view.incarnation[j->donor];
-	j->sessions = false;
-	j->keys_done = false;
-	j->stubs |= r->config.join_delta && j->streams.chunk != 0;
-	j->whole = 0;
-	fetch_streams_begin(&j->streams, r->config.join_streams, r->config.join_places);
+	begin_walk(r);
 }
 
 static void set_guard(struct replica *r, uint8_t guard)
@@ -174,7 +194,7 @@ static void set_guard(struct replica *r, uint8_t guard)
 	struct hermes_shard *h = hermes_of(r);
 
 	h->join.guard = guard;
-	view_set_closed(r, h->write_set == 0 || guard != 0);
+	view_set_closed(r, h->write_set == 0 || guard != 0 || h->reconcile.unverified);
 }
 
 void join_view(struct replica *r, bool from_nothing)
@@ -203,13 +223,13 @@ void join_view(struct replica *r, bool from_nothing)
 
 /*
  * begin: ops are gone; nothing of before may be used again: entries go next, or are unproven from
- * here on. A node short of room cannot keep what may be void beside what is true.
+ * here on. A node whose disk has failed drops them from memory only.
  */
 static void begin(struct replica *r, struct actions *a)
 {
 	struct hermes_shard *h = hermes_of(r);
 	struct join *j = &h->join;
-	bool delta = r->config.join_delta && r->space == SPACE_OK && !r->failed;
+	bool delta = r->config.join_delta && !r->failed;
 	struct action *action = replica_action(a, delta ? ACTION_REJOIN : ACTION_RESET);
 
 	r->counters.resets++;
@@ -223,12 +243,7 @@ static void begin(struct replica *r, struct actions *a)
 	session_table_clear(&r->sessions, false);
 	action->persist_seq = r->persist_next++;
 	j->persist_seq = j->proof_seq = action->persist_seq;
-}
-
-static void sweep(struct join *j)
-{
-	j->sweeping = true;
-	j->sweep_at = 0;
+	generation_begin_join(r, a);
 }
 
 /*
@@ -269,8 +284,6 @@ void join_tick(struct replica *r, struct actions *a)
 		return;
 	if (j->guard & GUARD_RESET)
 		begin(r, a);
-	if ((j->guard & GUARD_UNPROVEN) && r->space != SPACE_OK && !j->sweeping)
-		sweep(j); /* absent it is in any case; make room for what is true */
 	ask_due(r, a);
 }
 
@@ -299,7 +312,7 @@ uint64_t join_deadline_ns(const struct replica *r)
 	return j->sweeping ? j->streams.paid_ns : fetch_streams_deadline_ns(&j->streams);
 }
 
-/* join_on_walk: what nobody has proven by now goes. */
+/* join_on_walk: removes the unproven keys that the finished walk did not find at the donor. */
 void join_on_walk(struct replica *r, const struct event *ev, struct actions *a)
 {
 	struct join *j = &hermes_of(r)->join;
@@ -311,7 +324,7 @@ void join_on_walk(struct replica *r, const struct event *ev, struct actions *a)
 	for (uint32_t i = 0; i < ev->walk_count; i++) {
 		struct entry *e = ev->walk[i];
 
-		if (!join_unproven(r, e))
+		if (!join_unproven(r, e) || e->period == j->walk)
 			continue;
 		must(e->op == OP_NONE && e->wait == OP_NONE);
 		log_void(r, e, a)->entry = e;
@@ -322,9 +335,10 @@ void join_on_walk(struct replica *r, const struct event *ev, struct actions *a)
 	if (j->sweep_at != WALK_END)
 		return;
 	j->sweeping = false;
-	set_guard(r, 0);
-	if (j->keys_done)
-		begin_sessions(j);
+	j->pruned = true;
+	if (!j->deferred)
+		set_guard(r, 0);
+	end_walk(r);
 	ask_due(r, a);
 }
 
@@ -354,6 +368,8 @@ static void finish(struct replica *r, struct actions *a)
 	j->active = false;
 	j->done = true;
 	r->counters.joins++;
+	if (r->config.reconcile)
+		hermes_of(r)->generation.due_ns = 0;
 	if (r->floor == 0)
 		return;
 	/* Keys whose tombstones the donor had collected: a restart must not write below them. */
@@ -378,13 +394,14 @@ static bool chunk_done(struct join *j, struct fetch_stream *stream)
 }
 
 /* walked: all of the donor's keys have been seen. */
-static void walked(struct join *j)
+static void walked(struct replica *r)
 {
-	j->keys_done = true;
-	if (!(j->guard & GUARD_UNPROVEN))
-		begin_sessions(j);
-	else if (!j->sweeping)
-		sweep(j);
+	struct join *j = &hermes_of(r)->join;
+
+	j->sweeping = (j->guard & GUARD_UNPROVEN) != 0;
+	j->sweep_at = 0;
+	if (!j->sweeping)
+		end_walk(r);
 }
 
 static void advance(struct replica *r, struct fetch_stream *stream, struct actions *a)
@@ -401,7 +418,7 @@ static void advance(struct replica *r, struct fetch_stream *stream, struct actio
 				finish(r, a);
 				return;
 			}
-			walked(j);
+			walked(r);
 			stream = &j->streams.list[0];
 		}
 	}
@@ -409,10 +426,37 @@ static void advance(struct replica *r, struct fetch_stream *stream, struct actio
 		ask(r, stream, a);
 }
 
-/* key_sum: of the keys of a chunk, in their places. */
-static uint32_t key_sum(uint32_t index, const uint8_t *key, uint32_t key_bytes)
+uint32_t join_key_sum(uint32_t index, const uint8_t *key, uint32_t key_bytes)
 {
 	return crc32c_update(crc32c_u64(~0u, index), key, key_bytes);
+}
+
+/* footprint: orders values by the space that they need, including a large value's payload. */
+static uint64_t footprint(uint8_t flags, const uint8_t *value, uint32_t bytes)
+{
+	return max_u64(bytes, value_length(flags, value, bytes));
+}
+
+bool hermes_shard_defers(const struct replica *r, const struct entry *e,
+			 const struct wire_message *m)
+{
+	if (m->type != WIRE_COPY || !r->limits.defer_growth)
+		return false;
+	if (!e || e->version == 0)
+		return true;
+	return !(m->flags & WIRE_STUB) &&
+	       footprint(m->flags, m->value, m->value_bytes) >
+		       footprint(e->flags, entry_value(e), e->value_bytes);
+}
+
+/* defer: another walk fetches this key. Until then the sweep must keep its old version. */
+static void defer(struct replica *r, struct entry *e)
+{
+	struct join *j = &hermes_of(r)->join;
+
+	j->deferred = true;
+	if (e && join_unproven(r, e))
+		e->period = j->walk;
 }
 
 static bool stub_fits(const struct entry *e, const struct wire_message *m)
@@ -433,13 +477,17 @@ static void on_stub(struct replica *r, struct fetch_stream *stream, const struct
 	struct wire_message m = *ev->message;
 	struct event copy = *ev;
 	struct entry *e = ev->entry;
-	int order = op_ts_compare(entry_ts(e), m.ts);
+	int order = e ? op_ts_compare(entry_ts(e), m.ts) : -1;
 	uint32_t index = (uint32_t)m.id;
 
 	stream->stubbed = true;
-	stream->miss_sum += key_sum(index, m.key, m.key_bytes);
-	fetch_streams_pay(&hermes_of(r)->join.streams, r->now_ns, e->value_bytes / COMPARED_SHARE,
-			  r->config.join_bytes_per_s);
+	stream->miss_sum += join_key_sum(index, m.key, m.key_bytes);
+	if (hermes_shard_defers(r, e, &m)) {
+		defer(r, e);
+		return;
+	}
+	fetch_streams_pay(&hermes_of(r)->join.streams, r->now_ns,
+			  e ? e->value_bytes / COMPARED_SHARE : 0, r->config.join_bytes_per_s);
 	if (order != 0) {
 		if (order < 0 || join_unproven(r, e))
 			stream->miss |= 1u << index;
@@ -463,6 +511,10 @@ static void on_whole(struct replica *r, const struct event *ev, struct actions *
 	const struct wire_message *m = ev->message;
 	struct entry *e = ev->entry;
 
+	if (hermes_shard_defers(r, e, m)) {
+		defer(r, e);
+		return;
+	}
 	if (join_unproven(r, e)) {
 		if (op_ts_compare(entry_ts(e), m->ts) == 0)
 			prove(r, e, m);
@@ -490,7 +542,8 @@ void join_on_copy(struct replica *r, const struct event *ev, struct actions *a)
 		on_stub(r, stream, ev, a);
 	else
 		on_whole(r, ev, a);
-	h->join.persist_seq = max_u64(h->join.persist_seq, ev->entry->persist_seq);
+	if (ev->entry)
+		h->join.persist_seq = max_u64(h->join.persist_seq, ev->entry->persist_seq);
 	advance(r, stream, a);
 }
 
@@ -523,133 +576,4 @@ void join_on_copied(struct replica *r, const struct event *ev, struct actions *a
 		session_blind(&r->sessions, r->now_ns);
 	}
 	advance(r, stream, a);
-}
-
-/* ---- donor ----------------------------------------------------------------------------------- */
-
-static void send_copied(struct replica *r, const struct event *fetch, uint32_t next, uint32_t count,
-			struct actions *a)
-{
-	replica_send_copied(r, fetch, next, count, a);
-	r->copied[WIRE_COPIED_FLAGS] = (session_is_whole(&r->sessions) ? WIRE_COPIED_COMPLETE : 0) |
-				       (r->sessions.stray_ns != 0 ? WIRE_COPIED_BLIND : 0);
-}
-
-static void send_copy(struct replica *r, uint8_t to, const struct entry *e, uint64_t id,
-		      struct actions *a)
-{
-	struct wire_message m = {
-		.type = WIRE_COPY,
-		.flags = e->flags | (e->state == HERMES_VALID ? WIRE_VALID : 0),
-		.key_bytes = e->key_bytes,
-		.value_bytes = e->value_bytes,
-		.ts = entry_ts(e),
-		.prior = e->base,
-		.request_id = hermes_shard_request_id(r, e),
-		.id = id,
-		.key = e->blob,
-		.value = entry_value(e),
-	};
-
-	r->counters.copies_sent++;
-	*replica_send(r, a, replica_bit(to), m.type) = m;
-}
-
-/* send_stub: the key without its value; what says which value it is goes into r->stubs[at]. */
-static void send_stub(struct replica *r, uint8_t to, const struct entry *e, uint64_t id,
-		      uint32_t at, struct actions *a)
-{
-	struct wire_message *m;
-	uint8_t *stub = hermes_of(r)->stubs[at];
-
-	send_copy(r, to, e, id, a);
-	r->counters.copies_sent--;
-	r->counters.stubs_sent++;
-	m = &a->list[a->count - 1].message;
-	m->flags |= WIRE_STUB;
-	if (e->flags & ENTRY_TOMBSTONE)
-		return;
-	store_u32(stub, crc32c(entry_value(e), e->value_bytes));
-	store_u32(stub + 4, e->value_bytes);
-	m->value = stub;
-	m->value_bytes = WIRE_STUB_BYTES;
-}
-
-uint32_t hermes_shard_walk(const struct wire_message *fetch)
-{
-	if (fetch->ts.version == WIRE_WALK_SESSIONS)
-		return 0;
-	return fetch->ts.version == WIRE_WALK_KEYS ? WALK_MAX : WALK_STUBS_MAX;
-}
-
-/* walk_sum: of the keys that this walk met. */
-static uint32_t walk_sum(const struct event *ev)
-{
-	uint32_t sum = 0, count = 0;
-
-	for (uint32_t i = 0; i < ev->walk_count; i++) {
-		const struct entry *e = ev->walk[i];
-
-		if (e->version != 0)
-			sum += key_sum(count++, e->blob, e->key_bytes);
-	}
-	return sum;
-}
-
-/*
- * send_keys: the entries of the walk, in the form asked for. A bitmap of them means something only
- * as long as they are the same ones; else the joiner must see first what is there now.
- */
-static void send_keys(struct replica *r, const struct event *ev, struct actions *a)
-{
-	const struct wire_message *m = ev->message;
-	uint64_t chunk = m->id >> 32 << 32;
-	uint8_t to = ev->header->from;
-	bool some = m->ts.version == WIRE_WALK_SOME && walk_sum(ev) == m->prior;
-	bool stubs = m->ts.version != WIRE_WALK_KEYS && !some;
-	uint32_t place = 0, count = 0;
-
-	must(ev->walk_count <= WALK_STUBS_MAX);
-	for (uint32_t i = 0; i < ev->walk_count; i++) {
-		const struct entry *e = ev->walk[i];
-
-		/* Version 0: made, and never written. */
-		if (e->version == 0 || (some && !(m->ts.writer & 1u << place++)))
-			continue;
-		if (stubs)
-			send_stub(r, to, e, chunk | count, count, a);
-		else
-			send_copy(r, to, e, chunk | count, a);
-		count++;
-	}
-	send_copied(r, ev, ev->walk_next, count, a);
-}
-
-void join_on_fetch(struct replica *r, const struct event *ev, struct actions *a)
-{
-	struct hermes_shard *h = hermes_of(r);
-	uint32_t chunk = (uint32_t)(ev->message->id >> 32);
-	uint32_t cursor = (uint32_t)ev->message->id;
-	uint8_t to = ev->header->from;
-
-	if (!r->member || !(r->view.shadows & replica_bit(to)))
-		return;
-	if (ev->message->ts.version == WIRE_WALK_SESSIONS) {
-		uint32_t bytes = session_pack(&r->sessions, &cursor, h->pack);
-		struct wire_message m = {
-			.type = WIRE_COPY_SESSION,
-			.id = (uint64_t)chunk << 32,
-			.value = h->pack,
-			.value_bytes = (uint16_t)bytes,
-		};
-
-		/* The rest of this session may never come: this node may forget it before. */
-		if (bytes != 0 && (cursor & SESSION_PACK_PLACE) != 0)
-			store_u64(h->pack + 8, UINT64_MAX);
-		if (bytes != 0)
-			*replica_send(r, a, replica_bit(to), m.type) = m;
-		send_copied(r, ev, bytes != 0 ? cursor : WALK_END, bytes != 0, a);
-		return;
-	}
-	send_keys(r, ev, a);
 }

@@ -35,6 +35,7 @@ bool hermes_shard_restate(const struct replica *r, uint64_t *cursor, struct chec
 	if (*cursor == 0) {
 		memset(ret->data, 0, STATE_BYTES);
 		store_u64(ret->data, r->floor);
+		store_u64(ret->data + 8, generation_pack(r) << 8);
 		ret->data[8] = (uint8_t)((all ? STATE_COMPLETE : 0) |
 					 (r->sessions.stray_ns != 0 ? STATE_BLIND : 0));
 		ret->kind = CHECKPOINT_STATE;
@@ -67,6 +68,7 @@ static bool recover_state(struct replica *r, const uint8_t *data, uint32_t bytes
 	session_tells(&r->sessions, goes_on);
 	r->sessions.midst = false;
 	r->floor = load_u64(data);
+	generation_unpack(r, load_u64(data + 8) >> 8);
 	/* That nobody else was ever here cannot be said before all are told of. */
 	r->sessions.whole = (data[8] & STATE_COMPLETE) != 0;
 	r->sessions.complete &= r->sessions.whole;
@@ -91,6 +93,10 @@ struct recover_result hermes_shard_recover(struct replica *r, const struct recov
 		out.outcome = recover_update(r, in->entry, m, in->hash, in->moved);
 		break;
 	case RECOVER_NOTE:
+		if (m->request_id.client == 0) {
+			generation_unpack(r, m->request_id.request);
+			break;
+		}
 		outcome_note(r,
 			     &(struct wire_message) {
 				     .type = WIRE_INV, .ts = m->ts, .request_id = m->request_id },
@@ -98,10 +104,12 @@ struct recover_result hermes_shard_recover(struct replica *r, const struct recov
 		break;
 	case RECOVER_RESET:
 		r->floor = 0;
+		generation_unpack(r, 0);
 		session_table_clear(&r->sessions, false);
 		break;
 	case RECOVER_REJOIN: /* of keys that were confirmed later nothing was logged: whose are
 				they? */
+		generation_unpack(r, 0);
 		session_table_clear(&r->sessions, false);
 		break;
 	case RECOVER_STATE:

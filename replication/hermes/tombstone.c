@@ -26,16 +26,19 @@ static struct period_peer *peer_of(struct replica *r, uint8_t node, uint32_t inc
 	return p;
 }
 
-static void begin_period(struct periods *p, uint32_t ended)
+static void begin_period(struct replica *r, uint32_t ended)
 {
+	struct periods *p = &hermes_of(r)->periods;
+
 	p->ended += ended;
 	p->asks++;
 	p->answered = 0;
+	generation_on_period(r);
 }
 
 void tombstone_on_view(struct replica *r)
 {
-	begin_period(&hermes_of(r)->periods, 2);
+	begin_period(r, 2);
 }
 
 /* ---- HELLO ----------------------------------------------------------------------------------- */
@@ -53,7 +56,8 @@ static uint64_t lowest_open(const struct replica *r)
 		lowest = min_u64(lowest, h->ops[i].seq);
 		left--;
 	}
-	return lowest;
+	return reconcile_is_running(&h->reconcile) ? min_u64(lowest, reconcile_lowest_open(r))
+						   : lowest;
 }
 
 void tombstone_tell(struct replica *r, struct actions *a, uint32_t first)
@@ -88,7 +92,7 @@ void tombstone_on_hello(struct replica *r, const struct event *ev)
 		return;
 	own->answered |= replica_bit(header->from);
 	if ((replica_others(r) & (uint8_t)~own->answered) == 0)
-		begin_period(own, 1);
+		begin_period(r, 1);
 }
 
 /* ---- interface for the sweep ----------------------------------------------------------------- */
@@ -103,7 +107,7 @@ static bool is_old(const struct replica *r, const struct entry *e)
 static bool is_idle(const struct replica *r, const struct entry *e)
 {
 	if (!(e->flags & ENTRY_TOMBSTONE) || e->op != OP_NONE || e->wait != OP_NONE ||
-	    e->persist_seq > r->durable_seq)
+	    e->persist_seq > r->durable_seq || reconcile_is_running(&hermes_of(r)->reconcile))
 		return false;
 	return r->member || (hermes_of(r)->write_set != 0 && hermes_shard_joined(r));
 }
@@ -112,7 +116,7 @@ bool hermes_shard_can_collect(const struct replica *r, const struct entry *e)
 {
 	if (!is_idle(r, e) || e->state != HERMES_VALID)
 		return false;
-	return is_old(r, e) || replica_others(r) == 0;
+	return (is_old(r, e) && generation_covers(r, e)) || replica_others(r) == 0;
 }
 
 void hermes_shard_collect(struct replica *r, const struct entry *e)

@@ -12,6 +12,7 @@ static void begin_epoch(struct replica *r)
 	struct hermes_shard *h = hermes_of(r);
 
 	r->view_count++;
+	generation_on_view(r);
 	tombstone_on_view(r);
 	for (uint32_t i = 0; i < r->config.ops_max; i++)
 		if (h->ops[i].seq != 0)
@@ -24,6 +25,8 @@ void view_start(struct replica *r)
 {
 	struct hermes_shard *h = hermes_of(r);
 
+	h->generation.due_ns = UINT64_MAX;
+	h->generation.logged = h->generation.durable = GENERATION_FIRST;
 	h->dismiss_next = r->config.ops_max;
 	view_set_closed(r, true); /* no view, no lease: this node is out */
 }
@@ -72,6 +75,7 @@ void view_install(struct replica *r, const struct view *v)
 	member = in && (v->members & self) != 0;
 	h->retired |= (h->was_in && (!in || missed)) || (member && missed);
 	in &= !h->retired;
+	h->reconcile.unverified |= r->config.reconcile && in && member && !h->was_in;
 	h->was_in |= in;
 	member &= in;
 	missed &= in;
@@ -86,7 +90,7 @@ void view_install(struct replica *r, const struct view *v)
 	h->others = h->write_set & (uint8_t)~self;
 	if (r->member && !member)
 		h->dismiss_next = 0;
-	r->member = member;
+	r->member = member && !h->reconcile.unverified;
 	r->linked = r->member;
 	r->lease_end_ns = 0;
 	h->others_fit_ns = 0;
@@ -101,12 +105,35 @@ void view_install(struct replica *r, const struct view *v)
 	}
 	begin_epoch(r);
 	join_view(r, missed);
+	reconcile_on_view(r);
 	h->view_change_pending = true;
+}
+
+void view_retire(struct replica *r)
+{
+	struct hermes_shard *h = hermes_of(r);
+
+	h->retired = true;
+	h->write_set = h->others = replica_bit(PEER_NOBODY); /* nothing in flight commits */
+	h->join.active = h->join.done = false;
+	h->reconcile.phase = RECONCILE_IDLE;
+	h->dismiss_next = 0;
+	h->view_change_pending = true;
+	r->member = r->linked = false;
+	r->lease_end_ns = 0;
+	view_set_closed(r, true);
+}
+
+void view_announce(struct replica *r)
+{
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if (replica_others(r) & replica_bit(n))
+			r->peers[n].hello_ns = r->now_ns;
 }
 
 void view_lease(struct replica *r, const struct event *ev)
 {
-	if (!r->member || ev->lease_epoch != r->view.epoch)
+	if (!(r->member || hermes_of(r)->reconcile.unverified) || ev->lease_epoch != r->view.epoch)
 		return;
 	r->lease_end_ns = ev->lease_end_ns;
 	hermes_of(r)->others_fit_ns = 0;
@@ -198,6 +225,7 @@ void view_send_hellos(struct replica *r, struct actions *a)
 	if (to == 0)
 		return;
 	store_u64(r->hello, r->config.fingerprint);
+	reconcile_fill_hello(r);
 	tombstone_tell(r, a, first);
 	deadlines_tell(r, to, a);
 }
@@ -220,4 +248,5 @@ void view_on_hello(struct replica *r, const struct event *ev)
 	hermes_of(r)->others_fit_ns = 0;
 	replica_told(r, ev);
 	tombstone_on_hello(r, ev);
+	reconcile_on_hello(r, ev);
 }

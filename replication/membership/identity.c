@@ -615,11 +615,12 @@ void identity_on_health(struct membership *m, struct membership_actions *a)
 		m->self.began = m->health.began;
 		m->self.wrote = m->health.wrote;
 	}
-	/* Voters of releases without lives let it in; its shards know better (view_install). */
-	if (m->health.retired && membership_has(m->view.members, m->config.node) &&
+	/* A shard has found that its data is stale. A shadow only copied it from a stale donor. */
+	if (m->health.retired && membership_has(view_write_set(&m->view), m->config.node) &&
 	    m->view.incarnation[m->config.node] == m->config.incarnation && m->config.life != 0) {
-		m->self.forgot = true;
+		m->self.forgot |= membership_has(m->view.members, m->config.node);
 		membership_want_restart(m, m->config.incarnation, a);
+		return;
 	}
 	if (!m->self.forgot || !is_whole(m))
 		return;

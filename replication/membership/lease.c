@@ -198,6 +198,7 @@ static void fill_report(struct membership *m, struct membership_report *r)
 	r->flags |= m->giving_up && m->health.unleased ? REPORT_GAVE_UP : 0;
 	r->flags |= !m->giving_up && may_ask(m) ? REPORT_ASK : 0;
 	r->flags |= m->health.joined ? REPORT_JOINED : 0;
+	r->flags |= m->health.unverified ? REPORT_UNVERIFIED : 0;
 	r->flags |= m->health.failed || m->failed ? REPORT_FAILED : 0;
 	r->flags |= m->health.progress ? REPORT_PROGRESS : 0;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {

@@ -162,8 +162,10 @@ static void propose(struct membership *m, struct membership_actions *a)
 
 	p->propose = false;
 	p->asked = -1;
-	if (changes_view(&m->agreed, &p->state))
+	if (changes_view(&m->agreed, &p->state)) {
 		p->state.epoch = MEMBERSHIP_SELF;
+		restart_track_standbys(&m->agreed, &p->state);
+	}
 	membership_state_encode(m->entry_out, &p->state);
 	m->proposed = membership_give(m, &ev, a);
 	m->proposed_term = raft_term(m->raft);

@@ -101,6 +101,12 @@ uint8_t membership_usual_copies(const struct membership_state *s);
  * by an operator. If neither of two follows from the other, they are of two foundings.
  */
 bool membership_follows(const struct membership_state *before, const struct membership_state *s);
+/*
+ * membership_standbys: bitmap of the Hermes nodes that have been excluded from read-only views
+ * only, and so have missed no write. Their `since` equals the epoch. A leader of a release before
+ * 0.2.0 does not maintain that, so its next view safely ends the status.
+ */
+uint8_t membership_standbys(const struct membership_state *s);
 /* membership_view: the view that a state means. */
 void membership_view(const struct membership_state *s, struct view *ret_view);
 
@@ -154,6 +160,7 @@ struct membership_health {
 	uint8_t heard;		 /* bitmap: nodes heard on every shard lately, by data frames */
 	uint8_t raft_nodes;	 /* bitmap: raft engine: nodes that take part in any raft shard */
 	uint8_t stuck;		 /* bitmap: nodes an update awaits for longer than detect_ns */
+	bool unverified;	 /* a shard awaits reconciliation (hermes/reconcile.h) */
 	uint64_t disk_ns;	 /* a durable write takes so long, now */
 	uint64_t progress_count; /* anything that only grows while the workers go round */
 	uint64_t mark;		 /* how much the logs hold durably; never falls, over restarts */

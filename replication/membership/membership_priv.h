@@ -420,6 +420,23 @@ void usage_hear(struct membership *m, uint8_t node, const struct membership_repo
 void plan_next(struct membership *m);
 void plan_look(struct membership *m);
 struct membership_state *plan_edit(struct membership *m);
+/* plan_has_restarted: the node runs on its own disk, in an incarnation that no view has named. */
+bool plan_has_restarted(const struct membership *m, uint8_t node);
+bool plan_is_unwanted(const struct membership_node *node);
+/* plan_admit: records in s that the node's newest incarnation enters the write set. */
+void plan_admit(struct membership *m, struct membership_state *s, uint8_t node);
+
+/* restart.c. restart_track_standbys: called for every proposal that changes the view. */
+void restart_track_standbys(const struct membership_state *before, struct membership_state *next);
+/* restart_candidates: bitmap of the nodes whose disks should hold every acknowledged write. */
+uint8_t restart_candidates(const struct membership *m);
+/* restart_unverified: bitmap of the recovered members not yet known to have reconciled. */
+uint8_t restart_unverified(const struct membership *m);
+/*
+ * restart_plan: waits up to recover_ns for all candidates, then proposes those that are present as
+ * members. survivors: the unverified members that still run. Returns true if it proposed or waits.
+ */
+bool restart_plan(struct membership *m, uint8_t survivors);
 
 /*
  * copies.c. copies_follow: s was made from `before`, and has other nodes: copies_min, too, if it

@@ -20,25 +20,12 @@ struct membership_state *plan_edit(struct membership *m)
 	return &m->pending.state;
 }
 
-/* settled: recovered members that are known to have installed such a view need no word of it. */
-static uint8_t settled(const struct membership *m)
-{
-	uint8_t set = 0;
-
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (m->peer[n].incarnation == m->agreed.node[n].incarnation &&
-		    m->peer[n].epoch >= m->agreed.node[n].since)
-			set |= membership_bit(n);
-	return set;
-}
-
 static uint32_t newest_incarnation(const struct membership *m, uint8_t node)
 {
 	return node == m->config.node ? m->config.incarnation : m->peer[node].incarnation;
 }
 
-/* new_life: it runs, on the disk agreed on, in an incarnation that was never in a view. */
-static bool new_life(const struct membership *m, uint8_t node)
+bool plan_has_restarted(const struct membership *m, uint8_t node)
 {
 	const struct membership_node *n = &m->agreed.node[node];
 
@@ -46,7 +33,7 @@ static bool new_life(const struct membership *m, uint8_t node)
 	       newest_incarnation(m, node) > max_u32(n->incarnation, n->floor);
 }
 
-static bool unwanted(const struct membership_node *node)
+bool plan_is_unwanted(const struct membership_node *node)
 {
 	return node->want != WANT_DATA || (node->flags & (MEMBER_DRAINED | MEMBER_LEAVING));
 }
@@ -69,7 +56,7 @@ static bool is_worth_waiting(const struct membership *m)
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (!membership_has(m->agreed.members, n))
 			continue;
-		if (new_life(m, n) || has_failed(m, n) || watch_is_down(m, n))
+		if (plan_has_restarted(m, n) || has_failed(m, n) || watch_is_down(m, n))
 			return false;
 		if (watch_alive(m, n))
 			continue;
@@ -88,7 +75,7 @@ static uint8_t lost_members(struct membership *m)
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		bool alive = watch_alive(m, n);
-		bool anew = new_life(m, n);
+		bool anew = plan_has_restarted(m, n);
 		bool failed = has_failed(m, n);
 
 		if (!membership_has(membership_write_set(&m->agreed), n))
@@ -124,7 +111,7 @@ void plan_look(struct membership *m)
 	uint8_t members = m->agreed.members, others = 0;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (!unwanted(&m->agreed.node[n]) && new_life(m, n) &&
+		if (!plan_is_unwanted(&m->agreed.node[n]) && plan_has_restarted(m, n) &&
 		    !(m->agreed.node[n].flags & MEMBER_LEARNER))
 			others |= membership_bit(n);
 	others &= (uint8_t)~membership_write_set(&m->agreed);
@@ -187,7 +174,7 @@ static uint8_t dismissed(const struct membership *m)
 	uint8_t set = 0;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (unwanted(&m->agreed.node[n]))
+		if (plan_is_unwanted(&m->agreed.node[n]))
 			set |= membership_bit(n);
 	return set & membership_write_set(&m->agreed);
 }
@@ -294,7 +281,7 @@ static bool exclude(struct membership *m)
 	s = plan_edit(m);
 	s->members &= (uint8_t)~gone;
 	s->shadows &= (uint8_t)~gone;
-	s->recovered &= s->members & (uint8_t)~settled(m);
+	s->recovered &= s->members & restart_unverified(m);
 	mark_left_out(m, s, left_out);
 	m->counters.exclusions += raft_bits(gone);
 	return true;
@@ -313,7 +300,7 @@ static bool hold_down_returned(struct membership *m)
 		bool ghost = m->watch[n].ghost;
 
 		m->watch[n].ghost = false;
-		if (ghost && !unwanted(&m->agreed.node[n]) &&
+		if (ghost && !plan_is_unwanted(&m->agreed.node[n]) &&
 		    !(m->agreed.node[n].flags & MEMBER_LEFT_OUT) && m->agreed.members != 0 &&
 		    !membership_has(membership_write_set(&m->agreed), n))
 			set |= membership_bit(n);
@@ -323,99 +310,39 @@ static bool hold_down_returned(struct membership *m)
 	return set != 0;
 }
 
-/* ---- the whole cluster from its disks -------------------------------------------------------- */
-
-/*
- * lacking: members of the last view whose disks are older copies: no beginning for anybody, they
- * copy from the others. Without others that is for an operator to decide (cairnutil recover).
- */
-static uint8_t lacking(const struct membership *m)
-{
-	uint8_t set = 0;
-
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (n == m->config.node ? m->self.forgot : m->life[n].forgot)
-			set |= membership_bit(n);
-	return set & m->agreed.members;
-}
-
-/*
- * wait: for members that are gone. They may wait for an operator to say where they are now, so
- * commands are carried out meanwhile; before there is a cluster, none can be.
- */
-static bool wait(struct membership *m)
-{
-	if (m->agreed.members != 0)
-		command_plan(m);
-	return true;
-}
-
-/*
- * recover: every member of the last view is gone, or there never was one: those that come back with
- * what their disks hold are the members (3.11: with all copies durable, any one of them has
- * everything). It waits a while for all of them: who is missing must copy everything later.
- */
-static bool recover(struct membership *m)
-{
-	uint8_t awaited = m->agreed.members;
-	uint8_t present = 0;
-	struct membership_state *s;
-
-	for (uint8_t n = 0; n < NODES_MAX && m->agreed.members == 0; n++)
-		if (!unwanted(&m->agreed.node[n]))
-			awaited |= membership_bit(n);
-	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		if (!membership_has(awaited, n))
-			continue;
-		if (watch_alive(m, n) && !new_life(m, n))
-			return false; /* it lives: not everybody is gone */
-		if (new_life(m, n) && !m->peer[n].failed &&
-		    (n == m->config.node || m->peer[n].progress))
-			present |= membership_bit(n);
-	}
-	if (m->all_gone_ns == 0)
-		m->all_gone_ns = m->now_ns;
-	present &= (uint8_t)~lacking(m);
-	awaited &= (uint8_t)~lacking(m);
-	if (present == 0 ||
-	    (present != awaited && m->now_ns - m->all_gone_ns < m->config.recover_ns))
-		return wait(m);
-	s = plan_edit(m);
-	s->members = s->recovered = present;
-	s->shadows = 0;
-	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		if (!membership_has(present, n))
-			continue;
-		s->node[n].incarnation = newest_incarnation(m, n);
-		s->node[n].since = MEMBERSHIP_SELF;
-		s->node[n].flags &= (uint8_t) ~(MEMBER_LEFT_OUT | MEMBER_LATE);
-		m->watch[n].told_dead = false;
-	}
-	m->all_gone_ns = 0;
-	m->counters.recoveries++;
-	membership_note(m, NOTE_RECOVERED, m->config.node, raft_bits(present));
-	return true;
-}
-
 /* ---- who comes in ---------------------------------------------------------------------------- */
 
+void plan_admit(struct membership *m, struct membership_state *s, uint8_t node)
+{
+	s->node[node].incarnation = newest_incarnation(m, node);
+	s->node[node].since = MEMBERSHIP_SELF;
+	s->node[node].flags &= (uint8_t) ~(MEMBER_LEFT_OUT | MEMBER_LATE);
+	m->watch[node].told_dead = false;
+}
+
+/* bring_back: a standby has missed no write and returns as a member, any other node as a shadow. */
 static bool bring_back(struct membership *m)
 {
 	struct membership_state *s = NULL;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		if (unwanted(&m->agreed.node[n]) || !new_life(m, n) ||
+		if (plan_is_unwanted(&m->agreed.node[n]) || !plan_has_restarted(m, n) ||
 		    membership_has(membership_write_set(&m->agreed), n) || !watch_may_return(m, n))
 			continue;
-		s = s ? s : plan_edit(m);
-		s->recovered &= (uint8_t)~settled(m);
-		s->shadows |= membership_bit(n);
-		s->node[n].incarnation = newest_incarnation(m, n);
-		s->node[n].since = MEMBERSHIP_SELF;
-		s->node[n].flags &= (uint8_t) ~(MEMBER_LEFT_OUT | MEMBER_LATE);
-		m->watch[n].told_dead = false;
+		if (!s) {
+			s = plan_edit(m);
+			s->recovered = restart_unverified(m);
+		}
+		plan_admit(m, s, n);
 		m->counters.readmissions++;
-		membership_note(m, NOTE_SHADOW, n, newest_incarnation(m, n));
+		if (m->agreed.members != 0 && membership_has(restart_candidates(m), n)) {
+			s->members |= membership_bit(n);
+			s->recovered |= membership_bit(n);
+			membership_note(m, NOTE_MEMBER, n, newest_incarnation(m, n));
+		} else {
+			s->shadows |= membership_bit(n);
+			membership_note(m, NOTE_SHADOW, n, newest_incarnation(m, n));
+		}
 	}
 	return s != NULL;
 }
@@ -440,7 +367,7 @@ static bool promote(struct membership *m)
 		if (!has_joined(m, n) || (m->agreed.node[n].flags & MEMBER_LEARNER))
 			continue;
 		s = s ? s : plan_edit(m);
-		s->recovered &= (uint8_t)~settled(m);
+		s->recovered &= restart_unverified(m);
 		s->shadows &= (uint8_t)~membership_bit(n);
 		s->members |= membership_bit(n);
 		old = s->node[n].replaces;
@@ -475,7 +402,7 @@ static bool follow(struct membership *m)
 	}
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (!membership_has(membership_write_set(&m->agreed) & (uint8_t)~dismiss, n) ||
-		    !new_life(m, n))
+		    !plan_has_restarted(m, n))
 			continue;
 		s = s ? s : plan_edit(m);
 		s->node[n].incarnation = newest_incarnation(m, n);
@@ -700,6 +627,22 @@ static bool may_lead(const struct membership *m)
 	return (disk_id == 0 || disk_id == m->config.disk_id) && !split_brain_must_wait(m);
 }
 
+/*
+ * recover: restarts the cluster from its disks if members are lost and no verified member remains.
+ * A shadow that has finished its join holds everything, so it takes over instead.
+ */
+static bool recover(struct membership *m)
+{
+	uint8_t survivors = m->agreed.members & (uint8_t)~lost_members(m);
+
+	if (m->agreed.members != 0 &&
+	    (survivors == m->agreed.members || (survivors & ~restart_unverified(m)) != 0)) {
+		m->all_gone_ns = 0;
+		return false;
+	}
+	return promote(m) || restart_plan(m, survivors);
+}
+
 void plan_next(struct membership *m)
 {
 	bool anew = m->agreed.members == 0;
@@ -711,20 +654,12 @@ void plan_next(struct membership *m)
 		return;
 	if (identify(m) || address_plan(m))
 		return;
+	if ((hermes || anew) && recover(m))
+		return;
 	if (hermes && exclude(m))
 		return;
 	if (m->agreed.engine == ENGINE_RAFT && !anew && (follow(m) || relieve_slow_leaders(m)))
 		return;
-	if (hermes || anew) {
-		bool gone = anew;
-
-		/* Members that nothing can be excluded from, and none of which lives. */
-		gone |= (m->agreed.members & ~lost_members(m)) == 0;
-		if (gone && recover(m))
-			return;
-		if (!gone)
-			m->all_gone_ns = 0;
-	}
 	if (command_plan(m) || hold_down_returned(m) || promote(m) || copies_plan(m) ||
 	    bring_back(m) || swap_witnesses(m) || set_voters(m) || clear_slots(m) || give_way(m))
 		return;

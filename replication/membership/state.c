@@ -114,6 +114,19 @@ bool membership_state_is_whole(const struct membership_state *s)
 	return true;
 }
 
+uint8_t membership_standbys(const struct membership_state *s)
+{
+	uint8_t set = 0;
+
+	if (s->engine != ENGINE_HERMES || s->members == 0 || raft_bits(s->members) >= s->copies_min)
+		return 0;
+	/* An incarnation at or below the floor belongs to a disk that has been removed. */
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (s->node[n].since == s->epoch && s->node[n].incarnation > s->node[n].floor)
+			set |= membership_bit(n);
+	return set & (uint8_t)~membership_write_set(s);
+}
+
 void membership_view(const struct membership_state *s, struct view *ret_view)
 {
 	struct view v = { .versions_above = s->versions_above, .closed = s->closed };

@@ -9,13 +9,14 @@
 
 #include "replication/membership/membership.h"
 
-#define REPORT_ASK	0x01u /* requests a lease */
-#define REPORT_GAVE_UP	0x02u /* releases earlier grants: no read relies on them any more */
-#define REPORT_JOINED	0x04u
-#define REPORT_FAILED	0x08u
-#define REPORT_PROGRESS 0x10u
-#define REPORT_ENDED	0x40u /* final report: the sender has stopped serving */
-#define REPORT_ANSWER	0x20u /* requests a response, for the round-trip time and newest state */
+#define REPORT_ASK	  0x01u /* requests a lease */
+#define REPORT_GAVE_UP	  0x02u /* releases earlier grants: no read relies on them any more */
+#define REPORT_JOINED	  0x04u
+#define REPORT_FAILED	  0x08u
+#define REPORT_PROGRESS	  0x10u
+#define REPORT_ENDED	  0x40u /* final report: the sender has stopped serving */
+#define REPORT_ANSWER	  0x20u /* requests a response, for the round-trip time and newest state */
+#define REPORT_UNVERIFIED 0x80u /* a shard awaits reconciliation */
 
 #define USAGE_BYTES 12u
 #define USAGE_PART  3u

@@ -62,6 +62,8 @@ static const char *type_name(enum wire_type type)
 		return "INCR";
 	case WIRE_SCAN:
 		return "SCAN";
+	case WIRE_DIGEST:
+		return "DIGEST";
 	case WIRE_CLOCKS:
 		return "CLOCKS";
 	case WIRE_EDIT:

@@ -366,6 +366,9 @@ bool settled(uint8_t members)
 				      replica_lease_end_ns(worker_replica(node->worker[w], w)) >
 					      rig.now_ns;
 
+			for (uint16_t shard = w; shard < SHARDS; shard += rig.workers)
+				leased &= !replica_status(worker_replica(node->worker[w], shard))
+						   .unverified;
 			if (v->members != members || v->shadows != 0 || !leased)
 				return false;
 		}

@@ -779,40 +779,25 @@ static void another_donor_is_asked_from_the_start(void **state)
 
 /* ---- room and rate --------------------------------------------------------------------------- */
 
-static void who_is_short_of_room_begins_with_nothing(void **state)
-{
-	(void)state;
-	leave();
-	rig_recover(2, 2);
-	replica_set_space(rig_nodes[2].r, SPACE_LOW, 1);
-	assert_true(replica_makes_way(rig_nodes[2].r)); /* soon */
-	view_now.incarnation[2] = 2;
-	next_view(0x3, 0x4);
-	assert_int_equal(rig_nodes[2].resets, 1);
-	assert_false(replica_makes_way(rig_nodes[2].r));
-	assert_int_equal(rig_nodes[2].rejoins, 0);
-	rig_run(20);
-	joined();
-}
-
-static void what_is_unproven_makes_room(void **state)
+static void full_node_removes_only_what_the_donor_lacks(void **state)
 {
 	(void)state;
 	rig_put(2, 60, 1, "mine");
 	leave();
-	come_back(2);
-	rig_tick(2, 1);
-	rig_deliver(WIRE_FETCH, 2, 0);
-	for (int i = 0; i < 3; i++)
-		rig_deliver(WIRE_COPY, 0, 2);
+	rig_recover(2, 2);
 	replica_set_space(rig_nodes[2].r, SPACE_LOW, 1);
+	replica_limits(rig_nodes[2].r)->defer_growth = true;
 	assert_true(replica_makes_way(rig_nodes[2].r));
+	view_now.incarnation[2] = 2;
+	next_view(0x3, 0x4);
 	for (int i = 0; i < 20; i++)
 		rig_tick(2, 0);
-	assert_false(replica_makes_way(rig_nodes[2].r));
-	assert_int_equal(rig_counters(2)->join_voided, FILLED + 1 - 3);
-	assert_false(holds_key(2, 60));
+	assert_int_equal(rig_nodes[2].resets, 0);
+	assert_int_equal(rig_counters(2)->join_voided, 0);
 	rig_run(30);
+	assert_false(replica_makes_way(rig_nodes[2].r));
+	assert_int_equal(rig_counters(2)->join_voided, 1);
+	assert_false(holds_key(2, 60));
 	joined();
 }
 
@@ -925,8 +910,7 @@ int main(void)
 		CASE(a_lost_question_is_asked_again),
 		CASE(what_is_still_asked_for_stays),
 		CASE(another_donor_is_asked_from_the_start),
-		CASE(who_is_short_of_room_begins_with_nothing),
-		CASE(what_is_unproven_makes_room),
+		CASE(full_node_removes_only_what_the_donor_lacks),
 		CASE(the_rate_is_kept),
 		CASE(the_rate_counts_what_is_compared),
 		CASE(a_late_answer_is_not_the_whole_chunk),

@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The member's side of a join (join.c): responds to FETCH. The donor keeps no state. */
+#include "replication/core/crc.h"
+#include "replication/hermes/hermes_priv.h"
+
+static void send_copied(struct replica *r, const struct event *fetch, uint32_t next, uint32_t count,
+			struct actions *a)
+{
+	replica_send_copied(r, fetch, next, count, a);
+	r->copied[WIRE_COPIED_FLAGS] = (session_is_whole(&r->sessions) ? WIRE_COPIED_COMPLETE : 0) |
+				       (r->sessions.stray_ns != 0 ? WIRE_COPIED_BLIND : 0);
+}
+
+static void send_copy(struct replica *r, uint8_t to, const struct entry *e, uint64_t id,
+		      struct actions *a)
+{
+	struct wire_message m = {
+		.type = WIRE_COPY,
+		.flags = e->flags | (e->state == HERMES_VALID ? WIRE_VALID : 0),
+		.key_bytes = e->key_bytes,
+		.value_bytes = e->value_bytes,
+		.ts = entry_ts(e),
+		.prior = e->base,
+		.request_id = hermes_shard_request_id(r, e),
+		.id = id,
+		.key = e->blob,
+		.value = entry_value(e),
+	};
+
+	r->counters.copies_sent++;
+	*replica_send(r, a, replica_bit(to), m.type) = m;
+}
+
+/* send_stub: sends the key with a checksum, kept in stubs[at], in place of its value. */
+static void send_stub(struct replica *r, uint8_t to, const struct entry *e, uint64_t id,
+		      uint32_t at, struct actions *a)
+{
+	struct wire_message *m;
+	uint8_t *stub = hermes_of(r)->stubs[at];
+
+	send_copy(r, to, e, id, a);
+	r->counters.copies_sent--;
+	r->counters.stubs_sent++;
+	m = &a->list[a->count - 1].message;
+	m->flags |= WIRE_STUB;
+	if (e->flags & ENTRY_TOMBSTONE)
+		return;
+	store_u32(stub, crc32c(entry_value(e), e->value_bytes));
+	store_u32(stub + 4, e->value_bytes);
+	m->value = stub;
+	m->value_bytes = WIRE_STUB_BYTES;
+}
+
+uint32_t hermes_shard_walk(const struct wire_message *fetch)
+{
+	if (fetch->ts.version == WIRE_WALK_SESSIONS)
+		return 0;
+	return fetch->ts.version == WIRE_WALK_KEYS ? WALK_MAX : WALK_STUBS_MAX;
+}
+
+/* walk_sum: checksum of the keys in this chunk. */
+static uint32_t walk_sum(const struct event *ev)
+{
+	uint32_t sum = 0, count = 0;
+
+	for (uint32_t i = 0; i < ev->walk_count; i++) {
+		const struct entry *e = ev->walk[i];
+
+		if (e->version != 0)
+			sum += join_key_sum(count++, e->blob, e->key_bytes);
+	}
+	return sum;
+}
+
+/*
+ * send_keys: sends the chunk in the requested form. A bitmap selects entries only while the chunk
+ * holds the same keys. If it has changed, the shadow receives stubs again.
+ */
+static void send_keys(struct replica *r, const struct event *ev, struct actions *a)
+{
+	const struct wire_message *m = ev->message;
+	uint64_t chunk = m->id >> 32 << 32;
+	uint8_t to = ev->header->from;
+	bool some = m->ts.version == WIRE_WALK_SOME && walk_sum(ev) == m->prior;
+	bool stubs = m->ts.version != WIRE_WALK_KEYS && !some;
+	uint32_t place = 0, count = 0;
+
+	must(ev->walk_count <= WALK_STUBS_MAX);
+	for (uint32_t i = 0; i < ev->walk_count; i++) {
+		const struct entry *e = ev->walk[i];
+
+		/* An entry with version 0 was allocated but never written. */
+		if (e->version == 0 || (some && !(m->ts.writer & 1u << place++)))
+			continue;
+		if (stubs)
+			send_stub(r, to, e, chunk | count, count, a);
+		else
+			send_copy(r, to, e, chunk | count, a);
+		count++;
+	}
+	send_copied(r, ev, ev->walk_next, count, a);
+}
+
+void join_on_fetch(struct replica *r, const struct event *ev, struct actions *a)
+{
+	struct hermes_shard *h = hermes_of(r);
+	uint32_t chunk = (uint32_t)(ev->message->id >> 32);
+	uint32_t cursor = (uint32_t)ev->message->id;
+	uint8_t to = ev->header->from;
+
+	if (!r->member || !(r->view.shadows & replica_bit(to)))
+		return;
+	if (ev->message->ts.version == WIRE_WALK_SESSIONS) {
+		uint32_t bytes = session_pack(&r->sessions, &cursor, h->pack);
+		struct wire_message m = {
+			.type = WIRE_COPY_SESSION,
+			.id = (uint64_t)chunk << 32,
+			.value = h->pack,
+			.value_bytes = (uint16_t)bytes,
+		};
+
+		/* This node may evict the session before the rest of it is fetched. */
+		if (bytes != 0 && (cursor & SESSION_PACK_PLACE) != 0)
+			store_u64(h->pack + 8, UINT64_MAX);
+		if (bytes != 0)
+			*replica_send(r, a, replica_bit(to), m.type) = m;
+		send_copied(r, ev, bytes != 0 ? cursor : WALK_END, bytes != 0, a);
+		return;
+	}
+	send_keys(r, ev, a);
+}

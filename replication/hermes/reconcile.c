@@ -1,0 +1,383 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/hermes/reconcile.h"
+
+#include "replication/hermes/hermes_priv.h"
+
+#define CHUNK_BUCKETS	(WIRE_DIGEST_BYTES / 8u)
+#define KEYS_PER_BUCKET 4u
+#define WALKS_PER_TICK	16u
+
+_Static_assert(RECONCILE_WINDOW + ACTIONS_PER_EVENT <= ACTIONS_MAX, "one step resends a window");
+
+/* ---- digests --------------------------------------------------------------------------------- */
+
+static uint64_t mix(uint64_t hash, uint64_t word)
+{
+	hash = (hash ^ word) * 0x9e3779b97f4a7c15ull;
+	hash = (hash ^ hash >> 32) * 0xd6e8feb86659fd93ull;
+	return hash ^ hash >> 32;
+}
+
+/* key_hash: the same on every node, unlike the store's seeded hash. */
+static uint64_t key_hash(const struct entry *e)
+{
+	uint64_t hash = mix(0, e->key_bytes);
+	uint8_t last[8] = { 0 };
+	uint32_t at = 0;
+
+	for (; at + 8 <= e->key_bytes; at += 8)
+		hash = mix(hash, load_u64(e->blob + at));
+	memcpy(last, e->blob + at, e->key_bytes - at);
+	return mix(hash, load_u64(last));
+}
+
+/* A timestamp identifies one value (H-UNIQUE-TS), so values need not be hashed. */
+static void add_key(struct reconcile_pass *p, const struct entry *e)
+{
+	uint64_t hash = key_hash(e);
+
+	p->sums[hash % RECONCILE_BUCKETS] += mix(mix(hash, e->version), e->writer);
+	p->keys++;
+}
+
+/* folded_sum: the sum of a bucket if there were only `buckets` of them. */
+static uint64_t folded_sum(const struct reconcile_pass *p, uint32_t bucket, uint32_t buckets)
+{
+	uint64_t sum = 0;
+
+	for (; bucket < RECONCILE_BUCKETS; bucket += buckets)
+		sum += p->sums[bucket];
+	return sum;
+}
+
+/* ---- phases ---------------------------------------------------------------------------------- */
+
+static uint8_t partners(const struct replica *r)
+{
+	return r->view.members & replica_others(r) & (uint8_t)~hermes_of(r)->generation.legacy;
+}
+
+static void note_progress(struct replica *r)
+{
+	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
+
+	p->attempts = 0;
+	p->progress_ns = r->now_ns;
+	p->resend_ns = r->now_ns + r->config.retransmit_ns;
+}
+
+static void try_verify(struct replica *r)
+{
+	struct reconcile *c = &hermes_of(r)->reconcile;
+
+	if (!c->unverified || c->phase != RECONCILE_DONE || (partners(r) & ~c->peers_done))
+		return;
+	c->unverified = false;
+	r->member = r->linked = true;
+	hermes_of(r)->generation.due_ns = 0;
+	view_set_closed(r, false);
+}
+
+static void finish_pass(struct replica *r)
+{
+	hermes_of(r)->reconcile.phase = RECONCILE_DONE;
+	view_announce(r);
+	try_verify(r);
+}
+
+/* A stale disk would push deleted keys, so the generation check comes first. */
+static void try_start(struct replica *r)
+{
+	struct reconcile *c = &hermes_of(r)->reconcile;
+
+	if (c->phase != RECONCILE_IDLE || (!c->unverified && c->peers_unverified == 0) ||
+	    !(r->view.members & replica_bit(r->config.node)) || !generation_is_checked(r))
+		return;
+	memset(c->pass, 0, sizeof(*c->pass));
+	c->phase = RECONCILE_HASHING;
+	if (partners(r) == 0)
+		finish_pass(r);
+}
+
+void reconcile_on_view(struct replica *r)
+{
+	struct hermes_shard *h = hermes_of(r);
+	struct reconcile *c = &h->reconcile;
+
+	c->phase = RECONCILE_IDLE;
+	c->peers_unverified = c->peers_done = 0;
+	if (c->unverified && h->generation.incomplete)
+		view_retire(r); /* the disk has lost the end of the join that made it a member */
+	try_start(r);
+}
+
+void reconcile_fill_hello(struct replica *r)
+{
+	const struct hermes_shard *h = hermes_of(r);
+	/* Until its join starts, a shadow still has the generation of its previous membership. */
+	bool valid = h->write_set != 0 && !(h->join.guard & GUARD_RESET);
+
+	if (!r->config.reconcile)
+		return;
+	store_u64(r->hello + 8, r->hello[8] | (valid ? h->generation.durable << 8 : 0));
+	r->hello[WIRE_HELLO_KNOWS] |= WIRE_KNOWS_DIGEST;
+	r->hello[WIRE_HELLO_PASS] = (h->reconcile.unverified ? WIRE_PASS_UNVERIFIED : 0) |
+				    (h->reconcile.phase == RECONCILE_DONE ? WIRE_PASS_DONE : 0);
+}
+
+void reconcile_on_hello(struct replica *r, const struct event *ev)
+{
+	struct hermes_shard *h = hermes_of(r);
+	const uint8_t *hello = ev->message->value;
+	uint8_t from = ev->header->from;
+
+	if (!r->config.reconcile || ev->header->epoch != r->view.epoch ||
+	    !(h->others & replica_bit(from)) || (h->join.guard & GUARD_RESET))
+		return;
+	/* The peer has ignored our HELLO if we installed this view first. */
+	if (!(h->generation.heard & replica_bit(from)))
+		r->peers[from].hello_ns = r->now_ns;
+	if (hello[WIRE_HELLO_PASS] & WIRE_PASS_UNVERIFIED)
+		h->reconcile.peers_unverified |= replica_bit(from);
+	if (hello[WIRE_HELLO_PASS] & WIRE_PASS_DONE)
+		h->reconcile.peers_done |= replica_bit(from);
+	generation_on_report(r, from, load_u64(hello + 8) >> 8 & GENERATION_MAX);
+	try_start(r);
+	try_verify(r);
+}
+
+/* ---- comparing ------------------------------------------------------------------------------- */
+
+static uint8_t current_partner(const struct reconcile_pass *p)
+{
+	return p->to_compare & (uint8_t)-p->to_compare;
+}
+
+static uint64_t request_id_of(const struct reconcile_pass *p)
+{
+	return (uint64_t)p->buckets << 32 | p->bucket;
+}
+
+static void request_sums(struct replica *r, struct actions *a)
+{
+	const struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
+
+	replica_send(r, a, current_partner(p), WIRE_DIGEST)->id = request_id_of(p);
+}
+
+static void start_comparing(struct replica *r, struct actions *a)
+{
+	struct reconcile *c = &hermes_of(r)->reconcile;
+	struct reconcile_pass *p = c->pass;
+
+	c->phase = RECONCILE_COMPARING;
+	p->to_compare = partners(r);
+	p->buckets = CHUNK_BUCKETS;
+	while (p->buckets < min_u32(p->keys / KEYS_PER_BUCKET, RECONCILE_BUCKETS))
+		p->buckets *= 2;
+	note_progress(r);
+	request_sums(r, a);
+}
+
+static void send_sums(struct replica *r, const struct event *ev, struct actions *a)
+{
+	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
+	uint32_t buckets = (uint32_t)(ev->message->id >> 32), first = (uint32_t)ev->message->id;
+	struct wire_message *m;
+
+	if (buckets < CHUNK_BUCKETS || buckets > RECONCILE_BUCKETS || (buckets & (buckets - 1)) ||
+	    first > buckets - CHUNK_BUCKETS) {
+		r->counters.bad_request++;
+		return;
+	}
+	for (uint32_t i = 0; i < CHUNK_BUCKETS; i++)
+		store_u64(p->reply + 8 * i, folded_sum(p, first + i, buckets));
+	m = replica_send(r, a, replica_bit(ev->header->from), WIRE_DIGEST);
+	m->id = ev->message->id;
+	m->value = p->reply;
+	m->value_bytes = WIRE_DIGEST_BYTES;
+}
+
+static void compare_sums(struct replica *r, const uint8_t *sums, struct actions *a)
+{
+	struct reconcile *c = &hermes_of(r)->reconcile;
+	struct reconcile_pass *p = c->pass;
+
+	for (uint32_t i = 0; i < CHUNK_BUCKETS; i++, p->bucket++) {
+		if (load_u64(sums + 8 * i) == folded_sum(p, p->bucket, p->buckets))
+			continue;
+		p->differs[p->bucket] = true;
+		p->cursor = 0; /* a second walk finds the keys of this bucket */
+	}
+	if (p->bucket == p->buckets) {
+		p->bucket = 0;
+		p->to_compare &= (uint8_t)~current_partner(p);
+	}
+	note_progress(r);
+	if (p->to_compare != 0)
+		request_sums(r, a);
+	else if (p->cursor != WALK_END)
+		c->phase = RECONCILE_PUSHING;
+	else
+		finish_pass(r);
+}
+
+void reconcile_on_digest(struct replica *r, const struct event *ev, struct actions *a)
+{
+	const struct reconcile *c = &hermes_of(r)->reconcile;
+	const struct wire_message *m = ev->message;
+
+	if (c->phase < RECONCILE_COMPARING)
+		return; /* the sums are not ready; the peer retransmits */
+	if (m->value_bytes == 0)
+		send_sums(r, ev, a);
+	else if (m->value_bytes != WIRE_DIGEST_BYTES)
+		r->counters.bad_request++;
+	else if (replica_bit(ev->header->from) == current_partner(c->pass) &&
+		 m->id == request_id_of(c->pass))
+		compare_sums(r, m->value, a);
+}
+
+/* ---- pushing --------------------------------------------------------------------------------- */
+
+/* A shadow may already have copied the key, but only from a verified member. */
+static uint8_t push_targets(const struct replica *r)
+{
+	const struct reconcile *c = &hermes_of(r)->reconcile;
+	uint8_t members = r->view.members & replica_others(r);
+	bool has_donor = !c->unverified || (members & ~c->peers_unverified);
+
+	return members | (has_donor ? r->view.shadows : 0);
+}
+
+/*
+ * send_push: like a replay, the INV makes a node with a newer update reply with that update. Unlike
+ * a replay it validates nothing, so it also completes in a read-only view.
+ */
+static void send_push(struct replica *r, const struct reconcile_push *push, struct actions *a)
+{
+	hermes_send_inv(r, push->entry, push->missing, push->id, a);
+	a->list[a->count - 1].message.flags |= WIRE_REPLAY;
+}
+
+static void push_key(struct replica *r, struct entry *e, struct actions *a)
+{
+	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
+	struct reconcile_push *push = &p->push[p->push_count];
+
+	must(p->push_count < RECONCILE_WINDOW);
+	if (p->push_count++ == 0)
+		note_progress(r);
+	*push = (struct reconcile_push) { e, hermes_no_op_id(r), push_targets(r) };
+	send_push(r, push, a);
+}
+
+void reconcile_on_ack(struct replica *r, const struct event *ev)
+{
+	const struct reconcile *c = &hermes_of(r)->reconcile;
+	struct reconcile_pass *p = c->pass;
+	uint32_t kept = 0;
+
+	if (c->phase != RECONCILE_PUSHING)
+		return;
+	for (uint32_t i = 0; i < p->push_count; i++) {
+		if (p->push[i].id == ev->message->id)
+			p->push[i].missing &= (uint8_t)~replica_bit(ev->header->from);
+		if (p->push[i].missing != 0)
+			p->push[kept++] = p->push[i];
+	}
+	if (kept != p->push_count)
+		note_progress(r);
+	p->push_count = kept;
+	if (kept == 0 && p->cursor == WALK_END)
+		finish_pass(r);
+}
+
+bool reconcile_reveals_gap(const struct replica *r, const struct event *ev)
+{
+	const struct wire_message *m = ev->message;
+	struct op_ts base = { m->ts.version - (m->flags & WIRE_RMW ? 1 : 2), m->prior };
+
+	return hermes_of(r)->reconcile.unverified && m->type == WIRE_INV && m->prior != 0 &&
+	       op_ts_compare(base, entry_ts(ev->entry)) > 0;
+}
+
+uint64_t reconcile_lowest_open(const struct replica *r)
+{
+	const struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
+
+	return p->push_count != 0 ? p->push[0].id >> WIRE_OP_BITS : UINT64_MAX;
+}
+
+uint8_t reconcile_stuck(const struct replica *r, uint64_t older_ns)
+{
+	const struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
+
+	return p->push_count != 0 && r->now_ns - p->progress_ns > older_ns ? p->push[0].missing : 0;
+}
+
+/* ---- walks and timers ------------------------------------------------------------------------ */
+
+static bool wants_entries(const struct replica *r)
+{
+	const struct reconcile *c = &hermes_of(r)->reconcile;
+
+	return c->phase != RECONCILE_COMPARING && c->pass->cursor != WALK_END &&
+	       c->pass->push_count + WALK_MAX <= RECONCILE_WINDOW && !r->failed;
+}
+
+enum step_next reconcile_next_step(struct replica *r, struct actions *a)
+{
+	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
+
+	if (!wants_entries(r) || p->walks_left == 0)
+		return STEP_DONE;
+	p->walks_left--;
+	a->walk_from = p->cursor;
+	return STEP_WALK;
+}
+
+void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions *a)
+{
+	struct reconcile *c = &hermes_of(r)->reconcile;
+	struct reconcile_pass *p = c->pass;
+
+	for (uint32_t i = 0; i < ev->walk_count; i++) {
+		struct entry *e = ev->walk[i];
+
+		if (e->version == 0)
+			continue;
+		if (c->phase == RECONCILE_HASHING)
+			add_key(p, e);
+		else if (p->differs[key_hash(e) % p->buckets])
+			push_key(r, e, a);
+	}
+	p->cursor = ev->walk_next;
+	if (p->cursor != WALK_END)
+		return;
+	if (c->phase == RECONCILE_HASHING)
+		start_comparing(r, a);
+	else if (p->push_count == 0)
+		finish_pass(r);
+}
+
+void reconcile_tick(struct replica *r, struct actions *a)
+{
+	struct reconcile *c = &hermes_of(r)->reconcile;
+	struct reconcile_pass *p = c->pass;
+
+	p->walks_left = WALKS_PER_TICK;
+	if (r->now_ns < p->resend_ns)
+		return;
+	p->attempts = min_u32(p->attempts + 1, SLOW_SHIFT_MAX);
+	p->resend_ns = r->now_ns + (r->config.retransmit_ns << p->attempts);
+	if (c->phase == RECONCILE_COMPARING)
+		request_sums(r, a);
+	for (uint32_t i = 0; i < p->push_count; i++)
+		send_push(r, &p->push[i], a);
+}
+
+uint64_t reconcile_deadline_ns(const struct replica *r)
+{
+	return wants_entries(r) ? 0 : hermes_of(r)->reconcile.pass->resend_ns;
+}

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * reconcile.h: members compare their keys before a member that restarted from its disk may serve.
+ *
+ * A disk with a volatile cache can lose acknowledged records without showing any damage. A member
+ * that resumes from its disk is therefore unverified: it acknowledges updates, but it serves
+ * neither clients nor shadows. While a view has an unverified member, every member runs one pass:
+ *
+ *   IDLE --> HASHING ------> COMPARING ---------> PUSHING ---------------> DONE
+ *            sums its keys   fetches the other    sends an INV for each
+ *            into buckets    members' sums        key in a differing bucket
+ *
+ * A member is verified when all members are DONE, because it then holds the newest update that any
+ * of them held. A view change restarts the pass. Releases before 0.2.0 do not take part.
+ * generation.h covers deletes whose tombstones have been collected.
+ */
+#ifndef CAIRN_REPLICATION_HERMES_RECONCILE_H
+#define CAIRN_REPLICATION_HERMES_RECONCILE_H
+
+#include "replication/core/replica_common.h"
+
+#define RECONCILE_BUCKETS 4096u
+#define RECONCILE_WINDOW  32u /* keys in flight */
+
+enum reconcile_phase {
+	RECONCILE_IDLE,
+	RECONCILE_HASHING,
+	RECONCILE_COMPARING,
+	RECONCILE_PUSHING,
+	RECONCILE_DONE,
+};
+
+struct reconcile_push {
+	struct entry *entry; /* stays valid: no tombstone is collected during a pass */
+	uint64_t id;	     /* of its INV */
+	uint8_t missing;     /* bitmap: nodes that have not acknowledged it */
+};
+
+/* Working memory of a pass. */
+struct reconcile_pass {
+	uint64_t sums[RECONCILE_BUCKETS];
+	bool differs[RECONCILE_BUCKETS];
+	uint32_t keys;	     /* hashed so far */
+	uint32_t buckets;    /* compared; fewer than RECONCILE_BUCKETS for a small shard */
+	uint32_t bucket;     /* first of the chunk that is requested */
+	uint8_t to_compare;  /* bitmap: members whose sums are outstanding, lowest first */
+	uint32_t cursor;     /* of the walk through the store */
+	uint32_t walks_left; /* in this tick */
+	uint32_t push_count; /* unacknowledged, oldest first */
+	uint32_t attempts;   /* retransmissions since the last progress */
+	uint64_t resend_ns, progress_ns;
+	struct reconcile_push push[RECONCILE_WINDOW];
+	uint8_t reply[WIRE_DIGEST_BYTES];
+};
+
+struct reconcile {
+	enum reconcile_phase phase;
+	bool unverified;
+	uint8_t peers_unverified, peers_done; /* bitmaps, as reported in this epoch */
+	struct reconcile_pass *pass;	      /* NULL without config.reconcile */
+};
+
+static inline bool reconcile_is_running(const struct reconcile *c)
+{
+	return c->phase != RECONCILE_IDLE && c->phase != RECONCILE_DONE;
+}
+
+void reconcile_on_view(struct replica *r);
+
+/* HELLO carries the generation and the state of the pass. */
+void reconcile_fill_hello(struct replica *r);
+void reconcile_on_hello(struct replica *r, const struct event *ev);
+
+void reconcile_on_digest(struct replica *r, const struct event *ev, struct actions *a);
+void reconcile_on_ack(struct replica *r, const struct event *ev);
+
+/*
+ * reconcile_reveals_gap: this INV builds on an update that an unverified member does not hold. The
+ * member has lost that record, and with it the ID of the request that wrote it.
+ */
+bool reconcile_reveals_gap(const struct replica *r, const struct event *ev);
+
+/* The following functions require a running pass. */
+void reconcile_tick(struct replica *r, struct actions *a); /* needs an empty action list */
+uint64_t reconcile_deadline_ns(const struct replica *r);
+void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions *a);
+/* reconcile_next_step: STEP_WALK while the pass needs entries and this tick's budget lasts. */
+enum step_next reconcile_next_step(struct replica *r, struct actions *a);
+/* reconcile_lowest_open: the op number of the oldest INV in flight; UINT64_MAX: none. */
+uint64_t reconcile_lowest_open(const struct replica *r);
+/* reconcile_stuck: bitmap of the nodes that have held up pushed keys for longer than older_ns. */
+uint8_t reconcile_stuck(const struct replica *r, uint64_t older_ns);
+
+#endif
