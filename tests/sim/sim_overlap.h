@@ -37,8 +37,9 @@ enum sim_overlap_state {
 /* clang-format off */
 #define SIM_OVERLAPS(X)                                                                            \
 	X(disks_read) X(discards_for_space) X(logs_set_aside) X(withheld_losses)                   \
-	X(withheld_tails) X(restarts_together) X(served) X(served_with_nodes_down) X(exempt_no_quorum)                  \
-	X(exempt_no_shard_quorum) X(exempt_data_missing) X(exempt_unprovable) X(exempt_few_copies)
+	X(withheld_tails) X(restarts_together) X(served) X(served_with_nodes_down)                 \
+	X(exempt_no_quorum) X(exempt_no_shard_quorum) X(exempt_data_missing)                       \
+	X(exempt_unprovable) X(exempt_few_copies)
 /* clang-format on */
 
 /* Counters of one seed, or their sums. */
