@@ -11,7 +11,8 @@ a disaster. Rig replay: the scripts of tests/replay that say "# kills N", all of
 or, where none does, all scripts, until one fails. Rig model_NAME: that situation of cairn-model,
 until it is violated. Rigs of the Raft core alone: raft_fuzz (seeds, until one is violated),
 raft_reorder (the same with --reorder) and raft_script (like replay, in tests/raft). Any other rig:
-the unit test of that name, until one of its cases fails.
+the unit test of that name, until one of its cases fails. The rig named traces replays the mutant's
+file in tests/sim/traces.
 
 Prints one line per mutant, and fails when one survives, when a script does not fail on a mutant it
 names, when a rig fails without any mutant (then a kill would prove nothing), or when an entry does
@@ -128,11 +129,22 @@ class Rigs:
         if rig in ('raft_fuzz', 'raft_reorder'):
             about = ['--reorder'] if rig == 'raft_reorder' else []
             return self.seeds_of([self.program('cairn-raft-fuzz-mutants')] + about, mutant)
+        if rig == 'traces':
+            return self.trace(mutant)
         if rig.startswith('sim_'):
             return self.sim(rig[len('sim_'):], mutant)
         if rig.startswith('model_'):
             return self.model(rig[len('model_'):], mutant)
         return self.unit(rig, mutant)
+
+    def trace(self, mutant):
+        for path in glob.glob(f'{apply.ROOT}/tests/sim/traces/mutant-{mutant or "*"}-*.trace'):
+            name = os.path.basename(path)
+            done = run([self.program('cairn-sim-mutants'), '--mutant', str(mutant), '--replay',
+                        path, *(['--disaster'] if '-disaster-' in name else [])], mutant)
+            if found := re.search(r'VIOLATION[^:]*: (.*)', done.stderr):
+                return name, found[1]
+        return None
 
     def sim(self, profile, mutant):
         about = ['--disaster'] if profile == 'disaster' else ['--profile', profile]

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs every stored trace (tests/sim/traces): each ends clean; mutant-N-NAME.trace, the shortest
-run that showed the deliberate fault N of tests/mutants, fails when that fault is built in;
-disaster-NAME.trace is replayed with --disaster. And looking for a shorter run ends within its
-bound, with a trace that fails.
+"""Replays the stored traces, which must pass on the product. With CAIRN_SIM_MUTANTS, it also checks
+that mutant-N-NAME.trace fails with mutant N, and that shrinking a failure stays within its limit.
+
+Every trace must name a mutant, because a protocol change can silently make it exercise something
+else. A trace with "-disaster-" in its name is replayed with --disaster.
 
 usage: traces.py FOLDER CAIRN_SIM [CAIRN_SIM_MUTANTS]
 """
@@ -47,18 +48,20 @@ def main():
         sys.exit(f'{folder}: no traces')
     for name in names:
         path = os.path.join(folder, name)
-        ends = ['--disaster'] if name.startswith('disaster-') else []
+        ends = ['--disaster'] if '-disaster-' in name else []
         clean, why = replay(sim, '--replay', path, *ends)
         if not clean:
             print(f'{name}: FAILED: {why}')
             wrong += 1
         number = re.match(r'mutant-(\d+)-', name)
-        if not number or not mutants:
+        if not number:
+            sys.exit(f'{name}: name it mutant-N-NAME.trace, after a mutant that it detects')
+        if not mutants:
             continue
-        clean, why = replay(mutants, '--mutant', number.group(1), '--replay', path)
+        clean, why = replay(mutants, '--mutant', number.group(1), '--replay', path, *ends)
         if clean:
-            print(f'{name}: FAILED: ends clean although mutant {number.group(1)} is in; '
-                  f'make it anew: cairn-sim-mutants --mutant {number.group(1)} --profile PROFILE '
+            print(f'{name}: FAILED: no longer detects mutant {number.group(1)}; '
+                  f'regenerate: cairn-sim-mutants --mutant {number.group(1)} --profile PROFILE '
                   f'--seeds 60 --jobs 1 --output {path}')
             wrong += 1
         else:
