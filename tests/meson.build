@@ -50,7 +50,11 @@ redis_rig_dep = declare_dependency(dependencies: redis_dep, link_whole: static_l
 worker_deps = [dataplane_core_dep, sim_disk_dep]
 
 # Test code takes longer to optimise than to run. The product libraries keep the release flags.
+sanitized = get_option('b_sanitize') != 'none'
 unit_options = get_option('optimization') == '3' ? ['optimization=1'] : []
+if sanitized
+  unit_options = ['optimization=0']
+endif
 
 # Fixtures that several unit tests share. Each is compiled once.
 rig_sources = {
@@ -231,8 +235,10 @@ if not meson.is_cross_build()
     'sources': files('../perf/one_node.c')}
   unit_tests += {'name': 'sleeper', 'deps': [dataplane_links_dep, blockdev_file_dep]}
 endif
-# These start first, so that no core idles while they finish.
-unit_tests_slow = ['membership_rival', 'worker_ring', 'client_lives']
+# Slow tests start first, so that no core idles at the end. Only the long suite runs them under
+# the sanitizers.
+unit_tests_slow = ['membership_rival', 'worker_ring', 'client_lives', 'worker_clients',
+  'raft_throttle', 'membership_identity', 'membership_late', 'service_survivors']
 # Fixtures create and destroy nodes repeatedly. Keeping freed memory avoids the page faults.
 unit_env = ['GLIBC_TUNABLES=glibc.malloc.mmap_max=0:glibc.malloc.trim_threshold=4000000000']
 unit_sources = {}
@@ -254,7 +260,7 @@ foreach t : unit_tests
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"', override_options: unit_options,
     dependencies: [t['deps'], cmocka_dep], include_directories: root)
   sample = t.get('sample', false)
-  is_long = t.get('long', t['name'] == 'worker_ring' and get_option('b_sanitize') != 'none')
+  is_long = t.get('long', sanitized and t['name'] in unit_tests_slow)
   test(t['name'], exe, args: sample ? ['--sample'] : [], suite: is_long ? ['unit', 'long'] : 'unit',
     env: unit_env, timeout: t.get('timeout', 60), priority: t['name'] in unit_tests_slow ? 1 : 0)
   if t['name'] == 'redis_random' and not meson.is_cross_build()

@@ -68,7 +68,7 @@ build() {
 	release) configure release "${develop[@]}" -Dmutants=false ;;
 	mutants) configure release "${develop[@]}" -Dmutants=true ;;
 	asan)
-		configure_sanitized asan -Doptimization=2 \
+		configure_sanitized asan -Doptimization=1 \
 			-Dc_args='-fno-sanitize-recover=all -gline-tables-only'
 		;;
 	fuzz) configure_sanitized fuzz -Doptimization=1 -Dc_args=-fsanitize=fuzzer-no-link ;;

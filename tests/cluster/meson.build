@@ -19,6 +19,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     test('cluster_' + name, python,
       args: [files('run.py'), meson.project_build_root(), '--class', 'short_' + name] + options,
       suite: ['smoke', name == 'kill' ? 'short' : 'cluster'], is_parallel: false, timeout: 240,
+      env: name == 'kill' ? tolerant_env : [],
       depends: [cairn_check, cairnctl, cairnd, cairn_dataplane, cairn_recorder, cairn_redis,
         cairn_switch, cairnutil])
   endforeach

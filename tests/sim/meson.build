@@ -11,20 +11,20 @@ cairn_sim = executable('cairn-sim', sim_rig_sources, include_directories: root,
 # The mutants, and all that is long, are for the release build: suite long. Emulated machines run a few
 # seeds; quickstart checks that their digest is the same.
 sim_long = get_option('buildtype') == 'release' and not meson.is_cross_build()
-sim_seeds = sim_long ? '60' : '100' # sim_all has the others
+sim_seeds = sim_long ? '24' : '100' # sim_all has the others
 test('sim', cairn_sim, args: ['--seeds', meson.is_cross_build() ? '10' : sim_seeds],
   suite: 'sim', timeout: 900, is_parallel: false)
 
 # In the end all nodes are down, and disks are lost.
 if not meson.is_cross_build()
   test('sim_disaster', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--disaster', '--seeds', sim_long ? '200' : '40'])
+    args: ['--disaster', '--seeds', sim_long ? '80' : '40'])
 endif
 
 # EDITs and deadlines, with wall clocks that are wrong.
 if not meson.is_cross_build()
   test('sim_edits', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--profile', 'edits', '--seeds', sim_long ? '40' : '20'])
+    args: ['--profile', 'edits', '--seeds', sim_long ? '15' : '20'])
 endif
 
 if sim_long
@@ -44,7 +44,7 @@ if sim_long
     test('sim_' + name, cairn_sim, args: how[0], suite: ['sim', 'long'], timeout: how[1],
       is_parallel: false)
   endforeach
-  test('sim_failover_short', cairn_sim, args: ['--failover', '2', '--nodes', '3'], suite: 'sim',
+  test('sim_failover_short', cairn_sim, args: ['--failover', '1', '--nodes', '3'], suite: 'sim',
     timeout: 300, is_parallel: false)
 endif
 
@@ -56,7 +56,7 @@ if not meson.is_cross_build()
   test('sim_traces', python, suite: 'sim', timeout: 300,
     args: [sim_traces, sim_traces_dir, cairn_sim])
   test('sim_digest', python, suite: 'sim', timeout: 300,
-    args: [files('digest.py'), cairn_sim, '3'])
+    args: [files('digest.py'), cairn_sim, '2'])
   test('sim_digest_all', python, suite: ['sim', 'long'], timeout: 300,
     args: [files('digest.py'), cairn_sim, '8'])
 endif

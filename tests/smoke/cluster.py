@@ -10,7 +10,7 @@ import subprocess
 import threading
 import time
 
-from lab import ENGINE, Lab, expect, main, note, until, version
+from lab import ENGINE, TIMERS, Lab, expect, main, note, until, version
 
 
 def values(lab):
@@ -284,8 +284,8 @@ def nothing_left(lab):
 
 def piped(lab):
     """`lab up` in a pipe ends when the lab is up: its processes keep no file of the caller."""
-    done = subprocess.run(f"'{lab.ctl_path}' lab up --engine {ENGINE} | cat", shell=True,
-                          env=lab.env, timeout=90,
+    done = subprocess.run(f"'{lab.ctl_path}' lab up --engine {ENGINE} {' '.join(TIMERS)} | cat",
+                          shell=True, env=lab.env, timeout=90,
                           capture_output=True, text=True, check=False)
     expect(done.stdout.strip() == lab.dir, f"the folder's name: {done}")
 

@@ -21,6 +21,11 @@ import evidence
 
 KV = {"get", "put", "del", "cas", "incr", "import", "export"}
 ENGINE = os.environ.get("CAIRN_SMOKE_ENGINE", "hermes")
+# The short suite must pass on a slow or overloaded machine. Its labs tolerate stalls and slow
+# disks, and it waits longer for each condition. The long suite tests the default timers.
+TOLERANT = "CAIRN_SMOKE_TOLERANT" in os.environ
+TIMERS = ["--timers", "election_us=500000,detect_us=1000000,lease_us=1200000,recover_ms=2000,"
+          "slow_factor=0"] if TOLERANT else []
 PROGRAMS = {"cairn-switch", "cairnd", "cairn-dataplane", "cairn-redis"}
 CRASHES = signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGFPE
 
@@ -44,6 +49,7 @@ def note(text):
 
 def until(condition, seconds, what):
     """Polls until condition() is true; Failed after so many seconds."""
+    seconds *= 5 if TOLERANT else 1
     end = time.monotonic() + seconds
     while True:
         value = condition()
@@ -182,7 +188,7 @@ class Lab:
 
     def up(self, *args):
         """A lab with the engine that the test is run for: CAIRN_SMOKE_ENGINE."""
-        return self.ctl("lab", "up", "--engine", ENGINE, *args, code=0)
+        return self.ctl("lab", "up", "--engine", ENGINE, *TIMERS, *args, code=0)
 
     def spawn(self, *args, **more):
         child = subprocess.Popen([self.ctl_path, *self.recorded(args)], env=self.env, **more)

@@ -11,6 +11,8 @@ foreach name : ['last_write', 'unreadable']
   programs += shared_library(name, name + '.c', dependencies: dependency('dl'))
 endforeach
 
+tolerant_env = ['CAIRN_SMOKE_TOLERANT=1'] # see lab.py
+
 # Grouped by part of the long suite. An entry runs NAME.py as smoke_NAME with the Hermes engine and
 # as smoke_NAME_raft with the Raft engine. The optional keys are:
 #   engines           run with these engines only
@@ -69,20 +71,26 @@ smoke_tests = {
     'keys': {'timeout': 120, 'engines': ['hermes']},
     'monitored': {'timeout': 900, 'engines': ['hermes']},
     'operators': {'timeout': 120, 'engines': ['hermes']},
-    'remote': {'timeout': 120, 'engines': ['hermes'], 'short': ['hermes']},
+    'remote': {'timeout': 120, 'engines': ['hermes']},
+    'remote_short': {'timeout': 120, 'engines': ['hermes'], 'script': 'remote',
+      'args': ['alike', 'words', 'files', 'untouched', 'terminals', 'hosts'], 'short': ['hermes']},
     'supervised': {'timeout': 90, 'engines': ['hermes']},
-    'watch': {'timeout': 240, 'short': ['hermes']},
+    'watch': {'timeout': 240},
+    'watch_short': {'timeout': 240, 'engines': ['hermes'], 'script': 'watch',
+      'args': ['metrics', 'port', 'taken', 'top', 'support'], 'short': ['hermes']},
     'watchers': {'timeout': 150},
   },
 }
 foreach part, entries : smoke_tests
   foreach name, t : entries
     foreach engine : t.get('engines', ['hermes', 'raft'])
+      short = engine in t.get('short', [])
       test('smoke_' + name + (engine == 'raft' ? '_raft' : ''), python,
         args: [files(t.get('script', name) + '.py'), meson.project_build_root(),
           t.get(engine + '_args', t.get('args', []))],
-        suite: ['smoke', engine in t.get('short', []) ? 'short' : part], depends: programs,
-        env: ['CAIRN_SMOKE_ENGINE=' + engine], is_parallel: false, timeout: t['timeout'])
+        suite: ['smoke', short ? 'short' : part], depends: programs,
+        env: ['CAIRN_SMOKE_ENGINE=' + engine] + (short ? tolerant_env : []), is_parallel: false,
+        timeout: t['timeout'])
     endforeach
   endforeach
 endforeach

@@ -69,7 +69,7 @@ def waits(lab, recovery):
     error, cure = (("CAIRN-0220", "cairnutil recover --unsafe --config") if begun else
                    ("CAIRN-0203", "set [cluster] id ="))
     before = len(log_of(recovery))
-    lab.error("CAIRN-0518", 1, "lab", "start", 0, "-w", "5s")
+    lab.error("CAIRN-0518", 1, "lab", "start", 0)
     said = log_of(recovery)[before:]
     expect(f"gave_up id={error}" in said and cure in said, f"it says that it waits: {said}")
     expect("If they are back: docs" in said or "if the others are back: docs" in said,
