@@ -480,18 +480,18 @@ static int parse_options(int argc, char **argv, struct settings *s)
 
 int bench_core(int argc, char **argv)
 {
-	struct settings s = { .engine = { true, true },
-			      .get = true,
-			      .put = true,
-			      .memory = true,
-			      .disk = true,
-			      .keys = { 10000, 10000000 },
-			      .key_count = 2,
-			      .clients = 16,
-			      .in_flight = 64,
-			      .turns = 5,
-			      .dir = ".",
-			      .secs = 0.5 };
+	static struct settings s = { .engine = { true, true },
+				     .get = true,
+				     .put = true,
+				     .memory = true,
+				     .disk = true,
+				     .keys = { 10000, 10000000 },
+				     .key_count = 2,
+				     .clients = 16,
+				     .in_flight = 64,
+				     .turns = 5,
+				     .dir = ".",
+				     .secs = 0.5 };
 	static struct core c;
 	int rc = parse_options(argc, argv, &s);
 
