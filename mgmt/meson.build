@@ -2,6 +2,9 @@
 # The executables and their support libraries. They are all defined here rather than in their
 # subdirectories, so that BUILD/mgmt/cairnctl is the executable and BUILD/mgmt can go on the PATH.
 
+# Management code is not on the request path, so -O3 would only slow down the build.
+mgmt_options = get_option('optimization') == '3' ? ['optimization=2'] : []
+
 # The commit ID is sandboxd to one file, so a new commit only causes relinking.
 version_c = vcs_tag(input: 'common/version.c.in', output: 'version.c', fallback: 'unknown',
   command: ['git', '-c', 'safe.directory=*', 'describe', '--always', '--dirty', '--abbrev=8',
@@ -15,7 +18,8 @@ mgmt_lib = static_library('mgmt',
   'common/config.c', 'common/config_check.c', 'common/config_keys.c', 'common/config_show.c',
   'common/liveness.c', 'common/lock.c', 'common/log.c', 'common/place.c', 'common/problem.c',
   'common/streams.c', 'common/toml.c',
-  include_directories: root, dependencies: replication_dep)
+  include_directories: root, dependencies: replication_dep,
+  override_options: mgmt_options)
 mgmt_dep = declare_dependency(link_with: [mgmt_lib, version_lib], include_directories: root,
   dependencies: replication_dep)
 
@@ -29,7 +33,8 @@ telemetry_lib = static_library('telemetry',
   'telemetry/alerts.c', 'telemetry/busiest.c', 'telemetry/dashboard.c', 'telemetry/display.c',
   'telemetry/history.c', 'telemetry/metrics.c', 'telemetry/slow.c', 'telemetry/span.c',
   'telemetry/spans.c', 'telemetry/summary.c', 'telemetry/timeline.c', page_c,
-  include_directories: root, dependencies: [mgmt_dep, dataplane_core_dep, jansson_dep])
+  include_directories: root, dependencies: [mgmt_dep, dataplane_core_dep, jansson_dep],
+  override_options: mgmt_options)
 telemetry_dep = declare_dependency(link_with: telemetry_lib,
   dependencies: [mgmt_dep, dataplane_core_dep, jansson_dep])
 
@@ -43,7 +48,8 @@ cairnd_lib = static_library('cairnd',
   'cairnd/http.c', 'cairnd/log_sync.c', 'cairnd/monitor.c', 'cairnd/notify.c', 'cairnd/redis.c',
   'cairnd/region.c', 'cairnd/routes.c', 'cairnd/routes_telemetry.c', 'cairnd/service.c',
   'cairnd/supervise.c', 'cairnd/totals.c', '../dataplane/port/netdev_device.c',
-  include_directories: root, dependencies: [telemetry_dep, microhttpd_dep])
+  include_directories: root, dependencies: [telemetry_dep, microhttpd_dep],
+  override_options: mgmt_options)
 cairnd_dep = declare_dependency(link_with: cairnd_lib, include_directories: root,
   dependencies: [telemetry_dep, microhttpd_dep])
 cairnd = executable('cairnd', 'cairnd/main.c', dependencies: cairnd_dep,
@@ -54,7 +60,8 @@ node_lib = static_library('node',
   'dataplane/node.c', 'dataplane/node_life.c', 'dataplane/node_local.c',
   'dataplane/node_log.c', 'dataplane/node_open.c', 'dataplane/node_regions.c',
   'dataplane/node_workers.c',
-  include_directories: root)
+  include_directories: root,
+  override_options: mgmt_options)
 cairn_dataplane = executable('cairn-dataplane', 'dataplane/main.c', link_with: node_lib,
   dependencies: [mgmt_dep, dataplane_dep, blockdev_file_dep], install: true)
 
@@ -92,7 +99,8 @@ cairnutil = executable('cairnutil',
   'cairnutil/backup.c', 'cairnutil/chain.c', 'cairnutil/check.c', 'cairnutil/compare.c', 'cairnutil/device.c',
   'cairnutil/format.c', 'cairnutil/keep.c', 'cairnutil/main.c', 'cairnutil/recover.c',
   'cairnutil/report.c',
-  dependencies: [mgmt_dep, survivor_dep, blockdev_file_dep, jansson_dep], install: true)
+  dependencies: [mgmt_dep, survivor_dep, blockdev_file_dep, jansson_dep], install: true,
+  override_options: mgmt_options)
 
 # The lab switch, which cairn-bench also embeds.
 switch_lib = static_library('switch', 'lab/switch.c', 'lab/switch_control.c', 'lab/switch_fault.c',
@@ -118,7 +126,8 @@ cli_lib = static_library('cli',
   'cli/clock.c', 'cli/local_node.c', 'cli/hosts.c',
   'cli/http_client.c', 'cli/lab_file.c', 'cli/members.c', 'cli/output.c', 'cli/process.c',
   'cli/user.c',
-  dependencies: cli_deps)
+  dependencies: cli_deps,
+  override_options: mgmt_options)
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_deps)
 lab_sources = files('lab/lab.c', 'lab/lab_fault.c', 'lab/lab_folder.c', 'lab/lab_links.c',
   'lab/lab_nodes.c', 'lab/lab_options.c', 'lab/lab_process.c', 'lab/lab_state.c',
@@ -136,7 +145,8 @@ cairnctl = executable('cairnctl',
   'cairnctl/system.c', 'cairnctl/top.c', 'cairnctl/trace.c',
   kv_sources, lab_sources,
   dependencies: [telemetry_dep, cairn_dep, kv_text_dep, nic_ids_dep, cli_dep],
-  install: true)
+  install: true,
+  override_options: mgmt_options)
 
 # `ninja reference` regenerates the CLI and configuration references in the source tree.
 reference_script = find_program('packaging/reference.py')
