@@ -72,7 +72,7 @@ rig_sources = {
 rig_libs = {}
 foreach name, sources : rig_sources
   rig_libs += {name: static_library('rig_' + name, sources, include_directories: root,
-    dependencies: cmocka_dep)}
+    dependencies: cmocka_dep, override_options: sanitized ? [] : unit_options)}
 endforeach
 
 # One entry for each unit/DIRECTORY/test_NAME.c. The optional keys are:

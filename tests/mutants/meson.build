@@ -77,7 +77,7 @@ mutant_extra_sources = {
 mutant_rig_libs = {}
 foreach name, sources : rig_sources + {'main': files('mutant_main.c', '../unit/must.c')}
   mutant_rig_libs += {name: static_library('mutant_rig_' + name, sources,
-    dependencies: [mutant_dep, cmocka_dep])}
+    dependencies: [mutant_dep, cmocka_dep], override_options: unit_options)}
 endforeach
 foreach name : mutant_units
   rigs = []

@@ -572,7 +572,7 @@ static void a_joiner_gets_them(void **state)
 /* fill_logs: all nodes are sent the largest values at once, until none takes any more. */
 static void fill_logs(uint32_t bytes)
 {
-	static char key[1000][8];
+	static char key[1000][12];
 	uint32_t keys = 0, refused = 0;
 
 	fill(5, bytes);
