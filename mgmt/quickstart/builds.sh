@@ -32,8 +32,9 @@ configure_cross() {
 }
 
 # hardening_flags ARCH VARIABLE: the distribution's flags, without its default -g -O2.
+# Link-time optimisation, which Ubuntu enables, is unreliable with the linker's --wrap.
 hardening_flags() {
-	DEB_HOST_ARCH=$1 DEB_BUILD_MAINT_OPTIONS='hardening=+all reproducible=-all' \
+	DEB_HOST_ARCH=$1 DEB_BUILD_MAINT_OPTIONS='hardening=+all optimize=-lto reproducible=-all' \
 		DEB_CFLAGS_MAINT_STRIP='-g -O2' dpkg-buildflags --get "$2"
 }
 
