@@ -104,6 +104,14 @@ void sim_availability_submit(struct sim *s)
 	s->ops_open++;
 }
 
+/* A drained node does not recover until the operator undrains it. */
+static bool is_awaiting(const struct sim *s)
+{
+	const struct sim_node *n = s->availability.awaited;
+
+	return n && n->lost_state && !(s->service.newest.node[n->number].flags & MEMBER_DRAINED);
+}
+
 void sim_availability_completed(struct sim *s, const struct client_completion *done)
 {
 	struct sim_availability *a = &s->availability;
@@ -121,7 +129,7 @@ void sim_availability_completed(struct sim *s, const struct client_completion *d
 		a->canary_ns += s->plan.service.heartbeat_ns;
 	} else if (a->step + 1 < 2u * s->plan.shards) {
 		a->step++;
-	} else if (a->awaited && a->awaited->lost_state) {
+	} else if (is_awaiting(s)) {
 		a->canary_ns += s->plan.service.heartbeat_ns;
 	} else {
 		s->overlaps.served++;

@@ -114,6 +114,22 @@ void sim_damage_inject(struct sim *s, const struct script_event *e)
 		lose_tail(s, e);
 }
 
+bool sim_damage_is_pending(struct sim *s, uint8_t node, uint16_t shard)
+{
+	const struct replica *r = sim_node_replica(s, node, shard);
+	const struct view *v;
+
+	if (!s->node[node].lost_state || !r)
+		return false;
+	if (sim_is_raft(s))
+		return raft_match(replica_raft(r), node) <
+			       sim_raft_committed(s->rafts, shard + 1u) ||
+		       replica_status(r).copying;
+	v = replica_view(r);
+	return !(v->members & sim_bit(node)) || v->incarnation[node] != s->node[node].incarnation ||
+	       replica_status(r).unverified || replica_status(r).retired;
+}
+
 void sim_damage_poll(struct sim *s, uint8_t node)
 {
 	struct sim_node *n = &s->node[node];
@@ -122,9 +138,9 @@ void sim_damage_poll(struct sim *s, uint8_t node)
 	if (!n->lost_state || membership_self(m) != LIFE_KNOWN || membership_forgot(m) ||
 	    raft_commit(membership_raft(m)) < sim_raft_committed(s->rafts, SIM_GROUP_VIEW))
 		return;
-	if (!n->witness && (!sim_view_member(s, node) || !sim_node_joined(s, node) ||
-			    sim_node_epoch(s, node) != sim_view_latest(s)->epoch))
-		return;
+	for (uint16_t shard = 0; shard < s->plan.shards; shard++)
+		if (sim_damage_is_pending(s, node, shard))
+			return;
 	sim_trace(s, "node %u has recovered from the damage to its disk", node);
 	n->lost_state = false;
 }

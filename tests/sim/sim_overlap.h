@@ -74,6 +74,9 @@ bool sim_overlaps_complete(const struct sim_overlaps *counts);
 /* Apply a disk_loss, bit_flip or lost_tail event, unless no protocol could survive it. */
 void sim_damage_inject(struct sim *s, const struct script_event *e);
 
+/* Test whether the node has lost state and has not yet restored it in this shard. */
+bool sim_damage_is_pending(struct sim *s, uint8_t node, uint16_t shard);
+
 /* Call after each poll iteration. Clears lost_state once the node participates fully again. */
 void sim_damage_poll(struct sim *s, uint8_t node);
 

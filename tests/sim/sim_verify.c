@@ -157,7 +157,7 @@ static void verify_held(struct sim *s, uint8_t node, uint32_t key, const struct 
 	bool deleted = op_ts_compare(k->deleted, k->committed) == 0;
 	char held[48], committed[48];
 
-	if (op_ts_compare(ts_of(e), k->committed) >= 0)
+	if (op_ts_compare(ts_of(e), k->committed) >= 0 || sim_damage_is_pending(s, node, k->shard))
 		return;
 	if (ts_of(e).version == 0 &&
 	    sim_ledger_forgotten(s, key, k->committed, floor_of(s, node, key)))

@@ -143,6 +143,8 @@ static void check_members(struct sim *s, uint8_t node, uint32_t key, struct op_t
 		/* One that has been left out meanwhile may have begun anew. */
 		if (v->incarnation[m] != s->node[m].incarnation || !sim_view_member(s, m))
 			continue;
+		if (sim_damage_is_pending(s, m, s->key[key].shard))
+			continue;
 		if (!holds(s, m, key, ts) && !forgot_at_once(s, m, key, ts))
 			sim_violation(s,
 				      "H-COMMIT-ALL: node %u %s of key %u at %s, but node %u "
