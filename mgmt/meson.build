@@ -17,8 +17,9 @@ mgmt_lib = static_library('mgmt',
   'backup/format.c', 'backup/chain.c', 'backup/output.c', 'backup/key_set.c',
   'common/config.c', 'common/config_check.c', 'common/config_keys.c', 'common/config_show.c',
   'common/liveness.c', 'common/lock.c', 'common/log.c', 'common/place.c', 'common/problem.c',
-  'common/streams.c', 'common/toml.c',
-  include_directories: root, dependencies: replication_dep,
+  'common/logged_view.c', 'common/quarantine.c', 'common/streams.c', 'common/toml.c',
+  'common/wal_scan.c',
+  include_directories: root, dependencies: storage_dep,
   override_options: mgmt_options)
 mgmt_dep = declare_dependency(link_with: [mgmt_lib, version_lib], include_directories: root,
   dependencies: replication_dep)
@@ -57,7 +58,7 @@ cairnd = executable('cairnd', 'cairnd/main.c', dependencies: cairnd_dep,
 
 # Node start-up, shared with the benchmarks.
 node_lib = static_library('node',
-  'dataplane/node.c', 'dataplane/node_life.c', 'dataplane/node_local.c',
+  'dataplane/node.c', 'dataplane/node_damage.c', 'dataplane/node_life.c', 'dataplane/node_local.c',
   'dataplane/node_log.c', 'dataplane/node_open.c', 'dataplane/node_regions.c',
   'dataplane/node_workers.c',
   include_directories: root,
@@ -94,7 +95,7 @@ survivor_sources = files('cairnutil/plan.c', 'cairnutil/survivor_read.c',
   'cairnutil/survivor_write.c')
 survivor_lib = static_library('survivor', survivor_sources,
   include_directories: root, dependencies: storage_dep)
-survivor_dep = declare_dependency(link_with: survivor_lib, dependencies: storage_dep)
+survivor_dep = declare_dependency(link_with: survivor_lib, dependencies: [mgmt_dep, storage_dep])
 cairnutil = executable('cairnutil',
   'cairnutil/backup.c', 'cairnutil/chain.c', 'cairnutil/check.c', 'cairnutil/compare.c', 'cairnutil/device.c',
   'cairnutil/format.c', 'cairnutil/keep.c', 'cairnutil/main.c', 'cairnutil/recover.c',

@@ -42,18 +42,6 @@ bool keep_exists(const char *path)
 	return access(first, F_OK) == 0;
 }
 
-static int sync_path(const char *path)
-{
-	int fd = open(path, O_RDONLY | O_CLOEXEC), rc = 0;
-
-	if (fd < 0)
-		return -errno;
-	if (fsync(fd) < 0)
-		rc = -errno;
-	close(fd);
-	return rc;
-}
-
 static bool has_room(int fd)
 {
 	struct statvfs fs;
@@ -169,45 +157,11 @@ int keep_logs(const char *data, uint16_t streams, const char *path)
 	for (uint16_t i = 0; rc == 0 && i < streams; i++)
 		rc = copy_file(data, i, next);
 	if (rc == 0)
-		rc = sync_path(next);
+		rc = streams_sync(next);
 	if (rc == 0 && rename(next, path) < 0)
 		rc = -errno;
 	if (rc == 0)
-		return sync_path(data);
+		return streams_sync(data);
 	(void)remove_copy(next);
 	return rc;
-}
-
-static void damaged_path(const char *data, uint16_t stream, char out[KEEP_PATH_BYTES])
-{
-	size_t at;
-
-	file_path(data, stream, out);
-	at = strlen(out);
-	snprintf(out + at, KEEP_PATH_BYTES - at, ".damaged");
-}
-
-bool keep_damaged_path(const char *data, uint16_t stream, uint64_t cluster,
-		       char out[KEEP_PATH_BYTES])
-{
-	size_t at;
-
-	damaged_path(data, stream, out);
-	at = strlen(out);
-	snprintf(out + at, KEEP_PATH_BYTES - at, "-%016" PRIx64, cluster);
-	return access(out, F_OK) == 0;
-}
-
-int keep_damaged(const char *data, uint16_t streams, uint64_t cluster)
-{
-	char from[KEEP_PATH_BYTES], to[KEEP_PATH_BYTES];
-	int rc = 0;
-
-	for (uint16_t i = 0; rc == 0 && i < streams; i++) {
-		damaged_path(data, i, from);
-		(void)keep_damaged_path(data, i, cluster, to);
-		if (rename(from, to) < 0 && errno != ENOENT)
-			rc = -errno;
-	}
-	return rc == 0 ? sync_path(data) : rc;
 }

@@ -23,13 +23,4 @@ bool keep_exists(const char *path);
  */
 int keep_logs(const char *data, uint16_t streams, const char *path);
 
-/*
- * keep_damaged: a damaged log whose place an empty one has taken gets a name under which the node
- * does not remove it: the empty one may never get what it held. keep_damaged_path: that name;
- * false: there is none.
- */
-int keep_damaged(const char *data, uint16_t streams, uint64_t cluster);
-bool keep_damaged_path(const char *data, uint16_t stream, uint64_t cluster,
-		       char out[KEEP_PATH_BYTES]);
-
 #endif

@@ -18,7 +18,7 @@
 #include "mgmt/common/config.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
-#include "mgmt/common/streams.h"
+#include "mgmt/common/quarantine.h"
 #include "storage/blockdev_file.h"
 
 #define BUSY_TRIES    300
@@ -390,12 +390,8 @@ static int lock(const struct recovery *r)
 /* keep: the logs as they are. One that has begun has changed them, and made its copy before. */
 static int keep(const struct cairnutil_options *o, struct recovery *r)
 {
-	int rc = r->survivor.begun
-			 ? 0
-			 : keep_damaged(r->config.node_data, r->streams, r->survivor.cluster);
+	int rc;
 
-	if (rc < 0)
-		return fail_stream(r, 0, rc);
 	if (r->survivor.begun || o->no_copy)
 		return 0;
 	keep_path(r->config.node_data, r->survivor.cluster, r->kept);
@@ -440,7 +436,7 @@ static int begin_anew(struct recovery *r)
 static void report(const struct cairnutil_options *o, const struct recovery *r)
 {
 	const struct membership_state *state = &r->survivor.state;
-	char text[WHO_BYTES], damaged[KEEP_PATH_BYTES];
+	char text[WHO_BYTES], damaged[STREAMS_PATH_BYTES] = "";
 	bool alone = is_alone(r);
 
 	printf("recovered by force: %s %s of cluster %s, epoch %u, copies_min 1, unsafe recoveries"
@@ -462,10 +458,8 @@ static void report(const struct cairnutil_options *o, const struct recovery *r)
 		printf("are disks of other nodes left? They may have what this one lacks: compare"
 		       " them before you\n  format one: cairnutil inspect --data DIR -o json >"
 		       " REPORT; cairnutil inspect REPORT ...\n");
-	for (uint16_t i = 0; i < r->streams; i++)
-		if (keep_damaged_path(r->config.node_data, i, first(r)->cluster, damaged))
-			printf("a damaged log may hold more than this node had copied: %s\n",
-			       damaged);
+	while (quarantine_next(r->config.node_data, damaged))
+		printf("a damaged log was kept: %s\n", damaged);
 	if (keep_exists(r->kept))
 		printf("the logs as they were: %s; to go back, with the node stopped:\n"
 		       "  mv %s/stream-*.wal %s/, and [cluster] id %016" PRIx64 "\n",

@@ -56,8 +56,7 @@ void streams_path(const char *data, uint32_t stream, char out[STREAMS_PATH_BYTES
 	path_of(data, CTL_FILE_STREAM, stream, out);
 }
 
-/* sync_folder: names that were given or taken are durable. */
-static int sync_folder(const char *data)
+int streams_sync(const char *data)
 {
 	int fd = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = 0;
 
@@ -89,11 +88,11 @@ static int finish(const char *data, uint32_t count)
 			rc = -errno;
 	}
 	if (rc == 0)
-		rc = sync_folder(data);
+		rc = streams_sync(data);
 	path_of(data, FILE_COUNT, count, path);
 	if (rc == 0)
 		rc = remove_file(path);
-	return rc == 0 ? sync_folder(data) : rc;
+	return rc == 0 ? streams_sync(data) : rc;
 }
 
 int streams_exchange(const char *data, uint32_t count)
@@ -107,7 +106,7 @@ int streams_exchange(const char *data, uint32_t count)
 	if (fd < 0)
 		return -errno;
 	close(fd);
-	rc = sync_folder(data);
+	rc = streams_sync(data);
 	return rc == 0 ? finish(data, count) : rc;
 }
 

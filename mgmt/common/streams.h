@@ -31,6 +31,9 @@ int streams_exchange(const char *data, uint32_t count);
 /* streams_settle: at a start: the files have their names, and no others are there. 0 or -errno. */
 int streams_settle(const char *data);
 
+/* streams_sync: makes the entries of a directory durable. Returns 0 or a negative errno. */
+int streams_sync(const char *data);
+
 /* streams_superblock: the newest intact copy, of a log that may be in use; false: there is none. */
 bool streams_superblock(const char *path, struct superblock *ret_sb);
 

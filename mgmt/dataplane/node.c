@@ -58,7 +58,6 @@ static int renew(struct node_worker *w)
 	if (node_workers_change(w->node))
 		return node_workers_write(w);
 	config_stream_path(w->node->config, w->index, path);
-	node_log_tidy(w, path);
 	rc = node_log_renew(w, path);
 	if (rc < 0)
 		return node_log_problem(w, rc, "cannot copy it into a log of today's format");
@@ -102,9 +101,9 @@ static int abandon(struct node_worker *w, uint64_t offset)
 
 	config_stream_path(w->node->config, w->log, path);
 	if (!node_workers_change(w->node))
-		return node_log_abandon(w, path, offset);
+		return node_damage_replace_log(w, path, offset);
 	old.sb = w->node->old[w->log];
-	return w->index == 0 ? node_log_abandon(&old, path, offset) : -EBADMSG;
+	return w->index == 0 ? node_damage_replace_log(&old, path, offset) : -EBADMSG;
 }
 
 /* unreadable: why, for people; or -ERESTART: an empty log has taken the place of a damaged one. */
@@ -141,7 +140,7 @@ static int read_log(struct node_worker *w, struct idle *idle)
 	if (rc > 0)
 		return -EINTR;
 	config_stream_path(w->node->config, w->log, path);
-	return rc < 0 ? unreadable(w, rc, offset) : node_log_doubt(w, path);
+	return rc < 0 ? unreadable(w, rc, offset) : node_damage_check_tail(w, path);
 }
 
 static int recover(struct node_worker *w)
@@ -565,8 +564,7 @@ bool node_watch(struct node *node, uint32_t *ret_state)
 	uint32_t state = whole_state(r);
 
 	watch_port(node);
-	for (uint16_t i = 0; i < node->worker_count; i++)
-		node_log_watch(&node->worker[i]);
+	node_damage_watch(node);
 	*ret_state = state;
 	if (state == r->state)
 		return false;

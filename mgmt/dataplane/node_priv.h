@@ -75,6 +75,7 @@ struct node {
 	uint32_t incarnation;
 	uint32_t life, previous_life; /* of this process and of the one before; 0: not known */
 	bool forgot;	/* the one before was told that its disk lacks what it had promised */
+	bool caught_up; /* with `forgot`: the node holds all data again */
 	uint32_t floor; /* the incarnation before had to end: this one must be above; 0: no */
 	uint16_t worker_count;
 	uint16_t log_count; /* files there are; not worker_count: the workers write new ones */
@@ -166,21 +167,23 @@ int node_log_grow(struct node_worker *w, const char *path);
 int node_log_relieve(struct node_worker *w, const char *path);
 /* node_log_renew: after recovery: the log has today's format. 0, or a negative errno. */
 int node_log_renew(struct node_worker *w, const char *path);
+bool node_log_is_device(const char *path);
+
+/* ---- node_damage.c --------------------------------------------------------------------------- */
+
 /*
- * node_log_abandon: the log is damaged at offset: an empty one takes its place, if others have the
- * data: 0: the process must start again. node_log_tidy: at a start: a damaged one goes, once the
- * node is whole again.
+ * node_damage_replace_log: quarantines a log that is damaged at `offset` and creates an empty one.
+ * Returns 0 if the process must now restart, -EBADMSG if the cluster has no other data node, or
+ * another negative errno.
  */
-int node_log_abandon(struct node_worker *w, const char *path, uint64_t offset);
-void node_log_tidy(const struct node_worker *w, const char *path);
+int node_damage_replace_log(const struct node_worker *w, const char *path, uint64_t offset);
 /*
- * node_log_doubt: the log at hand is read: does it lack anything at its end that the disk cannot
- * read (wal_recovered_doubt)? Says so. 0; or -ERESTART: the others may know: the process must start
- * again, as one whose disk has forgotten something.
+ * node_damage_check_tail: after recovery, reports an unreadable end of the log. Returns 0, or
+ * -ERESTART if the process must restart to catch up from its peers.
  */
-int node_log_doubt(const struct node_worker *w, const char *path);
-/* node_log_watch: says what reading in the background has found, and that it is mended. */
-void node_log_watch(struct node_worker *w);
+int node_damage_check_tail(const struct node_worker *w, const char *path);
+/* node_damage_watch: reports scrub results, and deletes quarantined logs after the catch-up. */
+void node_damage_watch(struct node *node);
 
 /* ---- node_workers.c -------------------------------------------------------------------------- */
 

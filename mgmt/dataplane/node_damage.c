@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * node_damage.c: what a node does when its log is damaged.
+ *
+ * If the cluster has another data node, the node quarantines the log (common/quarantine.h) and
+ * restarts on an empty one. The peers treat it like a disk restored from an old copy: the node must
+ * catch up before its votes count. It deletes the quarantined log only when it has caught up.
+ *
+ * The only data node of a cluster has no peer to catch up from. It leaves its log untouched and
+ * refuses to start.
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "mgmt/common/log.h"
+#include "mgmt/common/logged_view.h"
+#include "mgmt/common/quarantine.h"
+#include "mgmt/common/wal_scan.h"
+#include "mgmt/dataplane/node_priv.h"
+#include "storage/blockdev_file.h"
+
+static void visit_view(void *view, const struct wal_scan_item *item)
+{
+	if (item->kind != WAL_SCAN_GAP)
+		(void)logged_view_add(view, &item->record);
+}
+
+/*
+ * The configuration lists the initial members, which may have been removed since. It is used only
+ * if the log holds no readable membership state.
+ */
+static bool has_data_peers(const struct node *node)
+{
+	struct logged_view view = { .state = node->first };
+	char path[CONFIG_PATH_BYTES + 32];
+	struct wal_scan scan;
+
+	config_stream_path(node->config, 0, path);
+	if (wal_scan_open(&scan, path) == 0) {
+		wal_scan_walk(&scan, visit_view, &view);
+		wal_scan_close(&scan);
+		if (view.index == 0 && (scan.sb.flags & SUPERBLOCK_JOINING))
+			return true;
+	}
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (n != node->config->node_id && view.state.node[n].want == WANT_DATA)
+			return true;
+	return false;
+}
+
+/*
+ * A new disk ID invalidates every batch on the device. The folded ID that the peers know
+ * (superblock_disk) stays the same. Generations restart at 1, so the old superblock remains in
+ * force until both copies are overwritten.
+ */
+static int replace_device(const struct node_worker *w, const char *path, struct superblock *sb,
+			  char kept[STREAMS_PATH_BYTES])
+{
+	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
+	uint32_t mask;
+	int rc = quarantine_add(w->node->config->node_data, path, kept);
+
+	if (rc < 0)
+		return rc;
+	if (getrandom(&mask, sizeof(mask), 0) != sizeof(mask))
+		return -EIO;
+	mask |= 1;
+	sb->disk_id ^= (uint64_t)mask << 32 | mask;
+	sb->generation = 0;
+	rc = superblock_advance(w->disk, scratch, sb, 0);
+	return rc == 0 ? superblock_advance(w->disk, scratch, sb, 0) : rc;
+}
+
+static int replace_file(const struct node_worker *w, const char *path, struct superblock *sb,
+			char kept[STREAMS_PATH_BYTES])
+{
+	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
+	char next[CONFIG_PATH_BYTES + 40];
+	struct blockdev *disk = NULL;
+	int rc;
+
+	snprintf(next, sizeof(next), "%s.tmp", path);
+	rc = node_log_make(next, w->node->config->storage_wal_bytes, sb, &disk);
+	if (rc == 0)
+		rc = superblock_advance(disk, scratch, sb, w->sb.incarnation);
+	blockdev_file_close(disk);
+	if (rc == 0)
+		rc = quarantine_add(w->node->config->node_data, path, kept);
+	if (rc == 0)
+		rc = blockdev_file_replace(next, path);
+	if (rc < 0)
+		unlink(next);
+	return rc;
+}
+
+int node_damage_replace_log(const struct node_worker *w, const char *path, uint64_t offset)
+{
+	const bool device = node_log_is_device(path);
+	char kept[STREAMS_PATH_BYTES];
+	struct superblock sb = w->sb;
+	int rc;
+
+	if (!has_data_peers(w->node))
+		return -EBADMSG;
+	sb.forgot = true;
+	sb.flags |= SUPERBLOCK_JOINING; /* an empty log must not bootstrap a cluster */
+	rc = device ? replace_device(w, path, &sb, kept) : replace_file(w, path, &sb, kept);
+	if (rc < 0)
+		log_event(LOG_LEVEL_ERROR, "damaged_log_stays",
+			  "file=\"%s\" error=\"%s\" meaning=\"the node cannot keep the damaged log "
+			  "and"
+			  " create an empty one\" cure=\"free space for a second log in the data"
+			  " directory, then restart the node\"",
+			  path, strerror(-rc));
+	else
+		log_event(LOG_LEVEL_ERROR, "log_damaged",
+			  "%s=\"%s\" offset=%llu action=\"restarting with an empty log to catch up"
+			  " from the other nodes\" kept=\"%s\"",
+			  device ? "device" : "file", path, (unsigned long long)offset, kept);
+	return rc;
+}
+
+int node_damage_check_tail(const struct node_worker *w, const char *path)
+{
+	uint64_t offset = wal_recovered_doubt(worker_wal(w->worker));
+	const char *action = "continuing without them, because there is no other data node";
+	bool forgot = w->sb.forgot || w->node->forgot, peers;
+
+	if (offset == 0)
+		return 0;
+	peers = has_data_peers(w->node);
+	if (peers)
+		action = forgot ? "catching up from the other nodes"
+				: "restarting to catch up from the other nodes";
+	log_event(
+		peers ? LOG_LEVEL_WARNING : LOG_LEVEL_ERROR, "log_end_unreadable",
+		"file=\"%s\" offset=%llu meaning=\"the end of the log is unreadable, so the latest"
+		" writes may be missing\" action=\"%s\" cure=\"check the disk\"",
+		path, (unsigned long long)offset, action);
+	if (forgot || !peers)
+		return 0;
+	node_floor_write(w->node, w->node->incarnation, true);
+	return -ERESTART;
+}
+
+static void report_scrub(struct node_worker *w)
+{
+	const struct wal_counters *c = &w->node->region->worker[w->index].wal;
+	uint64_t damaged = __atomic_load_n(&c->damaged, __ATOMIC_RELAXED);
+	uint64_t mended = __atomic_load_n(&c->mended, __ATOMIC_RELAXED);
+	char path[CONFIG_PATH_BYTES + 32];
+
+	if (damaged == w->damaged_told && mended == w->mended_told)
+		return;
+	config_stream_path(w->node->config, w->index, path);
+	if (damaged != w->damaged_told)
+		log_event(
+			LOG_LEVEL_WARNING, "log_damage_found",
+			"file=\"%s\" offset=%llu action=\"rewriting the affected data from memory\""
+			" cure=\"check the disk\"",
+			path,
+			(unsigned long long)__atomic_load_n(&c->damage_offset, __ATOMIC_RELAXED));
+	if (mended != w->mended_told)
+		log_event(LOG_LEVEL_INFO, "log_damage_mended", "file=\"%s\" places=%llu", path,
+			  (unsigned long long)(mended - w->mended_told));
+	w->damaged_told = damaged;
+	w->mended_told = mended;
+}
+
+/*
+ * Only the process that saw the catch-up finish may delete. A superblock without the `forgot` flag
+ * proves nothing at startup: an operator may have put an older log in its place.
+ */
+static void delete_replaced_logs(struct node *node)
+{
+	char path[STREAMS_PATH_BYTES] = "";
+	struct control_status status;
+
+	if (!node->forgot || node->caught_up || !control_status(node->control, &status) ||
+	    status.forgot)
+		return;
+	node->caught_up = true;
+	while (quarantine_next(node->config->node_data, path))
+		for (uint16_t i = 0; i < node->worker_count; i++)
+			if (quarantine_is_replaced_by(path, &node->worker[i].sb) &&
+			    unlink(path) == 0)
+				log_event(LOG_LEVEL_INFO, "damaged_log_removed",
+					  "file=\"%s\" reason=\"the node has caught up\"", path);
+}
+
+void node_damage_watch(struct node *node)
+{
+	for (uint16_t i = 0; i < node->worker_count; i++)
+		report_scrub(&node->worker[i]);
+	delete_replaced_logs(node);
+}
