@@ -199,16 +199,6 @@ static const char *const kind_names[] = { "update",	"note",	     "reset",	      
 
 _Static_assert(ARRAY_LEN(kind_names) == RECORD_KIND_COUNT, "a name for every kind");
 
-static json_t *bits_json(uint8_t set)
-{
-	json_t *list = json_array();
-
-	for (int n = 0; n < (int)NODES_MAX; n++)
-		if (set >> n & 1)
-			json_array_append_new(list, json_integer(n));
-	return list;
-}
-
 static void add_service(const struct stream_report *r, json_t *j)
 {
 	const struct survivor_group *view = &found.stream[0].group[SURVIVOR_VIEW];
@@ -226,11 +216,11 @@ static void add_service(const struct stream_report *r, json_t *j)
 		json_pack("{so so sI sI so so sI sI sI so so so}", "revision",
 			  report_u64("u", found.state_index), "last", report_u64("u", view->last),
 			  "term", (json_int_t)view->term, "epoch", (json_int_t)s->epoch, "members",
-			  bits_json(s->members), "shadows", bits_json(s->shadows), "copies_min",
-			  (json_int_t)s->copies_min, "unsafe_recoveries", (json_int_t)s->unsafe,
-			  "state_term", (json_int_t)found.state_term, "state", report_state(&found),
-			  "voters", bits_json(view->conf.voters), "voters_before",
-			  bits_json(view->conf.voters_old)));
+			  report_nodes(s->members), "shadows", report_nodes(s->shadows),
+			  "copies_min", (json_int_t)s->copies_min, "unsafe_recoveries",
+			  (json_int_t)s->unsafe, "state_term", (json_int_t)found.state_term,
+			  "state", report_state(&found), "voters", report_nodes(view->conf.voters),
+			  "voters_before", report_nodes(view->conf.voters_old)));
 }
 
 static json_t *report_json(const struct stream_report *r)

@@ -127,6 +127,10 @@ static bool take_shard(const struct report *reports, uint32_t count, uint16_t sh
 			newest = &reports[i];
 	}
 	plan->newest[shard] = newest ? newest->node : RAFT_NODE_NONE;
+	/* A drained or joining node may vote in the view service but not in this shard. */
+	if (newest && newest->shard[shard].conf.voters != 0)
+		plan->shard_lacks_quorum |=
+			!raft_conf_quorum(&newest->shard[shard].conf, plan->voting);
 	return newest != NULL || !seen;
 }
 
@@ -162,5 +166,5 @@ enum plan_verdict plan_make(const struct report *reports, uint32_t count, struct
 
 bool plan_is_majority(const struct plan *plan)
 {
-	return raft_conf_quorum(&plan->conf, plan->voting);
+	return raft_conf_quorum(&plan->conf, plan->voting) && !plan->shard_lacks_quorum;
 }

@@ -17,10 +17,11 @@
 /* What a stopped node has of one shard. */
 struct report_shard {
 	bool seen;
-	bool copying;	   /* a copy of another's is not whole */
-	uint32_t term;	   /* raft: newest there ever was */
-	uint32_t log_term; /* raft: of the last entry */
-	uint64_t last;	   /* raft: index of the last entry; hermes: newest version */
+	bool copying;	       /* a copy of another's is not whole */
+	uint32_t term;	       /* raft: newest there ever was */
+	uint32_t log_term;     /* raft: of the last entry */
+	uint64_t last;	       /* raft: index of the last entry; hermes: newest version */
+	struct raft_conf conf; /* Raft: the newest configuration; no voters if unknown */
 };
 
 /* What a stopped node has (cairnutil inspect). */
@@ -47,10 +48,11 @@ struct report {
 };
 
 struct plan {
-	uint64_t cluster;      /* the new id */
-	uint8_t nodes;	       /* bitmap: who goes on */
-	uint8_t voting;	       /* bitmap: those of them whose votes count at once */
-	struct raft_conf conf; /* who votes, as far as these nodes know */
+	uint64_t cluster;	 /* the new id */
+	uint8_t nodes;		 /* bitmap: who goes on */
+	uint8_t voting;		 /* bitmap: those of them whose votes count at once */
+	struct raft_conf conf;	 /* who votes, as far as these nodes know */
+	bool shard_lacks_quorum; /* Raft: these nodes cannot elect a leader in some shard */
 	uint64_t view_last;
 	uint32_t view_term;
 	struct membership_state state; /* the newest there is */

@@ -16,6 +16,16 @@ json_t *report_u64(const char *format, uint64_t value)
 	return json_string(text);
 }
 
+json_t *report_nodes(uint8_t set)
+{
+	json_t *list = json_array();
+
+	for (int n = 0; n < (int)NODES_MAX; n++)
+		if (set >> n & 1)
+			json_array_append_new(list, json_integer(n));
+	return list;
+}
+
 json_t *report_shards(const struct survivor *s, uint16_t stream)
 {
 	uint16_t streams = s->stream[0].sb.stream_count;
@@ -31,6 +41,8 @@ json_t *report_shards(const struct survivor *s, uint16_t stream)
 			json_object_set_new(j, "log_term", json_integer(at->log_term));
 			json_object_set_new(j, "term", json_integer(at->term));
 			json_object_set_new(j, "copying", json_boolean(at->copying));
+			json_object_set_new(j, "voters", report_nodes(at->conf.voters));
+			json_object_set_new(j, "voters_before", report_nodes(at->conf.voters_old));
 		}
 		if (at->seen)
 			json_array_append_new(list, j);
@@ -139,6 +151,8 @@ static void take_shard(const json_t *j, struct report *r, bool *ok)
 	s->term = (uint32_t)number(j, "term", 10, ok);
 	s->log_term = (uint32_t)number(j, "log_term", 10, ok);
 	s->copying = json_is_true(json_object_get(j, "copying"));
+	s->conf.voters = bits(json_object_get(j, "voters"));
+	s->conf.voters_old = bits(json_object_get(j, "voters_before"));
 	*ok &= s->last <= RAFT_INDEX_MAX && s->term <= RAFT_TERM_MAX;
 }
 

@@ -14,6 +14,9 @@
 /* report_u64: as a string: format "x": 16 hexadecimal digits; "u": decimal. */
 json_t *report_u64(const char *format, uint64_t value);
 
+/* report_nodes: converts a bitmap of nodes to an array of node IDs. */
+json_t *report_nodes(uint8_t set);
+
 /* report_shards: of one log; report_state: of the view service's newest state, as a string. */
 json_t *report_shards(const struct survivor *s, uint16_t stream);
 json_t *report_state(const struct survivor *s);

@@ -31,6 +31,8 @@ struct survivor_group {
 	 */
 	uint8_t voters;
 	struct raft_conf conf; /* the newest one */
+	uint64_t conf_index;
+	uint32_t conf_term;
 	uint32_t term;
 	uint32_t log_term; /* of the last entry */
 	uint64_t last;	  /* the highest index there ever was; older entries may be written again */

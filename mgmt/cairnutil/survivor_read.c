@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "mgmt/cairnutil/survivor.h"
+#include "mgmt/common/logged_view.h"
 #include "replication/core/raft_wire.h"
 #include "replication/raft_shard/raft_shard.h"
 
@@ -23,7 +24,12 @@ static void take_conf(struct survivor_group *g, const struct raft_entry *e)
 
 	if (e->bytes < RAFT_CONF_BYTES || !raft_conf_decode(e->data, &conf))
 		return;
-	g->conf = conf;
+	/* Compaction may rewrite an older snapshot after a newer configuration entry. */
+	if (e->index >= g->conf_index || e->term > g->conf_term) {
+		g->conf = conf;
+		g->conf_index = e->index;
+		g->conf_term = e->term;
+	}
 	if (e->index >= g->last && (conf.voters_old | conf.learners | conf.witnesses) == 0)
 		g->voters = conf.voters;
 }
@@ -41,24 +47,15 @@ static void take_index(struct survivor_group *g, const struct raft_entry *e)
 	g->index = max_u64(g->index, e->index);
 }
 
-/* take_state: an entry, or a snapshot, of the view service. */
-static void take_state(struct survivor *s, const struct raft_record *raft)
+static void take_state(struct survivor *s, const struct record *record)
 {
-	const struct raft_entry *e = &raft->entry;
-	uint32_t skip = raft->kind == RAFT_RECORD_SNAPSHOT ? RAFT_CONF_BYTES : 0;
-	struct membership_state state;
+	struct logged_view view = { .index = s->state_index, .term = s->state_term };
 
-	if (raft->kind != RAFT_RECORD_SNAPSHOT && e->kind != RAFT_ENTRY_DATA)
+	if (!logged_view_add(&view, record))
 		return;
-	if (e->term < s->state_term || (e->term == s->state_term && e->index < s->state_index))
-		return;
-	if (e->bytes < skip || !membership_state_decode(e->data + skip, e->bytes - skip, &state))
-		return;
-	s->state = state;
-	s->state_term = e->term;
-	s->state_index = e->index;
-	if (state.epoch == UINT32_MAX) /* in an entry: its own index */
-		s->state.epoch = (uint32_t)e->index;
+	s->state = view.state;
+	s->state_term = view.term;
+	s->state_index = view.index;
 	s->agreed = true;
 }
 
@@ -85,7 +82,7 @@ static void take_raft(struct survivor *s, struct survivor_stream *stream,
 		take_conf(g, &raft.entry);
 	take_index(g, &raft.entry);
 	if (view)
-		take_state(s, &raft);
+		take_state(s, record);
 }
 
 void survivor_take(struct survivor *s, uint16_t stream, const struct record *record)
@@ -223,6 +220,7 @@ void survivor_report(const struct survivor *s, struct report *ret_report)
 			.term = g->term,
 			.log_term = g->log_term,
 			.last = raft ? g->index : g->version,
+			.conf = g->conf,
 		};
 	}
 }

@@ -121,6 +121,8 @@ static void add_jump(struct survivor_stream *s, uint16_t shard, uint64_t last, u
 					      .data = floor_dropped,
 					      .bytes = sizeof(floor_dropped) } };
 
+	/* This floor makes the other survivors compare all keys, not only the newer ones. */
+	store_u64(floor_dropped, to);
 	store_u64(floor_dropped + 8, to);
 	store_u64(session, to);
 	for (uint32_t at = 16; at < sizeof(session); at += 8) /* used, id, dropped */

@@ -247,6 +247,21 @@ static void majority(void **state)
 	assert_false(plan_is_majority(&plan));
 }
 
+/* A majority of the view service serves nothing unless every shard has a quorum too. */
+static void majority_in_every_shard(void **state)
+{
+	(void)state;
+	reset(ENGINE_RAFT);
+	reports[0].conf.voters = 0x1f;
+	reports[0].shard[1].conf.voters = 0x1f;
+	assert_int_equal(make(), PLAN_MADE);
+	assert_true(plan_is_majority(&plan));
+	reports[1].shard[1].last++;
+	reports[1].shard[1].conf.voters = 0x1b; /* node 2 was drained */
+	assert_int_equal(make(), PLAN_MADE);
+	assert_false(plan_is_majority(&plan));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -259,6 +274,7 @@ int main(void)
 		cmocka_unit_test(new_disks),
 		cmocka_unit_test(old_disk),
 		cmocka_unit_test(majority),
+		cmocka_unit_test(majority_in_every_shard),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
