@@ -92,14 +92,16 @@ cairn_redis = executable('cairn-redis',
 
 # Log inspection and unsafe recovery, shared with the simulator.
 survivor_sources = files('cairnutil/plan.c', 'cairnutil/survivor_read.c',
-  'cairnutil/survivor_write.c')
+  'cairnutil/survivor_write.c', 'cairnutil/salvage_keys.c', 'cairnutil/salvage_merge.c',
+  'cairnutil/salvage_raft.c', 'cairnutil/salvage_read.c', 'cairnutil/salvage_table.c',
+  'cairnutil/salvage_write.c')
 survivor_lib = static_library('survivor', survivor_sources,
   include_directories: root, dependencies: storage_dep)
 survivor_dep = declare_dependency(link_with: survivor_lib, dependencies: [mgmt_dep, storage_dep])
 cairnutil = executable('cairnutil',
   'cairnutil/backup.c', 'cairnutil/chain.c', 'cairnutil/check.c', 'cairnutil/compare.c', 'cairnutil/device.c',
   'cairnutil/format.c', 'cairnutil/keep.c', 'cairnutil/main.c', 'cairnutil/recover.c',
-  'cairnutil/report.c',
+  'cairnutil/report.c', 'cairnutil/salvage_files.c',
   dependencies: [mgmt_dep, survivor_dep, blockdev_file_dep, jansson_dep], install: true,
   override_options: mgmt_options)
 

@@ -36,7 +36,8 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
 # What the folders above may include of replication/, besides its door replica.h.
 OPEN = {"core", "membership"}
 # They read and write the records of raft shards without a replica.
-MAY_ENTER = {f"mgmt/cairnutil/survivor_{part}.c" for part in ("read", "write")}
+MAY_ENTER = {f"mgmt/cairnutil/{name}.c"
+             for name in ("salvage_raft", "survivor_read", "survivor_write")}
 CORE_HEADERS = {"stdint.h", "stdbool.h", "stddef.h", "string.h"}
 SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
                        for part in ("dpdk", "queue", "setup", "wake")],

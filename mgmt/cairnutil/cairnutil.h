@@ -28,7 +28,7 @@ struct cairnutil_options {
 	const char *engine;  /* NULL: of the configuration, else hermes */
 	const char *confirm; /* recover: the cluster's name, typed */
 	const char *backup;  /* verify, inspect: of a backup, not of a data folder */
-	bool json, join, witness, unsafe, outdated, yes, no_copy, restore;
+	bool json, join, witness, unsafe, outdated, yes, no_copy, restore, salvage;
 	uint64_t cluster, node, shards, streams, wal_bytes, versions_above;
 	bool has_cluster, has_node, has_shards, has_streams, has_wal_bytes, has_versions_above;
 	const char *folder[NODES_MAX + 1]; /* inspect: each --data; the last one is data, too */
@@ -38,6 +38,8 @@ struct cairnutil_options {
 	uint32_t name_count;
 	const char *device[WORKERS_MAX]; /* format: by stream; none: files */
 	uint32_t device_count;
+	const char *merge[NODES_MAX * WORKERS_MAX]; /* recover: other logs or data directories */
+	uint32_t merge_count;
 };
 
 /*
@@ -68,6 +70,10 @@ void cairnutil_blank_device(const char *device);
 struct report;
 int cairnutil_look(const char *data, struct report *ret_report);
 int cairnutil_compare(const struct cairnutil_options *o);
+
+/* cairnutil_open_log: blockdev_file_open, waiting briefly for the lock of a killed process. */
+struct blockdev;
+int cairnutil_open_log(const char *path, bool read_only, struct blockdev **ret_dev);
 
 /* cairnutil_backup: verify, or inspect (all), of a backup. */
 int cairnutil_backup(const struct cairnutil_options *o, bool all);

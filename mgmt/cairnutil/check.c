@@ -15,8 +15,9 @@
 #include "storage/blockdev_file.h"
 #include "storage/wal.h"
 
-#define BUSY_TRIES    50
-#define BUSY_PAUSE_US 10000
+#define BUSY_TRIES	 50
+#define BUSY_TRIES_WRITE 300
+#define BUSY_PAUSE_US	 10000
 
 struct stream_report {
 	char path[STREAMS_PATH_BYTES];
@@ -132,15 +133,15 @@ static void read_stream(struct stream_report *r, struct blockdev *dev, uint16_t 
 		      true);
 }
 
-/* open_patiently: the kernel may hold the lock of a killed process for some milliseconds. */
-static int open_patiently(const char *path, struct blockdev **ret_dev)
+int cairnutil_open_log(const char *path, bool read_only, struct blockdev **ret_dev)
 {
-	const struct blockdev_file_options read_only = { .read_only = true };
-	int rc = blockdev_file_open(path, &read_only, ret_dev);
+	const struct blockdev_file_options options = { .read_only = read_only };
+	int tries = read_only ? BUSY_TRIES : BUSY_TRIES_WRITE;
+	int rc = blockdev_file_open(path, &options, ret_dev);
 
-	for (int i = 0; rc == -EBUSY && i < BUSY_TRIES; i++) {
+	while (rc == -EBUSY && tries-- > 0) {
 		usleep(BUSY_PAUSE_US);
-		rc = blockdev_file_open(path, &read_only, ret_dev);
+		rc = blockdev_file_open(path, &options, ret_dev);
 	}
 	return rc;
 }
@@ -159,7 +160,7 @@ static int survey(const char *data, struct stream_report *reports, uint32_t *ret
 		int rc;
 
 		streams_path(data, count, r->path);
-		rc = open_patiently(r->path, &dev);
+		rc = cairnutil_open_log(r->path, true, &dev);
 		if (rc == -EBUSY)
 			return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0809",
 					      "stop the node's dataplane first",

@@ -97,8 +97,7 @@ static int copy_bytes(int from, int to)
 	return rc == 0 && ftruncate(to, offset) < 0 ? -errno : rc;
 }
 
-/* give: to whom the data folder belongs: the node must be able to use what is moved back. */
-static int give(const char *path, const char *data)
+int keep_set_owner(const char *path, const char *data)
 {
 	struct stat st;
 
@@ -122,7 +121,7 @@ static int copy_file(const char *data, uint16_t stream, const char *folder)
 	if (rc == 0 && fsync(to) < 0)
 		rc = -errno;
 	if (rc == 0)
-		rc = give(path, data);
+		rc = keep_set_owner(path, data);
 	if (to >= 0)
 		close(to);
 	close(from);
@@ -153,7 +152,7 @@ int keep_logs(const char *data, uint16_t streams, const char *path)
 	if (rc == 0 && mkdir(next, 0750) < 0)
 		rc = -errno;
 	if (rc == 0)
-		rc = give(next, data);
+		rc = keep_set_owner(next, data);
 	for (uint16_t i = 0; rc == 0 && i < streams; i++)
 		rc = copy_file(data, i, next);
 	if (rc == 0)
@@ -164,4 +163,20 @@ int keep_logs(const char *data, uint16_t streams, const char *path)
 		return streams_sync(data);
 	(void)remove_copy(next);
 	return rc;
+}
+
+int keep_links(const char *data, const char *path)
+{
+	char from[STREAMS_PATH_BYTES], to[KEEP_PATH_BYTES];
+	int rc = mkdir(path, 0750) < 0 ? -errno : keep_set_owner(path, data);
+
+	for (uint16_t i = 0; rc == 0 && i < WORKERS_MAX; i++) {
+		streams_path(data, i, from);
+		file_path(path, i, to);
+		if (link(from, to) < 0 && errno != ENOENT)
+			rc = -errno;
+	}
+	if (rc == 0)
+		rc = streams_sync(path);
+	return rc == 0 ? streams_sync(data) : rc;
 }

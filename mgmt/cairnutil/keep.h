@@ -23,4 +23,13 @@ bool keep_exists(const char *path);
  */
 int keep_logs(const char *data, uint16_t streams, const char *path);
 
+/*
+ * keep_links: preserves logs that will be replaced rather than modified, as hard links in the new
+ * directory `path`. Returns 0 or a negative errno.
+ */
+int keep_links(const char *data, const char *path);
+
+/* keep_set_owner: gives a file to the owner of the data directory, so that the node can use it. */
+int keep_set_owner(const char *path, const char *data);
+
 #endif

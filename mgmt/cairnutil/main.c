@@ -53,7 +53,8 @@ static const struct command commands[] = {
 	  cairnutil_get },
 	{ "recover",
 	  "cairnutil recover --unsafe --config FILE [--data DIR] [--confirm NAME | --yes]\n"
-	  "                    [--outdated] [--no-copy] [REPORT ...]",
+	  "                    [--outdated] [--no-copy] [REPORT ...]\n"
+	  "  cairnutil recover --unsafe --salvage --config FILE [--merge PATH ...]",
 	  "make this node the only one of its cluster, for good: when the others are lost; or go on"
 	  "\n      with all nodes that are left, given a REPORT on each, this one included",
 	  cairnutil_recover },
@@ -106,6 +107,8 @@ static void usage(FILE *out)
 	      "(docs/operations/disaster-recovery.md)\n"
 	      "      --confirm NAME  recover: the name of the cluster; --yes: do not ask for it\n"
 	      "      --outdated      recover: though it was no member of the last view it knows\n"
+	      "      --salvage       recover: use the valid records of damaged logs\n"
+	      "      --merge PATH    recover: also salvage this log or data directory\n"
 	      "      --no-copy       recover: do not keep a copy of the logs as they were\n"
 	      "  -o, --output FORM   table or json\n"
 	      "  -h, --help          this text\n"
@@ -159,6 +162,8 @@ enum option_id {
 	OPTION_DEVICE,
 	OPTION_VERSIONS_ABOVE,
 	OPTION_RESTORE,
+	OPTION_SALVAGE,
+	OPTION_MERGE,
 };
 
 static const struct option long_options[] = {
@@ -182,6 +187,8 @@ static const struct option long_options[] = {
 	{ "device", required_argument, NULL, OPTION_DEVICE },
 	{ "versions-above", required_argument, NULL, OPTION_VERSIONS_ABOVE },
 	{ "restore", no_argument, NULL, OPTION_RESTORE },
+	{ "salvage", no_argument, NULL, OPTION_SALVAGE },
+	{ "merge", required_argument, NULL, OPTION_MERGE },
 	{ 0 },
 };
 
@@ -259,6 +266,13 @@ static bool set_option(struct cairnutil_options *o, int c, const char *text)
 		return o->no_copy = true;
 	case OPTION_RESTORE:
 		return o->restore = true;
+	case OPTION_SALVAGE:
+		return o->salvage = true;
+	case OPTION_MERGE:
+		if (o->merge_count < ARRAY_LEN(o->merge))
+			o->merge[o->merge_count] = text;
+		o->merge_count++;
+		return o->salvage = true;
 	case OPTION_DEVICE:
 		if (o->device_count < WORKERS_MAX)
 			o->device[o->device_count] = text;

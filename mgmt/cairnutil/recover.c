@@ -15,18 +15,21 @@
 #include "mgmt/cairnutil/cairnutil.h"
 #include "mgmt/cairnutil/keep.h"
 #include "mgmt/cairnutil/report.h"
+#include "mgmt/cairnutil/salvage_files.h"
 #include "mgmt/common/config.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/quarantine.h"
 #include "storage/blockdev_file.h"
 
-#define BUSY_TRIES    300
-#define BUSY_PAUSE_US 10000
-#define WHO_BYTES     32u
+#define WHO_BYTES 32u
 
 /* To copy so much may take long enough to wonder. */
 #define SLOW_BYTES (4ull << 30)
+
+static const char salvage_cure[] =
+	"choose a node whose logs are intact, or pass --salvage to use the valid records, and"
+	" --merge PATH to add the logs of other nodes";
 
 struct recovery {
 	struct config config;
@@ -49,8 +52,8 @@ static const char *cure_of(const struct recovery *r, int rc)
 	if (rc == -EPROTONOSUPPORT)
 		return "start the node once with this release, which changes the log, and stop it;"
 		       " or recover with the release that wrote it";
-	if (rc == -EBADMSG)
-		return "choose a node whose log is whole; cairnutil verify shows the damage";
+	if (rc == -EBADMSG || rc == -ENXIO)
+		return salvage_cure;
 	return "cairnutil verify shows what is wrong";
 }
 
@@ -70,18 +73,6 @@ static int fail_stream(const struct recovery *r, uint16_t i, int rc)
 
 /* ---- what is there --------------------------------------------------------------------------- */
 
-static int open_patiently(const char *path, struct blockdev **ret_dev)
-{
-	int rc = blockdev_file_open(path, NULL, ret_dev);
-
-	/* A killed process's disk queue keeps the lock for some ms. */
-	for (int tries = 0; rc == -EBUSY && tries < BUSY_TRIES; tries++) {
-		usleep(BUSY_PAUSE_US);
-		rc = blockdev_file_open(path, NULL, ret_dev);
-	}
-	return rc;
-}
-
 static int fail_owner(const char *path)
 {
 	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0203",
@@ -98,7 +89,7 @@ static int read_stream(struct recovery *r, uint16_t i)
 	int rc;
 
 	config_stream_path(&r->config, i, path);
-	rc = mem == NULL ? -ENOMEM : open_patiently(path, &dev);
+	rc = mem == NULL ? -ENOMEM : cairnutil_open_log(path, false, &dev);
 	if (rc == 0)
 		rc = survivor_read(&r->survivor, i, dev, mem);
 	format = r->survivor.stream[i].sb.format;
@@ -247,6 +238,10 @@ static int refuse(const struct cairnutil_options *o, const struct recovery *r)
 		return cairnutil_fail(
 			CAIRNUTIL_CONFLICT, "CAIRN-0813", "choose a node that holds data",
 			"node %u is a witness: it holds no data", (unsigned)r->config.node_id);
+	if (first(r)->forgot && is_alone(r) && salvage_files_has_quarantined(&r->config))
+		return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813", salvage_cure,
+				      "node %u replaced a damaged log and has not caught up",
+				      (unsigned)r->config.node_id);
 	if (!s->agreed && (first(r)->flags & SUPERBLOCK_JOINING))
 		return cairnutil_fail(
 			CAIRNUTIL_CONFLICT, "CAIRN-0813", "choose a node that was a member",
@@ -334,6 +329,15 @@ static int check(const struct cairnutil_options *o, struct recovery *r)
 	if (!o->config)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0803", "give --config FILE",
 				      "which node?");
+	if (o->salvage && o->file_count != 0)
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802",
+				      "pass each additional log or data directory as --merge PATH",
+				      "\"%s\": --salvage and --merge take no reports", o->file[0]);
+	if (o->merge_count > ARRAY_LEN(o->merge))
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802",
+				      "name directories instead of files",
+				      "--merge was given %u times; the limit is %zu",
+				      o->merge_count, ARRAY_LEN(o->merge));
 	if (config_load(o->config, &r->config, &p) < 0)
 		return cairnutil_fail(CAIRNUTIL_USAGE, problem_code(p.id, code), p.cure, "%s",
 				      p.text);
@@ -437,6 +441,7 @@ static void report(const struct cairnutil_options *o, const struct recovery *r)
 {
 	const struct membership_state *state = &r->survivor.state;
 	char text[WHO_BYTES], damaged[STREAMS_PATH_BYTES] = "";
+	char findings[KEEP_PATH_BYTES + sizeof(SALVAGE_FILES_REPORT)];
 	bool alone = is_alone(r);
 
 	printf("recovered by force: %s %s of cluster %s, epoch %u, copies_min 1, unsafe recoveries"
@@ -454,12 +459,15 @@ static void report(const struct cairnutil_options *o, const struct recovery *r)
 	printf(" format every other node anew, with\n  --join --engine %s and that id, before it"
 	       " starts; then cairnctl member add\n",
 	       state->engine == ENGINE_RAFT ? "raft" : "hermes");
-	if (o->file_count == 0)
+	if (o->file_count == 0 && o->merge_count == 0)
 		printf("are disks of other nodes left? They may have what this one lacks: compare"
 		       " them before you\n  format one: cairnutil inspect --data DIR -o json >"
 		       " REPORT; cairnutil inspect REPORT ...\n");
 	while (quarantine_next(r->config.node_data, damaged))
 		printf("a damaged log was kept: %s\n", damaged);
+	snprintf(findings, sizeof(findings), "%s/" SALVAGE_FILES_REPORT, r->kept);
+	if (access(findings, F_OK) == 0)
+		printf("salvage report: %s\n", findings);
 	if (keep_exists(r->kept))
 		printf("the logs as they were: %s; to go back, with the node stopped:\n"
 		       "  mv %s/stream-*.wal %s/, and [cluster] id %016" PRIx64 "\n",
@@ -481,6 +489,64 @@ static int recover(const struct cairnutil_options *o, struct recovery *r)
 	return rc == 0 ? begin_anew(r) : rc;
 }
 
+static int recover_in_place(const struct cairnutil_options *o, struct recovery *r)
+{
+	int rc = read_all(r);
+
+	if (rc == 0)
+		rc = join_if_asked(o, r);
+	if (rc == 0 && !survivor_is_done(&r->survivor))
+		rc = recover(o, r);
+	for (uint16_t i = 0; i < r->streams; i++)
+		blockdev_file_close(r->survivor.stream[i].dev);
+	return rc;
+}
+
+static int recover_by_salvage(const struct cairnutil_options *o, struct recovery *r)
+{
+	struct salvage_files files = { .config = &r->config };
+	int rc = salvage_files_read(&files, o);
+
+	r->survivor.stream[0].sb = files.own;
+	r->survivor.nodes = (uint8_t)(1u << files.own.node);
+	if (rc == 0)
+		rc = confirm(o, r);
+	if (rc == 0)
+		rc = salvage_files_install(&files, &r->survivor);
+	if (files.salvage)
+		salvage_destroy(files.salvage);
+	return rc;
+}
+
+/* --outdated accepts incomplete data, so it also permits a salvage if the logs need one. */
+static int choose_and_recover(const struct cairnutil_options *o, struct recovery *r)
+{
+	static struct report found;
+	char path[STREAMS_PATH_BYTES];
+	struct superblock sb;
+	int rc;
+
+	streams_path(r->config.node_data, 0, path);
+	if (streams_superblock(path, &sb) &&
+	    (sb.cluster != r->config.cluster_id || (sb.features & FEATURE_BEGUN))) {
+		if (o->salvage && sb.before != 0)
+			fprintf(stderr,
+				"warning CAIRN-0203: a recovery has already run here; undo it"
+				" before you salvage or merge more logs\n");
+		return recover_in_place(o, r);
+	}
+	if (o->salvage)
+		return recover_by_salvage(o, r);
+	if (!o->outdated || o->file_count != 0)
+		return recover_in_place(o, r);
+	rc = cairnutil_look(r->config.node_data, &found);
+	if (rc != 0)
+		return rc;
+	if (found.damaged || (found.forgot && salvage_files_has_quarantined(&r->config)))
+		return recover_by_salvage(o, r);
+	return recover_in_place(o, r);
+}
+
 int cairnutil_recover(const struct cairnutil_options *o)
 {
 	static struct recovery r;
@@ -489,15 +555,7 @@ int cairnutil_recover(const struct cairnutil_options *o)
 	if (rc == 0)
 		rc = lock(&r);
 	if (rc == 0)
-		rc = read_all(&r);
-	if (rc == 0)
-		rc = join_if_asked(o, &r);
-	if (rc != 0)
-		return rc;
-	if (!survivor_is_done(&r.survivor))
-		rc = recover(o, &r);
-	for (uint16_t i = 0; i < r.streams; i++)
-		blockdev_file_close(r.survivor.stream[i].dev);
+		rc = choose_and_recover(o, &r);
 	if (rc != 0)
 		return rc;
 	keep_path(r.config.node_data, first(&r)->cluster, r.kept);

@@ -224,3 +224,23 @@ void effects_replay(struct replica *r, const struct command *c, struct entry *e,
 	else if (!judged)
 		*session_outcome_of(&rs->sessions, s, o.request) = o;
 }
+
+enum offline_effect effects_lookup(const struct raft_entry *effects, uint64_t index,
+				   int64_t *ret_number)
+{
+	*ret_number = 0;
+	for (uint32_t at = HEAD_BYTES; at + ONE_BYTES <= effects->bytes; at += ONE_BYTES) {
+		const uint8_t *one = effects->data + at;
+		enum effect what = load_u16(one + 2);
+
+		if (load_u64(effects->data) + load_u16(one) != index)
+			continue;
+		if (what == EFFECT_UNSURE || what == EFFECT_LOGGED)
+			return OFFLINE_SEPARATE;
+		if (what == EFFECT_REFUSED || what == EFFECT_KNOWN || what == EFFECT_FORGOTTEN)
+			return OFFLINE_UNCHANGED;
+		if (what == EFFECT_NUMBER)
+			*ret_number = (int64_t)load_u64(one + 8);
+	}
+	return OFFLINE_WRITTEN;
+}

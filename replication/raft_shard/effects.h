@@ -2,6 +2,7 @@
 /* effects.h: what applied entries did, for a start that cannot apply them again. */
 #ifndef CAIRN_REPLICATION_RAFT_SHARD_EFFECTS_H
 #define CAIRN_REPLICATION_RAFT_SHARD_EFFECTS_H
+#include "replication/raft_shard/offline.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 /* effects_note_*: of the entry that is being applied, if it did not simply do what it says. */
@@ -25,5 +26,9 @@ void effects_forget(struct raft_shard *rs);
 bool effects_replay_begin(struct raft_shard *rs, const struct raft_entry *e);
 bool effects_replay_writes(const struct raft_shard *rs, uint64_t index);
 void effects_replay(struct replica *r, const struct command *c, struct entry *e, uint64_t index);
+
+/* effects_lookup: what a record reports of one entry. *ret_number is the result of an addition. */
+enum offline_effect effects_lookup(const struct raft_entry *effects, uint64_t index,
+				   int64_t *ret_number);
 
 #endif

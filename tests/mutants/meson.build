@@ -61,7 +61,7 @@ mutant_units = ['service_overlap',
   'netdev_memif', 'pace', 'pieces', 'plan', 'raft', 'raft_conf', 'raft_crowded',
   'raft_lease', 'raft_old_copy', 'raft_order', 'raft_shard', 'raft_shard_delete',
   'raft_shard_session', 'raft_shard_story', 'raft_shard_void', 'raft_snapshot', 'raft_throttle',
-  'raft_witness', 'record', 'replica', 'scan', 'scrub', 'service', 'service_late',
+  'raft_witness', 'record', 'replica', 'salvage', 'scan', 'scrub', 'service', 'service_late',
   'service_rivals', 'service_survivors', 'service_versions', 'service_wait',
   'service_workers', 'session', 'session_copy', 'slow', 'store', 'superblock', 'survivor',
   'tombstone', 'trace', 'view', 'wal', 'wal_ring', 'wal_unreadable', 'worker',
@@ -91,7 +91,8 @@ foreach name : mutant_units
   mutant_rigs += executable('test_' + name + '_mutants', sources, link_whole: rigs,
     link_args: '-Wl,--wrap=main', override_options: unit_options,
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"', dependencies: [mutant_dep, cmocka_dep,
-      liburing_dep, dependency('threads'), name in ['slow', 'trace'] ? telemetry_dep : []])
+      liburing_dep, dependency('threads'), name in ['slow', 'trace'] ? telemetry_dep : [],
+      name in ['salvage', 'service_survivors', 'survivor'] ? mgmt_after_dep : []])
 endforeach
 # The gateway tests use the unpatched core that libcairn contains.
 foreach name : ['redis', 'redis_random']

@@ -110,8 +110,12 @@ def test(build, _args):
         said = run(os.path.join(lab.bin, "cairnutil"), "verify", "--data", os.path.dirname(path),
                    code=1)
         expect("damaged at offset" in said, f"verify sees it: {said}")
-        lab.ctl("lab", "start", 2, code=0)
+        lab.ctl("lab", "kill", "all", code=0)
+        lab.ctl("lab", "start", 2, "-w", "1s")
         until(lambda: "log_damaged" in text_of(lab, 2), 30, "the node says so")
+        with open(path + ".damaged", "rb") as f:
+            expect(b"key3999" in f.read(), "the device was copied before it was reused")
+        lab.ctl("lab", "start", code=0)
         lab.serving(60)
         keys = [f"key{i}" for i in range(0, 4000, 100)]
         expect(lab.export(2, keys) == lab.export(0, keys), "all of it is there again")

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * last_write.c: loaded before a program's libraries: after LAST_WRITE durable writes to files whose
- * name ends with .wal the program is killed; or, with DISK_FULL, all further ones find no room. The
+ * name ends with .wal or .wal.next the program is killed; or, with DISK_FULL, all further ones find no room. The
  * program does without io_uring then.
  */
 #include <dlfcn.h>
@@ -33,6 +33,8 @@ static int is_log(int fd)
 
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
 	bytes = readlink(link, path, sizeof(path));
+	if (bytes > 5 && memcmp(path + bytes - 5, ".next", 5) == 0)
+		bytes -= 5;
 	return bytes > 4 && memcmp(path + bytes - 4, ".wal", 4) == 0;
 }
 

@@ -41,6 +41,7 @@ smoke_tests = {
     'reclaim': {'timeout': 180},
     'recovery': {'timeout': 120, 'short': ['hermes']},
     'rot': {'timeout': 180},
+    'salvage': {'timeout': 180},
     'start': {'timeout': 120},
     'survivors': {'timeout': 120},
     'unreadable': {'timeout': 90},

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* salvage_keys.c: holds each source's version of each key, and the locations of large values. */
+#include <stdlib.h>
+
+#include "mgmt/cairnutil/salvage_priv.h"
+#include "replication/core/pieces.h"
+
+static struct salvage_version **link_of(struct salvage_key *key, const struct salvage_replica *r)
+{
+	struct salvage_version **link = &key->versions;
+
+	while (*link && (*link)->replica != r)
+		link = &(*link)->next;
+	return link;
+}
+
+static struct salvage_value *acquire(const struct salvage_key *key, const struct record *update)
+{
+	const uint8_t flags = update->flags & (ENTRY_TOMBSTONE | ENTRY_META);
+	const uint16_t bytes = update->value_bytes;
+	struct salvage_value *value;
+
+	for (const struct salvage_version *v = key->versions; v; v = v->next)
+		if (v->value->flags == flags && v->value->bytes == bytes &&
+		    (bytes == 0 || memcmp(v->value->data, update->value, bytes) == 0)) {
+			v->value->references++;
+			return v->value;
+		}
+	value = salvage_alloc(sizeof(*value) + bytes);
+	*value = (struct salvage_value) { 1, bytes, flags };
+	if (bytes != 0)
+		memcpy(value->data, update->value, bytes);
+	return value;
+}
+
+static void unlink_version(struct salvage_version **link)
+{
+	struct salvage_version *v = *link;
+
+	if (!v)
+		return;
+	*link = v->next;
+	if (--v->value->references == 0)
+		free(v->value);
+	free(v);
+}
+
+struct salvage_version *salvage_keys_find(const struct salvage_replica *r, const uint8_t *key,
+					  uint16_t key_bytes)
+{
+	struct salvage_key *found = salvage_table_find(&r->source->salvage->keys, key, key_bytes);
+	struct salvage_version *v = found ? *link_of(found, r) : NULL;
+
+	return v && v->position > r->reset_at ? v : NULL;
+}
+
+struct salvage_version *salvage_keys_set(const struct salvage_replica *r,
+					 const struct record *update)
+{
+	struct salvage *s = r->source->salvage;
+	struct salvage_key *key =
+		salvage_table_get(&s->keys, update->key, update->key_bytes, sizeof(*key));
+	struct salvage_version *v = salvage_alloc(sizeof(*v));
+
+	v->replica = r;
+	v->value = acquire(key, update);
+	v->ts = update->ts;
+	v->position = ++r->source->position;
+	unlink_version(link_of(key, r));
+	v->next = key->versions;
+	key->versions = v;
+	s->version_max[r->shard] = max_u64(s->version_max[r->shard], v->ts.version);
+	return v;
+}
+
+void salvage_keys_remove(const struct salvage_replica *r, const uint8_t *key, uint16_t key_bytes)
+{
+	struct salvage_key *found = salvage_table_find(&r->source->salvage->keys, key, key_bytes);
+
+	if (found)
+		unlink_version(link_of(found, r));
+}
+
+const struct salvage_fragment *salvage_keys_fragments(const struct salvage *s,
+						      const struct reference *value)
+{
+	uint8_t name[META_REFERENCE_BYTES];
+
+	reference_encode(name, value);
+	return salvage_table_find(&s->fragments, name, sizeof(name));
+}
+
+void salvage_keys_add_fragment(const struct salvage_source *source,
+			       const struct wal_scan_item *item)
+{
+	const struct reference value = record_reference(&item->record);
+	uint8_t name[META_REFERENCE_BYTES];
+	struct salvage_fragment *fragments;
+
+	reference_encode(name, &value);
+	fragments = salvage_table_get(&source->salvage->fragments, name, sizeof(name),
+				      pieces_of(value.bytes) * sizeof(*fragments));
+	fragments[item->record.base] = (struct salvage_fragment) { source, item->offset };
+}
+
+void salvage_keys_free(struct salvage *s)
+{
+	for (const struct salvage_row *row = s->keys.first; row; row = row->next)
+		for (struct salvage_key *key = row->item; key->versions;)
+			unlink_version(&key->versions);
+	salvage_table_free(&s->keys);
+	salvage_table_free(&s->fragments);
+}

@@ -1,0 +1,272 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* salvage_merge.c: chooses one version of each key, and reports what remains in doubt. */
+#include <inttypes.h>
+
+#include "mgmt/cairnutil/salvage_priv.h"
+#include "replication/core/pieces.h"
+#include "storage/body.h"
+
+static bool is_raft(const struct salvage *s)
+{
+	return s->own.engine == ENGINE_RAFT;
+}
+
+/* ---- sources --------------------------------------------------------------------------------- */
+
+/* Quarantining one log sets `forgot` in all logs of the node, although the others lack nothing. */
+static bool lacks_writes(const struct salvage *s, const struct superblock *sb)
+{
+	bool explained = false;
+
+	for (const struct salvage_source *other = s->sources; other; other = other->next) {
+		if (!other->quarantined || other->scan.sb.node != sb->node)
+			continue;
+		if (other->scan.sb.stream == sb->stream)
+			return sb->forgot;
+		explained |= !other->scan.sb.forgot;
+	}
+	return sb->forgot && (!explained || (sb->flags & SUPERBLOCK_JOINING));
+}
+
+/* The view identifies a node's disk by its first log. All logs of a node share an incarnation. */
+static bool is_other_disk(const struct salvage *s, const struct superblock *sb)
+{
+	const uint32_t disk = s->view.state.node[sb->node].disk_id;
+
+	for (const struct salvage_source *other = s->sources; other; other = other->next) {
+		const struct superblock *first = &other->scan.sb;
+
+		if (first->node == sb->node && first->stream == 0 &&
+		    first->incarnation == sb->incarnation && disk != 0 &&
+		    superblock_disk(first->disk_id) != disk)
+			return true;
+	}
+	return false;
+}
+
+static bool is_member(const struct salvage *s, const struct superblock *sb)
+{
+	const struct membership_state *state = &s->view.state;
+
+	return (state->members >> sb->node & 1) &&
+	       sb->incarnation >= state->node[sb->node].incarnation && !lacks_writes(s, sb) &&
+	       !is_other_disk(s, sb);
+}
+
+static void classify_sources(struct salvage *s)
+{
+	for (struct salvage_source *source = s->sources; source; source = source->next) {
+		const struct membership_state *state = &source->view.state;
+
+		source->member = is_member(s, &source->scan.sb);
+		if (source->view.index != 0 && !membership_follows(state, &s->view.state) &&
+		    !membership_follows(&s->view.state, state))
+			s->summary.foreign = source->path;
+	}
+}
+
+/* True if a current replica of the shard has no gap, so that no key can be missing. */
+static bool is_complete(const struct salvage *s, uint16_t shard)
+{
+	for (const struct salvage_source *source = s->sources; source; source = source->next)
+		if (source->replica[shard].current && source->replica[shard].gap_at == 0)
+			return true;
+	return false;
+}
+
+static void classify_replicas(struct salvage *s, uint16_t shard)
+{
+	bool member = false;
+
+	for (struct salvage_source *source = s->sources; source; source = source->next) {
+		struct salvage_replica *r = &source->replica[shard];
+
+		r->current = source->member && salvage_has_shard(source, shard);
+		member |= r->current;
+		s->version_max[shard] = max_u64(s->version_max[shard], r->floor);
+	}
+	s->version_max[shard] = max_u64(s->version_max[shard], s->view.state.versions_above);
+	if (is_raft(s))
+		salvage_raft_finish(s, shard);
+	s->summary.outdated_shards += !member;
+	s->summary.incomplete_shards += !is_complete(s, shard);
+}
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+/* True if no lost record can have superseded this version. */
+static bool is_confirmed(const struct salvage_version *v)
+{
+	return v->replica->current && !v->guessed &&
+	       v->position > max_u64(v->replica->gap_at, v->replica->reset_at);
+}
+
+/* `confirmed` is the best confirmed version of the same key, or NULL. */
+static bool is_eligible(const struct salvage *s, const struct salvage_version *v,
+			const struct salvage_version *confirmed)
+{
+	const struct salvage_replica *r = v->replica;
+
+	/* Keys from before a reset are of use only if the catch-up after it did not finish. */
+	if (v->position < r->reset_at && (is_raft(s) ? !r->raft.erased : r->current))
+		return false;
+	if (!confirmed || is_confirmed(v))
+		return true;
+	if (is_raft(s))
+		return v->ts.version > confirmed->replica->raft.applied;
+	/* An excluded Hermes node may hold an uncommitted write with a higher timestamp. */
+	return r->current;
+}
+
+static const struct salvage_version *choose(const struct salvage *s, const struct salvage_key *key)
+{
+	const struct salvage_version *v, *confirmed = NULL, *best;
+
+	for (v = key->versions; v; v = v->next)
+		if (is_confirmed(v) &&
+		    (!confirmed || v->replica->raft.applied > confirmed->replica->raft.applied))
+			confirmed = v;
+	best = confirmed;
+	for (v = key->versions; v; v = v->next) {
+		int order = best ? op_ts_compare(v->ts, best->ts) : 1;
+
+		if (is_eligible(s, v, confirmed) &&
+		    (order > 0 || (order == 0 && (best->guessed || is_confirmed(v)))))
+			best = v;
+	}
+	return best;
+}
+
+/* True if a replica without gaps lacks the key, and may have collected its tombstone. */
+static bool is_deleted_elsewhere(const struct salvage *s, const struct salvage_row *row,
+				 const struct salvage_version *v)
+{
+	for (const struct salvage_source *source = s->sources; source; source = source->next) {
+		const struct salvage_replica *r = &source->replica[v->replica->shard];
+		uint64_t covered = is_raft(s) ? r->raft.applied : r->current ? r->floor : 0;
+
+		if (r->gap_at == 0 && v->ts.version <= covered &&
+		    !salvage_keys_find(r, row->key, (uint16_t)row->key_bytes))
+			return true;
+	}
+	return false;
+}
+
+static bool is_large(const struct salvage_value *value, struct reference *ret_reference)
+{
+	return (value->flags & ENTRY_META) && reference_decode(value->data, ret_reference);
+}
+
+static bool lacks_fragment(const struct salvage *s, const struct salvage_value *value)
+{
+	const struct salvage_fragment *fragments;
+	struct reference reference;
+
+	if (!is_large(value, &reference))
+		return false;
+	fragments = salvage_keys_fragments(s, &reference);
+	for (uint32_t i = 0; fragments && i < pieces_of(reference.bytes); i++)
+		if (!fragments[i].source)
+			return true;
+	return !fragments;
+}
+
+static enum salvage_verdict judge(const struct salvage *s, const struct salvage_row *row,
+				  const struct salvage_version *v)
+{
+	bool deleted;
+
+	if (v->value->flags & ENTRY_TOMBSTONE)
+		return v->guessed ? SALVAGE_PRESUMED_DELETED : SALVAGE_ABSENT;
+	deleted = is_deleted_elsewhere(s, row, v);
+	if (deleted && is_raft(s))
+		return SALVAGE_ABSENT;
+	if (deleted && !is_confirmed(v))
+		return SALVAGE_PRESUMED_DELETED;
+	if (lacks_fragment(s, v->value))
+		return SALVAGE_VALUE_LOST;
+	return is_confirmed(v) && !deleted ? SALVAGE_CERTAIN : SALVAGE_IN_DOUBT;
+}
+
+static void merge_key(struct salvage *s, const struct salvage_row *row)
+{
+	struct salvage_key *key = row->item;
+	const struct salvage_version *v = choose(s, key);
+	struct reference reference;
+
+	if (!v)
+		return;
+	key->verdict = judge(s, row, v);
+	if (key->verdict != SALVAGE_CERTAIN && key->verdict != SALVAGE_IN_DOUBT) {
+		s->summary.omitted += key->verdict != SALVAGE_ABSENT;
+		return;
+	}
+	key->chosen = v;
+	s->summary.keys++;
+	s->summary.in_doubt += key->verdict == SALVAGE_IN_DOUBT;
+	s->bytes[v->replica->shard] +=
+		round_up(RECORD_HEAD_BYTES + row->key_bytes + v->value->bytes, 8) +
+		(is_large(v->value, &reference) ? body_log_bytes(reference.bytes) : 0);
+}
+
+const struct salvage_summary *salvage_merge(struct salvage *s,
+					    const struct membership_state *initial)
+{
+	struct membership_node *self = &s->view.state.node[s->own.node];
+
+	must(s->sources != NULL);
+	s->view.state = *initial;
+	salvage_read(s);
+	classify_sources(s);
+	if (s->summary.foreign)
+		return &s->summary;
+	for (uint16_t shard = 0; shard < s->own.shard_count; shard++)
+		classify_replicas(s, shard);
+	for (const struct salvage_row *row = s->keys.first; row; row = row->next)
+		merge_key(s, row);
+	s->own.incarnation = max_u32(s->own.incarnation, max_u32(self->incarnation, self->floor));
+	if (self->want == WANT_NONE)
+		*self = initial->node[s->own.node];
+	return &s->summary;
+}
+
+/* ---- report ---------------------------------------------------------------------------------- */
+
+static void print_key(FILE *out, const uint8_t *key, uint32_t bytes)
+{
+	for (uint32_t i = 0; i < bytes; i++)
+		fprintf(out, key[i] >= ' ' && key[i] < 0x7f && key[i] != '\\' ? "%c" : "\\x%02x",
+			key[i]);
+	fputc('\n', out);
+}
+
+void salvage_report(const struct salvage *s, FILE *out)
+{
+	static const char *const labels[] = { [SALVAGE_IN_DOUBT] = "in-doubt",
+					      [SALVAGE_PRESUMED_DELETED] = "presumed-deleted",
+					      [SALVAGE_VALUE_LOST] = "value-lost" };
+	const struct salvage_row *row;
+
+	for (const struct salvage_source *source = s->sources; source; source = source->next) {
+		fprintf(out, "log\t%s\tnode %u, %s\n", source->path, source->scan.sb.node,
+			source->member ? "member" : "outdated");
+		for (row = source->gaps.first; row; row = row->next) {
+			const struct salvage_gap *gap = row->item;
+
+			fprintf(out, "%s\t%s\t%" PRIu64 "\t%" PRIu64 "\n",
+				gap->repaired ? "repaired" : "gap", source->path, gap->offset,
+				gap->bytes);
+		}
+	}
+	for (uint16_t shard = 0; shard < s->own.shard_count; shard++)
+		if (!is_complete(s, shard))
+			fprintf(out, "incomplete-shard\t%u\n", shard);
+	for (row = s->keys.first; row; row = row->next) {
+		const struct salvage_key *key = row->item;
+
+		if (!labels[key->verdict])
+			continue;
+		fprintf(out, "%s\t", labels[key->verdict]);
+		print_key(out, row->key, row->key_bytes);
+	}
+}

@@ -1,0 +1,424 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * salvage_raft.c: turns the Raft entries of a source into versions of keys.
+ *
+ * An entry is a command, not a value. If an effects record covers it, its result is known whatever
+ * else was lost. Otherwise the command is executed again, and the result counts as a guess if the
+ * value that it read may be stale.
+ */
+#include <stdlib.h>
+
+#include "mgmt/cairnutil/salvage_priv.h"
+#include "replication/core/session.h"
+#include "replication/raft_shard/offline.h"
+#include "replication/raft_shard/raft_shard.h"
+
+/* A session is evicted only after at least this many entries of other clients. */
+#define EVICTION_ENTRIES 128u
+
+struct executed {
+	uint64_t request, index;
+};
+
+static void mark_gap(struct salvage_replica *r)
+{
+	r->gap_at = ++r->source->position;
+}
+
+/* ---- retried requests ------------------------------------------------------------------------ */
+
+/* Slots mirror the window of a session. Slot SESSION_WINDOW holds the client's latest request. */
+static struct executed *slot_of(const struct salvage_replica *r, uint64_t client, uint64_t slot)
+{
+	const uint64_t name[] = { client, slot * SHARDS_MAX + r->shard };
+
+	return salvage_table_get(&r->source->requests, name, sizeof(name), sizeof(struct executed));
+}
+
+/* Returns false if an earlier entry executed this request, or displaced it from the window. */
+static bool note_request(const struct salvage_replica *r, struct request_id id, uint64_t index)
+{
+	struct executed *slot;
+
+	if (id.client == 0)
+		return true;
+	*slot_of(r, id.client, SESSION_WINDOW) = (struct executed) { id.request, index };
+	slot = slot_of(r, id.client, id.request % SESSION_WINDOW);
+	if (slot->request >= id.request)
+		return slot->index >= index;
+	*slot = (struct executed) { id.request, index };
+	return true;
+}
+
+static void note_session(const struct salvage_replica *r, const struct record *record)
+{
+	struct request_id id;
+	uint64_t version;
+
+	for (uint32_t i = 0; offline_outcome(record->value, record->value_bytes, i, &id, &version);
+	     i++)
+		(void)note_request(r, id, version);
+}
+
+/* Replicas refuse a request whose session was evicted. Evictions are not reconstructed here. */
+static bool may_be_refused(const struct salvage_replica *r, const struct offline_command *c,
+			   uint64_t index)
+{
+	if (c->request_id.client == 0)
+		return false;
+	return c->predates_session ||
+	       (c->age > EVICTION_ENTRIES &&
+		index - slot_of(r, c->request_id.client, SESSION_WINDOW)->index > EVICTION_ENTRIES);
+}
+
+/* ---- applying an entry ----------------------------------------------------------------------- */
+
+static void set_key(const struct salvage_replica *r, const struct offline_command *c,
+		    uint64_t index, struct value value, bool guessed)
+{
+	const struct record update = { .key = c->key,
+				       .key_bytes = c->key_bytes,
+				       .value = value.data,
+				       .value_bytes = value.bytes,
+				       .flags = value.flags,
+				       .ts = offline_timestamp(index) };
+
+	salvage_keys_set(r, &update)->guessed = guessed;
+}
+
+static void redo(struct salvage_replica *r, const struct raft_entry *entry,
+		 const struct raft_entry *effects)
+{
+	const struct salvage_version *old;
+	struct offline_command c;
+	struct edit_result result;
+	enum offline_effect effect;
+
+	if (!offline_decode(entry, &c))
+		return;
+	(void)note_request(r, c.request_id, entry->index);
+	old = salvage_keys_find(r, c.key, c.key_bytes);
+	if (old && old->ts.version >= entry->index)
+		return;
+	effect = offline_redo(entry, effects, &result);
+	if (effect == OFFLINE_WRITTEN)
+		set_key(r, &c, entry->index, result.value, false);
+	else if (effect == OFFLINE_SEPARATE && r->gap_at != 0)
+		mark_gap(r); /* the update record is lost */
+}
+
+static void execute(struct salvage_replica *r, const struct raft_entry *entry)
+{
+	struct entry before = { 0 };
+	struct salvage_version *old;
+	struct offline_command c;
+	struct edit_result result;
+	uint8_t blob[KEY_BYTES_MAX + FIELD_BYTES_MAX];
+	bool guessed;
+
+	if (!offline_decode(entry, &c))
+		return;
+	guessed = may_be_refused(r, &c, entry->index);
+	old = salvage_keys_find(r, c.key, c.key_bytes);
+	if (!note_request(r, c.request_id, entry->index) ||
+	    (old && old->ts.version >= entry->index))
+		return;
+	if (c.reads_key)
+		guessed |= old ? old->guessed || old->position < r->gap_at : r->gap_at != 0;
+	before.blob = memcpy(blob, c.key, c.key_bytes);
+	before.blob_capacity = sizeof(blob);
+	before.key_bytes = c.key_bytes;
+	if (old) {
+		before.version = old->ts.version;
+		before.writer = old->ts.writer;
+		entry_set_value(&before, old->value->data, old->value->bytes, old->value->flags);
+	}
+	if (offline_execute(entry, &before, &result))
+		set_key(r, &c, entry->index, result.value, guessed);
+}
+
+/* ---- pending entries ------------------------------------------------------------------------- */
+
+/* Returns the number of pending entries below `index`. */
+static size_t count_below(const struct salvage_raft *raft, uint64_t index)
+{
+	size_t low = 0, high = raft->count;
+
+	while (low < high) {
+		size_t middle = (low + high) / 2;
+
+		if (raft->pending[middle].index < index)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+static const struct raft_entry *pending_at(const struct salvage_raft *raft, uint64_t index)
+{
+	size_t i = count_below(raft, index);
+
+	return i < raft->count && raft->pending[i].index == index ? &raft->pending[i] : NULL;
+}
+
+static void drop_pending(struct salvage_raft *raft, size_t from, size_t to)
+{
+	if (from == to)
+		return;
+	for (size_t i = from; i < to; i++)
+		free((void *)(uintptr_t)raft->pending[i].data);
+	memmove(raft->pending + from, raft->pending + to,
+		(raft->count - to) * sizeof(*raft->pending));
+	raft->count -= to - from;
+}
+
+static void skip_to(struct salvage_raft *raft, uint64_t index)
+{
+	drop_pending(raft, 0, count_below(raft, index + 1));
+	raft->applied = max_u64(raft->applied, index);
+}
+
+/*
+ * Applies the committed entries up to `index`, by their effects if these are given. Entries that
+ * are missing before the first gap were compacted, and update records replace them.
+ */
+static void apply_to(struct salvage_replica *r, uint64_t index, const struct raft_entry *effects)
+{
+	struct salvage_raft *raft = &r->raft;
+
+	for (size_t i = 0; i < raft->count && raft->pending[i].index <= index; i++) {
+		const struct raft_entry *entry = &raft->pending[i];
+
+		if ((entry->index != raft->applied + 1 && r->gap_at != 0) ||
+		    entry->index == raft->suspect_below)
+			mark_gap(r);
+		if (effects)
+			redo(r, entry, effects);
+		else if (!raft->erased)
+			execute(r, entry);
+		raft->applied = entry->index;
+	}
+	if (raft->applied < index && r->gap_at != 0)
+		mark_gap(r);
+	skip_to(raft, index);
+}
+
+/* The node had applied entries up to `index`. If some are still pending, their effects are lost. */
+static void catch_up(struct salvage_replica *r, uint64_t index)
+{
+	if (r->gap_at == 0 || index <= r->raft.applied) {
+		skip_to(&r->raft, index);
+		return;
+	}
+	apply_to(r, index, NULL);
+	mark_gap(r); /* the gap may instead hide a snapshot that superseded these entries */
+}
+
+static void note_last(struct salvage_raft *raft, const struct raft_entry *e)
+{
+	uint64_t *end = salvage_table_get(&raft->term_end, &e->term, sizeof(e->term), sizeof(*end));
+
+	*end = max_u64(*end, e->index);
+	if (e->term < raft->last_term)
+		return;
+	raft->last_term = e->term;
+	raft->last = *end;
+}
+
+/* Discards the entries that `e` overwrites, and those after them. */
+static void truncate_log(struct salvage_raft *raft, const struct raft_entry *e)
+{
+	drop_pending(raft, count_below(raft, e->index), raft->count);
+	for (const struct salvage_row *row = raft->term_end.first; row; row = row->next) {
+		uint64_t *end = row->item;
+
+		*end = min_u64(*end, e->index - 1);
+	}
+	raft->last_term = e->term;
+}
+
+static void append(struct salvage_replica *r, const struct raft_entry *e)
+{
+	struct salvage_raft *raft = &r->raft;
+	const struct raft_entry *known = pending_at(raft, e->index);
+	struct raft_entry *added;
+
+	if (e->index <= raft->applied || (known && known->term == e->term)) {
+		note_last(raft, e); /* relocated by compaction */
+		return;
+	}
+	if (raft->intact_from == 0 && r->gap_at != 0 && e->term != raft->last_term)
+		raft->suspect_below = e->index;
+	if (raft->intact_from == 0)
+		raft->intact_from = e->index;
+	if (e->index <= raft->last)
+		truncate_log(raft, e);
+	note_last(raft, e);
+	if (raft->count == raft->capacity) {
+		raft->capacity = 2 * raft->capacity + 64;
+		raft->pending = salvage_resize(raft->pending, raft->capacity * sizeof(*added));
+	}
+	added = &raft->pending[raft->count++];
+	*added = *e;
+	added->data = memcpy(salvage_alloc(e->bytes + 1u), e->data, e->bytes);
+}
+
+static void replay_snapshot(struct salvage_raft *raft, const struct raft_entry *e)
+{
+	const struct raft_entry *known = pending_at(raft, e->index);
+
+	/* Entries that do not lead up to the snapshot may never have been committed. */
+	if (known ? known->term != e->term : e->term > raft->last_term) {
+		const struct raft_entry first = { .index = raft->applied + 1, .term = e->term };
+
+		truncate_log(raft, &first);
+	}
+	if (e->index > raft->last && raft->intact_from != 0)
+		raft->intact_from = e->index + 1;
+	if (e->term == 1) /* the bootstrap snapshot, which has no keys */
+		skip_to(raft, e->index);
+	note_last(raft, e);
+}
+
+static void replay_user(struct salvage_replica *r, const struct record *record,
+			const struct raft_entry *e)
+{
+	if (e->term == RAFT_SHARD_RECORD_EFFECTS && e->bytes >= 8 && load_u64(e->data) != 0) {
+		r->raft.erased = false;
+		catch_up(r, load_u64(e->data) - 1);
+		apply_to(r, e->index, e);
+	} else if (e->term == RAFT_SHARD_RECORD_BEGIN && !r->raft.erased) {
+		apply_to(r, min_u64(e->index, r->raft.last), NULL);
+	} else if (e->term == RAFT_SHARD_RECORD_SESSION) {
+		note_session(r, record);
+	} else if (e->term == RAFT_SHARD_RECORD_END) {
+		if (r->source->scan.sb.format == SUPERBLOCK_FORMAT_GROW &&
+		    e->bytes == RAFT_SHARD_END_BYTES)
+			apply_to(r, load_u64(e->data + 16), NULL);
+		r->raft.erased = false;
+		skip_to(&r->raft, e->index);
+	}
+}
+
+void salvage_raft_replay(struct salvage_replica *r, const struct record *record)
+{
+	struct raft_record raft = { 0 };
+
+	if (record_is_raft(record))
+		record_to_raft(record, &raft);
+	if (record->kind == RECORD_RAFT_ENTRY) {
+		append(r, &raft.entry);
+	} else if (record->kind == RECORD_RAFT_SNAPSHOT) {
+		replay_snapshot(&r->raft, &raft.entry);
+	} else if (record->kind == RECORD_RAFT_USER) {
+		replay_user(r, record, &raft.entry);
+	} else if (record->kind == RECORD_SESSION) {
+		note_session(r, record);
+	} else if (record->kind == RECORD_STATE && record->value_bytes >= 8) {
+		r->raft.erased = raft_shard_state_is_void(record->value, record->value_bytes);
+		catch_up(r, load_u64(record->value));
+	} else if (record->kind == RECORD_RESET) {
+		r->raft.erased = true;
+	}
+}
+
+void salvage_raft_free(struct salvage_raft *raft)
+{
+	drop_pending(raft, 0, raft->count);
+	free(raft->pending);
+	salvage_table_free(&raft->term_end);
+}
+
+/* ---- the end of the log ---------------------------------------------------------------------- */
+
+/* By log matching, `newest` contains an entry if it contains a later one of the same term. */
+static bool contains(const struct salvage_raft *newest, const struct raft_entry *e)
+{
+	const uint64_t *end = salvage_table_find(&newest->term_end, &e->term, sizeof(e->term));
+
+	return end && e->index <= *end;
+}
+
+/* Returns the next entry from any source, or else the replica's own first entry after the hole. */
+static const struct raft_entry *next_entry(const struct salvage_replica *r,
+					   const struct salvage_raft *newest)
+{
+	const struct salvage_source *source = r->source->salvage->sources;
+	const struct raft_entry *next = NULL;
+	const uint64_t index = r->raft.applied + 1;
+	const size_t own = count_below(&r->raft, index);
+
+	for (; source; source = source->next) {
+		const struct raft_entry *e = pending_at(&source->replica[r->shard].raft, index);
+
+		if (e && contains(newest, e) && (!next || e->term > next->term))
+			next = e;
+	}
+	if (!next && own < r->raft.count && contains(newest, &r->raft.pending[own]))
+		next = &r->raft.pending[own];
+	return next;
+}
+
+static void execute_tail(struct salvage_replica *r, const struct salvage_raft *newest)
+{
+	struct salvage_raft *raft = &r->raft;
+	const struct raft_entry *entry;
+
+	if (raft->erased)
+		mark_gap(r);
+	while ((entry = next_entry(r, newest)) != NULL) {
+		if (entry->index != raft->applied + 1 || entry->index == raft->suspect_below)
+			mark_gap(r);
+		execute(r, entry);
+		raft->applied = entry->index;
+	}
+	if (r->gap_at != 0 && raft->intact_from == 0)
+		mark_gap(r);
+}
+
+/* The most up-to-date log, as Raft compares logs in an election. */
+static const struct salvage_raft *newest_log(const struct salvage *s, uint16_t shard)
+{
+	const struct salvage_raft *newest = &s->sources->replica[shard].raft;
+
+	for (const struct salvage_source *source = s->sources; source; source = source->next) {
+		const struct salvage_raft *raft = &source->replica[shard].raft;
+
+		if (raft->last_term != newest->last_term ? raft->last_term > newest->last_term
+							 : raft->last > newest->last)
+			newest = raft;
+	}
+	return newest;
+}
+
+void salvage_raft_finish(struct salvage *s, uint16_t shard)
+{
+	const struct salvage_raft *newest = newest_log(s, shard);
+	struct salvage_source *source;
+	uint64_t needed = newest->last;
+	bool member = false;
+
+	for (source = s->sources; source; source = source->next) {
+		struct salvage_replica *r = &source->replica[shard];
+
+		if (!salvage_has_shard(source, shard))
+			continue;
+		execute_tail(r, newest);
+		member |= source->member;
+		/* Effects and snapshots prove that entries exist, even if no source has them. */
+		needed = max_u64(needed, max_u64(r->raft.applied, r->floor));
+		s->version_max[shard] =
+			max_u64(s->version_max[shard], max_u64(needed, r->raft.last));
+		s->term_max = max_u32(s->term_max, r->raft.last_term);
+	}
+	/* A lagging replica is current if the newest log supplies every entry that it lacks. */
+	if (newest->intact_from != 0 && newest->applied == needed)
+		needed = newest->intact_from - 1;
+	for (source = s->sources; source; source = source->next) {
+		struct salvage_replica *r = &source->replica[shard];
+
+		r->current =
+			member && salvage_has_shard(source, shard) && r->raft.applied >= needed;
+	}
+}

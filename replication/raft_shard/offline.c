@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/raft_shard/offline.h"
+
+#include "replication/raft_shard/effects.h"
+#include "replication/raft_shard/expiry.h"
+
+static bool decode(const struct raft_entry *entry, struct command *c, struct edit *edit)
+{
+	struct wire_message m;
+
+	if (entry->kind != RAFT_ENTRY_DATA || (entry->flags & RAFT_STRIPPED) ||
+	    !shard_apply_decode(entry->data, entry->bytes, c))
+		return false;
+	m = shard_apply_update(c);
+	*edit = edit_of(&m);
+	return true;
+}
+
+bool offline_decode(const struct raft_entry *entry, struct offline_command *ret_command)
+{
+	struct command c;
+	struct edit edit;
+
+	if (!decode(entry, &c, &edit))
+		return false;
+	*ret_command = (struct offline_command) {
+		.key = c.key,
+		.key_bytes = c.key_bytes,
+		.request_id = c.type == WIRE_EXPIRE ? (struct request_id) { 0 } : c.request_id,
+		.age = (uint32_t)entry->index - c.seen,
+		.predates_session = (c.flags & (RAFT_SHARD_OLD | RAFT_SHARD_BELOW)) != 0,
+		.reads_key = c.type != WIRE_PUT && c.type != WIRE_DEL,
+	};
+	return true;
+}
+
+bool offline_execute(const struct raft_entry *entry, const struct entry *old,
+		     struct edit_result *ret_result)
+{
+	struct command c;
+	struct edit edit;
+
+	must(decode(entry, &c, &edit));
+	if (c.type != WIRE_EXPIRE && c.type != WIRE_DEL)
+		return edit_run(&edit, old, ret_result) == STATUS_OK;
+	edit_redo(&edit, ret_result);
+	return c.type == WIRE_DEL || shard_expiry_meets(old, &c);
+}
+
+enum offline_effect offline_redo(const struct raft_entry *entry, const struct raft_entry *effects,
+				 struct edit_result *ret_result)
+{
+	enum offline_effect effect = effects_lookup(effects, entry->index, &ret_result->number);
+	struct command c;
+	struct edit edit;
+
+	must(decode(entry, &c, &edit));
+	if (effect == OFFLINE_WRITTEN)
+		edit_redo(&edit, ret_result);
+	return effect;
+}
+
+bool offline_outcome(const uint8_t *pack, uint32_t bytes, uint32_t i, struct request_id *ret_id,
+		     uint64_t *ret_version)
+{
+	const uint32_t at = PACK_HEAD + i * PACK_ONE;
+
+	if (at + PACK_ONE > bytes)
+		return false;
+	*ret_id = (struct request_id) { load_u64(pack), load_u64(pack + at) };
+	*ret_version = load_u64(pack + at + 8);
+	return true;
+}
+
+struct op_ts offline_timestamp(uint64_t index)
+{
+	return (struct op_ts) { index, RAFT_SHARD_WRITER };
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* offline.h: interprets the log records of a Raft shard without a replica, for cairnutil. */
+#ifndef CAIRN_REPLICATION_RAFT_SHARD_OFFLINE_H
+#define CAIRN_REPLICATION_RAFT_SHARD_OFFLINE_H
+
+#include "replication/core/edit.h"
+#include "replication/core/raft_types.h"
+
+struct offline_command {
+	const uint8_t *key;
+	uint16_t key_bytes;
+	struct request_id request_id; /* zero for an expiry, which has no client */
+	uint32_t age; /* entries appended between the request's submission and this entry */
+	bool predates_session; /* a replica refuses it unless the session table is complete */
+	bool reads_key;	       /* the result depends on the previous value */
+};
+
+/* offline_decode: false if the entry has no command. The functions below require one. */
+bool offline_decode(const struct raft_entry *entry, struct offline_command *ret_command);
+
+/* offline_execute: runs the command on `old`, NULL if absent. True if it changes the key. */
+bool offline_execute(const struct raft_entry *entry, const struct entry *old,
+		     struct edit_result *ret_result);
+
+enum offline_effect {
+	OFFLINE_UNCHANGED,
+	OFFLINE_WRITTEN,  /* *ret_result holds the new value */
+	OFFLINE_SEPARATE, /* an update record holds this version of the key, or a newer one */
+};
+
+/* offline_redo: what the entry did, according to an effects record that covers its index. */
+enum offline_effect offline_redo(const struct raft_entry *entry, const struct raft_entry *effects,
+				 struct edit_result *ret_result);
+
+/* offline_outcome: the i-th request in a packed session, and its version. False after the last. */
+bool offline_outcome(const uint8_t *pack, uint32_t bytes, uint32_t i, struct request_id *ret_id,
+		     uint64_t *ret_version);
+
+/* offline_timestamp: the timestamp of a value written by the entry at this index. */
+struct op_ts offline_timestamp(uint64_t index);
+
+#endif

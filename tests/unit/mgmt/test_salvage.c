@@ -1,0 +1,361 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * test_salvage.c [SEEDS [FROM]]: three nodes run a random workload until their logs have wrapped.
+ * Copies of the logs are then damaged in many ways and salvaged. A key that the salvage does not
+ * report must have its last acknowledged value, and a node must serve the result.
+ */
+#include "tests/unit/dataplane/service_rig.h"
+
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "mgmt/cairnutil/salvage_priv.h"
+#include "mgmt/cairnutil/survivor.h"
+
+#define REPLICAS   3u
+#define KEYS	   60u
+#define COUNTERS   10u /* the first keys */
+#define TEXT_BYTES 24u
+#define LOG_BYTES  (LOG_OFFSET + 12 * (256u << 10))
+#define TRIALS	   24u
+
+static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
+static uint32_t seeds = 2, from = 1;
+static uint64_t random_state;
+static char expected[KEYS][TEXT_BYTES]; /* "" if the key is absent */
+
+static struct image {
+	int fd;
+	char path[32];
+	uint32_t count;
+	uint64_t record[8192]; /* offsets of the live records */
+} images[REPLICAS][WORKERS];
+
+static uint32_t rnd(uint32_t below)
+{
+	random_state = random_state * 6364136223846793005ull + 1442695040888963407ull;
+	return (uint32_t)(random_state >> 33) % below;
+}
+
+static const char *key_name(uint32_t k)
+{
+	static char name[TEXT_BYTES];
+
+	snprintf(name, sizeof(name), "key%u", k);
+	return name;
+}
+
+/* ---- workload -------------------------------------------------------------------------------- */
+
+static uint8_t request(uint8_t node, enum wire_type type, uint32_t k, const char *value)
+{
+	ask(node, type, key_name(k), value);
+	for (uint32_t i = 0; rig.status == NO_ANSWER; i++) {
+		assert_true(i < 20000);
+		turn(TURN_NS);
+	}
+	return rig.status;
+}
+
+/* Low key numbers are hot. The cold keys survive only through compaction. */
+static void run_workload(uint32_t operations)
+{
+	static const char increment[] = "\xff\xff\xff\xff\xff\xff\xff\xff"; /* -1 */
+
+	for (uint32_t i = 0; i < operations; i++) {
+		uint32_t k = i < KEYS ? i : rnd(1 + rnd(1 + rnd(KEYS)));
+		uint8_t node = (uint8_t)rnd(2);
+
+		if (rnd(5) == 0) {
+			assert_int_equal(request(node, WIRE_DEL, k, ""),
+					 expected[k][0] ? STATUS_OK : STATUS_NOT_FOUND);
+			expected[k][0] = 0;
+		} else if (k < COUNTERS) {
+			assert_int_equal(request(node, WIRE_INCR, k, increment), STATUS_OK);
+			snprintf(expected[k], TEXT_BYTES, "%ld", strtol(expected[k], NULL, 10) - 1);
+		} else if (expected[k][0] && rnd(4) == 0) {
+			assert_int_equal(request(node, WIRE_INCR, k, increment),
+					 STATUS_NOT_A_NUMBER);
+		} else {
+			snprintf(expected[k], TEXT_BYTES, "value-%u", rnd(1000000));
+			assert_int_equal(request(node, WIRE_PUT, k, expected[k]), STATUS_OK);
+		}
+	}
+}
+
+static void start_cluster(uint8_t engine, uint64_t seed)
+{
+	struct superblock sb;
+
+	random_state = seed * 77 + engine;
+	memset(expected, 0, sizeof(expected));
+	make_rig_of(engine, REPLICAS, 0, (uint8_t)(1 + seed % WORKERS), false);
+	for (uint32_t i = 0; i < REPLICAS * rig.workers; i++) {
+		struct blockdev *disk = rig.node[i % REPLICAS].disk[i / REPLICAS];
+
+		assert_int_equal(superblock_read(disk, scratch, &sb), 0);
+		sb.device_bytes = LOG_BYTES;
+		sb.segment_bytes = 0;
+		assert_int_equal(superblock_format(disk, scratch, &sb), 0);
+	}
+	start_all(REPLICAS);
+	await(7);
+	turn(60 * MS);
+}
+
+/* Node 2 misses some writes. It catches up unless it is to be `stale`. */
+static void make_history(uint8_t engine, uint64_t seed, bool stale)
+{
+	start_cluster(engine, seed);
+	run_workload(100 + rnd(200));
+	stop(2);
+	turn(150 * MS);
+	while (wal_first(worker_wal(rig.node[0].worker[0])) < 4)
+		run_workload(300 + rnd(300));
+	if (!stale) {
+		start(2, 0);
+		await(7);
+		turn(60 * MS);
+		run_workload(rnd(200));
+	}
+	turn(30 * MS);
+	for (uint8_t n = 0; n < REPLICAS - stale; n++)
+		stop(n);
+}
+
+/* ---- damage ---------------------------------------------------------------------------------- */
+
+static void note_record(void *context, const struct wal_scan_item *item)
+{
+	struct image *image = context;
+
+	assert_int_equal(item->kind, WAL_SCAN_RECORD);
+	assert_true(image->count < ARRAY_LEN(image->record));
+	image->record[image->count++] = item->offset;
+}
+
+static void restore_images(void)
+{
+	for (uint32_t i = 0; i < REPLICAS * rig.workers; i++)
+		assert_int_equal(pwrite(images[i % REPLICAS][i / REPLICAS].fd,
+					sim_disk_image(rig.node[i % REPLICAS].disk[i / REPLICAS]),
+					LOG_BYTES, 0),
+				 LOG_BYTES);
+}
+
+static void index_images(void)
+{
+	struct wal_scan scan;
+
+	restore_images();
+	for (uint32_t i = 0; i < REPLICAS * rig.workers; i++) {
+		struct image *image = &images[i % REPLICAS][i / REPLICAS];
+
+		image->count = 0;
+		assert_int_equal(wal_scan_open(&scan, image->path), 0);
+		wal_scan_walk(&scan, note_record, image);
+		wal_scan_close(&scan);
+	}
+}
+
+static void flip(const struct image *image, uint64_t offset)
+{
+	uint8_t byte = 0;
+
+	if (pread(image->fd, &byte, 1, (off_t)offset) != 1)
+		return;
+	byte ^= (uint8_t)(1u << rnd(8));
+	assert_int_equal(pwrite(image->fd, &byte, 1, (off_t)offset), 1);
+}
+
+static void damage(const struct image *image)
+{
+	static const uint8_t zeros[BLOCK_BYTES];
+	const uint32_t back = rnd(2) ? rnd(image->count) : rnd(min_u32(image->count, 40));
+	const uint64_t record = image->record[rnd(8) ? image->count - 1 - back : 0];
+	const uint64_t block = record / BLOCK_BYTES * BLOCK_BYTES;
+
+	switch (rnd(4)) {
+	case 0:
+		flip(image, block + rnd(BATCH_HEAD_BYTES + RECORD_HEAD_BYTES));
+		break;
+	case 1:
+		assert_int_equal(pwrite(image->fd, zeros, BLOCK_BYTES, (off_t)block), BLOCK_BYTES);
+		break;
+	default:
+		flip(image, record + rnd(RECORD_HEAD_BYTES + 8));
+	}
+}
+
+/* ---- salvage --------------------------------------------------------------------------------- */
+
+static const char *salvaged(const struct salvage *s, uint32_t k, enum salvage_verdict *ret_verdict)
+{
+	static char text[TEXT_BYTES];
+	const char *name = key_name(k);
+	const struct salvage_key *key = salvage_table_find(&s->keys, name, (uint32_t)strlen(name));
+
+	*ret_verdict = key ? key->verdict : SALVAGE_ABSENT;
+	if (!key || !key->chosen)
+		return "";
+	snprintf(text, sizeof(text), "%.*s", key->chosen->value->bytes, key->chosen->value->data);
+	return text;
+}
+
+/* Merges the logs of the nodes in the bitmap. If `exact`, every key must be right. */
+static struct salvage *merge(uint32_t nodes, bool exact)
+{
+	struct salvage *s = salvage_create(&rig.node[0].sb[0]);
+	enum salvage_verdict verdict;
+
+	for (uint32_t i = 0; i < REPLICAS * rig.workers; i++)
+		if (nodes >> i % REPLICAS & 1)
+			assert_int_equal(
+				salvage_add(s, images[i % REPLICAS][i / REPLICAS].path, false), 0);
+	assert_null(salvage_merge(s, &rig.first)->foreign);
+	for (uint32_t k = 0; k < KEYS; k++) {
+		const char *value = salvaged(s, k, &verdict);
+		bool reported = verdict == SALVAGE_ABSENT ? s->summary.incomplete_shards != 0
+							  : verdict != SALVAGE_CERTAIN;
+
+		if (strcmp(value, expected[k]) != 0 && (exact || !reported)) {
+			salvage_report(s, stderr);
+			fail_msg("nodes %x: key%u is \"%s\", not \"%s\"", nodes, k, value,
+				 expected[k]);
+		}
+	}
+	if (exact)
+		assert_int_equal(s->summary.in_doubt + s->summary.incomplete_shards, 0);
+	return s;
+}
+
+/* Node 0 starts on the salvaged logs, serves every key and issues only new versions. */
+static void serve(const struct salvage *s)
+{
+	static struct survivor survivor;
+	uint8_t *memory = aligned_alloc(BLOCK_BYTES, WORKERS * survivor_log_bytes());
+	enum salvage_verdict verdict;
+
+	survivor = (struct survivor) { 0 };
+	for (uint16_t w = 0; w < rig.workers; w++) {
+		struct blockdev *disk = rig.node[0].disk[w];
+
+		assert_int_equal(salvage_write(s, w, disk, 9000u + w), 0);
+		assert_int_equal(
+			survivor_read(&survivor, w, disk, memory + w * survivor_log_bytes()), 0);
+	}
+	assert_int_equal(survivor_begin_anew(&survivor), 0);
+	free(memory);
+	rig.cluster = survivor.cluster;
+	start(0, 0);
+	await(1);
+	turn(60 * MS);
+	for (uint32_t k = 0; k < KEYS; k++) {
+		const char *value = salvaged(s, k, &verdict);
+		const uint8_t *name = (const uint8_t *)key_name(k);
+		const uint32_t bytes = (uint32_t)strlen(key_name(k));
+		const struct store *store = worker_store(
+			rig.node[0].worker[slot_shard_of_key(name, bytes, SHARDS) % rig.workers]);
+
+		assert_int_equal(request(0, WIRE_GET, k, ""),
+				 value[0] ? STATUS_OK : STATUS_NOT_FOUND);
+		assert_string_equal(rig.value, value);
+		assert_int_equal(request(0, WIRE_PUT, k, "after"), STATUS_OK);
+		if (verdict != SALVAGE_CERTAIN)
+			assert_true(store_find(store, store_hash(store, name, bytes), name, bytes)
+					    ->version > UINT32_MAX);
+	}
+}
+
+static void random_damage(uint8_t engine, uint64_t seed)
+{
+	const bool stale = seed / 2 % 2 != 0;
+	struct salvage *s;
+
+	make_history(engine, seed, stale);
+	index_images();
+	salvage_destroy(merge(1, true));
+	salvage_destroy(merge(stale ? 5 : 4, true));
+	for (uint32_t trial = 0; trial < TRIALS; trial++) {
+		const bool one_intact = trial % 3 == 0;
+
+		restore_images();
+		for (uint32_t n = one_intact; n < REPLICAS; n++)
+			for (uint32_t i = rnd(3); i < 3; i++)
+				damage(&images[n][rnd(rig.workers)]);
+		if (rnd(8) == 0)
+			assert_int_equal(
+				ftruncate(images[1][0].fd, LOG_OFFSET + rnd(LOG_BYTES / 2)), 0);
+		salvage_destroy(merge((one_intact ? 1 : 1 + rnd(2)) | rnd(8), one_intact));
+	}
+	s = merge(7, false);
+	serve(s);
+	salvage_destroy(s);
+	end_rig();
+}
+
+static void random_damage_hermes(void **state)
+{
+	(void)state;
+	for (uint32_t seed = from; seed < from + seeds; seed++)
+		random_damage(ENGINE_HERMES, seed);
+}
+
+static void random_damage_raft(void **state)
+{
+	(void)state;
+	for (uint32_t seed = from; seed < from + seeds; seed++)
+		random_damage(ENGINE_RAFT, seed);
+}
+
+/* Each node loses the current value of another key. Only the merge has them all. */
+static void logs_repair_each_other(void **state)
+{
+	(void)state;
+	for (uint8_t engine = ENGINE_HERMES; engine <= ENGINE_RAFT; engine++) {
+		struct salvage *s;
+
+		start_cluster(engine, 0);
+		for (uint32_t k = 0; k < KEYS; k++) {
+			snprintf(expected[k], TEXT_BYTES, "current-%02u", k);
+			assert_int_equal(request(0, WIRE_PUT, k, expected[k]), STATUS_OK);
+		}
+		turn(30 * MS);
+		restore_images();
+		for (uint8_t n = 0; n < REPLICAS; n++) {
+			const uint8_t *log = sim_disk_image(rig.node[n].disk[0]);
+			const uint8_t *at =
+				memmem(log, LOG_BYTES, expected[5 + n], strlen(expected[5 + n]));
+
+			assert_non_null(at);
+			flip(&images[n][0], (uint64_t)(at - log));
+		}
+		s = merge(1, false);
+		assert_int_equal(s->summary.keys, KEYS - 1);
+		assert_in_range(s->summary.in_doubt, 1, 5);
+		salvage_destroy(s);
+		s = merge(7, true);
+		assert_int_equal(s->summary.repaired, REPLICAS);
+		salvage_destroy(s);
+		end_rig();
+	}
+}
+
+int main(int argc, char **argv)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(logs_repair_each_other),
+		cmocka_unit_test(random_damage_hermes),
+		cmocka_unit_test(random_damage_raft),
+	};
+
+	seeds = argc > 1 ? (uint32_t)strtoul(argv[1], NULL, 10) : seeds;
+	from = argc > 2 ? (uint32_t)strtoul(argv[2], NULL, 10) : from;
+	for (uint32_t i = 0; i < REPLICAS * WORKERS; i++) {
+		struct image *image = &images[i % REPLICAS][i / REPLICAS];
+
+		image->fd = memfd_create("log", MFD_CLOEXEC);
+		snprintf(image->path, sizeof(image->path), "/proc/self/fd/%d", image->fd);
+	}
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
