@@ -112,6 +112,18 @@ def test_damage(machine):
     expect(code == 0 and machine.is_there(), f"repaired: {code} {text}")
 
 
+def test_damage_and_new_image(machine):
+    """A new image erases the partition entry, so only the backup superblock identifies the data."""
+    machine.install()
+    machine.start()
+    machine.put()
+    run("dd", "if=/dev/zero", "of=" + machine.path("dev/vda"), "bs=1k", "count=4",
+        f"seek={machine.first('vda') << 10}", "conv=notrunc", "status=none")
+    machine.install()
+    code, text, _ = machine.start()
+    expect(code == 0 and machine.is_there(), f"repaired, not formatted: {code} {text}")
+
+
 def test_half(machine):
     """A power cut before the new partition was formatted."""
     machine.install()
@@ -160,7 +172,8 @@ def main():
     folder = tempfile.mkdtemp(prefix="cairn-disk-")
     run("mount", "-t", "tmpfs", "tmpfs", folder)
     try:
-        for test in (test_kept, test_damage, test_half, test_two_disks, test_small, test_counted):
+        for test in (test_kept, test_damage, test_damage_and_new_image, test_half, test_two_disks,
+                     test_small, test_counted):
             test(Disks(os.path.join(folder, test.__name__), os.path.abspath(sys.argv[1])))
             note(f"passed: {test.__name__}")
     finally:
