@@ -147,8 +147,6 @@ int keep_logs(const char *data, uint16_t streams, const char *path)
 
 	snprintf(next, sizeof(next), "%s.tmp", path);
 	rc = remove_copy(next);
-	if (rc == 0)
-		rc = remove_copy(path);
 	if (rc == 0 && mkdir(next, 0750) < 0)
 		rc = -errno;
 	if (rc == 0)
@@ -157,6 +155,8 @@ int keep_logs(const char *data, uint16_t streams, const char *path)
 		rc = copy_file(data, i, next);
 	if (rc == 0)
 		rc = streams_sync(next);
+	if (rc == 0)
+		rc = remove_copy(path);
 	if (rc == 0 && rename(next, path) < 0)
 		rc = -errno;
 	if (rc == 0)

@@ -19,7 +19,7 @@ bool keep_exists(const char *path);
 /*
  * keep_logs: copies so many logs, durably. What is zero takes no room, and where the file system
  * can share blocks nothing does. 0; -ENOSPC: the file system would be nearly full; or another
- * negative errno. Then nothing is left of it, nor of an earlier copy at that path.
+ * negative errno. An earlier copy at that path is replaced only by a complete one.
  */
 int keep_logs(const char *data, uint16_t streams, const char *path);
 

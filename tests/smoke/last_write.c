@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * last_write.c: loaded before a program's libraries: after LAST_WRITE durable writes to files whose
- * name ends with .wal or .wal.next the program is killed; or, with DISK_FULL, all further ones find no room. The
- * program does without io_uring then.
+ * name ends with .wal or .wal.next the program is killed; or, with DISK_FULL, all further ones find
+ * no room. The program does without io_uring then.
  */
 #include <dlfcn.h>
 #include <errno.h>

@@ -45,7 +45,8 @@ smoke_tests = {
     'start': {'timeout': 120},
     'survivors': {'timeout': 120},
     'unreadable': {'timeout': 90},
-    'worst_night': {'timeout': 300, 'args': ['disks', 'drained'], 'raft_args': ['anew', 'network']},
+    'worst_night': {'timeout': 300, 'args': ['disks', 'drained', 'salvage'],
+      'raft_args': ['anew', 'network', 'salvage']},
   },
   'clients': {
     'backup': {'timeout': 180},

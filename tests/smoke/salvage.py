@@ -36,6 +36,12 @@ def quarantined(lab, node):
     return glob.glob(os.path.join(data(lab, node), "*.damaged*"))
 
 
+def await_empty_log(lab, node):
+    until(lambda: "CAIRN-0137" in lab.ctl(
+        "health", env={"CAIRN_SOCKET": lab.description()["control"][node]}).err,
+        30, f"node {node} runs on an empty log")
+
+
 def recover(lab, *args, code=0, **env):
     done = subprocess.run([os.path.join(lab.bin, "cairnutil"), "recover", "--unsafe", "--config",
                            os.path.join(lab.dir, "node0", "node.toml"), *args], text=True,
@@ -68,7 +74,7 @@ def one_damaged(lab):
     corrupt(lab, 1, "value-001")
     for _ in range(2):
         lab.ctl("lab", "start", 1, "-w", "1s")
-        until(lambda: "CAIRN-0137" in lab.ctl("health").err, 30, "the node runs on an empty log")
+        await_empty_log(lab, 1)
         lab.ctl("lab", "kill", 1, code=0)
         expect(len(quarantined(lab, 1)) == 1, "the damaged log is kept")
     lab.ctl("lab", "start", code=0)
@@ -83,7 +89,8 @@ def all_damaged(lab):
         corrupt(lab, node, f"fragment-{node + 1}000", erase=True)
     expect("--salvage" in recover(lab, "--yes", code=1), "salvaging needs consent")
     lab.ctl("lab", "start", "-w", "1s")
-    until(lambda: all(quarantined(lab, n) for n in range(3)), 30, "all nodes find the damage")
+    for node in range(3):
+        await_empty_log(lab, node)
     lab.ctl("lab", "kill", "all", code=0)
 
     before = logs(data(lab, 0), "stream-*")

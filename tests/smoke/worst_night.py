@@ -3,7 +3,7 @@
 """worst_night.py BUILD_DIR [PART...]: docs/operations/disaster-recovery.md, followed step by step:
 disks are lost, damaged and formatted anew, logs run full, ports are down. What the nodes say has to
 lead to the right part of the page, and its commands, typed as they stand there, bring back every
-key. Parts are disks, anew, drained and network."""
+key. Parts are disks, anew, drained, salvage and network."""
 import json
 import os
 import re
@@ -16,7 +16,7 @@ RAFT = ENGINE == "raft"
 WITNESS = 3
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCE = os.path.join(HERE, "..", "..", "docs/operations/disaster-recovery.md")
-FIRST = "Recovery"  # the heading of what is typed once, before all else
+FIRST = "Disaster recovery"  # the heading of the commands that precede every procedure
 LEFT = 'left="node0 node2"; reports="node0.json node2.json"\n'
 KEYS = 60
 
@@ -35,7 +35,7 @@ class Page:
                     if not before.startswith("    "):
                         self.blocks[heading].append("")
                     self.blocks[heading][-1] += line[4:] + "\n"
-                elif line.startswith("| ") and "one of them" not in line:
+                elif line.startswith("| ") and not line.startswith("| Output"):
                     self.rows.append(line.strip("| ").split(" | "))
                 before = line
 
@@ -84,7 +84,7 @@ class Night:
 
     def leads(self, heading):
         """What nodes say leads to that part of the page, or to these words."""
-        self.type("Who answers?")
+        self.type("Diagnosis")
 
         def row():
             done = self.run("all cairnctl health")
@@ -146,7 +146,7 @@ def new_disk(night, node, by=0):
 def all_well(night):
     """Of three data nodes."""
     def well():
-        said = night.type("Is all well?")
+        said = night.type("Verifying the cluster")
         return (len(re.findall(r"^node\d:\nHEALTHY$", said, re.M)) == 3 and
                 "members\t3\n" in said and "copies_min\t2\n" in said)
 
@@ -178,7 +178,7 @@ def write_id(night, cluster):
         text = f.read()
     with open(path, "w") as f:
         f.write(text.replace(json.loads(text)["cluster"], cluster))
-    night.type("The new id", words={"NEW": cluster})
+    night.type("Setting the new cluster ID", words={"NEW": cluster})
 
 
 def damage(lab, node):
@@ -191,7 +191,7 @@ def damage(lab, node):
 
 def all_back(night):
     night.lab.ctl("lab", "kill", "all", code=0)
-    night.leads("nothing is lost")
+    night.leads("No recovery is needed.")
     has_all(night, 0, 1, 2)
 
 
@@ -223,7 +223,7 @@ def most_damaged(night):
 
 def going_back(night, old, new):
     """A third disk turns up."""
-    night.type("A recovery was interrupted", 1, {"ID": new})
+    night.type("Undoing a recovery", 0, {"ID": new})
     shutil.rmtree(data(night.lab, 1))
     os.rename(night.lab.path("kept"), data(night.lab, 1))
     write_id(night, old)
@@ -251,7 +251,7 @@ def as_on_the_first_day(night, *nodes):
     for node in nodes:
         night.lab.ctl("cluster", "init", "--engine", ENGINE, "--config",
                       os.path.join(night.lab.dir, f"node{node}", "node.toml"), code=0)
-    night.leads("New disks beside old data")
+    night.leads("Nodes were reformatted by mistake")
 
 
 def keep_old_data(night):
@@ -268,7 +268,7 @@ def give_old_data_up(night):
     """First its machine stays off, and is not waited for; then it gets a new disk."""
     as_on_the_first_day(night, 1, 2)
     night.run("ssh root@node0 systemctl stop cairn")
-    night.type("New disks beside old data")
+    night.type("Nodes were reformatted by mistake")
     night.lab.await_word("DEGRADED", seconds=60)
     new_disk(night, 0, by=1)
     night.wanted = ""
@@ -291,8 +291,8 @@ def full(night):
     with open(os.path.join(night.desk, "much"), "w") as f:
         f.writelines(f"much{i}\t{'x' * 4000}\n" for i in range(3000))
     expect("NO_SPACE" in night.run("ssh root@node0 cairnctl kv import - < much").stderr, "full")
-    night.leads("No room")
-    night.type("No room", words={"32GiB": "64MiB"})
+    night.leads("Out of space")
+    night.type("Out of space", words={"32GiB": "64MiB"})
     write(night, "more")
     has_all(night, 0, 1, 2)
 
@@ -336,6 +336,31 @@ def drained(build):
         has_all(night, 0)
 
 
+def salvage(build):
+    """Each node's log loses the value of another key."""
+    with Lab(build) as lab:
+        lab.up("--wal-bytes", "16MiB", "--keys", 10000)
+        night = Night(lab, range(3))
+        write(night, "first")
+        for _ in range(5):  # later batches prove that the keys were durable
+            lab.ctl("kv", "put", "later", "x", code=0)
+        lab.ctl("lab", "kill", "all", code=0)
+        for node in range(3):
+            with open(os.path.join(data(lab, node), "stream-0.wal"), "r+b") as f:
+                f.seek(f.read().index(f"first1{node}".encode()))
+                f.write(b"X")
+        night.leads("Damaged disks")
+        output = night.type("Salvaging damaged logs")
+        expect("keys in doubt: 0 " in output, f"the logs repair each other: {output}")
+        night.left = "left=node0\n"
+        write_id(night, told_id(output))
+        new_disk(night, 1)
+        new_disk(night, 2)
+        has_all(night, 0, 1, 2)
+        all_well(night)
+    return night.typed
+
+
 def network(build):
     """All ports are down, as after a power cut when nobody has made them come up by themselves."""
     with Lab(build) as lab:
@@ -343,8 +368,8 @@ def network(build):
         night = Night(lab, range(3))
         write(night, "first")
         night.run("all ip link set eth1 down")
-        night.leads("Nobody hears anybody")
-        night.type("Nobody hears anybody")
+        night.leads("Network failure")
+        night.type("Network failure")
         has_all(night, 0, 1, 2)
     return night.typed
 
@@ -358,6 +383,8 @@ def test(build, parts):
         typed |= anew(build, not parts)
     if ENGINE == "hermes" and (not parts or "drained" in parts):
         drained(build)
+    if not parts or "salvage" in parts:
+        typed |= salvage(build)
     if not parts or "network" in parts:
         typed |= network(build)
     there = {(heading, i) for heading, blocks in PAGE.blocks.items() for i in range(len(blocks))}
