@@ -36,10 +36,13 @@ def quarantined(lab, node):
     return glob.glob(os.path.join(data(lab, node), "*.damaged*"))
 
 
-def await_empty_log(lab, node):
-    until(lambda: "CAIRN-0137" in lab.ctl(
-        "health", env={"CAIRN_SOCKET": lab.description()["control"][node]}).err,
-        30, f"node {node} runs on an empty log")
+def start_without_quorum(lab, node):
+    def starts():
+        return Path(lab.dir, f"node{node}", "cairnd.log").read_text().count(" recovery_ms=")
+
+    before = starts()
+    lab.ctl("lab", "start", node, "-w", "100ms")
+    until(lambda: starts() > before, 30, f"node {node} has opened its logs")
 
 
 def recover(lab, *args, code=0, **env):
@@ -61,10 +64,10 @@ def start_recovered(lab, output, rows):
           30, "the node serves the salvaged keys")
 
 
-def crash(lab):
+def crash(lab, nodes=3):
     """Later writes prove that the earlier ones were durable, so damage is not a torn tail."""
     for i in range(40, 60):
-        lab.ctl("kv", "put", f"key{i}", ROWS[f"key{i}"], code=0)
+        lab.ctl("kv", "put", f"key{i}", ROWS[f"key{i}"], "--node", i % nodes, code=0)
     lab.ctl("lab", "kill", "all", code=0)
 
 
@@ -73,8 +76,7 @@ def one_damaged(lab):
     crash(lab)
     corrupt(lab, 1, "value-001")
     for _ in range(2):
-        lab.ctl("lab", "start", 1, "-w", "1s")
-        await_empty_log(lab, 1)
+        start_without_quorum(lab, 1)
         lab.ctl("lab", "kill", 1, code=0)
         expect(len(quarantined(lab, 1)) == 1, "the damaged log is kept")
     lab.ctl("lab", "start", code=0)
@@ -88,9 +90,8 @@ def all_damaged(lab):
         corrupt(lab, node, f"value-01{node}")
         corrupt(lab, node, f"fragment-{node + 1}000", erase=True)
     expect("--salvage" in recover(lab, "--yes", code=1), "salvaging needs consent")
-    lab.ctl("lab", "start", "-w", "1s")
     for node in range(3):
-        await_empty_log(lab, node)
+        start_without_quorum(lab, node)
     lab.ctl("lab", "kill", "all", code=0)
 
     before = logs(data(lab, 0), "stream-*")
@@ -117,7 +118,7 @@ def all_damaged(lab):
 
 def sole_member(lab):
     """The configuration still lists the two former members."""
-    crash(lab)
+    crash(lab, 1)
     corrupt(lab, 0, "fragment-2000")
     kept = quarantined(lab, 0)
     lab.error("CAIRN-0518", 1, "lab", "start", 0, "-w", "20s")

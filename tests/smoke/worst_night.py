@@ -342,8 +342,8 @@ def salvage(build):
         lab.up("--wal-bytes", "16MiB", "--keys", 10000)
         night = Night(lab, range(3))
         write(night, "first")
-        for _ in range(5):  # later batches prove that the keys were durable
-            lab.ctl("kv", "put", "later", "x", code=0)
+        for i in range(9):  # later batches prove that the keys were durable
+            lab.ctl("kv", "put", "later", "x", "--node", i % 3, code=0)
         lab.ctl("lab", "kill", "all", code=0)
         for node in range(3):
             with open(os.path.join(data(lab, node), "stream-0.wal"), "r+b") as f:
