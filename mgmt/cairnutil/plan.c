@@ -89,6 +89,7 @@ static void take_state(const struct report *reports, uint32_t count, struct plan
 			newest = r;
 	}
 	plan->state = newest->state;
+	plan->state.members |= membership_standbys(&newest->state); /* they missed no write */
 	plan->conf = newest->conf;
 	for (uint8_t n = 0; n < NODES_MAX && newest->conf.voters == 0; n++)
 		plan->conf.voters |= (uint8_t)((newest->state.node[n].want != WANT_NONE) << n);

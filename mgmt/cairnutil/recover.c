@@ -284,7 +284,9 @@ static int confirm(const struct cairnutil_options *o, const struct recovery *r)
 {
 	const char *name = r->config.cluster_name;
 	const struct survivor *s = &r->survivor;
-	bool member = !s->agreed || (s->state.members >> r->config.node_id & 1);
+	bool member =
+		!s->agreed ||
+		((s->state.members | membership_standbys(&s->state)) >> r->config.node_id & 1);
 	char line[CONFIG_NAME_BYTES + 2] = "", text[WHO_BYTES];
 
 	if (!member && !o->outdated && is_alone(r))

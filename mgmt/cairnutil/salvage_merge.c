@@ -48,7 +48,7 @@ static bool is_member(const struct salvage *s, const struct superblock *sb)
 {
 	const struct membership_state *state = &s->view.state;
 
-	return (state->members >> sb->node & 1) &&
+	return ((state->members | membership_standbys(state)) >> sb->node & 1) &&
 	       sb->incarnation >= state->node[sb->node].incarnation && !lacks_writes(s, sb) &&
 	       !is_other_disk(s, sb);
 }

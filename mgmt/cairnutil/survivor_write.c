@@ -243,7 +243,8 @@ static void make_state(struct survivor *s)
 		node->want = WANT_DATA;
 		node->flags = MEMBER_UNCOUNTED; /* copies_min grows with those that come */
 		node->replaces = node->evictions = 0;
-		node->since = (uint32_t)index;
+		if (state->members >> n & 1) /* on any other node, this would mark a standby */
+			node->since = (uint32_t)index;
 	}
 	state->revision = index;
 	state->epoch = (uint32_t)index;

@@ -157,7 +157,8 @@
 	X(WRONG_DATA, 203, "set [node] data to this node's own data directory")                    \
 	X(LOG_ROT, 204,                                                                            \
 	  "keep the log; cairnutil verify locates the corruption. If the cluster is still "        \
-	  "serving, use cairnctl member replace. Never restore an older copy of the data "         \
+	  "serving, use cairnctl member replace; otherwise, cairnutil recover --salvage. "         \
+	  "Never restore an older copy of the data "                                               \
 	  "directory")                                                                             \
 	X(STORE_TOO_SMALL, 205, "raise [memory] keys_max and value_bytes")                         \
 	X(ALREADY_RUNNING, 206, "stop the other process first")                                    \

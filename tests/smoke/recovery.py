@@ -72,7 +72,7 @@ def waits(lab, recovery):
     lab.error("CAIRN-0518", 1, "lab", "start", 0)
     said = log_of(recovery)[before:]
     expect(f"gave_up id={error}" in said and cure in said, f"it says that it waits: {said}")
-    expect("If they are back: docs" in said or "if the others are back: docs" in said,
+    expect("If they are back, roll" in said or "if the other nodes are back" in said,
            f"and that it must not go on alone beside the others: {said}")
     lab.ctl("lab", "kill", 0, code=0)
 

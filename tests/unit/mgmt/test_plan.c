@@ -262,6 +262,23 @@ static void majority_in_every_shard(void **state)
 	assert_false(plan_is_majority(&plan));
 }
 
+/* A node that was excluded only from a read-only view holds every write. */
+static void standby_is_up_to_date(void **state)
+{
+	struct membership_state *view = &reports[0].state;
+
+	(void)state;
+	reset(ENGINE_HERMES);
+	view->members = 0x10;
+	view->copies_min = 2;
+	view->epoch = 9;
+	view->node[1].incarnation = 4;
+	assert_int_equal(make(), PLAN_OUTDATED);
+	view->node[1].since = view->epoch;
+	assert_int_equal(make(), PLAN_MADE);
+	assert_int_equal(plan.state.members & plan.nodes, 2);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -274,6 +291,7 @@ int main(void)
 		cmocka_unit_test(new_disks),
 		cmocka_unit_test(old_disk),
 		cmocka_unit_test(majority),
+		cmocka_unit_test(standby_is_up_to_date),
 		cmocka_unit_test(majority_in_every_shard),
 	};
 
