@@ -127,7 +127,7 @@ static void tell_node(const struct cluster_look *look, const struct reasons *r, 
 		     name);
 	else if (cluster_in(s->members, node) && (s->node[node].flags & MEMBER_LEFT_OUT))
 		tell(r, PROBLEM_NODE_OUT,
-		     "%s has a slow disk or network and leads no shard until it has been healthy "
+		     "%s is slow (disk or network) and leads no shard until it has been healthy "
 		     "for its hold-down period",
 		     name);
 }
