@@ -138,6 +138,9 @@ enum acl_state acl_state(struct connection *c, bool patient)
 	acl_refresh(c->gateway);
 	if (a->asked_ns != 0 && c->received_ns < a->asked_ns + ACL_LEASE_NS)
 		return ACL_CURRENT;
+	/* Without a cached ACL the reply would be LOADING, which only a recent failure justifies.
+	 */
+	patient |= a->asked_ns == 0 && c->received_ns >= a->failed_ns + ACL_LEASE_NS;
 	if (a->failed_ns != 0 && (a->failed_ns >= c->received_ns || !patient))
 		return ACL_STALE;
 	list_add(&a->waiting, &c->turn);

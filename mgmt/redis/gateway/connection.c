@@ -298,20 +298,60 @@ static bool has_turn(const struct connection *c, enum connection_order order)
 		g->memory.bytes < g->memory.limit / 2);
 }
 
-/* admits: false: it has an error. */
+/*
+ * Return true for MULTI, SELECT and RESET, which determine what later commands mean. Clients send
+ * those later commands without checking the reply, so a temporary refusal would make them run
+ * outside their transaction or in the wrong database.
+ */
+static bool sets_context(const struct request *r)
+{
+	const struct command *c = r->command;
+
+	return c && command_takes(c, r->argc) &&
+	       (c->serve == transaction_multi || c->serve == basics_select ||
+		c->serve == basics_reset);
+}
+
+/* Return true if the command must wait for a reload of the ACL even though the last one failed. */
+static bool needs_current_acl(const struct connection *c, const struct request *r)
+{
+	if (sets_context(r))
+		return !c->user || !c->user->may[command_index(r->command)];
+	return !basics_is_offline(r);
+}
+
+/*
+ * Authorize a SELECT that was accepted before the ACL was loaded. If the user may not run it, close
+ * the connection: the client believes that it has changed databases.
+ */
+static bool authorize_early_select(struct connection *c, struct request *r)
+{
+	if (!c->select_unchecked || !c->user ||
+	    (r->command && (r->command->flags & COMMAND_NO_AUTH)))
+		return true;
+	c->select_unchecked = false;
+	if (c->db == 0 || c->user->may[command_index(command_named(text_of("select")))])
+		return true;
+	connection_end(c);
+	return reply_error(&r->reply,
+			   "NOPERM User %.*s has no permissions to run the 'select' command",
+			   TEXT_SHOWN(c->user->entry.name));
+}
+
+/* Return true if the command may run. Otherwise its reply holds the error. */
 static bool admits(struct connection *c, struct request *r, enum acl_state state)
 {
-	bool has_users = c->gateway->acl.asked_ns != 0;
+	bool loading = state == ACL_STALE && c->gateway->acl.asked_ns == 0;
 
 	if (r->argc == 0) {
 		connection_end(c);
 		return false;
 	}
-	/* If that were refused, the commands behind it would be done one by one. */
-	if (state == ACL_STALE && !has_users && r->command &&
-	    r->command->serve == transaction_multi)
+	if (loading && sets_context(r)) {
+		c->select_unchecked |= r->command->serve == basics_select;
 		return true;
-	if (state == ACL_STALE && !has_users)
+	}
+	if (loading)
 		return reply_error(&r->reply,
 				   "LOADING the gateway has not reached its cluster yet; see"
 				   " cairnctl status");
@@ -319,7 +359,7 @@ static bool admits(struct connection *c, struct request *r, enum acl_state state
 		outcome_reply(&r->reply, OUTCOME_DOWN);
 		return false;
 	}
-	return request_is_allowed(r);
+	return authorize_early_select(c, r) && request_is_allowed(r);
 }
 
 static void begin(struct connection *c, struct request *r, enum acl_state state)
@@ -370,7 +410,8 @@ static void begin_all(struct connection *c)
 
 		if (!has_turn(c, order))
 			return;
-		enum acl_state state = r->argc ? acl_state(c, !basics_is_offline(r)) : ACL_CURRENT;
+		enum acl_state state =
+			r->argc ? acl_state(c, needs_current_acl(c, r)) : ACL_CURRENT;
 
 		if (state == ACL_WAIT)
 			return;

@@ -65,6 +65,7 @@ struct connection {
 	uint8_t password[USER_HASH_BYTES];
 	uint8_t wrong_passwords, strange_commands;
 	uint8_t db;
+	bool select_unchecked; /* SELECT was accepted before the ACL was loaded */
 	bool resp3;
 	bool replies_off, skips_reply;
 	const struct command *command; /* the last one */

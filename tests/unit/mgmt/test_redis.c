@@ -192,6 +192,42 @@ static void test_keys_and_values_of_all_shapes(void **state)
 	     ":1;-ERR hash exceeds;+PONG;-WRONGTYPE;:1");
 }
 
+/* A refused SELECT used to let the following FLUSHDB empty database 0. */
+static void test_select_takes_effect_while_loading(void **state)
+{
+	(void)state;
+	talk(&b, "set k 0;select 1;set k 1", "+OK;+OK;+OK");
+	rig->is_down = true;
+	talk(&a, "select 1;select;get k", "+OK;-LOADING;-LOADING");
+	rig->is_down = false;
+	rig_run(rig, 1000);
+	talk(&a, "flushdb", "+OK");
+	talk(&b, "get k;select 0;get k", "$-1;+OK;$1 0");
+}
+
+static void test_loading_ends_when_the_cluster_returns(void **state)
+{
+	(void)state;
+	rig->is_down = true;
+	talk(&a, "ping", "-LOADING");
+	rig->is_down = false;
+	rig_run(rig, 1000);
+	talk(&a, "ping", "+PONG");
+}
+
+static void test_select_while_loading_is_authorized_later(void **state)
+{
+	(void)state;
+	talk(&b, "select 1;set k 1;acl setuser default -select", "+OK;+OK;+OK");
+	rig->is_down = true;
+	talk(&a, "select 1", "+OK");
+	rig->is_down = false;
+	rig_run(rig, 1000);
+	talk(&a, "del k;del k", "-NOPERM");
+	rig_run(rig, 1000);
+	talk(&b, "get k", "$1 1");
+}
+
 static void test_replies_tell_what_was_done(void **state)
 {
 	(void)state;
@@ -421,6 +457,9 @@ int main(void)
 		TEST(test_each_command_draws_its_own_lot),
 		TEST(test_a_lock_is_extended_by_less_than_nothing),
 		TEST(test_keys_and_values_of_all_shapes),
+		TEST(test_select_takes_effect_while_loading),
+		TEST(test_loading_ends_when_the_cluster_returns),
+		TEST(test_select_while_loading_is_authorized_later),
 		TEST(test_replies_tell_what_was_done),
 		TEST(test_watch),
 		TEST(test_rights_hold_everywhere_at_once),
