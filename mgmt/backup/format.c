@@ -286,20 +286,6 @@ void backup_reason(const struct backup_reader *r, int rc, char text[BACKUP_REASO
 			 rc == -EBADMSG ? "this is no backup" : strerror(-rc));
 }
 
-int backup_versions(struct backup_reader *r, uint64_t *ret_above)
-{
-	struct backup_record record;
-	int rc = 1;
-
-	while (rc == 1)
-		rc = backup_next(r, &record);
-	if (rc == 0 && r->end.version_max > VERSIONS_ABOVE_MAX - BACKUP_VERSIONS_SINCE)
-		return -EOVERFLOW;
-	if (rc == 0)
-		*ret_above = r->end.version_max + BACKUP_VERSIONS_SINCE;
-	return rc;
-}
-
 void backup_reader_free(struct backup_reader *r)
 {
 	free(r->chunk);

@@ -117,12 +117,4 @@ bool backup_is_ended(int fd);
 #define BACKUP_REASON_BYTES 96u
 void backup_reason(const struct backup_reader *r, int rc, char text[BACKUP_REASON_BYTES]);
 
-/*
- * backup_versions: reads all of it, after backup_open: what the versions of a cluster must begin
- * above that is to take this backup: its highest one, and room for what was given since. 0, or as
- * backup_next; -EOVERFLOW: no cluster has so high ones.
- */
-#define BACKUP_VERSIONS_SINCE (1ull << 40)
-int backup_versions(struct backup_reader *r, uint64_t *ret_above);
-
 #endif

@@ -3,7 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
+
+#include "mgmt/backup/chain.h"
+#include "mgmt/backup/versions.h"
 
 int backup_file_fail(const char *path, const struct backup_reader *r, int rc)
 {
@@ -15,19 +21,38 @@ int backup_file_fail(const char *path, const struct backup_reader *r, int rc)
 			   "'%s': %s", path, text);
 }
 
-int backup_file_above(const struct ctl_call *call, uint64_t *ret_above, uint64_t *ret_cluster)
+/* Verify the rest of the backup and compute the version floor. Returns 0 or a negative errno. */
+static int read_floor(struct backup_reader *r, uint64_t *ret_floor)
 {
-	const char *path = args_option(call, "for-backup");
-	struct backup_reader r = { 0 };
-	int fd, rc;
+	struct backup_record record;
+	struct timespec now;
+	uint64_t now_ms, random;
+	int rc = 1;
 
-	*ret_above = 0;
-	if (!path)
-		return CTL_EXIT_OK;
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	rc = fd < 0 ? -errno : backup_open(&r, fd);
+	while (rc == 1)
+		rc = backup_next(r, &record);
+	if (rc < 0)
+		return rc;
+	if (getrandom(&random, sizeof(random), 0) != sizeof(random))
+		return -EIO;
+	clock_gettime(CLOCK_REALTIME, &now);
+	now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+	if (!backup_clock_is_plausible(r->head.begun_ms, now_ms))
+		output_note(
+			"warning: this machine's clock or the backup's date is wrong. If the backup"
+			" has been restored before, new versions may be lower than that cluster's");
+	*ret_floor = backup_version_floor(r->end.version_max, r->head.begun_ms, now_ms, random);
+	return *ret_floor != 0 ? 0 : -EOVERFLOW;
+}
+
+static int read_file(const char *path, uint64_t *ret_above, uint64_t *ret_cluster)
+{
+	struct backup_reader r = { 0 };
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	int rc = fd < 0 ? -errno : backup_open(&r, fd);
+
 	if (rc == 0)
-		rc = backup_versions(&r, ret_above);
+		rc = read_floor(&r, ret_above);
 	if (rc < 0)
 		rc = backup_file_fail(path, &r, rc);
 	else if (ret_cluster)
@@ -35,5 +60,30 @@ int backup_file_above(const struct ctl_call *call, uint64_t *ret_above, uint64_t
 	backup_reader_free(&r);
 	if (fd >= 0)
 		close(fd);
+	return rc;
+}
+
+int backup_file_above(const struct ctl_call *call, uint64_t *ret_above, uint64_t *ret_cluster)
+{
+	const char *path = args_option(call, "for-backup");
+	char reason[BACKUP_CHAIN_REASON_BYTES];
+	struct backup_chain c = { 0 };
+	struct stat st;
+	int rc;
+
+	*ret_above = 0;
+	if (!path)
+		return CTL_EXIT_OK;
+	if (stat(path, &st) < 0 || !S_ISDIR(st.st_mode))
+		return read_file(path, ret_above, ret_cluster);
+	rc = backup_chain_open(&c, &path, 1, -1);
+	if (rc == 0) {
+		rc = read_file(backup_chain_newest(&c)->path, ret_above, ret_cluster);
+	} else {
+		backup_chain_reason(&c, rc, reason);
+		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0433", "specify a backup file", "%s",
+				 reason);
+	}
+	backup_chain_close(&c);
 	return rc;
 }

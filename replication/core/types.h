@@ -28,6 +28,9 @@
 #define VERSION_MAX	  (UINT64_MAX >> 1) /* of a key; at 10 M updates/s in 29,000 years */
 /* What a cluster's versions may begin above: 56 bits name one in a Raft entry (CAS). */
 #define VERSIONS_ABOVE_MAX (1ull << 55)
+/* A restored cluster derives its version floor from the wall clock, with this base and rate. */
+#define VERSIONS_TIMED_MIN (1ull << 48)
+#define VERSIONS_PER_MS	   8192u
 
 /*
  * op_ts: the timestamp of an update; it decides every conflict (Hermes 3.2). writer = node << 24 |

@@ -298,7 +298,9 @@ enum wire_verdict wire_header_decode(const uint8_t *payload, uint32_t bytes,
  */
 static inline uint32_t wire_origin(uint64_t versions_above)
 {
-	return 1 + (uint32_t)(versions_above >> 40); /* each goes so far above the one before */
+	if (versions_above < VERSIONS_TIMED_MIN) /* release f2941333 spaces floors by 2^40 */
+		return 1 + (uint32_t)(versions_above >> 40);
+	return 1u << 31 | (uint32_t)(versions_above / VERSIONS_PER_MS);
 }
 
 /*

@@ -167,7 +167,7 @@ def damaged(lab, folder):
 def beside_writers(lab, folder, newest):
     """Programs are let in before the restore ends: what they are told OK is newer, and stays."""
     lab.ctl("lab", "down", code=0)
-    lab.up("--nodes", 1, "--for-backup", newest)
+    lab.up("--nodes", 1, "--for-backup", folder)
     with open(newest, "rb") as f:
         data = f.read()
     child = lab.spawn("restore", "-", "--missing", stdin=subprocess.PIPE, stderr=subprocess.PIPE)

@@ -14,7 +14,9 @@
 #include <unistd.h>
 
 #include "mgmt/backup/format.h"
+#include "mgmt/backup/versions.h"
 #include "replication/core/base.h"
+#include "replication/core/wire.h"
 
 #define RECORDS 40u
 
@@ -144,25 +146,41 @@ static void a_pipe_is_not_waited_for(void **state)
 	assert_int_equal(drip(1), -EBADMSG);
 }
 
-static void versions_go_on(void **state)
+#define MONDAY_MS 1800000000000ull
+
+/* Each cluster serves for a minute and consumes five million versions a second. */
+static void every_restore_starts_above_all_predecessors(void **state)
 {
-	struct backup_reader r = { 0 };
-	uint64_t bytes, above = 0;
-	int fd = write_file(90, &bytes);
+	const uint64_t minute = 60000, used = 5000 * minute;
+	uint64_t floor[5] = { 0 };
 
 	(void)state;
-	assert_int_equal(lseek(fd, 0, SEEK_SET), 0);
-	assert_int_equal(backup_open(&r, fd), 0);
-	assert_int_equal(backup_versions(&r, &above), 0);
-	assert_int_equal(above, 100 + RECORDS - 1 + BACKUP_VERSIONS_SINCE);
-	backup_reader_free(&r);
-	assert_int_equal(ftruncate(fd, (off_t)bytes - 1), 0);
-	assert_int_equal(lseek(fd, 0, SEEK_SET), 0);
-	r = (struct backup_reader) { 0 };
-	assert_int_equal(backup_open(&r, fd), 0);
-	assert_int_equal(backup_versions(&r, &above), -ENODATA);
-	backup_reader_free(&r);
-	close(fd);
+	floor[1] = backup_version_floor(100, MONDAY_MS, MONDAY_MS + minute, 0);
+	floor[2] = backup_version_floor(100, MONDAY_MS, MONDAY_MS + 2 * minute, 0);
+	/* Restore a backup of that cluster, then the first backup again. */
+	floor[3] = backup_version_floor(floor[2] + 9, MONDAY_MS + 2 * minute + 1,
+					MONDAY_MS + 3 * minute, 0);
+	floor[4] = backup_version_floor(100, MONDAY_MS, MONDAY_MS + 4 * minute, 0);
+	for (uint32_t i = 1; i < ARRAY_LEN(floor); i++) {
+		assert_true(floor[i] > floor[i - 1] + used);
+		assert_int_not_equal(wire_origin(floor[i]), wire_origin(floor[i - 1]));
+	}
+	assert_int_equal(wire_origin((1ull << 40) + 100), 2);
+}
+
+static void the_floor_exceeds_the_backup_whatever_the_clocks(void **state)
+{
+	const uint64_t times[] = { 0, MONDAY_MS, MONDAY_MS + 1, UINT64_MAX }, high = 1ull << 54;
+
+	(void)state;
+	for (uint32_t i = 0; i < 16; i++) {
+		assert_in_range(backup_version_floor(high, times[i / 4], times[i % 4], i),
+				high + (1ull << 40), VERSIONS_ABOVE_MAX);
+		assert_int_equal(
+			backup_version_floor(VERSIONS_ABOVE_MAX, times[i / 4], times[i % 4], i), 0);
+	}
+	assert_true(backup_version_floor(1, MONDAY_MS, 0, 1) !=
+		    backup_version_floor(1, MONDAY_MS, 0, 2));
 }
 
 /* Whatever is missing, the file is void; whatever is wrong, it is found before it is handed out. */
@@ -233,9 +251,12 @@ static void chunks_stay_in_order(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(round_trip),		cmocka_unit_test(cut_and_damaged),
-		cmocka_unit_test(chunks_stay_in_order), cmocka_unit_test(a_pipe_is_not_waited_for),
-		cmocka_unit_test(versions_go_on),
+		cmocka_unit_test(round_trip),
+		cmocka_unit_test(cut_and_damaged),
+		cmocka_unit_test(chunks_stay_in_order),
+		cmocka_unit_test(a_pipe_is_not_waited_for),
+		cmocka_unit_test(every_restore_starts_above_all_predecessors),
+		cmocka_unit_test(the_floor_exceeds_the_backup_whatever_the_clocks),
 	};
 
 	for (size_t i = 0; i < sizeof(large); i++)
