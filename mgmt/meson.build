@@ -15,7 +15,7 @@ version_lib = static_library('version', version_c, include_directories: root,
 # Code shared by the executables. It needs only libc.
 mgmt_lib = static_library('mgmt',
   'backup/format.c', 'backup/chain.c', 'backup/output.c', 'backup/key_set.c',
-  'backup/versions.c',
+  'backup/retention.c', 'backup/versions.c',
   'common/config.c', 'common/config_check.c', 'common/config_keys.c', 'common/config_show.c',
   'common/liveness.c', 'common/lock.c', 'common/log.c', 'common/place.c', 'common/problem.c',
   'common/logged_view.c', 'common/quarantine.c', 'common/streams.c', 'common/toml.c',

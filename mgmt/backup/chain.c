@@ -55,10 +55,12 @@ static int add_folder(struct backup_chain *c, const char *folder, bool named)
 		if (fd < 0)
 			continue;
 		if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && backup_open(&r, fd) == 0 &&
-		    backup_is_ended(fd)) {
+		    backup_read_end(fd, &r.end)) {
 			rc = add(c, path, -1, &r.head);
-			if (!rc)
+			if (!rc) {
 				c->link[c->link_count - 1].named = named;
+				c->link[c->link_count - 1].end = r.end;
+			}
 		}
 		backup_reader_free(&r);
 		close(fd);

@@ -259,15 +259,18 @@ int backup_next(struct backup_reader *r, struct backup_record *ret_record)
 	return 1;
 }
 
-bool backup_is_ended(int fd)
+bool backup_read_end(int fd, struct backup_end *ret_end)
 {
 	uint8_t end[BACKUP_CHUNK_HEAD + BACKUP_END_BYTES];
 	off_t bytes = lseek(fd, 0, SEEK_END);
 
-	return bytes >= (off_t)(BACKUP_HEAD_BYTES + sizeof(end)) &&
-	       pread(fd, end, sizeof(end), bytes - (off_t)sizeof(end)) == sizeof(end) &&
-	       load_u32(end) == CHUNK_MAGIC && load_u32(end + 4) == KIND_END &&
-	       load_u32(end + 16) == chunk_crc(end, BACKUP_END_BYTES);
+	if (bytes < (off_t)(BACKUP_HEAD_BYTES + sizeof(end)) ||
+	    pread(fd, end, sizeof(end), bytes - (off_t)sizeof(end)) != sizeof(end) ||
+	    load_u32(end) != CHUNK_MAGIC || load_u32(end + 4) != KIND_END ||
+	    load_u32(end + 16) != chunk_crc(end, BACKUP_END_BYTES))
+		return false;
+	memcpy(ret_end, end + BACKUP_CHUNK_HEAD, sizeof(*ret_end));
+	return true;
 }
 
 void backup_reason(const struct backup_reader *r, int rc, char text[BACKUP_REASON_BYTES])

@@ -110,8 +110,8 @@ int backup_open(struct backup_reader *r, int fd);
 int backup_next(struct backup_reader *r, struct backup_record *ret_record);
 void backup_reader_free(struct backup_reader *r);
 
-/* backup_is_ended: the last bytes of the file are the end of a backup: it was not cut short. */
-bool backup_is_ended(int fd);
+/* Read only the trailer. Returns false if the file has none, because it is truncated. */
+bool backup_read_end(int fd, struct backup_end *ret_end);
 
 /* backup_reason: why it cannot be read, for people: of a result of the functions above. */
 #define BACKUP_REASON_BYTES 96u

@@ -145,6 +145,13 @@ static int sync_name(const char *path)
 	return rc;
 }
 
+int backup_output_rename(const char *from, const char *to)
+{
+	int rc = give_name(from, to);
+
+	return rc ? rc : sync_name(to);
+}
+
 static int sync_file(struct backup_output *o)
 {
 	return fflush(o->file) != 0 || fsync(fileno(o->file)) < 0 ? -errno : 0;

@@ -35,4 +35,7 @@ int backup_output_replace(struct backup_output *o, const char *path);
 /* backup_output_close: removes what is no whole file. */
 void backup_output_close(struct backup_output *o);
 
+/* Rename a file durably. Returns 0 or a negative errno; -EEXIST if `to` exists. */
+int backup_output_rename(const char *from, const char *to);
+
 #endif

@@ -18,9 +18,9 @@
 int backup_directory_next(const char *folder, char path[PATH_MAX], char since[PATH_MAX]);
 
 /*
- * backup_directory_thin: the last `keep` stay, and up to as many before them: when those are
+ * backup_directory_prune: the last `keep` stay, and up to as many before them: when those are
  * complete, they are joined. made: the newest one, whatever the clock says. Result as above.
  */
-int backup_directory_thin(const char *folder, const char *made, uint64_t keep);
+int backup_directory_prune(const char *folder, const char *made, uint64_t keep);
 
 #endif

@@ -371,7 +371,7 @@ static int run_into_folder(struct backup *b, const struct ctl_call *call, uint64
 		return rc;
 	puts(path);
 	rc = output_flush();
-	return rc ? rc : backup_directory_thin(folder, path, keep);
+	return rc ? rc : backup_directory_prune(folder, path, keep);
 }
 
 int kv_backup(const struct ctl_call *call)

@@ -19,6 +19,7 @@
 
 #include "mgmt/backup/chain.h"
 #include "mgmt/backup/output.h"
+#include "mgmt/backup/retention.h"
 #include "replication/core/base.h"
 #include "replication/core/crc.h"
 
@@ -342,6 +343,104 @@ static void interrupted(void **state)
 	assert_int_equal(backup_output_open(&o, "none/x"), -ENOENT);
 }
 
+static struct backup_retention report;
+
+static const char *scheduled_name(uint32_t day, const char *suffix)
+{
+	static char name[64];
+
+	snprintf(name, sizeof(name), "./cairn-2030-01-%02uT000000Z%s", day, suffix);
+	return name;
+}
+
+/* Take a scheduled backup with --keep 2, in which all keys are new. */
+static int scheduled(uint32_t day, uint64_t cluster, uint32_t keys, uint64_t version)
+{
+	struct backup_writer w;
+	char key[32];
+
+	begin(&w, scheduled_name(day, ""), (struct backup_head) { .cluster = cluster, .id = day });
+	for (uint32_t i = 0; i < keys; i++) {
+		snprintf(key, sizeof(key), "%u.%u", day, i);
+		put(&w, key, version, "v", NULL);
+	}
+	end(&w);
+	return backup_prune(".", scheduled_name(day, ""), 2, &report);
+}
+
+static void three_scheduled_nights(void)
+{
+	char name[16];
+
+	for (uint32_t day = 1; day <= 3; day++) {
+		night(day);
+		snprintf(name, sizeof(name), "night%u", day);
+		assert_int_equal(rename(name, scheduled_name(day, "")), 0);
+	}
+}
+
+static uint32_t count_scheduled(const char *suffix)
+{
+	uint32_t count = 0;
+
+	for (uint32_t day = 1; day <= 31; day++)
+		count += access(scheduled_name(day, suffix), F_OK) == 0;
+	return count;
+}
+
+static void retention_spares_other_clusters(void **state)
+{
+	(void)state;
+	three_scheduled_nights();
+	for (uint32_t day = 4; day <= 11; day++)
+		assert_int_equal(scheduled(day, 8, 50, day), 0);
+	assert_int_equal(report.foreign, 3);
+	assert_int_equal(count_scheduled(""), 3 + 2);
+	assert_int_equal(count_scheduled(".kept"), 0);
+	expect_night((const char *[]) { scheduled_name(3, "") }, 1, 3);
+}
+
+/* The cluster is recreated with the same ID, and clients write `keys` new keys to it. */
+static void recreate_cluster(uint32_t keys)
+{
+	three_scheduled_nights();
+	assert_int_equal(scheduled(4, 7, keys, 1), 0);
+	assert_string_equal(report.before_loss, scheduled_name(3, ""));
+	for (uint32_t day = 5; day <= 12; day++)
+		assert_int_equal(scheduled(day, 7, keys, day), 0);
+	assert_int_equal(count_scheduled(""), 2);
+	assert_int_equal(count_scheduled(".kept"), 1);
+	expect_night((const char *[]) { scheduled_name(3, ".kept") }, 1, 3);
+}
+
+static void retention_survives_an_empty_cluster(void **state)
+{
+	(void)state;
+	recreate_cluster(0);
+}
+
+static void retention_survives_a_refilled_cluster(void **state)
+{
+	(void)state;
+	recreate_cluster(50);
+}
+
+static void retention_verifies_before_deleting(void **state)
+{
+	FILE *f;
+
+	(void)state;
+	for (uint32_t day = 1; day <= 3; day++)
+		assert_int_equal(scheduled(day, 7, 50, day), 0);
+	f = fopen(scheduled_name(3, ""), "r+");
+	assert_non_null(f);
+	assert_int_equal(fseek(f, 200, SEEK_SET), 0);
+	fputs("damage", f);
+	fclose(f);
+	assert_int_equal(scheduled(4, 7, 50, 4), -EBADMSG);
+	assert_int_equal(count_scheduled(""), 4);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -354,6 +453,14 @@ int main(void)
 		cmocka_unit_test_setup_teardown(others_keep_their_names, enter_folder,
 						leave_folder),
 		cmocka_unit_test_setup_teardown(interrupted, enter_folder, leave_folder),
+		cmocka_unit_test_setup_teardown(retention_spares_other_clusters, enter_folder,
+						leave_folder),
+		cmocka_unit_test_setup_teardown(retention_survives_an_empty_cluster, enter_folder,
+						leave_folder),
+		cmocka_unit_test_setup_teardown(retention_survives_a_refilled_cluster, enter_folder,
+						leave_folder),
+		cmocka_unit_test_setup_teardown(retention_verifies_before_deleting, enter_folder,
+						leave_folder),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
