@@ -4,44 +4,79 @@
 #define MS	    1000000ull
 #define PPM	    1000000ull
 #define LINEAGE_MAX 64u /* a life further back is taken to be in it */
+#define SLACK_MS    100 /* an older clock that leads its successor by less is not worth a slot */
 
-/* shows_ns: now. A bound loses what its clock may be slow, and what ours may be fast. */
-static uint64_t shows_ns(const struct clocks *c, uint8_t node, uint64_t now_ns)
+/*
+ * Return a lower bound of a clock's reading. Any clock but this process's own is slowed by twice
+ * the drift, because it may run slow while the local clock runs fast.
+ */
+static uint64_t shows_ns(const struct clocks *c, uint8_t node, const struct steady_clock *s,
+			 uint64_t now_ns)
 {
-	const struct steady_clock *s = &c->steady[node];
 	uint64_t passed = c->base_ns != 0 && now_ns > c->base_ns ? now_ns - c->base_ns : 0;
 	uint64_t ppm = node == c->node && s->life == c->life ? 0 : min_u64(2 * c->drift_ppm, PPM);
 
 	passed -= passed / PPM * ppm + (passed % PPM * ppm + PPM - 1) / PPM;
-	return s->life != 0 ? min_u64(s->ns + passed, DEADLINE_MS_MAX * MS) : 0;
+	return min_u64(s->ns + passed, DEADLINE_MS_MAX * MS);
 }
 
 static void advance(struct clocks *c, uint64_t now_ns)
 {
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		c->steady[n].ns = shows_ns(c, n, now_ns);
+		for (uint32_t i = 0; i < CLOCKS_PER_NODE && c->steady[n][i].life != 0; i++)
+			c->steady[n][i].ns = shows_ns(c, n, &c->steady[n][i], now_ns);
 	c->base_ns = max_u64(c->base_ns, now_ns);
 }
 
-/* learn: after advance. */
+/* Return true if the newer clock measures every TTL that the older one does, and as closely. */
+static bool supersedes(const struct steady_clock *newer, const struct steady_clock *older)
+{
+	uint32_t back = newer->life - older->life;
+
+	return (back >= LINEAGE_MAX || (older->lineage << back & ~newer->lineage) == 0) &&
+	       newer->ns + SLACK_MS * MS >= older->ns;
+}
+
+/* Store the newest of the `count` sorted clocks, omitting those that are superseded. */
+static void retain(struct steady_clock *kept, const struct steady_clock *all, uint32_t count)
+{
+	uint32_t used = 0;
+
+	memset(kept, 0, CLOCKS_PER_NODE * sizeof(*kept));
+	for (uint32_t i = 0; i < count && all[i].life != 0 && used < CLOCKS_PER_NODE; i++) {
+		bool needed = true;
+
+		for (uint32_t j = 0; j < used; j++)
+			needed &= !supersedes(&kept[j], &all[i]);
+		if (needed)
+			kept[used++] = all[i];
+	}
+}
+
+/* Merge a lower bound of one of the node's clocks. Call advance() first. */
 static void learn(struct clocks *c, uint8_t node, const struct steady_clock *told)
 {
-	struct steady_clock *s = &c->steady[node];
+	struct steady_clock all[CLOCKS_PER_NODE + 1] = { 0 }, *s = all;
 
-	if (told->life < s->life)
-		return;
-	c->news += told->life > s->life || (told->lineage & ~s->lineage) != 0;
-	if (told->life > s->life)
+	memcpy(all, c->steady[node], sizeof(c->steady[node]));
+	while (s->life > told->life)
+		s++;
+	if (s == all)
+		c->news += told->life > s->life || (told->lineage & ~s->lineage) != 0;
+	if (told->life > s->life) {
+		memmove(s + 1, s, (size_t)(all + CLOCKS_PER_NODE - s) * sizeof(*s));
 		*s = *told;
+	}
 	s->ns = max_u64(s->ns, told->ns);
 	s->lineage |= told->lineage;
 	s->first_ms = min_u64(s->first_ms, told->first_ms);
+	retain(c->steady[node], all, ARRAY_LEN(all));
 }
 
-/* begin_life: after advance. */
+/* Start this process's clock from the node's newest known one. Call advance() first. */
 static void begin_life(struct clocks *c)
 {
-	struct steady_clock *s = &c->steady[c->node];
+	struct steady_clock *s = c->steady[c->node];
 	uint32_t life = min_u32(max_u32(s->life + 1, c->incarnation), INCARNATION_MAX);
 
 	s->lineage = (life - s->life < LINEAGE_MAX ? s->lineage << (life - s->life) : 0) | 1;
@@ -52,7 +87,7 @@ static void begin_life(struct clocks *c)
 
 struct deadline clocks_begin(struct clocks *c, uint64_t ms, uint64_t now_ns)
 {
-	const struct steady_clock *s = &c->steady[c->node];
+	const struct steady_clock *s = c->steady[c->node];
 
 	advance(c, now_ns);
 	if (c->life == 0 || s->life != c->life)
@@ -65,26 +100,32 @@ struct deadline clocks_begin(struct clocks *c, uint64_t ms, uint64_t now_ns)
 int64_t clocks_left_ms(struct clocks *c, const struct deadline *d, uint64_t now_ns)
 {
 	uint8_t node = writer_node(d->clock);
-	uint32_t life = writer_incarnation(d->clock), back;
-	const struct steady_clock *s = &c->steady[node];
-	uint64_t due_ms = d->due_ms, now_ms;
+	uint32_t life = writer_incarnation(d->clock);
+	const struct steady_clock *s = c->steady[node];
+	int64_t slack_ms = s->life > life ? SLACK_MS : 0;
+	/* Two lower bounds of the key's clock: from the stored clocks, and from the key itself. */
+	int64_t stored_ms = -1, derived_ms = (int64_t)d->began_ms;
 
-	/* The deadline itself tells of its clock: the log may have nothing newer. */
-	if (c->base_ns == 0 || life > s->life ||
-	    (life == s->life && d->began_ms * MS > shows_ns(c, node, now_ns))) {
+	for (uint32_t i = 0; i < CLOCKS_PER_NODE && s[i].life >= max_u32(life, 1); i++) {
+		int64_t now_ms = (int64_t)(shows_ns(c, node, &s[i], now_ns) / MS);
+		uint32_t back = s[i].life - life;
+		bool continued = back >= LINEAGE_MAX || (s[i].lineage >> back & 1);
+
+		if (continued)
+			stored_ms = max_i64(stored_ms, now_ms);
+		if (back != 0) /* the TTL was set before this clock started */
+			derived_ms = max_i64(derived_ms, (int64_t)d->began_ms + now_ms -
+								 (int64_t)s[i].first_ms);
+	}
+	derived_ms = min_i64(derived_ms, DEADLINE_MS_MAX);
+	/* Store a better bound, or the TTL would start over with each restart of that node. */
+	if (c->base_ns == 0 || stored_ms < 0 || derived_ms > stored_ms + slack_ms) {
 		advance(c, now_ns);
 		learn(c, node,
-		      &(struct steady_clock) { life, d->began_ms * MS, 1, d->began_ms + 1 });
+		      &(struct steady_clock) { life, (uint64_t)derived_ms * MS, 1,
+					       d->began_ms + 1 });
 	}
-	now_ms = shows_ns(c, node, now_ns) / MS;
-	back = s->life - life;
-	if (back != 0) {
-		uint64_t anew_ms = s->first_ms + (d->due_ms - d->began_ms);
-		bool continued = back >= LINEAGE_MAX || (s->lineage >> back & 1);
-
-		due_ms = continued ? min_u64(due_ms, anew_ms) : anew_ms;
-	}
-	return min_i64((int64_t)due_ms - (int64_t)now_ms, DEADLINE_MS_MAX);
+	return (int64_t)d->due_ms - max_i64(stored_ms, derived_ms);
 }
 
 uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, uint64_t within_ns,
@@ -117,8 +158,10 @@ uint16_t clocks_pack(struct clocks *c, uint64_t wall_ms, uint64_t now_ns, uint8_
 
 	advance(c, now_ns);
 	store_u64(out, wall_ms);
-	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		const struct steady_clock *s = &c->steady[n];
+	/* The newest clock of every node comes first; older ones fill the remaining space. */
+	for (uint32_t i = 0; i < CLOCKS_PER_NODE * NODES_MAX && bytes < CLOCKS_BYTES_MAX; i++) {
+		uint8_t n = (uint8_t)(i % NODES_MAX);
+		const struct steady_clock *s = &c->steady[n][i / NODES_MAX];
 
 		if (s->life == 0)
 			continue;

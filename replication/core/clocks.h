@@ -23,6 +23,9 @@
 #define CLOCKS_ONE_BYTES  28u
 #define CLOCKS_BYTES_MAX  (CLOCKS_HEAD_BYTES + NODES_MAX * CLOCKS_ONE_BYTES)
 
+/* An older clock is kept until a newer one is known to continue it. */
+#define CLOCKS_PER_NODE 4u
+
 struct steady_clock {
 	uint32_t life;	   /* the newest that is known; 0: none */
 	uint64_t ns;	   /* it showed so much at least, at clocks.base_ns */
@@ -37,10 +40,10 @@ struct clocks {
 	uint32_t life;	    /* of the own clock; 0: this process has not used one yet */
 	uint32_t news;	    /* counts lives, and lineages, that it has learnt of */
 	uint64_t base_ns;   /* 0: no time has passed yet */
-	struct steady_clock steady[NODES_MAX];
-	uint8_t told;			   /* bitmap: who has told theirs, */
-	uint64_t told_ns[NODES_MAX];	   /* when, */
-	int64_t wall_offset_ms[NODES_MAX]; /* and their wall clock, less now */
+	struct steady_clock steady[NODES_MAX][CLOCKS_PER_NODE]; /* newest first */
+	uint8_t told;						/* bitmap: who has told theirs, */
+	uint64_t told_ns[NODES_MAX];				/* when, */
+	int64_t wall_offset_ms[NODES_MAX];			/* and their wall clock, less now */
 };
 
 /* now_ns below: the node's own; read after whatever is passed came in. 0: the log is being read. */

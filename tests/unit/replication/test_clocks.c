@@ -83,6 +83,56 @@ static void a_life_outside_the_lineage_begins_anew(void **state)
 	assert_true(clocks_left_ms(&third, &d, 11 * S + 3 * MS) <= 0);
 }
 
+/* Three times, a node restarts, sets a TTL and crashes before it has announced its new clock. */
+static void unannounced_clocks_keep_elapsed_time(void **state)
+{
+	struct clocks a = clocks_of(0, 1), b = clocks_of(1, 1), restarted = clocks_of(1, 2);
+	struct deadline d[4];
+
+	(void)state;
+	for (uint32_t i = 0; i < ARRAY_LEN(d); i++) {
+		uint64_t now_ns = S + 10 * S * i;
+
+		a = clocks_of(0, 1 + i);
+		tell(&b, now_ns, &a, S, 0);
+		d[i] = clocks_begin(&a, 100000, S);
+		assert_in_range(clocks_left_ms(&b, &d[i], now_ns), 100000, 100001);
+	}
+	tell(&b, 41 * S, &restarted, 0, 0);
+	for (uint32_t i = 0; i < ARRAY_LEN(d); i++)
+		assert_in_range(clocks_left_ms(&restarted, &d[i], S), 60000 + 10000 * i,
+				60100 + 10000 * i);
+}
+
+static void a_clock_resumed_from_a_stale_log_keeps_elapsed_time(void **state)
+{
+	struct clocks first = clocks_of(0, 1), second = clocks_of(0, 2), b = clocks_of(1, 1);
+	struct deadline d = clocks_begin(&first, 100000, S);
+
+	(void)state;
+	tell(&first, S, &b, S, 0);
+	tell(&first, S, &second, 0, 0);
+	(void)clocks_begin(&second, 1, S);
+	tell(&second, S, &b, 51 * S, 0);
+	assert_in_range(clocks_left_ms(&b, &d, 51 * S), 50000, 50200);
+}
+
+static void a_ttl_outside_the_lineage_starts_over_only_once(void **state)
+{
+	struct clocks lost = clocks_of(0, 1), a = clocks_of(0, 2), next;
+	struct deadline d = clocks_begin(&lost, 100000, S);
+
+	(void)state;
+	for (uint32_t i = 1; i <= 9; i++) {
+		(void)clocks_begin(&a, 1, S);
+		assert_in_range(clocks_left_ms(&a, &d, 11 * S), 100000 - 10000 * i,
+				100200 - 10000 * i);
+		next = clocks_of(0, 2 + i);
+		tell(&a, 11 * S, &next, 0, 0);
+		a = next;
+	}
+}
+
 /* What the log says counts from the first look at the time, not from when the machine started. */
 static void time_without_nodes_does_not_count(void **state)
 {
@@ -139,6 +189,9 @@ int main(void)
 		cmocka_unit_test(a_fast_node_does_not_get_ahead),
 		cmocka_unit_test(lives_go_on_from_each_other),
 		cmocka_unit_test(a_life_outside_the_lineage_begins_anew),
+		cmocka_unit_test(unannounced_clocks_keep_elapsed_time),
+		cmocka_unit_test(a_clock_resumed_from_a_stale_log_keeps_elapsed_time),
+		cmocka_unit_test(a_ttl_outside_the_lineage_starts_over_only_once),
 		cmocka_unit_test(time_without_nodes_does_not_count),
 		cmocka_unit_test(the_wall_clock_is_a_majority_s),
 		cmocka_unit_test(nonsense_is_refused),
