@@ -89,6 +89,18 @@ uint32_t worker_poll(struct worker *w, uint64_t now_ns)
 	return did;
 }
 
+void worker_save_clocks(struct worker *w, uint64_t now_ns)
+{
+	for (uint16_t i = 0; i < w->base.shard_count && !w->base.apart; i++)
+		(void)expiry_save(&w->shards, i, now_ns);
+}
+
+bool worker_flush(struct worker *w, uint64_t now_ns)
+{
+	(void)wal_poll(w->log.wal);
+	return !wal_busy(w->log.wal) || wal_submit(w->log.wal, now_ns) != 0;
+}
+
 void worker_end(struct worker *w, uint64_t now_ns)
 {
 	w->base.now_ns = max_u64(w->base.now_ns, now_ns);

@@ -63,6 +63,16 @@ uint32_t worker_poll(struct worker *w, uint64_t now_ns);
  */
 void worker_end(struct worker *w, uint64_t now_ns);
 
+/* After the last poll of a clean shutdown, append the TTL clocks so that no elapsed time is lost.
+ */
+void worker_save_clocks(struct worker *w, uint64_t now_ns);
+
+/*
+ * Advance pending log writes without blocking, and return true when none remain. Touches only the
+ * log, so another thread may run worker_end() meanwhile.
+ */
+bool worker_flush(struct worker *w, uint64_t now_ns);
+
 /*
  * Views and leases, of all shards of this worker; after worker_recover.
  * What follows from a call has been sent and is on its way to the disk when it returns; a shadow

@@ -7,8 +7,9 @@
 #include "replication/core/slot.h"
 
 #define MS 1000000u
-/* So much a key may be late when all nodes lose their power. */
-#define LOG_CLOCKS_NS 10000000000ull
+/* Interval between clock records, which bounds how late a key expires after all nodes crash. */
+#define LOG_CLOCKS_MIN_NS 500000000ull
+#define LOG_CLOCKS_MAX_NS 10000000000ull
 
 void expiry_look(struct shards *s, struct entry *e)
 {
@@ -24,26 +25,45 @@ void expiry_look(struct shards *s, struct entry *e)
 		shards_step(s, shard, &ev);
 }
 
-/* log_clocks: also in each new segment: nobody writes these records again when an old one goes. */
-static void log_clocks(struct shards *s, uint16_t index)
+bool expiry_save(struct shards *s, uint16_t index, uint64_t now_ns)
 {
-	struct clocks_logged *last = &s->clocks_logged[index];
-	struct clocks_logged now = { s->base->now_ns, wal_segment(s->wal), 0 };
 	uint8_t bytes[CLOCKS_BYTES_MAX];
 	struct record record = { .kind = RECORD_CLOCKS,
 				 .shard = s->base->shard[index],
 				 .value = bytes };
+	uint32_t news;
 
-	record.value_bytes = replica_clocks(s->base->own[index], now.ns, bytes, &now.news);
-	/* A node's new life is written down at once, though the sweep has not met its keys yet. */
-	if (now.news == last->news &&
-	    (s->timed == 0 || (now.segment == last->segment && now.ns < last->ns + LOG_CLOCKS_NS)))
-		return;
-	if (record.value_bytes == CLOCKS_HEAD_BYTES || !space_keeps_batch_reserve(s->log, 1) ||
-	    !space_fits(s->log, 1, APPEND_NEW))
-		return;
+	record.value_bytes = replica_clocks(s->base->own[index], now_ns, bytes, &news);
+	if (record.value_bytes == CLOCKS_HEAD_BYTES)
+		return true;
+	if (!space_fits(s->log, 1, APPEND_IN_FLIGHT))
+		return false;
 	wal_append(s->wal, &record);
-	*last = now;
+	return true;
+}
+
+/*
+ * Log a shard's clocks periodically, and once per segment because compaction does not relocate
+ * these records. The interval grows with uptime, so that TTLs also advance in a crash loop.
+ */
+static void log_clocks(struct shards *s, uint16_t index)
+{
+	struct clocks_logged *last = &s->clocks_logged[index];
+	struct clocks_logged now = { s->base->now_ns, wal_segment(s->wal), 0 };
+	uint64_t interval_ns = min_u64(max_u64((now.ns - s->started_ns) / 8, LOG_CLOCKS_MIN_NS),
+				       LOG_CLOCKS_MAX_NS);
+	uint8_t bytes[CLOCKS_BYTES_MAX];
+
+	if (replica_clocks(s->base->own[index], now.ns, bytes, &now.news) == CLOCKS_HEAD_BYTES)
+		return;
+	/* A new clock implies keys with a TTL, even if the sweep has not reached them yet. */
+	if (now.news != last->news)
+		s->timed = 2;
+	else if (s->timed == 0 || (now.segment == last->segment && now.ns < last->ns + interval_ns))
+		return;
+	if (space_keeps_batch_reserve(s->log, 1) && space_fits(s->log, 1, APPEND_NEW) &&
+	    expiry_save(s, index, now.ns))
+		*last = now;
 }
 
 void expiry_keep(struct shards *s)
@@ -53,6 +73,8 @@ void expiry_keep(struct shards *s)
 
 	if (!c->wall_ms)
 		return;
+	if (s->started_ns == 0)
+		s->started_ns = s->base->now_ns;
 	/* In this order: a thread that is stopped in between takes the wall clock for late. */
 	offset_ms = (int64_t)min_u64(c->wall_ms(c->clock_context), DEADLINE_MS_MAX);
 	offset_ms -= (int64_t)(base_clock_ns(s->base) / MS) + 1;

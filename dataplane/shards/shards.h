@@ -44,6 +44,7 @@ struct shards {
 
 	/* Key expiry (expiry.c). */
 	uint8_t timed; /* the sweep found a key with a TTL in this pass (2) or the previous (1) */
+	uint64_t started_ns; /* time of the first housekeeping */
 	struct clocks_logged {
 		uint64_t ns;
 		uint32_t segment, news;
@@ -70,6 +71,12 @@ uint64_t shards_deadline_ns(const struct shards *s);
  */
 void expiry_keep(struct shards *s);
 void expiry_look(struct shards *s, struct entry *e);
+
+/*
+ * Append the TTL clocks of shard base.own[index], if it has any. now_ns is 0 before the first poll.
+ * Returns false if the log cannot take the record now.
+ */
+bool expiry_save(struct shards *s, uint16_t index, uint64_t now_ns);
 
 /* Like worker_install_view, _set_lease, _epoch and _joined, but without flushing frames. */
 bool shards_take_view(struct shards *s, const struct view *view);

@@ -318,6 +318,72 @@ static void all_lose_their_power(void **state)
 	end();
 }
 
+static void serve_for(uint32_t ms)
+{
+	for (uint32_t i = 0; i < ms / 5; i++) {
+		rig.now_ns += 5 * MS - RIG_TURN_NS;
+		rig_turn(RIG_TURN_NS);
+	}
+}
+
+static void stop_cleanly(void)
+{
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		worker_save_clocks(rig.node[n].worker, rig.now_ns);
+		while (!worker_flush(rig.node[n].worker, rig.now_ns))
+			blockdev_wait(rig.node[n].disk);
+	}
+}
+
+static void clean_restarts_keep_elapsed_time(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 10000), STATUS_OK);
+	for (uint32_t i = 0; i < 3; i++) {
+		serve_for(300);
+		stop_cleanly();
+		power_cut(3600000 * MS);
+	}
+	expect("k", "7", 1, 8600, 8810);
+	end();
+}
+
+static void a_ttl_runs_out_in_a_crash_loop(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 3000), STATUS_OK);
+	for (uint32_t i = 0; i < 3; i++) {
+		serve_for(1200);
+		power_cut(0);
+	}
+	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	end();
+}
+
+/* A change of the worker count moves the data to new logs. */
+static void a_new_log_keeps_elapsed_time(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("k", EDIT_IN, 10000), STATUS_OK);
+	serve_for(1000);
+	stop_cleanly();
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		struct node *node = &rig.node[n];
+		struct blockdev *disk = sim_disk_create(RIG_DISK_BYTES, 9u + n, NULL);
+
+		rig_stop(n);
+		rig_start(n);
+		assert_int_equal(superblock_format(disk, rig_scratch, &node->sb), 0);
+		assert_int_equal(superblock_read(disk, rig_scratch, &node->sb), 0);
+		assert_int_equal(worker_move_log(node->worker, &node->sb, disk), 0);
+		sim_disk_destroy(node->disk);
+		node->disk = disk;
+	}
+	power_cut(0);
+	expect("k", "7", 1, 8700, 8910);
+	end();
+}
+
 /* What is made of the old value outlives the records of that: splices, sums and renewals. */
 static void the_log_goes_round(void **state)
 {
@@ -464,6 +530,9 @@ int main(void)
 		BOTH(a_lock),
 		BOTH(wall_clocks_jump),
 		BOTH(all_lose_their_power),
+		BOTH(clean_restarts_keep_elapsed_time),
+		BOTH(a_ttl_runs_out_in_a_crash_loop),
+		BOTH(a_new_log_keeps_elapsed_time),
 		BOTH(the_log_goes_round),
 		BOTH(limits),
 		BOTH(narrow_links),
