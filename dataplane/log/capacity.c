@@ -55,6 +55,13 @@ uint64_t log_excess(struct log *l)
 	return max_u64(live + l->ring.unapplied, usable) - usable;
 }
 
+bool log_admits_restore(const struct log *l)
+{
+	uint64_t live = log_live(l) + l->ring.deferred_bytes;
+
+	return live * 100 <= log_usable(l) * LOG_LARGE;
+}
+
 uint64_t log_updates_left(const struct log *l)
 {
 	uint64_t limit = log_usable(l) / 100 * LOG_OPEN;

@@ -70,6 +70,9 @@ enum log_fill log_fill(const struct log *l);
 /* Bytes by which live data and unapplied Raft entries together exceed log_usable(), or 0. */
 uint64_t log_excess(struct log *l);
 
+/* Return true while the log holds no more than client updates can ever put in it. */
+bool log_admits_restore(const struct log *l);
+
 /*
  * Returns how many updates of maximum size may be in flight without overfilling the log, at least
  * 1. The limit is needed because an update raises the fill level only when it completes.

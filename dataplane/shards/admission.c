@@ -7,11 +7,29 @@ static bool store_below(const struct store_usage *u, uint64_t keys, uint64_t blo
 	return u->keys_max - u->keys < keys || u->blob_bytes - u->blob_used < blob;
 }
 
+/*
+ * Updates in flight carry a store past the thresholds at which it refuses new ones, and its backup
+ * must still fit a cluster with the same settings. A cluster that is waiting for its restore
+ * therefore uses the reserve, as long as the one update that each shard or node may always start
+ * still fits.
+ */
+static bool restore_fits(const struct shards *s, const struct store_usage *u)
+{
+	uint64_t in_flight = max_u64(s->base->shard_count, NODES_MAX);
+
+	if (s->base->shard_count == 0 || !replica_view(s->base->own[0])->closed)
+		return false;
+	return log_admits_restore(s->log) &&
+	       !store_below(u, max_u64(s->low_keys / 2, in_flight), 0) &&
+	       store_updates_left(s->store) >= in_flight;
+}
+
 /* Deletes are always accepted, because they are the way to free space. */
 static enum space space_of(const struct shards *s, const struct store_usage *u)
 {
-	return s->log->fill != LOG_HAS_SPACE || store_below(u, s->low_keys, s->low_blob) ? SPACE_LOW
-											 : SPACE_OK;
+	bool low = s->log->fill != LOG_HAS_SPACE || store_below(u, s->low_keys, s->low_blob);
+
+	return low && !restore_fits(s, u) ? SPACE_LOW : SPACE_OK;
 }
 
 /* Returns whether a shard can free space by discarding data from before its state transfer. */

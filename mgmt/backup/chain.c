@@ -15,7 +15,8 @@
 #include "replication/core/base.h"
 #include "replication/core/crc.h"
 
-#define MARK_FOUND 1ull /* beside backup_set_value: an earlier file has the value */
+#define LARGE_BYTES_MIN (16u << 10)
+#define MARK_FOUND	1ull /* beside backup_set_value: an earlier file has the value */
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
@@ -244,8 +245,82 @@ void backup_chain_close(struct backup_chain *c)
 		free(c->link[i].path);
 	free(c->link);
 	backup_set_free(&c->wanted);
+	free(c->large);
+	free(c->large_buffer);
+	c->large = NULL;
+	c->large_buffer = NULL;
 	c->link = NULL;
 	c->link_count = 0;
+}
+
+/* ---- largest values first -------------------------------------------------------------------- */
+
+static bool is_read_first(const struct backup_chain *c, const struct backup_record *r)
+{
+	return c->largest_first && r->value_bytes >= LARGE_BYTES_MIN;
+}
+
+static int remember_large(struct backup_chain *c, const struct backup_record *r)
+{
+	struct backup_large *all = c->large;
+
+	if ((c->large_count & (c->large_count - 1)) == 0) /* grow at each power of two */
+		all = reallocarray(all, 2 * c->large_count + 1, sizeof(*all));
+	if (!all)
+		return -ENOMEM;
+	c->large = all;
+	all[c->large_count++] = (struct backup_large) {
+		.record = *r,
+		.offset = c->reader.offset + (uint64_t)(r->key - c->reader.chunk),
+		.link = c->at,
+		.key_crc = crc32c(r->key, r->key_bytes),
+	};
+	return 0;
+}
+
+/* Values of equal size are read in file order. */
+static int by_size(const void *a, const void *b)
+{
+	const struct backup_large *x = a, *y = b;
+
+	if (x->record.value_bytes != y->record.value_bytes)
+		return x->record.value_bytes < y->record.value_bytes ? -1 : 1;
+	return (x->offset < y->offset) - (x->offset > y->offset);
+}
+
+static int next_large(struct backup_chain *c, struct backup_record *r)
+{
+	const struct backup_large *large = &c->large[--c->large_count];
+	const struct backup_link *link = &c->link[large->link];
+	size_t bytes = large->record.key_bytes + large->record.value_bytes;
+	ssize_t got;
+	int fd, rc;
+
+	c->path = link->path;
+	if (!c->large_buffer)
+		c->large_buffer = malloc(BACKUP_CHUNK_MAX);
+	if (!c->large_buffer)
+		return -ENOMEM;
+	fd = link->fd >= 0 ? link->fd : open(link->path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	got = pread(fd, c->large_buffer, bytes, (off_t)large->offset);
+	rc = got < 0 ? -errno : -ESTALE;
+	if (fd != link->fd)
+		close(fd);
+	*r = large->record;
+	r->key = c->large_buffer;
+	r->value = r->key + r->key_bytes;
+	if (got != (ssize_t)bytes || crc32c(r->key, r->key_bytes) != large->key_crc ||
+	    crc32c(r->value, r->value_bytes) != r->value_crc)
+		return rc;
+	c->path = c->link[c->at].path;
+	return 1;
+}
+
+uint32_t backup_chain_peek_large(const struct backup_chain *c)
+{
+	return c->large_count ? c->large[c->large_count - 1].record.value_bytes : 0;
 }
 
 /* ---- records --------------------------------------------------------------------------------- */
@@ -304,6 +379,8 @@ static int look_at(struct backup_chain *c, const struct backup_record *r)
 		else if (!is_newest)
 			return 0;
 		add_up(c, r);
+		if (is_read_first(c, r))
+			rc = remember_large(c, r);
 	}
 	return rc;
 }
@@ -333,6 +410,8 @@ int backup_chain_check(struct backup_chain *c)
 		c->path = backup_chain_newest(c)->path;
 		return -ENXIO;
 	}
+	if (c->large_count != 0)
+		qsort(c->large, c->large_count, sizeof(*c->large), by_size);
 	return rc ? rc : enter(c, 0);
 }
 
@@ -353,9 +432,11 @@ int backup_chain_next(struct backup_chain *c, struct backup_record *ret_record)
 {
 	int rc;
 
+	if (c->large_count != 0)
+		return next_large(c, ret_record);
 	for (;;) {
 		rc = next(c, ret_record);
-		if (rc == 1 && is_wanted(c, ret_record))
+		if (rc == 1 && is_wanted(c, ret_record) && !is_read_first(c, ret_record))
 			return 1;
 		if (rc == 0 && c->at + 1 < c->count)
 			rc = enter(c, c->at + 1);

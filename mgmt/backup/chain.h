@@ -19,6 +19,13 @@ struct backup_link {
 	struct backup_end end; /* once it was checked */
 };
 
+/* The location of a value that is read ahead of its turn. */
+struct backup_large {
+	struct backup_record record; /* key and value are not set */
+	uint64_t offset;	     /* of the key, in the file of link[link] */
+	uint32_t link, key_crc;
+};
+
 struct backup_chain {
 	struct backup_link *link; /* oldest first; others that were looked at behind them */
 	uint32_t count, link_count;
@@ -30,6 +37,14 @@ struct backup_chain {
 	struct backup_set wanted; /* keys whose value is in an earlier file */
 	/* Once checked: what backup_chain_next gives, and how many values are nowhere. */
 	uint64_t values, key_bytes, value_bytes, missing;
+	/*
+	 * If the caller sets largest_first before backup_chain_check(), backup_chain_next() starts
+	 * with the values of 16 KiB or more, in descending order of size.
+	 */
+	bool largest_first;
+	struct backup_large *large; /* not yet returned, in ascending order */
+	size_t large_count;
+	uint8_t *large_buffer;
 };
 
 /*
@@ -51,6 +66,9 @@ int backup_chain_open(struct backup_chain *c, const char *const *names, uint32_t
 int backup_chain_check(struct backup_chain *c);
 int backup_chain_next(struct backup_chain *c, struct backup_record *ret_record);
 void backup_chain_close(struct backup_chain *c);
+
+/* With largest_first, return the size of the next value, or 0 if only small values remain. */
+uint32_t backup_chain_peek_large(const struct backup_chain *c);
 
 /* backup_chain_newest: after backup_chain_open. */
 const struct backup_link *backup_chain_newest(const struct backup_chain *c);

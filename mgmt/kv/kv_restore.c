@@ -35,6 +35,7 @@ struct restore {
 	uint64_t restored, bytes, newer, large, failed, shown_ns;
 	uint64_t gone;		 /* of the newer ones: what was to be written over is no more */
 	uint64_t overdue, timed; /* left out; restored with a deadline */
+	uint32_t in_flight, group_bytes; /* group_bytes: the largest value that may be in flight */
 	enum cairn_status worst;
 	int error; /* of the files */
 	bool force, shows;
@@ -75,13 +76,29 @@ static int next_due(struct restore *re, struct backup_record *r, uint64_t *ret_t
 	return rc;
 }
 
+/*
+ * A node accepts a large value only while it has several times that much free space. For a full
+ * store to fit again, large values must go first, and smaller ones must not overtake them.
+ */
+static bool must_wait_for_larger(struct restore *re)
+{
+	uint32_t bytes = backup_chain_peek_large(&re->chain);
+
+	if (re->in_flight == 0)
+		re->group_bytes = bytes;
+	return bytes < re->group_bytes - re->group_bytes / 32;
+}
+
 static bool restore_next(void *user, struct kv_record *record)
 {
 	struct restore *re = user;
 	struct backup_record r;
 	uint64_t ttl_ms;
-	int rc = next_due(re, &r, &ttl_ms);
+	int rc;
 
+	if (must_wait_for_larger(re))
+		return kv_pipe_await(&re->pipe, -1);
+	rc = next_due(re, &r, &ttl_ms);
 	if (rc == -EAGAIN)
 		return kv_pipe_await(&re->pipe, re->chain.reader.fd);
 	if (rc <= 0) {
@@ -93,6 +110,7 @@ static bool restore_next(void *user, struct kv_record *record)
 		re->error = -ENOMEM;
 		return false;
 	}
+	re->in_flight++;
 	record->ttl_ns = min_u64(ttl_ms, CAIRN_TIME_MAX / 1000000) * 1000000;
 	if (re->force)
 		record->expected = existing_keys_version(
@@ -104,6 +122,7 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 {
 	struct restore *re = user;
 
+	re->in_flight--;
 	if (result->status == CAIRN_CONFLICT) {
 		re->gone += r->expected.number != 0 && result->version.number == 0;
 		re->newer++;
@@ -269,6 +288,12 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 					       " come since"
 					     : "again with --missing",
 				   "interrupted by a signal; not all keys were restored");
+	if (re->failed && re->worst == CAIRN_NO_SPACE)
+		return output_fail(
+			kv_exit(re->worst), "CAIRN-0436",
+			"use nodes with more capacity. With unchanged settings, restore a full "
+			"store from a local file into a cluster created with --for-backup",
+			"not all keys were restored: NO_SPACE");
 	if (re->failed)
 		return output_fail(kv_exit(re->worst), "CAIRN-0436",
 				   re->force
@@ -316,6 +341,7 @@ static int run(struct restore *re, const struct ctl_call *call)
 
 	if (!rc)
 		rc = check_cluster(re, call);
+	re->chain.largest_first = !re->chain.piped;
 	if (!rc && !re->chain.piped)
 		re->error = backup_chain_check(&re->chain);
 	if (re->error)

@@ -64,6 +64,7 @@ smoke_tests = {
     'nights': {'timeout': 180},
     'overload': {'timeout': 120},
     'programs': {'timeout': 120},
+    'restore_full': {'timeout': 180},
     'retries': {'timeout': 180},
   },
   'operations': {

@@ -343,6 +343,41 @@ static void interrupted(void **state)
 	assert_int_equal(backup_output_open(&o, "none/x"), -ENOENT);
 }
 
+static void largest_values_come_first(void **state)
+{
+	static const uint32_t sizes[] = { 5, 20000, 90000, 7, 30000, 70000 };
+	static char text[90001];
+	struct backup_chain c = { .largest_first = true };
+	struct backup_writer w;
+	struct backup_record r;
+	char order[8] = "";
+
+	(void)state;
+	memset(text, 'x', sizeof(text) - 1);
+	for (uint32_t id = 1; id <= 2; id++) {
+		begin(&w, id == 1 ? "full" : "next",
+		      (struct backup_head) { .id = id, .base = id - 1 });
+		for (uint32_t i = 0; i < ARRAY_LEN(sizes); i++) {
+			const char *value = text + sizeof(text) - 1 - sizes[i];
+			const char key[] = { (char)('a' + i), 0 };
+
+			put(&w, key, i < 3 ? 1 : id, id == 2 && i < 3 ? NULL : value, value);
+		}
+		end(&w);
+	}
+	assert_int_equal(backup_chain_open(&c, (const char *[]) { "next" }, 1, -1), 0);
+	assert_int_equal(backup_chain_check(&c), 0);
+	assert_int_equal(backup_chain_peek_large(&c), 90000);
+	for (uint32_t i = 0; i < ARRAY_LEN(sizes); i++) {
+		assert_int_equal(backup_chain_next(&c, &r), 1);
+		order[i] = (char)r.key[0];
+		assert_memory_equal(r.value, text, sizes[r.key[0] - 'a']);
+	}
+	assert_int_equal(backup_chain_next(&c, &r), 0);
+	assert_string_equal(order, "cfebad");
+	backup_chain_close(&c);
+}
+
 static struct backup_retention report;
 
 static const char *scheduled_name(uint32_t day, const char *suffix)
@@ -445,6 +480,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(many_nights, enter_folder, leave_folder),
+		cmocka_unit_test_setup_teardown(largest_values_come_first, enter_folder,
+						leave_folder),
 		cmocka_unit_test_setup_teardown(joined, enter_folder, leave_folder),
 		cmocka_unit_test_setup_teardown(another_cluster, enter_folder, leave_folder),
 		cmocka_unit_test_setup_teardown(what_is_not_whole, enter_folder, leave_folder),
