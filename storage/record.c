@@ -112,7 +112,7 @@ static bool raft_fields_ok(const uint8_t *p)
 	if (p[22] != 0 || load_u32(p + 24) != 0 || load_u64(p + 32) != 0 || load_u64(p + 40) != 0)
 		return false;
 	if (kind == RECORD_RAFT_HARD)
-		return index == 0 && (base < NODES_MAX || base == RAFT_NODE_NONE);
+		return index <= term && (base < NODES_MAX || base == RAFT_NODE_NONE);
 	if (kind == RECORD_RAFT_USER)
 		return index <= VERSION_MAX && base <= UINT16_MAX;
 	if (index == 0 || index > VERSION_MAX || term == 0)
@@ -256,6 +256,7 @@ void record_of_raft(struct record *ret_record, uint16_t shard, const struct raft
 	switch (raft->kind) {
 	case RAFT_RECORD_HARD:
 		r->kind = RECORD_RAFT_HARD;
+		r->ts.version = raft->sealed_term;
 		r->ts.writer = raft->term;
 		r->base = raft->vote;
 		return;
@@ -302,6 +303,7 @@ void record_to_raft(const struct record *r, struct raft_record *ret_raft)
 	if (r->kind == RECORD_RAFT_HARD) {
 		ret_raft->kind = RAFT_RECORD_HARD;
 		ret_raft->term = r->ts.writer;
+		ret_raft->sealed_term = (uint32_t)r->ts.version;
 		ret_raft->vote = (uint8_t)r->base;
 		return;
 	}

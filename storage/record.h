@@ -24,7 +24,7 @@
  *  24  u32 epoch     28  u32 base (writer of the version it was made from, 0 unknown)
  *  32  u64 client    40  u64 request (struct request_id)
  * What a kind does not use is zero. Raft's records (RECORD_RAFT_*) say in
- *   version  the index, but in HARD   writer  the term   shard  its own, 0xffff: view service
+ *   version  the index; HARD: sealed term   writer  the term   shard  0xffff: view service
  *   base     ENTRY, USER: kind | flags << 8; HARD: vote   value  all but HARD: data
  * BODY says in
  *   version, writer  the body's name   epoch  its bytes   base  which piece   client  CRC32C of all

@@ -88,6 +88,11 @@ enum raft_type {
 /* READ and its answer: for a node that earns its vote. VOTE, PRE_VOTE: all other voters said yes.
  */
 #define RAFT_OLD_COPY 0x10u
+/*
+ * HEARTBEAT: the nodes in the bitmap log_term are to seal the log, which ends at index
+ * (raft/seal.c). HEARTBEAT_ACK: the sender has done so in this term.
+ */
+#define RAFT_SEAL 0x20u
 
 struct raft_message {
 	uint8_t type; /* enum raft_type, or the user's */
@@ -135,6 +140,7 @@ struct raft_record {
 	enum raft_record_kind kind;
 	struct raft_entry entry; /* ENTRY; SNAPSHOT: index, term, data and bytes */
 	uint32_t term;		 /* HARD */
+	uint32_t sealed_term;	 /* HARD: see raft/seal.c; normally 0 */
 	uint8_t vote;		 /* HARD: node, or RAFT_NODE_NONE */
 };
 

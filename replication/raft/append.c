@@ -282,7 +282,7 @@ static uint64_t raft_append_copied(const struct raft *r, const uint64_t value[NO
  * raft_append_everywhere: what every voter holds durably, of every conf that may be in force: the
  * newest, each one before it that is not known to be committed, and one that is. No other leader
  * can lack it, whatever its term (5.4.2 names this case). It serves a leader that may not begin for
- * want of room (raft_append_begins): nothing else would ever make any.
+ * want of room (raft_append_begins) where followers of release 0.1.0 cannot seal.
  */
 static uint64_t raft_append_everywhere(const struct raft *r, const uint64_t value[NODES_MAX])
 {
@@ -302,7 +302,7 @@ static uint64_t raft_append_everywhere(const struct raft *r, const uint64_t valu
 
 /*
  * raft_append_commit: what a quorum holds durably, and is of this term (5.4.2), or what is
- * everywhere, when there is no room for an entry of this term.
+ * everywhere or sealed, when there is no room for an entry of this term.
  */
 static void raft_append_commit(struct raft *r)
 {
@@ -315,6 +315,8 @@ static void raft_append_commit(struct raft *r)
 	if (!crowded && !raft_passed(r, value, r->commit))
 		return; /* as after most events */
 	quorum = crowded ? raft_append_everywhere(r, value) : raft_kth(r, value);
+	if (crowded)
+		quorum = max_u64(quorum, raft_seal_committed(r));
 	if (r->noop_index != 0 && quorum >= r->noop_index)
 		r->settled = true;
 	if (r->commit_max != 0)
@@ -358,6 +360,8 @@ void raft_append_settle(struct raft *r, struct raft_actions *a)
 		raft_log_add(r, RAFT_ENTRY_NOOP, NULL, 0, a);
 		r->noop_index = r->last;
 		r->noop_due = false;
+	} else if (r->noop_due) {
+		raft_seal_settle(r);
 	}
 	raft_append_commit(r);
 }
@@ -444,8 +448,7 @@ static void raft_append_send_snapshot(struct raft *r, uint8_t node, struct raft_
 	r->counters.snapshots_sent++;
 }
 
-/* raft_append_limit: the last entry that may go to this node now. */
-static uint64_t raft_append_limit(const struct raft *r, uint8_t node)
+uint64_t raft_append_limit(const struct raft *r, uint8_t node)
 {
 	return raft_append_witnesses(r) & raft_bit(node) ? raft_append_shown(r) : r->last;
 }
@@ -607,6 +610,7 @@ static bool raft_append_acks(struct raft *r, uint8_t to, struct raft_actions *a)
 		m->index = index;
 		m->commit = r->matched;
 		m->promise_us = raft_promise_us(r);
+		m->flags = r->sealed_term == r->term ? RAFT_SEAL : 0;
 		raft_append_tell(r, m);
 		r->beat_ack_due = false;
 	}

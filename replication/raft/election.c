@@ -62,7 +62,7 @@ static void raft_election_follow(struct raft *r)
 	if (r->role == RAFT_LEADER) {
 		r->counters.step_downs++;
 		r->ready = r->settled = r->noop_due = r->round_wanted = false;
-		r->beat_due = r->notice_due = r->leaving = r->regaining = 0;
+		r->beat_due = r->notice_due = r->leaving = r->regaining = r->sealed_peers = 0;
 		r->lease_end_ns = 0;
 		r->transfer_to = RAFT_NODE_NONE;
 		r->transfer_sent = r->transfer_due = false;
@@ -193,6 +193,8 @@ static bool raft_election_current(const struct raft *r, const struct raft_messag
 {
 	uint32_t term = raft_log_term(r, r->last);
 
+	if (r->sealed_term > term)
+		return m->log_term >= r->sealed_term;
 	return m->log_term > term || (m->log_term == term && m->index >= r->last);
 }
 
@@ -383,6 +385,10 @@ static void raft_election_ask(struct raft *r, struct raft_actions *a)
 		m->term = r->term + 1;
 	m->index = index; /* what is durable, nothing else */
 	m->log_term = raft_log_term(r, index);
+	if (r->sealed_term > m->log_term) {
+		m->log_term = r->sealed_term;
+		m->index = 0;
+	}
 	if (!pre && r->by_transfer) {
 		m->flags |= RAFT_TRANSFER;
 		m->id = r->transfer_id;

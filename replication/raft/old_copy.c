@@ -159,6 +159,13 @@ static bool may_ask(const struct raft *r)
 	       r->read_head >= r->regain_asked;
 }
 
+/* The node may have forgotten a seal, so it needs an entry or a seal of the leader's term again. */
+static bool has_reached_term(const struct raft *r)
+{
+	return (r->durable >= r->base && raft_log_term(r, r->durable) >= r->regain_term) ||
+	       (r->sealed_term >= r->regain_term && raft_hard_durable(r));
+}
+
 void raft_old_copy_settle(struct raft *r)
 {
 	if (r->role != RAFT_FOLLOWER || r->leader == RAFT_NODE_NONE)
@@ -166,6 +173,6 @@ void raft_old_copy_settle(struct raft *r)
 	if (may_ask(r) && raft_read_ask(r, RAFT_READ_OLD_COPY))
 		r->regain_asked = r->read_tail;
 	if (r->regain_index != 0 && !r->is_void && r->restoring == 0 &&
-	    min_u64(r->durable, r->matched) >= r->regain_index)
+	    min_u64(r->durable, r->matched) >= r->regain_index && has_reached_term(r))
 		r->lacks_vote = false;
 }

@@ -129,6 +129,7 @@ void raft_recover(struct raft *r, const struct raft_record *record)
 	case RAFT_RECORD_HARD:
 		must(record->term >= r->term);
 		r->term = record->term;
+		r->sealed_term = record->sealed_term;
 		r->vote = record->vote;
 		return;
 	case RAFT_RECORD_ENTRY:
@@ -272,14 +273,22 @@ struct raft_record *raft_persist(struct raft *r, struct raft_actions *a, enum ra
 	return &action->record;
 }
 
+struct raft_record raft_hard_record(const struct raft *r)
+{
+	return (struct raft_record) { .kind = RAFT_RECORD_HARD,
+				      .term = r->term,
+				      .sealed_term =
+					      r->sealed_term > r->base_term ? r->sealed_term : 0,
+				      .vote = r->vote };
+}
+
 void raft_persist_hard(struct raft *r, struct raft_actions *a)
 {
 	struct raft_record *record;
 
 	r->hard_dirty = false;
 	record = raft_persist(r, a, RAFT_RECORD_HARD);
-	*record =
-		(struct raft_record) { .kind = RAFT_RECORD_HARD, .term = r->term, .vote = r->vote };
+	*record = raft_hard_record(r);
 	r->hard_seq = r->persist_next - 1;
 }
 

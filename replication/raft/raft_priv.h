@@ -102,6 +102,7 @@ struct raft {
 
 	/* Term and vote; hard_seq: of the record that says so. */
 	uint32_t term;
+	uint32_t sealed_term; /* the latest term in which this node sealed its log (seal.c) */
 	uint8_t vote;
 	bool hard_dirty;
 	uint64_t hard_seq;
@@ -178,6 +179,7 @@ struct raft {
 
 	/* Leader. */
 	bool noop_due;
+	uint8_t sealed_peers;		/* bitmap: followers that are sealed in this term */
 	bool ready;			/* an entry of this term is committed */
 	bool settled;			/* a quorum holds one; copies may be wanting still */
 	uint64_t noop_index;		/* first of this term */
@@ -262,6 +264,7 @@ struct raft_message *raft_send(const struct raft *r, struct raft_actions *a, uin
 			       enum raft_type type);
 struct raft_record *raft_persist(struct raft *r, struct raft_actions *a,
 				 enum raft_record_kind kind);
+struct raft_record raft_hard_record(const struct raft *r);
 void raft_persist_hard(struct raft *r, struct raft_actions *a);
 uint64_t raft_random(struct raft *r, uint64_t below);
 /* raft_disk_ns: when the oldest write will have taken too long; UINT64_MAX: none open. */
@@ -353,6 +356,8 @@ void raft_append_on_ack(struct raft *r, uint8_t from, const struct raft_message 
 void raft_append_matched(struct raft *r, uint8_t from, const struct raft_message *m);
 /* raft_append_learn: a leader says that this much is committed. */
 void raft_append_learn(struct raft *r, uint64_t commit);
+/* The last entry that may be sent to this node now. */
+uint64_t raft_append_limit(const struct raft *r, uint8_t node);
 /* raft_append_settle: of a leader. */
 void raft_append_settle(struct raft *r, struct raft_actions *a);
 bool raft_append_pump_leader(struct raft *r, struct raft_actions *a);
@@ -404,6 +409,13 @@ void raft_old_copy_told(struct raft *r, uint64_t index);
 void raft_old_copy_settle(struct raft *r);
 void raft_old_copy_asked(struct raft *r, uint8_t from, uint64_t id);
 void raft_old_copy_pump(struct raft *r, struct raft_actions *a);
+
+/* seal.c. All but raft_seal_on_request() are for a leader that has not appended an entry yet. */
+void raft_seal_settle(struct raft *r);
+void raft_seal_request(const struct raft *r, struct raft_message *heartbeat);
+void raft_seal_on_request(struct raft *r, const struct raft_message *heartbeat);
+/* The index that a sealed quorum has committed, or 0. */
+uint64_t raft_seal_committed(const struct raft *r);
 
 /* conf.c */
 /* raft_conf_set: in force from now on; index: of its entry. */

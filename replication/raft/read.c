@@ -87,6 +87,8 @@ void raft_read_on_heartbeat(struct raft *r, uint8_t from, const struct raft_mess
 	if (!raft_election_heard_leader(r, from, m->id))
 		return;
 	raft_append_learn(r, m->commit);
+	if (m->flags & RAFT_SEAL)
+		raft_seal_on_request(r, m);
 	if (m->id != 0)
 		r->beat_ack_due = true;
 }
@@ -132,6 +134,8 @@ void raft_read_on_heartbeat_ack(struct raft *r, uint8_t from, const struct raft_
 	if (m->id >= p->round)
 		p->promise_us = m->promise_us;
 	p->round = max_u64(p->round, m->id);
+	if (m->flags & RAFT_SEAL)
+		r->sealed_peers |= raft_bit(from);
 	raft_append_matched(r, from, m);
 	if (p->state != RAFT_REPLICATE || !newest || !raft_read_is_lost(r, from, m->id, received))
 		return;
@@ -367,6 +371,7 @@ bool raft_read_pump(struct raft *r, struct raft_actions *a)
 		m = raft_send(r, a, to, RAFT_HEARTBEAT);
 		m->commit = r->commit;
 		m->id = r->beat_due ? r->round : 0;
+		raft_seal_request(r, m);
 		r->beat_due = r->notice_due = 0;
 	}
 	if (r->role == RAFT_FOLLOWER && r->leader != RAFT_NODE_NONE && raft_hard_durable(r))

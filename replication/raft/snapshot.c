@@ -45,8 +45,7 @@ void raft_restate(const struct raft *r, uint64_t index, uint8_t *data, struct ra
 {
 	struct raft_conf conf;
 
-	ret[0] =
-		(struct raft_record) { .kind = RAFT_RECORD_HARD, .term = r->term, .vote = r->vote };
+	ret[0] = raft_hard_record(r);
 	ret[1] = (struct raft_record) { .kind = RAFT_RECORD_SNAPSHOT };
 	if (r->last == 0)
 		return;

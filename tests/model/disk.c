@@ -27,6 +27,7 @@ static void put(struct disk *d, const struct disk_record *r)
 	d->recorded = 1;
 	if (r->kind == RAFT_RECORD_HARD) {
 		d->term = r->term;
+		d->sealed_term = r->sealed_term;
 		d->vote = r->vote;
 	} else if (r->kind == RAFT_RECORD_SNAPSHOT) {
 		on_snapshot(d, r);
@@ -49,8 +50,10 @@ void disk_take(struct disk *d, const struct raft_record *record)
 	r->kind = (uint8_t)record->kind;
 	r->term = record->kind == RAFT_RECORD_HARD ? record->term : e->term;
 	r->vote = record->vote;
-	if (record->kind == RAFT_RECORD_HARD)
+	if (record->kind == RAFT_RECORD_HARD) {
+		r->sealed_term = record->sealed_term;
 		return;
+	}
 	r->vote = 0;
 	r->index = (uint8_t)e->index;
 	r->entry_kind = e->kind;
@@ -102,6 +105,7 @@ bool disk_read(const struct disk *d, uint32_t i, struct raft_record *ret_record)
 	if (i == 0) {
 		*ret_record = (struct raft_record) { .kind = RAFT_RECORD_HARD,
 						     .term = d->term,
+						     .sealed_term = d->sealed_term,
 						     .vote = d->vote };
 		return true;
 	}

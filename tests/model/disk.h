@@ -17,7 +17,7 @@ struct disk_record {
 	uint32_t term; /* of the entry; or HARD's */
 	uint8_t kind;  /* enum raft_record_kind */
 	uint8_t entry_kind, vote, index;
-	uint32_t bytes, spare;
+	uint32_t bytes, sealed_term;
 	uint8_t data[DISK_DATA_BYTES];
 };
 
@@ -25,7 +25,8 @@ struct disk {
 	uint32_t term;
 	uint8_t vote, base, last, pending_count;
 	uint8_t recorded; /* anything at all */
-	uint8_t spare[7];
+	uint8_t spare[3];
+	uint32_t sealed_term;
 	struct disk_record snapshot;	  /* at base; base 0: none */
 	struct disk_record log[DISK_LOG]; /* base < index <= last */
 	struct disk_record pending[DISK_PENDING];

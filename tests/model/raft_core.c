@@ -252,6 +252,7 @@ static void fill_disk_facts(const struct raw *w, struct raft_facts *f)
 	f->life = w->life;
 	f->pending = d->pending_count;
 	f->dterm = d->term;
+	f->dsealed = d->sealed_term;
 	f->dvote = d->vote;
 	f->dbase = d->base;
 	f->dlast = d->last;

@@ -59,7 +59,7 @@ struct raft_facts {
 	uint64_t chain[RAFT_MODEL_LOG];	 /* of all entries up to there */
 	uint64_t dchain[RAFT_MODEL_LOG]; /* likewise on its disk */
 	struct raft_conf conf;
-	uint32_t term, dterm;
+	uint32_t term, dterm, dsealed;
 	uint8_t terms[RAFT_MODEL_LOG];
 	uint8_t voters[RAFT_MODEL_LOG]; /* of the conf in force there, old and new */
 	uint8_t commit, base, last, dbase, dlast, conf_index;

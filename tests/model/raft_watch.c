@@ -160,19 +160,21 @@ static uint8_t on_disks(const struct raft_facts *f, uint32_t index,
 
 /*
  * on_quorum: who commits first leads, and it is on a majority of disks; the last of it is of the
- * leader's term, or on the disks of every voter: of the conf at what it knew to be committed, and
- * of each one behind that in its log.
+ * leader's term, sealed by a quorum, or on the disks of every voter: of the conf at what it knew to
+ * be committed, and of each one behind that in its log.
  */
 static const char *on_quorum(const struct raft_facts *was, const struct raft_facts *f,
 			     uint32_t index, const uint8_t *const after[EXPLORE_NODES])
 {
 	uint32_t known = was->commit > f->base ? was->commit : f->base;
-	uint8_t all = on_disks(f, f->commit, after);
+	uint8_t all = on_disks(f, f->commit, after), sealed = 0;
 
 	if (f->role != RAFT_LEADER && was->role != RAFT_LEADER)
 		return "R-COMMIT-TERM: a node that does not lead commits first";
+	for (uint8_t i = 0; i < EXPLORE_NODES; i++)
+		sealed |= facts(after, i)->dsealed >= f->term ? raft_bit(i) : 0;
 	for (uint32_t i = known; i <= f->last && f->terms[f->commit] != f->term; i++)
-		if (f->voters[i] & (uint8_t)~all)
+		if ((f->voters[i] & (uint8_t)~all) && !raft_conf_quorum(&f->conf, sealed))
 			return "R-COMMIT-TERM: an older term's entry is committed by counting";
 	if (!raft_conf_quorum(&f->conf, on_disks(f, index, after)))
 		return "R-DURABLE-ACK: committed, and not on the disks of a majority";

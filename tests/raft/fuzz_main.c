@@ -94,7 +94,7 @@ static void parse_one(struct options *o, int code, const char *name)
 		o->digest_only = true;
 #ifdef CAIRN_MUTANTS
 	} else if (code == 'm') {
-		mutant_active = (int)number(name, optarg, 0, 1000);
+		mutant_active = (int)number(name, optarg, 0, 9999);
 #endif
 	} else {
 		usage(code == 'H' ? stdout : stderr);

@@ -34,6 +34,7 @@ struct rig_record {
 	uint16_t bytes;
 	uint8_t kind; /* enum raft_record_kind */
 	uint8_t entry_kind, flags, vote;
+	uint32_t sealed_term;
 };
 
 /* rig_entry: what the mirror keeps of an entry. chain covers all entries up to it. */
@@ -51,6 +52,7 @@ struct rig_mirror {
 	struct rig_entry *log; /* RIG_INDEX_MAX */
 	uint64_t base, last;
 	uint32_t term;
+	uint32_t sealed_term;
 	uint8_t vote;
 	uint64_t hard_seq; /* of the record that said term and vote */
 };
@@ -108,6 +110,7 @@ struct rig_node {
 	uint8_t heard_from, transfer_from;
 	uint32_t pre_voted_term; /* and who said that it might win that one */
 	uint8_t pre_voted;
+	uint32_t seal_acked; /* latest term in which it acknowledged a seal */
 	uint8_t *votes;	     /* RIG_TERM_MAX: granted in that term to node + 1 */
 	uint8_t *lost_votes; /* likewise, on a disk that is gone */
 };

@@ -40,6 +40,7 @@ void rig_log_begin(struct rig *rig, struct rig_node *n)
 	n->record_count = n->durable_count = n->told_count = n->arena_used = 0;
 	m->base = m->last = n->first ? 1 : 0;
 	m->term = 0;
+	m->sealed_term = 0;
 	m->vote = RAFT_NODE_NONE;
 	m->hard_seq = 0;
 	m->log[0] = (struct rig_entry) { 0 };
@@ -125,6 +126,7 @@ static void mirror_take(struct rig *rig, struct rig_node *n, const struct raft_r
 		take_snapshot(rig, n, record, seq);
 	} else {
 		n->mirror.term = record->term;
+		n->mirror.sealed_term = record->sealed_term;
 		n->mirror.vote = record->vote;
 		n->mirror.hard_seq = seq;
 	}
@@ -143,6 +145,7 @@ void rig_log_record(const struct rig_node *n, uint32_t which, struct raft_record
 			   .bytes = at->bytes,
 			   .data = n->arena + at->offset },
 		.term = at->kind == RAFT_RECORD_HARD ? at->term : 0,
+		.sealed_term = at->sealed_term,
 		.vote = at->vote,
 	};
 }
@@ -169,6 +172,7 @@ void rig_log_append(struct rig *rig, struct rig_node *n, const struct raft_recor
 		.entry_kind = hard ? 0 : record->entry.kind,
 		.flags = hard ? 0 : record->entry.flags,
 		.vote = record->vote,
+		.sealed_term = hard ? record->sealed_term : 0,
 	};
 	if (bytes != 0)
 		memcpy(n->arena + n->arena_used, record->entry.data, bytes);
@@ -185,6 +189,7 @@ void rig_log_rebuild(struct rig *rig, struct rig_node *n)
 
 	m->base = m->last = n->first ? 1 : 0;
 	m->term = 0;
+	m->sealed_term = 0;
 	m->vote = RAFT_NODE_NONE;
 	m->hard_seq = 0;
 	m->log[0] = (struct rig_entry) { 0 };

@@ -142,8 +142,10 @@ static void promise_vote(struct rig *rig, struct rig_node *n, uint32_t term, uin
 static void advertise(struct rig *rig, struct rig_node *n, const struct raft_message *m)
 {
 	uint64_t durable = rig_log_durable(n);
+	bool sealed = n->mirror.sealed_term > n->mirror.log[durable].term;
 
-	if (m->index != durable || m->log_term != n->mirror.log[durable].term)
+	if (sealed ? m->index != 0 || m->log_term != n->mirror.sealed_term
+		   : m->index != durable || m->log_term != n->mirror.log[durable].term)
 		rig_fail(rig, "R-PERSIST-VIEW: %c stands with %llu of term %u; on disk: %llu of %u",
 			 rig_letter(n->node), LL(m->index), m->log_term, LL(durable),
 			 n->mirror.log[durable].term);
@@ -219,6 +221,10 @@ static void watch_ack(struct rig *rig, struct rig_node *n, const struct raft_mes
 			rig_fail(rig, "R-COMMIT-TERM: %c says that %llu of term %u is committed",
 				 rig_letter(n->node), LL(m->index), m->log_term);
 		return;
+	}
+	if (m->flags & RAFT_SEAL) {
+		promise(rig, n, m->term, "a seal");
+		n->seal_acked = m->term;
 	}
 	if (m->type == RAFT_APPEND_ACK)
 		promise(rig, n, m->term, "APPEND_ACK");
@@ -485,14 +491,18 @@ static uint8_t holders(const struct rig *rig, const struct rig_node *n, uint64_t
 
 /*
  * watch_older: the last entry that a leader commits is of its own term; or, before it could begin,
- * on the disks of every voter: of the conf at what it knew to be committed, and of each one behind
- * that in its log. A disk that is new since may be missing, where nobody counts it any more.
+ * sealed by a quorum or on the disks of every voter: of the conf at what it knew to be committed,
+ * and of each one behind that in its log. A disk that is new since may be missing, where nobody
+ * counts it any more.
  */
 static void watch_older(struct rig *rig, const struct rig_node *n, uint64_t index)
 {
 	const struct rig_mirror *m = &n->mirror;
 	uint8_t have = holders(rig, n, index), lack = 0, wiped = 0;
+	uint8_t sealed = (uint8_t)((m->sealed_term == raft_term(n->raft)) << n->node);
 
+	for (uint8_t i = 0; i < rig->nodes; i++)
+		sealed |= (uint8_t)((rig->node[i].seal_acked >= raft_term(n->raft)) << i);
 	for (uint8_t i = 0; i < rig->nodes; i++)
 		wiped |= (uint8_t)((rig->node[i].wipes != 0) << i);
 	for (uint64_t i = max_u64(n->commit, m->base); i <= m->last; i++) {
@@ -500,7 +510,7 @@ static void watch_older(struct rig *rig, const struct rig_node *n, uint64_t inde
 
 		lack |= voters & (uint8_t)~have & (i < rig->commit_max ? (uint8_t)~wiped : 0xff);
 	}
-	if (lack != 0 || begun(n))
+	if ((lack != 0 && !raft_conf_quorum(raft_conf(n->raft), sealed)) || begun(n))
 		rig_fail(rig, "R-COMMIT-TERM: %c commits %llu of term %u in term %u; lacked by %x",
 			 rig_letter(n->node), LL(index), m->log[index].term, raft_term(n->raft),
 			 lack);

@@ -329,6 +329,7 @@ bool rig_deliver(void)
 		if (!rig.node[p.to].up || !rig.node[p.from].up ||
 		    (rig.cut[p.from] & raft_bit(p.to)))
 			continue;
+		p.message.flags &= (uint8_t)~rig.unknown_flags;
 		rig_message(p.to, p.from, &p.message);
 		return true;
 	}

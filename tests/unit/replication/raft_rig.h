@@ -56,6 +56,7 @@ struct rig {
 	uint32_t packets_count;
 	uint32_t chosen[RIG_INDEX_MAX]; /* index: term of the entry applied there; 0: none yet */
 	struct raft_conf founding;
+	uint8_t unknown_flags; /* receivers ignore these message flags, as an older release does */
 };
 
 extern struct rig rig;

@@ -112,6 +112,7 @@ static void confs_in_between_count(void **state)
 
 	(void)state;
 	rig_start(4, &three);
+	rig.unknown_flags = RAFT_SEAL;
 	rig_pass(4 * ELECTION);
 	rig_lead(0);
 	while (raft_last(core(0)) < 54)
@@ -151,19 +152,21 @@ static void confs_in_between_count(void **state)
 	assert_int_equal(raft_commit(core(3)), 65);
 }
 
-/* So the word of a voter that was removed may be needed: it is asked, however long ago that was. */
-static void who_left_is_asked(void **state)
+/* A restart forgets that a voter was removed, and then the log fills up. */
+static void remove_voter_and_fill(bool removed_is_down)
 {
 	struct raft_conf pair = { .voters = 0x03 }, learns = { .voters = 0x03, .learners = 0x08 };
 
-	(void)state;
 	rig_start(3, &three);
+	rig.unknown_flags = removed_is_down ? 0 : RAFT_SEAL;
 	rig_pass(4 * ELECTION);
 	rig_lead(0);
 	rig_settle();
 	rig_configure(0, pair), rig_run(3 * HEARTBEAT);
 	rig_configure(0, learns), rig_run(3 * HEARTBEAT);
 	assert_int_equal(raft_conf(core(0))->learners, 0x08);
+	if (removed_is_down)
+		rig_crash(2);
 	for (uint8_t i = 0; i < 2; i++) {
 		rig_crash(i);
 		rig_restart(i);
@@ -181,6 +184,54 @@ static void who_left_is_asked(void **state)
 	assert_true(raft_ready(core(rig_leader())));
 }
 
+/* Without seals the removed voter is needed, so it is asked however long ago it left. */
+static void who_left_is_asked(void **state)
+{
+	(void)state;
+	remove_voter_and_fill(false);
+}
+
+static void full_log_needs_no_removed_voter(void **state)
+{
+	(void)state;
+	remove_voter_and_fill(true);
+}
+
+/* Figure 8 with a full log: node 2 has a later term, but lacks what a sealed quorum committed. */
+static void seal_outranks_a_later_entry(void **state)
+{
+	(void)state;
+	rig_start(3, &three);
+	rig_pass(4 * ELECTION);
+	rig_lead(0);
+	while (raft_last(core(0)) < 60)
+		rig_propose(0, "all"), rig_settle();
+	rig_isolate(0);
+	while (rig_propose(0, "alone") != 0)
+		rig_settle();
+	rig_crash(0);
+	rig_heal();
+	rig_pass(4 * ELECTION);
+	leads_unheard(2);
+	assert_int_equal(raft_last(core(2)), 61);
+	rig_crash(2);
+	rig_restart(0);
+	rig_pass(4 * ELECTION);
+	leads_unheard(0);
+	rig_run(2 * ELECTION);
+	assert_int_equal(raft_commit(core(0)), 65);
+
+	rig_crash(0);
+	rig_crash(1);
+	rig_restart(1);
+	rig_restart(2);
+	leads_unheard(2);
+	assert_int_not_equal(raft_role(core(2)), RAFT_LEADER);
+	rig_run(20 * ELECTION);
+	assert_int_equal(rig_leader(), 1);
+	assert_int_equal(raft_match(core(1), 2), 65);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -188,6 +239,8 @@ int main(void)
 		cmocka_unit_test_teardown(full_log_is_settled, done),
 		cmocka_unit_test_teardown(confs_in_between_count, done),
 		cmocka_unit_test_teardown(who_left_is_asked, done),
+		cmocka_unit_test_teardown(full_log_needs_no_removed_voter, done),
+		cmocka_unit_test_teardown(seal_outranks_a_later_entry, done),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

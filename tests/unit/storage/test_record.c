@@ -255,6 +255,7 @@ static struct raft_record raft_sample(enum raft_record_kind kind, uint16_t bytes
 	memset(data, 'd', sizeof(data));
 	if (kind == RAFT_RECORD_HARD) {
 		r.term = 9;
+		r.sealed_term = bytes % 10u;
 		r.vote = bytes % 2 ? RAFT_NODE_NONE : 3;
 		return r;
 	}
@@ -287,6 +288,7 @@ static void raft_round_trip(void **state)
 		expect_same(&got, &r);
 		assert_true(record_is_raft(&got));
 		record_to_raft(&got, &back);
+		assert_int_equal(back.sealed_term, in.sealed_term);
 		assert_int_equal(back.kind, in.kind);
 		assert_int_equal(back.term, in.term);
 		assert_int_equal(back.vote, in.vote);
@@ -320,7 +322,7 @@ static void raft_fields(void **state)
 		{ RAFT_RECORD_ENTRY, 32, 1, RECORD_BAD_FIELD },
 		{ RAFT_RECORD_ENTRY, 47, 1, RECORD_BAD_FIELD },
 		{ RAFT_RECORD_HARD, 6, 1, RECORD_BAD_LENGTH },
-		{ RAFT_RECORD_HARD, 8, 1, RECORD_BAD_FIELD },
+		{ RAFT_RECORD_HARD, 8, 10, RECORD_BAD_FIELD },
 		{ RAFT_RECORD_HARD, 28, NODES_MAX, RECORD_BAD_FIELD },
 		{ RAFT_RECORD_SNAPSHOT, 28, 1, RECORD_BAD_FIELD },
 	};
