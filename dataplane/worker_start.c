@@ -26,6 +26,7 @@ static struct replica_config replica_config_of(const struct worker_config *c,
 		founders |= (uint8_t)((first->node[n].want != WANT_NONE) << n);
 		witnesses |= (uint8_t)((first->node[n].want == WANT_WITNESS) << n);
 	}
+	raft.restart_wait_ns = c->membership.recover_ns;
 	raft.forgot = c->membership.forgot;
 	return (struct replica_config) {
 		.cluster = sb->cluster,

@@ -16,7 +16,8 @@ replication_other_sources = files('core/fetch_stream.c', 'core/pieces.c', 'core/
   'core/session_copy.c', 'core/session_gaps.c', 'core/squeeze.c',
   'core/clocks.c', 'core/deadlines.c', 'hermes/donor.c', 'hermes/generation.c', 'hermes/join.c',
   'hermes/reconcile.c', 'hermes/recover.c')
-raft_sources = files('raft/append.c', 'raft/conf.c', 'raft/early.c', 'raft/old_copy.c', 'raft/election.c', 'raft/log.c',
+raft_sources = files('raft/append.c', 'raft/cold_start.c', 'raft/conf.c',
+  'raft/early.c', 'raft/old_copy.c', 'raft/election.c', 'raft/log.c',
   'raft/raft.c', 'raft/read.c', 'raft/seal.c', 'raft/snapshot.c')
 membership_sources = files('membership/command.c', 'membership/copies.c', 'membership/usage.c', 'membership/lease.c',
   'membership/identity.c', 'membership/stall.c', 'membership/log.c', 'membership/membership.c', 'membership/address.c',

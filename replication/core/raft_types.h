@@ -93,6 +93,8 @@ enum raft_type {
  * (raft/seal.c). HEARTBEAT_ACK: the sender has done so in this term.
  */
 #define RAFT_SEAL 0x20u
+/* PRE_VOTE_ACK: the voter has known no leader since it started (raft/cold_start.c). */
+#define RAFT_COLD 0x40u
 
 struct raft_message {
 	uint8_t type; /* enum raft_type, or the user's */
@@ -111,8 +113,10 @@ struct raft_message {
 struct raft_config {
 	uint64_t seed; /* of election timeouts */
 	uint64_t heartbeat_ns;
-	uint64_t election_ns;  /* a follower stands after 1..2 of these without a leader */
-	uint64_t disk_ns;      /* a leader whose own write takes longer gives up */
+	uint64_t election_ns; /* a follower stands after 1..2 of these without a leader */
+	uint64_t disk_ns;     /* a leader whose own write takes longer gives up */
+	/* How long the first election after a full restart waits for all voters; may be 0. */
+	uint64_t restart_wait_ns;
 	uint32_t incarnation;  /* of this node: read ids are unique by it */
 	uint32_t entries_max;  /* kept in memory; a power of two */
 	uint32_t bytes_max;    /* of their data; >= (open_max + 3) RAFT_ENTRY_BYTES_MAX */

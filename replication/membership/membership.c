@@ -524,6 +524,7 @@ static struct raft_config raft_config_of(const struct membership_config *c)
 		.heartbeat_ns = c->heartbeat_ns,
 		.election_ns = c->election_ns,
 		.disk_ns = 4u * c->election_ns,
+		.restart_wait_ns = c->recover_ns,
 		.incarnation = c->incarnation,
 		.entries_max = MEMBERSHIP_ENTRIES_MAX,
 		.bytes_max = MEMBERSHIP_ENTRIES_MAX * MEMBERSHIP_STATE_BYTES,

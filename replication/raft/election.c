@@ -114,6 +114,7 @@ bool raft_election_heard_leader(struct raft *r, uint8_t from, uint64_t round)
 	if (r->leader == RAFT_NODE_NONE) {
 		raft_append_follow(r);
 		r->leader = from;
+		r->cold = false;
 		r->leader_down = false;
 	}
 	if (alive) {
@@ -329,6 +330,7 @@ static void raft_election_lead(struct raft *r)
 {
 	raft_election_move(r, RAFT_LEADER);
 	r->leader = r->config.node;
+	r->cold = false;
 	r->leader_down = false;
 	r->counters.leaderships++;
 	raft_append_lead(r);
@@ -338,7 +340,8 @@ static void raft_election_lead(struct raft *r)
 
 void raft_election_settle(struct raft *r)
 {
-	if (r->role == RAFT_PRE_CANDIDATE && raft_conf_quorum(&r->conf, r->votes))
+	if (r->role == RAFT_PRE_CANDIDATE && raft_conf_quorum(&r->conf, r->votes) &&
+	    !raft_cold_start_waits(r))
 		raft_election_campaign(r, false, 0);
 	if (r->role == RAFT_CANDIDATE && raft_hard_durable(r)) {
 		r->votes |= raft_bit(r->config.node);
@@ -358,6 +361,7 @@ static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actio
 
 		m = raft_send(r, a, raft_bit(node), RAFT_PRE_VOTE_ACK);
 		m->flags = (uint8_t)(yes ? 0 : RAFT_REJECT);
+		m->flags |= r->cold ? RAFT_COLD : 0;
 		if (yes)
 			m->term = p->pre_vote_term;
 		p->pre_vote = RAFT_OWED_NOTHING;

@@ -187,6 +187,7 @@ void raft_start(struct raft *r, uint64_t now_ns)
 		r->partly = r->restated = false;
 	must(!r->floating && !r->partly); /* a log without its beginning */
 	r->started = true;
+	r->cold = r->config.restart_wait_ns != 0 && r->term > 1; /* term 1 is the bootstrap */
 	r->now_ns = now_ns;
 	r->matched = r->commit;
 	raft_log_durable(r);
@@ -390,6 +391,8 @@ static void raft_on_message(struct raft *r, uint8_t from, const struct raft_mess
 	r->peers[from].heard_ns = r->now_ns;
 	if (r->failed || m->type == 0 || m->type > RAFT_READ_ACK)
 		return;
+	if (m->type == RAFT_PRE_VOTE_ACK && r->cold)
+		raft_cold_start_on_pre_vote_ack(r, m);
 	if (m->type == RAFT_PRE_VOTE) {
 		raft_election_on_pre_vote(r, from, m);
 	} else if (m->type == RAFT_VOTE) {

@@ -163,6 +163,11 @@ struct raft {
 	uint8_t resign_to;    /* node that shall stand at once: this one cannot lead on */
 	uint64_t resign_id;
 
+	/* cold_start.c */
+	bool cold;		/* it has known no leader since it started */
+	bool cold_outranked;	/* a voter has rejected its log */
+	uint64_t cold_until_ns; /* end of the wait for all voters; 0: not started */
+
 	/* Follower: owed to the leader. */
 	bool ack_due, ack_now, reject_due, beat_ack_due;
 	uint64_t acked; /* last acknowledged to this leader */
@@ -336,6 +341,10 @@ void raft_election_settle(struct raft *r);
 bool raft_election_asking(const struct raft *r);
 bool raft_election_pump(struct raft *r, struct raft_actions *a);
 bool raft_election_pump_resign(struct raft *r, struct raft_actions *a);
+
+/* cold_start.c. raft_cold_start_waits() is for a pre-candidate that has a quorum. */
+void raft_cold_start_on_pre_vote_ack(struct raft *r, const struct raft_message *m);
+bool raft_cold_start_waits(struct raft *r);
 
 /* append.c */
 void raft_append_lead(struct raft *r);

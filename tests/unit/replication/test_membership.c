@@ -832,6 +832,7 @@ static void test_two_joints(void **state)
 		for (uint8_t n = 0; n < 5; n++)
 			if (n != leader && (voters >> n & 1))
 				rig_kill(r, n);
+		r->config.recover_ns = 1; /* the election does not wait for the paused voter */
 		rig_pause(r, leader, 400 * RIG_MS);
 		rig_run(r, (1 + round) * RIG_MS); /* what it has sent is lost */
 		for (uint8_t n = 0; n < 5; n++)

@@ -372,9 +372,63 @@ static void reads_on_without_a_beginning(void **state)
 	free(r);
 }
 
+#define RESTART_WAIT (20 * ELECTION)
+
+/*
+ * Node 2 lags, the power fails, and node 1 loses its last writes unnoticed. With five nodes, 3 lags
+ * too and 4 stays down. Node 0 alone has the entry, and starts last.
+ */
+static void cold_start_waits_for_the_best_log(void **state)
+{
+	(void)state;
+	for (uint8_t nodes = 3; nodes <= 5; nodes += 2) {
+		uint32_t records = start((uint8_t)((1u << nodes) - 1));
+		uint64_t index;
+
+		rig_cut(0, 2);
+		rig_cut(0, 3);
+		index = rig_propose(0, "acknowledged");
+		rig_run(HEARTBEAT);
+		assert_int_equal(raft_commit(core(0)), index);
+		for (uint8_t n = 0; n < nodes; n++) {
+			rig_crash(n);
+			rig.node[n].config.restart_wait_ns = RESTART_WAIT;
+		}
+		rig.node[1].records_count = records;
+		rig_heal();
+		for (uint8_t n = 1; n < nodes && n < 4; n++)
+			rig_restart(n);
+		rig_run(RESTART_WAIT / 2);
+		assert_int_equal(rig_leader(), RAFT_NODE_NONE);
+		rig_restart(0);
+		rig_run(4 * ELECTION + (nodes == 5 ? RESTART_WAIT : 0));
+		assert_int_equal(rig_leader(), 0);
+		assert_true(raft_commit(core(1)) > index);
+		rig_end();
+	}
+}
+
+static void single_restart_does_not_wait(void **state)
+{
+	(void)state;
+	start(7);
+	rig_crash(2);
+	rig_isolate(0);
+	rig_propose(0, "only here");
+	rig_settle();
+	rig_crash(0);
+	rig_heal();
+	rig.node[0].config.restart_wait_ns = RESTART_WAIT;
+	rig_restart(0);
+	rig_run(4 * ELECTION);
+	assert_int_equal(rig_leader(), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(cold_start_waits_for_the_best_log),
+		cmocka_unit_test_teardown(single_restart_does_not_wait, done),
 		cmocka_unit_test_teardown(elects_nobody_who_lacks_it, done),
 		cmocka_unit_test_teardown(follows_no_deposed_leader, done),
 		cmocka_unit_test_teardown(is_told_by_the_next_leader, done),
