@@ -56,8 +56,9 @@ struct raft_entry {
  * does not name are zero. `entry` of APPEND: at index + 1, absent (kind NOOP, index 0) in a probe.
  */
 enum raft_type {
-	RAFT_PRE_VOTE = 1,	/* term: the one it would stand in; index, log_term: durable last */
-	RAFT_PRE_VOTE_ACK = 2,	/* term: as asked when granted, else own; flag REJECT */
+	RAFT_PRE_VOTE = 1,	/* term: the one it would stand in; index, log_term: durable last;
+				 * id: the incarnation of an old copy, else 0 */
+	RAFT_PRE_VOTE_ACK = 2,	/* term: as asked when granted, else own; flag REJECT; id: echoed */
 	RAFT_VOTE = 3,		/* RequestVote; index, log_term; TRANSFER: leader asked for it, in
 				 * round id */
 	RAFT_VOTE_ACK = 4,	/* flag REJECT */

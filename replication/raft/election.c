@@ -151,7 +151,7 @@ static bool raft_election_can_stand(const struct raft *r)
 		return false;
 	if (!raft_election_may(r) || r->stripped != 0 || r->term >= RAFT_TERM_MAX)
 		return false;
-	if (r->is_void || r->lacks_vote)
+	if (r->is_void || (r->lacks_vote && !raft_old_copy_votes_expired(r)))
 		return false;
 	/* A snapshot that is not in place yet: what this node has is hard to say. */
 	if (r->restoring != 0 || r->durable < r->base)
@@ -243,6 +243,7 @@ void raft_election_on_pre_vote(struct raft *r, uint8_t from, const struct raft_m
 	r->asked_by |= raft_bit(from);
 	p->pre_vote = yes ? RAFT_OWED_YES : RAFT_OWED_NO;
 	p->pre_vote_term = m->term;
+	p->pre_vote_id = (uint32_t)m->id;
 	if (yes && r->leader_down)
 		raft_election_yield(r, from);
 }
@@ -307,6 +308,9 @@ void raft_election_on_vote_ack(struct raft *r, uint8_t from, const struct raft_m
 	if (m->type == RAFT_PRE_VOTE_ACK) {
 		bool mine = r->role == RAFT_PRE_CANDIDATE && m->term == r->term + 1;
 
+		/* An old copy may have led this very term: responses from that time must not count.
+		 */
+		mine &= !r->lacks_vote || m->id == r->config.incarnation;
 		if (mine)
 			r->votes |= raft_bit(from);
 	} else if (r->role == RAFT_CANDIDATE && m->term == r->term) {
@@ -317,7 +321,7 @@ void raft_election_on_vote_ack(struct raft *r, uint8_t from, const struct raft_m
 /* TimeoutNow (3.10). */
 void raft_election_on_timeout_now(struct raft *r, uint8_t from, const struct raft_message *m)
 {
-	if (r->role != RAFT_FOLLOWER || r->leader != from || m->term != r->term)
+	if (r->role != RAFT_FOLLOWER || r->leader != from || m->term != r->term || r->lacks_vote)
 		return;
 	/* A late one: the leader has gone on since, and counts on our promise again. */
 	if (m->id < r->beat_round || !raft_election_can_stand(r))
@@ -330,7 +334,7 @@ static void raft_election_lead(struct raft *r)
 {
 	raft_election_move(r, RAFT_LEADER);
 	r->leader = r->config.node;
-	r->cold = false;
+	r->cold = r->lacks_vote = false;
 	r->leader_down = false;
 	r->counters.leaderships++;
 	raft_append_lead(r);
@@ -338,14 +342,18 @@ static void raft_election_lead(struct raft *r)
 	raft_read_lead(r);
 }
 
+static bool raft_election_won(const struct raft *r)
+{
+	return r->lacks_vote ? raft_old_copy_is_elected(r) : raft_conf_quorum(&r->conf, r->votes);
+}
+
 void raft_election_settle(struct raft *r)
 {
-	if (r->role == RAFT_PRE_CANDIDATE && raft_conf_quorum(&r->conf, r->votes) &&
-	    !raft_cold_start_waits(r))
+	if (r->role == RAFT_PRE_CANDIDATE && raft_election_won(r) && !raft_cold_start_waits(r))
 		raft_election_campaign(r, false, 0);
 	if (r->role == RAFT_CANDIDATE && raft_hard_durable(r)) {
 		r->votes |= raft_bit(r->config.node);
-		if (raft_conf_quorum(&r->conf, r->votes))
+		if (raft_election_won(r))
 			raft_election_lead(r);
 	}
 }
@@ -362,6 +370,7 @@ static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actio
 		m = raft_send(r, a, raft_bit(node), RAFT_PRE_VOTE_ACK);
 		m->flags = (uint8_t)(yes ? 0 : RAFT_REJECT);
 		m->flags |= r->cold ? RAFT_COLD : 0;
+		m->id = p->pre_vote_id;
 		if (yes)
 			m->term = p->pre_vote_term;
 		p->pre_vote = RAFT_OWED_NOTHING;
@@ -387,6 +396,8 @@ static void raft_election_ask(struct raft *r, struct raft_actions *a)
 	m = raft_send(r, a, to, pre ? RAFT_PRE_VOTE : RAFT_VOTE);
 	if (pre)
 		m->term = r->term + 1;
+	if (pre && r->lacks_vote)
+		m->id = r->config.incarnation;
 	m->index = index; /* what is durable, nothing else */
 	m->log_term = raft_log_term(r, index);
 	if (r->sealed_term > m->log_term) {

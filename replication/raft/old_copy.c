@@ -9,7 +9,7 @@
  *
  * That quorum shares a node with every one that this node may have been part of, and was with that
  * leader after this node came back: its log has all that was committed before. Until then this node
- * acknowledges nothing, and until it is trusted it neither votes nor stands. It asks READ like any
+ * acknowledges nothing, and until it is trusted it does not vote. It asks READ like any
  * follower that wants to read (6.4), and says what for: a leader that has no room for an entry of
  * its own term, and waits for this very node to make some, cannot answer reads. Its last entry will
  * do: whatever was committed is not behind that. Leaders of earlier releases answer as to any read.
@@ -22,6 +22,10 @@
  * A candidate that all other voters have voted for has its vote, too (RAFT_OLD_COPY), and a leader
  * that all of them follow answers its read: whoever decided something together with this node is
  * among them. Else three voters that were two a moment ago would wait for it for ever.
+ *
+ * The node may still have the best log, for example if it had earned its vote before another
+ * restart. It may therefore stand, but its own vote does not count. Winning proves that its log is
+ * complete.
  */
 #include "replication/raft/raft_priv.h"
 
@@ -62,7 +66,7 @@ static bool is_last(const struct raft *r, uint8_t to, enum raft_type type)
 
 uint8_t raft_old_copy_flag(const struct raft *r, uint8_t to, enum raft_type type)
 {
-	if (!raft_old_copy_leads((uint8_t)type))
+	if (!raft_old_copy_leads((uint8_t)type) || r->lacks_vote)
 		return 0;
 	return (uint8_t)((is_pair(r, to) ? RAFT_PAIR : 0) |
 			 (is_last(r, to, type) ? RAFT_OLD_COPY : 0));
@@ -81,6 +85,19 @@ void raft_old_copy_hear(struct raft *r, uint8_t from, const struct raft_message 
 bool raft_old_copy_has_no_vote(const struct raft *r, uint8_t to, const struct raft_message *m)
 {
 	return r->lacks_vote && r->regain_pair != to && !(m->flags & RAFT_OLD_COPY);
+}
+
+bool raft_old_copy_is_elected(const struct raft *r)
+{
+	uint8_t self = raft_bit(r->config.node);
+
+	return raft_conf_quorum(&r->conf, r->votes & (uint8_t)~self) ||
+	       ((raft_voters(r) & ~(r->votes | self)) == 0 && never_alone(r, self));
+}
+
+bool raft_old_copy_votes_expired(const struct raft *r)
+{
+	return r->now_ns >= r->silent_ns + r->config.election_ns + r->config.heartbeat_ns;
 }
 
 bool raft_lacks_vote(const struct raft *r)
@@ -153,9 +170,7 @@ void raft_old_copy_pump(struct raft *r, struct raft_actions *a)
  */
 static bool may_ask(const struct raft *r)
 {
-	uint64_t candidate_ns = r->config.election_ns + r->config.heartbeat_ns;
-
-	return r->now_ns >= r->silent_ns + candidate_ns && r->regain_term != r->term &&
+	return raft_old_copy_votes_expired(r) && r->regain_term != r->term &&
 	       r->read_head >= r->regain_asked;
 }
 

@@ -67,6 +67,7 @@ struct raft_peer {
 	enum raft_progress state;
 	enum raft_owed pre_vote, vote; /* answers it waits for */
 	uint32_t pre_vote_term;
+	uint32_t pre_vote_id;  /* echoed in the response */
 	uint32_t promise_us;   /* what it said last; 0: nothing yet */
 	uint64_t regain_id;    /* its question (old_copy.c), answered when a quorum has answered */
 	uint64_t regain_round; /* this round; 0: it has not asked */
@@ -412,6 +413,10 @@ static inline bool raft_old_copy_silent(const struct raft *r)
 }
 
 bool raft_old_copy_has_no_vote(const struct raft *r, uint8_t to, const struct raft_message *m);
+/* Whether the votes of the other nodes elect this one. */
+bool raft_old_copy_is_elected(const struct raft *r);
+/* Whether every election in which this node may have voted before it started is over. */
+bool raft_old_copy_votes_expired(const struct raft *r);
 void raft_old_copy_hear(struct raft *r, uint8_t from, const struct raft_message *m);
 uint8_t raft_old_copy_flag(const struct raft *r, uint8_t to, enum raft_type type);
 void raft_old_copy_told(struct raft *r, uint64_t index);

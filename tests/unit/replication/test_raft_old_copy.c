@@ -372,6 +372,35 @@ static void reads_on_without_a_beginning(void **state)
 	free(r);
 }
 
+/* It restarts while still marked as an old copy, and no other data node has its last entry. */
+static void old_copy_with_the_best_log_is_elected(void **state)
+{
+	static const struct raft_conf confs[] = { { .voters = 7, .witnesses = 4 },
+						  { .voters = 3 } };
+
+	(void)state;
+	for (uint32_t i = 0; i < ARRAY_LEN(confs); i++) {
+		uint64_t index;
+
+		rig_start(raft_bits(confs[i].voters), &confs[i]);
+		rig_pass(4 * ELECTION);
+		rig_lead(1);
+		rig_run(HEARTBEAT);
+		rig_crash(0);
+		index = rig_propose(1, "newest");
+		rig_run(2 * ELECTION);
+		put_back(rig.node[1].records_count);
+		rig_run(10 * ELECTION);
+		assert_int_equal(rig_leader(), RAFT_NODE_NONE);
+		rig_restart(0);
+		rig_run(10 * ELECTION);
+		assert_int_equal(rig_leader(), 1);
+		assert_false(raft_lacks_vote(core(1)));
+		assert_true(raft_commit(core(0)) > index);
+		rig_end();
+	}
+}
+
 #define RESTART_WAIT (20 * ELECTION)
 
 /*
@@ -427,6 +456,7 @@ static void single_restart_does_not_wait(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(old_copy_with_the_best_log_is_elected),
 		cmocka_unit_test(cold_start_waits_for_the_best_log),
 		cmocka_unit_test_teardown(single_restart_does_not_wait, done),
 		cmocka_unit_test_teardown(elects_nobody_who_lacks_it, done),
