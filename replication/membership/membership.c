@@ -533,6 +533,7 @@ static struct raft_config raft_config_of(const struct membership_config *c)
 		.reads_max = 4,
 		.drift_ppm = c->drift_ppm,
 		.node = c->node,
+		.relays = true,
 		.forgot = c->forgot,
 	};
 }

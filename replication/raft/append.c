@@ -356,6 +356,8 @@ static bool raft_append_begins(const struct raft *r)
 
 void raft_append_settle(struct raft *r, struct raft_actions *a)
 {
+	if (r->relay_ns != 0)
+		return;
 	if (raft_append_begins(r)) {
 		raft_log_add(r, RAFT_ENTRY_NOOP, NULL, 0, a);
 		r->noop_index = r->last;
@@ -518,7 +520,8 @@ static bool raft_append_pipeline(struct raft *r, uint8_t nodes, struct raft_acti
  */
 static bool raft_append_no_snapshot(const struct raft *r, uint8_t node)
 {
-	return r->base < r->peers[node].since || (r->leaving & raft_bit(node));
+	return r->base < r->peers[node].since || (r->leaving & raft_bit(node)) ||
+	       r->relay_above != 0;
 }
 
 bool raft_append_pump_leader(struct raft *r, struct raft_actions *a)
@@ -529,6 +532,10 @@ bool raft_append_pump_leader(struct raft *r, struct raft_actions *a)
 		uint8_t i = (uint8_t)__builtin_ctz(left);
 		struct raft_peer *p = &r->peers[i];
 
+		if (p->next <= r->relay_above) {
+			p->retry_ns = UINT64_MAX;
+			continue;
+		}
 		if (p->next <= max_u64(r->base, p->since) && p->state != RAFT_SNAPSHOTS)
 			raft_append_move(r, p, RAFT_SNAPSHOTS);
 		if (p->state == RAFT_REPLICATE)

@@ -63,7 +63,7 @@ static void raft_election_follow(struct raft *r)
 		r->counters.step_downs++;
 		r->ready = r->settled = r->noop_due = r->round_wanted = false;
 		r->beat_due = r->notice_due = r->leaving = r->regaining = r->sealed_peers = 0;
-		r->lease_end_ns = 0;
+		r->lease_end_ns = r->relay_ns = r->relay_above = 0;
 		r->transfer_to = RAFT_NODE_NONE;
 		r->transfer_sent = r->transfer_due = false;
 		r->matched = r->commit;
@@ -115,6 +115,7 @@ bool raft_election_heard_leader(struct raft *r, uint8_t from, uint64_t round)
 		raft_append_follow(r);
 		r->leader = from;
 		r->cold = false;
+		r->relay_ns = 0;
 		r->leader_down = false;
 	}
 	if (alive) {
@@ -146,10 +147,10 @@ static bool raft_election_may(const struct raft *r)
 
 static bool raft_election_can_stand(const struct raft *r)
 {
-
-	if (r->failed || r->config.passive || r->now_ns < r->silent_ns)
+	if (r->failed || r->term >= RAFT_TERM_MAX || r->now_ns < r->silent_ns)
 		return false;
-	if (!raft_election_may(r) || r->stripped != 0 || r->term >= RAFT_TERM_MAX)
+	if ((r->config.passive || !raft_election_may(r) || r->stripped != 0) &&
+	    !raft_relay_is_due(r))
 		return false;
 	if (r->is_void || (r->lacks_vote && !raft_old_copy_votes_expired(r)))
 		return false;
@@ -238,6 +239,8 @@ void raft_election_on_pre_vote(struct raft *r, uint8_t from, const struct raft_m
 	struct raft_peer *p = &r->peers[from];
 	bool yes = m->term > r->term && !raft_election_promised(r) && raft_election_current(r, m);
 
+	if (!raft_election_current(r, m))
+		raft_relay_on_shorter_log(r, m);
 	if (raft_election_may_not_vote(r, from, m))
 		return;
 	r->asked_by |= raft_bit(from);
@@ -340,6 +343,8 @@ static void raft_election_lead(struct raft *r)
 	raft_append_lead(r);
 	raft_conf_lead(r);
 	raft_read_lead(r);
+	if (r->relay_ns != 0)
+		raft_relay_lead(r);
 }
 
 static bool raft_election_won(const struct raft *r)

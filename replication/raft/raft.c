@@ -551,6 +551,8 @@ static void raft_settle(struct raft *r, struct raft_actions *a)
 {
 	if (raft_election_stands(r))
 		raft_election_settle(r);
+	if (r->relay_ns != 0 && r->role == RAFT_LEADER)
+		raft_relay_settle(r);
 	if (r->role == RAFT_LEADER) {
 		raft_append_settle(r, a);
 		raft_conf_settle(r, a);

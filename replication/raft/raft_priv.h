@@ -169,6 +169,10 @@ struct raft {
 	bool cold_outranked;	/* a voter has rejected its log */
 	uint64_t cold_until_ns; /* end of the wait for all voters; 0: not started */
 
+	/* relay.c; both are 0 except at a witness */
+	uint64_t relay_ns;    /* when it may stand; as leader, when it resigns */
+	uint64_t relay_above; /* as leader it can send only entries above this index */
+
 	/* Follower: owed to the leader. */
 	bool ack_due, ack_now, reject_due, beat_ack_due;
 	uint64_t acked; /* last acknowledged to this leader */
@@ -346,6 +350,12 @@ bool raft_election_pump_resign(struct raft *r, struct raft_actions *a);
 /* cold_start.c. raft_cold_start_waits() is for a pre-candidate that has a quorum. */
 void raft_cold_start_on_pre_vote_ack(struct raft *r, const struct raft_message *m);
 bool raft_cold_start_waits(struct raft *r);
+
+/* relay.c */
+void raft_relay_on_shorter_log(struct raft *r, const struct raft_message *pre_vote);
+bool raft_relay_is_due(const struct raft *r);
+void raft_relay_lead(struct raft *r);
+void raft_relay_settle(struct raft *r);
 
 /* append.c */
 void raft_append_lead(struct raft *r);

@@ -23,6 +23,7 @@ static struct raft_config raft_config_of(const struct replica_config *c)
 	rc.inflight_max = rc.entries_max / 8;
 	rc.reads_max = 64;
 	rc.strip = true;
+	rc.relays = true;
 	rc.passive = c->witness;
 	return rc;
 }

@@ -483,7 +483,7 @@ void shard_request_on_forward(struct replica *r, const struct event *ev, struct 
 	uint8_t space;
 	bool old, deletes;
 
-	if (!raft_shard_leads(rs) || rs->is_void || read_only(r) ||
+	if (!raft_shard_leads(rs) || rs->is_void || r->config.witness || read_only(r) ||
 	    !shard_apply_decode(m->payload, m->payload_bytes, &c))
 		return;
 	/* What cannot reach this node's followers would hold up all that comes after it. */

@@ -235,7 +235,7 @@ void snapshot_send_on_fetch(struct replica *r, const struct event *ev, struct ac
 	bool sessions = fetch->ts.writer == FETCH_SESSIONS;
 	bool first = sessions && (uint32_t)fetch->id == 0;
 
-	if (rs->is_void || rs->receive.active)
+	if (rs->is_void || rs->receive.active || r->config.witness)
 		return;
 	if (first && !admit(r, ev->header, (uint32_t)(fetch->id >> 32)))
 		return;

@@ -38,9 +38,51 @@ static void who_leaves_has_no_more(void **state)
 	rig_end();
 }
 
+/* Node 1 misses an election and perhaps a write. Node 0 is then lost. Returns the next leader. */
+static uint8_t leader_after_loss(bool strip, bool misses_data)
+{
+	struct raft_conf conf = { .voters = 7, .witnesses = 4 };
+	uint8_t leader;
+
+	rig_start(3, &conf);
+	for (uint8_t n = 0; n < 3; n++) {
+		rig.node[n].config.strip = strip;
+		rig.node[n].config.relays = true;
+		rig_crash(n);
+		rig_restart(n);
+	}
+	rig_pass(4 * ELECTION);
+	rig_lead(1);
+	assert_int_not_equal(rig_propose(1, "on both"), 0);
+	rig_run(ELECTION);
+	rig_crash(1);
+	rig_run(6 * ELECTION);
+	assert_true(raft_ready(rig.node[0].raft));
+	if (misses_data)
+		assert_int_not_equal(rig_propose(0, "on one"), 0);
+	rig_run(ELECTION);
+	rig_crash(0);
+	rig_restart(1);
+	rig_run(12 * ELECTION);
+	leader = rig_leader();
+	assert_int_equal(rig.node[1].raft->stripped, 0);
+	assert_int_equal(raft_ready(rig.node[1].raft), leader == 1);
+	rig_end();
+	return leader;
+}
+
+static void witness_relays_the_entries_that_it_has_in_full(void **state)
+{
+	(void)state;
+	assert_int_equal(leader_after_loss(false, true), 1);
+	assert_int_equal(leader_after_loss(true, false), 1);
+	assert_int_equal(leader_after_loss(true, true), RAFT_NODE_NONE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(witness_relays_the_entries_that_it_has_in_full),
 		cmocka_unit_test(who_leaves_has_no_more),
 	};
 

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A witness passes on entries that no reachable data node has. It must refuse its vote to a shorter
+ * log, so without this the group would have no leader even if the missing entries hold no data.
+ *
+ * A witness that keeps rejecting a candidate whose log it could complete stands for election. As
+ * leader it appends nothing, commits nothing and serves no reads. It replicates its log and resigns
+ * in favour of the first data node that holds all of it.
+ */
+#include "replication/raft/raft_priv.h"
+
+/* Election timeouts that the witness leaves to the data nodes, and for which it leads at most. */
+#define RELAY_ELECTIONS 4u
+
+/* A follower must already hold the log up to this index, because the witness lacks the data. */
+static uint64_t data_index(const struct raft *r)
+{
+	uint64_t index = r->last;
+
+	if (!r->config.strip)
+		return 0;
+	while (index > r->base && raft_log_slot(r, index)->kind != RAFT_ENTRY_DATA)
+		index--;
+	return index;
+}
+
+void raft_relay_on_shorter_log(struct raft *r, const struct raft_message *pre_vote)
+{
+	uint64_t index;
+
+	if (!r->config.relays || r->leader != RAFT_NODE_NONE || r->relay_ns != 0 ||
+	    !(raft_voters(r) & r->conf.witnesses & raft_bit(r->config.node)))
+		return;
+	index = data_index(r);
+	if (index == 0 ||
+	    (pre_vote->index >= index && pre_vote->log_term >= raft_log_term(r, index)))
+		r->relay_ns = r->now_ns + RELAY_ELECTIONS * r->config.election_ns;
+}
+
+bool raft_relay_is_due(const struct raft *r)
+{
+	return r->relay_ns != 0 && r->now_ns >= r->relay_ns;
+}
+
+void raft_relay_lead(struct raft *r)
+{
+	r->relay_ns = r->now_ns + RELAY_ELECTIONS * r->config.election_ns;
+	r->relay_above = data_index(r);
+}
+
+void raft_relay_settle(struct raft *r)
+{
+	uint8_t best = raft_conf_best(r);
+
+	if (raft_relay_is_due(r) || (best != RAFT_NODE_NONE && r->peers[best].match == r->last))
+		raft_election_resign(r);
+}
