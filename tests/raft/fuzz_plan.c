@@ -88,8 +88,7 @@ static void draw_weather(struct fuzz_plan *p, struct rng *r)
 
 /*
  * crowd: a small memory that is full of what leaders began, few updates among it, nothing dropped
- * in time: after a power failure nobody knows of most of it whether it was committed. Who has left
- * keeps its disk: it may have to say so (docs/internals/raft.md, Known holes).
+ * in time: after a power failure nobody knows of most of it whether it was committed.
  */
 static void crowd(struct fuzz_plan *p, struct raft_config *c, struct rng *r)
 {
@@ -97,7 +96,6 @@ static void crowd(struct fuzz_plan *p, struct raft_config *c, struct rng *r)
 	c->open_max = (uint32_t)rng_range(r, 1, c->entries_max / 4);
 	c->bytes_max = c->entries_max * RAFT_ENTRY_BYTES_MAX;
 	p->keep_entries = c->entries_max - 1;
-	p->keep_disks = true;
 	p->load_ns = rng_range(r, 1, 8) * FUZZ_MS;
 	p->read_weight = (uint32_t)rng_range(r, 90, 100);
 	p->compact_weight = 0;
