@@ -373,6 +373,25 @@ def check_links(t, path, text):
             t.error(path, line_of(prose, match.start()), f"no such file: {match.group(1)}")
 
 
+def check_doc_paths(t, path, text):
+    """Every page that a comment, message or script names must exist."""
+    if path == "tests/tidy_cases.py":
+        return
+    # A long C string may be split in the middle of a path.
+    for match in re.finditer(r'\bdocs/(?:[\w/-]|"\s+")+\.(?:md|svg|png)\b', text):
+        page = re.sub(r'["\s]', "", match.group(0))
+        if not os.path.exists(os.path.join(t.root, page)):
+            t.error(path, line_of(text, match.start()), f"no such page: {page}")
+
+
+def check_indexed(t, path):
+    """The manual's table of contents must link to every page."""
+    index = "docs/README.md"
+    if path.startswith("docs/") and path != index and os.path.exists(os.path.join(t.root, index)):
+        if f"]({path.removeprefix('docs/')})" not in read(os.path.join(t.root, index)):
+            t.error(path, 1, f"page is not listed in {index}")
+
+
 def read(path):
     with open(path, encoding="utf-8") as f:
         return f.read()
@@ -397,6 +416,8 @@ def check_file(t, path):
         check_c(t, path, text, lines)
     if suffix == ".md":
         check_links(t, path, text)
+        check_indexed(t, path)
+    check_doc_paths(t, path, text)
 
 
 TEXT = re.compile(r"(\.(c|h|cc|py|sh|md|in|build|toml|job|txt|scd|service|html)|/run|^quickstart"

@@ -72,6 +72,9 @@ CASES = [
     ("docs/x.md", "[a](nowhere.md)\n", "dead link"),
     ("docs/x.md", "# A\n\n[a](#b)\n", "dead anchor"),
     ("docs/x.md", "see `storage/nothing.c`\n", "no such file"),
+    ("storage/x.c", C + "/* See docs/internals/gone.md. */\n", "no such page"),
+    ("mgmt/x.c", body('\tputs("docs/operations/"\n\t     "gone.md");\n'), "no such page"),
+    ("docs/unlisted.md", "# A\n", "not listed"),
     ("docs/x.md", "see deb." + "debian.org\n", "means nothing"),
     ("docs/x.md", "in /wo" + "rk/main\n", "means nothing"),
     ("mgmt/x.sh", "#!/bin/sh\n# SPDX-License-Identifier: Apache-2.0\n", "not executable"),
@@ -105,6 +108,9 @@ def errors_of(check_tree, path, content):
         os.makedirs(os.path.dirname(full))
         with open(full, "w", encoding="utf-8") as f:
             f.write(content)
+        if path.startswith("docs/"):
+            with open(os.path.join(root, "docs/README.md"), "w", encoding="utf-8") as f:
+                f.write("[x](x.md)\n" if path == "docs/x.md" else "# Empty\n")
         return check_tree(root).errors
     finally:
         shutil.rmtree(root)
