@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the log brings back at a start; and another log for it, if there are other workers now. */
+/* Replays the log at startup, and migrates it if its format or the worker count has changed. */
 #include "dataplane/worker_priv.h"
 
 #include <errno.h>
 
-/* tell: the replica, of a record whose fields speak for themselves. */
+/* Passes a record that needs no store lookup to the replica. */
 static struct recover_result tell(struct replica *r, enum recovered_kind kind,
 				  const struct record *record, bool goes_on)
 {
@@ -47,7 +47,7 @@ static int recover_update(struct worker *w, struct replica *r, const struct reco
 	return rc;
 }
 
-/* recover_entries: the log's entries, as far as recovery needs them now. */
+/* Applies the Raft entries that the replica needs before the next record. */
 static void recover_entries(struct worker *w, uint16_t shard, struct recover_result recovery)
 {
 	enum step_next next = recovery.apply ? STEP_APPLY : STEP_DONE;
@@ -67,11 +67,12 @@ static void recover_entries(struct worker *w, uint16_t shard, struct recover_res
 			(void)log_body_recover_entry(&w->log, shard, ev.entry);
 			if (recovery.told)
 				compaction_on_apply(&w->log, shard, ev.entry);
-			else /* all that the key ever was counts, until its value is written */
+			else /* the key's whole history stays live until its value is logged */
 				store_set_segment(w->log.store, ev.entry, wal_first(w->log.wal));
 		}
 		must(w->shards.actions.count == 0);
-		shards_shrink(&w->shards); /* or a start would need more memory than running did */
+		/* Otherwise recovery would need more memory than the running node did. */
+		shards_shrink(&w->shards);
 	}
 }
 
@@ -83,7 +84,7 @@ static void recover_forget(struct worker *w, struct replica *r, const struct rec
 	if (record->flags & ENTRY_TOMBSTONE)
 		recover_entries(w, record->shard, tell(r, RECOVER_FORGET, record, false));
 	e = store_find(w->log.store, hash, record->key, record->key_bytes);
-	/* Of a key that was deleted an older value may have been written again meanwhile. */
+	/* Compaction may have relocated an older value of the deleted key in the meantime. */
 	if (e &&
 	    (op_ts_compare(entry_ts(e), record->ts) == 0 ||
 	     ((record->flags & ENTRY_TOMBSTONE) && op_ts_compare(entry_ts(e), record->ts) < 0)))
@@ -105,7 +106,7 @@ static int recover_raft(struct worker *w, struct replica *r, const struct record
 	return 0;
 }
 
-/* recover_restated: what was written again before the oldest part of the log went. */
+/* Replays one record of a checkpoint. */
 static int recover_restated(struct worker *w, const struct record *record)
 {
 	bool service = record->shard == RECORD_SHARD_VIEW;
@@ -122,7 +123,7 @@ static int recover_restated(struct worker *w, const struct record *record)
 		return 0;
 	}
 	if (record->kind == RECORD_STATE && record->ts.version < wal_first(w->log.wal))
-		return 0; /* a newer one follows */
+		return 0; /* a newer checkpoint follows */
 	if (service) {
 		membership_recover_restated(w->service.membership);
 		return 0;
@@ -136,7 +137,7 @@ static int recover_restated(struct worker *w, const struct record *record)
 	return recovery.malformed ? -EBADMSG : 0;
 }
 
-/* is_elsewhere: the log was several workers', and this record is another one's now. */
+/* After a change of the worker count, returns whether another worker now owns the record. */
 static bool is_elsewhere(const struct worker *w, const struct record *record)
 {
 	if (w->base.config.old_count == 0)
@@ -194,8 +195,8 @@ static int recover_record(struct worker *w, const struct record *record)
 }
 
 /*
- * begin: the first record is here: now the log knows where it begins. It tells of all our shards,
- * or, with old_count, of those that were its worker's.
+ * Called at the first record, when the start of the log is known. The log covers all of this
+ * worker's shards or, with old_count, only those that the log's previous worker owned.
  */
 static void begin(struct worker *w)
 {
@@ -215,7 +216,7 @@ static void begin(struct worker *w)
 		w->log.ring.checkpoint_segment[i] = w->log.ring.below;
 }
 
-/* end: of the log at hand. True: there is no other. */
+/* Finishes the current log. Returns true if it was the last one. */
 static bool end(struct worker *w)
 {
 	struct worker_logs *logs = &w->logs;
@@ -228,7 +229,7 @@ static bool end(struct worker *w)
 	logs->read++;
 	logs->begun = false;
 	log_body_placed(&w->log);
-	if (w->base.config.old_count != 0) /* copies do not go on from one log to the next */
+	if (w->base.config.old_count != 0) /* fragment locations are per log */
 		memset(w->log.copies, 0, sizeof(w->log.copies));
 	return logs->read >= w->base.config.old_count;
 }
@@ -250,7 +251,7 @@ static uint64_t hash_of(const struct worker *w, const struct record *record)
 	return bytes == 0 ? 0 : store_hash(w->log.store, key, bytes);
 }
 
-/* look_ahead: one more record is at hand. A key passes three steps: its place, entry, bytes. */
+/* Advances the prefetch pipeline by one record. Its stages are index, entry and blob. */
 static void look_ahead(struct worker *w)
 {
 	struct worker_ahead *a = &w->ahead;
@@ -287,7 +288,7 @@ int worker_recover(struct worker *w, uint32_t records_max, uint64_t *ret_offset)
 			}
 			compaction_recovered(&w->log);
 			view_service_start(&w->service, w->logs.extent);
-			*w->stats = w->base.count; /* what was recovered; the rest is still zero */
+			*w->stats = w->base.count; /* publish the recovery counters */
 		}
 		if (rc <= 0)
 			return rc;
@@ -338,7 +339,7 @@ int worker_move_log(struct worker *w, struct superblock *sb, struct blockdev *di
 		return rc < 0 ? rc : -EEXIST;
 	memset(&w->log.ring, 0, sizeof(w->log.ring));
 	w->log.ring.below = 1;
-	if (logs->extent != 0 || w->base.count.recovered_records != 0) { /* else it begins as new */
+	if (logs->extent != 0 || w->base.count.recovered_records != 0) { /* else it stays empty */
 		wal_continue(w->log.wal, logs->extent, last, logs->wrote);
 		rc = compaction_migrate(&w->log, last, disk);
 		if (rc == 0)
@@ -351,7 +352,7 @@ int worker_move_log(struct worker *w, struct superblock *sb, struct blockdev *di
 	if (rc == 0)
 		wal_go_on(w->log.wal, sb);
 	w->base.sb = *sb;
-	log_body_init(&w->log); /* the log has another size */
+	log_body_init(&w->log); /* the log size has changed */
 	compaction_recovered(&w->log);
 	return rc;
 }
