@@ -5,8 +5,8 @@
 #include <errno.h>
 
 /* Passes a record that needs no store lookup to the replica. */
-static struct recover_result tell(struct replica *r, enum recovered_kind kind,
-				  const struct record *record, bool goes_on)
+static struct recover_result replay(struct replica *r, enum recovered_kind kind,
+				    const struct record *record, bool goes_on)
 {
 	struct wire_message m = { .ts = record->ts,
 				  .request_id = record->request_id,
@@ -82,7 +82,7 @@ static void recover_forget(struct worker *w, struct replica *r, const struct rec
 	struct entry *e;
 
 	if (record->flags & ENTRY_TOMBSTONE)
-		recover_entries(w, record->shard, tell(r, RECOVER_FORGET, record, false));
+		recover_entries(w, record->shard, replay(r, RECOVER_FORGET, record, false));
 	e = store_find(w->log.store, hash, record->key, record->key_bytes);
 	/* Compaction may have relocated an older value of the deleted key in the meantime. */
 	if (e &&
@@ -90,7 +90,7 @@ static void recover_forget(struct worker *w, struct replica *r, const struct rec
 	     ((record->flags & ENTRY_TOMBSTONE) && op_ts_compare(entry_ts(e), record->ts) < 0)))
 		store_remove(w->log.store, e);
 	if (record->flags & ENTRY_TOMBSTONE)
-		tell(r, RECOVER_NOTE, &(struct record) { .ts = record->ts }, false);
+		replay(r, RECOVER_NOTE, &(struct record) { .ts = record->ts }, false);
 }
 
 static int recover_raft(struct worker *w, struct replica *r, const struct record *record)
@@ -107,7 +107,7 @@ static int recover_raft(struct worker *w, struct replica *r, const struct record
 }
 
 /* Replays one record of a checkpoint. */
-static int recover_restated(struct worker *w, const struct record *record)
+static int recover_checkpoint(struct worker *w, const struct record *record)
 {
 	bool service = record->shard == RECORD_SHARD_VIEW;
 	struct replica *r;
@@ -119,7 +119,7 @@ static int recover_restated(struct worker *w, const struct record *record)
 	if (record->kind == RECORD_STATED) {
 		compaction_recover_stated(&w->log, record);
 		if (!service)
-			tell(w->base.replica[record->shard], RECOVER_STATED, record, false);
+			replay(w->base.replica[record->shard], RECOVER_STATED, record, false);
 		return 0;
 	}
 	if (record->kind == RECORD_STATE && record->ts.version < wal_first(w->log.wal))
@@ -131,14 +131,14 @@ static int recover_restated(struct worker *w, const struct record *record)
 	r = w->base.replica[record->shard];
 	if (record->kind == RECORD_STATE)
 		recovery =
-			tell(r, RECOVER_STATE, record, compaction_recover_state(&w->log, record));
+			replay(r, RECOVER_STATE, record, compaction_recover_state(&w->log, record));
 	else
-		recovery = tell(r, RECOVER_SESSION, record, false);
+		recovery = replay(r, RECOVER_SESSION, record, false);
 	return recovery.malformed ? -EBADMSG : 0;
 }
 
 /* After a change of the worker count, returns whether another worker now owns the record. */
-static bool is_elsewhere(const struct worker *w, const struct record *record)
+static bool is_for_other_worker(const struct worker *w, const struct record *record)
 {
 	if (w->base.config.old_count == 0)
 		return false;
@@ -155,7 +155,7 @@ static int recover_record(struct worker *w, const struct record *record)
 		return view_service_recover(&w->service, record) ? 0 : -EBADMSG;
 
 	if (record->kind >= RECORD_STATE && record->kind <= RECORD_STATED)
-		return recover_restated(w, record);
+		return recover_checkpoint(w, record);
 	if (record->shard >= w->base.sb.shard_count || !w->base.replica[record->shard])
 		return -EBADMSG;
 	r = w->base.replica[record->shard];
@@ -163,21 +163,21 @@ static int recover_record(struct worker *w, const struct record *record)
 	case RECORD_UPDATE:
 		return recover_update(w, r, record);
 	case RECORD_NOTE:
-		tell(r, RECOVER_NOTE, record, false);
+		replay(r, RECOVER_NOTE, record, false);
 		break;
 	case RECORD_RESET:
 		if (record->ts.version == RECORD_RESET_CLIENTS) {
-			tell(r, RECOVER_REJOIN, record, false);
+			replay(r, RECOVER_REJOIN, record, false);
 			break;
 		}
 		store_drop_shard(w->log.store, record->shard);
-		tell(r, RECOVER_RESET, record, false);
+		replay(r, RECOVER_RESET, record, false);
 		break;
 	case RECORD_FORGET:
 		recover_forget(w, r, record);
 		break;
 	case RECORD_CLOCKS:
-		return tell(r, RECOVER_CLOCKS, record, false).malformed ? -EBADMSG : 0;
+		return replay(r, RECOVER_CLOCKS, record, false).malformed ? -EBADMSG : 0;
 	case RECORD_BODY:
 		return log_body_recover(&w->log, record);
 	case RECORD_RAFT_ENTRY:
@@ -296,7 +296,7 @@ int worker_recover(struct worker *w, uint32_t records_max, uint64_t *ret_offset)
 			begin(w);
 		w->logs.begun = true;
 		look_ahead(w);
-		if (is_elsewhere(w, &record))
+		if (is_for_other_worker(w, &record))
 			continue;
 		w->base.count.recovered_records++;
 		compaction_track_segment(&w->log);

@@ -39,8 +39,8 @@ static void configure(struct one_node *n, uint16_t workers, uint64_t log_bytes)
 	struct config *c = &n->config;
 
 	config_defaults(c);
-	snprintf(c->node_data, sizeof(c->node_data), "%s/data", n->folder);
-	snprintf(c->node_runtime, sizeof(c->node_runtime), "%s/run", n->folder);
+	snprintf(c->node_data, sizeof(c->node_data), "%s/data", n->dir);
+	snprintf(c->node_runtime, sizeof(c->node_runtime), "%s/run", n->dir);
 	snprintf(c->net_device, sizeof(c->net_device), "memif:cairn-one-node-%d:0", (int)getpid());
 	c->cluster_id = CLUSTER;
 	c->cpu_workers = workers;
@@ -57,8 +57,8 @@ int one_node_make(struct one_node *n, const char *parent, uint16_t workers, uint
 {
 	int rc;
 
-	snprintf(n->folder, sizeof(n->folder), "%s/cairn-one-node-XXXXXX", parent);
-	if (!mkdtemp(n->folder))
+	snprintf(n->dir, sizeof(n->dir), "%s/cairn-one-node-XXXXXX", parent);
+	if (!mkdtemp(n->dir))
 		return -errno;
 	configure(n, workers, log_bytes);
 	rc = mkdir(n->config.node_data, 0700) < 0 ? -errno : 0;
@@ -82,5 +82,5 @@ void one_node_remove(const struct one_node *n)
 {
 	empty(n->config.node_data);
 	empty(n->config.node_runtime);
-	(void)rmdir(n->folder);
+	(void)rmdir(n->dir);
 }

@@ -9,7 +9,7 @@
 #include "mgmt/common/config.h"
 
 struct one_node {
-	char folder[64];
+	char dir[64];
 	struct config config; /* the caller may change it before starting the node */
 };
 

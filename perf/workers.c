@@ -259,7 +259,7 @@ int main(int argc, char **argv)
 	}
 	rc = one_node_make(&one, PARENT, o.workers, o.workers, LOG_BYTES);
 	if (rc < 0)
-		fprintf(stderr, "cairn-workers: cannot create logs in %s: %s\n", one.folder,
+		fprintf(stderr, "cairn-workers: cannot create logs in %s: %s\n", one.dir,
 			strerror(-rc));
 	ok = rc == 0 && run(&one, &o);
 	one_node_remove(&one);

@@ -123,12 +123,12 @@ static void on_tick(uv_timer_t *timer)
 		propose(&server.proposals[i]);
 }
 
-static void start(const char *folder, uint32_t id, char **ports)
+static void start(const char *dir, uint32_t id, char **ports)
 {
 	struct raft_configuration members;
 	char path[512], address[SERVERS][32];
 
-	snprintf(path, sizeof(path), "%s/%u", folder, id);
+	snprintf(path, sizeof(path), "%s/%u", dir, id);
 	if (mkdir(path, 0700) != 0)
 		outcome_fail("%s: %s", path, strerror(errno));
 	raft_configuration_init(&members);

@@ -152,12 +152,12 @@ class Etcd(System):
                      GOFLAGS="", GOPATH="/usr/share/gocode", GOCACHE=os.path.abspath(cache))
 
     def start(self) -> None:
-        folder, ports = self.work.fresh("etcd"), free_ports(6)
+        data, ports = self.work.fresh("etcd"), free_ports(6)
         urls = [f"http://127.0.0.1:{port}" for port in ports]
         cluster = ",".join(f"m{i}={urls[i + 3]}" for i in range(3))
         for i in range(3):
             self.work.spawn(f"etcd{i}", [
-                program("etcd"), "--name", f"m{i}", "--data-dir", f"{folder}/m{i}",
+                program("etcd"), "--name", f"m{i}", "--data-dir", f"{data}/m{i}",
                 "--listen-client-urls", urls[i], "--advertise-client-urls", urls[i],
                 "--listen-peer-urls", urls[i + 3], "--initial-advertise-peer-urls", urls[i + 3],
                 "--initial-cluster", cluster, "--initial-cluster-state", "new",
@@ -280,12 +280,12 @@ class Floor(System):
                 self.row("floor, UDP", "put", MANY)]
 
     def load(self, row: Row) -> list[str]:
-        folder = self.work.fresh("floor")
+        data = self.work.fresh("floor")
         if row.system == "floor, memif":
             return [os.path.join(self.setting.build, "perf", "cairn-bench"), "floor", "--dir",
-                    folder, "--secs", str(self.setting.secs), "--value", str(row.value_bytes),
+                    data, "--secs", str(self.setting.secs), "--value", str(row.value_bytes),
                     "-o", "json"]
-        return [os.path.join(self.setting.build, "perf", "udp_floor"), folder,
+        return [os.path.join(self.setting.build, "perf", "udp_floor"), data,
                 str(row.in_flight), str(row.value_bytes), *self.times()]
 
 

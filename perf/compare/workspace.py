@@ -143,15 +143,15 @@ class Workspace:
 
     def __init__(self, build: str) -> None:
         self.ctl = os.path.join(build, "mgmt", "cairnctl")
-        self.folder = ""
+        self.dir = ""
         self.running: list[subprocess.Popen[bytes]] = []
 
     def __enter__(self) -> "Workspace":
         base = os.environ.get("TMPDIR", "/var/tmp")
-        self.folder = os.path.join(base, f"cairn-compare-{os.getpid()}")
-        os.mkdir(self.folder, 0o700)
+        self.dir = os.path.join(base, f"cairn-compare-{os.getpid()}")
+        os.mkdir(self.dir, 0o700)
         self.guard = subprocess.Popen(
-            ["sh", "-c", GUARD, "guard", self.folder, self.ctl], stdin=subprocess.PIPE,
+            ["sh", "-c", GUARD, "guard", self.dir, self.ctl], stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
         return self
 
@@ -162,7 +162,7 @@ class Workspace:
         self.guard.wait(timeout=120)
 
     def path(self, name: str) -> str:
-        return os.path.join(self.folder, name)
+        return os.path.join(self.dir, name)
 
     def fresh(self, name: str) -> str:
         shutil.rmtree(self.path(name), ignore_errors=True)
@@ -174,7 +174,7 @@ class Workspace:
                                                                "wb") as err:
             process = subprocess.Popen([*WITH_PARENT, str(os.getpid()), *command],
                                        stdin=subprocess.DEVNULL, stdout=out, stderr=err,
-                                       cwd=self.folder, start_new_session=True)
+                                       cwd=self.dir, start_new_session=True)
         self.running.append(process)
         return process
 

@@ -231,7 +231,7 @@ import sys, time
 sys.path.insert(0, sys.argv[1])
 from workspace import Workspace
 with Workspace("/nowhere") as work:
-    print(work.folder, work.spawn("sleep", ["sleep", "600"]).pid, flush=True)
+    print(work.dir, work.spawn("sleep", ["sleep", "600"]).pid, flush=True)
     time.sleep(600)
 """
 
