@@ -27,8 +27,8 @@
  * runs: to INVALID.
  *
  * WRITE and REPLAY go to INVALID instead, without VAL, when all acked but somebody holds a newer
- * update: nobody may start from a value that has a rival (docs/internals/hermes.md, Where we
- * differ, 2).
+ * update: nobody may start from a value that has a rival (docs/internals/hermes.md, Differences
+ * from the paper, 2).
  *
  * Who may move: WRITE only by the coordinator of its own update; REPLAY by whoever waits for the
  * key; every other arrow by what peers send. A replay keeps timestamp, value and flags.
