@@ -33,7 +33,7 @@ void streams_next_path(const char *data, uint32_t stream, char out[STREAMS_PATH_
 	path_of(data, FILE_NEXT, stream, out);
 }
 
-/* count_of: how many files an exchange that has begun is about; 0: there is none. */
+/* The number of new files in a committed exchange, or 0 if none is in progress. */
 static uint32_t count_of(const char *data)
 {
 	char path[STREAMS_PATH_BYTES];
@@ -73,7 +73,7 @@ static int remove_file(const char *path)
 	return unlink(path) < 0 && errno != ENOENT ? -errno : 0;
 }
 
-/* finish: from any point on; what has been done already is passed over. */
+/* Complete a committed exchange. Idempotent, so it can resume after a crash. */
 static int finish(const char *data, uint32_t count)
 {
 	char next[STREAMS_PATH_BYTES], path[STREAMS_PATH_BYTES];
@@ -128,7 +128,7 @@ bool streams_superblock(const char *path, struct superblock *ret_sb)
 	uint8_t block[BLOCK_BYTES];
 	struct superblock sb;
 	bool found = false;
-	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC); /* a pipe would have us wait */
+	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC); /* do not block on a FIFO */
 
 	for (uint32_t i = 0; fd >= 0 && i < SUPERBLOCK_COPIES; i++) {
 		if (pread(fd, block, sizeof(block), (off_t)i * BLOCK_BYTES) != sizeof(block) ||
