@@ -153,6 +153,12 @@ static inline bool record_is_raft(const struct record *r)
 	return r->kind >= RECORD_RAFT_ENTRY && r->kind <= RECORD_RAFT_USER;
 }
 
+/* Whether the record needs FEATURE_SEALS. */
+static inline bool record_is_seal(const struct record *r)
+{
+	return r->kind == RECORD_RAFT_HARD && r->ts.version != 0;
+}
+
 /* batch_head_encode: writes 64 bytes with the head checksum, which it also stores in head->crc. */
 void batch_head_encode(uint8_t *out, struct batch_head *head);
 

@@ -103,6 +103,8 @@ void log_raft(struct log *l, uint16_t shard, const struct action *a)
 	if (record.value_bytes != 0 && (record.value[0] & RAFT_ENTRY_EDITS) &&
 	    record.kind == RECORD_RAFT_ENTRY && a->record->entry.kind == RAFT_ENTRY_DATA)
 		wal_announce(l->wal, FEATURE_EDITS);
+	if (record_is_seal(&record))
+		wal_announce(l->wal, FEATURE_SEALS);
 	append(l, &record, a);
 }
 

@@ -30,6 +30,8 @@ static void persist(struct view_service *s, const struct membership_action *a)
 	if (s->base->failed)
 		return;
 	record_of_raft(&record, RECORD_SHARD_VIEW, &a->record);
+	if (record_is_seal(&record))
+		wal_announce(s->log->wal, FEATURE_SEALS);
 	must(wal_append(s->log->wal, &record) == a->persist_seq);
 }
 
