@@ -176,6 +176,7 @@ unit_tests = [
   {'name': 'service_survivors', 'deps': [survivor_dep, dataplane_core_dep, sim_disk_dep], 'rigs': ['service']},
   {'name': 'salvage', 'deps': [survivor_dep, dataplane_core_dep, sim_disk_dep], 'rigs': ['service']},
   {'name': 'service_rivals', 'deps': worker_deps, 'rigs': ['service']},
+  {'name': 'service_snapshot', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_overlap', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_rot', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'forged', 'timeout': 240, 'deps': worker_deps, 'rigs': ['service'],

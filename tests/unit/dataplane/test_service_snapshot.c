@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Raft engine: a node returns with obsolete data that leaves no space for the snapshot. */
+#include "tests/unit/dataplane/service_rig.h"
+
+#define DONOR	    0
+#define AWAY	    1
+#define VALUE_BYTES 800u
+#define UNCOMMITTED 2000u
+
+static char value[VALUE_BYTES + 1];
+
+static const char *key(const char *prefix, uint32_t i)
+{
+	static char text[KEY_BYTES_MAX];
+
+	snprintf(text, sizeof(text), "%s%u", prefix, i);
+	return text;
+}
+
+static const struct replica *shard(uint16_t index)
+{
+	return worker_replica(rig.node[AWAY].worker[0], index);
+}
+
+static bool holds(uint8_t n, const char *name)
+{
+	struct store *store = worker_store(rig.node[n].worker[0]);
+	const uint8_t *bytes = (const uint8_t *)name;
+	uint32_t length = (uint32_t)strlen(name);
+	const struct entry *e = store_find(store, store_hash(store, bytes, length), bytes, length);
+
+	return e && entry_exists(e);
+}
+
+static void start_cluster(uint8_t witnesses, uint32_t keys_max, uint32_t entries_max)
+{
+	memset(value, 'v', VALUE_BYTES);
+	make_rig_of(ENGINE_RAFT, 3, witnesses, 1, false);
+	for (uint8_t n = 0; n < 3; n++) {
+		struct worker_config *c = &rig.node[n].config;
+
+		c->store.keys_max = keys_max;
+		c->store.blob_bytes = 32u << 20;
+		c->ops_max = entries_max / 2;
+		c->raft.election_ns = 40 * MS;
+		c->raft.entries_max = entries_max;
+		c->raft.bytes_max = entries_max / 2 * RAFT_ENTRY_BYTES_MAX;
+	}
+	start_all(3);
+	turn(1000 * MS);
+	assert_int_equal(call(AWAY, WIRE_PUT, key("kept", 0), "v"), STATUS_OK);
+}
+
+/* Writes keys until the cluster is full, even after collecting tombstones. Returns their number. */
+static uint32_t fill_up(const char *prefix)
+{
+	uint32_t count = 0, before;
+
+	do {
+		before = count;
+		turn(100 * MS);
+		while (call(DONOR, WIRE_PUT, key(prefix, count), value) == STATUS_OK)
+			count++;
+	} while (count != before);
+	assert_int_equal(rig.status, STATUS_NO_SPACE);
+	return count;
+}
+
+static void fill_and_return(void)
+{
+	uint32_t count = fill_up("new");
+
+	start(AWAY, 0);
+	for (uint32_t ms = 0; !replica_status(shard(0)).joined || !replica_status(shard(1)).joined;
+	     ms++) {
+		assert_true(ms < 5000);
+		assert_true(holds(AWAY, key("kept", 0)));
+		turn(MS);
+	}
+	assert_int_not_equal(replica_counters(shard(0))->joins, 0);
+	for (uint32_t i = 0; i < count; i++) {
+		assert_true(holds(AWAY, key("new", i)));
+		assert_false(holds(AWAY, key("old", i)));
+	}
+	end_rig();
+}
+
+/* With a witness, the returning node has the only other copy of the kept key. */
+static void replace_all_keys(uint32_t keys_max)
+{
+	uint32_t count;
+
+	start_cluster(0x4, keys_max, 256);
+	count = fill_up("old");
+	stop(AWAY);
+	turn(1000 * MS);
+	for (uint32_t i = 0; i < count; i++)
+		assert_int_equal(call(DONOR, WIRE_DEL, key("old", i), ""), STATUS_OK);
+	fill_and_return();
+}
+
+static void store_is_full_of_deleted_keys(void **state)
+{
+	(void)state;
+	replace_all_keys(512);
+}
+
+static void log_is_full_of_deleted_keys(void **state)
+{
+	(void)state;
+	replace_all_keys(20000);
+}
+
+static void log_holds_many_uncommitted_entries(void **state)
+{
+	char prefix[500] = { 0 };
+
+	(void)state;
+	memset(prefix, 'k', sizeof(prefix) - 1);
+	start_cluster(0, 20000, 4096);
+	stop(DONOR); /* AWAY now leads both shards */
+	turn(1000 * MS);
+	stop(2);
+	for (uint32_t i = 0; i < UNCOMMITTED; i++) {
+		ask(AWAY, WIRE_PUT, key(prefix, i), value);
+		if (i % 4 == 0)
+			turn(TURN_NS);
+	}
+	turn(20 * MS);
+	assert_in_range(replica_status(shard(0)).unapplied + replica_status(shard(1)).unapplied,
+			UNCOMMITTED / 2, UNCOMMITTED);
+	stop(AWAY);
+	start(DONOR, 0);
+	start(2, 0);
+	turn(1000 * MS);
+	fill_and_return();
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(store_is_full_of_deleted_keys),
+		cmocka_unit_test(log_is_full_of_deleted_keys),
+		cmocka_unit_test(log_holds_many_uncommitted_entries),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
