@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Entries that overtook others on their way here: some networks keep no order. A follower puts them
- * aside until what is before them has come. It says that something is missing only when that has
- * taken a while: the leader would send all of it again, and less at a time (append.c).
+ * A follower's buffer for entries that arrive out of order. The follower reports a gap only after a
+ * delay, because the leader reacts by retransmitting everything after the gap and halving its send
+ * window (append.c).
  */
 #include "replication/raft/raft_priv.h"
 
 struct raft_early {
 	uint64_t index;
-	uint32_t leader_term; /* of the leader that sent it */
-	uint32_t log_term;    /* of the entry before */
+	uint32_t leader_term; /* term of the leader that sent the entry */
+	uint32_t log_term;    /* term of the preceding entry */
 	uint32_t term;
 	uint16_t bytes;
 	uint8_t kind, flags;
@@ -17,9 +17,9 @@ struct raft_early {
 };
 
 #define EARLY_MAX 128u /* a power of two */
-#define ROOM_LEFT 8u   /* actions of a step, for what else it has to say */
+#define ROOM_LEFT 8u   /* actions that the rest of the step may need */
 
-/* early_places: more than may be under way would never be needed. */
+/* The buffer need not be larger than the leader's send window. */
 static uint32_t early_places(const struct raft_config *config)
 {
 	uint32_t places = EARLY_MAX;
@@ -72,7 +72,7 @@ bool raft_early_keep(struct raft *r, const struct raft_message *m)
 		memcpy(place->data, e->data, e->bytes);
 	if (r->now_ns - r->early_ns < raft_late_ns(r))
 		return true;
-	r->early_ns = r->now_ns; /* said once, until it has had time to come */
+	r->early_ns = r->now_ns; /* wait for the retransmission before reporting again */
 	return false;
 }
 

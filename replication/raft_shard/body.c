@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Bodies (docs/internals/large-values.md): which of them entries and requests refer to. */
+/*
+ * Finds the large-value payloads that entries and pending requests refer to
+ * (docs/internals/large-values.md).
+ */
 #include "replication/raft_shard/raft_shard_priv.h"
 
+/* Whether the request is neither pending nor known to have been executed. */
 bool raft_shard_is_news(const struct replica *r, uint64_t client, uint64_t request)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -12,13 +16,13 @@ bool raft_shard_is_news(const struct replica *r, uint64_t client, uint64_t reque
 	       !old;
 }
 
-/* reference_of: what the update in an entry's data refers to; false: it holds its value itself. */
+/* Decodes the payload reference of an entry. Returns false if the value is inline. */
 static bool reference_of(const uint8_t *data, uint32_t bytes, struct reference *ret)
 {
 	struct wire_message m;
 	struct command c;
 
-	/* A look at the flags first: most entries hold their values. */
+	/* Most values are inline, so check the flags before decoding. */
 	if (bytes == 0 || !(data[0] >> 4 & RAFT_SHARD_META) || !shard_apply_decode(data, bytes, &c))
 		return false;
 	m = shard_apply_update(&c);
@@ -32,7 +36,7 @@ static bool names(const uint8_t *data, uint32_t bytes, struct op_ts name)
 	return reference_of(data, bytes, &own) && op_ts_compare(own.name, name) == 0;
 }
 
-/* What is applied the keys refer to themselves. */
+/* Applied entries are not searched: the keys that they wrote retain their payloads. */
 bool raft_shard_needs_body(const struct replica *r, struct op_ts name)
 {
 	const struct raft_shard *rs = raft_shard_of(r);

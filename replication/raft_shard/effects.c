@@ -1,32 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What the entries of the log did. An entry is a command: what INCR makes of a key depends on what
- * was there. But the log on disk is a ring, and what was there may be gone from it. So a node
- * writes down what applied entries did, many in one record, before anything rests on it: a start
- * that reads such a record applies them without asking again. Then an entry is as good as the key's
- * value, and entries behind the last such record meet all that was there.
+ * Effects records store the results of applied entries. The result of a command such as INCR
+ * depends on the key's previous value, which compaction may remove from the log. A node therefore
+ * logs the effects before it discards anything that they depend on. Recovery replays the entries
+ * that such a record covers without evaluating them. Later entries are executed normally.
  *
- * Most entries do what they say, and take no room: only exceptions are listed. Record: u64 index of
- * the first entry it tells of; then 16 bytes each:
- *   0  u16 which entry, from that one   2  u8 what (enum effect)   3  u8 zero   4  u32, 8  u64: see
- *   there
+ * A record starts with the u64 index of the first entry that it covers. Entries that simply
+ * succeeded take no space. Each exception takes 16 bytes:
+ *
+ *   0  u16 index, relative to the first   2  u8 enum effect   3  u8 zero
+ *   4  u32 argument                       8  u64 argument
  */
 #include "replication/raft_shard/effects.h"
 
 #define HEAD_BYTES 8u
 #define ONE_BYTES  16u
 
-/* enum effect: an entry without any was executed, and its client was told OK. */
+/* An entry without an exception was executed and returned OK. */
 enum effect {
 	EFFECT_NUMBER = 1, /* u64: the sum */
 	EFFECT_REFUSED,	   /* u32: status; u64: the key's version */
-	EFFECT_UNSURE,	   /* the key had come by copy; u64: its version */
-	EFFECT_KNOWN,	   /* it had been executed before */
-	EFFECT_FORGOTTEN,  /* it may have been */
-	EFFECT_SESSION,	   /* its client got a session: u32: slot; u64: floor */
-	EFFECT_DROPPED,	   /* and another one lost it: u64: raft_shard.dropped */
-	EFFECT_LOGGED,	   /* OK; the key has a record of its own. u32: 1 if there is a number; u64:
-			      that */
+	EFFECT_UNSURE,	   /* a snapshot had already delivered the key; u64: its version */
+	EFFECT_KNOWN,	   /* a duplicate of an executed request */
+	EFFECT_FORGOTTEN,  /* skipped as a possible duplicate */
+	EFFECT_SESSION,	   /* created a session; u32: slot; u64: floor */
+	EFFECT_DROPPED,	   /* evicted a session; u64: raft_shard.dropped */
+	EFFECT_LOGGED,	   /* OK, and the key has its own record; u32: 1 if the u64 is a result */
 };
 
 static void add(struct raft_shard *rs, uint64_t index, enum effect what, uint32_t small,
@@ -70,7 +69,7 @@ void effects_note_outcome(struct raft_shard *rs, uint64_t index, const struct se
 		add(rs, index, EFFECT_NUMBER, 0, (uint64_t)o->number);
 }
 
-/* take: the record's bytes; from now on other entries are noted. */
+/* Completes the current record, starts the next one and returns the length. */
 static uint32_t take(struct raft_shard *rs)
 {
 	struct effects *f = &rs->effects;
@@ -128,7 +127,7 @@ bool effects_replay_begin(struct raft_shard *rs, const struct raft_entry *e)
 	return true;
 }
 
-/* next: the next exception of this entry; NULL: there is none. Those of lost entries are passed. */
+/* Returns the entry's next exception, or NULL. Skips those of entries that were compacted away. */
 static const uint8_t *next(struct effects_replay *p, uint64_t index)
 {
 	while (p->at != p->end && p->first + load_u16(p->at) < index)
@@ -139,7 +138,6 @@ static const uint8_t *next(struct effects_replay *p, uint64_t index)
 	return p->at - ONE_BYTES;
 }
 
-/* effects_replay_writes: the entry gave its key a value, or a tombstone. */
 bool effects_replay_writes(const struct raft_shard *rs, uint64_t index)
 {
 	struct effects_replay p = rs->replay;
@@ -154,7 +152,7 @@ bool effects_replay_writes(const struct raft_shard *rs, uint64_t index)
 	return true;
 }
 
-/* put_session: as it was made then, in its place, whoever is there. */
+/* Recreates a session in its original slot, replacing any session there. */
 static struct session *put_session(struct raft_shard *rs, uint64_t client, uint32_t slot,
 				   uint64_t index, uint64_t floor)
 {
@@ -215,7 +213,7 @@ void effects_replay(struct replica *r, const struct command *c, struct entry *e,
 	}
 	if (!judged && !logged && o.fate == OUTCOME_DONE && o.status == STATUS_OK)
 		shard_apply_known(e, c, index, o.number);
-	/* A client that is not known yet will be: all that is known about it is written again. */
+	/* If the session is missing, a checkpoint later in the log restores it. */
 	if (!s)
 		return;
 	s->used_ns = index;

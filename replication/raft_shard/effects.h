@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* effects.h: what applied entries did, for a start that cannot apply them again. */
+/* effects.h: logs the results of applied entries, so that recovery need not recompute them. */
 #ifndef CAIRN_REPLICATION_RAFT_SHARD_EFFECTS_H
 #define CAIRN_REPLICATION_RAFT_SHARD_EFFECTS_H
 #include "replication/raft_shard/offline.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
-/* effects_note_*: of the entry that is being applied, if it did not simply do what it says. */
+/* These add an exception for the entry that is being applied. */
 void effects_note_session(struct raft_shard *rs, uint64_t index, const struct session *s,
 			  bool dropped);
 void effects_note_judged(struct raft_shard *rs, uint64_t index, bool forgotten);
-/* logged: the log has the key's new value by itself. */
+/* `logged` means that the key's new value has its own record. */
 void effects_note_outcome(struct raft_shard *rs, uint64_t index, const struct session_outcome *o,
 			  bool logged);
-/* effects_tell: logs what is noted; _due: it must be now. _forget: nobody will ask for it. */
+/* Whether the current record must be logged before another entry is applied. */
 static inline bool effects_due(const struct raft_shard *rs)
 {
 	const struct effects *f = &rs->effects;
@@ -20,11 +20,19 @@ static inline bool effects_due(const struct raft_shard *rs)
 	return f->count + EFFECTS_PER_ENTRY > EFFECTS_MAX ||
 	       rs->applied - f->told >= rs->entries_max / 4;
 }
+
+/* Logs the effects of all entries that were applied since the previous record. */
 void effects_tell(struct replica *r, struct actions *a);
+
+/* Discards unlogged effects. The next record starts after the applied index. */
 void effects_forget(struct raft_shard *rs);
-/* effects_replay: recovery: applies the entry as such a record, given to _begin, says. */
+/* Starts replaying an effects record. Returns false if the record is malformed. */
 bool effects_replay_begin(struct raft_shard *rs, const struct raft_entry *e);
+
+/* Whether the entry wrote a value or a tombstone. */
 bool effects_replay_writes(const struct raft_shard *rs, uint64_t index);
+
+/* Applies an entry with the result that the record states. */
 void effects_replay(struct replica *r, const struct command *c, struct entry *e, uint64_t index);
 
 /* effects_lookup: what a record reports of one entry. *ret_number is the result of an addition. */

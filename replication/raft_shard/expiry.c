@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Keys whose deadline has passed. Applying an entry looks at no clock: whoever finds such a key
- * asks for an entry that deletes it if it still has that very deadline. To name its version would
- * not do: a busy counter has another one by then, each time. The entry is no client's, and a second
- * one does nothing.
+ * Key expiry in the Raft engine. Applying an entry must not depend on a clock, so a node that finds
+ * an expired key proposes an EXPIRE entry. That entry deletes the key if its expiry time is
+ * unchanged. It does not compare versions, because a busy counter would never match. It belongs to
+ * no client session, and a duplicate has no effect.
  */
 #include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/effects.h"
@@ -58,7 +58,7 @@ bool shard_expiry_meets(const struct entry *e, const struct command *c)
 	       d.due_ms == c->expected && d.clock == c->seen;
 }
 
-/* The leader deletes what nobody asks for, and leaves half of what may be open to clients. */
+/* Background expiry runs on the leader, and leaves half of open_max to clients. */
 void shard_expiry_on(struct replica *r, const struct entry *e, struct actions *a)
 {
 	if (raft_shard_leads(raft_shard_of(r)) && shard_expiry_due(r, e) &&

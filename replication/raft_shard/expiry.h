@@ -1,28 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* expiry.h: keys whose deadline has passed. */
+/* expiry.h: key expiry in the Raft engine. */
 #ifndef CAIRN_REPLICATION_RAFT_SHARD_EXPIRY_H
 #define CAIRN_REPLICATION_RAFT_SHARD_EXPIRY_H
 #include "replication/raft_shard/raft_shard_priv.h"
 
-/* shard_expiry_due: e, which may be NULL, is to be deleted before anything is said of it. */
+/* Whether the key must be deleted before a request may see it. `e` may be NULL. */
 static inline bool shard_expiry_due(struct replica *r, const struct entry *e)
 {
 	return e && deadlines_passed(r, e) && shard_request_may_delete(r);
 }
 
 /*
- * shard_expiry_begin: the entry of an EDIT as it goes into the log: "in ten seconds" counts from
- * now, by the leader's clock. Were it from when its node was asked, a renewal that comes late would
- * shorten the lease of a newer one. NULL: not now.
+ * Returns an EDIT entry with its TTL converted to an expiry time on the leader's clock, or NULL if
+ * that clock is not ready. If the TTL counted from the request's arrival, a delayed renewal could
+ * shorten a newer one.
  */
 const uint8_t *shard_expiry_begin(struct replica *r, const uint8_t *data, uint32_t bytes);
 
-/* shard_expiry_ask: for that deletion; it may get lost. At a leader this is a step of raft. */
+/* Proposes an EXPIRE entry, without retransmission. On the leader this steps the Raft core. */
 void shard_expiry_ask(struct replica *r, const struct entry *e, struct actions *a);
-/* shard_expiry_meets: the key has the deadline that this entry names; e may be NULL. */
+/* Whether the key has the expiry time that the command names. `e` may be NULL. */
 bool shard_expiry_meets(const struct entry *e, const struct command *c);
-/* shard_expiry_on: EVENT_EXPIRE. shard_expiry_apply: such an entry of the log. */
+/* Handles EVENT_EXPIRE. */
 void shard_expiry_on(struct replica *r, const struct entry *e, struct actions *a);
+
+/* Applies a committed EXPIRE entry. */
 void shard_expiry_apply(struct raft_shard *rs, const struct command *c, struct entry *e,
 			uint64_t index);
 

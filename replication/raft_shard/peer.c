@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Frames of other nodes: whose count, and what HELLOs say. */
+/* Validates and dispatches messages from other nodes, and exchanges HELLOs. */
 #include "replication/raft_shard/raft_shard_priv.h"
 
-#define HELLO_HEARD	 44u /* offset in HELLO: bitmap of whom its sender hears, itself too */
-#define HELLO_UP_TO_DATE 47u /* 1: its sender is a data node that follows the log */
+#define HELLO_HEARD	 44u /* offset of the bitmap of nodes that the sender can reach */
+#define HELLO_UP_TO_DATE 47u /* offset of a flag: the sender is an up-to-date data node */
 
-/* accept: not from an older life of its sender than is known. */
+/* Rejects frames from another cluster or from an outdated incarnation of the sender. */
 static bool accept(struct replica *r, const struct wire_header *h)
 {
 	struct peer *p = &r->peers[h->from];
@@ -25,9 +25,8 @@ static bool accept(struct replica *r, const struct wire_header *h)
 }
 
 /*
- * shape: what must be the same at all members, beside the cluster's own: sessions make room for
- * others by the log, so tables of other sizes would forget other requests (S-EVICT, C-EQUAL).
- * So does what an entry means.
+ * A fingerprint of the parameters that must be equal on all members. Nodes with different table
+ * sizes or entry semantics would compute different states from the same log.
  */
 static uint64_t shape(const struct replica_config *c)
 {
@@ -37,7 +36,7 @@ static uint64_t shape(const struct replica_config *c)
 	       (sizes ^ c->raft.entries_max ^ RAFT_SHARD_RULES) * 0x9e3779b97f4a7c15ull;
 }
 
-/* introduced: a HELLO of this life of the sender's has shown that it has our shape (M-IDENT). */
+/* Whether this incarnation of the sender has sent a HELLO with a matching fingerprint. */
 static bool introduced(struct replica *r, const struct wire_header *h)
 {
 	if (raft_shard_of(r)->shaped[h->from] == h->from_incarnation)
@@ -58,7 +57,7 @@ static void on_hello(struct replica *r, const struct event *ev)
 	if (!accept(r, ev->header))
 		return;
 	if (rs->shaped[from] != ev->header->from_incarnation)
-		r->peers[from].hello_ns = r->now_ns; /* it has not heard of us, either */
+		r->peers[from].hello_ns = r->now_ns; /* the peer needs our HELLO too */
 	rs->shaped[from] = ev->header->from_incarnation;
 	r->peers[ev->header->from].space = ev->message->value[8];
 	replica_told(r, ev);
@@ -70,8 +69,8 @@ static void on_hello(struct replica *r, const struct event *ev)
 }
 
 /*
- * shard_peer_send_hellos: bytes 0..7: the shape; 9..15: everybody has the log up to there, as the
- * leader knows (u56).
+ * Bytes 0..7 hold the fingerprint. In a leader's HELLO, bytes 9..15 hold the highest index that all
+ * data nodes have stored.
  */
 void shard_peer_send_hellos(struct replica *r, struct actions *a)
 {
@@ -122,7 +121,7 @@ void shard_peer_on(struct replica *r, const struct event *ev, struct actions *a)
 		snapshot_receive_on_copied(r, ev, a);
 }
 
-/* is_stranger: until a view names this disk, it is told nothing, and takes no part. */
+/* An empty disk ignores Raft messages until a view names it. */
 static bool is_stranger(const struct replica *r)
 {
 	uint8_t named = r->view.members | r->view.shadows | r->view.witnesses;
@@ -132,8 +131,8 @@ static bool is_stranger(const struct replica *r)
 }
 
 /*
- * A life that was heard of later may lead, and count on what this node promises it: only what was
- * promised to the dead one is void.
+ * Releases the lease granted to a leader that has exited. A later incarnation of that node may
+ * already lead and rely on its own lease, so the notice is ignored once one is known.
  */
 void raft_shard_peer_down(struct replica *r, uint8_t node, uint32_t incarnation, uint64_t now_ns)
 {
@@ -146,7 +145,7 @@ void raft_shard_peer_down(struct replica *r, uint8_t node, uint32_t incarnation,
 	raft_peer_down(rs->raft, node, now_ns);
 }
 
-/* is_late: the network still had it: no sign of life, or its followers would follow it again. */
+/* A delayed frame from an exited leader must not make its followers follow it again. */
 static bool is_late(const struct replica *r, const struct wire_header *h)
 {
 	const struct raft_shard *rs = raft_shard_of(r);

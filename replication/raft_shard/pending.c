@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The table of clients' requests that this node has to answer, found by who asks, and listed by
- * when to look after them again. A plain list does for that, without a timer wheel: all wait
- * equally long, so whoever was looked after first is due first.
+ * The table of client requests that await a response from this node. Requests are hashed by client
+ * and request ID, and linked in the order of their retry times. All have the same retry interval,
+ * so the list needs no sorting.
  */
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -53,7 +53,6 @@ uint64_t pending_interval_ns(const struct replica *r)
 	return r->config.retransmit_ns;
 }
 
-/* The interval is the same for all, which keeps the list in order. */
 void pending_again(struct replica *r, struct pending_request *k)
 {
 	list_remove(raft_shard_of(r), k);
@@ -118,7 +117,6 @@ struct pending_request *pending_alloc(struct replica *r, uint64_t client, const 
 	return k;
 }
 
-/* pending_leave: nobody finds it any more; a read may still be in its queue. */
 void pending_leave(struct raft_shard *rs, struct pending_request *k)
 {
 	uint32_t *at = chain_of(rs, k->client, k->request);

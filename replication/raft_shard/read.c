@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Reads that no lease of this node's covers wait for a read index: what the leader had committed
- * when it was asked. One question is under way at a time, for all reads that came before it.
+ * Reads that are not covered by a lease wait for a read index, which is the leader's commit index
+ * at the time of the query. One query is in flight at a time. It serves all reads that arrived
+ * before it was sent.
  */
 #include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/raft_shard_priv.h"
@@ -38,7 +39,7 @@ static void queue_append(struct raft_shard *rs, struct request_queue *q, struct 
 	q->last = pending_number(rs, k);
 }
 
-/* queue_move: all of `from` behind `to`; what was given up meanwhile is released. */
+/* Appends `from` to `to`, and releases the reads that were abandoned in the meantime. */
 static void queue_move(struct raft_shard *rs, struct request_queue *to, struct request_queue *from)
 {
 	uint32_t i = from->first;
@@ -55,7 +56,7 @@ static void queue_move(struct raft_shard *rs, struct request_queue *to, struct r
 	}
 }
 
-/* One read index for all reads that have gathered. */
+/* Requests one read index for all waiting reads. */
 void shard_read_begin(struct replica *r, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -110,7 +111,7 @@ struct pending_request *shard_read_ready(const struct replica *r)
 	return k && (k->session == 0 || k->index <= rs->applied) ? k : NULL;
 }
 
-/* put_off: until its key is deleted. */
+/* Defers the read of an expired key until the key has been deleted. */
 static void put_off(struct replica *r, struct pending_request *k, const struct entry *e,
 		    struct actions *a)
 {
@@ -145,7 +146,6 @@ void shard_read_serve(struct replica *r, const struct entry *e, struct actions *
 	pending_release(rs, k);
 }
 
-/* What this leader has applied is all there is, as far as clocks can tell. */
 bool shard_read_has_lease(const struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);

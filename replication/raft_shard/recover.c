@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Records of the log when a node starts. What applied entries did is read from records of that
- * (effects.c); the entries behind the last one are applied when the node runs. Logs of older
- * releases have no such records, and all that was ever written: there entries are applied on the
- * way, before Raft forgets them, so that memory need not hold the whole log.
+ * Recovery and checkpoints of a Raft shard. Recovery replays the entries that effects records cover
+ * (effects.c), and leaves later ones until they are known to be committed. Logs of format 3 have no
+ * effects records but contain every entry. Their entries are executed during the scan, just before
+ * the Raft core discards them from memory.
  */
 #include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
-/* jump_to: entries up to this one were applied, and the log does not have all of them. */
+/* Advances the applied index over entries that compaction has removed. */
 static void jump_to(struct raft_shard *rs, uint64_t index)
 {
 	if (index <= rs->applied)
@@ -18,7 +18,7 @@ static void jump_to(struct raft_shard *rs, uint64_t index)
 		rs->size_to[i] = rs->size;
 }
 
-/* replay_first: up to where entries are to be applied, as the record at hand says; 0: none. */
+/* Returns the index up to which entries must be replayed for this record, or 0. */
 static uint64_t replay_first(struct raft_shard *rs, const struct raft_record *record)
 {
 	const struct raft_entry *e = &record->entry;
@@ -27,8 +27,8 @@ static uint64_t replay_first(struct raft_shard *rs, const struct raft_record *re
 	if (record->kind != RAFT_RECORD_USER || rs->is_void)
 		return 0;
 	/*
-	 * All before it was told, unless unsafe recovery has written this (cairnutil): then all
-	 * that was there is known, and entries are applied like any others.
+	 * A node logs all effects before a BEGIN record, but unsafe recovery does not. The state is
+	 * complete at this point, so the remaining entries can be executed normally.
 	 */
 	if (e->term == RAFT_SHARD_RECORD_BEGIN && rs->log_kind == LOG_WHOLE)
 		return min_u64(e->index, raft_last(rs->raft));
@@ -40,13 +40,13 @@ static uint64_t replay_first(struct raft_shard *rs, const struct raft_record *re
 	return min_u64(e->index, raft_last(rs->raft));
 }
 
-/* apply_first: up to where entries must be applied before this record may go on to raft. */
+/* Format 3: returns the index up to which entries must be applied before this record. */
 static uint64_t apply_first(const struct raft_shard *rs, const struct raft_record *record)
 {
 	const struct raft_entry *e = &record->entry;
 	uint64_t to = raft_recover_apply(rs->raft);
 
-	if (record->kind == RAFT_RECORD_USER) { /* a copy is on top of what was applied */
+	if (record->kind == RAFT_RECORD_USER) { /* a snapshot builds on the applied state */
 		to = e->term == RAFT_SHARD_RECORD_BEGIN ? e->index : 0;
 		if (e->term == RAFT_SHARD_RECORD_NONE)
 			to = e->index;
@@ -60,9 +60,9 @@ static uint64_t apply_first(const struct raft_shard *rs, const struct raft_recor
 }
 
 /*
- * forgets_to: Raft must make room for the next entry: those up to this one go; 0: there is room.
- * They were applied from this log, so they are committed. Of what came by copy that is not sure:
- * the log may have had other entries at the same place.
+ * Returns the index up to which the Raft core must discard entries to fit the next one, or 0. Only
+ * replayed entries are known to be committed. The applied index may come from a snapshot that
+ * conflicts with this log.
  */
 static uint64_t forgets_to(struct raft_shard *rs)
 {
@@ -75,8 +75,8 @@ static uint64_t forgets_to(struct raft_shard *rs)
 }
 
 /*
- * raft_shard_recover_raft: raft gets the record once all is applied that it would forget by it;
- * record NULL: the one at hand, as far as it has come.
+ * Passes a record to the Raft core, after applying all entries that it would discard. A NULL record
+ * resumes the current one.
  */
 enum step_next raft_shard_recover_raft(struct replica *r, const struct raft_record *record)
 {
@@ -85,7 +85,7 @@ enum step_next raft_shard_recover_raft(struct replica *r, const struct raft_reco
 
 	if (record) {
 		rs->recovered = true;
-		/* Where all began (term 1): with nothing; and a witness never holds anything. */
+		/* The bootstrap snapshot (term 1) is empty, as is every snapshot of a witness. */
 		if (record->kind == RAFT_RECORD_SNAPSHOT &&
 		    (record->entry.term == 1 || r->config.witness))
 			rs->applied = max_u64(rs->applied, record->entry.index);
@@ -132,16 +132,14 @@ static void recover_reset(struct replica *r)
 	session_table_clear(&rs->sessions, true);
 }
 
-/* ---- written again, before the log's oldest part goes (core/checkpoint.h)
- * ------------------------
- */
+/* ---- checkpoints (core/checkpoint.h) --------------------------------------------------------- */
 
 #define STATE_BYTES    32u
 #define STATE_VOID     0x01u
 #define STATE_COMPLETE 0x02u
-#define STATE_BLANK    0x04u	    /* nothing of the shard was ever here: it may yet be founded */
-#define AT_ENTRIES     (1ull << 61) /* cursor: state, term and vote, snapshot; then their index */
-#define AT_SESSIONS    (1ull << 62) /* then these: slot << 16 | place */
+#define STATE_BLANK    0x04u	    /* the shard has no records and may still bootstrap */
+#define AT_ENTRIES     (1ull << 61) /* cursor base of entries, which follow the headers */
+#define AT_SESSIONS    (1ull << 62) /* cursor base of sessions: slot << 16 | outcome */
 
 static bool is_untouched(const struct raft_shard *rs)
 {
@@ -206,7 +204,9 @@ bool raft_shard_restate(const struct replica *r, uint64_t *cursor, struct checkp
 		if (ret->raft.kind == RAFT_RECORD_HARD || ret->raft.entry.index != 0)
 			return true;
 	}
-	/* Some may have been applied, and given up, since the last piece: a snapshot says so. */
+	/*
+	 * Entries may have been discarded since the previous part. A snapshot record covers them.
+	 */
 	index = max_u64(*cursor - AT_ENTRIES, raft_base(rs->raft) + 1);
 	if (!ret->entries || index > raft_last(rs->raft)) {
 		*cursor = AT_SESSIONS;
@@ -223,7 +223,7 @@ uint64_t raft_shard_restate_bytes(const struct replica *r, bool told)
 	const struct raft_shard *rs = raft_shard_of(r);
 	bool logs = rs->receive.active && rs->receive.phase == RECEIVE_LOGGED;
 
-	if (told) /* what is copied takes the place of all of them */
+	if (told) /* a snapshot replaces all sessions */
 		return rs->receive.active ? 0 : session_told_bytes(&rs->sessions);
 	return max_u64(session_bytes(&rs->sessions), logs ? rs->receive.bytes : 0);
 }
@@ -304,7 +304,7 @@ static bool recover_state(struct replica *r, const uint8_t *data, uint32_t bytes
 		return false;
 	session_tells(&rs->sessions, goes_on);
 	rs->recovered |= (data[24] & STATE_BLANK) == 0;
-	if (rs->log_kind != LOG_PARTLY && !raft_recover_lacks(rs->raft)) /* it is known already */
+	if (rs->log_kind != LOG_PARTLY && !raft_recover_lacks(rs->raft)) /* redundant */
 		return true;
 	rs->log_kind = LOG_WHOLE;
 	rs->is_void = rs->erased = raft_shard_state_is_void(data, bytes);
@@ -353,7 +353,7 @@ struct recover_result raft_shard_recover(struct replica *r, const struct recover
 	case RECOVER_RESET:
 		recover_reset(r);
 		break;
-	case RECOVER_FORGET: /* entries up to its version had been applied, and find it there */
+	case RECOVER_FORGET: /* entries up to its version must be applied first */
 	case RECOVER_RAFT:
 		none.entry.index = m ? m->ts.version : 0;
 		if (raft_shard_recover_raft(r, m ? &none : in->raft) == STEP_APPLY)
@@ -368,8 +368,8 @@ struct recover_result raft_shard_recover(struct replica *r, const struct recover
 		break;
 	case RECOVER_END:
 		/*
-		 * What was applied from this log is committed, though the Raft core knows it of
-		 * less: else the log would have to keep those entries until a leader says it again.
+		 * Replayed entries are committed. If the Raft core did not learn this, compaction
+		 * would have to retain them until a leader confirmed it.
 		 */
 		if (!r->failed)
 			raft_recover_committed(rs->raft, rs->replayed);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The donor of a bulk copy (snapshot_receive.c): the leader, for one node at a time. It answers
- * questions, and keeps the session table as it was when the copy began: a slot that is about to
- * change is put aside first.
+ * The donor of a snapshot (snapshot_receive.c). The leader serves one receiver at a time. It
+ * preserves the session table as of the start of the pass by copying each slot before it changes.
  */
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -47,7 +46,7 @@ uint32_t snapshot_send_pack(const struct session *s, uint32_t window, uint32_t *
 	return PACK_HEAD + PACK_ONE * count;
 }
 
-/* pack: outcomes from *cursor (slot << 16 | place) on; returns bytes, 0: there are none left. */
+/* Encodes the outcomes from *cursor (slot << 16 | outcome) on. Returns the length, 0 at the end. */
 static uint32_t pack(const struct raft_shard *rs, uint32_t *cursor, uint8_t *out)
 {
 	const struct session_table *t = &rs->sessions;
@@ -64,7 +63,6 @@ static uint32_t pack(const struct raft_shard *rs, uint32_t *cursor, uint8_t *out
 	return bytes;
 }
 
-/* snapshot_send_keep: who copies needs this slot as it is now. */
 void snapshot_send_keep(struct raft_shard *rs, uint32_t slot)
 {
 	uint64_t bit = 1ull << slot % 64;
@@ -117,10 +115,9 @@ static void begin_turn(struct replica *r, uint8_t node)
 }
 
 /*
- * has_to_wait: another node copies, or has its copy and needs the throttle to catch up with the
- * log. One that has had its throttle may go on for ever, so it gives way to one that has not;
- * but only in a pass that the log has outrun: any other may be its last, and commits may wait for
- * it.
+ * Whether `node` must wait for another receiver. A receiver in its cooldown might never finish, so
+ * it yields to one that may be throttled for. It does so only once the log has outrun its pass. Any
+ * other pass may be its last, and commits may depend on it.
  */
 static bool has_to_wait(const struct replica *r, uint8_t node)
 {
@@ -136,8 +133,8 @@ static bool has_to_wait(const struct replica *r, uint8_t node)
 }
 
 /*
- * admit: a node begins a pass; one at a time. The leader need not have committed anything in its
- * term yet: it may need this very node for that.
+ * Starts a pass if it is the sender's turn. The leader need not have committed an entry in its
+ * term, because it may need this receiver to do so.
  */
 static bool admit(struct replica *r, const struct wire_header *h, uint32_t chunk)
 {
@@ -176,7 +173,7 @@ static void send_sessions(struct replica *r, const struct event *ev, bool whole,
 	struct raft_shard *rs = raft_shard_of(r);
 	uint32_t cursor = (uint32_t)fetch->id, count = 0, sum = 0;
 
-	/* Of many small frames in one answer one is soon lost, and then all come again. */
+	/* Keep responses short: if one frame is lost, the whole response is repeated. */
 	while (count < PACKS_MAX && sum + PACK_BYTES <= PACKS_BYTES) {
 		uint32_t bytes = pack(rs, &cursor, rs->packs[count]);
 		struct wire_message m = {

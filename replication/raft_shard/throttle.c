@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A node that copies needs the log from the start of its pass on, and memory holds only so much of
- * it. When clients write more than that meanwhile, another pass fetches what they have changed.
- * Mostly each pass is shorter than the one before. If not, the node would never return, and the
- * next death would stop the shard: so the leader halves the rate at which it commits, pass by pass,
- * as hypervisors do to move a busy machine. Updates wait in the log meanwhile.
+ * Write throttling during a snapshot transfer. The receiver needs the log from the start of its
+ * pass. If clients write more during the pass than the log in memory holds, another pass fetches
+ * their changes. If the passes do not get shorter, the leader halves its commit rate, as a
+ * hypervisor does to migrate a busy virtual machine.
  *
  * The rate falls as far as the receiver needs. To protect clients from a faulty receiver, the
- * throttle lasts only while passes keep completing, and is active for at most a fifth of the time
- * per node.
+ * throttle lasts only while passes keep completing, and is active for at most 20% of the time per
+ * node.
  */
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -19,8 +18,8 @@
 /* A pass that fails although it spans only this fraction of the log has another problem. */
 #define SHORT_PASS_SHARE 32u
 
-#define PATIENCE_TIMES 4u /* a pass may take so many times as long as the one before */
-#define REST_TIMES     4u /* no throttle for so many times as long as the last one lasted */
+#define PATIENCE_TIMES 4u /* timeout of a pass, relative to the previous pass */
+#define REST_TIMES     4u /* length of the cooldown, relative to the throttle */
 
 bool shard_throttle_is_backlogged(const struct replica *r)
 {
@@ -46,7 +45,7 @@ bool shard_throttle_rests(const struct replica *r, uint8_t node)
 	return r->now_ns < raft_shard_of(r)->throttle.rest_ns[node];
 }
 
-/* slow_down: to half of what clients have got done in the last pass. */
+/* Limits commits to half the rate of the last pass. */
 static void slow_down(struct replica *r, uint64_t entries, uint64_t took_ns)
 {
 	struct throttle *t = &raft_shard_of(r)->throttle;
@@ -62,7 +61,7 @@ static void slow_down(struct replica *r, uint64_t entries, uint64_t took_ns)
 	t->gap_ns = 2 * max_u64(t->gap_ns, took_ns / entries + 1);
 }
 
-/* passed: the node has finished a pass, and needs another one. */
+/* The receiver has completed a pass and needs another one. */
 static void passed(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -82,7 +81,7 @@ void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t has)
 
 	if (node != t->node)
 		shard_throttle_end(r);
-	/* A pass that was broken off does not count: fewer updates do not mend a bad link. */
+	/* An interrupted pass does not count, because throttling cannot repair a bad link. */
 	if (t->start != 0 && has >= t->start)
 		passed(r);
 	t->node = node;
@@ -116,7 +115,7 @@ static bool has_caught_up(const struct raft_shard *rs)
 	return raft_match(rs->raft, rs->throttle.node) >= raft_commit(rs->raft);
 }
 
-/* is_over: the node has caught up, has fallen silent, or does not get to the end of its pass. */
+/* Whether the receiver has caught up, stopped responding, or exceeded the timeout of its pass. */
 static bool is_over(const struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
@@ -129,7 +128,7 @@ static bool is_over(const struct replica *r)
 	return has_caught_up(rs) || (!follows && r->now_ns >= rs->send.until_ns);
 }
 
-/* next_in_line: a node that has just asked for a copy in vain, and may have a throttle. */
+/* Finds a node that is waiting for a snapshot and is not in its cooldown. */
 static bool next_in_line(const struct replica *r, uint8_t *ret)
 {
 	const struct throttle *t = &raft_shard_of(r)->throttle;
@@ -144,9 +143,9 @@ static bool next_in_line(const struct replica *r, uint8_t *ret)
 }
 
 /*
- * finish: the rate at which one node has caught up goes on for the next. At full rate that one
- * would spend passes to find it again, and the first might fall behind meanwhile. Its first pass
- * may take a little longer than the throttle of the first node did, which may have been one pass.
+ * Ends the throttle, or passes its rate to the next receiver. At the full rate that receiver would
+ * need several passes to find the rate again, and the first one might fall behind meanwhile. The
+ * timeout has a margin because the previous throttle may have lasted only one pass.
  */
 static void finish(struct replica *r)
 {

@@ -1,38 +1,38 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* throttle.h: a leader commits more slowly while a node could not finish its copy otherwise. */
+/* throttle.h: limits a leader's commit rate so that the receiver of a snapshot can catch up. */
 #ifndef CAIRN_REPLICATION_RAFT_SHARD_THROTTLE_H
 #define CAIRN_REPLICATION_RAFT_SHARD_THROTTLE_H
 
 #include "replication/core/replica_common.h"
 
-/* throttle: the passes of the node that copies from this leader, and what clients pay for them. */
+/* The passes of the current receiver, and the rate limit derived from them. */
 struct throttle {
 	uint8_t node;
-	uint64_t start, start_ns;     /* of its pass; start 0: nobody copies */
-	uint64_t entries;	      /* applied during the pass before; 0: there was none */
-	uint64_t gap_ns;	      /* from one commit to the next, on average; 0: no throttle */
-	uint64_t due_ns;	      /* when more may be committed */
-	uint64_t since_ns, until_ns;  /* of the throttle, unless another pass ends */
-	uint64_t rest_ns[NODES_MAX];  /* no throttle for that node before */
-	uint64_t waits_ns[NODES_MAX]; /* till then that node is taken to wait for its turn */
+	uint64_t start, start_ns;     /* of the current pass; start is 0 without a receiver */
+	uint64_t entries;	      /* applied during the previous pass, or 0 */
+	uint64_t gap_ns;	      /* average time between commits; 0: not throttled */
+	uint64_t due_ns;	      /* when the commit limit advances next */
+	uint64_t since_ns, until_ns;  /* start of the throttle; timeout of the pass */
+	uint64_t rest_ns[NODES_MAX];  /* end of each node's cooldown */
+	uint64_t waits_ns[NODES_MAX]; /* the node counts as waiting until then */
 };
 
-/* shard_throttle_on_pass: the node begins one, and says that it has applied up to `has`. */
+/* The node starts a pass and reports its applied index. */
 void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t has);
-/* shard_throttle_on_wait: the node asks for a pass, and it is not its turn. */
+/* The node has requested a pass but must wait for its turn. */
 void shard_throttle_on_wait(struct replica *r, uint8_t node);
-/* shard_throttle_is_for_other: clients pay for another node than this one, which has to wait. */
+/* Whether the shard is throttled for a different node. */
 bool shard_throttle_is_for_other(const struct replica *r, uint8_t node);
-/* shard_throttle_rests: this node has had its throttle, and gets none for now. */
+/* Whether the last throttle for this node is too recent for another one. */
 bool shard_throttle_rests(const struct replica *r, uint8_t node);
 /* Whether a new entry would wait too long for its commit at the current rate. */
 bool shard_throttle_is_backlogged(const struct replica *r);
-/* shard_throttle_turn: with every tick; true: it took a step of raft. */
+/* Called on every tick. Returns true if it stepped the Raft core. */
 bool shard_throttle_turn(struct replica *r, struct actions *a);
 uint64_t shard_throttle_deadline_ns(const struct replica *r);
-/* shard_throttle_holds: the node has copied, and needs the log above this; UINT64_MAX: none. */
+/* The index after which the receiver still needs the log, or UINT64_MAX. */
 uint64_t shard_throttle_holds(const struct replica *r);
-/* shard_throttle_end: commits are free again, and the passes so far forgotten. */
+/* Removes the rate limit, starts the cooldown and resets the pass statistics. */
 void shard_throttle_end(struct replica *r);
 
 #endif
