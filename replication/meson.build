@@ -17,7 +17,7 @@ replication_other_sources = files('core/fetch_stream.c', 'core/pieces.c', 'core/
   'core/clocks.c', 'core/deadlines.c', 'hermes/donor.c', 'hermes/generation.c', 'hermes/join.c',
   'hermes/reconcile.c', 'hermes/recover.c')
 raft_sources = files('raft/append.c', 'raft/cold_start.c', 'raft/conf.c',
-  'raft/early.c', 'raft/old_copy.c', 'raft/election.c', 'raft/log.c',
+  'raft/reorder.c', 'raft/old_copy.c', 'raft/election.c', 'raft/log.c',
   'raft/raft.c', 'raft/read.c', 'raft/relay.c', 'raft/seal.c', 'raft/snapshot.c')
 membership_sources = files('membership/command.c', 'membership/copies.c', 'membership/usage.c', 'membership/lease.c',
   'membership/identity.c', 'membership/stall.c', 'membership/log.c', 'membership/membership.c', 'membership/address.c',

@@ -258,7 +258,7 @@ enum judgement replica_judge(struct replica *r, const struct wire_header *h,
 
 	if (s && !is_raft(r))
 		return hermes_shard_judge(r, s, m);
-	return s && raft_shard_is_news(r, s->client, m->id) ? JUDGED_NEWS : JUDGED_ANSWERED;
+	return s && raft_shard_is_new_request(r, s->client, m->id) ? JUDGED_NEWS : JUDGED_ANSWERED;
 }
 
 bool replica_needs_body(const struct replica *r, struct op_ts name)

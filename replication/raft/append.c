@@ -141,7 +141,7 @@ void raft_append_on_append(struct raft *r, uint8_t from, const struct raft_messa
 		return;
 	}
 	if (m->index > r->last || raft_log_term(r, m->index) != m->log_term) {
-		if (!raft_early_keep(r, m))
+		if (!raft_reorder_insert(r, m))
 			raft_append_reject(r, m->index, m->log_term);
 		return;
 	}
@@ -155,7 +155,7 @@ void raft_append_on_append(struct raft *r, uint8_t from, const struct raft_messa
 	else
 		return; /* no room: it comes again */
 	if (r->early_last > r->matched)
-		raft_early_take(r, a);
+		raft_reorder_drain(r, a);
 	raft_append_learn(r, m->commit);
 	r->ack_due = true;
 }

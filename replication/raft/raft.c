@@ -30,7 +30,7 @@ static uint64_t raft_reads_size(const struct raft_config *config)
 
 uint64_t raft_size(const struct raft_config *config)
 {
-	return raft_struct_size() + raft_reads_size(config) + raft_early_size(config) +
+	return raft_struct_size() + raft_reads_size(config) + raft_reorder_size(config) +
 	       raft_log_size(config);
 }
 
@@ -67,8 +67,8 @@ struct raft *raft_init(void *mem, const struct raft_config *config)
 	r->read_head = r->read_tail = config->reads_before;
 	r->read_refuse = r->read_indexed = r->read_sent = config->reads_before;
 	at += raft_reads_size(config);
-	raft_early_init(r, at);
-	at += raft_early_size(config);
+	raft_reorder_init(r, at);
+	at += raft_reorder_size(config);
 	r->slots = (struct raft_slot *)at;
 	at += (uint64_t)config->entries_max * sizeof(struct raft_slot);
 	r->data = at;
@@ -442,7 +442,7 @@ static void raft_on_event(struct raft *r, const struct raft_event *ev, struct ra
 	switch (ev->kind) {
 	case RAFT_EVENT_TICK:
 		if (r->early_more)
-			raft_early_go_on(r, a);
+			raft_reorder_resume(r, a);
 		return;
 	case RAFT_EVENT_MESSAGE:
 		raft_on_message(r, ev->from, ev->message, a);

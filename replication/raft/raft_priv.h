@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * raft_priv.h: the inside of a Raft member, shared by raft.c (door, timers), log.c (entries in
- * memory), election.c, append.c (replication), early.c (entries out of order), read.c (heartbeat
+ * memory), election.c, append.c (replication), reorder.c (entries out of order), read.c (heartbeat
  * rounds, leases, reads), conf.c (who takes part), old_copy.c (a disk that has forgotten) and
  * snapshot.c. Nobody else includes it, except tests that look inside.
  *
@@ -178,14 +178,14 @@ struct raft {
 	uint64_t acked; /* last acknowledged to this leader */
 	uint64_t reject_index, reject_hint;
 	uint32_t reject_term;
-	uint8_t stale_to;	  /* bitmap: who does not know our term */
-	uint64_t beat_round;	  /* newest round heard of this term's leader */
-	bool agreed;		  /* it has sent something that matched: what is between comes */
-	struct raft_early *early; /* early.c: entries behind matched + 1, by index */
-	uint32_t early_places;	  /* a power of two */
-	uint64_t early_last;	  /* highest of this term; <= matched: there are none */
-	bool early_more;	  /* some whose turn has come wait for the next step */
-	uint64_t early_after, early_ns; /* what follows this one has been missing since */
+	uint8_t stale_to;    /* bitmap: who does not know our term */
+	uint64_t beat_round; /* newest round heard of this term's leader */
+	bool agreed;	     /* it has sent something that matched: what is between comes */
+	struct raft_reorder_slot *early; /* reorder.c: entries behind matched + 1, by index */
+	uint32_t early_places;		 /* a power of two */
+	uint64_t early_last;		 /* highest of this term; <= matched: there are none */
+	bool early_more;		 /* some whose turn has come wait for the next step */
+	uint64_t early_after, early_ns;	 /* what follows this one has been missing since */
 
 	/* Leader. */
 	bool noop_due;
@@ -385,15 +385,15 @@ bool raft_append_pump_follower(struct raft *r, struct raft_actions *a);
 uint64_t raft_append_deadline_ns(const struct raft *r);
 
 /*
- * early.c. _keep: of an entry that does not follow what is here: it will wait for what is between;
- * false: the leader must hear that this is missing. _take: those whose turn has come, as many as
- * fit this step; _go_on: the next ones.
+ * reorder.c. _keep: of an entry that does not follow what is here: it will wait for what is
+ * between; false: the leader must hear that this is missing. _take: those whose turn has come, as
+ * many as fit this step; _go_on: the next ones.
  */
-uint64_t raft_early_size(const struct raft_config *config);
-void raft_early_init(struct raft *r, void *mem);
-bool raft_early_keep(struct raft *r, const struct raft_message *m);
-void raft_early_take(struct raft *r, struct raft_actions *a);
-void raft_early_go_on(struct raft *r, struct raft_actions *a);
+uint64_t raft_reorder_size(const struct raft_config *config);
+void raft_reorder_init(struct raft *r, void *mem);
+bool raft_reorder_insert(struct raft *r, const struct raft_message *m);
+void raft_reorder_drain(struct raft *r, struct raft_actions *a);
+void raft_reorder_resume(struct raft *r, struct raft_actions *a);
 
 /* read.c */
 void raft_read_lead(struct raft *r);

@@ -260,7 +260,7 @@ bool shard_apply_may_change(const struct entry *e, const struct command *c)
 	struct edit edit = edit_of_command(c);
 
 	if (c->type == WIRE_EXPIRE)
-		return shard_expiry_meets(e, c);
+		return shard_expiry_matches(e, c);
 	return edit_may(&edit, e) && (edit.change != EDIT_DELETE || (e && entry_exists(e)));
 }
 
@@ -379,7 +379,7 @@ static bool apply(struct replica *r, const struct command *c, struct entry *e, s
 	if (verdict == VERDICT_RUN) {
 		execute(r, c, e, o, a);
 	} else if (rs->started) {
-		effects_note_judged(rs, index, verdict == VERDICT_FORGOTTEN);
+		effects_note_skipped(rs, index, verdict == VERDICT_FORGOTTEN);
 	}
 	r->counters.duplicate_requests += verdict == VERDICT_KNOWN;
 	if (verdict == VERDICT_FORGOTTEN) {
@@ -495,5 +495,5 @@ void shard_apply_entry(struct replica *r, struct entry *e, struct actions *a)
 	shard_apply_advance(rs, rs->wanted.id,
 			    RAFT_SHARD_HEAD_BYTES + (uint32_t)c->key_bytes + c->value_bytes);
 	if (rs->started && effects_due(rs))
-		effects_tell(r, a);
+		effects_log(r, a);
 }

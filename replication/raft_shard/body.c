@@ -6,7 +6,7 @@
 #include "replication/raft_shard/raft_shard_priv.h"
 
 /* Whether the request is neither pending nor known to have been executed. */
-bool raft_shard_is_news(const struct replica *r, uint64_t client, uint64_t request)
+bool raft_shard_is_new_request(const struct replica *r, uint64_t client, uint64_t request)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct request_id id = { client, request };
@@ -29,7 +29,7 @@ static bool reference_of(const uint8_t *data, uint32_t bytes, struct reference *
 	return reference_decode(m.value + edit_written_at(&m), ret);
 }
 
-static bool names(const uint8_t *data, uint32_t bytes, struct op_ts name)
+static bool refers_to(const uint8_t *data, uint32_t bytes, struct op_ts name)
 {
 	struct reference own;
 
@@ -45,23 +45,23 @@ bool raft_shard_needs_body(const struct replica *r, struct op_ts name)
 
 	for (uint64_t i = from; i <= raft_last(rs->raft); i++) {
 		raft_entry(rs->raft, i, &re);
-		if (re.kind == RAFT_ENTRY_DATA && names(re.data, re.bytes, name))
+		if (re.kind == RAFT_ENTRY_DATA && refers_to(re.data, re.bytes, name))
 			return true;
 	}
 	for (uint32_t i = rs->oldest; i != OP_NONE; i = rs->pending[i].after) {
 		const struct pending_request *k = &rs->pending[i];
 
-		if (k->type != WIRE_GET && names(pending_data(rs, k), k->bytes, name))
+		if (k->type != WIRE_GET && refers_to(pending_data(rs, k), k->bytes, name))
 			return true;
 	}
 	return false;
 }
 
-uint8_t raft_shard_takers(const struct replica *r, uint8_t to, const struct raft_message *m)
+uint8_t raft_shard_recipients(const struct replica *r, uint8_t to, const struct raft_message *m)
 {
 	const uint8_t *data = m->type == RAFT_SHARD_FORWARD ? m->payload : m->entry.data;
 	uint32_t bytes = m->type == RAFT_SHARD_FORWARD ? m->payload_bytes : m->entry.bytes;
-	uint8_t takers = 0;
+	uint8_t recipients = 0;
 
 	if ((m->type != RAFT_SHARD_FORWARD &&
 	     (m->type != RAFT_APPEND || m->entry.kind != RAFT_ENTRY_DATA)) ||
@@ -73,9 +73,9 @@ uint8_t raft_shard_takers(const struct replica *r, uint8_t to, const struct raft
 		if (p->told == p->incarnation &&
 		    (p->values != 0 || !(data[0] >> 4 & RAFT_SHARD_META)) &&
 		    ((p->knows & WIRE_KNOWS_EDIT) || !(data[0] & RAFT_ENTRY_EDITS)))
-			takers |= to & -to;
+			recipients |= to & -to;
 	}
-	return takers;
+	return recipients;
 }
 
 bool raft_shard_reference(const struct replica *r, const struct raft_message *m,

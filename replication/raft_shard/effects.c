@@ -13,8 +13,8 @@
  */
 #include "replication/raft_shard/effects.h"
 
-#define HEAD_BYTES 8u
-#define ONE_BYTES  16u
+#define HEADER_BYTES	8u
+#define EXCEPTION_BYTES 16u
 
 /* An entry without an exception was executed and returned OK. */
 enum effect {
@@ -32,7 +32,7 @@ static void add(struct raft_shard *rs, uint64_t index, enum effect what, uint32_
 		uint64_t large)
 {
 	struct effects *f = &rs->effects;
-	uint8_t *out = f->data + HEAD_BYTES + f->count * ONE_BYTES;
+	uint8_t *out = f->data + HEADER_BYTES + f->count * EXCEPTION_BYTES;
 
 	must(f->count < EFFECTS_MAX);
 	must(index > f->told && index - f->told <= UINT16_MAX);
@@ -51,7 +51,7 @@ void effects_note_session(struct raft_shard *rs, uint64_t index, const struct se
 		add(rs, index, EFFECT_DROPPED, 0, rs->dropped);
 }
 
-void effects_note_judged(struct raft_shard *rs, uint64_t index, bool forgotten)
+void effects_note_skipped(struct raft_shard *rs, uint64_t index, bool forgotten)
 {
 	add(rs, index, forgotten ? EFFECT_FORGOTTEN : EFFECT_KNOWN, 0, 0);
 }
@@ -70,10 +70,10 @@ void effects_note_outcome(struct raft_shard *rs, uint64_t index, const struct se
 }
 
 /* Completes the current record, starts the next one and returns the length. */
-static uint32_t take(struct raft_shard *rs)
+static uint32_t finish_record(struct raft_shard *rs)
 {
 	struct effects *f = &rs->effects;
-	uint32_t bytes = HEAD_BYTES + f->count * ONE_BYTES;
+	uint32_t bytes = HEADER_BYTES + f->count * EXCEPTION_BYTES;
 
 	store_u64(f->data, f->told + 1);
 	f->told = rs->applied;
@@ -81,14 +81,14 @@ static uint32_t take(struct raft_shard *rs)
 	return bytes;
 }
 
-void effects_tell(struct replica *r, struct actions *a)
+void effects_log(struct replica *r, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	uint32_t bytes;
 
 	if (rs->applied <= rs->effects.told)
 		return;
-	bytes = take(rs);
+	bytes = finish_record(rs);
 	raft_shard_note(r, RAFT_SHARD_RECORD_EFFECTS, rs->applied, rs->effects.data, bytes, a);
 }
 
@@ -101,13 +101,13 @@ bool raft_shard_tell_effects(struct replica *r, struct checkpoint_part *ret)
 	ret->kind = CHECKPOINT_RAFT;
 	ret->raft = (struct raft_record) { .kind = RAFT_RECORD_USER };
 	ret->raft.entry.term = RAFT_SHARD_RECORD_EFFECTS;
-	ret->raft.entry.bytes = (uint16_t)take(rs);
+	ret->raft.entry.bytes = (uint16_t)finish_record(rs);
 	ret->raft.entry.index = rs->applied;
 	ret->raft.entry.data = rs->effects.data;
 	return true;
 }
 
-void effects_forget(struct raft_shard *rs)
+void effects_discard(struct raft_shard *rs)
 {
 	rs->effects.told = rs->applied;
 	rs->effects.count = 0;
@@ -119,32 +119,32 @@ bool effects_replay_begin(struct raft_shard *rs, const struct raft_entry *e)
 {
 	struct effects_replay *p = &rs->replay;
 
-	if (e->bytes < HEAD_BYTES || (e->bytes - HEAD_BYTES) % ONE_BYTES != 0)
+	if (e->bytes < HEADER_BYTES || (e->bytes - HEADER_BYTES) % EXCEPTION_BYTES != 0)
 		return false;
 	*p = (struct effects_replay) { .first = load_u64(e->data),
-				       .at = e->data + HEAD_BYTES,
+				       .at = e->data + HEADER_BYTES,
 				       .end = e->data + e->bytes };
 	return true;
 }
 
 /* Returns the entry's next exception, or NULL. Skips those of entries that were compacted away. */
-static const uint8_t *next(struct effects_replay *p, uint64_t index)
+static const uint8_t *next_exception(struct effects_replay *p, uint64_t index)
 {
 	while (p->at != p->end && p->first + load_u16(p->at) < index)
-		p->at += ONE_BYTES;
+		p->at += EXCEPTION_BYTES;
 	if (p->at == p->end || p->first + load_u16(p->at) != index)
 		return NULL;
-	p->at += ONE_BYTES;
-	return p->at - ONE_BYTES;
+	p->at += EXCEPTION_BYTES;
+	return p->at - EXCEPTION_BYTES;
 }
 
 bool effects_replay_writes(const struct raft_shard *rs, uint64_t index)
 {
 	struct effects_replay p = rs->replay;
-	const uint8_t *one;
+	const uint8_t *exception;
 
-	while ((one = next(&p, index)) != NULL) {
-		enum effect what = load_u16(one + 2);
+	while ((exception = next_exception(&p, index)) != NULL) {
+		enum effect what = load_u16(exception + 2);
 
 		if ((what >= EFFECT_REFUSED && what <= EFFECT_FORGOTTEN) || what == EFFECT_LOGGED)
 			return false;
@@ -171,14 +171,14 @@ void effects_replay(struct replica *r, const struct command *c, struct entry *e,
 				     .key = index,
 				     .ts = { index, RAFT_SHARD_WRITER },
 				     .fate = OUTCOME_DONE };
-	bool judged = false, forgotten = false, logged = false;
-	const uint8_t *one;
+	bool skipped = false, forgotten = false, logged = false;
+	const uint8_t *exception;
 
-	while ((one = next(&rs->replay, index)) != NULL) {
-		uint32_t small = load_u32(one + 4);
-		uint64_t large = load_u64(one + 8);
+	while ((exception = next_exception(&rs->replay, index)) != NULL) {
+		uint32_t small = load_u32(exception + 4);
+		uint64_t large = load_u64(exception + 8);
 
-		switch ((enum effect)load_u16(one + 2)) {
+		switch ((enum effect)load_u16(exception + 2)) {
 		case EFFECT_NUMBER:
 			o.has_number = true;
 			o.number = (int64_t)large;
@@ -198,8 +198,8 @@ void effects_replay(struct replica *r, const struct command *c, struct entry *e,
 			break;
 		case EFFECT_KNOWN:
 		case EFFECT_FORGOTTEN:
-			judged = true;
-			forgotten = load_u16(one + 2) == EFFECT_FORGOTTEN;
+			skipped = true;
+			forgotten = load_u16(exception + 2) == EFFECT_FORGOTTEN;
 			break;
 		case EFFECT_SESSION:
 			s = put_session(rs, c->request_id.client, small % rs->sessions.count, index,
@@ -211,7 +211,7 @@ void effects_replay(struct replica *r, const struct command *c, struct entry *e,
 			break;
 		}
 	}
-	if (!judged && !logged && o.fate == OUTCOME_DONE && o.status == STATUS_OK)
+	if (!skipped && !logged && o.fate == OUTCOME_DONE && o.status == STATUS_OK)
 		shard_apply_known(e, c, index, o.number);
 	/* If the session is missing, a checkpoint later in the log restores it. */
 	if (!s)
@@ -219,7 +219,7 @@ void effects_replay(struct replica *r, const struct command *c, struct entry *e,
 	s->used_ns = index;
 	if (forgotten)
 		session_forget(&rs->sessions, s, o.request);
-	else if (!judged)
+	else if (!skipped)
 		*session_outcome_of(&rs->sessions, s, o.request) = o;
 }
 
@@ -227,18 +227,19 @@ enum offline_effect effects_lookup(const struct raft_entry *effects, uint64_t in
 				   int64_t *ret_number)
 {
 	*ret_number = 0;
-	for (uint32_t at = HEAD_BYTES; at + ONE_BYTES <= effects->bytes; at += ONE_BYTES) {
-		const uint8_t *one = effects->data + at;
-		enum effect what = load_u16(one + 2);
+	for (uint32_t at = HEADER_BYTES; at + EXCEPTION_BYTES <= effects->bytes;
+	     at += EXCEPTION_BYTES) {
+		const uint8_t *exception = effects->data + at;
+		enum effect what = load_u16(exception + 2);
 
-		if (load_u64(effects->data) + load_u16(one) != index)
+		if (load_u64(effects->data) + load_u16(exception) != index)
 			continue;
 		if (what == EFFECT_UNSURE || what == EFFECT_LOGGED)
 			return OFFLINE_SEPARATE;
 		if (what == EFFECT_REFUSED || what == EFFECT_KNOWN || what == EFFECT_FORGOTTEN)
 			return OFFLINE_UNCHANGED;
 		if (what == EFFECT_NUMBER)
-			*ret_number = (int64_t)load_u64(one + 8);
+			*ret_number = (int64_t)load_u64(exception + 8);
 	}
 	return OFFLINE_WRITTEN;
 }

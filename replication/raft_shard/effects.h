@@ -8,7 +8,7 @@
 /* These add an exception for the entry that is being applied. */
 void effects_note_session(struct raft_shard *rs, uint64_t index, const struct session *s,
 			  bool dropped);
-void effects_note_judged(struct raft_shard *rs, uint64_t index, bool forgotten);
+void effects_note_skipped(struct raft_shard *rs, uint64_t index, bool forgotten);
 /* `logged` means that the key's new value has its own record. */
 void effects_note_outcome(struct raft_shard *rs, uint64_t index, const struct session_outcome *o,
 			  bool logged);
@@ -22,10 +22,10 @@ static inline bool effects_due(const struct raft_shard *rs)
 }
 
 /* Logs the effects of all entries that were applied since the previous record. */
-void effects_tell(struct replica *r, struct actions *a);
+void effects_log(struct replica *r, struct actions *a);
 
 /* Discards unlogged effects. The next record starts after the applied index. */
-void effects_forget(struct raft_shard *rs);
+void effects_discard(struct raft_shard *rs);
 /* Starts replaying an effects record. Returns false if the record is malformed. */
 bool effects_replay_begin(struct raft_shard *rs, const struct raft_entry *e);
 

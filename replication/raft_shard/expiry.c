@@ -10,7 +10,7 @@
 
 #define NO_CLIENT (UINT64_MAX - 1)
 
-const uint8_t *shard_expiry_begin(struct replica *r, const uint8_t *data, uint32_t bytes)
+const uint8_t *shard_expiry_stamp(struct replica *r, const uint8_t *data, uint32_t bytes)
 {
 	uint8_t *stamped = raft_shard_of(r)->stamped;
 	struct wire_message m;
@@ -30,7 +30,7 @@ const uint8_t *shard_expiry_begin(struct replica *r, const uint8_t *data, uint32
 	return stamped;
 }
 
-void shard_expiry_ask(struct replica *r, const struct entry *e, struct actions *a)
+void shard_expiry_propose(struct replica *r, const struct entry *e, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct command c = { .type = WIRE_EXPIRE,
@@ -50,7 +50,7 @@ void shard_expiry_ask(struct replica *r, const struct entry *e, struct actions *
 		shard_request_forward(r, rs->expiry, bytes, a);
 }
 
-bool shard_expiry_meets(const struct entry *e, const struct command *c)
+bool shard_expiry_matches(const struct entry *e, const struct command *c)
 {
 	struct deadline d;
 
@@ -63,18 +63,18 @@ void shard_expiry_on(struct replica *r, const struct entry *e, struct actions *a
 {
 	if (raft_shard_leads(raft_shard_of(r)) && shard_expiry_due(r, e) &&
 	    raft_shard_unapplied(r) < raft_shard_open_max(&r->config) / 2)
-		shard_expiry_ask(r, e, a);
+		shard_expiry_propose(r, e, a);
 }
 
 void shard_expiry_apply(struct raft_shard *rs, const struct command *c, struct entry *e,
 			uint64_t index)
 {
-	bool deletes =
-		rs->replay.first != 0 ? effects_replay_writes(rs, index) : shard_expiry_meets(e, c);
+	bool deletes = rs->replay.first != 0 ? effects_replay_writes(rs, index)
+					     : shard_expiry_matches(e, c);
 
 	if (deletes)
 		shard_apply_known(e, c, index, 0);
 	else if (rs->started)
-		effects_note_judged(rs, index, false);
+		effects_note_skipped(rs, index, false);
 	shard_read_wake(rs);
 }

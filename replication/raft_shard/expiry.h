@@ -15,12 +15,12 @@ static inline bool shard_expiry_due(struct replica *r, const struct entry *e)
  * that clock is not ready. If the TTL counted from the request's arrival, a delayed renewal could
  * shorten a newer one.
  */
-const uint8_t *shard_expiry_begin(struct replica *r, const uint8_t *data, uint32_t bytes);
+const uint8_t *shard_expiry_stamp(struct replica *r, const uint8_t *data, uint32_t bytes);
 
 /* Proposes an EXPIRE entry, without retransmission. On the leader this steps the Raft core. */
-void shard_expiry_ask(struct replica *r, const struct entry *e, struct actions *a);
+void shard_expiry_propose(struct replica *r, const struct entry *e, struct actions *a);
 /* Whether the key has the expiry time that the command names. `e` may be NULL. */
-bool shard_expiry_meets(const struct entry *e, const struct command *c);
+bool shard_expiry_matches(const struct entry *e, const struct command *c);
 /* Handles EVENT_EXPIRE. */
 void shard_expiry_on(struct replica *r, const struct entry *e, struct actions *a);
 

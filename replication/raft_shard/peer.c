@@ -28,7 +28,7 @@ static bool accept(struct replica *r, const struct wire_header *h)
  * A fingerprint of the parameters that must be equal on all members. Nodes with different table
  * sizes or entry semantics would compute different states from the same log.
  */
-static uint64_t shape(const struct replica_config *c)
+static uint64_t fingerprint_of(const struct replica_config *c)
 {
 	uint64_t sizes = (uint64_t)c->sessions_max << 40 | (uint64_t)c->session_window << 24;
 
@@ -37,7 +37,7 @@ static uint64_t shape(const struct replica_config *c)
 }
 
 /* Whether this incarnation of the sender has sent a HELLO with a matching fingerprint. */
-static bool introduced(struct replica *r, const struct wire_header *h)
+static bool has_sent_hello(struct replica *r, const struct wire_header *h)
 {
 	if (raft_shard_of(r)->shaped[h->from] == h->from_incarnation)
 		return true;
@@ -50,7 +50,7 @@ static void on_hello(struct replica *r, const struct event *ev)
 	struct raft_shard *rs = raft_shard_of(r);
 	uint8_t from = ev->header->from;
 
-	if (load_u64(ev->message->value) != shape(&r->config)) {
+	if (load_u64(ev->message->value) != fingerprint_of(&r->config)) {
 		r->counters.shape_mismatch++;
 		return;
 	}
@@ -84,7 +84,7 @@ void shard_peer_send_hellos(struct replica *r, struct actions *a)
 	if (to == 0)
 		return;
 	deadlines_tell(r, to, a);
-	store_u64(value, shape(&r->config));
+	store_u64(value, fingerprint_of(&r->config));
 	value[HELLO_HEARD] = shard_connectivity_heard(r);
 	value[HELLO_UP_TO_DATE] = !r->config.witness && raft_shard_joined(r);
 	if (!raft_shard_leads(rs))
@@ -103,7 +103,7 @@ void shard_peer_on(struct replica *r, const struct event *ev, struct actions *a)
 		on_hello(r, ev);
 		return;
 	}
-	if (!accept(r, ev->header) || !introduced(r, ev->header))
+	if (!accept(r, ev->header) || !has_sent_hello(r, ev->header))
 		return;
 	if (ev->header->to_incarnation != r->config.incarnation) {
 		r->counters.stale_incarnation++;
@@ -122,7 +122,7 @@ void shard_peer_on(struct replica *r, const struct event *ev, struct actions *a)
 }
 
 /* An empty disk ignores Raft messages until a view names it. */
-static bool is_stranger(const struct replica *r)
+static bool is_unassigned(const struct replica *r)
 {
 	uint8_t named = r->view.members | r->view.shadows | r->view.witnesses;
 
@@ -146,7 +146,7 @@ void raft_shard_peer_down(struct replica *r, uint8_t node, uint32_t incarnation,
 }
 
 /* A delayed frame from an exited leader must not make its followers follow it again. */
-static bool is_late(const struct replica *r, const struct wire_header *h)
+static bool is_from_exited(const struct replica *r, const struct wire_header *h)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 
@@ -162,8 +162,8 @@ void shard_peer_on_raft(struct replica *r, const struct event *ev, struct action
 				   .from = ev->header->from,
 				   .message = m };
 
-	if (is_stranger(r) || !accept(r, ev->header) || !introduced(r, ev->header) ||
-	    is_late(r, ev->header))
+	if (is_unassigned(r) || !accept(r, ev->header) || !has_sent_hello(r, ev->header) ||
+	    is_from_exited(r, ev->header))
 		return;
 	if (m->type == RAFT_SHARD_FORWARD) {
 		shard_request_on_forward(r, ev, a);

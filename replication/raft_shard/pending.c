@@ -53,14 +53,14 @@ uint64_t pending_interval_ns(const struct replica *r)
 	return r->config.retransmit_ns;
 }
 
-void pending_again(struct replica *r, struct pending_request *k)
+void pending_reschedule(struct replica *r, struct pending_request *k)
 {
 	list_remove(raft_shard_of(r), k);
 	k->again_ns = r->now_ns + pending_interval_ns(r);
 	list_append(raft_shard_of(r), k);
 }
 
-void pending_at_once(struct raft_shard *rs, struct pending_request *k)
+void pending_expedite(struct raft_shard *rs, struct pending_request *k)
 {
 	list_remove(rs, k);
 	k->again_ns = 0;
@@ -117,7 +117,7 @@ struct pending_request *pending_alloc(struct replica *r, uint64_t client, const 
 	return k;
 }
 
-void pending_leave(struct raft_shard *rs, struct pending_request *k)
+void pending_unlink(struct raft_shard *rs, struct pending_request *k)
 {
 	uint32_t *at = chain_of(rs, k->client, k->request);
 

@@ -181,7 +181,7 @@ uint64_t raft_shard_step_raft(struct replica *r, struct raft_event *ev, struct a
 		switch (x->kind) {
 		case RAFT_ACTION_SEND:
 			action = replica_action(a, ACTION_RAFT_SEND);
-			action->to = raft_shard_takers(r, x->to, &x->message);
+			action->to = raft_shard_recipients(r, x->to, &x->message);
 			action->raft = &x->message;
 			break;
 		case RAFT_ACTION_PERSIST:
@@ -214,7 +214,7 @@ static void bootstrap(struct replica *r)
 	/* A version is an index. */
 	raft_bootstrap_at(rs->raft, r->view.versions_above + 1, &conf, NULL, 0);
 	rs->applied = max_u64(rs->applied, raft_base(rs->raft));
-	effects_forget(rs);
+	effects_discard(rs);
 }
 
 /* start: the first event: recovery is over. */
@@ -225,7 +225,7 @@ static void start(struct replica *r)
 	rs->started = true;
 	/* What the replicated table forgot before, the life before this one knew. */
 	r->sessions.complete = rs->sessions.complete && rs->dropped == 0;
-	effects_forget(rs);
+	effects_discard(rs);
 	snapshot_merge_update_void(r);
 	raft_start(rs->raft, r->now_ns);
 	rs->leader_ns = r->now_ns;
@@ -308,15 +308,15 @@ static uint64_t compact_to(const struct replica *r)
 	bool tight = last - base > entries / 4 * 3 || raft_bytes(rs->raft) > bytes / 4 * 3;
 	uint64_t wanted = raft_wants_compact(rs->raft);
 
-	if (!rs->is_void && wanted > base && wanted <= min_u64(most, snapshot_send_holds(r)))
+	if (!rs->is_void && wanted > base && wanted <= min_u64(most, snapshot_send_retains(r)))
 		return wanted; /* by a newcomer */
 	if (rs->is_void || base >= most ||
 	    (last - base <= entries / 2 && raft_bytes(rs->raft) <= bytes / 2))
 		return base;
 	if (!tight)
-		most = min_u64(most, snapshot_send_holds(r));
+		most = min_u64(most, snapshot_send_retains(r));
 	if (!tight && raft_shard_leads(rs))
-		most = min_u64(most, min_u64(slowest(r), shard_throttle_holds(r)));
+		most = min_u64(most, min_u64(slowest(r), shard_throttle_retains(r)));
 	to = max_u64(to, min_u64(most, last - min_u64(last, entries / 4)));
 	while (to < most && (last - to > entries / 4 || live_bytes(rs, to) > bytes / 4))
 		to++;
@@ -330,7 +330,7 @@ static bool compact(struct replica *r, struct actions *a)
 
 	if (ev.index <= raft_base(rs->raft))
 		return false;
-	effects_tell(r, a); /* a start will not have these entries any more */
+	effects_log(r, a); /* a start will not have these entries any more */
 	raft_shard_step_raft(r, &ev, a);
 	return true;
 }
@@ -361,7 +361,7 @@ static bool restored(struct replica *r, struct actions *a)
 	} else if (rs->is_void || rs->applied < rs->restore) {
 		if (!snapshot_merge_drops_log(r))
 			return false;
-		effects_tell(r, a);
+		effects_log(r, a);
 		snapshot_merge_set_void(r);
 	}
 	rs->restore = 0;
@@ -381,7 +381,7 @@ static void on_tick(struct replica *r, struct actions *a)
 		return;
 	}
 	if (restored(r, a) || compact(r, a) || shard_placement_turn(r, a) ||
-	    shard_throttle_turn(r, a))
+	    shard_throttle_tick(r, a))
 		return;
 	rs->more = false;
 	shard_connectivity_look(r);

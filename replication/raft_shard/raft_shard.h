@@ -80,7 +80,7 @@ bool raft_shard_tell_effects(struct replica *r, struct checkpoint_part *ret);
 bool raft_shard_copy_waits(const struct replica *r, uint64_t *ret_bytes);
 
 /* Bodies (body.c). */
-bool raft_shard_is_news(const struct replica *r, uint64_t client, uint64_t request);
+bool raft_shard_is_new_request(const struct replica *r, uint64_t client, uint64_t request);
 bool raft_shard_needs_body(const struct replica *r, struct op_ts name);
 bool raft_shard_reference(const struct replica *r, const struct raft_message *m,
 			  struct reference *ret);

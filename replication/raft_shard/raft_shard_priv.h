@@ -270,10 +270,10 @@ static inline uint32_t raft_shard_open_max(const struct replica_config *c)
 /* ---- body.c ---------------------------------------------------------------------------------- */
 
 /*
- * raft_shard_takers: which of these nodes get the message: an older release would take an update
- * with metadata, or an EDIT, for none, and go on. For it the entry is lost on the way.
+ * raft_shard_recipients: which of these nodes get the message: an older release would take an
+ * update with metadata, or an EDIT, for none, and go on. For it the entry is lost on the way.
  */
-uint8_t raft_shard_takers(const struct replica *r, uint8_t to, const struct raft_message *m);
+uint8_t raft_shard_recipients(const struct replica *r, uint8_t to, const struct raft_message *m);
 
 /* ---- raft_shard.c ---------------------------------------------------------------------------- */
 
@@ -360,15 +360,15 @@ struct pending_request *pending_find(const struct raft_shard *rs, uint64_t clien
 				     bool read);
 /* pending_alloc: NULL: the table is full. */
 struct pending_request *pending_alloc(struct replica *r, uint64_t client, const struct event *ev);
-/* pending_interval_ns, pending_again: after so long it is looked after again. */
+/* pending_interval_ns, pending_reschedule: after so long it is looked after again. */
 uint64_t pending_interval_ns(const struct replica *r);
-void pending_again(struct replica *r, struct pending_request *k);
-void pending_at_once(struct raft_shard *rs, struct pending_request *k);
+void pending_reschedule(struct replica *r, struct pending_request *k);
+void pending_expedite(struct raft_shard *rs, struct pending_request *k);
 /*
- * pending_leave: nobody finds it any more; a read may still be in its queue. pending_release: it is
- * free.
+ * pending_unlink: nobody finds it any more; a read may still be in its queue. pending_release: it
+ * is free.
  */
-void pending_leave(struct raft_shard *rs, struct pending_request *k);
+void pending_unlink(struct raft_shard *rs, struct pending_request *k);
 void pending_release(struct raft_shard *rs, struct pending_request *k);
 
 /* ---- read.c ---------------------------------------------------------------------------------- */
@@ -454,14 +454,14 @@ void snapshot_send_on_fetch(struct replica *r, const struct event *ev, struct ac
 uint32_t snapshot_send_pack(const struct session *s, uint32_t window, uint32_t *at, uint64_t word,
 			    uint8_t *out);
 /* snapshot_send_touch: this slot of the session table is about to change. _keep: as it was. */
-void snapshot_send_keep(struct raft_shard *rs, uint32_t slot);
+void snapshot_send_save_slot(struct raft_shard *rs, uint32_t slot);
 static inline void snapshot_send_touch(struct raft_shard *rs, uint32_t slot)
 {
 	if (rs->send.active)
-		snapshot_send_keep(rs, slot);
+		snapshot_send_save_slot(rs, slot);
 }
-/* snapshot_send_holds: entries above this index are still needed by a copy; UINT64_MAX: none. */
-uint64_t snapshot_send_holds(const struct replica *r);
+/* snapshot_send_retains: entries above this index are still needed by a copy; UINT64_MAX: none. */
+uint64_t snapshot_send_retains(const struct replica *r);
 /* snapshot_send_expire: with every tick: the node has what it copied, or has given up. */
 void snapshot_send_expire(struct replica *r);
 

@@ -112,12 +112,12 @@ struct pending_request *shard_read_ready(const struct replica *r)
 }
 
 /* Defers the read of an expired key until the key has been deleted. */
-static void put_off(struct replica *r, struct pending_request *k, const struct entry *e,
-		    struct actions *a)
+static void defer_expired(struct replica *r, struct pending_request *k, const struct entry *e,
+			  struct actions *a)
 {
 	queue_append(raft_shard_of(r), &raft_shard_of(r)->reads_overdue, k);
 	if (!k->expiring)
-		shard_expiry_ask(r, e, a);
+		shard_expiry_propose(r, e, a);
 	k->expiring = true;
 }
 
@@ -136,12 +136,12 @@ void shard_read_serve(struct replica *r, const struct entry *e, struct actions *
 	if (rs->reads_ready.first == OP_NONE)
 		rs->reads_ready.last = OP_NONE;
 	if (k->session != 0 && shard_expiry_due(r, e)) {
-		put_off(r, k, e, a);
+		defer_expired(r, k, e, a);
 		return;
 	}
 	if (k->session != 0) {
 		shard_read_reply(r, k, e, false, a);
-		pending_leave(rs, k);
+		pending_unlink(rs, k);
 	}
 	pending_release(rs, k);
 }

@@ -19,7 +19,7 @@ static void jump_to(struct raft_shard *rs, uint64_t index)
 }
 
 /* Returns the index up to which entries must be replayed for this record, or 0. */
-static uint64_t replay_first(struct raft_shard *rs, const struct raft_record *record)
+static uint64_t replay_limit(struct raft_shard *rs, const struct raft_record *record)
 {
 	const struct raft_entry *e = &record->entry;
 
@@ -41,7 +41,7 @@ static uint64_t replay_first(struct raft_shard *rs, const struct raft_record *re
 }
 
 /* Format 3: returns the index up to which entries must be applied before this record. */
-static uint64_t apply_first(const struct raft_shard *rs, const struct raft_record *record)
+static uint64_t apply_limit(const struct raft_shard *rs, const struct raft_record *record)
 {
 	const struct raft_entry *e = &record->entry;
 	uint64_t to = raft_recover_apply(rs->raft);
@@ -64,7 +64,7 @@ static uint64_t apply_first(const struct raft_shard *rs, const struct raft_recor
  * replayed entries are known to be committed. The applied index may come from a snapshot that
  * conflicts with this log.
  */
-static uint64_t forgets_to(struct raft_shard *rs)
+static uint64_t discard_index(struct raft_shard *rs)
 {
 	if (rs->log_kind == LOG_OLD)
 		return raft_recover_apply(rs->raft);
@@ -90,8 +90,8 @@ enum step_next raft_shard_recover_raft(struct replica *r, const struct raft_reco
 		    (record->entry.term == 1 || r->config.witness))
 			rs->applied = max_u64(rs->applied, record->entry.index);
 		rs->recovery_record = *record;
-		rs->recover_to = rs->log_kind == LOG_OLD ? apply_first(rs, record)
-							 : replay_first(rs, record);
+		rs->recover_to = rs->log_kind == LOG_OLD ? apply_limit(rs, record)
+							 : replay_limit(rs, record);
 		rs->recovering = true;
 	}
 	if (shard_apply_wanted(r))
@@ -108,7 +108,7 @@ enum step_next raft_shard_recover_raft(struct replica *r, const struct raft_reco
 		snapshot_receive_recover(r, &rs->recovery_record);
 		return STEP_DONE;
 	}
-	ev.index = forgets_to(rs);
+	ev.index = discard_index(rs);
 	if (ev.index != 0) {
 		must(raft_step(rs->raft, &ev, &rs->out) == false && rs->out.count == 0);
 	}
@@ -146,7 +146,7 @@ static bool is_untouched(const struct raft_shard *rs)
 	return raft_shard_is_blank(&rs->common) && raft_term(rs->raft) == 0;
 }
 
-static void restate_state(const struct raft_shard *rs, struct checkpoint_part *ret)
+static void checkpoint_state(const struct raft_shard *rs, struct checkpoint_part *ret)
 {
 	memset(ret->data, 0, STATE_BYTES);
 	store_u64(ret->data, rs->applied);
@@ -164,8 +164,8 @@ uint64_t shard_recover_index(const struct raft_shard *rs)
 	return max_u64(raft_base(rs->raft), min_u64(rs->applied, raft_commit(rs->raft)));
 }
 
-static bool restate_sessions(const struct raft_shard *rs, uint64_t *cursor,
-			     struct checkpoint_part *ret)
+static bool checkpoint_sessions(const struct raft_shard *rs, uint64_t *cursor,
+				struct checkpoint_part *ret)
 {
 	const struct session_table *t = &rs->sessions;
 	uint32_t slot = (uint32_t)(*cursor - AT_SESSIONS) >> 16, at = *cursor & 0xffff;
@@ -190,9 +190,9 @@ bool raft_shard_restate(const struct replica *r, uint64_t *cursor, struct checkp
 	uint64_t index;
 
 	if (*cursor >= AT_SESSIONS)
-		return restate_sessions(rs, cursor, ret);
+		return checkpoint_sessions(rs, cursor, ret);
 	if (*cursor == 0) {
-		restate_state(rs, ret);
+		checkpoint_state(rs, ret);
 		*cursor = is_untouched(rs) ? AT_SESSIONS : 1;
 		return true;
 	}
@@ -210,7 +210,7 @@ bool raft_shard_restate(const struct replica *r, uint64_t *cursor, struct checkp
 	index = max_u64(*cursor - AT_ENTRIES, raft_base(rs->raft) + 1);
 	if (!ret->entries || index > raft_last(rs->raft)) {
 		*cursor = AT_SESSIONS;
-		return restate_sessions(rs, cursor, ret);
+		return checkpoint_sessions(rs, cursor, ret);
 	}
 	ret->raft = (struct raft_record) { .kind = RAFT_RECORD_ENTRY };
 	raft_entry(rs->raft, index, &ret->raft.entry);

@@ -100,7 +100,7 @@ static void give_up(struct replica *r, struct pending_request *k, enum status st
 	if (!read && s)
 		note_refusal(r, s, k->request, (enum status)m.status);
 	shard_request_reply(a, k->session, &k->addr, &m);
-	pending_leave(rs, k);
+	pending_unlink(rs, k);
 	if (!read)
 		pending_release(rs, k);
 }
@@ -143,7 +143,7 @@ static void not_run(struct replica *r, struct pending_request *k, struct actions
 	}
 	k->term = 0;
 	k->visits = 0;
-	pending_again(r, k);
+	pending_reschedule(r, k);
 }
 
 void shard_request_answer(struct replica *r, struct request_id request_id,
@@ -171,7 +171,7 @@ void shard_request_answer(struct replica *r, struct request_id request_id,
 		shard_delete_answer(r, shard_delete_named(&c), &m);
 	}
 	shard_request_reply(a, k->session, &k->addr, &m);
-	pending_leave(rs, k);
+	pending_unlink(rs, k);
 	pending_release(rs, k);
 }
 
@@ -293,7 +293,7 @@ bool shard_request_propose(struct replica *r, struct request_id request_id, bool
 	if (rs->throttle.gap_ns != 0 && shard_throttle_is_backlogged(r))
 		return false;
 	if (shard_apply_type(data) == WIRE_EDIT)
-		ev.data = shard_expiry_begin(r, data, bytes);
+		ev.data = shard_expiry_stamp(r, data, bytes);
 	index = ev.data ? raft_shard_step_raft(r, &ev, a) : 0;
 	if (index != 0)
 		*recent = (struct recent) { request_id, index, raft_term(rs->raft) };
@@ -317,7 +317,7 @@ bool shard_request_forward(struct replica *r, const uint8_t *data, uint32_t byte
 				     .payload = data,
 				     .payload_bytes = (uint16_t)bytes };
 	action = replica_action(a, ACTION_RAFT_SEND);
-	action->to = raft_shard_takers(r, replica_bit(leader), m);
+	action->to = raft_shard_recipients(r, replica_bit(leader), m);
 	action->raft = m;
 	return true;
 }
@@ -471,8 +471,8 @@ static void on_update(struct replica *r, struct session *s, const struct event *
 		move_on(r, k, a);
 		return;
 	}
-	shard_expiry_ask(r, ev->entry, a); /* first, so that the update finds no key */
-	pending_at_once(raft_shard_of(r), k);
+	shard_expiry_propose(r, ev->entry, a); /* first, so that the update finds no key */
+	pending_expedite(raft_shard_of(r), k);
 }
 
 void shard_request_on_forward(struct replica *r, const struct event *ev, struct actions *a)
@@ -618,13 +618,13 @@ static void visit(struct replica *r, struct pending_request *k, struct actions *
 	} else if (lost) {
 		give_up(r, k, STATUS_NOT_SERVING, a);
 	} else if (k->type == WIRE_GET) {
-		pending_again(r, k);
+		pending_reschedule(r, k);
 	} else if (settled(r, k, a)) {
 		return;
 	} else if (!k->sent && !type_deletes(k->type) && shard_request_space(r) != SPACE_OK) {
 		give_up(r, k, STATUS_NO_SPACE, a);
 	} else {
-		pending_again(r, k);
+		pending_reschedule(r, k);
 		stamp(r, k);
 		move_on(r, k, a);
 	}

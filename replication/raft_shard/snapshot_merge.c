@@ -101,7 +101,7 @@ void snapshot_merge_prune(struct replica *r, const struct event *ev, struct acti
 {
 	struct snapshot_receive *p = &raft_shard_of(r)->receive;
 
-	effects_tell(r, a);
+	effects_log(r, a);
 	for (uint32_t i = 0; i < ev->walk_count; i++) {
 		struct entry *e = ev->walk[i];
 		struct action *action;

@@ -229,7 +229,7 @@ static struct fetch_stream *take(struct replica *r, const struct event *ev)
 static void begun(struct replica *r, uint64_t start, struct actions *a)
 {
 	if (raft_shard_of(r)->receive.start == 0)
-		effects_tell(r, a);
+		effects_log(r, a);
 	raft_shard_of(r)->receive.start = start;
 }
 
@@ -258,9 +258,9 @@ static void finish(struct replica *r, struct actions *a)
 	p->active = p->exhausted = false;
 	rs->knew = max_u64(rs->knew, applied);
 	r->counters.joins++;
-	effects_tell(r, a);
+	effects_log(r, a);
 	install(r, p->start, p->floor, rs->stage_dropped);
-	effects_forget(rs);
+	effects_discard(rs);
 	note_end(r, rs->dropped, applied, a);
 	shard_request_retry_all(r);
 }
@@ -304,7 +304,7 @@ static void log_sessions(struct replica *r, struct actions *a)
 	if (!is_newer(rs)) {
 		abandon(r, 0);
 	} else if (p->logged_seq == 0) {
-		effects_tell(r, a);
+		effects_log(r, a);
 		p->logged_seq = r->persist_next;
 		p->logged = 0;
 		raft_shard_note(r, RAFT_SHARD_RECORD_BEGIN, max_u64(rs->applied, 1), NULL, 0, a);

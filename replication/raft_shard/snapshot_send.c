@@ -7,7 +7,7 @@
 
 #define STALLS_MAX 16u
 
-static void pack_one(uint8_t *out, const struct session_outcome *o)
+static void pack_outcome(uint8_t *out, const struct session_outcome *o)
 {
 	memset(out, 0, PACK_ONE);
 	store_u64(out, o->request);
@@ -18,7 +18,7 @@ static void pack_one(uint8_t *out, const struct session_outcome *o)
 	out[26] = o->has_number;
 }
 
-static bool worth_packing(const struct session_outcome *o)
+static bool has_outcome(const struct session_outcome *o)
 {
 	return o->request != 0 && o->fate != OUTCOME_NONE;
 }
@@ -36,8 +36,8 @@ uint32_t snapshot_send_pack(const struct session *s, uint32_t window, uint32_t *
 	uint32_t count = 0;
 
 	for (; *at < window && count < PACK_OUTCOMES; (*at)++)
-		if (worth_packing(&s->window[*at]))
-			pack_one(out + PACK_HEAD + PACK_ONE * count++, &s->window[*at]);
+		if (has_outcome(&s->window[*at]))
+			pack_outcome(out + PACK_HEAD + PACK_ONE * count++, &s->window[*at]);
 	store_u64(out, s->client);
 	store_u64(out + 8, s->floor);
 	store_u64(out + 16, s->used_ns);
@@ -63,7 +63,7 @@ static uint32_t pack(const struct raft_shard *rs, uint32_t *cursor, uint8_t *out
 	return bytes;
 }
 
-void snapshot_send_keep(struct raft_shard *rs, uint32_t slot)
+void snapshot_send_save_slot(struct raft_shard *rs, uint32_t slot)
 {
 	uint64_t bit = 1ull << slot % 64;
 	struct session_outcome *window = rs->stage.list[slot].window;
@@ -129,7 +129,7 @@ static bool has_to_wait(const struct replica *r, uint8_t node)
 		return false;
 	if (v->start >= raft_base(raft_shard_of(r)->raft))
 		return true;
-	return !shard_throttle_rests(r, v->to) || shard_throttle_rests(r, node);
+	return !shard_throttle_in_cooldown(r, v->to) || shard_throttle_in_cooldown(r, node);
 }
 
 /*
@@ -256,7 +256,7 @@ bool raft_shard_walk(const struct replica *r, const struct wire_message *fetch, 
 	return fetch->ts.writer == FETCH_KEYS && (uint32_t)fetch->id != WALK_END;
 }
 
-uint64_t snapshot_send_holds(const struct replica *r)
+uint64_t snapshot_send_retains(const struct replica *r)
 {
 	return raft_shard_of(r)->send.active ? raft_shard_of(r)->send.start : UINT64_MAX;
 }
@@ -265,10 +265,10 @@ void snapshot_send_expire(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct snapshot_send *v = &rs->send;
-	bool has_it = raft_shard_leads(rs) && raft_match(rs->raft, v->to) >= v->start;
+	bool caught_up = raft_shard_leads(rs) && raft_match(rs->raft, v->to) >= v->start;
 
-	if (v->active && has_it)
+	if (v->active && caught_up)
 		rs->progress.stalls[v->to] = 0;
-	if (v->active && (has_it || r->now_ns >= v->until_ns))
+	if (v->active && (caught_up || r->now_ns >= v->until_ns))
 		v->active = false;
 }

@@ -18,8 +18,8 @@
 /* A pass that fails although it spans only this fraction of the log has another problem. */
 #define SHORT_PASS_SHARE 32u
 
-#define PATIENCE_TIMES 4u /* timeout of a pass, relative to the previous pass */
-#define REST_TIMES     4u /* length of the cooldown, relative to the throttle */
+#define TIMEOUT_FACTOR	4u /* timeout of a pass, relative to the previous pass */
+#define COOLDOWN_FACTOR 4u /* length of the cooldown, relative to the throttle */
 
 bool shard_throttle_is_backlogged(const struct replica *r)
 {
@@ -35,14 +35,14 @@ void shard_throttle_end(struct replica *r)
 	struct throttle *t = &rs->throttle;
 
 	if (t->gap_ns != 0)
-		t->rest_ns[t->node] = r->now_ns + REST_TIMES * (r->now_ns - t->since_ns);
+		t->cooldown_ns[t->node] = r->now_ns + COOLDOWN_FACTOR * (r->now_ns - t->since_ns);
 	t->start = t->entries = t->gap_ns = t->due_ns = 0;
 	raft_set_commit_max(rs->raft, 0);
 }
 
-bool shard_throttle_rests(const struct replica *r, uint8_t node)
+bool shard_throttle_in_cooldown(const struct replica *r, uint8_t node)
 {
-	return r->now_ns < raft_shard_of(r)->throttle.rest_ns[node];
+	return r->now_ns < raft_shard_of(r)->throttle.cooldown_ns[node];
 }
 
 /* Limits commits to half the rate of the last pass. */
@@ -50,7 +50,7 @@ static void slow_down(struct replica *r, uint64_t entries, uint64_t took_ns)
 {
 	struct throttle *t = &raft_shard_of(r)->throttle;
 
-	if (shard_throttle_rests(r, t->node))
+	if (shard_throttle_in_cooldown(r, t->node))
 		return;
 	if (entries <= r->config.raft.entries_max / SHORT_PASS_SHARE) {
 		shard_throttle_end(r);
@@ -62,7 +62,7 @@ static void slow_down(struct replica *r, uint64_t entries, uint64_t took_ns)
 }
 
 /* The receiver has completed a pass and needs another one. */
-static void passed(struct replica *r)
+static void on_pass_complete(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct throttle *t = &rs->throttle;
@@ -71,10 +71,10 @@ static void passed(struct replica *r)
 	if (t->entries != 0 && entries > t->entries / 4 * 3)
 		slow_down(r, entries, took_ns);
 	t->entries = entries;
-	t->until_ns = r->now_ns + PATIENCE_TIMES * took_ns + snapshot_send_timeout_ns(r);
+	t->until_ns = r->now_ns + TIMEOUT_FACTOR * took_ns + snapshot_send_timeout_ns(r);
 }
 
-void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t has)
+void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t applied)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct throttle *t = &rs->throttle;
@@ -82,17 +82,17 @@ void shard_throttle_on_pass(struct replica *r, uint8_t node, uint64_t has)
 	if (node != t->node)
 		shard_throttle_end(r);
 	/* An interrupted pass does not count, because throttling cannot repair a bad link. */
-	if (t->start != 0 && has >= t->start)
-		passed(r);
+	if (t->start != 0 && applied >= t->start)
+		on_pass_complete(r);
 	t->node = node;
-	t->waits_ns[node] = 0;
+	t->waiting_ns[node] = 0;
 	t->start = rs->applied;
 	t->start_ns = r->now_ns;
 }
 
 void shard_throttle_on_wait(struct replica *r, uint8_t node)
 {
-	raft_shard_of(r)->throttle.waits_ns[node] = r->now_ns + snapshot_send_timeout_ns(r);
+	raft_shard_of(r)->throttle.waiting_ns[node] = r->now_ns + snapshot_send_timeout_ns(r);
 }
 
 bool shard_throttle_is_for_other(const struct replica *r, uint8_t node)
@@ -102,7 +102,7 @@ bool shard_throttle_is_for_other(const struct replica *r, uint8_t node)
 	return t->gap_ns != 0 && t->node != node;
 }
 
-uint64_t shard_throttle_holds(const struct replica *r)
+uint64_t shard_throttle_retains(const struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 	uint64_t match = raft_match(rs->raft, rs->throttle.node);
@@ -121,7 +121,7 @@ static bool is_over(const struct replica *r)
 	const struct raft_shard *rs = raft_shard_of(r);
 	const struct throttle *t = &rs->throttle;
 	bool follows =
-		shard_throttle_holds(r) != UINT64_MAX && peer_is_heard(r, &r->peers[t->node]);
+		shard_throttle_retains(r) != UINT64_MAX && peer_is_heard(r, &r->peers[t->node]);
 
 	if (t->gap_ns != 0 && r->now_ns >= t->until_ns)
 		return true;
@@ -134,8 +134,8 @@ static bool next_in_line(const struct replica *r, uint8_t *ret)
 	const struct throttle *t = &raft_shard_of(r)->throttle;
 
 	for (uint8_t node = 0; node < NODES_MAX; node++)
-		if (node != t->node && r->now_ns < t->waits_ns[node] &&
-		    !shard_throttle_rests(r, node)) {
+		if (node != t->node && r->now_ns < t->waiting_ns[node] &&
+		    !shard_throttle_in_cooldown(r, node)) {
 			*ret = node;
 			return true;
 		}
@@ -164,7 +164,7 @@ static void finish(struct replica *r)
 	t->start_ns = t->since_ns = r->now_ns;
 }
 
-bool shard_throttle_turn(struct replica *r, struct actions *a)
+bool shard_throttle_tick(struct replica *r, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct throttle *t = &rs->throttle;

@@ -228,7 +228,7 @@ static void ends_when_the_copy_stands_still(void **state)
 	run_until(is_throttled, 2000);
 	rig.node[away].r->config.join_bytes_per_s = 1;
 	rig_run(4000);
-	assert_true(shard_throttle_rests(&shard_of(rig_leader())->common, away));
+	assert_true(shard_throttle_in_cooldown(&shard_of(rig_leader())->common, away));
 	assert_true(updates(100) > usual * 3 / 4);
 	rig_crash(away);
 	end();
@@ -344,7 +344,7 @@ static void a_last_pass_does_not_give_way(void **state)
 	rig_run(400);
 	rig.quiet = true;
 	rig_run(100);
-	leader->throttle.rest_ns[away] = UINT64_MAX;
+	leader->throttle.cooldown_ns[away] = UINT64_MAX;
 	rig_start(away, 0);
 	rig_run(200);
 	rig_start(second, 0);
