@@ -68,6 +68,8 @@ static struct control_peer control_peer_of(const struct view_service *s, uint8_t
 		.mtu = links_mtu(s->links, node),
 		.refused_bytes = (uint16_t)s->links->refused[node],
 		.twin = membership_has_twin(m, node),
+		.unverified = s->base->sb.engine == ENGINE_HERMES &&
+			      (membership_unverified(m) >> node & 1),
 		.usage = p->usage,
 	};
 }

@@ -31,6 +31,7 @@ struct control_peer {
 	uint16_t mtu;		/* no larger IP packet gets there, for certain; 0: any does */
 	uint16_t refused_bytes; /* a message so large was not sent there lately; 0: none */
 	bool twin;		/* somebody else with its disk wants to be it, and is refused */
+	bool unverified; /* a Hermes member that is still comparing its disk with the others */
 	struct membership_usage usage;
 };
 

@@ -77,7 +77,7 @@ static bool lives(const struct cluster_look *look, uint8_t node)
 
 	return cluster_in(s->members, node) && cluster_heard(look, node) &&
 	       incarnation_of(look, node) == s->node[node].incarnation &&
-	       !look->service->peer[node].failed;
+	       !look->service->peer[node].failed && !look->service->peer[node].unverified;
 }
 
 uint8_t cluster_living(const struct cluster_look *look)

@@ -717,6 +717,10 @@ static APART enum step_next on_odd_inv(struct replica *r, const struct event *ev
 	int order = op_ts_compare(m->ts, entry_ts(e));
 	uint64_t note_seq;
 
+	if ((m->flags & WIRE_REPLAY) && reconcile_has_pushed_update(r, ev)) {
+		promise_ack(r, ev->header->from, m->id, e, e->persist_seq, a);
+		return STEP_DONE;
+	}
 	if (order > 0 && (m->flags & WIRE_OVERTAKEN))
 		return STEP_DONE; /* a tombstone forgotten here may be newer; the sender sends it,
 				     too */

@@ -192,8 +192,8 @@ static uint64_t generation_deadline_ns(const struct replica *r)
 static void on_tick(struct replica *r, uint64_t ready_limit, struct actions *a)
 {
 	replica_turn(r);
-	if (reconcile_is_running(&hermes_of(r)->reconcile))
-		reconcile_tick(r, a);
+	if (reconcile_is_running(&hermes_of(r)->reconcile) && reconcile_tick(r, a))
+		return;
 	timer_turn(r, a);
 	if (generation_deadline_ns(r) <= r->now_ns)
 		generation_tick(r, a);

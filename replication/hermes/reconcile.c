@@ -247,12 +247,13 @@ static uint8_t push_targets(const struct replica *r)
 	uint8_t members = r->view.members & replica_others(r);
 	bool has_donor = !c->unverified || (members & ~c->peers_unverified);
 
-	return members | (has_donor ? r->view.shadows : 0);
+	return (members | (has_donor ? r->view.shadows : 0)) &
+	       (uint8_t)~hermes_of(r)->generation.legacy;
 }
 
 /*
- * send_push: like a replay, the INV makes a node with a newer update reply with that update. Unlike
- * a replay it validates nothing, so it also completes in a read-only view.
+ * send_push: the INV is flagged as a replay and belongs to no op. Unlike a replay it validates
+ * nothing, so it also completes in a read-only view.
  */
 static void send_push(struct replica *r, const struct reconcile_push *push, struct actions *a)
 {
@@ -270,6 +271,21 @@ static void push_key(struct replica *r, struct entry *e, struct actions *a)
 		note_progress(r);
 	*push = (struct reconcile_push) { e, hermes_no_op_id(r), push_targets(r) };
 	send_push(r, push, a);
+}
+
+bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev)
+{
+	const struct wire_message *m = ev->message;
+
+	if (!r->config.reconcile || !(m->flags & WIRE_REPLAY) ||
+	    (m->id & WIRE_OP_NONE) != WIRE_OP_NONE)
+		return false;
+	/* Taking back collected tombstones could fill the store, and none is collected in a pass.
+	 */
+	if (ev->entry->version == 0)
+		return (m->flags & WIRE_TOMBSTONE) && m->ts.version <= r->floor &&
+		       !hermes_of(r)->join.active;
+	return op_ts_compare(entry_ts(ev->entry), m->ts) >= 0;
 }
 
 void reconcile_on_ack(struct replica *r, const struct event *ev)
@@ -361,20 +377,22 @@ void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions
 		finish_pass(r);
 }
 
-void reconcile_tick(struct replica *r, struct actions *a)
+bool reconcile_tick(struct replica *r, struct actions *a)
 {
 	struct reconcile *c = &hermes_of(r)->reconcile;
 	struct reconcile_pass *p = c->pass;
 
-	p->walks_left = WALKS_PER_TICK;
-	if (r->now_ns < p->resend_ns)
-		return;
+	/* A walk also passes the entries of the other shards, which walk at the same time. */
+	p->walks_left = max_u32(WALKS_PER_TICK / r->config.shard_count, 1);
+	if (r->now_ns < p->resend_ns || promise_due(r))
+		return false;
 	p->attempts = min_u32(p->attempts + 1, SLOW_SHIFT_MAX);
 	p->resend_ns = r->now_ns + (r->config.retransmit_ns << p->attempts);
 	if (c->phase == RECONCILE_COMPARING)
 		request_sums(r, a);
 	for (uint32_t i = 0; i < p->push_count; i++)
 		send_push(r, &p->push[i], a);
+	return p->push_count != 0;
 }
 
 uint64_t reconcile_deadline_ns(const struct replica *r)

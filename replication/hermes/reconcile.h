@@ -80,8 +80,19 @@ void reconcile_on_ack(struct replica *r, const struct event *ev);
  */
 bool reconcile_reveals_gap(const struct replica *r, const struct event *ev);
 
+/*
+ * reconcile_has_pushed_update: this INV is a push, and this replica already has the update or a
+ * successor. It acknowledges in any state of the key, because such an ACK commits nothing.
+ */
+bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev);
+
 /* The following functions require a running pass. */
-void reconcile_tick(struct replica *r, struct actions *a); /* needs an empty action list */
+
+/*
+ * reconcile_tick: needs an empty action list. Returns true if it retransmitted keys. Those actions
+ * point at the values, so no update may start in the same step.
+ */
+bool reconcile_tick(struct replica *r, struct actions *a);
 uint64_t reconcile_deadline_ns(const struct replica *r);
 void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions *a);
 /* reconcile_next_step: STEP_WALK while the pass needs entries and this tick's budget lasts. */

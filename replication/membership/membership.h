@@ -101,11 +101,7 @@ uint8_t membership_usual_copies(const struct membership_state *s);
  * by an operator. If neither of two follows from the other, they are of two foundings.
  */
 bool membership_follows(const struct membership_state *before, const struct membership_state *s);
-/*
- * membership_standbys: bitmap of the Hermes nodes that have been excluded from read-only views
- * only, and so have missed no write. Their `since` equals the epoch. A leader of a release before
- * 0.2.0 does not maintain that, so its next view safely ends the status.
- */
+/* membership_standbys: bitmap of the excluded Hermes nodes that have missed no write. */
 uint8_t membership_standbys(const struct membership_state *s);
 /* membership_view: the view that a state means. */
 void membership_view(const struct membership_state *s, struct view *ret_view);
@@ -424,6 +420,9 @@ enum membership_apart membership_apart(const struct membership *m, uint8_t *ret_
  * is surely agreed on; 0: none yet. Returned: bitmap: under these numbers rivals speak.
  */
 uint8_t membership_owners(const struct membership *m, uint32_t ret_disk[NODES_MAX]);
+
+/* membership_unverified: bitmap of the recovered members not yet known to have reconciled. */
+uint8_t membership_unverified(const struct membership *m);
 
 /* membership_forgot: its disk was found to know less than it had promised, and still does. */
 bool membership_forgot(const struct membership *m);

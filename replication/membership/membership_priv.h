@@ -430,8 +430,6 @@ void plan_admit(struct membership *m, struct membership_state *s, uint8_t node);
 void restart_track_standbys(const struct membership_state *before, struct membership_state *next);
 /* restart_candidates: bitmap of the nodes whose disks should hold every acknowledged write. */
 uint8_t restart_candidates(const struct membership *m);
-/* restart_unverified: bitmap of the recovered members not yet known to have reconciled. */
-uint8_t restart_unverified(const struct membership *m);
 /*
  * restart_plan: waits up to recover_ns for all candidates, then proposes those that are present as
  * members. survivors: the unverified members that still run. Returns true if it proposed or waits.

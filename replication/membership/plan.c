@@ -281,7 +281,7 @@ static bool exclude(struct membership *m)
 	s = plan_edit(m);
 	s->members &= (uint8_t)~gone;
 	s->shadows &= (uint8_t)~gone;
-	s->recovered &= s->members & restart_unverified(m);
+	s->recovered &= s->members & membership_unverified(m);
 	mark_left_out(m, s, left_out);
 	m->counters.exclusions += raft_bits(gone);
 	return true;
@@ -331,7 +331,7 @@ static bool bring_back(struct membership *m)
 			continue;
 		if (!s) {
 			s = plan_edit(m);
-			s->recovered = restart_unverified(m);
+			s->recovered = membership_unverified(m);
 		}
 		plan_admit(m, s, n);
 		m->counters.readmissions++;
@@ -367,7 +367,7 @@ static bool promote(struct membership *m)
 		if (!has_joined(m, n) || (m->agreed.node[n].flags & MEMBER_LEARNER))
 			continue;
 		s = s ? s : plan_edit(m);
-		s->recovered &= restart_unverified(m);
+		s->recovered &= membership_unverified(m);
 		s->shadows &= (uint8_t)~membership_bit(n);
 		s->members |= membership_bit(n);
 		old = s->node[n].replaces;
@@ -636,7 +636,7 @@ static bool recover(struct membership *m)
 	uint8_t survivors = m->agreed.members & (uint8_t)~lost_members(m);
 
 	if (m->agreed.members != 0 &&
-	    (survivors == m->agreed.members || (survivors & ~restart_unverified(m)) != 0)) {
+	    (survivors == m->agreed.members || (survivors & ~membership_unverified(m)) != 0)) {
 		m->all_gone_ns = 0;
 		return false;
 	}

@@ -17,7 +17,7 @@ void restart_track_standbys(const struct membership_state *before, struct member
 			next->node[n].since = MEMBERSHIP_SELF;
 }
 
-uint8_t restart_unverified(const struct membership *m)
+uint8_t membership_unverified(const struct membership *m)
 {
 	uint8_t set = m->agreed.recovered;
 

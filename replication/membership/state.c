@@ -114,6 +114,10 @@ bool membership_state_is_whole(const struct membership_state *s)
 	return true;
 }
 
+/*
+ * A standby has been excluded from read-only views only, and its `since` equals the epoch. A leader
+ * of a release before 0.2.0 does not maintain that, so its next view safely ends the status.
+ */
 uint8_t membership_standbys(const struct membership_state *s)
 {
 	uint8_t set = 0;

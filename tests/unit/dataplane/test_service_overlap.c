@@ -14,11 +14,11 @@ static const char *key(const char *prefix, uint32_t i)
 	return text;
 }
 
-/* A cluster of three data nodes that requires two replicas. */
-static void start_cluster(uint8_t workers)
+/* Formats three data nodes. */
+static void make_cluster(uint8_t workers, uint8_t copies_min)
 {
 	make_rig(3, 0, workers, false);
-	rig.first.copies_min = 2;
+	rig.first.copies_min = copies_min;
 	for (uint8_t n = 0; n < 3; n++) {
 		struct worker_config *c = &rig.node[n].config;
 
@@ -26,6 +26,11 @@ static void start_cluster(uint8_t workers)
 		c->join_bytes_per_s = SLOW_JOIN;
 		c->membership.life = c->membership.previous_life = membership_life(n);
 	}
+}
+
+static void start_cluster(uint8_t workers)
+{
+	make_cluster(workers, 2);
 	start_all(3);
 	await(ALL);
 }
@@ -256,6 +261,51 @@ static void full_node_keeps_live_keys_throughout_its_rejoin(void **state)
 	end_rig();
 }
 
+/* The delete cannot commit in a read-only view, and its coordinator ignores replays of it. */
+static void update_in_flight_does_not_block_reconciliation(void **state)
+{
+	(void)state;
+	make_cluster(1, 3);
+	start_all(3);
+	await(ALL);
+	put("k", "v");
+	stop(0);
+	stop(2);
+	assert_int_equal(call(1, WIRE_DEL, "k", ""), NO_ANSWER);
+	start(0, 0);
+	await(0x3);
+	assert_int_equal(stored(1, "k")->state, HERMES_WRITE);
+	assert_false(entry_exists(stored(0, "k")));
+	end_rig();
+}
+
+/* Node 0 has a larger store and still holds tombstones whose slots the others have reused. */
+static void tombstones_do_not_overflow_a_full_peer(void **state)
+{
+	uint32_t count;
+
+	(void)state;
+	make_cluster(1, 2);
+	rig.node[0].config.store.keys_max *= 4;
+	rig.node[0].config.sweep_ns = UINT64_MAX;
+	start_all(3);
+	await(ALL);
+	count = fill_store("old");
+	for (uint32_t i = 0; i < count; i++)
+		assert_int_equal(call(1, WIRE_DEL, key("old", i), ""), STATUS_OK);
+	turn(COLLECT_NS);
+	assert_true(fill_store("new") > count / 2);
+	assert_non_null(stored(0, "old0"));
+	for (uint8_t n = 0; n < 3; n++)
+		stop(n);
+	start_all(3);
+	await(ALL);
+	for (uint8_t n = 0; n < 3; n++)
+		assert_int_equal(rig.node[n].restarts, 0);
+	expect(1, "old0", NULL);
+	end_rig();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -263,6 +313,8 @@ int main(void)
 		cmocka_unit_test(lost_delete_does_not_resurrect_the_key),
 		cmocka_unit_test(late_standby_restores_lost_writes),
 		cmocka_unit_test(intact_disks_are_never_declared_stale),
+		cmocka_unit_test(update_in_flight_does_not_block_reconciliation),
+		cmocka_unit_test(tombstones_do_not_overflow_a_full_peer),
 		cmocka_unit_test(majority_serves_after_the_last_member_dies),
 		cmocka_unit_test(node_that_missed_writes_does_not_resume),
 		cmocka_unit_test(full_node_keeps_live_keys_throughout_its_rejoin),

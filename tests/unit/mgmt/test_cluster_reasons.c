@@ -54,6 +54,27 @@ static void few_copies(void **state)
 	assert_int_equal(cluster_few_copies(&look), 0);
 }
 
+static void unverified_members_are_not_healthy(void **state)
+{
+	struct config config = { .timers_detect_us = 30000 };
+	struct control_status s = {
+		.state = { .revision = 9, .epoch = 5, .members = 7, .copies_min = 2 },
+		.conf = { .voters = 7 },
+		.disk_id = 1,
+	};
+	struct cluster_look look = { .config = &config, .service = &s };
+
+	(void)state;
+	for (uint8_t n = 0; n < 3; n++)
+		s.state.node[n] = (struct membership_node) { .want = WANT_DATA, .disk_id = n + 1u };
+	assert_string_equal(cluster_status(&look), CTL_CLUSTER_HEALTHY);
+	s.peer[2].unverified = true;
+	assert_string_equal(cluster_status(&look), CTL_CLUSTER_DEGRADED);
+	assert_string_equal(cluster_node_state(&look, 2), CTL_STATE_WAITING);
+	s.peer[0].unverified = s.peer[1].unverified = true;
+	assert_string_equal(cluster_status(&look), CTL_CLUSTER_RECOVERING);
+}
+
 /* warn_late: counts, and keeps the last text. */
 static void warn_late(void *context, enum problem_id id, const char *text)
 {
@@ -190,6 +211,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(both_sides_say_so),
 		cmocka_unit_test(few_copies),
+		cmocka_unit_test(unverified_members_are_not_healthy),
 		cmocka_unit_test(begun_anew),
 		cmocka_unit_test(late_nodes_are_named),
 	};
