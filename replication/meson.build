@@ -15,6 +15,7 @@ replication_lib = static_library('replication', replication_sources, include_dir
 replication_other_sources = files('core/fetch_stream.c', 'core/pieces.c', 'core/raft_wire.c',
   'core/session_copy.c', 'core/session_gaps.c', 'core/squeeze.c',
   'core/clocks.c', 'core/deadlines.c', 'hermes/donor.c', 'hermes/generation.c', 'hermes/join.c',
+  'hermes/compare.c', 'hermes/digest.c', 'hermes/walk.c',
   'hermes/reconcile.c', 'hermes/recover.c')
 raft_sources = files('raft/append.c', 'raft/cold_start.c', 'raft/conf.c',
   'raft/reorder.c', 'raft/old_copy.c', 'raft/election.c', 'raft/log.c',

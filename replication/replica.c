@@ -220,6 +220,16 @@ uint32_t replica_walk(const struct replica *r, const struct wire_message *fetch,
 	return (uint32_t)fetch->id != WALK_END ? hermes_shard_walk(fetch) : 0;
 }
 
+uint32_t replica_filter_end(const struct replica *r, const struct wire_message *fetch)
+{
+	return is_raft(r) ? 0 : hermes_shard_filter_end(fetch);
+}
+
+bool replica_skips(const struct replica *r, const struct entry *e)
+{
+	return hermes_shard_skips(r, e);
+}
+
 bool replica_scan(const struct replica *r, const struct wire_message *scan, uint32_t *ret_place)
 {
 	if (scan->ts.writer != writer_make(r->config.node, r->config.incarnation) ||

@@ -104,6 +104,13 @@ struct replica_client replica_client(struct replica *r, uint64_t session);
  */
 uint32_t replica_walk(const struct replica *r, const struct wire_message *fetch,
 		      uint64_t *ret_above);
+
+/*
+ * replica_filter_end: if this FETCH is filtered, the store index at which its walk may stop;
+ * otherwise 0. A filtered walk omits the entries for which replica_skips is true.
+ */
+uint32_t replica_filter_end(const struct replica *r, const struct wire_message *fetch);
+bool replica_skips(const struct replica *r, const struct entry *e);
 bool replica_scan(const struct replica *r, const struct wire_message *scan, uint32_t *ret_place);
 
 /* replica_collect: of a tombstone that goes; the caller removes the entry next. */

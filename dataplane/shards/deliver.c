@@ -26,18 +26,35 @@ static struct entry *reserve_entry(struct shards *s, const struct keyed_message 
 	return e;
 }
 
+/* Collects up to `max` entries that the replica does not skip, stopping near index `end`. */
+static void walk_filtered(struct shards *s, uint16_t shard, struct event *ev, uint32_t max,
+			  uint32_t end)
+{
+	while (ev->walk_count < max && ev->walk_next < end) {
+		struct entry **found = s->walk + ev->walk_count;
+		uint32_t count =
+			store_walk(s->store, shard, 0, &ev->walk_next, found, max - ev->walk_count);
+
+		for (uint32_t i = 0; i < count; i++)
+			if (!replica_skips(s->base->replica[shard], found[i]))
+				s->walk[ev->walk_count++] = found[i];
+	}
+}
+
 /* Collects the entries for the response to a FETCH. */
-static void walk(struct shards *s, uint16_t shard, struct event *ev)
+static __attribute__((noinline)) void walk(struct shards *s, uint16_t shard, struct event *ev)
 {
 	const struct wire_message *m = ev->message;
 	uint64_t above = 0;
-	uint32_t max;
+	uint32_t max, filter_end = replica_filter_end(s->base->replica[shard], m);
 
 	ev->walk = s->walk;
 	ev->walk_count = 0;
 	ev->walk_next = (uint32_t)m->id;
 	max = replica_walk(s->base->replica[shard], m, &above);
-	if (max != 0)
+	if (filter_end != 0)
+		walk_filtered(s, shard, ev, max, filter_end);
+	else if (max != 0)
 		ev->walk_count = store_walk(s->store, shard, above, &ev->walk_next, s->walk, max);
 }
 

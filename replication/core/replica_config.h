@@ -49,7 +49,8 @@ struct replica_config {
 	uint32_t join_streams, join_places;
 	/* Hermes: compare disks after a restart. Needs a view service to restart stale nodes. */
 	bool reconcile;
-	uint8_t engine; /* enum membership_engine; what follows is of raft */
+	uint32_t keys_max; /* this shard's share of the store; sizes the digest for rejoins */
+	uint8_t engine;	   /* enum membership_engine; what follows is of raft */
 	/*
 	 * founders: bitmap: whom the raft shard began with, the same at all of them; 0 at a node
 	 * that came later. It begins when a view says so (view.h, first_disk). witnesses: of them.

@@ -82,6 +82,11 @@ enum __attribute__((packed)) wire_type {
 			   * nodes u32 the Raft term in which I lead, u32 turn */
 	WIRE_CLOCKS = 12, /* with a HELLO, to who knows EDIT; value: clocks.h */
 	WIRE_DIGEST = 13, /* hermes/reconcile.h; id: bucket count << 32 | first bucket */
+	/*
+	 * hermes/compare.h; id: as in FETCH; ts.writer: bucket count. Request: value: u64 sums, or
+	 * none. Response with WIRE_READY: ts.version: bitmap of the sums that differ.
+	 */
+	WIRE_COMPARE = 15,
 	/* client to node */
 	WIRE_OPEN = 16, /* id: client nonce; value: WIRE_OPEN_BYTES, see below */
 	WIRE_GET = 17,	/* key */
@@ -100,6 +105,9 @@ enum __attribute__((packed)) wire_type {
 	WIRE_OPENED = 32, /* id: nonce; value: WIRE_OPEN_BYTES, see below */
 	WIRE_RESULT = 33, /* id: request id; status, version; value: GET's, or a number */
 };
+
+#define WIRE_COMPARE_BYTES 512u
+#define WIRE_READY	   0x01u /* COMPARE: the donor's digest is complete */
 
 #define WIRE_DIGEST_BYTES 256u /* u64 sums of a response; a request has no value */
 #define WIRE_OFFER_BYTES  8u
@@ -125,10 +133,13 @@ static inline bool wire_is_operation(enum wire_type type)
 /* What a FETCH of engine Hermes asks for (docs/internals/hermes.md, Join). */
 enum wire_walk {
 	WIRE_WALK_KEYS = 0,	/* keys with their values */
-	WIRE_WALK_SESSIONS = 1, /* session tables */
+	WIRE_WALK_SESSIONS = 1, /* session tables; ts.writer: end cursor, 0 for a single pack */
 	WIRE_WALK_STUBS = 2,	/* keys without their values */
 	WIRE_WALK_SOME = 3,	/* those of them that are in the bitmap, with their values */
 };
+
+/* Added to a wire_walk of keys: omit those that COMPARE has covered. */
+#define WIRE_WALK_FILTERED 0x100ull
 
 /* COPY with WIRE_STUB, of no tombstone: value: u32 CRC32C and u32 bytes of the value. */
 #define WIRE_STUB_BYTES 8u
@@ -185,7 +196,7 @@ enum wire_walk {
 #define WIRE_KNOWS_CLOSED     0x04u /* data are still to be restored; OPEN: by this client */
 #define WIRE_KNOWS_EDIT	      0x08u /* and deadlines; OPEN: a RESULT may tell the time left */
 #define WIRE_KNOWS_MOVED      0x10u /* kept for clients that follow a key to other nodes */
-#define WIRE_KNOWS_DIGEST     0x20u /* HELLO: reconciliation and generations */
+#define WIRE_KNOWS_DIGEST     0x20u /* HELLO: DIGEST, COMPARE, generations and session ranges */
 /*
  * DELV is for nodes of every release. It travels as a CAS that expects {WIRE_NEVER, WIRE_NEVER_BY},
  * which no key has; the value is u64 version, u32 writer. Who does not know it answers CONFLICT

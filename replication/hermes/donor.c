@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The member's side of a join (join.c): responds to FETCH. The donor keeps no state. */
+/* The member's side of a join (join.c): responds to FETCH. */
 #include "replication/core/crc.h"
 #include "replication/hermes/hermes_priv.h"
 
@@ -51,11 +51,24 @@ static void send_stub(struct replica *r, uint8_t to, const struct entry *e, uint
 	m->value_bytes = WIRE_STUB_BYTES;
 }
 
+static uint64_t walk_kind(const struct wire_message *fetch)
+{
+	return fetch->ts.version & ~WIRE_WALK_FILTERED;
+}
+
+/* Stopping where the fetch stream's range ends bounds the work and avoids duplicates. */
+uint32_t hermes_shard_filter_end(const struct wire_message *fetch)
+{
+	uint64_t end = round_up((uint32_t)fetch->id + 1ull, FETCH_STREAM_PLACES);
+
+	return fetch->ts.version & WIRE_WALK_FILTERED ? (uint32_t)min_u64(end, WALK_END) : 0;
+}
+
 uint32_t hermes_shard_walk(const struct wire_message *fetch)
 {
-	if (fetch->ts.version == WIRE_WALK_SESSIONS)
+	if (walk_kind(fetch) == WIRE_WALK_SESSIONS)
 		return 0;
-	return fetch->ts.version == WIRE_WALK_KEYS ? WALK_MAX : WALK_STUBS_MAX;
+	return walk_kind(fetch) == WIRE_WALK_KEYS ? WALK_MAX : WALK_STUBS_MAX;
 }
 
 /* walk_sum: checksum of the keys in this chunk. */
@@ -81,8 +94,8 @@ static void send_keys(struct replica *r, const struct event *ev, struct actions 
 	const struct wire_message *m = ev->message;
 	uint64_t chunk = m->id >> 32 << 32;
 	uint8_t to = ev->header->from;
-	bool some = m->ts.version == WIRE_WALK_SOME && walk_sum(ev) == m->prior;
-	bool stubs = m->ts.version != WIRE_WALK_KEYS && !some;
+	bool some = walk_kind(m) == WIRE_WALK_SOME && walk_sum(ev) == m->prior;
+	bool stubs = walk_kind(m) != WIRE_WALK_KEYS && !some;
 	uint32_t place = 0, count = 0;
 
 	must(ev->walk_count <= WALK_STUBS_MAX);
@@ -101,31 +114,50 @@ static void send_keys(struct replica *r, const struct event *ev, struct actions 
 	send_copied(r, ev, ev->walk_next, count, a);
 }
 
+/* The slot of the session that session_pack has just packed, given the cursor that it left. */
+static uint32_t packed_slot(uint32_t cursor)
+{
+	return (cursor >> 16) - ((cursor & SESSION_PACK_PLACE) == 0);
+}
+
+/*
+ * send_sessions: sends small sessions in bulk, up to the end of the requested range. A large one
+ * ends the chunk, because the packs of one session must arrive in order.
+ */
+static void send_sessions(struct replica *r, const struct event *ev, struct actions *a)
+{
+	uint32_t cursor = (uint32_t)ev->message->id, end = ev->message->ts.writer, count = 0;
+	uint8_t *pack = hermes_of(r)->packs;
+	bool more = true;
+
+	while (more && count < WALK_STUBS_MAX) {
+		uint32_t bytes = session_pack(&r->sessions, &cursor, pack);
+		struct wire_message *m;
+
+		if (bytes == 0 || (end != 0 && packed_slot(cursor) >= end >> 16)) {
+			cursor = bytes == 0 ? WALK_END : end;
+			break;
+		}
+		/* This node may evict the session before the rest of it is fetched. */
+		if ((cursor & SESSION_PACK_PLACE) != 0)
+			store_u64(pack + 8, UINT64_MAX);
+		m = replica_send(r, a, replica_bit(ev->header->from), WIRE_COPY_SESSION);
+		m->id = ev->message->id >> 32 << 32 | count++;
+		m->value = pack;
+		m->value_bytes = (uint16_t)bytes;
+		pack += bytes;
+		more = cursor < end && bytes <= SMALL_PACK_BYTES &&
+		       r->sessions.list[packed_slot(cursor)].wide == 0;
+	}
+	send_copied(r, ev, cursor, count, a);
+}
+
 void join_on_fetch(struct replica *r, const struct event *ev, struct actions *a)
 {
-	struct hermes_shard *h = hermes_of(r);
-	uint32_t chunk = (uint32_t)(ev->message->id >> 32);
-	uint32_t cursor = (uint32_t)ev->message->id;
-	uint8_t to = ev->header->from;
-
-	if (!r->member || !(r->view.shadows & replica_bit(to)))
+	if (!r->member || !(r->view.shadows & replica_bit(ev->header->from)))
 		return;
-	if (ev->message->ts.version == WIRE_WALK_SESSIONS) {
-		uint32_t bytes = session_pack(&r->sessions, &cursor, h->pack);
-		struct wire_message m = {
-			.type = WIRE_COPY_SESSION,
-			.id = (uint64_t)chunk << 32,
-			.value = h->pack,
-			.value_bytes = (uint16_t)bytes,
-		};
-
-		/* This node may evict the session before the rest of it is fetched. */
-		if (bytes != 0 && (cursor & SESSION_PACK_PLACE) != 0)
-			store_u64(h->pack + 8, UINT64_MAX);
-		if (bytes != 0)
-			*replica_send(r, a, replica_bit(to), m.type) = m;
-		send_copied(r, ev, bytes != 0 ? cursor : WALK_END, bytes != 0, a);
-		return;
-	}
-	send_keys(r, ev, a);
+	if (walk_kind(ev->message) == WIRE_WALK_SESSIONS)
+		send_sessions(r, ev, a);
+	else
+		send_keys(r, ev, a);
 }

@@ -179,6 +179,7 @@ WITHIN void hermes_start(struct replica *r, struct entry *e, struct op *op, stru
 	must(op_ts_compare(ts, entry_ts(e)) > 0);
 	must_dbg(e->op == op->index);
 	must_dbg(!op_started(op));
+	digest_on_change(r, e);
 	e->base = e->writer;
 	e->version = ts.version;
 	e->writer = ts.writer;
@@ -344,6 +345,12 @@ static void validate(const struct replica *r, struct entry *e)
 	hermes_move(e, HERMES_VALID);
 	e->period = hermes_of(r)->periods.ended;
 	hermes_of(r)->generation.validated |= e->flags;
+}
+
+void hermes_validate_idle(const struct replica *r, struct entry *e)
+{
+	if (e->state == HERMES_INVALID && e->op == OP_NONE && e->wait == OP_NONE)
+		validate(r, e);
 }
 
 /*
@@ -651,6 +658,7 @@ static uint32_t overtake(struct replica *r, struct entry *e, const struct wire_m
 static inline void install(struct replica *r, struct entry *e, const struct wire_message *m,
 			   uint32_t outcome, struct actions *a)
 {
+	digest_on_change(r, e);
 	e->version = m->ts.version;
 	e->writer = m->ts.writer;
 	e->base = m->prior;

@@ -9,6 +9,8 @@
 
 #include "replication/core/fetch_stream.h"
 #include "replication/core/replica_common.h"
+#include "replication/hermes/compare.h"
+#include "replication/hermes/digest.h"
 #include "replication/hermes/generation.h"
 #include "replication/hermes/hermes.h"
 #include "replication/hermes/hermes_shard.h"
@@ -93,6 +95,8 @@ struct join {
 	uint8_t donor;
 	uint32_t donor_incarnation;
 	struct fetch_streams streams;
+	struct compare compare;
+	bool session_ranges; /* sessions are fetched in ranges, not pack by pack */
 	uint32_t whole; /* chunks to ask for without stubs, since stubs were of no use lately */
 	uint32_t sweep_at;
 	uint32_t walk; /* number of the current walk; entry->period of the keys that it deferred */
@@ -113,6 +117,9 @@ struct periods {
 		uint64_t finished;    /* it has finished with all lower numbers of its own */
 	} peer[NODES_MAX];
 };
+
+/* A packed session that has no shared window. */
+#define SMALL_PACK_BYTES (SESSION_PACK_HEAD + OWN_PLACES * SESSION_PACK_ONE)
 
 /* hermes_shard: a replica with this engine. */
 struct hermes_shard {
@@ -142,6 +149,8 @@ struct hermes_shard {
 	struct periods periods;
 	struct generation generation;
 	struct reconcile reconcile;
+	struct digest digest;
+	uint32_t walk_steps; /* left in this tick (walk.c) */
 
 	/* Timer wheel (timer.c). */
 	uint64_t tick_ns;
@@ -167,7 +176,8 @@ struct hermes_shard {
 
 	/* Bytes that actions point at until they are executed. */
 	uint8_t stubs[WALK_STUBS_MAX][WIRE_STUB_BYTES];
-	uint8_t pack[SESSION_PACK_BYTES];
+	uint8_t packs[(WALK_STUBS_MAX - 1) * SMALL_PACK_BYTES + SESSION_PACK_BYTES];
+	uint8_t sums[FETCH_STREAMS_MAX][WIRE_COMPARE_BYTES];
 };
 
 _Static_assert(offsetof(struct hermes_shard, common) == 0, "hermes_of");
@@ -194,6 +204,13 @@ static inline uint8_t replica_others(const struct replica *r)
  * already.
  */
 #define WITHIN inline __attribute__((always_inline))
+
+/* digest_on_change: call before an entry's timestamp changes. */
+static inline void digest_on_change(struct replica *r, struct entry *e)
+{
+	if (__builtin_expect(hermes_of(r)->digest.phase != DIGEST_OFF, 0))
+		digest_remove(r, e);
+}
 
 /* ---- op.c ------------------------------------------------------------------------------------ */
 
@@ -277,6 +294,8 @@ void hermes_broadcast(struct replica *r, const struct entry *e, struct op *op,
 void hermes_arm_resend(struct replica *r, struct op *op, uint32_t shift);
 uint64_t hermes_no_op_id(struct replica *r);
 bool hermes_is_held_by_all(const struct replica *r, const struct op *op);
+/* hermes_validate_idle: the key's update is committed. A key with waiting ops is left to them. */
+void hermes_validate_idle(const struct replica *r, struct entry *e);
 
 /* ---- timer.c --------------------------------------------------------------------------------- */
 
@@ -409,6 +428,12 @@ static inline bool view_may_answer(const struct replica *r)
 bool join_guards(struct replica *r, const struct event *ev, struct actions *a);
 void join_on_walk(struct replica *r, const struct event *ev, struct actions *a);
 void join_view(struct replica *r, bool from_nothing);
+/* join_begin_walk: starts over with the same donor. Proven keys stay proven. */
+void join_begin_walk(struct replica *r);
+/* join_fetch_keys: starts the fetch streams once the comparison has ended. */
+void join_fetch_keys(struct replica *r);
+/* join_donor_is_current: the donor has announced WIRE_KNOWS_DIGEST. */
+bool join_donor_is_current(const struct replica *r);
 /* join_key_sum: checksum of a key at its position in a chunk. */
 uint32_t join_key_sum(uint32_t index, const uint8_t *key, uint32_t key_bytes);
 void join_on_fetch(struct replica *r, const struct event *ev, struct actions *a); /* donor.c */
@@ -431,6 +456,14 @@ static inline bool join_unproven(const struct replica *r, const struct entry *e)
 	return (hermes_of(r)->join.guard & GUARD_UNPROVEN) && e->persist_seq == 0 &&
 	       e->version != 0;
 }
+
+/* ---- walk.c ---------------------------------------------------------------------------------- */
+
+bool walk_is_due(const struct replica *r);
+/* Both return STEP_WALK while a walk needs entries and the tick's budget lasts. */
+enum step_next walk_begin_tick(struct replica *r, struct actions *a);
+enum step_next walk_next_step(struct replica *r, struct actions *a);
+void walk_on_entries(struct replica *r, const struct event *ev, struct actions *a);
 
 /* ---- tombstone.c ----------------------------------------------------------------------------- */
 

@@ -21,6 +21,9 @@ static uint64_t layout(const struct replica_config *c, uint8_t *base, struct her
 	uint32_t *ready = replica_carve(base, &offset, c->ops_max * sizeof(uint32_t));
 	struct reconcile_pass *pass =
 		c->reconcile ? replica_carve(base, &offset, sizeof(*pass)) : NULL;
+	uint32_t buckets = c->reconcile ? digest_buckets_for(c->keys_max) : 0;
+	uint64_t *sums = replica_carve(base, &offset, buckets * sizeof(*sums));
+	uint8_t *flags = replica_carve(base, &offset, buckets);
 
 	must(c->retransmit_ns >= TICKS_PER_RETRANSMIT);
 	must(c->replay_ns <= c->retransmit_ns << BACKOFF_SHIFT_MAX >> 1);
@@ -34,6 +37,7 @@ static uint64_t layout(const struct replica_config *c, uint8_t *base, struct her
 		h->held_mask = c->held_max - 1;
 		h->ready = ready;
 		h->reconcile.pass = pass;
+		h->digest = (struct digest) { .buckets = buckets, .sums = sums, .flags = flags };
 	}
 	*ret_h = h;
 	return offset;
@@ -73,6 +77,7 @@ static handler *const handlers[] = {
 	[WIRE_COPY_SESSION] = join_on_copy_session,
 	[WIRE_COPIED] = join_on_copied,
 	[WIRE_DIGEST] = reconcile_on_digest,
+	[WIRE_COMPARE] = compare_on_message,
 };
 
 /* on_awaited_inv: readers and the next update first: they have waited for the version it names. */
@@ -205,12 +210,7 @@ static void on_tick(struct replica *r, uint64_t ready_limit, struct actions *a)
 /* after_tick: what is left to do when all that waited for it has been said. */
 static enum step_next after_tick(struct replica *r, struct actions *a)
 {
-	a->walk_from = hermes_of(r)->join.sweep_at;
-	if (timer_due(r))
-		return STEP_TICK;
-	if (reconcile_is_running(&hermes_of(r)->reconcile))
-		return reconcile_next_step(r, a);
-	return join_walk_due(r) ? STEP_WALK : STEP_DONE;
+	return timer_due(r) ? STEP_TICK : walk_begin_tick(r, a);
 }
 
 /* on_other: what comes less often than messages and news from the disk. */
@@ -232,10 +232,7 @@ static APART enum step_next on_other(struct replica *r, const struct event *even
 		view_lease(r, event);
 		break;
 	case EVENT_WALK:
-		if (reconcile_is_running(&h->reconcile))
-			reconcile_on_walk(r, event, actions);
-		else
-			join_on_walk(r, event, actions);
+		walk_on_entries(r, event, actions);
 		break;
 	case EVENT_ASSURE:
 		tombstone_assure(r, event, actions);
@@ -257,8 +254,8 @@ static APART enum step_next on_other(struct replica *r, const struct event *even
 	if (promise_keep(r, actions) != STEP_DONE || op_left(r) != STEP_DONE ||
 	    h->view_change_pending)
 		return STEP_TICK;
-	if (event->kind == EVENT_WALK && reconcile_is_running(&h->reconcile))
-		return reconcile_next_step(r, actions);
+	if (event->kind == EVENT_WALK)
+		return walk_next_step(r, actions);
 	return event->kind == EVENT_TICK ? after_tick(r, actions) : STEP_DONE;
 }
 
@@ -305,6 +302,8 @@ uint64_t hermes_shard_deadline_ns(const struct replica *r)
 {
 	uint64_t deadline = min_u64(join_deadline_ns(r), timer_deadline_ns(r));
 
+	if (walk_is_due(r))
+		return 0;
 	deadline = min_u64(deadline, generation_deadline_ns(r));
 	if (reconcile_is_running(&hermes_of(r)->reconcile))
 		deadline = min_u64(deadline, reconcile_deadline_ns(r));

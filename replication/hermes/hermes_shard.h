@@ -30,6 +30,8 @@ void hermes_shard_check(const struct replica *r);
  * left out, still stands: it counts as absent. _settled: this shadow holds nothing that is to go.
  */
 uint32_t hermes_shard_walk(const struct wire_message *fetch);
+uint32_t hermes_shard_filter_end(const struct wire_message *fetch);
+bool hermes_shard_skips(const struct replica *r, const struct entry *e);
 bool hermes_shard_proven(const struct replica *r, const struct entry *e);
 bool hermes_shard_joined(const struct replica *r);
 bool hermes_shard_settled(const struct replica *r);

@@ -2,12 +2,13 @@
 /*
  * How a shadow comes to hold everything. It is in the write set, so whatever is new reaches it by
  * itself; the rest it fetches from one member, chunk by chunk, from several places of the donor's
- * store at once (fetch_stream.h): first every key, then the session tables. Fetching needs no state
- * at the donor, and a lost message costs one chunk.
+ * store at once (fetch_stream.h): first every key, then the session tables. A lost message costs
+ * one chunk.
  *
  * A returning node keeps its keys, but they are unproven: they count as absent until a COPY or an
  * INV of this epoch confirms or replaces them. It removes a key only after a complete walk has
- * shown that the donor lacks it, so the disk never loses a committed write.
+ * shown that the donor lacks it, so the disk never loses a committed write. A comparison of
+ * digests (compare.h) lets the walk skip most unchanged keys, which the final sweep then proves.
  *
  * While space is short, the walk defers keys that would grow the data. The node then removes the
  * keys that the donor lacks, and fetches the deferred keys in another walk.
@@ -23,6 +24,14 @@
 #define WHOLE_CHUNKS   8u  /* to ask for at once with values, after one of which nothing stood */
 #define MESSAGE_COST   64u /* bytes that a message is, beside key and value */
 #define COMPARED_SHARE 4u  /* a value compared costs both nodes this part of one that is copied */
+
+/* Sessions in flight must fit the log space that compaction reserves for them (TRANSFER_BYTES). */
+#define SESSION_STREAMS 4u
+#define SESSION_RANGE	(WALK_STUBS_MAX << 16)
+
+/* If few buckets differ, each request makes the donor scan a whole range, so fewer are sent. */
+#define SPARSE_SHARE   16u
+#define SPARSE_STREAMS 4u
 
 /* ---- what the joiner brings ------------------------------------------------------------------ */
 
@@ -52,6 +61,7 @@ static void drop_unproven(struct replica *r, struct entry *e, struct op_ts ts, s
 {
 	if (op_ts_compare(entry_ts(e), ts) > 0)
 		log_void(r, e, a);
+	digest_on_change(r, e);
 	if (e->state != HERMES_VALID)
 		hermes_move(e, HERMES_VALID);
 	e->version = 0;
@@ -81,6 +91,10 @@ static bool guard_inv(struct replica *r, const struct event *ev, struct actions 
 
 	if (m->flags & WIRE_OVERTAKEN)
 		return true; /* what it was overtaken by comes, too, and first of all */
+	if (tombstone_is_late(r, ev))
+		return true; /* it will not be adopted, so it must not displace the entry */
+	if (op_ts_compare(m->ts, entry_ts(ev->entry)) < 0)
+		compare_on_rollback(r, ev->entry);
 	if (op_ts_compare(m->ts, entry_ts(ev->entry)) != 0) {
 		drop_unproven(r, ev->entry, m->ts, a);
 		return false;
@@ -139,6 +153,10 @@ static void ask(struct replica *r, struct fetch_stream *stream, struct actions *
 
 	if (j->sweeping || !fetch_stream_may_ask(&j->streams, stream, r->now_ns))
 		return;
+	if (compare_is_running(&j->compare)) {
+		compare_request(r, stream, a);
+		return;
+	}
 	m = replica_send(r, a, replica_bit(j->donor), WIRE_FETCH);
 	m->id = fetch_stream_ask(&j->streams, stream, r->now_ns, r->config.retransmit_ns);
 	m->ts.version = what(j, stream);
@@ -148,15 +166,42 @@ static void ask(struct replica *r, struct fetch_stream *stream, struct actions *
 		m->ts.writer = stream->wanted;
 		m->prior = stream->want_sum;
 	}
+	if (j->sessions && j->session_ranges)
+		m->ts.writer = stream->end;
+	if (!j->sessions && j->compare.phase == COMPARE_DONE)
+		m->ts.version |= WIRE_WALK_FILTERED;
 }
 
-static void begin_sessions(struct join *j)
+bool join_donor_is_current(const struct replica *r)
 {
-	j->sessions = true;
-	fetch_streams_begin(&j->streams, 1, WALK_END);
+	const struct join *j = &hermes_of(r)->join;
+	const struct peer *donor = &r->peers[j->donor];
+
+	return donor->told == j->donor_incarnation && (donor->knows & WIRE_KNOWS_DIGEST);
 }
 
-static void begin_walk(struct replica *r)
+static void begin_sessions(struct replica *r)
+{
+	struct join *j = &hermes_of(r)->join;
+
+	j->sessions = j->complete = true;
+	j->session_ranges = join_donor_is_current(r);
+	fetch_streams_begin(&j->streams, min_u32(r->config.join_streams, SESSION_STREAMS),
+			    j->session_ranges ? SESSION_RANGE : WALK_END);
+}
+
+void join_fetch_keys(struct replica *r)
+{
+	struct join *j = &hermes_of(r)->join;
+	const struct compare *c = &j->compare;
+	uint32_t streams = r->config.join_streams;
+
+	if (c->phase == COMPARE_DONE && c->differing < c->buckets / SPARSE_SHARE)
+		streams = min_u32(streams, SPARSE_STREAMS);
+	fetch_streams_begin(&j->streams, streams, r->config.join_places);
+}
+
+void join_begin_walk(struct replica *r)
 {
 	struct join *j = &hermes_of(r)->join;
 
@@ -164,7 +209,8 @@ static void begin_walk(struct replica *r)
 	j->stubs |= r->config.join_delta && j->streams.chunk != 0;
 	j->whole = 0;
 	j->walk++;
-	fetch_streams_begin(&j->streams, r->config.join_streams, r->config.join_places);
+	if (!compare_begin(r))
+		join_fetch_keys(r);
 }
 
 static void end_walk(struct replica *r)
@@ -172,9 +218,9 @@ static void end_walk(struct replica *r)
 	struct join *j = &hermes_of(r)->join;
 
 	if (j->deferred)
-		begin_walk(r);
+		join_begin_walk(r);
 	else
-		begin_sessions(j);
+		begin_sessions(r);
 }
 
 /* choose_donor: the next member after the last one, around. What is proven stays so. */
@@ -186,7 +232,7 @@ static void choose_donor(struct replica *r)
 		j->donor = (uint8_t)((j->donor + 1u) % r->config.node_count);
 	while (!(r->view.members & replica_bit(j->donor)));
 	j->donor_incarnation = r->view.incarnation[j->donor];
-	begin_walk(r);
+	join_begin_walk(r);
 }
 
 static void set_guard(struct replica *r, uint8_t guard)
@@ -218,6 +264,8 @@ void join_view(struct replica *r, bool from_nothing)
 	if (!(r->view.members & replica_bit(j->donor)) ||
 	    j->donor_incarnation != r->view.incarnation[j->donor])
 		choose_donor(r);
+	else if (j->compare.phase != COMPARE_OFF && !j->sweeping && !j->sessions)
+		join_begin_walk(r); /* the donor has discarded its digest */
 	fetch_streams_retry(&j->streams);
 }
 
@@ -312,14 +360,21 @@ uint64_t join_deadline_ns(const struct replica *r)
 	return j->sweeping ? j->streams.paid_ns : fetch_streams_deadline_ns(&j->streams);
 }
 
-/* join_on_walk: removes the unproven keys that the finished walk did not find at the donor. */
+/* prove_skipped: the donor has the same update, and it skips only keys that are Valid. */
+static void prove_skipped(struct replica *r, struct entry *e)
+{
+	e->persist_seq = hermes_of(r)->join.proof_seq;
+	e->outcome = 0;
+	r->counters.join_confirmed++;
+	hermes_validate_idle(r, e);
+}
+
+/* join_on_walk: the sweep. The donor either skipped or lacks each key that is still unproven. */
 void join_on_walk(struct replica *r, const struct event *ev, struct actions *a)
 {
 	struct join *j = &hermes_of(r)->join;
 	uint64_t bytes = 0;
 
-	if (!j->active || !j->sweeping)
-		return;
 	must(ev->walk_count <= WALK_MAX);
 	for (uint32_t i = 0; i < ev->walk_count; i++) {
 		struct entry *e = ev->walk[i];
@@ -327,6 +382,10 @@ void join_on_walk(struct replica *r, const struct event *ev, struct actions *a)
 		if (!join_unproven(r, e) || e->period == j->walk)
 			continue;
 		must(e->op == OP_NONE && e->wait == OP_NONE);
+		if (compare_matched(r, e)) {
+			prove_skipped(r, e);
+			continue;
+		}
 		log_void(r, e, a)->entry = e;
 		bytes += MESSAGE_COST + e->key_bytes;
 	}
@@ -342,15 +401,23 @@ void join_on_walk(struct replica *r, const struct event *ev, struct actions *a)
 	ask_due(r, a);
 }
 
+/* fetched_by: the stream whose FETCH this message responds to; NULL: none. */
+static struct fetch_stream *fetched_by(struct join *j, const struct event *ev)
+{
+	if (!j->active || (j->guard & GUARD_RESET) || ev->header->from != j->donor ||
+	    compare_is_running(&j->compare))
+		return NULL;
+	return fetch_stream_asked(&j->streams, ev->message->id >> 32);
+}
+
 /* take: the stream whose chunk this message is part of, and was not in yet; NULL: none. */
 static struct fetch_stream *take(struct replica *r, const struct event *ev)
 {
 	const struct wire_message *m = ev->message;
 	struct join *j = &hermes_of(r)->join;
-	struct fetch_stream *stream = fetch_stream_asked(&j->streams, m->id >> 32);
+	struct fetch_stream *stream = fetched_by(j, ev);
 
-	if (!j->active || (j->guard & GUARD_RESET) || ev->header->from != j->donor || !stream ||
-	    !fetch_stream_take(stream, m, WALK_STUBS_MAX))
+	if (!stream || !fetch_stream_take(stream, m, WALK_STUBS_MAX))
 		return NULL;
 	fetch_streams_pay(&j->streams, r->now_ns, MESSAGE_COST + fetch_stream_bytes(m),
 			  r->config.join_bytes_per_s);
@@ -563,13 +630,13 @@ void join_on_copied(struct replica *r, const struct event *ev, struct actions *a
 {
 	const struct wire_message *m = ev->message;
 	struct join *j = &hermes_of(r)->join;
-	struct fetch_stream *stream = fetch_stream_asked(&j->streams, m->id >> 32);
+	struct fetch_stream *stream = fetched_by(j, ev);
 
-	if (!j->active || (j->guard & GUARD_RESET) || ev->header->from != j->donor || !stream ||
-	    load_u64(m->value) > VERSION_MAX || !fetch_stream_end(stream, m, WALK_STUBS_MAX))
+	if (!stream || load_u64(m->value) > VERSION_MAX ||
+	    !fetch_stream_end(stream, m, WALK_STUBS_MAX))
 		return;
 	r->floor = max_u64(r->floor, load_u64(m->value));
-	j->complete = (m->value[WIRE_COPIED_FLAGS] & WIRE_COPIED_COMPLETE) != 0;
+	j->complete &= (m->value[WIRE_COPIED_FLAGS] & WIRE_COPIED_COMPLETE) != 0;
 	/* What the donor cannot tell apart, this node cannot either. */
 	if (m->value[WIRE_COPIED_FLAGS] & WIRE_COPIED_BLIND) {
 		j->complete = false;

@@ -5,49 +5,73 @@
 
 #define CHUNK_BUCKETS	(WIRE_DIGEST_BYTES / 8u)
 #define KEYS_PER_BUCKET 4u
-#define WALKS_PER_TICK	16u
 
 _Static_assert(RECONCILE_WINDOW + ACTIONS_PER_EVENT <= ACTIONS_MAX, "one step resends a window");
 
 /* ---- digests --------------------------------------------------------------------------------- */
 
-static uint64_t mix(uint64_t hash, uint64_t word)
-{
-	hash = (hash ^ word) * 0x9e3779b97f4a7c15ull;
-	hash = (hash ^ hash >> 32) * 0xd6e8feb86659fd93ull;
-	return hash ^ hash >> 32;
-}
-
-/* key_hash: the same on every node, unlike the store's seeded hash. */
-static uint64_t key_hash(const struct entry *e)
-{
-	uint64_t hash = mix(0, e->key_bytes);
-	uint8_t last[8] = { 0 };
-	uint32_t at = 0;
-
-	for (; at + 8 <= e->key_bytes; at += 8)
-		hash = mix(hash, load_u64(e->blob + at));
-	memcpy(last, e->blob + at, e->key_bytes - at);
-	return mix(hash, load_u64(last));
-}
-
-/* A timestamp identifies one value (H-UNIQUE-TS), so values need not be hashed. */
 static void add_key(struct reconcile_pass *p, const struct entry *e)
 {
-	uint64_t hash = key_hash(e);
+	uint64_t hash = digest_key_hash(e);
 
-	p->sums[hash % RECONCILE_BUCKETS] += mix(mix(hash, e->version), e->writer);
+	p->sums[hash % RECONCILE_BUCKETS] += digest_update_hash(e, hash);
 	p->keys++;
+	/* Such an update may not be durable yet, and its coordinator may still abort it. */
+	if (e->state != HERMES_VALID && e->persist_seq != 0)
+		p->in_flight[hash % RECONCILE_BUCKETS] = true;
 }
 
-/* folded_sum: the sum of a bucket if there were only `buckets` of them. */
 static uint64_t folded_sum(const struct reconcile_pass *p, uint32_t bucket, uint32_t buckets)
 {
-	uint64_t sum = 0;
+	return digest_fold(p->sums, RECONCILE_BUCKETS, bucket, buckets);
+}
 
-	for (; bucket < RECONCILE_BUCKETS; bucket += buckets)
-		sum += p->sums[bucket];
-	return sum;
+/* in_flight_bitmap: for the chunk of folded buckets that starts at `first`. */
+static uint32_t in_flight_bitmap(const struct reconcile_pass *p, uint32_t first, uint32_t buckets)
+{
+	uint32_t bitmap = 0;
+
+	for (; first < RECONCILE_BUCKETS; first += buckets)
+		for (uint32_t i = 0; i < CHUNK_BUCKETS; i++)
+			bitmap |= (uint32_t)p->in_flight[first + i] << i;
+	return bitmap;
+}
+
+/* ---- bulk validation ------------------------------------------------------------------------- */
+
+/*
+ * members_decide: no node but those compared can hold a competing update. A standby could, and so
+ * could a shadow that received INVs in an earlier epoch.
+ */
+static bool members_decide(const struct replica *r)
+{
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if ((r->view.shadows & replica_bit(n)) && r->view.since[n] != r->view.epoch)
+			return false;
+	return !r->view.read_only && !(r->view.members & hermes_of(r)->generation.legacy);
+}
+
+static void start_validating(struct reconcile *c)
+{
+	c->validating = true;
+	c->pass->may_validate = false;
+	c->pass->cursor = 0;
+}
+
+void reconcile_validate(struct replica *r, const struct event *ev)
+{
+	struct reconcile *c = &hermes_of(r)->reconcile;
+	struct reconcile_pass *p = c->pass;
+
+	for (uint32_t i = 0; i < ev->walk_count; i++) {
+		struct entry *e = ev->walk[i];
+		uint64_t bucket = digest_key_hash(e) & (p->buckets - 1);
+
+		if (e->persist_seq == 0 && !p->differs[bucket] && !p->peer_in_flight[bucket])
+			hermes_validate_idle(r, e);
+	}
+	p->cursor = ev->walk_next;
+	c->validating = p->cursor != WALK_END;
 }
 
 /* ---- phases ---------------------------------------------------------------------------------- */
@@ -70,7 +94,11 @@ static void try_verify(struct replica *r)
 {
 	struct reconcile *c = &hermes_of(r)->reconcile;
 
-	if (!c->unverified || c->phase != RECONCILE_DONE || (partners(r) & ~c->peers_done))
+	if (c->phase != RECONCILE_DONE || (partners(r) & ~c->peers_done))
+		return;
+	if (c->pass->may_validate)
+		start_validating(c);
+	if (!c->unverified)
 		return;
 	c->unverified = false;
 	r->member = r->linked = true;
@@ -94,6 +122,9 @@ static void try_start(struct replica *r)
 	    !(r->view.members & replica_bit(r->config.node)) || !generation_is_checked(r))
 		return;
 	memset(c->pass, 0, sizeof(*c->pass));
+	c->pass->buckets = CHUNK_BUCKETS;
+	c->pass->may_validate = members_decide(r);
+	c->validating = false;
 	c->phase = RECONCILE_HASHING;
 	if (partners(r) == 0)
 		finish_pass(r);
@@ -172,7 +203,6 @@ static void start_comparing(struct replica *r, struct actions *a)
 
 	c->phase = RECONCILE_COMPARING;
 	p->to_compare = partners(r);
-	p->buckets = CHUNK_BUCKETS;
 	while (p->buckets < min_u32(p->keys / KEYS_PER_BUCKET, RECONCILE_BUCKETS))
 		p->buckets *= 2;
 	note_progress(r);
@@ -194,17 +224,19 @@ static void send_sums(struct replica *r, const struct event *ev, struct actions 
 		store_u64(p->reply + 8 * i, folded_sum(p, first + i, buckets));
 	m = replica_send(r, a, replica_bit(ev->header->from), WIRE_DIGEST);
 	m->id = ev->message->id;
+	m->ts.writer = in_flight_bitmap(p, first, buckets);
 	m->value = p->reply;
 	m->value_bytes = WIRE_DIGEST_BYTES;
 }
 
-static void compare_sums(struct replica *r, const uint8_t *sums, struct actions *a)
+static void compare_sums(struct replica *r, const struct wire_message *m, struct actions *a)
 {
 	struct reconcile *c = &hermes_of(r)->reconcile;
 	struct reconcile_pass *p = c->pass;
 
 	for (uint32_t i = 0; i < CHUNK_BUCKETS; i++, p->bucket++) {
-		if (load_u64(sums + 8 * i) == folded_sum(p, p->bucket, p->buckets))
+		p->peer_in_flight[p->bucket] |= m->ts.writer >> i & 1;
+		if (load_u64(m->value + 8 * i) == folded_sum(p, p->bucket, p->buckets))
 			continue;
 		p->differs[p->bucket] = true;
 		p->cursor = 0; /* a second walk finds the keys of this bucket */
@@ -235,7 +267,7 @@ void reconcile_on_digest(struct replica *r, const struct event *ev, struct actio
 		r->counters.bad_request++;
 	else if (replica_bit(ev->header->from) == current_partner(c->pass) &&
 		 m->id == request_id_of(c->pass))
-		compare_sums(r, m->value, a);
+		compare_sums(r, m, a);
 }
 
 /* ---- pushing --------------------------------------------------------------------------------- */
@@ -334,23 +366,12 @@ uint8_t reconcile_stuck(const struct replica *r, uint64_t older_ns)
 
 /* ---- walks and timers ------------------------------------------------------------------------ */
 
-static bool wants_entries(const struct replica *r)
+bool reconcile_wants_entries(const struct replica *r)
 {
 	const struct reconcile *c = &hermes_of(r)->reconcile;
 
 	return c->phase != RECONCILE_COMPARING && c->pass->cursor != WALK_END &&
-	       c->pass->push_count + WALK_MAX <= RECONCILE_WINDOW && !r->failed;
-}
-
-enum step_next reconcile_next_step(struct replica *r, struct actions *a)
-{
-	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
-
-	if (!wants_entries(r) || p->walks_left == 0)
-		return STEP_DONE;
-	p->walks_left--;
-	a->walk_from = p->cursor;
-	return STEP_WALK;
+	       c->pass->push_count + WALK_MAX <= RECONCILE_WINDOW;
 }
 
 void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions *a)
@@ -365,7 +386,7 @@ void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions
 			continue;
 		if (c->phase == RECONCILE_HASHING)
 			add_key(p, e);
-		else if (p->differs[key_hash(e) % p->buckets])
+		else if (p->differs[digest_key_hash(e) % p->buckets])
 			push_key(r, e, a);
 	}
 	p->cursor = ev->walk_next;
@@ -382,8 +403,6 @@ bool reconcile_tick(struct replica *r, struct actions *a)
 	struct reconcile *c = &hermes_of(r)->reconcile;
 	struct reconcile_pass *p = c->pass;
 
-	/* A walk also passes the entries of the other shards, which walk at the same time. */
-	p->walks_left = max_u32(WALKS_PER_TICK / r->config.shard_count, 1);
 	if (r->now_ns < p->resend_ns || promise_due(r))
 		return false;
 	p->attempts = min_u32(p->attempts + 1, SLOW_SHIFT_MAX);
@@ -397,5 +416,5 @@ bool reconcile_tick(struct replica *r, struct actions *a)
 
 uint64_t reconcile_deadline_ns(const struct replica *r)
 {
-	return wants_entries(r) ? 0 : hermes_of(r)->reconcile.pass->resend_ns;
+	return hermes_of(r)->reconcile.pass->resend_ns;
 }

@@ -13,6 +13,9 @@
  * A member is verified when all members are DONE, because it then holds the newest update that any
  * of them held. A view change restarts the pass. Releases before 0.2.0 do not take part.
  * generation.h covers deletes whose tombstones have been collected.
+ *
+ * Recovered keys are Invalid. A bucket that is identical on all members needs no replays, so each
+ * member validates its keys in the background after the pass.
  */
 #ifndef CAIRN_REPLICATION_HERMES_RECONCILE_H
 #define CAIRN_REPLICATION_HERMES_RECONCILE_H
@@ -40,12 +43,14 @@ struct reconcile_push {
 struct reconcile_pass {
 	uint64_t sums[RECONCILE_BUCKETS];
 	bool differs[RECONCILE_BUCKETS];
-	uint32_t keys;	     /* hashed so far */
+	bool in_flight[RECONCILE_BUCKETS]; /* holds a key that is neither Valid nor recovered */
+	bool peer_in_flight[RECONCILE_BUCKETS]; /* at another member; indexed like `differs` */
+	bool may_validate;			/* once all members are DONE */
+	uint32_t keys;				/* hashed so far */
 	uint32_t buckets;    /* compared; fewer than RECONCILE_BUCKETS for a small shard */
 	uint32_t bucket;     /* first of the chunk that is requested */
 	uint8_t to_compare;  /* bitmap: members whose sums are outstanding, lowest first */
 	uint32_t cursor;     /* of the walk through the store */
-	uint32_t walks_left; /* in this tick */
 	uint32_t push_count; /* unacknowledged, oldest first */
 	uint32_t attempts;   /* retransmissions since the last progress */
 	uint64_t resend_ns, progress_ns;
@@ -56,6 +61,7 @@ struct reconcile_pass {
 struct reconcile {
 	enum reconcile_phase phase;
 	bool unverified;
+	bool validating; /* continues across view changes, until another pass starts */
 	uint8_t peers_unverified, peers_done; /* bitmaps, as reported in this epoch */
 	struct reconcile_pass *pass;	      /* NULL without config.reconcile */
 };
@@ -86,6 +92,9 @@ bool reconcile_reveals_gap(const struct replica *r, const struct event *ev);
  */
 bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev);
 
+/* reconcile_validate: handles an EVENT_WALK while `validating` is set. */
+void reconcile_validate(struct replica *r, const struct event *ev);
+
 /* The following functions require a running pass. */
 
 /*
@@ -95,8 +104,7 @@ bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev
 bool reconcile_tick(struct replica *r, struct actions *a);
 uint64_t reconcile_deadline_ns(const struct replica *r);
 void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions *a);
-/* reconcile_next_step: STEP_WALK while the pass needs entries and this tick's budget lasts. */
-enum step_next reconcile_next_step(struct replica *r, struct actions *a);
+bool reconcile_wants_entries(const struct replica *r);
 /* reconcile_lowest_open: the op number of the oldest INV in flight; UINT64_MAX: none. */
 uint64_t reconcile_lowest_open(const struct replica *r);
 /* reconcile_stuck: bitmap of the nodes that have held up pushed keys for longer than older_ns. */

@@ -12,6 +12,8 @@ static void begin_epoch(struct replica *r)
 	struct hermes_shard *h = hermes_of(r);
 
 	r->view_count++;
+	h->digest.phase = DIGEST_OFF;
+	h->digest.epoch_seq = r->persist_next;
 	generation_on_view(r);
 	tombstone_on_view(r);
 	for (uint32_t i = 0; i < r->config.ops_max; i++)

@@ -55,7 +55,7 @@ test('model_kills', python, suite: ['mutants', 'long'], timeout: 900, is_paralle
 # The unit tests that a mutant table names. mutant_main.c selects the mutant before main() runs.
 mutant_units = ['service_overlap',
   'blob_pool', 'blockdev_file', 'body', 'burst', 'client_core', 'client_retry', 'clocks',
-  'confirm', 'deadlines', 'hermes', 'join', 'large', 'membership', 'membership_address',
+  'confirm', 'deadlines', 'digest', 'hermes', 'join', 'large', 'membership', 'membership_address',
   'membership_change', 'membership_down', 'membership_identity', 'membership_late',
   'membership_lease', 'membership_odd', 'membership_rival', 'moved', 'neighbour',
   'netdev_memif', 'pace', 'pieces', 'plan', 'raft', 'raft_conf', 'raft_crowded',

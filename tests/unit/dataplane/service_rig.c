@@ -99,6 +99,7 @@ void to_node(uint8_t n, uint8_t from, const struct netdev_buf *buf)
 	if (from < NODES && node->cut & 1u << from)
 		return;
 	keep(n, buf);
+	node->peer_bytes += from < NODES ? buf->bytes : 0;
 	for (uint8_t w = 0; w < rig.workers; w++)
 		if (node->worker[w] && w == (rig.shared ? 0 : worker_of(buf)))
 			deliver(&node->net[w], buf);

@@ -50,6 +50,7 @@ struct node {
 	struct control_region control;
 	uint8_t cut; /* bitmap: nodes no frames come from */
 	bool frozen[WORKERS];
+	uint64_t peer_bytes;	  /* received from other nodes, including frame headers */
 	bool forgot;		  /* its last life ended because it had an older copy of its disk */
 	uint32_t restarts, disks; /* it has had before this one */
 };

@@ -214,6 +214,16 @@ void rig_durable(uint8_t n)
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
+static void filter_walk(const struct replica *r, struct entry **walk, struct event *ev)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < ev->walk_count; i++)
+		if (!replica_skips(r, walk[i]))
+			walk[kept++] = walk[i];
+	ev->walk_count = kept;
+}
+
 void rig_give(struct rig_packet *p)
 {
 	struct wire_header h = { .kind = WIRE_PEER,
@@ -235,6 +245,8 @@ void rig_give(struct rig_packet *p)
 	ev.entry = entry_for(p->to, &p->m);
 	if (p->m.type == WIRE_FETCH)
 		next_walk(node, (uint32_t)p->m.id, replica_walk(node->r, &p->m, &above), walk, &ev);
+	if (p->m.type == WIRE_FETCH && replica_filter_end(node->r, &p->m) != 0)
+		filter_walk(node->r, walk, &ev);
 	rig_step(p->to, &ev);
 }
 
@@ -493,7 +505,7 @@ void rig_recover(uint8_t n, uint32_t incarnation)
 	node->log_count = first + kept;
 }
 
-static void make_world(uint8_t nodes)
+void rig_world(uint8_t nodes)
 {
 	rig_free();
 	memset(rig_net, 0, sizeof(rig_net));
@@ -513,7 +525,7 @@ void rig_views(uint8_t nodes, uint8_t members)
 {
 	struct view v = { .epoch = 1, .members = members, .recovered = members };
 
-	make_world(nodes);
+	rig_world(nodes);
 	for (uint8_t n = 0; n < nodes; n++)
 		if (members & 1u << n) {
 			v.incarnation[n] = 1;

@@ -77,6 +77,8 @@ extern bool rig_lease_marked[RIG_IDS];
  */
 void rig_views(uint8_t nodes, uint8_t members);
 void rig_free(void);
+/* rig_world: empty nodes that have no view yet. */
+void rig_world(uint8_t nodes);
 
 /* rig_view: installs a view at one node. rig_lease: a lease of its epoch that ends at ns. */
 void rig_view(uint8_t n, const struct view *v);

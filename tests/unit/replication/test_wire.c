@@ -281,6 +281,7 @@ static const struct shape {
 	{ WIRE_COPY, WIRE_PEER, 1, 512, 0, 848, 75, true, true },
 	{ WIRE_COPY_SESSION, WIRE_PEER, 0, 0, 0, 848, 0, false, false },
 	{ WIRE_COPIED, WIRE_PEER, 0, 0, 16, 16, 0, false, false },
+	{ WIRE_COMPARE, WIRE_PEER, 0, 0, 0, 512, 1, false, false },
 	{ WIRE_OPEN, WIRE_REQUEST, 0, 0, 32, 32, 0, false, false },
 	{ WIRE_GET, WIRE_REQUEST, 1, 512, 0, 0, 0, false, false },
 	{ WIRE_PUT, WIRE_REQUEST, 1, 512, 0, 848, 48, true, false },
