@@ -4,14 +4,15 @@
 
 dataplane_core_sources = files(
   'base/tapping.c',
-  'large/fetch.c', 'large/from_client.c', 'large/raft_hold.c', 'large/serve.c', 'large/transfer.c', 'large/transfer_queue.c',
+  'large/fetch.c', 'large/from_client.c', 'large/pushed.c', 'large/raft_hold.c',
+  'large/serve.c', 'large/transfer.c', 'large/transfer_queue.c',
   'links/arp.c', 'links/links.c', 'links/neighbour.c', 'links/path.c',
   'log/body_retention.c', 'log/body_location.c', 'log/capacity.c', 'log/records.c', 'log/compaction.c', 'log/space.c',
   'port/frame.c',
   'rx/burst.c', 'rx/rx.c',
   'service/service.c', 'service/status.c', 'service/view_board.c',
   'shards/admission.c', 'shards/deliver.c', 'shards/expiry.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
-  'tx/confirm.c', 'tx/routes.c', 'tx/tx.c',
+  'tx/confirm.c', 'tx/push.c', 'tx/routes.c', 'tx/tx.c',
   'watch/control.c', 'watch/sampler.c', 'watch/latency.c', 'watch/tap.c',
   'worker.c', 'worker_publish.c', 'worker_recover.c', 'worker_start.c',
 )

@@ -126,6 +126,7 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 	log_init(&w->log, &w->base, wal_init(wal_mem, &config->wal, disk, sb),
 		 store_init(p, &w->base.config.store));
 	p += round_up(store_size(&config->store), 64);
+	w->tx.bodies = w->log.bodies;
 	shards_init(&w->shards, &w->tx, &w->log);
 	large_init(&w->large, &w->shards, &w->messages);
 	view_service_init(&w->service, &w->shards, &w->links, p);

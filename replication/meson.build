@@ -13,7 +13,7 @@ replication_lib = static_library('replication', replication_sources, include_dir
 
 # The remaining files are compiled separately, so that they do not affect inlining above.
 replication_other_sources = files('core/fetch_stream.c', 'core/pieces.c', 'core/raft_wire.c',
-  'core/session_copy.c', 'core/session_gaps.c', 'core/squeeze.c',
+  'core/session_copy.c', 'core/session_gaps.c', 'core/squeeze.c', 'core/piece_stage.c',
   'core/clocks.c', 'core/deadlines.c', 'hermes/donor.c', 'hermes/generation.c', 'hermes/join.c',
   'hermes/compare.c', 'hermes/digest.c', 'hermes/walk.c',
   'hermes/reconcile.c', 'hermes/recover.c')

@@ -271,14 +271,47 @@ enum judgement replica_judge(struct replica *r, const struct wire_header *h,
 	return s && raft_shard_is_new_request(r, s->client, m->id) ? JUDGED_NEWS : JUDGED_ANSWERED;
 }
 
+bool replica_visit_bodies(const struct replica *r, body_visitor *visit, void *context)
+{
+	return (is_raft(r) ? raft_shard_visit_bodies : hermes_shard_visit_bodies)(r, visit,
+										  context);
+}
+
+static bool is_same_body(struct op_ts name, void *wanted)
+{
+	return op_ts_same(name, *(const struct op_ts *)wanted);
+}
+
 bool replica_needs_body(const struct replica *r, struct op_ts name)
 {
-	return is_raft(r) ? raft_shard_needs_body(r, name) : hermes_shard_needs_body(r, name);
+	return replica_visit_bodies(r, is_same_body, &name);
+}
+
+void replica_on_body_dropped(struct replica *r, struct op_ts name)
+{
+	if (is_raft(r))
+		raft_shard_on_body_dropped(r, name);
+}
+
+uint8_t replica_push_peers(const struct replica *r)
+{
+	uint8_t peers = 0;
+
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if (r->peers[n].knows & WIRE_KNOWS_PUSH)
+			peers |= replica_bit(n);
+	return peers;
 }
 
 bool replica_reference(const struct replica *r, const struct raft_message *m, struct reference *ret)
 {
-	return raft_shard_reference(r, m, ret);
+	return raft_shard_reference(m, ret) &&
+	       (m->type != RAFT_APPEND || m->entry.index > raft_shard_applied(r));
+}
+
+bool replica_any_reference(const struct raft_message *m, struct reference *ret)
+{
+	return raft_shard_reference(m, ret);
 }
 
 /* ---- tombstones ------------------------------------------------------------------------------ */

@@ -142,6 +142,18 @@ bool replica_reference(const struct replica *r, const struct raft_message *m,
 		       struct reference *ret);
 bool replica_needs_body(const struct replica *r, struct op_ts name);
 
+/* Like replica_reference, but also for an entry that has already been applied. */
+bool replica_any_reference(const struct raft_message *m, struct reference *ret);
+
+/* Visits every body that the replica needs. Returns true if the visitor ended the search. */
+bool replica_visit_bodies(const struct replica *r, body_visitor *visit, void *context);
+
+/* Call between steps when a body is freed. */
+void replica_on_body_dropped(struct replica *r, struct op_ts name);
+
+/* Returns the bitmap of peers that accept pushed fragments. */
+uint8_t replica_push_peers(const struct replica *r);
+
 /* ---- the log, which is the caller's, too (core/checkpoint.h) ------------------------------------
  */
 

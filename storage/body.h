@@ -31,7 +31,8 @@ struct body {
 	uint32_t before, after; /* links in the loose list */
 	uint32_t came;		/* fragments present */
 	uint16_t shard;		/* set by the store's user */
-	bool left : 1;		/* an entry has referred to it and released it */
+	uint8_t push_to;	/* set by the store's user: nodes that it is yet to be pushed to */
+	bool left : 1;		/* released by an entry, or no further message is expected for it */
 	bool idle : 1;		/* compaction need not relocate it; see body_set_idle */
 	bool coming : 1;	/* set by the store's user while a message waits for it */
 	/* Followed by inline data, or by the slot numbers of fragments or of indirect lists. */

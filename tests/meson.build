@@ -163,6 +163,7 @@ unit_tests = [
   {'name': 'worker_wait', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'transfer_queue', 'deps': [dataplane_core_dep]},
   {'name': 'worker_body', 'deps': worker_deps, 'rigs': ['worker']},
+  {'name': 'push', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'large', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'deadlines', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'moved', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},

@@ -2,7 +2,8 @@
 /*
  * Client side of large values (docs/internals/large-values.md). An update announces the length of
  * its value, and the node then requests the fragments. If a read returns a reference, the client
- * requests the fragments and completes the read when it has them all.
+ * requests the fragments and completes the read when it has them all. Values that were pushed
+ * (push.c) skip these requests.
  */
 #include "dataplane/client/core_priv.h"
 #include "replication/core/crc.h"
@@ -94,6 +95,8 @@ static uint32_t output_piece(struct client_core *c, struct body_want *want, uint
 
 static struct body_fetch *fetch_of(struct client_core *c, uint32_t op)
 {
+	if (c->fetch_count == 0 && op != NONE)
+		return NULL;
 	for (uint32_t i = 0; i < BODY_FETCHES; i++)
 		if (c->fetches[i].op == op)
 			return &c->fetches[i];
@@ -147,6 +150,14 @@ static void fetch_end(struct client_core *c, struct body_fetch *f)
 	}
 }
 
+static void succeed(struct client_core *c, struct op *op, uint32_t bytes, uint32_t session)
+{
+	op->is_body = true;
+	op->body_bytes = bytes;
+	op->value_bytes = 0;
+	op_finish_at(c, op, STATUS_OK, session);
+}
+
 void body_begin(struct client_core *c, struct server_session *ss, struct op *op,
 		const struct wire_message *m, int64_t left_ms)
 {
@@ -164,6 +175,10 @@ void body_begin(struct client_core *c, struct server_session *ss, struct op *op,
 	}
 	op->durability = m->durability;
 	op->number = left_ms;
+	if (push_take(c, ss, op, &r)) {
+		succeed(c, op, r.bytes, session_index(c, ss));
+		return;
+	}
 	op_move(c, op, OP_QUEUED, session_index(c, ss));
 	f = fetch_of(c, NONE);
 	if (f) {
@@ -175,10 +190,11 @@ void body_begin(struct client_core *c, struct server_session *ss, struct op *op,
 	op_arm(c, op, op->deadline_ns);
 }
 
-void body_end(struct client_core *c, const struct op *op)
+void body_end(struct client_core *c, struct op *op)
 {
 	struct body_fetch *f = fetch_of(c, (uint32_t)(op - c->ops));
 
+	push_release(c, op);
 	if (f)
 		fetch_end(c, f);
 }
@@ -204,16 +220,14 @@ static void finish(struct client_core *c, struct body_fetch *f)
 		read_again(c, f);
 		return;
 	}
-	op->is_body = true;
-	op->body_bytes = f->reference.bytes;
-	op->value_bytes = 0;
-	op_finish_at(c, op, STATUS_OK, f->session);
+	succeed(c, op, f->reference.bytes, f->session);
 }
 
 void body_on_piece(struct client_core *c, struct server_session *ss, const struct wire_message *m)
 {
 	struct body_fetch *f = NULL;
 
+	push_on_piece(c, ss, m); /* another read may be fetching the same value */
 	for (uint32_t i = 0; c->fetch_count != 0 && i < BODY_FETCHES && !f; i++)
 		if (c->fetches[i].op != NONE && c->fetches[i].session == session_index(c, ss) &&
 		    op_ts_compare(c->fetches[i].reference.name, m->ts) == 0)

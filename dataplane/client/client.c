@@ -243,9 +243,9 @@ int cairn_connect(const struct cairn_options *options, struct cairn **ret)
 	c->current = options->preferred_server;
 	status = getrandom(&config.seed, sizeof(config.seed), 0) < 0 ? -errno : 0;
 	if (!status)
-		status = datagrams_open(c);
-	if (!status)
 		status = memory_make(c, &config);
+	if (!status)
+		status = datagrams_open(c);
 	if (status) {
 		snprintf(error, CAIRN_ERROR_BYTES, "cannot create a handle: errno %d", -status);
 		goto fail;

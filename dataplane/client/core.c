@@ -226,6 +226,7 @@ struct client_core *client_core_init(void *mem, const struct client_core_config 
 	}
 	client_shards_init(c);
 	body_init(c);
+	push_init(c);
 	datagram_max_init(c);
 	return c;
 }
@@ -611,8 +612,8 @@ static uint32_t output_open(struct client_core *c, struct server_session *ss, ui
 	store_u64(value, s->id_next);
 	datagram_max_tell(c, ss, value);
 	value[WIRE_OPEN_ASKS] = peers_wanted(c, ss);
-	value[WIRE_OPEN_KNOWS] =
-		WIRE_KNOWS_BODIES | WIRE_KNOWS_EDIT | (c->restores ? WIRE_KNOWS_CLOSED : 0);
+	value[WIRE_OPEN_KNOWS] = WIRE_KNOWS_BODIES | WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH |
+				 (c->restores ? WIRE_KNOWS_CLOSED : 0);
 	wire_message_encode(payload + WIRE_HEADER_BYTES, &m);
 	if (ss->first == 0)
 		ss->first = s->id_next;
@@ -707,15 +708,16 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 {
 	uint32_t offset = WIRE_HEADER_BYTES;
 
-	while (session_wants(c, ss)) {
+	while (!c->push.op && session_wants(c, ss)) {
 		struct op *op = next_op(c, ss);
+		bool push = op->body && op->state == OP_WAITING && (ss->knows & WIRE_KNOWS_PUSH);
 		struct wire_message m = {
 			.type = (enum wire_type)op->type,
 			.flags = op->flags,
 			.patience_ms = patience_ms(c, op),
 			.key_bytes = op->key_bytes,
 			.value_bytes = op->value_bytes,
-			.ts = op->ts,
+			.ts = op->type == WIRE_GET ? (struct op_ts) { 0, 0 } : op->ts,
 			.prior = op->prior,
 			.key = op_blob(c, op),
 			.value = op_blob(c, op) + op->key_bytes,
@@ -727,6 +729,10 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 		m.id = op->id;
 		if (op_is_update(op) && op->id < ss->known_from)
 			m.flags |= WIRE_OLD | (op->sent_ns >= ss->sure_ns ? WIRE_SURE : 0);
+		if (push) {
+			offset = push_request(c, op, &m, payload, offset);
+			continue;
+		}
 		wire_message_encode(payload + offset, &m);
 		offset += wire_message_bytes(&m);
 	}
@@ -747,6 +753,8 @@ uint32_t client_core_output(struct client_core *c, uint8_t *payload, uint8_t *re
 	uint32_t bytes;
 
 	c->now_ns = now_ns;
+	if (c->push.op && (bytes = push_output(c, payload, ret_server, ret_shard)) != 0)
+		return bytes;
 	do {
 		ss = ready_take(c);
 		if (!ss) { /* nothing small waits */

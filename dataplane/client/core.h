@@ -229,6 +229,9 @@ bool client_core_is(const struct client_core *c, uint8_t server, uint8_t node);
  */
 void client_core_carries(struct client_core *c, uint8_t server, uint32_t bytes);
 
+/* Sets how many full datagrams the transport can buffer, which limits the values pushed to it. */
+void client_core_buffers(struct client_core *c, uint32_t datagrams);
+
 /*
  * client_core_slept: the machine was suspended until now_ns, which these times do not show: what
  * was sent before is older than they say.

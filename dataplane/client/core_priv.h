@@ -9,7 +9,7 @@
 
 #include "dataplane/client/core.h"
 #include "dataplane/client/wheel.h"
-#include "replication/core/pieces.h"
+#include "replication/core/piece_stage.h"
 #include "replication/core/value_meta.h"
 
 #define NONE	    UINT32_MAX
@@ -81,6 +81,7 @@ struct op {
 	bool is_body;	 /* GET, DONE: the value is in `body` */
 	uint8_t *body;	 /* client_op */
 	uint32_t body_bytes;
+	uint8_t credit; /* pushed fragments that it accounts for (push.c) */
 };
 
 struct op_list {
@@ -163,6 +164,25 @@ struct body_fetch {
 #define BODY_FETCHES 32u /* at once */
 #define BODY_PIECES  64u /* under way: then no further body is asked for; sockets hold some 180 */
 
+#define PUSH_STAGE_SLOTS 64u
+#define PUSH_WINDOW	 128u /* fragments in flight in each direction, by default */
+
+/* Values that are sent with their request or response (push.c). */
+struct client_push {
+	uint32_t sending, receiving; /* total credit of updates and of reads */
+	uint32_t receive_max;
+	uint32_t recent_pieces; /* expected size of the next value read */
+
+	/* The update being sent. Its request follows the last fragment. */
+	struct op *op; /* NULL if there is none */
+	uint32_t session, offset, part_bytes;
+	uint8_t header[WIRE_HEADER_BYTES];
+	struct wire_message request;
+
+	struct piece_stage stage;
+	uint8_t staged[PUSH_STAGE_SLOTS][PIECE_BYTES];
+};
+
 struct client_core {
 	struct client_core_config config;
 	uint64_t cluster;
@@ -201,6 +221,7 @@ struct client_core {
 	uint64_t fetch_turn;
 	struct body_fetch fetches[BODY_FETCHES];
 	struct client_counters counters;
+	struct client_push push;
 };
 
 static inline uint32_t session_index(const struct client_core *c, const struct server_session *ss)
@@ -334,8 +355,31 @@ void body_on_piece(struct client_core *c, struct server_session *ss, const struc
 void body_begin(struct client_core *c, struct server_session *ss, struct op *op,
 		const struct wire_message *m, int64_t left_ms);
 bool body_timer(struct client_core *c, struct op *op);
-void body_end(struct client_core *c, const struct op *op);
+void body_end(struct client_core *c, struct op *op);
 uint32_t body_output(struct client_core *c, uint8_t *payload, uint32_t *ret_session);
+
+/* push.c: */
+
+void push_init(struct client_core *c);
+
+/*
+ * Appends the first transmission of a request that has a body or a read buffer to a datagram of
+ * `used` bytes, and returns the new length. If c->push.op is then set, the datagram is full and
+ * push_output continues. push_output works like client_core_output.
+ */
+uint32_t push_request(struct client_core *c, struct op *op, struct wire_message *m,
+		      uint8_t *payload, uint32_t used);
+uint32_t push_output(struct client_core *c, uint8_t *payload, uint8_t *ret_server,
+		     uint16_t *ret_shard);
+
+/* Stages a fragment. push_take returns true if it has copied the read's value to op->body. */
+void push_on_piece(struct client_core *c, const struct server_session *ss,
+		   const struct wire_message *m);
+bool push_take(struct client_core *c, const struct server_session *ss, struct op *op,
+	       const struct reference *r);
+
+/* Releases the operation's credit, if any. */
+void push_release(struct client_core *c, struct op *op);
 
 /* datagram_max_bytes: of a datagram to that server. */
 uint32_t datagram_max_bytes(const struct client_core *c, uint8_t server);

@@ -19,6 +19,7 @@
 #define RECEIVE_ROUNDS_MAX  8u	 /* batches per cairn_poll */
 #define RECEIVE_ALL_MAX	    256u /* more batches than a socket buffer holds */
 #define SOCKET_BUFFER_BYTES (1 << 20)
+#define DATAGRAM_COST	    2304u /* socket buffer space that Linux charges for a full datagram */
 #define NS_PER_S	    1000000000ull
 #define NAP_FACTOR	    3u	    /* ticks; a one-tick timeout may take two */
 #define SLEEP_MIN_NS	    1000000 /* no suspend and resume is shorter */
@@ -57,6 +58,7 @@ static void nap_set(struct cairn *c)
 int datagrams_open(struct cairn *c)
 {
 	int size = SOCKET_BUFFER_BYTES;
+	socklen_t length = sizeof(size);
 	struct stat st;
 	struct sockaddr_in any = { .sin_family = AF_INET };
 
@@ -70,6 +72,8 @@ int datagrams_open(struct cairn *c)
 	/* Best effort: the kernel may grant smaller buffers. */
 	(void)setsockopt(c->fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
 	(void)setsockopt(c->fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof(size));
+	if (getsockopt(c->fd, SOL_SOCKET, SO_RCVBUF, &size, &length) == 0)
+		client_core_buffers(c->core, (uint32_t)size / DATAGRAM_COST);
 	nap_set(c);
 	return bind(c->fd, (const struct sockaddr *)&any, sizeof(any)) < 0 ? -errno : 0;
 }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # client_core is the client protocol without I/O. libcairn adds sockets and the public API.
 client_core_sources = files('identity_reset.c', 'body.c', 'client_scan.c', 'core.c', 'datagram_max.c', 'input.c', 'peers.c',
-  'retry.c', 'wheel.c')
+  'push.c', 'retry.c', 'wheel.c')
 client_core_lib = static_library('client_core', client_core_sources, include_directories: root,
   dependencies: replication_dep)
 client_core_dep = declare_dependency(link_with: client_core_lib, include_directories: root,

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Fetches missing bodies (docs/internals/large-values.md). Each fragment is logged on arrival, and
- * the message that refers to the body is delivered when the body is complete. A client's update
- * also waits until the peers have the body, so that it blocks its key no longer than a small value
- * would.
+ * the message that refers to the body is delivered when the body is complete. Unless the body is
+ * pushed, a client's update also waits until the peers have it, so that it blocks its key no longer
+ * than a small value would.
  */
 #include "dataplane/large/large_priv.h"
 #include "replication/core/crc.h"
@@ -12,6 +12,7 @@
 #define DELIVERY_TIMEOUT_NS 10000000000ull /* for space in the log or a table */
 #define LINGER_NS	    1000000000ull  /* keeps a released body for clients still reading */
 #define COLLECT_NS	    1000000ull	   /* between garbage collections */
+#define QUIET_NS	    10000000ull	   /* without fragments before a collection runs alone */
 #define RECHECK_NS	    100000ull	   /* between checks while yielding */
 #define WAIT_MAX_NS	    100000000ull
 #define CLIENT_PIECES	    128u /* fragments in flight from all clients */
@@ -26,6 +27,7 @@ void large_init(struct large *l, struct shards *shards, struct large_messages *m
 	l->held = messages->held;
 	l->wait_ns = l->base->config.retransmit_ns / 4;
 	transfer_queue_init(&l->queue, messages->queued);
+	piece_stage_init(&l->stage, messages->staged, STAGE_SLOTS_MAX);
 }
 
 /* ---- outgoing messages ----------------------------------------------------------------------- */
@@ -97,17 +99,16 @@ void large_request(struct large *l, struct transfer *t)
 }
 
 /*
- * Starts a transfer and sends its first request. Only fragments and timeouts trigger further
- * requests, so that repeated messages about the body cannot postpone a retransmission.
+ * Starts a transfer from a peer. After the first request, only fragments and timeouts trigger
+ * further ones, so that repeated messages about the body cannot postpone a retransmission.
  */
 static struct transfer *begin(struct large *l, const struct frame_info *info,
 			      const struct wire_header *h, const struct reference *r,
 			      enum need need)
 {
-	struct transfer *t = transfer_begin(l, info, h, r, need);
+	struct transfer *t =
+		transfer_has_slot(l, need) ? transfer_begin(l, info, h, r, need) : NULL;
 
-	if (t)
-		large_request(l, t);
 	l->base->count.drop_no_room += !t;
 	return t;
 }
@@ -158,6 +159,9 @@ static void deliver(struct large *l, struct transfer *t)
 	}
 	if (is_expected(l, t))
 		return;
+	/* Once the replica has finished with the update, the body can be evicted without delay. */
+	if (t->from == WIRE_NODE_CLIENT)
+		body_at(l->bodies, t->body)->left = true;
 	transfer_move(l, t, TRANSFER_NONE);
 }
 
@@ -227,22 +231,33 @@ static void on_complete(struct large *l, struct transfer *t)
 		transfer_drop(l, t);
 		return;
 	}
+	large_complete(l, t);
+}
+
+void large_complete(struct large *l, struct transfer *t)
+{
 	acknowledge_offer(l, t->shard, t->offered_by, t->reference.name);
 	if (body_at(l->bodies, t->body)->owner == BODY_NO_OWNER)
 		body_keep(l->bodies, t->body); /* restart its retention time */
 	t->received_ns = t->began_ns = l->base->now_ns;
 	if (t->from == WIRE_NODE_CLIENT) {
-		transfer_move(l, t, TRANSFER_REPLICATING);
-		offer(l, t);
-		deliver_if_replicated(l, t);
-		return;
+		uint8_t peers = pushed_peers(l, t);
+
+		if ((missing(l, t) & ~peers) != 0) {
+			transfer_move(l, t, TRANSFER_REPLICATING);
+			offer(l, t);
+			deliver_if_replicated(l, t);
+			return;
+		}
+		body_at(l->bodies, t->body)->push_to = peers;
+		t->retry_ns = l->base->now_ns + l->wait_ns;
 	}
 	transfer_move(l, t, TRANSFER_READY);
 	deliver(l, t);
 }
 
 /* Fragments must be logged before any record that refers to the body. */
-static void log_piece(struct large *l, const struct transfer *t, uint32_t piece)
+void large_log_piece(struct large *l, const struct transfer *t, uint32_t piece)
 {
 	struct body *body = body_at(l->bodies, t->body);
 	struct record record;
@@ -297,7 +312,7 @@ static void on_piece(struct large *l, struct transfer *t, const struct wire_mess
 	l->received = true;
 	l->wait_ns -= (l->wait_ns - min_u64(l->wait_ns, shortest_wait_ns(l))) / 16;
 	if (pieces_has(&t->pieces, piece)) {
-		log_piece(l, t, piece);
+		large_log_piece(l, t, piece);
 		sum(l, t);
 	}
 	if (t->pieces.missing == 0)
@@ -341,8 +356,8 @@ static void on_offer(struct large *l, const struct frame_info *info, const struc
 		acknowledge_offer(l, h->shard, (uint8_t)(1u << h->from), r.name);
 		return;
 	}
-	if (!t)
-		t = begin(l, info, h, &r, NEED_OFFERED);
+	if (!t && (t = begin(l, info, h, &r, NEED_OFFERED)) != NULL)
+		large_request(l, t);
 	if (t)
 		t->offered_by |= (uint8_t)(1u << h->from);
 }
@@ -385,6 +400,8 @@ void large_receive(struct large *l, const struct frame_info *info, const struct 
 		t = client ? transfer_of_request(l, h, m->ts.version) : transfer_of(l, m->ts);
 		if (t && t->state == TRANSFER_FETCHING && (client || t->from == h->from))
 			on_piece(l, t, m);
+		else
+			pushed_add(l, h, m);
 	}
 }
 
@@ -421,15 +438,24 @@ bool large_is_available(struct large *l, const struct wire_header *h, const stru
 bool large_ensure(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		  const struct reference *r, uint32_t term)
 {
+	struct staged_value value;
 	struct transfer *t;
 
 	if (large_is_available(l, h, r, term))
 		return true;
-	if (!transfer_of(l, r->name)) {
-		t = begin(l, info, h, r, NEED_NOW);
-		if (t)
-			t->term = term;
+	t = transfer_of(l, r->name) ? NULL : begin(l, info, h, r, NEED_NOW);
+	if (!t)
+		return false;
+	t->term = term;
+	/* A Raft leader passes the body of a forwarded update on to the other followers. */
+	if (h->kind == WIRE_RAFT && term == 0 && r->bytes <= PUSH_BYTES_MAX)
+		body_at(l->bodies, t->body)->push_to =
+			replica_push_peers(l->base->replica[h->shard]) & (uint8_t) ~(1u << h->from);
+	if (pushed_take(l, h, r->name, r, &value) && pushed_store(l, t, &value)) {
+		transfer_move(l, t, TRANSFER_NONE);
+		return true;
 	}
+	large_request(l, t);
 	return false;
 }
 
@@ -524,8 +550,25 @@ static bool is_tight(const struct large *l)
 	return u.blob_bytes - u.blob_used < 2 * l->shards->low_blob;
 }
 
+/*
+ * Dropping a body is logged. While fragments keep arriving, those records share their flush instead
+ * of causing one that the next write would have to wait for.
+ */
+static void collect(struct large *l, bool received)
+{
+	if (received)
+		l->quiet_ns = l->base->now_ns + QUIET_NS;
+	if (l->base->now_ns < l->collect_ns ||
+	    (!received && l->base->now_ns < l->quiet_ns && !is_tight(l)))
+		return;
+	l->collect_ns = l->base->now_ns + COLLECT_NS;
+	log_body_collect(l->log, is_tight(l) ? 0 : LINGER_NS, LINGER_NS);
+}
+
 void large_poll(struct large *l)
 {
+	bool received = l->received;
+
 	l->bodies->now_ns = l->base->now_ns;
 	if (l->base->failed || l->base->apart ||
 	    (l->bodies->count == 0 && l->queue.count == 0 && l->held_head == l->held_tail))
@@ -535,10 +578,7 @@ void large_poll(struct large *l)
 	l->received = false;
 	large_release(l);
 	large_start_queued(l);
-	if (l->base->now_ns < l->collect_ns)
-		return;
-	l->collect_ns = l->base->now_ns + COLLECT_NS;
-	log_body_collect(l->log, is_tight(l) ? 0 : LINGER_NS, LINGER_NS);
+	collect(l, received);
 }
 
 uint64_t large_deadline_ns(const struct large *l)

@@ -63,10 +63,18 @@ static bool is_answered(const struct large *l, const struct wire_header *h,
 	       l->base->count.space != SPACE_OK || l->shards->update_budget == 0;
 }
 
-/* Starts fetching the value, unless the update is refused or deferred. */
+/* A pushed value normally releases its slot immediately, so it need not wait for slow transfers. */
+static bool has_slot(const struct large *l, bool pushed)
+{
+	if (!pushed)
+		return transfer_has_slot(l, NEED_CLIENT);
+	return l->open < TRANSFERS_MAX && l->clients < TRANSFERS_CLIENTS + TRANSFERS_PUSHED;
+}
+
+/* Stores the value if it was `pushed`, or fetches it, unless the update is refused or deferred. */
 static enum outcome fetch(struct large *l, const struct frame_info *info,
 			  const struct wire_header *h, const struct wire_message *m,
-			  struct reference *r)
+			  struct reference *r, const struct staged_value *pushed)
 {
 	struct wire_message answer = { .type = WIRE_RESULT, .id = m->id };
 	uint32_t writer = writer_make(l->base->sb.node, l->base->sb.incarnation);
@@ -93,30 +101,39 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 	must(l->number < NUMBERS_MAX);
 	r->name =
 		(struct op_ts) { ++l->number * WORKERS_MAX + l->base->config.worker_index, writer };
-	t = transfer_begin(l, info, h, r, NEED_CLIENT);
+	t = has_slot(l, pushed != NULL) ? transfer_begin(l, info, h, r, NEED_CLIENT) : NULL;
 	if (!t)
 		return OUTCOME_FULL;
 	t->request = m->id;
 	large_save_message(t, info, h, m);
 	name(t, m);
-	large_request(l, t);
+	if (pushed && pushed_store(l, t, pushed))
+		large_complete(l, t);
+	else
+		large_request(l, t);
 	return OUTCOME_TAKEN;
 }
 
-/* A new update never bypasses the queue. */
+/*
+ * An update bypasses the queue only if its value has arrived, and not while queued updates wait for
+ * memory, which it could otherwise keep taking from them.
+ */
 bool large_client_awaits(struct large *l, const struct frame_info *info,
 			 const struct wire_header *h, const struct wire_message *m,
 			 struct reference *r)
 {
 	struct transfer_queue *q = &l->queue;
 	enum outcome outcome = OUTCOME_FULL;
+	struct staged_value value;
+	bool pushed;
 
 	if (r->name.writer != 0)
 		return true; /* only nodes assign body names */
 	if (transfer_of_request(l, h, m->id))
 		return true; /* duplicate */
-	if (q->count == 0 || is_answered(l, h, m))
-		outcome = fetch(l, info, h, m, r);
+	pushed = pushed_take(l, h, (struct op_ts) { m->id, 0 }, r, &value);
+	if (q->count == 0 || (pushed && l->dequeue_ns == 0) || is_answered(l, h, m))
+		outcome = fetch(l, info, h, m, r, pushed ? &value : NULL);
 	if (outcome >= OUTCOME_CLIENT_LIMIT)
 		l->base->count.drop_no_room += !transfer_queue_add(q, info, h, m, l->base->now_ns);
 	return outcome != OUTCOME_ANSWERED;
@@ -135,7 +152,9 @@ static enum outcome fetch_queued(struct large *l, const struct queue_message *qu
 	must(reference_decode(m.value + edit_written_at(&m), &r));
 	if (m.patience_ms != 0)
 		m.patience_ms = (uint16_t)((queued->until_ns - l->base->now_ns - 1) / 1000000 + 1);
-	outcome = fetch(l, &info, &queued->header, &m, &r);
+	if (transfer_of_request(l, &queued->header, m.id))
+		return OUTCOME_TAKEN; /* a pushed duplicate has bypassed the queue */
+	outcome = fetch(l, &info, &queued->header, &m, &r, NULL);
 	if (outcome == OUTCOME_ANSWERED)
 		l->base->count.drop_no_room += !deliver_late(l->shards, &info, &queued->header, &m);
 	return outcome;
@@ -150,6 +169,7 @@ void large_start_queued(struct large *l)
 
 	if (q->count == 0 || l->base->now_ns < l->dequeue_ns)
 		return;
+	l->dequeue_ns = 0;
 	admission_count(l->shards);
 	while (l->shards->update_budget != 0 && transfer_has_slot(l, NEED_CLIENT) &&
 	       (queued = transfer_queue_next(q, lanes, l->base->now_ns, &lane)) != NULL) {

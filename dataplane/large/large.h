@@ -9,6 +9,7 @@
 
 #include "dataplane/large/transfer.h"
 #include "dataplane/shards/shards.h"
+#include "replication/core/piece_stage.h"
 
 #define RAFT_HELD_MAX 256u /* a power of two; excess messages are dropped and later resent */
 
@@ -27,10 +28,11 @@ struct raft_held {
 	uint8_t message[RAFT_HEAD_BYTES + RAFT_ENTRY_BYTES_MAX];
 };
 
-/* Rarely used buffers, which need not be zeroed. */
+/* Buffers that need not be zeroed. */
 struct large_messages {
 	struct queue_message queued[QUEUE_MAX];
 	struct raft_held held[RAFT_HELD_MAX];
+	uint8_t staged[STAGE_SLOTS_MAX][PIECE_BYTES];
 };
 
 struct large {
@@ -47,17 +49,19 @@ struct large {
 	uint32_t turn;			 /* last attempt number given to a transfer */
 	uint64_t number;		 /* counter for body names */
 	uint64_t collect_ns;		 /* time of the next garbage collection of bodies */
+	uint64_t quiet_ns;		 /* until then, collect only together with new fragments */
 	uint64_t wait_ns;		 /* retransmission timeout for fragments */
 	uint32_t open;			 /* active transfers */
 	uint32_t clients;		 /* active transfers from clients */
 	uint64_t client_log_bytes;	 /* their total size in the log */
 	uint32_t end;			 /* transfers from this index on are unused */
-	uint64_t dequeue_ns;		 /* when to retry the queued updates */
+	uint64_t dequeue_ns;		 /* when to retry queued updates that lack memory, or 0 */
 	uint32_t wants_head, wants_tail; /* free running */
 	bool received;			 /* a fragment arrived in this poll iteration */
 	struct piece_want wants[PIECE_WANTS_MAX];
 	struct transfer transfers[TRANSFERS_MAX];
 	struct transfer_queue queue;
+	struct piece_stage stage;
 };
 
 void large_init(struct large *l, struct shards *shards, struct large_messages *messages);

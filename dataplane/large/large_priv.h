@@ -16,7 +16,7 @@ bool transfer_has_slot(const struct large *l, enum need need);
 /* Returns whether `more` bytes would exceed the sender's limit on bytes in flight. */
 bool transfer_over_limit(const struct large *l, const struct wire_header *h, uint32_t more);
 
-/* Starts receiving a body. Returns NULL if there is no capacity for it now. */
+/* Starts receiving a body. Returns NULL without capacity. The caller checks the slot quota. */
 struct transfer *transfer_begin(struct large *l, const struct frame_info *info,
 				const struct wire_header *h, const struct reference *r,
 				enum need need);
@@ -38,6 +38,26 @@ bool large_is_available(struct large *l, const struct wire_header *h, const stru
 			uint32_t term);
 bool large_ensure(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		  const struct reference *r, uint32_t term);
+
+/* Logs a fragment that has been copied into the body. */
+void large_log_piece(struct large *l, const struct transfer *t, uint32_t piece);
+
+/* Continues a transfer whose body is complete, verified and logged. */
+void large_complete(struct large *l, struct transfer *t);
+
+/*
+ * pushed_add stages an unrequested fragment, and pushed_take looks for a complete value from the
+ * same sender. `name` is the timestamp field of the PIECE messages.
+ */
+void pushed_add(struct large *l, const struct wire_header *h, const struct wire_message *m);
+bool pushed_take(struct large *l, const struct wire_header *h, struct op_ts name,
+		 const struct reference *r, struct staged_value *ret);
+
+/* Stores and logs the body of a new transfer. Returns false, doing nothing, if the log is busy. */
+bool pushed_store(struct large *l, const struct transfer *t, const struct staged_value *v);
+
+/* Returns the peers to which a client's body can be pushed without offering it first. */
+uint8_t pushed_peers(const struct large *l, const struct transfer *t);
 
 /* Requests as many fragments as the window allows. */
 void large_request(struct large *l, struct transfer *t);

@@ -59,6 +59,22 @@ static uint32_t term_of(const struct raft_message *m)
 	return m->type == RAFT_APPEND ? m->term : 0;
 }
 
+/*
+ * Call when a message is delivered. The transfer that kept its body would otherwise occupy a slot
+ * until it times out, if the replica finishes with the body before the next poll iteration.
+ */
+static void end_transfer(struct large *l, const struct raft_message *m)
+{
+	struct transfer *t;
+	struct reference r;
+
+	if (l->open == 0 || !replica_any_reference(m, &r))
+		return;
+	t = transfer_of(l, r.name);
+	if (t && t->state == TRANSFER_READY && t->header.kind == WIRE_RAFT)
+		transfer_move(l, t, TRANSFER_NONE);
+}
+
 bool large_holds(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		 const struct raft_message *m)
 {
@@ -67,8 +83,10 @@ bool large_holds(struct large *l, const struct frame_info *info, const struct wi
 
 	if ((!replica_reference(l->base->replica[h->shard], m, &r) ||
 	     large_ensure(l, info, h, &r, term_of(m))) &&
-	    !behind)
+	    !behind) {
+		end_transfer(l, m);
 		return false;
+	}
 	hold(l, info, h, m);
 	return true;
 }
@@ -88,7 +106,7 @@ static bool is_ready(struct large *l, struct raft_held *p, const struct raft_mes
 	else if (p->fetches)
 		*ret_lost = true;
 	else
-		(void)large_ensure(l, &info, &p->header, &r, term_of(m));
+		return large_ensure(l, &info, &p->header, &r, term_of(m));
 	return false;
 }
 
@@ -101,9 +119,12 @@ static bool try_release(struct large *l, struct raft_held *p)
 	uint32_t offset = 0;
 
 	must(raft_message_decode(p->message, p->bytes, &offset, &m) == WIRE_OK);
-	if (!lost && is_ready(l, p, &m, &lost))
-		return shards_step(l->shards, p->header.shard, &ev);
-	return lost;
+	if (lost || !is_ready(l, p, &m, &lost))
+		return lost;
+	if (!shards_step(l->shards, p->header.shard, &ev))
+		return false;
+	end_transfer(l, &m);
+	return true;
 }
 
 void large_release(struct large *l)

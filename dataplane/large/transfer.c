@@ -114,7 +114,7 @@ static bool has_capacity(struct large *l, const struct wire_header *h, uint32_t 
 	uint64_t limit = l->base->config.store.blob_bytes / NEED_SHARES * need;
 	struct store_usage u;
 
-	if (!transfer_has_slot(l, need) || (need != NEED_NOW && transfer_over_limit(l, h, bytes)))
+	if (need != NEED_NOW && transfer_over_limit(l, h, bytes))
 		return false;
 	if (l->bodies->loose_bytes + bytes > limit || !log_has_space(l, bytes, need))
 		log_body_collect(l->log, 0, need == NEED_NOW ? 0 : STAGED_NS);
@@ -151,17 +151,16 @@ struct transfer *transfer_begin(struct large *l, const struct frame_info *info,
 		t++;
 		must(t < l->transfers + TRANSFERS_MAX);
 	}
-	*t = (struct transfer) {
-		.reference = *r,
-		.body = body,
-		.from = h->kind == WIRE_REQUEST ? WIRE_NODE_CLIENT : h->from,
-		.shard = h->shard,
-		.crc = ~0u,
-		.received_ns = l->base->now_ns,
-		.header = *h,
-		.source = info->source,
-		.turn = ++l->turn,
-	};
+	memset(t, 0, offsetof(struct transfer, message));
+	t->reference = *r;
+	t->body = body;
+	t->from = h->kind == WIRE_REQUEST ? WIRE_NODE_CLIENT : h->from;
+	t->shard = h->shard;
+	t->crc = ~0u;
+	t->received_ns = l->base->now_ns;
+	t->header = *h;
+	t->source = info->source;
+	t->turn = ++l->turn;
 	transfer_move(l, t, TRANSFER_FETCHING);
 	pieces_begin(&t->pieces, r->bytes);
 	return t;

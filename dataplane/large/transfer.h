@@ -7,6 +7,7 @@
  *                         |           (client updates only)          ^
  *                         +---------------- complete ----------------+
  *
+ * A pushed body normally passes through all of its states at once.
  * A transfer ends early on a timeout or a checksum mismatch.
  */
 #ifndef CAIRN_DATAPLANE_LARGE_TRANSFER_H
@@ -19,8 +20,9 @@
 #include "replication/core/wire.h"
 
 #define TRANSFERS_MAX	    128u
-#define TRANSFERS_CLIENTS   32u	       /* slots for bodies from clients */
-#define TRANSFERS_OFFERED   64u	       /* slots for offered bodies: the load of two peers */
+#define TRANSFERS_CLIENTS   32u /* slots for bodies from clients */
+#define TRANSFERS_PUSHED    8u	/* further client slots for bodies that have already arrived */
+#define TRANSFERS_OFFERED   64u /* slots for offered bodies: the load of two peers */
 #define TRANSFER_PEER_BYTES (4u << 20) /* in flight from one node or client */
 #define PIECE_WANTS_MAX	    128u
 #define PIECES_PER_POLL	    8u

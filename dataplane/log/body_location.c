@@ -72,8 +72,13 @@ static struct body_copy *make(struct log *l, struct op_ts name)
 void log_body_place(struct log *l, uint32_t body, uint32_t piece)
 {
 	const struct body *at = body_at(l->bodies, body);
-	struct body_copy *copy = find(l, at->reference.name);
+	struct body_copy *copy;
 
+	if (at->reference.bytes <= PIECE_BYTES) { /* a single fragment needs no tracking */
+		body_set_segment(l->bodies, body, wal_segment(l->wal));
+		return;
+	}
+	copy = find(l, at->reference.name);
 	copy = copy ? copy : make(l, at->reference.name);
 	if (at->segment == 0) { /* new, or dropped and fetched again */
 		body_set_segment(l->bodies, body, wal_segment(l->wal));
@@ -85,7 +90,8 @@ void log_body_place(struct log *l, uint32_t body, uint32_t piece)
 
 void log_body_settle(struct log *l, uint32_t body)
 {
-	const struct body_copy *copy = find(l, body_at(l->bodies, body)->reference.name);
+	const struct reference *r = &body_at(l->bodies, body)->reference;
+	const struct body_copy *copy = r->bytes > PIECE_BYTES ? find(l, r->name) : NULL;
 
 	if (copy)
 		settle(l, copy);

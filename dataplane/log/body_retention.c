@@ -13,6 +13,7 @@
 #define COLLECT_MAX    256u /* bodies examined per call */
 #define VALUE_SHARE    16u  /* one value may take 1/16 of the log and of the store */
 #define VALUE_LOG2_MIN 10u
+#define FILTER_LOG2    15u
 
 void log_body_init(struct log *l)
 {
@@ -39,6 +40,7 @@ void log_body_drop(struct log *l, uint32_t body)
 		record_of_piece(&record, at->shard, &at->reference, 0, NULL);
 		wal_append(l->wal, &record);
 	}
+	replica_on_body_dropped(l->base->replica[at->shard], at->reference.name);
 	body_free(l->bodies, body);
 }
 
@@ -57,17 +59,60 @@ static bool is_needed(const struct log *l, uint32_t body)
 	return at->coming || replica_needs_body(l->base->replica[at->shard], at->reference.name);
 }
 
+/*
+ * A Bloom filter of the bodies that pending operations refer to. With it, examining many bodies
+ * takes one pass over the operations. It is valid until the next replica step.
+ */
+struct need_filter {
+	uint64_t shards; /* bitmap of the shards added so far; if 0, `bits` is uninitialised */
+	uint8_t bits[(1u << FILTER_LOG2) / 8];
+};
+
+static uint32_t filter_bit(struct op_ts name)
+{
+	uint64_t hash = (name.version ^ (uint64_t)name.writer << 32) * 0x9e3779b97f4a7c15ull;
+
+	return (uint32_t)(hash >> (64 - FILTER_LOG2));
+}
+
+static bool filter_add(struct op_ts name, void *context)
+{
+	struct need_filter *f = context;
+	uint32_t bit = filter_bit(name);
+
+	f->bits[bit / 8] |= (uint8_t)(1u << bit % 8);
+	return false;
+}
+
+/* Returns the same result as is_needed. */
+static bool filter_needs(const struct log *l, struct need_filter *f, uint32_t body)
+{
+	const struct body *at = body_at(l->bodies, body);
+	uint32_t bit = filter_bit(at->reference.name);
+
+	if (f->shards == 0)
+		memset(f->bits, 0, sizeof(f->bits));
+	if (!(f->shards >> at->shard & 1))
+		(void)replica_visit_bodies(l->base->replica[at->shard], filter_add, f);
+	f->shards |= 1ull << at->shard;
+	return (at->coming || (f->bits[bit / 8] >> bit % 8 & 1)) && is_needed(l, body);
+}
+
 void log_body_collect(struct log *l, uint64_t left_ns, uint64_t new_ns)
 {
 	uint32_t body = l->bodies->oldest, next;
+	struct need_filter filter;
 
+	filter.shards = 0;
 	for (uint32_t i = 0; i < COLLECT_MAX && body != BODY_NONE; i++, body = next) {
 		const struct body *at = body_at(l->bodies, body);
 
 		next = at->after;
+		if (l->base->now_ns < at->loose_ns + min_u64(left_ns, new_ns))
+			return; /* the remaining bodies are newer still */
 		if (l->base->now_ns < at->loose_ns + (at->left ? left_ns : new_ns))
 			continue;
-		if (is_needed(l, body)) {
+		if (filter_needs(l, &filter, body)) {
 			body_keep(l->bodies, body);
 			continue;
 		}
@@ -260,7 +305,9 @@ struct body_progress log_body_progress(const struct log *l)
 bool log_body_clear(struct log *l, uint32_t upto)
 {
 	uint32_t body = l->bodies->oldest, next;
+	struct need_filter filter;
 
+	filter.shards = 0;
 	for (; body != BODY_NONE; body = next) {
 		const struct body *at = body_at(l->bodies, body);
 
@@ -268,11 +315,15 @@ bool log_body_clear(struct log *l, uint32_t upto)
 		if (at->segment - 1 >= upto)
 			continue; /* includes segment 0, which means not logged */
 		/* Relocate a partly received body too, or its transfer might never finish. */
-		if (is_needed(l, body))
+		if (filter_needs(l, &filter, body)) {
 			log_body_move(l, body);
-		else
-			log_body_drop(l, body);
-		return false;
+			return false;
+		}
+		log_body_drop(l, body);
+		/* The list can be long, so continue this walk while there is ample space. */
+		if (!space_keeps_batch_reserve(l, 2) ||
+		    !space_fits_in_segment(l, 2, APPEND_IN_FLIGHT))
+			return false;
 	}
 	return true;
 }

@@ -138,6 +138,8 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 		routes_set_client(s->tx, from->ip, load_u16(m->value + WIRE_OPEN_PAYLOAD));
 	if (m->type == WIRE_GET || m->type == WIRE_DEL || m->type == WIRE_DELV ||
 	    m->type == WIRE_EDIT_DEL) {
+		if (m->ts.version != 0 && m->type == WIRE_GET)
+			push_grant(s->tx, h, m);
 		ev.entry = entry_of(s, in);
 	} else if (s->base->sb.engine == ENGINE_RAFT || crowded) {
 		/* Create no entry for an uncommitted or refused update, but check for expiry. */

@@ -49,6 +49,7 @@ static __attribute__((noinline)) void execute_other(struct shards *s, uint16_t s
 		log_void(s->log, shard, a);
 		break;
 	case ACTION_RAFT_SEND:
+		push_before_raft(s->tx, shard, a->to & s->nodes, a->raft);
 		for (uint32_t to = a->to & s->nodes; to != 0; to &= to - 1)
 			tx_raft(s->tx, shard, (uint8_t)__builtin_ctz(to), a->raft);
 		break;
@@ -64,6 +65,8 @@ static __attribute__((noinline)) void execute_other(struct shards *s, uint16_t s
 static void send(struct shards *s, uint16_t shard, const struct action *a)
 {
 	follow_inv(s->base, shard, a);
+	if ((a->message.flags & WIRE_META) && a->message.type == WIRE_INV)
+		push_before_inv(s->tx, shard, a->to & s->nodes, &a->message);
 	tx_peers(s->tx, shard, a->to & s->nodes, &a->message);
 }
 

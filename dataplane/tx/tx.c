@@ -232,6 +232,11 @@ void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_mess
 	}
 }
 
+void tx_close_peer(struct tx *tx, uint8_t node)
+{
+	frame_close(tx, &tx->to_peer[node], node);
+}
+
 static void close_raft(struct tx *tx, uint8_t node)
 {
 	frame_close(tx, &tx->to_raft[node], node);
@@ -422,17 +427,19 @@ void tx_client(struct tx *tx, uint16_t shard, const struct action *a)
 	struct wire_message fitted;
 	struct tx_frame *f;
 
-	/* Most answers go where the last one went. */
-	if (!is_for(tx->client_last, shard, a))
-		tx->client_last = client_frame(tx, shard, a);
-	f = tx->client_last;
 	if (m->value_bytes != 0 &&
 	    ((m->flags & WIRE_META) || WIRE_HEADER_BYTES + bytes > bytes_max)) {
 		fitted = *m;
 		fit(tx, shard, a->session, bytes_max, &fitted);
 		m = &fitted;
 		bytes = wire_message_bytes(m);
+		if (m->flags & WIRE_META)
+			push_before_reply(tx, shard, a);
 	}
+	/* Most answers go where the last one went. */
+	if (!is_for(tx->client_last, shard, a))
+		tx->client_last = client_frame(tx, shard, a);
+	f = tx->client_last;
 	if (f->bytes + bytes > bytes_max)
 		close_client(tx, f);
 	if (f->bytes == 0 && !begin_client(tx, f, shard, a))

@@ -10,10 +10,12 @@
 #include "dataplane/base/base.h"
 #include "dataplane/tx/confirm.h"
 #include "replication/core/raft_wire.h"
+#include "storage/body.h"
 
 #define CLIENT_FRAMES 8u    /* client frames open at the same time */
 #define CLIENT_PATHS  1024u /* remembered clients with a small MTU; a power of two */
 #define SESSION_MASKS 256u  /* cached hashes of client addresses; a power of two */
+#define PUSH_GRANTS   4096u /* remembered reads that accept a pushed value */
 
 _Static_assert(FRAME_PAYLOAD_MAX / WIRE_MESSAGE_BYTES <= 64, "reads of a frame are one word");
 
@@ -80,6 +82,12 @@ struct tx {
 		/* Free-running positions. Entries before `numbered` have a confirmation number. */
 		uint32_t head, numbered, tail;
 	} confirm;
+
+	struct bodies *bodies; /* owned by the store */
+	struct push_grant {
+		uint16_t tag; /* further bits of the hash that selects this element */
+		uint16_t bytes;
+	} grants[PUSH_GRANTS];
 };
 
 /* As for every component, *tx must be zeroed first. `held` has confirm_size() bytes. */
@@ -87,6 +95,9 @@ void tx_init(struct tx *tx, struct base *base, void *held);
 
 /* Sends a message to the nodes in the bitmap `to`. */
 void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m);
+
+/* Ends the frame that tx_peers is filling for the node, so that it precedes later Raft frames. */
+void tx_close_peer(struct tx *tx, uint8_t node);
 
 /* Sends a Raft message of a shard or of WIRE_SHARD_VIEW. */
 void tx_raft(struct tx *tx, uint16_t shard, uint8_t node, const struct raft_message *m);
@@ -137,6 +148,17 @@ uint64_t routes_session(struct tx *tx, uint64_t number, uint32_t ip, uint16_t po
  * it receives. The sender learns the current disk ID from an empty frame.
  */
 bool routes_addressed(struct tx *tx, const struct frame_info *info, const struct wire_header *h);
+
+/*
+ * Call these just before sending an INV, a Raft message or a successful read response. If it refers
+ * to a body that should be pushed, they send the fragments.
+ */
+void push_before_inv(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m);
+void push_before_raft(struct tx *tx, uint16_t shard, uint32_t to, const struct raft_message *m);
+void push_before_reply(struct tx *tx, uint16_t shard, const struct action *a);
+
+/* Remembers how many bytes may be pushed with the response to this GET. */
+void push_grant(struct tx *tx, const struct wire_header *h, const struct wire_message *get);
 
 /*
  * Confirmed reads, used if confirm.held is set. confirm_hold queues a read response or replies

@@ -20,6 +20,10 @@
 #define PIECE_PARTS	 4u
 #define PIECE_PART_BYTES (PIECE_BYTES / PIECE_PARTS)
 
+/* A value up to this size is sent with its message, without waiting for a request. */
+#define PUSH_PIECES_MAX 7u
+#define PUSH_BYTES_MAX	(PUSH_PIECES_MAX * PIECE_BYTES)
+
 _Static_assert(PIECE_PART_BYTES *PIECE_PARTS == PIECE_BYTES, "parts are equal");
 
 struct pieces {

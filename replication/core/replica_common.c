@@ -198,9 +198,10 @@ void replica_on_open(struct replica *r, const struct event *ev, struct actions *
 	store_u16(value + WIRE_OPENED_PAYLOAD, r->limits.payload_bytes);
 	if (ev->message->value[WIRE_OPEN_ASKS] <= NODES_MAX) /* who sends this adds the address */
 		value[WIRE_OPENED_PEER] = ev->message->value[WIRE_OPEN_ASKS];
-	value[WIRE_OPENED_KNOWS] = WIRE_KNOWS_SCAN | WIRE_KNOWS_EDIT |
-				   (r->limits.values != 0 ? WIRE_KNOWS_BODIES : 0) |
-				   (r->view.closed ? WIRE_KNOWS_CLOSED : 0);
+	value[WIRE_OPENED_KNOWS] =
+		WIRE_KNOWS_SCAN | WIRE_KNOWS_EDIT |
+		(r->limits.values != 0 ? WIRE_KNOWS_BODIES | WIRE_KNOWS_PUSH : 0) |
+		(r->view.closed ? WIRE_KNOWS_CLOSED : 0);
 	replica_reply(a, s->id, &ev->from, &m);
 }
 
@@ -238,7 +239,7 @@ static void fill_hello(struct replica *r)
 	memset(r->hello, 0, sizeof(r->hello));
 	r->hello[8] = r->space;
 	r->hello[WIRE_HELLO_VALUES] = r->limits.values;
-	r->hello[WIRE_HELLO_KNOWS] = WIRE_KNOWS_EDIT;
+	r->hello[WIRE_HELLO_KNOWS] = WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		store_u32(r->hello + 16 + 4 * n, r->peers[n].incarnation);
 }

@@ -57,6 +57,9 @@ struct reference {
 	uint32_t crc;
 };
 
+/* Called for each body of a search. Returning true ends the search. */
+typedef bool body_visitor(struct op_ts name, void *context);
+
 /* Writes META_REFERENCE_BYTES of metadata that contain only this reference. */
 void reference_encode(uint8_t *out, const struct reference *r);
 

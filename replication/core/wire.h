@@ -89,7 +89,7 @@ enum __attribute__((packed)) wire_type {
 	WIRE_COMPARE = 15,
 	/* client to node */
 	WIRE_OPEN = 16, /* id: client nonce; value: WIRE_OPEN_BYTES, see below */
-	WIRE_GET = 17,	/* key */
+	WIRE_GET = 17,	/* key; version: size of the largest body that may be pushed */
 	WIRE_PUT = 18,	/* key, value */
 	WIRE_DEL = 19,	/* key */
 	WIRE_CAS = 20,	/* key, value, version+writer expected ({0,0}: the key must not exist) */
@@ -197,6 +197,7 @@ enum wire_walk {
 #define WIRE_KNOWS_EDIT	      0x08u /* and deadlines; OPEN: a RESULT may tell the time left */
 #define WIRE_KNOWS_MOVED      0x10u /* kept for clients that follow a key to other nodes */
 #define WIRE_KNOWS_DIGEST     0x20u /* HELLO: DIGEST, COMPARE, generations and session ranges */
+#define WIRE_KNOWS_PUSH	      0x80u /* fragments may precede their message (piece_stage.h) */
 /*
  * DELV is for nodes of every release. It travels as a CAS that expects {WIRE_NEVER, WIRE_NEVER_BY},
  * which no key has; the value is u64 version, u32 writer. Who does not know it answers CONFLICT

@@ -372,24 +372,24 @@ enum judgement hermes_shard_judge(struct replica *r, struct session *s,
 	return replica_is_first_asked(r, m) || view_gone(r, m->prior) ? JUDGED_NEWS : JUDGED_WAITS;
 }
 
-/* names: the value that the op waits to write, or to write again, refers to this body. */
-static bool names(const struct replica *r, const struct op *op, struct op_ts name)
+/* Visits the body, if any, that the operation may still write. */
+static bool visit_body(const struct replica *r, const struct op *op, body_visitor *visit,
+		       void *context)
 {
 	struct wire_message m = op_request(op, op_value(r, op));
 	struct reference own;
 
 	return op->seq != 0 && op->meta != 0 &&
-	       reference_decode(m.value + edit_written_at(&m), &own) &&
-	       op_ts_compare(own.name, name) == 0;
+	       reference_decode(m.value + edit_written_at(&m), &own) && visit(own.name, context);
 }
 
-bool hermes_shard_needs_body(const struct replica *r, struct op_ts name)
+bool hermes_shard_visit_bodies(const struct replica *r, body_visitor *visit, void *context)
 {
 	const struct hermes_shard *h = hermes_of(r);
 	uint32_t left = h->ops_open;
 
 	for (uint32_t i = 0; left > 0; i++) {
-		if (names(r, &h->ops[i], name))
+		if (visit_body(r, &h->ops[i], visit, context))
 			return true;
 		left -= h->ops[i].seq != 0;
 	}

@@ -43,7 +43,7 @@ bool hermes_shard_defers(const struct replica *r, const struct entry *e,
 struct session;
 enum judgement hermes_shard_judge(struct replica *r, struct session *s,
 				  const struct wire_message *m);
-bool hermes_shard_needs_body(const struct replica *r, struct op_ts name);
+bool hermes_shard_visit_bodies(const struct replica *r, body_visitor *visit, void *context);
 
 /* Tombstones (tombstone.c). _collect: what follows for the client whose update it was. */
 bool hermes_shard_can_collect(const struct replica *r, const struct entry *e);

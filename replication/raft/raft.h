@@ -270,4 +270,8 @@ static inline bool raft_conf_quorum(const struct raft_conf *conf, uint8_t set)
 	       (conf->voters_old == 0 || raft_is_majority(set, conf->voters_old));
 }
 
+/* Discards matching data entries that were received out of order. The leader resends them. */
+typedef bool raft_data_filter(const uint8_t *data, uint32_t bytes, const void *context);
+void raft_reorder_discard(struct raft *r, raft_data_filter *matches, const void *context);
+
 #endif

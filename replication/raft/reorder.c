@@ -76,6 +76,17 @@ bool raft_reorder_insert(struct raft *r, const struct raft_message *m)
 	return false;
 }
 
+void raft_reorder_discard(struct raft *r, raft_data_filter *matches, const void *context)
+{
+	for (uint32_t i = 0; r->early_last > r->matched && i < r->early_places; i++) {
+		struct raft_reorder_slot *slot = &r->early[i];
+
+		if (slot->index > r->matched && slot->kind == RAFT_ENTRY_DATA &&
+		    matches(slot->data, slot->bytes, context))
+			slot->index = 0;
+	}
+}
+
 void raft_reorder_drain(struct raft *r, struct raft_actions *a)
 {
 	r->early_more = false;

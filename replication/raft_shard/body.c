@@ -29,15 +29,31 @@ static bool reference_of(const uint8_t *data, uint32_t bytes, struct reference *
 	return reference_decode(m.value + edit_written_at(&m), ret);
 }
 
-static bool refers_to(const uint8_t *data, uint32_t bytes, struct op_ts name)
+static bool visit_body(const uint8_t *data, uint32_t bytes, body_visitor *visit, void *context)
 {
 	struct reference own;
 
-	return reference_of(data, bytes, &own) && op_ts_compare(own.name, name) == 0;
+	return reference_of(data, bytes, &own) && visit(own.name, context);
+}
+
+static bool refers_to(const uint8_t *data, uint32_t bytes, const void *name)
+{
+	struct reference own;
+
+	return reference_of(data, bytes, &own) && op_ts_same(own.name, *(const struct op_ts *)name);
+}
+
+/*
+ * An entry that arrived out of order must not enter the log once its payload is gone. It does not
+ * retain the payload, because the entries before it may need that memory.
+ */
+void raft_shard_on_body_dropped(struct replica *r, struct op_ts name)
+{
+	raft_reorder_discard(raft_shard_of(r)->raft, refers_to, &name);
 }
 
 /* Applied entries are not searched: the keys that they wrote retain their payloads. */
-bool raft_shard_needs_body(const struct replica *r, struct op_ts name)
+bool raft_shard_visit_bodies(const struct replica *r, body_visitor *visit, void *context)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 	uint64_t from = max_u64(rs->applied, raft_base(rs->raft)) + 1;
@@ -45,13 +61,14 @@ bool raft_shard_needs_body(const struct replica *r, struct op_ts name)
 
 	for (uint64_t i = from; i <= raft_last(rs->raft); i++) {
 		raft_entry(rs->raft, i, &re);
-		if (re.kind == RAFT_ENTRY_DATA && refers_to(re.data, re.bytes, name))
+		if (re.kind == RAFT_ENTRY_DATA && visit_body(re.data, re.bytes, visit, context))
 			return true;
 	}
 	for (uint32_t i = rs->oldest; i != OP_NONE; i = rs->pending[i].after) {
 		const struct pending_request *k = &rs->pending[i];
 
-		if (k->type != WIRE_GET && refers_to(pending_data(rs, k), k->bytes, name))
+		if (k->type != WIRE_GET &&
+		    visit_body(pending_data(rs, k), k->bytes, visit, context))
 			return true;
 	}
 	return false;
@@ -78,12 +95,10 @@ uint8_t raft_shard_recipients(const struct replica *r, uint8_t to, const struct 
 	return recipients;
 }
 
-bool raft_shard_reference(const struct replica *r, const struct raft_message *m,
-			  struct reference *ret)
+bool raft_shard_reference(const struct raft_message *m, struct reference *ret)
 {
 	if (m->type == RAFT_SHARD_FORWARD)
 		return reference_of(m->payload, m->payload_bytes, ret);
 	return m->type == RAFT_APPEND && m->entry.kind == RAFT_ENTRY_DATA &&
-	       m->entry.index > raft_shard_of(r)->applied &&
 	       reference_of(m->entry.data, m->entry.bytes, ret);
 }

@@ -81,9 +81,9 @@ bool raft_shard_copy_waits(const struct replica *r, uint64_t *ret_bytes);
 
 /* Bodies (body.c). */
 bool raft_shard_is_new_request(const struct replica *r, uint64_t client, uint64_t request);
-bool raft_shard_needs_body(const struct replica *r, struct op_ts name);
-bool raft_shard_reference(const struct replica *r, const struct raft_message *m,
-			  struct reference *ret);
+bool raft_shard_visit_bodies(const struct replica *r, body_visitor *visit, void *context);
+void raft_shard_on_body_dropped(struct replica *r, struct op_ts name);
+bool raft_shard_reference(const struct raft_message *m, struct reference *ret);
 
 /* raft_shard_state_is_void: of data of CHECKPOINT_STATE: what was there is void, a copy not whole.
  */

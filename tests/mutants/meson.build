@@ -65,7 +65,7 @@ mutant_units = ['service_overlap',
   'service_rivals', 'service_survivors', 'service_versions', 'service_wait',
   'service_workers', 'session', 'session_copy', 'slow', 'store', 'superblock', 'survivor',
   'tombstone', 'trace', 'view', 'wal', 'wal_ring', 'wal_unreadable', 'worker',
-  'worker_body', 'worker_clients', 'worker_life', 'worker_ring', 'worker_wait',
+  'worker_body', 'worker_clients', 'worker_life', 'worker_ring', 'worker_wait', 'push',
 ]
 # Patched sources that a test needs in addition to mutant_core.
 mutant_extra_sources = {

@@ -36,6 +36,7 @@ if sim_long
       '50000'], 2700],
     'full': [['--profile', 'full', '--seeds', '60'], 600],
     'edits_all': [['--profile', 'edits', '--seeds', '400', '--from', '1001'], 900],
+    'push': [['--profile', 'push', '--seeds', '150'], 900],
     'busy': [['--profile', 'busy', '--seeds', '200'], 600],
     'disasters': [['--disaster', '--seeds', '1000', '--from', '1001'], 900],
     'failover': [['--failover', '200', '--nodes', '3'], 900],

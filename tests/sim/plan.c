@@ -255,6 +255,7 @@ const char *const plan_profiles[PROFILE_COUNT][2] = {
 	[PROFILE_PRODUCTION_CONFIRMED] = { "production-confirmed",
 					   "default timers, no faults, confirmed reads" },
 	[PROFILE_EDITS] = { "edits", "all faults, with EDITs, TTLs and wrong wall clocks" },
+	[PROFILE_PUSH] = { "push", "all faults, with many values of 1 to 12 KiB" },
 	[PROFILE_OVERLAP] = { "overlap", "crashes and disk damage while other nodes recover" },
 };
 
@@ -559,6 +560,11 @@ void plan_draw(struct plan *p, uint64_t seed, uint32_t nodes, enum plan_profile 
 	}
 	if (profile == PROFILE_OVERLAP) {
 		plan_overlap(p, seed, nodes);
+		return;
+	}
+	if (profile == PROFILE_PUSH) {
+		draw(p, seed, nodes, PROFILE_DEFAULT);
+		sim_large_plan_push(p, seed);
 		return;
 	}
 	if (full && nodes == 0 && rng_chance(&rng, 450000))

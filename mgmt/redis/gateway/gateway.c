@@ -31,7 +31,7 @@ void gateway_free(struct gateway *g)
 	must(gateway_is_idle(g));
 	pubsub_free(&g->pubsub);
 	acl_free(&g->acl);
-	table_free(&g->queues.by_name);
+	queue_free(&g->queues);
 }
 
 void gateway_evict(struct gateway *g)

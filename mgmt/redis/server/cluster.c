@@ -74,7 +74,8 @@ static void submitted(struct backend *b, enum cluster_handle h, enum cairn_statu
 void backend_submit(struct backend *b, struct cairn_op *op, void *room, size_t room_bytes,
 		    struct backend_waiter *w)
 {
-	enum cluster_handle h = room || op->value.bytes > CAIRN_VALUE_BYTES_MAX	 ? CLUSTER_LONG
+	enum cluster_handle h = max_u64(room_bytes, op->value.bytes) > BACKEND_SHORT_BYTES
+					? CLUSTER_LONG
 				: op->kind == CAIRN_GET || op->kind == CAIRN_TTL ? CLUSTER_READS
 										 : CLUSTER_WRITES;
 	enum cairn_status status = CAIRN_NOT_SERVING;

@@ -9,8 +9,10 @@
 #include "dataplane/client/cairn.h"
 #include "dataplane/client/client_scan.h"
 #include "mgmt/redis/resp/list.h"
+#include "replication/core/pieces.h"
 
 #define BACKEND_OPERATIONS_MAX 1024u
+#define BACKEND_SHORT_BYTES    PUSH_BYTES_MAX /* values up to this size take one round trip */
 
 struct backend;
 

@@ -25,7 +25,7 @@ struct queue {
 	bool existed, new_value;
 	int64_t delta;
 	void *room;
-	size_t room_bytes; /* what the last read said that the value needs; 0: it is small */
+	size_t room_bytes; /* size of the read buffer; grows if the value does not fit */
 	size_t large_bytes, large_wanted;
 
 	/* What has failed, and is done another way now. */
@@ -43,6 +43,34 @@ void queue_init(struct queues *all)
 {
 	list_init(&all->ready);
 	list_init(&all->large);
+}
+
+/* Every read needs a buffer, so those of the initial size are reused. */
+static void *take_buffer(struct queues *all, size_t bytes)
+{
+	void **buffer = all->spare_buffers;
+
+	if (!buffer || bytes != BACKEND_SHORT_BYTES)
+		return buffer_alloc(NULL, bytes);
+	all->spare_buffers = *buffer;
+	return buffer;
+}
+
+static void return_buffer(struct queues *all, void *buffer, size_t bytes)
+{
+	if (bytes != BACKEND_SHORT_BYTES) {
+		buffer_release(NULL, buffer, 0);
+		return;
+	}
+	*(void **)buffer = all->spare_buffers;
+	all->spare_buffers = buffer;
+}
+
+void queue_free(struct queues *all)
+{
+	while (all->spare_buffers)
+		buffer_release(NULL, take_buffer(all, BACKEND_SHORT_BYTES), 0);
+	table_free(&all->by_name);
 }
 
 static void release_large(struct queue *q)
@@ -189,7 +217,7 @@ static bool has_room(struct queue *q, size_t bytes)
 {
 	struct queues *all = q->all;
 
-	if (bytes <= CAIRN_VALUE_BYTES_MAX || bytes <= q->large_bytes)
+	if (bytes <= BACKEND_SHORT_BYTES || bytes <= q->large_bytes)
 		return true;
 	if (all->large_bytes >= LARGE_BYTES_MAX ||
 	    (q->large_bytes == 0 && !list_is_empty(&all->large))) {
@@ -239,7 +267,9 @@ static void read_item(struct queue *q, enum item_knowledge wanted);
 static void read_done(struct backend_waiter *w, const struct cairn_result *result)
 {
 	struct queue *q = answered(w);
+	struct queues *all = q->all;
 	uint8_t *room = q->room;
+	size_t room_bytes = q->room_bytes;
 	struct item item;
 
 	q->room = NULL;
@@ -250,8 +280,7 @@ static void read_done(struct backend_waiter *w, const struct cairn_result *resul
 		item.version = result->version;
 		item.left_ms = result->number / (int64_t)ALARM_MS;
 		if (item.known == ITEM_VALUE)
-			layout_decode(&item, (struct text) { room ? room : result->value,
-							     result->value_bytes });
+			layout_decode(&item, (struct text) { room, result->value_bytes });
 		run(q, &item);
 	} else if (result->status == CAIRN_NOT_FOUND) {
 		run_known(q, ITEM_VALUE, false);
@@ -264,18 +293,18 @@ static void read_done(struct backend_waiter *w, const struct cairn_result *resul
 		failed(q, result->status);
 	}
 	if (room)
-		buffer_release(NULL, room, 0);
+		return_buffer(all, room, room_bytes);
 }
 
 static void read_item(struct queue *q, enum item_knowledge wanted)
 {
 	struct cairn_op op = { .kind = wanted == ITEM_VALUE ? CAIRN_GET : CAIRN_TTL };
 
-	if (op.kind == CAIRN_GET && q->room_bytes > 0) {
-		q->room_bytes = max_u64(q->room_bytes, CAIRN_VALUE_BYTES_MAX);
+	if (op.kind == CAIRN_GET) {
+		q->room_bytes = max_u64(q->room_bytes, BACKEND_SHORT_BYTES);
 		if (!has_room(q, q->room_bytes))
 			return;
-		q->room = buffer_alloc(NULL, q->room_bytes);
+		q->room = take_buffer(q->all, q->room_bytes);
 	}
 	q->all->count.reads++;
 	submit(q, &op, read_done);

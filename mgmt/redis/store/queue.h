@@ -46,7 +46,8 @@ struct queues {
 	struct list large; /* wait for room for a large value */
 	uint32_t active;   /* have an operation under way */
 	size_t large_bytes;
-	uint64_t failed_ns; /* when the time of one ran out last */
+	void *spare_buffers; /* unused read buffers, linked through their first bytes */
+	uint64_t failed_ns;  /* when the time of one ran out last */
 	struct {
 		uint64_t reads, writes, conflicts, changes, unknown;
 	} count;
@@ -54,6 +55,9 @@ struct queues {
 
 /* queue_init: with backend, alarms, timeout_ns and the table's seed set, all else zero. */
 void queue_init(struct queues *all);
+
+/* Frees all memory. No job may be queued. */
+void queue_free(struct queues *all);
 
 /* queue_add: the key's text stays until the job is done. queue_add_named: by its name. */
 void queue_add(struct queues *all, struct key key, struct job *j);

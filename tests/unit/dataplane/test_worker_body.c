@@ -651,7 +651,8 @@ static void begin_all(struct worker *w, enum need need)
 
 	do
 		r.name.version = 1000 + ++request_id;
-	while (transfer_begin(&w->large, &info, &h, &r, need));
+	while (transfer_has_slot(&w->large, need) &&
+	       transfer_begin(&w->large, &info, &h, &r, need));
 }
 
 /*

@@ -113,7 +113,7 @@ uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count
 
 		dev->announced += data[12] == 0x08 && data[13] == 0x06 &&
 				  memcmp(data + 28, data + 38, 4) == 0;
-		if (is_lost())
+		if (is_lost() || (rig.drops && rig.drops(&bufs[i])))
 			continue;
 		for (uint8_t n = 0; n < rig.count; n++)
 			if (&rig.node[n].net != dev && (to == n || bufs[i].data[0] == 0xff))

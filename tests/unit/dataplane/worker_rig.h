@@ -56,6 +56,8 @@ struct rig {
 	uint32_t reply_ip; /* where the last one went */
 	/* NULL, or who takes the frames to the client instead of `reply`. */
 	void (*to_client)(uint8_t from, const uint8_t *payload, uint32_t bytes);
+	/* If set, sees every frame that a node sends and returns true to drop it. */
+	bool (*drops)(const struct netdev_buf *buf);
 	uint32_t loss_percent; /* of all frames */
 	uint64_t random;
 };

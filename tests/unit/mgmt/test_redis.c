@@ -108,6 +108,8 @@ static void test_only_what_is_needed_is_read(void **state)
 	costs("set k v", "+OK", 0, 1);
 	costs("set k w nx px 9000", "$-1", 0, 1);
 	costs("get k", "$1 v", 1, 0);
+	costs("setrange page 8191 x", ":8192", 1, 1);
+	costs("getrange page -1 -1", "$1 x", 1, 0);
 	costs("del k", ":1", 0, 1);
 	costs("del k", ":0", 0, 1);
 	costs("set k 1 nx", "+OK", 0, 1);
@@ -139,8 +141,8 @@ static void test_long_work_lets_others_in(void **state)
 {
 	(void)state;
 	talk(&a, "set k @2000;hset h @30000 1", "+OK;:1");
-	/* One read finds the size, and one is for each batch. */
-	costs("lcs k k len;lcs k k len;lcs k k len;lcs k k len", ":2000;:2000;:2000;:2000", 3, 0);
+	/* Each batch reads the value once. */
+	costs("lcs k k len;lcs k k len;lcs k k len;lcs k k len", ":2000;:2000;:2000;:2000", 2, 0);
 	talk(&a, "hscan h 0 match @4000", "-ERR a pattern");
 }
 

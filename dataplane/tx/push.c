@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Sends the fragments of a body just ahead of the message that refers to it, which saves the
+ * receiver a round trip (docs/internals/large-values.md). Pushing is always optional, because a
+ * receiver requests any body that it lacks.
+ */
+#include "dataplane/tx/tx.h"
+#include "replication/core/pieces.h"
+
+#define HEADER_BYTES (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
+
+/*
+ * Advances `m`, which starts zeroed, to the next part of the body that fits a frame of `payload`
+ * bytes. Returns false at the end.
+ */
+static bool next_part(const struct bodies *b, uint32_t body, uint32_t payload,
+		      struct wire_message *m)
+{
+	const struct reference *r = &body_at(b, body)->reference;
+	uint32_t part = piece_part_bytes(payload - min_u32(payload, HEADER_BYTES));
+	uint32_t at = (uint32_t)m->id + m->value_bytes;
+
+	if (at == r->bytes || part == 0)
+		return false;
+	m->type = WIRE_PIECE;
+	m->ts = r->name;
+	m->id = at;
+	m->value = body_piece(b, body, at / PIECE_BYTES) + at % PIECE_BYTES;
+	m->value_bytes = (uint16_t)min_u32(part, r->bytes - at);
+	return true;
+}
+
+/* ---- peers ----------------------------------------------------------------------------------- */
+
+/*
+ * Pushes to each node at most once, so that retransmissions stay small under overload. Returns the
+ * nodes that it pushed to.
+ */
+static uint32_t push_to_peers(struct tx *tx, uint16_t shard, uint32_t to, struct op_ts name)
+{
+	uint32_t body = body_find(tx->bodies, name);
+
+	if (body == BODY_NONE || !body_is_whole(tx->bodies, body))
+		return 0;
+	to &= body_at(tx->bodies, body)->push_to;
+	body_at(tx->bodies, body)->push_to &= (uint8_t)~to;
+	for (uint32_t left = to; left != 0; left &= left - 1) {
+		uint32_t node = (uint32_t)__builtin_ctz(left);
+		struct wire_message m = { 0 };
+
+		while (next_part(tx->bodies, body, tx->path[node].size, &m))
+			tx_peers(tx, shard, 1u << node, &m);
+	}
+	return to;
+}
+
+void push_before_inv(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m)
+{
+	struct reference r;
+
+	if ((m->flags & WIRE_META) && reference_decode(m->value, &r))
+		(void)push_to_peers(tx, shard, to, r.name);
+}
+
+void push_before_raft(struct tx *tx, uint16_t shard, uint32_t to, const struct raft_message *m)
+{
+	struct reference r;
+
+	if (tx->bodies->count == 0 || !replica_any_reference(m, &r))
+		return;
+	for (to = push_to_peers(tx, shard, to, r.name); to != 0; to &= to - 1)
+		tx_close_peer(tx, (uint8_t)__builtin_ctz(to));
+}
+
+/* ---- clients --------------------------------------------------------------------------------- */
+
+/* A session's requests use consecutive elements. A collision only costs a round trip. */
+static struct push_grant *grant_of(struct tx *tx, uint16_t shard, uint64_t session,
+				   uint64_t request, uint16_t *ret_tag)
+{
+	uint64_t hash = ((session * SHARDS_MAX + shard) * 0x9e3779b97f4a7c15ull >> 32) + request;
+
+	*ret_tag = (uint16_t)(hash / PUSH_GRANTS);
+	return &tx->grants[hash % PUSH_GRANTS];
+}
+
+void push_grant(struct tx *tx, const struct wire_header *h, const struct wire_message *get)
+{
+	uint16_t tag;
+	struct push_grant *g = grant_of(tx, h->shard, h->session, get->id, &tag);
+
+	*g = (struct push_grant) { tag, (uint16_t)min_u64(get->ts.version, PUSH_BYTES_MAX) };
+}
+
+/*
+ * Like requested fragments, pushed ones go only to the address that opened the session. They need
+ * no lease, because the client uses them only if a valid response names their body.
+ */
+void push_before_reply(struct tx *tx, uint16_t shard, const struct action *a)
+{
+	struct action piece = { .kind = ACTION_REPLY, .session = a->session, .client = a->client };
+	uint16_t tag;
+	struct push_grant *g = grant_of(tx, shard, a->session, a->message.id, &tag);
+	struct replica_client client;
+	struct reference r;
+	uint32_t body;
+
+	if (g->tag != tag || !reference_decode(a->message.value, &r) || r.bytes > g->bytes)
+		return;
+	g->bytes = 0;
+	client = replica_client(tx->base->replica[shard], a->session);
+	if (!(client.knows & WIRE_KNOWS_PUSH) || client.ip != a->client.ip)
+		return;
+	body = body_find(tx->bodies, r.name);
+	if (body == BODY_NONE || !body_is_whole(tx->bodies, body))
+		return;
+	while (next_part(tx->bodies, body, routes_client_bytes(tx, a->client.ip), &piece.message))
+		tx_client(tx, shard, &piece);
+}

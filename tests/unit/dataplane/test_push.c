@@ -1,0 +1,404 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Pushed values between the client core and three workers: their cost, limits and fallbacks. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "dataplane/client/core_priv.h"
+#include "dataplane/worker_priv.h"
+#include "replication/core/crc.h"
+#include "replication/core/replica_common.h"
+#include "replication/raft_shard/raft_shard.h"
+#include "tests/unit/dataplane/worker_rig.h"
+
+#define OPS	  200u
+#define BYTES_MAX (PUSH_BYTES_MAX + 1)
+#define MS	  1000000ull
+
+static struct client_core *core;
+static uint8_t buffer[OPS][BYTES_MAX];
+
+static struct {
+	uint32_t sent[WIRE_RESULT + 1]; /* messages by type */
+	uint32_t lose_piece;		/* the number of the PIECE to drop, from 1 */
+	uint64_t lose_entry;		/* the Raft entry that node `lose_to` does not receive */
+	uint8_t lose_to;
+	bool old_client;
+	struct frame_addr source;
+} net;
+
+static bool carries_lost_entry(const uint8_t *payload, uint32_t bytes)
+{
+	struct raft_message m;
+
+	for (uint32_t offset = WIRE_HEADER_BYTES; offset < bytes;) {
+		assert_int_equal(raft_message_decode(payload, bytes, &offset, &m), WIRE_OK);
+		if (m.entry.index == net.lose_entry)
+			return true;
+	}
+	return false;
+}
+
+static bool drops(const struct netdev_buf *buf)
+{
+	const uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
+	uint32_t bytes = buf->bytes - FRAME_HEADERS_BYTES;
+	struct wire_message m;
+	struct wire_header h;
+	bool lost = false;
+
+	if (wire_header_decode(payload, bytes, &h) != WIRE_OK || h.kind == WIRE_PATH)
+		return false;
+	if (h.kind == WIRE_RAFT)
+		return net.lose_entry != 0 && h.to == net.lose_to &&
+		       carries_lost_entry(payload, bytes);
+	for (uint32_t offset = WIRE_HEADER_BYTES; offset < bytes;) {
+		assert_int_equal(wire_message_decode(payload, bytes, h.kind, &offset, &m), WIRE_OK);
+		lost |= ++net.sent[m.type] == net.lose_piece && m.type == WIRE_PIECE;
+	}
+	return lost;
+}
+
+static void receive(uint8_t from, const uint8_t *payload, uint32_t bytes)
+{
+	client_core_input(core, from, payload, bytes, rig.now_ns);
+}
+
+static void send_all(void)
+{
+	uint8_t data[NETDEV_FRAME_MAX], *payload = data + FRAME_HEADERS_BYTES, server;
+	uint16_t shard;
+	uint32_t bytes;
+
+	while ((bytes = client_core_output(core, payload, &server, &shard, rig.now_ns)) != 0) {
+		struct frame_addr to = rig_addr(server, shard);
+		struct netdev_buf buf = { .data = data };
+		uint8_t *first = payload + WIRE_HEADER_BYTES;
+
+		assert_true(bytes <= datagram_max_bytes(core, server));
+		if (net.old_client && first[0] == WIRE_OPEN) {
+			first[WIRE_MESSAGE_BYTES + WIRE_OPEN_KNOWS] &= (uint8_t)~WIRE_KNOWS_PUSH;
+			wire_seal(payload, bytes);
+		}
+		buf.bytes = frame_udp_finish(data, bytes, &net.source, &to);
+		if (!drops(&buf))
+			rig_deliver(&rig.node[server].net, &buf);
+	}
+}
+
+static uint8_t byte_of(uint32_t key, uint32_t bytes, uint32_t at)
+{
+	return (uint8_t)((key * 31 + bytes + at) * 0x9e3779b1u >> 24);
+}
+
+static void submit(enum wire_type type, uint8_t server, uint32_t key, uint32_t bytes)
+{
+	struct client_op op = { .type = type,
+				.server = server,
+				.key = (const uint8_t *)&key,
+				.key_bytes = sizeof(key),
+				.body = buffer[key],
+				.body_bytes = type == WIRE_GET ? BYTES_MAX : bytes };
+
+	for (uint32_t at = 0; at < bytes; at++)
+		buffer[key][at] = type == WIRE_GET ? 0 : byte_of(key, bytes, at);
+	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+}
+
+static void finish(void)
+{
+	struct client_completion done;
+
+	while (client_core_open(core) != 0) {
+		client_core_tick(core, rig.now_ns);
+		send_all();
+		rig_turn(RIG_TURN_NS);
+		while (client_core_complete(core, &done))
+			assert_int_equal(done.status, STATUS_OK);
+	}
+	assert_int_equal(core->push.sending | core->push.receiving, 0);
+}
+
+/* Runs one operation on each of `keys` keys concurrently, and counts their messages. */
+static void run(enum wire_type type, uint8_t server, uint32_t keys, uint32_t bytes)
+{
+	memset(net.sent, 0, sizeof(net.sent));
+	for (uint32_t key = 0; key < keys; key++)
+		submit(type, server, key, bytes);
+	finish();
+	rig_turn(MS);
+	for (uint32_t key = 0; key < keys; key++)
+		for (uint32_t at = 0; at < bytes; at++)
+			must(buffer[key][at] == byte_of(key, bytes, at));
+}
+
+static void begin(void **state)
+{
+	struct client_core_config config = { .seed = 5,
+					     .cluster = RIG_CLUSTER,
+					     .retransmit_ns = 20 * MS,
+					     .timeout_ns = 1000 * MS,
+					     .ops_max = OPS,
+					     .server_count = 3,
+					     .shard_count = 1 };
+
+	memset(&net, 0, sizeof(net));
+	net.source = rig_client;
+	rig_engine = *state ? ENGINE_RAFT : ENGINE_HERMES;
+	rig_make(3, 1);
+	rig.to_client = receive;
+	rig.drops = drops;
+	core = client_core_init(aligned_alloc(64, round_up(client_core_size(&config), 64)),
+				&config);
+	for (uint8_t n = 0; n < 3; n++) {
+		rig.node[n].config.store.keys_max = 4096;
+		rig.node[n].config.store.blob_bytes = 16 << 20;
+		rig.node[n].config.wal.batch_bytes_max = 1 << 20;
+		rig.node[n].config.session_window = SESSION_WINDOW;
+		rig_format(n, 1, 2 * RIG_DISK_BYTES);
+		rig_start(n);
+	}
+	rig_serve();
+	rig_turn(100 * MS);
+	run(WIRE_PUT, 0, 1, 4096);
+}
+
+static int end(void **state)
+{
+	(void)state;
+	free(core);
+	rig_end();
+	return 0;
+}
+
+static struct replica *replica_of(uint8_t node)
+{
+	return worker_replica(rig.node[node].worker, 0);
+}
+
+/* Seals are written later, when the log is idle. */
+static uint64_t flushes(uint8_t node)
+{
+	const struct wal_counters *count = wal_counters(worker_wal(rig.node[node].worker));
+
+	return count->batches - count->seals;
+}
+
+static void assert_pushed(uint32_t pieces)
+{
+	assert_int_equal(net.sent[WIRE_WANT] + net.sent[WIRE_OFFER], 0);
+	assert_int_equal(net.sent[WIRE_PIECE], pieces);
+}
+
+/* ---- tests ----------------------------------------------------------------------------------- */
+
+static void one_round_trip_and_one_flush(void **state)
+{
+	static const uint32_t sizes[] = { 849, 1024, 1360, 1361, 4096, 8192, PUSH_BYTES_MAX };
+
+	begin(state);
+	for (uint32_t i = 0; i < 3 * ARRAY_LEN(sizes); i++) {
+		uint64_t before[3] = { flushes(0), flushes(1), flushes(2) };
+		uint32_t bytes = sizes[i / 3];
+		uint8_t server = (uint8_t)(i % 3);
+		const struct raft *raft = replica_raft(replica_of(server));
+		/* A Raft follower logs the value while it forwards the update. */
+		bool forwards = raft && raft_role(raft) != RAFT_LEADER;
+
+		run(WIRE_PUT, server, 1, bytes);
+		assert_pushed(3 * pieces_of(bytes));
+		for (uint8_t n = 0; n < 3; n++)
+			assert_int_equal(flushes(n) - before[n], 1 + (forwards && n == server));
+		run(WIRE_GET, (uint8_t)((i + 1) % 3), 1, bytes);
+		assert_pushed(pieces_of(bytes));
+	}
+	run(WIRE_PUT, 0, 1, PUSH_BYTES_MAX + 1);
+	assert_int_equal(net.sent[WIRE_OFFER], 2);
+	run(WIRE_GET, 1, 1, PUSH_BYTES_MAX + 1);
+	assert_int_equal(net.sent[WIRE_WANT], 1);
+}
+
+static void hundreds_in_flight(void **state)
+{
+	begin(state);
+	client_core_buffers(core, 2 * OPS);
+	for (uint8_t server = 0; server < 3; server++) {
+		run(WIRE_PUT, server, OPS, 1024u + server);
+		assert_pushed(3 * OPS);
+		run(WIRE_GET, server, OPS, 1024u + server);
+		assert_pushed(OPS);
+	}
+}
+
+static void credit_limits_bursts(void **state)
+{
+	begin(state);
+	for (enum wire_type type = WIRE_PUT; type >= WIRE_GET; type--) {
+		run(type, 0, OPS, 4096);
+		net.sent[WIRE_PIECE] = 0;
+		for (uint32_t key = 0; key < OPS; key++)
+			submit(type, 0, key, 4096);
+		send_all();
+		rig_turn(type == WIRE_GET ? MS : 0);
+		assert_in_range(net.sent[WIRE_PIECE], PUSH_WINDOW / 2, PUSH_WINDOW * 4 / 3);
+		finish();
+	}
+	assert_int_equal(client_core_counters(core)->retransmits, 0);
+}
+
+static void lost_fragments_are_requested(void **state)
+{
+	begin(state);
+	for (net.lose_piece = 1; net.lose_piece <= 9; net.lose_piece++) {
+		run(WIRE_PUT, 1, 1, 3000 + net.lose_piece);
+		for (uint8_t n = 0; n < 3; n++) {
+			run(WIRE_GET, n, 1, 3000 + net.lose_piece);
+			assert_true(net.lose_piece > 3 || net.sent[WIRE_WANT] != 0);
+		}
+	}
+}
+
+static void small_datagrams(void **state)
+{
+	begin(state);
+	client_core_carries(core, 1, 600);
+	run(WIRE_PUT, 1, 1, PUSH_BYTES_MAX);
+	assert_pushed((PIECE_PARTS + 2) * PUSH_PIECES_MAX);
+	run(WIRE_GET, 1, 1, PUSH_BYTES_MAX);
+	assert_pushed(PIECE_PARTS * PUSH_PIECES_MAX);
+}
+
+static void old_releases_pull(void **state)
+{
+	begin(state);
+	replica_of(2)->peers[0].hello_ns = UINT64_MAX;
+	rig_turn(2 * RIG_TURN_NS);
+	replica_of(0)->peers[2].knows &= (uint8_t)~WIRE_KNOWS_PUSH;
+	core->sessions[0].knows &= (uint8_t)~WIRE_KNOWS_PUSH;
+	run(WIRE_PUT, 0, 1, 1024);
+	assert_int_equal(net.sent[WIRE_OFFER], 2);
+	assert_int_equal(net.sent[WIRE_WANT], 3 + 2); /* requests and confirmations */
+	assert_int_equal(net.sent[WIRE_PIECE], 3);
+	net.old_client = true;
+	run(WIRE_GET, 1, 1, 1024);
+	assert_int_equal(net.sent[WIRE_WANT], 1);
+	assert_int_equal(net.sent[WIRE_PIECE], 1);
+}
+
+static void other_address_gets_no_fragments(void **state)
+{
+	begin(state);
+	memset(net.sent, 0, sizeof(net.sent));
+	net.source.ip--;
+	submit(WIRE_GET, 0, 0, 4096);
+	send_all();
+	rig_turn(MS);
+	assert_int_equal(net.sent[WIRE_RESULT], 1);
+	assert_int_equal(net.sent[WIRE_PIECE], 0);
+}
+
+/* The application owns its buffer again as soon as the update has ended. */
+static void timeout_between_datagrams(void **state)
+{
+	uint8_t payload[FRAME_PAYLOAD_MAX], server;
+	uint16_t shard;
+
+	begin(state);
+	submit(WIRE_PUT, 0, 0, 8192);
+	assert_int_not_equal(client_core_output(core, payload, &server, &shard, rig.now_ns), 0);
+	rig.now_ns += 2000 * MS;
+	client_core_tick(core, rig.now_ns);
+	assert_true(client_core_finished(core));
+	assert_int_equal(client_core_output(core, payload, &server, &shard, rig.now_ns), 0);
+}
+
+/* A follower evicts the value of an entry that waits behind a gap in its log. */
+static void reordered_entry_loses_its_body(void **state)
+{
+	uint8_t leader = 0;
+	struct log *log;
+
+	begin(state);
+	while (raft_role(replica_raft(replica_of(leader))) != RAFT_LEADER)
+		leader++;
+	net.lose_to = (uint8_t)((leader + 1) % 3);
+	net.lose_entry = raft_last(replica_raft(replica_of(leader))) + 1;
+	for (uint32_t key = 0; key < 2; key++) {
+		submit(WIRE_PUT, leader, key, 1024);
+		finish();
+	}
+	rig_turn(MS);
+	log = &rig.node[net.lose_to].worker->log;
+	assert_int_equal(log->bodies->loose_bytes, 1024);
+	log_body_collect(log, 0, 0);
+	assert_int_equal(log->bodies->loose_bytes, 0);
+	net.lose_entry = 0;
+	run(WIRE_GET, net.lose_to, 2, 1024);
+}
+
+static void stage_rejects_wrong_fragments(void **state)
+{
+	static const struct {
+		struct stage_key key;
+		uint64_t offset;
+		uint16_t bytes;
+		bool corrupt, accepted;
+	} cases[] = {
+		{ { 1, { 2, 3 }, 4 }, 0, 1000, false, true },
+		{ { 1, { 2, 3 }, 4 }, 0, 1000, true, false },
+		{ { 1, { 2, 3 }, 4 }, 0, 999, false, false },
+		{ { 1, { 2, 3 }, 4 }, 1, 1000, false, false },
+		{ { 1, { 2, 3 }, 4 }, 340ull << 32, 1000, false, false },
+		{ { 9, { 2, 3 }, 4 }, 0, 1000, false, false },
+		{ { 1, { 9, 3 }, 4 }, 0, 1000, false, false },
+		{ { 1, { 2, 3 }, 9 }, 0, 1000, false, false },
+		{ { 1, { 2, 3 }, 4 }, 0, 1000, false, true },
+	};
+	static uint8_t data[2][PIECE_BYTES], value[1000];
+	struct reference r = { .bytes = sizeof(value), .crc = crc32c(value, sizeof(value)) };
+	struct staged_value taken;
+	struct piece_stage stage;
+
+	(void)state;
+	piece_stage_init(&stage, data, ARRAY_LEN(data));
+	for (uint32_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct wire_message m = { .id = cases[i].offset,
+					  .value = value,
+					  .value_bytes = cases[i].bytes };
+
+		value[500] = cases[i].corrupt;
+		piece_stage_add(&stage, &cases[i].key, &m);
+		assert_int_equal(piece_stage_take(&stage, &cases[0].key, &r, &taken),
+				 cases[i].accepted);
+		assert_false(piece_stage_take(&stage, &cases[0].key, &r, &taken));
+	}
+}
+
+#define HERMES(test) cmocka_unit_test_teardown(test, end)
+#define RAFT(test)   cmocka_unit_test_prestate_setup_teardown(test, NULL, end, &raft)
+
+int main(void)
+{
+	static int raft = 1;
+	const struct CMUnitTest tests[] = {
+		HERMES(one_round_trip_and_one_flush),
+		RAFT(one_round_trip_and_one_flush),
+		HERMES(hundreds_in_flight),
+		RAFT(hundreds_in_flight),
+		HERMES(credit_limits_bursts),
+		HERMES(lost_fragments_are_requested),
+		RAFT(lost_fragments_are_requested),
+		HERMES(small_datagrams),
+		HERMES(old_releases_pull),
+		HERMES(other_address_gets_no_fragments),
+		HERMES(timeout_between_datagrams),
+		RAFT(reordered_entry_loses_its_body),
+		cmocka_unit_test(stage_rejects_wrong_fragments),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
