@@ -103,7 +103,7 @@ static struct op_list *list_of(struct client_core *c, const struct op *op)
 	case OP_FREE:
 		return &c->free;
 	case OP_WAITING:
-		return &c->sessions[op->session].waiting;
+		return op_is_update(op) ? &op_session(c, op)->updates : &op_session(c, op)->reads;
 	case OP_RESEND:
 		return &c->sessions[op->session].resend;
 	case OP_DONE:
@@ -128,6 +128,8 @@ void op_move(struct client_core *c, struct op *op, enum op_state to, uint32_t se
 		list_remove(c, from_list, index);
 	op->state = (uint8_t)to;
 	op->session = session;
+	if (to == OP_WAITING)
+		op->order = c->sessions[session].order_next++;
 	to_list = list_of(c, op);
 	if (to == OP_FREE)
 		list_push(c, to_list, index);
@@ -184,7 +186,7 @@ void client_shards_init(struct client_core *c)
 				      .id_next = 1,
 				      .id_low = 1,
 				      .window = SESSION_WINDOW };
-		for (uint32_t j = 0; j < SESSION_WINDOW; j++)
+		for (uint32_t j = 0; j < ARRAY_LEN(s->ring); j++)
 			s->ring[j] = NONE;
 	}
 }
@@ -218,7 +220,8 @@ struct client_core *client_core_init(void *mem, const struct client_core_config 
 	for (uint32_t i = 0; i < config->server_count; i++)
 		c->node[i] = (uint8_t)(i % NODES_MAX);
 	for (uint32_t i = 0; i < c->session_count; i++) {
-		c->sessions[i].waiting = c->sessions[i].resend = (struct op_list) { NONE, NONE };
+		c->sessions[i].updates = c->sessions[i].reads = c->sessions[i].resend =
+			(struct op_list) { NONE, NONE };
 		session_reset(&c->sessions[i]);
 		c->sessions[i].server = (uint8_t)(i / c->shards_max);
 		c->sessions[i].node = c->node[c->sessions[i].server];
@@ -243,6 +246,24 @@ static bool window_open(const struct shard *s)
 	return s->id_next - s->id_low < s->window;
 }
 
+static bool may_read(const struct shard *s)
+{
+	return s->reads < s->window;
+}
+
+struct op *session_next_waiting(const struct client_core *c, const struct server_session *ss)
+{
+	const struct shard *s = &c->shards[ss->shard];
+	struct op *update = ss->updates.head != NONE ? &c->ops[ss->updates.head] : NULL;
+	struct op *read = ss->reads.head != NONE ? &c->ops[ss->reads.head] : NULL;
+
+	if (!update || !read)
+		return update ? update : read;
+	if (window_open(s) != may_read(s))
+		return may_read(s) ? read : update;
+	return (int32_t)(update->order - read->order) < 0 ? update : read;
+}
+
 static bool session_wants(struct client_core *c, const struct server_session *ss)
 {
 	switch ((enum server_session_state)ss->state) {
@@ -252,7 +273,8 @@ static bool session_wants(struct client_core *c, const struct server_session *ss
 		return ss->open_due;
 	case SESSION_OPEN:
 		return ss->open_due || ss->resend.head != NONE ||
-		       (ss->waiting.head != NONE && window_open(session_shard(c, ss)));
+		       (ss->updates.head != NONE && window_open(session_shard(c, ss))) ||
+		       (ss->reads.head != NONE && may_read(session_shard(c, ss)));
 	case SESSION_STATE_COUNT:
 		break;
 	}
@@ -273,7 +295,8 @@ static void note_held(struct client_core *c, const struct server_session *ss)
 {
 	struct shard *s = session_shard(c, ss);
 
-	s->held |= ss->waiting.head != NONE && !window_open(s);
+	s->held |= (ss->updates.head != NONE && !window_open(s)) ||
+		   (ss->reads.head != NONE && !may_read(s));
 }
 
 /* After anything that may give the session something to send. */
@@ -283,9 +306,9 @@ void session_wake(struct client_core *c, struct server_session *ss)
 
 	/* It has its turn anyway, or nothing to say. */
 	if (ss->state == SESSION_OPEN &&
-	    (ss->ready || (ss->waiting.head == NONE && ss->resend.head == NONE && !ss->open_due)))
+	    (ss->ready || (!session_has_waiting(ss) && ss->resend.head == NONE && !ss->open_due)))
 		return;
-	if (ss->state == SESSION_CLOSED && (ss->waiting.head != NONE || ss->resend.head != NONE)) {
+	if (ss->state == SESSION_CLOSED && (session_has_waiting(ss) || ss->resend.head != NONE)) {
 		session_move(c, ss, SESSION_OPENING);
 		ss->open_due = true;
 	}
@@ -347,11 +370,12 @@ void op_forget_id(struct client_core *c, struct op *op)
 {
 	struct shard *s = op_shard(c, op);
 
-	s->ring[op->id & (SESSION_WINDOW - 1)] = NONE;
+	s->ring[id_slot(op->id)] = NONE;
+	s->reads -= !op_is_update(op);
 	op->id = 0;
 	while (s->id_low < s->id_next && s->ring[s->id_low & (SESSION_WINDOW - 1)] == NONE)
 		s->id_low++;
-	if (!s->held || !window_open(s))
+	if (!s->held || (op_is_update(op) && !window_open(s)))
 		return;
 	s->held = false;
 	/* The first one may take all there is: each is that in its turn. */
@@ -629,9 +653,16 @@ static void id_take(struct client_core *c, struct op *op)
 {
 	struct shard *s = op_shard(c, op);
 
-	op->id = s->id_next++;
-	must_dbg(s->ring[op->id & (SESSION_WINDOW - 1)] == NONE);
-	s->ring[op->id & (SESSION_WINDOW - 1)] = (uint32_t)(op - c->ops);
+	if (op_is_update(op) || s->id_next - s->id_low < min_u32(s->window, ID_SPAN_READS)) {
+		op->id = s->id_next++;
+	} else {
+		do
+			op->id = ID_SPARE | s->spare_next++;
+		while (s->ring[id_slot(op->id)] != NONE);
+	}
+	s->reads += !op_is_update(op);
+	must_dbg(s->ring[id_slot(op->id)] == NONE);
+	s->ring[id_slot(op->id)] = (uint32_t)(op - c->ops);
 }
 
 /* op_sent: the bookkeeping of a request that goes out in this session. */
@@ -680,9 +711,7 @@ static uint16_t patience_ms(const struct client_core *c, const struct op *op)
 /* next_op: the one that is sent next in this session; NULL: there is none. */
 static struct op *next_op(const struct client_core *c, const struct server_session *ss)
 {
-	uint32_t index = ss->resend.head != NONE ? ss->resend.head : ss->waiting.head;
-
-	return index == NONE ? NULL : &c->ops[index];
+	return ss->resend.head != NONE ? &c->ops[ss->resend.head] : session_next_waiting(c, ss);
 }
 
 /* is_known: the node's release knows such a request; others drop it, and what comes behind it. */
@@ -816,7 +845,7 @@ static void session_timer_due(struct client_core *c, struct server_session *ss)
 		return;
 	}
 	must(ss->state == SESSION_OPENING);
-	if (ss->waiting.head == NONE && ss->resend.head == NONE) {
+	if (!session_has_waiting(ss) && ss->resend.head == NONE) {
 		session_move(c, ss, SESSION_CLOSED);
 		return;
 	}

@@ -51,6 +51,7 @@ struct op {
 	struct op_ts ts; /* CAS: expected; once DONE: the answer's */
 	int64_t number;	 /* of its completion */
 	uint32_t next, prev;
+	uint32_t order;	  /* WAITING: orders the session's two waiting lists */
 	uint32_t session; /* where it waits, or was sent last */
 	uint32_t prior;	  /* retries of updates: writer word of the node asked first (retry.c) */
 	uint16_t key_bytes;
@@ -115,20 +116,41 @@ struct server_session {
 	uint8_t knows;	  /* OPEN: WIRE_KNOWS_* of the node's release */
 	bool open_due;
 	bool ready;
-	struct op_list waiting;
+	struct op_list updates, reads; /* waiting; separate, so that neither blocks the other */
+	uint32_t order_next;
 	struct op_list resend;
 };
 
-/* A shard's request ids: one sequence for all servers. */
+/*
+ * A shard's request IDs form one sequence for all servers, and those in flight must fit the
+ * servers' window. Servers keep no outcomes for reads. Once the window starts to fill, reads
+ * therefore take spare IDs outside it, and a slow update neither blocks them nor loses its window
+ * to them.
+ */
+#define ID_SPARE      (1ull << 62)
+#define ID_SPAN_READS 32u /* reads use the window while it spans fewer IDs */
+
 struct shard {
-	uint64_t client;	       /* this client's number at this shard */
-	uint64_t id_next;	       /* next request id, from 1 */
-	uint64_t id_low;	       /* lowest open request id; id_next when none is open */
-	uint32_t window;	       /* the smallest a server told */
-	bool held;		       /* some session waits for the window */
-	uint8_t turn;		       /* the server whose session is told first when it opens */
-	uint32_t ring[SESSION_WINDOW]; /* request id -> operation */
+	uint64_t client;  /* this client's number at this shard */
+	uint64_t id_next; /* next request id, from 1 */
+	uint64_t id_low;  /* lowest open request id; id_next when none is open */
+	uint64_t spare_next;
+	uint32_t reads;	 /* in flight, at most `window` */
+	uint32_t window; /* the smallest a server told */
+	bool held;	 /* some session waits for the window */
+	uint8_t turn;	 /* the server whose session is told first when it opens */
+	uint32_t ring[2 * SESSION_WINDOW]; /* id_slot -> operation */
 };
+
+static inline uint32_t id_slot(uint64_t id)
+{
+	return (uint32_t)(id & (SESSION_WINDOW - 1)) + (id & ID_SPARE ? SESSION_WINDOW : 0);
+}
+
+static inline bool session_has_waiting(const struct server_session *ss)
+{
+	return ss->updates.head != NONE || ss->reads.head != NONE;
+}
 
 /* The search for the nodes nobody has named: peers.c. */
 struct peer_search {
@@ -299,6 +321,12 @@ uint32_t op_shard_index(const struct client_core *c, const struct op *op);
 /* session_move: the only writer of a session's state. */
 void session_move(struct client_core *c, struct server_session *ss, enum server_session_state to);
 void session_wake(struct client_core *c, struct server_session *ss);
+
+/*
+ * Returns the session's next waiting operation, or NULL. That is the oldest one that can get a
+ * request ID or, if none can, the oldest one.
+ */
+struct op *session_next_waiting(const struct client_core *c, const struct server_session *ss);
 
 /* session_ping: asks the session's server for a sign of life. */
 void session_ping(struct client_core *c, struct server_session *ss);

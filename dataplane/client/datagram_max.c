@@ -81,8 +81,8 @@ static uint8_t server_for(const struct client_core *c, const struct op *op)
 void datagram_max_refuse(struct client_core *c, struct server_session *ss)
 {
 	/* What was sent before may have been done: its fate is told, or its time runs out. */
-	while (ss->state == SESSION_OPEN && ss->waiting.head != NONE) {
-		struct op *op = &c->ops[ss->waiting.head];
+	while (ss->state == SESSION_OPEN && session_has_waiting(ss)) {
+		struct op *op = session_next_waiting(c, ss);
 		uint16_t here = server_bit(ss->server);
 		uint8_t server;
 

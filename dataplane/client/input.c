@@ -21,6 +21,9 @@ static void session_lost(struct client_core *c, struct server_session *ss, uint3
 		if (index != NONE && c->ops[index].id == id && (c->ops[index].asked & bit))
 			retry_lost(c, &c->ops[index], ss, was, incarnation);
 	}
+	for (uint32_t slot = id_slot(ID_SPARE); slot < ARRAY_LEN(s->ring); slot++)
+		if (s->ring[slot] != NONE && (c->ops[s->ring[slot]].asked & bit))
+			retry_lost(c, &c->ops[s->ring[slot]], ss, was, incarnation);
 	session_wake(c, ss);
 }
 
@@ -32,8 +35,8 @@ static void session_refused(struct client_core *c, struct server_session *ss, en
 		status = STATUS_NOT_SERVING;
 	/* Stay in OPENING while draining the lists, so that op_finish does not reopen. */
 	ss->open_due = false;
-	while (ss->waiting.head != NONE)
-		retry_refused(c, &c->ops[ss->waiting.head], status);
+	while (session_has_waiting(ss))
+		retry_refused(c, session_next_waiting(c, ss), status);
 	while (ss->resend.head != NONE)
 		retry_refused(c, &c->ops[ss->resend.head], status);
 	session_move(c, ss, SESSION_CLOSED);
@@ -45,13 +48,10 @@ static void shards_learned(struct client_core *c, uint32_t shard_count)
 	c->shard_count = shard_count;
 	for (uint32_t server = 0; server < c->config.server_count; server++) {
 		struct server_session *zero = &c->sessions[server * c->shards_max];
-		uint32_t last = zero->waiting.tail, index = NONE;
+		uint32_t end = zero->order_next;
+		struct op *op;
 
-		while (zero->waiting.head != NONE && index != last) {
-			struct op *op;
-
-			index = zero->waiting.head;
-			op = &c->ops[index];
+		while ((op = session_next_waiting(c, zero)) && (int32_t)(op->order - end) < 0) {
 			op_move(c, op, OP_WAITING, server * c->shards_max + op_shard_index(c, op));
 			session_wake(c, &c->sessions[op->session]);
 		}
@@ -227,7 +227,7 @@ static void delv_result(const struct op *op, const struct wire_header *h, struct
 static void on_result(struct client_core *c, struct server_session *ss, const struct wire_header *h,
 		      struct wire_message *m)
 {
-	uint32_t index = session_shard(c, ss)->ring[m->id & (SESSION_WINDOW - 1)];
+	uint32_t index = session_shard(c, ss)->ring[id_slot(m->id)];
 	enum status status;
 	struct op *op;
 

@@ -602,6 +602,34 @@ static void test_window(void **state)
 	assert_false(pull(r));
 }
 
+/* A slow write fills the window, but reads continue, even past the writes that wait for it. */
+static void test_reads_pass_a_full_window(void **state)
+{
+	struct rig *r = *state;
+	uint64_t slow_read;
+
+	r->window = 4;
+	for (uint32_t i = 1; i <= 5; i++)
+		submit(r, WIRE_PUT, "k", i);
+	submit(r, WIRE_GET, "k", 6);
+	answer_open(r);
+	assert_true(pull(r));
+	assert_int_equal(r->count, 5);
+	slow_read = r->seen[4].id;
+	for (uint64_t tag = 7; tag < 3 * SESSION_WINDOW; tag++) {
+		submit(r, WIRE_GET, "other", tag);
+		assert_true(pull(r));
+		assert_int_equal(r->count, 1);
+		answer(r, 100, r->seen[0].id, STATUS_OK);
+		expect(r, tag, STATUS_OK);
+	}
+	answer(r, 100, slow_read, STATUS_OK);
+	expect(r, 6, STATUS_OK);
+	answer(r, 100, 1, STATUS_OK);
+	assert_true(pull(r));
+	assert_int_equal(r->seen[0].id, 5);
+}
+
 /*
  * All servers share the window of a shard. One whose turn comes when others have just filled it is
  * not forgotten: nobody else might wake it, and its operations would wait until their time is over.
@@ -902,6 +930,7 @@ int main(void)
 		TEST(test_deadlines),
 		TEST(test_opening_stops_when_nobody_waits),
 		TEST(test_window),
+		TEST(test_reads_pass_a_full_window),
 		TEST(test_window_of_others),
 		TEST(test_shards_learned),
 		TEST(test_wire_example),
