@@ -9,6 +9,9 @@ static struct recover_result replay(struct replica *r, enum recovered_kind kind,
 				    const struct record *record, bool goes_on)
 {
 	struct wire_message m = { .ts = record->ts,
+				  .flags = record->flags,
+				  .key = record->key,
+				  .key_bytes = record->key_bytes,
 				  .request_id = record->request_id,
 				  .value = record->value,
 				  .value_bytes = record->value_bytes };

@@ -265,9 +265,7 @@ static int judge(const struct load *l, struct report *report)
 	uint64_t count;
 	const struct check_op *ops = load_history(l, &count);
 	uint64_t start_ns = idle_clock_ns();
-	/* Engine raft alone answers with a quorum: its versions are places in a log. */
-	bool log = report->result->durability == DURABILITY_QUORUM;
-	int rc = (log ? check_history_log : check_history)(ops, count, &report->check);
+	int rc = check_history_log(ops, count, &report->check);
 
 	if (rc != 0)
 		return bench_fail(BENCH_EXIT_FAILED,

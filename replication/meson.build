@@ -5,6 +5,7 @@
 # compiler can inline the calls between them.
 replication_sources = files('core/edit.c', 'core/number.c', 'core/replica_common.c', 'core/scan.c',
   'core/session.c', 'core/slot.c', 'core/types.c', 'core/value_meta.c', 'core/wire.c',
+  'hermes/combine.c', 'hermes/manifest.c',
   'hermes/answer.c', 'hermes/execute.c', 'hermes/expiry.c', 'hermes/hermes.c', 'hermes/retransmit.c',
   'hermes/hermes_shard.c', 'hermes/op.c', 'hermes/outcome.c', 'hermes/promise.c',
   'hermes/request.c', 'hermes/timer.c', 'hermes/tombstone.c', 'hermes/view.c', 'replica.c')

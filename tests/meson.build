@@ -103,6 +103,7 @@ unit_tests = [
   {'name': 'join', 'deps': replication_dep, 'rigs': ['replica']},
   {'name': 'digest', 'deps': replication_dep, 'rigs': ['replica']},
   {'name': 'replica', 'deps': replication_dep, 'rigs': ['replica']},
+  {'name': 'combine', 'deps': replication_dep, 'rigs': ['replica']},
   {'name': 'retry', 'deps': replication_dep, 'rigs': ['replica']},
   {'name': 'raft_shard', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_shard_story', 'deps': replication_dep, 'rigs': ['raft_shard'],

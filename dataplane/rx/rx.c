@@ -142,7 +142,9 @@ static bool fills_log(const struct wire_header *h, enum wire_type type)
 	if (h->kind == WIRE_REQUEST)
 		return type != WIRE_OPEN && type != WIRE_GET && type != WIRE_SCAN &&
 		       type != WIRE_WANT;
-	return type == WIRE_INV || (type >= WIRE_COPY && type <= WIRE_OFFER) || type == WIRE_PIECE;
+	/* A MANIFEST must stay with its INV. */
+	return type == WIRE_INV || type == WIRE_MANIFEST ||
+	       (type >= WIRE_COPY && type <= WIRE_OFFER) || type == WIRE_PIECE;
 }
 
 static bool raft_fills_log(const struct raft_message *m)

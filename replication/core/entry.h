@@ -21,6 +21,18 @@
 #define ENTRY_META	0x80u /* the value begins with metadata (value_meta.h) */
 #define ENTRY_FLAGS	(ENTRY_RMW | ENTRY_TOMBSTONE | ENTRY_EXPIRED | ENTRY_META)
 
+/* Flag of a note in the log: it lists a request of the combined update that follows. */
+#define NOTE_MANIFEST ENTRY_RMW
+
+/* Set in the base of a combined update (hermes/combine.h). No writer has this bit. */
+#define BASE_COMBINED (1u << 30)
+
+/* Version increments. Of two updates with the same base, the one with the larger step wins. */
+#define STEP_RMW       1u
+#define STEP_BLIND     2u
+#define STEP_COMBINED  COMBINE_MAX	 /* combined blind writes */
+#define STEP_EXCLUSIVE (2 * COMBINE_MAX) /* combined requests under the rules of an RMW */
+
 /* State of a key with engine Hermes; hermes.h shows which ways there are from one to another. */
 enum hermes_state {
 	HERMES_VALID = 0, /* newest committed value: reads are served */
@@ -48,7 +60,7 @@ struct entry {
 	uint64_t persist_seq; /* log sequence of its newest record; 0: recovered, durable */
 	uint32_t wait;	      /* last op waiting for the key, its `next` the first; or OP_NONE */
 	uint32_t base;	      /* writer of the version the update was made from; 0: unknown */
-	uint32_t outcome;     /* where the session table keeps the update's outcome, or 0 */
+	uint32_t outcome;     /* link to the update's outcome (combined: its manifest), or 0 */
 	uint32_t period;      /* in which it became what it is (hermes/tombstone.c) */
 };
 
@@ -82,6 +94,22 @@ static inline void entry_set_value(struct entry *e, const uint8_t *value, uint16
 static inline bool entry_is_unbased(uint8_t flags, uint64_t version, uint32_t base)
 {
 	return (flags & ENTRY_RMW) && base == 0 && version > 1;
+}
+
+/* Returns whether an update with these flags and this base aborts concurrent blind writes. */
+static inline bool entry_is_exclusive(uint8_t flags, uint32_t base)
+{
+	return (base & BASE_COMBINED) && (flags & ENTRY_RMW);
+}
+
+/* Returns the timestamp that an update started from. `base` must not be 0. */
+static inline struct op_ts entry_base_ts(uint8_t flags, uint64_t version, uint32_t base)
+{
+	uint32_t step = flags & ENTRY_RMW ? STEP_RMW : STEP_BLIND;
+
+	if (base & BASE_COMBINED)
+		step = flags & ENTRY_RMW ? STEP_EXCLUSIVE : STEP_COMBINED;
+	return (struct op_ts) { version - step, base & ~BASE_COMBINED };
 }
 
 /* entry_exists: the key holds a value (it was written, and not by a delete). */

@@ -24,6 +24,7 @@
 #define SESSIONS_MAX	  1024u	    /* sessions in a table that keeps a window for each */
 #define CLIENTS_MAX	  32768u    /* client sessions of one shard at one node */
 #define SESSION_WINDOW	  256u	    /* most request ids one session may have open; a power of two */
+#define COMBINE_MAX	  32u	    /* requests that share one Hermes update */
 #define INCARNATION_MAX	  0xffffffu /* 24 bits; 0 means none */
 #define VERSION_MAX	  (UINT64_MAX >> 1) /* of a key; at 10 M updates/s in 29,000 years */
 /* What a cluster's versions may begin above: 56 bits name one in a Raft entry (CAS). */
@@ -36,8 +37,9 @@
  * op_ts: the timestamp of an update; it decides every conflict (Hermes 3.2). writer = node << 24 |
  * incarnation, so a node that lost its memory never reuses a timestamp. Ordered by version, then by
  * a tie-break (op_ts_tie_break). {0, 0} is the timestamp of a key that was never written. Blind
- * writes advance the version by 2, read-modify-writes by 1. The top bit of a writer is kept for
- * updates that come from another group of nodes: no node has such a number, so it counts as gone.
+ * writes advance the version by 2, read-modify-writes by 1, combined updates by more (entry.h). The
+ * top bit of a writer is kept for updates that come from another group of nodes: no node has such a
+ * number, so it counts as gone.
  */
 struct op_ts {
 	uint64_t version;

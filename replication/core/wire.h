@@ -30,7 +30,7 @@
  *  then key, then value
  *
  * prior. INV, COPY: writer of the version the update was made from, 0 unknown; that version is the
- * message's less 1 (RMW) or 2, and an INV that names it says that it is committed, like a VAL.
+ * message's less a step (entry.h), and an INV that names it says that it is committed, like a VAL.
  * Updates from clients: 0, or the writer word (node, incarnation) of the node this request was sent
  * to before, which may have executed it.
  */
@@ -82,6 +82,7 @@ enum __attribute__((packed)) wire_type {
 			   * nodes u32 the Raft term in which I lead, u32 turn */
 	WIRE_CLOCKS = 12, /* with a HELLO, to who knows EDIT; value: clocks.h */
 	WIRE_DIGEST = 13, /* hermes/reconcile.h; id: bucket count << 32 | first bucket */
+	WIRE_MANIFEST = 14, /* hermes/manifest.h; ts; value: u64 client, request, result of each */
 	/*
 	 * hermes/compare.h; id: as in FETCH; ts.writer: bucket count. Request: value: u64 sums, or
 	 * none. Response with WIRE_READY: ts.version: bitmap of the sums that differ.
@@ -105,6 +106,8 @@ enum __attribute__((packed)) wire_type {
 	WIRE_OPENED = 32, /* id: nonce; value: WIRE_OPEN_BYTES, see below */
 	WIRE_RESULT = 33, /* id: request id; status, version; value: GET's, or a number */
 };
+
+#define WIRE_MANIFEST_ITEM_BYTES 24u
 
 #define WIRE_COMPARE_BYTES 512u
 #define WIRE_READY	   0x01u /* COMPARE: the donor's digest is complete */
@@ -197,6 +200,7 @@ enum wire_walk {
 #define WIRE_KNOWS_EDIT	      0x08u /* and deadlines; OPEN: a RESULT may tell the time left */
 #define WIRE_KNOWS_MOVED      0x10u /* kept for clients that follow a key to other nodes */
 #define WIRE_KNOWS_DIGEST     0x20u /* HELLO: DIGEST, COMPARE, generations and session ranges */
+#define WIRE_KNOWS_COMBINE    0x40u /* HELLO: combined updates */
 #define WIRE_KNOWS_PUSH	      0x80u /* fragments may precede their message (piece_stage.h) */
 /*
  * DELV is for nodes of every release. It travels as a CAS that expects {WIRE_NEVER, WIRE_NEVER_BY},

@@ -32,7 +32,7 @@ inline void answer_committed(struct replica *r, struct actions *a, const struct 
 	const uint8_t *number = op->counts ? (const uint8_t *)&op->result : NULL;
 	struct action *reply = replica_add(a, ACTION_REPLY);
 
-	record_outcome(r, op, STATUS_OK, op->ts, number, false);
+	record_outcome(r, op, STATUS_OK, op->tried, number, false);
 	reply->lease = false;
 	reply->session = op->session;
 	reply->client = op->client;
@@ -40,7 +40,7 @@ inline void answer_committed(struct replica *r, struct actions *a, const struct 
 		.type = WIRE_RESULT,
 		.durability = DURABILITY_ALL,
 		.value_bytes = number ? sizeof(op->result) : 0,
-		.ts = op->ts,
+		.ts = op->tried,
 		.id = op->request,
 		.value = number,
 	};

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/hermes/execute.h"
 
+#include "replication/hermes/combine.h"
+
 /* ---- answers --------------------------------------------------------------------------------- */
 
 void execute_reply(struct replica *r, struct op *op, enum status status, struct op_ts ts,
@@ -82,25 +84,32 @@ static struct op_ts next_ts(const struct replica *r, const struct entry *e, uint
 	return (struct op_ts) { version, writer_make(r->config.node, incarnation) };
 }
 
-WITHIN void execute_write(struct replica *r, struct entry *e, struct op *op, const uint8_t *value,
-			  struct actions *a)
+static WITHIN void apply_write(struct replica *r, struct entry *e, const struct op *op,
+			       const uint8_t *value)
 {
-	uint8_t rmw = op->retry ? ENTRY_RMW : 0;
+	uint8_t rmw = op_is_rmw(op) ? ENTRY_RMW : 0;
 
 	outcome_settle(r, e, true, entry_ts(e));
 	if (op->type == WIRE_DEL)
 		entry_set_value(e, NULL, 0, ENTRY_TOMBSTONE | rmw);
 	else
 		entry_set_value(e, value, op->value_bytes, rmw | op->meta);
-	hermes_start(r, e, op, next_ts(r, e, rmw ? 1 : 2), a);
 }
 
-/*
- * start_rmw: from Valid only, because it must read the newest committed value (3.6). Returns the
- * status to refuse with, or STATUS_OK when it has started.
- */
-static enum status start_rmw(struct replica *r, struct entry *e, struct op *op,
-			     const uint8_t *value, struct actions *a)
+static WITHIN void start(struct replica *r, struct entry *e, struct op *op, struct actions *a)
+{
+	hermes_start(r, e, op, next_ts(r, e, e->flags & ENTRY_RMW ? STEP_RMW : STEP_BLIND), a);
+}
+
+WITHIN void execute_write(struct replica *r, struct entry *e, struct op *op, const uint8_t *value,
+			  struct actions *a)
+{
+	apply_write(r, e, op, value);
+	start(r, e, op, a);
+}
+
+static enum status apply_rmw(struct replica *r, struct entry *e, struct op *op,
+			     const uint8_t *value)
 {
 	struct edit edit = edit_of_op(op, value);
 	struct edit_result result;
@@ -121,8 +130,22 @@ static enum status start_rmw(struct replica *r, struct entry *e, struct op *op,
 	op->result = result.number;
 	outcome_settle(r, e, true, entry_ts(e));
 	entry_set_value(e, result.value.data, result.value.bytes, ENTRY_RMW | result.value.flags);
-	hermes_start(r, e, op, next_ts(r, e, 1), a);
 	return STATUS_OK;
+}
+
+enum status execute_apply(struct replica *r, struct entry *e, struct op *op, const uint8_t *value)
+{
+	if (op->type != WIRE_PUT && op->type != WIRE_DEL)
+		return apply_rmw(r, e, op, value);
+	apply_write(r, e, op, value);
+	return STATUS_OK;
+}
+
+bool execute_is_unconditional(const struct replica *r, const struct op *op)
+{
+	struct edit edit = edit_of_op(op, op_value(r, op));
+
+	return edit.guard == EDIT_IF_ANY && (edit.change == EDIT_PUT || edit.change == EDIT_ADD);
 }
 
 /* knows_number: that its answer has. All nodes keep a sum; a length only the key itself tells. */
@@ -143,6 +166,8 @@ bool execute_resolve(struct replica *r, const struct entry *e, struct op *op, co
 	struct session_outcome *o = session_at(&r->sessions, op->link);
 
 	must(o && o->running && o->request == op->request);
+	if (e && (e->base & BASE_COMBINED))
+		outcome_settle(r, e, true, entry_ts(e));
 	if (op->tried.version != 0 && op_ts_compare(o->ts, op->tried) == 0)
 		o->fate = OUTCOME_NONE; /* this node's own try since, aborted for good */
 	if (o->fate == OUTCOME_SEEN && e && op_ts_compare(o->ts, entry_ts(e)) == 0)
@@ -206,6 +231,7 @@ bool execute_op(struct replica *r, struct entry *e, struct op *op, const uint8_t
 		struct actions *a)
 {
 	enum status status;
+	bool combines;
 
 	if (op->session == 0)
 		return !expiry_start(r, e, op, a); /* op_visit: it is Valid now */
@@ -223,13 +249,13 @@ bool execute_op(struct replica *r, struct entry *e, struct op *op, const uint8_t
 		execute_reply(r, op, status, (struct op_ts) { 0, 0 }, a);
 		return true;
 	}
-	if (op->type == WIRE_PUT || op->type == WIRE_DEL) {
-		execute_write(r, e, op, value, a);
+	combines = combine_is_possible(r, e, op);
+	status = execute_apply(r, e, op, value);
+	if (status == STATUS_OK) {
+		if (!combines || !combine_start(r, e, op, a))
+			start(r, e, op, a);
 		return false;
 	}
-	status = start_rmw(r, e, op, value, a);
-	if (status == STATUS_OK)
-		return false;
 	if (status == STATUS_BUSY)
 		execute_reply(r, op, status, (struct op_ts) { 0, 0 }, a);
 	else if (status == STATUS_NOT_FOUND)

@@ -15,9 +15,18 @@
 bool execute_op(struct replica *r, struct entry *e, struct op *op, const uint8_t *value,
 		struct actions *a);
 
-/* execute_write: a PUT or DEL that nothing stands in the way of starts its update. */
+/* execute_write: starts a new PUT on a key that has no other request. */
 void execute_write(struct replica *r, struct entry *e, struct op *op, const uint8_t *value,
 		   struct actions *a);
+
+/*
+ * Replaces the entry's value and flags with the result of the op's update. Any status but OK means
+ * that the update is refused and nothing has changed.
+ */
+enum status execute_apply(struct replica *r, struct entry *e, struct op *op, const uint8_t *value);
+
+/* Returns whether a queued update sets or increments the value without a condition. */
+bool execute_is_unconditional(const struct replica *r, const struct op *op);
 
 /*
  * execute_is_spent: the key's versions are used up. No update gets there by itself: somebody has
@@ -47,5 +56,9 @@ bool execute_resolve(struct replica *r, const struct entry *e, struct op *op, co
 /* hermes.c: installs what e holds now as op's update, under ts, and sends it (HWrite, HRMW). */
 void hermes_start(struct replica *r, struct entry *e, struct op *op, struct op_ts ts,
 		  struct actions *a);
+
+/* hermes.c: the second half of hermes_start, once op->ts, e->base and e->outcome are set. */
+void hermes_replicate(struct replica *r, struct entry *e, struct op *op,
+		      struct request_id request_id, struct actions *a);
 
 #endif

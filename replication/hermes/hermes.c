@@ -7,6 +7,7 @@
  */
 #include "replication/hermes/hermes.h"
 
+#include "replication/hermes/combine.h"
 #include "replication/hermes/execute.h"
 #include "replication/hermes/hermes_priv.h"
 
@@ -84,6 +85,8 @@ static inline void send_inv_of(struct replica *r, const struct entry *e, uint8_t
 	m->key = e->blob;
 	m->value = entry_value(e);
 	r->counters.inv_sent++;
+	if ((e->base & BASE_COMBINED) && to != 0)
+		combine_send(r, e, a);
 }
 
 /* hermes_send_inv: the key's current update, whoever made it: a retransmission is also a replay. */
@@ -157,6 +160,8 @@ static void reply_committed(struct replica *r, struct op *op, struct actions *a)
 	hermes_of(r)->commit_ns += took_ns / 8 - hermes_of(r)->commit_ns / 8;
 	r->counters.commits++;
 	answer_committed(r, a, op);
+	if (op->combined != 0)
+		combine_finish(r, op, STATUS_OK);
 }
 
 /* release_front: the front op is done; the key may take the next one. */
@@ -169,49 +174,52 @@ static void release_front(struct replica *r, struct entry *e, struct op *op)
 
 /* ---- starting updates ------------------------------------------------------------------------ */
 
-WITHIN void hermes_start(struct replica *r, struct entry *e, struct op *op, struct op_ts ts,
-			 struct actions *a)
+WITHIN void hermes_replicate(struct replica *r, struct entry *e, struct op *op,
+			     struct request_id request_id, struct actions *a)
 {
-	struct session_outcome *o = session_at(&r->sessions, op->link);
-	struct request_id request_id = { op->owner, op->request };
-
-	must(o && o->running && o->request == op->request);
-	must(op_ts_compare(ts, entry_ts(e)) > 0);
+	must(op_ts_compare(op->ts, entry_ts(e)) > 0);
 	must_dbg(e->op == op->index);
-	must_dbg(!op_started(op));
 	digest_on_change(r, e);
-	e->base = e->writer;
-	e->version = ts.version;
-	e->writer = ts.writer;
-	e->outcome = op->link;
-	o->ts = ts;
-	o->key = e->hash;
-	o->fate = OUTCOME_SEEN;
-	o->noted = true;
-	o->has_number = op->counts;
-	o->number = op->result;
-	op->ts = ts;
-	op->tried = ts;
+	e->version = op->ts.version;
+	e->writer = op->ts.writer;
 	op->began_ns = r->now_ns;
 	hermes_move(e, HERMES_WRITE);
 	replica_persist(r, e, request_id, a);
 	hermes_broadcast(r, e, op, request_id, a);
 }
 
+WITHIN void hermes_start(struct replica *r, struct entry *e, struct op *op, struct op_ts ts,
+			 struct actions *a)
+{
+	must_dbg(!op_started(op));
+	outcome_start(r, op, ts);
+	op->ts = ts;
+	e->base = e->writer;
+	e->outcome = op->link;
+	hermes_replicate(r, e, op, (struct request_id) { op->owner, op->request }, a);
+}
+
 /* ---- the queue of a key ---------------------------------------------------------------------- */
 
-static void enqueue(struct replica *r, struct entry *e, struct op *op)
+static void enqueue_first(struct replica *r, struct entry *e, struct op *op)
 {
 	struct hermes_shard *h = hermes_of(r);
 	uint32_t index = op->index;
 
 	if (e->wait == OP_NONE) {
-		op->next = index;
+		op->next = e->wait = index;
 	} else {
 		op->next = h->ops[e->wait].next;
 		h->ops[e->wait].next = index;
 	}
-	e->wait = index;
+}
+
+/* Reads go first. They then wait for one update at most, and do not separate the updates. */
+static void enqueue(struct replica *r, struct entry *e, struct op *op)
+{
+	enqueue_first(r, e, op);
+	if (op_is_update(op) || !combine_is_supported(r))
+		e->wait = op->index;
 }
 
 static bool is_this_read(const struct op *op, const struct op *read)
@@ -261,6 +269,20 @@ static void await_valid(struct replica *r, struct entry *e, struct op *op)
 	timer_arm(r, op, delay);
 }
 
+/* If a read is next in a Valid key's queue, it swaps places with the update at the front. */
+static struct op *yield_to_read(struct replica *r, struct entry *e, struct op *op)
+{
+	const struct op *ops = hermes_of(r)->ops;
+
+	if (!op_is_update(op) || e->wait == OP_NONE || op_is_update(&ops[ops[e->wait].next]) ||
+	    !combine_is_supported(r))
+		return op;
+	op->target = (struct op_ts) { 0, 0 };
+	dequeue_to_front(r, e);
+	enqueue_first(r, e, op);
+	return front(r, e);
+}
+
 static void run_queue(struct replica *r, struct entry *e, struct actions *a)
 {
 	/* A reply to a read points at the value: no update may start in the same step. */
@@ -279,7 +301,9 @@ static void run_queue(struct replica *r, struct entry *e, struct actions *a)
 		op = front(r, e);
 		if (e->state != HERMES_VALID || op_started(op))
 			return;
-		if (!actions_room(a) || (value_lent && op_is_update(op))) {
+		op = yield_to_read(r, e, op);
+		if (!actions_room(a) ||
+		    (op_is_update(op) && (value_lent || !combine_has_room(a)))) {
 			op_ready(r, op);
 			return;
 		}
@@ -340,14 +364,16 @@ void hermes_submit(struct replica *r, const struct event *ev, struct op *op, str
 
 /* ---- commit ---------------------------------------------------------------------------------- */
 
-static void validate(const struct replica *r, struct entry *e)
+static void validate(struct replica *r, struct entry *e)
 {
 	hermes_move(e, HERMES_VALID);
 	e->period = hermes_of(r)->periods.ended;
 	hermes_of(r)->generation.validated |= e->flags;
+	if (e->base & BASE_COMBINED) /* this frees the slot of its manifest */
+		outcome_settle(r, e, true, entry_ts(e));
 }
 
-void hermes_validate_idle(const struct replica *r, struct entry *e)
+void hermes_validate_idle(struct replica *r, struct entry *e)
 {
 	if (e->state == HERMES_INVALID && e->op == OP_NONE && e->wait == OP_NONE)
 		validate(r, e);
@@ -535,7 +561,7 @@ bool hermes_base_validates(struct replica *r, const struct event *ev, struct act
 {
 	const struct wire_message *m = ev->message;
 	struct entry *e = ev->entry;
-	struct op_ts base = { m->ts.version - (m->flags & WIRE_RMW ? 1 : 2), m->prior };
+	struct op_ts base = entry_base_ts(m->flags, m->ts.version, m->prior);
 
 	if (m->prior == 0 || e->version != base.version)
 		return false;
@@ -551,11 +577,17 @@ bool hermes_base_validates(struct replica *r, const struct event *ev, struct act
 /* ---- INV ------------------------------------------------------------------------------------- */
 
 /*
- * abort_update: the front's own RMW was overtaken, or its blind write by an unbased RMW, or what it
- * replayed. It goes on, from the start, when the key is Valid.
+ * abort_update: the front's own RMW was overtaken, or its blind write by an update that excludes
+ * it, or what it replayed. It goes on, from the start, when the key is Valid.
  */
-static void abort_update(struct replica *r, struct op *op)
+static void abort_update(struct replica *r, struct op *op, const struct wire_message *winner)
 {
+	if (op_started(op) && (!gives_way(op) || (winner->prior & BASE_COMBINED))) {
+		op->losses = (uint8_t)min_u32(op->losses + 1u, UINT8_MAX);
+		/* Peers may still acknowledge the old INV as superseded. That must not count. */
+		op->seq = ++hermes_of(r)->op_seq;
+	}
+	op->combined = 0;
 	r->counters.rmw_aborts += op_started(op);
 	op->ts = (struct op_ts) { 0, 0 };
 	op->target = (struct op_ts) { 0, 0 };
@@ -565,18 +597,22 @@ static void abort_update(struct replica *r, struct op *op)
 /* save_value: a PUT may have to run again after its value was overwritten: keep it. */
 static void save_value(struct replica *r, struct op *op)
 {
-	if (op->type != WIRE_PUT)
+	if (op->type != WIRE_PUT || op->combined != 0) /* queued requests have their own copies */
 		return;
 	memcpy(op_value(r, op), entry_value(op->entry), op->entry->value_bytes);
 }
 
-/*
- * drop_unclear: an update made from an absence overtakes somebody's delete, and that had overtaken
- * our own PUT. The absence may be what this delete left, then the PUT happened just before it; or
- * an older one, then the PUT never happened. Nobody here can tell.
- */
-static void drop_unclear(struct replica *r, struct entry *e, struct actions *a)
+/* Returns whether a blind write with `ts` would be ordered between an exclusive update and its
+ * base. */
+static bool splits_exclusive(struct op_ts ts, uint8_t flags, uint64_t version, uint32_t base)
 {
+	return entry_is_exclusive(flags, base) &&
+	       op_ts_compare(ts, entry_base_ts(flags, version, base)) > 0;
+}
+
+void hermes_abandon(struct replica *r, struct entry *e, struct actions *a)
+{
+	combine_finish(r, front(r, e), STATUS_UNKNOWN);
 	execute_reply(r, front(r, e), STATUS_UNKNOWN, (struct op_ts) { 0, 0 }, a);
 	release_front(r, e, front(r, e));
 	hermes_run(r, e, a);
@@ -592,33 +628,39 @@ static APART void make_way(struct replica *r, struct entry *e, const struct wire
 {
 	struct op *op = front(r, e);
 	bool unbased = entry_is_unbased(m->flags, m->ts.version, m->prior);
+	bool excluded = op && splits_exclusive(op->ts, m->flags, m->ts.version, m->prior);
 
 	switch ((enum hermes_state)e->state) {
 	case HERMES_WRITE:
 		save_value(r, op);
 		op->base = e->base;
 		op->validated = false;
-		if (!gives_way(op) && !unbased) {
+		if (!gives_way(op) && !unbased && !excluded) {
 			hermes_move(e, HERMES_TRANS);
 			return;
 		}
 		hermes_move(e, HERMES_INVALID);
-		abort_update(r, op);
+		abort_update(r, op, m);
 		return;
 	case HERMES_REPLAY:
 		must(!op_started(op));
 		hermes_move(e, HERMES_INVALID);
-		abort_update(r, op);
+		abort_update(r, op, m);
 		return;
 	case HERMES_TRANS:
 		op->validated = false;
-		if (!unbased)
+		if (!unbased && !excluded)
 			return;
 		hermes_move(e, HERMES_INVALID);
-		if (e->flags & ENTRY_TOMBSTONE)
-			drop_unclear(r, e, a);
+		/*
+		 * A delete superseded the PUT, and an update of the absent key now supersedes the
+		 * delete. The PUT took effect only if that delete caused the absence, which this
+		 * node cannot tell.
+		 */
+		if (unbased && (e->flags & ENTRY_TOMBSTONE))
+			hermes_abandon(r, e, a);
 		else
-			abort_update(r, op);
+			abort_update(r, op, m);
 		return;
 	case HERMES_VALID:
 	case HERMES_INVALID:
@@ -646,7 +688,7 @@ static uint32_t overtake(struct replica *r, struct entry *e, const struct wire_m
 	else
 		make_way(r, e, m, a);
 	outcome_settle_by(r, e, m);
-	if (m->request_id.client == 0 && m->type == WIRE_INV && !(m->flags & WIRE_EXPIRED))
+	if (m->type == WIRE_INV && outcome_is_anonymous(r, m))
 		session_stray(&r->sessions, e->hash, r->now_ns);
 	return outcome_note(r, m, e->hash, OUTCOME_SEEN);
 }
@@ -693,12 +735,14 @@ void hermes_on_copy(struct replica *r, const struct event *ev, struct actions *a
 
 /*
  * refuses: whether a stale INV is answered with the newer update. An RMW that lost; a replay of
- * what is not the newest; and a blind write below an unbased RMW, which may not know of it: it
- * cannot be said to have happened just before.
+ * what is not the newest; and a blind write below an unbased RMW or concurrent with an exclusive
+ * update, which may not know of it: it cannot be said to have happened just before.
  */
 static bool refuses(const struct entry *e, const struct wire_message *m)
 {
 	if (entry_is_unbased(e->flags, e->version, e->base))
+		return true;
+	if (splits_exclusive(m->ts, e->flags, e->version, e->base))
 		return true;
 	if (m->flags & WIRE_RMW)
 		return true;
@@ -709,8 +753,11 @@ static bool refuses(const struct entry *e, const struct wire_message *m)
 static APART enum step_next adopt(struct replica *r, const struct event *ev, struct actions *a)
 {
 	const struct wire_message *m = ev->message;
+	const struct manifest *f = manifest_staged(r, m);
 	struct entry *e = ev->entry;
 
+	if (f)
+		manifest_log(r, f, a);
 	install(r, e, m, overtake(r, e, m, a), a);
 	promise_ack(r, ev->header->from, m->id, e, e->persist_seq, a);
 	install_value(e, m);
@@ -729,6 +776,8 @@ static APART enum step_next on_odd_inv(struct replica *r, const struct event *ev
 		promise_ack(r, ev->header->from, m->id, e, e->persist_seq, a);
 		return STEP_DONE;
 	}
+	if (order != 0 && manifest_is_missing(r, m))
+		return STEP_DONE; /* the sender retransmits both */
 	if (order > 0 && (m->flags & WIRE_OVERTAKEN))
 		return STEP_DONE; /* a tombstone forgotten here may be newer; the sender sends it,
 				     too */

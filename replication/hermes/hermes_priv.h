@@ -14,6 +14,8 @@
 #include "replication/hermes/generation.h"
 #include "replication/hermes/hermes.h"
 #include "replication/hermes/hermes_shard.h"
+#include "replication/hermes/manifest.h"
+#include "replication/hermes/outcome.h"
 #include "replication/hermes/reconcile.h"
 
 #define WHEEL_SLOTS	     256u
@@ -59,6 +61,11 @@ struct op {
 	bool retry;	/* was sent to another node before: RMW rules (docs/internals/hermes.md) */
 	bool armed;	/* on the timer wheel */
 	bool ready;	/* its index is in the ready ring (survives free and alloc) */
+	uint8_t combined; /* front: requests in its combined update, including itself; else 0 */
+	uint8_t losses;	  /* attempts aborted by a combined update, or as a blind write */
+	bool exclusive;	  /* has been part of an exclusive update, and keeps RMW rules */
+	bool finished;	  /* its combined update has ended with `status`; only the reply is left */
+	uint8_t status;
 	uint32_t wheel_next, wheel_prev;
 	uint32_t next; /* free list, or the key's queue (circular) */
 };
@@ -178,6 +185,8 @@ struct hermes_shard {
 	uint8_t stubs[WALK_STUBS_MAX][WIRE_STUB_BYTES];
 	uint8_t packs[(WALK_STUBS_MAX - 1) * SMALL_PACK_BYTES + SESSION_PACK_BYTES];
 	uint8_t sums[FETCH_STREAMS_MAX][WIRE_COMPARE_BYTES];
+
+	struct manifests manifests;
 };
 
 _Static_assert(offsetof(struct hermes_shard, common) == 0, "hermes_of");
@@ -227,7 +236,7 @@ static inline bool op_is_update(const struct op *op)
 /* op_is_rmw: RMW rules: from Valid, version + 1, refused rather than acknowledged when stale. */
 static inline bool op_is_rmw(const struct op *op)
 {
-	return op->type >= WIRE_CAS || op->retry;
+	return op->type >= WIRE_CAS || op->retry || op->exclusive;
 }
 
 static inline uint8_t *op_value(const struct replica *r, const struct op *op)
@@ -292,10 +301,12 @@ void hermes_count_self(struct replica *r, const struct entry *e, struct op *op);
 void hermes_broadcast(struct replica *r, const struct entry *e, struct op *op,
 		      struct request_id request_id, struct actions *a);
 void hermes_arm_resend(struct replica *r, struct op *op, uint32_t shift);
+/* Ends the superseded blind write of an Invalid key's front op with UNKNOWN. */
+void hermes_abandon(struct replica *r, struct entry *e, struct actions *a);
 uint64_t hermes_no_op_id(struct replica *r);
 bool hermes_is_held_by_all(const struct replica *r, const struct op *op);
 /* hermes_validate_idle: the key's update is committed. A key with waiting ops is left to them. */
-void hermes_validate_idle(const struct replica *r, struct entry *e);
+void hermes_validate_idle(struct replica *r, struct entry *e);
 
 /* ---- timer.c --------------------------------------------------------------------------------- */
 
@@ -366,27 +377,6 @@ void answer_op(struct replica *r, struct actions *a, const struct op *op,
 void answer_committed(struct replica *r, struct actions *a, const struct op *op);
 void answer_again(struct replica *r, const struct session *s, const struct session_outcome *o,
 		  struct actions *a);
-
-/* ---- outcome.c ------------------------------------------------------------------------------- */
-
-/*
- * outcome_settle: the key's update is overtaken by one made from `base` (known false: nobody knows
- * from which); _by: by that of an INV, COPY or record.
- */
-void outcome_settle(struct replica *r, const struct entry *e, bool known, struct op_ts base);
-void outcome_settle_by(struct replica *r, const struct entry *e, const struct wire_message *m);
-/* outcome_note: remembers whose update this is; returns the link for entry->outcome. */
-uint32_t outcome_note(struct replica *r, const struct wire_message *m, uint64_t key,
-		      enum outcome_fate fate);
-/*
- * outcome_succeed: of nearly every INV: somebody's blind write, made from the key's update, and the
- * newest that its client has asked for. Settles the one, and notes the other. Returns the link for
- * entry->outcome; 0: it is not that, and nothing was done.
- */
-uint32_t outcome_succeed(struct replica *r, const struct entry *e, const struct wire_message *m);
-/* outcome_note_stale: one overtaken before it came; returns the sequence of its record, or 0. */
-uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uint64_t key,
-			    struct actions *a);
 
 /* ---- view.c ---------------------------------------------------------------------------------- */
 

@@ -91,6 +91,8 @@ static bool guard_inv(struct replica *r, const struct event *ev, struct actions 
 
 	if (m->flags & WIRE_OVERTAKEN)
 		return true; /* what it was overtaken by comes, too, and first of all */
+	if (manifest_is_missing(r, m))
+		return true;
 	if (tombstone_is_late(r, ev))
 		return true; /* it will not be adopted, so it must not displace the entry */
 	if (op_ts_compare(m->ts, entry_ts(ev->entry)) < 0)
@@ -100,7 +102,7 @@ static bool guard_inv(struct replica *r, const struct event *ev, struct actions 
 		return false;
 	}
 	prove(r, ev->entry, m);
-	if (m->request_id.client == 0 && !(m->flags & WIRE_EXPIRED))
+	if (outcome_is_anonymous(r, m))
 		session_stray(&r->sessions, ev->entry->hash, r->now_ns);
 	return false;
 }

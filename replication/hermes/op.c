@@ -3,7 +3,7 @@
  * The table of client operations that this node runs, and the ring of keys that can go on as soon
  * as there is room in struct actions for what they will say.
  */
-#include "replication/hermes/hermes_priv.h"
+#include "replication/hermes/combine.h"
 
 void op_init(struct replica *r)
 {
@@ -88,7 +88,9 @@ void op_resume(struct replica *r, uint64_t limit, struct actions *a)
 		struct op *op = &h->ops[h->ready[h->ready_head++ % r->config.ops_max]];
 
 		op->ready = false;
-		if (op->entry)
+		if (op->entry && op->finished)
+			combine_reply(r, op, a);
+		else if (op->entry)
 			hermes_run(r, op->entry, a);
 	}
 }
@@ -108,6 +110,8 @@ void op_check(const struct replica *r)
 			continue;
 		must(e != NULL);
 		must(op_started(op) == false || e->op == i);
+		must(op->combined == 0 || (op_started(op) && combine_last(r, op) != NULL));
+		must(!op->finished || op->ready);
 		if (e->op != i)
 			continue;
 		/* Only a front that was left for want of room may sit on a Valid key. */

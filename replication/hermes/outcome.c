@@ -6,10 +6,11 @@
 #include "replication/core/number.h"
 #include "replication/hermes/hermes_priv.h"
 
-/* outcome_of: that of the key's newest update; NULL when it was forgotten. */
+/* outcome_of: that of the key's newest update; NULL if it was evicted or is combined. */
 static struct session_outcome *outcome_of(const struct replica *r, const struct entry *e)
 {
-	struct session_outcome *o = session_at(&r->sessions, e->outcome);
+	struct session_outcome *o =
+		e->base & BASE_COMBINED ? NULL : session_at(&r->sessions, e->outcome);
 
 	/* The place may be another request's by now, of another key with this very timestamp. */
 	if (!o || o->key != e->hash || !op_ts_same(o->ts, entry_ts(e)))
@@ -18,16 +19,15 @@ static struct session_outcome *outcome_of(const struct replica *r, const struct 
 }
 
 /*
- * outcome_settle: the key's update is overtaken by one made from version `base`; {0,0} with known
+ * settle: the key's update is overtaken by one made from version `base`; {0,0} with known
  * false: nobody knows. If it was made from this very update, then everybody has that, and it took
  * effect. If not, they are rivals: nobody ever validated an RMW that has a rival, and never will;
  * while a blind write may have happened just before, or be known to nobody else
  * (docs/internals/hermes.md, Retries).
  */
-inline void outcome_settle(struct replica *r, const struct entry *e, bool known, struct op_ts base)
+static inline void settle(struct session_outcome *o, const struct entry *e, bool known,
+			  struct op_ts base)
 {
-	struct session_outcome *o = outcome_of(r, e);
-
 	if (!o || o->fate != OUTCOME_SEEN)
 		return;
 	if (known && op_ts_same(base, entry_ts(e)))
@@ -38,17 +38,92 @@ inline void outcome_settle(struct replica *r, const struct entry *e, bool known,
 		o->fate = OUTCOME_UNSURE;
 }
 
+/* The requests of a combined update share its fate. */
+static APART void settle_combined(struct replica *r, const struct entry *e, bool known,
+				  struct op_ts base)
+{
+	struct manifest *f = manifest_of(r, e);
+
+	if (!f || f->serial == 0)
+		return;
+	f->serial = 0;
+	for (uint32_t i = 0; i < f->count; i++) {
+		const struct request_id *id = &f->item[i].request_id;
+		const struct session *s = session_of(&r->sessions, id->client);
+		struct session_outcome *o =
+			s ? session_outcome_of(&r->sessions, s, id->request) : NULL;
+
+		if (o && o->request == id->request &&
+		    op_ts_same(o->ts, manifest_item_ts(f->ts, f->count, i)))
+			settle(o, e, known, base);
+	}
+}
+
+inline void outcome_settle(struct replica *r, const struct entry *e, bool known, struct op_ts base)
+{
+	if (e->base & BASE_COMBINED)
+		settle_combined(r, e, known, base);
+	else
+		settle(outcome_of(r, e), e, known, base);
+}
+
 /* outcome_settle_by: overtaken by the update of this INV, COPY or recovered record. */
 void outcome_settle_by(struct replica *r, const struct entry *e, const struct wire_message *m)
 {
-	uint64_t step = m->flags & WIRE_RMW ? 1 : 2;
+	uint64_t step = m->flags & WIRE_RMW ? STEP_RMW : STEP_BLIND;
 
-	if (!outcome_of(r, e))
-		return;
 	if (m->prior != 0)
-		outcome_settle(r, e, true, (struct op_ts) { m->ts.version - step, m->prior });
+		outcome_settle(r, e, true, entry_base_ts(m->flags, m->ts.version, m->prior));
 	else /* made from nothing, or by somebody who no longer knew */
 		outcome_settle(r, e, m->ts.version <= step, (struct op_ts) { 0, 0 });
+}
+
+inline void outcome_start(struct replica *r, struct op *op, struct op_ts ts)
+{
+	struct session_outcome *o = session_at(&r->sessions, op->link);
+
+	must(o && o->running && o->request == op->request);
+	o->ts = ts;
+	o->key = op->entry->hash;
+	o->fate = OUTCOME_SEEN;
+	o->noted = true;
+	o->has_number = op->counts;
+	o->number = op->result;
+	op->tried = ts;
+}
+
+bool outcome_is_anonymous(const struct replica *r, const struct wire_message *m)
+{
+	return m->request_id.client == 0 && !(m->flags & WIRE_EXPIRED) && !manifest_staged(r, m);
+}
+
+static APART uint32_t note_combined(struct replica *r, const struct wire_message *m, uint64_t key)
+{
+	const struct manifest *f = manifest_staged(r, m);
+
+	/*
+	 * A COPY has no manifest. If the donor fails before it has sent its sessions, the next
+	 * donor may never have seen an update that was still in flight.
+	 */
+	if (m->type == WIRE_COPY && (m->prior & BASE_COMBINED) && !(m->flags & WIRE_VALID))
+		session_stray(&r->sessions, key, r->now_ns);
+	if (!f)
+		return 0;
+	for (uint32_t i = 0; i < f->count; i++) {
+		struct op_ts ts = manifest_item_ts(f->ts, f->count, i);
+		struct session_outcome *o;
+
+		session_seen(&r->sessions, &f->item[i].request_id, key, ts, OUTCOME_SEEN, r->now_ns,
+			     &o);
+		if (!o || o->fate == OUTCOME_DONE || !op_ts_same(o->ts, ts))
+			continue;
+		o->noted = true;
+		if (m->flags & WIRE_RMW) {
+			o->has_number = true;
+			o->number = f->item[i].number;
+		}
+	}
+	return manifest_attach(r, f, key);
 }
 
 /* outcome_note: remembers whose update this is. Returns the link for entry->outcome. */
@@ -59,7 +134,7 @@ uint32_t outcome_note(struct replica *r, const struct wire_message *m, uint64_t 
 	uint32_t link;
 
 	if (m->request_id.client == 0)
-		return 0;
+		return note_combined(r, m, key);
 	link = session_seen(&r->sessions, &m->request_id, key, m->ts, fate, r->now_ns, &o);
 	if (o)
 		o->noted = true;
@@ -101,13 +176,13 @@ WITHIN uint32_t outcome_succeed(struct replica *r, const struct entry *e,
 }
 
 /*
- * outcome_note_stale: a blind write happens without ever being the key's newest here. Its client
+ * note_stale: a blind write happens without ever being the key's newest here. Its client
  * may ask again one day, even after a restart, and then this node must not do it anew: remember it,
  * in the log, too; also if the table has no place for it, or a start would not know that it has
  * forgotten something. Returns the sequence of that record, or 0.
  */
-uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uint64_t key,
-			    struct actions *a)
+static uint64_t note_stale(struct replica *r, const struct wire_message *m, uint64_t key,
+			   struct actions *a)
 {
 	struct session_outcome *o = NULL;
 	struct action *action;
@@ -129,6 +204,24 @@ uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uin
 		o->persist_seq = action->persist_seq;
 	}
 	return action->persist_seq;
+}
+
+uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uint64_t key,
+			    struct actions *a)
+{
+	const struct manifest *f = manifest_staged(r, m);
+	struct wire_message request = *m;
+	uint64_t seq = 0;
+
+	if (!f)
+		return note_stale(r, m, key, a);
+	request.key_bytes = 1; /* recovery ignores the key, so do not repeat it for each request */
+	for (uint32_t i = 0; i < f->count; i++) {
+		request.request_id = f->item[i].request_id;
+		request.ts = manifest_item_ts(f->ts, f->count, i);
+		seq = max_u64(seq, note_stale(r, &request, key, a));
+	}
+	return seq;
 }
 
 struct request_id hermes_shard_request_id(const struct replica *r, const struct entry *e)

@@ -6,7 +6,8 @@
 #define CHUNK_BUCKETS	(WIRE_DIGEST_BYTES / 8u)
 #define KEYS_PER_BUCKET 4u
 
-_Static_assert(RECONCILE_WINDOW + ACTIONS_PER_EVENT <= ACTIONS_MAX, "one step resends a window");
+_Static_assert(2 * RECONCILE_WINDOW + ACTIONS_PER_EVENT <= ACTIONS_MAX,
+	       "one step resends a window, including manifests");
 
 /* ---- digests --------------------------------------------------------------------------------- */
 
@@ -344,7 +345,7 @@ void reconcile_on_ack(struct replica *r, const struct event *ev)
 bool reconcile_reveals_gap(const struct replica *r, const struct event *ev)
 {
 	const struct wire_message *m = ev->message;
-	struct op_ts base = { m->ts.version - (m->flags & WIRE_RMW ? 1 : 2), m->prior };
+	struct op_ts base = entry_base_ts(m->flags, m->ts.version, m->prior);
 
 	return hermes_of(r)->reconcile.unverified && m->type == WIRE_INV && m->prior != 0 &&
 	       op_ts_compare(base, entry_ts(ev->entry)) > 0;

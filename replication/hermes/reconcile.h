@@ -23,7 +23,7 @@
 #include "replication/core/replica_common.h"
 
 #define RECONCILE_BUCKETS 4096u
-#define RECONCILE_WINDOW  32u /* keys in flight */
+#define RECONCILE_WINDOW  24u /* keys in flight */
 
 enum reconcile_phase {
 	RECONCILE_IDLE,

@@ -5,13 +5,15 @@
 static uint32_t recover_update(struct replica *r, const struct entry *e,
 			       const struct wire_message *m, uint64_t hash, bool moved)
 {
+	if (manifest_is_named(m))
+		manifest_recover_update(r, m);
 	if (e && op_ts_compare(m->ts, entry_ts(e)) > 0)
 		outcome_settle_by(r, e, m);
 	/*
 	 * Whose it is was not known then, and is not now: it may be anybody's. What was only
 	 * written again had been forgotten in order.
 	 */
-	if (m->request_id.client == 0 && !moved && !(m->flags & WIRE_EXPIRED)) {
+	if (!moved && outcome_is_anonymous(r, m)) {
 		r->sessions.complete = r->sessions.whole = false;
 		session_stray(&r->sessions, hash, 0);
 	}
@@ -95,6 +97,10 @@ struct recover_result hermes_shard_recover(struct replica *r, const struct recov
 	case RECOVER_NOTE:
 		if (m->request_id.client == 0) {
 			generation_unpack(r, m->request_id.request);
+			break;
+		}
+		if ((m->flags & NOTE_MANIFEST) && m->key_bytes == sizeof(int64_t)) {
+			manifest_recover_note(r, m);
 			break;
 		}
 		outcome_note(r,

@@ -3,7 +3,7 @@
  * Retransmits unacknowledged updates with exponential backoff. If an update is not validated in
  * time, a node that is waiting for it replays it.
  */
-#include "replication/hermes/hermes_priv.h"
+#include "replication/hermes/combine.h"
 
 static void arm_backoff(struct replica *r, struct op *op)
 {
@@ -18,19 +18,35 @@ static void arm_backoff(struct replica *r, struct op *op)
 static void send_own(struct replica *r, const struct op *op, uint8_t to, struct actions *a)
 {
 	const struct entry *e = op->entry;
+	const struct op *last = combine_last(r, op);
 	struct wire_message *m = replica_send(r, a, to, WIRE_INV);
 
-	m->flags = WIRE_OVERTAKEN | (op->type == WIRE_DEL ? WIRE_TOMBSTONE : 0) | op->meta;
+	m->flags = WIRE_OVERTAKEN | (op->type == WIRE_DEL ? WIRE_TOMBSTONE : 0) | last->meta;
 	m->key_bytes = e->key_bytes;
-	m->value_bytes = op->value_bytes;
+	m->value_bytes = last->value_bytes;
 	m->ts = op->ts;
 	m->prior = op->base;
 	m->id = op_id(op);
 	m->request_id = (struct request_id) { session_request_id(&r->sessions, op->link).client,
 					      op->request };
 	m->key = e->blob;
-	m->value = op_value(r, op);
+	m->value = op_value(r, last);
 	r->counters.inv_sent++;
+	if (op->combined != 0)
+		combine_send(r, e, a);
+}
+
+/*
+ * A downgraded node can neither record the requests of a superseded combined update, nor order a
+ * superseded write before an exclusive update.
+ */
+static bool cannot_commit(const struct replica *r, const struct op *op)
+{
+	const struct entry *e = op->entry;
+
+	return e->state == HERMES_TRANS &&
+	       (op->combined != 0 || entry_is_exclusive(e->flags, e->base)) &&
+	       (combine_legacy_peers(r) & ~op->acks) != 0;
 }
 
 void hermes_on_epoch(struct replica *r, struct op *op)
@@ -49,6 +65,11 @@ void hermes_on_timer(struct replica *r, struct op *op, struct actions *a)
 {
 	struct entry *e = op->entry;
 
+	if (cannot_commit(r, op)) {
+		hermes_move(e, HERMES_INVALID);
+		hermes_abandon(r, e, a);
+		return;
+	}
 	switch ((enum hermes_state)e->state) {
 	case HERMES_WRITE:
 	case HERMES_TRANS:

@@ -190,9 +190,15 @@ void view_dismiss(struct replica *r, struct actions *a)
 {
 	struct hermes_shard *h = hermes_of(r);
 
-	for (; view_dismissing(r) && actions_room(a); h->dismiss_next++)
-		if (h->ops[h->dismiss_next].seq != 0)
-			dismiss(r, &h->ops[h->dismiss_next], a);
+	for (; view_dismissing(r) && actions_room(a); h->dismiss_next++) {
+		struct op *op = &h->ops[h->dismiss_next];
+
+		/* A combined update cannot continue without the requests in its key's queue. */
+		if (op->seq != 0 && op->entry->op != OP_NONE && h->ops[op->entry->op].combined != 0)
+			dismiss(r, &h->ops[op->entry->op], a);
+		if (op->seq != 0)
+			dismiss(r, op, a);
+	}
 }
 
 /* ---- frames ---------------------------------------------------------------------------------- */
@@ -227,6 +233,7 @@ void view_send_hellos(struct replica *r, struct actions *a)
 	if (to == 0)
 		return;
 	store_u64(r->hello, r->config.fingerprint);
+	r->hello[WIRE_HELLO_KNOWS] |= WIRE_KNOWS_COMBINE;
 	reconcile_fill_hello(r);
 	tombstone_tell(r, a, first);
 	deadlines_tell(r, to, a);

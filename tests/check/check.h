@@ -116,7 +116,8 @@ int check_history(const struct check_op *ops, uint64_t count, struct check_resul
 
 /*
  * check_history_log: the same for the raft engine, whose versions are places in a log that all keys
- * of a shard share: where the rules say "a number one higher", any higher one will do.
+ * of a shard share: where the rules say "a number one higher", any higher one will do. Combined
+ * Hermes updates also skip versions.
  */
 int check_history_log(const struct check_op *ops, uint64_t count, struct check_result *ret_result);
 

@@ -19,10 +19,10 @@
 #define BENCH_CLIENTS	  256u
 
 static const char usage[] =
-	"cairn-check [--log] [--each] FILE...  is the history in these files linearizable?\n"
+	"cairn-check [--dense] [--each] FILE...  is the history in these files linearizable?\n"
 	"  Several files are parts of one history, their times from one clock; --each: every file\n"
-	"  is one of its own. '-' is the standard input. --log: of the raft engine, whose\n"
-	"  versions are places in a log.\n"
+	"  is one of its own. '-' is the standard input. --dense requires an RMW's version to be\n"
+	"  its base + 1, as in Hermes without write combining. --log (default) allows gaps.\n"
 	"  Exit status: 0 linearizable, 1 not (or undecided), 2 bad input.\n"
 	"cairn-check --bench [OPS]             time to judge OPS operations of 256 clients on one\n"
 	"                                      key (default 5000000)\n"
@@ -184,12 +184,13 @@ static bool parse_count(const char *text, uint64_t *ret_count)
 
 int main(int argc, char **argv)
 {
-	bool log = argc > 1 && strcmp(argv[1], "--log") == 0, each;
+	bool dense = argc > 1 && strcmp(argv[1], "--dense") == 0, each;
+	bool has_rule = dense || (argc > 1 && strcmp(argv[1], "--log") == 0);
 	uint64_t count = 5000000, from = 1;
 	const char *mode;
 
-	argv += log;
-	argc -= log;
+	argv += has_rule;
+	argc -= has_rule;
 	mode = argc > 1 ? argv[1] : "";
 	each = strcmp(mode, "--each") == 0;
 	if (argc > 1 && strcmp(mode, "--help") == 0) {
@@ -207,7 +208,7 @@ int main(int argc, char **argv)
 	if (strcmp(mode, "--compare") == 0 && argc > 2 && argc <= 4)
 		return compare(count, from);
 	if (argc > 1 + each && (each || mode[0] != '-' || mode[1] == 0))
-		return judge_files(argv + 1 + each, argc - 1 - each, each, log);
+		return judge_files(argv + 1 + each, argc - 1 - each, each, !dense);
 	fputs(usage, stderr);
 	return EXIT_BAD_INPUT;
 }

@@ -27,7 +27,8 @@ test('check_chains', cairn_check, args: ['--log', files('chains.txt')], suite: '
 test('check_places', cairn_check, args: ['--log', files('places.txt')], suite: 'unit')
 if not meson.is_cross_build()
   test('check_gives_up', bash, suite: 'unit', timeout: 300, depends: cairn_check,
-    args: ['-c', '"$0" "$1" | grep ": undecided: "', cairn_check.full_path(), files('gives_up.txt')])
+    args: ['-c', '"$0" --dense "$1" | grep ": undecided: "', cairn_check.full_path(),
+      files('gives_up.txt')])
 endif
 benchmark('check', cairn_check, args: '--bench', timeout: 300)
 test('histogram', executable('test_histogram',

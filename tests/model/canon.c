@@ -80,7 +80,8 @@ static void put_op(struct writer *out, struct raw *w, struct op *op)
 	put(out, op->acks);
 	put_ts(out, op->tried);
 	put(out, op->newer | op->retry << 1 | op->armed << 2 | op->ready << 3);
-	if (op_started(op) || op->type == WIRE_INCR)
+	put(out, op->combined | op->exclusive << 8 | op->losses << 9);
+	if ((op_started(op) && op->combined == 0) || op->type == WIRE_INCR)
 		put(out, op->value_bytes); /* its value is the key's, or was never kept */
 	else
 		put_bytes(out, op_value(r, op), op->value_bytes);
@@ -104,7 +105,9 @@ static void put_entry(struct writer *out, struct raw *w)
 	put_bytes(out, entry_value(e), e->value_bytes);
 	put_seq(out, r, e->persist_seq);
 	put(out, e->base);
-	if (e->outcome != 0)
+	if (e->base & BASE_COMBINED)
+		request_id.request = manifest_of(r, e) ? manifest_of(r, e)->tag : 0;
+	else if (e->outcome != 0)
 		request_id = session_request_id(&r->sessions, e->outcome);
 	put(out, request_id.client);
 	put(out, request_id.request);

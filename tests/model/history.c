@@ -16,6 +16,41 @@
  */
 #include "tests/model/model.h"
 
+int64_t model_delta(uint8_t op)
+{
+	int64_t delta = 1;
+
+	for (uint8_t i = 0; i < op; i++)
+		delta *= 10;
+	return delta;
+}
+
+int64_t model_put_value(uint8_t op)
+{
+	return (op + 1) * 10000000ll;
+}
+
+void model_split_combined(const struct model *m, const struct manifest *f, struct model_outcome *o)
+{
+	struct model_made whole = o->made[--o->mades];
+
+	must(o->mades + f->count <= ARRAY_LEN(o->made));
+	for (uint32_t i = 0; i < f->count; i++) {
+		struct model_made *made = &o->made[o->mades++];
+
+		*made = whole;
+		made->op = (uint8_t)(f->item[i].request_id.client - MODEL_CLIENT);
+		made->ts = manifest_item_ts(f->ts, f->count, i);
+		made->joined = i != 0;
+		if (made->joined)
+			made->base = made[-1].ts;
+		if (i + 1 < f->count)
+			made->value = m->config->op[made->op].type == WIRE_INCR
+					      ? f->item[i].number
+					      : model_put_value(made->op);
+	}
+}
+
 /* below: a is older than b. Writer 0: an absent key, newer than all up to that version. */
 static bool below(struct op_ts a, struct op_ts b)
 {
@@ -87,7 +122,7 @@ static const char *commit(struct history *h, struct history_update *u)
 	if (u->op != NOBODY && said_no(&h->request[u->op]))
 		return "H-ABORT: a request that was refused took effect";
 	wrong = check_exclusive(h, u);
-	if (!wrong && is_rmw(u) && u->base.writer != 0) {
+	if (!wrong && (is_rmw(u) || u->joined) && u->base.writer != 0) {
 		struct history_update *base = find(h, u->base);
 
 		wrong = base ? commit(h, base) : "an update was made from one that never was";
@@ -172,6 +207,7 @@ const char *history_made(struct history *h, const struct model_config *c,
 				       .base = made->base,
 				       .value = made->value,
 				       .op = made->op,
+				       .joined = made->joined,
 				       .flags = made->flags };
 	return NULL;
 }

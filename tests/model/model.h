@@ -20,6 +20,7 @@
 #ifndef CAIRN_TESTS_MODEL_MODEL_H
 #define CAIRN_TESTS_MODEL_MODEL_H
 
+#include "replication/hermes/manifest.h"
 #include "replication/replica.h"
 #include "tests/model/intern.h"
 
@@ -46,6 +47,7 @@ struct model_op {
 	bool again;	     /* its request may arrive once more at the same node */
 	uint8_t expect_node; /* CAS: writer of the version expected, first incarnation */
 	uint8_t expect;	     /* CAS: version, 0: no key; CASV: the value as a number */
+	bool queued;	     /* part of the start state; see model_config.combine */
 	bool keeps;	     /* EDIT: it takes the deadline away instead, and leaves the value */
 	bool late; /* when it arrives its node takes every deadline for passed; else none ever does
 		    */
@@ -64,9 +66,14 @@ struct model_config {
 	bool disk;	       /* records become durable in steps of their own */
 	bool collect;	       /* tombstones may be collected */
 	uint8_t questions;     /* of node a, in HELLOs, by which it may do so in the same view */
-	bool keep_old;	       /* frames of old epochs stay in the inboxes for ever */
-	bool ci;	       /* part of the CI run; else long */
-	uint64_t states_max;   /* of a bounded run; 0: must be complete */
+	/*
+	 * Nodes combine updates. To keep the search small, it starts when the `queued` ops have
+	 * been issued in order, and the first has committed and is Valid everywhere.
+	 */
+	bool combine;
+	bool keep_old;	     /* frames of old epochs stay in the inboxes for ever */
+	bool ci;	     /* part of the CI run; else long */
+	uint64_t states_max; /* of a bounded run; 0: must be complete */
 };
 
 /* model_configs: the table; *ret_count entries. */
@@ -115,6 +122,9 @@ struct model_message {
 	uint32_t epoch, from_incarnation, to_incarnation, prior;
 	uint16_t key_bytes, value_bytes;
 	uint8_t type, flags, from, to;
+	uint8_t attempt;	/* INV, ACK: op->losses, which changes together with the op's ID */
+	uint8_t manifest_bytes; /* INV: its MANIFEST, which the model delivers with it */
+	uint8_t manifest[MODEL_OPS * WIRE_MANIFEST_ITEM_BYTES];
 	uint8_t value[MODEL_PACK];
 };
 
@@ -126,7 +136,8 @@ struct model_made {
 	uint8_t op; /* NOBODY: no request */
 	uint8_t flags;
 	uint8_t node;
-	bool own; /* timestamp of this node in this incarnation */
+	bool joined; /* combined with the request that has the timestamp `base` */
+	bool own;    /* timestamp of this node in this incarnation */
 };
 
 struct model_reply {
@@ -142,8 +153,8 @@ struct model_outcome {
 	uint32_t fault;
 	uint16_t sends, replies, mades;
 	uint32_t send[MODEL_SENDS];
-	struct model_reply reply[4];
-	struct model_made made[4];
+	struct model_reply reply[MODEL_OPS];
+	struct model_made made[2 * MODEL_OPS];
 };
 
 /* What the search needs to know of a local without waking it. */
@@ -211,7 +222,7 @@ struct history_update {
 	int64_t value;
 	uint8_t op, flags;
 	bool committed; /* a client was told of it, or could have been */
-	uint8_t pad;
+	bool joined;
 };
 
 enum request_state { REQUEST_NOT_YET = 0, REQUEST_OPEN, REQUEST_DONE };
@@ -241,6 +252,9 @@ const char *history_readable(struct history *h, const struct local_facts *f);
 
 /* history_answered: every op has its answer. */
 bool history_answered(const struct history *h, const struct model_config *c);
+
+/* Replaces the outcome's last update, which is a combined one, with one update per request. */
+void model_split_combined(const struct model *m, const struct manifest *f, struct model_outcome *o);
 
 /* model_delta, model_put_value: what op i adds (INCR) or writes. */
 int64_t model_delta(uint8_t op);

@@ -52,20 +52,6 @@ static _Noreturn void fault(const char *text)
 	longjmp(on_fault, 1);
 }
 
-int64_t model_delta(uint8_t op)
-{
-	int64_t delta = 1;
-
-	for (uint8_t i = 0; i < op; i++)
-		delta *= 10;
-	return delta;
-}
-
-int64_t model_put_value(uint8_t op)
-{
-	return (op + 1) * 10000000ll;
-}
-
 /* ---- memory ---------------------------------------------------------------------------------- */
 
 static struct replica_config node_config(const struct model *m, uint8_t node, uint32_t incarnation)
@@ -165,6 +151,8 @@ static void do_send(struct model *m, struct raw *w, const struct action *a, stru
 		.from = w->node,
 	};
 
+	if (wm->type == WIRE_MANIFEST)
+		return;
 	if (wm->type == WIRE_HELLO) {
 		if (m->config->questions == 0)
 			return;
@@ -179,9 +167,16 @@ static void do_send(struct model *m, struct raw *w, const struct action *a, stru
 	if (wm->type == WIRE_INV) {
 		mm.id = raw_op_name(w, wm->id);
 		mm.number = raw_number(w, wm->id >> WIRE_OP_BITS);
+		mm.attempt = mm.id != 0 ? hermes_of(r)->ops[wm->id & WIRE_OP_NONE].losses : 0;
 	}
-	if (wm->type == WIRE_ACK)
-		mm.id = wm->id & WIRE_OP_NONE;
+	if (manifest_is_named(wm) && a[-1].message.type == WIRE_MANIFEST) {
+		mm.manifest_bytes = (uint8_t)a[-1].message.value_bytes;
+		memcpy(mm.manifest, a[-1].message.value, mm.manifest_bytes);
+	}
+	if (wm->type == WIRE_ACK) {
+		mm.id = (uint8_t)wm->id;
+		mm.attempt = (uint8_t)(wm->id >> 8);
+	}
 	for (uint8_t to = 0; to < m->nodes; to++) {
 		bool new;
 
@@ -267,6 +262,8 @@ static void do_action(struct model *m, struct raw *w, const struct action *a, st
 		return;
 	case ACTION_PERSIST:
 		do_persist(w, a, before, o);
+		if ((a->entry->base & BASE_COMBINED) && manifest_of(raw_replica(w), a->entry))
+			model_split_combined(m, manifest_of(raw_replica(w), a->entry), o);
 		return;
 	case ACTION_REPLY:
 		do_reply(m, a, o);
@@ -279,6 +276,9 @@ static void do_action(struct model *m, struct raw *w, const struct action *a, st
 		d = log_record(w, a, RECORD_NOTE);
 		d->ts = a->message.ts;
 		d->flags = a->message.flags;
+		d->value_bytes = (uint8_t)a->message.key_bytes;
+		if (d->value_bytes != 0)
+			memcpy(d->value, a->message.key, d->value_bytes);
 		return;
 	case ACTION_REJOIN:
 	case ACTION_VOID:
@@ -405,10 +405,12 @@ static void deliver(struct model *m, struct raw *w, uint32_t id, struct model_ou
 
 	if (mm.type == WIRE_INV && !replica_can_hold(r))
 		return;
+	if (mm.manifest_bytes != 0)
+		manifest_stage(r, mm.ts, mm.manifest, mm.manifest_bytes / WIRE_MANIFEST_ITEM_BYTES);
 	if (mm.type == WIRE_INV || mm.type == WIRE_COPY)
 		make_entry(w);
 	if (mm.type == WIRE_INV)
-		wm.id |= mm.number << WIRE_OP_BITS;
+		wm.id |= mm.number << WIRE_OP_BITS | (uint64_t)mm.attempt << 8;
 	if (mm.type == WIRE_HELLO)
 		wm.ts.version = mm.number;
 	ev.entry = w->has_entry && mm.key_bytes != 0 ? &w->entry : NULL;
@@ -416,7 +418,9 @@ static void deliver(struct model *m, struct raw *w, uint32_t id, struct model_ou
 		/* Back to what the coordinator calls it; for an op that is gone, its place. */
 		wm.id = w->has_entry && w->entry.op != OP_NONE ? w->entry.op : 0;
 		for (uint32_t i = 0; i < r->config.ops_max; i++)
-			if (h->ops[i].seq != 0 && raw_op_name(w, h->ops[i].seq << 16 | i) == mm.id)
+			if (h->ops[i].seq != 0 &&
+			    raw_op_name(w, h->ops[i].seq << 16 | i) == mm.id &&
+			    h->ops[i].losses == mm.attempt)
 				wm.id = h->ops[i].seq << 16 | i;
 	}
 	if (mm.type == WIRE_FETCH) {
@@ -485,7 +489,7 @@ static void tell_time(struct replica *r, bool late)
 	r->clocks.told = late ? UINT8_MAX : 0;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		r->peers[n].told = r->peers[n].incarnation;
-		r->peers[n].knows = WIRE_KNOWS_EDIT;
+		r->peers[n].knows |= WIRE_KNOWS_EDIT;
 		r->clocks.told_ns[n] = late ? r->now_ns : 0;
 		r->clocks.wall_offset_ms[n] = r->limits.wall_offset_ms;
 	}
@@ -517,6 +521,9 @@ static void request(struct model *m, struct raw *w, uint8_t op, uint32_t prior,
 	}
 	if (mo->type == WIRE_CAS && mo->expect != 0)
 		wm.ts = (struct op_ts) { mo->expect, writer_make(mo->expect_node, 1) };
+	if (prior != 0 &&
+	    m->config->combine) /* it predates the session, as may anonymous updates */
+		wm.flags = WIRE_OLD;
 	tell_time(raw_replica(w), mo->late);
 	client_sends(m, w, MODEL_CLIENT + op, &wm, o);
 	tell_time(raw_replica(w), false);
@@ -572,6 +579,12 @@ static void install_view(struct model *m, struct raw *w, uint32_t arg, struct mo
 			       .lease_end_ns = LEASE_NS };
 
 	run(m, w, &view, o);
+	for (uint8_t n = 0; n < m->nodes && m->config->combine; n++) {
+		struct peer *p = &raw_replica(w)->peers[n];
+
+		p->told = p->incarnation;
+		p->knows |= WIRE_KNOWS_COMBINE;
+	}
 	if (arg & 1)
 		run(m, w, &lease, o);
 }
@@ -646,11 +659,14 @@ static void restart(struct model *m, struct raw *w)
 		if (d->kind == RECORD_UPDATE) {
 			merge(w, d);
 		} else if (d->kind == RECORD_NOTE) {
+			struct wire_message note = { .request_id = d->request_id,
+						     .ts = d->ts,
+						     .flags = d->flags,
+						     .key = d->value,
+						     .key_bytes = d->value_bytes };
+
 			replica_recover(raw_replica(w),
-					&(struct recovered) { .kind = RECOVER_NOTE,
-							      .message = &(struct wire_message) {
-								      .request_id = d->request_id,
-								      .ts = d->ts } });
+					&(struct recovered) { RECOVER_NOTE, .message = &note });
 		} else {
 			replica_recover(raw_replica(w),
 					&(struct recovered) { .kind = RECOVER_RESET });
@@ -807,7 +823,7 @@ static void look(struct model *m, struct raw *w, struct local_facts *f)
 			continue;
 		if (d->kind == RECORD_RESET)
 			f->durable = (struct op_ts) { 0, 0 };
-		else if (d->ts.writer != 0 && op_ts_compare(d->ts, f->durable) > 0)
+		else if (d->kind == RECORD_UPDATE && op_ts_compare(d->ts, f->durable) > 0)
 			f->durable = d->ts;
 	}
 	listen(m, w, f);

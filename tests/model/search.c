@@ -756,6 +756,47 @@ static void expand(struct search *s, uint32_t id)
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
+static void force(struct search *s, uint8_t node, uint32_t event)
+{
+	const struct model_outcome *o = node_outcome(&s->m, s->now.local[node], event);
+	struct state next = s->now;
+
+	s->history = *(const struct history *)intern_get(&s->m.histories, next.history);
+	if (o && !s->violation && apply(s, &next, node, event, o))
+		s->now = next;
+}
+
+/* Delivers the messages of the key's first update to a node, and flushes its record. */
+static void force_first_update(struct search *s, uint8_t node)
+{
+	uint32_t list[INBOX_MAX];
+	uint32_t count = set_read(s, s->now.inbox[node], list);
+
+	for (uint32_t i = 0; i < count; i++) {
+		const struct model_message *mm = intern_get(&s->m.messages, list[i]);
+
+		if (mm->ts.version <= STEP_BLIND)
+			force(s, node, model_event(MODEL_DELIVER, list[i]));
+	}
+	if (fact(s, node)->undurable && fact(s, node)->ts.version <= STEP_BLIND)
+		force(s, node, model_event(MODEL_DURABLE, 0));
+}
+
+/* See model_config.combine. The first op runs on node 0. */
+static void start_with_queues(struct search *s)
+{
+	const struct model_config *c = s->m.config;
+
+	force(s, 0, model_event(MODEL_ISSUE, 0));
+	for (uint8_t n = 0; n < MODEL_NODES; n++)
+		force_first_update(s, n);
+	for (uint8_t i = 1; i < c->op_count; i++)
+		if (c->op[i].queued)
+			force(s, c->op[i].node, model_event(MODEL_ISSUE, i));
+	for (uint8_t n = 0; n < MODEL_NODES; n++)
+		force_first_update(s, n);
+}
+
 static void start(struct search *s, const struct model_config *config)
 {
 	const struct model_config *c = config;
@@ -804,6 +845,9 @@ static void start(struct search *s, const struct model_config *config)
 		else
 			s->now.local[n] = o->local;
 	}
+	s->authority = a;
+	if (c->combine)
+		start_with_queues(s);
 	reach(s, &s->now, 0, 0);
 }
 

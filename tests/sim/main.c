@@ -22,7 +22,7 @@ int mutant_active;
 #endif
 
 struct options {
-	uint64_t from, count, ops_min, views_min, cuts_min, shrink_events;
+	uint64_t from, count, ops_min, views_min, cuts_min, combined_min, shrink_events;
 	uint32_t nodes, jobs;
 	enum plan_profile profile;
 	int engine; /* enum membership_engine; -1: chosen by the seed */
@@ -83,6 +83,7 @@ static void usage(FILE *out)
 	      "  --ops-min N         fail if fewer than N operations were checked\n"
 	      "  --views-min N       fail if fewer than N views were agreed on\n"
 	      "  --partitions-min N  fail if fewer than N partitions were injected\n"
+	      "  --combined-min N    fail if fewer than N writes were combined with another\n"
 	      "\n"
 	      "Exit status: 0 success, 1 violation or too little coverage, 2 usage error.\n"
 	      "\n"
@@ -145,6 +146,8 @@ static void parse_one(struct options *o, int code, const char *name)
 		o->views_min = number(name, optarg, 0, UINT64_MAX);
 	} else if (code == 'P') {
 		o->cuts_min = number(name, optarg, 0, UINT64_MAX);
+	} else if (code == 'C') {
+		o->combined_min = number(name, optarg, 0, UINT64_MAX);
 	} else if (code == 'n') {
 		o->nodes = (uint32_t)number(name, optarg, 1, NODES_MAX);
 	} else if (code == 'j') {
@@ -199,6 +202,7 @@ static void parse(int argc, char **argv, struct options *o)
 		{ "ops-min", required_argument, NULL, 'o' },
 		{ "views-min", required_argument, NULL, 'v' },
 		{ "partitions-min", required_argument, NULL, 'P' },
+		{ "combined-min", required_argument, NULL, 'C' },
 		{ "jobs", required_argument, NULL, 'j' },
 		{ "trace", no_argument, NULL, 't' },
 		{ "events", no_argument, NULL, 'e' },
@@ -406,6 +410,7 @@ static struct sim_totals sum(const struct options *o, const struct job *jobs)
 		t.unknown += j->unknown;
 		t.large += j->large;
 		t.full += j->full;
+		t.combined += j->combined;
 		t.undecided += j->undecided;
 		t.violations += j->violations;
 		t.digest += j->digest;
@@ -467,6 +472,7 @@ static void report(const struct options *o, const struct sim_totals *t, uint64_t
 	       (unsigned long long)t->full);
 	if (t->edits != 0)
 		printf(", on keys with a TTL %llu", (unsigned long long)t->edits);
+	printf(", combined %llu", (unsigned long long)t->combined);
 	printf(", undecided %llu", (unsigned long long)t->undecided);
 	printf(", violations %llu, %llu events/s, digest %016llx\n",
 	       (unsigned long long)t->violations,
@@ -522,15 +528,16 @@ static bool all_drawn(const struct options *o, const struct sim_totals *t)
 static bool enough(const struct options *o, const struct sim_totals *t)
 {
 	if (t->seeds >= o->count && t->ops >= o->ops_min && t->agreed >= o->views_min &&
-	    t->partitions >= o->cuts_min)
+	    t->partitions >= o->cuts_min && t->combined >= o->combined_min)
 		return true;
 	fprintf(stderr,
 		"cairn-sim: %llu of %llu seeds, %llu of at least %llu operations checked, "
-		"%llu of %llu views agreed on, %llu of %llu partitions\n",
+		"%llu of %llu views agreed on, %llu of %llu partitions, %llu of %llu combined\n",
 		(unsigned long long)t->seeds, (unsigned long long)o->count,
 		(unsigned long long)t->ops, (unsigned long long)o->ops_min,
 		(unsigned long long)t->agreed, (unsigned long long)o->views_min,
-		(unsigned long long)t->partitions, (unsigned long long)o->cuts_min);
+		(unsigned long long)t->partitions, (unsigned long long)o->cuts_min,
+		(unsigned long long)t->combined, (unsigned long long)o->combined_min);
 	return false;
 }
 

@@ -21,6 +21,12 @@ if not meson.is_cross_build()
     args: ['--disaster', '--seeds', sim_long ? '80' : '40'])
 endif
 
+# Write combining on a single key.
+if not meson.is_cross_build()
+  test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--profile', 'hot', '--seeds', '4', '--combined-min', '1000'])
+endif
+
 # EDITs and deadlines, with wall clocks that are wrong.
 if not meson.is_cross_build()
   test('sim_edits', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
@@ -36,6 +42,7 @@ if sim_long
       '50000'], 2700],
     'full': [['--profile', 'full', '--seeds', '60'], 600],
     'edits_all': [['--profile', 'edits', '--seeds', '400', '--from', '1001'], 900],
+    'hot_all': [['--profile', 'hot', '--seeds', '500', '--combined-min', '200000'], 900],
     'push': [['--profile', 'push', '--seeds', '150'], 900],
     'busy': [['--profile', 'busy', '--seeds', '200'], 600],
     'disasters': [['--disaster', '--seeds', '1000', '--from', '1001'], 900],

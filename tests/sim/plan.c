@@ -243,7 +243,7 @@ const char *const plan_profiles[PROFILE_COUNT][2] = {
 	[PROFILE_NET] = { "net", "frame and link faults only" },
 	[PROFILE_DISK] = { "disk", "crashes and disk faults only" },
 	[PROFILE_CLOCK] = { "clock", "pauses, clock drift, frozen clocks and exclusions" },
-	[PROFILE_HOT] = { "hot", "all faults, with a single key" },
+	[PROFILE_HOT] = { "hot", "all faults, with bursts of requests on a single key" },
 	[PROFILE_CALM] = { "calm", "no faults" },
 	[PROFILE_SERVICE] = { "service", "all faults, with the view service and Hermes" },
 	[PROFILE_RAFT] = { "raft", "all faults, with the view service and Raft" },
@@ -548,6 +548,26 @@ static void draw(struct plan *p, uint64_t seed, uint32_t nodes, enum plan_profil
 		p->scan_ns = PICK(&scan_rng, 50 * US, 500 * US, 2 * MS);
 }
 
+/*
+ * Makes requests queue on their keys. Clients retry patiently, because the load stops updating a
+ * key that has many updates of unknown outcome.
+ */
+static void draw_volleys(struct plan *p, struct rng *r)
+{
+	uint32_t puts = (uint32_t)PICK(r, 0, 300), incrs = (uint32_t)PICK(r, 0, 20, 300);
+
+	p->volley_ns = p->think_ns * PICK(r, 1, 2);
+	p->weight[1] += puts;
+	p->weight[4] += incrs;
+	p->weight_sum += puts + incrs;
+	if (incrs > puts)
+		p->counters = p->keys;
+	p->timeout_ns *= 5;
+	p->failover_ns = PICK(r, 500 * US, 1 * MS);
+	p->any_ppm = 1000000;
+	p->hasty_ppm /= 10;
+}
+
 void plan_draw(struct plan *p, uint64_t seed, uint32_t nodes, enum plan_profile profile)
 {
 	struct rng rng = rng_make(seed, 14); /* leaves the other seeds as they were */
@@ -574,6 +594,8 @@ void plan_draw(struct plan *p, uint64_t seed, uint32_t nodes, enum plan_profile 
 		plan_fill(p, seed);
 	if (profile == PROFILE_EDITS)
 		sim_edits_plan(p, seed);
+	if (profile == PROFILE_HOT || (all && !full && rng_chance(&rng, 125000)))
+		draw_volleys(p, &rng);
 }
 
 /* The fields of a plan, by name, as traces carry them. */
@@ -732,6 +754,7 @@ static const struct field fields[] = {
 	FIELD(ballast_every_ns),
 	FIELD(ballast_turns),
 	FIELD(think_ns),
+	FIELD(volley_ns),
 	FIELD(timeout_ns),
 	FIELD(retransmit_ns),
 	FIELD(safety_ns),

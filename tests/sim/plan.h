@@ -115,6 +115,8 @@ struct plan {
 	bool ballast_turns;	   /* half of them make way for the other half, again and again */
 	uint64_t ballast_every_ns; /* from one burst to the next, when all have been written */
 	uint64_t think_ns, timeout_ns, retransmit_ns;
+	uint64_t volley_ns; /* clients start operations only at multiples of this time; 0: any time
+			     */
 	uint64_t failover_ns; /* a silent server is left after this; 0: never */
 	uint32_t any_ppm;     /* operations that another server may do */
 	uint32_t renew_ppm;   /* completions after which an idle client gives way to a new one */

@@ -160,6 +160,7 @@ static void reset(struct sim *s, uint64_t seed, uint32_t nodes)
 	s->op_count = s->ops_open = s->ops_unknown = s->ops_large = s->shown_count = 0;
 	memset(s->renewed_ns, 0, sizeof(s->renewed_ns));
 	s->renewals = 0;
+	s->combined = 0;
 	s->ballast_ops = s->ballast_refused = s->edits_ops = 0;
 	s->violated = s->returned = s->abandoned = s->is_disaster = false;
 	s->disasters = (struct sim_disasters) { 0 };
@@ -466,6 +467,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->unknown += s->ops_unknown;
 	t->large += s->ops_large;
 	t->full += s->ballast_refused;
+	t->combined += s->combined;
 	t->undecided += s->undecided;
 	t->violations += s->violated;
 	/* A sum of mixed values: the same however the seeds were dealt out to processes. */

@@ -59,6 +59,7 @@ struct sim_totals {
 	uint64_t large;		 /* large values written and read */
 	uint64_t full;		 /* updates refused for want of room, in seeds with ballast */
 	uint64_t undecided;	 /* keys with too many updates of unknown outcome to be judged */
+	uint64_t combined;	 /* requests that committed as part of another request's update */
 	uint64_t unchanged;	 /* seeds in which nobody came or went, and nobody asked for it */
 	uint64_t virtual_ns;
 #define SIM_FAULT(name) uint64_t name;
@@ -317,7 +318,7 @@ struct sim {
 	uint32_t edits_ops;
 	struct sim_ballast *ballast;
 	uint32_t ballast_ops, ballast_refused; /* for want of room */
-	uint64_t undecided;		       /* as in sim_totals */
+	uint64_t undecided, combined;	       /* as in sim_totals */
 	struct check_op op[SIM_OPS_MAX];
 	/* Engine raft: every version that a store showed, as a read of it that ended then. */
 	uint32_t shown_count;

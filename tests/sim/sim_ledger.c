@@ -102,8 +102,9 @@ static void settle_request(struct sim *s, const struct sim_update *u)
 
 static struct op_ts base_of(const struct sim_update *u)
 {
-	return u->flags & ENTRY_RMW && u->base != 0 ? (struct op_ts) { u->ts.version - 1, u->base }
-						    : (struct op_ts) { 0, 0 };
+	return u->flags & ENTRY_RMW && u->base != 0
+		       ? entry_base_ts(u->flags, u->ts.version, u->base)
+		       : (struct op_ts) { 0, 0 };
 }
 
 /*
@@ -198,6 +199,10 @@ void sim_ledger_commit(struct sim *s, uint32_t key, struct op_ts ts)
 	if (u->seen)
 		check_neighbours(s, u);
 	settle_request(s, u);
+	if (u->joined) {
+		s->combined++;
+		sim_ledger_commit(s, key, (struct op_ts) { ts.version - 1, ts.writer });
+	}
 }
 
 /* ---- seeing updates -------------------------------------------------------------------------- */
@@ -231,6 +236,7 @@ static bool differs(const struct sim_update *was, const struct sim_update *u)
 
 static void learn(struct sim *s, struct sim_update *was, const struct sim_update *u)
 {
+	was->joined |= u->joined;
 	if (was->base == 0)
 		was->base = u->base;
 	if (was->request_id.client == 0 && u->request_id.client != 0) {

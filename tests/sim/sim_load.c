@@ -493,6 +493,8 @@ static void on_completion(struct sim *s, const struct client_completion *done)
 	c->slot_ns[more->slot] =
 		s->follow ? scripted_ns(s, more->client, more->slot)
 			  : s->now_ns + rng_exponential(&s->load_rng, s->plan.think_ns);
+	if (!s->follow && s->plan.volley_ns != 0)
+		c->slot_ns[more->slot] = (s->now_ns / s->plan.volley_ns + 1) * s->plan.volley_ns;
 	if (s->phase == PHASE_FAULTS)
 		return;
 	c->slot_ns[more->slot] = s->now_ns + (repeat ? FINAL_RETRY_NS : 0);

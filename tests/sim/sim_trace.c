@@ -62,6 +62,8 @@ static const char *type_name(enum wire_type type)
 		return "INCR";
 	case WIRE_SCAN:
 		return "SCAN";
+	case WIRE_MANIFEST:
+		return "MANIFEST";
 	case WIRE_COMPARE:
 		return "COMPARE";
 	case WIRE_DIGEST:

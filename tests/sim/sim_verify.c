@@ -537,7 +537,7 @@ void sim_verify_history(struct sim *s)
 	must(all != NULL);
 	memcpy(all, s->op, s->op_count * sizeof(*all));
 	memcpy(all + s->op_count, s->shown, s->shown_count * sizeof(*all));
-	must((sim_is_raft(s) ? check_history_log : check_history)(all, count, &result) == 0);
+	must(check_history_log(all, count, &result) == 0);
 	free(all);
 	/* Then nothing is known of that key, and all others are well. */
 	s->undecided = strstr(result.text, ": undecided: ") ? result.undecided : 0;

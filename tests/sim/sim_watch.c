@@ -8,6 +8,7 @@
 
 #include "replication/core/crc.h"
 #include "replication/core/squeeze.h"
+#include "replication/hermes/manifest.h"
 #include "tests/sim/sim.h"
 
 #define REQUEST_SLOTS (16 * SIM_OPS_MAX) /* what was refused is asked again under a new id */
@@ -56,6 +57,7 @@ struct sim_watch {
 	struct op_id op_id[NODES_MAX][SHARDS][OPS];
 	uint64_t client_number[SIM_CLIENTS_MAX][SHARDS];
 	struct session_owner owner[NODES_MAX][SHARDS][SESSIONS];
+	struct manifest manifest[NODES_MAX][NODES_MAX][SHARDS]; /* the latest on each link */
 	uint32_t requests;
 	struct request *used[REQUEST_SLOTS]; /* a reset clears only these, not the whole table */
 	struct request request[REQUEST_SLOTS];
@@ -203,6 +205,40 @@ static uint32_t key_acked(struct sim *s, const struct wire_header *h, const stru
 	return m->id != 0 && id->id == m->id ? id->key : SIM_NONE;
 }
 
+static struct manifest *manifest_on_link(struct sim *s, const struct wire_header *h)
+{
+	return &s->watch->manifest[h->from][h->to][h->shard % SHARDS];
+}
+
+static void on_manifest(struct sim *s, const struct wire_header *h, const struct wire_message *m)
+{
+	struct manifest *f = manifest_on_link(s, h);
+
+	f->ts = m->ts;
+	f->count = m->value_bytes / WIRE_MANIFEST_ITEM_BYTES;
+	memcpy(f->item, m->value, m->value_bytes);
+}
+
+/* Enters the earlier requests of a combined update in the ledger, and completes the last one. */
+static void see_combined(struct sim *s, const struct wire_header *h, struct sim_update *last)
+{
+	struct manifest *f = manifest_on_link(s, h);
+
+	if (!op_ts_same(f->ts, last->ts))
+		return; /* the node could not send the manifest */
+	for (uint32_t i = 0; i + 1 < f->count; i++) {
+		struct sim_update u = { .ts = manifest_item_ts(f->ts, f->count, i),
+					.request_id = f->item[i].request_id,
+					.key = last->key,
+					.joined = i != 0 };
+
+		sim_ledger_see(s, h->from, &u);
+	}
+	last->request_id = f->item[f->count - 1].request_id;
+	last->joined = f->count > 1;
+	f->ts.version = 0;
+}
+
 /* on_update: INV, COPY. */
 static void on_update(struct sim *s, uint8_t node, const struct wire_header *h,
 		      const struct wire_message *m)
@@ -215,7 +251,7 @@ static void on_update(struct sim *s, uint8_t node, const struct wire_header *h,
 		.base = m->prior,
 		.flags = m->flags & (WIRE_RMW | WIRE_TOMBSTONE),
 	};
-	uint64_t step = m->flags & WIRE_RMW ? 1 : 2;
+	struct op_ts base = entry_base_ts(m->flags, m->ts.version, m->prior);
 
 	if (key == SIM_NONE) {
 		sim_violation(s, "node %u sends an update of a key nobody ever used", node);
@@ -226,12 +262,13 @@ static void on_update(struct sim *s, uint8_t node, const struct wire_header *h,
 	u.key = (uint8_t)key;
 	if (m->ts.version == 0)
 		return;
+	if (manifest_is_named(m))
+		see_combined(s, h, &u);
 	sim_ledger_see(s, node, &u);
 	if (m->type != WIRE_INV)
 		return;
-	if (m->prior != 0 && m->ts.version > step)
-		commit(s, node, key, (struct op_ts) { m->ts.version - step, m->prior },
-		       "builds on the update");
+	if (m->prior != 0 && base.version != 0)
+		commit(s, node, key, base, "builds on the update");
 	if ((m->id & WIRE_OP_NONE) != WIRE_OP_NONE)
 		*op_id_at(s, node, h->shard, m->id) = (struct op_id) { m->id, key };
 }
@@ -326,6 +363,8 @@ static void peer_frame(struct sim *s, uint8_t node, const struct wire_header *h,
 		return;
 	if (m->type == WIRE_INV || m->type == WIRE_COPY)
 		on_update(s, node, h, m);
+	else if (m->type == WIRE_MANIFEST)
+		on_manifest(s, h, m);
 	else if (m->type == WIRE_ACK)
 		on_ack(s, node, h, m);
 	else if (m->type == WIRE_VAL)

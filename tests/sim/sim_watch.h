@@ -22,6 +22,7 @@ struct sim_update {
 	uint8_t key;
 	uint8_t flags; /* ENTRY_RMW, ENTRY_TOMBSTONE */
 	bool seen;     /* hash and flags are known */
+	bool joined;   /* combined with the update of the previous version number */
 	bool committed;
 };
 

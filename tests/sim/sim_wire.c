@@ -24,10 +24,9 @@ static bool is_path(const uint8_t *data, uint32_t bytes)
 uint32_t sim_wire_class(const uint8_t *data, uint32_t bytes)
 {
 	static const uint8_t classes[] = {
-		[WIRE_INV] = SIM_CLASS_INV,
-		[WIRE_ACK] = SIM_CLASS_ACK,
-		[WIRE_VAL] = SIM_CLASS_VAL,
-		[WIRE_HELLO] = SIM_CLASS_HELLO,
+		[WIRE_INV] = SIM_CLASS_INV,	 [WIRE_ACK] = SIM_CLASS_ACK,
+		[WIRE_VAL] = SIM_CLASS_VAL,	 [WIRE_HELLO] = SIM_CLASS_HELLO,
+		[WIRE_MANIFEST] = SIM_CLASS_INV,
 	};
 	uint8_t type;
 

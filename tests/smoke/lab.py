@@ -142,9 +142,7 @@ class Lab:
         """Everything clients saw of this lab, from its start to now, must be linearizable."""
         path = self.histories.pop(where, None)
         if path and os.path.exists(path):
-            # Versions of the raft engine are log indices: unique, growing, not dense.
-            rule = ("--log",) if ENGINE == "raft" else ()
-            done = subprocess.run([self.check_path, *rule, path], capture_output=True, text=True,
+            done = subprocess.run([self.check_path, path], capture_output=True, text=True,
                                   timeout=300, check=False)
             expect(done.returncode == 0 and "linearizable" in done.stdout,
                    f"the history: {done.stdout[:2000]} {done.stderr[:2000]}")

@@ -83,6 +83,11 @@ static void log_record(struct rig_node *node, const struct action *x)
 		r->ts = entry_ts(e);
 		r->value_bytes = e->value_bytes;
 		memcpy(r->value, entry_value(e), e->value_bytes);
+	} else if (x->kind == ACTION_NOTE && (x->message.flags & NOTE_MANIFEST)) {
+		r->ts = x->message.ts;
+		r->flags = x->message.flags;
+		r->value_bytes = x->message.key_bytes;
+		memcpy(r->value, x->message.key, r->value_bytes);
 	} else if (x->kind == ACTION_NOTE || x->kind == ACTION_VOID) {
 		r->ts = x->message.ts;
 		if (x->message.key_bytes)
@@ -468,10 +473,9 @@ static void recover_one(struct rig_node *node, uint8_t n, const struct rig_recor
 		return;
 	}
 	if (r->kind == ACTION_NOTE) {
-		replica_recover(node->r, &(struct recovered) { .kind = RECOVER_NOTE,
-							       .message = &(struct wire_message) {
-								       .request_id = r->request_id,
-								       .ts = r->ts } });
+		m.key = r->value;
+		m.key_bytes = r->value_bytes;
+		replica_recover(node->r, &(struct recovered) { RECOVER_NOTE, .message = &m });
 		return;
 	}
 	link = replica_recover(node->r, &(struct recovered) { .kind = RECOVER_UPDATE,
