@@ -12,8 +12,8 @@
 #define INLINE_BYTES (UPDATE_BYTES_MAX - (uint32_t)sizeof(struct body))
 #define DIRECT_MAX   (INLINE_BYTES / (uint32_t)sizeof(uint32_t))
 #define LIST_MAX     (PIECE_BYTES / (uint32_t)sizeof(uint32_t))
-#define SLOT_BYTES   480u /* minimum memory per slot, reached with a 1-byte last fragment */
-#define HEAD_BYTES   4096u
+#define SLOT_BYTES   480u	 /* minimum memory per slot, reached with a 1-byte last fragment */
+#define HEAD_BYTES   2048u	 /* maximum memory per hash chain */
 #define PRESENT	     0x80000000u /* flag in a fragment's slot number */
 
 _Static_assert(PIECE_BYTES == UPDATE_BYTES_MAX, "a piece has the largest place");
@@ -92,16 +92,21 @@ static void recount(struct bodies *b, const struct body *at, uint64_t before)
 
 /* ---- chains ---------------------------------------------------------------------------------- */
 
+/*
+ * A worker numbers its bodies in steps of WORKERS_MAX. Its consecutive bodies get adjacent chains,
+ * which avoids both collisions and cache misses.
+ */
 static uint32_t *chain_of_name(const struct bodies *b, struct op_ts name)
 {
-	uint64_t z = (name.version ^ (uint64_t)name.writer << 32) * 0x9e3779b97f4a7c15ull;
+	uint64_t z = ((uint64_t)name.writer * WORKERS_MAX + name.version % WORKERS_MAX) *
+		     0x9e3779b97f4a7c15ull;
 
-	return &b->by_name[z >> 32 & b->chain_mask];
+	return &b->by_name[((z >> 40) + name.version / WORKERS_MAX) & b->chain_mask];
 }
 
 static uint32_t *chain_of_owner(const struct bodies *b, uint32_t entry)
 {
-	return &b->by_owner[entry * 0x9e3779b1u >> 4 & b->chain_mask];
+	return &b->by_owner[entry & b->chain_mask]; /* entry numbers are dense */
 }
 
 uint32_t body_find(const struct bodies *b, struct op_ts name)
