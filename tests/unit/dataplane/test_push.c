@@ -316,17 +316,24 @@ static void timeout_between_datagrams(void **state)
 	assert_int_equal(client_core_output(core, payload, &server, &shard, rig.now_ns), 0);
 }
 
+static uint64_t last_entry(uint8_t node)
+{
+	return raft_last(replica_raft(replica_of(node)));
+}
+
 /* A follower evicts the value of an entry that waits behind a gap in its log. */
 static void reordered_entry_loses_its_body(void **state)
 {
 	uint8_t leader = 0;
+	struct op_ts name;
 	struct log *log;
+	uint32_t body;
 
 	begin(state);
 	while (raft_role(replica_raft(replica_of(leader))) != RAFT_LEADER)
 		leader++;
 	net.lose_to = (uint8_t)((leader + 1) % 3);
-	net.lose_entry = raft_last(replica_raft(replica_of(leader))) + 1;
+	net.lose_entry = last_entry(leader) + 1;
 	for (uint32_t key = 0; key < 2; key++) {
 		submit(WIRE_PUT, leader, key, 1024);
 		finish();
@@ -334,9 +341,16 @@ static void reordered_entry_loses_its_body(void **state)
 	rig_turn(MS);
 	log = &rig.node[net.lose_to].worker->log;
 	assert_int_equal(log->bodies->loose_bytes, 1024);
+	name = body_at(log->bodies, log->bodies->oldest)->reference.name;
 	log_body_collect(log, 0, 0);
 	assert_int_equal(log->bodies->loose_bytes, 0);
 	net.lose_entry = 0;
+	for (uint32_t turns = 0; last_entry(net.lose_to) < last_entry(leader); turns++) {
+		assert_true(turns < 10000);
+		rig_turn(RIG_TURN_NS);
+	}
+	body = body_find(log->bodies, name);
+	assert_true(body != BODY_NONE && body_is_whole(log->bodies, body));
 	run(WIRE_GET, net.lose_to, 2, 1024);
 }
 
