@@ -163,7 +163,7 @@ static void begin(void **state)
 		rig_start(n);
 	}
 	rig_serve();
-	rig_turn(100 * MS);
+	rig_turn(250 * MS); /* until Raft leadership has moved to the preferred node */
 	run(WIRE_PUT, 0, 1, 4096);
 }
 
