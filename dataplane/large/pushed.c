@@ -6,6 +6,9 @@
  */
 #include "dataplane/large/large_priv.h"
 
+/* Fragments in flight to a peer, not counting the first of each value. Protects its queue. */
+#define PEER_WINDOW 256u
+
 static struct stage_key key_of(const struct wire_header *h, struct op_ts name)
 {
 	return (struct stage_key) { h->kind == WIRE_REQUEST ? h->session : h->from, name,
@@ -59,6 +62,8 @@ uint8_t pushed_peers(const struct large *l, const struct transfer *t)
 		return 0;
 	for (uint16_t i = 0; i < l->base->shard_count; i++)
 		updates += replica_ops(l->base->own[i]);
+	if (updates * (pieces_of(t->reference.bytes) - 1) > PEER_WINDOW)
+		return 0;
 	bytes = updates * body_log_bytes(PUSH_BYTES_MAX);
 	if (u.blob_bytes - u.blob_used <
 		    l->shards->low_blob / 2 + bytes * log_coordinators(l->log) ||

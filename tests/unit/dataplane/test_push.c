@@ -250,6 +250,21 @@ static void credit_limits_bursts(void **state)
 	assert_int_equal(client_core_counters(core)->retransmits, 0);
 }
 
+/* Updates that a stalled peer has not acknowledged limit what is pushed to it. */
+static void stalled_peer_gets_offers(void **state)
+{
+	begin(state);
+	rig.node[2].net.down = true;
+	for (uint32_t key = 0; key <= 100; key++)
+		submit(WIRE_PUT, 0, key, key < 100 ? 1024 : 8192);
+	send_all();
+	rig_turn(MS / 2);
+	assert_int_equal(net.sent[WIRE_OFFER], 2);
+	rig.node[2].net.down = false;
+	finish();
+	run(WIRE_GET, 2, 100, 1024);
+}
+
 static void lost_fragments_are_requested(void **state)
 {
 	begin(state);
@@ -404,6 +419,7 @@ int main(void)
 		HERMES(hundreds_in_flight),
 		RAFT(hundreds_in_flight),
 		HERMES(credit_limits_bursts),
+		HERMES(stalled_peer_gets_offers),
 		HERMES(lost_fragments_are_requested),
 		RAFT(lost_fragments_are_requested),
 		HERMES(small_datagrams),
