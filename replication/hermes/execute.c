@@ -89,7 +89,7 @@ static WITHIN void apply_write(struct replica *r, struct entry *e, const struct 
 {
 	uint8_t rmw = op_is_rmw(op) ? ENTRY_RMW : 0;
 
-	outcome_settle(r, e, true, entry_ts(e));
+	outcome_settle_valid(r, e);
 	if (op->type == WIRE_DEL)
 		entry_set_value(e, NULL, 0, ENTRY_TOMBSTONE | rmw);
 	else
@@ -128,7 +128,7 @@ static enum status apply_rmw(struct replica *r, struct entry *e, struct op *op,
 	if (bytes > e->blob_capacity)
 		return STATUS_BUSY;
 	op->result = result.number;
-	outcome_settle(r, e, true, entry_ts(e));
+	outcome_settle_valid(r, e);
 	entry_set_value(e, result.value.data, result.value.bytes, ENTRY_RMW | result.value.flags);
 	return STATUS_OK;
 }
@@ -166,8 +166,6 @@ bool execute_resolve(struct replica *r, const struct entry *e, struct op *op, co
 	struct session_outcome *o = session_at(&r->sessions, op->link);
 
 	must(o && o->running && o->request == op->request);
-	if (e && (e->base & BASE_COMBINED))
-		outcome_settle(r, e, true, entry_ts(e));
 	if (op->tried.version != 0 && op_ts_compare(o->ts, op->tried) == 0)
 		o->fate = OUTCOME_NONE; /* this node's own try since, aborted for good */
 	if (o->fate == OUTCOME_SEEN && e && op_ts_compare(o->ts, entry_ts(e)) == 0)

@@ -15,7 +15,7 @@ bool expiry_start(struct replica *r, struct entry *e, struct op *op, struct acti
 	if (!deadlines_passed(r, e) || execute_is_spent(r, e) || !request_may_delete(r) ||
 	    !deadlines_reach_all(r))
 		return false;
-	outcome_settle(r, e, true, entry_ts(e));
+	outcome_settle_valid(r, e);
 	entry_set_value(e, NULL, 0, ENTRY_RMW | ENTRY_TOMBSTONE | ENTRY_EXPIRED);
 	e->base = e->writer;
 	e->version++;

@@ -36,7 +36,7 @@ bool hermes_can_move(enum hermes_state from, enum hermes_state to)
 	return (moves[from] & TO(to)) != 0;
 }
 
-inline void hermes_move(struct entry *e, enum hermes_state to)
+WITHIN void hermes_move(struct entry *e, enum hermes_state to)
 {
 	must(e->state < HERMES_STATE_COUNT);
 	must(hermes_can_move((enum hermes_state)e->state, to));
@@ -67,7 +67,7 @@ static bool gives_way(const struct op *op)
 /* ---- sending --------------------------------------------------------------------------------- */
 
 /* send_inv_of: the key's current update, made for this request. */
-static inline void send_inv_of(struct replica *r, const struct entry *e, uint8_t to, uint64_t id,
+static WITHIN void send_inv_of(struct replica *r, const struct entry *e, uint8_t to, uint64_t id,
 			       struct request_id request_id, struct actions *a)
 {
 	struct wire_message *m = replica_send(r, a, to, WIRE_INV);
@@ -364,13 +364,13 @@ void hermes_submit(struct replica *r, const struct event *ev, struct op *op, str
 
 /* ---- commit ---------------------------------------------------------------------------------- */
 
-static void validate(struct replica *r, struct entry *e)
+static WITHIN void validate(struct replica *r, struct entry *e)
 {
 	hermes_move(e, HERMES_VALID);
 	e->period = hermes_of(r)->periods.ended;
 	hermes_of(r)->generation.validated |= e->flags;
-	if (e->base & BASE_COMBINED) /* this frees the slot of its manifest */
-		outcome_settle(r, e, true, entry_ts(e));
+	if (e->base & BASE_COMBINED)
+		outcome_commit_combined(r, e);
 }
 
 void hermes_validate_idle(struct replica *r, struct entry *e)

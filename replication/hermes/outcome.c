@@ -6,11 +6,10 @@
 #include "replication/core/number.h"
 #include "replication/hermes/hermes_priv.h"
 
-/* outcome_of: that of the key's newest update; NULL if it was evicted or is combined. */
-static struct session_outcome *outcome_of(const struct replica *r, const struct entry *e)
+/* outcome_of: that of the key's newest update; NULL if it was evicted. */
+static WITHIN struct session_outcome *outcome_of(const struct replica *r, const struct entry *e)
 {
-	struct session_outcome *o =
-		e->base & BASE_COMBINED ? NULL : session_at(&r->sessions, e->outcome);
+	struct session_outcome *o = session_at(&r->sessions, e->outcome);
 
 	/* The place may be another request's by now, of another key with this very timestamp. */
 	if (!o || o->key != e->hash || !op_ts_same(o->ts, entry_ts(e)))
@@ -25,7 +24,7 @@ static struct session_outcome *outcome_of(const struct replica *r, const struct 
  * while a blind write may have happened just before, or be known to nobody else
  * (docs/internals/hermes.md, Retries).
  */
-static inline void settle(struct session_outcome *o, const struct entry *e, bool known,
+static WITHIN void settle(struct session_outcome *o, const struct entry *e, bool known,
 			  struct op_ts base)
 {
 	if (!o || o->fate != OUTCOME_SEEN)
@@ -44,7 +43,7 @@ static APART void settle_combined(struct replica *r, const struct entry *e, bool
 {
 	struct manifest *f = manifest_of(r, e);
 
-	if (!f || f->serial == 0)
+	if (!f)
 		return;
 	f->serial = 0;
 	for (uint32_t i = 0; i < f->count; i++) {
@@ -59,12 +58,23 @@ static APART void settle_combined(struct replica *r, const struct entry *e, bool
 	}
 }
 
-inline void outcome_settle(struct replica *r, const struct entry *e, bool known, struct op_ts base)
+static void settle_update(struct replica *r, const struct entry *e, bool known, struct op_ts base)
 {
 	if (e->base & BASE_COMBINED)
 		settle_combined(r, e, known, base);
 	else
 		settle(outcome_of(r, e), e, known, base);
+}
+
+APART void outcome_commit_combined(struct replica *r, struct entry *e)
+{
+	settle_combined(r, e, true, entry_ts(e));
+	e->outcome = 0;
+}
+
+WITHIN void outcome_settle_valid(struct replica *r, const struct entry *e)
+{
+	settle(outcome_of(r, e), e, true, entry_ts(e));
 }
 
 /* outcome_settle_by: overtaken by the update of this INV, COPY or recovered record. */
@@ -73,12 +83,12 @@ void outcome_settle_by(struct replica *r, const struct entry *e, const struct wi
 	uint64_t step = m->flags & WIRE_RMW ? STEP_RMW : STEP_BLIND;
 
 	if (m->prior != 0)
-		outcome_settle(r, e, true, entry_base_ts(m->flags, m->ts.version, m->prior));
+		settle_update(r, e, true, entry_base_ts(m->flags, m->ts.version, m->prior));
 	else /* made from nothing, or by somebody who no longer knew */
-		outcome_settle(r, e, m->ts.version <= step, (struct op_ts) { 0, 0 });
+		settle_update(r, e, m->ts.version <= step, (struct op_ts) { 0, 0 });
 }
 
-inline void outcome_start(struct replica *r, struct op *op, struct op_ts ts)
+WITHIN void outcome_start(struct replica *r, struct op *op, struct op_ts ts)
 {
 	struct session_outcome *o = session_at(&r->sessions, op->link);
 
@@ -161,7 +171,7 @@ WITHIN uint32_t outcome_succeed(struct replica *r, const struct entry *e,
 	o = s ? session_free_place(&r->sessions, s, m->request_id.request) : NULL;
 	if (!o)
 		return 0;
-	outcome_settle(r, e, true, entry_ts(e));
+	outcome_settle_valid(r, e);
 	s->used_ns = r->now_ns;
 	if (s->wide == 0)
 		session_came(s, m->request_id.request);
@@ -226,7 +236,7 @@ uint64_t outcome_note_stale(struct replica *r, const struct wire_message *m, uin
 
 struct request_id hermes_shard_request_id(const struct replica *r, const struct entry *e)
 {
-	if (!outcome_of(r, e))
+	if ((e->base & BASE_COMBINED) || !outcome_of(r, e))
 		return (struct request_id) { 0, 0 };
 	return session_request_id(&r->sessions, e->outcome);
 }

@@ -7,11 +7,11 @@
 
 struct op;
 
-/*
- * outcome_settle: the key's update is overtaken by one made from `base` (known false: nobody knows
- * from which); _by: by that of an INV, COPY or record.
- */
-void outcome_settle(struct replica *r, const struct entry *e, bool known, struct op_ts base);
+/* Records that a Valid key's update took effect, before the entry changes. */
+void outcome_settle_valid(struct replica *r, const struct entry *e);
+/* A combined update is settled as soon as it is Valid. This releases its manifest. */
+void outcome_commit_combined(struct replica *r, struct entry *e);
+/* Records the fate of the key's update when that of an INV, COPY or log record supersedes it. */
 void outcome_settle_by(struct replica *r, const struct entry *e, const struct wire_message *m);
 /* Records that this node has started the op's request with this timestamp. */
 void outcome_start(struct replica *r, struct op *op, struct op_ts ts);

@@ -5,7 +5,8 @@
  */
 #include "replication/hermes/hermes_priv.h"
 
-static void send_ack(struct replica *r, uint8_t to, struct op_ts ts, uint64_t id, struct actions *a)
+static WITHIN void send_ack(struct replica *r, uint8_t to, struct op_ts ts, uint64_t id,
+			    struct actions *a)
 {
 	struct action *action = replica_add(a, ACTION_SEND);
 
@@ -15,7 +16,7 @@ static void send_ack(struct replica *r, uint8_t to, struct op_ts ts, uint64_t id
 }
 
 /* hold: a place for one more. */
-static struct held *hold(struct replica *r)
+static WITHIN struct held *hold(struct replica *r)
 {
 	struct hermes_shard *h = hermes_of(r);
 

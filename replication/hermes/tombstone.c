@@ -121,7 +121,7 @@ bool hermes_shard_can_collect(const struct replica *r, const struct entry *e)
 
 void hermes_shard_collect(struct replica *r, const struct entry *e)
 {
-	outcome_settle(r, e, true, entry_ts(e)); /* as if a later update were based on it */
+	outcome_settle_valid(r, e); /* as if a later update were based on it */
 }
 
 bool hermes_shard_unsure(const struct replica *r, const struct entry *e)

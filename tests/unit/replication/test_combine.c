@@ -211,7 +211,7 @@ static void an_inv_needs_its_manifest(void **state)
 	rig_entry(0, KEY)->outcome = 0; /* the coordinator rebuilds an evicted manifest */
 	rig_run(20);
 	assert_sum(2, EXCLUSIVE, 102);
-	assert_non_null(manifest_of(rig_nodes[1].r, rig_entry(1, KEY)));
+	assert_int_equal(rig_nodes[1].r->sessions.stray_ns, 0);
 }
 
 static void outcomes_survive_a_restart(void **state)
