@@ -9,6 +9,7 @@
 #include "replication/core/checkpoint.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/replica_query.h"
+#include "replication/core/value_meta.h"
 
 struct replica;
 
