@@ -300,8 +300,9 @@ class Rig(Lab):
     def check_history(self):
         self.parts += [p for p in self.histories.values() if os.path.exists(p)]
         self.histories.clear()
-        done = subprocess.run([self.check_path, *self.parts], capture_output=True, text=True,
-                              timeout=600, check=False)
+        # The checkers of earlier releases need --log to accept gaps between versions.
+        done = subprocess.run([self.check_path, "--log", *self.parts], capture_output=True,
+                              text=True, timeout=600, check=False)
         expect(done.returncode == 0 and "linearizable" in done.stdout,
                f"VIOLATION: {done.stdout[:3000]} {done.stderr[:2000]}")
         return done.stdout.strip().rpartition(":")[2].strip()
