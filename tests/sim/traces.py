@@ -30,7 +30,7 @@ def shrink(mutants, events_max):
                                '--shrink-events', str(events_max)],
                               capture_output=True, text=True, timeout=120)
         whole = re.search(r'VIOLATION after (\d+) events', done.stderr)
-        short = re.search(r'(\d+) of \d+ decisions do it \(\d+ runs, (\d+) events\)', done.stderr)
+        short = re.search(r'(\d+) of \d+ decisions .* it \(\d+ runs, (\d+) events\)', done.stderr)
         if not whole or not short:
             return f'no shorter run: {done.stderr}'
         if int(short[2]) > events_max + 2 * int(whole[1]):
