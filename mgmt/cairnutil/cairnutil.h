@@ -13,6 +13,8 @@
 
 #define WAL_BYTES_MIN (8ull << 20) /* of each stream */
 
+#define CAIRNUTIL_RUNBOOK "docs/operations/disaster-recovery.md"
+
 enum cairnutil_exit {
 	CAIRNUTIL_DONE = 0,
 	CAIRNUTIL_FAILED = 1, /* or damaged */

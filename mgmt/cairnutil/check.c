@@ -83,13 +83,12 @@ static void read_log(struct stream_report *r, struct blockdev *dev, uint16_t ind
 	free(mem);
 	if (rc == 0 && r->damage_offset != 0)
 		judge(r, "unreadable",
-		      "the disk cannot read where the log ends; what was stored last may be"
-		      " missing,",
+		      "the latest writes may be missing, because the end of the log is unreadable",
 		      true);
 	else if (rc == 0 && r->torn_bytes == 0)
 		judge(r, "clean", "clean", false);
 	else if (rc == 0)
-		judge(r, "torn", "clean; an unacknowledged tail was cut by a crash", false);
+		judge(r, "torn", "clean, apart from a torn tail left by a crash", false);
 	else if (rc == -EBADMSG)
 		judge(r, "rot", "durable data is damaged", true);
 	else
@@ -111,14 +110,16 @@ static void read_stream(struct stream_report *r, struct blockdev *dev, uint16_t 
 	else if (rc == -EPROTONOSUPPORT && sb->format > SUPERBLOCK_FORMAT)
 		judge(r, "newer", "written by a newer release", true);
 	else if (rc == -EPROTONOSUPPORT)
-		judge(r, "older", "written by an older release: export with that, format, import",
+		judge(r, "older",
+		      "written by an older release; export the data with that release, then "
+		      "reformat and import",
 		      true);
 	else if (rc == -ENXIO)
-		judge(r, "short", "the file is shorter than at format: it was cut", true);
+		judge(r, "short", "the file was truncated", true);
 	else if (rc < 0)
 		judge(r, "error", strerror(-rc), true);
 	else if (sb->stream != index || sb->fingerprint != superblock_shape(sb))
-		judge(r, "foreign", "belongs to another stream or cluster shape", true);
+		judge(r, "foreign", "belongs to another worker or cluster configuration", true);
 	else
 		read_log(r, dev, index);
 	if (rc < 0 || r->damaged)
@@ -126,10 +127,10 @@ static void read_stream(struct stream_report *r, struct blockdev *dev, uint16_t 
 	rc = superblock_damaged_copy(dev, scratch);
 	if (rc >= 0)
 		judge(r, "copy",
-		      rc == 0 ? "superblock copy 0 (offset 0) is damaged; the data are intact, the"
-				" next start writes it anew"
-			      : "superblock copy 1 (offset 4096) is damaged; the data are intact,"
-				" the next start writes it anew",
+		      rc == 0 ? "superblock copy 0 (offset 0) is damaged; the data is intact, and "
+				"the next start repairs the copy"
+			      : "superblock copy 1 (offset 4096) is damaged; the data is intact, "
+				"and the next start repairs the copy",
 		      true);
 }
 
@@ -167,15 +168,17 @@ static int survey(const char *data, struct stream_report *reports, uint32_t *ret
 					      "%s: in use by a running dataplane", r->path);
 		if (rc == -ENOENT && count == 0)
 			return cairnutil_fail(CAIRNUTIL_NOT_FOUND, "CAIRN-0810",
-					      "name the node's data folder; is its disk mounted?",
-					      "%s: no such file: not formatted", r->path);
+					      "check the path of the data directory, and that its "
+					      "disk is mounted",
+					      "%s: no such file; the node is not formatted",
+					      r->path);
 		if (rc == -EACCES || rc == -EPERM)
 			return cairnutil_fail(CAIRNUTIL_DENIED, "CAIRN-0806",
-					      "run as the user of the node", "%s: %s", r->path,
-					      strerror(-rc));
+					      "run the command as the node's user", "%s: %s",
+					      r->path, strerror(-rc));
 		if (rc == -ENXIO || rc == -EISDIR || rc == -ENOTBLK) {
 			judge(r, rc == -ENXIO ? "short" : "error",
-			      rc == -ENXIO ? "its size is not that of a log: it was cut"
+			      rc == -ENXIO ? "the file was truncated"
 					   : "not a regular file or block device",
 			      true);
 			continue;
@@ -304,14 +307,14 @@ static void print_service(const struct stream_report *r)
 static void print_format(const struct stream_report *r)
 {
 	if (r->sb.format == SUPERBLOCK_FORMAT_GROW) {
-		printf("  format       %u; the next start of the node makes it %u\n", r->sb.format,
+		printf("  format       %u; the next start converts it to format %u\n", r->sb.format,
 		       SUPERBLOCK_FORMAT);
 		return;
 	}
 	printf("  format       %u, %u segments of %u KiB", r->sb.format,
 	       superblock_segments(&r->sb), r->sb.segment_bytes >> 10);
 	if (r->last != 0)
-		printf("; in use %u, from number %u on", r->last - r->first + 1, r->first);
+		printf("; %u in use, starting at segment %u", r->last - r->first + 1, r->first);
 	putchar('\n');
 }
 
@@ -321,29 +324,31 @@ static void print_report(const struct stream_report *r)
 	if (r->damage_offset != 0)
 		printf(" at offset %" PRIu64, r->damage_offset);
 	if (strcmp(r->state, "newer") == 0 || strcmp(r->state, "older") == 0)
-		printf(" (format %u, this release has %u)", r->sb.format, SUPERBLOCK_FORMAT);
+		printf(" (format %u; this release uses format %u)", r->sb.format,
+		       SUPERBLOCK_FORMAT);
 	putchar('\n');
 	if (r->sb.generation == 0)
 		return;
 	printf("  cluster      %016" PRIx64 ", %s, node %u%s%s, %u shards, stream %u of %u\n",
 	       r->sb.cluster, r->sb.engine ? "raft" : "hermes", r->sb.node,
 	       r->sb.flags & SUPERBLOCK_WITNESS ? ", a witness" : "",
-	       r->sb.flags & SUPERBLOCK_JOINING ? ", to join" : "", r->sb.shard_count, r->sb.stream,
-	       r->sb.stream_count);
+	       r->sb.flags & SUPERBLOCK_JOINING ? ", formatted to join" : "", r->sb.shard_count,
+	       r->sb.stream, r->sb.stream_count);
 	printf("  device       %016" PRIx64 ", generation %" PRIu64 ", incarnation %u\n",
 	       r->sb.disk_id, r->sb.generation, r->sb.incarnation);
 	print_format(r);
 	if (r->sb.versions_above != 0)
-		printf("  versions     above %" PRIu64 ", if the node founded its cluster\n",
+		printf("  versions     start above %" PRIu64
+		       " if this node bootstraps the cluster\n",
 		       r->sb.versions_above);
 	if (r->sb.before != 0)
-		printf("  recovered    by force; the cluster was %016" PRIx64 "%s\n", r->sb.before,
-		       r->sb.features & FEATURE_BEGUN ? "; NOT FINISHED: type the command again"
+		printf("  recovered    by unsafe recovery from cluster %016" PRIx64 "%s\n",
+		       r->sb.before,
+		       r->sb.features & FEATURE_BEGUN ? "; NOT FINISHED: repeat the recover command"
 						      : "");
 	if (r->sb.forgot)
-		printf("  old copy     put back, or begun anew after damage, and the node has not "
-		       "made up"
-		       " for it yet\n");
+		printf("  stale        a log was rolled back or replaced, and the node has not "
+		       "caught up\n");
 	printf("  log          %" PRIu64 " records in %" PRIu64 " of %" PRIu64 " bytes\n",
 	       r->records, r->bytes, r->sb.device_bytes - LOG_OFFSET);
 	print_service(r);

@@ -38,12 +38,12 @@ static void print_lacks(const struct report_shard *s, const struct report *newes
 
 	printf("  shard %-2u      ", shard);
 	if (s->copying || !s->seen)
-		printf("not whole; ");
+		printf("incomplete; ");
 	else if (s->log_term == best->log_term)
 		printf("lacks %" PRIu64 " entries; ", best->last - s->last);
 	else
-		printf("ends at %" PRIu64 " of term %u; ", s->last, s->log_term);
-	printf("node %u has it up to %" PRIu64 " of term %u\n", newest->node, best->last,
+		printf("ends at index %" PRIu64 " in term %u; ", s->last, s->log_term);
+	printf("node %u reaches index %" PRIu64 " in term %u\n", newest->node, best->last,
 	       best->log_term);
 }
 
@@ -54,12 +54,12 @@ static void print_node(const struct report *reports, uint32_t count, const struc
 
 	for (uint16_t s = 0; s < r->shard_count; s++)
 		lacking += lacks(r, of_node(reports, count, plan->newest[s]), plan, s);
-	printf("node %u, %s: epoch %u, %s member of epoch %u, the newest; ", r->node, from,
-	       r->state.epoch, is_member(r, plan) ? "a" : "no", plan->state.epoch);
+	printf("node %u, %s: epoch %u, %s member of the newest view (epoch %u); ", r->node, from,
+	       r->state.epoch, is_member(r, plan) ? "a" : "not a", plan->state.epoch);
 	if (lacking == 0)
-		printf("no other has more of any shard\n");
+		printf("up to date in every shard\n");
 	else
-		printf("lacks something in %u of %u shards\n", lacking, r->shard_count);
+		printf("behind in %u of %u shards\n", lacking, r->shard_count);
 	for (uint16_t s = 0; r->engine == ENGINE_RAFT && s < r->shard_count; s++) {
 		const struct report *newest = of_node(reports, count, plan->newest[s]);
 
@@ -71,9 +71,11 @@ static void print_node(const struct report *reports, uint32_t count, const struc
 static void print_next(const struct cairnutil_options *o, const struct report *reports,
 		       const char *const *from, uint32_t count)
 {
-	printf("next, if the other nodes are lost for good: these go on together, each shard from"
-	       " the node\nthat has most of it. Type at each, stopped, with its own"
-	       " configuration:\n");
+	printf("next: if the other nodes are permanently lost, recover these nodes together. Each "
+	       "shard\n"
+	       "continues from its most up-to-date replica. Stop the nodes, then run this on each, "
+	       "with\n"
+	       "its own configuration file:\n");
 	for (uint32_t i = 0; i < o->folder_count; i++)
 		printf("  cairnutil inspect --data %s -o json > node%u.json\n", from[i],
 		       reports[i].node);
@@ -137,7 +139,7 @@ int cairnutil_compare(const struct cairnutil_options *o)
 	for (uint32_t i = 0; i < count; i++)
 		print_node(reports, count, &reports[i], &plan, from[i]);
 	if (plan_is_majority(&plan))
-		printf("next: start these nodes: they are a majority, and need no recovery\n");
+		printf("next: start these nodes; they form a majority and need no recovery\n");
 	else
 		print_next(o, reports, from, count);
 	return CAIRNUTIL_DONE;

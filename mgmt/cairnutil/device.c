@@ -51,14 +51,14 @@ static int check_content(const char *device, int fd)
 		done += n > 0 ? (size_t)n : 0;
 	}
 	if (done < sizeof(head))
-		return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0807", "look at the disk",
+		return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0807", "check the disk",
 				      "%s: cannot read: %s", device, strerror(n < 0 ? errno : EIO));
 	if (head[0] == 0 && memcmp(head, head + 1, sizeof(head) - 1) == 0)
 		return 0;
 	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0814",
-			      "name another one; or, if nobody needs what it holds, overwrite its"
-			      " first MiB: dd if=/dev/zero of=DEVICE bs=1M count=1",
-			      "%s: holds %s", device, what_it_holds(head, text));
+			      "choose another device; to discard this one's contents, erase its "
+			      "first MiB with: dd if=/dev/zero of=DEVICE bs=1M count=1",
+			      "%s: the device contains %s", device, what_it_holds(head, text));
 }
 
 static int check_open(const char *device, int fd, uint64_t *ret_number)
@@ -67,14 +67,16 @@ static int check_open(const char *device, int fd, uint64_t *ret_number)
 	off_t end;
 
 	if (fstat(fd, &st) < 0 || !S_ISBLK(st.st_mode))
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
-				      "name a partition or a disk, best by /dev/disk/by-id/",
-				      "%s: not a block device", device);
+		return cairnutil_fail(
+			CAIRNUTIL_USAGE, "CAIRN-0804",
+			"specify a partition or disk, preferably by its path in /dev/disk/by-id/",
+			"%s: not a block device", device);
 	*ret_number = st.st_rdev;
 	end = lseek(fd, 0, SEEK_END);
 	if (end < (off_t)WAL_BYTES_MIN)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804", "use one of at least 8 MiB",
-				      "%s: has %lld bytes", device, (long long)end);
+		return cairnutil_fail(
+			CAIRNUTIL_USAGE, "CAIRN-0804", "use a device of at least 8 MiB",
+			"%s: the device is too small (%lld bytes)", device, (long long)end);
 	return check_content(device, fd);
 }
 
@@ -101,20 +103,20 @@ int cairnutil_check_device(const char *device, uint64_t *ret_number)
 
 	if (device[0] != '/')
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
-				      "write the whole path, best that in /dev/disk/by-id/",
-				      "--device %s: not a path from / on", device);
+				      "use an absolute path, preferably in /dev/disk/by-id/",
+				      "--device %s: not an absolute path", device);
 	fd = open_alone(device);
 	if (fd == -EBUSY)
-		return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0814",
-				      "name another one; 'lsblk' shows what uses it",
-				      "%s: in use: mounted, a part of a volume, or a node's log",
-				      device);
+		return cairnutil_fail(
+			CAIRNUTIL_CONFLICT, "CAIRN-0814",
+			"choose another device; 'lsblk' shows what uses this one",
+			"%s: the device is in use by a file system, a volume or a node", device);
 	if (fd < 0)
 		return cairnutil_fail(fd == -ENOENT   ? CAIRNUTIL_NOT_FOUND
 				      : fd == -EACCES ? CAIRNUTIL_DENIED
 						      : CAIRNUTIL_FAILED,
 				      fd == -EACCES ? "CAIRN-0806" : "CAIRN-0807",
-				      "'lsblk' shows the disks that are there", "%s: %s", device,
+				      "run 'lsblk' to list the available devices", "%s: %s", device,
 				      strerror(-fd));
 	rc = check_open(device, fd, ret_number);
 	close(fd);

@@ -29,40 +29,38 @@ static const struct command commands[] = {
 	  "  cairnutil format --data DIR --cluster HEX64 --node I [--shards S]\n"
 	  "                   [--streams W] [--wal-bytes SIZE] [--engine E] [--join]\n"
 	  "                   [--device DEV ...] [--versions-above N]",
-	  "make a node's log files; existing ones are never touched", cairnutil_format },
+	  "Create a node's logs. Existing logs are never overwritten.", cairnutil_format },
 	{ "inspect",
 	  "cairnutil inspect --data DIR | BACKUP [-o table|json]\n"
 	  "  cairnutil inspect [--data DIR ...] [REPORT ...]",
-	  "show superblocks, the extent of each log, its records and state; of several nodes, by"
-	  "\n      folder or REPORT (made with -o json): who has most of each shard, and what to"
-	  " type",
+	  "Describe a node's logs or a backup. Given several directories, or reports made with\n"
+	  "      -o json, compare the nodes and print the recovery command.",
 	  cairnutil_inspect },
 	{ "verify",
 	  "cairnutil verify --data DIR | BACKUP [-o table|json]\n"
-	  "  cairnutil verify --restore BACKUP|FOLDER ... [-o table|json]",
-	  "check every checksum: exit 0 clean, 1 damaged (file and offset are named); --restore:"
-	  "\n      do all that cairnctl restore does, but for the cluster",
+	  "  cairnutil verify --restore BACKUP|DIR ... [-o table|json]",
+	  "Verify every checksum. On corruption, print the file and offset and exit with 1.",
 	  cairnutil_verify },
-	{ "join", "cairnutil join TO BACKUP|FOLDER ...",
-	  "make one backup of one that was made with --since and all that it builds on, which are"
-	  "\n      found beside it; later ones build on the new one as well",
+	{ "join", "cairnutil join OUTPUT BACKUP|DIR ...",
+	  "Combine an incremental backup and its base backups, found in the same directory,\n"
+	  "      into a full backup. Later incremental backups also apply to the result.",
 	  cairnutil_join },
-	{ "get", "cairnutil get KEY BACKUP|FOLDER ...",
-	  "write the value that a backup has of one key, as it is, also if its deadline has passed;"
-	  "\n      exit 3: it has no such key",
+	{ "get", "cairnutil get KEY BACKUP|DIR ...",
+	  "Print a key's value from a backup, even if it has expired. Exit with 3 if it is absent.",
 	  cairnutil_get },
 	{ "recover",
 	  "cairnutil recover --unsafe --config FILE [--data DIR] [--confirm NAME | --yes]\n"
 	  "                    [--outdated] [--no-copy] [REPORT ...]\n"
 	  "  cairnutil recover --unsafe --salvage --config FILE [--merge PATH ...]",
-	  "make this node the only one of its cluster, for good: when the others are lost; or go on"
-	  "\n      with all nodes that are left, given a REPORT on each, this one included",
+	  "Form a new cluster after a majority of the disks is lost or damaged. It consists of\n"
+	  "      this node, or of all survivors if a REPORT on each is given. Writes may be lost.",
 	  cairnutil_recover },
 };
 
 _Noreturn void must_failed(const char *expression, const char *file, int line)
 {
-	fprintf(stderr, "cairnutil: %s:%d: must(%s) failed: report this\n", file, line, expression);
+	fprintf(stderr, "cairnutil: %s:%d: assertion %s failed; please report this bug\n", file,
+		line, expression);
 	abort();
 }
 
@@ -85,35 +83,38 @@ static void usage(FILE *out)
 	for (size_t i = 0; i < ARRAY_LEN(commands); i++)
 		fprintf(out, "  %s\n      %s\n", commands[i].usage, commands[i].help);
 	fputs("options:\n"
-	      "  -c, --config FILE   node configuration; every option below overrides it\n"
-	      "  -d, --data DIR      folder of the log files stream-<i>.wal\n"
-	      "      --cluster HEX64 cluster id, 1 to 16 hexadecimal digits\n"
-	      "      --node I        this node, 0 to 6\n"
-	      "      --shards S      shards of the cluster, 1..64 (4)\n"
-	      "      --streams W     log files, one per worker, 1..16 (1)\n"
-	      "      --wal-bytes N   size of each, with K, M or G (1G); a multiple of 4096, from "
-	      "8M\n"
-	      "      --device DEV    format: a partition or disk to use, all of it, in place of a "
-	      "file;"
-	      "\n                      once for each worker\n"
-	      "      --versions-above N  format: the new cluster's versions begin above N; the "
-	      "same at\n"
-	      "                      all founders; cairnctl cluster init --for-backup knows it\n"
-	      "      --engine E      hermes or raft (as the configuration says, else hermes)\n"
-	      "      --join          for a node that comes into a cluster by cairnctl member add\n"
-	      "      --witness       votes, holds no data (as the configuration says)\n"
-	      "      --restore       verify: whether a backup can be restored\n"
-	      "      --unsafe        recover: know what it means "
-	      "(docs/operations/disaster-recovery.md)\n"
-	      "      --confirm NAME  recover: the name of the cluster; --yes: do not ask for it\n"
-	      "      --outdated      recover: though it was no member of the last view it knows\n"
-	      "      --salvage       recover: use the valid records of damaged logs\n"
-	      "      --merge PATH    recover: also salvage this log or data directory\n"
-	      "      --no-copy       recover: do not keep a copy of the logs as they were\n"
-	      "  -o, --output FORM   table or json\n"
-	      "  -h, --help          this text\n"
-	      "Exit: 0 done or clean, 1 failed or damaged, 2 usage, 3 not found, 4 not permitted,\n"
-	      "      5 conflict (already formatted, or in use).\n",
+	      "  -c, --config FILE       node configuration; the other options override it\n"
+	      "  -d, --data DIR          data directory, which holds the logs stream-<i>.wal\n"
+	      "  -o, --output FORMAT     table or json\n"
+	      "  -h, --help              show this help\n"
+	      "format options:\n"
+	      "      --cluster HEX64     cluster ID, 1 to 16 hexadecimal digits\n"
+	      "      --node I            node ID, 0 to 6\n"
+	      "      --shards S          number of shards, 1 to 64 (default 4)\n"
+	      "      --streams W         number of logs, one per worker, 1 to 16 (default 1)\n"
+	      "      --wal-bytes SIZE    size of each log, a multiple of 4K, at least 8M (default "
+	      "1G)\n"
+	      "      --device DEV        use a whole block device as a log; repeat for each "
+	      "worker\n"
+	      "      --versions-above N  start versions above N; use the same N on all initial "
+	      "nodes\n"
+	      "      --engine E          hermes or raft (default hermes)\n"
+	      "      --join              the node will be added with cairnctl member add\n"
+	      "      --witness           the node votes but stores no data\n"
+	      "verify options:\n"
+	      "      --restore           check that the backup and its bases can be restored\n"
+	      "recover options (see " CAIRNUTIL_RUNBOOK
+	      "):\n"
+	      "      --unsafe            accept that acknowledged writes may be lost (required)\n"
+	      "      --confirm NAME      confirm by giving the cluster name\n"
+	      "      --yes               do not ask for confirmation\n"
+	      "      --salvage           rebuild the logs from their valid records\n"
+	      "      --merge PATH        also salvage this log or data directory; may be repeated\n"
+	      "      --outdated          accept stale or damaged logs, salvaging them if "
+	      "necessary\n"
+	      "      --no-copy           do not copy the logs before modifying them\n"
+	      "Exit codes: 0 success, 1 failure or corruption, 2 usage error, 3 not found,\n"
+	      "            4 permission denied, 5 conflict (already formatted, or in use).\n",
 	      out);
 }
 
@@ -197,10 +198,11 @@ static int fail_number(const char *name, const char *text, uint64_t min, uint64_
 	if (hex)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0801",
 				      "use the digits 0 to 9 and a to f, as in c0ffee",
-				      "--%s \"%s\": not 1 to 16 hexadecimal digits", name, text);
+				      "--%s \"%s\": expected 1 to 16 hexadecimal digits", name,
+				      text);
 	return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0801", "cairnutil --help lists the ranges",
-			      "--%s \"%s\": not a number from %" PRIu64 " to %" PRIu64, name, text,
-			      min, max);
+			      "--%s \"%s\": expected a number from %" PRIu64 " to %" PRIu64, name,
+			      text, min, max);
 }
 
 static int set_number(struct cairnutil_options *o, int id, const char *text)
@@ -295,8 +297,8 @@ static int parse(int argc, char **argv, struct cairnutil_options *o)
 			o->json = strcmp(optarg, "json") == 0;
 			if (!o->json && strcmp(optarg, "table") != 0)
 				rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0801",
-						    "use table or json", "-o \"%s\": unknown form",
-						    optarg);
+						    "use table or json",
+						    "-o \"%s\": unknown output format", optarg);
 		} else if (c == '?' || c == ':') {
 			rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "cairnutil --help",
 					    c == ':' ? "%s needs a value" : "%s: unknown option",
@@ -310,12 +312,13 @@ static int parse(int argc, char **argv, struct cairnutil_options *o)
 		rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0801", "use hermes or raft",
 				    "--engine \"%s\": no such engine", o->engine);
 	if (rc == 0 && o->folder_count > 1 && argv[0][0] != 'i')
-		rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "give one --data DIR",
-				    "%s takes one folder, not %u", argv[0], o->folder_count);
+		rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "pass --data only once",
+				    "%s takes one data directory, but %u were given", argv[0],
+				    o->folder_count);
 	if (rc == 0 && o->restore && (argv[0][0] != 'v' || optind == argc))
 		rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802",
 				    "cairnutil verify --restore BACKUP",
-				    "--restore is for verify, and needs a backup");
+				    "--restore requires the verify command and a backup");
 	if (rc == 0 && (o->restore || argv[0][0] == 'j' || argv[0][0] == 'g')) {
 		o->name = (const char *const *)argv + optind;
 		o->name_count = (uint32_t)(argc - optind);
@@ -347,7 +350,8 @@ static int fill_engine(struct cairnutil_options *o, const struct config *c)
 	const char *wanted = engines[c->cluster_engine];
 
 	if (o->engine && wanted && strcmp(o->engine, wanted) != 0)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804", "make the two agree",
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
+				      "omit --engine, or change the configuration",
 				      "--engine %s, but [cluster] engine is \"%s\" in %s",
 				      o->engine, wanted, c->file);
 	o->engine = o->engine ? o->engine : wanted;
@@ -378,9 +382,9 @@ static int fill(struct cairnutil_options *o)
 	if (rc == 0 && o->data == NULL && o->file_count == 0 && o->backup == NULL &&
 	    o->name == NULL)
 		rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0803",
-				    o->unsafe ? "give --config FILE"
-					      : "give --data DIR or --config FILE",
-				    "which data folder?");
+				    o->unsafe ? "pass --config FILE"
+					      : "pass --data DIR or --config FILE",
+				    "no data directory was specified");
 	o->engine = o->engine ? o->engine : "hermes";
 	return rc;
 }

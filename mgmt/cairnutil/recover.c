@@ -48,13 +48,13 @@ static const char *cure_of(const struct recovery *r, int rc)
 	if (rc == -EBUSY || rc == -EAGAIN)
 		return "stop the node's dataplane and its cairnd first";
 	if (rc == -ENOSPC && !r->survivor.begun)
-		return "start the node once with a larger [storage] wal_bytes, and stop it";
+		return "raise [storage] wal_bytes, then start and stop the node once";
 	if (rc == -EPROTONOSUPPORT)
-		return "start the node once with this release, which changes the log, and stop it;"
-		       " or recover with the release that wrote it";
+		return "start and stop the node once to convert the log, or recover with the "
+		       "release that wrote it";
 	if (rc == -EBADMSG || rc == -ENXIO)
 		return salvage_cure;
-	return "cairnutil verify shows what is wrong";
+	return "run cairnutil verify for details";
 }
 
 static int fail_stream(const struct recovery *r, uint16_t i, int rc)
@@ -68,7 +68,7 @@ static int fail_stream(const struct recovery *r, uint16_t i, int rc)
 			      : busy	    ? "CAIRN-0809"
 					    : "CAIRN-0812",
 			      cure_of(r, rc), "%s/" CTL_FILE_STREAM ": %s", r->config.node_data, i,
-			      rc == -EBADMSG ? "it is damaged" : strerror(-rc));
+			      rc == -EBADMSG ? "the log is damaged" : strerror(-rc));
 }
 
 /* ---- what is there --------------------------------------------------------------------------- */
@@ -76,8 +76,8 @@ static int fail_stream(const struct recovery *r, uint16_t i, int rc)
 static int fail_owner(const char *path)
 {
 	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0203",
-			      "name the configuration this folder was formatted with",
-			      "%s: belongs to another node or cluster", path);
+			      "use the configuration with which this directory was formatted",
+			      "%s: the log belongs to another node or cluster", path);
 }
 
 static int read_stream(struct recovery *r, uint16_t i)
@@ -97,8 +97,8 @@ static int read_stream(struct recovery *r, uint16_t i)
 		return fail_owner(path);
 	if (rc == -EPROTONOSUPPORT)
 		return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0812", cure_of(r, rc),
-				      "%s: its format is %u; this needs %u", path, format,
-				      SUPERBLOCK_FORMAT);
+				      "%s: the log has format %u, but recovery requires format %u",
+				      path, format, SUPERBLOCK_FORMAT);
 	return rc < 0 ? fail_stream(r, i, rc) : 0;
 }
 
@@ -109,9 +109,10 @@ static int fail_recovered(const struct recovery *r)
 	config_stream_path(&r->config, 0, path);
 	return cairnutil_fail(
 		CAIRNUTIL_CONFLICT, "CAIRN-0203",
-		"if the other nodes are lost, set that as [cluster] id in the configuration; if"
-		" they are back: docs/operations/disaster-recovery.md, A recovery was interrupted",
-		"%s: was recovered before: its cluster id is %016" PRIx64, path, first(r)->cluster);
+		"if the other nodes are lost, set [cluster] id to that ID; if they are back, undo "
+		"the recovery (" CAIRNUTIL_RUNBOOK ")",
+		"%s: the node was already recovered, and its cluster ID is %016" PRIx64, path,
+		first(r)->cluster);
 }
 
 /* check_owner: of the configuration that is given, or of that which an earlier recovery was. */
@@ -149,12 +150,12 @@ static int fail_served(const struct recovery *r)
 	char cure[CONFIG_PATH_BYTES + 200];
 
 	snprintf(cure, sizeof(cure),
-		 "start it, with [cluster] id = \"%016" PRIx64
-		 "\" in %s; or, if some of those nodes"
-		 " are lost by now, make new reports on those that are left",
+		 "set [cluster] id = \"%016" PRIx64
+		 "\" in %s and start the node; if more nodes have been lost, create new reports on "
+		 "the survivors",
 		 first(r)->cluster, r->config.file);
 	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0816", cure,
-			      "%s: was recovered with these reports, and has served since",
+			      "%s: the node was recovered with these reports and has served since",
 			      r->config.node_data);
 }
 
@@ -184,25 +185,21 @@ static int join(const struct cairnutil_options *o, struct recovery *r)
 		return cairnutil_fail(
 			CAIRNUTIL_CONFLICT, "CAIRN-0816",
 			survivor_is_done(&r->survivor)
-				? "it was recovered with other reports: give those; or"
-				  " go back first, see docs/operations/disaster-recovery.md, A "
-				  "recovery"
-				  " was interrupted"
-				: "make new ones, for all nodes: cairnutil inspect --data"
-				  " DIR -o json; where recovery has ended with these, go"
-				  " back first: docs/operations/disaster-recovery.md, A recovery "
-				  "was"
-				  " interrupted",
-			"%s: none of the reports is on this node as it is now",
+				? "the node was recovered with other reports; pass those, or undo "
+				  "that recovery first (" CAIRNUTIL_RUNBOOK ")"
+				: "undo any recovery that used these reports (" CAIRNUTIL_RUNBOOK
+				  "), then create new reports on all nodes: cairnutil inspect "
+				  "--data DIR -o json",
+			"%s: none of the reports matches the current state of this node",
 			r->config.node_data);
 	rc = survivor_join(&r->survivor, &plan);
 	if (rc == 0)
 		return 0;
 	if (rc == -EALREADY)
 		return fail_served(r);
-	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0816", "give those that it has begun with",
-			      "%s: recovery has begun there with other reports",
-			      r->config.node_data);
+	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0816",
+			      "pass the reports with which the recovery was started",
+			      "%s: a recovery was started with other reports", r->config.node_data);
 }
 
 static int join_if_asked(const struct cairnutil_options *o, struct recovery *r)
@@ -215,12 +212,12 @@ static int join_if_asked(const struct cairnutil_options *o, struct recovery *r)
 		survivor_leave_others(&r->survivor);
 		return 0;
 	}
-	return cairnutil_fail(
-		CAIRNUTIL_CONFLICT, "CAIRN-0816",
-		r->survivor.begun ? "give the same reports once more"
-				  : "give the same reports once more; or, if some of those nodes"
-				    " are lost by now, new ones on those that are left",
-		"%s: recovery has begun there together with other nodes", r->config.node_data);
+	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0816",
+			      r->survivor.begun ? "pass the same reports again"
+						: "pass the same reports again; if more nodes have "
+						  "been lost, create new reports on the survivors",
+			      "%s: a recovery was started together with other nodes",
+			      r->config.node_data);
 }
 
 /* is_alone: no other node goes on with it. */
@@ -235,34 +232,33 @@ static int refuse(const struct cairnutil_options *o, const struct recovery *r)
 	const struct survivor *s = &r->survivor;
 
 	if (first(r)->flags & SUPERBLOCK_WITNESS)
-		return cairnutil_fail(
-			CAIRNUTIL_CONFLICT, "CAIRN-0813", "choose a node that holds data",
-			"node %u is a witness: it holds no data", (unsigned)r->config.node_id);
+		return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813", "choose a data node",
+				      "node %u is a witness and stores no data",
+				      (unsigned)r->config.node_id);
 	if (first(r)->forgot && is_alone(r) && salvage_files_has_quarantined(&r->config))
 		return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813", salvage_cure,
 				      "node %u replaced a damaged log and has not caught up",
 				      (unsigned)r->config.node_id);
 	if (!s->agreed && (first(r)->flags & SUPERBLOCK_JOINING))
-		return cairnutil_fail(
-			CAIRNUTIL_CONFLICT, "CAIRN-0813", "choose a node that was a member",
-			first(r)->forgot
-				? "node %u has nothing of the cluster: its log was damaged,"
-				  " and begun anew"
-				: "node %u never was a node of the cluster",
-			(unsigned)r->config.node_id);
+		return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813",
+				      "choose a node that was a member",
+				      first(r)->forgot ? "node %u has no cluster data, because its "
+							 "damaged log was replaced"
+						       : "node %u never joined the cluster",
+				      (unsigned)r->config.node_id);
 	if (!s->agreed && !o->outdated)
 		return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813",
-				      "choose one whose disk has data; if none has: "
-				      "docs/operations/disaster-recovery.md, Only a"
-				      " backup is left",
-				      "node %u has nothing of the cluster: its disk is new",
+				      "choose a node that has data; if there is none, restore a "
+				      "backup (" CAIRNUTIL_RUNBOOK ")",
+				      "node %u has no cluster data, because its disk is new",
 				      (unsigned)r->config.node_id);
 	for (uint16_t shard = 0; shard < first(r)->shard_count; shard++)
 		if (survivor_is_part(s, shard) && s->from[shard] == first(r)->node)
-			return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813",
-					      "choose another node",
-					      "node %u had copied shard %u in part only",
-					      (unsigned)r->config.node_id, shard);
+			return cairnutil_fail(
+				CAIRNUTIL_CONFLICT, "CAIRN-0813",
+				"choose another node, or pass --salvage to use the partial replica",
+				"node %u has only a partial replica of shard %u",
+				(unsigned)r->config.node_id, shard);
 	return 0;
 }
 
@@ -292,19 +288,21 @@ static int confirm(const struct cairnutil_options *o, const struct recovery *r)
 	if (!member && !o->outdated && is_alone(r))
 		return cairnutil_fail(
 			CAIRNUTIL_CONFLICT, "CAIRN-0813",
-			"choose a node that was a member; if there is none left: --outdated",
-			"node %u was no member of epoch %u, the last one it knows: its data may be"
-			" old or incomplete",
+			"choose a node that was a member; if none is left, pass --outdated",
+			"node %u was not a member of its last known view (epoch %u), so its data "
+			"may be stale or incomplete",
 			(unsigned)r->config.node_id, s->state.epoch);
 	if (o->yes || (o->confirm && strcmp(o->confirm, name) == 0))
 		return 0;
 	if (!o->confirm && isatty(STDIN_FILENO)) {
 		fprintf(stderr,
-			"%s %s the only %s of cluster %s. Acknowledged updates that%s"
-			" not\nhold are lost. The other nodes must never start again with"
-			" their data.\nType the cluster's name: ",
+			"%s %s the only %s of cluster %s. Acknowledged writes that%s not\n"
+			"hold will be lost. The other nodes must never start again with their old "
+			"data.\n"
+			"Type the cluster name to confirm: ",
 			who(r, text), is_alone(r) ? "becomes" : "become",
-			is_alone(r) ? "node" : "ones", name, is_alone(r) ? " it does" : " they do");
+			is_alone(r) ? "node" : "nodes", name,
+			is_alone(r) ? " it does" : " they do");
 		if (fgets(line, sizeof(line), stdin) != NULL) {
 			line[strcspn(line, "\n")] = 0;
 			if (strcmp(line, name) == 0)
@@ -312,8 +310,7 @@ static int confirm(const struct cairnutil_options *o, const struct recovery *r)
 		}
 	}
 	return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0811",
-			      "read docs/operations/disaster-recovery.md, Most disks are lost; "
-			      "then give --confirm NAME",
+			      "read " CAIRNUTIL_RUNBOOK ", then pass --confirm NAME",
 			      "not confirmed: the cluster is named \"%s\"", name);
 }
 
@@ -323,14 +320,13 @@ static int check(const struct cairnutil_options *o, struct recovery *r)
 	char code[16];
 
 	if (!o->unsafe)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0811",
-				      "start the missing nodes instead; else read "
-				      "docs/operations/disaster-recovery.md, Most disks"
-				      " are lost",
-				      "recover can lose acknowledged updates: --unsafe is missing");
+		return cairnutil_fail(
+			CAIRNUTIL_USAGE, "CAIRN-0811",
+			"start the missing nodes if possible; otherwise read " CAIRNUTIL_RUNBOOK,
+			"recover can lose acknowledged writes and requires --unsafe");
 	if (!o->config)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0803", "give --config FILE",
-				      "which node?");
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0803", "pass --config FILE",
+				      "no configuration file was specified");
 	if (o->salvage && o->file_count != 0)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802",
 				      "pass each additional log or data directory as --merge PATH",
@@ -344,7 +340,7 @@ static int check(const struct cairnutil_options *o, struct recovery *r)
 		return cairnutil_fail(CAIRNUTIL_USAGE, problem_code(p.id, code), p.cure, "%s",
 				      p.text);
 	if (strlen(o->data) >= sizeof(r->config.node_data))
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804", "name it from its parent",
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804", "use a shorter, relative path",
 				      "--data: the path is too long");
 	memmove(r->config.node_data, o->data, strlen(o->data) + 1);
 	return 0;
@@ -357,20 +353,20 @@ static int fail_lock(const char *path, int rc)
 		enum cairnutil_exit code;
 		const char *id, *cure;
 	} said[] = {
-		{ -EACCES, CAIRNUTIL_DENIED, "CAIRN-0806", "run as the user of the node" },
+		{ -EACCES, CAIRNUTIL_DENIED, "CAIRN-0806", "run the command as the node's user" },
 		{ -ENOENT, CAIRNUTIL_NOT_FOUND, "CAIRN-0810",
-		  "is its disk mounted? [node] data, or --data, names the folder" },
-		{ -ENOSPC, CAIRNUTIL_FAILED, "CAIRN-0812", "free some space there" },
+		  "check [node] data or --data, and that the disk is mounted" },
+		{ -ENOSPC, CAIRNUTIL_FAILED, "CAIRN-0812", "free some space on that file system" },
 		{ -EROFS, CAIRNUTIL_FAILED, "CAIRN-0812",
-		  "mount it for writing; if its disk fails, copy the folder to another one,"
-		  " and name that in [node] data" },
+		  "remount it read-write; if the disk is failing, copy the directory to another "
+		  "disk and update [node] data" },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(said); i++)
 		if (said[i].error == rc)
 			return cairnutil_fail(said[i].code, said[i].id, said[i].cure, "%s: %s",
 					      path, strerror(-rc));
-	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0812", "look after the disk", "%s: %s", path,
+	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0812", "check the disk", "%s: %s", path,
 			      strerror(-rc));
 }
 
@@ -402,13 +398,12 @@ static int keep(const struct cairnutil_options *o, struct recovery *r)
 		return 0;
 	keep_path(r->config.node_data, r->survivor.cluster, r->kept);
 	if (r->streams * first(r)->device_bytes >= SLOW_BYTES)
-		fprintf(stderr, "first a copy of the logs, in %s (--no-copy leaves it out)\n",
-			r->kept);
+		fprintf(stderr, "copying the logs to %s (--no-copy skips this step)\n", r->kept);
 	rc = keep_logs(r->config.node_data, r->streams, r->kept);
 	if (rc < 0)
 		fprintf(stderr,
-			"warning CAIRN-0815: no copy of the logs is kept in %s: %s; what follows"
-			" cannot be undone\n",
+			"warning CAIRN-0815: cannot copy the logs in %s: %s; this recovery cannot "
+			"be undone\n",
 			r->config.node_data, strerror(-rc));
 	return 0;
 }
@@ -430,12 +425,9 @@ static int begin_anew(struct recovery *r)
 	if (rc == 0)
 		return 0;
 	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0812",
-			      rc == -ENOSPC ? "free some space there, and type the same command"
-					      " again: it goes on"
-					    : "look after the disk, and type the same command"
-					      " again: it goes on",
-			      "%s: %s: recovery has begun, and the node does not start until it is"
-			      " finished",
+			      rc == -ENOSPC ? "free some space, then repeat the command to resume"
+					    : "check the disk, then repeat the command to resume",
+			      "%s: %s; the node will not start until the recovery is finished",
 			      r->config.node_data, strerror(-rc));
 }
 
@@ -446,33 +438,36 @@ static void report(const struct cairnutil_options *o, const struct recovery *r)
 	char findings[KEEP_PATH_BYTES + sizeof(SALVAGE_FILES_REPORT)];
 	bool alone = is_alone(r);
 
-	printf("recovered by force: %s %s of cluster %s, epoch %u, copies_min 1, unsafe recoveries"
-	       " %u\n"
-	       "all other nodes must be off: a majority of them would serve as the old cluster\n"
+	printf("unsafe recovery finished: %s %s of cluster %s, epoch %u, copies_min 1, unsafe "
+	       "recoveries %u\n"
+	       "keep all other nodes stopped: a majority of them would serve as the old cluster\n"
 	       "new cluster id: %016" PRIx64 "\n",
-	       who(r, text), alone ? "is the only node" : "are the only ones",
+	       who(r, text), alone ? "is the only node" : "are the only nodes",
 	       r->config.cluster_name, state->epoch, state->unsafe, first(r)->cluster);
 	if (alone)
-		printf("next: set it as [cluster] id in %s, start the node;", r->config.file);
+		printf("next: set it as [cluster] id in %s and start the node.\n", r->config.file);
 	else
-		printf("next: recover each of these nodes with the same reports: the new id must be"
-		       " the same; set it\n  as [cluster] id in %s and theirs, start them;",
+		printf("next: recover each of these nodes with the same reports, and check that "
+		       "the IDs match.\n"
+		       "  Set the ID as [cluster] id in %s on each node, and start them.\n",
 		       r->config.file);
-	printf(" format every other node anew, with\n  --join --engine %s and that id, before it"
-	       " starts; then cairnctl member add\n",
+	printf("  Before starting any other node, give it the new ID and reformat it with\n"
+	       "  --join --engine %s. Then add it with cairnctl member add.\n",
 	       state->engine == ENGINE_RAFT ? "raft" : "hermes");
 	if (o->file_count == 0 && o->merge_count == 0)
-		printf("are disks of other nodes left? They may have what this one lacks: compare"
-		       " them before you\n  format one: cairnutil inspect --data DIR -o json >"
-		       " REPORT; cairnutil inspect REPORT ...\n");
+		printf("other surviving disks may hold writes that this node lacks; compare them "
+		       "before\n"
+		       "  reformatting: cairnutil inspect --data DIR -o json > REPORT; cairnutil "
+		       "inspect REPORT ...\n");
 	while (quarantine_next(r->config.node_data, damaged))
 		printf("a damaged log was kept: %s\n", damaged);
 	snprintf(findings, sizeof(findings), "%s/" SALVAGE_FILES_REPORT, r->kept);
 	if (access(findings, F_OK) == 0)
 		printf("salvage report: %s\n", findings);
 	if (keep_exists(r->kept))
-		printf("the logs as they were: %s; to go back, with the node stopped:\n"
-		       "  mv %s/stream-*.wal %s/, and [cluster] id %016" PRIx64 "\n",
+		printf("original logs: %s; to undo the recovery, stop the node and run\n"
+		       "  mv %s/stream-*.wal %s/\n"
+		       "  then set [cluster] id back to %016" PRIx64 "\n",
 		       r->kept, r->kept, r->config.node_data, first(r)->before);
 }
 

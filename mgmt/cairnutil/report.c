@@ -212,10 +212,10 @@ int report_load(const char *path, struct report *ret_report)
 	json_decref(root);
 	if (!ok)
 		return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0816",
-				      "make it with this release, on the node's machine: cairnutil"
-				      " inspect --data DIR -o json > FILE",
+				      "create the report on the node with this release: cairnutil "
+				      "inspect --data DIR -o json > FILE",
 				      "%s: %s", path,
-				      root ? "is no report on a data folder" : error.text);
+				      root ? "not a report on a data directory" : error.text);
 	*ret_report = r;
 	return 0;
 }
@@ -239,8 +239,9 @@ int report_gather(const struct cairnutil_options *o, struct report *reports, con
 	int rc = 0;
 
 	if (o->folder_count + o->file_count > NODES_MAX)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "name each node once",
-				      "%u data folders and reports: a cluster has at most %u nodes",
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "specify each node only once",
+				      "%u data directories and reports were given, but a cluster "
+				      "has at most %u nodes",
 				      o->folder_count + o->file_count, NODES_MAX);
 	for (uint32_t i = 0; rc == 0 && i < o->folder_count; i++) {
 		from[count] = o->folder[i];
@@ -263,12 +264,12 @@ static int fail_outdated(const struct report *reports, uint32_t count)
 		if (reports[i].state.epoch > best->state.epoch)
 			best = &reports[i];
 	snprintf(cure, sizeof(cure),
-		 "bring a member back; if all are lost for good, on node %u, stopped: cairnutil"
-		 " recover --unsafe --config FILE --outdated",
+		 "bring a member back; if all are permanently lost, stop node %u and run there: "
+		 "cairnutil recover --unsafe --config FILE --outdated",
 		 best->node);
 	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813", cure,
-			      "none of these nodes was a member of the newest view that they know:"
-			      " their data may be old or incomplete");
+			      "none of these nodes is an up-to-date member of the newest known "
+			      "view, so their data may be stale or incomplete");
 }
 
 int report_plan(const struct report *reports, const char *const *from, uint32_t count,
@@ -277,34 +278,36 @@ int report_plan(const struct report *reports, const char *const *from, uint32_t 
 	static const struct {
 		const char *text, *cure;
 	} said[] = {
-		[PLAN_STRANGER] = { "is of another cluster than the first, or of the same node as"
-				    " one before",
+		[PLAN_STRANGER] = { "the report is from a different cluster than the first, or "
+				    "repeats a node",
 				    "leave it out" },
-		[PLAN_BEHIND] = { "of this node and the first one only one was recovered by force",
-				  "has that one not served since? Go back there "
-				  "(docs/operations/disaster-recovery.md,"
-				  " A recovery was interrupted), and make new reports. Else leave"
-				  " out the other one" },
-		[PLAN_WITNESS] = { "is of a witness, which holds no data",
-				   "leave it out, and format that node anew when the others "
-				   "serve" },
-		[PLAN_DAMAGED] = { "is of a damaged log",
-				   "leave it out, and format that node anew when the others "
-				   "serve" },
-		[PLAN_EMPTY] = { "is of a node that has nothing of the cluster: its log was damaged"
-				 " and begun anew, or its disk is new",
-				 "leave it out, and format that node anew when the others serve" },
-		[PLAN_RIVAL] = { "is of another cluster than one before it, with the same id: one"
-				 " of them was founded on new disks",
-				 "leave out the new disks, or the old ones: "
-				 "docs/operations/disaster-recovery.md, New"
-				 " disks beside old data; format none before the others serve" },
-		[PLAN_REPLACED] = { "is of a disk whose place another one took, or whose node was"
-				    " removed",
+		[PLAN_BEHIND] = { "either this node or the first one has had an unsafe recovery, "
+				  "but not both",
+				  "if the recovered node has not served since, undo its recovery "
+				  "(" CAIRNUTIL_RUNBOOK ") and create new reports; otherwise omit "
+				  "the node that was not recovered" },
+		[PLAN_WITNESS] = { "the node is a witness, which stores no data",
+				   "leave it out, and reformat that node once the others are "
+				   "serving" },
+		[PLAN_DAMAGED] = { "the node has a damaged log",
+				   "leave it out, and reformat that node once the others are "
+				   "serving; to keep writes that only a damaged log holds, use "
+				   "recover --salvage --merge instead" },
+		[PLAN_EMPTY] = { "the node has no cluster data, because its disk is new or its "
+				 "damaged log was replaced",
+				 "leave it out, and reformat that node once the others are "
+				 "serving; to keep writes that only a damaged log holds, use "
+				 "recover --salvage --merge instead" },
+		[PLAN_RIVAL] = { "the node has the same cluster ID as another, but their clusters "
+				 "were bootstrapped separately",
+				 "omit either the new disks or the old ones, and format none until "
+				 "the cluster serves; see " CAIRNUTIL_RUNBOOK },
+		[PLAN_REPLACED] = { "the disk was replaced, or its node was removed from the "
+				    "cluster",
 				    "leave it out" },
-		[PLAN_LATE] = { "was made when recovery had begun there",
-				"use the one made before it; or make one of the copy in that data"
-				" folder: cairnutil inspect --data DIR/before-ID -o json" },
+		[PLAN_LATE] = { "the report was created after a recovery had started on the node",
+				"use the earlier report, or create one from the original logs: "
+				"cairnutil inspect --data DIR/before-ID -o json" },
 	};
 	uint32_t at = 0;
 	enum plan_verdict verdict = plan_make(reports, count, ret_plan, &at);
@@ -314,8 +317,10 @@ int report_plan(const struct report *reports, const char *const *from, uint32_t 
 	if (verdict == PLAN_OUTDATED)
 		return fail_outdated(reports, count);
 	if (verdict == PLAN_PARTLY)
-		return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813", "add another node's report",
-				      "none of these nodes has all of shard %u", at);
+		return cairnutil_fail(
+			CAIRNUTIL_CONFLICT, "CAIRN-0813",
+			"add another node's report, or merge the logs with recover --salvage",
+			"none of these nodes has a complete replica of shard %u", at);
 	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813", said[verdict].cure, "%s: %s",
 			      from[at], said[verdict].text);
 }

@@ -46,11 +46,11 @@ static bool should_stop(void)
 static void usage(FILE *out)
 {
 	fputs("usage: cairn-dataplane --config FILE\n"
-	      "  -c, --config FILE   configuration of the node\n"
+	      "  -c, --config FILE   node configuration\n"
 	      "      --version       print the version\n"
-	      "  -h, --help          this text\n"
-	      "Exit: 0 stopped by a signal, 1 failed, 2 usage or configuration error, 9 start me\n"
-	      "again: the cluster went on without this incarnation.\n",
+	      "  -h, --help          show this help\n"
+	      "Exit codes: 0 stopped by a signal, 1 failure, 2 usage or configuration error,\n"
+	      "            9 the process must be restarted to rejoin the cluster.\n",
 	      out);
 }
 
@@ -117,7 +117,7 @@ static int run(const struct config *config)
 	bool restart = watch(node);
 	if (restart)
 		log_event(LOG_LEVEL_WARNING, "left_out",
-			  "action=\"ends, to come back as a new incarnation\"");
+			  "action=\"exiting to rejoin as a new incarnation\"");
 	else
 		log_event(LOG_LEVEL_INFO, "stopping", "signal=%s", sigabbrev_np(stop_signal));
 	node_stop(node);

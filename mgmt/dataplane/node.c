@@ -44,8 +44,8 @@ static void tell_elsewhere(const struct node_worker *w)
 
 	if (percent != 0)
 		log_event(LOG_LEVEL_WARNING, "memory_elsewhere",
-			  "worker=%u numa_node=%d elsewhere_percent=%u cure=\"free memory, or huge"
-			  " pages, at that node\"",
+			  "worker=%u numa_node=%d elsewhere_percent=%u cure=\"free memory or "
+			  "reserve huge pages on that NUMA node\"",
 			  w->index, w->memory_node, percent);
 }
 
@@ -60,7 +60,7 @@ static int renew(struct node_worker *w)
 	config_stream_path(w->node->config, w->index, path);
 	rc = node_log_renew(w, path);
 	if (rc < 0)
-		return node_log_problem(w, rc, "cannot copy it into a log of today's format");
+		return node_log_problem(w, rc, "cannot convert the log to the current format");
 	return node_log_relieve(w, path);
 }
 
@@ -279,10 +279,12 @@ static int check_cores(const struct config *c, struct problem *p)
 	for (uint32_t i = 0; i < c->cpu_cores.count; i++) {
 		if (CPU_ISSET(c->cpu_cores.core[i], &cpus))
 			continue;
-		problem_set(p, PROBLEM_CONFIG_OUT_OF_RANGE,
-			    "[cpu] cores: core %u does not exist or is not allowed to this process",
-			    c->cpu_cores.core[i]);
-		return problem_cure(p, "name cores that \"taskset -p\" of this process shows");
+		problem_set(
+			p, PROBLEM_CONFIG_OUT_OF_RANGE,
+			"[cpu] cores: core %u does not exist or is not available to this process",
+			c->cpu_cores.core[i]);
+		return problem_cure(
+			p, "choose cores from the affinity mask that \"taskset -p\" shows");
 	}
 	return 0;
 }
@@ -315,7 +317,7 @@ static int net_problem(struct problem *p, const struct netdev_error *e, const ch
 	problem_set(p, e->code == -ENOMEM ? PROBLEM_NO_MEMORY : PROBLEM_NIC_UNUSABLE,
 		    "[net] device \"%s\": %s", device, e->text);
 	if (e->code == -ENOTSUP)
-		problem_cure(p, "do one of the two that the message names");
+		problem_cure(p, "apply one of the fixes in the message");
 	return -EINVAL;
 }
 

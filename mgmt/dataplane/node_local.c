@@ -108,8 +108,8 @@ static int open_all(struct node *node, const char *path, struct netdev_error *er
 	rc = place_mark(l->region->place, l->region->port[0]);
 	if (rc < 0)
 		log_event(LOG_LEVEL_WARNING, "local_unmarked",
-			  "reason=\"%s\" effect=\"containers with this machine's network may not"
-			  " find the node\"",
+			  "reason=\"%s\" effect=\"containers that use the host network may not "
+			  "find the node\"",
 			  strerror(-rc));
 	l->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (l->stop_fd < 0)

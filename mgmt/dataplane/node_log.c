@@ -50,8 +50,8 @@ int node_log_grow(struct node_worker *w, const char *path)
 		w->sb.device_bytes = wanted; /* the next incarnation writes it down */
 	else
 		log_event(LOG_LEVEL_WARNING, "log_cannot_grow",
-			  "file=\"%s\" error=\"%s\" stays_mib=%llu cure=\"free space, or set"
-			  " [storage] wal_bytes to what it has\"",
+			  "file=\"%s\" error=\"%s\" stays_mib=%llu cure=\"free disk space, or set "
+			  "[storage] wal_bytes to the current size\"",
 			  path, strerror(-rc), (unsigned long long)(w->sb.device_bytes >> 20));
 	return node_disk_reopen(w, path, false);
 }
@@ -81,23 +81,20 @@ static int stays_full(struct node_worker *w, const char *path, uint64_t wanted, 
 	struct statvfs fs = { 0 };
 
 	problem_set(&w->problem, PROBLEM_DISK_FULL,
-		    "%s: the log is full, and needs %llu MiB more to free its oldest part: %s",
-		    path, (unsigned long long)more_mib,
-		    error == 0 ? "it is a device, which does not grow by itself"
-			       : strerror(-error));
+		    "%s: the log is full, and compaction needs %llu MiB more: %s", path,
+		    (unsigned long long)more_mib,
+		    error == 0 ? "a block device cannot grow automatically" : strerror(-error));
 	if (error == 0)
 		return problem_cure(&w->problem,
-				    "nothing is lost: make the device larger, if it is a volume; or"
-				    " copy it to a larger one, or into a file, and put that in"
-				    " place of %s",
+				    "no data is lost; enlarge the device, or copy it to a larger "
+				    "device or a file and use that as %s",
 				    path);
 	(void)statvfs(path, &fs);
-	return problem_cure(
-		&w->problem,
-		"nothing is lost: make room for %llu MiB on the file system of %s, which"
-		" has %llu MiB; the next start does the rest",
-		(unsigned long long)more_mib, path,
-		(unsigned long long)fs.f_bavail * fs.f_frsize >> 20);
+	return problem_cure(&w->problem,
+			    "no data is lost; provide %llu MiB on the file system of %s, which has "
+			    "%llu MiB free, and the next start extends the log",
+			    (unsigned long long)more_mib, path,
+			    (unsigned long long)fs.f_bavail * fs.f_frsize >> 20);
 }
 
 int node_log_relieve(struct node_worker *w, const char *path)
@@ -118,8 +115,8 @@ int node_log_relieve(struct node_worker *w, const char *path)
 	if (rc < 0)
 		return node_log_problem(w, rc, "cannot write the superblock");
 	log_event(LOG_LEVEL_WARNING, "log_was_full",
-		  "file=\"%s\" from_mib=%llu to_mib=%llu reason=\"there was no room to write again"
-		  " what counts in its oldest part\" action=\"starts again with a longer one\"",
+		  "file=\"%s\" from_mib=%llu to_mib=%llu reason=\"compaction had no free space\" "
+		  "action=\"restarting with a larger log\"",
 		  path, (unsigned long long)(before >> 20), (unsigned long long)(wanted >> 20));
 	node_floor_write(w->node, w->node->incarnation, false);
 	return -ERESTART;
@@ -161,17 +158,16 @@ int node_log_renew(struct node_worker *w, const char *path)
 		return 0;
 	if (node_log_is_device(path)) {
 		log_event(LOG_LEVEL_ERROR, "log_format_stays",
-			  "file=\"%s\" reason=\"the copy needs a place of its own, and a device has"
-			  " none\" cure=\"put a file with what the device holds in its place\"",
+			  "file=\"%s\" reason=\"a log on a block device cannot be converted in "
+			  "place\" cure=\"copy the device to a regular file of this name\"",
 			  path);
 		return -EOPNOTSUPP;
 	}
 	snprintf(next, sizeof(next), "%s.tmp", path);
-	log_event(
-		LOG_LEVEL_WARNING, "log_format_changes",
-		"file=\"%s\" from=%u to=%u meaning=\"releases that know only format %u will refuse"
-		" this node's data\"",
-		path, w->sb.format, SUPERBLOCK_FORMAT, w->sb.format);
+	log_event(LOG_LEVEL_WARNING, "log_format_changes",
+		  "file=\"%s\" from=%u to=%u meaning=\"releases that support only format %u will "
+		  "refuse this node's data\"",
+		  path, w->sb.format, SUPERBLOCK_FORMAT, w->sb.format);
 	rc = node_log_make(next, w->node->config->storage_wal_bytes, &sb, &disk);
 	if (rc == 0)
 		rc = worker_move_log(w->worker, &sb, disk);

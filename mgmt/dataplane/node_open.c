@@ -68,7 +68,7 @@ static int lock_folder(const char *folder, enum problem_id unusable, int *ret_fd
 	if (rc == -EBUSY) {
 		problem_set(p, PROBLEM_ALREADY_RUNNING, "%s is in use by process %d", folder, pid);
 		return problem_cure(
-			p, "stop process %d first, or give this node folders of its own", pid);
+			p, "stop process %d first, or give this node its own directories", pid);
 	}
 	return problem_set(p, rc == -ENOSPC ? PROBLEM_DISK_FULL : unusable, "%s: cannot lock: %s",
 			   path, strerror(-rc));
@@ -80,8 +80,9 @@ int node_lock(struct node *node, struct problem *p)
 	int rc = make_folders(c->node_runtime);
 
 	if (rc < 0)
-		return problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: cannot make folder: %s",
-				   c->node_runtime, strerror(-rc));
+		return problem_set(p, PROBLEM_RUNTIME_UNUSABLE,
+				   "%s: cannot create the directory: %s", c->node_runtime,
+				   strerror(-rc));
 	/* Data first: two nodes on one log is the mistake that matters. */
 	rc = lock_folder(c->node_data, PROBLEM_DATA_UNUSABLE, &node->data_lock, p);
 	if (rc < 0)
@@ -125,9 +126,9 @@ static int not_formatted(struct node_worker *w, const char *path, const char *wh
 {
 	problem_set(&w->problem, PROBLEM_NOT_FORMATTED, "%s: %s", path, what);
 	return problem_cure(&w->problem,
-			    "is its disk mounted? If the node is new: cairnctl cluster init -c"
-			    " %s, with --join if its cluster runs. If it had data:"
-			    " docs/operations/disaster-recovery.md",
+			    "check that the disk is mounted. For a new node, run cairnctl cluster "
+			    "init -c %s, adding --join if the cluster exists. If the node had "
+			    "data, see docs/operations/disaster-recovery.md",
 			    w->node->config->file);
 }
 
@@ -139,10 +140,10 @@ static int cut(struct node_worker *w, const char *path)
 	(void)stat(path, &st);
 	if (w->sb.device_bytes == 0)
 		return problem_set(&w->problem, PROBLEM_LOG_ROT,
-				   "%s: the file is %lld bytes, which no log is: it was cut", path,
+				   "%s: the file was truncated to %lld bytes", path,
 				   (long long)st.st_size);
 	return problem_set(&w->problem, PROBLEM_LOG_ROT,
-			   "%s: the file is %lld bytes, formatted for %llu: it was cut", path,
+			   "%s: the file was truncated to %lld of its %llu bytes", path,
 			   (long long)st.st_size, (unsigned long long)w->sb.device_bytes);
 }
 
@@ -150,10 +151,10 @@ static int other_format(struct node_worker *w, const char *path)
 {
 	bool newer = w->sb.format > SUPERBLOCK_FORMAT;
 
-	return problem_set(&w->problem, newer ? PROBLEM_FORMAT_NEWER : PROBLEM_FORMAT_OLDER,
-			   "%s: its format is %u, written by %s release; this one reads and"
-			   " writes format %u",
-			   path, w->sb.format, newer ? "a newer" : "an older", SUPERBLOCK_FORMAT);
+	return problem_set(
+		&w->problem, newer ? PROBLEM_FORMAT_NEWER : PROBLEM_FORMAT_OLDER,
+		"%s: the log has format %u, written by %s release; this release uses format %u",
+		path, w->sb.format, newer ? "a newer" : "an older", SUPERBLOCK_FORMAT);
 }
 
 int node_log_problem(struct node_worker *w, int error, const char *doing)
@@ -164,7 +165,7 @@ int node_log_problem(struct node_worker *w, int error, const char *doing)
 	config_stream_path(w->node->config, w->log, path);
 	switch (error) {
 	case -ENOENT:
-		return not_formatted(w, path, "there is no such file: not formatted");
+		return not_formatted(w, path, "no such file; the node is not formatted");
 	case -ENODATA:
 		return not_formatted(w, path, "not formatted");
 	case -ENXIO:
@@ -206,7 +207,8 @@ static int check_owner(struct node_worker *w, const char *path)
 
 	if (rc == 0 && w->sb.fingerprint != superblock_shape(&w->sb))
 		return problem_set(&w->problem, PROBLEM_WRONG_DATA,
-				   "%s: shape fingerprint is wrong", path);
+				   "%s: the superblock's fingerprint does not match its settings",
+				   path);
 	return rc;
 }
 
@@ -282,8 +284,8 @@ static int one_is_new(const struct node *node, struct problem *p)
 	for (uint16_t i = 0; used && i < node->log_count; i++)
 		if (node->worker[i].sb.incarnation == 0)
 			return problem_set(p, PROBLEM_LOG_ROT,
-					   "%s: log file %u was formatted anew, and the others"
-					   " were not: what it held is lost",
+					   "%s: log file %u was reformatted without the others, so "
+					   "its data is lost",
 					   node->config->node_data, i);
 	return 0;
 }
@@ -306,12 +308,12 @@ int node_disks_agree(const struct node *node, struct problem *p)
 					   node->config->node_data, i);
 		if (sb->disk_id == first->disk_id)
 			return problem_set(p, PROBLEM_WRONG_DATA,
-					   "%s: log files 0 and %u are copies of one",
+					   "%s: log files 0 and %u have the same disk ID",
 					   node->config->node_data, i);
 	}
 	if (node->worker_count > first->shard_count) {
 		problem_set(p, PROBLEM_CONFIG_CONFLICT,
-			    "%u workers, but this node was formatted for %u shards",
+			    "%u workers are configured, but this node was formatted for %u shards",
 			    node->worker_count, first->shard_count);
 		return problem_cure(p, "set [cpu] workers to %u at most", first->shard_count);
 	}
@@ -368,7 +370,7 @@ void *node_memory(struct node *node, uint64_t bytes, struct idle *idle, struct p
 	if (mem != MAP_FAILED)
 		munmap(mem, bytes);
 	problem_set(p, PROBLEM_NO_MEMORY,
-		    "a worker needs %llu MiB of memory, %llu MiB are available",
+		    "a worker needs %llu MiB of memory, but only %llu MiB are available",
 		    (unsigned long long)(bytes >> 20), (unsigned long long)(available >> 20));
 	return NULL;
 }

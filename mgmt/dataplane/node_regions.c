@@ -61,7 +61,7 @@ int node_region_show(const char *path)
 static int region_problem(struct problem *p, const char *path, int rc)
 {
 	return problem_set(p, rc == -ENOSPC ? PROBLEM_DISK_FULL : PROBLEM_RUNTIME_UNUSABLE,
-			   "%s: cannot make: %s", path, strerror(-rc));
+			   "%s: cannot create the file: %s", path, strerror(-rc));
 }
 
 static int stats_create(struct node *node, struct problem *p)
@@ -181,7 +181,7 @@ int node_regions_create(struct node *node, struct problem *p)
 		return rc;
 	node->board = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->board));
 	if (!node->board)
-		return problem_set(p, PROBLEM_NO_MEMORY, "out of memory at start");
+		return problem_set(p, PROBLEM_NO_MEMORY, "out of memory during startup");
 	view_board_init(node->board);
 	return 0;
 }

@@ -20,9 +20,8 @@
 
 static int streams_problem(const struct node *node, struct problem *p, int rc)
 {
-	return problem_set(p, PROBLEM_DATA_UNUSABLE,
-			   "%s: cannot give new log files their names: %s", node->config->node_data,
-			   strerror(-rc));
+	return problem_set(p, PROBLEM_DATA_UNUSABLE, "%s: cannot rename the new log files: %s",
+			   node->config->node_data, strerror(-rc));
 }
 
 /* look: at one of the old files. */
@@ -71,8 +70,8 @@ void node_workers_plan(struct node *node)
 	if (!node_workers_change(node))
 		return;
 	log_event(LOG_LEVEL_INFO, "workers_change",
-		  "from=%u to=%u action=\"each worker writes a log of its own\"", node->log_count,
-		  node->worker_count);
+		  "from=%u to=%u action=\"rewriting the logs for the new worker count\"",
+		  node->log_count, node->worker_count);
 	for (uint16_t i = 0; i < node->log_count; i++) {
 		node->old[i] = node->worker[i].sb;
 		first.flags |= node->old[i].flags;
@@ -114,7 +113,7 @@ static int write_problem(struct node_worker *w, int rc, const struct superblock 
 
 	if (w->disk && rc == -ENOSPC) { /* there is a file, and it is too small */
 		problem_set(&w->problem, PROBLEM_DISK_FULL,
-			    "what worker %u of %u would hold does not fit its log of %llu MiB",
+			    "the data of worker %u of %u does not fit its log of %llu MiB",
 			    w->index, w->node->worker_count,
 			    (unsigned long long)(sb->device_bytes >> 20));
 		return problem_cure(&w->problem,
@@ -122,7 +121,8 @@ static int write_problem(struct node_worker *w, int rc, const struct superblock 
 				    " = %u as before",
 				    w->node->log_count);
 	}
-	snprintf(doing, sizeof(doing), "cannot write the log of %u workers", w->node->worker_count);
+	snprintf(doing, sizeof(doing), "cannot rewrite the log for %u workers",
+		 w->node->worker_count);
 	return node_log_problem(w, rc, doing);
 }
 

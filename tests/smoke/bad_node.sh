@@ -106,7 +106,7 @@ done
 settings torn
 "$bin/cairnutil" format --config "$work/torn.toml" >/dev/null
 printf 'rot' | dd of="$work/torn/stream-0.wal" bs=1 seek=40 conv=notrunc status=none
-expect "one damaged copy" 1 'superblock copy 0.*data are intact' \
+expect "one damaged copy" 1 'superblock copy 0.*data is intact' \
 	"$bin/cairnutil" verify -d "$work/torn"
 sed -i 's/^id = "bad1"/id = "bad2"/' "$work/torn.toml"
 expect "one damaged copy, a node" 1 'superblock_copy_damaged.*copy=0' \
@@ -116,13 +116,13 @@ expect "damaged superblock" 1 CAIRN-0204 "$bin/cairn-dataplane" -c "$work/torn.t
 settings short
 "$bin/cairnutil" format --config "$work/short.toml" >/dev/null
 truncate -s 512K "$work/short/stream-0.wal"
-expect "short file" 1 'CAIRN-0204.*is 524288 bytes, formatted for 8388608' \
+expect "short file" 1 'CAIRN-0204.*truncated to 524288 of its 8388608' \
 	"$bin/cairn-dataplane" -c "$work/short.toml"
 for size in 4096 8192 5000000 100 0; do
 	truncate -s $size "$work/short/stream-0.wal"
-	expect "file of $size bytes" 1 "CAIRN-0204.*is $size bytes" \
+	expect "file of $size bytes" 1 "CAIRN-0204.*truncated to $size " \
 		"$bin/cairn-dataplane" -c "$work/short.toml"
-	expect "verify, $size bytes" 1 'it was cut' "$bin/cairnutil" verify -d "$work/short"
+	expect "verify, $size bytes" 1 'was truncated' "$bin/cairnutil" verify -d "$work/short"
 done
 rm "$work/short/stream-0.wal"
 mkfifo "$work/short/stream-0.wal"
@@ -218,7 +218,7 @@ await two SERVING
 curl -s -X POST --unix-socket "$work/two-run/cairnd.sock" http://node/v1/dataplane/stop >/dev/null
 await two STOPPED
 cp "$work/spare/stream-1.wal" "$work/two"
-expect "one new log file" 1 'CAIRN-0204.*log file 1 was formatted anew' \
+expect "one new log file" 1 'CAIRN-0204.*log file 1 was reformatted' \
 	"$bin/cairn-dataplane" -c "$work/two.toml"
 
 # A daemon whose dataplane cannot start stays, and says why.

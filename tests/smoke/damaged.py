@@ -73,7 +73,7 @@ def reports(lab):
             f.write(util(lab, "inspect", "--data", data(lab, node), "-o", "json",
                          code=0 if node == ROT else 1))
     folders = [("--data", data(lab, node)) for node in range(3)]
-    for node, why in (ROT, "has nothing of the cluster"), (HEADLESS, "is of a damaged log"):
+    for node, why in (ROT, "has no cluster data"), (HEADLESS, "has a damaged log"):
         for pair in (files[0], files[node]), (files[node], files[0]), (*folders[0], *folders[node]):
             said = util(lab, "inspect", *pair, code=5)
             expect(f"{why}" in said and "fix: leave it out" in said, f"{pair}: {said}")

@@ -88,7 +88,7 @@ def interrupted(lab, recovery, copy):
         done = recovery.run("--yes", **how)
         if done.returncode == 0:
             break
-        expect(writes % 2 or "type the same command again" in done.stderr, f"a full disk: {done}")
+        expect(writes % 2 or "repeat the command" in done.stderr, f"a full disk: {done}")
         waits(lab, recovery)
         expect(read(lab) == {"new": len(KEYS)}, f"after write {writes}: {read(lab)}")
         done = recovery.run("--yes")
@@ -121,7 +121,7 @@ def rehearsed(recovery, copy):
 
 def back(lab, recovery, said):
     """The logs as they were are put back as the output says; the node is one of the old cluster."""
-    command = re.search(r"\n +(mv .*/), and \[cluster\] id ([0-9a-f]{16})\n", said)
+    command = re.search(r"\n +(mv .*/)\n +then set \[cluster\] id back to ([0-9a-f]{16})\n", said)
     expect(command[2] == lab.description()["cluster"], f"the old id: {said}")
     subprocess.run(["sh", "-c", command[1]], check=True)
     lab.ctl("lab", "start", code=0)

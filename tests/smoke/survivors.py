@@ -120,7 +120,7 @@ def together(lab, build, files):
     ids = set()
     for node in LEFT:
         said = recover(lab, node, files if node else reversed(files))
-        expect("nodes 0 1 are the only ones" in said, f"{said}")
+        expect("nodes 0 1 are the only nodes" in said, f"{said}")
         expect(recover(lab, node, files) == said, "it says the same again")
         ids.add(new_id(said))
     expect(len(ids) == 1, f"one cluster: {ids}")
@@ -160,7 +160,7 @@ def typed_again(lab, files, old, served):
     lab.ctl("lab", "kill", "all", code=0)
     for node in LEFT:
         said = recover(lab, node, files, code=5 if served else 0)
-        expect(("has served since" if served else "nodes 0 1 are the only ones") in said, said)
+        expect(("has served since" if served else "nodes 0 1 are the only nodes") in said, said)
         expect(before(lab, node, lab.description()["cluster"]) == old, "the way back is there")
 
 

@@ -167,7 +167,7 @@ def reports(nodes):
 def recover(night, left, **env):
     night.left = f'left="{names(left)}"; reports="{reports(left)}"\n'
     said = night.type("Most disks are lost", words={LEFT: night.left})
-    expect("go on together" in said, f"no majority is left: {said}")
+    expect("recover these nodes together" in said, f"no majority is left: {said}")
     return told_id(night.type("Most disks are lost", 1, **env))
 
 
@@ -327,7 +327,7 @@ def drained(build):
         night.run("all systemctl stop cairn")
         night.run("ssh root@node0 cairnutil inspect --data /var/lib/cairn -o json > node0.json")
         said = night.run("cairnutil inspect node0.json").stderr
-        command = re.search("on node 0, stopped: (cairnutil recover .*)\n", said)
+        command = re.search("stop node 0 and run there: (cairnutil recover .*)\n", said)
         expect(command, f"what to type: {said}")
         text = command[1].replace("FILE", "/etc/cairn/node.toml") + " --confirm lab"
         new = told_id(night.run(f"ssh root@node0 {text}").stdout)

@@ -162,8 +162,9 @@ static void each_needs_a_shard(void **state)
 	(void)state;
 	assert_int_equal(one_node_make(&one, "/tmp", 1, workers - 1, LOG_BYTES), 0);
 	one.config.cpu_workers = workers;
-	snprintf(text, sizeof(text), "%u workers, but this node was formatted for %u shards",
-		 workers, workers - 1);
+	snprintf(text, sizeof(text),
+		 "%u workers are configured, but this node was formatted for %u shards", workers,
+		 workers - 1);
 	snprintf(cure, sizeof(cure), "set [cpu] workers to %u at most", workers - 1);
 	assert_int_equal(node_start(&one.config, never, &node, &problem), -EINVAL);
 	assert_int_equal(problem.id, PROBLEM_CONFIG_CONFLICT);
