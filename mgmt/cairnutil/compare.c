@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * compare.c: inspect, of several nodes that are left of a cluster: which one has most of each
- * shard, what the others lack, and what to type.
+ * compare.c: `cairnutil inspect` for several surviving nodes. Shows which node is the most up to
+ * date in each shard, and prints the recovery command.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -22,7 +22,7 @@ static bool is_member(const struct report *r, const struct plan *plan)
 	return (plan->state.members >> r->node & 1) != 0;
 }
 
-/* lacks: the node would copy this shard from another. Hermes: or, as a member, has all there is. */
+/* True if the node would have to catch up in this shard. A Hermes member never has to. */
 static bool lacks(const struct report *r, const struct report *newest, const struct plan *plan,
 		  uint16_t shard)
 {

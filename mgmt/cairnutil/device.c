@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* device.c: whether a partition or a disk may become a log. Nothing that holds anything is taken.
- */
+/* device.c: checks that a block device is unused and empty before it is formatted as a log. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -12,7 +11,7 @@
 #include "mgmt/cairnutil/cairnutil.h"
 #include "storage/superblock.h"
 
-/* File systems, partition tables, volumes and logs all write something into the first MiB. */
+/* File systems, partition tables, volumes and logs all write to the first MiB. */
 #define HEAD_BYTES (1u << 20)
 
 #define BUSY_TRIES    50
@@ -81,8 +80,8 @@ static int check_open(const char *device, int fd, uint64_t *ret_number)
 }
 
 /*
- * open_alone: not one that is mounted, or a part of a volume; that is what O_EXCL means here. The
- * kernel may hold a log that was closed just now for some milliseconds more.
+ * O_EXCL fails on a device that is mounted or part of a volume. Retry briefly, because the kernel
+ * may hold a log for some milliseconds after it was closed.
  */
 static int open_alone(const char *device)
 {

@@ -16,9 +16,9 @@
 #include "mgmt/common/streams.h"
 
 #define CHUNK_BYTES (1u << 20)
-#define ZERO_BYTES  (64u << 10) /* one that is zero throughout is left out */
+#define ZERO_BYTES  (64u << 10) /* a range of this many zeros becomes a hole */
 
-/* Others may need some room: a 32nd of the file system, but no more than this. */
+/* The copy leaves 1/32 of the file system free, or this much if that is less. */
 #define LEFT_BYTES (1ull << 30)
 
 void keep_path(const char *data, uint64_t cluster, char out[KEEP_PATH_BYTES])
@@ -38,7 +38,7 @@ bool keep_exists(const char *path)
 {
 	char first[KEEP_PATH_BYTES];
 
-	file_path(path, 0, first); /* who has gone back has moved it, and left the folder */
+	file_path(path, 0, first); /* a rollback leaves the directory empty */
 	return access(first, F_OK) == 0;
 }
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * keep.h: a copy of a node's logs as they are, in a folder inside the data folder, before unsafe
- * recovery changes them. The folder is a data folder itself: cairnutil inspect reads it, and its
- * files may be moved back.
+ * Preserves a node's logs so that an unsafe recovery can be undone. They go into before-<ID>/ in
+ * the data directory, which cairnutil can read like any other data directory.
  */
 #ifndef CAIRN_MGMT_CAIRNUTIL_KEEP_H
 #define CAIRN_MGMT_CAIRNUTIL_KEEP_H
@@ -12,14 +11,17 @@
 
 #define KEEP_PATH_BYTES 4200u
 
-/* keep_path: of the copy made before the cluster of that id. keep_exists: there is one, whole. */
+/*
+ * keep_path: the directory for the recovery that creates `cluster`. keep_exists: whether it holds
+ * logs.
+ */
 void keep_path(const char *data, uint64_t cluster, char out[KEEP_PATH_BYTES]);
 bool keep_exists(const char *path);
 
 /*
- * keep_logs: copies so many logs, durably. What is zero takes no room, and where the file system
- * can share blocks nothing does. 0; -ENOSPC: the file system would be nearly full; or another
- * negative errno. An earlier copy at that path is replaced only by a complete one.
+ * keep_logs: durably copies the logs, as reflinks if possible and otherwise as sparse files. Only a
+ * complete copy replaces an earlier one at `path`. Returns 0, -ENOSPC if the file system would be
+ * nearly full, or another negative errno.
  */
 int keep_logs(const char *data, uint16_t streams, const char *path);
 

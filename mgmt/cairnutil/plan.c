@@ -11,13 +11,13 @@ uint64_t plan_new_id(uint64_t cluster, uint64_t disk_id)
 	return z != 0 && z != cluster ? z : cluster + 1;
 }
 
-/* has_nothing: its cluster had no view yet, or it was formatted and never told of one. */
+/* True if the node never learned of a view with members. */
 static bool has_nothing(const struct report *r)
 {
 	return !r->agreed || (r->state.members == 0 && r->state.epoch <= 1);
 }
 
-/* is_rival: the same id, but one cluster was founded without the other's disks. */
+/* True if the nodes share a cluster ID but were bootstrapped separately. */
 static bool is_rival(const struct report *a, const struct report *b)
 {
 	return !membership_follows(&a->state, &b->state) &&
@@ -29,7 +29,7 @@ static enum plan_verdict check(const struct report *reports, uint32_t i)
 	const struct report *r = &reports[i], *first = &reports[0];
 
 	if (r->damaged && r->generation == 0)
-		return PLAN_DAMAGED; /* not even whose it is can be read */
+		return PLAN_DAMAGED; /* the superblock is unreadable */
 	if (r->begun)
 		return PLAN_LATE;
 	if (r->before != first->before &&
@@ -53,7 +53,7 @@ static enum plan_verdict check(const struct report *reports, uint32_t i)
 	return PLAN_MADE;
 }
 
-/* is_replaced: its number is another disk's by now, or waits for one. */
+/* True if the node ID now belongs to another disk, or this disk was removed. */
 static bool is_replaced(const struct report *r, const struct membership_state *newest)
 {
 	const struct membership_node *node = &newest->node[r->node];
@@ -63,7 +63,7 @@ static bool is_replaced(const struct report *r, const struct membership_state *n
 	return node->disk_id != superblock_disk(r->disk_id);
 }
 
-/* identify: in the order of their numbers: the same for all, whatever the order of the reports. */
+/* Hashes the reports in node order, so that the order of the arguments does not matter. */
 static void identify(const struct report *reports, uint32_t count, struct plan *plan)
 {
 	plan->cluster = reports[0].cluster;
@@ -98,7 +98,7 @@ static void take_state(const struct report *reports, uint32_t count, struct plan
 
 		node->incarnation = max_u32(node->incarnation, reports[i].incarnation);
 		plan->voting |= (uint8_t)(!reports[i].forgot << reports[i].node);
-		/* Hermes: a member has everything: others must not ask it for what it lacks. */
+		/* Hermes copies from any member, so a stale disk must not be one. */
 		if (reports[i].forgot && reports[i].engine == ENGINE_HERMES)
 			plan->state.members &= (uint8_t) ~(1u << reports[i].node);
 	}
@@ -109,7 +109,7 @@ bool plan_ends_before(const struct report_shard *a, const struct report_shard *b
 	return a->log_term != b->log_term ? a->log_term < b->log_term : a->last < b->last;
 }
 
-/* take_shard: false: nobody has all of it. */
+/* Returns false if no node has a complete replica of the shard. */
 static bool take_shard(const struct report *reports, uint32_t count, uint16_t shard,
 		       struct plan *plan)
 {

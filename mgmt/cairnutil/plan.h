@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * plan.h: several nodes are left of a cluster that has lost its majority, and go on together. None
- * of them need be the newest in all: with engine raft each shard goes on from the node whose log is
- * the longest there, by term and then index, as Raft itself compares; the others copy it. With
- * engine hermes each member of the newest view has all; whoever was none copies.
+ * plan.h: decides how the survivors of a lost majority form a new cluster. Does no I/O.
  *
- * Each node comes to the plan by itself, from the same reports. The new cluster's id follows from
- * them, so nodes with different plans speak to each other no more than strangers do. Pure.
+ * With Raft, each shard continues from the survivor with the most up-to-date log, compared by term
+ * and then index. With Hermes, every member of the newest view has all data. The other survivors
+ * catch up.
+ *
+ * Each node computes the plan from the same reports. The new cluster ID is derived from the
+ * reports, so nodes with different plans cannot communicate.
  */
 #ifndef CAIRN_MGMT_CAIRNUTIL_PLAN_H
 #define CAIRN_MGMT_CAIRNUTIL_PLAN_H
@@ -14,78 +15,77 @@
 #include "replication/membership/membership.h"
 #include "storage/superblock.h"
 
-/* What a stopped node has of one shard. */
+/* One shard on a stopped node. */
 struct report_shard {
 	bool seen;
-	bool copying;	       /* a copy of another's is not whole */
-	uint32_t term;	       /* raft: newest there ever was */
-	uint32_t log_term;     /* raft: of the last entry */
-	uint64_t last;	       /* raft: index of the last entry; hermes: newest version */
+	bool copying;	       /* the replica is partial */
+	uint32_t term;	       /* Raft: the highest term seen */
+	uint32_t log_term;     /* Raft: the term of the last entry */
+	uint64_t last;	       /* Raft: the last index; Hermes: the highest version */
 	struct raft_conf conf; /* Raft: the newest configuration; no voters if unknown */
 };
 
-/* What a stopped node has (cairnutil inspect). */
+/* The state of a stopped node, as `cairnutil inspect` reports it. */
 struct report {
-	uint64_t cluster, disk_id, generation; /* of its first log */
-	uint64_t before; /* the id of its cluster before it was recovered by force; 0: never */
+	uint64_t cluster, disk_id, generation; /* of stream 0 */
+	uint64_t before; /* cluster ID before the last unsafe recovery, or 0 */
 	uint32_t incarnation;
 	uint16_t shard_count;
 	uint8_t node;
 	uint8_t engine; /* enum membership_engine */
 	bool witness;
-	bool damaged; /* a log, or a part of one that counts, cannot be read */
-	bool begun;   /* unsafe recovery has changed it */
-	bool joining; /* its log began empty, to be filled by others */
-	bool forgot;  /* older copy, begun anew after damage, or cut short: not made up for */
-	bool agreed;  /* the newest state of the view service that it has, by term and index: */
+	bool damaged; /* a live part of some log is corrupt */
+	bool begun;   /* an unsafe recovery is in progress */
+	bool joining; /* formatted to join */
+	bool forgot;  /* the disk is stale, and the node has not caught up */
+	bool agreed;  /* the log has a membership state; the next three fields are set */
 	uint32_t state_term;
 	uint64_t state_index;
 	struct membership_state state;
-	uint64_t view_last; /* of the view service's log, as of shards */
+	uint64_t view_last; /* highest index in the view service's log */
 	uint32_t view_term;
-	struct raft_conf conf; /* the newest one in that log; no voters: not known */
+	struct raft_conf conf; /* of the view service; no voters if unknown */
 	struct report_shard shard[SHARDS_MAX];
 };
 
 struct plan {
-	uint64_t cluster;	 /* the new id */
-	uint8_t nodes;		 /* bitmap: who goes on */
-	uint8_t voting;		 /* bitmap: those of them whose votes count at once */
-	struct raft_conf conf;	 /* who votes, as far as these nodes know */
+	uint64_t cluster;	 /* the new cluster ID */
+	uint8_t nodes;		 /* bitmap of the survivors */
+	uint8_t voting;		 /* bitmap of the survivors whose disks are not stale */
+	struct raft_conf conf;	 /* newest known configuration of the view service */
 	bool shard_lacks_quorum; /* Raft: these nodes cannot elect a leader in some shard */
 	uint64_t view_last;
 	uint32_t view_term;
-	struct membership_state state; /* the newest there is */
-	uint8_t newest[SHARDS_MAX];    /* raft: the node that the shard goes on from */
-	uint32_t term[SHARDS_MAX];     /* raft: newest term that any of them has seen */
+	struct membership_state state; /* the newest in any report */
+	uint8_t newest[SHARDS_MAX];    /* Raft: the node from which the shard continues */
+	uint32_t term[SHARDS_MAX];     /* Raft: the highest term in any report */
 };
 
 enum plan_verdict {
 	PLAN_MADE,
-	PLAN_STRANGER, /* report `at` is of another cluster than the first one, or of a node twice
-			*/
-	PLAN_BEHIND,   /* of report `at` and the first one only one was recovered by force */
-	PLAN_WITNESS,  /* report `at` is that of a witness */
-	PLAN_DAMAGED,  /* report `at` is of damaged logs */
-	PLAN_LATE,     /* report `at` was made when recovery had begun */
-	PLAN_EMPTY,    /* report `at` is of a node that has nothing of the cluster */
-	PLAN_RIVAL,    /* report `at` is of another founding than one before it */
-	PLAN_REPLACED, /* report `at` is of a disk that an operator has removed */
-	PLAN_OUTDATED, /* none of them was a member of the newest view */
-	PLAN_PARTLY,   /* none of them has shard `at` whole */
+	PLAN_STRANGER, /* report `at` is from another cluster, or repeats a node */
+	PLAN_BEHIND,   /* either report `at` or report 0 is from a recovered node */
+	PLAN_WITNESS,  /* report `at` is from a witness */
+	PLAN_DAMAGED,  /* report `at` is from a node with a damaged log */
+	PLAN_LATE,     /* report `at` was made during a recovery */
+	PLAN_EMPTY,    /* report `at` is from a node without cluster data */
+	PLAN_RIVAL,    /* report `at` is from a separate bootstrap */
+	PLAN_REPLACED, /* report `at` is from a disk that was removed */
+	PLAN_OUTDATED, /* no node is a member of the newest view */
+	PLAN_PARTLY,   /* no node has a complete replica of shard `at` */
 };
 
-/* plan_new_id: of a cluster that begins anew from this disk. */
+/* plan_new_id: the ID of the cluster that is recovered from this disk. */
 uint64_t plan_new_id(uint64_t cluster, uint64_t disk_id);
 
-/* plan_ends_before: whether the log of a ends before that of b, as Raft compares them. */
+/* plan_ends_before: whether log a is less up to date than log b. */
 bool plan_ends_before(const struct report_shard *a, const struct report_shard *b);
 
-/* plan_make: from 1..NODES_MAX reports, in any order. ret_at: see the verdict. */
+/* plan_make: takes 1 to NODES_MAX reports in any order. The verdict explains *ret_at. */
 enum plan_verdict plan_make(const struct report *reports, uint32_t count, struct plan *ret_plan,
 			    uint32_t *ret_at);
 
-/* plan_is_majority: these nodes elect a leader by themselves: they need no recovery. */
+/* plan_is_majority: whether the nodes have a quorum in every Raft group and need no recovery. */
 bool plan_is_majority(const struct plan *plan);
 
 #endif

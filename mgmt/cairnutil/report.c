@@ -73,9 +73,9 @@ void report_judge(struct report *r, const char *state, bool damaged)
 		r->damaged |= damaged;
 }
 
-/* ---- the way back ---------------------------------------------------------------------------- */
+/* ---- parsing --------------------------------------------------------------------------------- */
 
-/* number: a JSON number, or one in a string; what is none is 0, and *ok false. */
+/* Reads an integer or a numeric string. Clears *ok if the field is neither. */
 static uint64_t number(const json_t *j, const char *name, int base, bool *ok)
 {
 	const json_t *value = json_object_get(j, name);
@@ -108,7 +108,7 @@ static bool state_decode(const char *text, struct membership_state *ret_state)
 	return membership_state_decode(bytes, sizeof(bytes), ret_state);
 }
 
-/* bits: a list of nodes. */
+/* Converts an array of node IDs to a bitmap. */
 static uint8_t bits(const json_t *list)
 {
 	uint8_t set = 0;
@@ -190,8 +190,7 @@ static bool take(const json_t *root, struct report *r)
 		report_judge(r, state ? state : "", !json_is_false(json_object_get(j, "damaged")));
 		if (i == 0 && r->damaged && json_object_get(j, "state") &&
 		    !json_object_get(j, "generation"))
-			return true; /* its superblock cannot be read: that is all there is to say
-				      */
+			return true; /* without a superblock there are no other fields */
 		if (i == 0)
 			take_first(j, r, &ok);
 		r->forgot |= json_is_true(json_object_get(j, "old_copy"));
@@ -230,7 +229,7 @@ bool report_is_one(const char *path)
 	return c == '{';
 }
 
-/* ---- several --------------------------------------------------------------------------------- */
+/* ---- reports of several nodes ---------------------------------------------------------------- */
 
 int report_gather(const struct cairnutil_options *o, struct report *reports, const char **from,
 		  uint32_t *ret_count)

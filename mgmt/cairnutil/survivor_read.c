@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* survivor_read.c: what the logs of a node tell of its cluster. */
+/* survivor_read.c: extracts the Raft and membership state from a node's logs. */
 #include <errno.h>
 
 #include "mgmt/cairnutil/survivor.h"
@@ -17,7 +17,7 @@ uint64_t survivor_log_bytes(void)
 	return round_up(wal_size(&wal_config), BLOCK_BYTES);
 }
 
-/* take_conf: it is the last word if nobody but voters is in it, and nothing lies behind it. */
+/* Sets g->voters only if the configuration is the last entry and consists solely of voters. */
 static void take_conf(struct survivor_group *g, const struct raft_entry *e)
 {
 	struct raft_conf conf;
@@ -34,7 +34,7 @@ static void take_conf(struct survivor_group *g, const struct raft_entry *e)
 		g->voters = conf.voters;
 }
 
-/* take_index: as Raft compares logs: what is written over what was cut off has a higher term. */
+/* Entries that replace a truncated suffix have a higher term, so the highest term ends the log. */
 static void take_index(struct survivor_group *g, const struct raft_entry *e)
 {
 	g->last = max_u64(g->last, e->index);
@@ -99,7 +99,7 @@ void survivor_take(struct survivor *s, uint16_t stream, const struct record *rec
 		g->copying = raft_shard_state_is_void(record->value, record->value_bytes);
 }
 
-/* belongs: to this node, under the old id, or, if an attempt was cut short, under the new one. */
+/* After an interrupted recovery, some logs may still have the old cluster ID. */
 static bool belongs(const struct survivor *s, const struct superblock *sb, uint16_t stream)
 {
 	const struct superblock *first = &s->stream[0].sb;
@@ -110,7 +110,7 @@ static bool belongs(const struct survivor *s, const struct superblock *sb, uint1
 	       sb->fingerprint == superblock_shape(sb);
 }
 
-/* wanted: bitmap of the nodes that belong to the cluster. */
+/* Returns the bitmap of the nodes that belong to the cluster. */
 static uint8_t wanted(const struct membership_state *state)
 {
 	uint8_t set = 0;
@@ -120,8 +120,7 @@ static uint8_t wanted(const struct membership_state *state)
 	return set;
 }
 
-/* is_founded: the newest state is the one that founded this cluster by force; nothing came since.
- */
+/* True if the log ends with the state that an unsafe recovery wrote for this cluster ID. */
 static bool is_founded(const struct survivor *s, uint64_t cluster)
 {
 	return s->stream[0].group[SURVIVOR_VIEW].voters != 0 && s->state.asked_from == 0 &&
@@ -176,12 +175,11 @@ bool survivor_is_part(const struct survivor *s, uint16_t shard)
 	const struct survivor_group *g = &s->stream[shard % sb->stream_count].group[shard];
 	bool began_empty = g->seen || (sb->flags & SUPERBLOCK_JOINING) != 0;
 
-	/* Each shard's log begins with an entry, which comes to others when a first copy is whole.
-	 */
+	/* A joining replica has no log entry until its first snapshot is complete. */
 	return sb->engine == ENGINE_RAFT && (g->copying || (g->index == 0 && began_empty));
 }
 
-/* ---- with others ----------------------------------------------------------------------------- */
+/* ---- recovery of several nodes --------------------------------------------------------------- */
 
 void survivor_report(const struct survivor *s, struct report *ret_report)
 {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * survivor_write.c: the logs of a node become those of a cluster of its own. Appended is what no
- * majority can agree on any more: in every Raft group a configuration of this node alone, and the
- * view service's state with this node alone, one unsafe recovery more on record.
+ * survivor_write.c: appends what the lost majority can no longer commit: a new configuration for
+ * every Raft group, and a membership state that contains only the survivors.
  */
 #include <errno.h>
 
@@ -10,13 +9,13 @@
 #include "replication/core/raft_wire.h"
 #include "replication/raft_shard/raft_shard.h"
 
-/* At most so many entries may lost nodes have had, and this one not. */
+/* Assumed bound on the entries that the lost nodes had and this node lacks. */
 #define JUMP (1ull << 40)
 
-/* What append_group appends, in a block of its own if it must. */
+/* The most records that append_group writes. */
 #define GROUP_RECORDS 5u
 
-/* At most so many starts of lost nodes since this one last heard of them. */
+/* Assumed bound on the restarts of a lost node that this node did not see. */
 #define UNHEARD_STARTS 256u
 
 static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
@@ -26,22 +25,22 @@ static uint16_t streams(const struct survivor *s)
 	return s->stream[0].sb.stream_count;
 }
 
-/* ---- room ------------------------------------------------------------------------------------ */
+/* ---- free space ------------------------------------------------------------------------------ */
 
-/* lacks: the group must still get what append_group appends. */
+/* True if the group's new configuration has yet to be appended. */
 static bool lacks(const struct survivor *s, const struct survivor_stream *stream, uint16_t shard)
 {
 	const struct survivor_group *g = &stream->group[shard];
 
 	if (shard == SURVIVOR_VIEW)
 		return stream == &s->stream[0] && !survivor_has_state(s);
-	/* Of a copy that is not whole nothing can be led. */
+	/* A partial replica cannot become leader anyway. */
 	if (s->from[shard] != stream->sb.node && (g->copying || g->index == 0))
 		return false;
 	return g->seen && !(s->begun && g->voters == 1u << s->from[shard]);
 }
 
-/* holds: so many groups, each in a block of its own, of which the last must find room to spare. */
+/* Returns how many groups fit in `bytes` if each takes a block. */
 static uint64_t holds(uint64_t bytes)
 {
 	uint64_t spare = GROUP_RECORDS * RECORD_BYTES_MAX + 4 * BLOCK_BYTES;
@@ -64,7 +63,7 @@ bool survivor_fits(const struct survivor *s)
 	return true;
 }
 
-/* ---- what is appended ------------------------------------------------------------------------ */
+/* ---- appending ------------------------------------------------------------------------------- */
 
 static void add(struct survivor_stream *s, uint16_t shard, const struct raft_record *raft)
 {
@@ -74,7 +73,7 @@ static void add(struct survivor_stream *s, uint16_t shard, const struct raft_rec
 	(void)wal_append(s->wal, &record);
 }
 
-/* flush: until all that was appended is durable. */
+/* Blocks until all appended records are durable. */
 static int flush(struct survivor_stream *s)
 {
 	int rc = wal_failed(s->wal);
@@ -90,8 +89,8 @@ static int flush(struct survivor_stream *s)
 }
 
 /*
- * jump: as far behind what this node has as no lost node can have come. Where it went on with
- * others before, they may have led the shard, and begun so much further.
+ * Returns how far to advance the index to pass every lost node. A lost node may itself have jumped
+ * in each earlier recovery.
  */
 static uint64_t jump(const struct survivor *s)
 {
@@ -99,10 +98,11 @@ static uint64_t jump(const struct survivor *s)
 }
 
 /*
- * add_jump: of a shard: its state, with all that its log holds, is that of a much higher index, and
- * whatever clients asked before is forgotten: versions are indexes, and none that the lost nodes
- * may have given is given again. Who copies the state learns by its sessions what was forgotten: so
- * there is one, of no client.
+ * Declares the shard's state, with all entries applied, to be that of index `to`. Versions are
+ * indexes, so no version that a lost node issued is reused.
+ *
+ * All sessions are evicted. A snapshot carries the eviction index only in its sessions, so one
+ * placeholder session is added.
  */
 static void add_jump(struct survivor_stream *s, uint16_t shard, uint64_t last, uint64_t to)
 {
@@ -132,7 +132,7 @@ static void add_jump(struct survivor_stream *s, uint16_t shard, uint64_t last, u
 	add(s, shard, &end);
 }
 
-/* make_room: for the records of one group, in one batch; in a new segment if need be. */
+/* Ensures that the records of one group fit in one batch, opening a segment if necessary. */
 static int make_room(struct survivor_stream *s)
 {
 	int rc = 0;
@@ -148,10 +148,7 @@ static int make_room(struct survivor_stream *s)
 	return wal_can_append(s->wal, GROUP_RECORDS) ? 0 : -ENOSPC;
 }
 
-/*
- * append_group: a new term, in which nobody has voted, and in it a snapshot behind all others, with
- * a configuration of this node alone.
- */
+/* Appends a new term without a vote, and a snapshot of that term with the new configuration. */
 static int append_group(const struct survivor *s, struct survivor_stream *at, uint16_t group)
 {
 	bool view = group == SURVIVOR_VIEW;
@@ -185,8 +182,8 @@ static int append_group(const struct survivor *s, struct survivor_stream *at, ui
 }
 
 /*
- * append_other: of a shard that goes on from another node: only that one has a vote in it. This one
- * keeps what it has until it has copied more; it must not lead by that with others like it.
+ * For a shard that continues from another node, makes that node the only voter. This node keeps its
+ * data until it has caught up, but the lagging survivors cannot elect one of themselves.
  */
 static int append_other(const struct survivor *s, struct survivor_stream *at, uint16_t shard)
 {
@@ -210,7 +207,7 @@ static int append_other(const struct survivor *s, struct survivor_stream *at, ui
 	return 0;
 }
 
-/* strike_out: whoever comes under a number that was in use begins above all its incarnations. */
+/* Removes a lost node. A later node with its ID must start above all of its incarnations. */
 static void strike_out(struct membership_node *node)
 {
 	const struct membership_node old = *node;
@@ -221,7 +218,7 @@ static void strike_out(struct membership_node *node)
 		node->floor = (uint32_t)min_u64(newest + UNHEARD_STARTS, INCARNATION_MAX);
 }
 
-/* make_state: of several nodes each makes the same. */
+/* Every survivor must compute the same state. */
 static void make_state(struct survivor *s)
 {
 	const struct superblock *sb = &s->stream[0].sb;
@@ -241,7 +238,7 @@ static void make_state(struct survivor *s)
 			continue;
 		}
 		node->want = WANT_DATA;
-		node->flags = MEMBER_UNCOUNTED; /* copies_min grows with those that come */
+		node->flags = MEMBER_UNCOUNTED; /* copies_min rises as nodes join */
 		node->replaces = node->evictions = 0;
 		if (state->members >> n & 1) /* on any other node, this would mark a standby */
 			node->since = (uint32_t)index;
@@ -252,13 +249,13 @@ static void make_state(struct survivor *s)
 	state->shadows = 0;
 	state->copies_min = 1;
 	state->unsafe++;
-	/* By this a state is known as the one that founded its cluster by force. */
+	/* These fields mark the state as written by an unsafe recovery. */
 	state->asked_from = 0;
 	state->asked_at = 0;
 	state->asked_id = s->cluster;
 }
 
-/* append_all: the view service's state when all else is durable: then the logs are complete. */
+/* The membership state is appended when all else is durable, so it marks the logs as complete. */
 static int append_all(struct survivor *s)
 {
 	int rc = 0;
@@ -281,7 +278,7 @@ static int append_all(struct survivor *s)
 
 /* ---- superblocks ----------------------------------------------------------------------------- */
 
-/* next_incarnation: one for all streams, as a start gives them. */
+/* All streams get the same incarnation, as at a normal start. */
 static uint32_t next_incarnation(const struct survivor *s)
 {
 	uint32_t newest = 0;
@@ -292,8 +289,8 @@ static uint32_t next_incarnation(const struct survivor *s)
 }
 
 /*
- * begin: counts as a start: what is written has an incarnation of its own. Stream 0 first: what it
- * says is what an interrupted recovery goes on with.
+ * The recovery writes under a new incarnation. Stream 0 goes first, because a resumed recovery
+ * takes the cluster ID from it.
  */
 static int begin(struct survivor *s)
 {
@@ -308,7 +305,7 @@ static int begin(struct survivor *s)
 		sb->cluster = s->cluster;
 		sb->fingerprint = superblock_shape(sb);
 		sb->features |= FEATURE_BEGUN;
-		sb->forgot = false; /* nobody is left who knows more */
+		sb->forgot = false; /* there is no longer a peer to catch up from */
 		rc = superblock_advance(s->stream[i].dev, scratch, sb, incarnation);
 		if (rc == 0)
 			wal_go_on(s->stream[i].wal, sb);

@@ -16,7 +16,7 @@
 #include "mgmt/dataplane/node_priv.h"
 #include "storage/blockdev_file.h"
 
-#define ALWAYS_FREE 8u /* segments: more than any worker keeps for itself */
+#define ALWAYS_FREE 8u /* segments; more than a worker ever reserves */
 
 bool node_log_is_device(const char *path)
 {
@@ -47,7 +47,7 @@ int node_log_grow(struct node_worker *w, const char *path)
 	w->disk = NULL;
 	rc = blockdev_file_extend(path, wanted);
 	if (rc == 0)
-		w->sb.device_bytes = wanted; /* the next incarnation writes it down */
+		w->sb.device_bytes = wanted; /* persisted with the next incarnation */
 	else
 		log_event(LOG_LEVEL_WARNING, "log_cannot_grow",
 			  "file=\"%s\" error=\"%s\" stays_mib=%llu cure=\"free disk space, or set "
@@ -57,8 +57,8 @@ int node_log_grow(struct node_worker *w, const char *path)
 }
 
 /*
- * longer: how long it is to be; 0: as it is. With as many places free as are in use, and some for
- * what must always fit, all of it can be written again at once: no log needs more.
+ * Returns the size that compaction needs, or 0 if the log is large enough. Twice the used slots
+ * plus a reserve always suffice, because all data can then be relocated in one pass.
  */
 static uint64_t longer(const struct node_worker *w)
 {
@@ -69,12 +69,12 @@ static uint64_t longer(const struct node_worker *w)
 
 	if (bytes == 0 || places >= most)
 		return 0;
-	bytes += bytes / 8; /* the end of each segment stays empty */
+	bytes += bytes / 8; /* the end of each segment is unused */
 	places = min_u64(places + (bytes + w->sb.segment_bytes - 1) / w->sb.segment_bytes, most);
 	return LOG_OFFSET + places * w->sb.segment_bytes;
 }
 
-/* stays_full: error: why the file does not get `wanted` bytes; 0: it is a device. */
+/* `error` is the reason that the file cannot grow, or 0 for a block device. */
 static int stays_full(struct node_worker *w, const char *path, uint64_t wanted, int error)
 {
 	uint64_t more_mib = (wanted - w->sb.device_bytes + (1u << 20) - 1) >> 20;

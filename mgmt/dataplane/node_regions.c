@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* node_regions.c: the files in the runtime folder by which a node is seen, and told, from outside.
+/*
+ * node_regions.c: creates the shared-memory files in the runtime directory through which cairnd
+ * monitors and controls the node.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +16,7 @@
 #include "mgmt/common/version.h"
 #include "mgmt/dataplane/node_priv.h"
 
-/* map_new: only the first `backed` bytes get their memory now. Returns the file, or -errno. */
+/* Allocates only the first `backed` bytes. Returns the file descriptor or a negative errno. */
 static int map_new(const char *path, size_t bytes, size_t backed, void **ret_region)
 {
 	char temporary[CONFIG_PATH_BYTES + 40];
@@ -140,7 +142,8 @@ static int gossip_create(struct node *node, struct problem *p)
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 
-/* tap_create: its rings take no memory before they are used. They hold values: nobody else reads.
+/*
+ * The rings are allocated on first use. They hold user data, so only the owner may read the file.
  */
 static int tap_create(struct node *node, struct problem *p)
 {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * node_workers.c: a node that starts with another number of workers than its log files are for.
- * Which worker a shard belongs to follows from that number. So each worker reads all old logs, one
- * after the other, takes the records of its own shards, and writes them into a log of its own. The
- * old ones stay as they are until all new ones are whole; then these take their place together
- * (common/streams.h).
+ * node_workers.c: rewrites the logs when the worker count has changed.
+ *
+ * The count determines which worker owns a shard. Each worker therefore reads all old logs and
+ * writes its own shards to a new one. The new logs replace the old ones atomically when all are
+ * complete (common/streams.h).
  */
 #include <errno.h>
 #include <stdio.h>
@@ -16,7 +16,7 @@
 #include "mgmt/dataplane/node_priv.h"
 #include "storage/blockdev_file.h"
 
-#define LOG_BYTES_MIN (8ull << 20) /* as [storage] wal_bytes */
+#define LOG_BYTES_MIN (8ull << 20) /* the minimum of [storage] wal_bytes */
 
 static int streams_problem(const struct node *node, struct problem *p, int rc)
 {
@@ -24,7 +24,7 @@ static int streams_problem(const struct node *node, struct problem *p, int rc)
 			   node->config->node_data, strerror(-rc));
 }
 
-/* look: at one of the old files. */
+/* Reads and validates the superblock of an old log. */
 static int look(struct node *node, uint16_t log, struct problem *p)
 {
 	struct node_worker *w = &node->worker[log];
@@ -54,7 +54,7 @@ int node_workers_look(struct node *node, struct problem *p)
 		return streams_problem(node, p, rc);
 	node->log_count = node->worker_count;
 	config_stream_path(node->config, 0, path);
-	/* What is wrong with it, if anything, its worker says. */
+	/* Worker 0 reports an unreadable superblock later. */
 	if (!streams_superblock(path, &sb) || sb.stream_count == node->worker_count)
 		return 0;
 	node->log_count = sb.stream_count;
@@ -97,7 +97,7 @@ int node_workers_read(struct node_worker *w, uint16_t log)
 	return rc;
 }
 
-/* share: of one new log, when there is no room for more: together they are as long as the old. */
+/* The size of a new log if the configured size does not fit: an equal share of the old total. */
 static uint64_t share(const struct node *node)
 {
 	uint64_t bytes = 0;
@@ -111,7 +111,7 @@ static int write_problem(struct node_worker *w, int rc, const struct superblock 
 {
 	char doing[64];
 
-	if (w->disk && rc == -ENOSPC) { /* there is a file, and it is too small */
+	if (w->disk && rc == -ENOSPC) { /* the file was created, but is too small */
 		problem_set(&w->problem, PROBLEM_DISK_FULL,
 			    "the data of worker %u of %u does not fit its log of %llu MiB",
 			    w->index, w->node->worker_count,
@@ -141,7 +141,7 @@ int node_workers_write(struct node_worker *w)
 	sb.flags = w->sb.flags;
 	sb.forgot = w->sb.forgot;
 	sb.device_bytes = share(node);
-	/* To the others the node is the disk that its first log names. */
+	/* Peers identify the node by the disk ID of stream 0, which must not change. */
 	if (w->index != 0 && getrandom(&sb.disk_id, sizeof(sb.disk_id), 0) != sizeof(sb.disk_id))
 		rc = -EIO;
 	streams_next_path(node->config->node_data, w->index, next);
