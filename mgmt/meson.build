@@ -101,7 +101,7 @@ survivor_lib = static_library('survivor', survivor_sources,
 survivor_dep = declare_dependency(link_with: survivor_lib, dependencies: [mgmt_dep, storage_dep])
 cairnutil = executable('cairnutil',
   'cairnutil/backup.c', 'cairnutil/chain.c', 'cairnutil/check.c', 'cairnutil/compare.c', 'cairnutil/device.c',
-  'cairnutil/format.c', 'cairnutil/keep.c', 'cairnutil/main.c', 'cairnutil/recover.c',
+  'cairnutil/format.c', 'cairnutil/rollback.c', 'cairnutil/main.c', 'cairnutil/recover.c',
   'cairnutil/report.c', 'cairnutil/salvage_files.c',
   dependencies: [mgmt_dep, survivor_dep, blockdev_file_dep, jansson_dep], install: true,
   override_options: mgmt_options)

@@ -48,7 +48,7 @@ static void look_at(struct stream_report *r, uint16_t index, const struct record
 {
 	r->records++;
 	r->kinds[record->kind]++;
-	survivor_take(&found, index, record);
+	survivor_add_record(&found, index, record);
 }
 
 /* read_log: all records; each has been checked when recovery hands it out. */
@@ -366,7 +366,7 @@ int cairnutil_look(const char *data, struct report *ret_report)
 		return rc;
 	survivor_report(&found, ret_report);
 	for (uint32_t i = 0; i < count; i++)
-		report_judge(ret_report, reports[i].state, reports[i].damaged);
+		report_add_log_state(ret_report, reports[i].state, reports[i].damaged);
 	return 0;
 }
 
@@ -393,7 +393,7 @@ static int check(const struct cairnutil_options *o, bool all)
 
 int cairnutil_inspect(const struct cairnutil_options *o)
 {
-	if (o->backup && !report_is_one(o->backup))
+	if (o->backup && !report_detect(o->backup))
 		return cairnutil_backup(o, true);
 	return o->file_count != 0 || o->folder_count > 1 ? cairnutil_compare(o) : check(o, true);
 }

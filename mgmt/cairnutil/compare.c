@@ -23,8 +23,8 @@ static bool is_member(const struct report *r, const struct plan *plan)
 }
 
 /* True if the node would have to catch up in this shard. A Hermes member never has to. */
-static bool lacks(const struct report *r, const struct report *newest, const struct plan *plan,
-		  uint16_t shard)
+static bool is_behind(const struct report *r, const struct report *newest, const struct plan *plan,
+		      uint16_t shard)
 {
 	if (r->engine == ENGINE_HERMES)
 		return !is_member(r, plan);
@@ -32,7 +32,7 @@ static bool lacks(const struct report *r, const struct report *newest, const str
 			  plan_ends_before(&r->shard[shard], &newest->shard[shard]));
 }
 
-static void print_lacks(const struct report_shard *s, const struct report *newest, uint16_t shard)
+static void print_lag(const struct report_shard *s, const struct report *newest, uint16_t shard)
 {
 	const struct report_shard *best = &newest->shard[shard];
 
@@ -53,7 +53,7 @@ static void print_node(const struct report *reports, uint32_t count, const struc
 	uint32_t lacking = 0;
 
 	for (uint16_t s = 0; s < r->shard_count; s++)
-		lacking += lacks(r, of_node(reports, count, plan->newest[s]), plan, s);
+		lacking += is_behind(r, of_node(reports, count, plan->newest[s]), plan, s);
 	printf("node %u, %s: epoch %u, %s member of the newest view (epoch %u); ", r->node, from,
 	       r->state.epoch, is_member(r, plan) ? "a" : "not a", plan->state.epoch);
 	if (lacking == 0)
@@ -63,8 +63,8 @@ static void print_node(const struct report *reports, uint32_t count, const struc
 	for (uint16_t s = 0; r->engine == ENGINE_RAFT && s < r->shard_count; s++) {
 		const struct report *newest = of_node(reports, count, plan->newest[s]);
 
-		if (lacks(r, newest, plan, s))
-			print_lacks(&r->shard[s], newest, s);
+		if (is_behind(r, newest, plan, s))
+			print_lag(&r->shard[s], newest, s);
 	}
 }
 
@@ -95,7 +95,7 @@ static json_t *node_json(const struct report *reports, uint32_t count, const str
 	json_t *lacking = json_array();
 
 	for (uint16_t s = 0; s < r->shard_count; s++)
-		if (lacks(r, of_node(reports, count, plan->newest[s]), plan, s))
+		if (is_behind(r, of_node(reports, count, plan->newest[s]), plan, s))
 			json_array_append_new(lacking, json_integer(s));
 	return json_pack("{si ss sI sb so}", "node", r->node, "from", from, "epoch",
 			 (json_int_t)r->state.epoch, "member", is_member(r, plan), "lacks",

@@ -17,7 +17,7 @@
 #define BUSY_TRIES    50
 #define BUSY_PAUSE_US 10000
 
-static const char *what_it_holds(const uint8_t *head, char text[80])
+static const char *describe_content(const uint8_t *head, char text[80])
 {
 	struct superblock sb;
 	int rc = superblock_parse(head, &sb);
@@ -57,7 +57,7 @@ static int check_content(const char *device, int fd)
 	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0814",
 			      "choose another device; to discard this one's contents, erase its "
 			      "first MiB with: dd if=/dev/zero of=DEVICE bs=1M count=1",
-			      "%s: the device contains %s", device, what_it_holds(head, text));
+			      "%s: the device contains %s", device, describe_content(head, text));
 }
 
 static int check_open(const char *device, int fd, uint64_t *ret_number)
@@ -83,7 +83,7 @@ static int check_open(const char *device, int fd, uint64_t *ret_number)
  * O_EXCL fails on a device that is mounted or part of a volume. Retry briefly, because the kernel
  * may hold a log for some milliseconds after it was closed.
  */
-static int open_alone(const char *device)
+static int open_exclusive(const char *device)
 {
 	int fd = -1;
 
@@ -104,7 +104,7 @@ int cairnutil_check_device(const char *device, uint64_t *ret_number)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
 				      "use an absolute path, preferably in /dev/disk/by-id/",
 				      "--device %s: not an absolute path", device);
-	fd = open_alone(device);
+	fd = open_exclusive(device);
 	if (fd == -EBUSY)
 		return cairnutil_fail(
 			CAIRNUTIL_CONFLICT, "CAIRN-0814",

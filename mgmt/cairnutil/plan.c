@@ -12,13 +12,13 @@ uint64_t plan_new_id(uint64_t cluster, uint64_t disk_id)
 }
 
 /* True if the node never learned of a view with members. */
-static bool has_nothing(const struct report *r)
+static bool is_empty(const struct report *r)
 {
 	return !r->agreed || (r->state.members == 0 && r->state.epoch <= 1);
 }
 
 /* True if the nodes share a cluster ID but were bootstrapped separately. */
-static bool is_rival(const struct report *a, const struct report *b)
+static bool is_split_brain(const struct report *a, const struct report *b)
 {
 	return !membership_follows(&a->state, &b->state) &&
 	       !membership_follows(&b->state, &a->state);
@@ -31,25 +31,25 @@ static enum plan_verdict check(const struct report *reports, uint32_t i)
 	if (r->damaged && r->generation == 0)
 		return PLAN_DAMAGED; /* the superblock is unreadable */
 	if (r->begun)
-		return PLAN_LATE;
+		return PLAN_IN_PROGRESS;
 	if (r->before != first->before &&
 	    (r->before == first->cluster || first->before == r->cluster))
-		return PLAN_BEHIND;
+		return PLAN_HALF_RECOVERED;
 	if (r->cluster != first->cluster || r->engine != first->engine ||
 	    r->shard_count != first->shard_count)
-		return PLAN_STRANGER;
+		return PLAN_FOREIGN;
 	for (uint32_t other = 0; other < i; other++)
 		if (reports[other].node == r->node)
-			return PLAN_STRANGER;
+			return PLAN_FOREIGN;
 	if (r->witness)
 		return PLAN_WITNESS;
 	if (r->damaged)
 		return PLAN_DAMAGED;
-	if (has_nothing(r))
+	if (is_empty(r))
 		return PLAN_EMPTY;
 	for (uint32_t other = 0; other < i; other++)
-		if (is_rival(&reports[other], r))
-			return PLAN_RIVAL;
+		if (is_split_brain(&reports[other], r))
+			return PLAN_SPLIT_BRAIN;
 	return PLAN_MADE;
 }
 
@@ -64,7 +64,7 @@ static bool is_replaced(const struct report *r, const struct membership_state *n
 }
 
 /* Hashes the reports in node order, so that the order of the arguments does not matter. */
-static void identify(const struct report *reports, uint32_t count, struct plan *plan)
+static void derive_cluster_id(const struct report *reports, uint32_t count, struct plan *plan)
 {
 	plan->cluster = reports[0].cluster;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
@@ -74,7 +74,7 @@ static void identify(const struct report *reports, uint32_t count, struct plan *
 							    reports[i].disk_id);
 }
 
-static void take_state(const struct report *reports, uint32_t count, struct plan *plan)
+static void choose_state(const struct report *reports, uint32_t count, struct plan *plan)
 {
 	const struct report *newest = &reports[0];
 
@@ -110,8 +110,8 @@ bool plan_ends_before(const struct report_shard *a, const struct report_shard *b
 }
 
 /* Returns false if no node has a complete replica of the shard. */
-static bool take_shard(const struct report *reports, uint32_t count, uint16_t shard,
-		       struct plan *plan)
+static bool choose_shard_source(const struct report *reports, uint32_t count, uint16_t shard,
+				struct plan *plan)
 {
 	const struct report *newest = NULL;
 	bool seen = false;
@@ -147,8 +147,8 @@ enum plan_verdict plan_make(const struct report *reports, uint32_t count, struct
 		if (verdict != PLAN_MADE)
 			return verdict;
 	}
-	identify(reports, count, &plan);
-	take_state(reports, count, &plan);
+	derive_cluster_id(reports, count, &plan);
+	choose_state(reports, count, &plan);
 	for (uint32_t i = 0; i < count; i++) {
 		*ret_at = i;
 		if (is_replaced(&reports[i], &plan.state))
@@ -158,8 +158,8 @@ enum plan_verdict plan_make(const struct report *reports, uint32_t count, struct
 		return PLAN_OUTDATED;
 	for (uint16_t s = 0; s < reports[0].shard_count && reports[0].engine == ENGINE_RAFT; s++) {
 		*ret_at = s;
-		if (!take_shard(reports, count, s, &plan))
-			return PLAN_PARTLY;
+		if (!choose_shard_source(reports, count, s, &plan))
+			return PLAN_PARTIAL_SHARD;
 	}
 	*ret_plan = plan;
 	return PLAN_MADE;

@@ -63,16 +63,16 @@ struct plan {
 
 enum plan_verdict {
 	PLAN_MADE,
-	PLAN_STRANGER, /* report `at` is from another cluster, or repeats a node */
-	PLAN_BEHIND,   /* either report `at` or report 0 is from a recovered node */
-	PLAN_WITNESS,  /* report `at` is from a witness */
-	PLAN_DAMAGED,  /* report `at` is from a node with a damaged log */
-	PLAN_LATE,     /* report `at` was made during a recovery */
-	PLAN_EMPTY,    /* report `at` is from a node without cluster data */
-	PLAN_RIVAL,    /* report `at` is from a separate bootstrap */
-	PLAN_REPLACED, /* report `at` is from a disk that was removed */
-	PLAN_OUTDATED, /* no node is a member of the newest view */
-	PLAN_PARTLY,   /* no node has a complete replica of shard `at` */
+	PLAN_FOREIGN,	     /* report `at` is from another cluster, or repeats a node */
+	PLAN_HALF_RECOVERED, /* either report `at` or report 0 is from a recovered node */
+	PLAN_WITNESS,	     /* report `at` is from a witness */
+	PLAN_DAMAGED,	     /* report `at` is from a node with a damaged log */
+	PLAN_IN_PROGRESS,    /* report `at` was made during a recovery */
+	PLAN_EMPTY,	     /* report `at` is from a node without cluster data */
+	PLAN_SPLIT_BRAIN,    /* report `at` is from a separate bootstrap */
+	PLAN_REPLACED,	     /* report `at` is from a disk that was removed */
+	PLAN_OUTDATED,	     /* no node is a member of the newest view */
+	PLAN_PARTIAL_SHARD,  /* no node has a complete replica of shard `at` */
 };
 
 /* plan_new_id: the ID of the cluster that is recovered from this disk. */

@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "mgmt/cairnutil/cairnutil.h"
-#include "mgmt/cairnutil/keep.h"
 #include "mgmt/cairnutil/report.h"
+#include "mgmt/cairnutil/rollback.h"
 #include "mgmt/cairnutil/salvage_files.h"
 #include "mgmt/common/config.h"
 #include "mgmt/common/ctl_proto.h"
@@ -35,7 +35,7 @@ struct recovery {
 	struct config config;
 	struct survivor survivor;
 	uint16_t streams;
-	char kept[KEEP_PATH_BYTES]; /* where the copy of the logs is, or would be */
+	char kept[ROLLBACK_PATH_BYTES]; /* where the copy of the logs is, or would be */
 };
 
 static const struct superblock *first(const struct recovery *r)
@@ -192,7 +192,7 @@ static int join(const struct cairnutil_options *o, struct recovery *r)
 				  "--data DIR -o json",
 			"%s: none of the reports matches the current state of this node",
 			r->config.node_data);
-	rc = survivor_join(&r->survivor, &plan);
+	rc = survivor_adopt_plan(&r->survivor, &plan);
 	if (rc == 0)
 		return 0;
 	if (rc == -EALREADY)
@@ -206,10 +206,10 @@ static int join_if_asked(const struct cairnutil_options *o, struct recovery *r)
 {
 	if (o->file_count != 0)
 		return join(o, r);
-	if (!survivor_has_others(&r->survivor))
+	if (!survivor_needs_plan(&r->survivor))
 		return 0;
 	if (o->outdated && !r->survivor.begun) {
-		survivor_leave_others(&r->survivor);
+		survivor_drop_plan(&r->survivor);
 		return 0;
 	}
 	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0816",
@@ -253,7 +253,7 @@ static int refuse(const struct cairnutil_options *o, const struct recovery *r)
 				      "node %u has no cluster data, because its disk is new",
 				      (unsigned)r->config.node_id);
 	for (uint16_t shard = 0; shard < first(r)->shard_count; shard++)
-		if (survivor_is_part(s, shard) && s->from[shard] == first(r)->node)
+		if (survivor_is_partial(s, shard) && s->from[shard] == first(r)->node)
 			return cairnutil_fail(
 				CAIRNUTIL_CONFLICT, "CAIRN-0813",
 				"choose another node, or pass --salvage to use the partial replica",
@@ -396,10 +396,10 @@ static int keep(const struct cairnutil_options *o, struct recovery *r)
 
 	if (r->survivor.begun || o->no_copy)
 		return 0;
-	keep_path(r->config.node_data, r->survivor.cluster, r->kept);
+	rollback_path(r->config.node_data, r->survivor.cluster, r->kept);
 	if (r->streams * first(r)->device_bytes >= SLOW_BYTES)
 		fprintf(stderr, "copying the logs to %s (--no-copy skips this step)\n", r->kept);
-	rc = keep_logs(r->config.node_data, r->streams, r->kept);
+	rc = rollback_copy_logs(r->config.node_data, r->streams, r->kept);
 	if (rc < 0)
 		fprintf(stderr,
 			"warning CAIRN-0815: cannot copy the logs in %s: %s; this recovery cannot "
@@ -421,7 +421,7 @@ static int begin_anew(struct recovery *r)
 		s->stream[0].group[SURVIVOR_VIEW].last = 1;
 		s->stream[0].group[SURVIVOR_VIEW].term = 1;
 	}
-	rc = survivor_begin_anew(s);
+	rc = survivor_recover(s);
 	if (rc == 0)
 		return 0;
 	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0812",
@@ -435,7 +435,7 @@ static void report(const struct cairnutil_options *o, const struct recovery *r)
 {
 	const struct membership_state *state = &r->survivor.state;
 	char text[WHO_BYTES], damaged[STREAMS_PATH_BYTES] = "";
-	char findings[KEEP_PATH_BYTES + sizeof(SALVAGE_FILES_REPORT)];
+	char findings[ROLLBACK_PATH_BYTES + sizeof(SALVAGE_FILES_REPORT)];
 	bool alone = is_alone(r);
 
 	printf("unsafe recovery finished: %s %s of cluster %s, epoch %u, copies_min 1, unsafe "
@@ -464,7 +464,7 @@ static void report(const struct cairnutil_options *o, const struct recovery *r)
 	snprintf(findings, sizeof(findings), "%s/" SALVAGE_FILES_REPORT, r->kept);
 	if (access(findings, F_OK) == 0)
 		printf("salvage report: %s\n", findings);
-	if (keep_exists(r->kept))
+	if (rollback_exists(r->kept))
 		printf("original logs: %s; to undo the recovery, stop the node and run\n"
 		       "  mv %s/stream-*.wal %s/\n"
 		       "  then set [cluster] id back to %016" PRIx64 "\n",
@@ -555,7 +555,7 @@ int cairnutil_recover(const struct cairnutil_options *o)
 		rc = choose_and_recover(o, &r);
 	if (rc != 0)
 		return rc;
-	keep_path(r.config.node_data, first(&r)->cluster, r.kept);
+	rollback_path(r.config.node_data, first(&r)->cluster, r.kept);
 	report(o, &r);
 	return CAIRNUTIL_DONE;
 }

@@ -65,7 +65,7 @@ json_t *report_state(const struct survivor *s)
 	return json_string(text);
 }
 
-void report_judge(struct report *r, const char *state, bool damaged)
+void report_add_log_state(struct report *r, const char *state, bool damaged)
 {
 	if (strcmp(state, "unreadable") == 0)
 		r->forgot = true;
@@ -76,7 +76,7 @@ void report_judge(struct report *r, const char *state, bool damaged)
 /* ---- parsing --------------------------------------------------------------------------------- */
 
 /* Reads an integer or a numeric string. Clears *ok if the field is neither. */
-static uint64_t number(const json_t *j, const char *name, int base, bool *ok)
+static uint64_t parse_number(const json_t *j, const char *name, int base, bool *ok)
 {
 	const json_t *value = json_object_get(j, name);
 	const char *text = json_string_value(value);
@@ -109,7 +109,7 @@ static bool state_decode(const char *text, struct membership_state *ret_state)
 }
 
 /* Converts an array of node IDs to a bitmap. */
-static uint8_t bits(const json_t *list)
+static uint8_t parse_nodes(const json_t *list)
 {
 	uint8_t set = 0;
 
@@ -123,61 +123,61 @@ static uint8_t bits(const json_t *list)
 	return set;
 }
 
-static void take_view(const json_t *view, struct report *r, bool *ok)
+static void parse_view(const json_t *view, struct report *r, bool *ok)
 {
 	if (!view)
 		return;
 	r->agreed = true;
-	r->view_last = number(view, "last", 10, ok);
-	r->view_term = (uint32_t)number(view, "term", 10, ok);
-	r->state_index = number(view, "revision", 10, ok);
-	r->state_term = (uint32_t)number(view, "state_term", 10, ok);
-	r->conf.voters = bits(json_object_get(view, "voters"));
-	r->conf.voters_old = bits(json_object_get(view, "voters_before"));
+	r->view_last = parse_number(view, "last", 10, ok);
+	r->view_term = (uint32_t)parse_number(view, "term", 10, ok);
+	r->state_index = parse_number(view, "revision", 10, ok);
+	r->state_term = (uint32_t)parse_number(view, "state_term", 10, ok);
+	r->conf.voters = parse_nodes(json_object_get(view, "voters"));
+	r->conf.voters_old = parse_nodes(json_object_get(view, "voters_before"));
 	*ok &= state_decode(json_string_value(json_object_get(view, "state")), &r->state);
 	*ok &= r->view_last <= RAFT_INDEX_MAX && r->view_term <= RAFT_TERM_MAX;
 }
 
-static void take_shard(const json_t *j, struct report *r, bool *ok)
+static void parse_shard(const json_t *j, struct report *r, bool *ok)
 {
-	uint64_t shard = number(j, "shard", 10, ok);
+	uint64_t shard = parse_number(j, "shard", 10, ok);
 	struct report_shard *s = &r->shard[shard % SHARDS_MAX];
 
 	*ok &= shard < r->shard_count && !s->seen;
 	s->seen = true;
-	s->last = number(j, "last", 10, ok);
+	s->last = parse_number(j, "last", 10, ok);
 	if (r->engine != ENGINE_RAFT)
 		return;
-	s->term = (uint32_t)number(j, "term", 10, ok);
-	s->log_term = (uint32_t)number(j, "log_term", 10, ok);
+	s->term = (uint32_t)parse_number(j, "term", 10, ok);
+	s->log_term = (uint32_t)parse_number(j, "log_term", 10, ok);
 	s->copying = json_is_true(json_object_get(j, "copying"));
-	s->conf.voters = bits(json_object_get(j, "voters"));
-	s->conf.voters_old = bits(json_object_get(j, "voters_before"));
+	s->conf.voters = parse_nodes(json_object_get(j, "voters"));
+	s->conf.voters_old = parse_nodes(json_object_get(j, "voters_before"));
 	*ok &= s->last <= RAFT_INDEX_MAX && s->term <= RAFT_TERM_MAX;
 }
 
-static void take_first(const json_t *j, struct report *r, bool *ok)
+static void parse_identity(const json_t *j, struct report *r, bool *ok)
 {
 	const char *engine = json_string_value(json_object_get(j, "engine"));
 
-	r->cluster = number(j, "cluster", 16, ok);
-	r->disk_id = number(j, "device_id", 16, ok);
-	r->generation = number(j, "generation", 10, ok);
+	r->cluster = parse_number(j, "cluster", 16, ok);
+	r->disk_id = parse_number(j, "device_id", 16, ok);
+	r->generation = parse_number(j, "generation", 10, ok);
 	if (json_object_get(j, "cluster_before"))
-		r->before = number(j, "cluster_before", 16, ok);
-	r->incarnation = (uint32_t)number(j, "incarnation", 10, ok);
-	r->shard_count = (uint16_t)number(j, "shard_count", 10, ok);
-	r->node = (uint8_t)number(j, "node", 10, ok);
+		r->before = parse_number(j, "cluster_before", 16, ok);
+	r->incarnation = (uint32_t)parse_number(j, "incarnation", 10, ok);
+	r->shard_count = (uint16_t)parse_number(j, "shard_count", 10, ok);
+	r->node = (uint8_t)parse_number(j, "node", 10, ok);
 	r->engine = engine && strcmp(engine, "raft") == 0 ? ENGINE_RAFT : ENGINE_HERMES;
 	r->witness = json_is_true(json_object_get(j, "witness"));
 	r->begun = json_is_true(json_object_get(j, "recovery_begun"));
 	r->joining = json_is_true(json_object_get(j, "joining"));
 	*ok &= engine && r->node < NODES_MAX && r->shard_count <= SHARDS_MAX &&
 	       r->incarnation <= INCARNATION_MAX;
-	take_view(json_object_get(j, "view"), r, ok);
+	parse_view(json_object_get(j, "view"), r, ok);
 }
 
-static bool take(const json_t *root, struct report *r)
+static bool parse_report(const json_t *root, struct report *r)
 {
 	const json_t *streams = json_object_get(root, "streams"), *j, *shards, *shard;
 	bool ok = json_array_size(streams) != 0;
@@ -187,16 +187,17 @@ static bool take(const json_t *root, struct report *r)
 	json_array_foreach(streams, i, j)
 	{
 		state = json_string_value(json_object_get(j, "state"));
-		report_judge(r, state ? state : "", !json_is_false(json_object_get(j, "damaged")));
+		report_add_log_state(r, state ? state : "",
+				     !json_is_false(json_object_get(j, "damaged")));
 		if (i == 0 && r->damaged && json_object_get(j, "state") &&
 		    !json_object_get(j, "generation"))
 			return true; /* without a superblock there are no other fields */
 		if (i == 0)
-			take_first(j, r, &ok);
+			parse_identity(j, r, &ok);
 		r->forgot |= json_is_true(json_object_get(j, "old_copy"));
 		shards = json_object_get(j, "shards");
 		ok &= r->damaged || json_is_array(shards);
-		json_array_foreach(shards, k, shard) take_shard(shard, r, &ok);
+		json_array_foreach(shards, k, shard) parse_shard(shard, r, &ok);
 	}
 	return ok;
 }
@@ -206,7 +207,7 @@ int report_load(const char *path, struct report *ret_report)
 	struct report r = { 0 };
 	json_error_t error;
 	json_t *root = json_load_file(path, 0, &error);
-	bool ok = root && take(root, &r);
+	bool ok = root && parse_report(root, &r);
 
 	json_decref(root);
 	if (!ok)
@@ -219,7 +220,7 @@ int report_load(const char *path, struct report *ret_report)
 	return 0;
 }
 
-bool report_is_one(const char *path)
+bool report_detect(const char *path)
 {
 	FILE *f = fopen(path, "re");
 	int c = f ? fgetc(f) : EOF;
@@ -276,15 +277,18 @@ int report_plan(const struct report *reports, const char *const *from, uint32_t 
 {
 	static const struct {
 		const char *text, *cure;
-	} said[] = {
-		[PLAN_STRANGER] = { "the report is from a different cluster than the first, or "
-				    "repeats a node",
-				    "leave it out" },
-		[PLAN_BEHIND] = { "either this node or the first one has had an unsafe recovery, "
-				  "but not both",
-				  "if the recovered node has not served since, undo its recovery "
-				  "(" CAIRNUTIL_RUNBOOK ") and create new reports; otherwise omit "
-				  "the node that was not recovered" },
+	} messages[] = {
+		[PLAN_FOREIGN] = { "the report is from a different cluster than the first, or "
+				   "repeats a node",
+				   "leave it out" },
+		[PLAN_HALF_RECOVERED] = { "either this node or the first one has had an unsafe "
+					  "recovery, "
+					  "but not both",
+					  "if the recovered node has not served since, undo its "
+					  "recovery "
+					  "(" CAIRNUTIL_RUNBOOK
+					  ") and create new reports; otherwise omit "
+					  "the node that was not recovered" },
 		[PLAN_WITNESS] = { "the node is a witness, which stores no data",
 				   "leave it out, and reformat that node once the others are "
 				   "serving" },
@@ -297,16 +301,20 @@ int report_plan(const struct report *reports, const char *const *from, uint32_t 
 				 "leave it out, and reformat that node once the others are "
 				 "serving; to keep writes that only a damaged log holds, use "
 				 "recover --salvage --merge instead" },
-		[PLAN_RIVAL] = { "the node has the same cluster ID as another, but their clusters "
-				 "were bootstrapped separately",
-				 "omit either the new disks or the old ones, and format none until "
-				 "the cluster serves; see " CAIRNUTIL_RUNBOOK },
+		[PLAN_SPLIT_BRAIN] = { "the node has the same cluster ID as another, but their "
+				       "clusters "
+				       "were bootstrapped separately",
+				       "omit either the new disks or the old ones, and format none "
+				       "until "
+				       "the cluster serves; see " CAIRNUTIL_RUNBOOK },
 		[PLAN_REPLACED] = { "the disk was replaced, or its node was removed from the "
 				    "cluster",
 				    "leave it out" },
-		[PLAN_LATE] = { "the report was created after a recovery had started on the node",
-				"use the earlier report, or create one from the original logs: "
-				"cairnutil inspect --data DIR/before-ID -o json" },
+		[PLAN_IN_PROGRESS] = { "the report was created after a recovery had started on the "
+				       "node",
+				       "use the earlier report, or create one from the original "
+				       "logs: "
+				       "cairnutil inspect --data DIR/before-ID -o json" },
 	};
 	uint32_t at = 0;
 	enum plan_verdict verdict = plan_make(reports, count, ret_plan, &at);
@@ -315,11 +323,11 @@ int report_plan(const struct report *reports, const char *const *from, uint32_t 
 		return 0;
 	if (verdict == PLAN_OUTDATED)
 		return fail_outdated(reports, count);
-	if (verdict == PLAN_PARTLY)
+	if (verdict == PLAN_PARTIAL_SHARD)
 		return cairnutil_fail(
 			CAIRNUTIL_CONFLICT, "CAIRN-0813",
 			"add another node's report, or merge the logs with recover --salvage",
 			"none of these nodes has a complete replica of shard %u", at);
-	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813", said[verdict].cure, "%s: %s",
-			      from[at], said[verdict].text);
+	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0813", messages[verdict].cure, "%s: %s",
+			      from[at], messages[verdict].text);
 }

@@ -26,16 +26,16 @@ json_t *report_shards(const struct survivor *s, uint16_t stream);
 json_t *report_state(const struct survivor *s);
 
 /*
- * report_judge: applies the state of one log to the report. One corrupt superblock copy is
+ * report_add_log_state: applies the state of one log to the report. One corrupt superblock copy is
  * harmless, and an unreadable tail only makes the disk stale.
  */
-void report_judge(struct report *r, const char *state, bool damaged);
+void report_add_log_state(struct report *r, const char *state, bool damaged);
 
 /* report_load: parses the output of `cairnutil inspect -o json`. */
 int report_load(const char *path, struct report *ret_report);
 
-/* report_is_one: distinguishes a report from a backup by its first byte. */
-bool report_is_one(const char *path);
+/* report_detect: distinguishes a report from a backup by its first byte. */
+bool report_detect(const char *path);
 
 /*
  * report_gather: makes a report of each directory and file on the command line. from[i] is the path

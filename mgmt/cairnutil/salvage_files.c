@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mgmt/cairnutil/keep.h"
+#include "mgmt/cairnutil/rollback.h"
 #include "mgmt/common/quarantine.h"
 #include "storage/blockdev_file.h"
 
@@ -195,7 +195,7 @@ static int write_log(const struct salvage_files *f, uint16_t stream, struct bloc
 	streams_next_path(f->config->node_data, stream, path);
 	rc = blockdev_file_create(path, max_u64(f->config->storage_wal_bytes, needed));
 	if (rc == 0)
-		rc = keep_set_owner(path, f->config->node_data);
+		rc = rollback_set_owner(path, f->config->node_data);
 	if (rc == 0)
 		rc = blockdev_file_open(path, NULL, ret_dev);
 	return rc == 0 ? salvage_write(f->salvage, stream, *ret_dev, disk_id) : rc;
@@ -215,7 +215,7 @@ static int write_logs(const struct salvage_files *f, struct survivor *survivor)
 					   memory + i * bytes);
 	}
 	if (rc == 0)
-		rc = survivor_begin_anew(survivor);
+		rc = survivor_recover(survivor);
 	for (uint16_t i = 0; i < f->own.stream_count; i++) {
 		blockdev_file_close(survivor->stream[i].dev);
 		survivor->stream[i].dev = NULL;
@@ -226,7 +226,7 @@ static int write_logs(const struct salvage_files *f, struct survivor *survivor)
 
 static int write_report(const struct salvage_files *f, const char *directory)
 {
-	char path[KEEP_PATH_BYTES + sizeof(SALVAGE_FILES_REPORT)];
+	char path[ROLLBACK_PATH_BYTES + sizeof(SALVAGE_FILES_REPORT)];
 	FILE *out;
 	int rc;
 
@@ -256,12 +256,12 @@ static void note_devices(const struct salvage_files *f)
 int salvage_files_install(const struct salvage_files *f, struct survivor *survivor)
 {
 	const char *data = f->config->node_data;
-	char kept[KEEP_PATH_BYTES];
+	char kept[ROLLBACK_PATH_BYTES];
 	int rc = write_logs(f, survivor);
 
-	keep_path(data, survivor->cluster, kept);
+	rollback_path(data, survivor->cluster, kept);
 	if (rc == 0)
-		rc = keep_links(data, kept);
+		rc = rollback_link_logs(data, kept);
 	if (rc == 0)
 		rc = write_report(f, kept);
 	if (rc == 0) {

@@ -70,28 +70,30 @@ uint64_t survivor_log_bytes(void);
  */
 int survivor_read(struct survivor *s, uint16_t stream, struct blockdev *dev, void *mem);
 
-/* survivor_take: for callers that read the log themselves. The stream's superblock must be set. */
-void survivor_take(struct survivor *s, uint16_t stream, const struct record *record);
+/* survivor_add_record: for callers that read the log themselves. The stream's superblock must be
+ * set. */
+void survivor_add_record(struct survivor *s, uint16_t stream, const struct record *record);
 
-/* survivor_is_part: whether the node's Raft replica of the shard still awaits a full snapshot. */
-bool survivor_is_part(const struct survivor *s, uint16_t shard);
+/* survivor_is_partial: whether the node's Raft replica of the shard still awaits a full snapshot.
+ */
+bool survivor_is_partial(const struct survivor *s, uint16_t shard);
 
 /* survivor_report: summarises the logs for plan_make. The caller sets `damaged`. */
 void survivor_report(const struct survivor *s, struct report *ret_report);
 
 /*
- * survivor_join: adopts a plan, after all streams have been read. Returns 0, -ESTALE if a recovery
- * with another plan is in progress, or -EALREADY if this plan was carried out and the new cluster
- * has committed a state since. A new plan may follow a finished one, because more nodes may have
- * been lost.
+ * survivor_adopt_plan: adopts a plan, after all streams have been read. Returns 0, -ESTALE if a
+ * recovery with another plan is in progress, or -EALREADY if this plan was carried out and the new
+ * cluster has committed a state since. A new plan may follow a finished one, because more nodes may
+ * have been lost.
  *
- * survivor_has_others: whether an earlier recovery used a plan, which is needed to repeat it.
+ * survivor_needs_plan: whether an earlier recovery used a plan, which is needed to repeat it.
  *
- * survivor_leave_others: after a finished recovery, prepares a new one for this node alone.
+ * survivor_drop_plan: after a finished recovery, prepares a new one for this node alone.
  */
-int survivor_join(struct survivor *s, const struct plan *plan);
-bool survivor_has_others(const struct survivor *s);
-void survivor_leave_others(struct survivor *s);
+int survivor_adopt_plan(struct survivor *s, const struct plan *plan);
+bool survivor_needs_plan(const struct survivor *s);
+void survivor_drop_plan(struct survivor *s);
 
 /* survivor_is_done: whether the requested recovery has already finished. */
 bool survivor_is_done(const struct survivor *s);
@@ -103,9 +105,9 @@ bool survivor_has_state(const struct survivor *s);
 bool survivor_fits(const struct survivor *s);
 
 /*
- * survivor_begin_anew: performs the recovery, which must not be done already, and sets s->state to
+ * survivor_recover: performs the recovery, which must not be done already, and sets s->state to
  * the new membership state. Returns 0 or a negative errno. After an error, read the logs again.
  */
-int survivor_begin_anew(struct survivor *s);
+int survivor_recover(struct survivor *s);
 
 #endif

@@ -18,7 +18,7 @@ uint64_t survivor_log_bytes(void)
 }
 
 /* Sets g->voters only if the configuration is the last entry and consists solely of voters. */
-static void take_conf(struct survivor_group *g, const struct raft_entry *e)
+static void read_conf(struct survivor_group *g, const struct raft_entry *e)
 {
 	struct raft_conf conf;
 
@@ -35,7 +35,7 @@ static void take_conf(struct survivor_group *g, const struct raft_entry *e)
 }
 
 /* Entries that replace a truncated suffix have a higher term, so the highest term ends the log. */
-static void take_index(struct survivor_group *g, const struct raft_entry *e)
+static void read_index(struct survivor_group *g, const struct raft_entry *e)
 {
 	g->last = max_u64(g->last, e->index);
 	g->term = max_u32(g->term, e->term);
@@ -47,7 +47,7 @@ static void take_index(struct survivor_group *g, const struct raft_entry *e)
 	g->index = max_u64(g->index, e->index);
 }
 
-static void take_state(struct survivor *s, const struct record *record)
+static void read_state(struct survivor *s, const struct record *record)
 {
 	struct logged_view view = { .index = s->state_index, .term = s->state_term };
 
@@ -59,7 +59,7 @@ static void take_state(struct survivor *s, const struct record *record)
 	s->agreed = true;
 }
 
-static void take_raft(struct survivor *s, struct survivor_stream *stream,
+static void read_raft(struct survivor *s, struct survivor_stream *stream,
 		      const struct record *record)
 {
 	bool view = record->shard == RECORD_SHARD_VIEW;
@@ -79,18 +79,18 @@ static void take_raft(struct survivor *s, struct survivor_stream *stream,
 		return;
 	}
 	if (raft.kind == RAFT_RECORD_SNAPSHOT || raft.entry.kind == RAFT_ENTRY_CONF)
-		take_conf(g, &raft.entry);
-	take_index(g, &raft.entry);
+		read_conf(g, &raft.entry);
+	read_index(g, &raft.entry);
 	if (view)
-		take_state(s, record);
+		read_state(s, record);
 }
 
-void survivor_take(struct survivor *s, uint16_t stream, const struct record *record)
+void survivor_add_record(struct survivor *s, uint16_t stream, const struct record *record)
 {
 	struct survivor_group *g = &s->stream[stream].group[record->shard % SHARDS_MAX];
 
 	if (record_is_raft(record))
-		take_raft(s, &s->stream[stream], record);
+		read_raft(s, &s->stream[stream], record);
 	else if (record->kind == RECORD_UPDATE)
 		g->version = max_u64(g->version, record->ts.version);
 	else if (record->kind == RECORD_RESET && record->ts.version != RECORD_RESET_CLIENTS)
@@ -111,7 +111,7 @@ static bool belongs(const struct survivor *s, const struct superblock *sb, uint1
 }
 
 /* Returns the bitmap of the nodes that belong to the cluster. */
-static uint8_t wanted(const struct membership_state *state)
+static uint8_t cluster_nodes(const struct membership_state *state)
 {
 	uint8_t set = 0;
 
@@ -121,7 +121,7 @@ static uint8_t wanted(const struct membership_state *state)
 }
 
 /* True if the log ends with the state that an unsafe recovery wrote for this cluster ID. */
-static bool is_founded(const struct survivor *s, uint64_t cluster)
+static bool ends_with_recovery(const struct survivor *s, uint64_t cluster)
 {
 	return s->stream[0].group[SURVIVOR_VIEW].voters != 0 && s->state.asked_from == 0 &&
 	       s->state.asked_id == cluster;
@@ -151,9 +151,9 @@ int survivor_read(struct survivor *s, uint16_t stream, struct blockdev *dev, voi
 		return -EPROTONOSUPPORT;
 	at->wal = wal_init(mem, &wal_config, dev, &at->sb);
 	while ((rc = wal_recover_next(at->wal, &record, &offset)) == 1)
-		survivor_take(s, stream, &record);
-	if (rc == 0 && stream == 0 && is_founded(s, at->sb.cluster)) {
-		s->nodes = wanted(&s->state);
+		survivor_add_record(s, stream, &record);
+	if (rc == 0 && stream == 0 && ends_with_recovery(s, at->sb.cluster)) {
+		s->nodes = cluster_nodes(&s->state);
 		s->cluster = at->sb.cluster;
 	}
 	return rc;
@@ -161,7 +161,7 @@ int survivor_read(struct survivor *s, uint16_t stream, struct blockdev *dev, voi
 
 bool survivor_has_state(const struct survivor *s)
 {
-	return is_founded(s, s->cluster);
+	return ends_with_recovery(s, s->cluster);
 }
 
 bool survivor_is_done(const struct survivor *s)
@@ -169,7 +169,7 @@ bool survivor_is_done(const struct survivor *s)
 	return !s->begun && (s->done || survivor_has_state(s));
 }
 
-bool survivor_is_part(const struct survivor *s, uint16_t shard)
+bool survivor_is_partial(const struct survivor *s, uint16_t shard)
 {
 	const struct superblock *sb = &s->stream[0].sb;
 	const struct survivor_group *g = &s->stream[shard % sb->stream_count].group[shard];
@@ -213,8 +213,8 @@ void survivor_report(const struct survivor *s, struct report *ret_report)
 		const struct survivor_group *g = &s->stream[shard % sb->stream_count].group[shard];
 
 		ret_report->shard[shard] = (struct report_shard) {
-			.seen = raft ? g->seen || survivor_is_part(s, shard) : g->version != 0,
-			.copying = survivor_is_part(s, shard),
+			.seen = raft ? g->seen || survivor_is_partial(s, shard) : g->version != 0,
+			.copying = survivor_is_partial(s, shard),
 			.term = g->term,
 			.log_term = g->log_term,
 			.last = raft ? g->index : g->version,
@@ -223,16 +223,17 @@ void survivor_report(const struct survivor *s, struct report *ret_report)
 	}
 }
 
-bool survivor_has_others(const struct survivor *s)
+bool survivor_needs_plan(const struct survivor *s)
 {
 	const struct superblock *sb = &s->stream[0].sb;
 
 	if (!s->begun)
-		return is_founded(s, sb->cluster) && wanted(&s->state) != 1u << sb->node;
+		return ends_with_recovery(s, sb->cluster) &&
+		       cluster_nodes(&s->state) != 1u << sb->node;
 	return sb->cluster != plan_new_id(sb->before, sb->disk_id);
 }
 
-void survivor_leave_others(struct survivor *s)
+void survivor_drop_plan(struct survivor *s)
 {
 	const struct superblock *sb = &s->stream[0].sb;
 
@@ -241,7 +242,7 @@ void survivor_leave_others(struct survivor *s)
 	s->nodes = (uint8_t)(1u << sb->node);
 }
 
-int survivor_join(struct survivor *s, const struct plan *plan)
+int survivor_adopt_plan(struct survivor *s, const struct plan *plan)
 {
 	struct survivor_group *view = &s->stream[0].group[SURVIVOR_VIEW];
 

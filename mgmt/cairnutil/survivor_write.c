@@ -16,7 +16,7 @@
 #define GROUP_RECORDS 5u
 
 /* Assumed bound on the restarts of a lost node that this node did not see. */
-#define UNHEARD_STARTS 256u
+#define UNSEEN_RESTARTS 256u
 
 static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
 
@@ -28,7 +28,8 @@ static uint16_t streams(const struct survivor *s)
 /* ---- free space ------------------------------------------------------------------------------ */
 
 /* True if the group's new configuration has yet to be appended. */
-static bool lacks(const struct survivor *s, const struct survivor_stream *stream, uint16_t shard)
+static bool needs_conf(const struct survivor *s, const struct survivor_stream *stream,
+		       uint16_t shard)
 {
 	const struct survivor_group *g = &stream->group[shard];
 
@@ -41,7 +42,7 @@ static bool lacks(const struct survivor *s, const struct survivor_stream *stream
 }
 
 /* Returns how many groups fit in `bytes` if each takes a block. */
-static uint64_t holds(uint64_t bytes)
+static uint64_t groups_fitting(uint64_t bytes)
 {
 	uint64_t spare = GROUP_RECORDS * RECORD_BYTES_MAX + 4 * BLOCK_BYTES;
 
@@ -55,9 +56,10 @@ bool survivor_fits(const struct survivor *s)
 		uint64_t groups = 0;
 
 		for (uint16_t shard = 0; shard <= SURVIVOR_VIEW; shard++)
-			groups += lacks(s, at, shard);
-		if (groups > holds(wal_room(at->wal)) +
-				     wal_spare_segments(at->wal) * holds(at->sb.segment_bytes))
+			groups += needs_conf(s, at, shard);
+		if (groups >
+		    groups_fitting(wal_room(at->wal)) +
+			    wal_spare_segments(at->wal) * groups_fitting(at->sb.segment_bytes))
 			return false;
 	}
 	return true;
@@ -110,11 +112,11 @@ static void add_jump(struct survivor_stream *s, uint16_t shard, uint64_t last, u
 	uint8_t session[RAFT_SHARD_SESSION_BYTES] = { 0 };
 	struct raft_record begin = { .kind = RAFT_RECORD_USER,
 				     .entry = { .index = last, .term = RAFT_SHARD_RECORD_BEGIN } };
-	struct raft_record nobody = { .kind = RAFT_RECORD_USER,
-				      .entry = { .index = last,
-						 .term = RAFT_SHARD_RECORD_SESSION,
-						 .data = session,
-						 .bytes = sizeof(session) } };
+	struct raft_record placeholder = { .kind = RAFT_RECORD_USER,
+					   .entry = { .index = last,
+						      .term = RAFT_SHARD_RECORD_SESSION,
+						      .data = session,
+						      .bytes = sizeof(session) } };
 	struct raft_record end = { .kind = RAFT_RECORD_USER,
 				   .entry = { .index = to,
 					      .term = RAFT_SHARD_RECORD_END,
@@ -128,12 +130,12 @@ static void add_jump(struct survivor_stream *s, uint16_t shard, uint64_t last, u
 	for (uint32_t at = 16; at < sizeof(session); at += 8) /* used, id, dropped */
 		store_u64(session + at, to);
 	add(s, shard, &begin);
-	add(s, shard, &nobody);
+	add(s, shard, &placeholder);
 	add(s, shard, &end);
 }
 
 /* Ensures that the records of one group fit in one batch, opening a segment if necessary. */
-static int make_room(struct survivor_stream *s)
+static int reserve_space(struct survivor_stream *s)
 {
 	int rc = 0;
 
@@ -167,7 +169,7 @@ static int append_group(const struct survivor *s, struct survivor_stream *at, ui
 			   .data = data,
 			   .bytes = view ? sizeof(data) : RAFT_CONF_BYTES },
 	};
-	int rc = make_room(at);
+	int rc = reserve_space(at);
 
 	if (rc != 0)
 		return rc;
@@ -185,7 +187,7 @@ static int append_group(const struct survivor *s, struct survivor_stream *at, ui
  * For a shard that continues from another node, makes that node the only voter. This node keeps its
  * data until it has caught up, but the lagging survivors cannot elect one of themselves.
  */
-static int append_other(const struct survivor *s, struct survivor_stream *at, uint16_t shard)
+static int append_follower(const struct survivor *s, struct survivor_stream *at, uint16_t shard)
 {
 	const struct survivor_group *g = &at->group[shard];
 	struct raft_conf conf = { .voters = (uint8_t)(1u << s->from[shard]) };
@@ -198,7 +200,7 @@ static int append_other(const struct survivor *s, struct survivor_stream *at, ui
 			   .data = data,
 			   .bytes = sizeof(data) },
 	};
-	int rc = make_room(at);
+	int rc = reserve_space(at);
 
 	if (rc != 0)
 		return rc;
@@ -208,14 +210,14 @@ static int append_other(const struct survivor *s, struct survivor_stream *at, ui
 }
 
 /* Removes a lost node. A later node with its ID must start above all of its incarnations. */
-static void strike_out(struct membership_node *node)
+static void remove_node(struct membership_node *node)
 {
 	const struct membership_node old = *node;
 	uint32_t newest = max_u32(old.floor, old.incarnation);
 
 	*node = (struct membership_node) { .incarnation = old.incarnation, .since = old.since };
 	if (newest != 0 || old.want != WANT_NONE)
-		node->floor = (uint32_t)min_u64(newest + UNHEARD_STARTS, INCARNATION_MAX);
+		node->floor = (uint32_t)min_u64(newest + UNSEEN_RESTARTS, INCARNATION_MAX);
 }
 
 /* Every survivor must compute the same state. */
@@ -234,7 +236,7 @@ static void make_state(struct survivor *s)
 		struct membership_node *node = &state->node[n];
 
 		if (!(s->nodes >> n & 1)) {
-			strike_out(node);
+			remove_node(node);
 			continue;
 		}
 		node->want = WANT_DATA;
@@ -264,12 +266,12 @@ static int append_all(struct survivor *s)
 		struct survivor_stream *at = &s->stream[i];
 
 		for (uint16_t shard = 0; rc == 0 && shard < SHARDS_MAX; shard++)
-			if (lacks(s, at, shard))
+			if (needs_conf(s, at, shard))
 				rc = s->from[shard] == at->sb.node ? append_group(s, at, shard)
-								   : append_other(s, at, shard);
+								   : append_follower(s, at, shard);
 		rc = rc == 0 ? flush(at) : rc;
 	}
-	if (rc != 0 || !lacks(s, &s->stream[0], SURVIVOR_VIEW))
+	if (rc != 0 || !needs_conf(s, &s->stream[0], SURVIVOR_VIEW))
 		return rc;
 	make_state(s);
 	rc = append_group(s, &s->stream[0], SURVIVOR_VIEW);
@@ -327,7 +329,7 @@ static int end(struct survivor *s)
 	return rc;
 }
 
-int survivor_begin_anew(struct survivor *s)
+int survivor_recover(struct survivor *s)
 {
 	int rc;
 

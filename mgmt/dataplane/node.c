@@ -58,10 +58,10 @@ static int renew(struct node_worker *w)
 	if (node_workers_change(w->node))
 		return node_workers_write(w);
 	config_stream_path(w->node->config, w->index, path);
-	rc = node_log_renew(w, path);
+	rc = node_log_convert(w, path);
 	if (rc < 0)
 		return node_log_problem(w, rc, "cannot convert the log to the current format");
-	return node_log_relieve(w, path);
+	return node_log_extend_if_full(w, path);
 }
 
 /* begin_life: every file gets the same number, one above the highest, whatever a crash left. */
@@ -443,7 +443,7 @@ static int recover_all(struct node *node, struct problem *p)
 	go(node, NODE_STEP_RECOVER);
 	int rc = gather(node, p);
 	if (rc == 0)
-		rc = node_workers_take(node, p);
+		rc = node_workers_commit(node, p);
 	if (rc < 0)
 		return rc;
 	for (uint16_t i = 0; i < node->worker_count; i++) {
@@ -470,7 +470,7 @@ static int bring_up(struct node *node, struct problem *p)
 	if (rc == 0)
 		rc = node_regions_create(node, p);
 	if (rc == 0)
-		rc = node_workers_look(node, p);
+		rc = node_workers_detect(node, p);
 	if (rc == 0)
 		rc = start_threads(node, p);
 	if (rc == 0)

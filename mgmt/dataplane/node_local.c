@@ -117,7 +117,7 @@ static int open_all(struct node *node, const char *path, struct netdev_error *er
 	rc = -pthread_create(&l->thread, NULL, local_thread, node);
 	l->started = rc == 0;
 	l->region->magic = LOCAL_MAGIC;
-	return rc < 0 ? rc : node_region_show(path);
+	return rc < 0 ? rc : node_region_publish(path);
 }
 
 void node_local_start(struct node *node)

@@ -16,7 +16,7 @@
 #include "mgmt/dataplane/node_priv.h"
 #include "storage/blockdev_file.h"
 
-#define ALWAYS_FREE 8u /* segments; more than a worker ever reserves */
+#define RESERVE_SEGMENTS 8u /* segments; more than a worker ever reserves */
 
 bool node_log_is_device(const char *path)
 {
@@ -60,22 +60,22 @@ int node_log_grow(struct node_worker *w, const char *path)
  * Returns the size that compaction needs, or 0 if the log is large enough. Twice the used slots
  * plus a reserve always suffice, because all data can then be relocated in one pass.
  */
-static uint64_t longer(const struct node_worker *w)
+static uint64_t required_bytes(const struct node_worker *w)
 {
 	const struct wal *wal = worker_wal(w->worker);
-	uint64_t used = wal_segment(wal) + 1 - wal_first(wal), places = wal_segments(wal);
-	uint64_t most = min_u64(2 * used + ALWAYS_FREE, SEGMENTS_MAX),
+	uint64_t used = wal_segment(wal) + 1 - wal_first(wal), slots = wal_segments(wal);
+	uint64_t slots_max = min_u64(2 * used + RESERVE_SEGMENTS, SEGMENTS_MAX),
 		 bytes = worker_log_lacks(w->worker);
 
-	if (bytes == 0 || places >= most)
+	if (bytes == 0 || slots >= slots_max)
 		return 0;
 	bytes += bytes / 8; /* the end of each segment is unused */
-	places = min_u64(places + (bytes + w->sb.segment_bytes - 1) / w->sb.segment_bytes, most);
-	return LOG_OFFSET + places * w->sb.segment_bytes;
+	slots = min_u64(slots + (bytes + w->sb.segment_bytes - 1) / w->sb.segment_bytes, slots_max);
+	return LOG_OFFSET + slots * w->sb.segment_bytes;
 }
 
 /* `error` is the reason that the file cannot grow, or 0 for a block device. */
-static int stays_full(struct node_worker *w, const char *path, uint64_t wanted, int error)
+static int fail_full(struct node_worker *w, const char *path, uint64_t wanted, int error)
 {
 	uint64_t more_mib = (wanted - w->sb.device_bytes + (1u << 20) - 1) >> 20;
 	struct statvfs fs = { 0 };
@@ -97,19 +97,19 @@ static int stays_full(struct node_worker *w, const char *path, uint64_t wanted, 
 			    (unsigned long long)fs.f_bavail * fs.f_frsize >> 20);
 }
 
-int node_log_relieve(struct node_worker *w, const char *path)
+int node_log_extend_if_full(struct node_worker *w, const char *path)
 {
 	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
-	uint64_t wanted = longer(w), before = w->sb.device_bytes;
+	uint64_t wanted = required_bytes(w), before = w->sb.device_bytes;
 	int rc;
 
 	if (wanted == 0)
 		return 0;
 	if (node_log_is_device(path))
-		return stays_full(w, path, wanted, 0);
+		return fail_full(w, path, wanted, 0);
 	rc = blockdev_file_extend(path, wanted);
 	if (rc < 0)
-		return stays_full(w, path, wanted, rc);
+		return fail_full(w, path, wanted, rc);
 	w->sb.device_bytes = wanted;
 	rc = superblock_advance(w->disk, scratch, &w->sb, 0);
 	if (rc < 0)
@@ -147,7 +147,7 @@ int node_log_make(const char *path, uint64_t wanted, struct superblock *sb,
 	return rc == 0 ? superblock_read(*ret_disk, scratch, sb) : rc;
 }
 
-int node_log_renew(struct node_worker *w, const char *path)
+int node_log_convert(struct node_worker *w, const char *path)
 {
 	char next[CONFIG_PATH_BYTES + 40];
 	struct superblock sb = w->sb;

@@ -103,11 +103,11 @@ int node_regions_create(struct node *node, struct problem *p);
 
 /*
  * node_region_map: a file of zeros for others to read, under a temporary name, so that a reader of
- * the old one keeps what it mapped. node_region_show: under its own, when it says whose it is. 0 or
- * a negative errno.
+ * the old one keeps what it mapped. node_region_publish: under its own, when it says whose it is. 0
+ * or a negative errno.
  */
 int node_region_map(const char *path, size_t bytes, void **ret_region);
-int node_region_show(const char *path);
+int node_region_publish(const char *path);
 
 /* node_local_start: when the workers are there. node_local_stop: while the port is still open. */
 void node_local_start(struct node *node);
@@ -160,13 +160,13 @@ int node_log_make(const char *path, uint64_t wanted, struct superblock *sb,
 /* node_log_grow: the log has the size that is configured, if there is room for it. */
 int node_log_grow(struct node_worker *w, const char *path);
 /*
- * node_log_relieve: after recovery: a log that is full for good gets longer. 0: it need not.
+ * node_log_extend_if_full: after recovery: a log that is full for good gets longer. 0: it need not.
  * -EINVAL and w->problem: there is no room. -ERESTART: it is, and the process must start again to
  * use it.
  */
-int node_log_relieve(struct node_worker *w, const char *path);
-/* node_log_renew: after recovery: the log has today's format. 0, or a negative errno. */
-int node_log_renew(struct node_worker *w, const char *path);
+int node_log_extend_if_full(struct node_worker *w, const char *path);
+/* node_log_convert: after recovery: the log has today's format. 0, or a negative errno. */
+int node_log_convert(struct node_worker *w, const char *path);
 bool node_log_is_device(const char *path);
 
 /* ---- node_damage.c --------------------------------------------------------------------------- */
@@ -194,14 +194,14 @@ static inline bool node_workers_change(const struct node *node)
 }
 
 /*
- * node_workers_look: with the folders locked, before there are threads: how many log files there
+ * node_workers_detect: with the folders locked, before there are threads: how many log files there
  * are; if not one for each worker, all are looked at. _plan: once the incarnation is known: what
  * the workers begin with then. _take: when all new logs are whole: they count from now on. 0, or
  * -EINVAL and *p. _end: whatever was left unfinished is gone.
  */
-int node_workers_look(struct node *node, struct problem *p);
+int node_workers_detect(struct node *node, struct problem *p);
 void node_workers_plan(struct node *node);
-int node_workers_take(struct node *node, struct problem *p);
+int node_workers_commit(struct node *node, struct problem *p);
 void node_workers_end(struct node *node);
 
 /*

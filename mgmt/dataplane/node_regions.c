@@ -48,7 +48,7 @@ int node_region_map(const char *path, size_t bytes, void **ret_region)
 	return fd < 0 ? fd : close(fd);
 }
 
-int node_region_show(const char *path)
+int node_region_publish(const char *path)
 {
 	char temporary[CONFIG_PATH_BYTES + 40];
 
@@ -87,7 +87,7 @@ static int stats_create(struct node *node, struct problem *p)
 	r->node = (uint8_t)c->node_id;
 	r->node_count = (uint8_t)c->node_count;
 	__atomic_store_n(&r->magic, STATS_MAGIC, __ATOMIC_RELEASE);
-	rc = node_region_show(path);
+	rc = node_region_publish(path);
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 
@@ -104,7 +104,7 @@ static int control_create(struct node *node, struct problem *p)
 	control_init(node->control, node->config->cluster_id, node->region->started_ns);
 	rc = liveness_init(&node->control->liveness, node->worker_count);
 	if (rc == 0)
-		rc = node_region_show(path);
+		rc = node_region_publish(path);
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 
@@ -121,7 +121,7 @@ static int latency_create(struct node *node, struct problem *p)
 	node->latency->magic = LATENCY_MAGIC;
 	node->latency->pid = (int32_t)getpid();
 	node->latency->worker_count = node->worker_count;
-	rc = node_region_show(path);
+	rc = node_region_publish(path);
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 
@@ -138,7 +138,7 @@ static int gossip_create(struct node *node, struct problem *p)
 	node->gossip->magic = GOSSIP_MAGIC;
 	node->gossip->pid = (int32_t)getpid();
 	snprintf(node->gossip->version, sizeof(node->gossip->version), "%s", version_text);
-	rc = node_region_show(path);
+	rc = node_region_publish(path);
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 
@@ -164,7 +164,7 @@ static int tap_create(struct node *node, struct problem *p)
 				      offsetof(struct tap_ring, data));
 	close(fd);
 	if (rc == 0)
-		rc = node_region_show(path);
+		rc = node_region_publish(path);
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 

@@ -25,7 +25,7 @@ static int streams_problem(const struct node *node, struct problem *p, int rc)
 }
 
 /* Reads and validates the superblock of an old log. */
-static int look(struct node *node, uint16_t log, struct problem *p)
+static int check_old_log(struct node *node, uint16_t log, struct problem *p)
 {
 	struct node_worker *w = &node->worker[log];
 	char path[CONFIG_PATH_BYTES + 32];
@@ -44,7 +44,7 @@ static int look(struct node *node, uint16_t log, struct problem *p)
 	return rc;
 }
 
-int node_workers_look(struct node *node, struct problem *p)
+int node_workers_detect(struct node *node, struct problem *p)
 {
 	char path[CONFIG_PATH_BYTES + 32];
 	struct superblock sb;
@@ -59,7 +59,7 @@ int node_workers_look(struct node *node, struct problem *p)
 		return 0;
 	node->log_count = sb.stream_count;
 	for (uint16_t i = 0; rc == 0 && i < node->log_count; i++)
-		rc = look(node, i, p);
+		rc = check_old_log(node, i, p);
 	return rc;
 }
 
@@ -98,7 +98,7 @@ int node_workers_read(struct node_worker *w, uint16_t log)
 }
 
 /* The size of a new log if the configured size does not fit: an equal share of the old total. */
-static uint64_t share(const struct node *node)
+static uint64_t fallback_bytes(const struct node *node)
 {
 	uint64_t bytes = 0;
 
@@ -140,7 +140,7 @@ int node_workers_write(struct node_worker *w)
 	sb.stream_count = node->worker_count;
 	sb.flags = w->sb.flags;
 	sb.forgot = w->sb.forgot;
-	sb.device_bytes = share(node);
+	sb.device_bytes = fallback_bytes(node);
 	/* Peers identify the node by the disk ID of stream 0, which must not change. */
 	if (w->index != 0 && getrandom(&sb.disk_id, sizeof(sb.disk_id), 0) != sizeof(sb.disk_id))
 		rc = -EIO;
@@ -155,7 +155,7 @@ int node_workers_write(struct node_worker *w)
 	return 0;
 }
 
-int node_workers_take(struct node *node, struct problem *p)
+int node_workers_commit(struct node *node, struct problem *p)
 {
 	int rc;
 

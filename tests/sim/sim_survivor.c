@@ -56,7 +56,7 @@ static bool refuses(bool together, uint64_t cluster)
 	const struct superblock *sb = &survivor.stream[0].sb;
 
 	if ((sb->cluster != cluster && !survivor.begun) ||
-	    (together && (!is_reported(sb) || survivor_join(&survivor, &plan) != 0)))
+	    (together && (!is_reported(sb) || survivor_adopt_plan(&survivor, &plan) != 0)))
 		return true;
 	if ((sb->flags & SUPERBLOCK_WITNESS) ||
 	    (!survivor.agreed && (sb->flags & SUPERBLOCK_JOINING)))
@@ -87,7 +87,7 @@ enum sim_recovery sim_survivor_recover(const struct sim_logs *logs, bool togethe
 		return SIM_RECOVERY_DONE;
 	if (cut->n != 0)
 		sim_disk_fail_write(logs->disk[cut->log % logs->count], cut->n, -EIO);
-	rc = survivor_begin_anew(&survivor);
+	rc = survivor_recover(&survivor);
 	for (uint16_t i = 0; i < logs->count; i++)
 		sim_disk_crash(logs->disk[i]);
 	return rc == 0 ? SIM_RECOVERY_DONE : SIM_RECOVERY_CUT;

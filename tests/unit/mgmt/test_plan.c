@@ -84,7 +84,7 @@ static void partly(void **state)
 	assert_int_equal(make(), PLAN_MADE);
 	assert_int_equal(plan.newest[1], 2);
 	reports[2].shard[1].copying = true;
-	assert_int_equal(make(), PLAN_PARTLY);
+	assert_int_equal(make(), PLAN_PARTIAL_SHARD);
 	assert_int_equal(at, 1);
 }
 
@@ -124,8 +124,8 @@ static void unfit(void **state)
 	(void)state;
 	for (uint32_t what = 0; what < 9; what++) {
 		static const enum plan_verdict verdicts[] = {
-			PLAN_STRANGER, PLAN_STRANGER, PLAN_STRANGER, PLAN_STRANGER, PLAN_WITNESS,
-			PLAN_DAMAGED,  PLAN_LATE,     PLAN_EMPTY,    PLAN_DAMAGED
+			PLAN_FOREIGN, PLAN_FOREIGN,	PLAN_FOREIGN, PLAN_FOREIGN, PLAN_WITNESS,
+			PLAN_DAMAGED, PLAN_IN_PROGRESS, PLAN_EMPTY,   PLAN_DAMAGED
 		};
 		struct report *r = &reports[2];
 
@@ -156,7 +156,7 @@ static void only_one_recovered(void **state)
 	for (uint32_t i = 0; i < 3; i++) {
 		reset(ENGINE_RAFT);
 		reports[i].before = reports[i].cluster++;
-		assert_int_equal(make(), PLAN_BEHIND);
+		assert_int_equal(make(), PLAN_HALF_RECOVERED);
 		assert_int_equal(at, i == 0 ? 1 : i);
 	}
 	for (uint32_t i = 0; i < 3; i++)
@@ -197,7 +197,7 @@ static void new_disks(void **state)
 		reports[1].state.node[1].disk_id = superblock_disk(55);
 		reports[1].state.members = 6;
 		reports[1].state_term = 99;
-		assert_int_equal(make(), PLAN_RIVAL);
+		assert_int_equal(make(), PLAN_SPLIT_BRAIN);
 		assert_int_equal(at, 1);
 	}
 }

@@ -244,7 +244,7 @@ static void serve(const struct salvage *s)
 		assert_int_equal(
 			survivor_read(&survivor, w, disk, memory + w * survivor_log_bytes()), 0);
 	}
-	assert_int_equal(survivor_begin_anew(&survivor), 0);
+	assert_int_equal(survivor_recover(&survivor), 0);
 	free(memory);
 	rig.cluster = survivor.cluster;
 	start(0, 0);

@@ -112,13 +112,13 @@ static uint64_t recover(uint8_t n, const struct plan *plan)
 		mem[w] = aligned_alloc(BLOCK_BYTES, survivor_log_bytes());
 	for (look(n, mem); !survivor_is_done(&survivor); look(n, mem)) {
 		if (plan)
-			assert_int_equal(survivor_join(&survivor, plan), 0);
+			assert_int_equal(survivor_adopt_plan(&survivor, plan), 0);
 		assert_true(survivor_fits(&survivor));
 		if (first)
 			sim_disk_fail_write(rig.node[n].disk[rnd(rig.workers)], 1 + rnd(LOST_MAX),
 					    -5);
 		first = false;
-		(void)survivor_begin_anew(&survivor);
+		(void)survivor_recover(&survivor);
 		for (uint16_t w = 0; w < rig.workers; w++)
 			sim_disk_crash(rig.node[n].disk[w]);
 	}

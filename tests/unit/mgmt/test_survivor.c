@@ -199,7 +199,7 @@ static bool interrupt(uint32_t stream, uint64_t write)
 	int rc;
 
 	sim_disk_fail_write(disk[stream], write, -EIO);
-	rc = survivor_begin_anew(&survivor);
+	rc = survivor_recover(&survivor);
 	for (uint16_t i = 0; i < STREAMS; i++)
 		sim_disk_crash(disk[i]);
 	assert_true(rc == 0 || rc == -EIO);
@@ -244,7 +244,7 @@ static void at_each_write(uint8_t engine, uint32_t groups)
 				(void)begun_or_not(groups);
 			}
 			if (!survivor_is_done(&survivor))
-				assert_int_equal(survivor_begin_anew(&survivor), 0);
+				assert_int_equal(survivor_recover(&survivor), 0);
 			check_done(groups);
 			end();
 		}
@@ -274,7 +274,7 @@ static struct plan join(struct report reports[2])
 	uint32_t at;
 
 	assert_int_equal(plan_make(reports, 2, &plan, &at), PLAN_MADE);
-	assert_int_equal(survivor_join(&survivor, &plan), 0);
+	assert_int_equal(survivor_adopt_plan(&survivor, &plan), 0);
 	return plan;
 }
 
@@ -304,9 +304,9 @@ static void together(void **state)
 		(void)interrupt(at % STREAMS, 1 + at / STREAMS);
 		look();
 		if (!survivor_is_done(&survivor)) {
-			assert_true(survivor_has_others(&survivor) == survivor.begun);
+			assert_true(survivor_needs_plan(&survivor) == survivor.begun);
 			(void)join(reports);
-			assert_int_equal(survivor_begin_anew(&survivor), 0);
+			assert_int_equal(survivor_recover(&survivor), 0);
 			look();
 		}
 		assert_true(survivor_is_done(&survivor) && starts() == plan.cluster);
@@ -335,10 +335,10 @@ static void other_reports(void **state)
 	(void)join(reports);
 	assert_true(interrupt(0, WRITES_BEGIN + 1));
 	look();
-	assert_true(survivor.begun && survivor_has_others(&survivor));
+	assert_true(survivor.begun && survivor_needs_plan(&survivor));
 	reports[1].generation++;
 	assert_int_equal(plan_make(reports, 2, &plan, &at), PLAN_MADE);
-	assert_int_equal(survivor_join(&survivor, &plan), -ESTALE);
+	assert_int_equal(survivor_adopt_plan(&survivor, &plan), -ESTALE);
 	end();
 }
 
@@ -383,7 +383,7 @@ static void typed_again(void **state)
 		format(1, (uint8_t)engine);
 		make_reports(reports);
 		plan = join(reports);
-		assert_int_equal(survivor_begin_anew(&survivor), 0);
+		assert_int_equal(survivor_recover(&survivor), 0);
 		live(NULL);
 		(void)join(reports);
 		assert_true(survivor_is_done(&survivor) && starts() == plan.cluster);
@@ -391,7 +391,7 @@ static void typed_again(void **state)
 		next = survivor.state;
 		next.epoch++;
 		live(&next);
-		assert_int_equal(survivor_join(&survivor, &plan), -EALREADY);
+		assert_int_equal(survivor_adopt_plan(&survivor, &plan), -EALREADY);
 		end();
 	}
 }
@@ -411,9 +411,9 @@ static void other_is_lost(void **state)
 		format(1, ENGINE_RAFT);
 		make_reports(reports);
 		(void)join(reports);
-		assert_int_equal(survivor_begin_anew(&survivor), 0);
+		assert_int_equal(survivor_recover(&survivor), 0);
 		look();
-		assert_true(survivor_is_done(&survivor) && survivor_has_others(&survivor));
+		assert_true(survivor_is_done(&survivor) && survivor_needs_plan(&survivor));
 		(void)join(reports);
 		assert_true(survivor_is_done(&survivor));
 
@@ -421,15 +421,15 @@ static void other_is_lost(void **state)
 		survivor_report(&survivor, &reports[0]);
 		assert_int_equal(plan_make(reports, 1, &plan, &at), PLAN_MADE);
 		look();
-		assert_int_equal(survivor_join(&survivor, &plan), 0);
+		assert_int_equal(survivor_adopt_plan(&survivor, &plan), 0);
 		assert_true(!survivor_is_done(&survivor) && survivor_fits(&survivor));
 		(void)interrupt(write % STREAMS, 1 + write / STREAMS);
 		look();
-		assert_int_equal(survivor_join(&survivor, &plan), 0);
+		assert_int_equal(survivor_adopt_plan(&survivor, &plan), 0);
 		if (!survivor_is_done(&survivor))
-			assert_int_equal(survivor_begin_anew(&survivor), 0);
+			assert_int_equal(survivor_recover(&survivor), 0);
 		look();
-		assert_true(survivor_is_done(&survivor) && !survivor_has_others(&survivor));
+		assert_true(survivor_is_done(&survivor) && !survivor_needs_plan(&survivor));
 		assert_true(starts() == plan.cluster);
 		assert_int_equal(alone(), SHARDS + 1);
 		assert_int_equal(survivor.state.members, 1u << NODE);
@@ -465,11 +465,12 @@ static void half_a_copy(void **state)
 		survivor.stream[0].group[4] = (struct survivor_group) { 0 };
 		for (uint32_t i = 0; i < records; i++) {
 			record_of_raft(&record, 4, &begun[i]);
-			survivor_take(&survivor, 0, &record);
+			survivor_add_record(&survivor, 0, &record);
 		}
-		assert_true(survivor_is_part(&survivor, 4) && !survivor_is_part(&survivor, 3));
+		assert_true(survivor_is_partial(&survivor, 4) &&
+			    !survivor_is_partial(&survivor, 3));
 		survivor_report(&survivor, &reports[0]);
-		assert_int_equal(plan_make(reports, 1, &plan, &at), PLAN_PARTLY);
+		assert_int_equal(plan_make(reports, 1, &plan, &at), PLAN_PARTIAL_SHARD);
 		assert_int_equal(at, 4);
 		(void)join(reports);
 		assert_int_equal(survivor.from[4], NODE + 1);
@@ -486,7 +487,7 @@ static void takes_no_more_room(void **state)
 	(void)state;
 	format(1, ENGINE_RAFT);
 	look();
-	assert_int_equal(survivor_begin_anew(&survivor), 0);
+	assert_int_equal(survivor_recover(&survivor), 0);
 	look();
 	used = wal_used_bytes(survivor.stream[0].wal) + wal_used_bytes(survivor.stream[1].wal);
 	end();
@@ -497,7 +498,7 @@ static void takes_no_more_room(void **state)
 	}
 	look();
 	assert_true(survivor.begun && survivor_fits(&survivor));
-	assert_int_equal(survivor_begin_anew(&survivor), 0);
+	assert_int_equal(survivor_recover(&survivor), 0);
 	check_done(SHARDS + 1);
 	assert_true(wal_used_bytes(survivor.stream[0].wal) +
 			    wal_used_bytes(survivor.stream[1].wal) ==

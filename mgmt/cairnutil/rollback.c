@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/cairnutil/keep.h"
+#include "mgmt/cairnutil/rollback.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,40 +19,40 @@
 #define ZERO_BYTES  (64u << 10) /* a range of this many zeros becomes a hole */
 
 /* The copy leaves 1/32 of the file system free, or this much if that is less. */
-#define LEFT_BYTES (1ull << 30)
+#define RESERVE_BYTES (1ull << 30)
 
-void keep_path(const char *data, uint64_t cluster, char out[KEEP_PATH_BYTES])
+void rollback_path(const char *data, uint64_t cluster, char out[ROLLBACK_PATH_BYTES])
 {
-	snprintf(out, KEEP_PATH_BYTES, "%s/before-%016" PRIx64, data, cluster);
+	snprintf(out, ROLLBACK_PATH_BYTES, "%s/before-%016" PRIx64, data, cluster);
 }
 
-static void file_path(const char *folder, uint16_t stream, char out[KEEP_PATH_BYTES])
+static void file_path(const char *directory, uint16_t stream, char out[ROLLBACK_PATH_BYTES])
 {
-	int n = snprintf(out, KEEP_PATH_BYTES, "%s/", folder);
+	int n = snprintf(out, ROLLBACK_PATH_BYTES, "%s/", directory);
 
-	must(n > 0 && n < (int)KEEP_PATH_BYTES - 32);
-	snprintf(out + n, KEEP_PATH_BYTES - (size_t)n, CTL_FILE_STREAM, stream);
+	must(n > 0 && n < (int)ROLLBACK_PATH_BYTES - 32);
+	snprintf(out + n, ROLLBACK_PATH_BYTES - (size_t)n, CTL_FILE_STREAM, stream);
 }
 
-bool keep_exists(const char *path)
+bool rollback_exists(const char *path)
 {
-	char first[KEEP_PATH_BYTES];
+	char first[ROLLBACK_PATH_BYTES];
 
 	file_path(path, 0, first); /* a rollback leaves the directory empty */
 	return access(first, F_OK) == 0;
 }
 
-static bool has_room(int fd)
+static bool has_space(int fd)
 {
 	struct statvfs fs;
 
 	if (fstatvfs(fd, &fs) < 0)
 		return true;
 	return (uint64_t)fs.f_bavail * fs.f_frsize >=
-	       min_u64(LEFT_BYTES, (uint64_t)fs.f_blocks * fs.f_frsize / 32) + CHUNK_BYTES;
+	       min_u64(RESERVE_BYTES, (uint64_t)fs.f_blocks * fs.f_frsize / 32) + CHUNK_BYTES;
 }
 
-static int write_piece(int to, const uint8_t *data, size_t bytes, off_t offset)
+static int write_all(int to, const uint8_t *data, size_t bytes, off_t offset)
 {
 	while (bytes != 0) {
 		ssize_t n = pwrite(to, data, bytes, offset);
@@ -68,13 +68,13 @@ static int write_piece(int to, const uint8_t *data, size_t bytes, off_t offset)
 
 static int copy_chunk(int to, const uint8_t *data, size_t bytes, off_t offset)
 {
-	int rc = has_room(to) ? 0 : -ENOSPC;
+	int rc = has_space(to) ? 0 : -ENOSPC;
 
 	for (size_t at = 0; rc == 0 && at < bytes; at += ZERO_BYTES) {
-		size_t piece = min_u64(ZERO_BYTES, bytes - at);
+		size_t length = min_u64(ZERO_BYTES, bytes - at);
 
-		if (data[at] != 0 || memcmp(data + at, data + at + 1, piece - 1) != 0)
-			rc = write_piece(to, data + at, piece, offset + (off_t)at);
+		if (data[at] != 0 || memcmp(data + at, data + at + 1, length - 1) != 0)
+			rc = write_all(to, data + at, length, offset + (off_t)at);
 	}
 	return rc;
 }
@@ -97,7 +97,7 @@ static int copy_bytes(int from, int to)
 	return rc == 0 && ftruncate(to, offset) < 0 ? -errno : rc;
 }
 
-int keep_set_owner(const char *path, const char *data)
+int rollback_set_owner(const char *path, const char *data)
 {
 	struct stat st;
 
@@ -106,13 +106,13 @@ int keep_set_owner(const char *path, const char *data)
 	return 0;
 }
 
-static int copy_file(const char *data, uint16_t stream, const char *folder)
+static int copy_file(const char *data, uint16_t stream, const char *directory)
 {
-	char from_path[STREAMS_PATH_BYTES], path[KEEP_PATH_BYTES];
+	char from_path[STREAMS_PATH_BYTES], path[ROLLBACK_PATH_BYTES];
 	int from, to, rc;
 
 	streams_path(data, stream, from_path);
-	file_path(folder, stream, path);
+	file_path(directory, stream, path);
 	from = open(from_path, O_RDONLY | O_CLOEXEC);
 	if (from < 0)
 		return -errno;
@@ -121,28 +121,28 @@ static int copy_file(const char *data, uint16_t stream, const char *folder)
 	if (rc == 0 && fsync(to) < 0)
 		rc = -errno;
 	if (rc == 0)
-		rc = keep_set_owner(path, data);
+		rc = rollback_set_owner(path, data);
 	if (to >= 0)
 		close(to);
 	close(from);
 	return rc;
 }
 
-static int remove_copy(const char *folder)
+static int remove_copy(const char *directory)
 {
-	char path[KEEP_PATH_BYTES];
+	char path[ROLLBACK_PATH_BYTES];
 
 	for (uint16_t i = 0; i < WORKERS_MAX; i++) {
-		file_path(folder, i, path);
+		file_path(directory, i, path);
 		if (unlink(path) < 0 && errno != ENOENT)
 			return -errno;
 	}
-	return rmdir(folder) < 0 && errno != ENOENT ? -errno : 0;
+	return rmdir(directory) < 0 && errno != ENOENT ? -errno : 0;
 }
 
-int keep_logs(const char *data, uint16_t streams, const char *path)
+int rollback_copy_logs(const char *data, uint16_t streams, const char *path)
 {
-	char next[KEEP_PATH_BYTES + 8];
+	char next[ROLLBACK_PATH_BYTES + 8];
 	int rc;
 
 	snprintf(next, sizeof(next), "%s.tmp", path);
@@ -150,7 +150,7 @@ int keep_logs(const char *data, uint16_t streams, const char *path)
 	if (rc == 0 && mkdir(next, 0750) < 0)
 		rc = -errno;
 	if (rc == 0)
-		rc = keep_set_owner(next, data);
+		rc = rollback_set_owner(next, data);
 	for (uint16_t i = 0; rc == 0 && i < streams; i++)
 		rc = copy_file(data, i, next);
 	if (rc == 0)
@@ -165,10 +165,10 @@ int keep_logs(const char *data, uint16_t streams, const char *path)
 	return rc;
 }
 
-int keep_links(const char *data, const char *path)
+int rollback_link_logs(const char *data, const char *path)
 {
-	char from[STREAMS_PATH_BYTES], to[KEEP_PATH_BYTES];
-	int rc = mkdir(path, 0750) < 0 ? -errno : keep_set_owner(path, data);
+	char from[STREAMS_PATH_BYTES], to[ROLLBACK_PATH_BYTES];
+	int rc = mkdir(path, 0750) < 0 ? -errno : rollback_set_owner(path, data);
 
 	for (uint16_t i = 0; rc == 0 && i < WORKERS_MAX; i++) {
 		streams_path(data, i, from);
