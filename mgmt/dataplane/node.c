@@ -17,6 +17,7 @@
 
 #define RECOVER_RECORDS 32u /* of the log, between two looks at the clock */
 #define PORT_LOOK_NS	20000000
+#define FLUSH_NS	1000000000ull
 #define GOODBYES	3u
 #define GOODBYE_NS	2000000 /* after each */
 
@@ -190,11 +191,20 @@ static void say_goodbye(struct node *node)
 	}
 }
 
+/* Wait briefly for the last log writes. They hold nothing acknowledged, so they may be lost. */
+static void flush_log(struct worker *worker)
+{
+	uint64_t end_ns = idle_clock_ns() + FLUSH_NS;
+
+	while (!worker_flush(worker, idle_clock_ns()) && idle_clock_ns() < end_ns)
+		nanosleep(&(struct timespec) { .tv_nsec = 200000 }, NULL);
+}
+
 static void *worker_thread(void *argument)
 {
 	struct node_worker *w = argument;
 	char name[16];
-	bool last = false;
+	bool last = false, polled = false;
 
 	snprintf(name, sizeof(name), "cairn-w%u", w->index);
 	pthread_setname_np(pthread_self(), name);
@@ -205,11 +215,15 @@ static void *worker_thread(void *argument)
 		if (w->poller.policy == IDLE_WAIT)
 			w->poller.disk_event = blockdev_file_event(w->disk);
 		w->rc = poller_run(&w->poller);
+		worker_save_clocks(w->worker, idle_clock_ns());
+		polled = true;
 		last = atomic_fetch_add(&w->node->done, 1) + 1 == w->node->worker_count;
 	}
 	liveness_drop(&w->node->control->liveness, w->index);
 	if (last)
 		say_goodbye(w->node);
+	if (polled)
+		flush_log(w->worker);
 	/* The thread that made the disk's queue also ends it. */
 	if (w->disk)
 		blockdev_file_close(w->disk);
