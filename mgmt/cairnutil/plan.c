@@ -106,6 +106,12 @@ static void choose_state(const struct report *reports, uint32_t count, struct pl
 
 bool plan_ends_before(const struct report_shard *a, const struct report_shard *b)
 {
+	uint32_t a_term = max_u32(a->log_term, a->sealed_term);
+	uint32_t b_term = max_u32(b->log_term, b->sealed_term);
+
+	/* A seal commits the log like an entry of its term. */
+	if (a_term != b_term && (a->sealed_term | b->sealed_term) != 0)
+		return a_term < b_term;
 	return a->log_term != b->log_term ? a->log_term < b->log_term : a->last < b->last;
 }
 

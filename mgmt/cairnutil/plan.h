@@ -18,6 +18,7 @@
 /* One shard on a stopped node. */
 struct report_shard {
 	bool seen;
+	uint32_t sealed_term;  /* Raft: see raft/seal.c */
 	bool copying;	       /* the replica is partial */
 	uint32_t term;	       /* Raft: the highest term seen */
 	uint32_t log_term;     /* Raft: the term of the last entry */

@@ -21,7 +21,7 @@ struct salvage_raft {
 	uint64_t applied, last;
 	uint64_t intact_from; /* no gap follows this entry; 0 if a gap may hide the last entries */
 	uint64_t suspect_below; /* a gap may hide that a new leader replaced the entries below it */
-	uint32_t last_term;
+	uint32_t last_term, sealed_term;
 	bool erased; /* a reset discarded the keys, and no snapshot has replaced them */
 };
 

@@ -8,6 +8,7 @@
  */
 #include <stdlib.h>
 
+#include "mgmt/cairnutil/plan.h"
 #include "mgmt/cairnutil/salvage_priv.h"
 #include "replication/core/session.h"
 #include "replication/raft_shard/offline.h"
@@ -311,6 +312,8 @@ void salvage_raft_replay(struct salvage_replica *r, const struct record *record)
 		append(r, &raft.entry);
 	} else if (record->kind == RECORD_RAFT_SNAPSHOT) {
 		replay_snapshot(&r->raft, &raft.entry);
+	} else if (record->kind == RECORD_RAFT_HARD) {
+		r->raft.sealed_term = raft.sealed_term;
 	} else if (record->kind == RECORD_RAFT_USER) {
 		replay_user(r, record, &raft.entry);
 	} else if (record->kind == RECORD_SESSION) {
@@ -377,6 +380,13 @@ static void execute_tail(struct salvage_replica *r, const struct salvage_raft *n
 		mark_gap(r);
 }
 
+static struct report_shard log_end(const struct salvage_raft *raft)
+{
+	return (struct report_shard) { .sealed_term = raft->sealed_term,
+				       .log_term = raft->last_term,
+				       .last = raft->last };
+}
+
 /* The most up-to-date log, as Raft compares logs in an election. */
 static const struct salvage_raft *newest_log(const struct salvage *s, uint16_t shard)
 {
@@ -384,9 +394,9 @@ static const struct salvage_raft *newest_log(const struct salvage *s, uint16_t s
 
 	for (const struct salvage_source *source = s->sources; source; source = source->next) {
 		const struct salvage_raft *raft = &source->replica[shard].raft;
+		const struct report_shard best = log_end(newest), end = log_end(raft);
 
-		if (raft->last_term != newest->last_term ? raft->last_term > newest->last_term
-							 : raft->last > newest->last)
+		if (plan_ends_before(&best, &end))
 			newest = raft;
 	}
 	return newest;

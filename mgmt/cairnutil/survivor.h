@@ -33,7 +33,7 @@ struct survivor_group {
 	struct raft_conf conf; /* the newest configuration */
 	uint64_t conf_index;
 	uint32_t conf_term;
-	uint32_t term;
+	uint32_t term, sealed_term;
 	uint32_t log_term; /* term of the last entry */
 	uint64_t last;	   /* highest index of any term */
 	uint64_t index;	   /* highest index of log_term */

@@ -76,6 +76,7 @@ static void read_raft(struct survivor *s, struct survivor_stream *stream,
 	g->seen = true;
 	if (raft.kind == RAFT_RECORD_HARD) {
 		g->term = raft.term;
+		g->sealed_term = raft.sealed_term;
 		return;
 	}
 	if (raft.kind == RAFT_RECORD_SNAPSHOT || raft.entry.kind == RAFT_ENTRY_CONF)
@@ -219,6 +220,7 @@ void survivor_report(const struct survivor *s, struct report *ret_report)
 			.log_term = g->log_term,
 			.last = raft ? g->index : g->version,
 			.conf = g->conf,
+			.sealed_term = g->sealed_term,
 		};
 	}
 }

@@ -279,6 +279,19 @@ static void standby_is_up_to_date(void **state)
 	assert_int_equal(plan.state.members & plan.nodes, 2);
 }
 
+/* A sealed log may be committed, so it outranks entries of every earlier term. */
+static void sealed_log(void **state)
+{
+	(void)state;
+	reset(ENGINE_RAFT);
+	reports[1].shard[0].log_term = 4;
+	reports[1].shard[1].log_term = 5;
+	reports[2].shard[0].sealed_term = reports[2].shard[1].sealed_term = 5;
+	assert_int_equal(make(), PLAN_MADE);
+	assert_int_equal(plan.newest[0], 2);
+	assert_int_equal(plan.newest[1], 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -291,6 +304,7 @@ int main(void)
 		cmocka_unit_test(new_disks),
 		cmocka_unit_test(old_disk),
 		cmocka_unit_test(majority),
+		cmocka_unit_test(sealed_log),
 		cmocka_unit_test(standby_is_up_to_date),
 		cmocka_unit_test(majority_in_every_shard),
 	};

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_salvage.c [SEEDS [FROM]]: three nodes run a random workload until their logs have wrapped.
+ * test_salvage.c [SEEDS [FROM]]: three nodes run a random workload, mostly until the logs wrap.
  * Copies of the logs are then damaged in many ways and salvaged. A key that the salvage does not
  * report must have its last acknowledged value, and a node must serve the result.
  */
@@ -20,7 +20,7 @@
 #define TRIALS	   24u
 
 static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
-static uint32_t seeds = 2, from = 1;
+static uint32_t seeds = 3, from = 1;
 static uint64_t random_state;
 static char expected[KEYS][TEXT_BYTES]; /* "" if the key is absent */
 
@@ -64,7 +64,7 @@ static void run_workload(uint32_t operations)
 
 	for (uint32_t i = 0; i < operations; i++) {
 		uint32_t k = i < KEYS ? i : rnd(1 + rnd(1 + rnd(KEYS)));
-		uint8_t node = (uint8_t)rnd(2);
+		uint8_t node = (uint8_t)(2 * rnd(2));
 
 		if (rnd(5) == 0) {
 			assert_int_equal(request(node, WIRE_DEL, k, ""),
@@ -103,24 +103,34 @@ static void start_cluster(uint8_t engine, uint64_t seed)
 	turn(60 * MS);
 }
 
-/* Node 2 misses some writes. It catches up unless it is to be `stale`. */
+/*
+ * Node 1 is isolated, logs writes that never commit, and misses others. It catches up unless it is
+ * to be `stale`.
+ */
 static void make_history(uint8_t engine, uint64_t seed, bool stale)
 {
 	start_cluster(engine, seed);
 	run_workload(100 + rnd(200));
-	stop(2);
+	rig.node[0].cut = rig.node[2].cut = 2;
+	for (uint32_t i = 0; i < 8; i++)
+		ask(1, WIRE_PUT, key_name(rnd(KEYS)), "uncommitted");
+	turn(2 * MS);
+	stop(1);
+	rig.node[0].cut = rig.node[2].cut = 0;
 	turn(150 * MS);
-	while (wal_first(worker_wal(rig.node[0].worker[0])) < 4)
+	run_workload(20);
+	while (seed % 3 != 0 && wal_first(worker_wal(rig.node[0].worker[0])) < 4)
 		run_workload(300 + rnd(300));
 	if (!stale) {
-		start(2, 0);
+		start(1, 0);
 		await(7);
 		turn(60 * MS);
 		run_workload(rnd(200));
 	}
 	turn(30 * MS);
-	for (uint8_t n = 0; n < REPLICAS - stale; n++)
-		stop(n);
+	for (uint8_t n = 0; n < REPLICAS; n++)
+		if (rig.node[n].worker[0])
+			stop(n);
 }
 
 /* ---- damage ---------------------------------------------------------------------------------- */
@@ -275,7 +285,7 @@ static void random_damage(uint8_t engine, uint64_t seed)
 	make_history(engine, seed, stale);
 	index_images();
 	salvage_destroy(merge(1, true));
-	salvage_destroy(merge(stale ? 5 : 4, true));
+	salvage_destroy(merge(stale ? 3 : 2, true));
 	for (uint32_t trial = 0; trial < TRIALS; trial++) {
 		const bool one_intact = trial % 3 == 0;
 
@@ -285,8 +295,8 @@ static void random_damage(uint8_t engine, uint64_t seed)
 				damage(&images[n][rnd(rig.workers)]);
 		if (rnd(8) == 0)
 			assert_int_equal(
-				ftruncate(images[1][0].fd, LOG_OFFSET + rnd(LOG_BYTES / 2)), 0);
-		salvage_destroy(merge((one_intact ? 1 : 1 + rnd(2)) | rnd(8), one_intact));
+				ftruncate(images[2][0].fd, LOG_OFFSET + rnd(LOG_BYTES / 2)), 0);
+		salvage_destroy(merge((one_intact || rnd(2) ? 1 : 4) | rnd(8), one_intact));
 	}
 	s = merge(7, false);
 	serve(s);
