@@ -156,7 +156,7 @@ static void workers_share_no_line_and_no_secret(void **state)
 static void each_needs_a_shard(void **state)
 {
 	struct problem problem = { 0 };
-	char text[64], cure[64];
+	char text[96], cure[64];
 	struct node *node;
 
 	(void)state;
