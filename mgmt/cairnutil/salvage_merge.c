@@ -44,13 +44,22 @@ static bool is_other_disk(const struct salvage *s, const struct superblock *sb)
 	return false;
 }
 
+/* A gap may hide the view that excluded a node. The updates written in that view reveal it. */
+static bool missed_view(const struct salvage *s, uint8_t node)
+{
+	for (uint8_t n = 0; n < NODES_MAX && !is_raft(s); n++)
+		if (s->epoch[n] > max_u32(s->view.state.epoch, s->epoch[node]))
+			return true;
+	return false;
+}
+
 static bool is_member(const struct salvage *s, const struct superblock *sb)
 {
 	const struct membership_state *state = &s->view.state;
 
 	return ((state->members | membership_standbys(state)) >> sb->node & 1) &&
 	       sb->incarnation >= state->node[sb->node].incarnation && !lacks_writes(s, sb) &&
-	       !is_other_disk(s, sb);
+	       !is_other_disk(s, sb) && !missed_view(s, sb->node);
 }
 
 static void classify_sources(struct salvage *s)
@@ -145,6 +154,10 @@ static bool is_deleted_elsewhere(const struct salvage *s, const struct salvage_r
 		const struct salvage_replica *r = &source->replica[v->replica->shard];
 		uint64_t covered = is_raft(s) ? r->raft.applied : r->current ? r->floor : 0;
 
+		/* A write that only an excluded Hermes node holds was deleted or never committed.
+		 */
+		if (!is_raft(s) && r->current && !v->replica->current)
+			covered = UINT64_MAX;
 		if (r->gap_at == 0 && v->ts.version <= covered &&
 		    !salvage_keys_find(r, row->key, (uint16_t)row->key_bytes))
 			return true;

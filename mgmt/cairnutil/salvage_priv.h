@@ -106,6 +106,7 @@ struct salvage {
 	uint64_t version_max[SHARDS_MAX];
 	uint64_t bytes[SHARDS_MAX];
 	uint32_t term_max;
+	uint32_t epoch[NODES_MAX]; /* the highest in any update record of each node */
 	struct salvage_summary summary;
 };
 

@@ -147,7 +147,9 @@ static void visit_copies(void *context, const struct wal_scan_item *item)
 static void replay_update(struct salvage_replica *r, const struct record *record, bool orphan)
 {
 	const struct salvage_version *old = salvage_keys_find(r, record->key, record->key_bytes);
+	uint32_t *epoch = &r->source->salvage->epoch[r->source->scan.sb.node];
 
+	*epoch = max_u32(*epoch, record->epoch);
 	if (!old || op_ts_compare(record->ts, old->ts) >= 0 ||
 	    (!orphan && (old->guessed || old->collected)))
 		salvage_keys_set(r, record)->guessed = orphan;

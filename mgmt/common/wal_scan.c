@@ -161,7 +161,9 @@ static void find_first_segment(struct wal_scan *scan)
 			continue;
 		scan->first = (uint32_t)r.request_id.client;
 		scan->first_at = LOG_OFFSET + (uint32_t)r.request_id.request * slot_bytes(scan);
-		scan->next_at = LOG_OFFSET + (r.request_id.request >> 32) * slot_bytes(scan);
+		if (offset == slot_start(scan, scan->batch[scan->count - 1].offset))
+			scan->next_at =
+				LOG_OFFSET + (r.request_id.request >> 32) * slot_bytes(scan);
 		return;
 	}
 }
@@ -188,6 +190,7 @@ static int build_index(struct wal_scan *scan)
 	int rc = 0;
 
 	scan->extent = find_extent(scan);
+	scan->next_at = scan->sb.device_bytes - BLOCK_BYTES;
 	for (uint64_t start = LOG_OFFSET; rc == 0 && start < scan->extent; start += CHUNK_BYTES) {
 		uint32_t bytes = (uint32_t)min_u64(CHUNK_BYTES, scan->extent - start);
 

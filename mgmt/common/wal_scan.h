@@ -41,7 +41,7 @@ struct wal_scan {
 	uint64_t proven;   /* every batch up to this sequence number was durable */
 	uint32_t first;	   /* number of the oldest live segment */
 	uint64_t first_at; /* its offset */
-	uint64_t next_at;  /* offset reserved for the segment after the newest */
+	uint64_t next_at;  /* slot after the newest segment; the last block if that is unknown */
 	uint8_t *buffer;
 };
 

@@ -293,7 +293,8 @@ static void random_damage(uint8_t engine, uint64_t seed)
 		for (uint32_t n = one_intact; n < REPLICAS; n++)
 			for (uint32_t i = rnd(3); i < 3; i++)
 				damage(&images[n][rnd(rig.workers)]);
-		if (rnd(8) == 0)
+		/* Without any record of the later writes, a stale log would look current. */
+		if (rnd(8) == 0 && (one_intact || !stale))
 			assert_int_equal(
 				ftruncate(images[2][0].fd, LOG_OFFSET + rnd(LOG_BYTES / 2)), 0);
 		salvage_destroy(merge((one_intact || rnd(2) ? 1 : 4) | rnd(8), one_intact));
@@ -351,10 +352,38 @@ static void logs_repair_each_other(void **state)
 	}
 }
 
+static void corrupt_new_views(void *context, const struct wal_scan_item *item)
+{
+	struct logged_view view = { 0 };
+
+	if (logged_view_add(&view, &item->record) && view.state.members == 5)
+		flip(context, item->offset + RECORD_HEAD_BYTES);
+}
+
+/* The stale node's log is intact, and the only record of its exclusion is corrupt. */
+static void gap_hides_exclusion(void **state)
+{
+	struct wal_scan scan;
+	struct salvage *s;
+
+	(void)state;
+	make_history(ENGINE_HERMES, 6, true);
+	restore_images();
+	assert_int_equal(wal_scan_open(&scan, images[0][0].path), 0);
+	wal_scan_walk(&scan, corrupt_new_views, &images[0][0]);
+	wal_scan_close(&scan);
+	s = merge(3, false);
+	assert_int_equal(s->view.state.members, 7);
+	assert_false(s->sources->next->member);
+	salvage_destroy(s);
+	end_rig();
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(logs_repair_each_other),
+		cmocka_unit_test(gap_hides_exclusion),
 		cmocka_unit_test(random_damage_hermes),
 		cmocka_unit_test(random_damage_raft),
 	};
