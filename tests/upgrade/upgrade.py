@@ -20,6 +20,7 @@ from rig import MS, WRITES, Failed, Rig, expect, gap, note, read_history, until 
 
 RECORDS, RATE = 3000, 400
 OTHER_FORMAT = ["b6a775a"]  # what dataplane and cairnd share has changed since
+BEFORE_TTL = ["b6a775a", "a5a34e5"]  # these also lack tracing and do not report their version
 
 
 class Cluster(Rig):
@@ -29,6 +30,7 @@ class Cluster(Rig):
     def __init__(self, old, new, engine):
         super().__init__(old, engine=engine)
         self.old, self.new = old, new
+        self.before_ttl = any(f"/{commit}/" in old for commit in BEFORE_TTL)
         self.recorder_path = os.path.join(old, release.recorder(old))
 
     def use_new_ctl(self):
@@ -74,10 +76,14 @@ class Cluster(Rig):
                f"a warning says why little is known, if so: {status['warnings']}")
         expect('cairn_node_state{state="SERVING"} 1' in
                self.ctl("metrics", *self.socket(node), code=0).out, "it has metrics of it")
-        expect("not support" in self.ctl("trace", *self.socket(node), code=1).err, "no trace")
+        if self.before_ttl:
+            expect("not support" in self.ctl("trace", *self.socket(node), code=1).err, "no trace")
+        else:
+            self.ctl("trace", "--for", "100ms", *self.socket(node), code=0)
         other = self.socket((node + 1) % 3)
         until(lambda: [m["version"] is None for m in self.status(*other)["members"]] ==
-              [n == node for n in range(3)], 20, "the upgraded ones know each other's versions")
+              [self.before_ttl and n == node for n in range(3)], 20,
+              "the upgraded ones know each other's versions")
         self.ctl("node", "restart", *self.socket(node), code=0)
         new = self.new_path("cairn-dataplane")
         until(lambda: self.program("cairn-dataplane", node) == new, 20, "the new dataplane runs")
@@ -135,7 +141,10 @@ def run(cluster):
              step(cluster, f"old node {third} killed",
                   lambda: old_node_returns(cluster, third), loads),
              step(cluster, f"node {second} upgraded", lambda: cluster.upgrade(second), loads)]
-    no_deadlines_yet(cluster, [third])
+    if cluster.before_ttl:
+        no_deadlines_yet(cluster, [third])
+    else:
+        deadlines(cluster)
     steps.append(step(cluster, f"node {third} upgraded",
                       lambda: cluster.upgrade_daemon_first(third), loads))
     deadlines(cluster)
