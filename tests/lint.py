@@ -58,10 +58,19 @@ def is_shell(path):
         return re.match(rb"#!.*\bsh$|#!.*\bbash$|# shellcheck shell=", f.readline(80).strip())
 
 
+def is_formatted(path):
+    """Versions of clang-format disagree about the spaces around an operator or a string that
+    follows a parenthesis, so either form is accepted."""
+    with open(path, encoding="utf-8") as f:
+        texts = f.read(), run("clang-format", path).stdout
+    return len({re.sub(r'\) ?([-~&*"]) ?', r")\1", text) for text in texts}) == 1
+
+
 def clang_format():
     command = ["clang-format"]
     result = run(*command, "--dry-run", *tree(".c", ".h", ".cc"))
     files = sorted(set(re.findall(r"^(\S+?):\d+:\d+: warning: ", result.stderr, re.M)))
+    files = [path for path in files if not is_formatted(path)]
     found = "".join(f"{path}: not formatted\n" for path in files)
     return found or said(result), " ".join([*command, "-i", *files])
 

@@ -10,10 +10,9 @@
 #include "tests/check/check_edit.h"
 
 #define MS 1000000ull
-#define TEXT(t)                                     \
-	{                                           \
-		(const uint8_t *)(t), sizeof(t) - 1 \
-	}
+/* clang-format off */
+#define TEXT(t) { (const uint8_t *)(t), sizeof(t) - 1 }
+/* clang-format on */
 
 /* lock: from 0 to 1 ms; it stays until 10 ms. */
 static struct check_edit lock(enum status outcome)
