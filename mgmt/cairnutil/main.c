@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <getopt.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -395,6 +396,7 @@ int main(int argc, char **argv)
 				       .wal_bytes = WAL_BYTES_DEFAULT };
 	int rc;
 
+	signal(SIGXFSZ, SIG_IGN); /* report a file size limit as a write error */
 	if (argc >= 2 && (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0)) {
 		usage(stdout);
 		return CAIRNUTIL_DONE;
