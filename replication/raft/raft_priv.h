@@ -435,6 +435,7 @@ void raft_old_copy_asked(struct raft *r, uint8_t from, uint64_t id);
 void raft_old_copy_pump(struct raft *r, struct raft_actions *a);
 
 /* seal.c. All but raft_seal_on_request() are for a leader that has not appended an entry yet. */
+void raft_seal(struct raft *r);
 void raft_seal_settle(struct raft *r);
 void raft_seal_request(const struct raft *r, struct raft_message *heartbeat);
 void raft_seal_on_request(struct raft *r, const struct raft_message *heartbeat);

@@ -32,8 +32,9 @@ void raft_relay_on_shorter_log(struct raft *r, const struct raft_message *pre_vo
 	    !(raft_voters(r) & r->conf.witnesses & raft_bit(r->config.node)))
 		return;
 	index = data_index(r);
-	if (index == 0 ||
-	    (pre_vote->index >= index && pre_vote->log_term >= raft_log_term(r, index)))
+	/* A sealed candidate advertises index 0. */
+	if (index == 0 || ((pre_vote->index >= index || pre_vote->index == 0) &&
+			   pre_vote->log_term >= raft_log_term(r, index)))
 		r->relay_ns = r->now_ns + RELAY_ELECTIONS * r->config.election_ns;
 }
 
@@ -48,10 +49,16 @@ void raft_relay_lead(struct raft *r)
 	r->relay_above = data_index(r);
 }
 
+/* If the witness is sealed, its successor needs a seal as well to obtain its vote. */
 void raft_relay_settle(struct raft *r)
 {
+	bool sealed = r->sealed_term > raft_log_term(r, r->last);
 	uint8_t best = raft_conf_best(r);
+	bool done = best != RAFT_NODE_NONE && r->peers[best].match == r->last &&
+		    (!sealed || (r->sealed_peers & raft_bit(best)));
 
-	if (raft_relay_is_due(r) || (best != RAFT_NODE_NONE && r->peers[best].match == r->last))
+	if (sealed && r->durable == r->last)
+		raft_seal(r);
+	if (done || raft_relay_is_due(r))
 		raft_election_resign(r);
 }

@@ -13,7 +13,7 @@
  */
 #include "replication/raft/raft_priv.h"
 
-static void seal(struct raft *r)
+void raft_seal(struct raft *r)
 {
 	r->hard_dirty |= r->sealed_term != r->term;
 	r->sealed_term = r->term;
@@ -28,7 +28,7 @@ void raft_seal_settle(struct raft *r)
 {
 	if (r->last - r->base >= r->config.entries_max && r->commit < r->last &&
 	    r->durable == r->last)
-		seal(r);
+		raft_seal(r);
 }
 
 /* A witness is sealed under the same conditions under which it receives an entry. */
@@ -47,7 +47,7 @@ void raft_seal_on_request(struct raft *r, const struct raft_message *heartbeat)
 {
 	if ((heartbeat->log_term & raft_bit(r->config.node)) && heartbeat->index != 0 &&
 	    min_u64(raft_acked(r), r->matched) >= heartbeat->index)
-		seal(r);
+		raft_seal(r);
 }
 
 uint64_t raft_seal_committed(const struct raft *r)

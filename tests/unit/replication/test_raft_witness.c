@@ -38,11 +38,9 @@ static void who_leaves_has_no_more(void **state)
 	rig_end();
 }
 
-/* Node 1 misses an election and perhaps a write. Node 0 is then lost. Returns the next leader. */
-static uint8_t leader_after_loss(bool strip, bool misses_data)
+static void start_with_relay(bool strip)
 {
 	struct raft_conf conf = { .voters = 7, .witnesses = 4 };
-	uint8_t leader;
 
 	rig_start(3, &conf);
 	for (uint8_t n = 0; n < 3; n++) {
@@ -53,6 +51,14 @@ static uint8_t leader_after_loss(bool strip, bool misses_data)
 	}
 	rig_pass(4 * ELECTION);
 	rig_lead(1);
+}
+
+/* Node 1 misses an election and perhaps a write. Node 0 is then lost. Returns the next leader. */
+static uint8_t leader_after_loss(bool strip, bool misses_data)
+{
+	uint8_t leader;
+
+	start_with_relay(strip);
 	assert_int_not_equal(rig_propose(1, "on both"), 0);
 	rig_run(ELECTION);
 	rig_crash(1);
@@ -79,9 +85,39 @@ static void witness_relays_the_entries_that_it_has_in_full(void **state)
 	assert_int_equal(leader_after_loss(true, true), RAFT_NODE_NONE);
 }
 
+/* Node 0 is lost after it sealed only the witness, or sealed node 1 and sent the witness its no-op.
+ */
+static void witness_relays_across_seals(void **state)
+{
+	(void)state;
+	for (uint8_t sealed = 1; sealed <= 2; sealed++) {
+		struct raft_message request = { .type = RAFT_HEARTBEAT,
+						.flags = RAFT_SEAL,
+						.id = 1 };
+		struct raft_message noop = { .type = RAFT_APPEND, .id = 1 };
+
+		start_with_relay(true);
+		request.index = noop.index = rig_propose(1, "on all");
+		rig_run(ELECTION);
+		rig_crash(0);
+		noop.log_term = raft_term(rig.node[1].raft);
+		request.term = noop.term = noop.log_term + 1;
+		request.log_term = raft_bit(sealed);
+		noop.entry = (struct raft_entry) { .index = noop.index + 1, .term = noop.term };
+		rig_message(sealed, 0, &request);
+		assert_int_equal(rig.node[sealed].raft->sealed_term, request.term);
+		if (sealed == 1)
+			rig_message(2, 0, &noop);
+		rig_run(16 * ELECTION);
+		assert_true(raft_ready(rig.node[1].raft));
+		rig_end();
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(witness_relays_across_seals),
 		cmocka_unit_test(witness_relays_the_entries_that_it_has_in_full),
 		cmocka_unit_test(who_leaves_has_no_more),
 	};
