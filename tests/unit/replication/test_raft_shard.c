@@ -276,7 +276,7 @@ static void log_never_fills(void **state)
 	rig_run(1000);
 	/* The slower follower drops off so short a log: the load is to stay full all the same. */
 	for (uint32_t n = 0; n < NODES_MAX; n++)
-		raft_shard_of(rig.node[rig_leader()].r)->throttle.rest_ns[n] = UINT64_MAX;
+		raft_shard_of(rig.node[rig_leader()].r)->throttle.cooldown_ns[n] = UINT64_MAX;
 	rig.clients = RIG_CLIENTS_MAX;
 	rig.in_order = true;
 	before = raft_commit(replica_raft(rig.node[0].r));
