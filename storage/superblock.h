@@ -74,8 +74,10 @@ struct superblock {
 #define FEATURE_BEGUN	 0x04u /* unsafe recovery is not finished: no node may start with it */
 #define FEATURE_EDITS	 0x08u /* there may be deadlines, RECORD_CLOCKS, and EDITs in a Raft log */
 #define FEATURE_SEALS	 0x10u /* a Raft hard state may have a sealed term */
-#define FEATURES_KNOWN \
-	(FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS | FEATURE_SEALS)
+#define FEATURE_PRUNING	 0x20u /* temporary: an unfinished Raft snapshot has pruned keys */
+#define FEATURES_KNOWN                                                                       \
+	(FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS | FEATURE_SEALS | \
+	 FEATURE_PRUNING)
 
 /* superblock_segment_bytes: a good size of segments for a log file of so many bytes. */
 uint32_t superblock_segment_bytes(uint64_t device_bytes);

@@ -436,6 +436,12 @@ void wal_announce(struct wal *w, uint32_t features)
 	w->announcing = true;
 }
 
+void wal_retract(struct wal *w, uint32_t features)
+{
+	w->renew |= (w->sb.features & features) != 0;
+	w->sb.features &= ~features;
+}
+
 int wal_failed(const struct wal *w)
 {
 	return w->failed;

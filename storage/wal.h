@@ -197,6 +197,9 @@ void wal_clear_forgot(struct wal *w);
  */
 void wal_announce(struct wal *w, uint32_t features);
 
+/* Clears features that a reader of the durable log no longer needs. */
+void wal_retract(struct wal *w, uint32_t features);
+
 const struct wal_counters *wal_counters(const struct wal *w);
 
 #endif

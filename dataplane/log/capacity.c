@@ -2,7 +2,8 @@
 /* Measures the live data in the log and decides when the log is full. */
 #include "dataplane/log/log_priv.h"
 
-#define SPARE_SEGMENTS 3u /* never available for live data */
+#define SPARE_SEGMENTS 3u  /* never available for live data */
+#define BACKLOG_SHARE  32u /* unapplied Raft entries may take this fraction of the log */
 
 /* Thresholds in percent of log_usable(). */
 #define LOG_LOW	  85u  /* above this, client writes are refused */
@@ -45,14 +46,15 @@ enum log_fill log_fill(const struct log *l)
 									 : LOG_HAS_SPACE;
 }
 
-uint64_t log_excess(struct log *l)
+struct log_pressure log_pressure(struct log *l)
 {
 	uint64_t live = log_live(l) + l->ring.deferred_bytes, usable = log_usable(l);
 
-	if (live + l->ring.unapplied <= usable)
-		return 0;
+	if (live + l->ring.unapplied <= usable && l->ring.unapplied <= usable / BACKLOG_SHARE)
+		return (struct log_pressure) { 0 };
 	compaction_count_unapplied(l); /* otherwise only writes refresh the count */
-	return max_u64(live + l->ring.unapplied, usable) - usable;
+	return (struct log_pressure) { .excess = max_u64(live + l->ring.unapplied, usable) - usable,
+				       .backlogged = l->ring.unapplied > usable / BACKLOG_SHARE };
 }
 
 bool log_admits_restore(const struct log *l)

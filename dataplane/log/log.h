@@ -32,6 +32,7 @@ struct log {
 	uint32_t reserve;	    /* records reserved for the view service */
 	uint32_t batch_reserve;	    /* see space_keeps_batch_reserve */
 	enum log_fill fill;	    /* log_fill(), cached for this poll iteration */
+	uint64_t pruning_seq; /* FEATURE_PRUNING ends when this is durable; 0: it is not set */
 	struct ring ring;
 	struct body_move move;
 	uint64_t body_bytes_max; /* log space taken by the largest allowed value */
@@ -53,6 +54,9 @@ void log_reset(struct log *l, uint16_t shard, const struct action *a);
 void log_rejoin(struct log *l, uint16_t shard, const struct action *a);
 void log_void(struct log *l, uint16_t shard, const struct action *a);
 
+/* Clears FEATURE_PRUNING once all snapshots are complete and durable. Needs pruning_seq != 0. */
+void log_poll_pruning(struct log *l);
+
 /*
  * Garbage-collects a tombstone. The removal is logged, because recovery could otherwise find more
  * keys than the store can hold.
@@ -67,8 +71,16 @@ uint64_t log_live(const struct log *l);
 uint64_t log_usable(const struct log *l);
 enum log_fill log_fill(const struct log *l);
 
-/* Bytes by which live data and unapplied Raft entries together exceed log_usable(), or 0. */
-uint64_t log_excess(struct log *l);
+/*
+ * Raft engine. A node may stop with unapplied entries and return to a snapshot that fills the log.
+ * Both must fit, so leaders keep the entries to a small share of the log.
+ */
+struct log_pressure {
+	uint64_t excess; /* bytes of live data and unapplied entries beyond log_usable() */
+	bool backlogged; /* unapplied entries exceed their share */
+};
+
+struct log_pressure log_pressure(struct log *l);
 
 /* Return true while the log holds no more than client updates can ever put in it. */
 bool log_admits_restore(const struct log *l);

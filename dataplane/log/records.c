@@ -90,9 +90,26 @@ void log_void(struct log *l, uint16_t shard, const struct action *a)
 		.kind = RECORD_FORGET,
 	};
 
+	if (l->base->sb.engine ==
+	    ENGINE_RAFT) { /* release 0.1.0 would not see that the state is void */
+		wal_announce(l->wal, FEATURE_PRUNING);
+		l->pruning_seq = UINT64_MAX;
+	}
 	append(l, &record, a);
 	if (a->entry)
 		store_remove(l->store, a->entry);
+}
+
+void log_poll_pruning(struct log *l)
+{
+	for (uint16_t i = 0; i < l->base->shard_count; i++)
+		if (replica_status(l->base->own[i]).copying)
+			return;
+	l->pruning_seq = min_u64(l->pruning_seq, max_u64(wal_seq_next(l->wal) - 1, 1));
+	if (l->durable < l->pruning_seq)
+		return;
+	wal_retract(l->wal, FEATURE_PRUNING);
+	l->pruning_seq = 0;
 }
 
 void log_raft(struct log *l, uint16_t shard, const struct action *a)

@@ -113,16 +113,19 @@ static uint32_t shard_budget(const struct shards *s, const struct replica *r)
  */
 static void limit_snapshots(struct shards *s, bool full)
 {
-	uint64_t excess = log_excess(s->log);
-	bool prunes = (full || excess != 0) && !s->base->failed && can_evict_stale(s);
-	bool exhausted = !prunes && excess > s->base->sb.segment_bytes / 2;
+	struct log_pressure log = log_pressure(s->log);
+	bool prunes = (full || log.excess != 0) && !s->base->failed && can_evict_stale(s);
+	bool exhausted = !prunes && log.excess > s->base->sb.segment_bytes / 2;
 
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica_limits *limits = replica_limits(s->base->own[i]);
 
 		limits->defer_growth = prunes || exhausted;
 		limits->log_exhausted = exhausted;
+		limits->backlogged = log.backlogged;
 	}
+	if (s->log->pruning_seq != 0)
+		log_poll_pruning(s->log);
 }
 
 /* Hermes: stops joins from growing the data while space is short and obsolete keys may remain. */

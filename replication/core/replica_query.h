@@ -29,6 +29,8 @@ struct replica_limits {
 	bool defer_growth;
 	/* Raft engine: the log is full, and no shard has obsolete keys left to remove. */
 	bool log_exhausted;
+	/* Raft engine: unapplied entries take too much log space, so leaders add one at a time. */
+	bool backlogged;
 };
 
 struct replica_status {

@@ -375,6 +375,10 @@ static bool apply(struct replica *r, const struct command *c, struct entry *e, s
 		effects_replay(r, c, e, index);
 		return true;
 	}
+	/* Unsafe recovery of a void state: the value that the command needs may have been pruned.
+	 */
+	if (!rs->started && index <= r->floor && c->type != WIRE_PUT && (!e || e->version == 0))
+		return true;
 	verdict = judge(r, c, index, &o);
 	if (verdict == VERDICT_RUN) {
 		execute(r, c, e, o, a);

@@ -290,6 +290,8 @@ bool shard_request_propose(struct replica *r, struct request_id request_id, bool
 		return true;
 	if ((new_key && crowded(r)) || !raft_can_propose(rs->raft, bytes))
 		return false;
+	if (r->limits.backlogged && raft_shard_unapplied(r) != 0)
+		return false;
 	if (rs->throttle.gap_ns != 0 && shard_throttle_is_backlogged(r))
 		return false;
 	if (shard_apply_type(data) == WIRE_EDIT)

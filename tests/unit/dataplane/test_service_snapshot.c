@@ -41,6 +41,7 @@ static void start_cluster(uint8_t witnesses, uint32_t keys_max, uint32_t entries
 
 		c->store.keys_max = keys_max;
 		c->store.blob_bytes = 32u << 20;
+		c->join_bytes_per_s = 20u << 20;
 		c->ops_max = entries_max / 2;
 		c->raft.election_ns = 40 * MS;
 		c->raft.entries_max = entries_max;
@@ -66,22 +67,45 @@ static uint32_t fill_up(const char *prefix)
 	return count;
 }
 
-static void fill_and_return(void)
+static bool is_marked_pruning(void)
+{
+	static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
+	struct superblock sb;
+
+	assert_int_equal(superblock_read(rig.node[AWAY].disk[0], scratch, &sb), 0);
+	return (sb.features & FEATURE_PRUNING) != 0;
+}
+
+/* The third node is down, so nothing commits until AWAY has caught up. */
+static void fill_and_return(bool prunes)
 {
 	uint32_t count = fill_up("new");
 
+	stop(2);
 	start(AWAY, 0);
+	if (prunes) {
+		for (uint32_t ms = 0; replica_counters(shard(0))->join_voided == 0; ms++, turn(MS))
+			assert_true(ms < 5000);
+		turn(MS);
+		stop(AWAY);
+		assert_true(is_marked_pruning());
+		start(AWAY, 0);
+	}
 	for (uint32_t ms = 0; !replica_status(shard(0)).joined || !replica_status(shard(1)).joined;
 	     ms++) {
 		assert_true(ms < 5000);
-		assert_true(holds(AWAY, key("kept", 0)));
+		assert_true(!prunes || holds(AWAY, key("kept", 0)));
 		turn(MS);
 	}
+	assert_true(holds(AWAY, key("kept", 0)));
 	assert_int_not_equal(replica_counters(shard(0))->joins, 0);
 	for (uint32_t i = 0; i < count; i++) {
 		assert_true(holds(AWAY, key("new", i)));
 		assert_false(holds(AWAY, key("old", i)));
 	}
+	turn(20 * MS);
+	stop(AWAY);
+	assert_false(is_marked_pruning());
 	end_rig();
 }
 
@@ -96,7 +120,7 @@ static void replace_all_keys(uint32_t keys_max)
 	turn(1000 * MS);
 	for (uint32_t i = 0; i < count; i++)
 		assert_int_equal(call(DONOR, WIRE_DEL, key("old", i), ""), STATUS_OK);
-	fill_and_return();
+	fill_and_return(true);
 }
 
 static void store_is_full_of_deleted_keys(void **state)
@@ -128,12 +152,12 @@ static void log_holds_many_uncommitted_entries(void **state)
 	}
 	turn(20 * MS);
 	assert_in_range(replica_status(shard(0)).unapplied + replica_status(shard(1)).unapplied,
-			UNCOMMITTED / 2, UNCOMMITTED);
+			100, UNCOMMITTED);
 	stop(AWAY);
 	start(DONOR, 0);
 	start(2, 0);
 	turn(1000 * MS);
-	fill_and_return();
+	fill_and_return(false);
 }
 
 int main(void)

@@ -25,7 +25,7 @@ static struct raft_shard *shard(uint8_t n)
 
 static void update(enum wire_type type, uint8_t key)
 {
-	rig_request(LEADER, type, key, ++request, type == WIRE_PUT ? "7" : NULL,
+	rig_request(LEADER, type, key, ++request, type == WIRE_DEL ? NULL : "7",
 		    (struct op_ts) { 0, 0 });
 	RUN_UNTIL(rig.result.id == request);
 	assert_int_equal(rig.result.status, STATUS_OK);
@@ -51,6 +51,7 @@ static void fall_behind(bool new_term)
 	rig.greedy = true;
 	RUN_UNTIL(rig_leader() == LEADER);
 	update_range(WIRE_PUT, 0, OLD);
+	update(WIRE_INCR, KEPT);
 	rig_run(5);
 	rig_crash(AWAY);
 	if (new_term)
@@ -177,9 +178,35 @@ static void abandoned_version_is_replaced(void **state)
 	finish();
 }
 
+/* Unsafe recovery executes the unapplied entries, here an INCR of a key that was pruned. */
+static void unsafe_recovery_invents_no_value(void **state)
+{
+	struct raft_record begin = { .kind = RAFT_RECORD_USER,
+				     .entry.term = RAFT_SHARD_RECORD_BEGIN };
+
+	(void)state;
+	fall_behind(true);
+	begin.entry.index = raft_last(shard(AWAY)->raft) - 1; /* everything before the INCR */
+	rig_crash(AWAY);
+	rig_record(AWAY, &begin);
+	rig_start(AWAY, 0);
+	assert_int_equal(rig_value(AWAY, KEPT), 7);
+	replica_limits(rig.node[AWAY].r)->defer_growth = true;
+	RUN_UNTIL(!replica_makes_way(rig.node[AWAY].r));
+	rig_crash(AWAY);
+	begin.entry.index++;
+	rig_record(AWAY, &begin);
+	rig_start(AWAY, 0);
+	assert_int_equal(shard(AWAY)->applied, begin.entry.index);
+	assert_int_equal(rig_value(AWAY, KEPT), 0);
+	assert_kept();
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(unsafe_recovery_invents_no_value),
 		cmocka_unit_test(crash_at_any_record_keeps_keys),
 		cmocka_unit_test(full_store_prunes_first),
 		cmocka_unit_test(deletes_let_an_oversized_snapshot_fit),
