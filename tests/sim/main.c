@@ -473,7 +473,9 @@ static void report(const struct options *o, const struct sim_totals *t, uint64_t
 	       (unsigned long long)(t->events * 1000 / (spent_ns / 1000000 + 1)),
 	       (unsigned long long)t->digest);
 	if (o->profile == PROFILE_OVERLAP)
-		sim_overlaps_print(&t->overlaps, stdout);
+		sim_overlaps_print_faults(&t->overlaps, stdout);
+	if (t->overlaps.disks_read != 0)
+		sim_overlaps_print_checks(&t->overlaps, stdout);
 	if (!o->disaster)
 		return;
 	printf("disaster:");

@@ -672,6 +672,7 @@ static const struct field fields[] = {
 	FIELD(overlap.corruption_ppm),
 	FIELD(overlap.disk_loss_ppm),
 	FIELD(audit_batches),
+	FIELD(final_check),
 	FIELD(worker.seed),
 	FIELD(worker.retransmit_ns),
 	FIELD(worker.replay_ns),

@@ -93,6 +93,7 @@ struct plan {
 	struct plan_overlap overlap;
 	uint32_t
 		audit_batches; /* log writes between two audits of a rejoining node; 0: no audits */
+	bool final_check;      /* the faults end with a crash and an availability check */
 
 	uint64_t log_bytes; /* of each worker's ring, in segments */
 	uint32_t segment_bytes;
@@ -167,6 +168,9 @@ void plan_busy(struct plan *plan, uint64_t seed, uint32_t nodes);
 
 /* Draw a plan with overlapping faults. If nodes is 0, the cluster has three or five. */
 void plan_overlap(struct plan *plan, uint64_t seed, uint32_t nodes);
+
+/* Add the DURABILITY and AVAILABILITY checks to a plan of another profile, where they apply. */
+void plan_add_disk_checks(struct plan *plan, uint64_t seed);
 
 /* plan_no_faults: takes all of them out of a plan with the view service. */
 void plan_no_faults(struct plan *plan);

@@ -126,3 +126,16 @@ void plan_overlap(struct plan *p, uint64_t seed, uint32_t nodes)
 	draw_data(p, r);
 	draw_faults(p, r);
 }
+
+void plan_add_disk_checks(struct plan *p, uint64_t seed)
+{
+	struct rng rng = rng_make(seed, 19);
+	/* Without join_delta, which the dataplane always sets, a Hermes join starts from empty. */
+	bool keeps_keys = p->worker.join_delta || p->service.engine == ENGINE_RAFT;
+
+	/* These logs are larger than those of plan_overlap(), so an audit costs more. */
+	if (keeps_keys && rng_chance(&rng, 330000))
+		p->audit_batches = 128;
+	/* A node whose address has changed may need the operator. */
+	p->final_check = p->service.on && p->service.move_ppm == 0 && p->nodes > 2;
+}

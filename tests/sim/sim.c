@@ -121,6 +121,8 @@ static void draw_plan(struct sim *s, uint64_t seed, uint32_t nodes)
 		plan_disaster(&s->plan, seed, nodes);
 	else
 		plan_draw(&s->plan, seed, nodes, s->profile);
+	if (!s->ends_badly && (s->profile <= PROFILE_FULL || s->profile == PROFILE_EDITS))
+		plan_add_disk_checks(&s->plan, seed);
 	if (s->engine >= 0)
 		s->plan.service.engine = (uint8_t)s->engine;
 	if (s->no_audits)
@@ -285,20 +287,27 @@ static uint64_t all_ready_ns(const struct sim *s)
 	return ready_ns;
 }
 
+/*
+ * A node that was excluded repeatedly returns after 32 hold-downs. One that had a slow disk returns
+ * when its measured latency, which halves every second, has decayed (wal_latency_ns).
+ */
+uint64_t sim_recovery_bound_ns(const struct sim *s)
+{
+	uint64_t ns = PHASE_BOUND_NS + 20 * 1000000ull * s->plan.edits_ms; /* TTLs get extended */
+
+	if (s->plan.service.on)
+		ns += 33 * s->plan.service.holddown_ns + (sim_overlap_is_on(s) ? 0 : SLOW_FADES_NS);
+	return ns;
+}
+
 static void next_phase(struct sim *s)
 {
+	if (s->phase == PHASE_FAULTS && sim_fault_final_check(s))
+		return;
 	if (s->phase == PHASE_FAULTS && s->record)
 		s->record->end_ns = s->now_ns;
 	s->phase++;
-	/*
-	 * Who was left out again and again comes back after 32 hold-downs; who had a slow disk when
-	 * that is forgotten: what a node measured fades by half each second (wal_latency_ns).
-	 */
-	s->phase_end_ns = all_ready_ns(s) + PHASE_BOUND_NS;
-	s->phase_end_ns += 20 * 1000000ull * s->plan.edits_ms; /* put off again and again */
-	if (s->plan.service.on)
-		s->phase_end_ns += 33 * s->plan.service.holddown_ns +
-				   (sim_overlap_is_on(s) ? 0 : SLOW_FADES_NS);
+	s->phase_end_ns = all_ready_ns(s) + sim_recovery_bound_ns(s);
 	sim_trace(s, "phase %u", s->phase);
 	if (s->phase == PHASE_DRAIN)
 		sim_fault_stop(s);

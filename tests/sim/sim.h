@@ -24,6 +24,7 @@
 #include "tests/sim/sim_durability.h"
 #include "tests/sim/sim_edits.h"
 #include "tests/sim/sim_failover.h"
+#include "tests/sim/sim_fault.h"
 #include "tests/sim/sim_image.h"
 #include "tests/sim/sim_large.h"
 #include "tests/sim/sim_move.h"
@@ -235,29 +236,6 @@ enum sim_phase {
 	PHASE_DONE,
 };
 
-/* Faults that come again and again; sim_fault.c. */
-enum sim_fault {
-	FAULT_CRASH,
-	FAULT_PARTITION,
-	FAULT_SLOW,
-	FAULT_CLOG,
-	FAULT_REPLAY,
-	FAULT_PAUSE,
-	FAULT_DISK_ERROR,
-	FAULT_LOST_WRITE,
-	FAULT_MISDIRECT,
-	FAULT_ROT,
-	FAULT_CLOCK,
-	FAULT_EXCLUDE,
-	FAULT_DEMOTE,
-	FAULT_COMMAND,
-	FAULT_FLAP,
-	FAULT_SLOW_NODE,
-	FAULT_OLD_COPY,
-	FAULT_OVERLAP,
-	FAULT_COUNT
-};
-
 struct sim {
 	/* Options. */
 	FILE *trace, *history;
@@ -418,6 +396,9 @@ bool sim_node_holds(const struct sim *s, uint8_t node);	  /* is up, and no witne
 bool sim_node_is_rejoining(struct sim *s, uint8_t node);  /* a state transfer to it is running */
 bool sim_node_is_full(const struct sim *s, uint8_t node); /* up, and short of space */
 
+/* Return the time within which a cluster without faults must have recovered. */
+uint64_t sim_recovery_bound_ns(const struct sim *s);
+
 /* sim_pass: time passes in a disaster (sim_disaster.h). */
 void sim_pass(struct sim *s, uint64_t until_ns);
 
@@ -433,14 +414,6 @@ void sim_load_send(struct sim *s, struct sim_client *c); /* what its core has to
 void sim_scan_reset(struct sim *s);
 void sim_scan_turn(struct sim *s);
 void sim_scan_done(struct sim *s, const struct client_completion *done);
-
-/* sim_fault.c */
-bool sim_fault_precious(struct sim *s, uint8_t node); /* leave it alone for now */
-void sim_fault_start(struct sim *s);
-void sim_fault_turn(struct sim *s);
-void sim_fault_stop(struct sim *s);
-void sim_fault_happen(struct sim *s, struct script_event e); /* records and injects a drawn fault */
-void sim_fault_heal(struct sim *s);			     /* ends all network faults */
 
 /*
  * sim_copy.c: any: a node is not whole yet; untold: nor has anybody spoken against its copy.

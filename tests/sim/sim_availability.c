@@ -5,9 +5,7 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_quorum.h"
 
-#define REVIEW_ELECTIONS 6u	       /* election timeouts before the first review */
-#define DEADLINE_NS	 1000000000ull /* in addition to the longest hold-down */
-#define HOLDDOWNS_MAX	 33u
+#define REVIEW_ELECTIONS 6u /* election timeouts before the first review */
 
 void sim_availability_reset(struct sim *s)
 {
@@ -78,7 +76,7 @@ void sim_availability_submit(struct sim *s)
 	struct client_op op = { .type = WIRE_GET,
 				.key = key,
 				.key_bytes = sizeof(key),
-				.timeout_ns = 4 * s->plan.service.election_ns,
+				.timeout_ns = s->plan.timeout_ns,
 				.tag = SIM_CANARY_TAG };
 
 	if (a->canary_ns > s->now_ns)
@@ -174,8 +172,7 @@ void sim_availability_review(struct sim *s)
 	if (exemption != EXEMPT_NONE) {
 		++*counters[exemption];
 		finish(s, sim_exemption_text(exemption));
-	} else if (s->now_ns - s->availability.start_ns >
-		   DEADLINE_NS + HOLDDOWNS_MAX * s->plan.service.holddown_ns) {
+	} else if (s->now_ns - s->availability.start_ns > sim_recovery_bound_ns(s)) {
 		report(s);
 	}
 }

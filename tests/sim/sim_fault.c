@@ -765,6 +765,21 @@ void sim_fault_turn(struct sim *s)
 	fault_schedule(s);
 }
 
+bool sim_fault_final_check(struct sim *s)
+{
+	uint8_t node;
+
+	if (!s->plan.final_check || s->follow || s->injected[SCRIPT_availability] != 0 ||
+	    sim_fault_precious(s, NODES_MAX))
+		return false;
+	node = victim(s);
+	sim_fault_happen(s, (struct script_event) { .kind = SCRIPT_crash, .node = node });
+	sim_fault_happen(
+		s, (struct script_event) { .kind = SCRIPT_availability, .arg = sim_bit(node) });
+	fault_schedule(s);
+	return s->availability.active;
+}
+
 void sim_fault_heal(struct sim *s)
 {
 	struct sim_net_faults healthy = { .delay_min_ns = s->plan.net.delay_min_ns,

@@ -186,7 +186,7 @@ void sim_overlaps_add(struct sim_overlaps *sum, const struct sim_overlaps *more)
 #undef SIM_OVERLAP
 }
 
-void sim_overlaps_print(const struct sim_overlaps *counts, FILE *out)
+void sim_overlaps_print_faults(const struct sim_overlaps *counts, FILE *out)
 {
 	for (uint32_t fault = 0; fault < OVERLAP_FAULT_COUNT; fault++) {
 		fprintf(out, "%s:", fault_names[fault]);
@@ -195,6 +195,10 @@ void sim_overlaps_print(const struct sim_overlaps *counts, FILE *out)
 				(unsigned long long)counts->faults[fault][state]);
 		fputc('\n', out);
 	}
+}
+
+void sim_overlaps_print_checks(const struct sim_overlaps *counts, FILE *out)
+{
 	fputs("checks:", out);
 #define SIM_OVERLAP(name) fprintf(out, " " #name " %llu", (unsigned long long)counts->name);
 	SIM_OVERLAPS(SIM_OVERLAP)

@@ -66,7 +66,8 @@ uint64_t sim_overlap_draw(struct sim *s);
 void sim_overlap_count(struct sim *s, enum sim_overlap_fault fault, uint8_t node);
 
 void sim_overlaps_add(struct sim_overlaps *sum, const struct sim_overlaps *more);
-void sim_overlaps_print(const struct sim_overlaps *counts, FILE *out);
+void sim_overlaps_print_faults(const struct sim_overlaps *counts, FILE *out);
+void sim_overlaps_print_checks(const struct sim_overlaps *counts, FILE *out);
 
 /* Test whether every fault occurred in every circumstance. Reports the gaps on stderr. */
 bool sim_overlaps_complete(const struct sim_overlaps *counts);
