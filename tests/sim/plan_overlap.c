@@ -112,6 +112,17 @@ static void draw_faults(struct plan *p, struct rng *r)
 	p->audit_batches = (uint32_t)RNG_PICK(r, 4, 8, 16);
 }
 
+/* Some seeds have large values, and in some the memory for values runs out first. */
+static void draw_values(struct plan *p, struct rng *r)
+{
+	if (rng_chance(r, 150000)) {
+		p->ballast_large_ppm = 50000;
+		p->ballast_large_max = 12 << 10;
+	}
+	if (p->ballast / p->workers >= 300 && rng_chance(r, 300000))
+		p->worker.store.blob_bytes = p->ballast_turns ? 256 << 10 : 512 << 10;
+}
+
 void plan_overlap(struct plan *p, uint64_t seed, uint32_t nodes)
 {
 	struct rng rng = rng_make(seed, 18), *r = &rng;
@@ -125,6 +136,7 @@ void plan_overlap(struct plan *p, uint64_t seed, uint32_t nodes)
 	draw_load(p, r);
 	draw_data(p, r);
 	draw_faults(p, r);
+	draw_values(p, r);
 }
 
 void plan_add_disk_checks(struct plan *p, uint64_t seed)

@@ -84,8 +84,9 @@ static void lose_tail(struct sim *s, const struct script_event *e)
 	writes = sim_disk_undo(disk, e->n);
 	if (writes == 0)
 		return;
-	must(sim_image_read(s, e->node)->readable);
-	noticed = sim_quorum_survives_rollback(s, e->node, before);
+	/* Undoing a compaction can bring back a corrupt segment, which recovery reports. */
+	noticed = !sim_image_read(s, e->node)->readable ||
+		  sim_quorum_survives_rollback(s, e->node, before);
 	if (!noticed && !can_restart_together(s)) {
 		sim_trace(s, "withheld: a majority would not know what node %u lost", e->node);
 		s->overlaps.withheld_tails++;

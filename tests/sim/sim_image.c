@@ -33,6 +33,18 @@ void sim_images_destroy(struct sim_images *images)
 	free(images);
 }
 
+static uint64_t find_last_write(const struct raft *r)
+{
+	struct raft_entry e;
+
+	for (uint64_t index = raft_last(r); index > raft_base(r); index--) {
+		raft_entry(r, index, &e);
+		if (e.kind == RAFT_ENTRY_DATA)
+			return index;
+	}
+	return raft_base(r);
+}
+
 static void read_group(const struct sim *s, uint32_t group, const struct raft *r,
 		       struct sim_image_group *g)
 {
@@ -40,11 +52,13 @@ static void read_group(const struct sim *s, uint32_t group, const struct raft *r
 		.base = raft_base(r),
 		.last = raft_last(r),
 		.matched = min_u64(raft_last(r), sim_raft_committed(s->rafts, group)),
+		.last_write = find_last_write(r),
 		.term = raft_term(r),
 		.last_term = raft_log_term(r, raft_last(r)),
 		.vote = r->vote,
 		.conf = *raft_conf(r),
 	};
+	g->last_write_term = raft_log_term(r, g->last_write);
 	while (g->matched > g->base &&
 	       raft_log_term(r, g->matched) != sim_raft_term(s->rafts, group, g->matched))
 		g->matched--;

@@ -14,7 +14,8 @@
 struct sim_image_group {
 	uint64_t base, last; /* the log holds the entries after base, up to last */
 	uint64_t matched;    /* the entries up to this index are committed ones */
-	uint32_t term, last_term;
+	uint64_t last_write; /* the newest entry that may be a client's write */
+	uint32_t term, last_term, last_write_term;
 	uint8_t vote;
 	struct raft_conf conf; /* the newest in the log */
 };

@@ -86,31 +86,41 @@ uint32_t sim_quorum_missing_keys(const struct sim *s, uint8_t nodes)
 
 /*
  * With Hermes, every acknowledged write reached all members of the last view that could accept
- * writes. With Raft, an entry that only a witness knows of may be an acknowledged write.
+ * writes. With Raft, a write that only a witness knows of may have been acknowledged.
  */
 static bool is_provable(const struct sim *s, uint8_t nodes)
 {
 	if (!sim_is_raft(s))
 		return sim_quorum_missing_keys(s, nodes & s->service.up_to_date) == 0;
-	for (uint32_t group = 1; group < group_count(s); group++)
-		if (is_behind(newest_log(s, nodes & data_nodes(s), group),
-			      newest_log(s, nodes, group)))
+	for (uint32_t group = 1; group < group_count(s); group++) {
+		const struct sim_image_group *newest = newest_log(s, nodes, group);
+		struct sim_image_group needed = { .last = newest->last_write,
+						  .last_term = newest->last_write_term };
+
+		if (is_behind(newest_log(s, nodes & data_nodes(s), group), &needed))
 			return false;
+	}
 	return true;
 }
 
-static uint32_t possible_copies(const struct sim *s, uint8_t nodes)
+/* A drained node serves no clients. With the Raft engine it still stores a copy. */
+static bool has_enough_copies(const struct sim *s, uint8_t nodes)
 {
-	uint32_t copies = 0;
+	uint32_t serving = 0, drained = 0;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		const struct membership_node *m = &s->service.newest.node[n];
 
-		copies += (nodes & sim_bit(n)) && m->want == WANT_DATA &&
-			  m->disk_id == s->service.node[n].disk_id &&
-			  !(m->flags & (MEMBER_DRAINED | MEMBER_LEARNER | MEMBER_LEAVING));
+		if (!(nodes & sim_bit(n)) || m->want != WANT_DATA ||
+		    m->disk_id != s->service.node[n].disk_id ||
+		    (m->flags & (MEMBER_LEARNER | MEMBER_LEAVING)))
+			continue;
+		if (!(m->flags & MEMBER_DRAINED))
+			serving++;
+		else if (sim_is_raft(s) && !(m->flags & MEMBER_UNCOUNTED))
+			drained++;
 	}
-	return copies;
+	return serving != 0 && serving + drained >= s->service.newest.copies_min;
 }
 
 enum sim_exemption sim_quorum_exemption(const struct sim *s, uint8_t nodes)
@@ -124,7 +134,7 @@ enum sim_exemption sim_quorum_exemption(const struct sim *s, uint8_t nodes)
 		return EXEMPT_DATA_MISSING;
 	if (!is_provable(s, intact))
 		return EXEMPT_UNPROVABLE;
-	if (possible_copies(s, nodes) < s->service.newest.copies_min)
+	if (!has_enough_copies(s, nodes))
 		return EXEMPT_FEW_COPIES;
 	return EXEMPT_NONE;
 }

@@ -16,7 +16,7 @@ enum sim_exemption {
 	EXEMPT_NO_SHARD_QUORUM, /* the same, for the voters of a Raft shard */
 	EXEMPT_DATA_MISSING,	/* an acknowledged write is on none of its intact disks */
 	EXEMPT_UNPROVABLE,	/* the absent nodes could have acknowledged writes without it */
-	EXEMPT_FEW_COPIES,	/* it has fewer undrained data nodes than copies_min */
+	EXEMPT_FEW_COPIES,	/* fewer than copies_min of its nodes may store a write */
 };
 
 const char *sim_exemption_text(enum sim_exemption exemption);
