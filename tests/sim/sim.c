@@ -538,6 +538,8 @@ bool sim_run(struct sim *s, uint64_t seed, uint32_t nodes, struct sim_totals *to
 	if (setjmp(s->escape) == 0) {
 		reset(s, seed, nodes);
 		run(s);
+		if (s->violated)
+			sim_trace_nodes(s);
 	}
 	running = NULL;
 	if (s->history)

@@ -464,6 +464,7 @@ void sim_verify_history(struct sim *s);
 /* sim_trace.c: one line per event, only when s->trace. */
 void sim_trace(struct sim *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 #define sim_trace_detail(s, ...) ((s)->trace_all ? sim_trace(s, __VA_ARGS__) : (void)0)
+void sim_trace_nodes(struct sim *s); /* the state of every running replica */
 void sim_trace_frame(struct sim *s, const struct sim_delivery *delivery);
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 
 #include "replication/core/raft_wire.h"
+#include "replication/core/replica_common.h"
 #include "replication/membership/membership.h"
 #include "tests/sim/sim.h"
 
@@ -192,4 +193,47 @@ void sim_trace_frame(struct sim *s, const struct sim_delivery *delivery)
 	       wire_message_decode(payload, bytes, h.kind, &offset, &m) == WIRE_OK)
 		trace_message(s, &m);
 	fputc('\n', s->trace);
+}
+
+static void trace_group(struct sim *s, uint8_t node, const char *name, const struct raft *r)
+{
+	const struct raft_conf *c = raft_conf(r);
+
+	sim_trace(s,
+		  "node %u %s: term %u, leader %d, log %llu..%llu, commit %llu, "
+		  "voters %02x, old %02x, learners %02x%s",
+		  node, name, raft_term(r), raft_leader(r) < NODES_MAX ? raft_leader(r) : -1,
+		  (unsigned long long)raft_base(r), (unsigned long long)raft_last(r),
+		  (unsigned long long)raft_commit(r), c->voters, c->voters_old, c->learners,
+		  raft_lacks_vote(r) ? ", no vote" : "");
+}
+
+static void trace_shard(struct sim *s, uint8_t node, uint16_t shard, const struct replica *r)
+{
+	struct worker *w = s->node[node].worker[shard % s->plan.workers].worker;
+	struct store_usage u = store_usage(worker_store(w));
+	struct replica_status status = replica_status(r);
+	char name[16];
+
+	snprintf(name, sizeof(name), "shard %u", shard);
+	if (replica_raft(r))
+		trace_group(s, node, name, replica_raft(r));
+	sim_trace(s,
+		  "node %u %s: view %u, keys %u/%u, values %llu/%llu KiB, log slack %lld%s%s%s%s",
+		  node, name, replica_view(r)->epoch, u.keys, u.keys_max,
+		  (unsigned long long)u.blob_used >> 10, (unsigned long long)u.blob_bytes >> 10,
+		  (long long)worker_log_slack(w), r->failed ? ", failed" : "",
+		  status.copying ? ", lagging" : "", status.unverified ? ", unverified" : "",
+		  status.retired ? ", retired" : "");
+}
+
+void sim_trace_nodes(struct sim *s)
+{
+	for (uint8_t n = 0; s->trace && n < s->plan.nodes; n++) {
+		if (sim_node_service(s, n))
+			trace_group(s, n, "views", membership_raft(sim_node_service(s, n)));
+		for (uint16_t shard = 0; s->node[n].up && shard < s->plan.shards; shard++)
+			if (sim_node_replica(s, n, shard))
+				trace_shard(s, n, shard, sim_node_replica(s, n, shard));
+	}
 }
