@@ -476,23 +476,23 @@ void backup_chain_reason(const struct backup_chain *c, int rc, char text[BACKUP_
 	backup_reason(&c->reader, rc, reason);
 	if (rc == -ENOLINK)
 		snprintf(text, bytes,
-			 "'%s' holds only changes, and what it builds on is not among these "
-			 "files, nor beside them",
+			 "'%s' is incremental, and its base is neither among the specified files "
+			 "nor in their directories",
 			 c->path);
 	else if (rc == -ENOTUNIQ)
-		snprintf(text, bytes, "'%s' and another one do not build on each other", c->path);
+		snprintf(text, bytes, "'%s' and another specified backup are not in the same chain",
+			 c->path);
 	else if (rc == -ESPIPE)
 		snprintf(text, bytes,
-			 "what comes through a pipe can be read once: it must be alone, and build "
-			 "on no other");
+			 "a pipe can be read only once, so it must supply a single full backup");
 	else if (rc == -ENXIO)
 		snprintf(text, bytes,
-			 "'%s': the values of %" PRIu64 " keys are in none of the files", c->path,
-			 c->missing);
+			 "'%s': the values of %" PRIu64 " keys are missing from the backup chain",
+			 c->path, c->missing);
 	else if (rc == -ESTALE)
-		snprintf(text, bytes, "'%s' was replaced meanwhile", c->path);
+		snprintf(text, bytes, "'%s' changed while it was being read", c->path);
 	else if (rc == -ENOENT && c->folder)
-		snprintf(text, bytes, "'%s': no whole backup is there", c->path);
+		snprintf(text, bytes, "'%s' contains no complete backup", c->path);
 	else
 		snprintf(text, bytes, "'%s': %s", c->path, reason);
 }

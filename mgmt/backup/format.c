@@ -276,17 +276,16 @@ bool backup_read_end(int fd, struct backup_end *ret_end)
 void backup_reason(const struct backup_reader *r, int rc, char text[BACKUP_REASON_BYTES])
 {
 	if (rc == -EPROTONOSUPPORT)
-		snprintf(text, BACKUP_REASON_BYTES, "a newer release wrote it");
+		snprintf(text, BACKUP_REASON_BYTES, "written by a newer release");
 	else if (rc == -ENODATA)
-		snprintf(text, BACKUP_REASON_BYTES,
-			 "it ends early, at offset %" PRIu64 ": it is void", r->offset);
+		snprintf(text, BACKUP_REASON_BYTES, "truncated at offset %" PRIu64, r->offset);
 	else if (rc == -EBADMSG && r->offset)
 		snprintf(text, BACKUP_REASON_BYTES, "damaged at offset %" PRIu64, r->offset);
 	else if (rc == -EOVERFLOW)
-		snprintf(text, BACKUP_REASON_BYTES, "its versions are higher than any cluster's");
+		snprintf(text, BACKUP_REASON_BYTES, "its versions exceed the supported range");
 	else
 		snprintf(text, BACKUP_REASON_BYTES, "%s",
-			 rc == -EBADMSG ? "this is no backup" : strerror(-rc));
+			 rc == -EBADMSG ? "not a Cairn backup" : strerror(-rc));
 }
 
 void backup_reader_free(struct backup_reader *r)

@@ -30,10 +30,10 @@ static void print_head(const char *path, const struct backup_head *h)
 
 	if (gmtime_r(&seconds, &tm))
 		strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
-	printf("%s: a backup of cluster %016" PRIx64 ", begun %s\n", path, h->cluster, text);
+	printf("%s: a backup of cluster %016" PRIx64 ", started %s\n", path, h->cluster, text);
 	printf("  id           %016" PRIx64 "\n", h->id);
 	if (h->base)
-		printf("  builds on    %016" PRIx64 ": restore needs that, too\n", h->base);
+		printf("  builds on    %016" PRIx64 " (required for a restore)\n", h->base);
 }
 
 static void print_end(const struct backup_end *e)
@@ -93,7 +93,7 @@ int cairnutil_backup(const struct cairnutil_options *o, bool all)
 		return cairnutil_fail(rc == -ENOENT   ? CAIRNUTIL_NOT_FOUND
 				      : rc == -EACCES ? CAIRNUTIL_DENIED
 						      : CAIRNUTIL_FAILED,
-				      "CAIRN-0433", "name a file that cairnctl backup made",
+				      "CAIRN-0433", "specify a file created by cairnctl backup",
 				      "%s: %s", o->backup, reason);
 	}
 	if (all && !o->json)

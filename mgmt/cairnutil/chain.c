@@ -24,13 +24,13 @@ static int fail(const struct backup_chain *c, int rc)
 	backup_chain_reason(c, rc, text);
 	if (rc == -ENOLINK || rc == -ENOTUNIQ)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0435",
-				      "put all that came since the full backup, and that, into one "
-				      "folder, and name the newest",
+				      "put the full backup and its incremental backups in one "
+				      "directory and specify the newest",
 				      "%s", text);
 	return cairnutil_fail(rc == -ENOENT   ? CAIRNUTIL_NOT_FOUND
 			      : rc == -EACCES ? CAIRNUTIL_DENIED
 					      : CAIRNUTIL_FAILED,
-			      "CAIRN-0433", "name files that cairnctl backup made", "%s", text);
+			      "CAIRN-0433", "specify files created by cairnctl backup", "%s", text);
 }
 
 static int open_all(struct backup_chain *c, const struct cairnutil_options *o, uint32_t from)
@@ -50,7 +50,7 @@ int cairnutil_join(const struct cairnutil_options *o)
 
 	if (o->name_count < 2)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "cairnutil join TO BACKUP ...",
-				      "join needs a new name, and what to join");
+				      "join requires an output file and a backup");
 	rc = open_all(&c, o, 1);
 	error = rc ? 0 : backup_output_open(&out, o->name[0]);
 	if (!rc && !error)
@@ -61,16 +61,17 @@ int cairnutil_join(const struct cairnutil_options *o)
 		error = backup_output_keep(&out);
 	if (!rc && error == -EEXIST && out.file)
 		rc = cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0431", "rename it",
-				    "something else is called %s by now, and stays as it is; what "
-				    "was joined is %s",
+				    "another process created %s in the meantime; the merged backup "
+				    "was saved as %s",
 				    o->name[0], out.path);
 	else if (!rc && error)
 		rc = cairnutil_fail(
 			error == -EEXIST || error == -EBUSY ? CAIRNUTIL_CONFLICT : CAIRNUTIL_FAILED,
-			"CAIRN-0432", "name a new file, in a writable folder with enough room",
+			"CAIRN-0432",
+			"specify a new file in a writable directory with enough free space",
 			"%s: %s", out.path, strerror(-error));
 	if (!rc)
-		printf("%s: %" PRIu64 " values, of %u files\n", out.path, c.values, c.count);
+		printf("%s: %" PRIu64 " values from %u files\n", out.path, c.values, c.count);
 	backup_output_close(&out);
 	backup_chain_close(&c);
 	return rc;
@@ -122,10 +123,11 @@ static int print_value(const uint8_t *value, const struct backup_record *r)
 
 	if (r->expires_ms != 0 && gmtime_r(&seconds, &tm) &&
 	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm) != 0)
-		fprintf(stderr, "its deadline is %s\n", text);
+		fprintf(stderr, "the key expires at %s\n", text);
 	if (fwrite(value, 1, r->value_bytes, stdout) == r->value_bytes && fflush(stdout) == 0)
 		return CAIRNUTIL_DONE;
-	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0432", "write it where there is room",
+	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0432",
+			      "redirect the output to a disk with free space",
 			      "standard output: %s", strerror(errno));
 }
 
@@ -142,13 +144,13 @@ int cairnutil_get(const struct cairnutil_options *o)
 
 	if (o->name_count < 2)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "cairnutil get KEY BACKUP",
-				      "get needs a key, and a backup");
+				      "get requires a key and a backup");
 	bytes = strlen(o->name[0]);
 	key = bytes < sizeof(room) ? escape_argument(o->name[0], room, &bytes) : o->name[0];
 	if (!key)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0406",
-				      "give a whole line of kv list, as it is",
-				      "'%s' begins like an escaped key, and is none", o->name[0]);
+				      "pass a complete, unmodified line from kv list",
+				      "'%s' is not a valid escaped key", o->name[0]);
 	rc = open_all(&c, o, 1);
 	if (rc == CAIRNUTIL_NOT_FOUND)
 		rc = CAIRNUTIL_FAILED; /* that code is for the key */

@@ -31,7 +31,7 @@ static int check_devices(const struct cairnutil_options *o)
 
 	if (o->device_count != 0 && o->device_count != o->streams)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
-				      "give --device once for each worker, or not at all",
+				      "pass --device once for each worker, or not at all",
 				      "%u devices for %" PRIu64 " workers", o->device_count,
 				      o->streams);
 	for (uint32_t i = 0; i < o->device_count; i++) {
@@ -42,7 +42,7 @@ static int check_devices(const struct cairnutil_options *o)
 		for (uint32_t j = 0; j < i; j++)
 			if (number[j] == number[i])
 				return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
-						      "each worker needs one of its own",
+						      "use a separate device for each worker",
 						      "%s and %s are the same device", o->device[j],
 						      o->device[i]);
 	}
@@ -52,12 +52,13 @@ static int check_devices(const struct cairnutil_options *o)
 static int check_format(const struct cairnutil_options *o)
 {
 	if (!o->has_cluster || !o->has_node)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0803", "give --config FILE, or both",
-				      "--cluster and --node are needed");
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0803",
+				      "pass both options, or --config FILE",
+				      "--cluster and --node are required");
 	if (o->join && o->versions_above != 0)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804", "leave one of the two out",
-				      "--join and --versions-above: the cluster that a node joins"
-				      " has its versions");
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804", "specify only one of them",
+				      "--join and --versions-above cannot be combined: a joining "
+				      "node uses its cluster's versions");
 	if (o->streams > o->shards)
 		return cairnutil_fail(
 			CAIRNUTIL_USAGE, "CAIRN-0804", "lower --streams or raise --shards",
@@ -91,18 +92,18 @@ static void warn_medium(const char *path, const struct medium *m)
 {
 	if (m->note == MEDIUM_FORGETS)
 		fprintf(stderr,
-			"warning CAIRN-0128: %s is on %s, which is memory: nothing there outlives"
-			" the machine's next start\n",
+			"warning CAIRN-0128: %s is on %s, which is held in memory; its data will "
+			"be lost at reboot\n",
 			path, m->type);
 	if (m->note == MEDIUM_UNSAFE)
 		fprintf(stderr,
-			"warning CAIRN-0128: %s is on %s mounted with %s: a power cut may take what"
-			" was acknowledged\n",
+			"warning CAIRN-0128: %s is on %s mounted with %s; a power failure may lose "
+			"acknowledged writes\n",
 			path, m->type, m->option);
 	if (m->note == MEDIUM_COPIES)
 		fprintf(stderr,
-			"warning CAIRN-0110: %s is on %s, without the attribute C: each write will"
-			" be a copy, and slow\n",
+			"warning CAIRN-0110: %s is on %s without chattr +C; copy-on-write will "
+			"slow down every write\n",
 			path, m->type);
 }
 
@@ -116,10 +117,10 @@ static void warn_clients(const struct superblock *sb)
 	    2 * needs <= sb->device_bytes)
 		return;
 	fprintf(stderr,
-		"warning CAIRN-0104: what %u shards know of 128 busy clients takes %" PRIu64
-		" MiB of a log of %" PRIu64
-		": when it is full all updates but deletes get NO_SPACE;"
-		" give logs of %" PRIu64 " MiB or more, or fewer shards\n",
+		"warning CAIRN-0104: with %u shards, the sessions of 128 busy clients take %" PRIu64
+		" MiB of a %" PRIu64
+		" MiB log. A full log refuses all updates except deletes with NO_SPACE. Use logs "
+		"of %" PRIu64 " MiB or more, or fewer shards\n",
 		shards, needs >> 20, sb->device_bytes >> 20, 4 * needs >> 20);
 }
 
@@ -199,16 +200,16 @@ static int fail_format(const char *path, int rc)
 {
 	if (rc == -ENOSPC)
 		return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0805",
-				      "free space, or give a smaller --wal-bytes",
-				      "%s: no space left for it; nothing was kept", path);
+				      "free some disk space, or reduce --wal-bytes",
+				      "%s: no space left; no log was created", path);
 	if (rc == -EACCES || rc == -EPERM)
 		return cairnutil_fail(CAIRNUTIL_DENIED, "CAIRN-0806",
 				      "give this user write permission", "%s: %s", path,
 				      strerror(-rc));
 	return cairnutil_fail(rc == -EEXIST ? CAIRNUTIL_CONFLICT : CAIRNUTIL_FAILED,
 			      rc == -EEXIST ? "CAIRN-0808" : "CAIRN-0807",
-			      "nothing was kept; look at the folder and its file system", "%s: %s",
-			      path, strerror(-rc));
+			      "no log was created; check the directory and its file system",
+			      "%s: %s", path, strerror(-rc));
 }
 
 int cairnutil_format(const struct cairnutil_options *o)
@@ -226,9 +227,8 @@ int cairnutil_format(const struct cairnutil_options *o)
 		if (access(path, F_OK) == 0)
 			return cairnutil_fail(
 				CAIRNUTIL_CONFLICT, "CAIRN-0808",
-				"use it as it is, or move it away first; format never "
-				"overwrites",
-				"%s: exists already", path);
+				"use the existing log or move it away; format never overwrites",
+				"%s: already exists", path);
 	}
 	for (uint16_t i = 0; i < o->streams; i++) {
 		snprintf(path, sizeof(path), "%s/stream-%u.wal", o->data, i);

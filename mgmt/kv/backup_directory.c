@@ -64,10 +64,10 @@ int backup_directory_next(const char *folder, char path[PATH_MAX], char since[PA
 
 	if (lock < 0)
 		return output_fail(errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED,
-				   "CAIRN-0432", "make that folder first", "--keep '%s': %s",
+				   "CAIRN-0432", "create the directory first", "--keep '%s': %s",
 				   folder, strerror(errno));
 	if (flock(lock, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "wait for its end",
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "wait for it to finish",
 				   "another backup is being written to '%s'", folder);
 	sweep(folder);
 	name_it(folder, path);
@@ -77,7 +77,7 @@ int backup_directory_next(const char *folder, char path[PATH_MAX], char since[PA
 	snprintf(since, PATH_MAX, "%s", rc ? "" : backup_chain_newest(&c)->path);
 	if (rc && rc != -ENOENT) {
 		backup_chain_reason(&c, rc, text);
-		output_note("%s: everything is copied", text);
+		output_note("%s; taking a full backup", text);
 	}
 	backup_chain_close(&c);
 	return CTL_EXIT_OK;

@@ -56,54 +56,54 @@ static struct reason reason_of(enum cairn_status status)
 {
 	switch (status) {
 	case CAIRN_NOT_FOUND:
-		return (struct reason) { "CAIRN-0401", "there is no such key", NULL };
+		return (struct reason) { "CAIRN-0401", "no such key", NULL };
 	case CAIRN_CONFLICT:
-		return (struct reason) { "CAIRN-0402", "the key has another version",
-					 "read it again and decide anew with its present version" };
+		return (struct reason) { "CAIRN-0402", "the key has a different version",
+					 "read the key again and retry with its current version" };
 	case CAIRN_BUSY:
-		return (struct reason) { "CAIRN-0403", "the node has no room for it at the moment",
+		return (struct reason) { "CAIRN-0403", "the node is temporarily overloaded",
 					 "try again" };
 	case CAIRN_NO_SPACE:
-		return (struct reason) {
-			"CAIRN-0404", "store or log of a node is nearly full",
-			"cairnctl health says which: delete keys, or give the nodes more"
-			" [memory], or a larger [storage] wal_bytes"
-		};
+		return (struct reason) { "CAIRN-0404", "a node's store or log is nearly full",
+					 "run cairnctl health to see which, then delete keys or "
+					 "increase [memory] or [storage] wal_bytes" };
 	case CAIRN_NOT_SERVING:
-		return (struct reason) { "CAIRN-0405",
-					 "no answer, or the node cannot serve; nothing was changed",
-					 "cairnctl health" };
+		return (struct reason) {
+			"CAIRN-0405", "the node is unreachable or not serving; nothing was changed",
+			"cairnctl health"
+		};
 	case CAIRN_TOO_LARGE:
 		/* The limits themselves were checked before it was sent. */
 		return (struct reason) {
-			"CAIRN-0406", "too large for a network link, or for store or log of a node",
-			"cairnctl health names the link"
+			"CAIRN-0406", "too large for a network link or for a node's store or log",
+			"run cairnctl health to find links with a small MTU"
 		};
 	case CAIRN_DENIED:
-		return (struct reason) { "CAIRN-0407", "not allowed", NULL };
+		return (struct reason) { "CAIRN-0407", "permission denied", NULL };
 	case CAIRN_UNKNOWN:
 		return (struct reason) {
-			"CAIRN-0408", "sent, but no answer: it may or may not take effect",
-			"read the key: its version tells whether it has so far; it may still"
-			" take effect later, even after a newer write"
+			"CAIRN-0408", "the request got no response and may or may not take effect",
+			"read the key and check its version; the request may still take effect "
+			"later, even after a newer write"
 		};
 	case CAIRN_NOT_A_NUMBER:
-		return (struct reason) { "CAIRN-0409", "the value is no decimal number of 64 bits",
-					 "put a number first" };
+		return (struct reason) { "CAIRN-0409", "the value is not a 64-bit decimal integer",
+					 "set the key to a number first" };
 	case CAIRN_OVERFLOW:
-		return (struct reason) { "CAIRN-0410", "the sum would leave the range of 64 bits",
+		return (struct reason) { "CAIRN-0410", "the result would overflow a 64-bit integer",
 					 NULL };
 	case CAIRN_EVICTED:
 		return (struct reason) {
 			"CAIRN-0427",
-			"sent, and forgotten by the nodes: it may or may not take effect",
-			"read the key; fewer clients at once leave the nodes room to remember"
+			"the nodes evicted the session; the request may or may not take effect",
+			"read the key to check; use fewer concurrent clients to avoid evictions"
 		};
 	case CAIRN_OLD_RELEASE:
-		return (struct reason) { "CAIRN-0429",
-					 "a node runs an earlier release that cannot do this; "
-					 "nothing was changed",
-					 "upgrade all nodes first" };
+		return (struct reason) {
+			"CAIRN-0429",
+			"a node's release does not support this request; nothing was changed",
+			"upgrade all nodes first"
+		};
 	case CAIRN_OK:
 	case CAIRN_BAD_REQUEST:
 		break;
@@ -120,13 +120,13 @@ static struct reason conflict_of(const char *verb, const struct cairn_op *op,
 	if (result->kind == CAIRN_DEL_VERSION) {
 		r.cure = NULL; /* it is somebody else's, and stays */
 		if (result->version.number == 0)
-			r.text = "there is no such key any more";
+			r.text = "the key no longer exists";
 	} else if (result->kind == CAIRN_CAS_VALUE || op->guard == CAIRN_IF_VALUE) {
-		r.text = "the key has another value, or there is no such key";
-		r.cure = "read it again and decide anew with its present value";
+		r.text = "the key has a different value or does not exist";
+		r.cure = "read the key again and retry with its current value";
 	} else if (strcmp(verb, "put") == 0) {
-		r.text = "the key exists already";
-		r.cure = "leave out --if-absent to overwrite it";
+		r.text = "the key already exists";
+		r.cure = "omit --if-absent to overwrite it";
 	}
 	return r;
 }
@@ -148,11 +148,11 @@ static int fail(const char *verb, const struct cairn_op *op, const struct cairn_
 	if (result->status == CAIRN_TOO_LARGE && op->kind == CAIRN_EDIT &&
 	    (op->value.bytes <= CAIRN_VALUE_BYTES_MAX ||
 	     op->compare.bytes > CAIRN_COMPARE_BYTES_MAX)) {
-		r.text = "with a deadline, or --value-is, values may have 848 bytes together, and "
-			 "1328 with the key; a network link may carry less";
-		r.cure = "take a shorter key or value; cairnctl health names such a link";
+		r.text = "with a TTL or --value-is, the values may total 848 bytes, or 1328 "
+			 "including the key; a small MTU lowers these limits";
+		r.cure = "use a shorter key or value; cairnctl health lists links with a small MTU";
 	} else if (result->status == CAIRN_TOO_LARGE && op->kind != CAIRN_GET) {
-		snprintf(text, sizeof(text), "key and value, %zu bytes, are %s",
+		snprintf(text, sizeof(text), "the key and value (%zu bytes) are %s",
 			 op->key.bytes + op->value.bytes + op->compare.bytes, r.text);
 		r.text = text;
 	}
@@ -226,7 +226,7 @@ int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_t
 	count_servers(endpoints, &t);
 	if (node != UINT64_MAX && !has_server(&t, node))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0413",
-				   "name one of them, counted from 0, or leave --node out",
+				   "specify an endpoint's position, starting at 0, or omit --node",
 				   "--node %" PRIu64 ": there is no such endpoint in '%s'", node,
 				   endpoints);
 	options.endpoints = endpoints;
@@ -250,8 +250,9 @@ static int check_size(const char *what, size_t bytes, size_t min, size_t max)
 {
 	if (bytes >= min && bytes <= max)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", bytes ? "make it shorter" : "name a key",
-			   "the %s has %zu bytes, wanted %zu to %zu", what, bytes, min, max);
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0406",
+			   bytes ? "make it shorter" : "specify a key",
+			   "the %s has %zu bytes; expected %zu to %zu", what, bytes, min, max);
 }
 
 int kv_key(const char *text, struct cairn_bytes *ret)
@@ -261,8 +262,9 @@ int kv_key(const char *text, struct cairn_bytes *ret)
 	*ret = cairn_text(text ? text : "");
 	if (ret->bytes >= sizeof(room) || kv_text_argument(ret->data, room, ret))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "give a whole line of kv list, as it is",
-			   "'%s' begins like an escaped key, and is none", text);
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0406",
+			   "pass a complete, unmodified line from kv list",
+			   "'%s' is not a valid escaped key", text);
 }
 
 /* The value argument, or standard input for "-". buffer has one byte more than a value may have. */
@@ -282,10 +284,10 @@ static int read_value(const char *text, uint8_t *buffer, struct cairn_op *op)
 		op->value.data = buffer;
 		op->value.bytes = n;
 		if (n > CAIRN_LARGE_BYTES_MAX)
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "make it shorter",
-					   "the value on standard input has over %u bytes, "
-					   "wanted 0 to %u",
-					   CAIRN_LARGE_BYTES_MAX, CAIRN_LARGE_BYTES_MAX);
+			return output_fail(
+				CTL_EXIT_USAGE, "CAIRN-0406", "make it shorter",
+				"the value on standard input has over %u bytes; expected 0 to %u",
+				CAIRN_LARGE_BYTES_MAX, CAIRN_LARGE_BYTES_MAX);
 	}
 	return check_size("value", op->value.bytes, 0, CAIRN_LARGE_BYTES_MAX);
 }
@@ -440,8 +442,8 @@ static int run_operation(const struct ctl_call *call, struct cairn_op *op, const
 
 	rc = kv_ttl_options(call, op);
 	if (!rc && op->kind >= CAIRN_EDIT && args_option(call, "record"))
-		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "leave --record out",
-				 "histories of --record know no deadlines, and no del --value-is");
+		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "omit --record",
+				 "--record does not support TTLs or del --value-is");
 	if (!rc)
 		rc = kv_key(call->argument[0], &op->key);
 	if (!rc)
@@ -513,22 +515,23 @@ int kv_del(const struct ctl_call *call)
 
 	if (args_option(call, "value-is")) {
 		if (version || prefix)
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "leave one of them out",
-					   "kv del takes --value-is, --version or --prefix");
+			return output_fail(
+				CTL_EXIT_USAGE, "CAIRN-0424", "specify only one of them",
+				"--value-is cannot be combined with --version or --prefix");
 		op = if_value(call, (struct cairn_op) { .kind = CAIRN_EDIT,
 							.change = CAIRN_CHANGE_DELETE });
 	}
 	if (prefix && call->argument_count == 0 && !version)
 		return kv_delete(call, prefix);
 	if (prefix)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "leave one of them out",
-				   "kv del takes a KEY, perhaps with --version, or --prefix");
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "specify only one of them",
+				   "--prefix cannot be combined with a KEY or --version");
 	if (call->argument_count == 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0705", "name a key, or --prefix P",
-				   "kv del got 0 arguments, wants 1");
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0705", "specify a key or --prefix P",
+				   "kv del got 0 arguments; expected 1");
 	if (version) {
 		op.kind = CAIRN_DEL_VERSION;
-		rc = read_version(version, "number.node.incarnation, as kv put printed it",
+		rc = read_version(version, "use NUMBER.NODE.INCARNATION, as printed by kv put",
 				  &op.expected);
 	}
 	return rc ? rc : run_operation(call, &op, "del");
@@ -552,19 +555,19 @@ int kv_cas(const struct ctl_call *call)
 	int rc;
 
 	if (!version == !compare)
-		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0415",
-			"--version as kv get --with-version shows it (0: must not exist), or "
-			"--value-is OLD",
-			"kv cas needs what the key must have now: %s",
-			version ? "--version or --value-is, not both" : "a version or a value");
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0415",
+				   "pass --value-is OLD, or --version with the output of kv get "
+				   "--with-version (0 if the key must not exist)",
+				   "kv cas requires %s",
+				   version ? "--version or --value-is, not both"
+					   : "an expected version or value");
 	if (compare)
 		return cas_value(call, compare);
-	rc = strcmp(version, "0") == 0
-		     ? CTL_EXIT_OK
-		     : read_version(version,
-				    "number.node.incarnation, such as 18.2.3; 0: must not exist",
-				    &op.expected);
+	rc = strcmp(version, "0") == 0 ? CTL_EXIT_OK
+				       : read_version(version,
+						      "use NUMBER.NODE.INCARNATION, such as "
+						      "18.2.3, or 0 if the key must not exist",
+						      &op.expected);
 	if (!rc)
 		rc = read_value(call->argument[1], buffer, &op);
 	return rc ? rc : run_operation(call, &op, "cas");
@@ -580,7 +583,7 @@ int kv_incr(const struct ctl_call *call)
 	op.delta = strtoll(text, &end, 10);
 	if (errno || end == text || *end || text[0] == ' ' || text[0] == '+')
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0416", NULL,
-				   "'%s' is not a whole number from %" PRId64 " to %" PRId64, text,
+				   "'%s' is not an integer from %" PRId64 " to %" PRId64, text,
 				   INT64_MIN, INT64_MAX);
 	return run_operation(call, &op, "incr");
 }
@@ -598,7 +601,7 @@ int kv_expire(const struct ctl_call *call)
 
 	if (!args_option(call, "ttl") && !args_option(call, "at"))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0705", "add --ttl 30s, or --at DATE",
-				   "kv expire needs a deadline");
+				   "kv expire requires a TTL or an expiry time");
 	return run_operation(call, &op, "expire");
 }
 

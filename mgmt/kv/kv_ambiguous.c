@@ -193,7 +193,8 @@ static void add(const struct text *t, const char *cause, const char *word)
 static void add_versions(const struct kv_ambiguous *d, const struct text *t)
 {
 	if (d->versions > 0 && d->versions == d->lines)
-		add(t, "a version ends every line, as with --with-version and --acked", ",version");
+		add(t, "every line ends in a version, as written by --with-version and --acked",
+		    ",version");
 }
 
 bool kv_ambiguous_returns(const struct kv_ambiguous *d)
@@ -210,20 +211,20 @@ bool kv_ambiguous_cause(const struct kv_ambiguous *d, char *cause, char *format)
 	cause[0] = '\0';
 	snprintf(format, KV_AMBIGUOUS_BYTES, "tsv");
 	if (d->zeros > 0 || (d->marked == 0 && 4 * d->odd > d->lines)) {
-		add(&t, "it is no text", "");
+		add(&t, "it contains binary data", "");
 		return true;
 	}
 	if (table && d->consul + d->etcd > 0) {
 		snprintf(format, KV_AMBIGUOUS_BYTES, d->etcd ? "etcd" : "consul");
 		add(&t,
-		    d->etcd ? "it looks like an export of etcd, which has all in base64"
-			    : "it looks like an export of Consul, which has values in base64",
+		    d->etcd ? "it looks like an etcd export, with keys and values in base64"
+			    : "it looks like a Consul export, with values in base64",
 		    "");
 		return true;
 	}
 	if (table && 2 * d->json > d->lines) {
 		snprintf(format, KV_AMBIGUOUS_BYTES, "json");
-		add(&t, "it looks like JSON that is not one object a line", "");
+		add(&t, "it looks like JSON, but not with one object per line", "");
 		return true;
 	}
 	if (table && 2 * (semicolons ? d->semicolons : d->commas) > d->lines) {
@@ -239,7 +240,7 @@ bool kv_ambiguous_cause(const struct kv_ambiguous *d, char *cause, char *format)
 	if (d->returns > 0 && d->returns == d->ended && d->marked == 0)
 		add(&t, "every line ends in CR LF, as on Windows", ",crlf");
 	if (d->quoted && !d->unquoted && d->cell != KV_CELL_QUOTED)
-		add(&t, "cells are in quotes, as spreadsheets write them", ",quoted");
+		add(&t, "cells are in quotes, as in a spreadsheet export", ",quoted");
 	if (!d->keys && d->marked == 0)
 		add_versions(d, &t);
 	if (!d->keys && d->marked == 0 && d->header && (d->lines > 1 || d->more))

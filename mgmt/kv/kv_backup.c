@@ -198,8 +198,8 @@ static void warn_of_gap(const char *since)
 
 	if (backup_chain_open(&c, &since, 1, -1) == -ENOLINK)
 		output_note(
-			"warning: '%s' builds on a backup that is not beside it: restore needs"
-			" that one, too",
+			"warning: the base of '%s' is not in the same directory; a restore will "
+			"need it",
 			c.path);
 	backup_chain_close(&c);
 }
@@ -216,8 +216,8 @@ static int look_back(struct backup *b, const char *since)
 	b->after = b->base;
 	if (!rc && cluster != here) {
 		b->base = 0;
-		output_note("'%s' is of cluster %" PRIx64 ", this is %" PRIx64
-			    ": everything is copied",
+		output_note("'%s' belongs to cluster %" PRIx64 ", not %" PRIx64
+			    "; taking a full backup",
 			    since, cluster, here);
 	} else if (!rc) {
 		warn_of_gap(since);
@@ -230,8 +230,8 @@ static int look_back(struct backup *b, const char *since)
 static int fail_file(const char *path, int error)
 {
 	return output_fail(error == -EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED, "CAIRN-0432",
-			   "name a file in a writable folder with enough room", "'%s': %s", path,
-			   strerror(-error));
+			   "specify a file in a writable directory with enough free space",
+			   "'%s': %s", path, strerror(-error));
 }
 
 static int open_file(const char *path, FILE **ret_out)
@@ -242,16 +242,16 @@ static int open_file(const char *path, FILE **ret_out)
 		*ret_out = stdout;
 		return user_is_terminal(STDOUT_FILENO)
 			       ? output_fail(CTL_EXIT_USAGE, "CAIRN-0432", "add > FILE",
-					     "a backup is nothing to be read on a terminal")
+					     "refusing to write a binary backup to a terminal")
 			       : CTL_EXIT_OK;
 	}
 	rc = backup_output_open(&output, path);
 	*ret_out = output.file;
 	if (rc == -EEXIST)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "name a new one",
-				   "'%s' exists, and stays as it is", output.path);
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "choose a different file name",
+				   "'%s' already exists and was not overwritten", output.path);
 	if (rc == -EBUSY)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "name a new one",
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "choose a different file name",
 				   "another backup is being written to '%s'", path);
 	if (rc)
 		return fail_file(path, rc);
@@ -270,8 +270,8 @@ static int keep_file(const char *path)
 	rc = backup_output_keep(&output);
 	if (rc == -EEXIST)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "rename it",
-				   "something else is called '%s' by now, and stays as it is; the "
-				   "backup is whole, and is '%s'",
+				   "another process created '%s' in the meantime; the complete "
+				   "backup was saved as '%s'",
 				   path, output.path);
 	return rc ? fail_file(path, rc) : CTL_EXIT_OK;
 }
@@ -359,9 +359,11 @@ static int run_into_folder(struct backup *b, const struct ctl_call *call, uint64
 	int rc;
 
 	if (args_option(call, "since") || strcmp(folder, "-") == 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0438",
-				   "cairnctl backup --keep N FOLDER; it finds out what to build on",
-				   "--keep takes a folder, and no --since");
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0438",
+			"use cairnctl backup --keep N DIRECTORY, which chooses the base "
+			"automatically",
+			"--keep requires a directory and cannot be combined with --since");
 	rc = backup_directory_next(folder, path, since);
 	if (!rc)
 		rc = open_file(path, &out);

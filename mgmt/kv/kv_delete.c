@@ -68,13 +68,14 @@ static int confirm(const struct ctl_call *call, struct cairn_bytes prefix,
 	if (prefix.bytes == 0 && !user_is_terminal(STDIN_FILENO))
 		return output_fail(
 			CTL_EXIT_USAGE, "CAIRN-0606",
-			"name a prefix; all keys go only after a question, on a terminal",
-			"the prefix is empty, and %" PRIu64 " keys begin so", sum->keys);
+			"specify a prefix; deleting all keys requires confirmation on a terminal",
+			"the prefix is empty and matches all %" PRIu64 " keys", sum->keys);
 	if (!user_is_terminal(STDIN_FILENO))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0606", "add --yes to do it unasked",
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0606",
+				   "add --yes to skip the confirmation",
 				   "%" PRIu64
-				   " keys begin with '%s': not confirmed, and standard "
-				   "input is no terminal",
+				   " keys begin with '%s'; cannot ask for confirmation because "
+				   "standard input is not a terminal",
 				   sum->keys, kv_text_show(prefix));
 	fprintf(stderr, "%" PRIu64 " keys begin with '%s', with %" PRIu64 " bytes of values\n",
 		sum->keys, kv_text_show(prefix), sum->value_bytes);
@@ -105,19 +106,21 @@ static int report(const struct ctl_call *call, const struct deletion *d)
 static int verdict(const struct deletion *d)
 {
 	if (d->unknown)
-		return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0408", "do it again",
+		return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0408", "run the command again",
 				   "%" PRIu64 " keys may or may not have been deleted", d->unknown);
 	if (d->failed)
 		return output_fail(d->deleted ? CTL_EXIT_FAILED : kv_exit(d->worst), "CAIRN-0439",
-				   d->worst == CAIRN_OLD_RELEASE ? "upgrade the nodes first"
-								 : "cairnctl health; then again",
+				   d->worst == CAIRN_OLD_RELEASE
+					   ? "upgrade the nodes first"
+					   : "check cairnctl health, then retry",
 				   "not all keys were deleted: %s", cairn_status_name(d->worst));
 	if (d->ended != CAIRN_NOT_FOUND)
 		return kv_scan_fail(d->ended);
 	if (d->changed)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0402",
-				   "do it again, if they are to go",
-				   "%" PRIu64 " keys were written meanwhile, and stay", d->changed);
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0402", "run the command again to delete them too",
+			"%" PRIu64 " keys were modified concurrently and were not deleted",
+			d->changed);
 	return CTL_EXIT_OK;
 }
 

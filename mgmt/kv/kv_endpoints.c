@@ -12,9 +12,8 @@ static bool apart;
 
 const char *kv_endpoints_apart(void)
 {
-	return apart ? "this command is not in the network of the node's machine, as in a "
-		       "container:"
-		       " run it there, or name --endpoints that it reaches from here"
+	return apart ? "this command is outside the node's network namespace, for example in a "
+		       "container; run it on the host, or pass reachable --endpoints"
 		     : NULL;
 }
 
@@ -83,7 +82,7 @@ int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 				   "no endpoints given, and %s", word.text);
 	if (!rc && !lab_file_exists(dir))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0412",
-				   "cairnctl lab up; or name the nodes with --endpoints or "
+				   "run cairnctl lab up, or specify the nodes with --endpoints or "
 				   "CAIRN_ENDPOINTS",
 				   "no endpoints given, and there is no lab in '%s'", dir);
 	if (!rc)

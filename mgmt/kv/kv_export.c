@@ -50,11 +50,11 @@ static bool export_next(void *user, struct kv_record *record)
 			return kv_pipe_await(ex->pipe, in->reader.fd);
 		}
 		if (taken == KV_TAKEN_MALFORMED) {
-			kv_pipe_name(++ex->malformed, in->line, in->shown, "this is no key");
+			kv_pipe_name(++ex->malformed, in->line, in->shown, "not a valid key");
 			continue;
 		}
 		if (in->key.bytes > CAIRN_KEY_BYTES_MAX) {
-			kv_pipe_name(++ex->large, in->line, in->key, "longer than a key may be");
+			kv_pipe_name(++ex->large, in->line, in->key, "the key is too long");
 			continue;
 		}
 		return kv_record_set(record, in->line, in->key, (struct cairn_bytes) { 0 });
@@ -130,7 +130,7 @@ static int verdict(const struct ctl_call *call, const struct export *ex)
 		return kv_fail_read(args_option(call, "keys"), &ex->keys);
 	if (ex->failed)
 		return output_fail(ex->found ? CTL_EXIT_FAILED : kv_exit(ex->worst), "CAIRN-0423",
-				   "cairnctl health; then export again",
+				   "check cairnctl health, then export again",
 				   "%" PRIu64 " keys were not read: %s", ex->failed,
 				   cairn_status_name(ex->worst));
 	if (ex->large)
@@ -140,9 +140,11 @@ static int verdict(const struct ctl_call *call, const struct export *ex)
 	if (ex->malformed)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0419",
 				   "correct those lines; see cairnctl help kv export",
-				   "%" PRIu64 " lines are no keys and were skipped", ex->malformed);
+				   "%" PRIu64 " lines are not valid keys and were skipped",
+				   ex->malformed);
 	if (ex->missing && !args_option(call, "allow-missing"))
-		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0401", "--allow-missing accepts that",
+		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0401",
+				   "use --allow-missing to ignore missing keys",
 				   "%" PRIu64 " keys do not exist", ex->missing);
 	return CTL_EXIT_OK;
 }
@@ -154,7 +156,7 @@ static int open_keys(const struct ctl_call *call, struct export *ex)
 	if (!keys)
 		return CTL_EXIT_OK;
 	if (call->argument_count > 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "leave one of them out",
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "specify only one of them",
 				   "kv export takes a PREFIX or --keys, not both");
 	return kv_open_source(keys, "--keys-format", args_option(call, "keys-format"), true,
 			      &ex->keys);

@@ -29,7 +29,7 @@ static void name_malformed(struct import *im)
 {
 	char what[96];
 
-	snprintf(what, sizeof(what), "wanted %s", kv_source_wanted(&im->in));
+	snprintf(what, sizeof(what), "expected %s", kv_source_wanted(&im->in));
 	kv_pipe_name(++im->malformed, im->in.line, im->in.shown, what);
 }
 
@@ -128,20 +128,20 @@ static int report(const struct ctl_call *call, const struct import *im, uint64_t
 static int verdict(const struct ctl_call *call, const struct import *im)
 {
 	if (im->acked_broken)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0417", "give the disk more room",
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0417", "free some disk space",
 				   "cannot write '%s'", args_option(call, "acked"));
 	if (im->no_space)
 		return output_fail(
 			CTL_EXIT_FAILED, "CAIRN-0404",
-			"cairnctl health says which; give the nodes more, or import less",
-			"store or log of a node is nearly full; stopped at line %" PRIu64,
+			"run cairnctl health to see which, then add capacity or import less data",
+			"a node's store or log is nearly full; stopped at line %" PRIu64,
 			im->in.reader.lines);
 	kv_pipe_tell_stop(&im->pipe, &im->in);
 	if (im->unknown)
-		return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0408",
-				   "import the same file again; --retry does so by itself",
-				   "%" PRIu64 " records may or may not have been stored",
-				   im->unknown);
+		return output_fail(
+			CTL_EXIT_UNKNOWN, "CAIRN-0408",
+			"import the same file again, or use --retry to retry automatically",
+			"%" PRIu64 " records may or may not have been stored", im->unknown);
 	if (im->in.reader.error && !kv_signal_caught())
 		return kv_fail_read(call->argument[0], &im->in);
 	if (kv_signal_caught())
@@ -150,7 +150,7 @@ static int verdict(const struct ctl_call *call, const struct import *im)
 				   im->in.reader.lines);
 	if (im->failed)
 		return output_fail(im->acknowledged ? CTL_EXIT_FAILED : kv_exit(im->worst),
-				   "CAIRN-0418", "cairnctl health; then import again",
+				   "CAIRN-0418", "check cairnctl health, then import again",
 				   "%" PRIu64 " records were not stored", im->failed);
 	if (im->malformed)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0419",
@@ -159,7 +159,7 @@ static int verdict(const struct ctl_call *call, const struct import *im)
 				   im->malformed);
 	if (im->large && !args_option(call, "skip-large"))
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0406",
-				   "--skip-large accepts that they are left out",
+				   "use --skip-large to skip them without an error",
 				   "%" PRIu64 " records are too large and were skipped", im->large);
 	return CTL_EXIT_OK;
 }
@@ -175,8 +175,8 @@ static int open_files(const struct ctl_call *call, struct import *im)
 	im->acked = acked ? user_append(acked) : NULL;
 	if (acked && !im->acked)
 		return output_fail(errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED,
-				   "CAIRN-0417", "name a file in a writable folder", "'%s': %s",
-				   acked, strerror(errno));
+				   "CAIRN-0417", "specify a file in a writable directory",
+				   "'%s': %s", acked, strerror(errno));
 	return CTL_EXIT_OK;
 }
 

@@ -19,7 +19,7 @@ int kv_scan_open(const struct kv_target *target, const char *prefix, struct cair
 	rc = cairn_scan_open(target->client, &options, ret_scan);
 	if (rc == -EINVAL)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "make it shorter",
-				   "the prefix has %zu bytes, wanted at most %u",
+				   "the prefix has %zu bytes; the maximum is %u",
 				   options.prefix.bytes, CAIRN_KEY_BYTES_MAX);
 	return rc ? output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc))
 		  : CTL_EXIT_OK;
@@ -29,8 +29,8 @@ int kv_scan_fail(enum cairn_status status)
 {
 	return output_fail(kv_exit(status), "CAIRN-0430",
 			   status == CAIRN_OLD_RELEASE ? "upgrade the nodes first"
-						       : "cairnctl health; then again",
-			   "not all keys were found: %s", cairn_status_name(status));
+						       : "check cairnctl health, then retry",
+			   "the key scan did not complete: %s", cairn_status_name(status));
 }
 
 /* print_key: shown: on a terminal, which must not take it for a command. */

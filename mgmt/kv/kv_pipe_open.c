@@ -36,46 +36,46 @@ void kv_pipe_name(uint64_t count, uint64_t line, struct cairn_bytes key, const c
 	else if (count <= NAMED_MAX)
 		output_note("'%s': %s", kv_text_show(key), what);
 	if (count == NAMED_MAX)
-		output_note("(more of these are only counted)");
+		output_note("(further errors of this kind are only counted)");
 }
 
 void kv_pipe_tell_stop(const struct kv_pipe *pipe, const struct kv_source *source)
 {
 	if (pipe->gave_up_ns)
-		output_note("no node did anything for %" PRIu64 " s: stopped at line %" PRIu64,
+		output_note("no progress for %" PRIu64 " s; stopped at line %" PRIu64,
 			    pipe->gave_up_ns / 1000000000, source->reader.lines);
 }
 
 static int fail_open(const char *path)
 {
 	return output_fail(errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_NOT_FOUND, "CAIRN-0421",
-			   "name a readable file, or - for standard input", "'%s': %s", path,
+			   "specify a readable file, or - for standard input", "'%s': %s", path,
 			   strerror(errno));
 }
 
 /* fail_refused: the file may be something else; the user knows. */
 static int fail_refused(const char *path, const char *option, const struct kv_source *s)
 {
-	const char *as_it_is = "tsv if every byte is data";
+	const char *as_it_is = "tsv to read the bytes literally";
 	char cure[2 * KV_AMBIGUOUS_BYTES];
 
 	if (s->cure)
 		snprintf(cure, sizeof(cure), "%s; or %s %s", s->cure, option, as_it_is);
 	else if (strcmp(s->other, "tsv") == 0)
 		snprintf(cure, sizeof(cure),
-			 "%s tsv if the value is all behind the first tab; else leave the other "
-			 "columns out",
+			 "use %s tsv if everything after the first tab is the value; otherwise "
+			 "remove the extra columns",
 			 option);
 	else if (strcmp(s->other, "consul") == 0 || strcmp(s->other, "etcd") == 0)
-		snprintf(cure, sizeof(cure), "%s %s if that is so; %s json if it is no base64",
+		snprintf(cure, sizeof(cure), "use %s %s, or %s json if the data is not base64",
 			 option, s->other, option);
 	else if (strncmp(s->other, "csv", 3) == 0)
 		snprintf(cure, sizeof(cure), "%s %s", option, s->other);
 	else
-		snprintf(cure, sizeof(cure), "%s %s if that is so; %s %s", option, s->other, option,
+		snprintf(cure, sizeof(cure), "use %s %s, or %s %s", option, s->other, option,
 			 as_it_is);
 	return output_fail(CTL_EXIT_USAGE, "CAIRN-0428", cure,
-			   "'%s' may be no plain %s: %s; nothing was done", path,
+			   "'%s' does not look like a plain %s: %s; nothing was done", path,
 			   s->keys ? "list of keys" : "KEY<TAB>VALUE file", s->cause);
 }
 
@@ -83,14 +83,12 @@ static int fail_refused(const char *path, const char *option, const struct kv_so
 static void note_odd(const char *option, const struct kv_source *s)
 {
 	if (s->binary)
-		output_note("%" PRIu64
-			    " lines are no UTF-8 text: their bytes are taken as "
-			    "they are",
+		output_note("%" PRIu64 " lines are not valid UTF-8 and are read as raw bytes",
 			    s->binary);
 	if (s->returns)
-		output_note("%" PRIu64
-			    " lines end in CR, others do not: it is taken as part "
-			    "of them; %s tsv,crlf leaves it out",
+		output_note("only %" PRIu64
+			    " lines end in CR, so the CR is treated as data; use %s tsv,crlf to "
+			    "strip it",
 			    s->returns, option);
 }
 
@@ -103,7 +101,7 @@ int kv_open_source(const char *path, const char *option, const char *format, boo
 
 	if (!kv_format_parse(format, &parsed))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0420", "use " KV_FORMAT_WORDS,
-				   "there is no %s '%s'", option, format);
+				   "unknown %s '%s'", option, format);
 	fd = user_open(path, &known);
 	if (fd < 0)
 		return fail_open(path);
@@ -132,7 +130,7 @@ void kv_close_source(struct kv_source *source)
 int kv_fail_read(const char *path, const struct kv_source *source)
 {
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0414",
-			   "name a readable file; what was read before has been done",
+			   "check the file; the lines before the error have been processed",
 			   "'%s': reading failed after line %" PRIu64 ": %s", path,
 			   source->reader.lines, strerror(user_errno(source->reader.error)));
 }

@@ -23,7 +23,7 @@ uint64_t kv_record_now(void)
 
 static int fail(const struct ctl_call *call, int error)
 {
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0426", "name a file that can be written",
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0426", "specify a writable file",
 			   "--record '%s': %s", args_option(call, "record"), strerror(error));
 }
 

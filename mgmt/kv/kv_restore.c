@@ -45,19 +45,20 @@ struct restore {
 static int fail_chain(const struct backup_chain *c, int rc)
 {
 	const char *cure =
-		"put all that came since the full backup, and that, into one folder, and"
-		" name the newest; cairnutil inspect FILE tells what each builds on";
+		"put the full backup and its incremental backups in one directory and specify the "
+		"newest; cairnutil inspect FILE shows a file's base";
 	char text[BACKUP_CHAIN_REASON_BYTES];
 
 	if (rc == -ENOTUNIQ)
-		cure = "name the one that is to be restored";
+		cure = "specify only the backup to restore";
 	else if (rc == -ESPIPE)
-		cure = "cairnutil join TO FILE makes one of all that FILE needs";
+		cure = "merge the chain into one file with cairnutil join TO FILE";
 	backup_chain_reason(c, rc, text);
 	if (rc == -ENOLINK || rc == -ENOTUNIQ || rc == -ESPIPE)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", cure, "%s", text);
 	return output_fail(rc == -ENOENT ? CTL_EXIT_NOT_FOUND : CTL_EXIT_FAILED, "CAIRN-0433",
-			   "take another file; cairnutil verify FILE checks one", "%s", text);
+			   "use a different backup; check it with cairnutil verify FILE", "%s",
+			   text);
 }
 
 /* ---- records --------------------------------------------------------------------------------- */
@@ -130,7 +131,7 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 	}
 	if (result->status == CAIRN_TOO_LARGE) { /* others may fit */
 		if (re->large++ < NAMED_MAX)
-			output_note("'%s': its value, %u bytes, is too large for this cluster",
+			output_note("'%s': the value (%u bytes) is too large for this cluster",
 				    kv_text_show((struct cairn_bytes) { r->key, r->key_bytes }),
 				    r->value_bytes);
 		return true;
@@ -182,10 +183,10 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 		return look_around(re);
 	if (sum.keys == 0 || args_option(call, "missing"))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0434",
-			   "--missing leaves them as they are, and adds the others; --force writes "
-			   "over them",
-			   "the cluster has %" PRIu64 " keys already", sum.keys);
+	return output_fail(
+		CTL_EXIT_CONFLICT, "CAIRN-0434",
+		"use --missing to add only absent keys, or --force to overwrite existing keys",
+		"the cluster already has %" PRIu64 " keys", sum.keys);
 }
 
 /*
@@ -203,11 +204,11 @@ static void warn_of_versions(const struct restore *re, bool ended)
 	    cairn_versions_above(re->pipe.target.client) >= end->version_max)
 		return;
 	output_note(
-		"warning: this cluster may give versions once more that the backup's gave: a"
-		" program that remembers one may take a new value for the old one");
+		"warning: this cluster may reuse versions of the original cluster, so a version "
+		"that a client remembers may match a different value");
 	output_note(
-		"  cure: none if no program remembers any; else restore into a cluster made by"
-		" cairnctl cluster init --for-backup %s",
+		"  fix: if clients store versions, restore into a cluster created with cairnctl "
+		"cluster init --for-backup %s",
 		newest->path);
 }
 
@@ -223,7 +224,7 @@ static int ask_here(const struct restore *re, const struct ctl_call *call, json_
 	if (strtoull(id, NULL, 16) == cairn_cluster(re->pipe.target.client))
 		return CTL_EXIT_OK;
 	rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0603", NULL,
-			 "the node here is of another cluster, %s", id);
+			 "the local node belongs to another cluster, %s", id);
 	json_decref(*ret_answer);
 	return rc;
 }
@@ -239,8 +240,8 @@ static int check_all(const struct restore *re)
 		return kv_scan_fail(status);
 	if (sum.keys >= re->restored - re->timed)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0436", "again with --missing",
-			   "the cluster has lost keys since they were restored: it has %" PRIu64,
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0436", "run the restore again with --missing",
+			   "the cluster has lost keys during the restore; only %" PRIu64 " remain",
 			   sum.keys);
 }
 
@@ -260,7 +261,9 @@ static int let_in(const struct restore *re, const struct ctl_call *call)
 		json_decref(answer);
 	}
 	if (rc)
-		output_note("programs still wait; at a node of the cluster: cairnctl cluster open");
+		output_note(
+			"the cluster is still closed to clients; run cairnctl cluster open on one "
+			"of its nodes");
 	return rc;
 }
 
@@ -273,20 +276,21 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 	output_note("%" PRIu64 " keys restored, %" PRIu64 " MiB", re->restored,
 		    (re->bytes + (1 << 19)) >> 20);
 	if (re->overdue)
-		output_note("%" PRIu64 " keys are past their deadlines, and left out", re->overdue);
+		output_note("%" PRIu64 " keys have expired and were skipped", re->overdue);
 	if (re->newer > re->gone)
-		output_note("%" PRIu64 " keys have a newer value, or the same: it stays",
+		output_note("%" PRIu64
+			    " keys have a newer or identical value and were not overwritten",
 			    re->newer - re->gone);
 	if (re->gone)
 		output_note("%" PRIu64
-			    " keys expired or were deleted meanwhile, and are absent: "
-			    "--missing adds them",
+			    " keys expired or were deleted during the restore; use --missing to "
+			    "add them",
 			    re->gone);
 	if (kv_signal_caught())
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425",
-				   re->force ? "again with --force, which also writes over what has"
-					       " come since"
-					     : "again with --missing",
+				   re->force ? "run the restore again with --force, which also "
+					       "overwrites writes made since this attempt"
+					     : "run the restore again with --missing",
 				   "interrupted by a signal; not all keys were restored");
 	if (re->failed && re->worst == CAIRN_NO_SPACE)
 		return output_fail(
@@ -295,22 +299,23 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 			"store from a local file into a cluster created with --for-backup",
 			"not all keys were restored: NO_SPACE");
 	if (re->failed)
-		return output_fail(kv_exit(re->worst), "CAIRN-0436",
-				   re->force
-					   ? "cairnctl health; then again with --force, which also"
-					     " writes over what has come since"
-					   : "cairnctl health; then again with --missing",
-				   "not all keys were restored: %s", cairn_status_name(re->worst));
+		return output_fail(
+			kv_exit(re->worst), "CAIRN-0436",
+			re->force ? "check cairnctl health, then run the restore again with "
+				    "--force, which also overwrites writes made since this attempt"
+				  : "check cairnctl health, then run the restore again with "
+				    "--missing",
+			"not all keys were restored: %s", cairn_status_name(re->worst));
 	if (re->error)
 		return fail_chain(&re->chain, re->error);
 	if (re->large)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0436",
-				   "give the nodes larger logs, or more memory; then again with"
-				   " --missing",
-				   "%" PRIu64
-				   " values are too large for this cluster; all others "
-				   "are there",
-				   re->large);
+		return output_fail(
+			CTL_EXIT_FAILED, "CAIRN-0436",
+			"increase the nodes' log size or memory, then run the restore again with "
+			"--missing",
+			"%" PRIu64
+			" values are too large for this cluster; all others were restored",
+			re->large);
 	return let_in(re, call);
 }
 
@@ -327,10 +332,10 @@ static int open_files(struct restore *re, const struct ctl_call *call)
 	if (rc)
 		return fail_chain(c, rc);
 	if (c->count > 1)
-		output_note("'%s' is restored, with %u that it builds on",
+		output_note("restoring '%s' and %u earlier backups in its chain",
 			    backup_chain_newest(c)->path, c->count - 1);
 	else if (c->folder)
-		output_note("'%s' is restored", backup_chain_newest(c)->path);
+		output_note("restoring '%s'", backup_chain_newest(c)->path);
 	return CTL_EXIT_OK;
 }
 

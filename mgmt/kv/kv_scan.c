@@ -36,7 +36,7 @@ static bool ask_again(struct patience *p, enum cairn_status status)
 	p->left_ns -= took_ns;
 	p->asked_ns = now_ns;
 	if (!p->told)
-		output_note("no node serves; this goes on when one does, within %" PRIu64 " s",
+		output_note("no node is serving; waiting up to %" PRIu64 " s",
 			    p->left_ns / 1000000000);
 	p->told = true;
 	nanosleep(&pause, NULL);

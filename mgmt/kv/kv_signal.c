@@ -30,8 +30,9 @@ static void on_first(int signal)
 static void on_discard(int signal)
 {
 	static const char said[] =
-		"\ncairnctl: error CAIRN-0425: interrupted by a signal; there is "
-		"no backup\n  fix: begin again\n";
+		"\n"
+		"cairnctl: error CAIRN-0425: interrupted by a signal; no backup was created\n"
+		"  fix: run the backup again\n";
 
 	(void)signal;
 	if (half[0])

@@ -84,7 +84,7 @@ const char *kv_source_wanted(const struct kv_source *s)
 	case KV_KIND_AUTO:
 	case KV_KIND_TSV:
 		return s->format.version  ? "KEY<TAB>VALUE<TAB>VERSION"
-		       : s->format.quoted ? "KEY<TAB>VALUE, either of them whole in quotes or not"
+		       : s->format.quoted ? "KEY<TAB>VALUE, each either fully quoted or unquoted"
 					  : "KEY<TAB>VALUE";
 	case KV_KIND_CSV:
 		return s->format.separator == ';' ? "KEY;VALUE" : "KEY,VALUE";
@@ -118,7 +118,8 @@ static bool look(struct kv_source *s)
 	uint64_t objects = 0;
 
 	if (encoding != KV_BYTES) {
-		snprintf(s->cause, sizeof(s->cause), "it looks like UTF-16 without its mark");
+		snprintf(s->cause, sizeof(s->cause),
+			 "it looks like UTF-16 without a byte order mark");
 		snprintf(s->other, sizeof(s->other), "tsv,%s", names[encoding]);
 		return false;
 	}
@@ -305,7 +306,7 @@ static bool take_line(struct kv_source *s, char *text, size_t bytes)
 		if (take_object(s, between(text, end), true))
 			return true;
 		s->over = !s->keys && is_part(between(text, end));
-		s->wrong = s->over ? "a whole object; nothing behind it is read" : NULL;
+		s->wrong = s->over ? "a complete object; the rest of the input is ignored" : NULL;
 	}
 	if (tab == text || (!tab && !s->keys))
 		return false;
@@ -405,7 +406,7 @@ static enum kv_taken next_line(struct kv_source *s)
 	for (;;) {
 		if (!kv_reader_next(&s->reader))
 			return ended(s, c->open,
-				     "a last quote; all behind it was taken for one cell");
+				     "a closing quote; the rest of the input was read as one cell");
 		if (!c->open && is_empty(s))
 			continue;
 		if (!c->open)
@@ -442,7 +443,7 @@ static enum kv_taken next_object(struct kv_source *s)
 		if (!kv_reader_next(r)) {
 			s->line = j->line;
 			s->shown = (struct cairn_bytes) { j->text, j->bytes };
-			return ended(s, kv_json_open(j), "the rest: the text ends within it");
+			return ended(s, kv_json_open(j), "more input; the JSON is truncated");
 		}
 		r->line[r->line_bytes] = r->line_end; /* where its zero was */
 		kv_json_piece(j, r->line, r->line_bytes + r->line_ended);
@@ -453,7 +454,7 @@ static enum kv_taken next_object(struct kv_source *s)
 		s->shown = between(j->piece + j->at - 1, j->piece + j->piece_bytes);
 	s->over = found == KV_JSON_LOST;
 	if (s->over)
-		s->wrong = "a string that ends in its line; nothing behind it is read";
+		s->wrong = "a closing quote on this line; the rest of the input is ignored";
 	return found == KV_JSON_OBJECT && !j->cut && take_object(s, s->shown, !s->keys)
 		       ? KV_TAKEN_RECORD
 		       : KV_TAKEN_MALFORMED;

@@ -28,8 +28,8 @@ int kv_ttl_options(const struct ctl_call *call, struct cairn_op *op)
 	if (!ttl && !at)
 		return CTL_EXIT_OK;
 	if (ttl && at)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "leave one of them out",
-				   "a key has one deadline: --ttl or --at");
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "specify only one of them",
+				   "--ttl and --at cannot be combined");
 	kv_ttl_edit(op);
 	op->expiry = at				      ? CAIRN_EXPIRY_AT
 		     : op->change == CAIRN_CHANGE_ADD ? CAIRN_EXPIRY_FIRST
@@ -39,9 +39,10 @@ int kv_ttl_options(const struct ctl_call *call, struct cairn_op *op)
 				     &op->time_ns);
 	if (parse_date(at, &op->time_ns))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
-			   "write 2031-05-01T12:00:00Z, or 2031-05-01T14:00:00+02:00",
-			   "--at '%s' is no date from 1970 to 2222 with a time and its zone", at);
+	return output_fail(
+		CTL_EXIT_USAGE, "CAIRN-0706",
+		"use the format 2031-05-01T12:00:00Z or 2031-05-01T14:00:00+02:00",
+		"--at '%s' is not a date and time, with a time zone, between 1970 and 2222", at);
 }
 
 uint64_t kv_ttl_now_ms(void)

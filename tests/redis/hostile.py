@@ -36,7 +36,7 @@ def malformed(where):
         expect([c.read(), c.read()] == ["OK", b"\xff\r\n"], "a byte at a time")
         c.says(Error("ERR string exceeds"), "set", "k", bytes(8 * MIB))
         c.says("OK", "set", "big", bytes(MIB))
-        c.says(Error("ERR the command was done"), "mget", *["big"] * 100)
+        c.says(Error("ERR the command was executed"), "mget", *["big"] * 100)
         c.says([], "keys", "*a" * 2000 + "b")
 
 

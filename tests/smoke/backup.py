@@ -68,7 +68,7 @@ def changes(lab):
     os.mkdir(lab.path("alone"))
     os.link(lab.path("third"), lab.path("alone", "third"))
     err = backup(lab, "fourth", "--since", lab.path("alone", "third")).err
-    expect("is not beside it" in err and "\n0 keys copied" in err, f"what it needs: {err}")
+    expect("not in the same directory" in err and "\n0 keys copied" in err, f"what it needs: {err}")
 
 
 def util(lab, *args):
@@ -103,11 +103,11 @@ def restored(lab, before):
     anew(lab)
     lab.error("CAIRN-0435", 2, "restore", lab.path("alone", "third"))
     err = lab.ctl("restore", lab.path("full"), code=0).err
-    expect("warning: this cluster may give versions once more" in err, f"versions: {err}")
+    expect("warning: this cluster may reuse versions" in err, f"versions: {err}")
     expect(set(before) <= set(export(lab)), "acknowledged before the backup began, and not in it")
     lab.error("CAIRN-0434", 5, "restore", lab.path("full"))
     err = backup(lab, "foreign", "--since", lab.path("full")).err
-    expect("everything is copied" in err and " 0 unchanged" in err, f"another cluster: {err}")
+    expect("taking a full backup" in err and " 0 unchanged" in err, f"another cluster: {err}")
     code, text = util(lab, "verify", "--restore", lab.path("full"), lab.path("foreign"))
     expect(code == 0, f"it is known to be the newer one: {text}")
     anew(lab, "--for-backup", third)
@@ -173,7 +173,7 @@ def same_id(lab):
     format_all(lab)
     lab.serving()
     err = lab.ctl("restore", lab.path("same"), code=0).err
-    expect("warning: this cluster may give versions once more" in err, f"made anew: {err}")
+    expect("warning: this cluster may reuse versions" in err, f"made anew: {err}")
 
 
 def two_clusters(lab):
@@ -186,7 +186,7 @@ def two_clusters(lab):
     there = ",".join("gw:" + e for e in lab.description()["gateway"])
     try:
         err = lab.ctl("restore", lab.path("far"), "-e", there, env=other, code=6).err
-        expect("programs still wait" in err, f"it was not let in: {err}")
+        expect("still closed to clients" in err, f"it was not let in: {err}")
         here = lab.ctl("status", "-o", "json", env=other).json()["cluster"]["id"]
         expect(f"another cluster, {here}" in err, f"and the one here is named: {err}")
         expect(lab.word() == "RECOVERING", f"restored, and closed: {lab.word()}")

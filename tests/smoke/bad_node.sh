@@ -144,7 +144,7 @@ expect "verify it" 0 '0 of 1' "$bin/cairnutil" verify -d "$work/again"
 	failed=$((failed + 1))
 }
 
-expect "a short log for many shards" 0 'CAIRN-0104.*64 shards.* 96 MiB of a log of 16' \
+expect "a short log for many shards" 0 'CAIRN-0104.*64 shards.* 96 MiB of a 16 MiB log' \
 	"$bin/cairnutil" format --data "$work/shards" --cluster 1 --node 0 --engine raft \
 	--shards 64 --wal-bytes 16M
 

@@ -38,10 +38,10 @@ def comparisons(lab):
     """put --if-absent, cas --value-is: what they do, and what they say when they cannot."""
     lab.ctl("kv", "put", "new", "one", "--if-absent", "--node", 1, code=0)
     result = lab.error("CAIRN-0402", 5, "kv", "put", "new", "two", "--if-absent", "--node", 2)
-    expect("exists already" in result.err, f"the reason: {result}")
+    expect("already exists" in result.err, f"the reason: {result}")
     made = lab.ctl("kv", "cas", "new", "two", "--value-is", "one", code=0).out.strip()
     result = lab.error("CAIRN-0402", 5, "kv", "cas", "new", "three", "--value-is", "one")
-    expect("another value" in result.err and made in result.err, f"the reason: {result}")
+    expect("different value" in result.err and made in result.err, f"the reason: {result}")
     expect(lab.ctl("kv", "get", "new", "--node", 2).out == "two\n", "the one that matched")
     lab.ctl("kv", "cas", "new", "", "--value-is", "two", code=0)
     lab.ctl("kv", "cas", "new", "x", "--value-is", "", code=0)
@@ -69,10 +69,10 @@ def locks(lab):
     expect(version(gone) > version(mine), f"the version of the deletion: {gone}")
     for old in (mine, gone):
         result = lab.error("CAIRN-0402", 5, "kv", "del", "lock", "--version", old)
-        expect("no such key any more" in result.err, f"the reason: {result}")
+        expect("no longer exists" in result.err, f"the reason: {result}")
     yours = lab.ctl("kv", "put", "lock", "you", "--if-absent", "--node", 1, code=0).out.strip()
     result = lab.error("CAIRN-0402", 5, "kv", "del", "lock", "--version", mine)
-    expect("another version" in result.err and yours in result.err, f"the reason: {result}")
+    expect("different version" in result.err and yours in result.err, f"the reason: {result}")
     expect(lab.ctl("kv", "get", "lock").out == "you\n", "the lock is still held")
     for wrong in ("0", "4", "4.1.1x"):
         lab.error("CAIRN-0415", 2, "kv", "del", "lock", "--version", wrong)

@@ -109,7 +109,7 @@ def backup(lab):
     lab.ctl("lab", "down", code=0)
     lab.up()
     said = lab.ctl("restore", path, code=0).err
-    expect(brief.returncode == 3 or "1 keys are past" in said, f"it is counted: {said}")
+    expect(brief.returncode == 3 or "1 keys have expired" in said, f"it is counted: {said}")
     lab.ctl("kv", "get", "timed", code=3)
     has_an_hour(lab, "timed-hour")
     lab.ctl("restore", path, "--force", code=0)

@@ -81,7 +81,7 @@ def nobody_there(lab):
     begun = time.monotonic()
     result = lab.error("CAIRN-0418", 6, "kv", "import", path, "-e", "127.0.0.1:9", "--patience",
                        "1s")
-    expect("no node did anything" in result.err, f"why: {result}")
+    expect("no progress for" in result.err, f"why: {result}")
     child = lab.spawn("kv", "import", path, "-e", "127.0.0.1:9", stdout=subprocess.DEVNULL,
                       stderr=subprocess.PIPE)
     time.sleep(0.5)

@@ -160,7 +160,7 @@ def damaged(lab, folder):
         f.write(b"damaged")
     util(lab, "verify", "--restore", folder, code=1)
     result = lab.ctl("backup", folder, "--keep", 10, code=0)
-    expect(" 0 unchanged" in result.err and "everything is copied" in result.err, str(result))
+    expect(" 0 unchanged" in result.err and "taking a full backup" in result.err, str(result))
     return result.out.strip()
 
 
@@ -177,7 +177,7 @@ def beside_writers(lab, folder, newest):
     lab.ctl("kv", "put", "key7", "new", code=0)
     lab.ctl("kv", "put", "key8", "new", code=0)
     err = child.communicate(data[1000:], timeout=100)[1].decode()
-    expect(child.returncode == 0 and "2 keys have a newer value" in err, err)
+    expect(child.returncode == 0 and "2 keys have a newer" in err, err)
     expect(lab.ctl("kv", "get", "key7", code=0).out == "new\n", "told OK, and gone")
     lab.ctl("kv", "del", "key9", code=0)
     lab.error("CAIRN-0434", 5, "restore", folder)
@@ -209,7 +209,7 @@ def forced(lab, newest):
     child, last = half_forced(lab, data)
     lab.ctl("kv", "put", last, "new", code=0)
     err = child.communicate(data[len(data) // 2:], timeout=100)[1].decode()
-    expect(child.returncode == 0 and "1 keys have a newer value" in err, err)
+    expect(child.returncode == 0 and "1 keys have a newer" in err, err)
     expect(lab.ctl("kv", "get", last, code=0).out == "new\n", "told OK, and gone")
     child, _ = half_forced(lab, data)
     child.terminate()

@@ -53,7 +53,7 @@ def in_containers(lab, machine):
         expect(machine.kv("get", "contained", container=masked).strip() == name, f"boot: {name}")
     said = machine.kv("get", "contained", "--timeout", "300ms", code=6,
                       container=["unshare", "--net"])
-    expect("NOT_SERVING" in said and "not in the network of the node's machine" in said,
+    expect("NOT_SERVING" in said and "network namespace" in said,
            f"it says what is wrong: {said}")
 
 

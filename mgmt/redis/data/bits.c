@@ -29,8 +29,8 @@ static bool offset_of(struct call *c, struct text t, int64_t width, bool writes,
 		return reply_error(c->reply, "ERR bit offset is not an integer or out of range");
 	if (writes && bit + max_i64(width, 1) > BITS_MAX)
 		return reply_error(c->reply,
-				   "ERR bit offset is not an integer or out of range: a"
-				   " string has 1 MiB at most");
+				   "ERR bit offset is not an integer or out of range: strings are "
+				   "limited to 1 MiB");
 	*ret_bit = bit;
 	return true;
 }
@@ -183,7 +183,8 @@ void bits_combine(struct call *c)
 		bytes = max_u64(bytes, value.bytes);
 	}
 	if (bytes * (c->key_count - 1) > 64 * ITEM_BYTES_MAX) {
-		reply_error(c->reply, "ERR BITOP takes 64 MiB at most: combine fewer keys at once");
+		reply_error(c->reply,
+			    "ERR BITOP input is limited to 64 MiB; combine fewer keys per command");
 		return;
 	}
 	memset(buffer_reserve(&result, bytes), text_is(how, "and") ? 0xff : 0, bytes);

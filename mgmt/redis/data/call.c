@@ -30,7 +30,7 @@ bool call_fits(struct call *c, uint64_t bytes)
 bool call_is_pattern(struct reply *reply, struct text pattern)
 {
 	return pattern.bytes <= TEXT_PATTERN_BYTES_MAX ||
-	       reply_error(reply, "ERR a pattern or channel has %zu bytes; at most %u",
+	       reply_error(reply, "ERR a pattern or channel has %zu bytes; the maximum is %u",
 			   pattern.bytes, TEXT_PATTERN_BYTES_MAX);
 }
 

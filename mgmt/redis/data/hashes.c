@@ -93,8 +93,8 @@ static bool fits(struct call *c, size_t bytes, size_t count)
 {
 	return (bytes <= HASHES_BYTES_MAX && count <= HASHES_FIELDS_MAX) ||
 	       reply_error(c->reply,
-			   "ERR hash exceeds maximum allowed size (64 KiB, %u fields): give the"
-			   " fields keys of their own",
+			   "ERR hash exceeds maximum allowed size (64 KiB, %u fields); store the "
+			   "fields as separate keys",
 			   HASHES_FIELDS_MAX);
 }
 
@@ -232,9 +232,10 @@ void hashes_scan(struct call *c)
 	if (!scan_options(c, &pattern, &values) || !call_value(c, 0, ITEM_HASH, &hash))
 		return;
 	if (pattern.bytes * hash.bytes > MATCH_STEPS_MAX) {
-		reply_error(c->reply,
-			    "ERR a pattern of %zu bytes is too long for this hash; at most %zu",
-			    pattern.bytes, MATCH_STEPS_MAX / hash.bytes);
+		reply_error(
+			c->reply,
+			"ERR a pattern of %zu bytes is too long for this hash; the maximum is %zu",
+			pattern.bytes, MATCH_STEPS_MAX / hash.bytes);
 		return;
 	}
 	call_item(c, 0)->work += pattern.bytes * hash.bytes;

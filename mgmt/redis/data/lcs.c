@@ -119,11 +119,10 @@ void lcs_run(struct call *c)
 	if (!options(c, &l))
 		return;
 	if (cells > CELLS_MAX) {
-		reply_error(
-			c->reply,
-			"ERR strings of %zu and %zu bytes are too long for LCS: the product may be"
-			" %u",
-			l.a.bytes, l.b.bytes, CELLS_MAX);
+		reply_error(c->reply,
+			    "ERR strings of %zu and %zu bytes are too long for LCS; the product of "
+			    "their lengths is limited to %u",
+			    l.a.bytes, l.b.bytes, CELLS_MAX);
 		return;
 	}
 	l.length = buffer_alloc(NULL, cells * sizeof(*l.length));

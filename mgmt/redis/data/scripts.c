@@ -453,12 +453,11 @@ static const struct script *by_text(struct call *c, struct text lua)
 	struct text sha = text_of_hex(SHA1(lua.data, lua.bytes, digest), sizeof(digest), room);
 
 	if (!by_sha(sha))
-		reply_error(
-			c->reply,
-			"ERR script %.*s is not supported: Cairn runs no Lua, and knows the scripts"
-			" of some lock and rate-limit libraries only (cairn-redis --commands). Use"
-			" WATCH and MULTI, SET IFEQ or DELIFEQ",
-			TEXT_SHOWN(sha));
+		reply_error(c->reply,
+			    "ERR script %.*s is not supported: Cairn has no Lua interpreter and "
+			    "implements only the scripts listed by cairn-redis --commands. Use "
+			    "WATCH and MULTI, SET IFEQ or DELIFEQ",
+			    TEXT_SHOWN(sha));
 	return by_sha(sha);
 }
 
@@ -488,7 +487,7 @@ void scripts_eval(struct call *c)
 		reply_error(c->reply, "NOSCRIPT No matching script. Please use EVAL.");
 	else if (s && (count == 0 || (count > 1 && !s->many_keys) ||
 		       c->argc <= place(c, s->argument_count)))
-		reply_error(c->reply, "ERR this script of %s takes %s and %u arguments", s->library,
+		reply_error(c->reply, "ERR this %s script takes %s and %u arguments", s->library,
 			    s->many_keys ? "keys" : "one key", s->argument_count);
 	else if (s)
 		s->run(c);

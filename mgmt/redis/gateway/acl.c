@@ -287,7 +287,8 @@ static void job_done(struct job *j, enum outcome outcome)
 static void begin(struct request *r, size_t (*run)(struct job *j, struct item *item))
 {
 	if (r->argc > RULES_MAX) {
-		reply_error(&r->reply, "ERR %u arguments; at most %u", r->argc, RULES_MAX);
+		reply_error(&r->reply, "ERR the command has %u arguments; the maximum is %u",
+			    r->argc, RULES_MAX);
 		request_finish(r, OUTCOME_OK);
 		return;
 	}
@@ -324,8 +325,8 @@ static size_t setuser_run(struct job *j, struct item *item)
 
 	if (!user_is_name(r->argv[2]) || r->query_bytes > LINES_BYTES_MAX) {
 		reply_error(&r->reply,
-			    "ERR Usernames have 1 to 256 bytes, without spaces or null"
-			    " characters; and their rules 256 KiB at most");
+			    "ERR Usernames must have 1 to 256 bytes, without spaces or null "
+			    "characters, and rules are limited to 256 KiB");
 		return 0;
 	}
 	struct user *u = user_read(line_of(item_value(item), r->argv[2], &lines));
@@ -335,7 +336,8 @@ static size_t setuser_run(struct job *j, struct item *item)
 		user_write(u, &lines);
 		buffer_add(&lines, text_of("\n"));
 		if (lines.bytes > LINES_BYTES_MAX)
-			reply_error(&r->reply, "ERR the rules of all users may take 256 KiB");
+			reply_error(&r->reply,
+				    "ERR the rules of all users are limited to 256 KiB in total");
 		else
 			reply_ok(&r->reply);
 	}
@@ -485,5 +487,5 @@ void acl_genpass(struct request *r)
 	if (RAND_bytes(secret, sizeof(secret)) == 1)
 		reply_bulk(&r->reply, text_of_hex(secret, sizeof(secret), room));
 	else
-		reply_error(&r->reply, "ERR this machine has no random numbers");
+		reply_error(&r->reply, "ERR the random number generator failed");
 }

@@ -29,8 +29,8 @@ bool clients_label(struct request *r, enum connection_label label, struct text t
 		is_plain = text.data[i] > ' ' && text.data[i] <= '~';
 	if (!is_plain)
 		return reply_error(&r->reply,
-				   "ERR Client names cannot contain spaces, newlines or special"
-				   " characters, and have %u bytes at most.",
+				   "ERR Client names cannot contain spaces, newlines or special "
+				   "characters, and are limited to %u bytes.",
 				   LABEL_BYTES_MAX);
 	kept->bytes = 0;
 	buffer_add(kept, text);
@@ -84,8 +84,7 @@ void clients_tracking(struct request *r)
 		reply_ok(&r->reply);
 	else
 		reply_error(&r->reply,
-			    "ERR Cairn does not tell of keys that change: switch the client's"
-			    " cache off");
+			    "ERR Cairn does not support key tracking; disable client-side caching");
 }
 
 /* ---- lists ---- */

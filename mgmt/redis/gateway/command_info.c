@@ -304,7 +304,9 @@ static void add_commands(struct buffer *out)
 {
 	const char *group = "";
 
-	buffer_printf(out, "| group | commands |\n|---|---|");
+	buffer_printf(out,
+		      "| Group | Commands |\n"
+		      "|---|---|");
 	COMMAND_FOREACH (c) {
 		bool is_first = strcmp(group, group_of(c)) != 0;
 
@@ -330,11 +332,17 @@ void command_info_manual(struct buffer *out)
 	const struct script *s;
 
 	add_commands(out);
-	buffer_printf(out, "\nKnown scripts: ");
+	buffer_printf(out,
+		      "\n"
+		      "Supported scripts: ");
 	for (size_t i = 0; (s = scripts_at(i)); i++)
 		if (i == 0 || strcmp(s->library, scripts_at(i - 1)->library) != 0)
 			buffer_printf(out, "%s%s", i ? "; " : "", s->library);
-	buffer_printf(out, ".\n\n| refused | why |\n|---|---|\n");
+	buffer_printf(out,
+		      ".\n"
+		      "\n"
+		      "| Unsupported | Reason or alternative |\n"
+		      "|---|---|\n");
 	for (size_t i = 0; (refusal = command_refusal_at(i)); i++) {
 		buffer_printf(out, "| ");
 		add_names(out, refusal->names);

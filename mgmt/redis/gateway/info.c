@@ -221,6 +221,6 @@ void info_version(struct request *r)
 void info_no_cluster(struct request *r)
 {
 	reply_error(&r->reply,
-		    "ERR This instance has cluster support disabled: every node has all"
-		    " keys; connect to any as to a single server");
+		    "ERR This instance has cluster support disabled: every node has all keys, so "
+		    "connect to any node in standalone mode");
 }

@@ -236,7 +236,7 @@ void multi_key_begin(struct request *r)
 	size_t bytes = sizeof(struct multi_key) + r->key_count * each;
 
 	if (r->key_count > MULTI_KEY_KEYS_MAX) {
-		reply_error(&r->reply, "ERR '%s' has %u keys; at most %u", r->command->name,
+		reply_error(&r->reply, "ERR '%s' has %u keys; the maximum is %u", r->command->name,
 			    r->key_count, MULTI_KEY_KEYS_MAX);
 		request_finish(r, OUTCOME_OK);
 		return;

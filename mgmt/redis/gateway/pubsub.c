@@ -253,7 +253,7 @@ static void sent(struct bus_waiter *w, enum outcome outcome)
 void pubsub_publish(struct request *r)
 {
 	if (r->argv[1].bytes + r->argv[2].bytes > BUS_BYTES_MAX)
-		reply_error(&r->reply, "ERR channel and message have %zu bytes; at most %u",
+		reply_error(&r->reply, "ERR channel and message have %zu bytes; the maximum is %u",
 			    r->argv[1].bytes + r->argv[2].bytes, BUS_BYTES_MAX);
 	if (reply_is_error(&r->reply) || !call_is_pattern(&r->reply, r->argv[1])) {
 		request_finish(r, OUTCOME_OK);

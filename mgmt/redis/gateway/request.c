@@ -86,8 +86,8 @@ void request_unknown_subcommand(struct request *r)
 void request_refuse_keys(struct reply *reply)
 {
 	reply_error(reply,
-		    "ERR this would change several keys, and not as a whole: [redis] exec ="
-		    " \"one-key\" refuses that. Send a command for each key");
+		    "ERR non-atomic multi-key writes are disabled by [redis] exec = \"one-key\". "
+		    "Send one command per key");
 }
 
 static bool is_well_formed(struct request *r)
@@ -104,7 +104,7 @@ static bool is_well_formed(struct request *r)
 	}
 	for (uint32_t i = 0; i < r->key_count && r->query_bytes > LAYOUT_KEY_BYTES_MAX; i++)
 		if (request_key(r, i).text.bytes > LAYOUT_KEY_BYTES_MAX)
-			return reply_error(&r->reply, "ERR a key has %zu bytes; at most %u",
+			return reply_error(&r->reply, "ERR a key has %zu bytes; the maximum is %u",
 					   request_key(r, i).text.bytes, LAYOUT_KEY_BYTES_MAX);
 	return true;
 }
@@ -176,8 +176,8 @@ void request_finish(struct request *r, enum outcome outcome)
 	if (r->reply.too_long) {
 		reply_clear(&r->reply);
 		reply_error(&r->reply,
-			    "ERR the command was done, but its reply is over %u MiB: ask for"
-			    " less at once",
+			    "ERR the command was executed, but its reply exceeds %u MiB; request "
+			    "less data per command",
 			    REPLY_BYTES_MAX >> 20);
 	}
 	calls->done++;

@@ -110,8 +110,9 @@ static const char *change(struct settings *to, const struct setting *s, struct t
 	if (text_equal(value, value_of(to, s, room)))
 		return NULL;
 	if (!s->may_change)
-		return s->kind == FIXED ? "can't set immutable config: Cairn has no other way"
-					: "can't set immutable config: see [redis] of node.toml";
+		return s->kind == FIXED
+			       ? "can't set immutable config: Cairn supports no other value"
+			       : "can't set immutable config: see [redis] in node.toml";
 	if (s->kind == TEXT) {
 		if (value.bytes >= SETTINGS_TEXT_BYTES)
 			return "argument is too long";
@@ -168,6 +169,6 @@ void settings_set(struct request *r)
 void settings_rewrite(struct request *r)
 {
 	reply_error(&r->reply,
-		    "ERR the gateway writes no configuration: edit [redis] of node.toml,"
-		    " then: systemctl reload cairn");
+		    "ERR the gateway cannot rewrite its configuration; edit [redis] in node.toml, "
+		    "then run systemctl reload cairn");
 }

@@ -52,8 +52,8 @@ bool transaction_add(struct request *r)
 
 	if (t->bytes + r->bytes > bytes_max)
 		return reply_error(&r->reply,
-				   "ERR the commands behind MULTI take more than %zu bytes:"
-				   " send fewer, or raise [redis] query_bytes",
+				   "ERR the transaction exceeds %zu bytes; queue fewer commands or "
+				   "raise [redis] query_bytes",
 				   bytes_max);
 	if (r->command->serve == basics_select && text_integer(r->argv[1], &db) && db >= 0 &&
 	    db < CALL_DATABASES)
@@ -101,8 +101,8 @@ static void watch_done(struct job *j, enum outcome outcome)
 static void refuse_watch(struct request *r)
 {
 	reply_error(&r->reply,
-		    "ERR WATCH takes one key: Cairn changes no two keys as a whole."
-		    " Keep what belongs together in one hash");
+		    "ERR WATCH takes one key, because Cairn has no multi-key transactions. Store "
+		    "related data in one hash");
 }
 
 /* Where the first key has changed, EXEC fails anyway: as in Redis, nothing more is watched. */
@@ -290,12 +290,12 @@ static bool may_run(struct transaction *t, struct reply *reply, bool whole)
 	}
 	if (!whole && t->watch == TRANSACTION_WATCHED)
 		return reply_error(reply, DISCARDED
-				   ": with WATCH all commands must be on the key that"
-				   " is watched: Cairn changes no two keys as a whole");
+				   ": with WATCH, all commands must use the watched key, because "
+				   "Cairn has no multi-key transactions");
 	if (!whole && t->exec->gateway->settings.one_key)
-		return reply_error(reply, DISCARDED
-				   ": it has several keys, and [redis] exec ="
-				   " \"one-key\" refuses that");
+		return reply_error(
+			reply, DISCARDED
+			": it uses several keys, which [redis] exec = \"one-key\" forbids");
 	if (t->watch == TRANSACTION_LOST)
 		reply_null_array(reply);
 	return t->watch != TRANSACTION_LOST;

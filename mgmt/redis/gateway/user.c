@@ -174,8 +174,7 @@ const char *user_apply(struct user *u, struct text rule)
 	} else if (sign == '&') {
 		add(u, USER_CHANNELS, rule);
 	} else if (sign == '%' || sign == '(') {
-		return "Cairn has neither selectors nor keys that may only be written: use ~ or "
-		       "%R~";
+		return "Selectors and write-only keys are not supported; use ~ or %R~";
 	} else if (!apply_word(u, rule)) {
 		return "Syntax error";
 	}

@@ -82,7 +82,7 @@ bool listener_open(struct listener *l, const struct config *c)
 		l->problem = (struct problem) { .id = PROBLEM_NONE };
 		return true;
 	}
-	problem_set(&l->problem, PROBLEM_REDIS_LISTEN, "[redis]: cannot listen at %.300s: %s",
+	problem_set(&l->problem, PROBLEM_REDIS_LISTEN, "[redis]: cannot listen on %.300s: %s",
 		    l->where, strerror(errno));
 	listener_close(l);
 	return false;

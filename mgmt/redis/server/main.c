@@ -26,15 +26,14 @@ void must_failed(const char *expression, const char *file, int line)
 static int usage(FILE *out, int exit_code)
 {
 	fputs("usage: cairn-redis -c FILE\n"
-	      "  -c, --config FILE  configuration of the node; cairnd starts it so\n"
-	      "      --commands     list the commands and scripts that it has, and those it "
-	      "refuses\n"
+	      "The gateway for Redis clients. cairnd normally starts it.\n"
+	      "  -c, --config FILE  the node's configuration file\n"
+	      "      --commands     list supported and unsupported commands and scripts\n"
 	      "      --version      print the version\n"
-	      "  -h, --help         this text\n"
-	      "Signals: TERM, INT answer what is under way, and exit; HUP does so, too, if "
-	      "[redis]\n"
-	      "or the program has changed.\n"
-	      "Exit: 0 done, 1 failed, 2 usage or configuration error, 9 start it again.\n",
+	      "  -h, --help         print this help\n"
+	      "Signals: TERM and INT finish the commands in flight and exit. HUP does the\n"
+	      "same if the [redis] section or the binary has changed.\n"
+	      "Exit codes: 0 success, 1 failure, 2 usage or configuration error, 9 restart.\n",
 	      out);
 	return exit_code;
 }

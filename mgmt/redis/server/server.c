@@ -88,11 +88,10 @@ static bool may_open(struct server *s, struct listener *l)
 	if (l->origin == CONNECTION_FAR && !acl_has_passwords(&s->gateway.acl)) {
 		acl_refresh(&s->gateway);
 		if (s->gateway.acl.asked_ns != 0)
-			problem_set(
-				&l->problem, PROBLEM_REDIS_NO_USERS,
-				"[redis]: nobody listens at %.24s: others can reach it, and no user"
-				" has a password",
-				l->where);
+			problem_set(&l->problem, PROBLEM_REDIS_NO_USERS,
+				    "[redis]: not listening on %.24s, because other machines can "
+				    "reach it and no user has a password",
+				    l->where);
 		return false;
 	}
 	return l->kind != LISTENER_TLS || s->tls.context;
@@ -315,7 +314,8 @@ static int open_files(struct server *s, struct problem *p)
 
 	if (rc == -EBUSY)
 		return problem_set(p, PROBLEM_ALREADY_RUNNING,
-				   "cairn-redis of this node runs already, as process %d", pid);
+				   "cairn-redis is already running for this node, as process %d",
+				   pid);
 	if (rc == 0) {
 		config_runtime_path(s->config, CTL_FILE_REDIS_ERROR, path);
 		s->trouble = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);

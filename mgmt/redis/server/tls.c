@@ -28,7 +28,8 @@ static bool fail(struct tls *t, const char *key, const char *path)
 
 	problem_set(&t->problem, PROBLEM_REDIS_CERTIFICATE, "[redis] %s \"%.300s\": %s; %s", key,
 		    path, reason ? reason : "cannot be used",
-		    t->context ? "the certificate from before stays" : "no TLS until then");
+		    t->context ? "the previous certificate remains in use"
+			       : "TLS is unavailable until this is fixed");
 	return false;
 }
 

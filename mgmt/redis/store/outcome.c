@@ -27,10 +27,10 @@ void outcome_reply(struct reply *r, enum outcome o)
 {
 	static const char *const texts[] = {
 		[OUTCOME_BUSY] =
-			"TRYAGAIN the cluster, or this key, is too busy; nothing was changed",
+			"TRYAGAIN the cluster or this key is too busy; nothing was changed",
 		[OUTCOME_DOWN] =
-			"CLUSTERDOWN no node can serve this now; nothing was changed. See"
-			" cairnctl status",
+			"CLUSTERDOWN no node can serve the request; nothing was changed. See "
+			"cairnctl status",
 		[OUTCOME_FULL] =
 			"OOM command not allowed when the cluster's memory or log is full."
 			" Delete keys; see cairnctl status",
@@ -41,11 +41,11 @@ void outcome_reply(struct reply *r, enum outcome o)
 			"ERR a node of the cluster is too old for this command;"
 			" nothing was changed. Upgrade all nodes",
 		[OUTCOME_UNKNOWN] =
-			"UNKNOWN the cluster did not answer: the command may have taken"
-			" effect, or may still",
+			"UNKNOWN the cluster did not respond; the command may have taken effect or "
+			"may take effect later",
 		[OUTCOME_PARTLY] =
-			"UNKNOWN the command has failed on its way through several keys: a"
-			" part of it may have taken effect. See cairnctl status",
+			"UNKNOWN the multi-key command failed and may have been partly applied. "
+			"See cairnctl status",
 	};
 
 	if (o == OUTCOME_OK)

@@ -272,7 +272,7 @@ static void test_watch(void **state)
 	     "+OK;+OK;+OK;+OK;+QUEUED;*-1;$-1");
 	rig->gateway[0].settings.one_key = true;
 	talk(&a, "mset k 1 l 1;mset k 1 k 2;del x y;multi;get k;get l;exec",
-	     "-ERR this would;+OK;:0;+OK;+QUEUED;+QUEUED;-EXECABORT");
+	     "-ERR non-atomic;+OK;:0;+OK;+QUEUED;+QUEUED;-EXECABORT");
 }
 
 static void test_rights_hold_everywhere_at_once(void **state)
