@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Deadlines need no timers: who asks for a key finds out that it is overdue, and the sweep finds
- * the others within a few seconds. So a deadline takes no memory beside its bytes in the value.
+ * Expiry uses no timers. A request detects that its key is due, and the sweep finds all other due
+ * keys within seconds. A TTL therefore needs no memory beyond the value's metadata.
  */
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
@@ -75,7 +75,7 @@ void expiry_keep(struct shards *s)
 		return;
 	if (s->started_ns == 0)
 		s->started_ns = s->base->now_ns;
-	/* In this order: a thread that is stopped in between takes the wall clock for late. */
+	/* Read the wall clock first, so that preemption between the reads can only delay expiry. */
 	offset_ms = (int64_t)min_u64(c->wall_ms(c->clock_context), DEADLINE_MS_MAX);
 	offset_ms -= (int64_t)(base_clock_ns(s->base) / MS) + 1;
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {

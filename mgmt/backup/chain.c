@@ -16,7 +16,7 @@
 #include "replication/core/crc.h"
 
 #define LARGE_BYTES_MIN (16u << 10)
-#define MARK_FOUND	1ull /* beside backup_set_value: an earlier file has the value */
+#define MARK_FOUND	1ull /* flag in a key's mark: its value has been located */
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
@@ -35,7 +35,7 @@ static int add(struct backup_chain *c, const char *path, int fd, const struct ba
 	return 0;
 }
 
-/* add_folder: every whole backup that is in it. */
+/* Add every complete backup in a directory. */
 static int add_folder(struct backup_chain *c, const char *folder, bool named)
 {
 	DIR *dir = opendir(folder);
@@ -71,7 +71,7 @@ static int add_folder(struct backup_chain *c, const char *folder, bool named)
 	return rc;
 }
 
-/* add_named: path: a backup, or a folder with some. */
+/* Add a file or directory that the user specified. */
 static int add_named(struct backup_chain *c, const char *path, int fd)
 {
 	bool ours = fd < 0;
@@ -95,7 +95,7 @@ static int add_named(struct backup_chain *c, const char *path, int fd)
 		rc = add(c, path, ours ? -1 : fd, &c->reader.head);
 	if (!rc)
 		c->link[c->link_count - 1].named = true;
-	/* What comes through a pipe goes on behind its head. */
+	/* A pipe cannot be rewound, so keep its reader open after the header. */
 	c->piped |= !rc && lseek(fd, 0, SEEK_CUR) < 0;
 	if (!c->piped)
 		backup_reader_free(&c->reader);
@@ -104,9 +104,9 @@ static int add_named(struct backup_chain *c, const char *path, int fd)
 	return rc;
 }
 
-/* ---- which of them --------------------------------------------------------------------------- */
+/* ---- selecting the chain --------------------------------------------------------------------- */
 
-/* find: that backup; one that builds on no other is as good as several. */
+/* Find a backup by ID. A merged full backup is preferred to the incremental one with its ID. */
 static struct backup_link *find(const struct backup_chain *c, uint64_t id)
 {
 	struct backup_link *found = NULL;
@@ -125,7 +125,7 @@ static struct backup_link *before(const struct backup_chain *c, const struct bac
 	return find(c, l->head.base ? l->head.base : l->head.after);
 }
 
-/* newest: of those that were named. */
+/* Find the newest of the backups that the user specified. */
 static int newest(struct backup_chain *c, struct backup_link **ret)
 {
 	struct backup_link *l;
@@ -149,7 +149,7 @@ static int newest(struct backup_chain *c, struct backup_link **ret)
 	return *ret ? 0 : -ENOENT;
 }
 
-/* choose: the newest one, and those that it builds on, to the front, oldest first. */
+/* Move the newest backup and its bases to the front of c->link, oldest first. */
 static int choose(struct backup_chain *c)
 {
 	struct backup_link *l, *chain;
@@ -183,7 +183,7 @@ static int choose(struct backup_chain *c)
 	return 0;
 }
 
-/* look_beside: at what is in the folders of the files that were named. */
+/* Add the other backups in the directories of the specified files. */
 static int look_beside(struct backup_chain *c)
 {
 	char last[PATH_MAX] = "", path[PATH_MAX];
@@ -325,7 +325,7 @@ uint32_t backup_chain_peek_large(const struct backup_chain *c)
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-/* enter: the next record is the first one of this file. */
+/* Position the reader at the first record of link i. */
 static int enter(struct backup_chain *c, uint32_t i)
 {
 	struct backup_link *l = &c->link[i];
@@ -342,7 +342,7 @@ static int enter(struct backup_chain *c, uint32_t i)
 	return !rc && c->reader.head.id != l->head.id ? -ESTALE : rc;
 }
 
-/* next: of the file at hand. A value is what was read from the cluster then. */
+/* Read a record from the current file, and verify the checksum taken when the value was read. */
 static int next(struct backup_chain *c, struct backup_record *r)
 {
 	int rc = backup_next(&c->reader, r);
@@ -359,7 +359,7 @@ static void add_up(struct backup_chain *c, const struct backup_record *r)
 	c->value_bytes += r->value_bytes;
 }
 
-/* look_at: a record while all are checked: is its value wanted, or which one is? */
+/* Record which values the newest backup needs from its bases, and which of them are present. */
 static int look_at(struct backup_chain *c, const struct backup_record *r)
 {
 	bool is_newest = c->at == c->count - 1;
@@ -373,7 +373,7 @@ static int look_at(struct backup_chain *c, const struct backup_record *r)
 	} else if (r->kind == BACKUP_VALUE) {
 		mark = backup_set_find(&c->wanted, r->key, r->key_bytes);
 		if (is_newest && mark)
-			*mark = MARK_FOUND; /* it has changed meanwhile: this is the newer value */
+			*mark = MARK_FOUND; /* changed during the backup; this value is newer */
 		else if (mark && *mark == backup_set_value(&c->wanted, r))
 			*mark |= MARK_FOUND;
 		else if (!is_newest)
@@ -396,7 +396,7 @@ static int check(struct backup_chain *c, uint32_t i)
 	return rc;
 }
 
-/* backup_chain_check: the newest one first, since it says what is wanted of the others. */
+/* Read the newest backup first, because it determines which values are needed from the others. */
 int backup_chain_check(struct backup_chain *c)
 {
 	int rc = backup_set_init(&c->wanted);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backup_chain.h: a backup and those that it builds on, read as one: the keys that the newest one
- * has, each with its value, wherever that is. Files that are not named are looked for beside those
- * that are. A value is known to be the right one by its version and checksum.
+ * chain.h: reads an incremental backup and its bases as if they were one full backup. The newest
+ * file lists the keys; values in earlier files are matched by version and checksum. Bases that the
+ * user did not specify are searched for in the same directories.
  */
 #ifndef CAIRN_MGMT_BACKUP_CHAIN_H
 #define CAIRN_MGMT_BACKUP_CHAIN_H
@@ -12,11 +12,11 @@
 
 struct backup_link {
 	char *path;
-	int fd; /* -1: it is opened when it is read */
+	int fd; /* -1 if the file is opened on demand */
 	bool named;
-	bool older; /* another one that is there came after it */
+	bool older; /* a known backup succeeds this one */
 	struct backup_head head;
-	struct backup_end end; /* once it was checked */
+	struct backup_end end; /* set by a directory listing or by backup_chain_check() */
 };
 
 /* The location of a value that is read ahead of its turn. */
@@ -27,15 +27,15 @@ struct backup_large {
 };
 
 struct backup_chain {
-	struct backup_link *link; /* oldest first; others that were looked at behind them */
+	struct backup_link *link; /* the `count` files of the chain, oldest first, then others */
 	uint32_t count, link_count;
-	bool folder; /* one was named */
-	bool piped;  /* the only one comes through a pipe, and can be read once */
-	uint32_t at; /* the file that is read */
+	bool folder; /* the user specified a directory */
+	bool piped;  /* the only backup is a pipe, which can be read once */
+	uint32_t at; /* index of the file being read */
 	struct backup_reader reader;
-	const char *path;	  /* which one a result below 0 is about */
+	const char *path;	  /* the file that an error refers to */
 	struct backup_set wanted; /* keys whose value is in an earlier file */
-	/* Once checked: what backup_chain_next gives, and how many values are nowhere. */
+	/* Totals computed by backup_chain_check(). `missing` counts values found in no file. */
 	uint64_t values, key_bytes, value_bytes, missing;
 	/*
 	 * If the caller sets largest_first before backup_chain_check(), backup_chain_next() starts
@@ -48,19 +48,20 @@ struct backup_chain {
 };
 
 /*
- * backup_chain_open: *c from zero. names: the newest one, and as many others as one likes, in any
- * order; a folder stands for what is in it, the newest one counts. fd: where names[0] is open
- * already, which stays the caller's; -1: nowhere. 0, or a negative errno, also of backup_open:
- *   -ENOLINK    c->path builds on a backup that is not there
- *   -ENOTUNIQ   c->path is not the newest: another one that was named does not build on it either
- *   -ENOENT     no such file, or no whole backup in that folder
- *   -ESPIPE     what comes through a pipe is not alone, or builds on others
+ * backup_chain_open() takes a zeroed chain and the names of the newest backup and any others, in
+ * any order. A directory stands for the newest backup in it. fd is a borrowed descriptor for
+ * names[0], or -1. Returns 0, an error of backup_open(), or:
+ *   -ENOLINK    the base of c->path is missing
+ *   -ENOTUNIQ   c->path and another specified backup are unrelated
+ *   -ENOENT     the file does not exist, or the directory has no complete backup
+ *   -ESPIPE     a piped backup is incremental or is not the only one
  *
- * backup_chain_check: reads all of them. 0, or as backup_next; -ENXIO: c->missing values are in
- * none. Not for what is piped.
+ * backup_chain_check() verifies every file, and cannot be used on a pipe. Returns 0, an error of
+ * backup_next(), or -ENXIO if values are missing.
  *
- * backup_chain_next: as backup_next, over all files; each record is a BACKUP_VALUE. A key that
- * changed while the backup was made may come twice, the older value first.
+ * backup_chain_next() works like backup_next() but returns only BACKUP_VALUE records. A key that
+ * changed during the backup may appear twice; unless largest_first is set, the older value is
+ * first.
  */
 int backup_chain_open(struct backup_chain *c, const char *const *names, uint32_t count, int fd);
 int backup_chain_check(struct backup_chain *c);
@@ -70,17 +71,17 @@ void backup_chain_close(struct backup_chain *c);
 /* With largest_first, return the size of the next value, or 0 if only small values remain. */
 uint32_t backup_chain_peek_large(const struct backup_chain *c);
 
-/* backup_chain_newest: after backup_chain_open. */
+/* Valid after backup_chain_open() has succeeded. */
 const struct backup_link *backup_chain_newest(const struct backup_chain *c);
 
-/* backup_chain_reason: why it cannot be read, for people, with the file's name. */
+/* Format an error message that includes the file name. */
 #define BACKUP_CHAIN_REASON_BYTES 4400u
 void backup_chain_reason(const struct backup_chain *c, int rc,
 			 char text[BACKUP_CHAIN_REASON_BYTES]);
 
 /*
- * backup_chain_join: after a check: writes it all as one backup that builds on no other, and takes
- * the place of the newest one. 0, or a negative errno; of reading if c->path is not NULL.
+ * Write a checked chain as one full backup with the ID of its newest file. Returns 0 or a negative
+ * errno. c->path is NULL after a write error.
  */
 int backup_chain_join(struct backup_chain *c, FILE *out);
 

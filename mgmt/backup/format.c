@@ -130,7 +130,7 @@ void backup_writer_free(struct backup_writer *w)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* fill: until r->have is `bytes`. 1: it is; 0: the file ends before; or a negative errno. */
+/* Read until r->have reaches `bytes`. Returns 1, 0 at end of file, or a negative errno. */
 static int fill(struct backup_reader *r, uint8_t *data, uint32_t bytes)
 {
 	struct pollfd p = { .fd = r->fd, .events = POLLIN };
@@ -177,7 +177,7 @@ int backup_open(struct backup_reader *r, int fd)
 	return 0;
 }
 
-/* chunk_read: 1: one with records; 0: the end; or as backup_next. */
+/* Returns 1 for a chunk of records, 0 for the trailer, or an error of backup_next(). */
 static int chunk_read(struct backup_reader *r)
 {
 	uint8_t *chunk = r->chunk;
@@ -197,7 +197,7 @@ static int chunk_read(struct backup_reader *r)
 	rc = fill(r, chunk, BACKUP_CHUNK_HEAD + bytes);
 	if (rc <= 0)
 		return rc < 0 ? rc : -ENODATA;
-	if (kind == KIND_END && bytes == BACKUP_END_BYTES) /* nothing comes behind it */
+	if (kind == KIND_END && bytes == BACKUP_END_BYTES) /* check that the file ends here */
 		rc = fill(r, chunk, BACKUP_CHUNK_HEAD + bytes + 1);
 	if (rc < 0)
 		return rc;
@@ -218,7 +218,7 @@ static int chunk_read(struct backup_reader *r)
 	return 0;
 }
 
-/* record_read: the next one of the chunk; false: it is none. */
+/* Decode the chunk's next record. Returns false if it is malformed. */
 static bool record_read(struct backup_reader *r, struct backup_record *record)
 {
 	const uint8_t *in = r->chunk + BACKUP_CHUNK_HEAD + r->at;

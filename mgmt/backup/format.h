@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backup.h: the files that cairnctl backup makes (docs/internals/storage-format.md, Backups):
- * written from beginning to end, and read in the same order. A file without its end is void.
- * Numbers are little-endian.
+ * format.h: the backup file format (docs/internals/storage-format.md). A file is written and read
+ * sequentially, and is invalid without its trailer. Integers are little-endian.
  *
- * Head (96 bytes)
- *   0  u64 magic "CAIRNBAK"   8  u32 format (1)   12  u32 CRC32C of bytes 16..95
- *  16  u64 cluster   24  u64 id, random   32  u64 id of the backup that this one builds on; 0: none
- *  40  u64 begun, ms since 1970
- *  48  u64 id of the backup that was there before, if the maker knew one; 0: none   56  zeros
- * Then chunks, each with a head (24 bytes)
- *   0  u32 magic "CHNK"   4  u32 kind: 1 records, 2 end   8  u32 bytes behind the head
- *  12  u32 checksum of the chunk before; of the first one: of the head
- *  16  u32 CRC32C of bytes 0..15 and of what is behind the head   20  u32 zero
- * Record (32 bytes, key, value)
- *   0  u8 enum backup_kind   1  u8 zero   2  u16 key bytes   4  u32 value bytes
- *   8  u64 version   16  u32 writer   20  u32 CRC32C of the value
- *  24  u64 expires, ms since 1970; 0: never; in VALUE records
- * End (64 bytes): struct backup_end, in its order; nothing comes behind it.
+ * File header (96 bytes):
+ *    0  u64 magic "CAIRNBAK"   8  u32 format (1)   12  u32 CRC32C of bytes 16..95
+ *   16  u64 cluster ID   24  u64 random backup ID   32  u64 ID of the base; 0 for a full backup
+ *   40  u64 start time, Unix ms   48  u64 ID of the preceding backup; 0 if unknown   56  zeros
+ *
+ * Chunks follow, each with a header (24 bytes):
+ *    0  u32 magic "CHNK"   4  u32 kind: 1 records, 2 trailer   8  u32 payload length
+ *   12  u32 checksum of the previous chunk, or of the file header
+ *   16  u32 CRC32C of bytes 0..15 and the payload   20  u32 zero
+ *
+ * Record (32 bytes, followed by the key and the value):
+ *    0  u8 enum backup_kind   1  u8 zero   2  u16 key length   4  u32 value length
+ *    8  u64 version   16  u32 writer   20  u32 CRC32C of the value
+ *   24  u64 expiry time of a BACKUP_VALUE, Unix ms; 0 if none
+ *
+ * The trailer (64 bytes) is struct backup_end and must end the file.
  */
 #ifndef CAIRN_MGMT_BACKUP_FORMAT_H
 #define CAIRN_MGMT_BACKUP_FORMAT_H
@@ -33,14 +34,14 @@
 #define BACKUP_CHUNK_HEAD  24u
 #define BACKUP_RECORD_HEAD 32u
 #define BACKUP_END_BYTES   64u
-#define BACKUP_CHUNK_BYTES 65536u /* a chunk ends with the record that reaches it */
+#define BACKUP_CHUNK_BYTES 65536u /* a chunk ends with the record that reaches this size */
 #define BACKUP_VALUE_MAX   (1u << 20)
 #define BACKUP_CHUNK_MAX   (BACKUP_CHUNK_BYTES + BACKUP_RECORD_HEAD + 512u + BACKUP_VALUE_MAX)
 
 enum backup_kind {
-	BACKUP_VALUE = 1,     /* the key with its value */
+	BACKUP_VALUE = 1,     /* a key and its value */
 	BACKUP_UNCHANGED = 2, /* the value is in an earlier backup */
-	BACKUP_DELETED = 3,   /* the earlier backup has this key, the cluster has not: version 0 */
+	BACKUP_DELETED = 3,   /* deleted since the base; the version is 0 */
 };
 
 struct backup_head {
@@ -50,33 +51,33 @@ struct backup_head {
 struct backup_record {
 	enum backup_kind kind;
 	uint16_t key_bytes;
-	uint32_t value_bytes; /* UNCHANGED: of the value that is elsewhere */
+	uint32_t value_bytes; /* also set for BACKUP_UNCHANGED */
 	uint64_t version;
 	uint32_t writer;
 	uint32_t value_crc;
 	uint64_t expires_ms;
-	const uint8_t *key, *value; /* value: VALUE only */
+	const uint8_t *key, *value; /* value is set only for BACKUP_VALUE */
 };
 
 struct backup_end {
-	uint64_t values, unchanged, deleted; /* records */
-	uint64_t key_bytes, value_bytes;     /* of VALUE records */
-	uint64_t version_max;		     /* of all records */
+	uint64_t values, unchanged, deleted; /* record counts */
+	uint64_t key_bytes, value_bytes;     /* totals of the BACKUP_VALUE records */
+	uint64_t version_max;		     /* the highest version in any record */
 	uint64_t ended_ms;
 	uint64_t zero;
 };
 
 /*
- * Writing. backup_begin: *w from zero; out stays the caller's. Each returns 0, or a negative errno:
- * then the file is void. backup_finish leaves nothing in the buffer of out.
+ * backup_begin() takes a zeroed writer and borrows `out`; backup_finish() flushes it. The functions
+ * return 0, or a negative errno after which the file is invalid.
  */
 struct backup_writer {
 	FILE *out;
-	uint32_t crc; /* of the chunk before */
+	uint32_t crc; /* checksum of the previous chunk */
 	uint32_t bytes;
-	uint64_t written; /* bytes of the file */
+	uint64_t written; /* file size so far */
 	struct backup_end end;
-	uint8_t *chunk; /* with room for the head */
+	uint8_t *chunk; /* includes space for the chunk header */
 };
 
 int backup_begin(struct backup_writer *w, FILE *out, const struct backup_head *head);
@@ -85,24 +86,26 @@ int backup_finish(struct backup_writer *w, uint64_t now_ms);
 void backup_writer_free(struct backup_writer *w);
 
 /*
- * Reading. backup_open: *r from zero. 0, or a negative errno: -EBADMSG this is no backup, or its
- * head is damaged; -EPROTONOSUPPORT a newer release wrote it.
+ * backup_open() takes a zeroed reader. It returns 0, -EBADMSG if the file is not a backup or its
+ * header is corrupt, -EPROTONOSUPPORT for a newer format, or another negative errno.
  *
- * backup_next: 1: *ret_record, which is good until the next call; 0: the end, r->end tells what was
- * there; -EBADMSG: damage at r->offset; -ENODATA: the file ends there, too early: it was cut, or
- * the backup was interrupted. Every byte has been checked before it is handed out. -EAGAIN:
- * r->brisk is set, and the pipe has no more at the moment; what has come is kept.
+ * backup_next() verifies each chunk before it returns any record from it. Its results are:
+ *   1          *ret_record is valid until the next call
+ *   0          end of the backup; r->end holds the totals
+ *   -EBADMSG   corruption at r->offset
+ *   -ENODATA   the file is truncated at r->offset
+ *   -EAGAIN    r->nonblocking is set and the pipe is empty; call again later
  */
 struct backup_reader {
 	int fd;
 	uint32_t crc;
-	uint32_t bytes, at; /* of the chunk */
-	uint32_t have;	    /* of the next one, with its head */
-	bool brisk;	    /* set by the user: rather none than wait for a pipe */
-	uint64_t offset;    /* where this chunk begins */
+	uint32_t bytes, at; /* size of the current chunk, and position in it */
+	uint32_t have;	    /* bytes of the next chunk read so far, including its header */
+	bool brisk;	    /* set by the caller */
+	uint64_t offset;    /* file offset of the current chunk */
 	struct backup_head head;
 	struct backup_end end;
-	struct backup_end seen; /* counted so far */
+	struct backup_end seen; /* totals of the records read so far */
 	uint8_t *chunk;
 };
 
@@ -113,7 +116,7 @@ void backup_reader_free(struct backup_reader *r);
 /* Read only the trailer. Returns false if the file has none, because it is truncated. */
 bool backup_read_end(int fd, struct backup_end *ret_end);
 
-/* backup_reason: why it cannot be read, for people: of a result of the functions above. */
+/* Format an error message for a result of the functions above. */
 #define BACKUP_REASON_BYTES 96u
 void backup_reason(const struct backup_reader *r, int rc, char text[BACKUP_REASON_BYTES]);
 

@@ -12,7 +12,7 @@
 
 __extension__ typedef unsigned __int128 u128;
 
-/* mix: both halves of the product, folded. */
+/* Multiply, and fold the 128-bit product to 64 bits. */
 static uint64_t mix(uint64_t a, uint64_t b)
 {
 	u128 product = (u128)a * b;
@@ -49,7 +49,7 @@ void backup_set_free(struct backup_set *s)
 	s->places = NULL;
 }
 
-/* place_of: the key's, or the free one where it belongs. */
+/* Return the key's slot, or the free slot where it would be inserted. */
 static struct backup_set_place *place_of(const struct backup_set *s, const uint64_t key[2])
 {
 	uint64_t i = key[0] >> 1;

@@ -12,9 +12,9 @@
 #include "mgmt/backup/format.h"
 
 #define PART	  ".partial"
-#define NAMES_MAX 100u /* that are tried when the wanted one is taken */
+#define NAMES_MAX 100u /* alternative names to try if the final name is taken */
 
-/* is_leftover: of an interrupted backup: nobody misses it. */
+/* Return true if the file is empty or starts like a backup, and may thus be overwritten. */
 static bool is_leftover(int fd)
 {
 	char begin[sizeof(BACKUP_MAGIC)] = "";
@@ -25,7 +25,7 @@ static bool is_leftover(int fd)
 		(pread(fd, begin, sizeof(begin) - 1, 0) > 0 && strcmp(begin, BACKUP_MAGIC) == 0));
 }
 
-/* is_named: fd is what has that name now: not a file that was finished while we waited for it. */
+/* Return true if the name still refers to fd. Its previous writer may have just renamed it. */
 static bool is_named(int fd, const char *name)
 {
 	struct stat mine, there;
@@ -48,7 +48,7 @@ static int open_part(const char *part, bool *ret_made)
 	return errno == ENOENT ? -EAGAIN : errno == ELOOP ? -EEXIST : -errno;
 }
 
-/* take: a descriptor of that file, empty, which no other process has; or a negative errno. */
+/* Open, lock and truncate the temporary file. Returns its descriptor or a negative errno. */
 static int take(const char *part)
 {
 	int rc = -EAGAIN, fd = -1;
@@ -57,7 +57,7 @@ static int take(const char *part)
 	while (rc == -EAGAIN) {
 		fd = open_part(part, &made);
 		if (fd == -EAGAIN)
-			continue; /* it has just gone */
+			continue; /* the file has just disappeared */
 		if (fd < 0)
 			return fd;
 		if (flock(fd, LOCK_EX | LOCK_NB) < 0 && (!made || errno == EWOULDBLOCK))
@@ -101,7 +101,7 @@ int backup_output_open(struct backup_output *o, const char *path)
 	if (!o->file) {
 		rc = -errno;
 		close(fd);
-	} else if (is_taken(path)) { /* whoever had the other file before has finished it */
+	} else if (is_taken(path)) { /* a concurrent backup has just finished */
 		rc = -EEXIST;
 	}
 	if (rc)
@@ -109,7 +109,7 @@ int backup_output_open(struct backup_output *o, const char *path)
 	return rc;
 }
 
-/* give_name: unless something has it. Not every file system can do that in one step. */
+/* Rename without replacing, with fallbacks for file systems that lack RENAME_NOREPLACE or links. */
 static int give_name(const char *from, const char *to)
 {
 	int fd;
@@ -129,7 +129,7 @@ static int give_name(const char *from, const char *to)
 	return rename(from, to) < 0 ? -errno : 0;
 }
 
-/* sync_name: it is on the disk, too. */
+/* Make a rename durable by syncing the parent directory. */
 static int sync_name(const char *path)
 {
 	char folder[PATH_MAX];
@@ -195,7 +195,7 @@ int backup_output_replace(struct backup_output *o, const char *path)
 void backup_output_close(struct backup_output *o)
 {
 	if (o->part[0])
-		unlink(o->part); /* while it is locked */
+		unlink(o->part); /* before the lock is released */
 	if (o->file)
 		fclose(o->file);
 	o->part[0] = '\0';

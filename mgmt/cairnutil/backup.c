@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup.c: inspect and verify of a file that cairnctl backup made. */
+/* backup.c: `cairnutil inspect` and `cairnutil verify` for a single backup file. */
 #include "mgmt/backup/format.h"
 
 #include <errno.h>
@@ -64,7 +64,6 @@ static void print_json(const char *path, const struct backup_reader *r, const ch
 	json_decref(o);
 }
 
-/* say: how the file is. */
 static void say(const char *path, const struct backup_reader *r, int rc, bool json)
 {
 	char reason[BACKUP_REASON_BYTES];

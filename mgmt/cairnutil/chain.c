@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * chain.c: backups with those that they build on: join writes them as one; verify --restore does
- * all that cairnctl restore does, but for the cluster; get finds one key.
+ * chain.c: offline commands for backup chains. `join` merges a chain into one file, `verify
+ * --restore` rehearses a restore without a cluster, and `get` extracts one key.
  */
 #include "mgmt/backup/chain.h"
 
@@ -114,7 +114,7 @@ int cairnutil_rehearse(const struct cairnutil_options *o)
 	return rc;
 }
 
-/* print_value: what was found; its deadline is said beside it. */
+/* Print the value to standard output, and any expiry time to standard error. */
 static int print_value(const uint8_t *value, const struct backup_record *r)
 {
 	time_t seconds = (time_t)(r->expires_ms / 1000);
@@ -131,7 +131,7 @@ static int print_value(const uint8_t *value, const struct backup_record *r)
 			      "standard output: %s", strerror(errno));
 }
 
-/* A key may come twice: the later value is the newer one. */
+/* A key may appear twice, in which case the later value is newer. */
 int cairnutil_get(const struct cairnutil_options *o)
 {
 	static char room[4 * KEY_BYTES_MAX + sizeof(ESCAPE_MARK)];
@@ -153,7 +153,7 @@ int cairnutil_get(const struct cairnutil_options *o)
 				      "'%s' is not a valid escaped key", o->name[0]);
 	rc = open_all(&c, o, 1);
 	if (rc == CAIRNUTIL_NOT_FOUND)
-		rc = CAIRNUTIL_FAILED; /* that code is for the key */
+		rc = CAIRNUTIL_FAILED; /* NOT_FOUND is reserved for a missing key */
 	while (!rc && (next = backup_chain_next(&c, &record)) == 1) {
 		if (record.key_bytes != bytes || memcmp(record.key, key, bytes) != 0)
 			continue;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cairnutil format: makes the log files of a node. */
+/* cairnutil format: creates a node's logs. */
 #include "mgmt/cairnutil/cairnutil.h"
 #include "mgmt/common/streams.h"
 
@@ -16,12 +16,12 @@
 #include "storage/blockdev_file.h"
 #include "storage/superblock.h"
 
-/* A log of the largest segments, and as many as there may be. */
+/* The maximum number of segments, each of the maximum size. */
 #define DEVICE_BYTES_MAX (LOG_OFFSET + SEGMENTS_MAX * (2ull << 30))
 
 /*
- * What a shard of engine raft may have to tell of its clients when a log goes round
- * (core/session.h): all outcomes of 128 of them, with room to grow. It counts like keys.
+ * Log space for one Raft shard's session checkpoint (core/session.h): the results of 128 busy
+ * clients, plus headroom. It counts as live data.
  */
 #define CLIENTS_BYTES (1536ull << 10)
 
@@ -87,7 +87,7 @@ static int make_folders(const char *path)
 	return mkdir(part, 0750) < 0 && errno != EEXIST ? -errno : 0;
 }
 
-/* warn_medium: what an operator should know of the place before there are data. */
+/* Warn about a volatile, unsafe or slow file system before it holds any data. */
 static void warn_medium(const char *path, const struct medium *m)
 {
 	if (m->note == MEDIUM_FORGETS)
@@ -107,7 +107,7 @@ static void warn_medium(const char *path, const struct medium *m)
 			path, m->type);
 }
 
-/* warn_clients: so many shards that no key may fit beside what they know of busy clients. */
+/* Warn if the shards' session checkpoints could leave no log space for keys. */
 static void warn_clients(const struct superblock *sb)
 {
 	uint32_t shards = (sb->shard_count + sb->stream_count - 1u) / sb->stream_count;
@@ -124,7 +124,7 @@ static void warn_clients(const struct superblock *sb)
 		shards, needs >> 20, sb->device_bytes >> 20, 4 * needs >> 20);
 }
 
-/* make_place: a file of zeros; or a link to the device, whose old content does no harm. */
+/* Create a zero-filled file, or a symbolic link to the device, which need not be erased. */
 static int make_place(const struct cairnutil_options *o, const char *path, uint16_t stream)
 {
 	if (o->device_count == 0)
@@ -132,7 +132,7 @@ static int make_place(const struct cairnutil_options *o, const char *path, uint1
 	return symlink(o->device[stream], path) < 0 ? -errno : 0;
 }
 
-/* remove_stream: as if it had never been formatted. */
+/* Undo format_stream(). */
 static void remove_stream(const struct cairnutil_options *o, const char *path, uint16_t stream)
 {
 	unlink(path);
@@ -141,8 +141,8 @@ static void remove_stream(const struct cairnutil_options *o, const char *path, u
 }
 
 /*
- * format_stream: under another name until it is whole and durable, so that a crash leaves nothing
- * that looks like a log; what it does leave, the next format removes.
+ * Format under a temporary name and rename once the log is durable, so that a crash leaves nothing
+ * that looks like a log. The next run removes the temporary file.
  */
 static int format_stream(const struct cairnutil_options *o, const char *path, uint16_t stream)
 {
@@ -154,7 +154,7 @@ static int format_stream(const struct cairnutil_options *o, const char *path, ui
 		.stream = stream,
 		.stream_count = (uint16_t)o->streams,
 		.node = (uint8_t)o->node,
-		.node_count = NODES_MAX, /* which of them exist is the view service's matter */
+		.node_count = NODES_MAX, /* the view service tracks which nodes exist */
 		.engine = strcmp(o->engine, "raft") == 0 ? ENGINE_RAFT : ENGINE_HERMES,
 		.flags = (uint8_t)((o->join ? SUPERBLOCK_JOINING : 0) |
 				   (o->witness ? SUPERBLOCK_WITNESS : 0)),

@@ -18,7 +18,7 @@
 #define NAME_TIME "cairn-%Y-%m-%dT%H%M%SZ"
 #define PART	  ".partial"
 
-/* sweep: what interrupted backups left behind; those that are being written are locked. */
+/* Delete the temporary files of interrupted backups. Files still being written are locked. */
 static void sweep(const char *folder)
 {
 	DIR *dir = opendir(folder);
@@ -38,7 +38,7 @@ static void sweep(const char *folder)
 		closedir(dir);
 }
 
-/* name_it: by the time; two of one second wait for the next one. */
+/* Name the backup after the current time. If that name exists, wait for the next second. */
 static void name_it(const char *folder, char path[PATH_MAX])
 {
 	const struct timespec pause = { .tv_nsec = 100000000 };

@@ -3,7 +3,9 @@
 
 #include <stdlib.h>
 
-/* keep: one more byte of a cell. What is too much is left out, and the record is wrong. */
+/*
+ * Append a byte to the current cell. Exceeding a limit drops the byte and invalidates the record.
+ */
 static void keep(struct csv *c, char byte)
 {
 	char *larger;
@@ -69,7 +71,7 @@ void csv_line(struct csv *c, struct cairn_bytes line, char separator)
 {
 	const char *p = line.data;
 
-	if (c->open) { /* the end of the line before is part of the cell */
+	if (c->open) { /* the previous line break is part of a quoted cell */
 		if (c->cr)
 			keep(c, '\r');
 		keep(c, '\n');

@@ -19,7 +19,7 @@ int existing_keys_add(struct existing_keys *t, const struct cairn_found *found)
 		return -ENOMEM;
 	if (*mark != 0)
 		return 0;
-	if ((count & (count - 1)) == 0) { /* it is full */
+	if ((count & (count - 1)) == 0) { /* grow at each power of two */
 		struct cairn_version *more = realloc(t->version, 2 * (count + 1) * sizeof(*more));
 
 		if (!more)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_backup.c: `cairnctl backup`: a scan finds the keys, reads fetch their values. So everything
- * that was acknowledged before it began is there.
+ * kv_backup.c: `cairnctl backup`. A scan lists the keys and linearizable reads fetch their values,
+ * so the backup reflects every write acknowledged before it started.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -25,28 +25,28 @@
 #include "replication/core/types.h"
 
 #define WINDOW	  64u
-#define RATE	  (16u << 20) /* bytes a second */
-#define CREDIT_NS 2000000ull  /* of the rate: what may come at once */
+#define RATE	  (16u << 20) /* bytes per second */
+#define CREDIT_NS 2000000ull  /* burst allowance of the rate limit */
 #define SHOW_NS	  500000000ull
-#define MARK_SEEN 1ull /* beside backup_set_value: the cluster has the key */
+#define MARK_SEEN 1ull /* flag in a key's mark: the key still exists */
 
 struct backup {
 	struct kv_pipe pipe;
 	struct cairn_scan *scan;
-	enum cairn_status ended; /* why it found no more */
+	enum cairn_status ended; /* the status that ended the scan */
 	struct backup_writer file;
-	int error; /* of the file */
+	int error; /* the first error in writing the file */
 	struct backup_set before;
-	uint64_t base;	/* id of the backup before, if this one builds on it; 0: on none */
-	uint64_t after; /* id of that in any case */
+	uint64_t base;	/* ID of the base; 0 for a full backup */
+	uint64_t after; /* ID of the preceding backup, even if it is not the base */
 	uint64_t rate;
-	struct cairn_sum all; /* when it began */
+	struct cairn_sum all; /* totals at the start, for the progress display */
 	uint64_t keys, failed, shown_ns;
 	enum cairn_status worst;
 	bool shows;
 };
 
-static struct backup_output output; /* a signal removes it */
+static struct backup_output output; /* static because the signal handler deletes the file */
 
 void kv_backup_show(uint64_t done, uint64_t all, uint64_t bytes, uint64_t *shown_ns)
 {
@@ -67,7 +67,7 @@ static void add(struct backup *b, const struct backup_record *r)
 		b->error = backup_add(&b->file, r);
 }
 
-/* is_unchanged: the earlier backup has this very value: then it is not read. */
+/* If the base has the same value, write an UNCHANGED record and return true. */
 static bool is_unchanged(struct backup *b, const struct cairn_found *f)
 {
 	const struct backup_record r = {
@@ -89,7 +89,7 @@ static bool is_unchanged(struct backup *b, const struct cairn_found *f)
 	return same;
 }
 
-/* pace: the next record may be begun once this one's bytes are paid for. */
+/* Enforce --rate by delaying the next read in proportion to this record's size. */
 static void pace(struct backup *b, uint64_t bytes)
 {
 	uint64_t now = kv_record_now();
@@ -125,7 +125,7 @@ static bool backup_done_key(void *user, const struct kv_record *r,
 	struct backup *b = user;
 	struct cairn_bytes value = kv_record_value(r, result);
 
-	if (result->status == CAIRN_NOT_FOUND) { /* deleted meanwhile */
+	if (result->status == CAIRN_NOT_FOUND) { /* deleted since the scan */
 		uint64_t *mark = b->base ? backup_set_find(&b->before, r->key, r->key_bytes) : NULL;
 
 		if (mark)
@@ -154,9 +154,12 @@ static bool backup_done_key(void *user, const struct kv_record *r,
 	return !b->error;
 }
 
-/* ---- the backup before ----------------------------------------------------------------------- */
+/* ---- the base of an incremental backup ------------------------------------------------------- */
 
-/* each: all records of that file: remembered (b->base 0), or, in the end, those that have gone. */
+/*
+ * Read the base. The first call, with b->base still 0, loads its keys. The second call writes a
+ * DELETED record for each key that the scan did not find.
+ */
 static int each(struct backup *b, const char *path, uint64_t *ret_cluster)
 {
 	struct backup_reader r = { 0 };
@@ -191,7 +194,7 @@ static int each(struct backup *b, const char *path, uint64_t *ret_cluster)
 	return rc;
 }
 
-/* warn_of_gap: what builds on a backup that is lost is lost, too. */
+/* An incremental backup cannot be restored if any of its bases is missing. */
 static void warn_of_gap(const char *since)
 {
 	struct backup_chain c = { 0 };
@@ -204,7 +207,7 @@ static void warn_of_gap(const char *since)
 	backup_chain_close(&c);
 }
 
-/* look_back: at the backup that this one is to build on; one of another cluster is of no use. */
+/* Load the base. If it belongs to another cluster, take a full backup instead. */
 static int look_back(struct backup *b, const char *since)
 {
 	uint64_t cluster, here = cairn_cluster(b->pipe.target.client);
@@ -255,11 +258,11 @@ static int open_file(const char *path, FILE **ret_out)
 				   "another backup is being written to '%s'", path);
 	if (rc)
 		return fail_file(path, rc);
-	kv_signal_discard(output.part); /* who has no file just ends */
+	kv_signal_discard(output.part); /* a backup to standard output needs no cleanup */
 	return CTL_EXIT_OK;
 }
 
-/* keep_file: it is whole: it gets its name. */
+/* Give the complete backup its final name. */
 static int keep_file(const char *path)
 {
 	int rc = fsync(fileno(output.file)) < 0 ? -errno : 0;
@@ -323,7 +326,7 @@ static int begin(struct backup *b, const char *path, FILE *out)
 
 	if (getrandom(&head.id, sizeof(head.id), 0) != sizeof(head.id))
 		return fail_file(path, -EIO);
-	head.id |= 1; /* 0 is none */
+	head.id |= 1; /* 0 is reserved */
 	rc = cairn_scan_open(b->pipe.target.client, &options, &b->scan);
 	if (!rc)
 		rc = backup_begin(&b->file, out, &head);
@@ -333,7 +336,7 @@ static int begin(struct backup *b, const char *path, FILE *out)
 	return kv_pipe_run(&b->pipe);
 }
 
-/* run: one backup, whose file is open, if it is one. */
+/* Write one backup to `out`. */
 static int run(struct backup *b, const char *path, const char *since, FILE *out)
 {
 	enum cairn_status status = kv_scan_count(b->pipe.target.client, b->pipe.record_ns, &b->all);

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kv_backup.h: what cairnctl backup and restore share. */
+/* kv_backup.h: definitions shared by `cairnctl backup` and `cairnctl restore`. */
 #ifndef CAIRN_MGMT_KV_KV_BACKUP_H
 #define CAIRN_MGMT_KV_KV_BACKUP_H
 
 #include <stdint.h>
 
-/* For one key, while no node serves: a restart of all nodes is no reason to begin anew. */
+/* The default timeout per key, long enough to survive a restart of the whole cluster. */
 #define KV_BACKUP_PATIENCE_NS 600000000000ull
 
-/* kv_backup_show: how far it is, on the terminal, now and then. */
+/* Update the progress line on the terminal, at most twice per second. */
 void kv_backup_show(uint64_t done, uint64_t all, uint64_t bytes, uint64_t *shown_ns);
 
 #endif

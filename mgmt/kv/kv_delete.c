@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_delete.c: `cairnctl kv del --prefix`: all keys that begin so, after a question. Each is
- * deleted in the version that was found: what is written meanwhile stays, and no delete that comes
- * late, or twice, takes a newer value along.
+ * kv_delete.c: `cairnctl kv del --prefix`. Each delete is conditional on the version that the scan
+ * found, so neither it nor a delayed duplicate can remove a newer value.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -20,7 +19,7 @@
 struct deletion {
 	struct kv_pipe pipe;
 	struct cairn_scan *scan;
-	enum cairn_status ended; /* why it found no more */
+	enum cairn_status ended; /* the status that ended the scan */
 	uint64_t deleted, changed, unknown, failed;
 	enum cairn_status worst;
 };
@@ -45,7 +44,7 @@ static bool delete_done(void *user, const struct kv_record *r, const struct cair
 	(void)r;
 	if (result->status == CAIRN_OK) {
 		d->deleted++;
-	} else if (result->status == CAIRN_CONFLICT) { /* without a version it is gone already */
+	} else if (result->status == CAIRN_CONFLICT) { /* version 0 means already deleted */
 		d->changed += result->version.number != 0;
 	} else if (result->status == CAIRN_UNKNOWN || result->status == CAIRN_EVICTED) {
 		d->unknown++;
@@ -56,7 +55,7 @@ static bool delete_done(void *user, const struct kv_record *r, const struct cair
 	return d->failed == 0;
 }
 
-/* confirm: says how many there are, and asks. */
+/* Show how many keys match and ask for confirmation. */
 static int confirm(const struct ctl_call *call, struct cairn_bytes prefix,
 		   const struct cairn_sum *sum)
 {

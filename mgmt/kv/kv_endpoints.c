@@ -17,7 +17,7 @@ const char *kv_endpoints_apart(void)
 		     : NULL;
 }
 
-/* has_daemon: this is a node, or somebody has named one's socket. */
+/* Return true if this machine runs a node, or CAIRN_SOCKET is set. */
 static bool has_daemon(void)
 {
 	const char *socket = getenv("CAIRN_SOCKET");
@@ -32,8 +32,8 @@ static bool has_daemon(void)
 }
 
 /*
- * Endpoints of the cluster that a cairnd here knows: each node at the place of its number. Where
- * the node of this machine polls its port, the kernel has no way to them but through that node.
+ * Get the endpoints from the local cairnd, with each node at the list position of its ID. If the
+ * local node polls its port, the kernel can reach the cluster only through that node.
  */
 static int cluster_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kv_endpoints.h: where the nodes are, for who has named none: by the lab, or by a cairnd here. */
+/* kv_endpoints.h: finds the default endpoints from the lab or the local cairnd. */
 #ifndef CAIRN_MGMT_KV_KV_ENDPOINTS_H
 #define CAIRN_MGMT_KV_KV_ENDPOINTS_H
 
@@ -8,14 +8,14 @@
 #define KV_ENDPOINTS_BYTES 1024u
 
 /*
- * kv_endpoints: in the syntax of cairn.h; of a lab every node behind its gateway (memif) or itself
- * (veth). CTL_EXIT_OK, or an exit code after its error.
+ * Write the endpoints in the syntax of cairn.h. Lab nodes are reached through their gateways
+ * (memif) or directly (veth). Prints any error and returns an exit code.
  */
 int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES]);
 
 /*
- * kv_endpoints_apart: the node polls its port, so that its own machine has a way in that is not to
- * be had here: a cure, if nobody answers. NULL: that is not so.
+ * Return advice for an unreachable cluster if this process is outside the local node's network
+ * namespace, and NULL otherwise.
  */
 const char *kv_endpoints_apart(void);
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* step: true: c closes the outermost brace. */
+/* Track strings and nesting. Returns true if c closes the outermost brace. */
 static bool step(struct kv_json *j, char c)
 {
 	if (j->string) {
@@ -37,7 +37,7 @@ static bool keep(struct kv_json *j, char c)
 	return true;
 }
 
-/* begins_list: the "[" that was just kept is that of the member that was named. */
+/* Return true if the "[" just appended opens the member named by j->list. */
 static bool begins_list(const struct kv_json *j)
 {
 	size_t bytes = j->list ? strlen(j->list) : 0, n = j->bytes - 1;
@@ -52,7 +52,7 @@ static bool begins_list(const struct kv_json *j)
 	       memcmp(j->text + n - bytes - 1, j->list, bytes) == 0;
 }
 
-/* inside: a byte of an object. */
+/* Process a byte inside an object. */
 static enum kv_json_found inside(struct kv_json *j, char c)
 {
 	if ((c == '\n' && j->string) || !keep(j, c))
@@ -70,7 +70,7 @@ static enum kv_json_found inside(struct kv_json *j, char c)
 	return KV_JSON_MORE;
 }
 
-/* between: a byte outside of objects. */
+/* Process a byte between objects. */
 static enum kv_json_found between(struct kv_json *j, char c)
 {
 	if (c == '\n' || j->skips) {

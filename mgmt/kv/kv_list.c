@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kv_list.c: `cairnctl kv list` and `kv count`: which keys there are. */
+/* kv_list.c: `cairnctl kv list` and `cairnctl kv count`. */
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
@@ -33,7 +33,7 @@ int kv_scan_fail(enum cairn_status status)
 			   "the key scan did not complete: %s", cairn_status_name(status));
 }
 
-/* print_key: shown: on a terminal, which must not take it for a command. */
+/* `shown` means that the output is a terminal, so control characters must be escaped. */
 static void print_key(const struct ctl_call *call, const struct cairn_found *found, bool shown)
 {
 	const struct cairn_bytes key = found->key;

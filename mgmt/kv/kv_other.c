@@ -7,12 +7,12 @@
 
 #define LOOK_BYTES 512u /* the first block of a tar archive */
 
-/* ---- files that are no text ---- */
+/* ---- binary files ---- */
 
 struct mark {
 	const char *bytes;
 	uint16_t count, at;
-	bool zero; /* these could begin a text; there is a zero byte soon, too */
+	bool zero; /* text could match this signature, so also require a NUL byte */
 	struct kv_other_file file;
 };
 
@@ -94,9 +94,9 @@ bool kv_other_is_binary(struct cairn_bytes b)
 	return i < b.bytes && !kv_text_is_utf8(b);
 }
 
-/* ---- exports of Consul and etcd ---- */
+/* ---- Consul and etcd exports ---- */
 
-/* has_member: "name" and a colon, compact or not. */
+/* Search for the quoted name followed by a colon, with optional spaces in between. */
 static bool has_member(struct cairn_bytes text, const char *name)
 {
 	const char *p = text.data, *end = p + text.bytes;
@@ -121,7 +121,7 @@ bool kv_other_etcd(struct cairn_bytes text)
 	return has_member(text, "\"create_revision\"");
 }
 
-/* member: its HTTP interface writes Consul's names with a capital. */
+/* Consul's HTTP API capitalizes member names. */
 static const json_t *member(const json_t *object, const char *name, const char *capital)
 {
 	const json_t *found = json_object_get(object, name);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_other.h: what other programs write that people hand to kv import: files that are no text, and
- * exports of Consul and etcd, which have their data in base64.
+ * foreign_formats.h: recognizes files from other tools that users pass to `kv import`: archives and
+ * other binary files, and the base64-encoded JSON exports of Consul and etcd.
  */
 #ifndef CAIRN_MGMT_KV_KV_OTHER_H
 #define CAIRN_MGMT_KV_KV_OTHER_H
@@ -10,22 +10,22 @@
 
 struct kv_other_file {
 	const char *what; /* "a gzip file" */
-	const char *cure; /* what to do with it */
+	const char *cure; /* how to convert it */
 };
 
-/* kv_other_file: what a file is that begins so; NULL: none that is known, perhaps text. */
+/* Identify a binary format from the start of a file. Returns NULL if no signature matches. */
 const struct kv_other_file *kv_other_file(struct cairn_bytes start);
 
-/* kv_other_is_binary: control characters among bytes that are no UTF-8: nobody writes such text. */
+/* Return true if the bytes include control characters and are not valid UTF-8. */
 bool kv_other_is_binary(struct cairn_bytes b);
 
-/* kv_other_consul, _etcd: this JSON text has a member that only their exports have. */
+/* Return true if the JSON text has a member characteristic of that system's exports. */
 bool kv_other_consul(struct cairn_bytes text);
 bool kv_other_etcd(struct cairn_bytes text);
 
 /*
- * kv_other_object: as kv_text_object, for an object of Consul, or, with key_coded, of etcd. A value
- * that is missing is empty.
+ * Like kv_text_object(), for a Consul object or, with key_coded, an etcd object. A missing value is
+ * treated as empty.
  */
 bool kv_other_object(struct cairn_bytes text, char *scratch, bool key_coded, json_t **ret_json,
 		     struct cairn_bytes fields[2]);

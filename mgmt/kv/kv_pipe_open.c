@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kv_pipe_open.c: what a command needs around its pipe: options, connection, input, remarks. */
+/* kv_pipe_open.c: options, connection setup, input files and diagnostics for bulk commands. */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
@@ -53,7 +53,7 @@ static int fail_open(const char *path)
 			   strerror(errno));
 }
 
-/* fail_refused: the file may be something else; the user knows. */
+/* Report an ambiguous input format, and suggest the options that resolve it. */
 static int fail_refused(const char *path, const char *option, const struct kv_source *s)
 {
 	const char *as_it_is = "tsv to read the bytes literally";
@@ -79,7 +79,7 @@ static int fail_refused(const char *path, const char *option, const struct kv_so
 			   s->keys ? "list of keys" : "KEY<TAB>VALUE file", s->cause);
 }
 
-/* note_odd: what was taken as it is, and would be read in another way if it were everywhere. */
+/* Mention unusual lines that were read literally because the rest of the file is normal. */
 static void note_odd(const char *option, const struct kv_source *s)
 {
 	if (s->binary)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_restore.c: `cairnctl restore`. All files are checked, and all values found, before anything is
- * written; only what comes through a pipe is taken as it comes.
+ * kv_restore.c: `cairnctl restore`. The whole chain is verified before the first write. A piped
+ * backup can only be verified as it is read.
  *
- * Programs may write meanwhile. So each key is written only if it is as it was when the restore
- * began: in an empty cluster, if it is not there. Whatever it has by now is newer, and stays.
+ * Clients may write during a restore. Each key is therefore written with a compare-and-set against
+ * its state at the start of the restore, so that a client's newer value is never overwritten.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -33,13 +33,13 @@ struct restore {
 	struct backup_chain chain;
 	struct existing_keys there; /* with --force */
 	uint64_t restored, bytes, newer, large, failed, shown_ns;
-	uint64_t gone;		 /* of the newer ones: what was to be written over is no more */
-	uint64_t overdue, timed; /* left out; restored with a deadline */
+	uint64_t gone;		 /* conflicts in which the key to overwrite had disappeared */
+	uint64_t overdue, timed; /* keys skipped as expired, and keys restored with a TTL */
 	uint32_t in_flight, group_bytes; /* group_bytes: the largest value that may be in flight */
 	enum cairn_status worst;
-	int error; /* of the files */
+	int error; /* an error in reading the backup */
 	bool force, shows;
-	bool repeats; /* a key got a version that it may have had before */
+	bool repeats; /* a key received a version no higher than the one in the backup */
 };
 
 static int fail_chain(const struct backup_chain *c, int rc)
@@ -63,10 +63,10 @@ static int fail_chain(const struct backup_chain *c, int rc)
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-/* next_due: as backup_chain_next; *ret_ttl_ms: 0, or what is left of its time. */
+/* Like backup_chain_next(), but skip expired keys. *ret_ttl_ms is the remaining TTL, or 0. */
 static int next_due(struct restore *re, struct backup_record *r, uint64_t *ret_ttl_ms)
 {
-	/* A machine that has just started may take it for 1970. */
+	/* The clock of a freshly booted machine may still read 1970. */
 	uint64_t now_ms = max_u64(kv_ttl_now_ms(), backup_chain_newest(&re->chain)->head.begun_ms);
 	int rc;
 
@@ -129,7 +129,7 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 		re->newer++;
 		return true;
 	}
-	if (result->status == CAIRN_TOO_LARGE) { /* others may fit */
+	if (result->status == CAIRN_TOO_LARGE) { /* continue, since other values may fit */
 		if (re->large++ < NAMED_MAX)
 			output_note("'%s': the value (%u bytes) is too large for this cluster",
 				    kv_text_show((struct cairn_bytes) { r->key, r->key_bytes }),
@@ -141,7 +141,7 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 		re->failed++;
 		return false;
 	}
-	re->repeats |= result->version.number <= r->line; /* the one it had: restore_next */
+	re->repeats |= result->version.number <= r->line; /* r->line holds the old version */
 	re->restored++;
 	re->timed += r->ttl_ns != 0;
 	re->bytes += r->key_bytes + r->value_bytes;
@@ -151,9 +151,9 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 	return true;
 }
 
-/* ---- what is there --------------------------------------------------------------------------- */
+/* ---- cluster state --------------------------------------------------------------------------- */
 
-/* look_around: --force writes over what is there now, not over what comes meanwhile. */
+/* Record the current versions, so that --force does not overwrite later writes. */
 static int look_around(struct restore *re)
 {
 	const struct cairn_found *found;
@@ -190,9 +190,10 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 }
 
 /*
- * warn_of_versions: programs may remember versions of the cluster that was backed up, and this one
- * may give them once more. What comes through a pipe tells its highest one at its end. A cluster
- * with the same id is that one, and goes on above them, or was made anew: its versions tell.
+ * Warn if this cluster may reissue versions that clients remember from the original one. This is
+ * called before and after the restore. The answer is known only afterwards for a pipe, whose
+ * trailer holds the highest version, and for a cluster with the same ID, which may or may not be
+ * the original.
  */
 static void warn_of_versions(const struct restore *re, bool ended)
 {
@@ -212,7 +213,7 @@ static void warn_of_versions(const struct restore *re, bool ended)
 		newest->path);
 }
 
-/* ask_here: the nodes that --endpoints names may be of another cluster than the node here. */
+/* Query the local daemon, and check that it belongs to the cluster that --endpoints refers to. */
 static int ask_here(const struct restore *re, const struct ctl_call *call, json_t **ret_answer)
 {
 	const char *id;
@@ -229,8 +230,7 @@ static int ask_here(const struct restore *re, const struct ctl_call *call, json_
 	return rc;
 }
 
-/* check_all: while this ran the nodes may have been set up once more: then what came before is
- * gone. */
+/* Detect a cluster that was recreated during the restore and lost the keys written before that. */
 static int check_all(const struct restore *re)
 {
 	struct cairn_sum sum;
@@ -245,7 +245,7 @@ static int check_all(const struct restore *re)
 			   sum.keys);
 }
 
-/* let_in: the cluster was made for this backup, and has kept programs out. */
+/* Admit clients to a cluster that was created with --for-backup. */
 static int let_in(const struct restore *re, const struct ctl_call *call)
 {
 	json_t *answer;
@@ -339,7 +339,7 @@ static int open_files(struct restore *re, const struct ctl_call *call)
 	return CTL_EXIT_OK;
 }
 
-/* run: the cluster first: programs may begin to write while large files are checked. */
+/* Inspect the cluster first, because clients may start writing while large files are verified. */
 static int run(struct restore *re, const struct ctl_call *call)
 {
 	int rc = open_files(re, call);
@@ -387,7 +387,7 @@ int kv_restore(const struct ctl_call *call)
 	backup_chain_close(&re.chain);
 	existing_keys_free(&re.there);
 	cairn_close(re.pipe.target.client);
-	if (kv_signal_caught()) /* scripts know a restore to end by the signal */
+	if (kv_signal_caught()) /* scripts expect termination by the signal */
 		raise(kv_signal_caught());
 	return rc;
 }

@@ -8,11 +8,12 @@
 #include "replication/core/base.h"
 
 #define ASK_AGAIN_NS 20000000
-#define ATTEMPT_NS   60000000000ull /* one that took longer was stopped meanwhile: no more counts */
+/* Cap per attempt; longer means that the process was suspended. */
+#define ATTEMPT_NS 60000000000ull
 
 struct patience {
 	uint64_t left_ns;
-	uint64_t asked_ns; /* when the present attempt began */
+	uint64_t asked_ns; /* start of the current attempt */
 	bool told;
 };
 
@@ -21,7 +22,7 @@ static struct patience begin(uint64_t patience_ns)
 	return (struct patience) { .left_ns = patience_ns, .asked_ns = kv_record_now() };
 }
 
-/* ask_again: no node serves, which may pass: true after a short rest. */
+/* If the failure is temporary and time remains, pause briefly and return true. */
 static bool ask_again(struct patience *p, enum cairn_status status)
 {
 	const struct timespec pause = { .tv_nsec = ASK_AGAIN_NS };

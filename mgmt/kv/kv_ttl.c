@@ -5,7 +5,7 @@
 
 #define NS_PER_S 1000000000ull
 
-/* parse_date: with its zone: the nodes may be in another one than this machine. */
+/* The time zone is mandatory, because the nodes may be in a different one from this machine. */
 static bool parse_date(const char *text, uint64_t *ret_ns)
 {
 	struct tm tm = { 0 };

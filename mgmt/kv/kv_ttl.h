@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kv_ttl.h: --ttl and --at of the kv commands; the wall clock of backups. */
+/* kv_ttl.h: the --ttl and --at options of the kv commands, and the wall clock for backups. */
 #ifndef CAIRN_MGMT_KV_KV_TTL_H
 #define CAIRN_MGMT_KV_KV_TTL_H
 #include "mgmt/kv/kv.h"
 
-/* kv_ttl_edit: the PUT, CAS, CAS_VALUE or INCR becomes the EDIT that does the same. */
+/* Convert a PUT, CAS, CAS_VALUE or INCR to the equivalent EDIT. */
 static inline void kv_ttl_edit(struct cairn_op *op)
 {
 	if (op->kind == CAIRN_EDIT)
@@ -18,13 +18,10 @@ static inline void kv_ttl_edit(struct cairn_op *op)
 	op->kind = CAIRN_EDIT;
 }
 
-/*
- * kv_ttl_options: with one of them op becomes an EDIT that sets the deadline. CTL_EXIT_OK, or
- * the exit code of its error.
- */
+/* If --ttl or --at is given, convert op to an EDIT with that expiry. Returns an exit code. */
 int kv_ttl_options(const struct ctl_call *call, struct cairn_op *op);
 
-/* kv_ttl_now_ms: since 1970. */
+/* Return Unix time in milliseconds. */
 uint64_t kv_ttl_now_ms(void);
 
 #endif

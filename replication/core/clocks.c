@@ -3,7 +3,7 @@
 
 #define MS	    1000000ull
 #define PPM	    1000000ull
-#define LINEAGE_MAX 64u /* a life further back is taken to be in it */
+#define LINEAGE_MAX 64u /* older generations are assumed to be in the lineage */
 #define SLACK_MS    100 /* an older clock that leads its successor by less is not worth a slot */
 
 /*

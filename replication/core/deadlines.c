@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What both engines do alike about deadlines: whose clocks count, and who knows of them. */
+/* Expiry logic shared by both engines: the wall-clock quorum, clock gossip and upgrade checks. */
 #include "replication/core/replica_common.h"
 
 #define MS		1000000u
-#define WALL_ROUNDED_MS 2   /* own_wall_ms is late by so much at most */
-#define WALL_AGREES_MS	100 /* a clock that is further ahead of the majority is wrong */
+#define WALL_ROUNDED_MS 2   /* maximum rounding lag of own_wall_ms() */
+#define WALL_AGREES_MS	100 /* a clock further ahead of the majority is considered wrong */
 
-/* present: whose wall clocks can be heard. A witness has a replica with the engine raft alone. */
+/* Return the nodes that report wall clocks. Witnesses do so only with the Raft engine. */
 static uint8_t present(const struct replica *r)
 {
 	return r->view.members | (r->config.engine != 0 ? r->view.witnesses : 0);
@@ -33,16 +33,16 @@ int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns)
 		return INT64_MAX;
 	if (d.clock != 0)
 		return clocks_left_ms(&r->clocks, &d, now_ns);
-	/* Absent nodes count, too: else the one that is left would be a majority alone. */
+	/* Count absent nodes too, or a sole survivor would be a majority by itself. */
 	now_ms = wall_ms(r, present(r) | r->view.homes, now_ns);
-	if (now_ms == 0) /* alone this node may guess, and no more */
+	if (now_ms == 0) /* without a majority, estimate the time left but never expire */
 		return max_i64((int64_t)d.due_ms - (int64_t)own_wall_ms(r, now_ns), 1);
 	return (int64_t)d.due_ms - (int64_t)now_ms;
 }
 
 /*
- * Deadlines are rounded up and others' clocks are known late, so that no key goes early. Who is
- * told the time left must not get that on top: it would be more than was asked for.
+ * Expiry times are rounded up and remote clocks lag, so that no key expires early. Remove that
+ * margin from the reported TTL, which must not exceed what the client requested.
  */
 int64_t deadlines_ttl_ms(struct replica *r, struct value v, uint64_t now_ns)
 {
@@ -63,7 +63,7 @@ static uint8_t others_of(const struct replica *r)
 	       (uint8_t)~replica_bit(r->config.node);
 }
 
-/* What a node said last holds until it says otherwise: it may be down for a moment. */
+/* Return 1 + the ID of a node that last reported no EDIT support, even if it is now down, or 0. */
 static uint8_t old_among(const struct replica *r, uint8_t nodes)
 {
 	for (uint8_t left = nodes; left != 0; left &= left - 1) {

@@ -2,7 +2,7 @@
 #include "mgmt/redis/data/bits.h"
 
 #define BITS_MAX  (8 * (int64_t)ITEM_BYTES_MAX)
-#define REDIS_MAX ((int64_t)1 << 32) /* bits behind a string's end may be read up to here */
+#define REDIS_MAX ((int64_t)1 << 32) /* Redis's limit for bit offsets, which applies to reads */
 
 __extension__ typedef __int128 wide;
 
@@ -18,7 +18,7 @@ static void bit_put(uint8_t *data, int64_t bit, bool on)
 	data[bit / 8] = (uint8_t)(on ? data[bit / 8] | mask : data[bit / 8] & ~mask);
 }
 
-/* offset_of: of a field of so many bits, where "#3" is the fourth; 0: of a single bit. */
+/* Parse the offset of a field, or of one bit if width is 0. "#3" means 3 * width. */
 static bool offset_of(struct call *c, struct text t, int64_t width, bool writes, int64_t *ret_bit)
 {
 	bool counts = width > 0 && t.bytes > 0 && t.data[0] == '#';
@@ -65,13 +65,13 @@ void bits_set(struct call *c)
 
 /* ---- ranges ---- */
 
-/* In bits; none if first > last. */
+/* An inclusive range of bits, empty if first > last. */
 struct range {
 	int64_t first, last;
-	bool backwards; /* both counted from the end, and in the wrong order */
+	bool backwards; /* both indexes were negative and in reverse order */
 };
 
-/* range_of: [start [end [BYTE|BIT]]], from that argument on. */
+/* Parse [start [end [BYTE|BIT]]], starting at argument `from`. */
 static bool range_of(struct call *c, uint32_t from, struct text value, struct range *ret)
 {
 	bool in_bits = c->argc > from + 2 && text_is(c->argv[from + 2], "bit");
@@ -144,7 +144,7 @@ void bits_position(struct call *c)
 	for (bit = r.first; bit <= r.last && bit_at(value, bit) != on; bit++)
 		if (has_word(&r, bit) && load_u64(value.data + bit / 8) == (on ? 0 : UINT64_MAX))
 			bit += 63;
-	/* Unless an end is given, zeros follow the string. */
+	/* Without an explicit end, the string is treated as padded with zeros. */
 	reply_integer(c->reply, bit <= r.last || (!on && c->argc < 5 && bit > r.first) ? bit : -1);
 }
 
@@ -205,7 +205,7 @@ enum verb { FIELD_OVERFLOW, FIELD_GET, FIELD_SET, FIELD_ADD };
 
 struct field {
 	enum verb verb;
-	uint8_t overflow; /* 'w'rap, 's'at or 'f'ail; it holds for the steps behind it */
+	uint8_t overflow; /* 'w'rap, 's'at or 'f'ail; applies to all later subcommands */
 	bool is_signed;
 	int64_t width, offset, number;
 };
@@ -222,7 +222,7 @@ static bool field_type(struct call *c, struct text t, struct field *f)
 			   " u64 is not supported but i64 is.");
 }
 
-/* field_step: reads the one at argument *at, which moves behind it. */
+/* Parse the subcommand at argument *at and advance past it. */
 static bool field_step(struct call *c, uint32_t *at, struct field *f)
 {
 	static const char *const verbs[] = { "overflow", "get", "set", "incrby" };
@@ -250,7 +250,7 @@ static bool field_step(struct call *c, uint32_t *at, struct field *f)
 	       (f->verb == FIELD_GET || call_integer(c, *at - 1, &f->number));
 }
 
-/* wrapped: the number that has the same lowest bits, and fits. */
+/* Truncate a number to the field's width, and sign-extend it if the field is signed. */
 static wide wrapped(const struct field *f, wide number)
 {
 	wide range = (wide)1 << f->width;

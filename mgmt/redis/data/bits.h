@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bits.h: Redis' commands on the bits of strings. Bit 0 is the highest of the first byte. */
+/* bits.h: the bitmap commands. Bit 0 is the most significant bit of the first byte. */
 #ifndef CAIRN_MGMT_REDIS_DATA_BITS_H
 #define CAIRN_MGMT_REDIS_DATA_BITS_H
 

@@ -10,12 +10,12 @@
 #define MATCH_STEPS_MAX (64u << 20)
 
 struct pair {
-	struct table_entry entry; /* has the name */
+	struct table_entry entry; /* keyed by field name */
 	struct text value;
 	bool deleted;
 };
 
-/* A hash by names, so that a command with many of them does not walk it for each. */
+/* A temporary index, so that a command with many fields does not scan the hash for each one. */
 struct index {
 	struct table table;
 	struct pair *pair;
@@ -71,7 +71,7 @@ static void index_put(struct index *x, struct text name, struct text value)
 	p->value = value;
 }
 
-/* index_open: with room for so many more. */
+/* Index a hash, with space for `more` additional fields. */
 static struct index index_open(const struct call *c, struct text hash, size_t more)
 {
 	struct index x = { .table.seed = c->random };
@@ -98,7 +98,9 @@ static bool fits(struct call *c, size_t bytes, size_t count)
 			   HASHES_FIELDS_MAX);
 }
 
-/* index_store: as the value of the first key. false: it has replied that it is too large. */
+/*
+ * Store the index as the first key's value. Returns false with an error reply if it is too large.
+ */
 static bool index_store(struct call *c, const struct index *x)
 {
 	size_t bytes = 0, count = 0;
@@ -221,7 +223,7 @@ static bool scan_options(struct call *c, struct text *pattern, bool *values)
 	return call_is_pattern(c->reply, *pattern);
 }
 
-/* All at once, as Redis does with small hashes. */
+/* Return all matches in one reply, as Redis does for small hashes. */
 void hashes_scan(struct call *c)
 {
 	struct text hash, name, value, pattern = text_of("*");
@@ -253,7 +255,7 @@ void hashes_scan(struct call *c)
 	reply_take(c->reply, &found);
 }
 
-/* pick: so many of x, which is shuffled by that. Below 0: one may come again. */
+/* Reply with `count` random fields; a negative count allows repeats. Invalidates the index. */
 static void pick(struct call *c, struct index *x, int64_t count)
 {
 	bool values = c->argc == 4, nested = values && c->reply->resp3;
@@ -300,7 +302,7 @@ void hashes_random(struct call *c)
 
 /* ---- writing ---- */
 
-/* write_one: needs no index, which a pipeline of HSET would build for each. */
+/* Write one field without an index, which pipelined HSETs would otherwise each have to build. */
 static int64_t write_one(struct call *c, struct text hash, struct text name, struct text value)
 {
 	struct text before = hash, behind = text_of(""), rest = hash, other, old;

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * hashes.h: Redis' commands on hashes. A hash is one value: names and values in turn, each behind
- * its length (buffer_add_field), in the order in which they came. A change writes all of it.
+ * hashes.h: the hash commands. A hash is stored as one value that holds field names and values
+ * alternately, length-prefixed (buffer_add_field) and in insertion order. Every change rewrites the
+ * entire value.
  */
 #ifndef CAIRN_MGMT_REDIS_DATA_HASHES_H
 #define CAIRN_MGMT_REDIS_DATA_HASHES_H
 
 #include "mgmt/redis/data/call.h"
 
-/* Of names and values together. Their lengths may take as much again. */
+/* The limit covers names and values. Length prefixes can add as many bytes again. */
 #define HASHES_BYTES_MAX  65536u
 #define HASHES_FIELDS_MAX 8192u
 
@@ -16,12 +17,12 @@ call_function hashes_get, hashes_mget, hashes_exists, hashes_strlen, hashes_leng
 	hashes_scan, hashes_random, hashes_set, hashes_setnx, hashes_del, hashes_incr,
 	hashes_incrbyfloat;
 
-/* hashes_find: the value of that name; false: there is none. */
+/* Look up a field. Returns false if it is absent. */
 bool hashes_find(struct text hash, struct text name, struct text *ret_value);
 
 /*
- * hashes_write: so many pairs of name and value into the first key. Returns how many names are new;
- * -1: it has replied with an error.
+ * Write `count` name-value pairs to the first key. Returns the number of new fields, or -1 with an
+ * error reply.
  */
 int64_t hashes_write(struct call *c, const struct text *pairs, uint32_t count);
 

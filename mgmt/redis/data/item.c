@@ -37,7 +37,7 @@ int64_t item_left_ms(struct item *i, int64_t now_ms)
 		return 0;
 	if (i->deadline.expiry == CAIRN_EXPIRY_IN)
 		return i->deadline.ms;
-	/* Whether a date has passed the cluster says, not this machine's clock. */
+	/* Only the cluster decides that an expiry time has passed; the local clock does not. */
 	if (i->deadline.expiry == CAIRN_EXPIRY_AT)
 		return max_i64(i->deadline.ms - now_ms, 1);
 	rely(i, ITEM_DEADLINE);

@@ -2,7 +2,7 @@
 #include "mgmt/redis/data/keys.h"
 
 #define SAME_OBJECT    "ERR source and destination objects are the same"
-#define ENTRY_BYTES    75 /* what the store takes for any key */
+#define ENTRY_BYTES    75 /* the store's overhead per key */
 #define EMBEDDED_BYTES 44u
 
 enum { ONLY_NONE = 1, ONLY_SOME = 2, ONLY_LATER = 4, ONLY_EARLIER = 8 };
@@ -39,7 +39,7 @@ void keys_type(struct call *c)
 	reply_status(c->reply, keys_type_name(item_type(call_item(c, 0))));
 }
 
-/* Tools want one of Redis' names: the one that it would give such a value. */
+/* Tools expect a Redis encoding name, so report the one that Redis would choose. */
 void keys_encoding(struct call *c)
 {
 	struct item *i = call_item(c, 0);
@@ -75,7 +75,7 @@ void keys_usage(struct call *c)
 		reply_integer(c->reply, ENTRY_BYTES + (int64_t)(c->argv[2].bytes + i->value.bytes));
 }
 
-/* ---- deadlines ---- */
+/* ---- expiry ---- */
 
 static bool expire_options(struct call *c, uint32_t *ret_only)
 {
@@ -103,7 +103,7 @@ static bool expire_options(struct call *c, uint32_t *ret_only)
 	return true;
 }
 
-/* may_expire: a key without a deadline has the latest of all. */
+/* Evaluate NX, XX, GT and LT. A key without a TTL counts as having an infinite one. */
 static bool may_expire(struct call *c, uint32_t only, struct item_deadline d)
 {
 	int64_t left_ms = item_left_ms(call_item(c, 0), call_now_ms(c));
@@ -157,7 +157,7 @@ void keys_ttl(struct call *c)
 	reply_integer(c->reply, ms < 0 || c->name[0] == 'p' ? ms : (ms + 500) / 1000);
 }
 
-/* ---- from one key to another ---- */
+/* ---- RENAME, MOVE and COPY ---- */
 
 static void move(struct call *c)
 {

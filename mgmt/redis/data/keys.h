@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* keys.h: Redis' commands on keys of any type, and on their deadlines. */
+/* keys.h: commands for keys of any type, such as DEL, EXISTS, EXPIRE, TTL and RENAME. */
 #ifndef CAIRN_MGMT_REDIS_DATA_KEYS_H
 #define CAIRN_MGMT_REDIS_DATA_KEYS_H
 
@@ -8,13 +8,13 @@
 call_function keys_del, keys_exists, keys_type, keys_expire, keys_persist, keys_ttl, keys_rename,
 	keys_copy, keys_move, keys_encoding, keys_refcount, keys_usage;
 
-/* keys_type_name: as TYPE says it. */
+/* Return the name that TYPE reports. */
 const char *keys_type_name(enum item_type type);
 
-/* keys_target: the database that MOVE or COPY writes to; db: the client's, also for a wrong one. */
+/* Return the destination database of MOVE or COPY, or `db` if it is omitted or invalid. */
 uint8_t keys_target(const struct text *argv, uint32_t argc, uint8_t db);
 
-/* keys_left_ms: as PTTL says it. */
+/* Return the value that PTTL reports. */
 int64_t keys_left_ms(struct call *c, struct item *i);
 
 #endif

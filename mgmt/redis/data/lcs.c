@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/data/lcs.h"
 
-/* Everybody waits while the table is filled: some milliseconds. */
+/* Filling the table blocks all other clients. This limit keeps that to a few milliseconds. */
 #define CELLS_MAX (4u << 20)
 
 struct lcs {
 	struct text a, b;
-	uint16_t *length; /* of that of the first i bytes of a and the first j of b */
+	/* Cell (i, j): the LCS length of the first i bytes of a and j bytes of b. */
+	uint16_t *length;
 	bool only_length, places, with_lengths;
 	int64_t run_min;
 };
@@ -59,7 +60,7 @@ static void reply_range(struct reply *r, size_t first, size_t bytes)
 	reply_integer(r, (int64_t)(first + bytes - 1));
 }
 
-/* trace: from the end. Fills `common`, adds runs of common bytes to `runs`; returns how many. */
+/* Trace the table backwards into `common`. Append the matching ranges and return their number. */
 static size_t trace(const struct lcs *l, uint8_t *common, struct reply *runs)
 {
 	size_t i = l->a.bytes, j = l->b.bytes, count = 0;

@@ -10,10 +10,10 @@
 #include "mgmt/redis/data/strings.h"
 
 #define NUMBER_BYTES 32u
-#define EPOCH_2017_S 1483228800 /* redis_rate counts from there */
-#define LUA_MAX	     1e18	/* numbers that are replied, and counted with, stay below it */
+#define EPOCH_2017_S 1483228800 /* the epoch that redis_rate uses */
+#define LUA_MAX	     1e18	/* bound on the numbers in calculations and replies */
 
-/* place: in argv, of what a script calls ARGV[n]. */
+/* Return the index in argv of the script's ARGV[n]. */
 static uint32_t place(const struct call *c, uint32_t n)
 {
 	return 2 + c->key_count + n;
@@ -39,7 +39,7 @@ static bool number_of(struct call *c, struct text t, double *ret_number)
 	return true;
 }
 
-/* printed: digits: 14 as Lua prints a number, 17 as Redis is given one. */
+/* Lua prints 14 significant digits, but passes 17 to Redis commands. */
 static struct text printed(double number, int digits, char room[NUMBER_BYTES])
 {
 	snprintf(room, NUMBER_BYTES, "%.*g", digits, number);
@@ -53,7 +53,7 @@ static void reply_number(struct call *c, double number)
 
 /* ---- locks: the first argument is the owner's token ---- */
 
-/* owned: how many of the keys hold the token; -1: it has replied with an error. */
+/* Return the number of keys that hold the token, or -1 with an error reply. */
 static int64_t owned(struct call *c)
 {
 	int64_t count = 0;
@@ -119,7 +119,7 @@ static void renew_seconds(struct call *c)
 		expire_owned(c, deadline.ms > 0 ? deadline : ITEM_CLEAR);
 }
 
-/* With a third argument of 0 the time is added to what is left. */
+/* If the third argument is 0, add to the remaining TTL instead of replacing it. */
 static void extend(struct call *c)
 {
 	int64_t left_ms = item_left_ms(call_item(c, 0), call_now_ms(c));
@@ -188,7 +188,7 @@ static void increment_present(struct call *c)
 		reply_null(c->reply);
 }
 
-/* ---- rate limits by windows ---- */
+/* ---- fixed-window rate limiters ---- */
 
 static void reply_hits(struct call *c, int64_t hits)
 {
@@ -197,7 +197,7 @@ static void reply_hits(struct call *c, int64_t hits)
 	reply_integer(c->reply, keys_left_ms(c, call_item(c, 0)));
 }
 
-/* hit: window: which argument has its length. restarts: each hit begins it anew. */
+/* Count a hit. ARGV[window] is the window length. With `restarts`, each hit resets the TTL. */
 static void hit(struct call *c, uint32_t window, bool restarts)
 {
 	struct item *i = call_item(c, 0);
@@ -249,7 +249,9 @@ static void consume(struct call *c)
 	reply_hits(c, sum);
 }
 
-/* Laravel keeps a window in a hash. Arguments: now, exactly; now in seconds; its length; a limit.
+/*
+ * Laravel stores a window in a hash. Its arguments are the exact time, the time in whole seconds,
+ * the window length and the limit.
  */
 struct window {
 	double second, length, limit, count;
@@ -257,7 +259,7 @@ struct window {
 	bool is_open;
 };
 
-/* The script compares these times as texts. */
+/* The original script compares these times as strings. */
 static bool is_ordered(struct text a, struct text b)
 {
 	int order = memcmp(a.data, b.data, min_u64(a.bytes, b.bytes));
@@ -334,12 +336,12 @@ static void window_look(struct call *c)
 	reply_number(c, w.is_open ? w.limit - w.count : w.second + w.length);
 }
 
-/* ---- rate limits by a leaky bucket: the key holds the time at which it is empty ---- */
+/* ---- leaky-bucket rate limiters: the key holds the time at which the bucket is empty ---- */
 
 struct bucket {
 	double burst, interval_s, cost;
 	double now_s, empty_s;
-	double room; /* for so many requests */
+	double room; /* number of requests that still fit */
 };
 
 static bool bucket_read(struct call *c, struct bucket *b)
@@ -361,7 +363,7 @@ static bool bucket_read(struct call *c, struct bucket *b)
 	return true;
 }
 
-/* bucket_pour: b->cost, if there is room for so much. */
+/* Add b->cost to the bucket if at least `needed` is available, and reply. */
 static void bucket_pour(struct call *c, struct bucket *b, double needed)
 {
 	bool allowed = b->room >= needed;
@@ -396,7 +398,7 @@ static void allow_at_most(struct call *c)
 	bucket_pour(c, &b, 1);
 }
 
-/* ---- which is which ---- */
+/* ---- lookup by SHA1 ---- */
 
 /* clang-format off */
 static const struct script known[] = {
@@ -446,7 +448,7 @@ static const struct script *by_sha(struct text sha)
 	return NULL;
 }
 
-/* by_text: NULL: it has replied with the reason. */
+/* Look up a script by its source. Returns NULL with an error reply if it is not supported. */
 static const struct script *by_text(struct call *c, struct text lua)
 {
 	uint8_t digest[SHA_DIGEST_LENGTH], room[SCRIPTS_SHA_BYTES];

@@ -213,7 +213,7 @@ void strings_msetnx(struct call *c)
 	reply_integer(c->reply, absent);
 }
 
-/* DELIFEQ key value of Valkey, and DELEX key [IFEQ|IFNE value] of Redis. */
+/* Valkey's DELIFEQ key value, and Redis's DELEX key [IFEQ|IFNE value]. */
 void strings_delex(struct call *c)
 {
 	enum condition condition = c->argc == 4 ? condition_of(c->argv[2]) : ALWAYS;
@@ -283,7 +283,7 @@ bool strings_delta(const struct text *argv, uint32_t argc, int64_t *ret_delta)
 	return true;
 }
 
-/* counter: the text of its number. */
+/* Get the counter's current value as text. An absent key counts as 0. */
 static bool counter(struct call *c, struct text *ret_old)
 {
 	if (!call_value(c, 0, ITEM_STRING, ret_old))

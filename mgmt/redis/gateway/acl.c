@@ -10,9 +10,9 @@
 #define OPERATOR	"user operator on ~* &* +@all"
 #define LINES_BYTES_MAX (256u << 10)
 #define RULES_MAX	4096u
-#define REFUSALS_MAX	10u /* wrong passwords in a row, of one connection */
+#define REFUSALS_MAX	10u /* consecutive wrong passwords before a connection is closed */
 
-/* ---- the copy ---- */
+/* ---- the cached ACL ---- */
 
 static struct user *find(const struct acl *a, struct text name)
 {
@@ -41,7 +41,7 @@ static void learn_user(struct acl *a, struct text line)
 		table_add(&a->users, &u->entry);
 }
 
-/* is_open: the connection may be this user without a password. */
+/* Return true if the connection may act as this user without a password. */
 static bool is_open(const struct connection *c, const struct user *u)
 {
 	return u && u->is_on && u->needs_no_password && c->origin != CONNECTION_FAR;
@@ -56,13 +56,12 @@ void acl_log_out(struct connection *c)
 	c->user = c->origin == CONNECTION_OPERATOR ? a->root : is_open(c, u) ? u : NULL;
 }
 
-/* lets_in: with the password that has this hash. */
 static bool lets_in(const struct connection *c, const struct user *u, const uint8_t *hash)
 {
 	return (u && u->is_on && user_has_password(u, hash)) || is_open(c, u);
 }
 
-/* judge_again: who could not log in any more as it did is put out. */
+/* After an ACL change, close the connection if its credentials or subscriptions are revoked. */
 static void judge_again(struct connection *c)
 {
 	const struct user *u = find(&c->gateway->acl, buffer_text(&c->login));
@@ -173,7 +172,7 @@ bool acl_has_passwords(const struct acl *a)
 	return false;
 }
 
-/* ---- what a connection may ---- */
+/* ---- authentication and authorization ---- */
 
 bool acl_log_in(struct request *r, struct text name, struct text password)
 {
@@ -207,7 +206,7 @@ static bool allows_channels(const struct user *u, const struct request *r)
 	return true;
 }
 
-/* may_script: all known ones are of libraries that write and delete. */
+/* The supported scripts write and delete keys, so they require the rights to SET and DEL. */
 static bool may_script(const struct user *u)
 {
 	return u->may[command_index(command_named(text_of("set")))] &&
@@ -235,7 +234,7 @@ bool acl_allows(struct request *r)
 	return true;
 }
 
-/* ---- commands: they work on the key itself, not on the copy ---- */
+/* ---- ACL commands, which use the stored key rather than the cache ---- */
 
 static struct text name_in(struct text line)
 {
@@ -243,8 +242,7 @@ static struct text name_in(struct text line)
 	return text_split(&line, ' ');
 }
 
-/* line_of: that user's; no bytes: there is none. All others go into `others`, unless that is NULL.
- */
+/* Return the user's line, or an empty text. Appends all other lines to `others`, if not NULL. */
 static struct text line_of(struct text lines, struct text name, struct buffer *others)
 {
 	struct text found = text_of(text_equal(name, text_of("default")) ? DEFAULT_USER : "");
@@ -268,8 +266,7 @@ static void confirmed(struct alarm *t)
 {
 	struct connection *c = CONTAINER(t, struct connection, alarm);
 
-	c->received_ns =
-		c->gateway->alarms.now_ns; /* what it has sent behind is judged anew, too */
+	c->received_ns = c->gateway->alarms.now_ns; /* apply the new ACL to pipelined commands */
 	request_finish(c->waits, OUTCOME_OK);
 }
 
@@ -279,7 +276,8 @@ static void job_done(struct job *j, enum outcome outcome)
 
 	r->changed = j->wrote && outcome == OUTCOME_OK;
 	if (r->changed)
-		connection_wait(r, ACL_LEASE_NS + ACL_LEASE_NS / 50, confirmed); /* clocks drift */
+		/* 2% for clock drift */
+		connection_wait(r, ACL_LEASE_NS + ACL_LEASE_NS / 50, confirmed);
 	else
 		request_finish(r, outcome);
 }

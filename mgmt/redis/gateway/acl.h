@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * acl.h: the users of the cluster, and what a connection may do. They are the lines of one key,
- * .redis/users, of which each gateway has a copy.
+ * acl.h: the cluster's Redis users, and access control for connections.
  *
- * A copy is good for commands that came within ACL_LEASE_NS after it was asked for, and a change is
- * confirmed only that long after it was written. So whatever a client sends after the confirmation,
- * to any gateway, is judged by the new rules.
+ * The key .redis/users holds one line per user, and each gateway caches it. The cache is valid for
+ * commands received within ACL_LEASE_NS of the start of the read. A change is acknowledged only
+ * after the same interval, so every gateway applies the new rules to commands sent after that.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_ACL_H
 #define CAIRN_MGMT_REDIS_GATEWAY_ACL_H
@@ -17,38 +16,44 @@
 
 struct acl {
 	struct table users;
-	struct user *root; /* of the gateway's own socket: it may all, whatever is written */
+	struct user *root; /* the unrestricted user of the operator socket */
 	struct buffer lines, fresh;
-	uint64_t asked_ns;   /* for the copy; 0: there is none yet */
-	uint64_t failed_ns;  /* to read it, since; 0 */
-	uint64_t reading_ns; /* since when; 0 */
+	uint64_t asked_ns;   /* start of the read that filled the cache; 0 if it is empty */
+	uint64_t failed_ns;  /* when the last read failed; 0 if it succeeded */
+	uint64_t reading_ns; /* start of the read in flight, or 0 */
 	struct job job;
-	struct list waiting; /* connections */
+	struct list waiting; /* connections waiting for that read */
 };
 
 enum acl_state {
 	ACL_CURRENT,
-	ACL_WAIT,  /* the connection is woken when there is news */
-	ACL_STALE, /* the cluster cannot be asked */
+	ACL_WAIT,  /* the connection is woken when the read ends */
+	ACL_STALE, /* the cluster is unavailable */
 };
 
 void acl_init(struct acl *a, uint64_t seed);
 void acl_free(struct acl *a);
 
-/* acl_refresh: the copy, if it is half as old as it may be. */
+/* Start reloading the cache if half of its lease has elapsed. */
 void acl_refresh(struct gateway *g);
 
-/* acl_state: for what the connection has received. patient: else it does not wait twice in vain. */
+/*
+ * Check whether the cache is valid for the connection's latest input. Unless must_wait is set, an
+ * earlier failure yields ACL_STALE without waiting for another attempt.
+ */
 enum acl_state acl_state(struct connection *c, bool patient);
 
-/* acl_has_passwords: some user can log in with one. */
+/* Return true if any enabled user has a password. */
 bool acl_has_passwords(const struct acl *a);
 
-/* acl_log_out: it is whom a new one would be. acl_log_in: false: it has replied with an error. */
+/*
+ * acl_log_out() restores the user of a new connection. acl_log_in() returns false with an error
+ * reply if the credentials are wrong.
+ */
 void acl_log_out(struct connection *c);
 bool acl_log_in(struct request *r, struct text name, struct text password);
 
-/* acl_allows: false: it has replied with an error. */
+/* Authorize a request. Returns false with an error reply if it is denied. */
 bool acl_allows(struct request *r);
 
 request_function acl_setuser, acl_deluser, acl_show, acl_whoami, acl_cat, acl_genpass;

@@ -5,7 +5,7 @@
 #include "mgmt/redis/gateway/gateway.h"
 
 #define LOOK_AGAIN_NS (ALARM_MS / 2)
-#define PATIENCE_NS   (100 * ALARM_MS) /* for the node to say who its members are */
+#define PATIENCE_NS   (100 * ALARM_MS) /* longest wait for the local node's current view */
 
 bool basics_is_offline(const struct request *r)
 {
@@ -76,7 +76,7 @@ void basics_reset(struct request *r)
 	reply_status(&r->reply, "RESET");
 }
 
-/* ---- WAIT and WAITAOF: there is nothing to wait for but the number ---- */
+/* ---- WAIT and WAITAOF: writes are already durable, so only the replica count is needed ---- */
 
 static void tell_disks(struct request *r);
 

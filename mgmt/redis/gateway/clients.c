@@ -8,7 +8,7 @@
 #define LABEL_BYTES_MAX 512u
 #define NS_PER_S	1000000000u
 
-/* Data that are NULL, and an id of 0, let any pass. */
+/* An id of 0, or a text whose data is NULL, matches every connection. */
 struct filter {
 	int64_t id;
 	struct text type, user, address, own_address;
@@ -87,7 +87,7 @@ void clients_tracking(struct request *r)
 			    "ERR Cairn does not support key tracking; disable client-side caching");
 }
 
-/* ---- lists ---- */
+/* ---- CLIENT INFO, LIST and KILL ---- */
 
 static void add_field(struct buffer *out, const char *name, struct text value)
 {
@@ -95,7 +95,7 @@ static void add_field(struct buffer *out, const char *name, struct text value)
 	buffer_add(out, value);
 }
 
-/* describe: with all of Redis' fields, which clients expect; those of its insides are 0. */
+/* Clients expect all of Redis's fields. Those that describe Redis internals are 0. */
 static void describe(const struct connection *c, struct buffer *out)
 {
 	const struct transaction *t = &c->transaction;

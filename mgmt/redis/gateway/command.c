@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds commands, and reads their rows. The rows are in command_table.c. */
+/* Command lookup and accessors. The table itself is in command_table.c. */
 #include "mgmt/redis/gateway/command.h"
 
 #include "mgmt/redis/data/scripts.h"

@@ -17,7 +17,7 @@ static bool is_top(const struct command *c)
 	return !strchr(c->name, '|');
 }
 
-/* count_below: NULL: those that are below none. */
+/* Count a command's subcommands, or the top-level commands if parent is NULL. */
 static size_t count_below(const struct command *parent)
 {
 	size_t count = 0;
@@ -27,7 +27,7 @@ static size_t count_below(const struct command *parent)
 	return count;
 }
 
-/* Redis' groups. One that only has subcommands is in that of the first. */
+/* Return the Redis command group. A container command takes that of its first subcommand. */
 static const char *group_of(const struct command *c)
 {
 	static const struct {
@@ -79,7 +79,7 @@ static void reply_categories(struct reply *r, const struct command *c)
 			buffer_printf(&r->out, "+@%s\r\n", command_category_name(k));
 }
 
-/* As rights see it: who changes a key may learn of its value, too. */
+/* Report key access as the ACL treats it: a write may also reveal the value. */
 static void reply_access(struct reply *r, const struct command *c)
 {
 	reply_set(r, command_writes(c) ? 3 : 2);
@@ -89,7 +89,7 @@ static void reply_access(struct reply *r, const struct command *c)
 		reply_status(r, "update");
 }
 
-/* reply_search: a step of a key specification, whose numbers have these names. */
+/* Write one step of a key specification. `names` labels the numbers, separated by spaces. */
 static void reply_search(struct reply *r, const char *type, const char *names,
 			 const int64_t *number)
 {
@@ -220,7 +220,7 @@ static void reply_docs(struct reply *r, const struct command *c)
 	reply_string(r, "summary");
 	reply_string(r, c->summary);
 	reply_string(r, "since");
-	reply_string(r, "1.0.0"); /* redis-cli needs one */
+	reply_string(r, "1.0.0"); /* required by redis-cli */
 	reply_string(r, "group");
 	reply_string(r, group_of(c));
 	if (below == 0)
@@ -276,7 +276,7 @@ void command_info_keys(struct request *r)
 	}
 }
 
-/* add_names: in capitals, as people write them. */
+/* Append command names in upper case. */
 static void add_names(struct buffer *out, const char *names)
 {
 	for (; *names; names++)

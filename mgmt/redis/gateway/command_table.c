@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The rows of command.h. */
+/* The supported and unsupported Redis commands. command.h defines the columns. */
 #include "mgmt/redis/data/bits.h"
 #include "mgmt/redis/data/hashes.h"
 #include "mgmt/redis/data/keys.h"
@@ -42,7 +42,7 @@
 #define SUBSCRIBE (COMMAND_SUBSCRIBER | COMMAND_PUSHES | NO_MULTI)
 #define ANY_TIME  (COMMAND_NO_AUTH | COMMAND_SUBSCRIBER | UNQUEUED | OFFLINE)
 
-/* Its keys, and who does it. */
+/* Key positions and handler. */
 #define ONE(run)		     1, 1, 1, run, NULL
 #define KEYS(first, last, step, run) first, last, step, run, NULL
 #define NONE(run)		     0, 0, 0, run, NULL

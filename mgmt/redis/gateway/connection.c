@@ -5,14 +5,15 @@
 #include "mgmt/redis/gateway/fanout.h"
 #include "mgmt/redis/gateway/gateway.h"
 
-#define STRANGER_BYTES_MAX 16384u /* of a query, before it has logged in */
+#define STRANGER_BYTES_MAX 16384u /* query size limit before authentication */
 
 #define STRANGER_COMMANDS_MAX 64u
-/* In one turn: others have theirs, too. A command that is not on keys may take much longer. */
-#define TURN_COMMANDS  2048u
-#define TURN_ALONE     32u
-#define LINGER_NS      (5000 * ALARM_MS) /* one that ends may read nothing for so long */
-#define LINGER_STOP_NS (250 * ALARM_MS)	 /* all others wait for the next gateway */
+/* Budget per connection and loop iteration, for fairness. An exclusive command costs TURN_ALONE. */
+#define TURN_COMMANDS 2048u
+#define TURN_ALONE    32u
+/* How long a closing client may leave its replies unread. */
+#define LINGER_NS      (5000 * ALARM_MS)
+#define LINGER_STOP_NS (250 * ALARM_MS) /* shorter at shutdown, which delays the restart */
 
 static void wake(struct connection *c)
 {
@@ -33,7 +34,10 @@ struct connection *connection_open(struct gateway *g, enum connection_origin ori
 	*c = (struct connection) {
 		.owner = owner,
 		.gateway = g,
-		/* A query as it comes, as it is done, and behind MULTI; buffers grow by halves. */
+		/*
+		 * A query may be held as input, as a request and in a transaction, and buffers grow
+		 * by 50%.
+		 */
 		.account = { .limit = 4 * g->settings.query_bytes + 2 * g->settings.output_bytes,
 			     .above = &g->memory },
 		.id = ++g->last_id,
@@ -132,7 +136,7 @@ void connection_wait(struct request *r, uint64_t ns, void (*then)(struct alarm *
 	alarm_set(&c->gateway->alarms, &c->alarm, ns);
 }
 
-/* ---- out ---- */
+/* ---- output ---- */
 
 struct text connection_output(const struct connection *c)
 {
@@ -159,7 +163,7 @@ void connection_sent(struct connection *c, size_t bytes)
 	c->out_at = 0;
 }
 
-/* has_room: for so much more output; one that has not is ended. */
+/* Return true if `bytes` more output fits the limits. Otherwise kill the connection. */
 static bool has_room(struct connection *c, size_t bytes)
 {
 	if (c->is_deaf)
@@ -213,7 +217,7 @@ static void ended(struct request *ended_one)
 		wake(c);
 }
 
-/* ---- in ---- */
+/* ---- input ---- */
 
 bool connection_wants_input(const struct connection *c)
 {
@@ -231,7 +235,7 @@ void connection_input(struct connection *c, struct text bytes)
 	connection_advance(c);
 }
 
-/* A web page can make a browser send anything here, behind these words. */
+/* Detect cross-protocol attacks, in which a web page makes a browser send commands over HTTP. */
 static bool is_http(const struct request *r)
 {
 	return !r->command && (text_is(r->argv[0], "post") || text_is(r->argv[0], "host:"));
@@ -249,7 +253,7 @@ static void bad_query(struct connection *c, const char *error)
 	c->next = r;
 }
 
-/* read_next: false: there is no whole command. */
+/* Parse the next command into c->next. Returns false if no complete command is available. */
 static bool read_next(struct connection *c)
 {
 	bool is_stranger = !c->user && c->gateway->acl.asked_ns != 0;

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * connection.h: one client, without its socket: bytes in, bytes out. Replies leave in the order of
- * their commands.
+ * connection.h: the protocol state of one client, independent of its socket. Replies are sent in
+ * command order.
  *
- * Commands on keys are under way together, those on one key in order; so are PUBLISHes that follow
- * each other. Any other command waits for all before it, and all behind it wait for it.
+ * Pipelined data commands run concurrently, in order for each key, and so do consecutive PUBLISH
+ * commands. Every other command runs exclusively.
  *
- * What it takes is bounded: it reads no more while too much is under way, or half of what may be
- * unread is; and it is ended when it has more than that all the same.
+ * For backpressure, a connection stops reading while too many commands are in flight or its unsent
+ * output exceeds half of the limit. It is closed if the output exceeds the limit anyway.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_CONNECTION_H
 #define CAIRN_MGMT_REDIS_GATEWAY_CONNECTION_H
@@ -19,9 +19,9 @@
 #define CONNECTION_ADDRESS_BYTES 24u
 
 enum connection_origin {
-	CONNECTION_NEAR,     /* of this machine, or [redis] open says that all are trusted */
-	CONNECTION_FAR,	     /* it needs a password, whatever the users' rules say */
-	CONNECTION_OPERATOR, /* by the gateway's own socket: it needs none */
+	CONNECTION_NEAR,     /* from this machine, or trusted because of [redis] open */
+	CONNECTION_FAR,	     /* needs a password even for a nopass user */
+	CONNECTION_OPERATOR, /* through the operator socket; needs no password */
 };
 
 enum connection_order { CONNECTION_ALONE, CONNECTION_KEYS, CONNECTION_MESSAGES };
@@ -33,84 +33,84 @@ enum connection_label {
 };
 
 struct connection {
-	/* Of whoever has the socket. */
+	/* Set by the owner of the socket. */
 	void *owner; /* NULL after connection_close */
 	int fd;
 	char address[CONNECTION_ADDRESS_BYTES], own_address[CONNECTION_ADDRESS_BYTES];
 
 	struct gateway *gateway;
-	struct list link;     /* all */
-	struct list turn;     /* it may be able to go on; or it waits for the users */
-	struct list news;     /* for its owner */
-	struct list unproven; /* it has not logged in, or has sent no command yet */
+	struct list link;     /* in gateway.connections */
+	struct list turn;     /* in gateway.ready, gateway.later or acl.waiting */
+	struct list news;     /* listed while the owner must attend to the socket */
+	struct list unproven; /* listed until the first authenticated command */
 	struct account account;
 	uint64_t id, opened_ns, received_ns;
 
 	struct buffer in, out;
-	size_t in_at, out_at; /* what is before has been taken */
+	size_t in_at, out_at; /* bytes already consumed */
 	struct query query;
-	struct request *next; /* is read, and waits for its turn */
+	struct request *next; /* parsed but not yet started */
 	struct request *first, *last;
 	uint32_t under_way;
 	size_t under_way_bytes;
-	enum connection_order order; /* of those */
+	enum connection_order order; /* ordering class of the commands in flight */
 	bool input_ended;
-	bool is_ending; /* it begins no more */
-	bool is_deaf;	/* nothing more is sent */
+	bool is_ending; /* starts no further commands */
+	bool is_deaf;	/* sends no further output */
 	bool advances;
 
 	enum connection_origin origin;
-	const struct user *user; /* NULL: it has to log in */
-	struct buffer login;	 /* the name that it has logged in with */
+	const struct user *user; /* NULL until authenticated */
+	struct buffer login;	 /* the user name given to AUTH */
 	uint8_t password[USER_HASH_BYTES];
 	uint8_t wrong_passwords, strange_commands;
 	uint8_t db;
 	bool select_unchecked; /* SELECT was accepted before the ACL was loaded */
 	bool resp3;
 	bool replies_off, skips_reply;
-	const struct command *command; /* the last one */
-	uint64_t wrote_ns;	       /* when a change was confirmed last */
+	const struct command *command; /* the most recent command */
+	uint64_t wrote_ns;	       /* when the last write was acknowledged */
 	struct buffer label[CONNECTION_LABELS];
 	struct transaction transaction;
 	struct table subscribed[PUBSUB_KINDS];
 	struct alarm alarm;
-	struct request *waits; /* for that */
+	struct request *waits; /* the request that waits for the alarm */
 };
 
-/* ---- for its owner, who looks again when it is among the gateway's news ---- */
+/* ---- for the socket's owner ---- */
 
 struct connection *connection_open(struct gateway *g, enum connection_origin origin, void *owner);
 
-/* connection_close: the socket is gone. It is freed when nothing is under way any more. */
+/* Report that the socket is closed. The connection is freed once nothing is in flight. */
 void connection_close(struct connection *c);
 
-/* connection_input: the gateway's time was read after these bytes came. No bytes: that was all. */
+/* Update the gateway's clock between receiving input and passing it in. Empty input means EOF. */
 bool connection_wants_input(const struct connection *c);
 void connection_input(struct connection *c, struct text bytes);
 
-/* connection_output: what is to be sent. connection_sent: so much of it was. */
+/* Get the pending output, and report how much of it was sent. */
 struct text connection_output(const struct connection *c);
 void connection_sent(struct connection *c, size_t bytes);
 
-/* connection_is_over: its socket is to be closed. */
+/* Return true if the owner should close the socket. */
 bool connection_is_over(const struct connection *c);
 
 /* ---- for the gateway and its commands ---- */
 
-/* connection_advance: begins what can be begun; frees one that is closed, and done. */
+/* Start every command that can run now. Frees the connection if it is closed and idle. */
 void connection_advance(struct connection *c);
 
-/* connection_say: out of turn. */
+/* Append output immediately, bypassing the order of replies. */
 void connection_say(struct connection *c, struct text bytes);
 
-/* connection_end: after the replies to what is under way. connection_kill: without them. */
+/* connection_end() first sends the replies to commands in flight; connection_kill() does not. */
 void connection_end(struct connection *c);
 void connection_kill(struct connection *c);
 
-/* connection_wait: `then` is called with its alarm, and finds r in `waits`. */
+/* Call `then` with the connection's alarm after ns. The callback finds r in `waits`. */
 void connection_wait(struct request *r, uint64_t ns, void (*then)(struct alarm *t));
 
-/* connection_user_name: "default" for one that has to log in. */
+/* Returns "default" for an unauthenticated connection. */
 struct text connection_user_name(const struct connection *c);
 
 #endif

@@ -15,10 +15,10 @@ struct part {
 struct fanout {
 	struct request *request;
 	size_t bytes;
-	uint32_t begun, joined; /* keys */
+	uint32_t begun, joined; /* keys started, and keys whose replies have been merged */
 	int64_t sum;
 	enum outcome outcome;
-	struct part part[]; /* of key i: i % FANOUT_WINDOW */
+	struct part part[]; /* key i uses slot i % FANOUT_WINDOW */
 };
 
 static size_t part_run(struct job *j, struct item *item)
@@ -36,7 +36,7 @@ static size_t part_run(struct job *j, struct item *item)
 	return p->reply.out.bytes;
 }
 
-/* join: a part says ":0" or ":1", "+OK", or has an array of one element. */
+/* Merge one key's reply, which is ":0", ":1", "+OK" or an array of one element. */
 static void join(struct fanout *s, struct part *p)
 {
 	struct text said = buffer_text(&p->reply.out), array = text_of("*1\r\n");
@@ -95,7 +95,7 @@ static void part_done(struct job *j, enum outcome outcome)
 	go_on(s);
 }
 
-/* is_wrong: a bad argument is found before any key is changed. */
+/* Run the command on a scratch item, to find invalid arguments before any key changes. */
 static bool is_wrong(struct request *r)
 {
 	struct item item;

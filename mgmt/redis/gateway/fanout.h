@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * split.h: MGET, MSET, DEL and EXISTS of several keys: one command for each key, many at once, and
- * their replies joined.
+ * fanout.h: MGET, MSET, DEL and EXISTS with several keys. The command runs concurrently on each key
+ * and the replies are merged. It is not atomic across keys.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_FANOUT_H
 #define CAIRN_MGMT_REDIS_GATEWAY_FANOUT_H
 
 #include "mgmt/redis/gateway/request.h"
 
-/* So many are in their keys' queues when fanout_begin returns; the others follow. */
+/* Maximum number of keys in flight. fanout_begin() queues this many before it returns. */
 #define FANOUT_WINDOW 256u
 
 request_function fanout_begin;

@@ -59,7 +59,7 @@ void gateway_evict(struct gateway *g)
 void gateway_run(struct gateway *g)
 {
 	alarm_run(&g->alarms);
-	/* Subscribers send nothing that would make it ask. */
+	/* Subscribers send no commands that would trigger a refresh. */
 	if (g->pubsub.bus.listens)
 		acl_refresh(g);
 	list_join(&g->ready, &g->later);

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * gateway.h: all of cairn-redis but its I/O. Bytes of clients come in by connection.h, the cluster
- * is behind store/backend.h, and the time is told: so tests run it in memory. One thread owns it.
+ * gateway.h: the core of cairn-redis, which performs no I/O. Client bytes arrive through
+ * connection.h, the cluster is reached through store/backend.h, and the caller supplies the time,
+ * so tests can run it in memory. One thread owns it.
  *
- * A round: set the time; give connections their input, and waiters their results; gateway_run; then
- * look at the connections in `news`; gateway_evict.
+ * In each loop iteration the caller sets the time, delivers input and backend results, calls
+ * gateway_run(), services the connections in `notified`, and calls gateway_evict().
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_GATEWAY_H
 #define CAIRN_MGMT_REDIS_GATEWAY_GATEWAY_H
@@ -23,12 +24,12 @@ struct gateway {
 	struct queues queues;
 	struct acl acl;
 	struct pubsub pubsub;
-	struct account memory; /* of all connections */
+	struct account memory; /* the parent of all connections' accounts */
 
 	struct list connections, ready, news, unproven;
-	struct list later; /* are ready, and have had their turn in this round */
+	struct list later; /* ready connections that have used up this iteration's budget */
 	bool stops;
-	uint32_t connection_count; /* that have a socket */
+	uint32_t connection_count; /* connections with an open socket */
 	uint64_t last_id, started_ns;
 	uint64_t random, random_cursor;
 	struct {
@@ -36,35 +37,35 @@ struct gateway {
 		uint64_t bytes_in, bytes_out;
 		struct gateway_calls command[COMMANDS_MAX];
 	} count;
-	struct { /* INFO's rate is that since it was last asked for */
+	struct { /* INFO reports the command rate since the previous INFO */
 		uint64_t ns, commands, per_second;
 	} sample;
 };
 
-/* gateway_init: with settings and the time set, all else zero. seed: a secret. */
+/* Set the settings and the time, and zero the rest, first. The seed must be secret. */
 void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed);
 
-/* gateway_is_idle: no connection is left, and nothing under way. Only then gateway_free. */
+/* gateway_free() requires an idle gateway: no connections and nothing in flight. */
 bool gateway_is_idle(const struct gateway *g);
 void gateway_free(struct gateway *g);
 
-/* gateway_run: does all that can be done now. gateway_due_ns: when there is more; UINT64_MAX. */
+/* gateway_run() does all pending work. gateway_due_ns() returns when more is due, or UINT64_MAX. */
 void gateway_run(struct gateway *g);
 uint64_t gateway_due_ns(const struct gateway *g);
 
 /*
- * gateway_has_room: for one more connection. If all places are taken, the oldest that has not
- * logged in, or never spoke, is ended for it.
+ * Return true if another connection can be accepted. At the limit, this evicts the oldest
+ * connection that has not yet sent an authenticated command.
  */
 bool gateway_has_room(struct gateway *g);
 
-/* gateway_evict: after output was sent: ends who has most, if all have too much. */
+/* While memory is over the limit, kill the largest connection. Call this after sending output. */
 void gateway_evict(struct gateway *g);
 
-/* gateway_stop: all connections end when they have their replies. */
+/* Close every connection once its commands in flight have been answered. */
 void gateway_stop(struct gateway *g);
 
-/* gateway_used_bytes: by this node's keys and values, and by connections. */
+/* Return the memory used by the local node's keys and values and by connections. */
 uint64_t gateway_used_bytes(struct gateway *g);
 
 uint64_t gateway_random(struct gateway *g);

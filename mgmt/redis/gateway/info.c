@@ -48,7 +48,7 @@ static void memory(struct gateway *g, struct buffer *out)
 	buffer_printf(out, "maxmemory_policy:noeviction\r\nmem_allocator:libc\r\n");
 }
 
-/* As of a Redis that has a log, and never saves a snapshot. */
+/* Report what a Redis server with an append-only file and no snapshots would. */
 static void persistence(struct gateway *g, struct buffer *out)
 {
 	number(out, "loading", 0);
@@ -105,7 +105,7 @@ static void cpu(struct gateway *g, struct buffer *out)
 	seconds(out, "user", usage.ru_utime);
 }
 
-/* Tools want the fields of time. It is not measured: cairnctl latency has it. */
+/* Tools require the timing fields, but the gateway does not measure them. See cairnctl latency. */
 static void commandstats(struct gateway *g, struct buffer *out)
 {
 	const struct command *c;
@@ -143,7 +143,7 @@ static void consensus(struct gateway *g, struct buffer *out)
 
 static const struct section {
 	const char *name, *title;
-	void (*write)(struct gateway *g, struct buffer *out); /* NULL: it is empty */
+	void (*write)(struct gateway *g, struct buffer *out); /* NULL for an empty section */
 } sections[] = {
 	{ "server", "Server", server },
 	{ "clients", "Clients", clients },
@@ -155,7 +155,7 @@ static const struct section {
 	{ "commandstats", "Commandstats", commandstats },
 	{ "cluster", "Cluster", cluster },
 	{ "consensus", "Consensus", consensus },
-	{ "keyspace", "Keyspace", NULL }, /* keys would have to be counted: DBSIZE */
+	{ "keyspace", "Keyspace", NULL }, /* counting keys takes a full scan; see DBSIZE */
 };
 
 static bool is_wanted(const struct request *r, const struct section *s)

@@ -6,11 +6,11 @@
 #include "mgmt/redis/store/walk.h"
 
 #define COUNT_DEFAULT 10
-#define PAGES_MIN     64 /* SCAN looks at so many before it gives up on COUNT: some milliseconds */
+#define PAGES_MIN     64 /* SCAN reads this many pages before returning fewer than COUNT keys */
 
 enum purpose { FOR_SCAN, FOR_KEYS, FOR_RANDOM, FOR_SIZE, FOR_FLUSH };
 
-/* A key of the page that has to be looked at, or deleted. */
+/* A key in the current page that must be read or deleted. */
 struct met {
 	struct job job;
 	struct search *search;
@@ -23,13 +23,13 @@ struct search {
 	struct request *request;
 	enum purpose purpose;
 	bool all_databases;
-	struct text pattern, type; /* type: its data are NULL for any */
+	struct text pattern, type; /* type.data is NULL if any type matches */
 	int64_t wanted, pages;
-	bool has_wrapped; /* in looking for any key */
+	bool has_wrapped; /* RANDOMKEY has restarted from cursor 0 */
 
 	struct reply found;
 	size_t count;
-	struct { /* what had been found when a shard began */
+	struct { /* the results at the start of the shard, to roll back to if it restarts */
 		size_t bytes, count;
 		int32_t shard;
 	} mark;
@@ -49,7 +49,7 @@ static void finish(struct search *s, enum outcome outcome)
 	request_finish(r, outcome_after(outcome, r->changed));
 }
 
-/* Nodes count the keys of a prefix themselves. Database 0 has none: its keys have to be named. */
+/* Nodes can count the keys under a prefix. Database 0 has no prefix, so DBSIZE lists its keys. */
 static void begin_matching(struct search *s, uint64_t cursor)
 {
 	uint8_t room[LAYOUT_NAME_BYTES];
@@ -267,7 +267,7 @@ void keyspace_keys(struct request *r)
 		finish(s, OUTCOME_OK);
 }
 
-/* Each goes on where the last one has stopped, and draws one of the keys that it meets. */
+/* Resume where the previous RANDOMKEY stopped, and sample one key from the next non-empty page. */
 void keyspace_random(struct request *r)
 {
 	struct search *s = search_new(r, FOR_RANDOM);

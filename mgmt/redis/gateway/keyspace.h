@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * keyspace.h: commands that go through a database: SCAN, KEYS, RANDOMKEY, DBSIZE, FLUSHDB and
- * FLUSHALL. Nothing stops for them. A user finds and deletes only the keys of its rights.
+ * keyspace.h: commands that scan a database: SCAN, KEYS, RANDOMKEY, DBSIZE, FLUSHDB and FLUSHALL.
+ * They do not block other clients, and list or delete only keys that the user may access.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_KEYSPACE_H
 #define CAIRN_MGMT_REDIS_GATEWAY_KEYSPACE_H

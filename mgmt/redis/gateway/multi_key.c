@@ -5,28 +5,28 @@
 
 #include "mgmt/redis/gateway/gateway.h"
 
-#define PAUSE_NS (4 * ALARM_MS) /* at most, by lot: who collided does not again */
+#define PAUSE_NS (4 * ALARM_MS) /* maximum random backoff after a conflict */
 
 struct slot {
 	struct job job;
 	struct multi_key *several;
 	struct key key;
 	struct item before, after;
-	struct cairn_version version; /* that was read, and then that was written */
+	struct cairn_version version; /* the version read, and later the version written */
 	bool was_same;
 };
 
 struct multi_key {
 	struct request *request;
 	size_t bytes;
-	uint32_t count;	  /* of different keys */
-	uint32_t pending; /* reads */
+	uint32_t count;	  /* number of distinct keys */
+	uint32_t pending; /* reads in flight */
 	uint32_t written, to_write;
 	enum outcome outcome;
 	uint64_t began_ns;
 	struct alarm pause;
-	struct item **item;  /* of each key that the command names */
-	struct slot **order; /* of those that are to be written */
+	struct item **item;  /* one per key argument */
+	struct slot **order; /* the modified keys, in write order */
 	struct slot slot[];
 };
 
@@ -54,13 +54,15 @@ static void finish(struct multi_key *s, enum outcome outcome)
 	request_finish(r, outcome_after(outcome, r->changed));
 }
 
-/* ---- putting back ---- */
+/* ---- rollback ---- */
 
 static size_t undo_run(struct job *j, struct item *item)
 {
 	struct slot *slot = CONTAINER(j, struct slot, job);
 
-	/* A deletion has no version; nor has a write that another one in its batch came after. */
+	/*
+	 * The version is zero after a deletion, and after a write that was superseded in its batch.
+	 */
 	slot->was_same = item_has_version(item, slot->version) &&
 			 item_exists(item, true) == slot->after.exists;
 	if (slot->was_same)
@@ -74,7 +76,7 @@ static void undo_done(struct job *j, enum outcome outcome)
 {
 	struct slot *slot = CONTAINER(j, struct slot, job);
 
-	/* Somebody has built on it: no answer but "a part of it" would be true. */
+	/* Another client has changed the key since, so the partial effect cannot be undone. */
 	if (!slot->was_same)
 		slot->several->outcome = OUTCOME_PARTLY;
 	if (outcome == OUTCOME_OK)
@@ -143,7 +145,7 @@ static void write_next(struct multi_key *s)
 		add(s->order[s->written], write_run, write_done);
 }
 
-/* All go through keys in one order: so of two that want the same ones, one gets through. */
+/* All gateways write keys in the same order, so that one of two competing commands succeeds. */
 static int compare(const void *first, const void *second)
 {
 	const struct slot *a = *(struct slot *const *)first, *b = *(struct slot *const *)second;

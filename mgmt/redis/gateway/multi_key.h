@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * several.h: commands in which one key depends on another: RENAME, COPY, MSETNX, BITOP, locks on
- * several keys. All keys are read, the command is run, and the keys that it has changed are written
- * one by one, each only if it still has the version that was read. Deletions come last, so that a
- * gateway that dies on the way loses no value. If a key has changed, those before it are put back,
- * and all begins again: of two that rename one key, or want the same locks, only one succeeds.
+ * multi_key.h: commands in which one key depends on another, such as RENAME, COPY, MSETNX, BITOP
+ * and multi-key locks. For MGET, MSET and DEL, see fanout.h.
  *
- * Others may see a part of it, and a gateway that dies leaves a part.
+ * The gateway reads all keys, runs the command, and writes the modified keys one at a time, each
+ * conditional on the version read. Deletions come last, so that a gateway crash loses no value. On
+ * a conflict it rolls back the earlier writes and retries. Of two clients that rename the same key
+ * or take the same locks, only one succeeds.
+ *
+ * These commands are not atomic: other clients can see a partial result, and a crash can leave one.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_MULTI_KEY_H
 #define CAIRN_MGMT_REDIS_GATEWAY_MULTI_KEY_H

@@ -3,7 +3,7 @@
 
 #include "mgmt/redis/gateway/gateway.h"
 
-/* A channel or a pattern that somebody subscribes to. */
+/* A channel or pattern that has at least one subscriber. */
 struct topic {
 	struct table_entry entry;
 	struct list subscriptions;
@@ -12,7 +12,7 @@ struct topic {
 };
 
 struct subscription {
-	struct table_entry entry; /* of its connection; the name is the topic's */
+	struct table_entry entry; /* in the connection's table; borrows the topic's name */
 	struct list link;
 	struct topic *topic;
 	struct connection *connection;
@@ -43,7 +43,7 @@ size_t pubsub_count(const struct connection *c)
 	return c->subscribed[PUBSUB_CHANNEL].count + c->subscribed[PUBSUB_PATTERN].count;
 }
 
-/* Each subscriber pays for the topic, too: any may be the last one. */
+/* Every subscriber is charged for the topic, because any of them may be the last. */
 static size_t cost(struct text name)
 {
 	return sizeof(struct subscription) + sizeof(struct topic) + name.bytes;
@@ -92,7 +92,7 @@ static void unsubscribe(struct connection *c, enum pubsub_kind kind, struct tabl
 	p->bus.listens = p->topics[PUBSUB_CHANNEL].count + p->topics[PUBSUB_PATTERN].count > 0;
 }
 
-/* confirm: name: its data are NULL if there was nothing to leave. */
+/* Confirm a subscription change. name.data is NULL if there was nothing to unsubscribe from. */
 static void confirm(struct request *r, struct text name, size_t count)
 {
 	reply_push(&r->reply, 3);
@@ -104,7 +104,7 @@ static void confirm(struct request *r, struct text name, size_t count)
 	reply_integer(&r->reply, (int64_t)count);
 }
 
-/* leave_all: r: who is told; NULL: nobody. */
+/* Remove all subscriptions of one kind, and confirm each to r unless it is NULL. */
 static void leave_all(struct connection *c, enum pubsub_kind kind, struct request *r)
 {
 	for (struct table_entry *e = table_next(&c->subscribed[kind], NULL), *next; e; e = next) {
@@ -153,7 +153,7 @@ static void push(const struct topic *t, bool pattern, struct text channel, struc
 	buffer_free(&m.out);
 }
 
-/* receivers: how many there are. A message whose data are not NULL is sent to them. */
+/* Count the channel's local subscribers, and send them the message unless its data is NULL. */
 static size_t receivers(const struct pubsub *p, struct text channel, struct text message)
 {
 	const struct topic *t = find(p, PUBSUB_CHANNEL, channel);
@@ -176,7 +176,7 @@ static void deliver(struct bus *b, struct text channel, struct text message)
 	receivers(CONTAINER(b, struct pubsub, bus), channel, message);
 }
 
-/* As Redis does with those that fall behind: so they know. */
+/* Disconnect subscribers so that they notice the loss, as Redis does with slow subscribers. */
 static void missed(struct bus *b)
 {
 	struct gateway *g = CONTAINER(b, struct gateway, pubsub.bus);
@@ -225,7 +225,7 @@ static struct request *waiting_end(struct bus_waiter *waiter)
 	return r;
 }
 
-/* It is in the cluster: if it was not delivered here just now, it will be. */
+/* The message is stored, so PUBLISH succeeds even if local delivery is still pending. */
 static void delivered(struct bus_waiter *w, enum outcome outcome)
 {
 	struct request *r = waiting_end(w);
@@ -271,7 +271,7 @@ static enum pubsub_kind kind_of(const struct request *r)
 	return r->command->name[0] == 'p' ? PUBSUB_PATTERN : PUBSUB_CHANNEL;
 }
 
-/* So a subscriber gets what is published after its confirmation, and nothing from before. */
+/* Subscribe only after catching up, so that the client receives no earlier messages. */
 static void caught_up(struct bus_waiter *w, enum outcome outcome)
 {
 	struct request *r = waiting_end(w);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pubsub.h: who subscribes to what at this gateway. Messages come and go by store/bus.h. */
+/* pubsub.h: PUBLISH, SUBSCRIBE and this gateway's subscriptions. store/bus.h carries messages. */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_PUBSUB_H
 #define CAIRN_MGMT_REDIS_GATEWAY_PUBSUB_H
 
@@ -16,11 +16,11 @@ struct pubsub {
 void pubsub_init(struct pubsub *p, struct queues *queues, uint64_t seed);
 void pubsub_free(struct pubsub *p);
 
-/* pubsub_count: a connection's subscriptions. pubsub_leave: ends them, without a word. */
+/* Count a connection's subscriptions, or remove them all without a reply. */
 size_t pubsub_count(const struct connection *c);
 void pubsub_leave(struct connection *c);
 
-/* pubsub_is_allowed: its user may have all of them. */
+/* Return true if the ACL permits all of the connection's subscriptions. */
 bool pubsub_is_allowed(const struct connection *c);
 
 request_function pubsub_publish, pubsub_subscribe, pubsub_unsubscribe, pubsub_channels,

@@ -59,7 +59,7 @@ void request_locate(struct request *r, uint8_t db)
 		r->one_key = layout_same_key(request_key(r, 0), request_key(r, i));
 }
 
-/* ---- what is refused ---- */
+/* ---- validation ---- */
 
 static bool unknown_command(struct request *r)
 {
@@ -140,7 +140,7 @@ bool request_is_allowed(struct request *r)
 	return is_well_formed(r) && acl_allows(r) && fits_the_moment(r);
 }
 
-/* ---- doing it ---- */
+/* ---- execution ---- */
 
 struct call request_call(struct request *r, struct item *only, struct item **items)
 {

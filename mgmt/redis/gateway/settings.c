@@ -16,7 +16,7 @@ static const struct setting {
 	bool may_change;
 	const char *fixed;
 	size_t offset;
-	uint64_t min; /* of a number that is changed */
+	uint64_t min; /* the lowest number that CONFIG SET accepts */
 } all[] = {
 	{ "bind", TEXT, .offset = AT(bind) },
 	{ "port", NUMBER, .offset = AT(port) },
@@ -74,7 +74,7 @@ void settings_get(struct request *r)
 	reply_take(&r->reply, &pairs);
 }
 
-/* read_bytes: as 100, 1k, 1kb or, of maxmemory, 10%. NULL, or what is wrong. */
+/* Parse a size such as 100, 1k, 1kb or 10% (of maxmemory). Returns NULL or an error message. */
 static const char *read_bytes(struct text t, uint64_t maxmemory, uint64_t *ret_bytes)
 {
 	static const char *const units[] = { "", "b", "k", "kb", "m", "mb", "g", "gb" };
@@ -101,7 +101,7 @@ static const char *read_bytes(struct text t, uint64_t maxmemory, uint64_t *ret_b
 	return "argument must be a memory value";
 }
 
-/* change: NULL, or why not. */
+/* Apply one setting. Returns NULL or an error message. */
 static const char *change(struct settings *to, const struct setting *s, struct text value)
 {
 	uint8_t room[TEXT_INTEGER_BYTES], *at = (uint8_t *)to + s->offset;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * settings.h: what [redis] of the configuration says, and CONFIG, which shows it under Redis'
- * names. What CONFIG SET changes holds for this gateway, until it starts again.
+ * settings.h: the [redis] configuration, and the CONFIG command that exposes it under Redis's
+ * names. CONFIG SET affects only this gateway and lasts until it restarts.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_SETTINGS_H
 #define CAIRN_MGMT_REDIS_GATEWAY_SETTINGS_H
@@ -19,8 +19,8 @@ struct settings {
 	uint64_t port;
 	char bind[SETTINGS_TEXT_BYTES];
 
-	uint64_t maxmemory; /* above it commands that add data are refused; 0: no limit */
-	/* Tools set these, and want to find them again. Cairn has no use for them. */
+	uint64_t maxmemory; /* commands that add data are refused above this; 0 means no limit */
+	/* These have no effect, but tools set them and expect to read them back. */
 	char save[SETTINGS_TEXT_BYTES];
 	uint64_t backlog_bytes;
 };

@@ -105,7 +105,7 @@ static void refuse_watch(struct request *r)
 		    "related data in one hash");
 }
 
-/* Where the first key has changed, EXEC fails anyway: as in Redis, nothing more is watched. */
+/* Accept a second WATCH only if the first key has changed, since EXEC will then fail anyway. */
 static size_t second_run(struct job *j, struct item *item)
 {
 	struct request *r = CONTAINER(j, struct request, job);
@@ -177,7 +177,7 @@ static void step_ended(struct request *r)
 {
 	struct transaction *t = transaction_of(r);
 
-	/* What a command on the gateway has done cannot be told. */
+	/* Gateway commands do not report their effects, so assume that they had one. */
 	t->exec->changed |= r->changed || (r->command->serve && r->outcome == OUTCOME_OK);
 	t->waits = false;
 	go_on(t);
@@ -192,7 +192,7 @@ static size_t group_run(struct job *j, struct item *item)
 	for (struct request *r = t->step; r != t->group_end && !t->is_outdated; r = r->next) {
 		if (!r->one_key)
 			continue;
-		/* The cluster cannot be asked in between: here this machine's clock decides. */
+		/* The cluster cannot be consulted within a batch, so the local clock decides. */
 		if (item->deadline.expiry == CAIRN_EXPIRY_AT &&
 		    item->deadline.ms <= r->gateway->alarms.unix_us / 1000)
 			item_delete(item);
@@ -242,7 +242,9 @@ static void begin_step(struct transaction *t, struct request *r)
 		request_begin(r);
 }
 
-/* go_on: a loop, though steps call it when they end: they may be many, and end at once. */
+/*
+ * Run the remaining steps. Steps that finish synchronously re-enter here; `runs` stops recursion.
+ */
 static void go_on(struct transaction *t)
 {
 	if (t->runs)
@@ -263,7 +265,10 @@ static void go_on(struct transaction *t)
 		finish(t, t->step ? t->step->outcome : OUTCOME_OK);
 }
 
-/* has_one_key: or none. *key: what is watched, else its text's data are NULL. */
+/*
+ * Return true if the transaction uses at most one key, and store it in *key. On entry *key is the
+ * watched key, or has NULL data.
+ */
 static bool has_one_key(const struct transaction *t, struct key *key)
 {
 	for (const struct request *r = t->first; r; r = r->next) {
@@ -277,7 +282,7 @@ static bool has_one_key(const struct transaction *t, struct key *key)
 	return true;
 }
 
-/* may_run: rights may have changed since its commands were queued. */
+/* Check the queued commands again, because the ACL may have changed since they were queued. */
 static bool may_run(struct transaction *t, struct reply *reply, bool whole)
 {
 	if (t->is_refused)

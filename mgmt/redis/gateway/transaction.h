@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * transaction.h: MULTI, EXEC and WATCH. Commands on one key are one job of its queue, and so take
- * effect as a whole; the others of that EXEC, such as PUBLISH, follow in order. On several keys all
- * are done in order, neighbours on the same key as a whole, and the first that the cluster fails
- * ends it.
+ * transaction.h: MULTI, EXEC and WATCH.
+ *
+ * If a transaction uses one key, its data commands run as a single job and are atomic. Its other
+ * commands, such as PUBLISH, follow in order. With several keys, commands run in order and only
+ * adjacent commands on the same key are atomic. The first cluster failure ends the transaction.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_TRANSACTION_H
 #define CAIRN_MGMT_REDIS_GATEWAY_TRANSACTION_H
@@ -13,14 +14,14 @@
 enum transaction_watch {
 	TRANSACTION_UNWATCHED,
 	TRANSACTION_WATCHED,
-	TRANSACTION_LOST, /* a WATCH has failed: whoever sends EXEC all the same is not protected */
+	TRANSACTION_LOST, /* WATCH failed, so EXEC must fail rather than run unprotected */
 };
 
-/* Of a connection. Zeros: there is none. */
+/* A connection's transaction state, all zeros when there is no transaction. */
 struct transaction {
 	bool is_open;
-	bool is_refused; /* one of its commands was */
-	uint8_t db;	 /* as its SELECTs will leave it */
+	bool is_refused; /* a command was rejected, so EXEC will abort */
+	uint8_t db;	 /* the database after the queued SELECT commands */
 	struct request *first, *last;
 	size_t count, bytes;
 
@@ -29,9 +30,9 @@ struct transaction {
 	uint8_t watched_db;
 	struct cairn_version version;
 
-	/* While EXEC is under way. */
+	/* State of a running EXEC. */
 	struct request *exec;
-	struct request *step, *group_end; /* the next one; behind those that the job is for */
+	struct request *step, *group_end; /* the next command, and the first one after the job */
 	struct job job;
 	bool is_guarded, is_outdated, waits, runs;
 };
@@ -39,14 +40,15 @@ struct transaction {
 request_function transaction_multi, transaction_exec, transaction_discard, transaction_watch,
 	transaction_unwatch;
 
-/* transaction_add: the request is the transaction's from here on. false: it has an error instead.
+/*
+ * Queue a request and take ownership of it. Returns false with an error reply if it does not fit.
  */
 bool transaction_add(struct request *r);
 
-/* transaction_refused: this request of its connection was, for whatever reason. */
+/* Update the transaction state after any request on the connection is rejected. */
 void transaction_refused(struct request *r);
 
-/* transaction_clear: with what is watched; no EXEC is under way. */
+/* Discard the queued commands and the watch. No EXEC may be running. */
 void transaction_clear(struct transaction *t);
 
 #endif

@@ -42,7 +42,7 @@ bool user_is_name(struct text name)
 	return is_word(name) && name.bytes <= NAME_BYTES_MAX;
 }
 
-/* drop: false: it was not in the list. */
+/* Remove a rule from a list. Returns false if it was not there. */
 static bool drop(struct user *u, enum user_list which, struct text dropped)
 {
 	struct buffer *list = &u->list[which];
@@ -106,7 +106,7 @@ static const char *apply_commands(struct user *u, struct text rule)
 	enum command_category category = command_category_named(text_from(name, is_category));
 	const struct command *named = command_named(name), *c;
 
-	/* Rules that were written for Redis name commands that nobody can use here. */
+	/* Accept the names of unsupported commands, so that ACLs written for Redis still load. */
 	if (is_category ? !all && category == COMMAND_CATEGORY_COUNT
 			: !named && !command_refusal(name))
 		return "Unknown command or category name in ACL";
@@ -120,7 +120,7 @@ static const char *apply_commands(struct user *u, struct text rule)
 	return NULL;
 }
 
-/* apply_word: false: it is none. */
+/* Apply a keyword rule. Returns false if the keyword is unknown. */
 static bool apply_word(struct user *u, struct text rule)
 {
 	static const char *const same[][2] = {

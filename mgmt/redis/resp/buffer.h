@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * buffer.h: bytes that grow, and who pays for them. What a connection makes the gateway hold is on
- * its account, and that on the gateway's, so that one number bounds it.
+ * buffer.h: growable byte buffers with memory accounting. Memory held for a connection is charged
+ * to the connection's account and to the gateway's, so that both have a limit.
  */
 #ifndef CAIRN_MGMT_REDIS_RESP_BUFFER_H
 #define CAIRN_MGMT_REDIS_RESP_BUFFER_H
@@ -12,13 +12,14 @@
 
 struct account {
 	size_t bytes, limit;
-	struct account *above; /* pays, too; NULL: none */
-	bool closed;	       /* it was refused something: its owner is to be ended */
+	struct account *above; /* is charged as well; may be NULL */
+	bool closed;	       /* an allocation was refused, so the connection must be closed */
 };
 
 /*
- * buffer_may_grow: for what is much larger than what was asked. The account above may be overdrawn
- * for a moment: its owner then ends who has most, not who came last.
+ * Check the limits before an allocation that may be much larger than the request that caused it.
+ * The parent account may be overdrawn briefly, which lets the gateway evict its largest connection
+ * rather than the most recent one.
  */
 static inline bool buffer_may_grow(struct account *a, size_t bytes)
 {
@@ -29,20 +30,20 @@ static inline bool buffer_may_grow(struct account *a, size_t bytes)
 	return !a->closed;
 }
 
-/* Zeros are an empty one that nobody pays for. */
+/* A zeroed buffer is empty and has no account. */
 struct buffer {
 	uint8_t *data;
 	size_t bytes, room;
 	struct account *account;
 };
 
-/* buffer_alloc: memory that is not zeroed, on this account or (NULL) none. It aborts without. */
+/* Allocate uninitialized memory and charge the account, if not NULL. Aborts if memory runs out. */
 void *buffer_alloc(struct account *account, size_t bytes);
 void buffer_release(struct account *account, void *memory, size_t bytes);
 
 void buffer_grow(struct buffer *b, size_t more);
 
-/* buffer_reserve: room for so many more bytes; returns where they go. */
+/* Make space for `more` bytes and return a pointer to it. */
 static inline uint8_t *buffer_reserve(struct buffer *b, size_t more)
 {
 	if (!b->data || b->room - b->bytes < more)
@@ -50,7 +51,7 @@ static inline uint8_t *buffer_reserve(struct buffer *b, size_t more)
 	return b->data + b->bytes;
 }
 
-/* buffer_add: t must not lie in b. */
+/* Append t, which must not point into b. */
 static inline void buffer_add(struct buffer *b, struct text t)
 {
 	memcpy(buffer_reserve(b, t.bytes), t.data, t.bytes);
@@ -66,12 +67,14 @@ void buffer_printf(struct buffer *b, const char *format, ...) __attribute__((for
 void buffer_vprintf(struct buffer *b, const char *format, va_list arguments)
 	__attribute__((format(printf, 2, 0)));
 
-/* buffer_add_field: t behind its length, a u32. buffer_take_field: off *rest; false: no whole one.
+/*
+ * A field is a u32 length followed by that many bytes. buffer_take_field() removes one from the
+ * front of *rest, and returns false if it is incomplete.
  */
 void buffer_add_field(struct buffer *b, struct text t);
 bool buffer_take_field(struct text *rest, struct text *ret_field);
 
-/* buffer_drop: its first bytes. buffer_free: all; it may be used again. */
+/* Discard the first bytes, or all of them. A freed buffer can be reused. */
 void buffer_drop(struct buffer *b, size_t bytes);
 void buffer_free(struct buffer *b);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* list.h: things in a row. Each has its link in itself; the list is one more link, in a ring. */
+/* list.h: an intrusive, circular, doubly linked list. */
 #ifndef CAIRN_MGMT_REDIS_RESP_LIST_H
 #define CAIRN_MGMT_REDIS_RESP_LIST_H
 
@@ -9,11 +9,11 @@ struct list {
 	struct list *next, *before;
 };
 
-/* The body must not take `link` out. */
+/* The loop body must not remove `link`. */
 #define LIST_FOREACH(link, all) \
 	for (struct list *link = (all)->next; link != (all); link = link->next)
 
-/* list_init: an empty list, or a link that is in none. */
+/* Initialize an empty list or an unlinked element. */
 static inline void list_init(struct list *l)
 {
 	l->next = l->before = l;
@@ -24,7 +24,7 @@ static inline bool list_is_empty(const struct list *l)
 	return l->next == l;
 }
 
-/* list_remove: also of a link that is in none. */
+/* Does nothing if the element is not in a list. */
 static inline void list_remove(struct list *link)
 {
 	link->before->next = link->next;
@@ -32,7 +32,7 @@ static inline void list_remove(struct list *link)
 	list_init(link);
 }
 
-/* list_add: at the end; the link leaves the list that it was in. */
+/* Move an element from its current list, if any, to the end of l. */
 static inline void list_add(struct list *l, struct list *link)
 {
 	list_remove(link);
@@ -42,7 +42,7 @@ static inline void list_add(struct list *l, struct list *link)
 	l->before = link;
 }
 
-/* list_take: the first link; NULL: it is empty. */
+/* Remove and return the first element, or NULL if the list is empty. */
 static inline struct list *list_take(struct list *l)
 {
 	struct list *first = l->next;
@@ -53,7 +53,7 @@ static inline struct list *list_take(struct list *l)
 	return first;
 }
 
-/* list_join: all of `from` goes to the end of l. */
+/* Move all elements of `from` to the end of l. */
 static inline void list_join(struct list *l, struct list *from)
 {
 	while (!list_is_empty(from))

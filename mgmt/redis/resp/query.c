@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LENGTH_BYTES_MAX 23u /* a type, a number and CR LF */
+#define LENGTH_BYTES_MAX 23u /* type byte, number and CR LF */
 
 static enum query_verdict bad(char *error, const char *what)
 {
@@ -13,9 +13,9 @@ static enum query_verdict bad(char *error, const char *what)
 	return QUERY_BAD;
 }
 
-/* ---- lines ---- */
+/* ---- inline commands ---- */
 
-/* unescape: what follows a backslash in double quotes, at line.data[*at]. */
+/* Decode the escape sequence at line.data[*at], which follows a backslash. */
 static uint8_t unescape(struct text line, size_t *at)
 {
 	static const char letters[] = "nrtba", meanings[] = "\n\r\t\b\a";
@@ -29,7 +29,9 @@ static uint8_t unescape(struct text line, size_t *at)
 	return letter ? (uint8_t)meanings[letter - letters] : *p;
 }
 
-/* word: the one at *at, into out unless that is NULL. Its bytes; -1: its quotes are unbalanced. */
+/*
+ * Parse the word at *at into `out`, if not NULL. Returns its length, or -1 for unbalanced quotes.
+ */
 static int64_t word(struct text line, size_t *at, uint8_t *out)
 {
 	int64_t bytes = 0;
@@ -54,7 +56,7 @@ static int64_t word(struct text line, size_t *at, uint8_t *out)
 	return quote ? -1 : bytes;
 }
 
-/* words: how many there are, or -1. With room they are made, too. */
+/* Count the words, and store them if buf is not NULL. Returns -1 for unbalanced quotes. */
 static int64_t words(struct text line, uint8_t *room, struct text *argument)
 {
 	int64_t count = 0;
@@ -98,7 +100,7 @@ static enum query_verdict scan_line(struct query *q, struct text input, size_t b
 
 /* ---- arrays ---- */
 
-/* scan_length: of the line that t begins with, behind its type. *ret_bytes: of that line. */
+/* Parse a line such as "$12\r\n" at the start of t. *ret_bytes is the size of that line. */
 static inline enum query_verdict scan_length(struct text t, int64_t *ret_length, size_t *ret_bytes)
 {
 	size_t end = 1;

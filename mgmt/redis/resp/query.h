@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * query.h: finds the commands in what a client sends: arrays of bulk strings, or lines as people
- * type them. The bytes may come in any pieces; each is looked at a few times, not once a piece.
+ * query.h: the incremental parser for RESP commands, both arrays of bulk strings and inline
+ * commands. Parsing takes linear time however the input is fragmented.
  */
 #ifndef CAIRN_MGMT_REDIS_RESP_QUERY_H
 #define CAIRN_MGMT_REDIS_RESP_QUERY_H
@@ -13,23 +13,23 @@
 
 enum query_verdict { QUERY_MORE, QUERY_WHOLE, QUERY_BAD };
 
-/* Zeros: at the beginning of a command. */
+/* Parser state. Zero it before each command. */
 struct query {
-	size_t bytes;	/* that are understood; QUERY_WHOLE: of the command */
-	size_t looked;	/* no line ends before this */
-	uint32_t count; /* arguments; of a whole command 0: it is empty, and gets no reply */
-	uint32_t left;	/* of those, still to come */
+	size_t bytes;	/* parsed so far; the command's size once it is complete */
+	size_t looked;	/* bytes already searched for a line end */
+	uint32_t count; /* number of arguments; an empty command has none and gets no reply */
+	uint32_t left;	/* arguments not yet parsed */
 };
 
 /*
- * query_scan: input begins with the command, and at least with what the last call had. bytes_max:
- * of a command, in which each argument counts 16 bytes more: so much holds it. QUERY_BAD: error has
- * Redis' words for it, and nothing behind it can be understood.
+ * Continue parsing. `input` starts at the command and includes the bytes of earlier calls.
+ * bytes_max limits the command's size plus 16 bytes per argument. After QUERY_BAD, `error` holds
+ * Redis's message and the rest of the stream cannot be parsed.
  */
 enum query_verdict query_scan(struct query *q, struct text input, size_t bytes_max,
 			      char error[QUERY_ERROR_BYTES]);
 
-/* query_split: a whole command into q->count arguments, which lie in room, of q->bytes. */
+/* Split a complete command into q->count arguments. They point into buf, of q->bytes bytes. */
 void query_split(const struct query *q, const uint8_t *input, uint8_t *room, struct text *argument);
 
 #endif

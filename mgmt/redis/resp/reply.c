@@ -10,7 +10,7 @@ static bool has_room(struct reply *r, size_t bytes)
 	return !r->too_long;
 }
 
-/* head: more: bytes that will follow at once. */
+/* Write a type byte and a number, and reserve space for `more` bytes after them. */
 static void head(struct reply *r, uint8_t type, int64_t number, size_t more)
 {
 	uint8_t *at = buffer_reserve(&r->out, HEAD_BYTES + more);
@@ -81,7 +81,7 @@ void reply_lines(struct reply *r, struct text t)
 	reply_raw(r, text_of("\r\n"));
 }
 
-/* Errors quote what clients sent: a line end in that would make two replies of one. */
+/* Errors quote client input. Blank out control characters, which could split the reply in two. */
 bool reply_error(struct reply *r, const char *format, ...)
 {
 	size_t from = r->out.bytes;

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* reply.h: writes replies, in RESP2 or RESP3. Each call adds one element, or the head of several.
- */
+/* reply.h: the RESP2 and RESP3 encoder. Each call appends an element or an aggregate's header. */
 #ifndef CAIRN_MGMT_REDIS_RESP_REPLY_H
 #define CAIRN_MGMT_REDIS_RESP_REPLY_H
 
 #include "mgmt/redis/resp/buffer.h"
 
-/* Redis' words, which clients compare. */
+/* These errors use Redis's wording, because clients match on it. */
 #define REPLY_SYNTAX	 "ERR syntax error"
 #define REPLY_INTEGER	 "ERR value is not an integer or out of range"
 #define REPLY_FLOAT	 "ERR value is not a valid float"
@@ -17,7 +16,9 @@
 
 #define REPLY_BYTES_MAX (32u << 20)
 
-/* One that would pass REPLY_BYTES_MAX, or its account, stops growing: who sends it says so instead.
+/*
+ * A reply stops growing at REPLY_BYTES_MAX or at its account's limit, and sets too_long. The sender
+ * then replaces it with an error.
  */
 struct reply {
 	struct buffer out;
@@ -33,20 +34,19 @@ void reply_string(struct reply *r, const char *string);
 void reply_null(struct reply *r);
 void reply_null_array(struct reply *r);
 
-/* reply_lines: text for people, as of INFO. reply_raw: elements that were written elsewhere. */
+/* reply_lines() appends human-readable text, as for INFO; reply_raw() appends encoded elements. */
 void reply_lines(struct reply *r, struct text t);
 void reply_raw(struct reply *r, struct text elements);
 
-/* reply_error: it begins with its kind, as "ERR". Returns false: "return reply_error(...)". */
+/* The message starts with a code such as "ERR". Returns false, for "return reply_error(...)". */
 bool reply_error(struct reply *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* So many elements follow; of a map twice as many. */
+/* Start an aggregate of `count` elements, or of `count` pairs for a map. */
 void reply_array(struct reply *r, size_t count);
 void reply_map(struct reply *r, size_t count);
 void reply_set(struct reply *r, size_t count);
 void reply_push(struct reply *r, size_t count);
 
-/* reply_clear: it begins anew. reply_is_error: as a whole. */
 static inline void reply_clear(struct reply *r)
 {
 	r->out.bytes = 0;
@@ -58,7 +58,10 @@ static inline bool reply_is_error(const struct reply *r)
 	return r->out.bytes > 0 && r->out.data[0] == '-';
 }
 
-/* reply_beside: an empty one for elements that are counted first. reply_take: adds and frees it. */
+/*
+ * When the number of elements is not known in advance, collect them in a temporary reply.
+ * reply_take() appends the temporary reply to r and frees it.
+ */
 struct reply reply_beside(const struct reply *r);
 void reply_take(struct reply *r, struct reply *elements);
 

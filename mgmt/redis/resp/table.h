@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* table.h: things by name. Each has its entry in itself, and owns it and the name. */
+/* table.h: an intrusive hash table with byte-string keys. The caller owns entries and names. */
 #ifndef CAIRN_MGMT_REDIS_RESP_TABLE_H
 #define CAIRN_MGMT_REDIS_RESP_TABLE_H
 
@@ -11,26 +11,26 @@ struct table_entry {
 	uint64_t hash;
 };
 
-/* Zeros and a secret seed are an empty one. It grows as it fills. */
+/* Initialize with zeros and a secret seed. The table grows automatically. */
 struct table {
 	struct table_entry **bucket;
 	size_t bucket_count, count;
 	uint64_t seed;
 };
 
-/* The structure that this member is a part of. */
+/* Return the structure that contains a member. */
 #define CONTAINER(pointer, type, member) \
 	((type *)(void *)((char *)(pointer)-offsetof(type, member)))
 
-/* table_find: NULL: there is none. *ret_hash is what table_add wants in the entry. */
+/* Returns NULL if the name is absent. Store *ret_hash in the entry before table_add(). */
 struct table_entry *table_find(const struct table *t, struct text name, uint64_t *ret_hash);
 void table_add(struct table *t, struct table_entry *e);
 void table_remove(struct table *t, struct table_entry *e);
 
-/* table_next: behind e, or (NULL) the first; NULL: that was all. */
+/* Iterate: pass NULL to get the first entry. Returns NULL after the last. */
 struct table_entry *table_next(const struct table *t, const struct table_entry *e);
 
-/* table_free: of one that is empty. */
+/* The table must be empty. */
 void table_free(struct table *t);
 
 #endif

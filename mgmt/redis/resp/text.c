@@ -9,7 +9,7 @@
 
 #include "replication/core/number.h"
 
-#define MATCH_STEPS 32u /* for each byte of pattern and text */
+#define MATCH_STEPS 32u /* matching budget per byte of pattern and text */
 
 _Static_assert(TEXT_INTEGER_BYTES == NUMBER_BYTES_MAX, "the store's numbers");
 
@@ -70,7 +70,7 @@ struct text text_of_hex(const uint8_t *data, size_t bytes, uint8_t *room)
 	return (struct text) { room, 2 * bytes };
 }
 
-/* match_class: c against the class behind the '[' before *at, which moves behind it. */
+/* Match c against the character class at *at, which follows a '[', and advance past the class. */
 static bool match_class(struct text p, size_t *at, uint8_t c)
 {
 	size_t i = *at;
@@ -102,7 +102,7 @@ static bool match_one(struct text p, size_t *at, uint8_t c)
 	return first == '?' || first == c;
 }
 
-/* Only the last star ever takes more: what an earlier one could take, that one can. */
+/* Backtracking to the last star is enough: it can absorb whatever an earlier star could. */
 bool text_matches(struct text pattern, struct text t)
 {
 	size_t p = 0, i = 0, behind_star = 0, star_end = 0, steps = 0;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* text.h: some bytes of somebody else, and how Redis reads words, numbers and patterns in them. */
+/* text.h: borrowed byte strings, with Redis's rules for keywords, numbers and glob patterns. */
 #ifndef CAIRN_MGMT_REDIS_RESP_TEXT_H
 #define CAIRN_MGMT_REDIS_RESP_TEXT_H
 
@@ -9,13 +9,13 @@
 #define TEXT_PATTERN_BYTES_MAX 4096u
 #define TEXT_FLOAT_BYTES       5120u /* the largest long double, without an exponent */
 
-/* data is never NULL, but where a contract says so. */
+/* data is never NULL unless a field or function documents otherwise. */
 struct text {
 	const uint8_t *data;
 	size_t bytes;
 };
 
-/* For printf with "%.*s": as much of it as a message has room for. */
+/* Arguments for "%.*s" that truncate the text to fit an error message. */
 #define TEXT_SHOWN(t) (int)min_u64((t).bytes, 128), (const char *)(t).data
 
 static inline struct text text_of(const char *string)
@@ -43,34 +43,34 @@ static inline uint8_t text_lower(uint8_t c)
 	return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 'a' - 'A') : c;
 }
 
-/* text_is: it is this word, which is in lower case, in any case. */
+/* Compare with a lower-case keyword, ignoring the case of t. */
 bool text_is(struct text t, const char *word);
 
-/* text_integer: as Redis prints one: no plus, no blank, no leading zero. */
+/* Parse a canonical integer: no plus sign, spaces or leading zeros. */
 bool text_integer(struct text t, int64_t *ret_number);
 
-/* text_of_integer, text_of_float: written into room. Floats have 17 decimals at most. */
+/* Format a number into buf. Floats have at most 17 decimal places. */
 struct text text_of_integer(int64_t number, uint8_t room[TEXT_INTEGER_BYTES]);
 struct text text_of_float(long double number, uint8_t room[TEXT_FLOAT_BYTES]);
 
-/* text_float: infinity is one, NaN is not. */
+/* Parse a float. Accepts infinity and rejects NaN. */
 bool text_float(struct text t, long double *ret_number);
 
-/* text_of_hex: so many bytes as twice as many hex digits, in room. */
+/* Format data in hexadecimal. buf must hold 2 * bytes characters. */
 struct text text_of_hex(const uint8_t *data, size_t bytes, uint8_t *room);
 
 /*
- * text_matches: a pattern with * ? [a-z] [^a] and \. Nobody stops the gateway with one: it matches
- * nothing if it is too long, nor a text that it has to go through dozens of times.
- * text_literal: what all matches begin with.
+ * Match a glob pattern with *, ?, [a-z], [^a] and backslash escapes. To bound CPU time, the match
+ * fails if the pattern is too long or needs dozens of passes over the text. text_literal() returns
+ * the prefix that precedes the first special character.
  */
 bool text_matches(struct text pattern, struct text t);
 struct text text_literal(struct text pattern);
 
-/* text_split: takes what is before the next separator, or all, off *rest. */
+/* Remove and return the part of *rest before the next separator, or all of it if there is none. */
 struct text text_split(struct text *rest, uint8_t separator);
 
-/* text_hash: seed: a secret, so that nobody can choose texts that collide. */
+/* The seed must be secret, so that clients cannot construct collisions. */
 uint64_t text_hash(struct text t, uint64_t seed);
 
 #endif

@@ -7,7 +7,7 @@
 
 #include "replication/core/base.h"
 
-#define RING_FROM 3u /* fewer are quicker without it */
+#define RING_FROM 3u /* smaller batches are faster with plain system calls */
 
 static struct io_uring ring;
 static bool has_ring;
@@ -26,7 +26,7 @@ static void by_system_call(enum batch_io_way way, struct transfer *t)
 		t->result = -errno;
 }
 
-/* Without MSG_DONTWAIT the ring would wait for the socket, even for one that does not block. */
+/* Without MSG_DONTWAIT, io_uring would wait even on a non-blocking socket. */
 static void prepare(enum batch_io_way way, struct transfer *t)
 {
 	struct io_uring_sqe *sqe = io_uring_get_sqe(&ring);

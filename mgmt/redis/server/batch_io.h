@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * transfer.h: recv and send on many sockets with one system call, by io_uring; where the kernel
- * refuses that, with one each. None of them waits, and no buffer is the kernel's afterwards.
+ * batch_io.h: recv() or send() on many sockets with one io_uring call, or with one system call each
+ * if io_uring is unavailable. Nothing blocks, and the kernel retains no buffer afterwards.
  */
 #ifndef CAIRN_MGMT_REDIS_SERVER_BATCH_IO_H
 #define CAIRN_MGMT_REDIS_SERVER_BATCH_IO_H
@@ -21,10 +21,10 @@ struct transfer {
 	ssize_t result; /* bytes, or -errno */
 };
 
-/* batch_io_open: once. false: the kernel refuses io_uring. */
+/* Call once at startup. Returns false if io_uring is unavailable. */
 bool batch_io_open(void);
 
-/* batch_io_all: up to TRANSFERS_MAX, on sockets that do not block. */
+/* Perform up to TRANSFERS_MAX transfers on non-blocking sockets. */
 void batch_io_all(enum batch_io_way way, struct transfer *transfers, uint32_t count);
 
 #endif

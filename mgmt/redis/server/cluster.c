@@ -5,11 +5,11 @@
 
 #include "dataplane/client/direct.h"
 
-#define LOOK_NS	    (50 * ALARM_MS) /* at the node's files, while there is work */
+#define LOOK_NS	    (50 * ALARM_MS) /* interval for rereading the node's files while busy */
 #define RESULTS_MAX 64u
-#define GATHER_MAX  64u /* operations that wait for more to come */
+#define GATHER_MAX  64u /* operations held back to share datagrams */
 #define GATHER_NS   (ALARM_MS / 2)
-/* Seven places, to be moved; and as with any gateway, no other nodes are looked for. */
+/* Placeholders that refresh() replaces. The "gw:" prefix disables libcairn's node discovery. */
 #define PLACE  "gw:127.0.0.1:"
 #define PLACES PLACE "1," PLACE "2," PLACE "3," PLACE "4," PLACE "5," PLACE "6," PLACE "7"
 
@@ -41,7 +41,7 @@ int cluster_open(struct backend *b, const struct config *config, struct alarms *
 	return local_node_init(&b->node, config, p);
 }
 
-/* look: false: no node is known. */
+/* Update the nodes' endpoints if that is due. Returns false if no node is known. */
 static bool look(struct backend *b)
 {
 	uint32_t own = (uint32_t)b->node.config->node_id;
@@ -94,7 +94,7 @@ void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
 	struct cairn_op op = { .timeout_ns = timeout_ns, .tag = (uintptr_t)w };
 	enum cairn_status status = CAIRN_NOT_SERVING;
 
-	/* Half of the handle is kept for the queues of keys, which never take more. */
+	/* Reserve half of the handle's capacity for the key queues, which never need more. */
 	if (b->open[CLUSTER_LONG] >= BACKEND_OPERATIONS_MAX) {
 		status = CAIRN_BUSY;
 	} else if (look(b)) {
@@ -164,7 +164,7 @@ void cluster_receive(struct backend *b)
 	}
 }
 
-/* may_gather: an operation that is alone never waits. */
+/* A lone operation is never delayed for batching. */
 static bool may_gather(const struct backend *b, enum cluster_handle h)
 {
 	return b->open[h] > 1 && b->unsent[h] < GATHER_MAX &&

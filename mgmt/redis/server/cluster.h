@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cluster.h: store/backend.h by libcairn. A client's oldest request holds up those far behind it,
- * so reads, writes and what takes long have a handle each. None has a session before it is used.
+ * cluster.h: implements store/backend.h with libcairn. A handle's oldest request can block later
+ * ones, so reads, writes and slow operations use separate handles. Sessions open on first use.
  */
 #ifndef CAIRN_MGMT_REDIS_SERVER_CLUSTER_H
 #define CAIRN_MGMT_REDIS_SERVER_CLUSTER_H
@@ -15,33 +15,33 @@ struct backend {
 	struct alarms *alarms;
 	struct local_node node;
 	uint64_t looked_ns;
-	uint32_t server; /* where operations begin: this node, if it has data */
+	uint32_t server; /* the node to try first: the local one, if it holds data */
 	bool has_places;
 	struct cairn *handle[CLUSTER_HANDLES];
 	uint32_t open[CLUSTER_HANDLES];
-	bool readable[CLUSTER_HANDLES]; /* its descriptor, says who waits for it */
+	bool readable[CLUSTER_HANDLES]; /* set by the event loop */
 	uint32_t unsent[CLUSTER_HANDLES];
-	uint64_t unsent_ns[CLUSTER_HANDLES]; /* when the first of them was submitted */
-	struct list refused;		     /* waiters whose operations never began */
+	uint64_t unsent_ns[CLUSTER_HANDLES]; /* when the oldest unsent operation was submitted */
+	struct list refused;		     /* waiters whose operations could not be submitted */
 };
 
-/* cluster_open: 0, or -EINVAL and *p. */
+/* Returns 0, or -EINVAL with *p set. */
 int cluster_open(struct backend *b, const struct config *config, struct alarms *alarms,
 		 struct problem *p);
 
-/* cluster_receive: calls waiters, after it has read the time. */
+/* Collect results, update the clock and call the waiters. */
 void cluster_receive(struct backend *b);
 
 /*
- * cluster_send: what was submitted. A datagram costs more than several operations, so while the
- * caller is busy they may wait a moment for others. It does not sleep then: cluster_sleep_ns is 0.
+ * Send the submitted operations. A datagram costs more than several operations, so they may be held
+ * back briefly while the caller is busy. cluster_sleep_ns() returns 0 during that time.
  */
 void cluster_send(struct backend *b, bool is_busy);
 
-/* cluster_sleep_ns: cluster_receive is to be called after so long, in any case. */
+/* Return the longest time that may pass before the next cluster_receive(). */
 uint64_t cluster_sleep_ns(const struct backend *b);
 
-/* cluster_read_clocks: into alarms. */
+/* Update alarms->now_ns. */
 void cluster_read_clocks(struct alarms *alarms);
 
 #endif

@@ -10,7 +10,7 @@
 
 #include "mgmt/common/ctl_proto.h"
 
-#define BACKLOG 65535 /* the kernel takes less */
+#define BACKLOG 65535 /* the kernel caps this at somaxconn */
 
 void listener_init(struct listener *l, enum listener_kind kind, const struct config *c)
 {
@@ -40,7 +40,7 @@ static int bind_tcp(const struct listener *l)
 	return bind(l->fd, (const struct sockaddr *)&address, sizeof(address));
 }
 
-/* is_left: a socket at which nobody listens any more. Any other file stays. */
+/* Return true if the path is a socket without a listener. No other file may be removed. */
 static bool is_left(const struct sockaddr_un *address)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* listener.h: a socket at which clients come. */
+/* listener.h: a listening TCP or UNIX socket. */
 #ifndef CAIRN_MGMT_REDIS_SERVER_LISTENER_H
 #define CAIRN_MGMT_REDIS_SERVER_LISTENER_H
 
@@ -12,15 +12,15 @@ struct listener {
 	enum listener_kind kind;
 	bool is_wanted;
 	enum connection_origin origin;
-	int fd; /* -1: it does not listen */
+	int fd; /* -1 when not listening */
 	char where[CONFIG_PATH_BYTES + 32];
 	struct config_endpoint at;
-	struct problem problem; /* why not; id NONE */
+	struct problem problem; /* why it is not listening, or PROBLEM_NONE */
 };
 
 void listener_init(struct listener *l, enum listener_kind kind, const struct config *config);
 
-/* listener_open: false and `problem`: it may be tried again. */
+/* Returns false and sets l->problem on failure. The caller may retry. */
 bool listener_open(struct listener *l, const struct config *config);
 
 void listener_close(struct listener *l);

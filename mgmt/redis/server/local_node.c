@@ -12,7 +12,7 @@
 #include "mgmt/common/ctl_proto.h"
 
 #define LOOPBACK 0x7f000001u
-#define STORE_NS 100000000u /* its size is read that often */
+#define STORE_NS 100000000u /* interval for rereading the store's size */
 
 int local_node_init(struct local_node *n, const struct config *config, struct problem *p)
 {
@@ -33,7 +33,7 @@ static int open_file(const struct local_node *n, const char *name)
 	return open(path, O_RDONLY | O_CLOEXEC);
 }
 
-/* read_file: its first bytes; false: it has none. */
+/* Read the start of a runtime file. Returns false if it is missing or empty. */
 static bool read_file(const struct local_node *n, const char *name, void *data, size_t bytes)
 {
 	int fd = open_file(n, name);
@@ -134,9 +134,9 @@ static uint64_t store_bytes(struct local_node *n, uint64_t now_ns)
 }
 
 /*
- * With hermes every member has every write. A member with a lease took part in all of them, so the
- * view that it shows afterwards is no older than theirs. Else only the least that the cluster ever
- * accepts is sure.
+ * With the Hermes engine, every member stores every write. A member that holds a lease took part in
+ * all earlier writes, so its view is at least as new as theirs and gives the replica count. In
+ * every other case only copies_min is guaranteed.
  */
 struct backend_facts local_node_facts(struct local_node *n, uint64_t since_ns, uint64_t now_ns)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * local_node.h: what the node of this machine tells in its runtime folder: the ways to the nodes,
- * who is a member, how much is stored. Nothing here waits for it, or writes to it.
+ * local_node.h: reads endpoints, membership and store usage from the local node's runtime
+ * directory. Nothing here writes to the node or waits for it.
  */
 #ifndef CAIRN_MGMT_REDIS_SERVER_LOCAL_NODE_H
 #define CAIRN_MGMT_REDIS_SERVER_LOCAL_NODE_H
@@ -14,21 +14,21 @@
 
 struct local_node {
 	const struct config *config;
-	struct endpoint given[NODES_MAX];     /* by [redis] endpoints */
-	int pid;			      /* of the dataplane; 0: none runs */
-	const struct control_region *control; /* of that one; NULL */
-	struct control_status status;	      /* the last that was read; updated_ns 0: none */
-	struct local_region local;	      /* likewise */
+	struct endpoint given[NODES_MAX]; /* from [redis] endpoints */
+	int pid; /* the dataplane's process ID, or 0 if it is not running */
+	const struct control_region *control; /* the dataplane's control region, or NULL */
+	struct control_status status; /* as last read; updated_ns is 0 before the first read */
+	struct local_region local;    /* as last read */
 	uint64_t store_bytes, store_ns;
 };
 
-/* local_node_init: 0, or -EINVAL and *p. */
+/* Returns 0, or -EINVAL with *p set. */
 int local_node_init(struct local_node *n, const struct config *config, struct problem *p);
 
 /*
- * local_node_look: where each node with data is reached now; ip 0: nowhere. The kernel has no way
- * to a port that is polled, so all ways lead through the dataplane of this machine while that runs.
- * Without it they are the kernel's own, if it has any.
+ * Return the current endpoint of each data node; ip is 0 if there is none. The kernel cannot use a
+ * port that DPDK polls, so traffic goes through the local dataplane while it runs. Otherwise the
+ * nodes' own addresses are used, which requires a kernel route to them.
  */
 void local_node_look(struct local_node *n, struct endpoint ret_place[NODES_MAX]);
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cairn-redis: lets clients of Redis use the cluster (docs/clients/redis.md). cairnd starts it when
- * [redis] of the configuration names a place to listen at. It keeps no data.
+ * cairn-redis: the gateway for Redis clients (docs/clients/redis.md). cairnd starts it if the
+ * [redis] section configures a listener. It stores no data.
  *
- *   SIGTERM, SIGINT  answer what is under way, then exit
- *   SIGHUP           the same, to be started again, if [redis] or the program has changed
+ * Signals:
+ *   SIGTERM, SIGINT   finish the commands in flight, then exit
+ *   SIGHUP            do the same and request a restart, if [redis] or the binary has changed
  */
 #include <getopt.h>
 #include <stdio.h>

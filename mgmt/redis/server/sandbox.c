@@ -10,15 +10,15 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define TRUNCATE                                                                        \
-	(1ull << 14) /* from Landlock's third version on, which our headers do not know \
-		      */
+#define TRUNCATE (1ull << 14) /* Landlock ABI 3; missing from older kernel headers */
 
 uint64_t sandbox_resources(const struct config *c)
 {
 	struct rlimit files = { 0 };
 	cpu_set_t cpus;
-	/* When memory is short it is to go before the dataplane, whose protection it has inherited.
+	/*
+	 * Drop the inherited OOM protection: the kernel should kill the gateway before the
+	 * dataplane.
 	 */
 	int score = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
 
@@ -29,7 +29,7 @@ uint64_t sandbox_resources(const struct config *c)
 	if (c->cpu_cores.count > 0 && sched_getaffinity(0, sizeof(cpus), &cpus) == 0) {
 		for (uint32_t i = 0; i < c->cpu_cores.count; i++)
 			CPU_CLR(c->cpu_cores.core[i], &cpus);
-		(void)sched_setaffinity(0, sizeof(cpus), &cpus); /* refused if none is left */
+		(void)sched_setaffinity(0, sizeof(cpus), &cpus); /* fails if no CPU is left */
 	}
 	getrlimit(RLIMIT_NOFILE, &files);
 	files.rlim_cur = files.rlim_max;
@@ -44,7 +44,8 @@ bool sandbox_rights(void)
 	struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = { 0 };
 	long version =
 		syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION);
-	/* All that is named, and allowed nowhere, is refused. Sockets come and go with listeners.
+	/*
+	 * With no allow rules, all listed accesses are denied. Listeners must still create sockets.
 	 */
 	struct landlock_ruleset_attr refused = {
 		.handled_access_fs = LANDLOCK_ACCESS_FS_EXECUTE | LANDLOCK_ACCESS_FS_WRITE_FILE |

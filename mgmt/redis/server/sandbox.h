@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * confine.h: the gateway reads what strangers send, and is started with the rights of the
- * dataplane. It gives up what it can, so that who takes it over has no more than any client of the
+ * sandbox.h: the gateway parses untrusted input but starts with the dataplane's privileges. It
+ * drops them, so that a compromised gateway can do little more than any other client of the
  * cluster.
  */
 #ifndef CAIRN_MGMT_REDIS_SERVER_SANDBOX_H
@@ -9,12 +9,12 @@
 
 #include "mgmt/common/config.h"
 
-/* sandbox_resources: it leaves the workers their cores. Returns how many files it may have open. */
+/* Move off the workers' CPUs and raise the open-file limit. Returns that limit. */
 uint64_t sandbox_resources(const struct config *c);
 
 /*
- * sandbox_rights: no capabilities; and, where the kernel has Landlock, it opens no file to write,
- * runs no program, and reaches into no other process. false: the kernel has not.
+ * Drop all capabilities, and use Landlock to forbid writing files, executing programs and tracing
+ * other processes. Returns false if Landlock is unavailable.
  */
 bool sandbox_rights(void);
 

@@ -25,13 +25,13 @@
 #include "mgmt/redis/server/tls.h"
 
 #define EVENTS_MAX   256
-#define ACCEPTS_MAX  32u  /* in a round: those that are there have their turn, too */
-#define OWN_FILES    128u /* beside those of connections */
+#define ACCEPTS_MAX  32u  /* per loop iteration, so that existing clients are not starved */
+#define OWN_FILES    128u /* descriptors reserved for uses other than connections */
 #define TEND_NS	     (1000 * ALARM_MS)
-#define TEND_SOON_NS (100 * ALARM_MS) /* while something is amiss */
+#define TEND_SOON_NS (100 * ALARM_MS) /* retry interval while a listener is not open */
 #define STOP_NS	     (3000 * ALARM_MS)
 
-/* What epoll tells of, beside streams, whose numbers are their addresses. */
+/* Tags for epoll events. A stream's tag is its address. */
 enum { SIGNALS = LISTENER_KINDS, FIRST_HANDLE, FIRST_STREAM = FIRST_HANDLE + CLUSTER_HANDLES };
 
 struct server {
@@ -45,7 +45,7 @@ struct server {
 	int trouble; /* CTL_FILE_REDIS_ERROR */
 	struct problem told;
 	int exit_code;
-	uint64_t stop_ns; /* it ends then, at the latest; 0: it goes on */
+	uint64_t stop_ns; /* the shutdown deadline, or 0 while running */
 };
 
 static void watch(const struct server *s, int fd, uint32_t events, uint64_t number)
@@ -66,7 +66,7 @@ static void read_clocks(struct alarms *alarms)
 
 /* ---- listeners ---- */
 
-/* tell: cairnd, which shows it in the status, and the log. */
+/* Log a new problem and publish it for cairnd, which shows it in the node's status. */
 static void tell(struct server *s, const struct problem *p)
 {
 	char code[16], line[PROBLEM_TEXT_BYTES + PROBLEM_CURE_BYTES + 32];
@@ -82,7 +82,7 @@ static void tell(struct server *s, const struct problem *p)
 	log_problem(LOG_LEVEL_WARNING, "trouble", p);
 }
 
-/* may_open: where others can reach it, only when somebody can log in. */
+/* A listener that other machines can reach opens only once some user has a password. */
 static bool may_open(struct server *s, struct listener *l)
 {
 	if (l->origin == CONNECTION_FAR && !acl_has_passwords(&s->gateway.acl)) {
@@ -128,7 +128,7 @@ static void accept_some(struct server *s, const struct listener *l)
 
 		if (fd < 0)
 			return;
-		/* Whoever has to find out why all places are taken gets one more. */
+		/* Operators get a few extra connections, to diagnose why the limit was reached. */
 		if (!gateway_has_room(&s->gateway) &&
 		    (l->kind != LISTENER_OPERATOR ||
 		     s->gateway.connection_count >= s->gateway.settings.connections_max + 4)) {
@@ -158,7 +158,7 @@ static void stop(struct server *s, int exit_code)
 	gateway_stop(&s->gateway);
 }
 
-/* is_outdated: its settings have changed, or another release was installed. */
+/* Return true if the gateway must restart because its settings or its binary have changed. */
 static bool is_outdated(const struct server *s)
 {
 	static struct config now;
@@ -167,7 +167,7 @@ static bool is_outdated(const struct server *s)
 
 	if (stat("/proc/self/exe", &program) == 0 && program.st_nlink == 0)
 		return true;
-	/* A new one has the rights to read that, and to remove what others have left there. */
+	/* Only a new process has the privileges to read that file or to remove a stale socket. */
 	if ((access(s->config->file, R_OK) < 0 && errno == EACCES) ||
 	    (s->listener[LISTENER_UNIX].is_wanted && s->listener[LISTENER_UNIX].fd < 0))
 		return true;
@@ -189,9 +189,9 @@ static void take_signal(struct server *s)
 		tend(&s->tend);
 }
 
-/* ---- rounds ---- */
+/* ---- event loop ---- */
 
-/* move_bytes: of all that have news, and can. */
+/* Read from or write to every notified connection that is ready, in batches. */
 static void move_bytes(struct gateway *g, bool (*can)(const struct stream *s),
 		       void (*move)(struct stream *const *streams, uint32_t count))
 {
@@ -209,7 +209,7 @@ static void move_bytes(struct gateway *g, bool (*can)(const struct stream *s),
 	move(streams, count);
 }
 
-/* take_news: whoever has more to read or write stays among them. */
+/* Close finished connections. Those with more to read or write stay on the list. */
 static void take_news(struct gateway *g)
 {
 	struct list news, *link;
@@ -278,7 +278,7 @@ static void serve(struct server *s)
 	}
 }
 
-/* ---- start ---- */
+/* ---- startup ---- */
 
 static struct settings settings_of(const struct config *c, uint64_t files_max)
 {

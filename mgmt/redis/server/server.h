@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* server.h: cairn-redis at work: one thread that waits for sockets, and runs the gateway. */
+/* server.h: the single-threaded event loop of cairn-redis. */
 #ifndef CAIRN_MGMT_REDIS_SERVER_SERVER_H
 #define CAIRN_MGMT_REDIS_SERVER_SERVER_H
 
 #include "mgmt/common/config.h"
 
-/* server_run: until a signal ends it. Returns the exit code. */
+/* Serve until a signal stops the gateway. Returns the exit code. */
 int server_run(const struct config *config);
 
 #endif

@@ -13,9 +13,9 @@
 #include "mgmt/redis/server/cluster.h"
 
 #define READ_BYTES  65536u
-#define KEEPALIVE_S 60 /* a machine that is gone is found out after two or three minutes */
+#define KEEPALIVE_S 60 /* detects a dead peer within three minutes */
 
-#define HANDSHAKES_MAX 1024u /* each may make OpenSSL hold 200 KB: the oldest makes room */
+#define HANDSHAKES_MAX 1024u /* each can hold 200 KB in OpenSSL; the oldest is evicted */
 #define DRAINS_MAX     16u
 
 static uint8_t rooms[TRANSFERS_MAX][READ_BYTES];
@@ -65,7 +65,7 @@ struct stream *stream_open(struct gateway *g, int fd, SSL_CTX *context,
 	struct stream *s = buffer_alloc(NULL, sizeof(*s));
 	int on = 1, idle = KEEPALIVE_S, interval = KEEPALIVE_S / 6;
 
-	/* A UNIX socket refuses these, and needs none. */
+	/* These calls fail harmlessly on a UNIX socket. */
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof(idle));
@@ -85,7 +85,7 @@ void stream_close(struct stream *s)
 {
 	if (s->ssl && !s->connection->is_deaf && SSL_is_init_finished(s->ssl))
 		SSL_shutdown(s->ssl);
-	/* With input that nobody has read the kernel would reset it, and drop the last replies. */
+	/* Closing with unread input would reset the connection and drop the last replies. */
 	for (uint32_t i = 0; i < DRAINS_MAX && recv(s->fd, rooms[0], READ_BYTES, 0) > 0; i++)
 		continue;
 	end_handshake(s);
@@ -99,7 +99,7 @@ void stream_close(struct stream *s)
 void stream_note(struct stream *s, uint32_t events)
 {
 	s->hung_up |= (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
-	/* TLS may have to write in order to read, and the other way round. */
+	/* A TLS read may need the socket to be writable, and vice versa. */
 	s->readable |= (events & EPOLLIN) || s->hung_up || s->ssl;
 	s->writable |= (events & EPOLLOUT) || s->hung_up || s->ssl;
 }
@@ -109,7 +109,7 @@ bool stream_can_read(const struct stream *s)
 	return s->readable && connection_wants_input(s->connection);
 }
 
-/* as_transfer: what SSL_read or SSL_write has returned, as the result of a transfer. */
+/* Convert the result of SSL_read() or SSL_write() to a byte count or a negative errno. */
 static ssize_t as_transfer(const struct stream *s, int result)
 {
 	int error = result > 0 ? SSL_ERROR_NONE : SSL_get_error(s->ssl, result);
@@ -135,13 +135,13 @@ static ssize_t read_tls(struct stream *s, uint8_t *room)
 static void received(struct stream *s, const uint8_t *room, ssize_t result)
 {
 	if (s->connection->is_ending)
-		return; /* by the command of another one, which was read together with it */
+		return; /* closed by another client's command in the same batch */
 	if (result == -EAGAIN || result == -EINTR) {
 		s->readable = result == -EINTR;
 	} else if (result < 0) {
 		connection_kill(s->connection);
 	} else {
-		/* Less than was asked for is all there is: that saves a call for each command. */
+		/* A short read has drained the socket, which saves a system call per command. */
 		s->readable = result == READ_BYTES || s->ssl || s->hung_up;
 		connection_input(s->connection, (struct text) { room, (size_t)result });
 	}
@@ -162,7 +162,9 @@ void stream_read(struct stream *const *streams, uint32_t count)
 		struct stream *s = streams[i];
 		ssize_t result = s->context ? read_tls(s, rooms[i]) : transfers[plain++].result;
 
-		/* A command's time is after it was read; all plain ones were read together. */
+		/*
+		 * Timestamp commands after reading them. All plaintext sockets were read together.
+		 */
 		if (s->context || plain == 1)
 			cluster_read_clocks(&s->connection->gateway->alarms);
 		received(s, rooms[i], result);

@@ -46,7 +46,7 @@ static bool load(struct tls *t, SSL_CTX *context)
 	SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
 	SSL_CTX_set_session_id_context(context, (const uint8_t *)"cairn", 5);
 	SSL_CTX_set_default_passwd_cb_userdata(context,
-					       (void *)""); /* nobody is there to be asked */
+					       (void *)""); /* never prompt for a passphrase */
 	if (SSL_CTX_use_certificate_chain_file(context, c->redis_tls_cert) != 1)
 		return fail(t, "tls_cert", c->redis_tls_cert);
 	if (SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) != 1 ||
@@ -72,7 +72,7 @@ void tls_look(struct tls *t)
 	must(context != NULL);
 	t->stamp = stamp;
 	if (load(t, context)) {
-		SSL_CTX_free(t->context); /* connections keep theirs */
+		SSL_CTX_free(t->context); /* existing connections hold their own references */
 		t->context = context;
 		t->problem = (struct problem) { .id = PROBLEM_NONE };
 		log_event(LOG_LEVEL_INFO, "certificate", "file=\"%s\"", c->redis_tls_cert);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tls.h: the gateway's certificate, which is read again when its files change. */
+/* tls.h: the gateway's TLS certificate, which is reloaded when its files change. */
 #ifndef CAIRN_MGMT_REDIS_SERVER_TLS_H
 #define CAIRN_MGMT_REDIS_SERVER_TLS_H
 
@@ -10,12 +10,12 @@
 
 struct tls {
 	const struct config *config;
-	SSL_CTX *context;	/* NULL: none could be read yet */
-	uint64_t stamp;		/* of the files, when they were tried last */
-	struct problem problem; /* why that failed; id NONE */
+	SSL_CTX *context;	/* NULL until a certificate has been loaded */
+	uint64_t stamp;		/* fingerprint of the files at the last attempt */
+	struct problem problem; /* why that attempt failed, or PROBLEM_NONE */
 };
 
-/* tls_look: reads them if they have changed. What is wrong leaves the certificate from before. */
+/* Reload the files if they have changed. On failure the previous certificate remains in use. */
 void tls_look(struct tls *t);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* alarm.h: the time, as the program has read it last, and what is to be done later. */
+/* alarm.h: the cached current time, and one-shot timers. */
 #ifndef CAIRN_MGMT_REDIS_STORE_ALARM_H
 #define CAIRN_MGMT_REDIS_STORE_ALARM_H
 
@@ -16,12 +16,12 @@ struct alarm {
 struct alarms {
 	uint64_t now_ns; /* CLOCK_MONOTONIC */
 	int64_t unix_us;
-	struct list waiting; /* the soonest first */
+	struct list waiting; /* sorted by due time */
 };
 
 void alarm_init(struct alarm *t, void (*run)(struct alarm *t));
 
-/* alarm_set: also of one that is set. alarm_stop: also of one that is not. */
+/* Both may be called whether or not the alarm is pending. */
 void alarm_set(struct alarms *all, struct alarm *t, uint64_t in_ns);
 
 static inline void alarm_stop(struct alarm *t)
@@ -29,7 +29,7 @@ static inline void alarm_stop(struct alarm *t)
 	list_remove(&t->link);
 }
 
-/* alarm_run: all that are due. alarm_next_ns: when the next one is; UINT64_MAX: none is set. */
+/* alarm_run() fires all due alarms. alarm_next_ns() returns UINT64_MAX if none is pending. */
 void alarm_run(struct alarms *all);
 uint64_t alarm_next_ns(const struct alarms *all);
 

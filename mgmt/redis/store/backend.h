@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backend.h: the cluster, as the gateway sees it. One of its two seams; the other is
- * connection.h. The program has libcairn behind it (server/cluster.c), tests a store in memory.
+ * backend.h: the gateway's interface to the cluster. cairn-redis implements it with libcairn
+ * (server/cluster.c), and the tests with an in-memory store. The gateway's only other I/O boundary
+ * is connection.h.
  */
 #ifndef CAIRN_MGMT_REDIS_STORE_BACKEND_H
 #define CAIRN_MGMT_REDIS_STORE_BACKEND_H
@@ -14,31 +15,31 @@
 
 struct backend;
 
-/* Called exactly once for an operation, never before it was submitted. */
+/* `done` is called exactly once per operation, after the submitting call has returned. */
 struct backend_waiter {
 	void (*done)(struct backend_waiter *w, const struct cairn_result *result);
-	struct list link;	  /* the backend's */
-	enum cairn_status status; /* likewise */
+	struct list link;	  /* private to the backend */
+	enum cairn_status status; /* private to the backend */
 };
 
-/* backend_submit: as cairn_submit, or with a room cairn_submit_read; it sets server and tag. */
+/* Like cairn_submit(), or cairn_submit_read() if buf is set. Fills in op->server and op->tag. */
 void backend_submit(struct backend *b, struct cairn_op *op, void *room, size_t room_bytes,
 		    struct backend_waiter *w);
 
 /*
- * backend_scan: the next question, to that node; CAIRN_ANY_SERVER: to any. The result's version is
- * the cursor, its value the answer. backend_shard_count: known after the first answer.
+ * Request the next page of a scan from `node`, which may be CAIRN_ANY_SERVER. The result's version
+ * is the cursor and its value is the page. The shard count is known after the first response.
  */
 void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
 		  uint64_t timeout_ns, struct backend_waiter *w);
 uint32_t backend_shard_count(const struct backend *b);
 
 struct backend_facts {
-	uint32_t disks; /* whatever was acknowledged up to since_ns is on so many, at least */
-	bool exact;	/* else asking again in a moment may tell of more */
+	uint32_t disks; /* every write acknowledged by since_ns is on at least this many disks */
+	bool exact;	/* if false, a call shortly afterwards may report more disks */
 	bool raft;
 	uint32_t node;
-	uint64_t store_bytes, store_bytes_max; /* of this node's keys and values */
+	uint64_t store_bytes, store_bytes_max; /* the local node's memory for keys and values */
 };
 
 struct backend_facts backend_facts(struct backend *b, uint64_t since_ns);

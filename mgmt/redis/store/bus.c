@@ -8,9 +8,9 @@
 #define KEPT_MS	    5000
 #define SHARE	    16u
 #define BURST_NS    (KEPT_MS / 4 * ALARM_MS)
-#define BEHIND_MAX  1000000 /* numbers: no cluster draws so many while they are kept */
+#define BEHIND_MAX  1000000 /* more sequence numbers than a cluster can use in KEPT_MS */
 #define GAP_NS	    (250 * ALARM_MS)
-#define LIVELY_NS   (1000 * ALARM_MS) /* after a message the counter is looked at often */
+#define LIVELY_NS   (1000 * ALARM_MS) /* poll frequently for this long after a message */
 #define OFTEN_NS    ALARM_MS
 #define SELDOM_NS   (10 * ALARM_MS)
 
@@ -199,10 +199,10 @@ static void skip(struct bus *b)
 	b->receive.last = b->receive.counter;
 }
 
-/* deliver: what was fetched, up to a gap. false: there is one, and it may yet be filled. */
+/* Deliver the fetched batches in order. Returns false at a gap that may still be filled. */
 static bool deliver(struct bus *b)
 {
-	/* What is absent, or was filled with nothing, may have been there. */
+	/* After this long, an absent or empty batch may be one that has expired. */
 	bool is_late = now_ns(b) - b->receive.whole_ns >= (KEPT_MS - 100) * ALARM_MS;
 
 	for (const struct bus_place *p = b->receive.place;
@@ -285,7 +285,7 @@ static void count_done(struct job *j, enum outcome outcome)
 		round_over(b, outcome);
 		return;
 	}
-	/* A counter that went back is that of a cluster which was restored. */
+	/* The counter goes backwards if the cluster was restored from a backup. */
 	if (!b->receive.follows)
 		b->receive.last = b->receive.counter;
 	else if (behind < 0 || behind > BEHIND_MAX)

@@ -1,31 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * bus.h: takes published messages to all gateways, through the cluster: so they need no addresses
- * of each other, and all subscribers get all messages in one order.
+ * bus.h: carries published messages between gateways through the cluster. Gateways need not know
+ * each other's addresses, and all subscribers see the same order.
  *
- * A sender adds 1 to the counter .redis/messages, and writes what it has collected into the key
- * .redis/messages/NUMBER, if that is absent, with a deadline. Gateways that have subscribers look
- * at the counter, and read the keys up to there. One that stays absent, since its sender has died,
- * they fill with nothing; a sender that was only slow finds it taken, and draws another number. So
- * a write that ends UNKNOWN and takes effect later is delivered, or lands where nobody reads any
- * more.
+ * A sender increments the counter .redis/messages and creates the key .redis/messages/NUMBER, with
+ * a TTL, holding its batch of messages. Gateways with subscribers poll the counter and read the
+ * keys up to it. If a key stays absent, they assume that its sender has crashed and create it
+ * empty. A sender that was only slow then finds the key taken and obtains a new number. An UNKNOWN
+ * write that takes effect late is thus either delivered in order or never read.
  *
- * Messages share the store with the data, so a gateway sends no faster than fills a sixteenth of
- * it.
+ * Messages share the store with data, so each gateway throttles itself to 1/16 of the store.
  */
 #ifndef CAIRN_MGMT_REDIS_STORE_BUS_H
 #define CAIRN_MGMT_REDIS_STORE_BUS_H
 
 #include "mgmt/redis/store/queue.h"
 
-#define BUS_BYTES_MAX (ITEM_BYTES_MAX - 64u) /* of a channel and a message together */
+#define BUS_BYTES_MAX (ITEM_BYTES_MAX - 64u) /* channel name plus message */
 
-#define BUS_WINDOW 16u /* numbers that are read at once */
+#define BUS_WINDOW 16u /* batches fetched concurrently */
 
-/* The bus has it until done is called. */
+/* The bus owns a waiter until it calls `done`. */
 struct bus_waiter {
 	struct list link;
-	struct text channel, message; /* to be sent */
+	struct text channel, message; /* for bus_send() */
 	uint64_t since_ns;
 	void (*done)(struct bus_waiter *w, enum outcome outcome);
 };
@@ -40,12 +38,11 @@ struct bus_place {
 struct bus {
 	struct queues *queues;
 	void (*deliver)(struct bus *b, struct text channel, struct text message);
-	void (*missed)(struct bus *b); /* some, which have expired before they were read */
+	void (*missed)(struct bus *b); /* called if messages expired before they were read */
 
-	/* The owner's. */
-	bool listens; /* somebody subscribes */
-	uint64_t
-		trusted_ns; /* what was sent later waits: the subscribers' rights may be outdated */
+	/* Set by the owner. */
+	bool listens;	     /* the gateway has subscribers */
+	uint64_t trusted_ns; /* end of the ACL lease; later messages wait for its renewal */
 
 	struct {
 		struct list waiting, taken;
@@ -54,36 +51,38 @@ struct bus {
 		int64_t number;
 		bool was_free;
 		uint64_t began_ns;
-		uint64_t paid_ns; /* what it has sent uses its share up to then */
+		uint64_t paid_ns; /* throttle: the earliest time for the next batch */
 	} send;
 	struct {
-		struct list waiting, taken; /* to catch up */
+		struct list waiting, taken; /* callers of bus_catch_up() */
 		struct job job;
 		struct bus_place place[BUS_WINDOW];
 		uint32_t place_count, pending;
 		enum outcome outcome;
 		struct alarm alarm;
 		bool busy, follows;
-		int64_t last, counter; /* the last number that was delivered, and that was drawn */
-		uint64_t asked_ns, counted_ns; /* for the counter, and when it came */
-		uint64_t whole_ns;	       /* all that was drawn before has been delivered */
+		/* The last sequence number delivered, and the last allocated. */
+		int64_t last, counter;
+		uint64_t asked_ns, counted_ns; /* when the counter read started and ended */
+		uint64_t whole_ns; /* every batch numbered before this time has been delivered */
 		uint64_t heard_ns;
 	} receive;
 };
 
-/* bus_init: with queues and its functions set, all else zero. bus_free: when nothing is under way.
+/*
+ * Before bus_init(), set queues and the callbacks and zero the rest. bus_free() requires that
+ * nothing is in flight.
  */
 void bus_init(struct bus *b);
 void bus_free(struct bus *b);
 
-/* bus_send: done with OUTCOME_OK: it is in the cluster. */
+/* Publish a message. OUTCOME_OK means that the cluster has stored it. */
 void bus_send(struct bus *b, struct bus_waiter *w);
 
-/* bus_catch_up: done with OUTCOME_OK: all that was sent before this call has been delivered here.
- */
+/* OUTCOME_OK means that every message published before this call has been delivered locally. */
 void bus_catch_up(struct bus *b, struct bus_waiter *w);
 
-/* bus_run: sends what was collected. bus_due_ns: when it has something to do; UINT64_MAX. */
+/* bus_run() sends the waiting messages. bus_due_ns() returns when to call it, or UINT64_MAX. */
 uint64_t bus_due_ns(const struct bus *b);
 void bus_run(struct bus *b);
 

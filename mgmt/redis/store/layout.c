@@ -27,7 +27,7 @@ static struct text mark_of(uint8_t db, uint8_t room[LAYOUT_NAME_BYTES])
 	return (struct text) { room, bytes + 1 };
 }
 
-/* joined: as much as there is room for; the result has the bytes that all would have. */
+/* Build the prefixed name in buf, truncated to fit. The result has the untruncated length. */
 static struct text joined(struct key key, bool marked, uint8_t *room)
 {
 	size_t at = marked ? mark_of(key.db, room).bytes : 0;
@@ -79,7 +79,9 @@ bool layout_key(struct text name, struct key *ret_key)
 
 struct text layout_prefix(struct key beginning, uint8_t room[LAYOUT_NAME_BYTES])
 {
-	/* In database 0 some of such keys may be marked, and others not. */
+	/*
+	 * In database 0, such a prefix matches keys both with and without the ".redis/0/" prefix.
+	 */
 	bool mixed = beginning.db == 0 && text_begins(text_of(LAYOUT_OWN), beginning.text);
 	struct text prefix = joined(beginning, is_marked(beginning), room);
 
@@ -90,7 +92,10 @@ struct text layout_prefix(struct key beginning, uint8_t room[LAYOUT_NAME_BYTES])
 struct text layout_encode(const struct item *i, struct text name, bool timed, struct buffer *room)
 {
 	struct text key = layout_is_long(name) ? i->key : text_of("");
-	/* With a deadline a long name has no room beside a value that is just not large. */
+	/*
+	 * With a TTL, a long name and a nearly large value exceed an EDIT. Pad the value to make it
+	 * large.
+	 */
 	size_t most = timed ? CAIRN_EDIT_BYTES_MAX - name.bytes : CAIRN_VALUE_BYTES_MAX;
 
 	if (i->type == ITEM_STRING && key.bytes == 0 &&

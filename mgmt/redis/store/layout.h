@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * layout.h: how Redis' keys and values lie in the cluster (docs/clients/redis.md). A string of
- * database 0 is a key of the cluster as it is, so that cairnctl and C programs share it. All else
- * is marked.
+ * layout.h: how Redis keys and values are stored in the cluster (docs/clients/redis.md). Strings in
+ * database 0 are stored unchanged, so cairnctl and libcairn clients share them.
  *
- * Names:  KEY                     database 0, unless it is empty or begins with .redis/
- *         .redis/DB/KEY           others
- *         HEAD.redis#SHA256       one of those that is too long: 512 bytes, the key is in the value
- *         .redis/users, ...       the gateways' own
- * Values: the string itself, or
- *         0  the mark, 7 bytes   7  u8 enum item_type   8  u32 bytes of the key   12  u32 of the
- * value 16  a long key, the value, and zeros that make it a large one (layout_encode)
+ * A key's name in the cluster is one of:
+ *   KEY                 database 0, unless the key is empty or starts with .redis/
+ *   .redis/DB/KEY       any other key
+ *   HEAD.redis#SHA256   a name that is too long, cut to 512 bytes; the value holds the full key
+ *   .redis/users, ...   the gateways' internal keys
+ *
+ * A value is either the plain string or has this envelope:
+ *    0  magic, 7 bytes   7  u8 enum item_type   8  u32 key length   12  u32 value length
+ *   16  the long key, the value, and any zero padding (see layout_encode)
  */
 #ifndef CAIRN_MGMT_REDIS_STORE_LAYOUT_H
 #define CAIRN_MGMT_REDIS_STORE_LAYOUT_H
@@ -21,7 +22,7 @@
 #define LAYOUT_NAME_BYTES    CAIRN_KEY_BYTES_MAX
 #define LAYOUT_KEY_BYTES_MAX 65536u
 
-/* A key as Redis' clients name it. */
+/* A key as a Redis client specifies it. */
 struct key {
 	struct text text;
 	uint8_t db;
@@ -32,22 +33,22 @@ static inline bool layout_same_key(struct key a, struct key b)
 	return a.db == b.db && text_equal(a.text, b.text);
 }
 
-/* layout_name: in the cluster: the key's own text, or one in room. */
+/* Return the key's name in the cluster. The result points to the key's text or into buf. */
 struct text layout_name(struct key key, uint8_t room[LAYOUT_NAME_BYTES]);
 
-/* layout_is_long: the name does not tell the key. */
+/* Return true if the name is hashed, so that the key must be read from the value. */
 bool layout_is_long(struct text name);
 
-/* layout_key: of a name; false: it is no client's. Of a long one only the database is right. */
+/* Decode a name; a hashed one yields only the database. Returns false for internal keys. */
 bool layout_key(struct text name, struct key *ret_key);
 
-/* layout_prefix: the names of all keys that begin so begin with it; in database 0 others, too. */
+/* Return a name prefix that covers every key starting with `beginning`, and possibly others. */
 struct text layout_prefix(struct key beginning, uint8_t room[LAYOUT_NAME_BYTES]);
 
-/* layout_encode: the item's own value, or one in room. timed: it may have a deadline. */
+/* Return the stored form, in buf if it needs an envelope. Set `timed` if it may have a TTL. */
 struct text layout_encode(const struct item *i, struct text name, bool timed, struct buffer *room);
 
-/* layout_decode: type, value and a long key, which lie in `stored`. */
+/* Set the item's type, value and long key. They point into `stored`. */
 void layout_decode(struct item *i, struct text stored);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * outcome.h: how work in the cluster ended, and what a client is told of it. Clients send a command
- * again after -TRYAGAIN, -CLUSTERDOWN and -LOADING: these are only for what did not happen.
+ * outcome.h: the results of cluster operations, and their Redis errors. Clients retry after
+ * -TRYAGAIN, -CLUSTERDOWN and -LOADING, so those are used only if the command had no effect.
  */
 #ifndef CAIRN_MGMT_REDIS_STORE_OUTCOME_H
 #define CAIRN_MGMT_REDIS_STORE_OUTCOME_H
@@ -11,33 +11,33 @@
 
 enum outcome {
 	OUTCOME_OK,
-	/* Nothing was changed. */
+	/* The command had no effect. */
 	OUTCOME_BUSY,
 	OUTCOME_DOWN,
 	OUTCOME_FULL,
 	OUTCOME_TOO_LARGE,
 	OUTCOME_OLD_RELEASE,
-	/* Something may have been. */
+	/* The command may have had an effect. */
 	OUTCOME_UNKNOWN,
 	OUTCOME_PARTLY,
 };
 
-/* outcome_of: an operation that has failed. */
+/* Map the status of a failed operation. */
 enum outcome outcome_of(enum cairn_status status);
 
-/* outcome_passes: asking again in a moment may help, and does no harm. */
+/* Return true if a retry is safe and may succeed. */
 static inline bool outcome_passes(enum outcome o)
 {
 	return o == OUTCOME_BUSY || o == OUTCOME_DOWN;
 }
 
-/* outcome_after: of a command that failed so; changed: it had changed something before. */
+/* A failure becomes OUTCOME_PARTLY if the command has already changed something. */
 static inline enum outcome outcome_after(enum outcome o, bool changed)
 {
 	return o != OUTCOME_OK && changed ? OUTCOME_PARTLY : o;
 }
 
-/* outcome_reply: takes the place of what r has; with OUTCOME_OK that stays. */
+/* Replace the reply with the outcome's error, unless the outcome is OUTCOME_OK. */
 void outcome_reply(struct reply *r, enum outcome o);
 
 #endif

@@ -2,9 +2,9 @@
 #include "mgmt/redis/store/queue.h"
 
 #define BATCH_JOBS_MAX	4096u
-#define BATCH_BYTES_MAX (4u << 20) /* of replies: clients read while the next ones are made */
-#define BATCH_WORK_MAX	(8u << 20) /* of an item: others are served between batches */
-#define LARGE_BYTES_MAX (8u << 20) /* of values on their way; more would only time out */
+#define BATCH_BYTES_MAX (4u << 20) /* reply bytes, so that clients can read between batches */
+#define BATCH_WORK_MAX	(8u << 20) /* item.work, so that other keys are served in between */
+#define LARGE_BYTES_MAX (8u << 20) /* large values in flight; more would only time out */
 #define PAUSE_NS	(20 * ALARM_MS)
 #define MS_MAX		((int64_t)(CAIRN_TIME_MAX / ALARM_MS))
 
@@ -13,31 +13,31 @@ struct queue {
 	struct queues *all;
 	struct job *first, **end;
 	uint32_t count;
-	uint32_t taken; /* the first jobs: those that the operation under way is for */
+	uint32_t taken; /* number of leading jobs that the operation in flight covers */
 	struct list link;
 	struct alarm pause;
 	struct backend_waiter waiter;
-	uint64_t since_ns; /* it waits in a list */
-	uint64_t began_ns; /* with the first job; 0: not yet */
+	uint64_t since_ns; /* when the queue entered its current wait list */
+	uint64_t began_ns; /* when the first job's first operation started; 0 if it has not */
 
-	/* Of the operation under way. */
+	/* The operation in flight. */
 	enum item_knowledge relied;
 	bool existed, new_value;
 	int64_t delta;
 	void *room;
-	size_t room_bytes; /* what the last read said that the value needs; 0: it is small */
+	size_t room_bytes; /* value size reported by the last read; 0 for a small value */
 	size_t large_bytes, large_wanted;
 
-	/* What has failed, and is done another way now. */
+	/* Fallback strategies, enabled after a failure. */
 	bool contended, no_adding, rewrites;
-	uint32_t one_by_one; /* so many jobs */
+	uint32_t one_by_one; /* number of jobs to run without batching */
 	uint8_t name[];
 };
 
 static void begin(struct queue *q);
 static void run(struct queue *q, struct item *item);
 
-/* ---- coming and going ---- */
+/* ---- queue lifecycle ---- */
 
 void queue_init(struct queues *all)
 {
@@ -110,7 +110,7 @@ void queue_add_named(struct queues *all, struct text name, struct job *j)
 	add(all, name, j);
 }
 
-/* finish_first: whoever is told may add jobs, also here. */
+/* Complete the first job. Its callback may add jobs, even to this queue. */
 static void finish_first(struct queue *q, enum outcome outcome)
 {
 	struct job *j = q->first;
@@ -125,7 +125,7 @@ static void finish_first(struct queue *q, enum outcome outcome)
 	j->done(j, outcome);
 }
 
-/* finish: the jobs that were taken. Then it is the others' turn, or the queue is gone. */
+/* Complete the current batch, then reschedule the queue, or free it if it is empty. */
 static void finish(struct queue *q, enum outcome outcome)
 {
 	while (q->taken > 0)
@@ -141,7 +141,7 @@ static void finish(struct queue *q, enum outcome outcome)
 	buffer_release(NULL, q, 0);
 }
 
-/* give_up: time is over. Those that wait behind would only wait as long again. */
+/* Fail all jobs after a timeout, because the waiting ones would only time out in turn. */
 static void give_up(struct queue *q, enum outcome outcome)
 {
 	struct job *j = q->first;
@@ -157,7 +157,7 @@ static uint64_t spent_ns(const struct queue *q)
 	return q->began_ns ? q->all->alarms->now_ns - q->began_ns : 0;
 }
 
-/* has_time: for another try; one in the last moment would end as UNKNOWN for nothing. */
+/* Return true if there is time for a retry. A last-moment retry would needlessly end as UNKNOWN. */
 static bool has_time(const struct queue *q)
 {
 	return spent_ns(q) < q->all->timeout_ns / 4 * 3;
@@ -175,7 +175,7 @@ static void failed(struct queue *q, enum cairn_status status)
 		q->all->failed_ns = q->all->alarms->now_ns;
 		give_up(q, outcome);
 	} else if (q->taken > 1) {
-		q->one_by_one = q->taken; /* it may be the fault of only one */
+		q->one_by_one = q->taken; /* a single job may have caused the error */
 		begin(q);
 	} else {
 		finish(q, outcome);
@@ -184,7 +184,7 @@ static void failed(struct queue *q, enum cairn_status status)
 
 /* ---- operations ---- */
 
-/* has_room: for a value of so many bytes; else it waits for that, and begins again. */
+/* Reserve capacity for a large value. If that fails, the queue waits and restarts its batch. */
 static bool has_room(struct queue *q, size_t bytes)
 {
 	struct queues *all = q->all;
@@ -256,7 +256,7 @@ static void read_done(struct backend_waiter *w, const struct cairn_result *resul
 	} else if (result->status == CAIRN_NOT_FOUND) {
 		run_known(q, ITEM_VALUE, false);
 	} else if (result->status == CAIRN_TOO_LARGE && q->room_bytes < ITEM_BYTES_MAX) {
-		/* One that has grown meanwhile may go on so. */
+		/* At least double the buffer, because the value may keep growing. */
 		q->room_bytes = min_u64(max_u64((uint64_t)result->number, 2 * q->room_bytes + 1),
 					ITEM_BYTES_MAX);
 		read_item(q, ITEM_VALUE);
@@ -302,20 +302,20 @@ static void write_done(struct backend_waiter *w, const struct cairn_result *resu
 		written(q, result->version);
 	} else if (refused && q->relied == ITEM_EXISTENCE && (has_time(q) || !q->contended)) {
 		q->contended |= !has_time(q);
-		run_known(q, ITEM_EXISTENCE, !q->existed); /* as good as a read */
+		run_known(q, ITEM_EXISTENCE, !q->existed); /* equivalent to a read */
 	} else if (refused && has_time(q)) {
 		q->all->count.conflicts++;
 		q->contended = true;
 		begin(q);
 	} else if (result->status == CAIRN_TOO_LARGE && !q->new_value && !q->rewrites) {
-		q->rewrites = true; /* with a deadline its value has to lie otherwise */
+		q->rewrites = true; /* with a TTL, the value needs padding (layout_encode) */
 		begin(q);
 	} else {
 		failed(q, result->status);
 	}
 }
 
-/* edit_for: all but the value. */
+/* Build the conditional EDIT for an item's changes, except for the value. */
 static struct cairn_op edit_for(const struct item *i)
 {
 	struct cairn_op op = {
@@ -339,7 +339,7 @@ static struct cairn_op edit_for(const struct item *i)
 	return op;
 }
 
-/* plainest: the kind that does the same for less, and with nodes of earlier releases, too. */
+/* Choose the simplest equivalent operation, which is cheaper and works on nodes without EDIT. */
 static enum cairn_kind plainest(const struct cairn_op *op)
 {
 	if (op->change == CAIRN_CHANGE_DELETE)
@@ -371,7 +371,7 @@ static void write_item(struct queue *q, const struct item *i)
 	buffer_free(&room);
 }
 
-/* ---- counters: the store adds, whatever other gateways do ---- */
+/* ---- counters: a server-side INCR cannot conflict with other gateways ---- */
 
 static void add_done(struct backend_waiter *w, const struct cairn_result *result)
 {
@@ -382,7 +382,7 @@ static void add_done(struct backend_waiter *w, const struct cairn_result *result
 	int64_t before;
 
 	if (result->status == CAIRN_NOT_A_NUMBER || result->status == CAIRN_OVERFLOW) {
-		q->no_adding = true; /* some may fit; and a hash is no string */
+		q->no_adding = true; /* read the key to find the right reply for each job */
 		begin(q);
 		return;
 	}
@@ -400,8 +400,8 @@ static void add_done(struct backend_waiter *w, const struct cairn_result *result
 }
 
 /*
- * add_all: the first jobs, if they all add, or if the key is fought over. They have one sign: then
- * no sum on the way is beyond the last one.
+ * Combine the leading increments into one INCR, if they make up the whole batch or the key is
+ * contended. They must have the same sign, so that no intermediate sum can overflow unnoticed.
  */
 static bool add_all(struct queue *q)
 {
@@ -429,13 +429,16 @@ static bool add_all(struct queue *q)
 
 /* ---- jobs ---- */
 
-/* may_follow: whether a date has passed, and the key is gone, only the cluster can say. */
+/*
+ * Return true if the job can join the batch. An absolute expiry time ends a batch, because only the
+ * cluster can decide whether it has passed.
+ */
 static bool may_follow(const struct job *j, const struct item *item)
 {
 	return !(j->needs_version && item->changes > 0) && item->deadline.expiry != CAIRN_EXPIRY_AT;
 }
 
-/* run_jobs: those that change nothing, and know all they need, are done at once. */
+/* Run the batch. Leading read-only jobs that relied on no guess complete immediately. */
 static void run_jobs(struct queue *q, struct item *item)
 {
 	struct job *j = q->first;
@@ -466,7 +469,7 @@ static void run_jobs(struct queue *q, struct item *item)
 	q->taken = count;
 }
 
-/* run: frees the item. */
+/* Run the batch, then read, write or finish as it requires. Frees the item. */
 static void run(struct queue *q, struct item *item)
 {
 	run_jobs(q, item);
@@ -508,7 +511,10 @@ void queue_run(struct queues *all)
 			q->large_bytes = q->large_wanted;
 			all->large_bytes += q->large_bytes;
 		}
-		/* Waiting behind others is not its own time, unless the cluster has failed them. */
+		/*
+		 * Time in a wait list does not count towards the timeout, unless other queues have
+		 * timed out meanwhile.
+		 */
 		if (q->began_ns != 0)
 			q->began_ns += all->alarms->now_ns - q->since_ns;
 		if (all->failed_ns > q->since_ns + all->timeout_ns / 2)

@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * queue.h: a queue of jobs for each key that is in use. A job is a function of the key's item.
+ * queue.h: one job queue per key in use. A job is a function of the key's item (data/item.h).
  *
- * All jobs that wait are run together, in order, and what they leave is written once: they take
- * effect at that one moment, at which all of them are under way. So a hot key is fast, and only
- * gateways can collide.
+ * All waiting jobs run as a batch, in order, and their combined result is written once. That write
+ * is the linearization point of every job in the batch. A hot key therefore needs few writes, and
+ * conflicts arise only between gateways.
  *
- *     run on guesses --> relied on nothing, or on existence --> write, guarded by that --> done
- *           |                                                    ^        | the guard says no
- *           +--> relied on more: read --> run again --> changed -+        +--> run again
+ * A batch proceeds as follows:
+ *   1. Run the jobs on a guessed item.
+ *   2. If they relied on more than the key's existence, read the key and run them again.
+ *   3. Write any changes, conditional on what the jobs relied on.
+ *   4. If the condition fails, run the jobs again.
  *
- * A write that ends UNKNOWN is never made again, and its jobs end so. It may take effect later,
- * all of them together: that is what their clients were told.
+ * A write that ends as UNKNOWN is never retried. Its clients receive UNKNOWN, and the whole batch
+ * may still take effect later.
  */
 #ifndef CAIRN_MGMT_REDIS_STORE_QUEUE_H
 #define CAIRN_MGMT_REDIS_STORE_QUEUE_H
@@ -21,18 +23,21 @@
 #include "mgmt/redis/store/layout.h"
 #include "mgmt/redis/store/outcome.h"
 
-/* It belongs to the queue from queue_add until done is called. */
+/* The queue owns a job from queue_add() until it calls `done`. */
 struct job {
-	/* May be called often; the last call counts. Returns the bytes that it then holds. */
+	/*
+	 * May be called repeatedly; only the last call counts. Returns the bytes that the job
+	 * holds.
+	 */
 	size_t (*run)(struct job *j, struct item *item);
 	void (*done)(struct job *j, enum outcome outcome);
-	bool needs_version; /* it is run only on an item that is unchanged */
-	bool adds;	    /* it is INCRBY delta, which the store can do without a read */
+	bool needs_version; /* run only on an unmodified item */
+	bool adds;	    /* equivalent to INCRBY delta, which needs no read */
 	int64_t delta;
 
-	bool wrote; /* for done: it has changed the item, or has tried to */
+	bool wrote; /* result: the job changed the item, or tried to */
 	struct cairn_version
-		version; /* likewise: that it has left, if no job wrote after it; zeros */
+		version; /* result: the new version if this job wrote last; else zeros */
 	struct text key;
 	struct job *next;
 };
@@ -40,26 +45,29 @@ struct job {
 struct queues {
 	struct backend *backend;
 	struct alarms *alarms;
-	uint64_t timeout_ns; /* for a job whose turn it is */
+	uint64_t timeout_ns; /* counted from when a job reaches the front of its queue */
 	struct table by_name;
 	struct list ready;
-	struct list large; /* wait for room for a large value */
-	uint32_t active;   /* have an operation under way */
+	struct list large; /* queues waiting for large-value capacity */
+	uint32_t active;   /* number of queues with an operation in flight */
 	size_t large_bytes;
-	uint64_t failed_ns; /* when the time of one ran out last */
+	uint64_t failed_ns; /* time of the most recent timeout */
 	struct {
 		uint64_t reads, writes, conflicts, changes, unknown;
 	} count;
 };
 
-/* queue_init: with backend, alarms, timeout_ns and the table's seed set, all else zero. */
+/* The caller first sets backend, alarms, timeout_ns and by_name.seed, and zeroes the rest. */
 void queue_init(struct queues *all);
 
-/* queue_add: the key's text stays until the job is done. queue_add_named: by its name. */
+/*
+ * The key's text must remain valid until the job completes. queue_add_named() takes the key's name
+ * in the cluster instead.
+ */
 void queue_add(struct queues *all, struct key key, struct job *j);
 void queue_add_named(struct queues *all, struct text name, struct job *j);
 
-/* queue_run: begins with what was added; so what comes together goes together. */
+/* Start the ready queues. Deferring this step lets jobs that arrive together share a batch. */
 void queue_run(struct queues *all);
 
 #endif

@@ -9,7 +9,7 @@
 _Static_assert(SHARDS_MAX <= 1u << (NODE_AT - SHARD_AT), "room in a cursor");
 _Static_assert(NODES_MAX < 1u << (LIFE_AT - NODE_AT), "room in a cursor");
 
-/* whose: a cursor from NODE_AT on. */
+/* Return the cursor bits from NODE_AT upwards, which identify the node and its incarnation. */
 static uint64_t whose(struct op_ts cursor)
 {
 	uint64_t life = (writer_incarnation(cursor.writer) & 0xff) | (cursor.version >> 32 & 0xf)
@@ -34,7 +34,9 @@ static void ask(struct walk *w)
 	uint32_t node = (w->resumes ? w->resumes >> NODE_AT : whose(w->scan.cursor)) & 7;
 	bool any = w->lost || node == 0;
 
-	/* A cursor may be made up. And only shard 0 is asked before their number is known. */
+	/*
+	 * Clients can send any cursor. Query shard 0 unless the cursor's shard is known to exist.
+	 */
 	w->learns = w->scan.shard >= max_u32(shard_count, 1);
 	backend_scan(w->queues->backend, w->learns ? &(struct client_scan) { 0 } : &w->scan,
 		     any ? CAIRN_ANY_SERVER : node - 1, w->queues->timeout_ns / (any ? 2 : 4),
@@ -70,7 +72,7 @@ static void take_answer(struct walk *w, const struct cairn_result *r, uint32_t s
 		return;
 	}
 	if (w->queues->alarms->now_ns - w->began_ns > w->queues->timeout_ns) {
-		w->failed(w, OUTCOME_DOWN); /* no node goes on with the cursor of the one before */
+		w->failed(w, OUTCOME_DOWN); /* the scan keeps restarting on different nodes */
 		return;
 	}
 	w->anew = true;

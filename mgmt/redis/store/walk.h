@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * walk.h: goes through the cluster's keys, a page at a time (replication/core/scan.h). Its place is
- * a number of 53 bits, which JavaScript can hold, and any gateway can go on from:
+ * walk.h: iterates over the cluster's keys one page at a time (replication/core/scan.h). The cursor
+ * fits in 53 bits, for JavaScript clients, and any gateway can resume from it:
+ *    0..31  position in the node's store
+ *   32..37  shard
+ *   38..40  node + 1, or 0 at the start of a shard
+ *   41..52  low bits of the node's incarnation and of its reset count for the shard
  *
- *     bits 0..31 place in the node's store   32..37 shard   38..40 node + 1; 0: the shard's
- * beginning 41..52 the lowest bits of the node's life, and of how often it has emptied the shard
- *
- * If that node is gone, or in another life, the shard begins anew: keys come twice, none is missed.
+ * If that node is down or has restarted, the shard is scanned again from the start. Keys may then
+ * repeat, but none is missed.
  */
 #ifndef CAIRN_MGMT_REDIS_STORE_WALK_H
 #define CAIRN_MGMT_REDIS_STORE_WALK_H
@@ -15,16 +17,16 @@
 
 struct walk {
 	struct queues *queues;
-	/* One of the two follows each walk_next. Items lie in the walk, until its next call. */
+	/* Each walk_next() leads to one of these calls. Items are valid until the next one. */
 	void (*page)(struct walk *w, const struct scan_item *items, uint32_t count);
 	void (*failed)(struct walk *w, enum outcome outcome);
-	struct client_scan scan; /* ended: that was the last page; sum: of counted keys */
-	uint16_t shard;		 /* of the page */
-	bool anew;		 /* the page is that shard's first, perhaps once more */
+	struct client_scan scan; /* scan.ended marks the last page; scan.sum holds the count */
+	uint16_t shard;		 /* the shard of the current page */
+	bool anew;		 /* the page starts, or restarts, its shard */
 
-	uint64_t resumes; /* the cursor, until its node has been asked; 0 */
-	bool lost;	  /* the node does not answer: any will do */
-	bool learns;	  /* how many shards there are */
+	uint64_t resumes; /* the client's cursor until its node responds, then 0 */
+	bool lost;	  /* the node did not respond, so any node may be used */
+	bool learns;	  /* the request in flight only discovers the shard count */
 	uint64_t began_ns;
 	struct backend_waiter waiter;
 	struct alarm pause;
@@ -32,13 +34,13 @@ struct walk {
 };
 
 /*
- * walk_begin: with queues, page and failed set. cursor 0: from the beginning. counts: only keys
- * that are unsure come as items.
+ * Start or resume a walk; cursor 0 is the start. Set queues, page and failed first. With `counts`,
+ * the nodes count the keys and return only those whose existence is uncertain.
  */
 void walk_begin(struct walk *w, struct text prefix, uint64_t cursor, bool counts);
 void walk_next(struct walk *w);
 
-/* walk_cursor: behind the last page; 0: it has ended. */
+/* Return the cursor that follows the last page, or 0 at the end of the walk. */
 uint64_t walk_cursor(const struct walk *w);
 
 #endif
