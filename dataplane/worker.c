@@ -25,7 +25,7 @@ static void housekeep(struct worker *w)
 	w->housekeeping_ns = w->base.now_ns + w->base.config.housekeeping_ns;
 	w->link_up = netdev_maintain(w->base.net, w->base.now_ns);
 	links_housekeep(&w->links);
-	expiry_keep(&w->shards);
+	expiry_housekeep(&w->shards);
 	wal_scrub(w->log.wal, w->base.now_ns, w->base.config.scrub_ns);
 	w->log.fits_seq = 0; /* it may have found that the disk fails */
 	worker_publish(w);

@@ -115,7 +115,7 @@ cairn_switch = executable('cairn-switch', 'lab/switch_main.c',
 
 # The import and export formats.
 kv_text_lib = static_library('kv_text', 'kv/kv_ambiguous.c', 'kv/csv.c', 'kv/kv_json.c',
-  'kv/kv_other.c', 'kv/kv_reader.c', 'kv/kv_source.c', 'kv/kv_text.c',
+  'kv/foreign_formats.c', 'kv/kv_reader.c', 'kv/kv_source.c', 'kv/kv_text.c',
   include_directories: root, dependencies: [cairn_dep, jansson_dep])
 kv_text_dep = declare_dependency(link_with: kv_text_lib, include_directories: root,
   dependencies: [cairn_dep, jansson_dep])

@@ -303,7 +303,7 @@ int64_t replica_ttl_ms(struct replica *r, struct value v, uint64_t now_ns)
 
 uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news)
 {
-	*ret_news = r->clocks.news;
+	*ret_news = r->clocks.revision;
 	return clocks_pack(&r->clocks, 0, now_ns, out);
 }
 

@@ -11,7 +11,7 @@
 #define LOG_CLOCKS_MIN_NS 500000000ull
 #define LOG_CLOCKS_MAX_NS 10000000000ull
 
-void expiry_look(struct shards *s, struct entry *e)
+void expiry_check(struct shards *s, struct entry *e)
 {
 	struct event ev = { .kind = EVENT_EXPIRE, .entry = e };
 	uint16_t shard;
@@ -66,7 +66,7 @@ static void log_clocks(struct shards *s, uint16_t index)
 		*last = now;
 }
 
-void expiry_keep(struct shards *s)
+void expiry_housekeep(struct shards *s)
 {
 	const struct worker_config *c = &s->base->config;
 	int64_t offset_ms;

@@ -66,11 +66,11 @@ void shards_sweep(struct shards *s);
 uint64_t shards_deadline_ns(const struct shards *s);
 
 /*
- * expiry_keep runs at housekeeping, passes the wall clock to the replicas and logs their clocks.
- * The sweep calls expiry_look for each key with metadata.
+ * expiry_housekeep runs at housekeeping, passes the wall clock to the replicas and logs their
+ * clocks. The sweep calls expiry_check for each key with metadata.
  */
-void expiry_keep(struct shards *s);
-void expiry_look(struct shards *s, struct entry *e);
+void expiry_housekeep(struct shards *s);
+void expiry_check(struct shards *s, struct entry *e);
 
 /*
  * Append the TTL clocks of shard base.own[index], if it has any. now_ns is 0 before the first poll.

@@ -87,7 +87,7 @@ void shards_sweep(struct shards *s)
 		if (e && !entry_exists(e))
 			asked += sweep_tombstone(s, e, asked < ASSURE_MAX);
 		else if (e && (e->flags & ENTRY_META))
-			expiry_look(s, e);
+			expiry_check(s, e);
 	}
 	s->sweep_ns = s->base->now_ns;
 	s->sweep_seq = wal_seq_next(s->wal);

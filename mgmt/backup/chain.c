@@ -36,9 +36,9 @@ static int add(struct backup_chain *c, const char *path, int fd, const struct ba
 }
 
 /* Add every complete backup in a directory. */
-static int add_folder(struct backup_chain *c, const char *folder, bool named)
+static int add_directory(struct backup_chain *c, const char *directory, bool named)
 {
-	DIR *dir = opendir(folder);
+	DIR *dir = opendir(directory);
 	const struct dirent *e;
 	char path[PATH_MAX];
 	int rc = dir ? 0 : -errno;
@@ -50,7 +50,7 @@ static int add_folder(struct backup_chain *c, const char *folder, bool named)
 		int fd;
 
 		if ((end && strcmp(end, ".partial") == 0) ||
-		    snprintf(path, sizeof(path), "%s/%s", folder, e->d_name) >= PATH_MAX)
+		    snprintf(path, sizeof(path), "%s/%s", directory, e->d_name) >= PATH_MAX)
 			continue;
 		fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 		if (fd < 0)
@@ -86,8 +86,8 @@ static int add_named(struct backup_chain *c, const char *path, int fd)
 	if (S_ISDIR(st.st_mode)) {
 		if (ours)
 			close(fd);
-		c->folder = true;
-		return add_folder(c, path, true);
+		c->directory = true;
+		return add_directory(c, path, true);
 	}
 	c->reader = (struct backup_reader) { 0 };
 	rc = backup_open(&c->reader, fd);
@@ -139,7 +139,7 @@ static int newest(struct backup_chain *c, struct backup_link **ret)
 		l = find(c, c->link[i].head.id);
 		if (!c->link[i].named || l->older || l == *ret)
 			continue;
-		if (*ret && !c->folder) {
+		if (*ret && !c->directory) {
 			c->path = l->path;
 			return -ENOTUNIQ;
 		}
@@ -184,11 +184,11 @@ static int choose(struct backup_chain *c)
 }
 
 /* Add the other backups in the directories of the specified files. */
-static int look_beside(struct backup_chain *c)
+static int add_siblings(struct backup_chain *c)
 {
 	char last[PATH_MAX] = "", path[PATH_MAX];
 	uint32_t count = c->link_count;
-	const char *folder;
+	const char *directory;
 	int rc = 0;
 
 	for (uint32_t i = 0; !rc && i < count; i++) {
@@ -196,11 +196,11 @@ static int look_beside(struct backup_chain *c)
 		if (c->link[i].fd >= 0 && strcmp(c->link[i].path, "-") == 0)
 			continue;
 		snprintf(path, sizeof(path), "%s", c->link[i].path);
-		folder = dirname(path);
-		if (strcmp(folder, last) == 0)
+		directory = dirname(path);
+		if (strcmp(directory, last) == 0)
 			continue;
-		snprintf(last, sizeof(last), "%s", folder);
-		rc = add_folder(c, last, false);
+		snprintf(last, sizeof(last), "%s", directory);
+		rc = add_directory(c, last, false);
 	}
 	return rc;
 }
@@ -216,8 +216,8 @@ int backup_chain_open(struct backup_chain *c, const char *const *names, uint32_t
 	if (c->piped && count > 1)
 		return -ESPIPE;
 	rc = choose(c);
-	if ((rc == -ENOLINK || rc == -ENOTUNIQ) && !c->piped && !c->folder) {
-		rc = look_beside(c);
+	if ((rc == -ENOLINK || rc == -ENOTUNIQ) && !c->piped && !c->directory) {
+		rc = add_siblings(c);
 		if (!rc)
 			rc = choose(c);
 	}
@@ -360,7 +360,7 @@ static void add_up(struct backup_chain *c, const struct backup_record *r)
 }
 
 /* Record which values the newest backup needs from its bases, and which of them are present. */
-static int look_at(struct backup_chain *c, const struct backup_record *r)
+static int index_record(struct backup_chain *c, const struct backup_record *r)
 {
 	bool is_newest = c->at == c->count - 1;
 	uint64_t *mark;
@@ -391,7 +391,7 @@ static int check(struct backup_chain *c, uint32_t i)
 	int rc = enter(c, i);
 
 	while (!rc && (rc = next(c, &record)) == 1)
-		rc = look_at(c, &record);
+		rc = index_record(c, &record);
 	c->link[i].end = c->reader.end;
 	return rc;
 }
@@ -404,8 +404,7 @@ int backup_chain_check(struct backup_chain *c)
 	for (uint32_t i = c->count; !rc && i > 0; i--)
 		rc = check(c, i - 1);
 	for (uint64_t i = 0; !rc && i <= c->wanted.mask; i++)
-		c->missing +=
-			c->wanted.places[i].key[0] && !(c->wanted.places[i].mark & MARK_FOUND);
+		c->missing += c->wanted.slots[i].key[0] && !(c->wanted.slots[i].mark & MARK_FOUND);
 	if (c->missing) {
 		c->path = backup_chain_newest(c)->path;
 		return -ENXIO;
@@ -491,7 +490,7 @@ void backup_chain_reason(const struct backup_chain *c, int rc, char text[BACKUP_
 			 c->path, c->missing);
 	else if (rc == -ESTALE)
 		snprintf(text, bytes, "'%s' changed while it was being read", c->path);
-	else if (rc == -ENOENT && c->folder)
+	else if (rc == -ENOENT && c->directory)
 		snprintf(text, bytes, "'%s' contains no complete backup", c->path);
 	else
 		snprintf(text, bytes, "'%s': %s", c->path, reason);

@@ -138,7 +138,7 @@ static int fill(struct backup_reader *r, uint8_t *data, uint32_t bytes)
 	while (r->have < bytes) {
 		ssize_t n;
 
-		if (r->brisk && poll(&p, 1, 0) <= 0)
+		if (r->nonblocking && poll(&p, 1, 0) <= 0)
 			return -EAGAIN;
 		n = read(r->fd, data + r->have, bytes - r->have);
 		if (n < 0 && errno == EINTR)

@@ -101,7 +101,7 @@ struct backup_reader {
 	uint32_t crc;
 	uint32_t bytes, at; /* size of the current chunk, and position in it */
 	uint32_t have;	    /* bytes of the next chunk read so far, including its header */
-	bool brisk;	    /* set by the caller */
+	bool nonblocking;   /* set by the caller */
 	uint64_t offset;    /* file offset of the current chunk */
 	struct backup_head head;
 	struct backup_end end;

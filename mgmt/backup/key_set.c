@@ -8,7 +8,7 @@
 
 #include "replication/core/base.h"
 
-#define PLACES_FIRST 1024u
+#define SLOTS_INITIAL 1024u
 
 __extension__ typedef unsigned __int128 u128;
 
@@ -38,24 +38,24 @@ int backup_set_init(struct backup_set *s)
 {
 	if (getrandom(s->seed, sizeof(s->seed), 0) != sizeof(s->seed))
 		return -EIO;
-	s->places = calloc(PLACES_FIRST, sizeof(*s->places));
-	s->mask = PLACES_FIRST - 1;
-	return s->places ? 0 : -ENOMEM;
+	s->slots = calloc(SLOTS_INITIAL, sizeof(*s->slots));
+	s->mask = SLOTS_INITIAL - 1;
+	return s->slots ? 0 : -ENOMEM;
 }
 
 void backup_set_free(struct backup_set *s)
 {
-	free(s->places);
-	s->places = NULL;
+	free(s->slots);
+	s->slots = NULL;
 }
 
 /* Return the key's slot, or the free slot where it would be inserted. */
-static struct backup_set_place *place_of(const struct backup_set *s, const uint64_t key[2])
+static struct backup_set_slot *slot_of(const struct backup_set *s, const uint64_t key[2])
 {
 	uint64_t i = key[0] >> 1;
 
 	for (;; i++) {
-		struct backup_set_place *p = &s->places[i & s->mask];
+		struct backup_set_slot *p = &s->slots[i & s->mask];
 
 		if (p->key[0] == 0 || (p->key[0] == key[0] && p->key[1] == key[1]))
 			return p;
@@ -67,13 +67,13 @@ static int grow(struct backup_set *s)
 	struct backup_set larger = *s;
 
 	larger.mask = 2 * s->mask + 1;
-	larger.places = calloc(larger.mask + 1, sizeof(*larger.places));
-	if (!larger.places)
+	larger.slots = calloc(larger.mask + 1, sizeof(*larger.slots));
+	if (!larger.slots)
 		return -ENOMEM;
 	for (uint64_t i = 0; i <= s->mask; i++)
-		if (s->places[i].key[0] != 0)
-			*place_of(&larger, s->places[i].key) = s->places[i];
-	free(s->places);
+		if (s->slots[i].key[0] != 0)
+			*slot_of(&larger, s->slots[i].key) = s->slots[i];
+	free(s->slots);
 	*s = larger;
 	return 0;
 }
@@ -86,13 +86,13 @@ static void key_hash(const struct backup_set *s, const void *key, size_t bytes, 
 
 int backup_set_add(struct backup_set *s, const struct backup_record *r, uint64_t **ret_mark)
 {
-	struct backup_set_place *p;
+	struct backup_set_slot *p;
 	uint64_t key[2];
 
 	if (s->count >= s->mask / 4 * 3 && grow(s) != 0)
 		return -ENOMEM;
 	key_hash(s, r->key, r->key_bytes, key);
-	p = place_of(s, key);
+	p = slot_of(s, key);
 	s->count += p->key[0] == 0;
 	p->key[0] = key[0];
 	p->key[1] = key[1];
@@ -102,11 +102,11 @@ int backup_set_add(struct backup_set *s, const struct backup_record *r, uint64_t
 
 uint64_t *backup_set_find(const struct backup_set *s, const void *key, size_t key_bytes)
 {
-	struct backup_set_place *p;
+	struct backup_set_slot *p;
 	uint64_t hashed[2];
 
 	key_hash(s, key, key_bytes, hashed);
-	p = place_of(s, hashed);
+	p = slot_of(s, hashed);
 	return p->key[0] ? &p->mark : NULL;
 }
 

@@ -8,13 +8,13 @@
 
 #include "mgmt/backup/format.h"
 
-struct backup_set_place {
+struct backup_set_slot {
 	uint64_t key[2]; /* key[0] is 0 in a free slot */
 	uint64_t mark;
 };
 
 struct backup_set {
-	struct backup_set_place *places;
+	struct backup_set_slot *slots;
 	uint64_t mask, count; /* number of slots minus 1, and number of keys */
 	uint64_t seed[2];
 };

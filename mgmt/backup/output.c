@@ -28,10 +28,10 @@ static bool is_leftover(int fd)
 /* Return true if the name still refers to fd. Its previous writer may have just renamed it. */
 static bool is_named(int fd, const char *name)
 {
-	struct stat mine, there;
+	struct stat mine, existing;
 
-	return fstat(fd, &mine) == 0 && lstat(name, &there) == 0 && mine.st_dev == there.st_dev &&
-	       mine.st_ino == there.st_ino;
+	return fstat(fd, &mine) == 0 && lstat(name, &existing) == 0 &&
+	       mine.st_dev == existing.st_dev && mine.st_ino == existing.st_ino;
 }
 
 static int open_part(const char *part, bool *ret_made)
@@ -110,7 +110,7 @@ int backup_output_open(struct backup_output *o, const char *path)
 }
 
 /* Rename without replacing, with fallbacks for file systems that lack RENAME_NOREPLACE or links. */
-static int give_name(const char *from, const char *to)
+static int rename_noreplace(const char *from, const char *to)
 {
 	int fd;
 
@@ -130,13 +130,13 @@ static int give_name(const char *from, const char *to)
 }
 
 /* Make a rename durable by syncing the parent directory. */
-static int sync_name(const char *path)
+static int sync_directory(const char *path)
 {
-	char folder[PATH_MAX];
+	char directory[PATH_MAX];
 	int dir, rc = 0;
 
-	snprintf(folder, sizeof(folder), "%s", path);
-	dir = open(dirname(folder), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	snprintf(directory, sizeof(directory), "%s", path);
+	dir = open(dirname(directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (dir < 0)
 		return -errno;
 	if (fsync(dir) < 0 && errno != EINVAL)
@@ -147,9 +147,9 @@ static int sync_name(const char *path)
 
 int backup_output_rename(const char *from, const char *to)
 {
-	int rc = give_name(from, to);
+	int rc = rename_noreplace(from, to);
 
-	return rc ? rc : sync_name(to);
+	return rc ? rc : sync_directory(to);
 }
 
 static int sync_file(struct backup_output *o)
@@ -165,18 +165,18 @@ int backup_output_keep(struct backup_output *o)
 
 	snprintf(path, sizeof(path), "%s", o->path);
 	if (!rc)
-		rc = give_name(o->part, path);
+		rc = rename_noreplace(o->part, path);
 	for (unsigned i = 1; rc == -EEXIST && i < NAMES_MAX; i++) {
 		other = true;
 		if (snprintf(path, sizeof(path), "%s.%u", o->path, i) >= PATH_MAX)
 			return -ENAMETOOLONG;
-		rc = give_name(o->part, path);
+		rc = rename_noreplace(o->part, path);
 	}
 	if (rc)
 		return rc;
 	o->part[0] = '\0';
 	memcpy(o->path, path, PATH_MAX);
-	rc = sync_name(path);
+	rc = sync_directory(path);
 	return rc ? rc : other ? -EEXIST : 0;
 }
 
@@ -189,7 +189,7 @@ int backup_output_replace(struct backup_output *o, const char *path)
 	if (rc)
 		return rc;
 	o->part[0] = '\0';
-	return sync_name(path);
+	return sync_directory(path);
 }
 
 void backup_output_close(struct backup_output *o)

@@ -64,7 +64,7 @@ static void print_json(const char *path, const struct backup_reader *r, const ch
 	json_decref(o);
 }
 
-static void say(const char *path, const struct backup_reader *r, int rc, bool json)
+static void print_state(const char *path, const struct backup_reader *r, int rc, bool json)
 {
 	char reason[BACKUP_REASON_BYTES];
 
@@ -102,7 +102,7 @@ int cairnutil_backup(const struct cairnutil_options *o, bool all)
 			print_key(&record);
 	if (all && !o->json)
 		print_end(&r.seen);
-	say(o->backup, &r, rc, o->json);
+	print_state(o->backup, &r, rc, o->json);
 	backup_reader_free(&r);
 	close(fd);
 	return rc == 0 ? CAIRNUTIL_DONE : CAIRNUTIL_FAILED;

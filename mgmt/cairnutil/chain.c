@@ -134,7 +134,7 @@ static int print_value(const uint8_t *value, const struct backup_record *r)
 /* A key may appear twice, in which case the later value is newer. */
 int cairnutil_get(const struct cairnutil_options *o)
 {
-	static char room[4 * KEY_BYTES_MAX + sizeof(ESCAPE_MARK)];
+	static char buf[4 * KEY_BYTES_MAX + sizeof(ESCAPE_MARK)];
 	static uint8_t value[BACKUP_VALUE_MAX];
 	struct backup_record record, found = { .key_bytes = 0 };
 	struct backup_chain c = { 0 };
@@ -146,7 +146,7 @@ int cairnutil_get(const struct cairnutil_options *o)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "cairnutil get KEY BACKUP",
 				      "get requires a key and a backup");
 	bytes = strlen(o->name[0]);
-	key = bytes < sizeof(room) ? escape_argument(o->name[0], room, &bytes) : o->name[0];
+	key = bytes < sizeof(buf) ? escape_argument(o->name[0], buf, &bytes) : o->name[0];
 	if (!key)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0406",
 				      "pass a complete, unmodified line from kv list",

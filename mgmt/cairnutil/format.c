@@ -70,7 +70,7 @@ static int check_format(const struct cairnutil_options *o)
 	return check_devices(o);
 }
 
-static int make_folders(const char *path)
+static int make_directories(const char *path)
 {
 	char part[PATH_MAX];
 
@@ -125,7 +125,7 @@ static void warn_clients(const struct superblock *sb)
 }
 
 /* Create a zero-filled file, or a symbolic link to the device, which need not be erased. */
-static int make_place(const struct cairnutil_options *o, const char *path, uint16_t stream)
+static int create_backing(const struct cairnutil_options *o, const char *path, uint16_t stream)
 {
 	if (o->device_count == 0)
 		return blockdev_file_create(path, o->wal_bytes);
@@ -173,7 +173,7 @@ static int format_stream(const struct cairnutil_options *o, const char *path, ui
 	sb.fingerprint = superblock_shape(&sb);
 	if (getrandom(&sb.disk_id, sizeof(sb.disk_id), 0) != sizeof(sb.disk_id))
 		return -EIO;
-	rc = make_place(o, next, stream);
+	rc = create_backing(o, next, stream);
 	if (rc < 0)
 		return rc;
 	rc = blockdev_file_open(next, NULL, &dev);
@@ -219,7 +219,7 @@ int cairnutil_format(const struct cairnutil_options *o)
 
 	if (rc != 0)
 		return rc;
-	rc = make_folders(o->data);
+	rc = make_directories(o->data);
 	if (rc < 0)
 		return fail_format(o->data, rc);
 	for (uint32_t i = 0; i < WORKERS_MAX; i++) {

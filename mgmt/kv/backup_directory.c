@@ -19,9 +19,9 @@
 #define PART	  ".partial"
 
 /* Delete the temporary files of interrupted backups. Files still being written are locked. */
-static void sweep(const char *folder)
+static void sweep(const char *directory)
 {
-	DIR *dir = opendir(folder);
+	DIR *dir = opendir(directory);
 	const struct dirent *e;
 	char path[PATH_MAX];
 
@@ -29,7 +29,7 @@ static void sweep(const char *folder)
 		struct backup_output o = { 0 };
 
 		if (fnmatch(BACKUP_SCHEDULED_NAMES PART, e->d_name, 0) == 0 &&
-		    snprintf(path, sizeof(path), "%s/%.*s", folder,
+		    snprintf(path, sizeof(path), "%s/%.*s", directory,
 			     (int)(strlen(e->d_name) - strlen(PART)), e->d_name) < PATH_MAX &&
 		    backup_output_open(&o, path) == 0)
 			backup_output_close(&o);
@@ -39,7 +39,7 @@ static void sweep(const char *folder)
 }
 
 /* Name the backup after the current time. If that name exists, wait for the next second. */
-static void name_it(const char *folder, char path[PATH_MAX])
+static void choose_name(const char *directory, char path[PATH_MAX])
 {
 	const struct timespec pause = { .tv_nsec = 100000000 };
 	char name[64];
@@ -49,29 +49,29 @@ static void name_it(const char *folder, char path[PATH_MAX])
 	for (;;) {
 		now = time(NULL);
 		strftime(name, sizeof(name), NAME_TIME, gmtime_r(&now, &tm));
-		snprintf(path, PATH_MAX, "%s/%s", folder, name);
+		snprintf(path, PATH_MAX, "%s/%s", directory, name);
 		if (access(path, F_OK) != 0)
 			return;
 		nanosleep(&pause, NULL);
 	}
 }
 
-int backup_directory_next(const char *folder, char path[PATH_MAX], char since[PATH_MAX])
+int backup_directory_next(const char *directory, char path[PATH_MAX], char since[PATH_MAX])
 {
-	int lock = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc;
+	int lock = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc;
 	char text[BACKUP_CHAIN_REASON_BYTES];
 	struct backup_chain c = { 0 };
 
 	if (lock < 0)
 		return output_fail(errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED,
 				   "CAIRN-0432", "create the directory first", "--keep '%s': %s",
-				   folder, strerror(errno));
+				   directory, strerror(errno));
 	if (flock(lock, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "wait for it to finish",
-				   "another backup is being written to '%s'", folder);
-	sweep(folder);
-	name_it(folder, path);
-	rc = backup_chain_open(&c, &folder, 1, -1);
+				   "another backup is being written to '%s'", directory);
+	sweep(directory);
+	choose_name(directory, path);
+	rc = backup_chain_open(&c, &directory, 1, -1);
 	if (!rc)
 		rc = backup_chain_check(&c);
 	snprintf(since, PATH_MAX, "%s", rc ? "" : backup_chain_newest(&c)->path);
@@ -83,11 +83,11 @@ int backup_directory_next(const char *folder, char path[PATH_MAX], char since[PA
 	return CTL_EXIT_OK;
 }
 
-int backup_directory_prune(const char *folder, const char *made, uint64_t keep)
+int backup_directory_prune(const char *directory, const char *made, uint64_t keep)
 {
 	struct backup_retention report;
 
-	if (backup_prune(folder, made, keep, &report) != 0)
+	if (backup_prune(directory, made, keep, &report) != 0)
 		return output_fail(
 			CTL_EXIT_FAILED, "CAIRN-0437",
 			"free space in the directory, or remove the damaged file",
@@ -97,7 +97,7 @@ int backup_directory_prune(const char *folder, const char *made, uint64_t keep)
 		output_note(
 			"warning: '%s' holds %u backups of another cluster, which --keep never "
 			"deletes",
-			folder, report.foreign);
+			directory, report.foreign);
 	if (report.before_loss[0])
 		output_note(
 			"warning: most keys disappeared after backup '%s', so --keep will not "

@@ -14,9 +14,9 @@
  * Lock the directory until the process exits, and choose the new backup's path and base. `since` is
  * empty if the directory holds no restorable backup.
  */
-int backup_directory_next(const char *folder, char path[PATH_MAX], char since[PATH_MAX]);
+int backup_directory_next(const char *directory, char path[PATH_MAX], char since[PATH_MAX]);
 
 /* Apply the retention policy (mgmt/backup/retention.h). `made` is the backup just taken. */
-int backup_directory_prune(const char *folder, const char *made, uint64_t keep);
+int backup_directory_prune(const char *directory, const char *made, uint64_t keep);
 
 #endif

@@ -143,8 +143,8 @@ static int fail(const char *verb, const struct cairn_op *op, const struct cairn_
 		snprintf(cure, sizeof(cure), "upgrade node %u first", result->node);
 		r.cure = cure;
 	}
-	if (result->status == CAIRN_NOT_SERVING && kv_endpoints_apart())
-		r.cure = kv_endpoints_apart();
+	if (result->status == CAIRN_NOT_SERVING && kv_endpoints_hint())
+		r.cure = kv_endpoints_hint();
 	if (result->status == CAIRN_TOO_LARGE && op->kind == CAIRN_EDIT &&
 	    (op->value.bytes <= CAIRN_VALUE_BYTES_MAX ||
 	     op->compare.bytes > CAIRN_COMPARE_BYTES_MAX)) {

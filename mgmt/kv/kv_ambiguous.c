@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "mgmt/kv/kv_other.h"
+#include "mgmt/kv/foreign_formats.h"
 
 /* ---- quotes ---- */
 
@@ -137,13 +137,13 @@ static void key(struct kv_ambiguous *d, struct cairn_bytes line)
 	if (tab)
 		line.bytes = (size_t)(tab - (const char *)line.data);
 	d->zeros += memchr(line.data, 0, line.bytes) != NULL;
-	d->odd += kv_other_is_binary(line);
+	d->odd += foreign_is_binary(line);
 }
 
 void kv_ambiguous_object(struct kv_ambiguous *d, struct cairn_bytes line)
 {
-	d->consul += kv_other_consul(line);
-	d->etcd += kv_other_etcd(line);
+	d->consul += foreign_is_consul(line);
+	d->etcd += foreign_is_etcd(line);
 }
 
 void kv_ambiguous_line(struct kv_ambiguous *d, struct cairn_bytes line, bool ended)
@@ -265,7 +265,7 @@ bool kv_ambiguous_record(struct cairn_bytes key, struct cairn_bytes value)
 	if (key.bytes >= 2 && ((p[0] == 0xff && p[1] == 0xfe) || (p[0] == 0xfe && p[1] == 0xff) ||
 			       (p[0] == 0xef && p[1] == 0xbb)))
 		return true;
-	if (kv_other_file(key) || kv_other_is_binary(key))
+	if (foreign_file(key) || foreign_is_binary(key))
 		return true;
 	cells(&d, value, 1);
 	return p[0] == '"' || d.quoted || d.cell == KV_CELL_QUOTED;

@@ -30,7 +30,7 @@ struct kv_ambiguous {
 	uint64_t json;	 /* parts of JSON that go over several lines, or hold several records */
 	uint64_t binary; /* no UTF-8 */
 	uint64_t zeros;	 /* the key has a zero byte, which nobody writes into a text */
-	uint64_t odd;	 /* the key is as unlikely (kv_other_is_binary) */
+	uint64_t odd;	 /* the key is as unlikely (foreign_is_binary) */
 	uint64_t consul, etcd; /* objects that only they write */
 	enum kv_cell cell;
 	bool quoted;   /* a cell that a spreadsheet has put in quotes */

@@ -160,7 +160,7 @@ static bool backup_done_key(void *user, const struct kv_record *r,
  * Read the base. The first call, with b->base still 0, loads its keys. The second call writes a
  * DELETED record for each key that the scan did not find.
  */
-static int each(struct backup *b, const char *path, uint64_t *ret_cluster)
+static int read_base(struct backup *b, const char *path, uint64_t *ret_cluster)
 {
 	struct backup_reader r = { 0 };
 	int fd = open(path, O_RDONLY | O_CLOEXEC), rc = fd < 0 ? -errno : backup_open(&r, fd);
@@ -208,14 +208,14 @@ static void warn_of_gap(const char *since)
 }
 
 /* Load the base. If it belongs to another cluster, take a full backup instead. */
-static int look_back(struct backup *b, const char *since)
+static int load_base(struct backup *b, const char *since)
 {
 	uint64_t cluster, here = cairn_cluster(b->pipe.target.client);
 	int rc = backup_set_init(&b->before);
 
 	if (rc)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc));
-	rc = each(b, since, &cluster);
+	rc = read_base(b, since, &cluster);
 	b->after = b->base;
 	if (!rc && cluster != here) {
 		b->base = 0;
@@ -298,7 +298,7 @@ static int finish(struct backup *b, const char *path, const char *since)
 		fputs("\r                              \r", stderr);
 	rc = verdict(b, path);
 	if (!rc && b->base)
-		rc = each(b, since, &cluster);
+		rc = read_base(b, since, &cluster);
 	if (!rc && !b->error)
 		b->error = backup_finish(&b->file, kv_ttl_now_ms());
 	if (!rc && b->error)
@@ -343,7 +343,7 @@ static int run(struct backup *b, const char *path, const char *since, FILE *out)
 	int rc = status == CAIRN_OK ? CTL_EXIT_OK : kv_scan_fail(status);
 
 	if (!rc && since)
-		rc = look_back(b, since);
+		rc = load_base(b, since);
 	if (!rc)
 		rc = begin(b, path, out);
 	if (!rc)
@@ -354,20 +354,20 @@ static int run(struct backup *b, const char *path, const char *since, FILE *out)
 	return rc;
 }
 
-static int run_into_folder(struct backup *b, const struct ctl_call *call, uint64_t keep)
+static int run_scheduled(struct backup *b, const struct ctl_call *call, uint64_t keep)
 {
 	static char path[PATH_MAX], since[PATH_MAX];
-	const char *folder = call->argument[0];
+	const char *directory = call->argument[0];
 	FILE *out = NULL;
 	int rc;
 
-	if (args_option(call, "since") || strcmp(folder, "-") == 0)
+	if (args_option(call, "since") || strcmp(directory, "-") == 0)
 		return output_fail(
 			CTL_EXIT_USAGE, "CAIRN-0438",
 			"use cairnctl backup --keep N DIRECTORY, which chooses the base "
 			"automatically",
 			"--keep requires a directory and cannot be combined with --since");
-	rc = backup_directory_next(folder, path, since);
+	rc = backup_directory_next(directory, path, since);
 	if (!rc)
 		rc = open_file(path, &out);
 	if (!rc)
@@ -376,7 +376,7 @@ static int run_into_folder(struct backup *b, const struct ctl_call *call, uint64
 		return rc;
 	puts(path);
 	rc = output_flush();
-	return rc ? rc : backup_directory_prune(folder, path, keep);
+	return rc ? rc : backup_directory_prune(directory, path, keep);
 }
 
 int kv_backup(const struct ctl_call *call)
@@ -404,7 +404,7 @@ int kv_backup(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	if (keep) {
-		rc = run_into_folder(&b, call, keep);
+		rc = run_scheduled(&b, call, keep);
 	} else {
 		rc = open_file(path, &out);
 		if (!rc)

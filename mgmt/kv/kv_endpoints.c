@@ -8,13 +8,14 @@
 #include "mgmt/cli/local_node.h"
 #include "mgmt/lab/lab_state.h"
 
-static bool apart;
+static bool other_namespace;
 
-const char *kv_endpoints_apart(void)
+const char *kv_endpoints_hint(void)
 {
-	return apart ? "this command is outside the node's network namespace, for example in a "
-		       "container; run it on the host, or pass reachable --endpoints"
-		     : NULL;
+	return other_namespace
+		       ? "this command is outside the node's network namespace, for example in a "
+			 "container; run it on the host, or pass reachable --endpoints"
+		       : NULL;
 }
 
 /* Return true if this machine runs a node, or CAIRN_SOCKET is set. */
@@ -46,7 +47,7 @@ static int cluster_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_
 	if (rc)
 		return rc;
 	local = ask_local(call, answer);
-	apart = !local && json_is_object(json_object_get(answer, CTL_FIELD_LOCAL));
+	other_namespace = !local && json_is_object(json_object_get(answer, CTL_FIELD_LOCAL));
 	members = json_object_get(answer, CTL_FIELD_MEMBERS);
 	port = json_object_get(json_object_get(answer, CTL_FIELD_NODE), "port");
 	json_array_foreach((json_t *)members, i, member)

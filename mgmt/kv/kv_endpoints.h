@@ -17,6 +17,6 @@ int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES]);
  * Return advice for an unreachable cluster if this process is outside the local node's network
  * namespace, and NULL otherwise.
  */
-const char *kv_endpoints_apart(void);
+const char *kv_endpoints_hint(void);
 
 #endif

@@ -24,7 +24,7 @@ static bool keep(struct kv_json *j, char c)
 	char *larger;
 
 	j->cut |= j->bytes == KV_JSON_BYTES;
-	if (j->behind || j->cut)
+	if (j->past_list || j->cut)
 		return true;
 	if (j->bytes == j->size) {
 		larger = realloc(j->text, j->size ? 2 * j->size : 1024);
@@ -58,12 +58,12 @@ static enum kv_json_found inside(struct kv_json *j, char c)
 	if ((c == '\n' && j->string) || !keep(j, c))
 		return KV_JSON_LOST;
 	if (step(j, c)) {
-		bool behind = j->behind;
+		bool past_list = j->past_list;
 
-		j->behind = false;
-		return behind ? KV_JSON_MORE : KV_JSON_OBJECT;
+		j->past_list = false;
+		return past_list ? KV_JSON_MORE : KV_JSON_OBJECT;
 	}
-	if (c == '[' && j->depth == 2 && !j->string && !j->behind && !j->cut && begins_list(j)) {
+	if (c == '[' && j->depth == 2 && !j->string && !j->past_list && !j->cut && begins_list(j)) {
 		j->depth = 0;
 		j->inside = true;
 	}
@@ -85,7 +85,7 @@ static enum kv_json_found between(struct kv_json *j, char c)
 	}
 	if (c == ']' && j->inside) {
 		j->inside = false;
-		j->behind = true;
+		j->past_list = true;
 		j->depth = 1;
 		return KV_JSON_MORE;
 	}
@@ -131,7 +131,7 @@ void kv_json_free(struct kv_json *j)
 	*j = (struct kv_json) { .list = j->list };
 }
 
-bool kv_json_is_whole(struct cairn_bytes text)
+bool kv_json_is_one_object(struct cairn_bytes text)
 {
 	struct kv_json j = { 0 };
 	const char *p = text.data;

@@ -32,10 +32,10 @@ struct kv_json {
 	uint32_t depth; /* open brackets and braces within the object */
 	uint32_t lists; /* open arrays around the objects */
 	bool string, escaped;
-	bool inside; /* inside the array named by `list` */
-	bool behind; /* past that array, in its enclosing object */
-	bool skips;  /* skipping to the end of the line */
-	bool cut;    /* public */
+	bool inside;	/* inside the array named by `list` */
+	bool past_list; /* past that array, in its enclosing object */
+	bool skips;	/* skipping to the end of the line */
+	bool cut;	/* public */
 	uint64_t lines;
 	uint64_t line; /* public: the object's first line, counted from 1 */
 };
@@ -49,6 +49,6 @@ bool kv_json_open(const struct kv_json *j);
 void kv_json_free(struct kv_json *j);
 
 /* Return true if the text consists of exactly one object. */
-bool kv_json_is_whole(struct cairn_bytes text);
+bool kv_json_is_one_object(struct cairn_bytes text);
 
 #endif

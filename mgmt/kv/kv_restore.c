@@ -31,10 +31,10 @@
 struct restore {
 	struct kv_pipe pipe;
 	struct backup_chain chain;
-	struct existing_keys there; /* with --force */
+	struct existing_keys existing; /* with --force */
 	uint64_t restored, bytes, newer, large, failed, shown_ns;
 	uint64_t gone;		 /* conflicts in which the key to overwrite had disappeared */
-	uint64_t overdue, timed; /* keys skipped as expired, and keys restored with a TTL */
+	uint64_t expired, timed; /* keys skipped as expired, and keys restored with a TTL */
 	uint32_t in_flight, group_bytes; /* group_bytes: the largest value that may be in flight */
 	enum cairn_status worst;
 	int error; /* an error in reading the backup */
@@ -44,18 +44,18 @@ struct restore {
 
 static int fail_chain(const struct backup_chain *c, int rc)
 {
-	const char *cure =
+	const char *fix =
 		"put the full backup and its incremental backups in one directory and specify the "
 		"newest; cairnutil inspect FILE shows a file's base";
 	char text[BACKUP_CHAIN_REASON_BYTES];
 
 	if (rc == -ENOTUNIQ)
-		cure = "specify only the backup to restore";
+		fix = "specify only the backup to restore";
 	else if (rc == -ESPIPE)
-		cure = "merge the chain into one file with cairnutil join TO FILE";
+		fix = "merge the chain into one file with cairnutil join TO FILE";
 	backup_chain_reason(c, rc, text);
 	if (rc == -ENOLINK || rc == -ENOTUNIQ || rc == -ESPIPE)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", cure, "%s", text);
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", fix, "%s", text);
 	return output_fail(rc == -ENOENT ? CTL_EXIT_NOT_FOUND : CTL_EXIT_FAILED, "CAIRN-0433",
 			   "use a different backup; check it with cairnutil verify FILE", "%s",
 			   text);
@@ -64,7 +64,7 @@ static int fail_chain(const struct backup_chain *c, int rc)
 /* ---- records --------------------------------------------------------------------------------- */
 
 /* Like backup_chain_next(), but skip expired keys. *ret_ttl_ms is the remaining TTL, or 0. */
-static int next_due(struct restore *re, struct backup_record *r, uint64_t *ret_ttl_ms)
+static int next_unexpired(struct restore *re, struct backup_record *r, uint64_t *ret_ttl_ms)
 {
 	/* The clock of a freshly booted machine may still read 1970. */
 	uint64_t now_ms = max_u64(kv_ttl_now_ms(), backup_chain_newest(&re->chain)->head.begun_ms);
@@ -72,7 +72,7 @@ static int next_due(struct restore *re, struct backup_record *r, uint64_t *ret_t
 
 	while ((rc = backup_chain_next(&re->chain, r)) == 1 && r->expires_ms != 0 &&
 	       r->expires_ms <= now_ms)
-		re->overdue++;
+		re->expired++;
 	*ret_ttl_ms = rc == 1 && r->expires_ms != 0 ? r->expires_ms - now_ms : 0;
 	return rc;
 }
@@ -99,7 +99,7 @@ static bool restore_next(void *user, struct kv_record *record)
 
 	if (must_wait_for_larger(re))
 		return kv_pipe_await(&re->pipe, -1);
-	rc = next_due(re, &r, &ttl_ms);
+	rc = next_unexpired(re, &r, &ttl_ms);
 	if (rc == -EAGAIN)
 		return kv_pipe_await(&re->pipe, re->chain.reader.fd);
 	if (rc <= 0) {
@@ -115,7 +115,7 @@ static bool restore_next(void *user, struct kv_record *record)
 	record->ttl_ns = min_u64(ttl_ms, CAIRN_TIME_MAX / 1000000) * 1000000;
 	if (re->force)
 		record->expected = existing_keys_version(
-			&re->there, (struct cairn_bytes) { r.key, r.key_bytes });
+			&re->existing, (struct cairn_bytes) { r.key, r.key_bytes });
 	return true;
 }
 
@@ -146,7 +146,7 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 	re->timed += r->ttl_ns != 0;
 	re->bytes += r->key_bytes + r->value_bytes;
 	if (re->shows)
-		kv_backup_show(re->restored + re->newer + re->overdue, re->chain.values, re->bytes,
+		kv_backup_show(re->restored + re->newer + re->expired, re->chain.values, re->bytes,
 			       &re->shown_ns);
 	return true;
 }
@@ -154,17 +154,17 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 /* ---- cluster state --------------------------------------------------------------------------- */
 
 /* Record the current versions, so that --force does not overwrite later writes. */
-static int look_around(struct restore *re)
+static int scan_existing(struct restore *re)
 {
 	const struct cairn_found *found;
 	struct cairn_scan *scan = NULL;
 	enum cairn_status status = CAIRN_NOT_FOUND;
-	int rc = existing_keys_init(&re->there), code;
+	int rc = existing_keys_init(&re->existing), code;
 
 	code = rc ? CTL_EXIT_OK : kv_scan_open(&re->pipe.target, NULL, &scan);
 	while (!rc && !code &&
 	       (status = kv_scan_next(scan, re->pipe.record_ns, &found)) == CAIRN_OK)
-		rc = existing_keys_add(&re->there, found);
+		rc = existing_keys_add(&re->existing, found);
 	cairn_scan_close(scan);
 	if (rc)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc));
@@ -180,7 +180,7 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 		return kv_scan_fail(status);
 	re->force = sum.keys > 0 && args_option(call, "force");
 	if (re->force)
-		return look_around(re);
+		return scan_existing(re);
 	if (sum.keys == 0 || args_option(call, "missing"))
 		return CTL_EXIT_OK;
 	return output_fail(
@@ -214,7 +214,8 @@ static void warn_of_versions(const struct restore *re, bool ended)
 }
 
 /* Query the local daemon, and check that it belongs to the cluster that --endpoints refers to. */
-static int ask_here(const struct restore *re, const struct ctl_call *call, json_t **ret_answer)
+static int query_local_node(const struct restore *re, const struct ctl_call *call,
+			    json_t **ret_answer)
 {
 	const char *id;
 	int rc = ask_cluster(call, ret_answer);
@@ -231,7 +232,7 @@ static int ask_here(const struct restore *re, const struct ctl_call *call, json_
 }
 
 /* Detect a cluster that was recreated during the restore and lost the keys written before that. */
-static int check_all(const struct restore *re)
+static int check_key_count(const struct restore *re)
 {
 	struct cairn_sum sum;
 	enum cairn_status status = kv_scan_count(re->pipe.target.client, re->pipe.record_ns, &sum);
@@ -246,16 +247,16 @@ static int check_all(const struct restore *re)
 }
 
 /* Admit clients to a cluster that was created with --for-backup. */
-static int let_in(const struct restore *re, const struct ctl_call *call)
+static int open_cluster(const struct restore *re, const struct ctl_call *call)
 {
 	json_t *answer;
 	int rc;
 
 	if (!cairn_unrestored(re->pipe.target.client))
 		return CTL_EXIT_OK;
-	rc = check_all(re);
+	rc = check_key_count(re);
 	if (!rc)
-		rc = ask_here(re, call, &answer);
+		rc = query_local_node(re, call, &answer);
 	if (!rc) {
 		rc = ask_command(call, answer, "verb=open");
 		json_decref(answer);
@@ -275,8 +276,8 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 		fputs("\r                              \r", stderr);
 	output_note("%" PRIu64 " keys restored, %" PRIu64 " MiB", re->restored,
 		    (re->bytes + (1 << 19)) >> 20);
-	if (re->overdue)
-		output_note("%" PRIu64 " keys have expired and were skipped", re->overdue);
+	if (re->expired)
+		output_note("%" PRIu64 " keys have expired and were skipped", re->expired);
 	if (re->newer > re->gone)
 		output_note("%" PRIu64
 			    " keys have a newer or identical value and were not overwritten",
@@ -316,7 +317,7 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 			"%" PRIu64
 			" values are too large for this cluster; all others were restored",
 			re->large);
-	return let_in(re, call);
+	return open_cluster(re, call);
 }
 
 static int open_files(struct restore *re, const struct ctl_call *call)
@@ -334,7 +335,7 @@ static int open_files(struct restore *re, const struct ctl_call *call)
 	if (c->count > 1)
 		output_note("restoring '%s' and %u earlier backups in its chain",
 			    backup_chain_newest(c)->path, c->count - 1);
-	else if (c->folder)
+	else if (c->directory)
 		output_note("restoring '%s'", backup_chain_newest(c)->path);
 	return CTL_EXIT_OK;
 }
@@ -355,7 +356,7 @@ static int run(struct restore *re, const struct ctl_call *call)
 		return rc;
 	warn_of_versions(re, false);
 	re->shows = user_is_terminal(STDERR_FILENO);
-	re->chain.reader.brisk = re->chain.piped;
+	re->chain.reader.nonblocking = re->chain.piped;
 	kv_signal_catch();
 	rc = kv_pipe_run(&re->pipe);
 	kv_signal_release();
@@ -385,7 +386,7 @@ int kv_restore(const struct ctl_call *call)
 	cairn_restores(re.pipe.target.client);
 	rc = run(&re, call);
 	backup_chain_close(&re.chain);
-	existing_keys_free(&re.there);
+	existing_keys_free(&re.existing);
 	cairn_close(re.pipe.target.client);
 	if (kv_signal_caught()) /* scripts expect termination by the signal */
 		raise(kv_signal_caught());

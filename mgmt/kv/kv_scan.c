@@ -7,39 +7,39 @@
 #include "mgmt/kv/kv_record.h"
 #include "replication/core/base.h"
 
-#define ASK_AGAIN_NS 20000000
+#define RETRY_NS 20000000
 /* Cap per attempt; longer means that the process was suspended. */
 #define ATTEMPT_NS 60000000000ull
 
-struct patience {
+struct retry {
 	uint64_t left_ns;
-	uint64_t asked_ns; /* start of the current attempt */
-	bool told;
+	uint64_t attempt_ns; /* start of the current attempt */
+	bool warned;
 };
 
-static struct patience begin(uint64_t patience_ns)
+static struct retry begin(uint64_t patience_ns)
 {
-	return (struct patience) { .left_ns = patience_ns, .asked_ns = kv_record_now() };
+	return (struct retry) { .left_ns = patience_ns, .attempt_ns = kv_record_now() };
 }
 
 /* If the failure is temporary and time remains, pause briefly and return true. */
-static bool ask_again(struct patience *p, enum cairn_status status)
+static bool should_retry(struct retry *p, enum cairn_status status)
 {
-	const struct timespec pause = { .tv_nsec = ASK_AGAIN_NS };
+	const struct timespec pause = { .tv_nsec = RETRY_NS };
 	uint64_t now_ns, took_ns;
 
 	if (status != CAIRN_NOT_SERVING && status != CAIRN_BUSY)
 		return false;
 	now_ns = kv_record_now();
-	took_ns = min_u64(now_ns - p->asked_ns, ATTEMPT_NS);
+	took_ns = min_u64(now_ns - p->attempt_ns, ATTEMPT_NS);
 	if (took_ns >= p->left_ns)
 		return false;
 	p->left_ns -= took_ns;
-	p->asked_ns = now_ns;
-	if (!p->told)
+	p->attempt_ns = now_ns;
+	if (!p->warned)
 		output_note("no node is serving; waiting up to %" PRIu64 " s",
 			    p->left_ns / 1000000000);
-	p->told = true;
+	p->warned = true;
 	nanosleep(&pause, NULL);
 	return true;
 }
@@ -47,23 +47,23 @@ static bool ask_again(struct patience *p, enum cairn_status status)
 enum cairn_status kv_scan_next(struct cairn_scan *scan, uint64_t patience_ns,
 			       const struct cairn_found **ret_found)
 {
-	struct patience p = begin(patience_ns);
+	struct retry p = begin(patience_ns);
 	enum cairn_status status;
 
 	do
 		status = cairn_scan_next(scan, ret_found);
-	while (ask_again(&p, status));
+	while (should_retry(&p, status));
 	return status;
 }
 
 enum cairn_status kv_scan_count(struct cairn *client, uint64_t patience_ns,
 				struct cairn_sum *ret_sum)
 {
-	struct patience p = begin(patience_ns);
+	struct retry p = begin(patience_ns);
 	enum cairn_status status;
 
 	do
 		status = cairn_count(client, cairn_text(""), ret_sum);
-	while (ask_again(&p, status));
+	while (should_retry(&p, status));
 	return status;
 }

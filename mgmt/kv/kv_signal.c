@@ -8,9 +8,9 @@
 #include "replication/core/base.h"
 
 static volatile sig_atomic_t caught;
-static const char *volatile half;
+static const char *volatile partial_path;
 
-static void heed(void (*handler)(int))
+static void set_handler(void (*handler)(int))
 {
 	static const int signals[] = { SIGINT, SIGTERM, SIGHUP };
 	const struct sigaction action = { .sa_handler = handler };
@@ -24,27 +24,27 @@ static void heed(void (*handler)(int))
 static void on_first(int signal)
 {
 	caught = signal;
-	heed(SIG_DFL);
+	set_handler(SIG_DFL);
 }
 
 static void on_discard(int signal)
 {
-	static const char said[] =
+	static const char message[] =
 		"\n"
 		"cairnctl: error CAIRN-0425: interrupted by a signal; no backup was created\n"
 		"  fix: run the backup again\n";
 
 	(void)signal;
-	if (half[0])
-		unlink(half);
-	if (write(STDERR_FILENO, said, sizeof(said) - 1) < 0)
+	if (partial_path[0])
+		unlink(partial_path);
+	if (write(STDERR_FILENO, message, sizeof(message) - 1) < 0)
 		_exit(CTL_EXIT_FAILED);
 	_exit(CTL_EXIT_FAILED);
 }
 
 void kv_signal_catch(void)
 {
-	heed(on_first);
+	set_handler(on_first);
 }
 
 int kv_signal_caught(void)
@@ -54,11 +54,11 @@ int kv_signal_caught(void)
 
 void kv_signal_discard(const char *path)
 {
-	half = path;
-	heed(on_discard);
+	partial_path = path;
+	set_handler(on_discard);
 }
 
 void kv_signal_release(void)
 {
-	heed(SIG_DFL);
+	set_handler(SIG_DFL);
 }

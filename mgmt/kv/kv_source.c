@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "mgmt/kv/kv_other.h"
+#include "mgmt/kv/foreign_formats.h"
 
 #define MD5_DIGITS 32u
 
@@ -128,7 +128,7 @@ static bool look(struct kv_source *s)
 		line = (struct cairn_bytes) { s->reader.line, s->reader.line_bytes };
 		/* The last line may have been cut short: that is said when its turn comes. */
 		if (is_object(s->reader.line, line.bytes) &&
-		    (kv_json_is_whole(line) || (objects > 0 && !s->reader.line_ended))) {
+		    (kv_json_is_one_object(line) || (objects > 0 && !s->reader.line_ended))) {
 			kv_ambiguous_object(&d, line);
 			objects++;
 		} else {
@@ -153,8 +153,8 @@ static bool is_json(const struct kv_source *s)
 /* is_text: false: it is a file of another kind, and was not to be taken byte by byte. */
 static bool is_text(struct kv_source *s)
 {
-	const struct kv_other_file *other =
-		kv_other_file((struct cairn_bytes) { s->reader.buffer, s->reader.bytes });
+	const struct foreign_file *other =
+		foreign_file((struct cairn_bytes) { s->reader.buffer, s->reader.bytes });
 
 	if (!other || s->format.kind == KV_KIND_TSV)
 		return true;
@@ -278,7 +278,7 @@ static bool take_object(struct kv_source *s, struct cairn_bytes text, bool with_
 		return false;
 	}
 	if (etcd || s->format.kind == KV_KIND_CONSUL
-		    ? !kv_other_object(text, s->scratch, etcd, &s->json, field)
+		    ? !foreign_object(text, s->scratch, etcd, &s->json, field)
 		    : !kv_text_object(text, s->scratch, with_value, &s->json, field))
 		return false;
 	s->key = field[0];
@@ -293,7 +293,7 @@ static bool is_part(struct cairn_bytes line)
 
 	for (p++; p < end && *p == ' ';)
 		p++;
-	return (p == end || *p == '"') && !kv_json_is_whole(line);
+	return (p == end || *p == '"') && !kv_json_is_one_object(line);
 }
 
 static bool take_line(struct kv_source *s, char *text, size_t bytes)

@@ -31,22 +31,22 @@
 #define CLOCKS_PER_NODE 4u
 
 struct steady_clock {
-	uint32_t life;	   /* 0 in an unused slot */
-	uint64_t ns;	   /* lower bound of the reading at clocks.base_ns */
-	uint64_t lineage;  /* bit i is set if this clock continues generation - i */
-	uint64_t first_ms; /* upper bound of the reading when the clock started */
+	uint32_t generation; /* 0 in an unused slot */
+	uint64_t ns;	     /* lower bound of the reading at clocks.base_ns */
+	uint64_t lineage;    /* bit i is set if this clock continues generation - i */
+	uint64_t first_ms;   /* upper bound of the reading when the clock started */
 };
 
 struct clocks {
 	uint8_t node;
 	uint32_t incarnation;
-	uint32_t drift_ppm; /* maximum rate error of any node's clock */
-	uint32_t life;	    /* of this process's clock; 0 until it sets a TTL */
-	uint32_t news;	    /* incremented when a newest generation or its lineage changes */
-	uint64_t base_ns;   /* local time that the bounds refer to; 0 during recovery */
+	uint32_t drift_ppm;  /* maximum rate error of any node's clock */
+	uint32_t generation; /* of this process's clock; 0 until it sets a TTL */
+	uint32_t revision;   /* incremented when a newest generation or its lineage changes */
+	uint64_t base_ns;    /* local time that the bounds refer to; 0 during recovery */
 	struct steady_clock steady[NODES_MAX][CLOCKS_PER_NODE]; /* newest first */
-	uint8_t told;			   /* bitmap of the nodes that have reported their clocks */
-	uint64_t told_ns[NODES_MAX];	   /* local time of each node's last report */
+	uint8_t reported;		   /* bitmap of the nodes that have reported their clocks */
+	uint64_t reported_ns[NODES_MAX];   /* local time of each node's last report */
 	int64_t wall_offset_ms[NODES_MAX]; /* each node's wall clock minus local time */
 };
 

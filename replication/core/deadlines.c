@@ -87,7 +87,7 @@ bool deadlines_reach_all(const struct replica *r)
 
 bool deadlines_may_begin(const struct replica *r)
 {
-	return r->clocks.life != 0 || wall_ms(r, present(r), r->now_ns) != 0;
+	return r->clocks.generation != 0 || wall_ms(r, present(r), r->now_ns) != 0;
 }
 
 enum status deadlines_refusal(const struct replica *r, const struct wire_message *m)
@@ -105,7 +105,7 @@ enum status deadlines_refusal(const struct replica *r, const struct wire_message
 	return edit_is_relative(&edit) && !deadlines_may_begin(r) ? STATUS_BUSY : STATUS_OK;
 }
 
-void deadlines_tell(struct replica *r, uint8_t to, struct actions *a)
+void deadlines_send_clocks(struct replica *r, uint8_t to, struct actions *a)
 {
 	struct wire_message *m;
 
@@ -121,7 +121,7 @@ void deadlines_tell(struct replica *r, uint8_t to, struct actions *a)
 		clocks_pack(&r->clocks, own_wall_ms(r, r->now_ns), r->now_ns, r->packed_clocks);
 }
 
-void deadlines_told(struct replica *r, const struct event *ev)
+void deadlines_on_clocks(struct replica *r, const struct event *ev)
 {
 	const struct wire_header *h = ev->header;
 

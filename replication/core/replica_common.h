@@ -244,9 +244,10 @@ static inline bool deadlines_passed(struct replica *r, const struct entry *e)
 	return (e->flags & ENTRY_META) && deadlines_left_ms(r, value_of_entry(e), r->now_ns) <= 0;
 }
 
-/* deadlines_tell: the clocks, to those of these nodes that know them. _told: such a message. */
-void deadlines_tell(struct replica *r, uint8_t to, struct actions *a);
-void deadlines_told(struct replica *r, const struct event *ev);
+/* deadlines_send_clocks: the clocks, to those of these nodes that know them. _told: such a message.
+ */
+void deadlines_send_clocks(struct replica *r, uint8_t to, struct actions *a);
+void deadlines_on_clocks(struct replica *r, const struct event *ev);
 
 /* ---- peers ----------------------------------------------------------------------------------- */
 

@@ -227,7 +227,7 @@ void view_send_hellos(struct replica *r, struct actions *a)
 	store_u64(r->hello, r->config.fingerprint);
 	reconcile_fill_hello(r);
 	tombstone_tell(r, a, first);
-	deadlines_tell(r, to, a);
+	deadlines_send_clocks(r, to, a);
 }
 
 void view_on_hello(struct replica *r, const struct event *ev)

@@ -83,7 +83,7 @@ void shard_peer_send_hellos(struct replica *r, struct actions *a)
 
 	if (to == 0)
 		return;
-	deadlines_tell(r, to, a);
+	deadlines_send_clocks(r, to, a);
 	store_u64(value, fingerprint_of(&r->config));
 	value[HELLO_HEARD] = shard_connectivity_heard(r);
 	value[HELLO_UP_TO_DATE] = !r->config.witness && raft_shard_joined(r);
@@ -110,7 +110,7 @@ void shard_peer_on(struct replica *r, const struct event *ev, struct actions *a)
 		return;
 	}
 	if (ev->message->type == WIRE_CLOCKS)
-		deadlines_told(r, ev);
+		deadlines_on_clocks(r, ev);
 	else if (ev->message->type == WIRE_FETCH)
 		snapshot_send_on_fetch(r, ev, a);
 	else if (ev->message->type == WIRE_COPY)

@@ -13,15 +13,15 @@
 
 static void check_words(const struct query *q, const uint8_t *input)
 {
-	uint8_t *room = malloc(q->bytes);
+	uint8_t *buf = malloc(q->bytes);
 	struct text *word = malloc((q->count + 1) * sizeof(*word));
 
-	must(room && word);
-	query_split(q, input, room, word);
+	must(buf && word);
+	query_split(q, input, buf, word);
 	for (uint32_t i = 0; i < q->count; i++)
-		must(word[i].data >= room && word[i].data + word[i].bytes <= room + q->bytes);
+		must(word[i].data >= buf && word[i].data + word[i].bytes <= buf + q->bytes);
 	free(word);
-	free(room);
+	free(buf);
 }
 
 static void parse(struct text rest)
@@ -37,7 +37,7 @@ static void parse(struct text rest)
 			other = query_scan(&slow, (struct text) { rest.data, bytes }, QUERY_BYTES,
 					   error);
 		must(verdict == other);
-		if (verdict != QUERY_WHOLE)
+		if (verdict != QUERY_COMPLETE)
 			return;
 		must(whole.bytes == slow.bytes && whole.count == slow.count);
 		must(whole.bytes > 0 && whole.bytes <= rest.bytes);
@@ -58,7 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 	struct rig *rig = rig_new(bytes);
 
 	rig->unknown_percent = rig->refused_percent = bytes % 4 == 0 ? 10 : 0;
-	rig_open(&client, rig, 0, CONNECTION_NEAR);
+	rig_open(&client, rig, 0, CONNECTION_TRUSTED);
 	rig_send(&client, (struct text) { data, bytes });
 	if (bytes % 16 != 1) { /* else it hangs up at once */
 		rig_send(&client, text_of(""));

@@ -482,11 +482,11 @@ static void tell_time(struct replica *r, bool late)
 {
 	r->limits.has_wall = late;
 	r->limits.wall_offset_ms = late ? DEADLINE_MS : 0;
-	r->clocks.told = late ? UINT8_MAX : 0;
+	r->clocks.reported = late ? UINT8_MAX : 0;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		r->peers[n].told = r->peers[n].incarnation;
 		r->peers[n].knows = WIRE_KNOWS_EDIT;
-		r->clocks.told_ns[n] = late ? r->now_ns : 0;
+		r->clocks.reported_ns[n] = late ? r->now_ns : 0;
 		r->clocks.wall_offset_ms[n] = r->limits.wall_offset_ms;
 	}
 }

@@ -86,7 +86,7 @@ def void(lab):
     expect(not [n for n in os.listdir(lab.tmp) if n.startswith("part")], "nothing is left")
     with open(lab.path("full"), "rb") as f:
         whole = f.read()
-    for name, data, word in (("cut", whole[:-1], "void"),
+    for name, data, word in (("cut", whole[:-1], "truncated"),
                              ("wrong", whole[:99999] + b"!" + whole[100000:], "damaged")):
         with open(lab.path(name), "wb") as f:
             f.write(data)

@@ -34,7 +34,7 @@ bool call_is_pattern(struct reply *reply, struct text pattern)
 			   pattern.bytes, TEXT_PATTERN_BYTES_MAX);
 }
 
-bool call_unit(struct text word, struct item_deadline *ret_unit)
+bool call_unit(struct text word, struct item_expiry *ret_unit)
 {
 	bool at = text_is(word, "exat") || text_is(word, "pxat");
 
@@ -45,8 +45,8 @@ bool call_unit(struct text word, struct item_deadline *ret_unit)
 	return true;
 }
 
-bool call_deadline(struct call *c, uint32_t argument, struct item_deadline unit, bool past,
-		   struct item_deadline *ret)
+bool call_expiry(struct call *c, uint32_t argument, struct item_expiry unit, bool past,
+		 struct item_expiry *ret)
 {
 	int64_t count, ms, from_ms = unit.expiry == CAIRN_EXPIRY_IN ? call_now_ms(c) : 0, end_ms;
 
@@ -55,7 +55,7 @@ bool call_deadline(struct call *c, uint32_t argument, struct item_deadline unit,
 	if ((count <= 0 && !past) || __builtin_mul_overflow(count, unit.ms, &ms) ||
 	    __builtin_add_overflow(ms, from_ms, &end_ms))
 		return reply_error(c->reply, "ERR invalid expire time in '%s' command", c->name);
-	*ret = (struct item_deadline) { unit.expiry, max_i64(min_i64(ms, MS_MAX), 0) };
+	*ret = (struct item_expiry) { unit.expiry, max_i64(min_i64(ms, MS_MAX), 0) };
 	return true;
 }
 

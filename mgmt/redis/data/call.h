@@ -55,11 +55,11 @@ bool call_fits(struct call *c, uint64_t bytes);
 bool call_is_pattern(struct reply *reply, struct text pattern);
 
 /* Parse EX, PX, EXAT or PXAT into an expiry of one unit. Writes no reply for other words. */
-bool call_unit(struct text word, struct item_deadline *ret_unit);
+bool call_unit(struct text word, struct item_expiry *ret_unit);
 
 /* Parse an argument as an expiry in the given unit. `past` permits zero and negative values. */
-bool call_deadline(struct call *c, uint32_t argument, struct item_deadline unit, bool past,
-		   struct item_deadline *ret);
+bool call_expiry(struct call *c, uint32_t argument, struct item_expiry unit, bool past,
+		 struct item_expiry *ret);
 
 /* Reply with the item's value if it is a string, and with null otherwise. */
 void call_reply_value(struct call *c, struct item *i);

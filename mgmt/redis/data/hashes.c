@@ -227,7 +227,7 @@ static bool scan_options(struct call *c, struct text *pattern, bool *values)
 void hashes_scan(struct call *c)
 {
 	struct text hash, name, value, pattern = text_of("*");
-	struct reply found = reply_beside(c->reply);
+	struct reply found = reply_temporary(c->reply);
 	bool values = true;
 	size_t count = 0;
 
@@ -268,8 +268,8 @@ static void pick(struct call *c, struct index *x, int64_t count)
 		reply_null(c->reply);
 	for (size_t i = 0; i < picks && !c->reply->too_long; i++) {
 		size_t from = count < 0 ? 0 : i;
-		uint64_t lot = text_hash(text_of("lot"), seed + i * 0x9e3779b97f4a7c15ull);
-		struct pair *p = &x->pair[from + lot % (x->count - from)];
+		uint64_t sample = text_hash(text_of("lot"), seed + i * 0x9e3779b97f4a7c15ull);
+		struct pair *p = &x->pair[from + sample % (x->count - from)];
 
 		if (nested)
 			reply_array(c->reply, 2);
@@ -305,14 +305,14 @@ void hashes_random(struct call *c)
 /* Write one field without an index, which pipelined HSETs would otherwise each have to build. */
 static int64_t write_one(struct call *c, struct text hash, struct text name, struct text value)
 {
-	struct text before = hash, behind = text_of(""), rest = hash, other, old;
+	struct text before = hash, after = text_of(""), rest = hash, other, old;
 	size_t bytes = name.bytes + value.bytes, count = 1;
 	struct buffer result = { 0 };
 
 	for (size_t at = 0; next_pair(&rest, &other, &old); at = hash.bytes - rest.bytes) {
 		if (text_equal(other, name)) {
 			before.bytes = at;
-			behind = rest;
+			after = rest;
 		} else {
 			bytes += other.bytes + old.bytes;
 			count++;
@@ -323,7 +323,7 @@ static int64_t write_one(struct call *c, struct text hash, struct text name, str
 	buffer_add(&result, before);
 	buffer_add_field(&result, name);
 	buffer_add_field(&result, value);
-	buffer_add(&result, behind);
+	buffer_add(&result, after);
 	item_copy(call_item(c, 0), ITEM_HASH, buffer_text(&result), ITEM_KEEP);
 	buffer_free(&result);
 	return before.bytes == hash.bytes;
@@ -399,26 +399,26 @@ void hashes_del(struct call *c)
 void hashes_incr(struct call *c)
 {
 	struct text hash, old = text_of("0");
-	uint8_t room[TEXT_INTEGER_BYTES];
+	uint8_t buf[TEXT_INTEGER_BYTES];
 	int64_t delta, sum;
 
 	if (!call_integer(c, 3, &delta) || !call_value(c, 0, ITEM_HASH, &hash))
 		return;
 	hashes_find(hash, c->argv[2], &old);
 	if (call_add(c, old, delta, "ERR hash value is not an integer", &sum) &&
-	    hashes_write(c, (struct text[]) { c->argv[2], text_of_integer(sum, room) }, 1) >= 0)
+	    hashes_write(c, (struct text[]) { c->argv[2], text_of_integer(sum, buf) }, 1) >= 0)
 		reply_integer(c->reply, sum);
 }
 
 void hashes_incrbyfloat(struct call *c)
 {
 	struct text hash, old = text_of("0"), sum;
-	uint8_t room[TEXT_FLOAT_BYTES];
+	uint8_t buf[TEXT_FLOAT_BYTES];
 
 	if (!call_value(c, 0, ITEM_HASH, &hash))
 		return;
 	hashes_find(hash, c->argv[2], &old);
-	if (strings_add_float(c, old, "ERR hash value is not a float", room, &sum) &&
+	if (strings_add_float(c, old, "ERR hash value is not a float", buf, &sum) &&
 	    hashes_write(c, (struct text[]) { c->argv[2], sum }, 1) >= 0)
 		reply_bulk(c->reply, sum);
 }

@@ -40,7 +40,7 @@ int64_t item_left_ms(struct item *i, int64_t now_ms)
 	/* Only the cluster decides that an expiry time has passed; the local clock does not. */
 	if (i->deadline.expiry == CAIRN_EXPIRY_AT)
 		return max_i64(i->deadline.ms - now_ms, 1);
-	rely(i, ITEM_DEADLINE);
+	rely(i, ITEM_EXPIRY);
 	return i->left_ms;
 }
 
@@ -49,7 +49,7 @@ struct cairn_version item_version(struct item *i)
 	must(i->changes == 0);
 	if (!item_exists(i, true))
 		return (struct cairn_version) { 0 };
-	rely(i, ITEM_DEADLINE);
+	rely(i, ITEM_EXPIRY);
 	return i->version;
 }
 
@@ -58,7 +58,7 @@ bool item_has_version(struct item *i, struct cairn_version version)
 	return i->changes == 0 && cairn_version_compare(item_version(i), version) == 0;
 }
 
-void item_set(struct item *i, enum item_type type, struct text value, struct item_deadline d)
+void item_set(struct item *i, enum item_type type, struct text value, struct item_expiry d)
 {
 	i->changes++;
 	i->exists = i->new_value = true;
@@ -68,7 +68,7 @@ void item_set(struct item *i, enum item_type type, struct text value, struct ite
 		i->deadline = d;
 }
 
-void item_copy(struct item *i, enum item_type type, struct text value, struct item_deadline d)
+void item_copy(struct item *i, enum item_type type, struct text value, struct item_expiry d)
 {
 	i->own.bytes = 0;
 	buffer_add(&i->own, value);
@@ -91,7 +91,7 @@ uint8_t *item_edit(struct item *i, size_t bytes)
 	return i->own.data;
 }
 
-void item_expire(struct item *i, struct item_deadline d)
+void item_expire(struct item *i, struct item_expiry d)
 {
 	if (d.expiry != CAIRN_EXPIRY_CLEAR && d.ms <= 0) {
 		item_delete(i);

@@ -17,19 +17,19 @@
 #define ITEM_BYTES_MAX CAIRN_LARGE_BYTES_MAX
 
 /* Each level includes the previous ones. */
-enum item_knowledge { ITEM_NOTHING, ITEM_EXISTENCE, ITEM_DEADLINE, ITEM_VALUE };
+enum item_knowledge { ITEM_NOTHING, ITEM_EXISTENCE, ITEM_EXPIRY, ITEM_VALUE };
 
 /* These codes are stored in values (store/layout.h). */
 enum item_type { ITEM_NONE = 0, ITEM_STRING = 's', ITEM_HASH = 'h' };
 
 /* A change of expiry. ms is positive: a duration for CAIRN_EXPIRY_IN, Unix time for _AT. */
-struct item_deadline {
+struct item_expiry {
 	enum cairn_expiry expiry; /* KEEP, CLEAR, IN or AT */
 	int64_t ms;
 };
 
-#define ITEM_KEEP  ((struct item_deadline) { CAIRN_EXPIRY_KEEP, 0 })
-#define ITEM_CLEAR ((struct item_deadline) { CAIRN_EXPIRY_CLEAR, 0 })
+#define ITEM_KEEP  ((struct item_expiry) { CAIRN_EXPIRY_KEEP, 0 })
+#define ITEM_CLEAR ((struct item_expiry) { CAIRN_EXPIRY_CLEAR, 0 })
 
 struct item {
 	/* The original state, read or guessed. */
@@ -45,7 +45,7 @@ struct item {
 	bool new_value;
 	enum item_type type;
 	struct text value; /* points into `own`, or to memory that outlives the item */
-	struct item_deadline deadline;
+	struct item_expiry deadline;
 	struct buffer own;
 
 	size_t work; /* estimated CPU time, in ns, of commands that scanned the value */
@@ -84,14 +84,14 @@ bool item_has_version(struct item *i, struct cairn_version version);
  * item_set() borrows the value, which must outlive the item. item_copy() copies the value, which
  * must not point into this item.
  */
-void item_set(struct item *i, enum item_type type, struct text value, struct item_deadline d);
-void item_copy(struct item *i, enum item_type type, struct text value, struct item_deadline d);
+void item_set(struct item *i, enum item_type type, struct text value, struct item_expiry d);
+void item_copy(struct item *i, enum item_type type, struct text value, struct item_expiry d);
 
 /* Return the string for modification in place, padded with zeros to at least `bytes`. */
 uint8_t *item_edit(struct item *i, size_t bytes);
 
 /* Set the expiry of an existing key. A time of zero or less deletes the key. */
-void item_expire(struct item *i, struct item_deadline d);
+void item_expire(struct item *i, struct item_expiry d);
 void item_delete(struct item *i);
 
 /* Copy the value and TTL, or the absence, of one item to a different item. */
@@ -101,9 +101,9 @@ void item_assign(struct item *to, struct item *from, int64_t now_ms);
 bool item_differs(const struct item *i);
 
 /* Return an expiry that lies ms milliseconds from now. */
-static inline struct item_deadline item_in(int64_t ms)
+static inline struct item_expiry item_in(int64_t ms)
 {
-	return (struct item_deadline) { CAIRN_EXPIRY_IN, ms };
+	return (struct item_expiry) { CAIRN_EXPIRY_IN, ms };
 }
 
 #endif

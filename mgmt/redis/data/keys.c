@@ -104,7 +104,7 @@ static bool expire_options(struct call *c, uint32_t *ret_only)
 }
 
 /* Evaluate NX, XX, GT and LT. A key without a TTL counts as having an infinite one. */
-static bool may_expire(struct call *c, uint32_t only, struct item_deadline d)
+static bool may_expire(struct call *c, uint32_t only, struct item_expiry d)
 {
 	int64_t left_ms = item_left_ms(call_item(c, 0), call_now_ms(c));
 	int64_t ms = d.expiry == CAIRN_EXPIRY_AT ? d.ms - call_now_ms(c) : d.ms;
@@ -118,12 +118,12 @@ static bool may_expire(struct call *c, uint32_t only, struct item_deadline d)
 void keys_expire(struct call *c)
 {
 	bool at = call_is(c, "expireat") || call_is(c, "pexpireat");
-	struct item_deadline deadline,
+	struct item_expiry deadline,
 		unit = { at ? CAIRN_EXPIRY_AT : CAIRN_EXPIRY_IN, c->name[0] == 'p' ? 1 : 1000 };
 	struct item *i = call_item(c, 0);
 	uint32_t only = 0;
 
-	if (!expire_options(c, &only) || !call_deadline(c, 2, unit, true, &deadline))
+	if (!expire_options(c, &only) || !call_expiry(c, 2, unit, true, &deadline))
 		return;
 	bool expires = item_exists(i, true) && (only == 0 || may_expire(c, only, deadline));
 

@@ -8,7 +8,7 @@ struct lcs {
 	struct text a, b;
 	/* Cell (i, j): the LCS length of the first i bytes of a and j bytes of b. */
 	uint16_t *length;
-	bool only_length, places, with_lengths;
+	bool only_length, indexes, with_lengths;
 	int64_t run_min;
 };
 
@@ -23,7 +23,7 @@ static bool options(struct call *c, struct lcs *l)
 		if (text_is(c->argv[i], "len"))
 			l->only_length = true;
 		else if (text_is(c->argv[i], "idx"))
-			l->places = true;
+			l->indexes = true;
 		else if (text_is(c->argv[i], "withmatchlen"))
 			l->with_lengths = true;
 		else if (!text_is(c->argv[i], "minmatchlen") || i + 1 == c->argc)
@@ -31,7 +31,7 @@ static bool options(struct call *c, struct lcs *l)
 		else if (!call_integer(c, ++i, &l->run_min))
 			return false;
 	}
-	if (l->only_length && l->places)
+	if (l->only_length && l->indexes)
 		return reply_error(
 			c->reply,
 			"ERR If you want both the length and indexes, please just use IDX.");
@@ -89,18 +89,18 @@ static size_t trace(const struct lcs *l, uint8_t *common, struct reply *runs)
 static void answer(struct call *c, const struct lcs *l)
 {
 	uint16_t length = *cell(l, l->a.bytes, l->b.bytes);
-	struct reply runs = reply_beside(c->reply);
+	struct reply runs = reply_temporary(c->reply);
 	struct buffer common = { 0 };
 	size_t count = trace(l, buffer_reserve(&common, length), &runs);
 
-	if (l->places) {
+	if (l->indexes) {
 		reply_map(c->reply, 2);
 		reply_string(c->reply, "matches");
 		reply_array(c->reply, count);
 		reply_take(c->reply, &runs);
 		reply_string(c->reply, "len");
 	}
-	if (l->places || l->only_length)
+	if (l->indexes || l->only_length)
 		reply_integer(c->reply, length);
 	else
 		reply_bulk(c->reply, (struct text) { common.data, length });

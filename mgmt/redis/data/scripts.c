@@ -14,19 +14,19 @@
 #define LUA_MAX	     1e18	/* bound on the numbers in calculations and replies */
 
 /* Return the index in argv of the script's ARGV[n]. */
-static uint32_t place(const struct call *c, uint32_t n)
+static uint32_t argv_index(const struct call *c, uint32_t n)
 {
 	return 2 + c->key_count + n;
 }
 
 static struct text argument(const struct call *c, uint32_t n)
 {
-	return c->argv[place(c, n)];
+	return c->argv[argv_index(c, n)];
 }
 
-static bool lifetime(struct call *c, uint32_t n, int64_t unit_ms, struct item_deadline *ret)
+static bool lifetime(struct call *c, uint32_t n, int64_t unit_ms, struct item_expiry *ret)
 {
-	return call_deadline(c, place(c, n), item_in(unit_ms), false, ret);
+	return call_expiry(c, argv_index(c, n), item_in(unit_ms), false, ret);
 }
 
 static bool number_of(struct call *c, struct text t, double *ret_number)
@@ -40,10 +40,10 @@ static bool number_of(struct call *c, struct text t, double *ret_number)
 }
 
 /* Lua prints 14 significant digits, but passes 17 to Redis commands. */
-static struct text printed(double number, int digits, char room[NUMBER_BYTES])
+static struct text printed(double number, int digits, char buf[NUMBER_BYTES])
 {
-	snprintf(room, NUMBER_BYTES, "%.*g", digits, number);
-	return text_of(room);
+	snprintf(buf, NUMBER_BYTES, "%.*g", digits, number);
+	return text_of(buf);
 }
 
 static void reply_number(struct call *c, double number)
@@ -92,7 +92,7 @@ static void release_or_missing(struct call *c)
 		reply_integer(c->reply, -1);
 }
 
-static void expire_owned(struct call *c, struct item_deadline deadline)
+static void expire_owned(struct call *c, struct item_expiry deadline)
 {
 	int64_t count = owned(c);
 
@@ -105,17 +105,17 @@ static void expire_owned(struct call *c, struct item_deadline deadline)
 
 static void renew(struct call *c)
 {
-	struct item_deadline deadline;
+	struct item_expiry deadline;
 
-	if (call_deadline(c, place(c, 2), item_in(1), true, &deadline))
+	if (call_expiry(c, argv_index(c, 2), item_in(1), true, &deadline))
 		expire_owned(c, deadline);
 }
 
 static void renew_seconds(struct call *c)
 {
-	struct item_deadline deadline;
+	struct item_expiry deadline;
 
-	if (call_deadline(c, place(c, 2), item_in(1000), true, &deadline))
+	if (call_expiry(c, argv_index(c, 2), item_in(1000), true, &deadline))
 		expire_owned(c, deadline.ms > 0 ? deadline : ITEM_CLEAR);
 }
 
@@ -123,11 +123,11 @@ static void renew_seconds(struct call *c)
 static void extend(struct call *c)
 {
 	int64_t left_ms = item_left_ms(call_item(c, 0), call_now_ms(c));
-	struct item_deadline deadline;
+	struct item_expiry deadline;
 	int64_t ms;
 
-	if (!call_deadline(c, place(c, 2), item_in(1), true, &deadline) ||
-	    !call_integer(c, place(c, 2), &ms))
+	if (!call_expiry(c, argv_index(c, 2), item_in(1), true, &deadline) ||
+	    !call_integer(c, argv_index(c, 2), &ms))
 		return;
 	if (text_is(argument(c, 3), "0"))
 		deadline.ms = max_i64(min_i64(ms, deadline.ms) + left_ms, 0);
@@ -139,7 +139,7 @@ static void extend(struct call *c)
 
 static void acquire(struct call *c)
 {
-	struct item_deadline deadline;
+	struct item_expiry deadline;
 	bool is_free = true;
 
 	if (!lifetime(c, 2, 1, &deadline) || !call_fits(c, argument(c, 1).bytes))
@@ -160,7 +160,7 @@ static void renew_or_acquire(struct call *c)
 
 static void add(struct call *c)
 {
-	struct item_deadline deadline;
+	struct item_expiry deadline;
 
 	if (!lifetime(c, 2, 1000, &deadline) || !call_fits(c, argument(c, 1).bytes))
 		return;
@@ -176,7 +176,7 @@ static void increment(struct call *c)
 {
 	int64_t delta, sum;
 
-	if (call_integer(c, place(c, 1), &delta) && strings_add(c, delta, &sum))
+	if (call_integer(c, argv_index(c, 1), &delta) && strings_add(c, delta, &sum))
 		reply_integer(c->reply, sum);
 }
 
@@ -201,7 +201,7 @@ static void reply_hits(struct call *c, int64_t hits)
 static void hit(struct call *c, uint32_t window, bool restarts)
 {
 	struct item *i = call_item(c, 0);
-	struct item_deadline deadline;
+	struct item_expiry deadline;
 	int64_t hits = 1;
 
 	if (!lifetime(c, window, 1, &deadline))
@@ -238,10 +238,10 @@ static void hits_so_far(struct call *c)
 
 static void consume(struct call *c)
 {
-	struct item_deadline deadline;
+	struct item_expiry deadline;
 	int64_t points, sum;
 
-	if (!lifetime(c, 2, 1000, &deadline) || !call_integer(c, place(c, 1), &points) ||
+	if (!lifetime(c, 2, 1000, &deadline) || !call_integer(c, argv_index(c, 1), &points) ||
 	    !strings_add(c, points, &sum))
 		return;
 	if (item_left_ms(call_item(c, 0), call_now_ms(c)) == 0)
@@ -322,7 +322,7 @@ static void window_enter(struct call *c)
 	reply_number(c, w.limit - w.count);
 }
 
-static void window_look(struct call *c)
+static void window_peek(struct call *c)
 {
 	struct window w = { 0 };
 
@@ -341,7 +341,7 @@ static void window_look(struct call *c)
 struct bucket {
 	double burst, interval_s, cost;
 	double now_s, empty_s;
-	double room; /* number of requests that still fit */
+	double available; /* number of requests that still fit */
 };
 
 static bool bucket_read(struct call *c, struct bucket *b)
@@ -359,14 +359,14 @@ static bool bucket_read(struct call *c, struct bucket *b)
 		return reply_error(c->reply, "ERR rate and period must be above 0");
 	b->interval_s = period_s / rate;
 	b->empty_s = fmax(b->empty_s, b->now_s);
-	b->room = b->burst - (b->empty_s - b->now_s) / b->interval_s;
+	b->available = b->burst - (b->empty_s - b->now_s) / b->interval_s;
 	return true;
 }
 
 /* Add b->cost to the bucket if at least `needed` is available, and reply. */
 static void bucket_pour(struct call *c, struct bucket *b, double needed)
 {
-	bool allowed = b->room >= needed;
+	bool allowed = b->available >= needed;
 	char text[NUMBER_BYTES];
 
 	b->empty_s += allowed ? b->cost * b->interval_s : 0;
@@ -375,8 +375,9 @@ static void bucket_pour(struct call *c, struct bucket *b, double needed)
 			  item_in((int64_t)fmin(1000 * ceil(b->empty_s - b->now_s), LUA_MAX)));
 	reply_array(c->reply, 4);
 	reply_number(c, allowed ? b->cost : 0);
-	reply_number(c, allowed ? b->room - b->cost : 0);
-	reply_bulk(c->reply, printed(allowed ? -1 : (needed - b->room) * b->interval_s, 14, text));
+	reply_number(c, allowed ? b->available - b->cost : 0);
+	reply_bulk(c->reply,
+		   printed(allowed ? -1 : (needed - b->available) * b->interval_s, 14, text));
 	reply_bulk(c->reply, printed(b->empty_s - b->now_s, 14, text));
 }
 
@@ -394,7 +395,7 @@ static void allow_at_most(struct call *c)
 
 	if (!bucket_read(c, &b))
 		return;
-	b.cost = fmin(b.cost, b.room);
+	b.cost = fmin(b.cost, b.available);
 	bucket_pour(c, &b, 1);
 }
 
@@ -423,7 +424,7 @@ static const struct script known[] = {
 	{ "647c65a442733a1aa440f99908d249d13b4d6c4a", "Laravel", release, 1, false },
 	{ "d5f94f1848f0c54fff99d99dbc4d54184a157c02", "Laravel", renew_seconds, 2, false },
 	{ "29cc07bd431ccbf64637e5dcb60484560fdfa2da", "Laravel", window_enter, 4, false },
-	{ "1c5d436d6863e949247f4fa66fa1e32b7fa18da9", "Laravel", window_look, 4, false },
+	{ "1c5d436d6863e949247f4fa66fa1e32b7fa18da9", "Laravel", window_peek, 4, false },
 	{ "00583931c4e4d483f6233879c133c71ed5393f9d", "redsync", release, 1, false },
 	{ "e950836ed1e694540c503ef9972b8de518044d3b", "redsync", release_or_missing, 1, false },
 	{ "d75bb8b5bd13532ddedd17762e772346e39b321e", "redsync", renew, 2, false },
@@ -451,8 +452,8 @@ static const struct script *by_sha(struct text sha)
 /* Look up a script by its source. Returns NULL with an error reply if it is not supported. */
 static const struct script *by_text(struct call *c, struct text lua)
 {
-	uint8_t digest[SHA_DIGEST_LENGTH], room[SCRIPTS_SHA_BYTES];
-	struct text sha = text_of_hex(SHA1(lua.data, lua.bytes, digest), sizeof(digest), room);
+	uint8_t digest[SHA_DIGEST_LENGTH], buf[SCRIPTS_SHA_BYTES];
+	struct text sha = text_of_hex(SHA1(lua.data, lua.bytes, digest), sizeof(digest), buf);
 
 	if (!by_sha(sha))
 		reply_error(c->reply,
@@ -488,7 +489,7 @@ void scripts_eval(struct call *c)
 	if (!s && !has_text)
 		reply_error(c->reply, "NOSCRIPT No matching script. Please use EVAL.");
 	else if (s && (count == 0 || (count > 1 && !s->many_keys) ||
-		       c->argc <= place(c, s->argument_count)))
+		       c->argc <= argv_index(c, s->argument_count)))
 		reply_error(c->reply, "ERR this %s script takes %s and %u arguments", s->library,
 			    s->many_keys ? "keys" : "one key", s->argument_count);
 	else if (s)

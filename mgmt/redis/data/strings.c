@@ -8,7 +8,7 @@ enum condition { ALWAYS, IF_ABSENT, IF_PRESENT, IF_EQUAL, IF_NOT_EQUAL };
 struct set {
 	enum condition condition;
 	struct text compare;
-	struct item_deadline deadline;
+	struct item_expiry deadline;
 	bool get;
 };
 
@@ -65,13 +65,13 @@ void strings_getdel(struct call *c)
 
 void strings_getex(struct call *c)
 {
-	struct item_deadline deadline = ITEM_KEEP, unit;
+	struct item_expiry deadline = ITEM_KEEP, unit;
 	struct item *i = call_item(c, 0);
 
 	if (c->argc == 3 && text_is(c->argv[2], "persist")) {
 		deadline = item_left_ms(i, call_now_ms(c)) ? ITEM_CLEAR : ITEM_KEEP;
 	} else if (c->argc == 4 && call_unit(c->argv[2], &unit)) {
-		if (!call_deadline(c, 3, unit, false, &deadline))
+		if (!call_expiry(c, 3, unit, false, &deadline))
 			return;
 	} else if (c->argc != 2) {
 		reply_error(c->reply, REPLY_SYNTAX);
@@ -96,7 +96,7 @@ static enum condition condition_of(struct text word)
 
 static bool set_options(struct call *c, struct set *s)
 {
-	struct item_deadline unit = ITEM_CLEAR;
+	struct item_expiry unit = ITEM_CLEAR;
 	uint32_t time = 0;
 
 	for (uint32_t i = 3; i < c->argc; i++) {
@@ -117,7 +117,7 @@ static bool set_options(struct call *c, struct set *s)
 			return reply_error(c->reply, REPLY_SYNTAX);
 		}
 	}
-	return time == 0 || call_deadline(c, time, unit, false, &s->deadline);
+	return time == 0 || call_expiry(c, time, unit, false, &s->deadline);
 }
 
 static bool holds(struct item *i, enum condition condition, struct text compare)
@@ -174,7 +174,7 @@ void strings_setex(struct call *c)
 {
 	struct set s = { .condition = ALWAYS };
 
-	if (call_deadline(c, 2, item_in(call_is(c, "setex") ? 1000 : 1), false, &s.deadline))
+	if (call_expiry(c, 2, item_in(call_is(c, "setex") ? 1000 : 1), false, &s.deadline))
 		set(c, &s, c->argv[3]);
 }
 
@@ -295,12 +295,12 @@ static bool counter(struct call *c, struct text *ret_old)
 
 bool strings_add(struct call *c, int64_t delta, int64_t *ret_sum)
 {
-	uint8_t room[TEXT_INTEGER_BYTES];
+	uint8_t buf[TEXT_INTEGER_BYTES];
 	struct text old;
 
 	if (!counter(c, &old) || !call_add(c, old, delta, REPLY_INTEGER, ret_sum))
 		return false;
-	item_copy(call_item(c, 0), ITEM_STRING, text_of_integer(*ret_sum, room), ITEM_KEEP);
+	item_copy(call_item(c, 0), ITEM_STRING, text_of_integer(*ret_sum, buf), ITEM_KEEP);
 	return true;
 }
 
@@ -316,7 +316,7 @@ void strings_incr(struct call *c)
 	}
 }
 
-bool strings_add_float(struct call *c, struct text old, const char *error, uint8_t *room,
+bool strings_add_float(struct call *c, struct text old, const char *error, uint8_t *buf,
 		       struct text *ret_sum)
 {
 	long double number, delta;
@@ -327,16 +327,16 @@ bool strings_add_float(struct call *c, struct text old, const char *error, uint8
 		return reply_error(c->reply, "%s", error);
 	if (!isfinite(number + delta))
 		return reply_error(c->reply, "ERR increment would produce NaN or Infinity");
-	*ret_sum = text_of_float(number + delta, room);
+	*ret_sum = text_of_float(number + delta, buf);
 	return true;
 }
 
 void strings_incrbyfloat(struct call *c)
 {
-	uint8_t room[TEXT_FLOAT_BYTES];
+	uint8_t buf[TEXT_FLOAT_BYTES];
 	struct text old, sum;
 
-	if (!counter(c, &old) || !strings_add_float(c, old, REPLY_FLOAT, room, &sum))
+	if (!counter(c, &old) || !strings_add_float(c, old, REPLY_FLOAT, buf, &sum))
 		return;
 	item_copy(call_item(c, 0), ITEM_STRING, sum, ITEM_KEEP);
 	reply_bulk(c->reply, sum);

@@ -22,7 +22,7 @@ bool strings_add(struct call *c, int64_t delta, int64_t *ret_sum);
  * Add the last argument to `old` and format the sum into buf. Returns false with an error reply on
  * failure; `error` is the message to use if `old` is not a number.
  */
-bool strings_add_float(struct call *c, struct text old, const char *error, uint8_t *room,
+bool strings_add_float(struct call *c, struct text old, const char *error, uint8_t *buf,
 		       struct text *ret_sum);
 
 #endif

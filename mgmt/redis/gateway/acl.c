@@ -22,7 +22,7 @@ static struct user *find(const struct acl *a, struct text name)
 	return e ? CONTAINER(e, struct user, entry) : NULL;
 }
 
-static void forget_users(struct acl *a)
+static void clear_users(struct acl *a)
 {
 	for (struct table_entry *e = table_next(&a->users, NULL), *next; e; e = next) {
 		next = table_next(&a->users, e);
@@ -31,7 +31,7 @@ static void forget_users(struct acl *a)
 	}
 }
 
-static void learn_user(struct acl *a, struct text line)
+static void load_user(struct acl *a, struct text line)
 {
 	struct user *u = user_read(line);
 
@@ -44,7 +44,7 @@ static void learn_user(struct acl *a, struct text line)
 /* Return true if the connection may act as this user without a password. */
 static bool is_open(const struct connection *c, const struct user *u)
 {
-	return u && u->is_on && u->needs_no_password && c->origin != CONNECTION_FAR;
+	return u && u->is_on && u->needs_no_password && c->origin != CONNECTION_REMOTE;
 }
 
 void acl_log_out(struct connection *c)
@@ -56,27 +56,27 @@ void acl_log_out(struct connection *c)
 	c->user = c->origin == CONNECTION_OPERATOR ? a->root : is_open(c, u) ? u : NULL;
 }
 
-static bool lets_in(const struct connection *c, const struct user *u, const uint8_t *hash)
+static bool accepts_password(const struct connection *c, const struct user *u, const uint8_t *hash)
 {
 	return (u && u->is_on && user_has_password(u, hash)) || is_open(c, u);
 }
 
 /* After an ACL change, close the connection if its credentials or subscriptions are revoked. */
-static void judge_again(struct connection *c)
+static void reauthorize(struct connection *c)
 {
 	const struct user *u = find(&c->gateway->acl, buffer_text(&c->login));
 
 	if (c->login.bytes == 0)
 		acl_log_out(c);
 	else
-		c->user = lets_in(c, u, c->password) ? u : NULL;
+		c->user = accepts_password(c, u, c->password) ? u : NULL;
 	if (c->login.bytes > 0 && !c->user)
 		connection_end(c);
 	if (!pubsub_is_allowed(c))
 		connection_kill(c);
 }
 
-static void learn(struct gateway *g, struct text lines)
+static void load_users(struct gateway *g, struct text lines)
 {
 	struct acl *a = &g->acl;
 
@@ -84,12 +84,12 @@ static void learn(struct gateway *g, struct text lines)
 		return;
 	a->lines.bytes = 0;
 	buffer_add(&a->lines, lines);
-	forget_users(a);
+	clear_users(a);
 	while (lines.bytes > 0)
-		learn_user(a, text_split(&lines, '\n'));
-	learn_user(a, text_of(DEFAULT_USER));
+		load_user(a, text_split(&lines, '\n'));
+	load_user(a, text_of(DEFAULT_USER));
 	LIST_FOREACH (link, &g->connections)
-		judge_again(CONTAINER(link, struct connection, link));
+		reauthorize(CONTAINER(link, struct connection, link));
 }
 
 static size_t read_run(struct job *j, struct item *item)
@@ -110,7 +110,7 @@ static void read_done(struct job *j, enum outcome outcome)
 	if (outcome == OUTCOME_OK) {
 		a->asked_ns = a->reading_ns;
 		g->pubsub.bus.trusted_ns = a->asked_ns + ACL_LEASE_NS;
-		learn(g, buffer_text(&a->fresh));
+		load_users(g, buffer_text(&a->fresh));
 	}
 	a->reading_ns = 0;
 	list_join(&g->ready, &a->waiting);
@@ -128,7 +128,7 @@ void acl_refresh(struct gateway *g)
 	queue_add_named(&g->queues, text_of(USERS_KEY), &a->job);
 }
 
-enum acl_state acl_state(struct connection *c, bool patient)
+enum acl_state acl_state(struct connection *c, bool must_wait)
 {
 	struct acl *a = &c->gateway->acl;
 
@@ -139,8 +139,8 @@ enum acl_state acl_state(struct connection *c, bool patient)
 		return ACL_CURRENT;
 	/* Without a cached ACL the reply would be LOADING, which only a recent failure justifies.
 	 */
-	patient |= a->asked_ns == 0 && c->received_ns >= a->failed_ns + ACL_LEASE_NS;
-	if (a->failed_ns != 0 && (a->failed_ns >= c->received_ns || !patient))
+	must_wait |= a->asked_ns == 0 && c->received_ns >= a->failed_ns + ACL_LEASE_NS;
+	if (a->failed_ns != 0 && (a->failed_ns >= c->received_ns || !must_wait))
 		return ACL_STALE;
 	list_add(&a->waiting, &c->turn);
 	return ACL_WAIT;
@@ -154,7 +154,7 @@ void acl_init(struct acl *a, uint64_t seed)
 
 void acl_free(struct acl *a)
 {
-	forget_users(a);
+	clear_users(a);
 	table_free(&a->users);
 	user_free(a->root);
 	buffer_free(&a->lines);
@@ -181,7 +181,7 @@ bool acl_log_in(struct request *r, struct text name, struct text password)
 	uint8_t hash[USER_HASH_BYTES];
 
 	user_hash(password, hash);
-	if (!lets_in(c, u, hash)) {
+	if (!accepts_password(c, u, hash)) {
 		r->gateway->count.wrong_passwords++;
 		if (++c->wrong_passwords >= REFUSALS_MAX)
 			connection_end(c);
@@ -201,7 +201,8 @@ static bool allows_channels(const struct user *u, const struct request *r)
 	uint32_t end = r->command->serve == pubsub_publish ? 2 : r->argc;
 
 	for (uint32_t i = 1; i < end; i++)
-		if (!user_may_hear(u, r->argv[i], strcmp(r->command->name, "psubscribe") == 0))
+		if (!user_may_use_channel(u, r->argv[i],
+					  strcmp(r->command->name, "psubscribe") == 0))
 			return false;
 	return true;
 }
@@ -222,7 +223,7 @@ bool acl_allows(struct request *r)
 		return true;
 	if (!u)
 		return reply_error(&r->reply, "NOAUTH Authentication required.");
-	if (!u->may[command_index(c)] || ((c->flags & COMMAND_COUNTS) && !may_script(u)))
+	if (!u->may[command_index(c)] || ((c->flags & COMMAND_NUMKEYS) && !may_script(u)))
 		return reply_error(&r->reply,
 				   "NOPERM User %.*s has no permissions to run the '%s' command",
 				   TEXT_SHOWN(u->entry.name), c->name);
@@ -384,7 +385,7 @@ static void reply_user(struct reply *reply, const struct user *u)
 	static const char *const names[USER_LISTS] = { "passwords", "keys", "channels",
 						       "commands" };
 	struct text hashes = buffer_text(&u->list[USER_PASSWORDS]), hash;
-	struct reply passwords = reply_beside(reply);
+	struct reply passwords = reply_temporary(reply);
 	struct buffer rules = { 0 };
 	size_t count = 0;
 
@@ -411,7 +412,7 @@ static void reply_user(struct reply *reply, const struct user *u)
 
 static void reply_lines_of(struct request *r, struct text lines)
 {
-	struct reply listed = reply_beside(&r->reply);
+	struct reply listed = reply_temporary(&r->reply);
 	struct buffer others = { 0 };
 	struct text line = line_of(lines, text_of("default"), &others);
 	size_t count = 1;
@@ -457,7 +458,7 @@ void acl_whoami(struct request *r)
 void acl_cat(struct request *r)
 {
 	enum command_category category = command_category_named(r->argv[r->argc - 1]);
-	struct reply names = reply_beside(&r->reply);
+	struct reply names = reply_temporary(&r->reply);
 	const struct command *c;
 	size_t count = 0;
 
@@ -480,10 +481,10 @@ void acl_cat(struct request *r)
 
 void acl_genpass(struct request *r)
 {
-	uint8_t secret[32], room[2 * sizeof(secret)];
+	uint8_t secret[32], buf[2 * sizeof(secret)];
 
 	if (RAND_bytes(secret, sizeof(secret)) == 1)
-		reply_bulk(&r->reply, text_of_hex(secret, sizeof(secret), room));
+		reply_bulk(&r->reply, text_of_hex(secret, sizeof(secret), buf));
 	else
 		reply_error(&r->reply, "ERR the random number generator failed");
 }

@@ -41,7 +41,7 @@ void acl_refresh(struct gateway *g);
  * Check whether the cache is valid for the connection's latest input. Unless must_wait is set, an
  * earlier failure yields ACL_STALE without waiting for another attempt.
  */
-enum acl_state acl_state(struct connection *c, bool patient);
+enum acl_state acl_state(struct connection *c, bool must_wait);
 
 /* Return true if any enabled user has a password. */
 bool acl_has_passwords(const struct acl *a);

@@ -4,8 +4,8 @@
 #include "mgmt/redis/gateway/auth.h"
 #include "mgmt/redis/gateway/gateway.h"
 
-#define LOOK_AGAIN_NS (ALARM_MS / 2)
-#define PATIENCE_NS   (100 * ALARM_MS) /* longest wait for the local node's current view */
+#define POLL_NS		(ALARM_MS / 2)
+#define VIEW_TIMEOUT_NS (100 * ALARM_MS) /* longest wait for the local node's current view */
 
 bool basics_is_offline(const struct request *r)
 {
@@ -78,14 +78,14 @@ void basics_reset(struct request *r)
 
 /* ---- WAIT and WAITAOF: writes are already durable, so only the replica count is needed ---- */
 
-static void tell_disks(struct request *r);
+static void reply_disk_count(struct request *r);
 
-static void look_again(struct alarm *t)
+static void poll_disk_count(struct alarm *t)
 {
-	tell_disks(CONTAINER(t, struct connection, alarm)->waits);
+	reply_disk_count(CONTAINER(t, struct connection, alarm)->waits);
 }
 
-static void tell_disks(struct request *r)
+static void reply_disk_count(struct request *r)
 {
 	uint64_t wrote_ns = r->connection->wrote_ns;
 	struct backend_facts facts = backend_facts(r->gateway->queues.backend, wrote_ns);
@@ -93,8 +93,8 @@ static void tell_disks(struct request *r)
 
 	text_integer(r->argv[r->argc - 2], &wanted);
 	if (!facts.exact && wanted >= facts.disks &&
-	    r->gateway->alarms.now_ns - wrote_ns < PATIENCE_NS) {
-		connection_wait(r, LOOK_AGAIN_NS, look_again);
+	    r->gateway->alarms.now_ns - wrote_ns < VIEW_TIMEOUT_NS) {
+		connection_wait(r, POLL_NS, poll_disk_count);
 		return;
 	}
 	if (r->argc == 4) {
@@ -117,5 +117,5 @@ void basics_wait(struct request *r)
 	if (reply_is_error(&r->reply))
 		request_finish(r, OUTCOME_OK);
 	else
-		tell_disks(r);
+		reply_disk_count(r);
 }

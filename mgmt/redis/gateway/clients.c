@@ -113,7 +113,7 @@ static void describe(const struct connection *c, struct buffer *out)
 		      (now_ns - c->opened_ns) / NS_PER_S, (now_ns - c->received_ns) / NS_PER_S,
 		      flags, c->db, c->subscribed[PUBSUB_CHANNEL].count,
 		      c->subscribed[PUBSUB_PATTERN].count, t->is_open ? (int)t->count : -1,
-		      c->in.bytes, c->in.room - c->in.bytes, c->under_way_bytes, t->bytes,
+		      c->in.bytes, c->in.capacity - c->in.bytes, c->in_flight_bytes, t->bytes,
 		      connection_output(c).bytes, c->account.bytes,
 		      c->command ? c->command->name : "NULL");
 	add_field(out, "user", connection_user_name(c));

@@ -51,7 +51,7 @@ const struct command *command_find(const struct text *argv, uint32_t argc)
 	return below ? below : c;
 }
 
-bool command_is_below(const struct command *c, const struct command *parent)
+bool command_is_subcommand(const struct command *c, const struct command *parent)
 {
 	size_t bytes = strlen(parent->name);
 
@@ -67,7 +67,7 @@ bool command_is(const struct command *c, enum command_category category)
 
 bool command_writes(const struct command *c)
 {
-	return command_is(c, COMMAND_WRITE) || (c->flags & COMMAND_COUNTS);
+	return command_is(c, COMMAND_WRITE) || (c->flags & COMMAND_NUMKEYS);
 }
 
 bool command_takes(const struct command *c, uint32_t argc)
@@ -81,15 +81,15 @@ uint32_t command_key_count(const struct command *c, const struct text *argv, uin
 {
 	uint32_t last = c->last_key < 0 ? argc - 1 : (uint32_t)c->last_key;
 
-	if (c->flags & COMMAND_COUNTS)
+	if (c->flags & COMMAND_NUMKEYS)
 		return scripts_key_count(argv, argc);
 	return c->key_step == 0 ? 0 : ((last - (uint32_t)c->first_key) >> (c->key_step - 1)) + 1;
 }
 
 uint32_t command_key_at(const struct command *c, uint32_t key)
 {
-	return c->flags & COMMAND_COUNTS ? 3 + key
-					 : (uint32_t)c->first_key + key * (uint32_t)c->key_step;
+	return c->flags & COMMAND_NUMKEYS ? 3 + key
+					  : (uint32_t)c->first_key + key * (uint32_t)c->key_step;
 }
 
 const char *command_category_name(enum command_category category)

@@ -31,12 +31,12 @@ enum command_category {
 
 enum command_flag {
 	COMMAND_GROWS = 1 << 0,	      /* refused above maxmemory */
-	COMMAND_SPLITS = 1 << 1,      /* runs independently on each key (fanout.h) */
+	COMMAND_FANOUT = 1 << 1,      /* runs independently on each key (fanout.h) */
 	COMMAND_ADDS = 1 << 2,	      /* an increment (strings_delta) */
 	COMMAND_TO_DB = 1 << 3,	      /* keys_target() gives the second key's database */
-	COMMAND_COUNTS = 1 << 4,      /* has a numkeys argument */
+	COMMAND_NUMKEYS = 1 << 4,     /* has a numkeys argument */
 	COMMAND_ALL_KEYS = 1 << 5,    /* scans a database */
-	COMMAND_LATER = 1 << 6,	      /* `serve` calls request_finish() itself */
+	COMMAND_ASYNC = 1 << 6,	      /* `serve` calls request_finish() itself */
 	COMMAND_NO_AUTH = 1 << 7,     /* allowed before authentication */
 	COMMAND_OFFLINE = 1 << 8,     /* may be authorized by a stale ACL */
 	COMMAND_NO_MULTI = 1 << 9,    /* refused inside MULTI */
@@ -70,7 +70,7 @@ size_t command_index(const struct command *c);
 const struct command *command_named(struct text name);
 const struct command *command_find(const struct text *argv, uint32_t argc);
 
-bool command_is_below(const struct command *c, const struct command *parent);
+bool command_is_subcommand(const struct command *c, const struct command *parent);
 
 bool command_is(const struct command *c, enum command_category category);
 bool command_writes(const struct command *c);

@@ -5,9 +5,9 @@
 
 #include "mgmt/redis/data/scripts.h"
 
-#define COMMAND_FOREACH(c) for (const struct command *c = command_at(0); c; c = behind(c))
+#define COMMAND_FOREACH(c) for (const struct command *c = command_at(0); c; c = next_command(c))
 
-static const struct command *behind(const struct command *c)
+static const struct command *next_command(const struct command *c)
 {
 	return command_at(command_index(c) + 1);
 }
@@ -18,12 +18,12 @@ static bool is_top(const struct command *c)
 }
 
 /* Count a command's subcommands, or the top-level commands if parent is NULL. */
-static size_t count_below(const struct command *parent)
+static size_t count_subcommands(const struct command *parent)
 {
 	size_t count = 0;
 
 	COMMAND_FOREACH (c)
-		count += parent ? command_is_below(c, parent) : is_top(c);
+		count += parent ? command_is_subcommand(c, parent) : is_top(c);
 	return count;
 }
 
@@ -39,7 +39,7 @@ static const char *group_of(const struct command *c)
 		       { COMMAND_SCRIPTING, "scripting" }, { COMMAND_CONNECTION, "connection" } };
 
 	for (size_t i = 0; i < ARRAY_LEN(groups); i++)
-		if (command_is(c->run || c->serve ? c : behind(c), groups[i].category))
+		if (command_is(c->run || c->serve ? c : next_command(c), groups[i].category))
 			return groups[i].name;
 	return "server";
 }
@@ -59,7 +59,7 @@ static void reply_flags(struct reply *r, const struct command *c)
 		{ c->flags & COMMAND_OFFLINE, "stale" },
 		{ c->flags & COMMAND_NO_AUTH, "no_auth" },
 		{ c->flags & COMMAND_NO_MULTI, "no_multi" },
-		{ c->flags & COMMAND_COUNTS, "movablekeys" },
+		{ c->flags & COMMAND_NUMKEYS, "movablekeys" },
 	};
 	size_t count = 0;
 
@@ -108,7 +108,7 @@ static void reply_search(struct reply *r, const char *type, const char *names,
 
 static void reply_key_specs(struct reply *r, const struct command *c)
 {
-	bool counts = c->flags & COMMAND_COUNTS;
+	bool counts = c->flags & COMMAND_NUMKEYS;
 	int64_t last = c->last_key < 0 ? -1 : c->last_key - c->first_key;
 
 	reply_set(r, counts || c->key_step != 0);
@@ -139,14 +139,15 @@ static void reply_command(struct reply *r, const struct command *c)
 	reply_categories(r, c);
 	reply_set(r, 0);
 	reply_key_specs(r, c);
-	reply_array(r, count_below(c));
-	for (const struct command *s = behind(c); s && command_is_below(s, c); s = behind(s))
+	reply_array(r, count_subcommands(c));
+	for (const struct command *s = next_command(c); s && command_is_subcommand(s, c);
+	     s = next_command(s))
 		reply_command(r, s);
 }
 
 static void reply_all(struct reply *r)
 {
-	reply_array(r, count_below(NULL));
+	reply_array(r, count_subcommands(NULL));
 	COMMAND_FOREACH (c)
 		if (is_top(c))
 			reply_command(r, c);
@@ -162,7 +163,7 @@ void command_info_all(struct request *r)
 
 void command_info_count(struct request *r)
 {
-	reply_integer(&r->reply, (int64_t)count_below(NULL));
+	reply_integer(&r->reply, (int64_t)count_subcommands(NULL));
 }
 
 void command_info_some(struct request *r)
@@ -192,7 +193,7 @@ static bool passes(const struct command *c, struct text filter, struct text argu
 void command_info_list(struct request *r)
 {
 	const struct text *a = r->argv;
-	struct reply names = reply_beside(&r->reply);
+	struct reply names = reply_temporary(&r->reply);
 	size_t count = 0;
 
 	if (r->argc != 2 &&
@@ -213,7 +214,7 @@ void command_info_list(struct request *r)
 
 static void reply_docs(struct reply *r, const struct command *c)
 {
-	size_t below = count_below(c);
+	size_t below = count_subcommands(c);
 
 	reply_string(r, c->name);
 	reply_map(r, below ? 4 : 3);
@@ -227,14 +228,15 @@ static void reply_docs(struct reply *r, const struct command *c)
 		return;
 	reply_string(r, "subcommands");
 	reply_map(r, below);
-	for (const struct command *s = behind(c); s && command_is_below(s, c); s = behind(s))
+	for (const struct command *s = next_command(c); s && command_is_subcommand(s, c);
+	     s = next_command(s))
 		reply_docs(r, s);
 }
 
 void command_info_docs(struct request *r)
 {
 	bool named[COMMANDS_MAX] = { false };
-	struct reply docs = reply_beside(&r->reply);
+	struct reply docs = reply_temporary(&r->reply);
 	size_t count = 0;
 
 	for (uint32_t i = 2; i < r->argc; i++)
@@ -258,7 +260,7 @@ void command_info_keys(struct request *r)
 
 	if (!c) {
 		reply_error(&r->reply, "ERR Invalid command specified");
-	} else if (c->key_step == 0 && !(c->flags & COMMAND_COUNTS)) {
+	} else if (c->key_step == 0 && !(c->flags & COMMAND_NUMKEYS)) {
 		reply_error(&r->reply, "ERR The command has no key arguments");
 	} else if (!command_takes(c, r->argc - 2)) {
 		reply_error(&r->reply, "ERR Invalid number of arguments specified for command");
@@ -287,10 +289,10 @@ void command_info_help(struct request *r)
 {
 	const struct command *parent = command_named(r->argv[0]);
 
-	reply_array(&r->reply, count_below(parent) + 1);
+	reply_array(&r->reply, count_subcommands(parent) + 1);
 	reply_status(&r->reply, parent->summary);
 	COMMAND_FOREACH (c) {
-		if (!command_is_below(c, parent))
+		if (!command_is_subcommand(c, parent))
 			continue;
 		buffer_printf(&r->reply.out, "+");
 		add_names(&r->reply.out, c->name);
@@ -317,11 +319,11 @@ static void add_commands(struct buffer *out)
 		group = group_of(c);
 		buffer_printf(out, is_first ? "" : ", ");
 		add_names(out, c->name);
-		for (const struct command *s = behind(c); s && command_is_below(s, c);
-		     s = behind(s))
-			buffer_printf(out, "%s%s", s == behind(c) ? " (" : " ",
+		for (const struct command *s = next_command(c); s && command_is_subcommand(s, c);
+		     s = next_command(s))
+			buffer_printf(out, "%s%s", s == next_command(c) ? " (" : " ",
 				      strchr(s->name, '|') + 1);
-		buffer_printf(out, count_below(c) ? ")" : "");
+		buffer_printf(out, count_subcommands(c) ? ")" : "");
 	}
 	buffer_printf(out, " |\n");
 }

@@ -5,12 +5,13 @@
 #include "mgmt/redis/gateway/fanout.h"
 #include "mgmt/redis/gateway/gateway.h"
 
-#define STRANGER_BYTES_MAX 16384u /* query size limit before authentication */
+#define PREAUTH_BYTES_MAX 16384u /* query size limit before authentication */
 
-#define STRANGER_COMMANDS_MAX 64u
-/* Budget per connection and loop iteration, for fairness. An exclusive command costs TURN_ALONE. */
-#define TURN_COMMANDS 2048u
-#define TURN_ALONE    32u
+#define PREAUTH_COMMANDS_MAX 64u
+/* Budget per connection and loop iteration, for fairness. An exclusive command costs
+ * EXCLUSIVE_COST. */
+#define TURN_COMMANDS  2048u
+#define EXCLUSIVE_COST 32u
 /* How long a closing client may leave its replies unread. */
 #define LINGER_NS      (5000 * ALARM_MS)
 #define LINGER_STOP_NS (250 * ALARM_MS) /* shorter at shutdown, which delays the restart */
@@ -21,10 +22,10 @@ static void wake(struct connection *c)
 		list_add(&c->gateway->ready, &c->turn);
 }
 
-static void tell_owner(struct connection *c)
+static void notify_owner(struct connection *c)
 {
-	if (c->owner && list_is_empty(&c->news))
-		list_add(&c->gateway->news, &c->news);
+	if (c->owner && list_is_empty(&c->notified))
+		list_add(&c->gateway->notified, &c->notified);
 }
 
 struct connection *connection_open(struct gateway *g, enum connection_origin origin, void *owner)
@@ -39,7 +40,7 @@ struct connection *connection_open(struct gateway *g, enum connection_origin ori
 		 * by 50%.
 		 */
 		.account = { .limit = 4 * g->settings.query_bytes + 2 * g->settings.output_bytes,
-			     .above = &g->memory },
+			     .parent = &g->memory },
 		.id = ++g->last_id,
 		.opened_ns = g->alarms.now_ns,
 		.received_ns = g->alarms.now_ns,
@@ -49,11 +50,11 @@ struct connection *connection_open(struct gateway *g, enum connection_origin ori
 	};
 	list_init(&c->link);
 	list_init(&c->turn);
-	list_init(&c->news);
-	list_init(&c->unproven);
+	list_init(&c->notified);
+	list_init(&c->unauthenticated);
 	alarm_init(&c->alarm, NULL);
 	list_add(&g->connections, &c->link);
-	list_add(&g->unproven, &c->unproven);
+	list_add(&g->unauthenticated, &c->unauthenticated);
 	g->connection_count++;
 	g->count.connections++;
 	acl_log_out(c);
@@ -78,7 +79,7 @@ void connection_close(struct connection *c)
 {
 	connection_kill(c);
 	c->owner = NULL;
-	list_remove(&c->news);
+	list_remove(&c->notified);
 	c->gateway->connection_count--;
 	list_add(&c->gateway->ready, &c->turn);
 }
@@ -92,7 +93,7 @@ void connection_end(struct connection *c)
 	buffer_free(&c->in);
 	c->in_at = 0;
 	wake(c);
-	tell_owner(c);
+	notify_owner(c);
 }
 
 static void linger_over(struct alarm *a)
@@ -102,7 +103,7 @@ static void linger_over(struct alarm *a)
 
 static void linger(struct connection *c)
 {
-	if (!c->is_ending || c->under_way > 0 || connection_is_over(c))
+	if (!c->is_ending || c->in_flight > 0 || connection_is_over(c))
 		return;
 	c->alarm.run = linger_over;
 	alarm_set(&c->gateway->alarms, &c->alarm, c->gateway->stops ? LINGER_STOP_NS : LINGER_NS);
@@ -110,8 +111,8 @@ static void linger(struct connection *c)
 
 void connection_kill(struct connection *c)
 {
-	c->account.closed = c->is_deaf = true;
-	list_remove(&c->unproven);
+	c->account.closed = c->output_closed = true;
+	list_remove(&c->unauthenticated);
 	buffer_free(&c->out);
 	c->out_at = 0;
 	connection_end(c);
@@ -119,7 +120,7 @@ void connection_kill(struct connection *c)
 
 bool connection_is_over(const struct connection *c)
 {
-	return c->is_ending && (c->is_deaf || (c->under_way == 0 && c->out.bytes == 0));
+	return c->is_ending && (c->output_closed || (c->in_flight == 0 && c->out.bytes == 0));
 }
 
 struct text connection_user_name(const struct connection *c)
@@ -164,13 +165,13 @@ void connection_sent(struct connection *c, size_t bytes)
 }
 
 /* Return true if `bytes` more output fits the limits. Otherwise kill the connection. */
-static bool has_room(struct connection *c, size_t bytes)
+static bool has_space(struct connection *c, size_t bytes)
 {
-	if (c->is_deaf)
+	if (c->output_closed)
 		return false;
 	if (c->out.bytes - c->out_at + bytes <= c->gateway->settings.output_bytes &&
 	    buffer_may_grow(&c->account, bytes)) {
-		tell_owner(c);
+		notify_owner(c);
 		return true;
 	}
 	c->gateway->count.evicted++;
@@ -178,9 +179,9 @@ static bool has_room(struct connection *c, size_t bytes)
 	return false;
 }
 
-void connection_say(struct connection *c, struct text bytes)
+void connection_push(struct connection *c, struct text bytes)
 {
-	if (has_room(c, bytes.bytes))
+	if (has_space(c, bytes.bytes))
 		buffer_add(&c->out, bytes);
 }
 
@@ -188,7 +189,7 @@ static void send_reply(struct connection *c, struct request *r)
 {
 	struct buffer *reply = &r->reply.out;
 
-	if (r->silent || !has_room(c, c->out.data ? reply->bytes : 0))
+	if (r->silent || !has_space(c, c->out.data ? reply->bytes : 0))
 		return;
 	if (c->out.data) {
 		buffer_add(&c->out, buffer_text(reply));
@@ -208,8 +209,8 @@ static void ended(struct request *ended_one)
 		struct request *r = c->first;
 
 		c->first = r->next;
-		c->under_way--;
-		c->under_way_bytes -= r->bytes;
+		c->in_flight--;
+		c->in_flight_bytes -= r->bytes;
 		send_reply(c, r);
 		request_free(r);
 	}
@@ -256,8 +257,8 @@ static void bad_query(struct connection *c, const char *error)
 /* Parse the next command into c->next. Returns false if no complete command is available. */
 static bool read_next(struct connection *c)
 {
-	bool is_stranger = !c->user && c->gateway->acl.asked_ns != 0;
-	size_t bytes_max = is_stranger ? STRANGER_BYTES_MAX : c->gateway->settings.query_bytes;
+	bool is_preauth = !c->user && c->gateway->acl.asked_ns != 0;
+	size_t bytes_max = is_preauth ? PREAUTH_BYTES_MAX : c->gateway->settings.query_bytes;
 	char error[QUERY_ERROR_BYTES];
 
 	while (!c->next && !c->is_ending) {
@@ -282,11 +283,11 @@ static bool read_next(struct connection *c)
 static enum connection_order order_of(const struct connection *c, const struct request *r)
 {
 	if (!r->command || c->transaction.is_open || c->gateway->settings.strict)
-		return CONNECTION_ALONE;
+		return CONNECTION_EXCLUSIVE;
 	if (r->command->run &&
-	    (r->one_key || ((r->command->flags & COMMAND_SPLITS) && r->key_count <= FANOUT_WINDOW)))
+	    (r->one_key || ((r->command->flags & COMMAND_FANOUT) && r->key_count <= FANOUT_WINDOW)))
 		return CONNECTION_KEYS;
-	return r->command->serve == pubsub_publish ? CONNECTION_MESSAGES : CONNECTION_ALONE;
+	return r->command->serve == pubsub_publish ? CONNECTION_MESSAGES : CONNECTION_EXCLUSIVE;
 }
 
 static bool has_turn(const struct connection *c, enum connection_order order)
@@ -295,10 +296,10 @@ static bool has_turn(const struct connection *c, enum connection_order order)
 
 	if (is_behind(c))
 		return false;
-	return c->under_way == 0 ||
-	       (order != CONNECTION_ALONE && order == c->order &&
-		c->under_way < g->settings.commands_max &&
-		c->under_way_bytes + c->next->bytes <= g->settings.query_bytes &&
+	return c->in_flight == 0 ||
+	       (order != CONNECTION_EXCLUSIVE && order == c->order &&
+		c->in_flight < g->settings.commands_max &&
+		c->in_flight_bytes + c->next->bytes <= g->settings.query_bytes &&
 		g->memory.bytes < g->memory.limit / 2);
 }
 
@@ -380,13 +381,13 @@ static void begin(struct connection *c, struct request *r, enum acl_state state)
 		admitted && c->transaction.is_open && !(r->command->flags & COMMAND_UNQUEUED);
 
 	if (is_queued && transaction_add(r)) {
-		connection_say(c, text_of(r->silent ? "" : "+QUEUED\r\n"));
+		connection_push(c, text_of(r->silent ? "" : "+QUEUED\r\n"));
 		return;
 	}
 	*(c->first ? &c->last->next : &c->first) = r;
 	c->last = r;
-	c->under_way++;
-	c->under_way_bytes += r->bytes;
+	c->in_flight++;
+	c->in_flight_bytes += r->bytes;
 	if (admitted && !is_queued) {
 		request_begin(r);
 		return;
@@ -422,10 +423,10 @@ static void begin_all(struct connection *c)
 		c->next = NULL;
 		c->order = order;
 		begin(c, r, state);
-		spent += order == CONNECTION_ALONE ? TURN_ALONE : 1;
+		spent += order == CONNECTION_EXCLUSIVE ? EXCLUSIVE_COST : 1;
 		if (c->user)
-			list_remove(&c->unproven);
-		else if (++c->strange_commands == STRANGER_COMMANDS_MAX)
+			list_remove(&c->unauthenticated);
+		else if (++c->preauth_commands == PREAUTH_COMMANDS_MAX)
 			connection_end(c);
 	}
 }
@@ -435,7 +436,7 @@ void connection_advance(struct connection *c)
 	bool wanted_input = connection_wants_input(c);
 
 	list_remove(&c->turn);
-	if (!c->owner && c->under_way == 0) {
+	if (!c->owner && c->in_flight == 0) {
 		destroy(c);
 		return;
 	}
@@ -450,5 +451,5 @@ void connection_advance(struct connection *c)
 	c->advances = false;
 	linger(c);
 	if (c->is_ending || connection_wants_input(c) != wanted_input)
-		tell_owner(c);
+		notify_owner(c);
 }

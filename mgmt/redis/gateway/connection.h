@@ -19,12 +19,12 @@
 #define CONNECTION_ADDRESS_BYTES 24u
 
 enum connection_origin {
-	CONNECTION_NEAR,     /* from this machine, or trusted because of [redis] open */
-	CONNECTION_FAR,	     /* needs a password even for a nopass user */
+	CONNECTION_TRUSTED,  /* from this machine, or trusted because of [redis] open */
+	CONNECTION_REMOTE,   /* needs a password even for a nopass user */
 	CONNECTION_OPERATOR, /* through the operator socket; needs no password */
 };
 
-enum connection_order { CONNECTION_ALONE, CONNECTION_KEYS, CONNECTION_MESSAGES };
+enum connection_order { CONNECTION_EXCLUSIVE, CONNECTION_KEYS, CONNECTION_MESSAGES };
 enum connection_label {
 	CONNECTION_NAME,
 	CONNECTION_LIBRARY,
@@ -39,10 +39,10 @@ struct connection {
 	char address[CONNECTION_ADDRESS_BYTES], own_address[CONNECTION_ADDRESS_BYTES];
 
 	struct gateway *gateway;
-	struct list link;     /* in gateway.connections */
-	struct list turn;     /* in gateway.ready, gateway.later or acl.waiting */
-	struct list news;     /* listed while the owner must attend to the socket */
-	struct list unproven; /* listed until the first authenticated command */
+	struct list link;	     /* in gateway.connections */
+	struct list turn;	     /* in gateway.ready, gateway.later or acl.waiting */
+	struct list notified;	     /* listed while the owner must attend to the socket */
+	struct list unauthenticated; /* listed until the first authenticated command */
 	struct account account;
 	uint64_t id, opened_ns, received_ns;
 
@@ -51,19 +51,19 @@ struct connection {
 	struct query query;
 	struct request *next; /* parsed but not yet started */
 	struct request *first, *last;
-	uint32_t under_way;
-	size_t under_way_bytes;
+	uint32_t in_flight;
+	size_t in_flight_bytes;
 	enum connection_order order; /* ordering class of the commands in flight */
 	bool input_ended;
-	bool is_ending; /* starts no further commands */
-	bool is_deaf;	/* sends no further output */
+	bool is_ending;	    /* starts no further commands */
+	bool output_closed; /* sends no further output */
 	bool advances;
 
 	enum connection_origin origin;
 	const struct user *user; /* NULL until authenticated */
 	struct buffer login;	 /* the user name given to AUTH */
 	uint8_t password[USER_HASH_BYTES];
-	uint8_t wrong_passwords, strange_commands;
+	uint8_t wrong_passwords, preauth_commands;
 	uint8_t db;
 	bool select_unchecked; /* SELECT was accepted before the ACL was loaded */
 	bool resp3;
@@ -101,7 +101,7 @@ bool connection_is_over(const struct connection *c);
 void connection_advance(struct connection *c);
 
 /* Append output immediately, bypassing the order of replies. */
-void connection_say(struct connection *c, struct text bytes);
+void connection_push(struct connection *c, struct text bytes);
 
 /* connection_end() first sends the replies to commands in flight; connection_kill() does not. */
 void connection_end(struct connection *c);

@@ -6,7 +6,7 @@
 
 struct part {
 	struct job job;
-	struct fanout *split;
+	struct fanout *parent;
 	struct reply reply;
 	uint32_t key;
 	bool done;
@@ -24,7 +24,7 @@ struct fanout {
 static size_t part_run(struct job *j, struct item *item)
 {
 	struct part *p = CONTAINER(j, struct part, job);
-	struct request *r = p->split->request;
+	struct request *r = p->parent->request;
 	struct call call = request_call(r, item, NULL);
 
 	call.argv += p->key * (uint32_t)r->command->key_step;
@@ -39,12 +39,12 @@ static size_t part_run(struct job *j, struct item *item)
 /* Merge one key's reply, which is ":0", ":1", "+OK" or an array of one element. */
 static void join(struct fanout *s, struct part *p)
 {
-	struct text said = buffer_text(&p->reply.out), array = text_of("*1\r\n");
+	struct text encoded = buffer_text(&p->reply.out), array = text_of("*1\r\n");
 
 	s->request->reply.too_long |= p->reply.too_long;
-	s->sum += text_begins(said, text_of(":1"));
-	if (text_begins(said, array))
-		reply_raw(&s->request->reply, text_from(said, array.bytes));
+	s->sum += text_begins(encoded, text_of(":1"));
+	if (text_begins(encoded, array))
+		reply_raw(&s->request->reply, text_from(encoded, array.bytes));
 	buffer_free(&p->reply.out);
 }
 
@@ -63,7 +63,7 @@ static void finish(struct fanout *s)
 
 static void part_done(struct job *j, enum outcome outcome);
 
-static void go_on(struct fanout *s)
+static void resume(struct fanout *s)
 {
 	struct request *r = s->request;
 
@@ -74,8 +74,8 @@ static void go_on(struct fanout *s)
 		struct part *p = &s->part[s->begun % FANOUT_WINDOW];
 
 		*p = (struct part) { .job = { .run = part_run, .done = part_done },
-				     .split = s,
-				     .reply = reply_beside(&r->reply),
+				     .parent = s,
+				     .reply = reply_temporary(&r->reply),
 				     .key = s->begun++ };
 		queue_add(&r->gateway->queues, request_key(r, p->key), &p->job);
 	}
@@ -86,13 +86,13 @@ static void go_on(struct fanout *s)
 static void part_done(struct job *j, enum outcome outcome)
 {
 	struct part *p = CONTAINER(j, struct part, job);
-	struct fanout *s = p->split;
+	struct fanout *s = p->parent;
 
 	p->done = true;
 	s->request->changed |= (j->wrote && outcome == OUTCOME_OK) || outcome == OUTCOME_UNKNOWN;
 	if (s->outcome == OUTCOME_OK)
 		s->outcome = outcome;
-	go_on(s);
+	resume(s);
 }
 
 /* Run the command on a scratch item, to find invalid arguments before any key changes. */
@@ -123,5 +123,5 @@ void fanout_begin(struct request *r)
 	*s = (struct fanout) { .request = r, .bytes = bytes };
 	if (r->command->run == strings_mget)
 		reply_array(&r->reply, r->key_count);
-	go_on(s);
+	resume(s);
 }

@@ -14,8 +14,8 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 	list_init(&g->connections);
 	list_init(&g->ready);
 	list_init(&g->later);
-	list_init(&g->news);
-	list_init(&g->unproven);
+	list_init(&g->notified);
+	list_init(&g->unauthenticated);
 	g->memory.limit = g->settings.memory_bytes;
 	g->started_ns = g->sample.ns = g->alarms.now_ns;
 	g->random = text_hash(text_of("lots"), seed);
@@ -43,7 +43,7 @@ void gateway_evict(struct gateway *g)
 		LIST_FOREACH (link, &g->connections) {
 			struct connection *c = CONTAINER(link, struct connection, link);
 
-			if (c->is_deaf)
+			if (c->output_closed)
 				continue;
 			bytes += c->account.bytes;
 			if (!most || c->account.bytes > most->account.bytes)
@@ -81,16 +81,16 @@ uint64_t gateway_due_ns(const struct gateway *g)
 	return min_u64(alarm_next_ns(&g->alarms), bus_due_ns(&g->pubsub.bus));
 }
 
-bool gateway_has_room(struct gateway *g)
+bool gateway_can_accept(struct gateway *g)
 {
 	if (g->connection_count < g->settings.connections_max)
 		return true;
-	if (list_is_empty(&g->unproven)) {
+	if (list_is_empty(&g->unauthenticated)) {
 		g->count.rejected++;
 		return false;
 	}
 	g->count.evicted++;
-	connection_kill(CONTAINER(g->unproven.next, struct connection, unproven));
+	connection_kill(CONTAINER(g->unauthenticated.next, struct connection, unauthenticated));
 	return true;
 }
 

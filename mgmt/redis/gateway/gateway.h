@@ -26,7 +26,7 @@ struct gateway {
 	struct pubsub pubsub;
 	struct account memory; /* the parent of all connections' accounts */
 
-	struct list connections, ready, news, unproven;
+	struct list connections, ready, notified, unauthenticated;
 	struct list later; /* ready connections that have used up this iteration's budget */
 	bool stops;
 	uint32_t connection_count; /* connections with an open socket */
@@ -57,7 +57,7 @@ uint64_t gateway_due_ns(const struct gateway *g);
  * Return true if another connection can be accepted. At the limit, this evicts the oldest
  * connection that has not yet sent an authenticated command.
  */
-bool gateway_has_room(struct gateway *g);
+bool gateway_can_accept(struct gateway *g);
 
 /* While memory is over the limit, kill the largest connection. Call this after sending output. */
 void gateway_evict(struct gateway *g);

@@ -202,11 +202,11 @@ void info_role(struct request *r)
 
 void info_time(struct request *r)
 {
-	uint8_t room[TEXT_INTEGER_BYTES];
+	uint8_t buf[TEXT_INTEGER_BYTES];
 
 	reply_array(&r->reply, 2);
-	reply_bulk(&r->reply, text_of_integer(r->gateway->alarms.unix_us / 1000000, room));
-	reply_bulk(&r->reply, text_of_integer(r->gateway->alarms.unix_us % 1000000, room));
+	reply_bulk(&r->reply, text_of_integer(r->gateway->alarms.unix_us / 1000000, buf));
+	reply_bulk(&r->reply, text_of_integer(r->gateway->alarms.unix_us % 1000000, buf));
 }
 
 void info_version(struct request *r)

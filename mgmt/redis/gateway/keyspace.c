@@ -11,7 +11,7 @@
 enum purpose { FOR_SCAN, FOR_KEYS, FOR_RANDOM, FOR_SIZE, FOR_FLUSH };
 
 /* A key in the current page that must be read or deleted. */
-struct met {
+struct candidate {
 	struct job job;
 	struct search *search;
 	struct text name;
@@ -37,7 +37,7 @@ struct search {
 	struct walk walk;
 	enum outcome outcome;
 	uint32_t pending;
-	struct met met[SCAN_ITEMS_MAX];
+	struct candidate candidate[SCAN_ITEMS_MAX];
 };
 
 static void finish(struct search *s, enum outcome outcome)
@@ -52,12 +52,12 @@ static void finish(struct search *s, enum outcome outcome)
 /* Nodes can count the keys under a prefix. Database 0 has no prefix, so DBSIZE lists its keys. */
 static void begin_matching(struct search *s, uint64_t cursor)
 {
-	uint8_t room[LAYOUT_NAME_BYTES];
+	uint8_t buf[LAYOUT_NAME_BYTES];
 	struct key beginning = { text_literal(s->pattern), s->request->db };
 
 	s->mark.shard = -1;
-	walk_begin(&s->walk, s->all_databases ? text_of("") : layout_prefix(beginning, room),
-		   cursor, s->purpose == FOR_SIZE && beginning.db != 0);
+	walk_begin(&s->walk, s->all_databases ? text_of("") : layout_prefix(beginning, buf), cursor,
+		   s->purpose == FOR_SIZE && beginning.db != 0);
 }
 
 static void wrap(struct search *s)
@@ -69,11 +69,11 @@ static void wrap(struct search *s)
 static void reply_found(struct search *s)
 {
 	struct reply *reply = &s->request->reply;
-	uint8_t room[TEXT_INTEGER_BYTES];
+	uint8_t buf[TEXT_INTEGER_BYTES];
 
 	if (s->purpose == FOR_SCAN) {
 		reply_array(reply, 2);
-		reply_bulk(reply, text_of_integer((int64_t)walk_cursor(&s->walk), room));
+		reply_bulk(reply, text_of_integer((int64_t)walk_cursor(&s->walk), buf));
 	}
 	if (s->purpose == FOR_FLUSH)
 		reply_ok(reply);
@@ -126,9 +126,9 @@ static bool is_wanted(const struct search *s, struct text key)
 	       user_may_use(user, key, s->purpose == FOR_FLUSH);
 }
 
-static size_t met_run(struct job *j, struct item *item)
+static size_t candidate_run(struct job *j, struct item *item)
 {
-	struct met *m = CONTAINER(j, struct met, job);
+	struct candidate *m = CONTAINER(j, struct candidate, job);
 	const struct search *s = m->search;
 	struct key key = { m->name, 0 };
 
@@ -148,9 +148,9 @@ static size_t met_run(struct job *j, struct item *item)
 	return 0;
 }
 
-static void met_done(struct job *j, enum outcome outcome)
+static void candidate_done(struct job *j, enum outcome outcome)
 {
-	struct met *m = CONTAINER(j, struct met, job);
+	struct candidate *m = CONTAINER(j, struct candidate, job);
 	struct search *s = m->search;
 
 	s->request->changed |= (j->wrote && outcome == OUTCOME_OK) || outcome == OUTCOME_UNKNOWN;
@@ -163,7 +163,7 @@ static void met_done(struct job *j, enum outcome outcome)
 		page_done(s);
 }
 
-static void meet(struct search *s, const struct scan_item *item)
+static void visit(struct search *s, const struct scan_item *item)
 {
 	struct text name = { item->key, item->key_bytes };
 	bool is_long = layout_is_long(name);
@@ -177,11 +177,11 @@ static void meet(struct search *s, const struct scan_item *item)
 		take(s, key.text);
 		return;
 	}
-	struct met *m = &s->met[s->pending++];
+	struct candidate *m = &s->candidate[s->pending++];
 
-	*m = (struct met) { .job = { .run = met_run, .done = met_done },
-			    .search = s,
-			    .name = name };
+	*m = (struct candidate) { .job = { .run = candidate_run, .done = candidate_done },
+				  .search = s,
+				  .name = name };
 	queue_add_named(s->walk.queues, name, &m->job);
 }
 
@@ -189,16 +189,16 @@ static void page(struct walk *w, const struct scan_item *items, uint32_t count)
 {
 	struct search *s = CONTAINER(w, struct search, walk);
 
-	if (w->anew && s->mark.shard == w->shard && s->purpose != FOR_RANDOM) {
+	if (w->shard_started && s->mark.shard == w->shard && s->purpose != FOR_RANDOM) {
 		s->found.out.bytes = s->mark.bytes;
 		s->count = s->mark.count;
-	} else if (w->anew) {
+	} else if (w->shard_started) {
 		s->mark.shard = w->shard;
 		s->mark.bytes = s->found.out.bytes;
 		s->mark.count = s->count;
 	}
 	for (uint32_t i = 0; i < count; i++)
-		meet(s, &items[i]);
+		visit(s, &items[i]);
 	if (s->pending == 0)
 		page_done(s);
 }
@@ -217,7 +217,7 @@ static struct search *search_new(struct request *r, enum purpose purpose)
 		.purpose = purpose,
 		.pattern = text_of("*"),
 		.wanted = INT64_MAX,
-		.found = reply_beside(&r->reply),
+		.found = reply_temporary(&r->reply),
 		.walk = { .queues = &r->gateway->queues, .page = page, .failed = failed },
 	};
 	return s;

@@ -9,7 +9,7 @@
 
 struct slot {
 	struct job job;
-	struct multi_key *several;
+	struct multi_key *parent;
 	struct key key;
 	struct item before, after;
 	struct cairn_version version; /* the version read, and later the version written */
@@ -39,7 +39,7 @@ static void add(struct slot *slot, size_t (*run)(struct job *, struct item *),
 		void (*done)(struct job *, enum outcome))
 {
 	slot->job = (struct job) { .run = run, .done = done, .needs_version = true };
-	queue_add(&slot->several->request->gateway->queues, slot->key, &slot->job);
+	queue_add(&slot->parent->request->gateway->queues, slot->key, &slot->job);
 }
 
 static void finish(struct multi_key *s, enum outcome outcome)
@@ -66,7 +66,7 @@ static size_t undo_run(struct job *j, struct item *item)
 	slot->was_same = item_has_version(item, slot->version) &&
 			 item_exists(item, true) == slot->after.exists;
 	if (slot->was_same)
-		item_assign(item, &slot->before, now_ms(slot->several));
+		item_assign(item, &slot->before, now_ms(slot->parent));
 	return 0;
 }
 
@@ -78,11 +78,11 @@ static void undo_done(struct job *j, enum outcome outcome)
 
 	/* Another client has changed the key since, so the partial effect cannot be undone. */
 	if (!slot->was_same)
-		slot->several->outcome = OUTCOME_PARTLY;
+		slot->parent->outcome = OUTCOME_PARTLY;
 	if (outcome == OUTCOME_OK)
-		undo(slot->several);
+		undo(slot->parent);
 	else
-		finish(slot->several, outcome);
+		finish(slot->parent, outcome);
 }
 
 static void undo(struct multi_key *s)
@@ -123,7 +123,7 @@ static void write_next(struct multi_key *s);
 static void write_done(struct job *j, enum outcome outcome)
 {
 	struct slot *slot = CONTAINER(j, struct slot, job);
-	struct multi_key *s = slot->several;
+	struct multi_key *s = slot->parent;
 
 	if (outcome != OUTCOME_OK) {
 		finish(s, outcome);
@@ -184,7 +184,7 @@ static void run(struct multi_key *s)
 static size_t read_run(struct job *j, struct item *item)
 {
 	struct slot *slot = CONTAINER(j, struct slot, job);
-	struct multi_key *s = slot->several;
+	struct multi_key *s = slot->parent;
 
 	slot->version = item_version(item);
 	if (buffer_may_grow(&s->request->connection->account, item_value(item).bytes))
@@ -196,7 +196,7 @@ static size_t read_run(struct job *j, struct item *item)
 
 static void read_done(struct job *j, enum outcome outcome)
 {
-	struct multi_key *s = CONTAINER(j, struct slot, job)->several;
+	struct multi_key *s = CONTAINER(j, struct slot, job)->parent;
 
 	if (outcome != OUTCOME_OK)
 		s->outcome = outcome;
@@ -225,7 +225,7 @@ static struct slot *slot_of(struct multi_key *s, struct key key)
 		slot++;
 	if (slot < s->slot + s->count)
 		return slot;
-	*slot = (struct slot) { .several = s, .key = key };
+	*slot = (struct slot) { .parent = s, .key = key };
 	item_init(&slot->before);
 	slot->before.own.account = &s->request->connection->account;
 	s->count++;
@@ -237,9 +237,9 @@ void multi_key_begin(struct request *r)
 	size_t each = sizeof(struct slot) + sizeof(struct item *) + sizeof(struct slot *);
 	size_t bytes = sizeof(struct multi_key) + r->key_count * each;
 
-	if (r->key_count > MULTI_KEY_KEYS_MAX) {
+	if (r->key_count > MULTI_KEY_MAX) {
 		reply_error(&r->reply, "ERR '%s' has %u keys; the maximum is %u", r->command->name,
-			    r->key_count, MULTI_KEY_KEYS_MAX);
+			    r->key_count, MULTI_KEY_MAX);
 		request_finish(r, OUTCOME_OK);
 		return;
 	}

@@ -15,7 +15,7 @@
 
 #include "mgmt/redis/gateway/request.h"
 
-#define MULTI_KEY_KEYS_MAX 1024u
+#define MULTI_KEY_MAX 1024u
 
 request_function multi_key_begin;
 

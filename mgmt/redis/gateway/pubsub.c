@@ -126,7 +126,8 @@ bool pubsub_is_allowed(const struct connection *c)
 {
 	for (enum pubsub_kind kind = 0; kind < PUBSUB_KINDS; kind++) {
 		ENTRY_FOREACH (e, &c->subscribed[kind])
-			if (!c->user || !user_may_hear(c->user, e->name, kind == PUBSUB_PATTERN))
+			if (!c->user ||
+			    !user_may_use_channel(c->user, e->name, kind == PUBSUB_PATTERN))
 				return false;
 	}
 	return true;
@@ -148,7 +149,7 @@ static void push(const struct topic *t, bool pattern, struct text channel, struc
 		struct connection *c = CONTAINER(link, struct subscription, link)->connection;
 
 		m.out.data[0] = c->resp3 ? '>' : '*';
-		connection_say(c, buffer_text(&m.out));
+		connection_push(c, buffer_text(&m.out));
 	}
 	buffer_free(&m.out);
 }
@@ -317,12 +318,12 @@ void pubsub_unsubscribe(struct request *r)
 
 void pubsub_channels(struct request *r)
 {
-	struct reply names = reply_beside(&r->reply);
+	struct reply names = reply_temporary(&r->reply);
 	size_t count = 0;
 
 	ENTRY_FOREACH (e, &r->gateway->pubsub.topics[PUBSUB_CHANNEL]) {
 		if ((r->argc > 2 && !text_matches(r->argv[2], e->name)) || !r->connection->user ||
-		    !user_may_hear(r->connection->user, e->name, false))
+		    !user_may_use_channel(r->connection->user, e->name, false))
 			continue;
 		reply_bulk(&names, e->name);
 		count++;

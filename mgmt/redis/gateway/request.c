@@ -109,7 +109,7 @@ static bool is_well_formed(struct request *r)
 	return true;
 }
 
-static bool fits_the_moment(struct request *r)
+static bool is_allowed_in_state(struct request *r)
 {
 	const struct connection *link = r->connection;
 	const struct settings *s = &r->gateway->settings;
@@ -137,7 +137,7 @@ static bool fits_the_moment(struct request *r)
 
 bool request_is_allowed(struct request *r)
 {
-	return is_well_formed(r) && acl_allows(r) && fits_the_moment(r);
+	return is_well_formed(r) && acl_allows(r) && is_allowed_in_state(r);
 }
 
 /* ---- execution ---- */
@@ -204,7 +204,7 @@ void request_begin(struct request *r)
 
 	if (c->serve) {
 		c->serve(r);
-		if (!(c->flags & COMMAND_LATER))
+		if (!(c->flags & COMMAND_ASYNC))
 			request_finish(r, OUTCOME_OK);
 	} else if (r->key_count == 0) {
 		request_run(r, NULL, NULL);
@@ -215,7 +215,7 @@ void request_begin(struct request *r)
 		r->job.adds =
 			(c->flags & COMMAND_ADDS) && strings_delta(r->argv, r->argc, &r->job.delta);
 		queue_add(&r->gateway->queues, request_key(r, 0), &r->job);
-	} else if (c->flags & COMMAND_SPLITS) {
+	} else if (c->flags & COMMAND_FANOUT) {
 		fanout_begin(r);
 	} else {
 		multi_key_begin(r);

@@ -40,12 +40,12 @@ static const struct setting {
 	{ "notify-keyspace-events", .fixed = "" },
 };
 
-static struct text value_of(const struct settings *from, const struct setting *s, uint8_t *room)
+static struct text value_of(const struct settings *from, const struct setting *s, uint8_t *buf)
 {
 	const uint8_t *at = (const uint8_t *)from + s->offset;
 
 	if (s->kind == NUMBER)
-		return text_of_integer((int64_t)load_u64(at), room);
+		return text_of_integer((int64_t)load_u64(at), buf);
 	return text_of(s->kind == TEXT ? (const char *)at : s->fixed);
 }
 
@@ -59,15 +59,15 @@ static bool is_asked_for(const struct request *r, const struct setting *s)
 
 void settings_get(struct request *r)
 {
-	struct reply pairs = reply_beside(&r->reply);
-	uint8_t room[TEXT_INTEGER_BYTES];
+	struct reply pairs = reply_temporary(&r->reply);
+	uint8_t buf[TEXT_INTEGER_BYTES];
 	size_t count = 0;
 
 	for (const struct setting *s = all; s < all + ARRAY_LEN(all); s++) {
 		if (!is_asked_for(r, s))
 			continue;
 		reply_string(&pairs, s->name);
-		reply_bulk(&pairs, value_of(&r->gateway->settings, s, room));
+		reply_bulk(&pairs, value_of(&r->gateway->settings, s, buf));
 		count++;
 	}
 	reply_map(&r->reply, count);
@@ -104,10 +104,10 @@ static const char *read_bytes(struct text t, uint64_t maxmemory, uint64_t *ret_b
 /* Apply one setting. Returns NULL or an error message. */
 static const char *change(struct settings *to, const struct setting *s, struct text value)
 {
-	uint8_t room[TEXT_INTEGER_BYTES], *at = (uint8_t *)to + s->offset;
+	uint8_t buf[TEXT_INTEGER_BYTES], *at = (uint8_t *)to + s->offset;
 	uint64_t bytes = 0;
 
-	if (text_equal(value, value_of(to, s, room)))
+	if (text_equal(value, value_of(to, s, buf)))
 		return NULL;
 	if (!s->may_change)
 		return s->kind == FIXED

@@ -171,7 +171,7 @@ static void finish(struct transaction *t, enum outcome outcome)
 	request_finish(exec, outcome_after(outcome, exec->changed));
 }
 
-static void go_on(struct transaction *t);
+static void resume(struct transaction *t);
 
 static void step_ended(struct request *r)
 {
@@ -180,7 +180,7 @@ static void step_ended(struct request *r)
 	/* Gateway commands do not report their effects, so assume that they had one. */
 	t->exec->changed |= r->changed || (r->command->serve && r->outcome == OUTCOME_OK);
 	t->waits = false;
-	go_on(t);
+	resume(t);
 }
 
 static size_t group_run(struct job *j, struct item *item)
@@ -218,7 +218,7 @@ static void group_done(struct job *j, enum outcome outcome)
 		if (r->one_key)
 			request_finish(r, OUTCOME_OK);
 	t->runs = t->waits = false;
-	go_on(t);
+	resume(t);
 }
 
 static void begin_group(struct transaction *t, struct key key, struct request *end)
@@ -245,7 +245,7 @@ static void begin_step(struct transaction *t, struct request *r)
 /*
  * Run the remaining steps. Steps that finish synchronously re-enter here; `runs` stops recursion.
  */
-static void go_on(struct transaction *t)
+static void resume(struct transaction *t)
 {
 	if (t->runs)
 		return;
@@ -283,7 +283,7 @@ static bool has_one_key(const struct transaction *t, struct key *key)
 }
 
 /* Check the queued commands again, because the ACL may have changed since they were queued. */
-static bool may_run(struct transaction *t, struct reply *reply, bool whole)
+static bool may_run(struct transaction *t, struct reply *reply, bool single_key)
 {
 	if (t->is_refused)
 		return reply_error(reply, DISCARDED " previous errors.");
@@ -293,11 +293,11 @@ static bool may_run(struct transaction *t, struct reply *reply, bool whole)
 			return reply_error(reply, DISCARDED ": %.*s", (int)r->reply.out.bytes - 3,
 					   (const char *)r->reply.out.data + 1);
 	}
-	if (!whole && t->watch == TRANSACTION_WATCHED)
+	if (!single_key && t->watch == TRANSACTION_WATCHED)
 		return reply_error(reply, DISCARDED
 				   ": with WATCH, all commands must use the watched key, because "
 				   "Cairn has no multi-key transactions");
-	if (!whole && t->exec->gateway->settings.one_key)
+	if (!single_key && t->exec->gateway->settings.one_key)
 		return reply_error(
 			reply, DISCARDED
 			": it uses several keys, which [redis] exec = \"one-key\" forbids");
@@ -321,15 +321,15 @@ void transaction_exec(struct request *r)
 	t->is_guarded = t->watch == TRANSACTION_WATCHED;
 	if (t->is_guarded)
 		key = watched_key(t);
-	bool whole = has_one_key(t, &key);
+	bool single_key = has_one_key(t, &key);
 
-	if (!may_run(t, &r->reply, whole)) {
+	if (!may_run(t, &r->reply, single_key)) {
 		finish(t, OUTCOME_OK);
 		return;
 	}
 	reply_array(&r->reply, t->count);
-	if (whole && key.text.data)
+	if (single_key && key.text.data)
 		begin_group(t, key, NULL);
 	else
-		go_on(t);
+		resume(t);
 }

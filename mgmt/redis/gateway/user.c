@@ -63,13 +63,13 @@ static void add(struct user *u, enum user_list which, struct text rule)
 	buffer_add_field(&u->list[which], rule);
 }
 
-struct text user_hash(struct text password, uint8_t room[USER_HASH_BYTES])
+struct text user_hash(struct text password, uint8_t buf[USER_HASH_BYTES])
 {
 	uint8_t digest[SHA256_DIGEST_LENGTH];
 
-	room[0] = '#';
-	text_of_hex(SHA256(password.data, password.bytes, digest), sizeof(digest), room + 1);
-	return (struct text) { room, USER_HASH_BYTES };
+	buf[0] = '#';
+	text_of_hex(SHA256(password.data, password.bytes, digest), sizeof(digest), buf + 1);
+	return (struct text) { buf, USER_HASH_BYTES };
 }
 
 static bool is_hash(struct text t)
@@ -82,14 +82,14 @@ static bool is_hash(struct text t)
 
 static const char *apply_password(struct user *u, uint8_t sign, struct text given)
 {
-	uint8_t room[USER_HASH_BYTES];
-	struct text hash = user_hash(given, room);
+	uint8_t buf[USER_HASH_BYTES];
+	struct text hash = user_hash(given, buf);
 
 	if ((sign == '#' || sign == '!') && !is_hash(given))
 		return "The password hash must be exactly 64 characters and contain only lowercase"
 		       " hexadecimal characters";
 	if (sign == '#' || sign == '!')
-		memcpy(room + 1, given.data, given.bytes);
+		memcpy(buf + 1, given.data, given.bytes);
 	if (sign == '<' || sign == '!')
 		return drop(u, USER_PASSWORDS, hash) ? NULL
 						     : "The password you are trying to remove from "
@@ -112,7 +112,7 @@ static const char *apply_commands(struct user *u, struct text rule)
 		return "Unknown command or category name in ACL";
 	for (size_t i = 0; (c = command_at(i)); i++)
 		if (all || (is_category ? command_is(c, category)
-					: named && (c == named || command_is_below(c, named))))
+					: named && (c == named || command_is_subcommand(c, named))))
 			u->may[i] = rule.data[0] == '+';
 	if (all)
 		u->list[USER_COMMANDS].bytes = 0;
@@ -238,7 +238,7 @@ bool user_may_use(const struct user *u, struct text key, bool writes)
 	return false;
 }
 
-bool user_may_hear(const struct user *u, struct text channel, bool is_pattern)
+bool user_may_use_channel(const struct user *u, struct text channel, bool is_pattern)
 {
 	RULE_FOREACH (rule, u, USER_CHANNELS) {
 		struct text pattern = text_from(rule, 1);

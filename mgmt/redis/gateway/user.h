@@ -43,12 +43,12 @@ struct user *user_read(struct text line);
 void user_write_list(const struct user *u, enum user_list list, struct buffer *out);
 
 /* Hash a password into buf, in the form of an ACL rule. */
-struct text user_hash(struct text password, uint8_t room[USER_HASH_BYTES]);
+struct text user_hash(struct text password, uint8_t buf[USER_HASH_BYTES]);
 bool user_has_password(const struct user *u, const uint8_t hash[USER_HASH_BYTES]);
 
 bool user_may_use(const struct user *u, struct text key, bool writes);
 
 /* Check the right to subscribe or publish. A pattern must equal one of the user's patterns. */
-bool user_may_hear(const struct user *u, struct text channel, bool is_pattern);
+bool user_may_use_channel(const struct user *u, struct text channel, bool is_pattern);
 
 #endif

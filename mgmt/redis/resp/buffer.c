@@ -4,11 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ROOM_MIN 112u
+#define CAPACITY_MIN 112u
 
 static void charge(struct account *account, size_t before, size_t now)
 {
-	for (; account; account = account->above)
+	for (; account; account = account->parent)
 		account->bytes += now - before;
 }
 
@@ -29,12 +29,13 @@ void buffer_release(struct account *account, void *memory, size_t bytes)
 
 void buffer_grow(struct buffer *b, size_t more)
 {
-	size_t room = max_u64(max_u64(b->bytes + more, b->room + b->room / 2), ROOM_MIN);
+	size_t capacity =
+		max_u64(max_u64(b->bytes + more, b->capacity + b->capacity / 2), CAPACITY_MIN);
 
-	b->data = b->data ? realloc(b->data, room) : malloc(room);
+	b->data = b->data ? realloc(b->data, capacity) : malloc(capacity);
 	must(b->data != NULL);
-	charge(b->account, b->room, room);
-	b->room = room;
+	charge(b->account, b->capacity, capacity);
+	b->capacity = capacity;
 }
 
 void buffer_vprintf(struct buffer *b, const char *format, va_list arguments)
@@ -85,6 +86,6 @@ void buffer_drop(struct buffer *b, size_t bytes)
 void buffer_free(struct buffer *b)
 {
 	if (b->data)
-		buffer_release(b->account, b->data, b->room);
+		buffer_release(b->account, b->data, b->capacity);
 	*b = (struct buffer) { .account = b->account };
 }

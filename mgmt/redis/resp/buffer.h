@@ -12,8 +12,8 @@
 
 struct account {
 	size_t bytes, limit;
-	struct account *above; /* is charged as well; may be NULL */
-	bool closed;	       /* an allocation was refused, so the connection must be closed */
+	struct account *parent; /* is charged as well; may be NULL */
+	bool closed;		/* an allocation was refused, so the connection must be closed */
 };
 
 /*
@@ -25,15 +25,16 @@ static inline bool buffer_may_grow(struct account *a, size_t bytes)
 {
 	if (!a)
 		return true;
-	a->closed |= a->bytes + bytes > a->limit ||
-		     (a->above && a->above->bytes + bytes > a->above->limit + a->above->limit / 2);
+	a->closed |=
+		a->bytes + bytes > a->limit ||
+		(a->parent && a->parent->bytes + bytes > a->parent->limit + a->parent->limit / 2);
 	return !a->closed;
 }
 
 /* A zeroed buffer is empty and has no account. */
 struct buffer {
 	uint8_t *data;
-	size_t bytes, room;
+	size_t bytes, capacity;
 	struct account *account;
 };
 
@@ -46,7 +47,7 @@ void buffer_grow(struct buffer *b, size_t more);
 /* Make space for `more` bytes and return a pointer to it. */
 static inline uint8_t *buffer_reserve(struct buffer *b, size_t more)
 {
-	if (!b->data || b->room - b->bytes < more)
+	if (!b->data || b->capacity - b->bytes < more)
 		buffer_grow(b, more);
 	return b->data + b->bytes;
 }

@@ -6,7 +6,7 @@
 #include "mgmt/redis/resp/table.h"
 
 struct list {
-	struct list *next, *before;
+	struct list *next, *prev;
 };
 
 /* The loop body must not remove `link`. */
@@ -16,7 +16,7 @@ struct list {
 /* Initialize an empty list or an unlinked element. */
 static inline void list_init(struct list *l)
 {
-	l->next = l->before = l;
+	l->next = l->prev = l;
 }
 
 static inline bool list_is_empty(const struct list *l)
@@ -27,8 +27,8 @@ static inline bool list_is_empty(const struct list *l)
 /* Does nothing if the element is not in a list. */
 static inline void list_remove(struct list *link)
 {
-	link->before->next = link->next;
-	link->next->before = link->before;
+	link->prev->next = link->next;
+	link->next->prev = link->prev;
 	list_init(link);
 }
 
@@ -36,10 +36,10 @@ static inline void list_remove(struct list *link)
 static inline void list_add(struct list *l, struct list *link)
 {
 	list_remove(link);
-	link->before = l->before;
+	link->prev = l->prev;
 	link->next = l;
-	l->before->next = link;
-	l->before = link;
+	l->prev->next = link;
+	l->prev = link;
 }
 
 /* Remove and return the first element, or NULL if the list is empty. */

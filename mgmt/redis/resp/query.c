@@ -57,7 +57,7 @@ static int64_t word(struct text line, size_t *at, uint8_t *out)
 }
 
 /* Count the words, and store them if buf is not NULL. Returns -1 for unbalanced quotes. */
-static int64_t words(struct text line, uint8_t *room, struct text *argument)
+static int64_t words(struct text line, uint8_t *buf, struct text *argument)
 {
 	int64_t count = 0;
 
@@ -66,13 +66,13 @@ static int64_t words(struct text line, uint8_t *room, struct text *argument)
 			at++;
 			continue;
 		}
-		int64_t bytes = word(line, &at, room);
+		int64_t bytes = word(line, &at, buf);
 
 		if (bytes < 0)
 			return -1;
-		if (room) {
-			argument[count] = (struct text) { room, (size_t)bytes };
-			room += bytes;
+		if (buf) {
+			argument[count] = (struct text) { buf, (size_t)bytes };
+			buf += bytes;
 		}
 		count++;
 	}
@@ -95,7 +95,7 @@ static enum query_verdict scan_line(struct query *q, struct text input, size_t b
 	if (count < 0)
 		return bad(error, "unbalanced quotes in request");
 	q->count = (uint32_t)count;
-	return QUERY_WHOLE;
+	return QUERY_COMPLETE;
 }
 
 /* ---- arrays ---- */
@@ -116,9 +116,9 @@ static inline enum query_verdict scan_length(struct text t, int64_t *ret_length,
 		return QUERY_BAD;
 	if (end == 2 && isdigit(t.data[1])) {
 		*ret_length = t.data[1] - '0';
-		return QUERY_WHOLE;
+		return QUERY_COMPLETE;
 	}
-	return text_integer((struct text) { t.data + 1, end - 1 }, ret_length) ? QUERY_WHOLE
+	return text_integer((struct text) { t.data + 1, end - 1 }, ret_length) ? QUERY_COMPLETE
 									       : QUERY_BAD;
 }
 
@@ -147,13 +147,13 @@ static enum query_verdict scan_bulk(struct query *q, struct text t, size_t bytes
 		return bad(error, "bulk is longer than its length");
 	q->bytes += head + (size_t)length + 2;
 	q->left--;
-	return QUERY_WHOLE;
+	return QUERY_COMPLETE;
 }
 
 enum query_verdict query_scan(struct query *q, struct text input, size_t bytes_max,
 			      char error[QUERY_ERROR_BYTES])
 {
-	enum query_verdict verdict = QUERY_WHOLE;
+	enum query_verdict verdict = QUERY_COMPLETE;
 	int64_t count = 0;
 	size_t head = 0;
 
@@ -170,20 +170,20 @@ enum query_verdict query_scan(struct query *q, struct text input, size_t bytes_m
 		q->bytes = head;
 		q->count = q->left = (uint32_t)max_i64(count, 0);
 	}
-	while (q->left > 0 && verdict == QUERY_WHOLE)
+	while (q->left > 0 && verdict == QUERY_COMPLETE)
 		verdict = scan_bulk(q, text_from(input, q->bytes), bytes_max, error);
 	return verdict;
 }
 
-void query_split(const struct query *q, const uint8_t *input, uint8_t *room, struct text *argument)
+void query_split(const struct query *q, const uint8_t *input, uint8_t *buf, struct text *argument)
 {
-	const uint8_t *at = room;
+	const uint8_t *at = buf;
 
 	if (input[0] != '*') {
-		words((struct text) { input, q->bytes - 1 }, room, argument);
+		words((struct text) { input, q->bytes - 1 }, buf, argument);
 		return;
 	}
-	memcpy(room, input, q->bytes);
+	memcpy(buf, input, q->bytes);
 	while (*at++ != '\n')
 		continue;
 	for (uint32_t i = 0; i < q->count; i++) {

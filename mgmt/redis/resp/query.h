@@ -11,7 +11,7 @@
 #define QUERY_LINE_BYTES_MAX 65536u
 #define QUERY_ERROR_BYTES    64u
 
-enum query_verdict { QUERY_MORE, QUERY_WHOLE, QUERY_BAD };
+enum query_verdict { QUERY_MORE, QUERY_COMPLETE, QUERY_BAD };
 
 /* Parser state. Zero it before each command. */
 struct query {
@@ -30,6 +30,6 @@ enum query_verdict query_scan(struct query *q, struct text input, size_t bytes_m
 			      char error[QUERY_ERROR_BYTES]);
 
 /* Split a complete command into q->count arguments. They point into buf, of q->bytes bytes. */
-void query_split(const struct query *q, const uint8_t *input, uint8_t *room, struct text *argument);
+void query_split(const struct query *q, const uint8_t *input, uint8_t *buf, struct text *argument);
 
 #endif

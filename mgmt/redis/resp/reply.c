@@ -3,7 +3,7 @@
 
 #define HEAD_BYTES (TEXT_INTEGER_BYTES + 3u)
 
-static bool has_room(struct reply *r, size_t bytes)
+static bool has_space(struct reply *r, size_t bytes)
 {
 	r->too_long |=
 		r->out.bytes + bytes > REPLY_BYTES_MAX || !buffer_may_grow(r->out.account, bytes);
@@ -23,7 +23,7 @@ static void head(struct reply *r, uint8_t type, int64_t number, size_t more)
 
 void reply_raw(struct reply *r, struct text elements)
 {
-	if (has_room(r, elements.bytes))
+	if (has_space(r, elements.bytes))
 		buffer_add(&r->out, elements);
 }
 
@@ -41,13 +41,13 @@ void reply_ok(struct reply *r)
 
 void reply_integer(struct reply *r, int64_t number)
 {
-	if (has_room(r, HEAD_BYTES))
+	if (has_space(r, HEAD_BYTES))
 		head(r, ':', number, 0);
 }
 
 void reply_bulk(struct reply *r, struct text t)
 {
-	if (!has_room(r, HEAD_BYTES + t.bytes))
+	if (!has_space(r, HEAD_BYTES + t.bytes))
 		return;
 	head(r, '$', (int64_t)t.bytes, t.bytes + 2);
 	buffer_add(&r->out, t);
@@ -118,7 +118,7 @@ void reply_push(struct reply *r, size_t count)
 	head(r, r->resp3 ? '>' : '*', (int64_t)count, 0);
 }
 
-struct reply reply_beside(const struct reply *r)
+struct reply reply_temporary(const struct reply *r)
 {
 	return (struct reply) { .out.account = r->out.account, .resp3 = r->resp3 };
 }

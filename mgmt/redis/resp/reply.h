@@ -62,7 +62,7 @@ static inline bool reply_is_error(const struct reply *r)
  * When the number of elements is not known in advance, collect them in a temporary reply.
  * reply_take() appends the temporary reply to r and frees it.
  */
-struct reply reply_beside(const struct reply *r);
+struct reply reply_temporary(const struct reply *r);
 void reply_take(struct reply *r, struct reply *elements);
 
 #endif

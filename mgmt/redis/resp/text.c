@@ -29,19 +29,18 @@ bool text_integer(struct text t, int64_t *ret_number)
 	return number_parse(t.data, (uint32_t)t.bytes, ret_number);
 }
 
-struct text text_of_integer(int64_t number, uint8_t room[TEXT_INTEGER_BYTES])
+struct text text_of_integer(int64_t number, uint8_t buf[TEXT_INTEGER_BYTES])
 {
-	return (struct text) { room, number_print(room, number) };
+	return (struct text) { buf, number_print(buf, number) };
 }
 
-struct text text_of_float(long double number, uint8_t room[TEXT_FLOAT_BYTES])
+struct text text_of_float(long double number, uint8_t buf[TEXT_FLOAT_BYTES])
 {
-	struct text t = { room,
-			  (size_t)snprintf((char *)room, TEXT_FLOAT_BYTES, "%.17Lf", number) };
+	struct text t = { buf, (size_t)snprintf((char *)buf, TEXT_FLOAT_BYTES, "%.17Lf", number) };
 
-	while (room[t.bytes - 1] == '0')
+	while (buf[t.bytes - 1] == '0')
 		t.bytes--;
-	t.bytes -= room[t.bytes - 1] == '.';
+	t.bytes -= buf[t.bytes - 1] == '.';
 	return text_is(t, "-0") ? text_from(t, 1) : t;
 }
 
@@ -63,11 +62,11 @@ bool text_float(struct text t, long double *ret_number)
 	return true;
 }
 
-struct text text_of_hex(const uint8_t *data, size_t bytes, uint8_t *room)
+struct text text_of_hex(const uint8_t *data, size_t bytes, uint8_t *buf)
 {
 	for (size_t i = 0; i < 2 * bytes; i++)
-		room[i] = (uint8_t) "0123456789abcdef"[i % 2 ? data[i / 2] & 15 : data[i / 2] >> 4];
-	return (struct text) { room, 2 * bytes };
+		buf[i] = (uint8_t) "0123456789abcdef"[i % 2 ? data[i / 2] & 15 : data[i / 2] >> 4];
+	return (struct text) { buf, 2 * bytes };
 }
 
 /* Match c against the character class at *at, which follows a '[', and advance past the class. */
@@ -105,7 +104,7 @@ static bool match_one(struct text p, size_t *at, uint8_t c)
 /* Backtracking to the last star is enough: it can absorb whatever an earlier star could. */
 bool text_matches(struct text pattern, struct text t)
 {
-	size_t p = 0, i = 0, behind_star = 0, star_end = 0, steps = 0;
+	size_t p = 0, i = 0, after_star = 0, star_end = 0, steps = 0;
 
 	if (pattern.bytes > TEXT_PATTERN_BYTES_MAX)
 		return false;
@@ -113,7 +112,7 @@ bool text_matches(struct text pattern, struct text t)
 		size_t before = p;
 
 		if (p < pattern.bytes && pattern.data[p] == '*') {
-			behind_star = ++p;
+			after_star = ++p;
 			star_end = i;
 			if (p == pattern.bytes)
 				return true;
@@ -123,9 +122,9 @@ bool text_matches(struct text pattern, struct text t)
 		bool same = p < pattern.bytes && match_one(pattern, &p, t.data[i]);
 
 		steps += p - before + 1;
-		if (!same && behind_star == 0)
+		if (!same && after_star == 0)
 			return false;
-		p = same ? p : behind_star;
+		p = same ? p : after_star;
 		i = same ? i + 1 : ++star_end;
 	}
 	while (p < pattern.bytes && pattern.data[p] == '*')

@@ -50,14 +50,14 @@ bool text_is(struct text t, const char *word);
 bool text_integer(struct text t, int64_t *ret_number);
 
 /* Format a number into buf. Floats have at most 17 decimal places. */
-struct text text_of_integer(int64_t number, uint8_t room[TEXT_INTEGER_BYTES]);
-struct text text_of_float(long double number, uint8_t room[TEXT_FLOAT_BYTES]);
+struct text text_of_integer(int64_t number, uint8_t buf[TEXT_INTEGER_BYTES]);
+struct text text_of_float(long double number, uint8_t buf[TEXT_FLOAT_BYTES]);
 
 /* Parse a float. Accepts infinity and rejects NaN. */
 bool text_float(struct text t, long double *ret_number);
 
 /* Format data in hexadecimal. buf must hold 2 * bytes characters. */
-struct text text_of_hex(const uint8_t *data, size_t bytes, uint8_t *room);
+struct text text_of_hex(const uint8_t *data, size_t bytes, uint8_t *buf);
 
 /*
  * Match a glob pattern with *, ?, [a-z], [^a] and backslash escapes. To bound CPU time, the match

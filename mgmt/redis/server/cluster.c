@@ -5,13 +5,13 @@
 
 #include "dataplane/client/direct.h"
 
-#define LOOK_NS	    (50 * ALARM_MS) /* interval for rereading the node's files while busy */
+#define REFRESH_NS  (50 * ALARM_MS) /* interval for rereading the node's files while busy */
 #define RESULTS_MAX 64u
 #define GATHER_MAX  64u /* operations held back to share datagrams */
 #define GATHER_NS   (ALARM_MS / 2)
 /* Placeholders that refresh() replaces. The "gw:" prefix disables libcairn's node discovery. */
-#define PLACE  "gw:127.0.0.1:"
-#define PLACES PLACE "1," PLACE "2," PLACE "3," PLACE "4," PLACE "5," PLACE "6," PLACE "7"
+#define DUMMY		"gw:127.0.0.1:"
+#define DUMMY_ENDPOINTS DUMMY "1," DUMMY "2," DUMMY "3," DUMMY "4," DUMMY "5," DUMMY "6," DUMMY "7"
 
 _Static_assert(NODES_MAX == 7 && CAIRN_SERVERS_MAX == NODES_MAX, "node n is server n");
 
@@ -28,7 +28,7 @@ int cluster_open(struct backend *b, const struct config *config, struct alarms *
 {
 	char error[CAIRN_ERROR_BYTES];
 	struct cairn_options options = {
-		.endpoints = PLACES,
+		.endpoints = DUMMY_ENDPOINTS,
 		.operations_max = 2 * BACKEND_OPERATIONS_MAX,
 		.error = error,
 	};
@@ -42,19 +42,19 @@ int cluster_open(struct backend *b, const struct config *config, struct alarms *
 }
 
 /* Update the nodes' endpoints if that is due. Returns false if no node is known. */
-static bool look(struct backend *b)
+static bool refresh(struct backend *b)
 {
 	uint32_t own = (uint32_t)b->node.config->node_id;
-	struct endpoint place[NODES_MAX];
+	struct endpoint endpoints[NODES_MAX];
 
-	if (b->alarms->now_ns - b->looked_ns < LOOK_NS)
-		return b->has_places;
-	b->looked_ns = b->alarms->now_ns;
-	local_node_look(&b->node, place);
+	if (b->alarms->now_ns - b->refreshed_ns < REFRESH_NS)
+		return b->has_endpoints;
+	b->refreshed_ns = b->alarms->now_ns;
+	local_node_endpoints(&b->node, endpoints);
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
-		b->has_places = direct_places(b->handle[h], place);
-	b->server = place[own].ip != 0 ? CAIRN_BEGIN_AT(own) : CAIRN_ANY_SERVER;
-	return b->has_places;
+		b->has_endpoints = direct_places(b->handle[h], endpoints);
+	b->server = endpoints[own].ip != 0 ? CAIRN_BEGIN_AT(own) : CAIRN_ANY_SERVER;
+	return b->has_endpoints;
 }
 
 static void submitted(struct backend *b, enum cluster_handle h, enum cairn_status status,
@@ -71,19 +71,19 @@ static void submitted(struct backend *b, enum cluster_handle h, enum cairn_statu
 	list_add(&b->refused, &w->link);
 }
 
-void backend_submit(struct backend *b, struct cairn_op *op, void *room, size_t room_bytes,
+void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t buf_bytes,
 		    struct backend_waiter *w)
 {
-	enum cluster_handle h = room || op->value.bytes > CAIRN_VALUE_BYTES_MAX	 ? CLUSTER_LONG
+	enum cluster_handle h = buf || op->value.bytes > CAIRN_VALUE_BYTES_MAX	 ? CLUSTER_LONG
 				: op->kind == CAIRN_GET || op->kind == CAIRN_TTL ? CLUSTER_READS
 										 : CLUSTER_WRITES;
 	enum cairn_status status = CAIRN_NOT_SERVING;
 
-	if (look(b)) {
+	if (refresh(b)) {
 		op->server = b->server;
 		op->tag = (uintptr_t)w;
-		status = room ? cairn_submit_read(b->handle[h], op, room, room_bytes)
-			      : cairn_submit(b->handle[h], op);
+		status = buf ? cairn_submit_read(b->handle[h], op, buf, buf_bytes)
+			     : cairn_submit(b->handle[h], op);
 	}
 	submitted(b, h, status, w);
 }
@@ -97,7 +97,7 @@ void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
 	/* Reserve half of the handle's capacity for the key queues, which never need more. */
 	if (b->open[CLUSTER_LONG] >= BACKEND_OPERATIONS_MAX) {
 		status = CAIRN_BUSY;
-	} else if (look(b)) {
+	} else if (refresh(b)) {
 		op.server = node == CAIRN_ANY_SERVER ? b->server : node;
 		status = direct_scan(b->handle[CLUSTER_LONG], s, &op);
 	}
@@ -111,18 +111,18 @@ uint32_t backend_shard_count(const struct backend *b)
 
 struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)
 {
-	look(b);
+	refresh(b);
 	return local_node_facts(&b->node, since_ns, b->alarms->now_ns);
 }
 
-static void tell_refused(struct backend *b)
+static void complete_refused(struct backend *b)
 {
 	static struct cairn_result result;
-	struct list told, *link;
+	struct list completed, *link;
 
-	list_init(&told);
-	list_join(&told, &b->refused);
-	while ((link = list_take(&told))) {
+	list_init(&completed);
+	list_join(&completed, &b->refused);
+	while ((link = list_take(&completed))) {
 		struct backend_waiter *w = CONTAINER(link, struct backend_waiter, link);
 
 		result.status = w->status;
@@ -154,10 +154,10 @@ static void receive(struct backend *b, enum cluster_handle h)
 void cluster_receive(struct backend *b)
 {
 	if (!list_is_empty(&b->refused))
-		tell_refused(b);
+		complete_refused(b);
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++) {
 		if (b->open[h] > 0)
-			look(b);
+			refresh(b);
 		if (b->readable[h] ||
 		    (b->open[h] > 0 && b->unsent[h] == 0 && cairn_sleep_ns(b->handle[h]) == 0))
 			receive(b, h);

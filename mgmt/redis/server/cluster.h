@@ -14,9 +14,9 @@ enum cluster_handle { CLUSTER_READS, CLUSTER_WRITES, CLUSTER_LONG, CLUSTER_HANDL
 struct backend {
 	struct alarms *alarms;
 	struct local_node node;
-	uint64_t looked_ns;
+	uint64_t refreshed_ns;
 	uint32_t server; /* the node to try first: the local one, if it holds data */
-	bool has_places;
+	bool has_endpoints;
 	struct cairn *handle[CLUSTER_HANDLES];
 	uint32_t open[CLUSTER_HANDLES];
 	bool readable[CLUSTER_HANDLES]; /* set by the event loop */

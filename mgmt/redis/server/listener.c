@@ -14,7 +14,7 @@
 
 void listener_init(struct listener *l, enum listener_kind kind, const struct config *c)
 {
-	*l = (struct listener) { .kind = kind, .fd = -1, .origin = CONNECTION_NEAR };
+	*l = (struct listener) { .kind = kind, .fd = -1, .origin = CONNECTION_TRUSTED };
 	if (kind == LISTENER_OPERATOR) {
 		config_runtime_path(c, CTL_FILE_REDIS_SOCKET, l->where);
 		l->origin = CONNECTION_OPERATOR;
@@ -24,7 +24,7 @@ void listener_init(struct listener *l, enum listener_kind kind, const struct con
 		l->at = kind == LISTENER_TCP ? c->redis_listen : c->redis_tls_listen;
 		config_endpoint_text(&l->at, l->where);
 		if (l->at.ip >> 24 != 127 && !c->redis_open)
-			l->origin = CONNECTION_FAR;
+			l->origin = CONNECTION_REMOTE;
 	}
 	l->is_wanted = l->where[0] != 0;
 }
@@ -41,16 +41,16 @@ static int bind_tcp(const struct listener *l)
 }
 
 /* Return true if the path is a socket without a listener. No other file may be removed. */
-static bool is_left(const struct sockaddr_un *address)
+static bool is_stale_socket(const struct sockaddr_un *address)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	struct stat st;
-	bool left = lstat(address->sun_path, &st) == 0 && S_ISSOCK(st.st_mode) &&
-		    connect(fd, (const struct sockaddr *)address, sizeof(*address)) < 0 &&
-		    errno == ECONNREFUSED;
+	bool stale = lstat(address->sun_path, &st) == 0 && S_ISSOCK(st.st_mode) &&
+		     connect(fd, (const struct sockaddr *)address, sizeof(*address)) < 0 &&
+		     errno == ECONNREFUSED;
 
 	close(fd);
-	return left;
+	return stale;
 }
 
 static int bind_unix(const struct listener *l, mode_t mode)
@@ -62,7 +62,7 @@ static int bind_unix(const struct listener *l, mode_t mode)
 		return -1;
 	}
 	memcpy(address.sun_path, l->where, strlen(l->where));
-	if (is_left(&address))
+	if (is_stale_socket(&address))
 		unlink(l->where);
 	mode_t before = umask(~mode & 0777);
 	int rc = bind(l->fd, (const struct sockaddr *)&address, sizeof(address));

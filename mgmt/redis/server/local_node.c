@@ -90,7 +90,7 @@ static void follow(struct local_node *n)
 		n->local = local;
 }
 
-void local_node_look(struct local_node *n, struct endpoint ret_place[NODES_MAX])
+void local_node_endpoints(struct local_node *n, struct endpoint ret_endpoint[NODES_MAX])
 {
 	const struct config *c = n->config;
 	const struct membership_state *state = &n->status.state;
@@ -103,18 +103,18 @@ void local_node_look(struct local_node *n, struct endpoint ret_place[NODES_MAX])
 				 : (c->nodes & ~c->witnesses) >> i & 1;
 
 		if (!has_data)
-			ret_place[i] = (struct endpoint) { 0 };
+			ret_endpoint[i] = (struct endpoint) { 0 };
 		else if (c->redis_endpoints[0] != 0)
-			ret_place[i] = n->given[i];
+			ret_endpoint[i] = n->given[i];
 		else if (n->local.port[i] != 0 && (n->pid == n->local.pid || i == c->node_id))
-			ret_place[i] =
+			ret_endpoint[i] =
 				(struct endpoint) { LOOPBACK, n->local.port[i], true, false };
 		else if (i != c->node_id)
-			ret_place[i] =
+			ret_endpoint[i] =
 				(struct endpoint) { .ip = is_known ? state->node[i].ip : c->ip[i],
 						    .port = (uint16_t)c->net_port };
 		else
-			ret_place[i] = (struct endpoint) { 0 };
+			ret_endpoint[i] = (struct endpoint) { 0 };
 	}
 }
 

@@ -30,7 +30,7 @@ int local_node_init(struct local_node *n, const struct config *config, struct pr
  * port that DPDK polls, so traffic goes through the local dataplane while it runs. Otherwise the
  * nodes' own addresses are used, which requires a kernel route to them.
  */
-void local_node_look(struct local_node *n, struct endpoint ret_place[NODES_MAX]);
+void local_node_endpoints(struct local_node *n, struct endpoint ret_endpoint[NODES_MAX]);
 
 struct backend_facts local_node_facts(struct local_node *n, uint64_t since_ns, uint64_t now_ns);
 

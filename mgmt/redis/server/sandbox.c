@@ -38,7 +38,7 @@ uint64_t sandbox_resources(const struct config *c)
 	return files.rlim_cur;
 }
 
-bool sandbox_rights(void)
+bool sandbox_drop_privileges(void)
 {
 	struct __user_cap_header_struct who = { .version = _LINUX_CAPABILITY_VERSION_3 };
 	struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = { 0 };

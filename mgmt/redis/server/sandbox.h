@@ -16,6 +16,6 @@ uint64_t sandbox_resources(const struct config *c);
  * Drop all capabilities, and use Landlock to forbid writing files, executing programs and tracing
  * other processes. Returns false if Landlock is unavailable.
  */
-bool sandbox_rights(void);
+bool sandbox_drop_privileges(void);
 
 #endif

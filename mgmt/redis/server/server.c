@@ -24,12 +24,12 @@
 #include "mgmt/redis/server/stream.h"
 #include "mgmt/redis/server/tls.h"
 
-#define EVENTS_MAX   256
-#define ACCEPTS_MAX  32u  /* per loop iteration, so that existing clients are not starved */
-#define OWN_FILES    128u /* descriptors reserved for uses other than connections */
-#define TEND_NS	     (1000 * ALARM_MS)
-#define TEND_SOON_NS (100 * ALARM_MS) /* retry interval while a listener is not open */
-#define STOP_NS	     (3000 * ALARM_MS)
+#define EVENTS_MAX  256
+#define ACCEPTS_MAX 32u	 /* per loop iteration, so that existing clients are not starved */
+#define OWN_FILES   128u /* descriptors reserved for uses other than connections */
+#define MAINTAIN_NS (1000 * ALARM_MS)
+#define RETRY_NS    (100 * ALARM_MS) /* retry interval while a listener is not open */
+#define STOP_NS	    (3000 * ALARM_MS)
 
 /* Tags for epoll events. A stream's tag is its address. */
 enum { SIGNALS = LISTENER_KINDS, FIRST_HANDLE, FIRST_STREAM = FIRST_HANDLE + CLUSTER_HANDLES };
@@ -40,10 +40,10 @@ struct server {
 	struct backend backend;
 	struct listener listener[LISTENER_KINDS];
 	struct tls tls;
-	struct alarm tend;
+	struct alarm maintain;
 	int poll, signals;
 	int trouble; /* CTL_FILE_REDIS_ERROR */
-	struct problem told;
+	struct problem reported;
 	int exit_code;
 	uint64_t stop_ns; /* the shutdown deadline, or 0 while running */
 };
@@ -67,15 +67,15 @@ static void read_clocks(struct alarms *alarms)
 /* ---- listeners ---- */
 
 /* Log a new problem and publish it for cairnd, which shows it in the node's status. */
-static void tell(struct server *s, const struct problem *p)
+static void report_problem(struct server *s, const struct problem *p)
 {
 	char code[16], line[PROBLEM_TEXT_BYTES + PROBLEM_CURE_BYTES + 32];
 	int bytes = snprintf(line, sizeof(line), "%s\t%s\t%s\n", problem_code(p->id, code), p->text,
 			     p->cure);
 
-	if (p->id == s->told.id && strcmp(p->text, s->told.text) == 0)
+	if (p->id == s->reported.id && strcmp(p->text, s->reported.text) == 0)
 		return;
-	s->told = *p;
+	s->reported = *p;
 	if (ftruncate(s->trouble, 0) < 0 || p->id == PROBLEM_NONE)
 		return;
 	(void)!pwrite(s->trouble, line, (size_t)bytes, 0);
@@ -85,7 +85,7 @@ static void tell(struct server *s, const struct problem *p)
 /* A listener that other machines can reach opens only once some user has a password. */
 static bool may_open(struct server *s, struct listener *l)
 {
-	if (l->origin == CONNECTION_FAR && !acl_has_passwords(&s->gateway.acl)) {
+	if (l->origin == CONNECTION_REMOTE && !acl_has_passwords(&s->gateway.acl)) {
 		acl_refresh(&s->gateway);
 		if (s->gateway.acl.asked_ns != 0)
 			problem_set(&l->problem, PROBLEM_REDIS_NO_USERS,
@@ -97,13 +97,13 @@ static bool may_open(struct server *s, struct listener *l)
 	return l->kind != LISTENER_TLS || s->tls.context;
 }
 
-static void tend(struct alarm *t)
+static void maintain(struct alarm *t)
 {
-	struct server *s = CONTAINER(t, struct server, tend);
+	struct server *s = CONTAINER(t, struct server, maintain);
 	const struct problem *trouble = &s->tls.problem;
 	bool waits = false;
 
-	tls_look(&s->tls);
+	tls_reload(&s->tls);
 	for (struct listener *l = s->listener; l < s->listener + LISTENER_KINDS; l++) {
 		if (!l->is_wanted || l->fd >= 0)
 			continue;
@@ -114,9 +114,9 @@ static void tend(struct alarm *t)
 		waits |= l->fd < 0;
 		trouble = trouble->id == PROBLEM_NONE ? &l->problem : trouble;
 	}
-	tell(s, trouble);
+	report_problem(s, trouble);
 	if (waits || s->listener[LISTENER_TLS].is_wanted)
-		alarm_set(&s->gateway.alarms, t, waits ? TEND_SOON_NS : TEND_NS);
+		alarm_set(&s->gateway.alarms, t, waits ? RETRY_NS : MAINTAIN_NS);
 }
 
 static void accept_some(struct server *s, const struct listener *l)
@@ -129,7 +129,7 @@ static void accept_some(struct server *s, const struct listener *l)
 		if (fd < 0)
 			return;
 		/* Operators get a few extra connections, to diagnose why the limit was reached. */
-		if (!gateway_has_room(&s->gateway) &&
+		if (!gateway_can_accept(&s->gateway) &&
 		    (l->kind != LISTENER_OPERATOR ||
 		     s->gateway.connection_count >= s->gateway.settings.connections_max + 4)) {
 			(void)send(fd, full, sizeof(full) - 1, MSG_NOSIGNAL);
@@ -152,7 +152,7 @@ static void stop(struct server *s, int exit_code)
 	if (s->stop_ns != 0)
 		return;
 	s->stop_ns = s->gateway.alarms.now_ns + STOP_NS;
-	alarm_stop(&s->tend);
+	alarm_stop(&s->maintain);
 	for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
 		listener_close(&s->listener[kind]);
 	gateway_stop(&s->gateway);
@@ -186,7 +186,7 @@ static void take_signal(struct server *s)
 	else if (s->stop_ns == 0 && is_outdated(s))
 		stop(s, CTL_EXIT_RESTART);
 	else if (s->stop_ns == 0)
-		tend(&s->tend);
+		maintain(&s->maintain);
 }
 
 /* ---- event loop ---- */
@@ -198,8 +198,8 @@ static void move_bytes(struct gateway *g, bool (*can)(const struct stream *s),
 	struct stream *streams[TRANSFERS_MAX];
 	uint32_t count = 0;
 
-	LIST_FOREACH (link, &g->news) {
-		streams[count] = CONTAINER(link, struct connection, news)->owner;
+	LIST_FOREACH (link, &g->notified) {
+		streams[count] = CONTAINER(link, struct connection, notified)->owner;
 		count += can(streams[count]);
 		if (count == TRANSFERS_MAX) {
 			move(streams, count);
@@ -210,19 +210,19 @@ static void move_bytes(struct gateway *g, bool (*can)(const struct stream *s),
 }
 
 /* Close finished connections. Those with more to read or write stay on the list. */
-static void take_news(struct gateway *g)
+static void reap_notified(struct gateway *g)
 {
-	struct list news, *link;
+	struct list notified, *link;
 
-	list_init(&news);
-	list_join(&news, &g->news);
-	while ((link = list_take(&news))) {
-		struct connection *c = CONTAINER(link, struct connection, news);
+	list_init(&notified);
+	list_join(&notified, &g->notified);
+	while ((link = list_take(&notified))) {
+		struct connection *c = CONTAINER(link, struct connection, notified);
 
 		if (connection_is_over(c))
 			stream_close(c->owner);
 		else if (stream_can_read(c->owner) || stream_can_write(c->owner))
-			list_add(&g->news, &c->news);
+			list_add(&g->notified, &c->notified);
 	}
 }
 
@@ -234,7 +234,7 @@ static void take_event(struct server *s, const struct epoll_event *event)
 		struct stream *stream = event->data.ptr;
 
 		stream_note(stream, event->events);
-		list_add(&s->gateway.news, &stream->connection->news);
+		list_add(&s->gateway.notified, &stream->connection->notified);
 	} else if (number >= FIRST_HANDLE) {
 		s->backend.readable[number - FIRST_HANDLE] = true;
 	} else if (number == SIGNALS) {
@@ -250,7 +250,7 @@ static int sleep_ms(const struct server *s)
 	uint64_t due_ns = min_u64(gateway_due_ns(g), s->stop_ns ? s->stop_ns : UINT64_MAX);
 	uint64_t ns = due_ns == UINT64_MAX ? due_ns : due_ns - min_u64(due_ns, g->alarms.now_ns);
 
-	if (ns == 0 || !list_is_empty(&g->news))
+	if (ns == 0 || !list_is_empty(&g->notified))
 		return 0;
 	ns = min_u64(ns, cluster_sleep_ns(&s->backend));
 	return ns == UINT64_MAX ? -1 : (int)min_u64((ns + ALARM_MS - 1) / ALARM_MS, 60000);
@@ -273,7 +273,7 @@ static void serve(struct server *s)
 		gateway_run(g);
 		cluster_send(&s->backend, count > 0);
 		move_bytes(g, stream_can_write, stream_write);
-		take_news(g);
+		reap_notified(g);
 		gateway_evict(g);
 	}
 }
@@ -351,7 +351,7 @@ int server_run(const struct config *config)
 	if (open_files(&s, &problem) < 0 ||
 	    cluster_open(&s.backend, config, &s.gateway.alarms, &problem) < 0) {
 		log_problem(LOG_LEVEL_ERROR, "start_failed", &problem);
-		tell(&s, &problem);
+		report_problem(&s, &problem);
 		return CTL_EXIT_FAILED;
 	}
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
@@ -362,9 +362,9 @@ int server_run(const struct config *config)
 	gateway_init(&s.gateway, &s.backend, seed);
 	for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
 		listener_init(&s.listener[kind], kind, config);
-	alarm_init(&s.tend, tend);
-	tend(&s.tend);
-	bool is_confined = sandbox_rights(), has_ring = batch_io_open();
+	alarm_init(&s.maintain, maintain);
+	maintain(&s.maintain);
+	bool is_confined = sandbox_drop_privileges(), has_ring = batch_io_open();
 
 	log_event(LOG_LEVEL_INFO, "started", "version=%s landlock=%s io_uring=%s", version_text,
 		  is_confined ? "yes" : "no", has_ring ? "yes" : "no");

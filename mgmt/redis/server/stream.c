@@ -18,7 +18,7 @@
 #define HANDSHAKES_MAX 1024u /* each can hold 200 KB in OpenSSL; the oldest is evicted */
 #define DRAINS_MAX     16u
 
-static uint8_t rooms[TRANSFERS_MAX][READ_BYTES];
+static uint8_t buffers[TRANSFERS_MAX][READ_BYTES];
 static struct list handshakes = { &handshakes, &handshakes };
 static uint32_t handshake_count;
 
@@ -83,10 +83,10 @@ struct stream *stream_open(struct gateway *g, int fd, SSL_CTX *context,
 
 void stream_close(struct stream *s)
 {
-	if (s->ssl && !s->connection->is_deaf && SSL_is_init_finished(s->ssl))
+	if (s->ssl && !s->connection->output_closed && SSL_is_init_finished(s->ssl))
 		SSL_shutdown(s->ssl);
 	/* Closing with unread input would reset the connection and drop the last replies. */
-	for (uint32_t i = 0; i < DRAINS_MAX && recv(s->fd, rooms[0], READ_BYTES, 0) > 0; i++)
+	for (uint32_t i = 0; i < DRAINS_MAX && recv(s->fd, buffers[0], READ_BYTES, 0) > 0; i++)
 		continue;
 	end_handshake(s);
 	SSL_free(s->ssl);
@@ -120,19 +120,19 @@ static ssize_t as_transfer(const struct stream *s, int result)
 	return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? -EAGAIN : -EPROTO;
 }
 
-static ssize_t read_tls(struct stream *s, uint8_t *room)
+static ssize_t read_tls(struct stream *s, uint8_t *buf)
 {
 	if (!s->ssl)
 		begin_handshake(s);
 	ERR_clear_error();
-	int result = SSL_read(s->ssl, room, READ_BYTES);
+	int result = SSL_read(s->ssl, buf, READ_BYTES);
 
 	if (SSL_is_init_finished(s->ssl))
 		end_handshake(s);
 	return as_transfer(s, result);
 }
 
-static void received(struct stream *s, const uint8_t *room, ssize_t result)
+static void received(struct stream *s, const uint8_t *buf, ssize_t result)
 {
 	if (s->connection->is_ending)
 		return; /* closed by another client's command in the same batch */
@@ -143,7 +143,7 @@ static void received(struct stream *s, const uint8_t *room, ssize_t result)
 	} else {
 		/* A short read has drained the socket, which saves a system call per command. */
 		s->readable = result == READ_BYTES || s->ssl || s->hung_up;
-		connection_input(s->connection, (struct text) { room, (size_t)result });
+		connection_input(s->connection, (struct text) { buf, (size_t)result });
 	}
 }
 
@@ -155,19 +155,19 @@ void stream_read(struct stream *const *streams, uint32_t count)
 	for (uint32_t i = 0; i < count; i++)
 		if (!streams[i]->context)
 			transfers[plain++] =
-				(struct transfer) { streams[i]->fd, rooms[i], READ_BYTES, 0 };
+				(struct transfer) { streams[i]->fd, buffers[i], READ_BYTES, 0 };
 	batch_io_all(TRANSFER_RECEIVE, transfers, plain);
 	plain = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		struct stream *s = streams[i];
-		ssize_t result = s->context ? read_tls(s, rooms[i]) : transfers[plain++].result;
+		ssize_t result = s->context ? read_tls(s, buffers[i]) : transfers[plain++].result;
 
 		/*
 		 * Timestamp commands after reading them. All plaintext sockets were read together.
 		 */
 		if (s->context || plain == 1)
 			cluster_read_clocks(&s->connection->gateway->alarms);
-		received(s, rooms[i], result);
+		received(s, buffers[i], result);
 	}
 }
 

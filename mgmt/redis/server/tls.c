@@ -59,7 +59,7 @@ static bool load(struct tls *t, SSL_CTX *context)
 	       fail(t, "tls_ca", c->redis_tls_ca);
 }
 
-void tls_look(struct tls *t)
+void tls_reload(struct tls *t)
 {
 	const struct config *c = t->config;
 	uint64_t stamp = stamp_of(c->redis_tls_cert,

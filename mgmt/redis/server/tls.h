@@ -16,6 +16,6 @@ struct tls {
 };
 
 /* Reload the files if they have changed. On failure the previous certificate remains in use. */
-void tls_look(struct tls *t);
+void tls_reload(struct tls *t);
 
 #endif

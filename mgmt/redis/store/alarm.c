@@ -9,14 +9,14 @@ void alarm_init(struct alarm *t, void (*run)(struct alarm *t))
 
 void alarm_set(struct alarms *all, struct alarm *t, uint64_t in_ns)
 {
-	struct list *behind = &all->waiting;
+	struct list *next = &all->waiting;
 
 	alarm_stop(t);
 	t->due_ns = all->now_ns + max_u64(in_ns, 1);
-	while (behind->before != &all->waiting &&
-	       CONTAINER(behind->before, struct alarm, link)->due_ns > t->due_ns)
-		behind = behind->before;
-	list_add(behind, &t->link);
+	while (next->prev != &all->waiting &&
+	       CONTAINER(next->prev, struct alarm, link)->due_ns > t->due_ns)
+		next = next->prev;
+	list_add(next, &t->link);
 }
 
 uint64_t alarm_next_ns(const struct alarms *all)

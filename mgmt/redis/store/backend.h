@@ -23,7 +23,7 @@ struct backend_waiter {
 };
 
 /* Like cairn_submit(), or cairn_submit_read() if buf is set. Fills in op->server and op->tag. */
-void backend_submit(struct backend *b, struct cairn_op *op, void *room, size_t room_bytes,
+void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t buf_bytes,
 		    struct backend_waiter *w);
 
 /*

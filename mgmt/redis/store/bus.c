@@ -10,7 +10,7 @@
 #define BURST_NS    (KEPT_MS / 4 * ALARM_MS)
 #define BEHIND_MAX  1000000 /* more sequence numbers than a cluster can use in KEPT_MS */
 #define GAP_NS	    (250 * ALARM_MS)
-#define LIVELY_NS   (1000 * ALARM_MS) /* poll frequently for this long after a message */
+#define ACTIVE_NS   (1000 * ALARM_MS) /* poll frequently for this long after a message */
 #define OFTEN_NS    ALARM_MS
 #define SELDOM_NS   (10 * ALARM_MS)
 
@@ -34,13 +34,13 @@ static void add_at(struct bus *b, int64_t number, struct job *j)
 	queue_add_named(b->queues, text_of(name), j);
 }
 
-static void tell(struct list *waiters, enum outcome outcome)
+static void complete_all(struct list *waiters, enum outcome outcome)
 {
-	struct list told, *link;
+	struct list completed, *link;
 
-	list_init(&told);
-	list_join(&told, waiters);
-	while ((link = list_take(&told))) {
+	list_init(&completed);
+	list_join(&completed, waiters);
+	while ((link = list_take(&completed))) {
 		struct bus_waiter *w = CONTAINER(link, struct bus_waiter, link);
 
 		w->done(w, outcome);
@@ -49,14 +49,14 @@ static void tell(struct list *waiters, enum outcome outcome)
 
 /* ---- sending ---- */
 
-static void draw(struct bus *b);
+static void allocate(struct bus *b);
 
 static void sent(struct bus *b, enum outcome outcome)
 {
 	buffer_free(&b->send.batch);
-	if (outcome_passes(outcome) || outcome == OUTCOME_UNKNOWN)
-		tell(&b->send.waiting, OUTCOME_BUSY);
-	tell(&b->send.taken, outcome);
+	if (outcome_is_retryable(outcome) || outcome == OUTCOME_UNKNOWN)
+		complete_all(&b->send.waiting, OUTCOME_BUSY);
+	complete_all(&b->send.taken, outcome);
 }
 
 static size_t fill_run(struct job *j, struct item *item)
@@ -76,22 +76,22 @@ static void fill_done(struct job *j, enum outcome outcome)
 	if (outcome != OUTCOME_OK || b->send.was_free)
 		sent(b, outcome);
 	else if (now_ns(b) - b->send.began_ns < b->queues->timeout_ns)
-		draw(b);
+		allocate(b);
 	else
 		sent(b, OUTCOME_BUSY);
 }
 
-static size_t draw_run(struct job *j, struct item *item)
+static size_t allocate_run(struct job *j, struct item *item)
 {
 	struct bus *b = CONTAINER(j, struct bus, send.job);
-	uint8_t room[TEXT_INTEGER_BYTES];
+	uint8_t buf[TEXT_INTEGER_BYTES];
 
 	b->send.number = number_in(item) + 1;
-	item_copy(item, ITEM_STRING, text_of_integer(b->send.number, room), ITEM_KEEP);
+	item_copy(item, ITEM_STRING, text_of_integer(b->send.number, buf), ITEM_KEEP);
 	return 0;
 }
 
-static void draw_done(struct job *j, enum outcome outcome)
+static void allocate_done(struct job *j, enum outcome outcome)
 {
 	struct bus *b = CONTAINER(j, struct bus, send.job);
 
@@ -103,9 +103,11 @@ static void draw_done(struct job *j, enum outcome outcome)
 	add_at(b, b->send.number, j);
 }
 
-static void draw(struct bus *b)
+static void allocate(struct bus *b)
 {
-	b->send.job = (struct job) { .run = draw_run, .done = draw_done, .adds = true, .delta = 1 };
+	b->send.job = (struct job) {
+		.run = allocate_run, .done = allocate_done, .adds = true, .delta = 1
+	};
 	queue_add_named(b->queues, text_of(COUNTER), &b->send.job);
 }
 
@@ -127,15 +129,16 @@ uint64_t bus_due_ns(const struct bus *b)
 {
 	if (!first_waiting(b) || !list_is_empty(&b->send.taken))
 		return UINT64_MAX;
-	return min_u64(b->send.paid_ns, first_waiting(b)->since_ns + b->queues->timeout_ns);
+	return min_u64(b->send.throttle_ns, first_waiting(b)->since_ns + b->queues->timeout_ns);
 }
 
-static void pay(struct bus *b, size_t bytes)
+static void throttle(struct bus *b, size_t bytes)
 {
 	uint64_t share = backend_facts(b->queues->backend, 0).store_bytes_max / SHARE;
 
-	b->send.paid_ns = max_u64(b->send.paid_ns, now_ns(b) - min_u64(now_ns(b), BURST_NS)) +
-			  bytes * KEPT_MS * ALARM_MS / share;
+	b->send.throttle_ns =
+		max_u64(b->send.throttle_ns, now_ns(b) - min_u64(now_ns(b), BURST_NS)) +
+		bytes * KEPT_MS * ALARM_MS / share;
 }
 
 void bus_run(struct bus *b)
@@ -143,7 +146,7 @@ void bus_run(struct bus *b)
 	struct buffer *batch = &b->send.batch;
 	struct bus_waiter *w;
 
-	while (bus_due_ns(b) <= now_ns(b) && b->send.paid_ns > now_ns(b)) {
+	while (bus_due_ns(b) <= now_ns(b) && b->send.throttle_ns > now_ns(b)) {
 		w = CONTAINER(list_take(&b->send.waiting), struct bus_waiter, link);
 		w->done(w, OUTCOME_BUSY);
 	}
@@ -157,9 +160,9 @@ void bus_run(struct bus *b)
 		buffer_add_field(batch, w->message);
 		list_add(&b->send.taken, &w->link);
 	}
-	pay(b, batch->bytes);
+	throttle(b, batch->bytes);
 	b->send.began_ns = now_ns(b);
-	draw(b);
+	allocate(b);
 }
 
 /* ---- receiving ---- */
@@ -168,22 +171,22 @@ static void count(struct bus *b);
 
 static void round_over(struct bus *b, enum outcome outcome)
 {
-	bool lively = now_ns(b) - b->receive.heard_ns < LIVELY_NS && outcome == OUTCOME_OK;
+	bool active = now_ns(b) - b->receive.delivered_ns < ACTIVE_NS && outcome == OUTCOME_OK;
 
 	if (outcome == OUTCOME_OK)
-		b->receive.whole_ns = b->receive.asked_ns;
-	tell(&b->receive.taken, outcome);
+		b->receive.complete_ns = b->receive.asked_ns;
+	complete_all(&b->receive.taken, outcome);
 	b->receive.busy = false;
 	b->receive.follows &= b->listens;
 	if (!list_is_empty(&b->receive.waiting))
 		count(b);
 	else if (b->listens)
-		alarm_set(b->queues->alarms, &b->receive.alarm, lively ? OFTEN_NS : SELDOM_NS);
+		alarm_set(b->queues->alarms, &b->receive.alarm, active ? OFTEN_NS : SELDOM_NS);
 }
 
 static size_t fetch_run(struct job *j, struct item *item)
 {
-	struct bus_place *p = CONTAINER(j, struct bus_place, job);
+	struct bus_slot *p = CONTAINER(j, struct bus_slot, job);
 
 	p->batch.bytes = 0;
 	buffer_add(&p->batch, item_value(item));
@@ -203,10 +206,10 @@ static void skip(struct bus *b)
 static bool deliver(struct bus *b)
 {
 	/* After this long, an absent or empty batch may be one that has expired. */
-	bool is_late = now_ns(b) - b->receive.whole_ns >= (KEPT_MS - 100) * ALARM_MS;
+	bool is_late = now_ns(b) - b->receive.complete_ns >= (KEPT_MS - 100) * ALARM_MS;
 
-	for (const struct bus_place *p = b->receive.place;
-	     p < b->receive.place + b->receive.place_count; p++) {
+	for (const struct bus_slot *p = b->receive.slot;
+	     p < b->receive.slot + b->receive.slot_count; p++) {
 		struct text rest = buffer_text(&p->batch), channel, message;
 
 		if (rest.bytes == 0 && is_late) {
@@ -217,7 +220,7 @@ static bool deliver(struct bus *b)
 			return false;
 		while (buffer_take_field(&rest, &channel) && buffer_take_field(&rest, &message))
 			b->deliver(b, channel, message);
-		b->receive.heard_ns = now_ns(b);
+		b->receive.delivered_ns = now_ns(b);
 		b->receive.last++;
 	}
 	return true;
@@ -227,19 +230,19 @@ static void fetch(struct bus *b);
 
 static void fetch_done(struct job *j, enum outcome outcome)
 {
-	struct bus *b = CONTAINER(j, struct bus_place, job)->bus;
+	struct bus *b = CONTAINER(j, struct bus_slot, job)->bus;
 
 	if (outcome != OUTCOME_OK)
 		b->receive.outcome = outcome == OUTCOME_UNKNOWN ? OUTCOME_DOWN : outcome;
 	if (--b->receive.pending > 0)
 		return;
-	bool goes_on = b->receive.outcome == OUTCOME_OK && deliver(b);
+	bool continues = b->receive.outcome == OUTCOME_OK && deliver(b);
 
-	for (uint32_t i = 0; i < b->receive.place_count; i++)
-		buffer_free(&b->receive.place[i].batch);
+	for (uint32_t i = 0; i < b->receive.slot_count; i++)
+		buffer_free(&b->receive.slot[i].batch);
 	if (b->receive.outcome != OUTCOME_OK)
 		round_over(b, b->receive.outcome);
-	else if (goes_on)
+	else if (continues)
 		fetch(b);
 	else
 		alarm_set(b->queues->alarms, &b->receive.alarm, OFTEN_NS);
@@ -252,15 +255,15 @@ static void fetch(struct bus *b)
 	if (b->receive.last == b->receive.counter) {
 		round_over(b, OUTCOME_OK);
 	} else if (b->receive.counted_ns < b->trusted_ns) {
-		b->receive.place_count =
+		b->receive.slot_count =
 			(uint32_t)min_i64(b->receive.counter - b->receive.last, BUS_WINDOW);
-		b->receive.pending = b->receive.place_count;
+		b->receive.pending = b->receive.slot_count;
 		b->receive.outcome = OUTCOME_OK;
-		for (uint32_t i = 0; i < b->receive.place_count; i++) {
-			struct bus_place *p = &b->receive.place[i];
+		for (uint32_t i = 0; i < b->receive.slot_count; i++) {
+			struct bus_slot *p = &b->receive.slot[i];
 
-			*p = (struct bus_place) { .job = { .run = fetch_run, .done = fetch_done },
-						  .bus = b };
+			*p = (struct bus_slot) { .job = { .run = fetch_run, .done = fetch_done },
+						 .bus = b };
 			add_at(b, b->receive.last + 1 + i, &p->job);
 		}
 	} else if (now_ns(b) - b->receive.counted_ns < b->queues->timeout_ns) {

@@ -28,7 +28,7 @@ struct bus_waiter {
 	void (*done)(struct bus_waiter *w, enum outcome outcome);
 };
 
-struct bus_place {
+struct bus_slot {
 	struct job job;
 	struct bus *bus;
 	struct buffer batch;
@@ -51,21 +51,21 @@ struct bus {
 		int64_t number;
 		bool was_free;
 		uint64_t began_ns;
-		uint64_t paid_ns; /* throttle: the earliest time for the next batch */
+		uint64_t throttle_ns; /* throttle: the earliest time for the next batch */
 	} send;
 	struct {
 		struct list waiting, taken; /* callers of bus_catch_up() */
 		struct job job;
-		struct bus_place place[BUS_WINDOW];
-		uint32_t place_count, pending;
+		struct bus_slot slot[BUS_WINDOW];
+		uint32_t slot_count, pending;
 		enum outcome outcome;
 		struct alarm alarm;
 		bool busy, follows;
 		/* The last sequence number delivered, and the last allocated. */
 		int64_t last, counter;
 		uint64_t asked_ns, counted_ns; /* when the counter read started and ended */
-		uint64_t whole_ns; /* every batch numbered before this time has been delivered */
-		uint64_t heard_ns;
+		uint64_t complete_ns; /* every batch numbered before this time has been delivered */
+		uint64_t delivered_ns;
 	} receive;
 };
 

@@ -17,23 +17,23 @@ bool layout_is_long(struct text name)
 	       text_begins(text_from(name, LONG_AT), text_of(LONG_MARK));
 }
 
-static struct text mark_of(uint8_t db, uint8_t room[LAYOUT_NAME_BYTES])
+static struct text mark_of(uint8_t db, uint8_t buf[LAYOUT_NAME_BYTES])
 {
 	size_t bytes = sizeof(LAYOUT_OWN) - 1;
 
-	memcpy(room, LAYOUT_OWN, bytes);
-	bytes += text_of_integer(db, room + bytes).bytes;
-	room[bytes] = '/';
-	return (struct text) { room, bytes + 1 };
+	memcpy(buf, LAYOUT_OWN, bytes);
+	bytes += text_of_integer(db, buf + bytes).bytes;
+	buf[bytes] = '/';
+	return (struct text) { buf, bytes + 1 };
 }
 
 /* Build the prefixed name in buf, truncated to fit. The result has the untruncated length. */
-static struct text joined(struct key key, bool marked, uint8_t *room)
+static struct text joined(struct key key, bool marked, uint8_t *buf)
 {
-	size_t at = marked ? mark_of(key.db, room).bytes : 0;
+	size_t at = marked ? mark_of(key.db, buf).bytes : 0;
 
-	memcpy(room + at, key.text.data, min_u64(key.text.bytes, LAYOUT_NAME_BYTES - at));
-	return (struct text) { room, at + key.text.bytes };
+	memcpy(buf + at, key.text.data, min_u64(key.text.bytes, LAYOUT_NAME_BYTES - at));
+	return (struct text) { buf, at + key.text.bytes };
 }
 
 static bool is_marked(struct key key)
@@ -41,21 +41,21 @@ static bool is_marked(struct key key)
 	return key.db != 0 || key.text.bytes == 0 || text_begins(key.text, text_of(LAYOUT_OWN));
 }
 
-struct text layout_name(struct key key, uint8_t room[LAYOUT_NAME_BYTES])
+struct text layout_name(struct key key, uint8_t buf[LAYOUT_NAME_BYTES])
 {
 	uint8_t digest[SHA256_DIGEST_LENGTH];
 	bool marked = is_marked(key);
 
 	if (!marked && key.text.bytes < LAYOUT_NAME_BYTES)
 		return key.text;
-	struct text name = joined(key, marked, room);
+	struct text name = joined(key, marked, buf);
 
 	if (name.bytes <= LAYOUT_NAME_BYTES && !layout_is_long(name))
 		return name;
-	memcpy(room + LONG_AT, LONG_MARK, sizeof(LONG_MARK) - 1);
+	memcpy(buf + LONG_AT, LONG_MARK, sizeof(LONG_MARK) - 1);
 	text_of_hex(SHA256(key.text.data, key.text.bytes, digest), sizeof(digest),
-		    room + LAYOUT_NAME_BYTES - 2 * sizeof(digest));
-	return (struct text) { room, LAYOUT_NAME_BYTES };
+		    buf + LAYOUT_NAME_BYTES - 2 * sizeof(digest));
+	return (struct text) { buf, LAYOUT_NAME_BYTES };
 }
 
 bool layout_key(struct text name, struct key *ret_key)
@@ -77,19 +77,19 @@ bool layout_key(struct text name, struct key *ret_key)
 	return true;
 }
 
-struct text layout_prefix(struct key beginning, uint8_t room[LAYOUT_NAME_BYTES])
+struct text layout_prefix(struct key beginning, uint8_t buf[LAYOUT_NAME_BYTES])
 {
 	/*
 	 * In database 0, such a prefix matches keys both with and without the ".redis/0/" prefix.
 	 */
 	bool mixed = beginning.db == 0 && text_begins(text_of(LAYOUT_OWN), beginning.text);
-	struct text prefix = joined(beginning, is_marked(beginning), room);
+	struct text prefix = joined(beginning, is_marked(beginning), buf);
 
 	prefix.bytes = mixed ? 0 : min_u64(prefix.bytes, LONG_AT);
 	return prefix;
 }
 
-struct text layout_encode(const struct item *i, struct text name, bool timed, struct buffer *room)
+struct text layout_encode(const struct item *i, struct text name, bool timed, struct buffer *buf)
 {
 	struct text key = layout_is_long(name) ? i->key : text_of("");
 	/*
@@ -102,18 +102,18 @@ struct text layout_encode(const struct item *i, struct text name, bool timed, st
 	    !text_begins(i->value, text_of(VALUE_MARK)) &&
 	    (i->value.bytes <= most || i->value.bytes > CAIRN_VALUE_BYTES_MAX))
 		return i->value;
-	uint8_t *head = buffer_reserve(room, HEAD_BYTES + key.bytes + i->value.bytes);
+	uint8_t *head = buffer_reserve(buf, HEAD_BYTES + key.bytes + i->value.bytes);
 
 	memcpy(head, VALUE_MARK, 7);
 	head[7] = (uint8_t)i->type;
 	store_u32(head + 8, (uint32_t)key.bytes);
 	store_u32(head + 12, (uint32_t)i->value.bytes);
-	room->bytes = HEAD_BYTES;
-	buffer_add(room, key);
-	buffer_add(room, i->value);
-	while (room->bytes > most && room->bytes <= CAIRN_VALUE_BYTES_MAX)
-		buffer_add(room, (struct text) { (const uint8_t *)"", 1 });
-	return buffer_text(room);
+	buf->bytes = HEAD_BYTES;
+	buffer_add(buf, key);
+	buffer_add(buf, i->value);
+	while (buf->bytes > most && buf->bytes <= CAIRN_VALUE_BYTES_MAX)
+		buffer_add(buf, (struct text) { (const uint8_t *)"", 1 });
+	return buffer_text(buf);
 }
 
 void layout_decode(struct item *i, struct text stored)

@@ -34,7 +34,7 @@ static inline bool layout_same_key(struct key a, struct key b)
 }
 
 /* Return the key's name in the cluster. The result points to the key's text or into buf. */
-struct text layout_name(struct key key, uint8_t room[LAYOUT_NAME_BYTES]);
+struct text layout_name(struct key key, uint8_t buf[LAYOUT_NAME_BYTES]);
 
 /* Return true if the name is hashed, so that the key must be read from the value. */
 bool layout_is_long(struct text name);
@@ -43,10 +43,10 @@ bool layout_is_long(struct text name);
 bool layout_key(struct text name, struct key *ret_key);
 
 /* Return a name prefix that covers every key starting with `beginning`, and possibly others. */
-struct text layout_prefix(struct key beginning, uint8_t room[LAYOUT_NAME_BYTES]);
+struct text layout_prefix(struct key beginning, uint8_t buf[LAYOUT_NAME_BYTES]);
 
 /* Return the stored form, in buf if it needs an envelope. Set `timed` if it may have a TTL. */
-struct text layout_encode(const struct item *i, struct text name, bool timed, struct buffer *room);
+struct text layout_encode(const struct item *i, struct text name, bool timed, struct buffer *buf);
 
 /* Set the item's type, value and long key. They point into `stored`. */
 void layout_decode(struct item *i, struct text stored);

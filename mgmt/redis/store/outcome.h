@@ -26,7 +26,7 @@ enum outcome {
 enum outcome outcome_of(enum cairn_status status);
 
 /* Return true if a retry is safe and may succeed. */
-static inline bool outcome_passes(enum outcome o)
+static inline bool outcome_is_retryable(enum outcome o)
 {
 	return o == OUTCOME_BUSY || o == OUTCOME_DOWN;
 }

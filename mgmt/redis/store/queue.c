@@ -24,8 +24,8 @@ struct queue {
 	enum item_knowledge relied;
 	bool existed, new_value;
 	int64_t delta;
-	void *room;
-	size_t room_bytes; /* value size reported by the last read; 0 for a small value */
+	void *buf;
+	size_t buf_bytes; /* value size reported by the last read; 0 for a small value */
 	size_t large_bytes, large_wanted;
 
 	/* Fallback strategies, enabled after a failure. */
@@ -98,10 +98,10 @@ static void add(struct queues *all, struct text name, struct job *j)
 
 void queue_add(struct queues *all, struct key key, struct job *j)
 {
-	uint8_t room[LAYOUT_NAME_BYTES];
+	uint8_t buf[LAYOUT_NAME_BYTES];
 
 	j->key = key.text;
-	add(all, layout_name(key, room), j);
+	add(all, layout_name(key, buf), j);
 }
 
 void queue_add_named(struct queues *all, struct text name, struct job *j)
@@ -167,10 +167,10 @@ static void failed(struct queue *q, enum cairn_status status)
 {
 	enum outcome outcome = outcome_of(status);
 
-	if (outcome_passes(outcome) && has_time(q)) {
+	if (outcome_is_retryable(outcome) && has_time(q)) {
 		release_large(q);
 		alarm_set(q->all->alarms, &q->pause, PAUSE_NS);
-	} else if (outcome_passes(outcome) || outcome == OUTCOME_UNKNOWN) {
+	} else if (outcome_is_retryable(outcome) || outcome == OUTCOME_UNKNOWN) {
 		q->all->count.unknown += outcome == OUTCOME_UNKNOWN;
 		q->all->failed_ns = q->all->alarms->now_ns;
 		give_up(q, outcome);
@@ -185,7 +185,7 @@ static void failed(struct queue *q, enum cairn_status status)
 /* ---- operations ---- */
 
 /* Reserve capacity for a large value. If that fails, the queue waits and restarts its batch. */
-static bool has_room(struct queue *q, size_t bytes)
+static bool has_space(struct queue *q, size_t bytes)
 {
 	struct queues *all = q->all;
 
@@ -213,7 +213,7 @@ static void submit(struct queue *q, struct cairn_op *op,
 	op->timeout_ns = timeout_ns - min_u64(spent_ns(q), timeout_ns / 8 * 7);
 	q->waiter.done = done;
 	q->all->active++;
-	backend_submit(q->all->backend, op, q->room, q->room ? q->room_bytes : 0, &q->waiter);
+	backend_submit(q->all->backend, op, q->buf, q->buf ? q->buf_bytes : 0, &q->waiter);
 }
 
 static struct queue *answered(struct backend_waiter *w)
@@ -239,43 +239,43 @@ static void read_item(struct queue *q, enum item_knowledge wanted);
 static void read_done(struct backend_waiter *w, const struct cairn_result *result)
 {
 	struct queue *q = answered(w);
-	uint8_t *room = q->room;
+	uint8_t *buf = q->buf;
 	struct item item;
 
-	q->room = NULL;
+	q->buf = NULL;
 	if (result->status == CAIRN_OK) {
 		item_init(&item);
-		item.known = result->kind == CAIRN_GET ? ITEM_VALUE : ITEM_DEADLINE;
+		item.known = result->kind == CAIRN_GET ? ITEM_VALUE : ITEM_EXPIRY;
 		item.exists = item.existed = true;
 		item.version = result->version;
 		item.left_ms = result->number / (int64_t)ALARM_MS;
 		if (item.known == ITEM_VALUE)
-			layout_decode(&item, (struct text) { room ? room : result->value,
+			layout_decode(&item, (struct text) { buf ? buf : result->value,
 							     result->value_bytes });
 		run(q, &item);
 	} else if (result->status == CAIRN_NOT_FOUND) {
 		run_known(q, ITEM_VALUE, false);
-	} else if (result->status == CAIRN_TOO_LARGE && q->room_bytes < ITEM_BYTES_MAX) {
+	} else if (result->status == CAIRN_TOO_LARGE && q->buf_bytes < ITEM_BYTES_MAX) {
 		/* At least double the buffer, because the value may keep growing. */
-		q->room_bytes = min_u64(max_u64((uint64_t)result->number, 2 * q->room_bytes + 1),
-					ITEM_BYTES_MAX);
+		q->buf_bytes = min_u64(max_u64((uint64_t)result->number, 2 * q->buf_bytes + 1),
+				       ITEM_BYTES_MAX);
 		read_item(q, ITEM_VALUE);
 	} else {
 		failed(q, result->status);
 	}
-	if (room)
-		buffer_release(NULL, room, 0);
+	if (buf)
+		buffer_release(NULL, buf, 0);
 }
 
 static void read_item(struct queue *q, enum item_knowledge wanted)
 {
 	struct cairn_op op = { .kind = wanted == ITEM_VALUE ? CAIRN_GET : CAIRN_TTL };
 
-	if (op.kind == CAIRN_GET && q->room_bytes > 0) {
-		q->room_bytes = max_u64(q->room_bytes, CAIRN_VALUE_BYTES_MAX);
-		if (!has_room(q, q->room_bytes))
+	if (op.kind == CAIRN_GET && q->buf_bytes > 0) {
+		q->buf_bytes = max_u64(q->buf_bytes, CAIRN_VALUE_BYTES_MAX);
+		if (!has_space(q, q->buf_bytes))
 			return;
-		q->room = buffer_alloc(NULL, q->room_bytes);
+		q->buf = buffer_alloc(NULL, q->buf_bytes);
 	}
 	q->all->count.reads++;
 	submit(q, &op, read_done);
@@ -340,7 +340,7 @@ static struct cairn_op edit_for(const struct item *i)
 }
 
 /* Choose the simplest equivalent operation, which is cheaper and works on nodes without EDIT. */
-static enum cairn_kind plainest(const struct cairn_op *op)
+static enum cairn_kind simplest_kind(const struct cairn_op *op)
 {
 	if (op->change == CAIRN_CHANGE_DELETE)
 		return op->guard == CAIRN_IF_VERSION ? CAIRN_DEL_VERSION : CAIRN_DEL;
@@ -353,22 +353,22 @@ static enum cairn_kind plainest(const struct cairn_op *op)
 static void write_item(struct queue *q, const struct item *i)
 {
 	struct cairn_op op = edit_for(i);
-	struct buffer room = { 0 };
+	struct buffer buf = { 0 };
 
-	op.kind = plainest(&op);
+	op.kind = simplest_kind(&op);
 	if (op.change == CAIRN_CHANGE_PUT) {
-		struct text value = layout_encode(i, q->entry.name, op.kind == CAIRN_EDIT, &room);
+		struct text value = layout_encode(i, q->entry.name, op.kind == CAIRN_EDIT, &buf);
 
 		op.value = (struct cairn_bytes) { value.data, value.bytes };
 	}
 	q->relied = i->relied;
 	q->existed = i->existed;
 	q->new_value = op.change != CAIRN_CHANGE_NONE;
-	if (has_room(q, op.value.bytes)) {
+	if (has_space(q, op.value.bytes)) {
 		q->all->count.writes++;
 		submit(q, &op, write_done);
 	}
-	buffer_free(&room);
+	buffer_free(&buf);
 }
 
 /* ---- counters: a server-side INCR cannot conflict with other gateways ---- */
@@ -376,7 +376,7 @@ static void write_item(struct queue *q, const struct item *i)
 static void add_done(struct backend_waiter *w, const struct cairn_result *result)
 {
 	struct queue *q = answered(w);
-	uint8_t room[TEXT_INTEGER_BYTES];
+	uint8_t buf[TEXT_INTEGER_BYTES];
 	struct job *j = q->first;
 	struct item item;
 	int64_t before;
@@ -392,7 +392,7 @@ static void add_done(struct backend_waiter *w, const struct cairn_result *result
 		return;
 	}
 	item_init(&item);
-	item_set(&item, ITEM_STRING, text_of_integer(before, room), ITEM_KEEP);
+	item_set(&item, ITEM_STRING, text_of_integer(before, buf), ITEM_KEEP);
 	for (uint32_t i = 0; i < q->taken; i++, j = j->next)
 		j->run(j, &item);
 	item_free(&item);

@@ -1,22 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/store/walk.h"
 
-#define SHARD_AT 32u
-#define NODE_AT	 38u
-#define LIFE_AT	 41u
-#define PAUSE_NS (20 * ALARM_MS)
+#define SHARD_AT       32u
+#define NODE_AT	       38u
+#define INCARNATION_AT 41u
+#define PAUSE_NS       (20 * ALARM_MS)
 
 _Static_assert(SHARDS_MAX <= 1u << (NODE_AT - SHARD_AT), "room in a cursor");
-_Static_assert(NODES_MAX < 1u << (LIFE_AT - NODE_AT), "room in a cursor");
+_Static_assert(NODES_MAX < 1u << (INCARNATION_AT - NODE_AT), "room in a cursor");
 
 /* Return the cursor bits from NODE_AT upwards, which identify the node and its incarnation. */
-static uint64_t whose(struct op_ts cursor)
+static uint64_t cursor_owner(struct op_ts cursor)
 {
-	uint64_t life = (writer_incarnation(cursor.writer) & 0xff) | (cursor.version >> 32 & 0xf)
-									     << 8;
+	uint64_t incarnation =
+		(writer_incarnation(cursor.writer) & 0xff) | (cursor.version >> 32 & 0xf) << 8;
 
 	return cursor.writer == 0 ? 0
-				  : life << (LIFE_AT - NODE_AT) | (writer_node(cursor.writer) + 1u);
+				  : incarnation << (INCARNATION_AT - NODE_AT) |
+					    (writer_node(cursor.writer) + 1u);
 }
 
 uint64_t walk_cursor(const struct walk *w)
@@ -25,13 +26,14 @@ uint64_t walk_cursor(const struct walk *w)
 
 	if (s->ended)
 		return 0;
-	return whose(s->cursor) << NODE_AT | (uint64_t)s->shard << SHARD_AT | scan_place(s->cursor);
+	return cursor_owner(s->cursor) << NODE_AT | (uint64_t)s->shard << SHARD_AT |
+	       scan_place(s->cursor);
 }
 
-static void ask(struct walk *w)
+static void request_page(struct walk *w)
 {
 	uint32_t shard_count = backend_shard_count(w->queues->backend);
-	uint32_t node = (w->resumes ? w->resumes >> NODE_AT : whose(w->scan.cursor)) & 7;
+	uint32_t node = (w->resumes ? w->resumes >> NODE_AT : cursor_owner(w->scan.cursor)) & 7;
 	bool any = w->lost || node == 0;
 
 	/*
@@ -45,7 +47,7 @@ static void ask(struct walk *w)
 
 static void pause_over(struct alarm *t)
 {
-	ask(CONTAINER(t, struct walk, pause));
+	request_page(CONTAINER(t, struct walk, pause));
 }
 
 static void take_page(struct walk *w, const struct cairn_result *r)
@@ -75,11 +77,11 @@ static void take_answer(struct walk *w, const struct cairn_result *r, uint32_t s
 		w->failed(w, OUTCOME_DOWN); /* the scan keeps restarting on different nodes */
 		return;
 	}
-	w->anew = true;
-	if (w->resumes >> NODE_AT == whose(cursor))
+	w->shard_started = true;
+	if (w->resumes >> NODE_AT == cursor_owner(cursor))
 		w->scan.cursor.version = cursor.version >> 32 << 32 | (uint32_t)w->resumes;
 	w->resumes = 0;
-	ask(w);
+	request_page(w);
 }
 
 static void answered(struct backend_waiter *waiter, const struct cairn_result *r)
@@ -89,7 +91,7 @@ static void answered(struct backend_waiter *waiter, const struct cairn_result *r
 	struct alarms *alarms = w->queues->alarms;
 
 	w->lost = r->status != CAIRN_OK;
-	if (w->lost && outcome_passes(outcome_of(r->status)) &&
+	if (w->lost && outcome_is_retryable(outcome_of(r->status)) &&
 	    alarms->now_ns - w->began_ns < w->queues->timeout_ns / 2) {
 		alarm_set(alarms, &w->pause, PAUSE_NS);
 	} else if (w->lost) {
@@ -98,7 +100,7 @@ static void answered(struct backend_waiter *waiter, const struct cairn_result *r
 		w->scan.ended = true;
 		w->page(w, NULL, 0);
 	} else if (w->learns) {
-		ask(w);
+		request_page(w);
 	} else {
 		take_answer(w, r, shard_count);
 	}
@@ -107,8 +109,8 @@ static void answered(struct backend_waiter *waiter, const struct cairn_result *r
 void walk_next(struct walk *w)
 {
 	w->began_ns = w->queues->alarms->now_ns;
-	w->anew = false;
-	ask(w);
+	w->shard_started = false;
+	request_page(w);
 }
 
 void walk_begin(struct walk *w, struct text prefix, uint64_t cursor, bool counts)

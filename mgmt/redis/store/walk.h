@@ -22,7 +22,7 @@ struct walk {
 	void (*failed)(struct walk *w, enum outcome outcome);
 	struct client_scan scan; /* scan.ended marks the last page; scan.sum holds the count */
 	uint16_t shard;		 /* the shard of the current page */
-	bool anew;		 /* the page starts, or restarts, its shard */
+	bool shard_started;	 /* the page starts, or restarts, its shard */
 
 	uint64_t resumes; /* the client's cursor until its node responds, then 0 */
 	bool lost;	  /* the node did not respond, so any node may be used */

@@ -15,8 +15,8 @@ struct operation {
 	struct backend_waiter *waiter; /* NULL: it was told UNKNOWN */
 	struct cairn_op op;
 	struct buffer key, value;
-	void *room;
-	size_t room_bytes;
+	void *buf;
+	size_t buf_bytes;
 	bool is_scan, is_done;
 	struct client_scan scan;
 	uint64_t not_before_ns;
@@ -61,7 +61,7 @@ static struct rig_key *make(struct rig *r, struct text name)
 
 static enum cairn_status get(struct rig *r, struct operation *o, const struct rig_key *k)
 {
-	size_t room_bytes = o->room ? o->room_bytes : CAIRN_VALUE_BYTES_MAX;
+	size_t buf_bytes = o->buf ? o->buf_bytes : CAIRN_VALUE_BYTES_MAX;
 
 	r->count.reads++;
 	if (!k)
@@ -70,13 +70,13 @@ static enum cairn_status get(struct rig *r, struct operation *o, const struct ri
 	o->result.number = k->due_ms ? (int64_t)((k->due_ms - now_ms(r)) * ALARM_MS) : 0;
 	if (o->op.kind == CAIRN_TTL)
 		return CAIRN_OK;
-	if (k->value.bytes > room_bytes) {
+	if (k->value.bytes > buf_bytes) {
 		o->result.number = (int64_t)k->value.bytes;
 		return CAIRN_TOO_LARGE;
 	}
 	r->count.large_reads += k->value.bytes > CAIRN_VALUE_BYTES_MAX;
 	o->result.value_bytes = (uint32_t)k->value.bytes;
-	memcpy(o->room ? o->room : o->result.value, buffer_text(&k->value).data, k->value.bytes);
+	memcpy(o->buf ? o->buf : o->result.value, buffer_text(&k->value).data, k->value.bytes);
 	return CAIRN_OK;
 }
 
@@ -108,14 +108,14 @@ static bool may(const struct cairn_op *op, const struct rig_key *k)
 
 static enum cairn_status add(struct operation *o, const struct rig_key *k)
 {
-	uint8_t room[TEXT_INTEGER_BYTES];
+	uint8_t buf[TEXT_INTEGER_BYTES];
 	int64_t *sum = &o->result.number;
 
 	if (k && !number_parse(buffer_text(&k->value).data, (uint32_t)k->value.bytes, sum))
 		return CAIRN_NOT_A_NUMBER;
 	if (__builtin_add_overflow(*sum, o->op.delta, sum))
 		return CAIRN_OVERFLOW;
-	buffer_add(&o->value, text_of_integer(*sum, room));
+	buffer_add(&o->value, text_of_integer(*sum, buf));
 	return CAIRN_OK;
 }
 
@@ -204,7 +204,7 @@ static void destroy(struct operation *o)
 	free(o);
 }
 
-static void go_on(struct rig *r, struct operation *o)
+static void resume(struct rig *r, struct operation *o)
 {
 	struct backend_waiter *waiter = o->waiter;
 	bool updates = !o->is_scan && o->op.kind != CAIRN_GET && o->op.kind != CAIRN_TTL;
@@ -235,7 +235,7 @@ static struct operation *operation_new(struct rig *r, struct backend_waiter *w)
 	return o;
 }
 
-void backend_submit(struct backend *b, struct cairn_op *op, void *room, size_t room_bytes,
+void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t buf_bytes,
 		    struct backend_waiter *w)
 {
 	struct operation *o = operation_new(b->rig, w);
@@ -243,8 +243,8 @@ void backend_submit(struct backend *b, struct cairn_op *op, void *room, size_t r
 	must(op->key.bytes >= 1 && op->key.bytes <= CAIRN_KEY_BYTES_MAX);
 	o->op = *op;
 	o->result.kind = op->kind;
-	o->room = room;
-	o->room_bytes = room_bytes;
+	o->buf = buf;
+	o->buf_bytes = buf_bytes;
 	buffer_add(&o->key, (struct text) { op->key.data, op->key.bytes });
 	if (op->value.bytes > 0)
 		buffer_add(&o->value, (struct text) { op->value.data, op->value.bytes });
@@ -319,7 +319,7 @@ void rig_step(struct rig *r)
 
 		next = link->next;
 		if (o->not_before_ns <= r->now_ns && rng_below(&r->rng, 3) > 0)
-			go_on(r, o);
+			resume(r, o);
 	}
 	/* Only when it says so: what it forgets to ask for is never done. */
 	for (struct gateway *g = r->gateway; g < r->gateway + RIG_GATEWAYS; g++) {
@@ -376,7 +376,7 @@ void rig_listen(struct rig_client *c)
 		return;
 	struct text out = connection_output(c->connection);
 
-	list_remove(&c->connection->news);
+	list_remove(&c->connection->notified);
 	if (out.bytes > 0) {
 		buffer_add(&c->heard, out);
 		connection_sent(c->connection, out.bytes);

@@ -123,7 +123,7 @@ static int drip(uint32_t behind)
 	assert_int_equal(pipe(ends), 0);
 	assert_int_equal(write(ends[1], data, BACKUP_HEAD_BYTES), BACKUP_HEAD_BYTES);
 	assert_int_equal(backup_open(&r, ends[0]), 0);
-	r.brisk = true;
+	r.nonblocking = true;
 	for (uint64_t i = BACKUP_HEAD_BYTES; i < bytes + behind; i++) {
 		while ((rc = backup_next(&r, &record)) == 1)
 			assert_int_equal(record.version, 100 + records++);

@@ -20,8 +20,8 @@ static int set_up(void **state)
 {
 	(void)state;
 	rig = rig_new(1);
-	rig_open(&a, rig, 0, CONNECTION_NEAR);
-	rig_open(&b, rig, 1, CONNECTION_NEAR);
+	rig_open(&a, rig, 0, CONNECTION_TRUSTED);
+	rig_open(&b, rig, 1, CONNECTION_TRUSTED);
 	return 0;
 }
 
@@ -278,7 +278,7 @@ static void test_watch(void **state)
 static void test_rights_hold_everywhere_at_once(void **state)
 {
 	(void)state;
-	rig_open(&far, rig, 1, CONNECTION_FAR);
+	rig_open(&far, rig, 1, CONNECTION_REMOTE);
 	talk(&far, "get k;auth anything", "-NOAUTH;-WRONGPASS");
 	talk(&a, "mset u:1 1 v:1 1 r:1 1;acl setuser u on >secret ~u:* %R~r:* &c +@all -@admin",
 	     "+OK;+OK");
@@ -296,7 +296,7 @@ static void test_rights_hold_everywhere_at_once(void **state)
 	assert_int_equal(rig_await(&far).bytes, 0);
 	rig_close(&far);
 	/* Its gateway hears of nothing in between. */
-	rig_open(&far, rig, 2, CONNECTION_FAR);
+	rig_open(&far, rig, 2, CONNECTION_REMOTE);
 	talk(&far, "auth u secret", "+OK");
 	talk(&a, "acl deluser u;acl setuser u on >other ~* +@all -@write", ":1;+OK");
 	say(&far, "get r:1");
@@ -382,7 +382,7 @@ static void test_who_does_not_read_is_bounded(void **state)
 	(void)state;
 	talk(&a, "set big @1000000", "+OK");
 	for (uint32_t i = 0; i < ARRAY_LEN(deaf); i++) {
-		rig_open(&deaf[i], rig, 0, CONNECTION_NEAR);
+		rig_open(&deaf[i], rig, 0, CONNECTION_TRUSTED);
 		say(&deaf[i],
 		    i % 2 ? "get big;get big;get big" : "mget big big big big big big big big k");
 	}
@@ -400,7 +400,7 @@ static void test_who_does_not_read_is_bounded(void **state)
 static void test_strangers_and_the_stubborn_are_closed(void **state)
 {
 	(void)state;
-	rig_open(&far, rig, 0, CONNECTION_FAR);
+	rig_open(&far, rig, 0, CONNECTION_REMOTE);
 	for (uint32_t i = 0; i < 1000 && connection_wants_input(far.connection);
 	     i++, rig_run(rig, 2))
 		connection_input(far.connection, text_of("x\n"));

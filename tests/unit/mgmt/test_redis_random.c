@@ -232,7 +232,7 @@ static void run_seed(void)
 	for (uint32_t i = 0; i < CLIENTS + 2; i++) {
 		struct rig_client *c = i < CLIENTS ? &client[i] : &listener[i - CLIENTS];
 
-		rig_open(c, rig, i % RIG_GATEWAYS, CONNECTION_NEAR);
+		rig_open(c, rig, i % RIG_GATEWAYS, CONNECTION_TRUSTED);
 		rig_send(c, text_of(i < CLIENTS ? "set here token\n" : "subscribe c\n"));
 		rig_await(c);
 	}

@@ -179,7 +179,7 @@ static void nonsense_is_refused(void **state)
 	}
 	count = clocks_pack(&a, 1, S, bytes);
 	assert_false(clocks_merge(&b, 0, bytes, count - 1u, S));
-	assert_int_equal(b.told, 0);
+	assert_int_equal(b.reported, 0);
 }
 
 int main(void)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/kv/kv_other.h"
+#include "mgmt/kv/foreign_formats.h"
 
 #include <string.h>
 
@@ -13,7 +13,7 @@ struct mark {
 	const char *bytes;
 	uint16_t count, at;
 	bool zero; /* text could match this signature, so also require a NUL byte */
-	struct kv_other_file file;
+	struct foreign_file file;
 };
 
 static const struct mark marks[] = {
@@ -68,7 +68,7 @@ static const struct mark marks[] = {
 	    "export it: etcdctl get --prefix '' -w json; then --format etcd" } },
 };
 
-const struct kv_other_file *kv_other_file(struct cairn_bytes start)
+const struct foreign_file *foreign_file(struct cairn_bytes start)
 {
 	const char *p = start.data;
 
@@ -84,7 +84,7 @@ const struct kv_other_file *kv_other_file(struct cairn_bytes start)
 	return NULL;
 }
 
-bool kv_other_is_binary(struct cairn_bytes b)
+bool foreign_is_binary(struct cairn_bytes b)
 {
 	const uint8_t *p = b.data;
 	size_t i = 0;
@@ -111,12 +111,12 @@ static bool has_member(struct cairn_bytes text, const char *name)
 	return false;
 }
 
-bool kv_other_consul(struct cairn_bytes text)
+bool foreign_is_consul(struct cairn_bytes text)
 {
 	return has_member(text, "\"flags\"") || has_member(text, "\"Flags\"");
 }
 
-bool kv_other_etcd(struct cairn_bytes text)
+bool foreign_is_etcd(struct cairn_bytes text)
 {
 	return has_member(text, "\"create_revision\"");
 }
@@ -143,8 +143,8 @@ static bool field_read(const json_t *field, bool coded, char *scratch, struct ca
 	return true;
 }
 
-bool kv_other_object(struct cairn_bytes text, char *scratch, bool key_coded, json_t **ret_json,
-		     struct cairn_bytes fields[2])
+bool foreign_object(struct cairn_bytes text, char *scratch, bool key_coded, json_t **ret_json,
+		    struct cairn_bytes fields[2])
 {
 	json_t *object =
 		json_loadb(text.data, text.bytes, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, NULL);

@@ -3,31 +3,31 @@
  * foreign_formats.h: recognizes files from other tools that users pass to `kv import`: archives and
  * other binary files, and the base64-encoded JSON exports of Consul and etcd.
  */
-#ifndef CAIRN_MGMT_KV_KV_OTHER_H
-#define CAIRN_MGMT_KV_KV_OTHER_H
+#ifndef CAIRN_MGMT_KV_FOREIGN_FORMATS_H
+#define CAIRN_MGMT_KV_FOREIGN_FORMATS_H
 
 #include "mgmt/kv/kv_text.h"
 
-struct kv_other_file {
+struct foreign_file {
 	const char *what; /* "a gzip file" */
 	const char *cure; /* how to convert it */
 };
 
 /* Identify a binary format from the start of a file. Returns NULL if no signature matches. */
-const struct kv_other_file *kv_other_file(struct cairn_bytes start);
+const struct foreign_file *foreign_file(struct cairn_bytes start);
 
 /* Return true if the bytes include control characters and are not valid UTF-8. */
-bool kv_other_is_binary(struct cairn_bytes b);
+bool foreign_is_binary(struct cairn_bytes b);
 
 /* Return true if the JSON text has a member characteristic of that system's exports. */
-bool kv_other_consul(struct cairn_bytes text);
-bool kv_other_etcd(struct cairn_bytes text);
+bool foreign_is_consul(struct cairn_bytes text);
+bool foreign_is_etcd(struct cairn_bytes text);
 
 /*
  * Like kv_text_object(), for a Consul object or, with key_coded, an etcd object. A missing value is
  * treated as empty.
  */
-bool kv_other_object(struct cairn_bytes text, char *scratch, bool key_coded, json_t **ret_json,
-		     struct cairn_bytes fields[2]);
+bool foreign_object(struct cairn_bytes text, char *scratch, bool key_coded, json_t **ret_json,
+		    struct cairn_bytes fields[2]);
 
 #endif
