@@ -48,7 +48,8 @@
 #define NONE(run)		     0, 0, 0, run, NULL
 #define HERE(serve)		     0, 0, 0, NULL, serve
 #define PARENT			     0, 0, 0, 0, 0, NULL, NULL
-#define HELP(categories)	     2, categories, OFFLINE, HERE(command_info_help), "Lists the subcommands"
+
+#define HELP(categories) 2, categories, OFFLINE, HERE(command_info_help), "Lists the subcommands"
 
 /* clang-format off */
 static const struct command commands[] = {
