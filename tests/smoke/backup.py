@@ -158,7 +158,8 @@ def lost_again(lab, name):
     expect(child.returncode == 1 and "has lost keys" in err, f"{child.returncode}: {err}")
     expect(lab.word() == "RECOVERING", f"half of it is there: {lab.word()}")
     lab.ctl("restore", lab.path(name), "--missing", code=0)
-    expect(len(export(lab)) == RECORDS, "all is there")
+    text = util(lab, "inspect", lab.path(name))[1]
+    expect(f"values       {len(export(lab))}," in text, f"keys of the backup are missing: {text}")
 
 
 def same_id(lab):

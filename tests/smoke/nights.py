@@ -227,7 +227,7 @@ def too_large(lab):
     lab.ctl("lab", "down", code=0)
     lab.up("--nodes", 1, "--wal-bytes", "8MiB", "--keys", 20000)
     err = lab.error("CAIRN-0436", 1, "restore", lab.path("large")).err
-    expect("'large': its value, 900000 bytes" in err, f"it is named: {err}")
+    expect("'large': the value (900000 bytes)" in err, f"it is named: {err}")
     text = lab.ctl("kv", "export", "key", code=0).out
     expect(sorted(text.splitlines()) == wanted(), "all others are there")
     lab.histories.clear()
