@@ -5,6 +5,16 @@
 #include "mgmt/redis/gateway/clients.h"
 #include "mgmt/redis/gateway/gateway.h"
 
+bool auth_is_login(const struct request *r)
+{
+	if (!r->command)
+		return false;
+	for (uint32_t i = 2; i < r->argc && r->command->serve == auth_hello; i += 2)
+		if (text_is(r->argv[i], "auth"))
+			return true;
+	return r->command->serve == auth_login;
+}
+
 void auth_login(struct request *r)
 {
 	if (r->argc > 3)

@@ -7,4 +7,7 @@
 
 request_function auth_login, auth_hello;
 
+/* Return true for AUTH, and for HELLO with the AUTH option. */
+bool auth_is_login(const struct request *r);
+
 #endif

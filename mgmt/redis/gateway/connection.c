@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/connection.h"
 
+#include "mgmt/redis/gateway/auth.h"
 #include "mgmt/redis/gateway/basics.h"
+#include "mgmt/redis/gateway/clients.h"
 #include "mgmt/redis/gateway/fanout.h"
 #include "mgmt/redis/gateway/gateway.h"
 
@@ -304,9 +306,9 @@ static bool has_turn(const struct connection *c, enum connection_order order)
 }
 
 /*
- * Return true for MULTI, SELECT and RESET, which determine what later commands mean. Clients send
- * those later commands without checking the reply, so a temporary refusal would make them run
- * outside their transaction or in the wrong database.
+ * Return true for commands that determine what later commands mean. Clients send those later
+ * commands without checking the reply, so a temporary refusal would make them run in the wrong
+ * database or transaction, or shift their replies.
  */
 static bool sets_context(const struct request *r)
 {
@@ -314,7 +316,8 @@ static bool sets_context(const struct request *r)
 
 	return c && command_takes(c, r->argc) &&
 	       (c->serve == transaction_multi || c->serve == basics_select ||
-		c->serve == basics_reset);
+		c->serve == basics_reset || c->serve == transaction_discard ||
+		c->serve == clients_reply);
 }
 
 /* Return true if the command must wait for a reload of the ACL even though the last one failed. */
@@ -356,6 +359,9 @@ static bool admits(struct connection *c, struct request *r, enum acl_state state
 		c->select_unchecked |= r->command->serve == basics_select;
 		return true;
 	}
+	/* A client that ignores the refusal must not continue as the previous or default user. */
+	if (state == ACL_STALE && (loading || c->user) && auth_is_login(r))
+		connection_end(c);
 	if (loading)
 		return reply_error(&r->reply,
 				   "LOADING the gateway has not reached its cluster yet; see"

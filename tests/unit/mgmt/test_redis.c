@@ -205,6 +205,29 @@ static void test_select_takes_effect_while_loading(void **state)
 	talk(&b, "get k;select 0;get k", "$-1;+OK;$1 0");
 }
 
+static void test_discard_and_client_reply_take_effect_while_loading(void **state)
+{
+	(void)state;
+	rig->is_down = true;
+	talk(&a, "multi;set k 0;discard;client reply skip", "+OK;-LOADING;+OK");
+	rig->is_down = false;
+	rig_run(rig, 1000);
+	talk(&a, "set k 1;get k", "$1 1");
+}
+
+static void test_a_login_that_cannot_be_checked_ends_the_connection(void **state)
+{
+	(void)state;
+	talk(&b, "ping", "+PONG");
+	rig->is_down = true;
+	rig_run(rig, 1000);
+	talk(&a, "auth reader secret", "-LOADING");
+	talk(&b, "hello 3 auth reader secret", "-CLUSTERDOWN");
+	assert_true(!a.connection || connection_is_over(a.connection));
+	assert_true(!b.connection || connection_is_over(b.connection));
+	rig->is_down = false;
+}
+
 static void test_loading_ends_when_the_cluster_returns(void **state)
 {
 	(void)state;
@@ -458,6 +481,8 @@ int main(void)
 		TEST(test_a_lock_is_extended_by_less_than_nothing),
 		TEST(test_keys_and_values_of_all_shapes),
 		TEST(test_select_takes_effect_while_loading),
+		TEST(test_discard_and_client_reply_take_effect_while_loading),
+		TEST(test_a_login_that_cannot_be_checked_ends_the_connection),
 		TEST(test_loading_ends_when_the_cluster_returns),
 		TEST(test_select_while_loading_is_authorized_later),
 		TEST(test_replies_tell_what_was_done),
