@@ -97,6 +97,8 @@ static int add_named(struct backup_chain *c, const char *path, int fd)
 		c->link[c->link_count - 1].named = true;
 	/* A pipe cannot be rewound, so keep its reader open after the header. */
 	c->piped |= !rc && lseek(fd, 0, SEEK_CUR) < 0;
+	if (!rc && !c->piped) /* backup_chain_check() reports a truncated file */
+		(void)backup_read_end(fd, &c->link[c->link_count - 1].end);
 	if (!c->piped)
 		backup_reader_free(&c->reader);
 	if (ours && !c->piped)

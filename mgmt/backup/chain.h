@@ -16,7 +16,7 @@ struct backup_link {
 	bool named;
 	bool older; /* a known backup succeeds this one */
 	struct backup_head head;
-	struct backup_end end; /* set by a directory listing or by backup_chain_check() */
+	struct backup_end end; /* zero for a pipe */
 };
 
 /* The location of a value that is read ahead of its turn. */

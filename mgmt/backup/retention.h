@@ -19,15 +19,17 @@
 #define BACKUP_KEPT_SUFFIX     ".kept"
 
 struct backup_retention {
-	uint32_t foreign;	    /* number of backups of other clusters */
-	char before_loss[PATH_MAX]; /* the latest backup that precedes a loss of keys, or empty */
+	uint32_t foreign; /* number of backups of other clusters */
+	uint32_t kept;	  /* number of backups that precede a loss of keys */
+	uint64_t kept_bytes;
+	char before_loss[PATH_MAX];	       /* the newest of them */
 	char error[BACKUP_CHAIN_REASON_BYTES]; /* set on failure */
 };
 
 /*
  * Once the directory holds 2 * keep backups of the cluster, convert the oldest of the last `keep`
- * into a full backup and delete the earlier ones. One that precedes a loss of keys is instead
- * converted too, and renamed with BACKUP_KEPT_SUFFIX.
+ * into a full backup and delete the earlier ones. One that precedes a loss of keys is renamed with
+ * BACKUP_KEPT_SUFFIX as soon as the loss is seen.
  *
  * `latest` is the backup just taken, as "directory/name". It identifies the cluster and is kept
  * whatever its date. The caller locks the directory. Returns 0, or a negative errno, in which case
@@ -35,5 +37,11 @@ struct backup_retention {
  */
 int backup_prune(const char *directory, const char *latest, uint64_t keep,
 		 struct backup_retention *report);
+
+/*
+ * For a chain opened from a directory, return a much larger backup there that suggests that the
+ * newest one was taken after the data had been lost. Returns NULL if there is none.
+ */
+const char *backup_before_loss(const struct backup_chain *c);
 
 #endif

@@ -98,10 +98,11 @@ int backup_directory_prune(const char *directory, const char *made, uint64_t kee
 			"warning: '%s' holds %u backups of another cluster, which --keep never "
 			"deletes",
 			directory, report.foreign);
-	if (report.before_loss[0])
+	if (report.kept != 0)
 		output_note(
-			"warning: most keys disappeared after backup '%s', so --keep will not "
-			"delete it. To recover them, restore that file by name",
-			report.before_loss);
+			"warning: most keys disappeared after backup '%s'. To recover them, "
+			"restore that file. --keep never deletes such backups (now %u, %llu MiB)",
+			report.before_loss, report.kept,
+			(unsigned long long)(report.kept_bytes >> 20));
 	return CTL_EXIT_OK;
 }

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/backup/chain.h"
+#include "mgmt/backup/retention.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/existing_keys.h"
@@ -332,6 +332,12 @@ static int open_files(struct restore *re, const struct ctl_call *call)
 	rc = backup_chain_open(c, call->argument, call->argument_count, fd);
 	if (rc)
 		return fail_chain(c, rc);
+	if (backup_before_loss(c))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435",
+				   "specify the file to restore instead of the directory",
+				   "the newest backup, '%s', has far fewer keys than '%s' and may "
+				   "have been taken after the data was lost",
+				   backup_chain_newest(c)->path, backup_before_loss(c));
 	if (c->count > 1)
 		output_note("restoring '%s' and %u earlier backups in its chain",
 			    backup_chain_newest(c)->path, c->count - 1);

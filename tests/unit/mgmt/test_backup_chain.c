@@ -388,7 +388,7 @@ static const char *scheduled_name(uint32_t day, const char *suffix)
 	return name;
 }
 
-/* Take a scheduled backup with --keep 2, in which all keys are new. */
+/* Take a scheduled backup with --keep 2, with keys that night() does not use. */
 static int scheduled(uint32_t day, uint64_t cluster, uint32_t keys, uint64_t version)
 {
 	struct backup_writer w;
@@ -396,7 +396,7 @@ static int scheduled(uint32_t day, uint64_t cluster, uint32_t keys, uint64_t ver
 
 	begin(&w, scheduled_name(day, ""), (struct backup_head) { .cluster = cluster, .id = day });
 	for (uint32_t i = 0; i < keys; i++) {
-		snprintf(key, sizeof(key), "%u.%u", day, i);
+		snprintf(key, sizeof(key), "new%u", i);
 		put(&w, key, version, "v", NULL);
 	}
 	end(&w);
@@ -439,25 +439,56 @@ static void retention_spares_other_clusters(void **state)
 static void recreate_cluster(uint32_t keys)
 {
 	three_scheduled_nights();
-	assert_int_equal(scheduled(4, 7, keys, 1), 0);
-	assert_string_equal(report.before_loss, scheduled_name(3, ""));
+	assert_int_equal(scheduled(4, 7, keys, 4), 0);
+	assert_string_equal(report.before_loss, scheduled_name(3, ".kept"));
 	for (uint32_t day = 5; day <= 12; day++)
 		assert_int_equal(scheduled(day, 7, keys, day), 0);
-	assert_int_equal(count_scheduled(""), 2);
-	assert_int_equal(count_scheduled(".kept"), 1);
+	assert_int_equal(count_scheduled(""), 3);
+	assert_int_equal(report.kept, 1);
 	expect_night((const char *[]) { scheduled_name(3, ".kept") }, 1, 3);
 }
 
 static void retention_survives_an_empty_cluster(void **state)
 {
+	struct backup_chain c = { 0 };
+
 	(void)state;
 	recreate_cluster(0);
+	assert_int_equal(backup_chain_open(&c, (const char *[]) { "." }, 1, -1), 0);
+	assert_string_equal(backup_before_loss(&c), scheduled_name(3, ".kept"));
+	backup_chain_close(&c);
 }
 
 static void retention_survives_a_refilled_cluster(void **state)
 {
 	(void)state;
 	recreate_cluster(50);
+}
+
+static void retention_notices_lower_versions(void **state)
+{
+	(void)state;
+	assert_int_equal(scheduled(1, 7, 50, 9), 0);
+	assert_int_equal(scheduled(2, 7, 50, 1), 0);
+	assert_int_equal(count_scheduled(".kept"), 1);
+}
+
+static void retention_ignores_expired_keys(void **state)
+{
+	const struct backup_record lock = { .kind = BACKUP_VALUE,
+					    .key = (const uint8_t *)"l",
+					    .key_bytes = 1,
+					    .version = 1,
+					    .value_crc = crc32c("", 0),
+					    .expires_ms = 1 };
+	struct backup_writer w;
+
+	(void)state;
+	begin(&w, scheduled_name(1, ""), (struct backup_head) { .cluster = 7, .id = 1 });
+	assert_int_equal(backup_add(&w, &lock), 0);
+	end(&w);
+	assert_int_equal(scheduled(2, 7, 0, 1), 0);
+	assert_int_equal(count_scheduled(".kept"), 0);
 }
 
 static void retention_verifies_before_deleting(void **state)
@@ -481,6 +512,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(many_nights, enter_folder, leave_folder),
 		cmocka_unit_test_setup_teardown(largest_values_come_first, enter_folder,
+						leave_folder),
+		cmocka_unit_test_setup_teardown(retention_notices_lower_versions, enter_folder,
+						leave_folder),
+		cmocka_unit_test_setup_teardown(retention_ignores_expired_keys, enter_folder,
 						leave_folder),
 		cmocka_unit_test_setup_teardown(joined, enter_folder, leave_folder),
 		cmocka_unit_test_setup_teardown(another_cluster, enter_folder, leave_folder),
