@@ -84,7 +84,7 @@ static void test_against_sorting(void **state)
 	assert_int_equal(h.max_ns, values[N - 1]);
 	assert_int_equal(h.min_ns, values[0]);
 	for (size_t i = 0; i < ARRAY_LEN(percents); i++) {
-		uint64_t exact = values[(uint64_t)(percents[i] * N / 100 + 0.999) - 1];
+		uint64_t exact = values[(uint64_t)(percents[i] * (int)N / 100 + 0.999) - 1];
 		uint64_t got = histogram_percentile(&h, percents[i]);
 
 		assert_true(got >= exact && got - exact <= exact / 128);
