@@ -41,7 +41,8 @@ trap 'exit 143' TERM
 # once: both records would have the same key.
 collect() {
 	find /var/lib/dpkg/info -name '*.md5sums' -exec cat {} + 2> /dev/null |
-		sed -nE 's|^([0-9a-f]{32}) [ *]/?(.+)$|/\2\t\1|p' |
+		awk 'length($1) == 32 {
+			p = substr($0, 35); sub("^/", "", p); print "/" p "\t" $1 }' |
 		sort -t "$(printf '\t')" -k 1,1 -u
 }
 
