@@ -187,7 +187,8 @@ void raft_start(struct raft *r, uint64_t now_ns)
 		r->partly = r->restated = false;
 	must(!r->floating && !r->partly); /* a log without its beginning */
 	r->started = true;
-	r->cold = r->config.restart_wait_ns != 0 && r->term > 1; /* term 1 is the bootstrap */
+	/* A node that runs for the first time has lost nothing. */
+	r->cold = r->config.restart_wait_ns != 0 && (r->term > 1 || r->config.incarnation > 1);
 	r->now_ns = now_ns;
 	r->matched = r->commit;
 	raft_log_durable(r);

@@ -423,7 +423,7 @@ static void cold_start_waits_for_the_best_log(void **state)
 			rig_crash(n);
 			rig.node[n].config.restart_wait_ns = RESTART_WAIT;
 		}
-		rig.node[1].records_count = records;
+		rig.node[1].records_count = nodes == 3 ? 0 : records; /* 0: even its term */
 		rig_heal();
 		for (uint8_t n = 1; n < nodes && n < 4; n++)
 			rig_restart(n);
