@@ -8,6 +8,8 @@
 #include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
+#define BLOCKED_MAX_NS 10000000000ull /* longer than two sweeps of the largest store */
+
 _Static_assert(WIRE_EXPIRE - WIRE_GET < 16, "a type is four bits");
 _Static_assert(WIRE_EDIT - WIRE_GET == RAFT_ENTRY_EDITS, "and from here on the highest is set");
 
@@ -321,9 +323,22 @@ static void skip(const struct entry *e, const struct command *c, uint64_t index,
 	o->ts = entry_ts(e);
 }
 
-static void fail(struct replica *r)
+/*
+ * The next entry does not fit the store. A lagging node may need more space than the leader did,
+ * because it collects tombstones later and its shards advance in a different order. It retries,
+ * then fetches a snapshot (raft_shard_is_blocked), and fails only if neither helps.
+ */
+static void wait_for_space(struct replica *r)
 {
-	r->failed = true;
+	struct raft_shard *rs = raft_shard_of(r);
+
+	if (rs->blocked_index != rs->applied + 1) {
+		rs->blocked_index = rs->applied + 1;
+		rs->blocked_ns = r->now_ns;
+	}
+	rs->blocked_retry_ns = r->now_ns + r->config.raft.heartbeat_ns;
+	if (!rs->started || (r->now_ns - rs->blocked_ns >= BLOCKED_MAX_NS && !rs->receive.active))
+		r->failed = true;
 }
 
 /*
@@ -357,7 +372,7 @@ static void execute(struct replica *r, const struct command *c, struct entry *e,
 		effects_note_outcome(rs, index, o, derived);
 }
 
-/* apply: the entry behind `applied`. False: there is no room for its key: this node must stop. */
+/* apply: the entry behind `applied`. False: there is no room for its key. */
 static bool apply(struct replica *r, const struct command *c, struct entry *e, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -467,6 +482,7 @@ bool shard_apply_wanted(struct replica *r)
 	if (rs->applied < limit) {
 		if (rs->applied < raft_base(rs->raft))
 			return false;
+		held |= r->now_ns < rs->blocked_retry_ns;
 		rs->wants = !held && next_entry(r, limit);
 	}
 	if (rs->wants || rs->recovering)
@@ -493,7 +509,7 @@ void shard_apply_entry(struct replica *r, struct entry *e, struct actions *a)
 		return;
 	}
 	if (!apply(r, c, e, a)) {
-		fail(r);
+		wait_for_space(r);
 		return;
 	}
 	shard_apply_advance(rs, rs->wanted.id,

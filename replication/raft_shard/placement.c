@@ -160,7 +160,7 @@ static bool transfer(struct replica *r, struct actions *a)
 	/* Who is away relieves nobody. */
 	if (unfit && ev.node != r->config.node && !caught_up(r, ev.node))
 		ev.node = preferred(r, there(r));
-	if (rs->is_void) {
+	if (rs->is_void || raft_shard_is_blocked(r)) {
 		ev.node = RAFT_NODE_ANY; /* it has the log, and not what the log was applied to */
 	} else {
 		since_note(&rs->preferred_ns,

@@ -200,6 +200,9 @@ struct raft_shard {
 	uint64_t size;	      /* the same of `applied` */
 	uint64_t room_to;     /* the store has room for what entries up to here may need */
 
+	/* The latest entry that found no space in the store: since when, and the next attempt. */
+	uint64_t blocked_index, blocked_ns, blocked_retry_ns;
+
 	struct pending_delete deletes[PENDING_DELETES_MAX];
 	uint32_t deletes_count;
 	uint32_t delete_at; /* which of them the wanted entry is for, if deciding_delete */
@@ -253,6 +256,15 @@ static inline bool raft_shard_leads(const struct raft_shard *rs)
 static inline uint64_t snapshot_send_timeout_ns(const struct replica *r)
 {
 	return SEND_ELECTIONS * r->config.raft.election_ns;
+}
+
+/* Whether the next entry has waited so long for space that only a snapshot can get past it. */
+static inline bool raft_shard_is_blocked(const struct replica *r)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+
+	return rs->blocked_index == rs->applied + 1 &&
+	       r->now_ns - rs->blocked_ns >= snapshot_send_timeout_ns(r);
 }
 
 /* raft_shard_has_room: for n more actions. */

@@ -50,6 +50,7 @@ struct snapshot_receive {
 /* The pass that a donor is serving. Its session table as of `start` is preserved copy-on-write. */
 struct snapshot_send {
 	bool active;
+	bool follows_log; /* the receiver acknowledges entries, but cannot apply them */
 	uint8_t to;
 	uint32_t to_incarnation;
 	uint32_t chunk; /* number of the request that started the pass */

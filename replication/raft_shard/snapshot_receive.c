@@ -112,8 +112,9 @@ static bool needs(const struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 
-	return !r->config.witness && (rs->is_void || rs->restore > rs->applied ||
-				      (rs->applied < raft_base(rs->raft) && rs->started));
+	return !r->config.witness &&
+	       (rs->is_void || rs->restore > rs->applied || raft_shard_is_blocked(r) ||
+		(rs->applied < raft_base(rs->raft) && rs->started));
 }
 
 /* session_places: of a range: each stream gets one when the table is full, and one answer has it.

@@ -153,6 +153,8 @@ static bool admit(struct replica *r, const struct wire_header *h, uint32_t chunk
 	if (!v->active || v->to != h->from)
 		begin_turn(r, h->from);
 	*v = (struct snapshot_send) { .active = true,
+				      .follows_log =
+					      raft_match(rs->raft, h->from) >= raft_base(rs->raft),
 				      .to = h->from,
 				      .to_incarnation = h->from_incarnation,
 				      .chunk = chunk,
@@ -265,7 +267,8 @@ void snapshot_send_expire(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct snapshot_send *v = &rs->send;
-	bool caught_up = raft_shard_leads(rs) && raft_match(rs->raft, v->to) >= v->start;
+	bool caught_up =
+		raft_shard_leads(rs) && !v->follows_log && raft_match(rs->raft, v->to) >= v->start;
 
 	if (v->active && caught_up)
 		rs->progress.stalls[v->to] = 0;

@@ -68,6 +68,11 @@ uint32_t rig_keys(uint8_t n)
 	return count;
 }
 
+static bool has_space(uint8_t n)
+{
+	return rig.node[n].keys_max == 0 || rig_keys(n) < rig.node[n].keys_max;
+}
+
 int64_t rig_value(uint8_t n, uint8_t key)
 {
 	const struct entry *e = entry_of(n, key, false);
@@ -258,7 +263,8 @@ static void step(uint8_t n, struct event *ev)
 			const struct wire_message *m = a.apply;
 
 			ev->kind = EVENT_APPLY;
-			ev->entry = entry_of(n, key_of(m->key), m->type != WIRE_GET);
+			ev->entry =
+				entry_of(n, key_of(m->key), m->type != WIRE_GET && has_space(n));
 		} else if (next == STEP_WALK) {
 			ev->kind = EVENT_WALK;
 			walk(n, a.walk_from, 0, ev);
@@ -755,8 +761,7 @@ static void give(struct packet *p)
 	p->m.key = p->data;
 	p->m.value = p->data + p->m.key_bytes;
 	if (p->m.type == WIRE_COPY)
-		ev.entry = entry_of(p->to, key_of(p->m.key),
-				    rig.keys_max == 0 || rig_keys(p->to) < rig.keys_max);
+		ev.entry = entry_of(p->to, key_of(p->m.key), has_space(p->to));
 	if (p->m.type == WIRE_FETCH && replica_walk(rig.node[p->to].r, &p->m, &above))
 		walk(p->to, (uint32_t)p->m.id, above, &ev);
 	step(p->to, &ev);

@@ -51,6 +51,7 @@ struct rig_node {
 	uint64_t opening_ns[RIG_CLIENTS_MAX + 1];
 	uint64_t sure_ns[RIG_CLIENTS_MAX + 1]; /* wire_sure_from_ns */
 	uint32_t forgotten;
+	uint32_t keys_max;	      /* capacity of its store; 0: unlimited */
 	uint64_t paused_ns, stale_ns; /* stopped until; and what it takes the time for then */
 };
 
@@ -83,14 +84,13 @@ struct rig_world {
 	struct wire_message result; /* of the last reply to one of them */
 	uint8_t result_value[VALUE_BYTES_MAX];
 	uint32_t results;
-	uint32_t prior;	   /* of requests made by hand */
-	uint64_t old_ns;   /* likewise: first sent then, before this session was open; 0: now */
-	bool by_hand;	   /* no client does anything by itself */
-	uint64_t hand_id;  /* the first of those requests: what is older the client made itself */
-	bool greedy;	   /* tombstones are collected as soon as can be */
-	uint32_t room;	   /* for new keys in each store; 0: it never runs out */
-	uint32_t keys_max; /* a snapshot finds no entry for further keys; 0: no limit */
-	bool quiet;	   /* clients begin nothing new */
+	uint32_t prior;	  /* of requests made by hand */
+	uint64_t old_ns;  /* likewise: first sent then, before this session was open; 0: now */
+	bool by_hand;	  /* no client does anything by itself */
+	uint64_t hand_id; /* the first of those requests: what is older the client made itself */
+	bool greedy;	  /* tombstones are collected as soon as can be */
+	uint32_t room;	  /* for new keys in each store; 0: it never runs out */
+	bool quiet;	  /* clients begin nothing new */
 	bool old_logs; /* starts read logs as those of format 3, which do not say what entries did
 			*/
 	uint8_t asked; /* bitmap: nodes that clients use */

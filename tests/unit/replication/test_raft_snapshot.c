@@ -112,7 +112,7 @@ static void full_store_prunes_first(void **state)
 {
 	(void)state;
 	fall_behind(false);
-	rig.keys_max = OLD;
+	rig.node[AWAY].keys_max = OLD;
 	RUN_UNTIL(shard(AWAY)->receive.start != 0);
 	for (uint32_t ms = 0; ms < 100; ms++, rig_run(1))
 		assert_kept();
@@ -125,7 +125,8 @@ static void deletes_let_an_oversized_snapshot_fit(void **state)
 {
 	(void)state;
 	fall_behind(false);
-	rig.keys_max = OLD - 5;
+	RUN_UNTIL(shard(AWAY)->receive.start != 0);
+	rig.node[AWAY].keys_max = OLD - 5;
 	RUN_UNTIL(!replica_makes_way(rig.node[AWAY].r));
 	rig_run(3000);
 	assert_true(replica_status(rig.node[AWAY].r).copying);
@@ -203,9 +204,60 @@ static void unsafe_recovery_invents_no_value(void **state)
 	rig_end();
 }
 
+/* AWAY returns to a log in which `batch` keys at a time were created and deleted again. */
+static void replay_churn(uint8_t batch, uint32_t keys_max)
+{
+	request = 0;
+	rig_begin(3, 1, 0);
+	rig.greedy = true;
+	RUN_UNTIL(rig_leader() == LEADER);
+	update_range(WIRE_PUT, 0, KEPT);
+	rig_crash(AWAY);
+	for (uint8_t key = KEPT; key < NEW; key += batch) {
+		update_range(WIRE_PUT, key, key + batch);
+		update_range(WIRE_DEL, key, key + batch);
+	}
+	rig.node[AWAY].keys_max = keys_max;
+	rig.in_order = true;
+	rig.delay_max_us = 3000;
+	rig_start(AWAY, 0);
+	RUN_UNTIL(shard(AWAY)->blocked_index != 0);
+}
+
+static void entry_waits_for_tombstone_collection(void **state)
+{
+	(void)state;
+	replay_churn(1, KEPT + 2);
+	rig_settle(5000);
+	assert_int_equal(replica_counters(rig.node[AWAY].r)->joins, 0);
+	finish();
+}
+
+static void snapshot_skips_a_peak_that_does_not_fit(void **state)
+{
+	(void)state;
+	replay_churn(NEW - KEPT, KEPT + 2);
+	rig_settle(5000);
+	assert_int_equal(replica_counters(rig.node[AWAY].r)->joins, 1);
+	restart(AWAY);
+	finish();
+}
+
+static void store_that_is_too_small_fails(void **state)
+{
+	(void)state;
+	replay_churn(1, KEPT - 1);
+	rig_run(9000);
+	RUN_UNTIL(rig.node[AWAY].r->failed);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(entry_waits_for_tombstone_collection),
+		cmocka_unit_test(snapshot_skips_a_peak_that_does_not_fit),
+		cmocka_unit_test(store_that_is_too_small_fails),
 		cmocka_unit_test(unsafe_recovery_invents_no_value),
 		cmocka_unit_test(crash_at_any_record_keeps_keys),
 		cmocka_unit_test(full_store_prunes_first),
