@@ -258,7 +258,8 @@ static int renew_superblock(struct wal *w)
 
 	if (w->marking || !w->renew)
 		return 0;
-	w->renew = false;
+	w->renew = w->renew_twice;
+	w->renew_twice = false;
 	/* What recovery read is not needed any more. */
 	rc = superblock_begin(w->dev, MARK_TOKEN, w->recovery.reader.data, &w->sb);
 	w->marking = rc == 0;
@@ -438,7 +439,9 @@ void wal_announce(struct wal *w, uint32_t features)
 
 void wal_retract(struct wal *w, uint32_t features)
 {
-	w->renew |= (w->sb.features & features) != 0;
+	if ((w->sb.features & features) == 0)
+		return;
+	w->renew = w->renew_twice = true; /* a reader refuses unknown features in either copy */
 	w->sb.features &= ~features;
 }
 

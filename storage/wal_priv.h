@@ -115,11 +115,12 @@ struct wal {
 	struct wal_config config;
 	struct superblock sb; /* as last written, or being written */
 	struct wal_ring ring;
-	bool marking;	 /* the superblock is being written */
-	bool renew;	 /* it is to be written as it is in sb */
-	bool announcing; /* it must name features first: until then no batch is written */
-	uint32_t wrote;	 /* as wal_last_incarnation */
-	uint32_t writer; /* incarnation that its batches are of */
+	bool marking;	  /* the superblock is being written */
+	bool renew;	  /* it is to be written as it is in sb */
+	bool renew_twice; /* both copies of the superblock must be written */
+	bool announcing;  /* it must name features first: until then no batch is written */
+	uint32_t wrote;	  /* as wal_last_incarnation */
+	uint32_t writer;  /* incarnation that its batches are of */
 	enum wal_mode mode;
 	int failed;
 	uint32_t chain_crc; /* of the last batch head sent (or recovered) */

@@ -5,6 +5,7 @@
 #define DONOR	    0
 #define AWAY	    1
 #define VALUE_BYTES 800u
+#define FEATURES_AT 84u
 #define UNCOMMITTED 2000u
 
 static char value[VALUE_BYTES + 1];
@@ -67,13 +68,13 @@ static uint32_t fill_up(const char *prefix)
 	return count;
 }
 
+/* Either copy of the superblock keeps an older release from opening the log. */
 static bool is_marked_pruning(void)
 {
-	static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
-	struct superblock sb;
+	const uint8_t *copies = sim_disk_image(rig.node[AWAY].disk[0]);
 
-	assert_int_equal(superblock_read(rig.node[AWAY].disk[0], scratch, &sb), 0);
-	return (sb.features & FEATURE_PRUNING) != 0;
+	return (load_u32(copies + FEATURES_AT) | load_u32(copies + BLOCK_BYTES + FEATURES_AT)) &
+	       FEATURE_PRUNING;
 }
 
 /* The third node is down, so nothing commits until AWAY has caught up. */
