@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 # Sourced by quickstart: runs commands with logging, progress reports and cleanup on exit.
-set -um
+set -u
 export PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1
 log_dir=.build/log
 child=
@@ -31,8 +31,10 @@ trap 'exit 143' TERM
 
 # run COMMAND...: runs the command in its own process group, so that cleanup() can terminate it.
 run() {
+	set -m
 	"$@" <&0 9>&- &
 	child=$!
+	set +m
 	wait "$child"
 	local status=$?
 	child=
