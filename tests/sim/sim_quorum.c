@@ -180,6 +180,9 @@ static bool key_survives(const struct sim *s, uint8_t node, uint32_t key,
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		const struct sim_image_key *k = &sim_image_of(s, n)->key[key];
 
+		/* A replacement that is still being filled is a second damaged disk. */
+		if (n != node && s->node[n].blank)
+			continue;
 		if (op_ts_compare(k->held, before->held) >= 0 &&
 		    (op_ts_compare(k->stored, before->stored) >= 0 ||
 		     op_ts_compare(k->held, before->stored) >= 0))
