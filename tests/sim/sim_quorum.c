@@ -103,13 +103,18 @@ static bool is_provable(const struct sim *s, uint8_t nodes)
 	return true;
 }
 
-/* A drained node serves no clients. With the Raft engine it still stores a copy. */
+/*
+ * A drained node serves no clients. With the Raft engine it still counts as a copy, unless the
+ * operator has forced the number of members below copies_min.
+ */
 static bool has_enough_copies(const struct sim *s, uint8_t nodes)
 {
+	const struct membership_state *state = &s->service.newest;
+	bool drained_count = sim_is_raft(s) && raft_bits(state->members) >= state->copies_min;
 	uint32_t serving = 0, drained = 0;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
-		const struct membership_node *m = &s->service.newest.node[n];
+		const struct membership_node *m = &state->node[n];
 
 		if (!(nodes & sim_bit(n)) || m->want != WANT_DATA ||
 		    m->disk_id != s->service.node[n].disk_id ||
@@ -117,10 +122,10 @@ static bool has_enough_copies(const struct sim *s, uint8_t nodes)
 			continue;
 		if (!(m->flags & MEMBER_DRAINED))
 			serving++;
-		else if (sim_is_raft(s) && !(m->flags & MEMBER_UNCOUNTED))
+		else if (drained_count && !(m->flags & MEMBER_UNCOUNTED))
 			drained++;
 	}
-	return serving != 0 && serving + drained >= s->service.newest.copies_min;
+	return serving != 0 && serving + drained >= state->copies_min;
 }
 
 enum sim_exemption sim_quorum_exemption(const struct sim *s, uint8_t nodes)
