@@ -65,6 +65,7 @@ struct salvage_version *salvage_keys_set(const struct salvage_replica *r,
 	v->replica = r;
 	v->value = acquire(key, update);
 	v->ts = update->ts;
+	v->epoch = update->epoch;
 	v->position = ++r->source->position;
 	unlink_version(link_of(key, r));
 	v->next = key->versions;

@@ -23,7 +23,9 @@ static bool lacks_writes(const struct salvage *s, const struct superblock *sb)
 			continue;
 		if (other->scan.sb.stream == sb->stream)
 			return sb->forgot;
-		explained |= !other->scan.sb.forgot;
+		/* A leftover from before the node last became a member explains nothing. */
+		explained |= !other->scan.sb.forgot &&
+			     other->scan.sb.incarnation >= s->view.state.node[sb->node].incarnation;
 	}
 	return sb->forgot && (!explained || (sb->flags & SUPERBLOCK_JOINING));
 }
@@ -79,7 +81,7 @@ static bool is_complete(const struct salvage *s, uint16_t shard)
 {
 	for (const struct salvage_source *source = s->sources; source; source = source->next)
 		if (source->replica[shard].current && source->replica[shard].gap_at == 0)
-			return true;
+			return !s->tail_lost[shard];
 	return false;
 }
 
@@ -94,9 +96,9 @@ static void classify_replicas(struct salvage *s, uint16_t shard)
 		member |= r->current;
 		s->version_max[shard] = max_u64(s->version_max[shard], r->floor);
 	}
-	s->version_max[shard] = max_u64(s->version_max[shard], s->view.state.versions_above);
 	if (is_raft(s))
 		salvage_raft_finish(s, shard);
+	s->version_max[shard] = max_u64(s->version_max[shard], s->view.state.versions_above);
 	s->summary.outdated_shards += !member;
 	s->summary.incomplete_shards += !is_complete(s, shard);
 }
@@ -108,6 +110,18 @@ static bool is_confirmed(const struct salvage_version *v)
 {
 	return v->replica->current && !v->guessed &&
 	       v->position > max_u64(v->replica->gap_at, v->replica->reset_at);
+}
+
+/*
+ * An excluded Hermes node may hold a write that never committed. A rejoin invalidates that write,
+ * but a gap may hide the invalidation.
+ */
+static bool may_be_uncommitted(const struct salvage *s, const struct salvage_version *v)
+{
+	const struct salvage_replica *r = v->replica;
+
+	return !r->current ||
+	       (!is_confirmed(v) && v->epoch < s->view.state.node[r->source->scan.sb.node].since);
 }
 
 /* `confirmed` is the best confirmed version of the same key, or NULL. */
@@ -123,8 +137,7 @@ static bool is_eligible(const struct salvage *s, const struct salvage_version *v
 		return true;
 	if (is_raft(s))
 		return v->ts.version > confirmed->replica->raft.applied;
-	/* An excluded Hermes node may hold an uncommitted write with a higher timestamp. */
-	return r->current;
+	return !may_be_uncommitted(s, v);
 }
 
 static const struct salvage_version *choose(const struct salvage *s, const struct salvage_key *key)
@@ -154,9 +167,7 @@ static bool is_deleted_elsewhere(const struct salvage *s, const struct salvage_r
 		const struct salvage_replica *r = &source->replica[v->replica->shard];
 		uint64_t covered = is_raft(s) ? r->raft.applied : r->current ? r->floor : 0;
 
-		/* A write that only an excluded Hermes node holds was deleted or never committed.
-		 */
-		if (!is_raft(s) && r->current && !v->replica->current)
+		if (!is_raft(s) && r->current && may_be_uncommitted(s, v))
 			covered = UINT64_MAX;
 		if (r->gap_at == 0 && v->ts.version <= covered &&
 		    !salvage_keys_find(r, row->key, (uint16_t)row->key_bytes))
@@ -198,7 +209,8 @@ static enum salvage_verdict judge(const struct salvage *s, const struct salvage_
 		return SALVAGE_PRESUMED_DELETED;
 	if (lacks_fragment(s, v->value))
 		return SALVAGE_VALUE_LOST;
-	return is_confirmed(v) && !deleted ? SALVAGE_CERTAIN : SALVAGE_IN_DOUBT;
+	return is_confirmed(v) && !deleted && !s->tail_lost[v->replica->shard] ? SALVAGE_CERTAIN
+									       : SALVAGE_IN_DOUBT;
 }
 
 static void merge_key(struct salvage *s, const struct salvage_row *row)
@@ -266,8 +278,10 @@ void salvage_report(const struct salvage *s, FILE *out)
 		for (row = source->gaps.first; row; row = row->next) {
 			const struct salvage_gap *gap = row->item;
 
+			if (!gap->skipped && !gap->repaired)
+				continue;
 			fprintf(out, "%s\t%s\t%" PRIu64 "\t%" PRIu64 "\n",
-				gap->repaired ? "repaired" : "gap", source->path, gap->offset,
+				gap->skipped ? "gap" : "repaired", source->path, gap->offset,
 				gap->bytes);
 		}
 	}

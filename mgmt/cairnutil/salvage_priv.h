@@ -17,8 +17,8 @@
 struct salvage_raft {
 	struct raft_entry *pending; /* entries above `applied`, in order; they own their data */
 	size_t count, capacity;
-	struct salvage_table term_end; /* term -> index of its last entry */
-	uint64_t applied, last;
+	struct salvage_table term_end;	  /* term -> index of its last entry */
+	uint64_t applied, snapshot, last; /* indexes */
 	uint64_t intact_from; /* no gap follows this entry; 0 if a gap may hide the last entries */
 	uint64_t suspect_below; /* a gap may hide that a new leader replaced the entries below it */
 	uint32_t last_term, sealed_term;
@@ -40,6 +40,7 @@ struct salvage_gap {
 	struct salvage_gap *next[2]; /* in the lists of its stored and its computed checksum */
 	uint64_t offset, bytes;
 	bool single;   /* `data` holds the one corrupt record that the gap consists of */
+	bool skipped;  /* the replay had to do without it */
 	bool repaired; /* `data` now holds an intact copy of it */
 	uint8_t data[];
 };
@@ -73,6 +74,7 @@ struct salvage_version {
 	struct salvage_value *value;
 	struct op_ts ts;
 	uint64_t position;
+	uint32_t epoch;
 	bool guessed;	/* from an orphan record, or computed from a value that may be stale */
 	bool collected; /* a tombstone that the node had garbage-collected */
 };
@@ -105,6 +107,7 @@ struct salvage {
 	struct salvage_table wanted;	/* checksum -> list of the gaps that it may repair */
 	uint64_t version_max[SHARDS_MAX];
 	uint64_t bytes[SHARDS_MAX];
+	bool tail_lost[SHARDS_MAX]; /* Raft: a gap may hide the last committed entries */
 	uint32_t term_max;
 	uint32_t epoch[NODES_MAX]; /* the highest in any update record of each node */
 	struct salvage_summary summary;

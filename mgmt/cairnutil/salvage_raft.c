@@ -277,6 +277,7 @@ static void replay_snapshot(struct salvage_raft *raft, const struct raft_entry *
 	}
 	if (e->index > raft->last && raft->intact_from != 0)
 		raft->intact_from = e->index + 1;
+	raft->snapshot = max_u64(raft->snapshot, e->index);
 	if (e->term == 1) /* the bootstrap snapshot, which has no keys */
 		skip_to(raft, e->index);
 	note_last(raft, e);
@@ -380,6 +381,44 @@ static void execute_tail(struct salvage_replica *r, const struct salvage_raft *n
 		mark_gap(r);
 }
 
+/* If the newest log lacks the keys up to `index`, entries that it cannot verify are the best guess.
+ */
+static void execute_unverified(struct salvage_replica *r, uint64_t index)
+{
+	const struct salvage_raft *raft = &r->raft;
+
+	for (size_t i = count_below(raft, raft->applied + 1); i < count_below(raft, index + 1);
+	     i++) {
+		execute(r, &raft->pending[i]);
+		mark_gap(r);
+	}
+}
+
+/*
+ * A gap after a member's last entry may hide committed entries, unless every quorum includes a node
+ * whose log ends intact.
+ */
+static bool is_tail_lost(const struct salvage *s, uint16_t shard)
+{
+	uint8_t hidden = 0, intact = 0, voters = 0;
+
+	for (const struct salvage_source *source = s->sources; source; source = source->next) {
+		const struct salvage_replica *r = &source->replica[shard];
+		const uint8_t node = (uint8_t)(1u << source->scan.sb.node);
+
+		if (!source->member || !salvage_has_shard(source, shard))
+			continue;
+		if (r->gap_at != 0 && r->raft.intact_from == 0)
+			hidden |= node;
+		else
+			intact |= node;
+	}
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		voters |= (uint8_t)((s->view.state.node[n].want != WANT_NONE) << n);
+	return hidden != 0 && raft_conf_quorum(&(struct raft_conf) { .voters = voters },
+					       voters & (uint8_t)~intact);
+}
+
 static struct report_shard log_end(const struct salvage_raft *raft)
 {
 	return (struct report_shard) { .sealed_term = raft->sealed_term,
@@ -406,7 +445,10 @@ void salvage_raft_finish(struct salvage *s, uint16_t shard)
 {
 	const struct salvage_raft *newest = newest_log(s, shard);
 	struct salvage_source *source;
-	uint64_t needed = newest->last;
+	/* The keys of an unfinished snapshot can be newer than any log. */
+	uint64_t needed = max_u64(newest->last, s->version_max[shard]);
+	const bool awaits_snapshot =
+		newest->applied < newest->snapshot && !pending_at(newest, newest->applied + 1);
 	bool member = false;
 
 	for (source = s->sources; source; source = source->next) {
@@ -415,6 +457,8 @@ void salvage_raft_finish(struct salvage *s, uint16_t shard)
 		if (!salvage_has_shard(source, shard))
 			continue;
 		execute_tail(r, newest);
+		if (awaits_snapshot)
+			execute_unverified(r, newest->snapshot);
 		member |= source->member;
 		/* Effects and snapshots prove that entries exist, even if no source has them. */
 		needed = max_u64(needed, max_u64(r->raft.applied, r->floor));
@@ -422,6 +466,7 @@ void salvage_raft_finish(struct salvage *s, uint16_t shard)
 			max_u64(s->version_max[shard], max_u64(needed, r->raft.last));
 		s->term_max = max_u32(s->term_max, r->raft.last_term);
 	}
+	s->tail_lost[shard] = is_tail_lost(s, shard);
 	/* A lagging replica is current if the newest log supplies every entry that it lacks. */
 	if (newest->intact_from != 0 && newest->applied == needed)
 		needed = newest->intact_from - 1;

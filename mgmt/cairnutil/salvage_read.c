@@ -196,17 +196,20 @@ static void replay_record(struct salvage_source *source, const struct record *re
 		r->reset_at = ++source->position;
 }
 
-static void replay_gap(struct salvage_source *source, const struct salvage_gap *gap)
+static void replay_gap(struct salvage_source *source, const struct wal_scan_item *item)
 {
+	struct salvage_gap *gap = gap_of(source, item);
 	struct record record;
 	uint32_t at = 0;
 
-	if (gap->repaired) {
+	if (gap->repaired && item->data) {
+		memcpy(item->data, gap->data, gap->bytes);
 		must(record_decode(gap->data, (uint32_t)gap->bytes, &at, &record) == RECORD_OK);
 		replay_record(source, &record, false);
 		source->salvage->summary.repaired++;
 		return;
 	}
+	gap->skipped = true;
 	source->salvage->summary.gaps++;
 	source->position++;
 	for (uint16_t shard = 0; shard < SHARDS_MAX; shard++) {
@@ -221,7 +224,7 @@ static void visit_replay(void *context, const struct wal_scan_item *item)
 	const struct record *record = &item->record;
 
 	if (item->kind == WAL_SCAN_GAP)
-		replay_gap(source, gap_of(source, item));
+		replay_gap(source, item);
 	else if (record->kind == RECORD_BODY && record->value_bytes != 0)
 		salvage_keys_add_fragment(source, item);
 	else if (record->kind == RECORD_CLOCKS && salvage_has_shard(source, record->shard))

@@ -31,6 +31,8 @@ struct survivor_group {
 	 */
 	uint8_t voters;
 	struct raft_conf conf; /* the newest configuration */
+	uint64_t snapshot;     /* Raft: the log starts after this index */
+	uint64_t applied;      /* Raft: the keys reflect at least this index */
 	uint64_t conf_index;
 	uint32_t conf_term;
 	uint32_t term, sealed_term;

@@ -71,6 +71,9 @@ static void read_raft(struct survivor *s, struct survivor_stream *stream,
 	g->voters = 0;
 	if (raft.kind == RAFT_RECORD_USER) {
 		g->copying &= raft.entry.term != RAFT_SHARD_RECORD_END;
+		if (raft.entry.term == RAFT_SHARD_RECORD_END ||
+		    raft.entry.term == RAFT_SHARD_RECORD_EFFECTS)
+			g->applied = max_u64(g->applied, raft.entry.index);
 		return;
 	}
 	g->seen = true;
@@ -81,9 +84,19 @@ static void read_raft(struct survivor *s, struct survivor_stream *stream,
 	}
 	if (raft.kind == RAFT_RECORD_SNAPSHOT || raft.entry.kind == RAFT_ENTRY_CONF)
 		read_conf(g, &raft.entry);
+	if (raft.kind == RAFT_RECORD_SNAPSHOT && raft.entry.term > 1 &&
+	    stream->sb.format != SUPERBLOCK_FORMAT_GROW)
+		g->snapshot = max_u64(g->snapshot, raft.entry.index);
 	read_index(g, &raft.entry);
 	if (view)
 		read_state(s, record);
+}
+
+static void read_checkpoint(struct survivor_group *g, const struct record *record)
+{
+	g->copying = raft_shard_state_is_void(record->value, record->value_bytes);
+	if (record->value_bytes >= sizeof(g->applied))
+		g->applied = max_u64(g->applied, load_u64(record->value));
 }
 
 void survivor_add_record(struct survivor *s, uint16_t stream, const struct record *record)
@@ -97,7 +110,7 @@ void survivor_add_record(struct survivor *s, uint16_t stream, const struct recor
 	else if (record->kind == RECORD_RESET && record->ts.version != RECORD_RESET_CLIENTS)
 		g->copying = true;
 	else if (record->kind == RECORD_STATE && record->shard != RECORD_SHARD_VIEW)
-		g->copying = raft_shard_state_is_void(record->value, record->value_bytes);
+		read_checkpoint(g, record);
 }
 
 /* After an interrupted recovery, some logs may still have the old cluster ID. */
@@ -222,6 +235,12 @@ void survivor_report(const struct survivor *s, struct report *ret_report)
 			.conf = g->conf,
 			.sealed_term = g->sealed_term,
 		};
+		/* The log starts after the keys end, so this replica ranks below complete ones. */
+		if (raft && g->snapshot > g->applied) {
+			ret_report->shard[shard].last = g->applied;
+			ret_report->shard[shard].log_term = 1;
+			ret_report->shard[shard].sealed_term = 0;
+		}
 	}
 }
 

@@ -13,15 +13,33 @@
 
 #define COPY_BYTES (64u << 10)
 
+/* A few bad sectors are the damage itself. More suggest an outage, after which the data may return.
+ */
+#define UNREADABLE_MAX 8u /* chunks of COPY_BYTES */
+#define READ_TRIES     3
+#define READ_PAUSE_US  100000
+
+static bool read_chunk(const struct wal_scan *scan, uint8_t *out, uint32_t bytes, uint64_t offset)
+{
+	for (int tries = 1; !wal_scan_read(scan, out, bytes, offset); tries++) {
+		if (tries == READ_TRIES)
+			return false;
+		usleep(READ_PAUSE_US);
+	}
+	return true;
+}
+
 static int copy_extent(const struct wal_scan *scan, int to)
 {
 	uint8_t data[COPY_BYTES];
+	uint32_t unreadable = 0;
 
 	for (uint64_t at = 0; at < scan->extent; at += COPY_BYTES) {
 		uint32_t bytes = (uint32_t)min_u64(COPY_BYTES, scan->extent - at);
 		ssize_t written;
 
-		(void)wal_scan_read(scan, data, bytes, at);
+		if (!read_chunk(scan, data, bytes, at) && ++unreadable > UNREADABLE_MAX)
+			return -EIO;
 		if (data[0] == 0 && memcmp(data, data + 1, bytes - 1) == 0)
 			continue;
 		written = pwrite(to, data, bytes, (off_t)at);
@@ -52,6 +70,21 @@ static int copy_log(const char *path, const char *name)
 	return rc;
 }
 
+static bool is_copy(const char *path, const char *name)
+{
+	struct wal_scan log, copy;
+	bool same = false;
+
+	if (wal_scan_open(&copy, name) < 0)
+		return false;
+	if (wal_scan_open(&log, path) == 0) {
+		same = log.sb.disk_id == copy.sb.disk_id && log.digest == copy.digest;
+		wal_scan_close(&log);
+	}
+	wal_scan_close(&copy);
+	return same;
+}
+
 int quarantine_add(const char *data, const char *path, char ret_name[STREAMS_PATH_BYTES])
 {
 	struct stat log, other;
@@ -61,9 +94,9 @@ int quarantine_add(const char *data, const char *path, char ret_name[STREAMS_PAT
 		return -errno;
 	snprintf(ret_name, STREAMS_PATH_BYTES, "%s.damaged", path);
 	for (uint32_t n = 2; lstat(ret_name, &other) == 0; n++) {
-		if (S_ISREG(log.st_mode) && other.st_dev == log.st_dev &&
-		    other.st_ino == log.st_ino)
-			return streams_sync(data); /* linked by an interrupted start */
+		if (S_ISREG(log.st_mode) ? other.st_dev == log.st_dev && other.st_ino == log.st_ino
+					 : S_ISREG(other.st_mode) && is_copy(path, ret_name))
+			return streams_sync(data); /* preserved by an interrupted start */
 		snprintf(ret_name, STREAMS_PATH_BYTES, "%s.damaged.%u", path, n);
 	}
 	if (errno != ENOENT)

@@ -9,7 +9,8 @@
 #include "mgmt/common/streams.h"
 #include "replication/core/crc.h"
 
-#define CHUNK_BYTES BLOCKDEV_TRANSFER_MAX
+#define SECTOR_BYTES 512u
+#define CHUNK_BYTES  BLOCKDEV_TRANSFER_MAX
 
 struct wal_scan_batch {
 	uint64_t offset, seq;
@@ -74,7 +75,8 @@ static bool decode_segment(const uint8_t *block, struct record *ret_record)
 
 /*
  * The writer always takes the lowest free slot, so most of a large device is never used. The extent
- * includes one slot after the last one in use, in case the start of that slot was destroyed.
+ * includes one slot after the last that is used or unreadable, in case the start of that slot was
+ * destroyed.
  */
 static uint64_t find_extent(const struct wal_scan *scan)
 {
@@ -83,9 +85,10 @@ static uint64_t find_extent(const struct wal_scan *scan)
 	struct batch_head head;
 
 	for (uint64_t start = end - slot; start > LOG_OFFSET; start -= slot) {
-		(void)wal_scan_read(scan, scan->buffer, bytes, start);
+		bool readable = wal_scan_read(scan, scan->buffer, bytes, start);
+
 		for (uint32_t at = 0; at < bytes; at += BLOCK_BYTES)
-			if (decode_header(scan, scan->buffer + at, start + at, &head))
+			if (!readable || decode_header(scan, scan->buffer + at, start + at, &head))
 				return min_u64(start + 2 * slot, end);
 	}
 	return min_u64(LOG_OFFSET + 2 * slot, end);
@@ -204,6 +207,8 @@ static int build_index(struct wal_scan *scan)
 	drop_old_tails(scan);
 	find_first_segment(scan);
 	drop_freed_segments(scan);
+	scan->digest = (uint64_t)scan->count << 32 |
+		       crc32c(scan->batch, scan->count * sizeof(*scan->batch));
 	return 0;
 }
 
@@ -234,7 +239,7 @@ void wal_scan_close(struct wal_scan *scan)
 
 /* ---- walk ------------------------------------------------------------------------------------ */
 
-static void visit_gap(const struct walk *w, uint64_t offset, uint64_t bytes, const uint8_t *data)
+static void visit_gap(const struct walk *w, uint64_t offset, uint64_t bytes, uint8_t *data)
 {
 	w->visit(w->context,
 		 &(struct wal_scan_item) {
@@ -276,21 +281,24 @@ static uint32_t corrupt_record_bytes(const uint8_t *data, uint32_t at, uint32_t 
 	return next == end || record_decode(data, end, &next, &record) == RECORD_OK ? bytes : 0;
 }
 
-static void visit_corrupt_batch(const struct walk *w, uint32_t end)
+static void visit_corrupt_batch(const struct walk *w, uint32_t end, uint32_t body_crc)
 {
-	const uint8_t *data = w->scan->buffer;
+	uint8_t *data = w->scan->buffer;
 	uint32_t at = visit_run(w, WAL_SCAN_RECORD, BATCH_HEAD_BYTES, end), bytes;
+	const bool all_valid = at == end;
 
-	if (at == end) /* every record is valid, so some belong to an older batch */
-		visit_gap(w, w->offset, end, NULL);
 	while (at < end && (bytes = corrupt_record_bytes(data, at, end)) != 0) {
 		visit_gap(w, w->offset + at, bytes, data + at);
 		at = visit_run(w, WAL_SCAN_RECORD, at + bytes, end);
 	}
-	if (at == end)
-		return;
-	visit_orphans(w, at, end);
-	visit_gap(w, w->offset + at, end - at, NULL);
+	if (at != end) {
+		visit_orphans(w, at, end);
+		visit_gap(w, w->offset + at, end - at, NULL);
+	} else if ((all_valid || end > SECTOR_BYTES) &&
+		   crc32c(data + BATCH_HEAD_BYTES, end - BATCH_HEAD_BYTES) != body_crc) {
+		/* A sector that was never written may hold valid records of an older batch. */
+		visit_gap(w, w->offset, end, NULL);
+	}
 }
 
 /* Reads the expected batch if the remains of its corrupt header confirm that it is complete. */
@@ -362,7 +370,7 @@ static bool visit_batch(struct walk *w, const struct wal_scan_batch *b)
 			visit_gap(w, b->offset + at, end - at, NULL);
 		}
 	} else if (b->seq <= scan->proven || !readable) {
-		visit_corrupt_batch(w, end);
+		visit_corrupt_batch(w, end, b->body_crc);
 	} else {
 		return false;
 	}

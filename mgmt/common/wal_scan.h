@@ -25,8 +25,9 @@ enum wal_scan_kind {
 struct wal_scan_item {
 	enum wal_scan_kind kind;
 	uint64_t offset;
-	uint64_t bytes;	      /* 0 for a gap of unknown length */
-	const uint8_t *data;  /* NULL for a gap, unless it consists of a single record */
+	uint64_t bytes; /* 0 for a gap of unknown length */
+	/* NULL for a gap, unless it is a single record. The visitor may repair that in place. */
+	uint8_t *data;
 	struct record record; /* not set for a gap */
 };
 
@@ -34,6 +35,7 @@ struct wal_scan {
 	int fd;
 	struct superblock sb;
 	uint64_t extent; /* no batch was found at or after this offset */
+	uint64_t digest; /* of the live batch headers */
 
 	/* private */
 	struct wal_scan_batch *batch;

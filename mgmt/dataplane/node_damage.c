@@ -29,21 +29,22 @@ static void visit_view(void *view, const struct wal_scan_item *item)
 
 /*
  * The configuration lists the initial members, which may have been removed since. It is used only
- * if the log holds no readable membership state.
+ * if the log holds no readable membership state. If the scan itself fails, the result is
+ * `if_unknown`.
  */
-static bool has_data_peers(const struct node *node)
+static bool has_data_peers(const struct node *node, bool if_unknown)
 {
 	struct logged_view view = { .state = node->first };
 	char path[CONFIG_PATH_BYTES + 32];
 	struct wal_scan scan;
 
 	config_stream_path(node->config, 0, path);
-	if (wal_scan_open(&scan, path) == 0) {
-		wal_scan_walk(&scan, visit_view, &view);
-		wal_scan_close(&scan);
-		if (view.index == 0 && (scan.sb.flags & SUPERBLOCK_JOINING))
-			return true;
-	}
+	if (wal_scan_open(&scan, path) < 0)
+		return if_unknown;
+	wal_scan_walk(&scan, visit_view, &view);
+	wal_scan_close(&scan);
+	if (view.index == 0 && (scan.sb.flags & SUPERBLOCK_JOINING))
+		return true;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (n != node->config->node_id && view.state.node[n].want == WANT_DATA)
 			return true;
@@ -102,7 +103,7 @@ int node_damage_replace_log(const struct node_worker *w, const char *path, uint6
 	struct superblock sb = w->sb;
 	int rc;
 
-	if (!has_data_peers(w->node))
+	if (!has_data_peers(w->node, false))
 		return -EBADMSG;
 	sb.forgot = true;
 	sb.flags |= SUPERBLOCK_JOINING; /* an empty log must not bootstrap a cluster */
@@ -117,7 +118,8 @@ int node_damage_replace_log(const struct node_worker *w, const char *path, uint6
 	else
 		log_event(LOG_LEVEL_ERROR, "log_damaged",
 			  "%s=\"%s\" offset=%llu action=\"restarting with an empty log to catch up"
-			  " from the other nodes\" kept=\"%s\"",
+			  " from the other nodes\" kept=\"%s\" cure=\"if no other node has the "
+			  "data, use cairnutil recover --salvage\"",
 			  device ? "device" : "file", path, (unsigned long long)offset, kept);
 	return rc;
 }
@@ -130,7 +132,7 @@ int node_damage_check_tail(const struct node_worker *w, const char *path)
 
 	if (offset == 0)
 		return 0;
-	peers = has_data_peers(w->node);
+	peers = has_data_peers(w->node, true);
 	if (peers)
 		action = forgot ? "catching up from the other nodes"
 				: "restarting to catch up from the other nodes";
@@ -173,21 +175,30 @@ static void report_scrub(struct node_worker *w)
  * Only the process that saw the catch-up finish may delete. A superblock without the `forgot` flag
  * proves nothing at startup: an operator may have put an older log in its place.
  */
+static bool is_replaced(const struct node *node, const char *path)
+{
+	for (uint16_t i = 0; node->forgot && i < node->worker_count; i++)
+		if (quarantine_is_replaced_by(path, &node->worker[i].sb))
+			return true;
+	return false;
+}
+
 static void delete_replaced_logs(struct node *node)
 {
 	char path[STREAMS_PATH_BYTES] = "";
 	struct control_status status;
 
-	if (!node->forgot || node->caught_up || !control_status(node->control, &status) ||
-	    status.forgot)
+	if (node->quarantine_checked || !control_status(node->control, &status) || status.forgot)
 		return;
-	node->caught_up = true;
+	node->quarantine_checked = true;
 	while (quarantine_next(node->config->node_data, path))
-		for (uint16_t i = 0; i < node->worker_count; i++)
-			if (quarantine_is_replaced_by(path, &node->worker[i].sb) &&
-			    unlink(path) == 0)
-				log_event(LOG_LEVEL_INFO, "damaged_log_removed",
-					  "file=\"%s\" reason=\"the node has caught up\"", path);
+		if (is_replaced(node, path) && unlink(path) == 0)
+			log_event(LOG_LEVEL_INFO, "damaged_log_removed",
+				  "file=\"%s\" reason=\"the node has caught up\"", path);
+		else
+			log_event(LOG_LEVEL_WARNING, "damaged_log_kept",
+				  "file=\"%s\" cure=\"delete it after you have checked your data\"",
+				  path);
 }
 
 void node_damage_watch(struct node *node)

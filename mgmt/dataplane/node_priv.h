@@ -74,8 +74,8 @@ struct node {
 	enum idle_policy idle;
 	uint32_t incarnation;
 	uint32_t life, previous_life; /* of this process and of the one before; 0: not known */
-	bool forgot;	/* the one before was told that its disk lacks what it had promised */
-	bool caught_up; /* with `forgot`: the node holds all data again */
+	bool forgot; /* the one before was told that its disk lacks what it had promised */
+	bool quarantine_checked;
 	uint32_t floor; /* the incarnation before had to end: this one must be above; 0: no */
 	uint16_t worker_count;
 	uint16_t log_count; /* files there are; not worker_count: the workers write new ones */

@@ -34,6 +34,7 @@ static struct superblock write_log(const char *path, uint32_t incarnation)
 
 	superblock_encode(block, &sb);
 	assert_int_equal(write(fd, block, sizeof(block)), sizeof(block));
+	assert_int_equal(ftruncate(fd, (off_t)sb.device_bytes), 0);
 	close(fd);
 	return sb;
 }
@@ -74,8 +75,12 @@ static void device_is_copied(void **state)
 	expect_kept(0);
 	assert_int_equal(rmdir(LOG ".quarantine.tmp"), 0);
 	assert_int_equal(quarantine_add(".", LOG, name), 0);
+	assert_int_equal(quarantine_add(".", LOG, name), 0); /* after a crash */
 	(void)write_log("device", 2);
 	expect_kept(1);
+	assert_int_equal(truncate("device", LOG_OFFSET), 0); /* the rest is unreadable */
+	assert_int_equal(quarantine_add(".", LOG, name), -EIO);
+	expect_kept(0);
 	assert_int_equal(unlink(LOG) | unlink("device"), 0);
 }
 

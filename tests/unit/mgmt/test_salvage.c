@@ -96,6 +96,7 @@ static void start_cluster(uint8_t engine, uint64_t seed)
 		assert_int_equal(superblock_read(disk, scratch, &sb), 0);
 		sb.device_bytes = LOG_BYTES;
 		sb.segment_bytes = 0;
+		sb.fingerprint = superblock_shape(&sb);
 		assert_int_equal(superblock_format(disk, scratch, &sb), 0);
 	}
 	start_all(REPLICAS);
@@ -234,7 +235,7 @@ static struct salvage *merge(uint32_t nodes, bool exact)
 				 expected[k]);
 		}
 	}
-	if (exact)
+	if (exact && !s->tail_lost[0] && !s->tail_lost[1])
 		assert_int_equal(s->summary.in_doubt + s->summary.incomplete_shards, 0);
 	return s;
 }
@@ -379,12 +380,114 @@ static void gap_hides_exclusion(void **state)
 	end_rig();
 }
 
+/* A follower's intact log must not hide that another member lost its last entries. */
+static void gap_hides_raft_tail(void **state)
+{
+	struct image *image = &images[0][0];
+	struct salvage *s;
+	uint32_t before;
+
+	(void)state;
+	start_cluster(ENGINE_RAFT, 0);
+	run_workload(KEYS);
+	turn(30 * MS);
+	index_images();
+	before = image->count;
+	sim_disk_keep(rig.node[1].disk[0]);
+	run_workload(KEYS);
+	turn(30 * MS);
+	stop(1);
+	sim_disk_put_back(rig.node[1].disk[0]);
+	index_images();
+	for (uint32_t i = before; i < image->count; i++)
+		flip(image, image->record[i] + 8);
+	s = merge(3, false);
+	assert_int_equal(s->summary.in_doubt, s->summary.keys);
+	salvage_destroy(s);
+	end_rig();
+}
+
+/* Appends the records to a stopped node's log as one batch, and then a later batch. */
+static void append_batch(uint8_t node, const struct record *records, uint32_t count)
+{
+	static struct survivor survivor;
+	void *memory = aligned_alloc(BLOCK_BYTES, survivor_log_bytes());
+	struct blockdev *disk = rig.node[node].disk[0];
+	struct wal *wal;
+
+	survivor = (struct survivor) { 0 };
+	assert_int_equal(survivor_read(&survivor, 0, disk, memory), 0);
+	wal = survivor.stream[0].wal;
+	wal_begin(wal, wal_first(wal));
+	for (uint32_t i = 0; i <= count; i++) {
+		(void)wal_append(wal, i < count ? &records[i]
+						: &(struct record) { .kind = RECORD_NOTE });
+		while (i + 1 >= count && wal_busy(wal)) {
+			assert_int_equal(wal_submit(wal, 0), 0);
+			blockdev_wait(disk);
+			(void)wal_poll(wal);
+		}
+	}
+	free(memory);
+}
+
+static struct record update_of(const char *key, uint64_t version)
+{
+	return (struct record) { .key = (const uint8_t *)key,
+				 .key_bytes = (uint16_t)strlen(key),
+				 .ts = { version, 1 } };
+}
+
+/* A key from an unfinished snapshot proves that the node's other keys may be stale. */
+static void unfinished_snapshot(void **state)
+{
+	const struct record update = update_of("from-donor", 9000);
+	struct salvage *s;
+
+	(void)state;
+	make_history(ENGINE_RAFT, 6, true);
+	append_batch(0, &update, 1);
+	restore_images();
+	s = merge(1, false);
+	assert_int_equal(s->summary.incomplete_shards, 1);
+	salvage_destroy(s);
+	end_rig();
+}
+
+/* A repaired record does not vouch for the valid but obsolete record after it. */
+static void stale_sector(void **state)
+{
+	const struct record obsolete = update_of("deleted", 2);
+	const struct image *image = &images[0][0];
+	struct record updates[20];
+	uint8_t bytes[RECORD_BYTES_MAX];
+	const uint32_t length = record_encode(bytes, &obsolete);
+	const struct salvage_key *key;
+	struct salvage *s;
+
+	(void)state;
+	make_history(ENGINE_HERMES, 6, true);
+	for (uint32_t i = 0; i < ARRAY_LEN(updates); i++)
+		updates[i] = update_of("current", 2);
+	append_batch(0, updates, ARRAY_LEN(updates));
+	index_images();
+	flip(image, image->record[image->count - 3] + RECORD_HEAD_BYTES);
+	assert_int_equal(pwrite(image->fd, bytes, length, (off_t)image->record[image->count - 2]),
+			 length);
+	s = merge(1, false);
+	key = salvage_table_find(&s->keys, obsolete.key, obsolete.key_bytes);
+	assert_int_equal(s->summary.repaired, 1);
+	assert_int_equal(key->verdict, SALVAGE_IN_DOUBT);
+	salvage_destroy(s);
+	end_rig();
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(logs_repair_each_other),
-		cmocka_unit_test(gap_hides_exclusion),
-		cmocka_unit_test(random_damage_hermes),
+		cmocka_unit_test(logs_repair_each_other), cmocka_unit_test(gap_hides_exclusion),
+		cmocka_unit_test(gap_hides_raft_tail),	  cmocka_unit_test(unfinished_snapshot),
+		cmocka_unit_test(stale_sector),		  cmocka_unit_test(random_damage_hermes),
 		cmocka_unit_test(random_damage_raft),
 	};
 

@@ -551,14 +551,42 @@ static void strangers(void **state)
 	}
 }
 
+/* A log that starts at a snapshot counts only when the snapshot's keys have arrived. */
+static void snapshot_without_keys(void **state)
+{
+	static struct survivor node = {
+		.stream[0].sb = { .engine = ENGINE_RAFT, .shard_count = 1, .stream_count = 1 }
+	};
+	const struct record records[] = {
+		{ .kind = RECORD_RAFT_USER, .ts = { 100, RAFT_SHARD_RECORD_EFFECTS } },
+		{ .kind = RECORD_RAFT_SNAPSHOT, .ts = { 1000, 5 } },
+		{ .kind = RECORD_RAFT_USER, .ts = { 1000, RAFT_SHARD_RECORD_END } },
+	};
+	const struct report_shard complete = { .log_term = 4, .last = 900 };
+	struct report found;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(records); i++) {
+		survivor_add_record(&node, 0, &records[i]);
+		survivor_report(&node, &found);
+		assert_int_equal(plan_ends_before(&found.shard[0], &complete), i < 2);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(raft_at_each_write), cmocka_unit_test(hermes_at_each_write),
-		cmocka_unit_test(takes_no_more_room), cmocka_unit_test(full),
-		cmocka_unit_test(strangers),	      cmocka_unit_test(together),
-		cmocka_unit_test(other_reports),      cmocka_unit_test(typed_again),
-		cmocka_unit_test(other_is_lost),      cmocka_unit_test(half_a_copy),
+		cmocka_unit_test(snapshot_without_keys),
+		cmocka_unit_test(raft_at_each_write),
+		cmocka_unit_test(hermes_at_each_write),
+		cmocka_unit_test(takes_no_more_room),
+		cmocka_unit_test(full),
+		cmocka_unit_test(strangers),
+		cmocka_unit_test(together),
+		cmocka_unit_test(other_reports),
+		cmocka_unit_test(typed_again),
+		cmocka_unit_test(other_is_lost),
+		cmocka_unit_test(half_a_copy),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
