@@ -151,7 +151,7 @@ static void conf_waits_for_own_term(void **state)
 	rig_start(3, &three);
 	rig_pass(4 * ELECTION);
 	rig_tick(0);
-	for (uint32_t i = 0; raft_role(core(0)) != RAFT_LEADER; i++)
+	while (raft_role(core(0)) != RAFT_LEADER)
 		assert_true(rig_deliver());
 	assert_false(raft_ready(core(0)));
 	assert_int_equal(rig_configure(0, (struct raft_conf) { .voters = 0x03, .learners = 0x04 }),
