@@ -241,7 +241,8 @@ endif
 # Slow tests start first, so that no core idles at the end. Only the long suite runs them under
 # the sanitizers.
 unit_tests_slow = ['membership_rival', 'worker_ring', 'client_lives', 'worker_clients',
-  'raft_throttle', 'membership_identity', 'membership_late', 'service_survivors']
+  'raft_throttle', 'membership_identity', 'membership_late', 'service_survivors', 'wal_ring',
+  'worker_copy']
 # Fixtures create and destroy nodes repeatedly. Keeping freed memory avoids the page faults.
 unit_env = ['GLIBC_TUNABLES=glibc.malloc.mmap_max=0:glibc.malloc.trim_threshold=4000000000']
 unit_sources = {}
