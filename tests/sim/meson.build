@@ -21,6 +21,10 @@ if not meson.is_cross_build()
     args: ['--disaster', '--seeds', sim_long ? '80' : '40'])
 endif
 
+# Crashes and disk damage while other nodes recover.
+test('sim_overlap', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+  args: ['--profile', 'overlap', '--seeds', meson.is_cross_build() ? '5' : '60'])
+
 # EDITs and deadlines, with wall clocks that are wrong.
 if not meson.is_cross_build()
   test('sim_edits', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
@@ -38,6 +42,7 @@ if sim_long
     'edits_all': [['--profile', 'edits', '--seeds', '400', '--from', '1001'], 900],
     'busy': [['--profile', 'busy', '--seeds', '200'], 600],
     'disasters': [['--disaster', '--seeds', '1000', '--from', '1001'], 900],
+    'overlap_all': [['--profile', 'overlap', '--seeds', '2000'], 1800],
     'failover': [['--failover', '200', '--nodes', '3'], 900],
   }
   foreach name, how : sims
