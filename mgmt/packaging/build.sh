@@ -98,7 +98,7 @@ dh_install
 dh_installdocs
 dh_installdocs -p cairn-tools docs/*
 dh_installexamples -p libcairn-dev example*.c
-dh_installchangelogs
+dh_installchangelogs -X CHANGELOG.md # the manual links to it under this name
 dh_installsysusers
 dh_installsystemd
 # Whoever wants it switches it on; an upgrade leaves it as it is.
