@@ -197,6 +197,7 @@ def prepare(names):
 def interrupt(number, _frame):
     for other in STOP_SIGNALS:
         signal.signal(other, signal.SIG_IGN)
+    os.write(2, b"\nInterrupted. Stopping the tests and removing their labs.\n")
     sys.exit(128 + number)
 
 
