@@ -584,10 +584,37 @@ static void open_entries_lie_behind_the_state(void **state)
 	rig_end();
 }
 
+/*
+ * Recovery skips an empty segment, so compaction can see the log advance by two segments. If it
+ * then underestimated the index at which either one starts, it would free live keys.
+ */
+static void skipped_segment_is_tracked(void **state)
+{
+	uint64_t *last_at, actual[2];
+	struct log *l;
+
+	(void)state;
+	make_alone();
+	rig_start(0);
+	serve();
+	l = &rig.node[0].worker->log;
+	while (l->ring.segment < 4)
+		count_up("counter");
+	last_at = &l->ring.last_at[0][3];
+	memcpy(actual, last_at, sizeof(actual));
+	memset(last_at, 0, sizeof(actual));
+	l->ring.segment = 2;
+	compaction_track_segment(l);
+	for (uint32_t i = 0; i < 2; i++)
+		assert_in_range(actual[i], 1, last_at[i]);
+	rig_end();
+}
+
 int main(void)
 {
 	static char raft[] = "raft";
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(skipped_segment_is_tracked),
 		cmocka_unit_test(counters_rest_on_what_was_moved),
 		cmocka_unit_test(a_counter_rests_on_what_goes),
 		cmocka_unit_test(no_state_without_what_it_rests_on),

@@ -385,9 +385,33 @@ static void refusal_outlives_its_place(void **state)
 	rig_end();
 }
 
+/*
+ * A node drops a request that is a full window older than one that it has refused, even if the
+ * request's own slot is empty. Its result may have been evicted, so it could be applied twice.
+ */
+static void request_below_window_is_dropped(void **state)
+{
+	uint8_t n = crowd(), l = (uint8_t)rig_leader();
+
+	(void)state;
+	rig_cut(l, n, true);
+	rig_cut((uint8_t)(3 - l - n), n, true);
+	rig_run(500);
+	count(n, 2 + SESSION_WINDOW);
+	assert_int_equal(rig.result.status, STATUS_NOT_SERVING);
+	rig_heal();
+	rig_run(500);
+	count(n, 1);
+	assert_int_equal(rig_value(n, COUNTER), 0);
+	count(n, 3 + SESSION_WINDOW);
+	assert_int_equal(rig_value(n, COUNTER), 1);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(request_below_window_is_dropped),
 		cmocka_unit_test(a_node_behind_serves_new_clients),
 		cmocka_unit_test(forgotten_stays_forgotten),
 		cmocka_unit_test(forgotten_during_a_copy),
