@@ -95,7 +95,9 @@ static bool mend(struct sim *s, uint8_t node, struct membership_command *c)
 	if (misfit(s, node)) {
 		c->verb = VERB_REMOVE;
 		c->flags = COMMAND_FORCE;
-		return (m->flags & MEMBER_LEAVING) == 0;
+		/* The last member cannot be removed until another node has been undrained. */
+		return (m->flags & MEMBER_LEAVING) == 0 &&
+		       s->service.newest.members != sim_bit(node);
 	}
 	if (m->want == WANT_NONE && (s->service.calm || s->node[node].blank) &&
 	    s->node[node].joining) {
