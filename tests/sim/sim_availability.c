@@ -102,6 +102,19 @@ void sim_availability_submit(struct sim *s)
 	s->ops_open++;
 }
 
+/*
+ * A full cluster serves by refusing the write, after which the key may be missing. A refusal needs
+ * no other node, so it counts only once the leases from before the check have expired.
+ */
+static bool is_served(const struct sim *s, enum status status)
+{
+	const struct plan_service *timers = &s->plan.service;
+
+	if (status == STATUS_NO_SPACE)
+		return s->now_ns - s->availability.start_ns > timers->lease_ns + timers->detect_ns;
+	return status == STATUS_OK || status == STATUS_NOT_FOUND;
+}
+
 /* A drained node does not recover until the operator undrains it. */
 static bool is_awaiting(const struct sim *s)
 {
@@ -120,9 +133,7 @@ void sim_availability_completed(struct sim *s, const struct client_completion *d
 		return;
 	a->status = done->status;
 	a->canary_ns = s->now_ns;
-	/* A full cluster serves by refusing the write, after which the key may be missing. */
-	if (a->status != STATUS_OK && a->status != STATUS_NO_SPACE &&
-	    a->status != STATUS_NOT_FOUND) {
+	if (!is_served(s, a->status)) {
 		a->server = (uint8_t)((a->server + 1) % s->plan.nodes);
 		a->canary_ns += s->plan.service.heartbeat_ns;
 	} else if (a->step + 1 < 2u * s->plan.shards) {
