@@ -81,6 +81,9 @@ static bool guard_inv(struct replica *r, const struct event *ev, struct actions 
 
 	if (m->flags & WIRE_OVERTAKEN)
 		return true; /* what it was overtaken by comes, too, and first of all */
+	/* A member that lost its log tail pushes stale versions. Acknowledge, but keep ours. */
+	if (op_ts_compare(m->ts, entry_ts(ev->entry)) < 0 && reconcile_has_pushed_update(r, ev))
+		return false;
 	if (op_ts_compare(m->ts, entry_ts(ev->entry)) != 0) {
 		drop_unproven(r, ev->entry, m->ts, a);
 		return false;

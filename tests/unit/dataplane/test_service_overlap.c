@@ -165,6 +165,35 @@ static void late_standby_restores_lost_writes(void **state)
 	end_rig();
 }
 
+/* Node 0 returns without the last write and pushes the older version while node 2 rejoins. */
+static void stale_push_does_not_roll_back_a_shadow(void **state)
+{
+	(void)state;
+	start_cluster(1);
+	for (uint32_t i = 0; i < 150; i++)
+		put(key("old", i), "v");
+	put("last", "old");
+	stop(2);
+	await(0x3);
+	start(2, 0);
+	await_view(0, 0x3, 0x4);
+	turn(COLLECT_NS / 4);
+	start_caching();
+	put("last", "new");
+	cut_power();
+	start(1, 0);
+	start(2, 0);
+	await_view(1, 0x2, 0x4);
+	start(0, 0);
+	for (uint64_t ns = 0; ns < COLLECT_NS; ns += TURN_NS) {
+		turn(TURN_NS);
+		assert_memory_equal(entry_value(stored(2, "last")), "new", 3);
+	}
+	await(ALL);
+	expect(0, "last", "new");
+	end_rig();
+}
+
 static void intact_disks_are_never_declared_stale(void **state)
 {
 	(void)state;
@@ -312,6 +341,7 @@ int main(void)
 		cmocka_unit_test(lost_writes_are_restored_before_serving),
 		cmocka_unit_test(lost_delete_does_not_resurrect_the_key),
 		cmocka_unit_test(late_standby_restores_lost_writes),
+		cmocka_unit_test(stale_push_does_not_roll_back_a_shadow),
 		cmocka_unit_test(intact_disks_are_never_declared_stale),
 		cmocka_unit_test(update_in_flight_does_not_block_reconciliation),
 		cmocka_unit_test(tombstones_do_not_overflow_a_full_peer),
