@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -237,6 +238,21 @@ static int fail_file(const char *path, int error)
 			   "'%s': %s", path, strerror(-error));
 }
 
+/* Signals are blocked until the handler that deletes the new file is installed. */
+static int create_partial(const char *path)
+{
+	sigset_t all, previous;
+	int rc;
+
+	sigfillset(&all);
+	sigprocmask(SIG_BLOCK, &all, &previous);
+	rc = backup_output_open(&output, path);
+	if (!rc)
+		kv_signal_discard(output.part);
+	sigprocmask(SIG_SETMASK, &previous, NULL);
+	return rc;
+}
+
 static int open_file(const char *path, FILE **ret_out)
 {
 	int rc;
@@ -248,7 +264,7 @@ static int open_file(const char *path, FILE **ret_out)
 					     "refusing to write a binary backup to a terminal")
 			       : CTL_EXIT_OK;
 	}
-	rc = backup_output_open(&output, path);
+	rc = create_partial(path);
 	*ret_out = output.file;
 	if (rc == -EEXIST)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "choose a different file name",
@@ -258,7 +274,6 @@ static int open_file(const char *path, FILE **ret_out)
 				   "another backup is being written to '%s'", path);
 	if (rc)
 		return fail_file(path, rc);
-	kv_signal_discard(output.part); /* a backup to standard output needs no cleanup */
 	return CTL_EXIT_OK;
 }
 

@@ -82,7 +82,7 @@ def void(lab):
     child = lab.spawn("backup", lab.path("part"), "--rate", "100KiB", stderr=subprocess.DEVNULL)
     until(lambda: os.path.exists(lab.path("part.partial")), 30, "it has begun")
     child.send_signal(signal.SIGINT)
-    expect(child.wait(30) == 1, "interrupted")
+    expect(child.wait(30) == 1, f"an interrupted backup exited with {child.returncode}")
     expect(not [n for n in os.listdir(lab.tmp) if n.startswith("part")], "nothing is left")
     with open(lab.path("full"), "rb") as f:
         whole = f.read()
