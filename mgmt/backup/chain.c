@@ -16,7 +16,7 @@
 #include "replication/core/crc.h"
 
 #define LARGE_BYTES_MIN (16u << 10)
-#define MARK_FOUND	1ull /* beside backup_set_value: an earlier file has the value */
+#define MARK_FOUND	1ull /* flag in a key's mark: its value has been located */
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
@@ -35,10 +35,10 @@ static int add(struct backup_chain *c, const char *path, int fd, const struct ba
 	return 0;
 }
 
-/* add_folder: every whole backup that is in it. */
-static int add_folder(struct backup_chain *c, const char *folder, bool named)
+/* Add every complete backup in a directory. */
+static int add_directory(struct backup_chain *c, const char *directory, bool named)
 {
-	DIR *dir = opendir(folder);
+	DIR *dir = opendir(directory);
 	const struct dirent *e;
 	char path[PATH_MAX];
 	int rc = dir ? 0 : -errno;
@@ -50,7 +50,7 @@ static int add_folder(struct backup_chain *c, const char *folder, bool named)
 		int fd;
 
 		if ((end && strcmp(end, ".partial") == 0) ||
-		    snprintf(path, sizeof(path), "%s/%s", folder, e->d_name) >= PATH_MAX)
+		    snprintf(path, sizeof(path), "%s/%s", directory, e->d_name) >= PATH_MAX)
 			continue;
 		fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 		if (fd < 0)
@@ -71,7 +71,7 @@ static int add_folder(struct backup_chain *c, const char *folder, bool named)
 	return rc;
 }
 
-/* add_named: path: a backup, or a folder with some. */
+/* Add a file or directory that the user specified. */
 static int add_named(struct backup_chain *c, const char *path, int fd)
 {
 	bool ours = fd < 0;
@@ -86,8 +86,8 @@ static int add_named(struct backup_chain *c, const char *path, int fd)
 	if (S_ISDIR(st.st_mode)) {
 		if (ours)
 			close(fd);
-		c->folder = true;
-		return add_folder(c, path, true);
+		c->directory = true;
+		return add_directory(c, path, true);
 	}
 	c->reader = (struct backup_reader) { 0 };
 	rc = backup_open(&c->reader, fd);
@@ -95,8 +95,10 @@ static int add_named(struct backup_chain *c, const char *path, int fd)
 		rc = add(c, path, ours ? -1 : fd, &c->reader.head);
 	if (!rc)
 		c->link[c->link_count - 1].named = true;
-	/* What comes through a pipe goes on behind its head. */
+	/* A pipe cannot be rewound, so keep its reader open after the header. */
 	c->piped |= !rc && lseek(fd, 0, SEEK_CUR) < 0;
+	if (!rc && !c->piped) /* backup_chain_check() reports a truncated file */
+		(void)backup_read_end(fd, &c->link[c->link_count - 1].end);
 	if (!c->piped)
 		backup_reader_free(&c->reader);
 	if (ours && !c->piped)
@@ -104,9 +106,9 @@ static int add_named(struct backup_chain *c, const char *path, int fd)
 	return rc;
 }
 
-/* ---- which of them --------------------------------------------------------------------------- */
+/* ---- selecting the chain --------------------------------------------------------------------- */
 
-/* find: that backup; one that builds on no other is as good as several. */
+/* Find a backup by ID. A merged full backup is preferred to the incremental one with its ID. */
 static struct backup_link *find(const struct backup_chain *c, uint64_t id)
 {
 	struct backup_link *found = NULL;
@@ -125,7 +127,7 @@ static struct backup_link *before(const struct backup_chain *c, const struct bac
 	return find(c, l->head.base ? l->head.base : l->head.after);
 }
 
-/* newest: of those that were named. */
+/* Find the newest of the backups that the user specified. */
 static int newest(struct backup_chain *c, struct backup_link **ret)
 {
 	struct backup_link *l;
@@ -139,7 +141,7 @@ static int newest(struct backup_chain *c, struct backup_link **ret)
 		l = find(c, c->link[i].head.id);
 		if (!c->link[i].named || l->older || l == *ret)
 			continue;
-		if (*ret && !c->folder) {
+		if (*ret && !c->directory) {
 			c->path = l->path;
 			return -ENOTUNIQ;
 		}
@@ -149,7 +151,7 @@ static int newest(struct backup_chain *c, struct backup_link **ret)
 	return *ret ? 0 : -ENOENT;
 }
 
-/* choose: the newest one, and those that it builds on, to the front, oldest first. */
+/* Move the newest backup and its bases to the front of c->link, oldest first. */
 static int choose(struct backup_chain *c)
 {
 	struct backup_link *l, *chain;
@@ -183,12 +185,12 @@ static int choose(struct backup_chain *c)
 	return 0;
 }
 
-/* look_beside: at what is in the folders of the files that were named. */
-static int look_beside(struct backup_chain *c)
+/* Add the other backups in the directories of the specified files. */
+static int add_siblings(struct backup_chain *c)
 {
 	char last[PATH_MAX] = "", path[PATH_MAX];
 	uint32_t count = c->link_count;
-	const char *folder;
+	const char *directory;
 	int rc = 0;
 
 	for (uint32_t i = 0; !rc && i < count; i++) {
@@ -196,11 +198,11 @@ static int look_beside(struct backup_chain *c)
 		if (c->link[i].fd >= 0 && strcmp(c->link[i].path, "-") == 0)
 			continue;
 		snprintf(path, sizeof(path), "%s", c->link[i].path);
-		folder = dirname(path);
-		if (strcmp(folder, last) == 0)
+		directory = dirname(path);
+		if (strcmp(directory, last) == 0)
 			continue;
-		snprintf(last, sizeof(last), "%s", folder);
-		rc = add_folder(c, last, false);
+		snprintf(last, sizeof(last), "%s", directory);
+		rc = add_directory(c, last, false);
 	}
 	return rc;
 }
@@ -216,8 +218,8 @@ int backup_chain_open(struct backup_chain *c, const char *const *names, uint32_t
 	if (c->piped && count > 1)
 		return -ESPIPE;
 	rc = choose(c);
-	if ((rc == -ENOLINK || rc == -ENOTUNIQ) && !c->piped && !c->folder) {
-		rc = look_beside(c);
+	if ((rc == -ENOLINK || rc == -ENOTUNIQ) && !c->piped && !c->directory) {
+		rc = add_siblings(c);
 		if (!rc)
 			rc = choose(c);
 	}
@@ -325,7 +327,7 @@ uint32_t backup_chain_peek_large(const struct backup_chain *c)
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-/* enter: the next record is the first one of this file. */
+/* Position the reader at the first record of link i. */
 static int enter(struct backup_chain *c, uint32_t i)
 {
 	struct backup_link *l = &c->link[i];
@@ -342,7 +344,7 @@ static int enter(struct backup_chain *c, uint32_t i)
 	return !rc && c->reader.head.id != l->head.id ? -ESTALE : rc;
 }
 
-/* next: of the file at hand. A value is what was read from the cluster then. */
+/* Read a record from the current file, and verify the checksum taken when the value was read. */
 static int next(struct backup_chain *c, struct backup_record *r)
 {
 	int rc = backup_next(&c->reader, r);
@@ -359,8 +361,8 @@ static void add_up(struct backup_chain *c, const struct backup_record *r)
 	c->value_bytes += r->value_bytes;
 }
 
-/* look_at: a record while all are checked: is its value wanted, or which one is? */
-static int look_at(struct backup_chain *c, const struct backup_record *r)
+/* Record which values the newest backup needs from its bases, and which of them are present. */
+static int index_record(struct backup_chain *c, const struct backup_record *r)
 {
 	bool is_newest = c->at == c->count - 1;
 	uint64_t *mark;
@@ -373,7 +375,7 @@ static int look_at(struct backup_chain *c, const struct backup_record *r)
 	} else if (r->kind == BACKUP_VALUE) {
 		mark = backup_set_find(&c->wanted, r->key, r->key_bytes);
 		if (is_newest && mark)
-			*mark = MARK_FOUND; /* it has changed meanwhile: this is the newer value */
+			*mark = MARK_FOUND; /* changed during the backup; this value is newer */
 		else if (mark && *mark == backup_set_value(&c->wanted, r))
 			*mark |= MARK_FOUND;
 		else if (!is_newest)
@@ -391,12 +393,12 @@ static int check(struct backup_chain *c, uint32_t i)
 	int rc = enter(c, i);
 
 	while (!rc && (rc = next(c, &record)) == 1)
-		rc = look_at(c, &record);
+		rc = index_record(c, &record);
 	c->link[i].end = c->reader.end;
 	return rc;
 }
 
-/* backup_chain_check: the newest one first, since it says what is wanted of the others. */
+/* Read the newest backup first, because it determines which values are needed from the others. */
 int backup_chain_check(struct backup_chain *c)
 {
 	int rc = backup_set_init(&c->wanted);
@@ -404,8 +406,7 @@ int backup_chain_check(struct backup_chain *c)
 	for (uint32_t i = c->count; !rc && i > 0; i--)
 		rc = check(c, i - 1);
 	for (uint64_t i = 0; !rc && i <= c->wanted.mask; i++)
-		c->missing +=
-			c->wanted.places[i].key[0] && !(c->wanted.places[i].mark & MARK_FOUND);
+		c->missing += c->wanted.slots[i].key[0] && !(c->wanted.slots[i].mark & MARK_FOUND);
 	if (c->missing) {
 		c->path = backup_chain_newest(c)->path;
 		return -ENXIO;
@@ -476,23 +477,23 @@ void backup_chain_reason(const struct backup_chain *c, int rc, char text[BACKUP_
 	backup_reason(&c->reader, rc, reason);
 	if (rc == -ENOLINK)
 		snprintf(text, bytes,
-			 "'%s' holds only changes, and what it builds on is not among these "
-			 "files, nor beside them",
+			 "'%s' is incremental, and its base is neither among the specified files "
+			 "nor in their directories",
 			 c->path);
 	else if (rc == -ENOTUNIQ)
-		snprintf(text, bytes, "'%s' and another one do not build on each other", c->path);
+		snprintf(text, bytes, "'%s' and another specified backup are not in the same chain",
+			 c->path);
 	else if (rc == -ESPIPE)
 		snprintf(text, bytes,
-			 "what comes through a pipe can be read once: it must be alone, and build "
-			 "on no other");
+			 "a pipe can be read only once, so it must supply a single full backup");
 	else if (rc == -ENXIO)
 		snprintf(text, bytes,
-			 "'%s': the values of %" PRIu64 " keys are in none of the files", c->path,
-			 c->missing);
+			 "'%s': the values of %" PRIu64 " keys are missing from the backup chain",
+			 c->path, c->missing);
 	else if (rc == -ESTALE)
-		snprintf(text, bytes, "'%s' was replaced meanwhile", c->path);
-	else if (rc == -ENOENT && c->folder)
-		snprintf(text, bytes, "'%s': no whole backup is there", c->path);
+		snprintf(text, bytes, "'%s' changed while it was being read", c->path);
+	else if (rc == -ENOENT && c->directory)
+		snprintf(text, bytes, "'%s' contains no complete backup", c->path);
 	else
 		snprintf(text, bytes, "'%s': %s", c->path, reason);
 }

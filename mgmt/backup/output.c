@@ -12,9 +12,9 @@
 #include "mgmt/backup/format.h"
 
 #define PART	  ".partial"
-#define NAMES_MAX 100u /* that are tried when the wanted one is taken */
+#define NAMES_MAX 100u /* alternative names to try if the final name is taken */
 
-/* is_leftover: of an interrupted backup: nobody misses it. */
+/* Return true if the file is empty or starts like a backup, and may thus be overwritten. */
 static bool is_leftover(int fd)
 {
 	char begin[sizeof(BACKUP_MAGIC)] = "";
@@ -25,13 +25,13 @@ static bool is_leftover(int fd)
 		(pread(fd, begin, sizeof(begin) - 1, 0) > 0 && strcmp(begin, BACKUP_MAGIC) == 0));
 }
 
-/* is_named: fd is what has that name now: not a file that was finished while we waited for it. */
+/* Return true if the name still refers to fd. Its previous writer may have just renamed it. */
 static bool is_named(int fd, const char *name)
 {
-	struct stat mine, there;
+	struct stat mine, existing;
 
-	return fstat(fd, &mine) == 0 && lstat(name, &there) == 0 && mine.st_dev == there.st_dev &&
-	       mine.st_ino == there.st_ino;
+	return fstat(fd, &mine) == 0 && lstat(name, &existing) == 0 &&
+	       mine.st_dev == existing.st_dev && mine.st_ino == existing.st_ino;
 }
 
 static int open_part(const char *part, bool *ret_made)
@@ -48,7 +48,7 @@ static int open_part(const char *part, bool *ret_made)
 	return errno == ENOENT ? -EAGAIN : errno == ELOOP ? -EEXIST : -errno;
 }
 
-/* take: a descriptor of that file, empty, which no other process has; or a negative errno. */
+/* Open, lock and truncate the temporary file. Returns its descriptor or a negative errno. */
 static int take(const char *part)
 {
 	int rc = -EAGAIN, fd = -1;
@@ -57,7 +57,7 @@ static int take(const char *part)
 	while (rc == -EAGAIN) {
 		fd = open_part(part, &made);
 		if (fd == -EAGAIN)
-			continue; /* it has just gone */
+			continue; /* the file has just disappeared */
 		if (fd < 0)
 			return fd;
 		if (flock(fd, LOCK_EX | LOCK_NB) < 0 && (!made || errno == EWOULDBLOCK))
@@ -101,7 +101,7 @@ int backup_output_open(struct backup_output *o, const char *path)
 	if (!o->file) {
 		rc = -errno;
 		close(fd);
-	} else if (is_taken(path)) { /* whoever had the other file before has finished it */
+	} else if (is_taken(path)) { /* a concurrent backup has just finished */
 		rc = -EEXIST;
 	}
 	if (rc)
@@ -109,8 +109,8 @@ int backup_output_open(struct backup_output *o, const char *path)
 	return rc;
 }
 
-/* give_name: unless something has it. Not every file system can do that in one step. */
-static int give_name(const char *from, const char *to)
+/* Rename without replacing, with fallbacks for file systems that lack RENAME_NOREPLACE or links. */
+static int rename_noreplace(const char *from, const char *to)
 {
 	int fd;
 
@@ -129,14 +129,14 @@ static int give_name(const char *from, const char *to)
 	return rename(from, to) < 0 ? -errno : 0;
 }
 
-/* sync_name: it is on the disk, too. */
-static int sync_name(const char *path)
+/* Make a rename durable by syncing the parent directory. */
+static int sync_directory(const char *path)
 {
-	char folder[PATH_MAX];
+	char directory[PATH_MAX];
 	int dir, rc = 0;
 
-	snprintf(folder, sizeof(folder), "%s", path);
-	dir = open(dirname(folder), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	snprintf(directory, sizeof(directory), "%s", path);
+	dir = open(dirname(directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (dir < 0)
 		return -errno;
 	if (fsync(dir) < 0 && errno != EINVAL)
@@ -147,9 +147,9 @@ static int sync_name(const char *path)
 
 int backup_output_rename(const char *from, const char *to)
 {
-	int rc = give_name(from, to);
+	int rc = rename_noreplace(from, to);
 
-	return rc ? rc : sync_name(to);
+	return rc ? rc : sync_directory(to);
 }
 
 static int sync_file(struct backup_output *o)
@@ -165,18 +165,18 @@ int backup_output_keep(struct backup_output *o)
 
 	snprintf(path, sizeof(path), "%s", o->path);
 	if (!rc)
-		rc = give_name(o->part, path);
+		rc = rename_noreplace(o->part, path);
 	for (unsigned i = 1; rc == -EEXIST && i < NAMES_MAX; i++) {
 		other = true;
 		if (snprintf(path, sizeof(path), "%s.%u", o->path, i) >= PATH_MAX)
 			return -ENAMETOOLONG;
-		rc = give_name(o->part, path);
+		rc = rename_noreplace(o->part, path);
 	}
 	if (rc)
 		return rc;
 	o->part[0] = '\0';
 	memcpy(o->path, path, PATH_MAX);
-	rc = sync_name(path);
+	rc = sync_directory(path);
 	return rc ? rc : other ? -EEXIST : 0;
 }
 
@@ -189,13 +189,13 @@ int backup_output_replace(struct backup_output *o, const char *path)
 	if (rc)
 		return rc;
 	o->part[0] = '\0';
-	return sync_name(path);
+	return sync_directory(path);
 }
 
 void backup_output_close(struct backup_output *o)
 {
 	if (o->part[0])
-		unlink(o->part); /* while it is locked */
+		unlink(o->part); /* before the lock is released */
 	if (o->file)
 		fclose(o->file);
 	o->part[0] = '\0';

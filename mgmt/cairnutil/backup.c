@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup.c: inspect and verify of a file that cairnctl backup made. */
+/* backup.c: `cairnutil inspect` and `cairnutil verify` for a single backup file. */
 #include "mgmt/backup/format.h"
 
 #include <errno.h>
@@ -30,10 +30,10 @@ static void print_head(const char *path, const struct backup_head *h)
 
 	if (gmtime_r(&seconds, &tm))
 		strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
-	printf("%s: a backup of cluster %016" PRIx64 ", begun %s\n", path, h->cluster, text);
+	printf("%s: a backup of cluster %016" PRIx64 ", started %s\n", path, h->cluster, text);
 	printf("  id           %016" PRIx64 "\n", h->id);
 	if (h->base)
-		printf("  builds on    %016" PRIx64 ": restore needs that, too\n", h->base);
+		printf("  builds on    %016" PRIx64 " (required for a restore)\n", h->base);
 }
 
 static void print_end(const struct backup_end *e)
@@ -64,8 +64,7 @@ static void print_json(const char *path, const struct backup_reader *r, const ch
 	json_decref(o);
 }
 
-/* say: how the file is. */
-static void say(const char *path, const struct backup_reader *r, int rc, bool json)
+static void print_state(const char *path, const struct backup_reader *r, int rc, bool json)
 {
 	char reason[BACKUP_REASON_BYTES];
 
@@ -93,7 +92,7 @@ int cairnutil_backup(const struct cairnutil_options *o, bool all)
 		return cairnutil_fail(rc == -ENOENT   ? CAIRNUTIL_NOT_FOUND
 				      : rc == -EACCES ? CAIRNUTIL_DENIED
 						      : CAIRNUTIL_FAILED,
-				      "CAIRN-0433", "name a file that cairnctl backup made",
+				      "CAIRN-0433", "specify a file created by cairnctl backup",
 				      "%s: %s", o->backup, reason);
 	}
 	if (all && !o->json)
@@ -103,7 +102,7 @@ int cairnutil_backup(const struct cairnutil_options *o, bool all)
 			print_key(&record);
 	if (all && !o->json)
 		print_end(&r.seen);
-	say(o->backup, &r, rc, o->json);
+	print_state(o->backup, &r, rc, o->json);
 	backup_reader_free(&r);
 	close(fd);
 	return rc == 0 ? CAIRNUTIL_DONE : CAIRNUTIL_FAILED;

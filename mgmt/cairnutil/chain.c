@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * chain.c: backups with those that they build on: join writes them as one; verify --restore does
- * all that cairnctl restore does, but for the cluster; get finds one key.
+ * chain.c: offline commands for backup chains. `join` merges a chain into one file, `verify
+ * --restore` rehearses a restore without a cluster, and `get` extracts one key.
  */
 #include "mgmt/backup/chain.h"
 
@@ -24,13 +24,13 @@ static int fail(const struct backup_chain *c, int rc)
 	backup_chain_reason(c, rc, text);
 	if (rc == -ENOLINK || rc == -ENOTUNIQ)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0435",
-				      "put all that came since the full backup, and that, into one "
-				      "folder, and name the newest",
+				      "put the full backup and its incremental backups in one "
+				      "directory and specify the newest",
 				      "%s", text);
 	return cairnutil_fail(rc == -ENOENT   ? CAIRNUTIL_NOT_FOUND
 			      : rc == -EACCES ? CAIRNUTIL_DENIED
 					      : CAIRNUTIL_FAILED,
-			      "CAIRN-0433", "name files that cairnctl backup made", "%s", text);
+			      "CAIRN-0433", "specify files created by cairnctl backup", "%s", text);
 }
 
 static int open_all(struct backup_chain *c, const struct cairnutil_options *o, uint32_t from)
@@ -50,7 +50,7 @@ int cairnutil_join(const struct cairnutil_options *o)
 
 	if (o->name_count < 2)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "cairnutil join TO BACKUP ...",
-				      "join needs a new name, and what to join");
+				      "join requires an output file and a backup");
 	rc = open_all(&c, o, 1);
 	error = rc ? 0 : backup_output_open(&out, o->name[0]);
 	if (!rc && !error)
@@ -61,16 +61,17 @@ int cairnutil_join(const struct cairnutil_options *o)
 		error = backup_output_keep(&out);
 	if (!rc && error == -EEXIST && out.file)
 		rc = cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0431", "rename it",
-				    "something else is called %s by now, and stays as it is; what "
-				    "was joined is %s",
+				    "another process created %s in the meantime; the merged backup "
+				    "was saved as %s",
 				    o->name[0], out.path);
 	else if (!rc && error)
 		rc = cairnutil_fail(
 			error == -EEXIST || error == -EBUSY ? CAIRNUTIL_CONFLICT : CAIRNUTIL_FAILED,
-			"CAIRN-0432", "name a new file, in a writable folder with enough room",
+			"CAIRN-0432",
+			"specify a new file in a writable directory with enough free space",
 			"%s: %s", out.path, strerror(-error));
 	if (!rc)
-		printf("%s: %" PRIu64 " values, of %u files\n", out.path, c.values, c.count);
+		printf("%s: %" PRIu64 " values from %u files\n", out.path, c.values, c.count);
 	backup_output_close(&out);
 	backup_chain_close(&c);
 	return rc;
@@ -113,7 +114,7 @@ int cairnutil_rehearse(const struct cairnutil_options *o)
 	return rc;
 }
 
-/* print_value: what was found; its deadline is said beside it. */
+/* Print the value to standard output, and any expiry time to standard error. */
 static int print_value(const uint8_t *value, const struct backup_record *r)
 {
 	time_t seconds = (time_t)(r->expires_ms / 1000);
@@ -122,17 +123,18 @@ static int print_value(const uint8_t *value, const struct backup_record *r)
 
 	if (r->expires_ms != 0 && gmtime_r(&seconds, &tm) &&
 	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm) != 0)
-		fprintf(stderr, "its deadline is %s\n", text);
+		fprintf(stderr, "the key expires at %s\n", text);
 	if (fwrite(value, 1, r->value_bytes, stdout) == r->value_bytes && fflush(stdout) == 0)
 		return CAIRNUTIL_DONE;
-	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0432", "write it where there is room",
+	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0432",
+			      "redirect the output to a disk with free space",
 			      "standard output: %s", strerror(errno));
 }
 
-/* A key may come twice: the later value is the newer one. */
+/* A key may appear twice, in which case the later value is newer. */
 int cairnutil_get(const struct cairnutil_options *o)
 {
-	static char room[4 * KEY_BYTES_MAX + sizeof(ESCAPE_MARK)];
+	static char buf[4 * KEY_BYTES_MAX + sizeof(ESCAPE_MARK)];
 	static uint8_t value[BACKUP_VALUE_MAX];
 	struct backup_record record, found = { .key_bytes = 0 };
 	struct backup_chain c = { 0 };
@@ -142,16 +144,16 @@ int cairnutil_get(const struct cairnutil_options *o)
 
 	if (o->name_count < 2)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "cairnutil get KEY BACKUP",
-				      "get needs a key, and a backup");
+				      "get requires a key and a backup");
 	bytes = strlen(o->name[0]);
-	key = bytes < sizeof(room) ? escape_argument(o->name[0], room, &bytes) : o->name[0];
+	key = bytes < sizeof(buf) ? escape_argument(o->name[0], buf, &bytes) : o->name[0];
 	if (!key)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0406",
-				      "give a whole line of kv list, as it is",
-				      "'%s' begins like an escaped key, and is none", o->name[0]);
+				      "pass a complete, unmodified line from kv list",
+				      "'%s' is not a valid escaped key", o->name[0]);
 	rc = open_all(&c, o, 1);
 	if (rc == CAIRNUTIL_NOT_FOUND)
-		rc = CAIRNUTIL_FAILED; /* that code is for the key */
+		rc = CAIRNUTIL_FAILED; /* NOT_FOUND is reserved for a missing key */
 	while (!rc && (next = backup_chain_next(&c, &record)) == 1) {
 		if (record.key_bytes != bytes || memcmp(record.key, key, bytes) != 0)
 			continue;

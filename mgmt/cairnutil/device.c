@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* device.c: whether a partition or a disk may become a log. Nothing that holds anything is taken.
- */
+/* device.c: checks that a block device is unused and empty before it is formatted as a log. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -12,13 +11,13 @@
 #include "mgmt/cairnutil/cairnutil.h"
 #include "storage/superblock.h"
 
-/* File systems, partition tables, volumes and logs all write something into the first MiB. */
+/* File systems, partition tables, volumes and logs all write to the first MiB. */
 #define HEAD_BYTES (1u << 20)
 
 #define BUSY_TRIES    50
 #define BUSY_PAUSE_US 10000
 
-static const char *what_it_holds(const uint8_t *head, char text[80])
+static const char *describe_content(const uint8_t *head, char text[80])
 {
 	struct superblock sb;
 	int rc = superblock_parse(head, &sb);
@@ -51,14 +50,14 @@ static int check_content(const char *device, int fd)
 		done += n > 0 ? (size_t)n : 0;
 	}
 	if (done < sizeof(head))
-		return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0807", "look at the disk",
+		return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0807", "check the disk",
 				      "%s: cannot read: %s", device, strerror(n < 0 ? errno : EIO));
 	if (head[0] == 0 && memcmp(head, head + 1, sizeof(head) - 1) == 0)
 		return 0;
 	return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0814",
-			      "name another one; or, if nobody needs what it holds, overwrite its"
-			      " first MiB: dd if=/dev/zero of=DEVICE bs=1M count=1",
-			      "%s: holds %s", device, what_it_holds(head, text));
+			      "choose another device; to discard this one's contents, erase its "
+			      "first MiB with: dd if=/dev/zero of=DEVICE bs=1M count=1",
+			      "%s: the device contains %s", device, describe_content(head, text));
 }
 
 static int check_open(const char *device, int fd, uint64_t *ret_number)
@@ -67,22 +66,24 @@ static int check_open(const char *device, int fd, uint64_t *ret_number)
 	off_t end;
 
 	if (fstat(fd, &st) < 0 || !S_ISBLK(st.st_mode))
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
-				      "name a partition or a disk, best by /dev/disk/by-id/",
-				      "%s: not a block device", device);
+		return cairnutil_fail(
+			CAIRNUTIL_USAGE, "CAIRN-0804",
+			"specify a partition or disk, preferably by its path in /dev/disk/by-id/",
+			"%s: not a block device", device);
 	*ret_number = st.st_rdev;
 	end = lseek(fd, 0, SEEK_END);
 	if (end < (off_t)WAL_BYTES_MIN)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804", "use one of at least 8 MiB",
-				      "%s: has %lld bytes", device, (long long)end);
+		return cairnutil_fail(
+			CAIRNUTIL_USAGE, "CAIRN-0804", "use a device of at least 8 MiB",
+			"%s: the device is too small (%lld bytes)", device, (long long)end);
 	return check_content(device, fd);
 }
 
 /*
- * open_alone: not one that is mounted, or a part of a volume; that is what O_EXCL means here. The
- * kernel may hold a log that was closed just now for some milliseconds more.
+ * O_EXCL fails on a device that is mounted or part of a volume. Retry briefly, because the kernel
+ * may hold a log for some milliseconds after it was closed.
  */
-static int open_alone(const char *device)
+static int open_exclusive(const char *device)
 {
 	int fd = -1;
 
@@ -101,20 +102,20 @@ int cairnutil_check_device(const char *device, uint64_t *ret_number)
 
 	if (device[0] != '/')
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
-				      "write the whole path, best that in /dev/disk/by-id/",
-				      "--device %s: not a path from / on", device);
-	fd = open_alone(device);
+				      "use an absolute path, preferably in /dev/disk/by-id/",
+				      "--device %s: not an absolute path", device);
+	fd = open_exclusive(device);
 	if (fd == -EBUSY)
-		return cairnutil_fail(CAIRNUTIL_CONFLICT, "CAIRN-0814",
-				      "name another one; 'lsblk' shows what uses it",
-				      "%s: in use: mounted, a part of a volume, or a node's log",
-				      device);
+		return cairnutil_fail(
+			CAIRNUTIL_CONFLICT, "CAIRN-0814",
+			"choose another device; 'lsblk' shows what uses this one",
+			"%s: the device is in use by a file system, a volume or a node", device);
 	if (fd < 0)
 		return cairnutil_fail(fd == -ENOENT   ? CAIRNUTIL_NOT_FOUND
 				      : fd == -EACCES ? CAIRNUTIL_DENIED
 						      : CAIRNUTIL_FAILED,
 				      fd == -EACCES ? "CAIRN-0806" : "CAIRN-0807",
-				      "'lsblk' shows the disks that are there", "%s: %s", device,
+				      "run 'lsblk' to list the available devices", "%s: %s", device,
 				      strerror(-fd));
 	rc = check_open(device, fd, ret_number);
 	close(fd);

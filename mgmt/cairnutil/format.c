@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cairnutil format: makes the log files of a node. */
+/* cairnutil format: creates a node's logs. */
 #include "mgmt/cairnutil/cairnutil.h"
 #include "mgmt/common/streams.h"
 
@@ -16,12 +16,12 @@
 #include "storage/blockdev_file.h"
 #include "storage/superblock.h"
 
-/* A log of the largest segments, and as many as there may be. */
+/* The maximum number of segments, each of the maximum size. */
 #define DEVICE_BYTES_MAX (LOG_OFFSET + SEGMENTS_MAX * (2ull << 30))
 
 /*
- * What a shard of engine raft may have to tell of its clients when a log goes round
- * (core/session.h): all outcomes of 128 of them, with room to grow. It counts like keys.
+ * Log space for one Raft shard's session checkpoint (core/session.h): the results of 128 busy
+ * clients, plus headroom. It counts as live data.
  */
 #define CLIENTS_BYTES (1536ull << 10)
 
@@ -31,7 +31,7 @@ static int check_devices(const struct cairnutil_options *o)
 
 	if (o->device_count != 0 && o->device_count != o->streams)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
-				      "give --device once for each worker, or not at all",
+				      "pass --device once for each worker, or not at all",
 				      "%u devices for %" PRIu64 " workers", o->device_count,
 				      o->streams);
 	for (uint32_t i = 0; i < o->device_count; i++) {
@@ -42,7 +42,7 @@ static int check_devices(const struct cairnutil_options *o)
 		for (uint32_t j = 0; j < i; j++)
 			if (number[j] == number[i])
 				return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
-						      "each worker needs one of its own",
+						      "use a separate device for each worker",
 						      "%s and %s are the same device", o->device[j],
 						      o->device[i]);
 	}
@@ -52,12 +52,13 @@ static int check_devices(const struct cairnutil_options *o)
 static int check_format(const struct cairnutil_options *o)
 {
 	if (!o->has_cluster || !o->has_node)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0803", "give --config FILE, or both",
-				      "--cluster and --node are needed");
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0803",
+				      "pass both options, or --config FILE",
+				      "--cluster and --node are required");
 	if (o->join && o->versions_above != 0)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804", "leave one of the two out",
-				      "--join and --versions-above: the cluster that a node joins"
-				      " has its versions");
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804", "specify only one of them",
+				      "--join and --versions-above cannot be combined: a joining "
+				      "node uses its cluster's versions");
 	if (o->streams > o->shards)
 		return cairnutil_fail(
 			CAIRNUTIL_USAGE, "CAIRN-0804", "lower --streams or raise --shards",
@@ -69,7 +70,7 @@ static int check_format(const struct cairnutil_options *o)
 	return check_devices(o);
 }
 
-static int make_folders(const char *path)
+static int make_directories(const char *path)
 {
 	char part[PATH_MAX];
 
@@ -86,27 +87,27 @@ static int make_folders(const char *path)
 	return mkdir(part, 0750) < 0 && errno != EEXIST ? -errno : 0;
 }
 
-/* warn_medium: what an operator should know of the place before there are data. */
+/* Warn about a volatile, unsafe or slow file system before it holds any data. */
 static void warn_medium(const char *path, const struct medium *m)
 {
 	if (m->note == MEDIUM_FORGETS)
 		fprintf(stderr,
-			"warning CAIRN-0128: %s is on %s, which is memory: nothing there outlives"
-			" the machine's next start\n",
+			"warning CAIRN-0128: %s is on %s, which is held in memory; its data will "
+			"be lost at reboot\n",
 			path, m->type);
 	if (m->note == MEDIUM_UNSAFE)
 		fprintf(stderr,
-			"warning CAIRN-0128: %s is on %s mounted with %s: a power cut may take what"
-			" was acknowledged\n",
+			"warning CAIRN-0128: %s is on %s mounted with %s; a power failure may lose "
+			"acknowledged writes\n",
 			path, m->type, m->option);
 	if (m->note == MEDIUM_COPIES)
 		fprintf(stderr,
-			"warning CAIRN-0110: %s is on %s, without the attribute C: each write will"
-			" be a copy, and slow\n",
+			"warning CAIRN-0110: %s is on %s without chattr +C; copy-on-write will "
+			"slow down every write\n",
 			path, m->type);
 }
 
-/* warn_clients: so many shards that no key may fit beside what they know of busy clients. */
+/* Warn if the shards' session checkpoints could leave no log space for keys. */
 static void warn_clients(const struct superblock *sb)
 {
 	uint32_t shards = (sb->shard_count + sb->stream_count - 1u) / sb->stream_count;
@@ -116,22 +117,22 @@ static void warn_clients(const struct superblock *sb)
 	    2 * needs <= sb->device_bytes)
 		return;
 	fprintf(stderr,
-		"warning CAIRN-0104: what %u shards know of 128 busy clients takes %" PRIu64
-		" MiB of a log of %" PRIu64
-		": when it is full all updates but deletes get NO_SPACE;"
-		" give logs of %" PRIu64 " MiB or more, or fewer shards\n",
+		"warning CAIRN-0104: with %u shards, the sessions of 128 busy clients take %" PRIu64
+		" MiB of a %" PRIu64
+		" MiB log. A full log refuses all updates except deletes with NO_SPACE. Use logs "
+		"of %" PRIu64 " MiB or more, or fewer shards\n",
 		shards, needs >> 20, sb->device_bytes >> 20, 4 * needs >> 20);
 }
 
-/* make_place: a file of zeros; or a link to the device, whose old content does no harm. */
-static int make_place(const struct cairnutil_options *o, const char *path, uint16_t stream)
+/* Create a zero-filled file, or a symbolic link to the device, which need not be erased. */
+static int create_backing(const struct cairnutil_options *o, const char *path, uint16_t stream)
 {
 	if (o->device_count == 0)
 		return blockdev_file_create(path, o->wal_bytes);
 	return symlink(o->device[stream], path) < 0 ? -errno : 0;
 }
 
-/* remove_stream: as if it had never been formatted. */
+/* Undo format_stream(). */
 static void remove_stream(const struct cairnutil_options *o, const char *path, uint16_t stream)
 {
 	unlink(path);
@@ -140,8 +141,8 @@ static void remove_stream(const struct cairnutil_options *o, const char *path, u
 }
 
 /*
- * format_stream: under another name until it is whole and durable, so that a crash leaves nothing
- * that looks like a log; what it does leave, the next format removes.
+ * Format under a temporary name and rename once the log is durable, so that a crash leaves nothing
+ * that looks like a log. The next run removes the temporary file.
  */
 static int format_stream(const struct cairnutil_options *o, const char *path, uint16_t stream)
 {
@@ -153,7 +154,7 @@ static int format_stream(const struct cairnutil_options *o, const char *path, ui
 		.stream = stream,
 		.stream_count = (uint16_t)o->streams,
 		.node = (uint8_t)o->node,
-		.node_count = NODES_MAX, /* which of them exist is the view service's matter */
+		.node_count = NODES_MAX, /* the view service tracks which nodes exist */
 		.engine = strcmp(o->engine, "raft") == 0 ? ENGINE_RAFT : ENGINE_HERMES,
 		.flags = (uint8_t)((o->join ? SUPERBLOCK_JOINING : 0) |
 				   (o->witness ? SUPERBLOCK_WITNESS : 0)),
@@ -172,7 +173,7 @@ static int format_stream(const struct cairnutil_options *o, const char *path, ui
 	sb.fingerprint = superblock_shape(&sb);
 	if (getrandom(&sb.disk_id, sizeof(sb.disk_id), 0) != sizeof(sb.disk_id))
 		return -EIO;
-	rc = make_place(o, next, stream);
+	rc = create_backing(o, next, stream);
 	if (rc < 0)
 		return rc;
 	rc = blockdev_file_open(next, NULL, &dev);
@@ -199,16 +200,16 @@ static int fail_format(const char *path, int rc)
 {
 	if (rc == -ENOSPC)
 		return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0805",
-				      "free space, or give a smaller --wal-bytes",
-				      "%s: no space left for it; nothing was kept", path);
+				      "free some disk space, or reduce --wal-bytes",
+				      "%s: no space left; no log was created", path);
 	if (rc == -EACCES || rc == -EPERM)
 		return cairnutil_fail(CAIRNUTIL_DENIED, "CAIRN-0806",
 				      "give this user write permission", "%s: %s", path,
 				      strerror(-rc));
 	return cairnutil_fail(rc == -EEXIST ? CAIRNUTIL_CONFLICT : CAIRNUTIL_FAILED,
 			      rc == -EEXIST ? "CAIRN-0808" : "CAIRN-0807",
-			      "nothing was kept; look at the folder and its file system", "%s: %s",
-			      path, strerror(-rc));
+			      "no log was created; check the directory and its file system",
+			      "%s: %s", path, strerror(-rc));
 }
 
 int cairnutil_format(const struct cairnutil_options *o)
@@ -218,7 +219,7 @@ int cairnutil_format(const struct cairnutil_options *o)
 
 	if (rc != 0)
 		return rc;
-	rc = make_folders(o->data);
+	rc = make_directories(o->data);
 	if (rc < 0)
 		return fail_format(o->data, rc);
 	for (uint32_t i = 0; i < WORKERS_MAX; i++) {
@@ -226,9 +227,8 @@ int cairnutil_format(const struct cairnutil_options *o)
 		if (access(path, F_OK) == 0)
 			return cairnutil_fail(
 				CAIRNUTIL_CONFLICT, "CAIRN-0808",
-				"use it as it is, or move it away first; format never "
-				"overwrites",
-				"%s: exists already", path);
+				"use the existing log or move it away; format never overwrites",
+				"%s: already exists", path);
 	}
 	for (uint16_t i = 0; i < o->streams; i++) {
 		snprintf(path, sizeof(path), "%s/stream-%u.wal", o->data, i);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* survivor_read.c: what the logs of a node tell of its cluster. */
+/* survivor_read.c: extracts the Raft and membership state from a node's logs. */
 #include <errno.h>
 
 #include "mgmt/cairnutil/survivor.h"
@@ -17,8 +17,8 @@ uint64_t survivor_log_bytes(void)
 	return round_up(wal_size(&wal_config), BLOCK_BYTES);
 }
 
-/* take_conf: it is the last word if nobody but voters is in it, and nothing lies behind it. */
-static void take_conf(struct survivor_group *g, const struct raft_entry *e)
+/* Sets g->voters only if the configuration is the last entry and consists solely of voters. */
+static void read_conf(struct survivor_group *g, const struct raft_entry *e)
 {
 	struct raft_conf conf;
 
@@ -34,8 +34,8 @@ static void take_conf(struct survivor_group *g, const struct raft_entry *e)
 		g->voters = conf.voters;
 }
 
-/* take_index: as Raft compares logs: what is written over what was cut off has a higher term. */
-static void take_index(struct survivor_group *g, const struct raft_entry *e)
+/* Entries that replace a truncated suffix have a higher term, so the highest term ends the log. */
+static void read_index(struct survivor_group *g, const struct raft_entry *e)
 {
 	g->last = max_u64(g->last, e->index);
 	g->term = max_u32(g->term, e->term);
@@ -47,7 +47,7 @@ static void take_index(struct survivor_group *g, const struct raft_entry *e)
 	g->index = max_u64(g->index, e->index);
 }
 
-static void take_state(struct survivor *s, const struct record *record)
+static void read_state(struct survivor *s, const struct record *record)
 {
 	struct logged_view view = { .index = s->state_index, .term = s->state_term };
 
@@ -59,7 +59,7 @@ static void take_state(struct survivor *s, const struct record *record)
 	s->agreed = true;
 }
 
-static void take_raft(struct survivor *s, struct survivor_stream *stream,
+static void read_raft(struct survivor *s, struct survivor_stream *stream,
 		      const struct record *record)
 {
 	bool view = record->shard == RECORD_SHARD_VIEW;
@@ -71,35 +71,49 @@ static void take_raft(struct survivor *s, struct survivor_stream *stream,
 	g->voters = 0;
 	if (raft.kind == RAFT_RECORD_USER) {
 		g->copying &= raft.entry.term != RAFT_SHARD_RECORD_END;
+		if (raft.entry.term == RAFT_SHARD_RECORD_END ||
+		    raft.entry.term == RAFT_SHARD_RECORD_EFFECTS)
+			g->applied = max_u64(g->applied, raft.entry.index);
 		return;
 	}
 	g->seen = true;
 	if (raft.kind == RAFT_RECORD_HARD) {
 		g->term = raft.term;
+		g->sealed_term = raft.sealed_term;
 		return;
 	}
 	if (raft.kind == RAFT_RECORD_SNAPSHOT || raft.entry.kind == RAFT_ENTRY_CONF)
-		take_conf(g, &raft.entry);
-	take_index(g, &raft.entry);
+		read_conf(g, &raft.entry);
+	if (raft.kind == RAFT_RECORD_SNAPSHOT && raft.entry.term > 1 &&
+	    stream->sb.format != SUPERBLOCK_FORMAT_GROW)
+		g->snapshot = max_u64(g->snapshot, raft.entry.index);
+	read_index(g, &raft.entry);
 	if (view)
-		take_state(s, record);
+		read_state(s, record);
 }
 
-void survivor_take(struct survivor *s, uint16_t stream, const struct record *record)
+static void read_checkpoint(struct survivor_group *g, const struct record *record)
+{
+	g->copying = raft_shard_state_is_void(record->value, record->value_bytes);
+	if (record->value_bytes >= sizeof(g->applied))
+		g->applied = max_u64(g->applied, load_u64(record->value));
+}
+
+void survivor_add_record(struct survivor *s, uint16_t stream, const struct record *record)
 {
 	struct survivor_group *g = &s->stream[stream].group[record->shard % SHARDS_MAX];
 
 	if (record_is_raft(record))
-		take_raft(s, &s->stream[stream], record);
+		read_raft(s, &s->stream[stream], record);
 	else if (record->kind == RECORD_UPDATE)
 		g->version = max_u64(g->version, record->ts.version);
 	else if (record->kind == RECORD_RESET && record->ts.version != RECORD_RESET_CLIENTS)
 		g->copying = true;
 	else if (record->kind == RECORD_STATE && record->shard != RECORD_SHARD_VIEW)
-		g->copying = raft_shard_state_is_void(record->value, record->value_bytes);
+		read_checkpoint(g, record);
 }
 
-/* belongs: to this node, under the old id, or, if an attempt was cut short, under the new one. */
+/* After an interrupted recovery, some logs may still have the old cluster ID. */
 static bool belongs(const struct survivor *s, const struct superblock *sb, uint16_t stream)
 {
 	const struct superblock *first = &s->stream[0].sb;
@@ -110,8 +124,8 @@ static bool belongs(const struct survivor *s, const struct superblock *sb, uint1
 	       sb->fingerprint == superblock_shape(sb);
 }
 
-/* wanted: bitmap of the nodes that belong to the cluster. */
-static uint8_t wanted(const struct membership_state *state)
+/* Returns the bitmap of the nodes that belong to the cluster. */
+static uint8_t cluster_nodes(const struct membership_state *state)
 {
 	uint8_t set = 0;
 
@@ -120,9 +134,8 @@ static uint8_t wanted(const struct membership_state *state)
 	return set;
 }
 
-/* is_founded: the newest state is the one that founded this cluster by force; nothing came since.
- */
-static bool is_founded(const struct survivor *s, uint64_t cluster)
+/* True if the log ends with the state that an unsafe recovery wrote for this cluster ID. */
+static bool ends_with_recovery(const struct survivor *s, uint64_t cluster)
 {
 	return s->stream[0].group[SURVIVOR_VIEW].voters != 0 && s->state.asked_from == 0 &&
 	       s->state.asked_id == cluster;
@@ -152,9 +165,9 @@ int survivor_read(struct survivor *s, uint16_t stream, struct blockdev *dev, voi
 		return -EPROTONOSUPPORT;
 	at->wal = wal_init(mem, &wal_config, dev, &at->sb);
 	while ((rc = wal_recover_next(at->wal, &record, &offset)) == 1)
-		survivor_take(s, stream, &record);
-	if (rc == 0 && stream == 0 && is_founded(s, at->sb.cluster)) {
-		s->nodes = wanted(&s->state);
+		survivor_add_record(s, stream, &record);
+	if (rc == 0 && stream == 0 && ends_with_recovery(s, at->sb.cluster)) {
+		s->nodes = cluster_nodes(&s->state);
 		s->cluster = at->sb.cluster;
 	}
 	return rc;
@@ -162,7 +175,7 @@ int survivor_read(struct survivor *s, uint16_t stream, struct blockdev *dev, voi
 
 bool survivor_has_state(const struct survivor *s)
 {
-	return is_founded(s, s->cluster);
+	return ends_with_recovery(s, s->cluster);
 }
 
 bool survivor_is_done(const struct survivor *s)
@@ -170,18 +183,17 @@ bool survivor_is_done(const struct survivor *s)
 	return !s->begun && (s->done || survivor_has_state(s));
 }
 
-bool survivor_is_part(const struct survivor *s, uint16_t shard)
+bool survivor_is_partial(const struct survivor *s, uint16_t shard)
 {
 	const struct superblock *sb = &s->stream[0].sb;
 	const struct survivor_group *g = &s->stream[shard % sb->stream_count].group[shard];
 	bool began_empty = g->seen || (sb->flags & SUPERBLOCK_JOINING) != 0;
 
-	/* Each shard's log begins with an entry, which comes to others when a first copy is whole.
-	 */
+	/* A joining replica has no log entry until its first snapshot is complete. */
 	return sb->engine == ENGINE_RAFT && (g->copying || (g->index == 0 && began_empty));
 }
 
-/* ---- with others ----------------------------------------------------------------------------- */
+/* ---- recovery of several nodes --------------------------------------------------------------- */
 
 void survivor_report(const struct survivor *s, struct report *ret_report)
 {
@@ -215,26 +227,34 @@ void survivor_report(const struct survivor *s, struct report *ret_report)
 		const struct survivor_group *g = &s->stream[shard % sb->stream_count].group[shard];
 
 		ret_report->shard[shard] = (struct report_shard) {
-			.seen = raft ? g->seen || survivor_is_part(s, shard) : g->version != 0,
-			.copying = survivor_is_part(s, shard),
+			.seen = raft ? g->seen || survivor_is_partial(s, shard) : g->version != 0,
+			.copying = survivor_is_partial(s, shard),
 			.term = g->term,
 			.log_term = g->log_term,
 			.last = raft ? g->index : g->version,
 			.conf = g->conf,
+			.sealed_term = g->sealed_term,
 		};
+		/* The log starts after the keys end, so this replica ranks below complete ones. */
+		if (raft && g->snapshot > g->applied) {
+			ret_report->shard[shard].last = g->applied;
+			ret_report->shard[shard].log_term = 1;
+			ret_report->shard[shard].sealed_term = 0;
+		}
 	}
 }
 
-bool survivor_has_others(const struct survivor *s)
+bool survivor_needs_plan(const struct survivor *s)
 {
 	const struct superblock *sb = &s->stream[0].sb;
 
 	if (!s->begun)
-		return is_founded(s, sb->cluster) && wanted(&s->state) != 1u << sb->node;
+		return ends_with_recovery(s, sb->cluster) &&
+		       cluster_nodes(&s->state) != 1u << sb->node;
 	return sb->cluster != plan_new_id(sb->before, sb->disk_id);
 }
 
-void survivor_leave_others(struct survivor *s)
+void survivor_drop_plan(struct survivor *s)
 {
 	const struct superblock *sb = &s->stream[0].sb;
 
@@ -243,7 +263,7 @@ void survivor_leave_others(struct survivor *s)
 	s->nodes = (uint8_t)(1u << sb->node);
 }
 
-int survivor_join(struct survivor *s, const struct plan *plan)
+int survivor_adopt_plan(struct survivor *s, const struct plan *plan)
 {
 	struct survivor_group *view = &s->stream[0].group[SURVIVOR_VIEW];
 

@@ -17,6 +17,7 @@
 
 #define RECOVER_RECORDS 32u /* of the log, between two looks at the clock */
 #define PORT_LOOK_NS	20000000
+#define FLUSH_NS	1000000000ull
 #define GOODBYES	3u
 #define GOODBYE_NS	2000000 /* after each */
 
@@ -44,8 +45,8 @@ static void tell_elsewhere(const struct node_worker *w)
 
 	if (percent != 0)
 		log_event(LOG_LEVEL_WARNING, "memory_elsewhere",
-			  "worker=%u numa_node=%d elsewhere_percent=%u cure=\"free memory, or huge"
-			  " pages, at that node\"",
+			  "worker=%u numa_node=%d elsewhere_percent=%u cure=\"free memory or "
+			  "reserve huge pages on that NUMA node\"",
 			  w->index, w->memory_node, percent);
 }
 
@@ -58,10 +59,10 @@ static int renew(struct node_worker *w)
 	if (node_workers_change(w->node))
 		return node_workers_write(w);
 	config_stream_path(w->node->config, w->index, path);
-	rc = node_log_renew(w, path);
+	rc = node_log_convert(w, path);
 	if (rc < 0)
-		return node_log_problem(w, rc, "cannot copy it into a log of today's format");
-	return node_log_relieve(w, path);
+		return node_log_problem(w, rc, "cannot convert the log to the current format");
+	return node_log_extend_if_full(w, path);
 }
 
 /* begin_life: every file gets the same number, one above the highest, whatever a crash left. */
@@ -190,11 +191,20 @@ static void say_goodbye(struct node *node)
 	}
 }
 
+/* Wait briefly for the last log writes. They hold nothing acknowledged, so they may be lost. */
+static void flush_log(struct worker *worker)
+{
+	uint64_t end_ns = idle_clock_ns() + FLUSH_NS;
+
+	while (!worker_flush(worker, idle_clock_ns()) && idle_clock_ns() < end_ns)
+		nanosleep(&(struct timespec) { .tv_nsec = 200000 }, NULL);
+}
+
 static void *worker_thread(void *argument)
 {
 	struct node_worker *w = argument;
 	char name[16];
-	bool last = false;
+	bool last = false, polled = false;
 
 	snprintf(name, sizeof(name), "cairn-w%u", w->index);
 	pthread_setname_np(pthread_self(), name);
@@ -205,11 +215,15 @@ static void *worker_thread(void *argument)
 		if (w->poller.policy == IDLE_WAIT)
 			w->poller.disk_event = blockdev_file_event(w->disk);
 		w->rc = poller_run(&w->poller);
+		worker_save_clocks(w->worker, idle_clock_ns());
+		polled = true;
 		last = atomic_fetch_add(&w->node->done, 1) + 1 == w->node->worker_count;
 	}
 	liveness_drop(&w->node->control->liveness, w->index);
 	if (last)
 		say_goodbye(w->node);
+	if (polled)
+		flush_log(w->worker);
 	/* The thread that made the disk's queue also ends it. */
 	if (w->disk)
 		blockdev_file_close(w->disk);
@@ -279,10 +293,12 @@ static int check_cores(const struct config *c, struct problem *p)
 	for (uint32_t i = 0; i < c->cpu_cores.count; i++) {
 		if (CPU_ISSET(c->cpu_cores.core[i], &cpus))
 			continue;
-		problem_set(p, PROBLEM_CONFIG_OUT_OF_RANGE,
-			    "[cpu] cores: core %u does not exist or is not allowed to this process",
-			    c->cpu_cores.core[i]);
-		return problem_cure(p, "name cores that \"taskset -p\" of this process shows");
+		problem_set(
+			p, PROBLEM_CONFIG_OUT_OF_RANGE,
+			"[cpu] cores: core %u does not exist or is not available to this process",
+			c->cpu_cores.core[i]);
+		return problem_cure(
+			p, "choose cores from the affinity mask that \"taskset -p\" shows");
 	}
 	return 0;
 }
@@ -315,7 +331,7 @@ static int net_problem(struct problem *p, const struct netdev_error *e, const ch
 	problem_set(p, e->code == -ENOMEM ? PROBLEM_NO_MEMORY : PROBLEM_NIC_UNUSABLE,
 		    "[net] device \"%s\": %s", device, e->text);
 	if (e->code == -ENOTSUP)
-		problem_cure(p, "do one of the two that the message names");
+		problem_cure(p, "apply one of the fixes in the message");
 	return -EINVAL;
 }
 
@@ -441,7 +457,7 @@ static int recover_all(struct node *node, struct problem *p)
 	go(node, NODE_STEP_RECOVER);
 	int rc = gather(node, p);
 	if (rc == 0)
-		rc = node_workers_take(node, p);
+		rc = node_workers_commit(node, p);
 	if (rc < 0)
 		return rc;
 	for (uint16_t i = 0; i < node->worker_count; i++) {
@@ -468,7 +484,7 @@ static int bring_up(struct node *node, struct problem *p)
 	if (rc == 0)
 		rc = node_regions_create(node, p);
 	if (rc == 0)
-		rc = node_workers_look(node, p);
+		rc = node_workers_detect(node, p);
 	if (rc == 0)
 		rc = start_threads(node, p);
 	if (rc == 0)

@@ -16,7 +16,7 @@
 #include "mgmt/dataplane/node_priv.h"
 #include "storage/blockdev_file.h"
 
-#define ALWAYS_FREE 8u /* segments: more than any worker keeps for itself */
+#define RESERVE_SEGMENTS 8u /* segments; more than a worker ever reserves */
 
 bool node_log_is_device(const char *path)
 {
@@ -47,79 +47,76 @@ int node_log_grow(struct node_worker *w, const char *path)
 	w->disk = NULL;
 	rc = blockdev_file_extend(path, wanted);
 	if (rc == 0)
-		w->sb.device_bytes = wanted; /* the next incarnation writes it down */
+		w->sb.device_bytes = wanted; /* persisted with the next incarnation */
 	else
 		log_event(LOG_LEVEL_WARNING, "log_cannot_grow",
-			  "file=\"%s\" error=\"%s\" stays_mib=%llu cure=\"free space, or set"
-			  " [storage] wal_bytes to what it has\"",
+			  "file=\"%s\" error=\"%s\" stays_mib=%llu cure=\"free disk space, or set "
+			  "[storage] wal_bytes to the current size\"",
 			  path, strerror(-rc), (unsigned long long)(w->sb.device_bytes >> 20));
 	return node_disk_reopen(w, path, false);
 }
 
 /*
- * longer: how long it is to be; 0: as it is. With as many places free as are in use, and some for
- * what must always fit, all of it can be written again at once: no log needs more.
+ * Returns the size that compaction needs, or 0 if the log is large enough. Twice the used slots
+ * plus a reserve always suffice, because all data can then be relocated in one pass.
  */
-static uint64_t longer(const struct node_worker *w)
+static uint64_t required_bytes(const struct node_worker *w)
 {
 	const struct wal *wal = worker_wal(w->worker);
-	uint64_t used = wal_segment(wal) + 1 - wal_first(wal), places = wal_segments(wal);
-	uint64_t most = min_u64(2 * used + ALWAYS_FREE, SEGMENTS_MAX),
+	uint64_t used = wal_segment(wal) + 1 - wal_first(wal), slots = wal_segments(wal);
+	uint64_t slots_max = min_u64(2 * used + RESERVE_SEGMENTS, SEGMENTS_MAX),
 		 bytes = worker_log_lacks(w->worker);
 
-	if (bytes == 0 || places >= most)
+	if (bytes == 0 || slots >= slots_max)
 		return 0;
-	bytes += bytes / 8; /* the end of each segment stays empty */
-	places = min_u64(places + (bytes + w->sb.segment_bytes - 1) / w->sb.segment_bytes, most);
-	return LOG_OFFSET + places * w->sb.segment_bytes;
+	bytes += bytes / 8; /* the end of each segment is unused */
+	slots = min_u64(slots + (bytes + w->sb.segment_bytes - 1) / w->sb.segment_bytes, slots_max);
+	return LOG_OFFSET + slots * w->sb.segment_bytes;
 }
 
-/* stays_full: error: why the file does not get `wanted` bytes; 0: it is a device. */
-static int stays_full(struct node_worker *w, const char *path, uint64_t wanted, int error)
+/* `error` is the reason that the file cannot grow, or 0 for a block device. */
+static int fail_full(struct node_worker *w, const char *path, uint64_t wanted, int error)
 {
 	uint64_t more_mib = (wanted - w->sb.device_bytes + (1u << 20) - 1) >> 20;
 	struct statvfs fs = { 0 };
 
 	problem_set(&w->problem, PROBLEM_DISK_FULL,
-		    "%s: the log is full, and needs %llu MiB more to free its oldest part: %s",
-		    path, (unsigned long long)more_mib,
-		    error == 0 ? "it is a device, which does not grow by itself"
-			       : strerror(-error));
+		    "%s: the log is full, and compaction needs %llu MiB more: %s", path,
+		    (unsigned long long)more_mib,
+		    error == 0 ? "a block device cannot grow automatically" : strerror(-error));
 	if (error == 0)
 		return problem_cure(&w->problem,
-				    "nothing is lost: make the device larger, if it is a volume; or"
-				    " copy it to a larger one, or into a file, and put that in"
-				    " place of %s",
+				    "no data is lost; enlarge the device, or copy it to a larger "
+				    "device or a file and use that as %s",
 				    path);
 	(void)statvfs(path, &fs);
-	return problem_cure(
-		&w->problem,
-		"nothing is lost: make room for %llu MiB on the file system of %s, which"
-		" has %llu MiB; the next start does the rest",
-		(unsigned long long)more_mib, path,
-		(unsigned long long)fs.f_bavail * fs.f_frsize >> 20);
+	return problem_cure(&w->problem,
+			    "no data is lost; provide %llu MiB on the file system of %s, which has "
+			    "%llu MiB free, and the next start extends the log",
+			    (unsigned long long)more_mib, path,
+			    (unsigned long long)fs.f_bavail * fs.f_frsize >> 20);
 }
 
-int node_log_relieve(struct node_worker *w, const char *path)
+int node_log_extend_if_full(struct node_worker *w, const char *path)
 {
 	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
-	uint64_t wanted = longer(w), before = w->sb.device_bytes;
+	uint64_t wanted = required_bytes(w), before = w->sb.device_bytes;
 	int rc;
 
 	if (wanted == 0)
 		return 0;
 	if (node_log_is_device(path))
-		return stays_full(w, path, wanted, 0);
+		return fail_full(w, path, wanted, 0);
 	rc = blockdev_file_extend(path, wanted);
 	if (rc < 0)
-		return stays_full(w, path, wanted, rc);
+		return fail_full(w, path, wanted, rc);
 	w->sb.device_bytes = wanted;
 	rc = superblock_advance(w->disk, scratch, &w->sb, 0);
 	if (rc < 0)
 		return node_log_problem(w, rc, "cannot write the superblock");
 	log_event(LOG_LEVEL_WARNING, "log_was_full",
-		  "file=\"%s\" from_mib=%llu to_mib=%llu reason=\"there was no room to write again"
-		  " what counts in its oldest part\" action=\"starts again with a longer one\"",
+		  "file=\"%s\" from_mib=%llu to_mib=%llu reason=\"compaction had no free space\" "
+		  "action=\"restarting with a larger log\"",
 		  path, (unsigned long long)(before >> 20), (unsigned long long)(wanted >> 20));
 	node_floor_write(w->node, w->node->incarnation, false);
 	return -ERESTART;
@@ -150,7 +147,7 @@ int node_log_make(const char *path, uint64_t wanted, struct superblock *sb,
 	return rc == 0 ? superblock_read(*ret_disk, scratch, sb) : rc;
 }
 
-int node_log_renew(struct node_worker *w, const char *path)
+int node_log_convert(struct node_worker *w, const char *path)
 {
 	char next[CONFIG_PATH_BYTES + 40];
 	struct superblock sb = w->sb;
@@ -161,17 +158,16 @@ int node_log_renew(struct node_worker *w, const char *path)
 		return 0;
 	if (node_log_is_device(path)) {
 		log_event(LOG_LEVEL_ERROR, "log_format_stays",
-			  "file=\"%s\" reason=\"the copy needs a place of its own, and a device has"
-			  " none\" cure=\"put a file with what the device holds in its place\"",
+			  "file=\"%s\" reason=\"a log on a block device cannot be converted in "
+			  "place\" cure=\"copy the device to a regular file of this name\"",
 			  path);
 		return -EOPNOTSUPP;
 	}
 	snprintf(next, sizeof(next), "%s.tmp", path);
-	log_event(
-		LOG_LEVEL_WARNING, "log_format_changes",
-		"file=\"%s\" from=%u to=%u meaning=\"releases that know only format %u will refuse"
-		" this node's data\"",
-		path, w->sb.format, SUPERBLOCK_FORMAT, w->sb.format);
+	log_event(LOG_LEVEL_WARNING, "log_format_changes",
+		  "file=\"%s\" from=%u to=%u meaning=\"releases that support only format %u will "
+		  "refuse this node's data\"",
+		  path, w->sb.format, SUPERBLOCK_FORMAT, w->sb.format);
 	rc = node_log_make(next, w->node->config->storage_wal_bytes, &sb, &disk);
 	if (rc == 0)
 		rc = worker_move_log(w->worker, &sb, disk);

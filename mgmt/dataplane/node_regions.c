@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* node_regions.c: the files in the runtime folder by which a node is seen, and told, from outside.
+/*
+ * node_regions.c: creates the shared-memory files in the runtime directory through which cairnd
+ * monitors and controls the node.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +16,7 @@
 #include "mgmt/common/version.h"
 #include "mgmt/dataplane/node_priv.h"
 
-/* map_new: only the first `backed` bytes get their memory now. Returns the file, or -errno. */
+/* Allocates only the first `backed` bytes. Returns the file descriptor or a negative errno. */
 static int map_new(const char *path, size_t bytes, size_t backed, void **ret_region)
 {
 	char temporary[CONFIG_PATH_BYTES + 40];
@@ -46,7 +48,7 @@ int node_region_map(const char *path, size_t bytes, void **ret_region)
 	return fd < 0 ? fd : close(fd);
 }
 
-int node_region_show(const char *path)
+int node_region_publish(const char *path)
 {
 	char temporary[CONFIG_PATH_BYTES + 40];
 
@@ -61,7 +63,7 @@ int node_region_show(const char *path)
 static int region_problem(struct problem *p, const char *path, int rc)
 {
 	return problem_set(p, rc == -ENOSPC ? PROBLEM_DISK_FULL : PROBLEM_RUNTIME_UNUSABLE,
-			   "%s: cannot make: %s", path, strerror(-rc));
+			   "%s: cannot create the file: %s", path, strerror(-rc));
 }
 
 static int stats_create(struct node *node, struct problem *p)
@@ -85,7 +87,7 @@ static int stats_create(struct node *node, struct problem *p)
 	r->node = (uint8_t)c->node_id;
 	r->node_count = (uint8_t)c->node_count;
 	__atomic_store_n(&r->magic, STATS_MAGIC, __ATOMIC_RELEASE);
-	rc = node_region_show(path);
+	rc = node_region_publish(path);
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 
@@ -102,7 +104,7 @@ static int control_create(struct node *node, struct problem *p)
 	control_init(node->control, node->config->cluster_id, node->region->started_ns);
 	rc = liveness_init(&node->control->liveness, node->worker_count);
 	if (rc == 0)
-		rc = node_region_show(path);
+		rc = node_region_publish(path);
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 
@@ -119,7 +121,7 @@ static int latency_create(struct node *node, struct problem *p)
 	node->latency->magic = LATENCY_MAGIC;
 	node->latency->pid = (int32_t)getpid();
 	node->latency->worker_count = node->worker_count;
-	rc = node_region_show(path);
+	rc = node_region_publish(path);
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 
@@ -136,11 +138,12 @@ static int gossip_create(struct node *node, struct problem *p)
 	node->gossip->magic = GOSSIP_MAGIC;
 	node->gossip->pid = (int32_t)getpid();
 	snprintf(node->gossip->version, sizeof(node->gossip->version), "%s", version_text);
-	rc = node_region_show(path);
+	rc = node_region_publish(path);
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 
-/* tap_create: its rings take no memory before they are used. They hold values: nobody else reads.
+/*
+ * The rings are allocated on first use. They hold user data, so only the owner may read the file.
  */
 static int tap_create(struct node *node, struct problem *p)
 {
@@ -161,7 +164,7 @@ static int tap_create(struct node *node, struct problem *p)
 				      offsetof(struct tap_ring, data));
 	close(fd);
 	if (rc == 0)
-		rc = node_region_show(path);
+		rc = node_region_publish(path);
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 
@@ -181,7 +184,7 @@ int node_regions_create(struct node *node, struct problem *p)
 		return rc;
 	node->board = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->board));
 	if (!node->board)
-		return problem_set(p, PROBLEM_NO_MEMORY, "out of memory at start");
+		return problem_set(p, PROBLEM_NO_MEMORY, "out of memory during startup");
 	view_board_init(node->board);
 	return 0;
 }

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_backup.c: `cairnctl backup`: a scan finds the keys, reads fetch their values. So everything
- * that was acknowledged before it began is there.
+ * kv_backup.c: `cairnctl backup`. A scan lists the keys and linearizable reads fetch their values,
+ * so the backup reflects every write acknowledged before it started.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -25,28 +26,28 @@
 #include "replication/core/types.h"
 
 #define WINDOW	  64u
-#define RATE	  (16u << 20) /* bytes a second */
-#define CREDIT_NS 2000000ull  /* of the rate: what may come at once */
+#define RATE	  (16u << 20) /* bytes per second */
+#define CREDIT_NS 2000000ull  /* burst allowance of the rate limit */
 #define SHOW_NS	  500000000ull
-#define MARK_SEEN 1ull /* beside backup_set_value: the cluster has the key */
+#define MARK_SEEN 1ull /* flag in a key's mark: the key still exists */
 
 struct backup {
 	struct kv_pipe pipe;
 	struct cairn_scan *scan;
-	enum cairn_status ended; /* why it found no more */
+	enum cairn_status ended; /* the status that ended the scan */
 	struct backup_writer file;
-	int error; /* of the file */
+	int error; /* the first error in writing the file */
 	struct backup_set before;
-	uint64_t base;	/* id of the backup before, if this one builds on it; 0: on none */
-	uint64_t after; /* id of that in any case */
+	uint64_t base;	/* ID of the base; 0 for a full backup */
+	uint64_t after; /* ID of the preceding backup, even if it is not the base */
 	uint64_t rate;
-	struct cairn_sum all; /* when it began */
+	struct cairn_sum all; /* totals at the start, for the progress display */
 	uint64_t keys, failed, shown_ns;
 	enum cairn_status worst;
 	bool shows;
 };
 
-static struct backup_output output; /* a signal removes it */
+static struct backup_output output; /* static because the signal handler deletes the file */
 
 void kv_backup_show(uint64_t done, uint64_t all, uint64_t bytes, uint64_t *shown_ns)
 {
@@ -67,7 +68,7 @@ static void add(struct backup *b, const struct backup_record *r)
 		b->error = backup_add(&b->file, r);
 }
 
-/* is_unchanged: the earlier backup has this very value: then it is not read. */
+/* If the base has the same value, write an UNCHANGED record and return true. */
 static bool is_unchanged(struct backup *b, const struct cairn_found *f)
 {
 	const struct backup_record r = {
@@ -89,7 +90,7 @@ static bool is_unchanged(struct backup *b, const struct cairn_found *f)
 	return same;
 }
 
-/* pace: the next record may be begun once this one's bytes are paid for. */
+/* Enforce --rate by delaying the next read in proportion to this record's size. */
 static void pace(struct backup *b, uint64_t bytes)
 {
 	uint64_t now = kv_record_now();
@@ -125,7 +126,7 @@ static bool backup_done_key(void *user, const struct kv_record *r,
 	struct backup *b = user;
 	struct cairn_bytes value = kv_record_value(r, result);
 
-	if (result->status == CAIRN_NOT_FOUND) { /* deleted meanwhile */
+	if (result->status == CAIRN_NOT_FOUND) { /* deleted since the scan */
 		uint64_t *mark = b->base ? backup_set_find(&b->before, r->key, r->key_bytes) : NULL;
 
 		if (mark)
@@ -154,10 +155,13 @@ static bool backup_done_key(void *user, const struct kv_record *r,
 	return !b->error;
 }
 
-/* ---- the backup before ----------------------------------------------------------------------- */
+/* ---- the base of an incremental backup ------------------------------------------------------- */
 
-/* each: all records of that file: remembered (b->base 0), or, in the end, those that have gone. */
-static int each(struct backup *b, const char *path, uint64_t *ret_cluster)
+/*
+ * Read the base. The first call, with b->base still 0, loads its keys. The second call writes a
+ * DELETED record for each key that the scan did not find.
+ */
+static int read_base(struct backup *b, const char *path, uint64_t *ret_cluster)
 {
 	struct backup_reader r = { 0 };
 	int fd = open(path, O_RDONLY | O_CLOEXEC), rc = fd < 0 ? -errno : backup_open(&r, fd);
@@ -191,33 +195,33 @@ static int each(struct backup *b, const char *path, uint64_t *ret_cluster)
 	return rc;
 }
 
-/* warn_of_gap: what builds on a backup that is lost is lost, too. */
+/* An incremental backup cannot be restored if any of its bases is missing. */
 static void warn_of_gap(const char *since)
 {
 	struct backup_chain c = { 0 };
 
 	if (backup_chain_open(&c, &since, 1, -1) == -ENOLINK)
 		output_note(
-			"warning: '%s' builds on a backup that is not beside it: restore needs"
-			" that one, too",
+			"warning: the base of '%s' is not in the same directory; a restore will "
+			"need it",
 			c.path);
 	backup_chain_close(&c);
 }
 
-/* look_back: at the backup that this one is to build on; one of another cluster is of no use. */
-static int look_back(struct backup *b, const char *since)
+/* Load the base. If it belongs to another cluster, take a full backup instead. */
+static int load_base(struct backup *b, const char *since)
 {
 	uint64_t cluster, here = cairn_cluster(b->pipe.target.client);
 	int rc = backup_set_init(&b->before);
 
 	if (rc)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc));
-	rc = each(b, since, &cluster);
+	rc = read_base(b, since, &cluster);
 	b->after = b->base;
 	if (!rc && cluster != here) {
 		b->base = 0;
-		output_note("'%s' is of cluster %" PRIx64 ", this is %" PRIx64
-			    ": everything is copied",
+		output_note("'%s' belongs to cluster %" PRIx64 ", not %" PRIx64
+			    "; taking a full backup",
 			    since, cluster, here);
 	} else if (!rc) {
 		warn_of_gap(since);
@@ -230,8 +234,23 @@ static int look_back(struct backup *b, const char *since)
 static int fail_file(const char *path, int error)
 {
 	return output_fail(error == -EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED, "CAIRN-0432",
-			   "name a file in a writable folder with enough room", "'%s': %s", path,
-			   strerror(-error));
+			   "specify a file in a writable directory with enough free space",
+			   "'%s': %s", path, strerror(-error));
+}
+
+/* Signals are blocked until the handler that deletes the new file is installed. */
+static int create_partial(const char *path)
+{
+	sigset_t all, previous;
+	int rc;
+
+	sigfillset(&all);
+	sigprocmask(SIG_BLOCK, &all, &previous);
+	rc = backup_output_open(&output, path);
+	if (!rc)
+		kv_signal_discard(output.part);
+	sigprocmask(SIG_SETMASK, &previous, NULL);
+	return rc;
 }
 
 static int open_file(const char *path, FILE **ret_out)
@@ -242,24 +261,23 @@ static int open_file(const char *path, FILE **ret_out)
 		*ret_out = stdout;
 		return user_is_terminal(STDOUT_FILENO)
 			       ? output_fail(CTL_EXIT_USAGE, "CAIRN-0432", "add > FILE",
-					     "a backup is nothing to be read on a terminal")
+					     "refusing to write a binary backup to a terminal")
 			       : CTL_EXIT_OK;
 	}
-	rc = backup_output_open(&output, path);
+	rc = create_partial(path);
 	*ret_out = output.file;
 	if (rc == -EEXIST)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "name a new one",
-				   "'%s' exists, and stays as it is", output.path);
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "choose a different file name",
+				   "'%s' already exists and was not overwritten", output.path);
 	if (rc == -EBUSY)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "name a new one",
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "choose a different file name",
 				   "another backup is being written to '%s'", path);
 	if (rc)
 		return fail_file(path, rc);
-	kv_signal_discard(output.part); /* who has no file just ends */
 	return CTL_EXIT_OK;
 }
 
-/* keep_file: it is whole: it gets its name. */
+/* Give the complete backup its final name. */
 static int keep_file(const char *path)
 {
 	int rc = fsync(fileno(output.file)) < 0 ? -errno : 0;
@@ -270,8 +288,8 @@ static int keep_file(const char *path)
 	rc = backup_output_keep(&output);
 	if (rc == -EEXIST)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "rename it",
-				   "something else is called '%s' by now, and stays as it is; the "
-				   "backup is whole, and is '%s'",
+				   "another process created '%s' in the meantime; the complete "
+				   "backup was saved as '%s'",
 				   path, output.path);
 	return rc ? fail_file(path, rc) : CTL_EXIT_OK;
 }
@@ -295,7 +313,7 @@ static int finish(struct backup *b, const char *path, const char *since)
 		fputs("\r                              \r", stderr);
 	rc = verdict(b, path);
 	if (!rc && b->base)
-		rc = each(b, since, &cluster);
+		rc = read_base(b, since, &cluster);
 	if (!rc && !b->error)
 		b->error = backup_finish(&b->file, kv_ttl_now_ms());
 	if (!rc && b->error)
@@ -323,7 +341,7 @@ static int begin(struct backup *b, const char *path, FILE *out)
 
 	if (getrandom(&head.id, sizeof(head.id), 0) != sizeof(head.id))
 		return fail_file(path, -EIO);
-	head.id |= 1; /* 0 is none */
+	head.id |= 1; /* 0 is reserved */
 	rc = cairn_scan_open(b->pipe.target.client, &options, &b->scan);
 	if (!rc)
 		rc = backup_begin(&b->file, out, &head);
@@ -333,14 +351,14 @@ static int begin(struct backup *b, const char *path, FILE *out)
 	return kv_pipe_run(&b->pipe);
 }
 
-/* run: one backup, whose file is open, if it is one. */
+/* Write one backup to `out`. */
 static int run(struct backup *b, const char *path, const char *since, FILE *out)
 {
 	enum cairn_status status = kv_scan_count(b->pipe.target.client, b->pipe.record_ns, &b->all);
 	int rc = status == CAIRN_OK ? CTL_EXIT_OK : kv_scan_fail(status);
 
 	if (!rc && since)
-		rc = look_back(b, since);
+		rc = load_base(b, since);
 	if (!rc)
 		rc = begin(b, path, out);
 	if (!rc)
@@ -351,18 +369,20 @@ static int run(struct backup *b, const char *path, const char *since, FILE *out)
 	return rc;
 }
 
-static int run_into_folder(struct backup *b, const struct ctl_call *call, uint64_t keep)
+static int run_scheduled(struct backup *b, const struct ctl_call *call, uint64_t keep)
 {
 	static char path[PATH_MAX], since[PATH_MAX];
-	const char *folder = call->argument[0];
+	const char *directory = call->argument[0];
 	FILE *out = NULL;
 	int rc;
 
-	if (args_option(call, "since") || strcmp(folder, "-") == 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0438",
-				   "cairnctl backup --keep N FOLDER; it finds out what to build on",
-				   "--keep takes a folder, and no --since");
-	rc = backup_directory_next(folder, path, since);
+	if (args_option(call, "since") || strcmp(directory, "-") == 0)
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0438",
+			"use cairnctl backup --keep N DIRECTORY, which chooses the base "
+			"automatically",
+			"--keep requires a directory and cannot be combined with --since");
+	rc = backup_directory_next(directory, path, since);
 	if (!rc)
 		rc = open_file(path, &out);
 	if (!rc)
@@ -371,7 +391,7 @@ static int run_into_folder(struct backup *b, const struct ctl_call *call, uint64
 		return rc;
 	puts(path);
 	rc = output_flush();
-	return rc ? rc : backup_directory_prune(folder, path, keep);
+	return rc ? rc : backup_directory_prune(directory, path, keep);
 }
 
 int kv_backup(const struct ctl_call *call)
@@ -399,7 +419,7 @@ int kv_backup(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	if (keep) {
-		rc = run_into_folder(&b, call, keep);
+		rc = run_scheduled(&b, call, keep);
 	} else {
 		rc = open_file(path, &out);
 		if (!rc)

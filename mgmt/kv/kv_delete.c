@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_delete.c: `cairnctl kv del --prefix`: all keys that begin so, after a question. Each is
- * deleted in the version that was found: what is written meanwhile stays, and no delete that comes
- * late, or twice, takes a newer value along.
+ * kv_delete.c: `cairnctl kv del --prefix`. Each delete is conditional on the version that the scan
+ * found, so neither it nor a delayed duplicate can remove a newer value.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -20,7 +19,7 @@
 struct deletion {
 	struct kv_pipe pipe;
 	struct cairn_scan *scan;
-	enum cairn_status ended; /* why it found no more */
+	enum cairn_status ended; /* the status that ended the scan */
 	uint64_t deleted, changed, unknown, failed;
 	enum cairn_status worst;
 };
@@ -45,7 +44,7 @@ static bool delete_done(void *user, const struct kv_record *r, const struct cair
 	(void)r;
 	if (result->status == CAIRN_OK) {
 		d->deleted++;
-	} else if (result->status == CAIRN_CONFLICT) { /* without a version it is gone already */
+	} else if (result->status == CAIRN_CONFLICT) { /* version 0 means already deleted */
 		d->changed += result->version.number != 0;
 	} else if (result->status == CAIRN_UNKNOWN || result->status == CAIRN_EVICTED) {
 		d->unknown++;
@@ -56,7 +55,7 @@ static bool delete_done(void *user, const struct kv_record *r, const struct cair
 	return d->failed == 0;
 }
 
-/* confirm: says how many there are, and asks. */
+/* Show how many keys match and ask for confirmation. */
 static int confirm(const struct ctl_call *call, struct cairn_bytes prefix,
 		   const struct cairn_sum *sum)
 {
@@ -68,13 +67,14 @@ static int confirm(const struct ctl_call *call, struct cairn_bytes prefix,
 	if (prefix.bytes == 0 && !user_is_terminal(STDIN_FILENO))
 		return output_fail(
 			CTL_EXIT_USAGE, "CAIRN-0606",
-			"name a prefix; all keys go only after a question, on a terminal",
-			"the prefix is empty, and %" PRIu64 " keys begin so", sum->keys);
+			"specify a prefix; deleting all keys requires confirmation on a terminal",
+			"the prefix is empty and matches all %" PRIu64 " keys", sum->keys);
 	if (!user_is_terminal(STDIN_FILENO))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0606", "add --yes to do it unasked",
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0606",
+				   "add --yes to skip the confirmation",
 				   "%" PRIu64
-				   " keys begin with '%s': not confirmed, and standard "
-				   "input is no terminal",
+				   " keys begin with '%s'; cannot ask for confirmation because "
+				   "standard input is not a terminal",
 				   sum->keys, kv_text_show(prefix));
 	fprintf(stderr, "%" PRIu64 " keys begin with '%s', with %" PRIu64 " bytes of values\n",
 		sum->keys, kv_text_show(prefix), sum->value_bytes);
@@ -105,19 +105,21 @@ static int report(const struct ctl_call *call, const struct deletion *d)
 static int verdict(const struct deletion *d)
 {
 	if (d->unknown)
-		return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0408", "do it again",
+		return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0408", "run the command again",
 				   "%" PRIu64 " keys may or may not have been deleted", d->unknown);
 	if (d->failed)
 		return output_fail(d->deleted ? CTL_EXIT_FAILED : kv_exit(d->worst), "CAIRN-0439",
-				   d->worst == CAIRN_OLD_RELEASE ? "upgrade the nodes first"
-								 : "cairnctl health; then again",
+				   d->worst == CAIRN_OLD_RELEASE
+					   ? "upgrade the nodes first"
+					   : "check cairnctl health, then retry",
 				   "not all keys were deleted: %s", cairn_status_name(d->worst));
 	if (d->ended != CAIRN_NOT_FOUND)
 		return kv_scan_fail(d->ended);
 	if (d->changed)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0402",
-				   "do it again, if they are to go",
-				   "%" PRIu64 " keys were written meanwhile, and stay", d->changed);
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0402", "run the command again to delete them too",
+			"%" PRIu64 " keys were modified concurrently and were not deleted",
+			d->changed);
 	return CTL_EXIT_OK;
 }
 

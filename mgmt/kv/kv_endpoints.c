@@ -8,17 +8,17 @@
 #include "mgmt/cli/local_node.h"
 #include "mgmt/lab/lab_state.h"
 
-static bool apart;
+static bool other_namespace;
 
-const char *kv_endpoints_apart(void)
+const char *kv_endpoints_hint(void)
 {
-	return apart ? "this command is not in the network of the node's machine, as in a "
-		       "container:"
-		       " run it there, or name --endpoints that it reaches from here"
-		     : NULL;
+	return other_namespace
+		       ? "this command is outside the node's network namespace, for example in a "
+			 "container; run it on the host, or pass reachable --endpoints"
+		       : NULL;
 }
 
-/* has_daemon: this is a node, or somebody has named one's socket. */
+/* Return true if this machine runs a node, or CAIRN_SOCKET is set. */
 static bool has_daemon(void)
 {
 	const char *socket = getenv("CAIRN_SOCKET");
@@ -33,8 +33,8 @@ static bool has_daemon(void)
 }
 
 /*
- * Endpoints of the cluster that a cairnd here knows: each node at the place of its number. Where
- * the node of this machine polls its port, the kernel has no way to them but through that node.
+ * Get the endpoints from the local cairnd, with each node at the list position of its ID. If the
+ * local node polls its port, the kernel can reach the cluster only through that node.
  */
 static int cluster_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 {
@@ -47,7 +47,7 @@ static int cluster_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_
 	if (rc)
 		return rc;
 	local = ask_local(call, answer);
-	apart = !local && json_is_object(json_object_get(answer, CTL_FIELD_LOCAL));
+	other_namespace = !local && json_is_object(json_object_get(answer, CTL_FIELD_LOCAL));
 	members = json_object_get(answer, CTL_FIELD_MEMBERS);
 	port = json_object_get(json_object_get(answer, CTL_FIELD_NODE), "port");
 	json_array_foreach((json_t *)members, i, member)
@@ -83,7 +83,7 @@ int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 				   "no endpoints given, and %s", word.text);
 	if (!rc && !lab_file_exists(dir))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0412",
-				   "cairnctl lab up; or name the nodes with --endpoints or "
+				   "run cairnctl lab up, or specify the nodes with --endpoints or "
 				   "CAIRN_ENDPOINTS",
 				   "no endpoints given, and there is no lab in '%s'", dir);
 	if (!rc)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_restore.c: `cairnctl restore`. All files are checked, and all values found, before anything is
- * written; only what comes through a pipe is taken as it comes.
+ * kv_restore.c: `cairnctl restore`. The whole chain is verified before the first write. A piped
+ * backup can only be verified as it is read.
  *
- * Programs may write meanwhile. So each key is written only if it is as it was when the restore
- * began: in an empty cluster, if it is not there. Whatever it has by now is newer, and stays.
+ * Clients may write during a restore. Each key is therefore written with a compare-and-set against
+ * its state at the start of the restore, so that a client's newer value is never overwritten.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -13,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/backup/chain.h"
+#include "mgmt/backup/retention.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/existing_keys.h"
@@ -31,47 +31,48 @@
 struct restore {
 	struct kv_pipe pipe;
 	struct backup_chain chain;
-	struct existing_keys there; /* with --force */
+	struct existing_keys existing; /* with --force */
 	uint64_t restored, bytes, newer, large, failed, shown_ns;
-	uint64_t gone;		 /* of the newer ones: what was to be written over is no more */
-	uint64_t overdue, timed; /* left out; restored with a deadline */
+	uint64_t gone;		 /* conflicts in which the key to overwrite had disappeared */
+	uint64_t expired, timed; /* keys skipped as expired, and keys restored with a TTL */
 	uint32_t in_flight, group_bytes; /* group_bytes: the largest value that may be in flight */
 	enum cairn_status worst;
-	int error; /* of the files */
+	int error; /* an error in reading the backup */
 	bool force, shows;
-	bool repeats; /* a key got a version that it may have had before */
+	bool repeats; /* a key received a version no higher than the one in the backup */
 };
 
 static int fail_chain(const struct backup_chain *c, int rc)
 {
-	const char *cure =
-		"put all that came since the full backup, and that, into one folder, and"
-		" name the newest; cairnutil inspect FILE tells what each builds on";
+	const char *fix =
+		"put the full backup and its incremental backups in one directory and specify the "
+		"newest; cairnutil inspect FILE shows a file's base";
 	char text[BACKUP_CHAIN_REASON_BYTES];
 
 	if (rc == -ENOTUNIQ)
-		cure = "name the one that is to be restored";
+		fix = "specify only the backup to restore";
 	else if (rc == -ESPIPE)
-		cure = "cairnutil join TO FILE makes one of all that FILE needs";
+		fix = "merge the chain into one file with cairnutil join TO FILE";
 	backup_chain_reason(c, rc, text);
 	if (rc == -ENOLINK || rc == -ENOTUNIQ || rc == -ESPIPE)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", cure, "%s", text);
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", fix, "%s", text);
 	return output_fail(rc == -ENOENT ? CTL_EXIT_NOT_FOUND : CTL_EXIT_FAILED, "CAIRN-0433",
-			   "take another file; cairnutil verify FILE checks one", "%s", text);
+			   "use a different backup; check it with cairnutil verify FILE", "%s",
+			   text);
 }
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-/* next_due: as backup_chain_next; *ret_ttl_ms: 0, or what is left of its time. */
-static int next_due(struct restore *re, struct backup_record *r, uint64_t *ret_ttl_ms)
+/* Like backup_chain_next(), but skip expired keys. *ret_ttl_ms is the remaining TTL, or 0. */
+static int next_unexpired(struct restore *re, struct backup_record *r, uint64_t *ret_ttl_ms)
 {
-	/* A machine that has just started may take it for 1970. */
+	/* The clock of a freshly booted machine may still read 1970. */
 	uint64_t now_ms = max_u64(kv_ttl_now_ms(), backup_chain_newest(&re->chain)->head.begun_ms);
 	int rc;
 
 	while ((rc = backup_chain_next(&re->chain, r)) == 1 && r->expires_ms != 0 &&
 	       r->expires_ms <= now_ms)
-		re->overdue++;
+		re->expired++;
 	*ret_ttl_ms = rc == 1 && r->expires_ms != 0 ? r->expires_ms - now_ms : 0;
 	return rc;
 }
@@ -98,7 +99,7 @@ static bool restore_next(void *user, struct kv_record *record)
 
 	if (must_wait_for_larger(re))
 		return kv_pipe_await(&re->pipe, -1);
-	rc = next_due(re, &r, &ttl_ms);
+	rc = next_unexpired(re, &r, &ttl_ms);
 	if (rc == -EAGAIN)
 		return kv_pipe_await(&re->pipe, re->chain.reader.fd);
 	if (rc <= 0) {
@@ -114,7 +115,7 @@ static bool restore_next(void *user, struct kv_record *record)
 	record->ttl_ns = min_u64(ttl_ms, CAIRN_TIME_MAX / 1000000) * 1000000;
 	if (re->force)
 		record->expected = existing_keys_version(
-			&re->there, (struct cairn_bytes) { r.key, r.key_bytes });
+			&re->existing, (struct cairn_bytes) { r.key, r.key_bytes });
 	return true;
 }
 
@@ -128,9 +129,9 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 		re->newer++;
 		return true;
 	}
-	if (result->status == CAIRN_TOO_LARGE) { /* others may fit */
+	if (result->status == CAIRN_TOO_LARGE) { /* continue, since other values may fit */
 		if (re->large++ < NAMED_MAX)
-			output_note("'%s': its value, %u bytes, is too large for this cluster",
+			output_note("'%s': the value (%u bytes) is too large for this cluster",
 				    kv_text_show((struct cairn_bytes) { r->key, r->key_bytes }),
 				    r->value_bytes);
 		return true;
@@ -140,30 +141,30 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 		re->failed++;
 		return false;
 	}
-	re->repeats |= result->version.number <= r->line; /* the one it had: restore_next */
+	re->repeats |= result->version.number <= r->line; /* r->line holds the old version */
 	re->restored++;
 	re->timed += r->ttl_ns != 0;
 	re->bytes += r->key_bytes + r->value_bytes;
 	if (re->shows)
-		kv_backup_show(re->restored + re->newer + re->overdue, re->chain.values, re->bytes,
+		kv_backup_show(re->restored + re->newer + re->expired, re->chain.values, re->bytes,
 			       &re->shown_ns);
 	return true;
 }
 
-/* ---- what is there --------------------------------------------------------------------------- */
+/* ---- cluster state --------------------------------------------------------------------------- */
 
-/* look_around: --force writes over what is there now, not over what comes meanwhile. */
-static int look_around(struct restore *re)
+/* Record the current versions, so that --force does not overwrite later writes. */
+static int scan_existing(struct restore *re)
 {
 	const struct cairn_found *found;
 	struct cairn_scan *scan = NULL;
 	enum cairn_status status = CAIRN_NOT_FOUND;
-	int rc = existing_keys_init(&re->there), code;
+	int rc = existing_keys_init(&re->existing), code;
 
 	code = rc ? CTL_EXIT_OK : kv_scan_open(&re->pipe.target, NULL, &scan);
 	while (!rc && !code &&
 	       (status = kv_scan_next(scan, re->pipe.record_ns, &found)) == CAIRN_OK)
-		rc = existing_keys_add(&re->there, found);
+		rc = existing_keys_add(&re->existing, found);
 	cairn_scan_close(scan);
 	if (rc)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc));
@@ -179,19 +180,20 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 		return kv_scan_fail(status);
 	re->force = sum.keys > 0 && args_option(call, "force");
 	if (re->force)
-		return look_around(re);
+		return scan_existing(re);
 	if (sum.keys == 0 || args_option(call, "missing"))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0434",
-			   "--missing leaves them as they are, and adds the others; --force writes "
-			   "over them",
-			   "the cluster has %" PRIu64 " keys already", sum.keys);
+	return output_fail(
+		CTL_EXIT_CONFLICT, "CAIRN-0434",
+		"use --missing to add only absent keys, or --force to overwrite existing keys",
+		"the cluster already has %" PRIu64 " keys", sum.keys);
 }
 
 /*
- * warn_of_versions: programs may remember versions of the cluster that was backed up, and this one
- * may give them once more. What comes through a pipe tells its highest one at its end. A cluster
- * with the same id is that one, and goes on above them, or was made anew: its versions tell.
+ * Warn if this cluster may reissue versions that clients remember from the original one. This is
+ * called before and after the restore. The answer is known only afterwards for a pipe, whose
+ * trailer holds the highest version, and for a cluster with the same ID, which may or may not be
+ * the original.
  */
 static void warn_of_versions(const struct restore *re, bool ended)
 {
@@ -203,16 +205,17 @@ static void warn_of_versions(const struct restore *re, bool ended)
 	    cairn_versions_above(re->pipe.target.client) >= end->version_max)
 		return;
 	output_note(
-		"warning: this cluster may give versions once more that the backup's gave: a"
-		" program that remembers one may take a new value for the old one");
+		"warning: this cluster may reuse versions of the original cluster, so a version "
+		"that a client remembers may match a different value");
 	output_note(
-		"  cure: none if no program remembers any; else restore into a cluster made by"
-		" cairnctl cluster init --for-backup %s",
+		"  fix: if clients store versions, restore into a cluster created with cairnctl "
+		"cluster init --for-backup %s",
 		newest->path);
 }
 
-/* ask_here: the nodes that --endpoints names may be of another cluster than the node here. */
-static int ask_here(const struct restore *re, const struct ctl_call *call, json_t **ret_answer)
+/* Query the local daemon, and check that it belongs to the cluster that --endpoints refers to. */
+static int query_local_node(const struct restore *re, const struct ctl_call *call,
+			    json_t **ret_answer)
 {
 	const char *id;
 	int rc = ask_cluster(call, ret_answer);
@@ -223,14 +226,13 @@ static int ask_here(const struct restore *re, const struct ctl_call *call, json_
 	if (strtoull(id, NULL, 16) == cairn_cluster(re->pipe.target.client))
 		return CTL_EXIT_OK;
 	rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0603", NULL,
-			 "the node here is of another cluster, %s", id);
+			 "the local node belongs to another cluster, %s", id);
 	json_decref(*ret_answer);
 	return rc;
 }
 
-/* check_all: while this ran the nodes may have been set up once more: then what came before is
- * gone. */
-static int check_all(const struct restore *re)
+/* Detect a cluster that was recreated during the restore and lost the keys written before that. */
+static int check_key_count(const struct restore *re)
 {
 	struct cairn_sum sum;
 	enum cairn_status status = kv_scan_count(re->pipe.target.client, re->pipe.record_ns, &sum);
@@ -239,28 +241,30 @@ static int check_all(const struct restore *re)
 		return kv_scan_fail(status);
 	if (sum.keys >= re->restored - re->timed)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0436", "again with --missing",
-			   "the cluster has lost keys since they were restored: it has %" PRIu64,
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0436", "run the restore again with --missing",
+			   "the cluster has lost keys during the restore; only %" PRIu64 " remain",
 			   sum.keys);
 }
 
-/* let_in: the cluster was made for this backup, and has kept programs out. */
-static int let_in(const struct restore *re, const struct ctl_call *call)
+/* Admit clients to a cluster that was created with --for-backup. */
+static int open_cluster(const struct restore *re, const struct ctl_call *call)
 {
 	json_t *answer;
 	int rc;
 
 	if (!cairn_unrestored(re->pipe.target.client))
 		return CTL_EXIT_OK;
-	rc = check_all(re);
+	rc = check_key_count(re);
 	if (!rc)
-		rc = ask_here(re, call, &answer);
+		rc = query_local_node(re, call, &answer);
 	if (!rc) {
 		rc = ask_command(call, answer, "verb=open");
 		json_decref(answer);
 	}
 	if (rc)
-		output_note("programs still wait; at a node of the cluster: cairnctl cluster open");
+		output_note(
+			"the cluster is still closed to clients; run cairnctl cluster open on one "
+			"of its nodes");
 	return rc;
 }
 
@@ -272,21 +276,22 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 		fputs("\r                              \r", stderr);
 	output_note("%" PRIu64 " keys restored, %" PRIu64 " MiB", re->restored,
 		    (re->bytes + (1 << 19)) >> 20);
-	if (re->overdue)
-		output_note("%" PRIu64 " keys are past their deadlines, and left out", re->overdue);
+	if (re->expired)
+		output_note("%" PRIu64 " keys have expired and were skipped", re->expired);
 	if (re->newer > re->gone)
-		output_note("%" PRIu64 " keys have a newer value, or the same: it stays",
+		output_note("%" PRIu64
+			    " keys have a newer or identical value and were not overwritten",
 			    re->newer - re->gone);
 	if (re->gone)
 		output_note("%" PRIu64
-			    " keys expired or were deleted meanwhile, and are absent: "
-			    "--missing adds them",
+			    " keys expired or were deleted during the restore; use --missing to "
+			    "add them",
 			    re->gone);
 	if (kv_signal_caught())
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425",
-				   re->force ? "again with --force, which also writes over what has"
-					       " come since"
-					     : "again with --missing",
+				   re->force ? "run the restore again with --force, which also "
+					       "overwrites writes made since this attempt"
+					     : "run the restore again with --missing",
 				   "interrupted by a signal; not all keys were restored");
 	if (re->failed && re->worst == CAIRN_NO_SPACE)
 		return output_fail(
@@ -295,23 +300,24 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 			"store from a local file into a cluster created with --for-backup",
 			"not all keys were restored: NO_SPACE");
 	if (re->failed)
-		return output_fail(kv_exit(re->worst), "CAIRN-0436",
-				   re->force
-					   ? "cairnctl health; then again with --force, which also"
-					     " writes over what has come since"
-					   : "cairnctl health; then again with --missing",
-				   "not all keys were restored: %s", cairn_status_name(re->worst));
+		return output_fail(
+			kv_exit(re->worst), "CAIRN-0436",
+			re->force ? "check cairnctl health, then run the restore again with "
+				    "--force, which also overwrites writes made since this attempt"
+				  : "check cairnctl health, then run the restore again with "
+				    "--missing",
+			"not all keys were restored: %s", cairn_status_name(re->worst));
 	if (re->error)
 		return fail_chain(&re->chain, re->error);
 	if (re->large)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0436",
-				   "give the nodes larger logs, or more memory; then again with"
-				   " --missing",
-				   "%" PRIu64
-				   " values are too large for this cluster; all others "
-				   "are there",
-				   re->large);
-	return let_in(re, call);
+		return output_fail(
+			CTL_EXIT_FAILED, "CAIRN-0436",
+			"increase the nodes' log size or memory, then run the restore again with "
+			"--missing",
+			"%" PRIu64
+			" values are too large for this cluster; all others were restored",
+			re->large);
+	return open_cluster(re, call);
 }
 
 static int open_files(struct restore *re, const struct ctl_call *call)
@@ -326,15 +332,21 @@ static int open_files(struct restore *re, const struct ctl_call *call)
 	rc = backup_chain_open(c, call->argument, call->argument_count, fd);
 	if (rc)
 		return fail_chain(c, rc);
+	if (backup_before_loss(c))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435",
+				   "specify the file to restore instead of the directory",
+				   "the newest backup, '%s', has far fewer keys than '%s' and may "
+				   "have been taken after the data was lost",
+				   backup_chain_newest(c)->path, backup_before_loss(c));
 	if (c->count > 1)
-		output_note("'%s' is restored, with %u that it builds on",
+		output_note("restoring '%s' and %u earlier backups in its chain",
 			    backup_chain_newest(c)->path, c->count - 1);
-	else if (c->folder)
-		output_note("'%s' is restored", backup_chain_newest(c)->path);
+	else if (c->directory)
+		output_note("restoring '%s'", backup_chain_newest(c)->path);
 	return CTL_EXIT_OK;
 }
 
-/* run: the cluster first: programs may begin to write while large files are checked. */
+/* Inspect the cluster first, because clients may start writing while large files are verified. */
 static int run(struct restore *re, const struct ctl_call *call)
 {
 	int rc = open_files(re, call);
@@ -350,7 +362,7 @@ static int run(struct restore *re, const struct ctl_call *call)
 		return rc;
 	warn_of_versions(re, false);
 	re->shows = user_is_terminal(STDERR_FILENO);
-	re->chain.reader.brisk = re->chain.piped;
+	re->chain.reader.nonblocking = re->chain.piped;
 	kv_signal_catch();
 	rc = kv_pipe_run(&re->pipe);
 	kv_signal_release();
@@ -380,9 +392,9 @@ int kv_restore(const struct ctl_call *call)
 	cairn_restores(re.pipe.target.client);
 	rc = run(&re, call);
 	backup_chain_close(&re.chain);
-	existing_keys_free(&re.there);
+	existing_keys_free(&re.existing);
 	cairn_close(re.pipe.target.client);
-	if (kv_signal_caught()) /* scripts know a restore to end by the signal */
+	if (kv_signal_caught()) /* scripts expect termination by the signal */
 		raise(kv_signal_caught());
 	return rc;
 }

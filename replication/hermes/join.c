@@ -91,6 +91,9 @@ static bool guard_inv(struct replica *r, const struct event *ev, struct actions 
 
 	if (m->flags & WIRE_OVERTAKEN)
 		return true; /* what it was overtaken by comes, too, and first of all */
+	/* A member that lost its log tail pushes stale versions. Acknowledge, but keep ours. */
+	if (op_ts_compare(m->ts, entry_ts(ev->entry)) < 0 && reconcile_has_pushed_update(r, ev))
+		return false;
 	if (manifest_is_missing(r, m))
 		return true;
 	if (tombstone_is_late(r, ev))

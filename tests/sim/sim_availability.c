@@ -5,9 +5,7 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_quorum.h"
 
-#define REVIEW_ELECTIONS 6u	       /* election timeouts before the first review */
-#define DEADLINE_NS	 1000000000ull /* in addition to the longest hold-down */
-#define HOLDDOWNS_MAX	 33u
+#define REVIEW_ELECTIONS 6u /* election timeouts before the first review */
 
 void sim_availability_reset(struct sim *s)
 {
@@ -78,7 +76,7 @@ void sim_availability_submit(struct sim *s)
 	struct client_op op = { .type = WIRE_GET,
 				.key = key,
 				.key_bytes = sizeof(key),
-				.timeout_ns = 4 * s->plan.service.election_ns,
+				.timeout_ns = s->plan.timeout_ns,
 				.tag = SIM_CANARY_TAG };
 
 	if (a->canary_ns > s->now_ns)
@@ -104,6 +102,19 @@ void sim_availability_submit(struct sim *s)
 	s->ops_open++;
 }
 
+/*
+ * A full cluster serves by refusing the write, after which the key may be missing. A refusal needs
+ * no other node, so it counts only once the leases from before the check have expired.
+ */
+static bool is_served(const struct sim *s, enum status status)
+{
+	const struct plan_service *timers = &s->plan.service;
+
+	if (status == STATUS_NO_SPACE)
+		return s->now_ns - s->availability.start_ns > timers->lease_ns + timers->detect_ns;
+	return status == STATUS_OK || status == STATUS_NOT_FOUND;
+}
+
 /* A drained node does not recover until the operator undrains it. */
 static bool is_awaiting(const struct sim *s)
 {
@@ -122,9 +133,7 @@ void sim_availability_completed(struct sim *s, const struct client_completion *d
 		return;
 	a->status = done->status;
 	a->canary_ns = s->now_ns;
-	/* A full cluster serves by refusing the write, after which the key may be missing. */
-	if (a->status != STATUS_OK && a->status != STATUS_NO_SPACE &&
-	    a->status != STATUS_NOT_FOUND) {
+	if (!is_served(s, a->status)) {
 		a->server = (uint8_t)((a->server + 1) % s->plan.nodes);
 		a->canary_ns += s->plan.service.heartbeat_ns;
 	} else if (a->step + 1 < 2u * s->plan.shards) {
@@ -174,8 +183,7 @@ void sim_availability_review(struct sim *s)
 	if (exemption != EXEMPT_NONE) {
 		++*counters[exemption];
 		finish(s, sim_exemption_text(exemption));
-	} else if (s->now_ns - s->availability.start_ns >
-		   DEADLINE_NS + HOLDDOWNS_MAX * s->plan.service.holddown_ns) {
+	} else if (s->now_ns - s->availability.start_ns > sim_recovery_bound_ns(s)) {
 		report(s);
 	}
 }

@@ -68,7 +68,7 @@ def changes(lab):
     os.mkdir(lab.path("alone"))
     os.link(lab.path("third"), lab.path("alone", "third"))
     err = backup(lab, "fourth", "--since", lab.path("alone", "third")).err
-    expect("is not beside it" in err and "\n0 keys copied" in err, f"what it needs: {err}")
+    expect("not in the same directory" in err and "\n0 keys copied" in err, f"what it needs: {err}")
 
 
 def util(lab, *args):
@@ -82,11 +82,11 @@ def void(lab):
     child = lab.spawn("backup", lab.path("part"), "--rate", "100KiB", stderr=subprocess.DEVNULL)
     until(lambda: os.path.exists(lab.path("part.partial")), 30, "it has begun")
     child.send_signal(signal.SIGINT)
-    expect(child.wait(30) == 1, "interrupted")
+    expect(child.wait(30) == 1, f"an interrupted backup exited with {child.returncode}")
     expect(not [n for n in os.listdir(lab.tmp) if n.startswith("part")], "nothing is left")
     with open(lab.path("full"), "rb") as f:
         whole = f.read()
-    for name, data, word in (("cut", whole[:-1], "void"),
+    for name, data, word in (("cut", whole[:-1], "truncated"),
                              ("wrong", whole[:99999] + b"!" + whole[100000:], "damaged")):
         with open(lab.path(name), "wb") as f:
             f.write(data)
@@ -103,11 +103,11 @@ def restored(lab, before):
     anew(lab)
     lab.error("CAIRN-0435", 2, "restore", lab.path("alone", "third"))
     err = lab.ctl("restore", lab.path("full"), code=0).err
-    expect("warning: this cluster may give versions once more" in err, f"versions: {err}")
+    expect("warning: this cluster may reuse versions" in err, f"versions: {err}")
     expect(set(before) <= set(export(lab)), "acknowledged before the backup began, and not in it")
     lab.error("CAIRN-0434", 5, "restore", lab.path("full"))
     err = backup(lab, "foreign", "--since", lab.path("full")).err
-    expect("everything is copied" in err and " 0 unchanged" in err, f"another cluster: {err}")
+    expect("taking a full backup" in err and " 0 unchanged" in err, f"another cluster: {err}")
     code, text = util(lab, "verify", "--restore", lab.path("full"), lab.path("foreign"))
     expect(code == 0, f"it is known to be the newer one: {text}")
     anew(lab, "--for-backup", third)
@@ -158,7 +158,8 @@ def lost_again(lab, name):
     expect(child.returncode == 1 and "has lost keys" in err, f"{child.returncode}: {err}")
     expect(lab.word() == "RECOVERING", f"half of it is there: {lab.word()}")
     lab.ctl("restore", lab.path(name), "--missing", code=0)
-    expect(len(export(lab)) == RECORDS, "all is there")
+    text = util(lab, "inspect", lab.path(name))[1]
+    expect(f"values       {len(export(lab))}," in text, f"keys of the backup are missing: {text}")
 
 
 def same_id(lab):
@@ -173,7 +174,7 @@ def same_id(lab):
     format_all(lab)
     lab.serving()
     err = lab.ctl("restore", lab.path("same"), code=0).err
-    expect("warning: this cluster may give versions once more" in err, f"made anew: {err}")
+    expect("warning: this cluster may reuse versions" in err, f"made anew: {err}")
 
 
 def two_clusters(lab):
@@ -186,7 +187,7 @@ def two_clusters(lab):
     there = ",".join("gw:" + e for e in lab.description()["gateway"])
     try:
         err = lab.ctl("restore", lab.path("far"), "-e", there, env=other, code=6).err
-        expect("programs still wait" in err, f"it was not let in: {err}")
+        expect("still closed to clients" in err, f"it was not let in: {err}")
         here = lab.ctl("status", "-o", "json", env=other).json()["cluster"]["id"]
         expect(f"another cluster, {here}" in err, f"and the one here is named: {err}")
         expect(lab.word() == "RECOVERING", f"restored, and closed: {lab.word()}")

@@ -10,12 +10,12 @@
 #define MATCH_STEPS_MAX (64u << 20)
 
 struct pair {
-	struct table_entry entry; /* has the name */
+	struct table_entry entry; /* keyed by field name */
 	struct text value;
 	bool deleted;
 };
 
-/* A hash by names, so that a command with many of them does not walk it for each. */
+/* A temporary index, so that a command with many fields does not scan the hash for each one. */
 struct index {
 	struct table table;
 	struct pair *pair;
@@ -71,7 +71,7 @@ static void index_put(struct index *x, struct text name, struct text value)
 	p->value = value;
 }
 
-/* index_open: with room for so many more. */
+/* Index a hash, with space for `more` additional fields. */
 static struct index index_open(const struct call *c, struct text hash, size_t more)
 {
 	struct index x = { .table.seed = c->random };
@@ -93,12 +93,14 @@ static bool fits(struct call *c, size_t bytes, size_t count)
 {
 	return (bytes <= HASHES_BYTES_MAX && count <= HASHES_FIELDS_MAX) ||
 	       reply_error(c->reply,
-			   "ERR hash exceeds maximum allowed size (64 KiB, %u fields): give the"
-			   " fields keys of their own",
+			   "ERR hash exceeds maximum allowed size (64 KiB, %u fields); store the "
+			   "fields as separate keys",
 			   HASHES_FIELDS_MAX);
 }
 
-/* index_store: as the value of the first key. false: it has replied that it is too large. */
+/*
+ * Store the index as the first key's value. Returns false with an error reply if it is too large.
+ */
 static bool index_store(struct call *c, const struct index *x)
 {
 	size_t bytes = 0, count = 0;
@@ -221,20 +223,21 @@ static bool scan_options(struct call *c, struct text *pattern, bool *values)
 	return call_is_pattern(c->reply, *pattern);
 }
 
-/* All at once, as Redis does with small hashes. */
+/* Return all matches in one reply, as Redis does for small hashes. */
 void hashes_scan(struct call *c)
 {
 	struct text hash, name, value, pattern = text_of("*");
-	struct reply found = reply_beside(c->reply);
+	struct reply found = reply_temporary(c->reply);
 	bool values = true;
 	size_t count = 0;
 
 	if (!scan_options(c, &pattern, &values) || !call_value(c, 0, ITEM_HASH, &hash))
 		return;
 	if (pattern.bytes * hash.bytes > MATCH_STEPS_MAX) {
-		reply_error(c->reply,
-			    "ERR a pattern of %zu bytes is too long for this hash; at most %zu",
-			    pattern.bytes, MATCH_STEPS_MAX / hash.bytes);
+		reply_error(
+			c->reply,
+			"ERR a pattern of %zu bytes is too long for this hash; the maximum is %zu",
+			pattern.bytes, MATCH_STEPS_MAX / hash.bytes);
 		return;
 	}
 	call_item(c, 0)->work += pattern.bytes * hash.bytes;
@@ -252,7 +255,7 @@ void hashes_scan(struct call *c)
 	reply_take(c->reply, &found);
 }
 
-/* pick: so many of x, which is shuffled by that. Below 0: one may come again. */
+/* Reply with `count` random fields; a negative count allows repeats. Invalidates the index. */
 static void pick(struct call *c, struct index *x, int64_t count)
 {
 	bool values = c->argc == 4, nested = values && c->reply->resp3;
@@ -265,8 +268,8 @@ static void pick(struct call *c, struct index *x, int64_t count)
 		reply_null(c->reply);
 	for (size_t i = 0; i < picks && !c->reply->too_long; i++) {
 		size_t from = count < 0 ? 0 : i;
-		uint64_t lot = text_hash(text_of("lot"), seed + i * 0x9e3779b97f4a7c15ull);
-		struct pair *p = &x->pair[from + lot % (x->count - from)];
+		uint64_t sample = text_hash(text_of("lot"), seed + i * 0x9e3779b97f4a7c15ull);
+		struct pair *p = &x->pair[from + sample % (x->count - from)];
 
 		if (nested)
 			reply_array(c->reply, 2);
@@ -299,17 +302,17 @@ void hashes_random(struct call *c)
 
 /* ---- writing ---- */
 
-/* write_one: needs no index, which a pipeline of HSET would build for each. */
+/* Write one field without an index, which pipelined HSETs would otherwise each have to build. */
 static int64_t write_one(struct call *c, struct text hash, struct text name, struct text value)
 {
-	struct text before = hash, behind = text_of(""), rest = hash, other, old;
+	struct text before = hash, after = text_of(""), rest = hash, other, old;
 	size_t bytes = name.bytes + value.bytes, count = 1;
 	struct buffer result = { 0 };
 
 	for (size_t at = 0; next_pair(&rest, &other, &old); at = hash.bytes - rest.bytes) {
 		if (text_equal(other, name)) {
 			before.bytes = at;
-			behind = rest;
+			after = rest;
 		} else {
 			bytes += other.bytes + old.bytes;
 			count++;
@@ -320,7 +323,7 @@ static int64_t write_one(struct call *c, struct text hash, struct text name, str
 	buffer_add(&result, before);
 	buffer_add_field(&result, name);
 	buffer_add_field(&result, value);
-	buffer_add(&result, behind);
+	buffer_add(&result, after);
 	item_copy(call_item(c, 0), ITEM_HASH, buffer_text(&result), ITEM_KEEP);
 	buffer_free(&result);
 	return before.bytes == hash.bytes;
@@ -396,26 +399,26 @@ void hashes_del(struct call *c)
 void hashes_incr(struct call *c)
 {
 	struct text hash, old = text_of("0");
-	uint8_t room[TEXT_INTEGER_BYTES];
+	uint8_t buf[TEXT_INTEGER_BYTES];
 	int64_t delta, sum;
 
 	if (!call_integer(c, 3, &delta) || !call_value(c, 0, ITEM_HASH, &hash))
 		return;
 	hashes_find(hash, c->argv[2], &old);
 	if (call_add(c, old, delta, "ERR hash value is not an integer", &sum) &&
-	    hashes_write(c, (struct text[]) { c->argv[2], text_of_integer(sum, room) }, 1) >= 0)
+	    hashes_write(c, (struct text[]) { c->argv[2], text_of_integer(sum, buf) }, 1) >= 0)
 		reply_integer(c->reply, sum);
 }
 
 void hashes_incrbyfloat(struct call *c)
 {
 	struct text hash, old = text_of("0"), sum;
-	uint8_t room[TEXT_FLOAT_BYTES];
+	uint8_t buf[TEXT_FLOAT_BYTES];
 
 	if (!call_value(c, 0, ITEM_HASH, &hash))
 		return;
 	hashes_find(hash, c->argv[2], &old);
-	if (strings_add_float(c, old, "ERR hash value is not a float", room, &sum) &&
+	if (strings_add_float(c, old, "ERR hash value is not a float", buf, &sum) &&
 	    hashes_write(c, (struct text[]) { c->argv[2], sum }, 1) >= 0)
 		reply_bulk(c->reply, sum);
 }

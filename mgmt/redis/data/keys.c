@@ -2,7 +2,7 @@
 #include "mgmt/redis/data/keys.h"
 
 #define SAME_OBJECT    "ERR source and destination objects are the same"
-#define ENTRY_BYTES    75 /* what the store takes for any key */
+#define ENTRY_BYTES    75 /* the store's overhead per key */
 #define EMBEDDED_BYTES 44u
 
 enum { ONLY_NONE = 1, ONLY_SOME = 2, ONLY_LATER = 4, ONLY_EARLIER = 8 };
@@ -39,7 +39,7 @@ void keys_type(struct call *c)
 	reply_status(c->reply, keys_type_name(item_type(call_item(c, 0))));
 }
 
-/* Tools want one of Redis' names: the one that it would give such a value. */
+/* Tools expect a Redis encoding name, so report the one that Redis would choose. */
 void keys_encoding(struct call *c)
 {
 	struct item *i = call_item(c, 0);
@@ -75,7 +75,7 @@ void keys_usage(struct call *c)
 		reply_integer(c->reply, ENTRY_BYTES + (int64_t)(c->argv[2].bytes + i->value.bytes));
 }
 
-/* ---- deadlines ---- */
+/* ---- expiry ---- */
 
 static bool expire_options(struct call *c, uint32_t *ret_only)
 {
@@ -103,8 +103,8 @@ static bool expire_options(struct call *c, uint32_t *ret_only)
 	return true;
 }
 
-/* may_expire: a key without a deadline has the latest of all. */
-static bool may_expire(struct call *c, uint32_t only, struct item_deadline d)
+/* Evaluate NX, XX, GT and LT. A key without a TTL counts as having an infinite one. */
+static bool may_expire(struct call *c, uint32_t only, struct item_expiry d)
 {
 	int64_t left_ms = item_left_ms(call_item(c, 0), call_now_ms(c));
 	int64_t ms = d.expiry == CAIRN_EXPIRY_AT ? d.ms - call_now_ms(c) : d.ms;
@@ -118,12 +118,12 @@ static bool may_expire(struct call *c, uint32_t only, struct item_deadline d)
 void keys_expire(struct call *c)
 {
 	bool at = call_is(c, "expireat") || call_is(c, "pexpireat");
-	struct item_deadline deadline,
+	struct item_expiry deadline,
 		unit = { at ? CAIRN_EXPIRY_AT : CAIRN_EXPIRY_IN, c->name[0] == 'p' ? 1 : 1000 };
 	struct item *i = call_item(c, 0);
 	uint32_t only = 0;
 
-	if (!expire_options(c, &only) || !call_deadline(c, 2, unit, true, &deadline))
+	if (!expire_options(c, &only) || !call_expiry(c, 2, unit, true, &deadline))
 		return;
 	bool expires = item_exists(i, true) && (only == 0 || may_expire(c, only, deadline));
 
@@ -157,7 +157,7 @@ void keys_ttl(struct call *c)
 	reply_integer(c->reply, ms < 0 || c->name[0] == 'p' ? ms : (ms + 500) / 1000);
 }
 
-/* ---- from one key to another ---- */
+/* ---- RENAME, MOVE and COPY ---- */
 
 static void move(struct call *c)
 {

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/data/lcs.h"
 
-/* Everybody waits while the table is filled: some milliseconds. */
+/* Filling the table blocks all other clients. This limit keeps that to a few milliseconds. */
 #define CELLS_MAX (4u << 20)
 
 struct lcs {
 	struct text a, b;
-	uint16_t *length; /* of that of the first i bytes of a and the first j of b */
-	bool only_length, places, with_lengths;
+	/* Cell (i, j): the LCS length of the first i bytes of a and j bytes of b. */
+	uint16_t *length;
+	bool only_length, indexes, with_lengths;
 	int64_t run_min;
 };
 
@@ -22,7 +23,7 @@ static bool options(struct call *c, struct lcs *l)
 		if (text_is(c->argv[i], "len"))
 			l->only_length = true;
 		else if (text_is(c->argv[i], "idx"))
-			l->places = true;
+			l->indexes = true;
 		else if (text_is(c->argv[i], "withmatchlen"))
 			l->with_lengths = true;
 		else if (!text_is(c->argv[i], "minmatchlen") || i + 1 == c->argc)
@@ -30,7 +31,7 @@ static bool options(struct call *c, struct lcs *l)
 		else if (!call_integer(c, ++i, &l->run_min))
 			return false;
 	}
-	if (l->only_length && l->places)
+	if (l->only_length && l->indexes)
 		return reply_error(
 			c->reply,
 			"ERR If you want both the length and indexes, please just use IDX.");
@@ -59,7 +60,7 @@ static void reply_range(struct reply *r, size_t first, size_t bytes)
 	reply_integer(r, (int64_t)(first + bytes - 1));
 }
 
-/* trace: from the end. Fills `common`, adds runs of common bytes to `runs`; returns how many. */
+/* Trace the table backwards into `common`. Append the matching ranges and return their number. */
 static size_t trace(const struct lcs *l, uint8_t *common, struct reply *runs)
 {
 	size_t i = l->a.bytes, j = l->b.bytes, count = 0;
@@ -88,18 +89,18 @@ static size_t trace(const struct lcs *l, uint8_t *common, struct reply *runs)
 static void answer(struct call *c, const struct lcs *l)
 {
 	uint16_t length = *cell(l, l->a.bytes, l->b.bytes);
-	struct reply runs = reply_beside(c->reply);
+	struct reply runs = reply_temporary(c->reply);
 	struct buffer common = { 0 };
 	size_t count = trace(l, buffer_reserve(&common, length), &runs);
 
-	if (l->places) {
+	if (l->indexes) {
 		reply_map(c->reply, 2);
 		reply_string(c->reply, "matches");
 		reply_array(c->reply, count);
 		reply_take(c->reply, &runs);
 		reply_string(c->reply, "len");
 	}
-	if (l->places || l->only_length)
+	if (l->indexes || l->only_length)
 		reply_integer(c->reply, length);
 	else
 		reply_bulk(c->reply, (struct text) { common.data, length });
@@ -119,11 +120,10 @@ void lcs_run(struct call *c)
 	if (!options(c, &l))
 		return;
 	if (cells > CELLS_MAX) {
-		reply_error(
-			c->reply,
-			"ERR strings of %zu and %zu bytes are too long for LCS: the product may be"
-			" %u",
-			l.a.bytes, l.b.bytes, CELLS_MAX);
+		reply_error(c->reply,
+			    "ERR strings of %zu and %zu bytes are too long for LCS; the product of "
+			    "their lengths is limited to %u",
+			    l.a.bytes, l.b.bytes, CELLS_MAX);
 		return;
 	}
 	l.length = buffer_alloc(NULL, cells * sizeof(*l.length));

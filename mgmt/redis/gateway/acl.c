@@ -10,9 +10,9 @@
 #define OPERATOR	"user operator on ~* &* +@all"
 #define LINES_BYTES_MAX (256u << 10)
 #define RULES_MAX	4096u
-#define REFUSALS_MAX	10u /* wrong passwords in a row, of one connection */
+#define REFUSALS_MAX	10u /* consecutive wrong passwords before a connection is closed */
 
-/* ---- the copy ---- */
+/* ---- the cached ACL ---- */
 
 static struct user *find(const struct acl *a, struct text name)
 {
@@ -22,7 +22,7 @@ static struct user *find(const struct acl *a, struct text name)
 	return e ? CONTAINER(e, struct user, entry) : NULL;
 }
 
-static void forget_users(struct acl *a)
+static void clear_users(struct acl *a)
 {
 	for (struct table_entry *e = table_next(&a->users, NULL), *next; e; e = next) {
 		next = table_next(&a->users, e);
@@ -31,7 +31,7 @@ static void forget_users(struct acl *a)
 	}
 }
 
-static void learn_user(struct acl *a, struct text line)
+static void load_user(struct acl *a, struct text line)
 {
 	struct user *u = user_read(line);
 
@@ -41,10 +41,10 @@ static void learn_user(struct acl *a, struct text line)
 		table_add(&a->users, &u->entry);
 }
 
-/* is_open: the connection may be this user without a password. */
+/* Return true if the connection may act as this user without a password. */
 static bool is_open(const struct connection *c, const struct user *u)
 {
-	return u && u->is_on && u->needs_no_password && c->origin != CONNECTION_FAR;
+	return u && u->is_on && u->needs_no_password && c->origin != CONNECTION_REMOTE;
 }
 
 void acl_log_out(struct connection *c)
@@ -56,28 +56,27 @@ void acl_log_out(struct connection *c)
 	c->user = c->origin == CONNECTION_OPERATOR ? a->root : is_open(c, u) ? u : NULL;
 }
 
-/* lets_in: with the password that has this hash. */
-static bool lets_in(const struct connection *c, const struct user *u, const uint8_t *hash)
+static bool accepts_password(const struct connection *c, const struct user *u, const uint8_t *hash)
 {
 	return (u && u->is_on && user_has_password(u, hash)) || is_open(c, u);
 }
 
-/* judge_again: who could not log in any more as it did is put out. */
-static void judge_again(struct connection *c)
+/* After an ACL change, close the connection if its credentials or subscriptions are revoked. */
+static void reauthorize(struct connection *c)
 {
 	const struct user *u = find(&c->gateway->acl, buffer_text(&c->login));
 
 	if (c->login.bytes == 0)
 		acl_log_out(c);
 	else
-		c->user = lets_in(c, u, c->password) ? u : NULL;
+		c->user = accepts_password(c, u, c->password) ? u : NULL;
 	if (c->login.bytes > 0 && !c->user)
 		connection_end(c);
 	if (!pubsub_is_allowed(c))
 		connection_kill(c);
 }
 
-static void learn(struct gateway *g, struct text lines)
+static void load_users(struct gateway *g, struct text lines)
 {
 	struct acl *a = &g->acl;
 
@@ -85,12 +84,12 @@ static void learn(struct gateway *g, struct text lines)
 		return;
 	a->lines.bytes = 0;
 	buffer_add(&a->lines, lines);
-	forget_users(a);
+	clear_users(a);
 	while (lines.bytes > 0)
-		learn_user(a, text_split(&lines, '\n'));
-	learn_user(a, text_of(DEFAULT_USER));
+		load_user(a, text_split(&lines, '\n'));
+	load_user(a, text_of(DEFAULT_USER));
 	LIST_FOREACH (link, &g->connections)
-		judge_again(CONTAINER(link, struct connection, link));
+		reauthorize(CONTAINER(link, struct connection, link));
 }
 
 static size_t read_run(struct job *j, struct item *item)
@@ -111,7 +110,7 @@ static void read_done(struct job *j, enum outcome outcome)
 	if (outcome == OUTCOME_OK) {
 		a->asked_ns = a->reading_ns;
 		g->pubsub.bus.trusted_ns = a->asked_ns + ACL_LEASE_NS;
-		learn(g, buffer_text(&a->fresh));
+		load_users(g, buffer_text(&a->fresh));
 	}
 	a->reading_ns = 0;
 	list_join(&g->ready, &a->waiting);
@@ -129,7 +128,7 @@ void acl_refresh(struct gateway *g)
 	queue_add_named(&g->queues, text_of(USERS_KEY), &a->job);
 }
 
-enum acl_state acl_state(struct connection *c, bool patient)
+enum acl_state acl_state(struct connection *c, bool must_wait)
 {
 	struct acl *a = &c->gateway->acl;
 
@@ -140,8 +139,8 @@ enum acl_state acl_state(struct connection *c, bool patient)
 		return ACL_CURRENT;
 	/* Without a cached ACL the reply would be LOADING, which only a recent failure justifies.
 	 */
-	patient |= a->asked_ns == 0 && c->received_ns >= a->failed_ns + ACL_LEASE_NS;
-	if (a->failed_ns != 0 && (a->failed_ns >= c->received_ns || !patient))
+	must_wait |= a->asked_ns == 0 && c->received_ns >= a->failed_ns + ACL_LEASE_NS;
+	if (a->failed_ns != 0 && (a->failed_ns >= c->received_ns || !must_wait))
 		return ACL_STALE;
 	list_add(&a->waiting, &c->turn);
 	return ACL_WAIT;
@@ -155,7 +154,7 @@ void acl_init(struct acl *a, uint64_t seed)
 
 void acl_free(struct acl *a)
 {
-	forget_users(a);
+	clear_users(a);
 	table_free(&a->users);
 	user_free(a->root);
 	buffer_free(&a->lines);
@@ -173,7 +172,7 @@ bool acl_has_passwords(const struct acl *a)
 	return false;
 }
 
-/* ---- what a connection may ---- */
+/* ---- authentication and authorization ---- */
 
 bool acl_log_in(struct request *r, struct text name, struct text password)
 {
@@ -182,7 +181,7 @@ bool acl_log_in(struct request *r, struct text name, struct text password)
 	uint8_t hash[USER_HASH_BYTES];
 
 	user_hash(password, hash);
-	if (!lets_in(c, u, hash)) {
+	if (!accepts_password(c, u, hash)) {
 		r->gateway->count.wrong_passwords++;
 		if (++c->wrong_passwords >= REFUSALS_MAX)
 			connection_end(c);
@@ -202,12 +201,13 @@ static bool allows_channels(const struct user *u, const struct request *r)
 	uint32_t end = r->command->serve == pubsub_publish ? 2 : r->argc;
 
 	for (uint32_t i = 1; i < end; i++)
-		if (!user_may_hear(u, r->argv[i], strcmp(r->command->name, "psubscribe") == 0))
+		if (!user_may_use_channel(u, r->argv[i],
+					  strcmp(r->command->name, "psubscribe") == 0))
 			return false;
 	return true;
 }
 
-/* may_script: all known ones are of libraries that write and delete. */
+/* The supported scripts write and delete keys, so they require the rights to SET and DEL. */
 static bool may_script(const struct user *u)
 {
 	return u->may[command_index(command_named(text_of("set")))] &&
@@ -223,7 +223,7 @@ bool acl_allows(struct request *r)
 		return true;
 	if (!u)
 		return reply_error(&r->reply, "NOAUTH Authentication required.");
-	if (!u->may[command_index(c)] || ((c->flags & COMMAND_COUNTS) && !may_script(u)))
+	if (!u->may[command_index(c)] || ((c->flags & COMMAND_NUMKEYS) && !may_script(u)))
 		return reply_error(&r->reply,
 				   "NOPERM User %.*s has no permissions to run the '%s' command",
 				   TEXT_SHOWN(u->entry.name), c->name);
@@ -235,7 +235,7 @@ bool acl_allows(struct request *r)
 	return true;
 }
 
-/* ---- commands: they work on the key itself, not on the copy ---- */
+/* ---- ACL commands, which use the stored key rather than the cache ---- */
 
 static struct text name_in(struct text line)
 {
@@ -243,8 +243,7 @@ static struct text name_in(struct text line)
 	return text_split(&line, ' ');
 }
 
-/* line_of: that user's; no bytes: there is none. All others go into `others`, unless that is NULL.
- */
+/* Return the user's line, or an empty text. Appends all other lines to `others`, if not NULL. */
 static struct text line_of(struct text lines, struct text name, struct buffer *others)
 {
 	struct text found = text_of(text_equal(name, text_of("default")) ? DEFAULT_USER : "");
@@ -268,8 +267,7 @@ static void confirmed(struct alarm *t)
 {
 	struct connection *c = CONTAINER(t, struct connection, alarm);
 
-	c->received_ns =
-		c->gateway->alarms.now_ns; /* what it has sent behind is judged anew, too */
+	c->received_ns = c->gateway->alarms.now_ns; /* apply the new ACL to pipelined commands */
 	request_finish(c->waits, OUTCOME_OK);
 }
 
@@ -279,7 +277,8 @@ static void job_done(struct job *j, enum outcome outcome)
 
 	r->changed = j->wrote && outcome == OUTCOME_OK;
 	if (r->changed)
-		connection_wait(r, ACL_LEASE_NS + ACL_LEASE_NS / 50, confirmed); /* clocks drift */
+		/* 2% for clock drift */
+		connection_wait(r, ACL_LEASE_NS + ACL_LEASE_NS / 50, confirmed);
 	else
 		request_finish(r, outcome);
 }
@@ -287,7 +286,8 @@ static void job_done(struct job *j, enum outcome outcome)
 static void begin(struct request *r, size_t (*run)(struct job *j, struct item *item))
 {
 	if (r->argc > RULES_MAX) {
-		reply_error(&r->reply, "ERR %u arguments; at most %u", r->argc, RULES_MAX);
+		reply_error(&r->reply, "ERR the command has %u arguments; the maximum is %u",
+			    r->argc, RULES_MAX);
 		request_finish(r, OUTCOME_OK);
 		return;
 	}
@@ -324,8 +324,8 @@ static size_t setuser_run(struct job *j, struct item *item)
 
 	if (!user_is_name(r->argv[2]) || r->query_bytes > LINES_BYTES_MAX) {
 		reply_error(&r->reply,
-			    "ERR Usernames have 1 to 256 bytes, without spaces or null"
-			    " characters; and their rules 256 KiB at most");
+			    "ERR Usernames must have 1 to 256 bytes, without spaces or null "
+			    "characters, and rules are limited to 256 KiB");
 		return 0;
 	}
 	struct user *u = user_read(line_of(item_value(item), r->argv[2], &lines));
@@ -335,7 +335,8 @@ static size_t setuser_run(struct job *j, struct item *item)
 		user_write(u, &lines);
 		buffer_add(&lines, text_of("\n"));
 		if (lines.bytes > LINES_BYTES_MAX)
-			reply_error(&r->reply, "ERR the rules of all users may take 256 KiB");
+			reply_error(&r->reply,
+				    "ERR the rules of all users are limited to 256 KiB in total");
 		else
 			reply_ok(&r->reply);
 	}
@@ -384,7 +385,7 @@ static void reply_user(struct reply *reply, const struct user *u)
 	static const char *const names[USER_LISTS] = { "passwords", "keys", "channels",
 						       "commands" };
 	struct text hashes = buffer_text(&u->list[USER_PASSWORDS]), hash;
-	struct reply passwords = reply_beside(reply);
+	struct reply passwords = reply_temporary(reply);
 	struct buffer rules = { 0 };
 	size_t count = 0;
 
@@ -411,7 +412,7 @@ static void reply_user(struct reply *reply, const struct user *u)
 
 static void reply_lines_of(struct request *r, struct text lines)
 {
-	struct reply listed = reply_beside(&r->reply);
+	struct reply listed = reply_temporary(&r->reply);
 	struct buffer others = { 0 };
 	struct text line = line_of(lines, text_of("default"), &others);
 	size_t count = 1;
@@ -457,7 +458,7 @@ void acl_whoami(struct request *r)
 void acl_cat(struct request *r)
 {
 	enum command_category category = command_category_named(r->argv[r->argc - 1]);
-	struct reply names = reply_beside(&r->reply);
+	struct reply names = reply_temporary(&r->reply);
 	const struct command *c;
 	size_t count = 0;
 
@@ -480,10 +481,10 @@ void acl_cat(struct request *r)
 
 void acl_genpass(struct request *r)
 {
-	uint8_t secret[32], room[2 * sizeof(secret)];
+	uint8_t secret[32], buf[2 * sizeof(secret)];
 
 	if (RAND_bytes(secret, sizeof(secret)) == 1)
-		reply_bulk(&r->reply, text_of_hex(secret, sizeof(secret), room));
+		reply_bulk(&r->reply, text_of_hex(secret, sizeof(secret), buf));
 	else
-		reply_error(&r->reply, "ERR this machine has no random numbers");
+		reply_error(&r->reply, "ERR the random number generator failed");
 }

@@ -8,7 +8,7 @@
 #define LABEL_BYTES_MAX 512u
 #define NS_PER_S	1000000000u
 
-/* Data that are NULL, and an id of 0, let any pass. */
+/* An id of 0, or a text whose data is NULL, matches every connection. */
 struct filter {
 	int64_t id;
 	struct text type, user, address, own_address;
@@ -29,8 +29,8 @@ bool clients_label(struct request *r, enum connection_label label, struct text t
 		is_plain = text.data[i] > ' ' && text.data[i] <= '~';
 	if (!is_plain)
 		return reply_error(&r->reply,
-				   "ERR Client names cannot contain spaces, newlines or special"
-				   " characters, and have %u bytes at most.",
+				   "ERR Client names cannot contain spaces, newlines or special "
+				   "characters, and are limited to %u bytes.",
 				   LABEL_BYTES_MAX);
 	kept->bytes = 0;
 	buffer_add(kept, text);
@@ -84,11 +84,10 @@ void clients_tracking(struct request *r)
 		reply_ok(&r->reply);
 	else
 		reply_error(&r->reply,
-			    "ERR Cairn does not tell of keys that change: switch the client's"
-			    " cache off");
+			    "ERR Cairn does not support key tracking; disable client-side caching");
 }
 
-/* ---- lists ---- */
+/* ---- CLIENT INFO, LIST and KILL ---- */
 
 static void add_field(struct buffer *out, const char *name, struct text value)
 {
@@ -96,7 +95,7 @@ static void add_field(struct buffer *out, const char *name, struct text value)
 	buffer_add(out, value);
 }
 
-/* describe: with all of Redis' fields, which clients expect; those of its insides are 0. */
+/* Clients expect all of Redis's fields. Those that describe Redis internals are 0. */
 static void describe(const struct connection *c, struct buffer *out)
 {
 	const struct transaction *t = &c->transaction;
@@ -114,7 +113,7 @@ static void describe(const struct connection *c, struct buffer *out)
 		      (now_ns - c->opened_ns) / NS_PER_S, (now_ns - c->received_ns) / NS_PER_S,
 		      flags, c->db, c->subscribed[PUBSUB_CHANNEL].count,
 		      c->subscribed[PUBSUB_PATTERN].count, t->is_open ? (int)t->count : -1,
-		      c->in.bytes, c->in.room - c->in.bytes, c->under_way_bytes, t->bytes,
+		      c->in.bytes, c->in.capacity - c->in.bytes, c->in_flight_bytes, t->bytes,
 		      connection_output(c).bytes, c->account.bytes,
 		      c->command ? c->command->name : "NULL");
 	add_field(out, "user", connection_user_name(c));

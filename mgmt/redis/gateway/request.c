@@ -59,7 +59,7 @@ void request_locate(struct request *r, uint8_t db)
 		r->one_key = layout_same_key(request_key(r, 0), request_key(r, i));
 }
 
-/* ---- what is refused ---- */
+/* ---- validation ---- */
 
 static bool unknown_command(struct request *r)
 {
@@ -86,8 +86,8 @@ void request_unknown_subcommand(struct request *r)
 void request_refuse_keys(struct reply *reply)
 {
 	reply_error(reply,
-		    "ERR this would change several keys, and not as a whole: [redis] exec ="
-		    " \"one-key\" refuses that. Send a command for each key");
+		    "ERR non-atomic multi-key writes are disabled by [redis] exec = \"one-key\". "
+		    "Send one command per key");
 }
 
 static bool is_well_formed(struct request *r)
@@ -104,12 +104,12 @@ static bool is_well_formed(struct request *r)
 	}
 	for (uint32_t i = 0; i < r->key_count && r->query_bytes > LAYOUT_KEY_BYTES_MAX; i++)
 		if (request_key(r, i).text.bytes > LAYOUT_KEY_BYTES_MAX)
-			return reply_error(&r->reply, "ERR a key has %zu bytes; at most %u",
+			return reply_error(&r->reply, "ERR a key has %zu bytes; the maximum is %u",
 					   request_key(r, i).text.bytes, LAYOUT_KEY_BYTES_MAX);
 	return true;
 }
 
-static bool fits_the_moment(struct request *r)
+static bool is_allowed_in_state(struct request *r)
 {
 	const struct connection *link = r->connection;
 	const struct settings *s = &r->gateway->settings;
@@ -137,10 +137,10 @@ static bool fits_the_moment(struct request *r)
 
 bool request_is_allowed(struct request *r)
 {
-	return is_well_formed(r) && acl_allows(r) && fits_the_moment(r);
+	return is_well_formed(r) && acl_allows(r) && is_allowed_in_state(r);
 }
 
-/* ---- doing it ---- */
+/* ---- execution ---- */
 
 struct call request_call(struct request *r, struct item *only, struct item **items)
 {
@@ -176,8 +176,8 @@ void request_finish(struct request *r, enum outcome outcome)
 	if (r->reply.too_long) {
 		reply_clear(&r->reply);
 		reply_error(&r->reply,
-			    "ERR the command was done, but its reply is over %u MiB: ask for"
-			    " less at once",
+			    "ERR the command was executed, but its reply exceeds %u MiB; request "
+			    "less data per command",
 			    REPLY_BYTES_MAX >> 20);
 	}
 	calls->done++;
@@ -204,7 +204,7 @@ void request_begin(struct request *r)
 
 	if (c->serve) {
 		c->serve(r);
-		if (!(c->flags & COMMAND_LATER))
+		if (!(c->flags & COMMAND_ASYNC))
 			request_finish(r, OUTCOME_OK);
 	} else if (r->key_count == 0) {
 		request_run(r, NULL, NULL);
@@ -215,7 +215,7 @@ void request_begin(struct request *r)
 		r->job.adds =
 			(c->flags & COMMAND_ADDS) && strings_delta(r->argv, r->argc, &r->job.delta);
 		queue_add(&r->gateway->queues, request_key(r, 0), &r->job);
-	} else if (c->flags & COMMAND_SPLITS) {
+	} else if (c->flags & COMMAND_FANOUT) {
 		fanout_begin(r);
 	} else {
 		multi_key_begin(r);

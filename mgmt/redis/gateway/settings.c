@@ -16,7 +16,7 @@ static const struct setting {
 	bool may_change;
 	const char *fixed;
 	size_t offset;
-	uint64_t min; /* of a number that is changed */
+	uint64_t min; /* the lowest number that CONFIG SET accepts */
 } all[] = {
 	{ "bind", TEXT, .offset = AT(bind) },
 	{ "port", NUMBER, .offset = AT(port) },
@@ -40,12 +40,12 @@ static const struct setting {
 	{ "notify-keyspace-events", .fixed = "" },
 };
 
-static struct text value_of(const struct settings *from, const struct setting *s, uint8_t *room)
+static struct text value_of(const struct settings *from, const struct setting *s, uint8_t *buf)
 {
 	const uint8_t *at = (const uint8_t *)from + s->offset;
 
 	if (s->kind == NUMBER)
-		return text_of_integer((int64_t)load_u64(at), room);
+		return text_of_integer((int64_t)load_u64(at), buf);
 	return text_of(s->kind == TEXT ? (const char *)at : s->fixed);
 }
 
@@ -59,22 +59,22 @@ static bool is_asked_for(const struct request *r, const struct setting *s)
 
 void settings_get(struct request *r)
 {
-	struct reply pairs = reply_beside(&r->reply);
-	uint8_t room[TEXT_INTEGER_BYTES];
+	struct reply pairs = reply_temporary(&r->reply);
+	uint8_t buf[TEXT_INTEGER_BYTES];
 	size_t count = 0;
 
 	for (const struct setting *s = all; s < all + ARRAY_LEN(all); s++) {
 		if (!is_asked_for(r, s))
 			continue;
 		reply_string(&pairs, s->name);
-		reply_bulk(&pairs, value_of(&r->gateway->settings, s, room));
+		reply_bulk(&pairs, value_of(&r->gateway->settings, s, buf));
 		count++;
 	}
 	reply_map(&r->reply, count);
 	reply_take(&r->reply, &pairs);
 }
 
-/* read_bytes: as 100, 1k, 1kb or, of maxmemory, 10%. NULL, or what is wrong. */
+/* Parse a size such as 100, 1k, 1kb or 10% (of maxmemory). Returns NULL or an error message. */
 static const char *read_bytes(struct text t, uint64_t maxmemory, uint64_t *ret_bytes)
 {
 	static const char *const units[] = { "", "b", "k", "kb", "m", "mb", "g", "gb" };
@@ -101,17 +101,18 @@ static const char *read_bytes(struct text t, uint64_t maxmemory, uint64_t *ret_b
 	return "argument must be a memory value";
 }
 
-/* change: NULL, or why not. */
+/* Apply one setting. Returns NULL or an error message. */
 static const char *change(struct settings *to, const struct setting *s, struct text value)
 {
-	uint8_t room[TEXT_INTEGER_BYTES], *at = (uint8_t *)to + s->offset;
+	uint8_t buf[TEXT_INTEGER_BYTES], *at = (uint8_t *)to + s->offset;
 	uint64_t bytes = 0;
 
-	if (text_equal(value, value_of(to, s, room)))
+	if (text_equal(value, value_of(to, s, buf)))
 		return NULL;
 	if (!s->may_change)
-		return s->kind == FIXED ? "can't set immutable config: Cairn has no other way"
-					: "can't set immutable config: see [redis] of node.toml";
+		return s->kind == FIXED
+			       ? "can't set immutable config: Cairn supports no other value"
+			       : "can't set immutable config: see [redis] in node.toml";
 	if (s->kind == TEXT) {
 		if (value.bytes >= SETTINGS_TEXT_BYTES)
 			return "argument is too long";
@@ -168,6 +169,6 @@ void settings_set(struct request *r)
 void settings_rewrite(struct request *r)
 {
 	reply_error(&r->reply,
-		    "ERR the gateway writes no configuration: edit [redis] of node.toml,"
-		    " then: systemctl reload cairn");
+		    "ERR the gateway cannot rewrite its configuration; edit [redis] in node.toml, "
+		    "then run systemctl reload cairn");
 }

@@ -52,8 +52,8 @@ bool transaction_add(struct request *r)
 
 	if (t->bytes + r->bytes > bytes_max)
 		return reply_error(&r->reply,
-				   "ERR the commands behind MULTI take more than %zu bytes:"
-				   " send fewer, or raise [redis] query_bytes",
+				   "ERR the transaction exceeds %zu bytes; queue fewer commands or "
+				   "raise [redis] query_bytes",
 				   bytes_max);
 	if (r->command->serve == basics_select && text_integer(r->argv[1], &db) && db >= 0 &&
 	    db < CALL_DATABASES)
@@ -101,11 +101,11 @@ static void watch_done(struct job *j, enum outcome outcome)
 static void refuse_watch(struct request *r)
 {
 	reply_error(&r->reply,
-		    "ERR WATCH takes one key: Cairn changes no two keys as a whole."
-		    " Keep what belongs together in one hash");
+		    "ERR WATCH takes one key, because Cairn has no multi-key transactions. Store "
+		    "related data in one hash");
 }
 
-/* Where the first key has changed, EXEC fails anyway: as in Redis, nothing more is watched. */
+/* Accept a second WATCH only if the first key has changed, since EXEC will then fail anyway. */
 static size_t second_run(struct job *j, struct item *item)
 {
 	struct request *r = CONTAINER(j, struct request, job);
@@ -171,16 +171,16 @@ static void finish(struct transaction *t, enum outcome outcome)
 	request_finish(exec, outcome_after(outcome, exec->changed));
 }
 
-static void go_on(struct transaction *t);
+static void resume(struct transaction *t);
 
 static void step_ended(struct request *r)
 {
 	struct transaction *t = transaction_of(r);
 
-	/* What a command on the gateway has done cannot be told. */
+	/* Gateway commands do not report their effects, so assume that they had one. */
 	t->exec->changed |= r->changed || (r->command->serve && r->outcome == OUTCOME_OK);
 	t->waits = false;
-	go_on(t);
+	resume(t);
 }
 
 static size_t group_run(struct job *j, struct item *item)
@@ -192,7 +192,7 @@ static size_t group_run(struct job *j, struct item *item)
 	for (struct request *r = t->step; r != t->group_end && !t->is_outdated; r = r->next) {
 		if (!r->one_key)
 			continue;
-		/* The cluster cannot be asked in between: here this machine's clock decides. */
+		/* The cluster cannot be consulted within a batch, so the local clock decides. */
 		if (item->deadline.expiry == CAIRN_EXPIRY_AT &&
 		    item->deadline.ms <= r->gateway->alarms.unix_us / 1000)
 			item_delete(item);
@@ -218,7 +218,7 @@ static void group_done(struct job *j, enum outcome outcome)
 		if (r->one_key)
 			request_finish(r, OUTCOME_OK);
 	t->runs = t->waits = false;
-	go_on(t);
+	resume(t);
 }
 
 static void begin_group(struct transaction *t, struct key key, struct request *end)
@@ -242,8 +242,10 @@ static void begin_step(struct transaction *t, struct request *r)
 		request_begin(r);
 }
 
-/* go_on: a loop, though steps call it when they end: they may be many, and end at once. */
-static void go_on(struct transaction *t)
+/*
+ * Run the remaining steps. Steps that finish synchronously re-enter here; `runs` stops recursion.
+ */
+static void resume(struct transaction *t)
 {
 	if (t->runs)
 		return;
@@ -263,7 +265,10 @@ static void go_on(struct transaction *t)
 		finish(t, t->step ? t->step->outcome : OUTCOME_OK);
 }
 
-/* has_one_key: or none. *key: what is watched, else its text's data are NULL. */
+/*
+ * Return true if the transaction uses at most one key, and store it in *key. On entry *key is the
+ * watched key, or has NULL data.
+ */
 static bool has_one_key(const struct transaction *t, struct key *key)
 {
 	for (const struct request *r = t->first; r; r = r->next) {
@@ -277,8 +282,8 @@ static bool has_one_key(const struct transaction *t, struct key *key)
 	return true;
 }
 
-/* may_run: rights may have changed since its commands were queued. */
-static bool may_run(struct transaction *t, struct reply *reply, bool whole)
+/* Check the queued commands again, because the ACL may have changed since they were queued. */
+static bool may_run(struct transaction *t, struct reply *reply, bool single_key)
 {
 	if (t->is_refused)
 		return reply_error(reply, DISCARDED " previous errors.");
@@ -288,14 +293,14 @@ static bool may_run(struct transaction *t, struct reply *reply, bool whole)
 			return reply_error(reply, DISCARDED ": %.*s", (int)r->reply.out.bytes - 3,
 					   (const char *)r->reply.out.data + 1);
 	}
-	if (!whole && t->watch == TRANSACTION_WATCHED)
+	if (!single_key && t->watch == TRANSACTION_WATCHED)
 		return reply_error(reply, DISCARDED
-				   ": with WATCH all commands must be on the key that"
-				   " is watched: Cairn changes no two keys as a whole");
-	if (!whole && t->exec->gateway->settings.one_key)
-		return reply_error(reply, DISCARDED
-				   ": it has several keys, and [redis] exec ="
-				   " \"one-key\" refuses that");
+				   ": with WATCH, all commands must use the watched key, because "
+				   "Cairn has no multi-key transactions");
+	if (!single_key && t->exec->gateway->settings.one_key)
+		return reply_error(
+			reply, DISCARDED
+			": it uses several keys, which [redis] exec = \"one-key\" forbids");
 	if (t->watch == TRANSACTION_LOST)
 		reply_null_array(reply);
 	return t->watch != TRANSACTION_LOST;
@@ -316,15 +321,15 @@ void transaction_exec(struct request *r)
 	t->is_guarded = t->watch == TRANSACTION_WATCHED;
 	if (t->is_guarded)
 		key = watched_key(t);
-	bool whole = has_one_key(t, &key);
+	bool single_key = has_one_key(t, &key);
 
-	if (!may_run(t, &r->reply, whole)) {
+	if (!may_run(t, &r->reply, single_key)) {
 		finish(t, OUTCOME_OK);
 		return;
 	}
 	reply_array(&r->reply, t->count);
-	if (whole && key.text.data)
+	if (single_key && key.text.data)
 		begin_group(t, key, NULL);
 	else
-		go_on(t);
+		resume(t);
 }

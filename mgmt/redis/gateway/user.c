@@ -42,7 +42,7 @@ bool user_is_name(struct text name)
 	return is_word(name) && name.bytes <= NAME_BYTES_MAX;
 }
 
-/* drop: false: it was not in the list. */
+/* Remove a rule from a list. Returns false if it was not there. */
 static bool drop(struct user *u, enum user_list which, struct text dropped)
 {
 	struct buffer *list = &u->list[which];
@@ -63,13 +63,13 @@ static void add(struct user *u, enum user_list which, struct text rule)
 	buffer_add_field(&u->list[which], rule);
 }
 
-struct text user_hash(struct text password, uint8_t room[USER_HASH_BYTES])
+struct text user_hash(struct text password, uint8_t buf[USER_HASH_BYTES])
 {
 	uint8_t digest[SHA256_DIGEST_LENGTH];
 
-	room[0] = '#';
-	text_of_hex(SHA256(password.data, password.bytes, digest), sizeof(digest), room + 1);
-	return (struct text) { room, USER_HASH_BYTES };
+	buf[0] = '#';
+	text_of_hex(SHA256(password.data, password.bytes, digest), sizeof(digest), buf + 1);
+	return (struct text) { buf, USER_HASH_BYTES };
 }
 
 static bool is_hash(struct text t)
@@ -82,14 +82,14 @@ static bool is_hash(struct text t)
 
 static const char *apply_password(struct user *u, uint8_t sign, struct text given)
 {
-	uint8_t room[USER_HASH_BYTES];
-	struct text hash = user_hash(given, room);
+	uint8_t buf[USER_HASH_BYTES];
+	struct text hash = user_hash(given, buf);
 
 	if ((sign == '#' || sign == '!') && !is_hash(given))
 		return "The password hash must be exactly 64 characters and contain only lowercase"
 		       " hexadecimal characters";
 	if (sign == '#' || sign == '!')
-		memcpy(room + 1, given.data, given.bytes);
+		memcpy(buf + 1, given.data, given.bytes);
 	if (sign == '<' || sign == '!')
 		return drop(u, USER_PASSWORDS, hash) ? NULL
 						     : "The password you are trying to remove from "
@@ -106,13 +106,13 @@ static const char *apply_commands(struct user *u, struct text rule)
 	enum command_category category = command_category_named(text_from(name, is_category));
 	const struct command *named = command_named(name), *c;
 
-	/* Rules that were written for Redis name commands that nobody can use here. */
+	/* Accept the names of unsupported commands, so that ACLs written for Redis still load. */
 	if (is_category ? !all && category == COMMAND_CATEGORY_COUNT
 			: !named && !command_refusal(name))
 		return "Unknown command or category name in ACL";
 	for (size_t i = 0; (c = command_at(i)); i++)
 		if (all || (is_category ? command_is(c, category)
-					: named && (c == named || command_is_below(c, named))))
+					: named && (c == named || command_is_subcommand(c, named))))
 			u->may[i] = rule.data[0] == '+';
 	if (all)
 		u->list[USER_COMMANDS].bytes = 0;
@@ -120,7 +120,7 @@ static const char *apply_commands(struct user *u, struct text rule)
 	return NULL;
 }
 
-/* apply_word: false: it is none. */
+/* Apply a keyword rule. Returns false if the keyword is unknown. */
 static bool apply_word(struct user *u, struct text rule)
 {
 	static const char *const same[][2] = {
@@ -174,8 +174,7 @@ const char *user_apply(struct user *u, struct text rule)
 	} else if (sign == '&') {
 		add(u, USER_CHANNELS, rule);
 	} else if (sign == '%' || sign == '(') {
-		return "Cairn has neither selectors nor keys that may only be written: use ~ or "
-		       "%R~";
+		return "Selectors and write-only keys are not supported; use ~ or %R~";
 	} else if (!apply_word(u, rule)) {
 		return "Syntax error";
 	}
@@ -239,7 +238,7 @@ bool user_may_use(const struct user *u, struct text key, bool writes)
 	return false;
 }
 
-bool user_may_hear(const struct user *u, struct text channel, bool is_pattern)
+bool user_may_use_channel(const struct user *u, struct text channel, bool is_pattern)
 {
 	RULE_FOREACH (rule, u, USER_CHANNELS) {
 		struct text pattern = text_from(rule, 1);

@@ -10,11 +10,11 @@
 
 #include "mgmt/common/ctl_proto.h"
 
-#define BACKLOG 65535 /* the kernel takes less */
+#define BACKLOG 65535 /* the kernel caps this at somaxconn */
 
 void listener_init(struct listener *l, enum listener_kind kind, const struct config *c)
 {
-	*l = (struct listener) { .kind = kind, .fd = -1, .origin = CONNECTION_NEAR };
+	*l = (struct listener) { .kind = kind, .fd = -1, .origin = CONNECTION_TRUSTED };
 	if (kind == LISTENER_OPERATOR) {
 		config_runtime_path(c, CTL_FILE_REDIS_SOCKET, l->where);
 		l->origin = CONNECTION_OPERATOR;
@@ -24,7 +24,7 @@ void listener_init(struct listener *l, enum listener_kind kind, const struct con
 		l->at = kind == LISTENER_TCP ? c->redis_listen : c->redis_tls_listen;
 		config_endpoint_text(&l->at, l->where);
 		if (l->at.ip >> 24 != 127 && !c->redis_open)
-			l->origin = CONNECTION_FAR;
+			l->origin = CONNECTION_REMOTE;
 	}
 	l->is_wanted = l->where[0] != 0;
 }
@@ -40,17 +40,17 @@ static int bind_tcp(const struct listener *l)
 	return bind(l->fd, (const struct sockaddr *)&address, sizeof(address));
 }
 
-/* is_left: a socket at which nobody listens any more. Any other file stays. */
-static bool is_left(const struct sockaddr_un *address)
+/* Return true if the path is a socket without a listener. No other file may be removed. */
+static bool is_stale_socket(const struct sockaddr_un *address)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	struct stat st;
-	bool left = lstat(address->sun_path, &st) == 0 && S_ISSOCK(st.st_mode) &&
-		    connect(fd, (const struct sockaddr *)address, sizeof(*address)) < 0 &&
-		    errno == ECONNREFUSED;
+	bool stale = lstat(address->sun_path, &st) == 0 && S_ISSOCK(st.st_mode) &&
+		     connect(fd, (const struct sockaddr *)address, sizeof(*address)) < 0 &&
+		     errno == ECONNREFUSED;
 
 	close(fd);
-	return left;
+	return stale;
 }
 
 static int bind_unix(const struct listener *l, mode_t mode)
@@ -62,7 +62,7 @@ static int bind_unix(const struct listener *l, mode_t mode)
 		return -1;
 	}
 	memcpy(address.sun_path, l->where, strlen(l->where));
-	if (is_left(&address))
+	if (is_stale_socket(&address))
 		unlink(l->where);
 	mode_t before = umask(~mode & 0777);
 	int rc = bind(l->fd, (const struct sockaddr *)&address, sizeof(address));
@@ -82,7 +82,7 @@ bool listener_open(struct listener *l, const struct config *c)
 		l->problem = (struct problem) { .id = PROBLEM_NONE };
 		return true;
 	}
-	problem_set(&l->problem, PROBLEM_REDIS_LISTEN, "[redis]: cannot listen at %.300s: %s",
+	problem_set(&l->problem, PROBLEM_REDIS_LISTEN, "[redis]: cannot listen on %.300s: %s",
 		    l->where, strerror(errno));
 	listener_close(l);
 	return false;

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cairn-redis: lets clients of Redis use the cluster (docs/clients/redis.md). cairnd starts it when
- * [redis] of the configuration names a place to listen at. It keeps no data.
+ * cairn-redis: the gateway for Redis clients (docs/clients/redis.md). cairnd starts it if the
+ * [redis] section configures a listener. It stores no data.
  *
- *   SIGTERM, SIGINT  answer what is under way, then exit
- *   SIGHUP           the same, to be started again, if [redis] or the program has changed
+ * Signals:
+ *   SIGTERM, SIGINT   finish the commands in flight, then exit
+ *   SIGHUP            do the same and request a restart, if [redis] or the binary has changed
  */
 #include <getopt.h>
 #include <stdio.h>
@@ -26,15 +27,14 @@ void must_failed(const char *expression, const char *file, int line)
 static int usage(FILE *out, int exit_code)
 {
 	fputs("usage: cairn-redis -c FILE\n"
-	      "  -c, --config FILE  configuration of the node; cairnd starts it so\n"
-	      "      --commands     list the commands and scripts that it has, and those it "
-	      "refuses\n"
+	      "The gateway for Redis clients. cairnd normally starts it.\n"
+	      "  -c, --config FILE  the node's configuration file\n"
+	      "      --commands     list supported and unsupported commands and scripts\n"
 	      "      --version      print the version\n"
-	      "  -h, --help         this text\n"
-	      "Signals: TERM, INT answer what is under way, and exit; HUP does so, too, if "
-	      "[redis]\n"
-	      "or the program has changed.\n"
-	      "Exit: 0 done, 1 failed, 2 usage or configuration error, 9 start it again.\n",
+	      "  -h, --help         print this help\n"
+	      "Signals: TERM and INT finish the commands in flight and exit. HUP does the\n"
+	      "same if the [redis] section or the binary has changed.\n"
+	      "Exit codes: 0 success, 1 failure, 2 usage or configuration error, 9 restart.\n",
 	      out);
 	return exit_code;
 }

@@ -28,7 +28,8 @@ static bool fail(struct tls *t, const char *key, const char *path)
 
 	problem_set(&t->problem, PROBLEM_REDIS_CERTIFICATE, "[redis] %s \"%.300s\": %s; %s", key,
 		    path, reason ? reason : "cannot be used",
-		    t->context ? "the certificate from before stays" : "no TLS until then");
+		    t->context ? "the previous certificate remains in use"
+			       : "TLS is unavailable until this is fixed");
 	return false;
 }
 
@@ -45,7 +46,7 @@ static bool load(struct tls *t, SSL_CTX *context)
 	SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
 	SSL_CTX_set_session_id_context(context, (const uint8_t *)"cairn", 5);
 	SSL_CTX_set_default_passwd_cb_userdata(context,
-					       (void *)""); /* nobody is there to be asked */
+					       (void *)""); /* never prompt for a passphrase */
 	if (SSL_CTX_use_certificate_chain_file(context, c->redis_tls_cert) != 1)
 		return fail(t, "tls_cert", c->redis_tls_cert);
 	if (SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) != 1 ||
@@ -58,7 +59,7 @@ static bool load(struct tls *t, SSL_CTX *context)
 	       fail(t, "tls_ca", c->redis_tls_ca);
 }
 
-void tls_look(struct tls *t)
+void tls_reload(struct tls *t)
 {
 	const struct config *c = t->config;
 	uint64_t stamp = stamp_of(c->redis_tls_cert,
@@ -71,7 +72,7 @@ void tls_look(struct tls *t)
 	must(context != NULL);
 	t->stamp = stamp;
 	if (load(t, context)) {
-		SSL_CTX_free(t->context); /* connections keep theirs */
+		SSL_CTX_free(t->context); /* existing connections hold their own references */
 		t->context = context;
 		t->problem = (struct problem) { .id = PROBLEM_NONE };
 		log_event(LOG_LEVEL_INFO, "certificate", "file=\"%s\"", c->redis_tls_cert);

@@ -84,7 +84,7 @@ static void partly(void **state)
 	assert_int_equal(make(), PLAN_MADE);
 	assert_int_equal(plan.newest[1], 2);
 	reports[2].shard[1].copying = true;
-	assert_int_equal(make(), PLAN_PARTLY);
+	assert_int_equal(make(), PLAN_PARTIAL_SHARD);
 	assert_int_equal(at, 1);
 }
 
@@ -124,8 +124,8 @@ static void unfit(void **state)
 	(void)state;
 	for (uint32_t what = 0; what < 9; what++) {
 		static const enum plan_verdict verdicts[] = {
-			PLAN_STRANGER, PLAN_STRANGER, PLAN_STRANGER, PLAN_STRANGER, PLAN_WITNESS,
-			PLAN_DAMAGED,  PLAN_LATE,     PLAN_EMPTY,    PLAN_DAMAGED
+			PLAN_FOREIGN, PLAN_FOREIGN,	PLAN_FOREIGN, PLAN_FOREIGN, PLAN_WITNESS,
+			PLAN_DAMAGED, PLAN_IN_PROGRESS, PLAN_EMPTY,   PLAN_DAMAGED
 		};
 		struct report *r = &reports[2];
 
@@ -156,7 +156,7 @@ static void only_one_recovered(void **state)
 	for (uint32_t i = 0; i < 3; i++) {
 		reset(ENGINE_RAFT);
 		reports[i].before = reports[i].cluster++;
-		assert_int_equal(make(), PLAN_BEHIND);
+		assert_int_equal(make(), PLAN_HALF_RECOVERED);
 		assert_int_equal(at, i == 0 ? 1 : i);
 	}
 	for (uint32_t i = 0; i < 3; i++)
@@ -197,7 +197,7 @@ static void new_disks(void **state)
 		reports[1].state.node[1].disk_id = superblock_disk(55);
 		reports[1].state.members = 6;
 		reports[1].state_term = 99;
-		assert_int_equal(make(), PLAN_RIVAL);
+		assert_int_equal(make(), PLAN_SPLIT_BRAIN);
 		assert_int_equal(at, 1);
 	}
 }
@@ -279,6 +279,19 @@ static void standby_is_up_to_date(void **state)
 	assert_int_equal(plan.state.members & plan.nodes, 2);
 }
 
+/* A sealed log may be committed, so it outranks entries of every earlier term. */
+static void sealed_log(void **state)
+{
+	(void)state;
+	reset(ENGINE_RAFT);
+	reports[1].shard[0].log_term = 4;
+	reports[1].shard[1].log_term = 5;
+	reports[2].shard[0].sealed_term = reports[2].shard[1].sealed_term = 5;
+	assert_int_equal(make(), PLAN_MADE);
+	assert_int_equal(plan.newest[0], 2);
+	assert_int_equal(plan.newest[1], 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -291,6 +304,7 @@ int main(void)
 		cmocka_unit_test(new_disks),
 		cmocka_unit_test(old_disk),
 		cmocka_unit_test(majority),
+		cmocka_unit_test(sealed_log),
 		cmocka_unit_test(standby_is_up_to_date),
 		cmocka_unit_test(majority_in_every_shard),
 	};

@@ -20,8 +20,8 @@ static int set_up(void **state)
 {
 	(void)state;
 	rig = rig_new(1);
-	rig_open(&a, rig, 0, CONNECTION_NEAR);
-	rig_open(&b, rig, 1, CONNECTION_NEAR);
+	rig_open(&a, rig, 0, CONNECTION_TRUSTED);
+	rig_open(&b, rig, 1, CONNECTION_TRUSTED);
 	return 0;
 }
 
@@ -207,6 +207,29 @@ static void test_select_takes_effect_while_loading(void **state)
 	talk(&b, "get k;select 0;get k", "$-1;+OK;$1 0");
 }
 
+static void test_discard_and_client_reply_take_effect_while_loading(void **state)
+{
+	(void)state;
+	rig->is_down = true;
+	talk(&a, "multi;set k 0;discard;client reply skip", "+OK;-LOADING;+OK");
+	rig->is_down = false;
+	rig_run(rig, 1000);
+	talk(&a, "set k 1;get k", "$1 1");
+}
+
+static void test_a_login_that_cannot_be_checked_ends_the_connection(void **state)
+{
+	(void)state;
+	talk(&b, "ping", "+PONG");
+	rig->is_down = true;
+	rig_run(rig, 1000);
+	talk(&a, "auth reader secret", "-LOADING");
+	talk(&b, "hello 3 auth reader secret", "-CLUSTERDOWN");
+	assert_true(!a.connection || connection_is_over(a.connection));
+	assert_true(!b.connection || connection_is_over(b.connection));
+	rig->is_down = false;
+}
+
 static void test_loading_ends_when_the_cluster_returns(void **state)
 {
 	(void)state;
@@ -274,13 +297,13 @@ static void test_watch(void **state)
 	     "+OK;+OK;+OK;+OK;+QUEUED;*-1;$-1");
 	rig->gateway[0].settings.one_key = true;
 	talk(&a, "mset k 1 l 1;mset k 1 k 2;del x y;multi;get k;get l;exec",
-	     "-ERR this would;+OK;:0;+OK;+QUEUED;+QUEUED;-EXECABORT");
+	     "-ERR non-atomic;+OK;:0;+OK;+QUEUED;+QUEUED;-EXECABORT");
 }
 
 static void test_rights_hold_everywhere_at_once(void **state)
 {
 	(void)state;
-	rig_open(&far, rig, 1, CONNECTION_FAR);
+	rig_open(&far, rig, 1, CONNECTION_REMOTE);
 	talk(&far, "get k;auth anything", "-NOAUTH;-WRONGPASS");
 	talk(&a, "mset u:1 1 v:1 1 r:1 1;acl setuser u on >secret ~u:* %R~r:* &c +@all -@admin",
 	     "+OK;+OK");
@@ -298,7 +321,7 @@ static void test_rights_hold_everywhere_at_once(void **state)
 	assert_int_equal(rig_await(&far).bytes, 0);
 	rig_close(&far);
 	/* Its gateway hears of nothing in between. */
-	rig_open(&far, rig, 2, CONNECTION_FAR);
+	rig_open(&far, rig, 2, CONNECTION_REMOTE);
 	talk(&far, "auth u secret", "+OK");
 	talk(&a, "acl deluser u;acl setuser u on >other ~* +@all -@write", ":1;+OK");
 	say(&far, "get r:1");
@@ -384,7 +407,7 @@ static void test_who_does_not_read_is_bounded(void **state)
 	(void)state;
 	talk(&a, "set big @1000000", "+OK");
 	for (uint32_t i = 0; i < ARRAY_LEN(deaf); i++) {
-		rig_open(&deaf[i], rig, 0, CONNECTION_NEAR);
+		rig_open(&deaf[i], rig, 0, CONNECTION_TRUSTED);
 		say(&deaf[i],
 		    i % 2 ? "get big;get big;get big" : "mget big big big big big big big big k");
 	}
@@ -402,7 +425,7 @@ static void test_who_does_not_read_is_bounded(void **state)
 static void test_strangers_and_the_stubborn_are_closed(void **state)
 {
 	(void)state;
-	rig_open(&far, rig, 0, CONNECTION_FAR);
+	rig_open(&far, rig, 0, CONNECTION_REMOTE);
 	for (uint32_t i = 0; i < 1000 && connection_wants_input(far.connection);
 	     i++, rig_run(rig, 2))
 		connection_input(far.connection, text_of("x\n"));
@@ -460,6 +483,8 @@ int main(void)
 		TEST(test_a_lock_is_extended_by_less_than_nothing),
 		TEST(test_keys_and_values_of_all_shapes),
 		TEST(test_select_takes_effect_while_loading),
+		TEST(test_discard_and_client_reply_take_effect_while_loading),
+		TEST(test_a_login_that_cannot_be_checked_ends_the_connection),
 		TEST(test_loading_ends_when_the_cluster_returns),
 		TEST(test_select_while_loading_is_authorized_later),
 		TEST(test_replies_tell_what_was_done),

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_salvage.c [SEEDS [FROM]]: three nodes run a random workload until their logs have wrapped.
+ * test_salvage.c [SEEDS [FROM]]: three nodes run a random workload, mostly until the logs wrap.
  * Copies of the logs are then damaged in many ways and salvaged. A key that the salvage does not
  * report must have its last acknowledged value, and a node must serve the result.
  */
@@ -20,7 +20,7 @@
 #define TRIALS	   24u
 
 static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
-static uint32_t seeds = 2, from = 1;
+static uint32_t seeds = 3, from = 1;
 static uint64_t random_state;
 static char expected[KEYS][TEXT_BYTES]; /* "" if the key is absent */
 
@@ -64,7 +64,7 @@ static void run_workload(uint32_t operations)
 
 	for (uint32_t i = 0; i < operations; i++) {
 		uint32_t k = i < KEYS ? i : rnd(1 + rnd(1 + rnd(KEYS)));
-		uint8_t node = (uint8_t)rnd(2);
+		uint8_t node = (uint8_t)(2 * rnd(2));
 
 		if (rnd(5) == 0) {
 			assert_int_equal(request(node, WIRE_DEL, k, ""),
@@ -96,6 +96,7 @@ static void start_cluster(uint8_t engine, uint64_t seed)
 		assert_int_equal(superblock_read(disk, scratch, &sb), 0);
 		sb.device_bytes = LOG_BYTES;
 		sb.segment_bytes = 0;
+		sb.fingerprint = superblock_shape(&sb);
 		assert_int_equal(superblock_format(disk, scratch, &sb), 0);
 	}
 	start_all(REPLICAS);
@@ -103,24 +104,34 @@ static void start_cluster(uint8_t engine, uint64_t seed)
 	turn(60 * MS);
 }
 
-/* Node 2 misses some writes. It catches up unless it is to be `stale`. */
+/*
+ * Node 1 is isolated, logs writes that never commit, and misses others. It catches up unless it is
+ * to be `stale`.
+ */
 static void make_history(uint8_t engine, uint64_t seed, bool stale)
 {
 	start_cluster(engine, seed);
 	run_workload(100 + rnd(200));
-	stop(2);
+	rig.node[0].cut = rig.node[2].cut = 2;
+	for (uint32_t i = 0; i < 8; i++)
+		ask(1, WIRE_PUT, key_name(rnd(KEYS)), "uncommitted");
+	turn(2 * MS);
+	stop(1);
+	rig.node[0].cut = rig.node[2].cut = 0;
 	turn(150 * MS);
-	while (wal_first(worker_wal(rig.node[0].worker[0])) < 4)
+	run_workload(20);
+	while (seed % 3 != 0 && wal_first(worker_wal(rig.node[0].worker[0])) < 4)
 		run_workload(300 + rnd(300));
 	if (!stale) {
-		start(2, 0);
+		start(1, 0);
 		await(7);
 		turn(60 * MS);
 		run_workload(rnd(200));
 	}
 	turn(30 * MS);
-	for (uint8_t n = 0; n < REPLICAS - stale; n++)
-		stop(n);
+	for (uint8_t n = 0; n < REPLICAS; n++)
+		if (rig.node[n].worker[0])
+			stop(n);
 }
 
 /* ---- damage ---------------------------------------------------------------------------------- */
@@ -224,7 +235,7 @@ static struct salvage *merge(uint32_t nodes, bool exact)
 				 expected[k]);
 		}
 	}
-	if (exact)
+	if (exact && !s->tail_lost[0] && !s->tail_lost[1])
 		assert_int_equal(s->summary.in_doubt + s->summary.incomplete_shards, 0);
 	return s;
 }
@@ -244,7 +255,7 @@ static void serve(const struct salvage *s)
 		assert_int_equal(
 			survivor_read(&survivor, w, disk, memory + w * survivor_log_bytes()), 0);
 	}
-	assert_int_equal(survivor_begin_anew(&survivor), 0);
+	assert_int_equal(survivor_recover(&survivor), 0);
 	free(memory);
 	rig.cluster = survivor.cluster;
 	start(0, 0);
@@ -275,7 +286,7 @@ static void random_damage(uint8_t engine, uint64_t seed)
 	make_history(engine, seed, stale);
 	index_images();
 	salvage_destroy(merge(1, true));
-	salvage_destroy(merge(stale ? 5 : 4, true));
+	salvage_destroy(merge(stale ? 3 : 2, true));
 	for (uint32_t trial = 0; trial < TRIALS; trial++) {
 		const bool one_intact = trial % 3 == 0;
 
@@ -283,10 +294,11 @@ static void random_damage(uint8_t engine, uint64_t seed)
 		for (uint32_t n = one_intact; n < REPLICAS; n++)
 			for (uint32_t i = rnd(3); i < 3; i++)
 				damage(&images[n][rnd(rig.workers)]);
-		if (rnd(8) == 0)
+		/* Without any record of the later writes, a stale log would look current. */
+		if (rnd(8) == 0 && (one_intact || !stale))
 			assert_int_equal(
-				ftruncate(images[1][0].fd, LOG_OFFSET + rnd(LOG_BYTES / 2)), 0);
-		salvage_destroy(merge((one_intact ? 1 : 1 + rnd(2)) | rnd(8), one_intact));
+				ftruncate(images[2][0].fd, LOG_OFFSET + rnd(LOG_BYTES / 2)), 0);
+		salvage_destroy(merge((one_intact || rnd(2) ? 1 : 4) | rnd(8), one_intact));
 	}
 	s = merge(7, false);
 	serve(s);
@@ -341,11 +353,141 @@ static void logs_repair_each_other(void **state)
 	}
 }
 
+static void corrupt_new_views(void *context, const struct wal_scan_item *item)
+{
+	struct logged_view view = { 0 };
+
+	if (logged_view_add(&view, &item->record) && view.state.members == 5)
+		flip(context, item->offset + RECORD_HEAD_BYTES);
+}
+
+/* The stale node's log is intact, and the only record of its exclusion is corrupt. */
+static void gap_hides_exclusion(void **state)
+{
+	struct wal_scan scan;
+	struct salvage *s;
+
+	(void)state;
+	make_history(ENGINE_HERMES, 6, true);
+	restore_images();
+	assert_int_equal(wal_scan_open(&scan, images[0][0].path), 0);
+	wal_scan_walk(&scan, corrupt_new_views, &images[0][0]);
+	wal_scan_close(&scan);
+	s = merge(3, false);
+	assert_int_equal(s->view.state.members, 7);
+	assert_false(s->sources->next->member);
+	salvage_destroy(s);
+	end_rig();
+}
+
+/* A follower's intact log must not hide that another member lost its last entries. */
+static void gap_hides_raft_tail(void **state)
+{
+	struct image *image = &images[0][0];
+	struct salvage *s;
+	uint32_t before;
+
+	(void)state;
+	start_cluster(ENGINE_RAFT, 0);
+	run_workload(KEYS);
+	turn(30 * MS);
+	index_images();
+	before = image->count;
+	sim_disk_keep(rig.node[1].disk[0]);
+	run_workload(KEYS);
+	turn(30 * MS);
+	stop(1);
+	sim_disk_put_back(rig.node[1].disk[0]);
+	index_images();
+	for (uint32_t i = before; i < image->count; i++)
+		flip(image, image->record[i] + 8);
+	s = merge(3, false);
+	assert_int_equal(s->summary.in_doubt, s->summary.keys);
+	salvage_destroy(s);
+	end_rig();
+}
+
+/* Appends the records to a stopped node's log as one batch, and then a later batch. */
+static void append_batch(uint8_t node, const struct record *records, uint32_t count)
+{
+	static struct survivor survivor;
+	void *memory = aligned_alloc(BLOCK_BYTES, survivor_log_bytes());
+	struct blockdev *disk = rig.node[node].disk[0];
+	struct wal *wal;
+
+	survivor = (struct survivor) { 0 };
+	assert_int_equal(survivor_read(&survivor, 0, disk, memory), 0);
+	wal = survivor.stream[0].wal;
+	wal_begin(wal, wal_first(wal));
+	for (uint32_t i = 0; i <= count; i++) {
+		(void)wal_append(wal, i < count ? &records[i]
+						: &(struct record) { .kind = RECORD_NOTE });
+		while (i + 1 >= count && wal_busy(wal)) {
+			assert_int_equal(wal_submit(wal, 0), 0);
+			blockdev_wait(disk);
+			(void)wal_poll(wal);
+		}
+	}
+	free(memory);
+}
+
+static struct record update_of(const char *key, uint64_t version)
+{
+	return (struct record) { .key = (const uint8_t *)key,
+				 .key_bytes = (uint16_t)strlen(key),
+				 .ts = { version, 1 } };
+}
+
+/* A key from an unfinished snapshot proves that the node's other keys may be stale. */
+static void unfinished_snapshot(void **state)
+{
+	const struct record update = update_of("from-donor", 9000);
+	struct salvage *s;
+
+	(void)state;
+	make_history(ENGINE_RAFT, 6, true);
+	append_batch(0, &update, 1);
+	restore_images();
+	s = merge(1, false);
+	assert_int_equal(s->summary.incomplete_shards, 1);
+	salvage_destroy(s);
+	end_rig();
+}
+
+/* A repaired record does not vouch for the valid but obsolete record after it. */
+static void stale_sector(void **state)
+{
+	const struct record obsolete = update_of("deleted", 2);
+	const struct image *image = &images[0][0];
+	struct record updates[20];
+	uint8_t bytes[RECORD_BYTES_MAX];
+	const uint32_t length = record_encode(bytes, &obsolete);
+	const struct salvage_key *key;
+	struct salvage *s;
+
+	(void)state;
+	make_history(ENGINE_HERMES, 6, true);
+	for (uint32_t i = 0; i < ARRAY_LEN(updates); i++)
+		updates[i] = update_of("current", 2);
+	append_batch(0, updates, ARRAY_LEN(updates));
+	index_images();
+	flip(image, image->record[image->count - 3] + RECORD_HEAD_BYTES);
+	assert_int_equal(pwrite(image->fd, bytes, length, (off_t)image->record[image->count - 2]),
+			 length);
+	s = merge(1, false);
+	key = salvage_table_find(&s->keys, obsolete.key, obsolete.key_bytes);
+	assert_int_equal(s->summary.repaired, 1);
+	assert_int_equal(key->verdict, SALVAGE_IN_DOUBT);
+	salvage_destroy(s);
+	end_rig();
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(logs_repair_each_other),
-		cmocka_unit_test(random_damage_hermes),
+		cmocka_unit_test(logs_repair_each_other), cmocka_unit_test(gap_hides_exclusion),
+		cmocka_unit_test(gap_hides_raft_tail),	  cmocka_unit_test(unfinished_snapshot),
+		cmocka_unit_test(stale_sector),		  cmocka_unit_test(random_damage_hermes),
 		cmocka_unit_test(random_damage_raft),
 	};
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/kv/kv_other.h"
+#include "mgmt/kv/foreign_formats.h"
 
 #include <string.h>
 
@@ -7,13 +7,13 @@
 
 #define LOOK_BYTES 512u /* the first block of a tar archive */
 
-/* ---- files that are no text ---- */
+/* ---- binary files ---- */
 
 struct mark {
 	const char *bytes;
 	uint16_t count, at;
-	bool zero; /* these could begin a text; there is a zero byte soon, too */
-	struct kv_other_file file;
+	bool zero; /* text could match this signature, so also require a NUL byte */
+	struct foreign_file file;
 };
 
 static const struct mark marks[] = {
@@ -54,21 +54,21 @@ static const struct mark marks[] = {
 	  257,
 	  true,
 	  { "a tar archive", "unpack it: tar -xOf FILE NAME | cairnctl .. -" } },
-	{ "CAIRNBAK", 8, 0, true, { "a backup of Cairn", "cairnctl restore FILE" } },
+	{ "CAIRNBAK", 8, 0, true, { "a Cairn backup", "cairnctl restore FILE" } },
 	{ "SQLite format 3",
 	  15,
 	  0,
 	  true,
-	  { "a database of SQLite", "export a table: sqlite3 -csv FILE 'select ..'" } },
+	  { "an SQLite database", "export a table: sqlite3 -csv FILE 'select ..'" } },
 	{ "\xed\xda\x0c\xed",
 	  4,
 	  16,
 	  true,
-	  { "a snapshot of etcd",
+	  { "an etcd snapshot",
 	    "export it: etcdctl get --prefix '' -w json; then --format etcd" } },
 };
 
-const struct kv_other_file *kv_other_file(struct cairn_bytes start)
+const struct foreign_file *foreign_file(struct cairn_bytes start)
 {
 	const char *p = start.data;
 
@@ -84,7 +84,7 @@ const struct kv_other_file *kv_other_file(struct cairn_bytes start)
 	return NULL;
 }
 
-bool kv_other_is_binary(struct cairn_bytes b)
+bool foreign_is_binary(struct cairn_bytes b)
 {
 	const uint8_t *p = b.data;
 	size_t i = 0;
@@ -94,9 +94,9 @@ bool kv_other_is_binary(struct cairn_bytes b)
 	return i < b.bytes && !kv_text_is_utf8(b);
 }
 
-/* ---- exports of Consul and etcd ---- */
+/* ---- Consul and etcd exports ---- */
 
-/* has_member: "name" and a colon, compact or not. */
+/* Search for the quoted name followed by a colon, with optional spaces in between. */
 static bool has_member(struct cairn_bytes text, const char *name)
 {
 	const char *p = text.data, *end = p + text.bytes;
@@ -111,17 +111,17 @@ static bool has_member(struct cairn_bytes text, const char *name)
 	return false;
 }
 
-bool kv_other_consul(struct cairn_bytes text)
+bool foreign_is_consul(struct cairn_bytes text)
 {
 	return has_member(text, "\"flags\"") || has_member(text, "\"Flags\"");
 }
 
-bool kv_other_etcd(struct cairn_bytes text)
+bool foreign_is_etcd(struct cairn_bytes text)
 {
 	return has_member(text, "\"create_revision\"");
 }
 
-/* member: its HTTP interface writes Consul's names with a capital. */
+/* Consul's HTTP API capitalizes member names. */
 static const json_t *member(const json_t *object, const char *name, const char *capital)
 {
 	const json_t *found = json_object_get(object, name);
@@ -143,8 +143,8 @@ static bool field_read(const json_t *field, bool coded, char *scratch, struct ca
 	return true;
 }
 
-bool kv_other_object(struct cairn_bytes text, char *scratch, bool key_coded, json_t **ret_json,
-		     struct cairn_bytes fields[2])
+bool foreign_object(struct cairn_bytes text, char *scratch, bool key_coded, json_t **ret_json,
+		    struct cairn_bytes fields[2])
 {
 	json_t *object =
 		json_loadb(text.data, text.bytes, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, NULL);
