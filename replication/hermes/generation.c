@@ -52,6 +52,7 @@ void generation_begin_join(struct replica *r, struct actions *a)
 
 	if (!r->config.reconcile || r->failed)
 		return;
+	g->before_join = g->logged;
 	g->incomplete = true;
 	g->durable = GENERATION_UNKNOWN;
 	log_generation(r, GENERATION_UNKNOWN, a);
@@ -93,6 +94,18 @@ void generation_on_report(struct replica *r, uint8_t from, uint64_t generation)
 	g->peer[from] = max_u64(g->peer[from], generation);
 	if (g->logged != GENERATION_UNKNOWN && generation >= g->logged + STALE_GENERATIONS)
 		view_retire(r);
+}
+
+enum generation_lead generation_lead(const struct replica *r)
+{
+	const struct generation *g = &hermes_of(r)->generation;
+	uint64_t member = g->peer[__builtin_ctz(r->view.members)];
+
+	if (member == GENERATION_UNKNOWN || g->before_join == GENERATION_UNKNOWN)
+		return GENERATION_LEVEL;
+	if (member >= g->before_join + STALE_GENERATIONS)
+		return GENERATION_BEHIND;
+	return g->before_join >= member + STALE_GENERATIONS ? GENERATION_AHEAD : GENERATION_LEVEL;
 }
 
 bool generation_is_checked(const struct replica *r)

@@ -27,6 +27,7 @@
 
 struct generation {
 	uint64_t logged, durable;
+	uint64_t before_join;	  /* a shadow's generation when it started to join */
 	uint64_t persist_seq;	  /* of the record that is not durable yet; 0: none */
 	uint64_t peer[NODES_MAX]; /* durable generations reported in this epoch */
 	uint8_t heard;		  /* bitmap: peers that have sent a HELLO in this epoch */
@@ -52,6 +53,14 @@ void generation_tick(struct replica *r, struct actions *a);
 
 /* generation_begin_join: logs that this disk is no longer a complete replica. */
 void generation_begin_join(struct replica *r, struct actions *a);
+
+/* generation_lead: a shadow's disk before its join, relative to the view's only member. */
+enum generation_lead {
+	GENERATION_BEHIND, /* the member's log continues past the end of the shadow's */
+	GENERATION_LEVEL,  /* at most 1 apart, or unknown */
+	GENERATION_AHEAD,  /* the member has lost durable records */
+};
+enum generation_lead generation_lead(const struct replica *r);
 
 /* generation_is_checked: every other member has reported, and none is too far ahead. */
 bool generation_is_checked(const struct replica *r);

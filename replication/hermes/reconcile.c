@@ -82,6 +82,29 @@ static uint8_t partners(const struct replica *r)
 	return r->view.members & replica_others(r) & (uint8_t)~hermes_of(r)->generation.legacy;
 }
 
+static bool is_shadow(const struct replica *r, uint8_t node)
+{
+	return (r->view.shadows & replica_bit(node)) != 0;
+}
+
+/* needs_offers: the only member is unverified, and must wait for shadows before it can serve. */
+static bool needs_offers(const struct replica *r)
+{
+	const struct reconcile *c = &hermes_of(r)->reconcile;
+
+	return r->view.read_only && __builtin_popcount(r->view.members) == 1 &&
+	       (c->unverified || c->peers_unverified != 0);
+}
+
+static bool awaits_offers(const struct replica *r)
+{
+	const struct hermes_shard *h = hermes_of(r);
+
+	return needs_offers(r) &&
+	       (r->view.shadows == 0 ||
+		(r->view.shadows & ~(h->reconcile.peers_done | h->generation.legacy)));
+}
+
 static void note_progress(struct replica *r)
 {
 	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
@@ -99,7 +122,7 @@ static void try_verify(struct replica *r)
 		return;
 	if (c->pass->may_validate)
 		start_validating(c);
-	if (!c->unverified)
+	if (!c->unverified || awaits_offers(r))
 		return;
 	c->unverified = false;
 	r->member = r->linked = true;
@@ -118,16 +141,17 @@ static void finish_pass(struct replica *r)
 static void try_start(struct replica *r)
 {
 	struct reconcile *c = &hermes_of(r)->reconcile;
+	bool shadow = is_shadow(r, r->config.node);
 
 	if (c->phase != RECONCILE_IDLE || (!c->unverified && c->peers_unverified == 0) ||
-	    !(r->view.members & replica_bit(r->config.node)) || !generation_is_checked(r))
+	    (shadow && !needs_offers(r)) || !generation_is_checked(r))
 		return;
 	memset(c->pass, 0, sizeof(*c->pass));
 	c->pass->buckets = CHUNK_BUCKETS;
 	c->pass->may_validate = members_decide(r);
 	c->validating = false;
 	c->phase = RECONCILE_HASHING;
-	if (partners(r) == 0)
+	if (shadow ? generation_lead(r) != GENERATION_LEVEL : partners(r) == 0 && !awaits_offers(r))
 		finish_pass(r);
 }
 
@@ -148,10 +172,14 @@ void reconcile_fill_hello(struct replica *r)
 	const struct hermes_shard *h = hermes_of(r);
 	/* Until its join starts, a shadow still has the generation of its previous membership. */
 	bool valid = h->write_set != 0 && !(h->join.guard & GUARD_RESET);
+	uint64_t generation = h->generation.durable;
 
 	if (!r->config.reconcile)
 		return;
-	store_u64(r->hello + 8, r->hello[8] | (valid ? h->generation.durable << 8 : 0));
+	if (is_shadow(r, r->config.node) && needs_offers(r) &&
+	    generation_lead(r) == GENERATION_AHEAD)
+		generation = h->generation.before_join; /* makes the stale member retire */
+	store_u64(r->hello + 8, r->hello[8] | (valid ? generation << 8 : 0));
 	r->hello[WIRE_HELLO_KNOWS] |= WIRE_KNOWS_DIGEST;
 	r->hello[WIRE_HELLO_PASS] = (h->reconcile.unverified ? WIRE_PASS_UNVERIFIED : 0) |
 				    (h->reconcile.phase == RECONCILE_DONE ? WIRE_PASS_DONE : 0);
@@ -202,6 +230,10 @@ static void start_comparing(struct replica *r, struct actions *a)
 	struct reconcile *c = &hermes_of(r)->reconcile;
 	struct reconcile_pass *p = c->pass;
 
+	if (partners(r) == 0) {
+		finish_pass(r); /* only shadows need these sums */
+		return;
+	}
 	c->phase = RECONCILE_COMPARING;
 	p->to_compare = partners(r);
 	while (p->buckets < min_u32(p->keys / KEYS_PER_BUCKET, RECONCILE_BUCKETS))
@@ -278,7 +310,7 @@ static uint8_t push_targets(const struct replica *r)
 {
 	const struct reconcile *c = &hermes_of(r)->reconcile;
 	uint8_t members = r->view.members & replica_others(r);
-	bool has_donor = !c->unverified || (members & ~c->peers_unverified);
+	bool has_donor = r->member || (members & ~c->peers_unverified);
 
 	return (members | (has_donor ? r->view.shadows : 0)) &
 	       (uint8_t)~hermes_of(r)->generation.legacy;
@@ -292,6 +324,9 @@ static void send_push(struct replica *r, const struct reconcile_push *push, stru
 {
 	hermes_send_inv(r, push->entry, push->missing, push->id, a);
 	a->list[a->count - 1].message.flags |= WIRE_REPLAY;
+	/* A shadow has discarded its sessions. Anonymous INVs also never take the fast path. */
+	if (is_shadow(r, r->config.node))
+		a->list[a->count - 1].message.request_id = (struct request_id) { 0, 0 };
 }
 
 static void push_key(struct replica *r, struct entry *e, struct actions *a)
@@ -306,6 +341,24 @@ static void push_key(struct replica *r, struct entry *e, struct actions *a)
 	send_push(r, push, a);
 }
 
+/*
+ * accepts_offer: the update descends from the version that this member holds. Any other update may
+ * have lost against a write or delete that committed while the shadow was excluded.
+ */
+static bool accepts_offer(const struct replica *r, const struct event *ev)
+{
+	const struct wire_message *m = ev->message;
+	struct op_ts base = entry_base_ts(m->flags, m->ts.version, m->prior);
+
+	if (!hermes_of(r)->reconcile.unverified)
+		return false;
+	if (ev->entry->version == 0)
+		return base.version >= r->floor;
+	if (base.writer == 0) /* made from an absent key: the base is its coordinator's floor */
+		return !entry_exists(ev->entry) && base.version >= ev->entry->version;
+	return op_ts_compare(base, entry_ts(ev->entry)) >= 0;
+}
+
 bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev)
 {
 	const struct wire_message *m = ev->message;
@@ -313,8 +366,9 @@ bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev
 	if (!r->config.reconcile || !(m->flags & WIRE_REPLAY) ||
 	    (m->id & WIRE_OP_NONE) != WIRE_OP_NONE)
 		return false;
-	/* Taking back collected tombstones could fill the store, and none is collected in a pass.
-	 */
+	if (is_shadow(r, ev->header->from))
+		return !accepts_offer(r, ev);
+	/* Collected tombstones could fill the store again, and a pass collects none. */
 	if (ev->entry->version == 0)
 		return (m->flags & WIRE_TOMBSTONE) && m->ts.version <= r->floor &&
 		       !hermes_of(r)->join.active;

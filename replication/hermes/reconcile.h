@@ -14,6 +14,9 @@
  * of them held. A view change restarts the pass. Releases before 0.2.0 do not take part.
  * generation.h covers deletes whose tombstones have been collected.
  *
+ * The only member of a read-only view has no other member to compare with. Its shadows run the pass
+ * instead. Their INVs are offers, which the member adopts only if they descend from its versions.
+ *
  * Recovered keys are Invalid. A bucket that is identical on all members needs no replays, so each
  * member validates its keys in the background after the pass.
  */
@@ -88,7 +91,8 @@ bool reconcile_reveals_gap(const struct replica *r, const struct event *ev);
 
 /*
  * reconcile_has_pushed_update: this INV is a push, and this replica already has the update or a
- * successor. It acknowledges in any state of the key, because such an ACK commits nothing.
+ * successor, or declines a shadow's offer. It acknowledges in any state of the key, because such an
+ * ACK commits nothing.
  */
 bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev);
 

@@ -194,6 +194,34 @@ static void stale_push_does_not_roll_back_a_shadow(void **state)
 	end_rig();
 }
 
+/* Node 0 resumes alone, and its lost tail reaches back to before node 2 was excluded. */
+static void shadow_restores_what_the_only_member_lost(void **state)
+{
+	(void)state;
+	start_cluster(1);
+	put("changed", "old");
+	start_caching();
+	put("changed", "new");
+	put("created", "v");
+	stop(2);
+	await(0x3);
+	start(2, 0);
+	for (uint32_t i = 0; membership_installed(service(2))->members != 0x3; i++) {
+		assert_true(i < 10000);
+		turn(TURN_NS);
+	}
+	turn(MS);
+	cut_power();
+	start(0, 0);
+	start(2, 0);
+	await(0x5);
+	for (uint8_t n = 0; n < 3; n += 2) {
+		expect(n, "changed", "new");
+		expect(n, "created", "v");
+	}
+	end_rig();
+}
+
 static void intact_disks_are_never_declared_stale(void **state)
 {
 	(void)state;
@@ -342,6 +370,7 @@ int main(void)
 		cmocka_unit_test(lost_delete_does_not_resurrect_the_key),
 		cmocka_unit_test(late_standby_restores_lost_writes),
 		cmocka_unit_test(stale_push_does_not_roll_back_a_shadow),
+		cmocka_unit_test(shadow_restores_what_the_only_member_lost),
 		cmocka_unit_test(intact_disks_are_never_declared_stale),
 		cmocka_unit_test(update_in_flight_does_not_block_reconciliation),
 		cmocka_unit_test(tombstones_do_not_overflow_a_full_peer),
