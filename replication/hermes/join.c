@@ -25,9 +25,14 @@
 #define MESSAGE_COST   64u /* bytes that a message is, beside key and value */
 #define COMPARED_SHARE 4u  /* a value compared costs both nodes this part of one that is copied */
 
-/* Sessions in flight must fit the log space that compaction reserves for them (TRANSFER_BYTES). */
-#define SESSION_STREAMS 4u
-#define SESSION_RANGE	(WALK_STUBS_MAX << 16)
+/*
+ * Sessions in flight still arrive after the log has deferred the transfer. They must fit into
+ * TRANSFER_BYTES plus the log's watermark for new writes, so all shards share one limit.
+ */
+#define SESSIONS_IN_FLIGHT 384u
+#define SESSION_STREAMS	   4u
+
+_Static_assert(SESSIONS_IN_FLIGHT >= SHARDS_MAX, "every shard can request a session");
 
 /* If few buckets differ, each request makes the donor scan a whole range, so fewer are sent. */
 #define SPARSE_SHARE   16u
@@ -188,11 +193,14 @@ bool join_donor_is_current(const struct replica *r)
 static void begin_sessions(struct replica *r)
 {
 	struct join *j = &hermes_of(r)->join;
+	uint32_t share = SESSIONS_IN_FLIGHT / r->config.shard_count;
+	uint32_t range = min_u32(share, WALK_STUBS_MAX);
+	uint32_t streams = min_u32(share / range, SESSION_STREAMS);
 
 	j->sessions = j->complete = true;
 	j->session_ranges = join_donor_is_current(r);
-	fetch_streams_begin(&j->streams, min_u32(r->config.join_streams, SESSION_STREAMS),
-			    j->session_ranges ? SESSION_RANGE : WALK_END);
+	fetch_streams_begin(&j->streams, min_u32(r->config.join_streams, streams),
+			    j->session_ranges ? range << 16 : WALK_END);
 }
 
 void join_fetch_keys(struct replica *r)

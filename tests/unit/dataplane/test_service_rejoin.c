@@ -128,12 +128,11 @@ static uint64_t requests_of(uint64_t client)
 	return client % 500 == 0 ? 60 : 1;
 }
 
-static void sessions_transfer_in_bulk(void **state)
+static void return_to_many_sessions(void)
 {
 	struct session_outcome *outcome;
 	struct session_table *table;
 
-	(void)state;
 	start_and_lose_node_2(0);
 	table = &shard_of(0, 0)->sessions;
 	for (struct request_id id = { 1, 1 }; id.client <= CLIENTS; id.client++)
@@ -141,8 +140,12 @@ static void sessions_transfer_in_bulk(void **state)
 			session_seen(table, &id, 1, (struct op_ts) { id.client, 1 }, OUTCOME_TOOK,
 				     rig.now_ns, &outcome);
 	start(2, 0);
-	await(ALL);
-	table = &shard_of(2, 0)->sessions;
+}
+
+static void expect_all_sessions(void)
+{
+	struct session_table *table = &shard_of(2, 0)->sessions;
+
 	for (uint64_t client = 1; client <= CLIENTS; client++) {
 		const struct session *s = session_of(table, client);
 
@@ -151,7 +154,37 @@ static void sessions_transfer_in_bulk(void **state)
 		for (uint64_t request = 1; request <= requests_of(client); request++)
 			assert_int_equal(session_outcome_of(table, s, request)->request, request);
 	}
+}
+
+static void sessions_transfer_in_bulk(void **state)
+{
+	(void)state;
+	return_to_many_sessions();
+	await(ALL);
+	expect_all_sessions();
 	assert_in_range(hermes_of(shard_of(2, 0))->join.streams.chunk, 1, CLIENTS / 16);
+	end_rig();
+}
+
+static void shards_share_the_limit_on_sessions_in_flight(void **state)
+{
+	uint32_t before;
+	struct replica *r;
+
+	(void)state;
+	return_to_many_sessions();
+	r = shard_of(2, 0);
+	r->config.shard_count = SHARDS_MAX;
+	for (uint32_t i = 0; r->sessions.filled < CLIENTS / 4; i++) {
+		assert_true(i < 40000);
+		turn(TURN_NS);
+	}
+	before = r->sessions.filled;
+	replica_log_tell(r, LOG_DEFERS_COPY, rig.now_ns + 10 * MS);
+	turn(5 * MS);
+	assert_in_range((r->sessions.filled - before) * SHARDS_MAX, 0, 384);
+	await(ALL);
+	expect_all_sessions();
 	end_rig();
 }
 
@@ -161,6 +194,7 @@ int main(void)
 		cmocka_unit_test(traffic_follows_the_missed_updates),
 		cmocka_unit_test(concurrent_writes_do_not_spoil_the_digests),
 		cmocka_unit_test(sessions_transfer_in_bulk),
+		cmocka_unit_test(shards_share_the_limit_on_sessions_in_flight),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
