@@ -91,9 +91,13 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 		(uint8_t)(judgement == JUDGED_WAITS
 				  ? STATUS_WAIT
 				  : refusal(l, m, r->bytes, status.value_bytes, status.old_node));
-	if (answer.status != STATUS_OK) {
-		answer.ts.version = answer.status == STATUS_OLD_RELEASE ? status.old_node + 1u : 0;
+	if (answer.status == STATUS_WAIT) {
 		tx_reply(l->tx, h->shard, h->session, &info->source, &answer);
+		return OUTCOME_TAKEN;
+	}
+	if (answer.status != STATUS_OK) {
+		l->base->count.drop_no_room +=
+			!deliver_refusal(l->shards, info, h, m, (enum status)answer.status);
 		return OUTCOME_TAKEN;
 	}
 	if (transfer_over_limit(l, h, r->bytes))
@@ -105,6 +109,7 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 	if (!t)
 		return OUTCOME_FULL;
 	t->request = m->id;
+	t->bypassed = pushed && l->queue.count != 0;
 	large_save_message(t, info, h, m);
 	name(t, m);
 	if (pushed && pushed_store(l, t, pushed))
@@ -115,9 +120,18 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 }
 
 /*
- * An update bypasses the queue only if its value has arrived, and not while queued updates wait for
- * memory, which it could otherwise keep taking from them.
+ * Pushed updates must not keep taking the memory or the slots that queued updates wait for. They
+ * hold a slot while their value is offered to the peers.
  */
+static bool may_bypass(const struct large *l)
+{
+	uint32_t held = 0;
+
+	for (uint32_t i = 0; i < l->end; i++)
+		held += l->transfers[i].state != TRANSFER_NONE && l->transfers[i].bypassed;
+	return l->dequeue_ns == 0 && held < TRANSFERS_PUSHED;
+}
+
 bool large_client_awaits(struct large *l, const struct frame_info *info,
 			 const struct wire_header *h, const struct wire_message *m,
 			 struct reference *r)
@@ -132,7 +146,7 @@ bool large_client_awaits(struct large *l, const struct frame_info *info,
 	if (transfer_of_request(l, h, m->id))
 		return true; /* duplicate */
 	pushed = pushed_take(l, h, (struct op_ts) { m->id, 0 }, r, &value);
-	if (q->count == 0 || (pushed && l->dequeue_ns == 0) || is_answered(l, h, m))
+	if (q->count == 0 || (pushed && may_bypass(l)) || is_answered(l, h, m))
 		outcome = fetch(l, info, h, m, r, pushed ? &value : NULL);
 	if (outcome >= OUTCOME_CLIENT_LIMIT)
 		l->base->count.drop_no_room += !transfer_queue_add(q, info, h, m, l->base->now_ns);

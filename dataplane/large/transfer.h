@@ -50,6 +50,7 @@ struct transfer {
 	uint8_t from;	    /* node, or WIRE_NODE_CLIENT */
 	uint8_t offered_by; /* bitmap of nodes that offered it and await an acknowledgement */
 	uint8_t have;	    /* REPLICATING: nodes that have it */
+	bool bypassed;	    /* started ahead of queued updates */
 	uint16_t shard;
 	uint16_t message_bytes;		/* length of the saved message, or 0 */
 	uint32_t summed;		/* fragments included in `crc` */

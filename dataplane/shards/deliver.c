@@ -172,3 +172,16 @@ bool deliver_late(struct shards *s, const struct frame_info *info, const struct 
 	return h->kind == WIRE_PEER ? deliver_peer(s, h, &in)
 				    : deliver_request(s, &from, h, &in, false);
 }
+
+bool deliver_refusal(struct shards *s, const struct frame_info *info, const struct wire_header *h,
+		     const struct wire_message *m, enum status status)
+{
+	struct event ev = { .kind = EVENT_REQUEST,
+			    .header = h,
+			    .message = m,
+			    .from = client_addr_of(&info->source),
+			    .crowded = true,
+			    .refusal = (uint8_t)status };
+
+	return shards_step(s, h->shard, &ev);
+}

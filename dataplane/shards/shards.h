@@ -134,6 +134,13 @@ void shards_scan(struct shards *s, const struct client_addr *from, const struct 
 bool deliver_late(struct shards *s, const struct frame_info *info, const struct wire_header *h,
 		  const struct wire_message *m);
 
+/*
+ * Has the replica refuse an update and record the refusal, so that a late duplicate is not
+ * executed. Returns false if the replica cannot take a step now.
+ */
+bool deliver_refusal(struct shards *s, const struct frame_info *info, const struct wire_header *h,
+		     const struct wire_message *m, enum status status);
+
 /* Recomputes free space and the shards' budgets. Call once per poll iteration. */
 void admission_refresh(struct shards *s);
 

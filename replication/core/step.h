@@ -62,6 +62,8 @@ struct event {
 		struct { /* REQUEST */
 			struct client_addr from;
 			bool crowded; /* enough updates wait here: another one is BUSY */
+			/* With `crowded`: the status to return instead of BUSY, or 0. */
+			uint8_t refusal;
 			/* SCAN: what is there from its cursor on; NULL: replica_scan says no. */
 			const struct scan_answer *scan;
 		};

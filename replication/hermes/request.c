@@ -80,7 +80,7 @@ static WITHIN enum status refusal(struct replica *r, const struct event *ev)
 	if (space_refuses(space, type_deletes(type)))
 		return STATUS_NO_SPACE;
 	if (ev->crowded)
-		return STATUS_BUSY;
+		return ev->refusal != 0 ? (enum status)ev->refusal : STATUS_BUSY;
 	if (!ev->entry && !type_deletes(type))
 		return STATUS_NO_SPACE;
 	return wire_is_edit(type) ? deadlines_refusal(r, ev->message) : STATUS_OK;

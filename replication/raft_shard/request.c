@@ -455,7 +455,8 @@ static void on_update(struct replica *r, struct session *s, const struct event *
 	status = refusal(r, m);
 	if (status == STATUS_OK) {
 		k = ev->crowded ? NULL : pending_alloc(r, s->client, ev);
-		status = k ? STATUS_OK : STATUS_BUSY;
+		if (!k)
+			status = ev->refusal != 0 ? (enum status)ev->refusal : STATUS_BUSY;
 	}
 	if (status != STATUS_OK) {
 		status = unsure ? STATUS_UNKNOWN : status;

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "dataplane/client/core_priv.h"
+#include "dataplane/large/large_priv.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/crc.h"
 #include "replication/core/replica_common.h"
@@ -331,6 +332,71 @@ static void timeout_between_datagrams(void **state)
 	assert_int_equal(client_core_output(core, payload, &server, &shard, rig.now_ns), 0);
 }
 
+static enum status next_status(void)
+{
+	struct client_completion done;
+
+	send_all();
+	rig_turn(5 * MS);
+	assert_true(client_core_complete(core, &done));
+	return done.status;
+}
+
+/* The network duplicates a datagram that holds both the request and its value. */
+static void refused_update_stays_refused(void **state)
+{
+	uint8_t data[NETDEV_FRAME_MAX], server, values;
+	struct netdev_buf buf = { .data = data };
+	struct frame_addr to;
+	uint16_t shard;
+	uint32_t bytes;
+
+	begin(state);
+	submit(WIRE_PUT, 0, 1, 1100);
+	bytes = client_core_output(core, data + FRAME_HEADERS_BYTES, &server, &shard, rig.now_ns);
+	to = rig_addr(server, shard);
+	buf.bytes = frame_udp_finish(data, bytes, &net.source, &to);
+	values = replica_limits(replica_of(0))->values;
+	replica_limits(replica_of(0))->values = 10; /* 1,024 bytes */
+	rig_deliver(&rig.node[0].net, &buf);
+	assert_int_equal(next_status(), STATUS_TOO_LARGE);
+	replica_limits(replica_of(0))->values = values;
+	rig_deliver(&rig.node[0].net, &buf);
+	rig_turn(5 * MS);
+	submit(WIRE_GET, 0, 1, 1100);
+	assert_int_equal(next_status(), STATUS_NOT_FOUND);
+}
+
+/* With an older peer, pushed updates hold slots. New ones arrive just as those become free. */
+static void pushed_updates_do_not_starve_the_queue(void **state)
+{
+	const uint32_t slots = TRANSFERS_CLIENTS + TRANSFERS_PUSHED;
+	uint32_t started = 0;
+	struct large *l;
+
+	begin(state);
+	l = &rig.node[0].worker->large;
+	rig.node[2].net.down = true;
+	rig_turn(2 * RIG_TURN_NS);
+	replica_of(0)->peers[2].knows &= (uint8_t)~WIRE_KNOWS_PUSH;
+	for (uint32_t key = 0; key <= slots; key++)
+		submit(WIRE_PUT, 0, key, key < slots ? 1024 : BYTES_MAX);
+	send_all();
+	rig_turn(MS / 2);
+	assert_int_equal(l->queue.count, 1);
+	for (uint32_t i = 0; i < slots; i++) {
+		transfer_drop(l, &l->transfers[i]);
+		submit(WIRE_PUT, 0, slots + 1 + i, 1024);
+	}
+	send_all();
+	rig_turn(MS / 2);
+	for (uint32_t i = 0; i < l->end; i++)
+		started += l->transfers[i].reference.bytes == BYTES_MAX;
+	assert_int_equal(started, 1);
+	rig.node[2].net.down = false;
+	finish();
+}
+
 static uint64_t last_entry(uint8_t node)
 {
 	return raft_last(replica_raft(replica_of(node)));
@@ -426,6 +492,9 @@ int main(void)
 		HERMES(old_releases_pull),
 		HERMES(other_address_gets_no_fragments),
 		HERMES(timeout_between_datagrams),
+		HERMES(refused_update_stays_refused),
+		RAFT(refused_update_stays_refused),
+		HERMES(pushed_updates_do_not_starve_the_queue),
 		RAFT(reordered_entry_loses_its_body),
 		cmocka_unit_test(stage_rejects_wrong_fragments),
 	};
