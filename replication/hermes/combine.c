@@ -29,6 +29,23 @@ uint8_t combine_legacy_peers(const struct replica *r)
 	return peers_with_support(r, false);
 }
 
+bool combine_ack_is_unsafe(const struct replica *r, const struct op *op, uint8_t from,
+			   struct op_ts held)
+{
+	uint64_t base = op->ts.version - (op->combined != 0 ? STEP_COMBINED : STEP_BLIND);
+
+	return held.version == base + STEP_EXCLUSIVE &&
+	       op->entry->version <= base + STEP_COMBINED &&
+	       !(peers_with_support(r, true) & replica_bit(from));
+}
+
+/* The downgraded node joined after the update started, and this node acknowledged the base. */
+bool combine_may_follow(const struct op *op, struct op_ts unbased)
+{
+	return op->spans_views && unbased.version >= op->ts.version + STEP_EXCLUSIVE &&
+	       unbased.version <= op->entry->version + STEP_EXCLUSIVE;
+}
+
 /* ---- the requests of an update --------------------------------------------------------------- */
 
 /* Returns the first update queued after `op`, which may be the front, or NULL. */
@@ -111,6 +128,16 @@ static bool absorb(struct replica *r, struct entry *e, struct op *op)
 	return execute_apply(r, e, op, op_value(r, op)) == STATUS_OK;
 }
 
+/*
+ * Of two attempts of a request, the session table keeps the one with the higher timestamp, so that
+ * must be the winner. A retry therefore runs alone, with the timestamp of its update, and combined
+ * blind writes stay above base + STEP_RMW, which a concurrent retry would use.
+ */
+static bool may_grow(const struct op *front, uint32_t count, bool exclusive)
+{
+	return !front->retry && (exclusive || count < STEP_COMBINED - STEP_RMW);
+}
+
 bool combine_start(struct replica *r, struct entry *e, struct op *op, struct actions *a)
 {
 	struct op_ts ts = { e->version, writer_make(r->config.node, r->config.incarnation) };
@@ -119,7 +146,8 @@ bool combine_start(struct replica *r, struct entry *e, struct op *op, struct act
 	struct op *request = op;
 	const struct manifest *f;
 
-	while (count < max && (request = next_update(r, request)) && absorb(r, e, request)) {
+	while (count < max && may_grow(op, count, exclusive) &&
+	       (request = next_update(r, request)) && absorb(r, e, request)) {
 		exclusive |= op_is_rmw(request);
 		count++;
 	}

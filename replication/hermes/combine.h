@@ -42,6 +42,19 @@ const struct op *combine_last(const struct replica *r, const struct op *op);
 uint8_t combine_legacy_peers(const struct replica *r);
 
 /*
+ * Returns whether a peer that acknowledged the op's blind write with `held` may be a downgraded
+ * node that holds a concurrent exclusive update. Such a node does not know that it must reject it.
+ */
+bool combine_ack_is_unsafe(const struct replica *r, const struct op *op, uint8_t from,
+			   struct op_ts held);
+
+/*
+ * Returns whether an unbased RMW may really be an exclusive update that follows the op's blind
+ * write and lost its base at a downgraded node. The write may then have taken effect.
+ */
+bool combine_may_follow(const struct op *op, struct op_ts unbased);
+
+/*
  * Completes the last action, which sends an INV of a combined update of this key, by inserting the
  * manifest before it.
  */

@@ -504,6 +504,12 @@ static APART enum step_next on_odd_ack(struct replica *r, const struct event *ev
 		r->counters.ack_unmatched++; /* late, duplicate, or for what a replay replaced */
 		return STEP_DONE;
 	}
+	if (op_started(op) && !gives_way(op) &&
+	    combine_ack_is_unsafe(r, op, ev->header->from, m->ts)) {
+		hermes_move(op->entry, HERMES_INVALID);
+		hermes_abandon(r, op->entry, a);
+		return op_left(r);
+	}
 	op->newer |= order > 0;
 	return count_ack(r, ev, op, a);
 }
@@ -630,6 +636,11 @@ static APART void make_way(struct replica *r, struct entry *e, const struct wire
 	bool unbased = entry_is_unbased(m->flags, m->ts.version, m->prior);
 	bool excluded = op && splits_exclusive(op->ts, m->flags, m->ts.version, m->prior);
 
+	if (unbased && op && op_started(op) && !gives_way(op) && combine_may_follow(op, m->ts)) {
+		hermes_move(e, HERMES_INVALID);
+		hermes_abandon(r, e, a);
+		return;
+	}
 	switch ((enum hermes_state)e->state) {
 	case HERMES_WRITE:
 		save_value(r, op);
@@ -785,6 +796,13 @@ static APART enum step_next on_odd_inv(struct replica *r, const struct event *ev
 		return adopt(r, ev, a);
 	if (order == 0 && !same_update(r, e, m))
 		return STEP_DONE;
+	if (order == 0 && e->state == HERMES_TRANS && m->prior == 0 &&
+	    entry_is_exclusive(e->flags, e->base)) {
+		/* Without the base, the sender rejects our superseded write forever. */
+		hermes_move(e, HERMES_INVALID);
+		hermes_abandon(r, e, a);
+		return op_left(r);
+	}
 	if (order == 0) {
 		/*
 		 * A duplicate, or somebody replays it: acknowledge, change nothing. Except for our

@@ -65,6 +65,7 @@ struct op {
 	uint8_t losses;	  /* attempts aborted by a combined update, or as a blind write */
 	bool exclusive;	  /* has been part of an exclusive update, and keeps RMW rules */
 	bool finished;	  /* its combined update has ended with `status`; only the reply is left */
+	bool spans_views; /* has been in flight during a view change */
 	uint8_t status;
 	uint32_t wheel_next, wheel_prev;
 	uint32_t next; /* free list, or the key's queue (circular) */

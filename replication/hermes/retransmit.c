@@ -55,6 +55,7 @@ void hermes_on_epoch(struct replica *r, struct op *op)
 
 	if (waits && (op->entry->op != op->index || !view_orphan(r, op->entry)))
 		return;
+	op->spans_views = true;
 	op->acks = 0;
 	op->newer = false;
 	op->attempts = 0;

@@ -340,6 +340,113 @@ static void a_downgraded_node_cannot_commit_superseded_requests(void **state)
 	rig_answered(4, STATUS_OK, COMBINED);
 }
 
+/*
+ * Fails a coordinator whose combined update has reached only node 0. Returns the other survivor,
+ * which loses a tie at `version` against the coordinator if `loses` is true.
+ */
+static uint8_t orphan_update(enum wire_type type, uint32_t count, uint64_t version, bool loses)
+{
+	uint8_t failed = loses ? rig_newer(1, 2, version) : 3 - rig_newer(1, 2, version);
+	struct view v = *replica_view(rig_nodes[0].r);
+
+	for (uint64_t id = 1; id <= count; id++)
+		rig_do(failed, type, KEY, id, "1", (struct op_ts) { 0, 0 });
+	deliver_all(WIRE_ACK, -1, 0);
+	deliver_all(WIRE_VAL, 0, failed);
+	deliver_update(failed, 0);
+	rig_drop_all();
+	v.epoch++;
+	v.recovered = 0;
+	v.members &= (uint8_t)~replica_bit(failed);
+	rig_install(&v);
+	return 3 - failed;
+}
+
+static void a_retry_with_a_queue_recognizes_its_original(void **state)
+{
+	uint8_t node = orphan_update(WIRE_INCR, 3, EXCLUSIVE, true);
+
+	(void)state;
+	rig_retry(node, WIRE_INCR, KEY, 1, "1", writer_make(3 - node, 1));
+	incr(node, 4);
+	rig_run(100);
+	assert_sum(1, EXCLUSIVE - 2, 101);
+	assert_memory_equal(entry_value(rig_entry(0, KEY)), "104", 3);
+}
+
+static void a_retry_recognizes_the_first_put_of_a_full_update(void **state)
+{
+	uint8_t node = orphan_update(WIRE_PUT, COMBINE_MAX, BASE + STEP_RMW, false);
+
+	(void)state;
+	rig_retry(node, WIRE_PUT, KEY, 1, "1", writer_make(3 - node, 1));
+	rig_run(100);
+	rig_holds(0, KEY, HERMES_VALID, COMBINED, "1");
+	rig_answered(1, STATUS_OK, BASE + STEP_BLIND);
+}
+
+static void a_put_is_not_rerun_after_an_update_that_lost_its_base(void **state)
+{
+	struct view v = *replica_view(rig_nodes[0].r);
+	struct rig_packet inv;
+
+	(void)state;
+	/* Node 1 commits node 0's PUT with a replay and increments the value. */
+	incr(1, 1);
+	incr(1, 2);
+	rig_drop_all();
+	for (int ms = 0; ms < 100 && !rig_find(WIRE_INV, 1, 0); ms++)
+		rig_tick(1, 1);
+	deliver_all(WIRE_INV, 1, -1);
+	deliver_all(WIRE_ACK, -1, 1);
+	rig_holds(1, KEY, HERMES_WRITE, EXCLUSIVE, "102");
+	inv = *rig_find(WIRE_INV, 1, 0);
+	/* Node 0 learns of the increments from a downgraded node. */
+	inv.epoch = ++v.epoch;
+	inv.from = 2;
+	inv.m.prior = 0;
+	inv.m.request_id = (struct request_id) { 0, 0 };
+	v.recovered = 0;
+	rig_install(&v);
+	rig_give(&inv);
+	rig_run(100);
+	rig_holds(0, KEY, HERMES_VALID, EXCLUSIVE, "102");
+	rig_answered(FIRST_ID, STATUS_UNKNOWN, 0);
+}
+
+static void a_downgraded_node_cannot_order_a_put_before_an_exclusive_update(void **state)
+{
+	(void)state;
+	release_key();
+	downgrade(2);
+	rig_put(0, KEY, 1, "7");
+	for (uint8_t n = 0; n < 3; n++)
+		deliver_update(0, n);
+	rig_find(WIRE_ACK, 2, 0)->m.ts = (struct op_ts) { EXCLUSIVE, writer_make(2, 1) };
+	deliver_all(WIRE_ACK, -1, 0);
+	rig_answered(1, STATUS_UNKNOWN, 0);
+}
+
+static void a_superseded_put_ends_if_a_peer_lacks_the_winners_base(void **state)
+{
+	uint8_t winner = rig_newer(0, 1, BASE + STEP_BLIND), loser = !winner;
+
+	(void)state;
+	release_key();
+	rig_put(loser, KEY, 1, "7");
+	rig_drop_all();
+	rig_put(winner, KEY, 2, "8");
+	incr(winner, 3);
+	incr(winner, 4);
+	rig_settle();
+	rig_holds(loser, KEY, HERMES_TRANS, EXCLUSIVE + STEP_BLIND, "10");
+	rig_entry(2, KEY)->base = 0; /* as if received from a downgraded node */
+	rig_get(loser, KEY, 5);
+	rig_run(100);
+	rig_answered(1, STATUS_UNKNOWN, 0);
+	rig_answered(5, STATUS_OK, EXCLUSIVE + STEP_BLIND);
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -360,6 +467,11 @@ int main(void)
 		CASE(an_older_release_prevents_combining),
 		CASE(a_downgraded_node_gets_an_anonymous_update),
 		CASE(a_downgraded_node_cannot_commit_superseded_requests),
+		CASE(a_retry_with_a_queue_recognizes_its_original),
+		CASE(a_retry_recognizes_the_first_put_of_a_full_update),
+		CASE(a_put_is_not_rerun_after_an_update_that_lost_its_base),
+		CASE(a_downgraded_node_cannot_order_a_put_before_an_exclusive_update),
+		CASE(a_superseded_put_ends_if_a_peer_lacks_the_winners_base),
 	};
 
 	return cmocka_run_group_tests_name("combine", tests, NULL, NULL);
