@@ -152,7 +152,9 @@ static bool raft_election_can_stand(const struct raft *r)
 	if ((r->config.passive || !raft_election_may(r) || r->stripped != 0) &&
 	    !raft_relay_is_due(r))
 		return false;
-	if (r->is_void || (r->lacks_vote && !raft_old_copy_votes_expired(r)))
+	if (r->is_void && !raft_relay_is_due(r))
+		return false;
+	if (r->lacks_vote && !raft_old_copy_votes_expired(r))
 		return false;
 	/* A snapshot that is not in place yet: what this node has is hard to say. */
 	if (r->restoring != 0 || r->durable < r->base)

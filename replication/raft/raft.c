@@ -655,6 +655,8 @@ void raft_set_patience(struct raft *r, uint64_t pause_ns)
 
 void raft_set_void(struct raft *r, bool is_void)
 {
+	if (is_void == r->is_void)
+		return; /* a relay keeps its role */
 	must(r->role != RAFT_LEADER);
 	if (is_void && r->role != RAFT_FOLLOWER)
 		raft_election_move(r, RAFT_FOLLOWER);

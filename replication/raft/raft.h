@@ -151,10 +151,9 @@ void raft_set_commit_max(struct raft *r, uint64_t index);
 void raft_set_patience(struct raft *r, uint64_t pause_ns);
 
 /*
- * raft_set_void: what the log goes on from is lost, and being fetched again. Meanwhile this node
- * votes with its log, which says truly what it once acknowledged; it does not stand, for it could
- * give nobody what it lacks, and neither takes nor acknowledges entries: they would count as
- * copies. Not for a leader.
+ * Marks the state machine as incomplete until a snapshot is installed. A void node votes with its
+ * log, but neither accepts nor acknowledges entries, because they would count as copies. It stands
+ * for election only to relay its log (relay.c). A leader must not change the value.
  */
 void raft_set_void(struct raft *r, bool is_void);
 

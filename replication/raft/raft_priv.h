@@ -169,7 +169,7 @@ struct raft {
 	bool cold_outranked;	/* a voter has rejected its log */
 	uint64_t cold_until_ns; /* end of the wait for all voters; 0: not started */
 
-	/* relay.c; both are 0 except at a witness */
+	/* relay.c; both are 0 except at a witness or a node that was void */
 	uint64_t relay_ns;    /* when it may stand; as leader, when it resigns */
 	uint64_t relay_above; /* as leader it can send only entries above this index */
 

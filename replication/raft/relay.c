@@ -6,18 +6,22 @@
  * A witness that keeps rejecting a candidate whose log it could complete stands for election. As
  * leader it appends nothing, commits nothing and serves no reads. It replicates its log and resigns
  * in favour of the first data node that holds all of it.
+ *
+ * A void data node cannot serve as leader either, and relays its log in the same way.
  */
 #include "replication/raft/raft_priv.h"
 
 /* Election timeouts that the witness leaves to the data nodes, and for which it leads at most. */
 #define RELAY_ELECTIONS 4u
 
-/* A follower must already hold the log up to this index, because the witness lacks the data. */
+/* A follower must already hold the log up to this index, because this node lacks the data. */
 static uint64_t data_index(const struct raft *r)
 {
 	uint64_t index = r->last;
 
-	if (!r->config.strip)
+	if (r->is_void && r->stripped == 0)
+		return r->base;
+	if (!r->config.strip && !r->is_void)
 		return 0;
 	while (index > r->base && raft_log_slot(r, index)->kind != RAFT_ENTRY_DATA)
 		index--;
@@ -26,10 +30,12 @@ static uint64_t data_index(const struct raft *r)
 
 void raft_relay_on_shorter_log(struct raft *r, const struct raft_message *pre_vote)
 {
+	uint8_t self = raft_voters(r) & raft_bit(r->config.node);
 	uint64_t index;
 
-	if (!r->config.relays || r->leader != RAFT_NODE_NONE || r->relay_ns != 0 ||
-	    !(raft_voters(r) & r->conf.witnesses & raft_bit(r->config.node)))
+	if (!r->config.relays || r->leader != RAFT_NODE_NONE || r->relay_ns != 0)
+		return;
+	if (self == 0 || !(r->is_void || (r->conf.witnesses & self)))
 		return;
 	index = data_index(r);
 	/* A sealed candidate advertises index 0. */

@@ -326,18 +326,26 @@ static void skip(const struct entry *e, const struct command *c, uint64_t index,
 /*
  * The next entry does not fit the store. A lagging node may need more space than the leader did,
  * because it collects tombstones later and its shards advance in a different order. It retries,
- * then fetches a snapshot (raft_shard_is_blocked), and fails only if neither helps.
+ * then fetches a snapshot (raft_shard_is_blocked), and fails only if neither helps. Time spent on a
+ * transfer or without a donor does not count, because the next leader may depend on this node.
  */
 static void wait_for_space(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
+	uint64_t limit_ns = max_u64(BLOCKED_MAX_NS, 2 * snapshot_send_timeout_ns(r));
+	uint64_t retry_ns = r->now_ns + r->config.raft.heartbeat_ns;
 
 	if (rs->blocked_index != rs->applied + 1) {
 		rs->blocked_index = rs->applied + 1;
 		rs->blocked_ns = r->now_ns;
+		rs->blocked_idle_ns = 0;
+	} else if (!rs->receive.active) {
+		/* Capped, because a void state makes no attempts. */
+		rs->blocked_idle_ns +=
+			min_u64(retry_ns - rs->blocked_retry_ns, r->config.raft.election_ns);
 	}
-	rs->blocked_retry_ns = r->now_ns + r->config.raft.heartbeat_ns;
-	if (!rs->started || (r->now_ns - rs->blocked_ns >= BLOCKED_MAX_NS && !rs->receive.active))
+	rs->blocked_retry_ns = retry_ns;
+	if (!rs->started || rs->blocked_idle_ns >= limit_ns)
 		r->failed = true;
 }
 

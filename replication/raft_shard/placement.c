@@ -160,7 +160,7 @@ static bool transfer(struct replica *r, struct actions *a)
 	/* Who is away relieves nobody. */
 	if (unfit && ev.node != r->config.node && !caught_up(r, ev.node))
 		ev.node = preferred(r, there(r));
-	if (rs->is_void || raft_shard_is_blocked(r)) {
+	if (raft_shard_is_blocked(r)) {
 		ev.node = RAFT_NODE_ANY; /* it has the log, and not what the log was applied to */
 	} else {
 		since_note(&rs->preferred_ns,
@@ -213,5 +213,7 @@ bool shard_placement_turn(struct replica *r, struct actions *a)
 	if (!raft_shard_leads(rs) || r->now_ns < rs->duty_ns)
 		return false;
 	rs->duty_ns = r->now_ns + r->config.raft.heartbeat_ns;
+	if (rs->is_void)
+		return false; /* it only relays its log, and resigns when that is done */
 	return yield(r, a) || configure(r, a) || transfer(r, a);
 }

@@ -557,7 +557,7 @@ bool raft_shard_copying(const struct replica *r)
 	const struct raft_shard *rs = raft_shard_of(r);
 	uint64_t near = r->config.raft.entries_max / 2; /* the log in memory is shortened there */
 
-	if (r->config.witness || raft_shard_leads(rs))
+	if (r->config.witness || (raft_shard_leads(rs) && !rs->is_void))
 		return false;
 	return rs->is_void || rs->restore != 0 || rs->receive.active || rs->leader_commit == 0 ||
 	       rs->applied + near < rs->leader_commit;

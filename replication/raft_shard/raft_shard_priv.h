@@ -202,6 +202,7 @@ struct raft_shard {
 
 	/* The latest entry that found no space in the store: since when, and the next attempt. */
 	uint64_t blocked_index, blocked_ns, blocked_retry_ns;
+	uint64_t blocked_idle_ns; /* how long it has waited with no snapshot transfer running */
 
 	struct pending_delete deletes[PENDING_DELETES_MAX];
 	uint32_t deletes_count;

@@ -252,9 +252,71 @@ static void store_that_is_too_small_fails(void **state)
 	rig_end();
 }
 
+/* While THIRD is down, AWAY acknowledges entries that it has no space to apply. */
+static void block_with_best_log(void)
+{
+	request = 0;
+	rig_begin(3, 1, 0);
+	rig.greedy = true;
+	RUN_UNTIL(rig_leader() == LEADER);
+	update_range(WIRE_PUT, 0, KEPT);
+	rig_run(5);
+	rig_crash(THIRD);
+	rig.node[AWAY].keys_max = KEPT + 2;
+	update_range(WIRE_PUT, KEPT, KEPT + 4);
+	update_range(WIRE_DEL, KEPT, KEPT + 4);
+	update(WIRE_PUT, HOT);
+	rig.in_order = true;
+	rig.delay_max_us = 3000;
+}
+
+static void assert_survivors_serve(void)
+{
+	RUN_UNTIL(rig_leader() == THIRD && raft_shard_joined(rig.node[AWAY].r));
+	rig_request(THIRD, WIRE_INCR, HOT, ++request, "1", (struct op_ts) { 0, 0 });
+	RUN_UNTIL(rig_value(AWAY, HOT) == 8);
+	assert_int_equal(rig_value(THIRD, HOT), 8);
+	assert_int_equal(rig_value(AWAY, KEPT), 0);
+	assert_kept();
+	rig_end();
+}
+
+static void void_node_relays_the_best_log(void **state)
+{
+	(void)state;
+	for (uint32_t restarts = 0; restarts < 2; restarts++) {
+		block_with_best_log();
+		RUN_UNTIL(replica_counters(rig.node[AWAY].r)->join_voided != 0);
+		rig_crash(LEADER);
+		rig_run(500);
+		if (restarts)
+			restart(AWAY);
+		assert_true(shard(AWAY)->is_void);
+		rig_start(THIRD, 0);
+		RUN_UNTIL(raft_shard_leads(shard(AWAY)));
+		assert_true(replica_status(rig.node[AWAY].r).copying);
+		assert_survivors_serve();
+	}
+}
+
+static void waiting_for_a_donor_does_not_fail_the_node(void **state)
+{
+	(void)state;
+	block_with_best_log();
+	rig_crash(LEADER);
+	rig_run(11000);
+	assert_true(raft_shard_is_blocked(rig.node[AWAY].r));
+	rig_start(THIRD, 0);
+	rig_run(1000);
+	assert_false(rig.node[AWAY].r->failed);
+	assert_survivors_serve();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(void_node_relays_the_best_log),
+		cmocka_unit_test(waiting_for_a_donor_does_not_fail_the_node),
 		cmocka_unit_test(entry_waits_for_tombstone_collection),
 		cmocka_unit_test(snapshot_skips_a_peak_that_does_not_fit),
 		cmocka_unit_test(store_that_is_too_small_fails),
