@@ -499,6 +499,10 @@ static bool may_vote(const struct membership *m, uint8_t node)
 {
 	const struct membership_node *n = &m->agreed.node[node];
 
+	/* Until its disk is restored, it would enlarge the quorum but lose its vote at a restart.
+	 */
+	if (m->life[node].forgot)
+		return false;
 	return caught_up(m, node) && n->replaces == 0 && !(n->flags & MEMBER_LEARNER);
 }
 

@@ -301,6 +301,26 @@ static void grow(struct rig *r, uint8_t node)
 	rig_run(r, SECOND); /* it votes, too */
 }
 
+/* A voter that cannot vote after a restart would only make the quorum harder to reach. */
+static void damaged_learner_votes_only_once_restored(void **state)
+{
+	struct rig *r = served(3, ENGINE_HERMES);
+
+	(void)state;
+	rig_new_disk(r, 3);
+	r->node[3].forgot = true;
+	rig_start(r, 3);
+	r->node[3].joined_ns = r->now_ns + 3 * SECOND;
+	assert_int_equal(rig_command(r, rig_leader(r), add(r, 3)), COMMAND_DONE);
+	rig_run(r, 2 * SECOND);
+	assert_true(r->node[3].forgot);
+	assert_int_equal(raft_conf(membership_raft(r->node[0].service))->voters, 0x7);
+	assert_true(rig_until(r, rig_members, 0xf, 8 * SECOND));
+	rig_run(r, SECOND);
+	assert_int_equal(raft_conf(membership_raft(r->node[0].service))->voters, 0xf);
+	rig_destroy(r);
+}
+
 /*
  * The copy is of the first days: of before the node joined, so that it knows no voters, or of when
  * it was the only one, and could decide everything alone.
@@ -738,6 +758,7 @@ int main(void)
 		cmocka_unit_test(refused_without_goodbye),
 		cmocka_unit_test(clone_elsewhere_is_not_heard),
 		cmocka_unit_test(both_begin_at_once),
+		cmocka_unit_test(damaged_learner_votes_only_once_restored),
 		cmocka_unit_test(copies_of_the_first_days),
 		cmocka_unit_test(who_spoke_falls_silent),
 		cmocka_unit_test(who_spoke_dies),
