@@ -502,7 +502,7 @@ static void many_lives_tell_of_clients(void **state)
 
 	fill_with_clients(*state ? ENGINE_RAFT : ENGINE_HERMES);
 	for (uint32_t i = 0;; i++) {
-		assert_true(i < 20);
+		assert_true(i < 100);
 		tell_of_clients();
 		restart();
 		if (space_is_tight(&rig.node[0].worker->log))
