@@ -73,7 +73,7 @@ struct replica_config {
 	X(lease_refused) X(retries) X(retries_resolved) X(retries_waiting) X(evicted_requests) \
 	X(collected) X(stale_epoch) X(stale_incarnation) X(foreign_cluster) X(shape_mismatch) \
 	X(unintroduced) X(not_linked) X(sessions_opened) X(sessions_evicted) X(no_session) \
-	X(duplicate_requests) X(replies_resent) X(bad_request) X(contradicted) X(combined)
+	X(duplicate_requests) X(replies_resent) X(bad_request) X(contradicted)
 /* clang-format on */
 
 struct replica_counters {

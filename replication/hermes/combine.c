@@ -232,7 +232,6 @@ void combine_reply(struct replica *r, struct op *op, struct actions *a)
 {
 	if (op->status == STATUS_OK) {
 		r->counters.commits++;
-		r->counters.combined++;
 		answer_committed(r, a, op);
 	} else {
 		execute_reply(r, op, (enum status)op->status, (struct op_ts) { 0, 0 }, a);

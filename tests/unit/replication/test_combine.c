@@ -124,7 +124,6 @@ static void each_request_has_its_own_version_and_result(void **state)
 		assert_sum(COMBINE_MAX + id, EXCLUSIVE + COMBINE_MAX + id, 100 + COMBINE_MAX + id);
 	}
 	assert_int_equal(rig_counters(0)->val_sent, 3);
-	assert_int_equal(rig_counters(0)->combined, 2 * (COMBINE_MAX - 1));
 }
 
 static void reads_overtake_queued_updates(void **state)
