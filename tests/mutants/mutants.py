@@ -216,9 +216,13 @@ class Rigs:
 def hunt_all(args, table, pool):
     rigs = Rigs(args)
     names = sorted({rig for _, _, rig, _ in table} | set(SCRIPTS))
-    for rig, healthy in zip(names, pool.map(lambda name: rigs.hunt(name, 0), names)):
-        if healthy:
-            raise Wrong(f'{rig}: without any mutant {healthy[0]} fails: {healthy[1]}')
+    broken = {rig: f'{rig}: without any mutant {failure[0]} fails: {failure[1]}'
+              for rig, failure in zip(names, pool.map(lambda name: rigs.hunt(name, 0), names))
+              if failure}
+    for number, name, rig, _ in table:
+        if rig in broken:
+            print(f'{number:3} {name:22} NOT RUN {broken[rig]}', flush=True)
+    table = [entry for entry in table if entry[2] not in broken]
 
     def timed(entry):
         start = time.monotonic()
@@ -243,7 +247,10 @@ def hunt_all(args, table, pool):
     for (script, number), fails in zip(rest, pool.map(lambda x: rigs.script_fails(*x), rest)):
         if not fails:
             raise Wrong(f'{os.path.basename(script)} does not fail on mutant {number}')
-    print(f'mutants: {len(table)} run, {len(table) - survivors} killed, {survivors} survived')
+    print(f'mutants: {len(table)} run, {len(table) - survivors} killed, {survivors} survived',
+          flush=True)
+    if broken:
+        raise Wrong('; '.join(broken.values()))
     return survivors
 
 
