@@ -55,6 +55,7 @@ struct snapshot_send {
 	uint32_t to_incarnation;
 	uint32_t chunk; /* number of the request that started the pass */
 	uint64_t start;
+	uint64_t requests;		    /* served in this pass, without keepalives */
 	uint64_t until_ns;		    /* the pass ends if the receiver is silent until then */
 	uint64_t dropped;		    /* raft_shard.dropped as of `start` */
 	uint64_t frozen[SESSIONS_MAX / 64]; /* bitmap: slots saved in raft_shard.stage */
@@ -63,7 +64,7 @@ struct snapshot_send {
 /* The furthest point that the current receiver has reached, over all passes of its turn. */
 struct snapshot_progress {
 	uint64_t applied;     /* as reported at the start of a pass */
-	uint64_t position;    /* highest cursor requested since; those of keys have bit 32 set */
+	uint64_t position;    /* most requests in one pass since then, not counting the first */
 	uint64_t advanced_ns; /* when either last increased */
 	uint8_t stalls[NODES_MAX]; /* turns that a node has lost since it last caught up */
 };

@@ -76,16 +76,22 @@ void snapshot_send_save_slot(struct raft_shard *rs, uint32_t slot)
 	memcpy(window, rs->sessions.list[slot].window, rs->sessions.window * sizeof(*window));
 }
 
-/* Neither a keepalive nor repeating the beginning of an interrupted pass counts as progress. */
+/*
+ * Neither a keepalive nor repeating the beginning of an interrupted pass counts as progress.
+ * Progress is measured in requests, because the cursors of parallel streams are not ordered.
+ * Retries add a bounded number: the receiver restarts a pass whose requests get no response.
+ */
 static void track_progress(struct replica *r, const struct wire_message *fetch)
 {
 	struct snapshot_progress *p = &raft_shard_of(r)->progress;
-	uint32_t cursor = (uint32_t)fetch->id;
-	uint64_t position = (uint64_t)(fetch->ts.writer == FETCH_KEYS) << 32 | cursor;
+	uint64_t position;
 
+	if ((uint32_t)fetch->id == WALK_END)
+		return;
+	position = raft_shard_of(r)->send.requests++;
 	if (position == 0 && fetch->ts.version > p->applied)
 		p->applied = fetch->ts.version;
-	else if (position <= p->position || cursor == WALK_END)
+	else if (position <= p->position)
 		return;
 	p->position = position;
 	p->advanced_ns = r->now_ns;

@@ -7,7 +7,7 @@
  *
  * The rate falls as far as the receiver needs. To protect clients from a faulty receiver, the
  * throttle lasts only while passes keep completing, and is active for at most 20% of the time per
- * node.
+ * node, plus the time for which the next receiver inherits it.
  */
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -34,7 +34,11 @@ void shard_throttle_end(struct replica *r)
 	struct raft_shard *rs = raft_shard_of(r);
 	struct throttle *t = &rs->throttle;
 
-	if (t->gap_ns != 0)
+	/*
+	 * Until a pass has been measured, the rate and timeout are those of the previous receiver.
+	 * A cooldown would cost a node with a longer pass its turn, each time it inherits them.
+	 */
+	if (t->gap_ns != 0 && t->entries != 0)
 		t->cooldown_ns[t->node] = r->now_ns + COOLDOWN_FACTOR * (r->now_ns - t->since_ns);
 	t->start = t->entries = t->gap_ns = t->due_ns = 0;
 	raft_set_commit_max(rs->raft, 0);

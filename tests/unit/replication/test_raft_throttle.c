@@ -330,6 +330,37 @@ static void a_hopeless_node_gives_way(void **state)
 	end();
 }
 
+/* The inherited throttle times out during the first pass, and a third node then asks for a turn. */
+static void long_first_pass_keeps_its_turn(void **state)
+{
+	const struct raft_shard *leader;
+	uint8_t second, third;
+
+	(void)state;
+	begin_with(7, SLOW);
+	leader = shard_of(rig_leader());
+	away = take_away(1, 7);
+	second = take_away(2, 7);
+	third = take_away(3, 7);
+	rig_run(400);
+	rig_start(away, 0);
+	run_until(is_throttled, 3000);
+	rig_start(second, 0);
+	rig.node[second].r->config.join_bytes_per_s = 2 * CRAWLING;
+	run_until(is_back, 3000);
+	rig_run(100);
+	assert_true(shard_throttle_is_for_other(&leader->common, away));
+	run_until(is_free, 4000);
+	rig_run(200); /* the log outruns its pass */
+	rig_start(third, 0);
+	rig_run(300);
+	assert_int_equal(leader->send.to, second);
+	rig_crash(second);
+	rig_crash(third);
+	copy_bytes_per_s = 0;
+	end();
+}
+
 /* Nobody writes, so this pass is its last. */
 static void a_last_pass_does_not_give_way(void **state)
 {
@@ -370,6 +401,7 @@ int main(void)
 		cmocka_unit_test(stalled_receiver_loses_its_turn),
 		cmocka_unit_test(two_slow_receivers_both_return),
 		cmocka_unit_test(a_hopeless_node_gives_way),
+		cmocka_unit_test(long_first_pass_keeps_its_turn),
 		cmocka_unit_test(a_last_pass_does_not_give_way),
 	};
 
