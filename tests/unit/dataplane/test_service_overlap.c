@@ -108,7 +108,15 @@ static void lost_writes_are_restored_before_serving(void **state)
 		cut_power();
 		start_all(3);
 		assert_null(stored(0, "new0"));
-		await(ALL);
+		for (uint16_t shard = 0; shard < SHARDS; shard++) {
+			const struct replica *r =
+				worker_replica(rig.node[0].worker[shard % workers], shard);
+
+			while (!replica_status(r).linked) {
+				assert_true(rig.now_ns < 3000 * MS);
+				turn(TURN_NS);
+			}
+		}
 		for (uint32_t i = 0; i < 150; i++)
 			assert_non_null(stored(0, key("new", i)));
 		assert_memory_equal(entry_value(stored(0, "changed")), "new", 3);

@@ -318,6 +318,10 @@ static void an_operator_finds_the_last_member(void **state)
 	struct membership_command c = { .verb = VERB_DRAIN, .flags = COMMAND_FORCE };
 
 	(void)state;
+	/* The view stays writable, so neither drained node is a standby that could resume. */
+	assert_int_equal(
+		rig_command(r, 1, (struct membership_command) { .verb = VERB_COPIES, .value = 1 }),
+		COMMAND_DONE);
 	for (c.node = 0; c.node <= 2; c.node += 2)
 		assert_int_equal(rig_command(r, 1, c), COMMAND_DONE);
 	assert_true(rig_until(r, rig_members, 1u << 1, 3 * SECOND));
