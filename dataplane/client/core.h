@@ -189,10 +189,10 @@ bool client_core_complete(struct client_core *c, struct client_completion *ret_c
 bool client_core_finished(const struct client_core *c);
 
 /*
- * client_core_reset_identity: it goes on as another client, with numbers of its own (seed: as at
- * first) and new sessions. copied: the process has forked, and the other one keeps the old numbers:
- * updates that are open may yet be done by it, and end as UNKNOWN. Else another cluster has taken
- * the place of this one, and is learnt anew: only what was sent is UNKNOWN. Reads are asked again.
+ * client_core_reset_identity: continues with new client IDs, derived from seed, and new sessions.
+ * If copied is set, the process has forked and the parent may still complete the open updates, so
+ * they all end as UNKNOWN. Otherwise the cluster has been recreated: the client rediscovers it, and
+ * only updates that were already sent end as UNKNOWN. Reads are retried in both cases.
  */
 void client_core_reset_identity(struct client_core *c, uint64_t seed, bool copied, uint64_t now_ns);
 
