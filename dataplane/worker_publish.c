@@ -100,4 +100,6 @@ void worker_publish(struct worker *w)
 	c->wal = *wal_counters(w->log.wal);
 	c->netdev = *netdev_counters(w->base.net);
 	*w->stats = *c;
+	if (w->base.config.extra)
+		*w->base.config.extra = w->base.extra;
 }

@@ -30,6 +30,7 @@ struct base {
 		uint64_t submitted, durable; /* log sequences last written to the tap */
 	} tap;
 	struct worker_stats count; /* published during housekeeping */
+	struct worker_extra extra; /* likewise */
 };
 
 /* Returns the current time on the clock that other processes use to read telemetry. */

@@ -63,6 +63,7 @@ struct worker_config {
 	/* Latency histograms per write stage and per operation. Set both or neither. */
 	struct latency_worker *latency;
 	struct latency_ops *latency_ops;
+	struct worker_extra *extra;   /* where to publish these statistics, or NULL */
 	struct tap_ring *tap;	      /* this worker's ring, or NULL */
 	struct gossip_region *gossip; /* worker 0 only, requires `control`; or NULL */
 	/*

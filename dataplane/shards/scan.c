@@ -37,5 +37,6 @@ void shards_scan(struct shards *s, const struct client_addr *from, const struct 
 		.scan = scan(s, h, m, from->ip),
 	};
 
+	s->base->extra.scan_requests++;
 	s->base->count.drop_no_room += !shards_step(s, h->shard, &ev);
 }

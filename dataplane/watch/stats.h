@@ -94,10 +94,30 @@ struct worker_stats {
 _Static_assert(offsetof(struct worker_stats, lag) - offsetof(struct worker_stats, copying) == 8,
 	       "log_wait is where a gap was: releases with and without it read each other");
 
+/* Counters added since f2941333. cairnd reports each as worker.NAME. */
+/* clang-format off */
+#define EXTRA_COUNTERS(X) \
+	X(scan_requests)
+/* clang-format on */
+
+#define STATS_EXTRA_BYTES 2048u
+
+/*
+ * Per-worker statistics that follow the layout of f2941333 in the file. That release ignores them,
+ * and they read as zero in a file that it wrote. Released fields must keep their offsets.
+ */
+struct worker_extra {
+#define STATS_COUNTER(name) uint64_t name;
+	EXTRA_COUNTERS(STATS_COUNTER)
+#undef STATS_COUNTER
+};
+
+_Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");
+
 struct stats_region {
 	uint64_t magic;
 	uint32_t format;
-	uint32_t bytes; /* sizeof(struct stats_region): both sides must agree */
+	uint32_t bytes; /* STATS_BASE_BYTES: both sides must agree */
 	uint64_t cluster;
 	uint64_t started_ns; /* monotonic */
 	uint64_t recovered_records, recovered_torn_bytes;
@@ -115,14 +135,20 @@ struct stats_region {
 	char disk_type[MEDIUM_TEXT_BYTES];   /* what the logs lie on */
 	char disk_option[MEDIUM_TEXT_BYTES]; /* with MEDIUM_UNSAFE: of its mount */
 	struct worker_stats worker[WORKERS_MAX];
+	union {
+		struct worker_extra stats;
+		uint8_t reserved[STATS_EXTRA_BYTES];
+	} extra[WORKERS_MAX];
 };
+
+#define STATS_BASE_BYTES offsetof(struct stats_region, extra)
 
 #define STATS_HEAD offsetof(struct stats_region, disk_note) /* all releases begin with it */
 
 /* stats_is_foreign: written by another release: only the head can be read. */
 static inline bool stats_is_foreign(const struct stats_region *r)
 {
-	return r->format != STATS_FORMAT || r->bytes != sizeof(*r);
+	return r->format != STATS_FORMAT || r->bytes != STATS_BASE_BYTES;
 }
 
 #endif

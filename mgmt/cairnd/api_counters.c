@@ -31,6 +31,16 @@ static void count_verdicts(const struct counter_list *list)
 		count(list, "wire", wire_verdict_name((enum wire_verdict)v), wire + v * 8);
 }
 
+static void count_extra(const struct counter_list *l)
+{
+	struct totals totals;
+
+	totals_sum(l->region, &totals);
+#define COUNT(name) l->tell(l->context, "worker", #name, totals.extra.name);
+	EXTRA_COUNTERS(COUNT)
+#undef COUNT
+}
+
 static void count_all(const struct counter_list *l)
 {
 #define FIELD(name) offsetof(struct worker_stats, name)
@@ -64,6 +74,7 @@ static void count_all(const struct counter_list *l)
 	COUNT(link_restarts);
 #undef COUNT
 #undef FIELD
+	count_extra(l);
 	count_verdicts(l);
 }
 

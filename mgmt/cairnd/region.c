@@ -41,8 +41,12 @@ static size_t read_stats(const struct config *config, int pid, struct stats_regi
 
 bool region_read(const struct config *config, int pid, struct stats_region *ret_region)
 {
-	return read_stats(config, pid, ret_region) == sizeof(*ret_region) &&
-	       !stats_is_foreign(ret_region);
+	size_t bytes = read_stats(config, pid, ret_region);
+
+	if (bytes < STATS_BASE_BYTES || stats_is_foreign(ret_region))
+		return false;
+	memset((uint8_t *)ret_region + bytes, 0, sizeof(*ret_region) - bytes);
+	return true;
 }
 
 bool region_read_head(const struct config *config, int pid, struct stats_region *ret_region)

@@ -11,6 +11,13 @@ static void add_replica(struct replica_counters *sum, const struct replica_count
 #undef ADD
 }
 
+static void add_extra(struct worker_extra *sum, const struct worker_extra *e)
+{
+#define ADD(name) sum->name += e->name;
+	EXTRA_COUNTERS(ADD)
+#undef ADD
+}
+
 uint16_t totals_workers(const struct stats_region *r)
 {
 	return r->worker_count < WORKERS_MAX ? r->worker_count : WORKERS_MAX;
@@ -56,6 +63,7 @@ void totals_sum(const struct stats_region *r, struct totals *t)
 		if (w->log_wait != STATS_WAIT_NONE)
 			t->log_wait_ds = max_u32(t->log_wait_ds, max_u32(w->log_wait_ds, 1));
 		add_replica(&t->replica, &w->replica);
+		add_extra(&t->extra, &r->extra[i].stats);
 	}
 }
 

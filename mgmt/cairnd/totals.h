@@ -26,6 +26,7 @@ struct totals {
 	uint32_t log_wait_ds;	     /* worker_stats.log_wait_ds, the longest; 0: none waits */
 	bool store_low, store_tight; /* of any worker; so that updates are refused */
 	struct replica_counters replica;
+	struct worker_extra extra; /* only the EXTRA_COUNTERS */
 };
 
 void totals_sum(const struct stats_region *r, struct totals *ret_totals);

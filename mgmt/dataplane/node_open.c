@@ -450,6 +450,7 @@ static void service_settings(const struct node_worker *w, struct worker_config *
 	ret->gossip = w->index == 0 ? node->gossip : NULL;
 	ret->latency = &node->latency->worker[w->index];
 	ret->latency_ops = &node->latency->ops[w->index];
+	ret->extra = &node->region->extra[w->index].stats;
 	ret->tap = node->tap ? &node->tap->ring[w->index] : NULL;
 	/* A witness keeps nothing that would need room. */
 	if (first->flags & SUPERBLOCK_WITNESS) {

@@ -78,7 +78,7 @@ static int stats_create(struct node *node, struct problem *p)
 		return region_problem(p, path, rc);
 	struct stats_region *r = node->region = map;
 	r->format = STATS_FORMAT;
-	r->bytes = sizeof(*r);
+	r->bytes = STATS_BASE_BYTES;
 	r->cluster = c->cluster_id;
 	r->started_ns = idle_shown_ns();
 	r->pid = (int32_t)getpid();

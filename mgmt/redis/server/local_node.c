@@ -125,7 +125,7 @@ static uint64_t store_bytes(struct local_node *n, uint64_t now_ns)
 	if (now_ns - n->store_ns < STORE_NS)
 		return n->store_bytes;
 	n->store_ns = now_ns;
-	if (!read_file(n, CTL_FILE_STATS, &stats, sizeof(stats)) || stats_is_foreign(&stats))
+	if (!read_file(n, CTL_FILE_STATS, &stats, STATS_BASE_BYTES) || stats_is_foreign(&stats))
 		return n->store_bytes;
 	n->store_bytes = 0;
 	for (uint32_t i = 0; i < min_u32(stats.worker_count, WORKERS_MAX); i++)

@@ -883,7 +883,7 @@ static void foreign_regions_are_refused(void **state)
 	assert_false(region_read(&config, 77, &read_back));
 	region.magic = STATS_MAGIC;
 	region.format = STATS_FORMAT;
-	region.bytes = sizeof(region);
+	region.bytes = STATS_BASE_BYTES;
 	region.pid = 77;
 	for (int i = 0; i < 5; i++) {
 		struct stats_region copy = region;
@@ -892,9 +892,11 @@ static void foreign_regions_are_refused(void **state)
 		copy.bytes += i == 3;
 		FILE *f = fopen(file, "we");
 		assert_non_null(f);
-		assert_int_equal(fwrite(&copy, sizeof(copy) - (i == 4), 1, f), 1);
+		assert_int_equal(fwrite(&copy, STATS_BASE_BYTES - (i == 4), 1, f), 1);
 		fclose(f);
+		read_back.extra[1].stats.scan_requests = 7;
 		assert_true(region_read(&config, 77, &read_back) == (i == 0));
+		assert_true(i != 0 || read_back.extra[1].stats.scan_requests == 0);
 		assert_false(region_read(&config, 78, &read_back));
 		assert_false(region_read_head(&config, 78, &read_back));
 		assert_true(region_read_head(&config, 77, &read_back) == (i == 2 || i == 3));
@@ -917,7 +919,7 @@ static void a_foreign_control_region_is_known(void **state)
 	snprintf(config.node_runtime, sizeof(config.node_runtime), "%s", path);
 	snprintf(file, sizeof(file), "%s/" CTL_FILE_CONTROL, path);
 	region.format = STATS_FORMAT;
-	region.bytes = sizeof(region);
+	region.bytes = STATS_BASE_BYTES;
 	for (uint32_t i = 0; i < 4; i++) {
 		control_init(&written, config.cluster_id, region.started_ns + (i == 3));
 		written.format -= i == 1;
