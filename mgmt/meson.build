@@ -50,6 +50,7 @@ cairnd_lib = static_library('cairnd',
   'cairnd/http.c', 'cairnd/log_sync.c', 'cairnd/monitor.c', 'cairnd/notify.c', 'cairnd/redis.c',
   'cairnd/region.c', 'cairnd/routes.c', 'cairnd/routes_telemetry.c', 'cairnd/service.c',
   'cairnd/supervise.c', 'cairnd/totals.c', '../dataplane/port/netdev_device.c',
+  'cairnd/api_redis.c', 'cairnd/last_backup.c', 'cairnd/restart_guard.c',
   include_directories: root, dependencies: [telemetry_dep, microhttpd_dep],
   override_options: mgmt_options)
 cairnd_dep = declare_dependency(link_with: cairnd_lib, include_directories: root,
@@ -88,7 +89,7 @@ redis_dep = declare_dependency(link_with: redis_lib, dependencies: redis_deps)
 cairn_redis = executable('cairn-redis',
   'redis/server/cluster.c', 'redis/server/sandbox.c', 'redis/server/listener.c',
   'redis/server/main.c', 'redis/server/local_node.c', 'redis/server/server.c',
-  'redis/server/stream.c', 'redis/server/tls.c', 'redis/server/batch_io.c',
+  'redis/server/stream.c', 'redis/server/tls.c', 'redis/server/batch_io.c', 'redis/server/report.c',
   dependencies: [redis_dep, dataplane_core_dep, liburing_dep], install: true)
 
 # Log inspection and unsafe recovery, shared with the simulator.

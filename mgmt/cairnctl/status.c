@@ -10,9 +10,10 @@
 #include "mgmt/cli/members.h"
 #include "replication/core/base.h"
 
-const char *const status_columns[] = { "NODE", "ID",  "ROLE",  "STATE",	      "HEARD",	 "RTT",
-				       "DISK", "LAG", "EPOCH", "INCARNATION", "KEYS",	 "SPACE",
-				       "LOG",  "UP",  "PID",   "ADDRESS",     "VERSION", NULL };
+const char *const status_columns[] = { "NODE", "ID",	  "ROLE",    "STATE", "HEARD",
+				       "RTT",  "DISK",	  "LAG",     "EPOCH", "INCARNATION",
+				       "KEYS", "SPACE",	  "MEM",     "LOG",   "UP",
+				       "PID",  "ADDRESS", "VERSION", NULL };
 /*
  * Without a heading line above the table the cluster status is in every row. New columns come last.
  */
@@ -76,6 +77,9 @@ static void add_own(json_t *row, const json_t *answer)
 		json_object_set_new(row, "STATE", json_string(state));
 	json_object_set(row, "KEYS", group(answer, CTL_FIELD_STORE, "keys"));
 	json_object_set(row, "SPACE", group(answer, CTL_FIELD_STORE, "space"));
+	if (json_is_integer(group(answer, CTL_FIELD_STORE, "percent")))
+		set_text(row, "MEM", "%" PRIu64 "%%",
+			 (uint64_t)json_integer_value(group(answer, CTL_FIELD_STORE, "percent")));
 	if (json_is_integer(group(answer, CTL_FIELD_LOG, "percent")))
 		set_text(row, "LOG", "%" PRIu64 "%%",
 			 (uint64_t)json_integer_value(group(answer, CTL_FIELD_LOG, "percent")));
@@ -127,6 +131,7 @@ static json_t *member_row(const json_t *member, const json_t *own, const json_t 
 {
 	json_t *row = json_object();
 	const json_t *heard = json_object_get(member, "heard_ms");
+	const json_t *load = json_object_get(member, "load");
 
 	json_object_set(row, "NODE", json_object_get(member, "name"));
 	json_object_set(row, "ID", json_object_get(member, "node"));
@@ -147,6 +152,10 @@ static json_t *member_row(const json_t *member, const json_t *own, const json_t 
 	/* What it tells the others; its own cairnd, where that is asked, knows it better. */
 	json_object_set(row, "KEYS", json_object_get(member, "keys"));
 	json_object_set(row, "SPACE", json_object_get(member, "space"));
+	if (ask_number(load, "memory_permille") != 0)
+		set_text(row, "MEM", "%" PRIu64 "%%", ask_number(load, "memory_permille") / 10);
+	if (json_is_object(load))
+		set_text(row, "LOG", "%" PRIu64 "%%", ask_number(load, "log_percent"));
 	if (json_is_integer(json_object_get(member, "uptime_ms")))
 		set_uptime(row, json_object_get(member, "uptime_ms"));
 	if (own)

@@ -218,10 +218,11 @@ static void status_totals(const struct api_view *view, const struct totals *t, j
 	uint64_t left_s = view->growth ? growth_left_s(view->growth, view->now_ns) : 0;
 
 	api_set(object, CTL_FIELD_STORE,
-		json_pack("{s:o, s:o, s:o, s:o, s:o, s:s}", "keys", api_number(t->keys),
+		json_pack("{s:o, s:o, s:o, s:o, s:o, s:s, s:o?}", "keys", api_number(t->keys),
 			  "tombstones", api_number(t->tombstones), "keys_max",
 			  api_number(t->keys_max), "bytes", api_number(t->blob_used), "bytes_max",
-			  api_number(t->blob_bytes), "space", spaces[t->space < 3 ? t->space : 2]));
+			  api_number(t->blob_bytes), "space", spaces[t->space < 3 ? t->space : 2],
+			  "percent", t->keys_max != 0 ? api_number(t->store_permille / 10) : NULL));
 	api_set(object, CTL_FIELD_LOG,
 		json_pack("{s:o, s:o, s:o, s:o, s:o}", "bytes",
 			  api_number(t->log_bytes - t->log_remaining), "bytes_max",
@@ -294,17 +295,6 @@ static json_t *status_local(const struct local_region *local)
 	return json_pack("{s:o, s:o}", "place", api_text(local->place), "ports", ports);
 }
 
-static json_t *status_redis(const struct config *c, const struct supervisor *s)
-{
-	char listen[24], tls_listen[24], socket[CONFIG_PATH_BYTES + 32];
-
-	config_runtime_path(c, CTL_FILE_REDIS_SOCKET, socket);
-	return json_pack("{s:i, s:i, s:s, s:s, s:o, s:o}", "pid", s->pid, "restarts",
-			 (int)s->restarts, "listen", config_endpoint_text(&c->redis_listen, listen),
-			 "tls_listen", config_endpoint_text(&c->redis_tls_listen, tls_listen),
-			 "socket", api_text(c->redis_socket), "operator_socket", api_text(socket));
-}
-
 json_t *api_status(const struct api_view *view)
 {
 	static const struct stats_region nothing;
@@ -328,9 +318,8 @@ json_t *api_status(const struct api_view *view)
 		api_set(object, "lag", status_lag(r));
 	if (view->local)
 		api_set(object, CTL_FIELD_LOCAL, status_local(view->local));
-	if (view->redis && config_has_redis(view->config))
-		api_set(object, CTL_FIELD_REDIS,
-			status_redis(view->config, &view->redis->supervisor));
+	if (api_has_redis(view))
+		api_set(object, CTL_FIELD_REDIS, api_redis_status(view));
 	api_set(object, CTL_FIELD_DATAPLANE, status_dataplane(view));
 	api_set(object, CTL_FIELD_DAEMON,
 		json_pack("{s:i, s:s, s:o}", "pid", view->daemon_pid, "version", version_text,
@@ -348,11 +337,12 @@ json_t *api_status(const struct api_view *view)
 
 json_t *api_health(const struct api_view *view)
 {
-	json_t *object = api_answer(CTL_SCHEMA_HEALTH);
+	json_t *object = api_answer(CTL_SCHEMA_HEALTH), *reasons = api_warnings(view);
+	bool healthy = api_redis_health(view, reasons) && api_healthy(view);
 
-	api_set(object, CTL_FIELD_HEALTHY, json_boolean(api_healthy(view)));
+	api_set(object, CTL_FIELD_HEALTHY, json_boolean(healthy));
 	api_set(object, CTL_FIELD_STATE, json_string(api_state(view)));
-	api_set(object, CTL_FIELD_REASONS, api_warnings(view));
+	api_set(object, CTL_FIELD_REASONS, reasons);
 	return object;
 }
 

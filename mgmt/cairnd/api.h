@@ -38,6 +38,8 @@ struct api_view {
 	const struct growth *growth;   /* of what counts in the log; NULL: not known */
 	uint32_t former_ip;	       /* of this node, as far as its log knows; 0: none */
 	uint64_t now_ns;	       /* CLOCK_MONOTONIC, as in the region */
+	uint64_t unix_s;
+	uint64_t backup_s; /* Unix time of the last backup, or 0 */
 	uint64_t daemon_started_ns;
 	int daemon_pid;
 	bool leaderless; /* as in struct cluster_look */

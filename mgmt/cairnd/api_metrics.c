@@ -59,6 +59,15 @@ static const char *name_of(const struct scrape *s, uint8_t node)
 	return s->service->state.node[node].name;
 }
 
+/* The values of the labels `node` and `member`. */
+#define MEMBER(s, node) name_of(s, node), name_of(s, node)
+
+static void timed_peer(struct scrape *s, uint8_t node, const struct latency *l)
+{
+	if (s->counts)
+		exposition_histogram(&s->e, LABELS(MEMBER(s, node)), l);
+}
+
 static bool is_state(const struct scrape *s, uint8_t node, const char *state)
 {
 	return s->service && strcmp(cluster_node_state(&s->look, node), state) == 0;
@@ -114,6 +123,7 @@ static void emit_cluster(struct scrape *s)
 	emit_value(s, "cairn_cluster_has_quorum", !s->view->foreign, cluster_quorum(&s->look));
 	emit_value(s, "cairn_cluster_members", c != NULL, c ? raft_bits(c->state.members) : 0);
 	emit_value(s, "cairn_cluster_copies_min", c != NULL, c ? c->state.copies_min : 0);
+	emit_value(s, "cairn_cluster_single_replica", c != NULL, cluster_is_down_to_one(&s->look));
 	emit_value(s, "cairn_cluster_epoch", c != NULL, c ? c->state.epoch : 0);
 	emit_value(s, "cairn_server_has_leader", !s->view->foreign, c && c->leader < NODES_MAX);
 	emit_value(s, "cairn_server_is_leader", !s->view->foreign, c && c->leader == c->node);
@@ -131,21 +141,21 @@ static void emit_members(struct scrape *s)
 
 	exposition_begin(&s->e, "cairn_member_heard");
 	NODES_FOREACH (n, s->nodes)
-		exposition_sample(&s->e, LABELS(name_of(s, n)), cluster_heard(&s->look, n));
+		exposition_sample(&s->e, LABELS(MEMBER(s, n)), cluster_heard(&s->look, n));
 	exposition_begin(&s->e, "cairn_member_working");
 	NODES_FOREACH (n, s->nodes)
-		exposition_sample(&s->e, LABELS(name_of(s, n)),
+		exposition_sample(&s->e, LABELS(MEMBER(s, n)),
 				  is_state(s, n, CTL_STATE_SERVING) ||
 					  is_state(s, n, CTL_NODE_VOTING));
 	exposition_begin(&s->e, "cairn_member_slow");
 	NODES_FOREACH (n, s->nodes)
 		for (enum slow_cause cause = SLOW_DISK; cause < SLOW_CAUSES; cause++)
-			exposition_sample(&s->e, LABELS(name_of(s, n), slow_cause_name(cause)),
+			exposition_sample(&s->e, LABELS(MEMBER(s, n), slow_cause_name(cause)),
 					  slow->node[n].cause == cause);
 	exposition_begin(&s->e, "cairn_member_lag_updates");
 	NODES_FOREACH (n, s->peers)
 		if (s->sum.led != 0 && s->sum.lag[n] != STATS_LAG_UNKNOWN)
-			exposition_sample(&s->e, LABELS(name_of(s, n)), s->sum.lag[n]);
+			exposition_sample(&s->e, LABELS(MEMBER(s, n)), s->sum.lag[n]);
 }
 
 static void emit_stages(struct scrape *s)
@@ -195,6 +205,11 @@ static uint64_t millionths(uint64_t part, uint64_t whole)
 	return whole == 0 ? 0 : (uint64_t)(1e6 * (double)part / (double)whole);
 }
 
+static uint64_t interval_us(uint64_t from_s, uint64_t to_s)
+{
+	return (to_s - min_u64(from_s, to_s)) * 1000000;
+}
+
 static void emit_storage(struct scrape *s)
 {
 	const struct totals *t = &s->totals;
@@ -210,6 +225,8 @@ static void emit_storage(struct scrape *s)
 	counted(s, "cairn_log_used_ratio", t->log_permille * 1000u);
 	counted(s, "cairn_log_full", refuses && log);
 	counted(s, "cairn_log_stalled_seconds", t->log_wait_ds * 100000ull);
+	emit_value(s, "cairn_backup_age_seconds", s->view->backup_s != 0,
+		   interval_us(s->view->backup_s, s->view->unix_s));
 	counted(s, "cairn_keys", t->keys);
 	counted(s, "cairn_keys_expired_total", s->sum.keys_expired);
 	counted(s, "cairn_store_used_bytes", t->blob_used);
@@ -218,16 +235,52 @@ static void emit_storage(struct scrape *s)
 	counted(s, "cairn_store_full", refuses && (t->store_tight || !log));
 }
 
+static void emit_labelled(struct scrape *s, const char *label, bool known, uint64_t value)
+{
+	if (known)
+		exposition_sample(&s->e, &label, value);
+}
+
+static void emit_redis(struct scrape *s)
+{
+	const struct redis *r = s->view->redis;
+	bool wanted = api_has_redis(s->view), known = wanted && r->has_report;
+	struct redis_report t = known ? r->total : (struct redis_report) { 0 };
+
+	emit_value(s, "cairn_redis_healthy", wanted, wanted && redis_is_healthy(r));
+	emit_value(s, "cairn_redis_restarts_total", wanted, wanted ? r->supervisor.restarts : 0);
+	emit_value(s, "cairn_redis_connections", known, t.connections);
+	emit_value(s, "cairn_redis_connections_max", known, t.connections_max);
+	emit_value(s, "cairn_redis_connections_accepted_total", known, t.accepted);
+	exposition_begin(&s->e, "cairn_redis_connections_dropped_total");
+	emit_labelled(s, "rejected", known, t.rejected);
+	emit_labelled(s, "evicted", known, t.evicted);
+	exposition_begin(&s->e, "cairn_redis_commands_total");
+	emit_labelled(s, "ok", known, t.commands_ok);
+	emit_labelled(s, "failed", known, t.commands_failed);
+	emit_labelled(s, "refused", known, t.commands_refused);
+	emit_value(s, "cairn_redis_unknown_writes_total", known, t.unknown);
+	exposition_begin(&s->e, "cairn_redis_lookups_total");
+	emit_labelled(s, "hit", known, t.hits);
+	emit_labelled(s, "miss", known, t.misses);
+	emit_value(s, "cairn_redis_auth_failures_total", known, t.wrong_passwords);
+	emit_value(s, "cairn_redis_memory_bytes", known, t.memory_bytes);
+	emit_value(s, "cairn_redis_received_bytes_total", known, t.bytes_in);
+	emit_value(s, "cairn_redis_sent_bytes_total", known, t.bytes_out);
+	emit_value(s, "cairn_redis_certificate_remaining_seconds", t.certificate_expires_s != 0,
+		   interval_us(s->view->unix_s, t.certificate_expires_s));
+}
+
 static void emit_network(struct scrape *s)
 {
 	const struct netdev_counters *port = &s->sum.netdev;
 
 	exposition_begin(&s->e, "cairn_network_peer_round_trip_time_seconds");
 	NODES_FOREACH (n, s->peers)
-		timed_as(s, name_of(s, n), &s->view->monitor->rtt[n]);
+		timed_peer(s, n, &s->view->monitor->rtt[n]);
 	exposition_begin(&s->e, "cairn_network_peer_ack_duration_seconds");
 	NODES_FOREACH (n, s->peers)
-		timed_as(s, name_of(s, n), &s->stage[LATENCY_ACKED + n]);
+		timed_peer(s, n, &s->stage[LATENCY_ACKED + n]);
 	counted(s, "cairn_network_received_bytes_total", port->rx_bytes);
 	counted(s, "cairn_network_sent_bytes_total", port->tx_bytes);
 	exposition_begin(&s->e, "cairn_network_dropped_total");
@@ -294,6 +347,7 @@ void api_metrics(const struct api_view *view, const struct latency_region *laten
 	emit_members(&s);
 	emit_requests(&s);
 	emit_storage(&s);
+	emit_redis(&s);
 	emit_network(&s);
 	exposition_begin(&s.e, "cairn_counters_total");
 	api_each_counter(view, emit_raw_counter, &s);

@@ -56,4 +56,16 @@ json_t *api_warnings(const struct api_view *view);
 /* api_notices: likewise, what is all right now, and will not stay so by itself. */
 json_t *api_notices(const struct api_view *view);
 
+/* ---- the Redis gateway ---- */
+
+/* Return true if a gateway is configured, which api_redis_status() requires. */
+bool api_has_redis(const struct api_view *view);
+json_t *api_redis_status(const struct api_view *view);
+
+/* Return false if a configured gateway cannot serve. Adds the cause unless it is a warning. */
+bool api_redis_health(const struct api_view *view, json_t *reasons);
+
+void api_redis_warnings(const struct api_view *view, json_t *list);
+void api_redis_notices(const struct api_view *view, json_t *list);
+
 #endif

@@ -402,6 +402,7 @@ json_t *api_notices(const struct api_view *view)
 	struct totals totals;
 
 	must(list != NULL);
+	api_redis_notices(view, list);
 	if (!view->region || view->foreign)
 		return list;
 	totals_sum(view->region, &totals);
@@ -409,6 +410,10 @@ json_t *api_notices(const struct api_view *view)
 		say_log(view, &totals, list);
 	if (totals_polling(view->region)) {
 		say_copies(view, list);
+		if (cluster_is_down_to_one(&look))
+			warn(list, PROBLEM_SINGLE_REPLICA,
+			     "the cluster is down to one replica, so the only copy of each new "
+			     "write is on one disk");
 		cluster_pauses(&look, warn_text, list);
 	}
 	return list;
@@ -428,8 +433,7 @@ json_t *api_warnings(const struct api_view *view)
 		must(json_array_append_new(list, api_problem(view->sender)) == 0);
 	if (view->metrics && view->metrics->id != PROBLEM_NONE)
 		add_problem(list, view->metrics);
-	if (view->redis && view->redis->trouble.id != PROBLEM_NONE)
-		add_problem(list, &view->redis->trouble);
+	api_redis_warnings(view, list);
 	if (view->small && view->small->id != PROBLEM_NONE && !api_too_small(view, &now))
 		must(json_array_append_new(list, api_problem(view->small)) == 0);
 	if (view->region && view->foreign) {

@@ -144,6 +144,20 @@ uint32_t cluster_few_copies(const struct cluster_look *look)
 											 : 0;
 }
 
+bool cluster_is_down_to_one(const struct cluster_look *look)
+{
+	if (!cluster_quorum(look) || cluster_is_of_another(look) || cluster_copies(look) != 1)
+		return false;
+	const struct membership_state *s = cluster_agreed(look);
+	uint32_t past_and_present = 0;
+
+	/* A removed node leaves its last incarnation in `floor`. */
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		past_and_present += s->node[n].want != WANT_WITNESS &&
+				    (s->node[n].want == WANT_DATA || s->node[n].floor != 0);
+	return s->copies_min == 1 && (s->unsafe != 0 || past_and_present > 1);
+}
+
 const char *cluster_status(const struct cluster_look *look)
 {
 	if (!cluster_known(look))

@@ -46,6 +46,9 @@ bool cluster_quorum(const struct cluster_look *look);
  */
 uint32_t cluster_few_copies(const struct cluster_look *look);
 
+/* Return true if failures, removals or a forced recovery have left one replica taking writes. */
+bool cluster_is_down_to_one(const struct cluster_look *look);
+
 /* cluster_peers: other nodes that are to be there, and how many of them were heard. */
 uint32_t cluster_peers(const struct cluster_look *look, uint32_t *ret_heard);
 

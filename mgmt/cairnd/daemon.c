@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "dataplane/port/netdev_device.h"
+#include "mgmt/cairnd/last_backup.h"
 #include "mgmt/cairnd/region.h"
 #include "mgmt/cairnd/routes.h"
 #include "mgmt/cairnd/totals.h"
@@ -68,6 +69,8 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.metrics = &d->metrics.problem,
 		.monitor = &d->monitor,
 		.growth = &d->growth,
+		.unix_s = daemon_unix_ns() / 1000000000u,
+		.backup_s = d->backup_s,
 		.daemon_started_ns = d->started_ns,
 		.daemon_pid = (int)getpid(),
 		.leaderless = d->service.leaderless,
@@ -199,6 +202,8 @@ static void watch(struct daemon *d)
 	note_growth(d, &view);
 	note_other_engine(d, &view);
 	tell_manager(d, &view);
+	d->redis.node_serves = strcmp(api_state(&view), CTL_STATE_SERVING) == 0 ||
+			       strcmp(api_state(&view), CTL_NODE_VOTING) == 0;
 	monitor_poll(&d->monitor, &view, daemon_unix_ns());
 	keep_listening(d);
 	if (s->pid == d->seen_pid)
@@ -446,6 +451,7 @@ int daemon_run(struct daemon *d, const char *program)
 	log_sync_init(&d->log_sync, LOG_SYNC_JOURNAL);
 	link_log(c);
 	d->capture.config = c;
+	d->backup_s = last_backup_load(c);
 	service_init(&d->service, c);
 	down_sender_open(&d->sender, c);
 	supervise_init(&d->supervisor, c, program);

@@ -14,6 +14,7 @@
 #include "mgmt/cairnd/monitor.h"
 #include "mgmt/cairnd/notify.h"
 #include "mgmt/cairnd/redis.h"
+#include "mgmt/cairnd/restart_guard.h"
 #include "mgmt/cairnd/service.h"
 
 struct daemon {
@@ -45,6 +46,8 @@ struct daemon {
 	struct log_sync log_sync; /* of who changes what */
 	int seen_pid;		  /* of the dataplane, for events */
 	uint64_t started_ns;
+	uint64_t backup_s; /* Unix time of the last backup, or 0 */
+	struct restart_guard guard;
 	struct notify notify;
 	bool exit_failed; /* asked for: exit when the dataplane is given up */
 	bool leaving;	  /* exit when the dataplane has stopped */

@@ -83,7 +83,8 @@ static void publish_summary(struct monitor *m, const struct api_view *view)
 	totals_sum(view->region, &totals);
 	sample_totals(m, view, &totals);
 	*s = (struct summary) { .incarnation = view->region->incarnation,
-				.log_percent = totals.log_permille / 10 };
+				.log_percent = totals.log_permille / 10,
+				.memory_permille = max_u32(totals.store_permille, 1) };
 	summary_measure(s, &m->before, &m->now);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (n == self || !cluster_heard(&look, n) || look.service->peer[n].rtt_ns == 0)

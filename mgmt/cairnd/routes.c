@@ -6,6 +6,7 @@
 
 #include "mgmt/cairnd/command.h"
 #include "mgmt/cairnd/daemon.h"
+#include "mgmt/cairnd/last_backup.h"
 #include "mgmt/cairnd/region.h"
 #include "mgmt/cairnd/routes_telemetry.h"
 #include "mgmt/common/ctl_proto.h"
@@ -168,7 +169,7 @@ static unsigned get_audit(struct daemon *d, const struct http_request *request,
 	return 200;
 }
 
-/* Load balancers go by the status alone. */
+/* Load balancers use only the HTTP status. HAProxy's default method is OPTIONS. */
 static unsigned get_health(struct daemon *d, const struct http_request *request,
 			   struct http_body *body)
 {
@@ -178,6 +179,95 @@ static unsigned get_health(struct daemon *d, const struct http_request *request,
 	daemon_look(d, &view);
 	body->json = api_health(&view);
 	return json_is_true(json_object_get(body->json, CTL_FIELD_HEALTHY)) ? 200 : 503;
+}
+
+static unsigned acknowledge(struct daemon *d, const char *action, struct http_body *body)
+{
+	struct api_view view;
+
+	daemon_look(d, &view);
+	body->json = api_action(&view, action);
+	return 200;
+}
+
+/* Returns 0 if the argument is missing or malformed. */
+static uint64_t number_argument(const struct http_request *request, const char *name, int base)
+{
+	const char *text = http_argument(request, name);
+	char *end;
+
+	if (!text)
+		return 0;
+	uint64_t number = strtoull(text, &end, base);
+
+	return *end == '\0' ? number : 0;
+}
+
+static unsigned post_lock(struct daemon *d, const struct http_request *request,
+			  struct http_body *body)
+{
+	uint64_t owner = number_argument(request, "owner", 10);
+	struct problem p;
+
+	if (owner == 0) {
+		problem_set(&p, PROBLEM_API_ARGUMENT,
+			    "the argument 'owner' must be a positive number");
+		return refuse(&p, 400, body);
+	}
+	if (restart_guard_lock(&d->guard, owner, daemon_now_ns(), &p) < 0)
+		return refuse(&p, 409, body);
+	return acknowledge(d, "lock", body);
+}
+
+static unsigned post_unlock(struct daemon *d, const struct http_request *request,
+			    struct http_body *body)
+{
+	restart_guard_unlock(&d->guard, number_argument(request, "owner", 10));
+	return acknowledge(d, "unlock", body);
+}
+
+static unsigned post_restart(struct daemon *d, const struct http_request *request,
+			     struct http_body *body)
+{
+	struct api_view view;
+	struct problem p;
+
+	daemon_look(d, &view);
+	if (restart_guard_check(&d->guard, number_argument(request, "owner", 10), &view, &p) < 0)
+		return refuse(&p, 409, body);
+	return do_action(d, "restart", body);
+}
+
+static unsigned get_check(struct daemon *d, const struct http_request *request,
+			  struct http_body *body)
+{
+	struct api_view view;
+	struct problem p;
+
+	(void)request;
+	daemon_look(d, &view);
+	if (restart_guard_check_file(&view, &p) < 0)
+		return refuse(&p, 409, body);
+	return acknowledge(d, "check", body);
+}
+
+static unsigned post_backup(struct daemon *d, const struct http_request *request,
+			    struct http_body *body)
+{
+	struct problem p;
+
+	if (number_argument(request, "cluster", 16) != d->config.cluster_id) {
+		problem_set(&p, PROBLEM_API_ARGUMENT,
+			    "the argument 'cluster' must be this cluster's ID, %llx",
+			    (unsigned long long)d->config.cluster_id);
+		return refuse(&p, 400, body);
+	}
+	d->backup_s = daemon_unix_ns() / 1000000000u;
+	int rc = last_backup_save(&d->config, d->backup_s);
+
+	if (rc < 0)
+		log_event(LOG_LEVEL_WARNING, "backup_time_not_saved", "errno=%d", -rc);
+	return acknowledge(d, "backup", body);
 }
 
 struct route {
@@ -191,6 +281,7 @@ struct route {
 static const struct route routes[] = {
 	{ CTL_PATH_STATUS, "GET", api_status, NULL, NULL },
 	{ CTL_PATH_HEALTH, "GET", NULL, NULL, get_health },
+	{ CTL_PATH_HEALTH, "OPTIONS", NULL, NULL, get_health },
 	{ CTL_PATH_COUNTERS, "GET", api_counters, NULL, NULL },
 	{ CTL_PATH_LATENCY, "GET", NULL, NULL, get_latency },
 	{ CTL_PATH_CONFIG, "GET", api_config, NULL, NULL },
@@ -201,7 +292,11 @@ static const struct route routes[] = {
 	{ CTL_PATH_AUDIT, "POST", NULL, NULL, post_audit },
 	{ CTL_PATH_STOP, "POST", NULL, "stop", NULL },
 	{ CTL_PATH_START, "POST", NULL, "start", NULL },
-	{ CTL_PATH_RESTART, "POST", NULL, "restart", NULL },
+	{ CTL_PATH_RESTART, "POST", NULL, NULL, post_restart },
+	{ CTL_PATH_LOCK, "POST", NULL, NULL, post_lock },
+	{ CTL_PATH_UNLOCK, "POST", NULL, NULL, post_unlock },
+	{ CTL_PATH_CHECK, "GET", NULL, NULL, get_check },
+	{ CTL_PATH_BACKUP, "POST", NULL, NULL, post_backup },
 	{ CTL_PATH_METRICS, "GET", NULL, NULL, routes_telemetry_metrics },
 	{ CTL_PATH_PAGE, "GET", NULL, NULL, routes_telemetry_page },
 	{ CTL_PATH_OVERVIEW, "GET", NULL, NULL, routes_telemetry_overview },
@@ -212,6 +307,7 @@ static const struct route routes[] = {
 
 static const struct route routes_of_strangers[] = {
 	{ CTL_PATH_HEALTH, "GET", NULL, NULL, get_health },
+	{ CTL_PATH_HEALTH, "OPTIONS", NULL, NULL, get_health },
 	{ CTL_PATH_METRICS, "GET", NULL, NULL, routes_telemetry_cached },
 	{ CTL_PATH_PAGE, "GET", NULL, NULL, routes_telemetry_page },
 	{ CTL_PATH_OVERVIEW, "GET", NULL, NULL, routes_telemetry_redacted },

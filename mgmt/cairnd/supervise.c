@@ -95,6 +95,7 @@ static void running(struct supervisor *s, int pid, bool attached, uint64_t now_n
 	s->state = SUPERVISOR_RUNNING;
 	s->pid = pid;
 	s->attached = attached;
+	s->hung = false;
 	s->started_ns = now_ns;
 	s->deadline_ns = s->failure.id == PROBLEM_NONE ? UINT64_MAX : now_ns + SUPERVISE_HOLDS_NS;
 }
@@ -275,6 +276,12 @@ void supervise_hang_up(struct supervisor *s, uint64_t now_ns)
 	pidfd_signal(s->pidfd, SIGHUP);
 }
 
+void supervise_kill_hung(struct supervisor *s)
+{
+	s->hung = true;
+	pidfd_signal(s->pidfd, SIGKILL);
+}
+
 bool supervise_last_words(const struct supervisor *s, struct problem *ret_problem)
 {
 	char path[CONFIG_PATH_BYTES + 32], line[PROBLEM_TEXT_BYTES + PROBLEM_CURE_BYTES + 32];
@@ -306,7 +313,10 @@ static void describe_end(struct supervisor *s, const siginfo_t *info)
 	if ((s->kind == SUPERVISE_DATAPLANE || info->si_code == CLD_EXITED) &&
 	    supervise_last_words(s, &s->failure))
 		return;
-	if (s->attached)
+	if (s->hung)
+		problem_set(&s->failure, id, "%s (pid %d) stopped responding and was killed", name,
+			    s->pid);
+	else if (s->attached)
 		problem_set(&s->failure, id, "%s (pid %d) exited", name, s->pid);
 	else if (info->si_code == CLD_EXITED)
 		problem_set(&s->failure, id, "%s (pid %d) terminated with exit code %d", name,

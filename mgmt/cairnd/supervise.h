@@ -52,6 +52,7 @@ struct supervisor {
 	enum supervisor_state state;
 	bool attached;	       /* not our child: it was running when we came */
 	bool start_again;      /* STOPPING is the first half of a restart */
+	bool hung;	       /* the process was killed by supervise_kill_hung */
 	int pid, pidfd;	       /* 0, -1: none */
 	uint32_t restarts;     /* unexpected deaths followed by a start */
 	uint32_t returns;      /* starts because the cluster had left it out */
@@ -70,6 +71,9 @@ void supervise_init_as(struct supervisor *s, enum supervise_kind kind, const str
 
 /* supervise_hang_up: SIGHUP, for a cairn-redis that runs. */
 void supervise_hang_up(struct supervisor *s, uint64_t now_ns);
+
+/* Kill a running process that has stopped responding. It is restarted as after a crash. */
+void supervise_kill_hung(struct supervisor *s);
 
 /* supervise_last_words: the problem that the process has written down, if any. */
 bool supervise_last_words(const struct supervisor *s, struct problem *ret_problem);

@@ -34,6 +34,12 @@ static bool store_below(const struct worker_stats *w, uint32_t permille)
 	       is_below(w->store_blob_bytes - w->store_blob_used, w->store_blob_bytes, permille);
 }
 
+static uint32_t store_permille(const struct worker_stats *w)
+{
+	return (uint32_t)max_u64(w->store_keys * 1000ull / max_u64(w->store_keys_max, 1),
+				 w->store_blob_used * 1000 / max_u64(w->store_blob_bytes, 1));
+}
+
 uint32_t totals_log_permille(const struct worker_stats *w)
 {
 	uint64_t unit = w->wal_device_bytes / 1000;
@@ -59,6 +65,7 @@ void totals_sum(const struct stats_region *r, struct totals *t)
 		t->space = w->space > t->space ? w->space : t->space;
 		t->store_low |= store_below(w, SPACE_LOW_PERMILLE);
 		t->store_tight |= store_below(w, SPACE_LOW_PERMILLE / 2);
+		t->store_permille = max_u32(t->store_permille, store_permille(w));
 		t->log_permille = max_u32(t->log_permille, totals_log_permille(w));
 		if (w->log_wait != STATS_WAIT_NONE)
 			t->log_wait_ds = max_u32(t->log_wait_ds, max_u32(w->log_wait_ds, 1));

@@ -23,6 +23,7 @@ struct totals {
 	uint64_t updated_ns;	     /* of the worker that is furthest behind */
 	uint32_t space;		     /* worst */
 	uint32_t log_permille;	     /* see above; of the worker that has least room */
+	uint32_t store_permille;     /* key slots or value memory in use, at the fullest worker */
 	uint32_t log_wait_ds;	     /* worker_stats.log_wait_ds, the longest; 0: none waits */
 	bool store_low, store_tight; /* of any worker; so that updates are refused */
 	struct replica_counters replica;

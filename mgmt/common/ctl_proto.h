@@ -46,7 +46,8 @@
 /*
  * GET  status    one node on one screen (fields below)
  * GET  health    {"schema", "healthy": bool, "state", "reasons": [{"id","text","cure"}]}
- *                healthy: the node serves (a witness: votes); reasons: why not, or warnings
+ *                healthy: the node serves (a witness: votes), and so does its Redis gateway;
+ *                reasons: why not, or warnings
  * GET  counters  {"schema", "workers": n, "counters": {"<group>.<name>": number}}, summed
  * GET  latency   {"schema", "node": id, "stages": {"<stage>": {"<us>": writes}}, "core":
  *                {"waited_us", "times", "rounds"}}: sums that only grow; us: at most so many;
@@ -65,6 +66,9 @@
  * GET  trace?for_ms=..&slower_us=..&key=HEX  {"trace": "N"}: the trace has started
  * GET  trace?end=N           {"node", "seen_permille", "restarted", ..} (mgmt/telemetry/spans.h)
  * POST stop, start, restart  202 immediately, {"schema", "action", "state"}; poll status
+ * POST lock?owner=N, unlock?owner=N  200, or 409 if another owner holds the restart lock
+ * GET  config/check          200, or 409 with the error in the configuration file
+ * POST last-backup?cluster=HEX  200: the time has been recorded
  */
 #define CTL_PATH_EVENTS	  "/v1/events"
 #define CTL_PATH_COMMAND  "/v1/command"
@@ -82,6 +86,12 @@
 #define CTL_PATH_STOP	  "/v1/dataplane/stop"
 #define CTL_PATH_START	  "/v1/dataplane/start"
 #define CTL_PATH_RESTART  "/v1/dataplane/restart"
+#define CTL_PATH_LOCK	  "/v1/dataplane/lock"
+#define CTL_PATH_UNLOCK	  "/v1/dataplane/unlock"
+#define CTL_PATH_CHECK	  "/v1/config/check"
+#define CTL_PATH_BACKUP	  "/v1/last-backup"
+
+#define CTL_RESTART_LOCK_MS 60000u /* the restart lock expires unless renewed within this time */
 
 #define CTL_SCHEMA_STATUS   "cairn.status/1"
 #define CTL_SCHEMA_HEALTH   "cairn.health/1"
@@ -165,17 +175,16 @@
  * "local"      {"place", "ports": [UDP port on 127.0.0.1 that leads to node i]}: for programs in
  *              the same place (place.h); only where the kernel has no way to the data port
  * "redis"      {"pid": 0 while none runs, "restarts", "listen", "tls_listen", "socket",
- *              "operator_socket"}: only with [redis]
- * "dataplane"  {"pid", "uptime_ms", "restarts", "returns", "workers", "idle", "hugepages": bool,
- *              "device", "disk": "io_uring"|"pwritev2", "direct": bool, "file_system",
- *              "next_start_ms", "version"}
- *              pid: 0: it does not run; disk: how the logs are written, "" while it does not run;
+ *              "operator_socket", "healthy": bool, "connections", "memory_bytes"}: only with
+ * [redis] "dataplane"  {"pid", "uptime_ms", "restarts", "returns", "workers", "idle", "hugepages":
+ * bool, "device", "disk": "io_uring"|"pwritev2", "direct": bool, "file_system", "next_start_ms",
+ * "version"} pid: 0: it does not run; disk: how the logs are written, "" while it does not run;
  *              direct: past the page cache; next_start_ms: null: none is planned
  * "daemon"     {"pid", "version", "uptime_ms"}
  * "peers"      other nodes of the cluster: {"count", "linked"}; linked: heard lately
  * "shards"     {"count"}
  * "store"      {"keys", "tombstones" (of these, roughly), "keys_max", "bytes", "bytes_max",
- *              "space": "OK"|"LOW"|"FULL"}
+ *              "space": "OK"|"LOW"|"FULL", "percent": in use at the fullest worker}
  * "log"        what is stored takes so much of it, and its size, over all streams: {"bytes",
  *              "bytes_max", "percent", "left_s", "waits_ms"}
  *              percent: of what fits the fullest one; left_s: until updates are refused, if it goes

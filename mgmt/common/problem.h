@@ -150,6 +150,12 @@
 	  "trusted network you can set [redis] open = true instead")                               \
 	X(REDIS_CERTIFICATE, 144,                                                                  \
 	  "provide a PEM certificate and an unencrypted private key, both readable by root")       \
+	X(REDIS_STALLED, 145,                                                                      \
+	  "check the machine's CPU and memory; cairnd restarts a hung gateway automatically")      \
+	X(REDIS_UNAVAILABLE, 146, "check cairnctl status, the data network and [redis] endpoints") \
+	X(CERTIFICATE_EXPIRY, 147, "renew [redis] tls_cert; the gateway reloads it automatically") \
+	X(SINGLE_REPLICA, 148,                                                                     \
+	  "bring back the other data nodes, or add new ones with cairnctl member add")             \
 	X(DATA_UNUSABLE, 201, "create the directory and give this user read and write permission") \
 	X(NOT_FORMATTED, 202,                                                                      \
 	  "run 'cairnutil format --engine E'. To join an existing cluster, use that cluster's "    \
@@ -189,6 +195,8 @@
 	X(API_ARGUMENT, 304, "set each argument to a value within its range")                      \
 	X(API_NO_SERVICE, 305, "start the dataplane on this node, or use another node")            \
 	X(API_NO_TRACE, 306, "run the trace again; a node keeps only its most recent trace")       \
+	X(RESTART_LOCKED, 307,                                                                     \
+	  "wait for it to finish; if it was killed, its lock expires within a minute")             \
 	X(COMMAND_NO_LEADER, 311,                                                                  \
 	  "nothing was changed; retry when cairnctl status shows a quorum")                        \
 	X(COMMAND_BUSY, 312, "nothing was changed; retry when the current change has finished")    \

@@ -4,24 +4,27 @@
 #include "replication/core/base.h"
 
 /* An isolated node sees every peer as down, so only nodes with a quorum report on peers. */
-#define IN_QUORUM   " and on (job, instance) cairn_cluster_has_quorum == 1"
-#define NAMED	    " * on (job, instance) group_left (node) cairn_node_info"
-#define NODE	    "{{ $labels.node }}"
-#define SLOW(cause) "max by (job, node) (@{cause=\"" cause "\"}) == 1"
+#define IN_QUORUM " and on (job, instance) cairn_cluster_has_quorum == 1"
+#define NAMED	  " * on (job, instance) group_left (node) cairn_node_info"
+#define NODE	  "{{ $labels.node }}"
+
+/* Group by the described node. A scrape target's own `node` label would name the observer. */
+#define BY_MEMBER(series)                                   \
+	"max by (job, node, member) (label_replace(" series \
+	", \"node\", \"$1\", \"member\", \"(.+)\"))"
+#define SLOW(cause) BY_MEMBER("@{cause=\"" cause "\"}") " == 1"
 
 const struct alert alerts[] = {
 	{ "CairnNoQuorum", "cairn_cluster_has_quorum", "max by (job) (@) == 0", "15s", "critical",
 	  "The cluster has no quorum and cannot serve requests",
 	  "Start the missing nodes or repair the network" },
-	{ "CairnNodeDown", "cairn_member_heard", "max by (job, node) (@" IN_QUORUM ") == 0", "15s",
+	{ "CairnNodeDown", "cairn_member_heard", BY_MEMBER("@" IN_QUORUM) " == 0", "15s",
 	  "critical", NODE " is unreachable",
 	  "Start the node and check its link. If it is permanently lost, run cairnctl member "
 	  "replace" },
 	{ "CairnNodeOut", "cairn_member_working",
-	  "max by (job, node) (@" IN_QUORUM
-	  ") == 0 and max by (job, node) (cairn_member_heard) == 1",
-	  "15m", "warning", NODE " is running but not serving",
-	  "Run cairnctl status to see the cause" },
+	  BY_MEMBER("@" IN_QUORUM) " == 0 and " BY_MEMBER("cairn_member_heard") " == 1", "15m",
+	  "warning", NODE " is running but not serving", "Run cairnctl status to see the cause" },
 	{ "CairnUnreachable", "cairn_node_info",
 	  "max by (job) (up) == 0 and on (job) last_over_time(@[7d])", "1m", "critical",
 	  "No cairnd in the cluster is responding",
@@ -73,6 +76,36 @@ const struct alert alerts[] = {
 	  "max by (job) (increase(@[15m])) > 5", "5m", "warning",
 	  "The view service leader is changing frequently",
 	  "Check for packet loss, and check cairnctl events for stalled nodes" },
+	{ "CairnSingleReplica", "cairn_cluster_single_replica", "max by (job) (@) == 1", "15m",
+	  "warning", "The cluster is down to one replica",
+	  "Bring back the other data nodes, or run cairnctl member add" },
+	{ "CairnGatewayDown", "cairn_redis_healthy", "(@ == 0)" NAMED, "30s", "critical",
+	  "The Redis gateway on " NODE " cannot serve clients",
+	  "Run cairnctl health on that node to see the cause" },
+	{ "CairnGatewayRestarts", "cairn_redis_restarts_total", "(increase(@[15m]) > 0)" NAMED,
+	  "0s", "warning", "The Redis gateway on " NODE " crashed or hung and was restarted",
+	  "Check the cairnd log for the cause" },
+	{ "CairnGatewayConnections", "cairn_redis_connections",
+	  "(@ / cairn_redis_connections_max > 0.9)" NAMED, "5m", "warning",
+	  "The Redis gateway on " NODE " is near its connection limit",
+	  "Check CLIENT LIST for leaked connections, or raise [redis] connections_max" },
+	{ "CairnGatewayDropsClients", "cairn_redis_connections_dropped_total",
+	  "(increase(@[5m]) > 0)" NAMED, "10m", "warning",
+	  "The Redis gateway on " NODE " keeps dropping connections",
+	  "Check CLIENT LIST for slow readers, or raise the limits in [redis]" },
+	{ "CairnCertificateExpiring", "cairn_redis_certificate_remaining_seconds",
+	  "(@ > 0 < 14 * 86400)" NAMED, "5m", "warning",
+	  "The TLS certificate on " NODE " expires within 14 days", "Renew [redis] tls_cert" },
+	{ "CairnCertificateExpired", "cairn_redis_certificate_remaining_seconds", "(@ == 0)" NAMED,
+	  "0s", "critical", "The TLS certificate on " NODE " has expired",
+	  "Renew [redis] tls_cert" },
+	{ "CairnBackupOld", "cairn_backup_age_seconds", "min by (job) (@) > 36 * 3600", "15m",
+	  "warning", "The last backup is more than 36 hours old",
+	  "Run systemctl status cairn-backup on the machine that takes the backups" },
+	{ "CairnNoBackup", "cairn_backup_age_seconds",
+	  "max by (job) (cairn_node_info) unless on (job) @", "2d", "info",
+	  "No node has recorded a backup",
+	  "Run systemctl enable --now cairn-backup.timer on one node" },
 	{ "CairnWarning", "cairn_node_warning", "max by (job, id) (@) == 1", "30m", "info",
 	  "Warning {{ $labels.id }} persists", "Run cairnctl health to see the suggested fix" },
 	{ "CairnVersionsDiffer", "cairn_build_info",

@@ -36,7 +36,8 @@ static json_t *legend_of(const struct metric *m)
 	for (const char *label = m->labels; *label; label += strspn(label, ", ")) {
 		size_t bytes = strcspn(label, ","), n = strlen(text);
 
-		snprintf(text + n, sizeof(text) - n, " {{%.*s}}", (int)bytes, label);
+		if (strncmp(label, "node,", 5) != 0) /* the label `member` has the same value */
+			snprintf(text + n, sizeof(text) - n, " {{%.*s}}", (int)bytes, label);
 		label += bytes;
 	}
 	return json_string(text);

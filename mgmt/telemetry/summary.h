@@ -14,12 +14,13 @@
 /*
  * Times are in microseconds, or 0 if not measured. `followed` counts sampled writes. See
  * latency_verdict.h for core_us, disk_us and wait_us. wait_permille is the share of the second
- * spent waiting for a CPU.
+ * spent waiting for a CPU. memory_permille is the share of the store in use, or 0 if unknown.
  */
 /* clang-format off */
 #define SUMMARY_NUMBERS(X) \
 	X(reads_s) X(writes_s) X(read_p50_us) X(read_p99_us) X(write_p50_us) X(write_p99_us) \
-	X(followed) X(core_us) X(disk_us) X(wait_us) X(wait_permille) X(log_percent)
+	X(followed) X(core_us) X(disk_us) X(wait_us) X(wait_permille) X(log_percent) \
+	X(memory_permille)
 /* clang-format on */
 
 /* This structure is the wire format, little-endian. Add new fields only at the end. */

@@ -143,7 +143,7 @@ def scraped(lab):
                                 ("$__rate_interval", "1m")):
                 query = query.replace(name, value)
             path = "query?query=" + "".join(f"%{byte:02x}" for byte in query.encode())
-            idle = "warning" in query or "slow" in query
+            idle = any(word in query for word in ("warning", "slow", "backup", "certificate"))
             until(lambda p=path, i=idle: (data := lab.ask(p)) and (i or data["result"]), PATIENCE,
                   f"the dashboard has values for {query}")
 

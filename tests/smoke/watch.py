@@ -120,7 +120,7 @@ def taken(lab):
         os.kill(lab.pid("cairnd", 1), signal.SIGHUP)
         until(lambda: "CAIRN-0140" in lab.ctl("health").err, 30, "it says so")
     until(lambda: "CAIRN-0140" not in lab.ctl("health").err, 30, "it listens")
-    expect(ask(address, "/v1/health")[0] == 200, "there")
+    until(lambda: ask(address, "/v1/health")[0] == 200, 30, "there")
 
 
 def top(lab):
@@ -240,7 +240,7 @@ def restart(lab):
     set_copies(lab, 3)
     lab.serving()
     expect("--force" in lab.error("CAIRN-0619", 5, "cluster", "restart").err, "none can be spared")
-    expect(json.loads(lab.ctl("api", "/v1/health", *lab.socket(0), code=0).out)["healthy"], "api")
+    until(lambda: lab.ctl("api", "/v1/health", *lab.socket(0)).json()["healthy"], 30, "api")
 
 
 def spared(lab):

@@ -9,7 +9,7 @@ struct part {
 	struct fanout *parent;
 	struct reply reply;
 	uint32_t key;
-	bool done;
+	bool done, found;
 };
 
 struct fanout {
@@ -33,6 +33,7 @@ static size_t part_run(struct job *j, struct item *item)
 	call.reply = &p->reply;
 	reply_clear(&p->reply);
 	r->command->run(&call);
+	p->found = item->exists;
 	return p->reply.out.bytes;
 }
 
@@ -42,6 +43,7 @@ static void join(struct fanout *s, struct part *p)
 	struct text encoded = buffer_text(&p->reply.out), array = text_of("*1\r\n");
 
 	s->request->reply.too_long |= p->reply.too_long;
+	s->request->keys_found += p->found;
 	s->sum += text_begins(encoded, text_of(":1"));
 	if (text_begins(encoded, array))
 		reply_raw(&s->request->reply, text_from(encoded, array.bytes));

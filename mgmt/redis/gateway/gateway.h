@@ -29,12 +29,14 @@ struct gateway {
 	struct list connections, ready, notified, unauthenticated;
 	struct list later; /* ready connections that have used up this iteration's budget */
 	bool stops;
+	bool cut_off;		   /* no node serves this gateway's requests */
 	uint32_t connection_count; /* connections with an open socket */
 	uint64_t last_id, started_ns;
 	uint64_t random, random_cursor;
 	struct {
 		uint64_t connections, rejected, evicted, protocol_errors, wrong_passwords;
 		uint64_t bytes_in, bytes_out;
+		uint64_t hits, misses; /* keys that read-only commands found and did not find */
 		struct gateway_calls command[COMMANDS_MAX];
 	} count;
 	struct { /* INFO reports the command rate since the previous INFO */

@@ -78,6 +78,8 @@ static void stats(struct gateway *g, struct buffer *out)
 	number(out, "rejected_connections", g->count.rejected);
 	number(out, "evicted_clients", g->count.evicted);
 	number(out, "evicted_keys", 0);
+	number(out, "keyspace_hits", g->count.hits);
+	number(out, "keyspace_misses", g->count.misses);
 	number(out, "protocol_errors", g->count.protocol_errors);
 	number(out, "acl_access_denied_auth", g->count.wrong_passwords);
 	number(out, "pubsub_channels", g->pubsub.topics[PUBSUB_CHANNEL].count);
@@ -141,9 +143,18 @@ static void consensus(struct gateway *g, struct buffer *out)
 	number(out, "store_unknown", g->queues.count.unknown);
 }
 
+/* Counting by database would take a full scan. Tools require the two TTL fields. */
+static void keyspace(struct gateway *g, struct buffer *out)
+{
+	uint64_t keys = backend_facts(g->queues.backend, 0).keys;
+
+	if (keys > 0)
+		buffer_printf(out, "db0:keys=%" PRIu64 ",expires=0,avg_ttl=0\r\n", keys);
+}
+
 static const struct section {
 	const char *name, *title;
-	void (*write)(struct gateway *g, struct buffer *out); /* NULL for an empty section */
+	void (*write)(struct gateway *g, struct buffer *out);
 } sections[] = {
 	{ "server", "Server", server },
 	{ "clients", "Clients", clients },
@@ -155,7 +166,7 @@ static const struct section {
 	{ "commandstats", "Commandstats", commandstats },
 	{ "cluster", "Cluster", cluster },
 	{ "consensus", "Consensus", consensus },
-	{ "keyspace", "Keyspace", NULL }, /* counting keys takes a full scan; see DBSIZE */
+	{ "keyspace", "Keyspace", keyspace },
 };
 
 static bool is_wanted(const struct request *r, const struct section *s)
@@ -178,8 +189,7 @@ void info_show(struct request *r)
 		if (!is_wanted(r, s))
 			continue;
 		buffer_printf(&out, "%s# %s\r\n", out.bytes > 0 ? "\r\n" : "", s->title);
-		if (s->write)
-			s->write(r->gateway, &out);
+		s->write(r->gateway, &out);
 	}
 	reply_lines(&r->reply, buffer_text(&out));
 	buffer_free(&out);

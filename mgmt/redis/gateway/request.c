@@ -163,6 +163,9 @@ size_t request_run(struct request *r, struct item *only, struct item **items)
 
 	reply_clear(&r->reply);
 	r->command->run(&call);
+	r->keys_found = 0;
+	for (uint32_t i = 0; i < r->key_count; i++)
+		r->keys_found += call_item(&call, i)->exists;
 	return r->reply.out.bytes;
 }
 
@@ -182,6 +185,10 @@ void request_finish(struct request *r, enum outcome outcome)
 	}
 	calls->done++;
 	calls->failed += reply_is_error(&r->reply);
+	if (command_is(r->command, COMMAND_READ) && !reply_is_error(&r->reply)) {
+		r->gateway->count.hits += r->keys_found;
+		r->gateway->count.misses += r->key_count - r->keys_found;
+	}
 	r->ended(r);
 }
 

@@ -118,19 +118,22 @@ void local_node_endpoints(struct local_node *n, struct endpoint ret_endpoint[NOD
 	}
 }
 
-static uint64_t store_bytes(struct local_node *n, uint64_t now_ns)
+static void read_store(struct local_node *n, uint64_t now_ns)
 {
 	static struct stats_region stats;
 
 	if (now_ns - n->store_ns < STORE_NS)
-		return n->store_bytes;
+		return;
 	n->store_ns = now_ns;
-	if (!read_file(n, CTL_FILE_STATS, &stats, STATS_BASE_BYTES) || stats_is_foreign(&stats))
-		return n->store_bytes;
-	n->store_bytes = 0;
-	for (uint32_t i = 0; i < min_u32(stats.worker_count, WORKERS_MAX); i++)
-		n->store_bytes += stats.worker[i].store_blob_used;
-	return n->store_bytes;
+	if (!read_file(n, CTL_FILE_STATS, &stats, sizeof(stats)) || stats_is_foreign(&stats))
+		return;
+	n->store_bytes = n->store_keys = 0;
+	for (uint32_t i = 0; i < min_u32(stats.worker_count, WORKERS_MAX); i++) {
+		const struct worker_stats *w = &stats.worker[i];
+
+		n->store_bytes += w->store_blob_used;
+		n->store_keys += w->store_keys - min_u64(w->store_tombstones, w->store_keys);
+	}
 }
 
 /*
@@ -143,13 +146,15 @@ struct backend_facts local_node_facts(struct local_node *n, uint64_t since_ns, u
 	const struct control_status *s = &n->status;
 
 	read_status(n);
+	read_store(n, now_ns);
 	bool is_fresh = s->updated_ns > since_ns && now_ns < s->updated_ns + s->lease_left_ns;
 	bool is_member = s->installed.members >> n->config->node_id & 1;
 	struct backend_facts facts = {
 		.disks = max_u32(s->state.copies_min, 1),
 		.raft = s->state.engine == ENGINE_RAFT,
 		.node = (uint32_t)n->config->node_id,
-		.store_bytes = store_bytes(n, now_ns),
+		.store_bytes = n->store_bytes,
+		.keys = n->store_keys,
 		.store_bytes_max = n->config->memory_value_bytes,
 	};
 

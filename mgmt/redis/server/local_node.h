@@ -19,7 +19,7 @@ struct local_node {
 	const struct control_region *control; /* the dataplane's control region, or NULL */
 	struct control_status status; /* as last read; updated_ns is 0 before the first read */
 	struct local_region local;    /* as last read */
-	uint64_t store_bytes, store_ns;
+	uint64_t store_bytes, store_keys, store_ns;
 };
 
 /* Returns 0, or -EINVAL with *p set. */

@@ -20,6 +20,7 @@
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/server/cluster.h"
 #include "mgmt/redis/server/listener.h"
+#include "mgmt/redis/server/report.h"
 #include "mgmt/redis/server/sandbox.h"
 #include "mgmt/redis/server/stream.h"
 #include "mgmt/redis/server/tls.h"
@@ -40,6 +41,8 @@ struct server {
 	struct backend backend;
 	struct listener listener[LISTENER_KINDS];
 	struct tls tls;
+	struct redis_report_region *reports;
+	struct reporter reporter;
 	struct alarm maintain;
 	int poll, signals;
 	int trouble; /* CTL_FILE_REDIS_ERROR */
@@ -321,7 +324,7 @@ static int open_files(struct server *s, struct problem *p)
 		s->trouble = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
 		rc = s->trouble < 0 ? -errno : 0;
 	}
-	return rc == 0 ? 0
+	return rc == 0 ? report_open(s->config, 1, &s->reports, p)
 		       : problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: %s", path, strerror(-rc));
 }
 
@@ -364,6 +367,11 @@ int server_run(const struct config *config)
 		listener_init(&s.listener[kind], kind, config);
 	alarm_init(&s.maintain, maintain);
 	maintain(&s.maintain);
+	s.reporter = (struct reporter) { .slot = &s.reports->loop[0],
+					 .gateway = &s.gateway,
+					 .listeners = s.listener,
+					 .tls = &s.tls };
+	report_start(&s.reporter);
 	bool is_confined = sandbox_drop_privileges(), has_ring = batch_io_open();
 
 	log_event(LOG_LEVEL_INFO, "started", "version=%s landlock=%s io_uring=%s", version_text,

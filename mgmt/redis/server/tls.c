@@ -3,6 +3,7 @@
 
 #include <openssl/err.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #include "mgmt/common/log.h"
 
@@ -59,19 +60,63 @@ static bool load(struct tls *t, SSL_CTX *context)
 	       fail(t, "tls_ca", c->redis_tls_ca);
 }
 
+static int64_t unix_time(const ASN1_TIME *when)
+{
+	struct tm tm;
+
+	return ASN1_TIME_to_tm(when, &tm) == 1 ? timegm(&tm) : 0;
+}
+
+static void intersect(struct tls_validity *v, const X509 *certificate)
+{
+	v->from = max_i64(v->from, unix_time(X509_get0_notBefore(certificate)));
+	v->until = min_i64(v->until, unix_time(X509_get0_notAfter(certificate)));
+}
+
+static bool is_valid(struct tls_validity v, int64_t now)
+{
+	return v.from <= now && now <= v.until;
+}
+
+/* Without a valid certificate to keep, accept any dates, because the local clock may be wrong. */
+static bool accept_dates(struct tls *t, SSL_CTX *context, int64_t now)
+{
+	struct tls_validity v = { INT64_MIN, INT64_MAX };
+	STACK_OF(X509) *chain = NULL;
+
+	intersect(&v, SSL_CTX_get0_certificate(context));
+	SSL_CTX_get0_chain_certs(context, &chain);
+	for (int i = 0; i < sk_X509_num(chain); i++)
+		intersect(&v, sk_X509_value(chain, i));
+	if (is_valid(v, now) || !t->context || !is_valid(t->valid, now)) {
+		t->valid = v;
+		return true;
+	}
+	t->retry_at = now < v.from ? v.from : 0;
+	problem_set(&t->problem, PROBLEM_REDIS_CERTIFICATE,
+		    "[redis] tls_cert \"%.300s\": a certificate in this file %s; the previous "
+		    "certificate remains in use",
+		    t->config->redis_tls_cert, now < v.from ? "is not valid yet" : "has expired");
+	problem_cure(&t->problem, "install a valid certificate, and check this machine's clock");
+	return false;
+}
+
 void tls_reload(struct tls *t)
 {
 	const struct config *c = t->config;
 	uint64_t stamp = stamp_of(c->redis_tls_cert,
 				  stamp_of(c->redis_tls_key, stamp_of(c->redis_tls_ca, 0)));
+	int64_t now = time(NULL);
+	bool retry = t->retry_at != 0 && now >= t->retry_at;
 
-	if (c->redis_tls_listen.port == 0 || stamp == t->stamp)
+	if (c->redis_tls_listen.port == 0 || (stamp == t->stamp && !retry))
 		return;
 	SSL_CTX *context = SSL_CTX_new(TLS_server_method());
 
 	must(context != NULL);
 	t->stamp = stamp;
-	if (load(t, context)) {
+	t->retry_at = 0;
+	if (load(t, context) && accept_dates(t, context, now)) {
 		SSL_CTX_free(t->context); /* existing connections hold their own references */
 		t->context = context;
 		t->problem = (struct problem) { .id = PROBLEM_NONE };

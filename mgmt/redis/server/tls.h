@@ -8,14 +8,24 @@
 
 #include "mgmt/common/config.h"
 
-struct tls {
-	const struct config *config;
-	SSL_CTX *context;	/* NULL until a certificate has been loaded */
-	uint64_t stamp;		/* fingerprint of the files at the last attempt */
-	struct problem problem; /* why that attempt failed, or PROBLEM_NONE */
+/* The period in which every certificate of a chain is valid, in Unix time. */
+struct tls_validity {
+	int64_t from, until;
 };
 
-/* Reload the files if they have changed. On failure the previous certificate remains in use. */
+struct tls {
+	const struct config *config;
+	SSL_CTX *context;	   /* NULL until a certificate has been loaded */
+	struct tls_validity valid; /* of `context` */
+	int64_t retry_at;	   /* when a postponed certificate becomes valid, or 0 */
+	uint64_t stamp;		   /* fingerprint of the files at the last attempt */
+	struct problem problem;	   /* why that attempt failed, or PROBLEM_NONE */
+};
+
+/*
+ * Reload the files if they have changed. On failure the previous certificate remains in use. A
+ * certificate that is expired or not yet valid never replaces a valid one.
+ */
 void tls_reload(struct tls *t);
 
 #endif

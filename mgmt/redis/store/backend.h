@@ -42,6 +42,7 @@ struct backend_facts {
 	bool raft;
 	uint32_t node;
 	uint64_t store_bytes, store_bytes_max; /* the local node's memory for keys and values */
+	uint64_t keys; /* the local node's estimate, for all databases together */
 };
 
 struct backend_facts backend_facts(struct backend *b, uint64_t since_ns);

@@ -107,7 +107,7 @@ static void a_forged_name_stays_in_its_label(void **state)
 	(void)state;
 	snprintf(service.state.node[0].name, sizeof(service.state.node[0].name), "a\"} 1\n\\\xff");
 	scrape(true);
-	expect_line("cairn_member_heard{node=\"a?} 1???\"} 1");
+	expect_line("cairn_member_heard{node=\"a?} 1???\",member=\"a?} 1???\"} 1");
 }
 
 static void rules_name_metrics_that_there_are(void **state)

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/server/report.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define INTERVAL_NS (250 * ALARM_MS)
+
+int report_open(const struct config *config, uint32_t loop_count,
+		struct redis_report_region **ret_region, struct problem *p)
+{
+	struct redis_report_region *region = MAP_FAILED;
+	char path[CONFIG_PATH_BYTES + 32];
+
+	must(loop_count <= REDIS_REPORT_LOOPS_MAX);
+	config_runtime_path(config, REDIS_REPORT_FILE, path);
+	unlink(path); /* truncating the file would crash a cairnd that still maps it */
+	int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
+	int error = fd < 0 ? errno : posix_fallocate(fd, 0, sizeof(*region));
+
+	if (error == 0) {
+		region = mmap(NULL, sizeof(*region), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+		error = errno;
+	}
+	if (fd >= 0)
+		close(fd);
+	if (region == MAP_FAILED)
+		return problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: %s", path, strerror(error));
+	region->pid = getpid();
+	region->loop_count = loop_count;
+	atomic_thread_fence(memory_order_release);
+	region->magic = REDIS_REPORT_MAGIC;
+	*ret_region = region;
+	return 0;
+}
+
+static void publish(struct alarm *t)
+{
+	struct reporter *r = CONTAINER(t, struct reporter, alarm);
+	struct gateway *g = r->gateway;
+	struct redis_report report = {
+		.certificate_expires_s =
+			r->tls->context ? (uint64_t)max_i64(r->tls->valid.until, 1) : 0,
+		.cut_off = g->cut_off,
+		.connections = g->connection_count,
+		.connections_max = g->settings.connections_max,
+		.accepted = g->count.connections,
+		.rejected = g->count.rejected,
+		.evicted = g->count.evicted,
+		.memory_bytes = g->memory.bytes,
+		.unknown = g->queues.count.unknown,
+		.hits = g->count.hits,
+		.misses = g->count.misses,
+		.wrong_passwords = g->count.wrong_passwords,
+		.bytes_in = g->count.bytes_in,
+		.bytes_out = g->count.bytes_out,
+	};
+
+	for (size_t i = 0; i < COMMANDS_MAX; i++) {
+		report.commands_ok += g->count.command[i].done - g->count.command[i].failed;
+		report.commands_failed += g->count.command[i].failed;
+		report.commands_refused += g->count.command[i].refused;
+	}
+	for (size_t i = 0; i < LISTENER_KINDS; i++)
+		report.closed_listeners += r->listeners[i].is_wanted && r->listeners[i].fd < 0;
+	seqlock_write(&r->slot->seq, r->slot->word, &report, sizeof(report));
+	alarm_set(&g->alarms, t, INTERVAL_NS);
+}
+
+void report_start(struct reporter *r)
+{
+	alarm_init(&r->alarm, publish);
+	publish(&r->alarm);
+}
