@@ -52,6 +52,7 @@ dpdk_libs = [cc.find_library('bsd'), cc.find_library('numa'), cc.find_library('d
   dependency('libbpf', include_type: 'system')]
 # port/netdev_dpdk.c intercepts these calls to survive the exit of a memif peer.
 dpdk_wrap = '-Wl,--wrap=memif_free_regions,--wrap=memif_connect,--wrap=sendmsg,--wrap=recvmsg'
+dpdk_wrap += ',--wrap=poll,--wrap=connect' # port/netdev_nowait.c
 
 dpdk_whole = '-Wl,--whole-archive,-l:librte_' + '.a,-l:librte_'.join(dpdk_links)
 dpdk_rest = '-Wl,--start-group,-l:lib' + '.a,-l:lib'.join(dpdk_parts)
@@ -74,6 +75,7 @@ nic_ids_dep = declare_dependency(include_directories: root,
 dataplane_lib = static_library('dataplane',
   'gateway_udp.c', 'port/hugepage.c', 'port/idle.c', 'local.c', 'numa_placement.c', 'port/netdev_device.c', 'port/netdev_dpdk.c',
   'port/netdev_eal.c', 'port/netdev_log.c', 'port/netdev_status.c', 'port/netdev_memif.c', 'port/netdev_plan.c', 'port/netdev_queue.c', 'port/netdev_setup.c',
+  'port/cable.c', 'port/netdev_mesh.c', 'port/netdev_nowait.c', 'port/packet_socket.c',
   'port/netdev_wake.c', 'poller.c', 'port/sleeper.c',
   include_directories: root,
   dependencies: [storage_dep, nic_ids_dep, dpdk_headers, dependency('libxdp', include_type: 'system'),

@@ -288,6 +288,17 @@ void netdev_dpdk_listen(struct netdev *local, bool on)
 	(void)local, (void)on;
 }
 
+void netdev_dpdk_attach(struct netdev *dev, struct netdev *cable, const struct cable_config *config)
+{
+	(void)dev, (void)cable, (void)config;
+}
+
+struct netdev *netdev_dpdk_cable(const struct netdev *dev, uint32_t index)
+{
+	(void)dev, (void)index;
+	return NULL;
+}
+
 void netdev_dpdk_bell(struct netdev *dev, struct sleeper *sleeper)
 {
 	atomic_store(&dev->sleeper, sleeper);

@@ -27,6 +27,7 @@
 #include "dataplane/port/netdev_log.h"
 #include "dataplane/port/netdev_priv.h"
 #include "dataplane/port/netdev_setup.h"
+#include "dataplane/port/packet_socket.h"
 
 #define WATCH_PATIENCE 10u /* calls of netdev_dpdk_watch between two tries to open a port */
 
@@ -178,6 +179,16 @@ static void device_arguments(const struct port *port, uint16_t pair, char *args,
 	}
 }
 
+/* Packet rings are locked in memory. If RLIMIT_MEMLOCK forbids large ones, small ones are used. */
+static int packet_probe(const struct port *port, const char *name, const char *args)
+{
+	uint32_t frames = port->queue_count < 4 ? 4096 : 2048;
+	char large[320];
+
+	snprintf(large, sizeof(large), "%s,framecnt=%u", args, frames);
+	return rte_vdev_init(name, large) == 0 ? 0 : rte_vdev_init(name, args);
+}
+
 /* Makes DPDK find the device and tells its number. */
 static int device_probe(const struct port *port, uint16_t pair, uint16_t *ret_device,
 			struct netdev_error *error)
@@ -189,7 +200,9 @@ static int device_probe(const struct port *port, uint16_t pair, uint16_t *ret_de
 	device_name(port, pair, name);
 	device_arguments(port, pair, args, sizeof(args));
 	netdev_log_clear();
-	if (!is_nic(port))
+	if (device->kind == NETDEV_AF_PACKET_IF)
+		r = packet_probe(port, name, args);
+	else if (!is_nic(port))
 		r = rte_vdev_init(name, args);
 	if (r < 0 && device->kind == NETDEV_MEMIF_SERVER && strstr(netdev_log_last(said), "in use"))
 		return netdev_fail(error, -EBUSY,
@@ -317,7 +330,9 @@ int netdev_port_start(struct port *port)
 	for (uint16_t i = 0; r == 0 && i < port->pair_count; i++) {
 		if (port->pair[i].queue != 0)
 			continue;
+		netdev_nowait = port_is_memif(port);
 		r = rte_eth_dev_start(port->pair[i].device);
+		netdev_nowait = false;
 		if (r == 0 && port->wanted.vlan != 0)
 			r = netdev_setup_vlan(port->pair[i].device, port->wanted.vlan);
 	}
@@ -377,9 +392,13 @@ static int port_start(struct port *port, struct netdev_error *error)
 	if (r < 0 && port->device.kind != NETDEV_MEMIF)
 		return netdev_fail(error, -EIO, "cannot start %s: %s (%s)", port->text,
 				   rte_strerror(-r), netdev_log_last(said));
+	netdev_wake_open(port);
+	/* Without the filter, the workers discard the same frames themselves. */
+	if (port->device.kind == NETDEV_AF_PACKET_IF && port->wanted.ip != 0)
+		for (uint16_t q = 0; q < port->device_queues; q++)
+			(void)packet_socket_filter(port->queue[q].event, port->wanted.ip);
 	if (!port_is_memif(port))
 		netdev_port_refresh(port);
-	netdev_wake_open(port);
 	return 0;
 }
 
@@ -659,7 +678,7 @@ enum netdev_presence netdev_dpdk_watch(void)
 			port_leave(port);
 		if (index != 0 && port->interface == 0)
 			port_return(port);
-		if (port->interface == 0)
+		if (port->interface == 0 && !port_is_cable(port))
 			presence = NETDEV_ABSENT;
 	}
 	return presence;

@@ -56,6 +56,7 @@ struct netdev_dpdk_options {
 
 struct netdev_dpdk_port {
 	const char *device;
+	uint32_t ip;	      /* af_packet ignores packets for other addresses, unless this is 0 */
 	uint8_t mac[6];	      /* memif only; all zero: a random one */
 	uint16_t queue_count; /* one per worker, 1..WORKERS_MAX */
 	uint16_t port_base;   /* UDP port of shard 0, for sharing in software */
@@ -92,6 +93,18 @@ int netdev_dpdk_open(const struct netdev_dpdk_port *port, struct netdev **ret_qu
  */
 struct netdev *netdev_dpdk_local(struct netdev *dev);
 void netdev_dpdk_listen(struct netdev *local, bool on);
+
+/*
+ * Makes the port of `cable` a direct link to one peer. The netdevs of `dev`'s port then also
+ * receive from it, and send that peer's frames over it while it works. Open both ports with the
+ * same queue_count and `local`, and attach before polling starts.
+ */
+struct cable_config;
+void netdev_dpdk_attach(struct netdev *dev, struct netdev *cable,
+			const struct cable_config *config);
+
+/* Returns this thread's netdev on an attached cable, to sleep on, or NULL after the last one. */
+struct netdev *netdev_dpdk_cable(const struct netdev *dev, uint32_t index);
 
 /*
  * netdev_dpdk_thread_start: call in each further polling thread before its first netdev call; gives

@@ -8,6 +8,7 @@
 
 #include <stdatomic.h>
 
+#include "dataplane/port/cable.h"
 #include "dataplane/port/netdev_device.h"
 #include "dataplane/port/netdev_dpdk.h"
 #include "dataplane/port/netdev_memif.h"
@@ -53,8 +54,9 @@ struct netdev {
 
 	/* The owner's alone, and written with each burst. */
 	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t section; /* odd: inside a driver's burst */
-	bool busy;     /* its queue pairs had frames when they were looked at last */
-	uint16_t turn; /* the queue pair to look at first */
+	bool busy;	    /* its queue pairs had frames when they were looked at last */
+	uint16_t turn;	    /* the queue pair to look at first */
+	uint16_t mesh_turn; /* the port to poll first: 0, or a cable's index plus 1 */
 	uint64_t link_check_ns, link_restart_ns;
 	uint64_t lost;	 /* of port->lost: already in counters */
 	uint32_t opened; /* port->opened, as seen last */
@@ -72,6 +74,9 @@ struct port {
 	uint16_t pair_count;
 	struct queue_pair pair[QUEUE_PAIRS_MAX];
 	struct memif_link memif;
+	uint32_t direct_count;
+	struct port *direct[NODES_MAX - 1]; /* the cables attached to this port */
+	struct cable cable;		    /* if this port is itself a cable */
 	/* Written by netdev_dpdk_open and netdev_dpdk_watch, read by all. */
 	_Atomic uint64_t identity; /* MAC address; the upper 16 bits: MTU */
 	atomic_bool carrier;	   /* false: the kernel says that its interface is down */
@@ -97,6 +102,27 @@ void netdev_port_refresh(struct port *port);
 
 /* netdev_wake_open: finds out what wakes the owners of its queues. The port is started. */
 void netdev_wake_open(struct port *port);
+
+/* Like netdev_send and netdev_maintain, but for this port alone. They add to `counters`. */
+uint32_t netdev_queue_send(struct netdev *dev, const struct netdev_buf *bufs, uint32_t count,
+			   struct netdev_counters *counters);
+bool netdev_queue_maintain(struct netdev *dev, uint64_t now_ns, struct netdev_counters *counters);
+
+/* The parts of netdev_send and netdev_maintain for a port with cables. */
+uint32_t netdev_mesh_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count);
+void netdev_mesh_maintain(struct netdev *dev, uint64_t now_ns);
+
+/* Readdresses a frame from the cable `direct` to `port`. Returns false if it was a keepalive. */
+bool netdev_mesh_accept(const struct port *port, struct port *direct, uint8_t *frame,
+			uint32_t bytes);
+
+/* While this is set, poll() and connect() do not block the calling thread. */
+extern _Thread_local bool netdev_nowait;
+
+static inline bool port_is_cable(const struct port *port)
+{
+	return port->cable.config.peer_ip != 0;
+}
 
 static inline bool port_is_memif(const struct port *port)
 {

@@ -38,8 +38,10 @@ static inline uint16_t queue_send(struct netdev *dev, struct rte_mbuf **frames, 
 
 	burst_enter(dev);
 	before = memif ? netdev_memif_before(&dev->port->memif) : 0;
+	netdev_nowait = true;
 	if (atomic_load_explicit(&dev->started, memory_order_acquire))
 		sent = rte_eth_tx_burst(pair->device, pair->queue, frames, count);
+	netdev_nowait = false;
 	if (sent > 0 && memif)
 		netdev_memif_sent(&dev->port->memif, before);
 	burst_leave(dev);
@@ -100,7 +102,7 @@ static inline void hand_over(struct netdev *dev, struct rte_mbuf *frame, struct 
 	*ret_buf = (struct netdev_buf) { rte_pktmbuf_mtod(frame, uint8_t *), bytes, frame };
 }
 
-static void outbox_drain(struct netdev *dev)
+static void outbox_drain(struct netdev *dev, struct netdev_counters *counters)
 {
 	struct rte_mbuf *frames[NETDEV_BURST];
 	unsigned n = rte_ring_sc_dequeue_burst(dev->outbox, (void **)frames, NETDEV_BURST, NULL);
@@ -114,7 +116,7 @@ static void outbox_drain(struct netdev *dev)
 		rte_pktmbuf_free_bulk(frames, n);
 		sent = 0;
 	}
-	dev->counters.tx_dropped += n - sent;
+	counters->tx_dropped += n - sent;
 }
 
 /* The queue pairs of this worker in turns; there is one, but for AF_XDP. */
@@ -174,10 +176,11 @@ static void keep(struct netdev *dev, struct rte_mbuf *frame)
 }
 
 /*
- * queue_receive: room: for frames of its own. What is for others goes on to them however little
- * room there is, or whoever is slow to take its own frames would silence them.
+ * Receives from `via`, which is `dev` or one of its cables, and returns up to `room` frames. Frames
+ * for other workers are handed off regardless of `room`, so a slow worker cannot block them.
  */
-static uint32_t queue_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t room)
+static uint32_t queue_receive(struct netdev *dev, struct netdev *via, struct netdev_buf *bufs,
+			      uint32_t room)
 {
 	bool shared = dev->port->queue_count > 1 || is_listening(dev->port);
 	struct rte_mbuf *frames[NETDEV_BURST];
@@ -185,18 +188,24 @@ static uint32_t queue_receive(struct netdev *dev, struct netdev_buf *bufs, uint3
 
 	if (room == 0 && !shared)
 		return 0;
-	burst_enter(dev);
-	uint16_t n = queue_pairs_receive(dev, frames, (uint16_t)(shared ? NETDEV_BURST : room));
+	burst_enter(via);
+	uint16_t n = queue_pairs_receive(via, frames, (uint16_t)(shared ? NETDEV_BURST : room));
 
-	burst_leave(dev);
-	dev->busy = n > 0;
+	burst_leave(via);
+	dev->busy |= n > 0;
 	for (uint16_t i = 0; i < n; i++) {
 		if (frames[i]->nb_segs != 1) { /* larger than any frame of ours */
 			rte_pktmbuf_free(frames[i]);
 			dev->counters.rx_no_buffer++;
 			continue;
 		}
-		untag(dev->port, frames[i]);
+		untag(via->port, frames[i]);
+		if (via != dev && !netdev_mesh_accept(dev->port, via->port,
+						      rte_pktmbuf_mtod(frames[i], uint8_t *),
+						      frames[i]->data_len)) {
+			rte_pktmbuf_free(frames[i]);
+			continue;
+		}
 		if (shared) {
 			uint16_t owner = owner_of(dev, frames[i]);
 
@@ -215,6 +224,25 @@ static uint32_t queue_receive(struct netdev *dev, struct netdev_buf *bufs, uint3
 	return count;
 }
 
+/* Polls the main port and each cable. The first one rotates, so that none starves the others. */
+static uint32_t mesh_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t max)
+{
+	const struct port *port = dev->port;
+	uint32_t count = 0, at = dev->mesh_turn;
+
+	for (uint32_t i = 0; i <= port->direct_count; i++) {
+		struct netdev *via = at == 0 ? dev : &port->direct[at - 1]->queue[dev->index];
+
+		if (via != dev && via->outbox && !rte_ring_empty(via->outbox))
+			outbox_drain(via, &dev->counters);
+		if (via->has_queue && via->started)
+			count += queue_receive(dev, via, bufs + count, max - count);
+		dev->mesh_turn = (uint16_t)at;
+		at = at == port->direct_count ? 0 : at + 1;
+	}
+	return count;
+}
+
 uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t max)
 {
 	uint32_t count = 0;
@@ -222,7 +250,7 @@ uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t ma
 	must_dbg(max <= NETDEV_BURST);
 	dev->busy = false;
 	if (dev->outbox && !rte_ring_empty(dev->outbox))
-		outbox_drain(dev);
+		outbox_drain(dev, &dev->counters);
 	if (dev->inbox && !rte_ring_empty(dev->inbox)) {
 		struct rte_mbuf *frames[NETDEV_BURST];
 		unsigned n = rte_ring_sc_dequeue_burst(dev->inbox, (void **)frames, max, NULL);
@@ -230,8 +258,10 @@ uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t ma
 		for (unsigned i = 0; i < n; i++)
 			hand_over(dev, frames[i], &bufs[count++]);
 	}
-	if (dev->has_queue && dev->started)
-		count += queue_receive(dev, bufs + count, max - count);
+	if (dev->port->direct_count > 0)
+		count += mesh_receive(dev, bufs + count, max - count);
+	else if (dev->has_queue && dev->started)
+		count += queue_receive(dev, dev, bufs + count, max - count);
 	return count;
 }
 
@@ -294,7 +324,8 @@ __attribute__((noinline)) static uint32_t keep_home(struct netdev *dev, struct n
 	return left;
 }
 
-static uint32_t send_out(struct netdev *dev, const struct netdev_buf *bufs, uint32_t count)
+uint32_t netdev_queue_send(struct netdev *dev, const struct netdev_buf *bufs, uint32_t count,
+			   struct netdev_counters *counters)
 {
 	struct rte_mbuf *frames[NETDEV_BURST];
 	uint32_t bytes = 0, sent = 0;
@@ -316,10 +347,17 @@ static uint32_t send_out(struct netdev *dev, const struct netdev_buf *bufs, uint
 	}
 	for (uint32_t i = sent; i < count; i++)
 		bytes -= bufs[i].bytes;
-	dev->counters.tx_frames += sent;
-	dev->counters.tx_bytes += bytes;
-	dev->counters.tx_dropped += count - sent;
+	counters->tx_frames += sent;
+	counters->tx_bytes += bytes;
+	counters->tx_dropped += count - sent;
 	return sent;
+}
+
+static uint32_t send_out(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
+{
+	if (dev->port->direct_count > 0)
+		return netdev_mesh_send(dev, bufs, count);
+	return netdev_queue_send(dev, bufs, count, &dev->counters);
 }
 
 uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
@@ -376,12 +414,12 @@ static void link_restart(struct netdev *dev, uint64_t now_ns)
 }
 
 /* What others have found out about the port goes into the counters, which are its owner's. */
-static void count(struct netdev *dev)
+static void count(struct netdev *dev, struct netdev_counters *counters)
 {
 	uint64_t lost = atomic_load_explicit(&dev->port->lost, memory_order_relaxed);
 	uint32_t opened = atomic_load(&dev->port->opened);
 
-	dev->counters.rx_no_buffer += lost - dev->lost;
+	counters->rx_no_buffer += lost - dev->lost;
 	dev->lost = lost;
 	if (dev->started && opened != dev->opened) {
 		dev->counters.link_restarts++;
@@ -398,7 +436,7 @@ static void memif_look(struct netdev *dev)
 	burst_leave(dev);
 }
 
-bool netdev_maintain(struct netdev *dev, uint64_t now_ns)
+bool netdev_queue_maintain(struct netdev *dev, uint64_t now_ns, struct netdev_counters *counters)
 {
 	struct port *port = dev->port;
 	struct netdev *first = &port->queue[0];
@@ -412,8 +450,14 @@ bool netdev_maintain(struct netdev *dev, uint64_t now_ns)
 		memif_look(dev);
 	dev->link_up = dev->started && port->up && port->carrier;
 	if (dev == first)
-		count(dev);
+		count(dev, counters);
 	if (!dev->link_up && port->device.kind == NETDEV_MEMIF && dev == first)
 		link_restart(dev, now_ns);
 	return dev->link_up;
+}
+
+bool netdev_maintain(struct netdev *dev, uint64_t now_ns)
+{
+	netdev_mesh_maintain(dev, now_ns);
+	return netdev_queue_maintain(dev, now_ns, &dev->counters);
 }

@@ -31,9 +31,13 @@ void sleeper_init(struct sleeper *s, enum idle_policy policy)
 
 void sleeper_add_port(struct sleeper *s, struct netdev *port)
 {
-	if (s->idle.policy == IDLE_WAIT)
-		netdev_dpdk_bell(port, s);
-	add(s, SLEEPER_PORT, port, -1);
+	uint32_t cables = 0;
+
+	for (struct netdev *dev = port; dev; dev = netdev_dpdk_cable(port, cables++)) {
+		if (s->idle.policy == IDLE_WAIT)
+			netdev_dpdk_bell(dev, s);
+		add(s, SLEEPER_PORT, dev, -1);
+	}
 }
 
 void sleeper_add_disk(struct sleeper *s, int event)

@@ -18,7 +18,8 @@ struct parse {
 	const char *file;
 	struct problem *p;
 	char section[TOML_NAME_BYTES_MAX + 1]; /* "" before the first table */
-	bool in_peer, peer_has_id, peer_has_addr, peer_has_witness, peer_has_control;
+	bool in_peer, peer_has_id, peer_has_addr, peer_has_witness, peer_has_control,
+		peer_has_device;
 	struct toml_pos section_pos;
 	uint64_t sections_seen; /* bit per index of the section's first key */
 };
@@ -105,6 +106,7 @@ static int unknown_key(struct parse *s, const struct toml_item *item)
 		suggest(item->name, "witness", &best, &near);
 		suggest(item->name, "name", &best, &near);
 		suggest(item->name, "control", &best, &near);
+		suggest(item->name, "device", &best, &near);
 	}
 	fail(s, PROBLEM_CONFIG_UNKNOWN_KEY, item->pos, "unknown key \"%s\" in [%s]", item->name,
 	     s->section);
@@ -434,10 +436,10 @@ static int peer_addr(struct parse *s, const struct toml_item *item, struct confi
 
 static int peer_key(struct parse *s, const struct toml_item *item)
 {
-	static const char *const names[] = { "id", "addr", "witness", "control", "name" };
+	static const char *const names[] = { "id", "addr", "witness", "control", "device", "name" };
 	struct config_peer *peer = &s->c->peer[s->c->peer_count - 1];
-	bool *const has[] = { &s->peer_has_id, &s->peer_has_addr, &s->peer_has_witness,
-			      &s->peer_has_control, NULL };
+	bool *const has[] = { &s->peer_has_id,	    &s->peer_has_addr,	 &s->peer_has_witness,
+			      &s->peer_has_control, &s->peer_has_device, NULL };
 	size_t i = 0;
 
 	while (i < ARRAY_LEN(names) && strcmp(names[i], item->name) != 0)
@@ -458,6 +460,8 @@ static int peer_key(struct parse *s, const struct toml_item *item)
 		return set_flag(s, item, &peer->witness);
 	case 3:
 		return set_endpoint(s, item, &peer->control);
+	case 4:
+		return set_text(s, item, peer->device, sizeof(peer->device));
 	default:
 		return set_text(s, item, peer->name, sizeof(peer->name));
 	}
@@ -484,7 +488,7 @@ static int peer_open(struct parse *s, const struct toml_item *item)
 	s->c->peer[s->c->peer_count++] = (struct config_peer) { .pos = item->pos };
 	s->in_peer = true;
 	s->peer_has_id = s->peer_has_addr = false;
-	s->peer_has_witness = s->peer_has_control = false;
+	s->peer_has_witness = s->peer_has_control = s->peer_has_device = false;
 	return 0;
 }
 

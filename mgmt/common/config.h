@@ -53,8 +53,9 @@ struct config_peer {
 	uint64_t id;
 	uint32_t ip;
 	bool witness;
-	struct config_endpoint control; /* of its cairnd */
-	char name[CONFIG_NAME_BYTES];	/* "": none given */
+	struct config_endpoint control;	  /* of its cairnd */
+	char name[CONFIG_NAME_BYTES];	  /* "": none given */
+	char device[CONFIG_DEVICE_BYTES]; /* local port of a direct cable to it, or "" */
 	struct toml_pos pos;
 };
 

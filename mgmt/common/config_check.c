@@ -122,39 +122,6 @@ static int check_cpu(const struct config_check *k)
 	return 0;
 }
 
-/* is_port_name: of a port or a card, which becomes a part of paths. */
-static bool is_port_name(const char *name)
-{
-	static const char allowed[] =
-		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-		"0123456789._-@:";
-
-	return name[0] != 0 && name[0] != '.' && name[0] != '-' && name[strspn(name, allowed)] == 0;
-}
-
-static int check_device(const struct config_check *k)
-{
-	static const char *const kinds[] = { "memif:", "af_packet:", "af_xdp:", "pci:", "vmbus:" };
-	const char *device = k->c->net_device;
-
-	for (const char *at = device; *at; at++)
-		if ((unsigned char)*at <= ' ' || (unsigned char)*at > '~')
-			return config_check_fail(k, "net.device", PROBLEM_CONFIG_OUT_OF_RANGE,
-						 "\"device\" may contain only printable ASCII");
-	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-		const char *name = device + strlen(kinds[i]);
-
-		if (strncmp(device, kinds[i], strlen(kinds[i])) == 0 &&
-		    (i == 0 ? name[0] != 0 : is_port_name(name)))
-			return 0;
-	}
-	config_check_fail(k, "net.device", PROBLEM_CONFIG_OUT_OF_RANGE,
-			  "\"device\" = \"%s\" is not a valid device", device);
-	return problem_cure(k->p,
-			    "use memif:SOCKET:ID, af_packet:IFNAME, af_xdp:IFNAME, "
-			    "pci:DDDD:BB:DD.F or vmbus:UUID");
-}
-
 static uint32_t net_mask(const struct config_net_address *a)
 {
 	return a->prefix_bits == 0 ? 0 : ~0u << (32 - a->prefix_bits);
@@ -414,9 +381,9 @@ static int check_redis(const struct config_check *k)
 int config_validate(const struct config *c, const char *name, struct problem *p)
 {
 	static const config_rule rules[] = {
-		check_ranges,  check_names,   check_cpu,     check_device,
-		check_address, check_gateway, check_cluster, check_storage,
-		check_timers,  check_service, check_socket,  check_redis,
+		check_ranges,	    check_names,   check_cpu,	  check_address,
+		config_check_ports, check_gateway, check_cluster, check_storage,
+		check_timers,	    check_service, check_socket,  check_redis,
 	};
 	return config_check_all(&(struct config_check) { c, name, p }, rules, ARRAY_LEN(rules));
 }

@@ -61,4 +61,7 @@ const char *config_choice(const char *choices, uint64_t index, char out[32]);
 /* config_size_text: "256MiB", "4096". */
 const char *config_size_text(uint64_t bytes, char out[32]);
 
+/* The rules for network devices. [net] address must already be valid. */
+int config_check_ports(const struct config_check *k);
+
 #endif

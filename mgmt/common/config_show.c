@@ -91,6 +91,8 @@ size_t config_reference(char *out, size_t bytes)
 	    "# \"cairnctl member\"), and the blocks are used only for crash notices and to\n"
 	    "# find peers whose addresses have changed. A node formatted with --join can\n"
 	    "# start without any blocks.\n"
+	    "# If a direct cable leads to the peer, set \"device\" to the local port of that\n"
+	    "# cable, in the format of [net] device.\n"
 	    "[[peer]]\n"
 	    "id = 1\n"
 	    "addr = \"10.77.0.2\"\n"

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "dataplane/numa_placement.h"
-#include "dataplane/port/netdev_device.h"
 #include "dataplane/port/netdev_dpdk.h"
 #include "mgmt/common/liveness.h"
 #include "mgmt/common/log.h"
@@ -16,7 +15,6 @@
 #include "storage/blockdev_file.h"
 
 #define RECOVER_RECORDS 32u /* of the log, between two looks at the clock */
-#define PORT_LOOK_NS	20000000
 #define FLUSH_NS	1000000000ull
 #define GOODBYES	3u
 #define GOODBYE_NS	2000000 /* after each */
@@ -326,91 +324,6 @@ static int start_threads(struct node *node, struct problem *p)
 	return 0;
 }
 
-static int net_problem(struct problem *p, const struct netdev_error *e, const char *device)
-{
-	problem_set(p, e->code == -ENOMEM ? PROBLEM_NO_MEMORY : PROBLEM_NIC_UNUSABLE,
-		    "[net] device \"%s\": %s", device, e->text);
-	if (e->code == -ENOTSUP)
-		problem_cure(p, "apply one of the fixes in the message");
-	return -EINVAL;
-}
-
-/* The interface may be made later, or have gone just now: nothing was sent yet, so it can wait. */
-static int await_port(struct node *node, struct problem *p)
-{
-	const char *device = node->config->net_device;
-	struct netdev_error error = { 0 };
-	int rc = netdev_device_find(device, &error);
-
-	if (rc == -ENODEV) {
-		net_problem(p, &error, device);
-		log_problem(LOG_LEVEL_WARNING, "port_missing", p);
-	}
-	while (rc == -ENODEV) {
-		node->port_missing = 1;
-		if (node->should_stop())
-			return -EINTR;
-		nanosleep(&(struct timespec) { .tv_nsec = PORT_LOOK_NS }, NULL);
-		rc = netdev_device_find(device, &error);
-	}
-	node->port_missing = 0;
-	return rc < 0 ? net_problem(p, &error, device) : 0;
-}
-
-static int open_net(struct node *node, struct problem *p)
-{
-	const struct config *c = node->config;
-	const char *devices[] = { c->net_device };
-	struct netdev *queues[WORKERS_MAX];
-	int memory_node[WORKERS_MAX];
-	struct netdev_error error = { 0 };
-	struct netdev_device device;
-	bool never = c->memory_hugepages == CONFIG_HUGEPAGES_NEVER;
-	struct netdev_dpdk_options options = {
-		.devices = devices,
-		.device_count = 1,
-		.queue_count = node->worker_count,
-		.memory = never ? NETDEV_MEMORY_NORMAL : NETDEV_MEMORY_AUTO,
-		.memory_node = memory_node,
-	};
-	/*
-	 * memif has no address of its own: one that follows from the node id helps a reader of
-	 * dumps.
-	 */
-	struct netdev_dpdk_port port = {
-		.device = c->net_device,
-		.mac = { 0x02, 0xca, 0x1a, 0, 0, (uint8_t)(c->node_id + 1) },
-		.queue_count = node->worker_count,
-		.port_base = (uint16_t)c->net_port,
-		.vlan = (uint16_t)c->net_vlan,
-		.wakes = node->idle == IDLE_WAIT,
-		/* A lab's switch has a way in for all of them. */
-		.local = netdev_device_parse(c->net_device, &device, &error) == 0 &&
-			 device.kind != NETDEV_MEMIF,
-	};
-
-	int rc = await_port(node, p);
-
-	if (rc < 0)
-		return rc;
-	for (uint16_t i = 0; i < node->worker_count; i++)
-		memory_node[i] = node->worker[i].memory_node;
-	numa_prefer_node(memory_node[0]);
-	if (netdev_dpdk_start(&options, &error) < 0)
-		return net_problem(p, &error, c->net_device);
-	node->net_started = true;
-	node->memory_huge = strcmp(netdev_dpdk_memory(), "huge") == 0;
-	if (netdev_dpdk_open(&port, queues, &error) < 0)
-		return net_problem(p, &error, c->net_device);
-	for (uint16_t i = 0; i < node->worker_count; i++)
-		node->worker[i].net = queues[i];
-	/* From here on what is in force; the status and the log show it. */
-	if (node->idle == IDLE_WAIT && !netdev_dpdk_wakes(queues[0]))
-		node->idle = IDLE_ADAPTIVE;
-	node->has_local = port.local;
-	return 0;
-}
-
 static int choose_incarnation(struct node *node, struct problem *p)
 {
 	for (uint16_t i = 0; i < node->log_count; i++)
@@ -502,7 +415,7 @@ static int bring_up(struct node *node, struct problem *p)
 		node_life_begin(node);
 	}
 	if (rc == 0)
-		rc = open_net(node, p);
+		rc = node_ports_open(node, p);
 	if (rc == 0)
 		rc = recover_all(node, p);
 	if (rc < 0)
@@ -561,25 +474,12 @@ static uint32_t whole_state(const struct stats_region *r)
 	return state;
 }
 
-static void watch_port(struct node *node)
-{
-	enum netdev_presence presence = netdev_dpdk_watch();
-	bool missing = presence != NETDEV_PRESENT;
-
-	node->port_lost |= presence == NETDEV_LOST;
-	if (missing == node->port_missing)
-		return;
-	node->port_missing = missing;
-	log_event(missing ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
-		  missing ? "port_missing" : "port_back", "device=%s", node->config->net_device);
-}
-
 bool node_watch(struct node *node, uint32_t *ret_state)
 {
 	struct stats_region *r = node->region;
 	uint32_t state = whole_state(r);
 
-	watch_port(node);
+	node_ports_watch(node);
 	node_damage_watch(node);
 	*ret_state = state;
 	if (state == r->state)

@@ -109,6 +109,15 @@ int node_regions_create(struct node *node, struct problem *p);
 int node_region_map(const char *path, size_t bytes, void **ret_region);
 int node_region_publish(const char *path);
 
+/*
+ * Starts DPDK and opens the node's ports, waiting for the main port if it is missing. Returns 0,
+ * -EINTR if the node was told to stop, or -EINVAL with *p set.
+ */
+int node_ports_open(struct node *node, struct problem *p);
+
+/* Checks the ports. The main thread calls this periodically. */
+void node_ports_watch(struct node *node);
+
 /* node_local_start: when the workers are there. node_local_stop: while the port is still open. */
 void node_local_start(struct node *node);
 void node_local_stop(struct node *node);

@@ -140,7 +140,7 @@ int lab_up(const struct ctl_call *call)
 		return output_json("cairn.lab/1", lab_state_json(&lab));
 	printf("%s\n", dir);
 	output_note("%u node%s, %s engine, %s links, %u shard%s, durability %s, up in %.1f s",
-		    lab.nodes, lab.nodes == 1 ? "" : "s", lab.engine, lab.veth ? "veth" : "memif",
+		    lab.nodes, lab.nodes == 1 ? "" : "s", lab.engine, lab_state_links(&lab),
 		    lab.shards, lab.shards == 1 ? "" : "s",
 		    strcmp(lab.engine, "raft") == 0 ? "quorum" : "all",
 		    (double)(clock_now_ms() - started) / 1000);
@@ -404,8 +404,7 @@ int lab_status(const struct ctl_call *call)
 		json_object_set(o, "processes", rows);
 		rc = output_json("cairn.lab/1", o);
 	} else {
-		output_note("lab '%s', links %s, fault %s", dir, lab.veth ? "veth" : "memif",
-			    lab.fault);
+		output_note("lab '%s', links %s, fault %s", dir, lab_state_links(&lab), lab.fault);
 		output_rows(call->format, call->no_header, columns, rows);
 		rc = output_flush();
 	}

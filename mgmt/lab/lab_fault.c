@@ -75,6 +75,8 @@ static int switch_command(const struct lab *lab, const char *command)
 	if (strncmp(reply, "ok", 2) != 0)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0519", "cairnctl help lab fault",
 				   "the switch rejected '%s': %s", command, reply);
+	if (lab->mesh)
+		output_note(LAB_FAULT_MESH_NOTE);
 	printf("%s\n", reply);
 	return output_flush();
 }

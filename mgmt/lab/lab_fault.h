@@ -7,6 +7,9 @@
 
 #include "mgmt/cli/args.h"
 
+#define LAB_FAULT_MESH_NOTE \
+	"the direct links of a mesh bypass the switch; use --links memif to disturb replication"
+
 /* Handlers of the command table. */
 int lab_fault(const struct ctl_call *call);
 int lab_partition(const struct ctl_call *call);

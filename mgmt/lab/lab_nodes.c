@@ -77,8 +77,13 @@ static void write_settings(const struct lab *lab, uint32_t node, FILE *f)
 #define LAB_TIMER(name, value) fprintf(f, #name " = %" PRIu64 "\n", lab->timers.name);
 	LAB_TIMERS(LAB_TIMER)
 #undef LAB_TIMER
-	for (uint32_t i = 0; i < (node < lab->founders ? lab->founders : node + 1); i++)
+	for (uint32_t i = 0; i < (node < lab->founders ? lab->founders : node + 1); i++) {
 		write_peer(lab, i, f);
+		/* The node with the lower ID listens. */
+		if (lab->mesh && node < lab->founders && i != node)
+			fprintf(f, "device = \"memif%s:%s-%u-%u:0\"\n", node < i ? "-server" : "",
+				lab->memif_socket, min_u32(node, i), max_u32(node, i));
+	}
 }
 
 int lab_nodes_introduce(const struct lab *lab, uint32_t node)

@@ -152,7 +152,7 @@ static int read_service(const struct ctl_call *call, struct lab *lab)
 int lab_options_read(const struct ctl_call *call, struct lab *lab)
 {
 	static const char *const idles[] = { "wait", "adaptive", "spin", "auto", NULL };
-	static const char *const links[] = { "memif", "veth", NULL };
+	static const char *const links[] = { "memif", "veth", "mesh", NULL };
 	const char *fault = args_option(call, "fault"), *word;
 	uint32_t random[4];
 	int rc;
@@ -168,6 +168,7 @@ int lab_options_read(const struct ctl_call *call, struct lab *lab)
 	snprintf(lab->idle, sizeof(lab->idle), "%s", word);
 	rc = choose(call, "links", links, &word);
 	lab->veth = strcmp(word, "veth") == 0;
+	lab->mesh = strcmp(word, "mesh") == 0;
 	lab->redis = true;
 	lab->hugepages = args_option(call, "hugepages") != NULL;
 	if (!rc)
@@ -175,6 +176,8 @@ int lab_options_read(const struct ctl_call *call, struct lab *lab)
 	if (!rc && lab->veth && fault)
 		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0521", "use --links memif",
 				 "--fault needs the switch, which a veth lab does not have");
+	if (!rc && lab->mesh && fault)
+		output_note(LAB_FAULT_MESH_NOTE);
 	if (!rc && getrandom(random, sizeof(random), 0) != sizeof(random))
 		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0522", NULL, "getrandom: %s",
 				 strerror(errno));

@@ -147,9 +147,9 @@ json_t *lab_state_json(const struct lab *lab)
 	snprintf(hex, sizeof(hex), "%016" PRIx64, lab->cluster);
 	o = json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I}", "schema", "cairn.lab/1",
 		      "state", lab->up ? "up" : "starting", "dir", lab->dir, "links",
-		      lab->veth ? "veth" : "memif", "tag", lab->tag, "nodes",
-		      (json_int_t)lab->nodes, "shards", (json_int_t)lab->shards, "workers",
-		      (json_int_t)lab->workers, "port_base", (json_int_t)lab->port_base);
+		      lab_state_links(lab), "tag", lab->tag, "nodes", (json_int_t)lab->nodes,
+		      "shards", (json_int_t)lab->shards, "workers", (json_int_t)lab->workers,
+		      "port_base", (json_int_t)lab->port_base);
 	json_object_set_new(o, "cluster", json_string(hex));
 	json_object_set_new(o, "idle", json_string(lab->idle));
 	json_object_set_new(o, "hugepages", json_boolean(lab->hugepages));
@@ -232,6 +232,7 @@ static bool lab_from_json(const json_t *o, struct lab *lab)
 	lab->up = strcmp(text, "up") == 0;
 	copy_text(o, "links", text, sizeof(text));
 	lab->veth = strcmp(text, "veth") == 0;
+	lab->mesh = strcmp(text, "mesh") == 0;
 	copy_text(o, "run", lab->run, sizeof(lab->run));
 	copy_text(o, "tag", lab->tag, sizeof(lab->tag));
 	copy_text(o, "memif_socket", lab->memif_socket, sizeof(lab->memif_socket));

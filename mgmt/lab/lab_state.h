@@ -12,12 +12,12 @@
  * RUN is in memory (/dev/shm), or DIR/run where there is none: a node writes its counters there
  * every 2 ms, which is nothing for a disk.
  *
- * lab.json: "schema" "cairn.lab/1"; "state" "starting" or "up"; "dir"; "links" "memif" or "veth";
- * "nodes", "shards", "workers", "port_base"; "engine" "hermes" or "raft"; "founders"; "witnesses":
- * numbers of nodes; "timers": {"heartbeat_us", ..}; "cluster" (hex string); "idle"; "hugepages";
- * "keys"; "value_bytes"; "wal_bytes"; "fault" (the faults of the switch, or "off"); "run" (the
- * folder RUN); "control": ["RUN/node0/cairnd.sock", ..]; "gateway": where a UDP client reaches each
- * node:
+ * lab.json: "schema" "cairn.lab/1"; "state" "starting" or "up"; "dir"; "links" "memif", "mesh" or
+ * "veth"; "nodes", "shards", "workers", "port_base"; "engine" "hermes" or "raft"; "founders";
+ * "witnesses": numbers of nodes; "timers": {"heartbeat_us", ..}; "cluster" (hex string); "idle";
+ * "hugepages"; "keys"; "value_bytes"; "wal_bytes"; "fault" (the faults of the switch, or "off");
+ * "run" (the folder RUN); "control": ["RUN/node0/cairnd.sock", ..]; "gateway": where a UDP client
+ * reaches each node:
  * ["127.0.0.1:PORT", ..], one port for all shards with memif; ["10.77.0.1:PORT", ..], shard s at
  * PORT + s, with veth; memif only: "memif_socket" (abstract name), "memif_client_first",
  * "memif_clients": ids that are free for polled clients; "ports": of the switch, for nodes, and
@@ -77,10 +77,19 @@ struct lab {
 	uint16_t port_base;
 	uint16_t gateway[NODES_MAX];
 	bool veth;
+	bool mesh;	/* memif, plus a direct link between each pair of initial members */
 	bool hugepages; /* use them when enough are free */
 	bool redis;	/* its nodes have gateways: no older release has made it */
 	bool up;
 };
+
+/* Returns the value of --links. */
+static inline const char *lab_state_links(const struct lab *lab)
+{
+	if (lab->veth)
+		return "veth";
+	return lab->mesh ? "mesh" : "memif";
+}
 
 /* lab_state_load: CTL_EXIT_OK, or the exit code of its error, as lab_file_load. */
 int lab_state_load(const char *dir, struct lab *ret_lab);

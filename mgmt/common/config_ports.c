@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Validates the network devices in a configuration. */
+#include "mgmt/common/config_keys.h"
+
+#define DEVICE_FORMS \
+	"use memif:SOCKET:ID, af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F or vmbus:UUID"
+
+static bool has_prefix(const char *device, const char *prefix)
+{
+	return strncmp(device, prefix, strlen(prefix)) == 0;
+}
+
+static bool is_printable(const char *device)
+{
+	for (const char *at = device; *at; at++)
+		if ((unsigned char)*at <= ' ' || (unsigned char)*at > '~')
+			return false;
+	return true;
+}
+
+/* The name becomes a part of sysfs paths. */
+static bool is_port_name(const char *name)
+{
+	static const char allowed[] =
+		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+		"0123456789._-@:";
+
+	return name[0] != 0 && name[0] != '.' && name[0] != '-' && name[strspn(name, allowed)] == 0;
+}
+
+static bool is_device(const char *device)
+{
+	static const char *const kinds[] = { "af_packet:", "af_xdp:", "pci:", "vmbus:" };
+
+	for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+		if (has_prefix(device, kinds[i]))
+			return is_port_name(device + strlen(kinds[i]));
+	return has_prefix(device, "memif:") && device[strlen("memif:")] != 0;
+}
+
+/* Ignores the type, because af_packet and af_xdp can name the same interface. */
+static bool same_port(const char *a, const char *b)
+{
+	const char *name_a = strchr(a, ':'), *name_b = strchr(b, ':');
+
+	return name_a && name_b && strcmp(name_a, name_b) == 0;
+}
+
+static int check_device(const struct config_check *k)
+{
+	const char *device = k->c->net_device;
+
+	if (!is_printable(device))
+		return config_check_fail(k, "net.device", PROBLEM_CONFIG_OUT_OF_RANGE,
+					 "\"device\" may contain only printable ASCII");
+	if (is_device(device))
+		return 0;
+	config_check_fail(k, "net.device", PROBLEM_CONFIG_OUT_OF_RANGE,
+			  "\"device\" = \"%s\" is not a valid device", device);
+	return problem_cure(k->p, DEVICE_FORMS);
+}
+
+static int fail_cable(const struct config_check *k, const struct config_peer *peer,
+		      const char *what, const char *fix)
+{
+	problem_set(k->p, PROBLEM_CONFIG_CONFLICT,
+		    "%s:%u:%u: [[peer]] with id %u: device \"%s\" %s", k->file, peer->pos.line,
+		    peer->pos.column, (unsigned)peer->id,
+		    is_printable(peer->device) ? peer->device : "?", what);
+	return problem_cure(k->p, "%s", fix);
+}
+
+static int check_cables(const struct config_check *k)
+{
+	const struct config *c = k->c;
+
+	for (uint32_t i = 0; i < c->peer_count; i++) {
+		const struct config_peer *peer = &c->peer[i];
+		const char *device = peer->device;
+		bool used = same_port(device, c->net_device);
+
+		if (device[0] == 0)
+			continue;
+		if (!is_printable(device) ||
+		    !(is_device(device) || has_prefix(device, "memif-server:")))
+			return fail_cable(k, peer, "is not a valid device", DEVICE_FORMS);
+		if (peer->id == c->node_id)
+			return fail_cable(k, peer, "would connect this node to itself",
+					  "set device only in the blocks of other nodes");
+		if ((peer->ip ^ c->net_address.ip) >> (32 - c->net_address.prefix_bits) != 0)
+			return fail_cable(k, peer, "leads to another subnet",
+					  "give directly connected nodes addresses in one subnet");
+		for (uint32_t j = 0; j < i; j++)
+			used |= same_port(device, c->peer[j].device);
+		if (used)
+			return fail_cable(k, peer, "is used twice", "give each cable its own port");
+	}
+	return 0;
+}
+
+int config_check_ports(const struct config_check *k)
+{
+	static const config_rule rules[] = { check_device, check_cables };
+
+	return config_check_all(k, rules, ARRAY_LEN(rules));
+}

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Opens and monitors the node's main port and its direct cables. */
+#include <errno.h>
+#include <time.h>
+
+#include "dataplane/numa_placement.h"
+#include "dataplane/port/cable.h"
+#include "dataplane/port/netdev_device.h"
+#include "mgmt/common/log.h"
+#include "mgmt/dataplane/node_priv.h"
+
+#define RETRY_NS 20000000
+
+/* The configured devices that exist at startup. */
+struct devices {
+	uint32_t count;
+	const char *name[NODES_MAX + 1];
+	const struct config_peer *peer[NODES_MAX + 1]; /* NULL for the main port */
+};
+
+static int port_problem(struct problem *p, const struct netdev_error *e, const char *device,
+			bool cable)
+{
+	problem_set(p, e->code == -ENOMEM ? PROBLEM_NO_MEMORY : PROBLEM_NIC_UNUSABLE,
+		    "%s device \"%s\": %s", cable ? "[[peer]]" : "[net]", device, e->text);
+	if (e->code == -ENOTSUP)
+		problem_cure(p, "apply one of the fixes in the message");
+	return -EINVAL;
+}
+
+/* Adds the device unless it is missing. An invalid name is reported when DPDK starts. */
+static void find(struct devices *found, const char *device, const struct config_peer *peer,
+		 bool warn)
+{
+	struct netdev_error error;
+	struct problem p;
+
+	if (device[0] == 0)
+		return;
+	if (netdev_device_find(device, &error) != -ENODEV) {
+		found->name[found->count] = device;
+		found->peer[found->count++] = peer;
+	} else if (warn) {
+		port_problem(&p, &error, device, peer != NULL);
+		log_problem(LOG_LEVEL_WARNING, "port_missing", &p);
+	}
+}
+
+/* Waits only for the main port. A failed redundant NIC must not keep the node from starting. */
+static int await_devices(const struct node *node, struct devices *found)
+{
+	const struct config *c = node->config;
+
+	for (bool first = true;; first = false) {
+		find(found, c->net_device, NULL, first);
+		if (found->count > 0)
+			break;
+		if (node->should_stop())
+			return -EINTR;
+		nanosleep(&(struct timespec) { .tv_nsec = RETRY_NS }, NULL);
+	}
+	for (uint32_t i = 0; i < c->peer_count; i++)
+		find(found, c->peer[i].device, &c->peer[i], true);
+	return 0;
+}
+
+static int start_dpdk(struct node *node, const struct devices *found, struct problem *p)
+{
+	bool never = node->config->memory_hugepages == CONFIG_HUGEPAGES_NEVER;
+	int memory_node[WORKERS_MAX] = { 0 };
+	struct netdev_error error = { 0 };
+	struct netdev_dpdk_options options = {
+		.devices = found->name,
+		.device_count = found->count,
+		.queue_count = node->worker_count,
+		.memory = never ? NETDEV_MEMORY_NORMAL : NETDEV_MEMORY_AUTO,
+		.memory_node = memory_node,
+	};
+
+	for (uint16_t i = 0; i < node->worker_count; i++)
+		memory_node[i] = node->worker[i].memory_node;
+	numa_prefer_node(memory_node[0]);
+	if (netdev_dpdk_start(&options, &error) < 0)
+		return port_problem(p, &error, found->name[0], false);
+	node->net_started = true;
+	node->memory_huge = strcmp(netdev_dpdk_memory(), "huge") == 0;
+	return 0;
+}
+
+static void attach(struct node *node, struct netdev *dev, const struct config_peer *peer)
+{
+	/* Traffic must move to the main port well before the peer is presumed dead. */
+	struct cable_config cable = { .ip = node->config->net_address.ip,
+				      .peer_ip = peer->ip,
+				      .timeout_ns = node->config->timers_detect_us * 1000u / 3 };
+
+	netdev_dpdk_attach(node->worker[0].net, dev, &cable);
+}
+
+static int open_port(struct node *node, const struct devices *found, uint32_t index,
+		     struct problem *p)
+{
+	const struct config *c = node->config;
+	const struct config_peer *peer = found->peer[index];
+	struct netdev *queues[WORKERS_MAX];
+	struct netdev_error error = { 0 };
+	struct netdev_dpdk_port port = {
+		.device = found->name[index],
+		.ip = c->net_address.ip,
+		/* For memif. Deriving it from the node ID makes packet captures readable. */
+		.mac = { 0x02, 0xca, 0x1a, 0, (uint8_t)index, (uint8_t)(c->node_id + 1) },
+		.queue_count = node->worker_count,
+		.port_base = (uint16_t)c->net_port,
+		.vlan = peer ? 0 : (uint16_t)c->net_vlan,
+		.wakes = node->idle == IDLE_WAIT,
+		.local = node->has_local,
+	};
+
+	if (netdev_dpdk_open(&port, queues, &error) < 0)
+		return port_problem(p, &error, port.device, peer != NULL);
+	if (node->idle == IDLE_WAIT && !netdev_dpdk_wakes(queues[0]))
+		node->idle = IDLE_ADAPTIVE;
+	if (peer)
+		attach(node, queues[0], peer);
+	for (uint16_t i = 0; !peer && i < node->worker_count; i++)
+		node->worker[i].net = queues[i];
+	return 0;
+}
+
+int node_ports_open(struct node *node, struct problem *p)
+{
+	struct devices found = { 0 };
+	int rc = await_devices(node, &found);
+
+	/* In a lab, the switch relays the traffic of local clients. */
+	node->has_local = strncmp(node->config->net_device, "memif:", 6) != 0;
+	if (rc == 0)
+		rc = start_dpdk(node, &found, p);
+	for (uint32_t i = 0; rc == 0 && i < found.count; i++)
+		rc = open_port(node, &found, i, p);
+	return rc;
+}
+
+void node_ports_watch(struct node *node)
+{
+	enum netdev_presence presence = netdev_dpdk_watch();
+	bool missing = presence != NETDEV_PRESENT;
+
+	node->port_lost |= presence == NETDEV_LOST;
+	if (missing == node->port_missing)
+		return;
+	node->port_missing = missing;
+	log_event(missing ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
+		  missing ? "port_missing" : "port_back", "device=%s", node->config->net_device);
+}
