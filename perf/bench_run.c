@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -9,6 +10,7 @@
 #include "perf/bench_options.h"
 #include "perf/load.h"
 #include "perf/report.h"
+#include "perf/zipf.h"
 
 static const char help[] =
 	"usage: cairn-bench run [options]\n\n"
@@ -18,15 +20,22 @@ static const char help[] =
 	"  --transport memif|udp  memif polls a port of the lab's switch (default for a lab)\n"
 	"  --op KIND            get, put, del, cas, incr or casv (default put)\n"
 	"  --mix KIND:N,...     weighted mix of operations, such as get:50,put:50\n"
+	"  --workload a|b|c|f   YCSB: 50%, 5% or no writes, or 50% read-then-write (shown as "
+	"put);\n"
+	"                       changes the defaults to --zipf 0.99 --value 1024\n"
+	"  --zipf SKEW          key popularity, from 0 (uniform, the default) to 0.999\n"
 	"  --rate R             open loop: operations per second (suffix k, m; default 10k)\n"
 	"  --closed             use a closed loop instead\n"
 	"  --inflight N         closed loop: operations in flight (default 64);\n"
 	"                       open loop: skip operations while N are in flight\n"
 	"  --keys N             number of keys (default 10k)\n"
-	"  --value BYTES        value size, 8 to 848 (default 64)\n"
+	"  --value BYTES        value size, 8 to 1048576 (default 64)\n"
+	"  --preload yes|no|only  write all keys first (default yes); with no, reuse the keys\n"
+	"                       of an earlier run; with only, measure nothing\n"
+	"  --cleanup            delete the keys at the end\n"
 	"  --secs S             duration of the measurement (default 5)\n"
 	"  --warmup S           duration of the warm-up (default 1)\n"
-	"  --servers all|I      all nodes round-robin, or only node I (default all)\n"
+	"  --servers all|I      all data nodes round-robin, or only node I (default all)\n"
 	"  --seed N             random seed\n"
 	"  --timeout SECONDS    timeout per operation (default 5)\n"
 	"  --failover SECONDS   try another node after this much silence (default: never)\n"
@@ -45,6 +54,7 @@ struct settings {
 	double secs, warmup;
 	bool udp, memif, json, result, halt;
 	bool idle_given, op_given, rate_given, inflight_given, closed;
+	bool ycsb, skew_given, value_given, preload_only, cleanup;
 };
 
 static int parse_kind(const char *text, size_t bytes)
@@ -59,7 +69,7 @@ static int parse_kind(const char *text, size_t bytes)
 static bool parse_mix(const char *text, struct settings *s)
 {
 	if (s->op_given)
-		return bench_fail(0, "specify --op or --mix only once");
+		return bench_fail(0, "specify --op, --mix or --workload only once");
 	s->op_given = true;
 	for (const char *p = text; *p;) {
 		size_t bytes = strcspn(p, ","), name = strcspn(p, ":,");
@@ -81,6 +91,28 @@ static bool parse_mix(const char *text, struct settings *s)
 	return bench_fail(0, "'%s': no kind has a weight above zero", text);
 }
 
+static bool parse_workload(const char *text, struct settings *s)
+{
+	static const char names[] = "abcf";
+	static const char *const mixes[] = { "get:50,put:50", "get:95,put:5", "get",
+					     "get:50,put:50" };
+	const char *name = strlen(text) == 1 ? strchr(names, tolower((unsigned char)*text)) : NULL;
+
+	if (!name)
+		return bench_fail(0, "--workload '%s': expected a, b, c or f", text);
+	s->ycsb = true;
+	s->load.read_first = *name == 'f';
+	return parse_mix(mixes[name - names], s);
+}
+
+static bool parse_preload(const char *text, struct settings *s)
+{
+	s->load.preloaded = strcmp(text, "no") == 0;
+	s->preload_only = strcmp(text, "only") == 0;
+	return s->load.preloaded || s->preload_only || strcmp(text, "yes") == 0 ||
+	       bench_fail(0, "--preload '%s': expected yes, no or only", text);
+}
+
 static bool parse_number_option(int option, const char *text, struct settings *s)
 {
 	double number = 0;
@@ -98,8 +130,12 @@ static bool parse_number_option(int option, const char *text, struct settings *s
 		return ok;
 	case 'k':
 		return bench_size("keys", text, 1, 100000000, &s->load.keys);
+	case 'z':
+		s->skew_given = true;
+		return bench_number("zipf", text, 0, ZIPF_MAX, &s->load.skew);
 	case 'v':
-		ok = bench_size("value", text, LOAD_VALUE_MIN, VALUE_BYTES_MAX, &size);
+		s->value_given = true;
+		ok = bench_size("value", text, LOAD_VALUE_MIN, BODY_BYTES_MAX, &size);
 		s->load.value_bytes = (uint32_t)size;
 		return ok;
 	case 's':
@@ -154,6 +190,13 @@ static bool parse_option(int option, const char *text, void *settings)
 		return true;
 	case 'm':
 		return parse_mix(text, s);
+	case 'y':
+		return parse_workload(text, s);
+	case 'p':
+		return parse_preload(text, s);
+	case 'C':
+		s->cleanup = true;
+		return true;
 	case 'c':
 		s->closed = true;
 		return true;
@@ -193,6 +236,8 @@ static int parse_options(int argc, char **argv, struct settings *s)
 		{ "failover", 1, NULL, 'F' },  { "idle", 1, NULL, 'i' },
 		{ "record", 1, NULL, 'f' },    { "result", 0, NULL, 'r' },
 		{ "halt", 0, NULL, 'H' },      { "output", 1, NULL, 'o' },
+		{ "workload", 1, NULL, 'y' },  { "zipf", 1, NULL, 'z' },
+		{ "preload", 1, NULL, 'p' },   { "cleanup", 0, NULL, 'C' },
 		{ "help", 0, NULL, 'h' },      { NULL, 0, NULL, 0 },
 	};
 	const struct bench_options o = { help, options, parse_option };
@@ -207,6 +252,16 @@ static int parse_options(int argc, char **argv, struct settings *s)
 		return bench_fail(BENCH_EXIT_USAGE,
 				  "--value %u: casv sends two values, so the maximum is %u",
 				  s->load.value_bytes, VALUE_BYTES_MAX / 2);
+	for (int k = CHECK_DEL; k < CHECK_KIND_COUNT; k++)
+		if (s->load.preloaded && s->load.weight[k])
+			return bench_fail(
+				BENCH_EXIT_USAGE,
+				"--preload no supports only get and put; use --preload yes for %s",
+				report_kind_name((enum check_kind)k));
+	if (s->ycsb && !s->skew_given)
+		s->load.skew = ZIPF_YCSB;
+	if (s->ycsb && !s->value_given)
+		s->load.value_bytes = 1024;
 	if (!s->op_given)
 		s->load.weight[CHECK_PUT] = 1;
 	return BENCH_EXIT_OK;
@@ -229,6 +284,11 @@ static int find_target(struct settings *s, struct target *t)
 	if (s->load.server >= (int32_t)t->node_count)
 		return bench_fail(BENCH_EXIT_USAGE, "--servers %d: expected a node from 0 to %u",
 				  s->load.server, t->node_count - 1);
+	if (s->load.server >= 0 && (t->witnesses >> s->load.server & 1))
+		return bench_fail(
+			BENCH_EXIT_USAGE,
+			"--servers %d: this node is a witness; choose one that stores data",
+			s->load.server);
 	if (!s->idle_given)
 		s->load.idle = t->idle;
 	return BENCH_EXIT_OK;
@@ -253,11 +313,19 @@ static int open_port(const struct settings *s, const struct target *t, struct po
 static uint64_t records_for(const struct settings *s)
 {
 	double rate = s->closed ? 1e6 : s->load.rate;
+	uint64_t keys = s->load.keys * (s->load.weight[CHECK_INCR] ? 2 : 1);
 
 	if (!s->closed && s->inflight_given && rate > SHED_RATE_MAX)
 		rate = SHED_RATE_MAX;
 
-	return (uint64_t)((s->secs + s->warmup) * rate * 1.1) + 12 * s->load.keys + 100000;
+	if (s->preload_only)
+		rate = 0;
+	if (s->load.read_first || s->load.preloaded)
+		rate *= 2.5;
+	if (s->load.preloaded && !s->cleanup)
+		keys = 0;
+	return (uint64_t)((s->secs + s->warmup) * rate * 1.1) + keys + min_u64(10 * keys, 1000000) +
+	       100000;
 }
 
 static int judge(const struct load *l, struct report *report)
@@ -280,6 +348,12 @@ static int judge(const struct load *l, struct report *report)
 
 static int finish(const struct settings *s, struct load *l, struct report *report)
 {
+	if (report->result->missing > 0)
+		return bench_fail(
+			BENCH_EXIT_FAILED,
+			"--preload no: %" PRIu64
+			" reads found no key; first run with --preload only and the same --keys",
+			report->result->missing);
 	int rc = judge(l, report);
 
 	if (rc != 0)
@@ -339,13 +413,15 @@ int bench_run(int argc, char **argv)
 	if (load_create(&s.load, &load) < 0)
 		return BENCH_EXIT_FAILED;
 	rc = load_prepare(load) < 0 ? BENCH_EXIT_FAILED : 0;
-	if (rc == 0) {
+	if (rc == 0 && !s.preload_only) {
 		load_run(load, s.warmup, s.secs, &result);
 		report.core = client_core_counters(load_core(load));
 		if (s.halt)
 			(void)raise(SIGSTOP);
 		rc = finish(&s, load, &report);
 	}
+	if (s.cleanup && load_cleanup(load) < 0)
+		rc = BENCH_EXIT_FAILED;
 	load_destroy(load);
 	port_close(&port);
 	if (s.memif)

@@ -9,10 +9,24 @@
 #include <sys/mman.h>
 
 #include "perf/cairn_bench.h"
+#include "perf/zipf.h"
 
-#define PREPARE_IN_FLIGHT 64u
-#define PREPARE_PASSES	  5u
-#define BACKLOG_NS	  5000000000ull
+#define PREPARE_IN_FLIGHT     64u
+#define PREPARE_PASSES	      5u
+#define BACKLOG_NS	      5000000000ull
+#define PREPARE_IN_FLIGHT_MAX 512u
+#define PROBE_NS	      1000000000u
+#define PORT_DATAGRAMS	      512u /* what a port can buffer */
+
+/* Travels with an operation as its 64-bit tag. */
+union tag {
+	struct {
+		uint32_t record;
+		uint16_t buffer; /* used if values are large */
+		bool put_follows;
+	};
+	uint64_t word;
+};
 
 struct load {
 	struct load_config config;
@@ -27,6 +41,10 @@ struct load {
 	uint64_t key_count;    /* counters included */
 	uint64_t prepare_next; /* key that preparation writes next; key_count: done */
 	bool preparing;
+	enum check_kind prepare_kind; /* PUT to preload, DEL to clean up */
+	uint32_t skipped;	      /* bitmap of nodes that store no data */
+	struct zipf zipf;
+	struct load_values values;
 	uint64_t random;
 	uint32_t weight_sum;
 	uint32_t server_next;
@@ -78,6 +96,7 @@ static bool allocate(struct load *l)
 		.ops_max = LOAD_OPS_OPEN,
 		.server_count = l->config.target->node_count,
 		.shard_count = l->config.target->shard_count,
+		.servers_unused = (uint16_t)l->skipped,
 	};
 
 	l->records = touched(n * sizeof(*l->records));
@@ -91,6 +110,7 @@ static bool allocate(struct load *l)
 		return false;
 	memset(l->core_mem, 0, client_core_size(&core));
 	l->core = client_core_init(l->core_mem, &core);
+	client_core_buffers(l->core, PORT_DATAGRAMS);
 	return true;
 }
 
@@ -102,6 +122,9 @@ int load_create(const struct load_config *config, struct load **ret_load)
 		return bench_fail(-ENOMEM, "out of memory");
 	l->config = *config;
 	l->random = config->seed;
+	l->skipped = config->target->witnesses;
+	l->zipf = zipf_make(config->keys, config->skew);
+	load_values_init(&l->values, config->value_bytes, mix64(idle_clock_ns()));
 	l->key_count = config->keys * (config->weight[CHECK_INCR] ? 2 : 1);
 	for (uint32_t i = 0; i < CHECK_KIND_COUNT; i++)
 		l->weight_sum += config->weight[i];
@@ -125,6 +148,7 @@ void load_destroy(struct load *l)
 		munmap(l->records, l->config.records_max * sizeof(*l->records));
 	if (l->intended_ns)
 		munmap(l->intended_ns, l->config.records_max * sizeof(*l->intended_ns));
+	load_values_free(&l->values);
 	free(l->seen);
 	free(l->seen_record);
 	free(l->prepared);
@@ -142,19 +166,9 @@ uint32_t load_key_text(const struct load *l, uint64_t key, char out[64])
 				  counter ? 'c' : 'k', counter ? key - l->config.keys : key);
 }
 
-/* A value that no other operation of this load writes and that shows any damage. */
-static uint32_t value_bytes(const struct load *l, uint64_t record, uint8_t *out)
+static bool has_large_values(const struct load *l)
 {
-	uint64_t x = record;
-
-	store_u64(out, record << 8 | 0xa5); /* never a decimal number */
-	for (uint32_t i = 8; i < l->config.value_bytes; i += 8) {
-		uint32_t n = l->config.value_bytes - i;
-
-		x = x * 6364136223846793005ull + 1442695040888963407ull;
-		memcpy(out + i, &x, n < 8 ? n : 8);
-	}
-	return l->config.value_bytes;
+	return l->config.value_bytes > VALUE_BYTES_MAX;
 }
 
 static enum check_kind draw_kind(struct load *l)
@@ -170,7 +184,9 @@ static uint8_t draw_server(struct load *l)
 {
 	if (l->config.server >= 0)
 		return (uint8_t)l->config.server;
-	l->server_next = (l->server_next + 1) % l->config.target->node_count;
+	do
+		l->server_next = (l->server_next + 1) % l->config.target->node_count;
+	while (l->skipped >> l->server_next & 1);
 	return (uint8_t)l->server_next;
 }
 
@@ -190,7 +206,7 @@ static void fill_update(struct load *l, struct check_op *op, struct client_op *r
 	if (op->key >= l->config.keys)
 		value[0] = '0', request->value_bytes = 1; /* preparation of a counter */
 	else
-		request->value_bytes = value_bytes(l, record, value);
+		request->value_bytes = load_value_fill(&l->values, record, value);
 	request->value = value;
 	check_value(op, value, request->value_bytes);
 	if (op->kind == CHECK_CAS) {
@@ -201,20 +217,21 @@ static void fill_update(struct load *l, struct check_op *op, struct client_op *r
 	if (op->kind == CHECK_CASV) {
 		if (l->seen_record[op->key])
 			request->compare_bytes =
-				value_bytes(l, l->seen_record[op->key] - 1, compare);
+				load_value_fill(&l->values, l->seen_record[op->key] - 1, compare);
 		request->compare = compare;
 		check_expect(op, compare, request->compare_bytes);
 	}
 }
 
 /* Submits one operation that should have been sent at intended_ns. false: not accepted now. */
-static bool submit(struct load *l, enum check_kind kind, uint64_t key, uint64_t intended_ns,
-		   uint64_t now_ns)
+static bool submit(struct load *l, enum check_kind kind, uint64_t key, bool put_follows,
+		   uint64_t intended_ns, uint64_t now_ns)
 {
 	static const enum wire_type types[CHECK_KIND_COUNT] = { WIRE_GET, WIRE_PUT,  WIRE_DEL,
 								WIRE_CAS, WIRE_INCR, WIRE_CASV };
 	struct check_op *op = &l->records[l->record_count];
-	uint8_t value[VALUE_BYTES_MAX], compare[VALUE_BYTES_MAX];
+	uint8_t small[VALUE_BYTES_MAX], compare[VALUE_BYTES_MAX], *value = small;
+	union tag tag = { .word = 0 };
 	char text[64];
 	struct client_op request = {
 		.type = types[kind],
@@ -222,8 +239,16 @@ static bool submit(struct load *l, enum check_kind kind, uint64_t key, uint64_t 
 		.any = l->config.server < 0,
 		.key = (const uint8_t *)text,
 		.key_bytes = load_key_text(l, key, text),
-		.tag = l->record_count,
 	};
+
+	tag.record = (uint32_t)l->record_count;
+	tag.put_follows = put_follows;
+	if (has_large_values(l)) {
+		if (!load_buffer_reserve(&l->values, &tag.buffer))
+			return false;
+		value = l->values.buffer[tag.buffer];
+	}
+	request.tag = tag.word;
 
 	*op = (struct check_op) { .key = key,
 				  .start_ns = now_ns,
@@ -231,8 +256,16 @@ static bool submit(struct load *l, enum check_kind kind, uint64_t key, uint64_t 
 				  .kind = (uint8_t)kind,
 				  .outcome = STATUS_UNKNOWN };
 	fill_update(l, op, &request, value, compare);
-	if (client_core_submit(l->core, &request, now_ns) != STATUS_OK)
+	if (has_large_values(l) && (kind == CHECK_GET || request.value_bytes > VALUE_BYTES_MAX)) {
+		request.body = value;
+		request.body_bytes = l->config.value_bytes;
+		request.value_bytes = 0;
+	}
+	if (client_core_submit(l->core, &request, now_ns) != STATUS_OK) {
+		if (has_large_values(l))
+			load_buffer_release(&l->values, tag.buffer);
 		return false;
+	}
 	l->intended_ns[l->record_count++] = intended_ns;
 	return true;
 }
@@ -252,33 +285,62 @@ static void count(struct load *l, const struct check_op *op, uint64_t intended_n
 		r->durability = l->completion.durability;
 }
 
-/* seen_record: 1 + the record whose value the answer says, or implies, the key has; 0: neither. */
-static uint64_t seen_record(const struct check_op *op, const struct client_completion *c)
+/* Returns 1 + the record whose value the key has according to this response, or 0. */
+static uint64_t seen_record(const struct load *l, const struct check_op *op, const uint8_t *value)
 {
-	if (c->status != STATUS_OK || op->is_number || op->kind == CHECK_DEL)
+	if (op->outcome != STATUS_OK || op->is_number || op->kind == CHECK_DEL)
 		return 0;
-	return op->kind == CHECK_GET ? (load_u64(c->value) >> 8) + 1 : c->tag + 1;
+	if (op->kind == CHECK_GET)
+		return load_value_origin(&l->values, value, l->completion.value_bytes);
+	return (uint64_t)(op - l->records) + 1;
+}
+
+/*
+ * The first read of a value from an earlier run defines the key's initial state. Add it to the
+ * history as a write that precedes all others. submit_drawn has reserved the record.
+ */
+static void record_initial_value(struct load *l, const struct check_op *read, const uint8_t *value)
+{
+	struct check_op *write = &l->records[l->record_count];
+
+	l->result->missing += read->outcome == STATUS_NOT_FOUND;
+	if (read->outcome != STATUS_OK || l->prepared[read->key] || seen_record(l, read, value))
+		return;
+	l->prepared[read->key] = 1;
+	l->record_count++;
+	*write = *read;
+	write->kind = CHECK_PUT;
+	write->start_ns = write->end_ns = 0;
 }
 
 static void finish(struct load *l, uint64_t now_ns)
 {
 	const struct client_completion *c = &l->completion;
-	struct check_op *op = &l->records[c->tag];
-	uint64_t intended_ns = l->intended_ns[c->tag];
+	union tag tag = { .word = c->tag };
+	struct check_op *op = &l->records[tag.record];
+	uint64_t intended_ns = l->intended_ns[tag.record];
+	const uint8_t *value = c->is_body ? l->values.buffer[tag.buffer] : c->value;
 
 	op->end_ns = now_ns;
 	op->outcome = (uint8_t)c->status;
 	op->version = c->ts.version;
 	op->writer = c->ts.writer;
 	if (c->status == STATUS_OK && op->kind == CHECK_GET)
-		check_value(op, c->value, c->value_bytes);
+		check_value(op, value, c->value_bytes);
 	if (c->status == STATUS_OK && op->kind == CHECK_INCR)
 		check_number(op, c->number);
 	if (c->ts.version != 0 && op_ts_compare(c->ts, l->seen[op->key]) > 0) {
 		l->seen[op->key] = c->ts;
-		l->seen_record[op->key] = seen_record(op, c);
+		l->seen_record[op->key] = seen_record(l, op, value);
 	}
-	if (l->preparing && c->status == STATUS_OK)
+	if (l->config.preloaded && op->kind == CHECK_GET)
+		record_initial_value(l, op, value);
+	if (has_large_values(l))
+		load_buffer_release(&l->values, tag.buffer);
+	if (tag.put_follows && c->status == STATUS_OK &&
+	    submit(l, CHECK_PUT, op->key, false, intended_ns, now_ns))
+		return;
+	if (l->preparing && (c->status == STATUS_OK || c->status == STATUS_NOT_FOUND))
 		l->prepared[op->key] = 1;
 	if (!l->preparing && intended_ns >= l->measure_ns && intended_ns < l->end_ns)
 		count(l, op, intended_ns);
@@ -288,10 +350,14 @@ static void finish(struct load *l, uint64_t now_ns)
 
 static void submit_prepare(struct load *l, uint64_t now_ns)
 {
-	while (l->prepare_next < l->key_count && client_core_open(l->core) < PREPARE_IN_FLIGHT &&
+	uint32_t in_flight =
+		l->config.rate > 0 ? 0 : min_u32(l->config.in_flight, PREPARE_IN_FLIGHT_MAX);
+
+	in_flight = max_u32(in_flight, PREPARE_IN_FLIGHT);
+	while (l->prepare_next < l->key_count && client_core_open(l->core) < in_flight &&
 	       l->record_count < l->config.records_max) {
 		if (!l->prepared[l->prepare_next] &&
-		    !submit(l, CHECK_PUT, l->prepare_next, now_ns, now_ns))
+		    !submit(l, l->prepare_kind, l->prepare_next, false, now_ns, now_ns))
 			return;
 		l->prepare_next++;
 	}
@@ -300,14 +366,17 @@ static void submit_prepare(struct load *l, uint64_t now_ns)
 static bool submit_drawn(struct load *l, uint64_t intended_ns, uint64_t now_ns)
 {
 	enum check_kind kind = draw_kind(l);
-	uint64_t key = random_u64(l) % l->config.keys;
+	uint64_t key = zipf_rank(&l->zipf, random_u64(l));
 
-	if (l->record_count == l->config.records_max) {
+	/* A read in flight may add two records: an initial value and the PUT that follows it. */
+	if (l->record_count + 2ull * client_core_open(l->core) + 3 > l->config.records_max) {
 		l->result->records_full = true;
 		l->end_ns = now_ns;
 		return false;
 	}
-	return submit(l, kind, kind == CHECK_INCR ? key + l->config.keys : key, intended_ns,
+	if (kind == CHECK_PUT && l->config.read_first)
+		return submit(l, CHECK_GET, key, true, intended_ns, now_ns);
+	return submit(l, kind, kind == CHECK_INCR ? key + l->config.keys : key, false, intended_ns,
 		      now_ns);
 }
 
@@ -369,11 +438,49 @@ static uint64_t round_trip(struct load *l, uint64_t now_ns)
 	return idle_clock_ns();
 }
 
-int load_prepare(struct load *l)
+/* An endpoint list does not identify witnesses, so skip each node that refuses a read. */
+static void probe_nodes(struct load *l)
+{
+	struct client_op read = { .type = WIRE_GET,
+				  .key = (const uint8_t *)"bench",
+				  .key_bytes = 5,
+				  .timeout_ns = PROBE_NS };
+	const struct client_completion *c = &l->completion;
+	uint32_t node_count = l->config.target->node_count, refusing = 0;
+
+	for (; read.server < node_count; read.server++)
+		must(client_core_submit(l->core, &read, idle_clock_ns()) == STATUS_OK);
+	while (client_core_open(l->core) > 0) {
+		uint64_t now_ns = idle_clock_ns();
+
+		client_core_tick(l->core, now_ns);
+		if (port_send(l->config.port, l->core, now_ns) +
+			    port_receive(l->config.port, l->core, now_ns) ==
+		    0)
+			sleeper_rest(&sleeper, now_ns, now_ns + 1000000);
+		while (client_core_complete(l->core, &l->completion))
+			refusing |= (uint32_t)(c->status == STATUS_NOT_SERVING) << c->server;
+	}
+	if (refusing == (1u << node_count) - 1)
+		return;
+	l->skipped = refusing;
+	for (uint8_t node = 0; node < node_count; node++) {
+		if (!(refusing >> node & 1))
+			continue;
+		client_core_leave(l->core, node);
+		fprintf(stderr,
+			"cairn-bench: skipping node %u, which is a witness or is not serving\n",
+			node);
+	}
+}
+
+/* Applies one PUT or DEL to every key, retrying those that fail. */
+static int update_all_keys(struct load *l, enum check_kind kind)
 {
 	uint64_t missing = l->key_count;
 
 	l->preparing = true;
+	l->prepare_kind = kind;
 	for (uint32_t pass = 0; pass < PREPARE_PASSES && missing > 0; pass++) {
 		uint64_t now_ns = idle_clock_ns();
 
@@ -392,10 +499,24 @@ int load_prepare(struct load *l)
 		return 0;
 	return bench_fail(-EIO,
 			  "%" PRIu64 " of %" PRIu64
-			  " keys could not be written (last outcome: %s); "
+			  " keys could not be %s (last outcome: %s); "
 			  "see 'cairnctl health'",
-			  missing, l->key_count,
+			  missing, l->key_count, kind == CHECK_PUT ? "written" : "deleted",
 			  status_name((enum status)l->records[l->record_count - 1].outcome));
+}
+
+int load_prepare(struct load *l)
+{
+	if (!l->config.target->dir[0] && l->config.server < 0)
+		probe_nodes(l);
+	return l->config.preloaded ? 0 : update_all_keys(l, CHECK_PUT);
+}
+
+int load_cleanup(struct load *l)
+{
+	l->record_count = 0;
+	memset(l->prepared, 0, l->key_count);
+	return update_all_keys(l, CHECK_DEL);
 }
 
 /* Open loop: operations that arrived in time wait to be sent. */

@@ -17,19 +17,22 @@
 
 #include "dataplane/port/idle.h"
 #include "perf/histogram.h"
+#include "perf/load_value.h"
 #include "perf/port.h"
 #include "tests/check/check.h"
 
-#define LOAD_VALUE_MIN 8u    /* room for the operation's number, which makes values unique */
-#define LOAD_OPS_OPEN  8192u /* open loop: operations under way at once; more wait, and count so */
+#define LOAD_OPS_OPEN 8192u /* open loop: operations under way at once; more wait, and count so */
 
 struct load_config {
 	const struct target *target;
 	struct port *port;
 	uint32_t weight[CHECK_KIND_COUNT]; /* of each kind of operation; sum > 0 */
 	uint64_t keys;			   /* 1..; INCR uses counters of its own, as many */
-	uint32_t value_bytes;		   /* LOAD_VALUE_MIN..VALUE_BYTES_MAX */
-	double rate;			   /* operations per second, open loop; 0: closed loop */
+	uint32_t value_bytes;		   /* LOAD_VALUE_MIN..BODY_BYTES_MAX */
+	double skew;			   /* Zipf exponent of the key distribution; 0 is uniform */
+	bool read_first; /* a PUT follows a GET of its key; both count as one operation */
+	bool preloaded;	 /* an earlier run wrote the keys; only for GET and PUT */
+	double rate;	 /* operations per second, open loop; 0: closed loop */
 	/*
 	 * 1..LOAD_OPS_OPEN. Open loop: what is due while so many are under way is not sent, nor
 	 * waits; 0: it waits for one of LOAD_OPS_OPEN places.
@@ -51,6 +54,7 @@ struct load_result {
 	double secs;	   /* length of the measured part */
 	uint64_t begin_ns; /* of the measured part, CLOCK_MONOTONIC_RAW */
 	uint64_t end_ns;
+	uint64_t missing;  /* reads of keys that should have been preloaded */
 	uint64_t unsent;   /* open loop: arrivals given up because the cluster was too slow */
 	bool records_full; /* ended early because nothing more could be remembered */
 	enum durability durability; /* as the replies to updates said; of reads if there are none */
@@ -61,8 +65,13 @@ struct load;
 /* load_create: allocates and touches memory. 0 or a negative errno, printed. */
 int load_create(const struct load_config *config, struct load **ret_load);
 
-/* load_prepare: writes every key once. 0 or a negative errno, printed. */
+/*
+ * load_prepare finds the nodes that store data and writes every key, unless they are preloaded.
+ * load_cleanup deletes the keys and discards the history. Both return 0, or print an error and
+ * return a negative errno.
+ */
 int load_prepare(struct load *l);
+int load_cleanup(struct load *l);
 
 /*
  * load_run: load for warmup + secs seconds, then waits for the last answers. Only operations that

@@ -11,8 +11,9 @@ foreach name : ['link', 'receive', 'alloc', 'send', 'free', 'maintain', 'counter
 endforeach
 cairn_bench = executable('cairn-bench',
   ['bench_client.c', 'bench_core.c', 'bench_floor.c', 'bench_options.c', 'bench_run.c',
-   'cairn_bench.c', 'core_clients.c', 'core_nodes.c', 'floor.c', 'floor_node.c', 'histogram.c', 'load.c', 'memory_disk.c', 'memory_port.c',
-   'port.c', 'report.c', 'target.c',
+   'cairn_bench.c', 'core_clients.c', 'core_nodes.c', 'floor.c', 'floor_node.c', 'histogram.c',
+   'load.c', 'load_value.c', 'memory_disk.c', 'memory_port.c', 'port.c', 'report.c', 'target.c',
+   'zipf.c',
    '../tests/check/check.c', '../tests/check/check_absent.c', '../tests/check/check_file.c',
    '../tests/check/check_hidden.c', '../tests/check/check_sort.c', '../tests/check/check_text.c'],
   include_directories: root, link_with: node_lib,
@@ -51,6 +52,6 @@ endif
 
 # Load generators for `./quickstart compare`, which itself builds those that need other systems.
 foreach name : ['kv_load', 'udp_floor']
-  executable(name, ['compare' / name + '.c', 'compare/outcome.c', 'histogram.c'],
-    include_directories: root)
+  executable(name, ['compare' / name + '.c', 'compare/outcome.c', 'histogram.c', 'zipf.c'],
+    include_directories: root, dependencies: cc.find_library('m'))
 endforeach

@@ -67,6 +67,10 @@ static void print_head(const struct report *r)
 	       c->target->node_count, c->server < 0 ? "round-robin" : "one targeted",
 	       durability_name(r->result->durability), c->value_bytes, c->keys, r->transport,
 	       idle_policy_name(c->idle), r->result->secs);
+	if (c->skew > 0)
+		printf("key popularity: Zipf %g\n", c->skew);
+	if (c->read_first)
+		printf("each put includes a preceding get of its key\n");
 }
 
 void report_table(const struct report *r)
@@ -151,6 +155,7 @@ void report_json(const struct report *r)
 		json_object_set_new(o, "rate", json_real(c->rate));
 	else
 		json_object_set_new(o, "in_flight", json_integer(c->in_flight));
+	json_object_set_new(o, "zipf", json_real(c->skew));
 	json_object_set_new(o, "begin_ns", json_integer((json_int_t)r->result->begin_ns));
 	json_object_set_new(o, "end_ns", json_integer((json_int_t)r->result->end_ns));
 	json_object_set_new(o, "all", histogram_json(&r->result->all, r->result->secs));

@@ -105,6 +105,10 @@ static bool fill_lab(json_t *o, struct target *t)
 		if (!text || !parse_endpoint(text, strlen(text), &t->udp[i]))
 			return false;
 	}
+	json_array_foreach(json_object_get(o, "witnesses"), i, item)
+	{
+		t->witnesses |= 1u << (uint64_t)json_integer_value(item) % NODES_MAX;
+	}
 	t->memif = *socket != '\0';
 	t->udp_port_per_shard = !t->memif;
 	if (strlen(socket) >= sizeof(t->memif_socket) ||

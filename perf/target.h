@@ -21,6 +21,7 @@ struct target_server {
 struct target {
 	struct target_server udp[NODES_MAX]; /* where kernel UDP reaches shard 0 of each node */
 	uint32_t node_count;
+	uint32_t witnesses;	 /* bitmap of nodes; known only for a lab */
 	uint32_t shard_count;	 /* 0: not known */
 	uint64_t cluster;	 /* 0: not known */
 	bool udp_port_per_shard; /* UDP port of shard s is port + s; else the same for all */

@@ -5,6 +5,7 @@ a table and draw a chart. Exits with status 1 if any row could not be measured."
 import argparse
 import os
 import random
+import shutil
 import signal
 import subprocess
 import sys
@@ -40,7 +41,7 @@ def run_system(system: System, result: Result, short: bool) -> None:
     started = False
     try:
         for row in system.rows(short):
-            if row in result.faults:
+            if row in result.faults or row not in result.samples:
                 continue
             try:
                 if not started:
@@ -61,14 +62,16 @@ def run_system(system: System, result: Result, short: bool) -> None:
         system.stop()
 
 
-def measure(args: argparse.Namespace) -> Result:
-    result = Result(args.turns, args.secs, machine())
+def measure(args: argparse.Namespace, result: Result) -> None:
     with Workspace(args.build) as work:
         setting = Setting(args.build, work, args.secs)
         systems = [s(setting) for s in SYSTEMS if s.name in args.only]
         say("building the load generators, which takes a few minutes the first time")
         for system in systems:
-            rows = system.rows(args.short)
+            rows = [row for row in system.rows(args.short)
+                    if row.request.startswith("ycsb") or not args.ycsb]
+            if not rows:
+                continue
             result.samples.update({row: [] for row in rows})
             result.notes += [system.note] if system.note not in result.notes else []
             try:
@@ -80,7 +83,6 @@ def measure(args: argparse.Namespace) -> Result:
             say(f"run {turn + 1} of {args.turns}")
             for system in random.sample(systems, len(systems)):
                 run_system(system, result, args.short)
-    return result
 
 
 def names(value: str) -> list[str]:
@@ -96,9 +98,12 @@ def options() -> argparse.Namespace:
     parser.add_argument("build", metavar="BUILD_DIR", help="supplied by quickstart")
     parser.add_argument("--turns", type=int, default=5, help="runs per system (default 5)")
     parser.add_argument("--secs", type=float, help="seconds per measurement (default 2)")
-    parser.add_argument("--only", type=names, default=[s.name for s in SYSTEMS], metavar="NAMES",
+    usual = [s.name for s in SYSTEMS if s.name != "valkey" or shutil.which("valkey-server")]
+    parser.add_argument("--only", type=names, default=usual, metavar="NAMES",
                         help=",".join(s.name for s in SYSTEMS))
-    parser.add_argument("--short", action="store_true",
+    subset = parser.add_mutually_exclusive_group()
+    subset.add_argument("--ycsb", action="store_true", help="measure only YCSB A and B")
+    subset.add_argument("--short", action="store_true",
                         help="measure only writes, and Cairn only over memif; implies --secs 1")
     parser.add_argument("--picture", metavar="FILE", help="default: .build/compare.svg; the "
                         "raw results go to a .json file of the same name")
@@ -121,8 +126,13 @@ def main() -> int:
         with open(args.stored, encoding="utf-8") as f:
             result = load(f.read())
     else:
+        result = Result(args.turns, args.secs, machine())
         try:
-            result = measure(args)
+            measure(args, result)
+        except SystemExit:
+            result.interrupted = True
+            print(text(result))
+            raise
         except (Failed, OSError, subprocess.SubprocessError) as e:
             say(f"compare: FAILED: {e}")
             return 1

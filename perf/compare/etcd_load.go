@@ -8,6 +8,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"math"
 	"math/rand"
 	"os"
 	"sort"
@@ -51,7 +52,8 @@ func all(clients int, work func(client int)) {
 
 func main() {
 	endpoint := flag.String("endpoint", "", "")
-	get := flag.Bool("get", false, "linearizable reads instead of writes")
+	puts := flag.Int("puts", 100, "percentage of writes; the rest are linearizable reads")
+	skew := flag.Float64("zipf", 0, "key popularity; 0 is uniform")
 	clients := flag.Int("inflight", 1, "")
 	size := flag.Int("value", 64, "")
 	warmup := flag.Float64("warmup", 1, "")
@@ -61,7 +63,12 @@ func main() {
 	check(err)
 	ctx, value := context.Background(), strings.Repeat("v", *size)
 	key := func(n int) string { return fmt.Sprintf("key:%08d", n) }
-	if *get {
+	cumulative, total := make([]float64, keys), 0.0
+	for n := range cumulative {
+		total += math.Pow(float64(n+1), -*skew)
+		cumulative[n] = total
+	}
+	if *puts < 100 {
 		all(*clients, func(client int) {
 			for n := client; n < keys; n += *clients {
 				_, err := etcd.Put(ctx, key(n), value)
@@ -76,11 +83,12 @@ func main() {
 		chance := rand.New(rand.NewSource(int64(client)))
 		for {
 			var err error
+			name := key(sort.SearchFloat64s(cumulative, chance.Float64()*total))
 			sent := clock()
-			if *get {
-				_, err = etcd.Get(ctx, key(chance.Intn(keys)))
+			if chance.Intn(100) >= *puts {
+				_, err = etcd.Get(ctx, name)
 			} else {
-				_, err = etcd.Put(ctx, key(chance.Intn(keys)), value)
+				_, err = etcd.Put(ctx, name, value)
 			}
 			check(err)
 			now := clock()

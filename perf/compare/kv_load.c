@@ -7,8 +7,8 @@
  * SET sent together with a WAIT for two replicas. Cairn's gateway needs no WAIT. Each reply is
  * compared with the expected bytes, and a mismatch is fatal.
  *
- * REQUEST is put or get, and the prefix "hot " uses a single key. PIPELINED is the number of
- * requests that each connection sends together, in which case a put is a plain SET.
+ * REQUEST is put, get, "ycsb a" or "ycsb b". The prefix "hot " uses a single key. PIPELINED is the
+ * number of requests that each connection sends together, in which case a put is a plain SET.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -20,6 +20,7 @@
 #include <sys/socket.h>
 
 #include "perf/compare/outcome.h"
+#include "perf/zipf.h"
 
 #define KEYS	      10000u
 #define KEY_BYTES     12u
@@ -37,8 +38,9 @@ struct connection {
 };
 
 struct kv_load {
-	bool redis, put, alone; /* `alone` omits the WAIT */
-	uint32_t key_count, connection_count, pipelined, value_bytes;
+	bool redis, alone; /* `alone` omits the WAIT */
+	struct zipf keys;
+	uint32_t put_percent, connection_count, pipelined, value_bytes;
 	double warmup, secs;
 	uint32_t to_fill; /* keys left to preload */
 	uint64_t random;
@@ -48,10 +50,10 @@ struct kv_load {
 	struct connection connections[IN_FLIGHT_MAX];
 };
 
-static uint32_t random_key(struct kv_load *l)
+static uint64_t random_bits(struct kv_load *l)
 {
 	l->random = l->random * 6364136223846793005u + 1442695040888963407u;
-	return (uint32_t)(l->random >> 33) % l->key_count;
+	return l->random ^ l->random >> 32;
 }
 
 /* Appends one expected reply. */
@@ -105,9 +107,11 @@ static void send_next(struct kv_load *l, struct connection *c)
 		char key[16];
 
 		snprintf(key, sizeof(key), "key:%08u",
-			 l->to_fill > 0 ? --l->to_fill : random_key(l));
-		bytes += fill || l->put ? put_text(l, key, c, request + bytes)
-					: get_text(l, key, i, c, request + bytes);
+			 l->to_fill > 0 ? --l->to_fill
+					: (uint32_t)zipf_rank(&l->keys, random_bits(l)));
+		bytes += fill || random_bits(l) % 100 < l->put_percent
+				 ? put_text(l, key, c, request + bytes)
+				 : get_text(l, key, i, c, request + bytes);
 	}
 	c->sent_ns = outcome_clock_ns();
 	if (!fill && l->end_ns == UINT64_MAX) {
@@ -166,11 +170,26 @@ static int open_connections(struct kv_load *l, char *where)
 	return poll;
 }
 
+/* Waits for every write, so that no read can overtake the first write of its key. */
+static void preload(struct kv_load *l)
+{
+	while (l->to_fill > 0) {
+		uint32_t used = 0;
+
+		while (used < l->connection_count && l->to_fill > 0)
+			send_next(l, &l->connections[used++]);
+		for (uint32_t i = 0; i < used; i++)
+			while (receive(l, &l->connections[i]) == 0)
+				continue;
+	}
+}
+
 static void run(struct kv_load *l, int poll)
 {
 	struct epoll_event events[64];
 	uint64_t now_ns = 0;
 
+	preload(l);
 	for (uint32_t i = 0; i < l->connection_count; i++)
 		send_next(l, &l->connections[i]);
 	while (now_ns < l->end_ns) {
@@ -189,19 +208,28 @@ static void run(struct kv_load *l, int poll)
 	}
 }
 
+static uint32_t put_percent(const char *request)
+{
+	if (strcmp(request, "ycsb a") == 0)
+		return 50;
+	if (strcmp(request, "ycsb b") == 0)
+		return 5;
+	return strstr(request, "put") ? 100 : 0;
+}
+
 int main(int argc, char **argv)
 {
 	static struct kv_load l = { .begin_ns = UINT64_MAX, .end_ns = UINT64_MAX, .random = 1 };
 
 	if (argc != 8 && argc != 9)
 		outcome_fail(
-			"usage: kv_load redis|gateway|memcached [ADDRESS:]PORT [hot ]put|get "
-			"IN_FLIGHT "
+			"usage: kv_load redis|gateway|memcached [ADDRESS:]PORT REQUEST IN_FLIGHT "
 			"VALUE_BYTES WARMUP SECS [PIPELINED]");
 	l.redis = strcmp(argv[1], "memcached") != 0;
-	l.put = strstr(argv[3], "put") != NULL;
-	l.key_count = strstr(argv[3], "hot") ? 1 : KEYS;
-	l.to_fill = l.put ? 0 : l.key_count;
+	l.put_percent = put_percent(argv[3]);
+	l.keys = zipf_make(strstr(argv[3], "hot") ? 1 : KEYS,
+			   strstr(argv[3], "ycsb") ? ZIPF_YCSB : 0);
+	l.to_fill = l.put_percent == 100 ? 0 : (uint32_t)l.keys.count;
 	l.alone = argc == 9 || strcmp(argv[1], "gateway") == 0;
 	l.pipelined = argc == 9 ? (uint32_t)outcome_number(argv[8], 1, PIPELINED_MAX) : 1;
 	l.connection_count = (uint32_t)outcome_number(argv[4], l.pipelined, IN_FLIGHT_MAX);

@@ -13,7 +13,7 @@ DISTURBED = 0.25  # warn if other processes used more cores than this
 class Row:
     """A system and a workload."""
     system: str  # includes the transport if there are several
-    request: str  # put or get; the prefix "hot " uses a single key
+    request: str  # put, get, "ycsb a" or "ycsb b"; the prefix "hot " uses a single key
     in_flight: int
     value_bytes: int
     durable: str  # where a put is stored when it is acknowledged
@@ -39,10 +39,12 @@ class Result:
     samples: dict[Row, list[Sample]] = field(default_factory=dict)
     faults: dict[Row, str] = field(default_factory=dict)  # rows without figures, and why
     notes: list[str] = field(default_factory=list)
+    interrupted: bool = False
 
     def median(self, row: Row) -> Sample | None:
-        """Return None unless every run succeeded."""
-        if row in self.faults or len(self.samples.get(row, [])) != self.turns:
+        """Return None unless every run succeeded. After an interruption, one run suffices."""
+        needed = 1 if self.interrupted else self.turns
+        if row in self.faults or len(self.samples.get(row, [])) < needed:
             return None
         values: list[Any] = [None if None in column else statistics.median(column)
                              for column in zip(*map(astuple, self.samples[row]))]
@@ -82,6 +84,8 @@ def load(text: str) -> Result:
 
 def caption(result: Result) -> str:
     turns = "one run" if result.turns == 1 else f"medians of {result.turns} runs"
+    if result.interrupted:
+        turns = "interrupted: medians of the completed runs"
     return f"{turns} of {result.secs:g} s; {result.machine}"
 
 
@@ -111,17 +115,19 @@ def table(result: Result) -> str:
     return "\n".join(lines) + "\n"
 
 
-def ratios(result: Result) -> str:
+def ratios(result: Result, ycsb: bool = False) -> str:
     """Compare the first system with each other one on shared workloads: latency for one request in
-    flight, and throughput and p99 for several."""
-    measured = {row: m for row in result.rows() if (m := result.median(row))}
+    flight, and throughput and p99 for several. The YCSB table compares only clients that use
+    kernel sockets."""
+    measured = {row: m for row in result.rows() if (m := result.median(row))
+                and row.request.startswith("ycsb") == ycsb and not (ycsb and "memif" in row.system)}
     if not measured:
         return ""
     first = next(row.system for row in result.samples if row in measured)
     kinds = [(row.request, row.in_flight) for row in measured if row.system == first]
     lines = [f"{first}, divided by".ljust(22) + "".join(
-        f"{f'{request}, {count} in flight':>20}" for request, count in kinds),
-        " " * 22 + "".join(f"{'p50' if n == 1 else 'rate':>13}{'p99':>7}" for _, n in kinds)]
+        f"{f'{request}, {count} in flight':>22}" for request, count in kinds),
+        " " * 22 + "".join(f"{'p50' if n == 1 else 'rate':>15}{'p99':>7}" for _, n in kinds)]
     own = {(row.request, row.in_flight): m for row, m in measured.items() if row.system == first}
     for system in dict.fromkeys(row.system for row in result.samples):
         other = {(row.request, row.in_flight): m for row, m in measured.items()
@@ -131,10 +137,10 @@ def ratios(result: Result) -> str:
         line = f"  {system:20}"
         for kind in kinds:
             if kind not in other:
-                line += " " * 20
+                line += " " * 22
                 continue
             a, b = own[kind], other[kind]
-            line += f"{a.p50_us / b.p50_us if kind[1] == 1 else a.rate / b.rate:13.2f}"
+            line += f"{a.p50_us / b.p50_us if kind[1] == 1 else a.rate / b.rate:15.2f}"
             line += f"{a.p99_us / b.p99_us:7.2f}"
         lines.append(line.rstrip())
     return "\n".join(lines) + "\n"
@@ -163,7 +169,8 @@ def cores(result: Result) -> str:
 
 def text(result: Result) -> str:
     """Return the complete report."""
-    parts = [table(result) if result.rows() else "", ratios(result), cores(result), "\n".join([
+    parts = [table(result) if result.rows() else "", ratios(result), ratios(result, ycsb=True)]
+    parts += [cores(result), "\n".join([
         caption(result) + ".",
         "CPU: CPU time per request over all processes; servers: the same without the client.",
         *result.notes]) + "\n"]

@@ -23,6 +23,9 @@ ALL, MAJORITY, NONE = "3 of 3 disks", "2 of 3 disks", "memory"
 PUTS = [("put", 1), ("put", MANY)]
 GETS = [("get", MANY)]
 HOT = [("hot put", MANY), ("hot get", MANY)]  # on a single key
+YCSB = [("ycsb a", MANY), ("ycsb b", MANY)]
+YCSB_BYTES, YCSB_SKEW = 1024, 0.99
+PUT_PERCENT = {"put": 100, "get": 0, "ycsb a": 50, "ycsb b": 5}
 SETTLE_SECS = 20  # timeout for forming a cluster
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 
@@ -54,7 +57,7 @@ def compile_load(command: list[str], package: str, **more: str) -> None:
 class System:
     """Call prepare() once. Each run then calls start(), measure() for each row, and stop()."""
     name = ""
-    kinds = PUTS + GETS
+    kinds = PUTS + GETS + YCSB
     durable = ALL
     answer: str | None = None  # durability that Cairn's responses must report
     note = ""
@@ -67,7 +70,8 @@ class System:
         return [self.row(self.name, *kind) for kind in self.kinds if kind in PUTS or not short]
 
     def row(self, system: str, request: str, in_flight: int) -> Row:
-        return Row(system, request, in_flight, VALUE_BYTES, self.durable)
+        size = YCSB_BYTES if request.startswith("ycsb") else VALUE_BYTES
+        return Row(system, request, in_flight, size, self.durable)
 
     def prepare(self) -> None:
         """Do one-time setup, or raise Failed."""
@@ -119,11 +123,12 @@ class Cairn(System):
 
     def load(self, row: Row) -> list[str]:
         warmup, secs = self.times()
+        option = "--workload" if row.request.startswith("ycsb") else "--op"
         return [os.path.join(self.setting.build, "perf", "cairn-bench"), "run",
                 "--target", f"lab:{self.work.path('lab')}", "--transport",
                 row.system.rpartition(" ")[2].lower(), "--closed", "--inflight",
-                str(row.in_flight), "--op", row.request, "--value", str(row.value_bytes),
-                "--warmup", warmup, "--secs", secs, "-o", "json"]
+                str(row.in_flight), option, row.request.split()[-1], "--value",
+                str(row.value_bytes), "--warmup", warmup, "--secs", secs, "-o", "json"]
 
     def stop(self) -> None:
         super().stop()
@@ -183,7 +188,8 @@ class Etcd(System):
     def load(self, row: Row) -> list[str]:
         warmup, secs = self.times()
         return [self.work.path("etcd_load"), "-endpoint", f"127.0.0.1:{self.leader}",
-                f"-get={'true' if row.request == 'get' else 'false'}", "-inflight",
+                "-puts", str(PUT_PERCENT[row.request]), "-zipf",
+                str(YCSB_SKEW if row.request.startswith("ycsb") else 0), "-inflight",
                 str(row.in_flight), "-value", str(row.value_bytes), "-warmup", warmup,
                 "-secs", secs]
 
@@ -201,7 +207,7 @@ class KeyValue(System):
 
 class Gateway(KeyValue, Cairn):
     """All connections go to the first node's gateway."""
-    name, kinds = "gateway", PUTS + GETS + HOT
+    name, kinds = "gateway", PUTS + GETS + HOT + YCSB
     note = "gateway: Hermes via cairn-redis; a put is SET. All lab processes count as servers."
 
     def rows(self, short: bool) -> list[Row]:
@@ -214,11 +220,11 @@ class Gateway(KeyValue, Cairn):
 
 
 class Redis(KeyValue):
-    name, kinds = "redis", PUTS + GETS + HOT[:1]
+    name, kinds = "redis", PUTS + GETS + HOT[:1] + YCSB
     note = "redis: appendonly yes, appendfsync always, no snapshots; a put is SET and WAIT 2."
 
     def prepare(self) -> None:
-        program("redis-server")
+        program(f"{self.name}-server")
 
     def start(self) -> None:
         ports = free_ports(3)
@@ -226,7 +232,7 @@ class Redis(KeyValue):
         for i, port in enumerate(ports):
             replica = ["--replicaof", "127.0.0.1", str(self.port)] if i > 0 else []
             self.servers.append(self.work.serve(f"redis{i}", [
-                program("redis-server"), "--bind", "127.0.0.1", "--port", str(port), "--dir",
+                program(f"{self.name}-server"), "--bind", "127.0.0.1", "--port", str(port), "--dir",
                 self.work.fresh(f"redis{i}"), "--save", "", "--appendonly", "yes",
                 "--appendfsync", "always", "--repl-diskless-sync-delay", "0", *replica], port))
         end = time.monotonic() + SETTLE_SECS
@@ -241,8 +247,14 @@ class Redis(KeyValue):
             return s.recv(65536).decode()
 
 
+class Valkey(Redis):
+    """Measured by default only if valkey-server is installed."""
+    name = "valkey"
+    note = "valkey: configured like redis."
+
+
 class Memcached(KeyValue):
-    name, durable = "memcached", NONE
+    name, kinds, durable = "memcached", PUTS + GETS, NONE
     note = "memcached: one process, nothing replicated."
 
     def prepare(self) -> None:
@@ -345,5 +357,5 @@ class MemcachedCore(Memcached):
         return core_rows("memcached", short)
 
 
-SYSTEMS: list[type[System]] = [Hermes, Raft, Gateway, Etcd, Redis, RedisPlain, Libraft, Memcached,
-                               Floor, CairnCore, RedisCore, MemcachedCore]
+SYSTEMS: list[type[System]] = [Hermes, Raft, Gateway, Etcd, Redis, Valkey, RedisPlain, Libraft,
+                               Memcached, Floor, CairnCore, RedisCore, MemcachedCore]

@@ -19,7 +19,8 @@ EXTRA_SECS = 40  # time allowed to a load generator beyond its measurement
 SAMPLE_SECS = 0.1
 # Removes the lab and the directory however compare.py exits. flock waits for any command that is
 # still creating the lab.
-GUARD = """cat; [ ! -d "$1/lab" ] || { flock "$1/lab" true; "$2" lab down --dir "$1/lab"; }
+GUARD = """cat
+for lab in "$1"/lab*; do [ ! -d "$lab" ] || { flock "$lab" true; "$2" lab down --dir "$lab"; }; done
 rm -rf -- "$1" """
 
 # Check PPID, because the signal never arrives if the parent has already died.

@@ -34,7 +34,10 @@ static uint64_t hash_bytes(const uint8_t *p, uint32_t bytes)
 		uint8_t block[8] = { 0 };
 		uint32_t n = bytes < 8 ? bytes : 8;
 
-		memcpy(block, p, n);
+		if (n == sizeof(block)) /* a constant length compiles to one load */
+			memcpy(block, p, sizeof(block));
+		else
+			memcpy(block, p, n);
 		h = (h ^ load_u64(block)) * 0xd6e8feb86659fd93ull;
 		h ^= h >> 32;
 		p += n;

@@ -70,6 +70,7 @@ smoke_tests = {
   'operations': {
     'bad_input': {'timeout': 120, 'short': ['hermes']},
     'bench_core': {'timeout': 120, 'engines': ['hermes']},
+    'bench_run': {'timeout': 120},
     'guide': {'timeout': 120, 'engines': ['hermes']},
     'keys': {'timeout': 120, 'engines': ['hermes']},
     'monitored': {'timeout': 900, 'engines': ['hermes']},

@@ -13,6 +13,7 @@ import sys
 import tempfile
 import time
 import unittest
+from unittest import mock
 from xml.etree import ElementTree
 
 FOLDER = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", "perf", "compare")
@@ -212,6 +213,16 @@ class Command(unittest.TestCase):
         self.assertEqual(result.faults, {row("broken"): "it fell over"})
         self.assertEqual(result.missing(), [row("broken")])
         self.assertEqual(system.starts, 4, "two starts, two stops")
+
+    def test_an_interrupted_run_prints_its_samples(self):
+        def measure(_, result):
+            result.samples = {row("redis"): [Sample(1234, 1, 1, 1, 1, 0)], row("etcd"): []}
+            sys.exit(128 + signal.SIGINT)
+        with mock.patch.object(compare, "measure", measure), mock.patch("signal.signal"), \
+                mock.patch("sys.argv", ["compare", self.folder]), \
+                contextlib.redirect_stdout(io.StringIO()) as out, self.assertRaises(SystemExit):
+            compare.main()
+        self.assertRegex(out.getvalue(), r"(?s)redis .* 1,234 .*etcd .*not measured.*interrupted")
 
     def test_names(self):
         names = [s.name for s in SYSTEMS]
