@@ -29,12 +29,18 @@ void log_update(struct log *l, uint16_t shard, const struct action *a)
 	};
 
 	/* First: it waits for memory, and the record can be made meanwhile. */
-	store_logged(l->store, e, wal_segment(l->wal));
+	uint64_t replaced_bytes = store_logged(l->store, e, wal_segment(l->wal));
+
 	append(l, &record, a);
 	if (!(e->flags & (ENTRY_META | ENTRY_EXPIRED)) || l->base->sb.engine == ENGINE_RAFT)
 		return;
 	must(log_body_has(l, e));
-	l->base->count.keys_expired += (e->flags & ENTRY_EXPIRED) != 0;
+	/*
+	 * If several nodes expire a key concurrently, one tombstone replaces another. Count only
+	 * the one that replaces the value, whose record is longer because it holds the expiry time.
+	 */
+	if ((e->flags & ENTRY_EXPIRED) && replaced_bytes > record_bytes(&record))
+		l->base->count.keys_expired++;
 }
 
 void log_note(struct log *l, uint16_t shard, const struct action *a)

@@ -6,7 +6,6 @@ whose holder dies, all nodes killed, a backup. `measure`: other writes while man
 A busy machine makes everything late, so nothing here expects a key to be still there, unless its
 deadline is an hour away. What is checked is that none goes early."""
 import os
-import re
 import statistics
 import subprocess
 import time
@@ -60,12 +59,9 @@ def commands(lab):
     for bad in ("--at", "2031-02-30T00:00:00Z"), ("--at", "noon"), ("--ttl", "0s"):
         lab.error("CAIRN-0706", 2, "kv", "put", "timed", "x", *bad)
     lab.ctl("kv", "put", "timed-unasked", "x", "--ttl", "1ms", code=0)
-    until(lambda: lab.ctl("kv", "list", "timed-unasked", code=0).out == "", 60,
-          "the sweep deletes a key that no client reads")
-    # With Hermes, a node counts a key twice if two nodes start deleting it at the same time.
-    until(lambda: re.search(r"^cairn_keys_expired_total [4-8]$",
-                            lab.ctl("metrics", *lab.socket(0)).out, re.M), 60,
-          "the metric counts the four expired keys")
+    until(lambda: "cairn_keys_expired_total 4\n" in lab.ctl("metrics", *lab.socket(0)).out, 60,
+          "the sweep deletes a key that no client reads, and each expired key counts once")
+    expect(lab.ctl("kv", "list", "timed-unasked", code=0).out == "", "the key is not listed")
 
 
 def lock(lab):
