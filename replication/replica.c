@@ -344,6 +344,12 @@ int64_t replica_ttl_ms(struct replica *r, struct value v, uint64_t now_ns)
 	return deadlines_ttl_ms(r, v, now_ns);
 }
 
+uint64_t replica_wall_ms(const struct replica *r, uint64_t now_ns, uint32_t *ret_news)
+{
+	*ret_news = r->clocks.revision;
+	return deadlines_wall_ms(r, now_ns);
+}
+
 uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news)
 {
 	*ret_news = r->clocks.revision;

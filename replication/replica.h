@@ -128,6 +128,12 @@ int64_t replica_ttl_ms(struct replica *r, struct value v, uint64_t now_ns);
 uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news);
 
 /*
+ * Returns the Unix time from which replica_left_ms counts to an expiry date. *ret_news is as in
+ * replica_clocks.
+ */
+uint64_t replica_wall_ms(const struct replica *r, uint64_t now_ns, uint32_t *ret_news);
+
+/*
  * Bodies (docs/internals/large-values.md): the caller gives no message to a replica whose reference
  * leads to a body that is not here whole. replica_judge: of a client's update. replica_takes_value:
  * the value of this INV or COPY would become e's (NULL: no entry yet). replica_reference: that of

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * store.c: the entries, and what each needs of the index and the pool of blobs. All is carved from
- * one piece of memory in this order: struct store, index, entries, segments, bodies, pool.
+ * one piece of memory in this order: struct store, index, entries, segments, shards, schedule,
+ * bodies, pool.
  */
 #include "storage/store.h"
 
@@ -13,7 +14,7 @@
 #include "storage/key_index.h"
 
 #define LINE_BYTES	64u
-#define KEYS_AHEAD	8u
+#define SHARD_NONE	UINT8_MAX
 #define SEGMENTS_A_LOOK 16u /* a line of them */
 
 /*
@@ -27,6 +28,7 @@
 
 _Static_assert((RECORD_HEAD_BYTES + UPDATE_BYTES_MAX) / LENGTH_UNIT <= LENGTH_MASK, "it fits");
 _Static_assert(SEGMENTS_MAX < 1u << (31 - LENGTH_BITS), "half of all numbers are older");
+_Static_assert(SHARDS_MAX <= SHARD_NONE, "a shard number fits a byte");
 
 struct store {
 	struct key_index index;
@@ -40,6 +42,8 @@ struct store {
 	uint32_t keys_max;
 	uint32_t free_entry; /* number + 1 of a removed entry, its hash the next; 0: none */
 	uint16_t shard_count;
+	uint8_t *shards; /* by entry; SHARD_NONE if the entry is unused */
+	struct schedule schedule;
 	struct blob_pool pool;
 	struct bodies bodies;
 };
@@ -57,8 +61,9 @@ static uint64_t segments_bytes(const struct store_config *config)
 uint64_t store_size(const struct store_config *config)
 {
 	return round_up(sizeof(struct store), LINE_BYTES) + key_index_size(config->keys_max) +
-	       entries_bytes(config) + segments_bytes(config) + bodies_size(config->blob_bytes) +
-	       blob_pool_size(config->blob_bytes);
+	       entries_bytes(config) + segments_bytes(config) +
+	       round_up(config->keys_max, LINE_BYTES) + schedule_size(config->keys_max) +
+	       bodies_size(config->blob_bytes) + blob_pool_size(config->blob_bytes);
 }
 
 static uint64_t key_from(uint64_t *seed)
@@ -89,6 +94,10 @@ struct store *store_init(void *mem, const struct store_config *config)
 	p += key_index_size(config->keys_max) + entries_bytes(config);
 	s->segments = (uint32_t *)(void *)p;
 	p += segments_bytes(config);
+	s->shards = p;
+	p += round_up(config->keys_max, LINE_BYTES);
+	schedule_init(&s->schedule, p, config->keys_max);
+	p += schedule_size(config->keys_max);
 	blob_pool_init(&s->pool, p + bodies_size(config->blob_bytes), config->blob_bytes,
 		       s->entries);
 	bodies_init(&s->bodies, p, config->blob_bytes, &s->pool);
@@ -195,6 +204,7 @@ struct entry *store_insert(struct store *s, uint64_t hash, const uint8_t *key, u
 			      .blob_capacity = capacity,
 			      .op = OP_NONE,
 			      .wait = OP_NONE };
+	s->shards[e - s->entries] = (uint8_t)slot_shard_of_key(key, key_bytes, s->shard_count);
 	key_index_add(&s->index, e);
 	return e;
 }
@@ -216,6 +226,8 @@ static __attribute__((noinline)) bool blob_renew(struct store *s, struct entry *
 	blob_pool_give(&s->pool, e->blob);
 	e->blob = blob;
 	e->blob_capacity = capacity;
+	if (!last) /* the update that needs the space may be refused */
+		schedule_add(&s->schedule, store_index(s, e));
 	return true;
 }
 
@@ -249,6 +261,16 @@ static inline uint64_t *bytes_in(struct store *s, uint32_t place)
 	return &s->in_segment[(place >> LENGTH_BITS) % SEGMENTS_MAX];
 }
 
+/* The slow path of store_set_segment, which an overwrite of a plain value of equal size skips. */
+static __attribute__((noinline)) uint64_t note_change(struct store *s, const struct entry *e,
+						      uint64_t old_bytes, uint64_t new_bytes)
+{
+	s->logged_bytes += new_bytes - old_bytes;
+	if ((e->flags & STORE_SWEPT_FLAGS) || store_is_loose(e))
+		schedule_add(&s->schedule, store_index(s, e));
+	return old_bytes;
+}
+
 uint64_t store_set_segment(struct store *s, const struct entry *e, uint32_t segment)
 {
 	uint32_t *of = &s->segments[e - s->entries], old = *of, new = place_of(e, segment);
@@ -257,8 +279,9 @@ uint64_t store_set_segment(struct store *s, const struct entry *e, uint32_t segm
 
 	*bytes_in(s, old) -= old_bytes;
 	*bytes_in(s, new) += new_bytes;
-	s->logged_bytes += new_bytes - old_bytes;
 	*of = new;
+	if (new_bytes != old_bytes || (e->flags & STORE_SWEPT_FLAGS))
+		return note_change(s, e, old_bytes, new_bytes);
 	return old_bytes;
 }
 
@@ -281,6 +304,8 @@ static void remove_entry(struct store *s, struct entry *e)
 	body_settle(&s->bodies, number, 0, NULL);
 	blob_pool_give(&s->pool, e->blob);
 	store_set_segment(s, e, 0);
+	schedule_remove(&s->schedule, number);
+	s->shards[number] = SHARD_NONE;
 	*e = (struct entry) { .hash = s->free_entry };
 	s->free_entry = number + 1;
 	s->keys--;
@@ -292,21 +317,25 @@ void store_remove(struct store *s, struct entry *e)
 	remove_entry(s, e);
 }
 
-static bool of_shard(const struct store *s, const struct entry *e, uint16_t shard)
+/* Returns the first index in [from, end) that holds an entry of the shard, or `end`. */
+static inline uint32_t next_of_shard(const struct store *s, uint16_t shard, uint32_t from,
+				     uint32_t end)
 {
-	return e->blob != NULL && slot_shard_of_key(e->blob, e->key_bytes, s->shard_count) == shard;
+	const uint8_t *found;
+
+	if (from == end || s->shards[from] == shard)
+		return from;
+	found = memchr(s->shards + from, shard, end - from);
+	return found ? (uint32_t)(found - s->shards) : end;
 }
 
 uint32_t store_drop_shard(struct store *s, uint16_t shard)
 {
 	uint32_t before = s->keys;
 
-	for (uint32_t i = 0; i < s->keys_end; i++) {
-		struct entry *e = &s->entries[i];
-
-		if (of_shard(s, e, shard))
-			remove_entry(s, e);
-	}
+	for (uint32_t i = 0; i < s->keys_end; i++)
+		if (s->shards[i] == shard)
+			remove_entry(s, &s->entries[i]);
 	return before - s->keys;
 }
 
@@ -404,41 +433,32 @@ struct entry *store_entry(struct store *s, uint32_t index)
 	return s->entries[index].blob == NULL ? NULL : &s->entries[index];
 }
 
+uint32_t store_index(const struct store *s, const struct entry *e)
+{
+	return (uint32_t)(e - s->entries);
+}
+
+struct schedule *store_schedule(struct store *s)
+{
+	return &s->schedule;
+}
+
 uint32_t store_walk(struct store *s, uint16_t shard, uint64_t above, uint32_t *cursor,
 		    struct entry **out, uint32_t max)
 {
-	uint32_t from = *cursor, count = 0, i;
-	uint32_t end = s->keys_end;
+	uint32_t i = min_u32(*cursor, s->keys_end), count = 0;
+	uint32_t end = min_u32(i - i % STORE_WALK_RANGE + STORE_WALK_RANGE, s->keys_end);
 
-	if (from < end && end - from > STORE_WALK_LOOKS)
-		end = from + STORE_WALK_LOOKS;
-	for (i = from; i < end && count < max; i++) {
-		if (of_shard(s, &s->entries[i], shard) &&
-		    (above == 0 || s->entries[i].version > above))
+	for (uint32_t examined = 0; examined < STORE_WALK_LOOKS && count < max; examined++, i++) {
+		i = next_of_shard(s, shard, i, end);
+		if (i == end)
+			break;
+		__builtin_prefetch(&s->entries[i]);
+		if (above == 0 || s->entries[i].version > above)
 			out[count++] = &s->entries[i];
 	}
 	*cursor = i < s->keys_end ? i : STORE_END;
 	return count;
-}
-
-struct entry *store_next_key(struct store *s, uint16_t shard, const uint8_t *prefix,
-			     uint32_t prefix_bytes, uint32_t *cursor, uint32_t *looks)
-{
-	struct entry *found = NULL;
-	uint32_t i = *cursor;
-
-	for (; !found && i<s->keys_end && * looks> 0; i++, --*looks) {
-		struct entry *e = &s->entries[i];
-
-		/* Keys lie anywhere: they are on their way when their turn comes. */
-		if (i + KEYS_AHEAD < s->keys_end)
-			__builtin_prefetch(e[KEYS_AHEAD].blob);
-		if (e->blob && e->key_bytes >= prefix_bytes &&
-		    memcmp(e->blob, prefix, prefix_bytes) == 0 && of_shard(s, e, shard))
-			found = e;
-	}
-	*cursor = i < s->keys_end ? i : STORE_END;
-	return found;
 }
 
 /* is_in: it has a segment that is not newer than that one, whose place has no length. */

@@ -11,7 +11,7 @@
  *
  * The shards of a worker share its store; the key says which shard an entry is of (slot.h).
  *
- * Memory: 75 bytes for each of keys_max; and of blob_bytes a key takes its length, its value's and
+ * Memory: 76 bytes for each of keys_max; and of blob_bytes a key takes its length, its value's and
  * 4, rounded up by a sixth at most (with less than 8 MiB: by a third). What sizes there were before
  * makes no difference: a store refuses when what it holds fills blob_bytes, but for a page of 4 or
  * 8 KiB for each size.
@@ -23,6 +23,7 @@
 #include "replication/core/number.h"
 #include "storage/key_index.h"
 #include "storage/record.h"
+#include "storage/schedule.h"
 #include "storage/superblock.h"
 
 struct store;
@@ -34,9 +35,11 @@ struct store_config {
 	uint16_t shard_count; /* of the cluster; 0 means 1 */
 };
 
-#define STORE_KEYS_MAX	 (1u << 30)
-#define STORE_END	 UINT32_MAX
-#define STORE_WALK_LOOKS 1024u /* places one store_walk looks at, at most */
+#define STORE_KEYS_MAX	  (1u << 30)
+#define STORE_END	  UINT32_MAX
+#define STORE_WALK_LOOKS  1024u /* maximum entries that one store_walk examines */
+#define STORE_WALK_RANGE  4096u /* store_walk stops at multiples of this index */
+#define STORE_SWEPT_FLAGS (ENTRY_TOMBSTONE | ENTRY_META)
 
 struct store_usage {
 	uint32_t keys;	   /* entries in use, tombstones included */
@@ -124,7 +127,7 @@ void store_fit(struct store *s, struct entry *e);
 void store_remove(struct store *s, struct entry *e);
 
 /*
- * store_drop_shard: removes all entries of a shard, ops or not; looks at every entry of the store.
+ * store_drop_shard: removes all entries of a shard, ops or not; reads one byte per store entry.
  * Returns how many there were.
  */
 uint32_t store_drop_shard(struct store *s, uint16_t shard);
@@ -157,23 +160,23 @@ uint64_t store_updates_left(const struct store *s);
  * is used again then.
  */
 struct entry *store_entry(struct store *s, uint32_t index);
+uint32_t store_index(const struct store *s, const struct entry *e);
+
+/*
+ * Returns the sweep's schedule. The store adds an entry when its blob may have become too large,
+ * and when store_set_segment or store_logged finds one of STORE_SWEPT_FLAGS on it.
+ */
+struct schedule *store_schedule(struct store *s);
 
 /*
  * store_walk: entries of a shard at index >= *cursor, in order, at most max, into out; returns how
  * many. above: only those with a higher version; 0: all. *cursor moves behind the last place looked
  * at, to STORE_END when that was the last. It looks at a bounded number of places, so it may
  * return less than max, even 0, before the end. An entry that stays is met exactly once by a walk
- * from 0 to the end; one made meanwhile perhaps not.
+ * from 0 to the end; one made meanwhile perhaps not. Skipping another shard's entry reads one byte.
  */
 uint32_t store_walk(struct store *s, uint16_t shard, uint64_t above, uint32_t *cursor,
 		    struct entry **out, uint32_t max);
-
-/*
- * store_next_key: likewise the next one whose key begins with this prefix. It looks at no more than
- * *looks places, which goes down; NULL: there is none among them.
- */
-struct entry *store_next_key(struct store *s, uint16_t shard, const uint8_t *prefix,
-			     uint32_t prefix_bytes, uint32_t *cursor, uint32_t *looks);
 
 /*
  * store_set_segment: notes the segment of the log that holds the entry's newest record, and how

@@ -29,6 +29,7 @@ struct worker_config {
 	uint64_t join_bytes_per_s;		  /* as in replica_config, per shard */
 	uint32_t join_streams, join_places;	  /* as in replica_config */
 	uint64_t sweep_ns;			  /* time to sweep a large store; 0 means 4 s */
+	uint32_t scan_keys;			  /* scanned per poll iteration; 0 means 512 */
 	/*
 	 * clock_ns reads the lease clock, which is also the source of now_ns. It must not cache.
 	 * The worker calls it once per burst of frames that carries read responses.

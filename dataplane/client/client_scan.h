@@ -17,7 +17,7 @@ struct client_scan_sum {
 struct client_scan {
 	uint8_t prefix[KEY_BYTES_MAX];
 	uint16_t prefix_bytes;
-	uint8_t flags; /* WIRE_SUMS, or WIRE_COUNT to list only keys that need a GET */
+	uint8_t flags; /* WIRE_SUMS, WIRE_EXCEPT; WIRE_COUNT lists only keys that need a GET */
 	bool ended;    /* all shards are finished */
 	uint16_t shard;
 	struct op_ts cursor;	    /* within `shard`; {0, 0} at its start */

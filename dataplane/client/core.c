@@ -721,6 +721,8 @@ static bool is_known(const struct server_session *ss, const struct op *op)
 		return (ss->knows & WIRE_KNOWS_EDIT) != 0;
 	if (op->flags & WIRE_META)
 		return (ss->knows & WIRE_KNOWS_BODIES) != 0;
+	if (op->type == WIRE_SCAN && (op->flags & WIRE_EXCEPT))
+		return (ss->knows & WIRE_KNOWS_EXCEPT) != 0;
 	return op->type != WIRE_SCAN || (ss->knows & WIRE_KNOWS_SCAN) != 0;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Expiry uses no timers. A request detects that its key is due, and the sweep finds all other due
- * keys within seconds. A TTL therefore needs no memory beyond the value's metadata.
+ * A request detects that its own key is due, and the sweep finds all other due keys within seconds.
+ * The sweep schedules its visits in local time, so it rechecks all TTLs when a clock jumps forward.
  */
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
@@ -11,18 +11,22 @@
 #define LOG_CLOCKS_MIN_NS 500000000ull
 #define LOG_CLOCKS_MAX_NS 10000000000ull
 
-void expiry_check(struct shards *s, struct entry *e)
+int64_t expiry_check(struct shards *s, struct entry *e)
 {
 	struct event ev = { .kind = EVENT_EXPIRE, .entry = e };
 	uint16_t shard;
+	int64_t left_ms;
 
 	if (!value_is_timed(e->flags, entry_value(e)))
-		return;
+		return INT64_MAX;
 	s->timed = 2;
 	shard = slot_shard_of_key(e->blob, e->key_bytes, s->base->sb.shard_count);
-	if (s->base->replica[shard] && !s->base->apart &&
-	    replica_left_ms(s->base->replica[shard], value_of_entry(e), s->base->now_ns) <= 0)
+	if (!s->base->replica[shard] || s->base->apart)
+		return 0;
+	left_ms = replica_left_ms(s->base->replica[shard], value_of_entry(e), s->base->now_ns);
+	if (left_ms <= 0)
 		shards_step(s, shard, &ev);
+	return left_ms;
 }
 
 bool expiry_save(struct shards *s, uint16_t index, uint64_t now_ns)
@@ -66,6 +70,21 @@ static void log_clocks(struct shards *s, uint16_t index)
 		*last = now;
 }
 
+static void detect_clock_jump(struct shards *s, uint16_t index)
+{
+	struct clocks_seen *seen = &s->clocks_seen[index];
+	struct clocks_seen now;
+
+	now.wall_offset_ms =
+		(int64_t)replica_wall_ms(s->base->own[index], s->base->now_ns, &now.news) -
+		(int64_t)(s->base->now_ns / MS);
+	seen->wall_offset_ms = min_i64(seen->wall_offset_ms, now.wall_offset_ms);
+	if (now.news == seen->news && now.wall_offset_ms - seen->wall_offset_ms <= CLOCKS_JUMP_MS)
+		return;
+	*seen = now;
+	s->recheck = 2;
+}
+
 void expiry_housekeep(struct shards *s)
 {
 	const struct worker_config *c = &s->base->config;
@@ -83,6 +102,7 @@ void expiry_housekeep(struct shards *s)
 
 		limits->has_wall = true;
 		limits->wall_offset_ms = offset_ms;
+		detect_clock_jump(s, i);
 		if (!s->base->apart && !s->base->failed && s->stalled == 0)
 			log_clocks(s, i);
 	}

@@ -13,6 +13,25 @@
 
 _Static_assert(SHARDS_MAX <= 64, "stalled is one word");
 
+#define SCANS_PARKED_MAX 8u
+
+/* A SCAN request and its response so far (scan.c). */
+struct scan_request {
+	struct wire_header header;
+	struct wire_message message;
+	struct client_addr from;
+	uint64_t respond_ns; /* when to send the response even if it is not full */
+	uint32_t slices;
+	struct scan_answer answer;
+	uint8_t prefix[KEY_BYTES_MAX];
+};
+
+struct scans {
+	uint32_t parked; /* bitmap of the requests that continue in later poll iterations */
+	uint32_t turn;	 /* the parked request that ran last */
+	struct scan_request request[SCANS_PARKED_MAX + 1]; /* the last is never parked */
+};
+
 struct shards {
 	struct base *base;
 	struct tx *tx;
@@ -34,21 +53,28 @@ struct shards {
 	struct entry *shrink;	/* entry that may now be oversized or unused */
 	struct actions actions; /* empty once carried out */
 	struct entry *walk[WALK_STUBS_MAX];
-	struct scan_answer scan;
 
 	uint64_t durable_delivered[SHARDS_MAX]; /* last sequence delivered, indexed like base.own */
 	uint32_t view_delivered[SHARDS_MAX];	/* last epoch delivered, indexed like base.own */
 	uint32_t sweep;				/* store position of the tombstone sweep */
 	uint32_t tombstones;			/* tombstones kept so far in this pass */
 	uint64_t sweep_ns, sweep_seq; /* time and next log sequence at the last sweep step */
+	uint64_t sweep_visits;	      /* entries visited since startup */
 
 	/* Key expiry (expiry.c). */
-	uint8_t timed; /* the sweep found a key with a TTL in this pass (2) or the previous (1) */
+	uint8_t timed;	 /* the sweep found a key with a TTL in this pass (2) or the previous (1) */
+	uint8_t recheck; /* number of passes, including this one, that visit all keys with a TTL */
 	uint64_t started_ns; /* time of the first housekeeping */
 	struct clocks_logged {
 		uint64_t ns;
 		uint32_t segment, news;
 	} clocks_logged[SHARDS_MAX]; /* indexed like base.own */
+	struct clocks_seen {
+		int64_t wall_offset_ms; /* lowest offset from local time since the last jump */
+		uint32_t news;
+	} clocks_seen[SHARDS_MAX]; /* indexed like base.own */
+
+	struct scans scans;
 };
 
 void shards_init(struct shards *s, struct tx *tx, struct log *log);
@@ -67,10 +93,11 @@ uint64_t shards_deadline_ns(const struct shards *s);
 
 /*
  * expiry_housekeep runs at housekeeping, passes the wall clock to the replicas and logs their
- * clocks. The sweep calls expiry_check for each key with metadata.
+ * clocks. The sweep calls expiry_check for a key with metadata after each change. The result is the
+ * time until the next check in milliseconds: 0 or less for the next pass, INT64_MAX for none.
  */
 void expiry_housekeep(struct shards *s);
-void expiry_check(struct shards *s, struct entry *e);
+int64_t expiry_check(struct shards *s, struct entry *e);
 
 /*
  * Append the TTL clocks of shard base.own[index], if it has any. now_ns is 0 before the first poll.
@@ -133,6 +160,9 @@ void shards_scan(struct shards *s, const struct client_addr *from, const struct 
 		 const struct wire_message *m);
 bool deliver_late(struct shards *s, const struct frame_info *info, const struct wire_header *h,
 		  const struct wire_message *m);
+
+/* Advances one parked SCAN request. There must be at least one. */
+void shards_resume_scan(struct shards *s);
 
 /*
  * Has the replica refuse an update and record the refusal, so that a late duplicate is not

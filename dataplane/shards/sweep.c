@@ -1,38 +1,45 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Tombstones that nothing older can meet any more are removed. Each that goes costs a record:
- * it joins a batch that is written anyway, and makes one of its own only when the log is idle.
- * Keys with deadlines are looked at on the way (expiry.c).
+ * The background sweep collects tombstones, deletes expired keys (expiry.c) and shrinks oversized
+ * blobs. Its cursor moves through the store at a steady rate, but stops only at the entries in the
+ * store's schedule. Collecting a tombstone logs a record, so the sweep runs when a batch is being
+ * written anyway, and otherwise only every IDLE_NS.
  */
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
 
-#define PASS_NS	   4000000000ull /* one round through a large store */
-#define PASS_LEAST 262144u	 /* entries; a smaller one is through sooner */
-#define IDLE_NS	   20000000ull	 /* at least so often, if nobody writes */
-#define LOOKS_MAX  4096u	 /* at a time */
-#define ASSURE_MAX 32u
+#define PASS_NS	     4000000000ull /* one round through a large store */
+#define PASS_LEAST   262144u	   /* entries; a smaller one is through sooner */
+#define IDLE_NS	     20000000ull   /* at least so often, if nobody writes */
+#define VISITS_MAX   4096u	   /* per step */
+#define ASSURE_MAX   32u
+#define MS	     1000000u
+#define TICK_SHIFT   28u    /* the schedule's unit of time is 2^28 ns, or 0.27 s */
+#define SLEEP_MS_MAX 600000 /* bounds the effect of clock drift on a wake-up time */
 
-/* looks: how many entries are due by now. */
-static uint32_t looks(const struct shards *s, uint32_t end)
+/* Returns how far the cursor may move in this step. */
+static uint32_t distance(const struct shards *s, uint32_t end)
 {
 	uint64_t ns = min_u64(s->base->now_ns - s->sweep_ns, IDLE_NS);
 	uint64_t pass_ns = s->base->config.sweep_ns != 0 ? s->base->config.sweep_ns : PASS_NS;
 
 	if (wal_seq_next(s->wal) == s->sweep_seq && ns < IDLE_NS)
 		return 0;
-	return (uint32_t)min_u64(ns * (end + PASS_LEAST) / pass_ns, min_u64(end, LOOKS_MAX));
+	return (uint32_t)min_u64(ns * (end + PASS_LEAST) / pass_ns, end);
 }
 
-static struct entry *next_entry(struct shards *s, uint32_t end)
+static uint32_t tick_of(const struct shards *s, uint64_t ns)
 {
-	if (s->sweep >= end) {
-		s->sweep = 0;
-		s->base->count.store_tombstones = s->tombstones;
-		s->tombstones = 0;
-		s->timed /= 2;
-	}
-	return store_entry(s->store, s->sweep++);
+	return (uint32_t)min_u64((ns - s->started_ns) >> TICK_SHIFT, SCHEDULE_TIME_MAX);
+}
+
+static void start_pass(struct shards *s)
+{
+	s->sweep = 0;
+	s->base->count.store_tombstones = s->tombstones;
+	s->tombstones = 0;
+	s->timed = store_schedule(s->store)->sleeping != 0 ? 2 : s->timed / 2;
+	s->recheck /= 2;
 }
 
 /* sweep_tombstone: returns true when the replica has to make sure of it first. */
@@ -70,24 +77,58 @@ static bool fits(struct shards *s)
 		space_fits(s->log, ACTIONS_MAX, APPEND_IN_FLIGHT));
 }
 
+/* Handles an entry taken from the schedule, and schedules its next visit if it needs one. */
+static void visit(struct shards *s, uint32_t index, uint32_t *asked)
+{
+	struct schedule *schedule = store_schedule(s->store);
+	struct entry *e = store_entry(s->store, index);
+	int64_t wait_ms;
+
+	must_dbg(e->version != 0); /* shards_drop_unused */
+	s->sweep_visits++;
+	if (entry_can_shrink(e))
+		store_fit(s->store, e);
+	else if (store_is_loose(e))
+		schedule_add(schedule, index);
+	if (!entry_exists(e)) {
+		schedule_add(schedule, index); /* until it is collected */
+		*asked += sweep_tombstone(s, e, *asked < ASSURE_MAX);
+		return;
+	}
+	wait_ms = e->flags & ENTRY_META ? expiry_check(s, e) : INT64_MAX;
+	/* The check may have changed the entry, which schedules it, or removed it. */
+	if (wait_ms == INT64_MAX || !e->blob || schedule_has(schedule, index))
+		return;
+	wait_ms = min_i64(max_i64(wait_ms, 0), SLEEP_MS_MAX);
+	if (wait_ms * MS < 1 << TICK_SHIFT)
+		schedule_add(schedule, index); /* avoids waking its whole group in every pass */
+	else
+		schedule_add_at(schedule, index,
+				tick_of(s, s->base->now_ns + (uint64_t)wait_ms * MS));
+}
+
 void shards_sweep(struct shards *s)
 {
 	const struct store_usage u = store_usage(s->store);
-	uint32_t end = u.keys_end, count = looks(s, end), asked = 0;
+	uint32_t left = distance(s, u.keys_end), asked = 0;
 
-	if (count == 0 || s->stalled != 0 || s->waits_since_ns != 0 || s->base->failed)
+	if (left == 0 || s->stalled != 0 || s->waits_since_ns != 0 || s->base->failed)
 		return;
 	tell_tight(s, &u);
-	for (uint32_t i = 0; i < count && fits(s); i++) {
-		struct entry *e = next_entry(s, end);
+	for (uint32_t i = 0; left != 0 && i < VISITS_MAX && fits(s); i++) {
+		uint32_t end, index, next;
 
-		if (e && store_is_loose(e) && entry_can_shrink(e))
-			store_fit(s->store, e);	 /* its last update could not, if others waited */
-		must_dbg(!e || e->version != 0); /* shards_drop_unused */
-		if (e && !entry_exists(e))
-			asked += sweep_tombstone(s, e, asked < ASSURE_MAX);
-		else if (e && (e->flags & ENTRY_META))
-			expiry_check(s, e);
+		if (s->sweep >= u.keys_end)
+			start_pass(s);
+		end = min_u32(s->sweep + left, u.keys_end);
+		index = schedule_take(store_schedule(s->store), s->sweep, end,
+				      s->recheck != 0 ? SCHEDULE_TIME_MAX
+						      : tick_of(s, s->base->now_ns));
+		next = min_u32(index + 1, end);
+		left -= next - s->sweep;
+		s->sweep = next;
+		if (index != end)
+			visit(s, index, &asked);
 	}
 	s->sweep_ns = s->base->now_ns;
 	s->sweep_seq = wal_seq_next(s->wal);

@@ -14,7 +14,7 @@
 #include "mgmt/common/streams.h"
 #include "storage/superblock.h"
 
-#define BYTES_OF_A_KEY 75u /* what each of keys_max takes (storage/store.h) */
+#define BYTES_OF_A_KEY 76u /* what each of keys_max takes (storage/store.h) */
 
 /* MiB of a worker besides keys and values; of frame buffers, and for each worker's. */
 #define WORKER_MIB	   32u

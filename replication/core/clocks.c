@@ -70,6 +70,7 @@ static void learn(struct clocks *c, uint8_t node, const struct steady_clock *bou
 		memmove(s + 1, s, (size_t)(all + CLOCKS_PER_NODE - s) * sizeof(*s));
 		*s = *bound;
 	}
+	c->revision += bound->ns > s->ns + CLOCKS_JUMP_MS * MS;
 	s->ns = max_u64(s->ns, bound->ns);
 	s->lineage |= bound->lineage;
 	s->first_ms = min_u64(s->first_ms, bound->first_ms);

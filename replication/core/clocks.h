@@ -27,6 +27,9 @@
 #define CLOCKS_ONE_BYTES  28u
 #define CLOCKS_BYTES_MAX  (CLOCKS_HEAD_BYTES + NODES_MAX * CLOCKS_ONE_BYTES)
 
+/* A clock has jumped if it gains more than this on local time. */
+#define CLOCKS_JUMP_MS 500
+
 /* An older clock is kept until a newer one is known to continue it. */
 #define CLOCKS_PER_NODE 4u
 
@@ -42,7 +45,7 @@ struct clocks {
 	uint32_t incarnation;
 	uint32_t drift_ppm;  /* maximum rate error of any node's clock */
 	uint32_t generation; /* of this process's clock; 0 until it sets a TTL */
-	uint32_t revision;   /* incremented when a newest generation or its lineage changes */
+	uint32_t revision;   /* counts jumps, and changes of a newest generation or its lineage */
 	uint64_t base_ns;    /* local time that the bounds refer to; 0 during recovery */
 	struct steady_clock steady[NODES_MAX][CLOCKS_PER_NODE]; /* newest first */
 	uint8_t reported;		   /* bitmap of the nodes that have reported their clocks */

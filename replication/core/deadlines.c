@@ -24,6 +24,13 @@ static uint64_t wall_ms(const struct replica *r, uint8_t nodes, uint64_t now_ns)
 	return clocks_wall_ms(&r->clocks, nodes, own_wall_ms(r, now_ns), r->silent_ns, now_ns);
 }
 
+uint64_t deadlines_wall_ms(const struct replica *r, uint64_t now_ns)
+{
+	uint64_t majority_ms = wall_ms(r, present(r) | r->view.homes, now_ns);
+
+	return majority_ms != 0 ? majority_ms : own_wall_ms(r, now_ns);
+}
+
 int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns)
 {
 	struct deadline d;

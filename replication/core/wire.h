@@ -243,8 +243,11 @@ enum wire_walk {
 #define WIRE_OLD  0x20u
 #define WIRE_SURE 0x10u
 /* SCAN: numbers are wanted, and only those keys that a GET has to settle. */
-#define WIRE_COUNT 0x01u
-#define WIRE_SUMS  0x02u /* SCAN: with checksums of the values */
+#define WIRE_COUNT  0x01u
+#define WIRE_SUMS   0x02u /* SCAN: with checksums of the values */
+#define WIRE_EXCEPT 0x04u /* SCAN: selects the keys that do not have the prefix */
+
+#define WIRE_KNOWS_EXCEPT WIRE_KNOWS_PUSH
 
 /* Why a payload was refused; each is counted under this name and the frame dropped. */
 enum wire_verdict {

@@ -546,6 +546,7 @@ static void draw(struct plan *p, uint64_t seed, uint32_t nodes, enum plan_profil
 	draw_table(p, seed);
 	if (rng_chance(&scan_rng, 250000))
 		p->scan_ns = PICK(&scan_rng, 50 * US, 500 * US, 2 * MS);
+	p->worker.scan_keys = (uint32_t)PICK(&scan_rng, 0, 1, 2, 5);
 }
 
 /*
@@ -763,6 +764,7 @@ static const struct field fields[] = {
 	FIELD(edits_ms),
 	FIELD(edits_think_ns),
 	FIELD(scan_ns),
+	FIELD(worker.scan_keys),
 	FIELD(failover_ns),
 	FIELD(any_ppm),
 	FIELD(hasty_ppm),

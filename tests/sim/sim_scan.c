@@ -89,11 +89,13 @@ static void check(struct sim *s)
 	for (uint32_t k = 0; k < s->plan.keys; k++) {
 		const struct sim_key *key = &s->key[k];
 		bool listed = scan->listed >> k & 1, was = scan->there >> k & 1;
+		bool has_prefix =
+			key->bytes >= scan->walk.prefix_bytes &&
+			memcmp(key->text, scan->walk.prefix, scan->walk.prefix_bytes) == 0;
 
-		if (key->bytes < scan->walk.prefix_bytes ||
-		    memcmp(key->text, scan->walk.prefix, scan->walk.prefix_bytes) != 0) {
+		if (has_prefix == ((scan->walk.flags & WIRE_EXCEPT) != 0)) {
 			if (listed)
-				sim_violation(s, "S-SCAN: key %u begins otherwise", k);
+				sim_violation(s, "S-SCAN: key %u does not match", k);
 		} else if (was && !listed && !(deleted >> k & 1)) {
 			sim_violation(s, "S-SCAN: key %u was there all the time, and is missed", k);
 		} else if (!was && listed && !((written | deleted | scan->maybe) >> k & 1)) {
@@ -116,6 +118,8 @@ static void begin(struct sim *s)
 	scan->begun_ns = s->now_ns;
 	scan->listed = scan->there = scan->maybe = 0;
 	scan->walk = (struct client_scan) { .prefix_bytes = (uint16_t)strlen(prefix) };
+	if (s->plan.worker.scan_keys != 0 && scan->count % 4 == 0)
+		scan->walk.flags = WIRE_EXCEPT;
 	memcpy(scan->walk.prefix, prefix, scan->walk.prefix_bytes);
 	for (uint32_t k = 0; k < s->plan.keys; k++) {
 		const struct sim_key *key = &s->key[k];
@@ -144,7 +148,9 @@ void sim_scan_done(struct sim *s, const struct client_completion *done)
 
 	scan->due_ns = s->now_ns + (definite ? 0 : RETRY_NS);
 	scan->server = done->server;
-	if (!definite) { /* in some seeds the client core looks for no other node */
+	if (done->status == STATUS_OLD_RELEASE)
+		scan->running = false; /* the next scan does not use WIRE_EXCEPT */
+	if (!definite) {	       /* in some seeds the client core looks for no other node */
 		scan->server = (uint8_t)((done->server + 1) % s->plan.nodes);
 		return;
 	}

@@ -290,6 +290,22 @@ static void verify_key(struct sim *s, uint32_t key)
 	}
 }
 
+/* D-SWEPT: the sweep will visit every tombstone and every key with a TTL. Checks a sample. */
+static void verify_scheduled(struct sim *s, uint8_t n, uint16_t shard, uint64_t turn)
+{
+	struct store *store = worker_store(s->node[n].worker[shard % s->plan.workers].worker);
+	uint32_t end = store_usage(store).keys_end;
+
+	for (uint32_t i = 0; i < min_u32(end, 16); i++) {
+		uint32_t index = (uint32_t)((turn + i) % end);
+		const struct entry *e = store_entry(store, index);
+
+		if (e && (!entry_exists(e) || value_is_timed(e->flags, entry_value(e))) &&
+		    !schedule_has(store_schedule(store), index))
+			sim_violation(s, "D-SWEPT: node %u has not scheduled entry %u", n, index);
+	}
+}
+
 /* verify_replica: one replica in turn looks itself over, which costs more than all the rest. */
 static void verify_replica(struct sim *s)
 {
@@ -297,8 +313,10 @@ static void verify_replica(struct sim *s)
 	uint8_t n = (uint8_t)(turn % s->plan.nodes);
 	uint16_t shard = (uint16_t)(turn / s->plan.nodes % s->plan.shards);
 
-	if (sim_node_holds(s, n))
+	if (sim_node_holds(s, n)) {
 		replica_check(sim_node_replica(s, n, shard));
+		verify_scheduled(s, n, shard, turn);
+	}
 	if (!sim_is_raft(s))
 		verify_lease(s, shard);
 }

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "dataplane/client/core.h"
+#include "dataplane/worker_priv.h"
 #include "replication/core/replica_common.h"
 #include "tests/unit/dataplane/worker_rig.h"
 
@@ -207,6 +208,69 @@ static void what_nobody_asks_for_goes_too(void **state)
 	power_cut(0);
 	assert_int_equal(worker_replica(rig.node[0].worker, 0)->sessions.strays, 0);
 	assert_int_equal(get("k"), STATUS_NOT_FOUND);
+	end();
+}
+
+static void concurrent_expiry_counts_once(void **state)
+{
+	struct client_op op = { .type = WIRE_GET, .key = (const uint8_t *)"k", .key_bytes = 1 };
+
+	begin(state);
+	for (server = 0; server < RIG_NODES; server++) {
+		rig.node[server].worker->base.config.sweep_ns = UINT64_MAX;
+		assert_int_equal(get("k"), STATUS_NOT_FOUND); /* opens the session */
+	}
+	server = 0;
+	assert_int_equal(put_for("k", EDIT_IN, 5), STATUS_OK);
+	rig_turn(10 * MS);
+	for (op.server = 0; op.server < RIG_NODES; op.server++)
+		assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+	send_all();
+	rig_turn(10 * MS);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		assert_int_equal(rig.node[n].stats.keys_expired, 1);
+	end();
+}
+
+static void the_sweep_visits_only_due_keys(void **state)
+{
+	const uint64_t *visits;
+	uint64_t before;
+
+	begin(state);
+	visits = &rig.node[0].worker->shards.sweep_visits;
+	assert_int_equal(put_for("plain", EDIT_CLEAR, 0), STATUS_OK);
+	assert_int_equal(put_for("late", EDIT_IN, 3600000), STATUS_OK);
+	assert_int_equal(put_for("soon", EDIT_IN, 700), STATUS_OK);
+	rig_turn(100 * MS);
+	before = *visits;
+	rig_turn(200 * MS);
+	assert_int_equal(*visits, before);
+	rig_turn(450 * MS);
+	assert_false(is_held(0, "soon"));
+	assert_true(is_held(0, "late"));
+	end();
+}
+
+static void the_sweep_follows_clock_jumps(void **state)
+{
+	begin(state);
+	assert_int_equal(put_for("date", EDIT_AT, TODAY_MS + 60000), STATUS_OK);
+	assert_int_equal(put_for("ttl", EDIT_IN, 60000), STATUS_OK);
+	rig_turn(100 * MS);
+	wall_at_0_ms[1] = wall_at_0_ms[2] = TODAY_MS + 60000;
+	rig_turn(70 * MS);
+	assert_false(is_held(0, "date"));
+	assert_true(is_held(0, "ttl"));
+	/* A node that does not expire keys reports much higher bounds, as it may after a restart.
+	 */
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		uint8_t reporter = *state && rig.node[0].stats.leader[0] == 1 ? 2 : 1;
+
+		worker_replica(rig.node[reporter].worker, 0)->clocks.steady[n][0].ns += 60000 * MS;
+	}
+	rig_turn(70 * MS);
+	assert_false(is_held(0, "ttl"));
 	end();
 }
 
@@ -526,6 +590,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		BOTH(who_asks_finds_it_gone),
 		BOTH(what_nobody_asks_for_goes_too),
+		BOTH(concurrent_expiry_counts_once),
+		BOTH(the_sweep_visits_only_due_keys),
+		BOTH(the_sweep_follows_clock_jumps),
 		BOTH(a_busy_key_expires),
 		BOTH(a_lock),
 		BOTH(wall_clocks_jump),

@@ -13,7 +13,9 @@
 #include <cmocka.h>
 
 #include "dataplane/client/client_scan.h"
+#include "dataplane/worker_priv.h"
 #include "replication/core/crc.h"
+#include "replication/core/replica_common.h"
 #include "tests/unit/dataplane/worker_rig.h"
 
 #define STAY 90u /* keys "s0".. that stay; as many "t0".. come and go */
@@ -194,6 +196,66 @@ static void numbers_add_up(void **state)
 	while (!one.ended)
 		question(2, &one);
 	assert_int_equal(one.sum.keys, 11);
+	one = (struct client_scan) { .prefix = "t1",
+				     .prefix_bytes = 2,
+				     .flags = WIRE_COUNT | WIRE_EXCEPT };
+	while (!one.ended)
+		question(2, &one);
+	assert_int_equal(one.sum.keys, 2 * STAY - 11);
+	rig_end();
+}
+
+/* Sends `count` new requests to node 0 and lets it poll a few times. */
+static void park(struct wire_message *m, uint32_t count)
+{
+	rig.replies = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		m->id = ++request;
+		ask(0, m);
+	}
+	rig_turn(5ull * RIG_TURN_NS);
+}
+
+static void a_request_spans_poll_iterations(void **state)
+{
+	struct wire_message m = { .type = WIRE_SCAN,
+				  .key = (const uint8_t *)"t89",
+				  .key_bytes = 3 };
+
+	start(state);
+	fill();
+	rig.node[0].worker->base.config.scan_keys = 1;
+	m.ts = call(0, m)->ts;
+	park(&m, 1);
+	assert_int_equal(rig.replies, 0);
+	assert_true(worker_deadline_ns(rig.node[0].worker) <= rig.now_ns);
+	rig_turn(2ull * STAY * RIG_TURN_NS);
+	assert_int_equal(rig.replies, 1);
+	assert_int_equal(scan_place(rig.reply[0].ts), SCAN_END);
+	assert_int_equal(load_u32(rig.reply[0].value), 1);
+
+	/* A retransmission gets the partial result. */
+	park(&m, 1);
+	ask(0, &m);
+	rig_turn(RIG_TURN_NS);
+	assert_int_equal(rig.replies, 1);
+	assert_in_range(scan_place(rig.reply[0].ts), 5, 7);
+
+	/* Excess requests get one slice. The others share the worker until their time limit. */
+	park(&m, SCANS_PARKED_MAX + 2);
+	assert_int_equal(rig.replies, 2);
+	rig_turn(6000000);
+	assert_int_equal(rig.replies, SCANS_PARKED_MAX + 2);
+	for (uint32_t i = 2; i < rig.replies; i++)
+		assert_in_range(scan_place(rig.reply[i].ts), 25, 40);
+
+	/* A reset of the shard discards the partial result. */
+	park(&m, 1);
+	worker_replica(rig.node[0].worker, 0)->emptied++;
+	rig_turn(10000000);
+	assert_int_equal(rig.replies, 1);
+	assert_int_equal(rig.reply[0].value_bytes, 0);
+	assert_int_equal(scan_place(rig.reply[0].ts), 0);
 	rig_end();
 }
 
@@ -310,6 +372,8 @@ int main(void)
 		cmocka_unit_test_prestate(what_stays_is_met, &rig), /* engine raft */
 		cmocka_unit_test(numbers_add_up),
 		cmocka_unit_test_prestate(numbers_add_up, &rig),
+		cmocka_unit_test(a_request_spans_poll_iterations),
+		cmocka_unit_test_prestate(a_request_spans_poll_iterations, &rig),
 		cmocka_unit_test(others_begin_anew),
 		cmocka_unit_test_prestate(others_begin_anew, &rig),
 		cmocka_unit_test(hermes_waits_for_what_is_under_way),

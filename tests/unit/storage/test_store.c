@@ -183,7 +183,7 @@ static uint32_t walk_all(struct store *s, uint16_t shard, uint8_t *looks, uint32
 
 		n = store_walk(s, shard, 0, &cursor, out, chunk);
 		assert_true(n <= chunk && cursor > before);
-		assert_true(cursor == STORE_END || cursor - before <= STORE_WALK_LOOKS);
+		assert_true(cursor == STORE_END || cursor - before <= STORE_WALK_RANGE);
 		for (uint32_t i = 0; i < n; i++) {
 			assert_true(last == NULL || out[i] > last);
 			last = out[i];
@@ -196,34 +196,13 @@ static uint32_t walk_all(struct store *s, uint16_t shard, uint8_t *looks, uint32
 	return count;
 }
 
-/* next_all: how many keys of the shard begin so; few places are looked at in a call. */
-static uint32_t next_all(struct store *s, uint16_t shard, const char *prefix)
-{
-	const uint8_t *p = (const uint8_t *)prefix;
-	uint32_t cursor = 0, count = 0, bytes = (uint32_t)strlen(prefix);
-
-	while (cursor != STORE_END) {
-		uint32_t before = cursor, looks = 40;
-		struct entry *e = store_next_key(s, shard, p, bytes, &cursor, &looks);
-
-		assert_true(e || looks == 0 || cursor == STORE_END);
-		assert_true(cursor == STORE_END || cursor - before == 40 - looks);
-		if (!e)
-			continue;
-		assert_memory_equal(e->blob, prefix, bytes);
-		assert_int_equal(slot_shard_of_key(e->blob, e->key_bytes, SHARDS), shard);
-		count++;
-	}
-	return count;
-}
-
 static void walk_and_drop_by_shard(void **state)
 {
 	struct store_config config = { WALKED, 1 << 20, 5, SHARDS };
 	void *mem = aligned_alloc(64, round_up(store_size(&config), 64));
 	struct store *s = store_init(mem, &config);
 	static uint8_t looks[WALKED];
-	uint32_t count[SHARDS], total = 0, hundred = 0, n;
+	uint32_t count[SHARDS], total = 0, n;
 	uint8_t key[16];
 
 	(void)state;
@@ -241,11 +220,6 @@ static void walk_and_drop_by_shard(void **state)
 	assert_int_equal(total, store_usage(s).keys);
 	for (uint32_t i = 0; i < WALKED; i++)
 		assert_int_equal(looks[i], i % 7 != 1);
-	for (uint16_t shard = 0; shard < SHARDS; shard++) {
-		assert_int_equal(next_all(s, shard, ""), count[shard]);
-		hundred += next_all(s, shard, "walk12");
-	}
-	assert_int_equal(hundred, 1 + 10 + 100 - 16); /* 16 of them were removed */
 	assert_int_equal(store_drop_shard(s, 2), count[2]);
 	assert_int_equal(store_drop_shard(s, 2), 0);
 	assert_int_equal(walk_all(s, 2, looks, 8), 0);
@@ -256,6 +230,69 @@ static void walk_and_drop_by_shard(void **state)
 			    (i % 7 != 1 && slot_shard_of_key(key, n, SHARDS) != 2));
 	}
 	free(mem);
+}
+
+/* Each pass takes every due entry, and few others. */
+static void schedule_against_a_model(void **state)
+{
+	enum { COUNT = 3 * SCHEDULE_BLOCK + 5 };
+	struct store *store = make(COUNT, 4096, 1);
+	struct schedule *s = store_schedule(store);
+	static uint32_t wake[COUNT]; /* 0 if unscheduled */
+	uint32_t visits = 0;
+
+	(void)state;
+	for (uint32_t now = 1; now < 400; now++) {
+		for (uint32_t n = 0; n < 3 && now < 300; n++) {
+			uint32_t i = (uint32_t)(random_next() % COUNT);
+
+			wake[i] = n == 0 ? now + (uint32_t)(random_next() % 90) : n == 1 ? now : 0;
+			if (n == 0)
+				schedule_add_at(s, i, wake[i]);
+			else if (n == 1)
+				schedule_add(s, i);
+			else
+				schedule_remove(s, i);
+		}
+		for (uint32_t at = 0; at < COUNT;) {
+			uint32_t end = min_u32(at + 1 + (uint32_t)(random_next() % 1500), COUNT);
+			uint32_t i = schedule_take(s, at, end, now);
+
+			at = min_u32(i + 1, end);
+			if (i == end)
+				continue;
+			assert_true(wake[i] != 0);
+			visits++;
+			if (wake[i] > now)
+				schedule_add_at(s, i, wake[i]);
+			else
+				wake[i] = 0;
+		}
+		for (uint32_t i = 0; i < COUNT; i++)
+			assert_true(schedule_has(s, i) ? wake[i] > now : wake[i] == 0);
+	}
+	assert_int_equal(s->sleeping, 0);
+	assert_in_range(visits, 550, 750);
+	free(store);
+}
+
+static void oversized_blobs_are_scheduled(void **state)
+{
+	struct store *s = make(4, 1 << 16, 1);
+	struct entry *e = insert(s, "k", 1, 100);
+
+	(void)state;
+	e->value_bytes = 100;
+	store_logged(s, e, 1);
+	assert_false(schedule_has(store_schedule(s), 0));
+	assert_true(store_reserve(s, e, 500));
+	assert_int_equal(schedule_take(store_schedule(s), 0, 1, 0), 0);
+	e->value_bytes = 1;
+	store_logged(s, e, 1);
+	assert_true(schedule_has(store_schedule(s), 0));
+	store_remove(s, e);
+	assert_false(schedule_has(store_schedule(s), 0));
+	free(s);
 }
 
 /* A cursor from a peer may be anything. */
@@ -463,9 +500,9 @@ static void what_a_key_costs(void **state)
 	uint64_t n = 0;
 
 	(void)state;
-	assert_in_range(store_size(&config), 74ull * config.keys_max, 76ull * config.keys_max);
+	assert_in_range(store_size(&config), 75ull * config.keys_max, 77ull * config.keys_max);
 	config.keys_max = 1u << 31;
-	assert_in_range(store_size(&config), 74ull * config.keys_max, 76ull * config.keys_max);
+	assert_in_range(store_size(&config), 75ull * config.keys_max, 77ull * config.keys_max);
 	for (; insert(s, key, 16, 16) != NULL; n++)
 		store_u64(key, n + 1);
 	assert_in_range(n, (32 << 20) / 37, (32 << 20) / 36);
@@ -580,6 +617,8 @@ int main(void)
 		cmocka_unit_test(removal_against_a_model),
 		cmocka_unit_test(removal_wants_a_quiet_entry),
 		cmocka_unit_test(walk_and_drop_by_shard),
+		cmocka_unit_test(schedule_against_a_model),
+		cmocka_unit_test(oversized_blobs_are_scheduled),
 		cmocka_unit_test(walk_from_anywhere),
 		cmocka_unit_test(entries_of_old_segments),
 		cmocka_unit_test(out_of_entries),
