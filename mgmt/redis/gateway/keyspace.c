@@ -6,17 +6,21 @@
 #include "mgmt/redis/store/walk.h"
 
 #define COUNT_DEFAULT 10
-#define PAGES_MIN     64 /* SCAN reads this many pages before returning fewer than COUNT keys */
+#define PAGES_MIN     64   /* SCAN reads this many pages before returning fewer than COUNT keys */
+#define FLUSH_BATCH   256u /* deletes that start together, so that they share log writes */
+#define FLUSH_WINDOW  512u /* FLUSHDB stops scanning while this many deletes are unfinished */
 
 enum purpose { FOR_SCAN, FOR_KEYS, FOR_RANDOM, FOR_SIZE, FOR_FLUSH };
 
-/* A key in the current page that must be read or deleted. */
+/* A listed key that must be read or deleted. */
 struct candidate {
 	struct job job;
 	struct search *search;
+	struct list link; /* in search.held */
 	struct text name;
 	struct buffer key;
 	bool is_wanted;
+	uint8_t name_data[];
 };
 
 struct search {
@@ -36,28 +40,50 @@ struct search {
 
 	struct walk walk;
 	enum outcome outcome;
-	uint32_t pending;
-	struct candidate candidate[SCAN_ITEMS_MAX];
+	bool is_walking;  /* a page has been requested */
+	struct list held; /* candidates that have not started */
+	uint32_t held_count;
+	uint32_t pending; /* candidates that have started */
 };
+
+static void candidate_free(struct candidate *m)
+{
+	buffer_free(&m->key);
+	buffer_release(&m->search->request->connection->account, m, sizeof(*m) + m->name.bytes);
+}
 
 static void finish(struct search *s, enum outcome outcome)
 {
 	struct request *r = s->request;
+	struct list *link;
 
+	while ((link = list_take(&s->held)))
+		candidate_free(CONTAINER(link, struct candidate, link));
 	buffer_free(&s->found.out);
 	buffer_release(&r->connection->account, s, sizeof(*s));
 	request_finish(r, outcome_after(outcome, r->changed));
 }
 
-/* Nodes can count the keys under a prefix. Database 0 has no prefix, so DBSIZE lists its keys. */
+static void begin_walk(struct search *s, struct text prefix, uint64_t cursor, uint8_t flags)
+{
+	s->mark.shard = -1;
+	s->is_walking = true;
+	walk_begin(&s->walk, prefix, cursor, flags);
+}
+
+static void next_page(struct search *s)
+{
+	s->is_walking = true;
+	walk_next(&s->walk);
+}
+
 static void begin_matching(struct search *s, uint64_t cursor)
 {
 	uint8_t buf[LAYOUT_NAME_BYTES];
 	struct key beginning = { text_literal(s->pattern), s->request->db };
 
-	s->mark.shard = -1;
-	walk_begin(&s->walk, s->all_databases ? text_of("") : layout_prefix(beginning, buf), cursor,
-		   s->purpose == FOR_SIZE && beginning.db != 0);
+	begin_walk(s, s->all_databases ? text_of("") : layout_prefix(beginning, buf), cursor,
+		   s->purpose == FOR_SIZE && beginning.db != 0 ? WIRE_COUNT : 0);
 }
 
 static void wrap(struct search *s)
@@ -78,8 +104,7 @@ static void reply_found(struct search *s)
 	if (s->purpose == FOR_FLUSH)
 		reply_ok(reply);
 	else if (s->purpose == FOR_SIZE)
-		reply_integer(reply, (int64_t)(s->count +
-					       (s->request->db != 0 ? s->walk.scan.sum.keys : 0)));
+		reply_integer(reply, (int64_t)s->count);
 	else if (s->purpose != FOR_RANDOM)
 		reply_array(reply, s->count);
 	else if (s->count == 0)
@@ -96,14 +121,30 @@ static void page_done(struct search *s)
 	bool enough = (int64_t)s->count >= s->wanted ||
 		      (s->purpose == FOR_SCAN && ++s->pages >= max_i64(s->wanted / 16, PAGES_MIN));
 
+	if (ended && (s->walk.scan.flags & WIRE_COUNT))
+		s->count += s->walk.scan.sum.keys;
 	if (s->outcome != OUTCOME_OK || (is_dead && s->purpose != FOR_FLUSH))
 		finish(s, s->outcome);
 	else if (ended && s->purpose == FOR_RANDOM && s->count == 0 && !s->has_wrapped)
 		wrap(s);
+	else if (ended && (s->walk.scan.flags & WIRE_EXCEPT))
+		begin_walk(s, text_of(LAYOUT_OWN "0/"), 0, 0);
 	else if (ended || enough || s->found.too_long)
 		reply_found(s);
 	else
-		walk_next(&s->walk);
+		next_page(s);
+}
+
+/* FLUSHDB scans ahead of its deletes. The other commands finish each page first. */
+static void advance(struct search *s)
+{
+	if (s->is_walking)
+		return;
+	if (s->pending == 0)
+		page_done(s);
+	else if (s->purpose == FOR_FLUSH && s->outcome == OUTCOME_OK && !s->walk.scan.ended &&
+		 s->pending + s->held_count < FLUSH_WINDOW)
+		next_page(s);
 }
 
 static void take(struct search *s, struct text key)
@@ -158,9 +199,9 @@ static void candidate_done(struct job *j, enum outcome outcome)
 		s->outcome = outcome;
 	else if (m->is_wanted)
 		take(s, buffer_text(&m->key));
-	buffer_free(&m->key);
-	if (--s->pending == 0)
-		page_done(s);
+	candidate_free(m);
+	s->pending--;
+	advance(s);
 }
 
 static void visit(struct search *s, const struct scan_item *item)
@@ -177,12 +218,29 @@ static void visit(struct search *s, const struct scan_item *item)
 		take(s, key.text);
 		return;
 	}
-	struct candidate *m = &s->candidate[s->pending++];
+	struct candidate *m =
+		buffer_alloc(&s->request->connection->account, sizeof(*m) + name.bytes);
 
 	*m = (struct candidate) { .job = { .run = candidate_run, .done = candidate_done },
 				  .search = s,
-				  .name = name };
-	queue_add_named(s->walk.queues, name, &m->job);
+				  .name = { m->name_data, name.bytes } };
+	memcpy(m->name_data, name.data, name.bytes);
+	list_init(&m->link);
+	list_add(&s->held, &m->link);
+	s->held_count++;
+}
+
+static void start_held(struct search *s)
+{
+	struct list *link;
+
+	s->pending += s->held_count;
+	s->held_count = 0;
+	while ((link = list_take(&s->held))) {
+		struct candidate *m = CONTAINER(link, struct candidate, link);
+
+		queue_add_named(s->walk.queues, m->name, &m->job);
+	}
 }
 
 static void page(struct walk *w, const struct scan_item *items, uint32_t count)
@@ -199,13 +257,25 @@ static void page(struct walk *w, const struct scan_item *items, uint32_t count)
 	}
 	for (uint32_t i = 0; i < count; i++)
 		visit(s, &items[i]);
-	if (s->pending == 0)
-		page_done(s);
+	if (s->outcome == OUTCOME_OK &&
+	    (s->purpose != FOR_FLUSH || w->scan.ended || s->held_count >= FLUSH_BATCH))
+		start_held(s);
+	s->is_walking = false;
+	advance(s);
 }
 
 static void failed(struct walk *w, enum outcome outcome)
 {
-	finish(CONTAINER(w, struct search, walk), outcome);
+	struct search *s = CONTAINER(w, struct search, walk);
+
+	if (w->scan.flags & WIRE_EXCEPT) { /* the reachable nodes may be older than 0.2.0 */
+		s->count = 0;
+		begin_matching(s, 0);
+		return;
+	}
+	s->outcome = outcome;
+	s->is_walking = false;
+	advance(s);
 }
 
 static struct search *search_new(struct request *r, enum purpose purpose)
@@ -220,6 +290,7 @@ static struct search *search_new(struct request *r, enum purpose purpose)
 		.found = reply_temporary(&r->reply),
 		.walk = { .queues = &r->gateway->queues, .page = page, .failed = failed },
 	};
+	list_init(&s->held);
 	return s;
 }
 
@@ -276,9 +347,18 @@ void keyspace_random(struct request *r)
 	begin_matching(s, r->gateway->random_cursor);
 }
 
+/*
+ * The nodes count the keys. Database 0 consists of all names outside LAYOUT_OWN and a few escaped
+ * names inside it, which a second walk lists.
+ */
 void keyspace_size(struct request *r)
 {
-	begin_matching(search_new(r, FOR_SIZE), 0);
+	struct search *s = search_new(r, FOR_SIZE);
+
+	if (r->db == 0)
+		begin_walk(s, text_of(LAYOUT_OWN), 0, WIRE_COUNT | WIRE_EXCEPT);
+	else
+		begin_matching(s, 0);
 }
 
 void keyspace_flush(struct request *r)

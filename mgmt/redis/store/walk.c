@@ -113,11 +113,11 @@ void walk_next(struct walk *w)
 	request_page(w);
 }
 
-void walk_begin(struct walk *w, struct text prefix, uint64_t cursor, bool counts)
+void walk_begin(struct walk *w, struct text prefix, uint64_t cursor, uint8_t flags)
 {
 	w->scan = (struct client_scan) {
 		.prefix_bytes = (uint16_t)prefix.bytes,
-		.flags = counts ? WIRE_COUNT : 0,
+		.flags = flags,
 		.shard = (uint16_t)(cursor >> SHARD_AT & (SHARDS_MAX - 1)),
 	};
 	memcpy(w->scan.prefix, prefix.data, prefix.bytes);

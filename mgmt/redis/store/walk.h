@@ -34,10 +34,10 @@ struct walk {
 };
 
 /*
- * Start or resume a walk; cursor 0 is the start. Set queues, page and failed first. With `counts`,
- * the nodes count the keys and return only those whose existence is uncertain.
+ * Start or resume a walk; cursor 0 is the start. Set queues, page and failed first. `flags` are
+ * those of struct client_scan.
  */
-void walk_begin(struct walk *w, struct text prefix, uint64_t cursor, bool counts);
+void walk_begin(struct walk *w, struct text prefix, uint64_t cursor, uint8_t flags);
 void walk_next(struct walk *w);
 
 /* Return the cursor that follows the last page, or 0 at the end of the walk. */

@@ -156,8 +156,13 @@ static void scan(struct rig *r, struct operation *o)
 	uint32_t place = scan_place(o->scan.cursor), looks = SCAN_LOOKS;
 	uint32_t end = (uint32_t)round_up(r->key_count, 64);
 	struct text prefix = { o->scan.prefix, o->scan.prefix_bytes };
+	bool except = (o->scan.flags & WIRE_EXCEPT) != 0;
 	struct scan_answer answer;
 
+	if (except && r->lacks_except) {
+		o->result.status = CAIRN_OLD_RELEASE;
+		return;
+	}
 	o->result.version = (struct cairn_version) { 0, 1, r->life };
 	if (o->scan.cursor.writer != writer_make(1, r->life))
 		return;
@@ -169,7 +174,7 @@ static void scan(struct rig *r, struct operation *o)
 				   .version = 1,
 				   .writer = 1 };
 
-		if (exists(r, k) && text_begins(buffer_text(&k->name), prefix) &&
+		if (exists(r, k) && text_begins(buffer_text(&k->name), prefix) != except &&
 		    text_hash(buffer_text(&k->name), 0) % RIG_SHARDS == o->scan.shard &&
 		    !scan_add(&answer, &e, place + 1, rng_below(&r->rng, 8) == 0))
 			break;

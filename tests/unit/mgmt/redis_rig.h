@@ -36,7 +36,8 @@ struct rig {
 	uint32_t refused_percent, unknown_percent;
 	enum cairn_status updates_end; /* not OK: all do so, and are not done */
 	bool is_down;
-	uint32_t life; /* of the node that answers scans */
+	bool lacks_except; /* the nodes do not support WIRE_EXCEPT */
+	uint32_t life;	   /* of the node that answers scans */
 
 	struct {
 		uint32_t reads, large_reads, updates;

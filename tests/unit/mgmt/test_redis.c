@@ -399,6 +399,35 @@ static void test_a_scan_outlives_its_node(void **state)
 	talk(&a, "scan 9223372036854775807;flushdb;dbsize;randomkey", "*2 $1 0 *0;+OK;:0;$-1");
 }
 
+static void test_dbsize_counts_one_database(void **state)
+{
+	(void)state;
+	talk(&a, "mset k 1 .redis/k 2 @600 3;select 1;mset k 1 l 2;dbsize", "+OK;+OK;+OK;:2 ");
+	talk(&b, "dbsize", ":3 ");
+	rig->lacks_except = true;
+	talk(&b, "dbsize", ":3 ");
+}
+
+static void test_flushdb_fails_with_deletes_in_flight(void **state)
+{
+	char command[80];
+	uint32_t updates;
+
+	(void)state;
+	for (uint32_t i = 0; i < 200; i++) {
+		snprintf(command, sizeof(command), "mset a%u 1 b%u 1 c%u 1 d%u 1", i, i, i, i);
+		talk(&a, command, "+OK");
+	}
+	updates = rig->count.updates;
+	say(&a, "flushdb");
+	for (uint32_t i = 0; i < 100000 && rig->count.updates < updates + 100; i++)
+		rig_step(rig);
+	rig->is_down = true;
+	hears(&a, "-UNKNOWN the multi-key command failed");
+	rig->is_down = false;
+	talk(&a, "flushdb;dbsize", "+OK;:0 ");
+}
+
 static void test_who_does_not_read_is_bounded(void **state)
 {
 	struct rig_client deaf[12];
@@ -493,6 +522,8 @@ int main(void)
 		TEST(test_messages_pass_a_sender_that_has_died),
 		TEST(test_messages_leave_the_store_to_the_data),
 		TEST(test_a_scan_outlives_its_node),
+		TEST(test_dbsize_counts_one_database),
+		TEST(test_flushdb_fails_with_deletes_in_flight),
 		TEST(test_who_does_not_read_is_bounded),
 		TEST(test_strangers_and_the_stubborn_are_closed),
 		TEST(test_commands_split_at_every_byte),
