@@ -202,8 +202,7 @@ PARTS: dict[str, Callable[[Workspace, argparse.Namespace], Lab]] = {
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./quickstart workloads", description=__doc__)
-    parser.add_argument("build", metavar="BUILD_DIR", type=os.path.realpath,
-                        help="supplied by quickstart")
+    parser.add_argument("build", metavar="BUILD_DIR", help="supplied by quickstart")
     parser.add_argument("--engine", choices=("hermes", "raft"), default="hermes")
     parser.add_argument("--only", choices=PARTS, action="append", help="may be repeated")
     parser.add_argument("--keys", type=int, default=5_000_000,
@@ -212,6 +211,7 @@ def main() -> int:
     parser.add_argument("--turns", type=int, default=5, help="pairs per ratio (default 5)")
     parser.add_argument("--secs", type=float, default=1, help="seconds per sample (default 1)")
     args = parser.parse_args()
+    args.build = os.path.realpath(args.build)
     if args.turns < 1 or args.secs < 0.5 or args.keys < 5000:
         parser.error("the minimums are --turns 1, --secs 0.5 and --keys 5000")
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
