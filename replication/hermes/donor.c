@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The member's side of a join (join.c): responds to FETCH. */
 #include "replication/core/crc.h"
+#include "replication/hermes/combine.h"
 #include "replication/hermes/hermes_priv.h"
 
 static void send_copied(struct replica *r, const struct event *fetch, uint32_t next, uint32_t count,
@@ -27,6 +28,9 @@ static void send_copy(struct replica *r, uint8_t to, const struct entry *e, uint
 		.value = entry_value(e),
 	};
 
+	/* As in combine_send: an older release rejects concurrent writes only without the base. */
+	if ((e->base & BASE_COMBINED) && (combine_legacy_peers(r) & replica_bit(to)))
+		m.prior = 0;
 	r->counters.copies_sent++;
 	*replica_send(r, a, replica_bit(to), m.type) = m;
 }

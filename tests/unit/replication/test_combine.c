@@ -446,6 +446,27 @@ static void a_superseded_put_ends_if_a_peer_lacks_the_winners_base(void **state)
 	rig_answered(5, STATUS_OK, EXCLUSIVE + STEP_BLIND);
 }
 
+static void a_downgraded_node_copies_an_exclusive_update_as_unbased(void **state)
+{
+	struct view v = *replica_view(rig_nodes[0].r);
+	const struct wire_message *copy;
+	struct rig_packet fetch;
+
+	(void)state;
+	fetch = *rig_find(WIRE_ACK, 2, 0);
+	start_two_incrs();
+	rig_drop_all();
+	downgrade(2);
+	rig_nodes[0].r->view.shadows = replica_bit(2);
+	fetch.m = (struct wire_message) { .type = WIRE_FETCH };
+	rig_give(&fetch);
+	rig_nodes[0].r->view = v;
+	assert_non_null(rig_find(WIRE_COPY, 0, 2));
+	copy = &rig_find(WIRE_COPY, 0, 2)->m;
+	assert_int_equal(copy->ts.version, EXCLUSIVE);
+	assert_true(entry_is_unbased(copy->flags, copy->ts.version, copy->prior));
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -464,6 +485,7 @@ int main(void)
 		CASE(single_updates_do_not_starve),
 		CASE(an_ack_of_an_aborted_attempt_does_not_count),
 		CASE(an_older_release_prevents_combining),
+		CASE(a_downgraded_node_copies_an_exclusive_update_as_unbased),
 		CASE(a_downgraded_node_gets_an_anonymous_update),
 		CASE(a_downgraded_node_cannot_commit_superseded_requests),
 		CASE(a_retry_with_a_queue_recognizes_its_original),
