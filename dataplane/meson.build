@@ -76,7 +76,7 @@ dataplane_lib = static_library('dataplane',
   'gateway_udp.c', 'port/hugepage.c', 'port/idle.c', 'local.c', 'numa_placement.c', 'port/netdev_device.c', 'port/netdev_dpdk.c',
   'port/netdev_eal.c', 'port/netdev_log.c', 'port/netdev_status.c', 'port/netdev_memif.c', 'port/netdev_plan.c', 'port/netdev_queue.c', 'port/netdev_setup.c',
   'port/cable.c', 'port/netdev_mesh.c', 'port/netdev_nowait.c', 'port/packet_socket.c',
-  'port/netdev_wake.c', 'poller.c', 'port/sleeper.c',
+  'port/netdev_wake.c', 'poller.c', 'port/sleeper.c', 'port/shm_queue.c', 'shm_server.c',
   include_directories: root,
   dependencies: [storage_dep, nic_ids_dep, dpdk_headers, dependency('libxdp', include_type: 'system'),
     dependency('libbpf', include_type: 'system')])

@@ -46,6 +46,10 @@ int poller_run(struct poller *p)
 	}
 	sleeper_init(&p->sleeper, p->policy);
 	sleeper_add_port(&p->sleeper, p->port);
+	if (p->shm) {
+		netdev_dpdk_add_shm(p->port, p->shm);
+		sleeper_add_shm(&p->sleeper, p->shm);
+	}
 	sleeper_add_disk(&p->sleeper, p->disk_event);
 	while (!atomic_load_explicit(p->stop, memory_order_relaxed)) {
 		uint64_t now_ns = idle_clock_ns();

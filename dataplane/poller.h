@@ -17,6 +17,7 @@ struct poller {
 	enum idle_policy policy;
 	int core;		/* CPU to pin to; negative: wherever the scheduler likes */
 	struct netdev *port;	/* the worker's */
+	struct shm_queue *shm;	/* its shared-memory clients, or NULL */
 	int disk_event;		/* blockdev_file_event of its disk, or -1 */
 	struct poller *next;	/* of the same node, in a circle; NULL: there is no other */
 	struct sleeper sleeper; /* the poller's own; read it after the run */

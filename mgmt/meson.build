@@ -61,6 +61,7 @@ cairnd = executable('cairnd', 'cairnd/main.c', dependencies: cairnd_dep,
 # Node start-up, shared with the benchmarks.
 node_lib = static_library('node',
   'dataplane/node.c', 'dataplane/node_damage.c', 'dataplane/node_life.c', 'dataplane/node_local.c',
+  'dataplane/node_shm.c',
   'dataplane/node_log.c', 'dataplane/node_open.c', 'dataplane/node_regions.c',
   'dataplane/node_ports.c', 'dataplane/node_workers.c',
   include_directories: root,
@@ -111,7 +112,7 @@ cairnutil = executable('cairnutil',
 switch_lib = static_library('switch', 'lab/switch.c', 'lab/switch_control.c', 'lab/switch_fault.c',
   include_directories: root, dependencies: dataplane_core_dep)
 switch_dep = declare_dependency(link_with: switch_lib, include_directories: root)
-cairn_switch = executable('cairn-switch', 'lab/switch_main.c',
+cairn_switch = executable('cairn-switch', 'lab/switch_main.c', 'lab/switch_bypass.c',
   dependencies: [switch_dep, dataplane_links_dep], install: true)
 
 # The import and export formats.

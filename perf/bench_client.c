@@ -33,6 +33,7 @@ static const char help[] =
 	"  --value BYTES       value size, 8 to 848 (default 64)\n"
 	"  --servers POLICY    spread: libcairn balances the load (default);\n"
 	"                      turn: round-robin; any: a single node\n"
+	"  --wait sleep|poll   call cairn_wait (default), or only cairn_poll\n"
 	"  -o table|json       output format (default table)\n";
 
 struct settings {
@@ -40,7 +41,7 @@ struct settings {
 	uint64_t in_flight, take, requests, warmup, keys, value_bytes;
 	enum cairn_kind kind;
 	uint32_t server; /* as in cairn_op; CAIRN_BEGIN_AT(0) selects round-robin */
-	bool json;
+	bool json, poll;
 };
 
 struct run {
@@ -60,7 +61,7 @@ struct run {
 
 /* A snapshot of resource usage. */
 struct spent {
-	uint64_t ns, user_us, system_us, sent, received, switches;
+	uint64_t ns, user_us, system_us, sent, received, switches, shared;
 };
 
 static bool parse_servers(const char *text, struct settings *s)
@@ -109,6 +110,8 @@ static bool parse_option(int option, const char *text, void *settings)
 		return bench_size("keys", text, 1, 100000000, &s->keys);
 	case 'v':
 		return bench_size("value", text, VALUE_MIN, CAIRN_VALUE_BYTES_MAX, &s->value_bytes);
+	case 'W':
+		return bench_word("wait", text, "sleep", "poll", &s->poll);
 	case 'a':
 		return parse_servers(text, s);
 	default:
@@ -125,7 +128,7 @@ static int parse_options(int argc, char **argv, struct settings *s)
 		{ "warmup", 1, NULL, 'w' },   { "keys", 1, NULL, 'k' },
 		{ "value", 1, NULL, 'v' },    { "servers", 1, NULL, 'a' },
 		{ "output", 1, NULL, 'o' },   { "help", 0, NULL, 'h' },
-		{ NULL, 0, NULL, 0 },
+		{ "wait", 1, NULL, 'W' },     { NULL, 0, NULL, 0 },
 	};
 	const struct bench_options o = { help, options, parse_option };
 
@@ -209,7 +212,8 @@ static void load(struct run *r, enum cairn_kind kind, uint64_t requests, bool in
 
 		while (r->free_count > 0 && r->begun < requests)
 			begin(r, kind, (in_order ? r->begun : random_u64(r)) % r->settings->keys);
-		(void)cairn_wait(r->cairn, UINT64_MAX);
+		if (!r->settings->poll)
+			(void)cairn_wait(r->cairn, UINT64_MAX);
 		do {
 			count = cairn_poll(r->cairn, r->results, take);
 			r->now_ns = idle_clock_ns();
@@ -228,6 +232,7 @@ static struct spent spent_now(const struct cairn *c)
 
 	for (uint32_t i = 0; (name = cairn_counter(c, i, &value)); i++) {
 		s.sent = strcmp(name, "datagrams_sent") == 0 ? value : s.sent;
+		s.shared = strcmp(name, "shm_datagrams_sent") == 0 ? value : s.shared;
 		s.received = strcmp(name, "datagrams_received") == 0 ? value : s.received;
 	}
 	getrusage(RUSAGE_SELF, &usage);
@@ -246,6 +251,7 @@ static void print(const struct run *r, const struct spent *a, const struct spent
 	double rate = requests * 1e9 / (double)(b->ns - a->ns);
 	double sent = (double)(b->sent - a->sent) / requests;
 	double received = (double)(b->received - a->received) / requests;
+	double shared = (double)(b->shared - a->shared) / requests;
 	double waits = (double)(b->switches - a->switches) / requests;
 	double p50 = (double)histogram_percentile(&r->latency, 50) / 1e3;
 	double p99 = (double)histogram_percentile(&r->latency, 99) / 1e3;
@@ -256,16 +262,16 @@ static void print(const struct run *r, const struct spent *a, const struct spent
 		       ", \"value_bytes\": %" PRIu64 ", \"requests\": %" PRIu64
 		       ", \"cpu_us\": %.3f, \"user_us\": %.3f, \"system_us\": %.3f, "
 		       "\"sent\": %.4f, \"received\": %.4f, \"waits\": %.4f, \"ops_s\": %.0f, "
-		       "\"p50_us\": %.1f, \"p99_us\": %.1f}\n",
+		       "\"p50_us\": %.1f, \"p99_us\": %.1f, \"sent_shm\": %.4f}\n",
 		       op, s->in_flight, s->value_bytes, r->ended, user + system, user, system,
-		       sent, received, waits, rate, p50, p99);
+		       sent, received, waits, rate, p50, p99, shared);
 		return;
 	}
 	printf("%s, %" PRIu64 " in flight, %" PRIu64 " B values, one thread\n", op, s->in_flight,
 	       s->value_bytes);
 	printf("per request: %.2f us of CPU time (%.2f user, %.2f system),\n"
-	       "  %.3f datagrams sent, %.3f received, %.3f sleeps\n",
-	       user + system, user, system, sent, received, waits);
+	       "  %.3f datagrams sent (%.3f through shared memory), %.3f received, %.3f sleeps\n",
+	       user + system, user, system, sent, shared, received, waits);
 	printf("%.0f requests/s, p50 %.1f us, p99 %.1f us\n", rate, p50, p99);
 }
 

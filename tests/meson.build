@@ -193,6 +193,8 @@ unit_tests = [
       '../mgmt/lab/switch_control.c', '../mgmt/lab/switch_fault.c')},
   {'name': 'local', 'deps': dataplane_core_dep,
     'sources': files('../dataplane/gateway_udp.c', '../dataplane/port/idle.c', '../dataplane/local.c')},
+  {'name': 'shm', 'deps': dataplane_core_dep,
+    'sources': files('../dataplane/client/shm_link.c', '../dataplane/port/shm_queue.c', '../dataplane/shm_server.c')},
   {'name': 'client_core', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_retry', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_scan', 'deps': client_core_dep, 'rigs': ['client']},

@@ -21,7 +21,8 @@ LINE = ["replication", "storage", "dataplane", "mgmt"]  # include direction: onl
 # inner folders may include all of them, and are included by none.
 INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "raft"],
                           "hermes": ["core"], "raft_shard": ["core", "raft"]},
-          "dataplane": {"client": [], "port": [], "watch": ["port"], "base": ["watch"],
+          "dataplane": {"shm": [], "client": ["shm"], "port": ["shm"],
+                        "watch": ["port"], "base": ["watch"],
                         "tx": ["base"], "links": ["tx"], "log": ["base"], "shards": ["tx", "log"],
                         "large": ["shards"], "service": ["links", "shards"],
                         "rx": ["large", "service"]},

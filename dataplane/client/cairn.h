@@ -7,6 +7,9 @@
  * times out, and retries if a node is unresponsive or has restarted. Despite retries, every update
  * takes effect at most once, including compare-and-set and increment.
  *
+ * A busy handle reaches a node on the same machine through shared memory if that node's endpoint is
+ * gw:127.0.0.1:port. To prevent this, set the environment variable CAIRN_TRANSPORT to udp.
+ *
  * Every operation produces exactly one result. Its status has one of these meanings:
  * - CAIRN_OK, CAIRN_NOT_FOUND: the operation was executed.
  * - CAIRN_UNKNOWN: the update may have taken effect, may never do so, or may take effect later,
@@ -264,7 +267,8 @@ struct cairn_options {
  * options->error, and returns a negative errno from socket(2) or one of these:
  *
  *   -EINVAL   endpoints is missing, malformed or has more than CAIRN_SERVERS_MAX entries,
- *             preferred_server has no endpoint, or operations_max is out of range
+ *             preferred_server has no endpoint, operations_max is out of range, or
+ *             CAIRN_TRANSPORT is neither auto nor udp
  *   -ENOENT   a host name has no IPv4 address
  *   -EAGAIN   a name server did not respond
  *   -ENOMEM   out of memory

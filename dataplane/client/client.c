@@ -187,13 +187,18 @@ void cairn_close(struct cairn *c)
 {
 	if (!c)
 		return;
+	bool forked = client_has_forked(c);
+
 	datagrams_close(c);
 	if (c->lookup)
-		lookup_end(c->lookup, NULL, client_has_forked(c));
+		lookup_end(c->lookup, NULL, forked);
 	if (c->own)
 		munmap(c->own, OWN_BYTES);
 	for (uint32_t i = 0; i < c->slot_count; i++)
 		free(c->slots[i].copy);
+	if (c->rings)
+		rings_close(c->rings, forked);
+	free(c->rings);
 	free(c->core);
 	free(c->slots);
 	free(c->kept);
@@ -228,7 +233,10 @@ int cairn_connect(const struct cairn_options *options, struct cairn **ret)
 		return -ENOMEM;
 	c->fd = -1;
 	c->timeout_ns = config.timeout_ns;
-	status = options_check(options, c, error);
+	c->rings = calloc(1, sizeof(*c->rings));
+	status = c->rings ? rings_init(c->rings, error) : -ENOMEM;
+	if (!status)
+		status = options_check(options, c, error);
 	if (status)
 		goto fail;
 	config.retransmit_ns = min_u64(config.retransmit_ns, 3600 * NS_PER_S);
@@ -679,7 +687,7 @@ uint64_t cairn_sleep_ns(const struct cairn *c)
 	timer_ns = client_core_deadline_ns(c->core);
 	if (timer_ns != UINT64_MAX)
 		timer_ns -= min_u64(client_clock_ns(), timer_ns);
-	return c->out.count ? min_u64(timer_ns, NS_PER_S / 1000) : timer_ns;
+	return c->out.count || c->rings->paused ? min_u64(timer_ns, NS_PER_S / 1000) : timer_ns;
 }
 
 int cairn_wait(struct cairn *c, uint64_t timeout_ns)
@@ -794,6 +802,7 @@ enum cairn_status cairn_read(struct cairn *c, struct cairn_bytes key, void *room
 
 int cairn_fd(const struct cairn *c)
 {
+	rings_watch(c);
 	return c->fd;
 }
 
@@ -844,6 +853,9 @@ const char *cairn_counter(const struct cairn *c, uint32_t index, uint64_t *ret_v
 		{ "drop_oversized", c->oversized },
 		{ "drop_foreign_source", c->foreign_source },
 		{ "send_errors", c->send_errors },
+		{ "shm_datagrams_sent", c->rings->sent },
+		{ "shm_wakeups_sent", c->rings->wakeups },
+		{ "shm_links_lost", c->rings->links_lost },
 	};
 
 	if (index < ARRAY_LEN(names)) {

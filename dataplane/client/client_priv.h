@@ -13,6 +13,7 @@
 #include "dataplane/client/core.h"
 #include "dataplane/client/endpoint.h"
 #include "dataplane/client/lookup.h"
+#include "dataplane/client/rings.h"
 
 #define BATCH	       32u   /* datagrams per system call */
 #define DATAGRAM_BYTES 1536u /* above the largest valid size, to detect truncation */
@@ -67,7 +68,9 @@ struct cairn {
 	uint64_t avoid_until_ns[CLIENT_SERVERS_MAX];
 	int fd; /* -1 if the socket could not be opened */
 	uint64_t fd_device, fd_inode;
-	uint32_t *own; /* reads 0 in a forked child; if NULL, compare `pid` instead */
+	struct rings *rings;
+	uint64_t udp_sent_ns; /* when a datagram last went to the socket */
+	uint32_t *own;	      /* reads 0 in a forked child; if NULL, compare `pid` instead */
 	pid_t pid;
 	uint64_t now_ns;  /* last clock reading */
 	uint64_t tick_ns; /* coarse clock when an operation last read the time */
@@ -131,6 +134,9 @@ void datagrams_close(struct cairn *c);
 
 /* Sends the core's output. Datagrams that do not fit in the socket buffer stay queued. */
 void datagrams_send(struct cairn *c);
+
+/* Passes one datagram from either transport to the core. */
+void datagrams_input(struct cairn *c, uint8_t server, uint8_t *payload, uint32_t bytes);
 
 /* Passes input to the core without blocking and sets c->now_ns. `all` drains the socket. */
 void datagrams_receive(struct cairn *c, bool all);

@@ -229,6 +229,12 @@ bool client_core_is(const struct client_core *c, uint8_t server, uint8_t node);
  */
 void client_core_carries(struct client_core *c, uint8_t server, uint32_t bytes);
 
+/*
+ * Ends the sessions with a server because the client's address is about to change. They reopen on
+ * demand. Returns false and changes nothing while a request to that server is in flight.
+ */
+bool client_core_end_sessions(struct client_core *c, uint8_t server, uint64_t now_ns);
+
 /* Sets how many full datagrams the transport can buffer, which limits the values pushed to it. */
 void client_core_buffers(struct client_core *c, uint32_t datagrams);
 

@@ -3,7 +3,7 @@
  * The handle's UDP socket. It is unconnected, because shards use different ports and event loops
  * prefer a single descriptor. The source address identifies the server. A system call costs as much
  * as several requests, so the usual cycle makes only two: one to send, and one to sleep and
- * receive.
+ * receive. Datagrams for a node on this machine may use shared memory instead (rings.h).
  */
 #include "dataplane/client/client_priv.h"
 #include "replication/core/wire.h"
@@ -21,8 +21,9 @@
 #define SOCKET_BUFFER_BYTES (1 << 20)
 #define DATAGRAM_COST	    2304u /* socket buffer space that Linux charges for a full datagram */
 #define NS_PER_S	    1000000000ull
-#define NAP_FACTOR	    3u	    /* ticks; a one-tick timeout may take two */
-#define SLEEP_MIN_NS	    1000000 /* no suspend and resume is shorter */
+#define NAP_FACTOR	    3u	       /* ticks; a one-tick timeout may take two */
+#define UDP_ACTIVE_NS	    100000000u /* after a send, poll the socket as well as the rings */
+#define SLEEP_MIN_NS	    1000000    /* no suspend and resume is shorter */
 
 _Static_assert(DATAGRAM_BYTES > FRAME_PAYLOAD_MAX, "larger ones are noticed");
 
@@ -73,7 +74,8 @@ int datagrams_open(struct cairn *c)
 	(void)setsockopt(c->fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
 	(void)setsockopt(c->fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof(size));
 	if (getsockopt(c->fd, SOL_SOCKET, SO_RCVBUF, &size, &length) == 0)
-		client_core_buffers(c->core, (uint32_t)size / DATAGRAM_COST);
+		client_core_buffers(c->core,
+				    min_u32((uint32_t)size / DATAGRAM_COST, rings_capacity(c)));
 	nap_set(c);
 	return bind(c->fd, (const struct sockaddr *)&any, sizeof(any)) < 0 ? -errno : 0;
 }
@@ -99,6 +101,7 @@ void datagrams_reopen(struct cairn *c)
 	int number = owns_fd(c) ? c->fd : -1;
 
 	c->out.count = c->out.done = 0;
+	rings_close(c->rings, true);
 	(void)datagrams_open(c); /* on failure datagrams_send retries */
 	if (number < 0)
 		return;
@@ -148,6 +151,9 @@ static bool fill(struct cairn *c)
 
 		if (bytes == 0)
 			return false;
+		if (rings_put(c, server, shard, b->data[i], bytes))
+			continue;
+		c->udp_sent_ns = c->now_ns;
 		b->part[i].iov_len = bytes;
 		b->address[i] = (struct sockaddr_in) {
 			.sin_family = AF_INET,
@@ -167,8 +173,10 @@ void datagrams_send(struct cairn *c)
 	if (c->fd < 0 && datagrams_open(c) != 0)
 		return;
 	flush(c);
-	while (more && c->out.count == 0) {
+	rings_maintain(c);
+	while (more && c->out.count == 0 && !c->rings->paused) {
 		more = fill(c);
+		rings_flush(c->rings);
 		flush(c);
 	}
 }
@@ -213,6 +221,13 @@ static void detect_suspend(struct cairn *c)
 	client_core_slept(c->core, c->now_ns);
 }
 
+void datagrams_input(struct cairn *c, uint8_t server, uint8_t *payload, uint32_t bytes)
+{
+	if (payload[WIRE_HEADER_BYTES] == WIRE_OPENED)
+		detect_suspend(c);
+	client_core_input(c->core, server, payload, bytes, c->now_ns);
+}
+
 /* Receives one batch with these recvmmsg flags. Returns the number of datagrams or -EINTR. */
 static int receive(struct cairn *c, int flags)
 {
@@ -225,15 +240,14 @@ static int receive(struct cairn *c, int flags)
 		uint32_t server = server_of(c, &b->address[i]);
 
 		b->header[i].msg_hdr.msg_namelen = sizeof(b->address[i]);
-		if (b->data[i][WIRE_HEADER_BYTES] == WIRE_OPENED)
-			detect_suspend(c);
+		if (b->header[i].msg_len == 0 && c->rings->sent != 0)
+			continue; /* a wakeup for the rings */
 		if (server == NONE)
 			c->foreign_source++;
 		else if (b->header[i].msg_len > FRAME_PAYLOAD_MAX)
 			c->oversized++;
 		else
-			client_core_input(c->core, (uint8_t)server, b->data[i],
-					  b->header[i].msg_len, c->now_ns);
+			datagrams_input(c, (uint8_t)server, b->data[i], b->header[i].msg_len);
 	}
 	return count > 0 ? count : status;
 }
@@ -245,16 +259,27 @@ static void receive_rest(struct cairn *c, int count, uint32_t rounds)
 		count = receive(c, MSG_DONTWAIT);
 }
 
+/* A datagram that arrives unexpectedly is read at the next sleep or before the next timer fires. */
+static bool expects_udp(const struct cairn *c)
+{
+	return c->rings->active == 0 || c->rings->watched ||
+	       c->now_ns - c->udp_sent_ns < UDP_ACTIVE_NS;
+}
+
 void datagrams_receive(struct cairn *c, bool all)
 {
 	client_check_fork(c);
-	receive_rest(c, receive(c, MSG_DONTWAIT), all ? RECEIVE_ALL_MAX : RECEIVE_ROUNDS_MAX);
+	if (all || expects_udp(c)) {
+		receive_rest(c, receive(c, MSG_DONTWAIT),
+			     all ? RECEIVE_ALL_MAX : RECEIVE_ROUNDS_MAX);
+		(void)rings_receive(c);
+	} else if (rings_receive(c) == 0) {
+		c->now_ns = client_clock_ns();
+	}
 }
 
-int datagrams_wait(struct cairn *c, uint64_t timeout_ns)
+static int sleep_on_socket(struct cairn *c, uint64_t sleep_ns)
 {
-	uint64_t timer_ns = client_core_rest(c->core, c->now_ns);
-	uint64_t sleep_ns = min_u64(timeout_ns, timer_ns - min_u64(c->now_ns, timer_ns));
 	struct pollfd p = { .fd = c->fd, .events = POLLIN };
 	struct timespec t = {
 		.tv_sec = (time_t)min_u64(sleep_ns / NS_PER_S, INT32_MAX),
@@ -274,5 +299,21 @@ int datagrams_wait(struct cairn *c, uint64_t timeout_ns)
 	}
 	c->quiet = count <= 0;
 	receive_rest(c, count, RECEIVE_ROUNDS_MAX);
+	(void)rings_receive(c);
 	return count < 0 ? count : 0;
+}
+
+int datagrams_wait(struct cairn *c, uint64_t timeout_ns)
+{
+	uint64_t timer_ns = client_core_rest(c->core, c->now_ns), sleep_ns;
+
+	if (c->rings->paused)
+		timer_ns = min_u64(timer_ns, c->rings->pause_end_ns);
+	sleep_ns = min_u64(timeout_ns, timer_ns - min_u64(c->now_ns, timer_ns));
+	if (c->rings->active != 0 &&
+	    (sleep_ns == 0 || rings_spin(c, sleep_ns) || rings_arm(c->rings))) {
+		datagrams_receive(c, false);
+		return 0;
+	}
+	return sleep_on_socket(c, sleep_ns);
 }

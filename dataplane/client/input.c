@@ -27,6 +27,35 @@ static void session_lost(struct client_core *c, struct server_session *ss, uint3
 	session_wake(c, ss);
 }
 
+static bool session_in_flight(struct client_core *c, const struct server_session *ss)
+{
+	const struct shard *s = session_shard(c, ss);
+
+	if (ss->state != SESSION_OPEN)
+		return ss->state == SESSION_OPENING;
+	for (uint32_t slot = 0; slot < ARRAY_LEN(s->ring); slot++)
+		if (s->ring[slot] != NONE && (c->ops[s->ring[slot]].asked & server_bit(ss->server)))
+			return true;
+	return false;
+}
+
+bool client_core_end_sessions(struct client_core *c, uint8_t server, uint64_t now_ns)
+{
+	struct server_session *sessions = &c->sessions[server * c->shards_max];
+
+	for (uint32_t i = 0; i < c->shards_max; i++)
+		if (session_in_flight(c, &sessions[i]))
+			return false;
+	c->now_ns = now_ns;
+	for (uint32_t i = 0; i < c->shards_max; i++) {
+		if (sessions[i].state != SESSION_OPEN)
+			continue;
+		session_move(c, &sessions[i], SESSION_CLOSED);
+		session_wake(c, &sessions[i]);
+	}
+	return true;
+}
+
 /* The server has refused to open a session, so no request was sent in it. */
 static void session_refused(struct client_core *c, struct server_session *ss, enum status status)
 {

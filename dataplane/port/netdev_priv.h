@@ -54,9 +54,10 @@ struct netdev {
 
 	/* The owner's alone, and written with each burst. */
 	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t section; /* odd: inside a driver's burst */
-	bool busy;	    /* its queue pairs had frames when they were looked at last */
-	uint16_t turn;	    /* the queue pair to look at first */
-	uint16_t mesh_turn; /* the port to poll first: 0, or a cable's index plus 1 */
+	bool busy;	       /* its queue pairs had frames when they were looked at last */
+	uint16_t turn;	       /* the queue pair to look at first */
+	uint16_t mesh_turn;    /* the port to poll first: 0, or a cable's index plus 1 */
+	struct shm_queue *shm; /* shared-memory clients, or NULL */
 	uint64_t link_check_ns, link_restart_ns;
 	uint64_t lost;	 /* of port->lost: already in counters */
 	uint32_t opened; /* port->opened, as seen last */

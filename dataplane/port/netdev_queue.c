@@ -249,11 +249,14 @@ uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t ma
 
 	must_dbg(max <= NETDEV_BURST);
 	dev->busy = false;
+	if (dev->shm) /* local clients must leave part of the burst to the peers */
+		count = shm_queue_receive(dev->shm, dev, bufs, max / 2);
 	if (dev->outbox && !rte_ring_empty(dev->outbox))
 		outbox_drain(dev, &dev->counters);
 	if (dev->inbox && !rte_ring_empty(dev->inbox)) {
 		struct rte_mbuf *frames[NETDEV_BURST];
-		unsigned n = rte_ring_sc_dequeue_burst(dev->inbox, (void **)frames, max, NULL);
+		unsigned n =
+			rte_ring_sc_dequeue_burst(dev->inbox, (void **)frames, max - count, NULL);
 
 		for (unsigned i = 0; i < n; i++)
 			hand_over(dev, frames[i], &bufs[count++]);
@@ -362,13 +365,19 @@ static uint32_t send_out(struct netdev *dev, struct netdev_buf *bufs, uint32_t c
 
 uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
 {
-	uint32_t left;
+	uint32_t left = count;
 
 	must_dbg(count <= NETDEV_BURST);
-	if (!is_listening(dev->port))
-		return send_out(dev, bufs, count);
-	left = keep_home(dev, bufs, count);
+	if (dev->shm)
+		left = shm_queue_send(dev->shm, dev, bufs, left);
+	if (is_listening(dev->port))
+		left = keep_home(dev, bufs, left);
 	return left == 0 ? count : count - left + send_out(dev, bufs, left);
+}
+
+void netdev_dpdk_add_shm(struct netdev *dev, struct shm_queue *q)
+{
+	dev->shm = q;
 }
 
 struct netdev *netdev_dpdk_local(struct netdev *dev)

@@ -16,7 +16,7 @@
 static void add(struct sleeper *s, enum sleeper_end kind, struct netdev *port, int fd)
 {
 	must(s->source_count < SLEEPER_SOURCES_MAX);
-	s->source[s->source_count] = (struct sleeper_source) { kind, port };
+	s->source[s->source_count] = (struct sleeper_source) { .kind = kind, .port = port };
 	s->fd[s->source_count++] = (struct pollfd) { .fd = fd, .events = POLLIN };
 }
 
@@ -38,6 +38,12 @@ void sleeper_add_port(struct sleeper *s, struct netdev *port)
 			netdev_dpdk_bell(dev, s);
 		add(s, SLEEPER_PORT, dev, -1);
 	}
+}
+
+void sleeper_add_shm(struct sleeper *s, struct shm_queue *shm)
+{
+	add(s, SLEEPER_PORT, NULL, shm->events);
+	s->source[s->source_count - 1].shm = shm;
 }
 
 void sleeper_add_disk(struct sleeper *s, int event)
@@ -73,8 +79,12 @@ static bool arm(struct sleeper *s)
 		if ((kind == SLEEPER_DISK && (!s->armed || s->fd[i].revents != 0)) ||
 		    (kind == SLEEPER_BELL && s->fd[i].revents != 0))
 			drain(s->fd[i].fd);
+		if (s->source[i].shm && s->fd[i].revents != 0)
+			shm_queue_drain(s->source[i].shm);
+		if (s->source[i].shm)
+			shm_queue_arm(s->source[i].shm, true);
 		s->fd[i].revents = 0;
-		if (kind != SLEEPER_PORT)
+		if (!s->source[i].port)
 			continue;
 		s->fd[i].fd = netdev_dpdk_arm(s->source[i].port);
 		able &= s->fd[i].fd != NETDEV_SLEEPLESS;
@@ -94,6 +104,8 @@ void sleeper_wake(struct sleeper *s)
 	for (uint32_t i = 0; i < s->source_count; i++)
 		if (s->source[i].port)
 			netdev_dpdk_disarm(s->source[i].port);
+		else if (s->source[i].shm)
+			shm_queue_arm(s->source[i].shm, false);
 	s->armed = false;
 	s->woken = SLEEPER_AWAKE;
 	if (!atomic_exchange(&s->asleep, false))
@@ -123,7 +135,8 @@ void sleeper_ring(struct sleeper *s)
 static bool settled(const struct sleeper *s)
 {
 	for (uint32_t i = 0; i < s->source_count; i++)
-		if (s->source[i].port && !netdev_dpdk_settled(s->source[i].port))
+		if ((s->source[i].port && !netdev_dpdk_settled(s->source[i].port)) ||
+		    (s->source[i].shm && !shm_queue_settled(s->source[i].shm)))
 			return false;
 	return true;
 }

@@ -28,6 +28,7 @@
 
 #include "dataplane/port/idle.h"
 #include "dataplane/port/netdev_dpdk.h"
+#include "dataplane/port/shm_queue.h"
 
 #define SLEEPER_SOURCES_MAX (NETDEV_PORTS_MAX + NODES_MAX + 5u)
 #define SLEEPER_MAX_NS	    1000000000u /* longest sleep, regardless of the deadline */
@@ -45,7 +46,8 @@ enum sleeper_end {
 
 struct sleeper_source {
 	enum sleeper_end kind;
-	struct netdev *port; /* SLEEPER_PORT */
+	struct netdev *port; /* SLEEPER_PORT has either this or `shm` */
+	struct shm_queue *shm;
 };
 
 struct sleeper {
@@ -70,13 +72,14 @@ struct sleeper {
 /*
  * Call sleeper_init in the owning thread. The memory must have been zero from the start, because
  * other threads may ring earlier. Then add the wakeup sources:
- * - Ports.
+ * - Ports and shared-memory clients.
  * - A disk's eventfd (blockdev_file_event), which is drained before each sleep. If the disk has
  *   none, the policy falls back to adaptive.
  * - Any descriptor that stays readable until it is read. Negative ones are ignored.
  */
 void sleeper_init(struct sleeper *s, enum idle_policy policy);
 void sleeper_add_port(struct sleeper *s, struct netdev *port);
+void sleeper_add_shm(struct sleeper *s, struct shm_queue *shm);
 void sleeper_add_disk(struct sleeper *s, int event);
 void sleeper_add_socket(struct sleeper *s, int fd);
 

@@ -430,6 +430,7 @@ static int bring_up(struct node *node, struct problem *p)
 	}
 	if (node->has_local)
 		node_local_start(node);
+	node_shm_start(node);
 	go(node, NODE_STEP_RUN);
 	return 0;
 }
@@ -551,6 +552,7 @@ void node_stop(struct node *node)
 		if (node->worker[i].thread_started)
 			pthread_join(node->worker[i].thread, NULL);
 	node_workers_end(node);
+	node_shm_stop(node);
 	node_local_stop(node);
 	if (node->net_started)
 		netdev_dpdk_stop();

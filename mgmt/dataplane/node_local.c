@@ -47,8 +47,7 @@ static int region_make(struct node_local *l, const char *path)
 	return 0;
 }
 
-/* Workers that have cores of their own keep them. */
-static void leave_cores(const struct config *c)
+void node_avoid_worker_cores(const struct config *c)
 {
 	cpu_set_t cpus;
 
@@ -66,7 +65,7 @@ static void *local_thread(void *argument)
 	struct node_local *l = &node->local;
 
 	pthread_setname_np(pthread_self(), "cairn-local");
-	leave_cores(node->config);
+	node_avoid_worker_cores(node->config);
 	(void)netdev_dpdk_thread_start();
 	sleeper_init(&l->sleeper, IDLE_WAIT);
 	sleeper_add_port(&l->sleeper, l->local.config.net);

@@ -12,6 +12,7 @@
 #include "dataplane/local.h"
 #include "dataplane/poller.h"
 #include "dataplane/service/view_board.h"
+#include "dataplane/shm_server.h"
 #include "dataplane/watch/control.h"
 #include "dataplane/worker.h"
 #include "mgmt/dataplane/node.h"
@@ -55,6 +56,13 @@ struct node_local {
 	bool started;
 };
 
+struct node_shm {
+	struct shm_server server;
+	pthread_t thread;
+	int stop_fd;
+	bool started;
+};
+
 struct node {
 	const struct config *config;
 	bool (*should_stop)(void);
@@ -82,6 +90,7 @@ struct node {
 	struct node_worker worker[WORKERS_MAX];
 	struct superblock old[WORKERS_MAX]; /* of those files, then */
 	struct node_local local;
+	struct node_shm shm;
 
 	pthread_mutex_t mutex; /* of the three below */
 	pthread_cond_t moved;
@@ -121,6 +130,13 @@ void node_ports_watch(struct node *node);
 /* node_local_start: when the workers are there. node_local_stop: while the port is still open. */
 void node_local_start(struct node *node);
 void node_local_stop(struct node *node);
+
+/* Keeps the calling thread off the cores that are dedicated to workers. */
+void node_avoid_worker_cores(const struct config *c);
+
+/* Start after node_local_start and before the workers poll. Stop after the workers have exited. */
+void node_shm_start(struct node *node);
+void node_shm_stop(struct node *node);
 
 /*
  * node_floor_read, node_floor_write: the word an incarnation that had to end leaves for the next

@@ -12,6 +12,7 @@
 #include "dataplane/port/netdev_dpdk.h"
 #include "dataplane/port/sleeper.h"
 #include "mgmt/lab/switch.h"
+#include "mgmt/lab/switch_bypass.h"
 #include "mgmt/lab/switch_control.h"
 
 #define EXIT_USAGE	  2
@@ -48,6 +49,7 @@ struct running {
 	struct switch_config config;
 	struct switch_plane *sw;
 	struct switch_control *control;
+	struct switch_bypass bypass;
 	void *mem, *control_mem;
 	char device[SWITCH_PORTS_MAX][NETDEV_DEVICE_BYTES];
 	const char *devices[SWITCH_PORTS_MAX];
@@ -310,6 +312,7 @@ static void run(struct running *r)
 
 		if (r->control)
 			switch_control_poll(r->control, r->sw, now_ns);
+		switch_bypass_poll(&r->bypass, r->sw, now_ns);
 		if (switch_poll(r->sw, now_ns) > 0) {
 			sleeper_work(&sleeper);
 			continue;
@@ -371,6 +374,8 @@ static int start(struct running *r)
 	r->sw = switch_init(r->mem, &r->config);
 	if (r->set.fault)
 		switch_fault_set(switch_faults(r->sw), &r->fault);
+	if (r->config.gateway)
+		switch_bypass_open(&r->bypass, r->set.socket, r->config.gateway, r->set.nodes);
 	return write_ready(r);
 }
 

@@ -63,7 +63,7 @@ mutant_units = ['service_overlap',
   'raft_shard_session', 'raft_shard_story', 'raft_shard_void', 'raft_snapshot', 'raft_throttle',
   'raft_witness', 'record', 'replica', 'salvage', 'scan', 'scrub', 'service', 'service_late',
   'service_rivals', 'service_survivors', 'service_versions', 'service_wait',
-  'service_workers', 'session', 'session_copy', 'slow', 'store', 'superblock', 'survivor',
+  'service_workers', 'session', 'session_copy', 'shm', 'slow', 'store', 'superblock', 'survivor',
   'tombstone', 'trace', 'view', 'wal', 'wal_ring', 'wal_unreadable', 'worker',
   'worker_body', 'worker_clients', 'worker_life', 'worker_ring', 'worker_wait', 'push',
 ]
@@ -72,6 +72,8 @@ mutant_extra_sources = {
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
     '../../storage/medium.c'),
   'netdev_memif': files('../../dataplane/port/netdev_memif.c'),
+  'shm': files('../../dataplane/client/shm_link.c', '../../dataplane/port/shm_queue.c',
+    '../../dataplane/shm_server.c'),
   'slow': files('../../mgmt/telemetry/slow.c'),
 }
 mutant_rig_libs = {}

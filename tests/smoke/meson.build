@@ -66,6 +66,7 @@ smoke_tests = {
     'programs': {'timeout': 120},
     'restore_full': {'timeout': 180},
     'retries': {'timeout': 180},
+    'shared_memory': {'timeout': 180},
   },
   'operations': {
     'bad_input': {'timeout': 120, 'short': ['hermes']},
