@@ -133,6 +133,9 @@ void netdev_dpdk_disarm(struct netdev *dev);
 bool netdev_dpdk_settled(const struct netdev *dev);
 bool netdev_dpdk_wakes(const struct netdev *dev);
 
+/* Call when the descriptor from netdev_dpdk_arm is readable, so that the next receive clears it. */
+void netdev_dpdk_signalled(struct netdev *dev);
+
 enum netdev_presence {
 	NETDEV_PRESENT,
 	NETDEV_ABSENT, /* an interface has vanished; it is opened again when it is back */

@@ -8,19 +8,21 @@
 #include <unistd.h>
 
 #define MESSAGE_BYTES 128u
-#define RING_BYTES    128u /* ring header, before the descriptors */
+#define RING_BYTES    256u /* largest ring header: two cache lines */
 #define FLAGS_AT      4u   /* offset in the ring header */
+#define HEAD_AT	      6u   /* the tail starts the second cache line */
 #define MASKED	      1u   /* flag: the receiver polls and needs no wakeup */
 
 /* Field offsets in handshake messages, which are packed and in host byte order. */
-#define INIT_ID	       4u
-#define REGION_INDEX   2u
-#define REGION_SIZE    4u
-#define RING_FLAGS     2u
-#define RING_INDEX     4u
-#define RING_REGION    6u
-#define RING_OFFSET    8u
-#define RING_TO_SERVER 1u
+#define INIT_ID		4u
+#define REGION_INDEX	2u
+#define REGION_SIZE	4u
+#define RING_FLAGS	2u
+#define RING_INDEX	4u
+#define RING_REGION	6u
+#define RING_OFFSET	8u
+#define RING_LOG2_SLOTS 12u
+#define RING_TO_SERVER	1u
 
 enum message {
 	MESSAGE_INIT = 3,
@@ -135,6 +137,7 @@ static void add_ring(struct memif_link *link, const uint8_t *m, int fd)
 	    fd < 0)
 		return;
 	ring->offset = load_u32(m + RING_OFFSET);
+	ring->slots = (uint16_t)(1u << m[RING_LOG2_SLOTS] % 16);
 	ring->event = fcntl(fd, F_DUPFD_CLOEXEC, 0);
 }
 
@@ -248,6 +251,25 @@ void netdev_memif_disarm(struct memif_link *link)
 		return;
 	flags = atomic_load_explicit(link->receive_flags, memory_order_relaxed);
 	atomic_store_explicit(link->receive_flags, flags | MASKED, memory_order_relaxed);
+}
+
+static uint16_t receive_field(const struct memif_link *link, uint32_t at)
+{
+	return atomic_load_explicit(&link->receive_flags[(at - FLAGS_AT) / sizeof(uint16_t)],
+				    memory_order_relaxed);
+}
+
+bool netdev_memif_idle(struct memif_link *link, uint32_t line_bytes)
+{
+	if (!is_up(link) || (receive_field(link, FLAGS_AT) & MASKED))
+		return false;
+	if (link->signalled) {
+		link->signalled = false;
+		return false;
+	}
+	/* Between tail and head, a server's ring holds frames and a client's holds free buffers. */
+	return (uint16_t)(receive_field(link, HEAD_AT) - receive_field(link, line_bytes)) ==
+	       (link->server ? 0 : link->ring[0].slots);
 }
 
 uint16_t netdev_memif_before(const struct memif_link *link)

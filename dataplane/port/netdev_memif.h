@@ -27,6 +27,7 @@
 struct memif_ring {
 	uint64_t offset; /* in the region */
 	int event;	 /* -1 until announced */
+	uint16_t slots;
 };
 
 struct memif_link {
@@ -39,6 +40,8 @@ struct memif_link {
 	atomic_bool up;
 	_Atomic uint16_t *receive_flags, *send_flags;
 	int receive_event, send_event;
+
+	bool signalled; /* receive_event was readable; private to the polling thread */
 
 	/* Handshake state. */
 	int socket; /* -1 before the handshake */
@@ -71,6 +74,13 @@ void netdev_memif_drop(struct memif_link *link);
  */
 int netdev_memif_arm(struct memif_link *link);
 void netdev_memif_disarm(struct memif_link *link);
+
+/*
+ * Returns whether a receive burst can be skipped. While a link is armed, the driver reads its
+ * eventfd in every burst, even if the ring is empty. `line_bytes` is DPDK's cache line size, on
+ * which the ring's layout depends.
+ */
+bool netdev_memif_idle(struct memif_link *link, uint32_t line_bytes);
 
 /* Call before each transmit burst. If the burst sent anything, pass the result to _sent. */
 uint16_t netdev_memif_before(const struct memif_link *link);

@@ -127,6 +127,8 @@ static uint16_t queue_pairs_receive(struct netdev *dev, struct rte_mbuf **frames
 
 	if (!atomic_load_explicit(&dev->started, memory_order_acquire))
 		return 0;
+	if (port_is_memif(port) && netdev_memif_idle(&dev->port->memif, RTE_CACHE_LINE_SIZE))
+		return 0;
 	do {
 		const struct queue_pair *pair = &port->pair[dev->turn];
 

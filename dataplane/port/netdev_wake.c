@@ -148,6 +148,12 @@ int netdev_dpdk_arm(struct netdev *dev)
 	return fd;
 }
 
+void netdev_dpdk_signalled(struct netdev *dev)
+{
+	if (port_is_memif(dev->port))
+		dev->port->memif.signalled = true;
+}
+
 void netdev_dpdk_disarm(struct netdev *dev)
 {
 	const struct queue_pair *pair = &dev->port->pair[dev->index];

@@ -151,6 +151,8 @@ static enum sleeper_end end_of(const struct sleeper *s)
 	for (uint32_t i = 0; i < s->source_count; i++) {
 		if (s->fd[i].revents & POLLERR)
 			(void)getsockopt(s->fd[i].fd, SOL_SOCKET, SO_ERROR, &error, &bytes);
+		if (s->fd[i].revents != 0 && s->source[i].port)
+			netdev_dpdk_signalled(s->source[i].port);
 		if (s->fd[i].revents != 0 && s->source[i].kind < end)
 			end = s->source[i].kind;
 	}

@@ -100,6 +100,7 @@ static void say_ring(uint16_t to_server, uint32_t offset)
 
 	store_u16(message + 2, to_server);
 	store_u32(message + 8, offset);
+	message[12] = 10; /* 1,024 slots */
 	say(message, event[to_server]);
 }
 
@@ -242,9 +243,32 @@ static void handshakes_that_are_none(void **state)
 	part();
 }
 
+static void only_an_empty_armed_ring_skips_the_driver(void **state)
+{
+	(void)state;
+	shake_hands(ID, TO_CLIENT_AT);
+	for (int end = CLIENT; end <= SERVER; end++) {
+		uint8_t *ring = memory + flags_at[end] - 4, *head = ring + 6, *tail = ring + 128;
+		uint8_t *produced = end == SERVER ? head : tail;
+
+		store_u16(tail, UINT16_MAX);
+		store_u16(head, end == SERVER ? UINT16_MAX : 1023);
+		assert_false(netdev_memif_idle(&links[end], 128));
+		netdev_memif_arm(&links[end]);
+		assert_true(netdev_memif_idle(&links[end], 128));
+		links[end].signalled = true;
+		assert_false(netdev_memif_idle(&links[end], 128));
+		assert_true(netdev_memif_idle(&links[end], 128));
+		store_u16(produced, 0);
+		assert_false(netdev_memif_idle(&links[end], 128));
+	}
+	part();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(only_an_empty_armed_ring_skips_the_driver),
 		cmocka_unit_test(no_wake_up_is_lost),	    cmocka_unit_test(nobody_is_woken_twice),
 		cmocka_unit_test(who_polls_is_left_alone),  cmocka_unit_test(links_come_and_go),
 		cmocka_unit_test(handshakes_that_are_none),
