@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_load redis|gateway|memcached [ADDRESS:]PORT REQUEST IN_FLIGHT VALUE_BYTES WARMUP SECS
+ * kv_load redis|gateway|memcached [ADDRESS:]PORT|/SOCKET REQUEST IN_FLIGHT VALUE_BYTES WARMUP SECS
  * [PIPELINED]
  *
- * A closed-loop TCP load generator with one connection per request in flight. For Redis, a put is a
+ * A closed-loop load generator with one connection per request in flight. For Redis, a put is a
  * SET sent together with a WAIT for two replicas. Cairn's gateway needs no WAIT. Each reply is
  * compared with the expected bytes, and a mismatch is fatal.
  *
@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 
 #include "perf/compare/outcome.h"
 #include "perf/zipf.h"
@@ -143,17 +144,39 @@ static uint64_t receive(struct kv_load *l, struct connection *c)
 	return now_ns;
 }
 
-static int open_connections(struct kv_load *l, char *where)
+static int connect_unix(const char *path)
 {
-	char *colon = strchr(where, ':');
-	uint16_t port = (uint16_t)outcome_number(colon ? colon + 1 : where, 1, UINT16_MAX);
-	struct sockaddr_in to = { .sin_family = AF_INET,
-				  .sin_port = htons(port),
-				  .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
-	int on = 1, poll = epoll_create1(EPOLL_CLOEXEC);
+	struct sockaddr_un to = { .sun_family = AF_UNIX };
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-	if (colon && inet_pton(AF_INET, strsep(&where, ":"), &to.sin_addr) != 1)
+	snprintf(to.sun_path, sizeof(to.sun_path), "%s", path);
+	if (connect(fd, (const struct sockaddr *)&to, sizeof(to)) != 0)
+		outcome_fail("%s: %s", path, strerror(errno));
+	return fd;
+}
+
+static int connect_tcp(const char *where)
+{
+	const char *colon = strchr(where, ':');
+	uint16_t port = (uint16_t)outcome_number(colon ? colon + 1 : where, 1, UINT16_MAX);
+	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(port) };
+	int on = 1, fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	char host[64] = "127.0.0.1";
+
+	if (colon)
+		snprintf(host, sizeof(host), "%.*s", (int)(colon - where), where);
+	if (inet_pton(AF_INET, host, &to.sin_addr) != 1)
 		outcome_fail("expected an IPv4 address before the port");
+	if (connect(fd, (const struct sockaddr *)&to, sizeof(to)) != 0 ||
+	    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) != 0)
+		outcome_fail("port %u: %s", port, strerror(errno));
+	return fd;
+}
+
+static int open_connections(struct kv_load *l, const char *where)
+{
+	int poll = epoll_create1(EPOLL_CLOEXEC);
+
 	for (uint32_t i = 0; i < l->connection_count; i++) {
 		struct connection *c = &l->connections[i];
 		struct epoll_event event = { .events = EPOLLIN, .data.ptr = c };
@@ -161,11 +184,9 @@ static int open_connections(struct kv_load *l, char *where)
 		c->reply = calloc(l->pipelined, TEXT_MAX);
 		if (!c->reply)
 			outcome_fail("out of memory");
-		c->socket = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-		if (connect(c->socket, (const struct sockaddr *)&to, sizeof(to)) != 0 ||
-		    setsockopt(c->socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) != 0 ||
-		    epoll_ctl(poll, EPOLL_CTL_ADD, c->socket, &event) != 0)
-			outcome_fail("port %u: %s", port, strerror(errno));
+		c->socket = where[0] == '/' ? connect_unix(where) : connect_tcp(where);
+		if (epoll_ctl(poll, EPOLL_CTL_ADD, c->socket, &event) != 0)
+			outcome_fail("epoll_ctl: %s", strerror(errno));
 	}
 	return poll;
 }
@@ -223,8 +244,8 @@ int main(int argc, char **argv)
 
 	if (argc != 8 && argc != 9)
 		outcome_fail(
-			"usage: kv_load redis|gateway|memcached [ADDRESS:]PORT REQUEST IN_FLIGHT "
-			"VALUE_BYTES WARMUP SECS [PIPELINED]");
+			"usage: kv_load redis|gateway|memcached [ADDRESS:]PORT|/SOCKET REQUEST "
+			"IN_FLIGHT VALUE_BYTES WARMUP SECS [PIPELINED]");
 	l.redis = strcmp(argv[1], "memcached") != 0;
 	l.put_percent = put_percent(argv[3]);
 	l.keys = zipf_make(strstr(argv[3], "hot") ? 1 : KEYS,

@@ -1,0 +1,149 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Compare a client on a node's machine with a baseline.
+
+  put   p50 of a lone durable PUT in a three-node mesh / the kernel-UDP baseline (udp_floor)
+  get   p50 of a lone GET with client and worker polling / Redis on a UNIX socket
+  cpu   client CPU time per GET with 64 in flight, shared memory / UDP
+
+The speed of a machine and its disk drifts, so the two sides take short turns in alternating order.
+The result is the median of the ratios within each pair of turns.
+"""
+import argparse
+import contextlib
+import json
+import os
+import signal
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+Turn = Callable[[], float]
+Sides = Iterator[tuple[Turn, Turn]]
+
+
+def run(*command: object, **env: str) -> str:
+    done = subprocess.run([str(word) for word in command], env=os.environ | env, text=True,
+                          capture_output=True, check=False)
+    if done.returncode != 0:
+        sys.exit(f"{' '.join(done.args)} failed:\n{done.stderr}")
+    return done.stdout
+
+
+class Bench:
+    def __init__(self, build: Path, directory: Path) -> None:
+        self.build, self.directory = build, directory
+
+    def lab(self, *args: object) -> str:
+        return run(self.build / "mgmt/cairnctl", "lab", *args, "--dir", self.directory / "lab")
+
+    @contextlib.contextmanager
+    def running(self, *args: object) -> Iterator[None]:
+        self.lab("up", *args)
+        try:
+            yield
+        finally:
+            self.lab("down")
+
+    def tool(self, name: str, *args: object, **env: str) -> Any:
+        return json.loads(run(self.build / "perf" / name, *args, **env))
+
+    def client(self, field: str, options: str, transport: str = "auto") -> float:
+        result = self.tool("cairn-bench", "client", "--target", f"lab:{self.directory}/lab",
+                           "--servers", "any", "-o", "json", *options.split(),
+                           CAIRN_TRANSPORT=transport)
+        if transport == "auto" and result["sent_shm"] < 0.9 * result["sent"]:
+            print("warning: a turn ran partly over UDP", file=sys.stderr)
+        return float(result[field])
+
+
+@contextlib.contextmanager
+def put(bench: Bench) -> Sides:
+    with bench.running("--links", "mesh"):
+        yield (lambda: bench.client("p50_us", "--op put --inflight 1 --keys 100 --warmup 100 "
+                                    "--requests 600"),
+               lambda: bench.tool("udp_floor", bench.directory, 1, 64, 0.07, 0.2)["p50_us"])
+
+
+@contextlib.contextmanager
+def redis(socket: Path) -> Iterator[None]:
+    with subprocess.Popen(["redis-server", "--port", "0", "--save", "", "--unixsocket", socket],
+                          cwd=socket.parent, stdout=subprocess.DEVNULL) as server:
+        try:
+            while not socket.exists() and server.poll() is None:
+                time.sleep(0.01)
+            yield
+        finally:
+            server.terminate()
+
+
+@contextlib.contextmanager
+def get(bench: Bench) -> Sides:
+    socket, config = bench.directory / "redis.sock", bench.directory / "lab/node0/node.toml"
+
+    def baseline() -> float:
+        os.kill(node, signal.SIGSTOP)  # the polling worker must not take a core from Redis
+        try:
+            result = bench.tool("kv_load", "redis", socket, "get", 1, 64, 0.02, 0.1, 1)
+            return float(result["p50_us"])
+        finally:
+            os.kill(node, signal.SIGCONT)
+
+    # `--idle spin` would make the switch occupy a core too.
+    with bench.running("--nodes", 1, "--idle", "wait"), redis(socket):
+        bench.lab("kill", 0)
+        config.write_text(config.read_text().replace('idle = "wait"', 'idle = "spin"'))
+        bench.lab("start")
+        node = next(row["PID"] for row in json.loads(bench.lab("status", "-o", "json"))["processes"]
+                    if row["PROGRAM"] == "cairn-dataplane")
+        yield (lambda: bench.client("p50_us", "--inflight 1 --wait poll --keys 1000 --warmup 50k "
+                                    "--requests 50k"), baseline)
+
+
+@contextlib.contextmanager
+def cpu(bench: Bench) -> Sides:
+    options = "--inflight 64 --keys 1000 --warmup 100k --requests 200k"
+    with bench.running():
+        yield (lambda: bench.client("cpu_us", options),
+               lambda: bench.client("cpu_us", options, "udp"))
+
+
+def compare(name: str, sides: tuple[Turn, Turn], pairs: int) -> None:
+    samples: tuple[list[float], list[float]] = [], []
+    for pair in range(pairs):
+        for side in pair % 2, 1 - pair % 2:
+            samples[side].append(sides[side]())
+    ratios = [ours / baseline for ours, baseline in zip(*samples)]
+    print(f"{name}: {statistics.median(samples[0]):.2f} us, "
+          f"baseline {statistics.median(samples[1]):.2f} us, ratio {statistics.median(ratios):.2f} "
+          f"({min(ratios):.2f} to {max(ratios):.2f}, {pairs} pairs)", flush=True)
+
+
+def main() -> None:
+    rows = {"put": put, "get": get, "cpu": cpu}
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("build", type=Path, help="build directory, such as .build/release")
+    parser.add_argument("--only", choices=rows, action="append", help="may be repeated")
+    parser.add_argument("--pairs", type=int, default=11, help="pairs of turns (default 11)")
+    parser.add_argument("--dir", default="/var/tmp", help="directory for logs (default /var/tmp)")
+    args = parser.parse_args()
+    if args.pairs < 1:
+        parser.error(f"--pairs {args.pairs}: must be at least 1")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    for name in args.only or rows:
+        with tempfile.TemporaryDirectory(prefix="cairn-local-", dir=args.dir) as directory:
+            with rows[name](Bench(args.build.resolve(), Path(directory).resolve())) as sides:
+                compare(name, sides, args.pairs)
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except OSError as error:
+        sys.exit(str(error))
