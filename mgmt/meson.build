@@ -117,7 +117,7 @@ cairn_switch = executable('cairn-switch', 'lab/switch_main.c', 'lab/switch_bypas
 
 # The import and export formats.
 kv_text_lib = static_library('kv_text', 'kv/kv_ambiguous.c', 'kv/csv.c', 'kv/kv_json.c',
-  'kv/foreign_formats.c', 'kv/kv_reader.c', 'kv/kv_source.c', 'kv/kv_text.c',
+  'kv/foreign_formats.c', 'kv/kv_reader.c', 'kv/kv_source.c', 'kv/kv_text.c', 'kv/columns.c',
   include_directories: root, dependencies: [cairn_dep, jansson_dep])
 kv_text_dep = declare_dependency(link_with: kv_text_lib, include_directories: root,
   dependencies: [cairn_dep, jansson_dep])
@@ -141,14 +141,14 @@ lab_sources = files('lab/lab.c', 'lab/lab_fault.c', 'lab/lab_folder.c', 'lab/lab
 kv_sources = files('kv/backup_directory.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_ttl.c', 'kv/kv_delete.c',
   'kv/kv_endpoints.c', 'kv/kv_export.c', 'kv/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
   'kv/kv_pipe_open.c', 'kv/kv_record.c', 'kv/kv_restore.c', 'kv/kv_scan.c', 'kv/kv_signal.c',
-  'kv/existing_keys.c')
+  'kv/existing_keys.c', 'kv/redis_users.c')
 cairnctl = executable('cairnctl',
   'cairnctl/audit.c', 'cairnctl/cluster.c', 'cairnctl/events.c', 'cairnctl/latency.c',
   'cairnctl/latency_verdict.c', 'cairnctl/leader.c', 'cairnctl/main.c', 'cairnctl/member.c',
   'cairnctl/metrics.c', 'cairnctl/nic.c', 'cairnctl/nic_list.c', 'cairnctl/node.c', 'cairnctl/redis.c',
   'cairnctl/remote.c', 'cairnctl/remote_frame.c', 'cairnctl/remote_scope.c',
   'cairnctl/remote_serve.c', 'cairnctl/restart.c', 'cairnctl/status.c', 'cairnctl/support.c',
-  'cairnctl/system.c', 'cairnctl/top.c', 'cairnctl/trace.c',
+  'cairnctl/system.c', 'cairnctl/top.c', 'cairnctl/trace.c', 'cairnctl/restart_lock.c',
   kv_sources, lab_sources,
   dependencies: [telemetry_dep, cairn_dep, kv_text_dep, nic_ids_dep, cli_dep],
   install: true,

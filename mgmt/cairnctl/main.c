@@ -169,6 +169,18 @@ static const struct ctl_option options_node[] = {
 	{"wait", "TIME", "time to wait for completion; 0s returns immediately (default 60s)", 'w'},
 	{0},
 };
+static const struct ctl_option options_node_restart[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"wait", "TIME", "time to wait for completion; 0s returns immediately (default 60s)", 'w'},
+	{"owner", "N", "restart as the holder of the node lock", 0},
+	{0},
+};
+static const struct ctl_option options_node_lock[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"owner", "N", "a positive number that identifies the holder (required)", 0},
+	{"release", NULL, "release the lock", 0},
+	{0},
+};
 static const struct ctl_option options_restart[] = {
 	OPTION_DIR, OPTION_SOCKET,
 	{"force", NULL, "restart even if other nodes are unhealthy", 0},
@@ -317,6 +329,7 @@ static const struct ctl_command commands[] = {
 	 "accept a partial one.",
 	 options_change, cluster_open, 0, 0, CTL_CHANGES},
 	{"cluster restart", "", "Perform a rolling restart of all dataplanes",
+	 "Validates every node's configuration file and takes a cluster-wide lock.\n"
 	 "Restarts one node at a time and waits until all nodes are healthy before\n"
 	 "continuing. Drained nodes are skipped. The command must reach every cairnd, so\n"
 	 "list the machines with --hosts. Exits with 5 if the restart is refused, or 1 if\n"
@@ -358,7 +371,13 @@ static const struct ctl_command commands[] = {
 	 "drain first.",
 	 options_node, node_stop, 0, 1, CTL_CHANGES},
 	{"node restart", "[NODE]", "Restart a node's dataplane",
-	 NULL, options_node, node_restart, 0, 1, CTL_CHANGES},
+	 "A healthy node refuses if its configuration file is invalid or a rolling restart\n"
+	 "is in progress. To override these checks, use node stop and node start.",
+	 options_node_restart, node_restart, 0, 1, CTL_CHANGES},
+	{"node lock", "[NODE]", "Take or renew a node's restart lock for one minute",
+	 "cluster restart holds this lock on every node. A maintenance script can take it\n"
+	 "to keep rolling restarts out. Exits with 5 if another owner holds the lock.",
+	 options_node_lock, node_lock, 0, 1, CTL_CHANGES},
 	{"leader show", "", "Show the view service leader and the Raft shard leaders",
 	 NULL, options_status, leader_show, 0, 0, CTL_LOOKS},
 	{"leader transfer", "[NODE]", "Transfer view service leadership to another node",
@@ -491,7 +510,8 @@ static const struct ctl_command commands[] = {
 	 "and \\xHH. With -o json, prints one object per line and encodes data that is not\n"
 	 "UTF-8 as {\"base64\": \"..\"}. kv import reads both formats.\n"
 	 "With --keys, records follow the order of that file; otherwise they are\n"
-	 "unordered. With --node, all keys are read from that replica.",
+	 "unordered. With --node, all keys are read from that replica.\n"
+	 "An export omits TTLs, and warns if any key has one. A backup preserves them.",
 	 options_export, kv_export, 0, 1, CTL_LOOKS},
 	{"backup", "TO|-", "Back up all keys and values while the cluster is serving",
 	 "The backup includes every write acknowledged before it started. A key modified\n"

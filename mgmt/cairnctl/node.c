@@ -2,6 +2,7 @@
 #include "mgmt/cairnctl/node.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -72,8 +73,9 @@ static int choose(const struct ctl_call *call, const json_t *answers, const json
 static int fail_refused(const json_t *body)
 {
 	const json_t *error = json_object_get(body, CTL_FIELD_ERROR);
+	const char *id = ask_text(error, CTL_FIELD_ID, "CAIRN-0303");
 
-	return output_fail(CTL_EXIT_FAILED, ask_text(error, CTL_FIELD_ID, "CAIRN-0303"),
+	return output_fail(strcmp(id, "CAIRN-0307") == 0 ? CTL_EXIT_CONFLICT : CTL_EXIT_FAILED, id,
 			   ask_text(error, CTL_FIELD_CURE, NULL), "%s",
 			   ask_text(error, CTL_FIELD_TEXT, "refused"));
 }
@@ -136,10 +138,9 @@ static int await(const char *socket, const char *name, bool stop, uint64_t wait_
 			   "%s is %s", name, last);
 }
 
-/* act: asks for it, and waits. */
-static int act(const struct ctl_call *call, const char *path)
+/* POST to the chosen node and wait for the result. `wait_ns` is the default of --wait. */
+static int act(const struct ctl_call *call, const char *path, uint64_t wait_ns)
 {
-	uint64_t wait_ns = WAIT_NS;
 	char error[HTTP_CLIENT_ERROR_BYTES];
 	json_t *sockets, *answers = NULL, *body;
 	const json_t *node = NULL;
@@ -178,15 +179,35 @@ static int act(const struct ctl_call *call, const char *path)
 
 int node_start(const struct ctl_call *call)
 {
-	return act(call, CTL_PATH_START);
+	return act(call, CTL_PATH_START, WAIT_NS);
 }
 
 int node_stop(const struct ctl_call *call)
 {
-	return act(call, CTL_PATH_STOP);
+	return act(call, CTL_PATH_STOP, WAIT_NS);
+}
+
+static int act_as_owner(const struct ctl_call *call, const char *route, uint64_t wait_ns)
+{
+	char path[ASK_PATH_BYTES];
+	uint64_t owner = 0;
+	int rc = args_number(call, "owner", (struct ctl_range) { 1, UINT64_MAX }, &owner);
+
+	snprintf(path, sizeof(path), "%s?owner=%" PRIu64, route, owner);
+	return rc ? rc : act(call, path, wait_ns);
 }
 
 int node_restart(const struct ctl_call *call)
 {
-	return act(call, CTL_PATH_RESTART);
+	return act_as_owner(call, CTL_PATH_RESTART, WAIT_NS);
+}
+
+int node_lock(const struct ctl_call *call)
+{
+	if (!args_option(call, "owner"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0304",
+				   "add --owner with a positive number of your choice",
+				   "node lock requires --owner");
+	return act_as_owner(call, args_option(call, "release") ? CTL_PATH_UNLOCK : CTL_PATH_LOCK,
+			    0);
 }

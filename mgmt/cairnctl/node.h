@@ -14,4 +14,7 @@ int node_start(const struct ctl_call *call);
 int node_stop(const struct ctl_call *call);
 int node_restart(const struct ctl_call *call);
 
+/* Take, renew or release a node's restart lock (restart_lock.h). */
+int node_lock(const struct ctl_call *call);
+
 #endif

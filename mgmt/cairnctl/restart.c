@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnctl/restart.h"
 
+#include <signal.h>
 #include <string.h>
 
-#include "mgmt/cli/ask.h"
+#include "mgmt/cairnctl/restart_lock.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
-#include "mgmt/cli/hosts.h"
-#include "mgmt/cli/http_client.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/common/problem.h"
+#include "mgmt/kv/kv_signal.h"
 #include "replication/core/types.h"
 
 #define ANSWER_MS  3000u
@@ -20,6 +21,7 @@ struct restart {
 	json_t *sockets;
 	json_t *answers; /* latest status from each socket */
 	json_t *plan;	 /* cluster status when the command started */
+	struct restart_lock lock;
 	uint64_t wait_ms;
 	bool force;
 };
@@ -125,21 +127,68 @@ static bool can_spare_one(const json_t *status)
 	       ask_number(c, "members") > ask_number(c, "copies_min");
 }
 
-static int check(const struct ctl_call *call, const struct restart *r)
+/* Validate a node's configuration file, and add the node to those to lock. */
+static int enlist(struct restart *r, const json_t *member)
 {
-	const json_t *member;
-	char text[TEXT_BYTES];
-	size_t i;
+	const char *name = ask_text(member, "name", "?");
+	const char *socket = ask_text(own_status(r, members_number(member)), "socket", NULL);
+	char text[HTTP_CLIENT_ERROR_BYTES];
+	int rc = CTL_EXIT_OK;
+	json_t *body;
+	long status;
 
-	json_array_foreach(json_object_get(r->plan, CTL_FIELD_MEMBERS), i, member)
-	{
-		if (members_is_wanted(member) && !own_status(r, members_number(member)))
-			return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0604",
-					   "start cairnd, or list all machines with --hosts "
-					   "root@a,root@b,root@c",
-					   "cannot reach cairnd on %s; nothing was restarted",
-					   ask_text(member, "name", "?"));
-	}
+	if (!socket ||
+	    http_client_request(socket, CTL_PATH_CHECK, false, ANSWER_MS, &status, &body, text) < 0)
+		return output_fail(
+			CTL_EXIT_UNREACHABLE, "CAIRN-0604",
+			"start cairnd, or list all machines with --hosts root@a,root@b,root@c",
+			"cannot reach cairnd on %s; nothing was restarted", name);
+	const json_t *error = json_object_get(body, CTL_FIELD_ERROR);
+
+	if (!error)
+		json_array_append_new(r->lock.sockets, json_string(socket));
+	else if (strcmp(ask_text(error, CTL_FIELD_ID, ""), "CAIRN-0301") == 0)
+		output_note(
+			"warning: cairnd on %s is too old to check its configuration or take the "
+			"restart lock",
+			name);
+	else
+		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
+				 ask_text(error, CTL_FIELD_CURE, NULL),
+				 "%s could not start again: %s; nothing was restarted", name,
+				 ask_text(error, CTL_FIELD_TEXT, "?"));
+	json_decref(body);
+	return rc;
+}
+
+static int lock_cluster(struct restart *r)
+{
+	char text[HTTP_CLIENT_ERROR_BYTES];
+	int rc = CTL_EXIT_OK;
+
+	for (uint64_t node = 0; !rc && node < NODES_MAX; node++)
+		if (members_is_wanted(members_at(r->plan, node)))
+			rc = enlist(r, members_at(r->plan, node));
+	if (rc)
+		return rc;
+	kv_signal_catch();
+	rc = restart_lock_hold(&r->lock, text);
+	if (rc == CTL_EXIT_CONFLICT)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
+				   problem_default_cure(PROBLEM_RESTART_LOCKED),
+				   "another rolling restart is in progress; nothing was restarted");
+	if (rc)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0620",
+				   "check that you can run cairnctl as an operator on every node",
+				   "cannot take the restart lock: %s; nothing was restarted", text);
+	return CTL_EXIT_OK;
+}
+
+static int check(const struct ctl_call *call, struct restart *r)
+{
+	char text[TEXT_BYTES];
+
+	refresh(r);
 	if (!all_healthy(r, text))
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
 				   "run cairnctl status to see the cause",
@@ -154,55 +203,45 @@ static int check(const struct ctl_call *call, const struct restart *r)
 			   "this cluster cannot serve with one node down; nothing was restarted");
 }
 
-/* Returns false with `error` set on failure, in which case the node may still restart. */
-static bool request_restart(const char *socket, char error[HTTP_CLIENT_ERROR_BYTES])
-{
-	static const char *const words[] = { "node", "restart", "--wait", "0s", NULL };
-	json_t *body;
-	long status;
-	FILE *out;
-	int rc;
-
-	if (hosts_name(socket)) {
-		rc = hosts_run(hosts_name(socket), words, 4 * ANSWER_MS, &out, error);
-		if (rc >= 0)
-			fclose(out);
-		return rc == 0;
-	}
-	if (http_client_request(socket, CTL_PATH_RESTART, true, ANSWER_MS, &status, &body, error) <
-	    0)
-		return false;
-	snprintf(error, HTTP_CLIENT_ERROR_BYTES, "%s",
-		 ask_trouble(body) ? ask_trouble(body) : "refused");
-	json_decref(body);
-	return status < 400;
-}
-
 static int fail(const char *name, const char *why)
 {
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0620", "run cairnctl status for details",
 			   "stopped at %s: %s; no further node was restarted", name, why);
 }
 
-/* Restart one node of a healthy cluster, and wait until all nodes are healthy again. */
-static int restart_one(struct restart *r, uint64_t node)
+/* Whether the node has restarted since `before`, and has not lost a working Redis gateway. */
+static bool is_back(const json_t *before, const json_t *own, char text[TEXT_BYTES])
+{
+	snprintf(text, TEXT_BYTES, "it has not restarted yet");
+	if (incarnation_of(own) <= incarnation_of(before))
+		return false;
+	snprintf(text, TEXT_BYTES, "its Redis gateway is unhealthy");
+	return !json_is_true(part(before, CTL_FIELD_REDIS, CTL_FIELD_HEALTHY)) ||
+	       !json_is_false(part(own, CTL_FIELD_REDIS, CTL_FIELD_HEALTHY));
+}
+
+/*
+ * Wait until the lock is held and all nodes are healthy. If `before` is not NULL, it is the node's
+ * status before a restart, which must also be complete.
+ */
+static int await_healthy(struct restart *r, uint64_t node, const json_t *before)
 {
 	const char *name = members_name(r->plan, node);
-	const json_t *own = own_status(r, node);
-	uint64_t before = incarnation_of(own), began_ms = clock_now_ms();
-	char text[HTTP_CLIENT_ERROR_BYTES] = "it has left the cluster";
+	uint64_t began_ms = clock_now_ms();
+	char text[HTTP_CLIENT_ERROR_BYTES];
 
-	if (!r->force && !can_spare_one(ask_best(r->answers)))
-		return fail(name, "the cluster can no longer serve without it");
-	output_note("%s: restarting", name);
-	if (!own || !request_restart(ask_text(own, "socket", ""), text))
-		return fail(name, text);
 	for (;;) {
-		clock_pause(began_ms);
+		int rc = restart_lock_hold(&r->lock, text);
+
+		if (rc == CTL_EXIT_CONFLICT)
+			return fail(name, "another rolling restart has taken over the lock");
 		refresh(r);
-		own = own_status(r, node);
-		if (all_healthy(r, text) && incarnation_of(own) > before)
-			break;
+		const json_t *own = own_status(r, node);
+
+		if (kv_signal_caught())
+			return fail(name, "interrupted by a signal");
+		if (!rc && all_healthy(r, text) && (!before || is_back(before, own, text)))
+			return CTL_EXIT_OK;
 		if (members_state_is(own, CTL_STATE_FAILED) ||
 		    members_state_is(own, CTL_STATE_DISK_FAILED))
 			return fail(name,
@@ -210,10 +249,35 @@ static int restart_one(struct restart *r, uint64_t node)
 						     json_object_get(own, CTL_FIELD_WARNINGS), 0),
 					     CTL_FIELD_TEXT, text));
 		if (clock_now_ms() - began_ms >= r->wait_ms)
-			return fail(name, all_healthy(r, text) ? "it has not restarted yet" : text);
+			return fail(name, text);
+		clock_pause(began_ms);
 	}
-	output_note("%s: healthy after %.1f s", name, (double)(clock_now_ms() - began_ms) / 1000);
-	return CTL_EXIT_OK;
+}
+
+/* Restart one node of a healthy cluster, and wait until all nodes are healthy again. */
+static int restart_one(struct restart *r, uint64_t node)
+{
+	const char *name = members_name(r->plan, node);
+	char text[HTTP_CLIENT_ERROR_BYTES] = "it has left the cluster";
+	int rc = await_healthy(r, node, NULL);
+	uint64_t began_ms = clock_now_ms();
+
+	if (rc)
+		return rc;
+	if (!r->force && !can_spare_one(ask_best(r->answers)))
+		return fail(name, "the cluster can no longer serve without it");
+	json_t *before = json_deep_copy(own_status(r, node));
+
+	output_note("%s: restarting", name);
+	if (!before || restart_lock_restart(&r->lock, ask_text(before, "socket", ""), text))
+		rc = fail(name, text);
+	else
+		rc = await_healthy(r, node, before);
+	json_decref(before);
+	if (!rc)
+		output_note("%s: healthy after %.1f s", name,
+			    (double)(clock_now_ms() - began_ms) / 1000);
+	return rc;
 }
 
 /* Restart the leader last, so that only one election is needed. */
@@ -246,6 +310,7 @@ int restart_cluster(const struct ctl_call *call)
 	int rc = args_duration(call, "wait", (struct ctl_range) { 1000000, 86400000000000ull },
 			       &wait_ns);
 
+	restart_lock_init(&r.lock);
 	if (!rc)
 		rc = ask_cluster(call, &r.plan);
 	if (!rc)
@@ -254,12 +319,17 @@ int restart_cluster(const struct ctl_call *call)
 		r.wait_ms = wait_ns / 1000000;
 		r.force = args_option(call, "force") != NULL;
 		refresh(&r);
-		rc = check(call, &r);
+		rc = lock_cluster(&r);
 	}
 	if (!rc)
+		rc = check(call, &r);
+	if (!rc)
 		rc = restart_all(&r);
+	restart_lock_release(&r.lock);
 	json_decref(r.sockets);
 	json_decref(r.answers);
 	json_decref(r.plan);
+	if (kv_signal_caught()) /* scripts expect termination by the signal */
+		raise(kv_signal_caught());
 	return rc ? rc : change_report(call, "all restarted", began_ms);
 }

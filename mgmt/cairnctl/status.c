@@ -222,6 +222,21 @@ json_t *status_rows(const json_t *answers)
  * ---------------------------------------------------------------------------------
  */
 
+/* If every node of the cluster responded, any silent socket belongs to a removed node. */
+static bool all_responded(const json_t *answers)
+{
+	json_t *members = json_object_get(ask_best(answers), CTL_FIELD_MEMBERS);
+	const json_t *member;
+	size_t i;
+
+	json_array_foreach(members, i, member)
+	{
+		if (!answer_of(answers, json_object_get(member, "node")))
+			return false;
+	}
+	return json_array_size(members) > 0;
+}
+
 static bool any_warning(const json_t *answers)
 {
 	const json_t *answer;
@@ -230,7 +245,7 @@ static bool any_warning(const json_t *answers)
 	json_array_foreach((json_t *)answers, i, answer)
 	{
 		if (json_array_size(json_object_get(answer, CTL_FIELD_WARNINGS)) > 0 ||
-		    json_object_get(answer, "reason"))
+		    (json_object_get(answer, "reason") && !all_responded(answers)))
 			return true;
 	}
 	return false;
@@ -426,7 +441,7 @@ static void print_reasons(const json_t *answers)
 		const char *text = ask_text(answer, "reason", NULL);
 		const char *id;
 
-		if (text)
+		if (text && !all_responded(answers))
 			output_note("%s: cairnd is not responding: %s",
 				    ask_text(answer, "socket", "?"), text);
 		json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), j, reason)
@@ -549,7 +564,7 @@ static bool is_missing(const json_t *answers, uint32_t answered)
 	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
 
 	return strcmp(status_word(answers), CTL_CLUSTER_DEGRADED) == 0 ||
-	       answered < json_array_size(answers) ||
+	       (answered < json_array_size(answers) && !all_responded(answers)) ||
 	       json_integer_value(json_object_get(cluster, "members")) <
 		       json_integer_value(json_object_get(cluster, "members_wanted"));
 }

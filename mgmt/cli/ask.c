@@ -98,6 +98,26 @@ int ask_sockets(const struct ctl_call *call, json_t **ret_sockets)
 		"cannot find cairnd: no lab in '%s' and no socket in %s", dir, CTL_RUNTIME_DEFAULT);
 }
 
+void ask_notify(const struct ctl_call *call, const char *path)
+{
+	char dir[LAB_DIR_BYTES], error[HTTP_CLIENT_ERROR_BYTES];
+	json_t *sockets = NULL, *socket, *body;
+	long status;
+	size_t i;
+
+	if (named_socket(call) || (lab_file_dir(call, dir) == CTL_EXIT_OK && lab_file_exists(dir)))
+		(void)ask_sockets(call, &sockets);
+	else
+		sockets = ask_host_sockets();
+	json_array_foreach(sockets, i, socket)
+	{
+		if (http_client_request(json_string_value(socket), path, true, ANSWER_MS, &status,
+					&body, error) == 0)
+			json_decref(body);
+	}
+	json_decref(sockets);
+}
+
 int ask_fail_silent(const struct ctl_call *call)
 {
 	const char *path = named_socket(call);

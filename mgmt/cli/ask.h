@@ -27,6 +27,9 @@ json_t *ask_host_sockets(void);
  * error. */
 int ask_sockets(const struct ctl_call *call, json_t **ret_sockets);
 
+/* POST to any daemons on this machine, ignoring their responses and their absence. */
+void ask_notify(const struct ctl_call *call, const char *path);
+
 /* ask_fail_silent: none of them answers: the exit code, after an error that says what to do. */
 int ask_fail_silent(const struct ctl_call *call);
 

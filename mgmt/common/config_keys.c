@@ -117,10 +117,9 @@ const struct config_key config_keys[] = {
 		  "across all workers is four times [memory] value_bytes. If you raise this\n"
 		  "value, the file grows at the next start. It never shrinks." },
 	{ "storage", "durability", CONFIG_CHOICE, AT(storage_durability), .value = "\"all\"",
-	  .choices = "memory quorum all",
+	  .choices = "memory quorum all", .min = DURABILITY_ALL,
 	  .help = "When a write is acknowledged. With \"all\", the write must be durable on\n"
-		  "every member (Hermes) or on a majority of the members (Raft). The other\n"
-		  "values are reserved and are rejected." },
+		  "every member (Hermes) or on a majority of the members (Raft)." },
 	{ "storage", "scrub_hours", CONFIG_NUMBER, AT(storage_scrub_hours), .max = 8760,
 	  .value = "72",
 	  .help = "Period of the background scrub, which reads all live data in the logs and\n"
@@ -273,6 +272,15 @@ bool config_same_redis(const struct config *a, const struct config *b)
 			   config_key_value(b, i, other, sizeof(other))) != 0)
 			return false;
 	return true;
+}
+
+const char *config_offered(const struct config_key *key)
+{
+	const char *words = key->choices;
+
+	for (uint64_t i = 0; i < key->min; i++)
+		words += strcspn(words, " ") + 1;
+	return words;
 }
 
 const char *config_choice(const char *choices, uint64_t index, char out[32])

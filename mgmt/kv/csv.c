@@ -38,7 +38,7 @@ static void take(struct csv *c, char byte, char separator)
 {
 	switch (c->state) {
 	case CSV_BEGIN:
-		if (byte == '"') {
+		if (byte == '"' && !c->literal) {
 			c->state = CSV_QUOTED;
 			return;
 		}

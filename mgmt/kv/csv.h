@@ -13,7 +13,7 @@
 
 #include "dataplane/client/cairn.h"
 
-#define CSV_COLUMNS 6u	       /* further columns are counted but not stored */
+#define CSV_COLUMNS 64u	       /* further columns are counted but not stored */
 #define CSV_BYTES   (4u << 20) /* size limit of a record */
 
 enum csv_state { CSV_BEGIN, CSV_PLAIN, CSV_QUOTED, CSV_QUOTE };
@@ -26,6 +26,7 @@ struct csv {
 	uint32_t count; /* public: number of columns */
 	bool open;	/* public: the record continues on the next line */
 	bool wrong;	/* public: text follows a closing quote, or a limit was exceeded */
+	bool literal;	/* set by the caller: quotes are ordinary data */
 	bool cr;	/* the last line ended in CR LF */
 	bool no_memory; /* public */
 };

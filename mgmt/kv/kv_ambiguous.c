@@ -54,7 +54,7 @@ static void cells(struct kv_ambiguous *d, struct cairn_bytes line, uint32_t colu
 
 /* ---- lines ---- */
 
-static bool is_one_of(struct cairn_bytes b, const char *const *words)
+bool kv_ambiguous_is_named(struct cairn_bytes b, const char *const *words)
 {
 	const char *p = b.data;
 
@@ -76,7 +76,8 @@ bool kv_ambiguous_header(struct cairn_bytes key, struct cairn_bytes value)
 	static const char *const keys[] = { "key", "keys", "name", "id", NULL };
 	static const char *const values[] = { "value", "values", "val", "data", NULL };
 
-	return is_one_of(key, keys) && is_one_of(value, values);
+	return (kv_ambiguous_is_named(key, keys) && kv_ambiguous_is_named(value, values)) ||
+	       (kv_ambiguous_is_named(key, values) && kv_ambiguous_is_named(value, keys));
 }
 
 static bool is_version(const char *text, size_t bytes)

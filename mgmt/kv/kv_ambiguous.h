@@ -58,6 +58,9 @@ bool kv_ambiguous_returns(const struct kv_ambiguous *d);
 /* kv_ambiguous_record: a plain line of this record could be mistaken, or cannot hold it. */
 bool kv_ambiguous_record(struct cairn_bytes key, struct cairn_bytes value);
 
+/* Return true if the cell is in the NULL-terminated list, ignoring case, spaces and quotes. */
+bool kv_ambiguous_is_named(struct cairn_bytes b, const char *const *words);
+
 /* kv_ambiguous_header: as the first of several lines it looks like a header. */
 bool kv_ambiguous_header(struct cairn_bytes key, struct cairn_bytes value);
 

@@ -13,6 +13,7 @@
 
 #include "mgmt/backup/chain.h"
 #include "mgmt/backup/output.h"
+#include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_file.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/backup_directory.h"
@@ -394,6 +395,16 @@ static int run_scheduled(struct backup *b, const struct ctl_call *call, uint64_t
 	return rc ? rc : backup_directory_prune(directory, path, keep);
 }
 
+/* Reset the local node's backup age metric. */
+static void report_success(const struct backup *b, const struct ctl_call *call)
+{
+	char path[ASK_PATH_BYTES];
+
+	snprintf(path, sizeof(path), CTL_PATH_BACKUP "?cluster=%" PRIx64,
+		 cairn_cluster(b->pipe.target.client));
+	ask_notify(call, path);
+}
+
 int kv_backup(const struct ctl_call *call)
 {
 	static struct backup b;
@@ -426,6 +437,8 @@ int kv_backup(const struct ctl_call *call)
 			rc = run(&b, path, args_option(call, "since"), out);
 	}
 	backup_output_close(&output);
+	if (!rc)
+		report_success(&b, call);
 	cairn_close(b.pipe.target.client);
 	return rc;
 }

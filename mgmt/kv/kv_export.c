@@ -19,6 +19,7 @@ struct export
 	struct cairn_scan *scan; /* NULL: the keys are given */
 	enum cairn_status ended; /* why it found no more */
 	uint64_t found, missing, failed, large, malformed;
+	uint64_t timed; /* exported keys that have a TTL */
 	enum cairn_status worst;
 	bool with_version, json;
 	bool header; /* the first line could be taken for one */
@@ -99,6 +100,7 @@ static bool export_done(void *user, const struct kv_record *r, const struct cair
 
 	if (result->status == CAIRN_OK) {
 		ex->found++;
+		ex->timed += result->number != 0;
 		print_record(ex, r, result);
 		return !output_broken();
 	}
@@ -121,6 +123,11 @@ static int verdict(const struct ctl_call *call, const struct export *ex)
 	output_note("%" PRIu64 " found, %" PRIu64 " not found, %" PRIu64 " not answered, %" PRIu64
 		    " too large",
 		    ex->found, ex->missing, ex->failed, ex->large);
+	if (ex->timed)
+		output_note("warning: an export omits TTLs, so %" PRIu64
+			    " of these keys will no longer expire once imported\n"
+			    "  fix: to preserve TTLs, use cairnctl backup and cairnctl restore",
+			    ex->timed);
 	if (!ex->scan)
 		kv_pipe_tell_stop(ex->pipe, &ex->keys);
 	/* Nobody asked for more keys when those that were there could not be read. */

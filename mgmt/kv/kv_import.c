@@ -13,6 +13,7 @@
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/kv/kv_text.h"
+#include "mgmt/kv/redis_users.h"
 
 #define SILENCE_NS 10000000000ull
 
@@ -20,14 +21,14 @@ struct import {
 	struct kv_pipe pipe;
 	struct kv_source in;
 	FILE *acked;
-	uint64_t records, acknowledged, unknown, failed, large, malformed;
+	uint64_t records, acknowledged, unknown, failed, large, malformed, header_like;
 	enum cairn_status worst; /* last status of a failed record */
 	bool no_space, acked_broken;
 };
 
 static void name_malformed(struct import *im)
 {
-	char what[96];
+	char what[192];
 
 	snprintf(what, sizeof(what), "expected %s", kv_source_wanted(&im->in));
 	kv_pipe_name(++im->malformed, im->in.line, im->in.shown, what);
@@ -40,6 +41,16 @@ static void name_large(struct import *im)
 	snprintf(what, sizeof(what), "key %zu bytes (at most %u), value %zu bytes (at most %u)",
 		 im->in.key.bytes, CAIRN_KEY_BYTES_MAX, im->in.value.bytes, CAIRN_LARGE_BYTES_MAX);
 	kv_pipe_name(++im->large, im->in.line, im->in.key, what);
+}
+
+static void warn_of_columns(const struct kv_source *in)
+{
+	if (in->columns.count > 2)
+		output_note("warning: only columns %u (key) and %u (value) of %u are imported",
+			    in->columns.key + 1, in->columns.value + 1, in->columns.count);
+	if (in->header_padded)
+		output_note(
+			"warning: spaces after the separators are imported as part of the data");
 }
 
 /* wait_for_input: what was stored until then is on record by then. */
@@ -61,11 +72,15 @@ static bool import_next(void *user, struct kv_record *record)
 			return wait_for_input(im);
 		if (kv_signal_caught()) /* it may be half a record */
 			break;
-		im->records++;
+		if (++im->records == 1)
+			warn_of_columns(in);
 		if (taken == KV_TAKEN_MALFORMED) {
 			name_malformed(im);
 			continue;
 		}
+		if (in->format.kind == KV_KIND_CSV && kv_ambiguous_header(in->key, in->value))
+			kv_pipe_name(++im->header_like, in->line, in->key,
+				     "warning: looks like a header, but is imported as a record");
 		if (in->key.bytes <= CAIRN_KEY_BYTES_MAX &&
 		    in->value.bytes <= CAIRN_LARGE_BYTES_MAX &&
 		    kv_record_set(record, in->line, in->key, in->value))
@@ -94,6 +109,9 @@ static bool import_done(void *user, const struct kv_record *r, const struct cair
 		return !im->no_space;
 	}
 	im->acknowledged++;
+	if (redis_users_is_key(key))
+		output_note("warning: the imported key " REDIS_USERS_KEY
+			    " replaces all Redis users of this cluster");
 	if (!im->acked)
 		return true;
 	kv_text_print(im->acked, key, value, &result->version, kv_ambiguous_record(key, value));

@@ -70,7 +70,9 @@ static int fail_refused(const char *path, const char *option, const struct kv_so
 		snprintf(cure, sizeof(cure), "use %s %s, or %s json if the data is not base64",
 			 option, s->other, option);
 	else if (strncmp(s->other, "csv", 3) == 0)
-		snprintf(cure, sizeof(cure), "%s %s", option, s->other);
+		snprintf(cure, sizeof(cure),
+			 "%s %s, or %s %.20s,header if the first row names the columns", option,
+			 s->other, option, s->other);
 	else
 		snprintf(cure, sizeof(cure), "use %s %s, or %s %s", option, s->other, option,
 			 as_it_is);

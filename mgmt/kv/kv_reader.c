@@ -132,6 +132,23 @@ enum kv_encoding kv_reader_utf16(const struct kv_reader *r)
 	return little == ends ? KV_UTF16_LE : KV_UTF16_BE;
 }
 
+bool kv_reader_ends_in_cr(const struct kv_reader *r, bool quoted)
+{
+	size_t step = r->encoding == KV_BYTES ? 1 : 2, low = r->encoding == KV_UTF16_BE;
+	bool in_cell = false, found = false;
+
+	for (size_t i = r->first; i + step <= r->bytes; i += step) {
+		uint8_t c = step == 1 || r->buffer[i + 1 - low] == 0 ? r->buffer[i + low] : 0;
+
+		in_cell ^= quoted && c == '"';
+		if (c == '\n' && !in_cell)
+			return false;
+		/* A final CR may be the first half of CR LF. */
+		found |= c == '\r' && !in_cell && i + 2 * step <= r->bytes;
+	}
+	return found;
+}
+
 /* ---- lines ---- */
 
 static bool append(struct kv_reader *r, const void *data, size_t bytes)

@@ -51,6 +51,9 @@ void kv_reader_close(struct kv_reader *r);
 /* kv_reader_utf16: what the first bytes look like, when no mark says it. */
 enum kv_encoding kv_reader_utf16(const struct kv_reader *r);
 
+/* Return true if the first lines end in a bare CR. If `quoted`, quoted cells are ignored. */
+bool kv_reader_ends_in_cr(const struct kv_reader *r, bool quoted);
+
 /* kv_reader_next: r->line is the next line; false: there is none, r->later and r->error say why. */
 bool kv_reader_next(struct kv_reader *r);
 

@@ -23,6 +23,7 @@
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/kv/kv_text.h"
 #include "mgmt/kv/kv_ttl.h"
+#include "mgmt/kv/redis_users.h"
 #include "replication/core/base.h"
 
 #define WINDOW	  256u
@@ -32,6 +33,7 @@ struct restore {
 	struct kv_pipe pipe;
 	struct backup_chain chain;
 	struct existing_keys existing; /* with --force */
+	struct redis_users users;      /* of the cluster before the restore */
 	uint64_t restored, bytes, newer, large, failed, shown_ns;
 	uint64_t gone;		 /* conflicts in which the key to overwrite had disappeared */
 	uint64_t expired, timed; /* keys skipped as expired, and keys restored with a TTL */
@@ -124,6 +126,10 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 	struct restore *re = user;
 
 	re->in_flight--;
+	if (redis_users_is_key((struct cairn_bytes) { r->key, r->key_bytes }) &&
+	    (result->status == CAIRN_CONFLICT ||
+	     (result->status == CAIRN_OK && r->expected.number != 0)))
+		redis_users_warn(&re->users, kv_record_value(r, NULL), result->status == CAIRN_OK);
 	if (result->status == CAIRN_CONFLICT) {
 		re->gone += r->expected.number != 0 && result->version.number == 0;
 		re->newer++;
@@ -178,6 +184,8 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 
 	if (status != CAIRN_OK)
 		return kv_scan_fail(status);
+	if (sum.keys > 0)
+		redis_users_read(&re->users, re->pipe.target.client);
 	re->force = sum.keys > 0 && args_option(call, "force");
 	if (re->force)
 		return scan_existing(re);
@@ -186,7 +194,8 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 	return output_fail(
 		CTL_EXIT_CONFLICT, "CAIRN-0434",
 		"use --missing to add only absent keys, or --force to overwrite existing keys",
-		"the cluster already has %" PRIu64 " keys", sum.keys);
+		"the cluster already has %" PRIu64 " keys%s", sum.keys,
+		re->users.bytes ? ", including its list of Redis users" : "");
 }
 
 /*

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "mgmt/kv/foreign_formats.h"
 
@@ -170,13 +171,16 @@ int kv_source_open(struct kv_source *s, int fd, struct cairn_bytes data,
 	bool keys = s->keys;
 	int status;
 
-	*s = (struct kv_source) { .format = *format, .keys = keys };
+	*s = (struct kv_source) { .format = *format,
+				  .keys = keys,
+				  .cells.literal = !format->quoted };
 	status = kv_reader_open(&s->reader, fd, data.data, data.bytes);
 	if (status)
 		return status;
 	if (format->encoding != KV_BYTES)
 		s->reader.encoding = format->encoding;
-	if (format->cr)
+	if (format->cr || ((format->quoted || format->header) &&
+			   kv_reader_ends_in_cr(&s->reader, format->quoted)))
 		s->reader.line_end = '\r';
 	if (is_json(s))
 		s->reader.line_end = '}';
@@ -339,6 +343,20 @@ static bool take_md5sum(struct kv_source *s, char *text, size_t bytes)
 	return true;
 }
 
+/* Pick the columns that the header names. A surplus cell suggests an unquoted separator. */
+static bool take_named(struct kv_source *s)
+{
+	const struct columns *c = &s->columns;
+
+	s->wrong = "a key, and as many columns as the header has";
+	if (s->cells.wrong || s->cells.count < c->count || columns_used(&s->cells) > c->count)
+		return false;
+	s->key = csv_column(&s->cells, c->key);
+	if (!s->keys)
+		s->value = csv_column(&s->cells, c->value);
+	return s->key.bytes > 0;
+}
+
 static bool take_cells(struct kv_source *s)
 {
 	struct cairn_bytes all[CSV_COLUMNS], *column = all;
@@ -372,6 +390,8 @@ static bool take(struct kv_source *s)
 	size_t bytes = s->reader.line_bytes;
 	bool cr = bytes > 0 && text[bytes - 1] == '\r';
 
+	if (s->columns.count != 0)
+		return take_named(s);
 	if (s->format.quoted)
 		return take_cells(s);
 	if (s->format.kind == KV_KIND_MD5SUMS)
@@ -385,8 +405,11 @@ static bool is_empty(const struct kv_source *s)
 	const char *text = s->reader.line;
 	size_t bytes = s->reader.line_bytes;
 
+	if (s->format.kind == KV_KIND_CSV && !s->keys && strspn(text, " \r") == bytes)
+		return true;
 	return bytes == 0 || (bytes == 1 && text[0] == '\r') ||
-	       (s->keys && text[0] == '\t' && !is_marked(text, bytes));
+	       (s->keys && !s->format.header && s->columns.count == 0 && text[0] == '\t' &&
+		!is_marked(text, bytes));
 }
 
 /* ended: there is no more, or not now. open: in the midst of a record. */
@@ -399,7 +422,20 @@ static enum kv_taken ended(struct kv_source *s, bool open, const char *wrong)
 	return open && !s->reader.error ? KV_TAKEN_MALFORMED : KV_TAKEN_END;
 }
 
-static enum kv_taken next_line(struct kv_source *s)
+/* A first line such as "sep=;" tells spreadsheets the separator. It may be quoted. */
+static bool take_separator(struct kv_source *s)
+{
+	const char *text = s->reader.line + (s->reader.line[0] == '"');
+
+	if (strncasecmp(text, "sep=", 4) != 0 || !text[4] || !strchr(",;\t|:^~ ", text[4]) ||
+	    text[5 + strspn(text + 5, "\"\r")] != '\0')
+		return false;
+	s->format.separator = text[4];
+	return true;
+}
+
+/* Read the next row into s->reader.line and, if its cells are needed, into s->cells. */
+static enum kv_taken next_row(struct kv_source *s)
 {
 	struct csv *c = &s->cells;
 
@@ -412,14 +448,91 @@ static enum kv_taken next_line(struct kv_source *s)
 		if (!c->open)
 			s->line = s->reader.lines;
 		s->shown = (struct cairn_bytes) { s->reader.line, s->reader.line_bytes };
-		if (!s->format.quoted)
+		bool is_first = !s->begun;
+
+		s->begun = true;
+		if (is_first && (s->format.quoted || s->format.header) && take_separator(s))
+			continue;
+		if (!s->format.quoted && !s->format.header && !s->header_unnamed &&
+		    s->columns.count == 0)
 			break;
 		csv_line(c, s->shown, s->format.separator);
+		if (!s->format.quoted)
+			break;
 		s->shown = (struct cairn_bytes) { c->text, c->bytes };
-		if (!c->open)
+		if (!c->open && (c->bytes > 0 || c->wrong))
 			break;
 	}
-	return take(s) ? KV_TAKEN_RECORD : KV_TAKEN_MALFORMED;
+	return KV_TAKEN_RECORD;
+}
+
+/* ---- header ---- */
+
+static enum columns_match match_header(struct kv_source *s, struct columns *ret_columns)
+{
+	struct cairn_bytes line = { s->reader.line, s->reader.line_bytes };
+	enum columns_match match = columns_find(&s->cells, s->keys, ret_columns);
+	struct csv other = { 0 };
+
+	if (s->format.kind != KV_KIND_CSV || s->cells.count > 1 || s->has_records)
+		return match;
+	/* Spreadsheets choose the separator by locale. */
+	for (const char *c = ",;\t|"; *c && match == COLUMNS_UNNAMED; c++) {
+		csv_line(&other, line, *c);
+		match = columns_find(&other, s->keys, ret_columns);
+		if (match != COLUMNS_UNNAMED)
+			s->format.separator = *c;
+		csv_free(&other);
+	}
+	return match;
+}
+
+static bool has_bare_cr(const struct kv_source *s)
+{
+	return s->reader.line_bytes > 0 && memchr(s->reader.line, '\r', s->reader.line_bytes - 1);
+}
+
+/* Return true if the row is the header or a title above it. Sets s->wrong if it is unusable. */
+static bool take_header(struct kv_source *s)
+{
+	struct columns c = { 0 };
+	enum columns_match match = match_header(s, &c);
+
+	if (!s->format.header && match != COLUMNS_NAMED)
+		return false;
+	if (s->has_records)
+		s->wrong =
+			"this header on the first line; remove the rows above it, which were read "
+			"as records";
+	else if (has_bare_cr(s))
+		s->wrong = "lines that end in LF; add ',cr' to the format";
+	else if (match == COLUMNS_AMBIGUOUS)
+		s->wrong = "a header with one column named 'key' and one named 'value'";
+	s->format.header = false;
+	s->header_padded = s->cells.count > 1 && csv_column(&s->cells, 1).bytes > 0 &&
+			   *(const char *)csv_column(&s->cells, 1).data == ' ';
+	s->header_unnamed = match == COLUMNS_UNNAMED && columns_used(&s->cells) < 2;
+	/* In the usual order, plain values may contain tabs and rows may be escaped. */
+	if (c.key != 0 ||
+	    (!s->keys && (c.value != 1 || (s->format.quoted && c.count > 2u + s->format.version))))
+		s->columns = c;
+	return true;
+}
+
+static enum kv_taken next_line(struct kv_source *s)
+{
+	enum kv_taken taken;
+
+	while ((taken = next_row(s)) == KV_TAKEN_RECORD) {
+		if (!(s->format.header || s->header_unnamed) || !take_header(s)) {
+			s->has_records = true;
+			return take(s) ? KV_TAKEN_RECORD : KV_TAKEN_MALFORMED;
+		}
+		s->over = s->wrong != NULL;
+		if (s->over)
+			return KV_TAKEN_MALFORMED;
+	}
+	return taken;
 }
 
 /* is_answer: what etcdctl writes when there are no keys. */
@@ -473,7 +586,7 @@ enum kv_taken kv_source_next(struct kv_source *s)
 		s->wrong = NULL;
 		s->value = (struct cairn_bytes) { "", 0 };
 		taken = is_json(s) ? next_object(s) : next_line(s);
-		header = s->format.header && taken <= KV_TAKEN_MALFORMED;
+		header = is_json(s) && s->format.header && taken <= KV_TAKEN_MALFORMED;
 		s->format.header &= !header;
 	} while (header);
 	return taken;

@@ -14,7 +14,7 @@
 
 #include <jansson.h>
 
-#include "mgmt/kv/csv.h"
+#include "mgmt/kv/columns.h"
 #include "mgmt/kv/kv_ambiguous.h"
 #include "mgmt/kv/kv_json.h"
 #include "mgmt/kv/kv_reader.h"
@@ -65,6 +65,12 @@ struct kv_source {
 	bool keys;	  /* only keys are wanted; a line may be just one */
 	bool own_columns; /* a third plain column is the version: kv export wrote the file */
 	struct csv cells;
+	struct columns
+		columns;     /* public: as the header names them; count is 0 for the usual order */
+	bool begun;	     /* a row has been read */
+	bool header_unnamed; /* the row taken for the header may have been a title */
+	bool header_padded;  /* public: a space follows the header's first separator */
+	bool has_records;
 	struct kv_json objects;
 	char *scratch; /* what was base64 */
 	size_t scratch_size;

@@ -10,6 +10,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'beside_redis': [300, false],
     'histories': [600, true],
     'hostile': [300, false],
+    'monitoring': [300, false],
     'operated': [300, false],
   }
   foreach name, how : redis_tests

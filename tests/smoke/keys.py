@@ -21,7 +21,7 @@ LOOK = {"cluster info", "member list", "leader show", "events", "status", "healt
         "top", "trace", "metrics", "support", "api",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
         "kv ttl", "backup"}
-CHANGE = {"cluster restart",
+CHANGE = {"cluster restart", "node lock",
           "cluster copies", "cluster open", "member add", "member promote", "member drain",
           "member undrain", "member remove", "member address", "member replace", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",

@@ -276,6 +276,11 @@ class Lab:
             taken.append(json.loads(done.stdout)["counters"])
         return taken
 
+    def metric(self, series):
+        """The value of a series at the first node that responds, or None."""
+        lines = self.ctl("metrics", code=0).out.splitlines()
+        return next((float(s.split()[-1]) for s in lines if s.startswith(series + " ")), None)
+
     def counted(self, name):
         """A counter of each node."""
         return [counters[name] for counters in self.counters()]

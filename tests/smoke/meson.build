@@ -84,6 +84,8 @@ smoke_tests = {
     'watch_short': {'timeout': 240, 'engines': ['hermes'], 'script': 'watch',
       'args': ['metrics', 'port', 'taken', 'top', 'support'], 'short': ['hermes']},
     'watchers': {'timeout': 150},
+    'mistakes': {'timeout': 240},
+    'alerts': {'timeout': 60, 'engines': ['hermes']},
   },
 }
 foreach part, entries : smoke_tests

@@ -250,6 +250,8 @@ static const struct {
 	{ BASE "[timers]\nretransmit_us = 1000\nreplay_us = 8001\n", PROBLEM_CONFIG_OUT_OF_RANGE,
 	  "f:11:13: \"replay_us\" = 8001 is more than 8 times \"retransmit_us\" = 1000",
 	  "lower replay_us or raise retransmit_us" },
+	{ BASE "[storage]\ndurability = \"fast\"\n", PROBLEM_CONFIG_WRONG_TYPE,
+	  "f:10:14: \"durability\" = \"fast\" is not one of: all", "use one of: all" },
 	{ BASE "[storage]\ndurability = \"quorum\"\n", PROBLEM_CONFIG_NOT_AVAILABLE,
 	  "f:10:14: \"durability\" = \"quorum\" is not implemented", "set durability = \"all\"" },
 	{ BASE "[cpu]\ncores = [1]\nworkers = 2\n", PROBLEM_CONFIG_CONFLICT,

@@ -89,6 +89,35 @@ static void test_wrong_cells(void **unused)
 	READS("a\t\"1\n\tx\"\nb\t2\n", "tsv,quoted", "a=1\n\tx|b=2|");
 }
 
+static void test_header_names(void **unused)
+{
+	(void)unused;
+	READS("value,key\n1,a\n2,b\n", "csv,header", "a=1|b=2|");
+	READS("\" Value\",user\r\n1,a\r\n", "csv,header", "a=1|");
+	READS("code,name\na,1\nkey,value\n", "csv,header", "a=1|key=value|");
+	READS("id,value,note,key\n7,1,x,a\n8,2,5,x,b\n9,3\n", "csv,header", "a=1|!3|!4|");
+	READS(",key,value\n0,a,1\n,,\n  \n", "csv,header", "a=1|");
+	READS("id,name,value\n7,a,1\n", "csv,header", "!1|");
+	READS("value\tkey\n\"1\ta\n\tb\n", "tsv,header", "a=\"1|b=|");
+	READS("key\tvalue\na\t1\t2\n", "tsv,header", "a=1\t2|");
+	READS("Title,\n\nvalue,key\n1,a\n", "csv,header", "a=1|");
+	READS("Title\nMore\nvalue,key\n1,a\n", "csv,header", "!2|!3|");
+	READS("\"key,value\na,1\n", "csv,header", "!1|");
+}
+
+static void test_spreadsheet_dialects(void **unused)
+{
+	(void)unused;
+	READS("key,value\ra,\"1\n2\"\rb,2\r", "csv,header", "a=1\n2|b=2|");
+	READS("key\tvalue\ra\t1\r", "tsv,header", "a=1|");
+	READS("\xff\xfek\0,\0v\0\r\0x\0,\0y\0", "csv", "k=v|x=y|");
+	READS("a,\"1\r2\"", "csv", "a=1\r2|");
+	READS("key,value\ra,1\rb,2\n", "csv,header", "!1|");
+	READS("sep=,\nkey,value\na,1\n", "csv,header", "a=1|");
+	READS("\"sep=;\"\r\na;1,5\r\nsep=;\r\n", "csv", "a=1,5|sep==|");
+	READS("\"key\";\"value\"\na;1,5\n", "csv,header", "a=1,5|");
+}
+
 /* ---- JSON ---- */
 
 static void test_layouts(void **unused)
@@ -275,6 +304,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_long_cell),    cmocka_unit_test(test_wrong_cells),
+		cmocka_unit_test(test_header_names), cmocka_unit_test(test_spreadsheet_dialects),
 		cmocka_unit_test(test_layouts),	     cmocka_unit_test(test_inner_objects),
 		cmocka_unit_test(test_consul),	     cmocka_unit_test(test_etcd),
 		cmocka_unit_test(test_binary_files), cmocka_unit_test(test_dripping_pipes),

@@ -1,0 +1,128 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""monitoring.py BUILD_DIR [PART...]: the gateway in health checks, metrics and INFO."""
+import contextlib
+import http.client
+import os
+import signal
+import socket
+import ssl
+import subprocess
+import time
+
+from resp import Client, Lab, answers, labs
+from lab import expect, until
+from remote import play_parts
+
+DAY = 86400
+AUTHORITY = """[ca]
+default_ca = own
+[own]
+database = index
+new_certs_dir = .
+rand_serial = yes
+serial = serial
+default_md = sha256
+policy = names
+[names]
+commonName = supplied
+"""
+
+
+def health(address, method="GET"):
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=20)) as connection:
+        connection.request(method, "/v1/health")
+        return connection.getresponse().status
+
+
+def await_health(lab, status, why):
+    address = lab.description()["metrics"][0]
+    until(lambda: all(health(address, m) == status for m in ("GET", "HEAD", "OPTIONS")), 60, why)
+
+
+def await_message(lab, text):
+    until(lambda: text in lab.ctl("health").err, 60, f"cairnctl health reports '{text}'")
+
+
+def statistics(lab):
+    with Client(lab.redis(0)) as c:
+        c.says("OK", "config", "resetstat")
+        c.many([("mset", "a", 1, "b", 2, "c", 3), ("get", "a"), ("get", "x"), ("del", "c"),
+                ("mget", "a", "b", "c"), ("multi",), ("exists", "a"), ("exec",)])
+        info = c.info()
+        expect((info["keyspace_hits"], info["keyspace_misses"]) == ("4", "2"), f"INFO: {info}")
+        until(lambda: c.info().get("db0", "").startswith("keys=2,"), 60, "INFO counts two keys")
+        until(lambda: lab.metric('cairn_redis_lookups_total{result="hit"}') == 4 and
+              lab.metric("cairn_redis_connections") == 1, 60, "the metrics agree")
+
+
+def hung(lab):
+    await_health(lab, 200, "healthy at first")
+    os.kill(lab.pid("cairn-redis", 0), signal.SIGSTOP)
+    await_health(lab, 503, "a frozen gateway fails the check")
+    await_message(lab, "stopped responding and was killed")
+    await_health(lab, 200, "its replacement is healthy")
+    expect(answers(lab.redis(0), "ping") == "PONG", "the replacement serves")
+    expect(lab.metric("cairn_redis_restarts_total") == 1, "the restart is counted")
+
+
+def port_in_use(lab):
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        lab.configure([0], listen=f'"127.0.0.1:{taken.getsockname()[1]}"')
+        await_message(lab, "CAIRN-0142")
+        await_health(lab, 503, "a gateway that cannot listen fails the check")
+    await_health(lab, 200, "the port is free")
+    lab.configure([0], listen=f'"{lab.redis(0)}"')
+
+
+def install_certificate(lab, name, start, end):
+    """Install a certificate whose validity is given in seconds from now, and return it."""
+    def openssl(command):
+        return subprocess.run(["openssl", *command.split()], cwd=lab.path(), check=True,
+                              capture_output=True, text=True).stdout
+
+    start, end = (time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + s))
+                  for s in (start, end))
+    for file, text in ("index", ""), ("ca.conf", AUTHORITY):
+        with open(lab.path(file), "w") as f:
+            f.write(text)
+    openssl("req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout next.pem "
+            f"-out request -subj /CN={name}")
+    pem = openssl("ca -config ca.conf -batch -notext -selfsign -keyfile next.pem -in request "
+                  f"-startdate {start} -enddate {end}")
+    with open(lab.path("next.pem"), "a") as f:
+        f.write(pem)
+    os.rename(lab.path("next.pem"), lab.path("server.pem"))
+    return pem
+
+
+def certificates(lab):
+    host = lab.redis(0).partition(":")[0]
+
+    def served():
+        with contextlib.suppress(OSError):
+            return ssl.get_server_certificate((host, 7380))
+        return None
+
+    install_certificate(lab, "lapsed", -2 * DAY, -DAY)
+    lab.configure([0], tls_listen=f'"{host}:7380"', tls_cert=f'"{lab.path("server.pem")}"')
+    await_message(lab, "certificate expired at")
+    valid = install_certificate(lab, "valid", -DAY, 3 * DAY)
+    await_message(lab, "certificate expires at")
+    expect(2 * DAY < lab.metric("cairn_redis_certificate_remaining_seconds") <= 3 * DAY,
+           "the metric shows the remaining validity")
+    for start, text in (-2 * DAY, "has expired"), (DAY, "is not valid yet"):
+        install_certificate(lab, "invalid", start, start + DAY)
+        await_message(lab, text)
+        until(lambda: served() == valid, 60, "the valid certificate stays in use")
+    early = install_certificate(lab, "early", 3, 90 * DAY)
+    until(lambda: served() == early, 60, "a certificate is loaded once it becomes valid")
+
+
+def test(build, args):
+    with Lab(build) as lab:
+        lab.up_patient("--nodes", 1, "--wal-bytes", "16MiB")
+        play_parts(lab, args, (statistics, hung, port_in_use, certificates))
+
+
+labs.main(test)
