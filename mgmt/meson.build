@@ -19,7 +19,7 @@ mgmt_lib = static_library('mgmt',
   'common/config.c', 'common/config_check.c', 'common/config_keys.c', 'common/config_show.c',
   'common/liveness.c', 'common/lock.c', 'common/log.c', 'common/place.c', 'common/problem.c',
   'common/logged_view.c', 'common/quarantine.c', 'common/streams.c', 'common/toml.c',
-  'common/wal_scan.c', 'common/config_ports.c',
+  'common/wal_scan.c', 'common/config_endpoint.c', 'common/config_ports.c',
   include_directories: root, dependencies: storage_dep,
   override_options: mgmt_options)
 mgmt_dep = declare_dependency(link_with: [mgmt_lib, version_lib], include_directories: root,

@@ -352,7 +352,7 @@ json_t *api_config(const struct api_view *view)
 {
 	json_t *object = api_answer(CTL_SCHEMA_CONFIG), *settings = json_object(),
 	       *peers = json_array();
-	char name[64], value[CONFIG_PATH_BYTES * 2 + 64], ip[16], control[24];
+	char name[64], value[CONFIG_PATH_BYTES * 2 + 64], ip[16], control[CONFIG_ENDPOINT_BYTES];
 
 	for (uint32_t i = 0; i < config_key_count(); i++) {
 		/* What TOML writes for these kinds of value, JSON reads. */

@@ -16,7 +16,8 @@ json_t *api_redis_status(const struct api_view *view)
 {
 	const struct config *c = view->config;
 	const struct redis *r = view->redis;
-	char listen[24], tls_listen[24], socket[CONFIG_PATH_BYTES + 32];
+	char listen[CONFIG_ENDPOINT_BYTES], tls_listen[CONFIG_ENDPOINT_BYTES],
+		socket[CONFIG_PATH_BYTES + 32];
 
 	config_runtime_path(c, CTL_FILE_REDIS_SOCKET, socket);
 	return json_pack("{s:i, s:i, s:s, s:s, s:o, s:o, s:b, s:o?, s:o?}", "pid",

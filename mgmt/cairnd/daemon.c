@@ -169,9 +169,9 @@ static void note_port(struct daemon *d)
 static void keep_listening(struct daemon *d)
 {
 	const struct config_endpoint *at = &d->config.metrics_listen;
-	bool same = at->ip == d->metrics.at.ip && at->port == d->metrics.at.port;
+	bool same = config_endpoint_equal(at, &d->metrics.at);
 	bool said = same && d->metrics.problem.id != PROBLEM_NONE;
-	char where[24];
+	char where[CONFIG_ENDPOINT_BYTES];
 
 	if (same && !said)
 		return;

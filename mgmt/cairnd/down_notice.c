@@ -78,7 +78,7 @@ static bool speaks_for(const struct config *c, const struct config_endpoint *sou
 		const struct config_peer *peer = &c->peer[i];
 
 		if (peer->id == node && peer->control.port != 0)
-			return peer->control.ip == source->ip && peer->control.port == source->port;
+			return config_endpoint_equal(&peer->control, source);
 	}
 	return false;
 }

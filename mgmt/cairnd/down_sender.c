@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnd/down_sender.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -15,45 +13,20 @@
 #define SENDER_AGAIN_NS 20000000u /* after the first; each pause is twice the one before */
 #define SENDER_TAKE_MAX 32u	  /* datagrams at once: nobody can keep cairnd busy */
 
-static struct sockaddr_in address_of(const struct config_endpoint *e)
-{
-	return (struct sockaddr_in) {
-		.sin_family = AF_INET,
-		.sin_port = htons(e->port),
-		.sin_addr.s_addr = htonl(e->ip),
-	};
-}
-
-static int open_socket(const struct config_endpoint *listen)
-{
-	struct sockaddr_in address = address_of(listen);
-	int on = 1, fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-
-	if (fd < 0)
-		return -errno;
-	/* When a machine starts, the address may come later than cairnd. */
-	(void)setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on));
-	if (bind(fd, (const struct sockaddr *)&address, sizeof(address)) == 0)
-		return fd;
-	int error = errno;
-	close(fd);
-	return -error;
-}
-
 void down_sender_open(struct down_sender *s, const struct config *config)
 {
-	char where[24];
+	char where[CONFIG_ENDPOINT_BYTES];
 
 	*s = (struct down_sender) { .config = config, .fd = -1 };
 	if (config->control_listen.port == 0)
 		return;
-	s->fd = open_socket(&config->control_listen);
+	config_endpoint_text(&config->control_listen, where);
+	s->fd = config_endpoint_bind(&config->control_listen, SOCK_DGRAM);
 	if (s->fd >= 0)
 		return;
-	problem_set(&s->problem, PROBLEM_CONTROL_LISTEN, "cannot listen on %s: %s",
-		    config_endpoint_text(&config->control_listen, where), strerror(-s->fd));
+	problem_set(&s->problem, PROBLEM_CONTROL_LISTEN, "cannot listen on %s: %s", where,
+		    strerror(errno));
 	log_problem(LOG_LEVEL_WARNING, "listen", &s->problem);
-	s->fd = -1;
 }
 
 /* send_all: errors do not matter more than loss. */
@@ -64,11 +37,12 @@ static void send_all(const struct down_sender *s)
 
 	down_notice_encode(data, &s->last);
 	for (uint32_t i = 0; i < c->peer_count; i++) {
-		struct sockaddr_in to = address_of(&c->peer[i].control);
+		struct sockaddr_storage to;
+		socklen_t to_bytes = config_endpoint_to_socket(&c->peer[i].control, &to);
 
 		if (c->peer[i].control.port != 0 && c->peer[i].id != c->node_id)
 			(void)sendto(s->fd, data, sizeof(data), MSG_DONTWAIT,
-				     (const struct sockaddr *)&to, sizeof(to));
+				     (const struct sockaddr *)&to, to_bytes);
 	}
 }
 
@@ -104,16 +78,15 @@ uint64_t down_sender_deadline_ns(const struct down_sender *s)
 static ssize_t receive(int fd, struct down_notice *ret_notice, struct config_endpoint *ret_source)
 {
 	uint8_t data[DOWN_NOTICE_BYTES + 1]; /* a longer one shows as such */
-	struct sockaddr_in from = { 0 };
+	struct sockaddr_storage from = { 0 };
 	socklen_t bytes = sizeof(from);
 	ssize_t n =
 		recvfrom(fd, data, sizeof(data), MSG_DONTWAIT, (struct sockaddr *)&from, &bytes);
 
 	if (n < 0)
 		return -1;
-	*ret_source =
-		(struct config_endpoint) { ntohl(from.sin_addr.s_addr), ntohs(from.sin_port) };
-	return bytes == sizeof(from) && down_notice_decode(data, (size_t)n, ret_notice);
+	*ret_source = config_endpoint_from_socket(&from);
+	return down_notice_decode(data, (size_t)n, ret_notice);
 }
 
 void down_sender_receive(struct down_sender *s, struct service *service)

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <microhttpd.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -197,16 +196,11 @@ int http_start(const char *path, unsigned mode, http_handler *handler, void *con
 int http_start_tcp(const struct config_endpoint *at, http_handler *handler, void *context,
 		   struct http **ret_http)
 {
-	const struct sockaddr_in address = { .sin_family = AF_INET,
-					     .sin_port = htons(at->port),
-					     .sin_addr.s_addr = htonl(at->ip) };
-	int on = 1, fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	int fd = config_endpoint_bind(at, SOCK_STREAM);
 
 	if (fd < 0)
 		return -errno;
-	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-	if (bind(fd, (const struct sockaddr *)&address, sizeof(address)) < 0 ||
-	    listen(fd, HTTP_CONNECTIONS_MAX) < 0) {
+	if (listen(fd, HTTP_CONNECTIONS_MAX) < 0) {
 		int error = errno;
 
 		close(fd);

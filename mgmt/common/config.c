@@ -117,21 +117,6 @@ static int unknown_key(struct parse *s, const struct toml_item *item)
 	return -EINVAL;
 }
 
-static bool parse_ip(const char *text, uint32_t *ret_ip)
-{
-	unsigned part[4];
-	int end = 0;
-
-	if (sscanf(text, "%3u.%3u.%3u.%3u%n", &part[0], &part[1], &part[2], &part[3], &end) != 4 ||
-	    text[end] != 0 || strspn(text, "0123456789.") != strlen(text))
-		return false;
-	for (int i = 0; i < 4; i++)
-		if (part[i] > 255)
-			return false;
-	*ret_ip = part[0] << 24 | part[1] << 16 | part[2] << 8 | part[3];
-	return true;
-}
-
 bool config_ip_is_host(uint32_t ip)
 {
 	return ip >> 24 != 0 && ip >> 24 != 127 && ip >> 28 < 14;
@@ -155,36 +140,13 @@ static bool parse_address(const char *text, struct config_net_address *ret)
 	memcpy(ip, text, n);
 	ip[n] = 0;
 	uint32_t address;
-	if (!parse_ip(ip, &address))
+	if (!config_ip_parse(ip, &address))
 		return false;
 	*ret = (struct config_net_address) { address, bits };
 	return true;
 }
 
 /* parse_endpoint: "a.b.c.d:port"; "" is none. */
-static bool parse_endpoint(const char *text, struct config_endpoint *ret)
-{
-	const char *colon = strchr(text, ':');
-	struct config_endpoint e = { 0 };
-	unsigned long port;
-	char ip[16];
-
-	if (*text == 0) {
-		*ret = e;
-		return true;
-	}
-	if (!colon || (size_t)(colon - text) >= sizeof(ip) || strlen(colon + 1) > 5 ||
-	    colon[1] == 0 || strspn(colon + 1, "0123456789") != strlen(colon + 1))
-		return false;
-	memcpy(ip, text, (size_t)(colon - text));
-	ip[colon - text] = 0;
-	port = strtoul(colon + 1, NULL, 10);
-	if (!parse_ip(ip, &e.ip) || port == 0 || port > UINT16_MAX)
-		return false;
-	e.port = (uint16_t)port;
-	*ret = e;
-	return true;
-}
 
 static bool parse_size(const char *text, uint64_t *ret_bytes)
 {
@@ -349,9 +311,11 @@ static int set_endpoint(struct parse *s, const struct toml_item *item, struct co
 {
 	if (item->value.type != TOML_STRING)
 		return wrong_type(s, item, "a string such as \"192.168.1.1:7390\"");
-	return parse_endpoint(item->value.string, ret)
+	return config_endpoint_parse(item->value.string, ret)
 		       ? 0
-		       : bad_text(s, item, "an IPv4 address and a port: \"192.168.1.1:7390\"");
+		       : bad_text(s, item,
+				  "an address and a port, such as \"192.168.1.1:7390\" or "
+				  "\"[fd00::1]:7390\" (not link-local)");
 }
 
 static int set_ip(struct parse *s, const struct toml_item *item, uint64_t *ret)
@@ -360,7 +324,7 @@ static int set_ip(struct parse *s, const struct toml_item *item, uint64_t *ret)
 
 	if (item->value.type != TOML_STRING)
 		return wrong_type(s, item, "a string such as \"10.77.0.254\"");
-	if (item->value.string[0] != 0 && !parse_ip(item->value.string, &ip))
+	if (item->value.string[0] != 0 && !config_ip_parse(item->value.string, &ip))
 		return bad_text(s, item, "an IPv4 address such as \"10.77.0.254\"");
 	*ret = ip;
 	return 0;
@@ -429,7 +393,7 @@ static int peer_addr(struct parse *s, const struct toml_item *item, struct confi
 {
 	if (item->value.type != TOML_STRING)
 		return wrong_type(s, item, "a string such as \"10.77.0.2\"");
-	return parse_ip(item->value.string, &peer->ip)
+	return config_ip_parse(item->value.string, &peer->ip)
 		       ? 0
 		       : bad_text(s, item, "an IPv4 address such as \"10.77.0.2\"");
 }

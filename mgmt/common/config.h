@@ -8,6 +8,7 @@
 #ifndef CAIRN_MGMT_COMMON_CONFIG_H
 #define CAIRN_MGMT_COMMON_CONFIG_H
 
+#include "mgmt/common/config_endpoint.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/common/toml.h"
 #include "replication/membership/membership.h"
@@ -41,12 +42,6 @@ struct config_cores {
 struct config_net_address {
 	uint32_t ip; /* host byte order */
 	uint32_t prefix_bits;
-};
-
-/* Where a cairnd listens; port 0: nowhere. */
-struct config_endpoint {
-	uint32_t ip; /* host byte order */
-	uint16_t port;
 };
 
 struct config_peer {
@@ -194,8 +189,7 @@ int config_owns_log(const struct config *c, const struct superblock *sb, uint16_
 /* config_ip_is_host: false: loopback, multicast, broadcast, reserved, of no network: no node's. */
 bool config_ip_is_host(uint32_t ip);
 
-/* config_ip_text: "10.77.0.1". config_endpoint_text: "10.77.0.1:7390", "": none. */
+/* config_ip_text: "10.77.0.1". */
 const char *config_ip_text(uint32_t ip, char out[16]);
-const char *config_endpoint_text(const struct config_endpoint *e, char out[24]);
 
 #endif

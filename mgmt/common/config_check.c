@@ -165,11 +165,6 @@ static int fail_peer(const struct config_check *k, const struct config_peer *pee
 			   k->file, peer->pos.line, peer->pos.column, (unsigned)peer->id, what);
 }
 
-static bool same_endpoint(const struct config_endpoint *a, const struct config_endpoint *b)
-{
-	return a->ip == b->ip && a->port == b->port;
-}
-
 /* check_control: who is told of this node's end, and believed about its own. */
 static int check_control(const struct config_check *k, uint32_t index)
 {
@@ -179,7 +174,7 @@ static int check_control(const struct config_check *k, uint32_t index)
 
 	if (peer->control.port == 0)
 		return 0;
-	if (peer->control.ip >> 24 == 0 || peer->control.ip >> 28 >= 14)
+	if (!config_endpoint_is_host(&peer->control))
 		return fail_peer(k, peer, "control is not a host address");
 	if (listen->port == 0) {
 		fail_peer(k, peer, "control is set, but [control] listen is not");
@@ -187,13 +182,15 @@ static int check_control(const struct config_check *k, uint32_t index)
 				    "set [control] listen on every node, or remove control from "
 				    "all [[peer]] blocks");
 	}
-	if (peer->id == c->node_id && !same_endpoint(&peer->control, listen))
+	if (peer->control.is_ipv6 != listen->is_ipv6)
+		return fail_peer(k, peer, "control and [control] listen mix IPv4 and IPv6");
+	if (peer->id == c->node_id && !config_endpoint_equal(&peer->control, listen))
 		return fail_peer(k, peer,
 				 "is this node, but control differs from [control] listen");
-	if (peer->id != c->node_id && same_endpoint(&peer->control, listen))
+	if (peer->id != c->node_id && config_endpoint_equal(&peer->control, listen))
 		return fail_peer(k, peer, "has this node's own control address");
 	for (uint32_t j = 0; j < index; j++)
-		if (same_endpoint(&c->peer[j].control, &peer->control))
+		if (config_endpoint_equal(&c->peer[j].control, &peer->control))
 			return fail_peer(k, peer, "control is used twice");
 	return 0;
 }
@@ -338,7 +335,7 @@ static int check_socket(const struct config_check *k)
 	const struct config_endpoint *listen = &k->c->control_listen;
 	struct config finished = *k->c;
 
-	if (listen->port != 0 && (listen->ip >> 24 == 0 || listen->ip >> 28 >= 14)) {
+	if (listen->port != 0 && !config_endpoint_is_host(listen)) {
 		config_check_fail(k, "control.listen", PROBLEM_CONFIG_OUT_OF_RANGE,
 				  "\"listen\" is not a host address");
 		return problem_cure(k->p,
@@ -369,7 +366,8 @@ static int check_redis(const struct config_check *k)
 		return problem_cure(k->p,
 				    "use tls_listen instead of listen, which is never encrypted");
 	}
-	if (c->redis_listen.port != 0 && same_endpoint(&c->redis_listen, &c->redis_tls_listen))
+	if (c->redis_listen.port != 0 &&
+	    config_endpoint_equal(&c->redis_listen, &c->redis_tls_listen))
 		return config_check_fail(k, "redis.tls_listen", PROBLEM_CONFIG_CONFLICT,
 					 "\"tls_listen\" is the same as \"listen\"");
 	if (strlen(c->redis_socket) > CTL_SOCKET_PATH_MAX)
@@ -511,15 +509,5 @@ void config_runtime_path(const struct config *c, const char *file, char out[CONF
 const char *config_ip_text(uint32_t ip, char out[16])
 {
 	snprintf(out, 16, "%u.%u.%u.%u", ip >> 24, ip >> 16 & 255, ip >> 8 & 255, ip & 255);
-	return out;
-}
-
-const char *config_endpoint_text(const struct config_endpoint *e, char out[24])
-{
-	char ip[16];
-
-	out[0] = 0;
-	if (e->port != 0)
-		snprintf(out, 24, "%s:%u", config_ip_text(e->ip, ip), e->port);
 	return out;
 }

@@ -183,17 +183,20 @@ const struct config_key config_keys[] = {
 	  .help = "Address and UDP port, such as \"192.168.1.1:7390\", on which cairnd\n"
 		  "exchanges dataplane crash notices with the other nodes. These let failover\n"
 		  "proceed without waiting for a lease to expire. Use a trusted network on a\n"
-		  "kernel interface, not the [net] address. Empty disables the notices." },
+		  "kernel interface, not the [net] address. Empty disables the notices.\n"
+		  "Write an IPv6 address in brackets, as in \"[fd00::1]:7390\"." },
 
 	{ "metrics", "listen", CONFIG_ENDPOINT, AT(metrics_listen), .value = "\"\"",
 	  .help = "Address and TCP port on a kernel interface, such as \"0.0.0.0:7391\", for\n"
 		  "/metrics and the status page. Access is unauthenticated and read-only, and\n"
-		  "exposes no keys. If empty, both are served only on the control socket." },
+		  "exposes no keys. If empty, both are served only on the control socket.\n"
+		  "\"[::]:7391\" accepts both IPv6 and IPv4." },
 
 	{ "redis", "listen", CONFIG_ENDPOINT, AT(redis_listen), .value = "\"\"",
 	  .help = "Address and TCP port on a kernel interface, such as \"0.0.0.0:6379\", for\n"
 		  "Redis clients. cairnd runs the cairn-redis gateway if listen, tls_listen or\n"
-		  "socket is set. Empty disables this listener." },
+		  "socket is set. Empty disables this listener.\n"
+		  "\"[::]:6379\" accepts both IPv6 and IPv4." },
 	{ "redis", "tls_listen", CONFIG_ENDPOINT, AT(redis_tls_listen), .value = "\"\"",
 	  .help = "Address and TCP port for Redis clients that use TLS. Empty disables TLS." },
 	{ "redis", "tls_cert", CONFIG_TEXT, AT(redis_tls_cert), .value = "\"\"",

@@ -19,7 +19,7 @@ enum config_kind {
 	CONFIG_IP,	 /* uint64_t, "a.b.c.d", or "": none */
 	CONFIG_CORES,	 /* struct config_cores, an array of integers */
 	CONFIG_FLAG,	 /* uint64_t, true or false */
-	CONFIG_ENDPOINT, /* struct config_endpoint, "a.b.c.d:port", or "": none */
+	CONFIG_ENDPOINT, /* struct config_endpoint */
 };
 
 struct config_key {

@@ -145,7 +145,7 @@ const char *config_key_value(const struct config *c, uint32_t index, char *out, 
 	const struct config_net_address *address = at;
 	struct out o = { out, 0, bytes };
 	uint64_t number = 0;
-	char word[32];
+	char word[CONFIG_ENDPOINT_BYTES];
 
 	if (bytes > 0)
 		out[0] = 0;

@@ -10,7 +10,7 @@
 
 static void judge(const struct down_notice *o)
 {
-	static const struct config_endpoint source = { 0x7f000001, 7390 };
+	static const struct config_endpoint source = { .ip = 0x7f000001, .port = 7390 };
 	struct control_status status = { .node = 0 };
 	struct config config = { .cluster_id = o->cluster, .node_id = 0, .peer_count = 1 };
 

@@ -198,9 +198,24 @@ def test_on_record(folder):
                         r"systemctl reboot\n", calls, re.S), f"{said} {calls}")
 
 
+def test_ipv6(folder):
+    def check(address, gateway="fe80::1"):
+        folder.write("settings", f"address = {address}\ngateway = {gateway}\nport = eth0\n"
+                                 "dns = fd00:0:0:0:0:0:0:53\n")
+        return folder.run("network", "check", "settings")[0]
+
+    for bad in "fd00::1", "fd00::1/129", "fd00::1::2/64", "fd00:1/64", "ff02::1/64", "::/64":
+        expect(check(bad) == 1, f"{bad} is refused")
+    expect(check("fd00::10/64", "192.168.1.1") == 1, "the router must use the same IP version")
+    expect(check("fd00::10/64") == 0, "a static IPv6 address is accepted")
+    folder.run("network", "use", "settings")
+    expect("Address=fd00::10/64\nGateway=fe80::1\n" in
+           folder.read("run/systemd/network/20-management.network"), "networkd receives it")
+
+
 def test(build, _):
     for one in (test_port, test_cards, test_setup, test_others, test_bundle,
-                test_on_record):
+                test_on_record, test_ipv6):
         with tempfile.TemporaryDirectory(prefix="cairn-values-") as root:
             one(Folder(root, build))
         note(f"passed: {one.__name__}")

@@ -11,6 +11,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'histories': [600, true],
     'hostile': [300, false],
     'monitoring': [300, false],
+    'ipv6': [180, false],
     'operated': [300, false],
   }
   foreach name, how : redis_tests

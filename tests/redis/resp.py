@@ -22,8 +22,8 @@ def encode(*words):
 def dial(where, timeout=60):
     """where: ADDRESS:PORT, or the path of a UNIX socket."""
     if not where.startswith("/"):
-        host, port = where.split(":")
-        link = socket.create_connection((host, int(port)), timeout)
+        host, port = where.rsplit(":", 1)
+        link = socket.create_connection((host.strip("[]"), int(port)), timeout)
         link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return link
     link = socket.socket(socket.AF_UNIX)

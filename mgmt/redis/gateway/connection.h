@@ -16,7 +16,7 @@
 #include "mgmt/redis/gateway/transaction.h"
 #include "mgmt/redis/gateway/user.h"
 
-#define CONNECTION_ADDRESS_BYTES 24u
+#define CONNECTION_ADDRESS_BYTES 56u
 
 enum connection_origin {
 	CONNECTION_TRUSTED,  /* from this machine, or trusted because of [redis] open */

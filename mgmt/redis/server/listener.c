@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/server/listener.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -23,21 +23,10 @@ void listener_init(struct listener *l, enum listener_kind kind, const struct con
 	} else {
 		l->at = kind == LISTENER_TCP ? c->redis_listen : c->redis_tls_listen;
 		config_endpoint_text(&l->at, l->where);
-		if (l->at.ip >> 24 != 127 && !c->redis_open)
+		if (!config_endpoint_is_loopback(&l->at) && !c->redis_open)
 			l->origin = CONNECTION_REMOTE;
 	}
 	l->is_wanted = l->where[0] != 0;
-}
-
-static int bind_tcp(const struct listener *l)
-{
-	struct sockaddr_in address = { .sin_family = AF_INET,
-				       .sin_port = htons(l->at.port),
-				       .sin_addr.s_addr = htonl(l->at.ip) };
-	int on = 1;
-
-	setsockopt(l->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-	return bind(l->fd, (const struct sockaddr *)&address, sizeof(address));
 }
 
 /* Return true if the path is a socket without a listener. No other file may be removed. */
@@ -76,8 +65,9 @@ bool listener_open(struct listener *l, const struct config *c)
 	bool is_tcp = l->kind >= LISTENER_TCP;
 	uint64_t mode = l->kind == LISTENER_UNIX ? c->redis_socket_mode : c->control_socket_mode;
 
-	l->fd = socket(is_tcp ? AF_INET : AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (l->fd >= 0 && (is_tcp ? bind_tcp(l) : bind_unix(l, (mode_t)mode)) == 0 &&
+	l->fd = is_tcp ? config_endpoint_bind(&l->at, SOCK_STREAM)
+		       : socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (l->fd >= 0 && (is_tcp || bind_unix(l, (mode_t)mode) == 0) &&
 	    listen(l->fd, BACKLOG) == 0) {
 		l->problem = (struct problem) { .id = PROBLEM_NONE };
 		return true;

@@ -92,7 +92,7 @@ static bool may_open(struct server *s, struct listener *l)
 		acl_refresh(&s->gateway);
 		if (s->gateway.acl.asked_ns != 0)
 			problem_set(&l->problem, PROBLEM_REDIS_NO_USERS,
-				    "[redis]: not listening on %.24s, because other machines can "
+				    "[redis]: not listening on %.56s, because other machines can "
 				    "reach it and no user has a password",
 				    l->where);
 		return false;
@@ -299,7 +299,7 @@ static struct settings settings_of(const struct config *c, uint64_t files_max)
 	};
 
 	if (s.port != 0)
-		config_ip_text(c->redis_listen.ip, s.bind);
+		config_endpoint_host(&c->redis_listen, s.bind);
 	if (s.connections_max < c->redis_connections_max)
 		log_event(LOG_LEVEL_WARNING, "few_files",
 			  "connections_max=%u cure=\"raise LimitNOFILE\"",

@@ -45,18 +45,19 @@ static void begin_handshake(struct stream *s)
 
 static void name_of(int fd, bool peer, char out[CONNECTION_ADDRESS_BYTES])
 {
-	struct sockaddr_in address = { 0 };
+	struct sockaddr_storage address = { 0 };
 	socklen_t bytes = sizeof(address);
-	char ip[INET_ADDRSTRLEN] = "unix";
 
 	if (peer)
 		getpeername(fd, (struct sockaddr *)&address, &bytes);
 	else
 		getsockname(fd, (struct sockaddr *)&address, &bytes);
-	if (address.sin_family == AF_INET)
-		inet_ntop(AF_INET, &address.sin_addr, ip, sizeof(ip));
-	snprintf(out, CONNECTION_ADDRESS_BYTES, "%s:%u", ip,
-		 address.sin_family == AF_INET ? ntohs(address.sin_port) : 0u);
+	struct config_endpoint e = config_endpoint_from_socket(&address);
+
+	if (e.port != 0)
+		config_endpoint_text(&e, out);
+	else
+		snprintf(out, CONNECTION_ADDRESS_BYTES, "unix:0");
 }
 
 struct stream *stream_open(struct gateway *g, int fd, SSL_CTX *context,

@@ -204,16 +204,23 @@ static const struct {
 	{ "[control]\nlisten = 7390\n", PROBLEM_CONFIG_WRONG_TYPE,
 	  "f:2:10: \"listen\" is an integer", "use a string such as \"192.168.1.1:7390\"" },
 	{ "[control]\nlisten = \"127.0.0.1\"\n", PROBLEM_CONFIG_WRONG_TYPE,
-	  "f:2:10: \"listen\" = \"127.0.0.1\" is not an IPv4 address and a port:"
-	  " \"192.168.1.1:7390\"",
-	  "use an IPv4 address and a port: \"192.168.1.1:7390\"" },
+	  "f:2:10: \"listen\" = \"127.0.0.1\" is not an address and a port, such as "
+	  "\"192.168.1.1:7390\" or \"[fd00::1]:7390\" (not link-local)",
+	  "use an address and a port, such as \"192.168.1.1:7390\" or \"[fd00::1]:7390\" (not "
+	  "link-local)" },
 	{ "[[peer]]\ncontrol = \"127.0.0.1:65536\"\n", PROBLEM_CONFIG_WRONG_TYPE,
-	  "f:2:11: \"control\" = \"127.0.0.1:65536\" is not an IPv4 address and a port:"
-	  " \"192.168.1.1:7390\"",
-	  "use an IPv4 address and a port: \"192.168.1.1:7390\"" },
+	  "f:2:11: \"control\" = \"127.0.0.1:65536\" is not an address and a port, such as "
+	  "\"192.168.1.1:7390\" or \"[fd00::1]:7390\" (not link-local)",
+	  "use an address and a port, such as \"192.168.1.1:7390\" or \"[fd00::1]:7390\" (not "
+	  "link-local)" },
 	{ BASE "[control]\nlisten = \"0.0.0.0:7390\"\n", PROBLEM_CONFIG_OUT_OF_RANGE,
 	  "f:10:10: \"listen\" is not a host address",
 	  "use the address at which the other nodes reach this machine" },
+	{ BASE "[control]\nlisten = \"[::]:7390\"\n", PROBLEM_CONFIG_OUT_OF_RANGE,
+	  "f:10:10: \"listen\" is not a host address",
+	  "use the address at which the other nodes reach this machine" },
+	{ BASE LISTEN PEER(1, "control = \"[::1]:7390\"\n"), PROBLEM_CONFIG_CONFLICT,
+	  "f:11:3: [[peer]] with id 1: control and [control] listen mix IPv4 and IPv6", NULL },
 	{ BASE PEER(1, "control = \"127.0.0.1:7390\"\n"), PROBLEM_CONFIG_CONFLICT,
 	  "f:9:3: [[peer]] with id 1: control is set, but [control] listen is not",
 	  "set [control] listen on every node, or remove control from all [[peer]] blocks" },
@@ -444,10 +451,31 @@ static void manual_lists_every_problem(void **state)
 	}
 }
 
+static void endpoints_have_one_canonical_form(void **state)
+{
+	static const char *const bad[] = { "::1:80",	   "[::1]",  "[::1]:0", "[::1]:80x",
+					   "[::1]:655350", "[]:80",  "[::1:80", "[1.2.3.4]:80",
+					   "[fe80::1]:80", "host:80" };
+	char text[CONFIG_ENDPOINT_BYTES];
+	struct config_endpoint a, b;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(bad); i++)
+		assert_false(config_endpoint_parse(bad[i], &a));
+	assert_true(config_endpoint_parse("[FD00:0::01]:80", &a));
+	assert_string_equal(config_endpoint_text(&a, text), "[fd00::1]:80");
+	assert_true(config_endpoint_parse("[::1]:80", &b));
+	assert_false(config_endpoint_equal(&a, &b));
+	assert_true(config_endpoint_is_loopback(&b) && !config_endpoint_is_loopback(&a));
+	assert_true(config_endpoint_parse("[::ffff:127.0.0.1]:80", &a));
+	assert_string_equal(config_endpoint_text(&a, text), "127.0.0.1:80");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(takes_defaults),
+		cmocka_unit_test(endpoints_have_one_canonical_form),
 		cmocka_unit_test(takes_everything),
 		cmocka_unit_test(founds_a_cluster),
 		cmocka_unit_test(refuses_in_clear_words),

@@ -12,14 +12,15 @@
 
 #define CLUSTER 0xc0ffeeull
 
-static const struct config_endpoint one = { 0x7f000001, 7390 }, two = { 0x7f000002, 7390 };
+static const struct config_endpoint one = { .ip = 0x7f000001, .port = 7390 },
+				    two = { .ip = 0x7f000002, .port = 7390 };
 
 /* Node 0, which knows the cairnd of node 1, and not where that of node 2 is. */
 static struct config config_of(void)
 {
 	struct config c = { .cluster_id = CLUSTER, .node_id = 0, .peer_count = 3 };
 
-	c.control_listen = (struct config_endpoint) { 0x7f000009, 7390 };
+	c.control_listen = (struct config_endpoint) { .ip = 0x7f000009, .port = 7390 };
 	c.peer[0] = (struct config_peer) { .id = 0, .control = c.control_listen };
 	c.peer[1] = (struct config_peer) { .id = 1, .control = one };
 	c.peer[2] = (struct config_peer) { .id = 2 };
@@ -102,8 +103,10 @@ static void believes_what_it_can_know(void **state)
 		{ { CLUSTER + 1, 71, 5, 1 }, one, DOWN_NOTICE_FOREIGN },
 		{ { CLUSTER, 71, 5, 1 }, two, DOWN_NOTICE_FOREIGN },
 		{ { CLUSTER, 72, 5, 2 }, one, DOWN_NOTICE_FOREIGN }, /* node 1 of node 2 */
-		{ { CLUSTER, 72, 5, 2 }, { 0, 0 }, DOWN_NOTICE_FOREIGN },
-		{ { CLUSTER, 70, 3, 0 }, { 0x7f000009, 7390 }, DOWN_NOTICE_FOREIGN }, /* oneself */
+		{ { CLUSTER, 72, 5, 2 }, { .ip = 0, .port = 0 }, DOWN_NOTICE_FOREIGN },
+		{ { CLUSTER, 70, 3, 0 },
+		  { .ip = 0x7f000009, .port = 7390 },
+		  DOWN_NOTICE_FOREIGN }, /* oneself */
 		{ { CLUSTER, 73, 3, 3 }, one, DOWN_NOTICE_FOREIGN },
 	};
 	const struct config c = config_of();
