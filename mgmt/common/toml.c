@@ -204,7 +204,11 @@ static bool put_utf8(struct text_out *out, uint32_t code)
 		return put(out, (int)code);
 	if (code < 0x800)
 		return put(out, (int)(0xc0 | code >> 6)) && put(out, (int)(0x80 | (code & 0x3f)));
-	return put(out, (int)(0xe0 | code >> 12)) && put(out, (int)(0x80 | (code >> 6 & 0x3f))) &&
+	bool fits = code < 0x10000 ? put(out, (int)(0xe0 | code >> 12))
+				   : put(out, (int)(0xf0 | code >> 18)) &&
+					     put(out, (int)(0x80 | (code >> 12 & 0x3f)));
+
+	return fits && put(out, (int)(0x80 | (code >> 6 & 0x3f))) &&
 	       put(out, (int)(0x80 | (code & 0x3f)));
 }
 
@@ -232,19 +236,20 @@ static int read_escape(struct toml_reader *r, struct toml_pos pos, struct text_o
 		r->offset++;
 		return put(out, to[at - from]) ? 0 : 1;
 	}
-	if (c != 'u')
+	if (c != 'u' && c != 'U')
 		return fail(r, pos, "unknown escape: backslash and %s", show(c, shown));
 	r->offset++;
 	uint32_t code = 0;
-	for (int i = 0; i < 4; i++) {
+	for (int i = 0; i < (c == 'u' ? 4 : 8); i++) {
 		int digit = hex_digit(peek(r));
 		if (digit < 0)
-			return fail(r, pos, "\\u needs four hex digits");
+			return fail(r, pos, "\\%c needs %s hex digits", c,
+				    c == 'u' ? "four" : "eight");
 		code = code << 4 | (uint32_t)digit;
 		r->offset++;
 	}
-	if (code == 0 || (code >= 0xd800 && code < 0xe000))
-		return fail(r, pos, "\\u%04x is not a character", code);
+	if (code == 0 || code > 0x10ffff || (code >= 0xd800 && code < 0xe000))
+		return fail(r, pos, "\\%c%0*x is not a character", c, c == 'u' ? 4 : 8, code);
 	return put_utf8(out, code) ? 0 : 1;
 }
 

@@ -18,7 +18,7 @@ static void accepts_values(void **state)
 	static const char text[] =
 		"\xef\xbb\xbf# head\r\n[a-b_1] # table\n"
 		"i = 1_000\nn = -0x1f\nm = +7\no = 0o17\nb = 0b101\n"
-		"s = \"q\\\"\\\\\\u00e9\\t\" # end\nl = 'C:\\x'\n"
+		"s = \"q\\\"\\\\\\u00e9\\u20ac\\U0001F600\\t\" # end\nl = 'C:\\x'\n"
 		"t = true\nf = false\n"
 		"[[ peer ]]\nlist = [1,\n  2, # two\n 3,]\nwords = ['x', \"yz\", '']\nnone = []";
 	static const int64_t integers[] = { 1000, -31, 7, 15, 5 };
@@ -38,7 +38,7 @@ static void accepts_values(void **state)
 		assert_true(item.value.integer == integers[i]);
 	}
 	assert_int_equal(toml_next(&r, &item), 1);
-	assert_string_equal(item.value.string, "q\"\\\xc3\xa9\t");
+	assert_string_equal(item.value.string, "q\"\\\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80\t");
 	assert_int_equal(item.value.pos.column, 5);
 	assert_int_equal(toml_next(&r, &item), 1);
 	assert_string_equal(item.value.string, "C:\\x");
@@ -92,6 +92,7 @@ static void refuses(void **state)
 		{ "a = \"\\q\"", 1, 6, "unknown escape: backslash and 'q'" },
 		{ "a = \"\\u12\"", 1, 6, "\\u needs four hex digits" },
 		{ "a = \"\\u0000\"", 1, 6, "\\u0000 is not a character" },
+		{ "a = \"\\U00110000\"", 1, 6, "\\U00110000 is not a character" },
 		{ "a = \"\x01\"", 1, 6, "control character 0x01 in a string" },
 		{ "a = [1, 'x']", 1, 9, "array mixes integers and strings" },
 		{ "a = [true]", 1, 6, "arrays may contain only integers or strings" },
