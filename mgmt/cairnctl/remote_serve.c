@@ -383,6 +383,7 @@ static int run(const struct ctl_call *call, enum ctl_role role, const char *name
 				   "connect to the target machine directly",
 				   "a remote command cannot use --host");
 	inner.by = name;
+	inner.read_only = role == CTL_ROLE_VIEWER;
 	rc = remote_scope_check(&inner, role);
 	if (!rc && role != CTL_ROLE_NONE && inner.command->effect == CTL_CHANGES)
 		rc = audit_record(&inner, name);

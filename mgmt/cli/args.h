@@ -55,6 +55,7 @@ struct ctl_call {
 	enum ctl_format format;
 	bool no_header;
 	bool help;
+	bool read_only; /* the caller's SSH key has the viewer role */
 	const char *by; /* name of the SSH key it came with; NULL: of none */
 	unsigned option_count;
 	const struct ctl_option *option[CTL_OPTIONS_MAX];

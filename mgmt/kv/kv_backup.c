@@ -437,7 +437,7 @@ int kv_backup(const struct ctl_call *call)
 			rc = run(&b, path, args_option(call, "since"), out);
 	}
 	backup_output_close(&output);
-	if (!rc)
+	if (!rc && !call->read_only) /* a viewer must not be able to silence the alert */
 		report_success(&b, call);
 	cairn_close(b.pipe.target.client);
 	return rc;
