@@ -39,7 +39,7 @@ static int recover_update(struct worker *w, struct replica *r, const struct reco
 	struct recovered in = { RECOVER_UPDATE, .message = &m, .entry = e, .hash = hash,
 				.moved = record->moved };
 	uint32_t link = replica_recover(r, &in).outcome;
-	int rc = store_merge(w->log.store, record, state, &e);
+	int rc = store_merge(w->log.store, hash, record, state, &e);
 
 	if (rc == 1)
 		e->outcome = link;

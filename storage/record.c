@@ -231,18 +231,22 @@ enum record_verdict record_decode(const uint8_t *body, uint32_t bytes, uint32_t 
 	if (!fields_ok(p, unpadded_bytes(&r), record_bytes(&r)))
 		return RECORD_BAD_FIELD;
 
-	r.ts.version = load_u64(p + 8);
-	r.ts.writer = load_u32(p + 16);
-	r.shard = load_u16(p + 20);
-	r.flags = (p[22] & ENTRY_FLAGS & ~ENTRY_META) | (p[22] & FLAG_META ? ENTRY_META : 0);
-	r.moved = (p[22] & FLAG_MOVED) != 0;
-	r.epoch = load_u32(p + 24);
-	r.base = load_u32(p + 28);
-	r.request_id.client = load_u64(p + 32);
-	r.request_id.request = load_u64(p + 40);
-	r.key = p + RECORD_HEAD_BYTES;
-	r.value = r.key + r.key_bytes;
-	*ret_record = r;
+	/* Set each field directly: copying a structure that was just written stalls the CPU. */
+	ret_record->key_bytes = r.key_bytes;
+	ret_record->value_bytes = r.value_bytes;
+	ret_record->kind = r.kind;
+	ret_record->ts.version = load_u64(p + 8);
+	ret_record->ts.writer = load_u32(p + 16);
+	ret_record->shard = load_u16(p + 20);
+	ret_record->flags =
+		(p[22] & ENTRY_FLAGS & ~ENTRY_META) | (p[22] & FLAG_META ? ENTRY_META : 0);
+	ret_record->moved = (p[22] & FLAG_MOVED) != 0;
+	ret_record->epoch = load_u32(p + 24);
+	ret_record->base = load_u32(p + 28);
+	ret_record->request_id.client = load_u64(p + 32);
+	ret_record->request_id.request = load_u64(p + 40);
+	ret_record->key = p + RECORD_HEAD_BYTES;
+	ret_record->value = ret_record->key + r.key_bytes;
 	*offset += record_bytes(&r);
 	return RECORD_OK;
 }

@@ -181,15 +181,14 @@ static struct entry *entry_take(struct store *s)
 	return e;
 }
 
-struct entry *store_insert(struct store *s, uint64_t hash, const uint8_t *key, uint32_t key_bytes,
-			   uint32_t value_bytes)
+/* Creates the entry of a key that has none. */
+static struct entry *create(struct store *s, uint64_t hash, const uint8_t *key, uint32_t key_bytes,
+			    uint32_t value_bytes)
 {
-	struct entry *e = key_index_find(&s->index, hash, key, key_bytes);
+	struct entry *e;
 	uint16_t capacity;
 	uint8_t *blob;
 
-	if (e != NULL)
-		return e;
 	must(key_bytes >= 1 && key_bytes <= KEY_BYTES_MAX && value_bytes <= FIELD_BYTES_MAX);
 	if (s->keys == s->keys_max)
 		return NULL;
@@ -207,6 +206,14 @@ struct entry *store_insert(struct store *s, uint64_t hash, const uint8_t *key, u
 	s->shards[e - s->entries] = (uint8_t)slot_shard_of_key(key, key_bytes, s->shard_count);
 	key_index_add(&s->index, e);
 	return e;
+}
+
+struct entry *store_insert(struct store *s, uint64_t hash, const uint8_t *key, uint32_t key_bytes,
+			   uint32_t value_bytes)
+{
+	struct entry *e = key_index_find(&s->index, hash, key, key_bytes);
+
+	return e ? e : create(s, hash, key, key_bytes, value_bytes);
 }
 
 /*
@@ -345,10 +352,10 @@ static bool same_update(const struct entry *e, const struct record *r)
 	       memcmp(entry_value(e), r->value, r->value_bytes) == 0;
 }
 
-int store_merge(struct store *s, const struct record *r, uint8_t state, struct entry **ret_entry)
+int store_merge(struct store *s, uint64_t hash, const struct record *r, uint8_t state,
+		struct entry **entry)
 {
-	uint64_t hash = store_hash(s, r->key, r->key_bytes);
-	struct entry *e = store_find(s, hash, r->key, r->key_bytes);
+	struct entry *e = *entry;
 	struct op_ts held = e == NULL ? (struct op_ts) { 0 } : entry_ts(e);
 	int order = op_ts_compare(r->ts, held);
 
@@ -358,7 +365,7 @@ int store_merge(struct store *s, const struct record *r, uint8_t state, struct e
 	if (order == 0)
 		return e == NULL || same_update(e, r) ? 0 : -EBADMSG;
 	if (e == NULL)
-		e = store_insert(s, hash, r->key, r->key_bytes, r->value_bytes);
+		e = create(s, hash, r->key, r->key_bytes, r->value_bytes);
 	if (e == NULL || !store_reserve(s, e, r->value_bytes))
 		return -ENOSPC;
 	if (r->value_bytes != 0)
@@ -373,7 +380,7 @@ int store_merge(struct store *s, const struct record *r, uint8_t state, struct e
 	e->outcome = 0;
 	e->period = 0;
 	store_fit(s, e);
-	*ret_entry = e;
+	*entry = e;
 	return 1;
 }
 

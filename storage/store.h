@@ -135,11 +135,12 @@ uint32_t store_drop_shard(struct store *s, uint16_t shard);
 /*
  * store_merge: recovery. Installs the update (kind UPDATE) if its ts is newer than the entry's
  * (max-timestamp merge, 3.11). Installed entries get the given state (Invalid: nothing is known to
- * be validated). Returns 1: installed, *ret_entry says where; 0: what is there is as new; -ENOSPC:
+ * be validated). Returns 1: installed, *entry says where; 0: what is there is as new; -ENOSPC:
  * the store is too small for the log. A record with the entry's ts but another value is a broken
- * promise: -EBADMSG.
+ * promise: -EBADMSG. The caller passes the key's hash and, in *entry, the result of store_find.
  */
-int store_merge(struct store *s, const struct record *r, uint8_t state, struct entry **ret_entry);
+int store_merge(struct store *s, uint64_t hash, const struct record *r, uint8_t state,
+		struct entry **entry);
 
 /*
  * store_bodies: of large values (body.h). store_settle: after each change of an entry's value: a

@@ -540,13 +540,10 @@ static int merge(struct store *s, const char *value, uint64_t version, uint32_t 
 			    .ts = { version, writer },
 			    .base = (uint32_t)version * 16,
 			    .flags = flags };
-	struct entry *e = NULL;
-	int rc = store_merge(s, &r, 1, &e);
+	struct entry *e = find(s, "k", 1);
+	int rc = store_merge(s, store_hash(s, r.key, 1), &r, 1, &e);
 
-	if (rc == 1)
-		assert_ptr_equal(e, find(s, "k", 1));
-	else
-		assert_null(e);
+	assert_ptr_equal(e, find(s, "k", 1));
 	return rc;
 }
 
@@ -575,7 +572,7 @@ static void merge_order(void **state)
 	assert_memory_equal(entry_value(e), "five again", 10);
 	assert_int_equal(merge(s, "", 6, 0, ENTRY_TOMBSTONE), 1);
 	assert_true(!entry_exists(e) && e->value_bytes == 0 && e->version == 6 && e->base == 96);
-	assert_int_equal(store_merge(s, &other, 1, &none), -ENOSPC);
+	assert_int_equal(store_merge(s, store_hash(s, other.key, 1), &other, 1, &none), -ENOSPC);
 	assert_null(none);
 	free(s);
 }
