@@ -46,6 +46,7 @@ void plan_busy(struct plan *p, uint64_t seed, uint32_t nodes)
 	p->worker.held_max = 1024;
 	p->worker.sessions_max = 32;
 	p->worker.join_places = 0;
+	p->worker.scan_keys *= 32;
 	p->worker.join_bytes_per_s = RNG_PICK(r, 0, 1, 4) * COPY_BYTES_PER_S;
 	p->return_ns = RETURN_ELECTIONS * v->election_ns +
 		       RETURN_COPIES * SECOND_NS * p->ballast * VALUE_BYTES_MAX / COPY_BYTES_PER_S;

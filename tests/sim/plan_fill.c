@@ -150,6 +150,7 @@ void plan_fill(struct plan *p, uint64_t seed)
 	p->disk.latency_tail_ns = min_u64(p->disk.latency_tail_ns, 80 * US);
 	p->worker.join_bytes_per_s *= 100; /* there is so much more to copy */
 	p->worker.join_places *= 20;
+	p->worker.scan_keys *= 32;
 	p->ops = (uint32_t)rng_range(r, 2000, 4000);
 	p->think_ns = length_ns * p->clients * p->slots / p->ops;
 	p->safety_ns = 10 * length_ns;
