@@ -3,7 +3,8 @@
 
 # A Hermes step passes through all of these files. They form one translation unit so that the
 # compiler can inline the calls between them.
-replication_sources = files('core/edit.c', 'core/number.c', 'core/replica_common.c', 'core/scan.c',
+replication_sources = files('core/edit.c', 'core/reserve.c',
+  'core/number.c', 'core/replica_common.c', 'core/scan.c',
   'core/session.c', 'core/slot.c', 'core/types.c', 'core/value_meta.c', 'core/wire.c',
   'hermes/answer.c', 'hermes/execute.c', 'hermes/expiry.c', 'hermes/hermes.c', 'hermes/retransmit.c',
   'hermes/hermes_shard.c', 'hermes/op.c', 'hermes/outcome.c', 'hermes/promise.c',

@@ -13,6 +13,7 @@
 #include "replication/core/edit.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/replica_query.h"
+#include "replication/core/reserve.h"
 
 struct replica;
 

@@ -19,17 +19,29 @@ static bool is_short(const struct large *l, uint32_t bytes)
 	       !log_admits_body(l->log, bytes, true, 0);
 }
 
+static bool is_admitted(const struct large *l, const struct replica *r,
+			const struct wire_message *m)
+{
+	struct store *s = l->log->store;
+
+	return l->base->count.space == SPACE_OK ||
+	       reserve_admits(
+		       r, m,
+		       store_find(s, store_hash(s, m->key, m->key_bytes), m->key, m->key_bytes));
+}
+
 /*
  * Returns the reason not to fetch the value, or STATUS_OK. `limit` is the largest value that all
  * nodes accept. If the client tried another node first, that node may have written the value, so
  * the reply must not be final.
  */
-static enum status refusal(const struct large *l, const struct wire_message *m, uint32_t bytes,
-			   uint32_t limit, uint8_t old)
+static enum status refusal(const struct large *l, const struct replica *r,
+			   const struct wire_message *m, uint32_t bytes, uint32_t limit,
+			   uint8_t old)
 {
 	bool fits = bytes <= limit;
 
-	if (fits && !is_short(l, bytes))
+	if (fits && !is_short(l, bytes) && is_admitted(l, r, m))
 		return STATUS_OK;
 	if (m->prior != 0)
 		return STATUS_WAIT;
@@ -60,7 +72,8 @@ static bool is_answered(const struct large *l, const struct wire_header *h,
 			const struct wire_message *m)
 {
 	return replica_judge(l->base->replica[h->shard], h, m) == JUDGED_ANSWERED ||
-	       l->base->count.space != SPACE_OK || l->shards->update_budget == 0;
+	       (l->base->count.space != SPACE_OK && !reserve_is_candidate(m)) ||
+	       l->shards->update_budget == 0;
 }
 
 /* A pushed value normally releases its slot immediately, so it need not wait for slow transfers. */
@@ -87,10 +100,10 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 	/* The client will retry. Do not deliver it: the replica might accept it a moment later. */
 	if (judgement == JUDGED_DROPPED || status.value_bytes == 0)
 		return OUTCOME_TAKEN;
-	answer.status =
-		(uint8_t)(judgement == JUDGED_WAITS
-				  ? STATUS_WAIT
-				  : refusal(l, m, r->bytes, status.value_bytes, status.old_node));
+	answer.status = (uint8_t)(judgement == JUDGED_WAITS
+					  ? STATUS_WAIT
+					  : refusal(l, l->base->replica[h->shard], m, r->bytes,
+						    status.value_bytes, status.old_node));
 	if (answer.status == STATUS_WAIT) {
 		tx_reply(l->tx, h->shard, h->session, &info->source, &answer);
 		return OUTCOME_TAKEN;

@@ -8,6 +8,7 @@
 /* Thresholds in percent of log_usable(). */
 #define LOG_LOW	  85u  /* above this, client writes are refused */
 #define LOG_OPEN  92u  /* limit including updates in flight */
+#define LOG_TTL	  94u  /* limit for adding TTLs to existing keys */
 #define LOG_LARGE 97u  /* limit including large values in flight */
 #define LOG_FULL  100u /* above this, a joining node abandons its state transfer */
 
@@ -62,6 +63,11 @@ bool log_admits_restore(const struct log *l)
 	uint64_t live = log_live(l) + l->ring.deferred_bytes;
 
 	return live * 100 <= log_usable(l) * LOG_LARGE;
+}
+
+bool log_admits_ttl(const struct log *l)
+{
+	return (log_live(l) + l->ring.deferred_bytes) * 100 <= log_usable(l) * LOG_TTL;
 }
 
 uint64_t log_updates_left(const struct log *l)

@@ -85,6 +85,9 @@ struct log_pressure log_pressure(struct log *l);
 /* Return true while the log holds no more than client updates can ever put in it. */
 bool log_admits_restore(const struct log *l);
 
+/* Return true while a log that refuses writes still has space for adding TTLs to its keys. */
+bool log_admits_ttl(const struct log *l);
+
 /*
  * Returns how many updates of maximum size may be in flight without overfilling the log, at least
  * 1. The limit is needed because an update raises the fill level only when it completes.

@@ -162,11 +162,13 @@ static bool is_filtered(struct burst *b, bool fills)
 }
 
 /* An update that will get BUSY or NO_SPACE needs no log space. */
-static bool is_refused(const struct rx *rx, const struct wire_header *h, enum wire_type type)
+static bool is_refused(const struct rx *rx, const struct wire_header *h,
+		       const struct wire_message *m)
 {
 	return rx->burst.filter == BURST_LIGHT &&
-	       (rx->shards->update_budget == 0 || rx->base->count.space != SPACE_OK) &&
-	       h->kind == WIRE_REQUEST && type != WIRE_PIECE;
+	       (rx->shards->update_budget == 0 ||
+		(rx->base->count.space != SPACE_OK && !reserve_is_candidate(m))) &&
+	       h->kind == WIRE_REQUEST && m->type != WIRE_PIECE;
 }
 
 /* Defers the entire frame if its shard cannot take any step. */
@@ -285,7 +287,7 @@ static void on_messages(struct rx *rx, struct burst_frame *f)
 	while ((in = burst_next(&rx->burst)) != NULL) {
 		const struct wire_message *m = &in->m;
 
-		if (rx->burst.filter != BURST_ALL && !is_refused(rx, h, m->type) &&
+		if (rx->burst.filter != BURST_ALL && !is_refused(rx, h, m) &&
 		    is_filtered(&rx->burst, fills_log(h, m->type)))
 			continue;
 		rx->base->count.rx_messages++;

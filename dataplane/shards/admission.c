@@ -137,6 +137,29 @@ static void limit_joins(struct shards *s, enum space space)
 		replica_limits(s->base->own[i])->defer_growth = defer;
 }
 
+/* Decides what the reserve still allows while space is low (replication/core/reserve.h). */
+static void limit_reserve(struct shards *s, const struct store_usage *u)
+{
+	uint64_t left = min_u64(u->keys_max - u->keys, store_updates_left(s->store));
+	uint64_t sources = max_u64(s->base->shard_count, 1) * NODES_MAX;
+	uint64_t share = min_u64(left, log_updates_left(s->log)) / sources;
+	uint64_t in_flight = max_u64(s->base->shard_count, NODES_MAX);
+	enum reserve_level level = RESERVE_TTL;
+
+	if (left <= in_flight || !log_admits_restore(s->log) ||
+	    store_below(u, s->low_keys / 4, s->low_blob / 8))
+		level = RESERVE_NONE;
+	else if (store_below(u, 0, s->low_blob / 3) ||
+		 store_updates_left(s->store) <= 2 * in_flight || !log_admits_ttl(s->log))
+		level = RESERVE_REPLACE;
+	for (uint16_t i = 0; i < s->base->shard_count; i++) {
+		struct replica_limits *limits = replica_limits(s->base->own[i]);
+
+		limits->reserve = (uint8_t)level;
+		limits->reserve_updates = (uint16_t)min_u64(max_u64(share, 1), UINT16_MAX);
+	}
+}
+
 void admission_refresh(struct shards *s)
 {
 	struct store_usage u = store_usage(s->store), kept = u;
@@ -161,6 +184,8 @@ void admission_refresh(struct shards *s)
 	s->in_flight_max = UINT32_MAX;
 	if (space == SPACE_OK)
 		compute_budgets(s, &u);
+	else
+		limit_reserve(s, &kept);
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica *r = s->base->own[i];
 

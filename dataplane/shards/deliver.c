@@ -150,6 +150,8 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 		ev.entry = reserve_entry(s, in, &s->key_budget);
 		if (!ev.entry && none && s->base->count.space == SPACE_OK)
 			return false; /* until the updates in flight complete */
+		if (!ev.entry && none && reserve_is_open(r, m))
+			ev.entry = reserve_entry(s, in, &(uint32_t) { 1 });
 	}
 	if (m->type >= WIRE_PUT)
 		sampler_request(&s->base->sampler, s->base->now_ns, h->session, m);

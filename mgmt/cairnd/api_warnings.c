@@ -126,7 +126,7 @@ void api_reason(const struct api_view *view, char text[PROBLEM_TEXT_BYTES])
 /* refusal: of the log or the store, whichever it is that is to blame. */
 static const char *refusal(const struct totals *t, bool tight)
 {
-	return tight && t->space != SPACE_OK ? "all writes except deletes are being rejected"
+	return tight && t->space != SPACE_OK ? "writes that need space are being rejected"
 					     : "writes will soon be rejected";
 }
 
@@ -159,7 +159,7 @@ static void say_log(const struct api_view *view, const struct totals *t, json_t 
 	left_text(view, left);
 	warn(list, PROBLEM_LOG_LOW, "live data uses %u%% of the log's usable capacity: %s%s",
 	     t->log_permille / 10,
-	     t->log_permille < LOG_LOW ? "only deletes are accepted from 85%"
+	     t->log_permille < LOG_LOW ? "new data is refused from 85%"
 				       : refusal(t, tight || !t->store_tight),
 	     tight ? "" : left);
 }

@@ -119,7 +119,7 @@ static void warn_clients(const struct superblock *sb)
 	fprintf(stderr,
 		"warning CAIRN-0104: with %u shards, the sessions of 128 busy clients take %" PRIu64
 		" MiB of a %" PRIu64
-		" MiB log. A full log refuses all updates except deletes with NO_SPACE. Use logs "
+		" MiB log. A full log refuses writes that need more space with NO_SPACE. Use logs "
 		"of %" PRIu64 " MiB or more, or fewer shards\n",
 		shards, needs >> 20, sb->device_bytes >> 20, 4 * needs >> 20);
 }

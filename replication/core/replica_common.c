@@ -239,7 +239,7 @@ static void fill_hello(struct replica *r)
 	memset(r->hello, 0, sizeof(r->hello));
 	r->hello[8] = r->space;
 	r->hello[WIRE_HELLO_VALUES] = r->limits.values;
-	r->hello[WIRE_HELLO_KNOWS] = WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH;
+	r->hello[WIRE_HELLO_KNOWS] = WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH | reserve_level(r);
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		store_u32(r->hello + 16 + 4 * n, r->peers[n].incarnation);
 }

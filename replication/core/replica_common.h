@@ -12,6 +12,7 @@
 #include "replication/core/edit.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/replica_query.h"
+#include "replication/core/reserve.h"
 #include "replication/core/session.h"
 #include "replication/core/step.h"
 

@@ -10,7 +10,7 @@
 /* How much room store and log have left; the worker says so, peers hear it in HELLO. */
 enum space {
 	SPACE_OK = 0,
-	SPACE_LOW = 1,	    /* no new values: PUT, CAS, INCR get NO_SPACE; deletes still go */
+	SPACE_LOW = 1,	    /* only deletes and the updates of reserve.h are accepted */
 	SPACE_OLD_FULL = 2, /* nothing: a node of an older release whose log is at its end */
 };
 

@@ -31,6 +31,10 @@ struct replica_limits {
 	bool log_exhausted;
 	/* Raft engine: unapplied entries take too much log space, so leaders add one at a time. */
 	bool backlogged;
+	/* While this node is low on space: its enum reserve_level, and a limit on updates in
+	 * flight. */
+	uint8_t reserve;
+	uint16_t reserve_updates;
 };
 
 struct replica_status {

@@ -170,6 +170,8 @@ enum wire_walk {
  */
 #define WIRE_HELLO_VALUES 45u
 #define WIRE_HELLO_KNOWS  46u /* and one what else it knows: WIRE_KNOWS_EDIT */
+/* These bits of that byte hold the sender's enum reserve_level. */
+#define WIRE_HELLO_RESERVE 0x03u
 /* Hermes, with WIRE_KNOWS_DIGEST: bytes 9 to 13 hold the sender's generation, and this its pass. */
 #define WIRE_HELLO_PASS	     47u
 #define WIRE_PASS_UNVERIFIED 0x01u

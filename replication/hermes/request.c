@@ -77,8 +77,12 @@ static WITHIN enum status refusal(struct replica *r, const struct event *ev)
 		return STATUS_TOO_LARGE;
 	if (r->now_ns >= hermes_of(r)->others_fit_ns && !others_fit(r, &space))
 		return STATUS_NOT_SERVING;
-	if (space_refuses(space, type_deletes(type)))
-		return STATUS_NO_SPACE;
+	if (space_refuses(space, type_deletes(type))) {
+		if (space != SPACE_LOW || !reserve_admits(r, ev->message, ev->entry))
+			return STATUS_NO_SPACE;
+		if (r->space != SPACE_OK && hermes_shard_ops(r) >= r->limits.reserve_updates)
+			return STATUS_BUSY;
+	}
 	if (ev->crowded)
 		return ev->refusal != 0 ? (enum status)ev->refusal : STATUS_BUSY;
 	if (!ev->entry && !type_deletes(type))

@@ -217,8 +217,9 @@ bool shard_request_may_delete(const struct replica *r)
 }
 
 /* refusal: why nothing can come of the request here; before anything is sent. */
-static enum status refusal(const struct replica *r, const struct wire_message *m)
+static enum status refusal(const struct replica *r, const struct event *ev)
 {
+	const struct wire_message *m = ev->message;
 	const struct raft_shard *rs = raft_shard_of(r);
 	enum wire_type type = m->type;
 	enum status status;
@@ -234,7 +235,8 @@ static enum status refusal(const struct replica *r, const struct wire_message *m
 	if (read_only(r) || rs->applied == 0)
 		return STATUS_NOT_SERVING; /* without state: from when would it speak (seen)? */
 	space = shard_request_space(r);
-	if (space_refuses(space, type_deletes(type)))
+	if (space_refuses(space, type_deletes(type)) &&
+	    (space != SPACE_LOW || !reserve_admits(r, m, ev->entry)))
 		return STATUS_NO_SPACE;
 	status = wire_is_edit(type) ? deadlines_refusal(r, m) : STATUS_OK;
 	return status != STATUS_OK && m->prior != 0 ? STATUS_BUSY : status;
@@ -276,6 +278,24 @@ static bool crowded(const struct replica *r)
 	return raft_last(rs->raft) >= rs->room_to;
 }
 
+/* Returns whether an encoded command may still be proposed although space is low. */
+static bool uses_reserve(const struct replica *r, const uint8_t *data, uint32_t bytes)
+{
+	struct wire_message m;
+	struct command c;
+
+	if (shard_request_space(r) != SPACE_LOW || !shard_apply_decode(data, bytes, &c))
+		return false;
+	m = shard_apply_update(&c);
+	return reserve_is_open(r, &m);
+}
+
+static bool fits_reserve(const struct replica *r, const uint8_t *data, uint32_t bytes)
+{
+	return r->space == SPACE_LOW && raft_shard_unapplied(r) < r->limits.reserve_updates &&
+	       uses_reserve(r, data, bytes);
+}
+
 bool shard_request_propose(struct replica *r, struct request_id request_id, bool new_key,
 			   const uint8_t *data, uint32_t bytes, struct actions *a)
 {
@@ -288,7 +308,8 @@ bool shard_request_propose(struct replica *r, struct request_id request_id, bool
 	    recent->request_id.request == request_id.request && recent->index > rs->applied &&
 	    recent->term == raft_term(rs->raft))
 		return true;
-	if ((new_key && crowded(r)) || !raft_can_propose(rs->raft, bytes))
+	if ((new_key && crowded(r) && !fits_reserve(r, data, bytes)) ||
+	    !raft_can_propose(rs->raft, bytes))
 		return false;
 	if (r->limits.backlogged && raft_shard_unapplied(r) != 0)
 		return false;
@@ -452,7 +473,7 @@ static void on_update(struct replica *r, struct session *s, const struct event *
 	}
 	unsure = may_be_out(r, s, m->id) || in_doubt(raft_shard_of(r));
 	replica_count_request(r, m->type);
-	status = refusal(r, m);
+	status = refusal(r, ev);
 	if (status == STATUS_OK) {
 		k = ev->crowded ? NULL : pending_alloc(r, s->client, ev);
 		if (!k)
@@ -494,7 +515,7 @@ void shard_request_on_forward(struct replica *r, const struct event *ev, struct 
 		return;
 	space = shard_request_space(r);
 	deletes = type_deletes(c.type) || shard_delete_is(&c);
-	if (space_refuses(space, deletes))
+	if (space_refuses(space, deletes) && !uses_reserve(r, m->payload, m->payload_bytes))
 		return;
 	if (shard_apply_outcome(rs, c.request_id, &old) || old)
 		return;
@@ -509,7 +530,7 @@ void shard_request_on_forward(struct replica *r, const struct event *ev, struct 
 static void on_read(struct replica *r, struct session *s, const struct event *ev, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
-	enum status status = refusal(r, ev->message);
+	enum status status = refusal(r, ev);
 	struct pending_request at_once, *k = NULL;
 
 	if (pending_find(rs, s->id, ev->message->id, true)) {
@@ -624,7 +645,8 @@ static void visit(struct replica *r, struct pending_request *k, struct actions *
 		pending_reschedule(r, k);
 	} else if (settled(r, k, a)) {
 		return;
-	} else if (!k->sent && !type_deletes(k->type) && shard_request_space(r) != SPACE_OK) {
+	} else if (!k->sent && !type_deletes(k->type) && shard_request_space(r) != SPACE_OK &&
+		   !uses_reserve(r, pending_data(raft_shard_of(r), k), k->bytes)) {
 		give_up(r, k, STATUS_NO_SPACE, a);
 	} else {
 		pending_reschedule(r, k);

@@ -224,7 +224,7 @@ static void warnings_have_their_reasons(void **state)
 	region.worker[0].space = SPACE_LOW;
 	h = api_health(&view);
 	assert_non_null(strstr(json_string_value(at(json_array_get(at(h, "reasons"), 0), "text")),
-			       "except deletes are being rejected"));
+			       "need space are being rejected"));
 	assert_non_null(strstr(json_string_value(at(json_array_get(at(h, "reasons"), 1), "text")),
 			       "will soon be rejected"));
 	json_decref(h);

@@ -69,10 +69,10 @@ static void a_log_that_gets_too_small(void **state)
 	} cases[] = {
 		{ 51, NULL, NULL },
 		{ 50, "notices",
-		  "uses 50% of the log's usable capacity: only deletes are accepted from 85%" },
+		  "uses 50% of the log's usable capacity: new data is refused from 85%" },
 		{ 31, "notices", "uses 69% of" },
 		{ 30, "warnings", "uses 70% of the log's usable capacity: writes will soon" },
-		{ 15, "warnings", "except deletes are being rejected" },
+		{ 15, "warnings", "need space are being rejected" },
 	};
 
 	(void)state;

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/core/reserve.h"
+
+#include "replication/core/replica_common.h"
+
+static bool is_users_key(const struct wire_message *m)
+{
+	static const char users[] = ".redis/users";
+
+	return m->key_bytes == sizeof(users) - 1 && memcmp(m->key, users, m->key_bytes) == 0;
+}
+
+bool reserve_is_candidate(const struct wire_message *m)
+{
+	if (m->type != WIRE_CAS && m->type != WIRE_CASV && m->type != WIRE_EDIT)
+		return false;
+	struct edit edit = edit_of(m);
+
+	if (edit.change != EDIT_PUT)
+		return edit.change == EDIT_NONE;
+	return edit.guard == EDIT_IF_ABSENT ? is_users_key(m) : edit.guard != EDIT_IF_ANY;
+}
+
+uint8_t reserve_level(const struct replica *r)
+{
+	return r->space == SPACE_OK ? RESERVE_TTL : r->limits.reserve;
+}
+
+static enum reserve_level lowest_level(const struct replica *r)
+{
+	uint32_t level = reserve_level(r);
+
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if (n != r->config.node && peer_is_heard(r, &r->peers[n]))
+			level = min_u32(level, r->peers[n].knows & WIRE_HELLO_RESERVE);
+	return (enum reserve_level)level;
+}
+
+bool reserve_is_open(const struct replica *r, const struct wire_message *m)
+{
+	return reserve_is_candidate(m) && lowest_level(r) != RESERVE_NONE;
+}
+
+static uint32_t client_length(struct value v)
+{
+	return value_length(v.flags, v.data, v.bytes);
+}
+
+bool reserve_admits(const struct replica *r, const struct wire_message *m, const struct entry *e)
+{
+	if (!reserve_is_open(r, m))
+		return false;
+	/* An update of an absent key changes nothing, and its client needs to learn why. */
+	if (is_users_key(m) || !e || !entry_exists(e))
+		return true;
+	struct edit edit = edit_of(m);
+	struct value old = value_of_entry(e);
+
+	if (edit.change == EDIT_PUT && client_length(edit.value) > client_length(old))
+		return edit.value.flags == 0 && !edit_may(&edit, e) &&
+		       lowest_level(r) >= RESERVE_TTL;
+	/* A key with metadata has a TTL already, or a large value that dwarfs one. */
+	if ((old.flags & ENTRY_META) || (!edit_is_relative(&edit) && edit.timing != EDIT_AT))
+		return true;
+	return lowest_level(r) >= RESERVE_TTL;
+}

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The updates that a full cluster accepts, with both engines and at every node. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "tests/unit/dataplane/worker_client.h"
+
+#define VALUE "a value of 24 characters"
+
+static uint64_t session[RIG_NODES], last_id;
+
+static uint64_t wall_ms(void *now_ns)
+{
+	return 1800000000000 + *(uint64_t *)now_ns / 1000000;
+}
+
+/* With a value, replace it and keep the TTL. Without one, set a TTL. */
+static struct wire_message edit(uint8_t *buf, const char *key, uint8_t guard, const char *value)
+{
+	struct wire_message m = message(WIRE_EDIT, ++last_id, key, value ? value : "");
+
+	edit_encode(buf, &(struct edit) { .guard = guard,
+					  .change = value ? EDIT_PUT : EDIT_NONE,
+					  .timing = value ? EDIT_KEEP : EDIT_IN,
+					  .deadline.due_ms = value ? 0 : 3600000 });
+	memcpy(buf + EDIT_HEAD_BYTES, m.value, m.value_bytes);
+	m.value = buf;
+	m.value_bytes += EDIT_HEAD_BYTES;
+	return m;
+}
+
+static enum status update(uint8_t n, const char *key, uint8_t guard, const char *value)
+{
+	uint8_t buf[128];
+	struct wire_message m = edit(buf, key, guard, value);
+
+	rig.replies = 0;
+	ask(n, session[n], &m, 1);
+	for (uint32_t i = 0; rig.replies == 0; i++) {
+		assert_true(i < 10000);
+		rig_turn(100000);
+	}
+	return rig.reply[0].status;
+}
+
+/* Only node 2 runs out of memory, so the other nodes depend on what it announces. */
+static void fill(uint8_t engine)
+{
+	rig_engine = engine;
+	rig_make(RIG_NODES, 1);
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		rig.node[n].config.store.keys_max = 8192;
+		rig.node[n].config.store.blob_bytes = n == 2 ? 256 << 10 : 1 << 20;
+		rig.node[n].config.space_low_permille = 400;
+		rig.node[n].config.wall_ms = wall_ms;
+		rig_start(n);
+	}
+	rig_serve();
+	rig_turn(100000000);
+	last_id = 0;
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		session[n] = open_session(n, 1u + n, 1);
+	for (uint32_t i = 0; rig.node[2].stats.space == SPACE_OK; i++) {
+		char key[16];
+
+		assert_true(i < 8192);
+		snprintf(key, sizeof(key), "key%u", i);
+		update(2, key, EDIT_IF_ANY, VALUE);
+	}
+	rig_turn(100000000);
+}
+
+static void full_store_stays_manageable(uint8_t engine)
+{
+	char key[16];
+	uint32_t i = 0;
+
+	fill(engine);
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		snprintf(key, sizeof(key), "key%u", n);
+		assert_int_equal(update(n, "new", EDIT_IF_ABSENT, "x"), STATUS_NO_SPACE);
+		assert_int_equal(update(n, key, EDIT_IF_PRESENT, VALUE "+"), STATUS_NO_SPACE);
+		assert_int_equal(update(n, key, EDIT_IF_ANY, NULL), STATUS_OK);
+		assert_int_equal(update(n, key, EDIT_IF_PRESENT, "shorter"), STATUS_OK);
+		assert_int_equal(update(n, "absent", EDIT_IF_ANY, NULL), STATUS_NOT_FOUND);
+		assert_int_equal(update(n, "absent", EDIT_IF_PRESENT, "x"), STATUS_CONFLICT);
+	}
+	/* New TTLs may use only a part of the reserve. */
+	do
+		snprintf(key, sizeof(key), "key%u", i++);
+	while (update(0, key, EDIT_IF_PRESENT, NULL) == STATUS_OK);
+	assert_true(i > 100);
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		assert_int_equal(update(n, key, EDIT_IF_PRESENT, NULL), STATUS_NO_SPACE);
+		assert_int_equal(update(n, "key0", EDIT_IF_PRESENT, NULL), STATUS_OK);
+		assert_int_equal(update(n, ".redis/users", n ? EDIT_IF_PRESENT : EDIT_IF_ABSENT,
+					n ? VALUE : "x"),
+				 STATUS_OK);
+		assert_int_equal(rig.node[n].stats.state, DATAPLANE_SERVING);
+	}
+	rig_end();
+}
+
+static void with_hermes(void **state)
+{
+	(void)state;
+	full_store_stays_manageable(ENGINE_HERMES);
+}
+
+static void with_raft(void **state)
+{
+	(void)state;
+	full_store_stays_manageable(ENGINE_RAFT);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = { cmocka_unit_test(with_hermes),
+					    cmocka_unit_test(with_raft) };
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
