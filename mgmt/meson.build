@@ -74,16 +74,18 @@ openssl_dep = dependency('openssl', include_type: 'system')
 redis_deps = [mgmt_dep, cairn_dep, client_core_dep, openssl_dep, cc.find_library('m')]
 redis_lib = static_library('redis',
   'redis/resp/buffer.c', 'redis/resp/query.c', 'redis/resp/reply.c', 'redis/resp/table.c',
-  'redis/resp/text.c',
+  'redis/resp/text.c', 'redis/resp/outbox.c',
   'redis/data/bits.c', 'redis/data/call.c', 'redis/data/hashes.c', 'redis/data/item.c',
   'redis/data/keys.c', 'redis/data/lcs.c', 'redis/data/scripts.c', 'redis/data/strings.c',
   'redis/store/bus.c', 'redis/store/layout.c', 'redis/store/outcome.c', 'redis/store/queue.c',
+  'redis/store/census.c', 'redis/store/turn.c',
   'redis/store/alarm.c', 'redis/store/walk.c',
   'redis/gateway/acl.c', 'redis/gateway/clients.c', 'redis/gateway/command.c',
   'redis/gateway/command_info.c', 'redis/gateway/command_table.c', 'redis/gateway/connection.c',
   'redis/gateway/gateway.c', 'redis/gateway/info.c', 'redis/gateway/keyspace.c',
   'redis/gateway/pubsub.c', 'redis/gateway/request.c', 'redis/gateway/basics.c',
   'redis/gateway/settings.c', 'redis/gateway/multi_key.c', 'redis/gateway/fanout.c',
+  'redis/gateway/contact.c', 'redis/gateway/drain.c', 'redis/gateway/sentinel.c',
   'redis/gateway/auth.c', 'redis/gateway/transaction.c', 'redis/gateway/user.c',
   include_directories: root, dependencies: redis_deps)
 redis_dep = declare_dependency(link_with: redis_lib, dependencies: redis_deps)

@@ -224,6 +224,7 @@ unit_tests = [
   {'name': 'member_display', 'deps': [cairnd_dep, cli_dep]},
   {'name': 'supervise', 'deps': cairnd_dep},
   {'name': 'redis', 'deps': redis_rig_dep},
+  {'name': 'redis_faults', 'deps': redis_rig_dep},
   {'name': 'redis_random', 'deps': redis_rig_dep},
   {'name': 'redis_transfer', 'sources': files('../mgmt/redis/server/batch_io.c'),
     'deps': [mgmt_dep, liburing_dep]},
@@ -276,8 +277,8 @@ foreach t : unit_tests
   is_long = t.get('long', sanitized and t['name'] in unit_tests_slow)
   test(t['name'], exe, args: sample ? ['--sample'] : [], suite: is_long ? ['unit', 'long'] : 'unit',
     env: unit_env, timeout: t.get('timeout', 60), priority: t['name'] in unit_tests_slow ? 1 : 0)
-  if t['name'] == 'redis_random' and not meson.is_cross_build()
-    test('redis_random_all', exe, args: get_option('b_sanitize') == 'none' ? '2000' : '200',
+  if t['name'] in ['redis_faults', 'redis_random'] and not meson.is_cross_build()
+    test(t['name'] + '_all', exe, args: get_option('b_sanitize') == 'none' ? '2000' : '200',
       suite: ['unit', 'long'], timeout: 300)
   endif
   if sample

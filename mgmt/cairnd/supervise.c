@@ -255,7 +255,8 @@ void supervise_stop(struct supervisor *s, uint64_t now_ns)
 	s->start_again = false;
 	if (s->state == SUPERVISOR_RUNNING) {
 		s->state = SUPERVISOR_STOPPING;
-		s->deadline_ns = now_ns + SUPERVISE_STOP_NS;
+		s->deadline_ns = now_ns + (s->kind == SUPERVISE_REDIS ? SUPERVISE_DRAIN_NS
+								      : SUPERVISE_STOP_NS);
 		pidfd_signal(s->pidfd, SIGTERM);
 	} else if (s->state != SUPERVISOR_STOPPING) {
 		s->state = SUPERVISOR_STOPPED;

@@ -33,6 +33,7 @@
 #define SUPERVISE_BACKOFF_MAX_NS 30000000000ull
 #define SUPERVISE_RETURN_NS	 1000000000ull /* left out again sooner: pause like after a death */
 #define SUPERVISE_OUTDATED_NS	 4000000000ull /* for cairn-redis to end after SIGHUP */
+#define SUPERVISE_DRAIN_NS	 60000000000ull /* for the gateway to finish its commands */
 #define SUPERVISE_STOP_NS	 10000000000ull /* patience before SIGKILL */
 
 enum supervisor_state {

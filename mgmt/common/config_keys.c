@@ -243,12 +243,13 @@ const struct config_key config_keys[] = {
 	  .help = "Maximum size of one command, or of all commands queued by one MULTI." },
 	{ "redis", "output_bytes", CONFIG_SIZE, AT(redis_output_bytes), .min = MIB(4),
 	  .max = GIB(1), .value = "\"64MiB\"",
-	  .help = "Output buffer limit per connection. The gateway pauses reading from the\n"
-		  "client at half this size and closes the connection above it." },
+	  .help = "Output buffer limit per connection. At half this size the gateway stops\n"
+		  "executing the client's commands, and above it closes the connection. It\n"
+		  "buffers the same amount of input from a client that is not reading." },
 	{ "redis", "memory_bytes", CONFIG_SIZE, AT(redis_memory_bytes), .min = MIB(16),
 	  .max = GIB(1024), .value = "\"256MiB\"",
 	  .help = "Memory limit for all connections combined. Above it, the gateway closes the\n"
-		  "connection that uses the most memory." },
+		  "largest connection, starting with clients that have stopped reading." },
 	{ "redis", "endpoints", CONFIG_TEXT, AT(redis_endpoints), .value = "\"\"",
 	  .help = "Node endpoints for the gateway, in node ID order and in the format of\n"
 		  "CAIRN_ENDPOINTS. If empty, the gateway uses the local dataplane's port, and\n"

@@ -18,7 +18,7 @@ declare -A dependencies=(
 	[network]="iproute2=ip iputils-ping=ping mount tcpdump openssh-client=ssh
 		dropbear-bin=dropbear systemd=systemctl"
 	[browser]="chromium fonts-dejavu-core=-"
-	[redis]="ca-certificates=- tcl=tclsh openssl xz-utils=xz python3-asgiref=asgiref.py
+	[redis]="haproxy ca-certificates=- tcl=tclsh openssl xz-utils=xz python3-asgiref=asgiref.py
 		python3-sqlparse=sqlparse.py"
 	[cost]="valgrind"
 	[guest]="qemu-system-x86=qemu-system-x86_64 ovmf=- busybox-static=busybox cpio xz-utils=xz

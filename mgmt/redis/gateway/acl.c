@@ -4,6 +4,7 @@
 #include <openssl/rand.h>
 
 #include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/gateway/sentinel.h"
 
 #define USERS_KEY	LAYOUT_OWN "users"
 #define DEFAULT_USER	"user default on nopass ~* &* +@all"
@@ -112,6 +113,7 @@ static void read_done(struct job *j, enum outcome outcome)
 		g->pubsub.bus.trusted_ns = a->asked_ns + ACL_LEASE_NS;
 		load_users(g, buffer_text(&a->fresh));
 	}
+	contact_note(g, outcome == OUTCOME_OK, a->reading_ns);
 	a->reading_ns = 0;
 	list_join(&g->ready, &a->waiting);
 }
@@ -125,7 +127,7 @@ void acl_refresh(struct gateway *g)
 		return;
 	a->reading_ns = g->alarms.now_ns;
 	a->job = (struct job) { .run = read_run, .done = read_done };
-	queue_add_named(&g->queues, text_of(USERS_KEY), &a->job);
+	queue_add_urgent(&g->queues, text_of(USERS_KEY), &a->job);
 }
 
 enum acl_state acl_state(struct connection *c, bool must_wait)
@@ -134,6 +136,9 @@ enum acl_state acl_state(struct connection *c, bool must_wait)
 
 	if (c->user == a->root)
 		return ACL_CURRENT;
+	/* Do not let each command of a long pipeline wait for its own timeout. */
+	if (c->gateway->cut_off && c->drain_ns != 0)
+		return ACL_STALE;
 	acl_refresh(c->gateway);
 	if (a->asked_ns != 0 && c->received_ns < a->asked_ns + ACL_LEASE_NS)
 		return ACL_CURRENT;
@@ -202,7 +207,8 @@ static bool allows_channels(const struct user *u, const struct request *r)
 
 	for (uint32_t i = 1; i < end; i++)
 		if (!user_may_use_channel(u, r->argv[i],
-					  strcmp(r->command->name, "psubscribe") == 0))
+					  strcmp(r->command->name, "psubscribe") == 0) &&
+		    (r->command->serve == pubsub_publish || !sentinel_is_event(r->argv[i])))
 			return false;
 	return true;
 }
@@ -292,7 +298,7 @@ static void begin(struct request *r, size_t (*run)(struct job *j, struct item *i
 		return;
 	}
 	r->job = (struct job) { .run = run, .done = job_done };
-	queue_add_named(&r->gateway->queues, text_of(USERS_KEY), &r->job);
+	queue_add_urgent(&r->gateway->queues, text_of(USERS_KEY), &r->job);
 }
 
 static struct request *request_of(struct job *j)

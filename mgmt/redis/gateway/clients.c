@@ -114,8 +114,7 @@ static void describe(const struct connection *c, struct buffer *out)
 		      flags, c->db, c->subscribed[PUBSUB_CHANNEL].count,
 		      c->subscribed[PUBSUB_PATTERN].count, t->is_open ? (int)t->count : -1,
 		      c->in.bytes, c->in.capacity - c->in.bytes, c->in_flight_bytes, t->bytes,
-		      connection_output(c).bytes, c->account.bytes,
-		      c->command ? c->command->name : "NULL");
+		      c->out.bytes, c->account.bytes, c->command ? c->command->name : "NULL");
 	add_field(out, "user", connection_user_name(c));
 	buffer_printf(out, " redir=-1 resp=%d", c->resp3 ? 3 : 2);
 	add_field(out, "lib-name", buffer_text(&c->label[CONNECTION_LIBRARY]));

@@ -14,6 +14,7 @@
 #include "mgmt/redis/gateway/info.h"
 #include "mgmt/redis/gateway/keyspace.h"
 #include "mgmt/redis/gateway/pubsub.h"
+#include "mgmt/redis/gateway/sentinel.h"
 #include "mgmt/redis/gateway/settings.h"
 #include "mgmt/redis/gateway/transaction.h"
 
@@ -189,7 +190,7 @@ static const struct command commands[] = {
 	{ "function|help", HELP(SCRIPT) },
 
 	{ "publish", 3, PUBSUB | FAST, ASYNC | COMMAND_CHANNELS, HERE(pubsub_publish),
-	  "Publishes on all nodes and returns the number of local subscribers" },
+	  "Publishes on all nodes and returns the number of subscribers" },
 	{ "subscribe", -2, PUBSUB, SUBSCRIBE | ASYNC | COMMAND_CHANNELS, HERE(pubsub_subscribe),
 	  "Subscribes to channels" },
 	{ "psubscribe", -2, PUBSUB, SUBSCRIBE | ASYNC | COMMAND_CHANNELS, HERE(pubsub_subscribe),
@@ -198,15 +199,17 @@ static const struct command commands[] = {
 	  "Unsubscribes from channels" },
 	{ "punsubscribe", -1, PUBSUB, SUBSCRIBE | OFFLINE, HERE(pubsub_unsubscribe),
 	  "Unsubscribes from channel patterns" },
-	{ "pubsub", -2, PARENT, "Describes this gateway's subscriptions" },
-	{ "pubsub|channels", -2, PUBSUB, 0, HERE(pubsub_channels), "Lists the active channels" },
-	{ "pubsub|numsub", -2, PUBSUB, 0, HERE(pubsub_numsub),
+	{ "pubsub", -2, PARENT, "Describes the subscriptions on all nodes" },
+	{ "pubsub|channels", -2, PUBSUB, ASYNC, HERE(pubsub_channels),
+	  "Lists the active channels" },
+	{ "pubsub|numsub", -2, PUBSUB, ASYNC, HERE(pubsub_numsub),
 	  "Counts the subscribers of channels" },
-	{ "pubsub|numpat", 2, PUBSUB, 0, HERE(pubsub_numpat), "Counts the subscribed patterns" },
+	{ "pubsub|numpat", 2, PUBSUB, ASYNC, HERE(pubsub_numpat),
+	  "Counts the subscribed patterns" },
 	{ "pubsub|help", HELP(PUBSUB) },
 
-	{ "ping", -1, LINK | FAST, OFFLINE | COMMAND_SUBSCRIBER, HERE(basics_ping),
-	  "Returns PONG" },
+	{ "ping", -1, LINK | FAST, COMMAND_SUBSCRIBER, HERE(basics_ping),
+	  "Returns PONG if the gateway reaches its cluster" },
 	{ "echo", 2, LINK | FAST, OFFLINE, HERE(basics_echo), "Returns its argument" },
 	{ "hello", -1, LINK | FAST, COMMAND_NO_AUTH | NO_MULTI, HERE(auth_hello),
 	  "Chooses RESP2 or RESP3; AUTH, SETNAME" },
@@ -264,7 +267,8 @@ static const struct command commands[] = {
 	{ "acl|genpass", 2, 0, 0, HERE(acl_genpass), "Generates a password" },
 	{ "acl|help", HELP(0) },
 	{ "info", -1, DANGER, OFFLINE, HERE(info_show), "Describes this gateway" },
-	{ "role", 1, ADMIN | FAST, OFFLINE, HERE(info_role), "Returns master on every node" },
+	{ "role", 1, ADMIN | FAST, 0, HERE(info_role),
+	  "Returns master if the gateway reaches its cluster" },
 	{ "time", 1, FAST, OFFLINE, HERE(info_time), "Returns this machine's time" },
 	{ "lolwut", -1, FAST, OFFLINE, HERE(info_version), "Returns the Cairn version" },
 	{ "config", -2, PARENT, "Manages this gateway's settings" },
@@ -275,6 +279,20 @@ static const struct command commands[] = {
 	{ "config|rewrite", 2, ADMIN, 0, HERE(settings_rewrite),
 	  "Not supported; edit [redis] instead" },
 	{ "config|help", HELP(0) },
+	{ "sentinel", -2, PARENT, "Lets Sentinel clients find a working gateway" },
+	{ "sentinel|get-master-addr-by-name", 3, FAST, COMMAND_NO_AUTH, HERE(sentinel_address),
+	  "Returns this gateway's address" },
+	{ "sentinel|master", 3, FAST, COMMAND_NO_AUTH, HERE(sentinel_master),
+	  "Describes this gateway as the master" },
+	{ "sentinel|masters", 2, FAST, COMMAND_NO_AUTH, HERE(sentinel_masters),
+	  "Lists this gateway as the master of mymaster" },
+	{ "sentinel|replicas", 3, FAST, COMMAND_NO_AUTH, HERE(sentinel_none),
+	  "Returns an empty list" },
+	{ "sentinel|slaves", 3, FAST, COMMAND_NO_AUTH, HERE(sentinel_none),
+	  "Returns an empty list" },
+	{ "sentinel|sentinels", 3, FAST, COMMAND_NO_AUTH, HERE(sentinel_none),
+	  "Returns an empty list" },
+	{ "sentinel|help", HELP(0) },
 	{ "cluster", -2, 0, OFFLINE, HERE(info_no_cluster),
 	  "Not supported; every node has all keys" },
 	{ "cluster|help", HELP(0) },

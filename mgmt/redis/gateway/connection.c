@@ -30,6 +30,12 @@ static void notify_owner(struct connection *c)
 		list_add(&c->gateway->notified, &c->notified);
 }
 
+void connection_wake(struct connection *c)
+{
+	wake(c);
+	notify_owner(c);
+}
+
 struct connection *connection_open(struct gateway *g, enum connection_origin origin, void *owner)
 {
 	struct connection *c = buffer_alloc(NULL, sizeof(*c));
@@ -38,18 +44,19 @@ struct connection *connection_open(struct gateway *g, enum connection_origin ori
 		.owner = owner,
 		.gateway = g,
 		/*
-		 * A query may be held as input, as a request and in a transaction, and buffers grow
-		 * by 50%.
+		 * A query may be held as input, as a request and in a transaction, and a stalled
+		 * client's input may be as large as its output. Buffers grow by 50%.
 		 */
-		.account = { .limit = 4 * g->settings.query_bytes + 2 * g->settings.output_bytes,
+		.account = { .limit = 4 * g->settings.query_bytes + 4 * g->settings.output_bytes,
 			     .parent = &g->memory },
 		.id = ++g->last_id,
 		.opened_ns = g->alarms.now_ns,
 		.received_ns = g->alarms.now_ns,
 		.in.account = &c->account,
-		.out.account = &c->account,
 		.origin = origin,
 	};
+	outbox_init(&c->out, &c->account);
+	list_init(&c->monitored);
 	list_init(&c->link);
 	list_init(&c->turn);
 	list_init(&c->notified);
@@ -60,6 +67,8 @@ struct connection *connection_open(struct gateway *g, enum connection_origin ori
 	g->connection_count++;
 	g->count.connections++;
 	acl_log_out(c);
+	if (g->drain.stage == DRAIN_ALL)
+		drain_connection(c);
 	return c;
 }
 
@@ -72,6 +81,7 @@ static void destroy(struct connection *c)
 		buffer_free(&c->label[i]);
 	buffer_free(&c->login);
 	list_remove(&c->link);
+	list_remove(&c->monitored);
 	list_remove(&c->turn);
 	must(c->account.bytes == 0);
 	buffer_release(NULL, c, 0);
@@ -79,7 +89,9 @@ static void destroy(struct connection *c)
 
 void connection_close(struct connection *c)
 {
-	connection_kill(c);
+	connection_discard_output(c);
+	c->input_ended = true;
+	list_remove(&c->unauthenticated);
 	c->owner = NULL;
 	list_remove(&c->notified);
 	c->gateway->connection_count--;
@@ -94,8 +106,7 @@ void connection_end(struct connection *c)
 	c->next = NULL;
 	buffer_free(&c->in);
 	c->in_at = 0;
-	wake(c);
-	notify_owner(c);
+	connection_wake(c);
 }
 
 static void linger_over(struct alarm *a)
@@ -108,21 +119,28 @@ static void linger(struct connection *c)
 	if (!c->is_ending || c->in_flight > 0 || connection_is_over(c))
 		return;
 	c->alarm.run = linger_over;
-	alarm_set(&c->gateway->alarms, &c->alarm, c->gateway->stops ? LINGER_STOP_NS : LINGER_NS);
+	alarm_set(&c->gateway->alarms, &c->alarm,
+		  c->gateway->drain.stage == DRAIN_ALL ? LINGER_STOP_NS : LINGER_NS);
+}
+
+void connection_discard_output(struct connection *c)
+{
+	c->output_closed = true;
+	outbox_clear(&c->out);
+	connection_wake(c);
 }
 
 void connection_kill(struct connection *c)
 {
-	c->account.closed = c->output_closed = true;
+	c->account.closed = c->is_killed = true;
 	list_remove(&c->unauthenticated);
-	buffer_free(&c->out);
-	c->out_at = 0;
+	connection_discard_output(c);
 	connection_end(c);
 }
 
 bool connection_is_over(const struct connection *c)
 {
-	return c->is_ending && (c->output_closed || (c->in_flight == 0 && c->out.bytes == 0));
+	return c->is_ending && (c->is_killed || (c->in_flight == 0 && c->out.bytes == 0));
 }
 
 struct text connection_user_name(const struct connection *c)
@@ -143,36 +161,35 @@ void connection_wait(struct request *r, uint64_t ns, void (*then)(struct alarm *
 
 struct text connection_output(const struct connection *c)
 {
-	return text_from(buffer_text(&c->out), c->out_at);
+	return c->output_held ? text_of("") : outbox_peek(&c->out, NULL, 0);
 }
 
-static bool is_behind(const struct connection *c)
+bool connection_is_behind(const struct connection *c)
 {
-	return c->out.bytes - c->out_at > c->gateway->settings.output_bytes / 2;
+	return c->out.bytes > c->gateway->settings.output_bytes / 2;
 }
 
 void connection_sent(struct connection *c, size_t bytes)
 {
-	if (is_behind(c) || c->is_ending)
+	if (connection_is_behind(c) || c->is_ending)
 		wake(c);
 	c->gateway->count.bytes_out += bytes;
-	c->out_at += bytes;
-	if (c->out_at == c->out.bytes)
-		buffer_free(&c->out);
-	else if (c->out_at > c->out.bytes / 2)
-		buffer_drop(&c->out, c->out_at);
-	else
-		return;
-	c->out_at = 0;
+	c->sent_ns = c->gateway->alarms.now_ns;
+	outbox_consume(&c->out, bytes);
 }
 
-/* Return true if `bytes` more output fits the limits. Otherwise kill the connection. */
-static bool has_space(struct connection *c, size_t bytes)
+/*
+ * Return true if `bytes` more output, of which `copied` need memory, fit the limits. Otherwise kill
+ * the connection.
+ */
+static bool has_space(struct connection *c, size_t bytes, size_t copied)
 {
 	if (c->output_closed)
 		return false;
-	if (c->out.bytes - c->out_at + bytes <= c->gateway->settings.output_bytes &&
-	    buffer_may_grow(&c->account, bytes)) {
+	if (c->out.bytes == 0)
+		c->sent_ns = c->gateway->alarms.now_ns;
+	if (c->out.bytes + bytes <= c->gateway->settings.output_bytes &&
+	    buffer_may_grow(&c->account, copied)) {
 		notify_owner(c);
 		return true;
 	}
@@ -183,22 +200,25 @@ static bool has_space(struct connection *c, size_t bytes)
 
 void connection_push(struct connection *c, struct text bytes)
 {
-	if (has_space(c, bytes.bytes))
-		buffer_add(&c->out, bytes);
+	if (has_space(c, bytes.bytes, bytes.bytes))
+		outbox_add(&c->out, bytes);
+}
+
+void connection_push_message(struct connection *c, struct outbox_message *m)
+{
+	/* Messages would keep a closing connection's output from ever becoming empty. */
+	if (c->is_ending || c->missed_messages || !has_space(c, 1 + outbox_message_bytes(m), 1))
+		return;
+	outbox_add(&c->out, text_of(c->resp3 ? ">" : "*"));
+	outbox_share(&c->out, m);
 }
 
 static void send_reply(struct connection *c, struct request *r)
 {
-	struct buffer *reply = &r->reply.out;
+	size_t bytes = c->out.bytes > 0 ? r->reply.out.bytes : 0;
 
-	if (r->silent || !has_space(c, c->out.data ? reply->bytes : 0))
-		return;
-	if (c->out.data) {
-		buffer_add(&c->out, buffer_text(reply));
-	} else if (reply->bytes > 0) {
-		c->out = *reply;
-		*reply = (struct buffer) { 0 };
-	}
+	if (!r->silent && has_space(c, bytes, bytes))
+		outbox_take(&c->out, &r->reply.out);
 }
 
 static void ended(struct request *ended_one)
@@ -213,10 +233,11 @@ static void ended(struct request *ended_one)
 		c->first = r->next;
 		c->in_flight--;
 		c->in_flight_bytes -= r->bytes;
+		c->gateway->in_flight_bytes -= r->bytes;
 		send_reply(c, r);
 		request_free(r);
 	}
-	if (c->next || c->is_ending || c->input_ended)
+	if (c->next || c->is_ending || c->input_ended || c->drain_ns != 0)
 		wake(c);
 }
 
@@ -224,7 +245,10 @@ static void ended(struct request *ended_one)
 
 bool connection_wants_input(const struct connection *c)
 {
-	return !c->next && !c->is_ending && !c->input_ended;
+	if (c->is_ending || c->input_ended)
+		return false;
+	return !c->next ||
+	       (c->reads_ahead && c->in.bytes - c->in_at < c->gateway->settings.output_bytes);
 }
 
 void connection_input(struct connection *c, struct text bytes)
@@ -232,8 +256,7 @@ void connection_input(struct connection *c, struct text bytes)
 	c->received_ns = c->gateway->alarms.now_ns;
 	c->gateway->count.bytes_in += bytes.bytes;
 	c->input_ended = bytes.bytes == 0;
-	buffer_drop(&c->in, c->in_at);
-	c->in_at = 0;
+	c->last_input_bytes = bytes.bytes;
 	buffer_add(&c->in, bytes);
 	connection_advance(c);
 }
@@ -292,17 +315,30 @@ static enum connection_order order_of(const struct connection *c, const struct r
 	return r->command->serve == pubsub_publish ? CONNECTION_MESSAGES : CONNECTION_EXCLUSIVE;
 }
 
+/*
+ * Once half of the gateway's memory is in use, only clients that read their replies may have
+ * several commands in flight. Memory that stalled clients hold therefore does not slow down other
+ * clients.
+ */
+static bool has_memory(const struct connection *c)
+{
+	const struct gateway *g = c->gateway;
+
+	return g->memory.bytes < g->memory.limit / 2 ||
+	       (g->in_flight_bytes < g->memory.limit / 8 &&
+		(c->out.bytes == 0 || c->account.bytes < g->memory.share));
+}
+
 static bool has_turn(const struct connection *c, enum connection_order order)
 {
 	const struct gateway *g = c->gateway;
 
-	if (is_behind(c))
+	if (connection_is_behind(c))
 		return false;
 	return c->in_flight == 0 ||
 	       (order != CONNECTION_EXCLUSIVE && order == c->order &&
 		c->in_flight < g->settings.commands_max &&
-		c->in_flight_bytes + c->next->bytes <= g->settings.query_bytes &&
-		g->memory.bytes < g->memory.limit / 2);
+		c->in_flight_bytes + c->next->bytes <= g->settings.query_bytes && has_memory(c));
 }
 
 /*
@@ -355,6 +391,10 @@ static bool admits(struct connection *c, struct request *r, enum acl_state state
 		connection_end(c);
 		return false;
 	}
+	if (c->drain_ns != 0 && c->gateway->alarms.now_ns - c->drain_ns > DRAIN_LIMIT_NS)
+		return reply_error(
+			&r->reply,
+			"TRYAGAIN the gateway is closing this connection; nothing was changed");
 	if (loading && sets_context(r)) {
 		c->select_unchecked |= r->command->serve == basics_select;
 		return true;
@@ -388,14 +428,20 @@ static void begin(struct connection *c, struct request *r, enum acl_state state)
 
 	if (is_queued && transaction_add(r)) {
 		connection_push(c, text_of(r->silent ? "" : "+QUEUED\r\n"));
+		request_free(r);
 		return;
 	}
 	*(c->first ? &c->last->next : &c->first) = r;
 	c->last = r;
 	c->in_flight++;
 	c->in_flight_bytes += r->bytes;
+	c->gateway->in_flight_bytes += r->bytes;
 	if (admitted && !is_queued) {
-		request_begin(r);
+		/* A read whose reply would be discarded need not load the cluster. */
+		if (c->output_closed && command_is(r->command, COMMAND_READ))
+			request_finish(r, OUTCOME_OK);
+		else
+			request_begin(r);
 		return;
 	}
 	if (r->command)
@@ -432,7 +478,8 @@ static void begin_all(struct connection *c)
 		spent += order == CONNECTION_EXCLUSIVE ? EXCLUSIVE_COST : 1;
 		if (c->user)
 			list_remove(&c->unauthenticated);
-		else if (++c->preauth_commands == PREAUTH_COMMANDS_MAX)
+		else if (c->gateway->acl.asked_ns != 0 &&
+			 ++c->preauth_commands == PREAUTH_COMMANDS_MAX)
 			connection_end(c);
 	}
 }
@@ -442,19 +489,18 @@ void connection_advance(struct connection *c)
 	bool wanted_input = connection_wants_input(c);
 
 	list_remove(&c->turn);
-	if (!c->owner && c->in_flight == 0) {
-		destroy(c);
-		return;
-	}
 	c->advances = true;
 	begin_all(c);
-	if (c->in_at == c->in.bytes) {
-		buffer_free(&c->in);
-		c->in_at = 0;
-	}
+	buffer_compact(&c->in, &c->in_at);
+	if (c->drain_ns != 0 || (c->next && connection_is_behind(c)))
+		drain_monitor(c);
 	if (c->input_ended && !c->next)
 		connection_end(c);
 	c->advances = false;
+	if (!c->owner && c->is_ending && c->in_flight == 0) {
+		destroy(c);
+		return;
+	}
 	linger(c);
 	if (c->is_ending || connection_wants_input(c) != wanted_input)
 		notify_owner(c);

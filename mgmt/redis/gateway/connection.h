@@ -6,8 +6,11 @@
  * Pipelined data commands run concurrently, in order for each key, and so do consecutive PUBLISH
  * commands. Every other command runs exclusively.
  *
- * For backpressure, a connection stops reading while too many commands are in flight or its unsent
+ * For backpressure, a connection starts no commands while too many are in flight or its unsent
  * output exceeds half of the limit. It is closed if the output exceeds the limit anyway.
+ *
+ * Commands that were received run even if the client disconnects. Only connection_end() and
+ * connection_kill() discard input. drain.h closes a connection without doing so.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_CONNECTION_H
 #define CAIRN_MGMT_REDIS_GATEWAY_CONNECTION_H
@@ -15,6 +18,7 @@
 #include "mgmt/redis/gateway/pubsub.h"
 #include "mgmt/redis/gateway/transaction.h"
 #include "mgmt/redis/gateway/user.h"
+#include "mgmt/redis/resp/outbox.h"
 
 #define CONNECTION_ADDRESS_BYTES 56u
 
@@ -43,11 +47,17 @@ struct connection {
 	struct list turn;	     /* in gateway.ready, gateway.later or acl.waiting */
 	struct list notified;	     /* listed while the owner must attend to the socket */
 	struct list unauthenticated; /* listed until the first authenticated command */
+	struct list monitored; /* listed while it is draining or blocked by its output (drain.h) */
 	struct account account;
 	uint64_t id, opened_ns, received_ns;
+	uint64_t sent_ns; /* when the output last made progress or was empty */
+	uint64_t drain_ns,
+		input_end_ns; /* when draining started, or 0, and when it stops reading */
 
-	struct buffer in, out;
-	size_t in_at, out_at; /* bytes already consumed */
+	struct buffer in;
+	size_t in_at; /* bytes already consumed */
+	size_t last_input_bytes;
+	struct outbox out;
 	struct query query;
 	struct request *next; /* parsed but not yet started */
 	struct request *first, *last;
@@ -55,8 +65,12 @@ struct connection {
 	size_t in_flight_bytes;
 	enum connection_order order; /* ordering class of the commands in flight */
 	bool input_ended;
-	bool is_ending;	    /* starts no further commands */
-	bool output_closed; /* sends no further output */
+	bool is_ending;	      /* starts no further commands */
+	bool output_closed;   /* sends no further output */
+	bool output_held;     /* a SUBSCRIBE is waiting to be counted by the other gateways */
+	bool reads_ahead;     /* accepts input although its next command cannot start */
+	bool missed_messages; /* it is draining, and must receive no messages after the gap */
+	bool is_killed;
 	bool advances;
 
 	enum connection_origin origin;
@@ -81,14 +95,17 @@ struct connection {
 
 struct connection *connection_open(struct gateway *g, enum connection_origin origin, void *owner);
 
-/* Report that the socket is closed. The connection is freed once nothing is in flight. */
+/* Report that the socket is closed. The connection is freed once its commands have run. */
 void connection_close(struct connection *c);
+
+/* Report that nothing more can be sent. Input is still accepted and executed. */
+void connection_discard_output(struct connection *c);
 
 /* Update the gateway's clock between receiving input and passing it in. Empty input means EOF. */
 bool connection_wants_input(const struct connection *c);
 void connection_input(struct connection *c, struct text bytes);
 
-/* Get the pending output, and report how much of it was sent. */
+/* Get the first fragment of the output (see outbox_peek), and report how much was sent. */
 struct text connection_output(const struct connection *c);
 void connection_sent(struct connection *c, size_t bytes);
 
@@ -100,7 +117,17 @@ bool connection_is_over(const struct connection *c);
 /* Start every command that can run now. Frees the connection if it is closed and idle. */
 void connection_advance(struct connection *c);
 
-/* Append output immediately, bypassing the order of replies. */
+/* Return true if unsent output keeps the connection from starting commands. */
+bool connection_is_behind(const struct connection *c);
+
+/* Schedule the connection and its socket after a change to its state. */
+void connection_wake(struct connection *c);
+
+/*
+ * Append output immediately, bypassing the order of replies. A message lacks its first byte, which
+ * depends on the protocol version.
+ */
+void connection_push_message(struct connection *c, struct outbox_message *m);
 void connection_push(struct connection *c, struct text bytes);
 
 /* connection_end() first sends the replies to commands in flight; connection_kill() does not. */

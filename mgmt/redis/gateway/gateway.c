@@ -11,6 +11,8 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 	queue_init(&g->queues);
 	acl_init(&g->acl, seed);
 	pubsub_init(&g->pubsub, &g->queues, seed);
+	contact_init(&g->contact);
+	drain_init(&g->drain);
 	list_init(&g->connections);
 	list_init(&g->ready);
 	list_init(&g->later);
@@ -23,41 +25,52 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 
 bool gateway_is_idle(const struct gateway *g)
 {
-	return list_is_empty(&g->connections) && g->queues.by_name.count == 0;
+	return list_is_empty(&g->connections) && g->queues.by_name.count == 0 &&
+	       g->queues.turns.by_name.count == 0;
 }
 
 void gateway_free(struct gateway *g)
 {
 	must(gateway_is_idle(g));
+	alarm_stop(&g->contact.alarm);
+	alarm_stop(&g->drain.alarm);
 	pubsub_free(&g->pubsub);
 	acl_free(&g->acl);
 	queue_free(&g->queues);
 }
 
+static size_t eviction_rank(const struct connection *c)
+{
+	const struct account *all = &c->gateway->memory;
+	size_t bytes = c->account.bytes + c->out.shared_bytes;
+
+	return bytes + (bytes > all->share && drain_is_stalled(c) ? all->bytes : 0);
+}
+
 void gateway_evict(struct gateway *g)
 {
 	while (g->memory.bytes > g->memory.limit) {
-		struct connection *most = NULL;
-		size_t bytes = 0;
+		struct connection *victim = NULL;
+		size_t bytes = g->memory.bytes;
 
 		LIST_FOREACH (link, &g->connections) {
 			struct connection *c = CONTAINER(link, struct connection, link);
 
-			if (c->output_closed)
-				continue;
-			bytes += c->account.bytes;
-			if (!most || c->account.bytes > most->account.bytes)
-				most = c;
+			if (c->is_killed)
+				bytes -= c->account.bytes; /* freed when its commands complete */
+			else if (!victim || eviction_rank(c) > eviction_rank(victim))
+				victim = c;
 		}
-		if (!most || bytes <= g->memory.limit)
+		if (!victim || bytes <= g->memory.limit)
 			return;
 		g->count.evicted++;
-		connection_kill(most);
+		connection_kill(victim);
 	}
 }
 
 void gateway_run(struct gateway *g)
 {
+	g->memory.share = g->memory.limit / 8 / max_u32(g->connection_count, 1);
 	alarm_run(&g->alarms);
 	/* Subscribers send no commands that would trigger a refresh. */
 	if (g->pubsub.bus.listens)
@@ -66,6 +79,7 @@ void gateway_run(struct gateway *g)
 	do {
 		while (!list_is_empty(&g->ready))
 			connection_advance(CONTAINER(g->ready.next, struct connection, turn));
+		census_run(&g->pubsub.census);
 		bus_run(&g->pubsub.bus);
 		queue_run(&g->queues);
 	} while (!list_is_empty(&g->ready));
@@ -75,7 +89,7 @@ uint64_t gateway_due_ns(const struct gateway *g)
 {
 	const struct queues *q = &g->queues;
 
-	if (!list_is_empty(&g->ready) || !list_is_empty(&g->later) ||
+	if (!list_is_empty(&g->ready) || !list_is_empty(&g->later) || !list_is_empty(&q->urgent) ||
 	    (!list_is_empty(&q->ready) && q->active < BACKEND_OPERATIONS_MAX))
 		return 0;
 	return min_u64(alarm_next_ns(&g->alarms), bus_due_ns(&g->pubsub.bus));
@@ -94,11 +108,9 @@ bool gateway_can_accept(struct gateway *g)
 	return true;
 }
 
-void gateway_stop(struct gateway *g)
+bool gateway_is_listening(const struct gateway *g)
 {
-	g->stops = true;
-	LIST_FOREACH (link, &g->connections)
-		connection_end(CONTAINER(link, struct connection, link));
+	return g->drain.stage != DRAIN_ALL && !(g->cut_off && g->acl.asked_ns != 0);
 }
 
 uint64_t gateway_used_bytes(struct gateway *g)

@@ -12,6 +12,8 @@
 
 #include "mgmt/redis/gateway/acl.h"
 #include "mgmt/redis/gateway/connection.h"
+#include "mgmt/redis/gateway/contact.h"
+#include "mgmt/redis/gateway/drain.h"
 #include "mgmt/redis/gateway/settings.h"
 
 struct gateway_calls {
@@ -24,11 +26,13 @@ struct gateway {
 	struct queues queues;
 	struct acl acl;
 	struct pubsub pubsub;
+	struct contact contact;
+	struct drain drain;
 	struct account memory; /* the parent of all connections' accounts */
 
 	struct list connections, ready, notified, unauthenticated;
-	struct list later; /* ready connections that have used up this iteration's budget */
-	bool stops;
+	struct list later;	   /* ready connections that have used up this iteration's budget */
+	size_t in_flight_bytes;	   /* the sum over all connections */
 	bool cut_off;		   /* no node serves this gateway's requests */
 	uint32_t connection_count; /* connections with an open socket */
 	uint64_t last_id, started_ns;
@@ -61,11 +65,17 @@ uint64_t gateway_due_ns(const struct gateway *g);
  */
 bool gateway_can_accept(struct gateway *g);
 
-/* While memory is over the limit, kill the largest connection. Call this after sending output. */
+/*
+ * While memory is over the limit, kill the largest connection, preferring those whose clients have
+ * stopped reading. Call this after sending output.
+ */
 void gateway_evict(struct gateway *g);
 
-/* Close every connection once its commands in flight have been answered. */
-void gateway_stop(struct gateway *g);
+/*
+ * Return false if new clients should be refused so that they try another node: the gateway is about
+ * to exit, or has lost its cluster. A gateway that has never reached it replies -LOADING instead.
+ */
+bool gateway_is_listening(const struct gateway *g);
 
 /* Return the memory used by the local node's keys and values and by connections. */
 uint64_t gateway_used_bytes(struct gateway *g);

@@ -88,8 +88,10 @@ static void stats(struct gateway *g, struct buffer *out)
 
 static void replication(struct gateway *g, struct buffer *out)
 {
-	(void)g;
-	buffer_printf(out, "role:master\r\nconnected_slaves:0\r\nmaster_repl_offset:0\r\n");
+	/* Load balancers look for role:master. */
+	buffer_printf(out, "role:%s\r\n",
+		      g->cut_off ? "slave\r\nmaster_link_status:down" : "master");
+	buffer_printf(out, "connected_slaves:0\r\nmaster_repl_offset:0\r\n");
 }
 
 static void seconds(struct buffer *out, const char *name, struct timeval t)

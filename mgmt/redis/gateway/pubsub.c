@@ -2,11 +2,15 @@
 #include "mgmt/redis/gateway/pubsub.h"
 
 #include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/gateway/sentinel.h"
+
+_Static_assert(PUBSUB_KINDS == CENSUS_KINDS, "the census stores the kind");
 
 /* A channel or pattern that has at least one subscriber. */
 struct topic {
 	struct table_entry entry;
-	struct list subscriptions;
+	struct list subscriptions, page;
+	enum pubsub_kind kind;
 	size_t count;
 	uint8_t name[];
 };
@@ -21,6 +25,8 @@ struct subscription {
 struct waiting {
 	struct bus_waiter waiter;
 	struct request *request;
+	request_function *reply; /* PUBSUB: runs once the census is current */
+	size_t receivers;	 /* PUBLISH */
 };
 
 #define ENTRY_FOREACH(e, table) \
@@ -61,9 +67,12 @@ static void subscribe(struct connection *c, enum pubsub_kind kind, struct text n
 		return;
 	if (!t) {
 		t = buffer_alloc(NULL, sizeof(*t) + name.bytes);
-		*t = (struct topic) { .entry = { NULL, { t->name, name.bytes }, hash } };
+		*t = (struct topic) { .entry = { NULL, { t->name, name.bytes }, hash },
+				      .kind = kind };
 		memcpy(t->name, name.data, name.bytes);
 		list_init(&t->subscriptions);
+		list_init(&t->page);
+		list_add(&p->pages[hash % CENSUS_PAGES], &t->page);
 		table_add(&p->topics[kind], &t->entry);
 	}
 	struct subscription *s = buffer_alloc(&c->account, cost(name));
@@ -73,6 +82,7 @@ static void subscribe(struct connection *c, enum pubsub_kind kind, struct text n
 	list_add(&t->subscriptions, &s->link);
 	table_add(&c->subscribed[kind], &s->entry);
 	t->count++;
+	census_touch(&p->census, hash % CENSUS_PAGES);
 	p->bus.listens = true;
 }
 
@@ -85,8 +95,10 @@ static void unsubscribe(struct connection *c, enum pubsub_kind kind, struct tabl
 	table_remove(&c->subscribed[kind], e);
 	list_remove(&s->link);
 	buffer_release(&c->account, s, cost(t->entry.name));
+	census_touch(&p->census, t->entry.hash % CENSUS_PAGES);
 	if (--t->count > 0)
 		return;
+	list_remove(&t->page);
 	table_remove(&p->topics[kind], &t->entry);
 	buffer_release(NULL, t, 0);
 	p->bus.listens = p->topics[PUBSUB_CHANNEL].count + p->topics[PUBSUB_PATTERN].count > 0;
@@ -127,7 +139,8 @@ bool pubsub_is_allowed(const struct connection *c)
 	for (enum pubsub_kind kind = 0; kind < PUBSUB_KINDS; kind++) {
 		ENTRY_FOREACH (e, &c->subscribed[kind])
 			if (!c->user ||
-			    !user_may_use_channel(c->user, e->name, kind == PUBSUB_PATTERN))
+			    (!user_may_use_channel(c->user, e->name, kind == PUBSUB_PATTERN) &&
+			     !sentinel_is_event(e->name)))
 				return false;
 	}
 	return true;
@@ -135,8 +148,9 @@ bool pubsub_is_allowed(const struct connection *c)
 
 /* ---- messages ---- */
 
-static void push(const struct topic *t, bool pattern, struct text channel, struct text message)
+static void push(struct gateway *g, const struct topic *t, struct text channel, struct text message)
 {
+	bool pattern = t->kind == PUBSUB_PATTERN;
 	struct reply m = { 0 };
 
 	reply_push(&m, pattern ? 4 : 3);
@@ -145,36 +159,50 @@ static void push(const struct topic *t, bool pattern, struct text channel, struc
 		reply_bulk(&m, t->entry.name);
 	reply_bulk(&m, channel);
 	reply_bulk(&m, message);
-	LIST_FOREACH (link, &t->subscriptions) {
-		struct connection *c = CONTAINER(link, struct subscription, link)->connection;
+	struct outbox_message *shared =
+		outbox_message_new(&g->memory, text_from(buffer_text(&m.out), 1));
 
-		m.out.data[0] = c->resp3 ? '>' : '*';
-		connection_push(c, buffer_text(&m.out));
-	}
+	LIST_FOREACH (link, &t->subscriptions)
+		connection_push_message(CONTAINER(link, struct subscription, link)->connection,
+					shared);
+	outbox_message_release(shared);
 	buffer_free(&m.out);
-}
-
-/* Count the channel's local subscribers, and send them the message unless its data is NULL. */
-static size_t receivers(const struct pubsub *p, struct text channel, struct text message)
-{
-	const struct topic *t = find(p, PUBSUB_CHANNEL, channel);
-	size_t count = t ? t->count : 0;
-
-	if (t && message.data)
-		push(t, false, channel, message);
-	ENTRY_FOREACH (e, &p->topics[PUBSUB_PATTERN]) {
-		if (!text_matches(e->name, channel))
-			continue;
-		count += topic_of(e)->count;
-		if (message.data)
-			push(topic_of(e), true, channel, message);
-	}
-	return count;
+	/* No connection's account limits messages, and many patterns can multiply one. */
+	if (g->memory.bytes > g->memory.limit + g->memory.limit / 2)
+		gateway_evict(g);
 }
 
 static void deliver(struct bus *b, struct text channel, struct text message)
 {
-	receivers(CONTAINER(b, struct pubsub, bus), channel, message);
+	struct gateway *g = CONTAINER(b, struct gateway, pubsub.bus);
+	const struct topic *t = find(&g->pubsub, PUBSUB_CHANNEL, channel);
+
+	if (t)
+		push(g, t, channel, message);
+	ENTRY_FOREACH (e, &g->pubsub.topics[PUBSUB_PATTERN])
+		if (text_matches(e->name, channel))
+			push(g, topic_of(e), channel, message);
+}
+
+/* Count the channel's subscribers at all gateways. receivers() includes matching patterns. */
+static size_t subscribers(const struct pubsub *p, struct text channel)
+{
+	const struct topic *t = find(p, PUBSUB_CHANNEL, channel);
+
+	return (t ? t->count : 0) + census_count(&p->census, PUBSUB_CHANNEL, channel);
+}
+
+static size_t receivers(const struct pubsub *p, struct text channel)
+{
+	size_t count = subscribers(p, channel);
+
+	ENTRY_FOREACH (e, &p->topics[PUBSUB_PATTERN])
+		if (text_matches(e->name, channel))
+			count += topic_of(e)->count;
+	ENTRY_FOREACH (e, &p->census.remote[PUBSUB_PATTERN])
+		if (text_matches(e->name, channel))
+			count += census_count(&p->census, PUBSUB_PATTERN, e->name);
+	return count;
 }
 
 /* Disconnect subscribers so that they notice the loss, as Redis does with slow subscribers. */
@@ -185,23 +213,38 @@ static void missed(struct bus *b)
 	LIST_FOREACH (link, &g->connections) {
 		struct connection *c = CONTAINER(link, struct connection, link);
 
-		if (pubsub_count(c) > 0 && !c->is_ending) {
+		if (pubsub_count(c) > 0 && !c->is_ending && !c->missed_messages) {
 			g->count.evicted++;
-			connection_end(c);
+			c->missed_messages = true;
+			drain_connection(c);
 		}
+	}
+}
+
+static void list_page(struct census *c, uint32_t page, struct buffer *out)
+{
+	LIST_FOREACH (link, &CONTAINER(c, struct pubsub, census)->pages[page]) {
+		const struct topic *t = CONTAINER(link, struct topic, page);
+
+		census_encode(out, (uint8_t)t->kind, t->entry.name, (uint32_t)t->count);
 	}
 }
 
 void pubsub_init(struct pubsub *p, struct queues *queues, uint64_t seed)
 {
 	*p = (struct pubsub) { .bus = { .queues = queues, .deliver = deliver, .missed = missed },
+			       .census = { .queues = queues, .list = list_page },
 			       .topics = { { .seed = seed }, { .seed = seed } } };
 	bus_init(&p->bus);
+	census_init(&p->census, seed);
+	for (uint32_t page = 0; page < CENSUS_PAGES; page++)
+		list_init(&p->pages[page]);
 }
 
 void pubsub_free(struct pubsub *p)
 {
 	bus_free(&p->bus);
+	census_free(&p->census);
 	table_free(&p->topics[PUBSUB_CHANNEL]);
 	table_free(&p->topics[PUBSUB_PATTERN]);
 }
@@ -229,8 +272,8 @@ static struct request *waiting_end(struct bus_waiter *waiter)
 /* The message is stored, so PUBLISH succeeds even if local delivery is still pending. */
 static void delivered(struct bus_waiter *w, enum outcome outcome)
 {
+	size_t count = CONTAINER(w, struct waiting, waiter)->receivers;
 	struct request *r = waiting_end(w);
-	size_t count = receivers(&r->gateway->pubsub, r->argv[1], (struct text) { NULL, 0 });
 
 	(void)outcome;
 	r->changed = true;
@@ -251,6 +294,21 @@ static void sent(struct bus_waiter *w, enum outcome outcome)
 		delivered(w, outcome);
 }
 
+/* Count before sending, because a subscriber may leave as soon as it has the message. */
+static void count_and_send(struct bus_waiter *waiter, enum outcome outcome)
+{
+	struct waiting *w = CONTAINER(waiter, struct waiting, waiter);
+	struct pubsub *p = &w->request->gateway->pubsub;
+
+	if (outcome != OUTCOME_OK) {
+		request_finish(waiting_end(waiter), outcome);
+		return;
+	}
+	w->receivers = receivers(p, waiter->channel);
+	waiter->done = sent;
+	bus_send(&p->bus, waiter);
+}
+
 void pubsub_publish(struct request *r)
 {
 	if (r->argv[1].bytes + r->argv[2].bytes > BUS_BYTES_MAX)
@@ -260,16 +318,38 @@ void pubsub_publish(struct request *r)
 		request_finish(r, OUTCOME_OK);
 		return;
 	}
-	struct bus_waiter *w = waiting_new(r, sent);
+	struct bus_waiter *w = waiting_new(r, count_and_send);
 
 	w->channel = r->argv[1];
 	w->message = r->argv[2];
-	bus_send(&r->gateway->pubsub.bus, w);
+	census_refresh(&r->gateway->pubsub.census, w);
 }
 
 static enum pubsub_kind kind_of(const struct request *r)
 {
 	return r->command->name[0] == 'p' ? PUBSUB_PATTERN : PUBSUB_CHANNEL;
+}
+
+/* The subscription works even if it could not be added to the census. */
+static void counted(struct bus_waiter *w, enum outcome outcome)
+{
+	struct request *r = waiting_end(w);
+
+	(void)outcome;
+	r->connection->output_held = false;
+	request_finish(r, OUTCOME_OK);
+}
+
+/*
+ * The confirmation must precede the first message, but the client must not see it before other
+ * gateways count the subscription. It is therefore queued now and released later.
+ */
+static void confirm_when_counted(struct request *r)
+{
+	r->connection->output_held = true;
+	connection_push(r->connection, buffer_text(&r->reply.out));
+	reply_clear(&r->reply);
+	census_flush(&r->gateway->pubsub.census, waiting_new(r, counted));
 }
 
 /* Subscribe only after catching up, so that the client receives no earlier messages. */
@@ -283,7 +363,13 @@ static void caught_up(struct bus_waiter *w, enum outcome outcome)
 	}
 	if (!pubsub_is_allowed(r->connection))
 		connection_kill(r->connection);
-	request_finish(r, outcome);
+	/* Consecutive SUBSCRIBE commands share one write of the census. */
+	const struct request *next = r->connection->next;
+
+	if (outcome != OUTCOME_OK || r->reply.too_long || (next && next->command == r->command))
+		request_finish(r, outcome);
+	else
+		confirm_when_counted(r);
 }
 
 void pubsub_subscribe(struct request *r)
@@ -316,34 +402,79 @@ void pubsub_unsubscribe(struct request *r)
 	}
 }
 
-void pubsub_channels(struct request *r)
+/* ---- PUBSUB ---- */
+
+static void refreshed(struct bus_waiter *w, enum outcome outcome)
 {
+	request_function *reply = CONTAINER(w, struct waiting, waiter)->reply;
+	struct request *r = waiting_end(w);
+
+	reply(r);
+	request_finish(r, outcome);
+}
+
+static void reply_after_refresh(struct request *r, request_function *reply)
+{
+	struct bus_waiter *w = waiting_new(r, refreshed);
+
+	CONTAINER(w, struct waiting, waiter)->reply = reply;
+	census_refresh(&r->gateway->pubsub.census, w);
+}
+
+/* Add the channel to `names` and return true, if it matches and the user may see it. */
+static bool list_channel(const struct request *r, struct text name, struct reply *names)
+{
+	if ((r->argc > 2 && !text_matches(r->argv[2], name)) || !r->connection->user ||
+	    !user_may_use_channel(r->connection->user, name, false))
+		return false;
+	reply_bulk(names, name);
+	return true;
+}
+
+static void reply_channels(struct request *r)
+{
+	const struct pubsub *p = &r->gateway->pubsub;
 	struct reply names = reply_temporary(&r->reply);
 	size_t count = 0;
 
-	ENTRY_FOREACH (e, &r->gateway->pubsub.topics[PUBSUB_CHANNEL]) {
-		if ((r->argc > 2 && !text_matches(r->argv[2], e->name)) || !r->connection->user ||
-		    !user_may_use_channel(r->connection->user, e->name, false))
-			continue;
-		reply_bulk(&names, e->name);
-		count++;
-	}
+	ENTRY_FOREACH (e, &p->topics[PUBSUB_CHANNEL])
+		count += list_channel(r, e->name, &names);
+	ENTRY_FOREACH (e, &p->census.remote[PUBSUB_CHANNEL])
+		count += !find(p, PUBSUB_CHANNEL, e->name) && list_channel(r, e->name, &names);
 	reply_array(&r->reply, count);
 	reply_take(&r->reply, &names);
 }
 
-void pubsub_numsub(struct request *r)
+static void reply_numsub(struct request *r)
 {
 	reply_array(&r->reply, 2 * (r->argc - 2));
 	for (uint32_t i = 2; i < r->argc; i++) {
-		const struct topic *t = find(&r->gateway->pubsub, PUBSUB_CHANNEL, r->argv[i]);
-
 		reply_bulk(&r->reply, r->argv[i]);
-		reply_integer(&r->reply, t ? (int64_t)t->count : 0);
+		reply_integer(&r->reply, (int64_t)subscribers(&r->gateway->pubsub, r->argv[i]));
 	}
+}
+
+static void reply_numpat(struct request *r)
+{
+	const struct pubsub *p = &r->gateway->pubsub;
+	size_t count = p->topics[PUBSUB_PATTERN].count;
+
+	ENTRY_FOREACH (e, &p->census.remote[PUBSUB_PATTERN])
+		count += !find(p, PUBSUB_PATTERN, e->name);
+	reply_integer(&r->reply, (int64_t)count);
+}
+
+void pubsub_channels(struct request *r)
+{
+	reply_after_refresh(r, reply_channels);
+}
+
+void pubsub_numsub(struct request *r)
+{
+	reply_after_refresh(r, reply_numsub);
 }
 
 void pubsub_numpat(struct request *r)
 {
-	reply_integer(&r->reply, (int64_t)r->gateway->pubsub.topics[PUBSUB_PATTERN].count);
+	reply_after_refresh(r, reply_numpat);
 }

@@ -4,13 +4,15 @@
 #define CAIRN_MGMT_REDIS_GATEWAY_PUBSUB_H
 
 #include "mgmt/redis/gateway/request.h"
-#include "mgmt/redis/store/bus.h"
+#include "mgmt/redis/store/census.h"
 
 enum pubsub_kind { PUBSUB_CHANNEL, PUBSUB_PATTERN, PUBSUB_KINDS };
 
 struct pubsub {
 	struct bus bus;
+	struct census census;
 	struct table topics[PUBSUB_KINDS];
+	struct list pages[CENSUS_PAGES]; /* the same topics, by their page in the census */
 };
 
 void pubsub_init(struct pubsub *p, struct queues *queues, uint64_t seed);

@@ -33,6 +33,42 @@ void request_free(struct request *r)
 	buffer_release(&r->connection->account, r, r->bytes);
 }
 
+/* The packed form is u8 database, u32 argc, u32 query_bytes, and one field per argument. */
+#define PACKED_HEAD_BYTES 9u
+
+void request_pack(const struct request *r, struct buffer *out)
+{
+	uint8_t head[PACKED_HEAD_BYTES] = { r->db };
+
+	store_u32(head + 1, r->argc);
+	store_u32(head + 5, (uint32_t)r->query_bytes);
+	buffer_add(out, (struct text) { head, sizeof(head) });
+	for (uint32_t i = 0; i < r->argc; i++)
+		buffer_add_field(out, r->argv[i]);
+}
+
+struct request *request_unpack(struct connection *c, struct text *rest)
+{
+	const uint8_t *head = rest->data;
+	size_t bytes = sizeof(struct request) + load_u32(head + 1) * sizeof(struct text);
+	struct request *r = buffer_alloc(&c->account, bytes);
+
+	*r = (struct request) {
+		.gateway = c->gateway,
+		.connection = c,
+		.reply = { .out.account = &c->account, .resp3 = c->resp3 },
+		.query_bytes = load_u32(head + 5),
+		.bytes = bytes,
+		.argc = load_u32(head + 1),
+	};
+	*rest = text_from(*rest, PACKED_HEAD_BYTES);
+	for (uint32_t i = 0; i < r->argc; i++)
+		buffer_take_field(rest, &r->argv[i]);
+	r->command = command_find(r->argv, r->argc);
+	request_locate(r, head[0]);
+	return r;
+}
+
 struct key request_key(const struct request *r, uint32_t index)
 {
 	const struct command *c = r->command;

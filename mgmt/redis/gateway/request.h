@@ -38,6 +38,13 @@ struct request {
 struct request *request_new(struct connection *c, const struct query *q, const uint8_t *input);
 void request_free(struct request *r);
 
+/*
+ * request_pack() appends a compact form of a located request. request_unpack() recreates the one at
+ * the start of *rest and advances *rest. Its arguments point into the packed bytes.
+ */
+void request_pack(const struct request *r, struct buffer *out);
+struct request *request_unpack(struct connection *c, struct text *rest);
+
 /* Identify the request's keys, given the selected database. */
 void request_locate(struct request *r, uint8_t db);
 struct key request_key(const struct request *r, uint32_t index);

@@ -13,10 +13,10 @@ static struct transaction *transaction_of(struct request *r)
 
 void transaction_clear(struct transaction *t)
 {
-	for (struct request *r = t->first, *next; r; r = next) {
-		next = r->next;
-		request_free(r);
-	}
+	if (t->step)
+		request_free(t->step);
+	buffer_free(&t->queued);
+	buffer_free(&t->results.out);
 	buffer_free(&t->watched);
 	*t = (struct transaction) { 0 };
 }
@@ -31,6 +31,7 @@ void transaction_multi(struct request *r)
 	}
 	t->is_open = true;
 	t->db = r->db;
+	t->queued.account = &r->connection->account;
 	reply_ok(&r->reply);
 }
 
@@ -50,7 +51,7 @@ bool transaction_add(struct request *r)
 	size_t bytes_max = r->gateway->settings.query_bytes;
 	int64_t db;
 
-	if (t->bytes + r->bytes > bytes_max)
+	if (t->bytes + r->query_bytes > bytes_max)
 		return reply_error(&r->reply,
 				   "ERR the transaction exceeds %zu bytes; queue fewer commands or "
 				   "raise [redis] query_bytes",
@@ -58,10 +59,9 @@ bool transaction_add(struct request *r)
 	if (r->command->serve == basics_select && text_integer(r->argv[1], &db) && db >= 0 &&
 	    db < CALL_DATABASES)
 		t->db = (uint8_t)db;
-	*(t->last ? &t->last->next : &t->first) = r;
-	t->last = r;
+	request_pack(r, &t->queued);
 	t->count++;
-	t->bytes += r->bytes;
+	t->bytes += r->query_bytes;
 	return true;
 }
 
@@ -183,13 +183,39 @@ static void step_ended(struct request *r)
 	resume(t);
 }
 
+/* Free `previous`, if not NULL, and unpack the next command. Returns NULL after the last one. */
+static struct request *next_in(const struct transaction *t, struct text *rest,
+			       struct request *previous)
+{
+	if (previous)
+		request_free(previous);
+	return rest->bytes > 0 ? request_unpack(t->exec->connection, rest) : NULL;
+}
+
+/*
+ * Append a field with the reply, and a byte that is 1 if the key exists. The field is empty once
+ * the replies are too long for EXEC.
+ */
+static void keep_result(struct reply *results, const struct request *r, size_t total_bytes)
+{
+	const struct reply *reply = &r->reply;
+	uint8_t found = r->keys_found > 0;
+
+	results->too_long |= reply->too_long || total_bytes > REPLY_BYTES_MAX ||
+			     !buffer_may_grow(results->out.account, reply->out.bytes);
+	buffer_add_field(&results->out, results->too_long ? text_of("") : buffer_text(&reply->out));
+	buffer_add(&results->out, (struct text) { &found, 1 });
+}
+
 static size_t group_run(struct job *j, struct item *item)
 {
 	struct transaction *t = CONTAINER(j, struct transaction, job);
+	struct text rest = t->group;
 	size_t bytes = 0;
 
+	reply_clear(&t->results);
 	t->is_outdated = t->is_guarded && !item_has_version(item, t->version);
-	for (struct request *r = t->step; r != t->group_end && !t->is_outdated; r = r->next) {
+	for (struct request *r = NULL; !t->is_outdated && (r = next_in(t, &rest, r));) {
 		if (!r->one_key)
 			continue;
 		/* The cluster cannot be consulted within a batch, so the local clock decides. */
@@ -197,6 +223,7 @@ static size_t group_run(struct job *j, struct item *item)
 		    item->deadline.ms <= r->gateway->alarms.unix_us / 1000)
 			item_delete(item);
 		bytes += request_run(r, item, NULL);
+		keep_result(&t->results, r, bytes);
 	}
 	return bytes;
 }
@@ -212,34 +239,59 @@ static void group_done(struct job *j, enum outcome outcome)
 		return;
 	}
 	t->exec->changed |= j->wrote;
-	t->is_guarded = false;
-	t->runs = true;
-	for (struct request *r = t->step; r != t->group_end; r = r->next)
-		if (r->one_key)
-			request_finish(r, OUTCOME_OK);
-	t->runs = t->waits = false;
+	t->exec->reply.too_long |= t->results.too_long;
+	t->unreported = buffer_text(&t->results.out);
+	t->is_guarded = t->waits = false;
 	resume(t);
 }
 
-static void begin_group(struct transaction *t, struct key key, struct request *end)
+/* Run the data commands in `group`, a prefix of t->rest, as one job. */
+static void begin_group(struct transaction *t, struct key key, struct text group)
 {
-	t->group_end = end;
+	t->group = group;
 	t->waits = true;
 	t->job = (struct job) { .run = group_run, .done = group_done };
 	queue_add(&t->exec->gateway->queues, key, &t->job);
 }
 
-static void begin_step(struct transaction *t, struct request *r)
+/* Return the leading commands of t->rest that use only this key. */
+static struct text adjacent(const struct transaction *t, struct key key)
 {
-	struct request *end = r;
+	struct text rest = t->rest, group = { rest.data, 0 };
 
-	while (end && end->one_key && layout_same_key(request_key(r, 0), request_key(end, 0)))
-		end = end->next;
+	for (struct request *r = NULL; (r = next_in(t, &rest, r));) {
+		if (!r->one_key || !layout_same_key(key, request_key(r, 0))) {
+			request_free(r);
+			break;
+		}
+		group.bytes = t->rest.bytes - rest.bytes;
+	}
+	return group;
+}
+
+/* A single-key command comes here twice: to start its group, and to collect its result. */
+static void begin_step(struct transaction *t)
+{
+	struct text rest = t->rest, result = text_of("");
+	struct request *r = request_unpack(t->exec->connection, &rest);
+
+	if (r->one_key && !buffer_take_field(&t->unreported, &result)) {
+		begin_group(t, request_key(r, 0), adjacent(t, request_key(r, 0)));
+		request_free(r);
+		return;
+	}
+	t->rest = rest;
+	t->step = r;
 	t->waits = true;
-	if (end != r)
-		begin_group(t, request_key(r, 0), end);
-	else
+	r->ended = step_ended;
+	if (r->one_key) {
+		r->keys_found = t->unreported.data[0] ? r->key_count : 0;
+		t->unreported = text_from(t->unreported, 1);
+		reply_raw(&r->reply, result);
+		request_finish(r, OUTCOME_OK);
+	} else {
 		request_begin(r);
+	}
 }
 
 /*
@@ -250,14 +302,13 @@ static void resume(struct transaction *t)
 	if (t->runs)
 		return;
 	t->runs = true;
-	while (t->step && !t->waits && t->step->outcome == OUTCOME_OK) {
-		struct request *r = t->step;
-
-		if (r->done) {
-			reply_take(&t->exec->reply, &r->reply);
-			t->step = r->next;
+	while (!t->waits && (t->step ? t->step->outcome == OUTCOME_OK : t->rest.bytes > 0)) {
+		if (t->step) {
+			reply_take(&t->exec->reply, &t->step->reply);
+			request_free(t->step);
+			t->step = NULL;
 		} else {
-			begin_step(t, r);
+			begin_step(t);
 		}
 	}
 	t->runs = false;
@@ -271,11 +322,14 @@ static void resume(struct transaction *t)
  */
 static bool has_one_key(const struct transaction *t, struct key *key)
 {
-	for (const struct request *r = t->first; r; r = r->next) {
-		if ((r->command->flags & COMMAND_ALL_KEYS) || (r->key_count > 0 && !r->one_key))
+	struct text rest = t->rest;
+
+	for (struct request *r = NULL; (r = next_in(t, &rest, r));) {
+		if ((r->command->flags & COMMAND_ALL_KEYS) || (r->key_count > 0 && !r->one_key) ||
+		    (r->one_key && key->text.data && !layout_same_key(*key, request_key(r, 0)))) {
+			request_free(r);
 			return false;
-		if (r->one_key && key->text.data && !layout_same_key(*key, request_key(r, 0)))
-			return false;
+		}
 		if (r->one_key)
 			*key = request_key(r, 0);
 	}
@@ -285,13 +339,17 @@ static bool has_one_key(const struct transaction *t, struct key *key)
 /* Check the queued commands again, because the ACL may have changed since they were queued. */
 static bool may_run(struct transaction *t, struct reply *reply, bool single_key)
 {
+	struct text rest = t->rest;
+
 	if (t->is_refused)
 		return reply_error(reply, DISCARDED " previous errors.");
-	for (struct request *r = t->first; r; r = r->next) {
-		r->ended = step_ended;
-		if (!request_is_allowed(r))
-			return reply_error(reply, DISCARDED ": %.*s", (int)r->reply.out.bytes - 3,
-					   (const char *)r->reply.out.data + 1);
+	for (struct request *r = NULL; (r = next_in(t, &rest, r));) {
+		if (request_is_allowed(r))
+			continue;
+		reply_error(reply, DISCARDED ": %.*s", (int)r->reply.out.bytes - 3,
+			    (const char *)r->reply.out.data + 1);
+		request_free(r);
+		return false;
 	}
 	if (!single_key && t->watch == TRANSACTION_WATCHED)
 		return reply_error(reply, DISCARDED
@@ -317,7 +375,8 @@ void transaction_exec(struct request *r)
 		return;
 	}
 	t->exec = r;
-	t->step = t->first;
+	t->rest = buffer_text(&t->queued);
+	t->results = reply_temporary(&r->reply);
 	t->is_guarded = t->watch == TRANSACTION_WATCHED;
 	if (t->is_guarded)
 		key = watched_key(t);
@@ -329,7 +388,7 @@ void transaction_exec(struct request *r)
 	}
 	reply_array(&r->reply, t->count);
 	if (single_key && key.text.data)
-		begin_group(t, key, NULL);
+		begin_group(t, key, t->rest);
 	else
 		resume(t);
 }

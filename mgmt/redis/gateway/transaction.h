@@ -22,8 +22,9 @@ struct transaction {
 	bool is_open;
 	bool is_refused; /* a command was rejected, so EXEC will abort */
 	uint8_t db;	 /* the database after the queued SELECT commands */
-	struct request *first, *last;
-	size_t count, bytes;
+	/* The commands are packed (request_pack), because a request is many times their size. */
+	struct buffer queued;
+	size_t count, bytes; /* bytes as sent by the client */
 
 	enum transaction_watch watch;
 	struct buffer watched;
@@ -32,7 +33,11 @@ struct transaction {
 
 	/* State of a running EXEC. */
 	struct request *exec;
-	struct request *step, *group_end; /* the next command, and the first one after the job */
+	struct request *step;	/* the command in progress, or NULL */
+	struct text rest;	/* the packed commands after it */
+	struct text group;	/* the packed commands that the job covers */
+	struct reply results;	/* the result of each data command in the group */
+	struct text unreported; /* the part of `results` that EXEC's reply still lacks */
 	struct job job;
 	bool is_guarded, is_outdated, waits, runs;
 };
@@ -40,9 +45,7 @@ struct transaction {
 request_function transaction_multi, transaction_exec, transaction_discard, transaction_watch,
 	transaction_unwatch;
 
-/*
- * Queue a request and take ownership of it. Returns false with an error reply if it does not fit.
- */
+/* Queue a copy of the request. Returns false with an error reply if it does not fit. */
 bool transaction_add(struct request *r);
 
 /* Update the transaction state after any request on the connection is rejected. */

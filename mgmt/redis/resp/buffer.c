@@ -75,12 +75,16 @@ bool buffer_take_field(struct text *rest, struct text *ret_field)
 	return true;
 }
 
-void buffer_drop(struct buffer *b, size_t bytes)
+void buffer_compact(struct buffer *b, size_t *consumed)
 {
-	if (bytes == 0)
-		return;
-	b->bytes -= bytes;
-	memmove(b->data, b->data + bytes, b->bytes);
+	if (*consumed == b->bytes) {
+		buffer_free(b);
+		*consumed = 0;
+	} else if (*consumed > b->bytes / 2) {
+		b->bytes -= *consumed;
+		memmove(b->data, b->data + *consumed, b->bytes);
+		*consumed = 0;
+	}
 }
 
 void buffer_free(struct buffer *b)

@@ -12,6 +12,7 @@
 
 struct account {
 	size_t bytes, limit;
+	size_t share; /* each child account may use this much even if this one is overdrawn */
 	struct account *parent; /* is charged as well; may be NULL */
 	bool closed;		/* an allocation was refused, so the connection must be closed */
 };
@@ -27,7 +28,8 @@ static inline bool buffer_may_grow(struct account *a, size_t bytes)
 		return true;
 	a->closed |=
 		a->bytes + bytes > a->limit ||
-		(a->parent && a->parent->bytes + bytes > a->parent->limit + a->parent->limit / 2);
+		(a->parent && a->parent->bytes + bytes > a->parent->limit + a->parent->limit / 2 &&
+		 a->bytes + bytes > a->parent->share);
 	return !a->closed;
 }
 
@@ -75,8 +77,10 @@ void buffer_vprintf(struct buffer *b, const char *format, va_list arguments)
 void buffer_add_field(struct buffer *b, struct text t);
 bool buffer_take_field(struct text *rest, struct text *ret_field);
 
-/* Discard the first bytes, or all of them. A freed buffer can be reused. */
-void buffer_drop(struct buffer *b, size_t bytes);
+/* Discard the first *consumed bytes and reset that offset, if they are most of the buffer. */
+void buffer_compact(struct buffer *b, size_t *consumed);
+
+/* A freed buffer can be reused. */
 void buffer_free(struct buffer *b);
 
 #endif

@@ -29,15 +29,17 @@ int cluster_open(struct backend *b, const struct config *config, struct alarms *
 	char error[CAIRN_ERROR_BYTES];
 	struct cairn_options options = {
 		.endpoints = DUMMY_ENDPOINTS,
-		.operations_max = 2 * BACKEND_OPERATIONS_MAX,
 		.error = error,
 	};
 
 	*b = (struct backend) { .alarms = alarms };
 	list_init(&b->refused);
-	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
+	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++) {
+		options.operations_max =
+			2 * (h == CLUSTER_URGENT ? BACKEND_URGENT_MAX : BACKEND_OPERATIONS_MAX);
 		if (cairn_connect(&options, &b->handle[h]) < 0)
 			return problem_set(p, PROBLEM_REDIS_FAILED, "%s", error);
+	}
 	return local_node_init(&b->node, config, p);
 }
 
@@ -71,13 +73,17 @@ static void submitted(struct backend *b, enum cluster_handle h, enum cairn_statu
 	list_add(&b->refused, &w->link);
 }
 
+static enum cluster_handle handle_for(const struct cairn_op *op, size_t buf_bytes)
+{
+	if (max_u64(buf_bytes, op->value.bytes) > BACKEND_SHORT_BYTES)
+		return CLUSTER_LONG;
+	return op->kind == CAIRN_GET || op->kind == CAIRN_TTL ? CLUSTER_READS : CLUSTER_WRITES;
+}
+
 void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t buf_bytes,
 		    struct backend_waiter *w)
 {
-	enum cluster_handle h = max_u64(buf_bytes, op->value.bytes) > BACKEND_SHORT_BYTES
-					? CLUSTER_LONG
-				: op->kind == CAIRN_GET || op->kind == CAIRN_TTL ? CLUSTER_READS
-										 : CLUSTER_WRITES;
+	enum cluster_handle h = w->is_urgent ? CLUSTER_URGENT : handle_for(op, buf_bytes);
 	enum cairn_status status = CAIRN_NOT_SERVING;
 
 	if (refresh(b)) {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * cluster.h: implements store/backend.h with libcairn. A handle's oldest request can block later
- * ones, so reads, writes and slow operations use separate handles. Sessions open on first use.
+ * ones, so reads, writes, slow operations and urgent ones use separate handles. Sessions open on
+ * first use.
  */
 #ifndef CAIRN_MGMT_REDIS_SERVER_CLUSTER_H
 #define CAIRN_MGMT_REDIS_SERVER_CLUSTER_H
@@ -9,7 +10,13 @@
 #include "mgmt/redis/server/local_node.h"
 #include "mgmt/redis/store/alarm.h"
 
-enum cluster_handle { CLUSTER_READS, CLUSTER_WRITES, CLUSTER_LONG, CLUSTER_HANDLES };
+enum cluster_handle {
+	CLUSTER_READS,
+	CLUSTER_WRITES,
+	CLUSTER_LONG,
+	CLUSTER_URGENT,
+	CLUSTER_HANDLES
+};
 
 struct backend {
 	struct alarms *alarms;

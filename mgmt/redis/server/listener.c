@@ -78,9 +78,18 @@ bool listener_open(struct listener *l, const struct config *c)
 	return false;
 }
 
+bool listener_pause(struct listener *l, bool pause)
+{
+	l->is_paused = pause;
+	if ((pause ? shutdown(l->fd, SHUT_RD) : listen(l->fd, BACKLOG)) < 0)
+		listener_close(l);
+	return l->fd >= 0;
+}
+
 void listener_close(struct listener *l)
 {
 	if (l->fd >= 0)
 		close(l->fd);
 	l->fd = -1;
+	l->is_paused = false;
 }

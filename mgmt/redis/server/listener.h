@@ -12,7 +12,8 @@ struct listener {
 	enum listener_kind kind;
 	bool is_wanted;
 	enum connection_origin origin;
-	int fd; /* -1 when not listening */
+	int fd;		/* -1 when not listening */
+	bool is_paused; /* bound, but refusing connections */
 	char where[CONFIG_PATH_BYTES + 32];
 	struct config_endpoint at;
 	struct problem problem; /* why it is not listening, or PROBLEM_NONE */
@@ -22,6 +23,12 @@ void listener_init(struct listener *l, enum listener_kind kind, const struct con
 
 /* Returns false and sets l->problem on failure. The caller may retry. */
 bool listener_open(struct listener *l, const struct config *config);
+
+/*
+ * Make an open TCP listener refuse or accept connections. It stays bound, because the gateway may
+ * no longer have the privilege to bind its port. Returns false if it had to be closed instead.
+ */
+bool listener_pause(struct listener *l, bool pause);
 
 void listener_close(struct listener *l);
 

@@ -4,7 +4,7 @@
  * [redis] section configures a listener. It stores no data.
  *
  * Signals:
- *   SIGTERM, SIGINT   finish the commands in flight, then exit
+ *   SIGTERM, SIGINT   finish the received commands, then exit
  *   SIGHUP            do the same and request a restart, if [redis] or the binary has changed
  */
 #include <getopt.h>
@@ -32,7 +32,7 @@ static int usage(FILE *out, int exit_code)
 	      "      --commands     list supported and unsupported commands and scripts\n"
 	      "      --version      print the version\n"
 	      "  -h, --help         print this help\n"
-	      "Signals: TERM and INT finish the commands in flight and exit. HUP does the\n"
+	      "Signals: TERM and INT finish the received commands and exit. HUP does the\n"
 	      "same if the [redis] section or the binary has changed.\n"
 	      "Exit codes: 0 success, 1 failure, 2 usage or configuration error, 9 restart.\n",
 	      out);

@@ -30,7 +30,7 @@
 #define OWN_FILES   128u /* descriptors reserved for uses other than connections */
 #define MAINTAIN_NS (1000 * ALARM_MS)
 #define RETRY_NS    (100 * ALARM_MS) /* retry interval while a listener is not open */
-#define STOP_NS	    (3000 * ALARM_MS)
+#define WITHDRAW_NS (100 * ALARM_MS) /* time to delete the subscriber counts before exiting */
 
 /* Tags for epoll events. A stream's tag is its address. */
 enum { SIGNALS = LISTENER_KINDS, FIRST_HANDLE, FIRST_STREAM = FIRST_HANDLE + CLUSTER_HANDLES };
@@ -48,7 +48,8 @@ struct server {
 	int trouble; /* CTL_FILE_REDIS_ERROR */
 	struct problem reported;
 	int exit_code;
-	uint64_t stop_ns; /* the shutdown deadline, or 0 while running */
+	bool was_cut_off;
+	uint64_t exit_ns; /* the latest time to exit, or 0 until draining is complete */
 };
 
 static void watch(const struct server *s, int fd, uint32_t events, uint64_t number)
@@ -122,6 +123,37 @@ static void maintain(struct alarm *t)
 		alarm_set(&s->gateway.alarms, t, waits ? RETRY_NS : MAINTAIN_NS);
 }
 
+/*
+ * Refuse TCP connections while the gateway cannot serve them. Clients and load balancers then try
+ * the next node, which few of them do after an error reply.
+ */
+static void update_listeners(struct server *s)
+{
+	struct gateway *g = &s->gateway;
+	bool pause = !gateway_is_listening(g);
+
+	if (s->was_cut_off != g->cut_off)
+		log_event(g->cut_off && g->acl.asked_ns != 0 ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
+			  "cluster", "reachable=%s", g->cut_off ? "no" : "yes");
+	s->was_cut_off = g->cut_off;
+	if (g->drain.stage == DRAIN_ALL) {
+		alarm_stop(&s->maintain);
+		for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
+			listener_close(&s->listener[kind]);
+	}
+	for (struct listener *l = s->listener + LISTENER_TCP; l < s->listener + LISTENER_KINDS;
+	     l++) {
+		if (l->fd < 0 || l->is_paused == pause)
+			continue;
+		if (!listener_pause(l, pause))
+			alarm_set(&g->alarms, &s->maintain, RETRY_NS);
+		else if (pause)
+			epoll_ctl(s->poll, EPOLL_CTL_DEL, l->fd, NULL);
+		else
+			watch(s, l->fd, EPOLLIN, l->kind);
+	}
+}
+
 static void accept_some(struct server *s, const struct listener *l)
 {
 	static const char full[] = "-ERR max number of clients reached\r\n";
@@ -152,13 +184,7 @@ static void accept_some(struct server *s, const struct listener *l)
 static void stop(struct server *s, int exit_code)
 {
 	s->exit_code = exit_code;
-	if (s->stop_ns != 0)
-		return;
-	s->stop_ns = s->gateway.alarms.now_ns + STOP_NS;
-	alarm_stop(&s->maintain);
-	for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
-		listener_close(&s->listener[kind]);
-	gateway_stop(&s->gateway);
+	drain_gateway(&s->gateway);
 }
 
 /* Return true if the gateway must restart because its settings or its binary have changed. */
@@ -186,9 +212,9 @@ static void take_signal(struct server *s)
 		return;
 	if (info.ssi_signo != SIGHUP)
 		stop(s, CTL_EXIT_OK);
-	else if (s->stop_ns == 0 && is_outdated(s))
+	else if (s->gateway.drain.stage == DRAIN_NONE && is_outdated(s))
 		stop(s, CTL_EXIT_RESTART);
-	else if (s->stop_ns == 0)
+	else if (s->gateway.drain.stage == DRAIN_NONE)
 		maintain(&s->maintain);
 }
 
@@ -250,7 +276,7 @@ static void take_event(struct server *s, const struct epoll_event *event)
 static int sleep_ms(const struct server *s)
 {
 	const struct gateway *g = &s->gateway;
-	uint64_t due_ns = min_u64(gateway_due_ns(g), s->stop_ns ? s->stop_ns : UINT64_MAX);
+	uint64_t due_ns = min_u64(gateway_due_ns(g), s->exit_ns ? s->exit_ns : UINT64_MAX);
 	uint64_t ns = due_ns == UINT64_MAX ? due_ns : due_ns - min_u64(due_ns, g->alarms.now_ns);
 
 	if (ns == 0 || !list_is_empty(&g->notified))
@@ -259,13 +285,23 @@ static int sleep_ms(const struct server *s)
 	return ns == UINT64_MAX ? -1 : (int)min_u64((ns + ALARM_MS - 1) / ALARM_MS, 60000);
 }
 
+static bool may_exit(struct server *s)
+{
+	const struct gateway *g = &s->gateway;
+
+	if (!drain_is_complete(g))
+		return false;
+	if (s->exit_ns == 0)
+		s->exit_ns = g->alarms.now_ns + WITHDRAW_NS;
+	return g->pubsub.census.write.pending == 0 || g->alarms.now_ns >= s->exit_ns;
+}
+
 static void serve(struct server *s)
 {
 	struct gateway *g = &s->gateway;
 	struct epoll_event events[EVENTS_MAX];
 
-	while (s->stop_ns == 0 ||
-	       (!list_is_empty(&g->connections) && g->alarms.now_ns < s->stop_ns)) {
+	while (!may_exit(s)) {
 		int count = epoll_wait(s->poll, events, EVENTS_MAX, sleep_ms(s));
 
 		read_clocks(&g->alarms);
@@ -274,6 +310,7 @@ static void serve(struct server *s)
 		move_bytes(g, stream_can_read, stream_read);
 		cluster_receive(&s->backend);
 		gateway_run(g);
+		update_listeners(s);
 		cluster_send(&s->backend, count > 0);
 		move_bytes(g, stream_can_write, stream_write);
 		reap_notified(g);
@@ -376,6 +413,7 @@ int server_run(const struct config *config)
 
 	log_event(LOG_LEVEL_INFO, "started", "version=%s landlock=%s io_uring=%s", version_text,
 		  is_confined ? "yes" : "no", has_ring ? "yes" : "no");
+	acl_refresh(&s.gateway); /* the first probe of the cluster */
 	serve(&s);
 	log_event(LOG_LEVEL_INFO, "stopped", "again=%s",
 		  s.exit_code == CTL_EXIT_RESTART ? "yes" : "no");

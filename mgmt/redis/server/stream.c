@@ -140,7 +140,8 @@ static void received(struct stream *s, const uint8_t *buf, ssize_t result)
 	if (result == -EAGAIN || result == -EINTR) {
 		s->readable = result == -EINTR;
 	} else if (result < 0) {
-		connection_kill(s->connection);
+		connection_discard_output(s->connection);
+		connection_input(s->connection, text_of(""));
 	} else {
 		/* A short read has drained the socket, which saves a system call per command. */
 		s->readable = result == READ_BYTES || s->ssl || s->hung_up;
@@ -174,12 +175,17 @@ void stream_read(struct stream *const *streams, uint32_t count)
 
 static void sent(struct stream *s, ssize_t result)
 {
-	if (result > 0)
+	if (result > 0) {
 		connection_sent(s->connection, (size_t)result);
-	else if (result == -EAGAIN || result == -EINTR)
+	} else if (result == -EAGAIN || result == -EINTR) {
 		s->writable = result == -EINTR;
-	else
-		connection_kill(s->connection);
+	} else {
+		/* The kernel may still hold commands. Read them, up to the EOF that this ensures.
+		 */
+		shutdown(s->fd, SHUT_RDWR);
+		s->readable = s->hung_up = true;
+		connection_discard_output(s->connection);
+	}
 }
 
 bool stream_can_write(const struct stream *s)
@@ -193,11 +199,12 @@ void stream_write(struct stream *const *streams, uint32_t count)
 	uint32_t plain = 0;
 
 	for (uint32_t i = 0; i < count; i++) {
-		struct text out = connection_output(streams[i]->connection);
+		if (streams[i]->ssl)
+			continue;
+		struct text out = outbox_peek(&streams[i]->connection->out, buffers[i], READ_BYTES);
 
-		if (!streams[i]->ssl)
-			transfers[plain++] = (struct transfer) { streams[i]->fd, (void *)out.data,
-								 out.bytes, 0 };
+		transfers[plain++] =
+			(struct transfer) { streams[i]->fd, (void *)out.data, out.bytes, 0 };
 	}
 	batch_io_all(TRANSFER_SEND, transfers, plain);
 	plain = 0;
@@ -207,8 +214,10 @@ void stream_write(struct stream *const *streams, uint32_t count)
 		if (!s->ssl)
 			sent(s, transfers[plain++].result);
 		while (s->ssl && stream_can_write(s)) {
-			struct text out = connection_output(s->connection);
+			struct text out = outbox_peek(&s->connection->out, buffers[i], READ_BYTES);
 
+			/* SSL_get_error() would report an error that another connection left. */
+			ERR_clear_error();
 			sent(s, as_transfer(s, SSL_write(s->ssl, out.data, (int)out.bytes)));
 		}
 	}

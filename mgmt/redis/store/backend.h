@@ -13,6 +13,7 @@
 #include "replication/core/pieces.h"
 
 #define BACKEND_OPERATIONS_MAX 1024u
+#define BACKEND_URGENT_MAX     4u	      /* urgent operations in flight, in addition */
 #define BACKEND_SHORT_BYTES    PUSH_BYTES_MAX /* values up to this size take one round trip */
 
 struct backend;
@@ -20,6 +21,7 @@ struct backend;
 /* `done` is called exactly once per operation, after the submitting call has returned. */
 struct backend_waiter {
 	void (*done)(struct backend_waiter *w, const struct cairn_result *result);
+	bool is_urgent;		  /* backend_submit(): the operation must not queue behind others */
 	struct list link;	  /* private to the backend */
 	enum cairn_status status; /* private to the backend */
 };

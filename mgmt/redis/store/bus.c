@@ -34,7 +34,7 @@ static void add_at(struct bus *b, int64_t number, struct job *j)
 	queue_add_named(b->queues, text_of(name), j);
 }
 
-static void complete_all(struct list *waiters, enum outcome outcome)
+void bus_complete(struct list *waiters, enum outcome outcome)
 {
 	struct list completed, *link;
 
@@ -55,8 +55,8 @@ static void sent(struct bus *b, enum outcome outcome)
 {
 	buffer_free(&b->send.batch);
 	if (outcome_is_retryable(outcome) || outcome == OUTCOME_UNKNOWN)
-		complete_all(&b->send.waiting, OUTCOME_BUSY);
-	complete_all(&b->send.taken, outcome);
+		bus_complete(&b->send.waiting, OUTCOME_BUSY);
+	bus_complete(&b->send.taken, outcome);
 }
 
 static size_t fill_run(struct job *j, struct item *item)
@@ -175,7 +175,7 @@ static void round_over(struct bus *b, enum outcome outcome)
 
 	if (outcome == OUTCOME_OK)
 		b->receive.complete_ns = b->receive.asked_ns;
-	complete_all(&b->receive.taken, outcome);
+	bus_complete(&b->receive.taken, outcome);
 	b->receive.busy = false;
 	b->receive.follows &= b->listens;
 	if (!list_is_empty(&b->receive.waiting))
@@ -240,12 +240,17 @@ static void fetch_done(struct job *j, enum outcome outcome)
 
 	for (uint32_t i = 0; i < b->receive.slot_count; i++)
 		buffer_free(&b->receive.slot[i].batch);
-	if (b->receive.outcome != OUTCOME_OK)
-		round_over(b, b->receive.outcome);
-	else if (continues)
+	/* In a full store a gap cannot be closed, and would block new subscribers indefinitely. */
+	if (b->receive.outcome == OUTCOME_FULL) {
+		skip(b);
 		fetch(b);
-	else
+	} else if (b->receive.outcome != OUTCOME_OK) {
+		round_over(b, b->receive.outcome);
+	} else if (continues) {
+		fetch(b);
+	} else {
 		alarm_set(b->queues->alarms, &b->receive.alarm, OFTEN_NS);
+	}
 }
 
 static void fetch(struct bus *b)

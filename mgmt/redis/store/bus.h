@@ -76,6 +76,9 @@ struct bus {
 void bus_init(struct bus *b);
 void bus_free(struct bus *b);
 
+/* Empty a list of waiters and call them in order. They may add new waiters to the list. */
+void bus_complete(struct list *waiters, enum outcome outcome);
+
 /* Publish a message. OUTCOME_OK means that the cluster has stored it. */
 void bus_send(struct bus *b, struct bus_waiter *w);
 

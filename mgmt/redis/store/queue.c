@@ -5,6 +5,7 @@
 #define BATCH_BYTES_MAX (4u << 20) /* reply bytes, so that clients can read between batches */
 #define BATCH_WORK_MAX	(8u << 20) /* item.work, so that other keys are served in between */
 #define LARGE_BYTES_MAX (8u << 20) /* large values in flight; more would only time out */
+#define CONFLICTS_MAX	3u	   /* lost races after which a batch asks for a turn */
 #define PAUSE_NS	(20 * ALARM_MS)
 #define MS_MAX		((int64_t)(CAIRN_TIME_MAX / ALARM_MS))
 
@@ -30,6 +31,7 @@ struct queue {
 
 	/* Fallback strategies, enabled after a failure. */
 	bool contended, no_adding, rewrites;
+	uint32_t conflicts;  /* of the current batch */
 	uint32_t one_by_one; /* number of jobs to run without batching */
 	uint8_t name[];
 };
@@ -42,7 +44,10 @@ static void run(struct queue *q, struct item *item);
 void queue_init(struct queues *all)
 {
 	list_init(&all->ready);
+	list_init(&all->urgent);
 	list_init(&all->large);
+	all->turns.own = backend_facts(all->backend, 0).node;
+	all->turns.by_name.seed = all->by_name.seed;
 }
 
 /* Every read needs a buffer, so those of the initial size are reused. */
@@ -71,6 +76,7 @@ void queue_free(struct queues *all)
 	while (all->spare_buffers)
 		buffer_release(NULL, take_buffer(all, BACKEND_SHORT_BYTES), 0);
 	table_free(&all->by_name);
+	table_free(&all->turns.by_name);
 }
 
 static void release_large(struct queue *q)
@@ -83,7 +89,7 @@ static void wait_in(struct queue *q, struct list *list)
 {
 	release_large(q);
 	q->since_ns = q->all->alarms->now_ns;
-	list_add(list, &q->link);
+	list_add(q->waiter.is_urgent ? &q->all->urgent : list, &q->link);
 }
 
 static void pause_over(struct alarm *t)
@@ -138,6 +144,16 @@ void queue_add_named(struct queues *all, struct text name, struct job *j)
 	add(all, name, j);
 }
 
+void queue_add_urgent(struct queues *all, struct text name, struct job *j)
+{
+	struct queue *q = queue_of(all, name);
+
+	q->waiter.is_urgent = true;
+	if (!list_is_empty(&q->link))
+		list_add(&all->urgent, &q->link);
+	queue_add_named(all, name, j);
+}
+
 /* Complete the first job. Its callback may add jobs, even to this queue. */
 static void finish_first(struct queue *q, enum outcome outcome)
 {
@@ -159,7 +175,9 @@ static void finish(struct queue *q, enum outcome outcome)
 	while (q->taken > 0)
 		finish_first(q, outcome == OUTCOME_UNKNOWN && !q->first->wrote ? OUTCOME_BUSY
 									       : outcome);
+	turn_end(q->all, q->entry.name);
 	if (q->first) {
+		q->conflicts = 0;
 		q->no_adding = false;
 		wait_in(q, &q->all->ready);
 		return;
@@ -217,7 +235,7 @@ static bool has_space(struct queue *q, size_t bytes)
 {
 	struct queues *all = q->all;
 
-	if (bytes <= BACKEND_SHORT_BYTES || bytes <= q->large_bytes)
+	if (bytes <= BACKEND_SHORT_BYTES || bytes <= q->large_bytes || q->waiter.is_urgent)
 		return true;
 	if (all->large_bytes >= LARGE_BYTES_MAX ||
 	    (q->large_bytes == 0 && !list_is_empty(&all->large))) {
@@ -244,11 +262,13 @@ static void submit(struct queue *q, struct cairn_op *op,
 	backend_submit(q->all->backend, op, q->buf, q->buf ? q->buf_bytes : 0, &q->waiter);
 }
 
-static struct queue *answered(struct backend_waiter *w)
+static struct queue *answered(struct backend_waiter *w, enum cairn_status status)
 {
 	struct queue *q = CONTAINER(w, struct queue, waiter);
 
 	q->all->active--;
+	if (status == CAIRN_OK || status == CAIRN_NOT_FOUND || status == CAIRN_CONFLICT)
+		q->all->served_ns = q->all->alarms->now_ns;
 	return q;
 }
 
@@ -266,7 +286,7 @@ static void read_item(struct queue *q, enum item_knowledge wanted);
 
 static void read_done(struct backend_waiter *w, const struct cairn_result *result)
 {
-	struct queue *q = answered(w);
+	struct queue *q = answered(w, result->status);
 	struct queues *all = q->all;
 	uint8_t *buf = q->buf;
 	size_t buf_bytes = q->buf_bytes;
@@ -322,12 +342,20 @@ static void written(struct queue *q, struct cairn_version version)
 	finish(q, OUTCOME_OK);
 }
 
+/* Return true if the write depends on a version that was read. Internal keys take no turns. */
+static bool takes_turns(const struct queue *q)
+{
+	return q->relied > ITEM_EXISTENCE && q->first->key.data;
+}
+
 static void write_done(struct backend_waiter *w, const struct cairn_result *result)
 {
-	struct queue *q = answered(w);
+	struct queue *q = answered(w, result->status);
 	bool refused = result->status == CAIRN_CONFLICT || result->status == CAIRN_NOT_FOUND;
 
 	if (result->status == CAIRN_OK || (refused && q->relied == ITEM_NOTHING)) {
+		if (takes_turns(q))
+			turn_note_success(q->all, &q->entry);
 		written(q, result->version);
 	} else if (refused && q->relied == ITEM_EXISTENCE && (has_time(q) || !q->contended)) {
 		q->contended |= !has_time(q);
@@ -335,6 +363,8 @@ static void write_done(struct backend_waiter *w, const struct cairn_result *resu
 	} else if (refused && has_time(q)) {
 		q->all->count.conflicts++;
 		q->contended = true;
+		if (++q->conflicts >= CONFLICTS_MAX && takes_turns(q))
+			turn_note_conflicts(q->all, q->entry.name);
 		begin(q);
 	} else if (result->status == CAIRN_TOO_LARGE && !q->new_value && !q->rewrites) {
 		q->rewrites = true; /* with a TTL, the value needs padding (layout_encode) */
@@ -393,7 +423,11 @@ static void write_item(struct queue *q, const struct item *i)
 	q->relied = i->relied;
 	q->existed = i->existed;
 	q->new_value = op.change != CAIRN_CHANGE_NONE;
-	if (has_space(q, op.value.bytes)) {
+	struct list *waiting = takes_turns(q) ? turn_request(q->all, q->entry.name) : NULL;
+
+	if (waiting) {
+		wait_in(q, waiting);
+	} else if (has_space(q, op.value.bytes)) {
 		q->all->count.writes++;
 		submit(q, &op, write_done);
 	}
@@ -404,7 +438,7 @@ static void write_item(struct queue *q, const struct item *i)
 
 static void add_done(struct backend_waiter *w, const struct cairn_result *result)
 {
-	struct queue *q = answered(w);
+	struct queue *q = answered(w, result->status);
 	uint8_t buf[TEXT_INTEGER_BYTES];
 	struct job *j = q->first;
 	struct item item;
@@ -528,6 +562,8 @@ static void begin(struct queue *q)
 
 void queue_run(struct queues *all)
 {
+	while (!list_is_empty(&all->urgent))
+		begin(CONTAINER(list_take(&all->urgent), struct queue, link));
 	while (all->active < BACKEND_OPERATIONS_MAX) {
 		bool large = all->large_bytes < LARGE_BYTES_MAX && !list_is_empty(&all->large);
 		struct list *link = list_take(large ? &all->large : &all->ready);

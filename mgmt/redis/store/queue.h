@@ -10,7 +10,7 @@
  *   1. Run the jobs on a guessed item.
  *   2. If they relied on more than the key's existence, read the key and run them again.
  *   3. Write any changes, conditional on what the jobs relied on.
- *   4. If the condition fails, run the jobs again.
+ *   4. If the condition fails, run the jobs again. After repeated failures, take turns (turn.h).
  *
  * A write that ends as UNKNOWN is never retried. Its clients receive UNKNOWN, and the whole batch
  * may still take effect later.
@@ -22,6 +22,7 @@
 #include "mgmt/redis/store/backend.h"
 #include "mgmt/redis/store/layout.h"
 #include "mgmt/redis/store/outcome.h"
+#include "mgmt/redis/store/turn.h"
 
 /* The queue owns a job from queue_add() until it calls `done`. */
 struct job {
@@ -47,12 +48,14 @@ struct queues {
 	struct alarms *alarms;
 	uint64_t timeout_ns; /* counted from when a job reaches the front of its queue */
 	struct table by_name;
-	struct list ready;
+	struct list ready, urgent;
 	struct list large; /* queues waiting for large-value capacity */
 	uint32_t active;   /* number of queues with an operation in flight */
 	size_t large_bytes;
 	void *spare_buffers; /* unused read buffers, linked through their first bytes */
 	uint64_t failed_ns;  /* time of the most recent timeout */
+	uint64_t served_ns;  /* when a node last executed an operation */
+	struct turns turns;
 	struct {
 		uint64_t reads, writes, conflicts, changes, unknown;
 	} count;
@@ -70,6 +73,12 @@ void queue_free(struct queues *all);
  */
 void queue_add(struct queues *all, struct key key, struct job *j);
 void queue_add_named(struct queues *all, struct text name, struct job *j);
+
+/*
+ * Like queue_add_named(), but the key's operations wait for no other key. At most
+ * BACKEND_URGENT_MAX keys may be used this way.
+ */
+void queue_add_urgent(struct queues *all, struct text name, struct job *j);
 
 /* Start the ready queues. Deferring this step lets jobs that arrive together share a batch. */
 void queue_run(struct queues *all);

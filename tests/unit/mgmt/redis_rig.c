@@ -13,6 +13,7 @@
 struct operation {
 	struct list link;
 	struct backend_waiter *waiter; /* NULL: it was told UNKNOWN */
+	const struct backend *from;
 	struct cairn_op op;
 	struct buffer key, value;
 	void *buf;
@@ -119,6 +120,30 @@ static enum cairn_status add(struct operation *o, const struct rig_key *k)
 	return CAIRN_OK;
 }
 
+/* Replace the operation's value with the result of its splice. */
+static void splice_value(struct operation *o, const struct rig_key *k)
+{
+	uint8_t value[CAIRN_VALUE_BYTES_MAX] = { 0 };
+	struct text old = k ? buffer_text(&k->value) : text_of("");
+	size_t bytes = max_u64(old.bytes, o->op.offset + o->value.bytes);
+
+	must(bytes <= sizeof(value));
+	memcpy(value, old.data, old.bytes);
+	memcpy(value + o->op.offset, buffer_text(&o->value).data, o->value.bytes);
+	o->value.bytes = 0;
+	buffer_add(&o->value, (struct text) { value, bytes });
+}
+
+static bool fits_full_store(const struct operation *o, const struct rig_key *k)
+{
+	struct cairn_op op = as_edit(o->op);
+
+	if (op.change != CAIRN_CHANGE_PUT)
+		return op.change == CAIRN_CHANGE_NONE || op.change == CAIRN_CHANGE_DELETE;
+	return op.guard != CAIRN_IF_ANY && ((k && o->value.bytes <= k->value.bytes) ||
+					    text_is(buffer_text(&o->key), ".redis/users"));
+}
+
 static enum cairn_status update(struct rig *r, struct operation *o, struct rig_key *k)
 {
 	struct cairn_op op = as_edit(o->op);
@@ -134,6 +159,10 @@ static enum cairn_status update(struct rig *r, struct operation *o, struct rig_k
 	    (op.kind == CAIRN_EDIT && bytes <= CAIRN_VALUE_BYTES_MAX &&
 	     o->key.bytes + bytes > CAIRN_EDIT_BYTES_MAX))
 		return CAIRN_TOO_LARGE;
+	if (op.change == CAIRN_CHANGE_SPLICE)
+		splice_value(o, k);
+	if (r->is_full && !fits_full_store(o, k))
+		return CAIRN_NO_SPACE;
 	if (!k && !(k = make(r, buffer_text(&o->key))))
 		return CAIRN_NO_SPACE;
 	must(op.expiry < CAIRN_EXPIRY_IN || (op.time_ns > 0 && op.time_ns <= CAIRN_TIME_MAX));
@@ -188,11 +217,12 @@ static void execute(struct rig *r, struct operation *o)
 {
 	struct rig_key *k = rig_find(r, buffer_text(&o->key));
 	bool reads = o->op.kind == CAIRN_GET || o->op.kind == CAIRN_TTL;
+	bool is_down = r->is_down || o->from->is_cut_off;
 
 	o->is_done = true;
-	if (o->waiter && (r->is_down || rng_below(&r->rng, 100) < r->refused_percent))
+	if (o->waiter && (is_down || rng_below(&r->rng, 100) < r->refused_percent))
 		o->result.status =
-			r->is_down || rng_below(&r->rng, 2) ? CAIRN_NOT_SERVING : CAIRN_BUSY;
+			is_down || rng_below(&r->rng, 2) ? CAIRN_NOT_SERVING : CAIRN_BUSY;
 	else if (o->is_scan)
 		scan(r, o);
 	else if (reads)
@@ -228,13 +258,15 @@ static void resume(struct rig *r, struct operation *o)
 	}
 }
 
-static struct operation *operation_new(struct rig *r, struct backend_waiter *w)
+static struct operation *operation_new(struct backend *b, struct backend_waiter *w)
 {
+	struct rig *r = b->rig;
 	struct operation *o = calloc(1, sizeof(*o));
 
 	must(o != NULL);
 	o->waiter = w;
-	o->not_before_ns = r->now_ns + 1;
+	o->not_before_ns = r->now_ns + 1 + b->delay_ns;
+	o->from = b;
 	list_init(&o->link);
 	list_add(&r->operations, &o->link);
 	return o;
@@ -243,9 +275,11 @@ static struct operation *operation_new(struct rig *r, struct backend_waiter *w)
 void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t buf_bytes,
 		    struct backend_waiter *w)
 {
-	struct operation *o = operation_new(b->rig, w);
+	struct operation *o = operation_new(b, w);
 
 	must(op->key.bytes >= 1 && op->key.bytes <= CAIRN_KEY_BYTES_MAX);
+	if (!w->is_urgent && max_u64(buf_bytes, op->value.bytes) > BACKEND_SHORT_BYTES)
+		o->not_before_ns += b->large_delay_ns;
 	o->op = *op;
 	o->result.kind = op->kind;
 	o->buf = buf;
@@ -258,7 +292,7 @@ void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t bu
 void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
 		  uint64_t timeout_ns, struct backend_waiter *w)
 {
-	struct operation *o = operation_new(b->rig, w);
+	struct operation *o = operation_new(b, w);
 
 	must(s->shard < RIG_SHARDS && timeout_ns > 0 &&
 	     (node < NODES_MAX || node == CAIRN_ANY_SERVER));
@@ -278,6 +312,7 @@ struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)
 
 	return (struct backend_facts) { .disks = exact ? 3 : 2,
 					.exact = exact,
+					.node = (uint32_t)(b - b->rig->backend),
 					.store_bytes = 1000,
 					.store_bytes_max = 64u << 20 };
 }
@@ -300,7 +335,6 @@ struct rig *rig_new(uint64_t seed)
 	r->rng = rng_make(seed, 0);
 	r->now_ns = ALARM_MS;
 	r->life = 1;
-	r->backend.rig = r;
 	list_init(&r->operations);
 	set_time(r);
 	for (struct gateway *g = r->gateway; g < r->gateway + RIG_GATEWAYS; g++) {
@@ -310,9 +344,23 @@ struct rig *rig_new(uint64_t seed)
 						  .query_bytes = 2u << 20,
 						  .output_bytes = 4u << 20,
 						  .memory_bytes = 16u << 20 };
-		gateway_init(g, &r->backend, seed);
+		r->backend[g - r->gateway].rig = r;
+		gateway_init(g, &r->backend[g - r->gateway],
+			     seed + ((uint64_t)(g - r->gateway) << 40));
 	}
 	return r;
+}
+
+void rig_restart(struct rig *r, uint32_t gateway)
+{
+	struct gateway *g = &r->gateway[gateway];
+	struct settings settings = g->settings;
+
+	must(g->memory.bytes == 0);
+	gateway_free(g);
+	*g = (struct gateway) { .settings = settings };
+	set_time(r);
+	gateway_init(g, &r->backend[gateway], rng_below(&r->rng, UINT32_MAX));
 }
 
 void rig_step(struct rig *r)
@@ -377,12 +425,21 @@ void rig_close(struct rig_client *c)
 
 void rig_listen(struct rig_client *c)
 {
+	rig_read(c, SIZE_MAX);
+}
+
+void rig_read(struct rig_client *c, size_t bytes_max)
+{
+	uint8_t scratch[256];
+
 	if (!c->connection)
 		return;
-	struct text out = connection_output(c->connection);
-
 	list_remove(&c->connection->notified);
-	if (out.bytes > 0) {
+	while (bytes_max > 0 && connection_output(c->connection).bytes > 0) {
+		struct text out = outbox_peek(&c->connection->out, scratch, sizeof(scratch));
+
+		out.bytes = min_u64(out.bytes, bytes_max);
+		bytes_max -= out.bytes;
 		buffer_add(&c->heard, out);
 		connection_sent(c->connection, out.bytes);
 	}

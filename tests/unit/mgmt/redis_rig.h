@@ -20,13 +20,16 @@ struct rig_key {
 
 struct backend {
 	struct rig *rig;
+	/* For tests to set. */
+	bool is_cut_off;
+	uint64_t delay_ns, large_delay_ns; /* of all operations, and of large ones unless urgent */
 };
 
 struct rig {
 	struct rng rng;
 	uint64_t now_ns;
 	struct gateway gateway[RIG_GATEWAYS];
-	struct backend backend;
+	struct backend backend[RIG_GATEWAYS];
 	struct list operations;
 	struct rig_key key[RIG_KEYS_MAX];
 	uint32_t key_count;
@@ -36,6 +39,7 @@ struct rig {
 	uint32_t refused_percent, unknown_percent;
 	enum cairn_status updates_end; /* not OK: all do so, and are not done */
 	bool is_down;
+	bool is_full; /* updates that add data get NO_SPACE, as in replication/core/reserve.h */
 	bool lacks_except; /* the nodes do not support WIRE_EXCEPT */
 	uint32_t life;	   /* of the node that answers scans */
 
@@ -59,6 +63,9 @@ void rig_free(struct rig *r);
 void rig_step(struct rig *r);
 void rig_run(struct rig *r, uint64_t ms);
 
+/* Replace an idle gateway with a new one that has the same settings. */
+void rig_restart(struct rig *r, uint32_t gateway);
+
 /* rig_find: NULL: there is no such key now. */
 struct rig_key *rig_find(struct rig *r, struct text name);
 
@@ -68,6 +75,9 @@ void rig_close(struct rig_client *c);
 /* rig_send: when it is wanted; false: never. rig_listen: takes what it is sent. */
 bool rig_send(struct rig_client *c, struct text bytes);
 void rig_listen(struct rig_client *c);
+
+/* Like rig_listen(), but read at most bytes_max. */
+void rig_read(struct rig_client *c, size_t bytes_max);
 
 /* rig_reply: the next whole one that it has heard, until the next call; false: there is none. */
 bool rig_reply(struct rig_client *c, struct text *ret_reply);

@@ -341,13 +341,13 @@ static void test_messages_pass_a_sender_that_has_died(void **state)
 	struct rig_key *counter = rig_find(rig, text_of(".redis/messages"));
 
 	counter->value.data[0]++; /* a number is drawn, and never used */
-	talk(&a, "publish c 1;publish d 2;publish c 3", ":0;:0;:0");
+	talk(&a, "publish c 1;publish d 2;publish c 3", ":2;:0;:2");
 	hears(&b, "*3 $7 message $1 c $1 1;*4 $8 pmessage;*3 $7 message $1 c $1 3;*4");
 	talk(&a, "dbsize", ":0");
 	/* They have expired before its gateway may look. */
 	rig->gateway[1].acl.reading_ns = 1;
 	rig_run(rig, 300);
-	talk(&a, "publish c 4", ":0");
+	talk(&a, "publish c 4", ":2");
 	rig_run(rig, 11000);
 	rig->gateway[1].acl.reading_ns = 0;
 	assert_int_equal(rig_await(&b).bytes, 0);
@@ -483,6 +483,244 @@ static void test_commands_split_at_every_byte(void **state)
 	assert_int_equal(rig_await(&b).bytes, 0);
 }
 
+/* Send an inline command `count` times in one write. It may contain %u for a serial number. */
+static void repeat(struct rig_client *c, const char *format, uint32_t count)
+{
+	struct buffer all = { 0 };
+
+	for (uint32_t i = 0; i < count; i++)
+		buffer_printf(&all, format, i);
+	assert_true(rig_send(c, buffer_text(&all)));
+	buffer_free(&all);
+}
+
+static void test_a_cut_off_gateway_sends_its_clients_away(void **state)
+{
+	(void)state;
+	rig_open(&far, rig, 0, CONNECTION_TRUSTED);
+	talk(&far, "subscribe c", "*3");
+	rig->backend[0].is_cut_off = true;
+	rig_run(rig, 300);
+	talk(&a, "ping;role;sentinel masters", "-CLUSTERDOWN;-CLUSTERDOWN;-CLUSTERDOWN");
+	/* A short outage closes nothing. */
+	rig->backend[0].is_cut_off = false;
+	rig_run(rig, 3000);
+	talk(&a, "ping", "+PONG");
+	rig->backend[0].is_cut_off = true;
+	repeat(&a, "incr n\nwait 0 0\n", 50);
+	rig_run(rig, 3000);
+	assert_false(gateway_is_listening(&rig->gateway[0]));
+	assert_true(a.connection->is_ending);
+	for (uint32_t i = 0; i < 100; i++)
+		assert_int_not_equal(rig_await(&a).bytes, 0);
+	assert_int_equal(rig_await(&a).bytes + rig_await(&far).bytes, 0);
+	rig->backend[0].is_cut_off = false;
+	rig_run(rig, 100);
+	assert_true(gateway_is_listening(&rig->gateway[0]));
+}
+
+static void test_sentinel_names_the_address_that_was_dialled(void **state)
+{
+	(void)state;
+	rig_open(&far, rig, 0, CONNECTION_REMOTE);
+	snprintf(far.connection->own_address, CONNECTION_ADDRESS_BYTES, "[::1]:6379");
+	talk(&far, "sentinel get-master-addr-by-name any;sentinel masters;sentinel replicas any",
+	     "*2 $3 ::1 $4 6379;*1 *18 $4 name $8 mymaster $2 ip $3 ::1;*0");
+	talk(&a, "sentinel masters;acl setuser u on >p +@all", "-ERR SENTINEL needs;+OK");
+	talk(&far, "auth u p;publish +switch-master m;subscribe c;subscribe +switch-master;ping",
+	     "+OK;-NOPERM;-NOPERM;*3;*2");
+}
+
+static void test_commands_run_after_a_disconnect(void **state)
+{
+	(void)state;
+	say(&a, "select 1;set k x;publish c k;get k;expire k 600;multi;del k");
+	rig_close(&a);
+	rig_run(rig, 100);
+	talk(&b, "select 1;ttl k", "+OK;:600");
+}
+
+static void test_a_stop_finishes_exec_and_serves_others_meanwhile(void **state)
+{
+	(void)state;
+	rig_open(&far, rig, 0, CONNECTION_TRUSTED);
+	rig->backend[0].delay_ns = 50 * ALARM_MS;
+	talk(&a, "multi", "+OK");
+	repeat(&a, "set k%u v\n", 100);
+	say(&a, "exec;incr n");
+	drain_gateway(&rig->gateway[0]);
+	rig_run(rig, 4000);
+	talk(&far, "get k0", "$1 v");
+	for (uint32_t i = 0; i < 100; i++)
+		hears(&a, "+QUEUED");
+	hears(&a, "*100 +OK;:1");
+	assert_int_equal(rig_await(&a).bytes, 0);
+	assert_int_equal(rig_await(&far).bytes, 0);
+	rig_step(rig);
+	assert_true(drain_is_complete(&rig->gateway[0]));
+}
+
+/* Write without reading. Returns how many commands were accepted before the connection ended. */
+static uint32_t write_blindly(struct rig_client *c, uint32_t count)
+{
+	uint32_t sent = 0;
+
+	for (uint32_t ms = 0; sent < count && !connection_is_over(c->connection); ms++) {
+		assert_true(ms < 20000);
+		if (connection_wants_input(c->connection)) {
+			repeat(c, "get k\n", 100);
+			sent += 100;
+		}
+		rig_run(rig, 1);
+	}
+	return sent;
+}
+
+static void test_a_pipeline_that_is_written_before_reading(void **state)
+{
+	(void)state;
+	rig->gateway[0].settings.output_bytes = 64u << 10;
+	rig->gateway[0].settings.commands_max = 100;
+	talk(&a, "set k @100", "+OK");
+	assert_int_equal(write_blindly(&a, 5000), 5000);
+	for (uint32_t i = 0; i < 5000; i++)
+		hears(&a, "$100");
+	assert_in_range(write_blindly(&a, 50000), 10000, 12000);
+}
+
+static void test_stalled_readers_do_not_serialize_other_clients(void **state)
+{
+	struct rig_client stalled[4];
+
+	(void)state;
+	talk(&a, "set big @1000000", "+OK");
+	for (uint32_t i = 0; i < ARRAY_LEN(stalled); i++) {
+		rig_open(&stalled[i], rig, 0, CONNECTION_TRUSTED);
+		say(&stalled[i], "get big;get big;get big");
+		rig_run(rig, 10);
+	}
+	assert_true(rig->gateway[0].memory.bytes > 8 * MIB);
+	repeat(&a, "set k%u v\n", 500);
+	assert_int_equal(a.connection->in_flight, 500);
+	for (uint32_t i = 0; i < ARRAY_LEN(stalled); i++)
+		rig_close(&stalled[i]);
+}
+
+static void test_a_message_is_stored_once(void **state)
+{
+	struct rig_client many[50];
+
+	(void)state;
+	for (uint32_t i = 0; i < ARRAY_LEN(many); i++) {
+		rig_open(&many[i], rig, 0, CONNECTION_TRUSTED);
+		talk(&many[i], i % 2 ? "hello 3;subscribe c" : "ping;subscribe c",
+		     i % 2 ? "%7;>3" : "+PONG;*3");
+	}
+	talk(&a, "publish c @100000;publish c m", ":50;:50");
+	assert_in_range(rig->gateway[0].memory.bytes, 100000, 150000);
+	for (uint32_t i = 0; i < ARRAY_LEN(many); i++) {
+		talk(&many[i], "ping",
+		     i % 2 ? ">3 $7 message $1 c $100000 x;>3;+PONG"
+			   : "*3 $7 message $1 c $100000 x;*3;*2");
+		rig_close(&many[i]);
+	}
+}
+
+static void test_subscribers_are_counted_at_every_gateway(void **state)
+{
+	(void)state;
+	rig_open(&far, rig, 2, CONNECTION_TRUSTED);
+	talk(&far, "subscribe c d;psubscribe c*", "*3;*3;*3");
+	talk(&b, "hello 3;psubscribe c*;subscribe c", "%7;>3;>3");
+	talk(&a, "pubsub numsub c d e;pubsub numpat", "*6 $1 c :2 $1 d :1 $1 e :0;:1");
+	talk(&b, "pubsub channels;pubsub numpat", "*2;:1");
+	rig->is_full = true;
+	rig_run(rig, 7000);
+	rig->is_full = false;
+	talk(&a, "publish c m", ":4");
+	rig_close(&b);
+	rig_run(rig, 20);
+	talk(&a, "publish c m", ":2");
+	rig->backend[2].is_cut_off = true;
+	rig_run(rig, 5100);
+	talk(&a, "pubsub channels;publish c m", "*0;:0");
+	rig->backend[2].is_cut_off = false;
+}
+
+static void test_a_large_acl_does_not_wait_for_large_values(void **state)
+{
+	(void)state;
+	repeat(&b, "acl setuser u%0200u on >a >b >c >d >e >f >g >h >i >j >k >l >m\n", 12);
+	repeat(&b, "setrange k%u 999999 x\n", 12);
+	for (uint32_t i = 0; i < 24; i++)
+		hears(&b, i < 12 ? "+OK" : ":1000000");
+	assert_true(rig_find(rig, text_of(".redis/users"))->value.bytes > BACKEND_SHORT_BYTES);
+	rig->backend[0].large_delay_ns = 500 * ALARM_MS;
+	rig_open(&far, rig, 0, CONNECTION_TRUSTED);
+	repeat(&far, "strlen k%u\n", 12);
+	rig_run(rig, 300);
+	uint64_t began_ns = rig->now_ns;
+
+	talk(&a, "get small", "$-1");
+	assert_in_range(rig->now_ns - began_ns, 0, 20 * ALARM_MS);
+}
+
+static void test_a_distant_gateway_gets_its_turn(void **state)
+{
+	struct rig_client *clients[] = { &a, &b, &far };
+	uint32_t done[3] = { 0 };
+	struct text reply;
+
+	(void)state;
+	rig_open(&far, rig, 2, CONNECTION_TRUSTED);
+	rig->backend[2].delay_ns = 5 * ALARM_MS;
+	for (uint32_t i = 0; i < 3; i++)
+		say(clients[i], "hincrby h n 1");
+	for (; rig->now_ns < 4000 * ALARM_MS; rig_step(rig)) {
+		for (uint32_t i = 0; i < 3; i++) {
+			rig_listen(clients[i]);
+			if (!rig_reply(clients[i], &reply))
+				continue;
+			assert_int_equal(reply.data[0], ':');
+			done[i]++;
+			say(clients[i], "hincrby h n 1");
+		}
+	}
+	assert_in_range(max_u32(done[0], done[1]), 1, 5 * done[2]);
+	/* The ticket of a gateway that has failed is removed. */
+	rig->backend[2].is_cut_off = true;
+	talk(&a, "ping;hincrby h n 1;ping;hincrby h n 1", ":;+PONG;:;+PONG;:");
+	rig->backend[2].is_cut_off = false;
+}
+
+static void test_multi_accepts_query_bytes(void **state)
+{
+	static const char incr[] = "*2\r\n$4\r\nincr\r\n$1\r\nn\r\n";
+	const uint32_t count = 10000;
+
+	(void)state;
+	rig->gateway[0].settings.query_bytes = count * strlen(incr);
+	for (uint32_t extra = 0; extra < 2; extra++) {
+		talk(&a, "multi", "+OK");
+		repeat(&a, incr, count + extra);
+		for (uint32_t i = 0; i < count; i++)
+			hears(&a, "+QUEUED");
+		assert_true(a.connection->account.bytes < 2 * count * strlen(incr));
+		talk(&a, "exec",
+		     extra ? "-ERR the transaction exceeds;-EXECABORT" : "*10000 :1 :2");
+	}
+}
+
+static void test_a_full_store_accepts_what_frees_space(void **state)
+{
+	(void)state;
+	talk(&a, "set k v;hset h f 1 g 2", "+OK;:2");
+	rig->is_full = true;
+	talk(&a,
+	     "set l v;expire k 9;hset h i @99;hdel h f;acl setuser u off;acl deluser u;subscribe c",
+	     "-OOM;:1;-OOM;:1;+OK;:1;*3");
+}
+
 static void test_the_manual_has_the_table(void **state)
 {
 	static char page[65536];
@@ -527,6 +765,18 @@ int main(void)
 		TEST(test_who_does_not_read_is_bounded),
 		TEST(test_strangers_and_the_stubborn_are_closed),
 		TEST(test_commands_split_at_every_byte),
+		TEST(test_a_cut_off_gateway_sends_its_clients_away),
+		TEST(test_sentinel_names_the_address_that_was_dialled),
+		TEST(test_commands_run_after_a_disconnect),
+		TEST(test_a_stop_finishes_exec_and_serves_others_meanwhile),
+		TEST(test_a_pipeline_that_is_written_before_reading),
+		TEST(test_stalled_readers_do_not_serialize_other_clients),
+		TEST(test_a_message_is_stored_once),
+		TEST(test_subscribers_are_counted_at_every_gateway),
+		TEST(test_a_large_acl_does_not_wait_for_large_values),
+		TEST(test_a_distant_gateway_gets_its_turn),
+		TEST(test_multi_accepts_query_bytes),
+		TEST(test_a_full_store_accepts_what_frees_space),
 		TEST(test_the_manual_has_the_table),
 	};
 

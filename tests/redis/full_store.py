@@ -1,0 +1,33 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""full_store.py BUILD_DIR: every gateway can free space and revoke users in a full cluster."""
+from resp import Client, Error, Lab, labs
+from lab import expect
+
+
+def test(build, _):
+    for options, size in (("--keys", 2000, "--wal-bytes", "32MiB"), 1), \
+                         (("--wal-bytes", "16MiB"), 800):
+        with Lab(build) as lab:
+            lab.up_patient(*options)
+            with Client(lab.redis(0)) as c:
+                c.says(4, "hset", "hash", 0, "x", 1, "x", 2, "x", "large", bytes(30000))
+                for start in range(0, 100000, 50):
+                    replies = c.many([("set", start + i, bytes(size)) for i in range(50)])
+                    if any(reply != "OK" for reply in replies):
+                        break
+            for node in range(3):
+                with Client(lab.redis(node)) as c:
+                    labs.until(lambda: c("set", "new", 1).startswith("OOM"), 30, "a full cluster")
+                    c.says(Error("OOM"), "hset", "hash", "new", 1)
+                    replies = c.many([("expire", i, 600) for i in range(300)])
+                    expect(replies == [1] * 300, f"EXPIRE: {set(replies)}")
+                    c.says(0, "expire", "absent", 600)
+                    c.says(1, "hdel", "hash", node)
+                    c.says("OK", "acl", "setuser", "app", "on", *(f">{i}" for i in range(20)))
+                    c.says("OK", "acl", "setuser", "app", "off")
+                    c.says(1, "acl", "deluser", "app")
+                    c.says([b"subscribe", b"c", 1], "subscribe", "c")
+
+
+labs.main(test)
