@@ -4,6 +4,8 @@
 import contextlib
 import http.client
 import os
+import pathlib
+import re
 import signal
 import socket
 import ssl
@@ -75,6 +77,23 @@ def port_in_use(lab):
     lab.configure([0], listen=f'"{lab.redis(0)}"')
 
 
+def cut_off(lab):
+    """The node serves, but the gateway's only endpoint is a socket that never responds."""
+    path = pathlib.Path(lab.dir, "node0", "node.toml")
+    text = path.read_text()
+    with socket.socket(type=socket.SOCK_DGRAM) as silent:
+        silent.bind(("127.0.0.1", 0))
+        path.write_text(re.sub("endpoints = .*",
+                               f'endpoints = "gw:127.0.0.1:{silent.getsockname()[1]}"',
+                               re.sub("(?m)^timeout_ms = .*", "", text)))
+        os.kill(lab.pid("cairnd", 0), signal.SIGHUP)
+        await_message(lab, "cannot reach a serving node")
+        await_health(lab, 503, "a gateway that reaches no node fails the check")
+    path.write_text(text)
+    os.kill(lab.pid("cairnd", 0), signal.SIGHUP)
+    await_health(lab, 200, "the gateway reaches its node again")
+
+
 def install_certificate(lab, name, start, end):
     """Install a certificate whose validity is given in seconds from now, and return it."""
     def openssl(command):
@@ -122,7 +141,7 @@ def certificates(lab):
 def test(build, args):
     with Lab(build) as lab:
         lab.up_patient("--nodes", 1, "--wal-bytes", "16MiB")
-        play_parts(lab, args, (statistics, hung, port_in_use, certificates))
+        play_parts(lab, args, (statistics, hung, port_in_use, cut_off, certificates))
 
 
 labs.main(test)
