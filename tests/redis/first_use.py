@@ -32,7 +32,7 @@ def across_nodes(lab):
         b.says(large[:-2000], "get", long_key)
         b.says([long_key], "keys", b"\0*")
         expect(a("wait", 2, 0) in (1, 2), "an OK rests on more than one disk")
-        b.says(0, "publish", "news", large[:5000])
+        b.says(1, "publish", "news", large[:5000])
         expect(c.read() == [b"message", b"news", large[:5000]], "a message from another node")
         lab.ctl("redis", "acl", "setuser", "shop", "on", ">secret", "~shop:*", "+@all", code=0)
         b.says("OK", "auth", "shop", "secret")
