@@ -32,7 +32,8 @@ if dpdk.version().version_compare('>=25')
     ', the library lists in dataplane/meson.build may need changes.')
 endif
 dpdk_headers = dpdk.partial_dependency(compile_args: true, includes: true)
-dpdk_links = ['bus_vdev', 'bus_pci', 'mempool_ring', 'net_memif', 'net_af_packet', 'net_af_xdp']
+dpdk_links = ['bus_vdev', 'bus_pci', 'mempool_ring', 'net_memif', 'net_af_packet', 'net_af_xdp',
+  'net_bond']
 dpdk_nics = [
   'net_virtio', 'net_vmxnet3', 'net_e1000', 'net_igc', 'net_ixgbe', 'net_i40e', 'net_ice',
   'net_iavf', 'common_iavf', 'net_mlx4', 'net_mlx5', 'common_mlx5', 'bus_auxiliary', 'net_bnxt',
@@ -75,6 +76,7 @@ nic_ids_dep = declare_dependency(include_directories: root,
 dataplane_lib = static_library('dataplane',
   'gateway_udp.c', 'port/hugepage.c', 'port/idle.c', 'local.c', 'numa_placement.c', 'port/netdev_device.c', 'port/netdev_dpdk.c',
   'port/netdev_eal.c', 'port/netdev_log.c', 'port/netdev_status.c', 'port/netdev_memif.c', 'port/netdev_plan.c', 'port/netdev_queue.c', 'port/netdev_setup.c',
+  'port/jumbo.c', 'port/netdev_bond.c', 'port/netdev_flow.c', 'port/netdev_probe.c',
   'port/cable.c', 'port/netdev_mesh.c', 'port/netdev_nowait.c', 'port/packet_socket.c',
   'port/netdev_wake.c', 'poller.c', 'port/sleeper.c', 'port/shm_queue.c', 'shm_server.c',
   include_directories: root,

@@ -42,6 +42,7 @@ telemetry_dep = declare_dependency(link_with: telemetry_lib,
 
 # Everything except main() is a library, which the unit tests link.
 cairnd_lib = static_library('cairnd',
+  'cairnd/api_ports.c',
   'cairnd/api.c', 'cairnd/api_counters.c', 'cairnd/api_latency.c', 'cairnd/api_metrics.c',
   'cairnd/api_overview.c', 'cairnd/api_warnings.c', 'cairnd/capture.c', 'cairnd/cluster.c',
   'cairnd/cluster_notes.c', 'cairnd/cluster_reasons.c', 'cairnd/command.c',
@@ -151,7 +152,7 @@ cairnctl = executable('cairnctl',
   'cairnctl/remote.c', 'cairnctl/remote_frame.c', 'cairnctl/remote_scope.c',
   'cairnctl/remote_serve.c', 'cairnctl/restart.c', 'cairnctl/status.c', 'cairnctl/support.c',
   'cairnctl/system.c', 'cairnctl/top.c', 'cairnctl/trace.c', 'cairnctl/restart_lock.c',
-  kv_sources, lab_sources,
+  'cairnctl/nic_status.c', kv_sources, lab_sources,
   dependencies: [telemetry_dep, cairn_dep, kv_text_dep, nic_ids_dep, cli_dep],
   install: true,
   override_options: mgmt_options)

@@ -332,6 +332,12 @@ enum netdev_presence netdev_dpdk_watch(void)
 	return NETDEV_PRESENT;
 }
 
+uint32_t netdev_dpdk_report(const struct netdev *dev, struct port_stats ret_stats[PORT_STATS_MAX])
+{
+	(void)dev, (void)ret_stats;
+	return 0;
+}
+
 uint16_t netdev_dpdk_queue_count(const struct netdev *dev)
 {
 	(void)dev;

@@ -144,6 +144,8 @@ unit_tests = [
   {'name': 'path', 'deps': dataplane_core_dep},
   {'name': 'idle', 'deps': replication_dep, 'sources': files('../dataplane/port/idle.c')},
   {'name': 'clock', 'deps': replication_dep},
+  {'name': 'cable', 'deps': dataplane_core_dep, 'sources': files('../dataplane/port/cable.c')},
+  {'name': 'jumbo', 'deps': dataplane_core_dep, 'sources': files('../dataplane/port/jumbo.c')},
   {'name': 'netdev_memif', 'deps': [replication_dep, dependency('threads')],
     'sources': files('../dataplane/port/netdev_memif.c')},
   {'name': 'netdev_plan', 'deps': dataplane_core_dep,
@@ -237,6 +239,8 @@ unit_tests = [
 if not meson.is_cross_build()
   unit_tests += {'name': 'blockdev_fuse', 'long': true, 'deps': blockdev_file_dep,
     'sources': files('unit/storage/fuse_rig.c')}
+  unit_tests += {'name': 'netdev_flow',
+    'deps': [replication_dep, dpdk_headers, declare_dependency(link_with: dataplane_lib)]}
   unit_tests += {'name': 'netdev_queue', 'deps': dataplane_links_dep}
   unit_tests += {'name': 'netdev_look', 'deps': [dataplane_links_dep,
     declare_dependency(link_args: '-Wl,--wrap=netdev_setup_look')]}

@@ -97,16 +97,18 @@ static void collect(struct links *l)
 	}
 }
 
-/* Sends gratuitous ARP at startup and when the link comes up or its MAC address changes. */
+/* Sends gratuitous ARP at startup and when the link comes up, fails over or changes address. */
 static void announce(struct links *l, const struct netdev_link *link)
 {
-	if (link->up && (!l->up || memcmp(link->mac, l->base->self.mac, 6) != 0)) {
+	if (link->up && (!l->up || link->failovers != l->failovers ||
+			 memcmp(link->mac, l->base->self.mac, 6) != 0)) {
 		l->announced = 0;
 		l->announce_ns = l->base->now_ns;
 		for (uint32_t i = 0; i < LINKS_COUNT; i++)
 			neighbour_request_now(&l->neighbour[i], l->base->now_ns);
 	}
 	l->up = link->up;
+	l->failovers = link->failovers;
 	memcpy(l->base->self.mac, link->mac, sizeof(link->mac));
 	if (!l->up || l->announced == ANNOUNCES || l->base->now_ns < l->announce_ns)
 		return;

@@ -26,7 +26,7 @@ struct links {
 	uint64_t noted_ns[NODES_MAX];		  /* when an oversized message was last reported */
 	uint32_t refused[NODES_MAX];		  /* size of the last oversized message */
 	uint16_t reported_mtu[NODES_MAX];	  /* last reported path MTU; 0 if unrestricted */
-	uint8_t announced;
+	uint8_t announced, failovers;
 	bool up;
 };
 

@@ -289,7 +289,7 @@ static void ip_checksum(uint8_t *data)
 uint32_t frame_udp_finish(uint8_t *data, uint32_t payload_bytes, const struct frame_addr *source,
 			  const struct frame_addr *target)
 {
-	must_dbg(payload_bytes <= FRAME_PAYLOAD_MAX);
+	must_dbg(payload_bytes < NETDEV_JUMBO_MTU_MAX);
 	memcpy(data + ETH_TARGET, target->mac, 6);
 	memcpy(data + ETH_SOURCE, source->mac, 6);
 	put_u16(data + ETH_TYPE, TYPE_IPV4);

@@ -17,6 +17,8 @@
 #define NETDEV_FRAME_MAX 1518u /* bytes of the largest frame a buffer must hold */
 #define NETDEV_MTU_MAX	 1500u /* bytes of the largest IP packet in such a frame */
 
+#define NETDEV_JUMBO_MTU_MAX 9000u /* on the wire; workers never see such frames (jumbo.h) */
+
 struct netdev;
 
 struct netdev_buf {
@@ -40,6 +42,7 @@ struct netdev_link {
 	uint8_t mac[6]; /* the port's own address */
 	uint16_t mtu;	/* bytes of the largest IP packet it carries, at most NETDEV_MTU_MAX */
 	bool up;
+	uint8_t failovers; /* changes when a bond moves the address to another link */
 };
 
 /* netdev_link: as last seen by housekeeping. Costs two loads; any thread may ask. */

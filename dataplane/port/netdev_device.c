@@ -225,7 +225,7 @@ int netdev_interface_read(int at, const char *name, struct netdev_link *ret_link
 	memcpy(link.mac, request.ifr_hwaddr.sa_data, sizeof(link.mac));
 	if (ioctl(at, SIOCGIFMTU, &request) < 0)
 		return -ENODEV;
-	link.mtu = (uint16_t)min_u64((uint64_t)request.ifr_mtu, NETDEV_MTU_MAX);
+	link.mtu = (uint16_t)min_u64((uint64_t)request.ifr_mtu, NETDEV_JUMBO_MTU_MAX);
 	if (ioctl(at, SIOCGIFINDEX, &request) < 0)
 		return -ENODEV;
 	*ret_link = link;

@@ -45,7 +45,8 @@ int netdev_interface_check(const struct netdev_device *device, struct netdev_err
 
 /*
  * netdev_interface_read: what the kernel says of an interface now; `at` as for ioctl(2): any
- * socket. The kernel's index of it, above 0, or -ENODEV: there is none of that name.
+ * socket. The MTU may be a jumbo size. The kernel's index of it, above 0, or -ENODEV: there is none
+ * of that name.
  */
 int netdev_interface_read(int at, const char *name, struct netdev_link *ret_link);
 

@@ -12,7 +12,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include <rte_bus_vdev.h>
 #include <rte_dev.h>
 #include <rte_eal.h>
 #include <rte_errno.h>
@@ -24,6 +23,7 @@
 
 #include "dataplane/port/netdev_drivers.h"
 #include "dataplane/port/netdev_eal.h"
+#include "dataplane/port/netdev_flow.h"
 #include "dataplane/port/netdev_log.h"
 #include "dataplane/port/netdev_priv.h"
 #include "dataplane/port/netdev_setup.h"
@@ -62,7 +62,7 @@ static int eal_start(struct netdev_eal *eal, const int *memory_node, struct netd
 		eal->buffers += netdev_setup_buffers(eal->workers);
 	/* Ordinary pages are one piece, wherever this thread has them. */
 	if (!netdev_setup_pools(eal->buffers, eal->huge ? memory_node : NULL, eal->workers,
-				netdev_process.pool))
+				netdev_process.jumbo_mtu != 0, netdev_process.pool))
 		return netdev_fail(error, -ENOMEM, "no memory for %u frame buffers (%s memory): %s",
 				   eal->buffers, dpdk.memory, rte_strerror(rte_errno));
 	return 0;
@@ -94,6 +94,7 @@ int netdev_dpdk_start(const struct netdev_dpdk_options *options, struct netdev_e
 	dpdk.memory = eal.huge ? "huge" : "normal";
 	netdev_process.barrier_missing =
 		syscall(SYS_membarrier, MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED, 0, 0) != 0;
+	netdev_process.jumbo_mtu = options->mtu > NETDEV_MTU_MAX ? options->mtu : 0;
 	dpdk.started = true;
 	return eal_start(&eal, options->memory_node, ret_error);
 }
@@ -126,100 +127,6 @@ const char *netdev_dpdk_driver(const struct netdev *dev)
 
 /* ---- open ---- */
 
-/* DPDK finds it at the start, by its address. */
-static bool is_nic(const struct port *port)
-{
-	return port->device.kind == NETDEV_PCI_NIC || port->device.kind == NETDEV_VMBUS_NIC;
-}
-
-static void device_name(const struct port *port, uint16_t pair, char name[RTE_DEV_NAME_MAX_LEN])
-{
-	static const char *const drivers[] = { "net_memif", "net_memif", "net_af_packet",
-					       "net_af_xdp" };
-
-	if (is_nic(port))
-		snprintf(name, RTE_DEV_NAME_MAX_LEN, "%.47s", port->device.name);
-	else
-		snprintf(name, RTE_DEV_NAME_MAX_LEN, "%s%u.%u", drivers[port->device.kind],
-			 port->number, pair);
-}
-
-static void device_arguments(const struct port *port, uint16_t pair, char *args, size_t size)
-{
-	static const uint8_t none[6];
-	const struct netdev_dpdk_port *wanted = &port->wanted;
-	const struct netdev_device *device = &port->device;
-	const uint8_t *m = wanted->mac;
-	size_t used = 0;
-	uint32_t log2 = 10;
-
-	switch (device->kind) {
-	case NETDEV_MEMIF:
-	case NETDEV_MEMIF_SERVER:
-		if (wanted->descriptors)
-			log2 = 31u - (uint32_t)__builtin_clz(wanted->descriptors);
-		used = (size_t)snprintf(args, size,
-					"role=%s,id=%u,socket=%s,socket-abstract=yes,rsize=%u",
-					device->kind == NETDEV_MEMIF ? "client" : "server",
-					device->id, device->name, log2);
-		if (memcmp(m, none, sizeof(none)) != 0)
-			snprintf(args + used, size - used, ",mac=%02x:%02x:%02x:%02x:%02x:%02x",
-				 m[0], m[1], m[2], m[3], m[4], m[5]);
-		break;
-	case NETDEV_AF_PACKET_IF:
-		snprintf(args, size, "iface=%s,qpairs=%u", device->name, wanted->queue_count);
-		break;
-	case NETDEV_AF_XDP_IF:
-		snprintf(args, size, "iface=%s,start_queue=%u,queue_count=1", device->name, pair);
-		break;
-	case NETDEV_PCI_NIC:
-	case NETDEV_VMBUS_NIC:
-		args[0] = 0;
-		break;
-	}
-}
-
-/* Packet rings are locked in memory. If RLIMIT_MEMLOCK forbids large ones, small ones are used. */
-static int packet_probe(const struct port *port, const char *name, const char *args)
-{
-	uint32_t frames = port->queue_count < 4 ? 4096 : 2048;
-	char large[320];
-
-	snprintf(large, sizeof(large), "%s,framecnt=%u", args, frames);
-	return rte_vdev_init(name, large) == 0 ? 0 : rte_vdev_init(name, args);
-}
-
-/* Makes DPDK find the device and tells its number. */
-static int device_probe(const struct port *port, uint16_t pair, uint16_t *ret_device,
-			struct netdev_error *error)
-{
-	const struct netdev_device *device = &port->device;
-	char name[RTE_DEV_NAME_MAX_LEN], args[256], said[NETDEV_LOG_BYTES];
-	int r = 0;
-
-	device_name(port, pair, name);
-	device_arguments(port, pair, args, sizeof(args));
-	netdev_log_clear();
-	if (device->kind == NETDEV_AF_PACKET_IF)
-		r = packet_probe(port, name, args);
-	else if (!is_nic(port))
-		r = rte_vdev_init(name, args);
-	if (r < 0 && device->kind == NETDEV_MEMIF_SERVER && strstr(netdev_log_last(said), "in use"))
-		return netdev_fail(error, -EBUSY,
-				   "the memif socket '%s' is in use: stop the other switch or "
-				   "choose another name",
-				   device->name);
-	if (r < 0)
-		return netdev_fail(error, -EIO, "cannot open %s: %s", port->text,
-				   netdev_log_last(said));
-	if (rte_eth_dev_get_port_by_name(name, ret_device) != 0)
-		return netdev_fail(
-			error, -EIO,
-			"DPDK has no driver for %s, or the device was not listed at initialisation",
-			port->text);
-	return 0;
-}
-
 /* Adds the device's queues to the port's. 0 or a negative errno. */
 static int device_configure(struct port *port, uint16_t device)
 {
@@ -229,6 +136,8 @@ static int device_configure(struct port *port, uint16_t device)
 		.descriptors = port->wanted.descriptors,
 		.vlan = port->wanted.vlan != 0,
 		.wakes = port->wanted.wakes && netdev_nic_interrupts(&port->device),
+		.mtu = netdev_process.jumbo_mtu,
+		.member_driver = port->bond.count > 0 ? port->bond.stats[0].driver : NULL,
 		.first = port->pair_count,
 		.pool = netdev_process.pool,
 	};
@@ -255,7 +164,7 @@ static int queue_pairs_open(struct port *port, struct netdev_error *error)
 	memset(port->pair_lost, 0, sizeof(port->pair_lost));
 	for (uint16_t i = 0; i < devices; i++) {
 		uint16_t device = 0;
-		int r = device_probe(port, i, &device, error);
+		int r = netdev_port_probe(port, i, &device, error);
 
 		if (r < 0)
 			return r;
@@ -297,6 +206,18 @@ static int local_init(struct port *port)
 	return local->inbox ? 0 : -ENOMEM;
 }
 
+static bool jumbo_create(struct netdev *dev)
+{
+	dev->jumbo =
+		aligned_alloc(THREAD_LINE_BYTES, round_up(sizeof(*dev->jumbo), THREAD_LINE_BYTES));
+	if (dev->jumbo)
+		*dev->jumbo = (struct jumbo) { .dev = dev,
+					       .ip = dev->port->wanted.ip,
+					       .port_base = dev->port->port_base,
+					       .mtu = netdev_process.jumbo_mtu };
+	return dev->jumbo != NULL;
+}
+
 static int queues_init(struct port *port)
 {
 	bool lacking = port->device_queues < port->queue_count, alone = port->queue_count == 1;
@@ -309,6 +230,8 @@ static int queues_init(struct port *port)
 		dev->has_queue = q < port->device_queues;
 		dev->sender = &port->queue[q % port->device_queues];
 		dev->pool = netdev_process.pool[q];
+		if (netdev_process.jumbo_mtu != 0 && !jumbo_create(dev))
+			return -ENOMEM;
 		if (!alone || port->wanted.local) {
 			dev->inbox = ring_make(port, "in", q);
 			if (!dev->inbox)
@@ -333,6 +256,8 @@ int netdev_port_start(struct port *port)
 		netdev_nowait = port_is_memif(port);
 		r = rte_eth_dev_start(port->pair[i].device);
 		netdev_nowait = false;
+		if (r == 0)
+			r = netdev_bond_started(&port->bond);
 		if (r == 0 && port->wanted.vlan != 0)
 			r = netdev_setup_vlan(port->pair[i].device, port->wanted.vlan);
 	}
@@ -343,8 +268,9 @@ int netdev_port_start(struct port *port)
 
 static void identity_set(struct port *port, const uint8_t mac[6], uint16_t mtu)
 {
-	uint64_t identity = (uint64_t)mtu << IDENTITY_MTU_SHIFT;
+	uint64_t identity = min_u64(mtu, NETDEV_MTU_MAX) << IDENTITY_MTU_SHIFT;
 
+	port->wire_mtu = (uint16_t)min_u32(mtu, max_u32(netdev_process.jumbo_mtu, NETDEV_MTU_MAX));
 	memcpy(&identity, mac, 6);
 	atomic_store_explicit(&port->identity, identity, memory_order_relaxed);
 }
@@ -360,8 +286,10 @@ static void identity_read(struct port *port)
 	uint16_t mtu = NETDEV_MTU_MAX;
 
 	(void)rte_eth_macaddr_get(port->pair[0].device, &mac);
-	if (rte_eth_dev_get_mtu(port->pair[0].device, &mtu) != 0 || mtu > NETDEV_MTU_MAX)
+	if (rte_eth_dev_get_mtu(port->pair[0].device, &mtu) != 0)
 		mtu = NETDEV_MTU_MAX;
+	if (port_is_memif(port))
+		mtu = NETDEV_JUMBO_MTU_MAX;
 	identity_set(port, mac.addr_bytes, mtu);
 	atomic_store(&port->carrier, true);
 }
@@ -393,13 +321,41 @@ static int port_start(struct port *port, struct netdev_error *error)
 		return netdev_fail(error, -EIO, "cannot start %s: %s (%s)", port->text,
 				   rte_strerror(-r), netdev_log_last(said));
 	netdev_wake_open(port);
-	/* Without the filter, the workers discard the same frames themselves. */
-	if (port->device.kind == NETDEV_AF_PACKET_IF && port->wanted.ip != 0)
-		for (uint16_t q = 0; q < port->device_queues; q++)
+	for (uint16_t q = 0; port->device.kind == NETDEV_AF_PACKET_IF && q < port->device_queues;
+	     q++) {
+		packet_socket_map(&port->packet[q], port->queue[q].event);
+		/* Without the filter, the workers discard the same frames themselves. */
+		if (port->wanted.ip != 0)
 			(void)packet_socket_filter(port->queue[q].event, port->wanted.ip);
+	}
 	if (!port_is_memif(port))
 		netdev_port_refresh(port);
 	return 0;
+}
+
+/* Returns 0, or a negative errno with the reason in port->fallback. */
+static int steer(struct port *port)
+{
+	struct netdev_flow flow = { .driver = port->driver,
+				    .port_base = port->port_base,
+				    .shards = port->wanted.steered_shards,
+				    .workers = port->queue_count,
+				    .queues = port->device_queues };
+	uint64_t identity = port->identity;
+	int r = 0;
+
+	memcpy(flow.mac, &identity, sizeof(flow.mac));
+	if (flow.queues == 1)
+		return netdev_fail(&port->fallback, -ENOTSUP, "the device has one queue");
+	if (flow.shards == 0)
+		return netdev_fail(&port->fallback, -ENOTSUP, "flow rules are disabled");
+	if (port->bond.count == 0)
+		return netdev_flow_install(port->pair[0].device, &flow, &port->fallback);
+	for (uint16_t i = 0; r == 0 && i < port->bond.count; i++) {
+		flow.driver = port->bond.stats[i].driver;
+		r = netdev_flow_install(port->bond.member[i], &flow, &port->fallback);
+	}
+	return r;
 }
 
 static int port_open(struct port *port, struct netdev_error *error)
@@ -408,9 +364,15 @@ static int port_open(struct port *port, struct netdev_error *error)
 
 	if (r == 0 && queues_init(port) < 0)
 		return netdev_fail(error, -ENOMEM, "no memory for the queues of %s", port->text);
-	if (r == 0 && is_nic(port))
+	if (r == 0 && port_is_nic(port) && port->bond.count == 0)
 		netdev_setup_watch(port->pair[0].device, port->device.name);
-	return r < 0 ? r : port_start(port, error);
+	if (r == 0)
+		r = port_start(port, error);
+	if (r < 0)
+		return r;
+	snprintf(port->driver, sizeof(port->driver), "%s", netdev_dpdk_driver(&port->queue[0]));
+	port->steered = port->queue_count > 1 && steer(port) == 0;
+	return 0;
 }
 
 int netdev_dpdk_open(const struct netdev_dpdk_port *wanted, struct netdev **ret_queues,
@@ -472,6 +434,7 @@ int netdev_dpdk_open(const struct netdev_dpdk_port *wanted, struct netdev **ret_
 static void queue_pairs_close(struct port *port)
 {
 	for (uint16_t i = 0; i < port->pair_count; i++) {
+		packet_socket_unmap(&port->packet[i]);
 		if (port->pair[i].queue != 0)
 			continue;
 		(void)rte_eth_dev_stop(port->pair[i].device);
@@ -606,14 +569,11 @@ ssize_t __wrap_recvmsg(int fd, struct msghdr *message, int flags)
 
 static void port_leave(struct port *port)
 {
-	char name[RTE_DEV_NAME_MAX_LEN];
-
 	for (uint16_t q = 0; q < port->device_queues; q++)
 		atomic_store(&port->queue[q].started, false);
 	bursts_wait();
 	queue_pairs_close(port);
-	device_name(port, 0, name);
-	(void)rte_vdev_uninit(name);
+	netdev_port_remove(port);
 	port->interface = 0;
 	bells_ring();
 }
@@ -632,7 +592,6 @@ static bool queue_pairs_changed(struct port *port)
 static void port_return(struct port *port)
 {
 	struct netdev_error error;
-	char name[RTE_DEV_NAME_MAX_LEN];
 
 	if (port->patience > 0) {
 		port->patience--;
@@ -647,8 +606,7 @@ static void port_return(struct port *port)
 		return;
 	}
 	queue_pairs_close(port);
-	device_name(port, 0, name);
-	(void)rte_vdev_uninit(name);
+	netdev_port_remove(port);
 	port->interface = 0;
 }
 

@@ -24,6 +24,7 @@
 #define CAIRN_DATAPLANE_PORT_NETDEV_DPDK_H
 
 #include "dataplane/port/netdev.h"
+#include "dataplane/port/port_stats.h"
 #include "replication/core/types.h"
 
 #define NETDEV_PORTS_MAX       32u
@@ -51,11 +52,18 @@ struct netdev_dpdk_options {
 	uint16_t queue_count;  /* of each port, as in netdev_dpdk_port; 0: 1 */
 	uint32_t buffers;      /* frame buffers of the process; 0: as many as these ports need */
 	enum netdev_memory memory;
+	uint16_t mtu; /* of all ports; above NETDEV_MTU_MAX, it enables jumbo frames (jumbo.h) */
 	const int *memory_node; /* of each queue's thread (numa_placement.h); NULL: any */
 };
 
+enum netdev_bond { NETDEV_BOND_NONE, NETDEV_BOND_ACTIVE_BACKUP, NETDEV_BOND_LACP };
+
 struct netdev_dpdk_port {
 	const char *device;
+	enum netdev_bond bond;	 /* for pci: devices */
+	const char *bond_device; /* the bond's second member, or NULL; not copied */
+	uint16_t steered_shards; /* shards to steer with flow rules, if the NIC can; 0 disables them
+				  */
 	uint32_t ip;	      /* af_packet ignores packets for other addresses, unless this is 0 */
 	uint8_t mac[6];	      /* memif only; all zero: a random one */
 	uint16_t queue_count; /* one per worker, 1..WORKERS_MAX */
@@ -149,6 +157,12 @@ enum netdev_presence {
  * memif's stays as it was at the start. Returns the worst of all ports.
  */
 enum netdev_presence netdev_dpdk_watch(void);
+
+/*
+ * Describes the port of `dev`, then its bond members and its cables, and returns their number. Only
+ * the thread that calls netdev_dpdk_watch may call this. It does not set `failed`.
+ */
+uint32_t netdev_dpdk_report(const struct netdev *dev, struct port_stats ret_stats[PORT_STATS_MAX]);
 
 /* netdev_dpdk_queue_count: device queues in use; fewer than queue_count: shared in software. */
 uint16_t netdev_dpdk_queue_count(const struct netdev *dev);

@@ -11,7 +11,8 @@
 #include "dataplane/port/nic_ids.h"
 
 #define BUFFER_COST_BYTES 2560u /* one mbuf with its headers and pool overhead */
-#define EAL_MEGABYTES	  40u	/* everything else DPDK allocates */
+#define JUMBO_COST_BYTES  (NETDEV_JUMBO_BUFFER_BYTES + 1024u)
+#define EAL_MEGABYTES	  40u /* everything else DPDK allocates */
 
 static void add(struct netdev_eal *eal, const char *text)
 {
@@ -185,8 +186,9 @@ int netdev_eal_fill(struct netdev_eal *eal, const struct netdev_dpdk_options *op
 		return r;
 	eal->buffers =
 		options->buffers ? options->buffers : max_u32(eal->buffers, NETDEV_BUFFERS_DEFAULT);
-	uint64_t need = EAL_MEGABYTES + eal->driver_megabytes +
-			((uint64_t)eal->buffers * BUFFER_COST_BYTES >> 20);
+	uint32_t cost = options->mtu > NETDEV_MTU_MAX ? JUMBO_COST_BYTES : BUFFER_COST_BYTES;
+	uint64_t need =
+		EAL_MEGABYTES + eal->driver_megabytes + ((uint64_t)eal->buffers * cost >> 20);
 
 	r = choose_memory(eal, options->memory, physical, need, error);
 	if (r < 0)

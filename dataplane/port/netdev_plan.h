@@ -16,6 +16,9 @@
 #define NETDEV_CACHE_BUFFERS 256u  /* kept by each thread; DPDK lets it have half as many more */
 #define NETDEV_CORES_BYTES   6144u /* of text: every second CPU of CPU_SETSIZE */
 
+/* Data bytes of a buffer for jumbo frames. Some NICs round the size down to a multiple of 1 KiB. */
+#define NETDEV_JUMBO_BUFFER_BYTES 9216u
+
 /* What a driver says of its device. */
 struct netdev_offer {
 	const char *driver;

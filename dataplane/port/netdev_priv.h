@@ -9,9 +9,12 @@
 #include <stdatomic.h>
 
 #include "dataplane/port/cable.h"
+#include "dataplane/port/jumbo.h"
+#include "dataplane/port/netdev_bond.h"
 #include "dataplane/port/netdev_device.h"
 #include "dataplane/port/netdev_dpdk.h"
 #include "dataplane/port/netdev_memif.h"
+#include "dataplane/port/packet_socket.h"
 #include "dataplane/port/sleeper.h"
 
 #define QUEUE_PAIRS_MAX 16u	    /* device queues of one port */
@@ -24,6 +27,7 @@ struct rte_ring;
 extern struct netdev_process {
 	struct rte_mempool *pool[WORKERS_MAX]; /* by worker; one for all at a NUMA node */
 	bool barrier_missing; /* no membarrier(): the bursts pay for a fence each */
+	uint16_t jumbo_mtu;   /* 0 without jumbo frames */
 } netdev_process;
 
 struct port;
@@ -62,6 +66,9 @@ struct netdev {
 	uint64_t lost;	 /* of port->lost: already in counters */
 	uint32_t opened; /* port->opened, as seen last */
 	struct netdev_counters counters;
+	struct jumbo *jumbo; /* NULL without jumbo frames */
+	/* Traffic of this device queue alone. netdev_dpdk_report reads it. */
+	_Atomic uint64_t rx_frames, rx_bytes, tx_frames, tx_bytes, tx_dropped, tx_jumbo;
 };
 
 struct port {
@@ -75,6 +82,12 @@ struct port {
 	uint16_t pair_count;
 	struct queue_pair pair[QUEUE_PAIRS_MAX];
 	struct memif_link memif;
+	struct packet_ring packet[QUEUE_PAIRS_MAX]; /* af_packet, by queue */
+	struct bond bond;
+	bool steered;		      /* flow rules are installed */
+	struct netdev_error fallback; /* otherwise, why not */
+	char driver[24];
+	uint16_t wire_mtu; /* unlike the MTU in `identity`, it can exceed NETDEV_MTU_MAX */
 	uint32_t direct_count;
 	struct port *direct[NODES_MAX - 1]; /* the cables attached to this port */
 	struct cable cable;		    /* if this port is itself a cable */
@@ -90,6 +103,13 @@ struct port {
 };
 
 #define IDENTITY_MTU_SHIFT 48u
+
+/* Finds or creates the device of a queue pair. Returns 0, or a negative errno with *error set. */
+int netdev_port_probe(struct port *port, uint16_t pair, uint16_t *ret_device,
+		      struct netdev_error *error);
+
+/* Removes the closed device of an af_packet port, so that it can be created again. */
+void netdev_port_remove(const struct port *port);
 
 /* netdev_port_start: starts its devices. 0 or a negative errno. */
 int netdev_port_start(struct port *port);
@@ -119,6 +139,11 @@ bool netdev_mesh_accept(const struct port *port, struct port *direct, uint8_t *f
 
 /* While this is set, poll() and connect() do not block the calling thread. */
 extern _Thread_local bool netdev_nowait;
+
+static inline bool port_is_nic(const struct port *port)
+{
+	return port->device.kind == NETDEV_PCI_NIC || port->device.kind == NETDEV_VMBUS_NIC;
+}
 
 static inline bool port_is_cable(const struct port *port)
 {

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* netdev_queue.c: what the polling threads do with their queues of a port: netdev.h. */
+#include <errno.h>
+
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
 #include <rte_ring.h>
@@ -19,7 +21,8 @@ struct netdev_link netdev_link(const struct netdev *dev)
 	const struct port *port = dev->port;
 	uint64_t identity = atomic_load_explicit(&port->identity, memory_order_relaxed);
 	struct netdev_link link = { .mtu = (uint16_t)(identity >> IDENTITY_MTU_SHIFT),
-				    .up = port->queue[0].link_up };
+				    .up = port->queue[0].link_up,
+				    .failovers = port->bond.failovers };
 
 	memcpy(link.mac, &identity, sizeof(link.mac));
 	return link;
@@ -30,21 +33,61 @@ const struct netdev_counters *netdev_counters(const struct netdev *dev)
 	return &dev->counters;
 }
 
-static inline uint16_t queue_send(struct netdev *dev, struct rte_mbuf **frames, uint16_t count)
+/* The counter has a single writer, so it needs no atomic addition. */
+static inline void tally(_Atomic uint64_t *counter, uint64_t n)
+{
+	atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + n,
+			      memory_order_relaxed);
+}
+
+struct volume {
+	uint32_t bytes, jumbo_frames;
+};
+
+static inline struct volume volume_of(struct rte_mbuf *const *frames, uint32_t count)
+{
+	struct volume v = { 0 };
+
+	for (uint32_t i = 0; i < count; i++) {
+		v.bytes += frames[i]->pkt_len;
+		v.jumbo_frames += frames[i]->pkt_len > NETDEV_FRAME_MAX;
+	}
+	return v;
+}
+
+static inline uint16_t driver_send(struct netdev *dev, struct rte_mbuf **frames, uint16_t count)
 {
 	const struct queue_pair *pair = &dev->port->pair[dev->index];
+
+	if (dev->port->device.kind != NETDEV_AF_PACKET_IF)
+		return rte_eth_tx_burst(pair->device, pair->queue, frames, count);
+	errno = 0;
+	netdev_nowait = true;
+	count = rte_eth_tx_burst(pair->device, pair->queue, frames, count);
+	netdev_nowait = false;
+	if (errno == ENOBUFS)
+		tally(&dev->tx_dropped, packet_socket_discard(&dev->port->packet[dev->index]));
+	return count;
+}
+
+static inline uint16_t queue_send(struct netdev *dev, struct rte_mbuf **frames, uint16_t count)
+{
 	bool memif = port_is_memif(dev->port);
+	struct volume all = volume_of(frames, count), unsent;
 	uint16_t sent = 0, before;
 
 	burst_enter(dev);
 	before = memif ? netdev_memif_before(&dev->port->memif) : 0;
-	netdev_nowait = true;
 	if (atomic_load_explicit(&dev->started, memory_order_acquire))
-		sent = rte_eth_tx_burst(pair->device, pair->queue, frames, count);
-	netdev_nowait = false;
+		sent = driver_send(dev, frames, count);
 	if (sent > 0 && memif)
 		netdev_memif_sent(&dev->port->memif, before);
 	burst_leave(dev);
+	unsent = volume_of(frames + sent, count - sent);
+	tally(&dev->tx_frames, sent);
+	tally(&dev->tx_dropped, count - sent);
+	tally(&dev->tx_bytes, all.bytes - unsent.bytes);
+	tally(&dev->tx_jumbo, all.jumbo_frames - unsent.jumbo_frames);
 	if (sent < count)
 		rte_pktmbuf_free_bulk(frames + sent, count - sent);
 	return sent;
@@ -194,7 +237,11 @@ static uint32_t queue_receive(struct netdev *dev, struct netdev *via, struct net
 	uint16_t n = queue_pairs_receive(via, frames, (uint16_t)(shared ? NETDEV_BURST : room));
 
 	burst_leave(via);
-	dev->busy |= n > 0;
+	if (n == 0)
+		return 0;
+	dev->busy = true;
+	tally(&via->rx_frames, n);
+	tally(&via->rx_bytes, volume_of(frames, n).bytes);
 	for (uint16_t i = 0; i < n; i++) {
 		if (frames[i]->nb_segs != 1) { /* larger than any frame of ours */
 			rte_pktmbuf_free(frames[i]);
@@ -245,7 +292,7 @@ static uint32_t mesh_receive(struct netdev *dev, struct netdev_buf *bufs, uint32
 	return count;
 }
 
-uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t max)
+static uint32_t wire_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t max)
 {
 	uint32_t count = 0;
 
@@ -268,6 +315,38 @@ uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t ma
 	else if (dev->has_queue && dev->started)
 		count += queue_receive(dev, dev, bufs + count, max - count);
 	return count;
+}
+
+static uint32_t wire_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
+{
+	if (dev->port->direct_count > 0)
+		return netdev_mesh_send(dev, bufs, count);
+	return netdev_queue_send(dev, bufs, count, &dev->counters);
+}
+
+static void send_jumbo_control(struct netdev *dev)
+{
+	if (dev->jumbo->control_count > 0)
+		(void)wire_send(dev, dev->jumbo->control, dev->jumbo->control_count);
+	dev->jumbo->control_count = 0;
+}
+
+static uint32_t receive_bundled(struct netdev *dev, struct netdev_buf *bufs, uint32_t max)
+{
+	struct jumbo *j = dev->jumbo;
+	uint32_t count;
+
+	/* While bundles remain to be unpacked, poll only to hand off other workers' frames. */
+	j->input_count += wire_receive(dev, j->input, j->input_count == 0 ? max : 0);
+	dev->busy |= j->input_count > 0;
+	count = jumbo_unpack(j, bufs, max);
+	send_jumbo_control(dev);
+	return count;
+}
+
+uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t max)
+{
+	return dev->jumbo ? receive_bundled(dev, bufs, max) : wire_receive(dev, bufs, max);
 }
 
 bool netdev_dpdk_settled(const struct netdev *dev)
@@ -360,9 +439,13 @@ uint32_t netdev_queue_send(struct netdev *dev, const struct netdev_buf *bufs, ui
 
 static uint32_t send_out(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
 {
-	if (dev->port->direct_count > 0)
-		return netdev_mesh_send(dev, bufs, count);
-	return netdev_queue_send(dev, bufs, count, &dev->counters);
+	if (!dev->jumbo)
+		return wire_send(dev, bufs, count);
+	uint32_t packed = jumbo_pack(dev->jumbo, bufs, count);
+	uint32_t sent = wire_send(dev, bufs, packed);
+
+	send_jumbo_control(dev);
+	return sent == packed ? count : sent;
 }
 
 uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
@@ -469,6 +552,13 @@ bool netdev_queue_maintain(struct netdev *dev, uint64_t now_ns, struct netdev_co
 
 bool netdev_maintain(struct netdev *dev, uint64_t now_ns)
 {
+	struct rte_mbuf *none = NULL;
+
+	if (dev->jumbo)
+		dev->jumbo->now_ns = now_ns;
+	/* The bonding driver sends its LACP frames only from within a transmit burst. */
+	if (dev->port->bond.lacp && dev->index == 0)
+		(void)queue_send(dev, &none, 0);
 	netdev_mesh_maintain(dev, now_ns);
 	return netdev_queue_maintain(dev, now_ns, &dev->counters);
 }

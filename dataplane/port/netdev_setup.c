@@ -28,7 +28,7 @@ static uint16_t queues_wanted(const struct netdev_setup *wanted,
 			      const struct rte_eth_dev_info *info)
 {
 	struct netdev_offer offer = {
-		.driver = info->driver_name,
+		.driver = wanted->member_driver ? wanted->member_driver : info->driver_name,
 		.queues = (uint16_t)min_u64(info->max_rx_queues, info->max_tx_queues),
 		/* The kernel spreads over packet sockets. memif peers must agree: one queue. */
 		.hashes = is_nic(wanted->kind) ? hashes_of(info) != 0
@@ -43,6 +43,7 @@ static int configure(uint16_t device, const struct netdev_setup *wanted,
 {
 	uint64_t filter = wanted->vlan ? RTE_ETH_RX_OFFLOAD_VLAN_FILTER : 0;
 	struct rte_eth_conf conf = { .rxmode.offloads = filter & info->rx_offload_capa,
+				     .rxmode.mtu = is_nic(wanted->kind) ? wanted->mtu : 0,
 				     .intr_conf.rxq = wakes };
 	uint16_t rx = wanted->descriptors ? wanted->descriptors : NETDEV_DESCRIPTORS, tx = rx;
 
@@ -54,6 +55,9 @@ static int configure(uint16_t device, const struct netdev_setup *wanted,
 	info->default_rxconf.rx_drop_en = queues > 1;
 	int r = rte_eth_dev_configure(device, queues, queues, &conf);
 
+	/* Some drivers take the MTU only from this call, and others only from the configuration. */
+	if (r == 0 && conf.rxmode.mtu != 0)
+		(void)rte_eth_dev_set_mtu(device, wanted->mtu);
 	if (r == 0)
 		r = rte_eth_dev_adjust_nb_rx_tx_desc(device, &rx, &tx);
 	for (uint16_t q = 0; r == 0 && q < queues; q++) {
@@ -65,26 +69,30 @@ static int configure(uint16_t device, const struct netdev_setup *wanted,
 	return r;
 }
 
-static struct rte_mempool *pool_make(uint32_t buffers, int node, uint16_t number)
+static struct rte_mempool *pool_make(uint32_t buffers, bool jumbo, int node, uint16_t number)
 {
 	char name[16];
 
 	snprintf(name, sizeof(name), "frames%u", number);
 	/* 2^n - 1 is what the pool's ring holds best. */
 	return rte_pktmbuf_pool_create(name, buffers - 1, NETDEV_CACHE_BUFFERS, 0,
-				       RTE_MBUF_DEFAULT_BUF_SIZE, node);
+				       jumbo ? RTE_PKTMBUF_HEADROOM + NETDEV_JUMBO_BUFFER_BYTES
+					     : RTE_MBUF_DEFAULT_BUF_SIZE,
+				       node);
 }
 
-bool netdev_setup_pools(uint32_t buffers, const int *node, uint16_t workers,
+bool netdev_setup_pools(uint32_t buffers, const int *node, uint16_t workers, bool jumbo,
 			struct rte_mempool **ret_pool)
 {
 	for (uint16_t w = 0; w < WORKERS_MAX; w++) {
 		uint16_t same = node && w < workers ? netdev_plan_pool(node, w) : 0;
 
-		ret_pool[w] = same != w ? ret_pool[same]
-					: pool_make(buffers, node ? node[w] : SOCKET_ID_ANY, w);
+		ret_pool[w] =
+			same != w ? ret_pool[same]
+				  : pool_make(buffers, jumbo, node ? node[w] : SOCKET_ID_ANY, w);
 		if (!ret_pool[w]) /* no room there: one of another node will do */
-			ret_pool[w] = w != 0 ? ret_pool[0] : pool_make(buffers, SOCKET_ID_ANY, 0);
+			ret_pool[w] =
+				w != 0 ? ret_pool[0] : pool_make(buffers, jumbo, SOCKET_ID_ANY, 0);
 	}
 	return ret_pool[0] != NULL;
 }

@@ -13,6 +13,8 @@ struct rte_mempool;
 struct netdev_setup {
 	enum netdev_kind kind;
 	uint16_t workers;
+	uint16_t mtu;			 /* of a NIC; 0 selects the standard size */
+	const char *member_driver;	 /* of a bond's NICs, or NULL */
 	uint16_t descriptors;		 /* of each queue; 0: the usual number */
 	bool vlan;			 /* frames have a tag that the device must let in */
 	bool wakes;			 /* a NIC is to interrupt who sleeps, if it can */
@@ -24,7 +26,7 @@ struct netdev_setup {
  * netdev_setup_pools: frame buffers for each of WORKERS_MAX workers, beside its core where there is
  * room. node: as in struct netdev_dpdk_options, or NULL. false: there is no memory.
  */
-bool netdev_setup_pools(uint32_t buffers, const int *node, uint16_t workers,
+bool netdev_setup_pools(uint32_t buffers, const int *node, uint16_t workers, bool jumbo,
 			struct rte_mempool **ret_pool);
 
 /*

@@ -10,6 +10,7 @@
 
 #include "dataplane/port/frame.h"
 #include "dataplane/port/netdev.h"
+#include "dataplane/port/port_stats.h"
 #include "replication/replica.h"
 #include "storage/medium.h"
 #include "storage/store.h"
@@ -139,6 +140,7 @@ struct stats_region {
 		struct worker_extra stats;
 		uint8_t reserved[STATS_EXTRA_BYTES];
 	} extra[WORKERS_MAX];
+	struct port_stats port[PORT_STATS_MAX]; /* written by the main thread */
 };
 
 #define STATS_BASE_BYTES offsetof(struct stats_region, extra)

@@ -10,6 +10,7 @@
 #include "mgmt/cairnctl/member.h"
 #include "mgmt/cairnctl/metrics.h"
 #include "mgmt/cairnctl/nic_list.h"
+#include "mgmt/cairnctl/nic_status.h"
 #include "mgmt/cairnctl/node.h"
 #include "mgmt/cairnctl/redis.h"
 #include "mgmt/cairnctl/remote.h"
@@ -428,6 +429,10 @@ static const struct ctl_command commands[] = {
 	 "MISSING lists unmet requirements; the commands that meet them are printed to\n"
 	 "standard error. This command changes nothing and needs no running node.",
 	 NULL, nic_list_list, 0, 0, CTL_LOOKS},
+	{"nic status", "", "Show the link state and traffic of each port in use",
+	 "Lists main ports, bond members and direct cables. RX and TX count frames.\n"
+	 "FALLBACK explains why a node with several workers uses no flow rules.",
+	 options_status, nic_status, 0, 0, CTL_LOOKS},
 	{"system status", "", "Show the two system images of an appliance",
 	 "NEXT marks the image for the next boot. STATE is one of:\n"
 	 "  GOOD    the image has booted successfully\n"

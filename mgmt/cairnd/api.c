@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "mgmt/cairnd/api_ports.h"
 #include "mgmt/cairnd/monitor.h"
 #include "mgmt/common/version.h"
 
@@ -320,6 +321,7 @@ json_t *api_status(const struct api_view *view)
 		api_set(object, CTL_FIELD_LOCAL, status_local(view->local));
 	if (api_has_redis(view))
 		api_set(object, CTL_FIELD_REDIS, api_redis_status(view));
+	api_set(object, "ports", api_ports(view));
 	api_set(object, CTL_FIELD_DATAPLANE, status_dataplane(view));
 	api_set(object, CTL_FIELD_DAEMON,
 		json_pack("{s:i, s:s, s:o}", "pid", view->daemon_pid, "version", version_text,
@@ -363,9 +365,11 @@ json_t *api_config(const struct api_view *view)
 	for (uint32_t i = 0; i < view->config->peer_count; i++)
 		json_array_append_new(
 			peers,
-			json_pack("{s:I, s:s, s:s}", "id", (json_int_t)view->config->peer[i].id,
-				  "addr", config_ip_text(view->config->peer[i].ip, ip), "control",
-				  config_endpoint_text(&view->config->peer[i].control, control)));
+			json_pack("{s:I, s:s, s:s, s:s}", "id",
+				  (json_int_t)view->config->peer[i].id, "addr",
+				  config_ip_text(view->config->peer[i].ip, ip), "control",
+				  config_endpoint_text(&view->config->peer[i].control, control),
+				  "device", view->config->peer[i].device));
 	api_set(object, "file", api_text(view->config->file));
 	api_set(object, "settings", settings);
 	api_set(object, "peers", peers);

@@ -2,6 +2,7 @@
 /* Emits metric samples in table order. A metric whose value is unknown has no sample. */
 #include "mgmt/cairnd/api_priv.h"
 
+#include "mgmt/cairnd/api_ports.h"
 #include "mgmt/cairnd/exposition.h"
 #include "mgmt/cairnd/monitor.h"
 #include "mgmt/common/version.h"
@@ -288,6 +289,7 @@ static void emit_network(struct scrape *s)
 	counted_as(s, "queue_full", port->tx_dropped);
 	counted_as(s, "no_room", s->sum.drop_no_room);
 	counted_as(s, "damaged", s->sum.drop_wire[WIRE_BAD_CHECKSUM]);
+	api_ports_metrics(s->view, &s->e);
 	emit_value(s, "cairn_worker_wait_seconds_total",
 		   s->counts && s->view->monitor->wait.times != 0,
 		   s->view->monitor->wait.waited_us);

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "mgmt/cairnd/api_ports.h"
 #include "mgmt/cairnd/config_machine.h"
 
 __attribute__((format(printf, 3, 4))) static void warn(json_t *list, enum problem_id id,
@@ -362,6 +363,7 @@ static void warn_node(const struct api_view *view, const struct totals *t, json_
 		warn_log_waits(r, list);
 		cluster_reasons(&look, warn_text, list);
 		warn_place(view, list);
+		api_ports_warn(view, list);
 		warn_name(view->config, view->service, list);
 	}
 	if (totals_polling(r) && view->leaderless)

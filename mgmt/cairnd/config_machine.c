@@ -20,6 +20,7 @@
 #define WORKER_MIB	   32u
 #define BUFFERS_MIB	   64u
 #define BUFFERS_WORKER_MIB 16u
+#define JUMBO_FACTOR	   4u
 
 static bool exists(const char *format, const char *name)
 {
@@ -57,6 +58,24 @@ static int check_port(const struct config_check *k)
 		return problem_cure(k->p, "use an interface name of at most %u bytes",
 				    IFNAMSIZ - 1u);
 	return -EINVAL;
+}
+
+static int check_extra_ports(const struct config_check *k)
+{
+	const struct config *c = k->c;
+	struct netdev_error error;
+
+	if (c->net_bond_device[0] != 0 && netdev_device_find(c->net_bond_device, &error) < 0)
+		return config_check_fail(k, "net.bond_device", PROBLEM_NIC_UNUSABLE,
+					 "\"bond_device\" = \"%s\": %s", c->net_bond_device,
+					 error.text);
+	for (const struct config_peer *peer = c->peer; peer < c->peer + c->peer_count; peer++)
+		if (peer->device[0] != 0 && netdev_device_find(peer->device, &error) < 0)
+			return problem_set(k->p, PROBLEM_NIC_UNUSABLE,
+					   "%s:%u:%u: [[peer]] device \"%s\": %s", k->file,
+					   peer->pos.line, peer->pos.column, peer->device,
+					   error.text);
+	return 0;
 }
 
 static int check_cores(const struct config_check *k)
@@ -194,8 +213,8 @@ static int check_owner(const struct config_check *k)
 int config_machine(const struct config *c, const char *name, struct problem *p)
 {
 	static const config_rule rules[] = {
-		check_data, check_owner, check_runtime, check_socket,
-		check_port, check_cores, check_memory,	check_room,
+		check_data,	   check_owner, check_runtime, check_socket, check_port,
+		check_extra_ports, check_cores, check_memory,  check_room,
 	};
 	return config_check_all(&(struct config_check) { c, name, p }, rules, ARRAY_LEN(rules));
 }
@@ -205,9 +224,19 @@ bool config_machine_is_home(const struct config *c)
 	return access(c->node_data, F_OK) == 0;
 }
 
+static uint64_t buffers_mib(const struct config *c)
+{
+	uint64_t ports = 1 + (c->net_bond_device[0] != 0);
+
+	for (uint32_t i = 0; i < c->peer_count; i++)
+		ports += c->peer[i].device[0] != 0;
+	return (BUFFERS_MIB + BUFFERS_WORKER_MIB * c->cpu_workers * ports) *
+	       (c->net_mtu > NETDEV_MTU_MAX ? JUMBO_FACTOR : 1);
+}
+
 uint64_t config_machine_pages(const struct config *c)
 {
-	uint64_t buffers = BUFFERS_MIB + BUFFERS_WORKER_MIB * c->cpu_workers;
+	uint64_t buffers = buffers_mib(c);
 	uint64_t bytes = c->memory_value_bytes + c->memory_keys_max * BYTES_OF_A_KEY;
 	uint64_t workers = WORKER_MIB * c->cpu_workers + (c->node_witness ? 0 : bytes >> 20);
 

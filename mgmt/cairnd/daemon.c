@@ -150,6 +150,9 @@ static void note_port(struct daemon *d)
 	struct netdev_error error = { 0 };
 	bool missing = netdev_device_find(d->config.net_device, &error) == -ENODEV;
 
+	/* One member of a bond is enough. The dataplane reports the other as missing. */
+	if (missing && d->config.net_bond_device[0] != 0)
+		missing = netdev_device_find(d->config.net_bond_device, &error) == -ENODEV;
 	if (missing == (d->port.id != PROBLEM_NONE))
 		return;
 	d->port = (struct problem) { .id = PROBLEM_NONE };

@@ -69,6 +69,10 @@ static int show_config(const struct config *c)
 	for (uint32_t i = 0; i < config_key_count(); i++)
 		printf("%s = %s\n", config_key_name(i, name),
 		       config_key_value(c, i, value, sizeof(value)));
+	for (uint32_t i = 0; i < c->peer_count; i++)
+		if (c->peer[i].device[0] != 0)
+			printf("peer.%u.device = \"%s\"\n", (unsigned)c->peer[i].id,
+			       c->peer[i].device);
 	return CTL_EXIT_OK;
 }
 

@@ -21,7 +21,7 @@ struct parse {
 	bool in_peer, peer_has_id, peer_has_addr, peer_has_witness, peer_has_control,
 		peer_has_device;
 	struct toml_pos section_pos;
-	uint64_t sections_seen; /* bit per index of the section's first key */
+	bool sections_seen[CONFIG_KEYS_MAX]; /* by index of the section's first key */
 };
 
 __attribute__((format(printf, 4, 5))) static int fail(struct parse *s, enum problem_id id,
@@ -466,15 +466,13 @@ static int table_open(struct parse *s, const struct toml_item *item)
 		unknown_section(s, item);
 		return strcmp(item->name, "peer") ? -EINVAL : problem_cure(s->p, "write [[peer]]");
 	}
-	if (s->sections_seen & 1ull << i)
+	if (s->sections_seen[i])
 		return fail(s, PROBLEM_CONFIG_DUPLICATE, item->pos, "table [%s] appears twice",
 			    item->name);
-	s->sections_seen |= 1ull << i;
+	s->sections_seen[i] = true;
 	s->in_peer = false;
 	return 0;
 }
-
-_Static_assert(CONFIG_KEYS_MAX <= 64, "sections_seen has a bit for every key");
 
 static int take_table(struct parse *s, const struct toml_item *item)
 {

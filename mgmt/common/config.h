@@ -16,7 +16,7 @@
 #define CONFIG_PATH_BYTES     256u
 #define CONFIG_NAME_BYTES     MEMBERSHIP_NAME_BYTES
 #define CONFIG_DEVICE_BYTES   64u /* as NETDEV_DEVICE_BYTES */
-#define CONFIG_KEYS_MAX	      64u
+#define CONFIG_KEYS_MAX	      96u
 #define CONFIG_FILE_BYTES_MAX (1u << 20)
 #define CONFIG_CORES_MAX      WORKERS_MAX
 
@@ -30,6 +30,8 @@ enum config_idle {
 enum config_engine { CONFIG_ENGINE_AUTO = 0, CONFIG_ENGINE_HERMES = 1, CONFIG_ENGINE_RAFT = 2 };
 enum config_reads { CONFIG_READS_LEASE = 0, CONFIG_READS_CONFIRMED = 1 };
 enum config_hugepages { CONFIG_HUGEPAGES_AUTO = 0, CONFIG_HUGEPAGES_NEVER = 1 };
+enum config_bond { CONFIG_BOND_ACTIVE_BACKUP = 0, CONFIG_BOND_LACP = 1 };
+enum config_steering { CONFIG_STEERING_AUTO = 0, CONFIG_STEERING_RSS = 1 };
 
 enum config_pipeline { CONFIG_PIPELINE_BY_KEY = 0, CONFIG_PIPELINE_STRICT = 1 };
 enum config_exec { CONFIG_EXEC_IN_ORDER = 0, CONFIG_EXEC_ONE_KEY = 1 };
@@ -80,6 +82,10 @@ struct config {
 	uint64_t memory_hugepages; /* enum config_hugepages */
 
 	char net_device[CONFIG_DEVICE_BYTES];
+	char net_bond_device[CONFIG_DEVICE_BYTES]; /* "" without a bond */
+	uint64_t net_bond_mode;			   /* enum config_bond */
+	uint64_t net_steering;			   /* enum config_steering */
+	uint64_t net_mtu;
 	struct config_net_address net_address;
 	uint64_t net_port;
 	uint64_t net_vlan;	 /* 0: none */

@@ -106,6 +106,21 @@ const struct config_key config_keys[] = {
 	{ "net", "gateway", CONFIG_IP, AT(net_gateway), .value = "\"\"",
 	  .help = "Router for reaching nodes and clients outside the subnet of \"address\".\n"
 		  "Leave empty if they are all in that subnet." },
+	{ "net", "bond_device", CONFIG_TEXT, AT(net_bond_device), .value = "\"\"",
+	  .help = "Second NIC, which forms a redundant link together with \"device\". Both must\n"
+		  "be pci: devices. Empty disables bonding." },
+	{ "net", "bond_mode", CONFIG_CHOICE, AT(net_bond_mode), .value = "\"active-backup\"",
+	  .choices = "active-backup lacp",
+	  .help = "\"active-backup\" uses one NIC at a time and works with any switch. \"lacp\"\n"
+		  "uses both and needs an IEEE 802.3ad link aggregation group on the switch." },
+	{ "net", "mtu", CONFIG_NUMBER, AT(net_mtu), .min = 1500, .max = 9000, .value = "1500",
+	  .help = "Largest IP packet on this node's ports. A value of 3000 or more enables jumbo\n"
+		  "frames between nodes, on paths where probes confirm them, and quadruples the\n"
+		  "memory for frame buffers. Smaller path MTUs are detected automatically." },
+	{ "net", "steering", CONFIG_CHOICE, AT(net_steering), .value = "\"auto\"",
+	  .choices = "auto rss",
+	  .help = "With \"auto\", a NIC that supports flow rules delivers each shard's frames\n"
+		  "directly to its worker. \"rss\" installs no rules." },
 	{ "net", "join_mib_s", CONFIG_NUMBER, AT(net_join_mib_s), .max = 100000, .value = "64",
 	  .help = "Rate limit in MiB/s for catch-up when this node joins or rejoins. Data that\n"
 		  "is only compared, not transferred, counts at 25 percent of its size. 0\n"

@@ -2,6 +2,9 @@
 /* Validates the network devices in a configuration. */
 #include "mgmt/common/config_keys.h"
 
+#define STANDARD_MTU  1500u
+#define JUMBO_MTU_MIN 3000u /* holds two standard datagrams */
+
 #define DEVICE_FORMS \
 	"use memif:SOCKET:ID, af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F or vmbus:UUID"
 
@@ -77,11 +80,12 @@ static int check_cables(const struct config_check *k)
 	for (uint32_t i = 0; i < c->peer_count; i++) {
 		const struct config_peer *peer = &c->peer[i];
 		const char *device = peer->device;
-		bool used = same_port(device, c->net_device);
+		bool used =
+			same_port(device, c->net_device) || same_port(device, c->net_bond_device);
 
 		if (device[0] == 0)
 			continue;
-		if (!is_printable(device) ||
+		if (!is_printable(device) || strpbrk(device, "\"\\") ||
 		    !(is_device(device) || has_prefix(device, "memif-server:")))
 			return fail_cable(k, peer, "is not a valid device", DEVICE_FORMS);
 		if (peer->id == c->node_id)
@@ -98,9 +102,52 @@ static int check_cables(const struct config_check *k)
 	return 0;
 }
 
+static int check_bond(const struct config_check *k)
+{
+	const char *first = k->c->net_device, *second = k->c->net_bond_device;
+
+	if (second[0] == 0 && k->c->net_bond_mode == CONFIG_BOND_LACP) {
+		config_check_fail(k, "net.bond_mode", PROBLEM_CONFIG_MISSING,
+				  "\"bond_mode\" = \"lacp\" needs \"bond_device\"");
+		return problem_cure(k->p, "set [net] bond_device to the second NIC");
+	}
+	if (second[0] == 0 || (has_prefix(first, "pci:") && has_prefix(second, "pci:") &&
+			       is_device(second) && !same_port(first, second)))
+		return 0;
+	config_check_fail(k, "net.bond_device", PROBLEM_CONFIG_CONFLICT,
+			  "\"bond_device\" = \"%s\" cannot form a bond with \"%s\"",
+			  is_printable(second) ? second : "?", first);
+	return problem_cure(k->p,
+			    "name two different pci: devices, or create a kernel bond and set "
+			    "device = \"af_packet:bond0\"");
+}
+
+static int check_mtu(const struct config_check *k)
+{
+	const struct config *c = k->c;
+
+	if (c->net_mtu == STANDARD_MTU)
+		return 0;
+	if (c->net_mtu < JUMBO_MTU_MIN)
+		return config_check_fail(k, "net.mtu", PROBLEM_CONFIG_OUT_OF_RANGE,
+					 "\"mtu\" = %u is out of range: %u, or %u to 9000",
+					 (unsigned)c->net_mtu, STANDARD_MTU, JUMBO_MTU_MIN);
+	for (uint32_t i = 0; i <= c->peer_count; i++) {
+		const char *device = i == 0 ? c->net_device : c->peer[i - 1].device;
+
+		if (!has_prefix(device, "af_xdp:") && !has_prefix(device, "vmbus:"))
+			continue;
+		config_check_fail(k, "net.mtu", PROBLEM_CONFIG_CONFLICT,
+				  "\"mtu\" = %u, but \"%s\" does not support jumbo frames",
+				  (unsigned)c->net_mtu, device);
+		return problem_cure(k->p, "remove mtu, or use a pci: or af_packet: device");
+	}
+	return 0;
+}
+
 int config_check_ports(const struct config_check *k)
 {
-	static const config_rule rules[] = { check_device, check_cables };
+	static const config_rule rules[] = { check_device, check_bond, check_cables, check_mtu };
 
 	return config_check_all(k, rules, ARRAY_LEN(rules));
 }

@@ -156,6 +156,8 @@
 	X(CERTIFICATE_EXPIRY, 147, "renew [redis] tls_cert; the gateway reloads it automatically") \
 	X(SINGLE_REPLICA, 148,                                                                     \
 	  "bring back the other data nodes, or add new ones with cairnctl member add")             \
+	X(LINK_FAILED, 149,                                                                        \
+	  "check the cable and the port at its other end; see cairnctl nic status")                \
 	X(DATA_UNUSABLE, 201, "create the directory and give this user read and write permission") \
 	X(NOT_FORMATTED, 202,                                                                      \
 	  "run 'cairnutil format --engine E'. To join an existing cluster, use that cluster's "    \

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Opens and monitors the node's main port and its direct cables. */
 #include <errno.h>
+#include <stdio.h>
 #include <time.h>
 
 #include "dataplane/numa_placement.h"
@@ -9,11 +10,13 @@
 #include "mgmt/common/log.h"
 #include "mgmt/dataplane/node_priv.h"
 
-#define RETRY_NS 20000000
+#define RETRY_NS  20000000
+#define FAILED_NS 1000000000u /* shorter interruptions of a link are not reported */
 
 /* The configured devices that exist at startup. */
 struct devices {
 	uint32_t count;
+	uint32_t main_count; /* the first one or two devices form the main port */
 	const char *name[NODES_MAX + 1];
 	const struct config_peer *peer[NODES_MAX + 1]; /* NULL for the main port */
 };
@@ -53,6 +56,8 @@ static int await_devices(const struct node *node, struct devices *found)
 
 	for (bool first = true;; first = false) {
 		find(found, c->net_device, NULL, first);
+		find(found, c->net_bond_device, NULL, first);
+		found->main_count = found->count;
 		if (found->count > 0)
 			break;
 		if (node->should_stop())
@@ -75,6 +80,7 @@ static int start_dpdk(struct node *node, const struct devices *found, struct pro
 		.queue_count = node->worker_count,
 		.memory = never ? NETDEV_MEMORY_NORMAL : NETDEV_MEMORY_AUTO,
 		.memory_node = memory_node,
+		.mtu = (uint16_t)node->config->net_mtu,
 	};
 
 	for (uint16_t i = 0; i < node->worker_count; i++)
@@ -116,6 +122,13 @@ static int open_port(struct node *node, const struct devices *found, uint32_t in
 		.local = node->has_local,
 	};
 
+	if (c->net_steering == CONFIG_STEERING_AUTO)
+		port.steered_shards = node->worker[0].sb.shard_count;
+	if (!peer && c->net_bond_device[0] != 0) {
+		port.bond = c->net_bond_mode == CONFIG_BOND_LACP ? NETDEV_BOND_LACP
+								 : NETDEV_BOND_ACTIVE_BACKUP;
+		port.bond_device = found->main_count > 1 ? found->name[1] : NULL;
+	}
 	if (netdev_dpdk_open(&port, queues, &error) < 0)
 		return port_problem(p, &error, port.device, peer != NULL);
 	if (node->idle == IDLE_WAIT && !netdev_dpdk_wakes(queues[0]))
@@ -127,6 +140,57 @@ static int open_port(struct node *node, const struct devices *found, uint32_t in
 	return 0;
 }
 
+/* Adds a configured device to the statistics unless it is already there. */
+static void publish_missing(struct port_stats *stats, const char *device, uint32_t peer_ip)
+{
+	for (struct port_stats *s = stats;
+	     s < stats + PORT_STATS_MAX && strcmp(s->device, device) != 0; s++) {
+		if (s->device[0] != 0)
+			continue;
+		*s = (struct port_stats) { .role = peer_ip ? PORT_CABLE : PORT_BOND_MEMBER,
+					   .link = PORT_MISSING,
+					   .peer_ip = peer_ip,
+					   .failed = true };
+		snprintf(s->device, sizeof(s->device), "%s", device);
+		return;
+	}
+}
+
+static void publish_first(struct node *node)
+{
+	const struct config *c = node->config;
+	struct port_stats *stats = node->region->port;
+	uint32_t count = netdev_dpdk_report(node->worker[0].net, stats);
+
+	for (const struct port_stats *s = stats; s < stats + count; s++)
+		log_event(LOG_LEVEL_INFO, "port_opened",
+			  "device=%s role=%s mtu=%u steering=%s fallback=\"%s\"", s->device,
+			  port_stats_role(s), s->mtu, port_stats_steering(s), s->fallback);
+	publish_missing(stats, c->net_device, 0);
+	publish_missing(stats, c->net_bond_device, 0);
+	for (uint32_t i = 0; i < c->peer_count; i++)
+		publish_missing(stats, c->peer[i].device, c->peer[i].ip);
+}
+
+static void publish(struct node *node)
+{
+	struct port_stats stats[PORT_STATS_MAX];
+	uint32_t count = netdev_dpdk_report(node->worker[0].net, stats);
+	uint64_t now_ns = idle_clock_ns();
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct port_stats *s = &stats[i];
+
+		if (port_stats_works(s) || node->port_failing_ns[i] == 0)
+			node->port_failing_ns[i] = port_stats_works(s) ? 0 : now_ns;
+		s->failed = !port_stats_works(s) && now_ns - node->port_failing_ns[i] >= FAILED_NS;
+		if (s->failed != node->region->port[i].failed)
+			log_event(s->failed ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO, "port_link",
+				  "device=%s link=%s", s->device, port_stats_link(s));
+		node->region->port[i] = *s;
+	}
+}
+
 int node_ports_open(struct node *node, struct problem *p)
 {
 	struct devices found = { 0 };
@@ -136,8 +200,12 @@ int node_ports_open(struct node *node, struct problem *p)
 	node->has_local = strncmp(node->config->net_device, "memif:", 6) != 0;
 	if (rc == 0)
 		rc = start_dpdk(node, &found, p);
-	for (uint32_t i = 0; rc == 0 && i < found.count; i++)
+	if (rc == 0)
+		rc = open_port(node, &found, 0, p);
+	for (uint32_t i = found.main_count; rc == 0 && i < found.count; i++)
 		rc = open_port(node, &found, i, p);
+	if (rc == 0)
+		publish_first(node);
 	return rc;
 }
 
@@ -146,6 +214,7 @@ void node_ports_watch(struct node *node)
 	enum netdev_presence presence = netdev_dpdk_watch();
 	bool missing = presence != NETDEV_PRESENT;
 
+	publish(node);
 	node->port_lost |= presence == NETDEV_LOST;
 	if (missing == node->port_missing)
 		return;

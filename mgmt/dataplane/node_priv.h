@@ -78,7 +78,8 @@ struct node {
 	bool net_started, memory_huge;
 	bool has_local; /* the port has a netdev for programs of this machine */
 	bool port_missing;
-	bool port_lost; /* only a new process can open the port again */
+	uint64_t port_failing_ns[PORT_STATS_MAX]; /* when each port stopped working, or 0 */
+	bool port_lost;				  /* only a new process can open the port again */
 	enum idle_policy idle;
 	uint32_t incarnation;
 	uint32_t life, previous_life; /* of this process and of the one before; 0: not known */

@@ -4,6 +4,12 @@ if host_machine.cpu_family() == 'x86_64' and get_option('b_sanitize') == 'none'
   test('smoke_nics', files('nics.sh'), suite: ['smoke', 'appliance'], is_parallel: false, timeout: 700,
     args: [meson.project_build_root(), '--records', '1000', 'virtio:4:4', 'vmxnet3:4:4'],
     depends: [cairnctl, cairn_dataplane, cairnutil])
+  foreach mode : ['active-backup', 'lacp']
+    test('smoke_bond_' + mode.underscorify(), python, suite: ['smoke', 'appliance'],
+      args: [files('bond.py'), meson.project_build_root(), mode], is_parallel: false, timeout: 600,
+      env: {'PYTHONPATH': meson.project_source_root() / 'tests/smoke'},
+      depends: lab_programs + [cairn_check])
+  endforeach
 endif
 if not meson.is_cross_build()
   test('promises', python, args: [files('promises_test.py'), cairn_check], suite: 'unit')

@@ -40,23 +40,7 @@ cleanup() {
 trap cleanup EXIT
 trap 'exit 130' INT TERM HUP
 
-# The kernel is kept beside the sysroot of the arm64 build.
-cache=${CAIRN_CACHE:-/var/cache/cairn}
-mkdir -p "$cache" 2> /dev/null || true
-[ -w "$cache" ] || cache=$build
-kernel=$cache/guest-kernel
-fetch_kernel() {
-	local name
-	name=$(apt-cache depends linux-image-amd64 |
-		awk '/Depends:.*linux-image/ { print $2; exit }')
-	(cd "$work" && apt-get -q download "$name" && dpkg -x linux-image-*.deb unpacked) \
-		> "$work/apt" 2>&1 || {
-		echo "nics.sh: no kernel for the guest: $(tail -n 1 "$work/apt")" >&2
-		exit 2
-	}
-	mv -T "$work/unpacked" "$kernel" 2> /dev/null || [ -d "$kernel" ]
-}
-[ -d "$kernel" ] || fetch_kernel
+kernel=$("$here/kernel.sh" "$build")
 
 make_initrd() {
 	local root=$work/root module file program

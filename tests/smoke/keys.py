@@ -18,7 +18,7 @@ VIEWER, OPERATOR = (f"cairnctl remote --role {role} --name {name}"
                     for role, name in (("viewer", "vera"), ("operator", "otto@laptop")))
 # A new command belongs into one of the three, or is not for other machines.
 LOOK = {"cluster info", "member list", "leader show", "events", "status", "health", "latency",
-        "top", "trace", "metrics", "support", "api",
+        "top", "trace", "metrics", "support", "api", "nic status",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
         "kv ttl", "backup"}
 CHANGE = {"cluster restart", "node lock",

@@ -22,6 +22,7 @@ tolerant_env = ['CAIRN_SMOKE_TOLERANT=1'] # see lab.py
 smoke_tests = {
   'cluster': {
     'addresses': {'timeout': 120},
+    'cables': {'timeout': 240},
     'cluster': {'timeout': 90, 'short': ['hermes', 'raft']},
     'confirmed': {'timeout': 90},
     'faults': {'timeout': 120},

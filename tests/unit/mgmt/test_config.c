@@ -64,6 +64,35 @@ static void takes_defaults(void **state)
 #define LISTEN	       "[control]\nlisten = \"127.0.0.1:7390\"\n"
 #define PEER(id, more) "[[peer]]\nid = " #id "\naddr = \"10.77.0.1" #id "\"\n" more
 
+#define NET(device) \
+	BASE_NODE BASE_CLUSTER "[net]\ndevice = \"" device "\"\naddress = \"10.77.0.10/24\"\n"
+#define CABLE(id, device) PEER(id, "device = \"" device "\"\n")
+
+static void checks_bonds_and_cables(void **state)
+{
+	static const char *const cases[][2] = {
+		{ NET("pci:1") "bond_device = \"pci:2\"\nmtu = 9000\n" CABLE(1, "pci:3"), NULL },
+		{ NET("pci:1") "bond_device = \"pci:1\"\n", "cannot form a bond" },
+		{ NET("af_packet:a") "bond_device = \"pci:2\"\n", "cannot form a bond" },
+		{ NET("pci:1") "bond_mode = \"lacp\"\n", "needs \"bond_device\"" },
+		{ NET("pci:1") "mtu = 2000\n", "1500, or 3000 to 9000" },
+		{ NET("pci:1") "mtu = 9000\n" CABLE(1, "af_xdp:a"), "does not support jumbo" },
+		{ NET("af_packet:a") CABLE(1, "af_xdp:a"), "is used twice" },
+		{ NET("pci:1") CABLE(1, "pci:2") CABLE(2, "pci:2"), "is used twice" },
+		{ NET("pci:1") CABLE(0, "pci:2"), "to itself" },
+		{ NET("pci:1") CABLE(1, "eth0"), "\"eth0\" is not a valid device" },
+	};
+	static struct config c;
+	struct problem p;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		assert_int_equal(parse(cases[i][0], &c, &p) < 0, cases[i][1] != NULL);
+		if (cases[i][1])
+			assert_non_null(strstr(p.text, cases[i][1]));
+	}
+}
+
 /* The founding state says the same whoever of the founders makes it. */
 static void founds_a_cluster(void **state)
 {
@@ -478,6 +507,7 @@ int main(void)
 		cmocka_unit_test(endpoints_have_one_canonical_form),
 		cmocka_unit_test(takes_everything),
 		cmocka_unit_test(founds_a_cluster),
+		cmocka_unit_test(checks_bonds_and_cables),
 		cmocka_unit_test(refuses_in_clear_words),
 		cmocka_unit_test(refuses_long_paths),
 		cmocka_unit_test(says_why_it_cannot_read),

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The status of one network port. This is a part of the shared statistics, so its layout is fixed.
+ */
+#ifndef CAIRN_DATAPLANE_PORT_PORT_STATS_H
+#define CAIRN_DATAPLANE_PORT_PORT_STATS_H
+
+#include "replication/core/types.h"
+
+#define PORT_STATS_MAX (NODES_MAX + 2u) /* a bond, its two members and a cable to each peer */
+
+enum port_role { PORT_MAIN, PORT_BOND_MEMBER, PORT_CABLE };
+
+enum port_link {
+	PORT_UP,
+	PORT_STANDBY, /* the backup member of a bond */
+	PORT_DOWN,
+	PORT_SILENT,   /* has a carrier, but the peer or LACP partner does not respond */
+	PORT_MISWIRED, /* the cable leads to another node */
+	PORT_MISSING,  /* the device did not exist at startup */
+};
+
+/* How a frame reaches the worker that owns its shard. */
+enum port_steering {
+	PORT_STEERING_NONE,	/* there is only one worker */
+	PORT_STEERING_SOFTWARE, /* one queue, then hand-off */
+	PORT_STEERING_RSS,	/* a hash selects the queue, then hand-off */
+	PORT_STEERING_FLOW,	/* the NIC selects the queue by UDP port */
+};
+
+struct port_stats {
+	char device[64]; /* empty if the element is unused */
+	char driver[24];
+	char fallback[96]; /* why flow rules are not used */
+	uint64_t rx_frames, rx_bytes, tx_frames, tx_bytes, rx_dropped, tx_dropped;
+	uint64_t tx_jumbo; /* frames above the standard size, including probes */
+	uint32_t peer_ip;  /* PORT_CABLE */
+	uint16_t mtu, queues;
+	uint8_t role, link, steering; /* the enums above */
+	bool failed;		      /* the port has not worked for a second or more */
+	uint8_t reserved[36];
+};
+
+static inline bool port_stats_works(const struct port_stats *s)
+{
+	return s->link == PORT_UP || s->link == PORT_STANDBY;
+}
+
+static inline const char *port_stats_role(const struct port_stats *s)
+{
+	static const char *const names[] = { "main", "member", "cable" };
+
+	return s->role < ARRAY_LEN(names) ? names[s->role] : "unknown";
+}
+
+static inline const char *port_stats_link(const struct port_stats *s)
+{
+	static const char *const names[] = { "up",     "standby",  "down",
+					     "silent", "miswired", "missing" };
+
+	return s->link < ARRAY_LEN(names) ? names[s->link] : "unknown";
+}
+
+static inline const char *port_stats_steering(const struct port_stats *s)
+{
+	static const char *const names[] = { "none", "software", "rss", "flow" };
+
+	return s->steering < ARRAY_LEN(names) ? names[s->steering] : "unknown";
+}
+
+#endif

@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Helpers for tests that rewire a veth lab inside a private network namespace."""
+import contextlib
+import os
+import pathlib
+import subprocess
+import sys
+import threading
+
+from lab import expect, until
+
+
+def isolate():
+    """Restarts the test in new network and mount namespaces."""
+    expect(os.geteuid() == 0, "namespaces and veth need root")
+    if "CAIRN_ISOLATED" not in os.environ:
+        os.environ["CAIRN_ISOLATED"] = "1"
+        os.execvp("unshare", ["unshare", "-nm", "--propagation", "private", sys.executable,
+                              *sys.argv])
+    os.makedirs("/run/netns", exist_ok=True)
+    run("mount -t tmpfs none /run/netns")
+    run("ip link set lo up")
+
+
+def run(command):
+    subprocess.run(command.split(), check=True, timeout=60)
+
+
+def config(lab, node):
+    return pathlib.Path(lab.dir, f"node{node}", "node.toml")
+
+
+def add_setting(lab, node, after, setting):
+    text = config(lab, node).read_text()
+    expect(after in text, f"node {node} has no line {after}")
+    config(lab, node).write_text(text.replace(after, f"{after}\n{setting}"))
+
+
+def enable_jumbo(lab, node):
+    """Takes effect when the node restarts."""
+    about = lab.description()
+    run(f"ip -n {about['netns'][node]} link set eth0 mtu 9000")
+    run(f"ip link set {about['bridge']}-v{node} mtu 9000")
+    add_setting(lab, node, "[net]", "mtu = 9000")
+
+
+def epoch(lab):
+    """The epoch changes whenever a node is excluded."""
+    return lab.status(*lab.socket(0))["nodes"][0]["cluster"]["epoch"]
+
+
+@contextlib.contextmanager
+def load(lab, prefix):
+    """Writes continuously, and finally reads every write back from all three nodes.
+
+    Yields a function that waits until further writes have been acknowledged."""
+    written, failures, stop = {}, [], threading.Event()
+
+    def write():
+        while not failures and not stop.wait(0.05):
+            keys = [f"{prefix}{len(written) + i}" for i in range(16)]
+            batch = {key: key.ljust(700, ".") for key in keys}
+            done = lab.ctl("kv", "import", "-", "--retry",
+                           data="".join(f"{k}\t{v}\n" for k, v in batch.items()))
+            if done.code == 0:
+                written.update(batch)
+            else:
+                failures.append(str(done))
+
+    def progress():
+        goal = len(written) + 64
+        until(lambda: failures or len(written) >= goal, 60, "writes are acknowledged")
+        expect(not failures, f"a write failed: {failures}")
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        progress()
+        yield progress
+        progress()
+    finally:
+        stop.set()
+        writer.join()
+    for node in range(3):
+        stored = {key: row[0] for key, row in lab.export(node, written).items()}
+        expect(stored == written, f"node {node} has all {len(written)} acknowledged writes")
