@@ -2,10 +2,12 @@
 #include "storage/medium.h"
 
 #include <fcntl.h>
+#include <glob.h>
 #include <linux/fs.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
 
@@ -112,6 +114,8 @@ void medium_judge(const struct medium_facts *f, struct medium *ret_medium)
 	const struct known *k = find(f->magic);
 	struct medium m = { .sync = MEDIUM_FLUSH, .direct = f->accepts_direct };
 
+	if (f->sd_card)
+		m.note = MEDIUM_SD_CARD;
 	if (f->block_device) {
 		m.sync = f->accepts_direct ? MEDIUM_FLAG : MEDIUM_FLUSH;
 		snprintf(m.type, sizeof(m.type), "block device");
@@ -220,6 +224,37 @@ static uint32_t kernel_of(void)
 	return MEDIUM_KERNEL(major, minor);
 }
 
+bool medium_is_sd_card(const char *directory)
+{
+	char pattern[256], type[8];
+	bool card = false;
+	glob_t found;
+
+	snprintf(pattern, sizeof(pattern), "%s/{.,slaves/*}/{.,..}/device/type", directory);
+	if (glob(pattern, GLOB_BRACE, NULL, &found) != 0)
+		return false;
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		FILE *f = fopen(found.gl_pathv[i], "re");
+
+		if (!f)
+			continue;
+		/* Soldered eMMC storage reports "MMC". */
+		card |= fgets(type, sizeof(type), f) && strncmp(type, "SD", 2) == 0;
+		fclose(f);
+	}
+	globfree(&found);
+	return card;
+}
+
+static bool on_sd_card(dev_t device)
+{
+	char directory[48];
+
+	snprintf(directory, sizeof(directory), "/sys/dev/block/%u:%u", major(device),
+		 minor(device));
+	return medium_is_sd_card(directory);
+}
+
 void medium_find(int fd, bool accepts_direct, struct medium *ret_medium)
 {
 	struct medium_facts facts = { .type = "", .options = "", .accepts_direct = accepts_direct };
@@ -231,6 +266,7 @@ void medium_find(int fd, bool accepts_direct, struct medium *ret_medium)
 	(void)fstat(fd, &st);
 	facts.magic = (uint32_t)fs.f_type;
 	facts.block_device = S_ISBLK(st.st_mode);
+	facts.sd_card = on_sd_card(facts.block_device ? st.st_rdev : st.st_dev);
 	facts.attributes = attributes_of(fd);
 	facts.dio = ask_direct(fd);
 	facts.kernel = kernel_of();

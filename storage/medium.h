@@ -24,6 +24,7 @@ enum medium_note {
 	MEDIUM_FORGETS, /* MEDIUM_MEMORY */
 	MEDIUM_UNSAFE,	/* `option`, a mount option, keeps durable writes from the disk */
 	MEDIUM_COPIES,	/* btrfs, a file without the attribute C: each write is a copy, and slow */
+	MEDIUM_SD_CARD,
 };
 
 struct medium {
@@ -52,10 +53,17 @@ struct medium_facts {
 	enum medium_answer dio;
 	bool accepts_direct; /* O_DIRECT was accepted */
 	bool block_device;
+	bool sd_card;
 };
 
 /* medium_judge: what the facts mean. Pure. */
 void medium_judge(const struct medium_facts *facts, struct medium *ret_medium);
+
+/*
+ * Returns whether the block device with this sysfs directory is an SD card, a partition of one, or
+ * a mapped device directly on top of either. A card in a USB reader is not recognised.
+ */
+bool medium_is_sd_card(const char *directory);
 
 /* medium_find: of an open file or block device. accepts_direct: opened with O_DIRECT. */
 void medium_find(int fd, bool accepts_direct, struct medium *ret_medium);

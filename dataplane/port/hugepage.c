@@ -2,6 +2,7 @@
 #include "dataplane/port/hugepage.h"
 
 #include <dirent.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -26,9 +27,27 @@ static bool all_present(uint8_t *mem, uint64_t bytes)
 	return true;
 }
 
+uint64_t hugepage_default_bytes(const char *root)
+{
+	char path[PATH_MAX], line[128];
+	unsigned long long kib = 0;
+
+	snprintf(path, sizeof(path), "%s/proc/meminfo", root);
+	FILE *f = fopen(path, "re");
+
+	while (f && fgets(line, sizeof(line), f))
+		if (sscanf(line, "Hugepagesize: %llu kB", &kib) == 1)
+			break;
+	if (f)
+		fclose(f);
+	return (kib != 0 ? kib : 2048) << 10;
+}
+
 void *hugepage_map(uint64_t bytes, uint64_t page_bytes, int flags)
 {
 	int size = page_bytes ? __builtin_ctzll(page_bytes) << SIZE_SHIFT : 0;
+
+	bytes = round_up(bytes, page_bytes ? page_bytes : hugepage_default_bytes(""));
 	/* MAP_POPULATE touches each page on our behalf, and is silent about what it did not get. */
 	void *mem = mmap(NULL, bytes, PROT_READ | PROT_WRITE,
 			 MAP_PRIVATE | MAP_ANONYMOUS | MAP_HUGETLB | MAP_POPULATE | size | flags,

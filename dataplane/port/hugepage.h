@@ -9,7 +9,13 @@
 #include "replication/core/base.h"
 
 /*
- * hugepage_map: private memory of zeros, every page of it present; bytes: a multiple of the page.
+ * Returns the default huge page size, which is the unit of vm.nr_hugepages, or 2 MiB if it is
+ * unknown. `root` is the directory that contains proc/, or "" for this machine.
+ */
+uint64_t hugepage_default_bytes(const char *root);
+
+/*
+ * hugepage_map: private memory of zeros, every page of it present; rounded up to whole pages.
  * page_bytes 0: pages of the machine's default size. flags: further ones for mmap(2), or 0. NULL:
  * not to be had, for whatever reason.
  */

@@ -136,7 +136,8 @@ static int choose_memory(struct netdev_eal *eal, enum netdev_memory memory, cons
 	uint64_t have =
 		memory == NETDEV_MEMORY_NORMAL ? 0 : hugepage_free_bytes(2 * need << 20) >> 20;
 	enum netdev_pages pages = netdev_plan_pages(memory, physical != NULL, need, have);
-	unsigned long long lacking = (need - min_u64(need, have)) / 2 + 1;
+	unsigned long long lacking =
+		((need - min_u64(need, have)) << 20) / hugepage_default_bytes("") + 1;
 
 	eal->huge = pages == NETDEV_PAGES_HUGE;
 	if (pages != NETDEV_PAGES_LACKING)

@@ -10,12 +10,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "dataplane/port/hugepage.h"
 #include "dataplane/port/nic_ids.h"
 #include "replication/core/base.h"
 
-#define CLASS_NETWORK 0x02u /* of PCI: the upper byte */
-#define HUGE_PAGES    32u   /* of 2 MiB: what a node of one worker takes */
-#define UPPERS_MAX    4u    /* bridge over bond over VLAN over port */
+#define CLASS_NETWORK 0x02u  /* of PCI: the upper byte */
+#define HUGE_KIB      65536u /* for the frame buffers of one worker */
+#define UPPERS_MAX    4u     /* bridge over bond over VLAN over port */
 #define HYPERV_NIC    "f8615163-df3e-46c5-913f-f2d2f965ed0e" /* class of such devices */
 
 /* ---- files ---- */
@@ -243,10 +244,14 @@ static void check_own(struct nic *nic, const char *root, const struct nic_id *id
 	}
 	if (!bound)
 		lack_driver(nic, iommu ? "vfio-pci" : "uio_pci_generic");
-	if (read_number(path_of("%s/sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages", root),
-			0) < HUGE_PAGES &&
-	    !iommu)
-		lack(nic, "huge pages", "sysctl vm.nr_hugepages=%u", 2 * HUGE_PAGES);
+	uint64_t page_kib = hugepage_default_bytes(root) >> 10;
+	unsigned pages = (unsigned)(round_up(HUGE_KIB, page_kib) / page_kib);
+
+	if (!iommu &&
+	    read_number(path_of("%s/sys/kernel/mm/hugepages/hugepages-%llukB/free_hugepages", root,
+				(unsigned long long)page_kib),
+			0) < pages)
+		lack(nic, "huge pages", "sysctl vm.nr_hugepages=%u", 2 * pages);
 }
 
 static void check_pci(struct nic *nic, const char *root)

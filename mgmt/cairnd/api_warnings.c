@@ -284,6 +284,10 @@ static void warn_disk(const struct stats_region *r, json_t *list)
 		problem_cure(&p, "mount it without %.23s", r->disk_option);
 		add_problem(list, &p);
 	}
+	if (r->disk_note == MEDIUM_SD_CARD)
+		warn(list, PROBLEM_SD_CARD,
+		     "the log is on an SD card, which may stall, wear out or lose acknowledged "
+		     "writes in a power failure");
 	if (r->disk_note == MEDIUM_COPIES) {
 		problem_set(&p, PROBLEM_DISK_BACKEND,
 			    "the log is on btrfs with copy-on-write, so writes take a slower path "

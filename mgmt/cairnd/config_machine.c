@@ -9,6 +9,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "dataplane/port/hugepage.h"
 #include "dataplane/port/netdev_device.h"
 #include "mgmt/common/config_keys.h"
 #include "mgmt/common/streams.h"
@@ -234,21 +235,37 @@ static uint64_t buffers_mib(const struct config *c)
 	       (c->net_mtu > NETDEV_MTU_MAX ? JUMBO_FACTOR : 1);
 }
 
-uint64_t config_machine_pages(const struct config *c)
+uint64_t config_machine_pages(const struct config *c, uint64_t page_bytes)
 {
-	uint64_t buffers = buffers_mib(c);
 	uint64_t bytes = c->memory_value_bytes + c->memory_keys_max * BYTES_OF_A_KEY;
-	uint64_t workers = WORKER_MIB * c->cpu_workers + (c->node_witness ? 0 : bytes >> 20);
+	uint64_t worker_mib = WORKER_MIB + (c->node_witness ? 0 : bytes / c->cpu_workers >> 20);
+	/* Each worker has its own mapping, and so its own partly used page. */
+	uint64_t workers = round_up(worker_mib << 20, page_bytes) * c->cpu_workers;
+	uint64_t buffers = round_up(buffers_mib(c) << 20, page_bytes);
 
 	if (c->memory_hugepages == CONFIG_HUGEPAGES_NEVER)
 		return 0;
-	/* Buffers take them only where twice as many are free (dataplane/port/netdev_plan.h). */
-	return (buffers + max_u64(buffers, workers) + 1) / 2;
+	/* Frame buffers use huge pages only if twice their size is free (netdev_plan.h). */
+	return (buffers + max_u64(buffers, workers)) / page_bytes;
+}
+
+uint32_t config_machine_shards(const struct config *c, uint32_t cpus)
+{
+	char path[CONFIG_PATH_BYTES + 32];
+	uint32_t shards = CONFIG_SHARDS_DEFAULT;
+
+	config_stream_path(c, 0, path);
+	if (c->cluster_shards != 0 || c->node_witness || access(path, F_OK) == 0)
+		return 0;
+	/* Half of the CPUs remain for clients, the gateway and the kernel. */
+	while (shards < WORKERS_MAX && shards < max_u64(cpus / 2, c->cpu_workers))
+		shards *= 2;
+	return shards > CONFIG_SHARDS_DEFAULT ? shards : 0;
 }
 
 bool config_machine_lacks_pages(const struct config *c, struct problem *p)
 {
-	uint64_t wanted = config_machine_pages(c);
+	uint64_t wanted = config_machine_pages(c, hugepage_default_bytes(""));
 	FILE *f = fopen("/proc/sys/vm/nr_hugepages", "re");
 	unsigned long long there = 0;
 
@@ -273,5 +290,5 @@ void config_machine_cure_pages(const struct config *c, struct problem *p)
 		     "/etc/sysctl.d/cairn.conf; cairnctl node restart (reserve more if other "
 		     "applications use huge pages). To accept slower memory instead, set [memory] "
 		     "hugepages = \"never\"",
-		     (unsigned long long)config_machine_pages(c));
+		     (unsigned long long)config_machine_pages(c, hugepage_default_bytes("")));
 }

@@ -18,11 +18,15 @@ int config_machine(const struct config *c, const char *name, struct problem *p);
 /* config_machine_is_home: the data folder is here, so this is the machine that c is meant for. */
 bool config_machine_is_home(const struct config *c);
 
+/* Returns how many huge pages of this size the node needs, including a margin. */
+uint64_t config_machine_pages(const struct config *c, uint64_t page_bytes);
+
 /*
- * config_machine_pages: huge pages of 2 MiB that the node takes, with some to spare; 0: none. Other
- * programs may want more.
+ * Returns the shard count to recommend for a new cluster of machines with `cpus` CPUs. Returns 0 if
+ * the default is enough, or if the count is already configured or formatted. The result is only
+ * advice, because nodes that are formatted on different machines must get the same count.
  */
-uint64_t config_machine_pages(const struct config *c);
+uint32_t config_machine_shards(const struct config *c, uint32_t cpus);
 
 /* config_machine_lacks_pages: fewer are reserved here: *p says what it costs, and the commands. */
 bool config_machine_lacks_pages(const struct config *c, struct problem *p);

@@ -11,6 +11,7 @@
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "mgmt/cairnd/config_machine.h"
 #include "mgmt/cairnd/daemon.h"
@@ -144,6 +145,7 @@ static void print_problem(const struct problem *p)
  */
 static int check_machine(const struct config *c, const char *file)
 {
+	uint32_t shards = config_machine_shards(c, (uint32_t)sysconf(_SC_NPROCESSORS_ONLN));
 	struct problem problem;
 
 	if (config_machine(c, file, &problem) < 0) {
@@ -157,6 +159,13 @@ static int check_machine(const struct config *c, const char *file)
 	}
 	if (config_machine_lacks_pages(c, &problem))
 		print_problem(&problem);
+	if (shards != 0)
+		fprintf(stderr,
+			"note: the default shard count permanently limits this machine to %u "
+			"workers\n"
+			"  fix: for a new cluster, set [cluster] shards = %u on every node before "
+			"formatting\n",
+			CONFIG_SHARDS_DEFAULT, shards);
 	printf("%s: ok\n", file);
 	return CTL_EXIT_OK;
 }

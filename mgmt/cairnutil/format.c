@@ -60,9 +60,11 @@ static int check_format(const struct cairnutil_options *o)
 				      "--join and --versions-above cannot be combined: a joining "
 				      "node uses its cluster's versions");
 	if (o->streams > o->shards)
-		return cairnutil_fail(
-			CAIRNUTIL_USAGE, "CAIRN-0804", "lower --streams or raise --shards",
-			"%" PRIu64 " streams for %" PRIu64 " shards", o->streams, o->shards);
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
+				      "lower --streams ([cpu] workers), or raise --shards "
+				      "([cluster] shards) on every node of a new cluster",
+				      "%" PRIu64 " streams for %" PRIu64 " shards", o->streams,
+				      o->shards);
 	if (o->wal_bytes % BLOCK_BYTES != 0 || o->wal_bytes < WAL_BYTES_MIN)
 		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0804",
 				      "use a multiple of 4096, at least 8M", "--wal-bytes %" PRIu64,
@@ -100,6 +102,11 @@ static void warn_medium(const char *path, const struct medium *m)
 			"warning CAIRN-0128: %s is on %s mounted with %s; a power failure may lose "
 			"acknowledged writes\n",
 			path, m->type, m->option);
+	if (m->note == MEDIUM_SD_CARD)
+		fprintf(stderr,
+			"warning CAIRN-0150: %s is on an SD card, which may stall, wear out or "
+			"lose acknowledged writes in a power failure\n",
+			path);
 	if (m->note == MEDIUM_COPIES)
 		fprintf(stderr,
 			"warning CAIRN-0110: %s is on %s without chattr +C; copy-on-write will "

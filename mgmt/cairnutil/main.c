@@ -15,7 +15,6 @@
 #include "mgmt/common/problem.h"
 
 #define WAL_BYTES_DEFAULT (1ull << 30)
-#define SHARDS_DEFAULT	  4u
 
 struct command {
 	const char *name;
@@ -391,7 +390,7 @@ static int fill(struct cairnutil_options *o)
 
 int main(int argc, char **argv)
 {
-	struct cairnutil_options o = { .shards = SHARDS_DEFAULT,
+	struct cairnutil_options o = { .shards = CONFIG_SHARDS_DEFAULT,
 				       .streams = 1,
 				       .wal_bytes = WAL_BYTES_DEFAULT };
 	int rc;

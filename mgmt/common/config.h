@@ -18,6 +18,7 @@
 #define CONFIG_DEVICE_BYTES   64u /* as NETDEV_DEVICE_BYTES */
 #define CONFIG_KEYS_MAX	      96u
 #define CONFIG_FILE_BYTES_MAX (1u << 20)
+#define CONFIG_SHARDS_DEFAULT 4u
 #define CONFIG_CORES_MAX      WORKERS_MAX
 
 enum config_idle {

@@ -158,6 +158,7 @@
 	  "bring back the other data nodes, or add new ones with cairnctl member add")             \
 	X(LINK_FAILED, 149,                                                                        \
 	  "check the cable and the port at its other end; see cairnctl nic status")                \
+	X(SD_CARD, 150, "move [node] data to an SSD")                                              \
 	X(DATA_UNUSABLE, 201, "create the directory and give this user read and write permission") \
 	X(NOT_FORMATTED, 202,                                                                      \
 	  "run 'cairnutil format --engine E'. To join an existing cluster, use that cluster's "    \

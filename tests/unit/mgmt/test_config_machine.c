@@ -239,9 +239,30 @@ static void a_log_of_another_node(void **state)
 	assert_int_equal(unlink(path), 0);
 }
 
+static void advice_follows_the_machine(void **state)
+{
+	static struct config fresh;
+
+	(void)state;
+	config_defaults(&fresh);
+	snprintf(fresh.node_data, sizeof(fresh.node_data), "/nonexistent");
+	fresh.memory_value_bytes = 4ull << 30;
+	assert_int_equal(config_machine_pages(&fresh, 2 << 20), 2140);
+	assert_int_equal(config_machine_pages(&fresh, 32 << 20), 135);
+	assert_int_equal(config_machine_shards(&fresh, 8), 0);
+	assert_int_equal(config_machine_shards(&fresh, 16), 8);
+	assert_int_equal(config_machine_shards(&fresh, 256), WORKERS_MAX);
+	fresh.cpu_workers = 6;
+	assert_int_equal(config_machine_pages(&fresh, 512 << 20), 1 + 6 * 2);
+	assert_int_equal(config_machine_shards(&fresh, 8), 8);
+	fresh.cluster_shards = 6;
+	assert_int_equal(config_machine_shards(&fresh, 256), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(advice_follows_the_machine),
 		cmocka_unit_test(what_is_here_is_taken),
 		cmocka_unit_test(a_port_that_is_not_here),
 		cmocka_unit_test(an_interface_and_its_right),

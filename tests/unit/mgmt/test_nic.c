@@ -190,6 +190,9 @@ static void no_iommu(void **state)
 	expect_lack(nic, 1, "huge pages", "sysctl vm.nr_hugepages=");
 	run("echo 100 > sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages");
 	assert_int_equal(only()->lack_count, 1);
+	run("echo 'Hugepagesize: 32768 kB' > proc/meminfo"); /* arm64 with 16 KiB pages */
+	expect_lack(only(), 1, "huge pages", "sysctl vm.nr_hugepages=4");
+	run("rm proc/meminfo");
 }
 
 /*

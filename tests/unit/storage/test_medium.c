@@ -178,9 +178,34 @@ static void found(void **state)
 	fclose(memory);
 }
 
+static void sd_cards(void **state)
+{
+	static const char *const devices[] = { "sd", "sd/p1", "dm", "emmc", "emmc/p1", "none" };
+	struct medium_facts facts = { .magic = 0xef53, .type = "ext4", .options = "rw" };
+	char root[] = "/tmp/cairn-medium-XXXXXX", text[256];
+	struct medium m;
+
+	(void)state;
+	assert_non_null(mkdtemp(root));
+	snprintf(text, sizeof(text),
+		 "cd %s && mkdir -p sd/device sd/p1 emmc/device emmc/p1 dm/slaves && echo SD > "
+		 "sd/device/type && echo MMC > emmc/device/type && ln -s ../../sd/p1 dm/slaves",
+		 root);
+	assert_int_equal(system(text), 0);
+	for (size_t i = 0; i < ARRAY_LEN(devices); i++) {
+		snprintf(text, sizeof(text), "%s/%s", root, devices[i]);
+		facts.sd_card = medium_is_sd_card(text);
+		medium_judge(&facts, &m);
+		assert_int_equal(m.note, i < 3 ? MEDIUM_SD_CARD : MEDIUM_FINE);
+	}
+	snprintf(text, sizeof(text), "rm -r %s", root);
+	assert_int_equal(system(text), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(sd_cards),
 		cmocka_unit_test(file_systems),
 		cmocka_unit_test(kernels_that_skip_the_flush),
 		cmocka_unit_test(block_devices),
