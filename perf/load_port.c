@@ -9,6 +9,7 @@
 #include "dataplane/client/core.h"
 #include "dataplane/port/frame.h"
 #include "dataplane/port/netdev_dpdk.h"
+#include "dataplane/port/shm_queue.h"
 #include "dataplane/port/sleeper.h"
 #include "replication/core/slot.h"
 
@@ -308,6 +309,16 @@ int netdev_dpdk_arm(struct netdev *dev)
 {
 	(void)dev;
 	return NETDEV_BY_BELL;
+}
+
+void netdev_dpdk_add_shm(struct netdev *dev, struct shm_queue *q)
+{
+	(void)dev, (void)q;
+}
+
+void netdev_dpdk_signalled(struct netdev *dev)
+{
+	(void)dev;
 }
 
 void netdev_dpdk_disarm(struct netdev *dev)

@@ -190,7 +190,7 @@ static void interfaces(void **state)
 	(void)state;
 	assert_true(at >= 0);
 	assert_true(netdev_interface_read(at, "lo", &link) > 0);
-	assert_int_equal(link.mtu, NETDEV_MTU_MAX); /* it says 65536 */
+	assert_int_equal(link.mtu, NETDEV_JUMBO_MTU_MAX); /* it says 65536 */
 	assert_int_equal(netdev_interface_read(at, "cairn-none0", &link), -ENODEV);
 	assert_int_equal(netdev_interface_read(at, "a-name-that-is-too-long", &link), -ENODEV);
 	assert_int_equal(netdev_interface_queues("lo"), 1);
