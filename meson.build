@@ -45,6 +45,7 @@ root = include_directories('.')
 
 # Each directory depends only on those before it.
 subdir('replication')
+subdir('dataplane/auth')
 subdir('dataplane/client')
 if not client_only
   subdir('storage')

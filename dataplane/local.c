@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/local.h"
 
+#include "dataplane/auth/handshake.h"
 #include "dataplane/links/path.h"
 #include "replication/core/wire.h"
 
@@ -85,8 +86,15 @@ static void narrow(const struct netdev_buf *buf, uint16_t carries)
 	uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
 	uint32_t bytes = buf->bytes - FRAME_HEADERS_BYTES, from = WIRE_HEADER_BYTES;
 	struct wire_message m = { 0 };
+	struct handshake handshake;
 	struct wire_header h;
 
+	/* Sealed frames cannot be changed, so the handshake has a field for this limit. */
+	if (buf->bytes >= FRAME_HEADERS_BYTES && handshake_decode(payload, bytes, &handshake)) {
+		handshake.relay_bytes = carries;
+		handshake_encode(&handshake, payload);
+		return;
+	}
 	if (buf->bytes < FRAME_HEADERS_BYTES || wire_header_decode(payload, bytes, &h) != WIRE_OK ||
 	    (h.kind != WIRE_REQUEST && h.kind != WIRE_REPLY))
 		return;

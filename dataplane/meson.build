@@ -9,17 +9,17 @@ dataplane_core_sources = files(
   'links/arp.c', 'links/links.c', 'links/neighbour.c', 'links/path.c',
   'log/body_retention.c', 'log/body_location.c', 'log/capacity.c', 'log/records.c', 'log/compaction.c', 'log/space.c',
   'port/frame.c',
-  'rx/burst.c', 'rx/rx.c',
+  'rx/burst.c', 'rx/rx.c', 'rx/unseal.c',
   'service/service.c', 'service/status.c', 'service/view_board.c',
   'shards/admission.c', 'shards/deliver.c', 'shards/expiry.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
-  'tx/confirm.c', 'tx/push.c', 'tx/routes.c', 'tx/tx.c',
+  'tx/confirm.c', 'tx/push.c', 'tx/routes.c', 'tx/seal.c', 'tx/tx.c',
   'watch/control.c', 'watch/sampler.c', 'watch/latency.c', 'watch/tap.c',
   'worker.c', 'worker_publish.c', 'worker_recover.c', 'worker_start.c',
 )
 dataplane_core_lib = static_library('dataplane_core', dataplane_core_sources,
   include_directories: root, dependencies: storage_dep)
 dataplane_core_dep = declare_dependency(link_with: dataplane_core_lib, include_directories: root,
-  dependencies: storage_dep)
+  dependencies: [storage_dep, auth_dep])
 
 # Only DPDK's headers come from pkg-config. Its drivers register themselves in constructors, so the
 # selected ones are linked statically as whole archives; a shared build would load about 120 plug-ins

@@ -3,6 +3,7 @@
  * The polling loop: frames in, protocol steps, log and frames out. The loop itself is worker_poll;
  * everything above it is one of its calls.
  */
+#include "dataplane/tx/seal.h"
 #include "dataplane/worker_priv.h"
 
 /* ---- disk, timers, housekeeping -------------------------------------------------------------- */
@@ -25,6 +26,8 @@ static void housekeep(struct worker *w)
 	w->housekeeping_ns = w->base.now_ns + w->base.config.housekeeping_ns;
 	w->link_up = netdev_maintain(w->base.net, w->base.now_ns);
 	links_housekeep(&w->links);
+	if (w->base.guard)
+		seal_housekeep(&w->tx);
 	expiry_housekeep(&w->shards);
 	wal_scrub(w->log.wal, w->base.now_ns, w->base.config.scrub_ns);
 	w->log.fits_seq = 0; /* it may have found that the disk fails */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The worker's memory, and how its parts are put together. */
+#include "dataplane/tx/seal.h"
 #include "dataplane/worker_priv.h"
 
 /*
@@ -74,6 +75,7 @@ uint64_t worker_size(const struct worker_config *config, const struct superblock
 	bytes += round_up(store_size(&config->store), 64);
 	bytes += round_up(view_service_size(config), 64);
 	bytes += round_up(confirm_size(config, sb), 64);
+	bytes += round_up(seal_size(config, sb), 64);
 	return bytes + owned_shards(config, sb) * round_up(replica_size(&rc), 64);
 }
 
@@ -122,6 +124,8 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 	}
 	tx_init(&w->tx, &w->base, p);
 	p += round_up(confirm_size(config, sb), 64);
+	seal_init(&w->tx, p);
+	p += round_up(seal_size(config, sb), 64);
 	links_init(&w->links, &w->tx, config->board ? &config->board->links : NULL);
 	log_init(&w->log, &w->base, wal_init(wal_mem, &config->wal, disk, sb),
 		 store_init(p, &w->base.config.store));

@@ -21,8 +21,8 @@ LINE = ["replication", "storage", "dataplane", "mgmt"]  # include direction: onl
 # inner folders may include all of them, and are included by none.
 INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "raft"],
                           "hermes": ["core"], "raft_shard": ["core", "raft"]},
-          "dataplane": {"shm": [], "client": ["shm"], "port": ["shm"],
-                        "watch": ["port"], "base": ["watch"],
+          "dataplane": {"shm": [], "port": ["shm"], "auth": ["port"], "client": ["auth"],
+                        "watch": ["auth"], "base": ["watch"],
                         "tx": ["base"], "links": ["tx"], "log": ["base"], "shards": ["tx", "log"],
                         "large": ["shards"], "service": ["links", "shards"],
                         "rx": ["large", "service"]},
@@ -62,11 +62,13 @@ BANNED = {"strcpy": "use memcpy with a checked length", "strcat": "use snprintf"
           "random": "seeds are parameters", "drand48": "seeds are parameters",
           "atoi": "use strtol and check", "atol": "use strtol and check"}
 # Start-up and program-side files that may do what the rest of their folder may not.
-MAY_ALLOC = {"storage/blockdev_file.c", "dataplane/port/netdev_dpdk.c", "dataplane/gateway_udp.c",
+MAY_ALLOC = {"dataplane/client/credential_file.c",
+             "storage/blockdev_file.c", "dataplane/port/netdev_dpdk.c", "dataplane/gateway_udp.c",
              "dataplane/client/client.c", "dataplane/client/scan.c"}
 MAY_PRINT = {"dataplane/client/example.c",  # programs, for readers of cairn.h
              "dataplane/client/example_lock.c"}
-MAY_CLOCK = {"dataplane/poller.c", "dataplane/port/idle.c", "dataplane/port/netdev_dpdk.c",
+MAY_CLOCK = {"dataplane/client/credential_file.c",
+             "dataplane/poller.c", "dataplane/port/idle.c", "dataplane/port/netdev_dpdk.c",
              "dataplane/client/client.c", "dataplane/client/example_lock.c",
              "storage/blockdev_file.c"}
 # Headers that are installed side by side, so they name each other without a folder.

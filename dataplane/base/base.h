@@ -22,6 +22,7 @@ struct base {
 	struct superblock sb;
 	struct netdev *net;
 	struct frame_addr self;
+	struct guard *guard; /* NULL without a key file */
 
 	/* Telemetry. Apart from count.space, none of it affects the worker's decisions. */
 	struct sampler sampler;

@@ -89,6 +89,9 @@ struct worker_config {
 	uint64_t scrub_ns; /* the round_ns argument of wal_scrub */
 	/* The disk does not use io_uring, so each write blocks the thread. */
 	bool disk_blocks;
+	/* The key file's contents, or NULL. The seed must be random for each worker and process. */
+	const struct key_board *keys;
+	uint8_t key_seed[32];
 };
 
 #endif

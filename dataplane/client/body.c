@@ -335,7 +335,6 @@ uint32_t body_output(struct client_core *c, uint8_t *payload, uint32_t *ret_sess
 	}
 	if (bytes == 0)
 		return 0;
-	wire_seal(payload, bytes);
 	c->counters.datagrams_sent++;
 	return bytes;
 }

@@ -190,6 +190,7 @@ void cairn_close(struct cairn *c)
 	bool forked = client_has_forked(c);
 
 	datagrams_close(c);
+	credential_file_close(c);
 	if (c->lookup)
 		lookup_end(c->lookup, NULL, forked);
 	if (c->own)
@@ -215,6 +216,12 @@ static uint64_t failover_ns(const struct cairn_options *o, uint64_t retransmit_n
 }
 
 int cairn_connect(const struct cairn_options *options, struct cairn **ret)
+{
+	return direct_connect(options, NULL, ret);
+}
+
+int direct_connect(const struct cairn_options *options, const char *local_credential,
+		   struct cairn **ret)
 {
 	char ignored[CAIRN_ERROR_BYTES];
 	char *error = options->error ? options->error : ignored;
@@ -254,8 +261,12 @@ int cairn_connect(const struct cairn_options *options, struct cairn **ret)
 		status = memory_make(c, &config);
 	if (!status)
 		status = datagrams_open(c);
+	if (!status)
+		status = credential_file_open(c, local_credential, error);
 	if (status) {
-		snprintf(error, CAIRN_ERROR_BYTES, "cannot create a handle: errno %d", -status);
+		if (!error[0])
+			snprintf(error, CAIRN_ERROR_BYTES, "cannot create a handle: errno %d",
+				 -status);
 		goto fail;
 	}
 	own_begin(c);
@@ -856,6 +867,7 @@ const char *cairn_counter(const struct cairn *c, uint32_t index, uint64_t *ret_v
 		{ "shm_datagrams_sent", c->rings->sent },
 		{ "shm_wakeups_sent", c->rings->wakeups },
 		{ "shm_links_lost", c->rings->links_lost },
+		{ "drop_unauthentic", counters->drop_unauthentic },
 	};
 
 	if (index < ARRAY_LEN(names)) {

@@ -90,6 +90,12 @@ struct cairn {
 	int64_t asleep_ns;	 /* total time suspended since boot */
 	uint64_t versions_above;
 	uint64_t oversized, foreign_source, send_errors;
+	struct {
+		char *path;   /* NULL if the handle has no credential file */
+		void *memory; /* for client_secure_init; NULL while the handle is anonymous */
+		bool local;   /* the file is a node's local credential, and may be absent */
+		uint64_t stamp, checked_ns;
+	} credential;
 	struct client_completion completion; /* the most recent completion */
 	struct batch out, in;
 };
@@ -122,6 +128,15 @@ static inline void client_check_fork(struct cairn *c)
  * successor cluster that has taken over the data.
  */
 void server_list_poll(struct cairn *c);
+
+/*
+ * credential_file_open loads `local_path` or, if that is NULL, the file that CAIRN_KEY names. It
+ * returns 0 or a negative errno, and may describe the failure in `error`. credential_file_poll
+ * adopts changed secrets, and keeps the old ones while the file is invalid.
+ */
+int credential_file_open(struct cairn *c, const char *local_path, char *error);
+void credential_file_poll(struct cairn *c);
+void credential_file_close(struct cairn *c);
 
 /* Opens c->fd. Returns 0 or a negative errno, in which case c->fd may still need closing. */
 int datagrams_open(struct cairn *c);

@@ -777,13 +777,12 @@ static void note_asked(struct client_core *c)
 	c->asked_ns = c->now_ns;
 }
 
-uint32_t client_core_output(struct client_core *c, uint8_t *payload, uint8_t *ret_server,
-			    uint16_t *ret_shard, uint64_t now_ns)
+uint32_t core_output(struct client_core *c, uint8_t *payload, uint8_t *ret_server,
+		     uint16_t *ret_shard)
 {
 	struct server_session *ss;
 	uint32_t bytes;
 
-	c->now_ns = now_ns;
 	if (c->push.op && (bytes = push_output(c, payload, ret_server, ret_shard)) != 0)
 		return bytes;
 	do {
@@ -805,12 +804,25 @@ uint32_t client_core_output(struct client_core *c, uint8_t *payload, uint8_t *re
 		bytes = output_open(c, ss, payload);
 	else
 		bytes = output_requests(c, ss, payload);
-	wire_seal(payload, bytes);
 	session_wake(c, ss);
 	note_asked(c);
 	c->counters.datagrams_sent++;
 	*ret_server = ss->server;
 	*ret_shard = ss->shard;
+	return bytes;
+}
+
+uint32_t client_core_output(struct client_core *c, uint8_t *payload, uint8_t *ret_server,
+			    uint16_t *ret_shard, uint64_t now_ns)
+{
+	uint32_t bytes;
+
+	c->now_ns = now_ns;
+	if (c->secure)
+		return secure_output(c, payload, ret_server, ret_shard);
+	bytes = core_output(c, payload, ret_server, ret_shard);
+	if (bytes != 0)
+		wire_seal(payload, bytes);
 	return bytes;
 }
 

@@ -62,6 +62,7 @@ struct client_counters {
 	CLIENT_COUNTERS(CLIENT_COUNTER)
 #undef CLIENT_COUNTER
 	uint64_t drop_wire[WIRE_VERDICT_COUNT];
+	uint64_t drop_unauthentic; /* unsealed, forged or replayed, if the core has a credential */
 };
 
 struct client_core_config {
@@ -250,6 +251,9 @@ uint32_t client_core_open(const struct client_core *c);
 /* client_core_cluster, client_core_shard_count: as configured or learned; 0: not known yet. */
 uint64_t client_core_cluster(const struct client_core *c);
 uint32_t client_core_shard_count(const struct client_core *c);
+
+/* Returns the number of the core's credential (secure.h), or 0 if it is unrestricted. */
+uint16_t client_core_principal(const struct client_core *c);
 
 const struct client_counters *client_core_counters(const struct client_core *c);
 

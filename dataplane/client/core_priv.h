@@ -162,6 +162,7 @@ struct peer_search {
 
 /* What a datagram to a server, and back, may have: by this end, and by the other (0: not told). */
 struct datagram_max {
+	uint16_t relay; /* limit of a relay on an authenticated path, or 0 */
 	uint16_t ours, theirs;
 };
 
@@ -244,6 +245,8 @@ struct client_core {
 	struct body_fetch fetches[BODY_FETCHES];
 	struct client_counters counters;
 	struct client_push push;
+	struct client_secure *secure; /* NULL without a credential */
+	uint32_t trailer_bytes;	      /* reserved in each datagram */
 };
 
 static inline uint32_t session_index(const struct client_core *c, const struct server_session *ss)
@@ -451,5 +454,24 @@ bool retry_can_move(const struct client_core *c, const struct op *op);
 
 /* retry_begins_at: the server a new operation for `server` goes to. */
 uint8_t retry_begins_at(struct client_core *c, const struct client_op *op, uint32_t shard);
+
+/* client_core_output and client_core_input without authentication. */
+uint32_t core_output(struct client_core *c, uint8_t *payload, uint8_t *ret_server,
+		     uint16_t *ret_shard);
+void input_frame(struct client_core *c, uint8_t server, const uint8_t *payload, uint32_t bytes);
+
+/* Closes the session and refuses its operations with DENIED, unless they may have been executed. */
+void input_credential_rejected(struct client_core *c, struct server_session *ss);
+
+/* The same with a credential (secure.c). secure_input returns false if it drops the datagram. */
+uint32_t secure_output(struct client_core *c, uint8_t *payload, uint8_t *ret_server,
+		       uint16_t *ret_shard);
+bool secure_input(struct client_core *c, uint8_t server, const uint8_t *payload, uint32_t bytes);
+
+/* Closes all channels and reseeds, so that a forked process never repeats its parent's nonces. */
+void secure_reset(struct client_core *c, uint64_t seed);
+
+/* Returns false if an earlier copy of a denied request may have met different permissions. */
+bool secure_denial_is_final(const struct client_core *c, const struct op *op);
 
 #endif

@@ -2,13 +2,19 @@
 /* datagram_max.c: how large a datagram to a server may be: what both ends can take. */
 #include "dataplane/client/core_priv.h"
 
+static uint16_t own_limit(const struct datagram_max *limits)
+{
+	return limits->relay != 0 && limits->relay < limits->ours ? limits->relay : limits->ours;
+}
+
 static uint32_t datagram_max(const struct client_core *c, uint8_t server)
 {
 	const struct datagram_max *datagram_max = &c->datagram_max[server];
+	uint32_t bytes = own_limit(datagram_max);
 
-	return datagram_max->theirs != 0 && datagram_max->theirs < datagram_max->ours
-		       ? datagram_max->theirs
-		       : datagram_max->ours;
+	if (datagram_max->theirs != 0)
+		bytes = min_u32(bytes, datagram_max->theirs);
+	return bytes - c->trailer_bytes;
 }
 
 uint32_t datagram_max_bytes(const struct client_core *c, uint8_t server)
@@ -25,6 +31,7 @@ static bool gets_there(const struct client_core *c, uint8_t server, uint32_t byt
 {
 	const struct datagram_max *datagram_max = &c->datagram_max[server];
 
+	bytes += c->trailer_bytes;
 	return datagram_max->theirs == 0 || bytes <= datagram_max->theirs ||
 	       bytes > datagram_max->ours;
 }
@@ -50,7 +57,7 @@ void client_core_carries(struct client_core *c, uint8_t server, uint32_t bytes)
 
 void datagram_max_tell(const struct client_core *c, const struct server_session *ss, uint8_t *value)
 {
-	store_u16(value + WIRE_OPEN_PAYLOAD, c->datagram_max[ss->server].ours);
+	store_u16(value + WIRE_OPEN_PAYLOAD, own_limit(&c->datagram_max[ss->server]));
 }
 
 void datagram_max_told(struct client_core *c, const struct server_session *ss, const uint8_t *value)

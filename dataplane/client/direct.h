@@ -8,6 +8,13 @@
 #include "dataplane/client/endpoint.h"
 
 /*
+ * Like cairn_connect. Unless `local_credential` is NULL, the handle ignores CAIRN_KEY and uses that
+ * file from a node's runtime directory. It is anonymous while the file does not exist.
+ */
+int direct_connect(const struct cairn_options *options, const char *local_credential,
+		   struct cairn **ret);
+
+/*
  * Replaces the address of each configured endpoint; ip 0 disables one. Updates in flight continue
  * at the new address and still execute at most once. Returns false and changes nothing if all
  * endpoints would be disabled.

@@ -71,6 +71,14 @@ static void session_refused(struct client_core *c, struct server_session *ss, en
 	session_move(c, ss, SESSION_CLOSED);
 }
 
+void input_credential_rejected(struct client_core *c, struct server_session *ss)
+{
+	if (ss->state == SESSION_OPEN)
+		session_lost(c, ss, 0);
+	if (ss->state == SESSION_OPENING)
+		session_refused(c, ss, STATUS_DENIED);
+}
+
 /* Moves operations, which wait on shard 0 until the shard count is known, to their real shards. */
 static void shards_learned(struct client_core *c, uint32_t shard_count)
 {
@@ -283,7 +291,9 @@ static void on_result(struct client_core *c, struct server_session *ss, const st
 	c->counters.replies_received++;
 	heard(ss);
 	note_time(c, ss->server, op);
-	if (!retry_result(c, op, ss->server, &status))
+	if (status == STATUS_DENIED && c->secure)
+		status = secure_denial_is_final(c, op) ? status : STATUS_UNKNOWN;
+	else if (!retry_result(c, op, ss->server, &status))
 		return;
 	if (m->flags & WIRE_META) {
 		on_meta(c, ss, op, m);
@@ -377,17 +387,15 @@ static void served(struct client_core *c)
 	c->heirs = 0;
 }
 
-void client_core_input(struct client_core *c, uint8_t server, const uint8_t *payload,
-		       uint32_t bytes, uint64_t now_ns)
+void input_frame(struct client_core *c, uint8_t server, const uint8_t *payload, uint32_t bytes)
 {
 	struct wire_header h;
 	struct wire_message m;
 	uint32_t offset = WIRE_HEADER_BYTES;
-	enum wire_verdict verdict = wire_header_decode(payload, bytes, &h);
+	enum wire_verdict verdict = c->secure ? wire_header_parse(payload, bytes, &h)
+					      : wire_header_decode(payload, bytes, &h);
 	struct server_session *ss;
 
-	c->now_ns = now_ns;
-	c->counters.datagrams_received++;
 	if (verdict != WIRE_OK) {
 		c->counters.drop_wire[verdict]++;
 		return;
@@ -423,4 +431,15 @@ void client_core_input(struct client_core *c, uint8_t server, const uint8_t *pay
 	}
 	if (ss->state == SESSION_OPEN)
 		served(c);
+}
+
+void client_core_input(struct client_core *c, uint8_t server, const uint8_t *payload,
+		       uint32_t bytes, uint64_t now_ns)
+{
+	c->now_ns = now_ns;
+	c->counters.datagrams_received++;
+	if (c->secure)
+		c->counters.drop_unauthentic += !secure_input(c, server, payload, bytes);
+	else
+		input_frame(c, server, payload, bytes);
 }

@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 # client_core is the client protocol without I/O. libcairn adds sockets and the public API.
 client_core_sources = files('identity_reset.c', 'body.c', 'client_scan.c', 'core.c', 'datagram_max.c', 'input.c', 'peers.c',
-  'push.c', 'retry.c', 'wheel.c')
+  'push.c', 'retry.c', 'secure.c', 'wheel.c')
 client_core_lib = static_library('client_core', client_core_sources, include_directories: root,
-  dependencies: replication_dep)
+  dependencies: auth_dep)
 client_core_dep = declare_dependency(link_with: client_core_lib, include_directories: root,
-  dependencies: replication_dep)
+  dependencies: auth_dep)
 
-cairn_sources = files('client.c', 'datagrams.c', 'rings.c', 'shm_link.c', 'endpoint.c', 'sync_api.c', 'lookup.c', 'must.c', 'server_list.c', 'scan.c', 'text.c')
+cairn_sources = files('client.c', 'credential_file.c', 'datagrams.c', 'rings.c', 'shm_link.c', 'endpoint.c', 'sync_api.c', 'lookup.c', 'must.c', 'server_list.c', 'scan.c', 'text.c')
 cairn_static = static_library('cairn', cairn_sources, include_directories: root,
-  link_with: [client_core_lib, replication_lib], install: true)
+  link_with: [client_core_lib, auth_lib, replication_lib], install: true)
 cairn_map = meson.current_source_dir() / 'libcairn.map'
 cairn_shared = shared_library('cairn', objects: cairn_static.extract_all_objects(recursive: false),
-  link_with: [client_core_lib, replication_lib], version: meson.project_version(), soversion: '0',
+  link_with: [client_core_lib, auth_lib, replication_lib], version: meson.project_version(), soversion: '0',
   link_args: ['-Wl,--version-script=' + cairn_map, '-Wl,-z,nodelete'], link_depends: files('libcairn.map'),
   install: true)
 cairn_dep = declare_dependency(link_with: cairn_static, include_directories: root)

@@ -150,7 +150,6 @@ uint32_t push_output(struct client_core *c, uint8_t *payload, uint8_t *ret_serve
 	}
 	memcpy(payload, p->header, WIRE_HEADER_BYTES);
 	bytes = fill(c, payload, WIRE_HEADER_BYTES);
-	wire_seal(payload, bytes);
 	c->counters.datagrams_sent++;
 	*ret_server = c->sessions[p->session].server;
 	*ret_shard = c->sessions[p->session].shard;

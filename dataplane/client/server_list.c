@@ -140,6 +140,7 @@ void server_list_poll(struct cairn *c)
 	uint32_t listed = (1u << c->server_count) - 1;
 	bool silent = client_core_silence_ns(c->core) >= SILENT_NS;
 
+	credential_file_poll(c);
 	apply_peers(c);
 	discover(c);
 	if (c->lookup && lookup_done(c->lookup))

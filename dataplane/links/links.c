@@ -89,6 +89,12 @@ void links_put(struct links *l, _Atomic uint64_t *word, uint64_t value)
 	l->base->news = true;
 }
 
+/* Returns how far frames are filled, so that they still fit `bytes` when sealed. */
+static uint16_t fill_bytes(const struct links *l, uint32_t bytes)
+{
+	return (uint16_t)(bytes - min_u32(bytes, l->tx->trailer_bytes));
+}
+
 static void poll_path(struct links *l, uint8_t node, bool heard)
 {
 	struct path *p = &l->path[node];
@@ -106,8 +112,8 @@ static void poll_path(struct links *l, uint8_t node, bool heard)
 		for (uint32_t i = 0; i < probes.count; i++)
 			send(l, PROBE_REQUEST, probes.round, probes.bytes[i], node, &to);
 	}
-	path = (struct links_path) { p->size, (uint16_t)path_carries(p), (uint16_t)path_sure(p),
-				     path_knows(p), path_silent(p) };
+	path = (struct links_path) { fill_bytes(l, p->size), (uint16_t)path_carries(p),
+				     (uint16_t)path_sure(p), path_knows(p), path_silent(p) };
 	links_put(l, &l->board->path[node], links_path_word(&path));
 }
 
@@ -129,7 +135,7 @@ static void note(struct links *l, uint8_t node)
 
 	/* Report nothing while discovery is in progress. */
 	if (mtu != l->reported_mtu[node] &&
-	    (mtu != 0 || l->tx->path[node].size >= FRAME_PAYLOAD_MAX)) {
+	    (mtu != 0 || l->tx->path[node].size + l->tx->trailer_bytes >= FRAME_PAYLOAD_MAX)) {
 		control_note(l->base->config.control, base_shown_ns(l->base), NOTE_FRAMES, node,
 			     mtu != 0 ? mtu : NETDEV_MTU_MAX);
 		l->reported_mtu[node] = mtu;
@@ -318,8 +324,8 @@ void links_init(struct links *l, struct tx *tx, struct links_board *board)
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		path_init(&l->path[n], l->base->config.hello_ns);
 		l->tx->path[n] =
-			(struct links_path) { bytes, bytes, (uint16_t)path_sure(&l->path[n]), false,
-					      false };
+			(struct links_path) { fill_bytes(l, bytes), bytes,
+					      (uint16_t)path_sure(&l->path[n]), false, false };
 		l->tx->peer[n].ip = l->base->config.ip[n];
 	}
 }

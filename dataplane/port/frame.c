@@ -309,6 +309,27 @@ uint32_t frame_udp_finish(uint8_t *data, uint32_t payload_bytes, const struct fr
 	return pad(data, FRAME_HEADERS_BYTES + payload_bytes);
 }
 
+uint32_t frame_udp_resize(uint8_t *data, uint32_t payload_bytes)
+{
+	uint32_t length = IP_BYTES + UDP_BYTES + payload_bytes;
+	/* Update the checksum incrementally (RFC 1624, equation 3). */
+	uint32_t sum = (get_u16(data + IP_CHECKSUM) ^ 0xffffu) +
+		       (get_u16(data + IP_LENGTH) ^ 0xffffu) + length;
+
+	sum = (sum & 0xffff) + (sum >> 16);
+	put_u16(data + IP_CHECKSUM, ~(sum + (sum >> 16)));
+	put_u16(data + IP_LENGTH, length);
+	put_u16(data + UDP_LENGTH, UDP_BYTES + payload_bytes);
+	return FRAME_HEADERS_BYTES + payload_bytes;
+}
+
+uint16_t frame_udp_source_port(const uint8_t *data)
+{
+	bool udp = get_u16(data + ETH_TYPE) == TYPE_IPV4 && data[IP_PROTOCOL] == PROTOCOL_UDP;
+
+	return udp ? get_u16(data + UDP_SOURCE) : 0;
+}
+
 void frame_send_to(uint8_t *data, const uint8_t mac[6])
 {
 	memcpy(data + ETH_TARGET, mac, 6);

@@ -60,6 +60,12 @@ bool frame_is_udp(uint8_t *data, uint32_t bytes, struct frame_info *ret_info);
 uint32_t frame_udp_finish(uint8_t *data, uint32_t payload_bytes, const struct frame_addr *source,
 			  const struct frame_addr *target);
 
+/* Changes the payload length (at least 18) of a finished UDP frame. Returns the frame's length. */
+uint32_t frame_udp_resize(uint8_t *data, uint32_t payload_bytes);
+
+/* Returns the source port of a frame built here, or 0 if it is not UDP. */
+uint16_t frame_udp_source_port(const uint8_t *data);
+
 /*
  * frame_arp_request: a broadcast "who has ip" from self; returns the frame's length. With our own
  * ip it is gratuitous: tells everybody where we are. frame_send_to: makes it for one host only.

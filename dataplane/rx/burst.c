@@ -35,14 +35,21 @@ static bool open_next(struct burst *b)
 
 	f->bad = WIRE_OK;
 	f->offset = f->end = 0;
-	f->verdict = frame_parse(buf->data, buf->bytes, &b->base->self, &f->info);
+	if (!b->parsed)
+		f->verdict = frame_parse(buf->data, buf->bytes, &b->base->self, &f->info);
 	if (f->verdict == FRAME_UDP) {
+		bool verified = b->base->guard && burst_is_authentic(&f->info);
+
 		if (squeeze_is(f->info.payload, f->info.payload_bytes)) {
 			if (b->opened != b->current)
 				return false;
 			expand(b, &f->info);
+			verified = false;
 		}
-		f->wire = wire_header_decode(f->info.payload, f->info.payload_bytes, &f->header);
+		f->wire = verified ? wire_header_parse(f->info.payload, f->info.payload_bytes,
+						       &f->header)
+				   : wire_header_decode(f->info.payload, f->info.payload_bytes,
+							&f->header);
 		if (f->wire == WIRE_OK &&
 		    (f->header.kind == WIRE_PEER || f->header.kind == WIRE_REQUEST)) {
 			f->offset = WIRE_HEADER_BYTES;

@@ -44,6 +44,7 @@ struct burst {
 	enum burst_filter filter;
 	bool deferred;			  /* BURST_LIGHT: part of the current frame is deferred */
 	bool whole;			  /* the entire frame is deferred */
+	bool parsed;			  /* unseal_burst has set each frame's verdict and info */
 	uint32_t count;			  /* frames */
 	uint32_t current;		  /* index of the current frame */
 	uint32_t opened;		  /* frames whose headers have been parsed and checked */
@@ -55,6 +56,21 @@ struct burst {
 	struct burst_frame frame[NETDEV_BURST];
 	uint8_t expanded[FRAME_PAYLOAD_MAX]; /* the current frame, if it had to be decompressed */
 };
+
+/*
+ * On a node with a key file, unseal_burst stores its result in each frame's UDP header, so that
+ * copies in the backlog and the tap keep it. The unused UDP checksum marks an authentic frame.
+ */
+static inline void burst_mark(const struct frame_info *info, bool authentic)
+{
+	store_u16(info->payload - 4, __builtin_bswap16((uint16_t)(info->payload_bytes + 8)));
+	store_u16(info->payload - 2, authentic);
+}
+
+static inline bool burst_is_authentic(const struct frame_info *info)
+{
+	return load_u16(info->payload - 2) != 0;
+}
 
 /* burst_begin starts on `count` frames in bufs. burst_frame returns the current frame. */
 void burst_begin(struct burst *b, uint32_t count);

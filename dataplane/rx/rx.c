@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Validates and dispatches received frames, or defers them until the log has space. */
 #include "dataplane/rx/rx.h"
+#include "dataplane/rx/unseal.h"
 
 #define RETRIES_MAX 4096u /* for a deferred frame, while the log appears to have space */
 
@@ -274,7 +275,9 @@ static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_
 	return (m->flags & WIRE_META) && large_awaits(rx->large, &f->info, &f->header, m);
 }
 
-static void on_messages(struct rx *rx, struct burst_frame *f)
+/* `named` is the client whose permissions apply, or NULL. Inlining removes that test. */
+static inline __attribute__((always_inline)) void on_messages(struct rx *rx, struct burst_frame *f,
+							      const struct inbound *named)
 {
 	const struct wire_header *h = &f->header;
 	struct client_addr from = client_addr_of(&f->info.source);
@@ -291,6 +294,8 @@ static void on_messages(struct rx *rx, struct burst_frame *f)
 		    is_filtered(&rx->burst, fills_log(h, m->type)))
 			continue;
 		rx->base->count.rx_messages++;
+		if (named && !unseal_permits(rx, f, named, in))
+			continue;
 		if (((RARE >> m->type & 1) || (m->flags & WIRE_META)) && on_rare(rx, f, &from, m))
 			continue;
 		if (h->kind == WIRE_PEER ? !deliver_peer(rx->shards, h, in)
@@ -309,6 +314,20 @@ static void skip_messages(struct rx *rx)
 		;
 }
 
+/* Handles a request frame on a node with a key file. */
+static __attribute__((noinline)) void on_guarded(struct rx *rx, struct burst_frame *f)
+{
+	const struct inbound *client = NULL;
+	enum unseal_client kind = unseal_identify(rx, f, &client);
+
+	if (kind == UNSEAL_REFUSED || !accept_session(rx, f))
+		return;
+	if (kind == UNSEAL_NAMED && unseal_foreign_session(rx, f, client))
+		reply_no_session(rx, f);
+	else
+		on_messages(rx, f, kind == UNSEAL_NAMED ? client : NULL);
+}
+
 static void on_udp(struct rx *rx, struct burst_frame *f)
 {
 	if (f->wire != WIRE_OK)
@@ -321,8 +340,10 @@ static void on_udp(struct rx *rx, struct burst_frame *f)
 		on_raft(rx, &f->info, &f->header);
 	else if (!accept_header(rx, &f->info, &f->header) || rx->base->apart)
 		skip_messages(rx);
+	else if (rx->base->guard && f->header.kind == WIRE_REQUEST)
+		on_guarded(rx, f);
 	else if (accept_session(rx, f))
-		on_messages(rx, f);
+		on_messages(rx, f, NULL);
 }
 
 /* Returns true if the buffer now holds a reply that the caller must send. */
@@ -397,6 +418,7 @@ static uint32_t drain_backlog(struct rx *rx, uint32_t count)
 	struct burst *b = &rx->burst;
 
 	count = min_u32(count, waiting(rx));
+	b->parsed = false;
 	for (uint32_t i = 0; i < count; i++) {
 		struct wait_frame *f = &wait->frame[(wait->head + i) % WAIT_FRAMES];
 
@@ -440,6 +462,9 @@ uint32_t rx_poll(struct rx *rx)
 	if (frames < NETDEV_BURST || waiting(rx) != 0 || rx->shards->waits_since_ns != 0)
 		did = apply_backpressure(rx, frames);
 	count = netdev_receive(rx->base->net, b->bufs, NETDEV_BURST);
+	did += count;
+	if (rx->base->guard)
+		count = unseal_burst(rx, count);
 	if (rx->base->tap.want)
 		tapping_frames(rx->base, TAP_RX, b->bufs, count);
 	for (begin(rx, count); b->current < count; b->current++) {
@@ -456,5 +481,5 @@ uint32_t rx_poll(struct rx *rx)
 	b->filter = BURST_ALL;
 	if (kept > 0)
 		netdev_free(rx->base->net, b->bufs, kept);
-	return count + did;
+	return did;
 }

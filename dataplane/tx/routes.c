@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Next hops, payload limits and address validation. */
-#include "dataplane/tx/tx.h"
+#include "dataplane/tx/seal.h"
 #include "replication/core/session_id.h"
 
 _Static_assert((SESSION_MASKS & (SESSION_MASKS - 1)) == 0, "a mask");
@@ -32,7 +32,8 @@ void routes_set_client(struct tx *tx, uint32_t ip, uint32_t bytes)
 
 	if (bytes != 0 && bytes < FRAME_PAYLOAD_MAX) {
 		tx->client_ip[slot] = ip;
-		tx->client_bytes[slot] = (uint16_t)max_u32(bytes, CLIENT_BYTES_MIN);
+		tx->client_bytes[slot] =
+			(uint16_t)max_u32(bytes, CLIENT_BYTES_MIN + tx->trailer_bytes);
 	} else if (tx->client_ip[slot] == ip) {
 		tx->client_ip[slot] = 0;
 	}
@@ -41,9 +42,10 @@ void routes_set_client(struct tx *tx, uint32_t ip, uint32_t bytes)
 uint32_t routes_client_bytes(const struct tx *tx, uint32_t ip)
 {
 	uint32_t slot = slot_of(ip);
+	uint32_t bytes = tx->client_ip[slot] == ip ? min_u32(tx->client_bytes[slot], tx->port_bytes)
+						   : tx->port_bytes;
 
-	return tx->client_ip[slot] == ip ? (uint32_t)min_u64(tx->client_bytes[slot], tx->port_bytes)
-					 : tx->port_bytes;
+	return bytes - tx->trailer_bytes;
 }
 
 bool routes_addressed(struct tx *tx, const struct frame_info *info, const struct wire_header *h)
@@ -68,5 +70,7 @@ bool routes_is_direct(const struct tx *tx, uint32_t ip)
 
 const uint8_t *routes_mac(const struct tx *tx, const struct frame_addr *to)
 {
-	return routes_is_direct(tx, to->ip) || !tx->gateway_known ? to->mac : tx->gateway_mac;
+	return routes_is_direct(tx, to->ip) || !tx->gateway_known || seal_is_handle(to->mac)
+		       ? to->mac
+		       : tx->gateway_mac;
 }

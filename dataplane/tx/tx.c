@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Messages are gathered into frames, frames into bursts; leases are checked last. */
 #include "dataplane/tx/tx.h"
+#include "dataplane/tx/seal.h"
 #include "replication/core/squeeze.h"
 
 _Static_assert(sizeof(struct tx_frame) == 64, "every message looks at one: a single cache line");
@@ -87,7 +88,11 @@ static void transmit(struct tx *tx)
 		check_leases(tx);
 	if (tx->base->tap.want)
 		tapping_frames(tx->base, TAP_TX, tx->out, tx->out_count);
-	if (tx->out_count > 0)
+	if (tx->out_count == 0)
+		return;
+	if (tx->base->guard)
+		seal_send(tx);
+	else
 		netdev_send(tx->base->net, tx->out, tx->out_count);
 	tx->out_count = 0;
 }
@@ -122,6 +127,10 @@ static bool squeeze(struct tx *tx, struct tx_frame *f, uint8_t node)
 	const struct links_path *path = &tx->path[node];
 	uint32_t bytes = 0;
 
+	/* Even with a tag, only the checksum verifies the bytes that the receiver fills in. */
+	if (tx->base->guard)
+		wire_seal(frame_payload(f), f->bytes);
+	tx->squeezed_to[tx->out_count] = node;
 	if (path->knows)
 		bytes = squeeze_frame(frame_payload(f), f->bytes);
 	if (bytes == 0)
@@ -151,7 +160,8 @@ static void frame_close(struct tx *tx, struct tx_frame *f, uint8_t node)
 		return;
 	target = tx->peer[node];
 	target.port = port_of(tx, f->shard);
-	wire_seal(frame_payload(f), f->bytes);
+	if (!tx->base->guard)
+		wire_seal(frame_payload(f), f->bytes);
 	if (f->bytes <= size_to(tx, node) || squeeze(tx, f, node))
 		frame_leave(tx, f, &target);
 }
@@ -312,7 +322,8 @@ static void close_client(struct tx *tx, struct tx_frame *f)
 			.bytes = f->bytes,
 			.shard = f->shard,
 		};
-	wire_seal(frame_payload(f), f->bytes);
+	if (!tx->base->guard)
+		wire_seal(frame_payload(f), f->bytes);
 	frame_leave(tx, f, &target);
 }
 
@@ -356,6 +367,8 @@ static void encode_opened(struct tx *tx, uint8_t *out, const struct action *a)
 	struct wire_message m = a->message;
 	uint32_t node = m.value[WIRE_OPENED_PEER] - 1u;
 
+	if (tx->opening.client)
+		seal_opened(tx, &m);
 	memcpy(value, m.value, sizeof(value));
 	store_u64(value, told(tx, load_u64(value), &a->client));
 	if (node < NODES_MAX) {
@@ -433,6 +446,8 @@ void tx_client(struct tx *tx, uint16_t shard, const struct action *a)
 		fit(tx, shard, a->session, bytes_max, &fitted);
 		m = &fitted;
 		bytes = wire_message_bytes(m);
+		if ((m->flags & WIRE_META) && tx->base->guard)
+			seal_allow_fetch(tx, a);
 		if (m->flags & WIRE_META)
 			push_before_reply(tx, shard, a);
 	}

@@ -88,6 +88,15 @@ struct tx {
 		uint16_t tag; /* further bits of the hash that selects this element */
 		uint16_t bytes;
 	} grants[PUSH_GRANTS];
+
+	/* Authentication (seal.h). */
+	uint32_t trailer_bytes; /* reserved in each frame; path[].size already excludes it */
+	uint32_t keys_version;
+	uint8_t squeezed_to[NETDEV_BURST]; /* destination of out[i], if its header omits it */
+	struct {
+		const struct inbound *client; /* set while a named client's OPEN is delivered */
+		uint64_t id;
+	} opening;
 };
 
 /* As for every component, *tx must be zeroed first. `held` has confirm_size() bytes. */

@@ -8,6 +8,7 @@
 #ifndef CAIRN_DATAPLANE_WATCH_STATS_H
 #define CAIRN_DATAPLANE_WATCH_STATS_H
 
+#include "dataplane/auth/guard_stats.h"
 #include "dataplane/port/frame.h"
 #include "dataplane/port/netdev.h"
 #include "dataplane/port/port_stats.h"
@@ -111,6 +112,7 @@ struct worker_extra {
 #define STATS_COUNTER(name) uint64_t name;
 	EXTRA_COUNTERS(STATS_COUNTER)
 #undef STATS_COUNTER
+	struct guard_stats auth;
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");

@@ -31,7 +31,7 @@ static inline bool packet_open(const struct tap_record *r, const struct packet_o
 			       .offset = WIRE_HEADER_BYTES,
 			       .received = r->kind == TAP_RX };
 	if ((!p->received && r->kind != TAP_TX) ||
-	    wire_header_decode(p->payload, p->bytes, &p->header) != WIRE_OK ||
+	    wire_header_parse(p->payload, p->bytes, &p->header) != WIRE_OK ||
 	    h->shard >= SHARDS_MAX || (p->received && h->to != owner->node))
 		return false;
 	p->peer = p->received ? h->from : h->to;

@@ -20,7 +20,7 @@
 #define SLOT_COUNT	  16384u    /* hash slots, as Redis Cluster defines them */
 #define WORKERS_MAX	  16u	    /* polling threads of one node */
 #define FRAME_PAYLOAD_MAX 1472u	    /* UDP payload of a 1500-byte MTU */
-#define FRAME_TAG_BYTES	  28u	    /* kept free in it: u32 key id, u64 counter, 16 bytes of tag */
+#define FRAME_TAG_BYTES	  28u	    /* trailer of an authenticated frame */
 #define SESSIONS_MAX	  1024u	    /* sessions in a table that keeps a window for each */
 #define CLIENTS_MAX	  32768u    /* client sessions of one shard at one node */
 #define SESSION_WINDOW	  256u	    /* most request ids one session may have open; a power of two */
@@ -111,7 +111,7 @@ enum status {
 	STATUS_NO_SPACE = 4,	  /* store or log is nearly full: delete, or give it more */
 	STATUS_NOT_SERVING = 5,	  /* this node cannot serve now (disk failed, not linked yet) */
 	STATUS_TOO_LARGE = 6,	  /* key or value over its limit */
-	STATUS_DENIED = 7,	  /* reserved for access control */
+	STATUS_DENIED = 7,	  /* no valid credential, or no permission for the key */
 	STATUS_UNKNOWN = 8,	  /* may or may not have been applied */
 	STATUS_NO_SESSION = 9,	  /* this node does not know the session (restart, eviction) */
 	STATUS_NOT_A_NUMBER = 10, /* fetch-add on a value that is no 64-bit decimal number */

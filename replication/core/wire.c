@@ -139,8 +139,9 @@ static bool header_shard_ok(enum wire_kind kind, uint16_t shard)
 	return shard < SHARDS_MAX || (kind == WIRE_RAFT && shard == WIRE_SHARD_VIEW);
 }
 
-enum wire_verdict wire_header_decode(const uint8_t *payload, uint32_t bytes,
-				     struct wire_header *ret_header)
+static inline __attribute__((always_inline)) enum wire_verdict
+header_decode(const uint8_t *payload, uint32_t bytes, bool has_checksum,
+	      struct wire_header *ret_header)
 {
 	struct wire_header h = { 0 };
 
@@ -154,7 +155,7 @@ enum wire_verdict wire_header_decode(const uint8_t *payload, uint32_t bytes,
 		return WIRE_BAD_KIND;
 	if (bytes > FRAME_PAYLOAD_MAX)
 		return WIRE_BAD_LENGTH;
-	if (payload_crc(payload, bytes) != load_u32(payload + 4))
+	if (has_checksum && payload_crc(payload, bytes) != load_u32(payload + 4))
 		return WIRE_BAD_CHECKSUM;
 	h.kind = (enum wire_kind)payload[3];
 	h.cluster = load_u64(payload + 8);
@@ -178,6 +179,18 @@ enum wire_verdict wire_header_decode(const uint8_t *payload, uint32_t bytes,
 		return WIRE_BAD_FIELD;
 	*ret_header = h;
 	return WIRE_OK;
+}
+
+enum wire_verdict wire_header_decode(const uint8_t *payload, uint32_t bytes,
+				     struct wire_header *ret_header)
+{
+	return header_decode(payload, bytes, true, ret_header);
+}
+
+enum wire_verdict wire_header_parse(const uint8_t *payload, uint32_t bytes,
+				    struct wire_header *ret_header)
+{
+	return header_decode(payload, bytes, false, ret_header);
 }
 
 /* delv_encode: out holds the message as it is, and becomes what travels. */

@@ -312,6 +312,10 @@ void wire_seal(uint8_t *payload, uint32_t bytes);
 enum wire_verdict wire_header_decode(const uint8_t *payload, uint32_t bytes,
 				     struct wire_header *ret_header);
 
+/* Like wire_header_decode, but ignores the checksum, which an authenticated frame lacks. */
+enum wire_verdict wire_header_parse(const uint8_t *payload, uint32_t bytes,
+				    struct wire_header *ret_header);
+
 /*
  * wire_origin: for the writer of an OPENED's timestamp: which backup the cluster's data began with;
  * 1: with none. Another one than before, with the same cluster id: the cluster was made anew, and

@@ -10,6 +10,7 @@ foreach directory, sources : {
     'raft': raft_sources,
     'membership': membership_sources,
     'raft_shard': raft_shard_sources,
+    'auth': auth_sources,
     'client': client_core_sources,
     'dataplane': dataplane_core_sources,
     'survivor': survivor_sources,

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/auth/access.h"
+
+#include "replication/core/edit.h"
+
+#define READ_WRITE     (KEYRING_READ | KEYRING_WRITE)
+#define NEVER	       0x80u /* a right that no rule grants */
+#define GATEWAY_PREFIX ".redis/"
+
+static bool starts_with(const struct wire_message *m, const void *prefix, size_t bytes)
+{
+	return m->key_bytes >= bytes && memcmp(m->key, prefix, bytes) == 0;
+}
+
+/*
+ * The Redis gateway stores its users under GATEWAY_PREFIX. A shorter prefix, such as the empty
+ * one, grants no write access there.
+ */
+static uint32_t rights_granted(const struct keyring *k, const struct keyring_identity *client,
+			       const struct wire_message *m)
+{
+	size_t write_min =
+		starts_with(m, GATEWAY_PREFIX, strlen(GATEWAY_PREFIX)) ? strlen(GATEWAY_PREFIX) : 0;
+	uint32_t rights = 0;
+
+	for (uint32_t at = client->rules_at; at < client->rules_end;) {
+		struct keyring_rule rule = keyring_next_rule(k, &at);
+
+		if (starts_with(m, rule.prefix, rule.bytes) &&
+		    (rule.right == KEYRING_READ || rule.bytes >= write_min))
+			rights |= rule.right;
+	}
+	return rights;
+}
+
+static uint32_t edit_needs(const struct wire_message *m)
+{
+	struct edit edit = edit_of(m);
+
+	if (edit.guard > EDIT_IF_VALUE || edit.change > EDIT_ADD)
+		return NEVER;
+	return edit.guard == EDIT_IF_VALUE || edit_counts(&edit) ? READ_WRITE : KEYRING_WRITE;
+}
+
+/* An update also needs read access if its result depends on the old value. */
+static uint32_t rights_needed(const struct wire_message *m)
+{
+	switch ((int)m->type) {
+	case WIRE_OPEN:
+	case WIRE_PIECE: /* has no effect without a permitted update */
+	case WIRE_WANT:	 /* limited to the results of permitted reads by guard_may_fetch */
+		return 0;
+	case WIRE_GET:
+	case WIRE_SCAN:
+		return KEYRING_READ;
+	case WIRE_PUT:
+	case WIRE_DEL:
+	case WIRE_CAS:
+	case WIRE_DELV:
+		return KEYRING_WRITE;
+	case WIRE_INCR:
+	case WIRE_CASV:
+		return READ_WRITE;
+	case WIRE_EDIT:
+	case WIRE_EDIT_DEL:
+		return edit_needs(m);
+	default:
+		return NEVER;
+	}
+}
+
+bool access_allows(const struct keyring *k, const struct keyring_identity *client,
+		   const struct wire_message *m)
+{
+	return (rights_needed(m) & ~rights_granted(k, client, m)) == 0;
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/auth/secret_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static ssize_t read_checked(int fd, char *out, size_t bytes)
+{
+	struct stat st;
+	size_t used = 0;
+
+	if (fstat(fd, &st) < 0)
+		return -errno;
+	if (!S_ISREG(st.st_mode))
+		return -EINVAL;
+	if (st.st_mode & (S_IROTH | S_IWOTH))
+		return -EPERM;
+	while (used < bytes) {
+		ssize_t count = TEMP_FAILURE_RETRY(read(fd, out + used, bytes - used));
+
+		if (count <= 0)
+			return count < 0 ? -errno : (ssize_t)used;
+		used += (size_t)count;
+	}
+	return -EFBIG;
+}
+
+ssize_t secret_file_read(const char *path, char *out, size_t bytes)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+	ssize_t result;
+
+	if (fd < 0)
+		return errno == EPERM ? -EACCES : -errno;
+	result = read_checked(fd, out, bytes);
+	close(fd);
+	return result;
+}
+
+const char *secret_file_error(ssize_t error)
+{
+	if (error == -EPERM)
+		return "the file is world-readable or world-writable";
+	return error == -EINVAL ? "not a regular file" : strerror((int)-error);
+}
+
+uint64_t secret_file_stamp(const char *path)
+{
+	const uint64_t prime = 0x100000001b3ull;
+	uint64_t stamp;
+	struct stat st;
+
+	if (stat(path, &st) < 0)
+		return 0;
+	stamp = (uint64_t)st.st_ctim.tv_sec * 1000000000u + (uint64_t)st.st_ctim.tv_nsec;
+	stamp = ((stamp * prime + st.st_ino) * prime + (uint64_t)st.st_size) * prime + st.st_mode;
+	return stamp << 1 | 1;
+}
