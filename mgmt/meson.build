@@ -17,13 +17,13 @@ mgmt_lib = static_library('mgmt',
   'backup/format.c', 'backup/chain.c', 'backup/output.c', 'backup/key_set.c',
   'backup/retention.c', 'backup/versions.c',
   'common/config.c', 'common/config_check.c', 'common/config_keys.c', 'common/config_show.c',
-  'common/liveness.c', 'common/lock.c', 'common/log.c', 'common/place.c', 'common/problem.c',
+  'common/key_file.c', 'common/liveness.c', 'common/lock.c', 'common/log.c', 'common/place.c', 'common/problem.c',
   'common/logged_view.c', 'common/quarantine.c', 'common/streams.c', 'common/toml.c',
   'common/wal_scan.c', 'common/config_endpoint.c', 'common/config_ports.c',
   include_directories: root, dependencies: storage_dep,
   override_options: mgmt_options)
 mgmt_dep = declare_dependency(link_with: [mgmt_lib, version_lib], include_directories: root,
-  dependencies: replication_dep)
+  dependencies: auth_dep)
 
 jansson_dep = dependency('jansson', include_type: 'system')
 microhttpd_dep = dependency('libmicrohttpd', include_type: 'system')
@@ -42,7 +42,7 @@ telemetry_dep = declare_dependency(link_with: telemetry_lib,
 
 # Everything except main() is a library, which the unit tests link.
 cairnd_lib = static_library('cairnd',
-  'cairnd/api_ports.c',
+  'cairnd/api_auth.c', 'cairnd/api_ports.c',
   'cairnd/api.c', 'cairnd/api_counters.c', 'cairnd/api_latency.c', 'cairnd/api_metrics.c',
   'cairnd/api_overview.c', 'cairnd/api_warnings.c', 'cairnd/capture.c', 'cairnd/cluster.c',
   'cairnd/cluster_notes.c', 'cairnd/cluster_reasons.c', 'cairnd/command.c',
@@ -65,7 +65,7 @@ node_lib = static_library('node',
   'dataplane/node.c', 'dataplane/node_damage.c', 'dataplane/node_life.c', 'dataplane/node_local.c',
   'dataplane/node_shm.c',
   'dataplane/node_log.c', 'dataplane/node_open.c', 'dataplane/node_regions.c',
-  'dataplane/node_ports.c', 'dataplane/node_workers.c',
+  'dataplane/node_ports.c', 'dataplane/node_keys.c', 'dataplane/node_workers.c',
   include_directories: root,
   override_options: mgmt_options)
 cairn_dataplane = executable('cairn-dataplane', 'dataplane/main.c', link_with: node_lib,
@@ -140,7 +140,7 @@ cli_lib = static_library('cli',
   override_options: mgmt_options)
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_deps)
 lab_sources = files('lab/lab.c', 'lab/lab_fault.c', 'lab/lab_folder.c', 'lab/lab_links.c',
-  'lab/lab_nodes.c', 'lab/lab_options.c', 'lab/lab_process.c', 'lab/lab_state.c',
+  'lab/lab_keys.c', 'lab/lab_nodes.c', 'lab/lab_options.c', 'lab/lab_process.c', 'lab/lab_state.c',
   'lab/switch_fault.c')
 kv_sources = files('kv/backup_directory.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_ttl.c', 'kv/kv_delete.c',
   'kv/kv_endpoints.c', 'kv/kv_export.c', 'kv/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
@@ -148,6 +148,7 @@ kv_sources = files('kv/backup_directory.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_
   'kv/existing_keys.c', 'kv/redis_users.c')
 cairnctl = executable('cairnctl',
   'cairnctl/audit.c', 'cairnctl/cluster.c', 'cairnctl/events.c', 'cairnctl/latency.c',
+  'cairnctl/key_edit.c', 'cairnctl/keys.c', 'cairnctl/keys_client.c',
   'cairnctl/latency_verdict.c', 'cairnctl/leader.c', 'cairnctl/main.c', 'cairnctl/member.c',
   'cairnctl/metrics.c', 'cairnctl/nic.c', 'cairnctl/nic_list.c', 'cairnctl/node.c', 'cairnctl/redis.c',
   'cairnctl/remote.c', 'cairnctl/remote_frame.c', 'cairnctl/remote_scope.c',

@@ -118,8 +118,10 @@ static __attribute__((noinline)) enum guard_verdict on_handshake(struct guard *g
 		struct outbound *out = &g->outbound[shard][n];
 		int secret = initiator_receive(&out->initiator, &g->keys->node.credential, &h);
 
-		if (secret >= 0)
-			out->grant = g->keys->node.grant[secret];
+		if (secret < 0)
+			continue;
+		out->grant = g->keys->node.grant[secret];
+		g->config.stats->unsealed_peers &= (uint8_t) ~(1u << n);
 	}
 	return GUARD_DROP;
 }
@@ -197,13 +199,13 @@ static enum guard_verdict on_plain(struct guard *g, uint32_t shard, const struct
 
 	if (kind == WIRE_REQUEST)
 		return GUARD_PLAIN;
-	if (g->keys->nodes_required)
-		return drop(g, GUARD_unauthenticated, info);
 	/* The peer may have restarted without a key file. An unanswered handshake will show that.
 	 */
-	if (kind <= WIRE_PATH && from < NODES_MAX)
+	if (kind <= WIRE_PATH && from < NODES_MAX) {
 		g->outbound[shard][from].initiator.renew = true;
-	return GUARD_PLAIN;
+		g->config.stats->unsealed_peers |= (uint8_t)(g->keys->nodes_required << from);
+	}
+	return g->keys->nodes_required ? drop(g, GUARD_unauthenticated, info) : GUARD_PLAIN;
 }
 
 enum guard_verdict guard_receive(struct guard *g, uint32_t shard, struct frame_info *info)

@@ -37,6 +37,8 @@ struct guard_stats {
 	uint32_t rejected_ip[GUARD_REJECTION_COUNT]; /* the most recent source */
 	uint16_t denied_principal;		     /* the most recently denied client */
 	uint8_t nodes_required, clients_required, encrypt;
+	uint8_t unsealed_peers;	 /* bitmap: sent a rejected unsealed frame since its last handshake
+				  */
 	uint8_t peer[NODES_MAX]; /* worker 0: enum guard_peer_state */
 };
 

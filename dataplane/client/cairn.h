@@ -103,7 +103,7 @@ enum cairn_status {
 	CAIRN_NOT_SERVING = 5, /* no node responded in time or was able to serve the request */
 	/* exceeds a size limit or the path MTU; for get, see cairn_read */
 	CAIRN_TOO_LARGE = 6,
-	CAIRN_DENIED = 7,  /* not allowed */
+	CAIRN_DENIED = 7,  /* no valid credential, or no permission for the key */
 	CAIRN_UNKNOWN = 8, /* no response; the update may take effect, now or later */
 	/* 9 is internal: the server lost the session, and the library opens a new one */
 	CAIRN_NOT_A_NUMBER = 10, /* incr: the value is not a 64-bit decimal integer */
@@ -272,6 +272,10 @@ struct cairn_options {
  *   -ENOENT   a host name has no IPv4 address
  *   -EAGAIN   a name server did not respond
  *   -ENOMEM   out of memory
+ *
+ * If the environment variable CAIRN_KEY names a credential file, the handle authenticates with it.
+ * An unusable file yields an errno from open(2), -EPERM if all users have access to it, or -EINVAL
+ * if it is malformed. -ELIBACC means that the Nettle library is not installed.
  */
 int cairn_connect(const struct cairn_options *options, struct cairn **ret);
 

@@ -15,11 +15,12 @@ static int read_credential(const char *path, struct credential *credential, char
 {
 	char text[CREDENTIAL_TEXT_BYTES];
 	ssize_t bytes = secret_file_read(path, text, sizeof(text));
-	const char *reason;
+	/* Shorten a long path, so that the reason fits the message. */
+	const char *shown = path + strlen(path) - min_u64(strlen(path), 60), *reason;
 	uint32_t line;
 
 	if (bytes < 0) {
-		snprintf(error, CAIRN_ERROR_BYTES, "credential file %.80s: %s; %s", path,
+		snprintf(error, CAIRN_ERROR_BYTES, "credential %s: %s; %s", shown,
 			 secret_file_error(bytes),
 			 bytes == -EPERM ? "run chmod 600 on it" : "check CAIRN_KEY");
 		return (int)bytes;
@@ -28,15 +29,20 @@ static int read_credential(const char *path, struct credential *credential, char
 	explicit_bzero(text, sizeof(text));
 	if (!reason)
 		return 0;
-	snprintf(error, CAIRN_ERROR_BYTES,
-		 "credential file %.80s:%u: %s; use a file from \"cairnctl client add\"", path,
+	snprintf(error, CAIRN_ERROR_BYTES, "credential %s:%u: %s; see cairnctl client add", shown,
 		 line, reason);
 	return -EINVAL;
 }
 
+/* Applications are spared the larger library. */
+static const struct cipher *cipher_of(const struct cairn *c)
+{
+	return c->credential.local ? crypto_fastest() : crypto_portable();
+}
+
 static int adopt(struct cairn *c, const struct credential *credential, char *error)
 {
-	const struct cipher *cipher = crypto_portable();
+	const struct cipher *cipher = cipher_of(c);
 	uint8_t seed[CRYPTO_SECRET_BYTES];
 
 	if (c->credential.memory)
@@ -62,7 +68,7 @@ static void discard(struct cairn *c)
 	if (!c->credential.memory)
 		return;
 	client_secure_end(c->core);
-	explicit_bzero(c->credential.memory, client_secure_size(c->core, crypto_portable()));
+	explicit_bzero(c->credential.memory, client_secure_size(c->core, cipher_of(c)));
 	free(c->credential.memory);
 	c->credential.memory = NULL;
 }

@@ -5,6 +5,7 @@
  * as several requests, so the usual cycle makes only two: one to send, and one to sleep and
  * receive. Datagrams for a node on this machine may use shared memory instead (rings.h).
  */
+#include "dataplane/auth/channel.h"
 #include "dataplane/client/client_priv.h"
 #include "replication/core/wire.h"
 
@@ -223,7 +224,10 @@ static void detect_suspend(struct cairn *c)
 
 void datagrams_input(struct cairn *c, uint8_t server, uint8_t *payload, uint32_t bytes)
 {
-	if (payload[WIRE_HEADER_BYTES] == WIRE_OPENED)
+	bool encrypted = c->credential.memory && bytes >= CHANNEL_FRAME_MIN &&
+			 (channel_trailer(payload, bytes).flags & CHANNEL_ENCRYPTED);
+
+	if (encrypted || payload[WIRE_HEADER_BYTES] == WIRE_OPENED)
 		detect_suspend(c);
 	client_core_input(c->core, server, payload, bytes, c->now_ns);
 }

@@ -5,6 +5,7 @@
 
 #include "mgmt/cairnctl/cluster.h"
 #include "mgmt/cairnctl/events.h"
+#include "mgmt/cairnctl/keys.h"
 #include "mgmt/cairnctl/latency.h"
 #include "mgmt/cairnctl/leader.h"
 #include "mgmt/cairnctl/member.h"
@@ -58,6 +59,29 @@ _Noreturn void must_failed(const char *expression, const char *file, int line)
 	{"force", NULL, "proceed even if too few members remain to accept writes", 0}, \
 	{"yes", NULL, "do not ask for confirmation", 'y'}
 
+#define OPTIONS_KEY_FILE \
+	{"file", "PATH", "key file (default: that of the local node)", 'f'}, \
+	OPTION_SOCKET, OPTION_DIR
+#define OPTIONS_KEY_SETTINGS \
+	{"nodes", "required|optional", "whether nodes must authenticate", 0}, \
+	{"clients", "required|optional", "whether clients must authenticate", 0}, \
+	{"encrypt", "yes|no", "whether authenticated traffic is encrypted", 0}
+#define OPTION_KEY_FORCE {"force", NULL, "proceed even if a node may be cut off", 0}
+#define OPTION_KEY_OUT {"out", "PATH|-", "credential file to create (default NAME.key)", 0}
+
+static const struct ctl_option options_key_file[] = { OPTIONS_KEY_FILE, {0} };
+static const struct ctl_option options_keys_new[] = { OPTIONS_KEY_SETTINGS, {0} };
+static const struct ctl_option options_keys_force[] = { OPTION_KEY_FORCE, OPTIONS_KEY_FILE, {0} };
+static const struct ctl_option options_keys_set[] = {
+	OPTIONS_KEY_SETTINGS, OPTION_KEY_FORCE, OPTIONS_KEY_FILE, {0},
+};
+static const struct ctl_option options_client_rotate[] = { OPTION_KEY_OUT, OPTIONS_KEY_FILE, {0} };
+static const struct ctl_option options_client_add[] = {
+	{"read", "PREFIX", "allow reads and scans of these keys; repeatable", 0},
+	{"write", "PREFIX", "allow updates and deletes of these keys; repeatable", 0},
+	OPTION_KEY_OUT, OPTIONS_KEY_FILE, {0},
+};
+
 static const struct ctl_option options_lab_up[] = {
 	OPTION_DIR, OPTION_WAIT,
 	{"nodes", "N", "number of nodes, 1 to 7 (default 3)", 0},
@@ -72,6 +96,8 @@ static const struct ctl_option options_lab_up[] = {
 	{"idle", "wait|adaptive|spin|auto", "behaviour of idle workers (default wait)", 0},
 	{"keys", "N", "key capacity of each node (default 400000)", 0},
 	{"wal-bytes", "SIZE", "log size per worker (default 256MiB)", 0},
+	{"secure", NULL, "also require client credentials and encrypt all traffic", 0},
+	{"no-auth", NULL, "do not authenticate the nodes", 0},
 	{"hugepages", NULL, "use huge pages when enough are free (default: never)", 0},
 	{"fault", "SPEC", "inject network faults; see cairnctl help lab fault", 0},
 	{"gateway-port", "PORT", "UDP port of node 0 on 127.0.0.1 (default: any free port)", 0},
@@ -424,6 +450,53 @@ static const struct ctl_command commands[] = {
 	{"api", "PATH", "Send a GET request, such as /v1/counters, to one cairnd",
 	 "Prints the response. Exits with 1 if cairnd returns an error.",
 	 options_status, metrics_api, 1, 1, CTL_LOOKS},
+	{"keys new", "[PATH]", "Create a key file that authenticates nodes and clients",
+	 "PATH defaults to /etc/cairn/cluster.keys and is never overwritten. Copy the file\n"
+	 "to every node and name it in [cluster] keys. By default, nodes and clients must\n"
+	 "authenticate, and traffic is not encrypted.\n"
+	 "To secure a running cluster, follow these steps and copy the file after each:\n"
+	 "  cairnctl keys new --nodes optional     then set [cluster] keys and restart\n"
+	 "  cairnctl keys set --nodes required\n"
+	 "  cairnctl client add NAME ...           for each application\n"
+	 "  cairnctl keys set --clients required",
+	 options_keys_new, keys_new, 0, 1, CTL_HERE},
+	{"keys status", "", "Show the key file's settings and which nodes use it",
+	 NULL, options_key_file, keys_status, 0, 0, CTL_LOOKS},
+	{"keys set", "", "Change the settings in the key file",
+	 "Exits with 5 if a stricter setting would cut off a node that does not use the\n"
+	 "current file. This is not checked with --file. --nodes optional implies\n"
+	 "--clients optional.",
+	 options_keys_set, keys_set, 0, 0, CTL_CHANGES},
+	{"keys rotate", "", "Add a new secret for the nodes",
+	 "Copy the key file to every node, then run cairnctl keys retire. Client\n"
+	 "credentials are not affected.",
+	 options_key_file, keys_rotate, 0, 0, CTL_HERE},
+	{"keys retire", "", "Remove the nodes' previous secret",
+	 "Exits with 5 if a node does not use the current file. This is not checked with\n"
+	 "--file.",
+	 options_keys_force, keys_retire, 0, 0, CTL_CHANGES},
+	{"keys install", "FILE|-", "Validate a key file and make it the node's key file",
+	 "To copy a key file to another node:\n"
+	 "  cairnctl --host HOST keys install /etc/cairn/cluster.keys\n"
+	 "Exits with 5 if FILE has no secret in common with the file that it replaces.",
+	 options_keys_force, keys_install, 1, 1, CTL_CHANGES},
+	{"client add", "NAME", "Create a client credential with permissions by key prefix",
+	 "Adds the client to the key file, which you then copy to every node. An empty\n"
+	 "prefix matches all keys. Applications find the credential through CAIRN_KEY.\n"
+	 "  cairnctl client add billing --read orders/ --write orders/paid/",
+	 options_client_add, keys_client_add, 1, 1, CTL_HERE},
+	{"client list", "", "List the clients and their permissions",
+	 NULL, options_key_file, keys_client_list, 0, 0, CTL_LOOKS},
+	{"client remove", "NAME", "Revoke a client's credential",
+	 "Each node stops serving the client, including its open sessions, within a second\n"
+	 "of receiving the changed key file.",
+	 options_key_file, keys_client_remove, 1, 1, CTL_CHANGES},
+	{"client rotate", "NAME", "Add a new secret for a client and create its credential file",
+	 "Replace the application's credential file, then run cairnctl client retire. The\n"
+	 "application needs no restart.",
+	 options_client_rotate, keys_client_rotate, 1, 1, CTL_HERE},
+	{"client retire", "NAME", "Remove a client's previous secret",
+	 NULL, options_key_file, keys_client_retire, 1, 1, CTL_CHANGES},
 	{"nic list", "", "List network ports and what each needs for kernel bypass",
 	 "DEVICE is the [net] device value that works with the port's current setup.\n"
 	 "MISSING lists unmet requirements; the commands that meet them are printed to\n"

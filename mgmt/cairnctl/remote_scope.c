@@ -14,6 +14,7 @@ enum ctl_naming remote_scope_option(const struct ctl_option *option)
 		{ "keys", "FILE", CTL_NAMES_INPUT },
 		{ "acked", "FILE", CTL_NAMES_FILE },
 		{ "socket", "PATH", CTL_NAMES_MACHINE },
+		{ "file", "PATH", CTL_NAMES_MACHINE },
 		{ "dir", "DIR", CTL_NAMES_MACHINE },
 		{ "endpoints", "LIST", CTL_NAMES_MACHINE },
 		/* Histories hold times of one machine's clock. */

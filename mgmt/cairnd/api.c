@@ -322,6 +322,7 @@ json_t *api_status(const struct api_view *view)
 	if (api_has_redis(view))
 		api_set(object, CTL_FIELD_REDIS, api_redis_status(view));
 	api_set(object, "ports", api_ports(view));
+	api_set(object, CTL_FIELD_AUTH, api_auth_status(view, &totals));
 	api_set(object, CTL_FIELD_DATAPLANE, status_dataplane(view));
 	api_set(object, CTL_FIELD_DAEMON,
 		json_pack("{s:i, s:s, s:o}", "pid", view->daemon_pid, "version", version_text,

@@ -31,6 +31,7 @@ struct api_view {
 	const uint8_t *disconnected;	      /* as in struct cluster_look */
 	const uint32_t *stray; /* by node: who says to be it speaks from there; 0; NULL: none */
 	const struct problem *sender;  /* why other nodes get no down notices; NULL, id NONE */
+	const struct problem *keys;    /* why the key file is unusable; NULL, id NONE */
 	const struct problem *small;   /* api_too_small of a life before; NULL, id NONE */
 	const struct problem *port;    /* it is not there now; NULL, id NONE */
 	const struct problem *metrics; /* why nobody can scrape; NULL, id NONE */

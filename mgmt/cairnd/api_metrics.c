@@ -290,6 +290,12 @@ static void emit_network(struct scrape *s)
 	counted_as(s, "no_room", s->sum.drop_no_room);
 	counted_as(s, "damaged", s->sum.drop_wire[WIRE_BAD_CHECKSUM]);
 	api_ports_metrics(s->view, &s->e);
+	exposition_begin(&s->e, "cairn_auth_rejected_total");
+	for (uint32_t why = 0; why < GUARD_REJECTION_COUNT; why++)
+		counted_as(s, guard_rejection_name(why), s->totals.extra.auth.rejected[why]);
+	counted(s, "cairn_auth_handshakes_total", s->totals.extra.auth.handshakes);
+	counted(s, "cairn_auth_anonymous_frames_total", s->totals.extra.auth.anonymous);
+	counted(s, "cairn_auth_key_file_mismatches", api_auth_mismatches(s->view));
 	emit_value(s, "cairn_worker_wait_seconds_total",
 		   s->counts && s->view->monitor->wait.times != 0,
 		   s->view->monitor->wait.waited_us);

@@ -56,6 +56,15 @@ json_t *api_warnings(const struct api_view *view);
 /* api_notices: likewise, what is all right now, and will not stay so by itself. */
 json_t *api_notices(const struct api_view *view);
 
+/* ---- authentication ---- */
+
+json_t *api_auth_status(const struct api_view *view, const struct totals *totals);
+void api_auth_warnings(const struct api_view *view, json_t *list);
+void api_auth_notices(const struct api_view *view, json_t *list);
+
+/* Return the number of peers whose key file differs from this node's. */
+uint32_t api_auth_mismatches(const struct api_view *view);
+
 /* ---- the Redis gateway ---- */
 
 /* Return true if a gateway is configured, which api_redis_status() requires. */

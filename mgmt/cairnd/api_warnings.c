@@ -421,6 +421,7 @@ json_t *api_notices(const struct api_view *view)
 			     "the cluster is down to one replica, so the only copy of each new "
 			     "write is on one disk");
 		cluster_pauses(&look, warn_text, list);
+		api_auth_notices(view, list);
 	}
 	return list;
 }
@@ -440,6 +441,7 @@ json_t *api_warnings(const struct api_view *view)
 	if (view->metrics && view->metrics->id != PROBLEM_NONE)
 		add_problem(list, view->metrics);
 	api_redis_warnings(view, list);
+	api_auth_warnings(view, list);
 	if (view->small && view->small->id != PROBLEM_NONE && !api_too_small(view, &now))
 		must(json_array_append_new(list, api_problem(view->small)) == 0);
 	if (view->region && view->foreign) {

@@ -12,6 +12,7 @@
 #include "dataplane/port/hugepage.h"
 #include "dataplane/port/netdev_device.h"
 #include "mgmt/common/config_keys.h"
+#include "mgmt/common/key_file.h"
 #include "mgmt/common/streams.h"
 #include "storage/superblock.h"
 
@@ -211,11 +212,18 @@ static int check_owner(const struct config_check *k)
 	return rc;
 }
 
+static int check_keys(const struct config_check *k)
+{
+	static struct keyring keys;
+
+	return k->c->cluster_keys[0] ? key_file_load(k->c->cluster_keys, &keys, k->p) : 0;
+}
+
 int config_machine(const struct config *c, const char *name, struct problem *p)
 {
 	static const config_rule rules[] = {
-		check_data,	   check_owner, check_runtime, check_socket, check_port,
-		check_extra_ports, check_cores, check_memory,  check_room,
+		check_keys, check_data,	       check_owner, check_runtime, check_socket,
+		check_port, check_extra_ports, check_cores, check_memory,  check_room,
 	};
 	return config_check_all(&(struct config_check) { c, name, p }, rules, ARRAY_LEN(rules));
 }

@@ -64,6 +64,7 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.stray = d->service.stray,
 		.former_ip = d->service.former_ip,
 		.sender = &d->sender.problem,
+		.keys = down_sender_refresh_keys(&d->sender),
 		.small = &d->small,
 		.port = &d->port,
 		.metrics = &d->metrics.problem,

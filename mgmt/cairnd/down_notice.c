@@ -53,6 +53,30 @@ bool down_notice_decode(const uint8_t *data, size_t bytes, struct down_notice *r
 	return true;
 }
 
+void down_notice_sign(uint8_t data[DOWN_NOTICE_SIGNED_BYTES], const struct keyring *keys)
+{
+	const struct credential *c = &keys->node.credential;
+
+	for (size_t i = 0; i < KEYRING_SECRETS; i++)
+		crypto_derive(c->secret[i % c->secret_count], "cairn down notice", data,
+			      DOWN_NOTICE_BYTES, data + DOWN_NOTICE_BYTES + i * CRYPTO_TAG_BYTES,
+			      CRYPTO_TAG_BYTES);
+}
+
+bool down_notice_is_authentic(const uint8_t *data, size_t bytes, const struct keyring *keys)
+{
+	uint8_t expected[DOWN_NOTICE_SIGNED_BYTES];
+
+	if (bytes != sizeof(expected))
+		return bytes == DOWN_NOTICE_BYTES && !keys->nodes_required;
+	down_notice_sign(memcpy(expected, data, DOWN_NOTICE_BYTES), keys);
+	for (size_t i = DOWN_NOTICE_BYTES; i < bytes; i += CRYPTO_TAG_BYTES)
+		for (size_t j = DOWN_NOTICE_BYTES; j < bytes; j += CRYPTO_TAG_BYTES)
+			if (crypto_tags_equal(expected + i, data + j))
+				return true;
+	return false;
+}
+
 bool down_notice_make(const struct config *c, const struct control_status *status,
 		      struct down_notice *ret_notice)
 {

@@ -10,6 +10,7 @@
 
 #include "mgmt/cairnd/down_notice.h"
 #include "mgmt/cairnd/service.h"
+#include "mgmt/common/key_file.h"
 
 struct down_sender {
 	const struct config *config;
@@ -18,12 +19,17 @@ struct down_sender {
 	struct down_notice last;
 	uint32_t left; /* how often it is still to be sent */
 	uint64_t next_ns;
+	struct key_watch keys;
+	uint64_t rejected; /* notices that were not authentic */
 };
 
 /*
  * down_sender_open: without a socket cairnd goes on all the same; the status tells of the problem.
  */
 void down_sender_open(struct down_sender *s, const struct config *config);
+
+/* Reloads the key file if it has changed, and returns why it is unusable, if it is. */
+const struct problem *down_sender_refresh_keys(struct down_sender *s);
 
 /*
  * down_sender_tell: to be called when the dataplane that *service knows has surely ended, or its

@@ -15,6 +15,10 @@ static void add_extra(struct worker_extra *sum, const struct worker_extra *e)
 {
 #define ADD(name) sum->name += e->name;
 	EXTRA_COUNTERS(ADD)
+	ADD(auth.handshakes)
+	ADD(auth.anonymous)
+	for (uint32_t why = 0; why < GUARD_REJECTION_COUNT; why++)
+		ADD(auth.rejected[why])
 #undef ADD
 }
 

@@ -68,6 +68,7 @@ struct config {
 	uint64_t node_witness;		      /* 0 or 1 */
 
 	uint64_t cluster_id;
+	char cluster_keys[CONFIG_PATH_BYTES]; /* empty: no authentication */
 	char cluster_name[CONFIG_NAME_BYTES]; /* after config_finish: never empty */
 	uint64_t cluster_shards;	      /* 0: as formatted */
 	uint64_t cluster_engine;	      /* enum config_engine */

@@ -57,6 +57,10 @@ const struct config_key config_keys[] = {
 		  "\"lease\" needs no messages but assumes that clocks run at about the same\n"
 		  "rate. \"confirmed\" checks with a majority after reading the value, which\n"
 		  "adds a round trip but does not depend on clocks." },
+	{ "cluster", "keys", CONFIG_TEXT, AT(cluster_keys), .value = "\"\"",
+	  .help = "Absolute path of the key file that authenticates nodes and clients, created\n"
+		  "by \"cairnctl keys new\". The node reloads the file when it changes. If\n"
+		  "empty, any host on the data network can read and write all data." },
 
 	{ "cpu", "workers", CONFIG_NUMBER, AT(cpu_workers), .min = 1, .max = WORKERS_MAX,
 	  .value = "1",

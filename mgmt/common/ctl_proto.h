@@ -39,6 +39,8 @@
 #define CTL_FILE_ERROR	 "dataplane.error" /* runtime: last start error: "CAIRN-0nnn\ttext\tcure" */
 #define CTL_FILE_STREAM	 "stream-%u.wal"   /* data: log of worker %u */
 
+#define CTL_FILE_CREDENTIAL "client.key" /* runtime: credential of the node's own clients */
+
 #define CTL_FILE_REDIS_LOCK   "redis.lock"  /* runtime: as CTL_FILE_LOCK, of cairn-redis */
 #define CTL_FILE_REDIS_ERROR  "redis.error" /* runtime: as CTL_FILE_ERROR; also while it runs */
 #define CTL_FILE_REDIS_SOCKET "redis.sock"  /* runtime: for operators, without a password */
@@ -211,6 +213,7 @@
 #define CTL_FIELD_LOG	    "log"
 #define CTL_FIELD_RECOVERY  "recovery"
 #define CTL_FIELD_OPS	    "ops"
+#define CTL_FIELD_AUTH	    "authentication"
 #define CTL_FIELD_LOCAL	    "local"
 #define CTL_FIELD_REDIS	    "redis"
 #define CTL_FIELD_WARNINGS  "warnings"

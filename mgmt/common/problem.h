@@ -32,6 +32,9 @@
 	X(CONFIG_MISSING, 7, "add the key")                                                        \
 	X(CONFIG_CONFLICT, 8, "change one of the conflicting settings")                            \
 	X(CONFIG_NOT_AVAILABLE, 9, "use the value named in the message")                           \
+	X(KEY_FILE, 10,                                                                            \
+	  "copy the key file from another node, or create one for a new cluster with cairnctl "    \
+	  "keys new")                                                                              \
 	X(NO_HUGEPAGES, 101,                                                                       \
 	  "reserve huge pages with 'sysctl vm.nr_hugepages=N', or accept slower memory by "        \
 	  "setting [memory] hugepages = \"never\"")                                                \
@@ -159,6 +162,10 @@
 	X(LINK_FAILED, 149,                                                                        \
 	  "check the cable and the port at its other end; see cairnctl nic status")                \
 	X(SD_CARD, 150, "move [node] data to an SSD")                                              \
+	X(UNAUTHENTICATED, 160, "enable authentication; cairnctl help keys new lists the steps")   \
+	X(KEYS_MISMATCH, 161,                                                                      \
+	  "copy the cluster's key file to the node that lacks it, and name it in [cluster] keys")  \
+	X(KEYS_DIFFER, 162, "copy the newest key file to every node")                              \
 	X(DATA_UNUSABLE, 201, "create the directory and give this user read and write permission") \
 	X(NOT_FORMATTED, 202,                                                                      \
 	  "run 'cairnutil format --engine E'. To join an existing cluster, use that cluster's "    \

@@ -395,6 +395,8 @@ static int bring_up(struct node *node, struct problem *p)
 	if (rc == 0)
 		rc = node_lock(node, p);
 	if (rc == 0)
+		rc = node_keys_start(node, p);
+	if (rc == 0)
 		rc = node_regions_create(node, p);
 	if (rc == 0)
 		rc = node_workers_detect(node, p);
@@ -482,6 +484,7 @@ bool node_watch(struct node *node, uint32_t *ret_state)
 
 	node_ports_watch(node);
 	node_damage_watch(node);
+	node_keys_watch(node);
 	*ret_state = state;
 	if (state == r->state)
 		return false;
@@ -569,6 +572,7 @@ void node_stop(struct node *node)
 	if (node->tap)
 		munmap(node->tap, tap_region_bytes(node->tap->worker_count));
 	free(node->board);
+	free(node->keys);
 	/* Memory of the workers goes with the process: releasing gigabytes here only takes time. */
 	if (node->runtime_lock >= 0)
 		close(node->runtime_lock);

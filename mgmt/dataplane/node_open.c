@@ -485,6 +485,7 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 	must(getrandom(seed, sizeof(seed), 0) == sizeof(seed));
 	*ret_config = (struct worker_config) {
 		.seed = seed[0],
+		.keys = w->node->key_board,
 		.retransmit_ns = c->timers_retransmit_us * 1000u,
 		.replay_ns = c->timers_replay_us * 1000u,
 		.hello_ns = c->timers_hello_us * 1000u,
@@ -515,6 +516,8 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.old_count = node_workers_change(w->node) ? w->node->log_count : 0,
 		.space_low_permille = NODE_SPACE_LOW_PERMILLE,
 	};
+	must(getrandom(ret_config->key_seed, sizeof(ret_config->key_seed), 0) ==
+	     sizeof(ret_config->key_seed));
 	memcpy(ret_config->ip, c->ip, sizeof(c->ip));
 	service_settings(w, ret_config);
 }

@@ -73,6 +73,8 @@ struct node {
 	struct gossip_region *gossip;
 	struct tap_region *tap;
 	struct view_board *board;
+	struct node_keys *keys; /* both NULL without a key file */
+	const struct key_board *key_board;
 	struct confirm_board confirm;
 	struct membership_state first; /* of founding nodes */
 	bool net_started, memory_huge;
@@ -146,6 +148,10 @@ void node_shm_stop(struct node *node);
  */
 uint32_t node_floor_read(const struct node *node, bool *ret_forgot);
 void node_floor_write(const struct node *node, uint32_t floor, bool forgot);
+
+/* node_keys_start loads the key file and returns 0, or -EINVAL and *p. _watch reloads it. */
+int node_keys_start(struct node *node, struct problem *p);
+void node_keys_watch(struct node *node);
 
 /* node_life_begin: draws node->life, finds node->previous_life. With both locks held. */
 void node_life_begin(struct node *node);

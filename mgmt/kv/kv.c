@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "dataplane/client/direct.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_endpoints.h"
@@ -79,7 +80,12 @@ static struct reason reason_of(enum cairn_status status)
 			"run cairnctl health to find links with a small MTU"
 		};
 	case CAIRN_DENIED:
-		return (struct reason) { "CAIRN-0407", "permission denied", NULL };
+		return (struct reason) {
+			"CAIRN-0407",
+			"the credential is missing, unknown or revoked, or does not cover the key",
+			"set CAIRN_KEY to a credential file; cairnctl client list shows the "
+			"permissions"
+		};
 	case CAIRN_UNKNOWN:
 		return (struct reason) {
 			"CAIRN-0408", "the request got no response and may or may not take effect",
@@ -237,7 +243,9 @@ int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_t
 		keep_only(endpoints, node, only);
 		options.endpoints = only;
 	}
-	rc = cairn_connect(&options, &t.client);
+	rc = direct_connect(&options, kv_endpoints_credential(), &t.client);
+	if (rc == -ELIBACC || (rc && strstr(error, "credential ") == error))
+		return output_fail(CTL_EXIT_DENIED, "CAIRN-0407", NULL, "%s", error);
 	if (rc)
 		return output_fail(rc == -EINVAL ? CTL_EXIT_USAGE : CTL_EXIT_UNREACHABLE,
 				   "CAIRN-0413", "cairnctl help kv get", "endpoints '%s': %s",

@@ -6,9 +6,17 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/local_node.h"
-#include "mgmt/lab/lab_state.h"
+#include "mgmt/lab/lab_keys.h"
 
 static bool other_namespace;
+static char credential[KV_ENDPOINTS_BYTES];
+
+const char *kv_endpoints_credential(void)
+{
+	const char *chosen = getenv("CAIRN_KEY");
+
+	return credential[0] && !(chosen && chosen[0]) ? credential : NULL;
+}
 
 const char *kv_endpoints_hint(void)
 {
@@ -47,6 +55,8 @@ static int cluster_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_
 	if (rc)
 		return rc;
 	local = ask_local(call, answer);
+	snprintf(credential, sizeof(credential), "%s",
+		 ask_text(json_object_get(answer, CTL_FIELD_AUTH), "local_credential", ""));
 	other_namespace = !local && json_is_object(json_object_get(answer, CTL_FIELD_LOCAL));
 	members = json_object_get(answer, CTL_FIELD_MEMBERS);
 	port = json_object_get(json_object_get(answer, CTL_FIELD_NODE), "port");
@@ -88,6 +98,8 @@ int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 				   "no endpoints given, and there is no lab in '%s'", dir);
 	if (!rc)
 		rc = lab_state_load(dir, &lab);
+	if (!rc)
+		lab_keys_credential(&lab, credential);
 	for (uint32_t i = 0; !rc && i < lab.nodes; i++) {
 		lab_state_endpoint(&lab, i, endpoint);
 		n += (size_t)snprintf(out + n, KV_ENDPOINTS_BYTES - n, "%s%s%s", i ? "," : "",

@@ -13,6 +13,9 @@
  */
 int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES]);
 
+/* Return the local credential of the node that kv_endpoints found, unless CAIRN_KEY is set. */
+const char *kv_endpoints_credential(void);
+
 /*
  * Return advice for an unreachable cluster if this process is outside the local node's network
  * namespace, and NULL otherwise.

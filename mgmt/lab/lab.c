@@ -10,6 +10,7 @@
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/lab/lab_folder.h"
+#include "mgmt/lab/lab_keys.h"
 #include "mgmt/lab/lab_links.h"
 #include "mgmt/lab/lab_nodes.h"
 #include "mgmt/lab/lab_options.h"
@@ -73,6 +74,8 @@ static int bring_up(const struct ctl_call *call, struct lab *lab)
 	if (!rc)
 		rc = lab_state_save(lab); /* with the folder to remove */
 	if (!rc)
+		rc = lab_keys_create(call, lab);
+	if (!rc)
 		rc = lab_nodes_create(lab, all);
 	if (!rc)
 		rc = lab_nodes_format(lab, all);
@@ -90,15 +93,17 @@ static int bring_up(const struct ctl_call *call, struct lab *lab)
 	return rc ? rc : lab_state_save(lab);
 }
 
-static void print_endpoints(const struct lab *lab)
+static void print_endpoints(const struct lab *lab, bool secure)
 {
-	char endpoint[32], redis[LAB_PATH_BYTES];
+	char endpoint[32], redis[LAB_PATH_BYTES], credential[LAB_PATH_BYTES];
 
 	fputs("UDP clients:   CAIRN_ENDPOINTS=", stderr);
 	for (uint32_t i = 0; i < lab->nodes; i++) {
 		lab_state_endpoint(lab, i, endpoint);
 		fprintf(stderr, "%s%s%s", i ? "," : "", lab->veth ? "" : "gw:", endpoint);
 	}
+	if (secure)
+		fprintf(stderr, " CAIRN_KEY=%s", lab_keys_credential(lab, credential));
 	fputc('\n', stderr);
 	if (!lab->veth)
 		output_note("Monitoring:    cairnctl top, or http://%s/",
@@ -120,6 +125,9 @@ int lab_up(const struct ctl_call *call)
 
 	if (!rc)
 		rc = lab_options_read(call, &lab);
+	if (!rc && args_option(call, "secure") && args_option(call, "no-auth"))
+		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0703", "omit one of them",
+				 "--secure and --no-auth are mutually exclusive");
 	if (!rc && lab.veth)
 		rc = lab_links_check();
 	if (!rc)
@@ -144,7 +152,7 @@ int lab_up(const struct ctl_call *call)
 		    lab.shards, lab.shards == 1 ? "" : "s",
 		    strcmp(lab.engine, "raft") == 0 ? "quorum" : "all",
 		    (double)(clock_now_ms() - started) / 1000);
-	print_endpoints(&lab);
+	print_endpoints(&lab, args_option(call, "secure") != NULL);
 	return output_flush();
 }
 

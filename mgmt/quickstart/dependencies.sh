@@ -10,7 +10,8 @@ declare -A dependencies=(
 		libbsd-dev=libbsd.pc libbpf-dev=libbpf.pc libxdp-dev=libxdp.pc
 		libibverbs-dev=libibverbs.a libnl-route-3-dev=libnl-route-3.0.pc
 		libjansson-dev=jansson.pc libmicrohttpd-dev=libmicrohttpd.pc
-		libcurl4-openssl-dev=libcurl.pc libsmartcols-dev=smartcols.pc libssl-dev=openssl.pc"
+		libcurl4-openssl-dev=libcurl.pc libsmartcols-dev=smartcols.pc libssl-dev=openssl.pc
+		nettle-dev=nettle.pc"
 	[develop]="g++ libcmocka-dev=cmocka.pc libbenchmark-dev=benchmark.pc"
 	[clang]="clang llvm=llvm-symbolizer libclang-rt-dev=-"
 	[lint]="clang-format clang-tidy shellcheck flake8 mypy"

@@ -51,6 +51,13 @@ const struct alert alerts[] = {
 	  "The in-memory store on " NODE " is nearly full",
 	  "Delete keys, or raise [memory] keys_max and value_bytes and run cairnctl cluster "
 	  "restart" },
+	{ "CairnAuthRejections", "cairn_auth_rejected_total",
+	  "(sum by (job, instance) (increase(@{reason!=\"unknown_channel\"}[5m])) > 10)" NAMED,
+	  "5m", "warning", NODE " keeps rejecting frames or requests",
+	  "Find the reason and the source in the node's auth_rejected log events" },
+	{ "CairnKeyFilesDiffer", "cairn_auth_key_file_mismatches", "max by (job) (@) > 0", "15m",
+	  "warning", "The nodes' key files differ, so a revocation may be incomplete",
+	  "Copy the newest key file to every node" },
 	{ "CairnDiskFailed", "cairn_disk_failed", "(@ == 1)" NAMED, "0s", "critical",
 	  "The disk of " NODE " has failed",
 	  "Check the disk and the kernel log, then run cairnctl node restart" },

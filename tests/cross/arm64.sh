@@ -10,7 +10,7 @@ set -eu
 packages=libc6-dev,libstdc++-$(aarch64-linux-gnu-gcc -dumpversion)-dev
 packages+=,libdpdk-dev,liburing-dev,libnuma-dev,libbsd-dev,libbpf-dev
 packages+=,libxdp-dev,libcmocka-dev,libjansson-dev,libmicrohttpd-dev,libcurl4-openssl-dev
-packages+=,libsmartcols-dev,libbenchmark-dev,libssl-dev
+packages+=,libsmartcols-dev,libbenchmark-dev,libssl-dev,nettle-dev
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
 cache=${CAIRN_CACHE:-/var/cache/cairn}

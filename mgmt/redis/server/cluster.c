@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "dataplane/client/direct.h"
+#include "mgmt/common/ctl_proto.h"
 
 #define REFRESH_NS  (50 * ALARM_MS) /* interval for rereading the node's files while busy */
 #define RESULTS_MAX 64u
@@ -26,7 +27,7 @@ void cluster_read_clocks(struct alarms *alarms)
 int cluster_open(struct backend *b, const struct config *config, struct alarms *alarms,
 		 struct problem *p)
 {
-	char error[CAIRN_ERROR_BYTES];
+	char error[CAIRN_ERROR_BYTES], credential[CONFIG_PATH_BYTES + 32];
 	struct cairn_options options = {
 		.endpoints = DUMMY_ENDPOINTS,
 		.error = error,
@@ -34,10 +35,11 @@ int cluster_open(struct backend *b, const struct config *config, struct alarms *
 
 	*b = (struct backend) { .alarms = alarms };
 	list_init(&b->refused);
+	config_runtime_path(config, CTL_FILE_CREDENTIAL, credential);
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++) {
 		options.operations_max =
 			2 * (h == CLUSTER_URGENT ? BACKEND_URGENT_MAX : BACKEND_OPERATIONS_MAX);
-		if (cairn_connect(&options, &b->handle[h]) < 0)
+		if (direct_connect(&options, credential, &b->handle[h]) < 0)
 			return problem_set(p, PROBLEM_REDIS_FAILED, "%s", error);
 	}
 	return local_node_init(&b->node, config, p);

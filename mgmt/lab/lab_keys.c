@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/lab/lab_keys.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "mgmt/common/key_file.h"
+
+int lab_keys_create(const struct ctl_call *call, const struct lab *lab)
+{
+	static struct keyring keys;
+	bool secure = args_option(call, "secure") != NULL;
+	char path[LAB_PATH_BYTES];
+	struct problem p;
+
+	if (args_option(call, "no-auth"))
+		return CTL_EXIT_OK;
+	keys.nodes_required = true;
+	keys.clients_required = keys.encrypt = secure;
+	key_file_add_secret(&keys.node.credential);
+	lab_state_path(lab, LAB_KEY_FILE, path);
+	if (key_file_save(path, &keys, false, &p) < 0)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0503", p.cure, "%s", p.text);
+	return CTL_EXIT_OK;
+}
+
+void lab_keys_configure(const struct lab *lab, FILE *f)
+{
+	char path[LAB_PATH_BYTES];
+
+	lab_state_path(lab, LAB_KEY_FILE, path);
+	if (access(path, F_OK) == 0)
+		fprintf(f, "keys = \"%s\"\n", path);
+}
+
+/* The credential of a stopped node may predate a rotation. */
+const char *lab_keys_credential(const struct lab *lab, char out[LAB_PATH_BYTES])
+{
+	char path[LAB_PATH_BYTES];
+	int64_t newest_ms = -1;
+
+	out[0] = 0;
+	for (uint32_t i = 0; i < lab->nodes; i++) {
+		struct stat st;
+		int64_t ms;
+
+		snprintf(path, sizeof(path), "%s/node%u/" CTL_FILE_CREDENTIAL, lab->run, i);
+		ms = stat(path, &st) == 0 ? st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000
+					  : 0;
+		if (ms > newest_ms) {
+			newest_ms = ms;
+			memcpy(out, path, sizeof(path));
+		}
+	}
+	return out;
+}
