@@ -169,6 +169,8 @@ unit_tests = [
   {'name': 'worker_wait', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'transfer_queue', 'deps': [dataplane_core_dep]},
   {'name': 'worker_body', 'deps': worker_deps, 'rigs': ['worker']},
+  {'name': 'auth', 'deps': auth_dep},
+  {'name': 'auth_worker', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker', 'worker_client']},
   {'name': 'push', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'large', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'deadlines', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},

@@ -67,8 +67,8 @@ int restart_guard_check_file(const struct api_view *view, struct problem *p)
 				   c->file, next.node_data);
 	/* A finding that also applies to the running configuration does not prevent a start. */
 	if (config_machine(&next, c->file, p) < 0 &&
-	    (!api_healthy(view) || config_machine(c, c->file, &tolerated) == 0 ||
-	     tolerated.id != p->id))
+	    (!api_healthy(view) || p->id == PROBLEM_KEY_FILE ||
+	     config_machine(c, c->file, &tolerated) == 0 || tolerated.id != p->id))
 		return -EINVAL;
 	return view->region ? check_capacity(view, &next, p) : 0;
 }

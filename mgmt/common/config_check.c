@@ -376,12 +376,22 @@ static int check_redis(const struct config_check *k)
 	return 0;
 }
 
+/* Several programs open the file, each from its own working directory. */
+static int check_keys(const struct config_check *k)
+{
+	if (!k->c->cluster_keys[0] || k->c->cluster_keys[0] == '/')
+		return 0;
+	config_check_fail(k, "cluster.keys", PROBLEM_CONFIG_OUT_OF_RANGE,
+			  "\"keys\" is not an absolute path");
+	return problem_cure(k->p, "use a path such as /etc/cairn/cluster.keys");
+}
+
 int config_validate(const struct config *c, const char *name, struct problem *p)
 {
 	static const config_rule rules[] = {
-		check_ranges,	    check_names,   check_cpu,	  check_address,
-		config_check_ports, check_gateway, check_cluster, check_storage,
-		check_timers,	    check_service, check_socket,  check_redis,
+		check_ranges,  check_names,   check_cpu,     check_address, config_check_ports,
+		check_gateway, check_cluster, check_storage, check_timers,  check_service,
+		check_socket,  check_redis,   check_keys,
 	};
 	return config_check_all(&(struct config_check) { c, name, p }, rules, ARRAY_LEN(rules));
 }

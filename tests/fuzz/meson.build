@@ -6,6 +6,7 @@ fuzz_targets = {
   'record': [storage_dep, sim_disk_dep],
   'frame': dataplane_core_dep,
   'config': mgmt_dep,
+  'auth': auth_dep,
   'kv': kv_text_dep,
   'down_notice': cairnd_dep,
   'redis': redis_rig_dep,
@@ -18,7 +19,7 @@ foreach name, deps : fuzz_targets
   exe = executable('fuzz_' + name, source, link_with: [fuzz_main, fuzz_must], dependencies: deps,
     include_directories: root)
   test('fuzz_' + name, exe, suite: 'fuzz', timeout: 120,
-    args: (name == 'redis' ? ['--mutations', '5000'] : []) + [meson.current_source_dir() / 'corpus' / name])
+    args: (name in ['auth', 'redis'] ? ['--mutations', '5000'] : []) + [meson.current_source_dir() / 'corpus' / name])
   if fuzz_engine
     executable('engine_' + name, source, link_with: fuzz_must, dependencies: deps,
       include_directories: root, link_args: '-fsanitize=fuzzer')

@@ -39,7 +39,7 @@ mutant_dep = declare_dependency(link_with: mutant_core, compile_args: mutant_arg
 mgmt_after_dep = mgmt_dep
 
 mutant_rigs = [
-  executable('cairn-sim-mutants', sim_rig_sources,
+  executable('cairn-sim-mutants', sim_rig_sources, link_args: sim_link_args,
     dependencies: [mutant_dep, mgmt_after_dep], link_with: check_lib),
   executable('cairn-replay-mutants', replay_sources, dependencies: mutant_dep),
 ]
@@ -54,7 +54,7 @@ test('model_kills', python, suite: ['mutants', 'long'], timeout: 900, is_paralle
   args: [files('../model/kills.py'), core_model_mutants, files('../model/kills.txt')])
 
 # The unit tests that a mutant table names. mutant_main.c selects the mutant before main() runs.
-mutant_units = ['service_overlap',
+mutant_units = ['auth', 'auth_worker', 'service_overlap',
   'blob_pool', 'blockdev_file', 'body', 'burst', 'client_core', 'client_retry', 'clocks', 'combine',
   'confirm', 'deadlines', 'digest', 'hermes', 'join', 'large', 'membership', 'membership_address',
   'membership_change', 'membership_down', 'membership_identity', 'membership_late',

@@ -243,6 +243,10 @@ static void parse(int argc, char **argv, struct options *o)
 		fputs("cairn-sim: --engine requires --profile overlap\n", stderr);
 		exit(2);
 	}
+	if (o->disaster && o->profile == PROFILE_ADVERSARY) {
+		fputs("cairn-sim: --disaster cannot be used with --profile adversary\n", stderr);
+		exit(2);
+	}
 	if (o->one)
 		o->count = o->jobs = 1;
 	if (o->jobs > o->count)

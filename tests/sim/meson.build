@@ -3,9 +3,11 @@
 sim_rig_sources = files('main.c', 'plan.c', 'plan_busy.c', 'plan_disaster.c', 'plan_fill.c', 'sim.c', 'sim_ballast.c', 'sim_disk.c', 'sim_edits.c', 'sim_failover.c', 'sim_fault.c', 'sim_load.c',
   'sim_large.c', 'sim_ledger.c', 'sim_net.c', 'sim_node.c', 'sim_shrink.c', 'sim_trace.c', 'sim_verify.c',
   'sim_view.c', 'sim_watch.c', 'sim_wire.c', 'script.c', 'sim_authority.c', 'sim_copy.c', 'sim_asker.c', 'sim_disaster.c', 'sim_machine.c', 'sim_survivor.c', 'sim_move.c', 'sim_down_notice.c', 'sim_operator.c', 'sim_raft.c', 'sim_renew.c', 'sim_return.c', 'sim_scan.c', 'sim_service.c',
-  'plan_overlap.c', 'sim_acked.c', 'sim_availability.c', 'sim_damage.c', 'sim_durability.c', 'sim_image.c', 'sim_overlap.c', 'sim_quorum.c')
+  'plan_overlap.c', 'sim_acked.c', 'sim_adversary.c', 'sim_availability.c', 'sim_damage.c', 'sim_durability.c', 'sim_image.c', 'sim_overlap.c', 'sim_quorum.c')
 
-cairn_sim = executable('cairn-sim', sim_rig_sources, include_directories: root,
+# sim_adversary.c checks these calls.
+sim_link_args = '-Wl,--wrap=channel_seal,--wrap=channel_open,--wrap=guard_receive,--wrap=deliver_request'
+cairn_sim = executable('cairn-sim', sim_rig_sources, link_args: sim_link_args, include_directories: root,
   dependencies: [check_dep, dataplane_core_dep, client_core_dep, survivor_dep, mgmt_dep])
 
 # The mutants, and all that is long, are for the release build: suite long. Emulated machines run a few
@@ -31,6 +33,10 @@ endif
 test('sim_overlap', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
   args: ['--profile', 'overlap', '--seeds', meson.is_cross_build() ? '5' : '60'])
 
+# Forged and replayed frames in an authenticated cluster.
+test('sim_adversary', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+  args: ['--profile', 'adversary', '--seeds', '3'])
+
 # EDITs and deadlines, with wall clocks that are wrong.
 if not meson.is_cross_build()
   test('sim_edits', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
@@ -48,6 +54,7 @@ if sim_long
     'edits_all': [['--profile', 'edits', '--seeds', '400', '--from', '1001'], 900],
     'hot_all': [['--profile', 'hot', '--seeds', '500', '--combined-min', '200000'], 900],
     'push': [['--profile', 'push', '--seeds', '150'], 900],
+    'adversary_all': [['--profile', 'adversary', '--seeds', '1000'], 900],
     'busy': [['--profile', 'busy', '--seeds', '200'], 600],
     'disasters': [['--disaster', '--seeds', '1000', '--from', '1001'], 900],
     'overlap_all': [['--profile', 'overlap', '--seeds', '2000'], 1800],

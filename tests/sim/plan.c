@@ -255,6 +255,7 @@ const char *const plan_profiles[PROFILE_COUNT][2] = {
 	[PROFILE_PRODUCTION_CONFIRMED] = { "production-confirmed",
 					   "default timers, no faults, confirmed reads" },
 	[PROFILE_EDITS] = { "edits", "all faults, with EDITs, TTLs and wrong wall clocks" },
+	[PROFILE_ADVERSARY] = { "adversary", "all faults, with key rotation and forged frames" },
 	[PROFILE_PUSH] = { "push", "all faults, with many values of 1 to 12 KiB" },
 	[PROFILE_OVERLAP] = { "overlap", "crashes and disk damage while other nodes recover" },
 };
@@ -583,6 +584,12 @@ void plan_draw(struct plan *p, uint64_t seed, uint32_t nodes, enum plan_profile 
 		plan_overlap(p, seed, nodes);
 		return;
 	}
+	if (profile == PROFILE_ADVERSARY) {
+		draw(p, seed, nodes, PROFILE_DEFAULT);
+		p->attack_ppm = (uint32_t)RNG_PICK(&rng, 10000, 50000, 200000);
+		p->ops = min_u32(p->ops, 3000);
+		return;
+	}
 	if (profile == PROFILE_PUSH) {
 		draw(p, seed, nodes, PROFILE_DEFAULT);
 		sim_large_plan_push(p, seed);
@@ -634,6 +641,7 @@ static const struct field fields[] = {
 	FIELD(net.nodes),
 	FIELD(net.new_mac),
 	FIELD(key_bytes),
+	FIELD(attack_ppm),
 	FAULT(crash),
 	FAULT(partition),
 	FAULT(pause),

@@ -91,6 +91,7 @@ struct plan {
 	struct plan_views views;
 	struct plan_service service;
 	struct plan_overlap overlap;
+	uint32_t attack_ppm; /* per frame; if not 0, the cluster authenticates (sim_adversary.h) */
 	uint32_t
 		audit_batches; /* log writes between two audits of a rejoining node; 0: no audits */
 	bool final_check;      /* the faults end with a crash and an availability check */
@@ -152,6 +153,7 @@ enum plan_profile {
 	PROFILE_EDITS,
 	PROFILE_PUSH,
 	PROFILE_OVERLAP,
+	PROFILE_ADVERSARY,
 	PROFILE_COUNT
 };
 

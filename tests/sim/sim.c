@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The event loop: what is due next happens next. Phases: enum sim_phase. */
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_adversary.h"
 
 #include "dataplane/service/view_board.h"
 #include "dataplane/watch/control.h"
@@ -67,7 +68,7 @@ struct sim *sim_create(void)
 		must(s->node[n].board && s->node[n].control);
 	}
 	if (s->net && s->scratch && s->large && s->watch && s->rafts && s->ballast && s->edits) {
-		sim_net_watch(s->net, sim_watch_frame, s);
+		sim_net_watch(s->net, sim_adversary_frame, s);
 		return s;
 	}
 	sim_destroy(s);
@@ -187,6 +188,7 @@ static void reset(struct sim *s, uint64_t seed, uint32_t nodes)
 	sim_verify_start(s);
 	sim_move_reset(s);
 	sim_scan_reset(s);
+	sim_adversary_reset(s);
 	sim_service_reset(s);
 	sim_raft_reset(s->rafts, s->plan.service.engine == ENGINE_RAFT ? s->plan.shards + 1u : 1);
 	for (uint8_t n = 0; n < SIM_NODES_MAX; n++) {
@@ -524,6 +526,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->goodbyes += s->service.goodbyes;
 	t->abandoned += s->abandoned;
 	t->old_copies += s->copies;
+	sim_adversary_add_totals(t);
 	sim_disasters_add(&t->disasters, &s->disasters);
 	sim_overlaps_add(&t->overlaps, &s->overlaps);
 	t->unchanged += !sim_view_changed(s);

@@ -5,6 +5,7 @@
 #include "replication/core/slot.h"
 #include "tests/check/check_file.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_adversary.h"
 
 #define FINAL_TIMEOUT_NS 100000000ull
 #define FINAL_RETRY_NS	 3000000ull
@@ -66,6 +67,7 @@ static void start_client(struct sim *s, uint32_t index)
 		must(c->mem != NULL);
 	}
 	c->core = client_core_init(c->mem, &config);
+	sim_adversary_client(s, index);
 	c->addr = (struct frame_addr) { .mac = { 0x02, 0xca, 0x1a, 0, 1, (uint8_t)index },
 					.port = (uint16_t)(SIM_CLIENT_PORT + index),
 					.ip = 0x0a4d0065u + index };

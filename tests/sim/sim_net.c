@@ -447,6 +447,18 @@ void sim_net_replay(struct sim_net *net, uint32_t which, uint16_t port, uint32_t
 	wire_launch(net, old->data, bytes, old->from, flight, &fate);
 }
 
+void sim_net_inject(struct sim_net *net, uint16_t from, const uint8_t *data, uint32_t bytes,
+		    uint64_t delay_ns)
+{
+	struct flight flight = { .due_ns = net->wire.now_ns + delay_ns };
+
+	for (; flight.to < net->wire.port_count; flight.to++) {
+		flight.queue = wire_queue(&net->port[flight.to], data, bytes);
+		if (net->mac[flight.to] == mac_number(data))
+			wire_launch(net, data, bytes, from, flight, &(struct sim_fate) { 0 });
+	}
+}
+
 uint64_t sim_net_next_ns(const struct sim_net *net)
 {
 	return net->heap_count == 0 ? UINT64_MAX : net->heap[0].due_ns;

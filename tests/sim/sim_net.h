@@ -115,6 +115,10 @@ void sim_net_prompt(struct sim_net *net, bool is_prompt);
  */
 void sim_net_replay(struct sim_net *net, uint32_t which, uint16_t port, uint32_t bytes);
 
+/* Delivers a frame to the port with its destination MAC address, bypassing all faults. */
+void sim_net_inject(struct sim_net *net, uint16_t from, const uint8_t *data, uint32_t bytes,
+		    uint64_t delay_ns);
+
 /*
  * sim_net_script: fates of frames are recorded, or taken from a script instead of being drawn;
  * NULL: not. Not touched by sim_net_reset.

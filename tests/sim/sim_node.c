@@ -10,6 +10,7 @@
 #include "replication/raft_shard/raft_shard_priv.h"
 #include "tests/mutants/mutant.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_adversary.h"
 
 #define CLUSTER_ID SIM_CLUSTER
 #define RATE_TRUE  1000000u
@@ -366,6 +367,7 @@ static int start_worker(struct sim *s, uint8_t node, uint16_t index)
 		return rc;
 	n->incarnation = sb.incarnation;
 	config = sim_node_config(s, node, index);
+	sim_adversary_worker(s, node, &config);
 	rc = sim_worker_recover(w, &config, &sb, sim_net_queue(s->net, n->port, index));
 	if (rc != -EBADMSG || !n->corrupt)
 		return rc;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/sim_wire.h"
 
+#include "dataplane/auth/channel.h"
 #include "dataplane/port/frame.h"
 #include "replication/core/squeeze.h"
 
@@ -15,10 +16,15 @@ bool sim_wire_is_ip(const uint8_t *data, uint32_t bytes)
 	       data[ETHERTYPE_OFFSET + 1] == 0;
 }
 
+static uint8_t kind_of(const uint8_t *data)
+{
+	return data[FRAME_HEADERS_BYTES + WIRE_KIND_AT] & (uint8_t)~CHANNEL_SEALED;
+}
+
 static bool is_path(const uint8_t *data, uint32_t bytes)
 {
 	return sim_wire_is_ip(data, bytes) && bytes > FRAME_HEADERS_BYTES + 3 &&
-	       data[FRAME_HEADERS_BYTES + 3] == WIRE_PATH;
+	       kind_of(data) == WIRE_PATH;
 }
 
 uint32_t sim_wire_class(const uint8_t *data, uint32_t bytes)
@@ -35,12 +41,11 @@ uint32_t sim_wire_class(const uint8_t *data, uint32_t bytes)
 		return SIM_CLASS_OTHER;
 	if (is_path(data, bytes))
 		return SIM_CLASS_OTHER;
-	if (data[FRAME_HEADERS_BYTES + 3] == WIRE_RAFT ||
-	    data[FRAME_HEADERS_BYTES + 3] == SQUEEZE_APPEND)
+	if (kind_of(data) == WIRE_RAFT || kind_of(data) == SQUEEZE_APPEND)
 		return SIM_CLASS_RAFT;
-	if (data[FRAME_HEADERS_BYTES + 3] == SQUEEZE_PEER)
+	if (kind_of(data) == SQUEEZE_PEER)
 		return SIM_CLASS_INV;
-	if (data[FRAME_HEADERS_BYTES + 3] != WIRE_PEER)
+	if (kind_of(data) != WIRE_PEER)
 		return SIM_CLASS_CLIENT;
 	type = data[FRAME_HEADERS_BYTES + WIRE_HEADER_BYTES];
 	return type < ARRAY_LEN(classes) && classes[type] != 0 ? classes[type] : SIM_CLASS_COPY;

@@ -1,0 +1,339 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Authenticated workers and client cores. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "dataplane/auth/handshake.h"
+#include "dataplane/base/key_board.h"
+#include "dataplane/client/core_priv.h"
+#include "dataplane/client/secure.h"
+#include "tests/unit/dataplane/worker_client.h"
+
+#define MS 1000000ull
+
+enum { LOCAL, SHOP, OTHER, ANONYMOUS, CLIENTS };
+
+static struct keyring keys;
+static struct key_board board;
+static struct worker_extra extra[RIG_NODES];
+static struct client_completion done;
+/* All clients have the same address and client ID, as if each were impersonating the others. */
+static struct client_core *core[CLIENTS];
+static uint32_t active, reply_bytes;
+static bool lose_replies, plaintext_seen;
+
+static bool on_send(const struct netdev_buf *buf)
+{
+	struct frame_info info;
+
+	assert_true(buf->bytes <= 14u + rig.node[0].net.link.mtu);
+	plaintext_seen |= memmem(buf->data, buf->bytes, "shop/", 5) != NULL;
+	if (!frame_is_udp(buf->data, buf->bytes, &info) || info.target.ip != rig_client.ip)
+		return false;
+	reply_bytes += info.payload_bytes;
+	if (!lose_replies)
+		client_core_input(core[active], (uint8_t)info.source.ip, info.payload,
+				  info.payload_bytes, rig.now_ns);
+	return true;
+}
+
+static void post_keys(void)
+{
+	keyring_finish(&keys);
+	key_board_post(&board, &keys);
+	rig_turn(MS);
+}
+
+static void add_client(const char *name, uint16_t principal, const char *prefix)
+{
+	assert_null(keyring_add_client(&keys, name, principal));
+	keyring_named(&keys, name)->credential.secret_count = 1;
+	keyring_named(&keys, name)->credential.secret[0][0] = (uint8_t)principal;
+	for (enum keyring_right right = KEYRING_READ; right <= KEYRING_WRITE; right++)
+		assert_null(keyring_add_rule(
+			&keys, (struct keyring_rule) { right, (uint32_t)strlen(prefix),
+						       (const uint8_t *)prefix }));
+}
+
+static void make_client(uint16_t client)
+{
+	struct client_core_config config = { .seed = 1,
+					     .retransmit_ns = MS,
+					     .timeout_ns = 60 * MS,
+					     .failover_ns = 7 * MS,
+					     .ops_max = 2,
+					     .server_count = RIG_NODES,
+					     .shard_count = 1 };
+	const uint8_t seed[CRYPTO_SECRET_BYTES] = { (uint8_t)client, 1 };
+
+	core[client] = client_core_init(malloc(client_core_size(&config)), &config);
+	if (client != ANONYMOUS)
+		client_secure_init(core[client],
+				   malloc(client_secure_size(core[client], board.cipher)),
+				   board.cipher, &keyring_find(&keys, client)->credential, seed);
+}
+
+static void start(uint16_t mtu, uint32_t keyed_nodes)
+{
+	rig_make(RIG_NODES, 1);
+	rig.drops = on_send;
+	lose_replies = false;
+	board.cipher = crypto_fastest();
+	memset(&keys, 0, sizeof(keys));
+	keys.nodes_required = keys.clients_required = keyed_nodes == RIG_NODES;
+	keys.node.credential.secret_count = 1;
+	add_client("shop", SHOP, "shop/");
+	add_client("other", OTHER, "other/");
+	post_keys();
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		rig.node[n].config.keys = n < keyed_nodes ? &board : NULL;
+		rig.node[n].config.key_seed[0] = n;
+		rig.node[n].config.extra = &extra[n];
+		rig.node[n].config.store.blob_bytes = 4 << 20;
+		rig.node[n].net.link.mtu = mtu;
+		rig_start(n);
+	}
+	rig_serve();
+	rig_turn(60 * MS);
+	for (uint16_t client = 0; client < CLIENTS; client++)
+		make_client(client);
+}
+
+static int setup(void **state)
+{
+	(void)state;
+	start(1500, RIG_NODES);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	for (uint32_t client = 0; client < CLIENTS; client++) {
+		free(core[client]->secure);
+		free(core[client]);
+	}
+	rig_end();
+	return 0;
+}
+
+static void step(void)
+{
+	uint8_t data[NETDEV_FRAME_MAX], server;
+	uint16_t shard;
+	uint32_t bytes;
+
+	client_core_tick(core[active], rig.now_ns);
+	while ((bytes = client_core_output(core[active], data + FRAME_HEADERS_BYTES, &server,
+					   &shard, rig.now_ns)) != 0) {
+		struct frame_addr target = rig_addr(server, shard);
+		struct netdev_buf buf = {
+			.data = data, .bytes = frame_udp_finish(data, bytes, &rig_client, &target)
+		};
+
+		(void)on_send(&buf);
+		rig_deliver(&rig.node[server].net, &buf);
+	}
+	rig_turn(RIG_TURN_NS);
+}
+
+static void submit(uint32_t client, const char *key, struct client_op op)
+{
+	active = client;
+	op.key = (const uint8_t *)key;
+	op.key_bytes = (uint32_t)strlen(key);
+	assert_int_equal(client_core_submit(core[client], &op, rig.now_ns), STATUS_OK);
+}
+
+static enum status finish(void)
+{
+	while (!client_core_complete(core[active], &done))
+		step();
+	return done.status;
+}
+
+static enum status run(uint32_t client, enum wire_type type, const char *key)
+{
+	submit(client, key, (struct client_op) { .type = type, .delta = 1 });
+	return finish();
+}
+
+static void permissions_apply(void **state)
+{
+	(void)state;
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+	assert_int_equal(run(SHOP, WIRE_SCAN, "shop/"), STATUS_OK);
+	assert_int_equal(run(OTHER, WIRE_GET, "shop/a"), STATUS_DENIED);
+	assert_int_equal(run(OTHER, WIRE_PUT, "shop/b"), STATUS_DENIED);
+	assert_int_equal(run(OTHER, WIRE_SCAN, ""), STATUS_DENIED);
+	assert_int_equal(run(ANONYMOUS, WIRE_DEL, "shop/a"), STATUS_DENIED);
+	assert_int_equal(run(LOCAL, WIRE_GET, "shop/a"), STATUS_OK);
+	assert_null(find(0, "shop/b"));
+	rig_turn(MS);
+	assert_int_equal(extra[0].auth.rejected[GUARD_denied], 3);
+}
+
+static void anonymous_requests_are_not_amplified(void **state)
+{
+	struct wire_message get = message(WIRE_GET, 9, "k", "");
+
+	(void)state;
+	assert_int_equal(run(LOCAL, WIRE_INCR, "k"), STATUS_OK);
+	reply_bytes = 0;
+	ask(0, core[LOCAL]->sessions[0].id, &get, 1);
+	rig_turn(MS);
+	assert_int_equal(reply_bytes, WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES);
+}
+
+/* Another client's request with the same number must not be mistaken for a duplicate. */
+static void sessions_are_isolated(void **state)
+{
+	(void)state;
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+	assert_int_equal(run(OTHER, WIRE_PUT, "other/a"), STATUS_OK);
+	assert_non_null(find(0, "other/a"));
+	core[OTHER]->sessions[0].id = core[SHOP]->sessions[0].id;
+	(void)run(OTHER, WIRE_PUT, "other/b");
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/b"), STATUS_OK);
+	assert_non_null(find(0, "shop/b"));
+}
+
+static void payloads_need_a_permitted_read(void **state)
+{
+	static uint8_t value[40000], copy[sizeof(value)];
+	struct client_op read = { .type = WIRE_GET, .body = copy, .body_bytes = sizeof(copy) };
+	struct client_op write = { .type = WIRE_PUT, .body = value, .body_bytes = sizeof(value) };
+
+	(void)state;
+	memset(value, 's', sizeof(value));
+	submit(SHOP, "shop/large", write);
+	assert_int_equal(finish(), STATUS_OK);
+	submit(SHOP, "shop/large", read);
+	assert_int_equal(finish(), STATUS_OK);
+	assert_memory_equal(copy, value, sizeof(value));
+	memset(value, 'o', sizeof(value));
+	submit(OTHER, "other/large", write);
+	assert_int_equal(finish(), STATUS_OK);
+	submit(OTHER, "other/large", read);
+	while (core[OTHER]->fetch_count == 0)
+		step();
+	assert_true(reference_decode(entry_value(find(0, "shop/large")),
+				     &core[OTHER]->fetches[0].reference));
+	assert_int_equal(finish(), STATUS_OK);
+	assert_memory_equal(copy, value, sizeof(value));
+}
+
+static void revocation_reaches_open_sessions(void **state)
+{
+	(void)state;
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+	assert_int_equal(run(OTHER, WIRE_PUT, "other/a"), STATUS_OK);
+	keyring_remove_client(&keys, keyring_named(&keys, "shop"));
+	post_keys();
+	assert_int_equal(run(SHOP, WIRE_GET, "shop/a"), STATUS_DENIED);
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/b"), STATUS_DENIED);
+	assert_int_equal(run(OTHER, WIRE_GET, "other/a"), STATUS_OK);
+	assert_int_equal(run(OTHER, WIRE_GET, "shop/a"), STATUS_DENIED);
+}
+
+static void executed_update_is_never_denied(void **state)
+{
+	(void)state;
+	for (uint16_t client = SHOP; client <= OTHER; client++) {
+		const char *key = client == SHOP ? "shop/a" : "other/a";
+
+		assert_int_equal(run(client, WIRE_GET, key), STATUS_NOT_FOUND);
+		lose_replies = true;
+		submit(client, key, (struct client_op) { .type = WIRE_PUT });
+		step();
+		rig_turn(20 * MS);
+		assert_non_null(find(1, key));
+		keyring_remove_client(&keys, &keys.client[0]);
+		if (client == SHOP)
+			add_client("shop", SHOP, "elsewhere/");
+		post_keys();
+		lose_replies = false;
+		assert_int_equal(finish(), STATUS_UNKNOWN);
+	}
+}
+
+static void encryption_reaches_open_channels(void **state)
+{
+	(void)state;
+	for (int encrypt = 0; encrypt < 2; encrypt++) {
+		keys.encrypt = encrypt;
+		post_keys();
+		assert_int_equal(run(SHOP, WIRE_GET, "shop/none"), STATUS_NOT_FOUND);
+		plaintext_seen = false;
+		assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+		assert_int_equal(plaintext_seen, !encrypt);
+	}
+}
+
+/* Near the limit, a peer frame leaves no space for the trailer. */
+static void largest_updates_replicate(void **state)
+{
+	char key[KEY_BYTES_MAX + 1] = "";
+	uint8_t value[VALUE_BYTES_MAX];
+
+	memset(key, 'k', KEY_BYTES_MAX);
+	memset(value, 'v', sizeof(value));
+	for (uint16_t mtu = 1460; mtu <= 1500; mtu += 40) {
+		start(mtu, RIG_NODES);
+		keys.clients_required = false;
+		post_keys();
+		for (uint32_t bytes = sizeof(value) - 72; bytes <= sizeof(value); bytes += 4) {
+			submit(mtu == 1500 ? LOCAL : ANONYMOUS, key,
+			       (struct client_op) {
+				       .type = WIRE_PUT, .value = value, .value_bytes = bytes });
+			assert_int_equal(finish(), STATUS_OK);
+			rig_turn(3 * MS);
+			assert_int_equal(find(2, key)->value_bytes, bytes);
+			assert_memory_equal(entry_value(find(2, key)), value, bytes);
+		}
+		teardown(state);
+	}
+}
+
+static void keyless_node_needs_optional_mode(void **state)
+{
+	(void)state;
+	start(1500, 2);
+	assert_int_equal(run(ANONYMOUS, WIRE_PUT, "a"), STATUS_OK);
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+	rig_turn(3 * MS);
+	assert_non_null(find(2, "shop/a"));
+	assert_int_equal(extra[0].auth.peer[1], GUARD_PEER_SAME_FILE);
+	assert_int_equal(extra[0].auth.peer[2], GUARD_PEER_SILENT);
+	keys.nodes_required = true;
+	post_keys();
+	(void)run(SHOP, WIRE_PUT, "shop/b");
+	rig_turn(3 * MS);
+	assert_null(find(2, "shop/b"));
+	assert_int_equal(extra[0].auth.unsealed_peers, 1u << 2);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(permissions_apply, setup, teardown),
+		cmocka_unit_test_setup_teardown(anonymous_requests_are_not_amplified, setup,
+						teardown),
+		cmocka_unit_test_setup_teardown(sessions_are_isolated, setup, teardown),
+		cmocka_unit_test_setup_teardown(payloads_need_a_permitted_read, setup, teardown),
+		cmocka_unit_test_setup_teardown(revocation_reaches_open_sessions, setup, teardown),
+		cmocka_unit_test_setup_teardown(executed_update_is_never_denied, setup, teardown),
+		cmocka_unit_test_setup_teardown(encryption_reaches_open_channels, setup, teardown),
+		cmocka_unit_test(largest_updates_replicate),
+		cmocka_unit_test_teardown(keyless_node_needs_optional_mode, teardown),
+	};
+	int failed = cmocka_run_group_tests_name("hermes", tests, NULL, NULL);
+
+	rig_engine = ENGINE_RAFT;
+	return failed + cmocka_run_group_tests_name("raft", tests, NULL, NULL);
+}
