@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "dataplane/base/key_board.h"
 #include "dataplane/port/frame.h"
 #include "dataplane/port/idle.h"
 #include "perf/bench_options.h"
@@ -27,7 +28,11 @@
 #define KEYS_MAX  100000000u
 #define SIZES_MAX 4u
 #define MANY_KEYS 1000000u
-#define ROWS_MAX  (2u * (SIZES_MAX + 2u))
+#define ROWS_MAX  (2u * AUTH_MODES * (SIZES_MAX + 2u))
+
+enum auth_mode { AUTH_OFF, AUTH_ON, AUTH_ENCRYPT, AUTH_MODES };
+
+static const char *const auth_names[AUTH_MODES] = { "off", "authenticated", "encrypted" };
 
 static const char help[] =
 	"usage: cairn-bench core [options]\n\n"
@@ -40,6 +45,7 @@ static const char help[] =
 	"  --dir DIR             directory for the temporary log files (default .)\n"
 	"  --clients N           number of clients (default 16)\n"
 	"  --inflight N          requests in flight per client (default 64)\n"
+	"  --auth                repeat each row with authentication and with encryption\n"
 	"  --turns N             number of runs (default 5)\n"
 	"  --secs S              duration of each run (default 0.5)\n"
 	"  --requests N          requests per run instead of --secs, for profiling\n"
@@ -47,7 +53,7 @@ static const char help[] =
 
 struct settings {
 	bool engine[2]; /* by enum membership_engine */
-	bool get, put, memory, disk, json;
+	bool get, put, memory, disk, json, auth;
 	uint64_t keys[SIZES_MAX], key_count, clients, in_flight, turns;
 	uint64_t requests; /* per run; if 0, `secs` applies */
 	const char *dir;
@@ -67,6 +73,7 @@ struct turn {
 struct row {
 	enum membership_engine engine;
 	bool put, disk;
+	enum auth_mode auth;
 	uint64_t keys;
 	char skipped[PROBLEM_TEXT_BYTES]; /* why the row was not measured */
 	uint64_t requests;
@@ -85,6 +92,9 @@ struct core {
 	struct frame_addr node[CORE_NODES];
 	struct row rows[ROWS_MAX];
 	uint32_t row_count;
+	enum auth_mode auth;
+	struct keyring keys;
+	struct key_board key_board;
 };
 
 /* ---- an exchange ----------------------------------------------------------------------------- */
@@ -266,6 +276,8 @@ static int measure_rows(struct core *c, const struct core_nodes_options *o, stru
 	struct turn t;
 	int rc;
 
+	if (o->key_board)
+		clients.credential = &c->keys.client[0].credential;
 	c->clients = core_clients_create(&clients);
 	c->echo = memory_port_open(nowhere);
 	if (!c->clients || !c->echo)
@@ -287,6 +299,7 @@ static int add_rows(struct core *c, const struct core_nodes_options *o, bool get
 	for (uint32_t i = 0; i < count; i++)
 		rows[i] = (struct row) { .engine = o->engine,
 					 .put = i >= get,
+					 .auth = c->auth,
 					 .disk = o->dir != NULL,
 					 .keys = o->keys };
 	c->row_count += count;
@@ -310,12 +323,36 @@ static int add_rows(struct core *c, const struct core_nodes_options *o, bool get
 	return rc;
 }
 
+/* The clients use a named credential, so the figures include the permission check. */
+static void post_keys(struct core *c)
+{
+	struct keyring *k = memset(&c->keys, 0, sizeof(*k));
+
+	must(!keyring_add_client(k, "bench", 1));
+	for (enum keyring_right right = KEYRING_READ; right <= KEYRING_WRITE; right++)
+		must(!keyring_add_rule(
+			k, (struct keyring_rule) { right, 4, (const uint8_t *)"key:" }));
+	k->node.credential.secret_count = k->client[0].credential.secret_count = 1;
+	k->nodes_required = k->clients_required = true;
+	k->encrypt = c->auth == AUTH_ENCRYPT;
+	keyring_finish(k);
+	key_board_post(&c->key_board, k);
+}
+
 static int measure_engine(struct core *c, enum membership_engine engine)
 {
 	const struct settings *s = c->settings;
 	struct core_nodes_options o = { .engine = engine };
 	int rc = 0;
 
+	if (c->auth != AUTH_OFF) {
+		c->key_board.cipher = crypto_fastest();
+		if (!c->key_board.cipher)
+			return bench_fail(-1,
+					  "--auth needs " CRYPTO_LIBRARY "; install libnettle8");
+		post_keys(c);
+		o.key_board = &c->key_board;
+	}
 	for (uint64_t i = 0; rc == 0 && i < s->key_count; i++) {
 		o.keys = s->keys[i];
 		rc = add_rows(c, &o, s->get, i == 0 && s->put && s->memory);
@@ -351,6 +388,8 @@ static void print_table(const struct core *c)
 	       "log", "ops/CPU s", "ops/s", "CPU ns", "least", "floor", "part", "client",
 	       "per frame");
 	for (const struct row *row = c->rows; row < c->rows + c->row_count; row++) {
+		if (row > c->rows && row->auth != row[-1].auth)
+			printf("%s (%s):\n", auth_names[row->auth], c->key_board.cipher->name);
 		printf("%-6s %-3s %8" PRIu64 " %-6s ", engine_name(row), row->put ? "put" : "get",
 		       row->keys, row->put ? log_name(row) : "");
 		if (row->skipped[0])
@@ -368,6 +407,7 @@ static json_t *row_json(const struct row *row)
 	json_t *o = json_pack("{s:s, s:s, s:I}", "engine", engine_name(row), "op",
 			      row->put ? "put" : "get", "keys", (json_int_t)row->keys);
 
+	json_object_set_new(o, "auth", json_string(auth_names[row->auth]));
 	if (row->put)
 		json_object_set_new(o, "log", json_string(log_name(row)));
 	if (row->skipped[0]) {
@@ -446,6 +486,9 @@ static bool parse_option(int option, const char *text, void *settings)
 		return bench_word("output", text, "table", "json", &s->json);
 	case 'k':
 		return parse_keys(text, s);
+	case 'a':
+		s->auth = true;
+		return true;
 	case 'd':
 		s->dir = text;
 		return true;
@@ -471,7 +514,7 @@ static int parse_options(int argc, char **argv, struct settings *s)
 		{ "inflight", 1, NULL, 'n' }, { "turns", 1, NULL, 't' },
 		{ "requests", 1, NULL, 'r' }, { "secs", 1, NULL, 's' },
 		{ "output", 1, NULL, 'o' },   { "help", 0, NULL, 'h' },
-		{ NULL, 0, NULL, 0 },
+		{ "auth", 0, NULL, 'a' },     { NULL, 0, NULL, 0 },
 	};
 	const struct bench_options o = { help, options, parse_option };
 
@@ -500,9 +543,10 @@ int bench_core(int argc, char **argv)
 	c.settings = &s;
 	for (uint8_t n = 0; n < CORE_NODES; n++)
 		c.node[n] = target_node_addr(n, 0);
-	for (uint32_t e = 0; rc == 0 && e < ARRAY_LEN(s.engine); e++)
-		if (s.engine[e])
-			rc = measure_engine(&c, (enum membership_engine)e);
+	for (c.auth = AUTH_OFF; c.auth <= (s.auth ? AUTH_ENCRYPT : AUTH_OFF); c.auth++)
+		for (uint32_t e = 0; rc == 0 && e < ARRAY_LEN(s.engine); e++)
+			if (s.engine[e])
+				rc = measure_engine(&c, (enum membership_engine)e);
 	if (rc < 0)
 		return BENCH_EXIT_FAILED;
 	if (s.json)

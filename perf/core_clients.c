@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "dataplane/client/core.h"
+#include "dataplane/client/secure.h"
 #include "dataplane/port/idle.h"
 #include "perf/core_nodes.h"
 #include "perf/memory_port.h"
@@ -33,6 +33,7 @@ struct core_clients {
 	struct written *written; /* newest write per key; NULL without CORE_PUT */
 	char fault[160];
 	struct client_core *core[CORE_CLIENTS_MAX];
+	void *secure[CORE_CLIENTS_MAX];
 	struct client_completion completion;
 };
 
@@ -69,6 +70,17 @@ static struct client_core *make_core(uint32_t i, uint32_t in_flight)
 	return client_core_init(mem, &config);
 }
 
+static bool authenticate(struct core_clients *c, uint32_t i)
+{
+	const uint8_t seed[CRYPTO_SECRET_BYTES] = { (uint8_t)i };
+
+	c->secure[i] = malloc(client_secure_size(c->core[i], crypto_portable()));
+	if (c->secure[i])
+		client_secure_init(c->core[i], c->secure[i], crypto_portable(),
+				   c->options.credential, seed);
+	return c->secure[i] != NULL;
+}
+
 struct core_clients *core_clients_create(const struct core_clients_options *options)
 {
 	struct core_clients *c = calloc(1, sizeof(*c));
@@ -86,7 +98,7 @@ struct core_clients *core_clients_create(const struct core_clients_options *opti
 	ok = c->port && (c->written || !options->writes);
 	for (uint32_t i = 0; ok && i < options->clients; i++) {
 		c->core[i] = make_core(i, options->in_flight);
-		ok = c->core[i] != NULL;
+		ok = c->core[i] && (!options->credential || authenticate(c, i));
 	}
 	if (ok)
 		return c;
@@ -96,8 +108,10 @@ struct core_clients *core_clients_create(const struct core_clients_options *opti
 
 void core_clients_destroy(struct core_clients *c)
 {
-	for (uint32_t i = 0; c && i < CORE_CLIENTS_MAX; i++)
+	for (uint32_t i = 0; c && i < CORE_CLIENTS_MAX; i++) {
 		free(c->core[i]);
+		free(c->secure[i]);
+	}
 	if (c)
 		free(c->written);
 	free(c);

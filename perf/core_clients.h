@@ -25,6 +25,7 @@ struct core_clients_options {
 	uint64_t keys;
 	uint8_t reader; /* the node that serves reads */
 	bool writes;	/* CORE_PUT will be used, so track each key's last write */
+	const struct credential *credential; /* NULL for anonymous clients */
 };
 
 struct core_clients;

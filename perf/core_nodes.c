@@ -163,6 +163,7 @@ static int make_node(struct core_nodes *c, uint8_t n, struct problem *p)
 	own->node.config = &own->config;
 	own->node.worker_count = own->node.log_count = 1;
 	own->node.idle = IDLE_SPIN;
+	own->node.key_board = c->options.key_board;
 	own->node.life = membership_life(n + 1u);
 	config_founding(&own->config, c->options.engine, &own->node.first);
 	w = worker_of(c, n);

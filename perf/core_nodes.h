@@ -20,6 +20,7 @@ struct core_nodes_options {
 	enum membership_engine engine;
 	uint64_t keys;	 /* capacity of each node */
 	const char *dir; /* directory for unlinked log files, or NULL to discard log writes */
+	const struct key_board *key_board; /* NULL for no authentication */
 };
 
 /*

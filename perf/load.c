@@ -7,7 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/random.h>
 
+#include "dataplane/auth/secret_file.h"
+#include "dataplane/client/secure.h"
 #include "perf/cairn_bench.h"
 #include "perf/zipf.h"
 
@@ -30,7 +33,7 @@ union tag {
 
 struct load {
 	struct load_config config;
-	void *core_mem;
+	void *core_mem, *secure_mem;
 	struct client_core *core;
 	struct check_op *records;
 	uint64_t *intended_ns; /* by record: when it should have been sent */
@@ -114,6 +117,29 @@ static bool allocate(struct load *l)
 	return true;
 }
 
+/* Uses the credential that CAIRN_KEY names, if any. */
+static int authenticate(struct load *l)
+{
+	const char *path = getenv("CAIRN_KEY");
+	uint8_t seed[CRYPTO_SECRET_BYTES];
+	struct credential credential;
+	char error[256];
+
+	if (!path || !path[0])
+		return 0;
+	if (secret_file_credential(path, &credential, error, sizeof(error)) < 0)
+		return bench_fail(-EINVAL, "%s", error);
+	if (!crypto_fastest())
+		return bench_fail(-EINVAL,
+				  "CAIRN_KEY needs " CRYPTO_LIBRARY "; install libnettle8");
+	l->secure_mem = malloc(client_secure_size(l->core, crypto_fastest()));
+	if (!l->secure_mem)
+		return bench_fail(-ENOMEM, "out of memory");
+	must(getrandom(seed, sizeof(seed), 0) == sizeof(seed));
+	client_secure_init(l->core, l->secure_mem, crypto_fastest(), &credential, seed);
+	return 0;
+}
+
 int load_create(const struct load_config *config, struct load **ret_load)
 {
 	struct load *l = calloc(1, sizeof(*l));
@@ -138,6 +164,10 @@ int load_create(const struct load_config *config, struct load **ret_load)
 				  " keys; reduce the duration, the rate or the number of keys",
 				  config->records_max, config->keys);
 	}
+	if (authenticate(l) < 0) {
+		load_destroy(l);
+		return -EINVAL;
+	}
 	*ret_load = l;
 	return 0;
 }
@@ -153,6 +183,7 @@ void load_destroy(struct load *l)
 	free(l->seen_record);
 	free(l->prepared);
 	free(l->core_mem);
+	free(l->secure_mem);
 	free(l);
 }
 

@@ -88,9 +88,10 @@ static inline void guard_reject(struct guard *g, enum guard_rejection why, uint3
 
 enum guard_verdict {
 	GUARD_DROP,
-	GUARD_RESPOND, /* the payload now holds a response, which is no longer than the request */
-	GUARD_PLAIN,   /* not sealed; the caller must still refuse anonymous clients if required */
-	GUARD_OPENED,  /* authentic; a request now has its channel ID in place of the checksum */
+	GUARD_MALFORMED, /* not a frame of any known kind; the caller counts and drops it */
+	GUARD_RESPOND,	 /* the payload now holds a response, which is no longer than the request */
+	GUARD_PLAIN,  /* not sealed; the caller must still refuse anonymous clients if required */
+	GUARD_OPENED, /* authentic; a request now has its channel ID in place of the checksum */
 };
 
 /* Handles a datagram that arrived on a shard's port. May change its payload and shorten it. */

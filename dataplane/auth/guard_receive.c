@@ -2,6 +2,8 @@
 /* Responds to handshakes and opens sealed frames. */
 #include "dataplane/auth/guard.h"
 
+#include "replication/core/squeeze.h"
+
 #define FROM_AT	    offsetof(struct handshake, from)
 #define SHARD_AT    offsetof(struct handshake, shard)
 #define CHECKSUM_AT offsetof(struct handshake, checksum)
@@ -199,6 +201,8 @@ static enum guard_verdict on_plain(struct guard *g, uint32_t shard, const struct
 
 	if (kind == WIRE_REQUEST)
 		return GUARD_PLAIN;
+	if (kind > WIRE_PATH && !squeeze_is(info->payload, info->payload_bytes))
+		return GUARD_MALFORMED;
 	/* The peer may have restarted without a key file. An unanswered handshake will show that.
 	 */
 	if (kind <= WIRE_PATH && from < NODES_MAX) {
@@ -212,8 +216,9 @@ enum guard_verdict guard_receive(struct guard *g, uint32_t shard, struct frame_i
 {
 	uint8_t kind;
 
-	if (shard >= SHARDS_MAX || !g->outbound[shard] || info->payload_bytes < WIRE_HEADER_BYTES ||
-	    load_u16(info->payload) != WIRE_MAGIC)
+	if (info->payload_bytes < WIRE_HEADER_BYTES || load_u16(info->payload) != WIRE_MAGIC)
+		return GUARD_MALFORMED;
+	if (shard >= SHARDS_MAX || !g->outbound[shard])
 		return drop(g, GUARD_unknown_channel, info);
 	kind = info->payload[WIRE_KIND_AT];
 	if (!(kind & CHANNEL_SEALED))

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -57,4 +58,28 @@ uint64_t secret_file_stamp(const char *path)
 	stamp = (uint64_t)st.st_ctim.tv_sec * 1000000000u + (uint64_t)st.st_ctim.tv_nsec;
 	stamp = ((stamp * prime + st.st_ino) * prime + (uint64_t)st.st_size) * prime + st.st_mode;
 	return stamp << 1 | 1;
+}
+
+int secret_file_credential(const char *path, struct credential *credential, char *error,
+			   size_t error_bytes)
+{
+	char text[CREDENTIAL_TEXT_BYTES];
+	ssize_t bytes = secret_file_read(path, text, sizeof(text));
+	/* Shorten a long path, so that the reason fits the message. */
+	const char *shown = path + strlen(path) - min_u64(strlen(path), 60), *reason;
+	uint32_t line;
+
+	if (bytes < 0) {
+		snprintf(error, error_bytes, "credential %s: %s; %s", shown,
+			 secret_file_error(bytes),
+			 bytes == -EPERM ? "run chmod 600 on it" : "check CAIRN_KEY");
+		return (int)bytes;
+	}
+	reason = credential_parse(text, (size_t)bytes, credential, &line);
+	explicit_bzero(text, sizeof(text));
+	if (!reason)
+		return 0;
+	snprintf(error, error_bytes, "credential %s:%u: %s; see cairnctl client add", shown, line,
+		 reason);
+	return -EINVAL;
 }

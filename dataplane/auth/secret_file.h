@@ -5,7 +5,7 @@
 
 #include <sys/types.h>
 
-#include "replication/core/base.h"
+#include "dataplane/auth/keyring.h"
 
 /*
  * Reads the file and returns its length, or a negative errno: -EPERM if all users have access to
@@ -18,5 +18,9 @@ const char *secret_file_error(ssize_t error);
 
 /* Returns a value that changes when the file or its mode changes, or 0 if there is no file. */
 uint64_t secret_file_stamp(const char *path);
+
+/* Loads a credential file. Returns 0, or a negative errno and a message in `error`. */
+int secret_file_credential(const char *path, struct credential *credential, char *error,
+			   size_t error_bytes);
 
 #endif

@@ -468,6 +468,9 @@ uint32_t secure_output(struct client_core *c, uint8_t *payload, uint8_t *ret_ser
 		       uint16_t *ret_shard);
 bool secure_input(struct client_core *c, uint8_t server, const uint8_t *payload, uint32_t bytes);
 
+/* Closes a session's channel, which is bound to the client's previous address. */
+void secure_close(struct client_core *c, const struct server_session *ss);
+
 /* Closes all channels and reseeds, so that a forked process never repeats its parent's nonces. */
 void secure_reset(struct client_core *c, uint64_t seed);
 

@@ -11,29 +11,6 @@
 
 #define CHECK_NS 100000000u
 
-static int read_credential(const char *path, struct credential *credential, char *error)
-{
-	char text[CREDENTIAL_TEXT_BYTES];
-	ssize_t bytes = secret_file_read(path, text, sizeof(text));
-	/* Shorten a long path, so that the reason fits the message. */
-	const char *shown = path + strlen(path) - min_u64(strlen(path), 60), *reason;
-	uint32_t line;
-
-	if (bytes < 0) {
-		snprintf(error, CAIRN_ERROR_BYTES, "credential %s: %s; %s", shown,
-			 secret_file_error(bytes),
-			 bytes == -EPERM ? "run chmod 600 on it" : "check CAIRN_KEY");
-		return (int)bytes;
-	}
-	reason = credential_parse(text, (size_t)bytes, credential, &line);
-	explicit_bzero(text, sizeof(text));
-	if (!reason)
-		return 0;
-	snprintf(error, CAIRN_ERROR_BYTES, "credential %s:%u: %s; see cairnctl client add", shown,
-		 line, reason);
-	return -EINVAL;
-}
-
 /* Applications are spared the larger library. */
 static const struct cipher *cipher_of(const struct cairn *c)
 {
@@ -77,7 +54,7 @@ static int load(struct cairn *c, char *error)
 {
 	uint64_t stamp = secret_file_stamp(c->credential.path);
 	struct credential credential;
-	int rc = read_credential(c->credential.path, &credential, error);
+	int rc = secret_file_credential(c->credential.path, &credential, error, CAIRN_ERROR_BYTES);
 
 	if (rc == 0)
 		rc = adopt(c, &credential, error);

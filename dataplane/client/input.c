@@ -48,6 +48,8 @@ bool client_core_end_sessions(struct client_core *c, uint8_t server, uint64_t no
 			return false;
 	c->now_ns = now_ns;
 	for (uint32_t i = 0; i < c->shards_max; i++) {
+		if (c->secure)
+			secure_close(c, &sessions[i]);
 		if (sessions[i].state != SESSION_OPEN)
 			continue;
 		session_move(c, &sessions[i], SESSION_CLOSED);

@@ -84,6 +84,11 @@ void secure_reset(struct client_core *c, uint64_t seed)
 	s->queued = 0;
 }
 
+void secure_close(struct client_core *c, const struct server_session *ss)
+{
+	c->secure->link[session_index(c, ss)].initiator = (struct initiator) { 0 };
+}
+
 bool secure_denial_is_final(const struct client_core *c, const struct op *op)
 {
 	return !c->secure->rules_changed || !op_is_update(op) ||

@@ -19,8 +19,12 @@ static bool unseal(struct rx *rx, struct netdev_buf *buf, struct frame_info *inf
 {
 	uint32_t shard = (uint32_t)info->target.port - rx->base->config.port_base;
 	enum guard_verdict verdict = guard_receive(rx->base->guard, shard, info);
+	struct wire_header h;
 
-	if (verdict == GUARD_DROP) {
+	if (verdict == GUARD_MALFORMED)
+		rx->base->count
+			.drop_wire[wire_header_decode(info->payload, info->payload_bytes, &h)]++;
+	if (verdict == GUARD_DROP || verdict == GUARD_MALFORMED) {
 		netdev_free(rx->base->net, buf, 1);
 		return false;
 	}

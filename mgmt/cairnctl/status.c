@@ -417,7 +417,8 @@ static void print_reason(const json_t *answer, const json_t *reason, json_t *sai
 		    text, ask_text(reason, CTL_FIELD_CURE, "-"));
 }
 
-static void print_reasons(const json_t *answers)
+/* Scripts run `health` regularly, so only `status` prints the notice about authentication. */
+static void print_reasons(const json_t *answers, bool all)
 {
 	const json_t *answer, *reason, *best = ask_best(answers);
 	const json_t *other = other_cluster(answers);
@@ -456,7 +457,8 @@ static void print_reasons(const json_t *answers)
 		}
 		json_array_foreach(json_object_get(answer, CTL_FIELD_NOTICES), j, reason)
 		{
-			print_reason(answer, reason, said);
+			if (all || strcmp(ask_text(reason, CTL_FIELD_ID, ""), "CAIRN-0160") != 0)
+				print_reason(answer, reason, said);
 		}
 	}
 	json_decref(said);
@@ -537,7 +539,7 @@ int status_show(const struct ctl_call *call)
 	} else {
 		print_rows(call, answers);
 		rc = output_flush();
-		print_reasons(answers);
+		print_reasons(answers, true);
 	}
 	json_decref(answers);
 	if (answered > 0)
@@ -595,7 +597,7 @@ int status_health(const struct ctl_call *call)
 		clock_pause(began);
 	}
 	json_decref(sockets);
-	print_reasons(answers);
+	print_reasons(answers, false);
 	if (call->format == CTL_JSON) {
 		output_json("cairn.cluster-health/1", whole_json(answers));
 	} else {

@@ -22,6 +22,7 @@
 #define WORKER_MIB	   32u
 #define BUFFERS_MIB	   64u
 #define BUFFERS_WORKER_MIB 16u
+#define CHANNELS_MIB	   8u /* per worker, with a key file */
 #define JUMBO_FACTOR	   4u
 
 static bool exists(const char *format, const char *name)
@@ -246,7 +247,8 @@ static uint64_t buffers_mib(const struct config *c)
 uint64_t config_machine_pages(const struct config *c, uint64_t page_bytes)
 {
 	uint64_t bytes = c->memory_value_bytes + c->memory_keys_max * BYTES_OF_A_KEY;
-	uint64_t worker_mib = WORKER_MIB + (c->node_witness ? 0 : bytes / c->cpu_workers >> 20);
+	uint64_t worker_mib = WORKER_MIB + (c->cluster_keys[0] ? CHANNELS_MIB : 0) +
+			      (c->node_witness ? 0 : bytes / c->cpu_workers >> 20);
 	/* Each worker has its own mapping, and so its own partly used page. */
 	uint64_t workers = round_up(worker_mib << 20, page_bytes) * c->cpu_workers;
 	uint64_t buffers = round_up(buffers_mib(c) << 20, page_bytes);

@@ -94,6 +94,7 @@ def page_environment(table: Table) -> str:
     for name, o in options.items():
         for variable in re.findall(r"CAIRN_\w+", o["help"]):
             text += f".TP\n.B {variable}\nDefault value of \\-\\-{roff(name)}.\n"
+    text += ".TP\n.B CAIRN_KEY\nCredential file for the commands that read or write data.\n"
     return text + ".TP\n.B CAIRN_SSH\nCommand and options that \\-\\-host runs instead of ssh.\n"
 
 

@@ -55,7 +55,7 @@ static struct {
 /* Every other client is named, with access to all keys. */
 static uint16_t principal_of(uint32_t client)
 {
-	return client % 2 ? PRINCIPAL_LOCAL : 1;
+	return (uint16_t)(client % 2 ? PRINCIPAL_LOCAL : 1);
 }
 
 /* An odd stage has the secrets of both neighbouring stages. */

@@ -44,6 +44,7 @@ class Node:
         self.config = self.home + "/node.toml"
         for old, new in {**SMALLER, "id = 0 ": f"id = {number} ", '"/var/lib/cairn"':
                          f'"{self.home}/data"\nruntime = "{self.home}/run"',
+                         "/etc/cairn/cluster.keys": lab.path("cluster.keys"),
                          "10.77.0.1/24": f"10.77.0.{number + 1}/24"}.items():
             expect(old in config, f"the guide has {old}")
             config = config.replace(old, new, 1)
@@ -76,7 +77,7 @@ def reserves_enough(lab, config, pages):
     """For the sizes of the page. --check tells the number only while the machine has fewer."""
     whole = lab.path("guide.toml")
     with open(whole, "w", encoding="utf-8") as f:
-        f.write(config)
+        f.write(config.replace("/etc/cairn/cluster.keys", lab.path("cluster.keys")))
     said = subprocess.run([f"{lab.bin}/cairnd", "-c", whole, "--check"], capture_output=True,
                           text=True, check=False).stderr
     expect(f"needs {pages};" in said, f"the guide reserves {pages}: {said}")
@@ -106,6 +107,7 @@ def play(lab, nodes, switch):
         node.run("cairnctl", "cluster", "init", "--config", node.config, "--engine", ENGINE)
         node.start()
     until(lambda: is_healthy(nodes), 60, "HEALTHY")
+    nodes[0].run("cairnctl", "kv", "put", "greeting", "hello")
     note(f"guide: HEALTHY with {wanted} huge pages")
     for child in lab.children:
         child.terminate()
@@ -120,6 +122,7 @@ def test(build, _args):
         before = f.read()
     switch = f"cairn-guide{os.getpid()}"
     with Lab(build) as lab:
+        lab.ctl("keys", "new", lab.path("cluster.keys"), code=0)
         nodes = [Node(lab, config, number) for number in range(3)]
         try:
             with open(PAGES, "w", encoding="ascii") as f:

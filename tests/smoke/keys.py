@@ -20,15 +20,17 @@ VIEWER, OPERATOR = (f"cairnctl remote --role {role} --name {name}"
 LOOK = {"cluster info", "member list", "leader show", "events", "status", "health", "latency",
         "top", "trace", "metrics", "support", "api", "nic status",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
-        "kv ttl", "backup"}
+        "kv ttl", "backup", "keys status", "client list"}
 CHANGE = {"cluster restart", "node lock",
           "cluster copies", "cluster open", "member add", "member promote", "member drain",
           "member undrain", "member remove", "member address", "member replace", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",
           "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire", "kv keep",
-          "kv persist", "kv import", "restore", "redis"}
+          "kv persist", "kv import", "restore", "redis", "keys set", "keys retire", "keys install",
+          "client remove", "client retire"}
 HERE = {"lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
-        "lab partition", "cluster init", "remote", "help"}
+        "lab partition", "cluster init", "remote", "help", "keys new", "keys rotate", "client add",
+        "client rotate"}
 
 
 class Answer:
@@ -93,6 +95,8 @@ def table(lab):
         elif path == "support":
             expect(b"======== " in raw(lab, VIEWER, path, "-").out, "a viewer may pack it")
             refused(raw(lab, VIEWER, path, "/tmp/x"), "CAIRN-0904", 2)
+        elif path in ("keys status", "client list"):
+            refused(raw(lab, VIEWER, *words, "--file", lab.path("keys")), "CAIRN-0905", 4)
         elif path == "api":
             expect(raw(lab, VIEWER, path, "/v1/status").code == 0, "a viewer may ask the daemon")
         elif not path.startswith("kv"):

@@ -50,6 +50,9 @@ smoke_tests = {
       'raft_args': ['anew', 'network', 'salvage']},
   },
   'clients': {
+    'authentication': {'timeout': 180},
+    'authentication_capture': {'timeout': 90, 'script': 'authentication', 'args': 'capture',
+      'engines': ['hermes']},
     'backup': {'timeout': 180},
     'backup_latency': {'timeout': 200, 'engines': ['hermes'], 'script': 'backup',
       'args': 'latency'},

@@ -14,6 +14,9 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     test('upgrade_full_log_' + engine, python, args: [files('full_log.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine],
       is_parallel: false, timeout: 300, depends: upgrade_programs)
+    test('upgrade_secure_' + engine, python, args: [files('secure.py'), meson.project_build_root()],
+      suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
+      is_parallel: false, timeout: 300, depends: [upgrade_programs, cairn_redis, cairn_shared])
   endforeach
   test('upgrade_packages', python, args: [files('packages.py'), meson.project_build_root()],
     suite: ['smoke', 'upgrade'], is_parallel: false, timeout: 900,

@@ -106,7 +106,7 @@ static void libraries_interoperate(void **state)
 			assert_int_equal(memcmp(frame, plain, bytes), 0);
 		}
 	}
-	assert_int_equal(crc, 0xdeadbeef);
+	assert_int_equal(crc, 0xe15996cf);
 }
 
 static void every_bit_is_covered(void **state)

@@ -148,6 +148,32 @@ static void speaks_of_its_own_only(void **state)
 		assert_true(down_notice_make(&c, &s, &o) == (s.self == LIFE_KNOWN));
 }
 
+static void signature_is_required(void **state)
+{
+	static struct keyring sender, receiver;
+	uint8_t data[DOWN_NOTICE_SIGNED_BYTES] = { 0 };
+
+	(void)state;
+	assert_non_null(crypto_portable());
+	sender.node.credential =
+		(struct credential) { .secret_count = 2, .secret = { { 2 }, { 1 } } };
+	receiver.node.credential.secret_count = 1;
+	down_notice_sign(data, &sender);
+	assert_true(down_notice_is_authentic(data, DOWN_NOTICE_BYTES, &receiver));
+	receiver.nodes_required = true;
+	for (uint8_t secret = 0; secret <= 2; secret++) {
+		receiver.node.credential.secret[0][0] = secret;
+		for (size_t bytes = 0; bytes <= sizeof(data); bytes++)
+			assert_int_equal(down_notice_is_authentic(data, bytes, &receiver),
+					 secret != 0 && bytes == sizeof(data));
+	}
+	for (size_t i = 0; i < DOWN_NOTICE_BYTES; i++) {
+		data[i] ^= 1;
+		assert_false(down_notice_is_authentic(data, sizeof(data), &receiver));
+		data[i] ^= 1;
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -155,6 +181,7 @@ int main(void)
 		cmocka_unit_test(what_cannot_be_is_refused),
 		cmocka_unit_test(believes_what_it_can_know),
 		cmocka_unit_test(speaks_of_its_own_only),
+		cmocka_unit_test(signature_is_required),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
