@@ -60,7 +60,7 @@ def small_frames(lab):
 
     def refused():
         put = largest(lab, "narrow")
-        return put.code == 2 and "CAIRN-0406" in put.err and "1360 bytes, are too large" in put.err
+        return put.code == 2 and "CAIRN-0406" in put.err and "1360 bytes) are too large" in put.err
     until(refused, 20, "with all links at 1280 the largest update is refused, by its size")
     lab.ctl("kv", "put", "narrow", "v", code=0)
     for node in range(3):

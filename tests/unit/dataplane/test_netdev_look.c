@@ -3,9 +3,12 @@
  * Links and lost frames, as a polling thread learns of them. Drivers may take 20 ms to tell, or 2
  * s: once they were asked by the thread that has a heartbeat due every 2 ms.
  */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -131,9 +134,34 @@ static void frames_are_counted_once(void **state)
 	assert_int_equal(lost(), 10);
 }
 
+/* The calls in which af_packet and memif would wait forever for a stuck interface or peer. */
+static void drivers_cannot_block(void **state)
+{
+	struct sockaddr_un address = { .sun_family = AF_UNIX };
+	struct sockaddr *at = (struct sockaddr *)&address;
+	socklen_t bytes = sizeof(address);
+	int fd[3];
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(fd); i++)
+		fd[i] = socket(AF_UNIX, SOCK_SEQPACKET, 0);
+	assert_int_equal(bind(fd[0], at, sizeof(address.sun_family)), 0); /* picks a free name */
+	assert_int_equal(getsockname(fd[0], at, &bytes), 0);
+	assert_int_equal(listen(fd[0], 0), 0);
+	netdev_nowait = true;
+	assert_int_equal(poll(&(struct pollfd) { fd[0], POLLIN, 0 }, 1, -1), 0);
+	assert_int_equal(connect(fd[1], at, bytes), 0);
+	assert_int_equal(connect(fd[2], at, bytes), -1);
+	assert_int_equal(errno, EAGAIN);
+	netdev_nowait = false;
+	for (size_t i = 0; i < ARRAY_LEN(fd); i++)
+		close(fd[i]);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(drivers_cannot_block),
 		cmocka_unit_test(who_polls_never_asks),
 		cmocka_unit_test(memif_needs_nobody),
 		cmocka_unit_test(frames_are_counted_once),
