@@ -219,6 +219,7 @@ unit_tests = [
   {'name': 'config_machine', 'deps': cairnd_dep},
   {'name': 'down_notice', 'deps': cairnd_dep},
   {'name': 'api', 'deps': cairnd_dep},
+  {'name': 'regions', 'deps': cairnd_dep},
   {'name': 'api_latency', 'deps': cairnd_dep},
   {'name': 'metrics', 'deps': cairnd_dep},
   {'name': 'watchdogs', 'deps': cairnd_dep},

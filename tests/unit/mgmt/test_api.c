@@ -13,7 +13,6 @@
 #include "mgmt/cairnd/api.h"
 #include "mgmt/cairnd/events.h"
 #include "mgmt/cairnd/region.h"
-#include "mgmt/cairnd/service.h"
 #include "mgmt/common/ctl_proto.h"
 
 static const char settings[] =
@@ -870,74 +869,6 @@ static void config_and_errors(void **state)
 	json_decref(c);
 }
 
-/* A region that another release or another process wrote is not believed. */
-static void foreign_regions_are_refused(void **state)
-{
-	char path[] = "/tmp/cairn-test-api-XXXXXX", file[64];
-	static struct stats_region read_back;
-
-	(void)state;
-	assert_non_null(mkdtemp(path));
-	snprintf(config.node_runtime, sizeof(config.node_runtime), "%s", path);
-	snprintf(file, sizeof(file), "%s/" CTL_FILE_STATS, path);
-	assert_false(region_read(&config, 77, &read_back));
-	region.magic = STATS_MAGIC;
-	region.format = STATS_FORMAT;
-	region.bytes = STATS_BASE_BYTES;
-	region.pid = 77;
-	for (int i = 0; i < 5; i++) {
-		struct stats_region copy = region;
-		copy.magic += i == 1;
-		copy.format += i == 2;
-		copy.bytes += i == 3;
-		FILE *f = fopen(file, "we");
-		assert_non_null(f);
-		assert_int_equal(fwrite(&copy, STATS_BASE_BYTES - (i == 4), 1, f), 1);
-		fclose(f);
-		read_back.extra[1].stats.scan_requests = 7;
-		assert_true(region_read(&config, 77, &read_back) == (i == 0));
-		assert_true(i != 0 || read_back.extra[1].stats.scan_requests == 0);
-		assert_false(region_read(&config, 78, &read_back));
-		assert_false(region_read_head(&config, 78, &read_back));
-		assert_true(region_read_head(&config, 77, &read_back) == (i == 2 || i == 3));
-		assert_true((i != 2 && i != 3) ||
-			    (read_back.worker_count == 0 && read_back.state == DATAPLANE_SERVING));
-	}
-	remove(file);
-	remove(path);
-}
-
-/* The file through which the view service is seen: of another release, and of this one. */
-static void a_foreign_control_region_is_known(void **state)
-{
-	char path[] = "/tmp/cairn-test-api-XXXXXX", file[64];
-	static struct control_region written;
-	static struct service s;
-
-	(void)state;
-	assert_non_null(mkdtemp(path));
-	snprintf(config.node_runtime, sizeof(config.node_runtime), "%s", path);
-	snprintf(file, sizeof(file), "%s/" CTL_FILE_CONTROL, path);
-	region.format = STATS_FORMAT;
-	region.bytes = STATS_BASE_BYTES;
-	for (uint32_t i = 0; i < 4; i++) {
-		control_init(&written, config.cluster_id, region.started_ns + (i == 3));
-		written.format -= i == 1;
-		written.bytes -= i == 2 ? 64 : 0;
-		FILE *f = fopen(file, "we");
-		assert_non_null(f);
-		assert_int_equal(fwrite(&written, written.bytes, 1, f), 1);
-		fclose(f);
-		service_init(&s, &config);
-		assert_null(service_look(&s, &region, view.now_ns));
-		assert_int_equal(s.foreign, i == 1 || i == 2);
-		assert_int_equal(s.region != NULL, i == 0);
-		service_leave(&s);
-	}
-	remove(file);
-	remove(path);
-}
-
 /* Ports for programs of this machine: of the running process, or none; a shorter file will do. */
 static void ports_of_this_machine(void **state)
 {
@@ -993,9 +924,7 @@ int main(void)
 		cmocka_unit_test_setup(disks_are_named, make_node),
 		cmocka_unit_test_setup(counters_are_summed, make_node),
 		cmocka_unit_test_setup(config_and_errors, make_node),
-		cmocka_unit_test_setup(foreign_regions_are_refused, make_node),
 		cmocka_unit_test_setup(ports_of_this_machine, make_node),
-		cmocka_unit_test_setup(a_foreign_control_region_is_known, make_node),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
