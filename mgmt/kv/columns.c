@@ -45,9 +45,10 @@ enum columns_match columns_find(const struct csv *header, bool keys_only,
 	if (keys > 1 || (values > 1 && !keys_only))
 		return COLUMNS_AMBIGUOUS;
 	if (keys == 0 && (values != 1 || c.count != 2))
-		return COLUMNS_UNNAMED;
+		return values != 0 && c.value == 0 && c.count > 1 ? COLUMNS_AMBIGUOUS
+								  : COLUMNS_UNNAMED;
 	if (values == 0 && c.count != 2 && !keys_only)
-		return COLUMNS_UNNAMED;
+		return c.key != 0 ? COLUMNS_AMBIGUOUS : COLUMNS_UNNAMED;
 	if (keys == 0)
 		c.key = c.value == 0;
 	if (values == 0)

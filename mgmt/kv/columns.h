@@ -14,7 +14,7 @@ enum columns_match {
 	COLUMNS_NAMED,	 /* the names identify both columns */
 	COLUMNS_PARTIAL, /* they identify one, and the other follows or is not needed */
 	COLUMNS_UNNAMED,
-	COLUMNS_AMBIGUOUS, /* several columns have an equally suitable name */
+	COLUMNS_AMBIGUOUS, /* the names fit several columns, or only rule out the usual order */
 };
 
 /* With keys_only, no value column is needed. The result is valid for the first two matches. */

@@ -48,6 +48,8 @@ static void warn_of_columns(const struct kv_source *in)
 	if (in->columns.count > 2)
 		output_note("warning: only columns %u (key) and %u (value) of %u are imported",
 			    in->columns.key + 1, in->columns.value + 1, in->columns.count);
+	else if (in->columns.key == 1)
+		output_note("following the header, column 2 is the key and column 1 is the value");
 	if (in->header_padded)
 		output_note(
 			"warning: spaces after the separators are imported as part of the data");

@@ -135,12 +135,16 @@ enum kv_encoding kv_reader_utf16(const struct kv_reader *r)
 bool kv_reader_ends_in_cr(const struct kv_reader *r, bool quoted)
 {
 	size_t step = r->encoding == KV_BYTES ? 1 : 2, low = r->encoding == KV_UTF16_BE;
-	bool in_cell = false, found = false;
+	bool in_cell = false, may_open = true, found = false;
 
 	for (size_t i = r->first; i + step <= r->bytes; i += step) {
 		uint8_t c = step == 1 || r->buffer[i + 1 - low] == 0 ? r->buffer[i + low] : 0;
 
-		in_cell ^= quoted && c == '"';
+		/* A quote inside an unquoted cell, as in 5" disk, is data. */
+		bool toggles = quoted && c == '"' && (in_cell || may_open);
+
+		in_cell ^= toggles;
+		may_open = toggles || (c != 0 && strchr(",;\t|\r", c));
 		if (c == '\n' && !in_cell)
 			return false;
 		/* A final CR may be the first half of CR LF. */

@@ -100,6 +100,8 @@ static void test_header_names(void **unused)
 	READS("id,name,value\n7,a,1\n", "csv,header", "!1|");
 	READS("value\tkey\n\"1\ta\n\tb\n", "tsv,header", "a=\"1|b=|");
 	READS("key\tvalue\na\t1\t2\n", "tsv,header", "a=1\t2|");
+	READS("row\tkey\tpayload\n7\ta\t1\n", "tsv,header", "!1|");
+	READS("value\tuser\tnote\n1\ta\tx\n", "tsv,header", "!1|");
 	READS("Title,\n\nvalue,key\n1,a\n", "csv,header", "a=1|");
 	READS("Title\nMore\nvalue,key\n1,a\n", "csv,header", "!2|!3|");
 	READS("\"key,value\na,1\n", "csv,header", "!1|");
@@ -113,6 +115,8 @@ static void test_spreadsheet_dialects(void **unused)
 	READS("\xff\xfek\0,\0v\0\r\0x\0,\0y\0", "csv", "k=v|x=y|");
 	READS("a,\"1\r2\"", "csv", "a=1\r2|");
 	READS("key,value\ra,1\rb,2\n", "csv,header", "!1|");
+	READS("a,5\" disk\nb,\"1\r2\"\n", "csv", "a=5\" disk|b=1\r2|");
+	READS("a,5\" disk\rb,2\r", "csv", "a=5\" disk|b=2|");
 	READS("sep=,\nkey,value\na,1\n", "csv,header", "a=1|");
 	READS("\"sep=;\"\r\na;1,5\r\nsep=;\r\n", "csv", "a=1,5|sep==|");
 	READS("\"key\";\"value\"\na;1,5\n", "csv,header", "a=1,5|");
