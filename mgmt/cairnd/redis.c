@@ -2,16 +2,28 @@
 #include "mgmt/cairnd/redis.h"
 
 #include <sys/mman.h>
+#include <time.h>
 
 #include "mgmt/cairnd/region.h"
 
 #define POLL_NS 100000000u
 /* After a longer gap between polls, the whole machine may have been paused. */
-#define GAP_MAX_NS 1000000000u
+#define GAP_MAX_NS  1000000000u
+#define PROGRESS_NS 100000000u /* more CPU time than idle event loops use in REDIS_HUNG_NS */
+
+static uint64_t read_cpu_ns(int pid)
+{
+	struct timespec t;
+	clockid_t clock;
+
+	if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &t) < 0)
+		return 0;
+	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+}
 
 void redis_init(struct redis *r, const struct config *config, uint64_t now_ns)
 {
-	*r = (struct redis) { 0 };
+	*r = (struct redis) { .read_cpu_ns = read_cpu_ns };
 	supervise_init_as(&r->supervisor, SUPERVISE_REDIS, config, "");
 	supervise_attach(&r->supervisor, now_ns);
 }
@@ -108,17 +120,32 @@ bool redis_is_healthy(const struct redis *r)
 	       !r->total.cut_off;
 }
 
+/* Killing a gateway that is only slow would drop the commands that it has received. */
+static bool detect_hang(struct redis *r, uint64_t elapsed_ns)
+{
+	uint64_t cpu_ns = r->read_cpu_ns(r->pid);
+
+	r->idle_ns += elapsed_ns;
+	if (r->silent_ns == 0 || cpu_ns - r->cpu_ns >= PROGRESS_NS) {
+		r->cpu_ns = cpu_ns;
+		r->idle_ns = 0;
+	}
+	return r->silent_ns >= REDIS_BUSY_NS ||
+	       (r->has_report && min_u64(r->idle_ns, r->silent_ns) >= REDIS_HUNG_NS);
+}
+
 void redis_poll(struct redis *r, uint64_t now_ns)
 {
 	struct supervisor *s = &r->supervisor;
+	uint64_t elapsed_ns = min_u64(now_ns - r->polled_ns, GAP_MAX_NS);
 
 	supervise_tick(s, now_ns);
 	if (now_ns - r->polled_ns < POLL_NS && r->pid == s->pid)
 		return;
 	follow_process(r);
-	read_reports(r, min_u64(now_ns - r->polled_ns, GAP_MAX_NS));
+	read_reports(r, elapsed_ns);
 	r->polled_ns = now_ns;
-	if (s->state == SUPERVISOR_RUNNING && r->silent_ns >= REDIS_HUNG_NS)
+	if (s->state == SUPERVISOR_RUNNING && detect_hang(r, elapsed_ns))
 		supervise_kill_hung(s);
 	if (s->state == SUPERVISOR_STOPPED)
 		r->trouble = (struct problem) { .id = PROBLEM_NONE };

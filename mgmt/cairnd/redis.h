@@ -8,6 +8,8 @@
 
 #define REDIS_STALLED_NS 2000000000ull	/* a gateway that is silent for this long is unhealthy */
 #define REDIS_HUNG_NS	 10000000000ull /* a gateway that is silent for this long is restarted */
+/* Replaces REDIS_HUNG_NS for a gateway that is starting or using CPU time. */
+#define REDIS_BUSY_NS 120000000000ull
 
 struct redis_loop {
 	struct redis_report report;
@@ -19,13 +21,16 @@ struct redis {
 	struct supervisor supervisor;
 	struct problem trouble; /* why a listener is not serving, or PROBLEM_NONE */
 	uint64_t polled_ns;
-	int pid; /* the process that the remaining fields describe, or 0 */
+	uint64_t (*read_cpu_ns)(int pid); /* returns a process's CPU time; tests replace it */
+	int pid;			  /* the process that the remaining fields describe, or 0 */
 	struct redis_report_region *region; /* NULL until that process has created it */
 	size_t region_bytes;
 	struct redis_loop loop[REDIS_REPORT_LOOPS_MAX];
 	bool has_report; /* every event loop has reported */
 	struct redis_report total;
-	uint64_t silent_ns;   /* the longest current silence of any event loop */
+	uint64_t silent_ns; /* the longest current silence of any event loop */
+	uint64_t cpu_ns;    /* its CPU time when idle_ns was last reset */
+	uint64_t idle_ns; /* the latest part of the silence, in which it used next to no CPU time */
 	uint64_t isolated_ns; /* how long the gateway has been cut off while its node serves */
 	bool node_serves;     /* set by the caller */
 };

@@ -61,14 +61,17 @@ int restart_guard_check_file(const struct api_view *view, struct problem *p)
 
 	if (config_load(c->file, &next, p) < 0)
 		return -EINVAL;
+	/* An unhealthy node's disk may hang, and reading from it would block cairnd. */
+	if (!api_healthy(view) && strcmp(api_state(view), CTL_NODE_LEARNER) != 0)
+		return 0;
 	config_stream_path(&next, 0, log);
 	if (strcmp(next.node_data, c->node_data) != 0 && access(log, F_OK) < 0)
 		return problem_set(p, PROBLEM_WRONG_DATA, "%s: [node] data \"%s\" contains no log",
 				   c->file, next.node_data);
 	/* A finding that also applies to the running configuration does not prevent a start. */
 	if (config_machine(&next, c->file, p) < 0 &&
-	    (!api_healthy(view) || p->id == PROBLEM_KEY_FILE ||
-	     config_machine(c, c->file, &tolerated) == 0 || tolerated.id != p->id))
+	    (p->id == PROBLEM_KEY_FILE || config_machine(c, c->file, &tolerated) == 0 ||
+	     tolerated.id != p->id))
 		return -EINVAL;
 	return view->region ? check_capacity(view, &next, p) : 0;
 }

@@ -22,7 +22,10 @@ int restart_guard_lock(struct restart_guard *g, uint64_t owner, uint64_t now_ns,
 /* Release the lock if `owner` holds it. */
 void restart_guard_unlock(struct restart_guard *g, uint64_t owner);
 
-/* Check that the node could start with its configuration file as it is now. */
+/*
+ * Check that the node could start with its configuration file as it is now. For an unhealthy node,
+ * this validates the file but does not compare it with the machine or the data.
+ */
 int restart_guard_check_file(const struct api_view *view, struct problem *p);
 
 /*
