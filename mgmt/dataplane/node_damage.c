@@ -7,7 +7,8 @@
  * catch up before its votes count. It deletes the quarantined log only when it has caught up.
  *
  * The only data node of a cluster has no peer to catch up from. It leaves its log untouched and
- * refuses to start.
+ * refuses to start. The damage may hide the membership record that made it the only data node, so a
+ * marker file in the data directory records that fact too.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -20,6 +21,53 @@
 #include "mgmt/common/wal_scan.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "storage/blockdev_file.h"
+
+#define SOLE_MARKER "sole-data-node"
+
+static void sole_marker_path(const struct node *node, char path[STREAMS_PATH_BYTES])
+{
+	snprintf(path, STREAMS_PATH_BYTES, "%s/" SOLE_MARKER, node->config->node_data);
+}
+
+/* A node that is being removed has no data to offer once it has left the view. */
+static bool lists_data_peers(const struct node *node, const struct membership_state *state)
+{
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (n != node->config->node_id && state->node[n].want == WANT_DATA &&
+		    (!(state->node[n].flags & MEMBER_LEAVING) || (state->members & 1u << n)))
+			return true;
+	return false;
+}
+
+static void update_sole_marker(struct node *node)
+{
+	char path[STREAMS_PATH_BYTES];
+	struct control_status status;
+	int rc;
+
+	if (!control_status(node->control, &status) ||
+	    status.state.revision == node->marked_revision)
+		return;
+	node->marked_revision = status.state.revision;
+	sole_marker_path(node, path);
+	if (lists_data_peers(node, &status.state))
+		rc = unlink(path) == 0 || errno == ENOENT ? 0 : -errno;
+	else
+		rc = blockdev_file_create(path, BLOCK_BYTES);
+	if (rc < 0 && rc != -EEXIST)
+		log_event(LOG_LEVEL_WARNING, "marker_not_updated",
+			  "file=\"%s\" error=\"%s\" cure=\"check the free space and permissions of "
+			  "the data directory\"",
+			  path, strerror(-rc));
+}
+
+static bool is_marked_sole(const struct node *node)
+{
+	char path[STREAMS_PATH_BYTES];
+
+	sole_marker_path(node, path);
+	return access(path, F_OK) == 0;
+}
 
 static void visit_view(void *view, const struct wal_scan_item *item)
 {
@@ -45,10 +93,7 @@ static bool has_data_peers(const struct node *node, bool if_unknown)
 	wal_scan_close(&scan);
 	if (view.index == 0 && (scan.sb.flags & SUPERBLOCK_JOINING))
 		return true;
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (n != node->config->node_id && view.state.node[n].want == WANT_DATA)
-			return true;
-	return false;
+	return lists_data_peers(node, &view.state);
 }
 
 /*
@@ -103,7 +148,7 @@ int node_damage_replace_log(const struct node_worker *w, const char *path, uint6
 	struct superblock sb = w->sb;
 	int rc;
 
-	if (!has_data_peers(w->node, false))
+	if (is_marked_sole(w->node) || !has_data_peers(w->node, false))
 		return -EBADMSG;
 	sb.forgot = true;
 	sb.flags |= SUPERBLOCK_JOINING; /* an empty log must not bootstrap a cluster */
@@ -205,5 +250,6 @@ void node_damage_watch(struct node *node)
 {
 	for (uint16_t i = 0; i < node->worker_count; i++)
 		report_scrub(&node->worker[i]);
+	update_sole_marker(node);
 	delete_replaced_logs(node);
 }

@@ -87,6 +87,7 @@ struct node {
 	uint32_t life, previous_life; /* of this process and of the one before; 0: not known */
 	bool forgot; /* the one before was told that its disk lacks what it had promised */
 	bool quarantine_checked;
+	uint64_t marked_revision; /* membership state that the sole-data-node marker reflects */
 	uint32_t floor; /* the incarnation before had to end: this one must be above; 0: no */
 	uint16_t worker_count;
 	uint16_t log_count; /* files there are; not worker_count: the workers write new ones */
@@ -214,7 +215,10 @@ int node_damage_replace_log(const struct node_worker *w, const char *path, uint6
  * -ERESTART if the process must restart to catch up from its peers.
  */
 int node_damage_check_tail(const struct node_worker *w, const char *path);
-/* node_damage_watch: reports scrub results, and deletes quarantined logs after the catch-up. */
+/*
+ * node_damage_watch: reports scrub results, records whether this is the only data node, and deletes
+ * quarantined logs after the catch-up.
+ */
 void node_damage_watch(struct node *node);
 
 /* ---- node_workers.c -------------------------------------------------------------------------- */

@@ -116,16 +116,31 @@ def all_damaged(lab):
            "every original log is kept")
 
 
+def corrupt_membership(lab):
+    """Breaks the checksum of every entry and snapshot of node 0's view service."""
+    path = Path(data(lab, 0), "stream-0.wal")
+    content = bytearray(path.read_bytes())
+    # Bytes 20 to 23 of a record header hold the shard, the flags and the kind.
+    records = [m.start() - 20 for m in re.finditer(rb"\xff\xff\x00[\x04\x06]", content)
+               if m.start() % 8 == 4]
+    expect(records, "the log holds membership records")
+    for at in records:
+        content[at] ^= 1
+    path.write_bytes(content)
+
+
 def sole_member(lab):
-    """The configuration still lists the two former members."""
+    """The configuration still lists the two former members, and the log no longer corrects it."""
+    until(Path(data(lab, 0), "sole-data-node").exists, 30, "the node records that it is alone")
     crash(lab, 1)
     corrupt(lab, 0, "fragment-2000")
+    corrupt_membership(lab)
     kept = quarantined(lab, 0)
     lab.error("CAIRN-0518", 1, "lab", "start", 0, "-w", "20s")
     expect("CAIRN-0204" in Path(lab.dir, "node0", "cairnd.log").read_text(), "it names the damage")
     lab.ctl("lab", "kill", "all", code=0)
     expect(quarantined(lab, 0) == kept, "the only log stays in place")
-    output = recover(lab, "--yes", "--salvage")
+    output = recover(lab, "--yes", "--salvage", "--outdated")  # no record shows it was a member
     report = Path(re.search("salvage report: (.*)", output)[1]).read_text()
     expect("value-lost\tlarge\n" in report, f"the report names the lost key: {report}")
     start_recovered(lab, output, {key: value for key, value in ROWS.items() if key != "large"})
