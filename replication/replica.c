@@ -239,6 +239,12 @@ bool replica_scan(const struct replica *r, const struct wire_message *scan, uint
 	return true;
 }
 
+void replica_retire(struct replica *r)
+{
+	must(!is_raft(r));
+	hermes_shard_retire(r);
+}
+
 bool replica_makes_way(struct replica *r)
 {
 	return is_raft(r) ? raft_shard_makes_way(r) : !hermes_shard_settled(r);

@@ -43,6 +43,9 @@ struct replica_limits *replica_limits(struct replica *r);
 void replica_set_space(struct replica *r, enum space space, uint32_t keys);
 bool replica_makes_way(struct replica *r);
 
+/* Hermes only: ends this incarnation's part in the shard. The view service restarts the node. */
+void replica_retire(struct replica *r);
+
 /*
  * Engine raft. replica_set_patience: nodes stand still for so long now and then, and no shard needs
  * another leader for that. replica_peer_down: that node's process, in that incarnation, will never

@@ -60,6 +60,35 @@ static bool join_cannot_fit(const struct shards *s)
 	return false;
 }
 
+/* Reads the whole store, so it is called only when a join has already failed. */
+static bool fits_without_tombstones(struct shards *s, struct store_usage u)
+{
+	for (uint32_t i = 0; i < u.keys_end; i++) {
+		const struct entry *e = store_entry(s->store, i);
+
+		if (e && !entry_exists(e)) {
+			u.keys--;
+			u.blob_used -= min_u64(u.blob_used, e->blob_capacity);
+		}
+	}
+	return s->log->fill != LOG_OVERFULL &&
+	       !store_below(&u, s->low_keys * 3 / 4, s->low_blob * 3 / 4);
+}
+
+/*
+ * A Hermes shadow cannot collect tombstones. If they have filled its store, it restarts, and its
+ * next join removes those that the members have collected. A failed node would also stop voting.
+ */
+static void abort_join(struct shards *s, const struct store_usage *u)
+{
+	if (s->base->sb.engine == ENGINE_RAFT || !fits_without_tombstones(s, *u)) {
+		shards_fail(s);
+		return;
+	}
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		replica_retire(s->base->own[i]);
+}
+
 /*
  * Computes how many new keys to allow until the next refresh. Updates in flight may not have store
  * entries yet, either here (Raft) or on peers that admit updates concurrently (Hermes). One update
@@ -178,7 +207,7 @@ void admission_refresh(struct shards *s)
 	else if (space != SPACE_OK || s->base->count.space != SPACE_OK)
 		limit_joins(s, space);
 	if (full && !s->base->failed && !can_evict_stale(s) && join_cannot_fit(s))
-		shards_fail(s);
+		abort_join(s, &kept);
 	s->base->count.space = space;
 	s->key_budget = 0;
 	s->in_flight_max = UINT32_MAX;

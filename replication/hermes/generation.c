@@ -32,6 +32,11 @@ void generation_unpack(struct replica *r, uint64_t packed)
 
 	g->logged = g->durable = packed & GENERATION_MAX;
 	g->incomplete = packed >> GENERATION_BITS == incomplete_tag(r);
+	/* An unfinished join does not erase the evidence against a stale member. */
+	if (g->incomplete)
+		g->before_join = max_u64(g->before_join, g->logged);
+	else if (packed != 0)
+		g->before_join = g->logged;
 }
 
 /* The record is a floor note. Releases before 0.2.0 ignore its request field. */
@@ -52,7 +57,7 @@ void generation_begin_join(struct replica *r, struct actions *a)
 
 	if (!r->config.reconcile || r->failed)
 		return;
-	g->before_join = g->logged;
+	g->before_join = max_u64(g->before_join, g->logged);
 	g->incomplete = true;
 	g->durable = GENERATION_UNKNOWN;
 	log_generation(r, GENERATION_UNKNOWN, a);

@@ -27,7 +27,7 @@
 
 struct generation {
 	uint64_t logged, durable;
-	uint64_t before_join;	  /* a shadow's generation when it started to join */
+	uint64_t before_join;	  /* a shadow's highest generation before the current join */
 	uint64_t persist_seq;	  /* of the record that is not durable yet; 0: none */
 	uint64_t peer[NODES_MAX]; /* durable generations reported in this epoch */
 	uint8_t heard;		  /* bitmap: peers that have sent a HELLO in this epoch */

@@ -36,6 +36,7 @@ bool hermes_shard_skips(const struct replica *r, const struct entry *e);
 bool hermes_shard_proven(const struct replica *r, const struct entry *e);
 bool hermes_shard_joined(const struct replica *r);
 bool hermes_shard_settled(const struct replica *r);
+void hermes_shard_retire(struct replica *r);
 /* hermes_shard_defers: this COPY would grow the data while space is short. e may be NULL. */
 bool hermes_shard_defers(const struct replica *r, const struct entry *e,
 			 const struct wire_message *m);

@@ -342,21 +342,39 @@ static void push_key(struct replica *r, struct entry *e, struct actions *a)
 }
 
 /*
- * accepts_offer: the update descends from the version that this member holds. Any other update may
- * have lost against a write or delete that committed while the shadow was excluded.
+ * Whether the writer is known to have been a member for as long as updates could commit. That holds
+ * for a standby, and for the previous incarnation of this member.
+ */
+static bool was_never_excluded(const struct replica *r, uint32_t writer)
+{
+	uint8_t node = writer_node(writer);
+
+	if (node == r->config.node)
+		return writer_incarnation(writer) + 1 == r->config.incarnation;
+	return node < r->config.node_count && r->view.since[node] == r->view.epoch &&
+	       writer_incarnation(writer) == r->view.incarnation[node];
+}
+
+/*
+ * If the update's coordinator was excluded, the client may have retried the request elsewhere. The
+ * update must then descend from this member's version of the key, which rules that out. Otherwise
+ * the higher timestamp wins, as it does between members.
  */
 static bool accepts_offer(const struct replica *r, const struct event *ev)
 {
 	const struct wire_message *m = ev->message;
+	const struct entry *e = ev->entry;
 	struct op_ts base = entry_base_ts(m->flags, m->ts.version, m->prior);
 
 	if (!hermes_of(r)->reconcile.unverified)
 		return false;
-	if (ev->entry->version == 0)
-		return base.version >= r->floor;
-	if (base.writer == 0) /* made from an absent key: the base is its coordinator's floor */
-		return !entry_exists(ev->entry) && base.version >= ev->entry->version;
-	return op_ts_compare(base, entry_ts(ev->entry)) >= 0;
+	if (was_never_excluded(r, m->ts.writer))
+		return e->version == 0 ? m->ts.version > r->floor
+				       : op_ts_compare(m->ts, entry_ts(e)) > 0;
+	/* The base of a new key is its coordinator's floor. A retry may have used a lower one. */
+	if (base.writer == 0 && base.version > r->view.versions_above)
+		return false;
+	return e->version == 0 ? base.version >= r->floor : op_ts_compare(base, entry_ts(e)) >= 0;
 }
 
 bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev)

@@ -15,7 +15,7 @@
  * generation.h covers deletes whose tombstones have been collected.
  *
  * The only member of a read-only view has no other member to compare with. Its shadows run the pass
- * instead. Their INVs are offers, which the member adopts only if they descend from its versions.
+ * instead. Their INVs are offers, which the member adopts unless they may be obsolete.
  *
  * Recovered keys are Invalid. A bucket that is identical on all members needs no replays, so each
  * member validates its keys in the background after the pass.

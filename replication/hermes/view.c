@@ -126,6 +126,11 @@ void view_retire(struct replica *r)
 	view_set_closed(r, true);
 }
 
+void hermes_shard_retire(struct replica *r)
+{
+	view_retire(r);
+}
+
 void view_announce(struct replica *r)
 {
 	for (uint8_t n = 0; n < r->config.node_count; n++)

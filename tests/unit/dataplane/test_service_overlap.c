@@ -230,6 +230,122 @@ static void shadow_restores_what_the_only_member_lost(void **state)
 	end_rig();
 }
 
+/* Node 2 starts to rejoin after it was excluded, and is still a shadow afterwards. */
+static void return_as_shadow(void)
+{
+	start(2, 0);
+	await_view(2, 0x3, 0x4);
+	turn(COLLECT_NS / 4);
+	assert_int_equal(membership_installed(service(2))->shadows, 0x4);
+}
+
+static void resume_without_node_1(void)
+{
+	cut_power();
+	start(0, 0);
+	start(2, 0);
+	await(0x5);
+}
+
+/* Only node 2 collects tombstones, so its version floor is above that of the other nodes. */
+static void start_with_unequal_floors(void)
+{
+	make_cluster(1, 2);
+	rig.node[0].config.sweep_ns = rig.node[1].config.sweep_ns = UINT64_MAX;
+	start_all(3);
+	await(ALL);
+	for (uint32_t i = 0; i < 100; i++)
+		put(key("old", i), "v");
+	for (uint32_t i = 0; i < 10; i++)
+		put("hot", "v");
+	assert_int_equal(call(1, WIRE_DEL, "hot", ""), STATUS_OK);
+	turn(COLLECT_NS);
+	assert_null(stored(2, "hot"));
+}
+
+/* The client repeats a write that reached only node 2, and later deletes the key. */
+static void shadow_does_not_revive_a_retried_write(void **state)
+{
+	(void)state;
+	start_with_unequal_floors();
+	rig.node[0].cut = rig.node[1].cut = 0x4;
+	assert_int_equal(call(2, WIRE_PUT, "{hot}lock", "v"), NO_ANSWER);
+	stop(2);
+	rig.node[0].cut = rig.node[1].cut = 0;
+	await(0x3);
+	put("{hot}lock", "v");
+	assert_int_equal(call(1, WIRE_DEL, "{hot}lock", ""), STATUS_OK);
+	rig.node[2].config.join_bytes_per_s = 100;
+	for (uint32_t i = 0; i < 100; i++)
+		put(key("old", i), "w");
+	return_as_shadow();
+	rig.node[2].config.join_bytes_per_s = SLOW_JOIN;
+	assert_true(entry_exists(stored(2, "{hot}lock")));
+	start_caching();
+	resume_without_node_1();
+	expect(0, "{hot}lock", NULL);
+	end_rig();
+}
+
+/* Node 0 keeps its own write, and loses the concurrent one that superseded it. */
+static void shadow_restores_a_concurrent_write(void **state)
+{
+	struct op_ts next;
+
+	(void)state;
+	start_cluster(1);
+	stop(2);
+	await(0x3);
+	for (uint32_t i = 0; i < 150; i++)
+		put(key("old", i), "v");
+	return_as_shadow();
+	do { /* until node 1 will win the tie between the next two writes */
+		put("k", "base");
+		next = entry_ts(stored(1, "k"));
+		next.version += STEP_BLIND;
+	} while (op_ts_compare(next, (struct op_ts) { next.version, writer_make(0, 1) }) < 0);
+	expect(0, "k", "base");
+	rig.node[0].cut = 0x2;
+	ask(0, WIRE_PUT, "k", "loser");
+	ask(1, WIRE_PUT, "k", "winner");
+	turn(MS);
+	start_caching();
+	rig.node[0].cut = 0;
+	turn(20 * MS);
+	expect(0, "k", "winner");
+	resume_without_node_1();
+	expect(0, "k", "winner");
+	end_rig();
+}
+
+/* Node 0 has lost a delete. Node 2 proves that, even if it restarts before it can report it. */
+static void shadow_exposes_a_stale_member_after_a_restart(void **state)
+{
+	(void)state;
+	start_cluster(1);
+	put("gone", "v");
+	start_caching();
+	assert_int_equal(call(1, WIRE_DEL, "gone", ""), STATUS_OK);
+	turn(COLLECT_NS);
+	stop(2);
+	await(0x3);
+	start(2, 0);
+	for (uint32_t i = 0; membership_installed(service(2))->shadows == 0; i++, turn(TURN_NS))
+		assert_true(i < 10000);
+	rig.node[2].cut = 0x3;
+	turn(MS);
+	rig.node[2].cut = 0;
+	cut_power();
+	start(0, 0);
+	start(2, 0);
+	turn(1500 * MS);
+	assert_int_not_equal(call(0, WIRE_GET, "gone", ""), STATUS_OK);
+	start(1, 0);
+	await(ALL);
+	expect(0, "gone", NULL);
+	end_rig();
+}
+
 static void intact_disks_are_never_declared_stale(void **state)
 {
 	(void)state;
@@ -326,6 +442,34 @@ static void full_node_keeps_live_keys_throughout_its_rejoin(void **state)
 	end_rig();
 }
 
+/* The members collect tombstones during a join, but the shadow cannot. */
+static void tombstones_do_not_fail_a_join(void **state)
+{
+	uint32_t count;
+
+	(void)state;
+	start_cluster(1);
+	stop(2);
+	await(0x3);
+	count = rig.node[2].config.store.keys_max * 3 / 4;
+	for (uint32_t i = 0; i < count; i++)
+		put(key("old", i), "v");
+	rig.node[2].config.join_bytes_per_s = SLOW_JOIN / 2;
+	return_as_shadow();
+	for (uint32_t i = 0; i < count / 2; i++) {
+		put(key("temporary", i), "v");
+		assert_int_equal(call(1, WIRE_DEL, key("temporary", i), ""), STATUS_OK);
+		turn(2 * MS);
+	}
+	assert_int_equal(membership_installed(service(2))->shadows, 0x4);
+	stop(1); /* from now on, every view needs the vote of node 2 */
+	for (uint32_t ms = 0; !settled(0x5); ms++, turn(MS))
+		assert_true(ms < 10000);
+	for (uint32_t i = 0; i < count; i++)
+		expect(2, key("old", i), "v");
+	end_rig();
+}
+
 /* The delete cannot commit in a read-only view, and its coordinator ignores replays of it. */
 static void update_in_flight_does_not_block_reconciliation(void **state)
 {
@@ -379,6 +523,10 @@ int main(void)
 		cmocka_unit_test(late_standby_restores_lost_writes),
 		cmocka_unit_test(stale_push_does_not_roll_back_a_shadow),
 		cmocka_unit_test(shadow_restores_what_the_only_member_lost),
+		cmocka_unit_test(shadow_does_not_revive_a_retried_write),
+		cmocka_unit_test(shadow_restores_a_concurrent_write),
+		cmocka_unit_test(shadow_exposes_a_stale_member_after_a_restart),
+		cmocka_unit_test(tombstones_do_not_fail_a_join),
 		cmocka_unit_test(intact_disks_are_never_declared_stale),
 		cmocka_unit_test(update_in_flight_does_not_block_reconciliation),
 		cmocka_unit_test(tombstones_do_not_overflow_a_full_peer),
