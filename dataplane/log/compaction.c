@@ -633,10 +633,20 @@ static uint64_t poll_budget(const struct log *l)
 }
 
 /*
- * Raft engine: called once per segment and when ring.unlogged exceeds its limit. After a restart,
- * entries without logged effects are live together with their keys' previous values, so they must
- * be few and recent.
+ * Raft engine: after a restart, entries without logged effects are live together with their keys'
+ * previous values, so they must be few and recent. They must also leave space for a snapshot, which
+ * may exceed the usable log by only half a segment (shards/admission.c).
  */
+static bool are_effects_due(const struct log *l)
+{
+	const struct ring *ring = &l->ring;
+
+	if (ring->written - ring->effects_written >= l->base->sb.segment_bytes / 4)
+		return true;
+	return ring->below < wal_segment(l->wal) &&
+	       (ring->effects_segment != ring->segment || ring->unlogged > space_unlogged_limit(l));
+}
+
 static void log_all_effects(struct log *l)
 {
 	for (uint16_t i = 0; i < l->base->shard_count; i++) {
@@ -645,6 +655,7 @@ static void log_all_effects(struct log *l)
 		compaction_log_effects(l, l->base->shard[i]);
 	}
 	l->ring.effects_segment = l->ring.segment;
+	l->ring.effects_written = l->ring.written;
 }
 
 bool compaction_poll(struct log *l)
@@ -659,11 +670,12 @@ bool compaction_poll(struct log *l)
 	space_poll(l);
 	/* Writing to the log implies that peers have accepted this process (identity.c). */
 	l->ring.active = false;
-	if (l->base->apart || l->base->failed || l->ring.below >= wal_segment(l->wal))
+	if (l->base->apart || l->base->failed)
 		return false;
-	if (l->base->sb.engine == ENGINE_RAFT && (l->ring.effects_segment != l->ring.segment ||
-						  l->ring.unlogged > space_unlogged_limit(l)))
+	if (l->base->sb.engine == ENGINE_RAFT && are_effects_due(l))
 		log_all_effects(l);
+	if (l->ring.below >= wal_segment(l->wal))
+		return false;
 	end = moved + min_u64(poll_budget(l), UINT64_MAX - moved);
 	while (scan_budget != 0 && l->ring.moved < end &&
 	       ((idle && l->ring.below <= damaged) || is_due(l)))

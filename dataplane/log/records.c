@@ -84,6 +84,13 @@ void log_rejoin(struct log *l, uint16_t shard, const struct action *a)
 	append(l, &record, a);
 }
 
+/* Release 0.1.0 would overlook that a Raft shard's floor is above its applied index. */
+static void announce_pruning(struct log *l)
+{
+	wal_announce(l->wal, FEATURE_PRUNING);
+	l->pruning_seq = UINT64_MAX;
+}
+
 void log_void(struct log *l, uint16_t shard, const struct action *a)
 {
 	struct record record = {
@@ -96,11 +103,8 @@ void log_void(struct log *l, uint16_t shard, const struct action *a)
 		.kind = RECORD_FORGET,
 	};
 
-	if (l->base->sb.engine ==
-	    ENGINE_RAFT) { /* release 0.1.0 would not see that the state is void */
-		wal_announce(l->wal, FEATURE_PRUNING);
-		l->pruning_seq = UINT64_MAX;
-	}
+	if (l->base->sb.engine == ENGINE_RAFT)
+		announce_pruning(l);
 	append(l, &record, a);
 	if (a->entry)
 		store_remove(l->store, a->entry);
@@ -126,6 +130,9 @@ void log_raft(struct log *l, uint16_t shard, const struct action *a)
 	if (record.value_bytes != 0 && (record.value[0] & RAFT_ENTRY_EDITS) &&
 	    record.kind == RECORD_RAFT_ENTRY && a->record->entry.kind == RAFT_ENTRY_DATA)
 		wal_announce(l->wal, FEATURE_EDITS);
+	if (record.kind == RECORD_RAFT_USER &&
+	    replica_status(l->base->replica[shard]).floor > a->record->entry.index)
+		announce_pruning(l); /* the snapshot's donor had pruned ahead */
 	if (record_is_seal(&record))
 		wal_announce(l->wal, FEATURE_SEALS);
 	append(l, &record, a);

@@ -20,6 +20,7 @@ struct ring {
 	uint32_t cursor;  /* the pass's position in the store; STORE_END after the last key */
 	uint32_t segment; /* newest segment at the last check */
 	uint32_t effects_segment; /* last segment in which all shards logged their effects */
+	uint64_t effects_written; /* bytes written to the log at that time */
 	uint64_t written;	  /* bytes written to the log at the last check */
 	uint64_t moved;		  /* bytes written by compaction */
 	uint64_t records;	  /* records written by compaction */

@@ -86,8 +86,7 @@ enum raft_type {
 #define RAFT_TRANSFER 0x02u
 #define RAFT_VOID     0x04u
 #define RAFT_PAIR     0x08u /* who stands or leads knows of no third that decides with `to` */
-/* READ and its answer: for a node that earns its vote. VOTE, PRE_VOTE: all other voters said yes.
- */
+/* READ, READ_ACK: a node is regaining its vote. VOTE, PRE_VOTE: a blocking set has agreed. */
 #define RAFT_OLD_COPY 0x10u
 /*
  * HEARTBEAT: the nodes in the bitmap log_term are to seal the log, which ends at index

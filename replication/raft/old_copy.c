@@ -19,9 +19,10 @@
  * group may have grown since the copy was made. It cannot have without the other one's log. While
  * the voters change, that must be so in each of the two sets that this node is in.
  *
- * A candidate that all other voters have voted for has its vote, too (RAFT_OLD_COPY), and a leader
- * that all of them follow answers its read: whoever decided something together with this node is
- * among them. Else three voters that were two a moment ago would wait for it for ever.
+ * More generally, a set of voters is a blocking set if the remaining voters are no majority. One of
+ * its nodes then took part in every decision. This node votes for a candidate that a blocking set
+ * has voted for (RAFT_OLD_COPY), and a leader that a blocking set follows answers its read. Two
+ * intact voters out of four can thus continue with the help of a third.
  *
  * The node may still have the best log, for example if it had earned its vote before another
  * restart. It may therefore stand, but its own vote does not count. Winning proves that its log is
@@ -49,19 +50,21 @@ static bool is_pair(const struct raft *r, uint8_t to)
 	return true;
 }
 
-/* never_alone: in no set of voters could this one decide anything by itself. */
-static bool never_alone(const struct raft *r, uint8_t node)
+/* Whether `nodes` is a blocking set of both the old and the new voters. */
+static bool is_blocking_set(const struct raft *r, uint8_t nodes)
 {
-	return r->conf.voters != node && r->conf.voters_old != node;
+	const uint8_t sets[] = { r->conf.voters, r->conf.voters_old };
+
+	for (uint32_t i = 0; i < ARRAY_LEN(sets); i++)
+		if (sets[i] != 0 && raft_is_majority((uint8_t)~nodes, sets[i]))
+			return false;
+	return true;
 }
 
-/* is_last: the only voter that has not voted for this candidate yet. */
-static bool is_last(const struct raft *r, uint8_t to, enum raft_type type)
+static bool has_blocking_votes(const struct raft *r, enum raft_type type)
 {
-	uint8_t self = raft_bit(r->config.node);
-
-	return (type == RAFT_PRE_VOTE || type == RAFT_VOTE) && raft_bits(to) == 1 &&
-	       (r->votes | self | to) == raft_voters(r) && never_alone(r, to);
+	return (type == RAFT_PRE_VOTE || type == RAFT_VOTE) &&
+	       is_blocking_set(r, r->votes | raft_bit(r->config.node));
 }
 
 uint8_t raft_old_copy_flag(const struct raft *r, uint8_t to, enum raft_type type)
@@ -69,7 +72,7 @@ uint8_t raft_old_copy_flag(const struct raft *r, uint8_t to, enum raft_type type
 	if (!raft_old_copy_leads((uint8_t)type) || r->lacks_vote)
 		return 0;
 	return (uint8_t)((is_pair(r, to) ? RAFT_PAIR : 0) |
-			 (is_last(r, to, type) ? RAFT_OLD_COPY : 0));
+			 (has_blocking_votes(r, type) ? RAFT_OLD_COPY : 0));
 }
 
 void raft_old_copy_hear(struct raft *r, uint8_t from, const struct raft_message *m)
@@ -91,8 +94,8 @@ bool raft_old_copy_is_elected(const struct raft *r)
 {
 	uint8_t self = raft_bit(r->config.node);
 
-	return raft_conf_quorum(&r->conf, r->votes & (uint8_t)~self) ||
-	       ((raft_voters(r) & ~(r->votes | self)) == 0 && never_alone(r, self));
+	return raft_conf_quorum(&r->conf, r->votes | self) &&
+	       is_blocking_set(r, r->votes & (uint8_t)~self);
 }
 
 bool raft_old_copy_votes_expired(const struct raft *r)
@@ -134,17 +137,17 @@ void raft_old_copy_asked(struct raft *r, uint8_t from, uint64_t id)
 	r->round_wanted = true;
 }
 
-/* is_followed: in that round, by a quorum, or by all voters but the one that asks. */
+/* Whether a quorum has acknowledged the round, or a blocking set without the requesting node. */
 static bool is_followed(const struct raft *r, uint8_t node, uint64_t round)
 {
-	uint8_t others = raft_voters(r) & (uint8_t) ~(raft_bit(node) | raft_bit(r->config.node));
+	uint8_t followers = raft_bit(r->config.node);
 
 	if (round <= r->quorum_round)
 		return true;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if ((others & raft_bit(n)) && r->peers[n].round < round)
-			return false;
-	return round <= r->round && never_alone(r, raft_bit(node));
+		if (n != node && r->peers[n].round >= round)
+			followers |= raft_bit(n);
+	return round <= r->round && is_blocking_set(r, followers);
 }
 
 void raft_old_copy_pump(struct raft *r, struct raft_actions *a)

@@ -184,6 +184,12 @@ void raft_snapshot_on_snapshot(struct raft *r, uint8_t from, const struct raft_m
 	r->restore_bytes = m->payload_bytes;
 }
 
+void raft_cancel_restore(struct raft *r)
+{
+	r->restoring = 0;
+	r->restore_due = false;
+}
+
 void raft_snapshot_on_restored(struct raft *r, uint64_t index, struct raft_actions *a)
 {
 	if (r->restoring == 0 || index != r->restoring)

@@ -313,7 +313,7 @@ static void skip(const struct entry *e, const struct command *c, uint64_t index,
 		 struct session_outcome *o)
 {
 	struct edit edit = edit_of_command(c);
-	bool known = e->version == index;
+	bool known = e->version == index && !(e->flags & ENTRY_EXPIRED);
 
 	if (known && edit_counts(&edit))
 		known = edit_number(&edit, e, &o->number);
@@ -339,7 +339,7 @@ static void wait_for_space(struct replica *r)
 		rs->blocked_index = rs->applied + 1;
 		rs->blocked_ns = r->now_ns;
 		rs->blocked_idle_ns = 0;
-	} else if (!rs->receive.active) {
+	} else if (!rs->receive.active && !rs->send.active) {
 		/* Capped, because a void state makes no attempts. */
 		rs->blocked_idle_ns +=
 			min_u64(retry_ns - rs->blocked_retry_ns, r->config.raft.election_ns);
@@ -369,6 +369,9 @@ static void execute(struct replica *r, const struct command *c, struct entry *e,
 	} else if (is_plain_put(c)) {
 		set(e, (struct value) { c->value, c->value_bytes, 0 }, index);
 		o->ts = entry_ts(e);
+	} else if (index <= r->floor && (!e || e->version == 0) &&
+		   !shard_apply_may_change(NULL, c)) {
+		o->fate = OUTCOME_UNSURE; /* the key may have been pruned ahead */
 	} else {
 		derived = run(e, c, index, o);
 		if (derived && rs->started)
@@ -400,7 +403,8 @@ static bool apply(struct replica *r, const struct command *c, struct entry *e, s
 	}
 	/* Unsafe recovery of a void state: the value that the command needs may have been pruned.
 	 */
-	if (!rs->started && index <= r->floor && c->type != WIRE_PUT && (!e || e->version == 0))
+	if (!rs->started && !rs->pruned_ahead && index <= r->floor && c->type != WIRE_PUT &&
+	    (!e || e->version == 0))
 		return true;
 	verdict = judge(r, c, index, &o);
 	if (verdict == VERDICT_RUN) {
@@ -491,6 +495,9 @@ bool shard_apply_wanted(struct replica *r)
 		if (rs->applied < raft_base(rs->raft))
 			return false;
 		held |= r->now_ns < rs->blocked_retry_ns;
+		/* A key that is created during a full pass could be pruned wrongly, or not at all.
+		 */
+		held |= rs->receive.active && rs->receive.whole;
 		rs->wants = !held && next_entry(r, limit);
 	}
 	if (rs->wants || rs->recovering)

@@ -2,8 +2,10 @@
 /* Validates and dispatches messages from other nodes, and exchanges HELLOs. */
 #include "replication/raft_shard/raft_shard_priv.h"
 
-#define HELLO_HEARD	 44u /* offset of the bitmap of nodes that the sender can reach */
-#define HELLO_UP_TO_DATE 47u /* offset of a flag: the sender is an up-to-date data node */
+#define HELLO_HEARD 44u /* offset of the bitmap of nodes that the sender can reach */
+#define HELLO_STATE 47u /* offset of enum hello_state */
+
+enum hello_state { HELLO_BEHIND, HELLO_UP_TO_DATE, HELLO_STALE_DISK };
 
 /* Rejects frames from another cluster or from an outdated incarnation of the sender. */
 static bool accept(struct replica *r, const struct wire_header *h)
@@ -63,7 +65,10 @@ static void on_hello(struct replica *r, const struct event *ev)
 	replica_told(r, ev);
 	rs->heard_by[from] = ev->message->value[HELLO_HEARD];
 	rs->up_to_date &= (uint8_t)~replica_bit(from);
-	if (ev->message->value[HELLO_UP_TO_DATE] != 0)
+	rs->stale_disks &= (uint8_t)~replica_bit(from);
+	if (ev->message->value[HELLO_STATE] == HELLO_STALE_DISK)
+		rs->stale_disks |= replica_bit(from);
+	if (ev->message->value[HELLO_STATE] == HELLO_UP_TO_DATE)
 		rs->up_to_date |= replica_bit(from);
 	rs->all_have = max_u64(rs->all_have, load_u64(ev->message->value + 8) >> 8);
 }
@@ -86,7 +91,10 @@ void shard_peer_send_hellos(struct replica *r, struct actions *a)
 	deadlines_send_clocks(r, to, a);
 	store_u64(value, fingerprint_of(&r->config));
 	value[HELLO_HEARD] = shard_connectivity_heard(r);
-	value[HELLO_UP_TO_DATE] = !r->config.witness && raft_shard_joined(r);
+	if (!r->config.witness && raft_shard_joined(r))
+		value[HELLO_STATE] = HELLO_UP_TO_DATE;
+	else
+		value[HELLO_STATE] = raft_lacks_vote(rs->raft) ? HELLO_STALE_DISK : HELLO_BEHIND;
 	if (!raft_shard_leads(rs))
 		return;
 	for (uint8_t left = all; left; left &= left - 1)

@@ -545,7 +545,8 @@ bool raft_shard_joined(const struct replica *r)
 		return false;
 	if (r->config.witness)
 		return r->linked;
-	if (rs->is_void || rs->restore != 0 || rs->receive.active || !r->linked)
+	if (rs->is_void || rs->restore != 0 || rs->receive.active || !r->linked ||
+	    raft_shard_is_below_floor(r))
 		return false;
 	if (raft_shard_leads(rs))
 		return raft_ready(rs->raft);
@@ -557,6 +558,8 @@ bool raft_shard_copying(const struct replica *r)
 	const struct raft_shard *rs = raft_shard_of(r);
 	uint64_t near = r->config.raft.entries_max / 2; /* the log in memory is shortened there */
 
+	if (rs->pruned_ahead && raft_shard_is_below_floor(r))
+		return true;
 	if (r->config.witness || (raft_shard_leads(rs) && !rs->is_void))
 		return false;
 	return rs->is_void || rs->restore != 0 || rs->receive.active || rs->leader_commit == 0 ||

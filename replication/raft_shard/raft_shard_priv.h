@@ -155,10 +155,11 @@ struct raft_shard {
 	uint64_t stage_dropped;
 	uint64_t dropped; /* newest index at which a session was used that has had to make room */
 	uint64_t applied;
-	uint64_t knew;	  /* the same, before a snapshot moved it back; 0: none has */
-	uint64_t restore; /* index of the snapshot that raft waits for; 0: none */
-	bool is_void;	  /* entries and sessions are not those of `applied`: nothing is applied */
-	bool erased;	  /* void because of a RESET record, which only release 0.1.0 writes */
+	uint64_t knew;	   /* the same, before a snapshot moved it back; 0: none has */
+	uint64_t restore;  /* index of the snapshot that raft waits for; 0: none */
+	bool is_void;	   /* entries and sessions are not those of `applied`: nothing is applied */
+	bool erased;	   /* void because of a RESET record, which only release 0.1.0 writes */
+	bool pruned_ahead; /* the floor may exceed `applied` although the state is not void */
 	bool started, recovered;	  /* recovered: the log had something for this shard */
 	bool more;			  /* there is something to do at once */
 	bool failure_told;		  /* to raft: the disk failed */
@@ -176,7 +177,8 @@ struct raft_shard {
 	uint64_t ticked_ns;
 	uint64_t look_ns;	     /* when to look again who reaches whom */
 	uint8_t heard_by[NODES_MAX]; /* bitmap: whom that node hears, it says; 0: it has not told */
-	uint8_t up_to_date; /* bitmap: data nodes whose last HELLO reported a current state */
+	uint8_t up_to_date;  /* bitmap: data nodes whose last HELLO reported a current state */
+	uint8_t stale_disks; /* bitmap: nodes whose last HELLO reported lost writes */
 	struct disconnected disconnected[NODES_MAX][NODES_MAX]; /* [a][b], b < a */
 
 	struct pending_request *pending;
@@ -266,6 +268,12 @@ static inline bool raft_shard_is_blocked(const struct replica *r)
 
 	return rs->blocked_index == rs->applied + 1 &&
 	       r->now_ns - rs->blocked_ns >= snapshot_send_timeout_ns(r);
+}
+
+/* Whether keys may be missing that only later entries delete (snapshot_merge.c). */
+static inline bool raft_shard_is_below_floor(const struct replica *r)
+{
+	return raft_shard_of(r)->applied < r->floor;
 }
 
 /* raft_shard_has_room: for n more actions. */

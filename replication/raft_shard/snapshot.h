@@ -81,6 +81,12 @@ void snapshot_merge_prune(struct replica *r, const struct event *ev, struct acti
 /* Derives raft_shard.is_void from the state that the log on disk describes. */
 void snapshot_merge_update_void(struct replica *r);
 
+/* Decides whether pruning voids the state. Returns false if the pass must be repeated later. */
+bool snapshot_merge_begin_prune(struct replica *r);
+
+/* Tracks raft_shard.pruned_ahead. Called for each record of a removed key, also in recovery. */
+void snapshot_merge_on_forget(struct replica *r, const struct wire_message *forget);
+
 /* Marks the state void until the current pass ends. */
 void snapshot_merge_set_void(struct replica *r);
 

@@ -10,6 +10,12 @@
  * entries that follow the applied index would miss the pruned keys, so none is applied until a full
  * pass completes.
  *
+ * A receiver that follows the log but lacks the space to apply it must not become void, because no
+ * other follower may have its entries. It prunes ahead instead. Its log holds every entry up to the
+ * floor, so it removes only keys that none of those entries can create, and turns the other
+ * obsolete keys into tombstones. Applying the entries then still leads to the donor's keys. Such a
+ * node keeps acknowledging, and can lead and send snapshots.
+ *
  * A receiver that is short of space defers every key that would grow. After one walk and pruning it
  * holds no more than the donor does, so the next walk finds space for the deferred keys.
  */
@@ -17,6 +23,9 @@
 
 /* Other up-to-date disks, at least, before a receiver drops anything for lack of space. */
 #define OTHER_DISKS_MIN 2u
+
+/* Flag of the FORGET record of a key that was pruned ahead. */
+#define FORGET_AHEAD ENTRY_RMW
 
 static void set_void(struct raft_shard *rs, bool is_void)
 {
@@ -27,7 +36,8 @@ static void set_void(struct raft_shard *rs, bool is_void)
 void snapshot_merge_update_void(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
-	bool has_gap = rs->applied < max_u64(r->floor, raft_base(rs->raft));
+	bool has_gap = rs->applied < raft_base(rs->raft) ||
+		       (raft_shard_is_below_floor(r) && !rs->pruned_ahead);
 
 	set_void(rs, rs->erased || (has_gap && !r->config.witness));
 }
@@ -55,6 +65,12 @@ bool raft_shard_takes_copy(const struct replica *r, const struct entry *e,
 	       !(r->limits.defer_growth && growth(e, m) > 0);
 }
 
+/* The donor lacked every obsolete key at this index. Its floor is higher if it has pruned ahead. */
+static uint64_t prune_index(const struct snapshot_receive *p)
+{
+	return min_u64(p->floor, p->start);
+}
+
 static void defer(struct snapshot_receive *p, uint64_t version)
 {
 	p->deferred = p->deferred == 0 ? version : min_u64(p->deferred, version);
@@ -67,7 +83,7 @@ void snapshot_merge_key(struct replica *r, struct entry *e, const struct wire_me
 	uint64_t version = e ? e->version : 0;
 
 	/* An unsafe recovery has abandoned the local version. Prune it, then fetch the donor's. */
-	if (p->whole && m->ts.version < version && version <= p->floor) {
+	if (p->whole && m->ts.version < version && version <= prune_index(p)) {
 		defer(p, m->ts.version);
 		return;
 	}
@@ -92,35 +108,138 @@ void snapshot_merge_key(struct replica *r, struct entry *e, const struct wire_me
 /* An unmarked key above the floor came from a donor that had applied more than this one. */
 static bool is_obsolete(const struct snapshot_receive *p, const struct entry *e)
 {
-	if (e->version == 0 || e->version > p->floor)
+	if (e->version == 0 || e->version > prune_index(p))
 		return false;
 	return p->whole ? e->period != p->mark : !entry_exists(e);
 }
 
+static uint8_t up_to_date_peers(const struct replica *r)
+{
+	return raft_shard_of(r)->up_to_date & shard_connectivity_heard(r);
+}
+
+static bool are_enough_disks(const struct replica *r, uint8_t nodes)
+{
+	return raft_bits(nodes) >= max_u32(OTHER_DISKS_MIN, r->view.copies_min);
+}
+
+bool snapshot_merge_begin_prune(struct replica *r)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+	uint64_t index = prune_index(&rs->receive);
+	/* An entry committed without this node, so a quorum of other nodes has a better log. */
+	bool lags = rs->restore != 0 || index > raft_last(rs->raft);
+
+	/* The tombstones that remain after pruning ahead may be what keeps the snapshot out. */
+	if (rs->is_void || lags ||
+	    (rs->receive.exhausted && are_enough_disks(r, up_to_date_peers(r))))
+		snapshot_merge_set_void(r);
+	return rs->is_void || index <= raft_commit(rs->raft);
+}
+
+/*
+ * Returns the index of the key's last unapplied entry up to `limit`, or 0 if none of those entries
+ * can create the key.
+ */
+static uint64_t tombstone_index(const struct raft_shard *rs, const struct entry *e, uint64_t limit)
+{
+	bool creates = false;
+	uint64_t last = 0;
+
+	for (uint64_t index = rs->applied + 1; index <= limit; index++) {
+		struct raft_entry entry;
+		struct command c;
+
+		raft_entry(rs->raft, index, &entry);
+		if (entry.kind != RAFT_ENTRY_DATA ||
+		    !shard_apply_decode(entry.data, entry.bytes, &c) ||
+		    c.key_bytes != e->key_bytes || memcmp(c.key, e->blob, e->key_bytes) != 0)
+			continue;
+		creates |= shard_apply_may_change(NULL, &c);
+		last = index;
+	}
+	return creates ? last : 0;
+}
+
+/* Returns false if the key needs no tombstone and can be removed. */
+static bool keep_tombstone(struct replica *r, struct entry *e, struct actions *a)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	uint64_t index;
+
+	if (rs->is_void || (!entry_exists(e) && e->version <= rs->applied))
+		return false;
+	rs->receive.prune_steps = 1; /* searching the log is slow, so yield after this step */
+	index = tombstone_index(rs, e, prune_index(&rs->receive));
+	if (index > e->version) {
+		/* ENTRY_EXPIRED, because the entry at this index may not be the delete. */
+		entry_set_value(e, NULL, 0, ENTRY_TOMBSTONE | ENTRY_EXPIRED);
+		e->version = index;
+		replica_persist(r, e, (struct request_id) { 0, 0 }, a);
+		rs->receive.resized = true;
+	}
+	return index != 0;
+}
+
+void snapshot_merge_on_forget(struct replica *r, const struct wire_message *forget)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+
+	if (forget->ts.version > rs->applied)
+		rs->pruned_ahead = (forget->flags & FORGET_AHEAD) != 0;
+}
+
+/* The key is logged as a collected tombstone at the floor, so recovery raises the floor too. */
+static void remove_key(struct replica *r, struct entry *e, struct actions *a)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	struct snapshot_receive *p = &rs->receive;
+	uint64_t floor = rs->is_void ? prune_index(p) : p->floor;
+	bool ahead = !rs->is_void && floor > rs->applied;
+	struct action *action = replica_action(a, ACTION_VOID);
+
+	action->entry = e;
+	action->message =
+		(struct wire_message) { .flags = ENTRY_TOMBSTONE | (ahead ? FORGET_AHEAD : 0),
+					.key_bytes = e->key_bytes,
+					.ts = { floor, RAFT_SHARD_WRITER },
+					.key = e->blob };
+	action->persist_seq = r->persist_next++;
+	snapshot_merge_on_forget(r, &action->message);
+	r->floor = max_u64(r->floor, floor);
+	r->emptied += ahead; /* invalidates the cursors of scans */
+	r->counters.join_voided++;
+	p->resized = true;
+}
+
 void snapshot_merge_prune(struct replica *r, const struct event *ev, struct actions *a)
 {
-	struct snapshot_receive *p = &raft_shard_of(r)->receive;
-
 	effects_log(r, a);
 	for (uint32_t i = 0; i < ev->walk_count; i++) {
 		struct entry *e = ev->walk[i];
-		struct action *action;
 
-		if (!is_obsolete(p, e))
-			continue;
-		/* Logged as a collected tombstone at the floor, so recovery raises the floor too.
-		 */
-		action = replica_action(a, ACTION_VOID);
-		action->entry = e;
-		action->message = (struct wire_message) { .flags = ENTRY_TOMBSTONE,
-							  .key_bytes = e->key_bytes,
-							  .ts = { p->floor, RAFT_SHARD_WRITER },
-							  .key = e->blob };
-		action->persist_seq = r->persist_next++;
-		r->floor = max_u64(r->floor, p->floor);
-		r->counters.join_voided++;
-		p->resized = true;
+		if (is_obsolete(&raft_shard_of(r)->receive, e) && !keep_tombstone(r, e, a))
+			remove_key(r, e, a);
 	}
+}
+
+/*
+ * The awaited snapshot committed without this node, on a quorum and on copies_min data nodes.
+ * Unless a witness stood in for one, that makes two other disks, which hold the data even while
+ * they are down. A report of a damaged disk ends that assumption.
+ */
+static uint8_t snapshot_holders(const struct replica *r)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+	uint8_t holders = up_to_date_peers(r);
+
+	if ((rs->stale_disks & r->view.homes) || raft_lacks_vote(rs->raft) ||
+	    (r->view.witnesses != 0 && r->view.copies_min < OTHER_DISKS_MIN))
+		return holders;
+	/* A new leader reports that it is up to date only after this node has caught up. */
+	if (rs->leader < r->config.node_count)
+		holders |= replica_bit(rs->leader);
+	return holders | (r->view.members & (uint8_t)~shard_connectivity_heard(r));
 }
 
 bool snapshot_merge_drops_log(const struct replica *r)
@@ -128,7 +247,6 @@ bool snapshot_merge_drops_log(const struct replica *r)
 	const struct raft_shard *rs = raft_shard_of(r);
 
 	return r->limits.log_exhausted && raft_shard_unapplied(r) != 0 &&
-	       raft_last(rs->raft) > raft_base(rs->raft) &&
-	       raft_bits(rs->up_to_date & shard_connectivity_heard(r)) >=
-		       max_u32(OTHER_DISKS_MIN, r->view.copies_min);
+	       raft_last(rs->raft) > raft_base(rs->raft) && r->linked &&
+	       are_enough_disks(r, snapshot_holders(r));
 }

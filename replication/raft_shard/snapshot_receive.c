@@ -101,6 +101,7 @@ static void install(struct replica *r, uint64_t start, uint64_t floor, uint64_t 
 	/* A floor above the start stems from pruning, which the completed full pass supersedes. */
 	r->floor = r->floor > start ? floor : max_u64(r->floor, floor);
 	rs->applied = start;
+	rs->pruned_ahead = r->floor > start;
 	rs->is_void = rs->erased = false;
 	raft_set_void(rs->raft, false);
 	for (uint32_t i = 0; i < rs->entries_max; i++)
@@ -260,7 +261,8 @@ static void finish(struct replica *r, struct actions *a)
 	rs->knew = max_u64(rs->knew, applied);
 	r->counters.joins++;
 	effects_log(r, a);
-	install(r, p->start, p->floor, rs->stage_dropped);
+	install(r, p->start, rs->is_void ? p->floor : max_u64(p->floor, r->floor),
+		rs->stage_dropped);
 	effects_discard(rs);
 	note_end(r, rs->dropped, applied, a);
 	shard_request_retry_all(r);
@@ -358,8 +360,8 @@ static void end_keys(struct replica *r)
 		return;
 	}
 	p->phase = RECEIVE_PRUNE;
-	if (p->whole)
-		snapshot_merge_set_void(r);
+	if (p->whole && !snapshot_merge_begin_prune(r))
+		abandon(r, r->config.retransmit_ns);
 }
 
 void snapshot_receive_on_walk(struct replica *r, const struct event *ev, struct actions *a)
@@ -377,6 +379,21 @@ void snapshot_receive_on_walk(struct replica *r, const struct event *ev, struct 
 	end_walk(r);
 }
 
+/*
+ * The donor has applied no more than this node. A snapshot that an earlier leader offered may be
+ * out of its reach, so stop waiting for that one. The leader then sends entries or offers its own.
+ */
+static void reject_old_snapshot(struct replica *r)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+
+	if (!rs->is_void && rs->restore > rs->applied) {
+		rs->restore = 0;
+		raft_cancel_restore(rs->raft);
+	}
+	abandon(r, r->config.retransmit_ns);
+}
+
 static void advance(struct replica *r, struct fetch_stream *stream, struct actions *a)
 {
 	struct snapshot_receive *p = &raft_shard_of(r)->receive;
@@ -386,7 +403,7 @@ static void advance(struct replica *r, struct fetch_stream *stream, struct actio
 	fetch_stream_answered(&p->streams, stream, r->now_ns);
 	if (!fetch_stream_advance(&p->streams, stream)) {
 		if (!is_newer(raft_shard_of(r))) {
-			abandon(r, r->config.retransmit_ns);
+			reject_old_snapshot(r);
 			return;
 		}
 		if (p->phase == RECEIVE_KEYS) {

@@ -161,11 +161,33 @@ static void log_holds_many_uncommitted_entries(void **state)
 	fill_and_return(false);
 }
 
+/*
+ * After a crash, the entries since the last effects record are unapplied. With a witness a node may
+ * never drop them, so they must fit in the half segment that a snapshot can use beyond a full log.
+ */
+static void crash_leaves_few_entries_unapplied(void **state)
+{
+	(void)state;
+	start_cluster(0x4, 512, 4096);
+	for (uint32_t i = 1; i <= 350; i++) {
+		ask(DONOR, WIRE_PUT, key("kept", i % 50), value);
+		if (i % 50 == 0)
+			turn(2 * MS);
+	}
+	assert_int_equal(rig.status, STATUS_OK);
+	stop(AWAY);
+	start(AWAY, 0);
+	assert_true(replica_log(shard(0)).open_bytes + replica_log(shard(1)).open_bytes <=
+		    rig.node[AWAY].sb[0].segment_bytes / 4);
+	end_rig();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(store_is_full_of_deleted_keys),
 		cmocka_unit_test(log_is_full_of_deleted_keys),
+		cmocka_unit_test(crash_leaves_few_entries_unapplied),
 		cmocka_unit_test(log_holds_many_uncommitted_entries),
 	};
 

@@ -182,6 +182,7 @@ static void log_append(uint8_t n, const struct action *x)
 		assert_int_equal(x->kind, ACTION_VOID);
 		rec->key = (uint8_t)(x->entry - node->e);
 		rec->version = x->message.ts.version;
+		rec->flags = x->message.flags;
 		node->present[rec->key] = false;
 	}
 	rec->data = malloc(rec->bytes + 1u);
@@ -307,6 +308,7 @@ static void recover_forget(uint8_t n, const struct rig_record *rec)
 		n, replica_recover(node->r,
 				   &(struct recovered) { .kind = RECOVER_FORGET,
 							 .message = &(struct wire_message) {
+								 .flags = rec->flags,
 								 .ts.version = rec->version } }));
 	e = entry_of(n, rec->key, false);
 	if (e && e->version <= rec->version)

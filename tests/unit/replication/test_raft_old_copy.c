@@ -453,11 +453,36 @@ static void single_restart_does_not_wait(void **state)
 	assert_int_equal(rig_leader(), 0);
 }
 
+/* Every majority of four includes node 0 or node 2, but not necessarily node 2 alone. */
+static void two_intact_voters_of_four_suffice(void **state)
+{
+	uint32_t records = start(0xf);
+	uint64_t index;
+
+	(void)state;
+	rig_isolate(2);
+	index = rig_propose(0, "acknowledged");
+	rig_run(HEARTBEAT);
+	assert_int_equal(raft_commit(core(0)), index);
+	rig_crash(0);
+	rig_crash(3);
+	put_back(records);
+	rig_heal();
+	rig_run(10 * ELECTION);
+	assert_int_equal(rig_leader(), RAFT_NODE_NONE);
+	rig_restart(0);
+	rig_run(10 * ELECTION);
+	assert_int_equal(rig_leader(), 0);
+	assert_true(raft_commit(core(1)) > index);
+	assert_false(raft_lacks_vote(core(1)));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(old_copy_with_the_best_log_is_elected),
 		cmocka_unit_test(cold_start_waits_for_the_best_log),
+		cmocka_unit_test_teardown(two_intact_voters_of_four_suffice, done),
 		cmocka_unit_test_teardown(single_restart_does_not_wait, done),
 		cmocka_unit_test_teardown(elects_nobody_who_lacks_it, done),
 		cmocka_unit_test_teardown(follows_no_deposed_leader, done),

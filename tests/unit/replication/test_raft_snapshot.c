@@ -158,10 +158,12 @@ static void full_log_drops_entries_only_with_two_other_disks(void **state)
 	fall_behind(true);
 	limits = replica_limits(rig.node[AWAY].r);
 	limits->defer_growth = limits->log_exhausted = true;
-	rig_cut(AWAY, THIRD, true);
+	rig_crash(THIRD);
+	rig.node[AWAY].r->view.homes = 0x7;
+	shard(AWAY)->stale_disks = 1u << THIRD;
 	rig_run(500);
 	assert_int_not_equal(replica_log(rig.node[AWAY].r).open_bytes, 0);
-	rig_heal();
+	shard(AWAY)->stale_disks = 0; /* THIRD is down, but its disk counts */
 	RUN_UNTIL(replica_log(rig.node[AWAY].r).open_bytes == 0);
 	rig_run(5);
 	restart(AWAY);
@@ -286,6 +288,8 @@ static void void_node_relays_the_best_log(void **state)
 	(void)state;
 	for (uint32_t restarts = 0; restarts < 2; restarts++) {
 		block_with_best_log();
+		RUN_UNTIL(shard(AWAY)->receive.phase == RECEIVE_KEYS);
+		snapshot_merge_set_void(rig.node[AWAY].r); /* as if THIRD had been up to date */
 		RUN_UNTIL(replica_counters(rig.node[AWAY].r)->join_voided != 0);
 		rig_crash(LEADER);
 		rig_run(500);
@@ -312,9 +316,81 @@ static void waiting_for_a_donor_does_not_fail_the_node(void **state)
 	assert_survivors_serve();
 }
 
+/*
+ * THIRD falls out of the log. AWAY then acknowledges entries that it has no space to apply, among
+ * them a peak that will never fit, and has pruned for a snapshot when the leader's disk is lost.
+ * Returns the ID of a request that deleted a pruned key.
+ */
+static uint64_t lose_leader_after_pruning(bool third_waits)
+{
+	uint64_t deleting;
+
+	request = 0;
+	rig_begin(3, 1, 0);
+	rig.greedy = true;
+	RUN_UNTIL(rig_leader() == LEADER);
+	rig_crash(THIRD);
+	update_range(WIRE_PUT, 0, KEPT + 3);
+	for (uint32_t i = 0; i < 300; i++)
+		update(WIRE_PUT, 0);
+	rig.node[AWAY].keys_max = KEPT + 3;
+	update_range(WIRE_PUT, OLD, OLD + 6);
+	for (uint32_t i = 0; third_waits && i < 130; i++)
+		update(WIRE_PUT, 0);
+	update(WIRE_INCR, HOT);
+	/* This request would succeed if it were replayed without the key. */
+	rig_request(LEADER, WIRE_CAS, KEPT, ++request, "1", (struct op_ts) { 0, 0 });
+	RUN_UNTIL(rig.result.id == request);
+	assert_int_equal(rig.result.status, STATUS_CONFLICT);
+	update_range(WIRE_DEL, OLD, OLD + 6);
+	update_range(WIRE_DEL, KEPT, KEPT + 3);
+	deleting = request;
+	rig.in_order = true;
+	rig.delay_max_us = 3000;
+	replica_limits(rig.node[AWAY].r)->defer_growth = true;
+	RUN_UNTIL(replica_counters(rig.node[AWAY].r)->join_voided >= 2);
+	if (third_waits) {
+		rig_start(THIRD, 0);
+		RUN_UNTIL(shard(THIRD)->restore != 0);
+		assert_true(shard(THIRD)->restore > shard(AWAY)->applied + 2);
+	}
+	rig_wipe(LEADER);
+	rig_run(20);
+	replica_limits(rig.node[AWAY].r)->defer_growth = false;
+	return deleting;
+}
+
+static void pruned_node_donates_the_only_copy(void **state)
+{
+	(void)state;
+	for (uint32_t variant = 0; variant < 3; variant++) {
+		uint64_t deleting = lose_leader_after_pruning(variant == 2);
+
+		if (variant == 1)
+			restart(AWAY);
+		if (variant != 2)
+			rig_start(THIRD, 0);
+		RUN_UNTIL(rig_value(THIRD, 0) == 7 &&
+			  replica_counters(rig.node[THIRD].r)->joins != 0);
+		rig_run(1);
+		if (variant == 1)
+			restart(THIRD);
+		RUN_UNTIL(rig_value(THIRD, HOT) == 7 && raft_shard_joined(rig.node[THIRD].r));
+		/* The results of the DEL and the CAS are lost, and must not be computed again. */
+		for (uint64_t id = deleting - 9; id <= deleting; id += 9) {
+			rig.result.id = 0;
+			rig_request(THIRD, WIRE_DEL, KEPT + 2, id, NULL, (struct op_ts) { 0, 0 });
+			RUN_UNTIL(rig.result.id == id);
+			assert_int_equal(rig.result.status, STATUS_UNKNOWN);
+		}
+		assert_survivors_serve();
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(pruned_node_donates_the_only_copy),
 		cmocka_unit_test(void_node_relays_the_best_log),
 		cmocka_unit_test(waiting_for_a_donor_does_not_fail_the_node),
 		cmocka_unit_test(entry_waits_for_tombstone_collection),
