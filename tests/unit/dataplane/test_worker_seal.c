@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A sealed Raft hard state on disk: its bytes, its feature flag and its recovery. */
+/* Raft logs with the features SEALS and PRUNING: their bytes, their flags and their recovery. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
 #include "dataplane/worker_priv.h"
 #include "replication/raft/raft_priv.h"
+#include "replication/raft_shard/raft_shard_priv.h"
 #include "tests/unit/dataplane/worker_rig.h"
 
 #define SHARD	    1u
@@ -77,9 +80,61 @@ static void seal_is_announced_and_recovered(void **state)
 	rig_end();
 }
 
+/* Each line holds an offset and 64-bit little-endian words, in hexadecimal. The rest is zero. */
+static void load_fixture(const char *path, uint8_t *image)
+{
+	FILE *file = fopen(path, "re");
+	char line[128], *at;
+
+	assert_non_null(file);
+	memset(image, 0, LOG_OFFSET);
+	while (fgets(line, sizeof(line), file)) {
+		if (line[0] == '#')
+			continue;
+		for (uint64_t offset = strtoull(line, &at, 16); *at == ' '; offset += 8) {
+			assert_true(offset + 8 <= RIG_DISK_BYTES);
+			store_u64(image + offset, strtoull(at, &at, 16));
+		}
+	}
+	fclose(file);
+}
+
+static void fixture_opens_intact(void **state)
+{
+	struct store *store;
+
+	(void)state;
+	rig_engine = ENGINE_RAFT;
+	rig_make(RIG_NODES, 2);
+	load_fixture(SOURCE_ROOT "/tests/unit/dataplane/seals_and_pruning.txt",
+		     sim_disk_image(rig.node[0].disk));
+	assert_int_equal(features_on_disk(), FEATURE_SEALS | FEATURE_PRUNING);
+	rig_start(0);
+	rig_turn(WRITE_NS);
+	for (uint16_t shard = 0; shard < 2; shard++) {
+		const struct raft_shard *rs =
+			raft_shard_of(worker_replica(rig.node[0].worker, shard));
+
+		assert_int_equal(rs->raft->sealed_term, SEALED_TERM);
+		assert_int_equal(raft_last(rs->raft), 2);
+		assert_int_equal(rs->applied, 1);
+		assert_int_equal(rs->common.floor, 2);
+		assert_int_equal(rs->is_void, shard == 0);
+	}
+	store = worker_store(rig.node[0].worker);
+	assert_int_equal(store_usage(store).keys, 2);
+	for (uint32_t i = 0; i < store_usage(store).keys_end; i++)
+		if (store_entry(store, i))
+			assert_memory_equal(entry_value(store_entry(store, i)), "kept", 4);
+	rig_stop(0);
+	assert_int_equal(features_on_disk(), FEATURE_SEALS | FEATURE_PRUNING);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(fixture_opens_intact),
 		cmocka_unit_test(seal_is_announced_and_recovered),
 	};
 
