@@ -83,6 +83,7 @@ void sim_availability_submit(struct sim *s)
 		return;
 	while (slot_shard_of_key(key, sizeof(key), s->plan.shards) != a->step / 2)
 		key[1]++;
+	a->step |= a->reads_only;
 	if (a->step % 2 == 0) {
 		op.type = WIRE_PUT;
 		op.value = key;
@@ -166,6 +167,33 @@ static void report(struct sim *s)
 		      (unsigned long long)a->start_ns, a->absent, complete, state);
 }
 
+/* A new leader cannot read before it has committed the writes that it inherited. */
+static bool has_inherited_write(struct sim *s, uint8_t node)
+{
+	for (uint16_t shard = 0; shard < s->plan.shards; shard++) {
+		const struct replica *r = sim_node_replica(s, node, shard);
+		const struct raft *raft = r ? replica_raft(r) : NULL;
+
+		if (raft && raft_role(raft) == RAFT_LEADER && !raft_ready(raft) &&
+		    raft_commit(raft) < sim_image_of(s, node)->group[shard + 1].last_write)
+			return true;
+	}
+	return false;
+}
+
+/* Too few copies forbid only writes. Hermes may need a write, the replay, to read a key. */
+static bool must_serve_reads(struct sim *s)
+{
+	bool has_member = false;
+
+	for (uint8_t n = 0; sim_is_raft(s) && n < s->plan.nodes; n++) {
+		if (has_inherited_write(s, n))
+			return false;
+		has_member |= sim_view_member(s, n);
+	}
+	return has_member;
+}
+
 void sim_availability_review(struct sim *s)
 {
 	uint64_t *const counters[] = {
@@ -180,6 +208,11 @@ void sim_availability_review(struct sim *s)
 	schedule_review(s);
 	sim_image_read_all(s);
 	exemption = sim_quorum_exemption(s, (uint8_t)~s->availability.absent);
+	if (exemption == EXEMPT_FEW_COPIES && must_serve_reads(s)) {
+		s->overlaps.exempt_few_copies += !s->availability.reads_only;
+		s->availability.reads_only = true;
+		exemption = EXEMPT_NONE;
+	}
 	if (exemption != EXEMPT_NONE) {
 		++*counters[exemption];
 		finish(s, sim_exemption_text(exemption));

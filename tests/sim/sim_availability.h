@@ -16,6 +16,7 @@
 #define SIM_CANARY_PREFIX '!' /* no other key starts with it */
 
 struct sim_availability {
+	bool reads_only; /* fewer than copies_min nodes can store a write */
 	bool active;
 	uint8_t absent;			/* bitmap of the nodes that stay down */
 	const struct sim_node *awaited; /* must also recover from its lost state; may be NULL */

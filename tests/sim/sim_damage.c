@@ -21,6 +21,9 @@ static bool survives_loss(struct sim *s, uint8_t node)
 {
 	enum sim_exemption exemption = sim_quorum_exemption(s, (uint8_t)~sim_bit(node));
 
+	/* A leader may promote a learner before it can know of the damage. */
+	if (!sim_quorum_survives_promotion(s, (uint8_t)~sim_bit(node)))
+		exemption = EXEMPT_NO_QUORUM;
 	/* The operator restores the number of copies by replacing the disk. */
 	if (exemption == EXEMPT_NONE || exemption == EXEMPT_FEW_COPIES)
 		return true;

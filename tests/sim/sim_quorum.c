@@ -105,12 +105,12 @@ static bool is_provable(const struct sim *s, uint8_t nodes)
 
 /*
  * A drained node serves no clients. With the Raft engine it still counts as a copy, unless the
- * operator has forced the number of members below copies_min.
+ * operator has forced the number of members, including those that can join, below copies_min.
  */
 static bool has_enough_copies(const struct sim *s, uint8_t nodes)
 {
 	const struct membership_state *state = &s->service.newest;
-	bool drained_count = sim_is_raft(s) && raft_bits(state->members) >= state->copies_min;
+	uint8_t members = state->members;
 	uint32_t serving = 0, drained = 0;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
@@ -120,21 +120,60 @@ static bool has_enough_copies(const struct sim *s, uint8_t nodes)
 		    m->disk_id != s->service.node[n].disk_id ||
 		    (m->flags & (MEMBER_LEARNER | MEMBER_LEAVING)))
 			continue;
-		if (!(m->flags & MEMBER_DRAINED))
+		if (!(m->flags & MEMBER_DRAINED)) {
 			serving++;
-		else if (drained_count && !(m->flags & MEMBER_UNCOUNTED))
+			members |= sim_bit(n);
+		} else if (sim_is_raft(s) && !(m->flags & MEMBER_UNCOUNTED)) {
 			drained++;
+		}
 	}
-	return serving != 0 && serving + drained >= state->copies_min;
+	return serving != 0 && min_u32(serving + drained, raft_bits(members)) >= state->copies_min;
+}
+
+/*
+ * Nodes with damaged disks may complete a quorum if no decision can have been taken without an
+ * intact one. A replacement disk is a different node, and has no vote until it is added.
+ */
+static bool can_elect(const struct sim *s, const struct raft_conf *conf, uint8_t nodes)
+{
+	uint8_t intact = nodes & intact_disks(s);
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (s->service.newest.node[n].disk_id != s->service.node[n].disk_id)
+			nodes &= (uint8_t)~sim_bit(n);
+	return raft_conf_quorum(conf, nodes) && !raft_is_majority((uint8_t)~intact, conf->voters) &&
+	       !raft_is_majority((uint8_t)~intact, conf->voters_old);
+}
+
+/*
+ * A shard's voters may differ from those of the view service only while the operator adds or
+ * removes a node. A shard that has taken the vote from any other node has no excuse.
+ */
+static bool lacks_shard_quorum(const struct sim *s, uint32_t group, uint8_t nodes)
+{
+	struct raft_conf conf = newest_log(s, nodes & intact_disks(s), group)->conf;
+
+	if (can_elect(s, &conf, nodes))
+		return false;
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		const struct membership_node *m = &s->service.newest.node[n];
+
+		if (m->want != WANT_NONE && !(m->flags & MEMBER_LEAVING) &&
+		    sim_raft_was_voter(s, group, n))
+			conf.voters |= sim_bit(n);
+	}
+	return !can_elect(s, &conf, nodes);
 }
 
 enum sim_exemption sim_quorum_exemption(const struct sim *s, uint8_t nodes)
 {
 	uint8_t intact = nodes & intact_disks(s);
 
-	for (uint32_t group = 0; group < group_count(s); group++)
-		if (!raft_conf_quorum(&newest_log(s, intact, group)->conf, intact))
-			return group == SIM_GROUP_VIEW ? EXEMPT_NO_QUORUM : EXEMPT_NO_SHARD_QUORUM;
+	if (!can_elect(s, &newest_log(s, intact, SIM_GROUP_VIEW)->conf, nodes))
+		return EXEMPT_NO_QUORUM;
+	for (uint32_t group = 1; group < group_count(s); group++)
+		if (lacks_shard_quorum(s, group, nodes))
+			return EXEMPT_NO_SHARD_QUORUM;
 	if (sim_quorum_missing_keys(s, intact) != 0)
 		return EXEMPT_DATA_MISSING;
 	if (!is_provable(s, intact))
@@ -142,6 +181,14 @@ enum sim_exemption sim_quorum_exemption(const struct sim *s, uint8_t nodes)
 	if (!has_enough_copies(s, nodes))
 		return EXEMPT_FEW_COPIES;
 	return EXEMPT_NONE;
+}
+
+bool sim_quorum_survives_promotion(const struct sim *s, uint8_t nodes)
+{
+	struct raft_conf conf = newest_log(s, nodes & intact_disks(s), SIM_GROUP_VIEW)->conf;
+
+	conf.voters |= conf.learners;
+	return can_elect(s, &conf, nodes);
 }
 
 /* ---- silent rollback ------------------------------------------------------------------------- */
@@ -185,9 +232,6 @@ static bool key_survives(const struct sim *s, uint8_t node, uint32_t key,
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		const struct sim_image_key *k = &sim_image_of(s, n)->key[key];
 
-		/* A replacement that is still being filled is a second damaged disk. */
-		if (n != node && s->node[n].blank)
-			continue;
 		if (op_ts_compare(k->held, before->held) >= 0 &&
 		    (op_ts_compare(k->stored, before->stored) >= 0 ||
 		     op_ts_compare(k->held, before->stored) >= 0))

@@ -12,7 +12,7 @@
 /* Why a set of nodes need not serve. */
 enum sim_exemption {
 	EXEMPT_NONE,
-	EXEMPT_NO_QUORUM,	/* its intact disks are no majority of the voters */
+	EXEMPT_NO_QUORUM,	/* it is no majority, or one avoids its intact disks */
 	EXEMPT_NO_SHARD_QUORUM, /* the same, for the voters of a Raft shard */
 	EXEMPT_DATA_MISSING,	/* an acknowledged write is on none of its intact disks */
 	EXEMPT_UNPROVABLE,	/* the absent nodes could have acknowledged writes without it */
@@ -23,6 +23,9 @@ const char *sim_exemption_text(enum sim_exemption exemption);
 
 /* Return the first exemption that applies when only `nodes` are running. */
 enum sim_exemption sim_quorum_exemption(const struct sim *s, uint8_t nodes);
+
+/* Test whether `nodes` could still elect a leader if the view service's learners became voters. */
+bool sim_quorum_survives_promotion(const struct sim *s, uint8_t nodes);
 
 /*
  * Test whether the cluster can survive that a disk silently went back from `before` to its present

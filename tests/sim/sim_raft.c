@@ -52,6 +52,7 @@ static void clear(struct sim_group *g)
 	g->committed = g->elections = 0;
 	g->conf = (struct raft_conf) { 0 };
 	g->conf_index = 0;
+	memset(g->voter_disk, 0, sizeof(g->voter_disk));
 	memset(g->leader, 0, sizeof(g->leader));
 	memset(g->member, 0, sizeof(g->member));
 }
@@ -243,6 +244,8 @@ static void look_commit(struct sim *s, uint8_t node, uint32_t group, const struc
 	/* The one that the first log begins with is no entry, and others may have left the log. */
 	if (raft_conf_index(r) <= commit)
 		see_conf(g, raft_conf_index(r), raft_conf(r));
+	if (g->conf.voters & sim_bit(node))
+		g->voter_disk[node] = s->service.newest.node[node].disk_id;
 	for (uint64_t i = g->committed + 1; i <= commit; i++)
 		entry_at(g, i)->decided = decided_in(r);
 	g->committed = max_u64(g->committed, commit);
@@ -392,6 +395,11 @@ void sim_raft_lied(struct sim *s, uint8_t node)
 		memset(m, 0, sizeof(*m));
 		m->held = held;
 	}
+}
+
+bool sim_raft_was_voter(const struct sim *s, uint32_t group, uint8_t node)
+{
+	return s->rafts->group[group].voter_disk[node] == s->service.node[node].disk_id;
 }
 
 void sim_raft_applied(struct sim *s, uint8_t node, uint32_t group, uint64_t index, uint32_t digest)

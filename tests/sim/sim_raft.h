@@ -44,6 +44,7 @@ struct sim_group {
 	uint64_t elections;
 	struct raft_conf conf; /* the newest that is committed anywhere */
 	uint64_t conf_index;
+	uint32_t voter_disk[NODES_MAX]; /* each node's registered disk when it last was a voter */
 	struct sim_raft_member member[NODES_MAX];
 };
 
@@ -81,6 +82,9 @@ uint32_t sim_raft_key(const struct sim_rafts *rafts, uint32_t group, uint64_t in
 
 /* sim_raft_counts_on: a shard's group that the node is in, as was last committed; 0: none. */
 uint32_t sim_raft_counts_on(const struct sim_rafts *rafts, uint8_t node);
+
+/* Test whether a committed configuration has made the node a voter with its present disk. */
+bool sim_raft_was_voter(const struct sim *s, uint32_t group, uint8_t node);
 
 /* Return the term of a committed entry, or 0 if no node has shown it. */
 uint32_t sim_raft_term(const struct sim_rafts *rafts, uint32_t group, uint64_t index);
