@@ -14,8 +14,7 @@ static void check(struct alarm *t)
 	/* A cluster that serves other requests is overloaded rather than unreachable. */
 	uint64_t since_ns = max_u64(g->contact.since_ns, g->queues.served_ns);
 
-	if (g->contact.failures > 0 || g->connection_count > 0)
-		acl_refresh(g);
+	acl_refresh(g);
 	if (g->contact.failures == 0)
 		return;
 	alarm_set(&g->alarms, t, RETRY_NS);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * contact.h: detects that the gateway is cut off from its cluster, and then drains its connections
- * so that clients move to another node. The ACL refresh serves as the probe. It is repeated while
- * it fails or clients are connected, so an unused gateway sends no requests.
+ * so that clients move to another node. The ACL refresh serves as the probe. It is repeated at
+ * least once per second, so that health checks are accurate for a gateway without clients too.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_CONTACT_H
 #define CAIRN_MGMT_REDIS_GATEWAY_CONTACT_H
