@@ -19,6 +19,8 @@ from resp import Client, Lab, labs
 from lab import expect, note
 
 PASSED_MIN = 350
+# This excused test passes whenever the expiry time happens to shift by less than a millisecond.
+TIMING_DEPENDENT = {"PEXPIRETIME returns absolute expiration time in milliseconds"}
 UNITS = """type/string type/incr keyspace scan expire protocol quit multi info-command introspection
     introspection-2 other pubsub bitops bitfield""".split()
 TAGS = "-slow -needs:debug -needs:repl -needs:save"
@@ -76,7 +78,8 @@ def test(build, args):
         note(f"{passed} of {sum(r.total() for r in right.values())}, and {beyond} beyond those")
         expect(not failed - excused(), f"these fail: {failed - excused()}")
         if not args:
-            expect(not excused() - failed, f"these need no excuse: {excused() - failed}")
+            needless = excused() - failed - TIMING_DEPENDENT
+            expect(not needless, f"these need no excuse: {needless}")
             expect(passed >= PASSED_MIN, f"fewer than {PASSED_MIN} pass")
 
 
