@@ -29,6 +29,12 @@ uint8_t combine_legacy_peers(const struct replica *r)
 	return peers_with_support(r, false);
 }
 
+uint8_t combine_unknown_peers(const struct replica *r)
+{
+	return replica_others(r) &
+	       (uint8_t) ~(peers_with_support(r, true) | combine_legacy_peers(r));
+}
+
 bool combine_ack_is_unsafe(const struct replica *r, const struct op *op, uint8_t from,
 			   struct op_ts held)
 {
@@ -190,7 +196,10 @@ void combine_send(struct replica *r, const struct entry *e, struct actions *a)
 		last->message.prior = 0;
 		return;
 	}
+	to &= (uint8_t)~combine_unknown_peers(r);
 	last->to = to;
+	if (to == 0) /* the update is retransmitted after their HELLO */
+		return;
 	if (!f && front && front->combined != 0 && op_ts_same(inv.ts, front->ts))
 		f = build_manifest(r, front);
 	if (!f)

@@ -41,6 +41,9 @@ const struct op *combine_last(const struct replica *r, const struct op *op);
 /* Returns the peers that are known to run a release without combining. */
 uint8_t combine_legacy_peers(const struct replica *r);
 
+/* Returns the peers whose release is not known yet. They must not receive combined updates. */
+uint8_t combine_unknown_peers(const struct replica *r);
+
 /*
  * Returns whether a peer that acknowledged the op's blind write with `held` may be a downgraded
  * node that holds a concurrent exclusive update. Such a node does not know that it must reject it.
@@ -56,7 +59,7 @@ bool combine_may_follow(const struct op *op, struct op_ts unbased);
 
 /*
  * Completes the last action, which sends an INV of a combined update of this key, by inserting the
- * manifest before it.
+ * manifest before it. Peers of unknown release are removed from its recipients.
  */
 void combine_send(struct replica *r, const struct entry *e, struct actions *a);
 

@@ -467,6 +467,34 @@ static void a_downgraded_node_copies_an_exclusive_update_as_unbased(void **state
 	assert_true(entry_is_unbased(copy->flags, copy->ts.version, copy->prior));
 }
 
+static void a_node_of_unknown_release_gets_no_combined_update(void **state)
+{
+	struct rig_packet fetch = *rig_find(WIRE_ACK, 2, 0), put;
+	struct replica *r = rig_nodes[0].r;
+
+	(void)state;
+	start_two_incrs();
+	put = fetch;
+	put.bytes[0] = 'k' + KEY;
+	put.m = (struct wire_message) { .type = WIRE_INV,
+					.key_bytes = 1,
+					.id = hermes_no_op_id(rig_nodes[2].r),
+					.ts = { EXCLUSIVE - STEP_EXCLUSIVE + STEP_BLIND,
+						writer_make(2, 1) } };
+	fetch.m = (struct wire_message) { .type = WIRE_FETCH };
+	for (int announced = 0; announced < 2; announced++) {
+		rig_drop_all();
+		r->peers[2].told = announced ? r->peers[2].incarnation : 0;
+		rig_give(&put);
+		r->view.shadows = replica_bit(2);
+		rig_give(&fetch);
+		r->view.shadows = 0;
+		assert_int_equal(rig_find(WIRE_INV, 0, 2) != NULL, announced);
+		assert_int_equal(rig_find(WIRE_COPY, 0, 2) != NULL, announced);
+		assert_null(rig_find(WIRE_ACK, 0, 2));
+	}
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -486,6 +514,7 @@ int main(void)
 		CASE(an_ack_of_an_aborted_attempt_does_not_count),
 		CASE(an_older_release_prevents_combining),
 		CASE(a_downgraded_node_copies_an_exclusive_update_as_unbased),
+		CASE(a_node_of_unknown_release_gets_no_combined_update),
 		CASE(a_downgraded_node_gets_an_anonymous_update),
 		CASE(a_downgraded_node_cannot_commit_superseded_requests),
 		CASE(a_retry_with_a_queue_recognizes_its_original),
