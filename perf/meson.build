@@ -1,4 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
+qualify_deps = [mgmt_dep, blockdev_file_dep, nic_ids_dep, jansson_dep, cc.find_library('m')]
+qualify_lib = static_library('qualify',
+  'qualify/cpus.c', 'qualify/disks.c', 'qualify/findings.c', 'qualify/lab.c', 'qualify/latency.c',
+  'qualify/peers.c', 'qualify/ports.c', 'qualify/sysfs.c', 'histogram.c', '../mgmt/cairnctl/nic.c',
+  '../dataplane/port/hugepage.c', dependencies: qualify_deps, override_options: mgmt_options)
+qualify_dep = declare_dependency(link_with: [qualify_lib, cli_lib], dependencies: qualify_deps)
+
 # cairn-bench, the installed load generator. It includes the linearizability checker. For its `core`
 # command, the linker redirects disk and port calls to in-memory implementations.
 memory_disk_wrap = []
@@ -11,14 +18,14 @@ foreach name : ['link', 'receive', 'alloc', 'send', 'free', 'maintain', 'counter
 endforeach
 cairn_bench = executable('cairn-bench',
   ['bench_client.c', 'bench_core.c', 'bench_floor.c', 'bench_options.c', 'bench_run.c',
-   'cairn_bench.c', 'core_clients.c', 'core_nodes.c', 'floor.c', 'floor_node.c', 'histogram.c',
+   'cairn_bench.c', 'core_clients.c', 'core_nodes.c', 'floor.c', 'floor_node.c',
    'load.c', 'load_value.c', 'memory_disk.c', 'memory_port.c', 'port.c', 'report.c', 'target.c',
-   'zipf.c',
+   'zipf.c', 'bench_qualify.c',
    '../tests/check/check.c', '../tests/check/check_absent.c', '../tests/check/check_file.c',
    '../tests/check/check_hidden.c', '../tests/check/check_sort.c', '../tests/check/check_text.c'],
   include_directories: root, link_with: node_lib,
   dependencies: [cairn_dep, client_core_dep, switch_dep, dataplane_dep, blockdev_file_dep, mgmt_dep,
-    jansson_dep, cc.find_library('m')],
+    qualify_dep, jansson_dep, cc.find_library('m')],
   link_args: [memory_disk_wrap, memory_port_wrap], install: true)
 if not build_benchmarks
   subdir_done()

@@ -225,6 +225,7 @@ unit_tests = [
   {'name': 'watchdogs', 'deps': cairnd_dep},
   {'name': 'slow', 'deps': telemetry_dep},
   {'name': 'trace', 'deps': [telemetry_dep, sim_disk_dep], 'rigs': ['worker', 'worker_client']},
+  {'name': 'qualify', 'deps': qualify_dep},
   {'name': 'api_log', 'deps': cairnd_dep},
   {'name': 'cluster_reasons', 'deps': cairnd_dep},
   {'name': 'member_display', 'deps': [cairnd_dep, cli_dep]},

@@ -76,6 +76,7 @@ smoke_tests = {
     'bad_input': {'timeout': 120, 'short': ['hermes']},
     'bench_core': {'timeout': 120, 'engines': ['hermes']},
     'bench_run': {'timeout': 120},
+    'qualify': {'timeout': 300, 'engines': ['hermes']},
     'guide': {'timeout': 120, 'engines': ['hermes']},
     'keys': {'timeout': 120, 'engines': ['hermes']},
     'monitored': {'timeout': 900, 'engines': ['hermes']},
