@@ -205,6 +205,7 @@ unit_tests = [
   {'name': 'client_retry', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_scan', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client', 'deps': [cairn_dep, replication_dep, dependency('threads')], 'rigs': ['client_server']},
+  {'name': 'gso', 'deps': [cairn_dep, replication_dep], 'rigs': ['client_server']},
   {'name': 'client_lives', 'deps': [cairn_dep, replication_dep], 'rigs': ['client_server']},
   {'name': 'kv_pipe', 'deps': [kv_text_dep, mgmt_dep],
     'sources': files('../mgmt/kv/kv_pipe.c', '../mgmt/kv/kv_scan.c',

@@ -243,6 +243,8 @@ int direct_connect(const struct cairn_options *options, const char *local_creden
 	c->rings = calloc(1, sizeof(*c->rings));
 	status = c->rings ? rings_init(c->rings, error) : -ENOMEM;
 	if (!status)
+		status = gso_init(&c->gso, error);
+	if (!status)
 		status = options_check(options, c, error);
 	if (status)
 		goto fail;

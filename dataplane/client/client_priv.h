@@ -12,6 +12,7 @@
 #include "dataplane/client/cairn.h"
 #include "dataplane/client/core.h"
 #include "dataplane/client/endpoint.h"
+#include "dataplane/client/gso.h"
 #include "dataplane/client/lookup.h"
 #include "dataplane/client/rings.h"
 
@@ -69,6 +70,7 @@ struct cairn {
 	int fd; /* -1 if the socket could not be opened */
 	uint64_t fd_device, fd_inode;
 	struct rings *rings;
+	enum gso_mode gso;
 	uint64_t udp_sent_ns; /* when a datagram last went to the socket */
 	uint32_t *own;	      /* reads 0 in a forked child; if NULL, compare `pid` instead */
 	pid_t pid;

@@ -122,8 +122,7 @@ static void flush(struct cairn *c)
 	struct batch *b = &c->out;
 
 	while (b->done < b->count) {
-		int sent = sendmmsg(c->fd, b->header + b->done, b->count - b->done,
-				    MSG_NOSIGNAL | MSG_DONTWAIT);
+		int sent = gso_send(c->fd, b, &c->gso);
 
 		if (sent > 0) {
 			b->done += (uint32_t)sent;

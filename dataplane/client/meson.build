@@ -7,7 +7,7 @@ client_core_lib = static_library('client_core', client_core_sources, include_dir
 client_core_dep = declare_dependency(link_with: client_core_lib, include_directories: root,
   dependencies: auth_dep)
 
-cairn_sources = files('client.c', 'credential_file.c', 'datagrams.c', 'rings.c', 'shm_link.c', 'endpoint.c', 'sync_api.c', 'lookup.c', 'must.c', 'server_list.c', 'scan.c', 'text.c')
+cairn_sources = files('client.c', 'credential_file.c', 'datagrams.c', 'gso.c', 'rings.c', 'shm_link.c', 'endpoint.c', 'sync_api.c', 'lookup.c', 'must.c', 'server_list.c', 'scan.c', 'text.c')
 cairn_static = static_library('cairn', cairn_sources, include_directories: root,
   link_with: [client_core_lib, auth_lib, replication_lib], install: true)
 cairn_map = meson.current_source_dir() / 'libcairn.map'
