@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <sched.h>
 
+#include "dataplane/port/linger.h"
 #include "dataplane/worker.h"
 
 static int pin_to(int core)
@@ -36,8 +37,19 @@ static void rest(struct poller *p, uint64_t now_ns)
 							     .vain = s->vain });
 }
 
+/* Disarms the wakeups first, so that peers and clients need no system call meanwhile. */
+static void yield(struct poller *p, struct linger *linger, uint64_t now_ns)
+{
+	if (p->sleeper.armed)
+		sleeper_wake(&p->sleeper);
+	sched_yield();
+	linger_yielded(linger, now_ns, idle_clock_ns());
+}
+
 int poller_run(struct poller *p)
 {
+	struct linger linger = { 0 };
+
 	if (p->core >= 0) {
 		int r = pin_to(p->core);
 
@@ -57,8 +69,11 @@ int poller_run(struct poller *p)
 
 		if (worker_has_news(p->worker))
 			wake_others(p);
+		linger.worked |= did > 0;
 		if (did > 0)
 			sleeper_work(&p->sleeper);
+		else if (p->policy == IDLE_WAIT && linger_wanted(&linger, now_ns))
+			yield(p, &linger, now_ns);
 		else
 			rest(p, now_ns);
 	}

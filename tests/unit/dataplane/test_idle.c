@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "dataplane/port/idle.h"
+#include "dataplane/port/linger.h"
 
 static struct idle idle;
 
@@ -74,9 +75,40 @@ static void background_and_back(void **state)
 	assert_int_equal(sched_getscheduler(0), SCHED_OTHER);
 }
 
+/* Returns after how many of 100 events, gap_ns apart, the worker lingers. */
+static uint32_t count_lingering(struct linger *l, uint64_t *now_ns, uint64_t gap_ns)
+{
+	uint32_t count = 0;
+
+	for (int i = 0; i < 100; i++) {
+		*now_ns += gap_ns;
+		l->worked = true;
+		count += linger_wanted(l, *now_ns);
+		assert_false(linger_wanted(l, *now_ns + LINGER_NS));
+	}
+	return count;
+}
+
+static void lingering_needs_steady_traffic_and_a_free_cpu(void **state)
+{
+	struct linger l = { 0 };
+	uint64_t now_ns = 0;
+
+	(void)state;
+	assert_int_equal(count_lingering(&l, &now_ns, 1000000), 0);
+	assert_int_equal(count_lingering(&l, &now_ns, 100000), 101 - LINGER_STREAK);
+	linger_yielded(&l, now_ns - 30000, now_ns);
+	assert_int_equal(count_lingering(&l, &now_ns, 100000), 100);
+	linger_yielded(&l, now_ns - 3000000, now_ns);
+	assert_int_equal(count_lingering(&l, &now_ns, 100000), 0);
+	now_ns += LINGER_PAUSE_MAX_NS;
+	assert_int_equal(count_lingering(&l, &now_ns, 100000), 100 - LINGER_STREAK);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(lingering_needs_steady_traffic_and_a_free_cpu),
 		cmocka_unit_test(long_work_offers_a_shared_core),
 		cmocka_unit_test(no_more_often_than_needed),
 		cmocka_unit_test(a_core_of_ones_own_is_kept),
