@@ -3,8 +3,9 @@
 """Compare a client on a node's machine with a baseline.
 
   put   p50 of a lone durable PUT in a three-node mesh / the kernel-UDP baseline (udp_floor)
-  get   p50 of a lone GET with client and worker polling / Redis on a UNIX socket
-  cpu   client CPU time per GET with 64 in flight, shared memory / UDP
+  get   p50 of a lone GET of one key with client and worker polling / Redis on a UNIX socket
+  cpu   client CPU time per GET with 64 in flight, shared memory / UDP without GSO
+  gso   client CPU time per 800-byte PUT with 64 in flight, UDP with / without GSO
 
 The speed of a machine and its disk drifts, so the two sides take short turns in alternating order.
 The result is the median of the ratios within each pair of turns.
@@ -53,10 +54,10 @@ class Bench:
     def tool(self, name: str, *args: object, **env: str) -> Any:
         return json.loads(run(self.build / "perf" / name, *args, **env))
 
-    def client(self, field: str, options: str, transport: str = "auto") -> float:
+    def client(self, field: str, options: str, transport: str = "auto", gso: str = "off") -> float:
         result = self.tool("cairn-bench", "client", "--target", f"lab:{self.directory}/lab",
                            "--servers", "any", "-o", "json", *options.split(),
-                           CAIRN_TRANSPORT=transport)
+                           CAIRN_TRANSPORT=transport, CAIRN_GSO=gso)
         if transport == "auto" and result["sent_shm"] < 0.9 * result["sent"]:
             print("warning: a turn ran partly over UDP", file=sys.stderr)
         return float(result[field])
@@ -85,11 +86,24 @@ def redis(socket: Path) -> Iterator[None]:
 @contextlib.contextmanager
 def get(bench: Bench) -> Sides:
     socket, config = bench.directory / "redis.sock", bench.directory / "lab/node0/node.toml"
+    cores = os.sched_getaffinity(0)
+    if len(cores) < 2:
+        sys.exit("get needs two cores; select other comparisons with --only")
+
+    def polling() -> float:
+        for thread in os.listdir(f"/proc/{node}/task"):
+            os.sched_setaffinity(int(thread), {max(cores)})
+        os.sched_setaffinity(0, cores - {max(cores)})
+        try:
+            return bench.client("p50_us", "--inflight 1 --wait poll --keys 1 --warmup 60k "
+                                "--requests 50k")
+        finally:
+            os.sched_setaffinity(0, cores)
 
     def baseline() -> float:
         os.kill(node, signal.SIGSTOP)  # the polling worker must not take a core from Redis
         try:
-            result = bench.tool("kv_load", "redis", socket, "get", 1, 64, 0.02, 0.1, 1)
+            result = bench.tool("kv_load", "redis", socket, "hot get", 1, 64, 0.02, 0.1, 1)
             return float(result["p50_us"])
         finally:
             os.kill(node, signal.SIGCONT)
@@ -101,8 +115,7 @@ def get(bench: Bench) -> Sides:
         bench.lab("start")
         node = next(row["PID"] for row in json.loads(bench.lab("status", "-o", "json"))["processes"]
                     if row["PROGRAM"] == "cairn-dataplane")
-        yield (lambda: bench.client("p50_us", "--inflight 1 --wait poll --keys 1000 --warmup 50k "
-                                    "--requests 50k"), baseline)
+        yield polling, baseline
 
 
 @contextlib.contextmanager
@@ -111,6 +124,14 @@ def cpu(bench: Bench) -> Sides:
     with bench.running():
         yield (lambda: bench.client("cpu_us", options),
                lambda: bench.client("cpu_us", options, "udp"))
+
+
+@contextlib.contextmanager
+def gso(bench: Bench) -> Sides:
+    options = "--op put --value 800 --inflight 64 --keys 1000 --warmup 0 --requests 3000"
+    with bench.running():
+        yield (lambda: bench.client("cpu_us", options, "udp", "on"),
+               lambda: bench.client("cpu_us", options, "udp", "off"))
 
 
 def compare(name: str, sides: tuple[Turn, Turn], pairs: int) -> None:
@@ -125,7 +146,7 @@ def compare(name: str, sides: tuple[Turn, Turn], pairs: int) -> None:
 
 
 def main() -> None:
-    rows = {"put": put, "get": get, "cpu": cpu}
+    rows = {"put": put, "get": get, "cpu": cpu, "gso": gso}
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", type=Path, help="build directory, such as .build/release")
