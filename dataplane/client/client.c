@@ -698,9 +698,11 @@ uint64_t cairn_sleep_ns(const struct cairn *c)
 	if (c->unsent || c->kept_head || client_core_finished(c->core) || client_has_forked(c))
 		return 0;
 	timer_ns = client_core_deadline_ns(c->core);
+	if (c->rings->paused)
+		timer_ns = min_u64(timer_ns, c->rings->pause_end_ns);
 	if (timer_ns != UINT64_MAX)
 		timer_ns -= min_u64(client_clock_ns(), timer_ns);
-	return c->out.count || c->rings->paused ? min_u64(timer_ns, NS_PER_S / 1000) : timer_ns;
+	return c->out.count ? min_u64(timer_ns, NS_PER_S / 1000) : timer_ns;
 }
 
 int cairn_wait(struct cairn *c, uint64_t timeout_ns)
