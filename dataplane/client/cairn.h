@@ -268,7 +268,7 @@ struct cairn_options {
  *
  *   -EINVAL   endpoints is missing, malformed or has more than CAIRN_SERVERS_MAX entries,
  *             preferred_server has no endpoint, operations_max is out of range, or
- *             CAIRN_TRANSPORT is neither auto nor udp
+ *             the environment variable CAIRN_TRANSPORT or CAIRN_GSO is invalid
  *   -ENOENT   a host name has no IPv4 address
  *   -EAGAIN   a name server did not respond
  *   -ENOMEM   out of memory

@@ -7,6 +7,7 @@ import signal
 import subprocess
 
 from lab import Failed, Lab, Result, expect, main, note, until
+from shared_memory import rings
 
 RECORDS = 3000
 # Whoever else uses this machine: no node is to be left out for being late.
@@ -68,6 +69,17 @@ def many(machines):
                f"all records, on the machine of node {here.node}")
 
 
+def shared_memory(lab, machine):
+    """A long import moves from the relay to the local node's rings."""
+    child = subprocess.Popen([*machine.inside, lab.ctl_path, "kv", "import", "-", "--node",
+                              str(machine.node)], env=machine.env, stdin=subprocess.PIPE, bufsize=0)
+    lab.children.append(child)
+    records = "".join(f"ring{i}\t{'v' * 800}\n" for i in range(100)).encode()
+    until(lambda: child.stdin.write(records) and rings(child.pid), 60, "the import maps rings")
+    child.communicate(records * 10, timeout=100)
+    expect(child.returncode == 0, "the import failed")
+
+
 def restarted(lab, machine):
     """A client under way finds the way in where it was when its node comes back."""
     path, acked = lab.path("long"), lab.path("long.acked")
@@ -97,6 +109,7 @@ def test(build, _args):
         everyone_to_everyone(machines)
         in_containers(lab, machines[0])
         many(machines)
+        shared_memory(lab, machines[1])
         restarted(lab, machines[2])
         note("own_machine: every node is reached from the machines of all")
         lab.ctl("lab", "down", code=0)
