@@ -125,7 +125,7 @@ static void accept_all(struct shm_server *s)
 	int fd;
 
 	while ((fd = accept4(s->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0) {
-		uint32_t index = (uint32_t)__builtin_ffsll((long long)~s->used) - 1;
+		uint32_t index = s->used == UINT64_MAX ? 0 : (uint32_t)__builtin_ctzll(~s->used);
 
 		if (!has_capacity(s) || !watch(s->events, fd, 0, index)) {
 			close(fd);

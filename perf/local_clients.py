@@ -68,7 +68,7 @@ def put(bench: Bench) -> Sides:
     with bench.running("--links", "mesh"):
         yield (lambda: bench.client("p50_us", "--op put --inflight 1 --keys 100 --warmup 100 "
                                     "--requests 600"),
-               lambda: bench.tool("udp_floor", bench.directory, 1, 64, 0.07, 0.2)["p50_us"])
+               lambda: float(bench.tool("udp_floor", bench.directory, 1, 64, 0.07, 0.2)["p50_us"]))
 
 
 @contextlib.contextmanager
