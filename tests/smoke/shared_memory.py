@@ -16,10 +16,10 @@ INCR, BATCH, SECOND = 5, 16, 10**9
 
 
 def rings(pid="self"):
-    """The address ranges of a process's rings."""
+    """The address ranges of a process's rings, by inode number."""
     with open(f"/proc/{pid}/maps") as maps:
-        return [[int(end, 16) for end in line.split()[0].split("-")]
-                for line in maps if "cairn-rings" in line]
+        return {line.split()[4]: [int(end, 16) for end in line.split()[0].split("-")]
+                for line in maps if "cairn-rings" in line}
 
 
 class Client:
@@ -96,11 +96,17 @@ def faulty_clients(lab):
     client = Client(lab, "bystander").attach()
     node = lab.pid("cairn-dataplane", 0)
 
+    def record_rings():
+        """Tells this test's rings apart from those of the lab's gateways."""
+        with open(lab.path("inodes"), "a") as inodes:
+            print(*rings(), file=inodes)
+
     def inherit(key):
         client.key, client.sums = key.encode(), []
         client.run(1)
         expect(not rings(), "the child still maps its parent's rings")
         client.attach().send()
+        record_rings()
 
     def killed():
         inherit("killed")
@@ -108,7 +114,7 @@ def faulty_clients(lab):
 
     def scribbles(seed):
         inherit(f"scribbles{seed}")
-        for start, end in rings():
+        for start, end in rings().values():
             ctypes.memmove(start, random.Random(seed).randbytes(end - start), end - start)
         client.finish()
         client.run()
@@ -119,9 +125,12 @@ def faulty_clients(lab):
         in_child(client, killed, signal.SIGKILL)
         in_child(client, lambda: scribbles(seed))
     expect(client.counter("shm_links_lost") == 0, "the bystander lost its rings")
+    record_rings()
     client.close()
     expect(lab.pid("cairn-dataplane", 0) == node, "the dataplane restarted")
-    until(lambda: not rings(node), 30, "the node frees all rings")
+    with open(lab.path("inodes")) as inodes:
+        ours = set(inodes.read().split())
+    until(lambda: ours and ours.isdisjoint(rings(node)), 30, "the node frees the clients' rings")
 
 
 def event_loop(lab):
@@ -155,7 +164,8 @@ def fallback(lab):
     client.finish()
     lab.serving()
     node = lab.pid("cairn-dataplane", 0)
-    until(lambda: client.run() and rings(node), 60, "the client attaches to the restarted node")
+    until(lambda: client.run() and rings().keys() & rings(node), 60,
+          "the client attaches to the restarted node")
     client.close()
 
 
