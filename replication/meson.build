@@ -3,7 +3,7 @@
 
 # A Hermes step passes through all of these files. They form one translation unit so that the
 # compiler can inline the calls between them.
-replication_sources = files('core/edit.c', 'core/reserve.c',
+replication_sources = files('core/edit.c', 'core/lock.c', 'core/reserve.c',
   'core/number.c', 'core/replica_common.c', 'core/scan.c',
   'core/session.c', 'core/slot.c', 'core/types.c', 'core/value_meta.c', 'core/wire.c',
   'hermes/answer.c', 'hermes/execute.c', 'hermes/expiry.c', 'hermes/hermes.c', 'hermes/retransmit.c',
@@ -15,7 +15,7 @@ replication_lib = static_library('replication', replication_sources, include_dir
 # The remaining files are compiled separately, so that they do not affect inlining above.
 replication_other_sources = files('core/fetch_stream.c', 'core/pieces.c', 'core/raft_wire.c',
   'core/session_copy.c', 'core/session_gaps.c', 'core/squeeze.c', 'core/piece_stage.c',
-  'core/clocks.c', 'core/deadlines.c', 'hermes/donor.c', 'hermes/generation.c', 'hermes/join.c',
+  'core/clocks.c', 'core/deadlines.c', 'core/replica_locks.c', 'hermes/donor.c', 'hermes/generation.c', 'hermes/join.c',
   'hermes/compare.c', 'hermes/digest.c', 'hermes/walk.c', 'hermes/combine.c', 'hermes/manifest.c',
   'hermes/reconcile.c', 'hermes/recover.c')
 raft_sources = files('raft/append.c', 'raft/cold_start.c', 'raft/conf.c',

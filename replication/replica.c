@@ -335,7 +335,18 @@ void replica_collect(struct replica *r, const struct entry *e)
 	r->counters.collected++;
 	if (!is_raft(r))
 		hermes_shard_collect(r, e);
+	r->collected_seq = max_u64(r->collected_seq, e->persist_seq);
 	r->floor = max_u64(r->floor, e->version);
+}
+
+struct lock_activity *replica_lock_activity(struct replica *r)
+{
+	return &r->locks;
+}
+
+bool replica_entry_is_txn(const uint8_t *data, uint32_t bytes)
+{
+	return raft_shard_is_txn(data, bytes);
 }
 
 /* ---- deadlines ------------------------------------------------------------------------------- */

@@ -194,4 +194,10 @@ void replica_log_tell(struct replica *r, enum log_news news, uint64_t value);
 uint32_t replica_entry_key(const uint8_t *data, uint32_t bytes, const uint8_t **ret_key);
 bool replica_carried(const struct raft_message *m, struct wire_message *ret_update);
 
+/* Returns what the replica has observed of transactions. The caller may clear it between steps. */
+struct lock_activity *replica_lock_activity(struct replica *r);
+
+/* Returns whether the data of a shard's Raft entry is a step of a transaction. */
+bool replica_entry_is_txn(const uint8_t *data, uint32_t bytes);
+
 #endif

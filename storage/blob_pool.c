@@ -15,7 +15,7 @@
 #define PAGES_EXAMINED	 32u	     /* pages examined to find a sparse one */
 #define OWNERS_AHEAD	 8u	     /* prefetch distance during evacuation */
 
-_Static_assert(UPDATE_BYTES_MAX % BLOB_UNIT == 0, "the largest class is exact");
+_Static_assert(ENTRY_BYTES_MAX % BLOB_UNIT == 0, "the largest class is exact");
 
 static uint32_t page_shift(uint64_t blob_bytes)
 {

@@ -48,7 +48,7 @@ struct blob_pool {
 	uint32_t needed;     /* sum over all classes */
 	uint32_t class_count;
 	struct blob_class classes[BLOB_CLASSES_MAX];
-	uint8_t class_of[UPDATE_BYTES_MAX / BLOB_UNIT + 1]; /* smallest class for i units */
+	uint8_t class_of[ENTRY_BYTES_MAX / BLOB_UNIT + 1]; /* smallest class for i units */
 };
 
 /*
@@ -62,7 +62,7 @@ void blob_pool_init(struct blob_pool *p, void *mem, uint64_t blob_bytes, struct 
 void blob_pool_share(struct blob_pool *p, uint8_t **others);
 
 /*
- * Allocates a slot of at least `bytes` (at most UPDATE_BYTES_MAX) for owner `number`, whose pointer
+ * Allocates a slot of at least `bytes` (at most ENTRY_BYTES_MAX) for owner `number`, whose pointer
  * the caller must set. Returns NULL if the pool is full. A caller that is about to free a larger
  * slot sets `last` to use the reserve page, so that values can shrink even in a full pool.
  */

@@ -392,6 +392,7 @@ uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint
 		}
 		*link = at->by_owner;
 		b->unfinished -= !body_is_whole(b, other);
+		b->record_bytes -= at->is_record ? at->reference.bytes : 0;
 		at->left = true;
 		loosen(b, other);
 	}
@@ -403,6 +404,8 @@ uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint
 	body_set_idle(b, body, false);
 	unlink_loose(b, body);
 	body_at(b, body)->owner = entry;
+	body_at(b, body)->is_record = value_is_record(flags, value);
+	b->record_bytes += body_at(b, body)->is_record ? r.bytes : 0;
 	b->unfinished += !body_is_whole(b, body);
 	link = chain_of_owner(b, entry);
 	body_at(b, body)->by_owner = *link;

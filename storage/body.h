@@ -35,6 +35,7 @@ struct body {
 	bool left : 1;		/* released by an entry, or no further message is expected for it */
 	bool idle : 1;		/* compaction need not relocate it; see body_set_idle */
 	bool coming : 1;	/* set by the store's user while a message waits for it */
+	bool is_record : 1;	/* its owner is a transaction record */
 	/* Followed by inline data, or by the slot numbers of fragments or of indirect lists. */
 };
 
@@ -47,6 +48,7 @@ struct bodies {
 	uint32_t count;
 	uint32_t oldest, newest; /* ends of the loose list */
 	uint64_t bytes, loose_bytes;
+	uint64_t record_bytes; /* the part of `bytes` that transactions have yet to write to keys */
 	uint64_t in_segment[SEGMENTS_MAX]; /* body_log_bytes, by body.segment % SEGMENTS_MAX */
 	uint64_t log_bytes;		   /* their sum */
 	uint64_t loose_log_bytes;	   /* the part that belongs to loose bodies */

@@ -45,7 +45,7 @@ static inline bool lengths_ok(uint8_t kind, uint32_t key_bytes, uint32_t value_b
 
 	return key_bytes >= may->key_min && key_bytes <= may->key_max &&
 	       value_bytes <= may->value_max &&
-	       key_bytes + value_bytes <= (key_bytes != 0 ? UPDATE_BYTES_MAX : may->value_max);
+	       key_bytes + value_bytes <= (key_bytes != 0 ? ENTRY_BYTES_MAX : may->value_max);
 }
 
 /* copy_data: key and value. In an entry, where most records come from, they lie together. */

@@ -26,7 +26,7 @@
 #define LENGTH_MASK ((1u << LENGTH_BITS) - 1)
 #define LENGTH_UNIT 8u
 
-_Static_assert((RECORD_HEAD_BYTES + UPDATE_BYTES_MAX) / LENGTH_UNIT <= LENGTH_MASK, "it fits");
+_Static_assert((RECORD_HEAD_BYTES + ENTRY_BYTES_MAX) / LENGTH_UNIT <= LENGTH_MASK, "it fits");
 _Static_assert(SEGMENTS_MAX < 1u << (31 - LENGTH_BITS), "half of all numbers are older");
 _Static_assert(SHARDS_MAX <= SHARD_NONE, "a shard number fits a byte");
 

@@ -184,7 +184,8 @@ static __attribute__((noinline)) uint32_t features_of(const struct record *r)
 {
 	if (r->kind == RECORD_CLOCKS || (r->flags & ENTRY_EXPIRED))
 		return FEATURE_EDITS;
-	return FEATURE_BODIES | (value_is_timed(r->flags, r->value) ? FEATURE_EDITS : 0);
+	return FEATURE_BODIES | (value_is_timed(r->flags, r->value) ? FEATURE_EDITS : 0) |
+	       (value_lock_bits(r->flags, r->value) != 0 ? FEATURE_LOCKS : 0);
 }
 
 uint64_t wal_append(struct wal *w, const struct record *record)

@@ -72,6 +72,14 @@ struct worker_config {
 	 * Requires `service` and is shared by all workers of the node.
 	 */
 	struct confirm_board *confirm;
+	/*
+	 * The resolver (dataplane/client/txn.h). report_lock, which may be NULL, must not block,
+	 * and may drop the report. Worker 0 publishes *locks_resolved unless the pointer is NULL.
+	 */
+	void (*report_lock)(void *context, const struct abandoned_lock *lock);
+	void *resolver_context;
+	uint64_t lock_timeout_ns; /* at level 0; 0 means LOCK_TIMEOUT_NS */
+	const _Atomic uint64_t *locks_resolved;
 	struct raft_config raft; /* Raft engine: as in replica_config */
 	uint32_t ip[NODES_MAX];	 /* by node, in host byte order; 0 if unknown */
 	uint32_t netmask;	 /* of this node's address */

@@ -12,7 +12,7 @@
 #include "replication/core/types.h"
 
 #define IP_AND_UDP_BYTES 28u
-#define ENTRY_BYTES_MAX	 280u /* "gw:", a host name of 253 characters, ":65535" */
+#define ITEM_BYTES_MAX	 280u /* "gw:", a host name of 253 characters, ":65535" */
 
 static int wrong(char *error, const char *entry, const char *what, int status)
 {
@@ -76,7 +76,7 @@ static const char *trim(const char *text, size_t *bytes)
 
 static int entry_parse(const char *text, size_t bytes, struct endpoint *ret, char *error)
 {
-	char entry[ENTRY_BYTES_MAX], host[ENTRY_BYTES_MAX];
+	char entry[ITEM_BYTES_MAX], host[ITEM_BYTES_MAX];
 	struct endpoint e = { 0 };
 	char *colon;
 	int status;

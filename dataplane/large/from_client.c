@@ -31,6 +31,22 @@ static bool is_admitted(const struct large *l, const struct replica *r,
 }
 
 /*
+ * A committed transaction needs space for its record and again for its writes. Every node may be
+ * admitting as many records as this one.
+ */
+static bool record_fits(const struct large *l, const struct wire_message *m, uint32_t bytes)
+{
+	uint64_t needed = 2 * log_coordinators(l->log) * (l->client_log_bytes + bytes);
+	struct store_usage u = store_usage(l->log->store);
+
+	if (!lock_is_record(m->key, m->key_bytes))
+		return true;
+	return u.blob_bytes - u.blob_used + l->bodies->loose_bytes >=
+		       l->shards->low_blob + log_promised_bytes(l->log, needed) &&
+	       log_admits_record(l->log, needed);
+}
+
+/*
  * Returns the reason not to fetch the value, or STATUS_OK. `limit` is the largest value that all
  * nodes accept. If the client tried another node first, that node may have written the value, so
  * the reply must not be final.
@@ -41,10 +57,12 @@ static enum status refusal(const struct large *l, const struct replica *r,
 {
 	bool fits = bytes <= limit;
 
-	if (fits && !is_short(l, bytes) && is_admitted(l, r, m))
+	if (fits && !is_short(l, bytes) && record_fits(l, m, bytes) && is_admitted(l, r, m))
 		return STATUS_OK;
 	if (m->prior != 0)
 		return STATUS_WAIT;
+	if (fits && lock_is_record(m->key, m->key_bytes) && l->clients != 0)
+		return STATUS_BUSY; /* it may fit after the transfers in flight */
 	if (fits)
 		return STATUS_NO_SPACE;
 	return old != RAFT_NODE_NONE ? STATUS_OLD_RELEASE : STATUS_TOO_LARGE;

@@ -168,10 +168,10 @@ static uint32_t update_bytes_to(const struct links *l, uint8_t node, bool sure)
 	uint32_t headers = raft ? APPEND_HEADERS : INV_HEADERS;
 
 	if (carries >= FRAME_PAYLOAD_MAX)
-		return UPDATE_BYTES_MAX;
+		return ENTRY_BYTES_MAX;
 	if (path->knows || (!sure && !path->silent))
 		headers -= raft ? SQUEEZE_APPEND_SAVES : SQUEEZE_PEER_SAVES;
-	return carries > headers ? carries - headers : 0;
+	return carries > headers ? min_u32(carries - headers, ENTRY_BYTES_MAX) : 0;
 }
 
 /*
@@ -181,7 +181,7 @@ static uint32_t update_bytes_to(const struct links *l, uint8_t node, bool sure)
  */
 static uint32_t quorum_bytes(const struct links *l, uint8_t others, uint32_t wanted, bool sure)
 {
-	uint32_t largest = UPDATE_BYTES_MAX;
+	uint32_t largest = ENTRY_BYTES_MAX;
 
 	while (wanted > 0 && others != 0) {
 		uint8_t best = (uint8_t)__builtin_ctz(others);

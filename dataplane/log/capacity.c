@@ -35,6 +35,12 @@ uint64_t log_usable(const struct log *l)
 	return (uint64_t)max_i64(limit, segment / 4);
 }
 
+/* A third covers the rounding of the allocator and the headers of log records. */
+uint64_t log_promised_bytes(const struct log *l, uint64_t record_bytes)
+{
+	return (l->bodies->record_bytes + record_bytes) * 4 / 3;
+}
+
 /* Each level has hysteresis: it ends slightly below the threshold at which it starts. */
 enum log_fill log_fill(const struct log *l)
 {
@@ -43,6 +49,7 @@ enum log_fill log_fill(const struct log *l)
 
 	if (live > usable * (l->fill == LOG_OVERFULL ? 97 : LOG_FULL))
 		return LOG_OVERFULL;
+	live += log_promised_bytes(l, 0) * 100;
 	return live > usable * (l->fill != LOG_HAS_SPACE ? 82 : LOG_LOW) ? LOG_REFUSES
 									 : LOG_HAS_SPACE;
 }
@@ -83,6 +90,11 @@ uint64_t log_coordinators(const struct log *l)
 	const struct view *view = replica_view(l->base->own[0]);
 
 	return max_u64((uint64_t)__builtin_popcount(view->members | view->shadows), 1);
+}
+
+bool log_admits_record(const struct log *l, uint64_t bytes)
+{
+	return log_live(l) + log_promised_bytes(l, bytes) <= log_usable(l) / 100 * LOG_OPEN;
 }
 
 bool log_admits_body(const struct log *l, uint32_t bytes, bool alone, uint64_t coming)

@@ -82,6 +82,13 @@ struct log_pressure {
 
 struct log_pressure log_pressure(struct log *l);
 
+/*
+ * Returns the space that is kept for the writes of committed transactions, in the store and in the
+ * log, if their large records grow by record_bytes. log_admits_record tests whether the log has it.
+ */
+uint64_t log_promised_bytes(const struct log *l, uint64_t record_bytes);
+bool log_admits_record(const struct log *l, uint64_t bytes);
+
 /* Return true while the log holds no more than client updates can ever put in it. */
 bool log_admits_restore(const struct log *l);
 

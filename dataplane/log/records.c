@@ -129,7 +129,9 @@ void log_raft(struct log *l, uint16_t shard, const struct action *a)
 	record_of_raft(&record, shard, a->record);
 	if (record.value_bytes != 0 && (record.value[0] & RAFT_ENTRY_EDITS) &&
 	    record.kind == RECORD_RAFT_ENTRY && a->record->entry.kind == RAFT_ENTRY_DATA)
-		wal_announce(l->wal, FEATURE_EDITS);
+		wal_announce(l->wal, replica_entry_is_txn(record.value, record.value_bytes)
+					     ? FEATURE_EDITS | FEATURE_LOCKS
+					     : FEATURE_EDITS);
 	if (record.kind == RECORD_RAFT_USER &&
 	    replica_status(l->base->replica[shard]).floor > a->record->entry.index)
 		announce_pruning(l); /* the snapshot's donor had pruned ahead */

@@ -27,7 +27,8 @@ static bool restore_fits(const struct shards *s, const struct store_usage *u)
 /* Deletes are always accepted, because they are the way to free space. */
 static enum space space_of(const struct shards *s, const struct store_usage *u)
 {
-	bool low = s->log->fill != LOG_HAS_SPACE || store_below(u, s->low_keys, s->low_blob);
+	bool low = s->log->fill != LOG_HAS_SPACE ||
+		   store_below(u, s->low_keys, s->low_blob + log_promised_bytes(s->log, 0));
 
 	return low && !restore_fits(s, u) ? SPACE_LOW : SPACE_OK;
 }

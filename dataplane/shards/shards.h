@@ -8,6 +8,7 @@
 #define CAIRN_DATAPLANE_SHARDS_SHARDS_H
 
 #include "dataplane/log/log.h"
+#include "dataplane/shards/lock_monitor.h"
 #include "dataplane/tx/tx.h"
 #include "replication/core/scan.h"
 
@@ -60,6 +61,8 @@ struct shards {
 	uint32_t tombstones;			/* tombstones kept so far in this pass */
 	uint64_t sweep_ns, sweep_seq; /* time and next log sequence at the last sweep step */
 	uint64_t sweep_visits;	      /* entries visited since startup */
+
+	struct lock_monitor locks;
 
 	/* Key expiry (expiry.c). */
 	uint8_t timed;	 /* the sweep found a key with a TTL in this pass (2) or the previous (1) */

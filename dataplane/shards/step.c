@@ -117,9 +117,10 @@ void shards_shrink(struct shards *s)
 }
 
 /* BRINGS_VALUE: messages that ask for a record with a value. */
-#define BRINGS_VALUE                                                                   \
-	(1ull << WIRE_PUT | 1ull << WIRE_CAS | 1ull << WIRE_CASV | 1ull << WIRE_INCR | \
-	 1ull << WIRE_EDIT | 1ull << WIRE_INV | 1ull << WIRE_COPY | 1ull << WIRE_COPY_SESSION)
+#define BRINGS_VALUE                                                                      \
+	(1ull << WIRE_PUT | 1ull << WIRE_CAS | 1ull << WIRE_CASV | 1ull << WIRE_INCR |    \
+	 1ull << WIRE_EDIT | 1ull << WIRE_UNLOCK | 1ull << WIRE_INV | 1ull << WIRE_COPY | \
+	 1ull << WIRE_COPY_SESSION)
 
 static bool brings_value(const struct wire_message *m)
 {

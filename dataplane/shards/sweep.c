@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The background sweep collects tombstones, deletes expired keys (expiry.c) and shrinks oversized
- * blobs. Its cursor moves through the store at a steady rate, but stops only at the entries in the
- * store's schedule. Collecting a tombstone logs a record, so the sweep runs when a batch is being
- * written anyway, and otherwise only every IDLE_NS.
+ * The background sweep collects tombstones, deletes expired keys (expiry.c), finds abandoned locks
+ * and shrinks oversized blobs. Its cursor moves through the store at a steady rate, but stops only
+ * at the entries in the store's schedule. Collecting a tombstone logs a record, so the sweep runs
+ * when a batch is being written anyway, and otherwise only every IDLE_NS.
  */
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
@@ -94,6 +94,10 @@ static void visit(struct shards *s, uint32_t index, uint32_t *asked)
 		schedule_add(schedule, index); /* until it is collected */
 		*asked += sweep_tombstone(s, e, *asked < ASSURE_MAX);
 		return;
+	}
+	if (entry_is_locked(e)) {
+		schedule_add(schedule, index); /* until it is unlocked */
+		lock_monitor_visit(s, e);
 	}
 	wait_ms = e->flags & ENTRY_META ? expiry_check(s, e) : INT64_MAX;
 	/* The check may have changed the entry, which schedules it, or removed it. */

@@ -89,7 +89,8 @@ void push_grant(struct tx *tx, const struct wire_header *h, const struct wire_me
 	uint16_t tag;
 	struct push_grant *g = grant_of(tx, h->shard, h->session, get->id, &tag);
 
-	*g = (struct push_grant) { tag, (uint16_t)min_u64(get->ts.version, PUSH_BYTES_MAX) };
+	*g = (struct push_grant) { tag, (uint16_t)min_u64(get->ts.version % (1u << WIRE_GRANT_BITS),
+							  PUSH_BYTES_MAX) };
 }
 
 /*

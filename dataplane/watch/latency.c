@@ -26,6 +26,7 @@ enum latency_op latency_op_of(enum wire_type type)
 		[WIRE_DELV] = LATENCY_DELETE, [WIRE_CAS] = LATENCY_CAS,
 		[WIRE_CASV] = LATENCY_CAS,    [WIRE_INCR] = LATENCY_INCR,
 		[WIRE_EDIT] = LATENCY_CAS,    [WIRE_EDIT_DEL] = LATENCY_DELETE,
+		[WIRE_UNLOCK] = LATENCY_CAS,
 	};
 
 	must(wire_is_operation(type));

@@ -99,6 +99,7 @@ _Static_assert(offsetof(struct worker_stats, lag) - offsetof(struct worker_stats
 /* Counters added since f2941333. cairnd reports each as worker.NAME. */
 /* clang-format off */
 #define EXTRA_COUNTERS(X) \
+	X(txn_commits) X(txn_aborts) X(txn_locks_resolved) \
 	X(scan_requests)
 /* clang-format on */
 

@@ -31,7 +31,7 @@ uint64_t deadlines_wall_ms(const struct replica *r, uint64_t now_ns)
 	return majority_ms != 0 ? majority_ms : own_wall_ms(r, now_ns);
 }
 
-int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns)
+static int64_t left_by_clock_ms(struct replica *r, struct value v, uint64_t now_ns)
 {
 	struct deadline d;
 	uint64_t now_ms;
@@ -45,6 +45,14 @@ int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns)
 	if (now_ms == 0) /* without a majority, estimate the time left but never expire */
 		return max_i64((int64_t)d.due_ms - (int64_t)own_wall_ms(r, now_ns), 1);
 	return (int64_t)d.due_ms - (int64_t)now_ms;
+}
+
+/* A locked key expires only after it is unlocked (T-EXCLUDE). */
+int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns)
+{
+	int64_t left_ms = left_by_clock_ms(r, v, now_ns);
+
+	return value_lock_bits(v.flags, v.data) & META_HELD ? max_i64(left_ms, 1) : left_ms;
 }
 
 /*
@@ -70,26 +78,29 @@ static uint8_t others_of(const struct replica *r)
 	       (uint8_t)~replica_bit(r->config.node);
 }
 
-/* Return 1 + the ID of a node that last reported no EDIT support, even if it is now down, or 0. */
-static uint8_t old_among(const struct replica *r, uint8_t nodes)
+/* Return 1 + the ID of a node that last lacked the capability, even if it is now down, or 0. */
+static uint8_t old_among(const struct replica *r, uint8_t nodes, uint8_t capability)
 {
 	for (uint8_t left = nodes; left != 0; left &= left - 1) {
 		const struct peer *p = &r->peers[__builtin_ctz(left)];
 
-		if (p->told != 0 && !(p->knows & WIRE_KNOWS_EDIT))
+		if (p->told != 0 && !(p->knows & capability))
 			return (uint8_t)(__builtin_ctz(left) + 1);
 	}
 	return 0;
 }
 
-uint8_t deadlines_old_node(const struct replica *r)
+uint8_t deadlines_old_node(const struct replica *r, const struct wire_message *m)
 {
-	return old_among(r, others_of(r));
+	struct edit edit = edit_of(m);
+	bool locks = edit_locks(&edit) || edit.change == EDIT_RECORD;
+
+	return old_among(r, others_of(r), locks ? WIRE_KNOWS_LOCKS : WIRE_KNOWS_EDIT);
 }
 
 bool deadlines_reach_all(const struct replica *r)
 {
-	return old_among(r, view_write_set(&r->view) & others_of(r)) == 0;
+	return old_among(r, view_write_set(&r->view) & others_of(r), WIRE_KNOWS_EDIT) == 0;
 }
 
 bool deadlines_may_begin(const struct replica *r)
@@ -101,7 +112,7 @@ enum status deadlines_refusal(const struct replica *r, const struct wire_message
 {
 	struct edit edit = edit_of(m);
 
-	if (deadlines_old_node(r) != 0)
+	if (deadlines_old_node(r, m) != 0)
 		return STATUS_OLD_RELEASE;
 	for (uint8_t left = others_of(r); left != 0; left &= left - 1) {
 		const struct peer *p = &r->peers[__builtin_ctz(left)];

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/edit.h"
 
+#include "replication/core/lock.h"
 #include "replication/core/number.h"
 
 _Static_assert(EDIT_HEAD_BYTES + VALUE_BYTES_MAX <= FIELD_BYTES_MAX, "any value fits an EDIT");
@@ -43,14 +44,15 @@ bool edit_ok(const struct wire_message *m)
 {
 	struct edit e;
 
+	if (m->type == WIRE_UNLOCK)
+		return m->ts.version <= LOCK_NONCE_MASK && !lock_is_record(m->key, m->key_bytes);
 	if (!wire_is_edit(m->type))
 		return m->type != WIRE_CASV || m->ts.version <= m->value_bytes;
 	if (m->value_bytes < EDIT_HEAD_BYTES || edit_written_at(m) > m->value_bytes)
 		return false;
 	e = decode(m->value, m->value_bytes, m->flags);
 	if (e.guard >= EDIT_GUARD_COUNT || e.change >= EDIT_CHANGE_COUNT ||
-	    e.timing >= EDIT_TIMING_COUNT ||
-	    (e.change == EDIT_DELETE) != (m->type == WIRE_EDIT_DEL))
+	    e.timing >= EDIT_TIMING_COUNT || edit_shrinks(&e) != (m->type == WIRE_EDIT_DEL))
 		return false;
 	if (e.deadline.due_ms > DEADLINE_MS_MAX || e.deadline.began_ms > e.deadline.due_ms ||
 	    writer_node(e.deadline.clock) >= NODES_MAX ||
@@ -58,7 +60,9 @@ bool edit_ok(const struct wire_message *m)
 		return false;
 	if (e.change == EDIT_SPLICE && e.number < EDIT_AT_END)
 		return false;
-	return e.change == EDIT_PUT || e.value.flags == 0;
+	if (edit_is_txn(&e) && !lock_edit_ok(&e, m))
+		return false;
+	return e.change == EDIT_PUT || e.change == EDIT_RECORD || e.value.flags == 0;
 }
 
 uint32_t edit_written_at(const struct wire_message *m)
@@ -89,6 +93,10 @@ struct edit edit_of(const struct wire_message *m)
 		edit.guard = m->ts.writer != 0 ? EDIT_IF_VERSION : EDIT_IF_ABSENT;
 	} else if (m->type == WIRE_CASV) {
 		edit.guard = EDIT_IF_VALUE;
+	} else if (m->type == WIRE_UNLOCK) {
+		edit.guard = EDIT_IF_HOLDER;
+		edit.number = (int64_t)m->ts.version;
+		edit.short_id = true;
 	} else if (m->type != WIRE_PUT) {
 		edit.guard = m->type == WIRE_DELV ? EDIT_IF_VERSION : EDIT_IF_ANY;
 		edit.change = EDIT_DELETE;
@@ -107,16 +115,19 @@ uint32_t edit_room_of_any(const struct wire_message *m, const struct entry *e)
 	if (!wire_is_edit(m->type))
 		return bytes;
 	edit = edit_of(m);
-	if (edit.change == EDIT_DELETE)
+	if (edit_shrinks(&edit))
 		return 0;
 	if (edit.change == EDIT_ADD)
 		bytes = NUMBER_BYTES_MAX;
 	else if (edit.change == EDIT_SPLICE)
 		bytes = VALUE_BYTES_MAX; /* other splices may be applied first */
-	else if (edit.change == EDIT_NONE)
+	else if (edit.change == EDIT_NONE || edit_locks(&edit))
 		bytes = now;
+	if (edit_is_txn(&edit)) /* it adds either a lock or a TTL */
+		return min_u32(bytes + max_u32(META_LOCKED_BYTES, META_TIMED_BYTES),
+			       min_u32(FIELD_BYTES_MAX, ENTRY_BYTES_MAX - m->key_bytes));
 	return min_u32(bytes + META_TIMED_BYTES,
-		       min_u32(FIELD_BYTES_MAX, UPDATE_BYTES_MAX - m->key_bytes));
+		       min_u32(EDIT_VALUE_BYTES_MAX, UPDATE_BYTES_MAX - m->key_bytes));
 }
 
 /* ---- execution ------------------------------------------------------------------------------- */
@@ -127,8 +138,10 @@ bool edit_may(const struct edit *edit, const struct entry *e)
 
 	if (!e || !entry_exists(e))
 		return edit->guard == EDIT_IF_ANY || edit->guard == EDIT_IF_ABSENT;
+	if (entry_is_locked(e) || edit->guard >= EDIT_IF_HOLDER)
+		return lock_permits(edit, e);
 	if (edit->guard == EDIT_IF_VERSION)
-		return op_ts_same(entry_ts(e), edit->version);
+		return op_ts_same(entry_visible_ts(e), edit->version);
 	if (edit->guard != EDIT_IF_VALUE)
 		return edit->guard != EDIT_IF_ABSENT;
 	v = value_plain(value_of_entry(e));
@@ -203,7 +216,12 @@ enum status edit_run(const struct edit *edit, const struct entry *e, struct edit
 	struct deadline deadline;
 
 	if (!edit_may(edit, e))
-		return STATUS_CONFLICT;
+		return exists && entry_is_locked(e) && edit->guard < EDIT_IF_HOLDER
+			       ? STATUS_BUSY
+			       : STATUS_CONFLICT;
+	if (edit_is_txn(edit) && lock_run(edit, exists ? e : NULL, ret))
+		return e->key_bytes + ret->value.bytes <= ENTRY_BYTES_MAX ? STATUS_OK
+									  : STATUS_TOO_LARGE;
 	if (!exists && (edit->change == EDIT_NONE || edit->change == EDIT_DELETE))
 		return STATUS_NOT_FOUND;
 	ret->number = 0;
@@ -220,6 +238,8 @@ enum status edit_run(const struct edit *edit, const struct entry *e, struct edit
 	if (status != STATUS_OK)
 		return status;
 	give_deadline(edit, value_deadline(old, &deadline) ? &deadline : NULL, ret);
+	if (edit->guard == EDIT_IF_HOLDER)
+		return STATUS_OK; /* the write is committed and must not fail */
 	if (ret->value.flags != 0 && e->key_bytes + value_plain(ret->value).bytes > EDIT_BYTES_MAX)
 		return STATUS_TOO_LARGE;
 	return STATUS_OK;
@@ -227,6 +247,8 @@ enum status edit_run(const struct edit *edit, const struct entry *e, struct edit
 
 void edit_redo(const struct edit *edit, struct edit_result *ret)
 {
+	if (edit->change >= EDIT_LOCK_READ && lock_run(edit, NULL, ret))
+		return;
 	ret->is_derived = false;
 	ret->value = edit->value;
 	if (edit->change == EDIT_ADD)

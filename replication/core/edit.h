@@ -11,14 +11,15 @@
  *  32  the bytes to compare, then the bytes to write
  *
  * Clients leave the clock and the start zero. The node that orders the update sets them
- * (edit_stamp).
+ * (edit_stamp). In the steps of a transaction (lock.h), `number` is the transaction ID.
  */
 #ifndef CAIRN_REPLICATION_CORE_EDIT_H
 #define CAIRN_REPLICATION_CORE_EDIT_H
 #include "replication/core/value_meta.h"
 #include "replication/core/wire.h"
 
-#define EDIT_HEAD_BYTES 32u
+#define EDIT_HEAD_BYTES	     32u
+#define EDIT_VALUE_BYTES_MAX (EDIT_HEAD_BYTES + VALUE_BYTES_MAX)
 /* Limit on key plus value, for an EDIT or a key with a TTL. */
 #define EDIT_BYTES_MAX (UPDATE_BYTES_MAX - EDIT_HEAD_BYTES)
 #define EDIT_AT_END    (-1)
@@ -29,6 +30,8 @@ enum edit_guard {
 	EDIT_IF_PRESENT,
 	EDIT_IF_VERSION, /* existing keys only: nodes collect tombstones at different times */
 	EDIT_IF_VALUE,
+	EDIT_IF_HOLDER,	 /* the transaction holds the key's lock; the change also unlocks the key */
+	EDIT_IF_PENDING, /* the key is the transaction's record, and has not been committed */
 	EDIT_GUARD_COUNT
 };
 
@@ -38,6 +41,10 @@ enum edit_change {
 	EDIT_DELETE,
 	EDIT_SPLICE, /* write at offset `number` or EDIT_AT_END; a gap is zero-filled */
 	EDIT_ADD,    /* add `number` to a decimal value; a missing key counts as 0 */
+	EDIT_LOCK_READ,
+	EDIT_LOCK_WRITE,
+	EDIT_RELEASE, /* unlock without a visible change; deletes a record */
+	EDIT_RECORD,  /* write a record; the version is the size of the largest unlock request */
 	EDIT_CHANGE_COUNT
 };
 
@@ -53,6 +60,7 @@ enum edit_timing {
 
 struct edit {
 	uint8_t guard, change, timing;
+	bool short_id; /* `number` lacks the owner of the transaction ID */
 	struct op_ts version;
 	int64_t number;
 	struct deadline deadline; /* due_ms holds `ms` until the edit is stamped */
@@ -72,6 +80,23 @@ static inline bool edit_counts(const struct edit *edit)
 	return edit->change == EDIT_ADD || edit->change == EDIT_SPLICE;
 }
 
+/* Returns whether the edit is a step of a transaction. */
+static inline bool edit_is_txn(const struct edit *edit)
+{
+	return edit->guard >= EDIT_IF_HOLDER || edit->change >= EDIT_LOCK_READ;
+}
+
+static inline bool edit_locks(const struct edit *edit)
+{
+	return edit->change == EDIT_LOCK_READ || edit->change == EDIT_LOCK_WRITE;
+}
+
+/* Returns whether the edit needs no space, and is therefore sent as EDIT_DEL. */
+static inline bool edit_shrinks(const struct edit *edit)
+{
+	return edit->change == EDIT_DELETE || edit->change == EDIT_RELEASE;
+}
+
 /* Returns whether the edit needs edit_stamp. */
 static inline bool edit_is_relative(const struct edit *edit)
 {
@@ -85,7 +110,7 @@ bool edit_ok(const struct wire_message *m);
 void edit_encode(uint8_t *out, const struct edit *edit);
 void edit_stamp(uint8_t *head, const struct deadline *deadline);
 
-/* Converts any decoded update (PUT to DELV, EDIT, EDIT_DEL). */
+/* Converts any decoded update (PUT to DELV, EDIT, EDIT_DEL, UNLOCK). */
 struct edit edit_of(const struct wire_message *m);
 
 /* Returns the offset of the bytes to write within the update's value. */
@@ -99,13 +124,13 @@ static inline uint32_t edit_room(const struct wire_message *m, const struct entr
 	return m->type < WIRE_INCR ? m->value_bytes : edit_room_of_any(m, e);
 }
 
-/* Returns whether the guard holds. `e` is NULL if the key has no entry. */
+/* Returns whether the guard holds and no lock prevents the edit. `e` is NULL without an entry. */
 bool edit_may(const struct edit *edit, const struct entry *e);
 
 /*
  * Computes the key's new value in *ret without changing `e`. Returns OK, CONFLICT, NOT_FOUND
- * (nothing to keep or delete), NOT_A_NUMBER, OVERFLOW or TOO_LARGE (also for a splice of a large
- * value).
+ * (nothing to keep or delete), BUSY (locked), NOT_A_NUMBER, OVERFLOW or TOO_LARGE (also for a
+ * splice of a large value).
  */
 enum status edit_run(const struct edit *edit, const struct entry *e, struct edit_result *ret);
 

@@ -4,6 +4,9 @@
 #include "replication/core/fetch_stream.h"
 #include "replication/core/scan.h"
 
+/* A COPY carries this much more than a Raft entry on the same path, with compressed headers. */
+#define COPY_ADVANTAGE_BYTES 7u
+
 void replica_begin(struct replica *r, const struct replica_config *config, void *sessions)
 {
 	r->config = *config;
@@ -11,7 +14,7 @@ void replica_begin(struct replica *r, const struct replica_config *config, void 
 	r->clocks.incarnation = config->incarnation;
 	r->clocks.drift_ppm = config->raft.drift_ppm;
 	r->silent_ns = config->hello_ns * SILENT_HELLOS;
-	r->limits.carry_bytes = r->limits.sure_bytes = UPDATE_BYTES_MAX;
+	r->limits.carry_bytes = r->limits.sure_bytes = ENTRY_BYTES_MAX;
 	session_table_init(&r->sessions, sessions, replica_clients(config), config->session_window,
 			   config->seed);
 	memcpy(r->sessions.secret, config->secret, sizeof(r->sessions.secret));
@@ -122,6 +125,12 @@ static uint32_t edit_travels(const struct replica *r, const struct wire_message 
 		     (edit.change == EDIT_NONE && timed && edit.timing != EDIT_KEEP);
 	uint32_t left = edit.change == EDIT_ADD ? INCR_BYTES_MAX : edit.value.bytes;
 
+	if (edit.change == EDIT_RECORD) /* refuse a commit whose writes could not be replicated */
+		return max_u32(m->key_bytes + m->value_bytes,
+			       (uint32_t)min_u64(m->ts.version, UPDATE_BYTES_MAX));
+	if (edit_locks(&edit) && r->both_values && !lock_is_record(m->key, m->key_bytes))
+		return min_u32(m->key_bytes + FIELD_BYTES_MAX, ENTRY_BYTES_MAX) -
+		       COPY_ADVANTAGE_BYTES;
 	if (grows && r->both_values)
 		left = VALUE_BYTES_MAX;
 	left = min_u32(m->key_bytes + left + (timed ? META_TIMED_BYTES : 0), UPDATE_BYTES_MAX);

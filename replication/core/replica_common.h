@@ -66,6 +66,8 @@ struct replica {
 	uint64_t durable_seq;
 
 	struct clocks clocks;
+	struct lock_activity locks;
+	uint64_t collected_seq; /* Hermes: the highest log sequence of a collected tombstone */
 
 	/* Bytes that actions point at until they are executed. */
 	uint8_t packed_clocks[CLOCKS_BYTES_MAX];
@@ -228,7 +230,7 @@ static inline bool replica_in_doubt(const struct replica *r, const struct wire_m
  * not heard enough of the others. deadlines_old_node: whose release that is, + 1; 0: nobody's.
  */
 enum status deadlines_refusal(const struct replica *r, const struct wire_message *m);
-uint8_t deadlines_old_node(const struct replica *r);
+uint8_t deadlines_old_node(const struct replica *r, const struct wire_message *m);
 
 /* deadlines_reach_all: who must acknowledge an update now knows what an expiry is. */
 bool deadlines_reach_all(const struct replica *r);
@@ -250,6 +252,21 @@ static inline bool deadlines_passed(struct replica *r, const struct entry *e)
  */
 void deadlines_send_clocks(struct replica *r, uint8_t to, struct actions *a);
 void deadlines_on_clocks(struct replica *r, const struct event *ev);
+
+/* ---- locks (replica_locks.c) ----------------------------------------------------------------- */
+
+/* Records that the key's lock has refused a request, so that the worker watches the lock. */
+void locks_note_blocking(struct replica *r, const struct entry *e);
+
+/* Counts a successful edit if it commits or aborts a transaction. */
+void locks_count(struct replica *r, const struct edit *edit);
+
+/* Fills in the response to a GET whose timestamp field is `request`. `e` may be NULL. */
+void locks_read(struct replica *r, const struct entry *e, struct op_ts request,
+		struct wire_message *result);
+
+/* Attaches the proof to a reply, if its status is NOT_FOUND. */
+void locks_prove_absence(struct action *reply, const struct absence *absence);
 
 /* ---- peers ----------------------------------------------------------------------------------- */
 

@@ -13,7 +13,7 @@ static bool is_users_key(const struct wire_message *m)
 bool reserve_is_candidate(const struct wire_message *m)
 {
 	if (m->type != WIRE_CAS && m->type != WIRE_CASV && m->type != WIRE_EDIT)
-		return false;
+		return m->type == WIRE_UNLOCK;
 	struct edit edit = edit_of(m);
 
 	if (edit.change != EDIT_PUT)
@@ -50,6 +50,8 @@ bool reserve_admits(const struct replica *r, const struct wire_message *m, const
 {
 	if (!reserve_is_open(r, m))
 		return false;
+	if (lock_is_step(m))
+		return true; /* the write of a committed transaction */
 	/* An update of an absent key changes nothing, and its client needs to learn why. */
 	if (is_users_key(m) || !e || !entry_exists(e))
 		return true;
@@ -59,8 +61,9 @@ bool reserve_admits(const struct replica *r, const struct wire_message *m, const
 	if (edit.change == EDIT_PUT && client_length(edit.value) > client_length(old))
 		return edit.value.flags == 0 && !edit_may(&edit, e) &&
 		       lowest_level(r) >= RESERVE_TTL;
-	/* A key with metadata has a TTL already, or a large value that dwarfs one. */
-	if ((old.flags & ENTRY_META) || (!edit_is_relative(&edit) && edit.timing != EDIT_AT))
+	/* The key may have a TTL already, or a large value that dwarfs one. */
+	if (value_is_timed(old.flags, old.data) || value_plain(old).flags != 0 ||
+	    (!edit_is_relative(&edit) && edit.timing != EDIT_AT))
 		return true;
 	return lowest_level(r) >= RESERVE_TTL;
 }

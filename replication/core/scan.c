@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/scan.h"
 
-#include "replication/core/value_meta.h"
-#include "replication/core/wire.h"
+#include "replication/core/lock.h"
 
 _Static_assert(SCAN_HEAD_BYTES + SCAN_ITEM_BYTES + KEY_BYTES_MAX <= SCAN_BYTES_MAX, "one key");
 _Static_assert(SCAN_BYTES_MAX <= VALUE_BYTES_MAX, "it travels as a value");
@@ -28,6 +27,7 @@ static bool append_item(struct scan_answer *a, const struct entry *e, uint32_t p
 	uint32_t bytes = SCAN_ITEM_BYTES + e->key_bytes;
 	bool sum = (a->flags & WIRE_SUMS) != 0 && !unsure;
 	uint8_t *out = a->value + a->bytes;
+	struct op_ts ts = entry_visible_ts(e);
 
 	if (a->bytes != SCAN_HEAD_BYTES &&
 	    (a->bytes + bytes > a->bytes_max || a->summed > SCAN_SUMS_MAX))
@@ -35,8 +35,8 @@ static bool append_item(struct scan_answer *a, const struct entry *e, uint32_t p
 	out[0] = unsure;
 	store_u16(out + 1, e->key_bytes);
 	store_u32(out + 3, unsure ? 0 : length_of(e));
-	store_u64(out + 7, unsure ? 0 : e->version);
-	store_u32(out + 15, unsure ? 0 : e->writer);
+	store_u64(out + 7, unsure ? 0 : ts.version);
+	store_u32(out + 15, unsure ? 0 : ts.writer);
 	store_u32(out + 19, place);
 	store_u32(out + 23, sum ? value_crc(e->flags, entry_value(e), e->value_bytes) : 0);
 	a->summed += sum ? e->value_bytes : 0;
@@ -52,6 +52,10 @@ bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool
 	/* A delete in flight may still fail, in which case the key existed throughout. */
 	bool unsure = overdue || (!exists && e->version != 0 && e->state != HERMES_VALID);
 
+	if (entry_is_locked(e)) { /* its transaction may have committed */
+		unsure = !lock_is_record(e->blob, e->key_bytes);
+		exists = false;
+	}
 	if ((unsure || (exists && !count)) && !append_item(a, e, place, unsure))
 		return false;
 	if (exists) {

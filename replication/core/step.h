@@ -8,6 +8,7 @@
 #define CAIRN_REPLICATION_CORE_STEP_H
 
 #include "replication/core/entry.h"
+#include "replication/core/lock.h"
 #include "replication/core/number.h"
 #include "replication/core/raft_types.h"
 #include "replication/core/view.h"
@@ -111,11 +112,16 @@ struct action {
 		const struct raft_message *raft;  /* RAFT_SEND */
 		const struct raft_record *record; /* RAFT_PERSIST */
 	};
-	uint64_t persist_seq;	      /* all that log: the sequence the log must give it */
-	struct request_id request_id; /* PERSIST, NOTE: goes into the record */
-	struct wire_message message;  /* SEND, REPLY; NOTE, VOID: key, ts, flags (ENTRY_*) */
-	uint64_t session;	      /* REPLY: goes into the frame header */
-	struct client_addr client;    /* REPLY */
+	union {
+		struct {
+			uint64_t persist_seq; /* all that log: the sequence the log must give it */
+			struct request_id request_id; /* PERSIST, NOTE: goes into the record */
+		};
+		struct absence absence; /* REPLY: may hold the value of `message` */
+	};
+	struct wire_message message; /* SEND, REPLY; NOTE, VOID: key, ts, flags (ENTRY_*) */
+	uint64_t session;	     /* REPLY: goes into the frame header */
+	struct client_addr client;   /* REPLY */
 };
 
 /* step_next: what the caller does once it has executed the actions. */

@@ -12,7 +12,7 @@
 #define NODES_MAX	  7u	     /* replicas of one shard */
 #define KEY_BYTES_MAX	  512u	     /* keys are 1..512 bytes */
 #define VALUE_BYTES_MAX	  848u	     /* in a message, beside its key; what is larger is a body */
-#define FIELD_BYTES_MAX	  880u	     /* the same with a deadline, or an EDIT's head, in front */
+#define FIELD_BYTES_MAX	  896u	     /* the same with its metadata */
 #define BODY_BYTES_MAX	  (1u << 20) /* docs/internals/large-values.md */
 #define PIECE_BYTES	  1360u	     /* of a body, in a message, in memory, in the log */
 #define UPDATE_BYTES_MAX  (KEY_BYTES_MAX + VALUE_BYTES_MAX)
@@ -27,6 +27,8 @@
 #define COMBINE_MAX	  32u	    /* requests that share one Hermes update */
 #define INCARNATION_MAX	  0xffffffu /* 24 bits; 0 means none */
 #define VERSION_MAX	  (UINT64_MAX >> 1) /* of a key; at 10 M updates/s in 29,000 years */
+/* A stored key and value, including a lock (value_meta.h). */
+#define ENTRY_BYTES_MAX (UPDATE_BYTES_MAX + 24u)
 /* What a cluster's versions may begin above: 56 bits name one in a Raft entry (CAS). */
 #define VERSIONS_ABOVE_MAX (1ull << 55)
 /* A restored cluster derives its version floor from the wall clock, with this base and rate. */
@@ -107,7 +109,7 @@ enum status {
 	STATUS_OK = 0,
 	STATUS_NOT_FOUND = 1,	  /* the key does not exist; the version says as of when */
 	STATUS_CONFLICT = 2,	  /* compare failed; the version is the current one */
-	STATUS_BUSY = 3,	  /* a table is full for the moment: retry */
+	STATUS_BUSY = 3,	  /* retry: a table is full or, with a version, the key is locked */
 	STATUS_NO_SPACE = 4,	  /* store or log is nearly full: delete, or give it more */
 	STATUS_NOT_SERVING = 5,	  /* this node cannot serve now (disk failed, not linked yet) */
 	STATUS_TOO_LARGE = 6,	  /* key or value over its limit */
@@ -134,6 +136,6 @@ enum durability {
 };
 
 _Static_assert((SESSION_WINDOW & (SESSION_WINDOW - 1)) == 0, "window is a power of two");
-_Static_assert(32 + 48 + KEY_BYTES_MAX + VALUE_BYTES_MAX <= FRAME_PAYLOAD_MAX, "one op, one frame");
+_Static_assert(32 + 48 + ENTRY_BYTES_MAX <= FRAME_PAYLOAD_MAX, "one op, one frame");
 
 #endif

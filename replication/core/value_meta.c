@@ -3,7 +3,9 @@
 
 #include "replication/core/crc.h"
 
-_Static_assert(META_TIMED_BYTES + VALUE_BYTES_MAX <= FIELD_BYTES_MAX, "any value may have one");
+_Static_assert(META_TIMED_BYTES + META_LOCKED_BYTES + VALUE_BYTES_MAX <= FIELD_BYTES_MAX,
+	       "any value may have a TTL and a lock");
+_Static_assert(UPDATE_BYTES_MAX + META_LOCKED_BYTES <= ENTRY_BYTES_MAX, "any key can be locked");
 
 void reference_encode(uint8_t *out, const struct reference *r)
 {
@@ -57,13 +59,25 @@ static bool deadline_ok(const uint8_t *value)
 	       writer_node(d.clock) < NODES_MAX;
 }
 
+static uint32_t lock_bytes(uint8_t bits)
+{
+	return (bits & META_HELD ? META_HELD_BYTES : 0) +
+	       (bits & META_VERSION ? META_VERSION_BYTES : 0);
+}
+
+static bool lock_bits_ok(uint8_t bits)
+{
+	return bits & META_HELD ? bits < (META_ABSENT | META_VERSION) : (bits & ~META_VERSION) == 0;
+}
+
 bool value_meta_ok(const uint8_t *value, uint32_t bytes)
 {
 	uint32_t least = META_HEAD_BYTES, length;
 
-	if (bytes < META_HEAD_BYTES || value[0] > bytes || value[1] == 0 ||
-	    load_u16(value + 2) > ((value[1] & META_DEADLINE) != 0))
+	if (bytes < META_HEAD_BYTES || value[0] > bytes || (value[1] | value[META_LOCK_AT]) == 0 ||
+	    value[2] > ((value[1] & META_DEADLINE) != 0) || !lock_bits_ok(value[META_LOCK_AT]))
 		return false;
+	least += lock_bytes(value[META_LOCK_AT]);
 	least += value[1] & META_BODY ? META_BODY_BYTES : 0;
 	least += value[1] & META_DEADLINE ? META_DEADLINE_BYTES : 0;
 	least += value[1] & META_CLOCK ? META_CLOCK_BYTES : 0;
@@ -114,6 +128,55 @@ struct value value_with(struct value v, const struct deadline *deadline, uint8_t
 	if (v.bytes != 0)
 		memmove(room + at, v.data, v.bytes);
 	return (struct value) { room, (uint16_t)(at + v.bytes), ENTRY_META };
+}
+
+struct lock value_lock(struct value v)
+{
+	uint8_t bits = value_lock_bits(v.flags, v.data);
+	struct lock lock = { .writable = bits & META_WRITABLE, .absent = bits & META_ABSENT };
+
+	if (bits & META_HELD)
+		lock.holder = load_u64(v.data + v.data[0] - lock_bytes(bits));
+	if (bits & META_VERSION) {
+		const uint8_t *in = v.data + v.data[0] - META_VERSION_BYTES;
+
+		lock.version = (struct op_ts) { load_u64(in), load_u32(in + 8) };
+	}
+	return lock;
+}
+
+struct value value_with_lock(struct value v, const struct lock *lock, uint8_t *room)
+{
+	uint8_t bits = (lock->holder != 0 ? META_HELD : 0) | (lock->writable ? META_WRITABLE : 0) |
+		       (lock->absent ? META_ABSENT : 0) |
+		       (lock->version.version != 0 ? META_VERSION : 0);
+	uint32_t skip = 0, at = META_HEAD_BYTES, end;
+	struct deadline deadline;
+
+	v = value_with(v, value_deadline(v, &deadline) ? &deadline : NULL, room);
+	if (v.flags != 0)
+		at = skip = room[0];
+	else
+		memset(room, 0, META_HEAD_BYTES);
+	end = at + lock_bytes(bits);
+	if (v.bytes != skip)
+		memmove(room + end, v.data + skip, v.bytes - skip);
+	if (bits & META_HELD)
+		store_u64(room + at, lock->holder);
+	if (bits & META_VERSION) {
+		store_u64(room + end - META_VERSION_BYTES, lock->version.version);
+		store_u32(room + end - sizeof(uint32_t), lock->version.writer);
+	}
+	room[0] = (uint8_t)end;
+	room[META_LOCK_AT] = bits;
+	return (struct value) { room, (uint16_t)(end + v.bytes - skip), ENTRY_META };
+}
+
+struct op_ts entry_visible_ts(const struct entry *e)
+{
+	if (!(e->flags & ENTRY_META) || !(entry_value(e)[META_LOCK_AT] & META_VERSION))
+		return entry_ts(e);
+	return value_lock(value_of_entry(e)).version;
 }
 
 uint32_t value_length(uint8_t flags, const uint8_t *value, uint32_t bytes)

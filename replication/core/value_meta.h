@@ -5,10 +5,15 @@
  * that refers to it. The engines treat metadata as part of the value.
  *
  *   0  u8 length of the metadata   1  u8 bitmap of the fields that follow, in this order
- *   2  u16 1 if the expiry time applies (releases without TTLs reject this), otherwise 0
  *      0x01  body reference: u32 bytes, u32 CRC32C, u32 writer, u64 number
  *      0x02  expiry time: u64 ms, as Unix time or on the clock below; to clients, ms remaining
  *      0x04  node clock (clocks.h): u32 clock ID, u64 its reading in ms at the start of the TTL
+ *   2  u8 1 if the expiry time applies (releases without TTLs reject this), otherwise 0
+ *   3  u8 lock bitmap, whose fields end the metadata (releases before 0.2.0 accept only 0)
+ *      0x01  the key is locked: u64 transaction ID (lock.h)
+ *      0x02  the lock permits a write
+ *      0x04  placeholder: the locked key is absent
+ *      0x08  the version that clients see, which a lock must not change: u64 version, u32 writer
  *
  * The value follows the metadata unless it is a body.
  */
@@ -26,6 +31,15 @@
 #define META_REFERENCE_BYTES (META_HEAD_BYTES + META_BODY_BYTES)
 #define META_CLOCK_BYTES     12u
 #define META_TIMED_BYTES     (META_HEAD_BYTES + META_DEADLINE_BYTES + META_CLOCK_BYTES)
+
+#define META_LOCK_AT	   3u
+#define META_HELD	   0x01u
+#define META_WRITABLE	   0x02u
+#define META_ABSENT	   0x04u
+#define META_VERSION	   0x08u
+#define META_HELD_BYTES	   8u
+#define META_VERSION_BYTES 12u
+#define META_LOCKED_BYTES  (META_HEAD_BYTES + META_HELD_BYTES + META_VERSION_BYTES)
 
 #define DEADLINE_MS_MAX ((1ull << 43) - 1) /* 278 years; fits 63 bits in nanoseconds */
 
@@ -84,11 +98,42 @@ static inline bool value_is_timed(uint8_t flags, const uint8_t *value)
 struct value value_plain(struct value v);
 
 /*
- * Returns the value with this expiry time, or with none if it is NULL. The result may be built in
- * `room`, a buffer of FIELD_BYTES_MAX bytes. A plain input value may already be in that buffer at
- * offset META_TIMED_BYTES.
+ * Returns the value without a lock and with this expiry time, or with none if it is NULL. The
+ * result may be built in `room`, a buffer of FIELD_BYTES_MAX bytes. A plain input value may already
+ * be in that buffer at offset META_TIMED_BYTES.
  */
 struct value value_with(struct value v, const struct deadline *deadline, uint8_t *room);
+
+struct lock {
+	uint64_t holder;      /* transaction ID, or 0 if the key is not locked */
+	struct op_ts version; /* the saved version, or {0, 0} */
+	bool writable, absent;
+};
+
+/* Returns the lock bitmap, which is 0 unless the key has been locked since its last write. */
+static inline uint8_t value_lock_bits(uint8_t flags, const uint8_t *value)
+{
+	return flags & ENTRY_META ? value[META_LOCK_AT] : 0;
+}
+
+/* Only a transaction's record is locked and has a value, but has no saved version. */
+static inline bool value_is_record(uint8_t flags, const uint8_t *value)
+{
+	return value_lock_bits(flags, value) == (META_HELD | META_WRITABLE);
+}
+
+static inline bool entry_is_locked(const struct entry *e)
+{
+	return (e->flags & ENTRY_META) && (entry_value(e)[META_LOCK_AT] & META_HELD);
+}
+
+struct lock value_lock(struct value v);
+
+/* Builds the value with this lock in `room`, a separate buffer of FIELD_BYTES_MAX bytes. */
+struct value value_with_lock(struct value v, const struct lock *lock, uint8_t *room);
+
+/* Returns the version that clients see. */
+struct op_ts entry_visible_ts(const struct entry *e);
 
 /* Length and checksum of the value as the client wrote it. `flags` are ENTRY_*. */
 uint32_t value_length(uint8_t flags, const uint8_t *value, uint32_t bytes);

@@ -77,8 +77,10 @@ static const struct shape shapes[] = {
 	[WIRE_SCAN] = { REQUEST, WIRE_COUNT | WIRE_SUMS | WIRE_EXCEPT, false, 0, KEY_BYTES_MAX,
 			EXACTLY(0) },
 	[WIRE_EDIT] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, EDIT_HEAD_BYTES,
-			FIELD_BYTES_MAX },
-	[WIRE_EDIT_DEL] = { REQUEST, UPDATE_FLAGS, true, KEY, EDIT_HEAD_BYTES, FIELD_BYTES_MAX },
+			EDIT_VALUE_BYTES_MAX },
+	[WIRE_EDIT_DEL] = { REQUEST, UPDATE_FLAGS, true, KEY, EDIT_HEAD_BYTES,
+			    EDIT_VALUE_BYTES_MAX },
+	[WIRE_UNLOCK] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
 	[WIRE_OPENED] = { REPLY, 0, false, NO_KEY, EXACTLY(WIRE_OPEN_BYTES) },
 	[WIRE_RESULT] = { REPLY, WIRE_META, false, NO_KEY, VALUE },
 };
@@ -274,7 +276,7 @@ static bool fields_ok(const uint8_t *in, enum wire_kind kind)
 
 /*
  * meta_ok: what is said to begin with metadata does. A stub has a checksum instead. Only nodes give
- * deadlines, and only a deadline makes a value longer than its limit.
+ * deadlines and locks, and only those make a value longer than its limit.
  */
 static bool meta_ok(const struct wire_message *m, enum wire_kind kind, uint32_t value_max)
 {
@@ -284,6 +286,8 @@ static bool meta_ok(const struct wire_message *m, enum wire_kind kind, uint32_t 
 		return m->value_bytes <= value_max;
 	if (!value_meta_ok(m->value + skip, m->value_bytes - skip))
 		return false;
+	if (value_lock_bits(m->flags, m->value + skip) != 0)
+		return kind == WIRE_PEER;
 	return value_is_timed(m->flags, m->value + skip) ? kind != WIRE_REQUEST
 							 : m->value_bytes <= value_max;
 }
@@ -329,7 +333,8 @@ static __attribute__((noinline)) enum wire_verdict decode_any(const uint8_t *in,
 	value_bytes = load_u16(in + 4);
 	if (key_bytes < shape->key_min || key_bytes > shape->key_max)
 		return WIRE_BAD_LENGTH;
-	if (value_bytes < shape->value_min || key_bytes + value_bytes > UPDATE_BYTES_MAX ||
+	if (value_bytes < shape->value_min ||
+	    key_bytes + value_bytes > (kind == WIRE_PEER ? ENTRY_BYTES_MAX : UPDATE_BYTES_MAX) ||
 	    value_bytes > (in[1] & shape->flags & WIRE_META ? FIELD_BYTES_MAX : shape->value_max))
 		return WIRE_BAD_LENGTH;
 	if (wire_has_request_id((enum wire_type)in[0]))

@@ -102,10 +102,28 @@ enum __attribute__((packed)) wire_type {
 	WIRE_EDIT = 25, /* key, value: edit.h; only to nodes that know it */
 	WIRE_EDIT_DEL = 26, /* the same, if it deletes: it needs no room */
 	WIRE_EXPIRE = 27,   /* in a Raft log alone: deletes a key whose deadline has passed */
+	/*
+	 * key, value; version: transaction ID without its owner. Writes and unlocks a key. Unlike
+	 * the equivalent EDIT, it can carry a key and a value that both have the maximum size.
+	 */
+	WIRE_UNLOCK = 28,
 	/* node to client */
 	WIRE_OPENED = 32, /* id: nonce; value: WIRE_OPEN_BYTES, see below */
 	WIRE_RESULT = 33, /* id: request id; status, version; value: GET's, or a number */
 };
+
+/* The `writer` of a GET. The low WIRE_GRANT_BITS of its version limit the pushed body. */
+enum wire_read {
+	WIRE_READ_PLAIN,
+	WIRE_READ_SNAPSHOT, /* NOT_FOUND carries a struct absence (lock.h) */
+	/*
+	 * Reads a key that the sender has locked, or returns CONFLICT. The rest of the version is
+	 * the transaction ID without its owner.
+	 */
+	WIRE_READ_HELD,
+};
+
+#define WIRE_GRANT_BITS 16u
 
 #define WIRE_MANIFEST_ITEM_BYTES 24u
 
@@ -130,7 +148,7 @@ static inline bool wire_is_edit(enum wire_type type)
 /* wire_is_operation: a client asks for something of a key, or for keys. */
 static inline bool wire_is_operation(enum wire_type type)
 {
-	return type >= WIRE_GET && type <= WIRE_EDIT_DEL;
+	return (type >= WIRE_GET && type <= WIRE_EDIT_DEL) || type == WIRE_UNLOCK;
 }
 
 /* What a FETCH of engine Hermes asks for (docs/internals/hermes.md, Join). */
@@ -204,6 +222,7 @@ enum wire_walk {
 #define WIRE_KNOWS_DIGEST     0x20u /* HELLO: DIGEST, COMPARE, generations and session ranges */
 #define WIRE_KNOWS_COMBINE    0x40u /* HELLO: combined updates */
 #define WIRE_KNOWS_PUSH	      0x80u /* fragments may precede their message (piece_stage.h) */
+#define WIRE_KNOWS_LOCKS      WIRE_KNOWS_PUSH /* transactions (lock.h) */
 /*
  * DELV is for nodes of every release. It travels as a CAS that expects {WIRE_NEVER, WIRE_NEVER_BY},
  * which no key has; the value is u64 version, u32 writer. Who does not know it answers CONFLICT

@@ -57,7 +57,7 @@ void answer_op(struct replica *r, struct actions *a, const struct op *op,
 		record_outcome(r, op, (enum status)result->status, result->ts,
 			       number ? result->value : NULL, lease);
 	if (result->status != STATUS_OK) {
-		r->counters.busy += result->status == STATUS_BUSY;
+		r->counters.busy += result->status == STATUS_BUSY && result->ts.version == 0;
 		r->counters.no_space += result->status == STATUS_NO_SPACE;
 	}
 	replica_reply(a, op->session, &op->client, result)->lease = lease;

@@ -18,12 +18,6 @@ void execute_reply(struct replica *r, struct op *op, enum status status, struct 
 	answer_op(r, a, op, &m, false);
 }
 
-/* key_ts: which version the key has; {0, 0}: absent, never written or long forgotten. */
-static struct op_ts key_ts(const struct entry *e)
-{
-	return e ? entry_ts(e) : (struct op_ts) { 0, 0 };
-}
-
 /* reply_seen: an answer that rests on a look at the key: only under a lease (H-READ-VALID). */
 static void reply_seen(struct replica *r, struct op *op, const struct wire_message *m,
 		       struct actions *a)
@@ -51,25 +45,36 @@ static bool needs_key(const struct op *op, const uint8_t *value)
 	return !edit_may(&edit, NULL);
 }
 
+/* Log sequences are comparable within one incarnation, and while no join can have removed keys. */
+static struct absence absence_of(const struct replica *r, const struct entry *e)
+{
+	return (struct absence) {
+		.origin = (uint64_t)r->view.epoch << 32 |
+			  writer_make(r->config.node, r->config.incarnation),
+		.position = r->persist_next - 1,
+		.deleted = e && e->version != 0 ? e->persist_seq : r->collected_seq,
+	};
+}
+
 void execute_read(struct replica *r, struct op *op, const struct entry *e, const uint8_t *value,
 		  struct actions *a)
 {
-	struct wire_message m = { .type = WIRE_RESULT, .id = op->request, .ts = key_ts(e) };
+	struct wire_message m = { .type = WIRE_RESULT, .id = op->request };
+	struct op_ts request = op_is_update(op) ? (struct op_ts) { 0, 0 } : op->expected;
 
-	if (e && entry_exists(e)) {
-		m.value = entry_value(e);
-		m.value_bytes = e->value_bytes;
-		m.flags = e->flags & ENTRY_META;
-	} else if (op_is_update(op) && needs_key(op, value)) {
+	if (op_is_update(op) && needs_key(op, value)) {
 		/* No version: that of its deletion may be the one named. */
 		m.status = STATUS_CONFLICT;
-		m.ts = (struct op_ts) { 0, 0 };
 		r->counters.conflicts++;
 	} else {
-		m.status = STATUS_NOT_FOUND;
-		r->counters.not_found++;
+		locks_read(r, e, request, &m);
 	}
 	reply_seen(r, op, &m, a);
+	if (request.writer == WIRE_READ_SNAPSHOT) {
+		struct absence absence = absence_of(r, e);
+
+		locks_prove_absence(&a->list[a->count - 1], &absence);
+	}
 }
 
 /* ---- updates --------------------------------------------------------------------------------- */
@@ -127,6 +132,8 @@ static enum status apply_rmw(struct replica *r, struct entry *e, struct op *op,
 		return STATUS_TOO_LARGE;
 	if (bytes > e->blob_capacity)
 		return STATUS_BUSY;
+	if (op->tried.version == 0)
+		locks_count(r, &edit);
 	op->result = result.number;
 	outcome_settle_valid(r, e);
 	entry_set_value(e, result.value.data, result.value.bytes, ENTRY_RMW | result.value.flags);
@@ -137,6 +144,8 @@ enum status execute_apply(struct replica *r, struct entry *e, struct op *op, con
 {
 	if (op->type != WIRE_PUT && op->type != WIRE_DEL)
 		return apply_rmw(r, e, op, value);
+	if (entry_is_locked(e)) /* T-EXCLUDE */
+		return STATUS_BUSY;
 	apply_write(r, e, op, value);
 	return STATUS_OK;
 }
@@ -203,11 +212,13 @@ static void reply_refused(struct replica *r, struct op *op, const struct entry *
 	struct wire_message m = {
 		.type = WIRE_RESULT,
 		.status = (uint8_t)status,
-		.ts = entry_exists(e) ? entry_ts(e) : (struct op_ts) { 0, 0 },
+		.ts = entry_exists(e) ? entry_visible_ts(e) : (struct op_ts) { 0, 0 },
 		.id = op->request,
 	};
 
 	r->counters.conflicts += status == STATUS_CONFLICT;
+	if (status == STATUS_BUSY)
+		locks_note_blocking(r, e);
 	reply_seen(r, op, &m, a);
 }
 
@@ -223,6 +234,15 @@ static enum status obstacle(struct replica *r, const struct entry *e, const stru
 		return STATUS_BUSY;
 	}
 	return promise_room(r) ? STATUS_OK : STATUS_BUSY;
+}
+
+/* A lock that has lost once reruns as an exclusive update, or blind writes could starve it. */
+static void prioritise_lock(struct op *op, const uint8_t *value)
+{
+	struct edit edit = edit_of_op(op, value);
+
+	if (edit_locks(&edit) && op->losses == 0)
+		op->losses = 1;
 }
 
 bool execute_op(struct replica *r, struct entry *e, struct op *op, const uint8_t *value,
@@ -247,6 +267,8 @@ bool execute_op(struct replica *r, struct entry *e, struct op *op, const uint8_t
 		execute_reply(r, op, status, (struct op_ts) { 0, 0 }, a);
 		return true;
 	}
+	if (op->tried.version != 0)
+		prioritise_lock(op, value);
 	combines = combine_is_possible(r, e, op);
 	status = execute_apply(r, e, op, value);
 	if (status == STATUS_OK) {
@@ -254,7 +276,7 @@ bool execute_op(struct replica *r, struct entry *e, struct op *op, const uint8_t
 			start(r, e, op, a);
 		return false;
 	}
-	if (status == STATUS_BUSY)
+	if (status == STATUS_BUSY && !entry_is_locked(e))
 		execute_reply(r, op, status, (struct op_ts) { 0, 0 }, a);
 	else if (status == STATUS_NOT_FOUND)
 		execute_read(r, op, e, value, a);

@@ -125,7 +125,7 @@ static APART void turn_down(struct replica *r, const struct event *ev, uint32_t 
 	if (retry) /* nothing final can be said now */
 		m.status = STATUS_WAIT;
 	if (m.status == STATUS_OLD_RELEASE)
-		m.ts.version = deadlines_old_node(r);
+		m.ts.version = deadlines_old_node(r, ev->message);
 	fill_op(r, &refused, ev);
 	answer_op(r, a, &refused, &m, false);
 }
@@ -300,8 +300,9 @@ static void on_scan(struct replica *r, const struct event *ev, struct actions *a
 
 static void on_get(struct replica *r, const struct event *ev, struct actions *a)
 {
-	if (!ev->entry || deadlines_passed(r, ev->entry) ||
-	    !read_at_once(r, ev, ENTRY_TOMBSTONE, a))
+	if (!ev->entry || ev->message->ts.writer == WIRE_READ_HELD ||
+	    value_lock_bits(ev->entry->flags, entry_value(ev->entry)) != 0 ||
+	    deadlines_passed(r, ev->entry) || !read_at_once(r, ev, ENTRY_TOMBSTONE, a))
 		submit(r, ev, NULL, 0, false, a);
 }
 
@@ -325,7 +326,7 @@ static inline struct session_outcome *starts_at_once(struct replica *r, const st
 	const struct entry *e = ev->entry;
 
 	if (ev->message->type != WIRE_PUT || !e || e->op != OP_NONE || e->state != HERMES_VALID ||
-	    execute_is_spent(r, e))
+	    execute_is_spent(r, e) || entry_is_locked(e))
 		return NULL;
 	if (!op_room(r) || !promise_room(r) || refusal(r, ev) != STATUS_OK)
 		return NULL;
@@ -379,7 +380,8 @@ enum step_next request_on(struct replica *r, const struct event *ev, struct acti
 		s = replica_session(r, ev);
 	if (!s)
 		return on_stranger(r, ev, a);
-	if (m->type == WIRE_GET && read_at_once(r, ev, ENTRY_TOMBSTONE | ENTRY_META, a))
+	if (m->type == WIRE_GET && m->ts.writer != WIRE_READ_HELD &&
+	    read_at_once(r, ev, ENTRY_TOMBSTONE | ENTRY_META, a))
 		return STEP_DONE;
 	return write_at_once(r, ev, s, a);
 }

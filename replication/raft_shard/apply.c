@@ -10,7 +10,7 @@
 
 #define BLOCKED_MAX_NS 10000000000ull /* longer than two sweeps of the largest store */
 
-_Static_assert(WIRE_EXPIRE - WIRE_GET < 16, "a type is four bits");
+_Static_assert(WIRE_UNLOCK - WIRE_GET < 16, "a type is four bits");
 _Static_assert(WIRE_EDIT - WIRE_GET == RAFT_ENTRY_EDITS, "and from here on the highest is set");
 
 /* ---- bytes ----------------------------------------------------------------------------------- */
@@ -44,6 +44,17 @@ struct wire_message shard_apply_update(const struct command *c)
 	};
 }
 
+bool raft_shard_is_txn(const uint8_t *data, uint32_t bytes)
+{
+	struct wire_message m;
+	struct command c;
+
+	if (!shard_apply_decode(data, bytes, &c))
+		return false;
+	m = shard_apply_update(&c);
+	return lock_is_step(&m);
+}
+
 static struct edit edit_of_command(const struct command *c)
 {
 	struct wire_message m = shard_apply_update(c);
@@ -56,7 +67,7 @@ static bool value_ok(const struct command *c)
 	struct wire_message m;
 	uint32_t skip;
 
-	if (c->value_bytes > (wire_is_edit(c->type) ? FIELD_BYTES_MAX : VALUE_BYTES_MAX))
+	if (c->value_bytes > (wire_is_edit(c->type) ? EDIT_VALUE_BYTES_MAX : VALUE_BYTES_MAX))
 		return false;
 	if (c->type == WIRE_PUT && !(c->flags & RAFT_SHARD_META))
 		return true;
@@ -68,7 +79,8 @@ static bool value_ok(const struct command *c)
 		return false;
 	skip = edit_written_at(&m);
 	return m.flags == 0 || (value_meta_ok(m.value + skip, m.value_bytes - skip) &&
-				!value_is_timed(m.flags, m.value + skip));
+				!value_is_timed(m.flags, m.value + skip) &&
+				value_lock_bits(m.flags, m.value + skip) == 0);
 }
 
 bool shard_apply_decode(const uint8_t *data, uint32_t bytes, struct command *ret_command)
@@ -89,7 +101,7 @@ bool shard_apply_decode(const uint8_t *data, uint32_t bytes, struct command *ret
 		.back = load_u16(data + 30),
 	};
 	if (c->type <= WIRE_GET || (c->type > WIRE_CASV && c->type < WIRE_EDIT) ||
-	    c->type > WIRE_EXPIRE ||
+	    c->type > WIRE_UNLOCK ||
 	    (c->flags & ~(RAFT_SHARD_OLD | RAFT_SHARD_BELOW | RAFT_SHARD_META)))
 		return false;
 	if (c->key_bytes > bytes - RAFT_SHARD_HEAD_BYTES || !c->request_id.client ||
@@ -293,7 +305,7 @@ static __attribute__((noinline)) bool run(struct entry *e, const struct command 
 	/* Of an absent key no version is told: a tombstone is not there at every replica. */
 	if (o->status != STATUS_OK) {
 		if (e && entry_exists(e))
-			o->ts = entry_ts(e);
+			o->ts = entry_visible_ts(e);
 		return false;
 	}
 	set(e, result.value, index);
@@ -349,6 +361,15 @@ static void wait_for_space(struct replica *r)
 		r->failed = true;
 }
 
+/* Every node applies the entry, but only the node that received the request counts it. */
+static void count_decision(struct replica *r, const struct command *c)
+{
+	struct edit edit = edit_of_command(c);
+
+	if (pending_find(raft_shard_of(r), c->request_id.client, c->request_id.request, false))
+		locks_count(r, &edit);
+}
+
 /*
  * execute: a command that is here for the first time. The log is a ring, and may lose what the key
  * held: a value that was made of that gets a record of its own.
@@ -366,7 +387,7 @@ static void execute(struct replica *r, const struct command *c, struct entry *e,
 	if (e && e->version >= index) {
 		skip(e, c, index, o);
 		derived = c->type >= WIRE_EDIT || value_is_timed(e->flags, entry_value(e));
-	} else if (is_plain_put(c)) {
+	} else if (is_plain_put(c) && !entry_is_locked(e)) {
 		set(e, (struct value) { c->value, c->value_bytes, 0 }, index);
 		o->ts = entry_ts(e);
 	} else if (index <= r->floor && (!e || e->version == 0) &&
@@ -374,6 +395,10 @@ static void execute(struct replica *r, const struct command *c, struct entry *e,
 		o->fate = OUTCOME_UNSURE; /* the key may have been pruned ahead */
 	} else {
 		derived = run(e, c, index, o);
+		if (o->status == STATUS_BUSY)
+			locks_note_blocking(r, e);
+		else if (o->status == STATUS_OK && lock_is_record(c->key, c->key_bytes))
+			count_decision(r, c);
 		if (derived && rs->started)
 			replica_persist(r, e, (struct request_id) { 0, 0 }, a);
 	}

@@ -88,6 +88,7 @@ uint8_t raft_shard_recipients(const struct replica *r, uint8_t to, const struct 
 		const struct peer *p = &r->peers[__builtin_ctz(to)];
 
 		if (p->told == p->incarnation &&
+		    ((p->knows & WIRE_KNOWS_LOCKS) || !raft_shard_is_txn(data, bytes)) &&
 		    (p->values != 0 || !(data[0] >> 4 & RAFT_SHARD_META)) &&
 		    ((p->knows & WIRE_KNOWS_EDIT) || !(data[0] & RAFT_ENTRY_EDITS)))
 			recipients |= to & -to;

@@ -141,7 +141,7 @@ static uint64_t not_before(const struct raft_shard *rs, const struct entry *e, s
 		return 0;
 	if (named.version > rs->applied && named.version <= last)
 		return named.version;
-	return e && op_ts_compare(entry_ts(e), named) == 0 ? change : 0;
+	return e && op_ts_compare(entry_visible_ts(e), named) == 0 ? change : 0;
 }
 
 void shard_delete_decide(struct replica *r, const struct entry *e, struct actions *a)
@@ -165,8 +165,9 @@ void shard_delete_decide(struct replica *r, const struct entry *e, struct action
 		return;
 	exists = e && entry_exists(e);
 	/* Of a key that is not there a DEL says so, and needs no room for it. */
-	c.type = change == 0 && (!exists || op_ts_compare(entry_ts(e), named) == 0) ? WIRE_DEL
-										    : WIRE_CAS;
+	c.type = change == 0 && (!exists || op_ts_compare(entry_visible_ts(e), named) == 0)
+			 ? WIRE_DEL
+			 : WIRE_CAS;
 	c.expected = c.type == WIRE_DEL ? 0 : RAFT_SHARD_EXPECTED_MAX;
 	c.value_bytes = 0;
 	shard_request_propose(r, c.request_id, !exists && c.type == WIRE_CAS, data,

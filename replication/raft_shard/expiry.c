@@ -54,8 +54,9 @@ bool shard_expiry_matches(const struct entry *e, const struct command *c)
 {
 	struct deadline d;
 
-	return e && entry_exists(e) && value_deadline(value_of_entry(e), &d) &&
-	       d.due_ms == c->expected && d.clock == c->seen;
+	return e && entry_exists(e) && !entry_is_locked(e) &&
+	       value_deadline(value_of_entry(e), &d) && d.due_ms == c->expected &&
+	       d.clock == c->seen;
 }
 
 /* Background expiry runs on the leader, and leaves half of open_max to clients. */

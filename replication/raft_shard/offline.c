@@ -44,7 +44,7 @@ bool offline_execute(const struct raft_entry *entry, const struct entry *old,
 	if (c.type != WIRE_EXPIRE && c.type != WIRE_DEL)
 		return edit_run(&edit, old, ret_result) == STATUS_OK;
 	edit_redo(&edit, ret_result);
-	return c.type == WIRE_DEL || shard_expiry_matches(old, &c);
+	return c.type == WIRE_DEL ? !entry_is_locked(old) : shard_expiry_matches(old, &c);
 }
 
 enum offline_effect offline_redo(const struct raft_entry *entry, const struct raft_entry *effects,

@@ -92,4 +92,7 @@ bool raft_shard_state_is_void(const uint8_t *data, uint32_t bytes);
 /* raft_shard_applied: the index up to which this node has applied the log. For tests. */
 uint64_t raft_shard_applied(const struct replica *r);
 
+/* See replica_entry_is_txn. */
+bool raft_shard_is_txn(const uint8_t *data, uint32_t bytes);
+
 #endif

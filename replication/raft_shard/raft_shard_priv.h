@@ -66,6 +66,7 @@ struct pending_request {
 	uint64_t expires_ns;	/* 0: never */
 	uint64_t again_ns;	/* when to look after it again; the timer list is in this order */
 	uint64_t index;		/* read, ready: may be served once this is applied */
+	struct op_ts read;	/* read: the timestamp field of its request (enum wire_read) */
 	uint32_t term;		/* update: in the log of this node since it led this term; 0: not */
 	uint32_t before, after; /* timer list */
 	uint32_t chain;		/* hash chain, or the free list */

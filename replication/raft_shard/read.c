@@ -11,22 +11,30 @@ void shard_read_reply(struct replica *r, const struct pending_request *k, const 
 		      bool lease, struct actions *a)
 {
 	struct wire_message m = { .type = WIRE_RESULT, .id = k->request };
+	struct action *reply;
 
 	if (k->scan) {
 		replica_reply_scan(r, a, k->session, &k->addr, k->request, NULL)->lease = lease;
 		return;
 	}
-	if (e)
+	if (e && entry_exists(e) && !(e->flags & ENTRY_META) && k->read.writer != WIRE_READ_HELD) {
 		m.ts = entry_ts(e);
-	if (e && entry_exists(e)) {
 		m.value = entry_value(e);
 		m.value_bytes = e->value_bytes;
-		m.flags = e->flags & ENTRY_META;
 	} else {
-		m.status = STATUS_NOT_FOUND;
-		r->counters.not_found++;
+		locks_read(r, e, k->read, &m);
 	}
-	shard_request_reply(a, k->session, &k->addr, &m)->lease = lease;
+	reply = shard_request_reply(a, k->session, &k->addr, &m);
+	reply->lease = lease;
+	if (k->read.writer == WIRE_READ_SNAPSHOT) {
+		/* Log indexes are comparable between all nodes of the cluster. */
+		struct absence absence = { .origin = r->config.cluster | 1,
+					   .position = raft_shard_of(r)->applied,
+					   .deleted =
+						   e && e->version != 0 ? e->version : r->floor };
+
+		locks_prove_absence(reply, &absence);
+	}
 }
 
 static void queue_append(struct raft_shard *rs, struct request_queue *q, struct pending_request *k)

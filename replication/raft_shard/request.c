@@ -21,6 +21,23 @@ struct action *shard_request_reply(struct actions *a, uint64_t session,
 	return action;
 }
 
+/*
+ * Returns whether to refuse a lock without proposing it, because the key is locked at this node.
+ * That leaves a gap between two transactions for other requests. One request in eight is proposed
+ * nevertheless, or a client that locks the key again right after unlocking it could always win.
+ */
+static bool lock_is_futile(const struct event *ev)
+{
+	const struct wire_message *m = ev->message;
+	struct edit edit;
+
+	if (m->type != WIRE_EDIT || m->prior != 0 || (m->flags & WIRE_OLD) ||
+	    !entry_is_locked(ev->entry))
+		return false;
+	edit = edit_of(m);
+	return edit_locks(&edit) && (m->id * 0x9e3779b97f4a7c15ull) >> 61 != 0;
+}
+
 static void refuse(struct replica *r, const struct event *ev, enum status status, struct actions *a)
 {
 	struct wire_message m = { .type = WIRE_RESULT,
@@ -28,8 +45,12 @@ static void refuse(struct replica *r, const struct event *ev, enum status status
 				  .id = ev->message->id };
 
 	if (status == STATUS_OLD_RELEASE)
-		m.ts.version = deadlines_old_node(r);
-	r->counters.busy += status == STATUS_BUSY;
+		m.ts.version = deadlines_old_node(r, ev->message);
+	if (status == STATUS_BUSY && ev->entry && lock_is_futile(ev)) {
+		m.ts = entry_visible_ts(ev->entry);
+		locks_note_blocking(r, ev->entry);
+	}
+	r->counters.busy += status == STATUS_BUSY && m.ts.version == 0;
 	r->counters.no_space += status == STATUS_NO_SPACE;
 	r->counters.not_linked += status == STATUS_NOT_SERVING;
 	shard_request_reply(a, ev->header->session, &ev->from, &m);
@@ -238,6 +259,8 @@ static enum status refusal(const struct replica *r, const struct event *ev)
 	if (space_refuses(space, type_deletes(type)) &&
 	    (space != SPACE_LOW || !reserve_admits(r, m, ev->entry)))
 		return STATUS_NO_SPACE;
+	if (ev->entry && lock_is_futile(ev))
+		return STATUS_BUSY;
 	status = wire_is_edit(type) ? deadlines_refusal(r, m) : STATUS_OK;
 	return status != STATUS_OK && m->prior != 0 ? STATUS_BUSY : status;
 }
@@ -401,7 +424,7 @@ static void fill(struct replica *r, struct pending_request *k, const struct wire
 
 	if (m->type == WIRE_DELV)
 		shard_delete_make(&c, m->ts, claim);
-	else if (m->type == WIRE_CASV)
+	else if (m->type == WIRE_CASV || m->type == WIRE_UNLOCK)
 		c.expected = m->ts.version;
 	else if ((m->type == WIRE_CAS || wire_is_edit(m->type)) && m->ts.writer != 0)
 		c.expected = m->ts.writer == RAFT_SHARD_WRITER
@@ -547,6 +570,7 @@ static void on_read(struct replica *r, struct session *s, const struct event *ev
 		at_once.session = s->id;
 		at_once.addr = ev->from;
 		at_once.request = ev->message->id;
+		at_once.read = ev->message->ts;
 		at_once.scan = ev->message->type == WIRE_SCAN;
 		shard_read_reply(r, &at_once, ev->entry, true, a);
 		return;
@@ -561,6 +585,7 @@ static void on_read(struct replica *r, struct session *s, const struct event *ev
 	}
 	r->counters.reads_queued++;
 	k->type = WIRE_GET;
+	k->read = ev->message->ts;
 	k->scan = ev->message->type == WIRE_SCAN;
 	k->bytes = k->scan ? 0 : ev->message->key_bytes;
 	memcpy(pending_data(rs, k), ev->message->key, k->bytes);

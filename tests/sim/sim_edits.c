@@ -236,7 +236,7 @@ static void draw_edit(struct sim *s, struct edits_key *k, struct check_edit *o,
 {
 	struct rng *r = &s->edits->rng;
 
-	o->guard = (uint8_t)(rng_chance(r, 400000) ? EDIT_IF_ANY : rng_below(r, EDIT_GUARD_COUNT));
+	o->guard = (uint8_t)(rng_chance(r, 400000) ? EDIT_IF_ANY : rng_below(r, EDIT_IF_VALUE + 1));
 	o->change = (uint8_t)RNG_PICK(r, EDIT_NONE, EDIT_PUT, EDIT_PUT, EDIT_PUT, EDIT_SPLICE,
 				      EDIT_ADD, EDIT_ADD, EDIT_NONE, EDIT_DELETE);
 	o->timing = (uint8_t)RNG_PICK(r, EDIT_KEEP, EDIT_KEEP, EDIT_CLEAR, EDIT_IN, EDIT_IN,

@@ -74,6 +74,8 @@ static const char *type_name(enum wire_type type)
 	case WIRE_EDIT:
 	case WIRE_EDIT_DEL:
 		return "EDIT";
+	case WIRE_UNLOCK:
+		return "UNLOCK";
 	case WIRE_EXPIRE:
 		return "EXPIRE";
 	case WIRE_OPENED:

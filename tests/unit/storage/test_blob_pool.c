@@ -226,7 +226,8 @@ static void places_fit_closely(void **state)
 		assert_in_range(c->slots * (c->bytes + 4), 8192 - 8192 / 30, 8192);
 		before = c->bytes;
 	}
-	assert_int_equal(before, UPDATE_BYTES_MAX);
+	assert_int_equal(p->classes[p->class_count - 2].bytes, UPDATE_BYTES_MAX);
+	assert_true(before >= ENTRY_BYTES_MAX);
 	rig_free(rig);
 }
 

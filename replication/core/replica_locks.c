@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The handling of locked keys that both engines share (docs/internals/transactions.md). */
+#include "replication/core/replica_common.h"
+
+_Static_assert(sizeof(struct absence) == 24, "it is sent as it is stored");
+
+void locks_note_blocking(struct replica *r, const struct entry *e)
+{
+	struct lock_activity *locks = &r->locks;
+
+	for (uint32_t i = 0; i < locks->blocking_count; i++)
+		if (locks->blocking[i] == e)
+			return;
+	if (locks->blocking_count < LOCK_BLOCKING_MAX)
+		locks->blocking[locks->blocking_count++] = e;
+}
+
+void locks_count(struct replica *r, const struct edit *edit)
+{
+	if (edit->guard != EDIT_IF_PENDING)
+		return;
+	r->locks.commits += edit->change == EDIT_RECORD;
+	r->locks.aborts += edit->change == EDIT_RELEASE;
+}
+
+void locks_read(struct replica *r, const struct entry *e, struct op_ts request,
+		struct wire_message *result)
+{
+	if (!e || !entry_exists(e)) {
+		result->status =
+			request.writer == WIRE_READ_HELD ? STATUS_CONFLICT : STATUS_NOT_FOUND;
+		if (e)
+			result->ts = entry_ts(e);
+	} else {
+		result->status = (uint8_t)lock_read_status(e, request);
+		if (result->status != STATUS_NOT_FOUND)
+			result->ts = entry_visible_ts(e);
+		if (result->status == STATUS_BUSY)
+			locks_note_blocking(r, e);
+		if (result->status == STATUS_OK) {
+			result->value = entry_value(e);
+			result->value_bytes = e->value_bytes;
+			result->flags = e->flags & ENTRY_META;
+		}
+	}
+	r->counters.not_found += result->status == STATUS_NOT_FOUND;
+}
+
+void locks_prove_absence(struct action *reply, const struct absence *absence)
+{
+	if (reply->message.status != STATUS_NOT_FOUND)
+		return;
+	reply->absence = *absence;
+	reply->message.value = (const uint8_t *)&reply->absence;
+	reply->message.value_bytes = sizeof(reply->absence);
+}
