@@ -52,8 +52,11 @@ int shm_server_open(struct shm_server *s, uint16_t worker_count, uint32_t ip, ui
 		q->worker = s->worker_count++;
 		q->events = epoll_create1(EPOLL_CLOEXEC);
 		q->udp = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-		if (q->events < 0 || q->udp < 0 || !watch(q->events, s->bell, EPOLLET, 0) ||
-		    bind(q->udp, (const struct sockaddr *)&loopback, sizeof(loopback)) != 0)
+		if (q->events < 0 || q->udp < 0 || !watch(q->events, s->bell, EPOLLET, 0))
+			return -errno;
+		/* A client in this process needs no loopback address. */
+		if (bind(q->udp, (const struct sockaddr *)&loopback, sizeof(loopback)) != 0 &&
+		    errno != EADDRNOTAVAIL)
 			return -errno;
 	}
 	return 0;
@@ -92,7 +95,7 @@ static void release(struct shm_server *s, uint32_t index)
 	}
 	if (client->pairs)
 		munmap(client->pairs, region_bytes(s));
-	close(client->socket);
+	close_if_open(client->socket);
 	s->used &= ~(1ull << index);
 	s->closing &= ~(1ull << index);
 }
@@ -202,12 +205,30 @@ static bool on_hello(struct shm_server *s, uint32_t index)
 	return ok;
 }
 
+struct shm_pair *shm_server_attach(struct shm_server *s)
+{
+	struct shm_pair *pairs = mmap(NULL, region_bytes(s), PROT_READ | PROT_WRITE,
+				      MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	must(s->used == 0);
+	if (pairs == MAP_FAILED)
+		return NULL;
+	for (uint16_t w = 0; w < s->worker_count; w++)
+		pairs[w].requests.asleep = 1;
+	s->table.client[0] =
+		(struct shm_client) { .pairs = pairs, .socket = -1, .ip = SHM_NETWORK, .port = 1 };
+	memset(s->client_bell[0], -1, sizeof(s->client_bell[0]));
+	s->used = s->internal = 1;
+	publish(s, s->internal);
+	return pairs;
+}
+
 int shm_server_listen(struct shm_server *s, uint16_t port)
 {
 	close_if_open(s->listener);
 	s->listener = -1;
 	for (uint32_t i = 0; i < SHM_CLIENTS_MAX; i++)
-		if ((s->used & ~s->closing) >> i & 1)
+		if ((s->used & ~s->closing & ~s->internal) >> i & 1)
 			disconnect(s, i);
 	if (port == 0)
 		return 0;

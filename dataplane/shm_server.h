@@ -17,8 +17,9 @@ struct shm_server {
 	int listener; /* or -1 */
 	int bell;     /* eventfd that wakes all workers */
 	uint32_t generation;
-	uint64_t used;	  /* clients that have a socket */
-	uint64_t closing; /* those that a worker may still be using after their disconnect */
+	uint64_t used;	   /* clients that have a socket */
+	uint64_t internal; /* those in this process, which are never disconnected */
+	uint64_t closing;  /* those that a worker may still be using after their disconnect */
 	uint64_t closed_version[SHM_CLIENTS_MAX];
 	int client_bell[SHM_CLIENTS_MAX][WORKERS_MAX];
 };
@@ -27,8 +28,14 @@ struct shm_server {
 int shm_server_open(struct shm_server *s, uint16_t worker_count, uint32_t ip, uint16_t port_base);
 
 /*
- * Disconnects all clients, and then accepts those of the endpoint gw:127.0.0.1:port, or none if
- * `port` is 0. Returns 0 or a negative errno.
+ * Returns rings for a client in this process, one pair per worker, or NULL with errno set. The
+ * client wakes the workers through s->bell and polls for replies. Call it before listening.
+ */
+struct shm_pair *shm_server_attach(struct shm_server *s);
+
+/*
+ * Disconnects all other clients, and then accepts those of the endpoint gw:127.0.0.1:port, or none
+ * if `port` is 0. Returns 0 or a negative errno.
  */
 int shm_server_listen(struct shm_server *s, uint16_t port);
 

@@ -66,6 +66,8 @@ node_lib = static_library('node',
   'dataplane/node_shm.c',
   'dataplane/node_log.c', 'dataplane/node_open.c', 'dataplane/node_regions.c',
   'dataplane/node_ports.c', 'dataplane/node_keys.c', 'dataplane/node_workers.c',
+  'dataplane/node_resolver.c',
+  link_with: cairn_static,
   include_directories: root,
   override_options: mgmt_options)
 cairn_dataplane = executable('cairn-dataplane', 'dataplane/main.c', link_with: node_lib,
@@ -143,6 +145,7 @@ lab_sources = files('lab/lab.c', 'lab/lab_fault.c', 'lab/lab_folder.c', 'lab/lab
   'lab/lab_keys.c', 'lab/lab_nodes.c', 'lab/lab_options.c', 'lab/lab_process.c', 'lab/lab_state.c',
   'lab/switch_fault.c')
 kv_sources = files('kv/backup_directory.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_ttl.c', 'kv/kv_delete.c',
+  'kv/kv_txn.c', 'kv/txn_script.c',
   'kv/kv_endpoints.c', 'kv/kv_export.c', 'kv/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
   'kv/kv_pipe_open.c', 'kv/kv_record.c', 'kv/kv_restore.c', 'kv/kv_scan.c', 'kv/kv_signal.c',
   'kv/existing_keys.c', 'kv/redis_users.c')

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/auth/access.h"
 
-#include "replication/core/edit.h"
+#include "replication/core/lock.h"
 
 #define READ_WRITE     (KEYRING_READ | KEYRING_WRITE)
 #define NEVER	       0x80u /* a right that no rule grants */
@@ -57,6 +57,7 @@ static uint32_t rights_needed(const struct wire_message *m)
 	case WIRE_DEL:
 	case WIRE_CAS:
 	case WIRE_DELV:
+	case WIRE_UNLOCK:
 		return KEYRING_WRITE;
 	case WIRE_INCR:
 	case WIRE_CASV:
@@ -69,8 +70,36 @@ static uint32_t rights_needed(const struct wire_message *m)
 	}
 }
 
+/* Returns the rights that the client has for any key. */
+static uint32_t rights_anywhere(const struct keyring *k, const struct keyring_identity *client)
+{
+	uint32_t rights = 0;
+
+	for (uint32_t at = client->rules_at; at < client->rules_end;)
+		rights |= keyring_next_rule(k, &at).right;
+	return rights;
+}
+
+/* A record has no prefix to check. Its writes take effect only under the owner's write locks. */
+static bool allows_txn_step(const struct keyring *k, const struct keyring_identity *client,
+			    const struct wire_message *m, enum lock_access access)
+{
+	bool commits = wire_is_edit(m->type) && edit_of(m).change == EDIT_RECORD;
+
+	if (access == LOCK_ACCESS_OWN)
+		return rights_anywhere(k, client) & (commits ? KEYRING_WRITE : READ_WRITE);
+	return rights_granted(k, client, m) &
+	       (access == LOCK_ACCESS_READ ? KEYRING_READ : KEYRING_WRITE);
+}
+
 bool access_allows(const struct keyring *k, const struct keyring_identity *client,
 		   const struct wire_message *m)
 {
+	uint64_t id = 0;
+	enum lock_access access = lock_access_of(m, &id);
+
+	if (access != LOCK_ACCESS_NONE)
+		return lock_owner(id) == client->credential.principal &&
+		       allows_txn_step(k, client, m, access);
 	return (rights_needed(m) & ~rights_granted(k, client, m)) == 0;
 }

@@ -39,10 +39,11 @@
  * or, in an event loop, poll(2) cairn_fd for at most cairn_sleep_ns.
  *
  * Only one thread at a time may use a handle. Separate handles are independent. The library
- * allocates memory in cairn_connect and cairn_scan_open, and to write or scan values larger than
- * CAIRN_VALUE_BYTES_MAX. It installs no signal handlers, prints nothing, and starts a thread only
- * to resolve names again. Times are in nanoseconds. If a timeout expires while the process is
- * stopped or the machine is suspended, the operation is granted its remaining time once more.
+ * allocates memory in cairn_connect and cairn_scan_open, for transactions, and to write or scan
+ * values larger than CAIRN_VALUE_BYTES_MAX. It installs no signal handlers, prints nothing, and
+ * starts a thread only to resolve names again. Times are in nanoseconds. If a timeout expires while
+ * the process is stopped or the machine is suspended, the operation is granted its remaining time
+ * once more.
  *
  * After fork(), both processes may use or close a handle that no other thread was using. On first
  * use the child becomes a new client with its own socket. In the child, updates that were in flight
@@ -98,7 +99,7 @@ enum cairn_status {
 	CAIRN_NOT_FOUND = 1, /* get, del: no such key; the version is that of its deletion */
 	/* cas, cas_value, del_version, edit: the condition failed; see result.version */
 	CAIRN_CONFLICT = 2,
-	CAIRN_BUSY = 3,	       /* still overloaded after backing off; retry later */
+	CAIRN_BUSY = 3,	       /* overloaded, or the key stayed locked; retry later */
 	CAIRN_NO_SPACE = 4,    /* a node's store or log is nearly full; delete keys or grow it */
 	CAIRN_NOT_SERVING = 5, /* no node responded in time or was able to serve the request */
 	/* exceeds a size limit or the path MTU; for get, see cairn_read */
@@ -145,6 +146,7 @@ enum cairn_kind {
 	CAIRN_DEL_VERSION = 7,
 	CAIRN_EDIT = 8,
 	CAIRN_TTL = 9,
+	CAIRN_TXN = 10, /* only in results; see cairn_submit_txn */
 };
 
 /* The precondition of an EDIT. */
@@ -463,5 +465,6 @@ const char *cairn_counter(const struct cairn *c, uint32_t index, uint64_t *ret_v
 #endif
 
 #include "cairn_scan.h"
+#include "cairn_txn.h"
 
 #endif

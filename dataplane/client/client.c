@@ -49,7 +49,7 @@ _Static_assert((int)CAIRN_IF_VALUE == EDIT_IF_VALUE, "same numbers");
 _Static_assert((int)CAIRN_CHANGE_ADD == EDIT_ADD, "same numbers");
 _Static_assert((int)CAIRN_EXPIRY_FIRST == EDIT_FIRST, "same numbers");
 _Static_assert(CAIRN_SERVERS_MAX + NODES_MAX <= CLIENT_SERVERS_MAX, "those told of, too");
-_Static_assert(CAIRN_OPERATIONS_MAX == CLIENT_OPS_MAX, "same limit");
+_Static_assert(CAIRN_OPERATIONS_MAX < CLIENT_OPS_MAX, "transactions need the rest");
 _Static_assert(CAIRN_ANY_SERVER == CLIENT_NODE_UNKNOWN, "no node has this number");
 /* Programs bring these along, and older ones know fewer fields: sizes and offsets stay. */
 _Static_assert(offsetof(struct cairn_op, guard) == 96, "what only CAIRN_EDIT may read");
@@ -127,15 +127,18 @@ static bool may_find(const struct cairn *c, uint64_t failover_ns)
 
 static int memory_make(struct cairn *c, const struct client_core_config *config)
 {
-	void *memory = malloc(client_core_size(config));
+	struct client_core_config core = *config;
+	void *memory;
 
+	core.ops_max += client_txn_ops(config->ops_max);
+	memory = malloc(client_core_size(&core));
 	c->slots = calloc(config->ops_max, sizeof(*c->slots));
 	c->kept = calloc(config->ops_max, sizeof(*c->kept));
 	if (!memory || !c->slots || !c->kept) {
 		free(memory);
 		return -ENOMEM;
 	}
-	c->core = client_core_init(memory, config);
+	c->core = client_core_init(memory, &core);
 	c->slot_count = config->ops_max;
 	c->kept_tail = &c->kept_head;
 	for (uint32_t i = 0; i < config->ops_max; i++) {
@@ -189,6 +192,7 @@ void cairn_close(struct cairn *c)
 		return;
 	bool forked = client_has_forked(c);
 
+	txn_client_destroy(c->txns);
 	datagrams_close(c);
 	credential_file_close(c);
 	if (c->lookup)
@@ -293,6 +297,10 @@ static void go_on(struct cairn *c)
 		datagrams_receive(c, true);
 	server_list_poll(c);
 	client_core_tick(c->core, due_ns);
+	if (c->txns) {
+		client_check_fork(c);
+		txn_client_poll(c->txns, c->now_ns);
+	}
 	datagrams_send(c);
 	c->unsent = false;
 }
@@ -644,7 +652,7 @@ static bool take_kept(struct cairn *c, struct cairn_result *result)
 	return true;
 }
 
-static void keep(struct cairn *c, const struct cairn_result *result)
+void client_keep(struct cairn *c, const struct cairn_result *result)
 {
 	struct kept *k = c->kept_free;
 
@@ -718,12 +726,12 @@ int cairn_wait(struct cairn *c, uint64_t timeout_ns)
 	c->now_ns = client_clock_ns();
 	end_ns = add_saturated(c->now_ns, timeout_ns);
 	go_on(c);
-	while (status == 0 && !over && !client_core_finished(c->core)) {
+	while (status == 0 && !over && !c->kept_head && !client_core_finished(c->core)) {
 		over = c->now_ns >= end_ns;
 		status = datagrams_wait(c, over ? 0 : end_ns - c->now_ns);
 		go_on(c);
 	}
-	c->waited = client_core_finished(c->core);
+	c->waited = c->kept_head || client_core_finished(c->core);
 	return c->waited ? 1 : status;
 }
 
@@ -752,7 +760,7 @@ void client_collect(struct cairn *c, const uint32_t *slots, uint32_t count,
 			uint32_t i = place_among(slots, count, slot);
 
 			if (i == count) {
-				keep(c, &result);
+				client_keep(c, &result);
 				continue;
 			}
 			result_copy(&results[i], &result);
@@ -777,8 +785,22 @@ void client_rest(struct cairn *c, uint64_t ns)
 	go_on(c);
 	while (c->now_ns < end_ns) {
 		while (take(c, &result, &slot))
-			keep(c, &result);
+			client_keep(c, &result);
 		(void)datagrams_wait(c, end_ns - c->now_ns);
+		go_on(c);
+	}
+}
+
+void client_await_txn(struct cairn *c)
+{
+	struct cairn_result result;
+	uint32_t slot;
+
+	go_on(c);
+	while (c->awaited) {
+		while (take(c, &result, &slot))
+			client_keep(c, &result);
+		(void)datagrams_wait(c, UINT64_MAX);
 		go_on(c);
 	}
 }

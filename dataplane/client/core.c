@@ -107,7 +107,7 @@ static struct op_list *list_of(struct client_core *c, const struct op *op)
 	case OP_RESEND:
 		return &c->sessions[op->session].resend;
 	case OP_DONE:
-		return &c->done;
+		return op->txn ? &c->txn_done : &c->done;
 	case OP_QUEUED:
 		return &c->queued;
 	case OP_SENT:
@@ -210,7 +210,7 @@ struct client_core *client_core_init(void *mem, const struct client_core_config 
 	c->shards = (struct shard *)((uint8_t *)mem + part[3]);
 	c->blobs = (uint8_t *)mem + part[4];
 	c->ready_head = c->ready_tail = NONE;
-	c->free = c->done = c->queued = (struct op_list) { NONE, NONE };
+	c->free = c->done = c->txn_done = c->queued = (struct op_list) { NONE, NONE };
 	wheel_init(&c->wheel, (struct wheel_timer *)((uint8_t *)mem + part[2]),
 		   config->ops_max + c->session_count, max_u64(config->retransmit_ns / 4, 1));
 	memset(c->ops, 0, config->ops_max * sizeof(struct op));
@@ -437,6 +437,7 @@ static uint64_t value_bytes(const struct client_op *op)
 	switch ((int)op->type) {
 	case WIRE_PUT:
 	case WIRE_CAS:
+	case WIRE_UNLOCK:
 		return value;
 	case WIRE_CASV:
 		return (uint64_t)op->compare_bytes + value;
@@ -451,13 +452,15 @@ static uint64_t value_bytes(const struct client_op *op)
 
 static uint32_t value_bytes_max(const struct client_op *op)
 {
-	return op->type == WIRE_EDIT ? min_u32(FIELD_BYTES_MAX, UPDATE_BYTES_MAX - op->key_bytes)
-				     : VALUE_BYTES_MAX;
+	return op->type == WIRE_EDIT
+		       ? min_u32(EDIT_VALUE_BYTES_MAX, UPDATE_BYTES_MAX - op->key_bytes)
+		       : VALUE_BYTES_MAX;
 }
 
 static enum status submit_check(const struct client_core *c, const struct client_op *op)
 {
-	if (op->type < WIRE_GET || op->type > WIRE_EDIT || op->server >= c->config.server_count)
+	if (!wire_is_operation(op->type) || op->type == WIRE_EDIT_DEL ||
+	    op->server >= c->config.server_count)
 		return STATUS_BAD_REQUEST;
 	if (op->type == WIRE_SCAN ? op->shard >= max_u32(c->shard_count, 1) : op->key_bytes == 0)
 		return STATUS_BAD_REQUEST;
@@ -506,7 +509,7 @@ static void op_begin(struct op *op, const struct client_op *submitted)
 	op->key_bytes = (uint16_t)submitted->key_bytes;
 	op->value_bytes = (uint16_t)value_bytes(submitted);
 	op->type = (uint8_t)submitted->type;
-	if (submitted->type == WIRE_EDIT && submitted->edit.change == EDIT_DELETE)
+	if (submitted->type == WIRE_EDIT && edit_shrinks(&submitted->edit))
 		op->type = WIRE_EDIT_DEL;
 	op->counts = submitted->type == WIRE_INCR ||
 		     (submitted->type == WIRE_EDIT && edit_counts(&submitted->edit));
@@ -516,6 +519,11 @@ static void op_begin(struct op *op, const struct client_op *submitted)
 	op->flags = submitted->type == WIRE_SCAN ? submitted->flags : 0;
 	op->body = submitted->body;
 	op->body_bytes = submitted->body_bytes;
+	op->txn = submitted->txn;
+	if (op->txn && op->type == WIRE_GET) {
+		op->read = (uint8_t)submitted->expected.writer;
+		op->holder = submitted->expected.version;
+	}
 }
 
 enum status client_core_submit(struct client_core *c, const struct client_op *submitted,
@@ -549,6 +557,10 @@ enum status client_core_submit(struct client_core *c, const struct client_op *su
 	op_move(c, op, OP_WAITING, retry_begins_at(c, submitted, shard) * c->shards_max + shard);
 	op->silent_ns = op_again_at(c, op, c->config.failover_ns);
 	op_arm(c, op, op->any && c->config.failover_ns ? op->silent_ns : op->deadline_ns);
+	if (submitted->delay_ns != 0) {
+		op_move(c, op, OP_PAUSED, op->session);
+		op_arm(c, op, op_again_at(c, op, submitted->delay_ns));
+	}
 	c->open++;
 	session_wake(c, op_session(c, op));
 	return STATUS_OK;
@@ -556,11 +568,17 @@ enum status client_core_submit(struct client_core *c, const struct client_op *su
 
 bool client_core_complete(struct client_core *c, struct client_completion *ret_completion)
 {
+	return core_complete(c, &c->done, ret_completion);
+}
+
+bool core_complete(struct client_core *c, const struct op_list *list,
+		   struct client_completion *ret_completion)
+{
 	struct op *op;
 
-	if (c->done.head == NONE)
+	if (list->head == NONE)
 		return false;
-	op = &c->ops[c->done.head];
+	op = &c->ops[list->head];
 	ret_completion->tag = op->tag;
 	ret_completion->status = (enum status)op->status;
 	ret_completion->server = c->sessions[op->session].server;
@@ -717,6 +735,8 @@ static struct op *next_op(const struct client_core *c, const struct server_sessi
 /* is_known: the node's release knows such a request; others drop it, and what comes behind it. */
 static bool is_known(const struct server_session *ss, const struct op *op)
 {
+	if (op->txn && op->read != WIRE_READ_SNAPSHOT)
+		return (ss->knows & WIRE_KNOWS_LOCKS) != 0;
 	if (op->type >= WIRE_EDIT)
 		return (ss->knows & WIRE_KNOWS_EDIT) != 0;
 	if (op->flags & WIRE_META)
@@ -748,7 +768,9 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 			.patience_ms = patience_ms(c, op),
 			.key_bytes = op->key_bytes,
 			.value_bytes = op->value_bytes,
-			.ts = op->type == WIRE_GET ? (struct op_ts) { 0, 0 } : op->ts,
+			.ts = op->type == WIRE_GET
+				      ? (struct op_ts) { op->holder << WIRE_GRANT_BITS, op->read }
+				      : op->ts,
 			.prior = op->prior,
 			.key = op_blob(c, op),
 			.value = op_blob(c, op) + op->key_bytes,
@@ -884,12 +906,12 @@ void client_core_tick(struct client_core *c, uint64_t now_ns)
 uint64_t client_core_rest(struct client_core *c, uint64_t now_ns)
 {
 	wheel_look(&c->wheel, now_ns);
-	return wheel_soonest_ns(&c->wheel);
+	return client_core_deadline_ns(c);
 }
 
 uint64_t client_core_deadline_ns(const struct client_core *c)
 {
-	return wheel_soonest_ns(&c->wheel);
+	return c->txn_done.head != NONE ? 0 : wheel_soonest_ns(&c->wheel);
 }
 
 bool client_core_finished(const struct client_core *c)

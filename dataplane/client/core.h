@@ -15,7 +15,8 @@
  * is asked for again, elsewhere or there, as the same request: retry.c has the rules.
  *
  * A node that has too much to do says BUSY at once. Its client asks again, some times, each time
- * after about twice as long; then BUSY is the outcome.
+ * after about twice as long; then BUSY is the outcome. A request for a locked key is retried at
+ * short intervals until its timeout.
  *
  * Outcomes are honest: an update that may have reached a server and whose fate is open at its
  * deadline ends as STATUS_UNKNOWN; one that was sent before and that the servers have forgotten as
@@ -29,8 +30,8 @@
 
 #include "replication/core/edit.h"
 
-#define CLIENT_SERVERS_MAX  (2 * NODES_MAX) /* those of a list, and all that nodes tell of */
-#define CLIENT_OPS_MAX	    65536u
+#define CLIENT_SERVERS_MAX  (2 * NODES_MAX)  /* those of a list, and all that nodes tell of */
+#define CLIENT_OPS_MAX	    (65536u + 1024u) /* those of the application, and of its transactions */
 #define CLIENT_NODE_UNKNOWN 0xffu
 
 struct client_core;
@@ -94,7 +95,7 @@ struct client_peer {
 
 /* One operation. key and value are copied by submit. */
 struct client_op {
-	enum wire_type type; /* WIRE_GET .. WIRE_EDIT */
+	enum wire_type type; /* WIRE_GET .. WIRE_EDIT, or WIRE_UNLOCK */
 	uint8_t server;	     /* which server coordinates it */
 	bool any;	     /* or another one, if failover_ns allows */
 	const uint8_t *key;
@@ -123,6 +124,12 @@ struct client_op {
 	 */
 	uint8_t *body;
 	uint32_t body_bytes;
+	/*
+	 * For the coordinator (txn.h), which collects these completions itself. A locked key
+	 * results in BUSY immediately. In a GET, `expected` is { transaction ID, enum wire_read }.
+	 */
+	bool txn;
+	uint64_t delay_ns; /* before the request is sent; part of the timeout */
 };
 
 struct client_completion {

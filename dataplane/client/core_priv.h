@@ -82,7 +82,11 @@ struct op {
 	bool is_body;	 /* GET, DONE: the value is in `body` */
 	uint8_t *body;	 /* client_op */
 	uint32_t body_bytes;
-	uint8_t credit; /* pushed fragments that it accounts for (push.c) */
+	uint8_t credit;	    /* pushed fragments that it accounts for (push.c) */
+	uint8_t lock_waits; /* times that its key was locked, up to a limit */
+	bool txn;	    /* client_op */
+	uint8_t read;	    /* GET: enum wire_read */
+	uint64_t holder;    /* WIRE_READ_HELD: the transaction ID */
 };
 
 struct op_list {
@@ -231,6 +235,8 @@ struct client_core {
 	uint8_t peers_new;
 	struct op_list free;
 	struct op_list done;
+	struct op_list txn_done;
+	uint32_t identity; /* counts the calls of client_core_reset_identity */
 	struct op_list queued;
 	struct op *ops;
 	struct server_session *sessions;
@@ -310,6 +316,10 @@ void op_arm(struct client_core *c, const struct op *op, uint64_t at_ns);
 void op_forget_id(struct client_core *c, struct op *op);
 void op_finish(struct client_core *c, struct op *op, enum status status);
 void op_give_up(struct client_core *c, struct op *op);
+
+/* Like client_core_complete, for either list of finished operations. */
+bool core_complete(struct client_core *c, const struct op_list *list,
+		   struct client_completion *ret_completion);
 
 /* core_random: any number. client_shards_init: all shards get other ones, and begin with no
  * request. */
@@ -448,6 +458,9 @@ void retry_refused(struct client_core *c, struct op *op, enum status status);
  * operation with *status, which may have become another one; false: dealt with.
  */
 bool retry_result(struct client_core *c, struct op *op, uint8_t server, enum status *status);
+
+/* Schedules a retry after a lock has refused the operation. Returns false if time is up. */
+bool retry_locked(struct client_core *c, struct op *op);
 
 /* retry_can_move: op may be asked for at another server. */
 bool retry_can_move(const struct client_core *c, const struct op *op);

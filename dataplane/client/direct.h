@@ -6,6 +6,7 @@
 #include "dataplane/client/cairn.h"
 #include "dataplane/client/client_scan.h"
 #include "dataplane/client/endpoint.h"
+#include "dataplane/client/txn.h"
 
 /*
  * Like cairn_connect. Unless `local_credential` is NULL, the handle ignores CAIRN_KEY and uses that
@@ -28,6 +29,9 @@ bool direct_places(struct cairn *c, const struct endpoint *place);
 enum cairn_status direct_scan(struct cairn *c, const struct client_scan *s,
 			      const struct cairn_op *op);
 uint32_t direct_shard_count(const struct cairn *c);
+
+/* Like cairn_submit_txn, for a transaction that computes its own writes. */
+enum cairn_status direct_txn(struct cairn *c, struct txn *t, uint64_t tag);
 
 /* Sends submitted operations without reading the socket. */
 void direct_send(struct cairn *c);

@@ -53,6 +53,7 @@ void client_core_reset_identity(struct client_core *c, uint64_t seed, bool copie
 {
 	c->now_ns = now_ns;
 	c->nonce_state += seed;
+	c->identity++;
 	if (c->secure)
 		secure_reset(c, seed);
 	for (uint32_t i = 0; i < c->session_count; i++) {

@@ -204,6 +204,8 @@ static bool result_fits(const struct op *op, const struct wire_message *m)
 	if (!op_is_update(op) && (m->status == STATUS_UNKNOWN || m->status == STATUS_WAIT ||
 				  m->status == STATUS_EVICTED))
 		return false;
+	if (op->read == WIRE_READ_SNAPSHOT && m->status == STATUS_NOT_FOUND)
+		return m->flags == 0;
 	if (op->counts && m->status == STATUS_OK)
 		return m->value_bytes == 8 && m->flags == 0;
 	return m->value_bytes == 0 || (!op_is_update(op) && m->status == STATUS_OK);
@@ -218,7 +220,7 @@ static void result_take(struct client_core *c, struct op *op, const struct wire_
 	op->value_bytes = 0;
 	if (op->counts && m->status == STATUS_OK) {
 		op->number = (int64_t)load_u64(m->value);
-	} else if (m->value_bytes && !op->only_left) {
+	} else if (m->value_bytes && (!op->only_left || m->status == STATUS_NOT_FOUND)) {
 		op->value_bytes = m->value_bytes;
 		memcpy(op_blob(c, op), m->value, m->value_bytes);
 	}
@@ -263,6 +265,21 @@ static void delv_result(const struct op *op, const struct wire_header *h, struct
 	}
 }
 
+/* Unlike other BUSY responses, a refusal by a lock is the outcome of executing the request. */
+static void on_locked(struct client_core *c, struct server_session *ss, struct op *op,
+		      struct wire_message *m)
+{
+	enum status status = STATUS_CONFLICT;
+
+	if (!retry_result(c, op, ss->server, &status))
+		return;
+	m->ts = (struct op_ts) { 0, 0 };
+	if (status == STATUS_UNKNOWN)
+		op_give_up(c, op);
+	else if (op->txn || !retry_locked(c, op))
+		result_take(c, op, m, 0, session_index(c, ss));
+}
+
 static void on_result(struct client_core *c, struct server_session *ss, const struct wire_header *h,
 		      struct wire_message *m)
 {
@@ -293,6 +310,10 @@ static void on_result(struct client_core *c, struct server_session *ss, const st
 	c->counters.replies_received++;
 	heard(ss);
 	note_time(c, ss->server, op);
+	if (status == STATUS_BUSY && m->ts.version != 0) {
+		on_locked(c, ss, op, m);
+		return;
+	}
 	if (status == STATUS_DENIED && c->secure)
 		status = secure_denial_is_final(c, op) ? status : STATUS_UNKNOWN;
 	else if (!retry_result(c, op, ss->server, &status))

@@ -124,7 +124,7 @@ uint32_t push_request(struct client_core *c, struct op *op, struct wire_message 
 {
 	push_release(c, op);
 	if (op->type == WIRE_GET) {
-		m->ts = (struct op_ts) { grant(&c->push, op), 0 };
+		m->ts.version |= grant(&c->push, op);
 	} else if ((op->flags & WIRE_META) && begin_update(c, op)) {
 		c->push.request = *m;
 		memcpy(c->push.header, payload, WIRE_HEADER_BYTES);

@@ -32,11 +32,14 @@
  */
 #include "dataplane/client/core_priv.h"
 
-#define AVOID_FACTOR  8u  /* in failover_ns: how long new operations avoid a silent server */
-#define TURNS_MAX     16u /* times a retrier may say WAIT before another one is asked */
-#define TURNS_REFUSED 4u  /* so much counts NOT_SERVING */
-#define COUNT_MAX     UINT16_MAX
-#define PAUSES_MAX    4u /* after BUSY; the last is 8 times as long as the first */
+#define AVOID_FACTOR	 8u  /* in failover_ns: how long new operations avoid a silent server */
+#define TURNS_MAX	 16u /* times a retrier may say WAIT before another one is asked */
+#define TURNS_REFUSED	 4u  /* so much counts NOT_SERVING */
+#define COUNT_MAX	 UINT16_MAX
+#define PAUSES_MAX	 4u	   /* after BUSY; the last is 8 times as long as the first */
+#define LOCKED_NS	 250000ull /* first pause after a lock has refused the request */
+#define LOCKED_DOUBLINGS 3u
+#define LOCKED_BYTE_NS	 20u /* added for each byte of a large value, which must be sent again */
 
 bool retry_can_move(const struct client_core *c, const struct op *op)
 {
@@ -180,6 +183,26 @@ static bool take_pause(struct client_core *c, struct op *op)
 	c->counters.pauses++;
 	if (op->body)
 		body_end(c, op); /* a second answer: the value of the first was on its way */
+	start_over(c, op, OP_PAUSED);
+	op_arm(c, op, c->now_ns + wait_ns);
+	return true;
+}
+
+/* The last retry needs time for its response, or the update would end as UNKNOWN. */
+bool retry_locked(struct client_core *c, struct op *op)
+{
+	uint64_t wait_ns = min_u64(LOCKED_NS << op->lock_waits, 2 * c->config.retransmit_ns);
+
+	wait_ns -= core_random(c) % (wait_ns / 2);
+	wait_ns += op_is_update(op) ? (uint64_t)op->body_bytes * LOCKED_BYTE_NS : 0;
+	if (op_again_at(c, op, wait_ns + c->config.retransmit_ns) == op->deadline_ns)
+		return false;
+	if (op->lock_waits < LOCKED_DOUBLINGS)
+		op->lock_waits++;
+	op->denied = op->told = false;
+	op->refused = 0;
+	if (op->body)
+		body_end(c, op);
 	start_over(c, op, OP_PAUSED);
 	op_arm(c, op, c->now_ns + wait_ns);
 	return true;

@@ -563,6 +563,21 @@ static const struct ctl_command commands[] = {
 	 options_kv, kv_keep, 1, 1, CTL_CHANGES},
 	{"kv keep", "KEY", "Alias for kv persist",
 	 NULL, options_kv, kv_keep, 1, 1, CTL_CHANGES},
+	{"kv txn", "FILE|-", "Run a transaction on several keys",
+	 "Reads comparisons, then-operations and else-operations, one per line:\n"
+	 "\n"
+	 "  if exists|absent KEY\n"
+	 "  if version|value|number KEY =|!=|<|<=|>|>= OPERAND\n"
+	 "  [then|else] get|del|persist KEY\n"
+	 "  [then|else] put KEY VALUE [ttl TIME]\n"
+	 "  [then|else] incr KEY [DELTA]\n"
+	 "  [then|else] expire KEY TIME\n"
+	 "\n"
+	 "Put a word in double quotes if it is empty or contains spaces. If all\n"
+	 "comparisons hold, the then-operations run atomically. Otherwise the\n"
+	 "else-operations do, and the exit code is 5. Each operation prints its key with\n"
+	 "the value, sum or new version, or only the key if that does not exist.",
+	 options_nodes, kv_txn, 1, 1, CTL_CHANGES},
 	{"kv import", "FILE|-", "Import records from a file or standard input",
 	 "Reads KEY<TAB>VALUE lines or JSON, as printed by kv export. An ambiguous file is\n"
 	 "rejected, and the error suggests a --format.\n"

@@ -228,6 +228,9 @@ static void emit_storage(struct scrape *s)
 	counted(s, "cairn_log_stalled_seconds", t->log_wait_ds * 100000ull);
 	emit_value(s, "cairn_backup_age_seconds", s->view->backup_s != 0,
 		   interval_us(s->view->backup_s, s->view->unix_s));
+	counted(s, "cairn_txn_commits_total", t->extra.txn_commits);
+	counted(s, "cairn_txn_aborts_total", t->extra.txn_aborts);
+	counted(s, "cairn_txn_locks_resolved_total", t->extra.txn_locks_resolved);
 	counted(s, "cairn_keys", t->keys);
 	counted(s, "cairn_keys_expired_total", s->sum.keys_expired);
 	counted(s, "cairn_store_used_bytes", t->blob_used);

@@ -398,6 +398,11 @@ int args_bytes(const struct ctl_call *call, const char *name, struct ctl_range r
 	return option_value(call, name, range, suffix_bytes, value);
 }
 
+bool args_time(const char *text, uint64_t *ret_ns)
+{
+	return parse_suffixed(text, suffix_time, ret_ns);
+}
+
 int args_duration(const struct ctl_call *call, const char *name, struct ctl_range range,
 		  uint64_t *value_ns)
 {

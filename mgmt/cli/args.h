@@ -86,6 +86,9 @@ int args_bytes(const struct ctl_call *call, const char *name, struct ctl_range r
 int args_duration(const struct ctl_call *call, const char *name, struct ctl_range range,
 		  uint64_t *value_ns);
 
+/* Parses a duration with a unit, such as 30s. Returns false if it is invalid. */
+bool args_time(const char *text, uint64_t *ret_ns);
+
 /* args_u64: a whole string as an unsigned decimal number; false when it is not one. */
 bool args_u64(const char *text, uint64_t *ret_value);
 

@@ -515,6 +515,9 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.worker_count = w->node->worker_count,
 		.old_count = node_workers_change(w->node) ? w->node->log_count : 0,
 		.space_low_permille = NODE_SPACE_LOW_PERMILLE,
+		.report_lock = node_resolver_report,
+		.resolver_context = w->node,
+		.locks_resolved = &w->node->locks_resolved,
 	};
 	must(getrandom(ret_config->key_seed, sizeof(ret_config->key_seed), 0) ==
 	     sizeof(ret_config->key_seed));

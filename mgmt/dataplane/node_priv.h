@@ -94,6 +94,8 @@ struct node {
 	struct node_worker worker[WORKERS_MAX];
 	struct superblock old[WORKERS_MAX]; /* of those files, then */
 	struct node_local local;
+	struct node_resolver *resolver; /* changes only while the workers do not poll */
+	_Atomic uint64_t locks_resolved;
 	struct node_shm shm;
 
 	pthread_mutex_t mutex; /* of the three below */
@@ -134,6 +136,15 @@ void node_ports_watch(struct node *node);
 /* node_local_start: when the workers are there. node_local_stop: while the port is still open. */
 void node_local_start(struct node *node);
 void node_local_stop(struct node *node);
+
+/*
+ * The resolver thread, which node_shm_start and node_shm_stop control. node_resolver_start returns
+ * 0 or a negative errno. node_resolver_report is the workers' report_lock, with the node as
+ * context.
+ */
+int node_resolver_start(struct node *node);
+void node_resolver_stop(struct node *node);
+void node_resolver_report(void *context, const struct abandoned_lock *lock);
 
 /* Keeps the calling thread off the cores that are dedicated to workers. */
 void node_avoid_worker_cores(const struct config *c);

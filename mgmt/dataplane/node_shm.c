@@ -88,9 +88,16 @@ void node_shm_start(struct node *node)
 				 (uint16_t)node->config->net_port);
 
 	if (rc == 0)
+		rc = node_resolver_start(node);
+	if (rc == 0)
 		rc = start_thread(node);
 	if (rc < 0) {
 		report(rc);
+		log_event(
+			LOG_LEVEL_WARNING, "resolver_failed",
+			"reason=\"%s\" effect=\"only other nodes resolve abandoned transactions\"",
+			strerror(-rc));
+		node_resolver_stop(node);
 		shm_server_close(server);
 		return;
 	}
@@ -105,6 +112,7 @@ void node_shm_stop(struct node *node)
 
 	if (!shm->started)
 		return;
+	node_resolver_stop(node);
 	(void)eventfd_write(shm->stop_fd, 1);
 	pthread_join(shm->thread, NULL);
 	close(shm->stop_fd);

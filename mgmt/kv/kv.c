@@ -49,63 +49,64 @@ enum ctl_exit kv_exit(enum cairn_status status)
 	return CTL_EXIT_FAILED;
 }
 
-struct reason {
-	const char *id, *text, *cure;
-};
-
-static struct reason reason_of(enum cairn_status status)
+struct kv_reason kv_reason_of(enum cairn_status status)
 {
 	switch (status) {
 	case CAIRN_NOT_FOUND:
-		return (struct reason) { "CAIRN-0401", "no such key", NULL };
+		return (struct kv_reason) { "CAIRN-0401", "no such key", NULL };
 	case CAIRN_CONFLICT:
-		return (struct reason) { "CAIRN-0402", "the key has a different version",
-					 "read the key again and retry with its current version" };
+		return (struct kv_reason) {
+			"CAIRN-0402", "the key has a different version",
+			"read the key again and retry with its current version"
+		};
 	case CAIRN_BUSY:
-		return (struct reason) { "CAIRN-0403", "the node is temporarily overloaded",
-					 "try again" };
+		return (struct kv_reason) {
+			"CAIRN-0403", "the node is temporarily overloaded, or a key is locked",
+			"try again"
+		};
 	case CAIRN_NO_SPACE:
-		return (struct reason) { "CAIRN-0404", "a node's store or log is nearly full",
-					 "run cairnctl health to see which, then delete keys or "
-					 "increase [memory] or [storage] wal_bytes" };
+		return (struct kv_reason) { "CAIRN-0404", "a node's store or log is nearly full",
+					    "run cairnctl health to see which, then delete keys or "
+					    "increase [memory] or [storage] wal_bytes" };
 	case CAIRN_NOT_SERVING:
-		return (struct reason) {
+		return (struct kv_reason) {
 			"CAIRN-0405", "the node is unreachable or not serving; nothing was changed",
 			"cairnctl health"
 		};
 	case CAIRN_TOO_LARGE:
 		/* The limits themselves were checked before it was sent. */
-		return (struct reason) {
+		return (struct kv_reason) {
 			"CAIRN-0406", "too large for a network link or for a node's store or log",
 			"run cairnctl health to find links with a small MTU"
 		};
 	case CAIRN_DENIED:
-		return (struct reason) {
+		return (struct kv_reason) {
 			"CAIRN-0407",
 			"the credential is missing, unknown or revoked, or does not cover the key",
 			"set CAIRN_KEY to a credential file; cairnctl client list shows the "
 			"permissions"
 		};
 	case CAIRN_UNKNOWN:
-		return (struct reason) {
+		return (struct kv_reason) {
 			"CAIRN-0408", "the request got no response and may or may not take effect",
 			"read the key and check its version; the request may still take effect "
 			"later, even after a newer write"
 		};
 	case CAIRN_NOT_A_NUMBER:
-		return (struct reason) { "CAIRN-0409", "the value is not a 64-bit decimal integer",
-					 "set the key to a number first" };
+		return (struct kv_reason) { "CAIRN-0409",
+					    "the value is not a 64-bit decimal integer",
+					    "set the key to a number first" };
 	case CAIRN_OVERFLOW:
-		return (struct reason) { "CAIRN-0410", "the result would overflow a 64-bit integer",
-					 NULL };
+		return (struct kv_reason) { "CAIRN-0410",
+					    "the result would overflow a 64-bit integer", NULL };
 	case CAIRN_EVICTED:
-		return (struct reason) {
+		return (struct kv_reason) {
 			"CAIRN-0427",
 			"the nodes evicted the session; the request may or may not take effect",
 			"read the key to check; use fewer concurrent clients to avoid evictions"
 		};
 	case CAIRN_OLD_RELEASE:
-		return (struct reason) {
+		return (struct kv_reason) {
 			"CAIRN-0429",
 			"a node's release does not support this request; nothing was changed",
 			"upgrade all nodes first"
@@ -114,14 +115,14 @@ static struct reason reason_of(enum cairn_status status)
 	case CAIRN_BAD_REQUEST:
 		break;
 	}
-	return (struct reason) { "CAIRN-0411", "the request was refused", NULL };
+	return (struct kv_reason) { "CAIRN-0411", "the request was refused", NULL };
 }
 
 /* What CONFLICT means depends on what was compared. */
-static struct reason conflict_of(const char *verb, const struct cairn_op *op,
-				 const struct cairn_result *result)
+static struct kv_reason conflict_of(const char *verb, const struct cairn_op *op,
+				    const struct cairn_result *result)
 {
-	struct reason r = reason_of(CAIRN_CONFLICT);
+	struct kv_reason r = kv_reason_of(CAIRN_CONFLICT);
 
 	if (result->kind == CAIRN_DEL_VERSION) {
 		r.cure = NULL; /* it is somebody else's, and stays */
@@ -140,8 +141,8 @@ static struct reason conflict_of(const char *verb, const struct cairn_op *op,
 /* fail: prints why an operation failed. */
 static int fail(const char *verb, const struct cairn_op *op, const struct cairn_result *result)
 {
-	struct reason r = result->status == CAIRN_CONFLICT ? conflict_of(verb, op, result)
-							   : reason_of(result->status);
+	struct kv_reason r = result->status == CAIRN_CONFLICT ? conflict_of(verb, op, result)
+							      : kv_reason_of(result->status);
 	char version[CAIRN_VERSION_BYTES], cure[32], text[128];
 	bool known = result->version.number != 0;
 

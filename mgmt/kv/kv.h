@@ -18,6 +18,7 @@ int kv_incr(const struct ctl_call *call);
 int kv_ttl(const struct ctl_call *call);
 int kv_expire(const struct ctl_call *call);
 int kv_keep(const struct ctl_call *call);
+int kv_txn(const struct ctl_call *call);
 int kv_import(const struct ctl_call *call);
 int kv_export(const struct ctl_call *call);
 int kv_list(const struct ctl_call *call);
@@ -45,6 +46,13 @@ int kv_key(const char *text, struct cairn_bytes *ret);
 
 /* kv_delete: `kv del --prefix`. */
 int kv_delete(const struct ctl_call *call, const char *prefix);
+
+/* The error ID, the explanation and the fix (or NULL) for a failed request. */
+struct kv_reason {
+	const char *id, *text, *cure;
+};
+
+struct kv_reason kv_reason_of(enum cairn_status status);
 
 /* kv_exit: the exit code of an outcome. */
 enum ctl_exit kv_exit(enum cairn_status status);

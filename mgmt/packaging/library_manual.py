@@ -46,14 +46,15 @@ def pages(header: str, version: str) -> dict[str, str]:
 
 
 def merged_header(path: str) -> str:
-    """Return cairn.h with the declarations of cairn_scan.h merged in."""
+    """Return cairn.h with the declarations of the headers that it includes merged in."""
     with open(path, encoding="utf-8") as f:
         header = f.read()
-    with open(os.path.join(os.path.dirname(path), "cairn_scan.h"), encoding="utf-8") as f:
-        part = f.read()
-    end = header.rindex("#ifdef __cplusplus")
-    return (header[:end] + part[part.index("/*\n * Scans"):part.rindex("#ifdef __cplusplus")] +
-            header[end:])
+    for name in re.findall(r'^#include "(cairn_\w+\.h)"', header, re.M):
+        with open(os.path.join(os.path.dirname(path), name), encoding="utf-8") as f:
+            part = f.read().split('extern "C" {\n#endif\n\n')[1]
+        end = header.rindex("#ifdef __cplusplus")
+        header = header[:end] + part[:part.rindex("#ifdef __cplusplus")] + header[end:]
+    return header
 
 
 def main() -> None:

@@ -139,6 +139,12 @@ void answer_open(struct rig *r)
 	push(r, &h, &m);
 }
 
+/* BUSY with a version would mean that the key is locked. */
+static uint64_t version_for(enum status status)
+{
+	return status == STATUS_BUSY ? 0 : 18;
+}
+
 void answer(struct rig *r, uint64_t session, uint64_t id, enum status status)
 {
 	struct wire_header h = reply_header(r, session);
@@ -146,7 +152,7 @@ void answer(struct rig *r, uint64_t session, uint64_t id, enum status status)
 				  .id = id,
 				  .status = (uint8_t)status,
 				  .durability = DURABILITY_ALL,
-				  .ts = { 18, writer_make(2, 3) } };
+				  .ts = { version_for(status), writer_make(2, 3) } };
 
 	push(r, &h, &m);
 }
@@ -222,10 +228,11 @@ void from_server(struct rig *r, uint8_t server, struct wire_message m)
 
 void say(struct rig *r, uint8_t server, uint64_t id, enum status status)
 {
-	from_server(r, server,
-		    (struct wire_message) { .type = WIRE_RESULT,
-					    .id = id,
-					    .status = (uint8_t)status,
-					    .durability = DURABILITY_ALL,
-					    .ts = { 18, writer_make(server, 3) } });
+	from_server(
+		r, server,
+		(struct wire_message) { .type = WIRE_RESULT,
+					.id = id,
+					.status = (uint8_t)status,
+					.durability = DURABILITY_ALL,
+					.ts = { version_for(status), writer_make(server, 3) } });
 }

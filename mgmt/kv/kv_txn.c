@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* cairnctl kv txn: runs a transaction from a file (txn_script.h) and prints its results. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "mgmt/cli/user.h"
+#include "mgmt/kv/kv.h"
+#include "mgmt/kv/kv_text.h"
+#include "mgmt/kv/txn_script.h"
+
+#define INPUT_BYTES_MAX (32u << 20) /* leaves space for escapes, and for both branches */
+#define NS_PER_MS	1000000
+
+/* `text` has INPUT_BYTES_MAX + 1 bytes. */
+static int read_script(const char *path, char *text, struct txn_script *script)
+{
+	const char *name = strcmp(path, "-") == 0 ? "standard input" : path;
+	uint32_t unused;
+	int fd = user_open(path, &unused);
+	FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
+	size_t bytes = file ? fread(text, 1, INPUT_BYTES_MAX + 1, file) : 0;
+	int error = !file || ferror(file) ? user_errno(errno) : 0;
+
+	if (file && fd != STDIN_FILENO)
+		fclose(file);
+	if (error != 0)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0414", NULL, "%s: %s", name,
+				   strerror(error));
+	if (bytes > INPUT_BYTES_MAX)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0406", "split the transaction",
+				   "%s has over %u bytes", name, INPUT_BYTES_MAX);
+	text[bytes] = '\0';
+	if (!txn_script_parse(script, text, bytes))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0443", "cairnctl help kv txn",
+				   "%s, line %u: %s", name, script->line, script->error);
+	return CTL_EXIT_OK;
+}
+
+static json_t *item_json(const struct cairn_txn_op *op, const struct cairn_item *item)
+{
+	char text[CAIRN_VERSION_BYTES];
+	json_t *o = json_pack("{s:s, s:o, s:s, s:s}", "operation", txn_script_verb(op), "key",
+			      kv_text(op->key.data, op->key.bytes), "status",
+			      cairn_status_name(item->status), "version",
+			      cairn_version_print(item->version, text));
+
+	if (op->kind == CAIRN_TXN_GET && item->status == CAIRN_OK)
+		json_object_set_new(o, "value", kv_text(item->value.data, item->value.bytes));
+	if (op->kind == CAIRN_TXN_GET && item->number != 0)
+		json_object_set_new(o, "ttl_ms", json_integer(item->number / NS_PER_MS));
+	if (op->kind == CAIRN_TXN_INCR)
+		json_object_set_new(o, "number", json_sprintf("%" PRId64, item->number));
+	return o;
+}
+
+static int print_json(const struct cairn_txn_op *ops, const struct cairn_txn_result *result)
+{
+	json_t *items = json_array();
+	json_t *o = json_pack("{s:s, s:o}", "status", cairn_status_name(result->status), "results",
+			      items);
+
+	if (result->status == CAIRN_OK)
+		json_object_set_new(o, "succeeded", json_boolean(result->succeeded));
+	for (size_t i = 0; i < result->item_count; i++)
+		json_array_append_new(items, item_json(&ops[i], &result->items[i]));
+	return output_json("cairn.txn/1", o);
+}
+
+static int print_text(const struct cairn_txn_op *ops, const struct cairn_txn_result *result)
+{
+	for (size_t i = 0; i < result->item_count; i++) {
+		const struct cairn_item *item = &result->items[i];
+		char text[CAIRN_VERSION_BYTES];
+
+		if (ops[i].kind == CAIRN_TXN_INCR)
+			snprintf(text, sizeof(text), "%" PRId64, item->number);
+		else
+			cairn_version_print(item->version, text);
+		if (item->status != CAIRN_OK)
+			kv_text_print_key(stdout, ops[i].key, false);
+		else
+			kv_text_print(stdout, ops[i].key,
+				      ops[i].kind == CAIRN_TXN_GET ? item->value : cairn_text(text),
+				      NULL, false);
+	}
+	return output_flush();
+}
+
+static int fail(const struct cairn_txn_op *ops, const struct cairn_txn_result *result)
+{
+	struct kv_reason r = kv_reason_of(result->status);
+	char subject[160] = "txn", cure[32];
+
+	if (result->status == CAIRN_NOT_A_NUMBER || result->status == CAIRN_OVERFLOW) {
+		snprintf(subject, sizeof(subject), "txn: incr '%.120s'",
+			 kv_text_show(ops[result->failed_op].key));
+	} else if (result->status == CAIRN_UNKNOWN) {
+		r.text = "either all writes take effect or none does";
+		r.cure = "read the keys to find out which";
+	} else if (result->status == CAIRN_TOO_LARGE) {
+		r.text = "a transaction may use 1024 keys and write 1 MiB, and each write has the "
+			 "limits of kv put; nothing was changed";
+		r.cure = "split the transaction; a small store, log or MTU lowers the limits";
+	} else if (result->status == CAIRN_OLD_RELEASE) {
+		r.text = "transactions require release 0.2.0 on all nodes; nothing was changed";
+		snprintf(cure, sizeof(cure), "upgrade node %u first", result->node);
+		r.cure = result->node != CAIRN_ANY_SERVER ? cure : r.cure;
+	}
+	return output_fail(kv_exit(result->status), r.id, r.cure, "%s: %s: %s", subject,
+			   cairn_status_name(result->status), r.text);
+}
+
+static int run(const struct ctl_call *call, const struct cairn_txn_request *request)
+{
+	struct cairn_txn_result result;
+	const struct cairn_txn_op *ops;
+	struct kv_target target;
+	int rc = kv_connect(call, 0, &target);
+
+	if (rc)
+		return rc;
+	cairn_txn(target.client, request, &result);
+	cairn_close(target.client);
+	ops = result.succeeded ? request->then_ops : request->else_ops;
+	rc = call->format == CTL_JSON ? print_json(ops, &result) : print_text(ops, &result);
+	if (result.status != CAIRN_OK)
+		rc = fail(ops, &result);
+	else if (!rc && !result.succeeded)
+		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0402", NULL,
+				 "txn: a comparison failed; %s",
+				 request->else_count ? "the else operations were executed"
+						     : "nothing was changed");
+	cairn_txn_result_free(&result);
+	return rc;
+}
+
+int kv_txn(const struct ctl_call *call)
+{
+	static struct txn_script script;
+	char *text = malloc(INPUT_BYTES_MAX + 1);
+	int rc;
+
+	if (!text)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0414", NULL, "txn: out of memory");
+	rc = read_script(call->argument[0], text, &script);
+	if (!rc)
+		rc = run(call, &script.request);
+	free(text);
+	return rc;
+}
