@@ -17,7 +17,7 @@ bool lock_is_step(const struct wire_message *m)
 	if (!wire_is_edit(m->type))
 		return m->type == WIRE_UNLOCK;
 	edit = edit_of(m);
-	return edit_is_txn(&edit);
+	return edit_is_txn(&edit) && edit.change <= EDIT_RECORD;
 }
 
 enum lock_access lock_access_of(const struct wire_message *m, uint64_t *ret_id)

@@ -2,7 +2,7 @@
 # Sanitized and emulated builds check fewer histories and abandon a search earlier.
 few = meson.is_cross_build() or get_option('b_sanitize') != 'none'
 check_lib = static_library('check', ['check.c', 'check_absent.c', 'check_edit.c', 'check_file.c', 'check_hidden.c',
-  'check_sort.c', 'check_text.c'], c_args: few ? ['-DCHECK_SEARCH_MAX=100000000ull'] : [],
+  'check_sort.c', 'check_text.c', 'check_txn.c'], c_args: few ? ['-DCHECK_SEARCH_MAX=100000000ull'] : [],
   include_directories: root)
 check_dep = declare_dependency(link_with: check_lib, dependencies: [replication_dep],
   include_directories: root)

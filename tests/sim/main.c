@@ -428,6 +428,9 @@ static struct sim_totals sum(const struct options *o, const struct job *jobs)
 		t.scans += j->scans;
 		t.scanned += j->scanned;
 		t.edits += j->edits;
+		t.txn_commits += j->txn_commits;
+		t.txn_snapshots += j->txn_snapshots;
+		t.txn_resolved += j->txn_resolved;
 #define SIM_FAULT(name) t.name += j->name;
 		SIM_FAULTS(SIM_FAULT)
 #undef SIM_FAULT
@@ -474,6 +477,10 @@ static void report(const struct options *o, const struct sim_totals *t, uint64_t
 	       (unsigned long long)t->scanned);
 	printf(", large values %llu, refused for lack of space %llu", (unsigned long long)t->large,
 	       (unsigned long long)t->full);
+	if (o->profile == PROFILE_TXN)
+		printf(", transactions %llu, snapshots %llu, locks resolved %llu",
+		       (unsigned long long)t->txn_commits, (unsigned long long)t->txn_snapshots,
+		       (unsigned long long)t->txn_resolved);
 	if (t->edits != 0)
 		printf(", on keys with a TTL %llu", (unsigned long long)t->edits);
 	printf(", combined %llu", (unsigned long long)t->combined);

@@ -257,6 +257,7 @@ const char *const plan_profiles[PROFILE_COUNT][2] = {
 	[PROFILE_EDITS] = { "edits", "all faults, with EDITs, TTLs and wrong wall clocks" },
 	[PROFILE_ADVERSARY] = { "adversary", "all faults, with key rotation and forged frames" },
 	[PROFILE_PUSH] = { "push", "all faults, with many values of 1 to 12 KiB" },
+	[PROFILE_TXN] = { "txn", "all faults, with transactions and coordinators that die" },
 	[PROFILE_OVERLAP] = { "overlap", "crashes and disk damage while other nodes recover" },
 };
 
@@ -771,6 +772,8 @@ static const struct field fields[] = {
 	FIELD(return_ns),
 	FIELD(edits_ms),
 	FIELD(edits_think_ns),
+	FIELD(txn_think_ns),
+	FIELD(worker.lock_timeout_ns),
 	FIELD(scan_ns),
 	FIELD(worker.scan_keys),
 	FIELD(failover_ns),

@@ -127,9 +127,11 @@ struct plan {
 	uint32_t edits_ms; /* deadlines lie so far ahead, on average (sim_edits.h); 0: there are
 			      none */
 	uint64_t edits_think_ns;
-	uint64_t scan_ns;   /* between two scans of client 0; 0: it does none */
-	uint64_t return_ns; /* one crash, after which the node must be back within this; 0: any */
-	uint64_t safety_ns; /* the faulty phase ends here at the latest */
+	uint64_t
+		txn_think_ns; /* between the operations of a slot of sim_txn.h; 0: there are none */
+	uint64_t scan_ns;     /* between two scans of client 0; 0: it does none */
+	uint64_t return_ns;   /* one crash, after which the node must be back within this; 0: any */
+	uint64_t safety_ns;   /* the faulty phase ends here at the latest */
 };
 
 /* What a run is about; the list with one line each is plan_profiles. */
@@ -154,6 +156,7 @@ enum plan_profile {
 	PROFILE_PUSH,
 	PROFILE_OVERLAP,
 	PROFILE_ADVERSARY,
+	PROFILE_TXN,
 	PROFILE_COUNT
 };
 

@@ -53,6 +53,7 @@ struct sim *sim_create(void)
 	s->rafts = sim_raft_create();
 	s->ballast = sim_ballast_create();
 	s->edits = sim_edits_create();
+	s->txn = sim_txn_create();
 	s->acked = sim_acked_create();
 	s->images = sim_images_create();
 	s->engine = -1;
@@ -92,6 +93,7 @@ void sim_destroy(struct sim *s)
 	sim_raft_destroy(s->rafts);
 	sim_ballast_destroy(s->ballast);
 	sim_edits_destroy(s->edits);
+	sim_txn_destroy(s->txn);
 	sim_acked_destroy(s->acked);
 	sim_images_destroy(s->images);
 	free(s->scratch);
@@ -120,6 +122,8 @@ static void draw_plan(struct sim *s, uint64_t seed, uint32_t nodes)
 {
 	if (s->ends_badly && s->profile == PROFILE_DEFAULT)
 		plan_disaster(&s->plan, seed, nodes);
+	else if (s->profile == PROFILE_TXN)
+		sim_txn_plan(&s->plan, seed, nodes);
 	else
 		plan_draw(&s->plan, seed, nodes, s->profile);
 	if (!s->ends_badly && (s->profile <= PROFILE_FULL || s->profile == PROFILE_EDITS))
@@ -205,6 +209,7 @@ static void reset(struct sim *s, uint64_t seed, uint32_t nodes)
 	sim_ballast_reset(s);
 	sim_edits_reset(s);
 	sim_load_start(s);
+	sim_txn_reset(s);
 	reset_disk_checks(s);
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		sim_node_start(s, n);
@@ -334,8 +339,9 @@ static bool caught_up(struct sim *s, uint8_t node)
 /* look_quiet: in the last phase the fault timer looks whether every node has come to rest. */
 static void look_quiet(struct sim *s)
 {
-	uint64_t step_ns = s->plan.edits_ms != 0 ? QUIET_LOOK_NS / 50 : 1; /* that look is long */
-	bool gone = sim_edits_gone(s);
+	bool costly = s->plan.edits_ms != 0 || s->plan.txn_think_ns != 0;
+	uint64_t step_ns = costly ? QUIET_LOOK_NS / 50 : 1;
+	bool gone = sim_edits_gone(s) && sim_txn_resolved(s);
 
 	/* A node whose failed disk was replaced late is still coming back. Deletes need leases. */
 	if (!sim_view_whole(s) || !gone)
@@ -354,6 +360,7 @@ static void look_quiet(struct sim *s)
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		sim_durability_audit(s, n);
 	sim_edits_quiet(s);
+	sim_txn_quiet(s);
 	s->phase = PHASE_DONE;
 	s->fault_due_ns = SIM_NEVER;
 }
@@ -395,6 +402,8 @@ static void stuck(struct sim *s)
 		sim_service_explain(s, why, sizeof(why));
 	if (s->phase == PHASE_QUIET && !sim_edits_gone(s))
 		snprintf(why, sizeof(why), "; D-GONE: a key with a deadline is still there");
+	if (s->phase == PHASE_QUIET && !sim_txn_resolved(s))
+		snprintf(why, sizeof(why), "; T-RESOLVED: a key is still locked");
 	explain_logs(s, logs, sizeof(logs));
 	sim_violation(s,
 		      "stuck in phase %u: %u client operations open, %u of %u final ones done, "
@@ -461,6 +470,8 @@ static void run(struct sim *s)
 		sim_verify_history(s);
 	if (!s->violated)
 		sim_edits_verify(s);
+	if (!s->violated)
+		sim_txn_verify(s);
 	if (s->ends_badly && s->plan.service.on && !s->violated && !s->abandoned)
 		sim_disaster(s);
 }
@@ -475,6 +486,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 		     net->cut + net->clogged;
 	t->ops += s->op_count + s->ballast_ops + s->edits_ops;
 	t->edits += s->edits_ops;
+	sim_txn_count(s, t);
 	t->unknown += s->ops_unknown;
 	t->large += s->ops_large;
 	t->full += s->ballast_refused;

@@ -32,6 +32,7 @@
 #include "tests/sim/sim_overlap.h"
 #include "tests/sim/sim_raft.h"
 #include "tests/sim/sim_service.h"
+#include "tests/sim/sim_txn.h"
 #include "tests/sim/sim_watch.h"
 
 #define SIM_NODES_MAX	NODES_MAX
@@ -62,6 +63,7 @@ struct sim_totals {
 	uint64_t undecided;	 /* keys with too many updates of unknown outcome to be judged */
 	uint64_t combined;	 /* requests that committed as part of another request's update */
 	uint64_t unchanged;	 /* seeds in which nobody came or went, and nobody asked for it */
+	uint64_t txn_commits, txn_snapshots, txn_resolved;
 	uint64_t virtual_ns;
 #define SIM_FAULT(name) uint64_t name;
 	SIM_FAULTS(SIM_FAULT)
@@ -292,6 +294,7 @@ struct sim {
 	uint32_t op_count, ops_open, ops_unknown, ops_large;
 	uint64_t renewed_ns[SIM_RENEWALS_KEPT];
 	uint32_t renewals;
+	struct sim_txn *txn;
 	struct sim_edits *edits;
 	uint32_t edits_ops;
 	struct sim_ballast *ballast;
@@ -338,7 +341,8 @@ static inline void sim_event(struct sim *s, uint64_t what)
 static inline bool sim_is_aside(const struct sim *s, const uint8_t *key, uint32_t key_bytes)
 {
 	return sim_ballast_is(s, key, key_bytes) || sim_edits_is(s, key, key_bytes) ||
-	       (key_bytes != 0 && key[0] == SIM_CANARY_PREFIX);
+	       lock_is_record(key, key_bytes) ||
+	       (key_bytes != 0 && (key[0] == SIM_CANARY_PREFIX || key[0] == TXN_LOAD_PREFIX));
 }
 
 static inline uint8_t sim_bit(uint8_t node)

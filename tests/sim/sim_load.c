@@ -51,6 +51,7 @@ static void start_client(struct sim *s, uint32_t index)
 		.timeout_ns = s->plan.timeout_ns,
 		.failover_ns = s->plan.failover_ns,
 		.ops_max = SIM_SLOTS_MAX + 1 + s->plan.final_check + s->plan.ballast_slots +
+			   (s->plan.txn_think_ns ? SIM_TXN_OPS : 0) +
 			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 1: a scan's */
 		.server_count = s->plan.nodes,
 		.shard_count = s->plan.shards,
@@ -525,6 +526,8 @@ void sim_load_turn(struct sim *s, uint32_t client)
 			sim_scan_done(s, &done);
 		else if (done.tag == SIM_CANARY_TAG)
 			sim_availability_completed(s, &done);
+		else if (done.tag & TXN_LOAD_TAG)
+			sim_txn_done(s, &done);
 		else if (done.tag & SIM_EDITS_TAG)
 			sim_edits_done(s, &done);
 		else if (done.tag & SIM_BALLAST_TAG)
@@ -539,8 +542,10 @@ void sim_load_turn(struct sim *s, uint32_t client)
 		sim_scan_turn(s);
 		sim_availability_submit(s);
 	}
+	due_ns = sim_txn_turn(s, client);
 	sim_load_send(s, c);
-	due_ns = min_u64(client_core_deadline_ns(c->core), sim_ballast_due_ns(s, client));
+	due_ns = min_u64(due_ns, client_core_deadline_ns(c->core));
+	due_ns = min_u64(due_ns, sim_ballast_due_ns(s, client));
 	due_ns = min_u64(due_ns, sim_edits_due_ns(s, client));
 	if (client == 0)
 		due_ns = min_u64(due_ns, min_u64(s->scan.due_ns, s->availability.canary_ns));

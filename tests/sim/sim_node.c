@@ -171,7 +171,9 @@ struct worker_config sim_node_config(const struct sim *s, uint8_t node, uint16_t
 	c.store.shard_count = s->plan.shards;
 	c.clock_ns = clock_read;
 	c.shown_ns = slewed_read;
-	c.wall_ms = s->plan.edits_ms != 0 ? wall_read : NULL;
+	c.wall_ms = s->plan.edits_ms != 0 || s->plan.txn_think_ns != 0 ? wall_read : NULL;
+	c.report_lock = sim_txn_report;
+	c.resolver_context = (void *)&s->node[node];
 	c.raft.drift_ppm = (uint16_t)s->plan.drift_ppm;
 	c.clock_context = (void *)&s->node[node];
 	if (s->plan.service.on)

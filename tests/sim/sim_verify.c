@@ -300,7 +300,9 @@ static void verify_scheduled(struct sim *s, uint8_t n, uint16_t shard, uint64_t 
 		uint32_t index = (uint32_t)((turn + i) % end);
 		const struct entry *e = store_entry(store, index);
 
-		if (e && (!entry_exists(e) || value_is_timed(e->flags, entry_value(e))) &&
+		if (e &&
+		    (!entry_exists(e) || entry_is_locked(e) ||
+		     value_is_timed(e->flags, entry_value(e))) &&
 		    !schedule_has(store_schedule(store), index))
 			sim_violation(s, "D-SWEPT: node %u has not scheduled entry %u", n, index);
 	}

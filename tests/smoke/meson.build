@@ -5,7 +5,8 @@ if meson.is_cross_build() or get_option('b_sanitize') != 'none'
   subdir_done()
 endif
 
-programs = lab_programs + [cairn_bench, cairn_check, cairn_example, cairn_example_lock, cairn_shared]
+programs = lab_programs + [cairn_bench, cairn_check, cairn_example, cairn_example_lock,
+  cairn_example_txn, cairn_shared]
 # Fault injection through LD_PRELOAD.
 foreach name : ['last_write', 'unreadable']
   programs += shared_library(name, name + '.c', dependencies: dependency('dl'))
@@ -71,6 +72,7 @@ smoke_tests = {
     'restore_full': {'timeout': 180},
     'retries': {'timeout': 180},
     'shared_memory': {'timeout': 180},
+    'transactions': {'timeout': 240},
   },
   'operations': {
     'bad_input': {'timeout': 120, 'short': ['hermes']},

@@ -118,6 +118,25 @@ def no_deadlines_yet(cluster, old):
     cluster.ctl("kv", "ttl", "timed", code=3)
 
 
+def no_transactions_yet(cluster, old):
+    for node in range(3):
+        error = cluster.error("CAIRN-0429", 1, "kv", "txn", "-", "--node", node,
+                              data="put timed-txn x").err
+        expect(f"upgrade node {old} first" in error, f"the error names another node: {error}")
+    cluster.ctl("kv", "get", "timed-txn", code=3)
+
+
+def transactions(cluster):
+    """The old release's client reads a key that has been locked, with its original version."""
+    until(lambda: cluster.ctl("kv", "txn", "-", data="put timed-txn x").code == 0, 20, "a commit")
+    get = ["kv", "get", "timed-txn", "--with-version"]
+    before = cluster.ctl(*get, code=0).out
+    cluster.ctl("kv", "txn", "-", data="if absent timed-txn\ndel timed-txn", code=5)
+    after = subprocess.check_output([os.path.join(cluster.old, "mgmt", "cairnctl"), *get],
+                                    env=cluster.env, text=True, timeout=60)
+    expect(after == before, f"the old cairnctl reads {after!r} instead of {before!r}")
+
+
 def deadlines(cluster):
     """The old release's programs read such a key as any other."""
     until(lambda: cluster.ctl("kv", "put", "timed", "x", "--ttl", "1h").code == 0, 20, "a deadline")
@@ -141,6 +160,7 @@ def run(cluster):
              step(cluster, f"old node {third} killed",
                   lambda: old_node_returns(cluster, third), loads),
              step(cluster, f"node {second} upgraded", lambda: cluster.upgrade(second), loads)]
+    no_transactions_yet(cluster, third)
     if cluster.before_ttl:
         no_deadlines_yet(cluster, [third])
     else:
@@ -148,6 +168,7 @@ def run(cluster):
     steps.append(step(cluster, f"node {third} upgraded",
                       lambda: cluster.upgrade_daemon_first(third), loads))
     deadlines(cluster)
+    transactions(cluster)
     cluster.load_records(RECORDS, 100, "after")
     for load in loads:
         load.stop()

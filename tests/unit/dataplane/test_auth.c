@@ -12,6 +12,7 @@
 #include "dataplane/auth/guard.h"
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
+#include "replication/core/lock.h"
 
 #define SECRET "secret 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
 #define CLIENTS                                      \
@@ -284,6 +285,30 @@ static void permissions(void **state)
 	assert_false(allows(8, WIRE_EDIT, "key", (struct edit) { .change = 15 }));
 }
 
+static void transaction_permissions(void **state)
+{
+	struct edit edit = { .change = EDIT_LOCK_READ, .number = 7ll << LOCK_OWNER_SHIFT | 8 };
+	uint8_t key[LOCK_RECORD_KEY_BYTES];
+	const struct wire_message read = {
+		.type = WIRE_GET, .key = key, .key_bytes = sizeof(key), .ts.writer = WIRE_READ_HELD
+	};
+
+	(void)state;
+	assert_true(allows(7, WIRE_EDIT, "r/x", edit));
+	assert_false(allows(7, WIRE_EDIT, "w/x", edit));
+	edit.change = EDIT_LOCK_WRITE;
+	assert_false(allows(7, WIRE_EDIT, "r/x", edit));
+	assert_true(allows(7, WIRE_EDIT, "w/x", edit));
+	assert_false(allows(7, WIRE_UNLOCK, "r/x", edit));
+	edit.guard = EDIT_IF_HOLDER;
+	edit.change = EDIT_RELEASE;
+	assert_true(allows(7, WIRE_EDIT_DEL, "r/x", edit));
+	assert_false(allows(8, WIRE_EDIT_DEL, "r/x", edit));
+	lock_record_key(key, (uint64_t)edit.number, LOCK_RECORD_MAIN);
+	assert_true(access_allows(&keys, keyring_find(&keys, 7), &read));
+	assert_false(access_allows(&keys, keyring_find(&keys, 8), &read));
+}
+
 static void key_file_round_trips(void **state)
 {
 	static char text[KEYRING_TEXT_BYTES];
@@ -341,6 +366,7 @@ int main(void)
 		cmocka_unit_test_setup(keys_wear_out_and_never_restart, setup),
 		cmocka_unit_test_setup(inbound_channels, setup),
 		cmocka_unit_test_setup(permissions, setup),
+		cmocka_unit_test_setup(transaction_permissions, setup),
 		cmocka_unit_test_setup(key_file_round_trips, setup),
 		cmocka_unit_test_setup(key_file_errors, setup),
 	};

@@ -1,0 +1,250 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/sim/sim_txn.h"
+
+#include <stdlib.h>
+
+#include "dataplane/client/core_priv.h"
+#include "replication/core/slot.h"
+#include "tests/sim/sim.h"
+
+#define US	1000ull
+#define LOOK_NS (500 * US)
+
+struct sim_txn {
+	struct sim *sim; /* NULL while the coordinators are destroyed */
+	struct rng rng;
+	uint32_t death_ppm; /* per turn of a client */
+	uint64_t due_ns[TXN_LOAD_SLOTS];
+	uint64_t look_ns; /* the stores are not searched for locks again before this time */
+	struct txn_client *client[SIM_CLIENTS_MAX];
+	struct txn_load load;
+};
+
+struct sim_txn *sim_txn_create(void)
+{
+	struct sim_txn *t = calloc(1, sizeof(*t));
+
+	must(t != NULL);
+	return t;
+}
+
+static void destroy_clients(struct sim_txn *t)
+{
+	t->sim = NULL;
+	for (uint32_t i = 0; i < SIM_CLIENTS_MAX; i++) {
+		txn_client_destroy(t->client[i]);
+		t->client[i] = NULL;
+	}
+}
+
+void sim_txn_destroy(struct sim_txn *t)
+{
+	destroy_clients(t);
+	free(t);
+}
+
+void sim_txn_plan(struct plan *p, uint64_t seed, uint32_t nodes)
+{
+	struct rng r = rng_make(seed, 71);
+
+	if (rng_chance(&r, 200000) && (nodes == 0 || nodes == 3 || nodes == 5)) {
+		plan_overlap(p, seed, nodes);
+	} else {
+		plan_draw(p, seed, nodes, PROFILE_DEFAULT);
+		plan_add_disk_checks(p, seed);
+	}
+	p->txn_think_ns = RNG_PICK(&r, 20 * US, 200 * US, 1000 * US);
+	p->worker.lock_timeout_ns = RNG_PICK(&r, 100 * US, 500 * US, 2000 * US, 5000 * US);
+	if (p->ballast != 0)
+		return;
+	p->worker.housekeeping_ns = RNG_PICK(&r, 200 * US, 1000 * US);
+	p->worker.store.keys_max += 1000;
+	p->ops = p->ops / 8 + 1;
+	p->think_ns *= 8;
+}
+
+/* ---- clients --------------------------------------------------------------------------------- */
+
+static void end_slot(struct sim *s, uint64_t slot, enum status status)
+{
+	const struct txn_load_slot *at = &s->txn->load.slot[slot];
+
+	s->ops_open--;
+	s->txn->due_ns[slot] = s->now_ns + rng_exponential(&s->txn->rng, s->plan.txn_think_ns);
+	sim_event(s, slot << 8 | status);
+	sim_trace_detail(s, "txn group %d operation %d ends %s",
+			 (int)(at->group - s->txn->load.group),
+			 at->op ? (int)(at->op - at->group->op) : -1, status_name(status));
+}
+
+static void on_txn_done(void *context, struct txn *txn, uint64_t slot)
+{
+	struct sim_txn *t = context;
+
+	if (!t->sim)
+		return;
+	txn_load_end_txn(&t->load, (uint32_t)slot);
+	end_slot(t->sim, slot, txn->status);
+}
+
+void sim_txn_done(struct sim *s, const struct client_completion *done)
+{
+	txn_load_end_single(&s->txn->load, done);
+	end_slot(s, done->tag - TXN_LOAD_TAG, done->status);
+}
+
+void sim_txn_reset(struct sim *s)
+{
+	struct txn_load_options options = { .full_values = true };
+	struct sim_txn *t = s->txn;
+
+	destroy_clients(t);
+	if (s->plan.txn_think_ns == 0)
+		return;
+	t->sim = s;
+	t->rng = rng_make(s->seed, 72);
+	t->death_ppm = (uint32_t)RNG_PICK(&t->rng, 0, 500, 3000);
+	t->look_ns = 0;
+	options.long_keys = s->plan.net.mtu_seed == 0 && rng_chance(&t->rng, 300000);
+	options.large_values = rng_chance(&t->rng, 400000);
+	options.ttl_ms = (uint32_t)RNG_PICK(&t->rng, 0, 2, 10);
+	txn_load_init(&t->load, &options, s->seed, &s->now_ns);
+	memset(t->due_ns, 0, sizeof(t->due_ns));
+	for (uint32_t i = 0; i < s->plan.clients; i++) {
+		struct txn_client_config config = { .core = s->client[i].core,
+						    .done = on_txn_done,
+						    .context = t };
+
+		config.ops_max = (uint32_t)RNG_PICK(&t->rng, 3, SIM_TXN_OPS - TXN_LOAD_SLOTS);
+		config.split_bytes = (uint32_t)RNG_PICK(&t->rng, 0, 0, 100);
+		t->client[i] = txn_client_create(&config);
+		must(t->client[i] != NULL);
+	}
+}
+
+static void start_slot(struct sim *s, uint32_t client, uint32_t slot)
+{
+	struct sim_txn *t = s->txn;
+	struct txn_load_route route = { .core = s->client[client].core, .txns = t->client[client] };
+
+	route.server = (uint8_t)rng_below(&t->rng, s->plan.nodes);
+	if (!sim_view_holds(s, route.server))
+		route.server = (uint8_t)((route.server + 1) % s->plan.nodes);
+	route.timeout_ns = 3 * s->plan.timeout_ns;
+	if (rng_chance(&t->rng, 30000))
+		route.timeout_ns = rng_range(&t->rng, 50 * US, 2000 * US);
+	t->due_ns[slot] = SIM_NEVER;
+	if (s->phase == PHASE_FAULTS)
+		s->ops_open += txn_load_start(&t->load, slot, &route);
+}
+
+uint64_t sim_txn_turn(struct sim *s, uint32_t client)
+{
+	struct sim_txn *t = s->txn;
+	uint64_t due_ns = SIM_NEVER;
+
+	if (!t->sim)
+		return SIM_NEVER;
+	/* The coordinator then drops its jobs. Their requests in flight may still be executed. */
+	if (s->phase == PHASE_FAULTS && rng_chance(&t->rng, t->death_ppm))
+		s->client[client].core->identity++;
+	for (uint32_t i = client; i < TXN_LOAD_SLOTS; i += s->plan.clients)
+		if (t->due_ns[i] <= s->now_ns)
+			start_slot(s, client, i);
+	txn_client_poll(t->client[client], s->now_ns);
+	for (uint32_t i = client; i < TXN_LOAD_SLOTS; i += s->plan.clients)
+		due_ns = min_u64(due_ns, t->due_ns[i]);
+	return due_ns;
+}
+
+void sim_txn_report(void *context, const struct abandoned_lock *lock)
+{
+	struct sim_node *n = context;
+	struct sim *s = n->sim;
+	uint8_t node = (uint8_t)(n - s->node);
+	uint32_t client = s->plan.clients - 1 - node % s->plan.clients;
+
+	sim_trace_detail(s, "n%u reports a lock of %llx", node, (unsigned long long)lock->holder);
+	txn_resolve(s->txn->client[client], lock, node, s->now_ns);
+	s->client[client].due_ns = s->now_ns;
+}
+
+/* ---- final checks ---------------------------------------------------------------------------- */
+
+bool sim_txn_resolved(struct sim *s)
+{
+	if (!s->txn->sim)
+		return true;
+	if (s->now_ns < s->txn->look_ns)
+		return false;
+	for (uint32_t i = 0; i < s->plan.nodes * (uint32_t)s->plan.workers; i++) {
+		uint8_t node = (uint8_t)(i / s->plan.workers);
+		struct store *store =
+			sim_node_holds(s, node)
+				? worker_store(s->node[node].worker[i % s->plan.workers].worker)
+				: NULL;
+
+		for (uint32_t k = store ? store_usage(store).keys_end : 0; k-- > 0;) {
+			if (store_entry(store, k) && entry_is_locked(store_entry(store, k))) {
+				s->txn->look_ns = s->now_ns + LOOK_NS;
+				return false;
+			}
+		}
+	}
+	return true;
+}
+
+/* A Hermes key that is Invalid at some node has no settled state until a client reads it. */
+static void read_final(struct sim *s, uint32_t index)
+{
+	uint8_t name[KEY_BYTES_MAX];
+	uint16_t bytes = txn_load_name(&s->txn->load, index, name);
+	uint16_t worker = slot_shard_of_key(name, bytes, s->plan.shards) % s->plan.workers;
+	const struct entry *first = NULL;
+	uint32_t seen = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		struct store *store = sim_node_holds(s, n)
+					      ? worker_store(s->node[n].worker[worker].worker)
+					      : NULL;
+		const struct entry *e =
+			store ? store_find(store, store_hash(store, name, bytes), name, bytes)
+			      : NULL;
+
+		if (!store || (e && e->state != HERMES_VALID))
+			continue;
+		e = e && entry_exists(e) ? e : NULL;
+		if (seen++ == 0)
+			first = e;
+		if (!e != !first ||
+		    (e && (e->value_bytes != first->value_bytes ||
+			   memcmp(entry_value(e), entry_value(first), e->value_bytes) != 0)))
+			sim_violation(s, "T-EQUAL: node %u differs on key %.3s", n, name);
+	}
+	if (seen != 0)
+		txn_load_final(&s->txn->load, index, first);
+}
+
+void sim_txn_quiet(struct sim *s)
+{
+	for (uint32_t i = 0; s->txn->sim && i < (s->txn->load.current + 1) * CHECK_TXN_KEYS; i++)
+		read_final(s, i);
+}
+
+void sim_txn_verify(struct sim *s)
+{
+	if (s->txn->sim && !txn_load_check(&s->txn->load))
+		sim_violation(s, "%s", s->txn->load.violation);
+}
+
+void sim_txn_count(const struct sim *s, struct sim_totals *totals)
+{
+	if (!s->txn->sim)
+		return;
+	totals->txn_commits += s->txn->load.commits;
+	totals->txn_snapshots += s->txn->load.snapshots;
+	for (uint32_t i = 0; i < s->plan.clients; i++)
+		totals->txn_resolved += txn_client_resolved(s->txn->client[i]);
+	for (uint32_t i = 0; i < TXN_LOAD_GROUPS; i++)
+		totals->ops += s->txn->load.group[i].count;
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The profile "txn" runs txn_load.h on the production coordinator, under the faults of the default
+ * and overlap profiles. Coordinators also die at random points. Workers report abandoned locks to
+ * the production resolver, which runs on a client, often so early that it races with a live
+ * coordinator.
+ *
+ * T-RESOLVED: after the faults end, no lock or record remains. T-EQUAL: all replicas then agree.
+ */
+#ifndef CAIRN_TESTS_SIM_SIM_TXN_H
+#define CAIRN_TESTS_SIM_SIM_TXN_H
+
+#include "tests/sim/txn_load.h"
+
+#define SIM_TXN_OPS 16u /* that a client's core needs for this profile */
+
+struct plan;
+struct sim;
+struct sim_totals;
+struct sim_txn;
+
+struct sim_txn *sim_txn_create(void);
+void sim_txn_destroy(struct sim_txn *t);
+void sim_txn_plan(struct plan *plan, uint64_t seed, uint32_t nodes);
+
+/* Call it when the clients exist. */
+void sim_txn_reset(struct sim *s);
+
+/* Runs the client's share of the workload. Returns the time of its next operation. */
+uint64_t sim_txn_turn(struct sim *s, uint32_t client);
+void sim_txn_done(struct sim *s, const struct client_completion *done);
+
+/* The report_lock function of a worker. The context is its struct sim_node. */
+void sim_txn_report(void *context, const struct abandoned_lock *lock);
+
+/* Returns whether no node holds a lock. sim_txn_quiet and sim_txn_verify follow. */
+bool sim_txn_resolved(struct sim *s);
+void sim_txn_quiet(struct sim *s);
+void sim_txn_verify(struct sim *s);
+void sim_txn_count(const struct sim *s, struct sim_totals *totals);
+
+#endif

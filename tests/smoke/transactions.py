@@ -1,0 +1,211 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""transactions.py BUILD_DIR [PART...]: cairnctl kv txn, the example and the resolver.
+
+The part write_fixture replaces the stored logs that the part fixture opens."""
+import lzma
+import os
+import re
+import struct
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from lab import ENGINE, Lab, expect, main, note, until
+from txn_steps import LONGEST_TIMEOUT, Coordinator
+
+FIXTURE = Path(__file__).parent / "fixtures" / f"locks-{ENGINE}.wal.xz"
+FEATURE_LOCKS = 0x80
+MIB = 1 << 20
+
+
+class TxnLab(Lab):
+    def recorded(self, args):
+        return list(map(str, args))  # single-key histories cannot express transactions
+
+    def txn(self, *lines, code=0):
+        return self.ctl("kv", "txn", "-", "-o", "json", "--timeout", "60s", data="\n".join(lines),
+                        code=code).json()
+
+    def values(self, *keys):
+        return [r.get("value") for r in self.txn(*(f"get {k}" for k in keys))["results"]]
+
+    def get(self, key):
+        return self.ctl("kv", "get", key, "--with-version", "--timeout", "60s", code=0).out
+
+    def metric(self, name):
+        texts = (self.ctl("metrics", "--socket", s).out for s in self.description()["control"])
+        return sum(int(re.search(f"^cairn_txn_{name}_total (.*)", t, re.M)[1]) for t in texts)
+
+
+def commands(lab):
+    lab.up("--shards", 4, "--workers", 2)
+    lab.txn("\ufeff# a comment\r", "if absent a\r", "put a 10", r'put "b c" "x\"\\\x00" ttl 1h')
+    before = lab.get("a")
+    script = "if number a >= 30\nthen del a\nelse incr n 2\nelse get a\nelse get none\n"
+    out = lab.error("CAIRN-0402", 5, "kv", "txn", "-", data=script).out
+    expect(out == "n\t2\na\t10\nnone\n", f"the else branch printed {out!r}")
+    lab.error("CAIRN-0409", 1, "kv", "txn", "-", data='del a\nincr "b c"')
+    read, = lab.txn(f"if version a = {before.split()[1]}", 'get "b c"')["results"]
+    expect(read["value"] == 'x"\\\0' and read["ttl_ms"] > 0, f"value and TTL: {read}")
+    for bad in ("", "put a", "put a b c", 'put a "b', "put a 'b'", "incr a x", "expire a 0s",
+                "get a\nif exists a", "else get a\ndel a", "if value a == 1", "get a\0", "else"):
+        lab.error("CAIRN-0443", 2, "kv", "txn", "-", data=bad)
+    lab.ctl("kv", "del", "a", "--version", before.split()[1], code=0)
+    expect(sorted(lab.ctl("kv", "list").out.splitlines()) == ["b c", "n"], "records are hidden")
+    until(lambda: (lab.metric("commits"), lab.metric("aborts")) >= (2, 1), 20, "the metrics count")
+    limits(lab)
+    contention(lab)
+
+
+def limits(lab):
+    keys = [f"{i:0512}" for i in range(1024)]
+    for value in "v" * 1024, "w" * 848:
+        lab.txn(*(f"put {key} {value}" for key in keys))
+        expect(lab.values(*keys) == [value] * len(keys), f"1024 values of {len(value)} bytes")
+    lab.txn(f"put large {'x' * MIB}")
+    before = lab.get(keys[0]), lab.get("large")
+    lab.txn("if absent large", f"del {keys[0]}", "del large", code=5)
+    lab.txn(f"expire {keys[0]} 1h", code=2)
+    lab.txn(f"put large {'y' * MIB}", "put more z", code=2)
+    expect((lab.get(keys[0]), lab.get("large")) == before, "locks keep values and versions")
+
+
+def example_of(lab):
+    return [os.path.join(lab.bin, "..", "dataplane", "client", "cairn-example-txn"),
+            ",".join("gw:" + e for e in lab.description()["gateway"])]
+
+
+def contention(lab):
+    """Transactions, snapshots and single-key requests all make progress on the same keys."""
+    example = example_of(lab)
+    subprocess.run([*example, "0"], env=lab.env, check=True)
+    load = [subprocess.Popen([*example, "1000000"], env=lab.env, stdout=subprocess.DEVNULL)
+            for _ in range(4)]
+    lab.children += load
+    totals = re.findall("= (.*)", subprocess.check_output([*example, "20"], env=lab.env, text=True))
+    expect(totals == ["100"] * 20, f"the totals of the snapshots: {totals}")
+    for node in 0, 1, 2:
+        lab.ctl("kv", "incr", "example/savings", "--node", node, code=0)
+        lab.ctl("kv", "get", "example/savings", "--node", node, code=0)
+    for process in load:
+        expect(process.poll() is None, "a transaction has failed")
+        process.kill()
+    expect(sum(map(int, lab.values("example/checking", "example/savings"))) == 103, "the total")
+
+
+def abandon(lab, number, level):
+    """Leaves one committed and one pending transaction behind."""
+    lab.txn("put changed old", "del created", "put kept old")
+    lab.txn(f"put version {lab.get('kept').split()[1]}")
+    Coordinator(lab, number, ["changed", "created"], level).commit(
+        {"changed": "new", "created": "n" * 700})
+    Coordinator(lab, number + 1, ["kept", "absent"], level)
+
+
+def expect_resolved(lab):
+    *values, version = lab.values("changed", "created", "absent", "version")
+    expect(values == ["new", "n" * 700, None], f"after the resolution: {values}")
+    expect(lab.get("kept").split() == ["old", version], "the aborted transaction changed a key")
+
+
+def resolver(lab):
+    lab.up("--keys", 2000, "--wal-bytes", "16MiB")
+    abandon(lab, 10, 0)
+    until(lambda: lab.metric("locks_resolved") == 4, 60, "the sweep finds locks that block nothing")
+    expect_resolved(lab)
+    abandon(lab, 20, LONGEST_TIMEOUT)
+    lab.error("CAIRN-0403", 1, "kv", "put", "kept", "x", "--timeout", "1s")
+    full = lab.ctl("kv", "import", "-", data="".join(f"{i}\tv\n" for i in range(3000)))
+    expect("NO_SPACE" in full.err, f"the store is not full: {full}")
+    lab.ctl("lab", "kill", "all", code=0)
+    lab.ctl("lab", "start", code=0)
+    expect_resolved(lab)
+
+
+def fill(lab):
+    """Concurrent large transactions fill the log. None is left with locked keys."""
+    def write(client):
+        for turn in range(1000):
+            keys = [f"{client}/{turn}/{i}" for i in range(20)]
+            status = lab.txn(*(f"put {key} {'v' * 10000}" for key in keys), code=None)["status"]
+            expect(status in ("OK", "NO_SPACE"), f"status {status}")
+            expect(set(lab.values(*keys)) == {"v" * 10000 if status == "OK" else None}, "atomic")
+            if status != "OK":
+                return turn
+        return None
+
+    lab.up("--wal-bytes", "16MiB")
+    with ThreadPoolExecutor(8) as pool:
+        turns = list(pool.map(write, range(8)))
+    expect(None not in turns and sum(turns) > 20, f"transactions until NO_SPACE: {turns}")
+
+
+def permissions(lab):
+    lab.up("--secure")
+    key = lab.path("example.key")
+    lab.ctl("client", "add", "example", "--read", "", "--write", "example/", "--out", key, code=0)
+    lab.txn(f"put shared {'x' * 20000}")
+    lab.env["CAIRN_KEY"] = key
+    until(lambda: lab.ctl("kv", "get", "shared").code == 0, 30, "the nodes know the credential")
+    lab.txn("if value shared > x", f"put example/{'k' * 504} {'v' * 848}")
+    lab.txn(f"del example/{'k' * 504}")
+    expect(lab.txn("put example/a b", "del shared", code=None)["status"] == "DENIED", "not denied")
+    expect(lab.values("example/a") == [None], "a denied transaction has written a key")
+
+    def kill_a_client():
+        with subprocess.Popen([*example_of(lab), "1000000"], env=lab.env,
+                              stdout=subprocess.PIPE) as client:
+            client.stdout.readline()
+            time.sleep(0.01)
+            client.kill()
+        expect(sum(map(int, lab.values("example/checking", "example/savings"))) == 100, "the total")
+        return lab.metric("locks_resolved") != 0
+
+    until(kill_a_client, 120, "the resolver removes a restricted client's lock")
+
+
+def single_node(lab):
+    lab.up("--nodes", 1, "--wal-bytes", "8MiB")
+    return next(Path(lab.dir).glob("node0/**/stream-0.wal"))
+
+
+def features(log):
+    return max(struct.unpack_from("<I", log, copy + 84)[0] for copy in (0, 4096))
+
+
+def write_fixture(lab):
+    log = single_node(lab)
+    abandon(lab, 10, 3)
+    lab.ctl("lab", "kill", "all", code=0)
+    FIXTURE.write_bytes(lzma.compress(log.read_bytes()))
+
+
+def fixture(lab):
+    """The first lock sets the feature bit, and a stored log with locks and records opens."""
+    log, stored = single_node(lab), lzma.decompress(FIXTURE.read_bytes())
+    lab.ctl("kv", "put", "a", "b", "--ttl", "1h", code=0)
+    lab.values("a", "absent")
+    expect(not features(log.read_bytes()) & FEATURE_LOCKS, "the bit is set before the first lock")
+    lab.txn("del a")
+    lab.ctl("lab", "kill", "all", code=0)
+    expect(features(log.read_bytes()) & features(stored) & FEATURE_LOCKS, "the bit is not set")
+    own, other = (f"{struct.unpack_from('<Q', data, 24)[0]:016x}"
+                  for data in (log.read_bytes(), stored))
+    for path in Path(lab.dir, "lab.json"), Path(lab.dir, "node0", "node.toml"):
+        path.write_text(path.read_text().replace(own, other))
+    log.write_bytes(stored)
+    lab.ctl("lab", "start", code=0)
+    expect_resolved(lab)
+    until(lambda: lab.metric("locks_resolved") == 4, 60, "the stored log held four locks")
+
+
+def test(build, args):
+    for part in args or ("commands", "resolver", "fill", "permissions", "fixture"):
+        with TxnLab(build) as lab:
+            globals()[part](lab)
+            note(f"{part}: passed")
+
+
+main(test)
