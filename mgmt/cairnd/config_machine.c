@@ -33,13 +33,23 @@ static bool exists(const char *format, const char *name)
 	return access(path, F_OK) == 0;
 }
 
-/* The dataplane waits for a port that it cannot find, so what it would say is said here. */
+static bool is_missing(const char *device)
+{
+	struct netdev_error error;
+
+	return netdev_device_find(device, &error) == -ENODEV;
+}
+
+/* Without its main port, the dataplane would wait. One member of a bond is enough. */
 static int check_port(const struct config_check *k)
 {
 	const char *device = k->c->net_device, *name = strchr(device, ':') + 1;
 	struct netdev_device parsed;
 	struct netdev_error error;
 
+	if (k->c->net_bond_device[0] != 0 && is_missing(device) &&
+	    !is_missing(k->c->net_bond_device))
+		return 0;
 	if (netdev_device_find(device, &error) == 0) {
 		if (strncmp(device, "af_", 3) != 0 ||
 		    netdev_device_parse(device, &parsed, &error) < 0 ||
@@ -63,22 +73,41 @@ static int check_port(const struct config_check *k)
 	return -EINVAL;
 }
 
-static int check_extra_ports(const struct config_check *k)
+/* Reports the first bond member or cable port that is missing or, without `missing`, unusable. */
+static int find_bad_port(const struct config_check *k, bool missing)
 {
+	static const char *const keys[] = { "net.device", "net.bond_device" };
 	const struct config *c = k->c;
+	const char *const members[] = { c->net_device, c->net_bond_device };
 	struct netdev_error error;
 
-	if (c->net_bond_device[0] != 0 && netdev_device_find(c->net_bond_device, &error) < 0)
-		return config_check_fail(k, "net.bond_device", PROBLEM_NIC_UNUSABLE,
-					 "\"bond_device\" = \"%s\": %s", c->net_bond_device,
-					 error.text);
+	for (size_t i = 0; i < ARRAY_LEN(members) && c->net_bond_device[0] != 0; i++)
+		if (netdev_device_find(members[i], &error) < 0 &&
+		    (error.code == -ENODEV) == missing)
+			return config_check_fail(k, keys[i], PROBLEM_NIC_UNUSABLE,
+						 "bond member \"%s\": %s", members[i], error.text);
 	for (const struct config_peer *peer = c->peer; peer < c->peer + c->peer_count; peer++)
-		if (peer->device[0] != 0 && netdev_device_find(peer->device, &error) < 0)
+		if (peer->device[0] != 0 && netdev_device_find(peer->device, &error) < 0 &&
+		    (error.code == -ENODEV) == missing)
 			return problem_set(k->p, PROBLEM_NIC_UNUSABLE,
 					   "%s:%u:%u: [[peer]] device \"%s\": %s", k->file,
 					   peer->pos.line, peer->pos.column, peer->device,
 					   error.text);
 	return 0;
+}
+
+static int check_extra_ports(const struct config_check *k)
+{
+	return find_bad_port(k, false);
+}
+
+bool config_machine_lacks_port(const struct config *c, const char *name, struct problem *p)
+{
+	if (find_bad_port(&(struct config_check) { c, name, p }, true) == 0)
+		return false;
+	problem_cure(
+		p, "restore the port or correct its name; until then, the node starts without it");
+	return true;
 }
 
 static int check_cores(const struct config_check *k)

@@ -156,6 +156,8 @@ static int check_machine(const struct config *c, const char *file)
 			"  ignored: %s does not exist, so this file may be meant for another "
 			"machine\n",
 			c->node_data);
+	} else if (config_machine_lacks_port(c, file, &problem)) {
+		print_problem(&problem);
 	}
 	if (config_machine_lacks_pages(c, &problem))
 		print_problem(&problem);

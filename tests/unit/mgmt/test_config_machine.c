@@ -83,6 +83,39 @@ static void a_port_that_is_not_here(void **state)
 	refused(&c, PROBLEM_NIC_UNUSABLE, "no PCI device ffff:ff:1f.7");
 }
 
+static void warned(const struct config *c, const char *words)
+{
+	struct problem p;
+
+	assert_int_equal(config_machine(c, "f", &p), 0);
+	assert_true(config_machine_lacks_port(c, "f", &p));
+	assert_non_null(strstr(p.text, words));
+}
+
+/* A memif device, which always exists, stands in for the working NIC. */
+static void a_missing_redundant_port_is_only_a_warning(void **state)
+{
+	static struct config c;
+	struct problem p;
+
+	(void)state;
+	possible(&c);
+	assert_false(config_machine_lacks_port(&c, "f", &p));
+	set(c.net_bond_device, "pci:ffff:ff:1f.7");
+	warned(&c, "1f.7");
+	set(c.net_device, "pci:ffff:ff:1f.6");
+	refused(&c, PROBLEM_NIC_UNUSABLE, "1f.6");
+	set(c.net_bond_device, "memif:any:0");
+	warned(&c, "1f.6");
+	possible(&c);
+	c.peer_count = 1;
+	set(c.peer[0].device, "af_packet:nosuch0");
+	warned(&c, "nosuch0");
+	c.peer_count = 2;
+	set(c.peer[1].device, "memif:any:x");
+	refused(&c, PROBLEM_NIC_UNUSABLE, "memif:any:x");
+}
+
 static bool may_open(void)
 {
 	int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
@@ -265,6 +298,7 @@ int main(void)
 		cmocka_unit_test(advice_follows_the_machine),
 		cmocka_unit_test(what_is_here_is_taken),
 		cmocka_unit_test(a_port_that_is_not_here),
+		cmocka_unit_test(a_missing_redundant_port_is_only_a_warning),
 		cmocka_unit_test(an_interface_and_its_right),
 		cmocka_unit_test(a_card_without_its_domain),
 		cmocka_unit_test(a_card_that_the_kernel_has),
