@@ -42,6 +42,7 @@ struct api_view {
 	uint64_t unix_s;
 	uint64_t backup_s; /* Unix time of the last backup, or 0 */
 	uint64_t daemon_started_ns;
+	uint64_t mismatch_end_ns; /* as in struct service */
 	int daemon_pid;
 	bool leaderless; /* as in struct cluster_look */
 	bool foreign;	 /* the view service is of another release: nothing is known of it */

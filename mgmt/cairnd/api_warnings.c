@@ -363,6 +363,12 @@ static void warn_node(const struct api_view *view, const struct totals *t, json_
 	if (api_stalled(view, t))
 		warn(list, PROBLEM_DATAPLANE_STALLED, "a worker has been stalled for %llu ms",
 		     (unsigned long long)((view->now_ns - t->updated_ns) / 1000000u));
+	if (view->now_ns < view->mismatch_end_ns)
+		warn(list, PROBLEM_SHARDS_DIFFER,
+		     "this node has [cluster] shards = %u and cannot replicate with a node that "
+		     "was "
+		     "formatted with a different shard count or engine",
+		     r->shard_count);
 	if (totals_polling(r)) {
 		warn_log_waits(r, list);
 		cluster_reasons(&look, warn_text, list);

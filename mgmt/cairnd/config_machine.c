@@ -288,17 +288,24 @@ uint64_t config_machine_pages(const struct config *c, uint64_t page_bytes)
 	return (buffers + max_u64(buffers, workers)) / page_bytes;
 }
 
-uint32_t config_machine_shards(const struct config *c, uint32_t cpus)
+uint32_t config_machine_shards(uint32_t cpus)
 {
-	char path[CONFIG_PATH_BYTES + 32];
 	uint32_t shards = CONFIG_SHARDS_DEFAULT;
+
+	/* Half of the CPUs remain for clients, the gateway and the kernel. */
+	while (shards < WORKERS_MAX && shards < cpus / 2)
+		shards *= 2;
+	return shards;
+}
+
+uint32_t config_machine_shard_advice(const struct config *c, uint32_t cpus)
+{
+	uint32_t shards = config_machine_shards((uint32_t)max_u64(cpus, 2 * c->cpu_workers));
+	char path[CONFIG_PATH_BYTES + 32];
 
 	config_stream_path(c, 0, path);
 	if (c->cluster_shards != 0 || c->node_witness || access(path, F_OK) == 0)
 		return 0;
-	/* Half of the CPUs remain for clients, the gateway and the kernel. */
-	while (shards < WORKERS_MAX && shards < max_u64(cpus / 2, c->cpu_workers))
-		shards *= 2;
 	return shards > CONFIG_SHARDS_DEFAULT ? shards : 0;
 }
 

@@ -24,12 +24,14 @@ bool config_machine_is_home(const struct config *c);
 /* Returns how many huge pages of this size the node needs, including a margin. */
 uint64_t config_machine_pages(const struct config *c, uint64_t page_bytes);
 
+/* Returns the shard count for a new cluster of machines with `cpus` CPUs. */
+uint32_t config_machine_shards(uint32_t cpus);
+
 /*
- * Returns the shard count to recommend for a new cluster of machines with `cpus` CPUs. Returns 0 if
- * the default is enough, or if the count is already configured or formatted. The result is only
- * advice, because nodes that are formatted on different machines must get the same count.
+ * Returns the shard count to recommend for this configuration. Returns 0 if the default is enough,
+ * or if the count is already configured or formatted.
  */
-uint32_t config_machine_shards(const struct config *c, uint32_t cpus);
+uint32_t config_machine_shard_advice(const struct config *c, uint32_t cpus);
 
 /* config_machine_lacks_pages: fewer are reserved here: *p says what it costs, and the commands. */
 bool config_machine_lacks_pages(const struct config *c, struct problem *p);

@@ -74,6 +74,7 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.backup_s = d->backup_s,
 		.daemon_started_ns = d->started_ns,
 		.daemon_pid = (int)getpid(),
+		.mismatch_end_ns = d->service.mismatch_end_ns,
 		.leaderless = d->service.leaderless,
 		.foreign = d->service.foreign,
 	};

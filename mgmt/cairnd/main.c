@@ -39,6 +39,7 @@ static void usage(FILE *out)
 	      "                                (default: keep running and report the failure)\n"
 	      "      --show-config             print the effective settings and exit\n"
 	      "      --print-config-reference  print every key with its default and description\n"
+	      "      --recommend-shards        print a shard count that suits this machine's CPUs\n"
 	      "      --foreground              ignored; cairnd always runs in the foreground\n"
 	      "      --version                 print the version\n"
 	      "  -h, --help                    show this help\n"
@@ -55,6 +56,11 @@ static int print_reference(void)
 	must(config_reference(text, sizeof(text)) < sizeof(text));
 	fputs(text, stdout);
 	return CTL_EXIT_OK;
+}
+
+static uint32_t cpu_count(void)
+{
+	return (uint32_t)sysconf(_SC_NPROCESSORS_ONLN);
 }
 
 struct options {
@@ -88,6 +94,7 @@ static int parse_options(int argc, char **argv, struct options *o)
 		{ "foreground", no_argument, NULL, 'f' },
 		{ "show-config", no_argument, NULL, 'p' },
 		{ "print-config-reference", no_argument, NULL, 'r' },
+		{ "recommend-shards", no_argument, NULL, 's' },
 		{ "version", no_argument, NULL, 'v' },
 		{ "help", no_argument, NULL, 'h' },
 		{ 0 },
@@ -115,6 +122,9 @@ static int parse_options(int argc, char **argv, struct options *o)
 			break;
 		case 'r':
 			return print_reference();
+		case 's':
+			printf("%u\n", config_machine_shards(cpu_count()));
+			return CTL_EXIT_OK;
 		case 'v':
 			printf("cairnd %s\n", version_text);
 			return CTL_EXIT_OK;
@@ -145,7 +155,7 @@ static void print_problem(const struct problem *p)
  */
 static int check_machine(const struct config *c, const char *file)
 {
-	uint32_t shards = config_machine_shards(c, (uint32_t)sysconf(_SC_NPROCESSORS_ONLN));
+	uint32_t shards = config_machine_shard_advice(c, cpu_count());
 	struct problem problem;
 
 	if (config_machine(c, file, &problem) < 0) {

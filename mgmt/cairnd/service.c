@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "mgmt/cairnd/totals.h"
 #include "mgmt/common/ctl_proto.h"
 #include "replication/core/since.h"
 
@@ -15,6 +16,7 @@
 #define SERVICE_EVENTS	  32u
 #define ELECTIONS	  2u /* so many elections are no trouble yet */
 #define SERVICE_ANSWER_NS 5000000000ull
+#define MISMATCH_NS	  2000000000ull /* allowance for a late HELLO */
 
 /* What every release begins its region with: enough to tell whose it is. */
 struct region_head {
@@ -109,6 +111,19 @@ static void follow(struct service *s, const struct stats_region *region, uint64_
 				    ELECTIONS * 1000u * s->config->timers_election_us, now_ns);
 }
 
+/* A peer with other cluster parameters keeps sending HELLO messages, which the shards count. */
+static void watch_mismatches(struct service *s, const struct stats_region *region, uint64_t now_ns)
+{
+	struct totals totals;
+
+	totals_sum(region, &totals);
+	if (s->mismatch_end_ns == 0)
+		s->mismatch_end_ns = now_ns;
+	else if (totals.replica.shape_mismatch > s->mismatches)
+		s->mismatch_end_ns = now_ns + 1000u * s->config->timers_hello_us + MISMATCH_NS;
+	s->mismatches = totals.replica.shape_mismatch;
+}
+
 static void close_region(struct service *s)
 {
 	liveness_watch_stop(&s->watch);
@@ -192,6 +207,7 @@ const struct control_status *service_look(struct service *s, const struct stats_
 	take_status(s);
 	watch_links(s, now_ns);
 	follow(s, region, now_ns);
+	watch_mismatches(s, region, now_ns);
 	take_events(s, now_ns);
 	audit(s);
 	return s->known ? &s->status : NULL;

@@ -32,6 +32,8 @@ struct service {
 	uint64_t leaderless_ns;	   /* engine raft: since when some shard here has no leader; 0 */
 	bool leaderless;	   /* for longer than an election takes */
 	uint32_t peer_down[NODES_MAX]; /* newest incarnation handed to this region */
+	uint64_t mismatches; /* HELLO messages with other cluster parameters, at the last poll */
+	uint64_t mismatch_end_ns; /* until when they are reported; 0 before the first poll */
 	struct events events;
 };
 

@@ -162,6 +162,9 @@
 	X(LINK_FAILED, 149,                                                                        \
 	  "check the cable and the port at its other end; see cairnctl nic status")                \
 	X(SD_CARD, 150, "move [node] data to an SSD")                                              \
+	X(SHARDS_DIFFER, 151,                                                                      \
+	  "find the node that differs from the rest, correct its [cluster] settings, remove it "   \
+	  "from the cluster, format it with --join and add it again")                              \
 	X(UNAUTHENTICATED, 160, "enable authentication; cairnctl help keys new lists the steps")   \
 	X(KEYS_MISMATCH, 161,                                                                      \
 	  "copy the cluster's key file to the node that lacks it, and name it in [cluster] keys")  \

@@ -71,6 +71,8 @@ smoke_tests = {
     'programs': {'timeout': 120},
     'restore_full': {'timeout': 180},
     'retries': {'timeout': 180},
+    'shard_count': {'timeout': 180},
+    'shared_memory_secure': {'timeout': 180},
     'shared_memory': {'timeout': 180},
     'transactions': {'timeout': 240},
   },

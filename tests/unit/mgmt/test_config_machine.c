@@ -282,14 +282,16 @@ static void advice_follows_the_machine(void **state)
 	fresh.memory_value_bytes = 4ull << 30;
 	assert_int_equal(config_machine_pages(&fresh, 2 << 20), 2140);
 	assert_int_equal(config_machine_pages(&fresh, 32 << 20), 135);
-	assert_int_equal(config_machine_shards(&fresh, 8), 0);
-	assert_int_equal(config_machine_shards(&fresh, 16), 8);
-	assert_int_equal(config_machine_shards(&fresh, 256), WORKERS_MAX);
+	assert_int_equal(config_machine_shard_advice(&fresh, 8), 0);
+	assert_int_equal(config_machine_shard_advice(&fresh, 16), 8);
+	assert_int_equal(config_machine_shard_advice(&fresh, 256), WORKERS_MAX);
+	assert_int_equal(config_machine_shards(1), CONFIG_SHARDS_DEFAULT);
+	assert_int_equal(config_machine_shards(10), 8);
 	fresh.cpu_workers = 6;
 	assert_int_equal(config_machine_pages(&fresh, 512 << 20), 1 + 6 * 2);
-	assert_int_equal(config_machine_shards(&fresh, 8), 8);
+	assert_int_equal(config_machine_shard_advice(&fresh, 8), 8);
 	fresh.cluster_shards = 6;
-	assert_int_equal(config_machine_shards(&fresh, 256), 0);
+	assert_int_equal(config_machine_shard_advice(&fresh, 256), 0);
 }
 
 int main(void)
