@@ -10,14 +10,28 @@ import struct
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
+from ctypes import POINTER, Structure, byref, c_int, c_int64, c_size_t, c_uint64, c_void_p
 from pathlib import Path
 
+import libcairn
 from lab import ENGINE, Lab, expect, main, note, until
 from txn_steps import LONGEST_TIMEOUT, Coordinator
 
 FIXTURE = Path(__file__).parent / "fixtures" / f"locks-{ENGINE}.wal.xz"
 FEATURE_LOCKS = 0x80
+TXN_PUT, TXN_INCR, KIND_TXN = 2, 4, 10
 MIB = 1 << 20
+
+
+class TxnOp(Structure):
+    _fields_ = [("kind", c_int), ("key", libcairn.Key), ("value", libcairn.Key), ("delta", c_int64),
+                ("ttl_ns", c_uint64)]
+
+
+class TxnRequest(Structure):
+    _fields_ = [("compares", c_void_p), ("compare_count", c_size_t),
+                ("then_ops", POINTER(TxnOp)), ("then_count", c_size_t),
+                ("else_ops", c_void_p), ("else_count", c_size_t), ("timeout_ns", c_uint64)]
 
 
 class TxnLab(Lab):
@@ -57,6 +71,7 @@ def commands(lab):
     until(lambda: (lab.metric("commits"), lab.metric("aborts")) >= (2, 1), 20, "the metrics count")
     limits(lab)
     contention(lab)
+    asynchronous(lab)
 
 
 def limits(lab):
@@ -93,6 +108,34 @@ def contention(lab):
         expect(process.poll() is None, "a transaction has failed")
         process.kill()
     expect(sum(map(int, lab.values("example/checking", "example/savings"))) == 103, "the total")
+
+
+def asynchronous(lab):
+    """Asynchronous transactions finish while all nodes continuously overwrite one of their keys."""
+    lib, handle = libcairn.library(os.path.dirname(lab.bin)), c_void_p()
+    options = libcairn.Options(example_of(lab)[1].encode(), timeout_ns=60 * 10**9)
+    expect(lib.cairn_connect(byref(options), byref(handle)) == 0, "cairn_connect failed")
+    ops = (TxnOp * 2)(TxnOp(TXN_PUT, (b"hot", 3)), TxnOp(TXN_INCR, (b"sum", 3), delta=1))
+    request, done = TxnRequest(then_ops=ops, then_count=2), libcairn.Outcome()
+    results = {tag: (c_uint64 * 4)() for tag in range(40)}
+
+    def overwrite(tag):
+        op = libcairn.Op(libcairn.PUT, libcairn.BEGIN_AT | tag % 3, (b"hot", 3), tag=tag)
+        expect(lib.cairn_submit(handle, byref(op)) == 0, "cairn_submit failed")
+
+    for tag, result in results.items():
+        overwrite(tag)
+        status = lib.cairn_submit_txn(handle, byref(request), c_uint64(tag), result)
+        expect(status == 0, f"cairn_submit_txn: status {status}")
+    while lib.cairn_wait(handle, 120 * 10**9) == 1:
+        expect(lib.cairn_poll(handle, byref(done), 1) == 1, "cairn_wait announced no result")
+        expect(done.status == 0, f"an operation of kind {done.kind} has status {done.status}")
+        if done.kind == KIND_TXN:
+            lib.cairn_txn_result_free(results.pop(done.tag))
+        elif results:
+            overwrite(done.tag)
+    lib.cairn_close(handle)
+    expect(not results and lab.values("sum") == ["40"], "not every transaction ran once")
 
 
 def abandon(lab, number, level):

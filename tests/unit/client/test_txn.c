@@ -57,6 +57,7 @@ static void settle(void)
 		step();
 	}
 	rig->resolve_ppm = 0;
+	rig->now_ns += SECOND_NS; /* the records that were opened in advance are gone too */
 }
 
 static int set_up(void **state)
@@ -280,6 +281,98 @@ static void test_resolver_needs_write_lock_and_valid_record(void **state)
 	assert_true(is_applied(EDIT_LOCK_WRITE, 22));
 }
 
+static bool change(const char *key, enum edit_change what)
+{
+	const struct edit edit = { .change = (uint8_t)what,
+				   .value = { (const uint8_t *)"new", 3, 0 } };
+
+	return txn_rig_edit(rig, key, 1, &edit) == STATUS_OK;
+}
+
+static bool has_committed(void)
+{
+	const struct entry *written = txn_rig_find(rig, "b", 1);
+	bool committed = written && !entry_is_locked(written);
+
+	for (const struct entry *e = rig->entry; e < rig->entry + rig->key_count; e++)
+		committed |= value_is_record(e->flags, entry_value(e));
+	return committed;
+}
+
+/* The compared key is absent in every other run. */
+static void test_comparison_holds_until_commit(void **state)
+{
+	const struct cairn_compare zero = { .key = cairn_text("a"), .target = CAIRN_TARGET_NUMBER };
+	const struct cairn_txn_op put = OP(PUT, "b");
+
+	(void)state;
+	for (uint32_t n = 0; n < 24; n++) {
+		assert_int_equal(RUN(OP(PUT, "a", .value = cairn_text("0")),
+				     OP(DEL, n % 2 ? "a" : "b"), OP(DEL, "b")),
+				 CAIRN_OK);
+		settle();
+		start(&(struct cairn_txn_request) {
+			.compares = &zero, .compare_count = 1, .then_ops = &put, .then_count = 1 });
+		for (uint32_t i = 0; i < n / 2; i++)
+			step();
+		bool changed = !has_committed() && change("a", EDIT_PUT);
+
+		while (busy[0])
+			step();
+		assert_int_equal(result.succeeded, !changed);
+	}
+}
+
+/* At every instant, at least one of the two keys exists. */
+static void test_snapshot_of_alternating_keys(void **state)
+{
+	const struct cairn_txn_op ops[] = { OP(GET, "a"), OP(GET, "b") };
+
+	(void)state;
+	for (uint32_t n = 0; n < 200; n++) {
+		rig->slow_ppm = 700000;
+		for (start(&(struct cairn_txn_request) { .then_ops = ops, .then_count = 2 });
+		     busy[0]; step()) {
+			bool first = rng_chance(&rig->rng, 500000);
+
+			if (change(first ? "a" : "b", EDIT_PUT))
+				(void)change(first ? "b" : "a", EDIT_DELETE);
+		}
+		assert_int_equal(result.status, CAIRN_OK);
+		assert_true(result.items[0].status == CAIRN_OK ||
+			    result.items[1].status == CAIRN_OK);
+		settle();
+	}
+}
+
+static void test_unknown_is_all_or_nothing(void **state)
+{
+	const struct cairn_txn_op ops[] = { OP(INCR, "a", .delta = 1), OP(INCR, "b", .delta = 1) };
+	uint32_t unknown = 0;
+
+	(void)state;
+	for (uint32_t n = 0; n < 200; n++) {
+		start(&(struct cairn_txn_request) { .then_ops = ops, .then_count = 2 });
+		while (busy[0]) {
+			const struct entry *a = txn_rig_find(rig, "a", 1);
+
+			if (a && entry_is_locked(a))
+				rig->unknown_ppm = rig->slow_ppm = 500000;
+			for (const struct entry *e = rig->entry; e < rig->entry + rig->key_count;
+			     e++)
+				if (value_is_record(e->flags, entry_value(e)))
+					rig->resolve_ppm = 1000000;
+			step();
+		}
+		unknown += result.status == CAIRN_UNKNOWN;
+		settle();
+		assert_int_equal(run_ops(ops, 2), CAIRN_OK);
+		assert_int_equal(result.items[0].number, result.items[1].number);
+		settle();
+	}
+	assert_true(unknown > 0);
+}
+
 static void run_history(uint64_t seed)
 {
 	bool more = true;
@@ -356,6 +449,9 @@ int main(void)
 		RIG_TEST(test_limits_are_checked_before_locking),
 		RIG_TEST(test_abandoned_at_every_step),
 		RIG_TEST(test_resolver_needs_write_lock_and_valid_record),
+		RIG_TEST(test_comparison_holds_until_commit),
+		RIG_TEST(test_snapshot_of_alternating_keys),
+		RIG_TEST(test_unknown_is_all_or_nothing),
 		RIG_TEST(test_random_histories),
 		cmocka_unit_test(test_checker),
 	};
