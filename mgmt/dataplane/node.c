@@ -278,15 +278,31 @@ static enum idle_policy choose_idle(const struct config *c)
 		return policies[c->cpu_idle];
 	if (sched_getaffinity(0, sizeof(cpus), &cpus) < 0)
 		return IDLE_WAIT;
-	bool room = c->cpu_cores.count != 0 && (uint64_t)CPU_COUNT(&cpus) > c->cpu_workers;
-	return room ? IDLE_SPIN : IDLE_WAIT;
+	for (uint32_t i = 0; i < c->cpu_cores.count; i++)
+		CPU_CLR(c->cpu_cores.core[i], &cpus);
+	return c->cpu_cores.count != 0 && CPU_COUNT(&cpus) > 0 ? IDLE_SPIN : IDLE_WAIT;
+}
+
+/* Isolated cores are missing from the inherited affinity, so ask which cores the kernel grants. */
+static bool usable_cores(cpu_set_t *ret_cpus)
+{
+	cpu_set_t inherited;
+	bool known;
+
+	if (sched_getaffinity(0, sizeof(inherited), &inherited) < 0)
+		return false;
+	memset(ret_cpus, 0xff, sizeof(*ret_cpus));
+	(void)sched_setaffinity(0, sizeof(*ret_cpus), ret_cpus);
+	known = sched_getaffinity(0, sizeof(*ret_cpus), ret_cpus) == 0;
+	(void)sched_setaffinity(0, sizeof(inherited), &inherited);
+	return known;
 }
 
 static int check_cores(const struct config *c, struct problem *p)
 {
 	cpu_set_t cpus;
 
-	if (sched_getaffinity(0, sizeof(cpus), &cpus) < 0)
+	if (c->cpu_cores.count == 0 || !usable_cores(&cpus))
 		return 0;
 	for (uint32_t i = 0; i < c->cpu_cores.count; i++) {
 		if (CPU_ISSET(c->cpu_cores.core[i], &cpus))
