@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 # build.sh ARCH PACKAGES OUT: an appliance image for amd64 or arm64, from the .deb files of Cairn
-# in the folder PACKAGES and Debian's own packages. Nothing of the other machine is run, and nothing
+# in the folder PACKAGES and Debian 13's packages. Nothing of the other machine is run, and nothing
 # is mounted: packages are unpacked, the system becomes one squashfs inside one unified kernel file,
 # and that lies on the first partition of the image. The second one is made at first boot (files/).
 set -eu -o pipefail
@@ -13,11 +13,19 @@ arch=${1:?$usage}
 packages=$(cd "${2:?$usage}" && pwd)
 out=${3:?$usage}
 here=$(cd "$(dirname "$0")" && pwd)
-wanted=(cairn cairn-tools)
+wanted=(cairn cairn-tools cairn-lab) # the last for cairn-bench
 
 case $arch in
-amd64) triplet=x86_64-linux-gnu efi=x64 ;;
-arm64) triplet=aarch64-linux-gnu efi=aa64 ;;
+amd64)
+	triplet=x86_64-linux-gnu efi=x64 start_mib=1
+	arguments='console=ttyS0,115200 console=tty0 intel_iommu=on iommu=pt no_timer_check'
+	;;
+arm64)
+	# Boot loaders occupy the start of the disk. Without console=, Linux uses the firmware's.
+	# The LX2160A's network firmware needs the SMMU to pass its DMA through.
+	triplet=aarch64-linux-gnu efi=aa64 start_mib=64
+	arguments='iommu.passthrough=1 arm-smmu.disable_bypass=0'
+	;;
 *)
 	echo "build.sh: there is no image for '$arch'; $usage" >&2
 	exit 2
@@ -28,11 +36,12 @@ stub=linux$efi.efi.stub loader=systemd-boot$efi.efi
 	echo "build.sh: needs root: the files of the image belong to root" >&2
 	exit 1
 }
-cache=${CAIRN_CACHE:-/var/cache/cairn}/image-$arch
-mkdir -p "$cache/lists/partial" "$cache/archives/partial"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 root=$work/root
+. "$here/debian.sh"
+. "$here/files/usr/lib/cairn/arguments"
+. "$here/files/usr/lib/cairn/signature"
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$here" log -1 --format=%ct 2> /dev/null ||
 	stat -c %Y "$0")}
 
@@ -41,35 +50,7 @@ list() {
 	sed 's/#.*//' "$here/$1"
 }
 
-# quietly COMMAND...: its output is shown on failure only.
-quietly() {
-	"$@" > "$work/log" 2>&1 || {
-		tail -n 20 "$work/log" >&2
-		return 1
-	}
-}
-
 # ---- packages --------------------------------------------------------------------------------
-
-# sources: those of this machine's apt, and besides from each the part that has firmware.
-sources() {
-	mkdir -p "$work/apt/sources.list.d"
-	cp -r /etc/apt/sources.list* "$work/apt"
-	find "$work/apt" -type f -exec sed -i -E '/^(deb |Components:)/ {
-		/ non-free-firmware/! s/ main( |$)/ main non-free-firmware\1/
-	}' {} +
-}
-
-# An apt of its own: no package is installed there, so it names all that are needed.
-debian() {
-	apt-get -q -y -o "Dir::State=$cache" -o "Dir::State::Lists=$cache/lists" \
-		-o "Dir::State::status=$work/status" -o "Dir::Cache::archives=$cache/archives" \
-		-o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= -o APT::Architecture="$arch" \
-		-o "Dir::Etc::sourcelist=$work/apt/sources.list" \
-		-o "Dir::Etc::sourceparts=$work/apt/sources.list.d" \
-		-o APT::Architectures="$arch" -o APT::Install-Recommends=false \
-		-o Debug::NoLocking=true -o APT::Sandbox::User=root "$@"
-}
 
 # own: the .deb files of Cairn that go in.
 own() {
@@ -79,26 +60,22 @@ own() {
 	done
 }
 
-# needed: what they ask for, by name.
+# needed: their dependencies. The versions ensure that the host's programs run on Debian 13.
 needed() {
 	local deb
 	for deb in $(own); do
-		dpkg-deb -f "$deb" Depends Pre-Depends
-	done | sed 's/^[A-Z][A-Za-z-]*: //; s/([^)]*)//g; s/|[^,]*//g' | tr ',' '\n' |
-		tr -d ' ' | grep -v '^\(lib\)\?cairn' | sort -u
+		dpkg-deb -f "$deb" Depends
+	done | sed 's/, /\n/g' | grep -v '^\(lib\)\?cairn' | sort -u | paste -s -d ,
 }
 
-# fetch: names all .deb files, in order. Package lists are good for a day.
+# fetch: downloads the packages and lists their files.
 fetch() {
-	: > "$work/status"
-	sources
+	debian_init
 	# shellcheck disable=SC2046
-	set -- $(list packages.list) "linux-image-$arch" $(needed)
-	[ -n "$(find "$cache/lists" -name '*_non-free-*_Packages*' -mmin -1440 -print -quit)" ] ||
-		quietly debian update
-	quietly debian install --download-only "$@"
+	set -- $(list packages.list) "linux-image-$arch" "$(needed)"
+	quietly debian satisfy --download-only "$@"
 	# Inst NAME (VERSION SUITE [ARCH]); apt writes a colon of the version as %3a.
-	debian install --simulate "$@" |
+	debian satisfy --simulate "$@" |
 		sed -n 's/^Inst \([^ ]*\) (\([^ ]*\) .*\[\(.*\)\]).*/\1_\2_\3.deb/p' |
 		sed "s/:/%3a/; s|^|$cache/archives/|" | sort
 	own
@@ -137,6 +114,8 @@ keep_modules() {
 	(cd "$modules" && find kernel -name '*.ko*' | sort | comm -23 - "$work/modules" |
 		xargs -r rm -f)
 	find "$modules/kernel" -type d -empty -delete
+	# The root file system compresses them better together.
+	find "$modules/kernel" -name '*.ko.xz' -exec xz -d {} +
 	depmod -b "$root" "$kernel"
 }
 
@@ -174,12 +153,12 @@ settle() {
 	chmod 600 "$root/etc/shadow"
 	tar -c -C "$here/files" --owner=0 --group=0 --mode=u+rw,go=rX \
 		--mtime="@$SOURCE_DATE_EPOCH" . | tar -x -C "$root" --keep-directory-symlink
-	systemd-sysusers --root="$root" > /dev/null 2>&1
+	sed -i 's/^u!/u/' "$root"/usr/lib/sysusers.d/*.conf # the host's systemd may predate 257
+	quietly systemd-sysusers --root="$root"
 	sed -i 's/^\([^:]*:[^:]*\):[0-9]*:/\1:19000:/' "$root/etc/shadow" # not today
 	rm -f "$root"/etc/{.pwd.lock,passwd-,group-,shadow-,gshadow-}
 	install -D -m 644 "$work/manifest" "$root/usr/share/cairn/manifest"
 	ln -s mawk "$root/usr/bin/awk"
-	cp "$root/usr/share/systemd/tmp.mount" "$root/usr/lib/systemd/system/"
 	: > "$root/etc/machine-id"
 	ln -sf /run/systemd/resolve/stub-resolv.conf "$root/etc/resolv.conf"
 	ln -sf /proc/self/mounts "$root/etc/mtab"
@@ -188,7 +167,7 @@ settle() {
 		systemctl --root="$root" --quiet enable "$unit"
 	done
 	systemctl --root="$root" --quiet set-default multi-user.target
-	rm -rf "${root:?}/boot" "$root/usr/lib/systemd/boot"
+	rm -rf "${root:?}/boot" "$root/usr/lib/systemd/boot" "$root"/usr/lib/linux-image-*
 	mkdir "$root/boot"
 	find "$root" -newermt "@$SOURCE_DATE_EPOCH" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 }
@@ -225,21 +204,23 @@ undated() {
 
 # unified: one file that the firmware starts: stub, kernel, command line and first root.
 unified() {
-	local objcopy=objcopy at=$((0x2000000)) next
-	[ "$triplet" = "$(gcc -dumpmachine)" ] || objcopy=$triplet-objcopy
+	local prefix= at section sections=()
+	[ "$triplet" = "$(gcc -dumpmachine)" ] || prefix=$triplet-
 	printf 'ID=cairn\nNAME=Cairn\nPRETTY_NAME="Cairn %s"\nVERSION_ID=%s\n' "$version" \
-		"$version" > "$work/os-release"
-	tr -s '\n' ' ' < "$here/cmdline" > "$work/cmdline"
-	next=$(((at + $(stat -c %s "$work/kernel") + 0xffff) & ~0xffff))
-	"$objcopy" --add-section .osrel="$work/os-release" \
-		--change-section-vma .osrel=0x1000000 \
-		--add-section .cmdline="$work/cmdline" --change-section-vma .cmdline=0x1010000 \
-		--add-section .linux="$work/kernel" --change-section-vma .linux=$at \
-		--add-section .initrd="$work/initrd" --change-section-vma .initrd=$next \
-		"$work/$stub" "$work/system.efi"
+		"$version" > "$work/osrel"
+	printf '%s %s %-*s cairn.end' "$arguments" "$(< "$here/cmdline")" "$argument_bytes" \
+		cairn.revision=0 > "$work/cmdline"
+	at=$(($("${prefix}objdump" -p "$work/$stub" |
+		awk '$1 == "ImageBase" || $1 == "SizeOfImage" { printf "+0x%s", $2 }')))
+	for section in osrel cmdline linux initrd; do
+		at=$(((at + 0xffff) & ~0xffff))
+		sections+=(--add-section ".$section=$work/$section" --change-section-vma ".$section=$at")
+		at=$((at + $(stat -c %s "$work/$section")))
+	done
+	"${prefix}objcopy" "${sections[@]}" "$work/$stub" "$work/system.efi"
 	undated "$work/system.efi"
 	# By this the machine knows, before it takes the file, that all of it has come.
-	sha256sum "$work/system.efi" | sed 's/ .*//; s/^/cairn-sha256 /' > "$work/sum"
+	sum_line < "$work/system.efi" > "$work/sum"
 	cat "$work/sum" >> "$work/system.efi"
 }
 
@@ -251,15 +232,29 @@ disk() {
 	printf 'timeout 3\nconsole-mode keep\neditor no\n' > "$d/loader/loader.conf"
 	# A plus in its name would be the beginning of the loader's count.
 	cp "$work/system.efi" "$d/EFI/Linux/cairn-${version//+/.}.efi"
-	"$here/disk.sh" "$d" "$out"
+	"$here/disk.sh" "$d" "$out" "$start_mib"
+	# An update is received while two systems are installed. Boards add up to 8 MiB of firmware.
+	[ -n "${CAIRN_IMAGE_FAST:-}" ] || (($(du -sb "$d" | cut -f 1) + (start_mib + 16 << 20) +
+		2 * $(stat -c %s "$work/system.efi") < $(stat -c %s "$out"))) || {
+		echo "build.sh: the boot partition cannot hold three systems; shorten modules.list" >&2
+		return 1
+	}
+}
+
+# device_trees: copies those of server and board vendors to where U-Boot looks for them.
+device_trees() {
+	mkdir -p "$work/disk/dtb"
+	cp -r "$root/usr/lib/linux-image-$kernel"/{allwinner,amlogic,broadcom,freescale,marvell,rockchip} \
+		"$work/disk/dtb"
 }
 
 fetch > "$work/debs"
 unpack
 version=$(awk '$1 == "cairn" { print $2 }' "$work/manifest")
 kernel=$(ls "$root/lib/modules")
-cp "$root/boot/vmlinuz-$kernel" "$work/kernel"
+cp "$root/boot/vmlinuz-$kernel" "$work/linux"
 cp "$root/usr/lib/systemd/boot/efi/"{"$stub","$loader"} "$work"
+[ "$arch" != arm64 ] || device_trees
 keep_modules
 keep_firmware
 settle

@@ -97,17 +97,36 @@ build_packages() {
 	(cd ".build/packages/$arch" && du -h --apparent-size -- *.deb)
 }
 
-# build_image [ARCH]
+# build_image [ARCH] [--board NAME] [--sector-size 4096] [--sign SECRET_KEY]
 build_image() {
-	local arch=${1:-$host_arch}
-	# The image is assembled from the host's release, and its boot layout is Debian 12's.
-	grep -qx VERSION_CODENAME=bookworm /etc/os-release ||
-		fail "The appliance image must be built on Debian 12. Use a container or a chroot."
-	build_packages "$arch" && install_dependencies image || return
+	local arch='' board='' sector=512 key='' base variant boards=(mgmt/image/boards/*)
+	while [ $# -gt 0 ]; do
+		[[ $1 != -* || -n ${2:-} ]] || fail "'$1' is unknown or needs a value. See ./quickstart --help."
+		case $1 in
+		--board) board=$2 && shift ;;
+		--sector-size) sector=$2 && shift ;;
+		--sign) key=$2 && shift ;;
+		amd64 | arm64) arch=$1 ;;
+		*) fail "'$1' is unknown. Use amd64, arm64, --board, --sector-size or --sign." ;;
+		esac
+		shift
+	done
+	[[ $sector == @(512|4096) ]] || fail "--sector-size $sector: use 512 or 4096."
+	[[ -z $key || -r $key ]] || fail "--sign $key: cannot read the file. Use its absolute path."
+	if [ -n "$board" ]; then
+		[ -f "mgmt/image/boards/$board" ] || fail "--board $board: use one of ${boards[*]##*/}."
+		[[ ${arch:=arm64} == arm64 && $sector == 512 ]] ||
+			fail "--board $board needs arm64 and 512-byte sectors."
+	fi
+	base=.build/image/cairn-${arch:=$host_arch}
+	build_packages "$arch" && install_dependencies image && fetch_package_lists || return
 	report "Building the appliance image for $arch"
 	mkdir -p .build/image
-	logged "image-$arch" mgmt/image/build.sh "$arch" ".build/packages/$arch" \
-		".build/image/cairn-$arch.img" || return
-	report "The image is in .build/image. The .efi file updates an existing appliance."
-	(cd .build/image && du -h -- "cairn-$arch".*)
+	logged "image-$arch" mgmt/image/build.sh "$arch" ".build/packages/$arch" "$base.img" || return
+	variant=${board:-${sector#512}}
+	[ -z "$variant" ] || logged "image-$variant" mgmt/image/variant.sh "$base.img" \
+		"$base-$variant.img" "$sector" "$board" || return
+	[ -z "$key" ] || mgmt/image/sign.sh "$key" "$base.efi" || return
+	report "Write the .img file to a disk. The .efi file updates an existing appliance."
+	du -h -- "$base${variant:+-$variant}.img" "$base.efi"
 }

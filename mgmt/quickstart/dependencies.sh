@@ -28,7 +28,8 @@ declare -A dependencies=(
 		g++-aarch64-linux-gnu=aarch64-linux-gnu-g++ qemu-user-static=qemu-aarch64-static"
 	[package]="debhelper=dh git"
 	[image]="squashfs-tools=mksquashfs mtools dosfstools=mkfs.fat fdisk kmod cpio
-		systemd=systemctl"
+		systemd=systemctl xz-utils=xz signify-openbsd debian-archive-keyring=-"
+	[boards]="qemu-system-arm=qemu-system-aarch64"
 	[libraft]="libraft-dev=raft.pc libuv1-dev=libuv.pc"
 	[etcd]="golang-go=go golang-etcd-server-dev=-"
 	[caches]="redis-tools=redis-cli libevent-2.1-7=- libsasl2-2=-"

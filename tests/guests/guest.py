@@ -57,8 +57,15 @@ class Guest:
         self.memory_mib = memory_mib
         self.process: subprocess.Popen | None = None
         self.sticks: list[str] = []
+        self.options: list[str] = []  # further arguments for QEMU
+        self.bios: str | None = None  # replaces the UEFI firmware
+        self.cores, self.sector_bytes = 1, 512
         self.said_before = 0  # bytes on the console, at earlier starts
         self.disk = self.path("disk.img")
+        self.install(image, disk_mib)
+
+    def install(self, image: str, disk_mib: int = 1500) -> None:
+        """Replace the system disk and reset the firmware."""
         subprocess.run(["cp", "--sparse=always", image, self.disk], check=True)
         os.truncate(self.disk, disk_mib << 20)
         shutil.copyfile(self.kind.variables, self.path("variables.fd"))
@@ -79,10 +86,17 @@ class Guest:
 
         kind = self.kind
         drives = [f"if=pflash,format=raw,readonly=on,file={kind.firmware}",
-                  f"if=pflash,format=raw,file={self.path('variables.fd')}",
-                  f"if=virtio,format=raw,cache=unsafe,file={self.disk}"]
+                  f"if=pflash,format=raw,file={self.path('variables.fd')}"]
+        drives = [] if self.bios else drives
+        drives += [f"if=none,id=system,format=raw,cache=unsafe,file={self.disk}"]
         drives += [f"if=virtio,format=raw,readonly=on,file={stick}" for stick in self.sticks]
-        return [kind.program, *kind.machine, "-accel", "tcg,thread=single", "-smp", "1",
+        return [kind.program, *kind.machine, "-accel", "tcg", "-smp", str(self.cores),
+                *(["-bios", self.bios] if self.bios else []), "-device",
+                f"virtio-blk-pci,drive=system,addr=0x8,logical_block_size={self.sector_bytes},"
+                f"physical_block_size={self.sector_bytes}", *self.options,
+                # Random addresses make QEMU translate every program again on each start.
+                "-smbios", "type=11,value=io.systemd.stub.kernel-cmdline-extra=norandmaps,"
+                "value=io.systemd.credential:sysctl.extra=kernel.randomize_va_space=0",
                 "-m", str(self.memory_mib), "-nodefaults", "-display", "none",
                 "-device", "virtio-rng-pci",  # the other processor has no such instruction
                 *(word for drive in drives for word in ("-drive", drive)),

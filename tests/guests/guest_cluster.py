@@ -20,11 +20,11 @@ TIMERS = {"retransmit_us": 50_000, "replay_us": 200_000, "heartbeat_us": 50_000,
           "recover_ms": 3000, "holddown_ms": 1500, "slow_ms": 4000, "slow_floor_us": 500_000}
 
 
-def run(*command: object, given: str = os.devnull) -> str:
+def run(*command: object, given: str = os.devnull, timeout: int = 900) -> str:
     """given: a file, its standard input."""
     with open(given, "rb") as stdin:
         done = subprocess.run([str(word) for word in command], stdin=stdin, text=True,
-                              capture_output=True, timeout=900, check=False)
+                              capture_output=True, timeout=timeout, check=False)
     expect(done.returncode == 0, f"{' '.join(map(str, command))}: {done.stdout}{done.stderr}")
     return done.stdout
 
@@ -104,15 +104,15 @@ class Cluster(Rig):
                 f'[net]\ndevice = "pci:{DATA_PORT}"\naddress = "{self.address(node)}/24"\n'
                 f'[storage]\nwal_bytes = "128MiB"\n[timers]\n{timers}{peers}')
 
-    def make_stick(self, node: int) -> str:
+    def make_stick(self, node: int, changes: dict[str, str] | None = None) -> str:
         """A disk with the label CAIRN-CONFIG, as far as FAT has room for it."""
         folder, stick = self.path(f"stick{node}"), self.path(f"stick{node}.img")
         with open(self.path("key.pub"), encoding="ascii") as key:
             public = key.read()
         files = {"node.toml": self.configuration(node), "operators": public, "shell": public,
                  "network": f"port = enp0s{MANAGEMENT_SLOT}\n"
-                            f"address = {self.management(node)}/24\n"}
-        os.mkdir(folder)
+                            f"address = {self.management(node)}/24\n", **(changes or {})}
+        os.makedirs(folder, exist_ok=True)
         for name, text in files.items():
             with open(os.path.join(folder, name), "w", encoding="ascii") as f:
                 f.write(text)

@@ -16,7 +16,8 @@ IMAGE_ID = "0CA1126A-0000-4000-8000-000000000002"
 PLAYED = {
     "lsblk": r"""[ "$1" = -rno ] || exit 1
         cd /dev; for disk in vd?; do
-        sfdisk -d $disk | sed -n -E "s|^(\S+) :.* uuid=([^,]*), name=\"(.*)\"|\1 $disk \L\2 \3 |p"
+        sfdisk -d $disk | sed -n -E "s|^(\S+) :.* uuid=([^,]*), name=\"(.*)\"|\1 $disk \L\2 \3 |p
+            s|^(\S+([12])) :.* type=(..?)(, bootable)?$|\1 $disk 0ca1126a-0\2   0x\3|p"
         done""",
     # The kernel learns of new partitions: they get their files.
     "partx": r"""sfdisk -d $2 |
@@ -101,6 +102,14 @@ def test_kept(machine):
     expect("/dev/vda2 /data" in mounts, f"mounted: {mounts}")
 
 
+def test_mbr(machine):
+    """Some boards need an MBR."""
+    run(ROOT + "/mgmt/image/disk.sh", machine.folder + "/files", machine.image, 64, 512, "dos")
+    test_half(machine)
+    os.unlink(machine.path("dev/vda"))
+    test_kept(machine)
+
+
 def test_damage(machine):
     """A file system that lost its beginning is repaired, not made anew."""
     machine.install()
@@ -173,7 +182,7 @@ def main():
     run("mount", "-t", "tmpfs", "tmpfs", folder)
     try:
         for test in (test_kept, test_damage, test_damage_and_new_image, test_half, test_two_disks,
-                     test_small, test_counted):
+                     test_small, test_counted, test_mbr):
             test(Disks(os.path.join(folder, test.__name__), os.path.abspath(sys.argv[1])))
             note(f"passed: {test.__name__}")
     finally:

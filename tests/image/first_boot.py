@@ -232,7 +232,14 @@ WRONG_FILES = {
                 ADDRESS: "1:1: .*a port is required.*eth0 eth2",
                 "port = eth8\n": "1:1: .*not a management port",
                 "port = eth1\n": "1:1: .*not a management port",
+                "bond = eth0\n": "1:1: .*several ports",
+                "bond = eth0 eth1\n": "1:1: .*not a management port",
+                "bond = eth0 eth2\nbond_mode = fast\n": "2:1: .*unknown mode",
+                "port = eth0\nvlan = 4095\n": "2:1: .*not valid",
                 "dhcp\n": "1:1: not of the form"},
+    "kernel": {'a="b c"\n': "1:1: invalid kernel", "x" * 600: "1:1: invalid kernel"},
+    "signers": {"untrusted comment: x\nRW" + "A" * 138: "2:1: not a signify public key"},
+    "disk": {"id = ../../null\n": "1:1: there is no disk", "sdb\n": "1:1: not of the form"},
     "operators": {"-----BEGIN OPENSSH PRIVATE KEY-----\n": "1:1: .*private key",
                   f"{KEYS[0]} alice\nssh-ed25519 AAAA bob\n": "2:1: not an SSH key"},
     "shell": {f'command="x" {KEYS[0]}\n': "1:1: not an SSH key"},
@@ -370,6 +377,18 @@ def test_card(machine):
     is_running(machine, config)
 
 
+def test_cable(machine):
+    """The port of a direct cable is prepared like the main port, and released after a rejection."""
+    config = CONFIG + 'device = "pci:0000:03:00.0"\n'
+    machine.plug(node_toml=config, network="port = eth2\n")
+    refused(machine, "the cable's port", "network:1:1: .*not a management port")
+    expect(machine.read(CARD + "/driver_override") == "\n", "the kernel has the NIC back")
+    machine.bind_card("ixgbe")
+    machine.plug(node_toml=config)
+    taken(machine)
+    expect(machine.read(CARD + "/driver_override") == "vfio-pci\n", "the node has the NIC")
+
+
 def test_replace(machine):
     """Only a stick that names the node replaces its configuration, and only a right one."""
     machine.plug(node_toml=CONFIG)
@@ -505,6 +524,71 @@ def test_menu(machine):
     menu.close()
     expect(machine.calls()[-1] == "reboot", "the machine begins anew")
     expect(machine.names("var/lib/cairn") == machine.names("data/config") == [], "all is gone")
+
+
+def add_disk(machine, name, data=b""):
+    """A disk is a file. Mounting it binds a directory that stands for its file system."""
+    machine.write(f"dev/disk/by-id/{name}", data)
+    os.truncate(machine.path(f"dev/disk/by-id/{name}"), 64 << 20)
+    machine.play({
+        "blockdev": 'stat -c %s "$2"',
+        "lsblk": 'case $2 in RO,TYPE) echo 0 disk ;; SIZE) echo 64M ;; LABEL,MOUNTPOINT) ;; '
+                 f'*) {PLAYED["lsblk"]} ;; esac',
+        "mount": '[ "$1" != -t ] || exec /bin/mount --bind "/var/${5##*/}" "$6"\n'
+                 + PLAYED["mount"]})
+    os.makedirs(machine.path(f"var/{name}"), exist_ok=True)
+
+
+def test_data_disk(machine):
+    """Other data need confirmation; a node's own data are never formatted or left behind."""
+    add_disk(machine, "used", bytes(32 << 20) + b"someone's data")
+    add_disk(machine, "blank")
+    machine.plug(node_toml=CONFIG, disk="id = used\nerase = yes\n")
+    code = refused(machine, "a used disk", "disk:1:1: .*holds other data").split("erase = ")[1][:8]
+    expect("someone's data" in machine.read("dev/disk/by-id/used"), "the disk was changed")
+    is_untouched(machine)
+    confirmed = f"id = used\nerase = {code}\n"
+    machine.plug(node_toml=CONFIG, disk=confirmed)
+    taken(machine, "Formatted the disk used")
+    is_running(machine, CONFIG)
+    log = run("sha256sum", machine.path("var/used/stream-0.wal"), capture_output=True).stdout
+    for other in ("id = blank\n", ""):
+        machine.plug(node_toml=CONFIG, disk=other, replace="node0")
+        expect("logs are on another disk" in machine.setup()[1], f"{other!r} was accepted")
+    machine.unplug()
+
+    machine.do("/usr/lib/cairn/data-disk", "detach")
+    os.rename(machine.path("dev/disk/by-id/used"), machine.path("dev/away"))
+    machine.calls()
+    refused(machine, "a missing disk", "disk:1:1: there is no disk used")
+    expect(not any("cairn.service" in call for call in machine.calls()), "started without its disk")
+    os.rename(machine.path("dev/away"), machine.path("dev/disk/by-id/used"))
+
+    # A new system disk with an interrupted format of its own, and a corrupt primary superblock.
+    run("rm", "-r", machine.path("data/config"))
+    machine.write("data/config/unformatted", "")
+    with open(machine.path("dev/disk/by-id/used"), "r+b") as f:
+        f.write(bytes(2048))
+    machine.plug(node_toml=CONFIG, disk=confirmed)
+    expect("Formatted" not in taken(machine), "the node's disk was formatted")
+    is_running(machine, CONFIG)
+    run("sha256sum", "--check", "--quiet", input=log)
+
+
+def test_menu_disk(machine):
+    """The menu offers the other disks and asks before it erases one."""
+    add_disk(machine, "used", b"someone's data")
+    menu = Menu(machine)
+    menu.answer("Number, then Enter: ", "3")
+    menu.answer("Number: ", menu.see(r" (\d)  eth1")[1])
+    for question, text in (("Addresses: ", "10.77.0.1"), ("Number: ", "1"), ("ID .*?: ", ""),
+                           ("2  used.*?Number: ", "2"), ("MiB .*?: ", "4"), ("MiB .*?: ", "8"),
+                           ("Bits .24.: ", "")):
+        menu.answer(question, text)
+    menu.answer(": ", menu.see(r"destroy all data on used, type (\w{8})")[1])
+    menu.see("back to the menu")
+    menu.close()
+    expect(machine.names("var/used") == ["stream-0.wal"], "the log is on the chosen disk")
 
 
 TESTS = [value for name, value in list(globals().items()) if name.startswith("test_")]

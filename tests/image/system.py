@@ -39,7 +39,7 @@ def system(release, processor=None, size=1 << 20):
     processor = processor or PROCESSORS[platform.machine()]
     data = b"MZ".ljust(60, b"\0") + (128).to_bytes(4, "little")
     data = data.ljust(128, b"\0") + b"PE\0\0" + processor.to_bytes(2, "little")
-    data += f"\nID=cairn\nVERSION_ID={release}\n".encode()
+    data += f"\nID=cairn\nVERSION_ID={release}\n".encode() + b"cairn.revision=0".ljust(1024)
     data = data.ljust(size, b"\x5a")
     return data + f"cairn-sha256 {hashlib.sha256(data).hexdigest()}\n".encode()
 
@@ -388,8 +388,67 @@ def test_restart(a):
     expect(a.process.wait(120) != 0, "the machine ends")
 
 
+def test_signatures(a):
+    """With a public key, only unaltered updates from a listed signer are installed."""
+    def signed(*signers):
+        path = a.file("signed.efi", system("1.10.0"))
+        for signer in signers:
+            run(f"{ROOT}/mgmt/image/sign.sh", f"{a.folder}/{signer}.sec", path)
+        with open(path, "rb") as f:
+            return f.read()
+
+    for name in ("old", "new", "other"):
+        run("signify-openbsd", "-G", "-n", "-p", f"{a.folder}/{name}.pub", "-s",
+            f"{a.folder}/{name}.sec")
+    keys = run("cat", f"{a.folder}/old.pub", f"{a.folder}/new.pub", capture_output=True).stdout
+    a.holds("cairn-1.9.0.efi", "cairn-1.8.0.efi")
+    a.write("/data/config/signers", "\ufeff" + keys.replace("\n", "\r\n"))
+    altered = signed("new")[:-78].replace(b"ZZZZ", b"Z!ZZ", 1)
+    altered += f"cairn-sha256 {hashlib.sha256(altered).hexdigest()}\n".encode()
+    for text, data in (("not signed", signed()), ("signer is unknown", signed("other")),
+                       ("was altered", altered)):
+        a.refused("CAIRN-0910", 5, text, "system", "update", "-", data=data)
+    a.ctl("system", "update", "-", data=signed("old"), code=0)
+    a.ctl("system", "update", "-", data=signed("other", "new"), code=0)
+    a.write("/data/config/signers", "damaged\n")
+    a.refused("CAIRN-0910", 5, "signer is unknown", "system", "update", "-", data=signed("new"))
+    os.unlink(a.path("/data/config/signers"))
+    a.ctl("system", "update", "-", data=signed("other"), code=0)
+
+
+def test_arguments(a):
+    """Kernel arguments boot on trial, are not retried after a failure, and survive an update."""
+    def change(*words):
+        return a.do("sh", "-c", '/usr/lib/cairn/system arguments "$@" 2>&1; true', "-", *words)
+
+    def edit_boot(command):
+        a.do("sh", "-ec", f"mount -o remount,rw /boot; cd {SYSTEMS}; {command}")
+
+    a.holds("cairn-1.8.0.efi")
+    a.write("/root/system", system("1.9.0"))
+    edit_boot("cp /root/system cairn-1.9.0.efi")
+    expect("not in effect" in change("a=1") and "cairn-1.8.0.efi" in a.names(), a.names())
+    change("a=1", "replace")
+    expect(a.names() == ["cairn-1.9.0.1+3.efi", "cairn-1.9.0.efi"], a.names())
+    change("", "replace")
+    expect(a.names() == ["cairn-1.9.0.1+0.efi", "cairn-1.9.0.efi"], f"cancelled: {a.names()}")
+    edit_boot("mv cairn-1.9.0.1+0.efi cairn-1.9.0.1+0-3.efi")
+    expect("did not boot" in change("a=1", "replace"), a.names())
+    change("b=2 c", "replace")
+    a.do("grep", "-qF", "cairn.revision=2 b=2 c  ", f"{SYSTEMS}/cairn-1.9.0.2+3.efi")
+    edit_boot("mv cairn-1.9.0.2+3.efi cairn-1.9.0.2.efi")
+    a.write("/root/cmdline", "quiet cairn.revision=2 b=2 c   cairn.end from=firmware\n")
+    a.do("mount", "--bind", "/root/cmdline", "/proc/cmdline")
+    expect(change("b=2 c", "replace") == "", "the arguments are in effect")
+    a.ctl("system", "update", "-", data=system("1.10.0"), code=0)
+    a.do("grep", "-qF", "cairn.revision=0 b=2 c  ", f"{SYSTEMS}/cairn-1.10.0+3.efi")
+    expect("pending update" in change("d", "replace"), a.names())
+    expect(a.names() == ["cairn-1.10.0+3.efi", "cairn-1.9.0.2.efi"], a.names())
+    a.do("umount", "/proc/cmdline")
+
+
 TESTS = [test_update, test_refused, test_keys, test_two, test_back, test_count, test_kept,
-         test_bundle, test_restart]
+         test_bundle, test_signatures, test_arguments, test_restart]
 
 
 def main():

@@ -76,6 +76,14 @@ def guests(runner):
                  "CAIRN_IMAGE_FAST=1 build_image && run ./quickstart guests --short")
 
 
+def deployment(runner):
+    images = ".build/image"
+    runner.check("build both images", "build_image amd64 && build_image arm64")
+    runner.check("board images", f"run tests/image/boards.py {images}/cairn-arm64.img")
+    runner.check("server, board and update", "build release product tests/check/cairn-check && "
+                 f"run tests/guests/deployment.py .build/release {images}")
+
+
 PARTS = {
     "short": Part("the short suite", "clang lint lab", after=short_sanitizers),
     "unit": Part("slow and privileged unit tests, instruction counts", "cost", root=True,
@@ -101,5 +109,8 @@ PARTS = {
 if X86:
     PARTS["guests"] = Part("a cluster booted from the appliance image",
                            "lab network package guest image", root=True, build="", after=guests)
+    PARTS["deployment"] = Part("board images, U-Boot, data disks and appliance updates",
+                               "lab network package guest image cross boards", root=True, build="",
+                               after=deployment)
     PARTS["arm64"] = Part("a cross build, tested under emulation", "cross", root=True, build="",
                           after=arm64)
