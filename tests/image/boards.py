@@ -62,8 +62,8 @@ class System:
     def drives(self, compatible):
         if usb := re.fullmatch(r"usb([0-9a-f]+),([0-9a-f]+)", compatible):
             return f"usb:v{int(usb[1], 16):04X}p{int(usb[2], 16):04X}" in self.index
-        if compatible == "arm,pl011":
-            return "/amba-pl011.ko" in self.index
+        if compatible in ("arm,pl011", "arm,pl330"):  # these bind by their AMBA IDs
+            return f"{compatible[4:]}.ko" in self.index
         return compatible in self.compatibles or f"i2c:{compatible.split(',')[-1]} " in self.index
 
 

@@ -238,7 +238,8 @@ WRONG_FILES = {
                 "port = eth0\nvlan = 4095\n": "2:1: .*not valid",
                 "dhcp\n": "1:1: not of the form"},
     "kernel": {'a="b c"\n': "1:1: invalid kernel", "x" * 600: "1:1: invalid kernel"},
-    "signers": {"untrusted comment: x\nRW" + "A" * 138: "2:1: not a signify public key"},
+    "signers": {"untrusted comment: x\nRW" + "A" * 138: "2:1: not a signify public key",
+                "untrusted comment: x RW" + "A" * 54: "1:1: not a signify public key"},
     "disk": {"id = ../../null\n": "1:1: there is no disk", "sdb\n": "1:1: not of the form"},
     "operators": {"-----BEGIN OPENSSH PRIVATE KEY-----\n": "1:1: .*private key",
                   f"{KEYS[0]} alice\nssh-ed25519 AAAA bob\n": "2:1: not an SSH key"},
@@ -465,11 +466,38 @@ def test_create(machine):
     menu.answer("MiB .*?: ", "4")
     menu.answer("MiB .*?: ", "8")
     menu.answer("Bits .24.: ", "")
+    menu.answer("Shards .*?: ", "8")
+    machine.plug("KEYS")
+    menu.answer("3  create it.*?Number: ", "3")
+    menu.answer("1  KEYS.*?Number: ", "1")
     menu.see("Node node1 of cluster 0000000000c0ffee:\\s+10.77.0.2/24 at af_packet:eth1")
     menu.answer("back to the menu ", "")
     menu.see("Number, then Enter: ")
     menu.close()
     is_running(machine, machine.read("data/config/node.toml"))
+    expect('shards = 8\nkeys = "/data/keys/' in machine.read("data/config/node.toml"), "settings")
+    expect(machine.read("test/KEYS/cluster.keys") == machine.read("data/keys/cluster.keys"),
+           "the drive has a copy of the node's keys")
+
+
+def test_cluster_keys(machine):
+    """A key file is validated and installed privately. An old drive does not undo a rotation."""
+    live = "/data/keys/cluster.keys"
+    config = CONFIG.replace("[cluster]", f'[cluster]\nkeys = "{live}"')
+    machine.do("cairnctl", "keys", "new", "/test/keys")
+    keys = machine.read("test/keys")
+    machine.plug(node_toml=CONFIG, cluster_keys=keys)
+    refused(machine, "unused keys", "node.toml:1:1: .*keys")
+    machine.plug(node_toml=config, cluster_keys="nonsense")
+    refused(machine, "invalid keys", ".*cluster.keys")
+    machine.plug(node_toml=config, cluster_keys=keys)
+    taken(machine)
+    for path in (live, "data/config/cluster.keys"):
+        expect(machine.read(path) == keys and os.stat(machine.path(path)).st_mode & 7 == 0, path)
+    machine.do("cairnctl", "keys", "rotate", "--file", live)
+    machine.plug(node_toml=config + "\n", cluster_keys=keys, replace="node0")
+    taken(machine, "was applied")
+    expect(machine.read(live) != keys, "the rotation was undone")
 
 
 def test_menu(machine):
@@ -583,7 +611,7 @@ def test_menu_disk(machine):
     menu.answer("Number: ", menu.see(r" (\d)  eth1")[1])
     for question, text in (("Addresses: ", "10.77.0.1"), ("Number: ", "1"), ("ID .*?: ", ""),
                            ("2  used.*?Number: ", "2"), ("MiB .*?: ", "4"), ("MiB .*?: ", "8"),
-                           ("Bits .24.: ", "")):
+                           ("Bits .24.: ", ""), ("Shards .*?: ", ""), ("Number: ", "2")):
         menu.answer(question, text)
     menu.answer(": ", menu.see(r"destroy all data on used, type (\w{8})")[1])
     menu.see("back to the menu")
