@@ -152,7 +152,7 @@ def board(build, images):
         a.serving(BOOT_SECS)
         a.write_records()
         a.check_records("booting through U-Boot to the serial menu")
-        a.shell(0, "test -d /proc/device-tree/chosen && test ! -e /sys/firmware/acpi")
+        a.shell(0, "cd /sys/firmware && test -e devicetree/base/chosen/u-boot,version && ! ls acpi")
 
 
 def previous_image(images):

@@ -490,6 +490,10 @@ def test_cluster_keys(machine):
     refused(machine, "unused keys", "node.toml:1:1: .*keys")
     machine.plug(node_toml=config, cluster_keys="nonsense")
     refused(machine, "invalid keys", ".*cluster.keys")
+    machine.do("cairnctl", "keys", "new", "/test/other")
+    machine.plug(node_toml=config.replace("eth1", "eth7"), cluster_keys=machine.read("test/other"))
+    refused(machine, "another machine's drive", "node.toml:.*eth7")
+    expect(machine.read(live) is None, "a rejected configuration left its keys")
     machine.plug(node_toml=config, cluster_keys=keys)
     taken(machine)
     for path in (live, "data/config/cluster.keys"):
@@ -592,11 +596,17 @@ def test_data_disk(machine):
     expect(not any("cairn.service" in call for call in machine.calls()), "started without its disk")
     os.rename(machine.path("dev/away"), machine.path("dev/disk/by-id/used"))
 
-    # A new system disk with an interrupted format of its own, and a corrupt primary superblock.
-    run("rm", "-r", machine.path("data/config"))
-    machine.write("data/config/unformatted", "")
     with open(machine.path("dev/disk/by-id/used"), "r+b") as f:
         f.write(bytes(2048))
+    taken(machine)  # despite the corrupt primary superblock
+    machine.do("/usr/lib/cairn/data-disk", "detach")
+
+    # A new system disk, with an interrupted format of its own.
+    run("rm", "-r", machine.path("data/config"))
+    machine.write("data/config/unformatted", "")
+    machine.plug(node_toml=CONFIG.replace("c0ffee", "beef"), disk=confirmed)
+    text = machine.setup()[1]
+    expect("CAIRN-0203" in text and "erase = " in text and code not in text, text)
     machine.plug(node_toml=CONFIG, disk=confirmed)
     expect("Formatted" not in taken(machine), "the node's disk was formatted")
     is_running(machine, CONFIG)

@@ -403,6 +403,7 @@ def test_signatures(a):
     keys = run("cat", f"{a.folder}/old.pub", f"{a.folder}/new.pub", capture_output=True).stdout
     a.holds("cairn-1.9.0.efi", "cairn-1.8.0.efi")
     a.write("/data/config/signers", "\ufeff" + keys.replace("\n", "\r\n"))
+    a.refused("CAIRN-0910", 5, "does not check signatures", "system", "back")
     altered = signed("new")[:-78].replace(b"ZZZZ", b"Z!ZZ", 1)
     altered += f"cairn-sha256 {hashlib.sha256(altered).hexdigest()}\n".encode()
     for text, data in (("not signed", signed()), ("signer is unknown", signed("other")),
@@ -433,7 +434,7 @@ def test_arguments(a):
     change("", "replace")
     expect(a.names() == ["cairn-1.9.0.1+0.efi", "cairn-1.9.0.efi"], f"cancelled: {a.names()}")
     edit_boot("mv cairn-1.9.0.1+0.efi cairn-1.9.0.1+0-3.efi")
-    expect("did not boot" in change("a=1", "replace"), a.names())
+    expect("did not boot" in change("a=1"), a.names())
     change("b=2 c", "replace")
     a.do("grep", "-qF", "cairn.revision=2 b=2 c  ", f"{SYSTEMS}/cairn-1.9.0.2+3.efi")
     edit_boot("mv cairn-1.9.0.2+3.efi cairn-1.9.0.2.efi")
