@@ -214,7 +214,8 @@ unified() {
 		awk '$1 == "ImageBase" || $1 == "SizeOfImage" { printf "+0x%s", $2 }')))
 	for section in osrel cmdline linux initrd; do
 		at=$(((at + 0xffff) & ~0xffff))
-		sections+=(--add-section ".$section=$work/$section" --change-section-vma ".$section=$at")
+		sections+=(--add-section ".$section=$work/$section")
+		sections+=(--change-section-vma ".$section=$at")
 		at=$((at + $(stat -c %s "$work/$section")))
 	done
 	"${prefix}objcopy" "${sections[@]}" "$work/$stub" "$work/system.efi"
@@ -236,7 +237,7 @@ disk() {
 	# An update is received while two systems are installed. Boards add up to 8 MiB of firmware.
 	[ -n "${CAIRN_IMAGE_FAST:-}" ] || (($(du -sb "$d" | cut -f 1) + (start_mib + 16 << 20) +
 		2 * $(stat -c %s "$work/system.efi") < $(stat -c %s "$out"))) || {
-		echo "build.sh: the boot partition cannot hold three systems; shorten modules.list" >&2
+		echo "build.sh: the boot partition lacks space for updates; trim modules.list" >&2
 		return 1
 	}
 }
@@ -244,8 +245,8 @@ disk() {
 # device_trees: copies those of server and board vendors to where U-Boot looks for them.
 device_trees() {
 	mkdir -p "$work/disk/dtb"
-	cp -r "$root/usr/lib/linux-image-$kernel"/{allwinner,amlogic,broadcom,freescale,marvell,rockchip} \
-		"$work/disk/dtb"
+	env -C "$root/usr/lib/linux-image-$kernel" \
+		cp -r allwinner amlogic broadcom freescale marvell rockchip "$work/disk/dtb"
 }
 
 fetch > "$work/debs"

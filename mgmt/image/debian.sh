@@ -26,8 +26,9 @@ debian() {
 		-o "Dir::Cache::pkgcache=$work/packages.bin" -o Dir::Cache::srcpkgcache= \
 		-o "Dir::Etc::sourcelist=$work/sources.list" -o Dir::Etc::sourceparts=- \
 		-o Dir::Etc::preferences=/dev/null -o Dir::Etc::preferencesparts=/dev/null \
-		-o APT::Architecture="$arch" -o APT::Architectures="$arch" -o APT::Default-Release= \
-		-o APT::Install-Recommends=false -o Debug::NoLocking=true -o APT::Sandbox::User=root "$@"
+		-o APT::Architecture="$arch" -o APT::Architectures="$arch" \
+		-o APT::Default-Release= -o APT::Install-Recommends=false -o Debug::NoLocking=true \
+		-o APT::Sandbox::User=root "$@"
 }
 
 # debian_init: selects the mirrors, and downloads the package lists at most once a day.
@@ -35,7 +36,7 @@ debian_init() {
 	local mirror=${CAIRN_DEBIAN_MIRROR:-$(host_mirror Debian)} security
 	local entry="deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]"
 	[ -n "$mirror" ] || {
-		echo "This host's apt has no Debian source. Set CAIRN_DEBIAN_MIRROR to a mirror's URL." >&2
+		echo "apt has no Debian source. Set CAIRN_DEBIAN_MIRROR to a mirror's URL." >&2
 		return 1
 	}
 	security=${CAIRN_DEBIAN_SECURITY_MIRROR:-$(host_mirror Debian-Security)}
@@ -56,7 +57,8 @@ debian_unpack() {
 		debian_init && (cd "$work" && quietly debian download "$1") || return
 		rm -rf "$directory"
 		mkdir -p "$cache/unpacked"
-		dpkg-deb -R "$work/$1"_*.deb "$directory" && touch "$directory/DEBIAN/unpacked" || return
+		dpkg-deb -R "$work/$1"_*.deb "$directory" || return
+		touch "$directory/DEBIAN/unpacked" || return
 	fi
 	echo "$directory"
 }

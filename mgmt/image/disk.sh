@@ -29,7 +29,8 @@ rm -f "$out"
 truncate -s "${size}M" "$out"
 extent="start=$(((start << 20) / sector)), size=$(($(stat -c %s "$esp") / sector))"
 if [ "$table" = gpt ]; then
-	printf '%s\n' "label: gpt" "label-id: ${id}1" "$extent, type=uefi, name=cairn-esp, uuid=${id}2"
+	printf '%s\n' "label: gpt" "label-id: ${id}1" \
+		"$extent, type=uefi, name=cairn-esp, uuid=${id}2"
 else
 	printf '%s\n' "label: dos" "label-id: 0x${id%%-*}" "$extent, type=c, bootable"
 fi > "$esp.table"

@@ -11,7 +11,7 @@ work=$(mktemp -d "$file.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 
 is_intact "$file" || {
-	echo "sign.sh: '$file' is not a complete update; use the .efi file of ./quickstart image" >&2
+	echo "sign.sh: '$file' is not a complete update; use the image's .efi file" >&2
 	exit 1
 }
 trailer_bytes=$sum_bytes

@@ -23,7 +23,8 @@ locate() {
 	local package=${1%%:*} directory=$work/boot
 	if [ "$package" != boot ]; then
 		directory=$(debian_unpack "$package") || return
-		install -D "$directory/usr/share/doc/$package/copyright" "$work/boot/licences/$package"
+		install -D "$directory/usr/share/doc/$package/copyright" \
+			"$work/boot/licences/$package"
 		echo "$package $(sed -n 's/^Version: //p' "$directory/DEBIAN/control") $arch" \
 			>> "$work/manifest"
 	fi

@@ -101,7 +101,8 @@ build_packages() {
 build_image() {
 	local arch='' board='' sector=512 key='' base variant boards=(mgmt/image/boards/*)
 	while [ $# -gt 0 ]; do
-		[[ $1 != -* || -n ${2:-} ]] || fail "'$1' is unknown or needs a value. See ./quickstart --help."
+		[[ $1 != -* || -n ${2:-} ]] ||
+			fail "'$1' is unknown or needs a value. See ./quickstart --help."
 		case $1 in
 		--board) board=$2 && shift ;;
 		--sector-size) sector=$2 && shift ;;
@@ -114,7 +115,8 @@ build_image() {
 	[[ $sector == @(512|4096) ]] || fail "--sector-size $sector: use 512 or 4096."
 	[[ -z $key || -r $key ]] || fail "--sign $key: cannot read the file. Use its absolute path."
 	if [ -n "$board" ]; then
-		[ -f "mgmt/image/boards/$board" ] || fail "--board $board: use one of ${boards[*]##*/}."
+		[ -f "mgmt/image/boards/$board" ] ||
+			fail "--board $board: use one of ${boards[*]##*/}."
 		[[ ${arch:=arm64} == arm64 && $sector == 512 ]] ||
 			fail "--board $board needs arm64 and 512-byte sectors."
 	fi
@@ -122,7 +124,8 @@ build_image() {
 	build_packages "$arch" && install_dependencies image && fetch_package_lists || return
 	report "Building the appliance image for $arch"
 	mkdir -p .build/image
-	logged "image-$arch" mgmt/image/build.sh "$arch" ".build/packages/$arch" "$base.img" || return
+	logged "image-$arch" mgmt/image/build.sh "$arch" ".build/packages/$arch" "$base.img" ||
+		return
 	variant=${board:-${sector#512}}
 	[ -z "$variant" ] || logged "image-$variant" mgmt/image/variant.sh "$base.img" \
 		"$base-$variant.img" "$sector" "$board" || return

@@ -67,10 +67,14 @@ class Appliance(Cluster):
         self.guest.process.wait(BOOT_SECS)
         self.wait_for("Number, then Enter")
 
-    def configure(self, name, text):
-        Path(self.path(name)).write_text(text)
-        return self.shell(0, "cd $(mktemp -d) && cp /data/config/node.toml . && "
-                          f"cat > {name} && /usr/lib/cairn/setup $PWD", given=self.path(name))
+    def configure(self, files):
+        """Load a new configuration, in which omitted files keep their contents."""
+        directory = Path(tempfile.mkdtemp(dir=self.tmp))
+        for name, text in files.items():
+            (directory / name).write_text(text)
+        run("tar", "-C", directory, "-cf", self.path("files.tar"), *files)
+        self.shell(0, "cd $(mktemp -d) && cp /data/config/node.toml . && tar -xm && "
+                   "/usr/lib/cairn/setup $PWD", given=self.path("files.tar"))
 
 
 def check_isolation(a):
@@ -114,7 +118,7 @@ def server(build, images):
             guest.link(port, True)
         note("passed: management works with either port of the bond down")
 
-        a.configure("kernel", "rdinit=/missing panic=1\n")
+        a.configure({"kernel": "rdinit=/missing panic=1\n"})
         a.write_records()
         guest.cut_power()
         guest.start()
@@ -167,6 +171,19 @@ def previous_image(images):
     return image
 
 
+def check_tools(a):
+    until(lambda: a.at(0, "kv", "get", "record1").out.startswith("value"), BOOT_SECS, "a read")
+    expect(a.ctl("kv", "get", "record1").code != 0, "a client without a credential was served")
+    a.ctl("client", "add", "app", "--read", "", "--file", a.path("keys"), "--out", a.path("app"),
+          code=0)
+    a.at(0, "keys", "install", a.path("keys"), code=0)
+    a.env["CAIRN_KEY"] = a.path("app")
+    a.check_records("enabling authentication")
+    report = a.shell(0, "cairn-bench qualify 2>&1 || [ $? -eq 1 ]")
+    expect("virtio" in report and "fix" in report, report)
+    note(report)
+
+
 def update(build, images):
     """From the last release, whose boot loader and partitions stay in place."""
     with Appliance(build, "amd64", previous_image(images)) as a:
@@ -188,7 +205,11 @@ def update(build, images):
         a.wait_for_system(r"GOOD\tyes")
         expect(a.shell(0, "uname -r").startswith("6.12"), "the new kernel is not running")
 
-        a.configure("signers", Path(a.path("signer.pub")).read_text())
+        a.ctl("keys", "new", a.path("keys"), code=0)
+        a.configure({"signers": Path(a.path("signer.pub")).read_text(),
+                     "cluster.keys": Path(a.path("keys")).read_text(),
+                     "node.toml": a.configuration(0).replace(
+                         "[cluster]", '[cluster]\nkeys = "/data/keys/cluster.keys"')})
         run(SCRIPTS / "sign.sh", secret, broken)
         altered = Path(broken).read_bytes()[:-SUM_BYTES].replace(b"/nothing", b"/altered", 1)
         altered += f"cairn-sha256 {hashlib.sha256(altered).hexdigest()}\n".encode()
@@ -197,6 +218,7 @@ def update(build, images):
                "the altered update was refused for another reason")
         a.at(0, "system", "update", broken, code=0, timeout=900)
         note("passed: an altered update is refused, and its original is accepted")
+        check_tools(a)
 
 
 def download(name, images):

@@ -261,6 +261,10 @@ def test_back(a):
     done = a.try_do("timeout", 3, "/usr/lib/cairn/system", "judge")
     expect(done.returncode == 124 and "cairn-1.9.0+2-1.efi" in a.names(), f"no node yet: {done}")
     a.do("mv", "/run/silent", "/run/cairn")
+    a.cairnd.more = {"state": "STARTING"}
+    done = a.try_do("timeout", 3, "/usr/lib/cairn/system", "judge")
+    expect(done.returncode == 124, f"the data port is not open: {done}")
+    a.cairnd.more = {}
     a.do("/usr/lib/cairn/system", "judge")
     expect(a.names() == ["cairn-1.8.0.efi", "cairn-1.9.0.efi"], f"it works: {a.names()}")
     a.ctl("system", "update", new, code=0)

@@ -5,7 +5,6 @@ restart`: from this machine, and from one that reaches each node by an ssh of th
 import contextlib
 import glob
 import http.client
-import json
 import os
 import re
 import signal
