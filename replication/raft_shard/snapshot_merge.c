@@ -126,7 +126,7 @@ static bool are_enough_disks(const struct replica *r, uint8_t nodes)
 bool snapshot_merge_begin_prune(struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
-	uint64_t index = prune_index(&rs->receive);
+	uint64_t index = rs->receive.floor;
 	/* An entry committed without this node, so a quorum of other nodes has a better log. */
 	bool lags = rs->restore != 0 || index > raft_last(rs->raft);
 
@@ -139,14 +139,15 @@ bool snapshot_merge_begin_prune(struct replica *r)
 
 /*
  * Returns the index of the key's last unapplied entry up to `limit`, or 0 if none of those entries
- * can create the key.
+ * can create the key. A donor that has pruned ahead may lack the key because of a later delete, so
+ * the search continues towards the floor until an entry can create the key again.
  */
 static uint64_t tombstone_index(const struct raft_shard *rs, const struct entry *e, uint64_t limit)
 {
 	bool creates = false;
 	uint64_t last = 0;
 
-	for (uint64_t index = rs->applied + 1; index <= limit; index++) {
+	for (uint64_t index = rs->applied + 1; index <= rs->receive.floor; index++) {
 		struct raft_entry entry;
 		struct command c;
 
@@ -155,6 +156,8 @@ static uint64_t tombstone_index(const struct raft_shard *rs, const struct entry 
 		    !shard_apply_decode(entry.data, entry.bytes, &c) ||
 		    c.key_bytes != e->key_bytes || memcmp(c.key, e->blob, e->key_bytes) != 0)
 			continue;
+		if (index > limit && shard_apply_may_change(NULL, &c))
+			break;
 		creates |= shard_apply_may_change(NULL, &c);
 		last = index;
 	}
@@ -231,6 +234,8 @@ void snapshot_merge_prune(struct replica *r, const struct event *ev, struct acti
 static uint8_t snapshot_holders(const struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
+	/* A drained node is no member, but it keeps replicating. */
+	uint8_t replicas = r->view.members | (raft_conf(rs->raft)->voters & r->view.homes);
 	uint8_t holders = up_to_date_peers(r);
 
 	if ((rs->stale_disks & r->view.homes) || raft_lacks_vote(rs->raft) ||
@@ -239,7 +244,8 @@ static uint8_t snapshot_holders(const struct replica *r)
 	/* A new leader reports that it is up to date only after this node has caught up. */
 	if (rs->leader < r->config.node_count)
 		holders |= replica_bit(rs->leader);
-	return holders | (r->view.members & (uint8_t)~shard_connectivity_heard(r));
+	holders |= replicas & (uint8_t)~shard_connectivity_heard(r);
+	return holders & (uint8_t)~r->view.witnesses;
 }
 
 bool snapshot_merge_drops_log(const struct replica *r)

@@ -171,6 +171,24 @@ static void full_log_drops_entries_only_with_two_other_disks(void **state)
 	finish();
 }
 
+/* A drained node is no member, but it votes and stores entries until it is stopped. */
+static void disk_of_a_drained_node_counts(void **state)
+{
+	struct replica *r;
+
+	(void)state;
+	fall_behind(true);
+	r = rig.node[AWAY].r;
+	r->limits.defer_growth = r->limits.log_exhausted = true;
+	rig_crash(THIRD);
+	r->view.homes = 0x7;
+	r->view.members = 1u << LEADER | 1u << AWAY;
+	assert_int_not_equal(replica_log(r).open_bytes, 0);
+	RUN_UNTIL(replica_log(r).open_bytes == 0);
+	restart(AWAY);
+	finish();
+}
+
 /* After an unsafe recovery a survivor may hold a version that the new leader never had. */
 static void abandoned_version_is_replaced(void **state)
 {
@@ -387,10 +405,47 @@ static void pruned_node_donates_the_only_copy(void **state)
 	}
 }
 
+/*
+ * A donor that has pruned ahead lacks a key that is deleted only after its start index. The
+ * receiver's tombstone must cover that delete, or applying it would yield NOT_FOUND.
+ */
+static void tombstone_covers_deletes_after_the_start(void **state)
+{
+	struct snapshot_receive *p;
+	uint64_t start;
+
+	(void)state;
+	request = 0;
+	rig_begin(3, 1, 0);
+	rig.greedy = true;
+	RUN_UNTIL(rig_leader() == LEADER);
+	update_range(WIRE_PUT, 0, KEPT);
+	rig_run(5);
+	rig.node[AWAY].keys_max = KEPT;
+	update(WIRE_PUT, HOT);
+	update(WIRE_PUT, 0);
+	start = shard(LEADER)->applied;
+	update(WIRE_DEL, 0);
+	rig.in_order = true;
+	rig.delay_max_us = 3000;
+	p = &shard(AWAY)->receive;
+	RUN_UNTIL(p->phase == RECEIVE_KEYS);
+	assert_true(p->whole && p->floor > start);
+	p->start = shard(LEADER)->send.start = start;
+	p->phase = RECEIVE_PRUNE;
+	for (uint8_t key = 1; key < KEPT; key++)
+		rig.node[AWAY].e[key].period = p->mark;
+	RUN_UNTIL(rig_value(AWAY, 0) == 0);
+	assert_int_equal(rig.node[AWAY].e[0].version, start + 1);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(pruned_node_donates_the_only_copy),
+		cmocka_unit_test(tombstone_covers_deletes_after_the_start),
+		cmocka_unit_test(disk_of_a_drained_node_counts),
 		cmocka_unit_test(void_node_relays_the_best_log),
 		cmocka_unit_test(waiting_for_a_donor_does_not_fail_the_node),
 		cmocka_unit_test(entry_waits_for_tombstone_collection),
