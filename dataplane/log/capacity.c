@@ -57,12 +57,16 @@ enum log_fill log_fill(const struct log *l)
 struct log_pressure log_pressure(struct log *l)
 {
 	uint64_t live = log_live(l) + l->ring.deferred_bytes, usable = log_usable(l);
+	uint64_t part = usable / BACKLOG_SHARE / max_u32(l->base->shard_count, 1);
+	struct log_pressure pressure = { .backlog_log2 =
+						 (uint8_t)(63 - __builtin_clzll(part | 1)) };
 
 	if (live + l->ring.unapplied <= usable && l->ring.unapplied <= usable / BACKLOG_SHARE)
-		return (struct log_pressure) { 0 };
+		return pressure;
 	compaction_count_unapplied(l); /* otherwise only writes refresh the count */
-	return (struct log_pressure) { .excess = max_u64(live + l->ring.unapplied, usable) - usable,
-				       .backlogged = l->ring.unapplied > usable / BACKLOG_SHARE };
+	pressure.excess = max_u64(live + l->ring.unapplied, usable) - usable;
+	pressure.backlogged = l->ring.unapplied > usable / BACKLOG_SHARE;
+	return pressure;
 }
 
 bool log_admits_restore(const struct log *l)

@@ -76,8 +76,9 @@ enum log_fill log_fill(const struct log *l);
  * Both must fit, so leaders keep the entries to a small share of the log.
  */
 struct log_pressure {
-	uint64_t excess; /* bytes of live data and unapplied entries beyond log_usable() */
-	bool backlogged; /* unapplied entries exceed their share */
+	uint64_t excess;      /* bytes of live data and unapplied entries beyond log_usable() */
+	bool backlogged;      /* unapplied entries exceed their share */
+	uint8_t backlog_log2; /* log2 of each shard's part of that share, in bytes */
 };
 
 struct log_pressure log_pressure(struct log *l);

@@ -153,6 +153,7 @@ static void limit_snapshots(struct shards *s, bool full)
 		limits->defer_growth = prunes || exhausted;
 		limits->log_exhausted = exhausted;
 		limits->backlogged = log.backlogged;
+		limits->backlog_log2 = log.backlog_log2;
 	}
 	if (s->log->pruning_seq != 0)
 		log_poll_pruning(s->log);

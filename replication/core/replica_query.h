@@ -31,6 +31,8 @@ struct replica_limits {
 	bool log_exhausted;
 	/* Raft engine: unapplied entries take too much log space, so leaders add one at a time. */
 	bool backlogged;
+	/* Raft engine: log2 of the log bytes that this shard's unapplied entries may take. */
+	uint8_t backlog_log2;
 	/* While this node is low on space: its enum reserve_level, and a limit on updates in
 	 * flight. */
 	uint8_t reserve;

@@ -18,6 +18,12 @@
 /* A follower unheard for so many heartbeats does not keep witnesses out. */
 #define WITNESS_HEARTBEATS 4u
 
+/*
+ * Nor does one that responds but acknowledges no entry for this many election timeouts. It may lack
+ * the space for a snapshot, which only committed deletes can change.
+ */
+#define WITNESS_STALL_ELECTIONS 10u
+
 static void raft_append_move(struct raft *r, struct raft_peer *p, enum raft_progress to)
 {
 	must(p->state != to);
@@ -35,7 +41,8 @@ void raft_append_fresh(struct raft *r, uint8_t node)
 	p->round = 0;
 	p->window = r->config.inflight_max;
 	p->rewind_ns = r->now_ns;
-	p->acked_ns = r->now_ns;
+	p->acked_ns = p->progress_ns = r->now_ns;
+	p->progress_match = 0;
 	if (p->state != RAFT_PROBE)
 		raft_append_move(r, p, RAFT_PROBE);
 	p->retry_ns = r->now_ns;
@@ -393,11 +400,13 @@ static uint8_t raft_append_witnesses(const struct raft *r)
 static uint64_t raft_append_shown(const struct raft *r)
 {
 	uint64_t recent_ns = WITNESS_HEARTBEATS * r->config.heartbeat_ns;
+	uint64_t stall_ns = WITNESS_STALL_ELECTIONS * r->config.election_ns;
 	uint8_t heard = raft_bit(r->config.node);
 	uint64_t limit;
 
 	for (uint32_t i = 0; i < NODES_MAX; i++) {
-		if (r->now_ns - r->peers[i].acked_ns <= recent_ns)
+		if (r->now_ns - r->peers[i].acked_ns <= recent_ns &&
+		    r->now_ns - r->peers[i].progress_ns <= stall_ns)
 			heard |= raft_bit((uint8_t)i);
 	}
 	heard &= (uint8_t)~r->conf.witnesses;

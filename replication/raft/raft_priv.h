@@ -59,6 +59,8 @@ struct raft_peer {
 	uint64_t next;	/* index of the next entry to send */
 	uint64_t since; /* index of the conf that took it in; 0: it is older than the log here */
 	uint64_t heard_ns, acked_ns; /* last word; last acknowledgement of what this leader sent */
+	uint64_t progress_ns;	     /* when a heartbeat last found match advanced or complete */
+	uint64_t progress_match;     /* match at that time */
 	uint64_t round;		     /* newest heartbeat round it answered */
 	uint64_t resent_round;	     /* what was sent in rounds up to this one counts no more */
 	uint64_t retry_ns;	     /* PROBE, SNAPSHOTS: when to send again */

@@ -137,6 +137,10 @@ void raft_read_on_heartbeat_ack(struct raft *r, uint8_t from, const struct raft_
 	if (m->flags & RAFT_SEAL)
 		r->sealed_peers |= raft_bit(from);
 	raft_append_matched(r, from, m);
+	if (p->match != p->progress_match || p->match == r->last) {
+		p->progress_match = p->match;
+		p->progress_ns = r->now_ns;
+	}
 	if (p->state != RAFT_REPLICATE || !newest || !raft_read_is_lost(r, from, m->id, received))
 		return;
 	/* Below match: it forgot what was not proven. */

@@ -4,6 +4,7 @@
 
 #define HELLO_HEARD 44u /* offset of the bitmap of nodes that the sender can reach */
 #define HELLO_STATE 47u /* offset of enum hello_state */
+#define STATE_BITS  2u	/* the other bits of that byte hold replica_limits.backlog_log2 */
 
 enum hello_state { HELLO_BEHIND, HELLO_UP_TO_DATE, HELLO_STALE_DISK };
 
@@ -47,10 +48,26 @@ static bool has_sent_hello(struct replica *r, const struct wire_header *h)
 	return false;
 }
 
+/*
+ * With a witness, a follower may never drop its unapplied entries (snapshot_merge.c). They must
+ * therefore stay within their share of the smallest log, even while its node is down.
+ */
+static uint64_t backlog_max(const struct replica *r)
+{
+	const uint8_t *peers = raft_shard_of(r)->backlog_log2;
+	uint8_t least = r->limits.backlog_log2;
+
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if ((r->view.homes & replica_bit(n)) && peers[n] != 0 && peers[n] < least)
+			least = peers[n];
+	return r->view.witnesses != 0 && least < r->limits.backlog_log2 ? 1ull << least : 0;
+}
+
 static void on_hello(struct replica *r, const struct event *ev)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	uint8_t from = ev->header->from;
+	uint8_t state = ev->message->value[HELLO_STATE] & ((1u << STATE_BITS) - 1);
 
 	if (load_u64(ev->message->value) != fingerprint_of(&r->config)) {
 		r->counters.shape_mismatch++;
@@ -66,10 +83,12 @@ static void on_hello(struct replica *r, const struct event *ev)
 	rs->heard_by[from] = ev->message->value[HELLO_HEARD];
 	rs->up_to_date &= (uint8_t)~replica_bit(from);
 	rs->stale_disks &= (uint8_t)~replica_bit(from);
-	if (ev->message->value[HELLO_STATE] == HELLO_STALE_DISK)
+	if (state == HELLO_STALE_DISK)
 		rs->stale_disks |= replica_bit(from);
-	if (ev->message->value[HELLO_STATE] == HELLO_UP_TO_DATE)
+	if (state == HELLO_UP_TO_DATE)
 		rs->up_to_date |= replica_bit(from);
+	rs->backlog_log2[from] = ev->message->value[HELLO_STATE] >> STATE_BITS;
+	rs->backlog_max = backlog_max(r);
 	rs->all_have = max_u64(rs->all_have, load_u64(ev->message->value + 8) >> 8);
 }
 
@@ -95,6 +114,8 @@ void shard_peer_send_hellos(struct replica *r, struct actions *a)
 		value[HELLO_STATE] = HELLO_UP_TO_DATE;
 	else
 		value[HELLO_STATE] = raft_lacks_vote(rs->raft) ? HELLO_STALE_DISK : HELLO_BEHIND;
+	if (!r->config.witness)
+		value[HELLO_STATE] |= (uint8_t)(r->limits.backlog_log2 << STATE_BITS);
 	if (!raft_shard_leads(rs))
 		return;
 	for (uint8_t left = all; left; left &= left - 1)

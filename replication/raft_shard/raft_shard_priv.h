@@ -180,6 +180,9 @@ struct raft_shard {
 	uint8_t heard_by[NODES_MAX]; /* bitmap: whom that node hears, it says; 0: it has not told */
 	uint8_t up_to_date;  /* bitmap: data nodes whose last HELLO reported a current state */
 	uint8_t stale_disks; /* bitmap: nodes whose last HELLO reported lost writes */
+	uint8_t backlog_log2[NODES_MAX]; /* each peer's replica_limits.backlog_log2; 0: unknown */
+	uint64_t
+		backlog_max; /* bytes of unapplied entries that a smaller log allows; 0: no limit */
 	struct disconnected disconnected[NODES_MAX][NODES_MAX]; /* [a][b], b < a */
 
 	struct pending_request *pending;

@@ -336,6 +336,8 @@ bool shard_request_propose(struct replica *r, struct request_id request_id, bool
 		return false;
 	if (r->limits.backlogged && raft_shard_unapplied(r) != 0)
 		return false;
+	if (rs->backlog_max != 0 && raft_bytes_after(rs->raft, rs->applied) > rs->backlog_max)
+		return false;
 	if (rs->throttle.gap_ns != 0 && shard_throttle_is_backlogged(r))
 		return false;
 	if (shard_apply_type(data) == WIRE_EDIT)

@@ -98,6 +98,9 @@ static void tidy_peers(struct raft *r)
 		p->heard_ns = 0;
 		if (r->role == RAFT_LEADER && sent) {
 			since(&p->acked_ns, r);
+			/* A stalled follower has the same effect as a silent one. */
+			p->progress_ns = r->now_ns;
+			p->progress_match = 0;
 			no_later(&p->retry_ns, r->now_ns);
 			no_later(&p->rewind_ns, r->now_ns);
 			if (p->state == RAFT_REPLICATE)

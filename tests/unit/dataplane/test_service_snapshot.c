@@ -33,10 +33,9 @@ static bool holds(uint8_t n, const char *name)
 	return e && entry_exists(e);
 }
 
-static void start_cluster(uint8_t witnesses, uint32_t keys_max, uint32_t entries_max)
+static void start_nodes(uint32_t keys_max, uint32_t entries_max)
 {
 	memset(value, 'v', VALUE_BYTES);
-	make_rig_of(ENGINE_RAFT, 3, witnesses, 1, false);
 	for (uint8_t n = 0; n < 3; n++) {
 		struct worker_config *c = &rig.node[n].config;
 
@@ -51,6 +50,28 @@ static void start_cluster(uint8_t witnesses, uint32_t keys_max, uint32_t entries
 	start_all(3);
 	turn(1000 * MS);
 	assert_int_equal(call(AWAY, WIRE_PUT, key("kept", 0), "v"), STATUS_OK);
+}
+
+static void start_cluster(uint8_t witnesses, uint32_t keys_max, uint32_t entries_max)
+{
+	make_rig_of(ENGINE_RAFT, 3, witnesses, 1, false);
+	start_nodes(keys_max, entries_max);
+}
+
+/* Two data nodes and a witness. DONOR has a larger log than AWAY. */
+static void start_unequal_cluster(uint32_t factor, uint32_t entries_max)
+{
+	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
+	struct blockdev **disk = &rig.node[DONOR].disk[0];
+	struct superblock sb;
+
+	make_rig_of(ENGINE_RAFT, 3, 0x4, 1, false);
+	assert_int_equal(superblock_read(*disk, scratch, &sb), 0);
+	sim_disk_destroy(*disk);
+	sb.device_bytes *= factor;
+	*disk = sim_disk_create(sb.device_bytes, 1, NULL);
+	assert_int_equal(superblock_format(*disk, scratch, &sb), 0);
+	start_nodes(20000, entries_max);
 }
 
 /* Writes keys until the cluster is full, even after collecting tombstones. Returns their number. */
@@ -182,11 +203,67 @@ static void crash_leaves_few_entries_unapplied(void **state)
 	end_rig();
 }
 
+static bool has_joined(void)
+{
+	return replica_status(shard(0)).joined && replica_status(shard(1)).joined;
+}
+
+/* AWAY responds to heartbeats but acknowledges nothing, so the deletes need the witness. */
+static void witness_replaces_a_follower_with_a_full_log(void **state)
+{
+	const uint32_t count = 7000, kept = 2000;
+
+	(void)state;
+	start_unequal_cluster(2, 256);
+	stop(AWAY);
+	turn(1000 * MS);
+	for (uint32_t i = 0; i < count; i++)
+		assert_int_equal(call(DONOR, WIRE_PUT, key("new", i), value), STATUS_OK);
+	start(AWAY, 0);
+	turn(1500 * MS);
+	assert_true(replica_limits((struct replica *)shard(0))->log_exhausted);
+	assert_false(has_joined());
+	for (uint32_t i = kept; i < count; i++) {
+		call(DONOR, WIRE_DEL, key("new", i), "");
+		for (uint32_t ms = 0; rig.status != STATUS_OK; ms++, turn(MS))
+			assert_true(ms < 5000);
+	}
+	for (uint32_t ms = 0; !has_joined(); ms++, turn(MS))
+		assert_true(ms < 10000);
+	assert_true(holds(AWAY, key("kept", 0)));
+	for (uint32_t i = 0; i < count; i++)
+		assert_int_equal(holds(AWAY, key("new", i)), i < kept);
+	end_rig();
+}
+
+/* Any uncommitted entry of the leader may end up unapplied in the smaller log. */
+static void backlog_fits_the_smallest_log(void **state)
+{
+	uint64_t bytes = 0;
+
+	(void)state;
+	start_unequal_cluster(8, 4096);
+	stop(AWAY);
+	turn(1000 * MS);
+	stop(2);
+	for (uint32_t i = 0; i < UNCOMMITTED; i++) {
+		ask(DONOR, WIRE_PUT, key("new", i), value);
+		if (i % 4 == 0)
+			turn(TURN_NS);
+	}
+	for (uint16_t i = 0; i < 2; i++)
+		bytes += replica_log(worker_replica(rig.node[DONOR].worker[0], i)).open_bytes;
+	assert_in_range(bytes, 32 * VALUE_BYTES, DISK_BYTES / 32);
+	end_rig();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(store_is_full_of_deleted_keys),
 		cmocka_unit_test(log_is_full_of_deleted_keys),
+		cmocka_unit_test(witness_replaces_a_follower_with_a_full_log),
+		cmocka_unit_test(backlog_fits_the_smallest_log),
 		cmocka_unit_test(crash_leaves_few_entries_unapplied),
 		cmocka_unit_test(log_holds_many_uncommitted_entries),
 	};
