@@ -43,10 +43,11 @@ static void update_sole_marker(struct node *node)
 {
 	char path[STREAMS_PATH_BYTES];
 	struct control_status status;
+	bool retrying = node->marker_failed;
 	int rc;
 
 	if (!control_status(node->control, &status) ||
-	    status.state.revision == node->marked_revision)
+	    (status.state.revision == node->marked_revision && !retrying))
 		return;
 	node->marked_revision = status.state.revision;
 	sole_marker_path(node, path);
@@ -54,7 +55,8 @@ static void update_sole_marker(struct node *node)
 		rc = unlink(path) == 0 || errno == ENOENT ? 0 : -errno;
 	else
 		rc = blockdev_file_create(path, BLOCK_BYTES);
-	if (rc < 0 && rc != -EEXIST)
+	node->marker_failed = rc < 0 && rc != -EEXIST;
+	if (node->marker_failed && !retrying)
 		log_event(LOG_LEVEL_WARNING, "marker_not_updated",
 			  "file=\"%s\" error=\"%s\" cure=\"check the free space and permissions of "
 			  "the data directory\"",

@@ -87,6 +87,7 @@ struct node {
 	uint32_t life, previous_life; /* of this process and of the one before; 0: not known */
 	bool forgot; /* the one before was told that its disk lacks what it had promised */
 	bool quarantine_checked;
+	bool marker_failed;	  /* the last update of the sole-data-node marker must be retried */
 	uint64_t marked_revision; /* membership state that the sole-data-node marker reflects */
 	uint32_t floor; /* the incarnation before had to end: this one must be above; 0: no */
 	uint16_t worker_count;

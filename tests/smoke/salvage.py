@@ -129,6 +129,18 @@ def corrupt_membership(lab):
     path.write_bytes(content)
 
 
+def marker_is_retried(lab):
+    """A failed update of the marker is repeated although the membership does not change."""
+    marker, log = Path(data(lab, 0), "sole-data-node"), Path(lab.dir, "node0", "cairnd.log")
+    marker.mkdir()  # unlink() fails on a directory
+    lab.ctl("cluster", "copies", 3, code=0)
+    lab.ctl("cluster", "copies", 2, code=0)
+    until(lambda: "marker_not_updated" in log.read_text(), 30, "the node reports the failure")
+    marker.rmdir()
+    marker.touch()
+    until(lambda: not marker.exists(), 30, "the node deletes the outdated marker")
+
+
 def sole_member(lab):
     """The configuration still lists the two former members, and the log no longer corrects it."""
     until(Path(data(lab, 0), "sole-data-node").exists, 30, "the node records that it is alone")
@@ -152,6 +164,7 @@ def test(build, _):
         lab.up("--workers", 2, "--shards", 4, "--wal-bytes", "16MiB", "--keys", 10000)
         lab.ctl("kv", "import", "-", data="".join(f"{k}\t{v}\n" for k, v in ROWS.items()), code=0)
         lab.ctl("kv", "put", "timed", ROWS["timed"], "--ttl", "1h", code=0)
+        marker_is_retried(lab)
         one_damaged(lab)
         all_damaged(lab)
         sole_member(lab)
