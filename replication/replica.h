@@ -68,7 +68,7 @@ const struct raft *replica_raft(const struct replica *r);
 /*
  * replica_heard: bitmap of this node and of the nodes in the view that spoke, in this epoch, less
  * than within_ns ago. replica_stuck: bitmap of nodes whose acknowledgement some update has awaited
- * for longer than older_ns, give or take a factor of two; looks only when something was sent again.
+ * for longer than older_ns, give or take a factor of two, or whose silence blocks new updates.
  */
 uint8_t replica_heard(const struct replica *r, uint64_t now_ns, uint64_t within_ns);
 uint8_t replica_stuck(struct replica *r, uint64_t older_ns);

@@ -411,7 +411,8 @@ static uint32_t attempts_in(const struct replica *r, uint64_t older_ns)
 	return attempts;
 }
 
-uint8_t hermes_shard_stuck(struct replica *r, uint64_t older_ns)
+/* Returns the peers that have not acknowledged an update within older_ns. */
+static uint8_t overdue_peers(struct replica *r, uint64_t older_ns)
 {
 	struct hermes_shard *h = hermes_of(r);
 	uint8_t nobody = replica_bit(r->config.node) | replica_bit(PEER_NOBODY);
@@ -435,4 +436,18 @@ uint8_t hermes_shard_stuck(struct replica *r, uint64_t older_ns)
 			h->stuck |= h->write_set & (uint8_t) ~(op->acks | nobody);
 	}
 	return h->stuck;
+}
+
+/*
+ * A silent peer blocks this shard without leaving an update open, because new updates are refused
+ * and reconciliation cannot start. The view service may still reach that peer on another UDP port.
+ */
+uint8_t hermes_shard_stuck(struct replica *r, uint64_t older_ns)
+{
+	uint8_t stuck = overdue_peers(r, older_ns);
+
+	for (uint8_t n = 0; n < r->config.node_count && !r->failed; n++)
+		if ((replica_others(r) & replica_bit(n)) && !peer_is_heard(r, &r->peers[n]))
+			stuck |= replica_bit(n);
+	return stuck;
 }

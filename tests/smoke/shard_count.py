@@ -59,6 +59,7 @@ def test(build, _):
             reformat(lab, node, 2 if node == ODD else 1)
         lab.error("CAIRN-0518", None, "lab", "start", "all", "--wait", "100ms")
         await_warnings(lab)
+        write(lab, "despite an initial member")
         rejoin(lab, 2, "--no-wait")
         await_warnings(lab)
         write(lab, "while it tries to join")

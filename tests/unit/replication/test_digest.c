@@ -369,6 +369,31 @@ static void update_in_flight_is_not_validated(void **state)
 #define TEST(name)	  cmocka_unit_test_setup_teardown(name, setup, teardown)
 #define LEGACY_TEST(name) cmocka_unit_test_setup_teardown(name, setup_legacy, teardown)
 
+static void expect_silent_peer_reported(void)
+{
+	assert_int_equal(replica_stuck(rig_nodes[0].r, MS), 0);
+	for (uint32_t ms = 0; ms < 5 * SILENT_HELLOS; ms++) {
+		for (uint8_t n = 0; n < 3; n++)
+			rig_tick(n, n == 0);
+		for (uint32_t i = 0; i < RIG_QUEUE; i++)
+			rig_net[i].used &= rig_net[i].from != 2 && rig_net[i].to != 2;
+		rig_settle();
+	}
+	assert_int_equal(replica_stuck(rig_nodes[0].r, MS), 0x4);
+	rig_run(20);
+	assert_int_equal(replica_stuck(rig_nodes[0].r, MS), 0);
+}
+
+/* No update is open, either in an idle shard or in one that waits to reconcile. */
+static void silent_peer_is_reported_for_exclusion(void **state)
+{
+	(void)state;
+	expect_silent_peer_reported();
+	restart(ALL);
+	next_view(ALL, 0);
+	expect_silent_peer_reported();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -388,6 +413,7 @@ int main(void)
 		TEST(shadow_of_an_earlier_epoch_prevents_validation),
 		LEGACY_TEST(legacy_member_prevents_validation),
 		TEST(update_in_flight_is_not_validated),
+		TEST(silent_peer_is_reported_for_exclusion),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
