@@ -101,5 +101,8 @@ bool access_allows(const struct keyring *k, const struct keyring_identity *clien
 	if (access != LOCK_ACCESS_NONE)
 		return lock_owner(id) == client->credential.principal &&
 		       allows_txn_step(k, client, m, access);
+	if (m->type == WIRE_SCAN && (m->flags & WIRE_EXCEPT)) /* it may list any key */
+		return rights_granted(k, client, &(struct wire_message) { .key = m->key }) &
+		       KEYRING_READ;
 	return (rights_needed(m) & ~rights_granted(k, client, m)) == 0;
 }

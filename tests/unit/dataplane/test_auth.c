@@ -234,6 +234,13 @@ static void inbound_channels(void **state)
 	free(g);
 }
 
+static bool allows_inverse_scan(uint16_t principal)
+{
+	struct wire_message m = { WIRE_SCAN, WIRE_EXCEPT, 2, .key = (const uint8_t *)"r/" };
+
+	return access_allows(&keys, keyring_find(&keys, principal), &m);
+}
+
 static bool allows(uint16_t principal, enum wire_type type, const char *key, struct edit edit)
 {
 	uint8_t value[EDIT_HEAD_BYTES];
@@ -281,6 +288,7 @@ static void permissions(void **state)
 		assert_true(allows(8, cases[i].type, ".redis/3/key", edit));
 	}
 	assert_false(allows(7, WIRE_SCAN, "", none));
+	assert_true(!allows_inverse_scan(7) && allows_inverse_scan(8));
 	assert_false(allows(8, WIRE_EXPIRE, "key", none));
 	assert_false(allows(8, WIRE_EDIT, "key", (struct edit) { .change = 15 }));
 }
