@@ -12,6 +12,7 @@ dataplane_core_sources = files(
   'rx/burst.c', 'rx/rx.c', 'rx/unseal.c',
   'service/service.c', 'service/status.c', 'service/view_board.c',
   'shards/admission.c', 'shards/deliver.c', 'shards/expiry.c', 'shards/lock_monitor.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
+  'shards/feed.c', 'shards/watchers.c',
   'tx/confirm.c', 'tx/push.c', 'tx/routes.c', 'tx/seal.c', 'tx/tx.c',
   'watch/control.c', 'watch/sampler.c', 'watch/latency.c', 'watch/tap.c',
   'worker.c', 'worker_publish.c', 'worker_recover.c', 'worker_start.c',

@@ -74,6 +74,7 @@ uint64_t worker_size(const struct worker_config *config, const struct superblock
 	bytes += round_up(sizeof(struct worker), 64);
 	bytes += round_up(store_size(&config->store), 64);
 	bytes += round_up(view_service_size(config), 64);
+	bytes += round_up(watchers_size(&config->store), 64);
 	bytes += round_up(confirm_size(config, sb), 64);
 	bytes += round_up(seal_size(config, sb), 64);
 	return bytes + owned_shards(config, sb) * round_up(replica_size(&rc), 64);
@@ -132,6 +133,8 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 	p += round_up(store_size(&config->store), 64);
 	w->tx.bodies = w->log.bodies;
 	shards_init(&w->shards, &w->tx, &w->log);
+	watchers_init(&w->shards, p);
+	p += round_up(watchers_size(&config->store), 64);
 	large_init(&w->large, &w->shards, &w->messages);
 	view_service_init(&w->service, &w->shards, &w->links, p);
 	rx_init(&w->rx, &w->large, &w->service);

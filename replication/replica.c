@@ -299,6 +299,11 @@ void replica_on_body_dropped(struct replica *r, struct op_ts name)
 		raft_shard_on_body_dropped(r, name);
 }
 
+uint8_t replica_old_node(const struct replica *r, uint8_t capability)
+{
+	return deadlines_node_without(r, capability);
+}
+
 uint8_t replica_push_peers(const struct replica *r)
 {
 	uint8_t peers = 0;

@@ -161,6 +161,9 @@ bool replica_visit_bodies(const struct replica *r, body_visitor *visit, void *co
 /* Call between steps when a body is freed. */
 void replica_on_body_dropped(struct replica *r, struct op_ts name);
 
+/* Returns 1 + the ID of a node whose release lacks the capability (WIRE_KNOWS_*), or 0. */
+uint8_t replica_old_node(const struct replica *r, uint8_t capability);
+
 /* Returns the bitmap of peers that accept pushed fragments. */
 uint8_t replica_push_peers(const struct replica *r);
 

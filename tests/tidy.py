@@ -67,6 +67,7 @@ MAY_ALLOC = {"dataplane/client/credential_file.c",
              "dataplane/client/client.c", "dataplane/client/scan.c"}
 MAY_ALLOC |= {f"dataplane/client/txn{part}.c"
               for part in ("", "_api", "_program", "_record", "_resolve")}
+MAY_ALLOC |= {f"dataplane/client/watch{part}.c" for part in ("", "_api", "_keys")}
 MAY_PRINT = {"dataplane/client/example.c",  # programs, for readers of cairn.h
              "dataplane/client/example_lock.c", "dataplane/client/example_txn.c"}
 MAY_CLOCK = {"dataplane/client/credential_file.c",
@@ -75,7 +76,7 @@ MAY_CLOCK = {"dataplane/client/credential_file.c",
              "storage/blockdev_file.c"}
 # Headers that are installed side by side, so they name each other without a folder.
 INSTALLED = {"dataplane/client/cairn.h", "dataplane/client/cairn_scan.h",
-             "dataplane/client/cairn_txn.h"}
+             "dataplane/client/cairn_txn.h", "dataplane/client/cairn_watch.h"}
 # Writers of a field called `state` besides the movers (*_move) and constructors (*_init).
 MAY_SET_STATE = {("storage/store.c", "store_merge"),
                  ("dataplane/worker_publish.c", "worker_publish")}  # a copy in the statistics

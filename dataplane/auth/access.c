@@ -50,6 +50,7 @@ static uint32_t rights_needed(const struct wire_message *m)
 	case WIRE_PIECE: /* has no effect without a permitted update */
 	case WIRE_WANT:	 /* limited to the results of permitted reads by guard_may_fetch */
 		return 0;
+	case WIRE_CHANGES:
 	case WIRE_GET:
 	case WIRE_SCAN:
 		return KEYRING_READ;

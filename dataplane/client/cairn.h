@@ -39,11 +39,11 @@
  * or, in an event loop, poll(2) cairn_fd for at most cairn_sleep_ns.
  *
  * Only one thread at a time may use a handle. Separate handles are independent. The library
- * allocates memory in cairn_connect and cairn_scan_open, for transactions, and to write or scan
- * values larger than CAIRN_VALUE_BYTES_MAX. It installs no signal handlers, prints nothing, and
- * starts a thread only to resolve names again. Times are in nanoseconds. If a timeout expires while
- * the process is stopped or the machine is suspended, the operation is granted its remaining time
- * once more.
+ * allocates memory in cairn_connect and cairn_scan_open, for transactions and watches, and to write
+ * or scan values larger than CAIRN_VALUE_BYTES_MAX. It installs no signal handlers, prints nothing,
+ * and starts a thread only to resolve names again. Times are in nanoseconds. If a timeout expires
+ * while the process is stopped or the machine is suspended, the operation is granted its remaining
+ * time once more.
  *
  * After fork(), both processes may use or close a handle that no other thread was using. On first
  * use the child becomes a new client with its own socket. In the child, updates that were in flight
@@ -146,7 +146,8 @@ enum cairn_kind {
 	CAIRN_DEL_VERSION = 7,
 	CAIRN_EDIT = 8,
 	CAIRN_TTL = 9,
-	CAIRN_TXN = 10, /* only in results; see cairn_submit_txn */
+	CAIRN_TXN = 10,	  /* only in results; see cairn_submit_txn */
+	CAIRN_WATCH = 11, /* only in results; see cairn_submit_watch */
 };
 
 /* The precondition of an EDIT. */
@@ -466,5 +467,6 @@ const char *cairn_counter(const struct cairn *c, uint32_t index, uint64_t *ret_v
 
 #include "cairn_scan.h"
 #include "cairn_txn.h"
+#include "cairn_watch.h"
 
 #endif

@@ -130,7 +130,7 @@ static int memory_make(struct cairn *c, const struct client_core_config *config)
 	struct client_core_config core = *config;
 	void *memory;
 
-	core.ops_max += client_txn_ops(config->ops_max);
+	core.ops_max += CLIENT_POOLS * client_reserved_ops(config->ops_max);
 	memory = malloc(client_core_size(&core));
 	c->slots = calloc(config->ops_max, sizeof(*c->slots));
 	c->kept = calloc(config->ops_max, sizeof(*c->kept));
@@ -193,6 +193,7 @@ void cairn_close(struct cairn *c)
 	bool forked = client_has_forked(c);
 
 	txn_client_destroy(c->txns);
+	watch_client_destroy(c->watches);
 	datagrams_close(c);
 	credential_file_close(c);
 	if (c->lookup)
@@ -300,6 +301,10 @@ static void go_on(struct cairn *c)
 	if (c->txns) {
 		client_check_fork(c);
 		txn_client_poll(c->txns, c->now_ns);
+	}
+	if (c->watches) {
+		client_check_fork(c);
+		watch_client_poll(c->watches, c->now_ns);
 	}
 	datagrams_send(c);
 	c->unsent = false;
@@ -801,6 +806,21 @@ void client_await_txn(struct cairn *c)
 		while (take(c, &result, &slot))
 			client_keep(c, &result);
 		(void)datagrams_wait(c, UINT64_MAX);
+		go_on(c);
+	}
+}
+
+void client_await_watch(struct cairn *c, const struct watch *w, uint64_t timeout_ns)
+{
+	uint64_t end_ns;
+	bool over = false;
+
+	c->now_ns = client_clock_ns();
+	end_ns = add_saturated(c->now_ns, timeout_ns);
+	go_on(c);
+	while (!over && !watch_is_ready(w)) {
+		over = c->now_ns >= end_ns;
+		over |= datagrams_wait(c, over ? 0 : end_ns - c->now_ns) != 0;
 		go_on(c);
 	}
 }

@@ -16,6 +16,7 @@
 #include "dataplane/client/lookup.h"
 #include "dataplane/client/rings.h"
 #include "dataplane/client/txn.h"
+#include "dataplane/client/watch.h"
 
 #define BATCH	       32u   /* datagrams per system call */
 #define DATAGRAM_BYTES 1536u /* above the largest valid size, to detect truncation */
@@ -87,8 +88,9 @@ struct cairn {
 	struct slot *slots;
 	struct kept *kept_free, *kept_head, **kept_tail;
 	struct kept *kept;
-	struct txn_client *txns;   /* NULL until the first transaction */
-	const struct txn *awaited; /* the transaction of a blocking call, until it ends */
+	struct txn_client *txns;      /* NULL until the first transaction */
+	const struct txn *awaited;    /* the transaction of a blocking call, until it ends */
+	struct watch_client *watches; /* NULL until the first watch */
 	uint64_t timeout_ns;
 	bool short_timeouts;	 /* response timeouts are only a few kernel ticks long */
 	uint64_t mtu_checked_ns; /* time of the last MTU check */
@@ -186,10 +188,10 @@ uint32_t client_begin(struct cairn *c, struct client_op *op, uint64_t tag, enum 
 void client_collect(struct cairn *c, const uint32_t *slots, uint32_t count,
 		    struct cairn_result *results);
 
-/* Returns how many operations the core has for transactions, in addition to operations_max. */
-static inline uint32_t client_txn_ops(uint32_t operations_max)
+/* Returns the size of each pool of operations that the core has beyond operations_max. */
+static inline uint32_t client_reserved_ops(uint32_t operations_max)
 {
-	return min_u32(max_u32(operations_max, 128), CLIENT_OPS_MAX - CAIRN_OPERATIONS_MAX);
+	return min_u32(max_u32(operations_max, 128), CLIENT_POOL_OPS_MAX);
 }
 
 /* Queues the result of an open operation for cairn_poll. */
@@ -197,6 +199,9 @@ void client_keep(struct cairn *c, const struct cairn_result *result);
 
 /* Waits until c->awaited has ended. Other results are kept for cairn_poll. */
 void client_await_txn(struct cairn *c);
+
+/* Waits until the watch is ready, the timeout passes or a signal handler runs. */
+void client_await_watch(struct cairn *c, const struct watch *w, uint64_t timeout_ns);
 
 /* Waits for `ns` while continuing to process operations in flight. */
 void client_rest(struct cairn *c, uint64_t ns);

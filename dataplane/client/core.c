@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/client/core_priv.h"
+#include "replication/core/changes.h"
 #include "replication/core/crc.h"
 #include "replication/core/slot.h"
 
@@ -107,7 +108,7 @@ static struct op_list *list_of(struct client_core *c, const struct op *op)
 	case OP_RESEND:
 		return &c->sessions[op->session].resend;
 	case OP_DONE:
-		return op->txn ? &c->txn_done : &c->done;
+		return op->txn ? &c->txn_done : op->watch ? &c->watch_done : &c->done;
 	case OP_QUEUED:
 		return &c->queued;
 	case OP_SENT:
@@ -210,7 +211,8 @@ struct client_core *client_core_init(void *mem, const struct client_core_config 
 	c->shards = (struct shard *)((uint8_t *)mem + part[3]);
 	c->blobs = (uint8_t *)mem + part[4];
 	c->ready_head = c->ready_tail = NONE;
-	c->free = c->done = c->txn_done = c->queued = (struct op_list) { NONE, NONE };
+	c->free = c->done = c->txn_done = c->watch_done = c->queued =
+		(struct op_list) { NONE, NONE };
 	wheel_init(&c->wheel, (struct wheel_timer *)((uint8_t *)mem + part[2]),
 		   config->ops_max + c->session_count, max_u64(config->retransmit_ns / 4, 1));
 	memset(c->ops, 0, config->ops_max * sizeof(struct op));
@@ -371,7 +373,7 @@ void op_forget_id(struct client_core *c, struct op *op)
 	struct shard *s = op_shard(c, op);
 
 	s->ring[id_slot(op->id)] = NONE;
-	s->reads -= !op_is_update(op);
+	s->reads -= !op_is_update(op) && !op->poll;
 	op->id = 0;
 	while (s->id_low < s->id_next && s->ring[s->id_low & (SESSION_WINDOW - 1)] == NONE)
 		s->id_low++;
@@ -520,7 +522,10 @@ static void op_begin(struct op *op, const struct client_op *submitted)
 	op->body = submitted->body;
 	op->body_bytes = submitted->body_bytes;
 	op->txn = submitted->txn;
-	if (op->txn && op->type == WIRE_GET) {
+	op->watch = submitted->watch;
+	op->poll = submitted->poll;
+	op->hold_ms = submitted->hold_ms;
+	if ((op->txn || op->watch) && op->type == WIRE_GET) {
 		op->read = (uint8_t)submitted->expected.writer;
 		op->holder = submitted->expected.version;
 	}
@@ -602,6 +607,17 @@ bool core_complete(struct client_core *c, const struct op_list *list,
 	return true;
 }
 
+void core_hurry(struct client_core *c, uint32_t operation)
+{
+	struct op *op = &c->ops[operation];
+
+	op->hold_ms = 0;
+	if (op->state != OP_SENT)
+		return;
+	op_move(c, op, OP_RESEND, op->session);
+	session_wake(c, op_session(c, op));
+}
+
 /* ---- output ---- */
 
 /*
@@ -671,14 +687,15 @@ static void id_take(struct client_core *c, struct op *op)
 {
 	struct shard *s = op_shard(c, op);
 
-	if (op_is_update(op) || s->id_next - s->id_low < min_u32(s->window, ID_SPAN_READS)) {
+	if (op_is_update(op) ||
+	    (!op->poll && s->id_next - s->id_low < min_u32(s->window, ID_SPAN_READS))) {
 		op->id = s->id_next++;
 	} else {
 		do
-			op->id = ID_SPARE | s->spare_next++;
+			op->id = (op->poll ? ID_POLL : ID_SPARE) | s->spare_next++;
 		while (s->ring[id_slot(op->id)] != NONE);
 	}
-	s->reads += !op_is_update(op);
+	s->reads += !op_is_update(op) && !op->poll;
 	must_dbg(s->ring[id_slot(op->id)] == NONE);
 	s->ring[id_slot(op->id)] = (uint32_t)(op - c->ops);
 }
@@ -712,7 +729,9 @@ static void op_sent(struct client_core *c, struct server_session *ss, struct op 
 		if (op->silent_ns > c->now_ns)
 			wait_ns = min_u64(wait_ns, op->silent_ns - c->now_ns);
 	}
-	op_arm(c, op, op_again_at(c, op, patient_ns(c, server, wait_ns)));
+	op_arm(c, op,
+	       op_again_at(c, op, patient_ns(c, server, wait_ns) + op->hold_ms * 1000000ull));
+	op->hold_ms = 0;
 	c->counters.requests_sent++;
 }
 
@@ -735,6 +754,8 @@ static struct op *next_op(const struct client_core *c, const struct server_sessi
 /* is_known: the node's release knows such a request; others drop it, and what comes behind it. */
 static bool is_known(const struct server_session *ss, const struct op *op)
 {
+	if (op->poll)
+		return (ss->knows & WIRE_KNOWS_CHANGES) != 0;
 	if (op->txn && op->read != WIRE_READ_SNAPSHOT)
 		return (ss->knows & WIRE_KNOWS_LOCKS) != 0;
 	if (op->type >= WIRE_EDIT)
@@ -763,9 +784,9 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 		struct op *op = next_op(c, ss);
 		bool push = op->body && op->state == OP_WAITING && (ss->knows & WIRE_KNOWS_PUSH);
 		struct wire_message m = {
-			.type = (enum wire_type)op->type,
+			.type = op->poll ? WIRE_CHANGES : (enum wire_type)op->type,
 			.flags = op->flags,
-			.patience_ms = patience_ms(c, op),
+			.patience_ms = op->poll ? op->hold_ms : patience_ms(c, op),
 			.key_bytes = op->key_bytes,
 			.value_bytes = op->value_bytes,
 			.ts = op->type == WIRE_GET
@@ -911,7 +932,8 @@ uint64_t client_core_rest(struct client_core *c, uint64_t now_ns)
 
 uint64_t client_core_deadline_ns(const struct client_core *c)
 {
-	return c->txn_done.head != NONE ? 0 : wheel_soonest_ns(&c->wheel);
+	return c->txn_done.head != NONE || c->watch_done.head != NONE ? 0
+								      : wheel_soonest_ns(&c->wheel);
 }
 
 bool client_core_finished(const struct client_core *c)

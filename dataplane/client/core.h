@@ -30,8 +30,10 @@
 
 #include "replication/core/edit.h"
 
-#define CLIENT_SERVERS_MAX  (2 * NODES_MAX)  /* those of a list, and all that nodes tell of */
-#define CLIENT_OPS_MAX	    (65536u + 1024u) /* those of the application, and of its transactions */
+#define CLIENT_SERVERS_MAX  (2 * NODES_MAX) /* those of a list, and all that nodes tell of */
+#define CLIENT_POOLS	    3u /* reserved for transactions, and for polls and reads of watches */
+#define CLIENT_POOL_OPS_MAX 1024u
+#define CLIENT_OPS_MAX	    (65536u + CLIENT_POOLS * CLIENT_POOL_OPS_MAX)
 #define CLIENT_NODE_UNKNOWN 0xffu
 
 struct client_core;
@@ -130,6 +132,12 @@ struct client_op {
 	 */
 	bool txn;
 	uint64_t delay_ns; /* before the request is sent; part of the timeout */
+	/*
+	 * For watches (watch.h), which also collect their completions. `poll` sends a SCAN as
+	 * CHANGES, which the node may hold for hold_ms. A shard may have SESSION_WINDOW polls.
+	 */
+	bool watch, poll;
+	uint8_t hold_ms;
 };
 
 struct client_completion {

@@ -86,6 +86,8 @@ struct op {
 	uint8_t lock_waits; /* times that its key was locked, up to a limit */
 	bool txn;	    /* client_op */
 	uint8_t read;	    /* GET: enum wire_read */
+	bool watch, poll;   /* client_op */
+	uint8_t hold_ms;    /* client_op; 0 once it has been sent */
 	uint64_t holder;    /* WIRE_READ_HELD: the transaction ID */
 };
 
@@ -132,7 +134,8 @@ struct server_session {
  * to them.
  */
 #define ID_SPARE      (1ull << 62)
-#define ID_SPAN_READS 32u /* reads use the window while it spans fewer IDs */
+#define ID_POLL	      (1ull << 61) /* polls last long, so they have their own IDs */
+#define ID_SPAN_READS 32u	   /* reads use the window while it spans fewer IDs */
 
 struct shard {
 	uint64_t client;  /* this client's number at this shard */
@@ -143,12 +146,14 @@ struct shard {
 	uint32_t window; /* the smallest a server told */
 	bool held;	 /* some session waits for the window */
 	uint8_t turn;	 /* the server whose session is told first when it opens */
-	uint32_t ring[2 * SESSION_WINDOW]; /* id_slot -> operation */
+	uint32_t ring[3 * SESSION_WINDOW]; /* id_slot -> operation */
 };
 
 static inline uint32_t id_slot(uint64_t id)
 {
-	return (uint32_t)(id & (SESSION_WINDOW - 1)) + (id & ID_SPARE ? SESSION_WINDOW : 0);
+	return (uint32_t)(id & (SESSION_WINDOW - 1)) + (id & ID_SPARE  ? SESSION_WINDOW
+							: id & ID_POLL ? 2 * SESSION_WINDOW
+								       : 0);
 }
 
 static inline bool session_has_waiting(const struct server_session *ss)
@@ -235,7 +240,8 @@ struct client_core {
 	uint8_t peers_new;
 	struct op_list free;
 	struct op_list done;
-	struct op_list txn_done;
+	struct op_list txn_done, watch_done;
+	uint32_t clusters; /* counts the moves to a recovered cluster */
 	uint32_t identity; /* counts the calls of client_core_reset_identity */
 	struct op_list queued;
 	struct op *ops;
@@ -316,8 +322,9 @@ void op_arm(struct client_core *c, const struct op *op, uint64_t at_ns);
 void op_forget_id(struct client_core *c, struct op *op);
 void op_finish(struct client_core *c, struct op *op, enum status status);
 void op_give_up(struct client_core *c, struct op *op);
+void core_hurry(struct client_core *c, uint32_t operation); /* ends the hold of a poll */
 
-/* Like client_core_complete, for either list of finished operations. */
+/* Like client_core_complete, for any list of finished operations. */
 bool core_complete(struct client_core *c, const struct op_list *list,
 		   struct client_completion *ret_completion);
 

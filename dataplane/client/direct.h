@@ -7,6 +7,7 @@
 #include "dataplane/client/client_scan.h"
 #include "dataplane/client/endpoint.h"
 #include "dataplane/client/txn.h"
+#include "dataplane/client/watch.h"
 
 /*
  * Like cairn_connect. Unless `local_credential` is NULL, the handle ignores CAIRN_KEY and uses that
@@ -32,6 +33,11 @@ uint32_t direct_shard_count(const struct cairn *c);
 
 /* Like cairn_submit_txn, for a transaction that computes its own writes. */
 enum cairn_status direct_txn(struct cairn *c, struct txn *t, uint64_t tag);
+
+/* Open and control a lock watch (watch.h). Each of its events is a struct watch_event. */
+enum cairn_status direct_watch_locks(struct cairn *c, struct cairn_watcher **ret);
+void direct_watch_add(struct cairn_watcher *watcher, struct cairn_bytes key);
+void direct_watch_drain(struct cairn_watcher *watcher, bool pause);
 
 /* Sends submitted operations without reading the socket. */
 void direct_send(struct cairn *c);

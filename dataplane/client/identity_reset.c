@@ -41,6 +41,7 @@ static void forget_cluster(struct client_core *c)
 	c->shard_count = c->config.shard_count;
 	c->answered = c->heirs = 0;
 	c->origin = 0;
+	c->clusters++;
 	c->stranger = 0;
 	c->silence_ns = 0;
 	for (uint32_t i = 0; i < c->session_count; i++) {

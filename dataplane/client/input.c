@@ -27,16 +27,26 @@ static void session_lost(struct client_core *c, struct server_session *ss, uint3
 	session_wake(c, ss);
 }
 
+/* Polls do not count, because a watch always has one in flight. They are retransmitted. */
 static bool session_in_flight(struct client_core *c, const struct server_session *ss)
 {
 	const struct shard *s = session_shard(c, ss);
 
 	if (ss->state != SESSION_OPEN)
 		return ss->state == SESSION_OPENING;
-	for (uint32_t slot = 0; slot < ARRAY_LEN(s->ring); slot++)
+	for (uint32_t slot = 0; slot < id_slot(ID_POLL); slot++)
 		if (s->ring[slot] != NONE && (c->ops[s->ring[slot]].asked & server_bit(ss->server)))
 			return true;
 	return false;
+}
+
+static void resend_polls(struct client_core *c, const struct server_session *ss)
+{
+	const struct shard *s = session_shard(c, ss);
+
+	for (uint32_t slot = id_slot(ID_POLL); slot < ARRAY_LEN(s->ring); slot++)
+		if (s->ring[slot] != NONE && op_session(c, &c->ops[s->ring[slot]]) == ss)
+			core_hurry(c, s->ring[slot]);
 }
 
 bool client_core_end_sessions(struct client_core *c, uint8_t server, uint64_t now_ns)
@@ -53,6 +63,7 @@ bool client_core_end_sessions(struct client_core *c, uint8_t server, uint64_t no
 		if (sessions[i].state != SESSION_OPEN)
 			continue;
 		session_move(c, &sessions[i], SESSION_CLOSED);
+		resend_polls(c, &sessions[i]);
 		session_wake(c, &sessions[i]);
 	}
 	return true;
@@ -127,7 +138,7 @@ static void note_time(struct client_core *c, uint8_t server, const struct op *op
 {
 	uint64_t took_ns = min_u64(c->now_ns - op->sent_ns, c->config.retransmit_ns << SLOW_MAX);
 
-	if (op->prior == 0)
+	if (op->prior == 0 && !op->poll)
 		c->answer_ns[server] += took_ns / 8 - c->answer_ns[server] / 8;
 }
 

@@ -27,7 +27,7 @@ static void on_done(void *context, struct txn *t, uint64_t tag)
 static struct txn_client *coordinator_of(struct cairn *c)
 {
 	struct txn_client_config config = { .core = c->core,
-					    .ops_max = client_txn_ops(c->slot_count),
+					    .ops_max = client_reserved_ops(c->slot_count),
 					    .done = on_done,
 					    .context = c };
 

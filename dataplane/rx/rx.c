@@ -53,7 +53,7 @@ static void reply_no_session(struct rx *rx, const struct burst_frame *f)
 					     .status = STATUS_NO_SESSION,
 					     .id = in->m.id };
 
-		if (replied || !wire_is_operation(in->m.type))
+		if (replied || !(wire_is_operation(in->m.type) || in->m.type == WIRE_CHANGES))
 			continue;
 		tx_reply(rx->tx, f->header.shard, f->header.session, &f->info.source, &lost);
 		replied = true;
@@ -142,7 +142,7 @@ static bool fills_log(const struct wire_header *h, enum wire_type type)
 {
 	if (h->kind == WIRE_REQUEST)
 		return type != WIRE_OPEN && type != WIRE_GET && type != WIRE_SCAN &&
-		       type != WIRE_WANT;
+		       type != WIRE_WANT && type != WIRE_CHANGES;
 	/* A MANIFEST must stay with its INV. */
 	return type == WIRE_INV || type == WIRE_MANIFEST ||
 	       (type >= WIRE_COPY && type <= WIRE_OFFER) || type == WIRE_PIECE;
@@ -251,9 +251,10 @@ static void on_raft(struct rx *rx, const struct frame_info *info, const struct w
 	}
 }
 
-#define RARE                                                                               \
-	(1ull << WIRE_OFFER | 1ull << WIRE_WANT | 1ull << WIRE_PIECE | 1ull << WIRE_SCAN | \
-	 1ull << WIRE_CLOCKS | 1ull << WIRE_EDIT)
+#define RARE                                                                                   \
+	(1ull << WIRE_OFFER | 1ull << WIRE_WANT | 1ull << WIRE_PIECE | 1ull << WIRE_SCAN |     \
+	 1ull << WIRE_CLOCKS | 1ull << WIRE_EDIT | 1ull << WIRE_CHANGES | 1ull << WIRE_PAUSE | \
+	 1ull << WIRE_COPY | 1ull << WIRE_COPIED)
 
 /* Handles RARE types and messages with metadata. Returns false to request normal delivery. */
 static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_frame *f,
@@ -268,6 +269,8 @@ static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_
 		shards_scan(rx->shards, from, &f->header, m);
 		return true;
 	}
+	if (watchers_receive(rx->shards, &f->info, &f->header, m))
+		return true;
 	if (m->type >= WIRE_EDIT || m->type == WIRE_CLOCKS ||
 	    (f->header.kind == WIRE_PEER && !(m->flags & WIRE_STUB) &&
 	     value_is_timed(m->flags, m->value)))

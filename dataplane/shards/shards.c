@@ -65,6 +65,8 @@ uint32_t shards_tick(struct shards *s)
 		/* A shard that waits for the log counts as idle. */
 		did += !(s->stalled & 1ull << s->base->shard[i]);
 	}
+	if (!TAILQ_EMPTY(&s->watchers.held))
+		did += watchers_poll(s);
 	if (s->scans.parked != 0) {
 		shards_resume_scan(s);
 		did++;
@@ -74,7 +76,8 @@ uint32_t shards_tick(struct shards *s)
 
 uint64_t shards_deadline_ns(const struct shards *s)
 {
-	uint64_t deadline = s->scans.parked != 0 ? s->base->now_ns : UINT64_MAX;
+	uint64_t deadline =
+		s->scans.parked != 0 ? s->base->now_ns : watchers_deadline_ns(&s->watchers);
 
 	for (uint16_t i = 0; i < s->base->shard_count && !s->base->apart; i++)
 		deadline = min_u64(deadline, replica_deadline_ns(s->base->own[i]));

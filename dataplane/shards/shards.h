@@ -9,6 +9,7 @@
 
 #include "dataplane/log/log.h"
 #include "dataplane/shards/lock_monitor.h"
+#include "dataplane/shards/watchers.h"
 #include "dataplane/tx/tx.h"
 #include "replication/core/scan.h"
 
@@ -77,6 +78,7 @@ struct shards {
 		uint32_t news;
 	} clocks_seen[SHARDS_MAX]; /* indexed like base.own */
 
+	struct watchers watchers;
 	struct scans scans;
 };
 

@@ -36,6 +36,7 @@ static __attribute__((noinline)) void execute_other(struct shards *s, uint16_t s
 	case ACTION_REPLY:
 		break; /* execute does these */
 	case ACTION_RESET:
+		feed_reset(&s->watchers.feed, shard);
 		log_reset(s->log, shard, a);
 		s->shrink = NULL;
 		break;
@@ -46,6 +47,7 @@ static __attribute__((noinline)) void execute_other(struct shards *s, uint16_t s
 		log_rejoin(s->log, shard, a);
 		break;
 	case ACTION_VOID:
+		feed_reset(&s->watchers.feed, shard);
 		log_void(s->log, shard, a);
 		break;
 	case ACTION_RAFT_SEND:
@@ -92,6 +94,8 @@ static inline void execute(struct shards *s, uint16_t shard)
 		} else if (a->kind == ACTION_PERSIST) {
 			log_update(s->log, shard, a);
 			s->shrink = a->entry;
+			if (s->watchers.feed.topic_count != 0)
+				feed_note(&s->watchers.feed, shard, a->entry);
 			if (s->base->tap.want == TAP_ALL)
 				tapping_logged(s->base, shard, a);
 		} else {
@@ -244,6 +248,8 @@ static __attribute__((noinline)) enum step_next step_apply(struct shards *s, uin
 	if (!ev->entry || ev->entry->version == before)
 		return next;
 	compaction_on_apply(s->log, shard, ev->entry);
+	if (s->watchers.feed.topic_count != 0)
+		feed_note(&s->watchers.feed, shard, ev->entry);
 	if (ev->entry->flags & ENTRY_EXPIRED)
 		s->base->count.keys_expired++;
 	return next;

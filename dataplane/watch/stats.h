@@ -100,6 +100,7 @@ _Static_assert(offsetof(struct worker_stats, lag) - offsetof(struct worker_stats
 /* clang-format off */
 #define EXTRA_COUNTERS(X) \
 	X(txn_commits) X(txn_aborts) X(txn_locks_resolved) \
+	X(watchers) X(watch_polls) X(watch_gaps) \
 	X(scan_requests)
 /* clang-format on */
 

@@ -247,6 +247,7 @@ void backup_chain_close(struct backup_chain *c)
 		free(c->link[i].path);
 	free(c->link);
 	backup_set_free(&c->wanted);
+	backup_set_free(&c->deleted);
 	free(c->large);
 	free(c->large_buffer);
 	c->large = NULL;
@@ -344,11 +345,40 @@ static int enter(struct backup_chain *c, uint32_t i)
 	return !rc && c->reader.head.id != l->head.id ? -ESTALE : rc;
 }
 
+/* Load c->deleted. A position is the number of DELETED records up to that point. */
+static int index_deleted(struct backup_chain *c)
+{
+	int rc = backup_set_init(&c->deleted);
+	struct backup_record r;
+	uint64_t *mark;
+
+	if (!rc)
+		rc = enter(c, c->count - 1);
+	while (!rc && (rc = backup_next(&c->reader, &r)) == 1) {
+		rc = 0;
+		if (r.kind == BACKUP_DELETED && (rc = backup_set_add(&c->deleted, &r, &mark)) == 0)
+			*mark = c->reader.seen.deleted;
+	}
+	return rc;
+}
+
+static bool is_cancelled(const struct backup_chain *c, const struct backup_record *r)
+{
+	const uint64_t *mark = c->deleted.count != 0 && c->at == c->count - 1
+				       ? backup_set_find(&c->deleted, r->key, r->key_bytes)
+				       : NULL;
+
+	return mark && *mark > c->reader.seen.deleted;
+}
+
 /* Read a record from the current file, and verify the checksum taken when the value was read. */
 static int next(struct backup_chain *c, struct backup_record *r)
 {
-	int rc = backup_next(&c->reader, r);
+	int rc;
 
+	do
+		rc = backup_next(&c->reader, r);
+	while (rc == 1 && is_cancelled(c, r));
 	if (rc == 1 && r->kind == BACKUP_VALUE && crc32c(r->value, r->value_bytes) != r->value_crc)
 		return -EBADMSG;
 	return rc;
@@ -403,6 +433,8 @@ int backup_chain_check(struct backup_chain *c)
 {
 	int rc = backup_set_init(&c->wanted);
 
+	if (!rc && backup_chain_newest(c)->end.deleted != 0)
+		rc = index_deleted(c);
 	for (uint32_t i = c->count; !rc && i > 0; i--)
 		rc = check(c, i - 1);
 	for (uint64_t i = 0; !rc && i <= c->wanted.mask; i++)
@@ -421,7 +453,7 @@ static bool is_wanted(struct backup_chain *c, const struct backup_record *r)
 	uint64_t *mark;
 
 	if (r->kind != BACKUP_VALUE || c->at == c->count - 1)
-		return r->kind == BACKUP_VALUE;
+		return r->kind == BACKUP_VALUE || (r->kind == BACKUP_DELETED && c->piped);
 	mark = backup_set_find(&c->wanted, r->key, r->key_bytes);
 	if (!mark || *mark != (backup_set_value(&c->wanted, r) | MARK_FOUND))
 		return false;

@@ -33,8 +33,9 @@ struct backup_chain {
 	bool piped;	/* the only backup is a pipe, which can be read once */
 	uint32_t at;	/* index of the file being read */
 	struct backup_reader reader;
-	const char *path;	  /* the file that an error refers to */
-	struct backup_set wanted; /* keys whose value is in an earlier file */
+	const char *path;	   /* the file that an error refers to */
+	struct backup_set wanted;  /* keys whose value is in an earlier file */
+	struct backup_set deleted; /* the position of each key's last DELETED in the newest file */
 	/* Totals computed by backup_chain_check(). `missing` counts values found in no file. */
 	uint64_t values, key_bytes, value_bytes, missing;
 	/*
@@ -61,7 +62,7 @@ struct backup_chain {
  *
  * backup_chain_next() works like backup_next() but returns only BACKUP_VALUE records. A key that
  * changed during the backup may appear twice; unless largest_first is set, the older value is
- * first.
+ * first. A pipe cannot be read ahead, so it also yields BACKUP_DELETED and the records cancelled.
  */
 int backup_chain_open(struct backup_chain *c, const char *const *names, uint32_t count, int fd);
 int backup_chain_check(struct backup_chain *c);

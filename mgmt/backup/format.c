@@ -213,6 +213,7 @@ static int chunk_read(struct backup_reader *r)
 		return -EBADMSG;
 	memcpy(&r->end, chunk + BACKUP_CHUNK_HEAD, sizeof(r->end));
 	r->seen.ended_ms = r->end.ended_ms;
+	r->seen.corrected = min_u64(r->end.corrected, r->seen.deleted);
 	if (memcmp(&r->end, &r->seen, sizeof(r->end)) != 0 || rc != 0)
 		return -EBADMSG;
 	return 0;

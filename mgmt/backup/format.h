@@ -41,7 +41,7 @@
 enum backup_kind {
 	BACKUP_VALUE = 1,     /* a key and its value */
 	BACKUP_UNCHANGED = 2, /* the value is in an earlier backup */
-	BACKUP_DELETED = 3,   /* deleted since the base; the version is 0 */
+	BACKUP_DELETED = 3,   /* cancels all earlier records of the key; the version is 0 */
 };
 
 struct backup_head {
@@ -64,7 +64,7 @@ struct backup_end {
 	uint64_t key_bytes, value_bytes;     /* totals of the BACKUP_VALUE records */
 	uint64_t version_max;		     /* the highest version in any record */
 	uint64_t ended_ms;
-	uint64_t zero;
+	uint64_t corrected; /* DELETED records that start a correction; counted by the caller */
 };
 
 /*

@@ -40,7 +40,9 @@ static bool is_kept(const struct backup_link *link)
 
 static uint64_t key_count(const struct backup_link *link)
 {
-	return link->end.values + link->end.unchanged;
+	uint64_t records = link->end.values + link->end.unchanged;
+
+	return records > link->end.corrected ? records - link->end.corrected : 0;
 }
 
 static int list_own(struct pruning *p)

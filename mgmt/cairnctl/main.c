@@ -232,6 +232,13 @@ static const struct ctl_option options_del[] = {
 	{"yes", NULL, "do not ask for confirmation", 'y'},
 	{0},
 };
+static const struct ctl_option options_kv_watch[] = {
+	OPTIONS_NODES,
+	{"prefix", NULL, "watch all keys that start with KEY", 0},
+	{"changes", NULL, "do not print the initial state", 0},
+	{"count", "N", "exit after this many put and del lines", 0},
+	{0},
+};
 static const struct ctl_option options_get[] = {
 	OPTIONS_KV,
 	{"with-version", NULL, "print VALUE<TAB>VERSION", 0},
@@ -578,6 +585,12 @@ static const struct ctl_command commands[] = {
 	 "else-operations do, and the exit code is 5. Each operation prints its key with\n"
 	 "the value, sum or new version, or only the key if that does not exist.",
 	 options_nodes, kv_txn, 1, 1, CTL_CHANGES},
+	{"kv watch", "KEY", "Print a key or prefix, and then its changes",
+	 "Prints put<TAB>KEY<TAB>VALUE for each existing key, and the line 'synced'. Then\n"
+	 "prints the latest state of each key that changes, with del<TAB>KEY for a deleted\n"
+	 "or expired key. Intermediate values may be skipped. The watch continues after\n"
+	 "node failures. With -o json, prints one object per line, including the version.",
+	 options_kv_watch, kv_watch, 1, 1, CTL_LOOKS},
 	{"kv import", "FILE|-", "Import records from a file or standard input",
 	 "Reads KEY<TAB>VALUE lines or JSON, as printed by kv export. An ambiguous file is\n"
 	 "rejected, and the error suggests a --format.\n"
@@ -611,6 +624,7 @@ static const struct ctl_command commands[] = {
 	 "during the backup is saved with a value that it held at some point during the\n"
 	 "backup. The file gets its final name only when complete, and never overwrites an\n"
 	 "existing file. A truncated backup is invalid.\n"
+	 "Each transaction is included entirely or not at all.\n"
 	 "Use --keep for scheduled backups. Each run adds an incremental backup and prints\n"
 	 "its file name. When there are twice N backups, the oldest are merged.\n"
 	 "To back up from another machine:\n"

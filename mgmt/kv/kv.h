@@ -19,6 +19,7 @@ int kv_ttl(const struct ctl_call *call);
 int kv_expire(const struct ctl_call *call);
 int kv_keep(const struct ctl_call *call);
 int kv_txn(const struct ctl_call *call);
+int kv_watch(const struct ctl_call *call);
 int kv_import(const struct ctl_call *call);
 int kv_export(const struct ctl_call *call);
 int kv_list(const struct ctl_call *call);

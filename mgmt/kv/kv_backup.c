@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * kv_backup.c: `cairnctl backup`. A scan lists the keys and linearizable reads fetch their values,
- * so the backup reflects every write acknowledged before it started.
+ * so the backup reflects every write acknowledged before it started. backup_txns.c then corrects
+ * the keys that transactions have written meanwhile.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,13 +18,13 @@
 #include "mgmt/cli/backup_file.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/backup_directory.h"
+#include "mgmt/kv/backup_txns.h"
 #include "mgmt/kv/kv_backup.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/kv/kv_ttl.h"
-#include "replication/core/crc.h"
 #include "replication/core/types.h"
 
 #define WINDOW	  64u
@@ -37,6 +38,7 @@ struct backup {
 	struct cairn_scan *scan;
 	enum cairn_status ended; /* the status that ended the scan */
 	struct backup_writer file;
+	struct backup_txns txns;
 	int error; /* the first error in writing the file */
 	struct backup_set before;
 	uint64_t base;	/* ID of the base; 0 for a full backup */
@@ -67,6 +69,7 @@ static void add(struct backup *b, const struct backup_record *r)
 {
 	if (!b->error)
 		b->error = backup_add(&b->file, r);
+	backup_txns_note(&b->txns, r);
 }
 
 /* If the base has the same value, write an UNCHANGED record and return true. */
@@ -139,20 +142,13 @@ static bool backup_done_key(void *user, const struct kv_record *r,
 		b->failed++;
 		return false;
 	}
-	add(b, &(struct backup_record) {
-		       .kind = BACKUP_VALUE,
-		       .key_bytes = (uint16_t)r->key_bytes,
-		       .value_bytes = (uint32_t)value.bytes,
-		       .version = result->version.number,
-		       .writer = writer_make((uint8_t)result->version.node,
-					     result->version.incarnation),
-		       .value_crc = crc32c(value.data, value.bytes),
-		       .expires_ms = result->number != 0
-					     ? kv_ttl_now_ms() + (uint64_t)result->number / 1000000
-					     : 0,
-		       .key = r->key,
-		       .value = value.data,
-	       });
+	struct backup_record record =
+		backup_txns_record(&(struct cairn_event) { .key = { r->key, r->key_bytes },
+							   .value = value,
+							   .version = result->version,
+							   .ttl_ns = (uint64_t)result->number });
+
+	add(b, &record);
 	return !b->error;
 }
 
@@ -306,7 +302,7 @@ static int verdict(const struct backup *b, const char *path)
 
 static int finish(struct backup *b, const char *path, const char *since)
 {
-	const struct backup_end *end = &b->file.end;
+	struct backup_end scanned;
 	uint64_t cluster;
 	int rc;
 
@@ -315,6 +311,11 @@ static int finish(struct backup *b, const char *path, const char *since)
 	rc = verdict(b, path);
 	if (!rc && b->base)
 		rc = read_base(b, since, &cluster);
+	scanned = b->file.end;
+	if (!rc && !b->error) {
+		rc = backup_txns_finish(&b->txns);
+		b->error = b->txns.file_error;
+	}
 	if (!rc && !b->error)
 		b->error = backup_finish(&b->file, kv_ttl_now_ms());
 	if (!rc && b->error)
@@ -324,8 +325,11 @@ static int finish(struct backup *b, const char *path, const char *since)
 	if (!rc)
 		output_note("%" PRIu64 " keys copied, %" PRIu64 " unchanged, %" PRIu64
 			    " deleted since; %" PRIu64 " MiB written",
-			    end->values, end->unchanged, end->deleted,
+			    scanned.values, scanned.unchanged, scanned.deleted,
 			    (b->file.written + (1 << 19)) >> 20);
+	if (!rc && b->file.end.corrected != 0)
+		output_note("%" PRIu64 " corrections for keys that changed during the backup",
+			    b->file.end.corrected);
 	return rc;
 }
 
@@ -349,7 +353,11 @@ static int begin(struct backup *b, const char *path, FILE *out)
 	if (rc)
 		return fail_file(path, rc);
 	b->shows = user_is_terminal(STDERR_FILENO);
-	return kv_pipe_run(&b->pipe);
+	b->txns = (struct backup_txns) { .client = b->pipe.target.client,
+					 .file = &b->file,
+					 .patience_ns = b->pipe.record_ns };
+	rc = backup_txns_begin(&b->txns);
+	return rc ? rc : kv_pipe_run(&b->pipe);
 }
 
 /* Write one backup to `out`. */
@@ -365,6 +373,7 @@ static int run(struct backup *b, const char *path, const char *since, FILE *out)
 	if (!rc)
 		rc = finish(b, path, since);
 	cairn_scan_close(b->scan);
+	backup_txns_free(&b->txns);
 	backup_writer_free(&b->file);
 	backup_set_free(&b->before);
 	return rc;

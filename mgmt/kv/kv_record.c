@@ -138,6 +138,7 @@ static void print_argument(FILE *file, const struct cairn_op *op)
 	case CAIRN_GET:
 	case CAIRN_DEL:
 	case CAIRN_EDIT: /* these two are not recorded */
+	case CAIRN_WATCH:
 	case CAIRN_TXN:
 	case CAIRN_TTL:
 		break;

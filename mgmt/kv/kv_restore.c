@@ -24,6 +24,7 @@
 #include "mgmt/kv/kv_text.h"
 #include "mgmt/kv/kv_ttl.h"
 #include "mgmt/kv/redis_users.h"
+#include "mgmt/kv/restore_stream.h"
 #include "replication/core/base.h"
 
 #define WINDOW	  256u
@@ -34,6 +35,9 @@ struct restore {
 	struct backup_chain chain;
 	struct existing_keys existing; /* with --force */
 	struct redis_users users;      /* of the cluster before the restore */
+	struct backup_set streamed;    /* the values restored from a pipe */
+	struct cairn_bytes cancelled;  /* the key of a DELETED record that is still to be applied */
+	bool shared; /* a conflicting key may be a client's, even with the same value */
 	uint64_t restored, bytes, newer, large, failed, shown_ns;
 	uint64_t gone;		 /* conflicts in which the key to overwrite had disappeared */
 	uint64_t expired, timed; /* keys skipped as expired, and keys restored with a TTL */
@@ -92,6 +96,23 @@ static bool must_wait_for_larger(struct restore *re)
 	return bytes < re->group_bytes - re->group_bytes / 32;
 }
 
+static bool apply_cancel(struct restore *re)
+{
+	bool had_ttl = false;
+	enum cairn_status status =
+		restore_stream_cancel(&re->streamed, &re->pipe, re->cancelled, &had_ttl);
+
+	re->cancelled.bytes = 0;
+	if (status == CAIRN_OK) {
+		re->timed -= had_ttl && re->timed != 0;
+		re->restored -= re->restored > re->timed;
+	} else if (status != CAIRN_NOT_FOUND) {
+		re->worst = status;
+		re->failed++;
+	}
+	return re->failed == 0;
+}
+
 static bool restore_next(void *user, struct kv_record *record)
 {
 	struct restore *re = user;
@@ -101,11 +122,19 @@ static bool restore_next(void *user, struct kv_record *record)
 
 	if (must_wait_for_larger(re))
 		return kv_pipe_await(&re->pipe, -1);
-	rc = next_unexpired(re, &r, &ttl_ms);
+	do {
+		if (re->cancelled.bytes != 0 && re->in_flight != 0)
+			return kv_pipe_await(&re->pipe, -1);
+		if (re->cancelled.bytes != 0 && !apply_cancel(re))
+			return false;
+		rc = next_unexpired(re, &r, &ttl_ms);
+		if (rc == 1 && r.kind == BACKUP_DELETED)
+			re->cancelled = (struct cairn_bytes) { r.key, r.key_bytes };
+	} while (re->cancelled.bytes != 0);
 	if (rc == -EAGAIN)
 		return kv_pipe_await(&re->pipe, re->chain.reader.fd);
 	if (rc <= 0) {
-		re->error = rc;
+		re->error = rc != 0 ? rc : re->error;
 		return false;
 	}
 	if (!kv_record_set(record, r.version, (struct cairn_bytes) { r.key, r.key_bytes },
@@ -115,7 +144,8 @@ static bool restore_next(void *user, struct kv_record *record)
 	}
 	re->in_flight++;
 	record->ttl_ns = min_u64(ttl_ms, CAIRN_TIME_MAX / 1000000) * 1000000;
-	if (re->force)
+	if (re->force && !restore_stream_is_cancelled(&re->streamed,
+						      (struct cairn_bytes) { r.key, r.key_bytes }))
 		record->expected = existing_keys_version(
 			&re->existing, (struct cairn_bytes) { r.key, r.key_bytes });
 	return true;
@@ -126,6 +156,13 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 	struct restore *re = user;
 
 	re->in_flight--;
+	/* A conflict may stem from an earlier attempt of the same write. */
+	if (re->chain.piped &&
+	    (result->status == CAIRN_OK || (result->status == CAIRN_CONFLICT && !re->shared)) &&
+	    restore_stream_note(&re->streamed, r, result->status == CAIRN_OK) != 0) {
+		re->error = -ENOMEM;
+		return false;
+	}
 	if (redis_users_is_key((struct cairn_bytes) { r->key, r->key_bytes }) &&
 	    (result->status == CAIRN_CONFLICT ||
 	     (result->status == CAIRN_OK && r->expected.number != 0)))
@@ -187,6 +224,7 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 	if (sum.keys > 0)
 		redis_users_read(&re->users, re->pipe.target.client);
 	re->force = sum.keys > 0 && args_option(call, "force");
+	re->shared = sum.keys > 0 && !re->force && !cairn_unrestored(re->pipe.target.client);
 	if (re->force)
 		return scan_existing(re);
 	if (sum.keys == 0 || args_option(call, "missing"))
@@ -296,6 +334,10 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 			    " keys expired or were deleted during the restore; use --missing to "
 			    "add them",
 			    re->gone);
+	if (re->chain.piped && re->restored != 0 && (kv_signal_caught() || re->failed || re->error))
+		output_note(
+			"warning: if clients used transactions during the backup, repeat this "
+			"restore from a pipe with --force, or it may keep half a transaction");
 	if (kv_signal_caught())
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425",
 				   re->force ? "run the restore again with --force, which also "
@@ -363,8 +405,9 @@ static int run(struct restore *re, const struct ctl_call *call)
 	if (!rc)
 		rc = check_cluster(re, call);
 	re->chain.largest_first = !re->chain.piped;
-	if (!rc && !re->chain.piped)
-		re->error = backup_chain_check(&re->chain);
+	if (!rc)
+		re->error = re->chain.piped ? backup_set_init(&re->streamed)
+					    : backup_chain_check(&re->chain);
 	if (re->error)
 		rc = fail_chain(&re->chain, re->error);
 	if (rc)
@@ -402,6 +445,7 @@ int kv_restore(const struct ctl_call *call)
 	rc = run(&re, call);
 	backup_chain_close(&re.chain);
 	existing_keys_free(&re.existing);
+	backup_set_free(&re.streamed);
 	cairn_close(re.pipe.target.client);
 	if (kv_signal_caught()) /* scripts expect termination by the signal */
 		raise(kv_signal_caught());

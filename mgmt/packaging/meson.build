@@ -5,7 +5,7 @@ library_manual = find_program('library_manual.py')
 header = files('../../dataplane/client/cairn.h')
 product += custom_target('library-manual', input: header, install: true,
   depend_files: ['manual.py', '../../dataplane/client/cairn_scan.h',
-    '../../dataplane/client/cairn_txn.h'],
+    '../../dataplane/client/cairn_txn.h', '../../dataplane/client/cairn_watch.h'],
   output: run_command(library_manual, header, '--list', check: true).stdout().split(),
   install_dir: get_option('prefix') / get_option('mandir') / 'man3',
   command: [library_manual, '@INPUT@', meson.project_version(), '@OUTDIR@'])

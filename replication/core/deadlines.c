@@ -90,6 +90,11 @@ static uint8_t old_among(const struct replica *r, uint8_t nodes, uint8_t capabil
 	return 0;
 }
 
+uint8_t deadlines_node_without(const struct replica *r, uint8_t capability)
+{
+	return old_among(r, others_of(r), capability);
+}
+
 uint8_t deadlines_old_node(const struct replica *r, const struct wire_message *m)
 {
 	struct edit edit = edit_of(m);

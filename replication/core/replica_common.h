@@ -231,6 +231,7 @@ static inline bool replica_in_doubt(const struct replica *r, const struct wire_m
  */
 enum status deadlines_refusal(const struct replica *r, const struct wire_message *m);
 uint8_t deadlines_old_node(const struct replica *r, const struct wire_message *m);
+uint8_t deadlines_node_without(const struct replica *r, uint8_t capability);
 
 /* deadlines_reach_all: who must acknowledge an update now knows what an expiry is. */
 bool deadlines_reach_all(const struct replica *r);

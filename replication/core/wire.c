@@ -2,6 +2,7 @@
 /* Frames and messages: the one place that knows their byte layout. */
 #include "replication/core/wire.h"
 
+#include "replication/core/changes.h"
 #include "replication/core/clocks.h"
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
@@ -81,6 +82,9 @@ static const struct shape shapes[] = {
 	[WIRE_EDIT_DEL] = { REQUEST, UPDATE_FLAGS, true, KEY, EDIT_HEAD_BYTES,
 			    EDIT_VALUE_BYTES_MAX },
 	[WIRE_UNLOCK] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
+	[WIRE_CHANGES] = { REQUEST, CHANGES_KEY | CHANGES_LOCKS | CHANGES_PAUSE, false, 0,
+			   KEY_BYTES_MAX, EXACTLY(0) },
+	[WIRE_PAUSE] = { PEER, 0, false, NO_KEY, EXACTLY(0) },
 	[WIRE_OPENED] = { REPLY, 0, false, NO_KEY, EXACTLY(WIRE_OPEN_BYTES) },
 	[WIRE_RESULT] = { REPLY, WIRE_META, false, NO_KEY, VALUE },
 };

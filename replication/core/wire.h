@@ -107,6 +107,8 @@ enum __attribute__((packed)) wire_type {
 	 * the equivalent EDIT, it can carry a key and a value that both have the maximum size.
 	 */
 	WIRE_UNLOCK = 28,
+	WIRE_CHANGES = 30, /* polls for changed keys (changes.h) */
+	WIRE_PAUSE = 31,   /* between nodes: passes on CHANGES_PAUSE */
 	/* node to client */
 	WIRE_OPENED = 32, /* id: nonce; value: WIRE_OPEN_BYTES, see below */
 	WIRE_RESULT = 33, /* id: request id; status, version; value: GET's, or a number */

@@ -6,6 +6,7 @@
  * before waits until that node can finish nothing any more; a raft shard hands it to its leader,
  * whose log tells whether it was done (raft_shard/request.c).
  */
+#include "replication/core/changes.h"
 #include "replication/hermes/execute.h"
 #include "replication/hermes/hermes_priv.h"
 
@@ -298,12 +299,23 @@ static void on_scan(struct replica *r, const struct event *ev, struct actions *a
 		refuse(a, ev, status);
 }
 
+static void queue_get(struct replica *r, const struct event *ev, struct actions *a)
+{
+	const struct wire_message busy = { WIRE_RESULT, .status = STATUS_BUSY, .ts = { 1, 0 },
+					   .id = ev->message->id };
+
+	if (changes_read_yields(ev->message, hermes_shard_ops(r), r->config.ops_max))
+		replica_reply(a, ev->header->session, &ev->from, &busy);
+	else
+		submit(r, ev, NULL, 0, false, a);
+}
+
 static void on_get(struct replica *r, const struct event *ev, struct actions *a)
 {
 	if (!ev->entry || ev->message->ts.writer == WIRE_READ_HELD ||
 	    value_lock_bits(ev->entry->flags, entry_value(ev->entry)) != 0 ||
 	    deadlines_passed(r, ev->entry) || !read_at_once(r, ev, ENTRY_TOMBSTONE, a))
-		submit(r, ev, NULL, 0, false, a);
+		queue_get(r, ev, a);
 }
 
 /* on_request: the long way. */

@@ -6,6 +6,7 @@
  * read is answered at once by a leader with a lease, else at a read index, one for all that came
  * meanwhile.
  */
+#include "replication/core/changes.h"
 #include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -575,6 +576,14 @@ static void on_read(struct replica *r, struct session *s, const struct event *ev
 		at_once.read = ev->message->ts;
 		at_once.scan = ev->message->type == WIRE_SCAN;
 		shard_read_reply(r, &at_once, ev->entry, true, a);
+		return;
+	}
+	if (status == STATUS_OK &&
+	    changes_read_yields(ev->message, raft_shard_ops(r), r->config.ops_max)) {
+		const struct wire_message busy = { WIRE_RESULT, .status = STATUS_BUSY,
+						   .ts = { 1, 0 }, .id = ev->message->id };
+
+		shard_request_reply(a, s->id, &ev->from, &busy);
 		return;
 	}
 	if (status == STATUS_OK) {

@@ -234,6 +234,7 @@ static void make_op(struct recorder *r, struct slot *s, uint32_t server)
 	case CAIRN_GET:
 	case CAIRN_DEL:
 	case CAIRN_EDIT:
+	case CAIRN_WATCH:
 	case CAIRN_TXN:
 	case CAIRN_TTL:
 		break;

@@ -74,6 +74,10 @@ static const char *type_name(enum wire_type type)
 	case WIRE_EDIT:
 	case WIRE_EDIT_DEL:
 		return "EDIT";
+	case WIRE_CHANGES:
+		return "CHANGES";
+	case WIRE_PAUSE:
+		return "PAUSE";
 	case WIRE_UNLOCK:
 		return "UNLOCK";
 	case WIRE_EXPIRE:

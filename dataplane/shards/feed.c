@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/shards/watchers.h"
+
+#include "replication/core/lock.h"
+
+#define CHANGES_PER_TOPIC    2u
+#define NAME_BYTES_PER_TOPIC 64u
+#define EXPIRE_NS	     30000000000ull
+#define EVICT_NS	     2000000000ull /* a topic idle for this long gives way to a new one */
+#define EXPIRE_BATCH	     64u
+
+uint64_t feed_size(uint32_t capacity)
+{
+	return capacity * (sizeof(struct topic) + sizeof(struct topic_list) + sizeof(uint64_t) +
+			   CHANGES_PER_TOPIC * sizeof(struct change) + NAME_BYTES_PER_TOPIC) +
+	       KEY_BYTES_MAX;
+}
+
+void feed_init(struct feed *f, void *mem, uint32_t capacity, const struct store *store)
+{
+	struct topic *topics = mem;
+
+	*f = (struct feed) { .capacity = capacity, .store = store, .tail = 1, .head = 1 };
+	f->buckets = (void *)(topics + capacity);
+	f->recent = (void *)(f->buckets + capacity);
+	f->changes = (void *)(f->recent + capacity);
+	f->names = (void *)(f->changes + (size_t)capacity * CHANGES_PER_TOPIC);
+	TAILQ_INIT(&f->ready);
+	TAILQ_INIT(&f->lru);
+	for (uint32_t i = 0; i < capacity; i++) {
+		LIST_INIT(&f->buckets[i]);
+		f->recent[i] = 0;
+		LIST_INSERT_HEAD(&f->free, &topics[i], bucket);
+	}
+}
+
+/* ---- the ring -------------------------------------------------------------------------------- */
+
+static struct change *change_at(const struct feed *f, uint64_t number)
+{
+	return &f->changes[number & (f->capacity * CHANGES_PER_TOPIC - 1)];
+}
+
+/* A name does not wrap around, but continues in the slack after the ring. */
+static uint8_t *name_of(const struct feed *f, const struct change *c)
+{
+	return f->names + (c->name_at & (f->capacity * NAME_BYTES_PER_TOPIC - 1));
+}
+
+static bool has_space(const struct feed *f, uint32_t name_bytes)
+{
+	return f->head == f->tail ||
+	       (f->head - f->tail < (uint64_t)f->capacity * CHANGES_PER_TOPIC &&
+		f->names_head + name_bytes - change_at(f, f->tail)->name_at <=
+			(uint64_t)f->capacity * NAME_BYTES_PER_TOPIC);
+}
+
+static void append(struct feed *f, struct topic *t, uint16_t name_bytes)
+{
+	for (; !has_space(f, name_bytes); f->tail++) {
+		const struct change *dropped = change_at(f, f->tail);
+
+		if (dropped->topic->oldest < f->tail) {
+			dropped->topic->oldest = f->tail;
+			dropped->topic->first = dropped->next;
+		}
+	}
+	if (t->last == t->oldest)
+		t->first = f->head;
+	else
+		change_at(f, t->last)->next = f->head;
+	t->last = f->head++;
+	*change_at(f, t->last) = (struct change) { t, 0, f->names_head, name_bytes };
+	f->names_head += name_bytes;
+	TAILQ_CONCAT(&f->ready, &t->waiting, link);
+}
+
+/* Invalidates all cursors of the topic. */
+static void restart(struct feed *f, struct topic *t)
+{
+	append(f, t, 0);
+	t->oldest = t->last;
+}
+
+static uint64_t next_change(const struct feed *f, const struct topic *t, uint64_t cursor)
+{
+	return cursor == t->oldest ? t->first : change_at(f, cursor)->next;
+}
+
+bool feed_is_lagging(const struct feed *f, const struct topic *t, uint64_t cursor)
+{
+	if (cursor == t->last)
+		return false;
+	cursor = next_change(f, t, cursor);
+	return f->head - cursor > f->capacity * CHANGES_PER_TOPIC / 4 ||
+	       f->names_head - change_at(f, cursor)->name_at >
+		       f->capacity * NAME_BYTES_PER_TOPIC / 4;
+}
+
+uint16_t feed_read(struct feed *f, struct topic *t, uint64_t *cursor, uint8_t *value,
+		   uint32_t bytes_max)
+{
+	uint16_t bytes = 1;
+
+	if (t->start < f->reset[t->shard]) {
+		restart(f, t);
+		t->start = t->last;
+	}
+	value[0] = 0;
+	if (*cursor < t->oldest || *cursor > t->last ||
+	    (*cursor != t->oldest && change_at(f, *cursor)->topic != t)) {
+		value[0] = CHANGES_GAP;
+		*cursor = t->last;
+	}
+	while (*cursor != t->last) {
+		uint64_t next = next_change(f, t, *cursor);
+		const struct change *c = change_at(f, next);
+
+		if (bytes != 1 && bytes + 2u + c->name_bytes > bytes_max) {
+			value[0] = CHANGES_MORE;
+			break;
+		}
+		store_u16(value + bytes, c->name_bytes);
+		memcpy(value + bytes + 2, name_of(f, c), c->name_bytes);
+		bytes = (uint16_t)(bytes + 2 + c->name_bytes);
+		*cursor = next;
+	}
+	t->served = max_u64(t->served, *cursor);
+	return bytes;
+}
+
+/* ---- topics ---------------------------------------------------------------------------------- */
+
+static uint64_t topic_id(uint64_t name_hash, uint16_t shard, uint8_t kind)
+{
+	return name_hash + (uint64_t)kind * SHARDS_MAX + shard;
+}
+
+static struct topic *find(const struct feed *f, uint64_t id)
+{
+	struct topic *t = LIST_FIRST(&f->buckets[id & (f->capacity - 1)]);
+
+	while (t && t->id != id)
+		t = LIST_NEXT(t, bucket);
+	return t;
+}
+
+static bool remove_if_idle(struct feed *f, uint64_t now_ns, uint64_t idle_ns)
+{
+	struct topic *t = TAILQ_FIRST(&f->lru);
+
+	if (!t || t->holds != 0 || now_ns < t->used_ns + idle_ns)
+		return false;
+	f->topic_count--;
+	f->key_topics -= t->kind == CHANGES_KEY;
+	if (t->kind == 0 && --f->length_topics[t->name_bytes] == 0) {
+		uint32_t i = 0;
+
+		while (f->lengths[i] != t->name_bytes)
+			i++;
+		f->lengths[i] = f->lengths[--f->length_count];
+	}
+	TAILQ_REMOVE(&f->lru, t, lru);
+	LIST_REMOVE(t, bucket);
+	LIST_INSERT_HEAD(&f->free, t, bucket);
+	return true;
+}
+
+void feed_expire(struct feed *f, uint64_t now_ns)
+{
+	for (uint32_t i = 0; i < EXPIRE_BATCH; i++)
+		if (!remove_if_idle(f, now_ns, EXPIRE_NS))
+			return;
+}
+
+static struct topic *create(struct feed *f, const struct topic *fields)
+{
+	struct topic *t = LIST_FIRST(&f->free);
+
+	LIST_REMOVE(t, bucket);
+	*t = *fields;
+	t->start = t->oldest = t->last = f->head;
+	TAILQ_INIT(&t->waiting);
+	restart(f, t);
+	LIST_INSERT_HEAD(&f->buckets[t->id & (f->capacity - 1)], t, bucket);
+	f->topic_count++;
+	f->key_topics += t->kind == CHANGES_KEY;
+	if (t->kind == 0 && f->length_topics[t->name_bytes]++ == 0)
+		f->lengths[f->length_count++] = t->name_bytes;
+	return t;
+}
+
+struct topic *feed_topic(struct feed *f, uint16_t shard, const struct wire_message *request,
+			 uint64_t now_ns)
+{
+	uint8_t kind = request->flags & (CHANGES_KEY | CHANGES_LOCKS);
+	uint64_t id = topic_id(store_hash(f->store, request->key, request->key_bytes), shard, kind);
+	struct topic *t = find(f, id);
+
+	/* Watches leave a few topics free, so that they cannot prevent a backup. */
+	if (t)
+		TAILQ_REMOVE(&f->lru, t, lru);
+	else if (f->topic_count < f->capacity - (kind == CHANGES_LOCKS ? 0 : f->capacity / 16) ||
+		 remove_if_idle(f, now_ns, EVICT_NS))
+		t = create(f, &(struct topic) { .id = id,
+						.shard = shard,
+						.name_bytes = request->key_bytes,
+						.kind = kind });
+	else
+		return NULL;
+	t->used_ns = now_ns;
+	TAILQ_INSERT_TAIL(&f->lru, t, lru);
+	return t;
+}
+
+/* ---- updates --------------------------------------------------------------------------------- */
+
+/* Returns whether the change names the key and all clients have yet to receive it. */
+static bool is_unread(const struct feed *f, const struct topic *t, uint64_t number,
+		      const struct entry *e)
+{
+	const struct change *c = change_at(f, number);
+
+	return number >= f->tail && number > max_u64(t->served, t->oldest) && c->topic == t &&
+	       c->name_bytes == e->key_bytes && memcmp(name_of(f, c), e->blob, e->key_bytes) == 0;
+}
+
+static void note_prefix(struct feed *f, uint16_t shard, uint8_t kind, const struct entry *e,
+			uint32_t length)
+{
+	struct topic *t = find(f, topic_id(store_hash(f->store, e->blob, length), shard, kind));
+	uint64_t *recent = t ? &f->recent[(e->hash ^ t->id) & (f->capacity - 1)] : NULL;
+
+	if (!t || is_unread(f, t, *recent, e))
+		return;
+	append(f, t, e->key_bytes);
+	*recent = t->last;
+	memcpy(name_of(f, change_at(f, t->last)), e->blob, e->key_bytes);
+}
+
+/*
+ * A write lock counts as a change, because its transaction commits before the value is installed
+ * (W-LOCKS). A client's read waits for the lock, and drops a version that it already has.
+ */
+void feed_note(struct feed *f, uint16_t shard, const struct entry *e)
+{
+	struct topic *t;
+
+	if (lock_is_record(e->blob, e->key_bytes))
+		return;
+	if (value_lock_bits(e->flags, entry_value(e)) & META_WRITABLE)
+		note_prefix(f, shard, CHANGES_LOCKS, e, 0);
+	t = f->key_topics != 0 ? find(f, topic_id(e->hash, shard, CHANGES_KEY)) : NULL;
+	if (t)
+		restart(f, t);
+	for (uint32_t i = 0; i < f->length_count; i++)
+		if (f->lengths[i] <= e->key_bytes)
+			note_prefix(f, shard, 0, e, f->lengths[i]);
+}

@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/shards/shards.h"
+
+#define CAPACITY_MIN	 64u
+#define CAPACITY_MAX	 16384u
+#define KEYS_PER_WATCHER 16u
+#define RESPONSES_MAX	 32u /* per poll iteration */
+#define SEARCH_MAX	 64u
+#define MS		 1000000ull
+#define PAUSE_NS	 (100 * MS) /* per request */
+#define CYCLE_NS	 (2000 * MS)
+#define UNPAUSED_NS	 (1000 * MS) /* at the end of each cycle */
+
+static uint32_t capacity_of(const struct store_config *store)
+{
+	uint32_t capacity = CAPACITY_MIN;
+
+	while (capacity < CAPACITY_MAX && capacity * KEYS_PER_WATCHER < store->keys_max)
+		capacity *= 2;
+	return capacity;
+}
+
+uint64_t watchers_size(const struct store_config *store)
+{
+	return capacity_of(store) * sizeof(struct watcher) + feed_size(capacity_of(store));
+}
+
+void watchers_init(struct shards *s, void *mem)
+{
+	uint32_t capacity = capacity_of(&s->base->config.store);
+	struct watchers *w = &s->watchers;
+	struct watcher *all = mem;
+
+	TAILQ_INIT(&w->held);
+	TAILQ_INIT(&w->free);
+	for (uint32_t i = 0; i < capacity; i++)
+		TAILQ_INSERT_TAIL(&w->free, &all[i], link);
+	feed_init(&w->feed, all + capacity, capacity, s->store);
+}
+
+/* ---- pausing transactions for a backup ------------------------------------------------------- */
+
+static void extend_pause(struct watchers *w, uint64_t now_ns)
+{
+	if (now_ns >= w->cycle_end_ns)
+		w->cycle_end_ns = now_ns + CYCLE_NS;
+	w->pause_end_ns = min_u64(now_ns + PAUSE_NS, w->cycle_end_ns - UNPAUSED_NS);
+}
+
+static bool is_paused(const struct watchers *w, const struct wire_message *m, uint64_t now_ns)
+{
+	return now_ns < w->pause_end_ns && lock_is_record(m->key, m->key_bytes) &&
+	       edit_of(m).change == EDIT_LOCK_WRITE;
+}
+
+static void pause_all_nodes(struct shards *s, uint16_t shard)
+{
+	uint32_t peers = replica_push_peers(s->base->replica[shard]) & ~(1u << s->base->sb.node);
+
+	extend_pause(&s->watchers, s->base->now_ns);
+	tx_peers(s->tx, shard, peers & s->nodes, &(struct wire_message) { .type = WIRE_PAUSE });
+}
+
+/* ---- responses ------------------------------------------------------------------------------- */
+
+static uint32_t own_writer(const struct shards *s)
+{
+	return writer_make(s->base->sb.node, s->base->sb.incarnation);
+}
+
+static void reply(struct shards *s, uint16_t shard, const struct watcher *q, struct wire_message m)
+{
+	m.type = WIRE_RESULT;
+	m.id = q->request;
+	tx_client(s->tx, shard,
+		  &(struct action) { .kind = ACTION_REPLY,
+				     .message = m,
+				     .session = q->session,
+				     .client = q->from });
+}
+
+static void respond(struct shards *s, const struct watcher *q)
+{
+	uint32_t bytes_max =
+		routes_client_bytes(s->tx, q->from.ip) - WIRE_HEADER_BYTES - WIRE_MESSAGE_BYTES;
+	uint8_t value[VALUE_BYTES_MAX];
+	struct wire_message m = { .ts = { q->cursor, own_writer(s) }, .value = value };
+
+	m.value_bytes = feed_read(&s->watchers.feed, q->topic, &m.ts.version, value,
+				  min_u32(bytes_max, sizeof(value)));
+	if ((value[0] & CHANGES_GAP) && q->cursor != 0 && q->topic->kind != CHANGES_KEY)
+		s->base->extra.watch_gaps++;
+	if (q->topic->kind == CHANGES_LOCKS &&
+	    feed_is_lagging(&s->watchers.feed, q->topic, m.ts.version))
+		pause_all_nodes(s, q->topic->shard);
+	reply(s, q->topic->shard, q, m);
+}
+
+/* A prefix watch polls every shard, but counts once. */
+static bool is_counted(const struct topic *t)
+{
+	return t->kind == CHANGES_KEY || t->shard == 0;
+}
+
+static void hold(struct shards *s, const struct watcher *request)
+{
+	struct watchers *w = &s->watchers;
+	struct watcher *q = TAILQ_FIRST(&w->free);
+
+	TAILQ_REMOVE(&w->free, q, link);
+	*q = *request;
+	TAILQ_INSERT_TAIL(&q->topic->waiting, q, link);
+	TAILQ_INSERT_TAIL(&w->held, q, held);
+	q->topic->holds++;
+	s->base->extra.watchers += is_counted(q->topic);
+}
+
+static void release(struct shards *s, struct watcher *q, struct watcher_list *list)
+{
+	TAILQ_REMOVE(list, q, link);
+	TAILQ_REMOVE(&s->watchers.held, q, held);
+	TAILQ_INSERT_HEAD(&s->watchers.free, q, link);
+	q->topic->holds--;
+	s->base->extra.watchers -= is_counted(q->topic);
+	if (!s->base->apart)
+		respond(s, q);
+}
+
+uint64_t watchers_deadline_ns(const struct watchers *w)
+{
+	if (TAILQ_EMPTY(&w->held))
+		return UINT64_MAX;
+	return TAILQ_EMPTY(&w->feed.ready) ? TAILQ_FIRST(&w->held)->due_ns : 0;
+}
+
+uint32_t watchers_poll(struct shards *s)
+{
+	struct watchers *w = &s->watchers;
+	uint32_t count = 0;
+
+	for (; count < RESPONSES_MAX && watchers_deadline_ns(w) <= s->base->now_ns; count++) {
+		struct watcher *oldest = TAILQ_FIRST(&w->held);
+
+		if (TAILQ_EMPTY(&w->feed.ready))
+			release(s, oldest, &oldest->topic->waiting);
+		else
+			release(s, TAILQ_FIRST(&w->feed.ready), &w->feed.ready);
+	}
+	return count;
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+static bool is_valid(const struct wire_message *m)
+{
+	if (m->flags & CHANGES_LOCKS)
+		return m->key_bytes == 0 && !(m->flags & CHANGES_KEY);
+	return m->flags == 0 || (m->flags == CHANGES_KEY && m->key_bytes != 0);
+}
+
+/* Returns the response that refuses the request, or one with STATUS_OK. */
+static struct wire_message refusal(struct shards *s, const struct wire_header *h,
+				   const struct wire_message *m)
+{
+	struct replica *r = s->base->replica[h->shard];
+	uint8_t old_node = replica_old_node(r, WIRE_KNOWS_CHANGES);
+
+	if (!replica_client(r, h->session).known)
+		return (struct wire_message) { .status = STATUS_NO_SESSION };
+	if (!is_valid(m))
+		return (struct wire_message) { .status = STATUS_BAD_REQUEST };
+	if (s->base->failed)
+		return (struct wire_message) { .status = STATUS_NOT_SERVING };
+	if (old_node != 0 && !(m->flags & CHANGES_LOCKS))
+		return (struct wire_message) { .status = STATUS_OLD_RELEASE,
+					       .ts = { old_node, 0 } };
+	return (struct wire_message) { .status = STATUS_OK };
+}
+
+/* Releases the held copy of a request that its client has hurried, if that copy is recent. */
+static bool release_copy(struct shards *s, const struct watcher *request)
+{
+	struct watcher *q = TAILQ_LAST(&request->topic->waiting, watcher_list);
+
+	for (uint32_t i = 0; q && i < SEARCH_MAX; i++, q = TAILQ_PREV(q, watcher_list, link)) {
+		if (q->session == request->session && q->request == request->request) {
+			release(s, q, &q->topic->waiting);
+			return true;
+		}
+	}
+	return false;
+}
+
+static void on_request(struct shards *s, const struct frame_info *info, const struct wire_header *h,
+		       const struct wire_message *m)
+{
+	struct wire_message refused = refusal(s, h, m);
+	struct watcher q = {
+		.session = h->session,
+		.request = m->id,
+		.cursor = m->ts.writer == own_writer(s) ? m->ts.version : 0,
+		.due_ns = s->base->now_ns + min_u32(m->patience_ms, CHANGES_HOLD_MS_MAX) * MS,
+		.from = client_addr_of(&info->source),
+	};
+
+	s->base->extra.watch_polls++;
+	if (refused.status != STATUS_OK) {
+		reply(s, h->shard, &q, refused);
+		return;
+	}
+	if (m->flags & CHANGES_PAUSE)
+		pause_all_nodes(s, h->shard);
+	q.topic = feed_topic(&s->watchers.feed, h->shard, m, s->base->now_ns);
+	if (q.topic && m->patience_ms == 0 && release_copy(s, &q))
+		return;
+	if (q.topic && (m->patience_ms == 0 || q.cursor != q.topic->last))
+		respond(s, &q);
+	else if (q.topic && !TAILQ_EMPTY(&s->watchers.free))
+		hold(s, &q);
+	else
+		reply(s, h->shard, &q, (struct wire_message) { .status = STATUS_BUSY });
+}
+
+bool watchers_receive(struct shards *s, const struct frame_info *info, const struct wire_header *h,
+		      const struct wire_message *m)
+{
+	switch ((int)m->type) {
+	case WIRE_CHANGES:
+		on_request(s, info, h, m);
+		return true;
+	case WIRE_PAUSE:
+		extend_pause(&s->watchers, s->base->now_ns);
+		return true;
+	case WIRE_EDIT:
+		return is_paused(&s->watchers, m, s->base->now_ns) &&
+		       deliver_refusal(s, info, h, m, STATUS_BUSY);
+	case WIRE_COPY:
+	case WIRE_COPIED:
+		feed_reset(&s->watchers.feed, h->shard);
+		return false;
+	default:
+		return false;
+	}
+}

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* cairnctl kv watch: prints the events of a watch, one per line. */
+#include <poll.h>
+#include <unistd.h>
+
+#include "mgmt/cli/user.h"
+#include "mgmt/kv/kv.h"
+#include "mgmt/kv/kv_text.h"
+
+#define NS_PER_MS 1000000u
+#define IDLE_NS	  250000000u /* between checks for a closed pipe */
+
+struct printer {
+	bool json, terminal;
+	bool quiet; /* --changes: the initial state is not printed */
+	bool started, warned;
+	uint64_t left; /* PUT and DELETE events */
+};
+
+static const char *const event_names[] = {
+	[CAIRN_EVENT_PUT] = "put", [CAIRN_EVENT_DELETE] = "del", [CAIRN_EVENT_SYNCED] = "synced"
+};
+
+static void print_json(const struct printer *p, const struct cairn_event *e)
+{
+	json_t *o = json_pack("{s:s}", "event", event_names[e->kind]);
+	char version[CAIRN_VERSION_BYTES];
+
+	if (e->kind != CAIRN_EVENT_SYNCED)
+		json_object_set_new(o, "key", kv_text(e->key.data, e->key.bytes));
+	if (e->kind == CAIRN_EVENT_PUT) {
+		json_object_set_new(o, "value", kv_text(e->value.data, e->value.bytes));
+		json_object_set_new(o, "version",
+				    json_string(cairn_version_print(e->version, version)));
+	}
+	if (e->ttl_ns != 0)
+		json_object_set_new(o, "ttl_ms", json_integer((json_int_t)(e->ttl_ns / NS_PER_MS)));
+	json_dumpf(o, stdout, JSON_COMPACT | (p->terminal ? JSON_ENSURE_ASCII : 0));
+	json_decref(o);
+	putchar('\n');
+}
+
+static void print_text(const struct printer *p, const struct cairn_event *e)
+{
+	bool escaped = p->terminal && !(output_is_harmless(e->key.data, e->key.bytes) &&
+					output_is_harmless(e->value.data, e->value.bytes));
+
+	printf("%s\t", event_names[e->kind]);
+	if (e->kind == CAIRN_EVENT_PUT)
+		kv_text_print(stdout, e->key, e->value, NULL, escaped);
+	else
+		kv_text_print_key(stdout, e->key, escaped);
+}
+
+static void on_event(struct printer *p, const struct cairn_event *e)
+{
+	bool synced = e->kind == CAIRN_EVENT_SYNCED;
+
+	p->started = true;
+	p->warned = false;
+	p->quiet &= !synced;
+	if (p->quiet)
+		return;
+	p->left -= !synced;
+	if (p->json)
+		print_json(p, e);
+	else if (synced)
+		puts(event_names[e->kind]);
+	else
+		print_text(p, e);
+}
+
+static int fail(enum cairn_status status, uint32_t node)
+{
+	struct kv_reason r = kv_reason_of(status);
+	char cure[32];
+
+	if (status == CAIRN_OLD_RELEASE) {
+		r.text = "watches require release 0.2.0 on all nodes";
+		snprintf(cure, sizeof(cure), "upgrade node %u first", node);
+		r.cure = cure;
+	} else if (status == CAIRN_CONFLICT) {
+		r.text = "the cluster has been replaced by a recovered one";
+		r.cure = "start a new watch";
+	} else if (status == CAIRN_BAD_REQUEST) {
+		r.text = "the key is empty";
+		r.cure = "add --prefix to watch all keys";
+	}
+	return output_fail(kv_exit(status), r.id, r.cure, "watch: %s: %s",
+			   cairn_status_name(status), r.text);
+}
+
+/* Lets `kv watch KEY | head -1` end without another event. */
+static bool reader_has_gone(void)
+{
+	return poll(&(struct pollfd) { .fd = STDOUT_FILENO }, 1, 0) > 0;
+}
+
+static int follow(struct printer *p, struct cairn_watcher *watcher)
+{
+	enum cairn_status status = CAIRN_NOT_FOUND;
+	const struct cairn_event *event;
+
+	while (p->left != 0 && !output_broken()) {
+		status = cairn_watch_next(watcher, status == CAIRN_OK ? 0 : IDLE_NS, &event);
+		if (status == CAIRN_OK) {
+			on_event(p, event);
+			continue;
+		}
+		int rc = output_flush();
+
+		if (rc || reader_has_gone())
+			return rc;
+		if (status == CAIRN_NOT_FOUND)
+			continue;
+		if (status != CAIRN_NOT_SERVING || !p->started)
+			return fail(status, cairn_watch_node(watcher));
+		if (!p->warned)
+			output_note("no node is serving; the watch resumes when one does");
+		p->warned = true;
+	}
+	return output_flush();
+}
+
+int kv_watch(const struct ctl_call *call)
+{
+	struct cairn_watch_options options = { .prefix = args_option(call, "prefix") != NULL };
+	struct printer p = { .json = call->format == CTL_JSON,
+			     .terminal = user_is_terminal(STDOUT_FILENO),
+			     .quiet = args_option(call, "changes") != NULL,
+			     .left = UINT64_MAX };
+	struct cairn_watcher *watcher = NULL;
+	enum cairn_status status;
+	struct kv_target target;
+	int rc = args_number(call, "count", (struct ctl_range) { 1, INT64_MAX }, &p.left);
+
+	if (!rc)
+		rc = kv_key(call->argument[0], &options.key);
+	if (!rc)
+		rc = kv_connect(call, 1, &target);
+	if (rc)
+		return rc;
+	status = cairn_watch(target.client, &options, &watcher);
+	rc = status == CAIRN_OK ? follow(&p, watcher) : fail(status, CAIRN_ANY_SERVER);
+	cairn_watch_close(watcher);
+	cairn_close(target.client);
+	return rc;
+}
