@@ -428,6 +428,8 @@ static struct sim_totals sum(const struct options *o, const struct job *jobs)
 		t.scans += j->scans;
 		t.scanned += j->scanned;
 		t.edits += j->edits;
+		t.watch_events += j->watch_events;
+		t.watch_snapshots += j->watch_snapshots;
 		t.txn_commits += j->txn_commits;
 		t.txn_snapshots += j->txn_snapshots;
 		t.txn_resolved += j->txn_resolved;
@@ -477,6 +479,9 @@ static void report(const struct options *o, const struct sim_totals *t, uint64_t
 	       (unsigned long long)t->scanned);
 	printf(", large values %llu, refused for lack of space %llu", (unsigned long long)t->large,
 	       (unsigned long long)t->full);
+	if (o->profile == PROFILE_WATCH)
+		printf(", watch events %llu, snapshots %llu", (unsigned long long)t->watch_events,
+		       (unsigned long long)t->watch_snapshots);
 	if (o->profile == PROFILE_TXN)
 		printf(", transactions %llu, snapshots %llu, locks resolved %llu",
 		       (unsigned long long)t->txn_commits, (unsigned long long)t->txn_snapshots,

@@ -4,7 +4,7 @@ sim_rig_sources = files('main.c', 'plan.c', 'plan_busy.c', 'plan_disaster.c', 'p
   'sim_large.c', 'sim_ledger.c', 'sim_net.c', 'sim_node.c', 'sim_shrink.c', 'sim_trace.c', 'sim_verify.c',
   'sim_view.c', 'sim_watch.c', 'sim_wire.c', 'script.c', 'sim_authority.c', 'sim_copy.c', 'sim_asker.c', 'sim_disaster.c', 'sim_machine.c', 'sim_survivor.c', 'sim_move.c', 'sim_down_notice.c', 'sim_operator.c', 'sim_raft.c', 'sim_renew.c', 'sim_return.c', 'sim_scan.c', 'sim_service.c',
   'plan_overlap.c', 'sim_acked.c', 'sim_adversary.c', 'sim_availability.c', 'sim_damage.c', 'sim_durability.c', 'sim_image.c', 'sim_overlap.c', 'sim_quorum.c',
-  'sim_txn.c', 'txn_load.c')
+  'sim_feed.c', 'sim_txn.c', 'txn_load.c')
 
 # sim_adversary.c checks these calls.
 sim_link_args = '-Wl,--wrap=channel_seal,--wrap=channel_open,--wrap=guard_receive,--wrap=deliver_request'
@@ -46,6 +46,8 @@ endif
 
 # Transactions, with coordinators that die.
 if not meson.is_cross_build()
+  test('sim_watch', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--profile', 'watch', '--seeds', '2'])
   test('sim_txn', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--profile', 'txn', '--seeds', '4'])
 endif
@@ -60,6 +62,7 @@ if sim_long
     'full': [['--profile', 'full', '--seeds', '60'], 600],
     'edits_all': [['--profile', 'edits', '--seeds', '400', '--from', '1001'], 900],
     'hot_all': [['--profile', 'hot', '--seeds', '500', '--combined-min', '200000'], 900],
+    'watch_all': [['--profile', 'watch', '--seeds', '500'], 1800],
     'txn_all': [['--profile', 'txn', '--seeds', '2000'], 1800],
     'push': [['--profile', 'push', '--seeds', '150'], 900],
     'adversary_all': [['--profile', 'adversary', '--seeds', '1000'], 900],

@@ -258,6 +258,7 @@ const char *const plan_profiles[PROFILE_COUNT][2] = {
 	[PROFILE_ADVERSARY] = { "adversary", "all faults, with key rotation and forged frames" },
 	[PROFILE_PUSH] = { "push", "all faults, with many values of 1 to 12 KiB" },
 	[PROFILE_TXN] = { "txn", "all faults, with transactions and coordinators that die" },
+	[PROFILE_WATCH] = { "watch", "the same, with watches" },
 	[PROFILE_OVERLAP] = { "overlap", "crashes and disk damage while other nodes recover" },
 };
 
@@ -773,6 +774,7 @@ static const struct field fields[] = {
 	FIELD(edits_ms),
 	FIELD(edits_think_ns),
 	FIELD(txn_think_ns),
+	FIELD(watches),
 	FIELD(worker.lock_timeout_ns),
 	FIELD(scan_ns),
 	FIELD(worker.scan_keys),

@@ -129,6 +129,7 @@ struct plan {
 	uint64_t edits_think_ns;
 	uint64_t
 		txn_think_ns; /* between the operations of a slot of sim_txn.h; 0: there are none */
+	bool watches;	      /* sim_feed.h */
 	uint64_t scan_ns;     /* between two scans of client 0; 0: it does none */
 	uint64_t return_ns;   /* one crash, after which the node must be back within this; 0: any */
 	uint64_t safety_ns;   /* the faulty phase ends here at the latest */
@@ -157,6 +158,7 @@ enum plan_profile {
 	PROFILE_OVERLAP,
 	PROFILE_ADVERSARY,
 	PROFILE_TXN,
+	PROFILE_WATCH,
 	PROFILE_COUNT
 };
 

@@ -122,10 +122,11 @@ static void draw_plan(struct sim *s, uint64_t seed, uint32_t nodes)
 {
 	if (s->ends_badly && s->profile == PROFILE_DEFAULT)
 		plan_disaster(&s->plan, seed, nodes);
-	else if (s->profile == PROFILE_TXN)
+	else if (s->profile == PROFILE_TXN || s->profile == PROFILE_WATCH)
 		sim_txn_plan(&s->plan, seed, nodes);
 	else
 		plan_draw(&s->plan, seed, nodes, s->profile);
+	s->plan.watches = s->profile == PROFILE_WATCH;
 	if (!s->ends_badly && (s->profile <= PROFILE_FULL || s->profile == PROFILE_EDITS))
 		plan_add_disk_checks(&s->plan, seed);
 	if (s->engine >= 0)
@@ -403,7 +404,8 @@ static void stuck(struct sim *s)
 	if (s->phase == PHASE_QUIET && !sim_edits_gone(s))
 		snprintf(why, sizeof(why), "; D-GONE: a key with a deadline is still there");
 	if (s->phase == PHASE_QUIET && !sim_txn_resolved(s))
-		snprintf(why, sizeof(why), "; T-RESOLVED: a key is still locked");
+		snprintf(why, sizeof(why),
+			 "; T-RESOLVED, W-CONVERGE: a lock remains or a watch lags");
 	explain_logs(s, logs, sizeof(logs));
 	sim_violation(s,
 		      "stuck in phase %u: %u client operations open, %u of %u final ones done, "

@@ -63,7 +63,7 @@ struct sim_totals {
 	uint64_t undecided;	 /* keys with too many updates of unknown outcome to be judged */
 	uint64_t combined;	 /* requests that committed as part of another request's update */
 	uint64_t unchanged;	 /* seeds in which nobody came or went, and nobody asked for it */
-	uint64_t txn_commits, txn_snapshots, txn_resolved;
+	uint64_t txn_commits, txn_snapshots, txn_resolved, watch_events, watch_snapshots;
 	uint64_t virtual_ns;
 #define SIM_FAULT(name) uint64_t name;
 	SIM_FAULTS(SIM_FAULT)

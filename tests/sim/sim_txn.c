@@ -18,6 +18,7 @@ struct sim_txn {
 	uint64_t look_ns; /* the stores are not searched for locks again before this time */
 	struct txn_client *client[SIM_CLIENTS_MAX];
 	struct txn_load load;
+	struct sim_feed feed;
 };
 
 struct sim_txn *sim_txn_create(void)
@@ -31,6 +32,7 @@ struct sim_txn *sim_txn_create(void)
 static void destroy_clients(struct sim_txn *t)
 {
 	t->sim = NULL;
+	sim_feed_stop(&t->feed);
 	for (uint32_t i = 0; i < SIM_CLIENTS_MAX; i++) {
 		txn_client_destroy(t->client[i]);
 		t->client[i] = NULL;
@@ -109,6 +111,8 @@ void sim_txn_reset(struct sim *s)
 	options.large_values = rng_chance(&t->rng, 400000);
 	options.ttl_ms = (uint32_t)RNG_PICK(&t->rng, 0, 2, 10);
 	txn_load_init(&t->load, &options, s->seed, &s->now_ns);
+	if (s->plan.watches)
+		sim_feed_start(s, &t->feed, &t->load);
 	memset(t->due_ns, 0, sizeof(t->due_ns));
 	for (uint32_t i = 0; i < s->plan.clients; i++) {
 		struct txn_client_config config = { .core = s->client[i].core,
@@ -152,6 +156,8 @@ uint64_t sim_txn_turn(struct sim *s, uint32_t client)
 		if (t->due_ns[i] <= s->now_ns)
 			start_slot(s, client, i);
 	txn_client_poll(t->client[client], s->now_ns);
+	if (client == 0)
+		due_ns = sim_feed_turn(s, &t->feed);
 	for (uint32_t i = client; i < TXN_LOAD_SLOTS; i += s->plan.clients)
 		due_ns = min_u64(due_ns, t->due_ns[i]);
 	return due_ns;
@@ -171,6 +177,26 @@ void sim_txn_report(void *context, const struct abandoned_lock *lock)
 
 /* ---- final checks ---------------------------------------------------------------------------- */
 
+static bool watches_agree(struct sim *s, uint32_t index)
+{
+	uint8_t name[KEY_BYTES_MAX];
+	uint16_t bytes = txn_load_name(&s->txn->load, index, name);
+	uint16_t worker = slot_shard_of_key(name, bytes, s->plan.shards) % s->plan.workers;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		if (!sim_node_holds(s, n))
+			continue;
+		struct store *store = worker_store(s->node[n].worker[worker].worker);
+		const struct entry *e =
+			store_find(store, store_hash(store, name, bytes), name, bytes);
+
+		if ((!e || e->state == HERMES_VALID) &&
+		    !sim_feed_agrees(&s->txn->feed, index, e && entry_exists(e) ? e : NULL))
+			return false;
+	}
+	return true;
+}
+
 bool sim_txn_resolved(struct sim *s)
 {
 	if (!s->txn->sim)
@@ -189,6 +215,12 @@ bool sim_txn_resolved(struct sim *s)
 				s->txn->look_ns = s->now_ns + LOOK_NS;
 				return false;
 			}
+		}
+	}
+	for (uint32_t i = 0; s->plan.watches && i < SIM_FEED_KEYS; i++) {
+		if (!watches_agree(s, i)) {
+			s->txn->look_ns = s->now_ns + LOOK_NS;
+			return false;
 		}
 	}
 	return true;
@@ -241,6 +273,8 @@ void sim_txn_count(const struct sim *s, struct sim_totals *totals)
 {
 	if (!s->txn->sim)
 		return;
+	totals->watch_events += s->txn->feed.events;
+	totals->watch_snapshots += s->txn->feed.snapshots;
 	totals->txn_commits += s->txn->load.commits;
 	totals->txn_snapshots += s->txn->load.snapshots;
 	for (uint32_t i = 0; i < s->plan.clients; i++)

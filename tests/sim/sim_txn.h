@@ -10,7 +10,7 @@
 #ifndef CAIRN_TESTS_SIM_SIM_TXN_H
 #define CAIRN_TESTS_SIM_SIM_TXN_H
 
-#include "tests/sim/txn_load.h"
+#include "tests/sim/sim_feed.h"
 
 #define SIM_TXN_OPS 16u /* that a client's core needs for this profile */
 
@@ -33,7 +33,7 @@ void sim_txn_done(struct sim *s, const struct client_completion *done);
 /* The report_lock function of a worker. The context is its struct sim_node. */
 void sim_txn_report(void *context, const struct abandoned_lock *lock);
 
-/* Returns whether no node holds a lock. sim_txn_quiet and sim_txn_verify follow. */
+/* Returns whether no lock remains and all watches are current. The next two calls follow. */
 bool sim_txn_resolved(struct sim *s);
 void sim_txn_quiet(struct sim *s);
 void sim_txn_verify(struct sim *s);

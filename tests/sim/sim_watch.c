@@ -393,7 +393,7 @@ static void request_frame(struct sim *s, uint32_t client, const struct wire_head
 		s->watch->client_number[client][h->shard % SHARDS] = m->id;
 		return;
 	}
-	if (is_aside(s, m))
+	if (is_aside(s, m) || m->type == WIRE_CHANGES)
 		return;
 	key = m->type == WIRE_SCAN ? 0 : key_named(s, m);
 	q = request_find(s, client, h->shard, m->id);

@@ -265,7 +265,7 @@ bool txn_load_start(struct txn_load *l, uint32_t slot, const struct txn_load_rou
 						   s->name[i])
 		};
 	}
-	if (slot % 3 != 2 && rng_chance(&l->rng, 800000))
+	if (l->options.only_txns || (slot % 3 != 2 && rng_chance(&l->rng, 800000)))
 		start_txn(s, route);
 	else
 		start_single(s, route);
@@ -288,6 +288,18 @@ void txn_load_final(struct txn_load *l, uint32_t index, const struct entry *e)
 				: (uint16_t)(value_length(v.flags, v.data, v.bytes) - LARGE_BYTES);
 	op->seen[key] |= value_is_timed(e->flags, entry_value(e)) ? CHECK_TXN_EXPIRES : 0;
 	note_version(l, g, key, op->seen[key], entry_visible_ts(e));
+}
+
+void txn_load_observe(struct txn_load *l, uint32_t group, uint8_t keys, const uint16_t *values,
+		      uint64_t start_ns)
+{
+	struct check_txn *op;
+
+	if (l->group[group].count >= GROUP_OPS)
+		return;
+	op = add_op(l, &l->group[group], start_ns);
+	op->equal = keys;
+	memcpy(op->seen, values, sizeof(op->seen));
 }
 
 bool txn_load_check(struct txn_load *l)

@@ -22,6 +22,7 @@
 struct txn_load_options {
 	bool long_keys;			/* one key of each group has the maximum length */
 	bool full_values, large_values; /* some values fill a message, or exceed it */
+	bool only_txns;			/* no single-key operations */
 	uint32_t ttl_ms;		/* some values have a TTL up to this, unless it is 0 */
 };
 
@@ -79,6 +80,10 @@ uint16_t txn_load_name(const struct txn_load *l, uint32_t index, uint8_t *name);
 
 /* Records the committed state of a key as a final read. `e` may be NULL. */
 void txn_load_final(struct txn_load *l, uint32_t index, const struct entry *e);
+
+/* Records a read that ends now, unless the history is long. `keys` is a bitmap. */
+void txn_load_observe(struct txn_load *l, uint32_t group, uint8_t keys, const uint16_t *values,
+		      uint64_t start_ns);
 
 /* Checks all histories. Returns false if l->violation is set. */
 bool txn_load_check(struct txn_load *l);

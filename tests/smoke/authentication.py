@@ -26,6 +26,8 @@ def credentials(lab):
     lab.ctl("kv", "put", "shop/a", "-", *endpoints, data=large, code=0, **shop)
     expect(lab.ctl("kv", "get", "shop/a", *endpoints, **shop).out == large + "\n", "a large value")
     expect(lab.ctl("kv", "list", "shop/", **shop).out == "shop/a\n", "a scan of its own prefix")
+    for watch, code in (["shop/a"], 0), (["--prefix", "shop/"], 0), (["--prefix", "shop"], 4):
+        lab.ctl("kv", "watch", *watch, "--count", 1, code=code, **shop)
     for command in ["get", "private"], ["put", "private", "y"], ["list"], ["count", "sho"]:
         lab.ctl("kv", *command, *endpoints, code=4, **shop)
     lab.ctl("client", "rotate", "shop", "--out", key + "2", code=0)

@@ -7,6 +7,8 @@ endif
 
 programs = lab_programs + [cairn_bench, cairn_check, cairn_example, cairn_example_lock,
   cairn_example_txn, cairn_shared]
+programs += executable('bank', 'bank.c', dependencies: cairn_dep)
+programs += executable('watch_api', 'watch_api.c', dependencies: cairn_dep)
 # Fault injection through LD_PRELOAD.
 foreach name : ['last_write', 'unreadable']
   programs += shared_library(name, name + '.c', dependencies: dependency('dl'))
@@ -75,6 +77,7 @@ smoke_tests = {
     'shared_memory_secure': {'timeout': 180},
     'shared_memory': {'timeout': 180},
     'transactions': {'timeout': 240},
+    'watches': {'timeout': 400},
   },
   'operations': {
     'bad_input': {'timeout': 120, 'short': ['hermes']},

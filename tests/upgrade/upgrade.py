@@ -124,11 +124,15 @@ def no_transactions_yet(cluster, old):
                               data="put timed-txn x").err
         expect(f"upgrade node {old} first" in error, f"the error names another node: {error}")
     cluster.ctl("kv", "get", "timed-txn", code=3)
+    error = cluster.error("CAIRN-0429", 1, "kv", "watch", "timed-txn").err
+    expect(f"upgrade node {old} first" in error, f"the error names another node: {error}")
+    cluster.ctl("backup", "-", code=0, text=False)
 
 
 def transactions(cluster):
     """The old release's client reads a key that has been locked, with its original version."""
     until(lambda: cluster.ctl("kv", "txn", "-", data="put timed-txn x").code == 0, 20, "a commit")
+    cluster.ctl("kv", "watch", "timed-txn", "--count", 1, code=0)
     get = ["kv", "get", "timed-txn", "--with-version"]
     before = cluster.ctl(*get, code=0).out
     cluster.ctl("kv", "txn", "-", data="if absent timed-txn\ndel timed-txn", code=5)

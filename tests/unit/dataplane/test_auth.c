@@ -263,6 +263,7 @@ static void permissions(void **state)
 	} cases[] = {
 		{ WIRE_GET, true, false, 0, 0 },
 		{ WIRE_SCAN, true, false, 0, 0 },
+		{ WIRE_CHANGES, true, false, 0, 0 },
 		{ WIRE_PUT, false, true, 0, 0 },
 		{ WIRE_DEL, false, true, 0, 0 },
 		{ WIRE_CAS, false, true, 0, 0 },

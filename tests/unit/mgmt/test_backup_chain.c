@@ -145,6 +145,32 @@ static int open_named(const char *a, const char *b)
 	return rc;
 }
 
+static void corrections_cancel_earlier_records(void **state)
+{
+	const char *name = "corrected";
+	struct backup_writer w;
+
+	(void)state;
+	night(1);
+	night(2);
+	begin(&w, name, (struct backup_head) { .cluster = 7, .id = 3, .base = 2 });
+	put(&w, "day", 2, NULL, "2");
+	put(&w, "day1", 1, NULL, "of 1");
+	put(&w, "day2", 1, NULL, "of 2");
+	put(&w, "brief", 2, NULL, "here");
+	put(&w, "day3", 1, "cancelled", NULL);
+	for (uint32_t version = 3; version < 5; version++) {
+		put(&w, "brief", 0, NULL, NULL);
+		put(&w, "day", 0, NULL, NULL);
+		put(&w, "day", version, version == 3 ? "cancelled" : "3", NULL);
+	}
+	put(&w, "day3", 0, NULL, NULL);
+	put(&w, "day3", 2, "of 3", NULL);
+	w.end.corrected = 3;
+	end(&w);
+	expect_night(&name, 1, 3);
+}
+
 /* Any number of them, in any order; or the newest alone, with the others beside it. */
 static void many_nights(void **state)
 {
@@ -511,6 +537,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(many_nights, enter_folder, leave_folder),
+		cmocka_unit_test_setup_teardown(corrections_cancel_earlier_records, enter_folder,
+						leave_folder),
 		cmocka_unit_test_setup_teardown(largest_values_come_first, enter_folder,
 						leave_folder),
 		cmocka_unit_test_setup_teardown(retention_notices_lower_versions, enter_folder,

@@ -1,0 +1,168 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""watches.py BUILD_DIR [PART...]: cairnctl kv watch, and bank transfers with backups and faults."""
+import itertools
+import json
+import os
+import signal
+import subprocess
+from pathlib import Path
+
+from lab import Lab, expect, main, note, until, version
+
+ACCOUNTS, BALANCE = 150, 1000
+
+
+class WatchLab(Lab):
+    def recorded(self, args):
+        return list(map(str, args))  # single-key histories cannot express transactions
+
+    def load(self, records):
+        self.ctl("kv", "import", "-", code=0,
+                 data="".join(f"{key}\t{value}\n" for key, value in records))
+
+    def stored(self, prefix):
+        lines = self.ctl("kv", "export", code=0).out.splitlines()
+        return dict(line.split("\t") for line in lines if line.startswith(prefix))
+
+    def total(self, name):
+        sockets = self.description()["control"]
+        lines = "".join(self.ctl("metrics", "--socket", s).out for s in sockets).splitlines()
+        return sum(int(line.split()[1]) for line in lines if line.startswith(name + " "))
+
+
+class Watcher:
+    def __init__(self, lab, *args):
+        self.path = Path(lab.path(f"watch{len(lab.children)}"))
+        with self.path.open("w") as out:
+            self.process = lab.spawn("kv", "watch", "-o", "json", *args, stdout=out)
+        until(lambda: {"event": "synced"} in self.events(), 60, "the watch starts")
+
+    def events(self):
+        return [json.loads(line) for line in self.path.read_text().split("\n")[:-1]]
+
+    def copy(self):
+        expect(self.process.poll() is None, "the watch has ended")
+        values, versions = {}, {}
+        for event in self.events():
+            key = event.get("key")
+            if event["event"] == "del":
+                del values[key]
+            elif key:
+                now = version(event["version"])
+                expect(key not in versions or now > versions[key], f"backwards: {event}")
+                values[key], versions[key] = event["value"], now
+        return values
+
+    def reaches(self, values, what):
+        until(lambda: self.copy() == values, 90, what)
+
+
+def commands(lab):
+    lab.up("--shards", 4, "--workers", 2, "--keys", 10000)
+    lab.load([("a", 1), ("ab", 2), ("b", 3)])
+    expect(lab.ctl("kv", "watch", "a", "--count", 1, code=0).out == "put\ta\t1\n", "text output")
+    lab.ctl("kv", "watch", "", code=2)
+    lab.ctl("kv", "watch", "k" * 513, code=2)
+    key, prefix = Watcher(lab, "a"), Watcher(lab, "--prefix", "a")
+    once = Watcher(lab, "b", "--changes", "--count", 1)
+    expect((key.copy(), prefix.copy()) == ({"a": "1"}, {"a": "1", "ab": "2"}), "the initial state")
+    until(lambda: lab.total("cairn_watchers") == 3, 60, "the metric counts the watches")
+    lab.ctl("kv", "txn", "-", data="if absent b\ndel b", code=5)
+    lab.ctl("kv", "expire", "b", "--ttl", "1h", code=0)
+    expect(once.process.wait(60) == 0 and "ttl_ms" in once.events()[1], "an abort is no change")
+    large = "x" * (1 << 20)
+    lab.ctl("kv", "put", "a", "-", data=large, code=0)
+    lab.ctl("kv", "expire", "ab", "--ttl", "200ms", code=0)
+    for watcher in key, prefix:
+        watcher.reaches({"a": large}, "a large value and an expiry arrive")
+    prefix.process.send_signal(signal.SIGSTOP)
+    lab.ctl("kv", "del", "a", code=0)
+    lab.load((f"a{i:0100}", i) for i in range(5000))
+    prefix.process.send_signal(signal.SIGCONT)
+    prefix.reaches(lab.stored("a"), "a stopped watcher catches up")
+    key.reaches({}, "the deletion arrives")
+    until(lambda: lab.total("cairn_watch_gaps_total") > 0, 60, "the feed has overflowed")
+    subprocess.run([os.path.join(lab.bin, "..", "tests", "smoke", "watch_api"),
+                    ",".join("gw:" + e for e in lab.description()["gateway"])],
+                   env=lab.env, check=True, timeout=200)
+
+
+def expect_total(values, what):
+    total = sum(map(int, values))
+    expect(total == ACCOUNTS * BALANCE, f"{what} has a total of {total}")
+
+
+def snapshot(lab):
+    found = lab.ctl("kv", "txn", "-", "-o", "json", "--timeout", "90s", code=0,
+                    data="\n".join(f"get bank/{i}" for i in range(ACCOUNTS))).json()["results"]
+    expect_total((r.get("value", 0) for r in found), "a snapshot")
+
+
+def restore(lab, path, piped=False, force=False):
+    if not force:
+        lab.ctl("kv", "del", "--prefix", "bank/", "--yes", code=0)
+    lab.ctl("restore", "-" if piped else path, *["--force"] * force, code=0, text=False,
+            data=Path(path).read_bytes() if piped else None)
+    accounts = lab.stored("bank/")
+    expect_total(accounts.values(), f"{path} ({piped=}, {force=})")
+    return accounts
+
+
+def bank(lab):
+    def client():
+        endpoints = ["gw:" + e for e in lab.description()["gateway"]]
+        seed = next(seeds)
+        lab.children.append(subprocess.Popen(
+            [os.path.join(lab.bin, "..", "tests", "smoke", "bank"),
+             ",".join(endpoints[seed % 3:] + endpoints[:seed % 3]), str(ACCOUNTS), str(seed)],
+            env=lab.env))
+        return lab.children[-1]
+
+    def kill_client():
+        expect(clients[0].poll() is None, "a client has failed")
+        clients[0].kill()
+        clients.pop(0).wait()
+
+    lab.up("--shards", 4)
+    lab.load((f"bank/{i}", BALANCE) for i in range(ACCOUNTS))
+    watcher, seeds, files = Watcher(lab, "--prefix", "bank/"), itertools.count(), []
+    clients = [client() for _ in range(4)]
+    corrected = 0
+    for turn, victim in enumerate([None, 0, 1, 2, "all"]):
+        since = ["--since", files[-1]] if turn % 2 else []
+        files.append(lab.path(f"{turn}.backup"))
+        backup = lab.spawn("backup", files[-1], "--rate", 600, *since, stderr=subprocess.PIPE)
+        size = watcher.path.stat().st_size
+        until(lambda: watcher.path.stat().st_size > size + 10000, 90, "transfers commit")
+        kill_client()
+        clients.append(client())
+        if victim is not None:
+            lab.ctl("lab", "kill", victim, code=0)
+            lab.ctl("lab", "start", code=0)
+        snapshot(lab)
+        report = backup.communicate(timeout=200)[1].decode()
+        expect(backup.returncode == 0, report)
+        corrected += "corrections" in report
+        note(" ".join(report.split()))
+        lab.serving(90)
+    expect(corrected > 0, "no backup overlapped a transaction")
+    while clients:
+        kill_client()
+    snapshot(lab)
+    watcher.reaches(lab.stored("bank/"), "the watcher's copy equals the store")
+    for turn, path in enumerate(files):
+        accounts = restore(lab, path)
+        if turn % 2 == 0:
+            expect(restore(lab, path, piped=True, force=turn == 2) == accounts, "a pipe differs")
+    watcher.reaches(accounts, "the watcher follows the restores")
+
+
+def test(build, args):
+    for part in args or ("commands", "bank"):
+        with WatchLab(build) as lab:
+            globals()[part](lab)
+            note(f"{part}: passed")
+
+
+main(test)
