@@ -62,3 +62,5 @@ foreach name : ['kv_load', 'udp_floor']
   executable(name, ['compare' / name + '.c', 'compare/outcome.c', 'histogram.c', 'zipf.c'],
     include_directories: root, dependencies: cc.find_library('m'))
 endforeach
+executable('txn_load', ['compare/txn_load.c', 'compare/outcome.c', 'histogram.c'],
+  include_directories: root, link_with: cairn_shared, dependencies: cc.find_library('m'))

@@ -148,12 +148,13 @@ class Raft(Cairn):
 class Etcd(System):
     name, durable = "etcd", MAJORITY
     note = "etcd: its defaults, which sync the log; linearizable reads; one connection."
+    source = "perf/compare/etcd_load.go"
 
     def prepare(self) -> None:
         program("etcd")
         cache = os.path.join(os.path.dirname(self.setting.build), "go")
         compile_load(["go", "build", "-o", self.work.path("etcd_load"),
-                      "perf/compare/etcd_load.go"], "golang-etcd-server-dev", GO111MODULE="off",
+                      self.source], "golang-etcd-server-dev", GO111MODULE="off",
                      GOFLAGS="", GOPATH="/usr/share/gocode", GOCACHE=os.path.abspath(cache))
 
     def start(self) -> None:
