@@ -13,6 +13,18 @@
 #define WORKER_BATCH_BYTES_MIN	 (128u * 1024u)
 #define WORKER_SEGMENT_BYTES_MIN (2u * WORKER_BATCH_BYTES_MIN)
 
+/*
+ * What a worker shares about its space. A transaction's record and its keys may belong to
+ * different workers, so every worker must keep space for the writes of every record.
+ */
+struct space_share {
+	_Atomic uint64_t record_bytes;	 /* large transaction records in its store */
+	uint8_t gap[THREAD_LINE_BYTES];	 /* the fields below change far more often */
+	_Atomic uint64_t incoming_bytes; /* large values that it is fetching from clients */
+	_Atomic uint64_t headroom;	 /* see admission_headroom */
+	uint8_t end[THREAD_LINE_BYTES];
+};
+
 struct worker_config {
 	uint64_t seed;
 	uint64_t retransmit_ns, replay_ns, hello_ns; /* as in replica_config */
@@ -78,7 +90,8 @@ struct worker_config {
 	 */
 	void (*report_lock)(void *context, const struct abandoned_lock *lock);
 	void *resolver_context;
-	uint64_t lock_timeout_ns; /* at level 0; 0 means LOCK_TIMEOUT_NS */
+	struct space_share *space; /* by worker, initially zero; may be NULL with one worker */
+	uint64_t lock_timeout_ns;  /* at level 0; 0 means LOCK_TIMEOUT_NS */
 	const _Atomic uint64_t *locks_resolved;
 	struct raft_config raft; /* Raft engine: as in replica_config */
 	uint32_t ip[NODES_MAX];	 /* by node, in host byte order; 0 if unknown */

@@ -144,6 +144,16 @@ static void open_record(struct txn_job *j, const struct txn_phase *phase)
 	txn_run(j, phase, 0, 1);
 }
 
+static void delete_spare(struct txn_client *c, uint64_t id, uint8_t server)
+{
+	struct txn_job *j = txn_job_create(c, server, 0);
+
+	if (!j)
+		return;
+	j->id = id;
+	txn_delete_records(j);
+}
+
 /* Returns the ID of a record that is already open, or 0. A busy client opens a replacement. */
 static uint64_t take_spare(struct txn_client *c, uint8_t server)
 {
@@ -158,6 +168,7 @@ static uint64_t take_spare(struct txn_client *c, uint8_t server)
 
 		if (c->now_ns - spare->opened_ns < SPARE_AGE_NS)
 			return spare->id;
+		delete_spare(c, spare->id, server);
 	}
 	return 0;
 }

@@ -8,7 +8,7 @@
 
 #include "dataplane/client/txn_priv.h"
 
-#define JOBS_MAX 256u
+#define JOBS_MAX 1024u
 
 /* ---- releasing the reported keys ------------------------------------------------------------- */
 

@@ -31,19 +31,27 @@ static bool is_admitted(const struct large *l, const struct replica *r,
 }
 
 /*
- * A committed transaction needs space for its record and again for its writes. Every node may be
- * admitting as many records as this one.
+ * A committed transaction needs space for its record, and again for its writes at any worker.
+ * Every node may be admitting as many records as this one. Returns OK, NO_SPACE, or BUSY if the
+ * record would fit without the transfers and transactions in flight.
  */
-static bool record_fits(const struct large *l, const struct wire_message *m, uint32_t bytes)
+static enum status admit_record(const struct large *l, uint32_t bytes)
 {
-	uint64_t needed = 2 * log_coordinators(l->log) * (l->client_log_bytes + bytes);
-	struct store_usage u = store_usage(l->log->store);
+	const struct worker_config *c = &l->base->config;
+	uint64_t headroom = admission_headroom(l->shards), incoming = l->client_log_bytes;
+	uint64_t copies = 2 * log_coordinators(l->log);
 
-	if (!lock_is_record(m->key, m->key_bytes))
-		return true;
-	return u.blob_bytes - u.blob_used + l->bodies->loose_bytes >=
-		       l->shards->low_blob + log_promised_bytes(l->log, needed) &&
-	       log_admits_record(l->log, needed);
+	for (uint16_t w = 0; c->space && w < c->worker_count; w++) {
+		if (w == c->worker_index)
+			continue;
+		headroom = min_u64(headroom, c->space[w].headroom);
+		incoming += c->space[w].incoming_bytes;
+	}
+	if (log_promised_bytes(l->log, copies * (incoming + bytes)) <= headroom)
+		return STATUS_OK;
+	headroom += log_promised_bytes(l->log, 0);
+	return log_promised_bytes(l->log, copies * bytes) <= headroom ? STATUS_BUSY
+								      : STATUS_NO_SPACE;
 }
 
 /*
@@ -55,14 +63,16 @@ static enum status refusal(const struct large *l, const struct replica *r,
 			   const struct wire_message *m, uint32_t bytes, uint32_t limit,
 			   uint8_t old)
 {
+	enum status record =
+		lock_is_record(m->key, m->key_bytes) ? admit_record(l, bytes) : STATUS_OK;
 	bool fits = bytes <= limit;
 
-	if (fits && !is_short(l, bytes) && record_fits(l, m, bytes) && is_admitted(l, r, m))
+	if (fits && !is_short(l, bytes) && record == STATUS_OK && is_admitted(l, r, m))
 		return STATUS_OK;
 	if (m->prior != 0)
 		return STATUS_WAIT;
-	if (fits && lock_is_record(m->key, m->key_bytes) && l->clients != 0)
-		return STATUS_BUSY; /* it may fit after the transfers in flight */
+	if (fits && record == STATUS_BUSY)
+		return STATUS_BUSY;
 	if (fits)
 		return STATUS_NO_SPACE;
 	return old != RAFT_NODE_NONE ? STATUS_OLD_RELEASE : STATUS_TOO_LARGE;

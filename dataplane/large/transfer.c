@@ -21,6 +21,9 @@ static void count(struct large *l, const struct transfer *t, int32_t more)
 	if (t->from == WIRE_NODE_CLIENT) {
 		l->clients += (uint32_t)more;
 		l->client_log_bytes += more * (int64_t)body_log_bytes(t->reference.bytes);
+		if (l->base->config.space)
+			l->base->config.space[l->base->config.worker_index].incoming_bytes =
+				l->client_log_bytes;
 	}
 	l->end = max_u32(l->end, (uint32_t)(t - l->transfers) + 1);
 	while (l->end != 0 && l->transfers[l->end - 1].state == TRANSFER_NONE)

@@ -38,7 +38,7 @@ uint64_t log_usable(const struct log *l)
 /* A third covers the rounding of the allocator and the headers of log records. */
 uint64_t log_promised_bytes(const struct log *l, uint64_t record_bytes)
 {
-	return (l->bodies->record_bytes + record_bytes) * 4 / 3;
+	return (l->bodies->record_bytes + l->other_record_bytes + record_bytes) * 4 / 3;
 }
 
 /* Each level has hysteresis: it ends slightly below the threshold at which it starts. */
@@ -96,9 +96,11 @@ uint64_t log_coordinators(const struct log *l)
 	return max_u64((uint64_t)__builtin_popcount(view->members | view->shadows), 1);
 }
 
-bool log_admits_record(const struct log *l, uint64_t bytes)
+uint64_t log_headroom(const struct log *l)
 {
-	return log_live(l) + log_promised_bytes(l, bytes) <= log_usable(l) / 100 * LOG_OPEN;
+	uint64_t limit = log_usable(l) / 100 * LOG_OPEN;
+
+	return limit - min_u64(limit, log_live(l));
 }
 
 bool log_admits_body(const struct log *l, uint32_t bytes, bool alone, uint64_t coming)

@@ -191,12 +191,35 @@ static void limit_reserve(struct shards *s, const struct store_usage *u)
 	}
 }
 
+uint64_t admission_headroom(const struct shards *s)
+{
+	struct store_usage u = store_usage(s->store);
+	uint64_t bytes = u.blob_bytes - u.blob_used + s->log->bodies->loose_bytes;
+
+	return min_u64(bytes - min_u64(bytes, s->low_blob), log_headroom(s->log));
+}
+
+static void share_space(struct shards *s)
+{
+	const struct worker_config *c = &s->base->config;
+	struct space_share *own = &c->space[c->worker_index];
+
+	if (own->record_bytes != s->log->bodies->record_bytes)
+		own->record_bytes = s->log->bodies->record_bytes;
+	atomic_store_explicit(&own->headroom, admission_headroom(s), memory_order_relaxed);
+	s->log->other_record_bytes = 0;
+	for (uint16_t w = 0; w < c->worker_count; w++)
+		s->log->other_record_bytes += w != c->worker_index ? c->space[w].record_bytes : 0;
+}
+
 void admission_refresh(struct shards *s)
 {
 	struct store_usage u = store_usage(s->store), kept = u;
 	enum space space;
 	bool full;
 
+	if (s->base->config.space)
+		share_space(s);
 	compaction_admit_transfers(s->log);
 	s->log->fill = log_fill(s->log);
 	space = space_of(s, &u);

@@ -1,10 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/shards/shards.h"
+#include "replication/core/slot.h"
 
 /* Additional timeouts for a lock that blocks no request. Clients open records in advance. */
-#define IDLE_KEY    10u
-#define IDLE_RECORD 20u
-#define REMEMBER_NS 10000000000ull /* longer than two passes of the sweep */
+#define IDLE_KEY	10u
+#define IDLE_RECORD	20u
+#define REMEMBER_NS	10000000000ull /* longer than two passes of the sweep */
+#define ACTIVE_NS	10000000000ull
+#define OLD_REPORTS_MAX 256u
+
+static uint64_t timeout_ns(const struct shards *s, uint64_t level, uint32_t idle)
+{
+	uint64_t unit_ns = s->base->config.lock_timeout_ns;
+
+	return (unit_ns != 0 ? unit_ns : LOCK_TIMEOUT_NS) * ((1u << level) + idle);
+}
 
 static uint64_t holder_of(const struct entry *e)
 {
@@ -24,22 +34,19 @@ static void report(const struct shards *s, const struct entry *e)
 /* Watches the key's holder, unless `limit` other transactions await their timeout. */
 static void watch(struct shards *s, const struct entry *e, uint32_t idle, uint32_t limit)
 {
-	uint64_t unit_ns = s->base->config.lock_timeout_ns;
-	struct lock_suspect new = { .holder = holder_of(e), .entry = e }, *oldest = NULL;
+	struct lock_suspect fresh = { .holder = holder_of(e), .entry = e }, *oldest = NULL;
 	struct lock_monitor *m = &s->locks;
 	uint32_t waiting = 0;
 
-	if (new.holder == 0)
+	if (fresh.holder == 0)
 		return;
-	if (unit_ns == 0)
-		unit_ns = LOCK_TIMEOUT_NS;
-	new.due_ns = s->base->now_ns + unit_ns *((1u << (new.holder &LOCK_LEVEL_MAX)) + idle);
+	fresh.due_ns = s->base->now_ns + timeout_ns(s, fresh.holder & LOCK_LEVEL_MAX, idle);
 	for (struct lock_suspect *old = m->suspects; old < m->suspects + m->count; old++) {
-		if (old->holder == new.holder) {
+		if (old->holder == fresh.holder) {
 			if (old->abandoned)
 				report(s, e);
-			else if (new.due_ns < old->due_ns)
-				*old = new;
+			else if (fresh.due_ns < old->due_ns)
+				*old = fresh;
 			return;
 		}
 		waiting += !old->abandoned;
@@ -49,15 +56,53 @@ static void watch(struct shards *s, const struct entry *e, uint32_t idle, uint32
 	if (waiting >= limit)
 		return;
 	if (m->count < LOCK_SUSPECTS_MAX)
-		m->suspects[m->count++] = new;
+		m->suspects[m->count++] = fresh;
 	else if (oldest)
-		*oldest = new;
+		*oldest = fresh;
 }
 
 void lock_monitor_visit(struct shards *s, const struct entry *e)
 {
-	watch(s, e, lock_is_record(e->blob, e->key_bytes) ? IDLE_RECORD : IDLE_KEY,
-	      LOCK_SUSPECTS_MAX / 2);
+	uint16_t shard = slot_shard_of_key(e->blob, e->key_bytes, s->base->sb.shard_count);
+	uint64_t position = s->base->sb.engine == ENGINE_RAFT ? e->version : e->persist_seq;
+	struct lock_monitor *m = &s->locks;
+
+	m->found[shard].now = max_u64(m->found[shard].now, position + 1);
+	if (position >= m->found[shard].old)
+		watch(s, e, lock_is_record(e->blob, e->key_bytes) ? IDLE_RECORD : IDLE_KEY,
+		      LOCK_SUSPECTS_MAX / 2);
+	else if (m->reports++ < OLD_REPORTS_MAX)
+		report(s, e);
+}
+
+static bool is_watched(const struct lock_monitor *m, uint64_t holder)
+{
+	for (uint32_t i = 0; i < m->count; i++)
+		if (m->suspects[i].holder == holder)
+			return true;
+	return false;
+}
+
+bool lock_monitor_defers(struct shards *s, const struct wire_header *h,
+			 const struct wire_message *m)
+{
+	struct replica_client client = replica_client(s->base->replica[h->shard], h->session);
+	const struct entry *e;
+
+	if (!client.known || (client.knows & WIRE_KNOWS_LOCKS) || m->key_bytes == 0 ||
+	    lock_is_step(m))
+		return false;
+	e = store_find(s->store, store_hash(s->store, m->key, m->key_bytes), m->key, m->key_bytes);
+	if (!e || !entry_is_locked(e) ||
+	    (m->type == WIRE_GET && lock_read_status(e, m->ts) != STATUS_BUSY))
+		return false;
+	/* With Raft, an update's best chance is to follow an unlock that is already in the log. */
+	if (m->type != WIRE_GET && s->base->sb.engine == ENGINE_RAFT &&
+	    !is_watched(&s->locks, holder_of(e)))
+		return false;
+	s->locks.blocked_ns = s->base->now_ns;
+	watch(s, e, 0, LOCK_SUSPECTS_MAX);
+	return true;
 }
 
 /* Returns false if the suspect needs no further watching. */
@@ -75,6 +120,17 @@ static bool check(const struct shards *s, struct lock_suspect *suspect)
 	return true;
 }
 
+static void start_period(struct shards *s)
+{
+	struct lock_monitor *m = &s->locks;
+
+	m->period_end_ns = s->base->now_ns + timeout_ns(s, LOCK_LEVEL_MAX, IDLE_RECORD);
+	for (uint16_t shard = 0; shard < s->base->sb.shard_count; shard++) {
+		m->found[shard].old = m->found[shard].recent;
+		m->found[shard].recent = m->found[shard].now;
+	}
+}
+
 void lock_monitor_housekeep(struct shards *s)
 {
 	struct lock_monitor *m = &s->locks;
@@ -88,10 +144,16 @@ void lock_monitor_housekeep(struct shards *s)
 
 		for (uint32_t k = 0; k < seen->blocking_count; k++)
 			watch(s, seen->blocking[k], 0, LOCK_SUSPECTS_MAX);
+		if (seen->blocking_count != 0)
+			m->blocked_ns = b->now_ns;
 		b->extra.txn_commits += seen->commits;
 		b->extra.txn_aborts += seen->aborts;
 		seen->commits = seen->aborts = seen->blocking_count = 0;
 	}
+	m->active = m->blocked_ns != 0 && b->now_ns - m->blocked_ns < ACTIVE_NS;
+	m->reports = 0;
+	if (b->now_ns >= m->period_end_ns)
+		start_period(s);
 	if (b->config.worker_index == 0 && b->config.locks_resolved)
 		b->extra.txn_locks_resolved = *b->config.locks_resolved;
 }

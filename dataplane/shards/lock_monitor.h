@@ -19,6 +19,18 @@ struct lock_suspect {
 };
 
 struct lock_monitor {
+	bool active; /* a lock has recently blocked a request */
+	uint64_t blocked_ns;
+	uint32_t reports; /* of old locks, since the last housekeeping */
+	/*
+	 * By shard, 1 + the highest log position of a lock that the sweep has found: so far, by the
+	 * start of this period, and by the start of the previous one. Locks below `old` have
+	 * outlasted every timeout, and are reported without a place in the table.
+	 */
+	struct {
+		uint64_t now, recent, old;
+	} found[SHARDS_MAX];
+	uint64_t period_end_ns;
 	uint32_t count;
 	struct lock_suspect suspects[LOCK_SUSPECTS_MAX];
 };
@@ -27,6 +39,13 @@ struct shards;
 
 /* The sweep calls this for each locked key. */
 void lock_monitor_visit(struct shards *s, const struct entry *e);
+
+/*
+ * Returns whether to drop a request for a locked key. A client before 0.2.0 gives up after five
+ * refusals, but retransmits until its timeout. Needed only while the monitor is active.
+ */
+bool lock_monitor_defers(struct shards *s, const struct wire_header *h,
+			 const struct wire_message *m);
 
 /* Collects the replicas' lock activity and reports the locks whose timeout has passed. */
 void lock_monitor_housekeep(struct shards *s);

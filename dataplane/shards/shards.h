@@ -179,6 +179,9 @@ bool deliver_refusal(struct shards *s, const struct frame_info *info, const stru
 /* Recomputes free space and the shards' budgets. Call once per poll iteration. */
 void admission_refresh(struct shards *s);
 
+/* Returns how many bytes the writes of transactions may add to both the store and the log. */
+uint64_t admission_headroom(const struct shards *s);
+
 /* Updates update_budget. Call before delivering client updates. */
 void admission_count(struct shards *s);
 

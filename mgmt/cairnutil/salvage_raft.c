@@ -124,7 +124,8 @@ static void execute(struct salvage_replica *r, const struct raft_entry *entry)
 	if (!note_request(r, c.request_id, entry->index) ||
 	    (old && old->ts.version >= entry->index))
 		return;
-	if (c.reads_key)
+	/* A lock can refuse any command. */
+	if (c.reads_key || (r->source->scan.sb.features & FEATURE_LOCKS))
 		guessed |= old ? old->guessed || old->position < r->gap_at : r->gap_at != 0;
 	before.blob = memcpy(blob, c.key, c.key_bytes);
 	before.blob_capacity = sizeof(blob);

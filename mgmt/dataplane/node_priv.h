@@ -76,6 +76,7 @@ struct node {
 	struct node_keys *keys; /* both NULL without a key file */
 	const struct key_board *key_board;
 	struct confirm_board confirm;
+	struct space_share space[WORKERS_MAX];
 	struct membership_state first; /* of founding nodes */
 	bool net_started, memory_huge;
 	bool has_local; /* the port has a netdev for programs of this machine */

@@ -208,6 +208,14 @@ static void give_deadline(const struct edit *edit, struct deadline *old, struct 
 	r->value = value_with(r->value, deadline, r->room);
 }
 
+/* The version of a lock, unless it is 0, limits the size of the locked entry. */
+static bool fits_limit(const struct edit *edit, uint32_t bytes)
+{
+	bool limited = edit_locks(edit) && edit->version.version != 0;
+
+	return bytes <= ENTRY_BYTES_MAX && (!limited || bytes <= edit->version.version);
+}
+
 enum status edit_run(const struct edit *edit, const struct entry *e, struct edit_result *ret)
 {
 	bool exists = e && entry_exists(e);
@@ -220,8 +228,9 @@ enum status edit_run(const struct edit *edit, const struct entry *e, struct edit
 			       ? STATUS_BUSY
 			       : STATUS_CONFLICT;
 	if (edit_is_txn(edit) && lock_run(edit, exists ? e : NULL, ret))
-		return e->key_bytes + ret->value.bytes <= ENTRY_BYTES_MAX ? STATUS_OK
-									  : STATUS_TOO_LARGE;
+		return fits_limit(edit, (uint32_t)e->key_bytes + ret->value.bytes)
+			       ? STATUS_OK
+			       : STATUS_TOO_LARGE;
 	if (!exists && (edit->change == EDIT_NONE || edit->change == EDIT_DELETE))
 		return STATUS_NOT_FOUND;
 	ret->number = 0;

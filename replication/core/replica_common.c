@@ -4,9 +4,6 @@
 #include "replication/core/fetch_stream.h"
 #include "replication/core/scan.h"
 
-/* A COPY carries this much more than a Raft entry on the same path, with compressed headers. */
-#define COPY_ADVANTAGE_BYTES 7u
-
 void replica_begin(struct replica *r, const struct replica_config *config, void *sessions)
 {
 	r->config = *config;
@@ -128,9 +125,6 @@ static uint32_t edit_travels(const struct replica *r, const struct wire_message 
 	if (edit.change == EDIT_RECORD) /* refuse a commit whose writes could not be replicated */
 		return max_u32(m->key_bytes + m->value_bytes,
 			       (uint32_t)min_u64(m->ts.version, UPDATE_BYTES_MAX));
-	if (edit_locks(&edit) && r->both_values && !lock_is_record(m->key, m->key_bytes))
-		return min_u32(m->key_bytes + FIELD_BYTES_MAX, ENTRY_BYTES_MAX) -
-		       COPY_ADVANTAGE_BYTES;
 	if (grows && r->both_values)
 		left = VALUE_BYTES_MAX;
 	left = min_u32(m->key_bytes + left + (timed ? META_TIMED_BYTES : 0), UPDATE_BYTES_MAX);

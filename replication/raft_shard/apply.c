@@ -408,6 +408,12 @@ static void execute(struct replica *r, const struct command *c, struct entry *e,
 		effects_note_outcome(rs, index, o, derived);
 }
 
+/* A write lock must be taken even on a pruned key, because it refuses the PUTs that follow. */
+static bool runs_without_value(const struct command *c)
+{
+	return c->type == WIRE_PUT || edit_of_command(c).change == EDIT_LOCK_WRITE;
+}
+
 /* apply: the entry behind `applied`. False: there is no room for its key. */
 static bool apply(struct replica *r, const struct command *c, struct entry *e, struct actions *a)
 {
@@ -428,7 +434,7 @@ static bool apply(struct replica *r, const struct command *c, struct entry *e, s
 	}
 	/* Unsafe recovery of a void state: the value that the command needs may have been pruned.
 	 */
-	if (!rs->started && !rs->pruned_ahead && index <= r->floor && c->type != WIRE_PUT &&
+	if (!rs->started && !rs->pruned_ahead && index <= r->floor && !runs_without_value(c) &&
 	    (!e || e->version == 0))
 		return true;
 	verdict = judge(r, c, index, &o);

@@ -22,6 +22,16 @@ struct action *shard_request_reply(struct actions *a, uint64_t session,
 	return action;
 }
 
+static bool is_lock(const struct wire_message *m)
+{
+	struct edit edit;
+
+	if (m->type != WIRE_EDIT)
+		return false;
+	edit = edit_of(m);
+	return edit_locks(&edit);
+}
+
 /*
  * Returns whether to refuse a lock without proposing it, because the key is locked at this node.
  * That leaves a gap between two transactions for other requests. One request in eight is proposed
@@ -30,13 +40,9 @@ struct action *shard_request_reply(struct actions *a, uint64_t session,
 static bool lock_is_futile(const struct event *ev)
 {
 	const struct wire_message *m = ev->message;
-	struct edit edit;
 
-	if (m->type != WIRE_EDIT || m->prior != 0 || (m->flags & WIRE_OLD) ||
-	    !entry_is_locked(ev->entry))
-		return false;
-	edit = edit_of(m);
-	return edit_locks(&edit) && (m->id * 0x9e3779b97f4a7c15ull) >> 61 != 0;
+	return entry_is_locked(ev->entry) && is_lock(m) && m->prior == 0 &&
+	       !(m->flags & WIRE_OLD) && (m->id * 0x9e3779b97f4a7c15ull) >> 61 != 0;
 }
 
 static void refuse(struct replica *r, const struct event *ev, enum status status, struct actions *a)
@@ -427,6 +433,8 @@ static void fill(struct replica *r, struct pending_request *k, const struct wire
 
 	if (m->type == WIRE_DELV)
 		shard_delete_make(&c, m->ts, claim);
+	else if (is_lock(m)) /* snapshots must be able to carry the locked entry */
+		c.expected = r->limits.carry_bytes;
 	else if (m->type == WIRE_CASV || m->type == WIRE_UNLOCK)
 		c.expected = m->ts.version;
 	else if ((m->type == WIRE_CAS || wire_is_edit(m->type)) && m->ts.writer != 0)

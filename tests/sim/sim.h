@@ -143,6 +143,7 @@ struct sim_node {
 	uint32_t disks; /* it has had before this one */
 	struct view_board *board;
 	struct confirm_board confirm;
+	struct space_share space[SIM_QUEUES_MAX];
 	struct control_region *control;
 	struct sim_worker worker[SIM_QUEUES_MAX];
 	uint64_t hash[SIM_KEYS_MAX];	 /* of the keys, under this incarnation's seed */

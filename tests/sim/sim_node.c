@@ -172,6 +172,7 @@ struct worker_config sim_node_config(const struct sim *s, uint8_t node, uint16_t
 	c.clock_ns = clock_read;
 	c.shown_ns = slewed_read;
 	c.wall_ms = s->plan.edits_ms != 0 || s->plan.txn_think_ns != 0 ? wall_read : NULL;
+	c.space = (struct space_share *)s->node[node].space;
 	c.report_lock = sim_txn_report;
 	c.resolver_context = (void *)&s->node[node];
 	c.raft.drift_ppm = (uint16_t)s->plan.drift_ppm;
@@ -426,6 +427,7 @@ static int start_workers(struct sim *s, uint8_t node)
 	merge_superblocks(s, n);
 	view_board_init(n->board);
 	memset(&n->confirm, 0, sizeof(n->confirm));
+	memset(n->space, 0, sizeof(n->space));
 	control_init(n->control, CLUSTER_ID, s->now_ns);
 	for (uint16_t i = 0; i < s->plan.workers; i++) {
 		struct sim_worker *w = &n->worker[i];

@@ -185,6 +185,17 @@ def fill(lab):
     expect(None not in turns and sum(turns) > 20, f"transactions until NO_SPACE: {turns}")
 
 
+def uneven(lab):
+    """The keys fill one worker, while half of the records go to the other one."""
+    lab.up("--wal-bytes", "16MiB", "--shards", 2, "--workers", 2)
+    lab.ctl("kv", "import", "-", data="".join(f"{{a}}{i}\t{'v' * 800}\n" for i in range(20000)))
+    lab.ctl("kv", "del", "--prefix", "{a}1", "--yes", code=0)
+    until(lambda: lab.txn("put {a} v", code=None)["status"] == "OK", 60, "small writes fit again")
+    for turn in range(10):
+        status = lab.txn(f"put {{a}}-{turn} {'v' * MIB}", code=None)["status"]
+        expect(status == "NO_SPACE", f"a commit without space for its write: {status}")
+
+
 def permissions(lab):
     lab.up("--secure")
     key = lab.path("example.key")
@@ -245,7 +256,7 @@ def fixture(lab):
 
 
 def test(build, args):
-    for part in args or ("commands", "resolver", "fill", "permissions", "fixture"):
+    for part in args or ("commands", "resolver", "fill", "uneven", "permissions", "fixture"):
         with TxnLab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")

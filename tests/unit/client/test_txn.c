@@ -281,6 +281,18 @@ static void test_resolver_needs_write_lock_and_valid_record(void **state)
 	assert_true(is_applied(EDIT_LOCK_WRITE, 22));
 }
 
+static void test_unused_records_do_not_accumulate(void **state)
+{
+	(void)state;
+	for (uint32_t n = 0; n < 40; n++) {
+		assert_int_equal(RUN(OP(PUT, "a")), CAIRN_OK);
+		while (!txn_client_is_idle(rig->txns[0]))
+			step();
+		rig->now_ns += n % 2 * SECOND_NS;
+	}
+	assert_int_equal(rig->key_count, 2); /* the key, and one record opened in advance */
+}
+
 static bool change(const char *key, enum edit_change what)
 {
 	const struct edit edit = { .change = (uint8_t)what,
@@ -452,6 +464,7 @@ int main(void)
 		RIG_TEST(test_comparison_holds_until_commit),
 		RIG_TEST(test_snapshot_of_alternating_keys),
 		RIG_TEST(test_unknown_is_all_or_nothing),
+		RIG_TEST(test_unused_records_do_not_accumulate),
 		RIG_TEST(test_random_histories),
 		cmocka_unit_test(test_checker),
 	};
