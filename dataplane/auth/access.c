@@ -9,7 +9,15 @@
 
 static bool starts_with(const struct wire_message *m, const void *prefix, size_t bytes)
 {
-	return m->key_bytes >= bytes && memcmp(m->key, prefix, bytes) == 0;
+	const uint8_t *expected = prefix;
+	size_t i = 0;
+
+	if (m->key_bytes < bytes)
+		return false;
+	/* Prefixes are short or differ early, so this is faster than calling memcmp. */
+	while (i < bytes && m->key[i] == expected[i])
+		i++;
+	return i == bytes;
 }
 
 /*
@@ -52,8 +60,9 @@ static uint32_t rights_needed(const struct wire_message *m)
 		return 0;
 	case WIRE_CHANGES:
 	case WIRE_GET:
-	case WIRE_SCAN:
 		return KEYRING_READ;
+	case WIRE_SCAN:
+		return m->flags & ~(WIRE_COUNT | WIRE_SUMS | WIRE_EXCEPT) ? NEVER : KEYRING_READ;
 	case WIRE_PUT:
 	case WIRE_DEL:
 	case WIRE_CAS:
@@ -93,6 +102,14 @@ static bool allows_txn_step(const struct keyring *k, const struct keyring_identi
 	       (access == LOCK_ACCESS_READ ? KEYRING_READ : KEYRING_WRITE);
 }
 
+/* An inverted scan selects the keys outside its prefix, so it is checked like the empty prefix. */
+static const struct wire_message *scope_of(const struct wire_message *m)
+{
+	static const struct wire_message all_keys = { .key = (const uint8_t *)"" };
+
+	return m->type == WIRE_SCAN && (m->flags & WIRE_EXCEPT) ? &all_keys : m;
+}
+
 bool access_allows(const struct keyring *k, const struct keyring_identity *client,
 		   const struct wire_message *m)
 {
@@ -102,8 +119,5 @@ bool access_allows(const struct keyring *k, const struct keyring_identity *clien
 	if (access != LOCK_ACCESS_NONE)
 		return lock_owner(id) == client->credential.principal &&
 		       allows_txn_step(k, client, m, access);
-	if (m->type == WIRE_SCAN && (m->flags & WIRE_EXCEPT)) /* it may list any key */
-		return rights_granted(k, client, &(struct wire_message) { .key = m->key }) &
-		       KEYRING_READ;
-	return (rights_needed(m) & ~rights_granted(k, client, m)) == 0;
+	return (rights_needed(m) & ~rights_granted(k, client, scope_of(m))) == 0;
 }

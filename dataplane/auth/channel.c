@@ -47,9 +47,13 @@ static inline const void *state_of(struct channel *ch, struct channel_cache *cac
 	return expand_key(ch, cache);
 }
 
-static uint32_t clear_bytes(uint32_t bytes, uint8_t flags)
+/* A compressed frame carries a checksum of its plaintext, which must not be visible. */
+static uint32_t clear_bytes(const uint8_t *frame, uint32_t bytes, uint8_t flags)
 {
-	return flags & CHANNEL_ENCRYPTED ? WIRE_HEADER_BYTES : bytes;
+	if (!(flags & CHANNEL_ENCRYPTED))
+		return bytes;
+	return (frame[WIRE_KIND_AT] & ~CHANNEL_SEALED) > WIRE_PATH ? WIRE_KIND_AT + 1
+								   : WIRE_HEADER_BYTES;
 }
 
 uint32_t channel_seal(struct channel *ch, struct channel_cache *cache, uint8_t *frame,
@@ -63,7 +67,7 @@ uint32_t channel_seal(struct channel *ch, struct channel_cache *cache, uint8_t *
 	/* The cipher loads the nonce as 8 and 4 bytes. Matching stores avoid a forwarding stall. */
 	store_u64(frame + bytes, ch->id | counter << 32);
 	store_u32(frame + bytes + 8, (uint32_t)(counter >> 32) | (uint32_t)flags << 24);
-	cache->cipher->encrypt(state_of(ch, cache), frame, clear_bytes(bytes, flags), bytes,
+	cache->cipher->encrypt(state_of(ch, cache), frame, clear_bytes(frame, bytes, flags), bytes,
 			       frame + bytes + CRYPTO_NONCE_BYTES);
 	return bytes + FRAME_TAG_BYTES;
 }
@@ -96,8 +100,8 @@ enum channel_verdict channel_open(struct channel *ch, struct channel_cache *cach
 	if (ch->id == 0 || (trailer.flags & CHANNEL_REPLY) == ch->direction)
 		return CHANNEL_FORGED;
 	bytes -= FRAME_TAG_BYTES;
-	cache->cipher->decrypt(state_of(ch, cache), frame, clear_bytes(bytes, trailer.flags), bytes,
-			       tag);
+	cache->cipher->decrypt(state_of(ch, cache), frame, clear_bytes(frame, bytes, trailer.flags),
+			       bytes, tag);
 	if (!crypto_tags_equal(tag, frame + bytes + CRYPTO_NONCE_BYTES))
 		return CHANNEL_FORGED;
 	if (!window_admit(ch, trailer.counter))

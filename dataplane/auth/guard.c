@@ -120,8 +120,10 @@ void guard_publish(struct guard *g)
 	stats->nodes_required = g->keys->nodes_required;
 	stats->clients_required = g->keys->clients_required;
 	stats->encrypt = g->keys->encrypt;
-	for (uint32_t n = 0; g->outbound[0] && n < NODES_MAX; n++)
+	for (uint32_t n = 0; g->outbound[0] && n < NODES_MAX; n++) {
 		stats->peer[n] = (uint8_t)peer_state(g, &g->outbound[0][n].initiator);
+		stats->peer_fingerprint[n] = g->outbound[0][n].initiator.digest;
+	}
 }
 
 /* ---- sending to peers ------------------------------------------------------------------------ */

@@ -34,6 +34,7 @@ struct guard_stats {
 	uint64_t handshakes;  /* accepted as the responder */
 	uint64_t anonymous;   /* frames accepted from clients without a credential */
 	uint64_t fingerprint; /* of the key file in use; 0 without one */
+	uint64_t peer_fingerprint[NODES_MAX];	     /* worker 0: from the last handshake */
 	uint32_t rejected_ip[GUARD_REJECTION_COUNT]; /* the most recent source */
 	uint16_t denied_principal;		     /* the most recently denied client */
 	uint8_t nodes_required, clients_required, encrypt;

@@ -3,6 +3,20 @@
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
+uint32_t credential_common_secrets(const struct credential *a, const struct credential *b)
+{
+	uint32_t common = 0;
+
+	for (uint32_t i = 0; i < a->secret_count; i++) {
+		bool found = false;
+
+		for (uint32_t j = 0; j < b->secret_count; j++)
+			found |= memcmp(a->secret[i], b->secret[j], CRYPTO_SECRET_BYTES) == 0;
+		common += found;
+	}
+	return common;
+}
+
 const struct keyring_identity *keyring_find(const struct keyring *k, uint16_t principal)
 {
 	if (principal == PRINCIPAL_NODE)

@@ -45,6 +45,7 @@ struct keyring_rule {
 
 struct keyring {
 	uint64_t fingerprint; /* of the contents; reveals no secret */
+	uint32_t serial;      /* incremented by each edit; not part of the fingerprint */
 	bool nodes_required, clients_required, encrypt;
 	uint32_t client_count, rule_bytes;
 	struct keyring_identity node, local;
@@ -61,6 +62,9 @@ static inline struct keyring_rule keyring_next_rule(const struct keyring *k, uin
 	*at += 3 + rule.bytes;
 	return rule;
 }
+
+/* Returns how many of the secrets in `a` are also in `b`. */
+uint32_t credential_common_secrets(const struct credential *a, const struct credential *b);
 
 /* Return NULL if there is no such identity. */
 const struct keyring_identity *keyring_find(const struct keyring *k, uint16_t principal);

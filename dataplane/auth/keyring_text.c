@@ -81,12 +81,12 @@ static const char *parse_secret(struct credential *c, const char *text)
 	return NULL;
 }
 
-/* Returns UINT32_MAX unless the text is a number of at most five digits. */
+/* Returns UINT32_MAX unless the text is a number of at most nine digits. */
 static uint32_t parse_number(const char *text)
 {
 	size_t digits = strspn(text, "0123456789");
 
-	return digits == 0 || digits > 5 || text[digits] ? UINT32_MAX
+	return digits == 0 || digits > 9 || text[digits] ? UINT32_MAX
 							 : (uint32_t)strtoul(text, NULL, 10);
 }
 
@@ -123,6 +123,10 @@ static const char *keyring_line(void *target, const char *word, char *rest)
 	struct keyring_identity *last =
 		k->client_count ? &k->client[k->client_count - 1] : &k->node;
 
+	if (strcmp(word, "serial") == 0) {
+		k->serial = parse_number(rest);
+		return k->serial == UINT32_MAX ? "expected a number of at most nine digits" : NULL;
+	}
 	if (strcmp(word, "nodes") == 0)
 		return parse_required(rest, &k->nodes_required);
 	if (strcmp(word, "clients") == 0)
@@ -141,7 +145,7 @@ static const char *keyring_line(void *target, const char *word, char *rest)
 		return parse_rule(k, KEYRING_WRITE, rest);
 	if (strcmp(word, "credential") == 0)
 		return "this is a client's credential file, not a key file";
-	return "expected nodes, clients, encrypt, secret, client, read, write or end";
+	return "expected nodes, clients, encrypt, serial, secret, client, read, write or end";
 }
 
 const char *keyring_parse(const char *text, size_t bytes, struct keyring *k, uint32_t *ret_line)
@@ -242,6 +246,7 @@ size_t keyring_format(const struct keyring *k, char *out)
 	p = stpcpy(p, k->nodes_required ? "nodes required\n" : "nodes optional\n");
 	p = stpcpy(p, k->clients_required ? "clients required\n" : "clients optional\n");
 	p = stpcpy(p, k->encrypt ? "encrypt yes\n" : "encrypt no\n");
+	p += snprintf(p, 32, "serial %u\n", k->serial);
 	p = put_secrets(p, &k->node.credential);
 	for (const struct keyring_identity *c = k->client; c < k->client + k->client_count; c++) {
 		p = put_identity(p, "\nclient", &c->credential);

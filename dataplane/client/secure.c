@@ -52,12 +52,21 @@ void client_secure_init(struct client_core *c, void *mem, const struct cipher *c
 
 bool client_secure_rotate(struct client_core *c, const struct credential *credential)
 {
+	struct client_secure *s = c->secure;
+	bool dropped =
+		credential_common_secrets(&s->credential, credential) < s->credential.secret_count;
+
 	if (credential->principal != client_core_principal(c))
 		return false;
-	c->secure->credential = *credential;
+	s->credential = *credential;
 	for (uint32_t i = 0; i < c->session_count; i++) {
-		c->secure->link[i].initiator.renew = true;
-		c->secure->link[i].initiator.rejects = 0;
+		struct secure_link *link = &s->link[i];
+
+		link->initiator.renew = true;
+		link->initiator.rejects = 0;
+		/* A thief of the old secret could be at the other end, and ignore the renewal. */
+		if (dropped)
+			link->initiator.channel = link->previous = (struct channel) { 0 };
 	}
 	return true;
 }

@@ -180,12 +180,16 @@ bool large_client_awaits(struct large *l, const struct frame_info *info,
 	struct transfer_queue *q = &l->queue;
 	enum outcome outcome = OUTCOME_FULL;
 	struct staged_value value;
+	struct transfer *duplicate;
 	bool pushed;
 
 	if (r->name.writer != 0)
 		return true; /* only nodes assign body names */
-	if (transfer_of_request(l, h, m->id))
-		return true; /* duplicate */
+	duplicate = transfer_of_request(l, h, m->id);
+	if (duplicate) {
+		duplicate->source = info->source; /* the client may have a new channel */
+		return true;
+	}
 	pushed = pushed_take(l, h, (struct op_ts) { m->id, 0 }, r, &value);
 	if (q->count == 0 || (pushed && may_bypass(l)) || is_answered(l, h, m))
 		outcome = fetch(l, info, h, m, r, pushed ? &value : NULL);

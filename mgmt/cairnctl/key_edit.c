@@ -110,9 +110,11 @@ static void collect_states(const struct key_edit *e, const json_t *answer, const
 	json_array_foreach(json_object_get(auth, "peers"), i, peer)
 	{
 		uint64_t node = ask_number(peer, "node") % NODES_MAX;
+		bool ahead = e->incoming != 0 &&
+			     strtoull(ask_text(peer, "fingerprint", ""), NULL, 16) == e->incoming;
 
 		if (adopted && !state[node])
-			state[node] = ask_text(peer, "state", "");
+			state[node] = ahead ? SAME_FILE : ask_text(peer, "state", "");
 	}
 }
 
@@ -181,6 +183,8 @@ int key_edit_commit(struct key_edit *e)
 	struct problem p;
 	char list[32];
 
+	if (e->incoming == 0)
+		e->keys.serial++;
 	if (key_file_save(e->path, &e->keys, true, &p) < 0)
 		return key_edit_fail(&p);
 	(void)await_nodes(e, false, list);

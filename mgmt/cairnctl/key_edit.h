@@ -13,6 +13,7 @@ struct key_edit {
 	char path[PATH_MAX];
 	json_t *sockets; /* of the local nodes that use the file; none with --file */
 	struct keyring keys;
+	uint64_t incoming; /* fingerprint of the file being installed, or 0 during an edit */
 };
 
 /* All functions print their errors and return an exit code. */
@@ -28,7 +29,7 @@ int key_edit_begin(const struct ctl_call *call, struct key_edit **ret_edit);
 /* Returns a new array with a row for each node: "node" and its key file's "state". */
 json_t *key_edit_nodes(const struct key_edit *e);
 
-/* Fails unless all nodes are known to use the loaded file, or --force or --file was given. */
+/* Fails unless all nodes are using the loaded or incoming file, or --force or --file was given. */
 int key_edit_require_agreement(const struct key_edit *e);
 
 /* Saves the keys, waits for the local nodes to adopt them, and lists the nodes that lack them. */

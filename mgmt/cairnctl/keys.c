@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "mgmt/cairnctl/key_edit.h"
 #include "mgmt/cli/ask.h"
@@ -118,6 +119,13 @@ int keys_set(const struct ctl_call *call)
 	nodes = e->keys.nodes_required;
 	clients = e->keys.clients_required;
 	rc = read_settings(call, &e->keys);
+	/* The nodes' own clients get their credential only when nodes are required. */
+	if (!rc && !nodes && e->keys.clients_required && !args_option(call, "force"))
+		rc = output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0632",
+			"set --nodes required and distribute the file first, or pass --force",
+			"requiring nodes and clients in one step would interrupt the Redis "
+			"gateways");
 	if (!rc && (e->keys.nodes_required > nodes || e->keys.clients_required > clients))
 		rc = key_edit_require_agreement(e);
 	return rc ? rc : key_edit_commit(e);
@@ -173,19 +181,42 @@ static int read_input(const char *name, struct keyring *k)
 	return key_file_parse(name, text, bytes, k, &p) < 0 ? key_edit_fail(&p) : CTL_EXIT_OK;
 }
 
-static bool share_a_secret(const struct credential *a, const struct credential *b)
+/* Refuses a file that would undo a change or cut off a node. */
+static int check_replacement(struct key_edit *e, const struct keyring *next)
 {
-	for (uint32_t i = 0; i < a->secret_count; i++)
-		for (uint32_t j = 0; j < b->secret_count; j++)
-			if (memcmp(a->secret[i], b->secret[j], CRYPTO_SECRET_BYTES) == 0)
-				return true;
-	return false;
+	const struct keyring *now = &e->keys;
+	const char *name = e->call->argument[0];
+	struct problem p;
+	uint32_t common;
+
+	/* A missing or invalid file may be replaced. */
+	if (key_file_load(e->path, &e->keys, &p) < 0)
+		return access(e->path, R_OK) < 0 && errno == EACCES ? key_edit_fail(&p)
+								    : CTL_EXIT_OK;
+	common = credential_common_secrets(&now->node.credential, &next->node.credential);
+	if (common == 0)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0631",
+				   "if the other nodes already use the new file, pass --force",
+				   "nothing was changed, because '%s' has no secret in common with "
+				   "%s and may belong to another cluster",
+				   name, e->path);
+	if (next->serial < now->serial ||
+	    (next->serial == now->serial && next->fingerprint != now->fingerprint))
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0636",
+			"install the newest file; after a manual edit, increase its serial",
+			"nothing was changed, because '%s' (serial %u) is not newer than %s "
+			"(serial %u) and could undo a revocation",
+			name, next->serial, e->path, now->serial);
+	if (common < now->node.credential.secret_count ||
+	    next->nodes_required > now->nodes_required)
+		return key_edit_require_agreement(e);
+	return CTL_EXIT_OK;
 }
 
 int keys_install(const struct ctl_call *call)
 {
 	static struct keyring next;
-	struct problem ignored;
 	struct key_edit *e;
 	int rc = read_input(call->argument[0], &next);
 
@@ -193,13 +224,9 @@ int keys_install(const struct ctl_call *call)
 		rc = key_edit_locate(call, &e);
 	if (rc)
 		return rc;
-	if (!args_option(call, "force") && key_file_load(e->path, &e->keys, &ignored) == 0 &&
-	    !share_a_secret(&e->keys.node.credential, &next.node.credential))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0631",
-				   "if the other nodes already use the new file, pass --force",
-				   "nothing was changed, because '%s' has no secret in common with "
-				   "%s and may belong to another cluster",
-				   call->argument[0], e->path);
+	e->incoming = next.fingerprint;
+	if (!args_option(call, "force"))
+		rc = check_replacement(e, &next);
 	e->keys = next;
-	return key_edit_commit(e);
+	return rc ? rc : key_edit_commit(e);
 }

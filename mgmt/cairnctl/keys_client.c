@@ -162,6 +162,7 @@ int keys_client_remove(const struct ctl_call *call)
 
 int keys_client_rotate(const struct ctl_call *call)
 {
+	struct credential issued;
 	struct keyring_identity *client;
 	struct key_edit *e;
 	int rc = begin_with_client(call, &e, &client);
@@ -174,7 +175,10 @@ int keys_client_rotate(const struct ctl_call *call)
 				   "a rotation of the secret of '%s' is already in progress",
 				   call->argument[0]);
 	key_file_add_secret(&client->credential);
-	return issue(e, &client->credential);
+	/* With the old secret in its file, the client would go on trusting any holder of it. */
+	issued = client->credential;
+	issued.secret_count = 1;
+	return issue(e, &issued);
 }
 
 int keys_client_retire(const struct ctl_call *call)

@@ -473,7 +473,7 @@ static const struct ctl_command commands[] = {
 	 "Exits with 5 if a stricter setting would cut off a node that does not use the\n"
 	 "current file. This is not checked with --file. --nodes optional implies\n"
 	 "--clients optional.",
-	 options_keys_set, keys_set, 0, 0, CTL_CHANGES},
+	 options_keys_set, keys_set, 0, 0, CTL_HERE},
 	{"keys rotate", "", "Add a new secret for the nodes",
 	 "Copy the key file to every node, then run cairnctl keys retire. Client\n"
 	 "credentials are not affected.",
@@ -481,11 +481,11 @@ static const struct ctl_command commands[] = {
 	{"keys retire", "", "Remove the nodes' previous secret",
 	 "Exits with 5 if a node does not use the current file. This is not checked with\n"
 	 "--file.",
-	 options_keys_force, keys_retire, 0, 0, CTL_CHANGES},
+	 options_keys_force, keys_retire, 0, 0, CTL_HERE},
 	{"keys install", "FILE|-", "Validate a key file and make it the node's key file",
 	 "To copy a key file to another node:\n"
 	 "  cairnctl --host HOST keys install /etc/cairn/cluster.keys\n"
-	 "Exits with 5 if FILE has no secret in common with the file that it replaces.",
+	 "Exits with 5 if FILE is older than the current file or would cut off a node.",
 	 options_keys_force, keys_install, 1, 1, CTL_CHANGES},
 	{"client add", "NAME", "Create a client credential with permissions by key prefix",
 	 "Adds the client to the key file, which you then copy to every node. An empty\n"
@@ -497,13 +497,13 @@ static const struct ctl_command commands[] = {
 	{"client remove", "NAME", "Revoke a client's credential",
 	 "Each node stops serving the client, including its open sessions, within a second\n"
 	 "of receiving the changed key file.",
-	 options_key_file, keys_client_remove, 1, 1, CTL_CHANGES},
+	 options_key_file, keys_client_remove, 1, 1, CTL_HERE},
 	{"client rotate", "NAME", "Add a new secret for a client and create its credential file",
-	 "Replace the application's credential file, then run cairnctl client retire. The\n"
-	 "application needs no restart.",
+	 "Copy the key file to every node, then replace the application's credential file,\n"
+	 "then run cairnctl client retire. The application needs no restart.",
 	 options_client_rotate, keys_client_rotate, 1, 1, CTL_HERE},
 	{"client retire", "NAME", "Remove a client's previous secret",
-	 NULL, options_key_file, keys_client_retire, 1, 1, CTL_CHANGES},
+	 NULL, options_key_file, keys_client_retire, 1, 1, CTL_HERE},
 	{"nic list", "", "List network ports and what each needs for kernel bypass",
 	 "DEVICE is the [net] device value that works with the port's current setup.\n"
 	 "MISSING lists unmet requirements; the commands that meet them are printed to\n"

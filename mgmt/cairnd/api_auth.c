@@ -40,8 +40,10 @@ json_t *api_auth_status(const struct api_view *view, const struct totals *totals
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (is_peer(view, n))
 			json_array_append_new(
-				peers, json_pack("{s:i, s:s}", "node", n, "state",
-						 states[stats->peer[n] % ARRAY_LEN(states)]));
+				peers,
+				json_pack("{s:i, s:o, s:s}", "node", n, "fingerprint",
+					  api_id_text(stats->peer_fingerprint[n], "%016llx"),
+					  "state", states[stats->peer[n] % ARRAY_LEN(states)]));
 	api_set(object, "fingerprint", api_id_text(stats->fingerprint, "%016llx"));
 	api_set(object, "nodes", json_string(stats->nodes_required ? "required" : "optional"));
 	api_set(object, "clients", json_string(stats->clients_required ? "required" : "optional"));

@@ -26,11 +26,10 @@ CHANGE = {"cluster restart", "node lock",
           "member undrain", "member remove", "member address", "member replace", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",
           "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire", "kv keep",
-          "kv persist", "kv import", "restore", "redis", "keys set", "keys retire", "keys install",
-          "client remove", "client retire"}
+          "kv persist", "kv import", "restore", "redis", "keys install"}
 HERE = {"lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
         "lab partition", "cluster init", "remote", "help", "keys new", "keys rotate", "client add",
-        "client rotate"}
+        "client rotate", "keys set", "keys retire", "client remove", "client retire"}
 
 
 class Answer:

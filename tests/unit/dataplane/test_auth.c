@@ -13,6 +13,7 @@
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
 #include "replication/core/lock.h"
+#include "replication/core/squeeze.h"
 
 #define SECRET "secret 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
 #define CLIENTS                                      \
@@ -133,6 +134,20 @@ static void every_bit_is_covered(void **state)
 			CHANNEL_FORGED);
 		assert_int_equal(channel_open(&responder, caches, frame, bytes), CHANNEL_OK);
 	}
+}
+
+static void compressed_checksum_is_encrypted(void **state)
+{
+	uint8_t frame[CHANNEL_FRAME_MIN] = { [WIRE_KIND_AT] = SQUEEZE_PEER };
+	struct channel responder;
+	struct initiator in;
+
+	(void)state;
+	shake_hands(&in, &responder);
+	channel_seal(&in.channel, caches, frame, WIRE_HEADER_BYTES, CHANNEL_ENCRYPTED);
+	assert_int_not_equal(load_u32(frame + 4), 0);
+	assert_int_equal(channel_open(&responder, &caches[1], frame, sizeof(frame)), CHANNEL_OK);
+	assert_int_equal(load_u32(frame + 4), 0);
 }
 
 static void window_matches_a_model(void **state)
@@ -371,6 +386,7 @@ int main(void)
 		cmocka_unit_test_setup(known_answer, setup),
 		cmocka_unit_test_setup(libraries_interoperate, setup),
 		cmocka_unit_test_setup(every_bit_is_covered, setup),
+		cmocka_unit_test_setup(compressed_checksum_is_encrypted, setup),
 		cmocka_unit_test_setup(window_matches_a_model, setup),
 		cmocka_unit_test_setup(keys_wear_out_and_never_restart, setup),
 		cmocka_unit_test_setup(inbound_channels, setup),

@@ -171,11 +171,13 @@ static void permissions_apply(void **state)
 	assert_int_equal(run(OTHER, WIRE_GET, "shop/a"), STATUS_DENIED);
 	assert_int_equal(run(OTHER, WIRE_PUT, "shop/b"), STATUS_DENIED);
 	assert_int_equal(run(OTHER, WIRE_SCAN, ""), STATUS_DENIED);
+	submit(OTHER, "other/", (struct client_op) { .type = WIRE_SCAN, .flags = WIRE_EXCEPT });
+	assert_int_equal(finish(), STATUS_DENIED);
 	assert_int_equal(run(ANONYMOUS, WIRE_DEL, "shop/a"), STATUS_DENIED);
 	assert_int_equal(run(LOCAL, WIRE_GET, "shop/a"), STATUS_OK);
 	assert_null(find(0, "shop/b"));
 	rig_turn(MS);
-	assert_int_equal(extra[0].auth.rejected[GUARD_denied], 3);
+	assert_int_equal(extra[0].auth.rejected[GUARD_denied], 4);
 }
 
 static void anonymous_requests_are_not_amplified(void **state)
@@ -239,6 +241,18 @@ static void revocation_reaches_open_sessions(void **state)
 	assert_int_equal(run(SHOP, WIRE_PUT, "shop/b"), STATUS_DENIED);
 	assert_int_equal(run(OTHER, WIRE_GET, "other/a"), STATUS_OK);
 	assert_int_equal(run(OTHER, WIRE_GET, "shop/a"), STATUS_DENIED);
+}
+
+/* The nodes still have only the old secret, like an impostor who has stolen it. */
+static void client_distrusts_its_old_secret(void **state)
+{
+	struct credential next = keyring_named(&keys, "shop")->credential;
+
+	(void)state;
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+	next.secret[0][1]++;
+	assert_true(client_secure_rotate(core[SHOP], &next));
+	assert_int_equal(run(SHOP, WIRE_GET, "shop/a"), STATUS_DENIED);
 }
 
 static void executed_update_is_never_denied(void **state)
@@ -329,6 +343,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(revocation_reaches_open_sessions, setup, teardown),
 		cmocka_unit_test_setup_teardown(executed_update_is_never_denied, setup, teardown),
 		cmocka_unit_test_setup_teardown(encryption_reaches_open_channels, setup, teardown),
+		cmocka_unit_test_setup_teardown(client_distrusts_its_old_secret, setup, teardown),
 		cmocka_unit_test(largest_updates_replicate),
 		cmocka_unit_test_teardown(keyless_node_needs_optional_mode, teardown),
 	};
