@@ -15,6 +15,12 @@
 #define GRACE_NS       (2000 * ALARM_MS)
 #define GRACE_SHORT_NS (250 * ALARM_MS)
 
+/*
+ * A connection's time limits start at most this long after the gateway began to stop. Both stages
+ * then end within the minute after which cairnd kills the process, possibly during an EXEC.
+ */
+#define LATEST_START_NS (15000 * ALARM_MS)
+
 /* After a read of this size, more of a pipeline may be in transit for up to PAUSE_NS. */
 #define PIPELINE_BYTES 512u
 #define PAUSE_NS       (50 * ALARM_MS)
@@ -68,6 +74,8 @@ void drain_connection(struct connection *c)
 		return;
 	c->drain_ns = g->alarms.now_ns;
 	c->input_end_ns = c->drain_ns + (gateway_is_listening(g) ? GRACE_NS : GRACE_SHORT_NS);
+	if (g->drain.stage != DRAIN_NONE)
+		c->drain_ns = min_u64(c->drain_ns, g->drain.began_ns + LATEST_START_NS);
 	c->reads_ahead = true;
 	list_add(&g->drain.monitored, &c->monitored);
 	schedule(g);

@@ -721,6 +721,26 @@ static void test_a_full_store_accepts_what_frees_space(void **state)
 	     "-OOM;:1;-OOM;:1;+OK;:1;*3");
 }
 
+static void test_both_stages_of_a_stop_end_within_a_minute(void **state)
+{
+	struct gateway *g = &rig->gateway[0];
+
+	(void)state;
+	rig_open(&far, rig, 0, CONNECTION_TRUSTED);
+	talk(&a, "set k @100000", "+OK");
+	g->settings.strict = true;
+	repeat(&a, "get k\n", 100);
+	drain_gateway(g);
+	repeat(&far, "get k\n", 100);
+	while (!drain_is_complete(g)) {
+		assert_true(rig->now_ns - g->drain.began_ns < 55000 * ALARM_MS);
+		rig->now_ns += 10 * ALARM_MS;
+		rig_step(rig);
+		rig_read(&a, 1);
+		rig_read(&far, 1);
+	}
+}
+
 static void test_the_manual_has_the_table(void **state)
 {
 	static char page[65536];
@@ -777,6 +797,7 @@ int main(void)
 		TEST(test_a_distant_gateway_gets_its_turn),
 		TEST(test_multi_accepts_query_bytes),
 		TEST(test_a_full_store_accepts_what_frees_space),
+		TEST(test_both_stages_of_a_stop_end_within_a_minute),
 		TEST(test_the_manual_has_the_table),
 	};
 
