@@ -78,7 +78,7 @@ openssl_dep = dependency('openssl', include_type: 'system')
 redis_deps = [mgmt_dep, cairn_dep, client_core_dep, openssl_dep, cc.find_library('m')]
 redis_lib = static_library('redis',
   'redis/resp/buffer.c', 'redis/resp/query.c', 'redis/resp/reply.c', 'redis/resp/table.c',
-  'redis/resp/text.c', 'redis/resp/outbox.c',
+  'redis/resp/text.c', 'redis/resp/outbox.c', 'redis/resp/pool.c',
   'redis/data/bits.c', 'redis/data/call.c', 'redis/data/hashes.c', 'redis/data/item.c',
   'redis/data/keys.c', 'redis/data/lcs.c', 'redis/data/scripts.c', 'redis/data/strings.c',
   'redis/store/bus.c', 'redis/store/layout.c', 'redis/store/outcome.c', 'redis/store/queue.c',

@@ -48,7 +48,8 @@ struct connection *connection_open(struct gateway *g, enum connection_origin ori
 		 * client's input may be as large as its output. Buffers grow by 50%.
 		 */
 		.account = { .limit = 4 * g->settings.query_bytes + 4 * g->settings.output_bytes,
-			     .parent = &g->memory },
+			     .parent = &g->memory,
+			     .pool = &g->queues.pool },
 		.id = ++g->last_id,
 		.opened_ns = g->alarms.now_ns,
 		.received_ns = g->alarms.now_ns,

@@ -64,6 +64,7 @@ static void finish(struct fanout *s)
 }
 
 static void part_done(struct job *j, enum outcome outcome);
+static void part_deliver(struct job *j, const struct item *item);
 
 static void resume(struct fanout *s)
 {
@@ -79,6 +80,8 @@ static void resume(struct fanout *s)
 				     .parent = s,
 				     .reply = reply_temporary(&r->reply),
 				     .key = s->begun++ };
+		if (r->command->run == strings_mget)
+			p->job.deliver = part_deliver;
 		queue_add(&r->gateway->queues, request_key(r, p->key), &p->job);
 	}
 	if (s->joined == s->begun)
@@ -94,6 +97,30 @@ static void part_done(struct job *j, enum outcome outcome)
 	s->request->changed |= (j->wrote && outcome == OUTCOME_OK) || outcome == OUTCOME_UNKNOWN;
 	if (s->outcome == OUTCOME_OK)
 		s->outcome = outcome;
+	resume(s);
+}
+
+/* An MGET value that arrives in order goes straight into the command's reply. */
+static void part_deliver(struct job *j, const struct item *item)
+{
+	struct part *p = CONTAINER(j, struct part, job);
+	struct fanout *s = p->parent;
+	struct reply *reply = &p->reply;
+
+	if (p->key == s->joined && !reply->out.data) {
+		reply = &s->request->reply;
+		s->request->keys_found += item->exists;
+		s->joined++;
+	} else {
+		reply_clear(reply);
+		reply_array(reply, 1);
+		p->found = item->exists;
+		p->done = true;
+	}
+	if (item->exists && item->type == ITEM_STRING)
+		reply_bulk(reply, item->value);
+	else
+		reply_null(reply);
 	resume(s);
 }
 

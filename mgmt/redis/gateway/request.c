@@ -211,7 +211,8 @@ void request_finish(struct request *r, enum outcome outcome)
 
 	r->outcome = outcome;
 	r->done = true;
-	outcome_reply(&r->reply, outcome);
+	if (outcome != OUTCOME_OK)
+		outcome_reply(&r->reply, outcome);
 	if (r->reply.too_long) {
 		reply_clear(&r->reply);
 		reply_error(&r->reply,
@@ -241,6 +242,21 @@ static void job_done(struct job *j, enum outcome outcome)
 	request_finish(r, outcome);
 }
 
+static void deliver_get(struct job *j, const struct item *item)
+{
+	struct request *r = CONTAINER(j, struct request, job);
+
+	reply_clear(&r->reply);
+	if (!item->exists)
+		reply_null(&r->reply);
+	else if (item->type == ITEM_STRING)
+		reply_bulk(&r->reply, item->value);
+	else
+		reply_error(&r->reply, REPLY_WRONG_TYPE);
+	r->keys_found = item->exists;
+	request_finish(r, OUTCOME_OK);
+}
+
 void request_begin(struct request *r)
 {
 	const struct command *c = r->command;
@@ -255,6 +271,7 @@ void request_begin(struct request *r)
 	} else if (r->one_key) {
 		r->job.run = job_run;
 		r->job.done = job_done;
+		r->job.deliver = c->run == strings_get ? deliver_get : NULL;
 		r->job.adds =
 			(c->flags & COMMAND_ADDS) && strings_delta(r->argv, r->argc, &r->job.delta);
 		queue_add(&r->gateway->queues, request_key(r, 0), &r->job);

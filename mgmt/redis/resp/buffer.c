@@ -12,28 +12,39 @@ static void charge(struct account *account, size_t before, size_t now)
 		account->bytes += now - before;
 }
 
+static struct pool *pool_of(const struct account *account)
+{
+	return account ? account->pool : NULL;
+}
+
 void *buffer_alloc(struct account *account, size_t bytes)
 {
-	void *memory = malloc(bytes);
-
-	must(memory != NULL);
 	charge(account, 0, bytes);
-	return memory;
+	return pool_take(pool_of(account), bytes);
 }
 
 void buffer_release(struct account *account, void *memory, size_t bytes)
 {
 	charge(account, bytes, 0);
-	free(memory);
+	pool_give(pool_of(account), memory, bytes);
 }
 
 void buffer_grow(struct buffer *b, size_t more)
 {
 	size_t capacity =
 		max_u64(max_u64(b->bytes + more, b->capacity + b->capacity / 2), CAPACITY_MIN);
+	struct pool *pool = pool_of(b->account);
+	uint8_t *old = b->data;
 
-	b->data = b->data ? realloc(b->data, capacity) : malloc(capacity);
-	must(b->data != NULL);
+	if (!old) {
+		b->data = pool_take(pool, capacity);
+	} else if (pool_serves(pool, b->capacity)) {
+		b->data = memcpy(pool_take(pool, capacity), old, b->capacity);
+		pool_give(pool, old, b->capacity);
+	} else {
+		b->data = realloc(old, capacity);
+		must(b->data != NULL);
+	}
 	charge(b->account, b->capacity, capacity);
 	b->capacity = capacity;
 }

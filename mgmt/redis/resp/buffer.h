@@ -8,12 +8,14 @@
 
 #include <stdarg.h>
 
+#include "mgmt/redis/resp/pool.h"
 #include "mgmt/redis/resp/text.h"
 
 struct account {
 	size_t bytes, limit;
 	size_t share; /* each child account may use this much even if this one is overdrawn */
 	struct account *parent; /* is charged as well; may be NULL */
+	struct pool *pool;	/* supplies the memory; NULL for the heap */
 	bool closed;		/* an allocation was refused, so the connection must be closed */
 };
 

@@ -75,6 +75,7 @@ void queue_free(struct queues *all)
 {
 	while (all->spare_buffers)
 		buffer_release(NULL, take_buffer(all, BACKEND_SHORT_BYTES), 0);
+	pool_clear(&all->pool);
 	table_free(&all->by_name);
 	table_free(&all->turns.by_name);
 }
@@ -106,7 +107,7 @@ static struct queue *queue_of(struct queues *all, struct text name)
 
 	if (e)
 		return CONTAINER(e, struct queue, entry);
-	struct queue *q = buffer_alloc(NULL, sizeof(*q) + name.bytes);
+	struct queue *q = pool_take(&all->pool, sizeof(*q) + name.bytes);
 
 	*q = (struct queue) { .entry = { NULL, { q->name, name.bytes }, hash }, .all = all };
 	memcpy(q->name, name.data, name.bytes);
@@ -154,8 +155,8 @@ void queue_add_urgent(struct queues *all, struct text name, struct job *j)
 	queue_add_named(all, name, j);
 }
 
-/* Complete the first job. Its callback may add jobs, even to this queue. */
-static void finish_first(struct queue *q, enum outcome outcome)
+/* Remove the first job. Completing it may add jobs, even to this queue. */
+static struct job *take_first(struct queue *q)
 {
 	struct job *j = q->first;
 
@@ -166,6 +167,13 @@ static void finish_first(struct queue *q, enum outcome outcome)
 	q->taken -= q->taken > 0;
 	q->one_by_one -= q->one_by_one > 0;
 	q->began_ns = 0;
+	return j;
+}
+
+static void finish_first(struct queue *q, enum outcome outcome)
+{
+	struct job *j = take_first(q);
+
 	j->done(j, outcome);
 }
 
@@ -184,7 +192,7 @@ static void finish(struct queue *q, enum outcome outcome)
 	}
 	release_large(q);
 	table_remove(&q->all->by_name, &q->entry);
-	buffer_release(NULL, q, 0);
+	pool_give(&q->all->pool, q, sizeof(*q) + q->entry.name.bytes);
 }
 
 /* Fail all jobs after a timeout, because the waiting ones would only time out in turn. */
@@ -272,6 +280,23 @@ static struct queue *answered(struct backend_waiter *w, enum cairn_status status
 	return q;
 }
 
+/* Complete the leading plain reads, then run the rest of the batch. Frees the item. */
+static void run_with_value(struct queue *q, struct item *item)
+{
+	for (size_t bytes = 0; q->taken > 0 && q->first->deliver;) {
+		struct job *j = take_first(q);
+
+		j->deliver(j, item);
+		bytes += item->value.bytes;
+		if (bytes >= BATCH_BYTES_MAX)
+			q->taken = 0;
+	}
+	if (q->taken > 0)
+		run(q, item);
+	else
+		finish(q, OUTCOME_OK);
+}
+
 static void run_known(struct queue *q, enum item_knowledge known, bool exists)
 {
 	struct item item;
@@ -279,7 +304,7 @@ static void run_known(struct queue *q, enum item_knowledge known, bool exists)
 	item_init(&item);
 	item.known = exists ? known : ITEM_VALUE;
 	item.exists = item.existed = exists;
-	run(q, &item);
+	(item.known == ITEM_VALUE ? run_with_value : run)(q, &item);
 }
 
 static void read_item(struct queue *q, enum item_knowledge wanted);
@@ -301,7 +326,7 @@ static void read_done(struct backend_waiter *w, const struct cairn_result *resul
 		item.left_ms = result->number / (int64_t)ALARM_MS;
 		if (item.known == ITEM_VALUE)
 			layout_decode(&item, (struct text) { buf, result->value_bytes });
-		run(q, &item);
+		(item.known == ITEM_VALUE ? run_with_value : run)(q, &item);
 	} else if (result->status == CAIRN_NOT_FOUND) {
 		run_known(q, ITEM_VALUE, false);
 	} else if (result->status == CAIRN_TOO_LARGE && q->buf_bytes < ITEM_BYTES_MAX) {
@@ -554,6 +579,10 @@ static void begin(struct queue *q)
 	struct item item;
 
 	q->taken = min_u32(q->count, q->one_by_one ? 1 : BATCH_JOBS_MAX);
+	if (q->first->deliver) {
+		read_item(q, ITEM_VALUE);
+		return;
+	}
 	if (add_all(q))
 		return;
 	item_init(&item);

@@ -7,7 +7,7 @@
  * conflicts arise only between gateways.
  *
  * A batch proceeds as follows:
- *   1. Run the jobs on a guessed item.
+ *   1. Run the jobs on a guessed item, unless the first is known to need the value.
  *   2. If they relied on more than the key's existence, read the key and run them again.
  *   3. Write any changes, conditional on what the jobs relied on.
  *   4. If the condition fails, run the jobs again. After repeated failures, take turns (turn.h).
@@ -32,6 +32,11 @@ struct job {
 	 */
 	size_t (*run)(struct job *j, struct item *item);
 	void (*done)(struct job *j, enum outcome outcome);
+	/*
+	 * Optional, for a job that only reads the value. At the front of a batch, this one call
+	 * replaces `run` and `done`.
+	 */
+	void (*deliver)(struct job *j, const struct item *item);
 	bool needs_version; /* run only on an unmodified item */
 	bool adds;	    /* equivalent to INCRBY delta, which needs no read */
 	int64_t delta;
@@ -55,6 +60,7 @@ struct queues {
 	void *spare_buffers; /* unused read buffers, linked through their first bytes */
 	uint64_t failed_ns;  /* time of the most recent timeout */
 	uint64_t served_ns;  /* when a node last executed an operation */
+	struct pool pool;    /* also used by the gateway's connections */
 	struct turns turns;
 	struct {
 		uint64_t reads, writes, conflicts, changes, unknown;

@@ -741,6 +741,22 @@ static void test_both_stages_of_a_stop_end_within_a_minute(void **state)
 	}
 }
 
+static void test_reads_allocate_nothing(void **state)
+{
+	const struct pool *pool = &rig->gateway[0].queues.pool;
+	uint64_t warm = 0;
+
+	(void)state;
+	talk(&a, "mset k v l @5000;hset h f 1", "+OK;:1");
+	for (uint32_t round = 0; round < 600; round++) {
+		warm = round == 500 ? pool->allocations : warm;
+		talk(&a, "get k;get x;get h;mget x k h k l",
+		     "$1 v;$-1;-WRONGTYPE;*5 $-1 $1 v $-1 $1 v $5000");
+	}
+	assert_true(warm > 0 && (pool->allocations == warm || !POOL_ENABLED));
+	talk(&a, "get k;set k w;mget k x;del k;get k", "$1 v;+OK;*2 $1 w $-1;:1;$-1");
+}
+
 static void test_the_manual_has_the_table(void **state)
 {
 	static char page[65536];
@@ -798,6 +814,7 @@ int main(void)
 		TEST(test_multi_accepts_query_bytes),
 		TEST(test_a_full_store_accepts_what_frees_space),
 		TEST(test_both_stages_of_a_stop_end_within_a_minute),
+		TEST(test_reads_allocate_nothing),
 		TEST(test_the_manual_has_the_table),
 	};
 
