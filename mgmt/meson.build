@@ -90,6 +90,7 @@ redis_lib = static_library('redis',
   'redis/gateway/pubsub.c', 'redis/gateway/request.c', 'redis/gateway/basics.c',
   'redis/gateway/settings.c', 'redis/gateway/multi_key.c', 'redis/gateway/fanout.c',
   'redis/gateway/contact.c', 'redis/gateway/drain.c', 'redis/gateway/sentinel.c',
+  'redis/gateway/group.c',
   'redis/gateway/auth.c', 'redis/gateway/transaction.c', 'redis/gateway/user.c',
   include_directories: root, dependencies: redis_deps)
 redis_dep = declare_dependency(link_with: redis_lib, dependencies: redis_deps)
@@ -97,7 +98,8 @@ cairn_redis = executable('cairn-redis',
   'redis/server/cluster.c', 'redis/server/sandbox.c', 'redis/server/listener.c',
   'redis/server/main.c', 'redis/server/local_node.c', 'redis/server/server.c',
   'redis/server/stream.c', 'redis/server/tls.c', 'redis/server/batch_io.c', 'redis/server/report.c',
-  dependencies: [redis_dep, dataplane_core_dep, liburing_dep], install: true)
+  'redis/server/loop.c',
+  dependencies: [redis_dep, dataplane_core_dep, liburing_dep, dependency('threads')], install: true)
 
 # Log inspection and unsafe recovery, shared with the simulator.
 survivor_sources = files('cairnutil/plan.c', 'cairnutil/survivor_read.c',

@@ -13,13 +13,14 @@
 #include "mgmt/common/toml.h"
 #include "replication/membership/membership.h"
 
-#define CONFIG_PATH_BYTES     256u
-#define CONFIG_NAME_BYTES     MEMBERSHIP_NAME_BYTES
-#define CONFIG_DEVICE_BYTES   64u /* as NETDEV_DEVICE_BYTES */
-#define CONFIG_KEYS_MAX	      96u
-#define CONFIG_FILE_BYTES_MAX (1u << 20)
-#define CONFIG_SHARDS_DEFAULT 4u
-#define CONFIG_CORES_MAX      WORKERS_MAX
+#define CONFIG_PATH_BYTES	 256u
+#define CONFIG_NAME_BYTES	 MEMBERSHIP_NAME_BYTES
+#define CONFIG_DEVICE_BYTES	 64u /* as NETDEV_DEVICE_BYTES */
+#define CONFIG_KEYS_MAX		 96u
+#define CONFIG_FILE_BYTES_MAX	 (1u << 20)
+#define CONFIG_SHARDS_DEFAULT	 4u
+#define CONFIG_REDIS_THREADS_MAX 8u
+#define CONFIG_CORES_MAX	 WORKERS_MAX
 
 enum config_idle {
 	CONFIG_IDLE_ADAPTIVE = 0,
@@ -118,7 +119,7 @@ struct config {
 	uint64_t redis_open;	 /* 0 or 1 */
 	uint64_t redis_exec;	 /* enum config_exec */
 	uint64_t redis_pipeline; /* enum config_pipeline */
-	uint64_t redis_timeout_ms, redis_connections_max, redis_commands_max;
+	uint64_t redis_threads, redis_timeout_ms, redis_connections_max, redis_commands_max;
 	uint64_t redis_query_bytes, redis_output_bytes, redis_memory_bytes;
 	char redis_endpoints[CONFIG_PATH_BYTES];
 

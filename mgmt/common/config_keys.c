@@ -249,6 +249,10 @@ const struct config_key config_keys[] = {
 	  .value = "900",
 	  .help = "How long the gateway waits for the cluster before returning an error. Keep\n"
 		  "this below the client timeout, or clients may retry the command." },
+	{ "redis", "threads", CONFIG_NUMBER, AT(redis_threads), .min = 1,
+	  .max = CONFIG_REDIS_THREADS_MAX, .value = "1",
+	  .help = "Number of threads that serve connections. Raise it if the gateway saturates\n"
+		  "a core and others are free. The limits below cover all threads together." },
 	{ "redis", "connections_max", CONFIG_NUMBER, AT(redis_connections_max), .min = 1,
 	  .max = 1000000, .value = "10000",
 	  .help = "Maximum number of connections. At the limit, the gateway closes the oldest\n"

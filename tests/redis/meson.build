@@ -12,6 +12,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'failover': [600, true],
     'full_store': [300, true],
     'disconnects': [300, false],
+    'threads': [300, false],
     'hostile': [300, false],
     'monitoring': [300, false],
     'ipv6': [180, false],

@@ -89,6 +89,9 @@ def cut_off(lab):
         os.kill(lab.pid("cairnd", 0), signal.SIGHUP)
         await_message(lab, "cannot reach a serving node")
         await_health(lab, 503, "a gateway that reaches no node fails the check")
+        pid = lab.pid("cairn-redis", 0)
+        time.sleep(12)  # longer than cairnd tolerates a hung gateway
+        expect(lab.pid("cairn-redis", 0) == pid != 0, "an outage does not restart the gateway")
     path.write_text(text)
     os.kill(lab.pid("cairnd", 0), signal.SIGHUP)
     await_health(lab, 200, "the gateway reaches its node again")
@@ -140,7 +143,7 @@ def certificates(lab):
 
 def test(build, args):
     with Lab(build) as lab:
-        lab.up_patient("--nodes", 1, "--wal-bytes", "16MiB")
+        lab.up_patient("--nodes", 1, "--wal-bytes", "16MiB", threads=2)
         play_parts(lab, args, (statistics, hung, port_in_use, cut_off, certificates))
 
 

@@ -198,12 +198,16 @@ void clients_list(struct request *r)
 
 	if (!by_ids && !read_filter(r, &f))
 		return;
-	LIST_FOREACH (link, &r->gateway->connections) {
-		const struct connection *c = CONTAINER(link, struct connection, link);
+	group_lock(r->gateway);
+	GROUP_FOREACH (m, r->gateway) {
+		LIST_FOREACH (link, &m->connections) {
+			const struct connection *c = CONTAINER(link, struct connection, link);
 
-		if (passes(c, &f) && (!by_ids || is_named(r, c)))
-			describe(c, &lines);
+			if (passes(c, &f) && (!by_ids || is_named(r, c)))
+				describe(c, &lines);
+		}
 	}
+	group_unlock(r->gateway);
 	reply_lines(&r->reply, buffer_text(&lines));
 	buffer_free(&lines);
 }
@@ -217,14 +221,18 @@ void clients_kill(struct request *r)
 		f.address = r->argv[2];
 	else if (!read_filter(r, &f))
 		return;
-	LIST_FOREACH (link, &r->gateway->connections) {
-		struct connection *c = CONTAINER(link, struct connection, link);
+	group_lock(r->gateway);
+	GROUP_FOREACH (m, r->gateway) {
+		LIST_FOREACH (link, &m->connections) {
+			struct connection *c = CONTAINER(link, struct connection, link);
 
-		if (!passes(c, &f) || (c == r->connection && f.spares_self))
-			continue;
-		(c == r->connection ? connection_end : connection_kill)(c);
-		count++;
+			if (!passes(c, &f) || (c == r->connection && f.spares_self))
+				continue;
+			(c == r->connection ? connection_end : connection_kill)(c);
+			count++;
+		}
 	}
+	group_unlock(r->gateway);
 	if (r->argc > 3)
 		reply_integer(&r->reply, count);
 	else if (count > 0)

@@ -27,7 +27,8 @@ const struct command *command_named(struct text name)
 			continue;
 		slots[slot] = c;
 	}
-	count = COMMANDS_MAX;
+	if (count < COMMANDS_MAX) /* the first call precedes the start of other threads */
+		count = COMMANDS_MAX;
 	if (name.bytes > NAME_BYTES)
 		return NULL;
 	for (slot = slot_of(name); slots[slot] && !text_is(name, slots[slot]->name);)

@@ -50,7 +50,7 @@ struct connection *connection_open(struct gateway *g, enum connection_origin ori
 		.account = { .limit = 4 * g->settings.query_bytes + 4 * g->settings.output_bytes,
 			     .parent = &g->memory,
 			     .pool = &g->queues.pool },
-		.id = ++g->last_id,
+		.id = ++g->group->last_id,
 		.opened_ns = g->alarms.now_ns,
 		.received_ns = g->alarms.now_ns,
 		.in.account = &c->account,

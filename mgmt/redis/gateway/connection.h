@@ -93,6 +93,7 @@ struct connection {
 
 /* ---- for the socket's owner ---- */
 
+/* The caller holds the group's lock. */
 struct connection *connection_open(struct gateway *g, enum connection_origin origin, void *owner);
 
 /* Report that the socket is closed. The connection is freed once its commands have run. */

@@ -82,27 +82,38 @@ void drain_connection(struct connection *c)
 	connection_wake(c);
 }
 
-/* Enter the last stage once the connections that were busy at the start have closed. */
+/*
+ * Enter the last stage once the connections that were busy at the start have closed, on all
+ * threads. The caller holds the group's lock.
+ */
 static void advance_stage(struct gateway *g)
 {
-	LIST_FOREACH (link, &g->drain.monitored)
-		if (CONTAINER(link, struct connection, monitored)->drain_ns == g->drain.began_ns)
-			return;
-	g->drain.stage = DRAIN_ALL;
-	LIST_FOREACH (link, &g->connections)
-		drain_connection(CONTAINER(link, struct connection, link));
+	GROUP_FOREACH (m, g)
+		LIST_FOREACH (link, &m->drain.monitored)
+			if (CONTAINER(link, struct connection, monitored)->drain_ns ==
+			    m->drain.began_ns)
+				return;
+	GROUP_FOREACH (m, g) {
+		m->drain.stage = DRAIN_ALL;
+		LIST_FOREACH (link, &m->connections)
+			drain_connection(CONTAINER(link, struct connection, link));
+	}
 }
 
 void drain_gateway(struct gateway *g)
 {
 	if (g->drain.stage != DRAIN_NONE)
 		return;
-	g->drain.stage = DRAIN_BUSY;
-	g->drain.began_ns = g->alarms.now_ns;
-	LIST_FOREACH (link, &g->connections)
-		if (is_busy(CONTAINER(link, struct connection, link)))
-			drain_connection(CONTAINER(link, struct connection, link));
+	group_lock(g);
+	GROUP_FOREACH (m, g) {
+		m->drain.stage = DRAIN_BUSY;
+		m->drain.began_ns = m->alarms.now_ns;
+		LIST_FOREACH (link, &m->connections)
+			if (is_busy(CONTAINER(link, struct connection, link)))
+				drain_connection(CONTAINER(link, struct connection, link));
+	}
 	advance_stage(g);
+	group_unlock(g);
 }
 
 bool drain_is_complete(const struct gateway *g)
@@ -148,8 +159,11 @@ static void check(struct alarm *t)
 		next = link->next;
 		(c->drain_ns != 0 ? check_draining : check_blocked)(c);
 	}
-	if (g->drain.stage == DRAIN_BUSY)
+	if (g->drain.stage == DRAIN_BUSY) {
+		group_lock(g);
 		advance_stage(g);
+		group_unlock(g);
+	}
 	if (!list_is_empty(all))
 		schedule(g);
 }

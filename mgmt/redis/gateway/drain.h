@@ -32,7 +32,7 @@ struct drain {
 
 void drain_init(struct drain *d);
 
-/* Start draining one connection, or the whole gateway. Repeated calls have no effect. */
+/* Start draining one connection, or the gateway's whole group. Repeated calls have no effect. */
 void drain_connection(struct connection *c);
 void drain_gateway(struct gateway *g);
 

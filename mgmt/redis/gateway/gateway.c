@@ -19,7 +19,8 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 	list_init(&g->notified);
 	list_init(&g->unauthenticated);
 	g->memory.limit = g->settings.memory_bytes;
-	g->started_ns = g->sample.ns = g->alarms.now_ns;
+	g->started_ns = g->alarms.now_ns;
+	group_join(&g->alone, g);
 	g->random = text_hash(text_of("lots"), seed);
 }
 
@@ -49,6 +50,7 @@ static size_t eviction_rank(const struct connection *c)
 
 void gateway_evict(struct gateway *g)
 {
+	group_share_memory(g);
 	while (g->memory.bytes > g->memory.limit) {
 		struct connection *victim = NULL;
 		size_t bytes = g->memory.bytes;
@@ -95,19 +97,6 @@ uint64_t gateway_due_ns(const struct gateway *g)
 	return min_u64(alarm_next_ns(&g->alarms), bus_due_ns(&g->pubsub.bus));
 }
 
-bool gateway_can_accept(struct gateway *g)
-{
-	if (g->connection_count < g->settings.connections_max)
-		return true;
-	if (list_is_empty(&g->unauthenticated)) {
-		g->count.rejected++;
-		return false;
-	}
-	g->count.evicted++;
-	connection_kill(CONTAINER(g->unauthenticated.next, struct connection, unauthenticated));
-	return true;
-}
-
 bool gateway_is_listening(const struct gateway *g)
 {
 	return g->drain.stage != DRAIN_ALL && !(g->cut_off && g->acl.asked_ns != 0);
@@ -115,7 +104,8 @@ bool gateway_is_listening(const struct gateway *g)
 
 uint64_t gateway_used_bytes(struct gateway *g)
 {
-	return backend_facts(g->queues.backend, 0).store_bytes + g->memory.bytes;
+	return backend_facts(g->queues.backend, 0).store_bytes + g->memory.bytes +
+	       group_other_bytes(g);
 }
 
 uint64_t gateway_random(struct gateway *g)

@@ -2,7 +2,7 @@
 /*
  * gateway.h: the core of cairn-redis, which performs no I/O. Client bytes arrive through
  * connection.h, the cluster is reached through store/backend.h, and the caller supplies the time,
- * so tests can run it in memory. One thread owns it.
+ * so tests can run it in memory. One thread owns it; group.h combines several.
  *
  * In each loop iteration the caller sets the time, delivers input and backend results, calls
  * gateway_run(), services the connections in `notified`, and calls gateway_evict().
@@ -10,10 +10,13 @@
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_GATEWAY_H
 #define CAIRN_MGMT_REDIS_GATEWAY_GATEWAY_H
 
+#include <stdatomic.h>
+
 #include "mgmt/redis/gateway/acl.h"
 #include "mgmt/redis/gateway/connection.h"
 #include "mgmt/redis/gateway/contact.h"
 #include "mgmt/redis/gateway/drain.h"
+#include "mgmt/redis/gateway/group.h"
 #include "mgmt/redis/gateway/settings.h"
 
 struct gateway_calls {
@@ -35,7 +38,7 @@ struct gateway {
 	size_t in_flight_bytes;	   /* the sum over all connections */
 	bool cut_off;		   /* no node serves this gateway's requests */
 	uint32_t connection_count; /* connections with an open socket */
-	uint64_t last_id, started_ns;
+	uint64_t started_ns;
 	uint64_t random, random_cursor;
 	struct {
 		uint64_t connections, rejected, evicted, protocol_errors, wrong_passwords;
@@ -43,9 +46,8 @@ struct gateway {
 		uint64_t hits, misses; /* keys that read-only commands found and did not find */
 		struct gateway_calls command[COMMANDS_MAX];
 	} count;
-	struct { /* INFO reports the command rate since the previous INFO */
-		uint64_t ns, commands, per_second;
-	} sample;
+	struct group *group, alone;    /* `alone` is its group until it joins another */
+	_Atomic size_t reported_bytes; /* memory.bytes, for other threads */
 };
 
 /* Set the settings and the time, and zero the rest, first. The seed must be secret. */
@@ -58,12 +60,6 @@ void gateway_free(struct gateway *g);
 /* gateway_run() does all pending work. gateway_due_ns() returns when more is due, or UINT64_MAX. */
 void gateway_run(struct gateway *g);
 uint64_t gateway_due_ns(const struct gateway *g);
-
-/*
- * Return true if another connection can be accepted. At the limit, this evicts the oldest
- * connection that has not yet sent an authenticated command.
- */
-bool gateway_can_accept(struct gateway *g);
 
 /*
  * While memory is over the limit, kill the largest connection, preferring those whose clients have

@@ -11,6 +11,44 @@
 
 #define NS_PER_S 1000000000u
 
+/* Sum a 64-bit field of struct gateway over all threads. */
+#define TOTAL(g, field) total(g, &(g)->field)
+
+static uint64_t total(const struct gateway *g, const uint64_t *field)
+{
+	ptrdiff_t offset = (const uint8_t *)field - (const uint8_t *)g;
+	uint64_t sum = 0;
+
+	GROUP_FOREACH (m, g)
+		sum += load_u64((const uint8_t *)m + offset);
+	return sum;
+}
+
+static const struct gateway *first_with_topic(const struct gateway *g, enum pubsub_kind kind,
+					      struct text name)
+{
+	uint64_t hash;
+
+	GROUP_FOREACH (m, g)
+		if (table_find(&m->pubsub.topics[kind], name, &hash))
+			return m;
+	return NULL;
+}
+
+/* A topic with subscribers on several threads counts once. */
+static uint64_t topic_count(const struct gateway *g, enum pubsub_kind kind)
+{
+	uint64_t count = g->group->member[0]->pubsub.topics[kind].count;
+
+	for (struct gateway *const *m = g->group->member + 1; *m; m++) {
+		const struct table *topics = &(*m)->pubsub.topics[kind];
+
+		for (struct table_entry *e = table_next(topics, NULL); e; e = table_next(topics, e))
+			count += first_with_topic(g, kind, e->name) == *m;
+	}
+	return count;
+}
+
 static void number(struct buffer *out, const char *name, uint64_t value)
 {
 	buffer_printf(out, "%s:%" PRIu64 "\r\n", name, value);
@@ -24,6 +62,7 @@ static void server(struct gateway *g, struct buffer *out)
 		      "cairn_version:%s\r\nredis_mode:standalone\r\narch_bits:64\r\n",
 		      version_text);
 	number(out, "process_id", (uint64_t)getpid());
+	number(out, "threads", g->group->count);
 	number(out, "tcp_port", g->settings.port);
 	number(out, "uptime_in_seconds", (g->alarms.now_ns - g->started_ns) / NS_PER_S);
 	number(out, "uptime_in_days", (g->alarms.now_ns - g->started_ns) / NS_PER_S / 86400);
@@ -33,8 +72,9 @@ static void clients(struct gateway *g, struct buffer *out)
 {
 	uint64_t count = 0;
 
-	LIST_FOREACH (link, &g->connections)
-		count += !connection_is_over(CONTAINER(link, struct connection, link));
+	GROUP_FOREACH (m, g)
+		LIST_FOREACH (link, &m->connections)
+			count += !connection_is_over(CONTAINER(link, struct connection, link));
 	number(out, "connected_clients", count);
 	number(out, "maxclients", g->settings.connections_max);
 	number(out, "blocked_clients", 0);
@@ -43,7 +83,7 @@ static void clients(struct gateway *g, struct buffer *out)
 static void memory(struct gateway *g, struct buffer *out)
 {
 	number(out, "used_memory", gateway_used_bytes(g));
-	number(out, "mem_clients_normal", g->memory.bytes);
+	number(out, "mem_clients_normal", TOTAL(g, memory.bytes));
 	number(out, "maxmemory", g->settings.maxmemory);
 	buffer_printf(out, "maxmemory_policy:noeviction\r\nmem_allocator:libc\r\n");
 }
@@ -52,7 +92,7 @@ static void memory(struct gateway *g, struct buffer *out)
 static void persistence(struct gateway *g, struct buffer *out)
 {
 	number(out, "loading", 0);
-	number(out, "rdb_changes_since_last_save", g->queues.count.changes);
+	number(out, "rdb_changes_since_last_save", TOTAL(g, queues.count.changes));
 	number(out, "rdb_bgsave_in_progress", 0);
 	number(out, "aof_enabled", 1);
 	number(out, "aof_rewrite_in_progress", 0);
@@ -60,30 +100,30 @@ static void persistence(struct gateway *g, struct buffer *out)
 
 static void stats(struct gateway *g, struct buffer *out)
 {
-	uint64_t commands = 0, since_ns = g->alarms.now_ns - g->sample.ns;
+	uint64_t commands = 0, since_ns = g->alarms.now_ns - g->group->sample.ns;
 
 	for (size_t i = 0; i < COMMANDS_MAX; i++)
-		commands += g->count.command[i].done;
+		commands += TOTAL(g, count.command[i].done);
 	if (since_ns >= NS_PER_S / 10) {
-		g->sample.per_second =
-			(commands - g->sample.commands) * 1000 / (since_ns / ALARM_MS);
-		g->sample.commands = commands;
-		g->sample.ns = g->alarms.now_ns;
+		g->group->sample.per_second =
+			(commands - g->group->sample.commands) * 1000 / (since_ns / ALARM_MS);
+		g->group->sample.commands = commands;
+		g->group->sample.ns = g->alarms.now_ns;
 	}
-	number(out, "total_connections_received", g->count.connections);
+	number(out, "total_connections_received", TOTAL(g, count.connections));
 	number(out, "total_commands_processed", commands);
-	number(out, "instantaneous_ops_per_sec", g->sample.per_second);
-	number(out, "total_net_input_bytes", g->count.bytes_in);
-	number(out, "total_net_output_bytes", g->count.bytes_out);
-	number(out, "rejected_connections", g->count.rejected);
-	number(out, "evicted_clients", g->count.evicted);
+	number(out, "instantaneous_ops_per_sec", g->group->sample.per_second);
+	number(out, "total_net_input_bytes", TOTAL(g, count.bytes_in));
+	number(out, "total_net_output_bytes", TOTAL(g, count.bytes_out));
+	number(out, "rejected_connections", TOTAL(g, count.rejected));
+	number(out, "evicted_clients", TOTAL(g, count.evicted));
 	number(out, "evicted_keys", 0);
-	number(out, "keyspace_hits", g->count.hits);
-	number(out, "keyspace_misses", g->count.misses);
-	number(out, "protocol_errors", g->count.protocol_errors);
-	number(out, "acl_access_denied_auth", g->count.wrong_passwords);
-	number(out, "pubsub_channels", g->pubsub.topics[PUBSUB_CHANNEL].count);
-	number(out, "pubsub_patterns", g->pubsub.topics[PUBSUB_PATTERN].count);
+	number(out, "keyspace_hits", TOTAL(g, count.hits));
+	number(out, "keyspace_misses", TOTAL(g, count.misses));
+	number(out, "protocol_errors", TOTAL(g, count.protocol_errors));
+	number(out, "acl_access_denied_auth", TOTAL(g, count.wrong_passwords));
+	number(out, "pubsub_channels", topic_count(g, PUBSUB_CHANNEL));
+	number(out, "pubsub_patterns", topic_count(g, PUBSUB_PATTERN));
 }
 
 static void replication(struct gateway *g, struct buffer *out)
@@ -115,14 +155,16 @@ static void commandstats(struct gateway *g, struct buffer *out)
 	const struct command *c;
 
 	for (size_t i = 0; (c = command_at(i)); i++) {
-		const struct gateway_calls *n = &g->count.command[i];
+		struct gateway_calls n = { TOTAL(g, count.command[i].done),
+					   TOTAL(g, count.command[i].failed),
+					   TOTAL(g, count.command[i].refused) };
 
-		if (n->done + n->refused > 0)
+		if (n.done + n.refused > 0)
 			buffer_printf(out,
 				      "cmdstat_%s:calls=%" PRIu64
 				      ",usec=0,usec_per_call=0.00,"
 				      "rejected_calls=%" PRIu64 ",failed_calls=%" PRIu64 "\r\n",
-				      c->name, n->done, n->refused, n->failed);
+				      c->name, n.done, n.refused, n.failed);
 	}
 }
 
@@ -139,10 +181,10 @@ static void consensus(struct gateway *g, struct buffer *out)
 	buffer_printf(out, "engine:%s\r\n", facts.raft ? "raft" : "hermes");
 	number(out, "node", facts.node);
 	number(out, "disks_per_write", facts.disks);
-	number(out, "store_reads", g->queues.count.reads);
-	number(out, "store_writes", g->queues.count.writes);
-	number(out, "store_conflicts", g->queues.count.conflicts);
-	number(out, "store_unknown", g->queues.count.unknown);
+	number(out, "store_reads", TOTAL(g, queues.count.reads));
+	number(out, "store_writes", TOTAL(g, queues.count.writes));
+	number(out, "store_conflicts", TOTAL(g, queues.count.conflicts));
+	number(out, "store_unknown", TOTAL(g, queues.count.unknown));
 }
 
 /* Counting by database would take a full scan. Tools require the two TTL fields. */
@@ -187,20 +229,25 @@ void info_show(struct request *r)
 {
 	struct buffer out = { 0 };
 
+	group_lock(r->gateway);
 	for (const struct section *s = sections; s < sections + ARRAY_LEN(sections); s++) {
 		if (!is_wanted(r, s))
 			continue;
 		buffer_printf(&out, "%s# %s\r\n", out.bytes > 0 ? "\r\n" : "", s->title);
 		s->write(r->gateway, &out);
 	}
+	group_unlock(r->gateway);
 	reply_lines(&r->reply, buffer_text(&out));
 	buffer_free(&out);
 }
 
 void info_reset(struct request *r)
 {
-	memset(&r->gateway->count, 0, sizeof(r->gateway->count));
-	r->gateway->sample.commands = 0;
+	group_lock(r->gateway);
+	GROUP_FOREACH (m, r->gateway)
+		memset(&m->count, 0, sizeof(m->count));
+	r->gateway->group->sample.commands = 0;
+	group_unlock(r->gateway);
 	reply_ok(&r->reply);
 }
 

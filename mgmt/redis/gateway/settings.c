@@ -155,15 +155,19 @@ static bool change_all(struct request *r, struct settings *to)
 
 void settings_set(struct request *r)
 {
+	group_lock(r->gateway);
 	struct settings changed = r->gateway->settings;
 
 	if (r->argc % 2 != 0) {
 		reply_error(&r->reply, REPLY_ARITY, r->command->name);
 	} else if (change_all(r, &changed)) {
-		r->gateway->settings = changed;
-		r->gateway->memory.limit = changed.memory_bytes;
+		GROUP_FOREACH (m, r->gateway) {
+			m->settings = changed;
+			m->memory.limit = changed.memory_bytes;
+		}
 		reply_ok(&r->reply);
 	}
+	group_unlock(r->gateway);
 }
 
 void settings_rewrite(struct request *r)

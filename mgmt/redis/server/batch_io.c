@@ -9,8 +9,8 @@
 
 #define RING_FROM 3u /* smaller batches are faster with plain system calls */
 
-static struct io_uring ring;
-static bool has_ring;
+static _Thread_local struct io_uring ring;
+static _Thread_local bool has_ring;
 
 bool batch_io_open(void)
 {

@@ -21,7 +21,7 @@ struct transfer {
 	ssize_t result; /* bytes, or -errno */
 };
 
-/* Call once at startup. Returns false if io_uring is unavailable. */
+/* Call once in each thread. Returns false if io_uring is unavailable. */
 bool batch_io_open(void);
 
 /* Perform up to TRANSFERS_MAX transfers on non-blocking sockets. */

@@ -24,8 +24,8 @@ void cluster_read_clocks(struct alarms *alarms)
 	alarms->now_ns = (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
 }
 
-int cluster_open(struct backend *b, const struct config *config, struct alarms *alarms,
-		 struct problem *p)
+int cluster_open(struct backend *b, const struct config *config, uint32_t thread,
+		 struct alarms *alarms, struct problem *p)
 {
 	char error[CAIRN_ERROR_BYTES], credential[CONFIG_PATH_BYTES + 32];
 	struct cairn_options options = {
@@ -33,7 +33,7 @@ int cluster_open(struct backend *b, const struct config *config, struct alarms *
 		.error = error,
 	};
 
-	*b = (struct backend) { .alarms = alarms };
+	*b = (struct backend) { .alarms = alarms, .thread = thread };
 	list_init(&b->refused);
 	config_runtime_path(config, CTL_FILE_CREDENTIAL, credential);
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++) {
@@ -121,12 +121,16 @@ uint32_t backend_shard_count(const struct backend *b)
 struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)
 {
 	refresh(b);
-	return local_node_facts(&b->node, since_ns, b->alarms->now_ns);
+	struct backend_facts facts = local_node_facts(&b->node, since_ns, b->alarms->now_ns);
+
+	facts.gateway = facts.node + NODES_MAX * b->thread;
+	facts.store_bytes_max /= b->node.config->redis_threads;
+	return facts;
 }
 
 static void complete_refused(struct backend *b)
 {
-	static struct cairn_result result;
+	struct cairn_result result = { 0 };
 	struct list completed, *link;
 
 	list_init(&completed);
@@ -141,7 +145,7 @@ static void complete_refused(struct backend *b)
 
 static void receive(struct backend *b, enum cluster_handle h)
 {
-	static struct cairn_result results[RESULTS_MAX];
+	static _Thread_local struct cairn_result results[RESULTS_MAX];
 	uint32_t count;
 
 	b->readable[h] = false;

@@ -21,6 +21,7 @@ enum cluster_handle {
 struct backend {
 	struct alarms *alarms;
 	struct local_node node;
+	uint32_t thread;
 	uint64_t refreshed_ns;
 	uint32_t server; /* the node to try first: the local one, if it holds data */
 	bool has_endpoints;
@@ -33,8 +34,8 @@ struct backend {
 };
 
 /* Returns 0, or -EINVAL with *p set. */
-int cluster_open(struct backend *b, const struct config *config, struct alarms *alarms,
-		 struct problem *p);
+int cluster_open(struct backend *b, const struct config *config, uint32_t thread,
+		 struct alarms *alarms, struct problem *p);
 
 /* Collect results, update the clock and call the waiters. */
 void cluster_receive(struct backend *b);

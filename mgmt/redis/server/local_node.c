@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -19,6 +20,9 @@ int local_node_init(struct local_node *n, const struct config *config, struct pr
 	char error[CAIRN_ERROR_BYTES];
 
 	*n = (struct local_node) { .config = config };
+	n->scratch = aligned_alloc(_Alignof(struct stats_region), sizeof(*n->scratch));
+	must(n->scratch != NULL);
+	memset(n->scratch, 0, STATS_HEAD);
 	if (config->redis_endpoints[0] == 0 ||
 	    endpoint_parse(config->redis_endpoints, n->given, error) > 0)
 		return 0;
@@ -77,14 +81,14 @@ static void read_status(struct local_node *n)
 
 static void follow(struct local_node *n)
 {
-	static struct stats_region head;
+	struct stats_region *head = n->scratch;
 	struct local_region local = { 0 };
 
-	if (!read_file(n, CTL_FILE_STATS, &head, STATS_HEAD) || head.magic != STATS_MAGIC)
+	if (!read_file(n, CTL_FILE_STATS, head, STATS_HEAD) || head->magic != STATS_MAGIC)
 		return;
-	n->pid = head.pid > 0 && (kill(head.pid, 0) == 0 || errno == EPERM) ? head.pid : 0;
-	if (!n->control || n->control->started_ns != head.started_ns)
-		map(n, head.started_ns);
+	n->pid = head->pid > 0 && (kill(head->pid, 0) == 0 || errno == EPERM) ? head->pid : 0;
+	if (!n->control || n->control->started_ns != head->started_ns)
+		map(n, head->started_ns);
 	read_status(n);
 	if (read_file(n, CTL_FILE_LOCAL, &local, sizeof(local)) && local.magic == LOCAL_MAGIC)
 		n->local = local;
@@ -120,16 +124,16 @@ void local_node_endpoints(struct local_node *n, struct endpoint ret_endpoint[NOD
 
 static void read_store(struct local_node *n, uint64_t now_ns)
 {
-	static struct stats_region stats;
+	struct stats_region *stats = n->scratch;
 
 	if (now_ns - n->store_ns < STORE_NS)
 		return;
 	n->store_ns = now_ns;
-	if (!read_file(n, CTL_FILE_STATS, &stats, sizeof(stats)) || stats_is_foreign(&stats))
+	if (!read_file(n, CTL_FILE_STATS, stats, sizeof(*stats)) || stats_is_foreign(stats))
 		return;
 	n->store_bytes = n->store_keys = 0;
-	for (uint32_t i = 0; i < min_u32(stats.worker_count, WORKERS_MAX); i++) {
-		const struct worker_stats *w = &stats.worker[i];
+	for (uint32_t i = 0; i < min_u32(stats->worker_count, WORKERS_MAX); i++) {
+		const struct worker_stats *w = &stats->worker[i];
 
 		n->store_bytes += w->store_blob_used;
 		n->store_keys += w->store_keys - min_u64(w->store_tombstones, w->store_keys);

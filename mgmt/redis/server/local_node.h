@@ -19,6 +19,7 @@ struct local_node {
 	const struct control_region *control; /* the dataplane's control region, or NULL */
 	struct control_status status; /* as last read; updated_ns is 0 before the first read */
 	struct local_region local;    /* as last read */
+	struct stats_region *scratch; /* read buffer; lasts until the process exits */
 	uint64_t store_bytes, store_keys, store_ns;
 };
 

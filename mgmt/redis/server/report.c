@@ -42,10 +42,10 @@ static void publish(struct alarm *t)
 	struct gateway *g = r->gateway;
 	struct redis_report report = {
 		.certificate_expires_s =
-			r->tls->context ? (uint64_t)max_i64(r->tls->valid.until, 1) : 0,
+			r->tls && r->tls->context ? (uint64_t)max_i64(r->tls->valid.until, 1) : 0,
 		.cut_off = g->cut_off,
 		.connections = g->connection_count,
-		.connections_max = g->settings.connections_max,
+		.connections_max = r->listeners ? g->settings.connections_max : 0,
 		.accepted = g->count.connections,
 		.rejected = g->count.rejected,
 		.evicted = g->count.evicted,
@@ -63,7 +63,7 @@ static void publish(struct alarm *t)
 		report.commands_failed += g->count.command[i].failed;
 		report.commands_refused += g->count.command[i].refused;
 	}
-	for (size_t i = 0; i < LISTENER_KINDS; i++)
+	for (size_t i = 0; r->listeners && i < LISTENER_KINDS; i++)
 		report.closed_listeners += r->listeners[i].is_wanted && r->listeners[i].fd < 0;
 	seqlock_write(&r->slot->seq, r->slot->word, &report, sizeof(report));
 	alarm_set(&g->alarms, t, INTERVAL_NS);

@@ -11,6 +11,7 @@
 struct reporter {
 	struct redis_report_slot *slot;
 	struct gateway *gateway;
+	/* These are NULL except in the first loop, which reports for the whole process. */
 	const struct listener *listeners; /* LISTENER_KINDS entries */
 	const struct tls *tls;
 	struct alarm alarm;

@@ -6,11 +6,9 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/epoll.h>
-#include <sys/random.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "mgmt/common/ctl_proto.h"
@@ -18,55 +16,39 @@
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
 #include "mgmt/redis/gateway/gateway.h"
-#include "mgmt/redis/server/cluster.h"
 #include "mgmt/redis/server/listener.h"
-#include "mgmt/redis/server/report.h"
+#include "mgmt/redis/server/loop.h"
 #include "mgmt/redis/server/sandbox.h"
 #include "mgmt/redis/server/stream.h"
 #include "mgmt/redis/server/tls.h"
 
-#define EVENTS_MAX  256
-#define ACCEPTS_MAX 32u	 /* per loop iteration, so that existing clients are not starved */
-#define OWN_FILES   128u /* descriptors reserved for uses other than connections */
-#define MAINTAIN_NS (1000 * ALARM_MS)
-#define RETRY_NS    (100 * ALARM_MS) /* retry interval while a listener is not open */
-#define WITHDRAW_NS (100 * ALARM_MS) /* time to delete the subscriber counts before exiting */
+#define ACCEPTS_MAX  32u  /* per loop iteration, so that existing clients are not starved */
+#define OWN_FILES    128u /* descriptors per thread for uses other than connections */
+#define MAINTAIN_NS  (1000 * ALARM_MS)
+#define RETRY_NS     (100 * ALARM_MS) /* retry interval while a listener is not open */
+#define WITHDRAW_NS  (100 * ALARM_MS) /* time to delete the subscriber counts before exiting */
+#define EXIT_POLL_NS (5 * ALARM_MS)   /* interval for checking whether all threads have drained */
 
-/* Tags for epoll events. A stream's tag is its address. */
-enum { SIGNALS = LISTENER_KINDS, FIRST_HANDLE, FIRST_STREAM = FIRST_HANDLE + CLUSTER_HANDLES };
+/* The epoll tags are the kinds of listener and this one. */
+#define SIGNALS LISTENER_KINDS
+
+_Static_assert(SIGNALS < LOOP_CALLER_TAGS, "the loop uses the other tags");
 
 struct server {
+	struct loops loops;
 	const struct config *config;
-	struct gateway gateway;
-	struct backend backend;
+	struct gateway *gateway; /* the main thread's */
 	struct listener listener[LISTENER_KINDS];
 	struct tls tls;
 	struct redis_report_region *reports;
-	struct reporter reporter;
 	struct alarm maintain;
-	int poll, signals;
+	int signals;
 	int trouble; /* CTL_FILE_REDIS_ERROR */
 	struct problem reported;
 	int exit_code;
 	bool was_cut_off;
 	uint64_t exit_ns; /* the latest time to exit, or 0 until draining is complete */
 };
-
-static void watch(const struct server *s, int fd, uint32_t events, uint64_t number)
-{
-	struct epoll_event event = { .events = events, .data.u64 = number };
-
-	must(epoll_ctl(s->poll, EPOLL_CTL_ADD, fd, &event) == 0);
-}
-
-static void read_clocks(struct alarms *alarms)
-{
-	struct timespec t;
-
-	cluster_read_clocks(alarms);
-	clock_gettime(CLOCK_REALTIME, &t);
-	alarms->unix_us = t.tv_sec * 1000000 + t.tv_nsec / 1000;
-}
 
 /* ---- listeners ---- */
 
@@ -89,9 +71,9 @@ static void report_problem(struct server *s, const struct problem *p)
 /* A listener that other machines can reach opens only once some user has a password. */
 static bool may_open(struct server *s, struct listener *l)
 {
-	if (l->origin == CONNECTION_REMOTE && !acl_has_passwords(&s->gateway.acl)) {
-		acl_refresh(&s->gateway);
-		if (s->gateway.acl.asked_ns != 0)
+	if (l->origin == CONNECTION_REMOTE && !acl_has_passwords(&s->gateway->acl)) {
+		acl_refresh(s->gateway);
+		if (s->gateway->acl.asked_ns != 0)
 			problem_set(&l->problem, PROBLEM_REDIS_NO_USERS,
 				    "[redis]: not listening on %.56s, because other machines can "
 				    "reach it and no user has a password",
@@ -112,7 +94,7 @@ static void maintain(struct alarm *t)
 		if (!l->is_wanted || l->fd >= 0)
 			continue;
 		if (may_open(s, l) && listener_open(l, s->config)) {
-			watch(s, l->fd, EPOLLIN, l->kind);
+			loop_watch(s->loops.loop, l->fd, EPOLLIN, l->kind);
 			log_event(LOG_LEVEL_INFO, "listens", "at=%s", l->where);
 		}
 		waits |= l->fd < 0;
@@ -120,7 +102,7 @@ static void maintain(struct alarm *t)
 	}
 	report_problem(s, trouble);
 	if (waits || s->listener[LISTENER_TLS].is_wanted)
-		alarm_set(&s->gateway.alarms, t, waits ? RETRY_NS : MAINTAIN_NS);
+		alarm_set(&s->gateway->alarms, t, waits ? RETRY_NS : MAINTAIN_NS);
 }
 
 /*
@@ -129,7 +111,7 @@ static void maintain(struct alarm *t)
  */
 static void update_listeners(struct server *s)
 {
-	struct gateway *g = &s->gateway;
+	struct gateway *g = s->gateway;
 	bool pause = !gateway_is_listening(g);
 
 	if (s->was_cut_off != g->cut_off)
@@ -148,9 +130,9 @@ static void update_listeners(struct server *s)
 		if (!listener_pause(l, pause))
 			alarm_set(&g->alarms, &s->maintain, RETRY_NS);
 		else if (pause)
-			epoll_ctl(s->poll, EPOLL_CTL_DEL, l->fd, NULL);
+			epoll_ctl(s->loops.loop[0].poll, EPOLL_CTL_DEL, l->fd, NULL);
 		else
-			watch(s, l->fd, EPOLLIN, l->kind);
+			loop_watch(s->loops.loop, l->fd, EPOLLIN, l->kind);
 	}
 }
 
@@ -158,25 +140,27 @@ static void accept_some(struct server *s, const struct listener *l)
 {
 	static const char full[] = "-ERR max number of clients reached\r\n";
 
+	group_lock(s->gateway);
 	for (uint32_t i = 0; i < ACCEPTS_MAX && l->fd >= 0; i++) {
 		int fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 
 		if (fd < 0)
-			return;
+			break;
 		/* Operators get a few extra connections, to diagnose why the limit was reached. */
-		if (!gateway_can_accept(&s->gateway) &&
-		    (l->kind != LISTENER_OPERATOR ||
-		     s->gateway.connection_count >= s->gateway.settings.connections_max + 4)) {
+		struct gateway *g = group_admit(s->gateway, l->kind == LISTENER_OPERATOR ? 4 : 0);
+
+		if (!g) {
 			(void)send(fd, full, sizeof(full) - 1, MSG_NOSIGNAL);
 			close(fd);
 			continue;
 		}
-		struct stream *stream =
-			stream_open(&s->gateway, fd,
-				    l->kind == LISTENER_TLS ? s->tls.context : NULL, l->origin);
+		struct stream *stream = stream_open(
+			g, fd, l->kind == LISTENER_TLS ? s->tls.context : NULL, l->origin);
 
-		watch(s, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, (uintptr_t)stream);
+		loop_watch(CONTAINER(g, struct loop, gateway), fd,
+			   EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, (uintptr_t)stream);
 	}
+	group_unlock(s->gateway);
 }
 
 /* ---- signals ---- */
@@ -184,7 +168,7 @@ static void accept_some(struct server *s, const struct listener *l)
 static void stop(struct server *s, int exit_code)
 {
 	s->exit_code = exit_code;
-	drain_gateway(&s->gateway);
+	drain_gateway(s->gateway);
 }
 
 /* Return true if the gateway must restart because its settings or its binary have changed. */
@@ -212,109 +196,48 @@ static void take_signal(struct server *s)
 		return;
 	if (info.ssi_signo != SIGHUP)
 		stop(s, CTL_EXIT_OK);
-	else if (s->gateway.drain.stage == DRAIN_NONE && is_outdated(s))
+	else if (s->gateway->drain.stage == DRAIN_NONE && is_outdated(s))
 		stop(s, CTL_EXIT_RESTART);
-	else if (s->gateway.drain.stage == DRAIN_NONE)
+	else if (s->gateway->drain.stage == DRAIN_NONE)
 		maintain(&s->maintain);
 }
 
-/* ---- event loop ---- */
+/* ---- main thread ---- */
 
-/* Read from or write to every notified connection that is ready, in batches. */
-static void move_bytes(struct gateway *g, bool (*can)(const struct stream *s),
-		       void (*move)(struct stream *const *streams, uint32_t count))
-{
-	struct stream *streams[TRANSFERS_MAX];
-	uint32_t count = 0;
-
-	LIST_FOREACH (link, &g->notified) {
-		streams[count] = CONTAINER(link, struct connection, notified)->owner;
-		count += can(streams[count]);
-		if (count == TRANSFERS_MAX) {
-			move(streams, count);
-			count = 0;
-		}
-	}
-	move(streams, count);
-}
-
-/* Close finished connections. Those with more to read or write stay on the list. */
-static void reap_notified(struct gateway *g)
-{
-	struct list notified, *link;
-
-	list_init(&notified);
-	list_join(&notified, &g->notified);
-	while ((link = list_take(&notified))) {
-		struct connection *c = CONTAINER(link, struct connection, notified);
-
-		if (connection_is_over(c))
-			stream_close(c->owner);
-		else if (stream_can_read(c->owner) || stream_can_write(c->owner))
-			list_add(&g->notified, &c->notified);
-	}
-}
-
-static void take_event(struct server *s, const struct epoll_event *event)
-{
-	uint64_t number = event->data.u64;
-
-	if (number >= FIRST_STREAM) {
-		struct stream *stream = event->data.ptr;
-
-		stream_note(stream, event->events);
-		list_add(&s->gateway.notified, &stream->connection->notified);
-	} else if (number >= FIRST_HANDLE) {
-		s->backend.readable[number - FIRST_HANDLE] = true;
-	} else if (number == SIGNALS) {
-		take_signal(s);
-	} else {
-		accept_some(s, &s->listener[number]);
-	}
-}
-
-static int sleep_ms(const struct server *s)
-{
-	const struct gateway *g = &s->gateway;
-	uint64_t due_ns = min_u64(gateway_due_ns(g), s->exit_ns ? s->exit_ns : UINT64_MAX);
-	uint64_t ns = due_ns == UINT64_MAX ? due_ns : due_ns - min_u64(due_ns, g->alarms.now_ns);
-
-	if (ns == 0 || !list_is_empty(&g->notified))
-		return 0;
-	ns = min_u64(ns, cluster_sleep_ns(&s->backend));
-	return ns == UINT64_MAX ? -1 : (int)min_u64((ns + ALARM_MS - 1) / ALARM_MS, 60000);
-}
-
+/* If this returns true, the other threads stay paused. */
 static bool may_exit(struct server *s)
 {
-	const struct gateway *g = &s->gateway;
+	struct gateway *g = s->gateway;
+	bool drained = true, withdrawn = true;
 
 	if (!drain_is_complete(g))
 		return false;
-	if (s->exit_ns == 0)
+	group_lock(g);
+	GROUP_FOREACH (m, g) {
+		drained &= drain_is_complete(m);
+		withdrawn &= m->pubsub.census.write.pending == 0;
+	}
+	if (drained && s->exit_ns == 0)
 		s->exit_ns = g->alarms.now_ns + WITHDRAW_NS;
-	return g->pubsub.census.write.pending == 0 || g->alarms.now_ns >= s->exit_ns;
+	if (drained && (withdrawn || g->alarms.now_ns >= s->exit_ns))
+		return true;
+	group_unlock(g);
+	return false;
 }
 
 static void serve(struct server *s)
 {
-	struct gateway *g = &s->gateway;
-	struct epoll_event events[EVENTS_MAX];
-
 	while (!may_exit(s)) {
-		int count = epoll_wait(s->poll, events, EVENTS_MAX, sleep_ms(s));
+		bool is_stopping = s->gateway->drain.stage != DRAIN_NONE;
+		uint32_t ready =
+			loop_iterate(s->loops.loop, is_stopping ? EXIT_POLL_NS : UINT64_MAX);
 
-		read_clocks(&g->alarms);
-		for (int i = 0; i < count; i++)
-			take_event(s, &events[i]);
-		move_bytes(g, stream_can_read, stream_read);
-		cluster_receive(&s->backend);
-		gateway_run(g);
+		for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
+			if (ready >> kind & 1)
+				accept_some(s, &s->listener[kind]);
+		if (ready >> SIGNALS & 1)
+			take_signal(s);
 		update_listeners(s);
-		cluster_send(&s->backend, count > 0);
-		move_bytes(g, stream_can_write, stream_write);
-		reap_notified(g);
-		gateway_evict(g);
 	}
 }
 
@@ -322,10 +245,11 @@ static void serve(struct server *s)
 
 static struct settings settings_of(const struct config *c, uint64_t files_max)
 {
+	uint64_t own_files = OWN_FILES * c->redis_threads;
 	struct settings s = {
 		.timeout_ms = c->redis_timeout_ms,
 		.connections_max = min_u64(c->redis_connections_max,
-					   max_u64(files_max, OWN_FILES + 1) - OWN_FILES),
+					   max_u64(files_max, own_files + 1) - own_files),
 		.commands_max = c->redis_commands_max,
 		.query_bytes = c->redis_query_bytes,
 		.output_bytes = c->redis_output_bytes,
@@ -361,7 +285,7 @@ static int open_files(struct server *s, struct problem *p)
 		s->trouble = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
 		rc = s->trouble < 0 ? -errno : 0;
 	}
-	return rc == 0 ? report_open(s->config, 1, &s->reports, p)
+	return rc == 0 ? report_open(s->config, (uint32_t)s->config->redis_threads, &s->reports, p)
 		       : problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: %s", path, strerror(-rc));
 }
 
@@ -376,44 +300,45 @@ static void catch_signals(struct server *s)
 	sigaddset(&set, SIGHUP);
 	sigprocmask(SIG_BLOCK, &set, NULL);
 	s->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-	watch(s, s->signals, EPOLLIN, SIGNALS);
+}
+
+static int start(struct server *s, struct problem *p)
+{
+	struct settings settings = settings_of(s->config, sandbox_resources(s->config));
+	struct loop *first = s->loops.loop;
+
+	if (open_files(s, p) < 0 || loop_open_all(&s->loops, s->config, &settings, p) < 0)
+		return -EINVAL;
+	s->gateway = &first->gateway;
+	loop_watch(first, s->signals, EPOLLIN, SIGNALS);
+	for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
+		listener_init(&s->listener[kind], kind, s->config);
+	alarm_init(&s->maintain, maintain);
+	maintain(&s->maintain);
+	first->reporter = (struct reporter) { .listeners = s->listener, .tls = &s->tls };
+	bool is_confined = sandbox_drop_privileges(), has_ring = batch_io_open();
+
+	if (loop_start_all(&s->loops, s->reports, p) < 0)
+		return -EINVAL;
+	log_event(LOG_LEVEL_INFO, "started", "version=%s landlock=%s io_uring=%s threads=%u",
+		  version_text, is_confined ? "yes" : "no", has_ring ? "yes" : "no",
+		  s->loops.group.count);
+	return 0;
 }
 
 int server_run(const struct config *config)
 {
 	static struct server s;
 	struct problem problem;
-	uint64_t seed = 0;
 
-	s = (struct server) { .config = config, .tls.config = config, .trouble = -1 };
-	s.poll = epoll_create1(EPOLL_CLOEXEC);
+	s.config = s.tls.config = config;
+	s.trouble = -1;
 	catch_signals(&s);
-	if (open_files(&s, &problem) < 0 ||
-	    cluster_open(&s.backend, config, &s.gateway.alarms, &problem) < 0) {
+	if (start(&s, &problem) < 0) {
 		log_problem(LOG_LEVEL_ERROR, "start_failed", &problem);
 		report_problem(&s, &problem);
 		return CTL_EXIT_FAILED;
 	}
-	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
-		watch(&s, cairn_fd(s.backend.handle[h]), EPOLLIN, FIRST_HANDLE + h);
-	must(getrandom(&seed, sizeof(seed), 0) == sizeof(seed));
-	s.gateway.settings = settings_of(config, sandbox_resources(config));
-	read_clocks(&s.gateway.alarms);
-	gateway_init(&s.gateway, &s.backend, seed);
-	for (enum listener_kind kind = 0; kind < LISTENER_KINDS; kind++)
-		listener_init(&s.listener[kind], kind, config);
-	alarm_init(&s.maintain, maintain);
-	maintain(&s.maintain);
-	s.reporter = (struct reporter) { .slot = &s.reports->loop[0],
-					 .gateway = &s.gateway,
-					 .listeners = s.listener,
-					 .tls = &s.tls };
-	report_start(&s.reporter);
-	bool is_confined = sandbox_drop_privileges(), has_ring = batch_io_open();
-
-	log_event(LOG_LEVEL_INFO, "started", "version=%s landlock=%s io_uring=%s", version_text,
-		  is_confined ? "yes" : "no", has_ring ? "yes" : "no");
-	acl_refresh(&s.gateway); /* the first probe of the cluster */
 	serve(&s);
 	log_event(LOG_LEVEL_INFO, "stopped", "again=%s",
 		  s.exit_code == CTL_EXIT_RESTART ? "yes" : "no");

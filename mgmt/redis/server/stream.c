@@ -18,9 +18,15 @@
 #define HANDSHAKES_MAX 1024u /* each can hold 200 KB in OpenSSL; the oldest is evicted */
 #define DRAINS_MAX     16u
 
-static uint8_t buffers[TRANSFERS_MAX][READ_BYTES];
-static struct list handshakes = { &handshakes, &handshakes };
-static uint32_t handshake_count;
+static _Thread_local uint8_t (*buffers)[READ_BYTES];
+static _Thread_local struct list handshakes;
+static _Thread_local uint32_t handshake_count;
+
+void stream_init_thread(void)
+{
+	buffers = buffer_alloc(NULL, TRANSFERS_MAX * sizeof(*buffers));
+	list_init(&handshakes);
+}
 
 static void end_handshake(struct stream *s)
 {
@@ -30,7 +36,7 @@ static void end_handshake(struct stream *s)
 
 static void begin_handshake(struct stream *s)
 {
-	if (handshake_count == HANDSHAKES_MAX) {
+	if (handshake_count == HANDSHAKES_MAX / s->connection->gateway->group->count) {
 		struct stream *oldest = CONTAINER(handshakes.next, struct stream, handshake);
 
 		end_handshake(oldest);

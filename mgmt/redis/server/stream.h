@@ -18,6 +18,9 @@ struct stream {
 	bool readable, writable, hung_up;
 };
 
+/* Call once in each thread that serves streams. */
+void stream_init_thread(void);
+
 /* The stream owns fd. stream_close() closes both fd and the connection. */
 struct stream *stream_open(struct gateway *g, int fd, SSL_CTX *context,
 			   enum connection_origin origin);

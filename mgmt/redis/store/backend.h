@@ -13,6 +13,7 @@
 #include "replication/core/pieces.h"
 
 #define BACKEND_OPERATIONS_MAX 1024u
+#define BACKEND_THREADS_MAX    8u	      /* per node */
 #define BACKEND_URGENT_MAX     4u	      /* urgent operations in flight, in addition */
 #define BACKEND_SHORT_BYTES    PUSH_BYTES_MAX /* values up to this size take one round trip */
 
@@ -43,8 +44,10 @@ struct backend_facts {
 	bool exact;	/* if false, a call shortly afterwards may report more disks */
 	bool raft;
 	uint32_t node;
-	uint64_t store_bytes, store_bytes_max; /* the local node's memory for keys and values */
-	uint64_t keys; /* the local node's estimate, for all databases together */
+	uint32_t gateway;	  /* unique in the cluster: node + NODES_MAX * thread */
+	uint64_t store_bytes;	  /* the local node's memory in use for keys and values */
+	uint64_t store_bytes_max; /* its capacity, divided by the number of threads */
+	uint64_t keys;		  /* the local node's estimate, for all databases together */
 };
 
 struct backend_facts backend_facts(struct backend *b, uint64_t since_ns);

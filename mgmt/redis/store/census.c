@@ -11,6 +11,10 @@
 #define RENEW_MS 1000
 #define PAGE_MS	 (4 * RENEW_MS * (int64_t)CENSUS_PAGES)
 
+#define THREADS_KEY LAYOUT_OWN "subscribers/threads"
+
+_Static_assert(CENSUS_GATEWAYS <= 64, "the bitmap of threads is a u64");
+
 struct remote_topic {
 	struct table_entry entry;
 	int64_t count;
@@ -20,6 +24,25 @@ struct remote_topic {
 static uint64_t checksum_of(struct text value)
 {
 	return value.bytes > 0 ? text_hash(value, 0) | 1 : 0;
+}
+
+static struct census_key *keys_of(struct census *c, uint32_t gateway)
+{
+	if (c->key[gateway])
+		return c->key[gateway];
+	struct census_key *keys = buffer_alloc(NULL, (INDEX + 1) * sizeof(*keys));
+
+	for (uint32_t page = 0; page <= INDEX; page++)
+		keys[page] = (struct census_key) { .census = c, .gateway = gateway, .page = page };
+	c->key[gateway] = keys;
+	return keys;
+}
+
+static uint64_t threads_in(struct item *item)
+{
+	struct text value = item_value(item);
+
+	return value.bytes == sizeof(uint64_t) ? load_u64(value.data) : 0;
 }
 
 static void start(struct census_key *k, struct census_round *round, struct job job)
@@ -114,11 +137,37 @@ static void page_written(struct job *j, enum outcome outcome)
 		write_index(k->census);
 }
 
+static size_t add_thread_run(struct job *j, struct item *item)
+{
+	struct census *c = CONTAINER(j, struct census, add_thread);
+	uint64_t threads = threads_in(item), own = 1ull << c->own;
+	uint8_t value[sizeof(threads)];
+
+	store_u64(value, threads | own);
+	if (!(threads & own) || item_left_ms(item, c->queues->alarms->unix_us / 1000) < PAGE_MS / 2)
+		item_copy(item, ITEM_STRING, (struct text) { value, sizeof(value) },
+			  item_in(PAGE_MS));
+	return 0;
+}
+
+static void thread_added(struct job *j, enum outcome outcome)
+{
+	struct census *c = CONTAINER(j, struct census, add_thread);
+
+	if (end_job(&c->write, outcome))
+		write_index(c);
+}
+
 static void write_pages(struct census *c)
 {
 	uint64_t share = backend_facts(c->queues->backend, 0).store_bytes_max / SHARE;
 
 	begin_round(&c->write);
+	if (c->own >= NODES_MAX) {
+		c->add_thread = (struct job) { .run = add_thread_run, .done = thread_added };
+		c->write.pending++;
+		queue_add_named(c->queues, text_of(THREADS_KEY), &c->add_thread);
+	}
 	for (; c->dirty != 0; c->dirty &= c->dirty - 1) {
 		struct census_key *k = &c->key[c->own][__builtin_ctz(c->dirty)];
 
@@ -243,14 +292,46 @@ static void read_changed_pages(struct census_key *keys)
 	}
 }
 
+static void forget(struct census *c, uint32_t gateway)
+{
+	for (uint32_t page = 0; c->key[gateway] && page <= INDEX; page++)
+		cache(&c->key[gateway][page], text_of(""));
+}
+
+static void end_read(struct census *c, enum outcome outcome);
+
+static size_t read_threads_run(struct job *j, struct item *item)
+{
+	CONTAINER(j, struct census, read_threads)->threads = threads_in(item);
+	return 0;
+}
+
+static void read_threads_done(struct job *j, enum outcome outcome)
+{
+	struct census *c = CONTAINER(j, struct census, read_threads);
+
+	for (uint32_t g = NODES_MAX; g < CENSUS_GATEWAYS && outcome == OUTCOME_OK; g++) {
+		if (g == c->own)
+			continue;
+		if (c->threads >> g & 1)
+			read_key(&keys_of(c, g)[INDEX]);
+		else
+			forget(c, g);
+	}
+	end_read(c, outcome);
+}
+
 static void read_indexes(struct census *c)
 {
 	if (c->read.pending > 0 || list_is_empty(&c->read.waiting))
 		return;
 	begin_round(&c->read);
-	for (uint32_t g = 0; g < CENSUS_GATEWAYS; g++)
+	for (uint32_t g = 0; g < NODES_MAX; g++)
 		if (g != c->own)
-			read_key(&c->key[g][INDEX]);
+			read_key(&keys_of(c, g)[INDEX]);
+	c->read_threads = (struct job) { .run = read_threads_run, .done = read_threads_done };
+	c->read.pending++;
+	queue_add_named(c->queues, text_of(THREADS_KEY), &c->read_threads);
 }
 
 static void read_done(struct job *j, enum outcome outcome)
@@ -260,6 +341,11 @@ static void read_done(struct job *j, enum outcome outcome)
 
 	if (k->page == INDEX && outcome == OUTCOME_OK)
 		read_changed_pages(c->key[k->gateway]);
+	end_read(c, outcome);
+}
+
+static void end_read(struct census *c, enum outcome outcome)
+{
 	if (!end_job(&c->read, outcome))
 		return;
 	if (c->read.outcome != OUTCOME_OK) /* they would only time out in turn */
@@ -285,14 +371,11 @@ size_t census_count(const struct census *c, uint8_t kind, struct text name)
 
 void census_init(struct census *c, uint64_t seed)
 {
-	c->own = backend_facts(c->queues->backend, 0).node;
+	c->own = backend_facts(c->queues->backend, 0).gateway;
 	must(c->own < CENSUS_GATEWAYS);
 	for (uint32_t kind = 0; kind < CENSUS_KINDS; kind++)
 		c->remote[kind].seed = seed;
-	for (uint32_t g = 0; g < CENSUS_GATEWAYS; g++)
-		for (uint32_t page = 0; page <= INDEX; page++)
-			c->key[g][page] =
-				(struct census_key) { .census = c, .gateway = g, .page = page };
+	keys_of(c, c->own);
 	list_init(&c->read.waiting);
 	list_init(&c->read.taken);
 	list_init(&c->write.waiting);
@@ -303,9 +386,10 @@ void census_init(struct census *c, uint64_t seed)
 void census_free(struct census *c)
 {
 	alarm_stop(&c->renewal);
-	for (uint32_t g = 0; g < CENSUS_GATEWAYS; g++)
-		for (uint32_t page = 0; page <= INDEX; page++)
-			cache(&c->key[g][page], text_of(""));
+	for (uint32_t g = 0; g < CENSUS_GATEWAYS; g++) {
+		forget(c, g);
+		buffer_release(NULL, c->key[g], 0);
+	}
 	for (uint32_t kind = 0; kind < CENSUS_KINDS; kind++)
 		table_free(&c->remote[kind]);
 }

@@ -4,8 +4,11 @@
  *
  * A gateway with subscribers divides its topics into pages by hash, so that a change rewrites only
  * a part of them. Each gateway is the only writer of its keys, which expire unless it renews them:
- *   .redis/subscribers/NODE        the index: a u64 checksum per page, 0 for an empty page
- *   .redis/subscribers/NODE/PAGE   per topic, a field (buffer.h) of u8 kind, u32 count and the name
+ *   .redis/subscribers/N        the index: a u64 checksum per page, 0 for an empty page
+ *   .redis/subscribers/N/PAGE   per topic, a field (buffer.h) of u8 kind, u32 count and the name
+ *
+ * N is backend_facts.gateway. Every thread but a node's first also sets bit N in the u64 at
+ * .redis/subscribers/threads, so that readers need not try all numbers.
  *
  * A reader fetches the indexes, and then the pages that differ from its cached copies.
  */
@@ -16,7 +19,7 @@
 
 #define CENSUS_PAGES	32u
 #define CENSUS_KINDS	2u /* channels and patterns */
-#define CENSUS_GATEWAYS NODES_MAX
+#define CENSUS_GATEWAYS (NODES_MAX * BACKEND_THREADS_MAX)
 
 /* One key, and its value as last read or written. */
 struct census_key {
@@ -40,7 +43,9 @@ struct census {
 	void (*list)(struct census *c, uint32_t page, struct buffer *out);
 	struct table remote[CENSUS_KINDS]; /* the topics of other gateways, by name */
 
-	struct census_key key[CENSUS_GATEWAYS][CENSUS_PAGES + 1];
+	struct census_key *key[CENSUS_GATEWAYS]; /* pages and index; allocated on first use */
+	struct job read_threads, add_thread;
+	uint64_t threads; /* the bitmap as last read */
 	struct census_round read, write;
 	uint32_t own;	/* this gateway's number */
 	uint32_t dirty; /* bitmap of the pages to write */

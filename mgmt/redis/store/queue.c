@@ -46,7 +46,7 @@ void queue_init(struct queues *all)
 	list_init(&all->ready);
 	list_init(&all->urgent);
 	list_init(&all->large);
-	all->turns.own = backend_facts(all->backend, 0).node;
+	all->turns.own = backend_facts(all->backend, 0).gateway;
 	all->turns.by_name.seed = all->by_name.seed;
 }
 

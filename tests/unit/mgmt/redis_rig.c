@@ -313,6 +313,8 @@ struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)
 	return (struct backend_facts) { .disks = exact ? 3 : 2,
 					.exact = exact,
 					.node = (uint32_t)(b - b->rig->backend),
+					.gateway = (uint32_t)(b - b->rig->backend) +
+						   NODES_MAX * b->thread,
 					.store_bytes = 1000,
 					.store_bytes_max = 64u << 20 };
 }

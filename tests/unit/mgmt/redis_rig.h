@@ -22,6 +22,7 @@ struct backend {
 	struct rig *rig;
 	/* For tests to set. */
 	bool is_cut_off;
+	uint32_t thread;		   /* takes effect with rig_restart() */
 	uint64_t delay_ns, large_delay_ns; /* of all operations, and of large ones unless urgent */
 };
 

@@ -757,6 +757,62 @@ static void test_reads_allocate_nothing(void **state)
 	talk(&a, "get k;set k w;mget k x;del k;get k", "$1 v;+OK;*2 $1 w $-1;:1;$-1");
 }
 
+/* Make the gateways of `a` and `b` two threads of one process. */
+static void join_threads(void)
+{
+	static struct group group;
+
+	group = (struct group) { 0 };
+	rig_close(&a);
+	rig_close(&b);
+	rig_step(rig);
+	rig->backend[1].thread = BACKEND_THREADS_MAX - 1;
+	rig_restart(rig, 1);
+	group_join(&group, &rig->gateway[0]);
+	group_join(&group, &rig->gateway[1]);
+	rig_open(&a, rig, 0, CONNECTION_TRUSTED);
+	assert_ptr_equal(group_admit(&rig->gateway[0], 0), &rig->gateway[1]);
+	rig_open(&b, rig, 1, CONNECTION_TRUSTED);
+}
+
+static void test_threads_appear_as_one_server(void **state)
+{
+	(void)state;
+	join_threads();
+	talk(&a, "client id;config set save 1", ":1;+OK");
+	talk(&b, "client id;config get save;subscribe c", ":2;*2 $4 save $1 1;*3");
+	rig->gateway[0].settings.connections_max = 2;
+	assert_null(group_admit(&rig->gateway[0], 0));
+	for (uint32_t i = 0; i < 15000; i++) { /* longer than any TTL of the census */
+		rig->now_ns += 10 * ALARM_MS;
+		rig_step(rig);
+	}
+	talk(&a, "publish c m", ":1");
+	hears(&b, "*3 $7 message");
+	talk(&a, "client kill type pubsub", ":1");
+	assert_int_equal(rig_await(&b).bytes, 0);
+	rig_run(rig, 50);
+	talk(&a, "publish c m", ":0");
+}
+
+static void test_threads_share_the_memory_limit(void **state)
+{
+	(void)state;
+	join_threads();
+	rig->gateway[0].settings.memory_bytes = rig->gateway[1].settings.memory_bytes = MIB;
+	talk(&a, "multi", "+OK");
+	for (uint32_t i = 0; i < 6; i++)
+		talk(&a, "set k @100000", "+QUEUED");
+	rig_run(rig, 1);
+	assert_false(connection_is_over(a.connection));
+	talk(&b, "multi", "+OK");
+	for (uint32_t i = 0; i < 4; i++)
+		talk(&b, "set k @100000", "+QUEUED");
+	rig_run(rig, 1);
+	assert_true(connection_is_over(a.connection));
+	talk(&b, "exec", "*4 +OK");
+}
+
 static void test_the_manual_has_the_table(void **state)
 {
 	static char page[65536];
@@ -815,6 +871,8 @@ int main(void)
 		TEST(test_a_full_store_accepts_what_frees_space),
 		TEST(test_both_stages_of_a_stop_end_within_a_minute),
 		TEST(test_reads_allocate_nothing),
+		TEST(test_threads_appear_as_one_server),
+		TEST(test_threads_share_the_memory_limit),
 		TEST(test_the_manual_has_the_table),
 	};
 

@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/server/loop.h"
+
+#include <errno.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/random.h>
+#include <time.h>
+
+#include "mgmt/redis/server/stream.h"
+
+#define EVENTS_MAX 256
+
+_Static_assert(CONFIG_REDIS_THREADS_MAX == BACKEND_THREADS_MAX, "each thread has a loop");
+
+enum { WAKEUP = LOOP_CALLER_TAGS, FIRST_HANDLE, FIRST_STREAM = FIRST_HANDLE + CLUSTER_HANDLES };
+
+void loop_watch(const struct loop *l, int fd, uint32_t events, uint64_t tag)
+{
+	struct epoll_event event = { .events = events, .data.u64 = tag };
+
+	must(epoll_ctl(l->poll, EPOLL_CTL_ADD, fd, &event) == 0);
+}
+
+static void read_clocks(struct alarms *alarms)
+{
+	struct timespec t;
+
+	cluster_read_clocks(alarms);
+	clock_gettime(CLOCK_REALTIME, &t);
+	alarms->unix_us = t.tv_sec * 1000000 + t.tv_nsec / 1000;
+}
+
+/* Read from or write to every notified connection that is ready, in batches. */
+static void move_bytes(struct gateway *g, bool (*can)(const struct stream *s),
+		       void (*move)(struct stream *const *streams, uint32_t count))
+{
+	struct stream *streams[TRANSFERS_MAX];
+	uint32_t count = 0;
+
+	LIST_FOREACH (link, &g->notified) {
+		streams[count] = CONTAINER(link, struct connection, notified)->owner;
+		count += can(streams[count]);
+		if (count == TRANSFERS_MAX) {
+			move(streams, count);
+			count = 0;
+		}
+	}
+	move(streams, count);
+}
+
+/* Close finished connections. Those with more to read or write stay on the list. */
+static void reap_notified(struct gateway *g)
+{
+	struct list notified, *link;
+
+	list_init(&notified);
+	list_join(&notified, &g->notified);
+	while ((link = list_take(&notified))) {
+		struct connection *c = CONTAINER(link, struct connection, notified);
+
+		if (connection_is_over(c))
+			stream_close(c->owner);
+		else if (stream_can_read(c->owner) || stream_can_write(c->owner))
+			list_add(&g->notified, &c->notified);
+	}
+}
+
+static uint32_t take_event(struct loop *l, const struct epoll_event *event)
+{
+	uint64_t tag = event->data.u64;
+
+	if (tag >= FIRST_STREAM) {
+		struct stream *stream = event->data.ptr;
+
+		stream_note(stream, event->events);
+		list_add(&l->gateway.notified, &stream->connection->notified);
+	} else if (tag >= FIRST_HANDLE) {
+		l->backend.readable[tag - FIRST_HANDLE] = true;
+	}
+	return tag < LOOP_CALLER_TAGS ? 1u << tag : 0;
+}
+
+static int sleep_ms(const struct loop *l, uint64_t limit_ns)
+{
+	const struct gateway *g = &l->gateway;
+	uint64_t due_ns = gateway_due_ns(g);
+	uint64_t ns = min_u64(due_ns - min_u64(due_ns, g->alarms.now_ns), limit_ns);
+
+	if (ns == 0 || !list_is_empty(&g->notified))
+		return 0;
+	ns = min_u64(min_u64(ns, cluster_sleep_ns(&l->backend)), 60000 * ALARM_MS);
+	return (int)((ns + ALARM_MS - 1) / ALARM_MS);
+}
+
+static void lock_shared(struct loops *all)
+{
+	must(all->group.count == 1 || pthread_rwlock_rdlock(&all->lock) == 0);
+}
+
+static void unlock(struct loops *all)
+{
+	must(all->group.count == 1 || pthread_rwlock_unlock(&all->lock) == 0);
+}
+
+uint32_t loop_iterate(struct loop *l, uint64_t limit_ns)
+{
+	struct gateway *g = &l->gateway;
+	struct epoll_event events[EVENTS_MAX];
+	int timeout_ms = sleep_ms(l, limit_ns);
+	uint32_t tags = 0;
+
+	unlock(l->all);
+	int count = epoll_wait(l->poll, events, EVENTS_MAX, timeout_ms);
+
+	lock_shared(l->all);
+	read_clocks(&g->alarms);
+	for (int i = 0; i < count; i++)
+		tags |= take_event(l, &events[i]);
+	move_bytes(g, stream_can_read, stream_read);
+	cluster_receive(&l->backend);
+	gateway_run(g);
+	cluster_send(&l->backend, count > 0);
+	move_bytes(g, stream_can_write, stream_write);
+	reap_notified(g);
+	gateway_evict(g);
+	return tags;
+}
+
+/* ---- threads ---- */
+
+static void pause_others(struct group *group, bool pause)
+{
+	struct loops *all = CONTAINER(group, struct loops, group);
+	struct loop *end = all->loop + group->count;
+
+	if (pause) {
+		unlock(all);
+		must(pthread_rwlock_wrlock(&all->lock) == 0);
+		for (struct loop *l = all->loop; l < end; l++)
+			cluster_read_clocks(
+				&l->gateway.alarms); /* a sleeping loop's clock is old */
+		return;
+	}
+	for (struct loop *l = all->loop; l < end; l++)
+		if (!list_is_empty(&l->gateway.ready) || !list_is_empty(&l->gateway.notified))
+			eventfd_write(l->wakeup, 1);
+	unlock(all);
+	lock_shared(all);
+}
+
+static void *run_thread(void *argument)
+{
+	struct loop *l = argument;
+
+	batch_io_open();
+	stream_init_thread();
+	lock_shared(l->all);
+	for (;;)
+		loop_iterate(l, UINT64_MAX);
+	return NULL;
+}
+
+int loop_open_all(struct loops *all, const struct config *config, const struct settings *settings,
+		  struct problem *p)
+{
+	/* Busy loops would otherwise starve group_lock(). */
+	all->lock = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
+	all->group.pause_others = config->redis_threads > 1 ? pause_others : NULL;
+	for (uint32_t i = 0; i < config->redis_threads; i++) {
+		struct loop *l = &all->loop[i];
+		uint64_t seed = 0;
+
+		l->all = all;
+		l->poll = epoll_create1(EPOLL_CLOEXEC);
+		l->wakeup = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+		if (l->poll < 0 || l->wakeup < 0)
+			return problem_set(p, PROBLEM_REDIS_FAILED,
+					   "cannot create an event loop: %s", strerror(errno));
+		if (cluster_open(&l->backend, config, i, &l->gateway.alarms, p) < 0)
+			return -EINVAL;
+		loop_watch(l, l->wakeup, EPOLLIN | EPOLLET, WAKEUP);
+		for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
+			loop_watch(l, cairn_fd(l->backend.handle[h]), EPOLLIN, FIRST_HANDLE + h);
+		must(getrandom(&seed, sizeof(seed), 0) == sizeof(seed));
+		l->gateway.settings = *settings;
+		read_clocks(&l->gateway.alarms);
+		gateway_init(&l->gateway, &l->backend, seed);
+		group_join(&all->group, &l->gateway);
+	}
+	return 0;
+}
+
+int loop_start_all(struct loops *all, struct redis_report_region *reports, struct problem *p)
+{
+	command_named(text_of("")); /* builds the index that the threads share */
+	stream_init_thread();
+	lock_shared(all);
+	for (uint32_t i = 0; i < all->group.count; i++) {
+		struct loop *l = &all->loop[i];
+		pthread_t thread;
+
+		l->reporter.slot = &reports->loop[i];
+		l->reporter.gateway = &l->gateway;
+		report_start(&l->reporter);
+		acl_refresh(&l->gateway); /* the first probe of the cluster */
+		int error = i > 0 ? pthread_create(&thread, NULL, run_thread, l) : 0;
+
+		if (error != 0)
+			return problem_set(p, PROBLEM_REDIS_FAILED,
+					   "[redis] threads = %u: cannot start a thread: %s",
+					   all->group.count, strerror(error));
+	}
+	return 0;
+}
