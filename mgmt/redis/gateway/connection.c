@@ -12,8 +12,9 @@
 #define PREAUTH_COMMANDS_MAX 64u
 /* Budget per connection and loop iteration, for fairness. An exclusive command costs
  * EXCLUSIVE_COST. */
-#define TURN_COMMANDS  2048u
-#define EXCLUSIVE_COST 32u
+#define TURN_COMMANDS	2048u
+#define EXCLUSIVE_COST	32u
+#define BURST_BYTES_MAX 16384u /* output reserved in advance for the replies to a pipeline */
 /* How long a closing client may leave its replies unread. */
 #define LINGER_NS      (5000 * ALARM_MS)
 #define LINGER_STOP_NS (250 * ALARM_MS) /* shorter at shutdown, which delays the restart */
@@ -220,6 +221,20 @@ static void send_reply(struct connection *c, struct request *r)
 
 	if (!r->silent && has_space(c, bytes, bytes))
 		outbox_take(&c->out, &r->reply.out);
+}
+
+void connection_reply_bulk(struct request *r, struct text value)
+{
+	struct connection *c = r->connection;
+	size_t bytes = value.bytes + OUTBOX_BULK_BYTES;
+
+	if (c->first != r || r->silent || bytes > BURST_BYTES_MAX) {
+		reply_bulk(&r->reply, value);
+	} else if (has_space(c, bytes, bytes)) {
+		if (c->out.bytes == 0)
+			buffer_reserve(&c->out.own, min_u64(bytes * c->in_flight, BURST_BYTES_MAX));
+		outbox_add_bulk(&c->out, value);
+	}
 }
 
 static void ended(struct request *ended_one)

@@ -131,6 +131,9 @@ void connection_wake(struct connection *c);
 void connection_push_message(struct connection *c, struct outbox_message *m);
 void connection_push(struct connection *c, struct text bytes);
 
+/* Reply to r with a bulk string. If r is next in order, this bypasses its reply buffer. */
+void connection_reply_bulk(struct request *r, struct text value);
+
 /* connection_end() first sends the replies to commands in flight; connection_kill() does not. */
 void connection_end(struct connection *c);
 void connection_kill(struct connection *c);

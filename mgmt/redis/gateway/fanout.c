@@ -4,6 +4,8 @@
 #include "mgmt/redis/data/strings.h"
 #include "mgmt/redis/gateway/gateway.h"
 
+#define VALUE_BYTES_GUESS 80u /* reply space reserved per MGET key, to save regrowing */
+
 struct part {
 	struct job job;
 	struct fanout *parent;
@@ -150,7 +152,10 @@ void fanout_begin(struct request *r)
 	struct fanout *s = buffer_alloc(&r->connection->account, bytes);
 
 	*s = (struct fanout) { .request = r, .bytes = bytes };
-	if (r->command->run == strings_mget)
+	if (r->command->run == strings_mget) {
+		buffer_reserve(&r->reply.out,
+			       min_u64(r->key_count, FANOUT_WINDOW) * VALUE_BYTES_GUESS);
 		reply_array(&r->reply, r->key_count);
+	}
 	resume(s);
 }

@@ -250,7 +250,7 @@ static void deliver_get(struct job *j, const struct item *item)
 	if (!item->exists)
 		reply_null(&r->reply);
 	else if (item->type == ITEM_STRING)
-		reply_bulk(&r->reply, item->value);
+		connection_reply_bulk(r, item->value);
 	else
 		reply_error(&r->reply, REPLY_WRONG_TYPE);
 	r->keys_found = item->exists;

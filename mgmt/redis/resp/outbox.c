@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/resp/outbox.h"
 
+#include "mgmt/redis/resp/reply.h"
+
 struct outbox_message {
 	struct account *account;
 	size_t references, bytes;
@@ -48,11 +50,18 @@ void outbox_add(struct outbox *o, struct text bytes)
 	o->bytes += bytes.bytes;
 }
 
+void outbox_add_bulk(struct outbox *o, struct text value)
+{
+	o->bytes += reply_encode_bulk(&o->own, value);
+}
+
 void outbox_take(struct outbox *o, struct buffer *bytes)
 {
+	if (bytes->bytes == 0)
+		return;
 	if (o->own.data) {
 		outbox_add(o, buffer_text(bytes));
-	} else if (bytes->bytes > 0) {
+	} else {
 		o->own = *bytes;
 		o->bytes += bytes->bytes;
 		*bytes = (struct buffer) { 0 };

@@ -35,6 +35,10 @@ void outbox_add(struct outbox *o, struct text bytes);
 void outbox_take(struct outbox *o, struct buffer *bytes);
 void outbox_share(struct outbox *o, struct outbox_message *m);
 
+/* Append a RESP bulk string, which takes at most OUTBOX_BULK_BYTES more than its value. */
+#define OUTBOX_BULK_BYTES (TEXT_INTEGER_BYTES + 5u)
+void outbox_add_bulk(struct outbox *o, struct text value);
+
 /*
  * Return a prefix of the output. Short fragments are gathered in `scratch`, whose size may be 0.
  * The prefix never becomes shorter until outbox_consume(), as the retry of a TLS write requires.

@@ -63,6 +63,7 @@ static inline void *pool_take(struct pool *p, size_t bytes)
 	if (!block)
 		return pool_allocate(p, bytes);
 	*pool_list(p, bytes) = *block;
+	__builtin_prefetch(*block, 1);
 	p->idle_bytes -= pool_block_bytes(bytes);
 	return block;
 }

@@ -10,10 +10,10 @@ static bool has_space(struct reply *r, size_t bytes)
 	return !r->too_long;
 }
 
-/* Write a type byte and a number, and reserve space for `more` bytes after them. */
-static void head(struct reply *r, uint8_t type, int64_t number, size_t more)
+/* Write a type byte and a number. */
+static void head(struct reply *r, uint8_t type, int64_t number)
 {
-	uint8_t *at = buffer_reserve(&r->out, HEAD_BYTES + more);
+	uint8_t *at = buffer_reserve(&r->out, HEAD_BYTES);
 	size_t digits = text_of_integer(number, at + 1).bytes;
 
 	at[0] = type;
@@ -42,16 +42,27 @@ void reply_ok(struct reply *r)
 void reply_integer(struct reply *r, int64_t number)
 {
 	if (has_space(r, HEAD_BYTES))
-		head(r, ':', number, 0);
+		head(r, ':', number);
+}
+
+size_t reply_encode_bulk(struct buffer *out, struct text t)
+{
+	uint8_t *at = buffer_reserve(out, HEAD_BYTES + t.bytes + 2);
+	size_t digits = text_of_integer((int64_t)t.bytes, at + 1).bytes,
+	       bytes = digits + t.bytes + 5;
+
+	at[0] = '$';
+	memcpy(at + 1 + digits, "\r\n", 2);
+	memcpy(at + 3 + digits, t.data, t.bytes);
+	memcpy(at + bytes - 2, "\r\n", 2);
+	out->bytes += bytes;
+	return bytes;
 }
 
 void reply_bulk(struct reply *r, struct text t)
 {
-	if (!has_space(r, HEAD_BYTES + t.bytes))
-		return;
-	head(r, '$', (int64_t)t.bytes, t.bytes + 2);
-	buffer_add(&r->out, t);
-	buffer_add(&r->out, text_of("\r\n"));
+	if (has_space(r, HEAD_BYTES + t.bytes))
+		reply_encode_bulk(&r->out, t);
 }
 
 void reply_string(struct reply *r, const char *string)
@@ -75,7 +86,7 @@ void reply_lines(struct reply *r, struct text t)
 		reply_bulk(r, t);
 		return;
 	}
-	head(r, '=', (int64_t)t.bytes + 4, 0);
+	head(r, '=', (int64_t)t.bytes + 4);
 	reply_raw(r, text_of("txt:"));
 	reply_raw(r, t);
 	reply_raw(r, text_of("\r\n"));
@@ -100,22 +111,22 @@ bool reply_error(struct reply *r, const char *format, ...)
 
 void reply_array(struct reply *r, size_t count)
 {
-	head(r, '*', (int64_t)count, 0);
+	head(r, '*', (int64_t)count);
 }
 
 void reply_map(struct reply *r, size_t count)
 {
-	head(r, r->resp3 ? '%' : '*', (int64_t)(r->resp3 ? count : 2 * count), 0);
+	head(r, r->resp3 ? '%' : '*', (int64_t)(r->resp3 ? count : 2 * count));
 }
 
 void reply_set(struct reply *r, size_t count)
 {
-	head(r, r->resp3 ? '~' : '*', (int64_t)count, 0);
+	head(r, r->resp3 ? '~' : '*', (int64_t)count);
 }
 
 void reply_push(struct reply *r, size_t count)
 {
-	head(r, r->resp3 ? '>' : '*', (int64_t)count, 0);
+	head(r, r->resp3 ? '>' : '*', (int64_t)count);
 }
 
 struct reply reply_temporary(const struct reply *r)

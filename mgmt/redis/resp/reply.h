@@ -34,6 +34,9 @@ void reply_string(struct reply *r, const char *string);
 void reply_null(struct reply *r);
 void reply_null_array(struct reply *r);
 
+/* Append a bulk string without checking any limit. Returns its encoded size. */
+size_t reply_encode_bulk(struct buffer *out, struct text t);
+
 /* reply_lines() appends human-readable text, as for INFO; reply_raw() appends encoded elements. */
 void reply_lines(struct reply *r, struct text t);
 void reply_raw(struct reply *r, struct text elements);

@@ -6,6 +6,7 @@
 #define BATCH_WORK_MAX	(8u << 20) /* item.work, so that other keys are served in between */
 #define LARGE_BYTES_MAX (8u << 20) /* large values in flight; more would only time out */
 #define CONFLICTS_MAX	3u	   /* lost races after which a batch asks for a turn */
+#define SMALL_READS_MIN 1024u	   /* see needs_buffer() */
 #define PAUSE_NS	(20 * ALARM_MS)
 #define MS_MAX		((int64_t)(CAIRN_TIME_MAX / ALARM_MS))
 
@@ -50,7 +51,7 @@ void queue_init(struct queues *all)
 	all->turns.by_name.seed = all->by_name.seed;
 }
 
-/* Every read needs a buffer, so those of the initial size are reused. */
+/* Read buffers of the initial size are reused. */
 static void *take_buffer(struct queues *all, size_t bytes)
 {
 	void **buffer = all->spare_buffers;
@@ -318,6 +319,10 @@ static void read_done(struct backend_waiter *w, const struct cairn_result *resul
 	struct item item;
 
 	q->buf = NULL;
+	all->small_reads += !w->is_urgent;
+	if (!w->is_urgent &&
+	    (result->status == CAIRN_TOO_LARGE || result->value_bytes > CAIRN_VALUE_BYTES_MAX))
+		all->small_reads = 0;
 	if (result->status == CAIRN_OK) {
 		item_init(&item);
 		item.known = result->kind == CAIRN_GET ? ITEM_VALUE : ITEM_EXPIRY;
@@ -325,7 +330,8 @@ static void read_done(struct backend_waiter *w, const struct cairn_result *resul
 		item.version = result->version;
 		item.left_ms = result->number / (int64_t)ALARM_MS;
 		if (item.known == ITEM_VALUE)
-			layout_decode(&item, (struct text) { buf, result->value_bytes });
+			layout_decode(&item, (struct text) { buf ? buf : result->value,
+							     result->value_bytes });
 		(item.known == ITEM_VALUE ? run_with_value : run)(q, &item);
 	} else if (result->status == CAIRN_NOT_FOUND) {
 		run_known(q, ITEM_VALUE, false);
@@ -341,11 +347,20 @@ static void read_done(struct backend_waiter *w, const struct cairn_result *resul
 		return_buffer(all, buf, buf_bytes);
 }
 
+/*
+ * A buffer saves a round trip for a large value, but costs a small one a copy and cache misses.
+ * Omit it while the workload reads only small values.
+ */
+static bool needs_buffer(const struct queue *q)
+{
+	return q->all->small_reads < SMALL_READS_MIN || q->buf_bytes > 0 || q->waiter.is_urgent;
+}
+
 static void read_item(struct queue *q, enum item_knowledge wanted)
 {
 	struct cairn_op op = { .kind = wanted == ITEM_VALUE ? CAIRN_GET : CAIRN_TTL };
 
-	if (op.kind == CAIRN_GET) {
+	if (op.kind == CAIRN_GET && needs_buffer(q)) {
 		q->buf_bytes = max_u64(q->buf_bytes, BACKEND_SHORT_BYTES);
 		if (!has_space(q, q->buf_bytes))
 			return;

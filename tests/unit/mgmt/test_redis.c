@@ -741,6 +741,17 @@ static void test_both_stages_of_a_stop_end_within_a_minute(void **state)
 	}
 }
 
+static void test_a_large_value_after_many_small_ones(void **state)
+{
+	(void)state;
+	talk(&a, "mset k v l @5000", "+OK");
+	rig_open(&far, rig, 2, CONNECTION_OPERATOR);
+	for (uint32_t i = 0; i < 1100; i++)
+		talk(&far, "get k", "$1 v");
+	costs("get l", "$5000 xxx", 2, 0);
+	costs("get l", "$5000 xxx", 1, 0);
+}
+
 static void test_reads_allocate_nothing(void **state)
 {
 	const struct pool *pool = &rig->gateway[0].queues.pool;
@@ -870,6 +881,7 @@ int main(void)
 		TEST(test_multi_accepts_query_bytes),
 		TEST(test_a_full_store_accepts_what_frees_space),
 		TEST(test_both_stages_of_a_stop_end_within_a_minute),
+		TEST(test_a_large_value_after_many_small_ones),
 		TEST(test_reads_allocate_nothing),
 		TEST(test_threads_appear_as_one_server),
 		TEST(test_threads_share_the_memory_limit),
