@@ -7,11 +7,15 @@
   cpu   client CPU time per GET with 64 in flight, shared memory / UDP without GSO
   gso   client CPU time per 800-byte PUT with 64 in flight, UDP with / without GSO
 
+  gateway-get, gateway-pipeline, gateway-mget
+        redis-benchmark's throughput over TCP, the gateway of a three-node lab / plain Redis
+
 The speed of a machine and its disk drifts, so the two sides take short turns in alternating order.
 The result is the median of the ratios within each pair of turns.
 """
 import argparse
 import contextlib
+import functools
 import json
 import os
 import signal
@@ -22,10 +26,18 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from socket import create_server
 from typing import Any
 
 Turn = Callable[[], float]
 Sides = Iterator[tuple[Turn, Turn]]
+
+KEY = " key:__rand_int__"
+GATEWAY_LOADS = {
+    "gateway-get": "-c 64 -n 25000 get" + KEY,
+    "gateway-pipeline": "-c 16 -P 64 -n 256000 get" + KEY,
+    "gateway-mget": "-c 16 -n 4000 mget" + KEY * 100,
+}
 
 
 def run(*command: object, **env: str) -> str:
@@ -72,8 +84,9 @@ def put(bench: Bench) -> Sides:
 
 
 @contextlib.contextmanager
-def redis(socket: Path) -> Iterator[None]:
-    with subprocess.Popen(["redis-server", "--port", "0", "--save", "", "--unixsocket", socket],
+def redis(socket: Path, port: int = 0) -> Iterator[None]:
+    with subprocess.Popen(["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", "",
+                           "--unixsocket", socket],
                           cwd=socket.parent, stdout=subprocess.DEVNULL) as server:
         try:
             while not socket.exists() and server.poll() is None:
@@ -134,19 +147,42 @@ def gso(bench: Bench) -> Sides:
                lambda: bench.client("cpu_us", options, "udp", "off"))
 
 
+def redis_benchmark(address: str, options: str) -> float:
+    host, port = address.split(":")
+    report = run("redis-benchmark", "-h", host, "-p", port, "--csv", "-r", 10000, *options.split())
+    return float(report.splitlines()[-1].split(",")[1].strip('"'))
+
+
+@contextlib.contextmanager
+def gateway(options: str, bench: Bench) -> Sides:
+    with create_server(("127.0.0.1", 0)) as unused:
+        port = unused.getsockname()[1]
+    with bench.running(), redis(bench.directory / "redis.sock", port):
+        ours = json.loads((bench.directory / "lab/lab.json").read_text())["redis"][0]
+        baseline = f"127.0.0.1:{port}"
+        for address in ours, baseline:
+            redis_benchmark(address, "-c 4 -P 64 -n 60000 -d 64 -t set")
+            redis_benchmark(address, options)
+        yield lambda: redis_benchmark(ours, options), lambda: redis_benchmark(baseline, options)
+
+
 def compare(name: str, sides: tuple[Turn, Turn], pairs: int) -> None:
     samples: tuple[list[float], list[float]] = [], []
     for pair in range(pairs):
         for side in pair % 2, 1 - pair % 2:
             samples[side].append(sides[side]())
     ratios = [ours / baseline for ours, baseline in zip(*samples)]
-    print(f"{name}: {statistics.median(samples[0]):.2f} us, "
-          f"baseline {statistics.median(samples[1]):.2f} us, ratio {statistics.median(ratios):.2f} "
+    unit = "requests/s" if name in GATEWAY_LOADS else "us"
+    print(f"{name}: {statistics.median(samples[0]):.2f} {unit}, "
+          f"baseline {statistics.median(samples[1]):.2f} {unit}, "
+          f"ratio {statistics.median(ratios):.2f} "
           f"({min(ratios):.2f} to {max(ratios):.2f}, {pairs} pairs)", flush=True)
 
 
 def main() -> None:
+    rows: dict[str, Callable[[Bench], contextlib.AbstractContextManager[tuple[Turn, Turn]]]]
     rows = {"put": put, "get": get, "cpu": cpu, "gso": gso}
+    rows |= {name: functools.partial(gateway, load) for name, load in GATEWAY_LOADS.items()}
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", type=Path, help="build directory, such as .build/release")
