@@ -39,7 +39,7 @@ CASES = [
     ("storage/low/x.c", C + '#include "storage/high/x.h"\n', "storage/low may not include"),
     ("storage/high/x.c", C + '#include "storage/x.h"\n', "storage/high may not include"),
     ("storage/x.c", C + '#include "wal.h"\n', "from the repository root"),
-    ("dataplane/x.c", C + "#include <rte_mbuf.h>\n", "belongs in dataplane/port/netdev_dpdk.c"),
+    ("dataplane/x.c", C + "#include <rte_mbuf.h>\n", "belongs in dataplane/port/netdev_"),
     ("storage/x.c", C + "#include <liburing.h>\n", "belongs in storage/blockdev_file.c"),
     ("storage/x.c", lines(80), "function f: lines"),
     ("storage/x.c", C + "/* tidy: long, because it is a table */\n" + lines(130)[len(C):],

@@ -269,8 +269,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_an_empty_armed_ring_skips_the_driver),
-		cmocka_unit_test(no_wake_up_is_lost),	    cmocka_unit_test(nobody_is_woken_twice),
-		cmocka_unit_test(who_polls_is_left_alone),  cmocka_unit_test(links_come_and_go),
+		cmocka_unit_test(no_wake_up_is_lost),
+		cmocka_unit_test(nobody_is_woken_twice),
+		cmocka_unit_test(who_polls_is_left_alone),
+		cmocka_unit_test(links_come_and_go),
 		cmocka_unit_test(handshakes_that_are_none),
 	};
 

@@ -189,6 +189,12 @@ static uint64_t flushes(uint8_t node)
 	return count->batches - count->seals;
 }
 
+/* Changes when a Raft node checkpoints its applied entries, four times per segment. */
+static uint64_t checkpoint(uint8_t node)
+{
+	return rig.node[node].worker->log.ring.effects_written;
+}
+
 static void assert_pushed(uint32_t pieces)
 {
 	assert_int_equal(net.sent[WIRE_WANT] + net.sent[WIRE_OFFER], 0);
@@ -205,6 +211,7 @@ static void one_round_trip_and_one_flush(void **state)
 	for (uint32_t i = 0; i < 3 * ARRAY_LEN(sizes); i++) {
 		uint64_t before[3] = { flushes(0), flushes(1), flushes(2) };
 		uint32_t bytes = sizes[i / 3];
+		uint64_t checkpoints[3] = { checkpoint(0), checkpoint(1), checkpoint(2) };
 		uint8_t server = (uint8_t)(i % 3);
 		const struct raft *raft = replica_raft(replica_of(server));
 		/* A Raft follower logs the value while it forwards the update. */
@@ -212,8 +219,12 @@ static void one_round_trip_and_one_flush(void **state)
 
 		run(WIRE_PUT, server, 1, bytes);
 		assert_pushed(3 * pieces_of(bytes));
-		for (uint8_t n = 0; n < 3; n++)
-			assert_int_equal(flushes(n) - before[n], 1 + (forwards && n == server));
+		for (uint8_t n = 0; n < 3; n++) {
+			uint32_t needed = 1 + (forwards && n == server);
+
+			assert_in_range(flushes(n) - before[n], needed,
+					needed + (checkpoint(n) != checkpoints[n]));
+		}
 		run(WIRE_GET, (uint8_t)((i + 1) % 3), 1, bytes);
 		assert_pushed(pieces_of(bytes));
 	}

@@ -460,7 +460,8 @@ static void entries_are_read_with_care(void **state)
 	for (uint8_t type = 0; type < 16; type++) { /* types there are not, and reads */
 		data[0] = type;
 		(void)shard_apply_decode(data, bytes, &out);
-		assert_int_equal(type != 0 && WIRE_GET + type <= WIRE_CASV,
+		assert_int_equal((type != 0 && WIRE_GET + type <= WIRE_CASV) ||
+					 WIRE_GET + type == WIRE_UNLOCK,
 				 type == WIRE_DEL - WIRE_GET ||
 					 shard_apply_decode(data, bytes, &out));
 	}
