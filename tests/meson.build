@@ -113,6 +113,7 @@ unit_tests = [
   {'name': 'raft_shard_session', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_shard_void', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_snapshot', 'deps': replication_dep, 'rigs': ['raft_shard']},
+  {'name': 'raft_tiebreaker', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_order', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_throttle', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'membership', 'deps': replication_dep, 'rigs': ['membership']},

@@ -24,7 +24,8 @@
 /* What the log holds of one Raft group or Hermes shard. */
 struct survivor_group {
 	bool seen;
-	bool copying; /* Raft: the keys were reset, and no snapshot has replaced them */
+	bool has_entries; /* other than configurations, which unsafe recovery also appends */
+	bool copying;	  /* Raft: the keys were reset, and no snapshot has replaced them */
 	/*
 	 * The voters, if the group's last record is a configuration, and otherwise 0. An unsafe
 	 * recovery ends each group with such a record.

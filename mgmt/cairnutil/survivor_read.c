@@ -87,6 +87,7 @@ static void read_raft(struct survivor *s, struct survivor_stream *stream,
 	if (raft.kind == RAFT_RECORD_SNAPSHOT && raft.entry.term > 1 &&
 	    stream->sb.format != SUPERBLOCK_FORMAT_GROW)
 		g->snapshot = max_u64(g->snapshot, raft.entry.index);
+	g->has_entries |= raft.kind == RAFT_RECORD_ENTRY && raft.entry.kind != RAFT_ENTRY_CONF;
 	read_index(g, &raft.entry);
 	if (view)
 		read_state(s, record);
@@ -189,7 +190,10 @@ bool survivor_is_partial(const struct survivor *s, uint16_t shard)
 	const struct survivor_group *g = &s->stream[shard % sb->stream_count].group[shard];
 	bool began_empty = g->seen || (sb->flags & SUPERBLOCK_JOINING) != 0;
 
-	/* A joining replica has no log entry until its first snapshot is complete. */
+	/* Until its first snapshot is complete, a new replica has at most a log position. */
+	if (g->snapshot != 0 && g->applied == 0 && !g->has_entries &&
+	    !(sb->flags & SUPERBLOCK_WITNESS))
+		return true;
 	return sb->engine == ENGINE_RAFT && (g->copying || (g->index == 0 && began_empty));
 }
 

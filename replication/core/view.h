@@ -20,6 +20,8 @@ struct view {
 	uint32_t epoch;	 /* > 0 */
 	uint8_t members; /* bitmap: coordinate, serve reads, acknowledge */
 	uint8_t shadows; /* bitmap: acknowledge, copy what they lack */
+	/* Raft engine: members and shadows, except learners and nodes that replace another node. */
+	uint8_t may_vote;
 	/* Of members and shadows; of others the newest that was ever in a write set, 0: none. */
 	uint32_t incarnation[NODES_MAX];
 	/*
@@ -61,7 +63,7 @@ static inline bool view_same(const struct view *a, const struct view *b)
 	       a->witnesses == b->witnesses && a->slow == b->slow && a->homes == b->homes &&
 	       a->read_only == b->read_only && a->copies_min == b->copies_min &&
 	       a->first_disk == b->first_disk && a->versions_above == b->versions_above &&
-	       a->closed == b->closed;
+	       a->closed == b->closed && a->may_vote == b->may_vote;
 }
 
 #endif

@@ -43,6 +43,7 @@ void raft_append_fresh(struct raft *r, uint8_t node)
 	p->rewind_ns = r->now_ns;
 	p->acked_ns = p->progress_ns = r->now_ns;
 	p->progress_match = 0;
+	p->awaited_state = false;
 	if (p->state != RAFT_PROBE)
 		raft_append_move(r, p, RAFT_PROBE);
 	p->retry_ns = r->now_ns;
@@ -228,6 +229,8 @@ void raft_append_matched(struct raft *r, uint8_t from, const struct raft_message
 		return;
 	if (m->flags & RAFT_VOID)
 		raft_append_told(r, m);
+	if ((m->flags & RAFT_VOID) && received > 0 && received >= p->since)
+		p->awaited_state = true;
 	if (index > p->match && r->now_ns >= p->rewind_ns && p->window < r->config.inflight_max)
 		p->window++;
 	p->match = max_u64(p->match, index);
@@ -406,7 +409,8 @@ static uint64_t raft_append_shown(const struct raft *r)
 
 	for (uint32_t i = 0; i < NODES_MAX; i++) {
 		if (r->now_ns - r->peers[i].acked_ns <= recent_ns &&
-		    r->now_ns - r->peers[i].progress_ns <= stall_ns)
+		    r->now_ns - r->peers[i].progress_ns <= stall_ns &&
+		    !raft_peer_only_votes(&r->peers[i]))
 			heard |= raft_bit((uint8_t)i);
 	}
 	heard &= (uint8_t)~r->conf.witnesses;

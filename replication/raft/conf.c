@@ -109,6 +109,15 @@ static void raft_conf_add(struct raft *r, const struct raft_conf *conf, struct r
 	r->counters.conf_changes++;
 }
 
+bool raft_can_promote(const struct raft *r, uint8_t node)
+{
+	const struct raft_peer *p = &r->peers[node];
+	/* A delayed response from an earlier disk with this node ID stays below `since`. */
+	bool acknowledged = p->match > 0 && p->match >= p->since;
+
+	return (r->conf.learners & raft_bit(node)) && (acknowledged || p->awaited_state);
+}
+
 void raft_conf_on_configure(struct raft *r, const struct raft_conf *conf, struct raft_actions *a)
 {
 	struct raft_conf next = *conf;
@@ -119,10 +128,7 @@ void raft_conf_on_configure(struct raft *r, const struct raft_conf *conf, struct
 	if (!raft_conf_room(r) || raft_configuring(r))
 		return;
 	for (uint8_t i = 0; i < NODES_MAX; i++) {
-		const struct raft_peer *p = &r->peers[i];
-		/* An old answer may say that it has something: it must have what took it in. */
-		bool known =
-			(r->conf.learners & raft_bit(i)) && p->match > 0 && p->match >= p->since;
+		bool known = raft_can_promote(r, i);
 
 		if (((conf->voters & ~r->conf.voters) & raft_bit(i)) && !known)
 			return; /* blank: it would have a say in what it knows nothing of */

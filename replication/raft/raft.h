@@ -29,7 +29,7 @@ enum raft_event_kind {
 	RAFT_EVENT_TRANSFER,  /* node: hand leadership over to it, RAFT_NODE_ANY: to the best */
 	RAFT_EVENT_CONFIGURE, /* conf (voters, learners, witnesses): change to it; leader only;
 			       * who is to vote must be there already, as a learner, and hold
-			       * the entry that took it in (raft_match) */
+			       * the entry that took it in (raft_can_promote) */
 	RAFT_EVENT_COMPACT,   /* index <= commit: entries up to it go; data: the state there */
 	RAFT_EVENT_HOLD,      /* index: acknowledge, and count here, lower entries only; 0: all */
 	RAFT_EVENT_RESTORED,  /* index: the snapshot of the last RESTORE is in place */
@@ -230,6 +230,9 @@ uint64_t raft_lease_end_ns(const struct raft *r);
  * node does not lead again already, in its next life.
  */
 void raft_peer_down(struct raft *r, uint8_t node, uint64_t now_ns);
+
+/* On the leader: whether the node is a learner whose log includes the entry that added it. */
+bool raft_can_promote(const struct raft *r, uint8_t node);
 
 /* raft_match: leader: durable and matching at that node up to. raft_heard_ns: last word from it. */
 uint64_t raft_match(const struct raft *r, uint8_t node);

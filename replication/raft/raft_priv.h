@@ -71,9 +71,16 @@ struct raft_peer {
 	uint32_t pre_vote_term;
 	uint32_t pre_vote_id;  /* echoed in the response */
 	uint32_t promise_us;   /* what it said last; 0: nothing yet */
+	bool awaited_state;    /* it has reported a log that reaches `since`, but no state for it */
 	uint64_t regain_id;    /* its question (old_copy.c), answered when a quorum has answered */
 	uint64_t regain_round; /* this round; 0: it has not asked */
 };
+
+/* Whether the peer can vote, but cannot acknowledge entries until it has received a snapshot. */
+static inline bool raft_peer_only_votes(const struct raft_peer *p)
+{
+	return p->awaited_state && p->match < max_u64(p->since, 1);
+}
 
 /* raft_read: a read that waits for its index; a ring of them, in order of arrival. */
 enum raft_read_state {

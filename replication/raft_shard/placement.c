@@ -28,16 +28,38 @@ static bool caught_up(const struct replica *r, uint8_t node)
 	       r->now_ns - heard_ns < r->config.raft.election_ns;
 }
 
-/* heard_majority: so many of them live that they can decide; else no change to them would end. */
+/*
+ * Whether a majority of the voters can commit a change to them. A shadow that has acknowledged
+ * nothing does not count, because it may never complete its snapshot.
+ */
 static bool heard_majority(const struct replica *r, uint8_t voters)
 {
+	const struct raft *raft = raft_shard_of(r)->raft;
 	uint8_t heard = replica_bit(r->config.node);
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (r->now_ns - raft_heard_ns(raft_shard_of(r)->raft, n) <
-		    r->config.raft.election_ns)
+		if (r->now_ns - raft_heard_ns(raft, n) < r->config.raft.election_ns &&
+		    (raft_match(raft, n) != 0 || !(r->view.shadows & replica_bit(n))))
 			heard |= replica_bit(n);
 	return raft_is_majority(heard, voters);
+}
+
+/*
+ * One more voter does not enlarge the quorum of an even number of voters, so a learner need not
+ * catch up first. Returns that learner as a bitmap, or 0.
+ */
+static uint8_t tiebreaker(const struct replica *r, uint8_t voters)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+	uint8_t eligible = r->view.may_vote & shard_connectivity_heard(r) &
+			   (uint8_t) ~(voters | rs->stale_disks);
+
+	if (raft_bits(voters) % 2 != 0)
+		return 0;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if ((eligible & replica_bit(n)) && raft_can_promote(rs->raft, n))
+			return replica_bit(n);
+	return 0;
 }
 
 /*
@@ -76,6 +98,7 @@ static bool configure(struct replica *r, struct actions *a)
 	/* A witness votes until the one that takes its place does. */
 	if (v->witnesses & (uint8_t)~want.voters)
 		want.voters |= c->voters & c->witnesses & (uint8_t) ~(v->members | v->shadows);
+	want.voters |= tiebreaker(r, want.voters);
 	want.learners &= (uint8_t)~want.voters;
 	if (want.voters != c->voters && !heard_majority(r, want.voters))
 		return false;

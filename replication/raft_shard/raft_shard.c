@@ -346,8 +346,20 @@ static bool raft_due(const struct replica *r)
 }
 
 /*
+ * A new node has no entries to lose, so it adopts the snapshot's log position before it has the
+ * keys. It is then void and can vote, but only for a log that includes the entry that added it.
+ */
+static bool votes_early(const struct replica *r)
+{
+	const struct raft *raft = raft_shard_of(r)->raft;
+
+	return raft_last(raft) == 0 && !raft_lacks_vote(raft) &&
+	       (r->view.may_vote & replica_bit(r->config.node));
+}
+
+/*
  * Lets Raft replace its log with the snapshot that it waits for, once the state has reached that
- * index. As a last resort for a full log this happens earlier.
+ * index. This happens earlier on a new node, and as a last resort for a full log.
  */
 static bool restored(struct replica *r, struct actions *a)
 {
@@ -359,7 +371,9 @@ static bool restored(struct replica *r, struct actions *a)
 	if (r->config.witness) { /* it has no state */
 		rs->applied = max_u64(rs->applied, rs->restore);
 	} else if (rs->is_void || rs->applied < rs->restore) {
-		if (!snapshot_merge_drops_log(r))
+		if (votes_early(r))
+			raft_renew(rs->raft); /* delays responses until the position is durable */
+		else if (!snapshot_merge_drops_log(r))
 			return false;
 		effects_log(r, a);
 		snapshot_merge_set_void(r);

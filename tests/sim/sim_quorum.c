@@ -147,7 +147,8 @@ static bool can_elect(const struct sim *s, const struct raft_conf *conf, uint8_t
 
 /*
  * A shard's voters may differ from those of the view service only while the operator adds or
- * removes a node. A shard that has taken the vote from any other node has no excuse.
+ * removes a node. A shard has no excuse if it has taken the vote from any other node, or has let a
+ * tiebreaker wait until it has caught up.
  */
 static bool lacks_shard_quorum(const struct sim *s, uint32_t group, uint8_t nodes)
 {
@@ -159,7 +160,7 @@ static bool lacks_shard_quorum(const struct sim *s, uint32_t group, uint8_t node
 		const struct membership_node *m = &s->service.newest.node[n];
 
 		if (m->want != WANT_NONE && !(m->flags & MEMBER_LEAVING) &&
-		    sim_raft_was_voter(s, group, n))
+		    sim_raft_must_vote(s, group, n))
 			conf.voters |= sim_bit(n);
 	}
 	return !can_elect(s, &conf, nodes);

@@ -450,6 +450,7 @@ static void half_a_copy(void **state)
 	const struct raft_record begun[] = {
 		{ .kind = RAFT_RECORD_HARD, .term = TERM, .vote = RAFT_NODE_NONE },
 		{ .kind = RAFT_RECORD_USER, .entry = { .term = RAFT_SHARD_RECORD_BEGIN } },
+		{ .kind = RAFT_RECORD_SNAPSHOT, .entry = { .index = 1000, .term = TERM } },
 	};
 	struct report reports[2];
 	struct record record;

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A node that joins an even number of voters votes before it has received the shard's keys. */
+#include "tests/unit/replication/raft_shard_rig.h"
+
+#define KEYS 30u
+
+#define RUN_UNTIL(condition)                                          \
+	for (uint32_t waited = 0; !(condition); waited++, rig_run(1)) \
+	assert_true(waited < 5000)
+
+static uint64_t request;
+static uint8_t witnesses;
+
+static void adjust(struct replica_config *c)
+{
+	c->witnesses = witnesses;
+	c->witness = (witnesses & replica_bit(c->node)) != 0;
+}
+
+static const struct raft *raft(uint8_t n)
+{
+	return replica_raft(rig.node[n].r);
+}
+
+static void put(uint8_t node, uint8_t key)
+{
+	rig_request(node, WIRE_PUT, key, ++request, "7", (struct op_ts) { 0, 0 });
+	RUN_UNTIL(rig.result.id == request);
+	assert_int_equal(rig.result.status, STATUS_OK);
+}
+
+static void set_view(uint8_t members, uint8_t shadows, uint8_t may_vote)
+{
+	rig.view = (struct view) { .epoch = rig.view.epoch + 1,
+				   .first_disk = rig.view.epoch == 0,
+				   .members = members,
+				   .shadows = shadows,
+				   .may_vote = may_vote,
+				   .witnesses = witnesses,
+				   .homes = members | shadows };
+	rig_view(&rig.view);
+	rig_run(1000);
+}
+
+static void start_cluster(uint8_t nodes, uint8_t members, uint8_t with_witnesses)
+{
+	request = 0;
+	witnesses = with_witnesses;
+	rig_adjust = adjust;
+	rig_begin(nodes, 1, members | witnesses);
+	set_view(members, 0, members);
+	rig.view.first_disk = false;
+	RUN_UNTIL(rig_leader() == 0);
+	for (uint8_t key = 0; key < KEYS; key++)
+		put(0, key);
+}
+
+/* The node's store is too small, so its snapshot completes only after keys_max is reset. */
+static void add_node(uint8_t node, bool may_vote)
+{
+	rig.node[node].keys_max = KEYS / 2;
+	rig_start(node, 0);
+	set_view(rig.view.members, replica_bit(node), may_vote ? replica_bit(node) : 0);
+	assert_false(raft_shard_joined(rig.node[node].r));
+}
+
+static void restart(uint8_t node)
+{
+	rig_crash(node);
+	rig_start(node, 0);
+}
+
+static void lose_half_of_the_voters(uint8_t voters, bool lose_leader, bool restart_survivors)
+{
+	uint8_t added = voters, survivor = lose_leader ? 1 : 0;
+
+	start_cluster(voters + 1, replica_bit(voters) - 1, 0);
+	add_node(added, true);
+	put(0, KEYS);
+	for (uint8_t n = 0; n <= added; n++) {
+		if (n != added && n % 2 != survivor)
+			rig_crash(n);
+		else if (restart_survivors)
+			restart(n);
+	}
+	rig_run(500);
+	rig.node[added].keys_max = 0;
+	RUN_UNTIL(raft_shard_joined(rig.node[added].r));
+	put(survivor, KEYS + 1);
+	for (uint8_t key = 0; key <= KEYS; key++)
+		assert_int_equal(rig_value(added, key), 7);
+	rig_end();
+}
+
+static void new_node_completes_the_quorum(void **state)
+{
+	(void)state;
+	for (uint32_t variant = 0; variant < 8; variant++)
+		lose_half_of_the_voters(variant & 4 ? 4 : 2, variant & 2, variant & 1);
+}
+
+static void quorum_does_not_grow_and_learners_do_not_vote(void **state)
+{
+	(void)state;
+	for (uint8_t voters = 2; voters <= 3; voters++) {
+		start_cluster(voters + 1, replica_bit(voters) - 1, 0);
+		add_node(voters, voters == 3);
+		assert_int_equal(raft_conf(raft(0))->voters, rig.view.members);
+		rig_end();
+	}
+}
+
+/* Node 1 still takes node 2 for the voter that it knew, and the two would be its majority. */
+static void reused_id_elects_no_outdated_node(void **state)
+{
+	(void)state;
+	start_cluster(4, 0x7, 0);
+	rig_crash(1);
+	rig_start(3, 0);
+	set_view(0xf, 0, 0xf);
+	set_view(0x9, 0, 0x9);
+	rig_wipe(2);
+	add_node(2, true);
+	assert_int_equal(raft_conf(raft(0))->voters, 0xd);
+	rig_crash(0);
+	rig_crash(3);
+	restart(2);
+	rig_start(1, 0);
+	assert_int_equal(raft_conf(raft(1))->voters, 0x7);
+	rig_run(2000);
+	assert_true(raft_counters(raft(1))->pre_votes > 0);
+	assert_int_equal(raft_counters(raft(1))->elections, 0);
+	rig_end();
+}
+
+static void removal_waits_until_the_new_node_can_commit(void **state)
+{
+	(void)state;
+	start_cluster(3, 0x3, 0);
+	add_node(2, true);
+	set_view(0x1, 0x4, 0x5);
+	put(0, KEYS);
+	rig.node[2].keys_max = 0;
+	RUN_UNTIL(raft_conf(raft(0))->voters == 0x5);
+	rig_end();
+}
+
+static void witness_commits_while_the_new_node_catches_up(void **state)
+{
+	(void)state;
+	start_cluster(3, 0x1, 0x2);
+	add_node(2, true);
+	assert_int_equal(raft_conf(raft(0))->voters, 0x7);
+	restart(0);
+	RUN_UNTIL(raft_role(raft(0)) == RAFT_LEADER);
+	rig_run(40);
+	assert_true(raft_ready(raft(0)));
+	rig_end();
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(new_node_completes_the_quorum),
+		cmocka_unit_test(quorum_does_not_grow_and_learners_do_not_vote),
+		cmocka_unit_test(reused_id_elects_no_outdated_node),
+		cmocka_unit_test(removal_waits_until_the_new_node_can_commit),
+		cmocka_unit_test(witness_commits_while_the_new_node_catches_up),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
