@@ -63,7 +63,12 @@ def tap_is_off(lab, node):
 def metrics(lab):
     for op in ("put", "k", "1"), ("get", "k"), ("incr", "k"), ("del", "k"):
         lab.ctl("kv", *op, "--node", 0, code=0)
-    for op in "put", "get", "incr", "delete":
+    # The gateway's probe adds one read per second, so only a burst of reads stands out.
+    lab.ctl("kv", "export", "--keys", "-", "--node", 0,
+            data="".join(f"absent{i}\n" for i in range(1000)))
+    until(lambda: 1000 < samples(lab)['cairn_requests_total{op="get"}'] < 2000, 30, "the reads")
+    expect(samples(lab)['cairn_request_duration_seconds_count{op="get"}'] > 0, "no read was timed")
+    for op in "put", "incr", "delete":
         for name in "cairn_requests_total", "cairn_request_duration_seconds_count":
             until(lambda s=f'{name}{{op="{op}"}}': samples(lab)[s] == 1, 30, f"{name}: one {op}")
     version = lab.ctl("version", "-o", "json").json()["version"]
@@ -122,13 +127,24 @@ def taken(lab):
     until(lambda: ask(address, "/v1/health")[0] == 200, 30, "there")
 
 
+def written_keys(seen):
+    """The gateways' probes also appear in `top`, but they only read."""
+    return [row for row in seen["keys"] if row["writes_s"]]
+
+
+def one_writer(lab, where):
+    """The output of `top`, unless the writer has just moved from UDP to shared memory."""
+    seen = lab.ctl("top", "-o", "json", *where, code=0).json()
+    keys = written_keys(seen)
+    return (keys and (seen["members"][1]["load"] or {}).get("writes_s") and
+            keys[0]["requests_s"] == seen["programs"][0]["requests_s"] > 3 and seen)
+
+
 def top(lab):
     with writing(lab, EVIL):
         for where in (), HOSTS:
-            seen = until(lambda w=where: (t := lab.ctl("top", "-o", "json", *w, code=0).json()) and
-                         t["programs"] and (t["members"][1]["load"] or {}).get("writes_s") and t,
-                         30, "top shows a program")
-            key, program = seen["keys"][0], seen["programs"][0]
+            seen = until(lambda w=where: one_writer(lab, w), 30, "top shows the writer")
+            key, program = written_keys(seen)[0], seen["programs"][0]
             expect(key["key"] == EVIL.replace("\x1b", r"\x1b") and
                    key["writes_s"] == key["requests_s"] == program["requests_s"] and
                    program["bytes_s"] > 100 * program["requests_s"], f"{seen}")
@@ -141,7 +157,7 @@ def top(lab):
     long = "k" * 100 + "\u009b"
     with writing(lab, long + "1"), writing(lab, long + "2", 0), writing(lab, "\u009b2J"):
         os.kill(lab.pid("cairnd", 2), signal.SIGSTOP)
-        until(lambda: len(lab.ctl("top", "-o", "json", code=0).json()["keys"]) == 3, 60,
+        until(lambda: len(written_keys(lab.ctl("top", "-o", "json", code=0).json())) == 3, 60,
               "keys that begin alike stay apart, and a daemon that hangs hides none")
         os.kill(lab.pid("cairnd", 2), signal.SIGCONT)
         expect(lab.ctl("api", "/v1/top", *lab.socket(1), code=0).out.isascii(), "no key commands")
