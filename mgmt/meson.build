@@ -148,6 +148,7 @@ lab_sources = files('lab/lab.c', 'lab/lab_fault.c', 'lab/lab_folder.c', 'lab/lab
   'lab/switch_fault.c')
 kv_sources = files('kv/backup_directory.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_ttl.c', 'kv/kv_delete.c',
   'kv/kv_txn.c', 'kv/txn_script.c', 'kv/kv_watch.c', 'kv/backup_txns.c', 'kv/restore_stream.c',
+  'kv/restore_leftovers.c',
   'kv/kv_endpoints.c', 'kv/kv_export.c', 'kv/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
   'kv/kv_pipe_open.c', 'kv/kv_record.c', 'kv/kv_restore.c', 'kv/kv_scan.c', 'kv/kv_signal.c',
   'kv/existing_keys.c', 'kv/redis_users.c')

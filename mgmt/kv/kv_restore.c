@@ -24,6 +24,7 @@
 #include "mgmt/kv/kv_text.h"
 #include "mgmt/kv/kv_ttl.h"
 #include "mgmt/kv/redis_users.h"
+#include "mgmt/kv/restore_leftovers.h"
 #include "mgmt/kv/restore_stream.h"
 #include "replication/core/base.h"
 
@@ -37,7 +38,9 @@ struct restore {
 	struct redis_users users;      /* of the cluster before the restore */
 	struct backup_set streamed;    /* the values restored from a pipe */
 	struct cairn_bytes cancelled;  /* the key of a DELETED record that is still to be applied */
-	bool shared; /* a conflicting key may be a client's, even with the same value */
+	struct restore_leftovers leftovers;
+	bool may_resume; /* the cluster had keys at the start */
+	bool shared;	 /* a conflicting key may be a client's, even with the same value */
 	uint64_t restored, bytes, newer, large, failed, shown_ns;
 	uint64_t gone;		 /* conflicts in which the key to overwrite had disappeared */
 	uint64_t expired, timed; /* keys skipped as expired, and keys restored with a TTL */
@@ -128,6 +131,9 @@ static bool restore_next(void *user, struct kv_record *record)
 		if (re->cancelled.bytes != 0 && !apply_cancel(re))
 			return false;
 		rc = next_unexpired(re, &r, &ttl_ms);
+		if (rc == 1 && re->chain.piped && re->shared &&
+		    restore_leftovers_note(&re->leftovers, &r) != 0)
+			rc = -ENOMEM;
 		if (rc == 1 && r.kind == BACKUP_DELETED)
 			re->cancelled = (struct cairn_bytes) { r.key, r.key_bytes };
 	} while (re->cancelled.bytes != 0);
@@ -223,6 +229,7 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 		return kv_scan_fail(status);
 	if (sum.keys > 0)
 		redis_users_read(&re->users, re->pipe.target.client);
+	re->may_resume = sum.keys > 0;
 	re->force = sum.keys > 0 && args_option(call, "force");
 	re->shared = sum.keys > 0 && !re->force && !cairn_unrestored(re->pipe.target.client);
 	if (re->force)
@@ -319,6 +326,8 @@ static int open_cluster(const struct restore *re, const struct ctl_call *call)
 
 static int verdict(const struct restore *re, const struct ctl_call *call)
 {
+	int rc;
+
 	if (re->shows)
 		fputs("\r                              \r", stderr);
 	output_note("%" PRIu64 " keys restored, %" PRIu64 " MiB", re->restored,
@@ -334,10 +343,6 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 			    " keys expired or were deleted during the restore; use --missing to "
 			    "add them",
 			    re->gone);
-	if (re->chain.piped && re->restored != 0 && (kv_signal_caught() || re->failed || re->error))
-		output_note(
-			"warning: if clients used transactions during the backup, repeat this "
-			"restore from a pipe with --force, or it may keep half a transaction");
 	if (kv_signal_caught())
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425",
 				   re->force ? "run the restore again with --force, which also "
@@ -368,7 +373,8 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 			"%" PRIu64
 			" values are too large for this cluster; all others were restored",
 			re->large);
-	return open_cluster(re, call);
+	rc = restore_leftovers_check(&re->leftovers, &re->pipe);
+	return rc ? rc : open_cluster(re, call);
 }
 
 static int open_files(struct restore *re, const struct ctl_call *call)
@@ -420,6 +426,9 @@ static int run(struct restore *re, const struct ctl_call *call)
 	kv_signal_release();
 	if (rc)
 		return rc;
+	if (re->may_resume && !re->chain.piped && re->chain.count == 1 && !re->error &&
+	    !re->failed && !kv_signal_caught())
+		re->error = restore_leftovers_load(&re->leftovers, backup_chain_newest(&re->chain));
 	warn_of_versions(re, true);
 	return verdict(re, call);
 }
@@ -445,6 +454,7 @@ int kv_restore(const struct ctl_call *call)
 	rc = run(&re, call);
 	backup_chain_close(&re.chain);
 	existing_keys_free(&re.existing);
+	restore_leftovers_free(&re.leftovers);
 	backup_set_free(&re.streamed);
 	cairn_close(re.pipe.target.client);
 	if (kv_signal_caught()) /* scripts expect termination by the signal */

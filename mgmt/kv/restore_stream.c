@@ -10,7 +10,7 @@
 #define MARK_CANCELLED 1ull
 #define RETRY_NS       20000000
 
-static uint64_t mark_of(struct cairn_bytes value)
+uint64_t restore_stream_mark(struct cairn_bytes value)
 {
 	return (uint64_t)(value.bytes + 1) << 32 | crc32c(value.data, value.bytes);
 }
@@ -22,7 +22,7 @@ int restore_stream_note(struct backup_set *restored, const struct kv_record *r, 
 	int rc = backup_set_add(restored, &name, &mark);
 
 	if (!rc && (certain || *mark <= MARK_CANCELLED))
-		*mark = mark_of(kv_record_value(r, NULL));
+		*mark = restore_stream_mark(kv_record_value(r, NULL));
 	return rc;
 }
 
@@ -45,7 +45,8 @@ enum cairn_status restore_stream_cancel(struct backup_set *restored, const struc
 
 	while (mark && *mark != MARK_CANCELLED) {
 		if (cairn_read(pipe->target.client, key, value, sizeof(value), &r) == CAIRN_OK) {
-			if (*mark != mark_of((struct cairn_bytes) { value, r.value_bytes }))
+			if (*mark !=
+			    restore_stream_mark((struct cairn_bytes) { value, r.value_bytes }))
 				break;
 			*ret_had_ttl = r.number != 0;
 			outcome = CAIRN_OK;

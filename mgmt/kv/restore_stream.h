@@ -9,6 +9,9 @@
 #include "mgmt/backup/key_set.h"
 #include "mgmt/kv/kv_pipe.h"
 
+/* Return a fingerprint of the value, which is greater than 1. */
+uint64_t restore_stream_mark(struct cairn_bytes value);
+
 /*
  * Remember a restored value. If the write is not `certain`, it does not replace an earlier one.
  * Returns 0 or a negative errno.

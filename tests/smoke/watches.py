@@ -5,10 +5,11 @@ import itertools
 import json
 import os
 import signal
+import struct
 import subprocess
 from pathlib import Path
 
-from lab import Lab, expect, main, note, until, version
+from lab import Lab, crc32c, expect, main, note, until, version
 
 ACCOUNTS, BALANCE = 150, 1000
 
@@ -109,6 +110,40 @@ def restore(lab, path, piped=False, force=False):
     return accounts
 
 
+def corrected_backup(records):
+    """Encodes a full backup (mgmt/backup/format.h). An empty value starts a correction."""
+    fields = struct.pack("<QQ64x", 1, 1)
+    crc = crc32c(fields)
+    data = b"CAIRNBAK" + struct.pack("<II", 1, crc) + fields
+    body = b"".join(struct.pack("<BxHIQII8x", 1 if value else 3, len(key), len(value), bool(value),
+                                bool(value), crc32c(value)) + key + value for key, value in records)
+    keys, values = zip(*(record for record in records if record[1]))
+    deleted = len(records) - len(keys)
+    trailer = struct.pack("<8Q", len(keys), 0, deleted, len(b"".join(keys)), len(b"".join(values)),
+                          1, 0, deleted)
+    for kind, payload in (1, body), (2, trailer):
+        header = b"CHNK" + struct.pack("<III", kind, len(payload), crc)
+        crc = crc32c(header + payload)
+        data += header + struct.pack("<I4x", crc) + payload
+    return data
+
+
+def resumed_restore(lab):
+    """A resumed restore does not succeed while a key has its value from before a transaction."""
+    lab.up("--nodes", 1)
+    data = corrected_backup([(b"a", b"100"), (b"b", b"130"), (b"a", b""), (b"a", b"70"),
+                             (b"b", b""), (b"b", b"130")])
+    path = Path(lab.path("corrected"))
+    path.write_bytes(data)
+    for source in "-", path:
+        lab.ctl("kv", "put", "a", "100", code=0)
+        lab.ctl("restore", source, "--missing", data=data, text=False, code=5)
+        expect(lab.stored("")["a"] == "100", "--missing has overwritten a key")
+        lab.ctl("kv", "del", "a", code=0)
+        lab.ctl("restore", source, "--missing", data=data, text=False, code=0)
+        expect(lab.stored("") == {"a": "70", "b": "130"}, "the correction is missing")
+
+
 def bank(lab):
     def client():
         endpoints = ["gw:" + e for e in lab.description()["gateway"]]
@@ -159,7 +194,7 @@ def bank(lab):
 
 
 def test(build, args):
-    for part in args or ("commands", "bank"):
+    for part in args or ("commands", "resumed_restore", "bank"):
         with WatchLab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")

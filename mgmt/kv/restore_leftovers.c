@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/kv/restore_leftovers.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/kv/kv_scan.h"
+#include "mgmt/kv/kv_text.h"
+#include "mgmt/kv/restore_stream.h"
+
+struct cancelled_value {
+	struct cancelled_value *next;
+	uint64_t mark;
+	uint16_t key_bytes;
+	uint8_t key[];
+};
+
+int restore_leftovers_note(struct restore_leftovers *l, const struct backup_record *r)
+{
+	int rc = l->latest.slots ? 0 : backup_set_init(&l->latest);
+	uint64_t *mark;
+
+	if (!rc)
+		rc = backup_set_add(&l->latest, r, &mark);
+	if (rc)
+		return rc;
+	if (r->kind == BACKUP_VALUE) {
+		*mark = restore_stream_mark((struct cairn_bytes) { r->value, r->value_bytes });
+	} else if (r->kind == BACKUP_DELETED && *mark != 0) {
+		struct cancelled_value *c = malloc(sizeof(*c) + r->key_bytes);
+
+		if (!c)
+			return -ENOMEM;
+		*c = (struct cancelled_value) { l->cancelled, *mark, r->key_bytes };
+		memcpy(c->key, r->key, r->key_bytes);
+		l->cancelled = c;
+		*mark = 0;
+	}
+	return 0;
+}
+
+int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link *file)
+{
+	struct backup_reader reader = { 0 };
+	struct backup_record r;
+	int fd, rc;
+
+	if (file->end.corrected == 0)
+		return 0;
+	fd = file->fd >= 0 ? file->fd : open(file->path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	rc = lseek(fd, 0, SEEK_SET) < 0 ? -errno : backup_open(&reader, fd);
+	while (!rc && (rc = backup_next(&reader, &r)) == 1)
+		rc = restore_leftovers_note(l, &r);
+	backup_reader_free(&reader);
+	if (file->fd < 0)
+		close(fd);
+	return rc;
+}
+
+int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_pipe *pipe)
+{
+	static uint8_t value[CAIRN_LARGE_BYTES_MAX];
+	bool found = false;
+
+	for (const struct cancelled_value *c = l->cancelled; c; c = c->next) {
+		struct cairn_bytes key = { c->key, c->key_bytes };
+		struct cairn_result r;
+
+		if (*backup_set_find(&l->latest, key.data, key.bytes) == c->mark ||
+		    cairn_read(pipe->target.client, key, value, sizeof(value), &r) ==
+			    CAIRN_NOT_FOUND)
+			continue;
+		if (r.status != CAIRN_OK)
+			return kv_scan_fail(r.status);
+		if (restore_stream_mark((struct cairn_bytes) { value, r.value_bytes }) != c->mark)
+			continue;
+		output_note("'%s' has a value that changed during the backup", kv_text_show(key));
+		found = true;
+	}
+	if (!found)
+		return CTL_EXIT_OK;
+	return output_fail(
+		CTL_EXIT_CONFLICT, "CAIRN-0436",
+		"if an interrupted restore wrote these keys, delete them and run the restore again "
+		"with --missing",
+		"the listed keys were not overwritten and may hold half of a transaction");
+}
+
+void restore_leftovers_free(struct restore_leftovers *l)
+{
+	while (l->cancelled) {
+		struct cancelled_value *next = l->cancelled->next;
+
+		free(l->cancelled);
+		l->cancelled = next;
+	}
+	backup_set_free(&l->latest);
+}
