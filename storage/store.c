@@ -8,6 +8,7 @@
 
 #include <errno.h>
 
+#include "replication/core/lock.h"
 #include "replication/core/slot.h"
 #include "storage/blob_pool.h"
 #include "storage/body.h"
@@ -268,11 +269,20 @@ static inline uint64_t *bytes_in(struct store *s, uint32_t place)
 	return &s->in_segment[(place >> LENGTH_BITS) % SEGMENTS_MAX];
 }
 
+/* Returns how much of a transaction record's logged size consists of writes. */
+static uint64_t writes_in(uint64_t bytes)
+{
+	return bytes -
+	       min_u64(bytes, RECORD_HEAD_BYTES + LOCK_RECORD_KEY_BYTES + META_LOCKED_BYTES);
+}
+
 /* The slow path of store_set_segment, which an overwrite of a plain value of equal size skips. */
 static __attribute__((noinline)) uint64_t note_change(struct store *s, const struct entry *e,
 						      uint64_t old_bytes, uint64_t new_bytes)
 {
 	s->logged_bytes += new_bytes - old_bytes;
+	if (lock_is_record(e->blob, e->key_bytes))
+		s->bodies.record_bytes += writes_in(new_bytes) - writes_in(old_bytes);
 	if ((e->flags & STORE_SWEPT_FLAGS) || store_is_loose(e))
 		schedule_add(&s->schedule, store_index(s, e));
 	return old_bytes;
@@ -309,8 +319,8 @@ static void remove_entry(struct store *s, struct entry *e)
 	must(e->blob != NULL);
 	key_index_remove(&s->index, e);
 	body_settle(&s->bodies, number, 0, NULL);
-	blob_pool_give(&s->pool, e->blob);
 	store_set_segment(s, e, 0);
+	blob_pool_give(&s->pool, e->blob);
 	schedule_remove(&s->schedule, number);
 	s->shards[number] = SHARD_NONE;
 	*e = (struct entry) { .hash = s->free_entry };

@@ -5,7 +5,6 @@
 #include "dataplane/client/core_priv.h"
 #include "dataplane/client/txn_priv.h"
 
-#define SPLIT_BYTES	   32768u
 #define GRACE_NS	   1000000000ull
 #define TIMEOUT_MAX_NS	   (UINT64_MAX / 4)
 #define BACK_OFF_NS	   400000ull
@@ -22,7 +21,7 @@ struct txn_client *txn_client_create(const struct txn_client_config *config)
 		return NULL;
 	c->config = *config;
 	if (config->split_bytes == 0)
-		c->config.split_bytes = SPLIT_BYTES;
+		c->config.split_bytes = TXN_SPLIT_BYTES;
 	LIST_INIT(&c->jobs);
 	TAILQ_INIT(&c->runnable);
 	for (uint32_t i = 0; i < config->ops_max; i++)

@@ -59,6 +59,7 @@ struct txn {
 	uint32_t key_count;	 /* 1..TXN_KEYS_MAX */
 	uint64_t timeout_ns;	 /* 0 uses the core's timeout */
 	uint64_t read_bytes_max; /* limit on the total size of the values read, or 0 for none */
+	uint32_t record_bytes;	 /* txn_record_bytes of the writes if known in advance, or 0 */
 	/*
 	 * Called with a consistent state of the keys, once for each attempt that gets this far.
 	 * Only the last call counts. Any result but STATUS_OK ends the transaction with that status
@@ -73,6 +74,9 @@ struct txn {
 	enum status status;
 	uint8_t node; /* STATUS_OLD_RELEASE: the node to upgrade */
 };
+
+/* Returns the size of the largest record for this many writes, with these total sizes. */
+uint32_t txn_record_bytes(uint32_t writes, uint32_t key_bytes, uint32_t value_bytes);
 
 /* Reports the end of a transaction. */
 typedef void txn_done(void *context, struct txn *t, uint64_t tag);

@@ -45,6 +45,13 @@ static const struct txn_phase yield_phase = { yield_request, yield_result, yield
 
 /* ---- locking --------------------------------------------------------------------------------- */
 
+/* Lets the node refuse the lock if the record would exceed the cluster's maximum value size. */
+static void declare_record(const struct txn_job *j, struct client_op *op)
+{
+	if (j->txn && j->txn->record_bytes > ENTRY_BYTES_MAX)
+		op->expected.version = j->txn->record_bytes;
+}
+
 static bool lock_request(struct txn_job *j, uint32_t index, struct client_op *op)
 {
 	const struct txn_item *item = &j->items[index];
@@ -52,6 +59,7 @@ static bool lock_request(struct txn_job *j, uint32_t index, struct client_op *op
 	txn_op_item(item, op);
 	txn_op_edit(j, EDIT_IF_ANY,
 		    item->user->access & TXN_WRITE ? EDIT_LOCK_WRITE : EDIT_LOCK_READ, op);
+	declare_record(j, op);
 	return !j->conflict && j->error == STATUS_OK;
 }
 
@@ -103,6 +111,7 @@ static bool open_request(struct txn_job *j, uint32_t index, struct client_op *op
 	(void)index;
 	txn_op_record(j, LOCK_RECORD_MAIN, op);
 	txn_op_edit(j, EDIT_IF_ANY, EDIT_LOCK_WRITE, op);
+	declare_record(j, op);
 	return true;
 }
 

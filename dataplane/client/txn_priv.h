@@ -18,8 +18,9 @@
 
 #include "dataplane/client/txn.h"
 
-#define TXN_SPARES_MAX 256u
-#define TXN_RETRY_NS   10000000ull /* pause after a failure that is no conflict */
+#define TXN_SPLIT_BYTES 32768u
+#define TXN_SPARES_MAX	256u
+#define TXN_RETRY_NS	10000000ull /* pause after a failure that is no conflict */
 
 enum item_lock { ITEM_FREE, ITEM_HELD, ITEM_UNSURE };
 

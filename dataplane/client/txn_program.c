@@ -336,6 +336,21 @@ static void add_compare(struct builder *b, struct statement *s, const struct cai
 	s->key = declare_key(b, c->key, c->target == CAIRN_TARGET_VERSION ? TXN_STAT : TXN_READ);
 }
 
+static uint32_t record_bytes_of(const struct cairn_txn_op *ops, size_t count)
+{
+	uint32_t writes = 0, keys = 0, values = 0;
+
+	for (size_t i = 0; i < count; i++) {
+		if (ops[i].kind == CAIRN_TXN_GET)
+			continue;
+		writes++;
+		keys += (uint32_t)ops[i].key.bytes;
+		values += ops[i].kind == CAIRN_TXN_INCR ? NUMBER_BYTES_MAX
+							: (uint32_t)written_bytes(&ops[i]);
+	}
+	return txn_record_bytes(writes, keys, values);
+}
+
 struct txn *txn_program_create(const struct cairn_txn_request *request,
 			       struct cairn_txn_result *result)
 {
@@ -359,6 +374,8 @@ struct txn *txn_program_create(const struct cairn_txn_request *request,
 				.timeout_ns = request->timeout_ns,
 				.decide = decide,
 				.node = CLIENT_NODE_UNKNOWN };
+	p->txn.record_bytes = max_u32(record_bytes_of(request->then_ops, request->then_count),
+				      record_bytes_of(request->else_ops, request->else_count));
 	p->result = result;
 	p->compare_count = request->compare_count;
 	p->then_count = request->then_count;

@@ -19,6 +19,13 @@
 #define HEADER_BYTES 4u
 #define ITEM_BYTES   16u
 
+uint32_t txn_record_bytes(uint32_t writes, uint32_t key_bytes, uint32_t value_bytes)
+{
+	uint32_t bytes = HEADER_BYTES + writes * ITEM_BYTES + key_bytes;
+
+	return value_bytes > TXN_SPLIT_BYTES ? max_u32(bytes, value_bytes) : bytes + value_bytes;
+}
+
 uint32_t txn_unlock_bytes(const struct txn_item *item)
 {
 	const struct txn_write *w = &item->write;

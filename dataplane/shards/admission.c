@@ -24,6 +24,45 @@ static bool restore_fits(const struct shards *s, const struct store_usage *u)
 	       store_updates_left(s->store) >= in_flight;
 }
 
+/* Returns the smallest admission_headroom of the other workers. */
+static uint64_t others_headroom(const struct shards *s)
+{
+	const struct worker_config *c = &s->base->config;
+	uint64_t headroom = UINT64_MAX;
+
+	for (uint16_t w = 0; c->space && w < c->worker_count; w++)
+		if (w != c->worker_index)
+			headroom = min_u64(headroom, c->space[w].headroom);
+	return headroom;
+}
+
+static enum status admit_commit(const struct shards *s, const struct wire_message *m)
+{
+	uint64_t headroom = others_headroom(s), in_flight = 0;
+
+	if (headroom < RECORD_BYTES_MAX)
+		return STATUS_NO_SPACE;
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		in_flight += replica_ops(s->base->own[i]);
+	in_flight *= log_coordinators(s->log) * m->value_bytes;
+	return log_promised_bytes(s->log, in_flight) <= headroom ? STATUS_OK : STATUS_BUSY;
+}
+
+enum status admission_of_edit(const struct shards *s, uint16_t shard, const struct wire_message *m)
+{
+	struct edit edit = edit_of(m);
+	struct replica_status status;
+
+	if (edit.change == EDIT_RECORD && !(m->flags & WIRE_META))
+		return admit_commit(s, m);
+	if (!edit_locks(&edit) || m->ts.version == 0 || m->prior != 0)
+		return STATUS_OK;
+	status = replica_status(s->base->replica[shard]);
+	if (status.value_bytes == 0 || status.old_node != RAFT_NODE_NONE)
+		return STATUS_OK;
+	return m->ts.version > status.value_bytes ? STATUS_TOO_LARGE : STATUS_OK;
+}
+
 /* Deletes are always accepted, because they are the way to free space. */
 static enum space space_of(const struct shards *s, const struct store_usage *u)
 {
@@ -196,6 +235,8 @@ uint64_t admission_headroom(const struct shards *s)
 	struct store_usage u = store_usage(s->store);
 	uint64_t bytes = u.blob_bytes - u.blob_used + s->log->bodies->loose_bytes;
 
+	if (s->base->shard_count != 0 && reserve_peer_is_low(s->base->own[0]))
+		return 0; /* nodes may differ in capacity */
 	return min_u64(bytes - min_u64(bytes, s->low_blob), log_headroom(s->log));
 }
 

@@ -136,6 +136,10 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 	}
 	if (s->locks.active && lock_monitor_defers(s, h, m))
 		return true;
+	if (m->type == WIRE_EDIT) {
+		ev.refusal = (uint8_t)admission_of_edit(s, h->shard, m);
+		crowded |= ev.refusal != STATUS_OK;
+	}
 	if (m->type == WIRE_OPEN)
 		routes_set_client(s->tx, from->ip, load_u16(m->value + WIRE_OPEN_PAYLOAD));
 	if (m->type == WIRE_GET || m->type == WIRE_DEL || m->type == WIRE_DELV ||

@@ -182,6 +182,13 @@ void admission_refresh(struct shards *s);
 /* Returns how many bytes the writes of transactions may add to both the store and the log. */
 uint64_t admission_headroom(const struct shards *s);
 
+/*
+ * Returns the reason to refuse an EDIT, or OK. A lock may declare a record above the maximum value
+ * size, and a small commit's writes may not fit another worker. dataplane/large admits large
+ * commits.
+ */
+enum status admission_of_edit(const struct shards *s, uint16_t shard, const struct wire_message *m);
+
 /* Updates update_budget. Call before delivering client updates. */
 void admission_count(struct shards *s);
 

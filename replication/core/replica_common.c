@@ -4,6 +4,8 @@
 #include "replication/core/fetch_stream.h"
 #include "replication/core/scan.h"
 
+_Static_assert(META_TIMED_BYTES <= META_LOCKED_BYTES, "see edit_travels");
+
 void replica_begin(struct replica *r, const struct replica_config *config, void *sessions)
 {
 	r->config = *config;
@@ -125,7 +127,8 @@ static uint32_t edit_travels(const struct replica *r, const struct wire_message 
 	if (edit.change == EDIT_RECORD) /* refuse a commit whose writes could not be replicated */
 		return max_u32(m->key_bytes + m->value_bytes,
 			       (uint32_t)min_u64(m->ts.version, UPDATE_BYTES_MAX));
-	if (grows && r->both_values)
+	/* An unlock replaces the lock with the TTL, and the locked entry has fitted. */
+	if (grows && r->both_values && edit.guard != EDIT_IF_HOLDER)
 		left = VALUE_BYTES_MAX;
 	left = min_u32(m->key_bytes + left + (timed ? META_TIMED_BYTES : 0), UPDATE_BYTES_MAX);
 	return max_u32(left, r->both_values ? m->key_bytes + m->value_bytes : 0);

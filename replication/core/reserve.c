@@ -26,6 +26,15 @@ uint8_t reserve_level(const struct replica *r)
 	return r->space == SPACE_OK ? RESERVE_TTL : r->limits.reserve;
 }
 
+bool reserve_peer_is_low(const struct replica *r)
+{
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if (n != r->config.node && r->peers[n].space != SPACE_OK &&
+		    peer_is_heard(r, &r->peers[n]))
+			return true;
+	return false;
+}
+
 static enum reserve_level lowest_level(const struct replica *r)
 {
 	uint32_t level = reserve_level(r);

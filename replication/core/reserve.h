@@ -24,6 +24,9 @@ struct replica;
 /* Returns this node's enum reserve_level. */
 uint8_t reserve_level(const struct replica *r);
 
+/* Returns whether a reachable peer is short of space for this shard. */
+bool reserve_peer_is_low(const struct replica *r);
+
 /*
  * Returns whether the request is of a kind that may use the reserve: it cannot create its key, or
  * it is a conditional update of .redis/users, so that an operator can lock out a client.

@@ -408,10 +408,40 @@ static void execute(struct replica *r, const struct command *c, struct entry *e,
 		effects_note_outcome(rs, index, o, derived);
 }
 
-/* A write lock must be taken even on a pruned key, because it refuses the PUTs that follow. */
-static bool runs_without_value(const struct command *c)
+/* Finds the nearest lock or unlock of the key before (step -1) or after (1) the next entry. */
+static bool find_lock_step(const struct raft_shard *rs, const struct command *c, int step,
+			   struct edit *ret)
 {
-	return c->type == WIRE_PUT || edit_of_command(c).change == EDIT_LOCK_WRITE;
+	for (uint64_t index = rs->applied + 1 + (uint64_t)step;
+	     index > raft_base(rs->raft) && index <= raft_last(rs->raft); index += (uint64_t)step) {
+		struct raft_entry entry;
+		struct command other;
+
+		raft_entry(rs->raft, index, &entry);
+		if (entry.kind != RAFT_ENTRY_DATA || (entry.flags & RAFT_STRIPPED) ||
+		    entry.bytes < RAFT_SHARD_HEAD_BYTES ||
+		    shard_apply_type(entry.data) < WIRE_EDIT ||
+		    !shard_apply_decode(entry.data, entry.bytes, &other) ||
+		    other.key_bytes != c->key_bytes || memcmp(other.key, c->key, c->key_bytes) != 0)
+			continue;
+		*ret = edit_of_command(&other);
+		if (edit_is_txn(ret))
+			return true;
+	}
+	return false;
+}
+
+/* A PUT needs no old value, but the pruned key may have had a lock that refused it. */
+static __attribute__((noinline)) bool runs_without_value(const struct raft_shard *rs,
+							 const struct command *c)
+{
+	struct edit edit = edit_of_command(c);
+
+	if (c->type != WIRE_PUT)
+		return edit_locks(&edit);
+	if (find_lock_step(rs, c, -1, &edit) && edit_locks(&edit))
+		return false;
+	return !find_lock_step(rs, c, 1, &edit) || edit_locks(&edit);
 }
 
 /* apply: the entry behind `applied`. False: there is no room for its key. */
@@ -434,8 +464,8 @@ static bool apply(struct replica *r, const struct command *c, struct entry *e, s
 	}
 	/* Unsafe recovery of a void state: the value that the command needs may have been pruned.
 	 */
-	if (!rs->started && !rs->pruned_ahead && index <= r->floor && !runs_without_value(c) &&
-	    (!e || e->version == 0))
+	if (!rs->started && !rs->pruned_ahead && index <= r->floor && (!e || e->version == 0) &&
+	    !runs_without_value(rs, c))
 		return true;
 	verdict = judge(r, c, index, &o);
 	if (verdict == VERDICT_RUN) {

@@ -196,6 +196,16 @@ def uneven(lab):
         expect(status == "NO_SPACE", f"a commit without space for its write: {status}")
 
 
+def small_cluster(lab):
+    """A transaction above the cluster's maximum value size takes no lock."""
+    log = single_node(lab)
+    for lines in ([f"put {key} {'v' * 300000}" for key in "ab"],
+                  [f"del {i:0512}" for i in range(1024)]):
+        expect(lab.txn(*lines, code=None)["status"] == "TOO_LARGE", "the size is not refused")
+    expect(not features(log.read_bytes()) & FEATURE_LOCKS, "a lock has been logged")
+    lab.txn(*(f"put {key} {'v' * 100000}" for key in "ab"))
+
+
 def permissions(lab):
     lab.up("--secure")
     key = lab.path("example.key")
@@ -256,7 +266,8 @@ def fixture(lab):
 
 
 def test(build, args):
-    for part in args or ("commands", "resolver", "fill", "uneven", "permissions", "fixture"):
+    for part in args or ("commands", "resolver", "fill", "uneven", "small_cluster", "permissions",
+                         "fixture"):
         with TxnLab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")

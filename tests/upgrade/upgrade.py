@@ -17,6 +17,7 @@ sys.path[:0] = [os.path.join(HERE, "..", "cluster"), os.path.join(HERE, "..", "s
 import old_history  # noqa: E402
 import release  # noqa: E402
 from rig import MS, WRITES, Failed, Rig, expect, gap, note, read_history, until  # noqa: E402
+from txn_steps import Coordinator  # noqa: E402
 
 RECORDS, RATE = 3000, 400
 OTHER_FORMAT = ["b6a775a"]  # what dataplane and cairnd share has changed since
@@ -141,6 +142,14 @@ def transactions(cluster):
     expect(after == before, f"the old cairnctl reads {after!r} instead of {before!r}")
 
 
+def old_client_waits(cluster):
+    """The old release's client outlasts a lock that is abandoned for 0.8 seconds."""
+    for number, command in enumerate((["get", "timed-txn"], ["put", "timed-txn", "y"]), 1):
+        Coordinator(cluster, number, ["timed-txn"], level=3)
+        subprocess.run([os.path.join(cluster.old, "mgmt", "cairnctl"), "kv", *command, "--timeout",
+                        "30s"], env=cluster.env, stdout=subprocess.DEVNULL, timeout=60, check=True)
+
+
 def deadlines(cluster):
     """The old release's programs read such a key as any other."""
     until(lambda: cluster.ctl("kv", "put", "timed", "x", "--ttl", "1h").code == 0, 20, "a deadline")
@@ -173,6 +182,7 @@ def run(cluster):
                       lambda: cluster.upgrade_daemon_first(third), loads))
     deadlines(cluster)
     transactions(cluster)
+    old_client_waits(cluster)
     cluster.load_records(RECORDS, 100, "after")
     for load in loads:
         load.stop()

@@ -8,11 +8,13 @@
 
 #include <cmocka.h>
 
+#include "replication/core/lock.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define VALUE "a value of 24 characters"
 
 static uint64_t session[RIG_NODES], last_id;
+static struct space_share shared[RIG_NODES];
 
 static uint64_t wall_ms(void *now_ns)
 {
@@ -56,6 +58,7 @@ static void fill(uint8_t engine)
 	for (uint8_t n = 0; n < RIG_NODES; n++) {
 		rig.node[n].config.store.keys_max = 8192;
 		rig.node[n].config.store.blob_bytes = n == 2 ? 256 << 10 : 1 << 20;
+		rig.node[n].config.space = &shared[n];
 		rig.node[n].config.space_low_permille = 400;
 		rig.node[n].config.wall_ms = wall_ms;
 		rig_start(n);
@@ -81,6 +84,7 @@ static void full_store_stays_manageable(uint8_t engine)
 	uint32_t i = 0;
 
 	fill(engine);
+	assert_int_equal(shared[0].headroom, 0);
 	for (uint8_t n = 0; n < RIG_NODES; n++) {
 		snprintf(key, sizeof(key), "key%u", n);
 		assert_int_equal(update(n, "new", EDIT_IF_ABSENT, "x"), STATUS_NO_SPACE);
@@ -106,6 +110,94 @@ static void full_store_stays_manageable(uint8_t engine)
 	rig_end();
 }
 
+/* Sends a step of transaction 8 for the key, or for its record if `key` is NULL. */
+static enum status step(const char *key, struct edit edit, uint16_t value_bytes)
+{
+	uint8_t record[LOCK_RECORD_KEY_BYTES], buf[EDIT_VALUE_BYTES_MAX] = { 0 };
+	struct wire_message m = message(edit_shrinks(&edit) ? WIRE_EDIT_DEL : WIRE_EDIT, ++last_id,
+					key ? key : "", "");
+
+	if (!key) {
+		lock_record_key(record, 8, LOCK_RECORD_MAIN);
+		m.key = record;
+		m.key_bytes = sizeof(record);
+	}
+	edit.number = 8;
+	edit_encode(buf, &edit);
+	m.value = buf;
+	m.value_bytes = (uint16_t)(EDIT_HEAD_BYTES + value_bytes);
+	return call(0, session[0], &m)->status;
+}
+
+static const struct edit lock = { .change = EDIT_LOCK_WRITE, .timing = EDIT_CLEAR };
+
+/* With `space`, each node is the first of two workers. */
+static void start(uint8_t engine, struct space_share (*space)[2], uint16_t mtu)
+{
+	static struct view_board board[RIG_NODES];
+
+	rig_engine = engine;
+	rig_make(RIG_NODES, 1);
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		rig.node[n].config.wall_ms = wall_ms;
+		rig.node[n].config.space = space ? space[n] : NULL;
+		rig.node[n].config.worker_count = space ? 2 : 1;
+		view_board_init(&board[n]);
+		rig.node[n].config.board = space ? &board[n] : NULL;
+		rig.node[n].net.link.mtu = mtu;
+		rig_start(n);
+	}
+	rig_serve();
+	rig_turn(100000000);
+	last_id = 0;
+	session[0] = open_session(0, 1, 1);
+}
+
+static void small_commit_needs_space_at_every_worker(void **state)
+{
+	const struct edit commit = { .guard = EDIT_IF_PENDING, .change = EDIT_RECORD };
+	const struct edit release = { .guard = EDIT_IF_HOLDER, .change = EDIT_RELEASE };
+
+	(void)state;
+	for (uint8_t engine = ENGINE_HERMES; engine <= ENGINE_RAFT; engine++) {
+		struct space_share space[RIG_NODES][2] = { 0 };
+
+		start(engine, space, 1500);
+		assert_int_equal(step(NULL, lock, 0), STATUS_OK);
+		assert_int_equal(step(NULL, commit, 800), STATUS_NO_SPACE);
+		space[0][1].headroom = 1 << 20;
+		assert_int_equal(step(NULL, commit, 800), STATUS_OK);
+		rig_turn(20000000);
+		assert_in_range(space[2][0].record_bytes, 780, 820);
+		assert_int_equal(step(NULL, release, 0), STATUS_OK);
+		rig_turn(20000000);
+		assert_int_equal(space[2][0].record_bytes, 0);
+		rig_end();
+	}
+}
+
+static void long_key_is_unlocked_with_ttl_at_small_mtu(void **state)
+{
+	const struct edit touch = { .guard = EDIT_IF_HOLDER,
+				    .change = EDIT_NONE,
+				    .timing = EDIT_IN,
+				    .deadline.due_ms = 3600000 };
+	char key[KEY_BYTES_MAX + 1] = "";
+
+	(void)state;
+	memset(key, 'k', KEY_BYTES_MAX);
+	for (uint8_t engine = ENGINE_HERMES; engine <= ENGINE_RAFT; engine++) {
+		start(engine, NULL, 1400);
+		assert_int_equal(step(key, (struct edit) { .change = EDIT_PUT }, 810),
+				 STATUS_TOO_LARGE);
+		assert_int_equal(update(0, key, EDIT_IF_ANY, VALUE), STATUS_OK);
+		assert_int_equal(step(key, lock, 0), STATUS_OK);
+		assert_int_equal(step(key, touch, 0), STATUS_OK);
+		assert_false(entry_is_locked(find(0, key)));
+		rig_end();
+	}
+}
+
 static void with_hermes(void **state)
 {
 	(void)state;
@@ -120,8 +212,12 @@ static void with_raft(void **state)
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(with_hermes),
-					    cmocka_unit_test(with_raft) };
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(with_hermes),
+		cmocka_unit_test(with_raft),
+		cmocka_unit_test(small_commit_needs_space_at_every_worker),
+		cmocka_unit_test(long_key_is_unlocked_with_ttl_at_small_mtu),
+	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -482,13 +482,49 @@ static void stale_sector(void **state)
 	end_rig();
 }
 
+/* A gap may hide a lock, so a later PUT without an effects record may have been refused. */
+static void gap_hides_lock(void **state)
+{
+	const struct image *image = &images[0][0];
+	enum salvage_verdict verdict;
+	struct superblock sb;
+	struct salvage *s;
+	uint32_t before;
+
+	(void)state;
+	start_cluster(ENGINE_RAFT, 0);
+	index_images();
+	before = image->count;
+	assert_int_equal(request(0, WIRE_PUT, 0, "lost"), STATUS_OK);
+	turn(30 * MS);
+	snprintf(expected[0], TEXT_BYTES, "last");
+	assert_int_equal(request(0, WIRE_PUT, 0, expected[0]), STATUS_OK);
+	stop(0);
+	for (uint32_t locks = 0; locks < 2; locks++) {
+		assert_int_equal(superblock_read(rig.node[0].disk[0], scratch, &sb), 0);
+		sb.features |= locks ? FEATURE_LOCKS : 0;
+		index_images();
+		sb.generation += SUPERBLOCK_COPIES;
+		superblock_encode(scratch, &sb);
+		assert_int_equal(pwrite(image->fd, scratch, BLOCK_BYTES,
+					(off_t)(sb.generation % SUPERBLOCK_COPIES * BLOCK_BYTES)),
+				 BLOCK_BYTES);
+		flip(image, image->record[before] + 8);
+		s = merge(1, false);
+		assert_string_equal(salvaged(s, 0, &verdict), "last");
+		assert_int_equal(verdict, locks ? SALVAGE_IN_DOUBT : SALVAGE_CERTAIN);
+		salvage_destroy(s);
+	}
+	end_rig();
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(logs_repair_each_other), cmocka_unit_test(gap_hides_exclusion),
 		cmocka_unit_test(gap_hides_raft_tail),	  cmocka_unit_test(unfinished_snapshot),
 		cmocka_unit_test(stale_sector),		  cmocka_unit_test(random_damage_hermes),
-		cmocka_unit_test(random_damage_raft),
+		cmocka_unit_test(random_damage_raft),	  cmocka_unit_test(gap_hides_lock),
 	};
 
 	seeds = argc > 1 ? (uint32_t)strtoul(argv[1], NULL, 10) : seeds;

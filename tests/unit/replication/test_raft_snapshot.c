@@ -224,6 +224,75 @@ static void unsafe_recovery_invents_no_value(void **state)
 	rig_end();
 }
 
+/* Appends a command on key OLD to AWAY's log, after `last`. Without an edit, it is a PUT. */
+static void append_command(struct raft_entry *last, const struct edit *edit)
+{
+	uint8_t key = 'A' + OLD, value[EDIT_HEAD_BYTES] = "9", data[RAFT_ENTRY_BYTES_MAX];
+	struct command c = { .type = WIRE_PUT,
+			     .key = &key,
+			     .key_bytes = 1,
+			     .value = value,
+			     .value_bytes = 1,
+			     .seen = (uint32_t)last->index,
+			     .request_id = { 999, ++request } };
+	struct raft_record record = { .kind = RAFT_RECORD_ENTRY };
+
+	if (edit) {
+		c.type = edit_shrinks(edit) ? WIRE_EDIT_DEL : WIRE_EDIT;
+		c.value_bytes = EDIT_HEAD_BYTES;
+		edit_encode(value, edit);
+	}
+	last->index++;
+	record.entry = *last;
+	record.entry.data = data;
+	record.entry.bytes = (uint16_t)shard_apply_encode(data, &c);
+	rig_record(AWAY, &record);
+}
+
+/* Returns the value that unsafe recovery leaves after a PUT of a pruned key between two edits. */
+static int64_t recover_put(const struct edit *before, const struct edit *after)
+{
+	struct raft_record begin = { .kind = RAFT_RECORD_USER,
+				     .entry.term = RAFT_SHARD_RECORD_BEGIN };
+	struct raft_entry last;
+	int64_t value;
+
+	fall_behind(true);
+	raft_entry(shard(AWAY)->raft, raft_last(shard(AWAY)->raft), &last);
+	begin.entry.index = last.index; /* apply the log, so that there are keys to prune */
+	rig_crash(AWAY);
+	rig_record(AWAY, &begin);
+	rig_start(AWAY, 0);
+	replica_limits(rig.node[AWAY].r)->defer_growth = true;
+	RUN_UNTIL(rig.node[AWAY].r->floor > last.index);
+	rig_run(5);
+	rig_crash(AWAY);
+	if (before)
+		append_command(&last, before);
+	append_command(&last, NULL);
+	if (after)
+		append_command(&last, after);
+	begin.entry.index = last.index;
+	rig_record(AWAY, &begin);
+	rig_start(AWAY, 0);
+	assert_int_equal(shard(AWAY)->applied, last.index);
+	assert_true(rig.node[AWAY].r->floor >= last.index);
+	value = rig_value(AWAY, OLD);
+	rig_end();
+	return value;
+}
+
+static void unsafe_recovery_respects_locks(void **state)
+{
+	const struct edit lock = { .change = EDIT_LOCK_READ, .number = 8 };
+	const struct edit unlock = { .guard = EDIT_IF_HOLDER, .change = EDIT_DELETE, .number = 8 };
+
+	(void)state;
+	assert_int_equal(recover_put(&unlock, NULL), 9);
+	assert_int_equal(recover_put(&lock, &unlock), 0);
+	assert_int_equal(recover_put(NULL, &unlock), 0);
+}
+
 /* AWAY returns to a log in which `batch` keys at a time were created and deleted again. */
 static void replay_churn(uint8_t batch, uint32_t keys_max)
 {
@@ -452,6 +521,7 @@ int main(void)
 		cmocka_unit_test(snapshot_skips_a_peak_that_does_not_fit),
 		cmocka_unit_test(store_that_is_too_small_fails),
 		cmocka_unit_test(unsafe_recovery_invents_no_value),
+		cmocka_unit_test(unsafe_recovery_respects_locks),
 		cmocka_unit_test(crash_at_any_record_keeps_keys),
 		cmocka_unit_test(full_store_prunes_first),
 		cmocka_unit_test(deletes_let_an_oversized_snapshot_fit),
