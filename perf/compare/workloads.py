@@ -128,11 +128,6 @@ def scan(lab: Lab) -> None:
     show("requests to list 10 keys by prefix", f"{requests:,} in {secs:.2f} s")
 
 
-def resident_bytes(pid: int) -> int:
-    with open(f"/proc/{pid}/statm", encoding="ascii") as f:
-        return int(f.read().split()[1]) * os.sysconf("SC_PAGESIZE")
-
-
 def store(work: Workspace, args: argparse.Namespace) -> Lab:
     lab, empty = Lab(work, args, args.keys), Lab(work, args, 0, "lab-empty")
     lab.preload(args.keys)
@@ -152,7 +147,6 @@ def store(work: Workspace, args: argparse.Namespace) -> Lab:
     show("restart, CPU seconds per node and million keys",
          f"{cpu_secs(pids) / len(pids) / args.keys * 1e6:.2f}")
     lab.wait_until_idle()
-    show("resident bytes per key", f"{resident_bytes(pids[0]) / args.keys:.0f}")
     load = f"--op get --preload no --inflight 1 --warmup 0 --keys {args.keys}"
     ratio("first / second read after a restart, p50 in us", "p50_us", (lab, load), (lab, load))
     return lab

@@ -12,7 +12,7 @@ def break_system(system: str, broken: str) -> str:
     with open(system, "rb") as f:
         data = bytearray(f.read()[:-SUM_BYTES])
     version = re.search(rb"\nVERSION_ID=([0-9A-Za-z.+~-]+)", data)
-    command = re.search(rb"console=ttyS0[ -~]*", data)
+    command = re.search(rb"console=ttyS0[ -~]*(?= cairn\.revision=)", data)
     assert version and command, "a system of an appliance"
     newer = re.sub(rb"\d{4}(?=\d*$)", b"9999", version[1], count=1)
     data[slice(*version.span(1))] = newer

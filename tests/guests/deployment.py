@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""deployment.py BUILD_DIR IMAGE_DIR [server|board|update]...: boots single appliances in QEMU.
+"""deployment.py BUILD_DIR IMAGE_DIR [server|board|keys|update]...: boots appliances in QEMU.
 IMAGE_DIR holds the output of ./quickstart image for both architectures. Needs root."""
 import dataclasses
 import hashlib
@@ -171,17 +171,27 @@ def previous_image(images):
     return image
 
 
-def check_tools(a):
-    until(lambda: a.at(0, "kv", "get", "record1").out.startswith("value"), BOOT_SECS, "a read")
-    expect(a.ctl("kv", "get", "record1").code != 0, "a client without a credential was served")
-    a.ctl("client", "add", "app", "--read", "", "--file", a.path("keys"), "--out", a.path("app"),
-          code=0)
-    a.at(0, "keys", "install", a.path("keys"), code=0)
-    a.env["CAIRN_KEY"] = a.path("app")
-    a.check_records("enabling authentication")
-    report = a.shell(0, "cairn-bench qualify 2>&1 || [ $? -eq 1 ]")
-    expect("virtio" in report and "fix" in report, report)
-    note(report)
+def keys(build, images):
+    """Authentication from the first boot, and the qualification command."""
+    with Appliance(build, "amd64", f"{images}/cairn-amd64.img") as a:
+        a.ctl("keys", "new", a.path("keys"), code=0)
+        a.make_stick(0, {"cluster.keys": Path(a.path("keys")).read_text(),
+                         "node.toml": a.configuration(0).replace('"adaptive"', '"wait"').replace(
+                             "[cluster]", '[cluster]\nkeys = "/data/keys/cluster.keys"')})
+        a.guest.start()
+        a.wait_for("Node node0 of cluster")
+        until(lambda: a.at(0, "kv", "get", "absent").code == 3, BOOT_SECS, "an operator's read")
+        expect(not a.serves(0), "a client without a credential was served")
+        a.ctl("client", "add", "app", "--read", "", "--write", "record", "--file", a.path("keys"),
+              "--out", a.path("app"), code=0)
+        a.at(0, "keys", "install", a.path("keys"), code=0)
+        a.env["CAIRN_KEY"] = a.path("app")
+        a.serving()
+        a.write_records()
+        a.check_records("adding a credential")
+        report = a.shell(0, "cairn-bench qualify 2>&1 || [ $? -eq 1 ]")
+        expect("virtio" in report and "fix" in report, report)
+        note(report)
 
 
 def update(build, images):
@@ -205,11 +215,7 @@ def update(build, images):
         a.wait_for_system(r"GOOD\tyes")
         expect(a.shell(0, "uname -r").startswith("6.12"), "the new kernel is not running")
 
-        a.ctl("keys", "new", a.path("keys"), code=0)
-        a.configure({"signers": Path(a.path("signer.pub")).read_text(),
-                     "cluster.keys": Path(a.path("keys")).read_text(),
-                     "node.toml": a.configuration(0).replace(
-                         "[cluster]", '[cluster]\nkeys = "/data/keys/cluster.keys"')})
+        a.configure({"signers": Path(a.path("signer.pub")).read_text()})
         run(SCRIPTS / "sign.sh", secret, broken)
         altered = Path(broken).read_bytes()[:-SUM_BYTES].replace(b"/nothing", b"/altered", 1)
         altered += f"cairn-sha256 {hashlib.sha256(altered).hexdigest()}\n".encode()
@@ -218,7 +224,6 @@ def update(build, images):
                "the altered update was refused for another reason")
         a.at(0, "system", "update", broken, code=0, timeout=900)
         note("passed: an altered update is refused, and its original is accepted")
-        check_tools(a)
 
 
 def download(name, images):
@@ -233,7 +238,7 @@ def download(name, images):
 if __name__ == "__main__":
     if len(sys.argv) < 3 or os.geteuid() != 0:
         sys.exit(__doc__)
-    scenarios = {f.__name__: f for f in (server, board, update)}
+    scenarios = {f.__name__: f for f in (server, board, keys, update)}
     build_dir, image_dir = map(os.path.abspath, sys.argv[1:3])
     names = sys.argv[3:] or list(scenarios)
     if "CAIRN_GUESTS_INSIDE" in os.environ:
