@@ -5,7 +5,6 @@
 Node 2 of a veth lab moves into a QEMU guest with two virtio NICs (see bond_init.sh). No write may
 be lost and no node excluded. Needs root, and tests/smoke in PYTHONPATH."""
 import http.client
-import lzma
 import pathlib
 import re
 import shutil
@@ -13,6 +12,7 @@ import socket
 import subprocess
 import time
 
+import initrd
 from cabling import config, enable_jumbo, epoch, isolate, load, run
 from lab import Lab, expect, main, note, until
 
@@ -28,30 +28,14 @@ CUT_SECONDS = 5
 
 
 def make_initrd(lab, kernel, mode):
-    root = pathlib.Path(lab.path("root"))
-
-    def install(source, target):
-        (root / target).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(source, root / target)
-
-    for name in "mod", "proc", "sys", "dev", "run", "tmp", "var/run":
-        (root / name).mkdir(parents=True)
-    install(HERE / "bond_init.sh", "init")
+    files = {"init": HERE / "bond_init.sh"}
     for program in shutil.which("busybox"), f"{lab.bin}/cairnd", f"{lab.bin}/cairn-dataplane":
-        install(program, f"bin/{pathlib.Path(program).name}")
+        files[f"bin/{pathlib.Path(program).name}"] = program
         linked = subprocess.run(["ldd", program], capture_output=True, text=True, check=False)
-        for library in re.findall(r"/\S+", linked.stdout):
-            install(library, library[1:])
-    files = {path.name.partition(".")[0]: path for path in kernel.rglob("*.ko*")}
-    for i, path in enumerate(files[name] for name in MODULES if name in files):
-        data = path.read_bytes()
-        (root / f"mod/{i:02}.ko").write_bytes(lzma.decompress(data) if path.suffix == ".xz"
-                                              else data)
-    shutil.copytree(f"{lab.dir}/node2/data", f"{root}{lab.dir}/node2/data")
+        files.update({library: library for library in re.findall(r"/\S+", linked.stdout)})
     text = config(lab, 2).read_text().partition("[redis]")[0].replace('"never"', '"auto"').replace(
         '"af_packet:eth0"', f'"{MEMBERS[0]}"\nbond_device = "{MEMBERS[1]}"\nbond_mode = "{mode}"')
-    (root / "node.toml").write_text(text + '[metrics]\nlisten = "10.77.0.200:7391"\n')
-    subprocess.run("find . | cpio -o -H newc --quiet > ../initrd", shell=True, cwd=root, check=True)
+    initrd.pack(lab, files, kernel, MODULES, text + '[metrics]\nlisten = "10.77.0.200:7391"\n')
 
 
 def boot(lab, kernel):

@@ -65,6 +65,9 @@ def arm64(runner):
     runner.build_and_test("arm64", lambda _, suites: "smoke" not in suites)
     runner.check("the simulator digest is the same on x86-64 and arm64",
                  "build release tests/sim/cairn-sim && logged digest tests/cross/digest.sh")
+    runner.check("x86-64 and arm64 nodes form an encrypted cluster",
+                 "build release product tests/check/cairn-check && run env PYTHONPATH=tests/smoke "
+                 "tests/guests/mixed.py .build/release .build/arm64")
 
 
 def prometheus(runner):
@@ -112,5 +115,5 @@ if X86:
     PARTS["deployment"] = Part("board images, U-Boot, data disks and appliance updates",
                                "lab network package guest image cross boards", root=True, build="",
                                after=deployment)
-    PARTS["arm64"] = Part("a cross build, tested under emulation", "cross", root=True, build="",
-                          after=arm64)
+    PARTS["arm64"] = Part("a cross build, tested under emulation",
+                          "lab network image cross boards", root=True, build="", after=arm64)
