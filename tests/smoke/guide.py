@@ -99,7 +99,8 @@ def play(lab, nodes, switch):
         subprocess.run([*ip, "link", "add", f"n{number}", "type", "veth", "peer", "name", "eth1",
                         "netns", node.space], check=True)
         subprocess.run([*ip, "link", "set", f"n{number}", "master", "br0", "up"], check=True)
-        subprocess.run(["ip", "-n", node.space, "link", "set", "eth1", "up"], check=True)
+        for link in "lo", "eth1":
+            subprocess.run(["ip", "-n", node.space, "link", "set", link, "up"], check=True)
     wanted = sum(pages_of(node) for node in nodes)
     with open(PAGES, "w", encoding="ascii") as f:
         f.write(str(wanted))

@@ -20,13 +20,13 @@ VIEWER, OPERATOR = (f"cairnctl remote --role {role} --name {name}"
 LOOK = {"cluster info", "member list", "leader show", "events", "status", "health", "latency",
         "top", "trace", "metrics", "support", "api", "nic status",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
-        "kv ttl", "backup", "keys status", "client list"}
+        "kv ttl", "kv watch", "backup", "keys status", "client list"}
 CHANGE = {"cluster restart", "node lock",
           "cluster copies", "cluster open", "member add", "member promote", "member drain",
           "member undrain", "member remove", "member address", "member replace", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",
           "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire", "kv keep",
-          "kv persist", "kv import", "restore", "redis", "keys install"}
+          "kv persist", "kv txn", "kv import", "restore", "redis", "keys install"}
 HERE = {"lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
         "lab partition", "cluster init", "remote", "help", "keys new", "keys rotate", "client add",
         "client rotate", "keys set", "keys retire", "client remove", "client retire"}
