@@ -82,6 +82,26 @@ def bad_files(lab):
     expect("CAIRN-0161" not in reported(lab, "warnings"), "the warning has cleared")
 
 
+def refused_edits(lab):
+    path = Path(lab.path("optional"))
+    lab.ctl("keys", "new", path, "--nodes", "optional", code=0)
+    before = path.read_bytes()
+    lab.error("CAIRN-0632", 2, "keys", "set", "--nodes", "required", "--clients", "required",
+              "--file", path)
+    # Root needs to drop its capabilities for the mode to apply.
+    drop = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else []
+    path.chmod(0)
+    done = subprocess.run([*drop, lab.ctl_path, "keys", "install", f"{lab.dir}/cluster.keys",
+                           "--file", path], env=lab.env, capture_output=True, text=True,
+                          check=False)
+    expect(done.returncode == 1 and "CAIRN-0010" in done.stderr and str(path) in done.stderr,
+           f"an unreadable key file is not replaced: {done}")
+    path.chmod(0o600)
+    expect(path.read_bytes() == before, "a refused command changes nothing")
+    for setting in "--nodes", "--clients":
+        lab.ctl("keys", "set", setting, "required", "--file", path, code=0)
+
+
 def no_secret_leaks(lab):
     files = Path(lab.dir, "cluster.keys"), Path(lab.description()["run"], "node0", "client.key")
     secrets = re.findall(r"^secret (\w{16})", "".join(f.read_text() for f in files), re.M)
@@ -120,7 +140,8 @@ def test(build, args):
         lab.up("--secure", "--shards", 2, "--workers", 2, "--keys", 20000, "--wal-bytes", "32MiB",
                "--links", "veth" if args else "memif")
         expect("CAIRN-0160" not in reported(lab, "notices"), "a secure lab has no notice")
-        for part in [capture] if args else [credentials, rotation, bad_files, no_secret_leaks]:
+        parts = credentials, rotation, bad_files, refused_edits, no_secret_leaks
+        for part in [capture] if args else parts:
             part(lab)
 
 

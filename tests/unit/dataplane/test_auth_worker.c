@@ -25,7 +25,7 @@ static struct client_completion done;
 /* All clients have the same address and client ID, as if each were impersonating the others. */
 static struct client_core *core[CLIENTS];
 static uint32_t active, reply_bytes;
-static bool lose_replies, plaintext_seen;
+static bool lose_replies, lose_fragments, plaintext_seen;
 
 static bool on_send(const struct netdev_buf *buf)
 {
@@ -82,7 +82,7 @@ static void start(uint16_t mtu, uint32_t keyed_nodes)
 {
 	rig_make(RIG_NODES, 1);
 	rig.drops = on_send;
-	lose_replies = false;
+	lose_replies = lose_fragments = false;
 	board.cipher = crypto_fastest();
 	memset(&keys, 0, sizeof(keys));
 	keys.nodes_required = keys.clients_required = keyed_nodes == RIG_NODES;
@@ -137,7 +137,8 @@ static void step(void)
 		};
 
 		(void)on_send(&buf);
-		rig_deliver(&rig.node[server].net, &buf);
+		if (!lose_fragments || bytes < 1000)
+			rig_deliver(&rig.node[server].net, &buf);
 	}
 	rig_turn(RIG_TURN_NS);
 }
@@ -228,6 +229,27 @@ static void payloads_need_a_permitted_read(void **state)
 				     &core[OTHER]->fetches[0].reference));
 	assert_int_equal(finish(), STATUS_OK);
 	assert_memory_equal(copy, value, sizeof(value));
+}
+
+/* Changing a client's rules closes its channel. The upload must continue on the new one. */
+static void upload_survives_a_new_channel(void **state)
+{
+	static uint8_t value[40000];
+
+	(void)state;
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+	lose_replies = lose_fragments = true;
+	submit(SHOP, "shop/large",
+	       (struct client_op) { .type = WIRE_PUT, .body = value, .body_bytes = sizeof(value) });
+	step();
+	rig_turn(MS);
+	assert_null(find(0, "shop/large"));
+	keyring_remove_client(&keys, keyring_named(&keys, "shop"));
+	add_client("shop", SHOP, "shop");
+	post_keys();
+	lose_replies = lose_fragments = false;
+	assert_int_equal(finish(), STATUS_OK);
+	assert_non_null(find(0, "shop/large"));
 }
 
 static void revocation_reaches_open_sessions(void **state)
@@ -340,6 +362,7 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(sessions_are_isolated, setup, teardown),
 		cmocka_unit_test_setup_teardown(payloads_need_a_permitted_read, setup, teardown),
+		cmocka_unit_test_setup_teardown(upload_survives_a_new_channel, setup, teardown),
 		cmocka_unit_test_setup_teardown(revocation_reaches_open_sessions, setup, teardown),
 		cmocka_unit_test_setup_teardown(executed_update_is_never_denied, setup, teardown),
 		cmocka_unit_test_setup_teardown(encryption_reaches_open_channels, setup, teardown),
