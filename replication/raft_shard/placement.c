@@ -29,17 +29,18 @@ static bool caught_up(const struct replica *r, uint8_t node)
 }
 
 /*
- * Whether a majority of the voters can commit a change to them. A shadow that has acknowledged
- * nothing does not count, because it may never complete its snapshot.
+ * Whether a majority of the voters can commit a change to them. A data node that is no member and
+ * has acknowledged nothing does not count, because it may never complete its snapshot.
  */
 static bool heard_majority(const struct replica *r, uint8_t voters)
 {
 	const struct raft *raft = raft_shard_of(r)->raft;
+	uint8_t joined = r->view.members | r->view.witnesses;
 	uint8_t heard = replica_bit(r->config.node);
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (r->now_ns - raft_heard_ns(raft, n) < r->config.raft.election_ns &&
-		    (raft_match(raft, n) != 0 || !(r->view.shadows & replica_bit(n))))
+		    (raft_match(raft, n) != 0 || (joined & replica_bit(n))))
 			heard |= replica_bit(n);
 	return raft_is_majority(heard, voters);
 }
@@ -99,9 +100,12 @@ static bool configure(struct replica *r, struct actions *a)
 	if (v->witnesses & (uint8_t)~want.voters)
 		want.voters |= c->voters & c->witnesses & (uint8_t) ~(v->members | v->shadows);
 	want.voters |= tiebreaker(r, want.voters);
+	/* Learners change even if the voters cannot, because one may complete the new majority. */
+	if (want.voters != c->voters && !heard_majority(r, want.voters)) {
+		want.learners |= want.voters;
+		want.voters = c->voters;
+	}
 	want.learners &= (uint8_t)~want.voters;
-	if (want.voters != c->voters && !heard_majority(r, want.voters))
-		return false;
 	want.witnesses = v->witnesses;
 	/* Who stays against the view holds no more data than before. */
 	want.witnesses |= c->witnesses & (uint8_t) ~(v->members | v->shadows);

@@ -145,6 +145,38 @@ static void removal_waits_until_the_new_node_can_commit(void **state)
 	rig_end();
 }
 
+/* A node that is drained or has restarted is no shadow, but it still responds to heartbeats. */
+static void removal_waits_while_the_new_node_is_outside_the_view(void **state)
+{
+	(void)state;
+	start_cluster(3, 0x3, 0);
+	add_node(2, true);
+	set_view(0x1, 0x4, 0x5);
+	rig.view.epoch++;
+	rig.view.shadows = 0;
+	rig.view.may_vote = 0x1;
+	rig_view(&rig.view);
+	rig_run(1000);
+	put(0, KEYS);
+	rig.node[2].keys_max = 0;
+	RUN_UNTIL(raft_conf(raft(0))->voters == 0x5);
+	rig_end();
+}
+
+static void postponed_removal_does_not_block_another_node(void **state)
+{
+	(void)state;
+	start_cluster(4, 0x3, 0);
+	add_node(2, true);
+	set_view(0x1, 0x4, 0x5);
+	rig_start(3, 0);
+	set_view(0x1, 0xc, 0xd);
+	RUN_UNTIL(raft_shard_joined(rig.node[3].r));
+	RUN_UNTIL(raft_conf(raft(0))->voters == 0xd);
+	put(0, KEYS);
+	rig_end();
+}
+
 static void witness_commits_while_the_new_node_catches_up(void **state)
 {
 	(void)state;
@@ -165,6 +197,8 @@ int main(void)
 		cmocka_unit_test(quorum_does_not_grow_and_learners_do_not_vote),
 		cmocka_unit_test(reused_id_elects_no_outdated_node),
 		cmocka_unit_test(removal_waits_until_the_new_node_can_commit),
+		cmocka_unit_test(removal_waits_while_the_new_node_is_outside_the_view),
+		cmocka_unit_test(postponed_removal_does_not_block_another_node),
 		cmocka_unit_test(witness_commits_while_the_new_node_catches_up),
 	};
 
