@@ -221,7 +221,7 @@ void raft_conf_settle(struct raft *r, struct raft_actions *a)
 		last.witnesses &= last.voters | last.learners;
 		if (raft_conf_room(r))
 			raft_conf_add(r, &last, a);
-	} else if (!(r->conf.voters & raft_bit(r->config.node))) {
+	} else if (!(r->conf.voters & raft_bit(r->config.node)) && r->relay_ns == 0) {
 		raft_election_resign(r); /* 4.2.2: it led a group that it is not in */
 	}
 }

@@ -188,6 +188,8 @@ void raft_election_tick(struct raft *r)
 {
 	raft_election_follow(r);
 	raft_election_rearm(r, r->config.election_ns);
+	if (!raft_election_may(r))
+		raft_relay_on_timeout(r);
 	if (raft_election_can_stand(r))
 		raft_election_stand(r);
 }

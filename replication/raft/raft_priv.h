@@ -178,7 +178,7 @@ struct raft {
 	bool cold_outranked;	/* a voter has rejected its log */
 	uint64_t cold_until_ns; /* end of the wait for all voters; 0: not started */
 
-	/* relay.c; both are 0 except at a witness or a node that was void */
+	/* relay.c; both are 0 except at a witness, a learner or a node that was void */
 	uint64_t relay_ns;    /* when it may stand; as leader, when it resigns */
 	uint64_t relay_above; /* as leader it can send only entries above this index */
 
@@ -362,6 +362,7 @@ bool raft_cold_start_waits(struct raft *r);
 
 /* relay.c */
 void raft_relay_on_shorter_log(struct raft *r, const struct raft_message *pre_vote);
+void raft_relay_on_timeout(struct raft *r);
 bool raft_relay_is_due(const struct raft *r);
 void raft_relay_lead(struct raft *r);
 void raft_relay_settle(struct raft *r);

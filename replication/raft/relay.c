@@ -8,11 +8,21 @@
  * in favour of the first data node that holds all of it.
  *
  * A void data node cannot serve as leader either, and relays its log in the same way.
+ *
+ * So does a shard's learner. It counts as a copy, so it may be the last node with the data of a
+ * committed entry. It needs the votes of a quorum like any candidate, and its own does not count.
  */
 #include "replication/raft/raft_priv.h"
 
 /* Election timeouts that the witness leaves to the data nodes, and for which it leads at most. */
 #define RELAY_ELECTIONS 4u
+
+static bool is_data_learner(const struct raft *r)
+{
+	uint8_t learners = r->conf.learners & (uint8_t) ~(raft_voters(r) | r->conf.witnesses);
+
+	return (learners & raft_bit(r->config.node)) && !r->is_void && r->stripped == 0;
+}
 
 /* A follower must already hold the log up to this index, because this node lacks the data. */
 static uint64_t data_index(const struct raft *r)
@@ -21,7 +31,7 @@ static uint64_t data_index(const struct raft *r)
 
 	if (r->is_void && r->stripped == 0)
 		return r->base;
-	if (!r->config.strip && !r->is_void)
+	if ((!r->config.strip && !r->is_void) || is_data_learner(r))
 		return 0;
 	while (index > r->base && raft_log_slot(r, index)->kind != RAFT_ENTRY_DATA)
 		index--;
@@ -42,6 +52,18 @@ void raft_relay_on_shorter_log(struct raft *r, const struct raft_message *pre_vo
 	if (index == 0 || ((pre_vote->index >= index || pre_vote->index == 0) &&
 			   pre_vote->log_term >= raft_log_term(r, index)))
 		r->relay_ns = r->now_ns + RELAY_ELECTIONS * r->config.election_ns;
+}
+
+/* A learner receives no pre-votes, so it goes by the time without a leader. Voters relay first. */
+void raft_relay_on_timeout(struct raft *r)
+{
+	if (!r->config.relays || !r->config.strip || r->relay_ns != 0 || !is_data_learner(r))
+		return;
+	r->relay_ns = r->now_ns + 2 * r->config.election_ns * RELAY_ELECTIONS;
+	/* All voters may have restarted while this node kept running (cold_start.c). */
+	r->cold = r->config.restart_wait_ns != 0;
+	r->cold_outranked = false;
+	r->cold_until_ns = 0;
 }
 
 bool raft_relay_is_due(const struct raft *r)
@@ -65,6 +87,9 @@ void raft_relay_settle(struct raft *r)
 
 	if (sealed && r->durable == r->last)
 		raft_seal(r);
+	/* A voter that lacks committed entries cannot lead, and its snapshot may take long. */
+	if (is_data_learner(r) && best != RAFT_NODE_NONE && r->peers[best].match < r->commit)
+		return;
 	if (done || raft_relay_is_due(r))
 		raft_election_resign(r);
 }

@@ -114,9 +114,49 @@ static void witness_relays_across_seals(void **state)
 	}
 }
 
+/* Node 0 is lost. Only learner 3 has its last write, and node 1 needs a slow snapshot. */
+static void learner_relays_a_snapshot(void **state)
+{
+	struct raft_conf conf = { .voters = 7, .learners = 8, .witnesses = 4 };
+	struct raft_event restored = { .kind = RAFT_EVENT_RESTORED };
+	uint32_t term;
+
+	(void)state;
+	rig_start(4, &conf);
+	for (uint8_t n = 0; n < 4; n++) {
+		rig.node[n].config.strip = rig.node[n].config.relays = true;
+		rig_crash(n);
+		rig_restart(n);
+	}
+	rig_pass(4 * ELECTION);
+	rig_lead(0);
+	rig_run(ELECTION);
+	rig_crash(1);
+	restored.index = rig_propose(0, "on the learner");
+	rig_run(2 * ELECTION);
+	rig_compact(3, restored.index, "state");
+	rig_crash(0);
+	term = raft_term(rig.node[3].raft);
+	rig_run(20 * ELECTION);
+	assert_int_equal(raft_term(rig.node[3].raft), term); /* the witness alone is no quorum */
+
+	rig_restart(1);
+	rig.node[1].no_restore = true;
+	rig_run(30 * ELECTION);
+	assert_int_equal(rig_leader(), 3);
+	assert_int_equal(raft_term(rig.node[3].raft), term + 1);
+	assert_int_equal(raft_last(rig.node[3].raft), restored.index);
+	assert_int_equal(rig.node[1].restore, restored.index);
+	rig_event(1, &restored);
+	rig_run(4 * ELECTION);
+	assert_true(raft_ready(rig.node[1].raft));
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(learner_relays_a_snapshot),
 		cmocka_unit_test(witness_relays_across_seals),
 		cmocka_unit_test(witness_relays_the_entries_that_it_has_in_full),
 		cmocka_unit_test(who_leaves_has_no_more),
