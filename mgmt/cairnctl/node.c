@@ -191,7 +191,7 @@ static int act_as_owner(const struct ctl_call *call, const char *route, uint64_t
 {
 	char path[ASK_PATH_BYTES];
 	uint64_t owner = 0;
-	int rc = args_number(call, "owner", (struct ctl_range) { 1, UINT64_MAX }, &owner);
+	int rc = args_number(call, "owner", (struct ctl_range) { 1, UINT32_MAX }, &owner);
 
 	snprintf(path, sizeof(path), "%s?owner=%" PRIu64, route, owner);
 	return rc ? rc : act(call, path, wait_ns);

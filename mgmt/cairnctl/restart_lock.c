@@ -13,11 +13,11 @@
 
 void restart_lock_init(struct restart_lock *l)
 {
-	uint64_t owner;
+	uint32_t owner;
 
 	must(getrandom(&owner, sizeof(owner), 0) == sizeof(owner));
 	*l = (struct restart_lock) { .sockets = json_array() };
-	snprintf(l->owner, sizeof(l->owner), "%" PRIu64, owner | 1);
+	snprintf(l->owner, sizeof(l->owner), "%" PRIu32, owner | 1);
 }
 
 /* POST to a local daemon, or run the equivalent command, `words`, on a remote host. */
