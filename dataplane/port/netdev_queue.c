@@ -73,7 +73,7 @@ static inline uint16_t driver_send(struct netdev *dev, struct rte_mbuf **frames,
 static inline uint16_t queue_send(struct netdev *dev, struct rte_mbuf **frames, uint16_t count)
 {
 	bool memif = port_is_memif(dev->port);
-	struct volume all = volume_of(frames, count), unsent;
+	struct volume all = volume_of(frames, count), unsent = { 0 };
 	uint16_t sent = 0, before;
 
 	burst_enter(dev);
@@ -83,7 +83,8 @@ static inline uint16_t queue_send(struct netdev *dev, struct rte_mbuf **frames, 
 	if (sent > 0 && memif)
 		netdev_memif_sent(&dev->port->memif, before);
 	burst_leave(dev);
-	unsent = volume_of(frames + sent, count - sent);
+	if (sent < count)
+		unsent = volume_of(frames + sent, count - sent);
 	tally(&dev->tx_frames, sent);
 	tally(&dev->tx_dropped, count - sent);
 	tally(&dev->tx_bytes, all.bytes - unsent.bytes);

@@ -362,7 +362,7 @@ static bool take_cells(struct kv_source *s)
 	struct cairn_bytes all[CSV_COLUMNS], *column = all;
 	uint32_t count = 0;
 
-	if (s->cells.wrong)
+	if (s->cells.wrong || s->cells.count == 0)
 		return false;
 	for (; count < s->cells.count && count < CSV_COLUMNS; count++)
 		all[count] = csv_column(&s->cells, count); /* further ones are empty */
