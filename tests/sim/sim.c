@@ -478,6 +478,19 @@ static void run(struct sim *s)
 		sim_disaster(s);
 }
 
+static void add_net_totals(const struct sim_net_counters *net, struct sim_totals *t)
+{
+	t->lost += net->lost + net->burst_lost;
+	t->duplicated += net->duplicated;
+	t->spiked += net->spiked;
+	t->corrupted += net->corrupted;
+	t->truncated += net->truncated;
+	t->misdelivered += net->misdelivered;
+	t->replayed += net->replayed;
+	t->cut += net->cut;
+	t->clogged += net->clogged;
+}
+
 static void add_totals(const struct sim *s, struct sim_totals *t)
 {
 	const struct sim_net_counters *net = sim_net_counters(s->net);
@@ -498,15 +511,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	/* A sum of mixed values: the same however the seeds were dealt out to processes. */
 	t->digest += rng_mix(s->digest ^ rng_mix(s->seed));
 	t->virtual_ns += s->now_ns;
-	t->lost += net->lost + net->burst_lost;
-	t->duplicated += net->duplicated;
-	t->spiked += net->spiked;
-	t->corrupted += net->corrupted;
-	t->truncated += net->truncated;
-	t->misdelivered += net->misdelivered;
-	t->replayed += net->replayed;
-	t->cut += net->cut;
-	t->clogged += net->clogged;
+	add_net_totals(net, t);
 	t->partitions += s->injected[SCRIPT_cut];
 	t->slow_links += s->injected[SCRIPT_slow];
 	t->clogs += s->injected[SCRIPT_clog];
