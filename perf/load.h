@@ -21,7 +21,8 @@
 #include "perf/port.h"
 #include "tests/check/check.h"
 
-#define LOAD_OPS_OPEN 8192u /* open loop: operations under way at once; more wait, and count so */
+/* The maximum in flight. In an open loop, the wait for a free slot counts as latency. */
+#define LOAD_OPS_OPEN 8192u
 
 struct load_config {
 	const struct target *target;
