@@ -27,6 +27,10 @@ mgmt_dep = declare_dependency(link_with: [mgmt_lib, version_lib], include_direct
 
 jansson_dep = dependency('jansson', include_type: 'system')
 microhttpd_dep = dependency('libmicrohttpd', include_type: 'system')
+lua_dep = [dependency('lua5.1-bitop', include_type: 'system'),
+  dependency('lua5.1', include_type: 'system')]
+# Static, because the soname differs between Debian 12 and 13 and the packages install on both.
+hiredis_dep = dependency('hiredis', static: true, include_type: 'system')
 
 # Metrics, alerts and traces for cairnd and cairnctl. This code does no I/O.
 page_c = custom_target('page', input: 'telemetry/page.html', output: 'page.c',

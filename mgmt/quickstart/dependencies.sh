@@ -11,7 +11,8 @@ declare -A dependencies=(
 		libibverbs-dev=libibverbs.a libnl-route-3-dev=libnl-route-3.0.pc
 		libjansson-dev=jansson.pc libmicrohttpd-dev=libmicrohttpd.pc
 		libcurl4-openssl-dev=libcurl.pc libsmartcols-dev=smartcols.pc libssl-dev=openssl.pc
-		nettle-dev=nettle.pc"
+		nettle-dev=nettle.pc libhiredis-dev=hiredis.pc liblua5.1-0-dev=lua5.1.pc
+		lua-cjson-dev=liblua5.1-cjson.a lua-bitop-dev=lua5.1-bitop.pc"
 	[develop]="g++ libcmocka-dev=cmocka.pc libbenchmark-dev=benchmark.pc"
 	[clang]="clang llvm=llvm-symbolizer libclang-rt-dev=-"
 	[lint]="clang-format clang-tidy shellcheck flake8 mypy"

@@ -11,6 +11,7 @@ packages=libc6-dev,libstdc++-$(aarch64-linux-gnu-gcc -dumpversion)-dev
 packages+=,libdpdk-dev,liburing-dev,libnuma-dev,libbsd-dev,libbpf-dev
 packages+=,libxdp-dev,libcmocka-dev,libjansson-dev,libmicrohttpd-dev,libcurl4-openssl-dev
 packages+=,libsmartcols-dev,libbenchmark-dev,libssl-dev,nettle-dev
+packages+=,libhiredis-dev,liblua5.1-0-dev,lua-cjson-dev,lua-bitop-dev
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
 cache=${CAIRN_CACHE:-/var/cache/cairn}
