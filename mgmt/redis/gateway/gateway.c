@@ -75,7 +75,7 @@ void gateway_run(struct gateway *g)
 	g->memory.share = g->memory.limit / 8 / max_u32(g->connection_count, 1);
 	alarm_run(&g->alarms);
 	/* Subscribers send no commands that would trigger a refresh. */
-	if (g->pubsub.bus.listens)
+	if (bus_needs_lease(&g->pubsub.bus))
 		acl_refresh(g);
 	list_join(&g->ready, &g->later);
 	do {

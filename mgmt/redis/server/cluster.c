@@ -30,6 +30,7 @@ int cluster_open(struct backend *b, const struct config *config, uint32_t thread
 	char error[CAIRN_ERROR_BYTES], credential[CONFIG_PATH_BYTES + 32];
 	struct cairn_options options = {
 		.endpoints = DUMMY_ENDPOINTS,
+		.preferred_server = (uint32_t)config->node_id,
 		.error = error,
 	};
 
@@ -116,6 +117,59 @@ void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
 uint32_t backend_shard_count(const struct backend *b)
 {
 	return direct_shard_count(b->handle[CLUSTER_LONG]);
+}
+
+static bool await_events(struct backend *b)
+{
+	if (cairn_submit_watch(b->watch.watcher, (uintptr_t)&b->watch.ready) != CAIRN_OK)
+		return false;
+	b->open[CLUSTER_URGENT]++;
+	return true;
+}
+
+static void report_events(struct backend_waiter *w, const struct cairn_result *result)
+{
+	struct backend *b = CONTAINER(w, struct backend, watch.ready);
+	const struct cairn_event *event;
+	enum cairn_status status;
+
+	if (!b->watch.watcher || result->status != CAIRN_OK) /* the operation of a closed watch */
+		return;
+	while ((status = cairn_watch_next(b->watch.watcher, 0, &event)) == CAIRN_OK) {
+		if (event->kind == CAIRN_EVENT_PUT)
+			b->watch.owner->changed(
+				b->watch.owner,
+				(struct text) { event->value.data, event->value.bytes });
+		else if (event->kind == CAIRN_EVENT_DELETE || !b->watch.has_reported)
+			b->watch.owner->changed(b->watch.owner, text_of(""));
+		b->watch.has_reported = true;
+	}
+	if (status == CAIRN_NOT_FOUND && await_events(b))
+		return;
+	backend_unwatch(b);
+	b->watch.owner->failed(b->watch.owner);
+}
+
+bool backend_watch(struct backend *b, struct text name, struct backend_watcher *w)
+{
+	struct cairn_watch_options options = { .key = { name.data, name.bytes } };
+
+	must(!b->watch.watcher);
+	if (!refresh(b) ||
+	    cairn_watch(b->handle[CLUSTER_URGENT], &options, &b->watch.watcher) != CAIRN_OK)
+		return false;
+	b->watch.owner = w;
+	b->watch.ready.done = report_events;
+	b->watch.has_reported = false;
+	if (!await_events(b))
+		backend_unwatch(b);
+	return b->watch.watcher != NULL;
+}
+
+void backend_unwatch(struct backend *b)
+{
+	cairn_watch_close(b->watch.watcher);
+	b->watch.watcher = NULL;
 }
 
 struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)

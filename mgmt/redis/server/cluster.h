@@ -31,6 +31,13 @@ struct backend {
 	uint32_t unsent[CLUSTER_HANDLES];
 	uint64_t unsent_ns[CLUSTER_HANDLES]; /* when the oldest unsent operation was submitted */
 	struct list refused;		     /* waiters whose operations could not be submitted */
+
+	struct {
+		struct cairn_watcher *watcher; /* on CLUSTER_URGENT, or NULL */
+		struct backend_watcher *owner;
+		struct backend_waiter ready;
+		bool has_reported;
+	} watch;
 };
 
 /* Returns 0, or -EINVAL with *p set. */

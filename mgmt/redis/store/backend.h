@@ -10,6 +10,7 @@
 #include "dataplane/client/cairn.h"
 #include "dataplane/client/client_scan.h"
 #include "mgmt/redis/resp/list.h"
+#include "mgmt/redis/resp/text.h"
 #include "replication/core/pieces.h"
 
 #define BACKEND_OPERATIONS_MAX 1024u
@@ -38,6 +39,19 @@ void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t bu
 void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
 		  uint64_t timeout_ns, struct backend_waiter *w);
 uint32_t backend_shard_count(const struct backend *b);
+
+/* The callbacks run after backend_watch() has returned, and must not start or end a watch. */
+struct backend_watcher {
+	void (*changed)(struct backend_watcher *w, struct text value); /* empty if absent */
+	void (*failed)(struct backend_watcher *w);		       /* the watch has ended */
+};
+
+/*
+ * Report the key's current value and then its changes, as cairn_watch() does. A backend has at most
+ * one watch. Returns false if it cannot start. backend_unwatch() ends it without a callback.
+ */
+bool backend_watch(struct backend *b, struct text name, struct backend_watcher *w);
+void backend_unwatch(struct backend *b);
 
 struct backend_facts {
 	uint32_t disks; /* every write acknowledged by since_ns is on at least this many disks */

@@ -10,20 +10,23 @@
 #define BURST_NS    (KEPT_MS / 4 * ALARM_MS)
 #define BEHIND_MAX  1000000 /* more sequence numbers than a cluster can use in KEPT_MS */
 #define GAP_NS	    (250 * ALARM_MS)
-#define ACTIVE_NS   (1000 * ALARM_MS) /* poll frequently for this long after a message */
-#define OFTEN_NS    ALARM_MS
-#define SELDOM_NS   (10 * ALARM_MS)
+#define VERIFY_NS   (1000 * ALARM_MS) /* interval for checking that the watch does not lag */
+#define REOPEN_NS   (1000 * ALARM_MS)
+/* Without a working watch: */
+#define ACTIVE_NS (1000 * ALARM_MS) /* poll frequently for this long after a message */
+#define OFTEN_NS  ALARM_MS
+#define SELDOM_NS (10 * ALARM_MS)
 
 static uint64_t now_ns(const struct bus *b)
 {
 	return b->queues->alarms->now_ns;
 }
 
-static int64_t number_in(struct item *counter)
+static int64_t number_in(struct text counter)
 {
 	int64_t number = 0;
 
-	return text_integer(item_value(counter), &number) && number < INT64_MAX ? number : 0;
+	return text_integer(counter, &number) && number < INT64_MAX ? number : 0;
 }
 
 static void add_at(struct bus *b, int64_t number, struct job *j)
@@ -86,7 +89,7 @@ static size_t allocate_run(struct job *j, struct item *item)
 	struct bus *b = CONTAINER(j, struct bus, send.job);
 	uint8_t buf[TEXT_INTEGER_BYTES];
 
-	b->send.number = number_in(item) + 1;
+	b->send.number = number_in(item_value(item)) + 1;
 	item_copy(item, ITEM_STRING, text_of_integer(b->send.number, buf), ITEM_KEEP);
 	return 0;
 }
@@ -141,7 +144,7 @@ static void throttle(struct bus *b, size_t bytes)
 		bytes * KEPT_MS * ALARM_MS / share;
 }
 
-void bus_run(struct bus *b)
+static void send_batch(struct bus *b)
 {
 	struct buffer *batch = &b->send.batch;
 	struct bus_waiter *w;
@@ -169,19 +172,69 @@ void bus_run(struct bus *b)
 
 static void count(struct bus *b);
 
+/* Start the next round, or set its alarm. */
+static void schedule(struct bus *b)
+{
+	bool succeeded = b->receive.outcome == OUTCOME_OK;
+	uint64_t delay_ns = SELDOM_NS;
+
+	if (b->watch.is_new && b->watch.counter > b->receive.last) {
+		count(b);
+		return;
+	}
+	if (succeeded && b->watch.counter == b->receive.last)
+		delay_ns = VERIFY_NS - min_u64(VERIFY_NS, now_ns(b) - b->receive.asked_ns);
+	else if (succeeded && now_ns(b) - b->receive.delivered_ns < ACTIVE_NS)
+		delay_ns = OFTEN_NS;
+	alarm_set(b->queues->alarms, &b->receive.alarm, delay_ns);
+}
+
+static void watch_changed(struct backend_watcher *w, struct text value)
+{
+	struct bus *b = CONTAINER(w, struct bus, watch.watcher);
+
+	b->watch.counter = max_i64(number_in(value), 0);
+	b->watch.is_new = true;
+	if (!b->receive.busy)
+		schedule(b);
+}
+
+static void watch_failed(struct backend_watcher *w)
+{
+	struct bus *b = CONTAINER(w, struct bus, watch.watcher);
+
+	b->watch.is_open = false;
+	b->watch.counter = -1;
+	b->watch.retry_ns = now_ns(b) + REOPEN_NS;
+	if (!b->receive.busy)
+		schedule(b);
+}
+
+static void set_watching(struct bus *b, bool wanted)
+{
+	if (wanted && !b->watch.is_open && now_ns(b) >= b->watch.retry_ns) {
+		b->watch.is_open =
+			backend_watch(b->queues->backend, text_of(COUNTER), &b->watch.watcher);
+	} else if (!wanted && b->watch.is_open) {
+		backend_unwatch(b->queues->backend);
+		b->watch.is_open = false;
+		b->watch.counter = -1;
+	}
+}
+
 static void round_over(struct bus *b, enum outcome outcome)
 {
-	bool active = now_ns(b) - b->receive.delivered_ns < ACTIVE_NS && outcome == OUTCOME_OK;
-
+	b->receive.outcome = outcome;
 	if (outcome == OUTCOME_OK)
 		b->receive.complete_ns = b->receive.asked_ns;
 	bus_complete(&b->receive.taken, outcome);
 	b->receive.busy = false;
 	b->receive.follows &= b->listens;
+	set_watching(b, b->listens);
 	if (!list_is_empty(&b->receive.waiting))
 		count(b);
 	else if (b->listens)
-		alarm_set(b->queues->alarms, &b->receive.alarm, active ? OFTEN_NS : SELDOM_NS);
+		schedule(b);
 }
 
 static size_t fetch_run(struct job *j, struct item *item)
@@ -255,6 +308,8 @@ static void fetch_done(struct job *j, enum outcome outcome)
 
 static void fetch(struct bus *b)
 {
+	alarm_stop(&b->receive.alarm);
+	b->receive.awaits_lease = false;
 	if (!b->listens)
 		b->receive.last = b->receive.counter;
 	if (b->receive.last == b->receive.counter) {
@@ -272,6 +327,7 @@ static void fetch(struct bus *b)
 			add_at(b, b->receive.last + 1 + i, &p->job);
 		}
 	} else if (now_ns(b) - b->receive.counted_ns < b->queues->timeout_ns) {
+		b->receive.awaits_lease = true;
 		alarm_set(b->queues->alarms, &b->receive.alarm, OFTEN_NS);
 	} else {
 		round_over(b, OUTCOME_DOWN);
@@ -280,7 +336,8 @@ static void fetch(struct bus *b)
 
 static size_t count_run(struct job *j, struct item *item)
 {
-	CONTAINER(j, struct bus, receive.job)->receive.counter = max_i64(number_in(item), 0);
+	CONTAINER(j, struct bus, receive.job)->receive.counter =
+		max_i64(number_in(item_value(item)), 0);
 	return 0;
 }
 
@@ -308,6 +365,7 @@ static void count(struct bus *b)
 	alarm_stop(&b->receive.alarm);
 	list_join(&b->receive.taken, &b->receive.waiting);
 	b->receive.busy = true;
+	b->watch.is_new = false;
 	b->receive.asked_ns = now_ns(b);
 	b->receive.job = (struct job) { .run = count_run, .done = count_done };
 	queue_add_named(b->queues, text_of(COUNTER), &b->receive.job);
@@ -328,6 +386,13 @@ void bus_catch_up(struct bus *b, struct bus_waiter *w)
 		count(b);
 }
 
+void bus_run(struct bus *b)
+{
+	if (b->receive.awaits_lease && b->receive.counted_ns < b->trusted_ns)
+		fetch(b);
+	send_batch(b);
+}
+
 void bus_init(struct bus *b)
 {
 	list_init(&b->send.waiting);
@@ -335,9 +400,12 @@ void bus_init(struct bus *b)
 	list_init(&b->receive.waiting);
 	list_init(&b->receive.taken);
 	alarm_init(&b->receive.alarm, alarm_due);
+	b->watch.watcher = (struct backend_watcher) { watch_changed, watch_failed };
+	b->watch.counter = -1;
 }
 
 void bus_free(struct bus *b)
 {
+	set_watching(b, false);
 	alarm_stop(&b->receive.alarm);
 }

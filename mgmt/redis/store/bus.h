@@ -4,10 +4,12 @@
  * each other's addresses, and all subscribers see the same order.
  *
  * A sender increments the counter .redis/messages and creates the key .redis/messages/NUMBER, with
- * a TTL, holding its batch of messages. Gateways with subscribers poll the counter and read the
+ * a TTL, holding its batch of messages. Gateways with subscribers watch the counter and read the
  * keys up to it. If a key stays absent, they assume that its sender has crashed and create it
  * empty. A sender that was only slow then finds the key taken and obtains a new number. An UNKNOWN
  * write that takes effect late is thus either delivered in order or never read.
+ *
+ * The watch only decides when to read. While it is refused or lags, the gateway polls the counter.
  *
  * Messages share the store with data, so each gateway throttles itself to 1/16 of the store.
  */
@@ -60,13 +62,20 @@ struct bus {
 		uint32_t slot_count, pending;
 		enum outcome outcome;
 		struct alarm alarm;
-		bool busy, follows;
+		bool busy, follows, awaits_lease;
 		/* The last sequence number delivered, and the last allocated. */
 		int64_t last, counter;
 		uint64_t asked_ns, counted_ns; /* when the counter read started and ended */
 		uint64_t complete_ns; /* every batch numbered before this time has been delivered */
 		uint64_t delivered_ns;
 	} receive;
+	struct {
+		struct backend_watcher watcher;
+		bool is_open;
+		bool is_new;	   /* `counter` was reported after the last round started */
+		int64_t counter;   /* as last reported, or -1 */
+		uint64_t retry_ns; /* the earliest time to open it again */
+	} watch;
 };
 
 /*
@@ -84,6 +93,12 @@ void bus_send(struct bus *b, struct bus_waiter *w);
 
 /* OUTCOME_OK means that every message published before this call has been delivered locally. */
 void bus_catch_up(struct bus *b, struct bus_waiter *w);
+
+/* Return true if the owner should renew trusted_ns, and call bus_run() when it has. */
+static inline bool bus_needs_lease(const struct bus *b)
+{
+	return b->listens && b->receive.busy;
+}
 
 /* bus_run() sends the waiting messages. bus_due_ns() returns when to call it, or UINT64_MAX. */
 uint64_t bus_due_ns(const struct bus *b);

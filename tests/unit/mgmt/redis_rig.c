@@ -306,6 +306,38 @@ uint32_t backend_shard_count(const struct backend *b)
 	return RIG_SHARDS;
 }
 
+bool backend_watch(struct backend *b, struct text name, struct backend_watcher *w)
+{
+	must(!b->watcher);
+	b->watcher = w;
+	b->watched_version = UINT64_MAX;
+	buffer_add(&b->watched, name);
+	return true;
+}
+
+void backend_unwatch(struct backend *b)
+{
+	b->watcher = NULL;
+	buffer_free(&b->watched);
+}
+
+static void run_watch(struct rig *r, struct backend *b)
+{
+	struct backend_watcher *w = b->watcher;
+
+	if (!w || b->delays_watch || b->is_cut_off || r->is_down || rng_below(&r->rng, 3) > 0)
+		return;
+	const struct rig_key *k = rig_find(r, buffer_text(&b->watched));
+
+	if (b->refuses_watch || rng_below(&r->rng, 10000) < r->refused_percent) {
+		backend_unwatch(b);
+		w->failed(w);
+	} else if (b->watched_version != (k ? k->version : 0)) {
+		b->watched_version = k ? k->version : 0;
+		w->changed(w, k ? buffer_text(&k->value) : text_of(""));
+	}
+}
+
 struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)
 {
 	bool exact = b->rig->now_ns > since_ns + ALARM_MS;
@@ -378,6 +410,7 @@ void rig_step(struct rig *r)
 	}
 	/* Only when it says so: what it forgets to ask for is never done. */
 	for (struct gateway *g = r->gateway; g < r->gateway + RIG_GATEWAYS; g++) {
+		run_watch(r, g->queues.backend);
 		gateway_evict(g);
 		if (gateway_due_ns(g) <= r->now_ns || g->queues.by_name.count > 0)
 			gateway_run(g);

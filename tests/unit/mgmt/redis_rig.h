@@ -20,7 +20,11 @@ struct rig_key {
 
 struct backend {
 	struct rig *rig;
+	struct backend_watcher *watcher;
+	struct buffer watched;
+	uint64_t watched_version; /* as last reported; 0 for an absent key */
 	/* For tests to set. */
+	bool refuses_watch, delays_watch;
 	bool is_cut_off;
 	uint32_t thread;		   /* takes effect with rig_restart() */
 	uint64_t delay_ns, large_delay_ns; /* of all operations, and of large ones unless urgent */

@@ -353,6 +353,49 @@ static void test_messages_pass_a_sender_that_has_died(void **state)
 	assert_int_equal(rig_await(&b).bytes, 0);
 }
 
+static uint32_t idle_reads_per_second(void)
+{
+	rig_run(rig, 1100);
+	uint32_t before = rig->count.reads;
+
+	rig_run(rig, 1000);
+	return rig->count.reads - before;
+}
+
+/* Return the time from the reply to PUBLISH until the subscriber has the message. */
+static uint64_t delivery_ms(void)
+{
+	talk(&a, "publish c m", ":1");
+	uint64_t published_ns = rig->now_ns;
+
+	hears(&b, "*3 $7 message $1 c $1 m");
+	return (rig->now_ns - published_ns) / ALARM_MS;
+}
+
+static void test_subscribers_poll_only_without_a_watch(void **state)
+{
+	(void)state;
+	talk(&b, "subscribe c", "*3");
+	assert_in_range(idle_reads_per_second(), 1, 8);
+	assert_in_range(delivery_ms(), 0, 4);
+
+	rig->backend[1].refuses_watch = true;
+	assert_in_range(idle_reads_per_second(), 50, 120);
+	assert_in_range(delivery_ms(), 0, 15);
+	rig->backend[1].refuses_watch = false;
+	assert_in_range(idle_reads_per_second(), 1, 8);
+
+	rig->backend[1].delays_watch = true;
+	assert_in_range(delivery_ms(), 0, 1005);
+	assert_in_range(delivery_ms(), 0, 5);
+	rig->backend[1].delays_watch = false;
+	assert_in_range(idle_reads_per_second(), 1, 8);
+
+	talk(&b, "unsubscribe", "*3");
+	rig_run(rig, 1100);
+	assert_null(rig->backend[1].watcher);
+}
+
 static void test_messages_leave_the_store_to_the_data(void **state)
 {
 	(void)state;
@@ -861,6 +904,7 @@ int main(void)
 		TEST(test_watch),
 		TEST(test_rights_hold_everywhere_at_once),
 		TEST(test_messages_pass_a_sender_that_has_died),
+		TEST(test_subscribers_poll_only_without_a_watch),
 		TEST(test_messages_leave_the_store_to_the_data),
 		TEST(test_a_scan_outlives_its_node),
 		TEST(test_dbsize_counts_one_database),
