@@ -31,6 +31,9 @@ enum cairn_status direct_scan(struct cairn *c, const struct client_scan *s,
 			      const struct cairn_op *op);
 uint32_t direct_shard_count(const struct cairn *c);
 
+/* Makes later transactions and watches start at this configured endpoint. */
+void direct_prefer(struct cairn *c, uint32_t server);
+
 /* Like cairn_submit_txn, for a transaction that computes its own writes. */
 enum cairn_status direct_txn(struct cairn *c, struct txn *t, uint64_t tag);
 

@@ -37,6 +37,11 @@ static struct txn_client *coordinator_of(struct cairn *c)
 	return c->txns;
 }
 
+void direct_prefer(struct cairn *c, uint32_t server)
+{
+	c->current = server;
+}
+
 enum cairn_status direct_txn(struct cairn *c, struct txn *t, uint64_t tag)
 {
 	enum status status;

@@ -267,6 +267,8 @@ static void emit_redis(struct scrape *s)
 	emit_labelled(s, "failed", known, t.commands_failed);
 	emit_labelled(s, "refused", known, t.commands_refused);
 	emit_value(s, "cairn_redis_unknown_writes_total", known, t.unknown);
+	emit_value(s, "cairn_redis_split_commands_total", known, t.split);
+	emit_value(s, "cairn_redis_split_chunks_total", known, t.chunks);
 	exposition_begin(&s->e, "cairn_redis_lookups_total");
 	emit_labelled(s, "hit", known, t.hits);
 	emit_labelled(s, "miss", known, t.misses);

@@ -35,8 +35,12 @@ enum config_hugepages { CONFIG_HUGEPAGES_AUTO = 0, CONFIG_HUGEPAGES_NEVER = 1 };
 enum config_bond { CONFIG_BOND_ACTIVE_BACKUP = 0, CONFIG_BOND_LACP = 1 };
 enum config_steering { CONFIG_STEERING_AUTO = 0, CONFIG_STEERING_RSS = 1 };
 
-enum config_pipeline { CONFIG_PIPELINE_BY_KEY = 0, CONFIG_PIPELINE_STRICT = 1 };
-enum config_exec { CONFIG_EXEC_IN_ORDER = 0, CONFIG_EXEC_ONE_KEY = 1 };
+enum config_pipeline {
+	CONFIG_PIPELINE_BY_KEY = 0,
+	CONFIG_PIPELINE_STRICT = 1,
+	CONFIG_PIPELINE_ORDERED = 2
+};
+enum config_exec { CONFIG_EXEC_IN_ORDER = 0, CONFIG_EXEC_ONE_KEY = 1, CONFIG_EXEC_ATOMIC = 2 };
 
 struct config_cores {
 	uint32_t count; /* 0: no pinning */

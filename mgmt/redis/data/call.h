@@ -22,6 +22,7 @@ struct call {
 	struct reply *reply;
 	int64_t now_us; /* Unix time */
 	uint64_t random;
+	struct scope *scope; /* for scripts (gateway/scope.h); otherwise NULL */
 };
 
 typedef void call_function(struct call *c);

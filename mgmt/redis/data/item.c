@@ -124,3 +124,39 @@ bool item_differs(const struct item *i)
 
 	return i->changes > 0 && (i->exists || !was_absent);
 }
+
+void item_own(struct item *i)
+{
+	if (!i->exists)
+		i->value = text_of("");
+	if (!i->exists || !i->new_value || i->value.data == i->own.data)
+		return;
+	i->own.bytes = 0;
+	buffer_add(&i->own, i->value);
+	i->value = buffer_text(&i->own);
+}
+
+void item_save(struct item *i, struct item *ret_saved)
+{
+	*ret_saved = *i;
+	i->own = (struct buffer) { .account = i->own.account };
+}
+
+void item_restore(struct item *i, const struct item *saved)
+{
+	enum item_knowledge relied = i->relied;
+	size_t work = i->work;
+
+	item_free(i);
+	*i = *saved;
+	i->relied = relied;
+	i->work = work;
+}
+
+void item_keep(struct item *i, struct item *saved)
+{
+	if (i->own.data)
+		item_free(saved);
+	else
+		i->own = saved->own;
+}

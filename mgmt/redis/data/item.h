@@ -97,6 +97,24 @@ void item_delete(struct item *i);
 /* Copy the value and TTL, or the absence, of one item to a different item. */
 void item_assign(struct item *to, struct item *from, int64_t now_ms);
 
+/* Copy a borrowed value into the item. */
+void item_own(struct item *i);
+
+/*
+ * item_save() creates a savepoint without copying the value. End it with item_restore(), which
+ * undoes the changes since then, or with item_keep(). Savepoints nest. The item must not be a
+ * guess.
+ */
+void item_save(struct item *i, struct item *ret_saved);
+void item_restore(struct item *i, const struct item *saved);
+void item_keep(struct item *i, struct item *saved);
+
+/* Return true if a command has set an absolute expiry time that has passed on the local clock. */
+static inline bool item_seems_expired(const struct item *i, int64_t now_ms)
+{
+	return i->deadline.expiry == CAIRN_EXPIRY_AT && i->deadline.ms <= now_ms;
+}
+
 /* Return true if the item has changes that must be written. */
 bool item_differs(const struct item *i);
 

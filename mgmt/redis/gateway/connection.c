@@ -4,7 +4,6 @@
 #include "mgmt/redis/gateway/auth.h"
 #include "mgmt/redis/gateway/basics.h"
 #include "mgmt/redis/gateway/clients.h"
-#include "mgmt/redis/gateway/fanout.h"
 #include "mgmt/redis/gateway/gateway.h"
 
 #define PREAUTH_BYTES_MAX 16384u /* query size limit before authentication */
@@ -243,6 +242,8 @@ static void ended(struct request *ended_one)
 
 	if (ended_one->changed)
 		c->wrote_ns = c->gateway->alarms.now_ns;
+	if (ended_one->outcome != OUTCOME_OK)
+		pipeline_note_failure(ended_one);
 	while (c->first && c->first->done) {
 		struct request *r = c->first;
 
@@ -253,7 +254,9 @@ static void ended(struct request *ended_one)
 		send_reply(c, r);
 		request_free(r);
 	}
-	if (c->next || c->is_ending || c->input_ended || c->drain_ns != 0)
+	if (c->pipeline.is_broken)
+		pipeline_recover(c);
+	if (c->next || c->is_ending || c->input_ended || c->drain_ns != 0 || c->pipeline.waiting)
 		wake(c);
 }
 
@@ -325,8 +328,7 @@ static enum connection_order order_of(const struct connection *c, const struct r
 {
 	if (!r->command || c->transaction.is_open || c->gateway->settings.strict)
 		return CONNECTION_EXCLUSIVE;
-	if (r->command->run &&
-	    (r->one_key || ((r->command->flags & COMMAND_FANOUT) && r->key_count <= FANOUT_WINDOW)))
+	if (r->command->run && r->key_count > 0 && r->key_count <= TASK_KEYS_MAX)
 		return CONNECTION_KEYS;
 	return r->command->serve == pubsub_publish ? CONNECTION_MESSAGES : CONNECTION_EXCLUSIVE;
 }
@@ -398,6 +400,13 @@ static bool authorize_early_select(struct connection *c, struct request *r)
 			   TEXT_SHOWN(c->user->entry.name));
 }
 
+static bool refuse(struct request *r, enum outcome outcome)
+{
+	r->outcome = outcome;
+	outcome_reply(&r->reply, outcome);
+	return false;
+}
+
 /* Return true if the command may run. Otherwise its reply holds the error. */
 static bool admits(struct connection *c, struct request *r, enum acl_state state)
 {
@@ -422,11 +431,10 @@ static bool admits(struct connection *c, struct request *r, enum acl_state state
 		return reply_error(&r->reply,
 				   "LOADING the gateway has not reached its cluster yet; see"
 				   " cairnctl status");
-	if (state == ACL_STALE && !basics_is_offline(r)) {
-		outcome_reply(&r->reply, OUTCOME_DOWN);
-		return false;
-	}
-	return authorize_early_select(c, r) && request_is_allowed(r);
+	if (state == ACL_STALE && !basics_is_offline(r))
+		return refuse(r, OUTCOME_DOWN);
+	return authorize_early_select(c, r) && request_is_allowed(r) &&
+	       (!pipeline_skips(r) || refuse(r, OUTCOME_SKIPPED));
 }
 
 static void begin(struct connection *c, struct request *r, enum acl_state state)
@@ -456,6 +464,8 @@ static void begin(struct connection *c, struct request *r, enum acl_state state)
 		/* A read whose reply would be discarded need not load the cluster. */
 		if (c->output_closed && command_is(r->command, COMMAND_READ))
 			request_finish(r, OUTCOME_OK);
+		else if (c->order == CONNECTION_KEYS)
+			pipeline_add(r);
 		else
 			request_begin(r);
 		return;
@@ -491,7 +501,8 @@ static void begin_all(struct connection *c)
 		c->next = NULL;
 		c->order = order;
 		begin(c, r, state);
-		spent += order == CONNECTION_EXCLUSIVE ? EXCLUSIVE_COST : 1;
+		spent += order == CONNECTION_EXCLUSIVE && !c->transaction.is_open ? EXCLUSIVE_COST
+										  : 1;
 		if (c->user)
 			list_remove(&c->unauthenticated);
 		else if (c->gateway->acl.asked_ns != 0 &&
@@ -507,6 +518,11 @@ void connection_advance(struct connection *c)
 	list_remove(&c->turn);
 	c->advances = true;
 	begin_all(c);
+	uint32_t in_flight = c->in_flight;
+
+	pipeline_run(c);
+	if (c->in_flight < in_flight && list_is_empty(&c->turn))
+		list_add(&c->gateway->later, &c->turn); /* the next command may fit now */
 	buffer_compact(&c->in, &c->in_at);
 	if (c->drain_ns != 0 || (c->next && connection_is_behind(c)))
 		drain_monitor(c);

@@ -3,7 +3,7 @@
  * connection.h: the protocol state of one client, independent of its socket. Replies are sent in
  * command order.
  *
- * Pipelined data commands run concurrently, in order for each key, and so do consecutive PUBLISH
+ * Consecutive data commands are in flight together (pipeline.h), and so are consecutive PUBLISH
  * commands. Every other command runs exclusively.
  *
  * For backpressure, a connection starts no commands while too many are in flight or its unsent
@@ -15,6 +15,7 @@
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_CONNECTION_H
 #define CAIRN_MGMT_REDIS_GATEWAY_CONNECTION_H
 
+#include "mgmt/redis/gateway/pipeline.h"
 #include "mgmt/redis/gateway/pubsub.h"
 #include "mgmt/redis/gateway/transaction.h"
 #include "mgmt/redis/gateway/user.h"
@@ -64,6 +65,7 @@ struct connection {
 	uint32_t in_flight;
 	size_t in_flight_bytes;
 	enum connection_order order; /* ordering class of the commands in flight */
+	struct pipeline pipeline;
 	bool input_ended;
 	bool is_ending;	      /* starts no further commands */
 	bool output_closed;   /* sends no further output */

@@ -4,52 +4,78 @@
 #include "mgmt/redis/data/strings.h"
 #include "mgmt/redis/gateway/gateway.h"
 
-#define VALUE_BYTES_GUESS 80u /* reply space reserved per MGET key, to save regrowing */
-
+/* A range of the command's keys. */
 struct part {
-	struct job job;
+	struct task task;
 	struct fanout *parent;
+	struct part *next;
 	struct reply reply;
-	uint32_t key;
-	bool done, found;
+	uint32_t first, count, found;
+	bool is_done;
+	enum outcome outcome;
 };
 
 struct fanout {
 	struct request *request;
-	size_t bytes;
-	uint32_t begun, joined; /* keys started, and keys whose replies have been merged */
+	struct part *parts; /* the current round */
+	uint32_t next_key;
+	uint32_t width; /* maximum number of keys in a part */
 	int64_t sum;
 	enum outcome outcome;
-	struct part part[]; /* key i uses slot i % FANOUT_WINDOW */
 };
 
-static size_t part_run(struct job *j, struct item *item)
-{
-	struct part *p = CONTAINER(j, struct part, job);
-	struct request *r = p->parent->request;
-	struct call call = request_call(r, item, NULL);
+static void begin_round(struct fanout *s);
 
-	call.argv += p->key * (uint32_t)r->command->key_step;
-	call.argc = 1u + (uint32_t)r->command->key_step;
-	call.key_count = 1;
+static size_t part_run(struct task *t)
+{
+	struct part *p = CONTAINER(t, struct part, task);
+	struct request *r = p->parent->request;
+	struct item *items[TASK_KEYS_MAX];
+	struct call call = request_call(r, NULL, items);
+
+	for (uint32_t i = 0; i < p->count; i++)
+		items[i] = task_find(t, request_key(r, p->first + i))->item;
+	call.argv += (size_t)p->first * (uint8_t)r->command->key_step;
+	call.argc = 1 + p->count * (uint8_t)r->command->key_step;
+	call.key_count = p->count;
 	call.reply = &p->reply;
 	reply_clear(&p->reply);
 	r->command->run(&call);
-	p->found = item->exists;
+	p->found = 0;
+	for (uint32_t i = 0; i < p->count; i++)
+		p->found += items[i]->exists;
 	return p->reply.out.bytes;
 }
 
-/* Merge one key's reply, which is ":0", ":1", "+OK" or an array of one element. */
-static void join(struct fanout *s, struct part *p)
+/* Merge a part's reply, which is an integer, "+OK" or an array. */
+static void merge(struct fanout *s, const struct part *p)
 {
-	struct text encoded = buffer_text(&p->reply.out), array = text_of("*1\r\n");
+	struct request *r = s->request;
+	struct text rest = buffer_text(&p->reply.out), head = text_split(&rest, '\n');
+	int64_t number;
 
-	s->request->reply.too_long |= p->reply.too_long;
-	s->request->keys_found += p->found;
-	s->sum += text_begins(encoded, text_of(":1"));
-	if (text_begins(encoded, array))
-		reply_raw(&s->request->reply, text_from(encoded, array.bytes));
-	buffer_free(&p->reply.out);
+	r->reply.too_long |= p->reply.too_long;
+	r->keys_found += p->found;
+	r->changed |= p->task.wrote;
+	r->pieces++;
+	if (text_begins(head, text_of(":")) &&
+	    text_integer((struct text) { head.data + 1, head.bytes - 2 }, &number))
+		s->sum += number;
+	reply_raw(&r->reply, rest);
+}
+
+static void part_failed(struct fanout *s, const struct part *p)
+{
+	bool needs_space =
+		p->outcome == OUTCOME_FULL && (s->request->command->flags & COMMAND_GROWS);
+
+	if (p->count > 1 && !outcome_is_timeout(p->outcome) && !needs_space) {
+		s->width = p->outcome == OUTCOME_TOO_LARGE ? p->count / 2 : 1;
+		s->next_key = p->first;
+		return;
+	}
+	s->request->changed |= p->outcome == OUTCOME_UNKNOWN;
+	s->outcome = p->outcome;
 }
 
 static void finish(struct fanout *s)
@@ -61,69 +87,63 @@ static void finish(struct fanout *s)
 		reply_ok(&r->reply);
 	else if (r->command->run != strings_mget)
 		reply_integer(&r->reply, s->sum);
-	buffer_release(&r->connection->account, s, s->bytes);
+	buffer_release(&r->connection->account, s, sizeof(*s));
 	request_finish(r, outcome);
 }
 
-static void part_done(struct job *j, enum outcome outcome);
-static void part_deliver(struct job *j, const struct item *item);
-
-static void resume(struct fanout *s)
+static void part_done(struct task *t, enum outcome outcome)
 {
+	struct part *p = CONTAINER(t, struct part, task);
+	struct fanout *s = p->parent;
 	struct request *r = s->request;
 
-	while (s->joined < s->begun && s->part[s->joined % FANOUT_WINDOW].done)
-		join(s, &s->part[s->joined++ % FANOUT_WINDOW]);
-	while (s->begun < min_u32(r->key_count, s->joined + FANOUT_WINDOW) &&
-	       s->outcome == OUTCOME_OK && (!r->reply.too_long || command_writes(r->command))) {
-		struct part *p = &s->part[s->begun % FANOUT_WINDOW];
-
-		*p = (struct part) { .job = { .run = part_run, .done = part_done },
-				     .parent = s,
-				     .reply = reply_temporary(&r->reply),
-				     .key = s->begun++ };
-		if (r->command->run == strings_mget)
-			p->job.deliver = part_deliver;
-		queue_add(&r->gateway->queues, request_key(r, p->key), &p->job);
+	p->outcome = outcome;
+	p->is_done = true;
+	while ((p = s->parts) && p->is_done) {
+		s->parts = p->next;
+		(p->outcome == OUTCOME_OK ? merge : part_failed)(s, p);
+		task_clear(&p->task);
+		buffer_free(&p->reply.out);
+		buffer_release(&r->connection->account, p, sizeof(*p));
 	}
-	if (s->joined == s->begun)
+	if (s->parts)
+		return;
+	if (s->next_key < r->key_count && s->outcome == OUTCOME_OK &&
+	    (!r->reply.too_long || command_writes(r->command)))
+		begin_round(s);
+	else
 		finish(s);
 }
 
-static void part_done(struct job *j, enum outcome outcome)
+static struct part *begin_part(struct fanout *s)
 {
-	struct part *p = CONTAINER(j, struct part, job);
-	struct fanout *s = p->parent;
+	struct request *r = s->request;
+	struct part *p = buffer_alloc(&r->connection->account, sizeof(*p));
 
-	p->done = true;
-	s->request->changed |= (j->wrote && outcome == OUTCOME_OK) || outcome == OUTCOME_UNKNOWN;
-	if (s->outcome == OUTCOME_OK)
-		s->outcome = outcome;
-	resume(s);
+	*p = (struct part) { .parent = s,
+			     .reply = reply_temporary(&r->reply),
+			     .first = s->next_key };
+	task_init(&p->task, &r->gateway->executor, &r->connection->account);
+	p->task.run = part_run;
+	p->task.done = part_done;
+	for (; p->count < s->width && s->next_key < r->key_count; p->count++) {
+		struct task_use use = request_use(r, s->next_key);
+
+		if (p->task.value_bytes + use.value_bytes > TASK_BYTES_MAX)
+			break;
+		task_add(&p->task, request_key(r, s->next_key++), use);
+	}
+	task_start(&p->task);
+	return p;
 }
 
-/* An MGET value that arrives in order goes straight into the command's reply. */
-static void part_deliver(struct job *j, const struct item *item)
+static void begin_round(struct fanout *s)
 {
-	struct part *p = CONTAINER(j, struct part, job);
-	struct fanout *s = p->parent;
-	struct reply *reply = &p->reply;
+	uint32_t count = s->width == 1 ? FANOUT_WINDOW : 1;
 
-	if (p->key == s->joined && !reply->out.data) {
-		reply = &s->request->reply;
-		s->request->keys_found += item->exists;
-		s->joined++;
-	} else {
-		reply_clear(reply);
-		reply_array(reply, 1);
-		p->found = item->exists;
-		p->done = true;
-	}
-	if (item->exists && item->type == ITEM_STRING)
-		reply_bulk(reply, item->value);
-	else
-		reply_null(reply);
-	resume(s);
+	for (struct part **end = &s->parts; count > 0 && s->next_key < s->request->key_count;
+	     count--, end = &(*end)->next)
+		*end = begin_part(s);
 }
 
 /* Run the command on a scratch item, to find invalid arguments before any key changes. */
@@ -132,30 +152,23 @@ static bool is_wrong(struct request *r)
 	struct item item;
 
 	item_init(&item);
-	request_run(r, &item, NULL);
+	request_run(r, &item);
 	item_free(&item);
-	if (reply_is_error(&r->reply))
-		return true;
-	reply_clear(&r->reply);
-	return false;
+	return reply_is_error(&r->reply);
 }
 
-void fanout_begin(struct request *r)
+void fanout_begin(struct request *r, bool single_keys)
 {
-	size_t bytes =
-		sizeof(struct fanout) + min_u32(r->key_count, FANOUT_WINDOW) * sizeof(struct part);
-
 	if (command_writes(r->command) && is_wrong(r)) {
 		request_finish(r, OUTCOME_OK);
 		return;
 	}
-	struct fanout *s = buffer_alloc(&r->connection->account, bytes);
+	struct fanout *s = buffer_alloc(&r->connection->account, sizeof(*s));
 
-	*s = (struct fanout) { .request = r, .bytes = bytes };
-	if (r->command->run == strings_mget) {
-		buffer_reserve(&r->reply.out,
-			       min_u64(r->key_count, FANOUT_WINDOW) * VALUE_BYTES_GUESS);
+	*s = (struct fanout) { .request = r, .width = single_keys ? 1 : TASK_KEYS_MAX };
+	reply_clear(&r->reply);
+	r->keys_found = 0;
+	if (r->command->run == strings_mget)
 		reply_array(&r->reply, r->key_count);
-	}
-	resume(s);
+	begin_round(s);
 }

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * fanout.h: MGET, MSET, DEL and EXISTS with several keys. The command runs concurrently on each key
- * and the replies are merged. It is not atomic across keys.
+ * fanout.h: an MGET, MSET, DEL or EXISTS that cannot be one transaction. The command runs on
+ * consecutive ranges of its keys, each of them atomically, and the replies are merged.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_FANOUT_H
 #define CAIRN_MGMT_REDIS_GATEWAY_FANOUT_H
 
 #include "mgmt/redis/gateway/request.h"
 
-/* Maximum number of keys in flight. fanout_begin() queues this many before it returns. */
+/* Without transactions, this many single keys run concurrently. */
 #define FANOUT_WINDOW 256u
 
-request_function fanout_begin;
+/* Run and finish the request. Set `single_keys` if the cluster has refused transactions. */
+void fanout_begin(struct request *r, bool single_keys);
 
 #endif

@@ -9,6 +9,7 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 				      .timeout_ns = g->settings.timeout_ms * ALARM_MS,
 				      .by_name.seed = seed };
 	queue_init(&g->queues);
+	executor_init(&g->executor, &g->queues);
 	acl_init(&g->acl, seed);
 	pubsub_init(&g->pubsub, &g->queues, seed);
 	contact_init(&g->contact);
@@ -37,6 +38,7 @@ void gateway_free(struct gateway *g)
 	alarm_stop(&g->drain.alarm);
 	pubsub_free(&g->pubsub);
 	acl_free(&g->acl);
+	executor_free(&g->executor);
 	queue_free(&g->queues);
 }
 
@@ -83,6 +85,7 @@ void gateway_run(struct gateway *g)
 			connection_advance(CONTAINER(g->ready.next, struct connection, turn));
 		census_run(&g->pubsub.census);
 		bus_run(&g->pubsub.bus);
+		executor_run(&g->executor);
 		queue_run(&g->queues);
 	} while (!list_is_empty(&g->ready));
 }
@@ -92,6 +95,7 @@ uint64_t gateway_due_ns(const struct gateway *g)
 	const struct queues *q = &g->queues;
 
 	if (!list_is_empty(&g->ready) || !list_is_empty(&g->later) || !list_is_empty(&q->urgent) ||
+	    executor_is_due(&g->executor) ||
 	    (!list_is_empty(&q->ready) && q->active < BACKEND_OPERATIONS_MAX))
 		return 0;
 	return min_u64(alarm_next_ns(&g->alarms), bus_due_ns(&g->pubsub.bus));

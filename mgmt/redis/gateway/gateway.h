@@ -18,6 +18,7 @@
 #include "mgmt/redis/gateway/drain.h"
 #include "mgmt/redis/gateway/group.h"
 #include "mgmt/redis/gateway/settings.h"
+#include "mgmt/redis/store/executor.h"
 
 struct gateway_calls {
 	uint64_t done, failed, refused;
@@ -27,6 +28,7 @@ struct gateway {
 	struct settings settings;
 	struct alarms alarms;
 	struct queues queues;
+	struct executor executor;
 	struct acl acl;
 	struct pubsub pubsub;
 	struct contact contact;
@@ -43,7 +45,8 @@ struct gateway {
 	struct {
 		uint64_t connections, rejected, evicted, protocol_errors, wrong_passwords;
 		uint64_t bytes_in, bytes_out;
-		uint64_t hits, misses; /* keys that read-only commands found and did not find */
+		uint64_t hits, misses;	/* keys that read-only commands found and did not find */
+		uint64_t split, chunks; /* commands that were not atomic, and their atomic parts */
 		struct gateway_calls command[COMMANDS_MAX];
 	} count;
 	struct group *group, alone;    /* `alone` is its group until it joins another */

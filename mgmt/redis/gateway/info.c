@@ -185,6 +185,10 @@ static void consensus(struct gateway *g, struct buffer *out)
 	number(out, "store_writes", TOTAL(g, queues.count.writes));
 	number(out, "store_conflicts", TOTAL(g, queues.count.conflicts));
 	number(out, "store_unknown", TOTAL(g, queues.count.unknown));
+	number(out, "store_transactions", TOTAL(g, executor.count.transactions));
+	number(out, "store_snapshots", TOTAL(g, executor.count.snapshots));
+	number(out, "split_commands", TOTAL(g, count.split));
+	number(out, "split_chunks", TOTAL(g, count.chunks));
 }
 
 /* Counting by database would take a full scan. Tools require the two TTL fields. */

@@ -3,9 +3,8 @@
 
 #include "mgmt/redis/data/keys.h"
 #include "mgmt/redis/data/strings.h"
-#include "mgmt/redis/gateway/fanout.h"
 #include "mgmt/redis/gateway/gateway.h"
-#include "mgmt/redis/gateway/multi_key.h"
+#include "mgmt/redis/gateway/sequence.h"
 
 #define WORDS_SHOWN 3u
 
@@ -47,20 +46,38 @@ void request_pack(const struct request *r, struct buffer *out)
 		buffer_add_field(out, r->argv[i]);
 }
 
-struct request *request_unpack(struct connection *c, struct text *rest)
+static struct request *allocate(struct connection *c, uint32_t argc)
 {
-	const uint8_t *head = rest->data;
-	size_t bytes = sizeof(struct request) + load_u32(head + 1) * sizeof(struct text);
+	size_t bytes = sizeof(struct request) + argc * sizeof(struct text);
 	struct request *r = buffer_alloc(&c->account, bytes);
 
 	*r = (struct request) {
 		.gateway = c->gateway,
 		.connection = c,
 		.reply = { .out.account = &c->account, .resp3 = c->resp3 },
-		.query_bytes = load_u32(head + 5),
 		.bytes = bytes,
-		.argc = load_u32(head + 1),
+		.argc = argc,
 	};
+	return r;
+}
+
+struct request *request_from_argv(struct connection *c, uint8_t db, const struct text *argv,
+				  uint32_t argc)
+{
+	struct request *r = allocate(c, argc);
+
+	memcpy(r->argv, argv, argc * sizeof(*argv));
+	r->command = command_find(argv, argc);
+	request_locate(r, db);
+	return r;
+}
+
+struct request *request_unpack(struct connection *c, struct text *rest)
+{
+	const uint8_t *head = rest->data;
+	struct request *r = allocate(c, load_u32(head + 1));
+
+	r->query_bytes = load_u32(head + 5);
 	*rest = text_from(*rest, PACKED_HEAD_BYTES);
 	for (uint32_t i = 0; i < r->argc; i++)
 		buffer_take_field(rest, &r->argv[i]);
@@ -95,6 +112,32 @@ void request_locate(struct request *r, uint8_t db)
 		r->one_key = layout_same_key(request_key(r, 0), request_key(r, i));
 }
 
+/* Return the argument that replaces the key's value regardless of its state, or 0 if none does. */
+static uint32_t blind_value_at(const struct request *r, uint32_t index)
+{
+	call_function *run = r->command->run;
+	struct item_expiry unit;
+
+	if (run == strings_set)
+		return r->argc == 3 || (r->argc == 5 && call_unit(r->argv[3], &unit)) ? 2 : 0;
+	return run == strings_mset ? 2 + 2 * index : run == strings_setex ? 3 : 0;
+}
+
+struct task_use request_use(const struct request *r, uint32_t index)
+{
+	call_function *run = r->command->run;
+	struct task_use use = { ITEM_VALUE, command_writes(r->command), 0 };
+	uint32_t at = blind_value_at(r, index);
+
+	if (run == keys_del || run == keys_exists || run == keys_ttl || run == strings_msetnx)
+		use.needs = ITEM_EXPIRY;
+	if (at != 0)
+		use.needs = ITEM_NOTHING;
+	if (at != 0 && r->argv[at].bytes <= ITEM_BYTES_MAX)
+		use.value_bytes = (uint32_t)r->argv[at].bytes;
+	return use;
+}
+
 /* ---- validation ---- */
 
 static bool unknown_command(struct request *r)
@@ -122,7 +165,7 @@ void request_unknown_subcommand(struct request *r)
 void request_refuse_keys(struct reply *reply)
 {
 	reply_error(reply,
-		    "ERR non-atomic multi-key writes are disabled by [redis] exec = \"one-key\". "
+		    "ERR multi-key writes are disabled by [redis] exec = \"one-key\". "
 		    "Send one command per key");
 }
 
@@ -193,15 +236,13 @@ struct call request_call(struct request *r, struct item *only, struct item **ite
 	};
 }
 
-size_t request_run(struct request *r, struct item *only, struct item **items)
+size_t request_run(struct request *r, struct item *only)
 {
-	struct call call = request_call(r, only, items);
+	struct call call = request_call(r, only, NULL);
 
 	reply_clear(&r->reply);
 	r->command->run(&call);
-	r->keys_found = 0;
-	for (uint32_t i = 0; i < r->key_count; i++)
-		r->keys_found += call_item(&call, i)->exists;
+	r->keys_found = only && only->exists ? r->key_count : 0;
 	return r->reply.out.bytes;
 }
 
@@ -231,7 +272,7 @@ void request_finish(struct request *r, enum outcome outcome)
 
 static size_t job_run(struct job *j, struct item *item)
 {
-	return request_run(CONTAINER(j, struct request, job), item, NULL);
+	return request_run(CONTAINER(j, struct request, job), item);
 }
 
 static void job_done(struct job *j, enum outcome outcome)
@@ -265,19 +306,17 @@ void request_begin(struct request *r)
 		c->serve(r);
 		if (!(c->flags & COMMAND_ASYNC))
 			request_finish(r, OUTCOME_OK);
+	} else if (request_is_script(r) || (r->key_count > 0 && !r->one_key)) {
+		sequence_begin(r, 1);
 	} else if (r->key_count == 0) {
-		request_run(r, NULL, NULL);
+		request_run(r, NULL);
 		request_finish(r, OUTCOME_OK);
-	} else if (r->one_key) {
+	} else {
 		r->job.run = job_run;
 		r->job.done = job_done;
 		r->job.deliver = c->run == strings_get ? deliver_get : NULL;
 		r->job.adds =
 			(c->flags & COMMAND_ADDS) && strings_delta(r->argv, r->argc, &r->job.delta);
 		queue_add(&r->gateway->queues, request_key(r, 0), &r->job);
-	} else if (c->flags & COMMAND_FANOUT) {
-		fanout_begin(r);
-	} else {
-		multi_key_begin(r);
 	}
 }

@@ -5,7 +5,7 @@
 
 #include "mgmt/redis/gateway/command.h"
 #include "mgmt/redis/resp/query.h"
-#include "mgmt/redis/store/queue.h"
+#include "mgmt/redis/store/task.h"
 
 struct connection;
 struct gateway;
@@ -19,6 +19,7 @@ struct request {
 	struct connection *connection;
 	const struct command *command; /* NULL for an unknown command */
 	request_function *ended;       /* the owner's completion callback */
+	void *owner;		       /* for `ended` */
 	struct reply reply;
 	struct job job;
 	enum outcome outcome;
@@ -30,6 +31,7 @@ struct request {
 	uint32_t key_count;	   /* 0 if the arity is wrong */
 	size_t query_bytes, bytes; /* size on the wire, and size of this allocation */
 	uint32_t keys_found;	   /* keys that existed after the last run */
+	uint32_t pieces;	   /* atomic steps that fanout.h has taken */
 	uint32_t argc;
 	struct text argv[];
 };
@@ -45,9 +47,22 @@ void request_free(struct request *r);
 void request_pack(const struct request *r, struct buffer *out);
 struct request *request_unpack(struct connection *c, struct text *rest);
 
+/* Create a located request that borrows its arguments. */
+struct request *request_from_argv(struct connection *c, uint8_t db, const struct text *argv,
+				  uint32_t argc);
+
 /* Identify the request's keys, given the selected database. */
 void request_locate(struct request *r, uint8_t db);
 struct key request_key(const struct request *r, uint32_t index);
+
+/* Return how a data command uses one of its keys. */
+struct task_use request_use(const struct request *r, uint32_t index);
+
+/* A script may use keys that it has not declared (scope.h). */
+static inline bool request_is_script(const struct request *r)
+{
+	return r->command->flags & COMMAND_NUMKEYS;
+}
 
 /* Check the syntax, the ACL and the connection's state. Returns false with an error reply. */
 bool request_is_allowed(struct request *r);
@@ -61,8 +76,8 @@ void request_finish(struct request *r, enum outcome outcome);
 /* Prepare a call with one item per key, or with `only` for all keys if `items` is NULL. */
 struct call request_call(struct request *r, struct item *only, struct item **items);
 
-/* Run such a call, replacing any earlier reply. Returns the size of the reply. */
-size_t request_run(struct request *r, struct item *only, struct item **items);
+/* Run the command on one item, replacing any earlier reply. Returns the size of the reply. */
+size_t request_run(struct request *r, struct item *only);
 
 request_function request_unknown_subcommand;
 

@@ -15,6 +15,8 @@ struct settings {
 	uint64_t connections_max, commands_max;
 	uint64_t query_bytes, output_bytes, memory_bytes;
 	bool strict;  /* pipeline = "strict" */
+	bool by_key;  /* pipeline = "by-key" */
+	bool atomic;  /* exec = "atomic" */
 	bool one_key; /* exec = "one-key" */
 	uint64_t port;
 	char bind[SETTINGS_TEXT_BYTES];

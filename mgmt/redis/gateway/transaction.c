@@ -3,6 +3,7 @@
 
 #include "mgmt/redis/gateway/basics.h"
 #include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/gateway/sequence.h"
 
 #define DISCARDED "EXECABORT Transaction discarded because of"
 
@@ -11,13 +12,22 @@ static struct transaction *transaction_of(struct request *r)
 	return &r->connection->transaction;
 }
 
+static void unwatch(struct transaction *t)
+{
+	struct account *account = &CONTAINER(t, struct connection, transaction)->account;
+
+	for (struct watched_key *w; (w = t->watched);) {
+		t->watched = w->next;
+		buffer_release(account, w, sizeof(*w) + w->key.text.bytes);
+	}
+	t->watched_count = 0;
+	t->is_lost = false;
+}
+
 void transaction_clear(struct transaction *t)
 {
-	if (t->step)
-		request_free(t->step);
+	unwatch(t);
 	buffer_free(&t->queued);
-	buffer_free(&t->results.out);
-	buffer_free(&t->watched);
 	*t = (struct transaction) { 0 };
 }
 
@@ -74,321 +84,133 @@ void transaction_refused(struct request *r)
 	if (serve == transaction_exec)
 		transaction_clear(t);
 	if (serve == transaction_watch)
-		t->watch = TRANSACTION_LOST;
+		t->is_lost = true;
 }
 
 /* ---- WATCH ---- */
 
-static struct key watched_key(const struct transaction *t)
-{
-	return (struct key) { buffer_text(&t->watched), t->watched_db };
-}
-
 static size_t watch_run(struct job *j, struct item *item)
 {
-	transaction_of(CONTAINER(j, struct request, job))->version = item_version(item);
+	CONTAINER(j, struct watched_key, job)->version = item_version(item);
 	return 0;
 }
 
 static void watch_done(struct job *j, enum outcome outcome)
 {
-	struct request *r = CONTAINER(j, struct request, job);
+	struct request *r = CONTAINER(j, struct watched_key, job)->request;
+	struct transaction *t = transaction_of(r);
 
-	transaction_of(r)->watch = outcome == OUTCOME_OK ? TRANSACTION_WATCHED : TRANSACTION_LOST;
-	request_finish(r, outcome);
+	if (outcome != OUTCOME_OK) {
+		t->is_lost = true;
+		r->outcome = outcome;
+	}
+	if (--t->unread == 0)
+		request_finish(r, r->outcome);
 }
 
-static void refuse_watch(struct request *r)
+/* Start to read the key's version, unless it is watched. Returns false if there are too many. */
+static bool watch(struct request *r, struct key key)
 {
-	reply_error(&r->reply,
-		    "ERR WATCH takes one key, because Cairn has no multi-key transactions. Store "
-		    "related data in one hash");
-}
+	struct transaction *t = transaction_of(r);
+	struct watched_key *w = t->watched;
 
-/* Accept a second WATCH only if the first key has changed, since EXEC will then fail anyway. */
-static size_t second_run(struct job *j, struct item *item)
-{
-	struct request *r = CONTAINER(j, struct request, job);
-
-	reply_clear(&r->reply);
-	if (item_has_version(item, transaction_of(r)->version))
-		refuse_watch(r);
-	else
-		reply_ok(&r->reply);
-	return 0;
-}
-
-static void second_done(struct job *j, enum outcome outcome)
-{
-	request_finish(CONTAINER(j, struct request, job), outcome);
+	while (w && !layout_same_key(w->key, key))
+		w = w->next;
+	if (w || t->watched_count == TASK_KEYS_MAX)
+		return w != NULL;
+	w = buffer_alloc(&r->connection->account, sizeof(*w) + key.text.bytes);
+	*w = (struct watched_key) {
+		.next = t->watched,
+		.key = { { w->text, key.text.bytes }, key.db },
+		.request = r,
+		.job = { .run = watch_run, .done = watch_done, .needs_version = true },
+	};
+	memcpy(w->text, key.text.data, key.text.bytes);
+	t->watched = w;
+	t->watched_count++;
+	t->unread++;
+	queue_add(&r->gateway->queues, w->key, &w->job);
+	return true;
 }
 
 void transaction_watch(struct request *r)
 {
 	struct transaction *t = transaction_of(r);
-	struct key key = request_key(r, 0);
+	bool fits = r->key_count <= TASK_KEYS_MAX;
 
 	if (t->is_open) {
 		reply_error(&r->reply, "ERR WATCH inside MULTI is not allowed");
-	} else if (!r->one_key) {
-		t->watch = TRANSACTION_LOST;
-		refuse_watch(r);
-	} else if (t->watch == TRANSACTION_WATCHED && !layout_same_key(key, watched_key(t))) {
-		t->watch = TRANSACTION_LOST;
-		r->job = (struct job) { .run = second_run, .done = second_done };
-		queue_add(&r->gateway->queues, watched_key(t), &r->job);
-		return;
-	} else {
-		reply_ok(&r->reply);
-	}
-	if (reply_is_error(&r->reply) || t->watch != TRANSACTION_UNWATCHED) {
 		request_finish(r, OUTCOME_OK);
 		return;
 	}
-	t->watched = (struct buffer) { .account = &r->connection->account };
-	t->watched_db = key.db;
-	buffer_add(&t->watched, key.text);
-	r->job = (struct job) { .run = watch_run, .done = watch_done, .needs_version = true };
-	queue_add(&r->gateway->queues, key, &r->job);
+	for (uint32_t i = 0; i < r->key_count && fits; i++)
+		fits = watch(r, request_key(r, i));
+	t->is_lost |= !fits;
+	if (fits)
+		reply_ok(&r->reply);
+	else
+		reply_error(&r->reply, "ERR a connection can watch at most %u keys", TASK_KEYS_MAX);
+	if (t->unread == 0)
+		request_finish(r, OUTCOME_OK);
 }
 
 void transaction_unwatch(struct request *r)
 {
-	struct transaction *t = transaction_of(r);
-
-	t->watch = TRANSACTION_UNWATCHED;
-	buffer_free(&t->watched);
+	unwatch(transaction_of(r));
 	reply_ok(&r->reply);
 }
 
 /* ---- EXEC ---- */
 
-static void finish(struct transaction *t, enum outcome outcome)
+/* Return true if the command uses no key but *only, which it sets if its data is NULL. */
+static bool uses_only(const struct request *r, struct key *only)
 {
-	struct request *exec = t->exec;
-
-	transaction_clear(t);
-	request_finish(exec, outcome_after(outcome, exec->changed));
-}
-
-static void resume(struct transaction *t);
-
-static void step_ended(struct request *r)
-{
-	struct transaction *t = transaction_of(r);
-
-	/* Gateway commands do not report their effects, so assume that they had one. */
-	t->exec->changed |= r->changed || (r->command->serve && r->outcome == OUTCOME_OK);
-	t->waits = false;
-	resume(t);
-}
-
-/* Free `previous`, if not NULL, and unpack the next command. Returns NULL after the last one. */
-static struct request *next_in(const struct transaction *t, struct text *rest,
-			       struct request *previous)
-{
-	if (previous)
-		request_free(previous);
-	return rest->bytes > 0 ? request_unpack(t->exec->connection, rest) : NULL;
-}
-
-/*
- * Append a field with the reply, and a byte that is 1 if the key exists. The field is empty once
- * the replies are too long for EXEC.
- */
-static void keep_result(struct reply *results, const struct request *r, size_t total_bytes)
-{
-	const struct reply *reply = &r->reply;
-	uint8_t found = r->keys_found > 0;
-
-	results->too_long |= reply->too_long || total_bytes > REPLY_BYTES_MAX ||
-			     !buffer_may_grow(results->out.account, reply->out.bytes);
-	buffer_add_field(&results->out, results->too_long ? text_of("") : buffer_text(&reply->out));
-	buffer_add(&results->out, (struct text) { &found, 1 });
-}
-
-static size_t group_run(struct job *j, struct item *item)
-{
-	struct transaction *t = CONTAINER(j, struct transaction, job);
-	struct text rest = t->group;
-	size_t bytes = 0;
-
-	reply_clear(&t->results);
-	t->is_outdated = t->is_guarded && !item_has_version(item, t->version);
-	for (struct request *r = NULL; !t->is_outdated && (r = next_in(t, &rest, r));) {
-		if (!r->one_key)
-			continue;
-		/* The cluster cannot be consulted within a batch, so the local clock decides. */
-		if (item->deadline.expiry == CAIRN_EXPIRY_AT &&
-		    item->deadline.ms <= r->gateway->alarms.unix_us / 1000)
-			item_delete(item);
-		bytes += request_run(r, item, NULL);
-		keep_result(&t->results, r, bytes);
-	}
-	return bytes;
-}
-
-static void group_done(struct job *j, enum outcome outcome)
-{
-	struct transaction *t = CONTAINER(j, struct transaction, job);
-
-	if (outcome != OUTCOME_OK || t->is_outdated) {
-		reply_clear(&t->exec->reply);
-		reply_null_array(&t->exec->reply);
-		finish(t, outcome);
-		return;
-	}
-	t->exec->changed |= j->wrote;
-	t->exec->reply.too_long |= t->results.too_long;
-	t->unreported = buffer_text(&t->results.out);
-	t->is_guarded = t->waits = false;
-	resume(t);
-}
-
-/* Run the data commands in `group`, a prefix of t->rest, as one job. */
-static void begin_group(struct transaction *t, struct key key, struct text group)
-{
-	t->group = group;
-	t->waits = true;
-	t->job = (struct job) { .run = group_run, .done = group_done };
-	queue_add(&t->exec->gateway->queues, key, &t->job);
-}
-
-/* Return the leading commands of t->rest that use only this key. */
-static struct text adjacent(const struct transaction *t, struct key key)
-{
-	struct text rest = t->rest, group = { rest.data, 0 };
-
-	for (struct request *r = NULL; (r = next_in(t, &rest, r));) {
-		if (!r->one_key || !layout_same_key(key, request_key(r, 0))) {
-			request_free(r);
-			break;
-		}
-		group.bytes = t->rest.bytes - rest.bytes;
-	}
-	return group;
-}
-
-/* A single-key command comes here twice: to start its group, and to collect its result. */
-static void begin_step(struct transaction *t)
-{
-	struct text rest = t->rest, result = text_of("");
-	struct request *r = request_unpack(t->exec->connection, &rest);
-
-	if (r->one_key && !buffer_take_field(&t->unreported, &result)) {
-		begin_group(t, request_key(r, 0), adjacent(t, request_key(r, 0)));
-		request_free(r);
-		return;
-	}
-	t->rest = rest;
-	t->step = r;
-	t->waits = true;
-	r->ended = step_ended;
-	if (r->one_key) {
-		r->keys_found = t->unreported.data[0] ? r->key_count : 0;
-		t->unreported = text_from(t->unreported, 1);
-		reply_raw(&r->reply, result);
-		request_finish(r, OUTCOME_OK);
-	} else {
-		request_begin(r);
-	}
-}
-
-/*
- * Run the remaining steps. Steps that finish synchronously re-enter here; `runs` stops recursion.
- */
-static void resume(struct transaction *t)
-{
-	if (t->runs)
-		return;
-	t->runs = true;
-	while (!t->waits && (t->step ? t->step->outcome == OUTCOME_OK : t->rest.bytes > 0)) {
-		if (t->step) {
-			reply_take(&t->exec->reply, &t->step->reply);
-			request_free(t->step);
-			t->step = NULL;
-		} else {
-			begin_step(t);
-		}
-	}
-	t->runs = false;
-	if (!t->waits)
-		finish(t, t->step ? t->step->outcome : OUTCOME_OK);
-}
-
-/*
- * Return true if the transaction uses at most one key, and store it in *key. On entry *key is the
- * watched key, or has NULL data.
- */
-static bool has_one_key(const struct transaction *t, struct key *key)
-{
-	struct text rest = t->rest;
-
-	for (struct request *r = NULL; (r = next_in(t, &rest, r));) {
-		if ((r->command->flags & COMMAND_ALL_KEYS) || (r->key_count > 0 && !r->one_key) ||
-		    (r->one_key && key->text.data && !layout_same_key(*key, request_key(r, 0)))) {
-			request_free(r);
-			return false;
-		}
-		if (r->one_key)
-			*key = request_key(r, 0);
-	}
-	return true;
+	if (!r->one_key)
+		return r->key_count == 0 && !(r->command->flags & COMMAND_ALL_KEYS);
+	if (!only->text.data)
+		*only = request_key(r, 0);
+	return layout_same_key(*only, request_key(r, 0));
 }
 
 /* Check the queued commands again, because the ACL may have changed since they were queued. */
-static bool may_run(struct transaction *t, struct reply *reply, bool single_key)
+static bool may_run(struct request *exec)
 {
-	struct text rest = t->rest;
+	const struct transaction *t = transaction_of(exec);
+	struct key only = t->watched ? t->watched->key : (struct key) { { NULL, 0 }, 0 };
+	struct reply *reply = &exec->reply;
+	bool one_key = t->watched_count <= 1;
 
 	if (t->is_refused)
 		return reply_error(reply, DISCARDED " previous errors.");
-	for (struct request *r = NULL; (r = next_in(t, &rest, r));) {
-		if (request_is_allowed(r))
-			continue;
-		reply_error(reply, DISCARDED ": %.*s", (int)r->reply.out.bytes - 3,
-			    (const char *)r->reply.out.data + 1);
+	for (struct text rest = buffer_text(&t->queued); rest.bytes > 0;) {
+		struct request *r = request_unpack(exec->connection, &rest);
+
+		if (!request_is_allowed(r))
+			reply_error(reply, DISCARDED ": %.*s", (int)r->reply.out.bytes - 3,
+				    (const char *)r->reply.out.data + 1);
+		one_key = one_key && uses_only(r, &only);
 		request_free(r);
-		return false;
+		if (reply_is_error(reply))
+			return false;
 	}
-	if (!single_key && t->watch == TRANSACTION_WATCHED)
-		return reply_error(reply, DISCARDED
-				   ": with WATCH, all commands must use the watched key, because "
-				   "Cairn has no multi-key transactions");
-	if (!single_key && t->exec->gateway->settings.one_key)
+	if (!one_key && exec->gateway->settings.one_key)
 		return reply_error(
 			reply, DISCARDED
 			": it uses several keys, which [redis] exec = \"one-key\" forbids");
-	if (t->watch == TRANSACTION_LOST)
+	if (t->is_lost)
 		reply_null_array(reply);
-	return t->watch != TRANSACTION_LOST;
+	return !t->is_lost;
 }
 
 void transaction_exec(struct request *r)
 {
-	struct transaction *t = transaction_of(r);
-	struct key key = { { NULL, 0 }, 0 };
-
-	if (!t->is_open) {
+	if (!transaction_of(r)->is_open) {
 		reply_error(&r->reply, "ERR EXEC without MULTI");
 		request_finish(r, OUTCOME_OK);
-		return;
+	} else if (may_run(r)) {
+		sequence_begin_exec(r);
+	} else {
+		transaction_clear(transaction_of(r));
+		request_finish(r, OUTCOME_OK);
 	}
-	t->exec = r;
-	t->rest = buffer_text(&t->queued);
-	t->results = reply_temporary(&r->reply);
-	t->is_guarded = t->watch == TRANSACTION_WATCHED;
-	if (t->is_guarded)
-		key = watched_key(t);
-	bool single_key = has_one_key(t, &key);
-
-	if (!may_run(t, &r->reply, single_key)) {
-		finish(t, OUTCOME_OK);
-		return;
-	}
-	reply_array(&r->reply, t->count);
-	if (single_key && key.text.data)
-		begin_group(t, key, t->rest);
-	else
-		resume(t);
 }

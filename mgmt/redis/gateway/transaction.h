@@ -1,20 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * transaction.h: MULTI, EXEC and WATCH.
- *
- * If a transaction uses one key, its data commands run as a single job and are atomic. Its other
- * commands, such as PUBLISH, follow in order. With several keys, commands run in order and only
- * adjacent commands on the same key are atomic. The first cluster failure ends the transaction.
- */
+/* transaction.h: MULTI, WATCH and the checks before EXEC. sequence.h runs the commands. */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_TRANSACTION_H
 #define CAIRN_MGMT_REDIS_GATEWAY_TRANSACTION_H
 
 #include "mgmt/redis/gateway/request.h"
 
-enum transaction_watch {
-	TRANSACTION_UNWATCHED,
-	TRANSACTION_WATCHED,
-	TRANSACTION_LOST, /* WATCH failed, so EXEC must fail rather than run unprotected */
+struct watched_key {
+	struct watched_key *next;
+	struct key key;
+	struct cairn_version version;
+	struct request *request; /* the WATCH, until the version is known */
+	struct job job;
+	uint8_t text[];
 };
 
 /* A connection's transaction state, all zeros when there is no transaction. */
@@ -26,20 +23,10 @@ struct transaction {
 	struct buffer queued;
 	size_t count, bytes; /* bytes as sent by the client */
 
-	enum transaction_watch watch;
-	struct buffer watched;
-	uint8_t watched_db;
-	struct cairn_version version;
-
-	/* State of a running EXEC. */
-	struct request *exec;
-	struct request *step;	/* the command in progress, or NULL */
-	struct text rest;	/* the packed commands after it */
-	struct text group;	/* the packed commands that the job covers */
-	struct reply results;	/* the result of each data command in the group */
-	struct text unreported; /* the part of `results` that EXEC's reply still lacks */
-	struct job job;
-	bool is_guarded, is_outdated, waits, runs;
+	struct watched_key *watched;
+	uint32_t watched_count;
+	uint32_t unread; /* watched keys whose version is being read */
+	bool is_lost;	 /* WATCH failed, so EXEC must fail rather than run unprotected */
 };
 
 request_function transaction_multi, transaction_exec, transaction_discard, transaction_watch,

@@ -98,6 +98,13 @@ void buffer_compact(struct buffer *b, size_t *consumed)
 	}
 }
 
+void buffer_transfer(struct buffer *b, struct account *to)
+{
+	charge(b->account, b->capacity, 0);
+	charge(to, 0, b->capacity);
+	b->account = to;
+}
+
 void buffer_free(struct buffer *b)
 {
 	if (b->data)

@@ -82,6 +82,9 @@ bool buffer_take_field(struct text *rest, struct text *ret_field);
 /* Discard the first *consumed bytes and reset that offset, if they are most of the buffer. */
 void buffer_compact(struct buffer *b, size_t *consumed);
 
+/* Charge the buffer to another account, which must have the same pool. */
+void buffer_transfer(struct buffer *b, struct account *to);
+
 /* A freed buffer can be reused. */
 void buffer_free(struct buffer *b);
 

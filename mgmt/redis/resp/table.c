@@ -10,15 +10,24 @@ static struct table_entry **bucket_of(const struct table *t, uint64_t hash)
 	return &t->bucket[hash & (t->bucket_count - 1)];
 }
 
-struct table_entry *table_find(const struct table *t, struct text name, uint64_t *ret_hash)
+static struct table_entry *find(const struct table *t, struct text name, uint64_t hash)
 {
-	uint64_t hash = text_hash(name, t->seed);
 	struct table_entry *e = t->count ? *bucket_of(t, hash) : NULL;
 
 	while (e && (e->hash != hash || !text_equal(e->name, name)))
 		e = e->next;
-	*ret_hash = hash;
 	return e;
+}
+
+struct table_entry *table_find(const struct table *t, struct text name, uint64_t *ret_hash)
+{
+	*ret_hash = text_hash(name, t->seed);
+	return find(t, name, *ret_hash);
+}
+
+struct table_entry *table_find_entry(const struct table *t, const struct table_entry *like)
+{
+	return find(t, like->name, like->hash);
 }
 
 static void insert(struct table *t, struct table_entry *e)

@@ -27,6 +27,9 @@ struct table_entry *table_find(const struct table *t, struct text name, uint64_t
 void table_add(struct table *t, struct table_entry *e);
 void table_remove(struct table *t, struct table_entry *e);
 
+/* Like table_find(), for an entry of another table with the same seed. */
+struct table_entry *table_find_entry(const struct table *t, const struct table_entry *like);
+
 /* Iterate: pass NULL to get the first entry. Returns NULL after the last. */
 struct table_entry *table_next(const struct table *t, const struct table_entry *e);
 

@@ -6,7 +6,8 @@
 #include "dataplane/client/direct.h"
 #include "mgmt/common/ctl_proto.h"
 
-#define REFRESH_NS  (50 * ALARM_MS) /* interval for rereading the node's files while busy */
+#define REFRESH_NS  (50 * ALARM_MS)   /* interval for rereading the node's files while busy */
+#define CLEANUP_NS  (2000 * ALARM_MS) /* after a transaction's timeout */
 #define RESULTS_MAX 64u
 #define GATHER_MAX  64u /* operations held back to share datagrams */
 #define GATHER_NS   (ALARM_MS / 2)
@@ -94,6 +95,20 @@ void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t bu
 		op->tag = (uintptr_t)w;
 		status = buf ? cairn_submit_read(b->handle[h], op, buf, buf_bytes)
 			     : cairn_submit(b->handle[h], op);
+	}
+	submitted(b, h, status, w);
+}
+
+void backend_txn(struct backend *b, struct txn *t, bool is_short_read, struct backend_waiter *w)
+{
+	enum cluster_handle h = is_short_read ? CLUSTER_READS : CLUSTER_TXNS;
+	enum cairn_status status = CAIRN_NOT_SERVING;
+
+	if (refresh(b)) {
+		if (b->server != CAIRN_ANY_SERVER)
+			direct_prefer(b->handle[h], (uint32_t)b->node.config->node_id);
+		b->cleanup_ns[h] = b->alarms->now_ns + t->timeout_ns + CLEANUP_NS;
+		status = direct_txn(b->handle[h], t, (uintptr_t)w);
 	}
 	submitted(b, h, status, w);
 }
@@ -205,6 +220,7 @@ static void receive(struct backend *b, enum cluster_handle h)
 	b->readable[h] = false;
 	b->unsent[h] = 0;
 	do {
+		refresh(b); /* so that none is due if a transaction calls backend_facts() */
 		count = cairn_poll(b->handle[h], results, RESULTS_MAX);
 		b->open[h] -= count;
 		if (count > 0)
@@ -218,6 +234,11 @@ static void receive(struct backend *b, enum cluster_handle h)
 	} while (count == RESULTS_MAX);
 }
 
+static bool has_timers(const struct backend *b, enum cluster_handle h)
+{
+	return b->open[h] > 0 || b->alarms->now_ns < b->cleanup_ns[h];
+}
+
 void cluster_receive(struct backend *b)
 {
 	if (!list_is_empty(&b->refused))
@@ -226,7 +247,7 @@ void cluster_receive(struct backend *b)
 		if (b->open[h] > 0)
 			refresh(b);
 		if (b->readable[h] ||
-		    (b->open[h] > 0 && b->unsent[h] == 0 && cairn_sleep_ns(b->handle[h]) == 0))
+		    (has_timers(b, h) && b->unsent[h] == 0 && cairn_sleep_ns(b->handle[h]) == 0))
 			receive(b, h);
 	}
 }
@@ -243,6 +264,7 @@ void cluster_send(struct backend *b, bool is_busy)
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++) {
 		if (b->unsent[h] == 0 || (is_busy && may_gather(b, h)))
 			continue;
+		refresh(b);
 		direct_send(b->handle[h]);
 		b->unsent[h] = 0;
 	}
@@ -253,7 +275,7 @@ uint64_t cluster_sleep_ns(const struct backend *b)
 	uint64_t ns = list_is_empty(&b->refused) ? UINT64_MAX : 0;
 
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
-		if (b->open[h] > 0)
+		if (has_timers(b, h))
 			ns = min_u64(ns, cairn_sleep_ns(b->handle[h]));
 	return ns;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * cluster.h: implements store/backend.h with libcairn. A handle's oldest request can block later
- * ones, so reads, writes, slow operations and urgent ones use separate handles. Sessions open on
- * first use.
+ * ones, so reads, writes, slow operations, transactions and urgent operations use separate handles.
+ * Sessions open on first use.
  */
 #ifndef CAIRN_MGMT_REDIS_SERVER_CLUSTER_H
 #define CAIRN_MGMT_REDIS_SERVER_CLUSTER_H
@@ -14,6 +14,7 @@ enum cluster_handle {
 	CLUSTER_READS,
 	CLUSTER_WRITES,
 	CLUSTER_LONG,
+	CLUSTER_TXNS,
 	CLUSTER_URGENT,
 	CLUSTER_HANDLES
 };
@@ -25,6 +26,7 @@ struct backend {
 	uint64_t refreshed_ns;
 	uint32_t server; /* the node to try first: the local one, if it holds data */
 	bool has_endpoints;
+	uint64_t cleanup_ns[CLUSTER_HANDLES]; /* finished transactions may need timers until then */
 	struct cairn *handle[CLUSTER_HANDLES];
 	uint32_t open[CLUSTER_HANDLES];
 	bool readable[CLUSTER_HANDLES]; /* set by the event loop */

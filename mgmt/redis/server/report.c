@@ -56,6 +56,8 @@ static void publish(struct alarm *t)
 		.wrong_passwords = g->count.wrong_passwords,
 		.bytes_in = g->count.bytes_in,
 		.bytes_out = g->count.bytes_out,
+		.split = g->count.split,
+		.chunks = g->count.chunks,
 	};
 
 	for (size_t i = 0; i < COMMANDS_MAX; i++) {

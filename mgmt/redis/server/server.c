@@ -255,6 +255,8 @@ static struct settings settings_of(const struct config *c, uint64_t files_max)
 		.output_bytes = c->redis_output_bytes,
 		.memory_bytes = c->redis_memory_bytes,
 		.strict = c->redis_pipeline == CONFIG_PIPELINE_STRICT,
+		.by_key = c->redis_pipeline == CONFIG_PIPELINE_BY_KEY,
+		.atomic = c->redis_exec == CONFIG_EXEC_ATOMIC,
 		.one_key = c->redis_exec == CONFIG_EXEC_ONE_KEY,
 		.port = c->redis_listen.port,
 	};

@@ -9,11 +9,13 @@
 
 #include "dataplane/client/cairn.h"
 #include "dataplane/client/client_scan.h"
+#include "dataplane/client/txn.h"
 #include "mgmt/redis/resp/list.h"
 #include "mgmt/redis/resp/text.h"
 #include "replication/core/pieces.h"
 
 #define BACKEND_OPERATIONS_MAX 1024u
+#define BACKEND_TXNS_MAX       256u	      /* transactions in flight, in addition */
 #define BACKEND_THREADS_MAX    8u	      /* per node */
 #define BACKEND_URGENT_MAX     4u	      /* urgent operations in flight, in addition */
 #define BACKEND_SHORT_BYTES    PUSH_BYTES_MAX /* values up to this size take one round trip */
@@ -31,6 +33,12 @@ struct backend_waiter {
 /* Like cairn_submit(), or cairn_submit_read() if buf is set. Fills in op->server and op->tag. */
 void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t buf_bytes,
 		    struct backend_waiter *w);
+
+/*
+ * Like direct_txn(). `decide` may call no backend function except backend_facts(). Set
+ * `is_short_read` if the transaction is expected to be as fast as plain reads.
+ */
+void backend_txn(struct backend *b, struct txn *t, bool is_short_read, struct backend_waiter *w);
 
 /*
  * Request the next page of a scan from `node`, which may be CAIRN_ANY_SERVER. The result's version

@@ -40,6 +40,13 @@ void outcome_reply(struct reply *r, enum outcome o)
 		[OUTCOME_OLD_RELEASE] =
 			"ERR a node of the cluster is too old for this command;"
 			" nothing was changed. Upgrade all nodes",
+		[OUTCOME_OVER_LIMIT] =
+			"ERR the command does not fit in one transaction (at most 1024 keys and 1 "
+			"MiB of new values, and no KEYS, SCAN or FLUSHDB in MULTI); nothing was "
+			"changed. Divide it",
+		[OUTCOME_SKIPPED] =
+			"TRYAGAIN an earlier command of this pipeline has failed; nothing was "
+			"changed",
 		[OUTCOME_UNKNOWN] =
 			"UNKNOWN the cluster did not respond; the command may have taken effect or "
 			"may take effect later",

@@ -17,6 +17,8 @@ enum outcome {
 	OUTCOME_FULL,
 	OUTCOME_TOO_LARGE,
 	OUTCOME_OLD_RELEASE,
+	OUTCOME_OVER_LIMIT, /* it does not fit in one transaction */
+	OUTCOME_SKIPPED,    /* an earlier command of its pipeline has timed out */
 	/* The command may have had an effect. */
 	OUTCOME_UNKNOWN,
 	OUTCOME_PARTLY,
@@ -29,6 +31,12 @@ enum outcome outcome_of(enum cairn_status status);
 static inline bool outcome_is_retryable(enum outcome o)
 {
 	return o == OUTCOME_BUSY || o == OUTCOME_DOWN;
+}
+
+/* Return true for a failure that is not a definite refusal of this particular command. */
+static inline bool outcome_is_timeout(enum outcome o)
+{
+	return outcome_is_retryable(o) || o == OUTCOME_SKIPPED || o >= OUTCOME_UNKNOWN;
 }
 
 /* A failure becomes OUTCOME_PARTLY if the command has already changed something. */

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/store/queue.h"
 
-#define BATCH_JOBS_MAX	4096u
-#define BATCH_BYTES_MAX (4u << 20) /* reply bytes, so that clients can read between batches */
-#define BATCH_WORK_MAX	(8u << 20) /* item.work, so that other keys are served in between */
 #define LARGE_BYTES_MAX (8u << 20) /* large values in flight; more would only time out */
 #define CONFLICTS_MAX	3u	   /* lost races after which a batch asks for a turn */
 #define SMALL_READS_MIN 1024u	   /* see needs_buffer() */
@@ -17,6 +14,7 @@ struct queue {
 	uint32_t count;
 	uint32_t taken; /* number of leading jobs that the operation in flight covers */
 	struct list link;
+	struct queue_hold *hold; /* takes effect after the current batch */
 	struct alarm pause;
 	struct backend_waiter waiter;
 	uint64_t since_ns; /* when the queue entered its current wait list */
@@ -178,22 +176,57 @@ static void finish_first(struct queue *q, enum outcome outcome)
 	j->done(j, outcome);
 }
 
-/* Complete the current batch, then reschedule the queue, or free it if it is empty. */
+static void destroy(struct queue *q)
+{
+	table_remove(&q->all->by_name, &q->entry);
+	pool_give(&q->all->pool, q, sizeof(*q) + q->entry.name.bytes);
+}
+
+static void grant_hold(struct queue *q)
+{
+	list_remove(&q->link);
+	q->hold->held(q->hold);
+}
+
+void queue_hold(struct queues *all, struct text name, struct queue_hold *hold)
+{
+	struct queue *q = queue_of(all, name);
+
+	must(!q->hold);
+	q->hold = hold;
+	hold->queue = q;
+	if (!q->first)
+		grant_hold(q);
+}
+
+void queue_release(struct queue_hold *hold)
+{
+	struct queue *q = hold->queue;
+
+	q->hold = NULL;
+	if (q->first)
+		list_add(&q->all->ready, &q->link);
+	else
+		destroy(q);
+}
+
+/* Complete the current batch. Then pause or reschedule the queue, or free it if it is empty. */
 static void finish(struct queue *q, enum outcome outcome)
 {
 	while (q->taken > 0)
 		finish_first(q, outcome == OUTCOME_UNKNOWN && !q->first->wrote ? OUTCOME_BUSY
 									       : outcome);
 	turn_end(q->all, q->entry.name);
-	if (q->first) {
-		q->conflicts = 0;
-		q->no_adding = false;
-		wait_in(q, &q->all->ready);
+	if (!q->first && !q->hold) {
+		release_large(q);
+		destroy(q);
 		return;
 	}
-	release_large(q);
-	table_remove(&q->all->by_name, &q->entry);
-	pool_give(&q->all->pool, q, sizeof(*q) + q->entry.name.bytes);
+	q->conflicts = 0;
+	q->no_adding = false;
+	wait_in(q, &q->all->ready);
+	if (q->hold)
+		grant_hold(q);
 }
 
 /* Fail all jobs after a timeout, because the waiting ones would only time out in turn. */
@@ -289,7 +322,7 @@ static void run_with_value(struct queue *q, struct item *item)
 
 		j->deliver(j, item);
 		bytes += item->value.bytes;
-		if (bytes >= BATCH_BYTES_MAX)
+		if (bytes >= QUEUE_BATCH_BYTES_MAX)
 			q->taken = 0;
 	}
 	if (q->taken > 0)
@@ -548,8 +581,8 @@ static void run_jobs(struct queue *q, struct item *item)
 	uint32_t count = 0;
 	size_t bytes = 0;
 
-	while (count < q->taken && bytes < BATCH_BYTES_MAX && item->work < BATCH_WORK_MAX &&
-	       may_follow(j, item)) {
+	while (count < q->taken && bytes < QUEUE_BATCH_BYTES_MAX &&
+	       item->work < QUEUE_BATCH_WORK_MAX && may_follow(j, item)) {
 		struct job *next = j->next;
 		uint32_t changes = item->changes;
 		struct text key = item->key;
@@ -593,7 +626,7 @@ static void begin(struct queue *q)
 {
 	struct item item;
 
-	q->taken = min_u32(q->count, q->one_by_one ? 1 : BATCH_JOBS_MAX);
+	q->taken = min_u32(q->count, q->one_by_one ? 1 : QUEUE_BATCH_JOBS_MAX);
 	if (q->first->deliver) {
 		read_item(q, ITEM_VALUE);
 		return;

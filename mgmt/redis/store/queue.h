@@ -24,6 +24,10 @@
 #include "mgmt/redis/store/outcome.h"
 #include "mgmt/redis/store/turn.h"
 
+#define QUEUE_BATCH_JOBS_MAX  4096u
+#define QUEUE_BATCH_BYTES_MAX (4u << 20) /* reply bytes, so that clients can read in between */
+#define QUEUE_BATCH_WORK_MAX  (8u << 20) /* item.work, so that other keys are served in between */
+
 /* The queue owns a job from queue_add() until it calls `done`. */
 struct job {
 	/*
@@ -86,6 +90,18 @@ void queue_add_named(struct queues *all, struct text name, struct job *j);
  * BACKEND_URGENT_MAX keys may be used this way.
  */
 void queue_add_urgent(struct queues *all, struct text name, struct job *j);
+
+struct queue_hold {
+	void (*held)(struct queue_hold *hold);
+	struct queue *queue;
+};
+
+/*
+ * Pause a key's queue after at most one more batch, and call `held`, possibly before this returns.
+ * Call queue_release() after that. A key has one hold at a time, and a job must not request one.
+ */
+void queue_hold(struct queues *all, struct text name, struct queue_hold *hold);
+void queue_release(struct queue_hold *hold);
 
 /* Start the ready queues. Deferring this step lets jobs that arrive together share a batch. */
 void queue_run(struct queues *all);

@@ -20,6 +20,7 @@ struct operation {
 	size_t buf_bytes;
 	bool is_scan, is_done;
 	struct client_scan scan;
+	struct txn *txn;
 	uint64_t not_before_ns;
 	struct cairn_result result;
 };
@@ -213,6 +214,81 @@ static void scan(struct rig *r, struct operation *o)
 	memcpy(o->result.value, answer.value, answer.bytes);
 }
 
+/* ---- transactions, which take effect in one step ---- */
+
+static struct text name_of(const struct txn_key *k)
+{
+	return (struct text) { k->key, k->key_bytes };
+}
+
+static enum cairn_status decide(struct rig *r, struct txn *t)
+{
+	size_t bytes = 0;
+
+	for (struct txn_key *k = t->keys; k < t->keys + t->key_count; k++) {
+		const struct rig_key *stored = rig_find(r, name_of(k));
+
+		*k = (struct txn_key) { k->key, k->key_bytes, .access = k->access };
+		if (!stored || !(k->access & (TXN_STAT | TXN_READ)))
+			continue;
+		k->exists = true;
+		k->version = (struct op_ts) { stored->version, writer_make(1, 1) };
+		k->ttl_ms = stored->due_ms ? stored->due_ms - now_ms(r) : 0;
+		k->value = stored->value.data;
+		k->value_bytes = k->access & TXN_READ ? (uint32_t)stored->value.bytes : 0;
+		bytes += k->value_bytes;
+	}
+	return bytes > t->read_bytes_max ? CAIRN_TOO_LARGE : (enum cairn_status)t->decide(t);
+}
+
+static void apply(struct rig *r, const struct txn_key *k)
+{
+	const struct txn_write *w = &k->write;
+	struct operation o = { .op = { .kind = CAIRN_EDIT,
+				       .expiry = (enum cairn_expiry)w->timing,
+				       .time_ns = w->ms * ALARM_MS } };
+
+	must(k->access & TXN_WRITE);
+	o.op.change = w->change == TXN_PUT ? CAIRN_CHANGE_PUT : CAIRN_CHANGE_NONE;
+	if (w->change != TXN_TOUCH && w->timing == EDIT_CLEAR)
+		o.op.kind = w->change == TXN_PUT ? CAIRN_PUT : CAIRN_DEL;
+	buffer_add(&o.key, name_of(k));
+	if (w->change == TXN_PUT)
+		buffer_add(&o.value, (struct text) { w->value, w->value_bytes });
+	must(update(r, &o, rig_find(r, name_of(k))) == CAIRN_OK || w->change == TXN_DELETE);
+	buffer_free(&o.key);
+	buffer_free(&o.value);
+}
+
+static enum cairn_status transact(struct rig *r, struct txn *t)
+{
+	bool locks = t->record_bytes > 0;
+
+	if (r->lacks_txns)
+		return CAIRN_OLD_RELEASE;
+	if (locks && (r->is_full || r->key_count + t->key_count > RIG_KEYS_MAX))
+		return CAIRN_NO_SPACE;
+	if (r->record_bytes_max != 0 && t->record_bytes > r->record_bytes_max)
+		return CAIRN_TOO_LARGE;
+	enum cairn_status status = decide(r, t);
+
+	if (status != CAIRN_OK || !locks)
+		return status;
+	if (r->updates_end != CAIRN_OK)
+		return r->updates_end;
+	bool is_unknown = rng_below(&r->rng, 100) < r->unknown_percent;
+
+	if (is_unknown && rng_below(&r->rng, 2))
+		return CAIRN_UNKNOWN;
+	r->count.commits++;
+	for (const struct txn_key *k = t->keys; k < t->keys + t->key_count; k++)
+		if (k->write.change != TXN_UNCHANGED)
+			apply(r, k);
+	return is_unknown ? CAIRN_UNKNOWN : CAIRN_OK;
+}
+
+/* ---- operations ---- */
+
 static void execute(struct rig *r, struct operation *o)
 {
 	struct rig_key *k = rig_find(r, buffer_text(&o->key));
@@ -223,6 +299,8 @@ static void execute(struct rig *r, struct operation *o)
 	if (o->waiter && (is_down || rng_below(&r->rng, 100) < r->refused_percent))
 		o->result.status =
 			is_down || rng_below(&r->rng, 2) ? CAIRN_NOT_SERVING : CAIRN_BUSY;
+	else if (o->txn)
+		o->result.status = transact(r, o->txn);
 	else if (o->is_scan)
 		scan(r, o);
 	else if (reads)
@@ -242,13 +320,15 @@ static void destroy(struct operation *o)
 static void resume(struct rig *r, struct operation *o)
 {
 	struct backend_waiter *waiter = o->waiter;
-	bool updates = !o->is_scan && o->op.kind != CAIRN_GET && o->op.kind != CAIRN_TTL;
+	bool updates = !o->is_scan && !o->txn && o->op.kind != CAIRN_GET && o->op.kind != CAIRN_TTL;
 
 	if (waiter && updates && rng_below(&r->rng, 100) < r->unknown_percent) {
 		o->waiter = NULL;
 		o->is_done |= rng_below(&r->rng, 2);
 		o->not_before_ns = r->now_ns + rng_below(&r->rng, 30) * ALARM_MS;
 		waiter->done(waiter, &(struct cairn_result) { .status = CAIRN_UNKNOWN });
+	} else if (!o->is_done && o->txn && rng_below(&r->rng, 4) == 0) {
+		decide(r, o->txn); /* an attempt that aborts */
 	} else if (!o->is_done) {
 		execute(r, o);
 	} else {
@@ -287,6 +367,14 @@ void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t bu
 	buffer_add(&o->key, (struct text) { op->key.data, op->key.bytes });
 	if (op->value.bytes > 0)
 		buffer_add(&o->value, (struct text) { op->value.data, op->value.bytes });
+}
+
+void backend_txn(struct backend *b, struct txn *t, bool is_short_read, struct backend_waiter *w)
+{
+	must(t->key_count >= 2 && t->key_count <= TXN_KEYS_MAX);
+	for (const struct txn_key *k = t->keys; k < t->keys + t->key_count; k++)
+		must(!(k->access & TXN_WRITE) || (t->record_bytes > 0 && !is_short_read));
+	operation_new(b, w)->txn = t;
 }
 
 void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,

@@ -262,18 +262,19 @@ static void test_replies_tell_what_was_done(void **state)
 	rig_run(rig, 1000);
 	talk(&a, "set k 1", "+OK");
 	rig->updates_end = CAIRN_UNKNOWN;
-	talk(&a, "incr k;get k;ping;mset x 1 y 2;rename k l",
-	     "-UNKNOWN;-TRYAGAIN;+PONG;-UNKNOWN;-UNKNOWN");
+	talk(&a, "incr k;get k;ping", "-UNKNOWN;-TRYAGAIN;+PONG");
+	talk(&a, "mset x 1 y 2;get x;rename k l", "-UNKNOWN;-TRYAGAIN;-UNKNOWN");
 	rig->updates_end = CAIRN_NO_SPACE;
 	talk(&a, "set k 2;get k", "-OOM;$1 1");
 	rig->updates_end = CAIRN_NOT_SERVING;
 	uint64_t began_ns = rig->now_ns;
 
-	talk(&a, "set k 2;set l 2", "-CLUSTERDOWN;-CLUSTERDOWN");
+	talk(&a, "set k 2;set l 2", "-CLUSTERDOWN;-TRYAGAIN");
 	assert_in_range(rig->now_ns - began_ns, 500 * ALARM_MS, 900 * ALARM_MS);
 	talk(&a, "multi;get k;set l 2;exec", "+OK;+QUEUED;+QUEUED;-CLUSTERDOWN");
 	/* The first step is done: "send it again" would do it twice. */
 	rig->updates_end = CAIRN_OK;
+	rig->lacks_txns = true;
 	say(&a, "multi;incr n;incr m;exec");
 	while (!rig_find(rig, text_of("n")))
 		rig_step(rig);
@@ -290,14 +291,14 @@ static void test_watch(void **state)
 	talk(&b, "set k 1", "+OK");
 	talk(&a, "multi;incr k;publish c m;exec;get k", "+OK;+QUEUED;+QUEUED;*-1;$1 1");
 	talk(&a, "watch k;multi;publish c m;incr k;exec", "+OK;+OK;+QUEUED;+QUEUED;*2 :0 :2");
-	talk(&a, "watch k;multi;incr other;exec", "+OK;+OK;+QUEUED;-EXECABORT");
-	talk(&a, "watch k;watch l;multi;incr k;exec;get k",
-	     "+OK;-ERR WATCH takes;+OK;+QUEUED;*-1;$1 2");
-	talk(&a, "watch k;set k 2;watch l;multi;incr l;exec;get l",
+	talk(&a, "watch k;multi;incr other;exec", "+OK;+OK;+QUEUED;*1 :1");
+	talk(&a, "watch k;watch l k;multi;incr k;exec", "+OK;+OK;+OK;+QUEUED;*1 :3");
+	talk(&a, "watch k;set k 2;watch l k;multi;incr l;exec;get l",
 	     "+OK;+OK;+OK;+OK;+QUEUED;*-1;$-1");
+	talk(&a, "watch k l;set l 1;multi;exec", "+OK;+OK;+OK;*-1");
 	rig->gateway[0].settings.one_key = true;
 	talk(&a, "mset k 1 l 1;mset k 1 k 2;del x y;multi;get k;get l;exec",
-	     "-ERR non-atomic;+OK;:0;+OK;+QUEUED;+QUEUED;-EXECABORT");
+	     "-ERR multi-key;+OK;:0;+OK;+QUEUED;+QUEUED;-EXECABORT");
 }
 
 static void test_rights_hold_everywhere_at_once(void **state)

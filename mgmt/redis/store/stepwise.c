@@ -1,23 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/redis/gateway/multi_key.h"
+#include "mgmt/redis/store/stepwise.h"
 
 #include <stdlib.h>
 
-#include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/store/executor.h"
 
 #define PAUSE_NS (4 * ALARM_MS) /* maximum random backoff after a conflict */
 
 struct slot {
 	struct job job;
-	struct multi_key *parent;
-	struct key key;
+	struct stepwise *parent;
+	struct task_key *key;
 	struct item before, after;
 	struct cairn_version version; /* the version read, and later the version written */
 	bool was_same;
 };
 
-struct multi_key {
-	struct request *request;
+struct stepwise {
+	struct task *task;
+	struct queues *queues;
+	struct account memory; /* the new values */
+	bool is_full, changed;
 	size_t bytes;
 	uint32_t count;	  /* number of distinct keys */
 	uint32_t pending; /* reads in flight */
@@ -25,33 +28,33 @@ struct multi_key {
 	enum outcome outcome;
 	uint64_t began_ns;
 	struct alarm pause;
-	struct item **item;  /* one per key argument */
 	struct slot **order; /* the modified keys, in write order */
 	struct slot slot[];
 };
 
-static int64_t now_ms(const struct multi_key *s)
+static int64_t now_ms(const struct stepwise *s)
 {
-	return s->request->gateway->alarms.unix_us / 1000;
+	return s->queues->alarms->unix_us / 1000;
 }
 
 static void add(struct slot *slot, size_t (*run)(struct job *, struct item *),
 		void (*done)(struct job *, enum outcome))
 {
 	slot->job = (struct job) { .run = run, .done = done, .needs_version = true };
-	queue_add(&slot->parent->request->gateway->queues, slot->key, &slot->job);
+	queue_add(slot->parent->queues, slot->key->key, &slot->job);
 }
 
-static void finish(struct multi_key *s, enum outcome outcome)
+static void finish(struct stepwise *s, enum outcome outcome)
 {
-	struct request *r = s->request;
+	struct task *t = s->task;
 
+	outcome = outcome_after(outcome, s->changed);
 	for (uint32_t i = 0; i < s->count; i++) {
 		item_free(&s->slot[i].before);
 		item_free(&s->slot[i].after);
 	}
-	buffer_release(&r->connection->account, s, s->bytes);
-	request_finish(r, outcome_after(outcome, r->changed));
+	buffer_release(t->account, s, s->bytes);
+	t->done(t, outcome);
 }
 
 /* ---- rollback ---- */
@@ -70,7 +73,7 @@ static size_t undo_run(struct job *j, struct item *item)
 	return 0;
 }
 
-static void undo(struct multi_key *s);
+static void undo(struct stepwise *s);
 
 static void undo_done(struct job *j, enum outcome outcome)
 {
@@ -85,16 +88,19 @@ static void undo_done(struct job *j, enum outcome outcome)
 		finish(slot->parent, outcome);
 }
 
-static void undo(struct multi_key *s)
+static void undo(struct stepwise *s)
 {
-	struct gateway *g = s->request->gateway;
+	struct queues *all = s->queues;
+	uint64_t now_ns = all->alarms->now_ns;
 
 	if (s->written > 0)
 		add(s->order[--s->written], undo_run, undo_done);
 	else if (s->outcome != OUTCOME_OK)
 		finish(s, s->outcome);
-	else if (g->alarms.now_ns - s->began_ns < g->queues.timeout_ns / 2)
-		alarm_set(&g->alarms, &s->pause, gateway_random(g) % PAUSE_NS);
+	else if (now_ns - s->began_ns < all->timeout_ns / 2)
+		alarm_set(all->alarms, &s->pause,
+			  text_hash(text_of("pause"), all->by_name.seed + now_ns + s->began_ns) %
+				  PAUSE_NS);
 	else
 		finish(s, OUTCOME_BUSY);
 }
@@ -118,12 +124,12 @@ static size_t write_run(struct job *j, struct item *item)
 	return 0;
 }
 
-static void write_next(struct multi_key *s);
+static void write_next(struct stepwise *s);
 
 static void write_done(struct job *j, enum outcome outcome)
 {
 	struct slot *slot = CONTAINER(j, struct slot, job);
-	struct multi_key *s = slot->parent;
+	struct stepwise *s = slot->parent;
 
 	if (outcome != OUTCOME_OK) {
 		finish(s, outcome);
@@ -131,13 +137,13 @@ static void write_done(struct job *j, enum outcome outcome)
 		undo(s);
 	} else {
 		slot->version = slot->after.exists ? j->version : (struct cairn_version) { 0 };
-		s->request->changed = true;
+		s->changed = true;
 		s->written++;
 		write_next(s);
 	}
 }
 
-static void write_next(struct multi_key *s)
+static void write_next(struct stepwise *s)
 {
 	if (s->written == s->to_write)
 		finish(s, OUTCOME_OK);
@@ -152,31 +158,47 @@ static int compare(const void *first, const void *second)
 
 	if (a->after.exists != b->after.exists)
 		return a->after.exists ? -1 : 1;
-	if (a->key.text.bytes != b->key.text.bytes)
-		return a->key.text.bytes < b->key.text.bytes ? -1 : 1;
-	return memcmp(a->key.text.data, b->key.text.data, a->key.text.bytes);
+	if (a->key->key.text.bytes != b->key->key.text.bytes)
+		return a->key->key.text.bytes < b->key->key.text.bytes ? -1 : 1;
+	return memcmp(a->key->key.text.data, b->key->key.text.data, a->key->key.text.bytes);
 }
 
-static void run(struct multi_key *s)
+static bool grows(const struct slot *slot)
+{
+	return slot->after.exists &&
+	       (!slot->before.exists || slot->after.value.bytes > slot->before.value.bytes);
+}
+
+static void run(struct stepwise *s)
 {
 	for (struct slot *slot = s->slot; slot < s->slot + s->count; slot++) {
 		struct item *after = &slot->after;
 
 		item_free(after);
-		item_init(after);
+		task_init_item(s->task->executor, after);
+		slot->key->item = after;
 		after->known = ITEM_VALUE;
 		after->exists = after->existed = slot->before.exists;
 		after->type = slot->before.type;
 		after->value = slot->before.value;
 		after->left_ms = item_left_ms(&slot->before, now_ms(s));
 	}
-	request_run(s->request, NULL, s->item);
+	task_run(s->task);
+	enum outcome outcome = task_has_memory(s->task) ? OUTCOME_OK : OUTCOME_OVER_LIMIT;
+
 	s->to_write = s->written = 0;
-	for (uint32_t i = 0; i < s->count; i++)
-		if (item_differs(&s->slot[i].after))
-			s->order[s->to_write++] = &s->slot[i];
+	for (struct slot *slot = s->slot; slot < s->slot + s->count; slot++) {
+		buffer_transfer(&slot->after.own, &s->memory);
+		if (item_differs(&slot->after))
+			s->order[s->to_write++] = slot;
+		if (s->is_full && grows(slot))
+			outcome = OUTCOME_FULL;
+	}
 	qsort(s->order, s->to_write, sizeof(struct slot *), compare);
-	write_next(s);
+	if (outcome == OUTCOME_OK)
+		write_next(s);
+	else
+		finish(s, outcome);
 }
 
 /* ---- reading ---- */
@@ -184,10 +206,10 @@ static void run(struct multi_key *s)
 static size_t read_run(struct job *j, struct item *item)
 {
 	struct slot *slot = CONTAINER(j, struct slot, job);
-	struct multi_key *s = slot->parent;
+	struct stepwise *s = slot->parent;
 
 	slot->version = item_version(item);
-	if (buffer_may_grow(&s->request->connection->account, item_value(item).bytes))
+	if (buffer_may_grow(s->task->account, item_value(item).bytes))
 		item_assign(&slot->before, item, now_ms(s));
 	else
 		s->outcome = OUTCOME_TOO_LARGE;
@@ -196,7 +218,7 @@ static size_t read_run(struct job *j, struct item *item)
 
 static void read_done(struct job *j, enum outcome outcome)
 {
-	struct multi_key *s = CONTAINER(j, struct slot, job)->parent;
+	struct stepwise *s = CONTAINER(j, struct slot, job)->parent;
 
 	if (outcome != OUTCOME_OK)
 		s->outcome = outcome;
@@ -210,48 +232,34 @@ static void read_done(struct job *j, enum outcome outcome)
 
 static void read_all(struct alarm *t)
 {
-	struct multi_key *s = CONTAINER(t, struct multi_key, pause);
+	struct stepwise *s = CONTAINER(t, struct stepwise, pause);
 
 	s->pending = s->count;
 	for (uint32_t i = 0; i < s->count; i++)
 		add(&s->slot[i], read_run, read_done);
 }
 
-static struct slot *slot_of(struct multi_key *s, struct key key)
+void stepwise_start(struct task *t, bool is_full)
 {
+	uint32_t count = task_key_count(t);
+	size_t bytes =
+		sizeof(struct stepwise) + count * (sizeof(struct slot) + sizeof(struct slot *));
+	struct stepwise *s = buffer_alloc(t->account, bytes);
 	struct slot *slot = s->slot;
 
-	while (slot < s->slot + s->count && !layout_same_key(slot->key, key))
-		slot++;
-	if (slot < s->slot + s->count)
-		return slot;
-	*slot = (struct slot) { .parent = s, .key = key };
-	item_init(&slot->before);
-	slot->before.own.account = &s->request->connection->account;
-	s->count++;
-	return slot;
-}
-
-void multi_key_begin(struct request *r)
-{
-	size_t each = sizeof(struct slot) + sizeof(struct item *) + sizeof(struct slot *);
-	size_t bytes = sizeof(struct multi_key) + r->key_count * each;
-
-	if (r->key_count > MULTI_KEY_MAX) {
-		reply_error(&r->reply, "ERR '%s' has %u keys; the maximum is %u", r->command->name,
-			    r->key_count, MULTI_KEY_MAX);
-		request_finish(r, OUTCOME_OK);
-		return;
+	*s = (struct stepwise) { .task = t,
+				 .queues = t->executor->queues,
+				 .memory.parent = t->account,
+				 .is_full = is_full,
+				 .bytes = bytes,
+				 .count = count,
+				 .began_ns = t->executor->queues->alarms->now_ns,
+				 .order = (struct slot **)(s->slot + count) };
+	for (struct task_key *k = t->keys; k; k = k->next, slot++) {
+		*slot = (struct slot) { .parent = s, .key = k };
+		item_init(&slot->before);
+		slot->before.own.account = t->account;
 	}
-	struct multi_key *s = buffer_alloc(&r->connection->account, bytes);
-
-	*s = (struct multi_key) { .request = r,
-				  .bytes = bytes,
-				  .began_ns = r->gateway->alarms.now_ns };
-	s->item = (struct item **)(s->slot + r->key_count);
-	s->order = (struct slot **)(s->item + r->key_count);
-	for (uint32_t i = 0; i < r->key_count; i++)
-		s->item[i] = &slot_of(s, request_key(r, i))->after;
 	alarm_init(&s->pause, read_all);
 	read_all(&s->pause);
 }

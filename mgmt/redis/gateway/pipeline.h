@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * pipeline.h: decides when a connection's admitted data commands start.
+ *
+ * Consecutive reads run concurrently, in order for each key. A write waits for all earlier
+ * commands, and later commands wait for it. Writes that are waiting commit together (sequence.h),
+ * including a few reads between them. With [redis] pipeline = "by-key", single-key writes are
+ * treated as reads.
+ *
+ * A write that timed out is missing, or may take effect later. The writes behind it are therefore
+ * refused until the connection has no unanswered input.
+ */
+#ifndef CAIRN_MGMT_REDIS_GATEWAY_PIPELINE_H
+#define CAIRN_MGMT_REDIS_GATEWAY_PIPELINE_H
+
+#include "mgmt/redis/gateway/request.h"
+
+/* Commands may overlap if one mechanism orders them by key: the key queues or the executor. */
+enum pipeline_lane { PIPELINE_ALONE, PIPELINE_QUEUES, PIPELINE_SNAPSHOTS };
+
+/* A zeroed pipeline is empty. */
+struct pipeline {
+	struct request *waiting; /* the first request in flight that has not started, or NULL */
+	enum pipeline_lane lane; /* of the requests before it */
+	bool one_queue;		 /* all requests in flight are in the same key's queue */
+	bool is_broken;		 /* a write has timed out */
+};
+
+/* Start the connection's newest request, or leave it to pipeline_run(). */
+void pipeline_add(struct request *r);
+
+/* Start the waiting requests whose turn has come. */
+void pipeline_run(struct connection *c);
+
+/* Report a request whose outcome is a failure. */
+void pipeline_note_failure(const struct request *r);
+
+/* Accept writes again if all input has been answered. */
+void pipeline_recover(struct connection *c);
+
+/* Return true if the request must fail with OUTCOME_SKIPPED. */
+bool pipeline_skips(const struct request *r);
+
+#endif

@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/scope.h"
+
+#include "mgmt/redis/gateway/gateway.h"
+
+#define UNUSED_STARTS_MAX 4u /* after which an undeclared key leaves the task */
+
+struct scope_key {
+	struct scope_key *next; /* in scope.used */
+	struct item *item;	/* NULL unless the current script has used the key */
+	bool is_declared;
+	bool may_write;	     /* when the task started */
+	uint32_t used_start; /* the last start in which a script used the key */
+	struct item before_run, before_script, stand_in;
+};
+
+struct scope_listing {
+	struct scope_listing *next;
+	uint8_t db;
+	struct buffer pattern;
+	struct buffer reply; /* of KEYS; empty until it has run */
+};
+
+static struct scope_key *attach(struct scope *s, struct task_key *k)
+{
+	struct scope_key *own = buffer_alloc(s->task->account, sizeof(*own));
+
+	*own = (struct scope_key) { .may_write = k->use.writes };
+	k->context = own;
+	k->use.needs = ITEM_VALUE;
+	return own;
+}
+
+void scope_init(struct scope *s, struct task *t, uint64_t random)
+{
+	*s = (struct scope) { .task = t, .random = random, .messages.account = t->account };
+	for (struct task_key *k = t->keys; k; k = k->next)
+		attach(s, k)->is_declared = true;
+}
+
+void scope_free(struct scope *s)
+{
+	for (struct task_key *k = s->task->keys; k; k = k->next)
+		buffer_release(s->task->account, k->context, sizeof(struct scope_key));
+	for (struct scope_listing *l = s->listings, *next; l; l = next) {
+		next = l->next;
+		buffer_free(&l->pattern);
+		buffer_free(&l->reply);
+		buffer_release(s->task->account, l, sizeof(*l));
+	}
+	buffer_free(&s->messages);
+	*s = (struct scope) { 0 };
+}
+
+void scope_restart(struct scope *s)
+{
+	s->starts++;
+	for (struct task_key **link = &s->task->keys; *link;) {
+		struct scope_key *own = (*link)->context;
+
+		own->may_write = (*link)->use.writes;
+		if (own->is_declared || s->starts - own->used_start <= UNUSED_STARTS_MAX) {
+			link = &(*link)->next;
+			continue;
+		}
+		buffer_release(s->task->account, own, sizeof(*own));
+		task_remove(s->task, link);
+	}
+}
+
+/* ---- runs ---- */
+
+static void init_stand_in(struct scope *s, struct scope_key *own)
+{
+	task_init_item(s->task->executor, &own->stand_in);
+	own->stand_in.known = ITEM_VALUE;
+}
+
+bool scope_begin_run(struct scope *s)
+{
+	struct item *first = s->task->keys ? s->task->keys->item : NULL;
+
+	if (first && first->known != ITEM_VALUE) { /* a queue's trial run on a guess */
+		first->relied = ITEM_VALUE;
+		return false;
+	}
+	if (s->starts == 0)
+		s->now_us = s->task->executor->queues->alarms->unix_us;
+	s->is_incomplete = s->is_overfull = false;
+	s->messages.bytes = s->work = 0;
+	for (struct task_key *k = s->task->keys; k; k = k->next) {
+		struct scope_key *own = k->context;
+
+		if (k->item)
+			item_save(k->item, &own->before_run);
+		else
+			init_stand_in(s, own);
+	}
+	return true;
+}
+
+void scope_end_run(struct scope *s)
+{
+	for (struct task_key *k = s->task->keys; k; k = k->next) {
+		struct scope_key *own = k->context;
+
+		if (!k->item)
+			item_free(&own->stand_in);
+		else if (s->is_incomplete || s->is_overfull || s->task->is_oversized)
+			item_restore(k->item, &own->before_run);
+		else
+			item_keep(k->item, &own->before_run);
+	}
+	if (s->task->keys && s->task->keys->item)
+		s->task->keys->item->work += s->work;
+}
+
+void scope_call(struct scope *s, struct request *r, struct call *call)
+{
+	buffer_add_field(&s->messages, text_of(""));
+	s->messages_at = s->messages.bytes;
+	s->request = r;
+	call->scope = s;
+	call->now_us = s->now_us;
+	call->random = s->random + s->messages_at;
+	r->command->run(call);
+	store_u32(s->messages.data + s->messages_at - sizeof(uint32_t),
+		  (uint32_t)(s->messages.bytes - s->messages_at));
+	for (; s->used; s->used = s->used->next) {
+		item_keep(s->used->item, &s->used->before_script);
+		s->used->item = NULL;
+	}
+}
+
+struct item *scope_item(struct scope *s, struct key key, bool writes)
+{
+	struct task_key *k = task_find(s->task, key);
+
+	if (!task_has_memory(s->task) || (!k && task_key_count(s->task) == TASK_KEYS_MAX)) {
+		s->is_overfull = true;
+		return NULL;
+	}
+	if (!k) {
+		k = task_add(s->task, key, (struct task_use) { 0 });
+		init_stand_in(s, attach(s, k));
+	}
+	struct scope_key *own = k->context;
+
+	k->use.writes |= writes;
+	s->is_incomplete |= !k->item || (writes && !own->may_write);
+	own->used_start = s->starts;
+	if (!own->item) {
+		own->item = k->item ? k->item : &own->stand_in;
+		own->next = s->used;
+		s->used = own;
+		item_save(own->item, &own->before_script);
+	}
+	return own->item;
+}
+
+void scope_discard(struct scope *s)
+{
+	for (struct scope_key *own = s->used; own; own = own->next) {
+		item_restore(own->item, &own->before_script);
+		item_save(own->item, &own->before_script);
+	}
+	s->messages.bytes = s->messages_at;
+}
+
+void scope_publish(struct scope *s, struct text channel, struct text message)
+{
+	if (s->messages.bytes > REPLY_BYTES_MAX) {
+		s->is_overfull = true;
+		return;
+	}
+	buffer_add_field(&s->messages, channel);
+	buffer_add_field(&s->messages, message);
+}
+
+void scope_add_work(struct scope *s, size_t ns)
+{
+	s->work += ns;
+}
+
+/* ---- key listings ---- */
+
+static struct scope_listing *listing_of(struct scope *s, uint8_t db, struct text pattern)
+{
+	struct account *account = s->task->account;
+	struct scope_listing *l = s->listings;
+
+	while (l && (l->db != db || !text_equal(buffer_text(&l->pattern), pattern)))
+		l = l->next;
+	if (l)
+		return l;
+	l = buffer_alloc(account, sizeof(*l));
+	*l = (struct scope_listing) { .next = s->listings, .db = db, .pattern.account = account };
+	buffer_add(&l->pattern, pattern);
+	s->listings = l;
+	return l;
+}
+
+static struct scope_listing *first_missing(const struct scope *s)
+{
+	struct scope_listing *l = s->listings;
+
+	while (l && l->reply.data)
+		l = l->next;
+	return l;
+}
+
+struct request *scope_missing_listing(const struct scope *s, struct connection *c)
+{
+	const struct scope_listing *l = first_missing(s);
+
+	if (!l)
+		return NULL;
+	return request_from_argv(c, l->db,
+				 (struct text[]) { text_of("keys"), buffer_text(&l->pattern) }, 2);
+}
+
+void scope_add_listing(struct scope *s, struct request *keys)
+{
+	first_missing(s)->reply = keys->reply.out;
+	keys->reply = reply_temporary(&keys->reply);
+}
+
+/* Remove one bulk string from a reply that the gateway has encoded. */
+static struct text take_bulk(struct text *rest)
+{
+	struct text head = text_split(rest, '\n');
+	int64_t bytes = 0;
+
+	text_integer((struct text) { head.data + 1, head.bytes - 2 }, &bytes);
+	struct text bulk = { rest->data, (size_t)bytes };
+
+	*rest = text_from(*rest, bulk.bytes + 2);
+	return bulk;
+}
+
+bool scope_keys(struct scope *s, uint8_t db, struct text pattern, struct buffer *out)
+{
+	const struct user *user = s->request->connection->user;
+	struct text rest = buffer_text(&listing_of(s, db, pattern)->reply);
+
+	if (rest.bytes == 0) {
+		s->is_incomplete = true;
+		return false;
+	}
+	for (text_split(&rest, '\n'); rest.bytes > 0;) {
+		struct key key = { take_bulk(&rest), db };
+		const struct task_key *k = task_find(s->task, key);
+
+		if (!k || !k->item)
+			buffer_add_field(out, key.text);
+	}
+	for (struct task_key *k = s->task->keys; k && k->item; k = k->next) {
+		if (k->key.db != db || !text_matches(pattern, k->key.text) || !user ||
+		    !user_may_use(user, k->key.text, false))
+			continue;
+		((struct scope_key *)k->context)->used_start = s->starts;
+		if (item_exists(k->item, true))
+			buffer_add_field(out, k->key.text);
+	}
+	return true;
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * executor.h: runs tasks with several keys as cluster transactions.
+ *
+ * The tasks of one gateway never compete for a lock in the cluster. They wait in order of arrival
+ * at one gate per key, and tasks that had to wait for each other share a transaction. A transaction
+ * also holds its keys' queues, so it alternates with the batches of single-key jobs.
+ *
+ * A task enters all of its gates in one step, and queues never wait for gates, so there is no
+ * deadlock.
+ */
+#ifndef CAIRN_MGMT_REDIS_STORE_EXECUTOR_H
+#define CAIRN_MGMT_REDIS_STORE_EXECUTOR_H
+
+#include "mgmt/redis/store/task.h"
+
+struct executor {
+	struct queues *queues;
+	struct table gates;
+	struct list candidates; /* tasks that may be able to start */
+	size_t load;		/* bounds the memory of the transactions in flight */
+	uint64_t old_until_ns;	/* until then, assume that a node lacks transactions */
+	struct account items;	/* the values that the current run has built */
+	struct buffer values;	/* the encoded writes of the last run */
+	struct {
+		uint64_t transactions, snapshots;
+	} count;
+};
+
+void executor_init(struct executor *e, struct queues *queues);
+
+/* No task may be in flight. */
+void executor_free(struct executor *e);
+
+/* For task_start(). */
+void executor_add(struct executor *e, struct task *t);
+
+/* Start transactions. Deferring this step lets tasks that arrive together share one. */
+void executor_run(struct executor *e);
+bool executor_is_due(const struct executor *e);
+
+#endif
