@@ -158,6 +158,16 @@ kv_sources = files('kv/backup_directory.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_
   'kv/kv_endpoints.c', 'kv/kv_export.c', 'kv/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
   'kv/kv_pipe_open.c', 'kv/kv_record.c', 'kv/kv_restore.c', 'kv/kv_scan.c', 'kv/kv_signal.c',
   'kv/existing_keys.c', 'kv/redis_users.c')
+
+# Imports from Redis. Only the gateway's storage layout is taken from its library.
+redis_import_deps = [kv_text_dep, hiredis_dep, openssl_dep]
+redis_import_lib = static_library('redis_import', 'kv/rdb_server.c', 'kv/redis_copy.c',
+  'kv/redis_entry.c', 'kv/redis_import.c', 'kv/redis_info.c', 'kv/redis_link.c', 'kv/redis_scan.c',
+  'kv/redis_target.c', 'kv/redis_url.c',
+  objects: redis_lib.extract_objects('redis/store/layout.c', 'redis/resp/buffer.c',
+    'redis/resp/pool.c', 'redis/resp/text.c'),
+  dependencies: redis_import_deps, override_options: mgmt_options)
+redis_import_dep = declare_dependency(link_with: redis_import_lib, dependencies: redis_import_deps)
 cairnctl = executable('cairnctl',
   'cairnctl/audit.c', 'cairnctl/cluster.c', 'cairnctl/events.c', 'cairnctl/latency.c',
   'cairnctl/key_edit.c', 'cairnctl/keys.c', 'cairnctl/keys_client.c',
@@ -167,7 +177,7 @@ cairnctl = executable('cairnctl',
   'cairnctl/remote_serve.c', 'cairnctl/restart.c', 'cairnctl/status.c', 'cairnctl/support.c',
   'cairnctl/system.c', 'cairnctl/top.c', 'cairnctl/trace.c', 'cairnctl/restart_lock.c',
   'cairnctl/nic_status.c', '../dataplane/port/hugepage.c', kv_sources, lab_sources,
-  dependencies: [telemetry_dep, cairn_dep, kv_text_dep, nic_ids_dep, cli_dep],
+  dependencies: [telemetry_dep, cairn_dep, kv_text_dep, nic_ids_dep, redis_import_dep, cli_dep],
   install: true,
   override_options: mgmt_options)
 

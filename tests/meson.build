@@ -215,6 +215,8 @@ unit_tests = [
     'sources': files('../mgmt/kv/kv_pipe.c', '../mgmt/kv/kv_scan.c',
       '../mgmt/kv/kv_signal.c', '../mgmt/kv/existing_keys.c')},
   {'name': 'kv_source', 'deps': kv_text_dep},
+  {'name': 'import_redis', 'deps': [redis_import_dep, cli_dep],
+    'sources': files('../mgmt/kv/kv_signal.c')},
   {'name': 'kv_text', 'deps': kv_text_dep},
   {'name': 'toml', 'deps': mgmt_dep},
   {'name': 'backup', 'deps': mgmt_dep},

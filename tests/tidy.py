@@ -28,12 +28,13 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                         "rx": ["large", "service"]},
           "mgmt": {"common": [], "backup": [], "cli": ["common", "backup"],
                    "lab": ["common", "cli"],
-                   "kv": ["common", "cli", "lab"], "telemetry": ["common"],
-                   "cairnctl": ["common", "cli", "kv", "lab", "telemetry"],
+                   "telemetry": ["common"],
                    "cairnd": ["common", "telemetry"],
                    "cairnutil": ["common", "backup"], "dataplane": ["common"],
                    "redis/resp": [], "redis/data": ["redis/resp"], "redis/store": ["redis/data"],
-                   "redis/gateway": ["common", "redis/store"], "redis/server": ["redis/gateway"]}}
+                   "redis/gateway": ["common", "redis/store"], "redis/server": ["redis/gateway"],
+                   "kv": ["common", "cli", "lab", "redis/store"],
+                   "cairnctl": ["common", "cli", "kv", "lab", "telemetry"]}}
 # What the folders above may include of replication/, besides its door replica.h.
 OPEN = {"core", "membership"}
 # They read and write the records of raft shards without a replica.

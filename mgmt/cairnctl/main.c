@@ -274,6 +274,15 @@ static const struct ctl_option options_import[] = {
 	{"acked", "FILE", "append KEY<TAB>VALUE<TAB>VERSION of acknowledged records", 0},
 	{"retry", NULL, "retry records whose outcome is unknown", 0},
 	{"skip-large", NULL, "do not fail because of oversized records", 0},
+	{"dry-run", NULL, "Redis: report the keys that would be skipped; write nothing", 0},
+	{"skipped", "FILE", "Redis: append the skipped keys to FILE as JSON lines", 0},
+	{"db", "N", "Redis: import only this database (default: all)", 0},
+	{"into-db", "N", "Redis: store that database as database N, 0 to 15", 0},
+	{"prune", NULL, "Redis: delete the cluster's keys that the source lacks", 0},
+	{"cluster-node", NULL, "Redis: accept one primary of a Redis Cluster", 0},
+	{"cacert", "PEM", "Redis: trusted CA certificates (default: the system's)", 0},
+	{"cert", "PEM", "Redis: TLS client certificate", 0},
+	{"key", "PEM", "Redis: private key of the client certificate", 0},
 	{0},
 };
 static const struct ctl_option options_export[] = {
@@ -591,7 +600,7 @@ static const struct ctl_command commands[] = {
 	 "or expired key. Intermediate values may be skipped. The watch continues after\n"
 	 "node failures. With -o json, prints one object per line, including the version.",
 	 options_kv_watch, kv_watch, 1, 1, CTL_LOOKS},
-	{"kv import", "FILE|-", "Import records from a file or standard input",
+	{"kv import", "FILE|URL|-", "Import records from a file, standard input or Redis",
 	 "Reads KEY<TAB>VALUE lines or JSON, as printed by kv export. An ambiguous file is\n"
 	 "rejected, and the error suggests a --format.\n"
 	 "The formats are tsv, csv, json, md5sums, consul and etcd (the JSON exports of\n"
@@ -600,7 +609,15 @@ static const struct ctl_command commands[] = {
 	 "every byte literally.\n"
 	 "If a key appears twice, either value may win. Oversized records are reported and\n"
 	 "skipped. Records from a pipe are stored as they arrive. Prints record counts,\n"
-	 "and exits with 7 if any outcome is unknown or 1 if any record was not stored.",
+	 "and exits with 7 if any outcome is unknown or 1 if any record was not stored.\n"
+	 "\n"
+	 "From Redis or Valkey, copies strings, hashes and TTLs, overwriting existing\n"
+	 "keys, and then verifies the copy. The source is one of:\n"
+	 "  redis://[USER:PASSWORD@]HOST[:PORT][/DB]   (rediss:// for TLS)\n"
+	 "  unix://[USER:PASSWORD@]/PATH\n"
+	 "  an RDB file, which needs redis-server, valkey-server or CAIRN_REDIS_SERVER\n"
+	 "CAIRN_REDIS_USER and CAIRN_REDIS_PASSWORD supply missing credentials. Exits\n"
+	 "with 1 if any key was skipped, or 5 if verification found a difference.",
 	 options_import, kv_import, 1, 1, CTL_CHANGES},
 	{"kv list", "[PREFIX]", "List keys, one per line",
 	 "Keys are unordered. A key that exists throughout the scan is listed at least\n"

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/pidfd.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
@@ -18,6 +19,7 @@
 #include "mgmt/cairnctl/remote_scope.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/redis_url.h"
 #include "replication/core/base.h"
 
 #define COLUMNS	     80u
@@ -32,6 +34,7 @@
 struct remote {
 	const struct ctl_call *call;
 	const char *host;
+	struct redis_url source; /* if remote_scope_has_url() */
 	pid_t ssh;
 	int to, signals;
 	int input; /* -1: not asked for, or over */
@@ -289,6 +292,18 @@ static int look(struct remote *r, const char *path, uint32_t *ret_known)
 	return CTL_EXIT_OK;
 }
 
+/* Supply the credentials of an import from Redis as the remote command's input. */
+static int open_login(struct remote *r)
+{
+	r->input = memfd_create(REDIS_URL_LOGIN_INPUT, MFD_CLOEXEC);
+	bool ok =
+		r->input >= 0 && pwrite(r->input, &r->source.login, sizeof(r->source.login), 0) > 0;
+
+	r->credit = REMOTE_FRAME_WINDOW;
+	push_numbers(r, FRAME_OPENED, CHANNEL_INPUT, ok ? 0 : (uint32_t)errno, 0);
+	return CTL_EXIT_OK;
+}
+
 /* open_input: what the command line names, and nothing else. */
 static int open_input(struct remote *r, const char *path)
 {
@@ -297,6 +312,12 @@ static int open_input(struct remote *r, const char *path)
 	struct stat st;
 	int rc = CTL_EXIT_OK;
 
+	if (remote_scope_has_url(r->call) && strcmp(path, REDIS_URL_LOGIN_INPUT) == 0)
+		return open_login(r);
+	if (remote_scope_has_url(r->call))
+		return output_fail(
+			CTL_EXIT_UNREACHABLE, "CAIRN-0903", "upgrade Cairn on that machine",
+			"cairnctl on '%s' cannot import from Redis; nothing was done", r->host);
 	if (strcmp(path, "-") != 0 && (!named || strcmp(path, named) != 0)) {
 		push_numbers(r, FRAME_OPENED, CHANNEL_INPUT, EACCES, 0);
 		return CTL_EXIT_OK;
@@ -483,9 +504,10 @@ static bool add_word(struct words *w, const char *a, const char *b, const char *
 	return true;
 }
 
-/* spell: the command line again, without --host. */
-static bool spell(const struct ctl_call *call, struct words *w)
+/* Rebuild the command line without --host and without the credentials in a URL. */
+static bool spell(const struct remote *r, struct words *w)
 {
+	const struct ctl_call *call = r->call;
 	bool fits = add_word(w, call->command->path, "", "");
 	char *space = memchr(w->text, ' ', w->bytes);
 
@@ -499,6 +521,8 @@ static bool spell(const struct ctl_call *call, struct words *w)
 				(!o->value || add_word(w, call->value[i], "", ""));
 	}
 	fits &= add_word(w, "--", "", "");
+	if (remote_scope_has_url(call))
+		return fits && add_word(w, r->source.shown, "", "");
 	for (unsigned i = 0; i < call->argument_count; i++)
 		fits &= add_word(w, call->argument[i], "", "");
 	return fits;
@@ -553,12 +577,14 @@ int remote_run(const struct ctl_call *call, const char *host)
 
 	r.call = call;
 	r.host = host;
+	if (!rc && remote_scope_has_url(call))
+		rc = redis_url_parse(call->argument[0], &r.source);
 	if (rc)
 		return rc;
 	if (!*host || *host == '-')
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0901", "use [USER@]NAME, as for ssh",
 				   "'%s' is not a valid host name", host);
-	if (!spell(call, &words))
+	if (!spell(&r, &words))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0901", "shorten the command line",
 				   "the command line for '%s' exceeds %u bytes", host,
 				   REMOTE_FRAME_WORDS_MAX);

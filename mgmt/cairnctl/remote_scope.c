@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "mgmt/kv/redis_url.h"
 #include "replication/core/base.h"
 
 enum ctl_naming remote_scope_option(const struct ctl_option *option)
@@ -13,6 +14,10 @@ enum ctl_naming remote_scope_option(const struct ctl_option *option)
 	} table[] = {
 		{ "keys", "FILE", CTL_NAMES_INPUT },
 		{ "acked", "FILE", CTL_NAMES_FILE },
+		{ "skipped", "FILE", CTL_NAMES_FILE },
+		{ "cacert", "PEM", CTL_NAMES_MACHINE },
+		{ "cert", "PEM", CTL_NAMES_MACHINE },
+		{ "key", "PEM", CTL_NAMES_MACHINE },
 		{ "socket", "PATH", CTL_NAMES_MACHINE },
 		{ "file", "PATH", CTL_NAMES_MACHINE },
 		{ "dir", "DIR", CTL_NAMES_MACHINE },
@@ -41,6 +46,11 @@ const char *remote_scope_file(const struct ctl_call *call, enum ctl_naming namin
 	    strncmp(call->command->arguments, "FILE", 4) == 0)
 		return call->argument[0];
 	return NULL;
+}
+
+bool remote_scope_has_url(const struct ctl_call *call)
+{
+	return strcmp(call->command->path, "kv import") == 0 && redis_url_is(call->argument[0]);
 }
 
 static int check_option(const struct ctl_option *option, enum ctl_role role)
@@ -86,6 +96,11 @@ int remote_scope_check(const struct ctl_call *call, enum ctl_role role)
 		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905",
 				   "use a key with the operator role",
 				   "'%s' makes changes, but this SSH key is read-only", c->path);
+	if (role != CTL_ROLE_NONE && remote_scope_has_url(call))
+		return output_fail(
+			CTL_EXIT_DENIED, "CAIRN-0905",
+			"run the import on your own machine, with --endpoints instead of --host",
+			"this SSH key is not allowed to connect to other servers");
 	rc = check_files(call);
 	for (unsigned i = 0; !rc && i < call->option_count; i++)
 		rc = check_option(call->option[i], role);

@@ -28,6 +28,9 @@ enum ctl_naming remote_scope_option(const struct ctl_option *option);
 /* remote_scope_file: the path that the command line gives for that (INPUT or FILE); NULL: none. */
 const char *remote_scope_file(const struct ctl_call *call, enum ctl_naming naming);
 
+/* Return true if the command is an import from a URL, which may contain a password. */
+bool remote_scope_has_url(const struct ctl_call *call);
+
 /*
  * remote_scope_check: may it be run for another machine? CTL_EXIT_OK, or the exit code of its
  * error.

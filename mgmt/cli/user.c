@@ -13,6 +13,11 @@ void user_is_far(const struct user_far *far)
 	elsewhere = far;
 }
 
+bool user_is_remote(void)
+{
+	return elsewhere != NULL;
+}
+
 int user_open(const char *path, uint32_t *ret_known)
 {
 	int fd;

@@ -28,6 +28,9 @@ struct user_far {
 /* user_is_far: from now on; far stays the caller's. */
 void user_is_far(const struct user_far *far);
 
+/* Return true if the command was sent from another machine. */
+bool user_is_remote(void);
+
 /*
  * user_open: a file to read, "-" for standard input; a descriptor, or -1 and errno. One in the
  * life of a command. known: CTL_INPUT_*; 0 for a user who is here.

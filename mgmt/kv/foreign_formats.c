@@ -68,10 +68,33 @@ static const struct mark marks[] = {
 	    "export it: etcdctl get --prefix '' -w json; then --format etcd" } },
 };
 
+bool foreign_is_rdb(struct cairn_bytes start)
+{
+	const uint8_t *p = start.data;
+
+	/* The signature is followed by an opcode, which is not valid in UTF-8 text. */
+	return start.bytes > 9 && p[9] >= 0xf5 &&
+	       (memcmp(p, "REDIS0", 6) == 0 || memcmp(p, "VALKEY", 6) == 0);
+}
+
+bool foreign_is_aof_base(struct cairn_bytes start)
+{
+	static const char base[] = "\372\010aof-base\300\001";
+	static const char preamble[] = "\372\014aof-preamble\300\001";
+	size_t bytes = min_u64(start.bytes, LOOK_BYTES);
+
+	return memmem(start.data, bytes, base, sizeof(base) - 1) ||
+	       memmem(start.data, bytes, preamble, sizeof(preamble) - 1);
+}
+
 const struct foreign_file *foreign_file(struct cairn_bytes start)
 {
+	static const struct foreign_file rdb = { "an RDB file",
+						 "run cairnctl kv import FILE without --format" };
 	const char *p = start.data;
 
+	if (foreign_is_rdb(start))
+		return &rdb;
 	for (size_t i = 0; i < ARRAY_LEN(marks); i++) {
 		const struct mark *m = &marks[i];
 

@@ -16,6 +16,12 @@ struct foreign_file {
 /* Identify a binary format from the start of a file. Returns NULL if no signature matches. */
 const struct foreign_file *foreign_file(struct cairn_bytes start);
 
+/* Return true if a file starts like an RDB file of Redis or Valkey. */
+bool foreign_is_rdb(struct cairn_bytes start);
+
+/* Return true if an RDB file's header marks it as the first part of an append-only file. */
+bool foreign_is_aof_base(struct cairn_bytes start);
+
 /* Return true if the bytes include control characters and are not valid UTF-8. */
 bool foreign_is_binary(struct cairn_bytes b);
 

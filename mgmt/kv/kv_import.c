@@ -13,6 +13,8 @@
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/kv/kv_text.h"
+#include "mgmt/kv/redis_import.h"
+#include "mgmt/kv/redis_url.h"
 #include "mgmt/kv/redis_users.h"
 
 #define SILENCE_NS 10000000000ull
@@ -190,6 +192,9 @@ static int open_files(const struct ctl_call *call, struct import *im)
 	int rc = kv_open_source(call->argument[0], "--format", args_option(call, "format"), false,
 				&im->in);
 
+	if (rc || im->in.format.rdb)
+		return rc;
+	rc = redis_import_reject_options(call);
 	if (rc)
 		return rc;
 	im->acked = acked ? user_append(acked) : NULL;
@@ -207,6 +212,8 @@ int kv_import(const struct ctl_call *call)
 	uint64_t started;
 	int rc, code;
 
+	if (redis_url_is(call->argument[0]))
+		return redis_import(call, NULL);
 	*pipe = (struct kv_pipe) { .kind = CAIRN_PUT,
 				   .window = KV_PIPE_WINDOW,
 				   .retry_unknown = args_option(call, "retry") != NULL,
@@ -217,6 +224,11 @@ int kv_import(const struct ctl_call *call)
 	rc = kv_pipe_options(pipe, call);
 	if (!rc)
 		rc = open_files(call, &im);
+	if (!rc && im.in.format.rdb) {
+		rc = redis_import(call, &im.in.reader);
+		kv_close_source(&im.in);
+		return rc;
+	}
 	if (!rc)
 		rc = kv_pipe_connect(pipe, call);
 	if (!rc)

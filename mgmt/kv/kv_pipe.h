@@ -40,7 +40,7 @@ struct cairn_bytes kv_record_value(const struct kv_record *r, const struct cairn
 
 struct kv_pipe {
 	struct kv_target target;
-	enum cairn_kind kind; /* CAIRN_GET, CAIRN_PUT, CAIRN_CAS or CAIRN_DEL_VERSION */
+	enum cairn_kind kind; /* CAIRN_GET, CAIRN_TTL, CAIRN_PUT, CAIRN_CAS or CAIRN_DEL_VERSION */
 	uint32_t window;      /* operations in flight at most */
 	bool ordered;	      /* done is called in input order */
 	bool retry_unknown;   /* an UNKNOWN put may be sent again: same key, same value */

@@ -101,7 +101,7 @@ int kv_open_source(const char *path, const char *option, const char *format, boo
 	uint32_t known;
 	int fd, status;
 
-	if (!kv_format_parse(format, &parsed))
+	if (!kv_format_parse(format, &parsed) || (keys && parsed.rdb))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0420", "use " KV_FORMAT_WORDS,
 				   "unknown %s '%s'", option, format);
 	fd = user_open(path, &known);

@@ -32,6 +32,8 @@ static bool word_parse(const char *word, struct kv_format *f)
 		f->header = true;
 	else if (strcmp(word, "version") == 0)
 		f->version = true;
+	else if (strcmp(word, "rdb") == 0)
+		f->rdb = true;
 	else if (strcmp(word, "crlf") == 0)
 		f->crlf = true;
 	else if (strcmp(word, "cr") == 0)
@@ -187,7 +189,10 @@ int kv_source_open(struct kv_source *s, int fd, struct cairn_bytes data,
 	if (format->kind == KV_KIND_ETCD)
 		s->objects.list = "kvs";
 	s->own_columns = format->looked && format->own_columns;
-	if (format->looked)
+	if (!keys && format->kind == KV_KIND_AUTO)
+		s->format.rdb =
+			foreign_is_rdb((struct cairn_bytes) { s->reader.buffer, s->reader.bytes });
+	if (format->looked || s->format.rdb)
 		return 0;
 	return is_text(s) && (format->kind != KV_KIND_AUTO || look(s)) ? 0 : -EINVAL;
 }

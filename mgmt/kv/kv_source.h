@@ -37,6 +37,7 @@ struct kv_format {
 	bool quoted;  /* cells may be quoted, and hold separators and line ends then */
 	bool header;  /* the first record is none */
 	bool version; /* the last column is a version, which is left out */
+	bool rdb;     /* an RDB file, which the caller must pass to redis_import() */
 	enum kv_encoding encoding;
 	/* KV_KIND_AUTO: somebody has looked at the whole file already, and says: */
 	bool looked;
@@ -47,8 +48,8 @@ struct kv_format {
 bool kv_format_parse(const char *text, struct kv_format *ret);
 
 /* What --format takes, for messages. */
-#define KV_FORMAT_WORDS                                                                       \
-	"tsv, csv, json, consul, etcd or md5sums, and after a comma: header, version, crlf, " \
+#define KV_FORMAT_WORDS                                                                            \
+	"tsv, csv, json, consul, etcd, rdb or md5sums, and after a comma: header, version, crlf, " \
 	"cr, quoted, semicolon, utf-16le, utf-16be"
 
 enum kv_taken {
