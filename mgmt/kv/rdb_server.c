@@ -101,7 +101,7 @@ static int spool(struct rdb_server *s, const struct kv_reader *input)
 	static uint8_t data[KV_READER_BYTES];
 	ssize_t n = 0;
 
-	s->data = openat(s->directory, DATA_NAME, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	s->data = openat(s->directory, DATA_NAME, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (s->data < 0 || !write_all(s->data, input->buffer, input->bytes))
 		return fail_temporary();
 	while (!input->stopped && !kv_signal_caught() &&
@@ -133,6 +133,28 @@ static int provide_data(struct rdb_server *s, const struct kv_reader *input)
 		return spool(s, input);
 	return symlinkat("/proc/self/fd/0", s->directory, DATA_NAME) == 0 ? CTL_EXIT_OK
 									  : fail_temporary();
+}
+
+/* The server ignores everything after the first file, so reject `cat *.rdb`. */
+static int check_single_file(const struct rdb_server *s)
+{
+	/* A file ends with 0xff and a checksum. The overlap covers those and the next signature. */
+	enum { TRAILER_BYTES = 9, OVERLAP_BYTES = 18 };
+	static uint8_t data[KV_READER_BYTES];
+	ssize_t n;
+
+	for (off_t at = 0; (n = pread(s->data, data, sizeof(data), at)) > OVERLAP_BYTES;
+	     at += n - OVERLAP_BYTES) {
+		if (kv_signal_caught())
+			return CTL_EXIT_FAILED;
+		for (ssize_t i = TRAILER_BYTES; i < n; i++)
+			if (data[i - TRAILER_BYTES] == 0xff &&
+			    foreign_is_rdb((struct cairn_bytes) { data + i, (size_t)(n - i) }))
+				return output_fail(CTL_EXIT_USAGE, "CAIRN-0448",
+						   "import the files one at a time",
+						   "'%s' contains several RDB files", s->name);
+	}
+	return CTL_EXIT_OK;
 }
 
 /* ---- the server ---- */
@@ -172,14 +194,16 @@ static bool has_loaded(const char *socket)
 	return loaded;
 }
 
-/* Print the server's warnings, except its advice on kernel settings. */
+/* Print the server's warnings, except its banner and its advice on kernel settings. */
 static enum load explain_exit(const struct rdb_server *s, const char *program, int status)
 {
-	char log[LOG_BYTES] = "", *rest = log;
+	char log[LOG_BYTES] = "";
 
 	if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_NOT_FOUND)
 		return LOAD_MISSING;
 	(void)!pread(s->log, log, sizeof(log) - 1, 0);
+	char *banner_end = strstr(log, "Server initialized");
+	char *rest = banner_end ? strchr(banner_end, '\n') : log;
 	bool too_old = strstr(log, "handle RDB format version") || strstr(log, "Wrong signature");
 
 	for (const char *line; (line = strsep(&rest, "\n"));) {
@@ -287,6 +311,8 @@ int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_rea
 
 	if (!rc)
 		rc = provide_data(s, input);
+	if (!rc)
+		rc = check_single_file(s);
 	return rc ? rc : start_server(s, start.data, url);
 }
 
