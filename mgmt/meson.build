@@ -79,15 +79,27 @@ cairn_dataplane = executable('cairn-dataplane', 'dataplane/main.c', link_with: n
 
 # The Redis gateway. Only server/ does I/O; the rest is a library, which the tests link.
 openssl_dep = dependency('openssl', include_type: 'system')
-redis_deps = [mgmt_dep, cairn_dep, client_core_dep, openssl_dep, cc.find_library('m')]
+# cjson bypasses Lua's allocator. This partial link redirects its allocations, and no others, to
+# redis/script/runtime.c, which enforces the memory limit.
+cc.find_library('lua5.1-cjson', static: true)
+cjson_object = custom_target('cjson', output: 'cjson.o',
+  command: [cc.cmd_array(), '-r', '-nostdlib', '-o', '@OUTPUT@',
+    '-Wl,--wrap=malloc,--wrap=realloc,--wrap=free,--undefined=luaopen_cjson',
+    '-l:liblua5.1-cjson.a'])
+redis_deps = [mgmt_dep, cairn_dep, client_core_dep, openssl_dep, lua_dep, cc.find_library('m')]
 redis_lib = static_library('redis',
   'redis/resp/buffer.c', 'redis/resp/query.c', 'redis/resp/reply.c', 'redis/resp/table.c',
   'redis/resp/text.c', 'redis/resp/outbox.c', 'redis/resp/pool.c',
   'redis/data/bits.c', 'redis/data/call.c', 'redis/data/hashes.c', 'redis/data/item.c',
-  'redis/data/keys.c', 'redis/data/lcs.c', 'redis/data/scripts.c', 'redis/data/strings.c',
+  'redis/data/keys.c', 'redis/data/lcs.c', 'redis/data/strings.c',
   'redis/store/bus.c', 'redis/store/layout.c', 'redis/store/outcome.c', 'redis/store/queue.c',
   'redis/store/census.c', 'redis/store/turn.c',
   'redis/store/alarm.c', 'redis/store/walk.c',
+  'redis/script/api.c', 'redis/script/cache.c', 'redis/script/convert.c', 'redis/script/globals.c',
+  'redis/script/interpreter.c', 'redis/script/preloaded.c', 'redis/script/runtime.c',
+  'redis/script/script.c', cjson_object,
+  'redis/gateway/eval.c', 'redis/gateway/eval_host.c', 'redis/gateway/eval_keyspace.c',
+  'redis/gateway/throttle.c',
   'redis/gateway/acl.c', 'redis/gateway/clients.c', 'redis/gateway/command.c',
   'redis/gateway/command_info.c', 'redis/gateway/command_table.c', 'redis/gateway/connection.c',
   'redis/gateway/gateway.c', 'redis/gateway/info.c', 'redis/gateway/keyspace.c',

@@ -32,7 +32,9 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "cairnd": ["common", "telemetry"],
                    "cairnutil": ["common", "backup"], "dataplane": ["common"],
                    "redis/resp": [], "redis/data": ["redis/resp"], "redis/store": ["redis/data"],
-                   "redis/gateway": ["common", "redis/store"], "redis/server": ["redis/gateway"],
+                   "redis/script": ["redis/resp"],
+                   "redis/gateway": ["common", "redis/store", "redis/script"],
+                   "redis/server": ["redis/gateway"],
                    "kv": ["common", "cli", "lab", "redis/store"],
                    "cairnctl": ["common", "cli", "kv", "lab", "telemetry"]}}
 # What the folders above may include of replication/, besides its door replica.h.

@@ -124,6 +124,7 @@ struct config {
 	uint64_t redis_exec;	 /* enum config_exec */
 	uint64_t redis_pipeline; /* enum config_pipeline */
 	uint64_t redis_threads, redis_timeout_ms, redis_connections_max, redis_commands_max;
+	uint64_t redis_script_ms;
 	uint64_t redis_query_bytes, redis_output_bytes, redis_memory_bytes;
 	char redis_endpoints[CONFIG_PATH_BYTES];
 

@@ -251,6 +251,10 @@ const struct config_key config_keys[] = {
 	  .value = "900",
 	  .help = "How long the gateway waits for the cluster before returning an error. Keep\n"
 		  "this below the client timeout, or clients may retry the command." },
+	{ "redis", "script_ms", CONFIG_NUMBER, AT(redis_script_ms), .min = 10, .max = 5000,
+	  .value = "250",
+	  .help = "CPU time after which a Lua script is stopped and its changes are discarded.\n"
+		  "Keep this below a third of timeout_ms, because other commands wait meanwhile." },
 	{ "redis", "threads", CONFIG_NUMBER, AT(redis_threads), .min = 1,
 	  .max = CONFIG_REDIS_THREADS_MAX, .value = "1",
 	  .help = "Number of threads that serve connections. Raise it if the gateway saturates\n"

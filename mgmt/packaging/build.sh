@@ -15,8 +15,8 @@ work=$build/packages
 contained() {
 	local target libraries owned
 	target=$(ninja -C "$build" -t targets all | sed -n "s|^\(.*/$1\): c_LINKER|\1|p")
-	libraries=$(ninja -C "$build" -t commands -s "$target" |
-		sed 's/[ ,]/\n/g' | sed -n 's|^-l:\(lib.*\.a\)$|\1|p' | sort -u)
+	libraries=$(ninja -C "$build" -t commands "$target" |
+		sed 's/[ ,]/\n/g' | sed -n -E 's#^(-l:|/usr/lib/.*/)(lib.*\.a)$#\2#p' | sort -u)
 	[ -n "$libraries" ] || return 0
 	owned=$(LC_ALL=C grep -E "/(${libraries//$'\n'/|})\$" /var/lib/dpkg/info/*.list)
 	[ "$(sed -n 's|.*/||p' <<< "$owned" | sort -u)" = "$libraries" ] || {

@@ -8,6 +8,7 @@ suite_excused.txt; and those must fail, so that the list stays true.
 """
 import collections
 import os
+import pathlib
 import random
 import re
 import shutil
@@ -18,11 +19,11 @@ import reference
 from resp import Client, Lab, labs
 from lab import expect, note
 
-PASSED_MIN = 350
+PASSED_MIN = 425
 # This excused test passes whenever the expiry time happens to shift by less than a millisecond.
 TIMING_DEPENDENT = {"PEXPIRETIME returns absolute expiration time in milliseconds"}
 UNITS = """type/string type/incr keyspace scan expire protocol quit multi info-command introspection
-    introspection-2 other pubsub bitops bitfield""".split()
+    introspection-2 other pubsub bitops bitfield scripting""".split()
 TAGS = "-slow -needs:debug -needs:repl -needs:save"
 COMMANDS = """get set del exists mget mset incr decr incrby decrby append strlen setnx setex psetex
     getset getdel expire pexpire ttl pttl persist type scan ping echo hello client command info
@@ -31,6 +32,7 @@ COMMANDS = """get set del exists mget mset incr decr incrby decrby append strlen
     pexpiretime touch randomkey rename renamenx object time lolwut wait memory readonly readwrite
     role subscribe unsubscribe psubscribe punsubscribe publish pubsub setbit getbit bitcount bitpos
     bitop bitfield bitfield_ro copy move lcs""".split()
+SCRIPTING_COMMANDS = "eval evalsha eval_ro evalsha_ro script acl hset hgetall".split()
 
 
 def run(tree, where, unit):
@@ -49,8 +51,20 @@ def run(tree, where, unit):
 def ceiling(lab, tree, units):
     with reference.redis(lab.tmp) as where, Client(where) as client:
         others = {row[0].decode() for row in client("COMMAND")} - set(COMMANDS)
-    with reference.redis(lab.tmp, *(f'rename-command {name} ""' for name in others)) as where:
-        return {unit: run(tree, where, unit)[0] for unit in units}
+    passed = {}
+    for unit in units:
+        hidden = others - set(SCRIPTING_COMMANDS if unit == "scripting" else ())
+        with reference.redis(lab.tmp, *(f'rename-command {name} ""' for name in hidden)) as where:
+            passed[unit] = run(tree, where, unit)[0]
+    return passed
+
+
+def omit_functions(tree):
+    """unit/scripting runs its tests with FCALL and with EVAL. The gateway has only EVAL."""
+    path = pathlib.Path(tree, "tests", "unit", "scripting.tcl")
+    before, found, after = path.read_text().partition("foreach is_eval {0 1}")
+    expect(found, "unit/scripting loops over is_eval")
+    path.write_text(before + "foreach is_eval {1}" + after)
 
 
 def excused():
@@ -63,6 +77,7 @@ def test(build, args):
     with Lab(build) as lab:
         tree = shutil.copytree(fetched.source(build, "redis", "bookworm") + "/tests",
                                lab.path("suite", "tests")) + "/.."
+        omit_functions(tree)
         right = ceiling(lab, tree, units)
         expect(all(right.values()), f"each unit runs against Redis itself: {list(right)}")
         lab.up_patient("--shards", "2")

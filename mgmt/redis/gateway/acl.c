@@ -213,13 +213,6 @@ static bool allows_channels(const struct user *u, const struct request *r)
 	return true;
 }
 
-/* The supported scripts write and delete keys, so they require the rights to SET and DEL. */
-static bool may_script(const struct user *u)
-{
-	return u->may[command_index(command_named(text_of("set")))] &&
-	       u->may[command_index(command_named(text_of("del")))];
-}
-
 bool acl_allows(struct request *r)
 {
 	const struct user *u = r->connection->user;
@@ -229,10 +222,18 @@ bool acl_allows(struct request *r)
 		return true;
 	if (!u)
 		return reply_error(&r->reply, "NOAUTH Authentication required.");
-	if (!u->may[command_index(c)] || ((c->flags & COMMAND_NUMKEYS) && !may_script(u)))
+	if (!u->may[command_index(c)])
 		return reply_error(&r->reply,
 				   "NOPERM User %.*s has no permissions to run the '%s' command",
 				   TEXT_SHOWN(u->entry.name), c->name);
+	return acl_allows_arguments(r);
+}
+
+bool acl_allows_arguments(struct request *r)
+{
+	const struct user *u = r->connection->user;
+	const struct command *c = r->command;
+
 	for (uint32_t i = 0; i < r->key_count && !u->has_all_keys; i++)
 		if (!user_may_use(u, request_key(r, i).text, command_writes(c)))
 			return reply_error(&r->reply, "NOPERM No permissions to access a key");

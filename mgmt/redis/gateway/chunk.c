@@ -203,7 +203,9 @@ static size_t run(struct task *t)
 {
 	struct chunk *c = CONTAINER(t, struct chunk, task);
 
-	if (c->has_script && !scope_begin_run(&c->scope))
+	c->is_throttled =
+		c->has_script && !throttle_admits(&gateway_of(c)->throttle, &c->throttled);
+	if (c->is_throttled || (c->has_script && !scope_begin_run(&c->scope)))
 		return 0;
 	reply_clear(&c->results);
 	c->ran = 0;
@@ -244,6 +246,22 @@ static void listed(struct request *keys)
 		c->done(c, outcome);
 }
 
+static void counted(struct bus_waiter *w, enum outcome outcome)
+{
+	struct chunk *c = CONTAINER(w, struct chunk, census);
+
+	c->scope.has_census = outcome == OUTCOME_OK;
+	if (outcome == OUTCOME_OK)
+		restart(c);
+	else
+		c->done(c, outcome);
+}
+
+static void unthrottled(struct throttle_waiter *w)
+{
+	start_task(CONTAINER(w, struct chunk, throttled));
+}
+
 static void restart(struct chunk *c)
 {
 	struct request *keys = scope_missing_listing(&c->scope, c->commands.connection);
@@ -252,6 +270,10 @@ static void restart(struct chunk *c)
 		keys->owner = c;
 		keys->ended = listed;
 		request_begin(keys);
+	} else if (c->scope.needs_census && !c->scope.has_census) {
+		c->census.done = counted;
+		list_init(&c->census.link);
+		census_refresh(&gateway_of(c)->pubsub.census, &c->census);
 	} else {
 		scope_restart(&c->scope);
 		start_task(c);
@@ -261,12 +283,14 @@ static void restart(struct chunk *c)
 static void task_done(struct task *t, enum outcome outcome)
 {
 	struct chunk *c = CONTAINER(t, struct chunk, task);
-	const struct gateway *g = gateway_of(c);
+	struct gateway *g = gateway_of(c);
 
 	c->unreported = buffer_text(&c->results.out);
 	c->unpublished = buffer_text(&c->scope.messages);
 	if (outcome != OUTCOME_OK)
 		c->done(c, outcome);
+	else if (c->is_throttled)
+		throttle_wait(&g->throttle, &g->alarms, &c->throttled);
 	else if (!c->scope.is_incomplete)
 		c->done(c, c->scope.is_overfull ? OUTCOME_OVER_LIMIT : OUTCOME_OK);
 	else if (c->scope.starts < STARTS_MIN ||
@@ -287,6 +311,7 @@ void chunk_init(struct chunk *c, struct connection *connection)
 void chunk_start(struct chunk *c, enum outcome refusal)
 {
 	c->refusal = refusal;
+	c->throttled = (struct throttle_waiter) { .resume = unthrottled };
 	c->began_ns = gateway_of(c)->alarms.now_ns;
 	start_task(c);
 }

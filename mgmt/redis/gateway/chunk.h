@@ -7,6 +7,8 @@
 #define CAIRN_MGMT_REDIS_GATEWAY_CHUNK_H
 
 #include "mgmt/redis/gateway/scope.h"
+#include "mgmt/redis/gateway/throttle.h"
+#include "mgmt/redis/store/bus.h"
 
 /* Either the packed commands of an EXEC, or requests that are linked through `next`. */
 struct commands {
@@ -37,6 +39,9 @@ struct chunk {
 
 	/* Private. */
 	struct scope scope;
+	struct bus_waiter census;
+	struct throttle_waiter throttled;
+	bool is_throttled; /* the last run was skipped */
 	uint64_t began_ns;
 	struct text unreported, unpublished;
 };

@@ -2,8 +2,6 @@
 /* Command lookup and accessors. The table itself is in command_table.c. */
 #include "mgmt/redis/gateway/command.h"
 
-#include "mgmt/redis/data/scripts.h"
-
 #define NAME_BYTES 32u
 #define SLOTS	   (4 * COMMANDS_MAX)
 
@@ -68,7 +66,7 @@ bool command_is(const struct command *c, enum command_category category)
 
 bool command_writes(const struct command *c)
 {
-	return command_is(c, COMMAND_WRITE) || (c->flags & COMMAND_NUMKEYS);
+	return command_is(c, COMMAND_WRITE) || (c->flags & COMMAND_MAY_WRITE);
 }
 
 bool command_takes(const struct command *c, uint32_t argc)
@@ -78,12 +76,22 @@ bool command_takes(const struct command *c, uint32_t argc)
 	return c->arity < 0 ? argc >= (uint32_t)-c->arity : argc == (uint32_t)c->arity;
 }
 
+/* Return the numkeys argument, or 0 if it is invalid. */
+static uint32_t declared_keys(const struct text *argv, uint32_t argc)
+{
+	int64_t count;
+
+	if (!text_integer(argv[2], &count) || count < 0 || count > argc - 3)
+		return 0;
+	return (uint32_t)count;
+}
+
 uint32_t command_key_count(const struct command *c, const struct text *argv, uint32_t argc)
 {
 	uint32_t last = c->last_key < 0 ? argc - 1 : (uint32_t)c->last_key;
 
 	if (c->flags & COMMAND_NUMKEYS)
-		return scripts_key_count(argv, argc);
+		return declared_keys(argv, argc);
 	return c->key_step == 0 ? 0 : ((last - (uint32_t)c->first_key) >> (c->key_step - 1)) + 1;
 }
 

@@ -44,6 +44,7 @@ enum command_flag {
 	COMMAND_SUBSCRIBER = 1 << 11, /* allowed in RESP2 subscriber mode */
 	COMMAND_PUSHES = 1 << 12,     /* replies regardless of CLIENT REPLY */
 	COMMAND_CHANNELS = 1 << 13,   /* takes channel names, which the ACL checks */
+	COMMAND_MAY_WRITE = 1 << 14,  /* may write, although it is not in @write */
 };
 
 struct request;

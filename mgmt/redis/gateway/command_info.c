@@ -3,8 +3,6 @@
 
 #include <ctype.h>
 
-#include "mgmt/redis/data/scripts.h"
-
 #define COMMAND_FOREACH(c) for (const struct command *c = command_at(0); c; c = next_command(c))
 
 static const struct command *next_command(const struct command *c)
@@ -331,17 +329,9 @@ static void add_commands(struct buffer *out)
 void command_info_manual(struct buffer *out)
 {
 	const struct command_refusal *refusal;
-	const struct script *s;
 
 	add_commands(out);
 	buffer_printf(out,
-		      "\n"
-		      "Supported scripts: ");
-	for (size_t i = 0; (s = scripts_at(i)); i++)
-		if (i == 0 || strcmp(s->library, scripts_at(i - 1)->library) != 0)
-			buffer_printf(out, "%s%s", i ? "; " : "", s->library);
-	buffer_printf(out,
-		      ".\n"
 		      "\n"
 		      "| Unsupported | Reason or alternative |\n"
 		      "|---|---|\n");

@@ -4,13 +4,13 @@
 #include "mgmt/redis/data/hashes.h"
 #include "mgmt/redis/data/keys.h"
 #include "mgmt/redis/data/lcs.h"
-#include "mgmt/redis/data/scripts.h"
 #include "mgmt/redis/data/strings.h"
 #include "mgmt/redis/gateway/acl.h"
 #include "mgmt/redis/gateway/auth.h"
 #include "mgmt/redis/gateway/basics.h"
 #include "mgmt/redis/gateway/clients.h"
 #include "mgmt/redis/gateway/command_info.h"
+#include "mgmt/redis/gateway/eval.h"
 #include "mgmt/redis/gateway/info.h"
 #include "mgmt/redis/gateway/keyspace.h"
 #include "mgmt/redis/gateway/pubsub.h"
@@ -175,14 +175,17 @@ static const struct command commands[] = {
 	{ "unwatch", 1, MULTI | FAST, OFFLINE, HERE(transaction_unwatch),
 	  "Stops watching all keys" },
 
-	{ "eval", -3, SCRIPT, COMMAND_NUMKEYS, NONE(scripts_eval), "Runs a supported script" },
-	{ "evalsha", -3, SCRIPT, COMMAND_NUMKEYS, NONE(scripts_eval), "Runs a supported script" },
-	{ "script", -2, PARENT, "Manages scripts" },
-	{ "script|load", 3, SCRIPT, 0, NONE(scripts_load),
-	  "Returns the SHA1 of a supported script" },
-	{ "script|exists", -3, SCRIPT, 0, NONE(scripts_exists),
-	  "Checks which scripts are supported" },
-	{ "script|flush", -2, SCRIPT, 0, HERE(basics_ok), "Does nothing" },
+	{ "eval", -3, SCRIPT, COMMAND_NUMKEYS | COMMAND_MAY_WRITE, NONE(eval_run),
+	  "Runs a Lua script atomically" },
+	{ "evalsha", -3, SCRIPT, COMMAND_NUMKEYS | COMMAND_MAY_WRITE, NONE(eval_run),
+	  "Runs a cached script atomically" },
+	{ "eval_ro", -3, SCRIPT, COMMAND_NUMKEYS, NONE(eval_run), "Runs a read-only Lua script" },
+	{ "evalsha_ro", -3, SCRIPT, COMMAND_NUMKEYS, NONE(eval_run),
+	  "Runs a cached read-only script" },
+	{ "script", -2, PARENT, "Manages this gateway's script cache" },
+	{ "script|load", 3, SCRIPT, 0, NONE(eval_load), "Caches a script and returns its SHA1" },
+	{ "script|exists", -3, SCRIPT, 0, NONE(eval_exists), "Checks which scripts are cached" },
+	{ "script|flush", -2, SCRIPT, 0, HERE(eval_flush), "Empties the script cache" },
 	{ "script|kill", 2, SCRIPT, 0, HERE(basics_not_busy), "Reports that no script is running" },
 	{ "script|help", HELP(SCRIPT) },
 	{ "function", -2, PARENT, "Functions are not supported" },
@@ -318,8 +321,7 @@ static const struct command_refusal refusals[] = {
 	{ "pfadd pfcount pfmerge", "Cairn has no HyperLogLog: count with INCR or SETBIT" },
 	{ "hexpire hpexpire hexpireat hpexpireat hpersist httl hpttl hexpiretime hpexpiretime",
 	  "hash fields cannot expire; store them as separate keys" },
-	{ "fcall fcall_ro eval_ro evalsha_ro module",
-	  "Cairn does not run client code; use WATCH and MULTI, SET IFEQ or DELIFEQ" },
+	{ "fcall fcall_ro module", "Cairn has no functions or modules; use EVAL" },
 	{ "ssubscribe sunsubscribe spublish", "use SUBSCRIBE and PUBLISH, which reach all nodes" },
 	{ "save bgsave bgrewriteaof lastsave dump restore migrate swapdb",
 	  "every acknowledged write is already on disk; use cairnctl backup to copy data" },

@@ -14,6 +14,8 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 	pubsub_init(&g->pubsub, &g->queues, seed);
 	contact_init(&g->contact);
 	drain_init(&g->drain);
+	cache_init(&g->scripts, seed);
+	throttle_init(&g->throttle);
 	list_init(&g->connections);
 	list_init(&g->ready);
 	list_init(&g->later);
@@ -36,6 +38,9 @@ void gateway_free(struct gateway *g)
 	must(gateway_is_idle(g));
 	alarm_stop(&g->contact.alarm);
 	alarm_stop(&g->drain.alarm);
+	alarm_stop(&g->throttle.pause);
+	interpreter_free(g->interpreter);
+	cache_free(&g->scripts);
 	pubsub_free(&g->pubsub);
 	acl_free(&g->acl);
 	executor_free(&g->executor);
@@ -88,6 +93,7 @@ void gateway_run(struct gateway *g)
 		executor_run(&g->executor);
 		queue_run(&g->queues);
 	} while (!list_is_empty(&g->ready));
+	throttle_run(&g->throttle, &g->alarms);
 }
 
 uint64_t gateway_due_ns(const struct gateway *g)

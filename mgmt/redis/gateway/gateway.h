@@ -18,6 +18,9 @@
 #include "mgmt/redis/gateway/drain.h"
 #include "mgmt/redis/gateway/group.h"
 #include "mgmt/redis/gateway/settings.h"
+#include "mgmt/redis/gateway/throttle.h"
+#include "mgmt/redis/script/cache.h"
+#include "mgmt/redis/script/interpreter.h"
 #include "mgmt/redis/store/executor.h"
 
 struct gateway_calls {
@@ -33,6 +36,9 @@ struct gateway {
 	struct pubsub pubsub;
 	struct contact contact;
 	struct drain drain;
+	struct interpreter *interpreter; /* NULL until the first script */
+	struct cache scripts;		 /* see eval_cache() */
+	struct throttle throttle;
 	struct account memory; /* the parent of all connections' accounts */
 
 	struct list connections, ready, notified, unauthenticated;

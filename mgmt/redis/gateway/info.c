@@ -7,6 +7,7 @@
 
 #include "mgmt/common/version.h"
 #include "mgmt/redis/gateway/basics.h"
+#include "mgmt/redis/gateway/eval.h"
 #include "mgmt/redis/gateway/gateway.h"
 
 #define NS_PER_S 1000000000u
@@ -82,7 +83,11 @@ static void clients(struct gateway *g, struct buffer *out)
 
 static void memory(struct gateway *g, struct buffer *out)
 {
+	struct cache_usage scripts = cache_usage(eval_cache(g));
+
 	number(out, "used_memory", gateway_used_bytes(g));
+	number(out, "used_memory_scripts", scripts.bytes);
+	number(out, "number_of_cached_scripts", scripts.count);
 	number(out, "mem_clients_normal", TOTAL(g, memory.bytes));
 	number(out, "maxmemory", g->settings.maxmemory);
 	buffer_printf(out, "maxmemory_policy:noeviction\r\nmem_allocator:libc\r\n");
@@ -263,13 +268,18 @@ void info_role(struct request *r)
 	reply_array(&r->reply, 0);
 }
 
-void info_time(struct request *r)
+void info_reply_time(struct reply *reply, int64_t unix_us)
 {
 	uint8_t buf[TEXT_INTEGER_BYTES];
 
-	reply_array(&r->reply, 2);
-	reply_bulk(&r->reply, text_of_integer(r->gateway->alarms.unix_us / 1000000, buf));
-	reply_bulk(&r->reply, text_of_integer(r->gateway->alarms.unix_us % 1000000, buf));
+	reply_array(reply, 2);
+	reply_bulk(reply, text_of_integer(unix_us / 1000000, buf));
+	reply_bulk(reply, text_of_integer(unix_us % 1000000, buf));
+}
+
+void info_time(struct request *r)
+{
+	info_reply_time(&r->reply, r->gateway->alarms.unix_us);
 }
 
 void info_version(struct request *r)

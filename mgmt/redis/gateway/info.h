@@ -7,4 +7,6 @@
 
 request_function info_show, info_reset, info_role, info_time, info_version, info_no_cluster;
 
+void info_reply_time(struct reply *reply, int64_t unix_us);
+
 #endif

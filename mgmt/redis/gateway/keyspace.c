@@ -294,37 +294,40 @@ static struct search *search_new(struct request *r, enum purpose purpose)
 	return s;
 }
 
-static bool scan_options(struct search *s, int64_t *ret_cursor)
+bool keyspace_parse_scan(struct request *r, struct keyspace_scan *ret)
 {
-	struct request *r = s->request;
-
-	if (!text_integer(r->argv[1], ret_cursor) || *ret_cursor < 0)
+	*ret = (struct keyspace_scan) { .count = COUNT_DEFAULT, .pattern = text_of("*") };
+	if (!text_integer(r->argv[1], &ret->cursor) || ret->cursor < 0)
 		return reply_error(&r->reply, "ERR invalid cursor");
 	for (uint32_t i = 2; i < r->argc; i += 2) {
 		if (i + 1 == r->argc)
 			return reply_error(&r->reply, REPLY_SYNTAX);
 		if (text_is(r->argv[i], "match"))
-			s->pattern = r->argv[i + 1];
+			ret->pattern = r->argv[i + 1];
 		else if (text_is(r->argv[i], "type"))
-			s->type = r->argv[i + 1];
+			ret->type = r->argv[i + 1];
 		else if (!text_is(r->argv[i], "count"))
 			return reply_error(&r->reply, REPLY_SYNTAX);
-		else if (!text_integer(r->argv[i + 1], &s->wanted))
+		else if (!text_integer(r->argv[i + 1], &ret->count))
 			return reply_error(&r->reply, REPLY_INTEGER);
 	}
-	return s->wanted > 0 || reply_error(&r->reply, REPLY_SYNTAX);
+	return ret->count > 0 ? call_is_pattern(&r->reply, ret->pattern)
+			      : reply_error(&r->reply, REPLY_SYNTAX);
 }
 
 void keyspace_scan(struct request *r)
 {
 	struct search *s = search_new(r, FOR_SCAN);
-	int64_t cursor;
+	struct keyspace_scan options;
 
-	s->wanted = COUNT_DEFAULT;
-	if (scan_options(s, &cursor) && call_is_pattern(&r->reply, s->pattern))
-		begin_matching(s, (uint64_t)cursor);
-	else
+	if (!keyspace_parse_scan(r, &options)) {
 		finish(s, OUTCOME_OK);
+		return;
+	}
+	s->pattern = options.pattern;
+	s->type = options.type;
+	s->wanted = options.count;
+	begin_matching(s, (uint64_t)options.cursor);
 }
 
 void keyspace_keys(struct request *r)
@@ -361,16 +364,20 @@ void keyspace_size(struct request *r)
 		begin_matching(s, 0);
 }
 
+bool keyspace_parse_flush(struct request *r)
+{
+	return r->argc == 1 ||
+	       (r->argc == 2 && (text_is(r->argv[1], "sync") || text_is(r->argv[1], "async"))) ||
+	       reply_error(&r->reply, REPLY_SYNTAX);
+}
+
 void keyspace_flush(struct request *r)
 {
 	struct search *s = search_new(r, FOR_FLUSH);
 
 	s->all_databases = text_is(r->argv[0], "flushall");
-	if (r->argc == 1 ||
-	    (r->argc == 2 && (text_is(r->argv[1], "sync") || text_is(r->argv[1], "async")))) {
+	if (keyspace_parse_flush(r))
 		begin_matching(s, 0);
-		return;
-	}
-	reply_error(&r->reply, REPLY_SYNTAX);
-	finish(s, OUTCOME_OK);
+	else
+		finish(s, OUTCOME_OK);
 }

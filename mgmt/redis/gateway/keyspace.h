@@ -10,4 +10,14 @@
 
 request_function keyspace_scan, keyspace_keys, keyspace_random, keyspace_size, keyspace_flush;
 
+struct keyspace_scan {
+	int64_t cursor, count;
+	struct text pattern, type; /* type.data is NULL without TYPE */
+};
+
+/* Parse the arguments of SCAN, or of FLUSHDB and FLUSHALL. Both return false with an error reply.
+ */
+bool keyspace_parse_scan(struct request *r, struct keyspace_scan *ret);
+bool keyspace_parse_flush(struct request *r);
+
 #endif

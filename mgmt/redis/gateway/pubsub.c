@@ -192,7 +192,7 @@ static size_t subscribers(const struct pubsub *p, struct text channel)
 	return (t ? t->count : 0) + census_count(&p->census, PUBSUB_CHANNEL, channel);
 }
 
-static size_t receivers(const struct pubsub *p, struct text channel)
+size_t pubsub_receivers(const struct pubsub *p, struct text channel)
 {
 	size_t count = subscribers(p, channel);
 
@@ -304,17 +304,25 @@ static void count_and_send(struct bus_waiter *waiter, enum outcome outcome)
 		request_finish(waiting_end(waiter), outcome);
 		return;
 	}
-	w->receivers = receivers(p, waiter->channel);
+	w->receivers = pubsub_receivers(p, waiter->channel);
 	waiter->done = sent;
 	bus_send(&p->bus, waiter);
 }
 
+bool pubsub_is_valid_message(struct request *r)
+{
+	size_t bytes = r->argv[1].bytes + r->argv[2].bytes;
+
+	if (bytes > BUS_BYTES_MAX)
+		return reply_error(&r->reply,
+				   "ERR channel and message have %zu bytes; the maximum is %u",
+				   bytes, BUS_BYTES_MAX);
+	return call_is_pattern(&r->reply, r->argv[1]);
+}
+
 void pubsub_publish(struct request *r)
 {
-	if (r->argv[1].bytes + r->argv[2].bytes > BUS_BYTES_MAX)
-		reply_error(&r->reply, "ERR channel and message have %zu bytes; the maximum is %u",
-			    r->argv[1].bytes + r->argv[2].bytes, BUS_BYTES_MAX);
-	if (reply_is_error(&r->reply) || !call_is_pattern(&r->reply, r->argv[1])) {
+	if (!pubsub_is_valid_message(r)) {
 		request_finish(r, OUTCOME_OK);
 		return;
 	}

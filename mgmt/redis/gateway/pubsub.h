@@ -25,6 +25,12 @@ void pubsub_leave(struct connection *c);
 /* Return true if the ACL permits all of the connection's subscriptions. */
 bool pubsub_is_allowed(const struct connection *c);
 
+/* Check the arguments of PUBLISH. Returns false with an error reply. */
+bool pubsub_is_valid_message(struct request *r);
+
+/* Count the subscriptions that match a channel, as of the last census_refresh(). */
+size_t pubsub_receivers(const struct pubsub *p, struct text channel);
+
 request_function pubsub_publish, pubsub_subscribe, pubsub_unsubscribe, pubsub_channels,
 	pubsub_numsub, pubsub_numpat;
 

@@ -169,6 +169,15 @@ void request_refuse_keys(struct reply *reply)
 		    "Send one command per key");
 }
 
+bool request_has_valid_keys(struct request *r)
+{
+	for (uint32_t i = 0; i < r->key_count; i++)
+		if (request_key(r, i).text.bytes > LAYOUT_KEY_BYTES_MAX)
+			return reply_error(&r->reply, "ERR a key has %zu bytes; the maximum is %u",
+					   request_key(r, i).text.bytes, LAYOUT_KEY_BYTES_MAX);
+	return true;
+}
+
 static bool is_well_formed(struct request *r)
 {
 	const struct command *c = r->command;
@@ -181,11 +190,7 @@ static bool is_well_formed(struct request *r)
 		request_unknown_subcommand(r);
 		return false;
 	}
-	for (uint32_t i = 0; i < r->key_count && r->query_bytes > LAYOUT_KEY_BYTES_MAX; i++)
-		if (request_key(r, i).text.bytes > LAYOUT_KEY_BYTES_MAX)
-			return reply_error(&r->reply, "ERR a key has %zu bytes; the maximum is %u",
-					   request_key(r, i).text.bytes, LAYOUT_KEY_BYTES_MAX);
-	return true;
+	return r->query_bytes <= LAYOUT_KEY_BYTES_MAX || request_has_valid_keys(r);
 }
 
 static bool is_allowed_in_state(struct request *r)
@@ -204,8 +209,7 @@ static bool is_allowed_in_state(struct request *r)
 		return reply_error(&r->reply, "ERR Command not allowed inside a transaction");
 	if (s->maxmemory != 0 && (c->flags & COMMAND_GROWS) &&
 	    gateway_used_bytes(r->gateway) > s->maxmemory)
-		return reply_error(&r->reply,
-				   "OOM command not allowed when used memory > 'maxmemory'.");
+		return reply_error(&r->reply, REPLY_OOM);
 	if (s->one_key && r->key_count > 1 && !r->one_key && command_writes(c) &&
 	    c->run != keys_del) {
 		request_refuse_keys(&r->reply);

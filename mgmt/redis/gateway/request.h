@@ -58,11 +58,14 @@ struct key request_key(const struct request *r, uint32_t index);
 /* Return how a data command uses one of its keys. */
 struct task_use request_use(const struct request *r, uint32_t index);
 
-/* A script may use keys that it has not declared (scope.h). */
+/* Return true for the commands that run, compile or look up scripts. They get a scope (scope.h). */
 static inline bool request_is_script(const struct request *r)
 {
-	return r->command->flags & COMMAND_NUMKEYS;
+	return (r->command->categories >> COMMAND_SCRIPTING & 1) && r->command->run;
 }
+
+/* Check the size of each key. Returns false with an error reply. */
+bool request_has_valid_keys(struct request *r);
 
 /* Check the syntax, the ACL and the connection's state. Returns false with an error reply. */
 bool request_is_allowed(struct request *r);

@@ -54,12 +54,14 @@ void scope_free(struct scope *s)
 
 void scope_restart(struct scope *s)
 {
+	uint32_t unused_max = s->is_overfull ? 1 : UNUSED_STARTS_MAX;
+
 	s->starts++;
 	for (struct task_key **link = &s->task->keys; *link;) {
 		struct scope_key *own = (*link)->context;
 
 		own->may_write = (*link)->use.writes;
-		if (own->is_declared || s->starts - own->used_start <= UNUSED_STARTS_MAX) {
+		if (own->is_declared || s->starts - own->used_start <= unused_max) {
 			link = &(*link)->next;
 			continue;
 		}
@@ -132,12 +134,25 @@ void scope_call(struct scope *s, struct request *r, struct call *call)
 	}
 }
 
+/* Return true if an earlier start has added a key that no script has used in this one. */
+static bool has_unused_key(const struct scope *s)
+{
+	for (const struct task_key *k = s->task->keys; k; k = k->next) {
+		const struct scope_key *own = k->context;
+
+		if (!own->is_declared && own->used_start != s->starts)
+			return true;
+	}
+	return false;
+}
+
 struct item *scope_item(struct scope *s, struct key key, bool writes)
 {
 	struct task_key *k = task_find(s->task, key);
 
 	if (!task_has_memory(s->task) || (!k && task_key_count(s->task) == TASK_KEYS_MAX)) {
 		s->is_overfull = true;
+		s->is_incomplete |= !k && has_unused_key(s); /* a false guess filled the task */
 		return NULL;
 	}
 	if (!k) {
@@ -167,19 +182,23 @@ void scope_discard(struct scope *s)
 	s->messages.bytes = s->messages_at;
 }
 
-void scope_publish(struct scope *s, struct text channel, struct text message)
+size_t scope_publish(struct scope *s, struct text channel, struct text message)
 {
 	if (s->messages.bytes > REPLY_BYTES_MAX) {
 		s->is_overfull = true;
-		return;
+		return 0;
 	}
+	s->needs_census = true;
+	s->is_incomplete |= !s->has_census;
 	buffer_add_field(&s->messages, channel);
 	buffer_add_field(&s->messages, message);
+	return pubsub_receivers(&s->request->gateway->pubsub, channel);
 }
 
 void scope_add_work(struct scope *s, size_t ns)
 {
 	s->work += ns;
+	s->request->gateway->throttle.spent_ns += ns;
 }
 
 /* ---- key listings ---- */

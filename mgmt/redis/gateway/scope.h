@@ -19,6 +19,7 @@ struct scope {
 	int64_t now_us;	 /* constant across starts, so that derived key names converge */
 	uint64_t random;
 	struct scope_listing *listings;
+	bool needs_census, has_census; /* the owner refreshes the subscriber counts once */
 
 	/* The current run. */
 	bool is_incomplete;
@@ -54,8 +55,11 @@ struct item *scope_item(struct scope *s, struct key key, bool writes);
  */
 bool scope_keys(struct scope *s, uint8_t db, struct text pattern, struct buffer *out);
 
-/* Publish a copy of the message after the commit. The caller has checked the ACL and the sizes. */
-void scope_publish(struct scope *s, struct text channel, struct text message);
+/*
+ * Publish a copy of the message after the commit, and return the number of subscribers. The caller
+ * has checked the ACL and the sizes.
+ */
+size_t scope_publish(struct scope *s, struct text channel, struct text message);
 
 /* Undo the script's changes and drop its messages. */
 void scope_discard(struct scope *s);

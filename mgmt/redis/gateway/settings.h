@@ -11,7 +11,7 @@
 #define SETTINGS_TEXT_BYTES 64u
 
 struct settings {
-	uint64_t timeout_ms;
+	uint64_t timeout_ms, script_ms;
 	uint64_t connections_max, commands_max;
 	uint64_t query_bytes, output_bytes, memory_bytes;
 	bool strict;  /* pipeline = "strict" */

@@ -12,6 +12,7 @@
 #define REPLY_WRONG_TYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define REPLY_ARITY	 "ERR wrong number of arguments for '%s' command"
 #define REPLY_TOO_LONG	 "ERR string exceeds maximum allowed size (1 MiB)"
+#define REPLY_OOM	 "OOM command not allowed when used memory > 'maxmemory'."
 #define REPLY_NO_DB	 "ERR DB index is out of range"
 
 #define REPLY_BYTES_MAX (32u << 20)

@@ -248,6 +248,7 @@ static struct settings settings_of(const struct config *c, uint64_t files_max)
 	uint64_t own_files = OWN_FILES * c->redis_threads;
 	struct settings s = {
 		.timeout_ms = c->redis_timeout_ms,
+		.script_ms = c->redis_script_ms,
 		.connections_max = min_u64(c->redis_connections_max,
 					   max_u64(files_max, own_files + 1) - own_files),
 		.commands_max = c->redis_commands_max,

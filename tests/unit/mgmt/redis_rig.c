@@ -461,6 +461,7 @@ struct rig *rig_new(uint64_t seed)
 	set_time(r);
 	for (struct gateway *g = r->gateway; g < r->gateway + RIG_GATEWAYS; g++) {
 		g->settings = (struct settings) { .timeout_ms = 900,
+						  .script_ms = 250,
 						  .connections_max = 100,
 						  .commands_max = 1024,
 						  .query_bytes = 2u << 20,
@@ -595,8 +596,9 @@ static bool skip(struct text *rest)
 		struct text line = text_split(rest, '\n');
 
 		must(line.bytes >= 2 && line.data[--line.bytes] == '\r' &&
-		     memchr("+-:$=*%~>_", line.data[0], 10));
-		must(memchr("+-_", line.data[0], 3) || text_integer(text_from(line, 1), &number));
+		     memchr("+-:$=*%~>_#,(", line.data[0], 13));
+		must(memchr("+-_#,(", line.data[0], 6) ||
+		     text_integer(text_from(line, 1), &number));
 		if (memchr("*%~>", line.data[0], 4) && number > 0)
 			count += line.data[0] == '%' ? 2 * number : number;
 		if (!memchr("$=", line.data[0], 2) || number < 0)

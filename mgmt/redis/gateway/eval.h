@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* eval.h: EVAL, EVALSHA, their read-only forms, and SCRIPT. */
+#ifndef CAIRN_MGMT_REDIS_GATEWAY_EVAL_H
+#define CAIRN_MGMT_REDIS_GATEWAY_EVAL_H
+
+#include "mgmt/redis/gateway/request.h"
+#include "mgmt/redis/script/cache.h"
+
+/* Return the script cache that the gateway shares with its group. */
+struct cache *eval_cache(const struct gateway *g);
+
+/* These calls need a scope (scope.h). */
+call_function eval_run, eval_load, eval_exists;
+request_function eval_flush;
+
+#endif

@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/script/runtime.h"
+
+#include <setjmp.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "mgmt/redis/resp/list.h"
+
+#define IMAGE_BYTES_MAX (128u << 10)
+#define STACK_BYTES_MAX (512u << 10) /* a thread's default stack has at least 2 MiB */
+#define TIMER_SIGNAL	SIGVTALRM
+#define SECOND_NS	1000000000u
+
+/* The header of every allocation. Lua and cjson need only 8-byte alignment. */
+struct block {
+	struct list link; /* unused in the image */
+	size_t bytes;	  /* including this header */
+};
+
+struct runtime {
+	timer_t timer;
+	sigjmp_buf exit;
+	volatile sig_atomic_t holds, expired, result;
+	uintptr_t stack_top;
+
+	/* A run allocates from the heap. */
+	struct list blocks;
+	size_t bytes, bytes_max;
+
+	/* Initialization allocates from the image, whose space is never reused. */
+	bool has_snapshot;
+	size_t image_bytes;
+	uint8_t image[IMAGE_BYTES_MAX], snapshot[IMAGE_BYTES_MAX];
+};
+
+static _Thread_local struct runtime *volatile current;
+
+/* ---- limits ---- */
+
+void runtime_hold(void)
+{
+	current->holds++;
+	atomic_signal_fence(memory_order_seq_cst);
+}
+
+void runtime_release(void)
+{
+	struct runtime *r = current;
+
+	atomic_signal_fence(memory_order_seq_cst);
+	if (--r->holds == 0 && r->expired)
+		runtime_abort(RUNTIME_TIME);
+}
+
+void runtime_abort(enum runtime_result reason)
+{
+	runtime_hold();
+	current->result = (sig_atomic_t)reason;
+	siglongjmp(current->exit, 1);
+}
+
+void runtime_check_stack(void)
+{
+	if (current->stack_top - (uintptr_t)__builtin_frame_address(0) > STACK_BYTES_MAX)
+		runtime_abort(RUNTIME_STACK);
+}
+
+static void timer_expired(int signal)
+{
+	struct runtime *r = current;
+
+	(void)signal;
+	if (!r)
+		return;
+	r->expired = true;
+	if (r->holds == 0)
+		runtime_abort(RUNTIME_TIME);
+}
+
+/* Start the timer, or stop it if ns is 0. Returns the time that was left. */
+static uint64_t set_timer(struct runtime *r, uint64_t ns)
+{
+	struct itimerspec next = { .it_value = { (time_t)(ns / SECOND_NS),
+						 (long)(ns % SECOND_NS) } };
+	struct itimerspec old;
+
+	must(timer_settime(r->timer, 0, &next, &old) == 0);
+	return (uint64_t)old.it_value.tv_sec * SECOND_NS + (uint64_t)old.it_value.tv_nsec;
+}
+
+static bool create_timer(struct runtime *r)
+{
+	/* With SA_NODEFER, a jump out of the handler need not restore the signal mask. */
+	struct sigaction action = { .sa_handler = timer_expired,
+				    .sa_flags = SA_NODEFER | SA_RESTART };
+	struct sigevent event = { .sigev_notify = SIGEV_THREAD_ID, .sigev_signo = TIMER_SIGNAL };
+	sigset_t set;
+
+	event._sigev_un._tid = gettid();
+	sigemptyset(&set);
+	sigaddset(&set, TIMER_SIGNAL);
+	must(sigaction(TIMER_SIGNAL, &action, NULL) == 0);
+	must(pthread_sigmask(SIG_UNBLOCK, &set, NULL) == 0);
+	return timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &r->timer) == 0;
+}
+
+/* ---- memory ---- */
+
+static struct block *take_from_image(struct runtime *r, size_t bytes)
+{
+	void *block = r->image + r->image_bytes;
+
+	r->image_bytes += (sizeof(struct block) + bytes + 7) / 8 * 8;
+	must(r->image_bytes <= IMAGE_BYTES_MAX);
+	return block;
+}
+
+static struct block *take_from_heap(struct runtime *r, size_t bytes)
+{
+	if (bytes > r->bytes_max || r->bytes + bytes > r->bytes_max)
+		runtime_abort(RUNTIME_MEMORY);
+	runtime_hold();
+	struct block *b = malloc(sizeof(*b) + bytes);
+
+	if (!b)
+		runtime_abort(RUNTIME_MEMORY);
+	list_init(&b->link);
+	list_add(&r->blocks, &b->link);
+	r->bytes += sizeof(*b) + bytes;
+	runtime_release();
+	return b;
+}
+
+void *runtime_alloc(size_t bytes)
+{
+	struct runtime *r = current;
+	struct block *b = r->has_snapshot ? take_from_heap(r, bytes) : take_from_image(r, bytes);
+
+	b->bytes = sizeof(*b) + bytes;
+	return b + 1;
+}
+
+void runtime_dealloc(void *memory)
+{
+	struct runtime *r = current;
+
+	if (!memory || (uintptr_t)memory - (uintptr_t)r->image <= IMAGE_BYTES_MAX)
+		return;
+	struct block *b = (struct block *)memory - 1;
+
+	runtime_hold();
+	r->bytes -= b->bytes;
+	list_remove(&b->link);
+	free(b);
+	runtime_release();
+}
+
+void *runtime_realloc(void *memory, size_t bytes)
+{
+	void *moved = runtime_alloc(bytes);
+
+	if (memory) {
+		const struct block *b = (struct block *)memory - 1;
+
+		memcpy(moved, memory, min_u64(bytes, b->bytes - sizeof(*b)));
+		runtime_dealloc(memory);
+	}
+	return moved;
+}
+
+static void restore_snapshot(struct runtime *r)
+{
+	for (struct list *link = r->blocks.next, *next; link != &r->blocks; link = next) {
+		next = link->next;
+		free(CONTAINER(link, struct block, link));
+	}
+	list_init(&r->blocks);
+	r->bytes = 0;
+	memcpy(r->image, r->snapshot, r->image_bytes);
+}
+
+/* ---- runs ---- */
+
+struct runtime *runtime_new(void (*initialize)(void *context), void *context)
+{
+	struct runtime *r = calloc(1, sizeof(*r));
+
+	if (!r || !create_timer(r)) {
+		free(r);
+		return NULL;
+	}
+	list_init(&r->blocks);
+	r->holds = 1;
+	current = r;
+	initialize(context);
+	current = NULL;
+	memcpy(r->snapshot, r->image, r->image_bytes);
+	r->has_snapshot = true;
+	return r;
+}
+
+void runtime_free(struct runtime *r)
+{
+	timer_delete(r->timer);
+	free(r);
+}
+
+enum runtime_result runtime_run(struct runtime *r, struct runtime_budget *budget,
+				void (*run)(void *context), void *context)
+{
+	must(!current);
+	if (budget->spent_ns >= budget->cpu_ns)
+		return RUNTIME_TIME;
+	r->bytes_max = budget->memory_bytes;
+	r->stack_top = (uintptr_t)__builtin_frame_address(0);
+	r->result = RUNTIME_COMPLETED;
+	r->expired = false;
+	r->holds = 1;
+	current = r;
+	if (sigsetjmp(r->exit, 0) == 0) {
+		set_timer(r, budget->cpu_ns - budget->spent_ns);
+		runtime_release();
+		run(context);
+		runtime_hold();
+	}
+	current = NULL;
+	restore_snapshot(r);
+	budget->spent_ns =
+		budget->cpu_ns - min_u64(set_timer(r, 0), budget->cpu_ns - budget->spent_ns);
+	return (enum runtime_result)r->result;
+}
