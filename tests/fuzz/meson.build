@@ -9,6 +9,8 @@ fuzz_targets = {
   'auth': auth_dep,
   'kv': kv_text_dep,
   'down_notice': cairnd_dep,
+  'txn_record': client_core_dep,
+  'txn_script': declare_dependency(sources: files('../../mgmt/kv/txn_script.c'), dependencies: [kv_text_dep, cli_dep]),
   'redis': redis_rig_dep,
 }
 fuzz_must = static_library('fuzz_must', 'must.c', include_directories: root)
