@@ -10,6 +10,7 @@
 
 #define HEADER_BYTES   (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
 #define IDLE_INTERVALS 8u /* retransmit intervals without a fragment before retrying the read */
+#define DOUBLINGS_MAX  6u
 
 void body_init(struct client_core *c)
 {
@@ -103,12 +104,22 @@ static struct body_fetch *fetch_of(struct client_core *c, uint32_t op)
 	return NULL;
 }
 
+/* Returns when to repeat the read. Without another node to try, each attempt waits longer. */
+static uint64_t idle_end_ns(const struct client_core *c, const struct body_fetch *f)
+{
+	const struct op *op = &c->ops[f->op];
+	uint64_t attempts = retry_can_move(c, op) ? 1 : max_u32(op->attempts, 1);
+
+	return f->came_ns + attempts * IDLE_INTERVALS * c->config.retransmit_ns;
+}
+
 static void arm_timers(struct client_core *c, struct body_fetch *f)
 {
 	struct op *op = &c->ops[f->op];
+	uint64_t wait_ns = (c->config.retransmit_ns / 4 + 1) << f->doublings;
 
 	op->silent_ns = op_again_at(c, op, c->config.failover_ns);
-	op_arm(c, op, op_again_at(c, op, c->config.retransmit_ns / 4 + 1));
+	op_arm(c, op, min_u64(op_again_at(c, op, wait_ns), idle_end_ns(c, f)));
 }
 
 static void fetch_begin(struct client_core *c, struct body_fetch *f, const struct op *op,
@@ -119,6 +130,7 @@ static void fetch_begin(struct client_core *c, struct body_fetch *f, const struc
 	f->turn = c->fetch_turn++;
 	f->due = true;
 	f->came_ns = c->now_ns;
+	f->doublings = f->doublings_min = f->doublings_last = 0;
 	f->reference = *r;
 	pieces_begin(&f->pieces, r->bytes);
 	c->fetch_count++;
@@ -239,8 +251,12 @@ void body_on_piece(struct client_core *c, struct server_session *ss, const struc
 		read_again(c, f);
 		return;
 	}
-	if (m->id > BODY_BYTES_MAX || !pieces_take(&f->pieces, (uint32_t)m->id, m->value_bytes))
+	if (m->id > BODY_BYTES_MAX || !pieces_take(&f->pieces, (uint32_t)m->id, m->value_bytes)) {
+		/* A duplicate shows that the node is slow, so keep the longer timeout. */
+		f->doublings_min = (uint8_t)max_u32(f->doublings_min, f->doublings_last);
 		return;
+	}
+	f->doublings = f->doublings_min;
 	memcpy(c->ops[f->op].body + m->id, m->value, m->value_bytes);
 	f->came_ns = c->now_ns;
 	f->due = true;
@@ -256,10 +272,12 @@ bool body_timer(struct client_core *c, struct op *op)
 
 	if (!f)
 		return false;
-	if (c->now_ns >= f->came_ns + IDLE_INTERVALS * c->config.retransmit_ns) {
+	if (c->now_ns >= idle_end_ns(c, f)) {
 		fetch_end(c, f);
 		return false;
 	}
+	if (f->pieces.asked_count != 0 && f->doublings < DOUBLINGS_MAX)
+		f->doublings_last = ++f->doublings;
 	pieces_timeout(&f->pieces);
 	f->due = true;
 	arm_timers(c, f);

@@ -7,6 +7,7 @@
 #ifndef CAIRN_DATAPLANE_CLIENT_CORE_PRIV_H
 #define CAIRN_DATAPLANE_CLIENT_CORE_PRIV_H
 
+#include "dataplane/client/body.h"
 #include "dataplane/client/core.h"
 #include "dataplane/client/wheel.h"
 #include "replication/core/piece_stage.h"
@@ -174,27 +175,6 @@ struct datagram_max {
 	uint16_t relay; /* limit of a relay on an authenticated path, or 0 */
 	uint16_t ours, theirs;
 };
-
-/* body_want: a node asks for pieces of an update's value. */
-struct body_want {
-	uint64_t request, wanted;
-	uint32_t session, first;
-	uint32_t part; /* of the next piece: bytes sent */
-};
-
-/* body_fetch: a large value on its way here. */
-struct body_fetch {
-	uint32_t op, session; /* op NONE: free */
-	bool due;	      /* there may be something to ask for */
-	uint64_t turn;	      /* who began sooner has a lower one */
-	uint64_t came_ns;
-	struct reference reference;
-	struct pieces pieces;
-};
-
-#define BODY_WANTS   512u
-#define BODY_FETCHES 32u /* at once */
-#define BODY_PIECES  64u /* under way: then no further body is asked for; sockets hold some 180 */
 
 #define PUSH_STAGE_SLOTS 64u
 #define PUSH_WINDOW	 128u /* fragments in flight in each direction, by default */

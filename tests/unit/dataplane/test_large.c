@@ -166,6 +166,31 @@ static void all_sizes_through_loss(void **state)
 	}
 }
 
+/* The node takes 60 ms for each poll, which is twelve times the first timeout for fragments. */
+static void slow_node_is_not_flooded(void **state)
+{
+	struct client_op op = op_of(WIRE_GET, "k");
+
+	(void)state;
+	begin_at(1, ENGINE_HERMES, 8);
+	assert_int_equal(put("k", 1, LARGEST / 2), STATUS_OK);
+	op.body = room;
+	op.body_bytes = sizeof(room);
+	rig.reply_frames = 0;
+	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+	for (uint32_t ms = 1; !client_core_complete(core, &done); ms++) {
+		rig.now_ns += 1000000;
+		client_core_tick(core, rig.now_ns);
+		send_all();
+		if (ms % 60 == 0)
+			rig_turn(100000);
+	}
+	assert_int_equal(done.status, STATUS_OK);
+	assert_memory_equal(room, value, LARGEST / 2);
+	assert_in_range(rig.reply_frames, 1, 2 * (LARGEST / 2 / PIECE_BYTES));
+	end();
+}
+
 static void updates_of_all_kinds(void **state)
 {
 	struct client_op op;
@@ -616,6 +641,7 @@ int main(void)
 {
 	static int raft = 1;
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(slow_node_is_not_flooded),
 		cmocka_unit_test(all_sizes_through_loss),
 		cmocka_unit_test_prestate(all_sizes_through_loss, &raft),
 		cmocka_unit_test(updates_of_all_kinds),
