@@ -414,8 +414,12 @@ static int run(struct restore *re, const struct ctl_call *call)
 	if (!rc)
 		re->error = re->chain.piped ? backup_set_init(&re->streamed)
 					    : backup_chain_check(&re->chain);
+	if (!rc && !re->error && re->may_resume && !re->chain.piped && re->chain.count == 1)
+		re->error = restore_leftovers_load(&re->leftovers, backup_chain_newest(&re->chain));
 	if (re->error)
 		rc = fail_chain(&re->chain, re->error);
+	if (!rc && !re->force && !re->shared) /* make way for the corrected values */
+		rc = restore_leftovers_check(&re->leftovers, &re->pipe);
 	if (rc)
 		return rc;
 	warn_of_versions(re, false);
@@ -426,9 +430,6 @@ static int run(struct restore *re, const struct ctl_call *call)
 	kv_signal_release();
 	if (rc)
 		return rc;
-	if (re->may_resume && !re->chain.piped && re->chain.count == 1 && !re->error &&
-	    !re->failed && !kv_signal_caught())
-		re->error = restore_leftovers_load(&re->leftovers, backup_chain_newest(&re->chain));
 	warn_of_versions(re, true);
 	return verdict(re, call);
 }

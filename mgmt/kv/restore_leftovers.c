@@ -46,6 +46,7 @@ int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link
 {
 	struct backup_reader reader = { 0 };
 	struct backup_record r;
+	off_t position;
 	int fd, rc;
 
 	if (file->end.corrected == 0)
@@ -53,12 +54,15 @@ int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link
 	fd = file->fd >= 0 ? file->fd : open(file->path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return -errno;
+	position = lseek(fd, 0, SEEK_CUR);
 	rc = lseek(fd, 0, SEEK_SET) < 0 ? -errno : backup_open(&reader, fd);
 	while (!rc && (rc = backup_next(&reader, &r)) == 1)
 		rc = restore_leftovers_note(l, &r);
 	backup_reader_free(&reader);
 	if (file->fd < 0)
 		close(fd);
+	else if (lseek(fd, position, SEEK_SET) < 0) /* the chain shares the descriptor */
+		rc = -errno;
 	return rc;
 }
 
@@ -79,6 +83,11 @@ int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_p
 			return kv_scan_fail(r.status);
 		if (restore_stream_mark((struct cairn_bytes) { value, r.value_bytes }) != c->mark)
 			continue;
+		if (cairn_unrestored(pipe->target.client)) {
+			if (cairn_del_version(pipe->target.client, key, r.version, &r) != CAIRN_OK)
+				return kv_scan_fail(r.status);
+			continue;
+		}
 		output_note("'%s' has a value that changed during the backup", kv_text_show(key));
 		found = true;
 	}
@@ -86,8 +95,10 @@ int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_p
 		return CTL_EXIT_OK;
 	return output_fail(
 		CTL_EXIT_CONFLICT, "CAIRN-0436",
-		"if an interrupted restore wrote these keys, delete them and run the restore again "
-		"with --missing",
+		"if an interrupted restore wrote these keys, delete them with cairnctl kv del and "
+		"run "
+		"the restore again with --missing; if no client has written since, you can instead "
+		"pipe the backup to cairnctl restore - --force",
 		"the listed keys were not overwritten and may hold half of a transaction");
 }
 

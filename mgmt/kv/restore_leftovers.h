@@ -20,7 +20,10 @@ struct restore_leftovers {
 int restore_leftovers_note(struct restore_leftovers *l, const struct backup_record *r);
 int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link *file);
 
-/* Read the corrected keys and report those that have a cancelled value. Returns an exit code. */
+/*
+ * Read the corrected keys and report those that have a cancelled value. In a cluster that is still
+ * closed to clients, delete them instead. Returns an exit code.
+ */
 int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_pipe *pipe);
 
 void restore_leftovers_free(struct restore_leftovers *l);

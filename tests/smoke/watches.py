@@ -142,6 +142,17 @@ def resumed_restore(lab):
         lab.ctl("kv", "del", "a", code=0)
         lab.ctl("restore", source, "--missing", data=data, text=False, code=0)
         expect(lab.stored("") == {"a": "70", "b": "130"}, "the correction is missing")
+    lab.ctl("kv", "put", "a", "100", code=0)
+    lab.ctl("restore", "-", "--force", data=data, text=False, code=0)
+    expect(lab.stored("") == {"a": "70", "b": "130"}, "--force has not corrected the key")
+    for source in "-", path:
+        lab.ctl("lab", "down", code=0)
+        lab.up("--nodes", 1, "--for-backup", path)
+        partial = corrected_backup([(b"a", b"100")])[:-1]
+        failed = lab.ctl("restore", "-", data=partial, text=False, code=1)
+        expect("1 keys restored" in str(failed.err), f"the truncated stream: {failed}")
+        lab.ctl("restore", source, "--missing", data=data, text=False, code=0)
+        expect(lab.stored("") == {"a": "70", "b": "130"}, "a closed cluster is not corrected")
 
 
 def bank(lab):
