@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/rx/burst.h"
 
-#include "replication/core/squeeze.h"
-
 void burst_begin(struct burst *b, uint32_t count)
 {
 	b->count = count;
@@ -12,15 +10,21 @@ void burst_begin(struct burst *b, uint32_t count)
 		b->group[i].count = 0;
 }
 
-/* Restores a frame's compressed headers (squeeze.h). A malformed frame becomes empty. */
+/* Restores a compressed or split frame (squeeze.h). A malformed frame becomes empty. */
 static void expand(struct burst *b, struct frame_info *info)
 {
 	const struct squeeze_receiver self = { b->base->sb.cluster,
 					       b->base->config.membership.disk_id,
 					       b->base->sb.node };
 
+	if (squeeze_is_tail(info->payload, info->payload_bytes)) {
+		squeeze_keep_tail(&b->tails, info->payload);
+		return;
+	}
 	info->payload_bytes =
-		squeeze_expand(info->payload, info->payload_bytes, &self, b->expanded);
+		info->payload[WIRE_KIND_AT] == SQUEEZE_HEAD
+			? squeeze_join(&b->tails, info->payload, info->payload_bytes, b->expanded)
+			: squeeze_expand(info->payload, info->payload_bytes, &self, b->expanded);
 	info->payload = b->expanded;
 }
 

@@ -12,6 +12,7 @@
 #define CAIRN_DATAPLANE_RX_BURST_H
 
 #include "dataplane/shards/shards.h"
+#include "replication/core/squeeze.h"
 
 /* A CPU sustains about 20 outstanding cache misses. A key's stages take 1, 1 and 2-3 lines. */
 #define BURST_GROUP  8u
@@ -55,6 +56,7 @@ struct burst {
 	struct netdev_buf bufs[NETDEV_BURST];
 	struct burst_frame frame[NETDEV_BURST];
 	uint8_t expanded[FRAME_PAYLOAD_MAX]; /* the current frame, if it had to be decompressed */
+	struct squeeze_tails tails;
 };
 
 /*

@@ -334,7 +334,8 @@ static __attribute__((noinline)) void on_guarded(struct rx *rx, struct burst_fra
 static void on_udp(struct rx *rx, struct burst_frame *f)
 {
 	if (f->wire != WIRE_OK)
-		rx->base->count.drop_wire[f->wire]++;
+		rx->base->count.drop_wire[f->wire] +=
+			!squeeze_is_tail(f->info.payload, f->info.payload_bytes);
 	else if (f->header.kind == WIRE_PATH)
 		links_receive(rx->links, &f->info, &f->header);
 	else if (rx->burst.filter == BURST_LIGHT && shard_waits(rx, &f->header))

@@ -118,6 +118,22 @@ static void frame_leave(struct tx *tx, struct tx_frame *f, const struct frame_ad
 	tx_buf(tx, &f->buf);
 }
 
+/* Sends the frame's tail, and leaves its head in `f`. */
+static __attribute__((noinline)) void split(struct tx *tx, struct tx_frame *f, uint8_t node)
+{
+	struct tx_frame tail = { .shard = f->shard, .bytes = SQUEEZE_TAIL_BYTES };
+	struct frame_addr target = tx->peer[node];
+
+	if (!netdev_alloc(tx->base->net, &tail.buf)) {
+		tx->base->count.drop_no_buffer++;
+		return;
+	}
+	f->bytes = squeeze_split(frame_payload(f), f->bytes, frame_payload(&tail));
+	target.port = port_of(tx, f->shard);
+	tx->squeezed_to[tx->out_count] = node;
+	frame_leave(tx, &tail, &target);
+}
+
 /*
  * squeeze: one message that is larger than the path to that node goes without what its receiver
  * knows. false: there is no path for it, and what is told of that names its size.
@@ -130,6 +146,8 @@ static bool squeeze(struct tx *tx, struct tx_frame *f, uint8_t node)
 	/* Even with a tag, only the checksum verifies the bytes that the receiver fills in. */
 	if (tx->base->guard)
 		wire_seal(frame_payload(f), f->bytes);
+	if (path->knows && squeeze_needs_split(frame_payload(f), f->bytes, path->carries))
+		split(tx, f, node);
 	tx->squeezed_to[tx->out_count] = node;
 	if (path->knows)
 		bytes = squeeze_frame(frame_payload(f), f->bytes);

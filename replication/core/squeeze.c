@@ -170,3 +170,44 @@ uint32_t squeeze_expand(const uint8_t *payload, uint32_t bytes, const struct squ
 	out[3] = shape->kind;
 	return whole;
 }
+
+_Static_assert(SQUEEZE_PEER_SAVES + ENTRY_BYTES_MAX - UPDATE_BYTES_MAX <= SQUEEZE_CUT_BYTES,
+	       "an entry that fits the path still fits with a lock");
+
+bool squeeze_needs_split(const uint8_t *payload, uint32_t bytes, uint32_t carries)
+{
+	return bytes > carries + SQUEEZE_PEER_SAVES && bytes <= carries + SQUEEZE_CUT_BYTES &&
+	       is_shape(payload, bytes, &shapes[0]) && (payload[MESSAGE(1)] & WIRE_META);
+}
+
+uint32_t squeeze_split(uint8_t *payload, uint32_t bytes, uint8_t tail[SQUEEZE_TAIL_BYTES])
+{
+	memcpy(tail, payload, 8);
+	memcpy(tail + 8, payload + bytes - SQUEEZE_CUT_BYTES, SQUEEZE_CUT_BYTES);
+	tail[3] = SQUEEZE_TAIL;
+	payload[3] = SQUEEZE_HEAD;
+	return bytes - SQUEEZE_CUT_BYTES;
+}
+
+void squeeze_keep_tail(struct squeeze_tails *tails, const uint8_t *payload)
+{
+	memcpy(tails->tail[tails->next++ % ARRAY_LEN(tails->tail)], payload, SQUEEZE_TAIL_BYTES);
+}
+
+uint32_t squeeze_join(const struct squeeze_tails *tails, const uint8_t *payload, uint32_t bytes,
+		      uint8_t *out)
+{
+	if (bytes < WIRE_HEADER_BYTES || bytes + SQUEEZE_CUT_BYTES > FRAME_PAYLOAD_MAX)
+		return 0;
+	for (uint32_t age = 1; age <= ARRAY_LEN(tails->tail); age++) {
+		const uint8_t *tail = tails->tail[(tails->next - age) % ARRAY_LEN(tails->tail)];
+
+		if (load_u32(tail + 4) != load_u32(payload + 4))
+			continue;
+		memcpy(out, payload, bytes);
+		memcpy(out + bytes, tail + 8, SQUEEZE_CUT_BYTES);
+		out[3] = WIRE_PEER;
+		return bytes + SQUEEZE_CUT_BYTES;
+	}
+	return 0;
+}

@@ -23,6 +23,8 @@
 /* Kinds of frames, in the header where enum wire_kind is. */
 enum squeeze_kind {
 	SQUEEZE_PEER = 0x41,	/* an INV or COPY */
+	SQUEEZE_HEAD = 0x42,	/* an INV or COPY without its last SQUEEZE_CUT_BYTES */
+	SQUEEZE_TAIL = 0x43,	/* those bytes */
 	SQUEEZE_APPEND = 0x44,	/* engine raft: an APPEND with a client's update */
 	SQUEEZE_FORWARD = 0x45, /* engine raft: an update on its way to the leader */
 };
@@ -53,5 +55,35 @@ static inline bool squeeze_is(const uint8_t *payload, uint32_t bytes)
  */
 uint32_t squeeze_expand(const uint8_t *payload, uint32_t bytes, const struct squeeze_receiver *self,
 			uint8_t *out);
+
+/*
+ * A lock can make an entry too large for the path even with compression. Its frame then travels in
+ * two datagrams, the tail first. Both start with the frame's checksum, which pairs them.
+ */
+#define SQUEEZE_CUT_BYTES  40u
+#define SQUEEZE_TAIL_BYTES (8u + SQUEEZE_CUT_BYTES)
+
+/* The latest tails received. Initially zero. */
+struct squeeze_tails {
+	uint32_t next;
+	uint8_t tail[64][SQUEEZE_TAIL_BYTES];
+};
+
+/* Returns whether a frame with one message must and can be split for a path of this payload. */
+bool squeeze_needs_split(const uint8_t *payload, uint32_t bytes, uint32_t carries);
+
+/* Turns the sealed frame into the head, and returns the head's length. */
+uint32_t squeeze_split(uint8_t *payload, uint32_t bytes, uint8_t tail[SQUEEZE_TAIL_BYTES]);
+
+static inline bool squeeze_is_tail(const uint8_t *payload, uint32_t bytes)
+{
+	return bytes == SQUEEZE_TAIL_BYTES && payload[3] == SQUEEZE_TAIL;
+}
+
+void squeeze_keep_tail(struct squeeze_tails *tails, const uint8_t *payload);
+
+/* Like squeeze_expand, for a head. Returns 0 if its tail is missing. */
+uint32_t squeeze_join(const struct squeeze_tails *tails, const uint8_t *payload, uint32_t bytes,
+		      uint8_t *out);
 
 #endif

@@ -128,7 +128,8 @@ static enum status apply_rmw(struct replica *r, struct entry *e, struct op *op,
 		return status;
 	/* What comes of the old value nobody could tell before: it may have grown since. */
 	bytes = (uint32_t)e->key_bytes + result.value.bytes;
-	if (result.is_derived && bytes > r->limits.carry_bytes)
+	if (result.is_derived &&
+	    bytes > r->limits.carry_bytes + (edit_is_txn(&edit) ? META_LOCKED_BYTES : 0))
 		return STATUS_TOO_LARGE;
 	if (bytes > e->blob_capacity)
 		return STATUS_BUSY;

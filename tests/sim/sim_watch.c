@@ -615,18 +615,25 @@ static void raft_messages(struct sim *s, uint16_t port, const struct wire_header
 
 /*
  * unfold: what was left out of a frame for a small way, as its receiver fills it in. false: it was
- * for a disk that the receiver does not have any more.
+ * for a disk that the receiver does not have any more, or it is the tail of a split frame.
  */
 static bool unfold(const struct sim *s, const uint8_t *data, uint8_t *room, const uint8_t **payload,
 		   uint32_t *length)
 {
 	struct squeeze_receiver self = { .cluster = SIM_CLUSTER, .node = data[IP_TARGET_END] - 1 };
+	static _Thread_local struct squeeze_tails tails;
 	struct wire_header h;
 
+	if (squeeze_is_tail(*payload, *length)) {
+		squeeze_keep_tail(&tails, *payload);
+		return false;
+	}
 	if (!squeeze_is(*payload, *length) || self.node >= s->plan.nodes)
 		return true;
 	self.disk_id = s->service.node[self.node].disk_id;
-	*length = squeeze_expand(*payload, *length, &self, room);
+	*length = (*payload)[WIRE_KIND_AT] == SQUEEZE_HEAD
+			  ? squeeze_join(&tails, *payload, *length, room)
+			  : squeeze_expand(*payload, *length, &self, room);
 	*payload = room;
 	return wire_header_decode(room, *length, &h) != WIRE_BAD_CHECKSUM;
 }
