@@ -30,6 +30,7 @@ static void housekeep(struct worker *w)
 		seal_housekeep(&w->tx);
 	expiry_housekeep(&w->shards);
 	lock_monitor_housekeep(&w->shards);
+	commit_space_publish(&w->shards, false);
 	feed_expire(&w->shards.watchers.feed, w->base.now_ns);
 	wal_scrub(w->log.wal, w->base.now_ns, w->base.config.scrub_ns);
 	w->log.fits_seq = 0; /* it may have found that the disk fails */

@@ -405,7 +405,10 @@ uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint
 	unlink_loose(b, body);
 	body_at(b, body)->owner = entry;
 	body_at(b, body)->is_record = value_is_record(flags, value);
-	b->record_bytes += body_at(b, body)->is_record ? r.bytes : 0;
+	if (body_at(b, body)->is_record) {
+		b->record_bytes += r.bytes;
+		b->record_max = max_u32(b->record_max, r.bytes);
+	}
 	b->unfinished += !body_is_whole(b, body);
 	link = chain_of_owner(b, entry);
 	body_at(b, body)->by_owner = *link;

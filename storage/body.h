@@ -49,6 +49,7 @@ struct bodies {
 	uint32_t oldest, newest; /* ends of the loose list */
 	uint64_t bytes, loose_bytes;
 	uint64_t record_bytes; /* the part of `bytes` that transactions have yet to write to keys */
+	uint32_t record_max;   /* the largest record since the store's user last reset this */
 	uint64_t in_segment[SEGMENTS_MAX]; /* body_log_bytes, by body.segment % SEGMENTS_MAX */
 	uint64_t log_bytes;		   /* their sum */
 	uint64_t loose_log_bytes;	   /* the part that belongs to loose bodies */

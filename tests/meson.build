@@ -166,6 +166,7 @@ unit_tests = [
   {'name': 'burst', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_ring', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_reserve', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
+  {'name': 'worker_txn', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_seal', 'deps': worker_deps, 'rigs': ['worker']},
   {'name': 'worker_clients', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_once', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},

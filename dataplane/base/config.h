@@ -18,10 +18,11 @@
  * different workers, so every worker must keep space for the writes of every record.
  */
 struct space_share {
-	_Atomic uint64_t record_bytes;	 /* large transaction records in its store */
+	_Atomic uint64_t record_bytes;	 /* transaction records in its store */
+	_Atomic uint64_t record_max;	 /* upper bound on the size of each */
 	uint8_t gap[THREAD_LINE_BYTES];	 /* the fields below change far more often */
-	_Atomic uint64_t incoming_bytes; /* large values that it is fetching from clients */
-	_Atomic uint64_t headroom;	 /* see admission_headroom */
+	_Atomic uint64_t incoming_bytes; /* records and large values in flight */
+	_Atomic uint64_t headroom;	 /* see commit_space_headroom */
 	uint8_t end[THREAD_LINE_BYTES];
 };
 

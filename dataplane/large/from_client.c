@@ -30,28 +30,18 @@ static bool is_admitted(const struct large *l, const struct replica *r,
 		       store_find(s, store_hash(s, m->key, m->key_bytes), m->key, m->key_bytes));
 }
 
-/*
- * A committed transaction needs space for its record, and again for its writes at any worker.
- * Every node may be admitting as many records as this one. Returns OK, NO_SPACE, or BUSY if the
- * record would fit without the transfers and transactions in flight.
- */
-static enum status admit_record(const struct large *l, uint32_t bytes)
+/* Only the writes of committed transactions may use the space that is promised to them. */
+static enum status check_promises(const struct large *l, const struct wire_message *m,
+				  uint32_t bytes)
 {
-	const struct worker_config *c = &l->base->config;
-	uint64_t headroom = admission_headroom(l->shards), incoming = l->client_log_bytes;
-	uint64_t copies = 2 * log_coordinators(l->log);
+	enum status status;
 
-	for (uint16_t w = 0; c->space && w < c->worker_count; w++) {
-		if (w == c->worker_index)
-			continue;
-		headroom = min_u64(headroom, c->space[w].headroom);
-		incoming += c->space[w].incoming_bytes;
-	}
-	if (log_promised_bytes(l->log, copies * (incoming + bytes)) <= headroom)
+	if (lock_is_record(m->key, m->key_bytes))
+		return commit_space_admit(l->shards, bytes, true);
+	if (l->shards->promised == 0 || lock_is_step(m))
 		return STATUS_OK;
-	headroom += log_promised_bytes(l->log, 0);
-	return log_promised_bytes(l->log, copies * bytes) <= headroom ? STATUS_BUSY
-								      : STATUS_NO_SPACE;
+	status = commit_space_admit(l->shards, bytes, false);
+	return status == STATUS_BUSY ? STATUS_WAIT : status;
 }
 
 /*
@@ -63,16 +53,15 @@ static enum status refusal(const struct large *l, const struct replica *r,
 			   const struct wire_message *m, uint32_t bytes, uint32_t limit,
 			   uint8_t old)
 {
-	enum status record =
-		lock_is_record(m->key, m->key_bytes) ? admit_record(l, bytes) : STATUS_OK;
+	enum status promises = check_promises(l, m, bytes);
 	bool fits = bytes <= limit;
 
-	if (fits && !is_short(l, bytes) && record == STATUS_OK && is_admitted(l, r, m))
+	if (fits && !is_short(l, bytes) && promises == STATUS_OK && is_admitted(l, r, m))
 		return STATUS_OK;
 	if (m->prior != 0)
 		return STATUS_WAIT;
-	if (fits && record == STATUS_BUSY)
-		return STATUS_BUSY;
+	if (fits && promises != STATUS_OK)
+		return promises;
 	if (fits)
 		return STATUS_NO_SPACE;
 	return old != RAFT_NODE_NONE ? STATUS_OLD_RELEASE : STATUS_TOO_LARGE;

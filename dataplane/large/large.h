@@ -53,7 +53,6 @@ struct large {
 	uint64_t wait_ns;		 /* retransmission timeout for fragments */
 	uint32_t open;			 /* active transfers */
 	uint32_t clients;		 /* active transfers from clients */
-	uint64_t client_log_bytes;	 /* their total size in the log */
 	uint32_t end;			 /* transfers from this index on are unused */
 	uint64_t dequeue_ns;		 /* when to retry queued updates that lack memory, or 0 */
 	uint32_t wants_head, wants_tail; /* free running */

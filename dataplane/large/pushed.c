@@ -67,7 +67,7 @@ uint8_t pushed_peers(const struct large *l, const struct transfer *t)
 	bytes = updates * body_log_bytes(PUSH_BYTES_MAX);
 	if (u.blob_bytes - u.blob_used <
 		    l->shards->low_blob / 2 + bytes * log_coordinators(l->log) ||
-	    !log_admits_body(l->log, t->reference.bytes, false, l->client_log_bytes + bytes))
+	    !log_admits_body(l->log, t->reference.bytes, false, l->shards->upload_bytes + bytes))
 		return 0;
 	return replica_push_peers(l->base->replica[t->shard]);
 }

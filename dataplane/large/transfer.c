@@ -20,10 +20,7 @@ static void count(struct large *l, const struct transfer *t, int32_t more)
 	l->open += (uint32_t)more;
 	if (t->from == WIRE_NODE_CLIENT) {
 		l->clients += (uint32_t)more;
-		l->client_log_bytes += more * (int64_t)body_log_bytes(t->reference.bytes);
-		if (l->base->config.space)
-			l->base->config.space[l->base->config.worker_index].incoming_bytes =
-				l->client_log_bytes;
+		l->shards->upload_bytes += more * (int64_t)body_log_bytes(t->reference.bytes);
 	}
 	l->end = max_u32(l->end, (uint32_t)(t - l->transfers) + 1);
 	while (l->end != 0 && l->transfers[l->end - 1].state == TRANSFER_NONE)
@@ -104,7 +101,7 @@ static bool log_has_space(const struct large *l, uint32_t bytes, enum need need)
 {
 	uint64_t limit = log_usable(l->log) * 2 / NEED_SHARES * need;
 
-	if (need == NEED_CLIENT && !log_admits_body(l->log, bytes, false, l->client_log_bytes))
+	if (need == NEED_CLIENT && !log_admits_body(l->log, bytes, false, l->shards->upload_bytes))
 		return false;
 	return l->bodies->loose_bytes == 0 || need == NEED_NOW ||
 	       l->bodies->loose_bytes + bytes <= limit;

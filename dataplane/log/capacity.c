@@ -35,10 +35,21 @@ uint64_t log_usable(const struct log *l)
 	return (uint64_t)max_i64(limit, segment / 4);
 }
 
-/* A third covers the rounding of the allocator and the headers of log records. */
-uint64_t log_promised_bytes(const struct log *l, uint64_t record_bytes)
+uint64_t log_record_bytes(const struct log *l)
 {
-	return (l->bodies->record_bytes + l->other_record_bytes + record_bytes) * 4 / 3;
+	return l->bodies->record_bytes + l->other_record_bytes;
+}
+
+/* The last of the writes must still pass log_admits_body, which wants space for every node. */
+uint64_t log_promised_bytes(const struct log *l)
+{
+	uint64_t bytes = log_record_bytes(l);
+
+	if (bytes == 0 || l->base->shard_count == 0)
+		return 0;
+	return log_with_overhead(bytes) +
+	       (log_coordinators(l) - 1) *
+		       min_u64(bytes, max_u64(l->other_record_max, l->bodies->record_max));
 }
 
 /* Each level has hysteresis: it ends slightly below the threshold at which it starts. */
@@ -49,7 +60,7 @@ enum log_fill log_fill(const struct log *l)
 
 	if (live > usable * (l->fill == LOG_OVERFULL ? 97 : LOG_FULL))
 		return LOG_OVERFULL;
-	live += log_promised_bytes(l, 0) * 100;
+	live += log_promised_bytes(l) * 100;
 	return live > usable * (l->fill != LOG_HAS_SPACE ? 82 : LOG_LOW) ? LOG_REFUSES
 									 : LOG_HAS_SPACE;
 }
@@ -78,7 +89,8 @@ bool log_admits_restore(const struct log *l)
 
 bool log_admits_ttl(const struct log *l)
 {
-	return (log_live(l) + l->ring.deferred_bytes) * 100 <= log_usable(l) * LOG_TTL;
+	return (log_live(l) + l->ring.deferred_bytes + log_promised_bytes(l)) * 100 <=
+	       log_usable(l) * LOG_TTL;
 }
 
 uint64_t log_updates_left(const struct log *l)

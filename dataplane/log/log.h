@@ -26,14 +26,15 @@ struct log {
 	struct wal *wal;
 	struct store *store;
 	uint64_t other_record_bytes; /* of the other workers (struct space_share) */
-	struct bodies *bodies;	     /* owned by the store */
-	struct membership *service;  /* the view service, if it shares this log */
-	uint64_t durable;	     /* sequence of the last durable record */
-	uint64_t fits_seq;	/* records up to here are known to fit in this poll iteration */
-	uint32_t reserve;	/* records reserved for the view service */
-	uint32_t batch_reserve; /* see space_keeps_batch_reserve */
-	enum log_fill fill;	/* log_fill(), cached for this poll iteration */
-	uint64_t pruning_seq;	/* FEATURE_PRUNING ends when this is durable; 0: it is not set */
+	uint64_t other_record_max;
+	struct bodies *bodies;	    /* owned by the store */
+	struct membership *service; /* the view service, if it shares this log */
+	uint64_t durable;	    /* sequence of the last durable record */
+	uint64_t fits_seq;	    /* records up to here are known to fit in this poll iteration */
+	uint32_t reserve;	    /* records reserved for the view service */
+	uint32_t batch_reserve;	    /* see space_keeps_batch_reserve */
+	enum log_fill fill;	    /* log_fill(), cached for this poll iteration */
+	uint64_t pruning_seq; /* FEATURE_PRUNING ends when this is durable; 0: it is not set */
 	struct ring ring;
 	struct body_move move;
 	uint64_t body_bytes_max; /* log space taken by the largest allowed value */
@@ -84,11 +85,19 @@ struct log_pressure {
 
 struct log_pressure log_pressure(struct log *l);
 
+/* Adds a third, which covers the rounding of the allocator and the headers of log records. */
+static inline uint64_t log_with_overhead(uint64_t bytes)
+{
+	return bytes * 4 / 3;
+}
+
 /*
- * Returns the space that is kept for the writes of committed transactions, in the store and in the
- * log, if their large records grow by record_bytes. log_headroom is the log's space for them.
+ * log_record_bytes is the size of the transaction records at all workers of this node.
+ * log_promised_bytes is the space kept for their writes, in the store and in the log, and
+ * log_headroom is the log's space for those writes.
  */
-uint64_t log_promised_bytes(const struct log *l, uint64_t record_bytes);
+uint64_t log_record_bytes(const struct log *l);
+uint64_t log_promised_bytes(const struct log *l);
 uint64_t log_headroom(const struct log *l);
 
 /* Return true while the log holds no more than client updates can ever put in it. */

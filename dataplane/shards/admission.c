@@ -24,37 +24,13 @@ static bool restore_fits(const struct shards *s, const struct store_usage *u)
 	       store_updates_left(s->store) >= in_flight;
 }
 
-/* Returns the smallest admission_headroom of the other workers. */
-static uint64_t others_headroom(const struct shards *s)
-{
-	const struct worker_config *c = &s->base->config;
-	uint64_t headroom = UINT64_MAX;
-
-	for (uint16_t w = 0; c->space && w < c->worker_count; w++)
-		if (w != c->worker_index)
-			headroom = min_u64(headroom, c->space[w].headroom);
-	return headroom;
-}
-
-static enum status admit_commit(const struct shards *s, const struct wire_message *m)
-{
-	uint64_t headroom = others_headroom(s), in_flight = 0;
-
-	if (headroom < RECORD_BYTES_MAX)
-		return STATUS_NO_SPACE;
-	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		in_flight += replica_ops(s->base->own[i]);
-	in_flight *= log_coordinators(s->log) * m->value_bytes;
-	return log_promised_bytes(s->log, in_flight) <= headroom ? STATUS_OK : STATUS_BUSY;
-}
-
-enum status admission_of_edit(const struct shards *s, uint16_t shard, const struct wire_message *m)
+enum status admission_of_edit(struct shards *s, uint16_t shard, const struct wire_message *m)
 {
 	struct edit edit = edit_of(m);
 	struct replica_status status;
 
 	if (edit.change == EDIT_RECORD && !(m->flags & WIRE_META))
-		return admit_commit(s, m);
+		return commit_space_admit(s, m->value_bytes, true);
 	if (!edit_locks(&edit) || m->ts.version == 0 || m->prior != 0)
 		return STATUS_OK;
 	status = replica_status(s->base->replica[shard]);
@@ -67,7 +43,7 @@ enum status admission_of_edit(const struct shards *s, uint16_t shard, const stru
 static enum space space_of(const struct shards *s, const struct store_usage *u)
 {
 	bool low = s->log->fill != LOG_HAS_SPACE ||
-		   store_below(u, s->low_keys, s->low_blob + log_promised_bytes(s->log, 0));
+		   store_below(u, s->low_keys, s->low_blob + s->promised);
 
 	return low && !restore_fits(s, u) ? SPACE_LOW : SPACE_OK;
 }
@@ -129,6 +105,14 @@ static void abort_join(struct shards *s, const struct store_usage *u)
 		replica_retire(s->base->own[i]);
 }
 
+/* Returns how many updates in flight, of any size, leave the promised space free at every node. */
+static uint64_t unpromised_updates(const struct shards *s)
+{
+	uint64_t bytes = commit_space_headroom(s) + s->low_blob / 2;
+
+	return (bytes - min_u64(bytes, s->promised)) / log_with_overhead(RECORD_BYTES_MAX);
+}
+
 /*
  * Computes how many new keys to allow until the next refresh. Updates in flight may not have store
  * entries yet, either here (Raft) or on peers that admit updates concurrently (Hermes). One update
@@ -136,12 +120,15 @@ static void abort_join(struct shards *s, const struct store_usage *u)
  */
 static void compute_budgets(struct shards *s, const struct store_usage *u)
 {
-	uint64_t keys = u->keys_max - u->keys, open = 0, nodes;
+	uint64_t keys = u->keys_max - u->keys, open = 0, nodes, updates;
 
 	if (s->base->shard_count == 0)
 		return;
 	keys -= min_u64(keys, s->low_keys / 2);
-	keys = min_u64(min_u64(keys, store_updates_left(s->store)), log_updates_left(s->log));
+	updates = log_updates_left(s->log);
+	if (s->promised != 0)
+		updates = min_u64(updates, unpromised_updates(s));
+	keys = min_u64(min_u64(keys, store_updates_left(s->store)), updates);
 	if (s->base->sb.engine == ENGINE_RAFT) {
 		if (s->base->shard_count > 1) /* remote leaders' updates are seen late */
 			keys /= 2;
@@ -156,8 +143,7 @@ static void compute_budgets(struct shards *s, const struct store_usage *u)
 		return;
 	}
 	nodes = log_coordinators(s->log);
-	s->in_flight_max =
-		(uint32_t)min_u64(max_u64(log_updates_left(s->log) / nodes, 1), UINT32_MAX);
+	s->in_flight_max = (uint32_t)min_u64(max_u64(updates / nodes, 1), UINT32_MAX);
 	keys /= nodes;
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		open += replica_ops(s->base->own[i]);
@@ -207,18 +193,28 @@ static void limit_joins(struct shards *s, enum space space)
 		replica_limits(s->base->own[i])->defer_growth = defer;
 }
 
+/* A committed write needs no new key, except for a moment when Raft applies a late duplicate. */
+static bool fits_committed(const struct shards *s, const struct store_usage *u, uint64_t in_flight)
+{
+	if (s->log->fill == LOG_OVERFULL ||
+	    (s->base->sb.engine == ENGINE_RAFT && u->keys == u->keys_max))
+		return false;
+	return store_updates_left(s->store) > in_flight || !store_below(u, 0, s->low_blob / 4);
+}
+
 /* Decides what the reserve still allows while space is low (replication/core/reserve.h). */
 static void limit_reserve(struct shards *s, const struct store_usage *u)
 {
 	uint64_t left = min_u64(u->keys_max - u->keys, store_updates_left(s->store));
 	uint64_t sources = max_u64(s->base->shard_count, 1) * NODES_MAX;
-	uint64_t share = min_u64(left, log_updates_left(s->log)) / sources;
+	uint64_t share = min_u64(store_updates_left(s->store), log_updates_left(s->log)) / sources;
 	uint64_t in_flight = max_u64(s->base->shard_count, NODES_MAX);
 	enum reserve_level level = RESERVE_TTL;
 
 	if (left <= in_flight || !log_admits_restore(s->log) ||
-	    store_below(u, s->low_keys / 4, s->low_blob / 8))
-		level = RESERVE_NONE;
+	    store_below(u, s->low_keys / 4, s->low_blob / 8) ||
+	    (s->promised != 0 && store_below(u, 0, s->low_blob / 2 + s->promised)))
+		level = fits_committed(s, u, in_flight) ? RESERVE_COMMITTED : RESERVE_NONE;
 	else if (store_below(u, 0, s->low_blob / 3) ||
 		 store_updates_left(s->store) <= 2 * in_flight || !log_admits_ttl(s->log))
 		level = RESERVE_REPLACE;
@@ -230,37 +226,13 @@ static void limit_reserve(struct shards *s, const struct store_usage *u)
 	}
 }
 
-uint64_t admission_headroom(const struct shards *s)
-{
-	struct store_usage u = store_usage(s->store);
-	uint64_t bytes = u.blob_bytes - u.blob_used + s->log->bodies->loose_bytes;
-
-	if (s->base->shard_count != 0 && reserve_peer_is_low(s->base->own[0]))
-		return 0; /* nodes may differ in capacity */
-	return min_u64(bytes - min_u64(bytes, s->low_blob), log_headroom(s->log));
-}
-
-static void share_space(struct shards *s)
-{
-	const struct worker_config *c = &s->base->config;
-	struct space_share *own = &c->space[c->worker_index];
-
-	if (own->record_bytes != s->log->bodies->record_bytes)
-		own->record_bytes = s->log->bodies->record_bytes;
-	atomic_store_explicit(&own->headroom, admission_headroom(s), memory_order_relaxed);
-	s->log->other_record_bytes = 0;
-	for (uint16_t w = 0; w < c->worker_count; w++)
-		s->log->other_record_bytes += w != c->worker_index ? c->space[w].record_bytes : 0;
-}
-
 void admission_refresh(struct shards *s)
 {
 	struct store_usage u = store_usage(s->store), kept = u;
 	enum space space;
 	bool full;
 
-	if (s->base->config.space)
-		share_space(s);
+	commit_space_refresh(s);
 	compaction_admit_transfers(s->log);
 	s->log->fill = log_fill(s->log);
 	space = space_of(s, &u);

@@ -75,14 +75,6 @@ void lock_monitor_visit(struct shards *s, const struct entry *e)
 		report(s, e);
 }
 
-static bool is_watched(const struct lock_monitor *m, uint64_t holder)
-{
-	for (uint32_t i = 0; i < m->count; i++)
-		if (m->suspects[i].holder == holder)
-			return true;
-	return false;
-}
-
 bool lock_monitor_defers(struct shards *s, const struct wire_header *h,
 			 const struct wire_message *m)
 {
@@ -92,13 +84,11 @@ bool lock_monitor_defers(struct shards *s, const struct wire_header *h,
 	if (!client.known || (client.knows & WIRE_KNOWS_LOCKS) || m->key_bytes == 0 ||
 	    lock_is_step(m))
 		return false;
+	if (replica_lock_activity(s->base->replica[h->shard])->wait_slots != 0)
+		return false; /* the Raft engine lets the request wait for the unlock */
 	e = store_find(s->store, store_hash(s->store, m->key, m->key_bytes), m->key, m->key_bytes);
 	if (!e || !entry_is_locked(e) ||
 	    (m->type == WIRE_GET && lock_read_status(e, m->ts) != STATUS_BUSY))
-		return false;
-	/* With Raft, an update's best chance is to follow an unlock that is already in the log. */
-	if (m->type != WIRE_GET && s->base->sb.engine == ENGINE_RAFT &&
-	    !is_watched(&s->locks, holder_of(e)))
 		return false;
 	s->locks.blocked_ns = s->base->now_ns;
 	watch(s, e, 0, LOCK_SUSPECTS_MAX);

@@ -51,6 +51,11 @@ struct shards {
 	uint64_t low_blob, low_keys; /* SPACE_LOW applies when less than this is free */
 	uint64_t waits_since_ns;     /* since when the log has had no space for a frame, or 0 */
 
+	/* Space for committed transactions (commit_space.c). */
+	uint64_t promised;     /* log_promised_bytes at the last admission_refresh */
+	uint64_t upload_bytes; /* log size of the large values being fetched from clients */
+	bool admitted;	       /* admitted commits may still be in flight */
+
 	/* State of the current event. */
 	struct entry *shrink;	/* entry that may now be oversized or unused */
 	struct actions actions; /* empty once carried out */
@@ -179,20 +184,32 @@ bool deliver_refusal(struct shards *s, const struct frame_info *info, const stru
 /* Recomputes free space and the shards' budgets. Call once per poll iteration. */
 void admission_refresh(struct shards *s);
 
-/* Returns how many bytes the writes of transactions may add to both the store and the log. */
-uint64_t admission_headroom(const struct shards *s);
-
 /*
  * Returns the reason to refuse an EDIT, or OK. A lock may declare a record above the maximum value
- * size, and a small commit's writes may not fit another worker. dataplane/large admits large
+ * size, and a small commit's writes may not fit some worker. dataplane/large admits large
  * commits.
  */
-enum status admission_of_edit(const struct shards *s, uint16_t shard, const struct wire_message *m);
+enum status admission_of_edit(struct shards *s, uint16_t shard, const struct wire_message *m);
 
 /* Updates update_budget. Call before delivering client updates. */
 void admission_count(struct shards *s);
 
 /* Returns how many frames the log has space for, whatever they contain. */
 uint32_t admission_frames(const struct shards *s);
+
+/* Updates `promised`, and publishes this worker's space while transactions are committing. */
+void commit_space_refresh(struct shards *s);
+
+/* Publishes this worker's space to the other workers and nodes (reserve_set_headroom). */
+void commit_space_publish(struct shards *s, bool urgent);
+
+/* Returns how many bytes transactions may add to this worker's shards at the fullest node. */
+uint64_t commit_space_headroom(const struct shards *s);
+
+/*
+ * Checks that a record or a large value leaves the promised space free. Returns OK, NO_SPACE, or
+ * BUSY if it may fit once the transfers and transactions in flight have ended.
+ */
+enum status commit_space_admit(struct shards *s, uint32_t bytes, bool is_record);
 
 #endif

@@ -117,6 +117,8 @@ uint32_t edit_room_of_any(const struct wire_message *m, const struct entry *e)
 	edit = edit_of(m);
 	if (edit_shrinks(&edit))
 		return 0;
+	if (edit.change == EDIT_NONE && edit.guard == EDIT_IF_HOLDER)
+		return now; /* a TTL takes no more space than the lock that it replaces */
 	if (edit.change == EDIT_ADD)
 		bytes = NUMBER_BYTES_MAX;
 	else if (edit.change == EDIT_SPLICE)

@@ -92,6 +92,10 @@ struct lock_activity {
 	uint32_t commits, aborts; /* of the transactions whose requests this node received */
 	uint32_t blocking_count;
 	const struct entry *blocking[LOCK_BLOCKING_MAX]; /* locked keys that refused a request */
+
+	/* Raft engine. The worker only reads these. */
+	uint64_t commit_bytes; /* of the records that this node has admitted but not yet applied */
+	uint32_t wait_slots;   /* how many more requests may wait for an unlock */
 };
 
 /*

@@ -243,6 +243,7 @@ void replica_count_request(struct replica *r, enum wire_type type)
 static void fill_hello(struct replica *r)
 {
 	memset(r->hello, 0, sizeof(r->hello));
+	r->headroom_sent = r->headroom;
 	r->hello[8] = r->space;
 	r->hello[WIRE_HELLO_VALUES] = r->limits.values;
 	r->hello[WIRE_HELLO_KNOWS] = WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH | reserve_level(r);
@@ -254,6 +255,7 @@ uint8_t replica_send_hellos(struct replica *r, struct actions *a)
 {
 	struct wire_message m = {
 		.type = WIRE_HELLO,
+		.ts.writer = r->headroom,
 		.value = r->hello,
 		.value_bytes = WIRE_HELLO_BYTES,
 	};
@@ -281,6 +283,7 @@ void replica_told(struct replica *r, const struct event *hello)
 
 	p->values = hello->message->value[WIRE_HELLO_VALUES];
 	p->knows = hello->message->value[WIRE_HELLO_KNOWS];
+	p->headroom = hello->message->ts.writer;
 	p->told = hello->header->from_incarnation;
 }
 

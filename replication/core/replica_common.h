@@ -31,6 +31,7 @@ struct peer {
 	uint8_t values;	   /* log2 of the largest value it takes; 0: of an earlier release */
 	uint8_t knows;	   /* WIRE_KNOWS_EDIT */
 	uint32_t told;	   /* the incarnation that said so */
+	uint32_t headroom; /* its replica.headroom */
 };
 
 /*
@@ -67,6 +68,7 @@ struct replica {
 
 	struct clocks clocks;
 	struct lock_activity locks;
+	uint32_t headroom, headroom_sent; /* KiB for transactions, plus 1; 0 means no limit */
 	uint64_t collected_seq; /* Hermes: the highest log sequence of a collected tombstone */
 
 	/* Bytes that actions point at until they are executed. */

@@ -26,13 +26,33 @@ uint8_t reserve_level(const struct replica *r)
 	return r->space == SPACE_OK ? RESERVE_TTL : r->limits.reserve;
 }
 
-bool reserve_peer_is_low(const struct replica *r)
+void reserve_set_headroom(struct replica *r, uint64_t bytes, bool urgent)
 {
+	uint32_t sent = r->headroom_sent;
+
+	r->headroom = r->config.witness ? 0 : (uint32_t)min_u64((bytes >> 10) + 1, UINT32_MAX);
+	if (!urgent || max_u32(r->headroom, sent) - min_u32(r->headroom, sent) <= sent / 8)
+		return;
+	r->headroom_sent = r->headroom;
 	for (uint8_t n = 0; n < r->config.node_count; n++)
-		if (n != r->config.node && r->peers[n].space != SPACE_OK &&
-		    peer_is_heard(r, &r->peers[n]))
-			return true;
-	return false;
+		r->peers[n].hello_ns = min_u64(r->peers[n].hello_ns, r->now_ns);
+}
+
+/* A Hermes node outside the write set receives no updates, so its space does not matter. */
+static bool is_replica(const struct replica *r, uint8_t node)
+{
+	return node != r->config.node && peer_is_heard(r, &r->peers[node]) &&
+	       (r->config.engine != 0 || (view_write_set(&r->view) & replica_bit(node)));
+}
+
+uint64_t reserve_peer_headroom(const struct replica *r)
+{
+	uint64_t bytes = UINT64_MAX;
+
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if (r->peers[n].headroom != 0 && is_replica(r, n))
+			bytes = min_u64(bytes, (uint64_t)(r->peers[n].headroom - 1) << 10);
+	return bytes;
 }
 
 static enum reserve_level lowest_level(const struct replica *r)
@@ -40,14 +60,15 @@ static enum reserve_level lowest_level(const struct replica *r)
 	uint32_t level = reserve_level(r);
 
 	for (uint8_t n = 0; n < r->config.node_count; n++)
-		if (n != r->config.node && peer_is_heard(r, &r->peers[n]))
+		if (is_replica(r, n))
 			level = min_u32(level, r->peers[n].knows & WIRE_HELLO_RESERVE);
 	return (enum reserve_level)level;
 }
 
 bool reserve_is_open(const struct replica *r, const struct wire_message *m)
 {
-	return reserve_is_candidate(m) && lowest_level(r) != RESERVE_NONE;
+	return reserve_is_candidate(m) &&
+	       lowest_level(r) >= (lock_is_step(m) ? RESERVE_COMMITTED : RESERVE_REPLACE);
 }
 
 static uint32_t client_length(struct value v)

@@ -14,9 +14,10 @@
 
 /* What a node's reserve still allows. Each level includes the previous ones. */
 enum reserve_level {
-	RESERVE_NONE,	 /* also announced by releases before 0.2.0 */
-	RESERVE_REPLACE, /* updates that do not enlarge a key, and changes to Redis users */
-	RESERVE_TTL,	 /* adding a TTL, which takes META_TIMED_BYTES */
+	RESERVE_NONE,	   /* also announced by releases before 0.2.0 */
+	RESERVE_COMMITTED, /* the writes of committed transactions */
+	RESERVE_REPLACE,   /* updates that do not enlarge a key, and changes to Redis users */
+	RESERVE_TTL,	   /* adding a TTL, which takes META_TIMED_BYTES */
 };
 
 struct replica;
@@ -24,8 +25,14 @@ struct replica;
 /* Returns this node's enum reserve_level. */
 uint8_t reserve_level(const struct replica *r);
 
-/* Returns whether a reachable peer is short of space for this shard. */
-bool reserve_peer_is_low(const struct replica *r);
+/*
+ * Sets the space for transactions that this node announces in HELLO. If `urgent`, a change of more
+ * than an eighth is announced immediately.
+ */
+void reserve_set_headroom(struct replica *r, uint64_t bytes, bool urgent);
+
+/* Returns the least space that a reachable replica has announced, or UINT64_MAX. */
+uint64_t reserve_peer_headroom(const struct replica *r);
 
 /*
  * Returns whether the request is of a kind that may use the reserve: it cannot create its key, or
@@ -33,7 +40,7 @@ bool reserve_peer_is_low(const struct replica *r);
  */
 bool reserve_is_candidate(const struct wire_message *m);
 
-/* Returns whether the request is a candidate and every reachable node has some reserve left. */
+/* Returns whether the request is a candidate and every reachable node has reserve for it. */
 bool reserve_is_open(const struct replica *r, const struct wire_message *m);
 
 /* Like reserve_is_open, but also checks the effect on `e`, which is NULL for an absent key. */

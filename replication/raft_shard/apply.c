@@ -4,11 +4,14 @@
  * session. Everything that is decided here must come out the same at every replica: it may rest on
  * the entry, its index, the key's entry and the replicated session table, and on nothing else.
  */
+#include "replication/raft_shard/delete.h"
 #include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/expiry.h"
+#include "replication/raft_shard/lock_wait.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 #define BLOCKED_MAX_NS 10000000000ull /* longer than two sweeps of the largest store */
+#define VALUE_UNKNOWN  1u	      /* in entry.outcome, which only Hermes uses otherwise */
 
 _Static_assert(WIRE_UNLOCK - WIRE_GET < 16, "a type is four bits");
 _Static_assert(WIRE_EDIT - WIRE_GET == RAFT_ENTRY_EDITS, "and from here on the highest is set");
@@ -101,8 +104,7 @@ bool shard_apply_decode(const uint8_t *data, uint32_t bytes, struct command *ret
 		.back = load_u16(data + 30),
 	};
 	if (c->type <= WIRE_GET || (c->type > WIRE_CASV && c->type < WIRE_EDIT) ||
-	    c->type > WIRE_UNLOCK ||
-	    (c->flags & ~(RAFT_SHARD_OLD | RAFT_SHARD_BELOW | RAFT_SHARD_META)))
+	    c->type > WIRE_UNLOCK)
 		return false;
 	if (c->key_bytes > bytes - RAFT_SHARD_HEAD_BYTES || !c->request_id.client ||
 	    !c->request_id.request)
@@ -370,6 +372,22 @@ static void count_decision(struct replica *r, const struct command *c)
 		locks_count(r, &edit);
 }
 
+static void note_locks(struct replica *r, const struct command *c, const struct entry *e,
+		       enum status status)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+
+	if (status == STATUS_BUSY) {
+		locks_note_blocking(r, e);
+		lock_wait_on_refusal(r, c);
+	} else if (status == STATUS_OK && lock_is_record(c->key, c->key_bytes)) {
+		count_decision(r, c);
+	} else if (status == STATUS_OK && rs->reads_overdue.first != OP_NONE &&
+		   !entry_is_locked(e)) {
+		shard_read_on_unlock(rs, c);
+	}
+}
+
 /*
  * execute: a command that is here for the first time. The log is a ring, and may lose what the key
  * held: a value that was made of that gets a record of its own.
@@ -395,10 +413,7 @@ static void execute(struct replica *r, const struct command *c, struct entry *e,
 		o->fate = OUTCOME_UNSURE; /* the key may have been pruned ahead */
 	} else {
 		derived = run(e, c, index, o);
-		if (o->status == STATUS_BUSY)
-			locks_note_blocking(r, e);
-		else if (o->status == STATUS_OK && lock_is_record(c->key, c->key_bytes))
-			count_decision(r, c);
+		note_locks(r, c, e, (enum status)o->status);
 		if (derived && rs->started)
 			replica_persist(r, e, (struct request_id) { 0, 0 }, a);
 	}
@@ -408,40 +423,31 @@ static void execute(struct replica *r, const struct command *c, struct entry *e,
 		effects_note_outcome(rs, index, o, derived);
 }
 
-/* Finds the nearest lock or unlock of the key before (step -1) or after (1) the next entry. */
-static bool find_lock_step(const struct raft_shard *rs, const struct command *c, int step,
-			   struct edit *ret)
+/*
+ * Unsafe recovery of a void state. An absent key may have been pruned, so its value is unknown
+ * until a command replaces it. Unless pruned_lock is set, it is known to be unlocked, and running
+ * its locks and unlocks shows which of those commands were refused.
+ */
+static __attribute__((noinline)) void recover_unknown(struct replica *r, const struct command *c,
+						      struct entry *e, struct actions *a)
 {
-	for (uint64_t index = rs->applied + 1 + (uint64_t)step;
-	     index > raft_base(rs->raft) && index <= raft_last(rs->raft); index += (uint64_t)step) {
-		struct raft_entry entry;
-		struct command other;
-
-		raft_entry(rs->raft, index, &entry);
-		if (entry.kind != RAFT_ENTRY_DATA || (entry.flags & RAFT_STRIPPED) ||
-		    entry.bytes < RAFT_SHARD_HEAD_BYTES ||
-		    shard_apply_type(entry.data) < WIRE_EDIT ||
-		    !shard_apply_decode(entry.data, entry.bytes, &other) ||
-		    other.key_bytes != c->key_bytes || memcmp(other.key, c->key, c->key_bytes) != 0)
-			continue;
-		*ret = edit_of_command(&other);
-		if (edit_is_txn(ret))
-			return true;
-	}
-	return false;
-}
-
-/* A PUT needs no old value, but the pruned key may have had a lock that refused it. */
-static __attribute__((noinline)) bool runs_without_value(const struct raft_shard *rs,
-							 const struct command *c)
-{
+	struct raft_shard *rs = raft_shard_of(r);
 	struct edit edit = edit_of_command(c);
+	uint64_t index = rs->applied + 1;
+	struct session_outcome *o;
 
-	if (c->type != WIRE_PUT)
-		return edit_locks(&edit);
-	if (find_lock_step(rs, c, -1, &edit) && edit_locks(&edit))
-		return false;
-	return !find_lock_step(rs, c, 1, &edit) || edit_locks(&edit);
+	if (judge(r, c, index, &o) != VERDICT_RUN)
+		return;
+	*o = (struct session_outcome) { .request = c->request_id.request,
+					.key = index,
+					.fate = OUTCOME_UNSURE };
+	if (e && rs->pruned_lock) { /* this tombstone makes the key's later commands no-ops too */
+		set(e, (struct value) { NULL, 0, ENTRY_TOMBSTONE | ENTRY_EXPIRED }, rs->recover_to);
+	} else if (e && (c->type == WIRE_PUT || edit_is_txn(&edit))) {
+		execute(r, c, e, o, a);
+		if (edit.change != EDIT_PUT && edit.change != EDIT_DELETE)
+			e->outcome = VALUE_UNKNOWN;
+	}
 }
 
 /* apply: the entry behind `applied`. False: there is no room for its key. */
@@ -462,11 +468,11 @@ static bool apply(struct replica *r, const struct command *c, struct entry *e, s
 		effects_replay(r, c, e, index);
 		return true;
 	}
-	/* Unsafe recovery of a void state: the value that the command needs may have been pruned.
-	 */
-	if (!rs->started && !rs->pruned_ahead && index <= r->floor && (!e || e->version == 0) &&
-	    !runs_without_value(rs, c))
+	if (!rs->started && !rs->pruned_ahead && index <= r->floor &&
+	    (!e || e->version == 0 || e->outcome == VALUE_UNKNOWN)) {
+		recover_unknown(r, c, e, a);
 		return true;
+	}
 	verdict = judge(r, c, index, &o);
 	if (verdict == VERDICT_RUN) {
 		execute(r, c, e, o, a);
@@ -559,7 +565,10 @@ bool shard_apply_wanted(struct replica *r)
 		/* A key that is created during a full pass could be pruned wrongly, or not at all.
 		 */
 		held |= rs->receive.active && rs->receive.whole;
-		rs->wants = !held && next_entry(r, limit);
+		if (rs->reads_unlocked)
+			rs->wants = rs->reads_unlocked = next_read(r);
+		if (!rs->wants)
+			rs->wants = !held && next_entry(r, limit);
 	}
 	if (rs->wants || rs->recovering)
 		return rs->wants;

@@ -71,6 +71,9 @@ bool raft_shard_visit_bodies(const struct replica *r, body_visitor *visit, void 
 		    visit_body(pending_data(rs, k), k->bytes, visit, context))
 			return true;
 	}
+	for (uint32_t i = 0; rs->deletes_count != 0 && i < PENDING_DELETES_MAX; i++)
+		if (visit_body(rs->deletes[i].data, rs->deletes[i].bytes, visit, context))
+			return true;
 	return false;
 }
 

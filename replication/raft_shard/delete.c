@@ -13,8 +13,10 @@
  *
  * Pending deletes wait in a small table for the key's entry, and for entries in the log that may
  * still change the very version they name. One may be dropped at any time: who was asked repeats
- * it.
+ * it. The table also holds the updates that wait for an unlock (lock_wait.c).
  */
+#include "replication/raft_shard/delete.h"
+#include "replication/raft_shard/lock_wait.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 /* ---- what a pending delete is ---------------------------------------------------------------- */
@@ -82,9 +84,22 @@ void shard_delete_take(struct raft_shard *rs, struct request_id request_id, cons
 	}
 	if (!free || bytes > sizeof(free->data))
 		return;
+	if ((data[0] >> 4 & RAFT_SHARD_WAITS) && rs->deletes_count >= PENDING_DELETES_MAX * 3 / 4)
+		return; /* a lasting lock must not block the deletes of other keys */
 	*free = (struct pending_delete) { .request_id = request_id, .bytes = (uint16_t)bytes };
 	memcpy(free->data, data, bytes);
 	rs->deletes_count++;
+}
+
+void shard_delete_wake(struct raft_shard *rs, const uint8_t *data, uint32_t bytes)
+{
+	struct command step, c;
+
+	must(shard_apply_decode(data, bytes, &step));
+	for (struct pending_delete *k = rs->deletes; k < rs->deletes + PENDING_DELETES_MAX; k++)
+		if (shard_apply_decode(k->data, k->bytes, &c) &&
+		    command_has_key(&c, step.key, step.key_bytes))
+			k->after = 0;
 }
 
 bool shard_delete_wanted(struct raft_shard *rs, struct wire_message *ret_wanted)
@@ -148,13 +163,27 @@ void shard_delete_decide(struct replica *r, const struct entry *e, struct action
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct pending_delete *k = &rs->deletes[rs->delete_at];
-	uint8_t data[RAFT_SHARD_HEAD_BYTES + KEY_BYTES_MAX];
+	uint8_t data[RAFT_ENTRY_BYTES_MAX];
 	struct op_ts named;
 	struct command c;
 	uint64_t change;
 	bool exists, old;
 
 	must(shard_apply_decode(k->data, k->bytes, &c));
+	if ((c.flags & RAFT_SHARD_WAITS) && lock_wait_is_locked(rs, e, &c)) {
+		if (e)
+			locks_note_blocking(r, e);
+		k->after = max_u64(raft_last(rs->raft), rs->applied + 1);
+		return;
+	}
+	c.flags &= (uint8_t)~RAFT_SHARD_WAITS;
+	if (!shard_delete_is(&c)) {
+		drop(rs, rs->delete_at);
+		if (!shard_apply_outcome(rs, c.request_id, &old) && !old)
+			shard_request_propose(r, c.request_id, !type_deletes(c.type), data,
+					      shard_apply_encode(data, &c), a);
+		return;
+	}
 	named = shard_delete_named(&c);
 	change = ahead(rs, e, &c);
 	k->after = not_before(rs, e, named, change);

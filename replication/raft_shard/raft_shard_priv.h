@@ -37,6 +37,7 @@
 #define RAFT_SHARD_OLD		0x1u /* WIRE_OLD */
 #define RAFT_SHARD_BELOW	0x2u /* the request is below that first one */
 #define RAFT_SHARD_META		0x4u /* the (new) value begins with metadata; not before all know */
+#define RAFT_SHARD_WAITS	0x8u /* append it once the key is unlocked; never in the log */
 #define RAFT_SHARD_EXPECTED_MAX 0xffffffffffffffull /* of no key: never matches */
 
 _Static_assert(RAFT_SHARD_HEAD_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX == RAFT_ENTRY_BYTES_MAX,
@@ -52,6 +53,11 @@ struct command {
 	struct request_id request_id;
 	const uint8_t *key, *value;
 };
+
+static inline bool command_has_key(const struct command *c, const uint8_t *key, uint32_t bytes)
+{
+	return c->key_bytes == bytes && memcmp(c->key, key, bytes) == 0;
+}
 
 /*
  * pending_request: a client's request that this node has to answer: an update until it is applied
@@ -76,8 +82,10 @@ struct pending_request {
 	bool fresh;		/* update: it is in nothing that this node has applied */
 	uint16_t bytes;		/* of its entry's data; reads: key bytes */
 	uint8_t type;		/* enum wire_type; 0: free */
-	bool expiring;		/* read: it has asked for its key to be deleted */
+	bool expiring;		/* read: deferred since its last visit */
 	bool scan;		/* read: of no key: the beginning of a SCAN */
+	bool waits;		/* it has one of lock_activity.wait_slots */
+	uint32_t commit_bytes;	/* its part of lock_activity.commit_bytes */
 };
 
 struct request_queue {
@@ -92,12 +100,12 @@ struct recent {
 };
 #define RECENT_COUNT 1024u
 
-/* pending_delete: a delete of one version that this leader has not decided yet (delete.c). */
+/* A delete of one version, or an update with RAFT_SHARD_WAITS, that is undecided (delete.c). */
 struct pending_delete {
 	struct request_id request_id;
 	uint64_t after; /* not to be looked at before this is applied */
 	uint16_t bytes; /* 0: free */
-	uint8_t data[RAFT_SHARD_HEAD_BYTES + KEY_BYTES_MAX + WIRE_DELV_BYTES];
+	uint8_t data[RAFT_ENTRY_BYTES_MAX];
 };
 #define PENDING_DELETES_MAX 64u
 
@@ -161,6 +169,7 @@ struct raft_shard {
 	bool is_void;	   /* entries and sessions are not those of `applied`: nothing is applied */
 	bool erased;	   /* void because of a RESET record, which only release 0.1.0 writes */
 	bool pruned_ahead; /* the floor may exceed `applied` although the state is not void */
+	bool pruned_lock;  /* a pruned key may have been locked at `applied` */
 	bool started, recovered;	  /* recovered: the log had something for this shard */
 	bool more;			  /* there is something to do at once */
 	bool failure_told;		  /* to raft: the disk failed */
@@ -192,7 +201,7 @@ struct raft_shard {
 	uint32_t pending_free, open;
 	uint32_t oldest, newest;				      /* timer list */
 	struct request_queue reads_waiting, reads_asked, reads_ready; /* reads */
-	struct request_queue reads_overdue; /* were ready, and wait for their keys to be deleted */
+	struct request_queue reads_overdue; /* were ready, and wait for an expiry or an unlock */
 	uint64_t read_id;		    /* of the read request under way, or the last one */
 	uint64_t read_ns;		    /* not to be asked again before */
 	struct recent recent[RECENT_COUNT];
@@ -214,6 +223,10 @@ struct raft_shard {
 	uint32_t deletes_count;
 	uint32_t delete_at; /* which of them the wanted entry is for, if deciding_delete */
 	bool deciding_delete;
+
+	bool reads_unlocked; /* serve the ready reads before the next entry can lock their key */
+	/* Until when updates of old clients wait for unlocks: of any key, and by key hash. */
+	uint64_t contended_ns, key_contended_ns[64];
 
 	struct effects effects;
 	struct effects_replay replay;
@@ -410,6 +423,8 @@ struct pending_request *shard_read_ready(const struct replica *r);
 void shard_read_serve(struct replica *r, const struct entry *e, struct actions *a);
 /* shard_read_wake: those that wait for their keys to be deleted look again. */
 void shard_read_wake(struct raft_shard *rs);
+/* Puts the deferred reads of the key that `c` has unlocked at the head of the ready queue. */
+void shard_read_on_unlock(struct raft_shard *rs, const struct command *c);
 /* shard_read_reply: e: NULL: the key has no entry. */
 void shard_read_reply(struct replica *r, const struct pending_request *k, const struct entry *e,
 		      bool lease, struct actions *a);
@@ -441,21 +456,6 @@ bool shard_apply_may_change(const struct entry *e, const struct command *c);
 
 /* shard_apply_known: the command was executed; number: the sum of an INCR. */
 void shard_apply_known(struct entry *e, const struct command *c, uint64_t index, int64_t number);
-
-/* ---- delete.c -------------------------------------------------------------------------------- */
-
-bool shard_delete_is(const struct command *c);
-/* shard_delete_make: c becomes one, for that version; value stays the caller's. */
-void shard_delete_make(struct command *c, struct op_ts named, uint8_t value[WIRE_DELV_BYTES]);
-struct op_ts shard_delete_named(const struct command *c);
-/* shard_delete_answer: what to tell its client. */
-void shard_delete_answer(const struct replica *r, struct op_ts named, struct wire_message *m);
-/* shard_delete_take: one that has come to this leader. */
-void shard_delete_take(struct raft_shard *rs, struct request_id request_id, const uint8_t *data,
-		       uint32_t bytes);
-/* shard_delete_wanted: one needs the entry of a key; _decide: here it is. */
-bool shard_delete_wanted(struct raft_shard *rs, struct wire_message *ret_wanted);
-void shard_delete_decide(struct replica *r, const struct entry *e, struct actions *a);
 
 /* ---- snapshot_receive.c ---------------------------------------------------------------------- */
 

@@ -139,6 +139,7 @@ static void recover_reset(struct replica *r)
 #define STATE_COMPLETE 0x02u
 #define STATE_BLANK    0x04u	    /* the shard has no records and may still bootstrap */
 #define STATE_AHEAD    0x08u	    /* raft_shard.pruned_ahead */
+#define STATE_LOCK     0x10u	    /* raft_shard.pruned_lock */
 #define AT_ENTRIES     (1ull << 61) /* cursor base of entries, which follow the headers */
 #define AT_SESSIONS    (1ull << 62) /* cursor base of sessions: slot << 16 | outcome */
 
@@ -156,6 +157,7 @@ static void checkpoint_state(const struct raft_shard *rs, struct checkpoint_part
 	ret->data[24] = (uint8_t)((rs->erased ? STATE_VOID : 0) |
 				  (rs->sessions.complete ? STATE_COMPLETE : 0) |
 				  (rs->pruned_ahead ? STATE_AHEAD : 0) |
+				  (rs->pruned_lock ? STATE_LOCK : 0) |
 				  (is_untouched(rs) ? STATE_BLANK : 0));
 	ret->kind = CHECKPOINT_STATE;
 	ret->bytes = STATE_BYTES;
@@ -311,6 +313,7 @@ static bool recover_state(struct replica *r, const uint8_t *data, uint32_t bytes
 	rs->log_kind = LOG_WHOLE;
 	rs->is_void = rs->erased = raft_shard_state_is_void(data, bytes);
 	rs->pruned_ahead = (data[24] & STATE_AHEAD) != 0;
+	rs->pruned_lock = (data[24] & STATE_LOCK) != 0;
 	jump_to(rs, load_u64(data));
 	r->floor = load_u64(data + 8);
 	rs->dropped = load_u64(data + 16);

@@ -7,7 +7,9 @@
  * meanwhile.
  */
 #include "replication/core/changes.h"
+#include "replication/raft_shard/delete.h"
 #include "replication/raft_shard/expiry.h"
+#include "replication/raft_shard/lock_wait.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 /* ---- answers --------------------------------------------------------------------------------- */
@@ -352,6 +354,8 @@ bool shard_request_propose(struct replica *r, struct request_id request_id, bool
 	index = ev.data ? raft_shard_step_raft(r, &ev, a) : 0;
 	if (index != 0)
 		*recent = (struct recent) { request_id, index, raft_term(rs->raft) };
+	if (rs->deletes_count != 0 && shard_apply_type(data) >= WIRE_EDIT)
+		shard_delete_wake(rs, data, bytes);
 	return index != 0;
 }
 
@@ -396,7 +400,7 @@ static void move_on(struct replica *r, struct pending_request *k, struct actions
 	if (raft_shard_leads(rs)) {
 		if (k->term == raft_term(rs->raft) || read_only(r))
 			return;
-		if (k->type == WIRE_DELV) {
+		if (k->type == WIRE_DELV || k->waits) {
 			k->sent = true;
 			shard_delete_take(rs, request_id, pending_data(rs, k), k->bytes);
 		} else if (shard_request_propose(r, request_id, !type_deletes(k->type),
@@ -434,13 +438,21 @@ static void fill(struct replica *r, struct pending_request *k, const struct wire
 	if (m->type == WIRE_DELV)
 		shard_delete_make(&c, m->ts, claim);
 	else if (is_lock(m)) /* snapshots must be able to carry the locked entry */
-		c.expected = r->limits.carry_bytes;
+		c.expected = r->limits.carry_bytes + META_LOCKED_BYTES;
 	else if (m->type == WIRE_CASV || m->type == WIRE_UNLOCK)
 		c.expected = m->ts.version;
 	else if ((m->type == WIRE_CAS || wire_is_edit(m->type)) && m->ts.writer != 0)
 		c.expected = m->ts.writer == RAFT_SHARD_WRITER
 				     ? min_u64(m->ts.version, RAFT_SHARD_EXPECTED_MAX)
 				     : RAFT_SHARD_EXPECTED_MAX;
+	if (r->now_ns < rs->contended_ns && lock_wait_is_contended(r, m) && lock_wait_start(r, k))
+		c.flags |= RAFT_SHARD_WAITS;
+	if (m->type == WIRE_EDIT && lock_is_record(m->key, m->key_bytes)) {
+		struct value record = edit_of(m).value;
+
+		k->commit_bytes = value_length(record.flags, record.data, record.bytes);
+		r->locks.commit_bytes += k->commit_bytes;
+	}
 	k->bytes = (uint16_t)shard_apply_encode(pending_data(rs, k), &c);
 }
 
@@ -553,7 +565,7 @@ void shard_request_on_forward(struct replica *r, const struct event *ev, struct 
 		return;
 	if (shard_apply_outcome(rs, c.request_id, &old) || old)
 		return;
-	if (shard_delete_is(&c))
+	if (shard_delete_is(&c) || (c.flags & RAFT_SHARD_WAITS))
 		shard_delete_take(rs, c.request_id, m->payload, m->payload_bytes);
 	else
 		shard_request_propose(r, c.request_id, !deletes, m->payload, m->payload_bytes, a);
@@ -576,7 +588,8 @@ static void on_read(struct replica *r, struct session *s, const struct event *ev
 		replica_reply_scan(r, a, s->id, &ev->from, ev->message->id, ev->scan);
 		return;
 	}
-	if (status == STATUS_OK && shard_read_has_lease(r) && !shard_expiry_due(r, ev->entry)) {
+	if (status == STATUS_OK && shard_read_has_lease(r) && !shard_expiry_due(r, ev->entry) &&
+	    ((s->knows & WIRE_KNOWS_LOCKS) || !ev->entry || !entry_is_locked(ev->entry))) {
 		/* Only what an answer needs: the whole is large. */
 		at_once.session = s->id;
 		at_once.addr = ev->from;

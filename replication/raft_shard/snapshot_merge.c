@@ -26,6 +26,8 @@
 
 /* Flag of the FORGET record of a key that was pruned ahead. */
 #define FORGET_AHEAD ENTRY_RMW
+/* Flag of the FORGET record of a key that may have been locked at the applied index. */
+#define FORGET_LOCKED ENTRY_EXPIRED
 
 static void set_void(struct raft_shard *rs, bool is_void)
 {
@@ -39,6 +41,7 @@ void snapshot_merge_update_void(struct replica *r)
 	bool has_gap = rs->applied < raft_base(rs->raft) ||
 		       (raft_shard_is_below_floor(r) && !rs->pruned_ahead);
 
+	rs->pruned_lock &= raft_shard_is_below_floor(r);
 	set_void(rs, rs->erased || (has_gap && !r->config.witness));
 }
 
@@ -190,6 +193,7 @@ void snapshot_merge_on_forget(struct replica *r, const struct wire_message *forg
 
 	if (forget->ts.version > rs->applied)
 		rs->pruned_ahead = (forget->flags & FORGET_AHEAD) != 0;
+	rs->pruned_lock |= forget->ts.version > rs->applied && (forget->flags & FORGET_LOCKED);
 }
 
 /* The key is logged as a collected tombstone at the floor, so recovery raises the floor too. */
@@ -207,6 +211,8 @@ static void remove_key(struct replica *r, struct entry *e, struct actions *a)
 					.key_bytes = e->key_bytes,
 					.ts = { floor, RAFT_SHARD_WRITER },
 					.key = e->blob };
+	if (entry_is_locked(e) || e->version > rs->applied)
+		action->message.flags |= FORGET_LOCKED;
 	action->persist_seq = r->persist_next++;
 	snapshot_merge_on_forget(r, &action->message);
 	r->floor = max_u64(r->floor, floor);

@@ -159,7 +159,9 @@ def resolver(lab):
     until(lambda: lab.metric("locks_resolved") == 4, 60, "the sweep finds locks that block nothing")
     expect_resolved(lab)
     abandon(lab, 20, LONGEST_TIMEOUT)
-    lab.error("CAIRN-0403", 1, "kv", "put", "kept", "x", "--timeout", "1s")
+    # The result is UNKNOWN if the response to the last retry is late.
+    until(lambda: "CAIRN-0403" in lab.ctl("kv", "put", "kept", "x", "--timeout", "1s").err, 8,
+          "a write of a locked key returns BUSY")
     full = lab.ctl("kv", "import", "-", data="".join(f"{i}\tv\n" for i in range(3000)))
     expect("NO_SPACE" in full.err, f"the store is not full: {full}")
     lab.ctl("lab", "kill", "all", code=0)

@@ -331,6 +331,17 @@ static void largest_updates_replicate(void **state)
 			rig_turn(3 * MS);
 			assert_int_equal(find(2, key)->value_bytes, bytes);
 			assert_memory_equal(entry_value(find(2, key)), value, bytes);
+			/* With a lock, the largest entries travel in several datagrams. */
+			submit(active, key,
+			       (struct client_op) {
+				       .type = WIRE_EDIT,
+				       .edit = { .change = EDIT_LOCK_READ, .number = 8 } });
+			assert_int_equal(finish(), STATUS_OK);
+			submit(active, key,
+			       (struct client_op) {
+				       .type = WIRE_EDIT,
+				       .edit = { EDIT_IF_HOLDER, EDIT_RELEASE, .number = 8 } });
+			assert_int_equal(finish(), STATUS_OK);
 		}
 		teardown(state);
 	}

@@ -4,6 +4,7 @@
  * leader decides before its log gets the entry, also while others are under way, and what a leader
  * of an earlier release has put into the log changes nothing, and is told.
  */
+#include "replication/raft_shard/delete.h"
 #include "tests/unit/replication/raft_shard_rig.h"
 
 #define KEY	   25u

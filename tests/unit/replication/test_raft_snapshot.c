@@ -224,10 +224,10 @@ static void unsafe_recovery_invents_no_value(void **state)
 	rig_end();
 }
 
-/* Appends a command on key OLD to AWAY's log, after `last`. Without an edit, it is a PUT. */
+/* Appends a command on a deleted key to AWAY's log, after `last`. Without an edit, it is a PUT. */
 static void append_command(struct raft_entry *last, const struct edit *edit)
 {
-	uint8_t key = 'A' + OLD, value[EDIT_HEAD_BYTES] = "9", data[RAFT_ENTRY_BYTES_MAX];
+	uint8_t key = 'A' + OLD - 1, value[EDIT_HEAD_BYTES] = "9", data[RAFT_ENTRY_BYTES_MAX];
 	struct command c = { .type = WIRE_PUT,
 			     .key = &key,
 			     .key_bytes = 1,
@@ -249,8 +249,12 @@ static void append_command(struct raft_entry *last, const struct edit *edit)
 	rig_record(AWAY, &record);
 }
 
-/* Returns the value that unsafe recovery leaves after a PUT of a pruned key between two edits. */
-static int64_t recover_put(const struct edit *before, const struct edit *after)
+/*
+ * Returns the value that unsafe recovery leaves after a PUT between two edits. The edit `applied`
+ * precedes the pruning of the key.
+ */
+static int64_t recover_put(const struct edit *applied, const struct edit *before,
+			   const struct edit *after)
 {
 	struct raft_record begin = { .kind = RAFT_RECORD_USER,
 				     .entry.term = RAFT_SHARD_RECORD_BEGIN };
@@ -259,8 +263,10 @@ static int64_t recover_put(const struct edit *before, const struct edit *after)
 
 	fall_behind(true);
 	raft_entry(shard(AWAY)->raft, raft_last(shard(AWAY)->raft), &last);
-	begin.entry.index = last.index; /* apply the log, so that there are keys to prune */
 	rig_crash(AWAY);
+	if (applied)
+		append_command(&last, applied);
+	begin.entry.index = last.index; /* apply the log, so that there are keys to prune */
 	rig_record(AWAY, &begin);
 	rig_start(AWAY, 0);
 	replica_limits(rig.node[AWAY].r)->defer_growth = true;
@@ -277,7 +283,7 @@ static int64_t recover_put(const struct edit *before, const struct edit *after)
 	rig_start(AWAY, 0);
 	assert_int_equal(shard(AWAY)->applied, last.index);
 	assert_true(rig.node[AWAY].r->floor >= last.index);
-	value = rig_value(AWAY, OLD);
+	value = rig_value(AWAY, OLD - 1);
 	rig_end();
 	return value;
 }
@@ -288,9 +294,10 @@ static void unsafe_recovery_respects_locks(void **state)
 	const struct edit unlock = { .guard = EDIT_IF_HOLDER, .change = EDIT_DELETE, .number = 8 };
 
 	(void)state;
-	assert_int_equal(recover_put(&unlock, NULL), 9);
-	assert_int_equal(recover_put(&lock, &unlock), 0);
-	assert_int_equal(recover_put(NULL, &unlock), 0);
+	assert_int_equal(recover_put(NULL, &unlock, NULL), 9);
+	assert_int_equal(recover_put(NULL, &lock, &unlock), 0);
+	assert_int_equal(recover_put(NULL, NULL, &unlock), 9); /* the unlock is a stray one */
+	assert_int_equal(recover_put(&lock, NULL, NULL), 0);
 }
 
 /* AWAY returns to a log in which `batch` keys at a time were created and deleted again. */

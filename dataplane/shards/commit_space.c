@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Keeps space for the writes of committed transactions, whose keys stay locked until those writes
+ * fit (docs/internals/transactions.md, Free space). A record's writes may go to any worker, so a
+ * commit is judged by the fullest worker of the cluster.
+ */
+#include "dataplane/shards/shards.h"
+
+static uint64_t own_headroom(const struct shards *s)
+{
+	struct store_usage u = store_usage(s->store);
+	uint64_t bytes = u.blob_bytes - u.blob_used + s->log->bodies->loose_bytes;
+
+	return min_u64(bytes - min_u64(bytes, s->low_blob), log_headroom(s->log));
+}
+
+uint64_t commit_space_headroom(const struct shards *s)
+{
+	uint64_t headroom = own_headroom(s);
+
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		headroom = min_u64(headroom, reserve_peer_headroom(s->base->own[i]));
+	return headroom;
+}
+
+/*
+ * Returns the bytes that this worker has admitted and that other nodes may not have counted yet.
+ * Stored records count half: Hermes stores a record before it replicates it, and with either
+ * engine a write is both promised and stored until its record is deleted.
+ */
+static uint64_t incoming_bytes(const struct shards *s)
+{
+	uint64_t bytes = s->upload_bytes + s->log->bodies->record_bytes / 2;
+
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		bytes += replica_lock_activity(s->base->own[i])->commit_bytes;
+	return bytes;
+}
+
+/*
+ * Every node may be admitting as much as this one, and a record needs space again for its writes.
+ * One more copy ensures that the main record is admitted after a record of values.
+ */
+enum status commit_space_admit(struct shards *s, uint32_t bytes, bool is_record)
+{
+	const struct worker_config *c = &s->base->config;
+	uint64_t headroom = commit_space_headroom(s), incoming = incoming_bytes(s) + bytes;
+	uint64_t copies = (is_record ? 2 : 1) * log_coordinators(s->log);
+
+	if (c->space)
+		c->space[c->worker_index].incoming_bytes = incoming;
+	s->admitted = true;
+	for (uint16_t w = 0; c->space && w < c->worker_count; w++) {
+		if (w == c->worker_index)
+			continue;
+		headroom = min_u64(headroom, c->space[w].headroom);
+		incoming += c->space[w].incoming_bytes;
+	}
+	if (log_promised_bytes(s->log) + log_with_overhead(copies * incoming + bytes) <= headroom)
+		return STATUS_OK;
+	return log_with_overhead(copies * bytes + bytes) <= headroom + log_record_bytes(s->log)
+		       ? STATUS_BUSY
+		       : STATUS_NO_SPACE;
+}
+
+void commit_space_publish(struct shards *s, bool urgent)
+{
+	const struct worker_config *c = &s->base->config;
+	uint64_t headroom = own_headroom(s), incoming = incoming_bytes(s);
+
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		reserve_set_headroom(s->base->own[i], headroom, urgent);
+	s->admitted = incoming != 0;
+	if (!c->space)
+		return;
+	atomic_store_explicit(&c->space[c->worker_index].incoming_bytes, incoming,
+			      memory_order_relaxed);
+	atomic_store_explicit(&c->space[c->worker_index].headroom, commit_space_headroom(s),
+			      memory_order_relaxed);
+}
+
+static void share_records(struct shards *s)
+{
+	const struct worker_config *c = &s->base->config;
+	struct space_share *own = &c->space[c->worker_index];
+	struct log *l = s->log;
+
+	if (own->record_bytes != l->bodies->record_bytes) {
+		own->record_max = l->bodies->record_max;
+		own->record_bytes = l->bodies->record_bytes;
+	}
+	l->other_record_bytes = l->other_record_max = 0;
+	for (uint16_t w = 0; w < c->worker_count; w++) {
+		if (w == c->worker_index)
+			continue;
+		l->other_record_bytes += c->space[w].record_bytes;
+		l->other_record_max = max_u64(l->other_record_max, c->space[w].record_max);
+	}
+}
+
+void commit_space_refresh(struct shards *s)
+{
+	uint64_t before = s->promised;
+
+	if (s->log->bodies->record_bytes == 0)
+		s->log->bodies->record_max = 0;
+	if (s->base->config.space)
+		share_records(s);
+	s->promised = log_promised_bytes(s->log);
+	if (before != 0 || s->promised != 0 || s->admitted)
+		commit_space_publish(s, true);
+}
