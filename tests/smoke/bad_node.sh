@@ -149,7 +149,7 @@ expect "a short log for many shards" 0 'CAIRN-0104.*64 shards.* 96 MiB of a 16 M
 	--shards 64 --wal-bytes 16M
 
 settings memory
-expect "format in memory" 0 'CAIRN-0128.*tmpfs, which is memory' unshare -rm bash -c \
+expect "format in memory" 0 'CAIRN-0128.*is on tmpfs' unshare -rm bash -c \
 	"mount -t tmpfs none $work/memory && $bin/cairnutil format --config $work/memory.toml"
 
 settings full
