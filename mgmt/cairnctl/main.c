@@ -278,7 +278,7 @@ static const struct ctl_option options_import[] = {
 	{"skipped", "FILE", "Redis: append the skipped keys to FILE as JSON lines", 0},
 	{"db", "N", "Redis: import only this database (default: all)", 0},
 	{"into-db", "N", "Redis: store that database as database N, 0 to 15", 0},
-	{"prune", NULL, "Redis: delete the cluster's keys that the source lacks", 0},
+	{"prune", "LIMIT", "Redis: delete keys that the source lacks, if at most LIMIT", 0},
 	{"cluster-node", NULL, "Redis: accept one primary of a Redis Cluster", 0},
 	{"cacert", "PEM", "Redis: trusted CA certificates (default: the system's)", 0},
 	{"cert", "PEM", "Redis: TLS client certificate", 0},
@@ -617,7 +617,9 @@ static const struct ctl_command commands[] = {
 	 "  unix://[USER:PASSWORD@]/PATH\n"
 	 "  an RDB file, which needs redis-server, valkey-server or CAIRN_REDIS_SERVER\n"
 	 "CAIRN_REDIS_USER and CAIRN_REDIS_PASSWORD supply missing credentials. Exits\n"
-	 "with 1 if any key was skipped, or 5 if verification found a difference.",
+	 "with 1 if any key was skipped, or 5 if verification found a difference.\n"
+	 "In database 0, --prune also deletes keys written with libcairn or cairnctl.\n"
+	 "--prune 0 imports, and lists the keys to prune without deleting them.",
 	 options_import, kv_import, 1, 1, CTL_CHANGES},
 	{"kv list", "[PREFIX]", "List keys, one per line",
 	 "Keys are unordered. A key that exists throughout the scan is listed at least\n"

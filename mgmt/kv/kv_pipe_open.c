@@ -48,9 +48,12 @@ void kv_pipe_tell_stop(const struct kv_pipe *pipe, const struct kv_source *sourc
 
 static int fail_open(const char *path)
 {
+	/* The path may be a mistyped URL that contains USER:PASSWORD@. */
+	const char *colon = strchr(path, ':'), *at = colon ? strrchr(colon, '@') : NULL;
+
 	return output_fail(errno == EACCES ? CTL_EXIT_DENIED : CTL_EXIT_NOT_FOUND, "CAIRN-0421",
-			   "specify a readable file, or - for standard input", "'%s': %s", path,
-			   strerror(errno));
+			   "specify a readable file, or - for standard input", "'%s%s': %s",
+			   at ? "..." : "", at ? at : path, strerror(errno));
 }
 
 /* Report an ambiguous input format, and suggest the options that resolve it. */

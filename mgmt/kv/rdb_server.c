@@ -159,6 +159,16 @@ static int check_single_file(const struct rdb_server *s)
 
 /* ---- the server ---- */
 
+/*
+ * Make the kernel kill this process group when the import exits and thereby closes the pipe.
+ * PR_SET_PDEATHSIG does not reach a server that a wrapper script has started as its child.
+ */
+static bool kill_group_on_close(int fd)
+{
+	return fcntl(fd, F_SETOWN, -getpid()) == 0 && fcntl(fd, F_SETSIG, SIGKILL) == 0 &&
+	       fcntl(fd, F_SETFL, O_ASYNC) == 0 && fcntl(fd, F_SETFD, 0) == 0;
+}
+
 _Noreturn static void become_server(const struct rdb_server *s, const char *program,
 				    const char *directory, pid_t parent)
 {
@@ -167,9 +177,9 @@ _Noreturn static void become_server(const struct rdb_server *s, const char *prog
 	setsid();
 	setrlimit(RLIMIT_CORE, &no_core);
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent ||
-	    dup2(s->data, STDIN_FILENO) < 0 || dup2(s->log, STDOUT_FILENO) < 0 ||
-	    dup2(s->log, STDERR_FILENO) < 0 || fcntl(s->lifeline, F_SETFD, 0) != 0 ||
-	    fcntl(s->directory, F_SETFD, 0) != 0)
+	    !kill_group_on_close(s->kill_pipe[0]) || dup2(s->data, STDIN_FILENO) < 0 ||
+	    dup2(s->log, STDOUT_FILENO) < 0 || dup2(s->log, STDERR_FILENO) < 0 ||
+	    fcntl(s->lifeline, F_SETFD, 0) != 0 || fcntl(s->directory, F_SETFD, 0) != 0)
 		_exit(1);
 	/* The server exits if the user's locale is not installed. */
 	setenv("LC_ALL", "C", 1);
@@ -293,9 +303,12 @@ int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_rea
 {
 	struct cairn_bytes start = { input->buffer, input->bytes };
 
-	*s = (struct rdb_server) {
-		.name = name, .directory = -1, .data = -1, .log = -1, .lifeline = -1
-	};
+	*s = (struct rdb_server) { .name = name,
+				   .directory = -1,
+				   .data = -1,
+				   .log = -1,
+				   .lifeline = -1,
+				   .kill_pipe = { -1, -1 } };
 	snprintf(url->shown, sizeof(url->shown), "'%s'", name);
 	if (!foreign_is_rdb(start))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0448",
@@ -309,6 +322,8 @@ int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_rea
 			name);
 	int rc = make_directory(s);
 
+	if (!rc && pipe2(s->kill_pipe, O_CLOEXEC) != 0)
+		rc = fail_temporary();
 	if (!rc)
 		rc = provide_data(s, input);
 	if (!rc)
@@ -324,7 +339,8 @@ static void reap(pid_t pid)
 
 void rdb_server_stop(struct rdb_server *s)
 {
-	const int fds[] = { s->directory, s->data, s->log, s->lifeline };
+	const int fds[] = { s->directory, s->data,	   s->log,
+			    s->lifeline,  s->kill_pipe[0], s->kill_pipe[1] };
 
 	if (s->server > 0) {
 		kill(s->server, SIGKILL);

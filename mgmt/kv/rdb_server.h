@@ -14,7 +14,8 @@ struct rdb_server {
 	const char *name; /* of the input, for messages */
 	pid_t server, cleaner;
 	int directory, data, log;
-	int lifeline; /* the cleaner removes the directory when all copies of this are closed */
+	int lifeline;	  /* the cleaner removes the directory when all copies of this are closed */
+	int kill_pipe[2]; /* closing the write end kills the server's process group */
 };
 
 /*

@@ -16,7 +16,7 @@
 #define ID_BYTES	     (4 + LAYOUT_NAME_BYTES)
 
 /* Flags in a key's mark. */
-enum { SEEN_BY_COPY = 1, SEEN_BY_VERIFY = 2, SKIPPED = 4 };
+enum { SEEN_BY_COPY = 1, SEEN_BY_VERIFY = 2, SKIPPED = 4, UNSTORABLE = 8 };
 
 /* ---- messages ---- */
 
@@ -143,6 +143,10 @@ static bool consume(void *user, struct redis_entry *entries, size_t count)
 		if (!add_flag(c, e, e->status == REDIS_GONE ? 0 : flag, &old))
 			return false;
 		c->visited += !(old & flag);
+		c->visited_with_ttl +=
+			!(old & flag) && (e->expires_ms != 0 || e->status == REDIS_GONE);
+		if (e->status == REDIS_PENDING)
+			c->filled_dbs |= 1u << e->db;
 		if (old & (flag | SKIPPED))
 			e->status = REDIS_IGNORED;
 	}
@@ -155,7 +159,9 @@ static bool consume(void *user, struct redis_entry *entries, size_t count)
 			continue;
 		if (e->status >= REDIS_UNSUPPORTED) {
 			list_skipped(c, e);
-			ok = ok && add_flag(c, e, SKIPPED, NULL);
+			ok = ok &&
+			     add_flag(c, e, SKIPPED | (e->status == REDIS_DENIED ? 0 : UNSTORABLE),
+				      NULL);
 		}
 		if (!c->verifying)
 			count_copied(c, e);
@@ -204,7 +210,7 @@ static bool scan_source(struct redis_copy *c)
 	struct redis_scan scan = { .link = &c->link, .consume = consume, .user = c };
 	struct redis_database db;
 
-	c->visited = 0;
+	c->visited = c->visited_with_ttl = 0;
 	count_expected(c);
 	for (uint32_t from = 0; next_database(c, from, &db); from = db.number + 1) {
 		scan.target_db = imports_all(c) ? db.number : c->into_db;
@@ -220,40 +226,92 @@ static bool verify(struct redis_copy *c)
 	if (!scan_source(c))
 		return false;
 	/* Detect keys that were added behind the cursor, or that SCAN hides from this user. */
-	uint64_t permanent = count_expected(c);
+	uint64_t permanent = count_expected(c), listed = c->visited - c->visited_with_ttl;
 
 	clear_progress(c);
-	if (permanent > c->visited) {
-		output_note("the source reports %" PRIu64 " keys, but SCAN returned only %" PRIu64,
-			    c->expected, c->visited);
-		c->counts.different += permanent - c->visited;
+	if (permanent > listed) {
+		output_note("the source reports %" PRIu64
+			    " keys without a TTL, but SCAN returned only %" PRIu64,
+			    permanent, listed);
+		c->counts.different += permanent - listed;
+	} else if (c->expected > c->visited) {
+		/* SCAN deletes expired keys, except on a replica or while writes are paused. */
+		c->counts.unlisted = c->expected - c->visited;
 	}
 	return true;
 }
 
 /* ---- keys that only the cluster has ---- */
 
+static const uint64_t *source_mark(const struct redis_copy *c, uint32_t db, struct text name)
+{
+	uint8_t buf[ID_BYTES];
+	struct backup_record id = id_of(db, name, buf);
+
+	return backup_set_find(&c->seen, id.key, id.key_bytes);
+}
+
+static bool is_unexpected(struct redis_copy *c, struct text name)
+{
+	struct key key;
+
+	if (!layout_key(name, &key) || (!imports_all(c) && key.db != c->into_db))
+		return false;
+	const uint64_t *mark = source_mark(c, key.db, name);
+
+	if (mark)
+		return !(*mark & SEEN_BY_VERIFY) || (*mark & UNSTORABLE);
+	/* With --cluster-node, keys from the other nodes are expected. */
+	c->counts.unchecked += c->info.cluster_node;
+	return !c->info.cluster_node;
+}
+
+static uint64_t version_mark(const struct redis_copy *c, struct cairn_version version)
+{
+	struct backup_record r = { .version = version.number,
+				   .writer = version.incarnation << 8 | version.node };
+
+	return backup_set_value(&c->prunable, &r);
+}
+
+static void report_rewritten(struct redis_copy *c, struct text name)
+{
+	struct key key = { 0 };
+
+	layout_key(name, &key);
+	name_key(c, ++c->counts.different, key.db, key.text,
+		 "not pruned, because a client has just written it");
+}
+
+/* Return true, once, for a listed key that has not changed since it was listed. */
+static bool take_prunable(struct redis_copy *c, struct text name, struct cairn_version version)
+{
+	uint64_t *mark = backup_set_find(&c->prunable, name.data, name.bytes);
+
+	if (!mark || *mark == 0)
+		return false;
+	bool unchanged = *mark == version_mark(c, version);
+
+	*mark = 0;
+	if (!unchanged)
+		report_rewritten(c, name);
+	return unchanged;
+}
+
 static bool extra_next(void *user, struct kv_record *record)
 {
 	struct redis_copy *c = user;
 	const struct cairn_found *found;
 	enum cairn_status status = CAIRN_NOT_FOUND;
+	bool pruning = c->target.pipe.kind == CAIRN_DEL_VERSION;
 
 	while (redis_link_ok(&c->link) &&
 	       (status = kv_scan_next(c->scan, c->target.pipe.record_ns, &found)) == CAIRN_OK) {
 		struct text name = { found->key.data, found->key.bytes };
-		uint8_t buf[ID_BYTES];
-		struct key key;
 
-		if (!layout_key(name, &key) || (!imports_all(c) && key.db != c->into_db))
+		if (pruning ? !take_prunable(c, name, found->version) : !is_unexpected(c, name))
 			continue;
-		struct backup_record id = id_of(key.db, name, buf);
-		const uint64_t *mark = backup_set_find(&c->seen, id.key, id.key_bytes);
-
-		/* With --cluster-node, keys from the other nodes are expected. */
-		if (mark ? *mark & SEEN_BY_VERIFY : c->info.cluster_node)
-			continue;
-		kv_record_set(record, mark != NULL, found->key, (struct cairn_bytes) { 0 });
+		kv_record_set(record, 0, found->key, (struct cairn_bytes) { 0 });
 		record->expected = found->version;
 		return true;
 	}
@@ -262,66 +320,119 @@ static bool extra_next(void *user, struct kv_record *record)
 	return false;
 }
 
+static bool list_prunable(struct redis_copy *c, const struct kv_record *r, struct key key)
+{
+	struct backup_record id = { .key = r->key, .key_bytes = (uint16_t)r->key_bytes };
+	uint64_t *mark;
+
+	if (backup_set_add(&c->prunable, &id, &mark) != 0)
+		return fail_memory(c);
+	if (*mark != 0)
+		return true;
+	*mark = version_mark(c, r->expected);
+	c->counts.extra++;
+	output_note("to prune: db %u '%s'", key.db,
+		    kv_text_show((struct cairn_bytes) { key.text.data, key.text.bytes }));
+	return true;
+}
+
 static bool extra_done(void *user, const struct kv_record *r, const struct cairn_result *result)
 {
 	struct redis_copy *c = user;
-	bool was_in_source = r->line != 0;
+	struct text name = { r->key, r->key_bytes };
 	struct key key = { 0 };
 
-	if (result->status == CAIRN_NOT_FOUND ||
-	    (result->status == CAIRN_CONFLICT && result->version.number == 0))
+	if (result->status == CAIRN_NOT_FOUND)
 		return true;
-	if (result->status != CAIRN_OK && result->status != CAIRN_CONFLICT) {
+	if (result->status != CAIRN_OK) {
 		c->target.failure = result->status;
 		return false;
 	}
 	/* A key that has expired in the source may last slightly longer in the cluster. */
-	if (c->target.pipe.kind == CAIRN_TTL && result->number > 0 &&
+	if (result->number > 0 &&
 	    result->number / 1000000 <= redis_target_tolerance_ms(&c->target, redis_entry_now_ms()))
 		return true;
-	layout_key((struct text) { r->key, r->key_bytes }, &key);
-	if (result->status == CAIRN_CONFLICT)
+	layout_key(name, &key);
+	const uint64_t *mark = source_mark(c, key.db, name);
+
+	if (mark)
 		name_key(c, ++c->counts.different, key.db, key.text,
-			 "not pruned, because a client has just written it");
-	else if (c->target.pipe.kind == CAIRN_DEL_VERSION)
-		c->counts.pruned++;
-	else if (was_in_source)
-		name_key(c, ++c->counts.different, key.db, key.text,
-			 "deleted from the source during the import");
+			 *mark & UNSTORABLE
+				 ? "skipped, but the cluster has another value; delete that value"
+				 : "deleted from the source during the import");
+	else if (c->prune && (c->filled_dbs & (1u << key.db)))
+		return list_prunable(c, r, key);
 	else
-		name_key(c, ++c->counts.extra, key.db, key.text, "exists only in the cluster");
+		name_key(c, ++c->counts.extra - c->prunable.count, key.db, key.text,
+			 "exists only in the cluster");
 	return true;
 }
 
-static bool scan_cluster(struct redis_copy *c)
+static bool prune_done(void *user, const struct kv_record *r, const struct cairn_result *result)
+{
+	struct redis_copy *c = user;
+
+	if (result->status == CAIRN_CONFLICT && result->version.number != 0) {
+		report_rewritten(c, (struct text) { r->key, r->key_bytes });
+	} else if (result->status == CAIRN_OK || result->status == CAIRN_CONFLICT ||
+		   result->status == CAIRN_NOT_FOUND) {
+		c->counts.pruned++;
+		c->counts.extra--;
+	} else {
+		c->target.failure = result->status;
+	}
+	return c->target.failure == CAIRN_OK;
+}
+
+static bool scan_cluster(struct redis_copy *c, enum cairn_kind kind)
 {
 	struct redis_target *t = &c->target;
-	bool prune = c->prune && c->counts.different == 0;
 
-	if (prune && c->visited == 0) {
-		t->rc = output_fail(
-			CTL_EXIT_FAILED, "CAIRN-0447", "check the source, or omit --prune",
-			"%s has no keys, so --prune would delete everything", c->link.url.shown);
-		return false;
-	}
 	t->pipe.user = c;
 	t->pipe.next = extra_next;
-	t->pipe.done = extra_done;
+	t->pipe.done = kind == CAIRN_DEL_VERSION ? prune_done : extra_done;
 	t->rc = kv_scan_open(&t->pipe.target, NULL, &c->scan);
-	bool ok = !t->rc && redis_target_run(t, prune ? CAIRN_DEL_VERSION : CAIRN_TTL);
+	bool ok = !t->rc && redis_target_run(t, kind);
 
 	cairn_scan_close(c->scan);
+	c->scan = NULL;
 	return ok;
+}
+
+static bool prune(struct redis_copy *c)
+{
+	struct redis_target *t = &c->target;
+
+	if (!c->prune)
+		return true;
+	if (c->counts.different || c->counts.unlisted)
+		output_note("nothing was pruned, because the copy could not be verified");
+	else if (c->visited == 0)
+		t->rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0447",
+				    "check the source, or omit --prune",
+				    "%s has no keys; nothing was pruned", c->link.url.shown);
+	else if (c->prunable.count > c->prune_max)
+		t->rc = output_fail(
+			CTL_EXIT_FAILED, "CAIRN-0447",
+			"check that no application needs the listed keys, then raise the limit",
+			"%" PRIu64 " keys would be deleted, but --prune allows %" PRIu64
+			"; nothing was pruned",
+			c->prunable.count, c->prune_max);
+	else if (c->prunable.count > 0)
+		return scan_cluster(c, CAIRN_DEL_VERSION);
+	return !t->rc;
 }
 
 bool redis_copy_run(struct redis_copy *c)
 {
 	c->progress_ms = c->target.started_ms = redis_entry_now_ms();
-	if (backup_set_init(&c->seen) != 0)
-		return fail_memory(c);
-	bool ok = scan_source(c) && (c->dry_run || (verify(c) && scan_cluster(c)));
+	bool ok = (backup_set_init(&c->seen) == 0 && backup_set_init(&c->prunable) == 0) ||
+		  fail_memory(c);
 
+	ok = ok && scan_source(c) &&
+	     (c->dry_run || (verify(c) && scan_cluster(c, CAIRN_TTL) && prune(c)));
 	clear_progress(c);
 	backup_set_free(&c->seen);
+	backup_set_free(&c->prunable);
 	return ok;
 }

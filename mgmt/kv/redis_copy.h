@@ -2,7 +2,8 @@
 /*
  * redis_copy.h: the passes of an import from Redis. The first copies the source's keys. The second
  * scans the source again and compares it with the cluster. The third scans the cluster for keys
- * that the source does not have. A dry run makes only the first pass, without the cluster.
+ * that the source does not have. With --prune, a fourth deletes the keys that the third listed.
+ * A dry run makes only the first pass, without the cluster.
  */
 #ifndef CAIRN_MGMT_KV_REDIS_COPY_H
 #define CAIRN_MGMT_KV_REDIS_COPY_H
@@ -15,7 +16,7 @@
 struct redis_counts {
 	uint64_t keys, bytes, copied, unchanged, expired, unknown, failed;
 	uint64_t skipped, skipped_for[REDIS_STATUS_COUNT];
-	uint64_t verified, different, extra, pruned;
+	uint64_t verified, different, extra, pruned, unlisted, unchecked;
 };
 
 struct redis_copy {
@@ -25,15 +26,18 @@ struct redis_copy {
 	struct redis_target target;
 	uint32_t into_db; /* the destination of link.url.db */
 	bool dry_run, prune;
+	uint64_t prune_max;
 	FILE *skipped; /* receives the skipped keys; NULL for standard error */
 
 	struct redis_counts counts;
 
 	/* Private. */
 	struct backup_set seen;
+	struct backup_set prunable; /* each mark is a hash of the listed version */
+	uint32_t filled_dbs;	    /* a bit for each target database that has source keys */
 	struct cairn_scan *scan;
 	bool verifying, progress_visible;
-	uint64_t visited, expected; /* keys in this pass */
+	uint64_t visited, visited_with_ttl, expected; /* keys in this pass */
 	int64_t progress_ms;
 };
 

@@ -78,7 +78,8 @@ static int read_options(struct redis_copy *c, const struct ctl_call *call)
 	c->info.cluster_node = args_option(call, "cluster-node") != NULL;
 	c->dry_run = args_option(call, "dry-run") != NULL;
 	c->prune = args_option(call, "prune") != NULL;
-	return rc;
+	return rc ? rc
+		  : args_number(call, "prune", (struct ctl_range) { 0, INT64_MAX }, &c->prune_max);
 }
 
 static int receive_login(struct redis_login *login)
@@ -189,6 +190,8 @@ static int report(const struct ctl_call *call, const struct redis_copy *c, bool 
 	set_count(o, "different", n->different);
 	set_count(o, "extra", n->extra);
 	set_count(o, "pruned", n->pruned);
+	set_count(o, "unlisted", n->unlisted);
+	set_count(o, "unchecked", n->unchecked);
 	if (call->format == CTL_JSON)
 		return output_json("cairn.import-redis/1", o);
 	json_t *rows = json_pack("[o]", o);
@@ -238,9 +241,22 @@ static int verdict(const struct ctl_call *call, const struct redis_copy *c)
 
 	if (n->extra)
 		output_note("warning: %" PRIu64
-			    " keys exist only in the cluster; if an earlier import left them, "
-			    "--prune deletes them",
+			    " keys exist only in the cluster; they belong to other applications or "
+			    "remain from an earlier import",
 			    n->extra);
+	if (n->unchecked)
+		output_note("warning: %" PRIu64
+			    " keys in the cluster were not checked; they come from other sources "
+			    "or remain from an earlier import",
+			    n->unchecked);
+	if (n->unlisted)
+		rc = output_fail(
+			CTL_EXIT_WARNINGS, "CAIRN-0447",
+			"import from a primary that is not paused, as a user who can list every "
+			"key",
+			"SCAN did not return %" PRIu64
+			" of the source's keys; unless they have expired, the copy is incomplete",
+			n->unlisted);
 	if (n->skipped > excused)
 		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0449",
 				 "convert or delete the listed keys, or leave them in Redis",

@@ -118,7 +118,10 @@ static bool write_done(void *user, const struct kv_record *r, const struct cairn
 bool redis_target_run(struct redis_target *t, enum cairn_kind kind)
 {
 	t->pipe.kind = kind;
-	t->rc = kv_pipe_run(&t->pipe);
+	int rc = kv_pipe_run(&t->pipe);
+
+	if (!t->rc) /* a callback may have set it */
+		t->rc = rc;
 	if (t->pipe.gave_up_ns && t->failure == CAIRN_OK)
 		t->failure = CAIRN_NOT_SERVING;
 	return !t->rc && t->failure == CAIRN_OK && !kv_signal_caught();

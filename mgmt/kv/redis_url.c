@@ -115,6 +115,9 @@ static const char *parse_host(const char *p, struct redis_url *url)
 	if (!end || !decode(p + bracketed, end, url->address, sizeof(url->address)) ||
 	    !url->address[0])
 		return "the host is missing or invalid (an IPv6 address needs brackets)";
+	/* Some clients append options such as ",password=", which must not reach DNS or a log. */
+	if (strpbrk(url->address, ",;=& "))
+		return "the host is followed by options or by another host";
 	p = end + bracketed;
 	if (*p == ':') {
 		p++;

@@ -98,13 +98,40 @@ def rerun(lab, old, new):
     old.many([("set", "a", 2), ("del", "b"), ("persist", "c")])
     lab.imports(old.url, copied=2, unchanged=1, extra=1, says="'b': exists only in the cluster")
     new.many([("acl", "setuser", "kept"), ("select", 1), ("set", "other", 1), ("select", 0)])
-    lab.imports(old.url, "--db", 0, "--prune", pruned=1)
-    lab.imports(old.url, "--prune", pruned=1)
+    old.many([("select", 1), ("set", "a", 1)])
+    lab.imports(old.url, "--db", 0, "--prune", 9, pruned=1)
+    lab.imports(old.url, "--prune", 1, pruned=1, extra=0)
     lab.ctl("kv", "get", ".redis/users", code=0, text=False)
     old("flushall")
-    lab.imports(old.url, "--prune", code=1, says="would delete everything")
+    lab.imports(old.url, "--prune", 9, code=1, says="has no keys")
     new.says([b"2", None, b"1", b"1"], "mget", *"abcd")
     new.says(-1, "ttl", "c")
+
+
+def pruning(lab, old, new):
+    lab.ctl("kv", "put", "native", "v", code=0)
+    old.many([("select", 3), ("mset", "a", 1, "b", 1), ("set", "timed", 1, "ex", 9000)])
+    lab.imports(old.url, "--prune", code=2)
+    for option in "--dry-run", "--cluster-node":
+        lab.imports(old.url, "--prune", 9, option, code=2, says="cannot be combined")
+    lab.imports(old.url, "--prune", 9, copied=3, pruned=0, extra=1)
+    lab.imports(old.url, "--cluster-node", unchecked=1, says="not checked")
+    new.says(b"v", "get", "native")
+    new.many([("select", 3), *(("set", i, 1) for i in range(20))])
+    refused = lab.imports(old.url, "--prune", 19, code=1, says="20 keys would be deleted")
+    expect(refused.err.count(b"to prune: db 3") == 20, "every key is listed")
+    with proxy(old, "INFO", 2, lambda _: old("del", "b")) as url:
+        lab.imports(url, "--prune", 99, code=5, says="deleted from the source")
+    # The keys appear in INFO but in neither scan.
+    for code, ttl in (5, ()), (8, ("ex", 9000)):
+        with proxy(old, "SCAN", 2, lambda _, ttl=ttl: old("set", "hidden", 1, *ttl)) as url:
+            lab.imports(url, "--prune", 99, code=code, says="nothing was pruned")
+        old("del", "hidden")
+    new.says(23, "dbsize")
+    lab.imports(old.url, "--prune", 21, pruned=21, extra=1)
+    new.says(2, "dbsize")
+    old("set", "a", bytes(MIB + 1))
+    lab.imports(old.url, "--skip-large", code=5, says="the cluster has another value")
 
 
 def changing(lab, old, new):
@@ -112,12 +139,12 @@ def changing(lab, old, new):
     with proxy(old, "SCAN", 1, lambda page: page[1].extend(page[1] + [b"vanished"])) as url:
         lab.imports(url, copied=5, expired=1, verified=5)
     with proxy(old, "SCAN", 2, lambda page: page[1].pop()) as url:
-        lab.imports(url, "--prune", code=5, says="SCAN returned only 4", pruned=0)
+        lab.imports(url, "--prune", 9, code=5, says="SCAN returned only 4", pruned=0)
     edits = [("set", "key:0", "w"), ("del", "key:1"), ("expire", "key:2", 9000), ("set", "new", 1)]
     with proxy(old, "INFO", 2, lambda _: (old.many(edits), new("del", "key:3"))) as url:
         lab.imports(url, code=5, says="CAIRN-0450", different=5, verified=1)
     old.many([("set", f"brief:{i}", 1, "px", 1 + i // 4) for i in range(2000)])
-    lab.imports(old.url, "--prune", different=0)
+    lab.imports(old.url, "--prune", 9, different=0)
     labs.until(lambda: not any(new("exists", key) for key in new("keys", "brief:*")), 30, "expiry")
     old.many([("flushall",), ("set", "delayed", 1, "ex", 300)])
     with proxy(old, "PTTL", 1, lambda _: time.sleep(4)) as url:
@@ -132,6 +159,8 @@ def access(lab, old, _):
     lab.imports(old.url, code=4, says="NOAUTH")
     lab.imports(f"unix://reader:s3cret@{old.path}", code=4, says="rejected")
     lab.imports("x" + url, code=2, says="CAIRN-0444")
+    lab.imports(url.replace("://", ":/"), code=3, says="CAIRN-0421")
+    lab.imports("redis://127.0.0.1,password=s3cret", code=2, says="CAIRN-0444")
     lab.imports(url, code=4, says="+info")
     old("acl", "setuser", "reader", "+info")
     lab.imports(url, copied=2)
@@ -236,7 +265,7 @@ def files(lab, old, new):
     lab.imports(rdb, env={"CAIRN_REDIS_SERVER": "", "PATH": os.path.dirname(lab.server)},
                 verified=300)
     lab.env["CAIRN_REDIS_SERVER"] = script(lab, "slow",
-                                           f"exec '{lab.server}' \"$@\" --key-load-delay 900000")
+                                           f"'{lab.server}' \"$@\" --key-load-delay 900000; exit")
     for number in signal.SIGTERM, signal.SIGKILL:
         child = lab.spawn("kv", "import", rdb, stderr=subprocess.DEVNULL)
         labs.until(lambda: glob.glob(lab.path("spool", "*", "redis.sock")), 30, "the server starts")
@@ -278,7 +307,7 @@ def target_faults(lab, old, _):
 def test(build, names):
     with Target(build) as lab:
         lab.up_patient("--shards", 2, "--keys", 10000, "--wal-bytes", "128MiB")
-        for part in (data, skipped, rerun, changing, access, network, partial_sources,
+        for part in (data, skipped, rerun, pruning, changing, access, network, partial_sources,
                      source_faults, files, unknown_writes, target_faults):
             if names and part.__name__ not in names:
                 continue
