@@ -48,7 +48,7 @@ def run_concurrently(lab, clients, calls, *command):
     began = time.monotonic()
     with concurrent.futures.ThreadPoolExecutor(clients) as pool:
         replies = sum(pool.map(run, range(clients)), [])
-    note(f"{len(replies)} calls in {time.monotonic() - began:.2f} s: {command[1]:.60}")
+    note(f"{len(replies)} calls in {time.monotonic() - began:.2f} s: {command[1]!r:.60}")
     return replies
 
 

@@ -4,7 +4,9 @@
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/store/stepwise.h"
 
-#define STARTS_MIN 8u /* starts that a script gets even after the timeout */
+/* A script that discovers its keys one by one needs many starts, each with its own timeout. */
+#define RETRY_TIMEOUTS 5u
+#define STARTS_MIN     8u /* starts that a script gets even after that time */
 
 struct request *chunk_take_command(struct commands *all)
 {
@@ -221,12 +223,20 @@ static size_t run(struct task *t)
 
 /* ---- starting, and restarting for a script ---- */
 
+static void finish(struct chunk *c, enum outcome outcome)
+{
+	convoy_leave(&gateway_of(c)->convoys, &c->convoy, outcome_is_timeout(outcome));
+	c->done(c, outcome);
+}
+
 static void start_task(struct chunk *c)
 {
-	if (c->refusal != OUTCOME_OK && task_key_count(&c->task) > 1)
-		stepwise_start(&c->task, c->refusal == OUTCOME_FULL);
-	else
+	if (c->refusal == OUTCOME_OK || task_key_count(&c->task) <= 1)
 		task_start(&c->task);
+	else if (c->scope.starts > 0 && gateway_of(c)->settings.one_key)
+		finish(c, c->refusal); /* undeclared keys must not lead to a non-atomic write */
+	else
+		stepwise_start(&c->task, c->refusal == OUTCOME_FULL);
 }
 
 static void restart(struct chunk *c);
@@ -243,7 +253,7 @@ static void listed(struct request *keys)
 	if (outcome == OUTCOME_OK)
 		restart(c);
 	else
-		c->done(c, outcome);
+		finish(c, outcome);
 }
 
 static void counted(struct bus_waiter *w, enum outcome outcome)
@@ -254,7 +264,7 @@ static void counted(struct bus_waiter *w, enum outcome outcome)
 	if (outcome == OUTCOME_OK)
 		restart(c);
 	else
-		c->done(c, outcome);
+		finish(c, outcome);
 }
 
 static void unthrottled(struct throttle_waiter *w)
@@ -280,6 +290,34 @@ static void restart(struct chunk *c)
 	}
 }
 
+static void convoy_moved(struct convoy_member *m, bool leads)
+{
+	struct chunk *c = CONTAINER(m, struct chunk, convoy);
+
+	if (!leads) {
+		finish(c, OUTCOME_BUSY);
+		return;
+	}
+	c->began_ns = gateway_of(c)->alarms.now_ns;
+	scope_reset(&c->scope);
+	start_task(c);
+}
+
+/* Continue after an incomplete run. Scripts that start with the same key probably conflict. */
+static void retry(struct chunk *c)
+{
+	struct gateway *g = gateway_of(c);
+
+	if (c->task.keys && convoy_follow(&g->convoys, &c->convoy, c->task.keys->entry.hash,
+					  scope_has_unused_key(&c->scope)))
+		return;
+	if (c->scope.starts < STARTS_MIN ||
+	    g->alarms.now_ns - c->began_ns < RETRY_TIMEOUTS * g->queues.timeout_ns)
+		restart(c);
+	else
+		finish(c, OUTCOME_BUSY);
+}
+
 static void task_done(struct task *t, enum outcome outcome)
 {
 	struct chunk *c = CONTAINER(t, struct chunk, task);
@@ -288,16 +326,13 @@ static void task_done(struct task *t, enum outcome outcome)
 	c->unreported = buffer_text(&c->results.out);
 	c->unpublished = buffer_text(&c->scope.messages);
 	if (outcome != OUTCOME_OK)
-		c->done(c, outcome);
+		finish(c, outcome);
 	else if (c->is_throttled)
 		throttle_wait(&g->throttle, &g->alarms, &c->throttled);
 	else if (!c->scope.is_incomplete)
-		c->done(c, c->scope.is_overfull ? OUTCOME_OVER_LIMIT : OUTCOME_OK);
-	else if (c->scope.starts < STARTS_MIN ||
-		 g->alarms.now_ns - c->began_ns < g->queues.timeout_ns)
-		restart(c);
+		finish(c, c->scope.is_overfull ? OUTCOME_OVER_LIMIT : OUTCOME_OK);
 	else
-		c->done(c, OUTCOME_BUSY);
+		retry(c);
 }
 
 void chunk_init(struct chunk *c, struct connection *connection)
@@ -311,6 +346,7 @@ void chunk_init(struct chunk *c, struct connection *connection)
 void chunk_start(struct chunk *c, enum outcome refusal)
 {
 	c->refusal = refusal;
+	c->convoy = (struct convoy_member) { .resume = convoy_moved };
 	c->throttled = (struct throttle_waiter) { .resume = unthrottled };
 	c->began_ns = gateway_of(c)->alarms.now_ns;
 	start_task(c);

@@ -6,6 +6,7 @@
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_CHUNK_H
 #define CAIRN_MGMT_REDIS_GATEWAY_CHUNK_H
 
+#include "mgmt/redis/gateway/convoy.h"
 #include "mgmt/redis/gateway/scope.h"
 #include "mgmt/redis/gateway/throttle.h"
 #include "mgmt/redis/store/bus.h"
@@ -40,6 +41,7 @@ struct chunk {
 	/* Private. */
 	struct scope scope;
 	struct bus_waiter census;
+	struct convoy_member convoy;
 	struct throttle_waiter throttled;
 	bool is_throttled; /* the last run was skipped */
 	uint64_t began_ns;

@@ -15,6 +15,7 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 	contact_init(&g->contact);
 	drain_init(&g->drain);
 	cache_init(&g->scripts, seed);
+	list_init(&g->convoys);
 	throttle_init(&g->throttle);
 	list_init(&g->connections);
 	list_init(&g->ready);

@@ -39,6 +39,7 @@ struct gateway {
 	struct interpreter *interpreter; /* NULL until the first script */
 	struct cache scripts;		 /* see eval_cache() */
 	struct throttle throttle;
+	struct list convoys;   /* their leaders (convoy.h) */
 	struct account memory; /* the parent of all connections' accounts */
 
 	struct list connections, ready, notified, unauthenticated;

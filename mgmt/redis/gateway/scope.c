@@ -52,11 +52,9 @@ void scope_free(struct scope *s)
 	*s = (struct scope) { 0 };
 }
 
-void scope_restart(struct scope *s)
+/* Remove the undeclared keys that were last used more than unused_max starts ago. */
+static void prepare_keys(struct scope *s, uint32_t unused_max)
 {
-	uint32_t unused_max = s->is_overfull ? 1 : UNUSED_STARTS_MAX;
-
-	s->starts++;
 	for (struct task_key **link = &s->task->keys; *link;) {
 		struct scope_key *own = (*link)->context;
 
@@ -68,6 +66,21 @@ void scope_restart(struct scope *s)
 		buffer_release(s->task->account, own, sizeof(*own));
 		task_remove(s->task, link);
 	}
+}
+
+void scope_restart(struct scope *s)
+{
+	s->starts++;
+	prepare_keys(s, s->is_overfull ? 1 : UNUSED_STARTS_MAX);
+}
+
+void scope_reset(struct scope *s)
+{
+	struct scope_key *first = s->task->keys->context;
+
+	first->used_start = ++s->starts;
+	prepare_keys(s, 0);
+	first->used_start = s->starts = 0;
 }
 
 /* ---- runs ---- */
@@ -134,8 +147,7 @@ void scope_call(struct scope *s, struct request *r, struct call *call)
 	}
 }
 
-/* Return true if an earlier start has added a key that no script has used in this one. */
-static bool has_unused_key(const struct scope *s)
+bool scope_has_unused_key(const struct scope *s)
 {
 	for (const struct task_key *k = s->task->keys; k; k = k->next) {
 		const struct scope_key *own = k->context;
@@ -152,7 +164,8 @@ struct item *scope_item(struct scope *s, struct key key, bool writes)
 
 	if (!task_has_memory(s->task) || (!k && task_key_count(s->task) == TASK_KEYS_MAX)) {
 		s->is_overfull = true;
-		s->is_incomplete |= !k && has_unused_key(s); /* a false guess filled the task */
+		s->is_incomplete |=
+			!k && scope_has_unused_key(s); /* a false guess filled the task */
 		return NULL;
 	}
 	if (!k) {

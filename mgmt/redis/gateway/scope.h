@@ -88,4 +88,10 @@ struct request *scope_missing_listing(const struct scope *s, struct connection *
 void scope_add_listing(struct scope *s, struct request *keys);
 void scope_restart(struct scope *s);
 
+/* Return true if an earlier start has added a key that no script has used in this one. */
+bool scope_has_unused_key(const struct scope *s);
+
+/* Replaces scope_restart() after a long wait. Keeps only the declared keys and the first key. */
+void scope_reset(struct scope *s);
+
 #endif

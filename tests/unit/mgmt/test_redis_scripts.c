@@ -242,6 +242,48 @@ static void test_guesses_about_undeclared_keys_leave_no_trace(void **state)
 	eval("redis.call('pexpireat', 'k', 1) return redis.call('exists', 'k')", ":0");
 }
 
+static void test_scripts_that_name_keys_after_a_counter(void **state)
+{
+	struct rig_client clients[30];
+
+	(void)state;
+	for (int fails = 0; fails <= 1; fails++) {
+		for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
+			rig_open(&clients[i], rig, 0, CONNECTION_TRUSTED);
+			send_line(
+				&clients[i],
+				"eval \"return redis.call('incr', redis.call('incr', 'n'))\" 1 n");
+		}
+		for (uint32_t steps = 0; list_is_empty(&rig->gateway[0].convoys); steps++) {
+			assert_true(steps < 10000);
+			rig_step(rig);
+		}
+		rig->is_down = fails;
+		uint64_t began_ns = rig->now_ns;
+
+		for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
+			if (fails)
+				assert_true(rig_await(&clients[i]).bytes > 0);
+			else
+				expect(&clients[i], "counter", ":1 ");
+			rig_close(&clients[i]);
+		}
+		assert_true(rig->now_ns - began_ns < 3 * rig->gateway[0].queues.timeout_ns);
+		assert_true(list_is_empty(&rig->gateway[0].convoys));
+	}
+	rig->is_down = false;
+}
+
+static void test_scripts_during_an_upgrade(void **state)
+{
+	(void)state;
+	rig->lacks_txns = true;
+	eval("return redis.call('incr', 'k') + redis.call('incr', 'other')", ":2");
+	rig->gateway[0].settings.one_key = true;
+	eval("return redis.call('incr', 'k') + redis.call('incr', 'other')", "-");
+	eval("return redis.call('incr', 'k')", ":2");
+}
+
 static void test_key_listings(void **state)
 {
 	(void)state;
@@ -375,6 +417,8 @@ int main(void)
 		TEST(test_memory_and_depth_limits),
 		TEST(test_slow_scripts_yield_to_other_clients),
 		TEST(test_guesses_about_undeclared_keys_leave_no_trace),
+		TEST(test_scripts_that_name_keys_after_a_counter),
+		TEST(test_scripts_during_an_upgrade),
 		TEST(test_key_listings),
 		TEST(test_messages_are_published_once),
 		TEST(test_every_call_is_authorized),

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * convoy.h: serializes the scripts of one gateway that invalidate each other's undeclared keys. If
+ * N scripts derive a key name from the same counter, only one succeeds per round, so running them
+ * concurrently would take on the order of N * N transactions.
+ */
+#ifndef CAIRN_MGMT_REDIS_GATEWAY_CONVOY_H
+#define CAIRN_MGMT_REDIS_GATEWAY_CONVOY_H
+
+#include "mgmt/redis/resp/list.h"
+
+/* Set `resume` and zero the rest before use. */
+struct convoy_member {
+	/* The member now leads, or must fail because the leader has timed out. */
+	void (*resume)(struct convoy_member *m, bool leads);
+	bool leads;
+	uint64_t id;
+	struct list link, followers;
+};
+
+/*
+ * If another member leads a convoy with this ID, join it and return true. Otherwise, if `creates`
+ * is set, become the leader of a new one.
+ */
+bool convoy_follow(struct list *leaders, struct convoy_member *m, uint64_t id, bool creates);
+
+/* If m leads, resume the next member, or all of them if `fails` is set. */
+void convoy_leave(struct list *leaders, struct convoy_member *m, bool fails);
+
+#endif
