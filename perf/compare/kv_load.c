@@ -9,6 +9,7 @@
  *
  * REQUEST is put, get, "ycsb a" or "ycsb b". The prefix "hot " uses a single key. PIPELINED is the
  * number of requests that each connection sends together, in which case a put is a plain SET.
+ * For Redis, "multi put" wraps these requests in MULTI and EXEC, and "mget" sends them as one MGET.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -40,6 +41,7 @@ struct connection {
 
 struct kv_load {
 	bool redis, alone; /* `alone` omits the WAIT */
+	bool multi, mget;
 	struct zipf keys;
 	uint32_t put_percent, connection_count, pipelined, value_bytes;
 	double warmup, secs;
@@ -75,7 +77,7 @@ static int put_text(const struct kv_load *l, const char *key, struct connection 
 		return snprintf(request, TEXT_MAX, "set %s 0 0 %u\r\n%s\r\n", key, l->value_bytes,
 				l->value);
 	}
-	expect(c, l->alone ? "+OK\r\n" : "+OK\r\n:2\r\n");
+	expect(c, l->multi ? "+QUEUED\r\n" : l->alone ? "+OK\r\n" : "+OK\r\n:2\r\n");
 	return snprintf(request, TEXT_MAX, "*3\r\n$3\r\nSET\r\n$%u\r\n%s\r\n$%u\r\n%s\r\n%s",
 			KEY_BYTES, key, l->value_bytes, l->value,
 			l->alone ? "" : "*3\r\n$4\r\nWAIT\r\n$1\r\n2\r\n$4\r\n5000\r\n");
@@ -94,16 +96,42 @@ static int get_text(const struct kv_load *l, const char *key, uint32_t i, struct
 				last ? "\r\n" : "");
 	}
 	expect(c, "$%u\r\n%s\r\n", l->value_bytes, l->value);
+	if (l->mget)
+		return snprintf(request, TEXT_MAX, "$%u\r\n%s\r\n", KEY_BYTES, key);
 	return snprintf(request, TEXT_MAX, "*2\r\n$3\r\nGET\r\n$%u\r\n%s\r\n", KEY_BYTES, key);
+}
+
+/* These format what precedes and follows the requests of a pipeline. */
+static int opening_text(const struct kv_load *l, struct connection *c, char *request)
+{
+	if (l->multi) {
+		expect(c, "+OK\r\n");
+		return snprintf(request, TEXT_MAX, "*1\r\n$5\r\nMULTI\r\n");
+	}
+	if (!l->mget || l->to_fill > 0)
+		return 0;
+	expect(c, "*%u\r\n", l->pipelined);
+	return snprintf(request, TEXT_MAX, "*%u\r\n$4\r\nMGET\r\n", l->pipelined + 1);
+}
+
+static int closing_text(const struct kv_load *l, struct connection *c, char *request)
+{
+	if (!l->multi)
+		return 0;
+	expect(c, "*%u\r\n", l->pipelined);
+	for (uint32_t i = 0; i < l->pipelined; i++)
+		expect(c, "+OK\r\n");
+	return snprintf(request, TEXT_MAX, "*1\r\n$4\r\nEXEC\r\n");
 }
 
 static void send_next(struct kv_load *l, struct connection *c)
 {
-	static char request[PIPELINED_MAX * TEXT_MAX];
+	static char request[(PIPELINED_MAX + 2) * TEXT_MAX];
 	bool fill = l->to_fill > 0;
 	int bytes = 0;
 
 	c->got_bytes = c->reply_bytes = 0;
+	bytes += opening_text(l, c, request);
 	for (uint32_t i = 0; i < l->pipelined; i++) {
 		char key[16];
 
@@ -114,6 +142,7 @@ static void send_next(struct kv_load *l, struct connection *c)
 				 ? put_text(l, key, c, request + bytes)
 				 : get_text(l, key, i, c, request + bytes);
 	}
+	bytes += closing_text(l, c, request + bytes);
 	c->sent_ns = outcome_clock_ns();
 	if (!fill && l->end_ns == UINT64_MAX) {
 		l->begin_ns = c->sent_ns + (uint64_t)(l->warmup * 1e9);
@@ -181,7 +210,7 @@ static int open_connections(struct kv_load *l, const char *where)
 		struct connection *c = &l->connections[i];
 		struct epoll_event event = { .events = EPOLLIN, .data.ptr = c };
 
-		c->reply = calloc(l->pipelined, TEXT_MAX);
+		c->reply = calloc(l->pipelined + 2, TEXT_MAX);
 		if (!c->reply)
 			outcome_fail("out of memory");
 		c->socket = where[0] == '/' ? connect_unix(where) : connect_tcp(where);
@@ -252,6 +281,10 @@ int main(int argc, char **argv)
 			   strstr(argv[3], "ycsb") ? ZIPF_YCSB : 0);
 	l.to_fill = l.put_percent == 100 ? 0 : (uint32_t)l.keys.count;
 	l.alone = argc == 9 || strcmp(argv[1], "gateway") == 0;
+	l.multi = strcmp(argv[3], "multi put") == 0;
+	l.mget = strcmp(argv[3], "mget") == 0;
+	if ((l.multi || l.mget) && (!l.redis || argc != 9))
+		outcome_fail("'%s' needs redis or gateway, and PIPELINED", argv[3]);
 	l.pipelined = argc == 9 ? (uint32_t)outcome_number(argv[8], 1, PIPELINED_MAX) : 1;
 	l.connection_count = (uint32_t)outcome_number(argv[4], l.pipelined, IN_FLIGHT_MAX);
 	l.connection_count /= l.pipelined;
