@@ -58,6 +58,7 @@ struct txn {
 	struct txn_key *keys;	 /* distinct, in any order */
 	uint32_t key_count;	 /* 1..TXN_KEYS_MAX */
 	uint64_t timeout_ns;	 /* 0 uses the core's timeout */
+	uint64_t lock_wait_ns;	 /* if not 0, a lock conflict after this time ends as BUSY */
 	uint64_t read_bytes_max; /* limit on the total size of the values read, or 0 for none */
 	uint32_t record_bytes;	 /* txn_record_bytes of the writes if known in advance, or 0 */
 	/*

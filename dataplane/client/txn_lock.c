@@ -36,6 +36,8 @@ static void yield_finish(struct txn_job *j)
 		txn_abort(j, j->error);
 		return;
 	}
+	if (j->txn->lock_wait_ns != 0 && j->client->now_ns - j->started_ns > j->txn->lock_wait_ns)
+		j->deadline_ns = j->client->now_ns;
 	j->window = 1;
 	txn_back_off(j);
 	lock_next(j);

@@ -102,7 +102,8 @@ foreach name : ['redis', 'redis_random']
   mutant_rigs += executable('test_' + name + '_mutants', 'mutant_main.c', '../unit/must.c',
     unit_sources[name], mutant_sources.process('../../mgmt/redis/store/queue.c',
       '../../mgmt/redis/store/bus.c', '../../mgmt/redis/gateway/chunk.c',
-      '../../mgmt/redis/gateway/sequence.c',
+      '../../mgmt/redis/gateway/sequence.c', '../../mgmt/redis/gateway/pipeline.c',
+      '../../mgmt/redis/store/executor.c',
       '../../mgmt/redis/gateway/acl.c', preserve_path_from: repo_dir),
     link_args: '-Wl,--wrap=main', c_args: ['-DCAIRN_MUTANTS', '-DSOURCE_ROOT="' + repo_dir + '"'],
     dependencies: [redis_rig_dep, cmocka_dep], include_directories: root)

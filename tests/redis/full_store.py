@@ -23,11 +23,17 @@ def test(build, _):
                     replies = c.many([("expire", i, 600) for i in range(300)])
                     expect(replies == [1] * 300, f"EXPIRE: {set(replies)}")
                     c.says(0, "expire", "absent", 600)
+                    c.says(Error("OOM"), "mset", "new", 1, "newer", 2)
+                    c.says([bytes(size), None], "mget", 0, "new")
                     c.says(1, "hdel", "hash", node)
                     c.says("OK", "acl", "setuser", "app", "on", *(f">{i}" for i in range(20)))
                     c.says("OK", "acl", "setuser", "app", "off")
                     c.says(1, "acl", "deluser", "app")
                     c.says([b"subscribe", b"c", 1], "subscribe", "c")
+            with Client(lab.redis(0)) as c:
+                replies = c.many([("multi",), ("hdel", "hash", "none"), ("del", 0), ("exec",)])
+                expect(replies[-1] == [0, 1], f"EXEC: {replies}")
+                c.says(1099, "del", *range(1100))
 
 
 labs.main(test)

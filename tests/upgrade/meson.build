@@ -10,7 +10,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   foreach engine : ['hermes', 'raft']
     test('upgrade_' + engine, python,
       args: [files('upgrade.py'), meson.project_build_root(), '--engine', engine], suite: ['smoke', 'upgrade'], is_parallel: false, timeout: 300,
-      depends: upgrade_programs)
+      depends: [upgrade_programs, cairn_redis])
     test('upgrade_full_log_' + engine, python, args: [files('full_log.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine],
       is_parallel: false, timeout: 300, depends: upgrade_programs)

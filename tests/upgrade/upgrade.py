@@ -130,6 +130,16 @@ def no_transactions_yet(cluster, old):
     cluster.ctl("backup", "-", code=0, text=False)
 
 
+def redis_commands(cluster, node):
+    """Multi-key commands work at an upgraded gateway, with or without transactions."""
+    def redis(command):
+        return cluster.ctl("redis", *cluster.socket(node), *command.split(), code=0).out.strip()
+
+    for command, reply in (("mset r1 1 r2 2", "OK"), ("rename r1 r3", "OK"),
+                           ("exists r1 r2 r3", "2"), ("del r1 r2 r3", "2")):
+        expect(redis(command) == reply, f"{command} does not return {reply}")
+
+
 def transactions(cluster):
     """The old release's client reads a key that has been locked, with its original version."""
     until(lambda: cluster.ctl("kv", "txn", "-", data="put timed-txn x").code == 0, 20, "a commit")
@@ -178,6 +188,7 @@ def run(cluster):
         no_deadlines_yet(cluster, [third])
     else:
         deadlines(cluster)
+        redis_commands(cluster, first)
     steps.append(step(cluster, f"node {third} upgraded",
                       lambda: cluster.upgrade_daemon_first(third), loads))
     deadlines(cluster)

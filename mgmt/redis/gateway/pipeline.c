@@ -113,7 +113,8 @@ static uint32_t group_size(const struct request *first)
 
 static void start_group(struct pipeline *p)
 {
-	uint32_t size = group_size(p->waiting);
+	uint32_t size =
+		p->waiting->gateway->alarms.now_ns < p->contended_ns ? 0 : group_size(p->waiting);
 
 	if (size > 0) {
 		sequence_begin(take(p, size), size);

@@ -23,7 +23,9 @@ struct pipeline {
 	struct request *waiting; /* the first request in flight that has not started, or NULL */
 	enum pipeline_lane lane; /* of the requests before it */
 	bool one_queue;		 /* all requests in flight are in the same key's queue */
-	bool is_broken;		 /* a write has timed out */
+	uint64_t contended_ns; /* until then, writes are not grouped, because locks were hard to get
+				*/
+	bool is_broken;	       /* a write has timed out */
 };
 
 /* Start the connection's newest request, or leave it to pipeline_run(). */

@@ -6,6 +6,7 @@
 #include "mgmt/redis/gateway/gateway.h"
 
 #define PUBLISH_WINDOW 256u
+#define CONTENDED_NS   (1000 * ALARM_MS) /* a pipeline then tries a transaction again */
 
 struct sequence {
 	struct commands rest;	 /* not yet reported */
@@ -160,6 +161,7 @@ static const struct command *next_command(const struct sequence *s)
 static void start_chunk(struct sequence *s, enum outcome refusal)
 {
 	s->pending++;
+	s->chunk.task.is_divisible = !s->exec && s->chunk.commands.count > 1;
 	chunk_start(&s->chunk, refusal);
 }
 
@@ -196,7 +198,10 @@ static void refused(struct sequence *s, enum outcome refusal)
 
 	if (was_transaction && refusal == OUTCOME_TOO_LARGE)
 		refusal = OUTCOME_OVER_LIMIT;
-	if (!s->exec && c->commands.count > 1)
+	if (refusal == OUTCOME_CONTENDED)
+		s->rest.connection->pipeline.contended_ns =
+			gateway_of(s)->alarms.now_ns + CONTENDED_NS;
+	if (c->task.is_divisible)
 		shrink(s, refusal);
 	else if (was_transaction && !must_be_atomic(s))
 		split(s, refusal);
@@ -251,7 +256,7 @@ static void begin_chunk(struct sequence *s)
 	} else if (count > 0 || s->rest.count == 0) {
 		start_chunk(s, OUTCOME_OK);
 	} else if (next_command(s)->flags & COMMAND_FANOUT) {
-		fanout_begin(take(s), s->one_key);
+		fanout_begin(take(s), false);
 	} else { /* it scans a database */
 		s->pieces++;
 		request_begin(take(s));

@@ -8,7 +8,8 @@
  *   old node or full store   one key at a time   single keys (fanout.h)    store/stepwise.h
  *
  * A script that is too large fails instead, as does an EXEC or a command that would add data to a
- * full store. With WATCH or [redis] exec = "atomic", only pipelines are divided.
+ * full store. With WATCH or [redis] exec = "atomic", only pipelines are divided. A pipeline also
+ * continues one key at a time if other gateways keep its keys locked.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_SEQUENCE_H
 #define CAIRN_MGMT_REDIS_GATEWAY_SEQUENCE_H

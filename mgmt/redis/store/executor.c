@@ -30,7 +30,8 @@ struct batch {
 	struct list *unrun; /* the first task that decide() left out; NULL before decide() */
 	struct gate *gates; /* in the order of txn.keys */
 	size_t value_bytes, load;
-	uint32_t task_count, read_scale;
+	uint32_t task_count, divisible_count, read_scale;
+	bool is_contended;
 	uint32_t unheld; /* queues that have yet to pause */
 	uint64_t since_ns, began_ns;
 	struct txn txn;
@@ -249,7 +250,11 @@ static void finish(struct batch *b, enum outcome outcome)
 		struct task *t = CONTAINER(link, struct task, link);
 
 		all->count.changes += t->wrote && outcome == OUTCOME_OK;
-		t->done(t, outcome == OUTCOME_UNKNOWN && !t->wrote ? OUTCOME_BUSY : outcome);
+		if (b->is_contended && t->is_divisible)
+			t->done(t, OUTCOME_CONTENDED);
+		else
+			t->done(t,
+				outcome == OUTCOME_UNKNOWN && !t->wrote ? OUTCOME_BUSY : outcome);
 	}
 	pool_give(&all->pool, b->txn.keys, b->txn.key_count * sizeof(*b->txn.keys));
 	pool_give(&all->pool, b, sizeof(*b));
@@ -284,6 +289,8 @@ static void answered(struct backend_waiter *w, const struct cairn_result *result
 		put_back(b, b->unrun);
 	} else if (outcome == OUTCOME_OLD_RELEASE) {
 		b->executor->old_until_ns = now_ns + OLD_NS;
+	} else if (outcome == OUTCOME_BUSY && b->divisible_count == b->task_count) {
+		b->is_contended = true;
 	} else if (!outcome_is_timeout(outcome)) {
 		retry_refused(b, outcome);
 	} else if (outcome_is_retryable(outcome) &&
@@ -293,6 +300,7 @@ static void answered(struct backend_waiter *w, const struct cairn_result *result
 	} else {
 		all->count.unknown += outcome == OUTCOME_UNKNOWN;
 		all->failed_ns = now_ns;
+		b->is_contended = outcome == OUTCOME_BUSY;
 	}
 	finish(b, outcome);
 }
@@ -304,6 +312,7 @@ static void submit(struct alarm *pause)
 
 	b->txn.timeout_ns = all->timeout_ns -
 			    min_u64(all->alarms->now_ns - b->began_ns, all->timeout_ns / 8 * 7);
+	b->txn.lock_wait_ns = b->divisible_count == b->task_count ? all->timeout_ns / 8 : 0;
 	b->unrun = NULL;
 	b->executor->count.snapshots += is_read_only(b);
 	b->executor->count.transactions += !is_read_only(b);
@@ -406,6 +415,7 @@ static struct batch *join(struct batch *b, struct task *t)
 {
 	list_add(&b->tasks, &t->link);
 	b->task_count++;
+	b->divisible_count += t->is_divisible;
 	b->read_scale = max_u32(b->read_scale, t->read_scale);
 	b->since_ns = min_u64(b->since_ns, t->since_ns);
 	for (struct task_key *k = t->keys; k && k->gate; k = k->next)

@@ -49,6 +49,9 @@ struct task {
 	 */
 	size_t (*run)(struct task *t);
 	void (*done)(struct task *t, enum outcome outcome);
+	/* The task need not be atomic, so it ends with OUTCOME_CONTENDED if locks are hard to get.
+	 */
+	bool is_divisible;
 
 	struct executor *executor;
 	struct account *account;

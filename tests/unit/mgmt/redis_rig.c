@@ -266,6 +266,8 @@ static enum cairn_status transact(struct rig *r, struct txn *t)
 
 	if (r->lacks_txns)
 		return CAIRN_OLD_RELEASE;
+	if (locks && r->is_contended)
+		return CAIRN_BUSY;
 	if (locks && (r->is_full || r->key_count + t->key_count > RIG_KEYS_MAX))
 		return CAIRN_NO_SPACE;
 	if (r->record_bytes_max != 0 && t->record_bytes > r->record_bytes_max)

@@ -44,8 +44,9 @@ struct rig {
 	uint32_t refused_percent, unknown_percent;
 	enum cairn_status updates_end; /* not OK: all do so, and are not done */
 	bool is_down;
-	bool is_full;	 /* updates that add data get NO_SPACE, as in replication/core/reserve.h */
-	bool lacks_txns; /* transactions get OLD_RELEASE */
+	bool is_full; /* updates that add data get NO_SPACE, as in replication/core/reserve.h */
+	bool is_contended;	   /* transactions get no locks */
+	bool lacks_txns;	   /* transactions get OLD_RELEASE */
 	uint32_t record_bytes_max; /* on what a transaction declares, or 0 */
 	bool lacks_except;	   /* the nodes do not support WIRE_EXCEPT */
 	uint32_t life;		   /* of the node that answers scans */

@@ -4,6 +4,7 @@
  * reading, while gateways reload or are cut off and the store fills. The test checks that:
  *   - each received command runs once or its failure is reported, and no other command runs;
  *   - every connection makes progress or is closed, and well-behaved clients are never evicted;
+ *   - an EXEC takes effect completely or not at all;
  *   - memory stays within its limit.
  * Each write appends a unique mark to a key, so the final values show how often it ran.
  */
@@ -226,6 +227,7 @@ static void check_write(const struct session *s, const struct write *w)
 
 	total.results[w->result] += was_received;
 	CHECK(!was_received || w->result != UNANSWERED || s->lost_output);
+	CHECK(occurrences(w->log, w->mark) == occurrences(w->log + w->is_exec, w->mark));
 	for (uint32_t i = 0; i <= w->is_exec; i++) {
 		uint32_t runs = occurrences(w->log + i, w->mark);
 

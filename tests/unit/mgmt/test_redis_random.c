@@ -16,9 +16,24 @@
 #define CLIENTS	   6u
 #define DEEDS	   600u
 #define MARK_BYTES 6u
+#define STAIR_KEYS 5u
 #define WINDOW	   5u
 
-enum kind { APPEND, APPEND_TWICE, READ, COUNT, LOOK, CLAIM, THERE, BACK, PUBLISH, KINDS };
+enum kind {
+	APPEND,
+	APPEND_TWICE,
+	READ,
+	COUNT,
+	LOOK,
+	CLAIM,
+	THERE,
+	BACK,
+	PUBLISH,
+	TRANSFER,
+	AUDIT,
+	STAIRS,
+	KINDS
+};
 
 struct deed {
 	enum kind kind;
@@ -56,12 +71,22 @@ static void begin(uint32_t who, uint64_t step)
 		[THERE] = "rename here there\n",
 		[BACK] = "rename there here\n",
 		[PUBLISH] = "publish c <%04u>\n",
+		[TRANSFER] = "multi\nincr credit\nincr debit\nexec\n",
+		[AUDIT] = "mget credit debit\n",
+		[STAIRS] = "",
 	};
 	enum kind kind = (enum kind)rng_below(&rig->rng, KINDS);
 	struct buffer words = { 0 };
 
-	deed[deed_count] = (struct deed) { kind, who, kind == APPEND_TWICE ? 4 : 1, .began = step };
+	deed[deed_count] =
+		(struct deed) { kind, who, kind == APPEND_TWICE || kind == TRANSFER ? 4 : 1,
+				.began = step };
 	buffer_printf(&words, forms[kind], deed_count, deed_count);
+	if (kind == STAIRS) { /* extends the client's first few keys to a new length */
+		deed[deed_count].replies_left = 1 + (uint32_t)rng_below(&rig->rng, STAIR_KEYS);
+		for (uint32_t i = 0; i < deed[deed_count].replies_left; i++)
+			buffer_printf(&words, "setrange stair%u.%u %u x\n", who, i, deed_count);
+	}
 	deed_count++;
 	connection_input(client[who].connection, buffer_text(&words));
 	buffer_free(&words);
@@ -79,6 +104,8 @@ static void end(struct deed *d, struct text reply, uint64_t step)
 	holds(d->is_ok || d->is_unknown || text_begins(line, text_of("-TRYAGAIN")) ||
 	      text_begins(line, text_of("-CLUSTERDOWN")) ||
 	      text_begins(line, text_of("-EXECABORT")));
+	if (d->is_ok && (d->kind == TRANSFER || d->kind == AUDIT) && !rig->lacks_txns)
+		holds(text_begins(text_from(reply, 1), text_from(reply, 1 + reply.bytes / 2)));
 	if (d->is_ok && d->kind == APPEND_TWICE) {
 		reply = text_from(reply, 1);
 		line = text_split(&reply, '\r');
@@ -108,6 +135,31 @@ static uint32_t take_replies(uint32_t who, uint64_t step)
 	return open;
 }
 
+static struct text value_of(const char *name)
+{
+	const struct rig_key *k = rig_find(rig, text_of(name));
+
+	return k ? buffer_text(&k->value) : text_of("");
+}
+
+/* Check that the store shows no partial command, and no write before an earlier one. */
+static void check_store(uint32_t who)
+{
+	size_t previous = SIZE_MAX;
+	char name[32];
+
+	for (uint32_t i = 0; i < STAIR_KEYS && !rig->gateway[0].settings.by_key; i++) {
+		snprintf(name, sizeof(name), "stair%u.%u", who, i);
+		holds(value_of(name).bytes <= previous);
+		previous = value_of(name).bytes;
+	}
+	if (rig->lacks_txns)
+		return;
+	holds(text_equal(value_of("credit"), value_of("debit")));
+	holds(text_equal(value_of("left"), value_of("right")));
+	holds((value_of("here").bytes == 0) != (value_of("there").bytes == 0));
+}
+
 static void play(void)
 {
 	uint32_t open = 1;
@@ -115,6 +167,7 @@ static void play(void)
 	for (uint64_t step = 1; open > 0 || deed_count < DEEDS; step++) {
 		holds(step < 200000);
 		rig_step(rig);
+		check_store((uint32_t)(step % CLIENTS));
 		open = 0;
 		for (uint32_t who = 0; who < CLIENTS; who++) {
 			uint32_t own = take_replies(who, step);
@@ -143,13 +196,6 @@ static size_t place(struct text t, const struct deed *d)
 	holds(!memmem(t.data + end, t.bytes - end, mark, MARK_BYTES));
 	holds(d->is_ok || d->is_unknown);
 	return end;
-}
-
-static struct text value_of(const char *name)
-{
-	const struct rig_key *k = rig_find(rig, text_of(name));
-
-	return k ? buffer_text(&k->value) : text_of("");
 }
 
 /* precedes: in real time, or in one connection. */
@@ -238,6 +284,9 @@ static void run_seed(void)
 	}
 	rig->refused_percent = seed % 2 ? 0 : (uint32_t)rng_below(&rig->rng, 30);
 	rig->unknown_percent = seed % 3 ? (uint32_t)rng_below(&rig->rng, 6) : 0;
+	rig->lacks_txns = seed % 5 == 0;
+	for (uint32_t i = 0; i < RIG_GATEWAYS; i++)
+		rig->gateway[i].settings.by_key = seed % 7 == 0;
 	deed_count = 0;
 	play();
 	rig->refused_percent = rig->unknown_percent = 0;
