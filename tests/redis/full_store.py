@@ -10,6 +10,8 @@ def test(build, _):
                          (("--wal-bytes", "16MiB"), 800):
         with Lab(build) as lab:
             lab.up_patient(*options)
+            # Transactions would leave tombstones, whose collection frees space during the test.
+            lab.configure([0], pipeline='"by-key"')
             with Client(lab.redis(0)) as c:
                 c.says(4, "hset", "hash", 0, "x", 1, "x", 2, "x", "large", bytes(30000))
                 for start in range(0, 100000, 50):
