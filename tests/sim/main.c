@@ -27,6 +27,7 @@ struct options {
 	enum plan_profile profile;
 	int engine; /* enum membership_engine; -1: chosen by the seed */
 	bool trace, events, digest_only, one, shrink, keep_going, no_audits, failover, disaster;
+	bool check_replay;
 	const char *history, *replay, *output;
 };
 
@@ -62,6 +63,7 @@ static void usage(FILE *out)
 	      "  --disaster          end each seed with a total outage and lost disks\n"
 	      "  --failover N        measure failover time, with N seeds for each fault\n"
 	      "  --no-durability     skip the DURABILITY check, to see what a loss leads to\n"
+	      "  --check-replay      record each seed, and require an identical replay\n"
 	      "  --jobs N            use N processes (default: one for each CPU)\n"
 #ifdef CAIRN_MUTANTS
 	      "  --mutant N          enable deliberate bug N from tests/mutants\n"
@@ -158,6 +160,8 @@ static void parse_one(struct options *o, int code, const char *name)
 		o->events = true;
 	} else if (code == 'k') {
 		o->keep_going = true;
+	} else if (code == 'R') {
+		o->check_replay = true;
 	} else if (code == 'A') {
 		o->no_audits = true;
 	} else if (code == 'g') {
@@ -208,6 +212,7 @@ static void parse(int argc, char **argv, struct options *o)
 		{ "events", no_argument, NULL, 'e' },
 		{ "keep-going", no_argument, NULL, 'k' },
 		{ "no-durability", no_argument, NULL, 'A' },
+		{ "check-replay", no_argument, NULL, 'R' },
 		{ "engine", required_argument, NULL, 'g' },
 		{ "digest-only", no_argument, NULL, 'd' },
 		{ "history", required_argument, NULL, 'h' },
@@ -268,6 +273,8 @@ static void explain(const struct sim *s, const struct options *o)
 		fprintf(stderr, " --engine %s", engine_names[s->plan.service.engine]);
 	if (o->no_audits)
 		fputs(" --no-durability", stderr);
+	if (o->check_replay)
+		fputs(" --check-replay", stderr);
 	if (o->disaster)
 		fputs(" --disaster", stderr);
 #ifdef CAIRN_MUTANTS
@@ -359,7 +366,7 @@ static void work(const struct options *o, struct board *board, uint32_t index)
 		if (i >= o->count)
 			break;
 		job->seed = o->from + i;
-		if (sim_run(s, job->seed, o->nodes, &job->totals))
+		if ((o->check_replay ? sim_run_and_replay : sim_run)(s, job->seed, o->nodes, &job->totals))
 			continue;
 		explain(s, o);
 		if (o->keep_going)

@@ -64,6 +64,7 @@ if sim_long
     'hot_all': [['--profile', 'hot', '--seeds', '500', '--combined-min', '200000'], 900],
     'watch_all': [['--profile', 'watch', '--seeds', '500'], 1800],
     'txn_all': [['--profile', 'txn', '--seeds', '2000'], 1800],
+    'replay': [['--profile', 'txn', '--seeds', '40', '--check-replay'], 600],
     'push': [['--profile', 'push', '--seeds', '150'], 900],
     'adversary_all': [['--profile', 'adversary', '--seeds', '1000'], 900],
     'busy': [['--profile', 'busy', '--seeds', '200'], 600],

@@ -215,6 +215,7 @@ void sim_availability_review(struct sim *s)
 	}
 	if (exemption != EXEMPT_NONE) {
 		++*counters[exemption];
+		sim_trace_nodes(s);
 		finish(s, sim_exemption_text(exemption));
 	} else if (s->now_ns - s->availability.start_ns > sim_recovery_bound_ns(s)) {
 		report(s);

@@ -341,6 +341,19 @@ static bool take_final(struct sim *s, struct sim_client *c, uint32_t slot)
 	return c->slot_final[slot] != SIM_NONE;
 }
 
+/*
+ * A recording holds operations, but no wakeups of slots that have nothing left to submit. Those
+ * must not happen, because other workloads draw random numbers in each turn of a client.
+ */
+static void stop_slots(struct sim *s)
+{
+	for (uint32_t i = 0; i < s->plan.clients; i++) {
+		for (uint32_t slot = 0; slot < s->plan.slots; slot++)
+			s->client[i].slot_ns[slot] = SIM_NEVER;
+		s->client[i].due_ns = s->now_ns;
+	}
+}
+
 static void submit_due(struct sim *s, uint32_t client)
 {
 	struct sim_client *c = &s->client[client];
@@ -356,6 +369,8 @@ static void submit_due(struct sim *s, uint32_t client)
 			submit_final(s, client, slot);
 		else
 			c->slot_ns[slot] = SIM_NEVER;
+		if (s->phase == PHASE_FAULTS && s->op_count == s->plan.ops)
+			stop_slots(s);
 	}
 }
 
@@ -499,6 +514,8 @@ static void on_completion(struct sim *s, const struct client_completion *done)
 			  : s->now_ns + rng_exponential(&s->load_rng, s->plan.think_ns);
 	if (!s->follow && s->plan.volley_ns != 0)
 		c->slot_ns[more->slot] = (s->now_ns / s->plan.volley_ns + 1) * s->plan.volley_ns;
+	if (!s->follow && s->op_count >= s->plan.ops)
+		c->slot_ns[more->slot] = SIM_NEVER;
 	if (s->phase == PHASE_FAULTS)
 		return;
 	c->slot_ns[more->slot] = s->now_ns + (repeat ? FINAL_RETRY_NS : 0);

@@ -153,6 +153,40 @@ static void shrink(struct shrinker *k)
 	free(drop);
 }
 
+static bool record(struct sim *s, uint64_t seed, uint32_t nodes, struct sim_totals *totals,
+		   struct script *script)
+{
+	bool passed;
+
+	s->record = script;
+	passed = sim_run(s, seed, nodes, totals);
+	s->record = NULL;
+	if (s->phase == PHASE_FAULTS)
+		script->end_ns = s->now_ns + 1;
+	return passed;
+}
+
+bool sim_run_and_replay(struct sim *s, uint64_t seed, uint32_t nodes, struct sim_totals *totals)
+{
+	struct sim_totals replayed = { 0 };
+	struct script script;
+	uint64_t digest;
+	bool passed;
+
+	script_init(&script);
+	passed = record(s, seed, nodes, totals, &script);
+	digest = s->digest;
+	s->follow = &script;
+	sim_run(s, 0, 0, &replayed);
+	s->follow = NULL;
+	script_free(&script);
+	if (s->digest == digest)
+		return passed;
+	snprintf(s->violation, sizeof(s->violation), "REPLAY: the recording leads to another run");
+	totals->violations += passed;
+	return false;
+}
+
 bool sim_shrink(struct sim *s, uint64_t seed, uint32_t nodes, uint64_t events_max,
 		struct script *ret_script, struct sim_shrunk *ret_shrunk)
 {
@@ -162,13 +196,9 @@ bool sim_shrink(struct sim *s, uint64_t seed, uint32_t nodes, uint64_t events_ma
 
 	script_init(&k.whole);
 	script_init(&k.part);
-	s->record = &k.whole;
-	good = !sim_run(s, seed, nodes, &totals);
-	s->record = NULL;
+	good = !record(s, seed, nodes, &totals, &k.whole);
 	name_of(s->violation, k.name, sizeof(k.name));
 	k.part.events_max = 2 * s->events;
-	if (s->phase == PHASE_FAULTS)
-		k.whole.end_ns = s->now_ns + 1;
 	good = good && fails(&k, NULL);
 	if (good) {
 		k.kept = k.whole.count;

@@ -211,11 +211,11 @@ static void trace_group(struct sim *s, uint8_t node, const char *name, const str
 
 	sim_trace(s,
 		  "node %u %s: term %u, leader %d, log %llu..%llu, commit %llu, "
-		  "voters %02x, old %02x, learners %02x%s",
+		  "voters %02x, old %02x, learners %02x since %llu%s",
 		  node, name, raft_term(r), raft_leader(r) < NODES_MAX ? raft_leader(r) : -1,
 		  (unsigned long long)raft_base(r), (unsigned long long)raft_last(r),
 		  (unsigned long long)raft_commit(r), c->voters, c->voters_old, c->learners,
-		  raft_lacks_vote(r) ? ", no vote" : "");
+		  (unsigned long long)raft_conf_index(r), raft_lacks_vote(r) ? ", no vote" : "");
 }
 
 static void trace_shard(struct sim *s, uint8_t node, uint16_t shard, const struct replica *r)
