@@ -128,6 +128,7 @@ struct raft_config {
 	uint16_t drift_ppm;    /* clocks run apart by at most this */
 	uint8_t node;	       /* 0..NODES_MAX-1 */
 	bool strip;	       /* witnesses get no data */
+	bool empty_snapshots;  /* snapshots carry no state; the user transfers it separately */
 	bool relays;  /* as a witness it may lead briefly, even if passive (raft/relay.c) */
 	bool passive; /* never stands for election (a node that only learns) */
 	bool forgot;  /* its disk may lack what it promised: it earns its vote (raft/old_copy.c) */

@@ -20,7 +20,7 @@ struct view {
 	uint32_t epoch;	 /* > 0 */
 	uint8_t members; /* bitmap: coordinate, serve reads, acknowledge */
 	uint8_t shadows; /* bitmap: acknowledge, copy what they lack */
-	/* Raft engine: members and shadows, except learners and nodes that replace another node. */
+	/* Raft engine: data nodes, except learners and nodes that leave or replace another. */
 	uint8_t may_vote;
 	/* Of members and shadows; of others the newest that was ever in a write set, 0: none. */
 	uint32_t incarnation[NODES_MAX];

@@ -152,9 +152,9 @@ void membership_view(const struct membership_state *s, struct view *ret_view)
 			v.witnesses |= membership_bit(n);
 		if (s->engine == ENGINE_RAFT && (s->node[n].flags & MEMBER_LEFT_OUT))
 			v.slow |= membership_bit(n) & s->members;
-		if (s->engine == ENGINE_RAFT && s->node[n].replaces == 0 &&
+		if (s->engine == ENGINE_RAFT && stays && s->node[n].replaces == 0 &&
 		    !(s->node[n].flags & MEMBER_LEARNER))
-			v.may_vote |= membership_bit(n) & view_write_set(&v);
+			v.may_vote |= membership_bit(n);
 		if (s->node[n].incarnation != 0 && stays)
 			v.homes |= membership_bit(n);
 	}

@@ -453,6 +453,7 @@ static void raft_append_send(struct raft *r, uint8_t to, uint64_t next, bool ent
 static void raft_append_send_snapshot(struct raft *r, uint8_t node, struct raft_actions *a)
 {
 	struct raft_message *m = raft_send(r, a, raft_bit(node), RAFT_SNAPSHOT);
+	struct raft_entry added;
 
 	m->index = r->base;
 	m->log_term = r->base_term;
@@ -461,6 +462,14 @@ static void raft_append_send_snapshot(struct raft *r, uint8_t node, struct raft_
 	m->payload = r->snap;
 	m->payload_bytes = (uint16_t)r->snap_bytes;
 	r->counters.snapshots_sent++;
+	if (r->base >= r->peers[node].since)
+		return;
+	/* The entry that added the node has the contents of an empty snapshot at its index. */
+	raft_entry(r, r->peers[node].since, &added);
+	m->index = added.index;
+	m->log_term = added.term;
+	m->payload = added.data;
+	m->payload_bytes = added.bytes;
 }
 
 uint64_t raft_append_limit(const struct raft *r, uint8_t node)
@@ -533,7 +542,9 @@ static bool raft_append_pipeline(struct raft *r, uint8_t nodes, struct raft_acti
  */
 static bool raft_append_no_snapshot(const struct raft *r, uint8_t node)
 {
-	return r->base < r->peers[node].since || (r->leaving & raft_bit(node)) ||
+	uint64_t newest = r->config.empty_snapshots ? r->commit : r->base;
+
+	return newest < r->peers[node].since || (r->leaving & raft_bit(node)) ||
 	       r->relay_above != 0;
 }
 

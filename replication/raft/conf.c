@@ -118,6 +118,11 @@ bool raft_can_promote(const struct raft *r, uint8_t node)
 	return (r->conf.learners & raft_bit(node)) && (acknowledged || p->awaited_state);
 }
 
+bool raft_only_votes(const struct raft *r, uint8_t node)
+{
+	return raft_peer_only_votes(&r->peers[node]);
+}
+
 void raft_conf_on_configure(struct raft *r, const struct raft_conf *conf, struct raft_actions *a)
 {
 	struct raft_conf next = *conf;

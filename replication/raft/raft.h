@@ -186,7 +186,8 @@ uint32_t raft_bytes(const struct raft *r);
 /*
  * raft_wants_compact: leader: COMPACT at this index or a later one, soon; 0: no need. A node that
  * was taken into the conf (again) there waits for a snapshot: it is told nothing from before, for
- * in a conf of before its number may have been another's, and decided alone.
+ * in a conf of before its number may have been another's, and decided alone. A user with
+ * config.empty_snapshots need not call it.
  */
 uint64_t raft_wants_compact(const struct raft *r);
 
@@ -233,6 +234,9 @@ void raft_peer_down(struct raft *r, uint8_t node, uint64_t now_ns);
 
 /* On the leader: whether the node is a learner whose log includes the entry that added it. */
 bool raft_can_promote(const struct raft *r, uint8_t node);
+
+/* On the leader: whether the node can acknowledge no entry until it has received a snapshot. */
+bool raft_only_votes(const struct raft *r, uint8_t node);
 
 /* raft_match: leader: durable and matching at that node up to. raft_heard_ns: last word from it. */
 uint64_t raft_match(const struct raft *r, uint8_t node);

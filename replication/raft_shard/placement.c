@@ -52,13 +52,28 @@ static bool heard_majority(const struct replica *r, uint8_t voters)
 static uint8_t tiebreaker(const struct replica *r, uint8_t voters)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
-	uint8_t eligible = r->view.may_vote & shard_connectivity_heard(r) &
-			   (uint8_t) ~(voters | rs->stale_disks);
+	uint8_t eligible = r->view.may_vote & view_write_set(&r->view) &
+			   shard_connectivity_heard(r) & (uint8_t) ~(voters | rs->stale_disks);
 
 	if (raft_bits(voters) % 2 != 0)
 		return 0;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if ((eligible & replica_bit(n)) && raft_can_promote(rs->raft, n))
+			return replica_bit(n);
+	return 0;
+}
+
+/*
+ * Among an even number of voters, a shadow that awaits its snapshot only enlarges the quorum.
+ * Returns one such shadow as a bitmap, or 0. Two voters are never reduced to one.
+ */
+static uint8_t surplus_voter(const struct replica *r, uint8_t voters)
+{
+	if (raft_bits(voters) % 2 != 0 || raft_bits(voters) == 2)
+		return 0;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if ((voters & r->view.shadows & replica_bit(n)) &&
+		    raft_only_votes(raft_shard_of(r)->raft, n))
 			return replica_bit(n);
 	return 0;
 }
@@ -90,16 +105,21 @@ static bool configure(struct replica *r, struct actions *a)
 	}
 	/*
 	 * A drained node keeps its vote, also while it returns as a shadow. Without it, three nodes
-	 * would have two voters, and losing either would stop the shard for good.
+	 * would have two voters, and losing either would stop the shard for good. The same holds
+	 * for an initial member that has not started yet.
 	 */
-	want.voters |= c->voters & v->homes;
+	want.voters |= c->voters & (v->homes | v->may_vote);
 	/* While none of them that holds data may vote, those who vote now stay. */
 	if ((want.voters & (uint8_t)~v->witnesses) == 0)
 		want.voters |= c->voters;
 	/* A witness votes until the one that takes its place does. */
 	if (v->witnesses & (uint8_t)~want.voters)
 		want.voters |= c->voters & c->witnesses & (uint8_t) ~(v->members | v->shadows);
+	want.voters &= (uint8_t)~surplus_voter(r, want.voters);
 	want.voters |= tiebreaker(r, want.voters);
+	/* Additions do not wait for a removal that must be postponed. */
+	if (!heard_majority(r, want.voters))
+		want.voters |= c->voters;
 	/* Learners change even if the voters cannot, because one may complete the new majority. */
 	if (want.voters != c->voters && !heard_majority(r, want.voters)) {
 		want.learners |= want.voters;

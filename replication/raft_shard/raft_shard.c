@@ -23,6 +23,7 @@ static struct raft_config raft_config_of(const struct replica_config *c)
 	rc.inflight_max = rc.entries_max / 8;
 	rc.reads_max = 64;
 	rc.strip = true;
+	rc.empty_snapshots = true;
 	rc.relays = true;
 	rc.passive = c->witness;
 	return rc;
@@ -306,10 +307,7 @@ static uint64_t compact_to(const struct replica *r)
 	uint64_t most = min_u64(rs->applied, raft_commit(rs->raft));
 	uint64_t entries = rs->entries_max, bytes = r->config.raft.bytes_max;
 	bool tight = last - base > entries / 4 * 3 || raft_bytes(rs->raft) > bytes / 4 * 3;
-	uint64_t wanted = raft_wants_compact(rs->raft);
 
-	if (!rs->is_void && wanted > base && wanted <= min_u64(most, snapshot_send_retains(r)))
-		return wanted; /* by a newcomer */
 	if (rs->is_void || base >= most ||
 	    (last - base <= entries / 2 && raft_bytes(rs->raft) <= bytes / 2))
 		return base;

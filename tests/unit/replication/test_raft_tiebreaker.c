@@ -190,9 +190,79 @@ static void witness_commits_while_the_new_node_catches_up(void **state)
 	rig_end();
 }
 
+/* The leader retains its log for node 3, whose transfer is very slow. */
+static void witness_does_not_wait_for_another_snapshot(void **state)
+{
+	(void)state;
+	start_cluster(4, 0x3, 0);
+	rig_start(3, 0);
+	rig.node[3].r->config.join_bytes_per_s = 10;
+	set_view(0x3, 0x8, 0x3);
+	witnesses = 0x4;
+	rig_start(2, 0);
+	set_view(0x3, 0x8, 0x3);
+	assert_true(raft_shard_of(rig.node[0].r)->send.active);
+	assert_int_equal(raft_conf(raft(0))->voters, 0x7);
+	rig_crash(1);
+	put(0, KEYS);
+	rig_end();
+}
+
+/* Nodes 1 and 4 cannot leave while nodes 2 and 3 are down. */
+static void addition_does_not_wait_for_a_postponed_removal(void **state)
+{
+	(void)state;
+	start_cluster(6, 0x1f, 0);
+	rig_crash(2);
+	rig_crash(3);
+	rig_run(1000);
+	rig_start(5, 0);
+	set_view(0x2d, 0, 0x2d);
+	assert_int_equal(raft_conf(raft(0))->voters, 0x3f);
+	rig_start(2, 0);
+	RUN_UNTIL(raft_conf(raft(0))->voters == 0x2d);
+	rig_end();
+}
+
+static void tiebreaker_gives_up_its_vote_among_even_voters(void **state)
+{
+	(void)state;
+	start_cluster(5, 0xf, 0);
+	add_node(4, true);
+	assert_int_equal(raft_conf(raft(0))->voters, 0x1f);
+	set_view(0x7, 0x10, 0x17);
+	rig_crash(3);
+	rig_crash(2);
+	put(0, KEYS);
+	rig.node[4].keys_max = 0;
+	set_view(0x17, 0, 0x17);
+	RUN_UNTIL(raft_conf(raft(0))->voters == 0x17);
+	rig_end();
+}
+
+static void initial_member_keeps_its_vote_until_it_starts(void **state)
+{
+	(void)state;
+	request = witnesses = 0;
+	rig_adjust = adjust;
+	rig_begin(3, 1, 0x7);
+	rig_crash(2);
+	set_view(0x3, 0, 0x7);
+	put(0, 0);
+	rig_crash(1);
+	rig_start(2, 0x7);
+	set_view(0x3, 0x4, 0x7);
+	put(0, 1);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(witness_does_not_wait_for_another_snapshot),
+		cmocka_unit_test(addition_does_not_wait_for_a_postponed_removal),
+		cmocka_unit_test(tiebreaker_gives_up_its_vote_among_even_voters),
+		cmocka_unit_test(initial_member_keeps_its_vote_until_it_starts),
 		cmocka_unit_test(new_node_completes_the_quorum),
 		cmocka_unit_test(quorum_does_not_grow_and_learners_do_not_vote),
 		cmocka_unit_test(reused_id_elects_no_outdated_node),
