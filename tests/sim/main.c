@@ -366,7 +366,8 @@ static void work(const struct options *o, struct board *board, uint32_t index)
 		if (i >= o->count)
 			break;
 		job->seed = o->from + i;
-		if ((o->check_replay ? sim_run_and_replay : sim_run)(s, job->seed, o->nodes, &job->totals))
+		if (o->check_replay ? sim_run_and_replay(s, job->seed, o->nodes, &job->totals)
+				    : sim_run(s, job->seed, o->nodes, &job->totals))
 			continue;
 		explain(s, o);
 		if (o->keep_going)

@@ -458,7 +458,8 @@ static void run(struct sim *s)
 			sim_verify_step(s);
 			sim_return_look(s);
 		}
-		while (phase_over(s))
+		/* A recording has times only, so faults end after the last event of an instant. */
+		while (phase_over(s) && (s->phase != PHASE_FAULTS || next_due(s).ns > s->now_ns))
 			next_phase(s);
 		if (s->phase != PHASE_FAULTS && s->phase != PHASE_DONE &&
 		    s->now_ns > s->phase_end_ns)
