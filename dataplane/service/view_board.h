@@ -36,7 +36,7 @@ struct view_board_health {
 	uint32_t epoch;	  /* worker_epoch */
 	uint32_t version; /* of the newest order it has carried out, all of it */
 	bool joined, retired, failed, unverified;
-	uint8_t heard, stuck, raft_nodes; /* as in membership_health */
+	uint8_t heard, stuck, raft_nodes, raft_voters; /* as in membership_health */
 	uint64_t disk_ns;
 	uint64_t rounds;      /* grows while it goes round */
 	uint64_t began, mark; /* wal_extent: when this life began; now */

@@ -54,6 +54,7 @@ struct replica_status {
 	 */
 	uint8_t holders;
 	uint8_t raft_nodes;   /* nodes that a Raft shard may still rely on; not yet removable */
+	uint8_t raft_voters;  /* committed voters of a Raft shard; 0: not known */
 	uint8_t old_node;     /* a node without large-value support, or RAFT_NODE_NONE */
 	uint32_t value_bytes; /* largest value that the whole view accepts; 0 until all report */
 	uint64_t unapplied;   /* Raft engine: unapplied log entries */

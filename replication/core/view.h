@@ -16,6 +16,9 @@
 
 #include "replication/core/types.h"
 
+/* Always set in membership_health.raft_voters by the Raft engine since release 0.2.0. */
+#define RAFT_VOTERS_REPORTED 0x80u
+
 struct view {
 	uint32_t epoch;	 /* > 0 */
 	uint8_t members; /* bitmap: coordinate, serve reads, acknowledge */

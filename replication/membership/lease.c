@@ -194,6 +194,7 @@ static void fill_report(struct membership *m, struct membership_report *r)
 		.stuck = m->health.stuck,
 		.heard = m->health.heard,
 		.raft_nodes = m->health.raft_nodes,
+		.raft_voters = m->health.raft_voters,
 	};
 	r->flags |= m->giving_up && m->health.unleased ? REPORT_GAVE_UP : 0;
 	r->flags |= !m->giving_up && may_ask(m) ? REPORT_ASK : 0;
@@ -267,7 +268,8 @@ static void report_to(struct membership *m, uint8_t to, struct membership_action
 		m->promise[m->config.node].incarnation = 0;
 	membership_report_encode(m->report_out, &r);
 	if (to != 0)
-		membership_send(a, to, MEMBERSHIP_REPORT, m->report_out, MEMBERSHIP_REPORT_BYTES);
+		membership_send(a, to, MEMBERSHIP_REPORT, m->report_out, MEMBERSHIP_REPORT_BYTES)
+			->index = r.raft_voters;
 	m->counters.reports_sent++;
 }
 
@@ -398,6 +400,7 @@ void lease_on_report(struct membership *m, const struct membership_event *ev,
 
 	if (!membership_report_decode(ev->message->payload, ev->message->payload_bytes, &r))
 		return;
+	r.raft_voters = (uint8_t)ev->message->index;
 	if (may_be_former(m, ev)) {
 		answer_report(m, ev, &r, a); /* a new disk starts anew, above the floor */
 		return;

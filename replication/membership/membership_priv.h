@@ -49,6 +49,7 @@ struct membership_watch {
 	uint64_t well_ns;     /* out of the view, and nothing speaks against its return, since */
 	uint64_t left_out_ns; /* left out while alive */
 	uint64_t copies_ns;   /* it copies since, or has done so since */
+	uint64_t joined_ns;   /* since when it has caught up, but is no voter yet */
 	uint64_t in_vain_ns;  /* it copied for so long, and was left out soon after */
 	uint64_t disk_ns;     /* what its disk takes, as it said last */
 	uint64_t write_ns;    /* the same when it last rose, at wrote_ns */
@@ -412,6 +413,11 @@ uint8_t address_command(const struct membership *m, struct membership_state *s,
 /* usage.c. usage_tell: a part of what this node holds; r->seq says which. _hear: of another. */
 void usage_tell(struct membership *m, struct membership_report *r);
 void usage_hear(struct membership *m, uint8_t node, const struct membership_report *r);
+
+/* shard_voters.c. Whether the voters of the view service follow those of Raft shards. */
+bool shard_voters_are_followed(const struct membership *m);
+/* Returns the next voters on the way to `wanted`, which may be the present ones. */
+uint8_t shard_voters_next(const struct membership *m, uint8_t wanted);
 
 /*
  * plan.c. plan_edit: the state the leader proposes next, to be changed. plan_look: every heartbeat,

@@ -10,6 +10,7 @@
 
 #define HAND_OVERS_MAX 3u
 #define UNHEARD_STARTS 256u /* more often no process starts before anybody hears of it */
+#define VOTE_ELECTIONS 10u  /* election timeouts for which a promotion waits for the vote */
 #define LATE_EVICTIONS 4u   /* who lacks processor time is held down as if it were the 4th time */
 
 struct membership_state *plan_edit(struct membership *m)
@@ -357,6 +358,22 @@ static bool has_joined(const struct membership *m, uint8_t node)
 	       newest_incarnation(m, node) == s->incarnation && p->joined && p->epoch >= s->since;
 }
 
+/*
+ * Operators take a new member for a voter, so its promotion waits for the vote. The wait is limited
+ * because a shard that needs no tiebreaker adds the voter only after the promotion.
+ */
+static bool awaits_vote(struct membership *m, uint8_t node)
+{
+	const struct raft_conf *conf = raft_conf(m->raft);
+	uint8_t voters = conf->voters_old != 0 ? conf->voters_old : conf->voters;
+	bool waits = has_joined(m, node) && !membership_has(voters, node) &&
+		     membership_has(m->view.may_vote, node) && shard_voters_are_followed(m);
+
+	since_note(&m->watch[node].joined_ns, waits, m->now_ns);
+	return waits && !since_lasts(m->watch[node].joined_ns,
+				     VOTE_ELECTIONS * m->config.election_ns, m->now_ns);
+}
+
 static bool promote(struct membership *m)
 {
 	struct membership_state *s = NULL;
@@ -364,6 +381,8 @@ static bool promote(struct membership *m)
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		uint8_t old;
 
+		if (awaits_vote(m, n))
+			continue;
 		if (!has_joined(m, n) || (m->agreed.node[n].flags & MEMBER_LEARNER))
 			continue;
 		s = s ? s : plan_edit(m);
@@ -528,20 +547,31 @@ static struct raft_conf wanted_conf(const struct membership *m)
 	return conf;
 }
 
-/* set_voters: never so that the new voters have no majority that lives. */
-static bool set_voters(struct membership *m)
+/* Postpones new voters that have no live majority. The learners change regardless. */
+static struct raft_conf next_conf(const struct membership *m)
 {
 	const struct raft_conf *now = raft_conf(m->raft);
 	struct raft_conf conf = wanted_conf(m);
-	uint8_t alive = 0;
+	uint8_t nodes = conf.voters | conf.learners, alive = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		alive |= watch_alive(m, n) ? membership_bit(n) : 0;
+	conf.voters = shard_voters_next(m, conf.voters);
+	if (!raft_is_majority(alive, conf.voters))
+		conf.voters = now->voters;
+	conf.learners = nodes & (uint8_t)~conf.voters;
+	conf.witnesses |= now->witnesses & conf.voters & (uint8_t)~nodes;
+	return conf;
+}
+
+static bool set_voters(struct membership *m)
+{
+	const struct raft_conf *now = raft_conf(m->raft);
+	struct raft_conf conf = next_conf(m);
 
 	if (raft_configuring(m->raft) ||
 	    (conf.voters == now->voters && conf.learners == now->learners &&
 	     conf.witnesses == now->witnesses))
-		return false;
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		alive |= watch_alive(m, n) ? membership_bit(n) : 0;
-	if (!raft_is_majority(alive, conf.voters))
 		return false;
 	if (!membership_has(conf.voters, m->config.node) && hand_over(m, conf.voters))
 		return true;

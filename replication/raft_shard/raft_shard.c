@@ -602,6 +602,13 @@ static uint8_t nodes_of(const struct replica *r)
 	return sure ? c->voters | c->voters_old | c->learners : (uint8_t)~0u;
 }
 
+static uint8_t voters_of(const struct replica *r)
+{
+	const struct raft_conf *c = raft_conf(raft_shard_of(r)->raft);
+
+	return c->voters_old == 0 ? c->voters : 0;
+}
+
 static uint8_t holders_of(const struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
@@ -619,6 +626,7 @@ void raft_shard_status(const struct replica *r, struct replica_status *s)
 	s->throttled = raft_shard_of(r)->throttle.gap_ns != 0;
 	s->holders = holders_of(r);
 	s->raft_nodes = nodes_of(r);
+	s->raft_voters = s->raft_nodes == UINT8_MAX ? 0 : voters_of(r);
 	s->unapplied = raft_shard_unapplied(r);
 }
 

@@ -130,6 +130,13 @@ static bool has_enough_copies(const struct sim *s, uint8_t nodes)
 	return serving != 0 && min_u32(serving + drained, raft_bits(members)) >= state->copies_min;
 }
 
+/* Test whether every majority of the old and of the new voters includes one of the nodes. */
+static bool is_blocking_set(const struct raft_conf *conf, uint8_t nodes)
+{
+	return !raft_is_majority((uint8_t)~nodes, conf->voters) &&
+	       !raft_is_majority((uint8_t)~nodes, conf->voters_old);
+}
+
 /*
  * Nodes with damaged disks may complete a quorum if no decision can have been taken without an
  * intact one. A replacement disk is a different node, and has no vote until it is added.
@@ -141,29 +148,34 @@ static bool can_elect(const struct sim *s, const struct raft_conf *conf, uint8_t
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (s->service.newest.node[n].disk_id != s->service.node[n].disk_id)
 			nodes &= (uint8_t)~sim_bit(n);
-	return raft_conf_quorum(conf, nodes) && !raft_is_majority((uint8_t)~intact, conf->voters) &&
-	       !raft_is_majority((uint8_t)~intact, conf->voters_old);
+	return raft_conf_quorum(conf, nodes) && is_blocking_set(conf, intact);
+}
+
+/* Test whether a shard has added or removed a voter, and the view service has yet to follow. */
+static bool is_ahead(const struct sim *s, const struct raft_conf *shard, uint8_t view_voters)
+{
+	uint8_t leaving = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (s->service.newest.node[n].flags & MEMBER_LEAVING)
+			leaving |= sim_bit(n);
+	return ((shard->voters | shard->voters_old) &
+		~(view_voters | sim_raft_removed_voters(s))) ||
+	       (view_voters & leaving & ~shard->voters);
 }
 
 /*
- * A shard's voters may differ from those of the view service only while the operator adds or
- * removes a node. A shard has no excuse if it has taken the vote from any other node, or has let a
- * tiebreaker wait until it has caught up.
+ * For a majority of the view service's voters. They are excused if the shard can have committed
+ * without them, or if they are no majority of newer voters. A shard that lags has no excuse.
  */
 static bool lacks_shard_quorum(const struct sim *s, uint32_t group, uint8_t nodes)
 {
-	struct raft_conf conf = newest_log(s, nodes & intact_disks(s), group)->conf;
+	uint8_t intact = nodes & intact_disks(s);
+	const struct raft_conf *conf = &newest_log(s, intact, group)->conf;
 
-	if (can_elect(s, &conf, nodes))
-		return false;
-	for (uint8_t n = 0; n < s->plan.nodes; n++) {
-		const struct membership_node *m = &s->service.newest.node[n];
-
-		if (m->want != WANT_NONE && !(m->flags & MEMBER_LEAVING) &&
-		    sim_raft_must_vote(s, group, n))
-			conf.voters |= sim_bit(n);
-	}
-	return !can_elect(s, &conf, nodes);
+	return !can_elect(s, conf, nodes) &&
+	       (!is_blocking_set(conf, intact) ||
+		is_ahead(s, conf, newest_log(s, intact, SIM_GROUP_VIEW)->conf.voters));
 }
 
 enum sim_exemption sim_quorum_exemption(const struct sim *s, uint8_t nodes)

@@ -6,11 +6,8 @@
 #include "replication/core/crc.h"
 #include "replication/core/raft_wire.h"
 #include "replication/core/replica_common.h"
-#include "replication/core/since.h"
 #include "replication/core/wire.h"
 #include "tests/sim/sim.h"
-
-#define TIEBREAKER_ELECTIONS 3u /* election timeouts that a leader may take to add a tiebreaker */
 
 struct sim_rafts {
 	uint32_t count;
@@ -56,7 +53,7 @@ static void clear(struct sim_group *g)
 	g->committed = g->elections = 0;
 	g->conf = (struct raft_conf) { 0 };
 	g->conf_index = 0;
-	memset(g->voter_disk, 0, sizeof(g->voter_disk));
+	g->have_voted = 0;
 	memset(g->leader, 0, sizeof(g->leader));
 	memset(g->member, 0, sizeof(g->member));
 }
@@ -248,8 +245,7 @@ static void look_commit(struct sim *s, uint8_t node, uint32_t group, const struc
 	/* The one that the first log begins with is no entry, and others may have left the log. */
 	if (raft_conf_index(r) <= commit)
 		see_conf(g, raft_conf_index(r), raft_conf(r));
-	if (g->conf.voters & sim_bit(node))
-		g->voter_disk[node] = s->service.newest.node[node].disk_id;
+	g->have_voted = (g->have_voted & (uint8_t)~g->conf.learners) | g->conf.voters;
 	for (uint64_t i = g->committed + 1; i <= commit; i++)
 		entry_at(g, i)->decided = decided_in(r);
 	g->committed = max_u64(g->committed, commit);
@@ -306,36 +302,6 @@ static void look_leader(struct sim *s, uint8_t node, uint32_t group, const struc
 	look_complete(s, node, group, r);
 }
 
-/* Return a node that votes in the view service and that this leader could add, or NODES_MAX. */
-static uint8_t find_tiebreaker(const struct sim *s, const struct raft *r, uint64_t now_ns)
-{
-	uint8_t voters = raft_conf(r)->voters;
-	uint8_t missing = s->rafts->group[SIM_GROUP_VIEW].conf.voters & (uint8_t)~voters &
-			  (s->service.newest.members | s->service.newest.shadows);
-
-	if (missing == 0 || raft_bits(voters) % 2 != 0 || !raft_ready(r) || raft_configuring(r))
-		return NODES_MAX;
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		if ((missing & sim_bit(n)) && !s->node[n].corrupt &&
-		    now_ns - raft_heard_ns(r, n) < s->plan.service.election_ns)
-			return n;
-	return NODES_MAX;
-}
-
-/* A leader that had the time to add a tiebreaker leaves its shard no excuse for lacking one. */
-static void look_tie(struct sim *s, uint8_t leader, uint32_t group, const struct raft *r)
-{
-	const struct replica *replica = sim_node_replica(s, leader, (uint16_t)(group - 1));
-	struct sim_group *g = &s->rafts->group[group];
-	uint64_t *tie_ns = &g->member[leader].tie_ns;
-	uint8_t node = replica ? find_tiebreaker(s, r, replica->now_ns) : NODES_MAX;
-
-	since_note(tie_ns, node != NODES_MAX, s->now_ns);
-	if (node != NODES_MAX &&
-	    since_lasts(*tie_ns, TIEBREAKER_ELECTIONS * s->plan.service.election_ns, s->now_ns))
-		g->voter_disk[node] = s->service.newest.node[node].disk_id;
-}
-
 void sim_raft_look(struct sim *s, uint8_t node, uint32_t group, const struct raft *r)
 {
 	struct sim_raft_member *m = &s->rafts->group[group].member[node];
@@ -353,8 +319,6 @@ void sim_raft_look(struct sim *s, uint8_t node, uint32_t group, const struct raf
 	if (raft_commit(r) != m->commit)
 		look_commit(s, node, group, r);
 	m->copies = copies_wanted(s, node, group);
-	if (group != SIM_GROUP_VIEW)
-		look_tie(s, node, group, r);
 }
 
 /* on_vote: R-VOTE-ONCE, over restarts, too. */
@@ -433,9 +397,11 @@ void sim_raft_lied(struct sim *s, uint8_t node)
 	}
 }
 
-bool sim_raft_must_vote(const struct sim *s, uint32_t group, uint8_t node)
+uint8_t sim_raft_removed_voters(const struct sim *s)
 {
-	return s->rafts->group[group].voter_disk[node] == s->service.node[node].disk_id;
+	const struct sim_group *g = &s->rafts->group[SIM_GROUP_VIEW];
+
+	return g->have_voted & (uint8_t) ~(g->conf.voters | g->conf.learners);
 }
 
 void sim_raft_applied(struct sim *s, uint8_t node, uint32_t group, uint64_t index, uint32_t digest)

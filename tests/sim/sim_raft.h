@@ -31,8 +31,7 @@ struct sim_raft_member {
 		uint64_t index;
 		uint32_t term; /* of the entry there, or of the leader it said so to */
 	} held;
-	uint64_t tie_ns; /* leader: since when it could have added a tiebreaker; 0: it cannot */
-	uint8_t copies;	 /* that its view asked for when its last round ended */
+	uint8_t copies; /* that its view asked for when its last round ended */
 	uint8_t role;
 	uint64_t vote[SIM_TERMS_KEPT]; /* term << 8 | for whom; 0: none */
 };
@@ -45,7 +44,7 @@ struct sim_group {
 	uint64_t elections;
 	struct raft_conf conf; /* the newest that is committed anywhere */
 	uint64_t conf_index;
-	uint32_t voter_disk[NODES_MAX]; /* each node's registered disk when it last was a voter */
+	uint8_t have_voted; /* nodes whose latest role was voter */
 	struct sim_raft_member member[NODES_MAX];
 };
 
@@ -84,8 +83,8 @@ uint32_t sim_raft_key(const struct sim_rafts *rafts, uint32_t group, uint64_t in
 /* sim_raft_counts_on: a shard's group that the node is in, as was last committed; 0: none. */
 uint32_t sim_raft_counts_on(const struct sim_rafts *rafts, uint8_t node);
 
-/* Test whether the node, with its present disk, has been a voter or is overdue as a tiebreaker. */
-bool sim_raft_must_vote(const struct sim *s, uint32_t group, uint8_t node);
+/* Return the nodes that the view service has removed from its voters and not added again. */
+uint8_t sim_raft_removed_voters(const struct sim *s);
 
 /* Return the term of a committed entry, or 0 if no node has shown it. */
 uint32_t sim_raft_term(const struct sim_rafts *rafts, uint32_t group, uint64_t index);

@@ -440,6 +440,7 @@ static void give_health(struct rig *r, uint8_t node)
 		.heard = 0x7f,
 		.stuck = n->stuck,
 		.raft_nodes = n->raft_nodes,
+		.raft_voters = n->raft_voters,
 		.late = n->late,
 		.disk_ns = n->disk_ns + r->now_ns / r->config.heartbeat_ns % 2,
 	};

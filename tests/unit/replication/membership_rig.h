@@ -53,7 +53,7 @@ struct rig_node {
 	struct view view;
 	uint64_t lease_ns;
 	bool unleased;
-	uint8_t stuck, raft_nodes;
+	uint8_t stuck, raft_nodes, raft_voters;
 	uint8_t late; /* stall_encode */
 	bool old;     /* of a release that does not say how late it is */
 	/* With rig.lives: of this process, and the one before it on this machine. */
