@@ -49,8 +49,8 @@ static bool has_sent_hello(struct replica *r, const struct wire_header *h)
 }
 
 /*
- * With a witness, a follower may never drop its unapplied entries (snapshot_merge.c). They must
- * therefore stay within their share of the smallest log, even while its node is down.
+ * With a witness, a follower must keep its unapplied entries until it has fetched their keys. They
+ * must therefore stay within their share of the smallest log, even while its node is down.
  */
 static uint64_t backlog_max(const struct replica *r)
 {

@@ -377,6 +377,7 @@ static bool restored(struct replica *r, struct actions *a)
 		snapshot_merge_set_void(r);
 	}
 	rs->restore = 0;
+	snapshot_backlog_forget(&rs->receive);
 	raft_shard_step_raft(r, &ev, a);
 	return true;
 }

@@ -6,6 +6,16 @@
 #include "replication/core/fetch_stream.h"
 #include "replication/core/replica_common.h"
 
+#define BACKLOG_FILTER_BITS 32768u
+
+/* The keys of a receiver's unapplied entries (snapshot_backlog.c). */
+struct snapshot_backlog {
+	uint64_t awaited; /* index of the snapshot that replaces the entries; 0: not tracked */
+	bool deferred;	  /* the current walk may have deferred one of the keys */
+	bool superseded;  /* all of the keys have been merged or pruned */
+	uint8_t filter[BACKLOG_FILTER_BITS / 8]; /* Bloom filter with one hash function */
+};
+
 /*
  * One pass of a receiver. A pass fetches the session table and then walks the donor's keys, more
  * than once if some did not fit.
@@ -45,6 +55,8 @@ struct snapshot_receive {
 	uint64_t bytes;	     /* COPIED, LOGGED: session_bytes() of the received table */
 	uint64_t logged_seq; /* log sequence of the BEGIN record; 0: not written yet */
 	uint32_t logged;     /* next session to write: slot << 16 | outcome */
+
+	struct snapshot_backlog backlog;
 };
 
 /* The pass that a donor is serving. Its session table as of `start` is preserved copy-on-write. */
@@ -92,5 +104,21 @@ void snapshot_merge_set_void(struct replica *r);
 
 /* Whether the snapshot fits only without the unapplied Raft entries, and they may be dropped. */
 bool snapshot_merge_drops_log(const struct replica *r);
+
+/* ---- snapshot_backlog.c ---------------------------------------------------------------------- */
+
+/* Collects the keys of the unapplied entries at the start of a pass. */
+void snapshot_backlog_begin(struct replica *r);
+
+/* Whether this COPY must leave the free space to those keys. */
+bool snapshot_backlog_goes_first(const struct replica *r, const struct wire_message *copy);
+
+void snapshot_backlog_on_defer(struct snapshot_receive *p, const struct wire_message *copy);
+
+/* Call after each walk and its pruning. Returns true if this walk superseded the entries. */
+bool snapshot_backlog_end_walk(struct snapshot_receive *p);
+
+/* Call before the log takes entries again. */
+void snapshot_backlog_forget(struct snapshot_receive *p);
 
 #endif

@@ -65,7 +65,7 @@ bool raft_shard_takes_copy(const struct replica *r, const struct entry *e,
 			   const struct wire_message *m)
 {
 	return m->ts.version > (e ? e->version : 0) &&
-	       !(r->limits.defer_growth && growth(e, m) > 0);
+	       !((r->limits.defer_growth || snapshot_backlog_goes_first(r, m)) && growth(e, m) > 0);
 }
 
 /* The donor lacked every obsolete key at this index. Its floor is higher if it has pruned ahead. */
@@ -74,8 +74,11 @@ static uint64_t prune_index(const struct snapshot_receive *p)
 	return min_u64(p->floor, p->start);
 }
 
-static void defer(struct snapshot_receive *p, uint64_t version)
+static void defer(struct snapshot_receive *p, const struct wire_message *m)
 {
+	uint64_t version = m->ts.version;
+
+	snapshot_backlog_on_defer(p, m);
 	p->deferred = p->deferred == 0 ? version : min_u64(p->deferred, version);
 }
 
@@ -87,7 +90,7 @@ void snapshot_merge_key(struct replica *r, struct entry *e, const struct wire_me
 
 	/* An unsafe recovery has abandoned the local version. Prune it, then fetch the donor's. */
 	if (p->whole && m->ts.version < version && version <= prune_index(p)) {
-		defer(p, m->ts.version);
+		defer(p, m);
 		return;
 	}
 	if (e)
@@ -96,7 +99,7 @@ void snapshot_merge_key(struct replica *r, struct entry *e, const struct wire_me
 		return;
 	if (!e || !raft_shard_takes_copy(r, e, m) ||
 	    (uint32_t)e->key_bytes + m->value_bytes > e->blob_capacity) {
-		defer(p, m->ts.version);
+		defer(p, m);
 		return;
 	}
 	p->resized |= growth(e, m) != 0;
@@ -260,5 +263,5 @@ bool snapshot_merge_drops_log(const struct replica *r)
 
 	return r->limits.log_exhausted && raft_shard_unapplied(r) != 0 &&
 	       raft_last(rs->raft) > raft_base(rs->raft) && r->linked &&
-	       are_enough_disks(r, snapshot_holders(r));
+	       (rs->receive.backlog.superseded || are_enough_disks(r, snapshot_holders(r)));
 }

@@ -149,6 +149,7 @@ static void begin(struct replica *r)
 	p->donor_incarnation = r->peers[leader].incarnation;
 	p->whole = rs->is_void;
 	p->above = p->whole ? 0 : rs->applied;
+	snapshot_backlog_begin(r);
 }
 
 /* Ends the pass without a result. The next one starts after the delay. */
@@ -337,6 +338,7 @@ static void end_walk(struct replica *r)
 {
 	struct snapshot_receive *p = &raft_shard_of(r)->receive;
 
+	p->resized |= snapshot_backlog_end_walk(p); /* the next walk may add the other keys */
 	p->walks++;
 	p->idle_walks = p->resized ? 0 : p->idle_walks + 1;
 	p->exhausted = !p->resized || p->walks >= RECEIVE_WALKS_MAX;
@@ -389,6 +391,7 @@ static void reject_old_snapshot(struct replica *r)
 
 	if (!rs->is_void && rs->restore > rs->applied) {
 		rs->restore = 0;
+		snapshot_backlog_forget(&rs->receive);
 		raft_cancel_restore(rs->raft);
 	}
 	abandon(r, r->config.retransmit_ns);

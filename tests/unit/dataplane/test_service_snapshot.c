@@ -183,8 +183,8 @@ static void log_holds_many_uncommitted_entries(void **state)
 }
 
 /*
- * After a crash, the entries since the last effects record are unapplied. With a witness a node may
- * never drop them, so they must fit in the half segment that a snapshot can use beyond a full log.
+ * After a crash, the entries since the last effects record are unapplied. They should fit in the
+ * half segment that a snapshot can use beyond a full log.
  */
 static void crash_leaves_few_entries_unapplied(void **state)
 {
@@ -215,6 +215,8 @@ static void witness_replaces_a_follower_with_a_full_log(void **state)
 
 	(void)state;
 	start_unequal_cluster(2, 256);
+	for (uint32_t i = count - 50; i < count; i++)
+		assert_int_equal(call(DONOR, WIRE_PUT, key("new", i), "short"), STATUS_OK);
 	stop(AWAY);
 	turn(1000 * MS);
 	for (uint32_t i = 0; i < count; i++)
@@ -223,6 +225,10 @@ static void witness_replaces_a_follower_with_a_full_log(void **state)
 	turn(1500 * MS);
 	assert_true(replica_limits((struct replica *)shard(0))->log_exhausted);
 	assert_false(has_joined());
+	/* The unapplied entries have given way to the snapshot, whose keys for them came first. */
+	assert_int_equal(replica_log(shard(0)).open_bytes + replica_log(shard(1)).open_bytes, 0);
+	for (uint32_t i = count - 50; i < count; i++)
+		assert_true(holds(AWAY, key("new", i)));
 	for (uint32_t i = kept; i < count; i++) {
 		call(DONOR, WIRE_DEL, key("new", i), "");
 		for (uint32_t ms = 0; rig.status != STATUS_OK; ms++, turn(MS))

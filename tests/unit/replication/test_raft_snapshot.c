@@ -516,9 +516,34 @@ static void tombstone_covers_deletes_after_the_start(void **state)
 	rig_end();
 }
 
+/* The unapplied entries created the kept keys, and no third disk is known to hold them. */
+static void entries_are_dropped_once_their_keys_are_merged(void **state)
+{
+	struct replica *r;
+
+	(void)state;
+	fall_behind(true);
+	r = rig.node[AWAY].r;
+	assert_int_equal(rig_value(AWAY, KEPT - 1), 0);
+	r->limits.defer_growth = r->limits.log_exhausted = r->limits.tight = true;
+	r->view.witnesses = 1u << THIRD;
+	rig_crash(THIRD);
+	rig_run(500);
+	assert_int_not_equal(replica_log(r).open_bytes, 0);
+	r->limits.defer_growth = false;
+	rig.node[AWAY].keys_max = KEPT + 1;
+	RUN_UNTIL(replica_log(r).open_bytes == 0);
+	rig_run(5);
+	restart(AWAY);
+	assert_kept();
+	rig.node[AWAY].keys_max = 0;
+	finish();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(entries_are_dropped_once_their_keys_are_merged),
 		cmocka_unit_test(pruned_node_donates_the_only_copy),
 		cmocka_unit_test(tombstone_covers_deletes_after_the_start),
 		cmocka_unit_test(disk_of_a_drained_node_counts),

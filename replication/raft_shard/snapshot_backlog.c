@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The backlog of a snapshot receiver is its unapplied entries. With a witness, they may be the only
+ * copy of acknowledged writes besides the donor's, yet take log space that the snapshot needs.
+ *
+ * The awaited snapshot includes every committed entry of the backlog. Once the receiver has merged
+ * or pruned each key that the backlog names, it holds those writes or their successors, and can
+ * drop the entries. A receiver that may run out of space therefore fetches these keys first.
+ */
+#include "replication/core/crc.h"
+#include "replication/raft_shard/raft_shard_priv.h"
+
+static uint32_t filter_bit(const uint8_t *key, uint32_t bytes)
+{
+	return crc32c(key, bytes) % BACKLOG_FILTER_BITS;
+}
+
+static bool may_name(const struct snapshot_backlog *b, const struct wire_message *copy)
+{
+	uint32_t bit = filter_bit(copy->key, copy->key_bytes);
+
+	return (b->filter[bit / 8] >> bit % 8 & 1) != 0;
+}
+
+void snapshot_backlog_begin(struct replica *r)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+	struct snapshot_backlog *b = &rs->receive.backlog;
+
+	/* The log takes no entries while a snapshot is awaited. */
+	if (rs->restore == 0 || r->view.witnesses == 0)
+		return;
+	for (uint64_t i = shard_recover_index(rs) + 1; i <= raft_last(rs->raft); i++) {
+		struct raft_entry entry;
+		struct command c;
+		uint32_t bit;
+
+		raft_entry(rs->raft, i, &entry);
+		if (entry.kind != RAFT_ENTRY_DATA ||
+		    !shard_apply_decode(entry.data, entry.bytes, &c))
+			continue;
+		bit = filter_bit(c.key, c.key_bytes);
+		b->filter[bit / 8] |= (uint8_t)(1u << bit % 8);
+		b->awaited = rs->restore;
+	}
+}
+
+static bool is_pending(const struct snapshot_receive *p)
+{
+	return p->backlog.awaited != 0 && p->start >= p->backlog.awaited && !p->backlog.superseded;
+}
+
+bool snapshot_backlog_goes_first(const struct replica *r, const struct wire_message *copy)
+{
+	const struct snapshot_receive *p = &raft_shard_of(r)->receive;
+
+	return (r->limits.tight || r->limits.backlogged) && is_pending(p) &&
+	       !may_name(&p->backlog, copy);
+}
+
+void snapshot_backlog_on_defer(struct snapshot_receive *p, const struct wire_message *copy)
+{
+	p->backlog.deferred |= is_pending(p) && may_name(&p->backlog, copy);
+}
+
+bool snapshot_backlog_end_walk(struct snapshot_receive *p)
+{
+	bool done = is_pending(p) && !p->backlog.deferred;
+
+	p->backlog.superseded |= done;
+	p->backlog.deferred = false;
+	return done;
+}
+
+void snapshot_backlog_forget(struct snapshot_receive *p)
+{
+	p->backlog.awaited = 0;
+	p->backlog.superseded = false;
+}
