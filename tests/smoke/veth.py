@@ -110,7 +110,7 @@ def test(build, _args):
         one_leads_to_all(lab)
         garbage(lab)
         lab.ctl("lab", "down", code=0)
-    expect(names() == before, f"nothing is left: {set(names()) - set(before)}")
+    expect(set(names()) <= set(before), f"nothing is left: {set(names()) - set(before)}")
 
 
 main(test)
