@@ -54,7 +54,7 @@ def exchange(lab, written):
     """Writes through each node, then reads all writes so far from each node."""
     for node in range(3):
         batch = {f"k{len(written)}-{size}": (f"{node}:{size}," * size)[:size]
-                 for size in (*range(1, 1100, 17), 4000)}
+                 for size in (*range(1, 1100, 17), 4000, 100000)}
         lab.ctl("kv", "import", "-", "--retry", "--window", 8, "--node", node, code=0,
                 data="".join(f"{key}\t{value}\n" for key, value in batch.items()))
         written.update(batch)
