@@ -11,6 +11,7 @@
 #define HEADER_BYTES   (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
 #define IDLE_INTERVALS 8u /* retransmit intervals without a fragment before retrying the read */
 #define DOUBLINGS_MAX  6u
+#define DOUBLINGS_KEPT 4u /* at most, once a fragment has arrived */
 
 void body_init(struct client_core *c)
 {
@@ -104,13 +105,17 @@ static struct body_fetch *fetch_of(struct client_core *c, uint32_t op)
 	return NULL;
 }
 
-/* Returns when to repeat the read. Without another node to try, each attempt waits longer. */
+/*
+ * Returns when to repeat the read, which discards the fragments received. At least two timeouts
+ * come first. Without another node to try, each attempt waits longer.
+ */
 static uint64_t idle_end_ns(const struct client_core *c, const struct body_fetch *f)
 {
 	const struct op *op = &c->ops[f->op];
 	uint64_t attempts = retry_can_move(c, op) ? 1 : max_u32(op->attempts, 1);
+	uint64_t intervals = max_u64(attempts * IDLE_INTERVALS, 1u << f->doublings_min);
 
-	return f->came_ns + attempts * IDLE_INTERVALS * c->config.retransmit_ns;
+	return f->came_ns + intervals * c->config.retransmit_ns;
 }
 
 static void arm_timers(struct client_core *c, struct body_fetch *f)
@@ -277,7 +282,7 @@ bool body_timer(struct client_core *c, struct op *op)
 		return false;
 	}
 	if (f->pieces.asked_count != 0 && f->doublings < DOUBLINGS_MAX)
-		f->doublings_last = ++f->doublings;
+		f->doublings_last = (uint8_t)min_u32(++f->doublings, DOUBLINGS_KEPT);
 	pieces_timeout(&f->pieces);
 	f->due = true;
 	arm_timers(c, f);

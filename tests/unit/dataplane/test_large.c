@@ -191,6 +191,34 @@ static void slow_node_is_not_flooded(void **state)
 	end();
 }
 
+/* Duplicates every response, and has an outage of 2 ms after each 32. */
+static void take_unreliably(uint8_t from, const uint8_t *payload, uint32_t bytes)
+{
+	static uint64_t count, outage_end_ns;
+
+	if (rig.now_ns < outage_end_ns)
+		return;
+	take(from, payload, bytes);
+	take(from, payload, bytes);
+	if (++count % 32 == 0)
+		outage_end_ns = rig.now_ns + 2000000;
+}
+
+static void read_survives_loss_with_duplicates(void **state)
+{
+	struct client_op op = op_of(WIRE_GET, "k");
+
+	(void)state;
+	begin_at(3, ENGINE_HERMES, 8);
+	assert_int_equal(put("k", 1, LARGEST / 3), STATUS_OK);
+	rig.to_client = take_unreliably;
+	op.body = room;
+	op.body_bytes = sizeof(room);
+	assert_int_equal(run(&op)->status, STATUS_OK);
+	assert_memory_equal(room, value, LARGEST / 3);
+	end();
+}
+
 static void updates_of_all_kinds(void **state)
 {
 	struct client_op op;
@@ -642,6 +670,7 @@ int main(void)
 	static int raft = 1;
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(slow_node_is_not_flooded),
+		cmocka_unit_test(read_survives_loss_with_duplicates),
 		cmocka_unit_test(all_sizes_through_loss),
 		cmocka_unit_test_prestate(all_sizes_through_loss, &raft),
 		cmocka_unit_test(updates_of_all_kinds),
