@@ -23,6 +23,7 @@ struct space_share {
 	uint8_t gap[THREAD_LINE_BYTES];	 /* the fields below change far more often */
 	_Atomic uint64_t incoming_bytes; /* records and large values in flight */
 	_Atomic uint64_t headroom;	 /* see commit_space_headroom */
+	_Atomic uint64_t yield_end_ns;	 /* see struct shards */
 	uint8_t end[THREAD_LINE_BYTES];
 };
 

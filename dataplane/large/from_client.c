@@ -132,6 +132,8 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 	}
 	if (transfer_over_limit(l, h, r->bytes))
 		return OUTCOME_CLIENT_LIMIT;
+	if (!lock_is_step(m) && commit_space_defers_upload(l->shards, r->bytes))
+		return OUTCOME_FULL;
 	must(l->number < NUMBERS_MAX);
 	r->name =
 		(struct op_ts) { ++l->number * WORKERS_MAX + l->base->config.worker_index, writer };

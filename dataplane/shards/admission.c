@@ -108,7 +108,9 @@ static void abort_join(struct shards *s, const struct store_usage *u)
 /* Returns how many updates in flight, of any size, leave the promised space free at every node. */
 static uint64_t unpromised_updates(const struct shards *s)
 {
-	uint64_t bytes = commit_space_headroom(s) + s->low_blob / 2;
+	/* Either the store or the log limits the headroom, so both must have this much reserve. */
+	uint64_t reserve = min_u64(s->low_blob / 2, log_usable(s->log) / 32);
+	uint64_t bytes = commit_space_headroom(s) + reserve;
 
 	return (bytes - min_u64(bytes, s->promised)) / log_with_overhead(RECORD_BYTES_MAX);
 }

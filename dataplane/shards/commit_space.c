@@ -6,6 +6,9 @@
  */
 #include "dataplane/shards/shards.h"
 
+#define YIELD_NS     10000000000ull
+#define UPLOAD_SHARE 4u /* uploads that yield may count for this fraction of the headroom */
+
 static uint64_t own_headroom(const struct shards *s)
 {
 	struct store_usage u = store_usage(s->store);
@@ -39,7 +42,8 @@ static uint64_t incoming_bytes(const struct shards *s)
 
 /*
  * Every node may be admitting as much as this one, and a record needs space again for its writes.
- * One more copy ensures that the main record is admitted after a record of values.
+ * One more copy ensures that the main record is admitted after a record of values. A plain value
+ * needs space only at this worker.
  */
 enum status commit_space_admit(struct shards *s, uint32_t bytes, bool is_record)
 {
@@ -53,14 +57,37 @@ enum status commit_space_admit(struct shards *s, uint32_t bytes, bool is_record)
 	for (uint16_t w = 0; c->space && w < c->worker_count; w++) {
 		if (w == c->worker_index)
 			continue;
-		headroom = min_u64(headroom, c->space[w].headroom);
+		if (is_record)
+			headroom = min_u64(headroom, c->space[w].headroom);
 		incoming += c->space[w].incoming_bytes;
 	}
 	if (log_promised_bytes(s->log) + log_with_overhead(copies * incoming + bytes) <= headroom)
 		return STATUS_OK;
-	return log_with_overhead(copies * bytes + bytes) <= headroom + log_record_bytes(s->log)
-		       ? STATUS_BUSY
-		       : STATUS_NO_SPACE;
+	if (log_with_overhead(copies * bytes + bytes) > headroom + log_record_bytes(s->log))
+		return STATUS_NO_SPACE;
+	if (is_record)
+		s->yield_end_ns = s->base->now_ns + YIELD_NS;
+	if (c->space)
+		c->space[c->worker_index].yield_end_ns = s->yield_end_ns;
+	return STATUS_BUSY;
+}
+
+bool commit_space_defers_upload(const struct shards *s, uint32_t bytes)
+{
+	const struct worker_config *c = &s->base->config;
+	uint64_t end_ns = s->yield_end_ns, headroom = UINT64_MAX, copies;
+
+	if (s->upload_bytes == 0)
+		return false;
+	for (uint16_t w = 0; c->space && w < c->worker_count; w++) {
+		end_ns = max_u64(end_ns, c->space[w].yield_end_ns);
+		headroom = min_u64(headroom, c->space[w].headroom);
+	}
+	if (s->base->now_ns >= end_ns)
+		return false;
+	headroom = min_u64(headroom, commit_space_headroom(s));
+	copies = 2 * log_coordinators(s->log) * c->worker_count;
+	return log_with_overhead(copies * (s->upload_bytes + bytes)) > headroom / UPLOAD_SHARE;
 }
 
 void commit_space_publish(struct shards *s, bool urgent)

@@ -54,6 +54,7 @@ struct shards {
 	/* Space for committed transactions (commit_space.c). */
 	uint64_t promised;     /* log_promised_bytes at the last admission_refresh */
 	uint64_t upload_bytes; /* log size of the large values being fetched from clients */
+	uint64_t yield_end_ns; /* plain uploads yield until then, because a commit got BUSY */
 	bool admitted;	       /* admitted commits may still be in flight */
 
 	/* State of the current event. */
@@ -211,5 +212,8 @@ uint64_t commit_space_headroom(const struct shards *s);
  * BUSY if it may fit once the transfers and transactions in flight have ended.
  */
 enum status commit_space_admit(struct shards *s, uint32_t bytes, bool is_record);
+
+/* Returns whether a plain large value must queue, so that uploads do not starve commits. */
+bool commit_space_defers_upload(const struct shards *s, uint32_t bytes);
 
 #endif

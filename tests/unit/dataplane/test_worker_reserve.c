@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "dataplane/worker_priv.h"
 #include "replication/core/lock.h"
 #include "tests/unit/dataplane/worker_client.h"
 
@@ -176,6 +177,27 @@ static void small_commit_needs_space_at_every_worker(void **state)
 	}
 }
 
+static void promises_limit_other_updates(void **state)
+{
+	struct space_share space[RIG_NODES][2] = { 0 };
+	struct shards *s;
+
+	(void)state;
+	start(ENGINE_HERMES, space, 1500);
+	s = &rig.node[0].worker->shards;
+	space[0][1].record_bytes = 1000;
+	admission_refresh(s);
+	/* The other worker is full, but a plain value does not go there. */
+	assert_int_equal(commit_space_admit(s, 10000, false), STATUS_OK);
+	s->upload_bytes = 10000;
+	assert_false(commit_space_defers_upload(s, 10000));
+	space[0][1].yield_end_ns = UINT64_MAX;
+	assert_true(commit_space_defers_upload(s, 10000));
+	s->upload_bytes = 0;
+	assert_false(commit_space_defers_upload(s, 10000));
+	rig_end();
+}
+
 static void long_key_is_unlocked_with_ttl_at_small_mtu(void **state)
 {
 	const struct edit touch = { .guard = EDIT_IF_HOLDER,
@@ -216,6 +238,7 @@ int main(void)
 		cmocka_unit_test(with_hermes),
 		cmocka_unit_test(with_raft),
 		cmocka_unit_test(small_commit_needs_space_at_every_worker),
+		cmocka_unit_test(promises_limit_other_updates),
 		cmocka_unit_test(long_key_is_unlocked_with_ttl_at_small_mtu),
 	};
 

@@ -10,12 +10,14 @@
 #include <cmocka.h>
 
 #include "dataplane/client/txn.h"
+#include "dataplane/worker_priv.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define MS	 1000000ull
 #define MIB	 (1u << 20)
 #define JOBS_MAX 48u
 #define KEYS_MAX 64u
+#define UPLOADS	 64u
 #define OPS_MAX	 256u
 
 /* A transaction that is started again until it fails or the load stops. */
@@ -118,7 +120,7 @@ static void start(void)
 					     .cluster = RIG_CLUSTER,
 					     .retransmit_ns = 2 * MS,
 					     .timeout_ns = 200 * MS,
-					     .ops_max = OPS_MAX,
+					     .ops_max = OPS_MAX + UPLOADS,
 					     .server_count = RIG_NODES };
 
 	for (uint8_t n = 0; n < RIG_NODES; n++) {
@@ -194,6 +196,61 @@ static void fill(void **state)
 	finish(STATUS_NO_SPACE);
 }
 
+/* The store's reserve is larger than the promise, but it cannot make up for log space. */
+static void promised_log_space_is_kept(void **state)
+{
+	struct shards *s;
+
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	rig_make(RIG_NODES, 1);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig.node[n].config.store.blob_bytes = 32 * MIB;
+	start();
+	load = (struct load) { 0 };
+	s = &rig.node[0].worker->shards;
+	s->log->other_record_bytes = log_usable(s->log) / 2;
+	admission_refresh(s);
+	assert_in_range((uint64_t)s->in_flight_max * RIG_NODES * RECORD_BYTES_MAX, 1,
+			log_usable(s->log) - s->promised);
+	finish(STATUS_OK);
+}
+
+static void upload(void)
+{
+	static const uint8_t value[16000];
+	const struct client_op op = { .type = WIRE_PUT,
+				      .key = (const uint8_t *)"large",
+				      .key_bytes = 5,
+				      .body = (void *)value,
+				      .body_bytes = sizeof(value) };
+
+	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+}
+
+static void uploads_do_not_starve_commits(void **state)
+{
+	struct client_completion put;
+
+	(void)state;
+	rig_make(RIG_NODES, 1);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig.node[n].config.store.blob_bytes = 16 * MIB;
+	start();
+	load = (struct load) { .keys = 1, .value_bytes = 10, .hot = "small" };
+	for (uint32_t i = 0; i < UPLOADS; i++)
+		upload();
+	for (uint32_t puts = 0; puts < 500; turn()) {
+		for (; client_core_complete(core, &put); puts++) {
+			assert_int_equal(put.status, STATUS_OK);
+			upload();
+		}
+		load.jobs = puts >= UPLOADS;
+	}
+	assert_in_range(load.commits, 10, UINT32_MAX);
+	finish(STATUS_OK);
+}
+
 static void largest_entry_is_locked_at_small_mtu(void **state)
 {
 	char key[KEY_BYTES_MAX + 1] = "";
@@ -266,12 +323,16 @@ int main(void)
 		FILL("out_of_memory_with_large_records", 20000, 2 * MIB, 1, 32, 800, 1400),
 		FILL("one_node_out_of_memory", 20000, MIB, 8, 16, 800, 700),
 		FILL("out_of_log", 20000, 16 * MIB, 1, 2, 15000, 150),
+		cmocka_unit_test(uploads_do_not_starve_commits),
 		cmocka_unit_test(largest_entry_is_locked_at_small_mtu),
 	};
-	const struct CMUnitTest raft[] = { cmocka_unit_test(old_client_is_refused_at_most_once) };
+	const struct CMUnitTest once[] = {
+		cmocka_unit_test(old_client_is_refused_at_most_once),
+		cmocka_unit_test(promised_log_space_is_kept),
+	};
 	int failed = 0;
 
 	for (rig_engine = ENGINE_HERMES; rig_engine <= ENGINE_RAFT; rig_engine++)
 		failed += cmocka_run_group_tests(both, NULL, NULL);
-	return failed + cmocka_run_group_tests(raft, NULL, NULL);
+	return failed + cmocka_run_group_tests(once, NULL, NULL);
 }
