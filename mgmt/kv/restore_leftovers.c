@@ -96,9 +96,8 @@ int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_p
 	return output_fail(
 		CTL_EXIT_CONFLICT, "CAIRN-0436",
 		"if an interrupted restore wrote these keys, delete them with cairnctl kv del and "
-		"run "
-		"the restore again with --missing; if no client has written since, you can instead "
-		"pipe the backup to cairnctl restore - --force",
+		"run the restore again with --missing; if no client has written since, you can "
+		"instead pipe the backup to cairnctl restore - --force",
 		"the listed keys were not overwritten and may hold half of a transaction");
 }
 
