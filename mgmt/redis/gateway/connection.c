@@ -254,9 +254,8 @@ static void ended(struct request *ended_one)
 		send_reply(c, r);
 		request_free(r);
 	}
-	if (c->pipeline.is_broken)
-		pipeline_recover(c);
-	if (c->next || c->is_ending || c->input_ended || c->drain_ns != 0 || c->pipeline.waiting)
+	if (c->next || c->is_ending || c->input_ended || c->drain_ns != 0 || c->pipeline.waiting ||
+	    c->pipeline.is_broken)
 		wake(c);
 }
 
@@ -276,6 +275,7 @@ void connection_input(struct connection *c, struct text bytes)
 	c->gateway->count.bytes_in += bytes.bytes;
 	c->input_ended = bytes.bytes == 0;
 	c->last_input_bytes = bytes.bytes;
+	c->received_bytes += bytes.bytes;
 	buffer_add(&c->in, bytes);
 	connection_advance(c);
 }

@@ -58,6 +58,7 @@ struct connection {
 	struct buffer in;
 	size_t in_at; /* bytes already consumed */
 	size_t last_input_bytes;
+	uint64_t received_bytes;
 	struct outbox out;
 	struct query query;
 	struct request *next; /* parsed but not yet started */

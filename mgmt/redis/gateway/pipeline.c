@@ -15,6 +15,11 @@ static bool is_queued(const struct request *r)
 	return r->one_key && !request_is_script(r);
 }
 
+static bool is_read(const struct request *r)
+{
+	return command_is(r->command, COMMAND_READ) && !request_is_script(r);
+}
+
 static bool share_queue(const struct request *a, const struct request *b)
 {
 	return is_queued(a) && is_queued(b) &&
@@ -23,7 +28,7 @@ static bool share_queue(const struct request *a, const struct request *b)
 
 static enum pipeline_lane lane_of(const struct request *r)
 {
-	bool reads = command_is(r->command, COMMAND_READ) && !request_is_script(r);
+	bool reads = is_read(r);
 
 	if (is_queued(r))
 		return reads || r->gateway->settings.by_key ? PIPELINE_QUEUES : PIPELINE_ALONE;
@@ -32,15 +37,27 @@ static enum pipeline_lane lane_of(const struct request *r)
 
 void pipeline_note_failure(const struct request *r)
 {
-	if (outcome_is_timeout(r->outcome) && !r->gateway->settings.by_key && r->command &&
-	    (command_writes(r->command) || r->command->serve == transaction_exec))
-		r->connection->pipeline.is_broken = true;
+	struct connection *c = r->connection;
+	const struct gateway *g = c->gateway;
+
+	if (!outcome_is_timeout(r->outcome) || g->settings.by_key ||
+	    (r->outcome == OUTCOME_SKIPPED && c->pipeline.is_broken) || !r->command ||
+	    (!command_writes(r->command) && r->command->serve != transaction_exec))
+		return;
+	c->pipeline.is_broken = true;
+	c->pipeline.skips_waiting = true;
+	c->pipeline.broken_bytes = c->received_bytes;
+	c->pipeline.broken_ns = g->alarms.now_ns;
 }
 
-void pipeline_recover(struct connection *c)
+/* While there is a backlog, more of the failed pipeline may still be in the socket. */
+static bool has_recovered(const struct connection *c)
 {
-	if (!c->first && !c->next && c->in.bytes == c->in_at)
-		c->pipeline.is_broken = false;
+	const struct gateway *g = c->gateway;
+	size_t backlog = c->in.bytes - c->in_at + (c->next ? c->next->query_bytes : 0);
+
+	return backlog == 0 || (c->received_bytes - backlog >= c->pipeline.broken_bytes &&
+				g->alarms.now_ns - c->pipeline.broken_ns > g->queues.timeout_ns);
 }
 
 bool pipeline_skips(const struct request *r)
@@ -93,12 +110,12 @@ static uint32_t group_size(const struct request *first)
 {
 	uint32_t count = 1, size = 0, read_keys = 0, steps = is_queued(first) ? 1 : STEPS_MAX + 1;
 
-	if (!command_writes(first->command) && !request_is_script(first))
+	if (is_read(first))
 		return 0;
 	for (const struct request *last = first, *r = first->next;
 	     r && !r->done && read_keys <= READ_KEYS_MAX; r = r->next) {
 		count++;
-		if (!command_writes(r->command) && !request_is_script(r)) {
+		if (is_read(r)) {
 			read_keys += r->key_count;
 			steps += !share_queue(last, r);
 		} else {
@@ -128,16 +145,38 @@ static void start_group(struct pipeline *p)
 	}
 }
 
+/* Start reads that keep changing lanes as one snapshot. Returns false if there are none. */
+static bool start_mixed_reads(struct pipeline *p)
+{
+	enum pipeline_lane lane = p->lane;
+	uint32_t count = 0, changes = 0;
+
+	for (const struct request *r = p->waiting; r && !r->done && is_read(r); r = r->next) {
+		changes += lane_of(r) != lane;
+		lane = lane_of(r);
+		count++;
+	}
+	if (changes < 2)
+		return false;
+	p->lane = PIPELINE_ALONE;
+	sequence_begin(take(p, count), count);
+	return true;
+}
+
 void pipeline_run(struct connection *c)
 {
 	struct pipeline *p = &c->pipeline;
 
+	/* Reads fail too, because they would time out one after another. */
+	while (p->is_broken && p->skips_waiting && p->waiting)
+		request_finish(take(p, 1), OUTCOME_SKIPPED);
+	p->skips_waiting = false;
+	if (p->is_broken && has_recovered(c))
+		p->is_broken = false;
 	while (p->waiting && enters_lane(p->waiting, lane_of(p->waiting))) {
-		if (p->is_broken) /* reads too, because they would time out one after another */
-			request_finish(take(p, 1), OUTCOME_SKIPPED);
-		else if (p->lane == PIPELINE_ALONE)
+		if (p->lane == PIPELINE_ALONE)
 			start_group(p);
-		else
+		else if (c->first != p->waiting || !start_mixed_reads(p))
 			request_begin(take(p, 1));
 	}
 }

@@ -8,7 +8,7 @@
  * treated as reads.
  *
  * A write that timed out is missing, or may take effect later. The writes behind it are therefore
- * refused until the connection has no unanswered input.
+ * refused: all that have been received, and those that follow without a gap for one more timeout.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_PIPELINE_H
 #define CAIRN_MGMT_REDIS_GATEWAY_PIPELINE_H
@@ -23,9 +23,11 @@ struct pipeline {
 	struct request *waiting; /* the first request in flight that has not started, or NULL */
 	enum pipeline_lane lane; /* of the requests before it */
 	bool one_queue;		 /* all requests in flight are in the same key's queue */
-	uint64_t contended_ns; /* until then, writes are not grouped, because locks were hard to get
-				*/
-	bool is_broken;	       /* a write has timed out */
+	uint64_t contended_ns;	 /* until then, writes are not grouped in transactions */
+
+	bool is_broken;			  /* a write has timed out */
+	bool skips_waiting;		  /* the requests that were waiting then have yet to fail */
+	uint64_t broken_ns, broken_bytes; /* when it did, and the connection's received_bytes */
 };
 
 /* Start the connection's newest request, or leave it to pipeline_run(). */
@@ -36,9 +38,6 @@ void pipeline_run(struct connection *c);
 
 /* Report a request whose outcome is a failure. */
 void pipeline_note_failure(const struct request *r);
-
-/* Accept writes again if all input has been answered. */
-void pipeline_recover(struct connection *c);
 
 /* Return true if the request must fail with OUTCOME_SKIPPED. */
 bool pipeline_skips(const struct request *r);

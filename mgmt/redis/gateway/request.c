@@ -123,14 +123,29 @@ static uint32_t blind_value_at(const struct request *r, uint32_t index)
 	return run == strings_mset ? 2 + 2 * index : run == strings_setex ? 3 : 0;
 }
 
-struct task_use request_use(const struct request *r, uint32_t index)
+static bool needs_value(const struct request *r, uint32_t index)
 {
 	call_function *run = r->command->run;
-	struct task_use use = { ITEM_VALUE, command_writes(r->command), 0 };
+
+	if (run == strings_set) {
+		for (uint32_t i = 3; i < r->argc; i++)
+			if (text_is(r->argv[i], "get") || text_is(r->argv[i], "ifeq") ||
+			    text_is(r->argv[i], "ifne"))
+				return true;
+		return false;
+	}
+	if (run == keys_rename || run == keys_copy || run == keys_move)
+		return index == 0;
+	return run != keys_del && run != keys_exists && run != keys_ttl && run != keys_expire &&
+	       run != keys_persist && run != strings_msetnx;
+}
+
+struct task_use request_use(const struct request *r, uint32_t index)
+{
+	struct task_use use = { needs_value(r, index) ? ITEM_VALUE : ITEM_EXPIRY,
+				command_writes(r->command), 0 };
 	uint32_t at = blind_value_at(r, index);
 
-	if (run == keys_del || run == keys_exists || run == keys_ttl || run == strings_msetnx)
-		use.needs = ITEM_EXPIRY;
 	if (at != 0)
 		use.needs = ITEM_NOTHING;
 	if (at != 0 && r->argv[at].bytes <= ITEM_BYTES_MAX)
@@ -287,12 +302,13 @@ static void job_done(struct job *j, enum outcome outcome)
 	request_finish(r, outcome);
 }
 
-static void deliver_get(struct job *j, const struct item *item)
+static size_t deliver_get(struct job *j, const struct item *item)
 {
 	struct request *r = CONTAINER(j, struct request, job);
+	bool is_unread = r->connection->output_closed;
 
 	reply_clear(&r->reply);
-	if (!item->exists)
+	if (!item->exists || is_unread)
 		reply_null(&r->reply);
 	else if (item->type == ITEM_STRING)
 		connection_reply_bulk(r, item->value);
@@ -300,6 +316,7 @@ static void deliver_get(struct job *j, const struct item *item)
 		reply_error(&r->reply, REPLY_WRONG_TYPE);
 	r->keys_found = item->exists;
 	request_finish(r, OUTCOME_OK);
+	return is_unread ? 0 : item->value.bytes;
 }
 
 void request_begin(struct request *r)

@@ -198,9 +198,6 @@ static void refused(struct sequence *s, enum outcome refusal)
 
 	if (was_transaction && refusal == OUTCOME_TOO_LARGE)
 		refusal = OUTCOME_OVER_LIMIT;
-	if (refusal == OUTCOME_CONTENDED)
-		s->rest.connection->pipeline.contended_ns =
-			gateway_of(s)->alarms.now_ns + CONTENDED_NS;
 	if (c->task.is_divisible)
 		shrink(s, refusal);
 	else if (was_transaction && !must_be_atomic(s))
@@ -215,8 +212,10 @@ static void committed(struct sequence *s)
 
 	s->outcome = OUTCOME_OK;
 	s->unreported = c->ran;
-	if (c->ran < c->commands.count || c->ran == s->limit)
+	if (c->ran < c->commands.count)
 		s->limit = 2 * max_u32(c->ran, 1);
+	else if (c->ran == s->limit) /* slowly, because a larger chunk was refused */
+		s->limit += s->limit / 8 + 1;
 	s->pieces += min_u32(task_key_count(&c->task), c->refusal == OUTCOME_OK ? 1 : UINT32_MAX);
 	if (!s->exec)
 		return;
@@ -233,6 +232,9 @@ static void chunk_done(struct chunk *c, enum outcome outcome)
 {
 	struct sequence *s = CONTAINER(c, struct sequence, chunk);
 
+	if (outcome == OUTCOME_CONTENDED || (c->task.is_divisible && outcome_is_timeout(outcome)))
+		s->rest.connection->pipeline.contended_ns =
+			gateway_of(s)->alarms.now_ns + CONTENDED_NS;
 	if (outcome == OUTCOME_OK)
 		committed(s);
 	else if (outcome_is_timeout(outcome))

@@ -7,10 +7,18 @@
 #define READ_GROWTH    8u
 #define READ_BYTES_MAX (66u << 20) /* BITOP's input and its destination */
 
-#define LOAD_MAX     ((size_t)BACKEND_TXNS_MAX * READ_BYTES)
+#define LOAD_MAX     ((size_t)BACKEND_TXNS_MAX / 2 * READ_BYTES)
 #define WRITE_WEIGHT 8u /* load per byte written; more large writes would only time out */
 #define OLD_NS	     (1000 * ALARM_MS)
 #define PAUSE_NS     (20 * ALARM_MS)
+
+#define LOAD_PER_TIMEOUT (4u << 20) /* a transaction gets one more timeout for this much load */
+#define SMALL_KEYS_MAX	 32u
+#define SMALL_BYTES_MAX	 16384u
+
+/* Fractions of the timeout. */
+#define SHORT_WAIT_DIVISOR   8u	 /* for holds, and for the locks of divisible tasks */
+#define BLOCKED_WAIT_DIVISOR 64u /* for the locks of a task whose shared transaction got none */
 
 struct gate {
 	struct table_entry entry;
@@ -26,28 +34,32 @@ struct gate {
 /* The tasks that share a transaction. */
 struct batch {
 	struct executor *executor;
+	struct executor_lane *lane;
 	struct list tasks;
 	struct list *unrun; /* the first task that decide() left out; NULL before decide() */
 	struct gate *gates; /* in the order of txn.keys */
 	size_t value_bytes, load;
 	uint32_t task_count, divisible_count, read_scale;
-	bool is_contended;
-	uint32_t unheld; /* queues that have yet to pause */
-	uint64_t since_ns, began_ns;
+	bool reads_values;
+	bool is_contended; /* divisible tasks should continue without a transaction */
+	uint32_t unheld;   /* queues that have yet to pause */
+	uint64_t since_ns; /* of the newest task */
+	uint64_t began_ns, timeout_ns;
 	struct txn txn;
 	struct backend_waiter waiter;
-	struct alarm pause;
+	struct alarm pause, hold_limit;
 };
 
 void executor_init(struct executor *e, struct queues *queues)
 {
 	*e = (struct executor) { .queues = queues, .gates.seed = queues->by_name.seed };
-	list_init(&e->candidates);
+	list_init(&e->small.candidates);
+	list_init(&e->large.candidates);
 }
 
 void executor_free(struct executor *e)
 {
-	must(e->load == 0 && e->items.bytes == 0);
+	must(e->small.load == 0 && e->large.load == 0 && e->items.bytes == 0);
 	table_free(&e->gates);
 	buffer_free(&e->values);
 }
@@ -77,10 +89,18 @@ static struct task *first_at(const struct gate *g)
 		       : CONTAINER(g->waiting.next, struct task_key, waiting)->task;
 }
 
+static struct executor_lane *lane_of(const struct task *t)
+{
+	bool is_small = task_key_count(t) <= SMALL_KEYS_MAX && t->value_bytes <= SMALL_BYTES_MAX &&
+			t->read_scale == 1;
+
+	return is_small ? &t->executor->small : &t->executor->large;
+}
+
 static void nominate(struct task *t)
 {
 	if (t->behind == 0 && list_is_empty(&t->link))
-		list_add(&t->executor->candidates, &t->link);
+		list_add(&lane_of(t)->candidates, &t->link);
 }
 
 void executor_add(struct executor *e, struct task *t)
@@ -88,6 +108,7 @@ void executor_add(struct executor *e, struct task *t)
 	t->since_ns = e->queues->alarms->now_ns;
 	t->read_scale = 1;
 	t->is_alone = false;
+	t->blocked_ns = 0;
 	for (struct task_key *k = t->keys; k; k = k->next) {
 		k->gate = gate_of(e, &k->entry);
 		t->behind += first_at(k->gate) != NULL;
@@ -150,12 +171,17 @@ static void load_item(struct executor *e, struct item *item, const struct txn_ke
 		layout_decode(item, (struct text) { k->value, k->value_bytes });
 }
 
+/* With a TTL, the value of such a key may have to be padded (layout_encode). */
+static bool may_need_padding(struct text name)
+{
+	return name.bytes + CAIRN_VALUE_BYTES_MAX > CAIRN_EDIT_BYTES_MAX;
+}
+
 /* Set the key's write, and append its value to e->values. Returns false if that is full. */
 static bool store_item(struct executor *e, const struct item *item, struct txn_key *k)
 {
 	struct text name = { k->key, k->key_bytes };
-	/* With a TTL, the value may need padding (layout_encode). */
-	bool rewrites = name.bytes + CAIRN_VALUE_BYTES_MAX > CAIRN_EDIT_BYTES_MAX;
+	bool rewrites = may_need_padding(name);
 	struct buffer buf = { 0 };
 
 	must(item->relied <= item->known);
@@ -245,7 +271,8 @@ static void finish(struct batch *b, enum outcome outcome)
 	struct list *link;
 
 	open_gates(b);
-	b->executor->load -= b->load;
+	alarm_stop(&b->hold_limit);
+	b->lane->load -= b->load;
 	while ((link = list_take(&b->tasks))) {
 		struct task *t = CONTAINER(link, struct task, link);
 
@@ -263,8 +290,8 @@ static void finish(struct batch *b, enum outcome outcome)
 /* Retry with a higher read limit or, since one task may be the cause, with separate tasks. */
 static void retry_refused(struct batch *b, enum outcome outcome)
 {
-	bool reads_more =
-		outcome == OUTCOME_TOO_LARGE && !b->unrun && b->txn.read_bytes_max < READ_BYTES_MAX;
+	bool reads_more = outcome == OUTCOME_TOO_LARGE && b->reads_values && !b->unrun &&
+			  b->txn.read_bytes_max < READ_BYTES_MAX;
 
 	if (!reads_more && b->task_count == 1)
 		return;
@@ -273,6 +300,9 @@ static void retry_refused(struct batch *b, enum outcome outcome)
 
 		t->read_scale = reads_more ? b->read_scale * READ_GROWTH : 1;
 		t->is_alone |= !reads_more;
+		t->since_ns = b->executor->queues->alarms->now_ns;
+		if (outcome == OUTCOME_BUSY)
+			t->blocked_ns = t->since_ns;
 	}
 	put_back(b, b->tasks.next);
 }
@@ -289,18 +319,19 @@ static void answered(struct backend_waiter *w, const struct cairn_result *result
 		put_back(b, b->unrun);
 	} else if (outcome == OUTCOME_OLD_RELEASE) {
 		b->executor->old_until_ns = now_ns + OLD_NS;
-	} else if (outcome == OUTCOME_BUSY && b->divisible_count == b->task_count) {
+	} else if (outcome == OUTCOME_BUSY && b->txn.lock_wait_ns != 0) {
 		b->is_contended = true;
-	} else if (!outcome_is_timeout(outcome)) {
-		retry_refused(b, outcome);
-	} else if (outcome_is_retryable(outcome) &&
-		   now_ns - b->began_ns < all->timeout_ns / 4 * 3) {
+	} else if (outcome_is_retryable(outcome) && now_ns - b->began_ns < b->timeout_ns / 4 * 3) {
 		alarm_set(all->alarms, &b->pause, PAUSE_NS);
 		return;
+	} else if (outcome == OUTCOME_BUSY || !outcome_is_timeout(outcome)) {
+		retry_refused(b, outcome);
 	} else {
 		all->count.unknown += outcome == OUTCOME_UNKNOWN;
 		all->failed_ns = now_ns;
-		b->is_contended = outcome == OUTCOME_BUSY;
+		/* The cluster may only be too slow for a transaction's several rounds. */
+		b->is_contended =
+			outcome == OUTCOME_DOWN && now_ns - all->served_ns < all->timeout_ns / 2;
 	}
 	finish(b, outcome);
 }
@@ -310,9 +341,8 @@ static void submit(struct alarm *pause)
 	struct batch *b = CONTAINER(pause, struct batch, pause);
 	struct queues *all = b->executor->queues;
 
-	b->txn.timeout_ns = all->timeout_ns -
-			    min_u64(all->alarms->now_ns - b->began_ns, all->timeout_ns / 8 * 7);
-	b->txn.lock_wait_ns = b->divisible_count == b->task_count ? all->timeout_ns / 8 : 0;
+	b->txn.timeout_ns =
+		b->timeout_ns - min_u64(all->alarms->now_ns - b->began_ns, b->timeout_ns / 8 * 7);
 	b->unrun = NULL;
 	b->executor->count.snapshots += is_read_only(b);
 	b->executor->count.transactions += !is_read_only(b);
@@ -320,14 +350,19 @@ static void submit(struct alarm *pause)
 }
 
 /* As in a queue, waiting counts towards the timeout only if other operations have timed out. */
-static void count_hold(struct batch *b)
+static void begin(struct batch *b)
 {
 	struct queues *all = b->executor->queues;
+	uint64_t blocked_ns = CONTAINER(b->tasks.next, struct task, link)->blocked_ns;
 
-	if (--b->unheld > 0)
-		return;
 	b->began_ns = all->alarms->now_ns;
-	if (all->failed_ns > b->since_ns + all->timeout_ns / 2)
+	if (blocked_ns != 0)
+		b->txn.lock_wait_ns = all->timeout_ns / BLOCKED_WAIT_DIVISOR;
+	else if (b->divisible_count == b->task_count)
+		b->txn.lock_wait_ns = all->timeout_ns / SHORT_WAIT_DIVISOR;
+	b->is_contended = blocked_ns != 0 && b->began_ns - blocked_ns > all->timeout_ns;
+	if (b->is_contended || (all->failed_ns > b->since_ns + all->timeout_ns / 2 &&
+				b->began_ns - all->served_ns > all->timeout_ns / 2))
 		finish(b, OUTCOME_BUSY);
 	else if (b->began_ns < b->executor->old_until_ns)
 		finish(b, OUTCOME_OLD_RELEASE);
@@ -337,21 +372,39 @@ static void count_hold(struct batch *b)
 
 static void held(struct queue_hold *hold)
 {
-	count_hold(CONTAINER(hold, struct gate, hold)->batch);
+	struct batch *b = CONTAINER(hold, struct gate, hold)->batch;
+
+	if (--b->unheld == 0)
+		begin(b);
 }
 
-static uint8_t access_of(struct task_use use)
+/* One stalled key must not stall the single-key commands on the batch's other keys. */
+static void end_holds(struct alarm *hold_limit)
 {
-	uint32_t reads = use.needs == ITEM_VALUE ? TXN_READ : use.needs ? TXN_STAT : 0;
+	struct batch *b = CONTAINER(hold_limit, struct batch, hold_limit);
 
-	return (uint8_t)(reads | (use.writes ? TXN_WRITE : 0));
+	for (struct gate *g = b->gates; g; g = g->next)
+		queue_release(&g->hold);
+	if (b->unheld > 0)
+		begin(b);
+}
+
+static uint8_t access_of(const struct gate *g)
+{
+	uint8_t writes = g->use.writes ? TXN_WRITE : 0;
+
+	if (g->use.needs == ITEM_NOTHING)
+		return writes;
+	if (g->use.needs == ITEM_VALUE || (writes && may_need_padding(g->entry.name)))
+		return writes | TXN_READ;
+	return writes | TXN_STAT;
 }
 
 static void start(struct batch *b)
 {
-	struct executor *e = b->executor;
+	struct queues *all = b->executor->queues;
 	struct txn *txn = &b->txn;
-	struct txn_key *k = pool_take(&e->queues->pool, txn->key_count * sizeof(*k));
+	struct txn_key *k = pool_take(&all->pool, txn->key_count * sizeof(*k));
 	uint64_t read_bytes = READ_BYTES + (uint64_t)READ_KEY_BYTES * txn->key_count;
 	uint32_t writes = 0, key_bytes = 0;
 
@@ -360,18 +413,22 @@ static void start(struct batch *b)
 	for (struct gate *g = b->gates; g; g = g->next, k++) {
 		*k = (struct txn_key) { .key = g->name,
 					.key_bytes = (uint16_t)g->entry.name.bytes,
-					.access = access_of(g->use) };
+					.access = access_of(g) };
 		writes += g->use.writes;
 		key_bytes += g->use.writes ? k->key_bytes : 0;
+		b->reads_values |= (k->access & TXN_READ) != 0;
 		g->hold.held = held;
-		queue_hold(e->queues, g->entry.name, &g->hold);
+		queue_hold(all, g->entry.name, &g->hold);
 	}
 	if (writes > 0)
 		txn->record_bytes = txn_record_bytes(writes, key_bytes, (uint32_t)b->value_bytes);
 	txn->read_bytes_max = min_u64(read_bytes * b->read_scale, READ_BYTES_MAX);
 	b->load = txn->read_bytes_max + WRITE_WEIGHT * b->value_bytes;
-	e->load += b->load;
-	count_hold(b);
+	b->lane->load += b->load;
+	b->timeout_ns = all->timeout_ns * (1 + b->load / LOAD_PER_TIMEOUT);
+	alarm_set(all->alarms, &b->hold_limit, all->timeout_ns / SHORT_WAIT_DIVISOR);
+	if (--b->unheld == 0)
+		begin(b);
 }
 
 /* ---- forming batches ---- */
@@ -380,9 +437,8 @@ static struct batch *batch_new(struct executor *e)
 {
 	struct batch *b = pool_take(&e->queues->pool, sizeof(*b));
 
-	*b = (struct batch) {
-		.executor = e, .since_ns = UINT64_MAX, .txn.decide = decide, .waiter.done = answered
-	};
+	*b = (struct batch) { .executor = e, .txn.decide = decide, .waiter.done = answered };
+	alarm_init(&b->hold_limit, end_holds);
 	list_init(&b->tasks);
 	alarm_init(&b->pause, submit);
 	return b;
@@ -417,7 +473,9 @@ static struct batch *join(struct batch *b, struct task *t)
 	b->task_count++;
 	b->divisible_count += t->is_divisible;
 	b->read_scale = max_u32(b->read_scale, t->read_scale);
-	b->since_ns = min_u64(b->since_ns, t->since_ns);
+	if (b->lane != &b->executor->large)
+		b->lane = lane_of(t);
+	b->since_ns = max_u64(b->since_ns, t->since_ns);
 	for (struct task_key *k = t->keys; k && k->gate; k = k->next)
 		join_key(b, k);
 	return b;
@@ -451,17 +509,25 @@ static struct batch *place(struct batch *shared, struct task *t)
 	return shared;
 }
 
+static bool is_due(const struct executor_lane *lane)
+{
+	return !list_is_empty(&lane->candidates) && lane->load < LOAD_MAX;
+}
+
 bool executor_is_due(const struct executor *e)
 {
-	return !list_is_empty(&e->candidates) && e->load < LOAD_MAX;
+	return is_due(&e->small) || is_due(&e->large);
 }
 
 void executor_run(struct executor *e)
 {
 	struct batch *shared = NULL;
 
-	while (executor_is_due(e))
-		shared = place(shared, CONTAINER(list_take(&e->candidates), struct task, link));
+	while (executor_is_due(e)) {
+		struct executor_lane *lane = is_due(&e->small) ? &e->small : &e->large;
+
+		shared = place(shared, CONTAINER(list_take(&lane->candidates), struct task, link));
+	}
 	if (shared)
 		start(shared);
 }

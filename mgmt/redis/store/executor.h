@@ -4,7 +4,8 @@
  *
  * The tasks of one gateway never compete for a lock in the cluster. They wait in order of arrival
  * at one gate per key, and tasks that had to wait for each other share a transaction. A transaction
- * also holds its keys' queues, so it alternates with the batches of single-key jobs.
+ * also holds its keys' queues, so it alternates with the batches of single-key jobs. Only the
+ * cluster's locks ensure atomicity, so a slow transaction gives up its holds.
  *
  * A task enters all of its gates in one step, and queues never wait for gates, so there is no
  * deadlock.
@@ -14,14 +15,18 @@
 
 #include "mgmt/redis/store/task.h"
 
+struct executor_lane {
+	struct list candidates; /* tasks that may be able to start */
+	size_t load;		/* bounds the memory and the locks of the transactions in flight */
+};
+
 struct executor {
 	struct queues *queues;
 	struct table gates;
-	struct list candidates; /* tasks that may be able to start */
-	size_t load;		/* bounds the memory of the transactions in flight */
-	uint64_t old_until_ns;	/* until then, assume that a node lacks transactions */
-	struct account items;	/* the values that the current run has built */
-	struct buffer values;	/* the encoded writes of the last run */
+	struct executor_lane small, large; /* so that bulk work does not delay small tasks */
+	uint64_t old_until_ns;		   /* until then, assume that a node lacks transactions */
+	struct account items;		   /* the values that the current run has built */
+	struct buffer values;		   /* the encoded writes of the last run */
 	struct {
 		uint64_t transactions, snapshots;
 	} count;

@@ -185,6 +185,7 @@ static void destroy(struct queue *q)
 static void grant_hold(struct queue *q)
 {
 	list_remove(&q->link);
+	q->hold->is_granted = true;
 	q->hold->held(q->hold);
 }
 
@@ -195,6 +196,7 @@ void queue_hold(struct queues *all, struct text name, struct queue_hold *hold)
 	must(!q->hold);
 	q->hold = hold;
 	hold->queue = q;
+	hold->is_granted = false;
 	if (!q->first)
 		grant_hold(q);
 }
@@ -203,9 +205,14 @@ void queue_release(struct queue_hold *hold)
 {
 	struct queue *q = hold->queue;
 
+	if (!q)
+		return;
 	q->hold = NULL;
+	hold->queue = NULL;
+	if (!hold->is_granted)
+		return;
 	if (q->first)
-		list_add(&q->all->ready, &q->link);
+		wait_in(q, &q->all->ready);
 	else
 		destroy(q);
 }
@@ -320,8 +327,7 @@ static void run_with_value(struct queue *q, struct item *item)
 	for (size_t bytes = 0; q->taken > 0 && q->first->deliver;) {
 		struct job *j = take_first(q);
 
-		j->deliver(j, item);
-		bytes += item->value.bytes;
+		bytes += j->deliver(j, item);
 		if (bytes >= QUEUE_BATCH_BYTES_MAX)
 			q->taken = 0;
 	}

@@ -40,7 +40,7 @@ struct job {
 	 * Optional, for a job that only reads the value. At the front of a batch, this one call
 	 * replaces `run` and `done`.
 	 */
-	void (*deliver)(struct job *j, const struct item *item);
+	size_t (*deliver)(struct job *j, const struct item *item);
 	bool needs_version; /* run only on an unmodified item */
 	bool adds;	    /* equivalent to INCRBY delta, which needs no read */
 	int64_t delta;
@@ -94,11 +94,13 @@ void queue_add_urgent(struct queues *all, struct text name, struct job *j);
 struct queue_hold {
 	void (*held)(struct queue_hold *hold);
 	struct queue *queue;
+	bool is_granted;
 };
 
 /*
  * Pause a key's queue after at most one more batch, and call `held`, possibly before this returns.
- * Call queue_release() after that. A key has one hold at a time, and a job must not request one.
+ * queue_release() ends or cancels the hold, and may be repeated. A key has one hold at a time, and
+ * a job must not request one.
  */
 void queue_hold(struct queues *all, struct text name, struct queue_hold *hold);
 void queue_release(struct queue_hold *hold);

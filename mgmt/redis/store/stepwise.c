@@ -131,9 +131,10 @@ static void write_done(struct job *j, enum outcome outcome)
 	struct slot *slot = CONTAINER(j, struct slot, job);
 	struct stepwise *s = slot->parent;
 
-	if (outcome != OUTCOME_OK) {
+	if (outcome == OUTCOME_UNKNOWN) {
 		finish(s, outcome);
-	} else if (!slot->was_same) {
+	} else if (outcome != OUTCOME_OK || !slot->was_same) {
+		s->outcome = outcome;
 		undo(s);
 	} else {
 		slot->version = slot->after.exists ? j->version : (struct cairn_version) { 0 };
@@ -163,10 +164,22 @@ static int compare(const void *first, const void *second)
 	return memcmp(a->key->key.text.data, b->key->key.text.data, a->key->key.text.bytes);
 }
 
-static bool grows(const struct slot *slot)
+/*
+ * Return true if no value grows and at most one changes. A full store may refuse any new value,
+ * which would leave half of a transfer.
+ */
+static bool suits_full_store(const struct stepwise *s)
 {
-	return slot->after.exists &&
-	       (!slot->before.exists || slot->after.value.bytes > slot->before.value.bytes);
+	uint32_t changed = 0;
+
+	for (const struct slot *slot = s->slot; slot < s->slot + s->count; slot++) {
+		if (!slot->after.exists)
+			continue;
+		if (!slot->before.exists || slot->after.value.bytes > slot->before.value.bytes)
+			return false;
+		changed += !text_equal(slot->after.value, slot->before.value);
+	}
+	return changed <= 1;
 }
 
 static void run(struct stepwise *s)
@@ -191,9 +204,9 @@ static void run(struct stepwise *s)
 		buffer_transfer(&slot->after.own, &s->memory);
 		if (item_differs(&slot->after))
 			s->order[s->to_write++] = slot;
-		if (s->is_full && grows(slot))
-			outcome = OUTCOME_FULL;
 	}
+	if (s->is_full && !suits_full_store(s))
+		outcome = OUTCOME_FULL;
 	qsort(s->order, s->to_write, sizeof(struct slot *), compare);
 	if (outcome == OUTCOME_OK)
 		write_next(s);

@@ -16,7 +16,7 @@
 
 /*
  * Like task_start(), but the task must have keys and may end with OUTCOME_PARTLY. With `is_full`, a
- * task that would add data fails with OUTCOME_FULL before its first write.
+ * task that would add data or change several values fails with OUTCOME_FULL before its first write.
  */
 void stepwise_start(struct task *t, bool is_full);
 

@@ -71,6 +71,7 @@ struct task {
 	uint32_t read_scale; /* multiplies the limit on the values read */
 	bool is_alone;	     /* shares no transaction */
 	uint64_t since_ns;
+	uint64_t blocked_ns; /* when its shared transaction failed to get a lock, or 0 */
 };
 
 /* Initialize a task without keys. Set `run` and `done` afterwards. */

@@ -237,6 +237,7 @@ static enum cairn_status decide(struct rig *r, struct txn *t)
 		k->value = stored->value.data;
 		k->value_bytes = k->access & TXN_READ ? (uint32_t)stored->value.bytes : 0;
 		bytes += k->value_bytes;
+		r->count.large_reads += k->value_bytes > CAIRN_VALUE_BYTES_MAX;
 	}
 	return bytes > t->read_bytes_max ? CAIRN_TOO_LARGE : (enum cairn_status)t->decide(t);
 }
@@ -266,8 +267,9 @@ static enum cairn_status transact(struct rig *r, struct txn *t)
 
 	if (r->lacks_txns)
 		return CAIRN_OLD_RELEASE;
-	if (locks && r->is_contended)
-		return CAIRN_BUSY;
+	for (uint32_t i = 0; r->locked && i < t->key_count; i++)
+		if (text_is(name_of(&t->keys[i]), r->locked))
+			return CAIRN_BUSY;
 	if (locks && (r->is_full || r->key_count + t->key_count > RIG_KEYS_MAX))
 		return CAIRN_NO_SPACE;
 	if (r->record_bytes_max != 0 && t->record_bytes > r->record_bytes_max)

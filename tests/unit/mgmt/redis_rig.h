@@ -45,7 +45,7 @@ struct rig {
 	enum cairn_status updates_end; /* not OK: all do so, and are not done */
 	bool is_down;
 	bool is_full; /* updates that add data get NO_SPACE, as in replication/core/reserve.h */
-	bool is_contended;	   /* transactions get no locks */
+	const char *locked;	   /* transactions that use this key get BUSY; may be NULL */
 	bool lacks_txns;	   /* transactions get OLD_RELEASE */
 	uint32_t record_bytes_max; /* on what a transaction declares, or 0 */
 	bool lacks_except;	   /* the nodes do not support WIRE_EXCEPT */

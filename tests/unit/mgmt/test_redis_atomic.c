@@ -142,6 +142,7 @@ static void test_a_full_store_can_shrink(void **state)
 	talk(&a, "mset a 2 x 2;rename a x;multi;del a;incr x;exec;mget a x",
 	     "-OOM;-OOM;" QUEUED_2 "-OOM;*2 $1 1 $-1");
 	assert_split(0, 0);
+	talk(&a, "multi;decr a;incr b;exec", QUEUED_2 "-OOM");
 	talk(&a, "del a b x;multi;hdel h g;expire c 9;exec", ":2;" QUEUED_2 "*2 :1 :1");
 	talk(&a, "multi;hset h f s;del c;exec", QUEUED_2 "*2 :0 :1");
 	assert_split(3, 7);
@@ -204,7 +205,7 @@ static void test_a_timeout_stops_the_pipeline(void **state)
 static void test_a_pipeline_avoids_contended_locks(void **state)
 {
 	(void)state;
-	rig->is_contended = true;
+	rig->locked = "a";
 	talk(&a, FIVE_SETS ";ping;" FIVE_SETS, FIVE_OKS ";+PONG;" FIVE_OKS);
 	assert_int_equal(gateway->executor.count.transactions, 1);
 	talk(&a, "mset a 2 b 2", "-TRYAGAIN");
@@ -237,6 +238,60 @@ static void test_transactions_alternate_with_single_writes(void **state)
 	talk(&b, "get a", "$12 stststststst");
 }
 
+static void test_a_locked_key_fails_only_its_own_commands(void **state)
+{
+	(void)state;
+	rig->locked = "x";
+	say(&a, "mget x config");
+	rig_run(rig, 1);
+	uint64_t began_ns = rig->now_ns;
+
+	talk(&neighbour, "set config 1", "+OK");
+	assert_in_range(rig->now_ns - began_ns, 0, 150 * ALARM_MS);
+	hears(&a, "-TRYAGAIN");
+	say(&a, "mset x 1 y 1");
+	talk(&neighbour, "mset y 2 z 2", "+OK");
+	hears(&a, "-TRYAGAIN");
+}
+
+static void test_a_busy_connection_recovers_from_a_timeout(void **state)
+{
+	(void)state;
+	talk(&a, "set large @100000", "+OK");
+	rig->backend[0].large_delay_ns = 50 * ALARM_MS;
+	rig->updates_end = CAIRN_UNKNOWN;
+	talk(&a, "set k 1;ping;get large", "-UNKNOWN;+PONG");
+	rig->updates_end = CAIRN_OK;
+	talk(&a, "set k 2", "$100000;+OK");
+	/* The input always ends in the middle of a command. */
+	rig->updates_end = CAIRN_UNKNOWN;
+	rig_send(&a, text_of("incr k\nincr"));
+	hears(&a, "-UNKNOWN");
+	rig->updates_end = CAIRN_OK;
+	rig_run(rig, 1000);
+	rig_send(&a, text_of(" k\nincr"));
+	rig_send(&a, text_of(" k\nincr"));
+	hears(&a, "-TRYAGAIN;:3");
+}
+
+static void test_unneeded_values_are_not_read(void **state)
+{
+	(void)state;
+	talk(&a, "mset a @9000 b @9000 c @9000 d @9000 e 1", "+OK");
+	talk(&a, "expire a 9;persist a;set b 1 nx;expire c 9;set c 1 xx keepttl;rename e d;ttl c",
+	     ":1;:1;$-1;:1;+OK;+OK;:9");
+	assert_int_equal(rig->count.commits, 2);
+	assert_int_equal(rig->count.large_reads, 0);
+}
+
+static void test_mixed_reads_share_a_snapshot(void **state)
+{
+	(void)state;
+	say(&a, repeat("", "get a;mget b %u;", 20, ""));
+	hears(&a, repeat("", "$-1;*2;", 20, ""));
+	assert_int_equal(gateway->executor.count.snapshots, 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -256,6 +311,10 @@ int main(void)
 		TEST(test_a_pipeline_avoids_contended_locks),
 		TEST(test_conflicting_tasks_share_a_commit),
 		TEST(test_transactions_alternate_with_single_writes),
+		TEST(test_a_locked_key_fails_only_its_own_commands),
+		TEST(test_a_busy_connection_recovers_from_a_timeout),
+		TEST(test_unneeded_values_are_not_read),
+		TEST(test_mixed_reads_share_a_snapshot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
