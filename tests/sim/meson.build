@@ -63,13 +63,13 @@ if sim_long
     'edits_all': [['--profile', 'edits', '--seeds', '400', '--from', '1001'], 900],
     'hot_all': [['--profile', 'hot', '--seeds', '500', '--combined-min', '200000'], 900],
     'watch_all': [['--profile', 'watch', '--seeds', '500'], 1800],
-    'txn_all': [['--profile', 'txn', '--seeds', '2000'], 1800],
+    'txn_all': [['--profile', 'txn', '--seeds', '2000', '--from', '900001'], 1800],
     'replay': [['--profile', 'txn', '--seeds', '40', '--check-replay'], 600],
     'push': [['--profile', 'push', '--seeds', '150'], 900],
     'adversary_all': [['--profile', 'adversary', '--seeds', '1000'], 900],
     'busy': [['--profile', 'busy', '--seeds', '200'], 600],
     'disasters': [['--disaster', '--seeds', '1000', '--from', '1001'], 900],
-    'overlap_all': [['--profile', 'overlap', '--seeds', '2000'], 1800],
+    'overlap_all': [['--profile', 'overlap', '--seeds', '2000', '--from', '900001'], 1800],
     'failover': [['--failover', '200', '--nodes', '3'], 900],
   }
   foreach name, how : sims
