@@ -6,19 +6,17 @@ reply that says "nothing was changed" counts as just that."""
 import collections
 import itertools
 import math
-import os
 import random
-import signal
 import threading
 import time
 
+import faults
 from linearizable import Op, is_linearizable
 from resp import Client, Error, Lab, encode, labs
 from lab import expect, note, until
 
 CLIENTS = 6
 OPS_OF_A_KEY = 40  # then the next key is used: the search is for short histories
-UNCHANGED = "TRYAGAIN", "CLUSTERDOWN", "LOADING", "EXECABORT"
 
 
 class Load:
@@ -52,7 +50,7 @@ class Load:
             self.history[key].append(Op(start, time.monotonic(), words, reply))
         elif kind in ("UNKNOWN", "BROKEN") and words != ("get",):
             self.history[key].append(Op(start, math.inf, words, None))
-        elif kind not in (*UNCHANGED, "BROKEN"):
+        elif kind not in (*faults.UNCHANGED, "BROKEN"):
             self.wrong.append((key, words, reply))
 
     def ask(self, client, batch):
@@ -86,45 +84,14 @@ class Load:
         until(lambda: self.outcomes["OK"] >= wanted, 120, f"clients are served {what}")
 
 
-def harm(lab, load, fault, node):
-    others = ",".join(str(n) for n in range(3) if n != node)
-    if fault in ("redis", "dataplane"):
-        lab.ctl("lab", "kill", node, "--only", fault, code=0)
-    elif fault in ("node", "all"):
-        lab.ctl("lab", "kill", node if fault == "node" else "all", code=0)
-    elif fault == "stopped":
-        pid = lab.pid("cairn-redis", node)
-        os.kill(pid, signal.SIGSTOP)
-    elif fault == "cut":
-        lab.ctl("lab", "partition", f"{node}|{others}", code=0)
-    elif fault == "apart":
-        lab.ctl("lab", "partition", "0|1|2", code=0)
-    else:
-        lab.ctl("lab", "fault", "drop=10%,dup=5%,delay=10%", code=0)
-    if fault == "apart":
-        refused = load.outcomes["CLUSTERDOWN"]
-        until(lambda: load.outcomes["CLUSTERDOWN"] > refused, 60, "clients are told")
-    elif fault != "all":
-        load.goes_on(f"during '{fault}'")
-    if fault == "stopped":
-        os.kill(pid, signal.SIGCONT)
-    lab.ctl("lab", "partition", "off", code=0)
-    lab.ctl("lab", "fault", "off", code=0)
-    lab.ctl("lab", "start", code=0)
-    lab.serving(120)
-    lab.await_gateway(node)
-    load.goes_on(f"after '{fault}'")
-
-
 def test(build, args):
-    faults = "redis", "dataplane", "node", "cut", "stopped", "all", "lossy", "apart"
-    count, seed = int(args[0]) if args else len(faults), int(args[1]) if args[1:] else 1
+    count, seed = int(args[0]) if args else len(faults.KINDS), int(args[1]) if args[1:] else 1
     rng = random.Random(seed)
     with Lab(build) as lab:
         lab.up("--shards", "2", "--wal-bytes", "64MiB")
         load = Load([lab.redis(node) for node in range(3)], seed)
-        for fault in itertools.islice(itertools.cycle(faults), count):
-            harm(lab, load, fault, rng.randrange(3))
+        for fault in itertools.islice(itertools.cycle(faults.KINDS), count):
+            faults.inject(lab, load, fault, rng.randrange(3))
         load.stops = True
         for thread in load.threads:
             thread.join()
