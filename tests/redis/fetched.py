@@ -14,6 +14,7 @@ def run(command, folder):
                           check=False)
     if done.returncode != 0:
         raise RuntimeError(f"{' '.join(command)}: {done.stdout[-1000:]} {done.stderr[-2000:]}")
+    return done.stdout
 
 
 def once(build, name, make):
@@ -44,18 +45,41 @@ def mirror():
     raise RuntimeError("no source of Debian 12 in /etc/apt")
 
 
+def private_apt(folder, kind, suite):
+    """Returns an apt-get command that keeps its state in `folder` and sees nothing installed."""
+    for part in ("lists/partial", "cache", "tree"):
+        os.makedirs(os.path.join(folder, part))
+    with open(os.path.join(folder, "sources.list"), "w") as f:
+        f.write(f"{kind} [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] "
+                f"{mirror()} {suite} main\n")
+    apt = ["apt-get", "-q", f"-oDir::Etc::SourceList={folder}/sources.list",
+           "-oDir::Etc::SourceParts=/nonexistent", f"-oDir::State::Lists={folder}/lists",
+           "-oDir::State::status=/dev/null", f"-oDir::Cache={folder}/cache"]
+    run([*apt, "update"], folder)
+    return apt
+
+
+def unpacked(build, name, suite, packages):
+    """Returns a root directory with these packages and their pure Python and PHP dependencies."""
+    def make(folder):
+        apt = private_apt(folder, "deb", suite)
+        plan = run([*apt, "install", "--simulate", "--no-install-recommends", *packages], folder)
+        run([*apt, "download", *re.findall(r"^Inst ((?:python3|php)-\S+) .*\[all\]", plan, re.M)],
+            folder)
+        for archive in glob.glob(os.path.join(folder, "*.deb")):
+            run(["dpkg-deb", "--extract", archive, "tree"], folder)
+        # Make the autoloaders use PHP's include path.
+        run(["find", "tree", "-name", "[Aa]utoload*.php", "-exec", "sed", "-i",
+             "s|/usr/share/php/||g", "{}", "+"], folder)
+        shutil.rmtree(os.path.join(folder, "lists"))
+
+    return os.path.join(once(build, name, make), "tree")
+
+
 def source(build, package, suite):
     """The upstream tree of a source package."""
     def make(folder):
-        for part in ("lists/partial", "cache", "tree"):
-            os.makedirs(os.path.join(folder, part))
-        with open(os.path.join(folder, "sources.list"), "w") as f:
-            f.write("deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] "
-                    f"{mirror()} {suite} main\n")
-        apt = ["apt-get", "-q", f"-oDir::Etc::SourceList={folder}/sources.list",
-               "-oDir::Etc::SourceParts=/nonexistent", f"-oDir::State::Lists={folder}/lists",
-               f"-oDir::Cache={folder}/cache"]
-        run([*apt, "update"], folder)
+        apt = private_apt(folder, "deb-src", suite)
         run([*apt, "source", "--download-only", "--tar-only", package], folder)
         archive, = glob.glob(os.path.join(folder, "*.orig.tar.*z"))
         run(["tar", "-xf", archive, "-C", "tree", "--strip-components=1"], folder)

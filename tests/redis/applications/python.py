@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Python applications. libraries.py describes the arguments."""
+import importlib.metadata
+import sys
+import time
+
+import redis
+
+URLS = [f"redis://{address}" for address in sys.argv[2:]]
+
+
+def redis_py():
+    for protocol, url in zip((2, 3), URLS):
+        r = redis.Redis.from_url(url, protocol=protocol)
+        assert r.pipeline().mset({"a": 1, "b": 2}).incr("a").execute() == [True, 2]
+
+        def add(pipe):
+            total = sum(map(int, pipe.mget("a", "b")))
+            pipe.multi()
+            pipe.set("sum", total).delete("a", "b")
+
+        assert r.transaction(add, "a", "b") == [True, 2] and r.get("sum") == b"4"
+        with r.lock("lock", timeout=600) as lock:
+            assert not redis.Redis.from_url(URLS[2]).lock("lock").acquire(blocking=False)
+            assert lock.extend(600) and r.ttl("lock") > 601
+            assert lock.reacquire() and r.ttl("lock") <= 601
+        assert not r.exists("lock")
+
+
+def django_caches(backend="django.core.cache.backends.redis.RedisCache"):
+    from django.conf import settings
+    from django.core.cache import caches
+
+    settings.configure(CACHES={name: {"BACKEND": backend, "LOCATION": url}
+                               for name, url in zip(("default", "other"), URLS)})
+    cache, other = caches["default"], caches["other"]
+    cache.set_many({f"k{i}": i for i in range(1000)})
+    assert other.incr("k1", 4) == 5 and cache.decr("k1") == 4 and not other.add("k1", 0)
+    assert len(other.get_many(f"k{i}" for i in range(1100))) == 1000
+    return cache, other
+
+
+def django_redis():
+    cache, other = django_caches("django_redis.cache.RedisCache")
+    assert cache.incr("new", ignore_key_check=True) == 1 and other.ttl("k1") > 0
+    with cache.lock("lock", timeout=600):
+        assert not other.lock("lock").acquire(blocking=False)
+    assert cache.delete_pattern("k*") == 1000 and other.keys("*") == ["new"]
+
+
+def rate_limit(strategy):
+    import limits
+
+    limiters = [limits.strategies.STRATEGIES[strategy](limits.storage.storage_from_string(url))
+                for url in URLS]
+    limit = limits.parse("4/day")
+    assert [limiter.hit(limit, "user") for limiter in 2 * limiters] == [True] * 4 + [False] * 2
+    stats = limiters[0].get_window_stats(limit, "user")
+    assert stats.remaining == 0 and stats.reset_time > time.time()
+    assert limiters[1].storage.reset() > 0 and limiters[2].hit(limit, "user")
+
+
+def rq_queue():
+    import rq
+
+    queue = rq.Queue(connection=redis.Redis.from_url(URLS[0]))
+    assert [queue.enqueue(len, "abc").id] == queue.job_ids
+
+
+def celery_broker():
+    import celery
+
+    celery.Celery(broker=URLS[0]).send_task("add", (1, 2))
+    assert redis.Redis.from_url(URLS[1]).llen("celery") == 1
+
+
+def celery_results():
+    import celery
+
+    caller, worker = (celery.Celery(broker="memory://", backend=url) for url in URLS[:2])
+    result = caller.send_task("add", (1, 2))
+    assert not result.ready()
+    worker.backend.mark_as_done(result.id, 3)
+    assert result.get(timeout=60) == 3
+
+
+CASES = {
+    "redis-py": ("redis", redis_py),
+    "Django cache": ("django", django_caches),
+    "django-redis": ("django-redis", django_redis),
+    "limits, fixed window": ("limits", lambda: rate_limit("fixed-window")),
+    "limits, sliding window counter": ("limits", lambda: rate_limit("sliding-window-counter")),
+    "limits, moving window": ("limits", lambda: rate_limit("moving-window")),
+    "RQ": ("rq", rq_queue),
+    "Celery broker": ("celery", celery_broker),
+    "Celery result backend": ("celery", celery_results),
+}
+
+package, case = CASES[sys.argv[1]]
+print(importlib.metadata.version(package), flush=True)
+case()
