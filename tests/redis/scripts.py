@@ -8,11 +8,13 @@ import reference
 from resp import Client, Error, Lab, labs
 from lab import expect, note
 
+REDLOCK_RENEW = "aed6f382e410db8ba7926d4e5e9aab410bf2a78a"
+REDLOCK_RELEASE = "e4612211c9f8f51c257e26e056b0a654b3187242"
 SAME_AS_REDIS = r"""
 return {1.9, -1.9, '', true, false, {{}}, {ok = 'a\nb'}, function() end, cjson.null, nil, 1}
-return {{double = 0.1}, {double = 1/0}, {big_number = '1'}, {map = {a = 1}}, {set = {a = 1}}}
+return {{double = 0.5}, {double = 1/0}, {big_number = '1'}, {map = {a = 1}}, {set = {a = 1}}}
 return {redis.error_reply('x'), redis.error_reply('-A b\r\n'), redis.error_reply(), {err = 'x'}}
-redis.call('set', KEYS[1], 0.1) return redis.call('mget', KEYS[1], 'absent')
+redis.call('set', KEYS[1], 0.5) return redis.call('mget', KEYS[1], 'absent')
 return redis.call('incr', KEYS[1])
 local function f() redis.call('hget', KEYS[1], 'f') end f()
 return {pcall(redis.call, 'incr', KEYS[1])}
@@ -65,7 +67,8 @@ def use_many_undeclared_keys(lab):
     delete = """local n = 0
         for _, key in ipairs(redis.call('keys', 'g*')) do n = n + redis.call('del', key) end
         return n"""
-    for script, count in (create, 1000), (delete, 1000), (delete, 0):
+    add = delete.replace("'del'", "'get'")
+    for script, count in (create, 1000), (add, 500500), (delete, 1000), (delete, 0):
         replies = run_concurrently(lab, 1, 1, "eval", script, 0)
         expect(replies == [count], f"{script}: {replies}")
 
@@ -93,8 +96,10 @@ def use_locks_in_a_full_store(lab):
         for action in "'expire', key, 900", "'set', key, 'token', 'ex', 900", "'del', key":
             script = f"""for _, key in ipairs(KEYS) do
                 assert(redis.call('get', key) == 'token') redis.call({action}) end return #KEYS"""
-            c.says(2, "eval", script, 2, "x", "y")
+            c.says(Error("OOM"), "eval", script, 2, "x", "y")
             c.says(1, "eval", script, 1, "z")
+        c.says(2, "evalsha", REDLOCK_RENEW, 2, "x", "y", "token", 900000)
+        c.says(2, "evalsha", REDLOCK_RELEASE, 2, "x", "y", "token")
         c.says(0, "exists", *"xyz")
 
 

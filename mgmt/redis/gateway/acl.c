@@ -65,7 +65,7 @@ static bool accepts_password(const struct connection *c, const struct user *u, c
 /* After an ACL change, close the connection if its credentials or subscriptions are revoked. */
 static void reauthorize(struct connection *c)
 {
-	const struct user *u = find(&c->gateway->acl, buffer_text(&c->login));
+	struct user *u = find(&c->gateway->acl, buffer_text(&c->login));
 
 	if (c->login.bytes == 0)
 		acl_log_out(c);
@@ -215,7 +215,7 @@ static bool allows_channels(const struct user *u, const struct request *r)
 
 bool acl_allows(struct request *r)
 {
-	const struct user *u = r->connection->user;
+	const struct user *u = request_user(r);
 	const struct command *c = r->command;
 
 	if (c->flags & COMMAND_NO_AUTH)
@@ -226,12 +226,15 @@ bool acl_allows(struct request *r)
 		return reply_error(&r->reply,
 				   "NOPERM User %.*s has no permissions to run the '%s' command",
 				   TEXT_SHOWN(u->entry.name), c->name);
+	/* An ACL change must not fail a script after the commands around it were authorized. */
+	if ((request_is_script(r) || c->serve == transaction_exec) && !r->user)
+		r->user = user_retain(r->connection->user);
 	return acl_allows_arguments(r);
 }
 
 bool acl_allows_arguments(struct request *r)
 {
-	const struct user *u = r->connection->user;
+	const struct user *u = request_user(r);
 	const struct command *c = r->command;
 
 	for (uint32_t i = 0; i < r->key_count && !u->has_all_keys; i++)

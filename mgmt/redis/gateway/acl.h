@@ -56,7 +56,7 @@ bool acl_log_in(struct request *r, struct text name, struct text password);
 /* Authorize a request. Returns false with an error reply if it is denied. */
 bool acl_allows(struct request *r);
 
-/* Check only the keys and channels. The connection must have a user. */
+/* Check only the keys and channels. The request must have a user. */
 bool acl_allows_arguments(struct request *r);
 
 request_function acl_setuser, acl_deluser, acl_show, acl_whoami, acl_cat, acl_genpass;

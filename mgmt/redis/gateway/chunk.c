@@ -123,7 +123,7 @@ static size_t call_command(struct chunk *c, struct request *r, struct item **ite
 	for (uint32_t i = 0; i < r->key_count; i++)
 		work -= items[i]->work;
 	if (request_is_script(r))
-		scope_call(&c->scope, r, &call);
+		scope_call(&c->scope, r, c->commands.is_exec ? c->commands.user : r->user, &call);
 	else
 		r->command->run(&call);
 	for (uint32_t i = 0; i < r->key_count; i++) {
@@ -185,7 +185,7 @@ static size_t run_commands(struct chunk *c)
 	struct commands rest = c->commands;
 	size_t bytes = 0, work = 0;
 
-	while (rest.count > 0 && task_has_memory(&c->task) &&
+	while (rest.count > 0 && c->scope.failure == OUTCOME_OK && task_has_memory(&c->task) &&
 	       (rest.is_exec ||
 		(bytes < QUEUE_BATCH_BYTES_MAX && work + c->scope.work < QUEUE_BATCH_WORK_MAX))) {
 		struct request *r = chunk_take_command(&rest);
@@ -201,13 +201,30 @@ static size_t run_commands(struct chunk *c)
 	return bytes;
 }
 
+/* Returns false if this run must be skipped. */
+static bool begin_scripts(struct chunk *c)
+{
+	const struct gateway *g = gateway_of(c);
+	enum throttle_verdict verdict = throttle_check(&g->throttle, &c->throttled);
+
+	c->is_throttled = verdict == THROTTLE_WAIT;
+	c->scope.is_trial = verdict == THROTTLE_TRIAL;
+	c->scope.cpu_ns = c->scope.is_trial ? THROTTLE_TRIAL_NS : g->settings.script_ms * ALARM_MS;
+	return !c->is_throttled && scope_begin_run(&c->scope);
+}
+
+static void end_scripts(struct chunk *c)
+{
+	scope_end_run(&c->scope);
+	throttle_charge(&gateway_of(c)->throttle, &c->throttled, c->scope.work);
+	c->is_throttled = c->scope.is_trial && c->scope.failure == OUTCOME_TOO_SLOW;
+}
+
 static size_t run(struct task *t)
 {
 	struct chunk *c = CONTAINER(t, struct chunk, task);
 
-	c->is_throttled =
-		c->has_script && !throttle_admits(&gateway_of(c)->throttle, &c->throttled);
-	if (c->is_throttled || (c->has_script && !scope_begin_run(&c->scope)))
+	if (c->has_script && !begin_scripts(c))
 		return 0;
 	reply_clear(&c->results);
 	c->ran = 0;
@@ -217,7 +234,7 @@ static size_t run(struct task *t)
 	size_t bytes = c->is_outdated ? 0 : run_commands(c);
 
 	if (c->has_script)
-		scope_end_run(&c->scope);
+		end_scripts(c);
 	return bytes;
 }
 
@@ -225,16 +242,15 @@ static size_t run(struct task *t)
 
 static void finish(struct chunk *c, enum outcome outcome)
 {
-	convoy_leave(&gateway_of(c)->convoys, &c->convoy, outcome_is_timeout(outcome));
+	convoy_leave(&gateway_of(c)->convoys, &c->convoy, gateway_of(c)->alarms.now_ns);
 	c->done(c, outcome);
 }
 
 static void start_task(struct chunk *c)
 {
-	if (c->refusal == OUTCOME_OK || task_key_count(&c->task) <= 1)
+	c->scope.refusal = task_key_count(&c->task) > 1 ? c->refusal : OUTCOME_OK;
+	if (c->scope.refusal == OUTCOME_OK)
 		task_start(&c->task);
-	else if (c->scope.starts > 0 && gateway_of(c)->settings.one_key)
-		finish(c, c->refusal); /* undeclared keys must not lead to a non-atomic write */
 	else
 		stepwise_start(&c->task, c->refusal == OUTCOME_FULL);
 }
@@ -247,7 +263,7 @@ static void listed(struct request *keys)
 	enum outcome outcome = keys->outcome;
 
 	if (outcome == OUTCOME_OK && !text_begins(buffer_text(&keys->reply.out), text_of("*")))
-		outcome = OUTCOME_OVER_LIMIT;
+		outcome = keys->connection->account.closed ? OUTCOME_BUSY : OUTCOME_OVER_LIMIT;
 	scope_add_listing(&c->scope, keys);
 	request_free(keys);
 	if (outcome == OUTCOME_OK)
@@ -269,7 +285,12 @@ static void counted(struct bus_waiter *w, enum outcome outcome)
 
 static void unthrottled(struct throttle_waiter *w)
 {
-	start_task(CONTAINER(w, struct chunk, throttled));
+	struct chunk *c = CONTAINER(w, struct chunk, throttled);
+
+	if (gateway_of(c)->alarms.now_ns < c->wait_until_ns)
+		start_task(c);
+	else
+		finish(c, OUTCOME_BUSY);
 }
 
 static void restart(struct chunk *c)
@@ -285,20 +306,20 @@ static void restart(struct chunk *c)
 		list_init(&c->census.link);
 		census_refresh(&gateway_of(c)->pubsub.census, &c->census);
 	} else {
+		c->wait_until_ns = gateway_of(c)->alarms.now_ns + gateway_of(c)->queues.timeout_ns;
 		scope_restart(&c->scope);
 		start_task(c);
 	}
 }
 
-static void convoy_moved(struct convoy_member *m, bool leads)
+static void convoy_moved(struct convoy_member *m)
 {
 	struct chunk *c = CONTAINER(m, struct chunk, convoy);
 
-	if (!leads) {
+	if (!m->leads) {
 		finish(c, OUTCOME_BUSY);
 		return;
 	}
-	c->began_ns = gateway_of(c)->alarms.now_ns;
 	scope_reset(&c->scope);
 	start_task(c);
 }
@@ -308,8 +329,8 @@ static void retry(struct chunk *c)
 {
 	struct gateway *g = gateway_of(c);
 
-	if (c->task.keys && convoy_follow(&g->convoys, &c->convoy, c->task.keys->entry.hash,
-					  scope_has_unused_key(&c->scope)))
+	if (c->scope.missed && convoy_follow(&g->convoys, &c->convoy, c->task.keys->entry.hash,
+					     scope_has_stale_key(&c->scope)))
 		return;
 	if (c->scope.starts < STARTS_MIN ||
 	    g->alarms.now_ns - c->began_ns < RETRY_TIMEOUTS * g->queues.timeout_ns)
@@ -323,6 +344,7 @@ static void task_done(struct task *t, enum outcome outcome)
 	struct chunk *c = CONTAINER(t, struct chunk, task);
 	struct gateway *g = gateway_of(c);
 
+	c->throttled.is_favored = false;
 	c->unreported = buffer_text(&c->results.out);
 	c->unpublished = buffer_text(&c->scope.messages);
 	if (outcome != OUTCOME_OK)
@@ -330,7 +352,7 @@ static void task_done(struct task *t, enum outcome outcome)
 	else if (c->is_throttled)
 		throttle_wait(&g->throttle, &g->alarms, &c->throttled);
 	else if (!c->scope.is_incomplete)
-		finish(c, c->scope.is_overfull ? OUTCOME_OVER_LIMIT : OUTCOME_OK);
+		finish(c, c->scope.is_overfull ? OUTCOME_OVER_LIMIT : c->scope.failure);
 	else
 		retry(c);
 }
@@ -349,5 +371,7 @@ void chunk_start(struct chunk *c, enum outcome refusal)
 	c->convoy = (struct convoy_member) { .resume = convoy_moved };
 	c->throttled = (struct throttle_waiter) { .resume = unthrottled };
 	c->began_ns = gateway_of(c)->alarms.now_ns;
+	c->wait_until_ns = c->convoy.deadline_ns = c->began_ns + gateway_of(c)->queues.timeout_ns;
+	c->is_throttled = false;
 	start_task(c);
 }

@@ -15,6 +15,7 @@
 struct commands {
 	struct connection *connection;
 	bool is_exec;
+	struct user *user; /* of the EXEC */
 	struct text packed;
 	struct request *request;
 	uint32_t count;
@@ -43,8 +44,9 @@ struct chunk {
 	struct bus_waiter census;
 	struct convoy_member convoy;
 	struct throttle_waiter throttled;
-	bool is_throttled; /* the last run was skipped */
+	bool is_throttled; /* the last run was skipped or undone */
 	uint64_t began_ns;
+	uint64_t wait_until_ns; /* deadline for the throttle, per start */
 	struct text unreported, unpublished;
 };
 

@@ -77,8 +77,8 @@ struct connection {
 	bool advances;
 
 	enum connection_origin origin;
-	const struct user *user; /* NULL until authenticated */
-	struct buffer login;	 /* the user name given to AUTH */
+	struct user *user;   /* NULL until authenticated */
+	struct buffer login; /* the user name given to AUTH */
 	uint8_t password[USER_HASH_BYTES];
 	uint8_t wrong_passwords, preauth_commands;
 	uint8_t db;

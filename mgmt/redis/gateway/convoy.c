@@ -22,7 +22,7 @@ bool convoy_follow(struct list *leaders, struct convoy_member *m, uint64_t id, b
 	return false;
 }
 
-void convoy_leave(struct list *leaders, struct convoy_member *m, bool fails)
+void convoy_leave(struct list *leaders, struct convoy_member *m, uint64_t now_ns)
 {
 	if (!m->leads)
 		return;
@@ -31,11 +31,11 @@ void convoy_leave(struct list *leaders, struct convoy_member *m, bool fails)
 	for (struct list *link; (link = list_take(&m->followers));) {
 		struct convoy_member *next = CONTAINER(link, struct convoy_member, link);
 
-		if (!fails) {
-			next->leads = true;
+		next->leads = now_ns < next->deadline_ns;
+		if (next->leads) {
 			list_add(leaders, &next->link);
 			list_join(&next->followers, &m->followers);
 		}
-		next->resume(next, !fails);
+		next->resume(next);
 	}
 }

@@ -9,12 +9,12 @@
 
 #include "mgmt/redis/resp/list.h"
 
-/* Set `resume` and zero the rest before use. */
+/* Set `resume` and `deadline_ns` and zero the rest before use. */
 struct convoy_member {
-	/* The member now leads, or must fail because the leader has timed out. */
-	void (*resume)(struct convoy_member *m, bool leads);
+	/* The member now leads, or must fail because its deadline has passed. */
+	void (*resume)(struct convoy_member *m);
 	bool leads;
-	uint64_t id;
+	uint64_t id, deadline_ns;
 	struct list link, followers;
 };
 
@@ -24,7 +24,7 @@ struct convoy_member {
  */
 bool convoy_follow(struct list *leaders, struct convoy_member *m, uint64_t id, bool creates);
 
-/* If m leads, resume the next member, or all of them if `fails` is set. */
-void convoy_leave(struct list *leaders, struct convoy_member *m, bool fails);
+/* If m leads, resume members up to the first whose deadline has not passed. */
+void convoy_leave(struct list *leaders, struct convoy_member *m, uint64_t now_ns);
 
 #endif

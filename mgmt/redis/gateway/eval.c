@@ -10,7 +10,6 @@
 #include "mgmt/redis/script/preloaded.h"
 
 #define MEMORY_BYTES_MAX (64u << 20)
-#define EXEC_TIME_FACTOR 10u /* the scripts of one EXEC share this multiple of script_ms */
 
 struct cache *eval_cache(const struct gateway *g)
 {
@@ -33,46 +32,33 @@ static bool has_interpreter(struct gateway *g, struct reply *reply)
 					     strerror(errno));
 }
 
-static struct runtime_budget budget_of(const struct gateway *g)
+static struct runtime_budget budget_of(const struct scope *s)
 {
-	return (struct runtime_budget) { .memory_bytes = MEMORY_BYTES_MAX,
-					 .cpu_ns = g->settings.script_ms * ALARM_MS };
+	return (struct runtime_budget) { .memory_bytes = MEMORY_BYTES_MAX, .cpu_ns = s->cpu_ns };
 }
 
-/* Check the time that the earlier scripts of the same atomic step have used. */
-static bool has_time(const struct call *c)
+static void charge(struct scope *s, const struct runtime_budget *budget)
 {
-	uint64_t ms = EXEC_TIME_FACTOR * gateway_of(c)->settings.script_ms;
-
-	return c->scope->work < ms * ALARM_MS ||
-	       reply_error(c->reply,
-			   "ERR the script did not run, because earlier scripts in the transaction "
-			   "used more than %u ms of CPU time. Use smaller transactions",
-			   (unsigned)ms);
+	scope_add_work(s, budget->spent_ns);
+	if (s->is_trial && budget->spent_ns >= budget->cpu_ns)
+		s->failure = OUTCOME_TOO_SLOW;
 }
 
-/* ---- finding scripts: each function returns a reference, or NULL ---- */
-
-static struct script *by_sha(const struct gateway *g, struct text hex)
+/* Fail the whole run if earlier scripts have used up its time. */
+static bool has_time(struct scope *s)
 {
-	struct script_sha sha = script_sha_parse(hex);
-	struct script *s = cache_find(eval_cache(g), &sha);
-	const char *source = s ? NULL : preloaded_source(&sha);
-
-	if (source) {
-		s = script_new(&sha);
-		s->flags = SCRIPT_PRELOADED;
-		buffer_add(&s->code, text_of(source));
-	}
-	return s;
+	if (s->work >= s->cpu_ns)
+		s->failure = OUTCOME_TOO_SLOW;
+	return s->failure == OUTCOME_OK;
 }
 
-/* Writes an error reply if the source does not compile. */
-static struct script *by_source(struct call *c, struct text source, enum cache_origin origin)
+/* ---- finding scripts: each function returns a reference, or NULL with an error reply ---- */
+
+static struct script *by_source(struct call *c, struct text source, struct script_sha sha,
+				enum cache_origin origin)
 {
 	struct gateway *g = gateway_of(c);
-	struct runtime_budget budget = budget_of(g);
-	struct script_sha sha = script_sha_of(source);
+	struct runtime_budget budget = budget_of(c->scope);
 	struct script *s = cache_find(eval_cache(g), &sha);
 
 	if (s && origin == CACHE_LOAD)
@@ -80,14 +66,25 @@ static struct script *by_source(struct call *c, struct text source, enum cache_o
 	if (s)
 		return s;
 	s = script_new(&sha);
-	s->flags = preloaded_source(&sha) ? SCRIPT_PRELOADED : 0;
 	if (interpreter_compile(g->interpreter, s, source, &budget, c->reply)) {
 		cache_add(eval_cache(g), s, origin);
 	} else {
 		script_release(s);
 		s = NULL;
 	}
-	scope_add_work(c->scope, budget.spent_ns);
+	charge(c->scope, &budget);
+	return s;
+}
+
+static struct script *by_sha(struct call *c, struct script_sha sha, const char *preloaded)
+{
+	struct script *s = cache_find(eval_cache(gateway_of(c)), &sha);
+
+	if (!s && preloaded)
+		return by_source(c, text_of(preloaded), script_sha_of(text_of(preloaded)),
+				 CACHE_EVAL);
+	if (!s)
+		reply_error(c->reply, "NOSCRIPT No matching script. Please use EVAL.");
 	return s;
 }
 
@@ -115,10 +112,12 @@ static bool admits(const struct eval_host *h, const struct script *s, struct rep
 	return !h->is_out_of_memory || reply_error(reply, REPLY_OOM);
 }
 
-static void run(struct call *c, const struct script *s)
+static void run(struct call *c, const struct script *s, bool is_preloaded)
 {
 	struct gateway *g = gateway_of(c);
-	struct runtime_budget budget = budget_of(g);
+	struct runtime_budget budget = budget_of(c->scope);
+	/* It has no account, so that evicting the connection cannot undo a part of an EXEC. */
+	struct reply reply = { .resp3 = c->reply->resp3 };
 	struct eval_host host;
 	struct interpreter_input input = { .script = s,
 					   .words = c->argv + 3,
@@ -126,27 +125,32 @@ static void run(struct call *c, const struct script *s)
 					   .argument_count = c->argc - 3 - c->key_count,
 					   .host = &host.api };
 
-	eval_host_init(&host, c, s->flags);
-	if (admits(&host, s, c->reply) &&
-	    !interpreter_run(g->interpreter, &input, &budget, c->reply))
+	eval_host_init(&host, c, s->flags | (is_preloaded ? SCRIPT_PRELOADED : 0));
+	if (admits(&host, s, &reply) && !interpreter_run(g->interpreter, &input, &budget, &reply))
 		scope_discard(c->scope);
+	reply_take(c->reply, &reply);
 	eval_host_free(&host);
-	scope_add_work(c->scope, budget.spent_ns);
+	charge(c->scope, &budget);
 }
 
 void eval_run(struct call *c)
 {
 	bool has_source = call_is(c, "eval") || call_is(c, "eval_ro");
+	struct script_sha sha = (has_source ? script_sha_of : script_sha_parse)(c->argv[1]);
+	const char *preloaded = preloaded_source(&sha);
 
-	if (!has_key_count(c) || !has_time(c) || !has_interpreter(gateway_of(c), c->reply))
+	/* As in Cairn 0.1, preloaded scripts may be divided, and an EXEC may have any number. */
+	if (!preloaded && c->scope->refusal != OUTCOME_OK)
+		c->scope->failure = c->scope->refusal;
+	if ((!preloaded || c->scope->is_trial) && !has_time(c->scope))
 		return;
-	struct script *s = has_source ? by_source(c, c->argv[1], CACHE_EVAL)
-				      : by_sha(gateway_of(c), c->argv[1]);
+	if (!has_key_count(c) || !has_interpreter(gateway_of(c), c->reply))
+		return;
+	struct script *s =
+		has_source ? by_source(c, c->argv[1], sha, CACHE_EVAL) : by_sha(c, sha, preloaded);
 
 	if (s)
-		run(c, s);
-	else if (!has_source)
-		reply_error(c->reply, "NOSCRIPT No matching script. Please use EVAL.");
+		run(c, s, preloaded != NULL);
 	script_release(s);
 }
 
@@ -154,9 +158,9 @@ void eval_run(struct call *c)
 
 void eval_load(struct call *c)
 {
-	if (!has_time(c) || !has_interpreter(gateway_of(c), c->reply))
+	if (!has_time(c->scope) || !has_interpreter(gateway_of(c), c->reply))
 		return;
-	struct script *s = by_source(c, c->argv[2], CACHE_LOAD);
+	struct script *s = by_source(c, c->argv[2], script_sha_of(c->argv[2]), CACHE_LOAD);
 
 	if (s)
 		reply_string(c->reply, s->sha.hex);
@@ -167,9 +171,10 @@ void eval_exists(struct call *c)
 {
 	reply_array(c->reply, c->argc - 2);
 	for (uint32_t i = 2; i < c->argc; i++) {
-		struct script *s = by_sha(gateway_of(c), c->argv[i]);
+		struct script_sha sha = script_sha_parse(c->argv[i]);
+		struct script *s = cache_find(eval_cache(gateway_of(c)), &sha);
 
-		reply_integer(c->reply, s != NULL);
+		reply_integer(c->reply, s || preloaded_source(&sha));
 		script_release(s);
 	}
 }

@@ -73,7 +73,6 @@ static bool run_data_command(struct eval_host *h, struct request *r)
 	struct call call = request_call(r, NULL, items);
 	bool has_items = true;
 
-	call.now_us = h->scope->now_us;
 	call.random = next_random(h);
 	for (uint32_t i = 0; i < r->key_count && has_items; i++) {
 		items[i] = scope_item(h->scope, request_key(r, i), command_writes(r->command));
@@ -120,7 +119,7 @@ static bool run_command(struct eval_host *h, struct request *r)
 	else if (c->serve == pubsub_publish)
 		publish(h, r);
 	else if (c->serve == info_time)
-		info_reply_time(&r->reply, h->scope->now_us);
+		info_reply_time(&r->reply, scope_time_us(h->scope));
 	else if (c->serve == basics_ping && r->argc == 1) /* even for a subscriber */
 		reply_status(&r->reply, "PONG");
 	else
@@ -130,14 +129,23 @@ static bool run_command(struct eval_host *h, struct request *r)
 
 /* ---- the interpreter's callbacks ---- */
 
+static struct request *new_request(const struct eval_host *h, const struct text *argv,
+				   uint32_t argc)
+{
+	struct request *r =
+		request_from_argv(scope_request(h->scope)->connection, h->db, argv, argc);
+
+	r->user = user_retain(h->scope->user);
+	return r;
+}
+
 static bool call(struct api_host *api, const struct text *argv, uint32_t argc)
 {
 	struct eval_host *h = CONTAINER(api, struct eval_host, api);
 
 	if (scope_is_incomplete(h->scope) && ++h->speculative_calls > SPECULATIVE_CALLS_MAX)
 		return false;
-	struct request *r =
-		request_from_argv(scope_request(h->scope)->connection, h->db, argv, argc);
+	struct request *r = new_request(h, argv, argc);
 
 	r->reply = api->result;
 	bool continues = !admits(h, r) || run_command(h, r);
@@ -151,8 +159,7 @@ static bool call(struct api_host *api, const struct text *argv, uint32_t argc)
 static enum api_permission check(struct api_host *api, const struct text *argv, uint32_t argc)
 {
 	struct eval_host *h = CONTAINER(api, struct eval_host, api);
-	struct request *r =
-		request_from_argv(scope_request(h->scope)->connection, h->db, argv, argc);
+	struct request *r = new_request(h, argv, argc);
 	enum api_permission permission = API_UNKNOWN_COMMAND;
 
 	if (r->command && command_takes(r->command, argc))
@@ -163,13 +170,13 @@ static enum api_permission check(struct api_host *api, const struct text *argv, 
 
 static bool may_run(const struct user *u, const char *command)
 {
-	return u && u->may[command_index(command_named(text_of(command)))];
+	return u->may[command_index(command_named(text_of(command)))];
 }
 
 void eval_host_init(struct eval_host *h, const struct call *eval, uint32_t flags)
 {
 	const struct request *r = scope_request(eval->scope);
-	const struct user *user = r->connection->user;
+	const struct user *user = eval->scope->user;
 	uint64_t maxmemory = r->gateway->settings.maxmemory;
 
 	*h = (struct eval_host) {

@@ -108,13 +108,13 @@ static bool scan(struct scope *s, struct request *r, struct buffer *keys)
 	return scope_keys(s, r->db, options.pattern, keys) && reply_page(s, r, &options, keys);
 }
 
-static bool flush_database(struct scope *s, struct request *r, uint8_t db, struct buffer *keys)
+static bool flush_database(struct scope *s, uint8_t db, struct buffer *keys)
 {
 	keys->bytes = 0;
 	if (!scope_keys(s, db, text_of("*"), keys))
 		return false;
 	KEY_FOREACH (key, keys) {
-		if (!user_may_use(r->connection->user, key, true))
+		if (!user_may_use(s->user, key, true))
 			continue;
 		struct item *item = scope_item(s, (struct key) { key, db }, true);
 
@@ -133,7 +133,7 @@ static bool flush(struct scope *s, struct request *r, struct buffer *keys)
 		return true;
 	for (uint8_t db = 0; db < CALL_DATABASES; db++)
 		if (db == r->db || text_is(r->argv[0], "flushall"))
-			is_complete &= flush_database(s, r, db, keys);
+			is_complete &= flush_database(s, db, keys);
 	reply_ok(&r->reply);
 	return is_complete;
 }

@@ -161,7 +161,7 @@ static void take(struct search *s, struct text key)
 
 static bool is_wanted(const struct search *s, struct text key)
 {
-	const struct user *user = s->request->connection->user;
+	const struct user *user = request_user(s->request);
 
 	return text_matches(s->pattern, key) && user &&
 	       user_may_use(user, key, s->purpose == FOR_FLUSH);

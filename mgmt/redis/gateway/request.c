@@ -26,8 +26,15 @@ struct request *request_new(struct connection *c, const struct query *q, const u
 	return r;
 }
 
+const struct user *request_user(const struct request *r)
+{
+	return r->user ? r->user : r->connection->user;
+}
+
 void request_free(struct request *r)
 {
+	if (r->user)
+		user_free(r->user);
 	buffer_free(&r->reply.out);
 	buffer_release(&r->connection->account, r, r->bytes);
 }

@@ -20,6 +20,7 @@ struct request {
 	const struct command *command; /* NULL for an unknown command */
 	request_function *ended;       /* the owner's completion callback */
 	void *owner;		       /* for `ended` */
+	struct user *user;	       /* a reference, or NULL; see request_user() */
 	struct reply reply;
 	struct job job;
 	enum outcome outcome;
@@ -63,6 +64,9 @@ static inline bool request_is_script(const struct request *r)
 {
 	return (r->command->categories >> COMMAND_SCRIPTING & 1) && r->command->run;
 }
+
+/* Return the connection's user. Scripts and EXEC keep the rules that first authorized them. */
+const struct user *request_user(const struct request *r);
 
 /* Check the size of each key. Returns false with an error reply. */
 bool request_has_valid_keys(struct request *r);

@@ -9,6 +9,8 @@ struct scope_key {
 	struct scope_key *next; /* in scope.used */
 	struct item *item;	/* NULL unless the current script has used the key */
 	bool is_declared;
+	bool is_prefetched;  /* and not used since */
+	bool is_listed;	     /* during scope_keys() */
 	bool may_write;	     /* when the task started */
 	uint32_t used_start; /* the last start in which a script used the key */
 	struct item before_run, before_script, stand_in;
@@ -70,6 +72,7 @@ static void prepare_keys(struct scope *s, uint32_t unused_max)
 
 void scope_restart(struct scope *s)
 {
+	s->is_time_frozen |= s->uses_time && scope_has_stale_key(s);
 	s->starts++;
 	prepare_keys(s, s->is_overfull ? 1 : UNUSED_STARTS_MAX);
 }
@@ -81,6 +84,7 @@ void scope_reset(struct scope *s)
 	first->used_start = ++s->starts;
 	prepare_keys(s, 0);
 	first->used_start = s->starts = 0;
+	s->is_time_frozen = false;
 }
 
 /* ---- runs ---- */
@@ -99,10 +103,12 @@ bool scope_begin_run(struct scope *s)
 		first->relied = ITEM_VALUE;
 		return false;
 	}
-	if (s->starts == 0)
+	if (!s->is_time_frozen)
 		s->now_us = s->task->executor->queues->alarms->unix_us;
 	s->is_incomplete = s->is_overfull = false;
 	s->messages.bytes = s->work = 0;
+	s->failure = OUTCOME_OK;
+	s->missed = NULL;
 	for (struct task_key *k = s->task->keys; k; k = k->next) {
 		struct scope_key *own = k->context;
 
@@ -121,7 +127,8 @@ void scope_end_run(struct scope *s)
 
 		if (!k->item)
 			item_free(&own->stand_in);
-		else if (s->is_incomplete || s->is_overfull || s->task->is_oversized)
+		else if (s->is_incomplete || s->is_overfull || s->failure != OUTCOME_OK ||
+			 s->task->is_oversized)
 			item_restore(k->item, &own->before_run);
 		else
 			item_keep(k->item, &own->before_run);
@@ -130,15 +137,21 @@ void scope_end_run(struct scope *s)
 		s->task->keys->item->work += s->work;
 }
 
-void scope_call(struct scope *s, struct request *r, struct call *call)
+static void prefetch(struct scope *s);
+
+void scope_call(struct scope *s, struct request *r, struct user *user, struct call *call)
 {
 	buffer_add_field(&s->messages, text_of(""));
 	s->messages_at = s->messages.bytes;
 	s->request = r;
+	s->user = user;
 	call->scope = s;
-	call->now_us = s->now_us;
 	call->random = s->random + s->messages_at;
+	const struct task_key *missed = s->missed;
+
 	r->command->run(call);
+	if (s->missed != missed && reply_is_error(call->reply))
+		prefetch(s);
 	store_u32(s->messages.data + s->messages_at - sizeof(uint32_t),
 		  (uint32_t)(s->messages.bytes - s->messages_at));
 	for (; s->used; s->used = s->used->next) {
@@ -147,15 +160,21 @@ void scope_call(struct scope *s, struct request *r, struct call *call)
 	}
 }
 
-bool scope_has_unused_key(const struct scope *s)
+static bool has_unused_key(const struct scope *s, bool counts_prefetched)
 {
 	for (const struct task_key *k = s->task->keys; k; k = k->next) {
 		const struct scope_key *own = k->context;
 
-		if (!own->is_declared && own->used_start != s->starts)
+		if (!own->is_declared && own->used_start != s->starts &&
+		    (counts_prefetched || !own->is_prefetched))
 			return true;
 	}
 	return false;
+}
+
+bool scope_has_stale_key(const struct scope *s)
+{
+	return has_unused_key(s, false);
 }
 
 struct item *scope_item(struct scope *s, struct key key, bool writes)
@@ -165,7 +184,7 @@ struct item *scope_item(struct scope *s, struct key key, bool writes)
 	if (!task_has_memory(s->task) || (!k && task_key_count(s->task) == TASK_KEYS_MAX)) {
 		s->is_overfull = true;
 		s->is_incomplete |=
-			!k && scope_has_unused_key(s); /* a false guess filled the task */
+			!k && has_unused_key(s, true); /* a false guess filled the task */
 		return NULL;
 	}
 	if (!k) {
@@ -174,9 +193,12 @@ struct item *scope_item(struct scope *s, struct key key, bool writes)
 	}
 	struct scope_key *own = k->context;
 
+	if (!k->item)
+		s->missed = k;
 	k->use.writes |= writes;
 	s->is_incomplete |= !k->item || (writes && !own->may_write);
 	own->used_start = s->starts;
+	own->is_prefetched = false;
 	if (!own->item) {
 		own->item = k->item ? k->item : &own->stand_in;
 		own->next = s->used;
@@ -208,10 +230,15 @@ size_t scope_publish(struct scope *s, struct text channel, struct text message)
 	return pubsub_receivers(&s->request->gateway->pubsub, channel);
 }
 
+int64_t scope_time_us(struct scope *s)
+{
+	s->uses_time = true;
+	return s->now_us;
+}
+
 void scope_add_work(struct scope *s, size_t ns)
 {
 	s->work += ns;
-	s->request->gateway->throttle.spent_ns += ns;
 }
 
 /* ---- key listings ---- */
@@ -247,8 +274,11 @@ struct request *scope_missing_listing(const struct scope *s, struct connection *
 
 	if (!l)
 		return NULL;
-	return request_from_argv(c, l->db,
-				 (struct text[]) { text_of("keys"), buffer_text(&l->pattern) }, 2);
+	struct text argv[] = { text_of("keys"), buffer_text(&l->pattern) };
+	struct request *keys = request_from_argv(c, l->db, argv, ARRAY_LEN(argv));
+
+	keys->user = user_retain(s->user);
+	return keys;
 }
 
 void scope_add_listing(struct scope *s, struct request *keys)
@@ -272,7 +302,6 @@ static struct text take_bulk(struct text *rest)
 
 bool scope_keys(struct scope *s, uint8_t db, struct text pattern, struct buffer *out)
 {
-	const struct user *user = s->request->connection->user;
 	struct text rest = buffer_text(&listing_of(s, db, pattern)->reply);
 
 	if (rest.bytes == 0) {
@@ -282,17 +311,78 @@ bool scope_keys(struct scope *s, uint8_t db, struct text pattern, struct buffer 
 	for (text_split(&rest, '\n'); rest.bytes > 0;) {
 		struct key key = { take_bulk(&rest), db };
 		const struct task_key *k = task_find(s->task, key);
+		struct scope_key *own = k && k->item ? k->context : NULL;
 
-		if (!k || !k->item)
+		if (own)
+			own->is_listed = true;
+		if (!own || item_exists(k->item, true))
 			buffer_add_field(out, key.text);
+		else
+			own->used_start = s->starts; /* the next run needs this correction too */
 	}
 	for (struct task_key *k = s->task->keys; k && k->item; k = k->next) {
-		if (k->key.db != db || !text_matches(pattern, k->key.text) || !user ||
-		    !user_may_use(user, k->key.text, false))
-			continue;
-		((struct scope_key *)k->context)->used_start = s->starts;
-		if (item_exists(k->item, true))
+		struct scope_key *own = k->context;
+
+		if (!own->is_listed && k->key.db == db && text_matches(pattern, k->key.text) &&
+		    user_may_use(s->user, k->key.text, false) && item_exists(k->item, true)) {
+			own->used_start = s->starts;
 			buffer_add_field(out, k->key.text);
+		}
+		own->is_listed = false;
 	}
 	return true;
+}
+
+/* ---- prefetching ---- */
+
+/* Add the names, given as fields, until the task has `count` keys. */
+static void prefetch_names(struct scope *s, struct text names, uint32_t count)
+{
+	struct key key = s->missed->key;
+
+	while (task_key_count(s->task) < count && buffer_take_field(&names, &key.text)) {
+		if (key.text.bytes > LAYOUT_KEY_BYTES_MAX || task_find(s->task, key) ||
+		    !user_may_use(s->user, key.text, false))
+			continue;
+		struct scope_key *own = attach(s, task_add(s->task, key, (struct task_use) { 0 }));
+
+		init_stand_in(s, own);
+		own->is_prefetched = true;
+		own->used_start = s->starts;
+	}
+}
+
+/* If the missed key is among the names, add those after it, then the others. Frees the names. */
+static void prefetch_around(struct scope *s, struct buffer *names, uint32_t count)
+{
+	for (struct text rest = buffer_text(names), name; buffer_take_field(&rest, &name);) {
+		if (text_equal(name, s->missed->key.text)) {
+			prefetch_names(s, rest, count);
+			prefetch_names(s, buffer_text(names), count);
+			break;
+		}
+	}
+	buffer_free(names);
+}
+
+/*
+ * A loop that computes with each value fails at its first missing key, and would need one start per
+ * key. If that key came from a listing or from ARGV, nearly double the task with its neighbors.
+ */
+static void prefetch(struct scope *s)
+{
+	const struct request *r = s->request;
+	uint32_t count = min_u32(2 * task_key_count(s->task) - 1, TASK_KEYS_MAX);
+	struct buffer names = { 0 };
+
+	for (uint32_t i = command_key_at(r->command, r->key_count); i < r->argc; i++)
+		buffer_add_field(&names, r->argv[i]);
+	prefetch_around(s, &names, count);
+	for (const struct scope_listing *l = s->listings; l; l = l->next) {
+		struct text rest = buffer_text(&l->reply);
+
+		for (text_split(&rest, '\n'); rest.bytes > 0 && l->db == s->missed->key.db;)
+			buffer_add_field(&names, take_bulk(&rest));
+		prefetch_around(s, &names, count);
+	}
 }

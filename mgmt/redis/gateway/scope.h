@@ -16,12 +16,21 @@ struct scope {
 	struct task *task;
 	struct request *request;
 	uint32_t starts; /* of the task, not counting the first */
-	int64_t now_us;	 /* constant across starts, so that derived key names converge */
+	struct user *user;
+	int64_t now_us;
+	bool uses_time, is_time_frozen;
 	uint64_t random;
 	struct scope_listing *listings;
 	bool needs_census, has_census; /* the owner refreshes the subscriber counts once */
 
+	/* Set by the owner. */
+	uint64_t cpu_ns;      /* limit for each script, and for the work before a script starts */
+	bool is_trial;	      /* cpu_ns is reduced (throttle.h) */
+	enum outcome refusal; /* if not OK, the reason why this run is not atomic */
+
 	/* The current run. */
+	enum outcome failure;	 /* a script may set this to undo and fail the whole run */
+	struct task_key *missed; /* the last key that the run has lacked, or NULL */
 	bool is_incomplete;
 	bool is_overfull; /* scope_item() has returned NULL */
 	size_t work;
@@ -61,6 +70,9 @@ bool scope_keys(struct scope *s, uint8_t db, struct text pattern, struct buffer 
  */
 size_t scope_publish(struct scope *s, struct text channel, struct text message);
 
+/* Return the Unix time of this run. It stops advancing if key names seem to depend on it. */
+int64_t scope_time_us(struct scope *s);
+
 /* Undo the script's changes and drop its messages. */
 void scope_discard(struct scope *s);
 
@@ -77,8 +89,8 @@ void scope_free(struct scope *s);
 bool scope_begin_run(struct scope *s);
 void scope_end_run(struct scope *s);
 
-/* Run a script's call. */
-void scope_call(struct scope *s, struct request *r, struct call *call);
+/* Run a script's call. The user must outlive the task. */
+void scope_call(struct scope *s, struct request *r, struct user *user, struct call *call);
 
 /*
  * After an incomplete run, scope_missing_listing() returns a KEYS request, or NULL if none is
@@ -88,8 +100,8 @@ struct request *scope_missing_listing(const struct scope *s, struct connection *
 void scope_add_listing(struct scope *s, struct request *keys);
 void scope_restart(struct scope *s);
 
-/* Return true if an earlier start has added a key that no script has used in this one. */
-bool scope_has_unused_key(const struct scope *s);
+/* Return true if scripts used an undeclared key in an earlier start but not in this one. */
+bool scope_has_stale_key(const struct scope *s);
 
 /* Replaces scope_restart() after a long wait. Keeps only the declared keys and the first key. */
 void scope_reset(struct scope *s);

@@ -237,7 +237,7 @@ static void chunk_done(struct chunk *c, enum outcome outcome)
 			gateway_of(s)->alarms.now_ns + CONTENDED_NS;
 	if (outcome == OUTCOME_OK)
 		committed(s);
-	else if (outcome_is_timeout(outcome))
+	else if (outcome_is_timeout(outcome) || outcome == OUTCOME_TOO_SLOW)
 		fail(s, outcome);
 	else
 		refused(s, outcome);
@@ -332,6 +332,6 @@ void sequence_begin_exec(struct request *exec)
 
 	reply_array(&exec->reply, t->count);
 	begin(exec,
-	      (struct commands) { exec->connection, .is_exec = true,
+	      (struct commands) { exec->connection, .is_exec = true, .user = exec->user,
 				  .packed = buffer_text(&t->queued), .count = (uint32_t)t->count });
 }

@@ -34,16 +34,27 @@ void throttle_init(struct throttle *t)
 	alarm_init(&t->pause, pause_over);
 }
 
-bool throttle_admits(const struct throttle *t, const struct throttle_waiter *w)
+enum throttle_verdict throttle_check(const struct throttle *t, const struct throttle_waiter *w)
 {
-	return t->spent_ns < SHARE_NS || w->is_favored;
+	if (t->spent_ns < SHARE_NS || w->is_favored)
+		return THROTTLE_RUN;
+	return t->trials_ns < SHARE_NS && !w->is_slow ? THROTTLE_TRIAL : THROTTLE_WAIT;
+}
+
+void throttle_charge(struct throttle *t, struct throttle_waiter *w, uint64_t ns)
+{
+	if (throttle_check(t, w) == THROTTLE_RUN)
+		t->spent_ns += ns;
+	else
+		t->trials_ns += ns;
+	w->is_slow = ns >= THROTTLE_TRIAL_NS;
 }
 
 static void start_pause(struct throttle *t, struct alarms *alarms)
 {
 	/* The clock was read before the scripts ran. */
 	if (list_is_empty(&t->pause.link))
-		alarm_set(alarms, &t->pause, t->spent_ns + PAUSE_NS);
+		alarm_set(alarms, &t->pause, t->spent_ns + t->trials_ns + PAUSE_NS);
 }
 
 void throttle_wait(struct throttle *t, struct alarms *alarms, struct throttle_waiter *w)
@@ -61,4 +72,5 @@ void throttle_run(struct throttle *t, struct alarms *alarms)
 		t->spent_ns = 0;
 	else
 		start_pause(t, alarms);
+	t->trials_ns = 0;
 }

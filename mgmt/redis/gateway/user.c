@@ -16,14 +16,22 @@ struct user *user_new(struct text name)
 {
 	struct user *u = buffer_alloc(NULL, sizeof(*u) + name.bytes);
 
-	*u = (struct user) { .entry.name = { u->name, name.bytes } };
+	*u = (struct user) { .entry.name = { u->name, name.bytes }, .references = 1 };
 	memcpy(u->name, name.data, name.bytes);
 	user_apply(u, text_of("reset"));
 	return u;
 }
 
+struct user *user_retain(struct user *u)
+{
+	u->references++;
+	return u;
+}
+
 void user_free(struct user *u)
 {
+	if (--u->references > 0)
+		return;
 	for (enum user_list i = 0; i < USER_LISTS; i++)
 		buffer_free(&u->list[i]);
 	buffer_release(NULL, u, 0);

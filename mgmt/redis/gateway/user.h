@@ -16,6 +16,7 @@ enum user_list { USER_PASSWORDS, USER_KEYS, USER_CHANNELS, USER_COMMANDS, USER_L
 
 struct user {
 	struct table_entry entry; /* keyed by user name */
+	uint32_t references;
 	bool is_on;
 	bool needs_no_password;
 	bool has_all_keys;
@@ -28,6 +29,9 @@ struct user {
 struct user *user_new(struct text name);
 void user_free(struct user *u);
 bool user_is_name(struct text name);
+
+/* Add a reference, which user_free() drops. Returns u. */
+struct user *user_retain(struct user *u);
 
 /* Apply one ACL rule. Returns NULL or an error message. */
 const char *user_apply(struct user *u, struct text rule);

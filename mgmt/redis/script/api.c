@@ -3,7 +3,6 @@
 
 #include <lauxlib.h>
 #include <math.h>
-#include <stdio.h>
 
 #include "mgmt/redis/script/convert.h"
 #include "mgmt/redis/script/runtime.h"
@@ -37,7 +36,7 @@ static int raise_error(lua_State *lua, const char *message)
 static const struct text *take_arguments(lua_State *lua, int count)
 {
 	struct text *argv = lua_newuserdata(lua, (size_t)count * sizeof(*argv));
-	char digits[32];
+	char digits[CONVERT_NUMBER_BYTES];
 
 	if (count == 0) {
 		push_error(lua, "Please specify at least one argument for this redis lib call");
@@ -45,8 +44,7 @@ static const struct text *take_arguments(lua_State *lua, int count)
 	}
 	for (int i = 1; i <= count; i++) {
 		if (lua_type(lua, i) == LUA_TNUMBER) { /* Lua itself would keep only 14 digits */
-			snprintf(digits, sizeof(digits), "%.17g", lua_tonumber(lua, i));
-			lua_pushstring(lua, digits);
+			convert_push_text(lua, convert_number(lua_tonumber(lua, i), digits));
 			lua_replace(lua, i);
 		} else if (!lua_isstring(lua, i)) {
 			push_error(lua,

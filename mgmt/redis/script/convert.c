@@ -3,6 +3,7 @@
 
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "mgmt/redis/script/runtime.h"
 
@@ -20,6 +21,20 @@ struct text convert_text(lua_State *lua, int index)
 void convert_push_text(lua_State *lua, struct text t)
 {
 	lua_pushlstring(lua, (const char *)t.data, t.bytes);
+}
+
+struct text convert_number(double number, char buf[CONVERT_NUMBER_BYTES])
+{
+	if (isnan(number))
+		return text_of("nan");
+	if (fabs(number) < 0x1p63 && number == floor(number))
+		return text_of_integer((int64_t)number, (uint8_t *)buf);
+	for (int digits = 15; digits <= 17; digits++) {
+		snprintf(buf, CONVERT_NUMBER_BYTES, "%.*g", digits, number);
+		if (strtod(buf, NULL) == number)
+			break;
+	}
+	return text_of(buf);
 }
 
 bool convert_field(lua_State *lua, int index, const char *name, int type)
@@ -131,10 +146,9 @@ static void add_line(struct reply *r, const char *type, struct text t)
 
 static void add_double(struct reply *r, double number)
 {
-	char digits[32];
+	char digits[CONVERT_NUMBER_BYTES];
 
-	snprintf(digits, sizeof(digits), "%.17g", number);
-	add_line(r, r->resp3 ? "," : "$", text_of(isnan(number) ? "nan" : digits));
+	add_line(r, r->resp3 ? "," : "$", convert_number(number, digits));
 }
 
 static void add_verbatim(struct reply *r, const char *format, struct text t)

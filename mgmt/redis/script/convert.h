@@ -7,6 +7,11 @@
 
 #include "mgmt/redis/resp/reply.h"
 
+#define CONVERT_NUMBER_BYTES 32u
+
+/* Format a number with the fewest digits that preserve it. Integers have no exponent. */
+struct text convert_number(double number, char buf[CONVERT_NUMBER_BYTES]);
+
 /* Return a string, or a number after turning it into a string. Other values yield an empty text. */
 struct text convert_text(lua_State *lua, int index);
 void convert_push_text(lua_State *lua, struct text t);

@@ -77,6 +77,7 @@ static const char hits_so_far[] =
 	"return {redis.call('get', KEYS[1]), redis.call('pttl', KEYS[1])}\n";
 
 static const char consume[] =
+	"redis.call('set', KEYS[1], 0, 'nx', 'ex', ARGV[2])\n"
 	"local sum = redis.call('incrby', KEYS[1], ARGV[1])\n"
 	"redis.call('expire', KEYS[1], ARGV[2], 'nx')\n"
 	"return {sum, redis.call('pttl', KEYS[1])}\n";

@@ -13,7 +13,7 @@ enum script_flag {
 	SCRIPT_SHEBANG = 1 << 0,
 	SCRIPT_NO_WRITES = 1 << 1,
 	SCRIPT_ALLOW_OOM = 1 << 2,
-	SCRIPT_PRELOADED = 1 << 3, /* its SHA-1 is listed in preloaded.c */
+	SCRIPT_PRELOADED = 1 << 3, /* set per call, for the digests in preloaded.c */
 };
 
 /* A SHA-1 digest as a string of lower-case hexadecimal digits. */
@@ -25,7 +25,7 @@ struct script {
 	atomic_uint references;
 	struct script_sha sha;
 	uint32_t flags;
-	struct buffer code; /* bytecode from interpreter_compile(), or source from preloaded.c */
+	struct buffer code; /* bytecode from interpreter_compile() */
 };
 
 /* script_sha_parse() ignores case. Text of the wrong length yields a digest that no script has. */

@@ -44,6 +44,9 @@ void outcome_reply(struct reply *r, enum outcome o)
 			"ERR the command does not fit in one transaction (at most 1024 keys and 1 "
 			"MiB of new values, and no KEYS, SCAN or FLUSHDB in MULTI); nothing was "
 			"changed. Divide it",
+		[OUTCOME_TOO_SLOW] =
+			"ERR the scripts of this transaction together exceed [redis] script_ms; "
+			"nothing was changed. Divide it",
 		[OUTCOME_SKIPPED] =
 			"TRYAGAIN an earlier command of this pipeline has failed; nothing was "
 			"changed",

@@ -106,6 +106,7 @@ static void test_conversions(void **state)
 	     "$16 9007199254740991");
 	eval("return cjson.encode(cjson.decode('[1,null]')) .. bit.tohex(255, 2)",
 	     "$10 [1,null]ff");
+	eval("return redis.call('echo', 0.1) .. redis.call('echo', -1e17)", "$22 0.1-1000");
 	eval("math.randomseed(0) return math.random(1000000)", ":170829 ");
 	eval("return coroutine.wrap(function(n) coroutine.yield(n + 1) end)(1)", ":2 ");
 	eval("local t = {'7', 'return '} return load(function() return table.remove(t) end)()",
@@ -278,10 +279,81 @@ static void test_scripts_during_an_upgrade(void **state)
 {
 	(void)state;
 	rig->lacks_txns = true;
-	eval("return redis.call('incr', 'k') + redis.call('incr', 'other')", ":2");
-	rig->gateway[0].settings.one_key = true;
-	eval("return redis.call('incr', 'k') + redis.call('incr', 'other')", "-");
-	eval("return redis.call('incr', 'k')", ":2");
+	eval("return redis.call('incr', 'k') + redis.call('incr', 'other')", "-ERR a node");
+	eval("return redis.call('incr', 'k')", ":1");
+	check(&a, "evalsha 96da70f7716f27d278a5218544df37fd8b0a5e4c 2 x y t 9000", ":2");
+}
+
+/* Start an EXEC whose script needs several starts, and stop before it has run. */
+static void begin_transfer(const char *script)
+{
+	check(&a, "set y 0\nmulti\ndecr x", "+OK;+OK;+QUEUED");
+	eval(script, "+QUEUED");
+	send_line(&a, "exec");
+	while (a.connection->in_flight == 0)
+		rig_step(rig);
+}
+
+static void test_eviction_does_not_divide_an_exec(void **state)
+{
+	(void)state;
+	begin_transfer("return redis.call('incr', 'y')");
+	connection_kill(a.connection);
+	rig_run(rig, 100);
+	check(&b, "mget x y", "*2 $2 -1 $1 1 ");
+}
+
+static void test_an_acl_change_does_not_divide_an_exec(void **state)
+{
+	(void)state;
+	check(&b, "acl setuser u on >p ~* +@all", "+OK");
+	check(&a, "auth u p", "+OK");
+	begin_transfer("return redis.call('incr', redis.call('keys', 'y*')[1])");
+	rig->backend[0].delay_ns = 200 * ALARM_MS;
+	send_line(&b, "acl deluser u");
+	while (a.connection->user) {
+		acl_refresh(&rig->gateway[0]);
+		rig_step(rig);
+	}
+	assert_null(rig_find(rig, text_of("x")));
+	rig->backend[0].delay_ns = 0;
+	expect(&a, "exec", "*2 :-1 :1 ");
+}
+
+static void test_an_exec_that_runs_out_of_time_changes_nothing(void **state)
+{
+	(void)state;
+	rig->gateway[0].settings.script_ms = 10;
+	check(&a,
+	      "multi\nmset x 1 y 1\neval 'repeat until false' 0\neval 'return 1' 0\nexec\ndbsize",
+	      "+OK;+QUEUED;+QUEUED;+QUEUED;-ERR the scripts of this transaction;:0");
+}
+
+static void test_time_advances_between_starts(void **state)
+{
+	char source[200];
+
+	(void)state;
+	check(&a, "ping", "+PONG");
+	rig->backend[0].delay_ns = 100 * ALARM_MS;
+	snprintf(source, sizeof(source),
+		 "local t = redis.call('time') redis.call('get', 'x') return t[1] * 1e6 + t[2] - "
+		 "%lld >= 2e5",
+		 (long long)rig->gateway[0].alarms.unix_us);
+	eval(source, ":1");
+}
+
+static void test_the_throttle_spares_fast_scripts(void **state)
+{
+	struct throttle *t = &rig->gateway[0].throttle;
+
+	(void)state;
+	eval("return 1", ":1");
+	t->spent_ns = 5000 * ALARM_MS; /* starts a pause that outlasts the timeout */
+	eval("return 1", ":1");
+	assert_true(t->spent_ns >= 5000 * ALARM_MS);
+	eval("redis.call('set', 'k', 1) repeat until false", "-TRYAGAIN");
+	check(&b, "get k", "$-1");
 }
 
 static void test_key_listings(void **state)
@@ -294,8 +366,14 @@ static void test_key_listings(void **state)
 	     "return {n, pages}",
 	     "*2 :600 :3 ");
 	eval("return redis.call('scan', 5)", "-ERR invalid cursor 5");
+	uint64_t before = rig->gateway[0].executor.count.transactions;
+
+	eval("local n = 0 for _, k in ipairs(redis.call('keys', 'g*')) do n = n + "
+	     "redis.call('get', k) end return n",
+	     ":180300");
 	eval("return redis.call('del', redis.call('randomkey'))", ":1");
 	eval("return redis.call('del', redis.call('keys', '*')[1])", ":1");
+	assert_in_range(rig->gateway[0].executor.count.transactions - before, 3, 30);
 	eval("for _, k in pairs(redis.call('keys', 'g*')) do redis.call('del', k) end return "
 	     "redis.call('keys', 'g*')",
 	     "*0");
@@ -365,6 +443,7 @@ static void test_preloaded_scripts(void **state)
 		{ "895b92e1712734e1b464999be23953485475357b", "1 h 9000", "*2 :1 :9000" },
 		{ "81dbecea94d2d10514719b20ed51faf711529d9d", "1 h 1 7000", "*2 :2 :7000" },
 		{ "6aeb97ed6086dcdeafdc6fda3999a0d0e38ec96a", "1 h", "*2 $1 2 :" },
+		{ "a1de965f42e177aa339706bd580f049065eca79a", "1 c 3 0.5", "-ERR" },
 		{ "a1de965f42e177aa339706bd580f049065eca79a", "1 c 3 9", "*2 :3 :9000" },
 		{ "29cc07bd431ccbf64637e5dcb60484560fdfa2da", "1 w 15.5 15 9 1", "*3 :1 :24 :0" },
 		{ "29cc07bd431ccbf64637e5dcb60484560fdfa2da", "1 w 16 16 9 1", "*3 $-1 $2 24 :-1" },
@@ -419,6 +498,11 @@ int main(void)
 		TEST(test_guesses_about_undeclared_keys_leave_no_trace),
 		TEST(test_scripts_that_name_keys_after_a_counter),
 		TEST(test_scripts_during_an_upgrade),
+		TEST(test_eviction_does_not_divide_an_exec),
+		TEST(test_an_acl_change_does_not_divide_an_exec),
+		TEST(test_an_exec_that_runs_out_of_time_changes_nothing),
+		TEST(test_time_advances_between_starts),
+		TEST(test_the_throttle_spares_fast_scripts),
 		TEST(test_key_listings),
 		TEST(test_messages_are_published_once),
 		TEST(test_every_call_is_authorized),
