@@ -15,7 +15,8 @@
 
 static bool is_member(const struct change_goal *goal, const json_t *answer)
 {
-	return members_state_is(members_at(answer, goal->node), CTL_STATE_SERVING);
+	return members_state_is(members_at(answer, goal->node), CTL_STATE_SERVING) &&
+	       members_settled(answer);
 }
 
 /*

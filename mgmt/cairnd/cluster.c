@@ -399,6 +399,19 @@ json_t *cluster_members_json(const struct cluster_look *look)
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
+/* Raft shards change their voters before the view service starts its own change. */
+static bool awaits_shards(const struct cluster_look *look, const struct control_status *s)
+{
+	for (uint8_t n = 0; s->state.engine == ENGINE_RAFT && n < NODES_MAX; n++) {
+		bool leaves = (s->state.node[n].flags & MEMBER_LEAVING) != 0;
+		bool serves = cluster_in(s->state.members, n) && cluster_heard(look, n);
+
+		if (cluster_in(s->conf.voters, n) ? leaves : serves)
+			return true;
+	}
+	return false;
+}
+
 json_t *cluster_json(const struct cluster_look *look)
 {
 	static const struct control_status nothing = { .leader = RAFT_NODE_NONE };
@@ -426,7 +439,7 @@ json_t *cluster_json(const struct cluster_look *look)
 	set(o, "members_wanted", json_integer(raft_bits(expected(m))));
 	set(o, "copies_min", json_integer(m->copies_min));
 	set(o, "unsafe_recoveries", json_integer(m->unsafe));
-	set(o, "changing", json_boolean(s->configuring));
+	set(o, "changing", json_boolean(s->configuring || awaits_shards(look, s)));
 	set(o, "lease_ms", json_integer((json_int_t)(s->lease_left_ns / 1000000)));
 	set(o, "commit", text_u64(s->commit));
 	return o;

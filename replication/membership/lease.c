@@ -299,7 +299,8 @@ void lease_send_end(struct membership *m, struct membership_actions *a)
 	membership_report_encode(m->report_out, &r);
 	if (m->reach != 0)
 		membership_send(a, m->reach, MEMBERSHIP_REPORT, m->report_out,
-				MEMBERSHIP_REPORT_BYTES);
+				MEMBERSHIP_REPORT_BYTES)
+			->index = r.raft_voters;
 }
 
 /* Whatever was promised to the last one is void: it can answer nobody. */

@@ -17,41 +17,34 @@ bool shard_voters_are_followed(const struct membership *m)
 	return m->agreed.engine == ENGINE_RAFT;
 }
 
-/* The newest report of a node that knows every shard's committed configuration, or NULL. */
-static const struct membership_report *newest_report(const struct membership *m)
+/* Whether the node's latest report has every shard's committed configuration. */
+static bool is_informed(const struct membership *m, uint8_t node)
 {
-	const struct membership_report *newest = NULL;
-	uint64_t newest_ns = 0;
+	const struct membership_report *r = &m->last[node];
 
-	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		const struct membership_report *r = &m->last[n];
-
-		if (watch_alive(m, n) && r->epoch >= m->agreed.epoch &&
-		    (r->raft_voters & ~RAFT_VOTERS_REPORTED) && m->peer[n].heard_ns > newest_ns) {
-			newest = r;
-			newest_ns = m->peer[n].heard_ns;
-		}
-	}
-	return newest;
+	return watch_alive(m, node) && (r->flags & REPORT_PROGRESS) &&
+	       r->epoch >= m->agreed.epoch && (r->raft_voters & ~RAFT_VOTERS_REPORTED);
 }
 
 uint8_t shard_voters_next(const struct membership *m, uint8_t wanted)
 {
 	const struct raft_conf *now = raft_conf(m->raft);
-	const struct membership_report *report;
-	uint8_t next, pending;
+	uint8_t next = 0, joined = m->agreed.members, pending;
 
 	if (wanted == now->voters || !shard_voters_are_followed(m))
 		return wanted;
-	report = newest_report(m);
-	if (!report)
-		return now->voters;
-	next = (wanted & report->raft_voters) |
-	       (now->voters & (uint8_t)~wanted & report->raft_nodes);
+	/* A report may be stale, so a voter stays while any report supports it. */
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		if (m->peer[n].joined)
+			joined |= membership_bit(n);
+		if (is_informed(m, n))
+			next |= (wanted & m->last[n].raft_voters) |
+				(now->voters & (uint8_t)~wanted & m->last[n].raft_nodes);
+	}
 	if ((next & ~now->witnesses) == 0)
 		return now->voters;
 	/* With one node added to an odd number, every new majority contains an old one. */
-	pending = wanted & (uint8_t)~next;
+	pending = wanted & joined & (uint8_t)~next;
 	if (pending & now->voters)
 		pending &= now->voters;
 	if (pending != 0 && raft_bits(next) % 2 != 0)

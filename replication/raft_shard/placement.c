@@ -47,20 +47,24 @@ static bool heard_majority(const struct replica *r, uint8_t voters)
 
 /*
  * One more voter does not enlarge the quorum of an even number of voters, so a learner need not
- * catch up first. Returns that learner as a bitmap, or 0.
+ * catch up first. Returns that learner as a bitmap, or 0. All shards should choose the same one, so
+ * they wait for the node that entered the view first.
  */
 static uint8_t tiebreaker(const struct replica *r, uint8_t voters)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 	uint8_t eligible = r->view.may_vote & view_write_set(&r->view) &
 			   shard_connectivity_heard(r) & (uint8_t) ~(voters | rs->stale_disks);
+	uint8_t first = RAFT_NODE_NONE;
 
 	if (raft_bits(voters) % 2 != 0)
 		return 0;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if ((eligible & replica_bit(n)) && raft_can_promote(rs->raft, n))
-			return replica_bit(n);
-	return 0;
+		if ((eligible & replica_bit(n)) &&
+		    (first == RAFT_NODE_NONE || r->view.since[n] < r->view.since[first]))
+			first = n;
+	return first != RAFT_NODE_NONE && raft_can_promote(rs->raft, first) ? replica_bit(first)
+									    : 0;
 }
 
 /*

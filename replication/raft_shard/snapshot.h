@@ -6,14 +6,14 @@
 #include "replication/core/fetch_stream.h"
 #include "replication/core/replica_common.h"
 
-#define BACKLOG_FILTER_BITS 32768u
+#define BACKLOG_FILTER_BITS 131072u
 
 /* The keys of a receiver's unapplied entries (snapshot_backlog.c). */
 struct snapshot_backlog {
 	uint64_t awaited; /* index of the snapshot that replaces the entries; 0: not tracked */
 	bool deferred;	  /* the current walk may have deferred one of the keys */
 	bool superseded;  /* all of the keys have been merged or pruned */
-	uint8_t filter[BACKLOG_FILTER_BITS / 8]; /* Bloom filter with one hash function */
+	uint8_t filter[BACKLOG_FILTER_BITS / 8]; /* Bloom filter */
 };
 
 /*

@@ -10,16 +10,36 @@
 #include "replication/core/crc.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
-static uint32_t filter_bit(const uint8_t *key, uint32_t bytes)
+#define FILTER_HASHES 6u /* 0.1% false positives with 8,192 keys */
+
+static uint32_t next_bit(uint64_t *hash)
 {
-	return crc32c(key, bytes) % BACKLOG_FILTER_BITS;
+	*hash = (*hash + 1) * 0x9e3779b97f4a7c15ull;
+	return (uint32_t)(*hash >> 40) % BACKLOG_FILTER_BITS;
+}
+
+static void add_key(struct snapshot_backlog *b, const struct command *c)
+{
+	uint64_t hash = crc32c(c->key, c->key_bytes);
+
+	for (uint32_t i = 0; i < FILTER_HASHES; i++) {
+		uint32_t bit = next_bit(&hash);
+
+		b->filter[bit / 8] |= (uint8_t)(1u << bit % 8);
+	}
 }
 
 static bool may_name(const struct snapshot_backlog *b, const struct wire_message *copy)
 {
-	uint32_t bit = filter_bit(copy->key, copy->key_bytes);
+	uint64_t hash = crc32c(copy->key, copy->key_bytes);
 
-	return (b->filter[bit / 8] >> bit % 8 & 1) != 0;
+	for (uint32_t i = 0; i < FILTER_HASHES; i++) {
+		uint32_t bit = next_bit(&hash);
+
+		if (!(b->filter[bit / 8] >> bit % 8 & 1))
+			return false;
+	}
+	return true;
 }
 
 void snapshot_backlog_begin(struct replica *r)
@@ -33,14 +53,12 @@ void snapshot_backlog_begin(struct replica *r)
 	for (uint64_t i = shard_recover_index(rs) + 1; i <= raft_last(rs->raft); i++) {
 		struct raft_entry entry;
 		struct command c;
-		uint32_t bit;
 
 		raft_entry(rs->raft, i, &entry);
 		if (entry.kind != RAFT_ENTRY_DATA ||
 		    !shard_apply_decode(entry.data, entry.bytes, &c))
 			continue;
-		bit = filter_bit(c.key, c.key_bytes);
-		b->filter[bit / 8] |= (uint8_t)(1u << bit % 8);
+		add_key(b, &c);
 		b->awaited = rs->restore;
 	}
 }

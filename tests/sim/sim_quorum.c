@@ -154,19 +154,24 @@ static bool can_elect(const struct sim *s, const struct raft_conf *conf, uint8_t
 /* Test whether a shard has added or removed a voter, and the view service has yet to follow. */
 static bool is_ahead(const struct sim *s, const struct raft_conf *shard, uint8_t view_voters)
 {
-	uint8_t leaving = 0;
+	uint8_t leaving = 0, missing;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (s->service.newest.node[n].flags & MEMBER_LEAVING)
 			leaving |= sim_bit(n);
+	/* That excuses no missing voter, except a former tiebreaker or the one that joined early.
+	 */
+	missing = view_voters & (uint8_t) ~(shard->voters | leaving | s->service.newest.shadows);
+	if (raft_bits(missing) > (raft_bits(view_voters) + 1) % 2)
+		return false;
 	return ((shard->voters | shard->voters_old) &
 		~(view_voters | sim_raft_removed_voters(s))) ||
 	       (view_voters & leaving & ~shard->voters);
 }
 
 /*
- * For a majority of the view service's voters. They are excused if the shard can have committed
- * without them, or if they are no majority of newer voters. A shard that lags has no excuse.
+ * For a majority of the view service's voters. They are excused if their damaged disks may have
+ * lost a commit, or if they are no majority of newer voters. A shard that lags has no excuse.
  */
 static bool lacks_shard_quorum(const struct sim *s, uint32_t group, uint8_t nodes)
 {
@@ -174,7 +179,7 @@ static bool lacks_shard_quorum(const struct sim *s, uint32_t group, uint8_t node
 	const struct raft_conf *conf = &newest_log(s, intact, group)->conf;
 
 	return !can_elect(s, conf, nodes) &&
-	       (!is_blocking_set(conf, intact) ||
+	       ((raft_conf_quorum(conf, nodes) && !is_blocking_set(conf, intact)) ||
 		is_ahead(s, conf, newest_log(s, intact, SIM_GROUP_VIEW)->conf.voters));
 }
 

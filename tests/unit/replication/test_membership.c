@@ -915,6 +915,8 @@ static void test_voters_follow_the_shards(void **state)
 	assert_true(rig_until(r, voters_are, 0x7, SECOND));
 
 	add_new_node(r, 3); /* a fourth voter claims no additional fault tolerance */
+	assert_true(rig_until(r, voters_are, 0xf, 2 * SECOND));
+	assert_in_range(r->node[3].joined_ns, 1, r->now_ns);
 	assert_true(rig_until(r, rig_members, 0xf, 2 * SECOND));
 	assert_int_equal(rig_command(r, 0, remove), COMMAND_DONE);
 	rig_run(r, SECOND);

@@ -256,9 +256,25 @@ static void initial_member_keeps_its_vote_until_it_starts(void **state)
 	rig_end();
 }
 
+static void first_node_in_the_view_is_the_tiebreaker(void **state)
+{
+	(void)state;
+	start_cluster(4, 0x3, 0);
+	rig_start(2, 0);
+	rig_start(3, 0);
+	set_view(0x3, 0xc, 0x3);
+	rig.view.since[2] = ++rig.view.epoch;
+	rig.view.may_vote = 0xf;
+	rig_view(&rig.view);
+	rig_run(1000);
+	assert_int_equal(raft_conf(raft(0))->voters, 0xb);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(first_node_in_the_view_is_the_tiebreaker),
 		cmocka_unit_test(witness_does_not_wait_for_another_snapshot),
 		cmocka_unit_test(addition_does_not_wait_for_a_postponed_removal),
 		cmocka_unit_test(tiebreaker_gives_up_its_vote_among_even_voters),
