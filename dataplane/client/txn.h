@@ -59,6 +59,7 @@ struct txn {
 	uint32_t key_count;	 /* 1..TXN_KEYS_MAX */
 	uint64_t timeout_ns;	 /* 0 uses the core's timeout */
 	uint64_t lock_wait_ns;	 /* if not 0, a lock conflict after this time ends as BUSY */
+	uint64_t extension_ns;	 /* added to a nonzero timeout_ns after a lock conflict */
 	uint64_t read_bytes_max; /* limit on the total size of the values read, or 0 for none */
 	uint32_t record_bytes;	 /* txn_record_bytes of the writes if known in advance, or 0 */
 	/*

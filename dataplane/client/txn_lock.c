@@ -69,6 +69,8 @@ static void lock_result(struct txn_job *j, uint32_t index, const struct client_c
 {
 	if (done->status == STATUS_BUSY) {
 		j->conflict = true;
+		if (j->txn->extension_ns != 0)
+			j->deadline_ns = j->started_ns + j->txn->timeout_ns + j->txn->extension_ns;
 		return;
 	}
 	if (done->status == STATUS_OK)

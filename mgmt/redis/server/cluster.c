@@ -107,8 +107,8 @@ void backend_txn(struct backend *b, struct txn *t, bool is_short_read, struct ba
 	if (refresh(b)) {
 		if (b->server != CAIRN_ANY_SERVER)
 			direct_prefer(b->handle[h], (uint32_t)b->node.config->node_id);
-		b->cleanup_ns[h] =
-			max_u64(b->cleanup_ns[h], b->alarms->now_ns + t->timeout_ns + CLEANUP_NS);
+		b->cleanup_ns[h] = max_u64(b->cleanup_ns[h], b->alarms->now_ns + t->timeout_ns +
+								     t->extension_ns + CLEANUP_NS);
 		status = direct_txn(b->handle[h], t, (uintptr_t)w);
 	}
 	submitted(b, h, status, w);

@@ -12,9 +12,10 @@
 #define OLD_NS	     (1000 * ALARM_MS)
 #define PAUSE_NS     (20 * ALARM_MS)
 
-#define LOAD_PER_TIMEOUT (4u << 20) /* a transaction gets one more timeout for this much load */
-#define SMALL_KEYS_MAX	 32u
-#define SMALL_BYTES_MAX	 16384u
+#define LOAD_PER_TIMEOUT   (4u << 20) /* a transaction gets one more timeout for this much load */
+#define CONTENDED_TIMEOUTS 4u	      /* and this many more if it has to wait for a lock */
+#define SMALL_KEYS_MAX	   32u
+#define SMALL_BYTES_MAX	   16384u
 
 /* Fractions of the timeout. */
 #define SHORT_WAIT_DIVISOR   8u	 /* for holds, and for the locks of divisible tasks */
@@ -360,6 +361,8 @@ static void begin(struct batch *b)
 		b->txn.lock_wait_ns = all->timeout_ns / BLOCKED_WAIT_DIVISOR;
 	else if (b->divisible_count == b->task_count)
 		b->txn.lock_wait_ns = all->timeout_ns / SHORT_WAIT_DIVISOR;
+	else
+		b->txn.extension_ns = all->timeout_ns * CONTENDED_TIMEOUTS;
 	b->is_contended = blocked_ns != 0 && b->began_ns - blocked_ns > all->timeout_ns;
 	if (b->is_contended || (all->failed_ns > b->since_ns + all->timeout_ns / 2 &&
 				b->began_ns - all->served_ns > all->timeout_ns / 2))
