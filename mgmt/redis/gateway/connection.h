@@ -41,6 +41,7 @@ struct connection {
 	/* Set by the owner of the socket. */
 	void *owner; /* NULL after connection_close */
 	int fd;
+	size_t (*unread_bytes)(const void *owner); /* input still in the socket; may be NULL */
 	char address[CONNECTION_ADDRESS_BYTES], own_address[CONNECTION_ADDRESS_BYTES];
 
 	struct gateway *gateway;

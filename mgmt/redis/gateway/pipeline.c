@@ -35,6 +35,11 @@ static enum pipeline_lane lane_of(const struct request *r)
 	return reads && r->key_count <= FANOUT_WINDOW ? PIPELINE_SNAPSHOTS : PIPELINE_ALONE;
 }
 
+static size_t unread_bytes(const struct connection *c)
+{
+	return c->owner && c->unread_bytes ? c->unread_bytes(c->owner) : 0;
+}
+
 void pipeline_note_failure(const struct request *r)
 {
 	struct connection *c = r->connection;
@@ -46,18 +51,19 @@ void pipeline_note_failure(const struct request *r)
 		return;
 	c->pipeline.is_broken = true;
 	c->pipeline.skips_waiting = true;
-	c->pipeline.broken_bytes = c->received_bytes;
+	c->pipeline.broken_bytes = c->received_bytes + unread_bytes(c);
 	c->pipeline.broken_ns = g->alarms.now_ns;
 }
 
-/* While there is a backlog, more of the failed pipeline may still be in the socket. */
+/* While there is a backlog, more of the failed pipeline may still be in transit. */
 static bool has_recovered(const struct connection *c)
 {
 	const struct gateway *g = c->gateway;
 	size_t backlog = c->in.bytes - c->in_at + (c->next ? c->next->query_bytes : 0);
 
-	return backlog == 0 || (c->received_bytes - backlog >= c->pipeline.broken_bytes &&
-				g->alarms.now_ns - c->pipeline.broken_ns > g->queues.timeout_ns);
+	return (backlog == 0 && unread_bytes(c) == 0) ||
+	       (c->received_bytes - backlog >= c->pipeline.broken_bytes &&
+		g->alarms.now_ns - c->pipeline.broken_ns > g->queues.timeout_ns);
 }
 
 bool pipeline_skips(const struct request *r)

@@ -27,7 +27,7 @@ struct pipeline {
 
 	bool is_broken;			  /* a write has timed out */
 	bool skips_waiting;		  /* the requests that were waiting then have yet to fail */
-	uint64_t broken_ns, broken_bytes; /* when it did, and the connection's received_bytes */
+	uint64_t broken_ns, broken_bytes; /* when it did, and how much input had arrived */
 };
 
 /* Start the connection's newest request, or leave it to pipeline_run(). */

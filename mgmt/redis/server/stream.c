@@ -7,6 +7,7 @@
 #include <openssl/err.h>
 #include <stdio.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "mgmt/redis/gateway/gateway.h"
@@ -66,6 +67,16 @@ static void name_of(int fd, bool peer, char out[CONNECTION_ADDRESS_BYTES])
 		snprintf(out, CONNECTION_ADDRESS_BYTES, "unix:0");
 }
 
+/* With TLS, the result includes the overhead of the records. */
+static size_t unread_bytes(const void *owner)
+{
+	const struct stream *s = owner;
+	int bytes = 0;
+
+	(void)ioctl(s->fd, FIONREAD, &bytes);
+	return (size_t)bytes + (s->ssl && SSL_has_pending(s->ssl));
+}
+
 struct stream *stream_open(struct gateway *g, int fd, SSL_CTX *context,
 			   enum connection_origin origin)
 {
@@ -83,6 +94,7 @@ struct stream *stream_open(struct gateway *g, int fd, SSL_CTX *context,
 		SSL_CTX_up_ref(context);
 	s->connection = connection_open(g, origin, s);
 	s->connection->fd = fd;
+	s->connection->unread_bytes = unread_bytes;
 	name_of(fd, true, s->connection->address);
 	name_of(fd, false, s->connection->own_address);
 	return s;

@@ -42,6 +42,7 @@ struct batch {
 	size_t value_bytes, load;
 	uint32_t task_count, divisible_count, read_scale;
 	bool reads_values;
+	bool writes_too_much;
 	bool is_contended; /* divisible tasks should continue without a transaction */
 	uint32_t unheld;   /* queues that have yet to pause */
 	uint64_t since_ns; /* of the newest task */
@@ -256,6 +257,7 @@ static enum status decide(struct txn *txn)
 		fits = fits && store_item(e, &g->item, k++);
 	for (struct gate *g = b->gates; g; g = g->next)
 		item_free(&g->item);
+	b->writes_too_much = !fits;
 	return fits ? STATUS_OK : STATUS_TOO_LARGE;
 }
 
@@ -288,10 +290,13 @@ static void finish(struct batch *b, enum outcome outcome)
 	pool_give(&all->pool, b, sizeof(*b));
 }
 
-/* Retry with a higher read limit or, since one task may be the cause, with separate tasks. */
+/*
+ * Retry with a higher read limit or, since one task may be the cause, with separate tasks. The read
+ * limit may be the cause even if decide() has run, because values can grow between attempts.
+ */
 static void retry_refused(struct batch *b, enum outcome outcome)
 {
-	bool reads_more = outcome == OUTCOME_TOO_LARGE && b->reads_values && !b->unrun &&
+	bool reads_more = outcome == OUTCOME_TOO_LARGE && b->reads_values && !b->writes_too_much &&
 			  b->txn.read_bytes_max < READ_BYTES_MAX;
 
 	if (!reads_more && b->task_count == 1)

@@ -331,7 +331,7 @@ static void resume(struct rig *r, struct operation *o)
 		o->is_done |= rng_below(&r->rng, 2);
 		o->not_before_ns = r->now_ns + rng_below(&r->rng, 30) * ALARM_MS;
 		waiter->done(waiter, &(struct cairn_result) { .status = CAIRN_UNKNOWN });
-	} else if (!o->is_done && o->txn && rng_below(&r->rng, 4) == 0) {
+	} else if (!o->is_done && o->txn && (r->aborts_txns || rng_below(&r->rng, 4) == 0)) {
 		decide(r, o->txn); /* an attempt that aborts */
 	} else if (!o->is_done) {
 		execute(r, o);

@@ -292,6 +292,44 @@ static void test_mixed_reads_share_a_snapshot(void **state)
 	assert_int_equal(gateway->executor.count.snapshots, 1);
 }
 
+static void test_a_value_that_grows_between_attempts_divides_nothing(void **state)
+{
+	(void)state;
+	rig->aborts_txns = true;
+	talk(&a, "multi;decr a;strlen large;incr b;exec", QUEUED_2 "+QUEUED");
+	rig_run(rig, 10);
+	talk(&b, "set large @500000", "+OK");
+	rig->aborts_txns = false;
+	hears(&a, "*3 :-1 :500000 :1");
+	assert_split(0, 0);
+}
+
+static size_t socket_bytes;
+
+static size_t unread_bytes(const void *owner)
+{
+	(void)owner;
+	return socket_bytes;
+}
+
+/* The gateway stops reading at PING, which has to wait, so the unlock stays in the socket. */
+static void test_a_timeout_stops_writes_that_are_still_in_the_socket(void **state)
+{
+	struct text unlock = text_of("del lock\r\n");
+
+	(void)state;
+	talk(&a, "set lock 1", "+OK");
+	a.connection->unread_bytes = unread_bytes;
+	socket_bytes = unlock.bytes;
+	rig->updates_end = CAIRN_UNKNOWN;
+	talk(&a, "set value 1;ping", "-UNKNOWN;+PONG");
+	rig->updates_end = CAIRN_OK;
+	socket_bytes = 0;
+	rig_send(&a, unlock);
+	hears(&a, "-TRYAGAIN an earlier");
+	talk(&a, "del lock", ":1");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -315,6 +353,8 @@ int main(void)
 		TEST(test_a_busy_connection_recovers_from_a_timeout),
 		TEST(test_unneeded_values_are_not_read),
 		TEST(test_mixed_reads_share_a_snapshot),
+		TEST(test_a_value_that_grows_between_attempts_divides_nothing),
+		TEST(test_a_timeout_stops_writes_that_are_still_in_the_socket),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
