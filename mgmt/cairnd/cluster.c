@@ -242,13 +242,12 @@ void cluster_other_engine_text(const struct cluster_look *look, char out[PROBLEM
 		 engine_name(look->service->engine), cluster, cluster);
 }
 
-/* witness_state: of one that is heard; who was just added is that before its vote counts. */
+/* The state of a reachable witness. A leaving witness may still have its vote. */
 static const char *witness_state(const struct cluster_look *look, uint8_t node)
 {
-	if (cluster_in(look->service->conf.voters, node))
-		return CTL_NODE_VOTING;
-	return cluster_agreed(look)->node[node].flags & MEMBER_LEAVING ? CTL_NODE_LEAVING
-								       : CTL_NODE_JOINING;
+	if (cluster_agreed(look)->node[node].flags & MEMBER_LEAVING)
+		return CTL_NODE_LEAVING;
+	return cluster_in(look->service->conf.voters, node) ? CTL_NODE_VOTING : CTL_NODE_JOINING;
 }
 
 const char *cluster_node_state(const struct cluster_look *look, uint8_t node)

@@ -422,6 +422,22 @@ static void words_of_the_cluster(void **state)
 	}
 }
 
+static void removed_witness_is_leaving_while_it_votes(void **state)
+{
+	json_t *s;
+
+	(void)state;
+	service.state.engine = service.engine = ENGINE_RAFT;
+	service.state.members = 0x3;
+	service.state.node[2].want = WANT_WITNESS;
+	service.state.node[2].flags = MEMBER_LEAVING;
+	service.conf.voters = 0x7;
+	s = api_status(&view);
+	expect_text(json_array_get(at(s, "members"), 2), "state", "LEAVING");
+	assert_true(json_is_true(at(s, "cluster.changing")));
+	json_decref(s);
+}
+
 /* A node that moved, and one that speaks from where nobody expects it, name both addresses. */
 static void addresses_are_named(void **state)
 {
@@ -908,6 +924,7 @@ int main(void)
 		cmocka_unit_test_setup(warnings_have_their_reasons, make_node),
 		cmocka_unit_test_setup(words_of_the_cluster, make_node),
 		cmocka_unit_test_setup(addresses_are_named, make_node),
+		cmocka_unit_test_setup(removed_witness_is_leaving_while_it_votes, make_node),
 		cmocka_unit_test_setup(a_name_that_is_taken_is_named, make_node),
 		cmocka_unit_test_setup(an_older_dataplane_is_named, make_node),
 		cmocka_unit_test_setup(one_name_for_all, make_node),
