@@ -319,6 +319,7 @@ void sim_raft_look(struct sim *s, uint8_t node, uint32_t group, const struct raf
 	if (raft_commit(r) != m->commit)
 		look_commit(s, node, group, r);
 	m->copies = copies_wanted(s, node, group);
+	sim_voters_check(s, node, group, r, &m->voters_wait);
 }
 
 /* on_vote: R-VOTE-ONCE, over restarts, too. */

@@ -23,6 +23,12 @@ struct sim_log_entry {
 	bool deleted;	  /* as a tombstone */
 };
 
+/* How long a leader has delayed a change of voters, by its own clock. */
+struct sim_voters_wait {
+	uint64_t waited_ns, checked_ns;
+	uint64_t index; /* the wait restarts when this log index changes */
+};
+
 /* What one member has shown and promised. */
 struct sim_raft_member {
 	uint64_t commit, acked; /* acked: to the leader of acked_term */
@@ -31,6 +37,7 @@ struct sim_raft_member {
 		uint64_t index;
 		uint32_t term; /* of the entry there, or of the leader it said so to */
 	} held;
+	struct sim_voters_wait voters_wait;
 	uint8_t copies; /* that its view asked for when its last round ended */
 	uint8_t role;
 	uint64_t vote[SIM_TERMS_KEPT]; /* term << 8 | for whom; 0: none */
@@ -82,6 +89,10 @@ uint32_t sim_raft_key(const struct sim_rafts *rafts, uint32_t group, uint64_t in
 
 /* sim_raft_counts_on: a shard's group that the node is in, as was last committed; 0: none. */
 uint32_t sim_raft_counts_on(const struct sim_rafts *rafts, uint8_t node);
+
+/* sim_voters.c: check R-VOTERS-DUE after a poll iteration of the node. */
+void sim_voters_check(struct sim *s, uint8_t node, uint32_t group, const struct raft *r,
+		      struct sim_voters_wait *wait);
 
 /* Return the nodes that the view service has removed from its voters and not added again. */
 uint8_t sim_raft_removed_voters(const struct sim *s);
