@@ -372,7 +372,7 @@ static struct view_board_health own_health(struct view_service *s)
 		.joined = shards_joined(s->shards),
 		.failed = s->base->failed,
 		.heard = (uint8_t)~0u,
-		.raft_voters = s->base->sb.engine == ENGINE_RAFT ? UINT8_MAX : 0,
+		.voters = VOTER_SUMMARY_EMPTY,
 		.disk_ns = wal_latency_ns(s->log->wal, s->base->now_ns),
 		.rounds = s->base->count.polls,
 		.began = s->began,
@@ -392,7 +392,7 @@ static struct view_board_health own_health(struct view_service *s)
 		h.heard &=
 			replica_heard(r, s->base->now_ns, HEARD_HELLOS * s->base->config.hello_ns);
 		h.raft_nodes |= status.raft_nodes;
-		h.raft_voters &= status.raft_voters | RAFT_VOTERS_REPORTED;
+		voter_summary_add(&h.voters, voter_summary_of(status.raft_voters));
 		h.lacks_vote |= replica_raft(r) && raft_lacks_vote(replica_raft(r));
 		h.stuck |= replica_stuck(r, s->base->config.membership.detect_ns);
 	}
@@ -430,7 +430,6 @@ static void add_worker(struct view_service *s, uint16_t index, struct membership
 	sum->heard &= h->heard;
 	sum->stuck |= h->stuck;
 	sum->raft_nodes |= h->raft_nodes;
-	sum->raft_voters &= h->raft_voters;
 	sum->disk_ns = max_u64(sum->disk_ns, h->disk_ns);
 	sum->progress_count += h->rounds;
 	sum->began += h->began;
@@ -453,6 +452,16 @@ static bool all_told(struct view_service *s)
 	return true;
 }
 
+/* Call after add_worker has read the other workers' health. */
+static uint8_t shard_voters(const struct view_service *s, struct voter_summary sum)
+{
+	if (s->base->sb.engine != ENGINE_RAFT)
+		return 0;
+	for (uint16_t i = 1; i < s->base->config.worker_count; i++)
+		voter_summary_add(&sum, s->heard_of[i].voters);
+	return voter_summary_report(sum) | RAFT_VOTERS_REPORTED;
+}
+
 static void report_health(struct view_service *s)
 {
 	struct view_board_health own = own_health(s);
@@ -467,7 +476,6 @@ static void report_health(struct view_service *s)
 		.heard = own.heard,
 		.stuck = own.stuck,
 		.raft_nodes = own.raft_nodes,
-		.raft_voters = own.raft_voters,
 		.disk_ns = own.disk_ns,
 		.progress_count = own.rounds,
 		.began = own.began,
@@ -484,6 +492,7 @@ static void report_health(struct view_service *s)
 		return;
 	for (uint16_t i = 1; i < s->base->config.worker_count; i++)
 		add_worker(s, i, &sum);
+	sum.raft_voters = shard_voters(s, own.voters);
 	s->health = sum;
 	if (!step(s, &ev))
 		return;

@@ -15,6 +15,7 @@
 #include "dataplane/watch/seqlock.h"
 #include "replication/core/types.h"
 #include "replication/core/view.h"
+#include "replication/membership/voter_summary.h"
 
 /* What all workers of the node are to do. A lease counts in the view of its epoch only. */
 struct view_board_order {
@@ -36,7 +37,8 @@ struct view_board_health {
 	uint32_t epoch;	  /* worker_epoch */
 	uint32_t version; /* of the newest order it has carried out, all of it */
 	bool joined, retired, failed, unverified;
-	uint8_t heard, stuck, raft_nodes, raft_voters; /* as in membership_health */
+	uint8_t heard, stuck, raft_nodes; /* as in membership_health */
+	struct voter_summary voters;
 	uint64_t disk_ns;
 	uint64_t rounds;      /* grows while it goes round */
 	uint64_t began, mark; /* wal_extent: when this life began; now */

@@ -25,6 +25,7 @@ struct view {
 	uint8_t shadows; /* bitmap: acknowledge, copy what they lack */
 	/* Raft engine: data nodes, except learners and nodes that leave or replace another. */
 	uint8_t may_vote;
+	uint8_t drained; /* subset of may_vote: former members outside the write set */
 	/* Of members and shadows; of others the newest that was ever in a write set, 0: none. */
 	uint32_t incarnation[NODES_MAX];
 	/*
@@ -66,7 +67,7 @@ static inline bool view_same(const struct view *a, const struct view *b)
 	       a->witnesses == b->witnesses && a->slow == b->slow && a->homes == b->homes &&
 	       a->read_only == b->read_only && a->copies_min == b->copies_min &&
 	       a->first_disk == b->first_disk && a->versions_above == b->versions_above &&
-	       a->closed == b->closed && a->may_vote == b->may_vote;
+	       a->closed == b->closed && a->may_vote == b->may_vote && a->drained == b->drained;
 }
 
 #endif

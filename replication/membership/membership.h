@@ -155,7 +155,7 @@ struct membership_health {
 	bool unleased;		 /* every worker has taken the newest ACTION_LEASE, and it was 0 */
 	uint8_t heard;		 /* bitmap: nodes heard on every shard lately, by data frames */
 	uint8_t raft_nodes;	 /* bitmap: raft engine: nodes that take part in any raft shard */
-	uint8_t raft_voters;	 /* bitmap: nodes that are known to vote in every Raft shard */
+	uint8_t raft_voters;	 /* bitmap: voters of the Raft shards (voter_summary_report) */
 	uint8_t stuck;		 /* bitmap: nodes an update awaits for longer than detect_ns */
 	bool unverified;	 /* a shard awaits reconciliation (hermes/reconcile.h) */
 	uint64_t disk_ns;	 /* a durable write takes so long, now */

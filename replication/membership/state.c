@@ -157,6 +157,10 @@ void membership_view(const struct membership_state *s, struct view *ret_view)
 			v.may_vote |= membership_bit(n);
 		if (s->node[n].incarnation != 0 && stays)
 			v.homes |= membership_bit(n);
+		/* An incarnation up to the floor belongs to an earlier disk with this node ID. */
+		if (s->node[n].incarnation > s->node[n].floor &&
+		    !(s->node[n].flags & MEMBER_UNCOUNTED))
+			v.drained |= membership_bit(n) & v.may_vote & (uint8_t)~view_write_set(&v);
 	}
 	*ret_view = v;
 }

@@ -82,6 +82,17 @@ static uint8_t surplus_voter(const struct replica *r, uint8_t voters)
 	return 0;
 }
 
+/* Release 0.1.0 removed drained nodes from the shards. Returns those that can be added again. */
+static uint8_t reachable_drained(const struct replica *r)
+{
+	uint8_t nodes = r->view.drained & shard_connectivity_heard(r);
+
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if (r->peers[n].incarnation < r->view.incarnation[n])
+			nodes &= (uint8_t)~replica_bit(n);
+	return nodes;
+}
+
 /*
  * configure: brings those who take part nearer to what the view says. A node becomes a voter only
  * when it is a learner that has the log: one that came back without its disk votes for nobody.
@@ -97,6 +108,7 @@ static bool configure(struct replica *r, struct actions *a)
 	if (v->epoch == 0 || r->limits.old_view || !raft_settled(rs->raft) ||
 	    raft_configuring(rs->raft))
 		return false;
+	want.voters |= reachable_drained(r);
 	for (uint8_t left = want.voters & (uint8_t)~c->voters; left; left &= left - 1) {
 		uint8_t n = (uint8_t)__builtin_ctz(left);
 

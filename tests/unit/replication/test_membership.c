@@ -884,55 +884,9 @@ static void test_weather(void **state)
 	}
 }
 
-static void report_shard_voters(struct rig *r, uint8_t voters)
-{
-	for (uint8_t n = 0; n < RIG_NODES; n++) {
-		r->node[n].raft_nodes = voters;
-		r->node[n].raft_voters = voters | RAFT_VOTERS_REPORTED;
-	}
-}
-
-static void add_new_node(struct rig *r, uint8_t node)
-{
-	rig_new_disk(r, node);
-	rig_start(r, node);
-	assert_int_equal(rig_command(r, 0, add(node)), COMMAND_DONE);
-}
-
-static void test_voters_follow_the_shards(void **state)
-{
-	struct rig *r = rig_create(2, 0, ENGINE_RAFT);
-	struct membership_command remove = { .verb = VERB_REMOVE, .node = 1 };
-
-	(void)state;
-	report_shard_voters(r, 0x3);
-	assert_true(rig_until(r, rig_members, 0x3, 2 * SECOND));
-	add_new_node(r, 2);
-	assert_false(rig_until(r, rig_members, 0x7, 9 * r->config.election_ns));
-	assert_true(rig_until(r, rig_members, 0x7, 2 * SECOND));
-	assert_true(voters_are(r, 0x3));
-	report_shard_voters(r, 0x7);
-	assert_true(rig_until(r, voters_are, 0x7, SECOND));
-
-	add_new_node(r, 3); /* a fourth voter claims no additional fault tolerance */
-	assert_true(rig_until(r, voters_are, 0xf, 2 * SECOND));
-	assert_in_range(r->node[3].joined_ns, 1, r->now_ns);
-	assert_true(rig_until(r, rig_members, 0xf, 2 * SECOND));
-	assert_int_equal(rig_command(r, 0, remove), COMMAND_DONE);
-	rig_run(r, SECOND);
-	assert_true(voters_are(r, 0xf));
-	report_shard_voters(r, 0x5);
-	assert_true(rig_until(r, voters_are, 0x5, SECOND));
-
-	r->node[2].raft_voters = 0; /* release 0.1.0 */
-	assert_true(rig_until(r, voters_are, 0xd, SECOND));
-	rig_destroy(r);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_voters_follow_the_shards),
 		cmocka_unit_test(test_founding),
 		cmocka_unit_test(test_single),
 		cmocka_unit_test(test_member_dies),

@@ -271,9 +271,34 @@ static void first_node_in_the_view_is_the_tiebreaker(void **state)
 	rig_end();
 }
 
+static void drained_node_regains_its_vote(void **state)
+{
+	(void)state;
+	start_cluster(3, 0x7, 0);
+	set_view(0x3, 0, 0x3); /* the effect of a drain under release 0.1.0 */
+	for (uint32_t i = 0; i < 300; i++)
+		put(0, KEYS);
+	rig.view.epoch++;
+	rig.view.homes = rig.view.may_vote = 0x7;
+	rig.view.drained = 0x4;
+	rig.view.incarnation[2] = rig.node[2].incarnation + 1;
+	rig_view(&rig.view);
+	rig_run(1000);
+	assert_int_equal(raft_conf(raft(0))->voters, 0x3); /* an outdated process gets no vote */
+	restart(2);
+	rig_run(2000);
+	assert_int_equal(raft_conf(raft(0))->voters, 0x7);
+	assert_int_equal(rig_value(2, KEYS), 7);
+	rig_crash(0);
+	RUN_UNTIL(rig_leader() == 1);
+	put(1, KEYS + 1);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(drained_node_regains_its_vote),
 		cmocka_unit_test(first_node_in_the_view_is_the_tiebreaker),
 		cmocka_unit_test(witness_does_not_wait_for_another_snapshot),
 		cmocka_unit_test(addition_does_not_wait_for_a_postponed_removal),

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The view service's voters follow those of the Raft shards. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "replication/membership/membership_priv.h"
+#include "replication/membership/voter_summary.h"
+#include "tests/unit/replication/membership_rig.h"
+
+#define SECOND (1000 * RIG_MS)
+
+static bool voters_are(struct rig *r, uint32_t voters)
+{
+	uint8_t leader = rig_leader(r);
+	const struct raft_conf *conf;
+
+	if (leader == RAFT_NODE_NONE)
+		return false;
+	conf = raft_conf(membership_raft(r->node[leader].service));
+	return conf->voters == voters && conf->voters_old == 0 &&
+	       !raft_configuring(membership_raft(r->node[leader].service));
+}
+
+static struct membership_command add(uint8_t node)
+{
+	return (struct membership_command) { .verb = VERB_ADD,
+					     .node = node,
+					     .want = WANT_DATA,
+					     .ip = 0x0a000001u + node,
+					     .name = { 'n', 'e', 'w', (char)('a' + node) } };
+}
+
+static void report_shard_voters(struct rig *r, uint8_t voters)
+{
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		r->node[n].raft_nodes = voters;
+		r->node[n].raft_voters = voters | RAFT_VOTERS_REPORTED;
+	}
+}
+
+static void add_new_node(struct rig *r, uint8_t node)
+{
+	rig_new_disk(r, node);
+	rig_start(r, node);
+	assert_int_equal(rig_command(r, 0, add(node)), COMMAND_DONE);
+}
+
+static void test_voters_follow_the_shards(void **state)
+{
+	struct rig *r = rig_create(2, 0, ENGINE_RAFT);
+	struct membership_command remove = { .verb = VERB_REMOVE, .node = 1 };
+
+	(void)state;
+	report_shard_voters(r, 0x3);
+	assert_true(rig_until(r, rig_members, 0x3, 2 * SECOND));
+	add_new_node(r, 2);
+	assert_false(rig_until(r, rig_members, 0x7, 9 * r->config.election_ns));
+	assert_true(rig_until(r, rig_members, 0x7, 2 * SECOND));
+	assert_true(voters_are(r, 0x3));
+	report_shard_voters(r, 0x7);
+	assert_true(rig_until(r, voters_are, 0x7, SECOND));
+
+	add_new_node(r, 3); /* a fourth voter claims no additional fault tolerance */
+	assert_true(rig_until(r, voters_are, 0xf, 2 * SECOND));
+	assert_in_range(r->node[3].joined_ns, 1, r->now_ns);
+	assert_true(rig_until(r, rig_members, 0xf, 2 * SECOND));
+	assert_int_equal(rig_command(r, 0, remove), COMMAND_DONE);
+	rig_run(r, SECOND);
+	assert_true(voters_are(r, 0xf));
+	report_shard_voters(r, 0x5);
+	assert_true(rig_until(r, voters_are, 0x5, SECOND));
+
+	r->node[2].raft_voters = 0; /* release 0.1.0 */
+	assert_true(rig_until(r, voters_are, 0xd, SECOND));
+	rig_destroy(r);
+}
+
+static void report_three_shards(struct rig *r, uint8_t a, uint8_t b, uint8_t c)
+{
+	struct voter_summary sum = voter_summary_of(a);
+
+	voter_summary_add(&sum, voter_summary_of(b));
+	voter_summary_add(&sum, voter_summary_of(c));
+	report_shard_voters(r, voter_summary_report(sum));
+	rig_run(r, SECOND);
+}
+
+static void test_shards_with_different_tiebreakers(void **state)
+{
+	struct rig *r = rig_create(2, 0, ENGINE_RAFT);
+
+	(void)state;
+	report_shard_voters(r, 0x3);
+	assert_true(rig_until(r, rig_members, 0x3, 2 * SECOND));
+	add_new_node(r, 2);
+	rig_run(r, SECOND);
+	add_new_node(r, 3);
+	report_three_shards(r, 0x7, 0xb, 0x3);
+	assert_true(voters_are(r, 0x3));
+	report_three_shards(r, 0x7, 0xb, 0x7);
+	assert_true(voters_are(r, 0xf));
+	rig_isolate(r, 1, true);
+	rig_run(r, SECOND);
+	add_new_node(r, 4); /* the view service still commits */
+	rig_destroy(r);
+}
+
+static void test_view_names_drained_members(void **state)
+{
+	struct membership_state s = { .engine = ENGINE_RAFT, .epoch = 1, .members = 0x1 };
+	struct view v;
+
+	(void)state;
+	for (uint8_t n = 0; n < 5; n++)
+		s.node[n] = (struct membership_node) { .want = WANT_DATA,
+						       .flags = MEMBER_DRAINED,
+						       .incarnation = 3 };
+	s.node[2].floor = 3;
+	s.node[3].flags |= MEMBER_LEAVING;
+	s.node[4].flags |= MEMBER_UNCOUNTED;
+	membership_view(&s, &v);
+	assert_int_equal(v.drained, 0x2);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_voters_follow_the_shards),
+		cmocka_unit_test(test_shards_with_different_tiebreakers),
+		cmocka_unit_test(test_view_names_drained_members),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
