@@ -86,6 +86,7 @@ unit_tests = [
   {'name': 'base', 'deps': replication_dep},
   {'name': 'crc', 'deps': replication_dep},
   {'name': 'wire', 'deps': replication_dep},
+  {'name': 'edit', 'deps': replication_dep},
   {'name': 'clocks', 'deps': replication_dep},
   {'name': 'pieces', 'deps': replication_dep},
   {'name': 'raft', 'deps': replication_dep, 'rigs': ['raft']},

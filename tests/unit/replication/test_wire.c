@@ -230,6 +230,28 @@ static void raft_headers(void **state)
 	assert_int_equal(wire_header_decode(p, sizeof(p), &out), WIRE_BAD_KIND);
 }
 
+/* An authenticated frame has no checksum, but all other fields are validated in the same way. */
+static void parse_skips_only_the_checksum(void **state)
+{
+	static uint8_t p[FRAME_PAYLOAD_MAX + 1];
+	struct wire_header h;
+
+	(void)state;
+	for (uint32_t at = 0; at < WIRE_HEADER_BYTES; at++)
+		for (uint32_t byte = 0; byte <= UINT8_MAX; byte++) {
+			uint32_t n = build(p);
+			enum wire_verdict unsealed;
+
+			p[at] = (uint8_t)byte;
+			unsealed = wire_header_parse(p, n, &h);
+			wire_seal(p, n);
+			assert_int_equal(unsealed, wire_header_decode(p, n, &h));
+		}
+	assert_int_equal(wire_header_parse(p, build(p), &h), WIRE_OK);
+	assert_int_equal(wire_header_parse(p, WIRE_HEADER_BYTES - 1, &h), WIRE_SHORT);
+	assert_int_equal(wire_header_parse(p, sizeof(p), &h), WIRE_BAD_LENGTH);
+}
+
 /* Every truncation and every flipped bit is refused, and outputs stay untouched. */
 static void damage_is_refused(void **state)
 {
@@ -533,13 +555,21 @@ static void names(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(layout_is_documented), cmocka_unit_test(round_trip),
-		cmocka_unit_test(bodies_have_messages), cmocka_unit_test(references_are_checked),
-		cmocka_unit_test(damage_is_refused),	cmocka_unit_test(raft_headers),
-		cmocka_unit_test(bodies_are_checked),	cmocka_unit_test(lengths_are_checked),
-		cmocka_unit_test(fields_are_checked),	cmocka_unit_test(shared_places),
-		cmocka_unit_test(delv_travels_as_cas),	cmocka_unit_test(slots),
-		cmocka_unit_test(slots_of_all_lengths), cmocka_unit_test(names),
+		cmocka_unit_test(layout_is_documented),
+		cmocka_unit_test(round_trip),
+		cmocka_unit_test(parse_skips_only_the_checksum),
+		cmocka_unit_test(bodies_have_messages),
+		cmocka_unit_test(references_are_checked),
+		cmocka_unit_test(damage_is_refused),
+		cmocka_unit_test(raft_headers),
+		cmocka_unit_test(bodies_are_checked),
+		cmocka_unit_test(lengths_are_checked),
+		cmocka_unit_test(fields_are_checked),
+		cmocka_unit_test(shared_places),
+		cmocka_unit_test(delv_travels_as_cas),
+		cmocka_unit_test(slots),
+		cmocka_unit_test(slots_of_all_lengths),
+		cmocka_unit_test(names),
 	};
 
 	return cmocka_run_group_tests_name("wire", tests, NULL, NULL);
