@@ -34,12 +34,16 @@ import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 LINES_MIN, BRANCHES_MIN = 95.0, 90.0
-MODELS = {'cairn-model': ['again', 'cas', 'tombstone', 'writes'],  # seconds each
+MODELS = {'cairn-model': ['again', 'cas', 'combine_retry', 'combine_exclusive'],  # seconds each
           'cairn-core-model': ['raft_elect', 'raft_grow', 'raft_drift', 'view_restart',
                                'view_drain']}
-UNITS = ['base', 'crc', 'wire', 'session', 'hermes', 'view', 'replica', 'retry', 'raft',
-         'raft_conf', 'raft_crowded', 'raft_wire', 'membership', 'membership_odd', 'raft_shard',
-         'raft_shard_story', 'join', 'session_copy', 'clocks', 'deadlines']
+# Tests outside tests/unit/replication that reach code which needs a worker or a client.
+WORKER_UNITS = ['confirm', 'deadlines', 'feed', 'forged', 'large', 'push', 'scan', 'service',
+                'service_rot', 'service_snapshot', 'service_versions', 'service_workers', 'trace',
+                'txn', 'worker_body', 'worker_life', 'worker_once', 'worker_reserve', 'worker_seal',
+                'worker_txn']
+PROFILES = ['views', 'service', 'raft', 'confirmed', 'edits', 'hot', 'push', 'txn', 'watch',
+            'overlap']
 # A statement that begins with one of these, up to its semicolon.
 NOT_JUDGED = re.compile(r'^\s*(must|must_dbg|_Static_assert)\s*\(')
 
@@ -63,22 +67,26 @@ def run(name, command, build):
 
 def rigs(build, seeds):
     """(name, target, arguments) of every run."""
-    found = [(f'unit {u}', f'tests/test_{u}', []) for u in UNITS]
+    sources = sorted(glob.glob(os.path.join(ROOT, 'tests/unit/replication/test_*.c')))
+    units = [os.path.basename(path)[len('test_'):-len('.c')] for path in sources] + WORKER_UNITS
+    found = [(f'unit {u}', f'tests/test_{u}', ['--sample'] if u == 'membership_rival' else [])
+             for u in units]
     scripts = sorted(glob.glob(os.path.join(ROOT, 'tests/replay/*.txt')))
     found.append(('replay', 'tests/replay/cairn-replay', scripts))
     stories = sorted(glob.glob(os.path.join(ROOT, 'tests/raft/*.txt')))
     found += [(os.path.basename(s), 'tests/raft/cairn-raft-script', [s]) for s in stories]
-    corpus = os.path.join(ROOT, 'tests/fuzz/corpus/wire')
-    found.append(('fuzz wire', 'tests/fuzz/fuzz_wire', [corpus]))
+    found += [(f'fuzz {f}', f'tests/fuzz/fuzz_{f}', [os.path.join(ROOT, 'tests/fuzz/corpus', f)])
+              for f in ('wire', 'raft')]
     if seeds > 0:
-        found.append(('sim', 'tests/sim/cairn-sim', ['--seeds', str(seeds), '--from', '1']))
-        for profile in ('service', 'raft', 'edits'):
+        found.append(('sim disaster', 'tests/sim/cairn-sim', ['--disaster', '--seeds', str(seeds)]))
+        for profile in PROFILES:
             found.append((f'sim {profile}', 'tests/sim/cairn-sim',
-                          ['--profile', profile, '--seeds', str(seeds // 8), '--from', '1']))
-        found.append(('raft fuzz', 'tests/raft/cairn-raft-fuzz', ['--seeds', str(seeds)]))
+                          ['--profile', profile, '--seeds', str(seeds), '--from', '1']))
+        found.append(('raft fuzz', 'tests/raft/cairn-raft-fuzz', ['--seeds', str(30 * seeds)]))
         for program, names in MODELS.items():
             situations = [word for name in names for word in ('--config', name)]
-            found.append((program, f'tests/model/{program}', situations))
+            # A forked job exits without writing its counters.
+            found.append((program, f'tests/model/{program}', ['--jobs', '1'] + situations))
     return [(n, os.path.join(build, t), t, a) for n, t, a in found]
 
 
@@ -142,16 +150,21 @@ def show(name, row):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument('build')
-    parser.add_argument('--seeds', type=int, default=120, help='0: neither simulator nor model')
+    parser.add_argument('--seeds', type=int, default=4, help='seeds for each simulator profile')
+    parser.add_argument('--add', metavar='REGEX',
+                        help='run only the matching rigs, and add to the existing counters')
     parser.add_argument('--missed', action='store_true', help='name lines not reached')
     args = parser.parse_args()
     build = os.path.abspath(args.build)
-    runs = rigs(build, args.seeds)
+    runs = [rig for rig in rigs(build, args.seeds) if re.search(args.add or '', rig[0])]
+    if not runs:
+        parser.error(f'no rig matches {args.add!r}; names look like "unit join" or "sim txn"')
     log(f'building {len(runs)} rigs')
     if not run('build', ['ninja', '-C', build] + sorted({t for _, _, t, _ in runs}), build):
         sys.exit(1)
-    for path in glob.glob(os.path.join(build, '**/*.gcda'), recursive=True):
-        os.unlink(path)
+    if not args.add:
+        for path in glob.glob(os.path.join(build, '**/*.gcda'), recursive=True):
+            os.unlink(path)
     passed = all([run(name, [program] + args, build) for name, program, _, args in runs])
     rows = judge(read_counters(build))
     total = [sum(r[i] for r in rows) for i in range(1, 5)]
