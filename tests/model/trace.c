@@ -18,7 +18,7 @@ struct trace {
 
 static char letter(uint32_t node)
 {
-	return (char)('a' + node);
+	return node < 26 ? (char)('a' + node) : '?'; /* COPIED has no node in its writer field */
 }
 
 static const char *type_name(uint8_t type)

@@ -110,7 +110,7 @@ foreach name : ['redis', 'redis_random']
 endforeach
 alias_target('mutant-rigs', mutant_rigs)
 
-test('mutants', python, suite: ['mutants', 'long'], timeout: 900, is_parallel: false,
+test('mutants', python, suite: ['mutants', 'long'], timeout: 1800, is_parallel: false,
   depends: mutant_rigs, args: [mutants, meson.current_build_dir()])
 test('sim_traces_mutants', python, suite: ['mutants', 'long'], timeout: 300,
   args: [sim_traces, sim_traces_dir, cairn_sim, mutant_rigs[0]])

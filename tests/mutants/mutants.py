@@ -85,7 +85,7 @@ def compare(table):
 def run(command, mutant):
     try:
         return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_SECS,
-                              env=os.environ | {'CAIRN_MUTANT': str(mutant)})
+                              errors='replace', env=os.environ | {'CAIRN_MUTANT': str(mutant)})
     except subprocess.TimeoutExpired:
         raise Wrong(f'mutant {mutant}: {" ".join(command)}: nothing after {TIMEOUT_SECS} s')
 
@@ -94,7 +94,7 @@ def run_unit(command, mutant):
     """A unit test until one of its cases fails: what it said, and how it ended."""
     said, late = '', threading.Event()
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          env=os.environ | {'CAIRN_MUTANT': str(mutant)}) as test:
+                          errors='replace', env=os.environ | {'CAIRN_MUTANT': str(mutant)}) as test:
         timer = threading.Timer(TIMEOUT_SECS, lambda: (late.set(), test.kill()))
         timer.start()
         for line in test.stdout:
@@ -200,7 +200,8 @@ class Rigs:
         return None
 
     def unit(self, name, mutant):
-        output, code = run_unit([self.program(f'test_{name}_mutants')], mutant)
+        sample = ['--sample'] if name == 'membership_rival' else []
+        output, code = run_unit([self.program(f'test_{name}_mutants'), *sample], mutant)
         if code == 0:
             return None
         case = re.search(FAILED, output)

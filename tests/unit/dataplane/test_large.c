@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "dataplane/client/core.h"
+#include "replication/core/pieces.h"
 #include "replication/raft_shard/raft_shard.h"
 #include "storage/body.h"
 #include "tests/unit/dataplane/worker_rig.h"
@@ -437,17 +438,16 @@ static void who_lags_does_without(void **state)
  * Engine raft: a node that lacks many bodies fetches them side by side, and takes the entries in
  * their order as soon as it can. It once took one with each heartbeat.
  */
-static void who_lags_catches_up(void **state)
+static void catch_up(uint32_t bytes)
 {
 	uint64_t since_ns;
 	char key[8];
 
-	(void)state;
 	begin_at(3, ENGINE_RAFT, 16);
 	rig.node[2].net.down = true;
 	for (uint32_t i = 0; i < LAG; i++) {
 		snprintf(key, sizeof(key), "k%u", i);
-		assert_int_equal(put(key, i, 5000), STATUS_OK);
+		assert_int_equal(put(key, i, bytes), STATUS_OK);
 	}
 	rig.node[2].net.down = false;
 	since_ns = rig.now_ns;
@@ -457,9 +457,16 @@ static void who_lags_catches_up(void **state)
 	assert_in_range(rig.now_ns - since_ns, 0, LAG * HEARTBEAT_NS / 4);
 	for (uint32_t i = 0; i < LAG; i++) {
 		snprintf(key, sizeof(key), "k%u", i);
-		expect(2, key, i, 5000);
+		expect(2, key, i, bytes);
 	}
 	end();
+}
+
+static void who_lags_catches_up(void **state)
+{
+	(void)state;
+	catch_up(5000);
+	catch_up(PUSH_BYTES_MAX + 1); /* too large to be sent with its entry */
 }
 
 /*

@@ -9,6 +9,7 @@
 #include "tests/unit/dataplane/service_rig.h"
 
 #include "mgmt/cairnutil/survivor.h"
+#include "replication/raft_shard/raft_shard_priv.h"
 
 #define KEYS	 12u
 #define SETTLE	 (30 * MS)
@@ -164,6 +165,12 @@ static void await_get(uint8_t n, const char *key)
 		assert_true(rig.now_ns < end_ns);
 }
 
+static uint64_t eviction_index(uint8_t n, uint16_t shard)
+{
+	return raft_shard_of(worker_replica(rig.node[n].worker[shard % rig.workers], shard))
+		->dropped;
+}
+
 static void check(const uint8_t left[2], uint32_t count)
 {
 	char key[16], value[64];
@@ -183,6 +190,12 @@ static void check(const uint8_t left[2], uint32_t count)
 		memcpy(value, rig.value, sizeof(value));
 		await_get(left[count - 1], key);
 		assert_string_equal(rig.value, value);
+	}
+	/* Recovery evicts all sessions. The replicas must agree on which retries to refuse. */
+	for (uint16_t shard = 0; shard < SHARDS && rig.engine == ENGINE_RAFT; shard++) {
+		assert_int_not_equal(eviction_index(left[0], shard), 0);
+		assert_int_equal(eviction_index(left[0], shard),
+				 eviction_index(left[count - 1], shard));
 	}
 	fill(left[0], "after");
 	expect_all(left[count - 1], "after");

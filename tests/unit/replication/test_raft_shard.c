@@ -455,6 +455,31 @@ static void last_voter_leaves(void **state)
 	rig_end();
 }
 
+/* A witness alone cannot vote for a shard, so the old data node votes until the new one does. */
+static void last_data_voter_leaves_while_the_witness_stays(void **state)
+{
+	struct view v = { .epoch = 1,
+			  .members = 1,
+			  .witnesses = 4,
+			  .first_disk = true,
+			  .incarnation = { 1, 1, 1 } };
+
+	(void)state;
+	rig_adjust = founding_witness;
+	rig_begin(3, 15, 5);
+	rig_view(&v);
+	rig_run(300);
+	rig_start(1, 0);
+	v.epoch = 2;
+	v.members = 2;
+	rig_view(&v);
+	rig_run(3000);
+	rig_adjust = NULL;
+	assert_int_equal(rig_leader(), 1);
+	assert_int_equal(raft_conf(replica_raft(rig.node[1].r))->voters, 6);
+	rig_end();
+}
+
 /* A witness that the view has let go, and that votes until others can, stays one meanwhile. */
 static void witness_stays_one(void **state)
 {
@@ -944,6 +969,7 @@ int main(void)
 		cmocka_unit_test(witness_comes_back),
 		cmocka_unit_test(no_conf_without_majority),
 		cmocka_unit_test(last_voter_leaves),
+		cmocka_unit_test(last_data_voter_leaves_while_the_witness_stays),
 		cmocka_unit_test(witness_stays_one),
 		cmocka_unit_test(witnesses_vote_in_turn),
 		cmocka_unit_test(empty_disk_is_a_stranger),

@@ -233,7 +233,6 @@ static void waited_for_without_state(void **state)
 	uint8_t l, n;
 	int64_t sum;
 
-	(void)state;
 	first_index = (1ull << 32) - 64;
 	l = leader();
 	n = (uint8_t)((l + 1) % 3);
@@ -246,6 +245,12 @@ static void waited_for_without_state(void **state)
 	first_index = 0;
 	rig.delay_max_us = 6000; /* the copy takes long enough for the node to try again */
 	rig_heal();
+	if (*state) { /* as if a full store had forced the node to prune first */
+		for (uint32_t ms = 0; !raft_shard_of(rig.node[n].r)->receive.active;
+		     ms++, rig_run(1))
+			assert_true(ms < 600);
+		snapshot_merge_set_void(rig.node[n].r);
+	}
 	rig_run(600);
 	assert_int_equal(replica_counters(rig.node[n].r)->resets, 1);
 	assert_int_equal(rig_value(l, COUNTER), sum);
@@ -410,6 +415,7 @@ static void request_below_window_is_dropped(void **state)
 
 int main(void)
 {
+	static bool is_void = true;
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(request_below_window_is_dropped),
 		cmocka_unit_test(a_node_behind_serves_new_clients),
@@ -418,6 +424,7 @@ int main(void)
 		cmocka_unit_test(remade_during_a_copy),
 		cmocka_unit_test(asked_again_after_a_copy),
 		cmocka_unit_test(waited_for_without_state),
+		cmocka_unit_test_prestate(waited_for_without_state, &is_void),
 		cmocka_unit_test(many_programs),
 		cmocka_unit_test(forgotten_before_a_start),
 		cmocka_unit_test(doubt_outlives_its_place),

@@ -108,6 +108,21 @@ static void crash_at_any_record_keeps_keys(void **state)
 	assert_true(voids >= OLD - KEPT);
 }
 
+/* The receiver replays the entries that overlap a snapshot, and must see which keys are newer. */
+static void donor_keeps_tombstones_during_a_snapshot(void **state)
+{
+	(void)state;
+	fall_behind(false);
+	RUN_UNTIL(shard(LEADER)->send.active);
+	rig_pause(AWAY, 50);
+	update(WIRE_DEL, HOT);
+	rig_run(40);
+	assert_true(shard(LEADER)->send.active);
+	assert_true(rig.node[LEADER].present[HOT]);
+	RUN_UNTIL(!rig.node[LEADER].present[HOT]);
+	finish();
+}
+
 static void full_store_prunes_first(void **state)
 {
 	(void)state;
@@ -555,6 +570,7 @@ int main(void)
 		cmocka_unit_test(unsafe_recovery_invents_no_value),
 		cmocka_unit_test(unsafe_recovery_respects_locks),
 		cmocka_unit_test(crash_at_any_record_keeps_keys),
+		cmocka_unit_test(donor_keeps_tombstones_during_a_snapshot),
 		cmocka_unit_test(full_store_prunes_first),
 		cmocka_unit_test(deletes_let_an_oversized_snapshot_fit),
 		cmocka_unit_test(void_receiver_elects_the_next_donor),
