@@ -428,8 +428,10 @@ static void tell_of_clients(void)
 
 	for (uint32_t i = 0; w->log.ring.checkpoint_left < w->log.ring.state_bytes[0] / 2; i++)
 		put_many(i * AT_ONCE, FULL_KEYS / 100, long_value);
-	while (w->log.ring.checkpoint_left != 0)
+	for (uint32_t turns = 0; w->log.ring.checkpoint_left != 0; turns++) {
+		assert_true(turns < 50000);
 		rig_turn(RIG_TURN_NS);
+	}
 }
 
 /*
