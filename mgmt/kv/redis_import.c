@@ -212,6 +212,10 @@ static int fail_incomplete(const struct redis_copy *c)
 	enum cairn_status failure = c->target.failure;
 	int rc = c->link.rc ? c->link.rc : c->target.rc;
 
+	if (failure == CAIRN_NO_SPACE)
+		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0404",
+				 "run cairnctl health to see which, add capacity and import again",
+				 "a node's store or log is nearly full; the import is incomplete");
 	if (c->counts.unknown)
 		return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0408",
 				   "check cairnctl health, then import again",
@@ -220,11 +224,6 @@ static int fail_incomplete(const struct redis_copy *c)
 				   c->counts.unknown);
 	if (kv_signal_caught())
 		return fail_interrupted();
-	if (failure == CAIRN_NO_SPACE)
-		return output_fail(
-			CTL_EXIT_FAILED, "CAIRN-0404",
-			"run cairnctl health to see which, add capacity and import again",
-			"a node's store or log is nearly full; the import is incomplete");
 	if (!rc)
 		rc = output_fail(kv_exit(failure), "CAIRN-0418",
 				 "check cairnctl health, then import again",

@@ -110,7 +110,9 @@ static bool write_done(void *user, const struct kv_record *r, const struct cairn
 
 		redis_entry_mark(e, unknown ? REDIS_UNKNOWN : REDIS_FAILED, "%s",
 				 cairn_status_name(result->status));
-		t->failure = result->status;
+		/* With Raft, writes in flight can time out when the cluster becomes full. */
+		if (t->failure != CAIRN_NO_SPACE)
+			t->failure = result->status;
 	}
 	return t->failure == CAIRN_OK;
 }

@@ -301,7 +301,8 @@ def target_faults(lab, old, _):
             signal_nodes(signal.SIGCONT)
     lab.imports(old.url, verified=1500)
     old.fill(30000)
-    lab.imports(old.url, code=1, says="CAIRN-0404", complete=False)
+    full = lab.imports(old.url, code=None, says="CAIRN-0404", complete=False)
+    expect(full.code == (7 if full.json()["unknown"] else 1), f"wrong exit code: {full}")
 
 
 def test(build, names):
