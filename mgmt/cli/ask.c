@@ -15,11 +15,12 @@
 #include "mgmt/common/place.h"
 #include "replication/core/base.h"
 
-#define ANSWER_MS  3000u
-#define POLL_MS	   5u
-#define RETRY_MS   50u
-#define KNOWS_MS   1000u
-#define COMMAND_MS 10000u
+#define ANSWER_MS      3000u
+#define POLL_MS	       5u
+#define RETRY_MS       50u
+#define RETRY_GRACE_MS 500u
+#define KNOWS_MS       1000u
+#define COMMAND_MS     10000u
 
 const char *ask_text(const json_t *object, const char *name, const char *other)
 {
@@ -394,12 +395,14 @@ static void ask_elsewhere(struct attempt *a, const json_t *sockets, json_t **ans
 }
 
 /*
- * try_long: until it is done, refused, or patience ends; says once what it waits for. A try is not
- * begun when the last one took longer than there is time: cut off, nobody would know its outcome.
+ * Retry until the command is applied or refused, or the timeout expires. An attempt that is cut off
+ * has an unknown outcome. A retry therefore starts only if the previous attempt would fit in the
+ * remaining time, and it may exceed the timeout slightly.
  */
 static int try_long(const struct ctl_call *call, struct attempt *a, json_t **answer,
 		    const char *arguments)
 {
+	const uint64_t end_ms = a->end_ms;
 	json_t *sockets;
 	bool told = false;
 	int rc = ask_sockets(call, &sockets);
@@ -411,8 +414,9 @@ static int try_long(const struct ctl_call *call, struct attempt *a, json_t **ans
 
 		rc = try_once(a, arguments);
 		now_ms = clock_now_ms();
-		if (!not_now(a, rc) || now_ms + (now_ms - began_ms) + RETRY_MS >= a->end_ms)
+		if (!not_now(a, rc) || now_ms + (now_ms - began_ms) + RETRY_MS >= end_ms)
 			break;
+		a->end_ms = end_ms + RETRY_GRACE_MS;
 		if (!told)
 			output_note("not committed yet, retrying: %s",
 				    ask_text(a->error, CTL_FIELD_TEXT, "no response"));
