@@ -174,6 +174,7 @@ static uint32_t segment_of(const struct log *l, uint32_t unit, uint64_t index)
 	const struct ring *ring = &l->ring;
 	uint32_t segment = ring->segment, oldest = ring->below;
 
+	must(segment != 0); /* a key in segment 0 would never be relocated */
 	if (segment - oldest >= SEGMENTS_KNOWN)
 		oldest = segment + 1 - SEGMENTS_KNOWN;
 	while (segment > oldest && index <= ring->last_at[unit][segment % SEGMENTS_KNOWN])
@@ -259,6 +260,7 @@ void compaction_recovered(struct log *l)
 	memset(l->ring.unlogged_of, 0, sizeof(l->ring.unlogged_of));
 	if (wal_segments(l->wal) == 0) /* a format 3 log, which will be migrated */
 		return;
+	compaction_track_segment(l); /* the last segments may have no records */
 	for (uint32_t i = 0; i <= l->base->shard_count; i++)
 		count_state(l, i, state_bytes(l, i));
 	compaction_count_unapplied(l);

@@ -612,11 +612,38 @@ static void skipped_segment_is_tracked(void **state)
 	rig_end();
 }
 
+/* A node restarts with a log whose only segment is empty. Keys written to it must be relocated. */
+static void empty_first_segment_is_tracked(void **state)
+{
+	struct node *node = &rig.node[0];
+
+	(void)state;
+	make_alone();
+	rig_start(0);
+	assert_true(space_begin_segment(&node->worker->log));
+	while (!worker_flush(node->worker, rig.now_ns))
+		blockdev_wait(node->disk);
+	rig_stop(0);
+	rig_start(0);
+	assert_int_equal(wal_segment(worker_wal(node->worker)), 1);
+	assert_int_equal(node->worker->base.count.recovered_records, 0);
+	serve();
+	count_up("early");
+	while (wal_first(worker_wal(node->worker)) < 3)
+		count_up("counter");
+	rig_stop(0);
+	rig_start(0);
+	serve();
+	assert_int_equal(number_at("early"), 1);
+	rig_end();
+}
+
 int main(void)
 {
 	static char raft[] = "raft";
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(skipped_segment_is_tracked),
+		cmocka_unit_test(empty_first_segment_is_tracked),
 		cmocka_unit_test(counters_rest_on_what_was_moved),
 		cmocka_unit_test(a_counter_rests_on_what_goes),
 		cmocka_unit_test(no_state_without_what_it_rests_on),
