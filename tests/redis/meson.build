@@ -14,7 +14,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'failover': [600, true],
     'full_store': [300, true],
     'migration': [600, true],
-    'scripts': [600, true],
+    'lua': [600, true],
     'disconnects': [300, false],
     'threads': [300, false],
     'hostile': [300, false],

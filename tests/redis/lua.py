@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""scripts.py BUILD_DIR: Lua scripts compared with Redis, under contention and at their limits."""
+"""lua.py BUILD_DIR: Lua scripts compared with Redis, under contention and at their limits."""
 import concurrent.futures
 import time
 
