@@ -28,6 +28,11 @@ struct body_fetch {
 
 #define BODY_WANTS   512u
 #define BODY_FETCHES 32u /* at once */
-#define BODY_PIECES  64u /* under way: then no further body is asked for; sockets hold some 180 */
+
+/*
+ * The client starts no further large read while this many fragments are in flight. A socket
+ * buffer holds about 180.
+ */
+#define BODY_PIECES 64u
 
 #endif
