@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/script/runtime.h"
 
+#include <dlfcn.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/auxv.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -14,6 +16,7 @@
 #define STACK_BYTES_MAX (512u << 10) /* a thread's default stack has at least 2 MiB */
 #define TIMER_SIGNAL	SIGVTALRM
 #define SECOND_NS	1000000000u
+#define RETRY_NS	1000000u
 
 /* The header of every allocation. Lua and cjson need only 8-byte alignment. */
 struct block {
@@ -26,6 +29,7 @@ struct runtime {
 	sigjmp_buf exit;
 	volatile sig_atomic_t holds, expired, result;
 	uintptr_t stack_top;
+	uintptr_t linker_start, linker_end; /* the dynamic linker's address range */
 
 	/* A run allocates from the heap. */
 	struct list blocks;
@@ -69,18 +73,6 @@ void runtime_check_stack(void)
 		runtime_abort(RUNTIME_STACK);
 }
 
-static void timer_expired(int signal)
-{
-	struct runtime *r = current;
-
-	(void)signal;
-	if (!r)
-		return;
-	r->expired = true;
-	if (r->holds == 0)
-		runtime_abort(RUNTIME_TIME);
-}
-
 /* Start the timer, or stop it if ns is 0. Returns the time that was left. */
 static uint64_t set_timer(struct runtime *r, uint64_t ns)
 {
@@ -92,19 +84,67 @@ static uint64_t set_timer(struct runtime *r, uint64_t ns)
 	return (uint64_t)old.it_value.tv_sec * SECOND_NS + (uint64_t)old.it_value.tv_nsec;
 }
 
-static bool create_timer(struct runtime *r)
+static void locate_linker(struct runtime *r)
 {
-	/* With SA_NODEFER, a jump out of the handler need not restore the signal mask. */
-	struct sigaction action = { .sa_handler = timer_expired,
-				    .sa_flags = SA_NODEFER | SA_RESTART };
-	struct sigevent event = { .sigev_notify = SIGEV_THREAD_ID, .sigev_signo = TIMER_SIGNAL };
+	struct dl_find_object linker;
+
+	if (_dl_find_object((void *)getauxval(AT_BASE), &linker) != 0)
+		return;
+	r->linker_start = (uintptr_t)linker.dlfo_map_start;
+	r->linker_end = (uintptr_t)linker.dlfo_map_end;
+}
+
+/*
+ * Any first call of a library function may enter the dynamic linker, which marks the thread as a
+ * reader of the symbol tables. A jump would leave that mark set and block dlclose() in other
+ * threads.
+ */
+static bool is_in_linker(const struct runtime *r, const ucontext_t *interrupted)
+{
+#ifdef __aarch64__
+	uintptr_t address = interrupted->uc_mcontext.pc;
+#else
+	uintptr_t address = (uintptr_t)interrupted->uc_mcontext.gregs[REG_RIP];
+#endif
+
+	return address >= r->linker_start && address < r->linker_end;
+}
+
+static void timer_expired(int signal, siginfo_t *info, void *interrupted)
+{
+	struct runtime *r = current;
+
+	(void)signal;
+	(void)info;
+	if (!r)
+		return;
+	r->expired = true;
+	if (r->holds > 0)
+		return;
+	if (!is_in_linker(r, interrupted))
+		runtime_abort(RUNTIME_TIME);
+	set_timer(r, RETRY_NS);
+}
+
+static void unblock_signal(void)
+{
 	sigset_t set;
 
-	event._sigev_un._tid = gettid();
 	sigemptyset(&set);
 	sigaddset(&set, TIMER_SIGNAL);
-	must(sigaction(TIMER_SIGNAL, &action, NULL) == 0);
 	must(pthread_sigmask(SIG_UNBLOCK, &set, NULL) == 0);
+}
+
+static bool create_timer(struct runtime *r)
+{
+	/* The signal is blocked in its handler, so a retry always sees the interrupted code. */
+	struct sigaction action = { .sa_sigaction = timer_expired,
+				    .sa_flags = SA_SIGINFO | SA_RESTART };
+	struct sigevent event = { .sigev_notify = SIGEV_THREAD_ID, .sigev_signo = TIMER_SIGNAL };
+
+	event._sigev_un._tid = gettid();
+	must(sigaction(TIMER_SIGNAL, &action, NULL) == 0);
+	unblock_signal();
 	return timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &r->timer) == 0;
 }
 
@@ -193,6 +233,7 @@ struct runtime *runtime_new(void (*initialize)(void *context), void *context)
 		free(r);
 		return NULL;
 	}
+	locate_linker(r);
 	list_init(&r->blocks);
 	r->holds = 1;
 	current = r;
@@ -231,5 +272,9 @@ enum runtime_result runtime_run(struct runtime *r, struct runtime_budget *budget
 	restore_snapshot(r);
 	budget->spent_ns =
 		budget->cpu_ns - min_u64(set_timer(r, 0), budget->cpu_ns - budget->spent_ns);
+	if (r->expired) {
+		budget->spent_ns = budget->cpu_ns; /* any time left belonged to a retry */
+		unblock_signal();		   /* the handler may not have returned */
+	}
 	return (enum runtime_result)r->result;
 }

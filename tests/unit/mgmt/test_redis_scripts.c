@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_redis_scripts.c: Lua scripts in the in-memory gateway: semantics, sandbox and limits. */
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/auxv.h>
+#include <time.h>
 
 #include <cmocka.h>
 
+#include "mgmt/redis/script/runtime.h"
 #include "tests/unit/mgmt/redis_rig.h"
 
 #define STOPPED	 "-ERR the script was stopped and changed nothing: "
@@ -183,6 +187,46 @@ static void test_the_time_limit(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(slow); i++)
 		eval(slow[i], STOPPED "it used more than 10 ms");
 	check(&a, "get k", "$-1");
+}
+
+static void initialize_nothing(void *context)
+{
+	(void)context;
+}
+
+/* Call the timer's handler as if it had interrupted the dynamic linker, then wait for its retry. */
+static void expire_in_linker(void *returned)
+{
+	ucontext_t interrupted = { 0 };
+	struct sigaction action;
+
+#ifdef __aarch64__
+	interrupted.uc_mcontext.pc = getauxval(AT_BASE) + 4096;
+#else
+	interrupted.uc_mcontext.gregs[REG_RIP] = (greg_t)getauxval(AT_BASE) + 4096;
+#endif
+	sigaction(SIGVTALRM, NULL, &action);
+	sigaddset(&action.sa_mask, SIGVTALRM);
+	pthread_sigmask(SIG_BLOCK, &action.sa_mask, NULL);
+	action.sa_sigaction(SIGVTALRM, NULL, &interrupted);
+	*(bool *)returned = true;
+	pthread_sigmask(SIG_UNBLOCK, &action.sa_mask, NULL);
+	for (clock_t start = clock(); clock() - start < 10 * CLOCKS_PER_SEC;)
+		for (volatile int i = 0; i < 10000000; i++)
+			continue;
+}
+
+static void test_the_time_limit_waits_for_the_dynamic_linker(void **state)
+{
+	struct runtime *r = runtime_new(initialize_nothing, NULL);
+	struct runtime_budget budget = { .cpu_ns = 60000 * ALARM_MS };
+	bool returned = false;
+
+	(void)state;
+	assert_int_equal(runtime_run(r, &budget, expire_in_linker, &returned), RUNTIME_TIME);
+	assert_true(returned);
+	assert_int_equal(budget.spent_ns, budget.cpu_ns);
+	runtime_free(r);
 }
 
 static void test_memory_and_depth_limits(void **state)
@@ -493,6 +537,7 @@ int main(void)
 		TEST(test_the_sandbox),
 		TEST(test_no_state_survives_a_script),
 		TEST(test_the_time_limit),
+		cmocka_unit_test(test_the_time_limit_waits_for_the_dynamic_linker),
 		TEST(test_memory_and_depth_limits),
 		TEST(test_slow_scripts_yield_to_other_clients),
 		TEST(test_guesses_about_undeclared_keys_leave_no_trace),
