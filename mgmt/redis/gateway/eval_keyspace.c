@@ -2,7 +2,7 @@
 #include "mgmt/redis/gateway/eval_keyspace.h"
 
 #include "mgmt/redis/data/keys.h"
-#include "mgmt/redis/gateway/connection.h"
+#include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/gateway/keyspace.h"
 
 /*
@@ -160,10 +160,26 @@ static bool run(struct scope *s, struct request *r, uint64_t random, struct buff
 	return true;
 }
 
+/* The run may have given keys an expiry time in the past. Returns false if the run must end. */
+static bool delete_expired(struct scope *s, int64_t now_ms)
+{
+	for (const struct task_key *k = s->task->keys; k; k = k->next) {
+		if (!k->item || !item_seems_expired(k->item, now_ms))
+			continue;
+		struct item *item = scope_item(s, k->key, true);
+
+		if (!item)
+			return false;
+		item_delete(item);
+	}
+	return true;
+}
+
 bool eval_keyspace_run(struct scope *s, struct request *r, uint64_t random)
 {
 	struct buffer keys = { 0 };
-	bool continues = run(s, r, random, &keys);
+	bool continues =
+		delete_expired(s, r->gateway->alarms.unix_us / 1000) && run(s, r, random, &keys);
 
 	buffer_free(&keys);
 	return continues;

@@ -51,15 +51,21 @@ int globals_compile(lua_State *lua, struct text source, const char *name)
 	return LUA_ERRSYNTAX;
 }
 
+/* Return nil and the error on top of the stack. */
+static int fail_load(lua_State *lua)
+{
+	lua_pushnil(lua);
+	lua_insert(lua, -2);
+	return 2;
+}
+
 static int load_string(lua_State *lua)
 {
 	const char *source = luaL_checkstring(lua, 1);
 
 	if (globals_compile(lua, convert_text(lua, 1), luaL_optstring(lua, 2, source)) == 0)
 		return 1;
-	lua_pushnil(lua);
-	lua_insert(lua, -2);
-	return 2;
+	return fail_load(lua);
 }
 
 /* Collect the source first, so that no Lua code runs inside the parser. */
@@ -67,10 +73,20 @@ static int load_from_reader(lua_State *lua)
 {
 	luaL_checktype(lua, 1, LUA_TFUNCTION);
 	lua_settop(lua, 2);
+	lua_pushcfunction(lua, globals_check_error);
 	lua_pushliteral(lua, "");
 	for (;;) {
 		lua_pushvalue(lua, 1);
-		lua_call(lua, 0, 1);
+		int status = lua_pcall(lua, 0, 1, 3);
+
+		if (status == LUA_ERRERR)
+			runtime_abort(RUNTIME_STACK);
+		if (status != 0)
+			return fail_load(lua);
+		if (!lua_isnil(lua, -1) && !lua_isstring(lua, -1)) {
+			lua_pushliteral(lua, "reader function must return a string");
+			return fail_load(lua);
+		}
 		if (convert_text(lua, -1).bytes == 0)
 			break;
 		lua_concat(lua, 2);

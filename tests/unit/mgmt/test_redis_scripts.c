@@ -129,6 +129,8 @@ static void test_an_error_keeps_earlier_writes(void **state)
 	     "-ERR value is not an integer or out of range script: ");
 	eval("redis.call('append', 'k', 'y') error('stack overflow')", "-ERR user_script:1: stack");
 	check(&b, "get k", "$2 xy");
+	eval("return select(2, load(function() error('x', 0) end))", "$1 x ");
+	eval("return select(2, load(function() return {} end))", "$36 reader function must");
 	eval("error({})", "-ERR unknown error");
 	eval("return select(2, pcall(redis.call, 'incr', 'k'))", "$43 ERR value is not");
 	eval("return redis.pcall('lpush', 'k', 1)", "-ERR Unknown Redis command");
@@ -239,6 +241,7 @@ static void test_memory_and_depth_limits(void **state)
 	eval("local s = 'xyz' for i = 1, 22 do s = s .. s end pcall(cjson.encode, s)",
 	     STOPPED "it used more than 64 MiB");
 	exceeds_limit("f()", STOPPED "stack overflow");
+	exceeds_limit("load(f)", STOPPED "stack overflow");
 	exceeds_limit("pcall(f)", STOPPED "stack overflow");
 	exceeds_limit("coroutine.wrap(f)()", STOPPED "stack overflow");
 	exceeds_limit("string.gsub('a', 'a', f)", STOPPED "stack overflow");
@@ -425,6 +428,10 @@ static void test_key_listings(void **state)
 	eval("return redis.call('scan', 0, 'type', 'hash')", "*2 $1 0 *1 $1 h ");
 	eval("redis.call('flushall') return redis.call('dbsize')", ":0");
 	check(&b, "get t", "$-1");
+	check(&a, "set k v", "+OK");
+	eval("redis.call('pexpireat', 'k', 1) redis.call('set', 'new', 1, 'pxat', 1) return "
+	     "redis.call('keys', '*')",
+	     "*0");
 }
 
 static void test_messages_are_published_once(void **state)
