@@ -447,7 +447,7 @@ def slow(rig, node, begin):
     rig.marks["slow_end"] = time.monotonic_ns()
 
 
-@fault_class("slow", timers=SLOW)
+@fault_class("slow", timers=SLOW, isolated=True)
 def slow_link(rig):
     """Every frame of one member takes 40 to 50 ms: some 100 x longer."""
     member = rig.member()
@@ -456,26 +456,26 @@ def slow_link(rig):
 
 # ---- disk ----
 
-@fault_class("slow", short=True, timers=SLOW)
+@fault_class("slow", short=True, timers=SLOW, isolated=True)
 def slow_disk(rig):
     """One member's dataplane gets 10 disk writes a second from the kernel (cgroup): 100 ms each,
     some 100 x longer than in a loaded lab."""
     member = rig.member()
-    slow(rig, member, lambda: note(f"  {rig.slow_disk(member, 10)}"))
+    slow(rig, member, lambda: rig.slow_disk(member, 10))
 
 
-@fault_class("slow", timers=SLOW)
+@fault_class("slow", timers=SLOW, isolated=True)
 def slow_disk_leader(rig):
     leader = rig.view_leader()
-    slow(rig, leader, lambda: note(f"  {rig.slow_disk(leader, 10)}"))
+    slow(rig, leader, lambda: rig.slow_disk(leader, 10))
 
 
-@fault_class("slow", timers=SLOW)
+@fault_class("slow", timers=SLOW, isolated=True)
 def slow_disk_shard_leader(rig):
     if rig.engine != "raft":
         raise Skipped("of the raft engine only")
     leader = rig.shard_leader()
-    slow(rig, leader, lambda: note(f"  {rig.slow_disk(leader, 10)}"))
+    slow(rig, leader, lambda: rig.slow_disk(leader, 10))
 
 
 def on_own_file_system(rig, node):

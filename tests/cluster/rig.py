@@ -5,6 +5,7 @@ A run: lab up; clients (cairn-recorder) on all nodes; a fault; healing; the clus
 every key read at every node; all of it one history for cairn-check, and, besides, every
 acknowledged write must be there: no key at any node older than what was acknowledged for it."""
 import bisect
+import contextlib
 import fcntl
 import filecmp
 import json
@@ -19,6 +20,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
+from isolation import isolate, limit_writes  # noqa: E402
 from lab import Failed, Lab, Result, Skipped, expect, note, until, version  # noqa: E402
 from load import Load  # noqa: E402
 
@@ -50,15 +52,17 @@ class Rig(Lab):
 
     SLOTS, PINNED, READERS = 6, 2, 2
 
-    def __init__(self, build, nodes=3, engine="hermes", witnesses=0, seed=1, up=(), timers=None):
+    def __init__(self, build, nodes=3, engine="hermes", witnesses=0, seed=1, up=(), timers=None,
+                 isolated=False):
         super().__init__(build)
         self.nodes_count, self.engine, self.witnesses = nodes, engine, witnesses
-        self.seed, self.up_options = seed, list(up)
+        self.seed, self.up_options, self.isolated = seed, list(up), isolated
         self.other_timers = {name: int(value) for name, value in (timers or {}).items()}
         self.recorder_path = os.path.join(os.path.abspath(build), "tests", "cluster",
                                           "cairn-recorder")
         self.load, self.parts = None, []
-        self.stopped, self.cgroups, self.mounts = set(), [], []
+        self.stopped, self.mounts = set(), []
+        self.throttles = contextlib.ExitStack()
         self.new_nodes, self.gone_nodes = [], set()
         self.marks = {}  # name -> monotonic ns
         self.first_pids = {}  # as pids(), when the lab was new
@@ -75,10 +79,8 @@ class Rig(Lab):
                 child.wait()
         finally:
             self.end_lab_first()
-            try:
-                super().__exit__(kind, value, trace)
-            finally:
-                self.remove_cgroups()
+            self.resources.push(self.throttles)
+            super().__exit__(kind, value, trace)
 
     def end_lab_first(self):
         """Before the folder is removed: nothing may be mounted in it, and nobody use the mount."""
@@ -98,7 +100,10 @@ class Rig(Lab):
         return self.has("cluster info")
 
     def start_lab(self):
-        args = ["--nodes", self.nodes_count, "--wal-bytes", "512MiB", "--keys", 20000]
+        if self.isolated:
+            isolate(self)
+        args = ["--nodes", self.nodes_count, "--keys", 20000,
+                "--wal-bytes", "128MiB" if self.isolated else "512MiB"]
         if self.engine != "hermes":
             if not self.has("lab up", "engine"):
                 raise Skipped("lab up has no --engine")
@@ -516,7 +521,7 @@ class Rig(Lab):
 
     def heal(self):
         self.heal_processes()
-        self.remove_cgroups()
+        self.throttles.close()
         self.fault("off")
         self.partition("off")
 
@@ -524,26 +529,8 @@ class Rig(Lab):
 
     def slow_disk(self, node, writes_a_second):
         """The kernel's own limit, on this node's dataplane alone: cgroup v1 blkio or v2 io."""
-        stat = os.stat(self.dir)
-        device = f"{os.major(stat.st_dev)}:{os.minor(stat.st_dev)}"
         pid = self.own(self.pids()["cairn-dataplane", node])
-        name = f"cairn-cluster-{os.getpid()}-{len(self.cgroups)}"
-        for root, file, text in (
-                ("/sys/fs/cgroup/blkio", "blkio.throttle.write_iops_device",
-                 f"{device} {writes_a_second}"),
-                ("/sys/fs/cgroup", "io.max", f"{device} wiops={writes_a_second}")):
-            path = os.path.join(root, name)
-            try:
-                os.mkdir(path)
-                self.cgroups.append((root, path))
-                with open(os.path.join(path, file), "w") as f:
-                    f.write(text)
-                with open(os.path.join(path, "cgroup.procs"), "w") as f:
-                    f.write(str(pid))
-                return file
-            except OSError:
-                continue
-        raise Skipped("no cgroup that limits writes here")
+        self.throttles.enter_context(limit_writes([pid], self.dir, writes_a_second))
 
     def shut_file_system(self, path):
         """From now on every access to this ext4 fails (EXT4_IOC_SHUTDOWN, nothing flushed)."""
@@ -564,19 +551,6 @@ class Rig(Lab):
         for path in self.mounts:
             subprocess.run(["umount", "-l", path], check=False)
         self.mounts.clear()
-
-    def remove_cgroups(self):
-        for root, path in self.cgroups:
-            try:
-                with open(os.path.join(path, "cgroup.procs")) as f:
-                    inside = f.read().split()
-                for pid in inside:
-                    with open(os.path.join(root, "cgroup.procs"), "w") as f:
-                        f.write(pid)
-                os.rmdir(path)
-            except OSError:
-                pass
-        self.cgroups = [c for c in self.cgroups if os.path.isdir(c[1])]
 
 
 def percentile(values, percent):

@@ -4,8 +4,10 @@
 damages, cuts and replays frames; a node cut off by a partition; nothing is lost or made up. A slow
 network is named as what writes wait for."""
 import re
-import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
+from isolation import isolate
 from lab import ENGINE, Lab, dpkg_records, expect, main, note, until
 
 FAULTS = "seed=11,drop=2%,dup=2%,delay=5%,hold=50-1000,corrupt=1%,truncate=1%,replay=1%"
@@ -54,22 +56,30 @@ def partition(lab):
         expect(out == "after\n", f"node {node} after the partition: {out!r}")
 
 
+def write_until(lab, done):
+    while not done.is_set():
+        lab.ctl("kv", "import", "-", "--retry", "--window", 1, code=0,
+                data="".join(f"slow{i}\t{i}\n" for i in range(100)))
+
+
 def slow_network(lab):
     """`latency` says what writes wait for: here the network of node 2, with raft that of all, since
     two of three are enough there."""
-    slow = "delay=100%,hold=3000-4000"
+    slow = "delay=100%,hold=9000-10000"
     lab.ctl("lab", "fault", slow if ENGINE == "raft" else slow + ",port=2", code=0)
-    writer = lab.spawn("kv", "import", "-", "--retry", "--window", 1, stdin=subprocess.PIPE,
-                       stdout=subprocess.DEVNULL, text=True)
-    writer.stdin.write("".join(f"slow{i}\t{i}\n" for i in range(400)))
-    writer.stdin.close()
-    until(lambda: lab.ctl("kv", "get", "slow0").code == 0, 20, "writes go on")
-    seen = lab.ctl("latency", "-o", "json", code=0).json()
+    done = threading.Event()
+    with ThreadPoolExecutor() as pool:
+        writer = pool.submit(write_until, lab, done)
+        try:
+            until(lambda: lab.ctl("kv", "get", "slow0").code == 0, 20, "writes go on")
+            seen = lab.ctl("latency", "-o", "json", code=0).json()
+        finally:
+            done.set()
+        writer.result()
     verdict = seen["verdict"]
     note(f"a slow network: {verdict}")
-    expect(not seen["since_start"] and verdict["cause"] == "network" and verdict["us"] > 5000 and
+    expect(not seen["since_start"] and verdict["cause"] == "network" and verdict["us"] > 15000 and
            (ENGINE == "raft" or 2 in (verdict["at"], verdict["node"])), f"{seen}")
-    expect(writer.wait(60) == 0, "all written")
     lab.ctl("lab", "fault", "off", code=0)
 
 
@@ -91,6 +101,7 @@ def increments(lab):
 def test(build, _args):
     records = dpkg_records(20000)
     with Lab(build) as lab:
+        isolate(lab)
         lab.up("--shards", 2)
         import_under_faults(lab, records)
         partition(lab)

@@ -6,6 +6,7 @@ Whatever clients do through it is recorded, and must be linearizable in the end.
 Every test is a program: TEST BUILD_DIR [ARGS]. Exit 0 passed, 1 failed, 77 skipped. Nothing here
 uses a fixed port, kills by name, or sleeps instead of waiting for a condition.
 """
+import contextlib
 import glob
 import json
 import os
@@ -86,6 +87,7 @@ class Lab:
         self.env.pop("CAIRN_ENDPOINTS", None)
         self.env.pop("CAIRN_SOCKET", None)
         self.children = []
+        self.resources = contextlib.ExitStack()  # released after all processes have exited
         self.kept = None  # the folder of what a failed test leaves behind
         self.check_path = os.path.join(os.path.abspath(build), "tests", "check", "cairn-check")
         self.histories = {}  # lab folder -> what every kv command asked and was answered there
@@ -110,6 +112,7 @@ class Lab:
             if kind is None:
                 self.judge_all()
         finally:
+            self.resources.close()
             shutil.rmtree(self.tmp, ignore_errors=True)
         if crash:
             raise crash

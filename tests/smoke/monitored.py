@@ -17,6 +17,7 @@ import threading
 import time
 
 from browser import Browser
+from isolation import isolate, limit_cpu, limit_writes
 from lab import Lab, Skipped, expect, main, note, spent_ns, until
 from remote import play_parts
 
@@ -78,26 +79,8 @@ class Watched(Lab):
         child.kill()
         child.wait()
 
-    @contextlib.contextmanager
-    def limited(self, node, *ways):
-        """Both processes of a node in a cgroup: by the first (root, settings) that works."""
-        pids = [self.pid(program, node) for program in ("cairnd", "cairn-dataplane")]
-        for root, settings in ways:
-            group = os.path.join(root, f"cairn-smoke-{os.getpid()}")
-            if not os.path.exists(os.path.join(root, "cgroup.procs")):
-                continue
-            os.mkdir(group)
-            try:
-                if all(os.path.exists(os.path.join(group, file)) for file in settings):
-                    for file, text in settings.items():
-                        write(group, file, text)
-                    for pid in pids:
-                        write(group, "cgroup.procs", pid)
-                    yield
-                    return
-            finally:
-                until(lambda r=root, g=group: empty(r, g), 30, "the cgroup is empty")
-        raise Skipped(f"no cgroup has one of {ways}")
+    def node_pids(self, node):
+        return [self.pid(program, node) for program in ("cairnd", "cairn-dataplane")]
 
     def pictures(self, name):
         folder = os.environ.get("CAIRN_PICTURES")
@@ -110,20 +93,6 @@ class Watched(Lab):
                 f"the page fits a window {width} wide")
             if folder:
                 self.browser.picture(os.path.join(folder, f"{name}-{width}.png"))
-
-
-def write(folder, name, text):
-    with open(os.path.join(folder, name), "w") as f:
-        f.write(str(text))
-
-
-def empty(root, group):
-    with contextlib.suppress(OSError):
-        with open(os.path.join(group, "cgroup.procs")) as f:
-            for pid in f.read().split():
-                write(root, "cgroup.procs", pid)
-        os.rmdir(group)
-    return not os.path.exists(group)
 
 
 def scraped(lab):
@@ -211,11 +180,7 @@ def writing(lab, node, rate=300):
 
 
 def disk(lab):
-    number = os.stat(lab.dir).st_dev
-    device = f"{os.major(number)}:{os.minor(number)}"
-    with writing(lab, 1), lab.limited(
-            1, ("/sys/fs/cgroup/blkio", {"blkio.throttle.write_iops_device": f"{device} 40"}),
-            ("/sys/fs/cgroup", {"io.max": f"{device} wiops=40"})):
+    with writing(lab, 1), limit_writes(lab.node_pids(1), lab.dir, 40):
         named(lab, 1, "disk", "CairnDiskSlow", "the disk of node1 is slow")
 
 
@@ -227,11 +192,9 @@ def link(lab):
 
 
 def processor(lab):
-    """A twentieth of one, in slices: enough to stay a member."""
-    v1, v2 = "/sys/fs/cgroup/cpu", "/sys/fs/cgroup"
-    with writing(lab, 1, "2k"), lab.limited(
-            1, (v1, {"cpu.cfs_period_us": 20000, "cpu.cfs_quota_us": 1000}),
-            (v2, {"cpu.max": "1000 20000"})):
+    """With 2.5% of a CPU, the node stays a member but waits for about 85% of the time. That is
+    well above the 50% at which it counts as starved."""
+    with writing(lab, 1, "2k"), limit_cpu(lab.node_pids(1), 1000, 40000):
         named(lab, 1, "processor", "CairnProcessorStarved", "node1 is starved of CPU time")
 
 
@@ -301,6 +264,8 @@ def cost(lab, turns=20, seconds=2):
 
 def test(build, args):
     with Watched(build) as lab:
+        if "cost" not in args:
+            isolate(lab)
         lab.up("--keys", 50000, "--wal-bytes", "256MiB" if "cost" in args else "32MiB")
         lab.serving()
         lab.targets = lab.description()["metrics"]
