@@ -12,23 +12,52 @@ function same($actual, $expected)
 		throw new Exception(json_encode($actual) . " instead of " . json_encode($expected));
 }
 
-// Starts a process that makes `$count` requests, each of which increments a session variable.
-function requests($address, $count, ...$settings)
+// Starts session.php. Returns the process, its input and its output.
+function start_requests($address, $count, ...$settings)
 {
-	$code = 'ob_start(); for ($i = 0; $i < $argv[1]; $i++) { session_id("visitor"); session_start();
-		$_SESSION["n"] = ($_SESSION["n"] ?? 0) + 1; session_write_close(); } echo $_SESSION["n"];';
-	return popen(implode(" ", array_map("escapeshellarg", [
-		PHP_BINARY, "-dsession.save_handler=redis", "-dsession.save_path=tcp://$address",
-		"-dredis.session.locking_enabled=1", ...$settings, "-r", $code, $count])), "r");
+	$process = proc_open([PHP_BINARY, "-dsession.save_handler=redis", "-dsession.save_path=tcp://$address",
+			      "-dredis.session.locking_enabled=1", ...$settings, __DIR__ . "/session.php", $count],
+			     [["pipe", "r"], ["pipe", "w"]], $pipes);
+	return [$process, ...$pipes];
+}
+
+// Lets the processes finish and returns the values that they saved, in ascending order.
+function saved_by(...$running)
+{
+	$saved = [];
+	foreach ($running as [, $input])
+		fclose($input);
+	foreach ($running as [$process, , $output]) {
+		preg_match_all('/^saved (\d+)$/m', stream_get_contents($output), $found);
+		same(proc_close($process), 0);
+		array_push($saved, ...array_map("intval", $found[1]));
+	}
+	sort($saved);
+	return $saved;
 }
 
 function sessions()
 {
 	foreach (ADDRESSES as $i => $address)
-		same((int)fgets(requests($address, 1)), $i + 1);
-	// By default, a request that cannot get the lock soon continues without it.
-	$running = array_map(fn($a) => requests($a, 30, "-dredis.session.lock_retries=-1"), ADDRESSES);
-	same(max(array_map(fn($output) => (int)fgets($output), $running)), 93);
+		same(saved_by(start_requests($address, 1)), [$i + 1]);
+
+	// The lock excludes requests at every gateway.
+	[, , $output] = $holder = start_requests(ADDRESSES[0], 1);
+	same(fgets($output), "locked\n");
+	foreach (ADDRESSES as $address)
+		same(saved_by(start_requests($address, 1)), []);
+	same(saved_by($holder), [4]);
+
+	// With the defaults, the number of requests that get the lock depends on timing, also on Redis.
+	// Each of those must be saved exactly once, and the lock must be free afterwards.
+	$concurrently = fn(...$settings) => saved_by(
+		...array_map(fn($address) => start_requests($address, 30, ...$settings), ADDRESSES));
+	$saved = $concurrently();
+	$last = 4 + count($saved);
+	same($saved, range(5, $last));
+	same(saved_by(start_requests(ADDRESSES[0], 1)), [++$last]);
+
+	same($concurrently("-dredis.session.lock_retries=-1"), range($last + 1, $last + 90));
 }
 
 function manager($gateway, $client = "phpredis")
