@@ -502,11 +502,19 @@ static void *server_thread(void *argument)
 	return NULL;
 }
 
+static void server_stop(const struct server *s, pthread_t thread)
+{
+	struct sockaddr_in to = { 0 };
+	socklen_t size = sizeof(to);
+
+	assert_int_equal(getsockname(s->fd, (struct sockaddr *)&to, &size), 0);
+	sendto(s->fd, "quit", 4, 0, (struct sockaddr *)&to, size);
+	pthread_join(thread, NULL);
+}
+
 static void test_persist(void **state)
 {
 	struct cairn_result r;
-	struct sockaddr_in to;
-	socklen_t size = sizeof(to);
 	struct server s;
 	pthread_t thread;
 	struct cairn *c;
@@ -517,9 +525,7 @@ static void test_persist(void **state)
 	assert_int_equal(pthread_create(&thread, NULL, server_thread, &s), 0);
 	assert_int_equal(cairn_persist(c, cairn_text("a"), &r), CAIRN_OK);
 	assert_int_equal(cairn_keep(c, cairn_text("b"), &r), CAIRN_OK);
-	assert_int_equal(getsockname(s.fd, (struct sockaddr *)&to, &size), 0);
-	sendto(cairn_fd(c), "quit", 4, 0, (struct sockaddr *)&to, size);
-	pthread_join(thread, NULL);
+	server_stop(&s, thread);
 	/* The test server stores each EDIT verbatim. Both must clear only the TTL. */
 	for (uint32_t i = 0; i < 2; i++) {
 		uint8_t expected[EDIT_HEAD_BYTES];
@@ -538,8 +544,6 @@ static void test_blocking(void **state)
 	struct cairn_op op = { .kind = CAIRN_PUT, .key = cairn_text("async"), .tag = 7 };
 	struct cairn_result r;
 	struct server s;
-	struct sockaddr_in to;
-	socklen_t size = sizeof(to);
 	pthread_t thread;
 	struct cairn *c;
 
@@ -582,9 +586,7 @@ static void test_blocking(void **state)
 	assert_int_equal(cairn_poll(c, &r, 1), 1);
 	assert_int_equal(r.tag, 7);
 	assert_int_equal(r.status, CAIRN_OK);
-	assert_int_equal(getsockname(s.fd, (struct sockaddr *)&to, &size), 0);
-	sendto(cairn_fd(c), "quit", 4, 0, (struct sockaddr *)&to, size);
-	pthread_join(thread, NULL);
+	server_stop(&s, thread);
 	cairn_close(c);
 	close(s.fd);
 }
@@ -713,16 +715,6 @@ static void scan_keys(struct server *s)
 	add_record(s, 6, "a6", true, true);
 	add_record(s, 7, "a7", false, true);
 	add_record(s, 8, "b8", true, false);
-}
-
-static void server_stop(const struct server *s, pthread_t thread)
-{
-	struct sockaddr_in to = { 0 };
-	socklen_t size = sizeof(to);
-
-	assert_int_equal(getsockname(s->fd, (struct sockaddr *)&to, &size), 0);
-	sendto(s->fd, "quit", 4, 0, (struct sockaddr *)&to, size);
-	pthread_join(thread, NULL);
 }
 
 static void server_end(const struct server *s, pthread_t thread)

@@ -751,3 +751,24 @@ bool rig_leased(struct rig *r, uint32_t nodes)
 			return false;
 	return true;
 }
+
+bool rig_voters(struct rig *r, uint32_t voters)
+{
+	uint8_t leader = rig_leader(r);
+	const struct raft_conf *conf;
+
+	if (leader == RAFT_NODE_NONE)
+		return false;
+	conf = raft_conf(membership_raft(r->node[leader].service));
+	return conf->voters == voters && conf->voters_old == 0 &&
+	       !raft_configuring(membership_raft(r->node[leader].service));
+}
+
+struct membership_command rig_add_command(uint8_t node, enum membership_want want)
+{
+	return (struct membership_command) { .verb = VERB_ADD,
+					     .node = node,
+					     .want = (uint8_t)want,
+					     .ip = 0x0a000001u + node,
+					     .name = { 'n', 'e', 'w', (char)('a' + node) } };
+}

@@ -142,12 +142,15 @@ void rig_isolate(struct rig *r, uint8_t node, bool is_cut);
 void rig_ask(struct rig *r, uint8_t node, const struct membership_command *c);
 uint8_t rig_command(struct rig *r, uint8_t node, struct membership_command c);
 
+struct membership_command rig_add_command(uint8_t node, enum membership_want want);
+
 uint8_t rig_leader(const struct rig *r); /* RAFT_NODE_NONE: none */
 const struct membership_state *rig_newest(const struct rig *r);
 
 /* Conditions. members: exactly these, installed by all of them. led: some leader. */
 bool rig_members(struct rig *r, uint32_t members);
 bool rig_led(struct rig *r, uint32_t ignored);
-bool rig_leased(struct rig *r, uint32_t nodes); /* all of them may read */
+bool rig_leased(struct rig *r, uint32_t nodes);	 /* all of them may read */
+bool rig_voters(struct rig *r, uint32_t voters); /* exactly these, with no change in progress */
 
 #endif

@@ -427,49 +427,28 @@ static void test_drain(void **state)
 	rig_destroy(r);
 }
 
-static bool voters_are(struct rig *r, uint32_t voters)
-{
-	uint8_t leader = rig_leader(r);
-	const struct raft_conf *conf;
-
-	if (leader == RAFT_NODE_NONE)
-		return false;
-	conf = raft_conf(membership_raft(r->node[leader].service));
-	return conf->voters == voters && conf->voters_old == 0 &&
-	       !raft_configuring(membership_raft(r->node[leader].service));
-}
-
-static struct membership_command add(uint8_t node)
-{
-	return (struct membership_command) { .verb = VERB_ADD,
-					     .node = node,
-					     .want = WANT_DATA,
-					     .ip = 0x0a000001u + node,
-					     .name = { 'n', 'e', 'w', (char)('a' + node) } };
-}
-
 static void test_grow_and_shrink(void **state)
 {
-	struct membership_command same_name = add(6);
+	struct membership_command same_name = rig_add_command(6, WANT_DATA);
 	struct rig *r = rig_served(3, 0);
 
 	(void)state;
 	for (uint8_t n = 3; n < 5; n++) {
 		rig_new_disk(r, n);
 		rig_start(r, n);
-		assert_int_equal(rig_command(r, 1, add(n)), COMMAND_DONE);
-		assert_int_equal(rig_command(r, 1, add(n)), COMMAND_EXISTS);
+		assert_int_equal(rig_command(r, 1, rig_add_command(n, WANT_DATA)), COMMAND_DONE);
+		assert_int_equal(rig_command(r, 1, rig_add_command(n, WANT_DATA)), COMMAND_EXISTS);
 		same_name.name[3] = (char)('a' + n);
 		assert_int_equal(rig_command(r, 1, same_name), COMMAND_EXISTS);
 		assert_true(rig_until(r, rig_members, (2u << n) - 1, 3 * SECOND));
-		assert_true(rig_until(r, voters_are, (2u << n) - 1, SECOND));
+		assert_true(rig_until(r, rig_voters, (2u << n) - 1, SECOND));
 	}
 	for (uint8_t n = 0; n < 2; n++) {
 		struct membership_command c = { .verb = VERB_REMOVE, .node = n };
 
 		assert_int_equal(rig_command(r, 4, c), COMMAND_DONE);
 		assert_true(rig_until(r, rig_members, 0x1fu & ~((2u << n) - 1), 3 * SECOND));
-		assert_true(rig_until(r, voters_are, 0x1fu & ~((2u << n) - 1), 3 * SECOND));
+		assert_true(rig_until(r, rig_voters, 0x1fu & ~((2u << n) - 1), 3 * SECOND));
 		rig_run(r, SECOND);
 		assert_int_equal(rig_newest(r)->node[n].want, WANT_NONE);
 		rig_kill(r, n);
@@ -478,7 +457,7 @@ static void test_grow_and_shrink(void **state)
 	/* The number may be used again, by another disk, in a later incarnation. */
 	rig_new_disk(r, 0);
 	rig_start(r, 0);
-	assert_int_equal(rig_command(r, 4, add(0)), COMMAND_DONE);
+	assert_int_equal(rig_command(r, 4, rig_add_command(0, WANT_DATA)), COMMAND_DONE);
 	assert_true(rig_until(r, rig_members, 0x1d, 3 * SECOND));
 	assert_true(rig_newest(r)->node[0].incarnation > 1);
 	rig_destroy(r);
@@ -501,7 +480,7 @@ static void test_raft_shards_count_on_it(void **state)
 	r->node[3].raft_nodes = r->node[4].raft_nodes = 0x38;
 	c = (struct membership_command) { .verb = VERB_REMOVE, .node = 5 };
 	assert_int_equal(rig_command(r, 0, c), COMMAND_DONE);
-	assert_true(rig_until(r, voters_are, 0x1f, 3 * SECOND));
+	assert_true(rig_until(r, rig_voters, 0x1f, 3 * SECOND));
 	rig_run(r, SECOND);
 	assert_int_equal(rig_newest(r)->node[5].want, WANT_DATA);
 	rig_kill(r, 3);
@@ -539,7 +518,7 @@ static void test_unheard_starts(void **state)
 	rig_new_disk(r, 3);
 	rig_start(r, 3);
 	rig_isolate(r, 3, false);
-	assert_int_equal(rig_command(r, 1, add(3)), COMMAND_DONE);
+	assert_int_equal(rig_command(r, 1, rig_add_command(3, WANT_DATA)), COMMAND_DONE);
 	assert_true(rig_until(r, rig_members, 0xf, 3 * SECOND));
 	assert_true(r->node[3].incarnation > last);
 	rig_destroy(r);
@@ -560,7 +539,7 @@ static void test_remove_two(void **state)
 			assert_int_equal(rig_command(r, stays, c), COMMAND_DONE);
 		}
 		assert_true(rig_until(r, rig_members, 1u << stays, 3 * SECOND));
-		assert_true(rig_until(r, voters_are, 1u << stays, 3 * SECOND));
+		assert_true(rig_until(r, rig_voters, 1u << stays, 3 * SECOND));
 		rig_destroy(r);
 	}
 }
@@ -569,7 +548,7 @@ static void test_remove_two(void **state)
 static void test_replace(void **state)
 {
 	struct rig *r = rig_served(3, 0);
-	struct membership_command c = add(3);
+	struct membership_command c = rig_add_command(3, WANT_DATA);
 
 	(void)state;
 	rig_kill(r, 1);
@@ -579,7 +558,7 @@ static void test_replace(void **state)
 	c.replaces = 2;
 	assert_int_equal(rig_command(r, 0, c), COMMAND_DONE);
 	assert_true(rig_until(r, rig_members, 0xd, 3 * SECOND));
-	assert_true(rig_until(r, voters_are, 0xd, 3 * SECOND));
+	assert_true(rig_until(r, rig_voters, 0xd, 3 * SECOND));
 	rig_run(r, 100 * RIG_MS);
 	assert_int_equal(rig_newest(r)->node[1].want, WANT_NONE);
 	rig_destroy(r);
@@ -621,12 +600,13 @@ static void test_former_disk(void **state)
 		rig_run(r, 100 * RIG_MS);
 		r->replay = true;
 		assert_int_equal(rig_command(r, other, removal(node)), COMMAND_DONE);
-		assert_true(rig_until(r, voters_are, 7u & ~(1u << node), 3 * SECOND));
+		assert_true(rig_until(r, rig_voters, 7u & ~(1u << node), 3 * SECOND));
 		rig_run(r, SECOND);
 		assert_int_equal(rig_newest(r)->node[node].want, WANT_NONE);
 		rig_kill(r, node);
 		rig_new_disk(r, node);
-		assert_int_equal(rig_command(r, other, add(node)), COMMAND_DONE);
+		assert_int_equal(rig_command(r, other, rig_add_command(node, WANT_DATA)),
+				 COMMAND_DONE);
 		rig_run(r, 50 * RIG_MS); /* only the former one's frames are to be heard */
 		assert_int_equal(rig_newest(r)->node[node].disk_id, 0);
 		rig_start(r, node);
@@ -650,7 +630,7 @@ static void test_remove_refused(void **state)
 	assert_int_equal(rig_command(r, 1, c), COMMAND_QUORUM);
 	c.node = 2;
 	assert_int_equal(rig_command(r, 1, c), COMMAND_DONE);
-	assert_true(rig_until(r, voters_are, 3, SECOND));
+	assert_true(rig_until(r, rig_voters, 3, SECOND));
 	rig_destroy(r);
 }
 
@@ -780,7 +760,7 @@ static void test_joint_waits(void **state)
 		rig_new_disk(r, n);
 		rig_start(r, n);
 		rig_isolate(r, n, true);
-		assert_int_equal(rig_command(r, 2, add(n)), COMMAND_DONE);
+		assert_int_equal(rig_command(r, 2, rig_add_command(n, WANT_DATA)), COMMAND_DONE);
 	}
 	rig_run(r, 100 * RIG_MS); /* what they promised in an earlier life has run out, too */
 	rig_cut(r, 0, 2, true);
@@ -789,7 +769,7 @@ static void test_joint_waits(void **state)
 	rig_isolate(r, 3, false);
 	rig_isolate(r, 4, false);
 	rig_isolate(r, 0, true);
-	assert_true(rig_until(r, voters_are, 0x1f, SECOND));
+	assert_true(rig_until(r, rig_voters, 0x1f, SECOND));
 	rig_command(r, 2, drain);
 	rig_run(r, 200 * RIG_MS);
 	assert_false(rig_newest(r)->members & 1);
@@ -826,7 +806,7 @@ static void test_two_joints(void **state)
 				continue;
 			voters &= ~(1u << n);
 			assert_int_equal(rig_command(r, leader, removal(n)), COMMAND_DONE);
-			assert_true(rig_until(r, voters_are, voters, SECOND));
+			assert_true(rig_until(r, rig_voters, voters, SECOND));
 			rig_isolate(r, n, true);
 		}
 		for (uint8_t n = 0; n < 5; n++)

@@ -15,15 +15,6 @@
 
 #define SECOND (1000 * RIG_MS)
 
-static struct membership_command add(uint8_t node, enum membership_want want)
-{
-	return (struct membership_command) { .verb = VERB_ADD,
-					     .node = node,
-					     .want = (uint8_t)want,
-					     .ip = 0x0a000001u + node,
-					     .name = { 'n', 'e', 'w', (char)('a' + node) } };
-}
-
 static const struct raft_conf *conf(const struct rig *r)
 {
 	uint8_t leader = rig_leader(r);
@@ -42,7 +33,7 @@ static bool voters_are(struct rig *r, uint32_t voters)
 static void learners_do_not_vote(void **state)
 {
 	struct rig *r = rig_served(3, 0);
-	struct membership_command c = add(3, WANT_DATA);
+	struct membership_command c = rig_add_command(3, WANT_DATA);
 
 	(void)state;
 	c.member_flags = MEMBER_LEARNER;
@@ -72,7 +63,7 @@ static void learners_do_not_vote(void **state)
 static void witness_stays_until_replaced(void **state)
 {
 	struct rig *r = rig_served(2, 1);
-	struct membership_command c = add(3, WANT_WITNESS);
+	struct membership_command c = rig_add_command(3, WANT_WITNESS);
 
 	(void)state;
 	c.replaces = 3;
@@ -98,7 +89,7 @@ static void witness_stays_until_replaced(void **state)
 static void dead_witness_is_replaced(void **state)
 {
 	struct rig *r = rig_served(2, 1);
-	struct membership_command c = add(3, WANT_WITNESS);
+	struct membership_command c = rig_add_command(3, WANT_WITNESS);
 
 	(void)state;
 	rig_kill(r, 2);
@@ -136,7 +127,7 @@ static void copies_follow_the_size(void **state)
 	assert_true(rig_until(r, rig_members, 7, 3 * SECOND));
 	c = (struct membership_command) { .verb = VERB_COPIES, .value = 3 };
 	assert_int_equal(rig_command(r, 0, c), COMMAND_DONE);
-	assert_int_equal(rig_command(r, 0, add(3, WANT_WITNESS)), COMMAND_DONE);
+	assert_int_equal(rig_command(r, 0, rig_add_command(3, WANT_WITNESS)), COMMAND_DONE);
 	assert_int_equal(rig_newest(r)->copies_min, 3);
 	rig_destroy(r);
 }
@@ -164,7 +155,7 @@ static void grow_to_three(struct rig *r)
 	for (uint8_t n = 1; n < 3; n++) {
 		rig_new_disk(r, n);
 		rig_start(r, n);
-		assert_int_equal(rig_command(r, 0, add(n, WANT_DATA)), COMMAND_DONE);
+		assert_int_equal(rig_command(r, 0, rig_add_command(n, WANT_DATA)), COMMAND_DONE);
 		assert_true(rig_until(r, voters_are, (2u << n) - 1, 3 * SECOND));
 	}
 	rig_run(r, SECOND);
@@ -207,7 +198,7 @@ static void newcomers_ask_for_nobody(void **state)
 	assert_true(r->node[0].view.read_only);
 	rig_new_disk(r, 5);
 	rig_start(r, 5);
-	assert_int_equal(rig_command(r, 0, add(5, WANT_DATA)), COMMAND_DONE);
+	assert_int_equal(rig_command(r, 0, rig_add_command(5, WANT_DATA)), COMMAND_DONE);
 	assert_true(rig_until(r, rig_members, 0x21, 3 * SECOND));
 	rig_run(r, SECOND);
 	assert_false(r->node[0].view.read_only);
@@ -250,7 +241,7 @@ static void witness_allows_one_copy(void **state)
 	assert_true(rig_until(r, rig_members, 3, 2 * SECOND));
 	rig_new_disk(r, 2);
 	rig_start(r, 2);
-	assert_int_equal(rig_command(r, 0, add(2, WANT_WITNESS)), COMMAND_DONE);
+	assert_int_equal(rig_command(r, 0, rig_add_command(2, WANT_WITNESS)), COMMAND_DONE);
 	assert_true(rig_until(r, voters_are, 7, 3 * SECOND));
 	rig_kill(r, 0);
 	assert_true(rig_until(r, rig_members, 2, SECOND));
@@ -271,7 +262,7 @@ static void leader_dies_before_the_answer(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	uint8_t leader = rig_leader(r), asked = (uint8_t)((leader + 1) % 3);
-	struct membership_command c = add(4, WANT_DATA);
+	struct membership_command c = rig_add_command(4, WANT_DATA);
 
 	(void)state;
 	c.id = 77;
@@ -316,7 +307,7 @@ static void later_commands_stay(void **state)
 static void heirs_take_no_stranger(enum membership_want want)
 {
 	struct rig *r = want == WANT_WITNESS ? rig_served(2, 1) : rig_served(3, 0);
-	struct membership_command c = add(3, want), d = add(4, want);
+	struct membership_command c = rig_add_command(3, want), d = rig_add_command(4, want);
 
 	c.replaces = d.replaces = 3;
 	assert_int_equal(rig_command(r, 0, c), COMMAND_DONE); /* not started yet */
@@ -329,7 +320,7 @@ static void heirs_take_no_stranger(enum membership_want want)
 	rig_kill(r, 2);
 	rig_new_disk(r, 2);
 	rig_start(r, 2);
-	assert_int_equal(rig_command(r, 0, add(2, want)), COMMAND_DONE);
+	assert_int_equal(rig_command(r, 0, rig_add_command(2, want)), COMMAND_DONE);
 	assert_true(rig_until(r, voters_are, 0x17, 3 * SECOND));
 	rig_new_disk(r, 3);
 	rig_start(r, 3);
@@ -396,7 +387,7 @@ static void unheard_owner_counts(void **state)
 	rig_kill(r, 3);
 	rig_new_disk(r, 3);
 	rig_start(r, 3);
-	assert_int_equal(rig_command(r, 1, add(3, WANT_WITNESS)), COMMAND_DONE);
+	assert_int_equal(rig_command(r, 1, rig_add_command(3, WANT_WITNESS)), COMMAND_DONE);
 	assert_true(rig_until(r, voters_are, 0xf, 3 * SECOND));
 	rig_isolate(r, 3, true);
 	for (uint8_t n = 0; n < 3; n++) {
@@ -414,7 +405,7 @@ static void unheard_owner_counts(void **state)
 	rig_new_disk(r, 3);
 	rig_start(r, 3);
 	rig_isolate(r, 3, false);
-	assert_int_equal(rig_command(r, 1, add(3, WANT_DATA)), COMMAND_DONE);
+	assert_int_equal(rig_command(r, 1, rig_add_command(3, WANT_DATA)), COMMAND_DONE);
 	assert_true(rig_until(r, rig_members, 0xf, 3 * SECOND));
 	assert_true(r->node[3].incarnation > last);
 	rig_destroy(r);

@@ -13,27 +13,6 @@
 
 #define SECOND (1000 * RIG_MS)
 
-static bool voters_are(struct rig *r, uint32_t voters)
-{
-	uint8_t leader = rig_leader(r);
-	const struct raft_conf *conf;
-
-	if (leader == RAFT_NODE_NONE)
-		return false;
-	conf = raft_conf(membership_raft(r->node[leader].service));
-	return conf->voters == voters && conf->voters_old == 0 &&
-	       !raft_configuring(membership_raft(r->node[leader].service));
-}
-
-static struct membership_command add(uint8_t node)
-{
-	return (struct membership_command) { .verb = VERB_ADD,
-					     .node = node,
-					     .want = WANT_DATA,
-					     .ip = 0x0a000001u + node,
-					     .name = { 'n', 'e', 'w', (char)('a' + node) } };
-}
-
 static void report_shard_voters(struct rig *r, uint8_t voters)
 {
 	for (uint8_t n = 0; n < RIG_NODES; n++) {
@@ -46,7 +25,7 @@ static void add_new_node(struct rig *r, uint8_t node)
 {
 	rig_new_disk(r, node);
 	rig_start(r, node);
-	assert_int_equal(rig_command(r, 0, add(node)), COMMAND_DONE);
+	assert_int_equal(rig_command(r, 0, rig_add_command(node, WANT_DATA)), COMMAND_DONE);
 }
 
 static void test_voters_follow_the_shards(void **state)
@@ -60,22 +39,22 @@ static void test_voters_follow_the_shards(void **state)
 	add_new_node(r, 2);
 	assert_false(rig_until(r, rig_members, 0x7, 9 * r->config.election_ns));
 	assert_true(rig_until(r, rig_members, 0x7, 2 * SECOND));
-	assert_true(voters_are(r, 0x3));
+	assert_true(rig_voters(r, 0x3));
 	report_shard_voters(r, 0x7);
-	assert_true(rig_until(r, voters_are, 0x7, SECOND));
+	assert_true(rig_until(r, rig_voters, 0x7, SECOND));
 
 	add_new_node(r, 3); /* a fourth voter claims no additional fault tolerance */
-	assert_true(rig_until(r, voters_are, 0xf, 2 * SECOND));
+	assert_true(rig_until(r, rig_voters, 0xf, 2 * SECOND));
 	assert_in_range(r->node[3].joined_ns, 1, r->now_ns);
 	assert_true(rig_until(r, rig_members, 0xf, 2 * SECOND));
 	assert_int_equal(rig_command(r, 0, remove), COMMAND_DONE);
 	rig_run(r, SECOND);
-	assert_true(voters_are(r, 0xf));
+	assert_true(rig_voters(r, 0xf));
 	report_shard_voters(r, 0x5);
-	assert_true(rig_until(r, voters_are, 0x5, SECOND));
+	assert_true(rig_until(r, rig_voters, 0x5, SECOND));
 
 	r->node[2].raft_voters = 0; /* release 0.1.0 */
-	assert_true(rig_until(r, voters_are, 0xd, SECOND));
+	assert_true(rig_until(r, rig_voters, 0xd, SECOND));
 	rig_destroy(r);
 }
 
@@ -100,9 +79,9 @@ static void test_shards_with_different_tiebreakers(void **state)
 	rig_run(r, SECOND);
 	add_new_node(r, 3);
 	report_three_shards(r, 0x7, 0xb, 0x3);
-	assert_true(voters_are(r, 0x3));
+	assert_true(rig_voters(r, 0x3));
 	report_three_shards(r, 0x7, 0xb, 0x7);
-	assert_true(voters_are(r, 0xf));
+	assert_true(rig_voters(r, 0xf));
 	rig_isolate(r, 1, true);
 	rig_run(r, SECOND);
 	add_new_node(r, 4); /* the view service still commits */

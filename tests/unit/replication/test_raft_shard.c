@@ -455,8 +455,8 @@ static void last_voter_leaves(void **state)
 	rig_end();
 }
 
-/* A witness alone cannot vote for a shard, so the old data node votes until the new one does. */
-static void last_data_voter_leaves_while_the_witness_stays(void **state)
+/* Founds a shard on node 0 and a witness. Returns the view in which node 1 replaces node 0. */
+static struct view prepare_replacement(void)
 {
 	struct view v = { .epoch = 1,
 			  .members = 1,
@@ -464,7 +464,6 @@ static void last_data_voter_leaves_while_the_witness_stays(void **state)
 			  .first_disk = true,
 			  .incarnation = { 1, 1, 1 } };
 
-	(void)state;
 	rig_adjust = founding_witness;
 	rig_begin(3, 15, 5);
 	rig_view(&v);
@@ -472,6 +471,15 @@ static void last_data_voter_leaves_while_the_witness_stays(void **state)
 	rig_start(1, 0);
 	v.epoch = 2;
 	v.members = 2;
+	return v;
+}
+
+/* A witness alone cannot vote for a shard, so the old data node votes until the new one does. */
+static void last_data_voter_leaves_while_the_witness_stays(void **state)
+{
+	struct view v = prepare_replacement();
+
+	(void)state;
 	rig_view(&v);
 	rig_run(3000);
 	rig_adjust = NULL;
@@ -483,21 +491,10 @@ static void last_data_voter_leaves_while_the_witness_stays(void **state)
 /* A witness that the view has let go, and that votes until others can, stays one meanwhile. */
 static void witness_stays_one(void **state)
 {
-	struct view v = { .epoch = 1,
-			  .members = 1,
-			  .witnesses = 4,
-			  .first_disk = true,
-			  .incarnation = { 1, 1, 1 } };
+	struct view v = prepare_replacement();
 	uint32_t kept = 0;
 
 	(void)state;
-	rig_adjust = founding_witness;
-	rig_begin(3, 15, 5);
-	rig_view(&v);
-	rig_run(300);
-	rig_start(1, 0);
-	v.epoch = 2;
-	v.members = 2;
 	v.witnesses = 0;
 	rig_view(&v);
 	for (uint32_t ms = 0; ms < 3000; ms++) {
