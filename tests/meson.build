@@ -110,6 +110,7 @@ unit_tests = [
   {'name': 'raft_shard', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_shard_story', 'deps': replication_dep, 'rigs': ['raft_shard'],
     'timeout': 240},
+  {'name': 'raft_shard_cancel', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_shard_delete', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_shard_session', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'raft_shard_void', 'deps': replication_dep, 'rigs': ['raft_shard']},

@@ -4,6 +4,7 @@
  * session. Everything that is decided here must come out the same at every replica: it may rest on
  * the entry, its index, the key's entry and the replicated session table, and on nothing else.
  */
+#include "replication/raft_shard/cancel.h"
 #include "replication/raft_shard/delete.h"
 #include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/expiry.h"
@@ -303,6 +304,10 @@ static __attribute__((noinline)) bool run(struct entry *e, const struct command 
 	struct edit edit = edit_of_command(c);
 	struct edit_result result;
 
+	if (command_is_cancellation(c)) {
+		o->status = STATUS_NO_SPACE;
+		return false;
+	}
 	o->status = (uint8_t)edit_run(&edit, e, &result);
 	/* Of an absent key no version is told: a tombstone is not there at every replica. */
 	if (o->status != STATUS_OK) {
@@ -507,7 +512,9 @@ void shard_apply_advance(struct raft_shard *rs, uint64_t index, uint32_t bytes)
 /* needs_entry: to be made if there is none. */
 static bool needs_entry(const struct raft_shard *rs, const struct command *c, uint64_t index)
 {
-	return rs->replay.first != 0 ? effects_replay_writes(rs, index) : !type_deletes(c->type);
+	if (rs->replay.first != 0)
+		return effects_replay_writes(rs, index);
+	return !type_deletes(c->type) && !command_is_cancellation(c);
 }
 
 /* next_entry: of the log, up to limit, with a command; what has none is done. */

@@ -7,6 +7,7 @@
  * meanwhile.
  */
 #include "replication/core/changes.h"
+#include "replication/raft_shard/cancel.h"
 #include "replication/raft_shard/delete.h"
 #include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/lock_wait.h"
@@ -200,6 +201,7 @@ void shard_request_answer(struct replica *r, struct request_id request_id,
 		must(shard_apply_decode(pending_data(rs, k), k->bytes, &c));
 		shard_delete_answer(r, shard_delete_named(&c), &m);
 	}
+	r->counters.no_space += m.status == STATUS_NO_SPACE;
 	shard_request_reply(a, k->session, &k->addr, &m);
 	pending_unlink(rs, k);
 	pending_release(rs, k);
@@ -560,7 +562,7 @@ void shard_request_on_forward(struct replica *r, const struct event *ev, struct 
 	if ((uint32_t)c.key_bytes + c.value_bytes > r->limits.sure_bytes)
 		return;
 	space = shard_request_space(r);
-	deletes = type_deletes(c.type) || shard_delete_is(&c);
+	deletes = type_deletes(c.type) || shard_delete_is(&c) || command_is_cancellation(&c);
 	if (space_refuses(space, deletes) && !uses_reserve(r, m->payload, m->payload_bytes))
 		return;
 	if (shard_apply_outcome(rs, c.request_id, &old) || old)
@@ -685,6 +687,12 @@ static bool settled(struct replica *r, struct pending_request *k, struct actions
 	return o || old;
 }
 
+static bool lacks_space(const struct replica *r, const struct pending_request *k)
+{
+	return !type_deletes(k->type) && shard_request_space(r) != SPACE_OK &&
+	       !uses_reserve(r, pending_data(raft_shard_of(r), k), k->bytes);
+}
+
 static void visit(struct replica *r, struct pending_request *k, struct actions *a)
 {
 	bool lost = !r->member || r->failed || leaderless(r);
@@ -702,10 +710,11 @@ static void visit(struct replica *r, struct pending_request *k, struct actions *
 		pending_reschedule(r, k);
 	} else if (settled(r, k, a)) {
 		return;
-	} else if (!k->sent && !type_deletes(k->type) && shard_request_space(r) != SPACE_OK &&
-		   !uses_reserve(r, pending_data(raft_shard_of(r), k), k->bytes)) {
+	} else if (!k->sent && lacks_space(r, k)) {
 		give_up(r, k, STATUS_NO_SPACE, a);
 	} else {
+		if (lacks_space(r, k))
+			cancel_update(r, k);
 		pending_reschedule(r, k);
 		stamp(r, k);
 		move_on(r, k, a);

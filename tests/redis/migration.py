@@ -301,8 +301,7 @@ def target_faults(lab, old, _):
             signal_nodes(signal.SIGCONT)
     lab.imports(old.url, verified=1500)
     old.fill(30000)
-    full = lab.imports(old.url, code=None, says="CAIRN-0404", complete=False)
-    expect(full.code == (7 if full.json()["unknown"] else 1), f"wrong exit code: {full}")
+    lab.imports(old.url, code=1, says="CAIRN-0404", complete=False, unknown=0)
 
 
 def test(build, names):

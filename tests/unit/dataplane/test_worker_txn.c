@@ -155,13 +155,8 @@ static void finish(enum status last)
 				     !lock_is_record(e->blob, e->key_bytes));
 		}
 	}
-	/* A full Raft leader drops the requests that were already forwarded, so those time out. */
-	for (struct job *j = load.job; j < load.job + load.jobs; j++) {
-		bool late = j->txn.status == STATUS_NOT_SERVING || j->txn.status == STATUS_BUSY;
-
-		if (!late || rig_engine != ENGINE_RAFT || last == STATUS_OK)
-			assert_int_equal(j->txn.status, last);
-	}
+	for (struct job *j = load.job; j < load.job + load.jobs; j++)
+		assert_int_equal(j->txn.status, last);
 	txn_client_destroy(coordinator);
 	free(core);
 	rig_end();

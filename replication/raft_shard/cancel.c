@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/raft_shard/cancel.h"
+
+#define KNOWS_CANCEL WIRE_KNOWS_PUSH
+
+static bool all_support_cancel(const struct replica *r)
+{
+	const struct raft_conf *c = raft_conf(raft_shard_of(r)->raft);
+	uint8_t nodes = c->voters | c->voters_old | c->learners;
+
+	nodes &= (uint8_t) ~(c->witnesses | replica_bit(r->config.node));
+	for (; nodes != 0; nodes &= nodes - 1) {
+		const struct peer *p = &r->peers[__builtin_ctz(nodes)];
+
+		if (!peer_is_heard(r, p) || p->told != p->incarnation)
+			return false;
+	}
+	return deadlines_node_without(r, KNOWS_CANCEL) == 0;
+}
+
+void cancel_update(struct replica *r, struct pending_request *k)
+{
+	uint8_t *data = pending_data(raft_shard_of(r), k);
+	uint8_t key[KEY_BYTES_MAX];
+	struct command c;
+
+	if (!all_support_cancel(r) || !shard_apply_decode(data, k->bytes, &c))
+		return;
+	c.type = WIRE_CAS;
+	c.flags &= RAFT_SHARD_OLD | RAFT_SHARD_BELOW;
+	c.expected = WIRE_NEVER;
+	c.key = memcpy(key, c.key, c.key_bytes);
+	c.value = (const uint8_t *)CANCEL_VALUE;
+	c.value_bytes = CANCEL_VALUE_BYTES;
+	k->bytes = (uint16_t)shard_apply_encode(data, &c);
+	k->type = WIRE_DEL; /* like a delete, it needs no free space */
+	k->visits = 0;
+	r->locks.wait_slots += k->waits;
+	k->waits = false;
+}
