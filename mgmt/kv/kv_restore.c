@@ -36,11 +36,10 @@ struct restore {
 	struct backup_chain chain;
 	struct existing_keys existing; /* with --force */
 	struct redis_users users;      /* of the cluster before the restore */
-	struct backup_set streamed;    /* the values restored from a pipe */
+	struct backup_set streamed;    /* the versions restored from a pipe */
 	struct cairn_bytes cancelled;  /* the key of a DELETED record that is still to be applied */
 	struct restore_leftovers leftovers;
 	bool may_resume; /* the cluster had keys at the start */
-	bool shared;	 /* a conflicting key may be a client's, even with the same value */
 	uint64_t restored, bytes, newer, large, failed, shown_ns;
 	uint64_t gone;		 /* conflicts in which the key to overwrite had disappeared */
 	uint64_t expired, timed; /* keys skipped as expired, and keys restored with a TTL */
@@ -101,6 +100,9 @@ static bool must_wait_for_larger(struct restore *re)
 
 static bool apply_cancel(struct restore *re)
 {
+	const struct backup_record r = { .kind = BACKUP_DELETED,
+					 .key = re->cancelled.data,
+					 .key_bytes = (uint16_t)re->cancelled.bytes };
 	bool had_ttl = false;
 	enum cairn_status status =
 		restore_stream_cancel(&re->streamed, &re->pipe, re->cancelled, &had_ttl);
@@ -113,7 +115,8 @@ static bool apply_cancel(struct restore *re)
 		re->worst = status;
 		re->failed++;
 	}
-	return re->failed == 0;
+	re->error = restore_leftovers_note(&re->leftovers, &r, false);
+	return re->failed == 0 && re->error == 0;
 }
 
 static bool restore_next(void *user, struct kv_record *record)
@@ -131,9 +134,6 @@ static bool restore_next(void *user, struct kv_record *record)
 		if (re->cancelled.bytes != 0 && !apply_cancel(re))
 			return false;
 		rc = next_unexpired(re, &r, &ttl_ms);
-		if (rc == 1 && re->chain.piped && re->shared &&
-		    restore_leftovers_note(&re->leftovers, &r) != 0)
-			rc = -ENOMEM;
 		if (rc == 1 && r.kind == BACKUP_DELETED)
 			re->cancelled = (struct cairn_bytes) { r.key, r.key_bytes };
 	} while (re->cancelled.bytes != 0);
@@ -157,15 +157,31 @@ static bool restore_next(void *user, struct kv_record *record)
 	return true;
 }
 
+/*
+ * A later record may correct this one. After a conflict, the key's value may stem from a client,
+ * from an earlier restore or from an earlier attempt of this write, so it can only be reported.
+ */
+static int note_piped(struct restore *re, const struct kv_record *r,
+		      const struct cairn_result *result)
+{
+	const struct backup_record record = { .kind = BACKUP_VALUE,
+					      .key = r->key,
+					      .key_bytes = (uint16_t)r->key_bytes,
+					      .value = kv_record_value(r, NULL).data,
+					      .value_bytes = r->value_bytes };
+	int rc = restore_leftovers_note(&re->leftovers, &record, result->status == CAIRN_CONFLICT);
+
+	if (!rc && result->status == CAIRN_OK)
+		rc = restore_stream_note(&re->streamed, r, result->version);
+	return rc;
+}
+
 static bool restore_done(void *user, const struct kv_record *r, const struct cairn_result *result)
 {
 	struct restore *re = user;
 
 	re->in_flight--;
-	/* A conflict may stem from an earlier attempt of the same write. */
-	if (re->chain.piped &&
-	    (result->status == CAIRN_OK || (result->status == CAIRN_CONFLICT && !re->shared)) &&
-	    restore_stream_note(&re->streamed, r, result->status == CAIRN_OK) != 0) {
+	if (re->chain.piped && note_piped(re, r, result) != 0) {
 		re->error = -ENOMEM;
 		return false;
 	}
@@ -231,7 +247,6 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 		redis_users_read(&re->users, re->pipe.target.client);
 	re->may_resume = sum.keys > 0;
 	re->force = sum.keys > 0 && args_option(call, "force");
-	re->shared = sum.keys > 0 && !re->force && !cairn_unrestored(re->pipe.target.client);
 	if (re->force)
 		return scan_existing(re);
 	if (sum.keys == 0 || args_option(call, "missing"))
@@ -373,7 +388,7 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 			"%" PRIu64
 			" values are too large for this cluster; all others were restored",
 			re->large);
-	rc = restore_leftovers_check(&re->leftovers, &re->pipe);
+	rc = restore_leftovers_check(&re->leftovers, &re->pipe, re->force ? &re->existing : NULL);
 	return rc ? rc : open_cluster(re, call);
 }
 
@@ -418,8 +433,6 @@ static int run(struct restore *re, const struct ctl_call *call)
 		re->error = restore_leftovers_load(&re->leftovers, backup_chain_newest(&re->chain));
 	if (re->error)
 		rc = fail_chain(&re->chain, re->error);
-	if (!rc && !re->force && !re->shared) /* make way for the corrected values */
-		rc = restore_leftovers_check(&re->leftovers, &re->pipe);
 	if (rc)
 		return rc;
 	warn_of_versions(re, false);

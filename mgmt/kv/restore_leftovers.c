@@ -9,7 +9,9 @@
 
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_text.h"
-#include "mgmt/kv/restore_stream.h"
+#include "replication/core/crc.h"
+
+#define MARK_CORRECTED (1ull << 63) /* the key has had a DELETED record */
 
 struct cancelled_value {
 	struct cancelled_value *next;
@@ -18,28 +20,44 @@ struct cancelled_value {
 	uint8_t key[];
 };
 
-int restore_leftovers_note(struct restore_leftovers *l, const struct backup_record *r)
+/* A nonzero fingerprint without MARK_CORRECTED. */
+static uint64_t mark_of(const void *value, uint32_t bytes)
+{
+	return (uint64_t)(bytes + 1) << 32 | crc32c(value, bytes);
+}
+
+/* A key may have several values before its correction, and any of them may have been restored. */
+static int note(struct restore_leftovers *l, const struct backup_record *r)
 {
 	int rc = l->latest.slots ? 0 : backup_set_init(&l->latest);
-	uint64_t *mark;
+	uint64_t next =
+		r->kind == BACKUP_VALUE ? mark_of(r->value, r->value_bytes) : MARK_CORRECTED;
+	uint64_t *mark, previous;
 
 	if (!rc)
 		rc = backup_set_add(&l->latest, r, &mark);
 	if (rc)
 		return rc;
-	if (r->kind == BACKUP_VALUE) {
-		*mark = restore_stream_mark((struct cairn_bytes) { r->value, r->value_bytes });
-	} else if (r->kind == BACKUP_DELETED && *mark != 0) {
+	previous = *mark & ~MARK_CORRECTED;
+	if (previous != 0 && previous != next) {
 		struct cancelled_value *c = malloc(sizeof(*c) + r->key_bytes);
 
 		if (!c)
 			return -ENOMEM;
-		*c = (struct cancelled_value) { l->cancelled, *mark, r->key_bytes };
+		*c = (struct cancelled_value) { l->cancelled, previous, r->key_bytes };
 		memcpy(c->key, r->key, r->key_bytes);
 		l->cancelled = c;
-		*mark = 0;
 	}
+	*mark = (*mark & MARK_CORRECTED) | next;
 	return 0;
+}
+
+int restore_leftovers_note(struct restore_leftovers *l, const struct backup_record *r,
+			   bool conflict)
+{
+	bool tracked = l->latest.slots && backup_set_find(&l->latest, r->key, r->key_bytes);
+
+	return conflict || tracked ? note(l, r) : 0;
 }
 
 int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link *file)
@@ -57,7 +75,7 @@ int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link
 	position = lseek(fd, 0, SEEK_CUR);
 	rc = lseek(fd, 0, SEEK_SET) < 0 ? -errno : backup_open(&reader, fd);
 	while (!rc && (rc = backup_next(&reader, &r)) == 1)
-		rc = restore_leftovers_note(l, &r);
+		rc = note(l, &r);
 	backup_reader_free(&reader);
 	if (file->fd < 0)
 		close(fd);
@@ -66,25 +84,30 @@ int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link
 	return rc;
 }
 
-int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_pipe *pipe)
+int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_pipe *pipe,
+			    const struct existing_keys *replaceable)
 {
 	static uint8_t value[CAIRN_LARGE_BYTES_MAX];
 	bool found = false;
 
 	for (const struct cancelled_value *c = l->cancelled; c; c = c->next) {
 		struct cairn_bytes key = { c->key, c->key_bytes };
+		uint64_t latest = *backup_set_find(&l->latest, key.data, key.bytes);
 		struct cairn_result r;
 
-		if (*backup_set_find(&l->latest, key.data, key.bytes) == c->mark ||
+		if (!(latest & MARK_CORRECTED) || latest == (c->mark | MARK_CORRECTED) ||
 		    cairn_read(pipe->target.client, key, value, sizeof(value), &r) ==
 			    CAIRN_NOT_FOUND)
 			continue;
 		if (r.status != CAIRN_OK)
 			return kv_scan_fail(r.status);
-		if (restore_stream_mark((struct cairn_bytes) { value, r.value_bytes }) != c->mark)
+		if (mark_of(value, r.value_bytes) != c->mark)
 			continue;
-		if (cairn_unrestored(pipe->target.client)) {
-			if (cairn_del_version(pipe->target.client, key, r.version, &r) != CAIRN_OK)
+		if (replaceable && cairn_version_compare(existing_keys_version(replaceable, key),
+							 r.version) == 0) {
+			if (cairn_del_version(pipe->target.client, key, r.version, &r) !=
+				    CAIRN_OK &&
+			    r.status != CAIRN_CONFLICT)
 				return kv_scan_fail(r.status);
 			continue;
 		}
@@ -95,9 +118,9 @@ int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_p
 		return CTL_EXIT_OK;
 	return output_fail(
 		CTL_EXIT_CONFLICT, "CAIRN-0436",
-		"if an interrupted restore wrote these keys, delete them with cairnctl kv del and "
-		"run the restore again with --missing; if no client has written since, you can "
-		"instead pipe the backup to cairnctl restore - --force",
+		"if no client has written to the cluster, run the restore again with --force. "
+		"Otherwise, delete the listed keys that no client wrote with cairnctl kv del, and "
+		"run the restore again with --missing",
 		"the listed keys were not overwritten and may hold half of a transaction");
 }
 

@@ -2,12 +2,14 @@
 /*
  * restore_leftovers.h: finds existing keys that have a value which the backup corrects. An
  * interrupted restore from a pipe leaves such keys, and they may be half of a transaction. A client
- * may also have written the same value, so `restore --missing` fails instead of overwriting them.
+ * may also have written the same value, so the restore fails instead of overwriting them. That also
+ * applies to a cluster that appears closed, because another node may already admit clients.
  */
 #ifndef CAIRN_MGMT_KV_RESTORE_LEFTOVERS_H
 #define CAIRN_MGMT_KV_RESTORE_LEFTOVERS_H
 
 #include "mgmt/backup/chain.h"
+#include "mgmt/kv/existing_keys.h"
 #include "mgmt/kv/kv_pipe.h"
 
 /* Initially zero. */
@@ -16,15 +18,22 @@ struct restore_leftovers {
 	struct cancelled_value *cancelled;
 };
 
-/* Note the next record, or all records of a file. Both return 0 or a negative errno. */
-int restore_leftovers_note(struct restore_leftovers *l, const struct backup_record *r);
+/*
+ * Note a piped record once it has been applied. To save memory, a key is tracked only from its
+ * first `conflict` on. Returns 0 or a negative errno.
+ */
+int restore_leftovers_note(struct restore_leftovers *l, const struct backup_record *r,
+			   bool conflict);
+
+/* Note all records of a file. Returns 0 or a negative errno. */
 int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link *file);
 
 /*
- * Read the corrected keys and report those that have a cancelled value. In a cluster that is still
- * closed to clients, delete them instead. Returns an exit code.
+ * Read the corrected keys and report those that have a cancelled value. If such a key still has its
+ * version in `replaceable`, which may be NULL, delete it instead. Returns an exit code.
  */
-int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_pipe *pipe);
+int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_pipe *pipe,
+			    const struct existing_keys *replaceable);
 
 void restore_leftovers_free(struct restore_leftovers *l);
 

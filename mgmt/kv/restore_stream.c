@@ -5,24 +5,28 @@
 
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_signal.h"
-#include "replication/core/crc.h"
 
 #define MARK_CANCELLED 1ull
 #define RETRY_NS       20000000
 
-uint64_t restore_stream_mark(struct cairn_bytes value)
+/* A hash, so that a version fits the set's mark. It is never 0 or MARK_CANCELLED. */
+static uint64_t mark_of(const struct backup_set *restored, struct cairn_version version)
 {
-	return (uint64_t)(value.bytes + 1) << 32 | crc32c(value.data, value.bytes);
+	const struct backup_record r = { .version = version.number,
+					 .writer = version.incarnation << 8 | version.node };
+
+	return backup_set_value(restored, &r);
 }
 
-int restore_stream_note(struct backup_set *restored, const struct kv_record *r, bool certain)
+int restore_stream_note(struct backup_set *restored, const struct kv_record *r,
+			struct cairn_version version)
 {
 	const struct backup_record name = { .key = r->key, .key_bytes = (uint16_t)r->key_bytes };
 	uint64_t *mark;
 	int rc = backup_set_add(restored, &name, &mark);
 
-	if (!rc && (certain || *mark <= MARK_CANCELLED))
-		*mark = restore_stream_mark(kv_record_value(r, NULL));
+	if (!rc)
+		*mark = mark_of(restored, version);
 	return rc;
 }
 
@@ -45,8 +49,7 @@ enum cairn_status restore_stream_cancel(struct backup_set *restored, const struc
 
 	while (mark && *mark != MARK_CANCELLED) {
 		if (cairn_read(pipe->target.client, key, value, sizeof(value), &r) == CAIRN_OK) {
-			if (*mark !=
-			    restore_stream_mark((struct cairn_bytes) { value, r.value_bytes }))
+			if (*mark != mark_of(restored, r.version))
 				break;
 			*ret_had_ttl = r.number != 0;
 			outcome = CAIRN_OK;

@@ -110,29 +110,34 @@ def restore(lab, path, piped=False, force=False):
     return accounts
 
 
-def corrected_backup(records):
-    """Encodes a full backup (mgmt/backup/format.h). An empty value starts a correction."""
+def backup_chunks(records):
+    """Encodes a full backup (mgmt/backup/format.h) as its header, a chunk for each record and the
+    trailer. An empty value starts a correction."""
     fields = struct.pack("<QQ64x", 1, 1)
     crc = crc32c(fields)
-    data = b"CAIRNBAK" + struct.pack("<II", 1, crc) + fields
-    body = b"".join(struct.pack("<BxHIQII8x", 1 if value else 3, len(key), len(value), bool(value),
-                                bool(value), crc32c(value)) + key + value for key, value in records)
+    chunks = [b"CAIRNBAK" + struct.pack("<II", 1, crc) + fields]
+    bodies = [struct.pack("<BxHIQII8x", 1 if value else 3, len(key), len(value), bool(value),
+                          bool(value), crc32c(value)) + key + value for key, value in records]
     keys, values = zip(*(record for record in records if record[1]))
     deleted = len(records) - len(keys)
     trailer = struct.pack("<8Q", len(keys), 0, deleted, len(b"".join(keys)), len(b"".join(values)),
                           1, 0, deleted)
-    for kind, payload in (1, body), (2, trailer):
+    for kind, payload in *((1, body) for body in bodies), (2, trailer):
         header = b"CHNK" + struct.pack("<III", kind, len(payload), crc)
         crc = crc32c(header + payload)
-        data += header + struct.pack("<I4x", crc) + payload
-    return data
+        chunks.append(header + struct.pack("<I4x", crc) + payload)
+    return chunks
+
+
+def corrected_backup(records):
+    return b"".join(backup_chunks(records))
 
 
 def resumed_restore(lab):
     """A resumed restore does not succeed while a key has its value from before a transaction."""
     lab.up("--nodes", 1)
-    data = corrected_backup([(b"a", b"100"), (b"b", b"130"), (b"a", b""), (b"a", b"70"),
-                             (b"b", b""), (b"b", b"130")])
+    data = corrected_backup([(b"a", b"100"), (b"b", b"130"), (b"c", b"1"), (b"a", b"90"),
+                             (b"a", b""), (b"a", b"70"), (b"b", b""), (b"b", b"130"), (b"c", b"")])
     path = Path(lab.path("corrected"))
     path.write_bytes(data)
     for source in "-", path:
@@ -148,11 +153,36 @@ def resumed_restore(lab):
     for source in "-", path:
         lab.ctl("lab", "down", code=0)
         lab.up("--nodes", 1, "--for-backup", path)
-        partial = corrected_backup([(b"a", b"100")])[:-1]
+        partial = corrected_backup([(b"a", b"100"), (b"c", b"1")])[:-1]
         failed = lab.ctl("restore", "-", data=partial, text=False, code=1)
-        expect("1 keys restored" in str(failed.err), f"the truncated stream: {failed}")
-        lab.ctl("restore", source, "--missing", data=data, text=False, code=0)
+        expect("2 keys restored" in str(failed.err), f"the truncated stream: {failed}")
+        lab.ctl("restore", source, "--missing", data=data, text=False, code=5)
+        lab.ctl("restore", source, "--force", data=data, text=False, code=0)
         expect(lab.stored("") == {"a": "70", "b": "130"}, "a closed cluster is not corrected")
+
+
+def concurrent_restore(lab):
+    """Corrections keep a client's write of the uncorrected value."""
+    chunks = backup_chunks([(b"a", b"1"), (b"b", b"1"), (b"c", b"1"), (b"d", b"1"), (b"a", b""),
+                            (b"a", b"2"), (b"b", b""), (b"c", b""), (b"c", b"2"), (b"d", b"")])
+    path = Path(lab.path("corrected"))
+    path.write_bytes(b"".join(chunks))
+    # The client writes d before the restore does, so the origin of its value is uncertain.
+    for option, keys, code in ("--missing", "ab", 0), ("--missing", "abd", 5), ("--force", "ab", 0):
+        lab.up("--nodes", 1, "--for-backup", path)
+        lab.ctl("restore", "-", data=corrected_backup([(b"e", b"1")])[:-1], text=False, code=1)
+        process = lab.spawn("restore", "-", option, stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+        process.stdin.write(b"".join(chunks[:4]))
+        process.stdin.flush()
+        until(lambda: lab.members()[0]["keys"] == 4, 60, "three keys are restored")
+        lab.ctl("cluster", "open", code=0)
+        until(lambda: len(lab.stored("")) == 4, 60, "clients see the keys")
+        lab.load((key, 1) for key in keys)
+        report = process.communicate(b"".join(chunks[4:]), timeout=60)[1].decode()
+        stored = lab.stored("")
+        expect(stored == {"c": "2", "e": "1", **dict.fromkeys(keys, "1")}, f"{option}: {stored}")
+        expect(process.returncode == code and ("'d'" in report) == bool(code), report)
+        lab.ctl("lab", "down", code=0)
 
 
 def bank(lab):
@@ -205,7 +235,7 @@ def bank(lab):
 
 
 def test(build, args):
-    for part in args or ("commands", "resumed_restore", "bank"):
+    for part in args or ("commands", "resumed_restore", "concurrent_restore", "bank"):
         with WatchLab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")
