@@ -417,6 +417,27 @@ static void print_reason(const json_t *answer, const json_t *reason, json_t *sai
 		    text, ask_text(reason, CTL_FIELD_CURE, "-"));
 }
 
+/* Only a full node warns about its space, so name those whose warnings are not among `answers`. */
+static void print_full_members(const json_t *answers)
+{
+	const json_t *member;
+	size_t i;
+
+	json_array_foreach(json_object_get(ask_best(answers), CTL_FIELD_MEMBERS), i, member)
+	{
+		if (answer_of(answers, json_object_get(member, "node")) ||
+		    strcmp(ask_text(member, "space", "OK"), "OK") == 0 ||
+		    strcmp(ask_text(member, "role", ""), "member") != 0)
+			continue;
+		output_note(
+			"%s: CAIRN-0637 the node's store or log is full, so writes that need "
+			"space are rejected and transactions may keep their keys locked\n"
+			"  fix: delete keys, or run cairnctl health on that node to see which "
+			"setting to raise",
+			ask_text(member, "name", "-"));
+	}
+}
+
 /* Scripts run `health` regularly, so only `status` prints the notice about authentication. */
 static void print_reasons(const json_t *answers, bool all)
 {
@@ -461,6 +482,7 @@ static void print_reasons(const json_t *answers, bool all)
 				print_reason(answer, reason, said);
 		}
 	}
+	print_full_members(answers);
 	json_decref(said);
 }
 

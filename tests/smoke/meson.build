@@ -76,7 +76,7 @@ smoke_tests = {
     'shard_count': {'timeout': 180},
     'shared_memory_secure': {'timeout': 180},
     'shared_memory': {'timeout': 180},
-    'transactions': {'timeout': 240},
+    'transactions': {'timeout': 400},
     'watches': {'timeout': 400},
   },
   'operations': {

@@ -198,6 +198,35 @@ def uneven(lab):
         expect(status == "NO_SPACE", f"a commit without space for its write: {status}")
 
 
+def smaller_node(lab):
+    """A node returns without space for a committed write. Each remedy unlocks the key."""
+    def resize(size):
+        path = Path(lab.dir, "node2", "node.toml")
+        path.write_text(re.sub(r"value_bytes = \d+", f"value_bytes = {size}", path.read_text()))
+
+    def strand_a_commit():
+        """Returns False if the resolver has finished the transaction before the restart."""
+        lab.ctl("lab", "down")
+        lab.up("--keys", 20000, "--wal-bytes", "64MiB")
+        lab.ctl("kv", "import", "-", code=0,
+                data="".join(f"f{i}\t{'v' * 800}\n" for i in range(6000)))
+        coordinator = Coordinator(lab, 10, ["a", "b"], LONGEST_TIMEOUT)
+        until(lambda: lab.nodes()[2]["store"]["keys"] == 6003, 60, "node 2 has the locks")
+        resize(lab.nodes()[2]["store"]["bytes"] + 4096)
+        coordinator.commit({"a": "new", "b": "n" * 700})
+        lab.ctl("lab", "kill", "all", code=0)
+        lab.ctl("lab", "start", code=0)
+        return "CAIRN-0403" in lab.ctl("kv", "get", "a", "--timeout", "2s").err
+
+    for remedy in (("kv", "del", "--prefix", "f1", "--yes"), ("node", "stop"), ("node", "restart")):
+        until(strand_a_commit, 120, "the key stays locked")
+        for node, warning in (0, "node2: CAIRN-0637"), (2, "node2: CAIRN-0103"):
+            until(lambda: warning in lab.ctl("health", *lab.socket(node)).err, 60, warning)
+        resize(64 * MIB)  # takes effect only with a restart
+        lab.ctl(*remedy, *(lab.socket(2) if remedy[0] == "node" else ()), code=0)
+        expect(lab.values("a", "b") == ["new", "n" * 700], f"the values after {remedy}")
+
+
 def small_cluster(lab):
     """A transaction above the cluster's maximum value size takes no lock."""
     log = single_node(lab)
@@ -269,7 +298,7 @@ def fixture(lab):
 
 def test(build, args):
     for part in args or ("commands", "resolver", "fill", "uneven", "small_cluster", "permissions",
-                         "fixture"):
+                         "smaller_node", "fixture"):
         with TxnLab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")
