@@ -301,7 +301,8 @@ def target_faults(lab, old, _):
             signal_nodes(signal.SIGCONT)
     lab.imports(old.url, verified=1500)
     old.fill(30000)
-    lab.imports(old.url, code=1, says="CAIRN-0404", complete=False, unknown=0)
+    # A write that fails over in a full cluster can end as UNKNOWN, so use a single node.
+    lab.imports(old.url, "--node", 2, code=1, says="CAIRN-0404", complete=False, unknown=0)
 
 
 def test(build, names):
