@@ -16,6 +16,9 @@
 /* A node may lack so many entries, or as many as may be open, and become a voter, or the leader. */
 #define CAUGHT_UP 64u
 
+/* Election timeouts for which a ready tiebreaker waits for an earlier candidate. */
+#define TIEBREAKER_ELECTIONS 20u
+
 static bool caught_up(const struct replica *r, uint8_t node)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
@@ -45,26 +48,39 @@ static bool heard_majority(const struct replica *r, uint8_t voters)
 	return raft_is_majority(heard, voters);
 }
 
+/* Returns the one of `nodes` that entered the view first as a bitmap, or 0. */
+static uint8_t first_in_view(const struct view *v, uint8_t nodes)
+{
+	uint8_t first = RAFT_NODE_NONE;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if ((nodes & replica_bit(n)) &&
+		    (first == RAFT_NODE_NONE || v->since[n] < v->since[first]))
+			first = n;
+	return first == RAFT_NODE_NONE ? 0 : replica_bit(first);
+}
+
 /*
  * One more voter does not enlarge the quorum of an even number of voters, so a learner need not
  * catch up first. Returns that learner as a bitmap, or 0. All shards should choose the same one, so
- * they wait for the node that entered the view first.
+ * they wait for the node that entered the view first. Its disk may hang, so the wait is limited.
  */
-static uint8_t tiebreaker(const struct replica *r, uint8_t voters)
+static uint8_t tiebreaker(struct replica *r, uint8_t voters)
 {
-	const struct raft_shard *rs = raft_shard_of(r);
+	struct raft_shard *rs = raft_shard_of(r);
 	uint8_t eligible = r->view.may_vote & view_write_set(&r->view) &
 			   shard_connectivity_heard(r) & (uint8_t) ~(voters | rs->stale_disks);
-	uint8_t first = RAFT_NODE_NONE;
+	uint8_t first = first_in_view(&r->view, eligible), ready = 0;
+	uint64_t timeout_ns = TIEBREAKER_ELECTIONS * r->config.raft.election_ns;
 
-	if (raft_bits(voters) % 2 != 0)
-		return 0;
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if ((eligible & replica_bit(n)) &&
-		    (first == RAFT_NODE_NONE || r->view.since[n] < r->view.since[first]))
-			first = n;
-	return first != RAFT_NODE_NONE && raft_can_promote(rs->raft, first) ? replica_bit(first)
-									    : 0;
+	if (raft_bits(voters) % 2 == 0)
+		for (uint8_t n = 0; n < NODES_MAX; n++)
+			if ((eligible & replica_bit(n)) && raft_can_promote(rs->raft, n))
+				ready |= replica_bit(n);
+	since_note(&rs->tiebreaker_ns, ready != 0 && !(ready & first), r->now_ns);
+	if (since_lasts(rs->tiebreaker_ns, timeout_ns, r->now_ns))
+		return first_in_view(&r->view, ready);
+	return ready & first;
 }
 
 /*

@@ -140,6 +140,7 @@ static void look(struct replica *r)
 	rs->leader = leader;
 	rs->led_ns = r->now_ns;
 	rs->preferred_ns = 0;
+	rs->tiebreaker_ns = 0;
 	if (r->linked)
 		shard_request_retry_all(r);
 }

@@ -183,6 +183,7 @@ struct raft_shard {
 	uint64_t led_ns;	 /* leading since */
 	uint32_t vain_transfers; /* hand-overs in a row that came to nothing, or not for long */
 	uint64_t preferred_ns;	 /* the preferred leader is fit since; 0: it is not */
+	uint64_t tiebreaker_ns;	 /* when a ready tiebreaker started to wait for an earlier one */
 	uint64_t duty_ns;	 /* leader's duties are due */
 	uint64_t ticked_ns;
 	uint64_t look_ns;	     /* when to look again who reaches whom */

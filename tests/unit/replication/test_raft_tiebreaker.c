@@ -295,9 +295,45 @@ static void drained_node_regains_its_vote(void **state)
 	rig_end();
 }
 
+/* Nodes 2 and 3 are candidates, in that order. Node 2's first disk write takes `stall_ms`. */
+static void add_two_candidates(uint64_t stall_ms)
+{
+	start_cluster(4, 0x3, 0);
+	rig.node[2].keys_max = rig.node[3].keys_max = KEYS / 2;
+	rig_start(2, 0);
+	rig_start(3, 0);
+	rig.view.epoch++;
+	rig.view.shadows = 0xc;
+	rig.view.homes = rig.view.may_vote = 0xf;
+	rig.disk_us = 4000; /* a write spans several iterations of RUN_UNTIL */
+	rig_view(&rig.view);
+	RUN_UNTIL(rig.node[2].writing != 0);
+	rig.node[2].durable_at_ns = rig.now + stall_ms * RIG_MS;
+	RUN_UNTIL(raft_can_promote(raft(0), 3));
+	assert_false(raft_can_promote(raft(0), 2));
+	RUN_UNTIL(raft_conf(raft(0))->voters != 0x3 && !raft_configuring(raft(0)));
+}
+
+static void hung_candidate_is_skipped_and_slow_one_is_not(void **state)
+{
+	(void)state;
+	add_two_candidates(300);
+	assert_int_equal(raft_conf(raft(0))->voters, 0x7);
+	rig_end();
+
+	add_two_candidates(UINT32_MAX);
+	assert_int_equal(raft_conf(raft(0))->voters, 0xb);
+	rig_crash(0);
+	rig.node[3].keys_max = 0;
+	RUN_UNTIL(rig_leader() == 1 && raft_shard_joined(rig.node[3].r));
+	put(1, KEYS);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(hung_candidate_is_skipped_and_slow_one_is_not),
 		cmocka_unit_test(drained_node_regains_its_vote),
 		cmocka_unit_test(first_node_in_the_view_is_the_tiebreaker),
 		cmocka_unit_test(witness_does_not_wait_for_another_snapshot),
