@@ -206,9 +206,49 @@ static void both_sides_say_so(void **state)
 	}
 }
 
+static void warn_drained(void *context, enum problem_id id, const char *text)
+{
+	if (id == PROBLEM_NODE_DRAINED)
+		*(int *)context = strstr(text, "undrain it before you stop another node") != NULL;
+}
+
+static void drained_node_without_a_shard_vote_is_reported(void **state)
+{
+	static const struct {
+		uint8_t voters, shard_voters;
+		bool warns;
+	} cases[] = {
+		{ 0x7, RAFT_VOTERS_REPORTED | 0x3, true },
+		{ 0x7, RAFT_VOTERS_REPORTED | 0x7, false },
+		{ 0x3, RAFT_VOTERS_REPORTED | 0x3, false },
+		{ 0x7, RAFT_VOTERS_REPORTED, false }, /* not known yet */
+		{ 0x7, 0, false },		      /* Hermes, or a 0.1.0 dataplane */
+	};
+	struct config config = { .timers_detect_us = 30000 };
+	struct control_status s = {
+		.state = { .revision = 9, .epoch = 5, .members = 0x3, .copies_min = 1 },
+		.disk_id = 1,
+	};
+	struct cluster_look look = { .config = &config, .service = &s };
+
+	(void)state;
+	for (uint8_t n = 0; n < 3; n++)
+		s.state.node[n] = (struct membership_node) { .want = WANT_DATA, .disk_id = n + 1u };
+	s.state.node[2].flags = MEMBER_DRAINED | MEMBER_UNCOUNTED;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		int warns = -1;
+
+		s.conf.voters = cases[i].voters;
+		s.health.raft_voters = cases[i].shard_voters;
+		cluster_reasons(&look, warn_drained, &warns);
+		assert_int_equal(warns, cases[i].warns);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(drained_node_without_a_shard_vote_is_reported),
 		cmocka_unit_test(both_sides_say_so),
 		cmocka_unit_test(few_copies),
 		cmocka_unit_test(unverified_members_are_not_healthy),
