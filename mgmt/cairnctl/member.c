@@ -16,7 +16,7 @@
 static bool is_member(const struct change_goal *goal, const json_t *answer)
 {
 	return members_state_is(members_at(answer, goal->node), CTL_STATE_SERVING) &&
-	       members_settled(answer);
+	       members_node_settled(answer, goal->node);
 }
 
 /*
@@ -39,7 +39,7 @@ static bool is_heard(const struct change_goal *goal, const json_t *answer)
 
 static bool is_gone(const struct change_goal *goal, const json_t *answer)
 {
-	return !members_at(answer, goal->node) && members_settled(answer);
+	return !members_at(answer, goal->node) && members_node_settled(answer, goal->node);
 }
 
 static bool is_to_go_out(const json_t *member)

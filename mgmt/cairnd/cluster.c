@@ -366,6 +366,17 @@ static bool is_pending(const struct cluster_look *look, uint8_t node)
 	return strcmp(state, CTL_NODE_OUT) == 0 && n->incarnation <= n->floor;
 }
 
+/* Raft shards add or remove a node's vote before the view service starts its own change. */
+static bool is_node_changing(const struct cluster_look *look, uint8_t node)
+{
+	const struct control_status *s = look->service;
+	bool leaves = (s->state.node[node].flags & MEMBER_LEAVING) != 0;
+	bool serves = cluster_in(s->state.members, node) && cluster_heard(look, node);
+	bool awaits_shards = cluster_in(s->conf.voters, node) ? leaves : serves;
+
+	return s->configuring || (s->state.engine == ENGINE_RAFT && awaits_shards);
+}
+
 json_t *cluster_members_json(const struct cluster_look *look)
 {
 	json_t *list = json_array();
@@ -387,6 +398,7 @@ json_t *cluster_members_json(const struct cluster_look *look)
 			      look->service->leader == n);
 		set(o, "incarnation", text_u64(incarnation_of(look, n)));
 		set(o, "pending", json_boolean(is_pending(look, n)));
+		set(o, "changing", json_boolean(is_node_changing(look, n)));
 		set(o, "evictions", json_integer(node->evictions));
 		set(o, "replaces", node->replaces ? json_integer(node->replaces - 1) : json_null());
 		member_measures(look, n, o);
@@ -398,16 +410,11 @@ json_t *cluster_members_json(const struct cluster_look *look)
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
-/* Raft shards change their voters before the view service starts its own change. */
-static bool awaits_shards(const struct cluster_look *look, const struct control_status *s)
+static bool is_changing(const struct cluster_look *look)
 {
-	for (uint8_t n = 0; s->state.engine == ENGINE_RAFT && n < NODES_MAX; n++) {
-		bool leaves = (s->state.node[n].flags & MEMBER_LEAVING) != 0;
-		bool serves = cluster_in(s->state.members, n) && cluster_heard(look, n);
-
-		if (cluster_in(s->conf.voters, n) ? leaves : serves)
+	for (uint8_t n = 0; cluster_known(look) && n < NODES_MAX; n++)
+		if (is_node_changing(look, n))
 			return true;
-	}
 	return false;
 }
 
@@ -438,7 +445,7 @@ json_t *cluster_json(const struct cluster_look *look)
 	set(o, "members_wanted", json_integer(raft_bits(expected(m))));
 	set(o, "copies_min", json_integer(m->copies_min));
 	set(o, "unsafe_recoveries", json_integer(m->unsafe));
-	set(o, "changing", json_boolean(s->configuring || awaits_shards(look, s)));
+	set(o, "changing", json_boolean(is_changing(look)));
 	set(o, "lease_ms", json_integer((json_int_t)(s->lease_left_ns / 1000000)));
 	set(o, "commit", text_u64(s->commit));
 	return o;

@@ -14,7 +14,7 @@ static bool is_in(const struct change_goal *goal, const json_t *answer)
 
 	if (goal->other < NODES_MAX && members_at(answer, goal->other))
 		return false;
-	return member && members_settled(answer) &&
+	return member && members_node_settled(answer, goal->node) &&
 	       (members_state_is(member, CTL_STATE_SERVING) ||
 		members_state_is(member, CTL_NODE_VOTING) ||
 		(members_state_is(member, CTL_NODE_LEARNER) &&

@@ -96,6 +96,18 @@ bool members_settled(const json_t *answer)
 		json_object_get(json_object_get(answer, CTL_FIELD_CLUSTER), "changing"));
 }
 
+bool members_node_settled(const json_t *answer, uint64_t node)
+{
+	bool removed = !members_at(answer, node);
+
+	/* Any settled node shows that the view service has committed its voters. */
+	for (uint64_t n = 0; n < NODES_MAX; n++)
+		if ((n == node || removed) &&
+		    json_is_false(json_object_get(members_at(answer, n), "changing")))
+			return true;
+	return members_settled(answer); /* release 0.1.0 has no field per node */
+}
+
 bool members_is_wanted(const json_t *member)
 {
 	return member && !members_state_is(member, CTL_NODE_LEAVING) &&

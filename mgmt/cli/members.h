@@ -25,6 +25,9 @@ uint64_t members_free(const json_t *answer);
 /* members_settled: no change of the cluster is under way. */
 bool members_settled(const json_t *answer);
 
+/* Like members_settled, but ignores postponed changes of other nodes. */
+bool members_node_settled(const json_t *answer, uint64_t node);
+
 /* Of one member; NULL, which is none, has number 0 and no state. */
 uint64_t members_number(const json_t *member);
 uint64_t members_incarnation(const json_t *member);

@@ -165,7 +165,9 @@
  *              [{"node", "name", "address", "role": "member"|"shadow"|"witness"|"out", "state",
  *              "heard": bool, "heard_ms", "rtt_us", "disk_us", "holddown_ms", "slow", "joined",
  *              "epoch", "lag", "incarnation": "N", "evictions", "drained", "leader": bool,
- *              "replaces", "keys", "space", "uptime_ms", "version", "load", "pending": bool}]
+ *              "replaces", "keys", "space", "uptime_ms", "version", "load", "pending": bool,
+ *              "changing": bool}]
+ *              changing: like the cluster's, but ignores postponed changes of other nodes;
  *              pending: the state is DEAD or OUT only because the node has not joined yet;
  *              lag: of the view service's log; from keys on: as that node says; load: its last
  *              second, mgmt/telemetry/summary.h

@@ -63,9 +63,39 @@ static void failed_or_removed_node_is_not_pending(void **state)
 	expect_display(node, false, "DEAD", "out DEAD");
 }
 
+/* Node 1 is being removed, node 2 has been promoted, and node 3 is already gone. */
+static void promotion_does_not_wait_for_another_removal(void **state)
+{
+	struct config config = { .timers_detect_us = 30000 };
+	struct control_status s = {
+		.state = { .revision = 9, .epoch = 5, .members = 0x5, .engine = ENGINE_RAFT },
+		.disk_id = 1,
+	};
+	struct cluster_look look = { .config = &config, .service = &s };
+
+	(void)state;
+	for (uint8_t n = 0; n < 3; n++)
+		s.state.node[n] = (struct membership_node) { .want = WANT_DATA, .disk_id = n + 1u };
+	s.state.node[1].flags = MEMBER_LEAVING;
+	for (uint32_t step = 0; step < 3; step++) {
+		s.conf.voters = step == 0 ? 0x3 : 0x7;
+		s.configuring = step == 1;
+
+		json_t *answer = json_pack("{s:o, s:o}", "cluster", cluster_json(&look), "members",
+					   cluster_members_json(&look));
+
+		assert_false(members_settled(answer));
+		assert_false(members_node_settled(answer, 1));
+		assert_int_equal(members_node_settled(answer, 2), step == 2);
+		assert_int_equal(members_node_settled(answer, 3), step != 1);
+		json_decref(answer);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(promotion_does_not_wait_for_another_removal),
 		cmocka_unit_test(added_node_is_pending_until_it_joins),
 		cmocka_unit_test(failed_or_removed_node_is_not_pending),
 	};
