@@ -421,6 +421,7 @@ static bool begin_shard(struct log *l, struct replica *r)
 	struct ring *ring = &l->ring;
 	uint32_t *checkpoint_segment = &ring->checkpoint_segment[ring->unit], since;
 
+	/* Without a transfer, this waits until the open segment is not part of the pass. */
 	if (wal_segment_of(l->wal, replica_log(r).needs) <= ring->upto && !is_migrating(l)) {
 		if (space_is_tight(l)) /* otherwise give the transfer time to finish */
 			replica_log_tell(r, LOG_WANTS_COPY, 0);

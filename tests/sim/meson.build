@@ -2,7 +2,7 @@
 # cairn-sim: the production core over simulated seams.
 sim_rig_sources = files('main.c', 'plan.c', 'plan_busy.c', 'plan_disaster.c', 'plan_fill.c', 'sim.c', 'sim_ballast.c', 'sim_disk.c', 'sim_edits.c', 'sim_failover.c', 'sim_fault.c', 'sim_load.c',
   'sim_large.c', 'sim_ledger.c', 'sim_net.c', 'sim_node.c', 'sim_shrink.c', 'sim_trace.c', 'sim_verify.c',
-  'sim_view.c', 'sim_watch.c', 'sim_wire.c', 'script.c', 'sim_authority.c', 'sim_copy.c', 'sim_asker.c', 'sim_disaster.c', 'sim_machine.c', 'sim_survivor.c', 'sim_move.c', 'sim_down_notice.c', 'sim_operator.c', 'sim_raft.c', 'sim_renew.c', 'sim_return.c', 'sim_scan.c', 'sim_service.c',
+  'sim_view.c', 'sim_watch.c', 'sim_wire.c', 'script.c', 'sim_authority.c', 'sim_copy.c', 'sim_asker.c', 'sim_disaster.c', 'sim_machine.c', 'sim_survivor.c', 'sim_move.c', 'sim_down_notice.c', 'sim_operator.c', 'sim_raft.c', 'sim_renew.c', 'sim_retention.c', 'sim_return.c', 'sim_scan.c', 'sim_service.c',
   'plan_overlap.c', 'sim_acked.c', 'sim_adversary.c', 'sim_availability.c', 'sim_damage.c', 'sim_durability.c', 'sim_image.c', 'sim_overlap.c', 'sim_quorum.c',
   'sim_voters.c',
   'sim_feed.c', 'sim_txn.c', 'txn_load.c')

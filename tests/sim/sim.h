@@ -80,6 +80,7 @@ struct sim_worker {
 	void *mem;
 	uint64_t mem_bytes;
 	uint64_t due_ns, polled_ns;
+	uint32_t verified_segment; /* the open segment at the last sim_retention_check */
 };
 
 /* A node's own clock: rate_ppm parts per million of the true one, since base_ns (true time). */

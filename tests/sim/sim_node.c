@@ -11,6 +11,7 @@
 #include "tests/mutants/mutant.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
+#include "tests/sim/sim_retention.h"
 
 #define CLUSTER_ID SIM_CLUSTER
 #define RATE_TRUE  1000000u
@@ -681,6 +682,7 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 	}
 	s->node[node].stale_ns = 0;
 	sim_verify_log(s, node, worker);
+	sim_retention_check(s, node, worker);
 	w->polled_ns = s->now_ns;
 	schedule(s, node, worker);
 	if (s->plan.service.on)

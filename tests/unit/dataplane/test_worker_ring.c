@@ -638,10 +638,41 @@ static void empty_first_segment_is_tracked(void **state)
 	rig_end();
 }
 
+/* A pass can reach the open segment. A checkpoint written there would be released with it. */
+static void checkpoint_waits_for_a_newer_segment(void **state)
+{
+	struct log *log;
+	int64_t count = 0;
+
+	(void)state;
+	make_alone();
+	rig_start(0);
+	serve();
+	log = &rig.node[0].worker->log;
+	count_up("early");
+	while (wal_segment(log->wal) < 2)
+		count = count_up("counter");
+	log->ring.deferred_bytes = 1; /* as when a state transfer waits for space */
+	assert_true(compaction_poll(log));
+	log->ring.deferred_bytes = 0;
+	while (log->ring.below < 3)
+		count = count_up("counter");
+	assert_true(space_begin_segment(log));
+	while (!worker_flush(rig.node[0].worker, rig.now_ns))
+		blockdev_wait(rig.node[0].disk);
+	rig_stop(0);
+	rig_start(0);
+	serve();
+	assert_int_equal(number_at("early"), 1);
+	assert_int_equal(count_up("counter"), count + 1);
+	rig_end();
+}
+
 int main(void)
 {
 	static char raft[] = "raft";
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(checkpoint_waits_for_a_newer_segment),
 		cmocka_unit_test(skipped_segment_is_tracked),
 		cmocka_unit_test(empty_first_segment_is_tracked),
 		cmocka_unit_test(counters_rest_on_what_was_moved),
