@@ -9,6 +9,9 @@ three disks. Its other writes do not wait for the replicas. The load uses 10,000
 
 The systems take short turns in rotating order. Rates are medians in keys per second. Ratios are the
 median and range of the ratios within each round.
+
+With --contention, the same load instead runs at all three gateways concurrently, with the default
+settings. The result is the total rate, the slowest gateway's share of it and the highest p99 latency.
 """
 import argparse
 import contextlib
@@ -21,8 +24,9 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from local_clients import Bench
 
@@ -33,6 +37,7 @@ class Load(NamedTuple):
     connections: int
     depth: int = 1
     with_by_key: bool = False
+    keys: int = 10_000
 
 
 LOADS = {
@@ -42,6 +47,15 @@ LOADS = {
     "multi": Load("MULTI with 16 SETs, 16 connections", "multi put", 16, 16),
     "get": Load("GET, 16 connections, pipelines of 16", "get", 16, 16),
     "mget": Load("MGET of 16 keys, 16 connections", "mget", 16, 16),
+}
+CONTENDED_LOADS = {
+    "mset": Load("MSET of 10 among 1,000 keys, 150 connections", "mset", 50, 10, keys=1000),
+    "mset-sparse": Load("MSET of 10 among 30,000 keys, 150 connections", "mset", 50, 10,
+                        keys=30_000),
+    "mset-hot": Load("MSET of 2 among 10 keys, 150 connections", "mset", 50, 2, keys=10),
+    "pipeline": Load("Pipelines of 16 SETs among 1,000 keys, 150 connections", "put", 50, 16,
+                     keys=1000),
+    "bulk": Load("Pipelines of 64 SETs among 1,000 keys, 3 connections", "put", 1, 64, keys=1000),
 }
 
 
@@ -72,6 +86,14 @@ def redis(directory: Path, primary: str = "") -> Iterator[str]:
             server.kill()
 
 
+def await_gateways(bench: Bench, disks: int = 3) -> list[str]:
+    gateways: list[str] = json.loads((bench.directory / "lab/lab.json").read_text())["redis"]
+    for gateway in gateways:
+        await_reply(gateway, "info consensus", f"disks_per_write:{disks}")
+        await_reply(gateway, "ping", "PONG")
+    return gateways
+
+
 @contextlib.contextmanager
 def systems(bench: Bench) -> Iterator[dict[str, str]]:
     with bench.running(), redis(bench.directory) as primary, \
@@ -80,10 +102,7 @@ def systems(bench: Bench) -> Iterator[dict[str, str]]:
         config.write_text(config.read_text().replace("[redis]", '[redis]\npipeline = "by-key"'))
         bench.lab("kill", 1)
         bench.lab("start")
-        gateways = json.loads((bench.directory / "lab/lab.json").read_text())["redis"]
-        for gateway in gateways:
-            await_reply(gateway, "info consensus", "disks_per_write:3")
-            await_reply(gateway, "ping", "PONG")
+        gateways = await_gateways(bench)
         yield {"ordered": gateways[0], "by-key": gateways[1], "Redis": primary}
 
 
@@ -113,23 +132,52 @@ def measure(bench: Bench, load: Load, addresses: dict[str, str], rounds: int, se
     print(load.title, *(describe(rates, name) for name in rates), sep="\n    ", flush=True)
 
 
+def contend(bench: Bench, load: Load, gateways: list[str], rounds: int, secs: float) -> None:
+    def turn(n: int) -> Any:
+        return bench.tool("kv_load", "gateway", gateways[n % 3], load.request,
+                          load.connections * load.depth, 64, secs / 4, secs, load.depth,
+                          KV_LOAD_KEYS=str(load.keys), KV_LOAD_SEED=str(n + 1))
+
+    with ThreadPoolExecutor(3) as pool:
+        results = [list(pool.map(turn, range(3 * n, 3 * n + 3))) for n in range(rounds)]
+    rates = [sum(one["requests"] for one in three) / secs for three in results]
+    totals = [sum(one["requests"] for one in gateway) for gateway in zip(*results)]
+    p99_us = max(one["p99_us"] for three in results for one in three)
+    print(f"{load.title}\n    {statistics.median(rates):,.0f}/s ({min(rates):,.0f} to "
+          f"{max(rates):,.0f}), slowest gateway {min(totals) / max(sum(totals), 1):.0%}, "
+          f"p99 {p99_us / 1000:,.0f} ms", flush=True)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", type=Path, help="build directory, such as .build/release")
-    parser.add_argument("--only", choices=LOADS, action="append", help="may be repeated")
+    parser.add_argument("--contention", choices=("hermes", "raft"),
+                        help="write the same keys through three gateways, with this engine")
+    parser.add_argument("--only", choices=LOADS | CONTENDED_LOADS, action="append",
+                        help="may be repeated")
     parser.add_argument("--rounds", type=int, default=5, help="turns per system (default 5)")
     parser.add_argument("--secs", type=float, default=0.4, help="length of a turn (default 0.4)")
     parser.add_argument("--dir", default="/var/tmp", help="directory for logs (default /var/tmp)")
     args = parser.parse_args()
     if args.rounds < 1 or args.secs < 0.01:
         parser.error(f"--rounds {args.rounds} --secs {args.secs}: the minimums are 1 and 0.01")
+    loads = CONTENDED_LOADS if args.contention else LOADS
+    for name in set(args.only or ()) - set(loads):
+        parser.error(f"--only {name}: {'omit' if args.contention else 'add'} --contention")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     with tempfile.TemporaryDirectory(prefix="cairn-gateway-", dir=args.dir) as directory:
         bench = Bench(args.build.resolve(), Path(directory).resolve())
+        if args.contention:
+            with bench.running("--engine", args.contention):
+                disks = 3 if args.contention == "hermes" else 2
+                gateways = await_gateways(bench, disks)
+                for name in args.only or loads:
+                    contend(bench, loads[name], gateways, args.rounds, args.secs)
+            return
         with systems(bench) as addresses:
-            for name in args.only or LOADS:
-                measure(bench, LOADS[name], addresses, args.rounds, args.secs)
+            for name in args.only or loads:
+                measure(bench, loads[name], addresses, args.rounds, args.secs)
 
 
 if __name__ == "__main__":

@@ -9,7 +9,9 @@
  *
  * REQUEST is put, get, "ycsb a" or "ycsb b". The prefix "hot " uses a single key. PIPELINED is the
  * number of requests that each connection sends together, in which case a put is a plain SET.
- * For Redis, "multi put" wraps these requests in MULTI and EXEC, and "mget" sends them as one MGET.
+ * For Redis, "multi put" wraps these requests in MULTI and EXEC, and "mget" and "mset" send them as
+ * one command. KV_LOAD_KEYS and KV_LOAD_SEED in the environment replace the number of keys and the
+ * random seed.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -41,7 +43,7 @@ struct connection {
 
 struct kv_load {
 	bool redis, alone; /* `alone` omits the WAIT */
-	bool multi, mget;
+	bool multi, mget, mset;
 	struct zipf keys;
 	uint32_t put_percent, connection_count, pipelined, value_bytes;
 	double warmup, secs;
@@ -77,6 +79,9 @@ static int put_text(const struct kv_load *l, const char *key, struct connection 
 		return snprintf(request, TEXT_MAX, "set %s 0 0 %u\r\n%s\r\n", key, l->value_bytes,
 				l->value);
 	}
+	if (l->mset)
+		return snprintf(request, TEXT_MAX, "$%u\r\n%s\r\n$%u\r\n%s\r\n", KEY_BYTES, key,
+				l->value_bytes, l->value);
 	expect(c, l->multi ? "+QUEUED\r\n" : l->alone ? "+OK\r\n" : "+OK\r\n:2\r\n");
 	return snprintf(request, TEXT_MAX, "*3\r\n$3\r\nSET\r\n$%u\r\n%s\r\n$%u\r\n%s\r\n%s",
 			KEY_BYTES, key, l->value_bytes, l->value,
@@ -107,6 +112,10 @@ static int opening_text(const struct kv_load *l, struct connection *c, char *req
 	if (l->multi) {
 		expect(c, "+OK\r\n");
 		return snprintf(request, TEXT_MAX, "*1\r\n$5\r\nMULTI\r\n");
+	}
+	if (l->mset) {
+		expect(c, "+OK\r\n");
+		return snprintf(request, TEXT_MAX, "*%u\r\n$4\r\nMSET\r\n", 2 * l->pipelined + 1);
 	}
 	if (!l->mget || l->to_fill > 0)
 		return 0;
@@ -264,26 +273,35 @@ static uint32_t put_percent(const char *request)
 		return 50;
 	if (strcmp(request, "ycsb b") == 0)
 		return 5;
-	return strstr(request, "put") ? 100 : 0;
+	return strstr(request, "put") || strcmp(request, "mset") == 0 ? 100 : 0;
+}
+
+static uint32_t setting(const char *variable, uint32_t standard)
+{
+	const char *text = getenv(variable);
+
+	return text ? (uint32_t)outcome_number(text, 1, 1e8) : standard;
 }
 
 int main(int argc, char **argv)
 {
-	static struct kv_load l = { .begin_ns = UINT64_MAX, .end_ns = UINT64_MAX, .random = 1 };
+	static struct kv_load l = { .begin_ns = UINT64_MAX, .end_ns = UINT64_MAX };
 
 	if (argc != 8 && argc != 9)
 		outcome_fail(
 			"usage: kv_load redis|gateway|memcached [ADDRESS:]PORT|/SOCKET REQUEST "
 			"IN_FLIGHT VALUE_BYTES WARMUP SECS [PIPELINED]");
 	l.redis = strcmp(argv[1], "memcached") != 0;
+	l.random = setting("KV_LOAD_SEED", 1);
 	l.put_percent = put_percent(argv[3]);
-	l.keys = zipf_make(strstr(argv[3], "hot") ? 1 : KEYS,
+	l.keys = zipf_make(strstr(argv[3], "hot") ? 1 : setting("KV_LOAD_KEYS", KEYS),
 			   strstr(argv[3], "ycsb") ? ZIPF_YCSB : 0);
 	l.to_fill = l.put_percent == 100 ? 0 : (uint32_t)l.keys.count;
 	l.alone = argc == 9 || strcmp(argv[1], "gateway") == 0;
 	l.multi = strcmp(argv[3], "multi put") == 0;
 	l.mget = strcmp(argv[3], "mget") == 0;
-	if ((l.multi || l.mget) && (!l.redis || argc != 9))
+	l.mset = strcmp(argv[3], "mset") == 0;
+	if ((l.multi || l.mget || l.mset) && (!l.redis || argc != 9))
 		outcome_fail("'%s' needs redis or gateway, and PIPELINED", argv[3]);
 	l.pipelined = argc == 9 ? (uint32_t)outcome_number(argv[8], 1, PIPELINED_MAX) : 1;
 	l.connection_count = (uint32_t)outcome_number(argv[4], l.pipelined, IN_FLIGHT_MAX);
