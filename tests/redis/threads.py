@@ -66,6 +66,43 @@ def contention(lab):
         expect(sorted(lengths) == list(range(1, 50 * CLIENTS + 1)), "each APPEND runs once")
 
 
+def transactions(lab):
+    def work(c):
+        return [c.many([("multi",), ("incr", "a"), ("incr", "b"), ("exec",)])[3] for _ in range(40)]
+
+    with connected(lab) as clients, ThreadPoolExecutor(CLIENTS) as pool:
+        pairs = sorted(pair for part in pool.map(work, clients) for pair in part)
+        expect(pairs == [[n + 1, n + 1] for n in range(40 * CLIENTS)], f"atomic EXECs: {pairs}")
+
+
+def scripts(lab):
+    """Threads share the script cache while they flush it, publish and exceed the time limit."""
+    count = """local n = cjson.decode(cjson.encode({redis.call('incr', KEYS[1])}))[1]
+        redis.call('set', KEYS[2], n) redis.call('publish', 'counts', n) return n"""
+    # ThreadSanitizer delivers the timer's signal only in a libc call, so the loop allocates.
+    endless = "redis.call('incr', KEYS[1]) while true do local t = {} end"
+
+    def work(c):
+        counts = []
+        for n in range(20):
+            reply = c("evalsha", c("script", "load", count), 2, "count", "copy")
+            counts.append(c("eval", count, 2, "count", "copy") if "NOSCRIPT" in str(reply)
+                          else reply)
+            c.many([("script", "flush") if n % 3 == 0 else ("info",), ("pubsub", "channels")])
+            if n == 10:
+                reply = c("eval", endless, 1, "count")
+                expect("of CPU time" in reply, f"the time limit stops the script: {reply}")
+        return counts
+
+    with connected(lab) as clients, ThreadPoolExecutor(CLIENTS) as pool:
+        for c in clients[THREADS:]:
+            c.says([b"subscribe", b"counts", 1], "subscribe", "counts")
+        counts = sorted(n for part in pool.map(work, clients[:THREADS]) for n in part)
+        expect(counts == list(range(1, 20 * THREADS + 1)), f"each script runs once: {counts}")
+        for c in clients[THREADS:]:
+            expect(sorted(int(c.read()[2]) for _ in counts) == counts, "each message arrives")
+
+
 def sandbox(lab):
     tasks = list(pathlib.Path(f"/proc/{lab.pid('cairn-redis', 0)}/task").glob("*/status"))
     expect(len(tasks) >= THREADS, f"{len(tasks)} threads")
@@ -89,7 +126,8 @@ def test(build, args):
     with Lab(build) as lab:
         lab.up_patient("--nodes", 1, "--wal-bytes", "32MiB", threads=THREADS,
                        connections_max=CLIENTS)
-        play_parts(lab, args, (administration, messages, contention, sandbox, reload))
+        play_parts(lab, args, (administration, messages, contention, transactions, scripts,
+                               sandbox, reload))
 
 
 labs.main(test)
