@@ -10,8 +10,9 @@ three disks. Its other writes do not wait for the replicas. The load uses 10,000
 The systems take short turns in rotating order. Rates are medians in keys per second. Ratios are the
 median and range of the ratios within each round.
 
-With --contention, the same load instead runs at all three gateways concurrently, with the default
-settings. The result is the total rate, the slowest gateway's share of it and the highest p99 latency.
+With --contention, each load instead runs at three gateways concurrently, with the default settings.
+The result is the total rate, the slowest gateway's share of it and the highest p99 latency. Use
+--secs 2 or more, because the gateways adapt to the load.
 """
 import argparse
 import contextlib

@@ -148,6 +148,7 @@ enum status txn_start(struct txn_client *c, struct txn *t, uint64_t tag, uint8_t
 		return status;
 	}
 	t->node = CLIENT_NODE_UNKNOWN;
+	t->conflicts = 0;
 	j->txn = t;
 	j->tag = tag;
 	for (uint32_t keys = j->count; keys >= LEVEL_KEYS; keys /= 4)

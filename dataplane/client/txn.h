@@ -68,13 +68,16 @@ struct txn {
 	 * and without writes. It must not call the coordinator.
 	 */
 	enum status (*decide)(struct txn *t);
+	/* Optional hint that only the unlocks remain. It must not call the coordinator. */
+	void (*unlocking)(struct txn *t);
 
 	/*
 	 * The result. STATUS_UNKNOWN means that all writes take effect or none, possibly later.
 	 * After any other failure, nothing has changed.
 	 */
 	enum status status;
-	uint8_t node; /* STATUS_OLD_RELEASE: the node to upgrade */
+	uint8_t node;	    /* STATUS_OLD_RELEASE: the node to upgrade */
+	uint32_t conflicts; /* rounds in which a lock was refused */
 };
 
 /* Returns the size of the largest record for this many writes, with these total sizes. */

@@ -115,6 +115,8 @@ static void conclude(struct txn_job *j, enum status outcome, bool committed)
 {
 	j->outcome = outcome;
 	j->committed = committed;
+	if (!j->retries && j->txn->unlocking)
+		j->txn->unlocking(j->txn);
 	txn_unlock(j);
 }
 

@@ -91,6 +91,7 @@ static void lock_finish(struct txn_job *j)
 	} else if (j->locked == j->count) {
 		txn_read(j);
 	} else if (j->locked < j->end) {
+		j->txn->conflicts++;
 		txn_run(j, &yield_phase, j->locked, j->end);
 	} else {
 		j->window *= WINDOW_GROWTH;

@@ -222,6 +222,8 @@ static void committed(struct sequence *s)
 	s->exec->changed |= c->task.wrote;
 	s->exec->reply.too_long |= c->results.too_long;
 	if (c->is_outdated) {
+		if (task_key_count(&c->task) > 1)
+			contention_suspend(&gateway_of(s)->executor.contention);
 		reply_clear(&s->exec->reply);
 		reply_null_array(&s->exec->reply);
 		s->rest.count = 0;

@@ -35,7 +35,7 @@ void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t bu
 		    struct backend_waiter *w);
 
 /*
- * Like direct_txn(). `decide` may call no backend function except backend_facts(). Set
+ * Like direct_txn(). Its callbacks may call no backend function except backend_facts(). Set
  * `is_short_read` if the transaction is expected to be as fast as plain reads.
  */
 void backend_txn(struct backend *b, struct txn *t, bool is_short_read, struct backend_waiter *w);

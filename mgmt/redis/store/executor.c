@@ -47,6 +47,7 @@ struct batch {
 	uint32_t unheld;   /* queues that have yet to pause */
 	uint64_t since_ns; /* of the newest task */
 	uint64_t began_ns, timeout_ns;
+	uint64_t turn; /* from contention_enter() */
 	struct txn txn;
 	struct backend_waiter waiter;
 	struct alarm pause, hold_limit;
@@ -57,6 +58,8 @@ void executor_init(struct executor *e, struct queues *queues)
 	*e = (struct executor) { .queues = queues, .gates.seed = queues->by_name.seed };
 	list_init(&e->small.candidates);
 	list_init(&e->large.candidates);
+	list_init(&e->deferred);
+	contention_init(&e->contention, queues);
 }
 
 void executor_free(struct executor *e)
@@ -268,11 +271,32 @@ static bool is_read_only(const struct batch *b)
 	return b->txn.record_bytes == 0;
 }
 
+static void note_conflicts(const struct batch *b)
+{
+	uint64_t total_ns = 0;
+
+	LIST_FOREACH (link, &b->tasks)
+		total_ns += b->executor->queues->alarms->now_ns -
+			    CONTAINER(link, struct task, link)->since_ns;
+	contention_note(&b->executor->contention, b->task_count, b->txn.conflicts,
+			total_ns / b->task_count);
+}
+
+/* Passing the turn on takes about as long as the unlocks. */
+static void leave_turn(struct txn *txn)
+{
+	struct batch *b = CONTAINER(txn, struct batch, txn);
+
+	contention_leave(&b->executor->contention, b->turn);
+	b->turn = 0;
+}
+
 static void finish(struct batch *b, enum outcome outcome)
 {
 	struct queues *all = b->executor->queues;
 	struct list *link;
 
+	leave_turn(&b->txn);
 	open_gates(b);
 	alarm_stop(&b->hold_limit);
 	b->lane->load -= b->load;
@@ -320,6 +344,11 @@ static void answered(struct backend_waiter *w, const struct cairn_result *result
 	uint64_t now_ns = all->alarms->now_ns;
 	enum outcome outcome = result->status == CAIRN_OK ? OUTCOME_OK : outcome_of(result->status);
 
+	/* Divisible tasks give up early. Others fail only at a lasting lock, where no turn helps.
+	 */
+	if (!is_read_only(b) && (outcome == OUTCOME_OK ||
+				 (outcome == OUTCOME_BUSY && b->divisible_count == b->task_count)))
+		note_conflicts(b);
 	if (outcome == OUTCOME_OK) {
 		all->served_ns = now_ns;
 		put_back(b, b->unrun);
@@ -417,6 +446,7 @@ static void start(struct batch *b)
 	uint32_t writes = 0, key_bytes = 0;
 
 	txn->keys = k;
+	b->turn = contention_enter(&b->executor->contention);
 	b->unheld = txn->key_count + 1;
 	for (struct gate *g = b->gates; g; g = g->next, k++) {
 		*k = (struct txn_key) { .key = g->name,
@@ -445,7 +475,10 @@ static struct batch *batch_new(struct executor *e)
 {
 	struct batch *b = pool_take(&e->queues->pool, sizeof(*b));
 
-	*b = (struct batch) { .executor = e, .txn.decide = decide, .waiter.done = answered };
+	*b = (struct batch) { .executor = e,
+			      .txn.decide = decide,
+			      .txn.unlocking = leave_turn,
+			      .waiter.done = answered };
 	alarm_init(&b->hold_limit, end_holds);
 	list_init(&b->tasks);
 	alarm_init(&b->pause, submit);
@@ -495,7 +528,7 @@ static struct batch *join(struct batch *b, struct task *t)
  */
 static struct batch *place(struct batch *shared, struct task *t)
 {
-	bool follows = false, is_followed = false;
+	bool follows = false, is_followed = false, writes = false;
 	uint32_t new_keys = 0;
 
 	for (const struct task_key *k = t->keys; k && k->gate; k = k->next) {
@@ -504,6 +537,11 @@ static struct batch *place(struct batch *shared, struct task *t)
 		follows |= k->gate->batch != NULL;
 		is_followed |= k->waiting.next != &k->gate->waiting;
 		new_keys += !k->gate->batch;
+		writes |= k->use.writes;
+	}
+	if (writes && !contention_admits(&t->executor->contention)) {
+		list_add(&t->executor->deferred, &t->link);
+		return shared;
 	}
 	if (!shared && is_followed && !t->is_alone)
 		return join(batch_new(t->executor), t);
@@ -522,20 +560,32 @@ static bool is_due(const struct executor_lane *lane)
 	return !list_is_empty(&lane->candidates) && lane->load < LOAD_MAX;
 }
 
+static bool may_resume(const struct executor *e)
+{
+	return !list_is_empty(&e->deferred) && contention_may_admit(&e->contention);
+}
+
 bool executor_is_due(const struct executor *e)
 {
-	return is_due(&e->small) || is_due(&e->large);
+	return is_due(&e->small) || is_due(&e->large) || may_resume(e) ||
+	       contention_is_due(&e->contention);
 }
 
 void executor_run(struct executor *e)
 {
 	struct batch *shared = NULL;
 
-	while (executor_is_due(e)) {
+	if (!executor_is_due(e))
+		return;
+	while (may_resume(e))
+		nominate(CONTAINER(list_take(&e->deferred), struct task, link));
+	contention_begin(&e->contention);
+	while (is_due(&e->small) || is_due(&e->large)) {
 		struct executor_lane *lane = is_due(&e->small) ? &e->small : &e->large;
 
 		shared = place(shared, CONTAINER(list_take(&lane->candidates), struct task, link));
 	}
 	if (shared)
 		start(shared);
+	contention_end(&e->contention);
 }

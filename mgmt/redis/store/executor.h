@@ -13,6 +13,7 @@
 #ifndef CAIRN_MGMT_REDIS_STORE_EXECUTOR_H
 #define CAIRN_MGMT_REDIS_STORE_EXECUTOR_H
 
+#include "mgmt/redis/store/contention.h"
 #include "mgmt/redis/store/task.h"
 
 struct executor_lane {
@@ -24,9 +25,11 @@ struct executor {
 	struct queues *queues;
 	struct table gates;
 	struct executor_lane small, large; /* so that bulk work does not delay small tasks */
-	uint64_t old_until_ns;		   /* until then, assume that a node lacks transactions */
-	struct account items;		   /* the values that the current run has built */
-	struct buffer values;		   /* the encoded writes of the last run */
+	struct contention contention;
+	struct list deferred;  /* candidates that wait for a turn */
+	uint64_t old_until_ns; /* until then, assume that a node lacks transactions */
+	struct account items;  /* the values that the current run has built */
+	struct buffer values;  /* the encoded writes of the last run */
 	struct {
 		uint64_t transactions, snapshots;
 	} count;

@@ -502,7 +502,8 @@ static void write_item(struct queue *q, const struct item *i)
 	q->relied = i->relied;
 	q->existed = i->existed;
 	q->new_value = op.change != CAIRN_CHANGE_NONE;
-	struct list *waiting = takes_turns(q) ? turn_request(q->all, q->entry.name) : NULL;
+	struct list *waiting =
+		takes_turns(q) ? turn_request(q->all, q->entry.name, &q->all->ready) : NULL;
 
 	if (waiting) {
 		wait_in(q, waiting);

@@ -25,7 +25,8 @@ struct turn {
 	struct queues *all;
 	enum state state;
 	bool is_contended;
-	struct list waiting;
+	bool has_conflicts;	     /* reported since the last turn */
+	struct list waiting, *ready; /* `ready` is set once a request waits */
 	struct backend_waiter waiter;
 	struct alarm alarm;
 	uint64_t ticket, queued_ns; /* this gateway's ticket or 0, and when it was taken */
@@ -44,10 +45,10 @@ static struct turn *find(const struct queues *all, struct text name)
 	return e ? CONTAINER(e, struct turn, entry) : NULL;
 }
 
-/* A queue that is still waiting proceeds without a turn. */
+/* A request that is still waiting proceeds without a turn. */
 static void destroy(struct turn *t)
 {
-	list_join(&t->all->ready, &t->waiting);
+	list_join(t->ready, &t->waiting);
 	table_remove(&t->all->turns.by_name, &t->entry);
 	buffer_release(NULL, t, 0);
 }
@@ -123,7 +124,7 @@ static void decide(struct turn *t, struct text tickets)
 	uint64_t highest = survey(t, tickets), now_ns = all->alarms->now_ns;
 
 	t->is_contended = true;
-	if (t->state == LEAVING && highest == 0) {
+	if (t->state == LEAVING && highest == 0 && !t->has_conflicts) {
 		destroy(t);
 	} else if (list_is_empty(&t->waiting)) {
 		t->state = IDLE;
@@ -135,7 +136,7 @@ static void decide(struct turn *t, struct text tickets)
 		write_ticket(t, all->turns.own, t->ticket);
 	} else if (is_first(t) || now_ns - t->queued_ns > all->timeout_ns) {
 		t->state = HOLDING;
-		list_join(&all->ready, &t->waiting);
+		list_join(t->ready, &t->waiting);
 	} else if (now_ns - t->first_ns > ABANDONED_NS) {
 		write_ticket(t, t->first, 0);
 	} else {
@@ -201,12 +202,12 @@ void turn_note_conflicts(struct queues *all, struct text name)
 	struct turn *t = find(all, name);
 
 	t = t ? t : create(all, name);
-	t->is_contended = true;
+	t->is_contended = t->has_conflicts = true;
 	if (t->state == IDLE)
 		alarm_set(all->alarms, &t->alarm, all->timeout_ns);
 }
 
-struct list *turn_request(struct queues *all, struct text name)
+struct list *turn_request(struct queues *all, struct text name, struct list *ready)
 {
 	struct turn *t = find(all, name);
 
@@ -214,6 +215,7 @@ struct list *turn_request(struct queues *all, struct text name)
 		return NULL;
 	if (t->state == IDLE)
 		read_tickets(t, QUEUED);
+	t->ready = ready;
 	return &t->waiting;
 }
 
@@ -225,5 +227,6 @@ void turn_end(struct queues *all, struct text name)
 		return;
 	t->state = LEAVING;
 	t->ticket = 0;
+	t->has_conflicts = false;
 	write_ticket(t, all->turns.own, 0);
 }

@@ -33,10 +33,10 @@ void turn_note_success(struct queues *all, const struct table_entry *key);
 void turn_note_conflicts(struct queues *all, struct text name);
 
 /*
- * Return NULL if the key may be written now. Otherwise return a list for the key's queue to wait
- * in, which is moved to all->ready when the turn comes. Call turn_end() after each batch.
+ * Return NULL if the key may be written now. Otherwise return a list for the caller to wait
+ * in, which is moved to `ready` when the turn comes. Call turn_end() after each batch.
  */
-struct list *turn_request(struct queues *all, struct text name);
+struct list *turn_request(struct queues *all, struct text name, struct list *ready);
 void turn_end(struct queues *all, struct text name);
 
 #endif

@@ -265,6 +265,7 @@ static enum cairn_status transact(struct rig *r, struct txn *t)
 {
 	bool locks = t->record_bytes > 0;
 
+	t->conflicts = r->conflicts;
 	if (r->lacks_txns)
 		return CAIRN_OLD_RELEASE;
 	for (uint32_t i = 0; r->locked && i < t->key_count; i++)
@@ -288,6 +289,8 @@ static enum cairn_status transact(struct rig *r, struct txn *t)
 	for (const struct txn_key *k = t->keys; k < t->keys + t->key_count; k++)
 		if (k->write.change != TXN_UNCHANGED)
 			apply(r, k);
+	if (!is_unknown)
+		t->unlocking(t);
 	return is_unknown ? CAIRN_UNKNOWN : CAIRN_OK;
 }
 

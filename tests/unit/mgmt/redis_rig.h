@@ -46,6 +46,7 @@ struct rig {
 	bool is_down;
 	bool is_full; /* updates that add data get NO_SPACE, as in replication/core/reserve.h */
 	const char *locked;	   /* transactions that use this key get BUSY; may be NULL */
+	uint32_t conflicts;	   /* that each transaction reports */
 	bool aborts_txns;	   /* each attempt aborts after decide(), and another follows */
 	bool lacks_txns;	   /* transactions get OLD_RELEASE */
 	uint32_t record_bytes_max; /* on what a transaction declares, or 0 */

@@ -330,6 +330,136 @@ static void test_a_timeout_stops_writes_that_are_still_in_the_socket(void **stat
 	talk(&a, "del lock", ":1");
 }
 
+static uint64_t turns(void)
+{
+	return gateway->executor.contention.turn;
+}
+
+static void write_at_both_gateways(uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		say(&b, "mset a 2 b 2");
+		talk(&a, "mset a 1 b 1", "+OK");
+		hears(&b, "+OK");
+	}
+}
+
+static void start_taking_turns(void)
+{
+	rig->conflicts = 16;
+	rig->backend[0].delay_ns = rig->backend[1].delay_ns = 25 * ALARM_MS;
+	write_at_both_gateways(19);
+	rig->backend[0].delay_ns = rig->backend[1].delay_ns = 0;
+	write_at_both_gateways(1);
+	assert_int_equal(turns(), 1);
+}
+
+static void assert_no_more_turns(void)
+{
+	uint64_t before = turns();
+
+	write_at_both_gateways(10);
+	assert_int_equal(turns(), before);
+}
+
+static void test_contending_gateways_take_turns(void **state)
+{
+	(void)state;
+	start_taking_turns();
+	rig->aborts_txns = true;
+	say(&b, "mset a 3 b 3");
+	rig_run(rig, 20);
+	uint64_t transactions = gateway->executor.count.transactions;
+
+	say(&a, "mset a 4 b 4");
+	rig_run(rig, 10);
+	say(&neighbour, "mset b 5 c 5");
+	rig_run(rig, 10);
+	assert_int_equal(gateway->executor.count.transactions, transactions);
+	rig->aborts_txns = false;
+	hears(&a, "+OK");
+	hears(&neighbour, "+OK");
+	assert_int_equal(gateway->executor.count.transactions, transactions + 1);
+	talk(&a, "mget a b", "*2 $1 4 $1 5");
+	assert_int_equal(turns(), 2); /* the read took none */
+}
+
+static void test_rare_conflicts_need_no_turns(void **state)
+{
+	(void)state;
+	rig->conflicts = 1000;
+	write_at_both_gateways(10);
+	rig->conflicts = 1;
+	write_at_both_gateways(50);
+	assert_int_equal(turns(), 0);
+}
+
+static void test_turns_end_with_the_conflicts(void **state)
+{
+	(void)state;
+	start_taking_turns();
+	rig->conflicts = 1;
+	for (uint64_t end_ns = rig->now_ns + 3000 * ALARM_MS; rig->now_ns < end_ns;)
+		write_at_both_gateways(1);
+	assert_true(turns() > 100);
+	assert_no_more_turns();
+}
+
+static void test_a_stuck_transaction_gives_up_its_turn(void **state)
+{
+	(void)state;
+	start_taking_turns();
+	rig->locked = "x";
+	say(&a, "mset x 1 y 1");
+	rig_run(rig, 20);
+	uint64_t began_ns = rig->now_ns;
+
+	say(&b, "mset a 1 b 1");
+	talk(&neighbour, "mset c 1 d 1", "+OK");
+	hears(&b, "+OK");
+	assert_in_range(rig->now_ns - began_ns, 50 * ALARM_MS, 120 * ALARM_MS);
+	hears(&a, "-TRYAGAIN");
+}
+
+static void test_a_lost_gateway_delays_only_one_turn(void **state)
+{
+	(void)state;
+	start_taking_turns();
+	rig->locked = "x";
+	say(&b, "mset x 1 y 1");
+	rig_run(rig, 20);
+	rig->backend[1].is_cut_off = true;
+	uint64_t began_ns = rig->now_ns;
+
+	for (uint32_t i = 0; i < 10; i++)
+		talk(&a, "mset a 1 b 1", "+OK");
+	assert_in_range(rig->now_ns - began_ns, 200 * ALARM_MS, 300 * ALARM_MS);
+	assert_int_equal(turns(), 2); /* that turn cost more than the conflicts */
+}
+
+static void test_a_failed_watch_suspends_turns(void **state)
+{
+	(void)state;
+	start_taking_turns();
+	talk(&a, "watch a;set a 9;multi;incr a;incr b;exec", "+OK;+OK;" QUEUED_2 "*-1");
+	assert_no_more_turns();
+}
+
+static void test_a_stale_script_suspends_turns(void **state)
+{
+	(void)state;
+	start_taking_turns();
+	say(&a, "eval return(redis.call('set',redis.call('incr','a'),1)) 2 a b");
+	while (turns() < 2)
+		rig_step(rig);
+	while (gateway->executor.contention.running > 0)
+		rig_step(rig);
+	talk(&b, "set a 9", "+OK");
+	hears(&a, "+OK");
+	talk(&b, "get 10", "$1 1");
+	assert_no_more_turns();
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -355,6 +485,13 @@ int main(void)
 		TEST(test_mixed_reads_share_a_snapshot),
 		TEST(test_a_value_that_grows_between_attempts_divides_nothing),
 		TEST(test_a_timeout_stops_writes_that_are_still_in_the_socket),
+		TEST(test_contending_gateways_take_turns),
+		TEST(test_rare_conflicts_need_no_turns),
+		TEST(test_turns_end_with_the_conflicts),
+		TEST(test_a_stuck_transaction_gives_up_its_turn),
+		TEST(test_a_lost_gateway_delays_only_one_turn),
+		TEST(test_a_failed_watch_suspends_turns),
+		TEST(test_a_stale_script_suspends_turns),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
