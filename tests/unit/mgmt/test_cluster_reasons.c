@@ -29,20 +29,27 @@ static void warn_any(void *context, enum problem_id id, const char *text)
 	*(enum problem_id *)context = id;
 }
 
+static struct control_status three_members(uint8_t copies_min)
+{
+	struct control_status s = {
+		.state = { .revision = 9, .epoch = 5, .members = 7, .copies_min = copies_min },
+		.conf = { .voters = 7 },
+		.disk_id = 1,
+	};
+
+	for (uint8_t n = 0; n < 3; n++)
+		s.state.node[n] = (struct membership_node) { .want = WANT_DATA, .disk_id = n + 1u };
+	return s;
+}
+
 /* Whoever asks for fewer copies than is usual is told, once there are members for more. */
 static void few_copies(void **state)
 {
 	struct config config = { .timers_detect_us = 30000 };
-	struct control_status s = {
-		.state = { .revision = 9, .epoch = 5, .members = 7, .copies_min = 1 },
-		.conf = { .voters = 7 },
-		.disk_id = 1,
-	};
+	struct control_status s = three_members(1);
 	struct cluster_look look = { .config = &config, .service = &s };
 
 	(void)state;
-	for (uint8_t n = 0; n < 3; n++)
-		s.state.node[n] = (struct membership_node) { .want = WANT_DATA, .disk_id = n + 1u };
 	assert_int_equal(cluster_few_copies(&look), 2);
 	s.state.copies_min = 2;
 	assert_int_equal(cluster_few_copies(&look), 0);
@@ -57,16 +64,10 @@ static void few_copies(void **state)
 static void unverified_members_are_not_healthy(void **state)
 {
 	struct config config = { .timers_detect_us = 30000 };
-	struct control_status s = {
-		.state = { .revision = 9, .epoch = 5, .members = 7, .copies_min = 2 },
-		.conf = { .voters = 7 },
-		.disk_id = 1,
-	};
+	struct control_status s = three_members(2);
 	struct cluster_look look = { .config = &config, .service = &s };
 
 	(void)state;
-	for (uint8_t n = 0; n < 3; n++)
-		s.state.node[n] = (struct membership_node) { .want = WANT_DATA, .disk_id = n + 1u };
 	assert_string_equal(cluster_status(&look), CTL_CLUSTER_HEALTHY);
 	s.peer[2].unverified = true;
 	assert_string_equal(cluster_status(&look), CTL_CLUSTER_DEGRADED);
