@@ -493,6 +493,9 @@ static bool known_here(struct replica *r, struct session *s, const struct event 
 		shard_apply_result(o, &m);
 		if (ev->message->type == WIRE_DELV)
 			shard_delete_answer(r, ev->message->ts, &m);
+		/* After a failover, clients retry on NO_SPACE, but a cancellation is permanent. */
+		if (m.status == STATUS_NO_SPACE && !replica_is_first_asked(r, ev->message))
+			m.status = STATUS_UNKNOWN;
 		r->counters.replies_resent++;
 		shard_request_reply(a, s->id, &s->addr, &m);
 	} else if (k) {

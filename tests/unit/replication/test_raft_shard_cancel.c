@@ -92,6 +92,22 @@ static void appended_update_wins(void **state)
 	rig_end();
 }
 
+/* A client that has failed over would repeat the request for as long as it gets NO_SPACE. */
+static void retry_after_failover_ends(void **state)
+{
+	(void)state;
+	put(follower, ID);
+	set_space(leader, SPACE_LOW);
+	expect_result(STATUS_NO_SPACE);
+	set_space(leader, SPACE_OK);
+	rig.prior = writer_make(follower, rig.node[follower].r->config.incarnation);
+	for (uint8_t n = 0; n < 3; n++) {
+		put(n, ID);
+		expect_result(n == follower ? STATUS_NO_SPACE : STATUS_UNKNOWN);
+	}
+	rig_end();
+}
+
 /* The stopped node may return with a release that does not know cancellations. */
 static void update_waits_while_a_node_is_down(void **state)
 {
@@ -127,6 +143,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(delayed_copy_is_not_executed, setup),
 		cmocka_unit_test_setup(appended_update_wins, setup),
+		cmocka_unit_test_setup(retry_after_failover_ends, setup),
 		cmocka_unit_test_setup(update_waits_while_a_node_is_down, setup),
 		cmocka_unit_test_setup(update_waits_beside_an_old_node, setup),
 	};
