@@ -240,9 +240,14 @@ static size_t run(struct task *t)
 
 /* ---- starting, and restarting for a script ---- */
 
+/* During an outage, the followers in a convoy would only time out one after another. */
 static void finish(struct chunk *c, enum outcome outcome)
 {
-	convoy_leave(&gateway_of(c)->convoys, &c->convoy, gateway_of(c)->alarms.now_ns);
+	struct gateway *g = gateway_of(c);
+	bool is_outage = outcome_is_timeout(outcome) && g->queues.failed_ns > c->began_ns;
+
+	convoy_leave(&g->convoys, &c->convoy, g->alarms.now_ns,
+		     g->queues.timeout_ns * (is_outage ? 1 : RETRY_TIMEOUTS));
 	c->done(c, outcome);
 }
 
@@ -320,6 +325,7 @@ static void convoy_moved(struct convoy_member *m)
 		finish(c, OUTCOME_BUSY);
 		return;
 	}
+	c->wait_until_ns = gateway_of(c)->alarms.now_ns + gateway_of(c)->queues.timeout_ns;
 	scope_reset(&c->scope);
 	start_task(c);
 }
@@ -370,8 +376,8 @@ void chunk_start(struct chunk *c, enum outcome refusal)
 	c->refusal = refusal;
 	c->convoy = (struct convoy_member) { .resume = convoy_moved };
 	c->throttled = (struct throttle_waiter) { .resume = unthrottled };
-	c->began_ns = gateway_of(c)->alarms.now_ns;
-	c->wait_until_ns = c->convoy.deadline_ns = c->began_ns + gateway_of(c)->queues.timeout_ns;
+	c->began_ns = c->convoy.began_ns = gateway_of(c)->alarms.now_ns;
+	c->wait_until_ns = c->began_ns + gateway_of(c)->queues.timeout_ns;
 	c->is_throttled = false;
 	start_task(c);
 }

@@ -22,7 +22,7 @@ bool convoy_follow(struct list *leaders, struct convoy_member *m, uint64_t id, b
 	return false;
 }
 
-void convoy_leave(struct list *leaders, struct convoy_member *m, uint64_t now_ns)
+void convoy_leave(struct list *leaders, struct convoy_member *m, uint64_t now_ns, uint64_t limit_ns)
 {
 	if (!m->leads)
 		return;
@@ -31,7 +31,7 @@ void convoy_leave(struct list *leaders, struct convoy_member *m, uint64_t now_ns
 	for (struct list *link; (link = list_take(&m->followers));) {
 		struct convoy_member *next = CONTAINER(link, struct convoy_member, link);
 
-		next->leads = now_ns < next->deadline_ns;
+		next->leads = now_ns - next->began_ns < limit_ns;
 		if (next->leads) {
 			list_add(leaders, &next->link);
 			list_join(&next->followers, &m->followers);

@@ -9,12 +9,12 @@
 
 #include "mgmt/redis/resp/list.h"
 
-/* Set `resume` and `deadline_ns` and zero the rest before use. */
+/* Set `resume` and `began_ns` and zero the rest before use. */
 struct convoy_member {
-	/* The member now leads, or must fail because its deadline has passed. */
+	/* The member now leads, or must fail because it has waited too long. */
 	void (*resume)(struct convoy_member *m);
 	bool leads;
-	uint64_t id, deadline_ns;
+	uint64_t id, began_ns;
 	struct list link, followers;
 };
 
@@ -24,7 +24,8 @@ struct convoy_member {
  */
 bool convoy_follow(struct list *leaders, struct convoy_member *m, uint64_t id, bool creates);
 
-/* If m leads, resume members up to the first whose deadline has not passed. */
-void convoy_leave(struct list *leaders, struct convoy_member *m, uint64_t now_ns);
+/* If m leads, resume members up to the first that began less than limit_ns ago. */
+void convoy_leave(struct list *leaders, struct convoy_member *m, uint64_t now_ns,
+		  uint64_t limit_ns);
 
 #endif

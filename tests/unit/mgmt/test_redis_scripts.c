@@ -322,6 +322,32 @@ static void test_scripts_that_name_keys_after_a_counter(void **state)
 	rig->is_down = false;
 }
 
+static void test_a_slow_convoy_gets_five_timeouts(void **state)
+{
+	uint64_t began_ns = rig->now_ns, timeout_ns = rig->gateway[0].queues.timeout_ns;
+	struct rig_client clients[40];
+	uint32_t failures = 0;
+
+	(void)state;
+	rig->backend[0].delay_ns = timeout_ns / 10;
+	for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
+		rig_open(&clients[i], rig, 0, CONNECTION_TRUSTED);
+		send_line(&clients[i],
+			  "eval \"return redis.call('incr', redis.call('incr', 'n'))\" 1 n");
+	}
+	for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
+		struct text reply = rig_await(&clients[i]);
+
+		if (!text_is(reply, ":1\r\n")) {
+			assert_true(text_begins(reply, text_of("-TRYAGAIN")));
+			assert_in_range(rig->now_ns - began_ns, 5 * timeout_ns, 6 * timeout_ns);
+			failures++;
+		}
+		rig_close(&clients[i]);
+	}
+	assert_in_range(failures, 1, 20);
+}
+
 static void test_scripts_during_an_upgrade(void **state)
 {
 	(void)state;
@@ -549,6 +575,7 @@ int main(void)
 		TEST(test_slow_scripts_yield_to_other_clients),
 		TEST(test_guesses_about_undeclared_keys_leave_no_trace),
 		TEST(test_scripts_that_name_keys_after_a_counter),
+		TEST(test_a_slow_convoy_gets_five_timeouts),
 		TEST(test_scripts_during_an_upgrade),
 		TEST(test_eviction_does_not_divide_an_exec),
 		TEST(test_an_acl_change_does_not_divide_an_exec),
