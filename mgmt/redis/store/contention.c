@@ -2,9 +2,7 @@
 #include "mgmt/redis/store/contention.h"
 
 #define TURN_NAME LAYOUT_OWN "transactions"
-#define TURN_NS                                                                           \
-	(100 * ALARM_MS) /* a slow transaction must not delay the other gateways for long \
-			  */
+#define TURN_NS	  (100 * ALARM_MS) /* limits the wait for a slow gateway */
 #define PERIOD_NS (3000 * ALARM_MS)
 #define STALE_NS  (1000 * ALARM_MS) /* without turns, after a stale read */
 
