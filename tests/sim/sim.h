@@ -211,6 +211,12 @@ void sim_renew_note(struct sim *s, uint32_t lives[NODES_MAX]);
 void sim_renew_evicted(struct sim *s, uint8_t node, uint32_t client, uint32_t key,
 		       uint64_t first_ns, uint32_t life);
 
+/*
+ * When the client first tried to send the request that is now on the wire. An authenticated client
+ * drops its frames while it has no channel, which neither side can distinguish from packet loss.
+ */
+uint64_t sim_first_attempt_ns(const struct sim *s, uint32_t client, uint16_t shard, uint64_t id);
+
 /* sim_return.c: now and then, in seeds whose plan has a return_ns. */
 void sim_return_look(struct sim *s);
 

@@ -33,6 +33,14 @@ void sim_renew_note(struct sim *s, uint32_t lives[NODES_MAX])
 		lives[n] = sim_view_member(s, n) ? s->node[n].incarnation : 0;
 }
 
+uint64_t sim_first_attempt_ns(const struct sim *s, uint32_t client, uint16_t shard, uint64_t id)
+{
+	const struct client_core *c = s->client[client].core;
+	uint32_t op = c->shards[shard].ring[id_slot(id)];
+
+	return op != NONE && c->ops[op].id == id ? c->ops[op].sent_ns : s->now_ns;
+}
+
 /*
  * cannot_know: what a node tells about its memory counts from when its client hears that: if late,
  * the client cannot be sure of what it first sent at that time. Nor if the node had just forgotten

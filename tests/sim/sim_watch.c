@@ -402,8 +402,8 @@ static void request_frame(struct sim *s, uint32_t client, const struct wire_head
 					.client = (uint8_t)client,
 					.shard = (uint8_t)h->shard,
 					.type = (uint8_t)m->type,
-					.key = (uint8_t)key,
-					.first_ns = s->now_ns };
+					.key = (uint8_t)key };
+		q->first_ns = sim_first_attempt_ns(s, client, h->shard, m->id);
 		sim_renew_note(s, q->lives);
 		s->watch->used[s->watch->requests] = q;
 		must(++s->watch->requests < REQUEST_SLOTS / 8 * 7);
