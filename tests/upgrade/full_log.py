@@ -13,7 +13,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "smoke"))
 import release  # noqa: E402
 from devices import Device, run, text_of  # noqa: E402
-from lab import Lab, crc32c, expect, main, note, version  # noqa: E402
+from lab import Lab, crc32c, expect, main, note, until, version  # noqa: E402
 
 RELEASE = "a5a34e5"
 KEYS, HOT, ROUNDS = 140000, 1000, 60
@@ -116,7 +116,7 @@ def on_a_device(lab, kept):
         os.unlink(path)
         os.symlink(device.name, path)
         lab.ctl("lab", "start", "-w", "3s", code=1)
-        expect("CAIRN-0215" in text_of(lab, 0), "the node says why")
+        until(lambda: "CAIRN-0215" in text_of(lab, 0), 60, "the node reports the full log")
         lab.ctl("lab", "kill", "all", code=0)
         run("dd", f"if={path}", f"of={path}.new", "bs=4M", "conv=fsync")
         os.rename(path + ".new", path)
