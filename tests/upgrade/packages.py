@@ -220,7 +220,8 @@ def licences(machine):
     with open(machine.path("/usr/share/doc/cairn/copyright")) as f:
         text = f.read()
     named = re.findall("^======== (.*)", text, re.M)
-    expect(named == ["copyright", "libdpdk-dev", "libibverbs-dev"], f"copyrights: {named}")
+    expect(named == ["copyright", "libdpdk-dev", "libibverbs-dev", "lua-cjson-dev"],
+           f"copyrights: {named}")
     expect("Apache-2.0" in text and "BSD-3-clause" in text and "BSD-MIT" in text, "their terms")
 
 
