@@ -68,14 +68,14 @@ logged() {
 
 # as_root NAME COMMAND...: like logged, through sudo if necessary.
 as_root() {
-	local sudo=()
+	local sudo=() command=("${@:2}")
 	if [ "$(id -u)" -ne 0 ]; then
 		sudo=(sudo -n)
 		# A password prompt works only in the foreground.
 		if ! { sudo -n true || sudo -v; } 2> /dev/null; then
-			report "This step needs root, and sudo is unavailable. Run as root: ${*:2}"
+			report "This step needs root, and sudo is unavailable. Run as root: ${command[*]@Q}"
 			return 1
 		fi
 	fi
-	logged "$1" "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive "${@:2}"
+	logged "$1" "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive "${command[@]}"
 }
