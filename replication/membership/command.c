@@ -382,6 +382,24 @@ void command_on_event(struct membership *m, const struct membership_event *ev,
 	result->code = COMMAND_BUSY;
 }
 
+/*
+ * Accepts each transmission at most once, and only in the term in which it was sent. Otherwise a
+ * delayed duplicate would run again at a leader that does not have the command in its table.
+ */
+static bool accept_transmission(struct membership *m, const struct membership_event *ev)
+{
+	struct command_stamp *last = &m->command_accepted[ev->from];
+	struct command_stamp stamp = { ev->message->term, ev->message->id };
+
+	if (stamp.term == 0) /* from a release before 0.2.0 */
+		return true;
+	if (stamp.term != raft_term(m->raft) ||
+	    (stamp.term == last->term && stamp.seq <= last->seq))
+		return false;
+	*last = stamp;
+	return true;
+}
+
 static void on_command(struct membership *m, const struct membership_event *ev,
 		       struct membership_actions *a)
 {
@@ -393,7 +411,7 @@ static void on_command(struct membership *m, const struct membership_event *ev,
 	k = asked_find(m, ev->from, c.id);
 	if (k && k->answered)
 		asked_tell(m, k, a);
-	if (!k && membership_leads(m))
+	if (membership_leads(m) && accept_transmission(m, ev) && !k)
 		asked_take(m, ev->from, &c);
 }
 
@@ -426,6 +444,7 @@ static void forward(struct membership *m, struct membership_asked *k, struct mem
 {
 	uint8_t *out = m->command_out[k - m->asked];
 	uint8_t leader = raft_leader(m->raft);
+	struct raft_message *message;
 
 	if (m->now_ns < k->due_ns)
 		return;
@@ -441,8 +460,10 @@ static void forward(struct membership *m, struct membership_asked *k, struct mem
 		k->command.flags |= COMMAND_AGAIN;
 	k->sent = true;
 	membership_command_encode(out, &k->command);
-	membership_send(a, membership_bit(leader), MEMBERSHIP_COMMAND, out,
-			MEMBERSHIP_COMMAND_BYTES);
+	message = membership_send(a, membership_bit(leader), MEMBERSHIP_COMMAND, out,
+				  MEMBERSHIP_COMMAND_BYTES);
+	message->term = raft_term(m->raft);
+	message->id = (uint64_t)m->config.incarnation << 32 | ++m->commands_sent;
 }
 
 void command_tick(struct membership *m, struct membership_actions *a)

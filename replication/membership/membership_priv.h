@@ -134,6 +134,12 @@ struct membership_asked {
 	struct membership_command command;
 };
 
+/* Identifies one transmission of a forwarded command. */
+struct command_stamp {
+	uint32_t term;
+	uint64_t seq;
+};
+
 /* What the next TICKs have to give to the Raft core, one at a time. */
 struct membership_pending {
 	bool propose, configure, transfer, restored, compact;
@@ -219,6 +225,8 @@ struct membership {
 	uint64_t give_way_ns;  /* not before then it looks for a better leader again */
 	struct membership_pending pending;
 	struct membership_asked asked[MEMBERSHIP_COMMANDS];
+	struct command_stamp command_accepted[NODES_MAX]; /* the latest from each node */
+	uint32_t commands_sent;
 
 	uint64_t leader_commit; /* highest that any leader has spoken of in this life */
 	bool current;		/* membership_is_current */

@@ -14,6 +14,8 @@
  * COMMAND (40 bytes)
  *   0  u64 id      8  u8 verb, node, flags, want, member flags, replaces, value, zero
  *  16  u32 ip     20  name, 16 bytes 36  u32 seen
+ *  The Raft message holds the sender's term, and in its id field a number that grows with each
+ *  transmission. Both are zero before 0.2.0.
  * RESULT (24 bytes)
  *   0  u64 id      8  u64 index      16  u8 code  17  7 zero bytes
  * CONTACT (32 bytes; address.c)

@@ -300,6 +300,56 @@ static void later_commands_stay(void **state)
 	rig_destroy(r);
 }
 
+static struct rig_packet last_forwarded_command(const struct rig *r)
+{
+	uint64_t i = r->olds;
+
+	do
+		assert_true(i > 0 && r->olds - --i < RIG_OLD);
+	while (r->old[i % RIG_OLD].data[0] != MEMBERSHIP_COMMAND);
+	return r->old[i % RIG_OLD];
+}
+
+static void deliver_again(struct rig *r, struct rig_packet packet)
+{
+	packet.to = rig_leader(r);
+	packet.to_ip = r->node[packet.to].ip;
+	packet.due_ns = r->now_ns + r->delay_ns;
+	r->packet[r->packets++] = packet;
+	rig_run(r, SECOND / 10);
+}
+
+static void delayed_duplicate_does_not_repeat_a_command(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	uint8_t leader = rig_leader(r), sender = (uint8_t)((leader + 1) % 3);
+	struct membership_command c = { .verb = VERB_COPIES, .value = 1 };
+	struct membership_command transfer = { .verb = VERB_TRANSFER,
+					       .node = (uint8_t)((leader + 2) % 3) };
+	struct rig_packet packet;
+
+	(void)state;
+	assert_int_equal(rig_command(r, sender, c), COMMAND_DONE);
+	packet = last_forwarded_command(r);
+	c.value = 2;
+	for (uint32_t i = 0; i < MEMBERSHIP_COMMANDS; i++) /* evicts it from the leader's table */
+		assert_int_equal(rig_command(r, leader, c), COMMAND_DONE);
+	deliver_again(r, packet);
+	assert_int_equal(rig_newest(r)->copies_min, 2);
+
+	assert_int_equal(rig_command(r, leader, transfer), COMMAND_DONE);
+	rig_run(r, SECOND / 10);
+	assert_int_equal(rig_leader(r), transfer.node);
+	deliver_again(r, packet);
+	assert_int_equal(rig_newest(r)->copies_min, 2);
+
+	/* Earlier releases send no term, and their commands must still run. */
+	store_u32(packet.data + 4, 0);
+	deliver_again(r, packet);
+	assert_int_equal(rig_newest(r)->copies_min, 1);
+	rig_destroy(r);
+}
+
 /*
  * Two were to replace one node; it went when the first came, and its number was given to another:
  * that one is nobody's to replace when the second comes at last.
@@ -424,6 +474,7 @@ int main(void)
 		cmocka_unit_test(witness_allows_one_copy),
 		cmocka_unit_test(leader_dies_before_the_answer),
 		cmocka_unit_test(later_commands_stay),
+		cmocka_unit_test(delayed_duplicate_does_not_repeat_a_command),
 		cmocka_unit_test(numbers_are_not_inherited),
 		cmocka_unit_test(unheard_owner_counts),
 		cmocka_unit_test(drains_wait_for_no_lease),
