@@ -73,7 +73,8 @@ as_root() {
 		sudo=(sudo -n)
 		# A password prompt works only in the foreground.
 		if ! { sudo -n true || sudo -v; } 2> /dev/null; then
-			report "This step needs root, and sudo is unavailable. Run as root: ${command[*]@Q}"
+			report "This step needs root, and sudo is unavailable. Run as root:"
+			report "${command[*]@Q}"
 			return 1
 		fi
 	fi
