@@ -44,6 +44,7 @@ static void asked_tell(struct membership *m, const struct membership_asked *k,
 {
 	uint8_t *out = m->result_out[k - m->asked];
 	struct membership_action *result;
+	struct raft_message *message;
 
 	if (k->from == m->config.node) {
 		result = membership_act(a, MEMBERSHIP_ACTION_RESULT);
@@ -56,8 +57,9 @@ static void asked_tell(struct membership *m, const struct membership_asked *k,
 	store_u64(out, k->command.id);
 	store_u64(out + 8, k->index);
 	out[16] = k->code;
-	membership_send(a, membership_bit(k->from), MEMBERSHIP_RESULT, out,
-			MEMBERSHIP_RESULT_BYTES);
+	message = membership_send(a, membership_bit(k->from), MEMBERSHIP_RESULT, out,
+				  MEMBERSHIP_RESULT_BYTES);
+	message->term = raft_term(m->raft);
 }
 
 static void asked_answer(struct membership *m, struct membership_asked *k, uint8_t code,
@@ -403,6 +405,7 @@ static bool accept_transmission(struct membership *m, const struct membership_ev
 static void on_command(struct membership *m, const struct membership_event *ev,
 		       struct membership_actions *a)
 {
+	struct command_stamp *taken = &m->command_taken[ev->from];
 	struct membership_command c;
 	struct membership_asked *k;
 
@@ -411,8 +414,20 @@ static void on_command(struct membership *m, const struct membership_event *ev,
 	k = asked_find(m, ev->from, c.id);
 	if (k && k->answered)
 		asked_tell(m, k, a);
-	if (membership_leads(m) && accept_transmission(m, ev) && !k)
-		asked_take(m, ev->from, &c);
+	if (!membership_leads(m) || !accept_transmission(m, ev) || k)
+		return;
+	/* A refused command must not run later, when its result has left the table. */
+	if (taken->term == raft_term(m->raft) && taken->seq == c.id)
+		return;
+	if (asked_take(m, ev->from, &c))
+		*taken = (struct command_stamp) { raft_term(m->raft), c.id };
+}
+
+/* A former leader's refusal is not final, because its successor may execute a retransmission. */
+static bool is_from_current_leader(const struct membership *m, const struct membership_event *ev)
+{
+	return ev->from == raft_leader(m->raft) &&
+	       (ev->message->term == 0 || ev->message->term == raft_term(m->raft));
 }
 
 static void on_result(struct membership *m, const struct membership_event *ev,
@@ -424,7 +439,7 @@ static void on_result(struct membership *m, const struct membership_event *ev,
 	if (ev->message->payload_bytes != MEMBERSHIP_RESULT_BYTES || p[16] >= COMMAND_CODE_COUNT)
 		return;
 	k = asked_find(m, m->config.node, load_u64(p));
-	if (!k || k->answered)
+	if (!k || k->answered || (p[16] != COMMAND_DONE && !is_from_current_leader(m, ev)))
 		return;
 	k->index = load_u64(p + 8);
 	asked_answer(m, k, p[16], a);

@@ -165,6 +165,19 @@ static uint32_t begins_above(const struct membership *m, const struct membership
 	return is_about(m, ev) ? newest : 0;
 }
 
+/*
+ * The ID was removed and added again, but this disk still has data from before. The removal erased
+ * the record that would show whether the disk is an older copy, so it must be treated as one.
+ */
+static bool predates_removal(const struct membership *m, uint8_t node,
+			     const struct membership_question *q)
+{
+	const struct membership_node *n = &m->agreed.node[node];
+
+	return (q->flags & QUESTION_DATA) && !membership_is_settled(n) && n->floor != 0 &&
+	       q->wrote <= n->floor;
+}
+
 static enum membership_verdict judge(const struct membership *m, const struct membership_event *ev,
 				     const struct membership_question *q)
 {
@@ -179,7 +192,7 @@ static enum membership_verdict judge(const struct membership *m, const struct me
 	if (others_turn(m, ev->from, q))
 		return VERDICT_TWIN;
 	if (!(q->flags & QUESTION_FORGOT) && is_about(m, ev) &&
-	    (newest > q->wrote || is_shorter(m, ev->from, q)))
+	    (newest > q->wrote || is_shorter(m, ev->from, q) || predates_removal(m, ev->from, q)))
 		return VERDICT_FORGOT;
 	newest = max_u32(newest, m->agreed.node[ev->from].floor);
 	if (ev->incarnation + may_be_it > newest)
@@ -506,6 +519,9 @@ static void on_answer(struct membership *m, const struct membership_event *ev,
 		return; /* to a question of before it was known: it is in views by now */
 	if (v.verdict == VERDICT_TWIN && is_new_disk(m, ev, &v))
 		return;
+	if (v.verdict == VERDICT_WELL && holds(m, ev->from) &&
+	    v.count <= m->self.question[ev->from])
+		return; /* a delayed answer must not lift a newer refusal */
 	if (m->self.answered_ns == 0)
 		m->self.answered_ns = m->now_ns;
 	/* A voter that began anew has forgotten what it said: that takes nothing back. */
@@ -514,6 +530,7 @@ static void on_answer(struct membership *m, const struct membership_event *ev,
 		m->self.verdict[ev->from] = v.verdict;
 		m->self.verdict_ns[ev->from] = m->now_ns;
 		m->self.voter[ev->from] = ev->incarnation;
+		m->self.question[ev->from] = max_u32(m->self.question[ev->from], v.count);
 		m->self.voter_asks[ev->from] = v.asks;
 	}
 	if (v.conf_index > m->self.conf_index) {

@@ -115,8 +115,9 @@ struct membership_own_life {
 		old_release_ns; /* a node of a release without lives was first heard; 0: none was */
 	uint8_t verdict[NODES_MAX]; /* enum membership_verdict */
 	uint64_t verdict_ns[NODES_MAX];
-	uint32_t voter[NODES_MAX];  /* the incarnation that said it */
-	bool voter_asks[NODES_MAX]; /* it was not known itself */
+	uint32_t voter[NODES_MAX];    /* the incarnation that said it */
+	uint32_t question[NODES_MAX]; /* the count of the question that it answers */
+	bool voter_asks[NODES_MAX];   /* it was not known itself */
 };
 
 /* asked: a command, where it was given and at the leader. Answered ones stay, for copies. */
@@ -134,7 +135,7 @@ struct membership_asked {
 	struct membership_command command;
 };
 
-/* Identifies one transmission of a forwarded command. */
+/* Identifies a forwarded command, or one transmission of it, within a term. */
 struct command_stamp {
 	uint32_t term;
 	uint64_t seq;
@@ -225,7 +226,8 @@ struct membership {
 	uint64_t give_way_ns;  /* not before then it looks for a better leader again */
 	struct membership_pending pending;
 	struct membership_asked asked[MEMBERSHIP_COMMANDS];
-	struct command_stamp command_accepted[NODES_MAX]; /* the latest from each node */
+	struct command_stamp command_accepted[NODES_MAX]; /* latest transmission from each node */
+	struct command_stamp command_taken[NODES_MAX];	  /* latest new command; seq is its ID */
 	uint32_t commands_sent;
 
 	uint64_t leader_commit; /* highest that any leader has spoken of in this life */

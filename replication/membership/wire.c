@@ -18,6 +18,7 @@
  *  transmission. Both are zero before 0.2.0.
  * RESULT (24 bytes)
  *   0  u64 id      8  u64 index      16  u8 code  17  7 zero bytes
+ *  The Raft message holds the sender's term, or zero before 0.2.0.
  * CONTACT (32 bytes; address.c)
  *   0  u8 node     1  3 zero bytes    4  u32 ip    8  8 zero bytes   16  name, 16 bytes
  */

@@ -132,6 +132,24 @@ static void replay(struct rig *r)
 	}
 }
 
+struct rig_packet rig_last_packet(const struct rig *r, uint8_t from, uint8_t type)
+{
+	for (uint64_t age = 1;; age++) {
+		const struct rig_packet *p = &r->old[(r->olds - age) % RIG_OLD];
+
+		must(age <= min_u64(r->olds, RIG_OLD));
+		if (p->from == from && p->data[0] == type)
+			return *p;
+	}
+}
+
+void rig_inject(struct rig *r, struct rig_packet packet)
+{
+	must(r->packets < RIG_PACKETS);
+	packet.due_ns = r->now_ns;
+	r->packet[r->packets++] = packet;
+}
+
 static void keep(struct rig_node *n, const struct membership_action *a)
 {
 	struct rig_record *k = &n->record[n->records++];

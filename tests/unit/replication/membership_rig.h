@@ -138,6 +138,10 @@ void rig_pause(struct rig *r, uint8_t node, uint64_t ns);
 void rig_cut(struct rig *r, uint8_t a, uint8_t b, bool is_cut);
 void rig_isolate(struct rig *r, uint8_t node, bool is_cut);
 
+/* Returns a recent message of that type from the node. rig_inject delivers it at once. */
+struct rig_packet rig_last_packet(const struct rig *r, uint8_t from, uint8_t type);
+void rig_inject(struct rig *r, struct rig_packet packet);
+
 /* rig_ask: a command with an id, to that node. rig_command: runs until it is answered: the code. */
 void rig_ask(struct rig *r, uint8_t node, const struct membership_command *c);
 uint8_t rig_command(struct rig *r, uint8_t node, struct membership_command c);

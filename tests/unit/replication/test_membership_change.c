@@ -300,22 +300,11 @@ static void later_commands_stay(void **state)
 	rig_destroy(r);
 }
 
-static struct rig_packet last_forwarded_command(const struct rig *r)
-{
-	uint64_t i = r->olds;
-
-	do
-		assert_true(i > 0 && r->olds - --i < RIG_OLD);
-	while (r->old[i % RIG_OLD].data[0] != MEMBERSHIP_COMMAND);
-	return r->old[i % RIG_OLD];
-}
-
 static void deliver_again(struct rig *r, struct rig_packet packet)
 {
 	packet.to = rig_leader(r);
 	packet.to_ip = r->node[packet.to].ip;
-	packet.due_ns = r->now_ns + r->delay_ns;
-	r->packet[r->packets++] = packet;
+	rig_inject(r, packet);
 	rig_run(r, SECOND / 10);
 }
 
@@ -330,10 +319,10 @@ static void delayed_duplicate_does_not_repeat_a_command(void **state)
 
 	(void)state;
 	assert_int_equal(rig_command(r, sender, c), COMMAND_DONE);
-	packet = last_forwarded_command(r);
+	packet = rig_last_packet(r, sender, MEMBERSHIP_COMMAND);
 	c.value = 2;
 	for (uint32_t i = 0; i < MEMBERSHIP_COMMANDS; i++) /* evicts it from the leader's table */
-		assert_int_equal(rig_command(r, leader, c), COMMAND_DONE);
+		assert_int_equal(rig_command(r, sender, c), COMMAND_DONE);
 	deliver_again(r, packet);
 	assert_int_equal(rig_newest(r)->copies_min, 2);
 
@@ -347,6 +336,53 @@ static void delayed_duplicate_does_not_repeat_a_command(void **state)
 	store_u32(packet.data + 4, 0);
 	deliver_again(r, packet);
 	assert_int_equal(rig_newest(r)->copies_min, 1);
+	rig_destroy(r);
+}
+
+static void delayed_retransmission_does_not_run_a_refused_command(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	uint8_t leader = rig_leader(r), sender = (uint8_t)((leader + 1) % 3);
+	uint8_t third = (uint8_t)((leader + 2) % 3);
+	struct membership_command c = { .verb = VERB_COPIES, .value = 3 };
+	struct rig_packet packet;
+
+	(void)state;
+	rig_kill(r, third);
+	rig_run(r, SECOND);
+	assert_int_equal(rig_command(r, sender, c), COMMAND_TOO_FEW);
+	packet = rig_last_packet(r, sender, MEMBERSHIP_COMMAND);
+	store_u64(packet.data + 32, load_u64(packet.data + 32) + 1); /* the next transmission */
+	for (uint32_t i = 0; i < MEMBERSHIP_COMMANDS; i++)
+		assert_int_equal(rig_command(r, leader, c), COMMAND_TOO_FEW);
+	rig_start(r, third);
+	assert_true(rig_until(r, rig_members, 7, 4 * SECOND));
+	deliver_again(r, packet);
+	assert_int_equal(rig_newest(r)->copies_min, 2);
+	rig_destroy(r);
+}
+
+static void refusal_of_a_former_leader_is_ignored(void **state)
+{
+	struct rig *r = rig_served(3, 0);
+	uint8_t leader = rig_leader(r), sender = (uint8_t)((leader + 1) % 3);
+	struct membership_command c = { .verb = VERB_COPIES, .id = 77 };
+	struct membership_command transfer = { .verb = VERB_TRANSFER,
+					       .node = (uint8_t)((leader + 2) % 3) };
+	struct rig_packet refusal;
+
+	(void)state;
+	assert_int_equal(rig_command(r, sender, c), COMMAND_BAD);
+	refusal = rig_last_packet(r, leader, MEMBERSHIP_RESULT);
+	store_u64(refusal.data + RAFT_HEAD_BYTES, c.id);
+	assert_int_equal(rig_command(r, leader, transfer), COMMAND_DONE);
+	rig_run(r, SECOND / 10);
+	c.value = 1;
+	rig_ask(r, sender, &c);
+	rig_inject(r, refusal);
+	rig_run(r, SECOND / 10);
+	assert_int_equal(r->node[sender].result_id, c.id);
+	assert_int_equal(r->node[sender].result_code, COMMAND_DONE);
 	rig_destroy(r);
 }
 
@@ -475,6 +511,8 @@ int main(void)
 		cmocka_unit_test(leader_dies_before_the_answer),
 		cmocka_unit_test(later_commands_stay),
 		cmocka_unit_test(delayed_duplicate_does_not_repeat_a_command),
+		cmocka_unit_test(delayed_retransmission_does_not_run_a_refused_command),
+		cmocka_unit_test(refusal_of_a_former_leader_is_ignored),
 		cmocka_unit_test(numbers_are_not_inherited),
 		cmocka_unit_test(unheard_owner_counts),
 		cmocka_unit_test(drains_wait_for_no_lease),

@@ -746,6 +746,55 @@ static void odd_payloads(void **state)
 	rig_destroy(r);
 }
 
+static void disk_from_before_a_removal_is_stale(void **state)
+{
+	const struct membership_command remove = { .verb = VERB_REMOVE, .node = 2 };
+
+	(void)state;
+	for (uint32_t i = 0; i < 4; i++) {
+		struct rig *r = served(3, i % 2 ? ENGINE_RAFT : ENGINE_HERMES);
+		struct rig_copy copy = rig_copy(r, 2);
+		bool is_old_disk = i < 2;
+
+		again(r, 2);
+		rig_kill(r, 2);
+		rig_run(r, SECOND);
+		assert_int_equal(rig_command(r, 0, remove), COMMAND_DONE);
+		rig_run(r, SECOND);
+		assert_int_equal(rig_command(r, 0, rig_add_command(2, WANT_DATA)), COMMAND_DONE);
+		if (is_old_disk)
+			rig_put_back(r, 2, copy, true);
+		else
+			rig_new_disk(r, 2);
+		rig_start(r, 2);
+		assert_true(rig_until(r, is_whole, 2, 8 * SECOND));
+		assert_int_equal(r->node[2].notes[NOTE_OLD_COPY], is_old_disk);
+		assert_true(rig_until(r, rig_voters, 7, SECOND));
+		rig_destroy(r);
+	}
+}
+
+static void delayed_consent_does_not_admit_a_clone(void **state)
+{
+	struct rig *r = served(3, ENGINE_HERMES);
+
+	(void)state;
+	rig_clone(r, 5, 2, rig_copy(r, 2));
+	rig_start(r, 5);
+	rig_run(r, SECOND / 10);
+	assert_int_equal(self(r, 5), LIFE_REFUSED);
+	for (uint8_t voter = 0; voter < 2; voter++) {
+		struct rig_packet answer = rig_last_packet(r, voter, MEMBERSHIP_VERDICT);
+
+		answer.data[RAFT_HEAD_BYTES + 20] = VERDICT_WELL;
+		store_u32(answer.data + RAFT_HEAD_BYTES + 24, 1); /* to the first question */
+		rig_inject(r, answer);
+	}
+	rig_run(r, r->delay_ns / 2);
+	assert_int_equal(self(r, 5), LIFE_REFUSED);
+	rig_destroy(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -755,6 +804,8 @@ int main(void)
 		cmocka_unit_test(all_restart_with_a_copy),
 		cmocka_unit_test(last_member_is_a_copy),
 		cmocka_unit_test(clone_is_refused),
+		cmocka_unit_test(delayed_consent_does_not_admit_a_clone),
+		cmocka_unit_test(disk_from_before_a_removal_is_stale),
 		cmocka_unit_test(refused_without_goodbye),
 		cmocka_unit_test(clone_elsewhere_is_not_heard),
 		cmocka_unit_test(both_begin_at_once),
