@@ -12,11 +12,11 @@
 #include "tests/sim/txn_load.h"
 #include "tests/unit/client/txn_rig.h"
 
-#define OP(...) OP_WITH(__VA_ARGS__, )
-#define OP_WITH(what, name, ...)                                               \
-	{                                                                      \
-		.kind = CAIRN_TXN_##what, .key = cairn_text(name), __VA_ARGS__ \
-	}
+/* clang-format off */
+#define OP(...)			 OP_WITH(__VA_ARGS__, )
+#define OP_WITH(what, name, ...) { .kind = CAIRN_TXN_##what, .key = cairn_text(name), __VA_ARGS__ }
+/* clang-format on */
+
 #define SECOND_NS 1000000000ull
 
 static struct txn_rig *rig;
