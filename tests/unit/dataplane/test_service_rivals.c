@@ -6,6 +6,7 @@
  * disks had elected, and the old cluster, with its majority back, stood still (simulator, seed
  * 165).
  */
+#include "dataplane/worker_priv.h"
 #include "tests/unit/dataplane/service_rig.h"
 
 static void put_in(uint8_t n, struct blockdev *const disk[WORKERS])
@@ -38,6 +39,16 @@ static void await_all(uint8_t n, const char *value)
 	}
 }
 
+/* Whether a foreign message does harm depends on the elections, so check the filter itself too. */
+static void expect_shards_accept(uint8_t n, uint8_t peer, bool accepted)
+{
+	uint32_t disk_id = worker_disk_id(&rig.node[peer].sb[0]);
+
+	for (uint8_t w = 0; w < rig.workers; w++)
+		assert_int_equal(view_service_owns(&rig.node[n].worker[w]->service, peer, disk_id),
+				 accepted);
+}
+
 static void old_disks_go_on(uint8_t engine)
 {
 	struct blockdev *found[WORKERS];
@@ -65,6 +76,9 @@ static void old_disks_go_on(uint8_t engine)
 	start(1, 0);
 	await_all(2, "old");
 	await_all(1, "old");
+	expect_shards_accept(1, 0, false);
+	expect_shards_accept(2, 0, false);
+	expect_shards_accept(1, 2, true);
 	fill(1, "later");
 	await_all(2, "later");
 	end_rig();
