@@ -96,8 +96,11 @@ static void read_worker(struct sim *s, uint8_t node, struct worker *w, struct si
 
 		if (r)
 			image->floor[shard] = replica_status(r).floor;
-		if (r && replica_raft(r))
+		if (r && replica_raft(r)) {
 			read_group(s, shard + 1u, replica_raft(r), &image->group[shard + 1]);
+			image->group[shard + 1].lacks_snapshot =
+				raft_shard_applied(r) < raft_base(replica_raft(r));
+		}
 	}
 	for (uint32_t key = 0; sim_view_holds(s, node) && key < sim_acked_keys(s); key++)
 		if (worker_replica(w, sim_acked_key(s, key)->shard))

@@ -17,6 +17,7 @@ struct sim_image_group {
 	uint64_t last_write; /* the newest entry that may be a client's write */
 	uint32_t term, last_term, last_write_term;
 	uint8_t vote;
+	bool lacks_snapshot;   /* the node has yet to receive the data up to base */
 	struct raft_conf conf; /* the newest in the log */
 };
 

@@ -84,6 +84,24 @@ uint32_t sim_quorum_missing_keys(const struct sim *s, uint8_t nodes)
 	return missing;
 }
 
+/* The data nodes that have only the position of a snapshot which none of `nodes` can supply. */
+static uint8_t without_snapshot(const struct sim *s, uint8_t nodes, uint32_t group)
+{
+	uint8_t data = nodes & data_nodes(s), set = 0;
+	uint64_t supplied = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		const struct sim_image_group *g = &sim_image_of(s, n)->group[group];
+
+		if ((data & sim_bit(n)) && !g->lacks_snapshot)
+			supplied = max_u64(supplied, g->last);
+	}
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if ((data & sim_bit(n)) && sim_image_of(s, n)->group[group].base > supplied)
+			set |= sim_bit(n);
+	return set;
+}
+
 /*
  * With Hermes, every acknowledged write reached all members of the last view that could accept
  * writes. With Raft, a write that only a witness knows of may have been acknowledged.
@@ -93,11 +111,12 @@ static bool is_provable(const struct sim *s, uint8_t nodes)
 	if (!sim_is_raft(s))
 		return sim_quorum_missing_keys(s, nodes & s->service.up_to_date) == 0;
 	for (uint32_t group = 1; group < group_count(s); group++) {
-		const struct sim_image_group *newest = newest_log(s, nodes, group);
+		uint8_t usable = nodes & (uint8_t)~without_snapshot(s, nodes, group);
+		const struct sim_image_group *newest = newest_log(s, usable, group);
 		struct sim_image_group needed = { .last = newest->last_write,
 						  .last_term = newest->last_write_term };
 
-		if (is_behind(newest_log(s, nodes & data_nodes(s), group), &needed))
+		if (is_behind(newest_log(s, usable & data_nodes(s), group), &needed))
 			return false;
 	}
 	return true;
