@@ -68,15 +68,15 @@ logged() {
 
 # as_root NAME COMMAND...: like logged, through sudo if necessary.
 as_root() {
-	local sudo=() command=("${@:2}")
+	local sudo=() root_command=("${@:2}")
 	if [ "$(id -u)" -ne 0 ]; then
 		sudo=(sudo -n)
 		# A password prompt works only in the foreground.
 		if ! { sudo -n true || sudo -v; } 2> /dev/null; then
 			report "This step needs root, and sudo is unavailable. Run as root:"
-			report "${command[*]@Q}"
+			report "${root_command[*]@Q}"
 			return 1
 		fi
 	fi
-	logged "$1" "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive "${command[@]}"
+	logged "$1" "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive "${root_command[@]}"
 }
