@@ -42,7 +42,7 @@ static struct control_status three_members(uint8_t copies_min)
 	return s;
 }
 
-/* Whoever asks for fewer copies than is usual is told, once there are members for more. */
+/* Health warns about a copies_min below the default only if enough members exist to raise it. */
 static void few_copies(void **state)
 {
 	struct config config = { .timers_detect_us = 30000 };
