@@ -164,6 +164,16 @@ static void reply_committed(struct replica *r, struct op *op, struct actions *a)
 		combine_finish(r, op, STATUS_OK);
 }
 
+/*
+ * The op stays at the front but has no update in flight, so late acknowledgements and local disk
+ * completions must no longer match it.
+ */
+static void stop_replicating(struct replica *r, struct op *op)
+{
+	op->target = (struct op_ts) { 0, 0 };
+	timer_disarm(r, op);
+}
+
 /* release_front: the front op is done; the key may take the next one. */
 static void release_front(struct replica *r, struct entry *e, struct op *op)
 {
@@ -277,7 +287,6 @@ static struct op *yield_to_read(struct replica *r, struct entry *e, struct op *o
 	if (!op_is_update(op) || e->wait == OP_NONE || op_is_update(&ops[ops[e->wait].next]) ||
 	    !combine_is_supported(r))
 		return op;
-	op->target = (struct op_ts) { 0, 0 };
 	dequeue_to_front(r, e);
 	enqueue_first(r, e, op);
 	return front(r, e);
@@ -396,7 +405,7 @@ static enum step_next become_valid(struct replica *r, struct entry *e, struct op
 		reply_committed(r, op, a);
 		release_front(r, e, op);
 	} else if (op) {
-		timer_disarm(r, op);
+		stop_replicating(r, op);
 	}
 	if (tell_peers)
 		send_val(r, e, a);
@@ -417,7 +426,7 @@ static enum step_next commit_overtaken(struct replica *r, struct entry *e, struc
 		reply_committed(r, op, a);
 		release_front(r, e, op);
 	} else {
-		op->target = (struct op_ts) { 0, 0 };
+		stop_replicating(r, op);
 		await_valid(r, e, op);
 	}
 	hermes_run(r, e, a);
@@ -465,8 +474,6 @@ inline bool hermes_on_durable(struct replica *r, struct op *op, struct op_ts ts)
 
 static APART enum step_next on_last_ack(struct replica *r, struct op *op, struct actions *a)
 {
-	if (op->entry->state == HERMES_VALID || op->entry->state == HERMES_INVALID)
-		return STEP_DONE;
 	return hermes_commit(r, op, a);
 }
 
@@ -483,8 +490,7 @@ static inline enum step_next count_ack(struct replica *r, const struct event *ev
 	/* What it has started is what it waits for; else it replays somebody else's. */
 	must_dbg(!op_started(op) || op_ts_same(op->ts, op->target));
 	/* If this is not the last one, a timer asks for the others. */
-	must_dbg(op->armed || op->entry->state == HERMES_VALID ||
-		 op->entry->state == HERMES_INVALID);
+	must_dbg(op->armed);
 	r->counters.ack_received++;
 	op->acks |= replica_bit(ev->header->from);
 	return hermes_is_held_by_all(r, op) ? on_last_ack(r, op, a) : STEP_DONE;
@@ -596,7 +602,7 @@ static void abort_update(struct replica *r, struct op *op, const struct wire_mes
 	op->combined = 0;
 	r->counters.rmw_aborts += op_started(op);
 	op->ts = (struct op_ts) { 0, 0 };
-	op->target = (struct op_ts) { 0, 0 };
+	stop_replicating(r, op);
 	await_valid(r, op->entry, op);
 }
 

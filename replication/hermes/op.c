@@ -74,6 +74,7 @@ void op_ready(struct replica *r, const struct op *op)
 	struct hermes_shard *h = hermes_of(r);
 	struct op *o = &h->ops[op->index];
 
+	must(o->target.version == 0); /* nothing may commit it while it waits */
 	if (o->ready)
 		return;
 	o->ready = true;
@@ -112,6 +113,9 @@ void op_check(const struct replica *r)
 		must(op_started(op) == false || e->op == i);
 		must(op->combined == 0 || (op_started(op) && combine_last(r, op) != NULL));
 		must(!op->finished || op->ready);
+		/* An op awaits acknowledgements only while it replicates its key's update. */
+		must(op->target.version == 0 ||
+		     (e->op == i && e->state != HERMES_VALID && e->state != HERMES_INVALID));
 		if (e->op != i)
 			continue;
 		/* Only a front that was left for want of room may sit on a Valid key. */

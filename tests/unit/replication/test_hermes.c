@@ -806,6 +806,41 @@ static void one_request_with_three_values_holds_nothing_up(void **state)
 	assert_int_equal(rig_flying(WIRE_ACK), 4);
 }
 
+/*
+ * A view change makes a replay wait for the local disk twice. The first wait commits the replay,
+ * but the step may have no action slots left to start the queued write.
+ */
+static void a_finished_replay_is_not_committed_again(void **state)
+{
+	const uint8_t keys = 16;
+
+	(void)state;
+	for (uint8_t key = 0; key < keys; key++) {
+		rig_put(0, key, 1 + key, "old");
+		rig_deliver(WIRE_INV, 0, 1);
+		rig_deliver(WIRE_INV, 0, 2);
+		rig_put(1, key, 101 + key, "new");
+	}
+	rig_durable(0);
+	rig_durable(2);
+	rig_tick(1, 20);
+	rig_drop_all();
+	rig_install_all();
+	rig_tick(1, 2);
+	for (uint8_t n = 0; n < NODES; n += 2)
+		for (uint8_t key = 0; key < keys; key++) {
+			rig_deliver(WIRE_INV, 1, n);
+			rig_deliver(WIRE_ACK, n, 1);
+		}
+	rig_holds(1, 0, HERMES_REPLAY, 2, "old");
+	rig_durable(1);
+	rig_run(50);
+	for (uint8_t key = 0; key < keys; key++) {
+		rig_answered(101 + key, STATUS_OK, 4);
+		rig_holds(2, key, HERMES_VALID, 4, "new");
+	}
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, world, unworld)
 
 int main(void)
@@ -849,6 +884,7 @@ int main(void)
 		CASE(val_before_the_record_is_durable_is_ignored),
 		CASE(inv_with_another_value_is_ignored),
 		CASE(one_request_with_three_values_holds_nothing_up),
+		CASE(a_finished_replay_is_not_committed_again),
 	};
 
 	return cmocka_run_group_tests_name("hermes", tests, NULL, NULL);
