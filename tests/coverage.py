@@ -42,8 +42,7 @@ WORKER_UNITS = ['confirm', 'deadlines', 'feed', 'forged', 'large', 'push', 'scan
                 'service_rot', 'service_snapshot', 'service_versions', 'service_workers', 'trace',
                 'txn', 'worker_body', 'worker_life', 'worker_once', 'worker_reserve', 'worker_seal',
                 'worker_txn']
-PROFILES = ['views', 'service', 'raft', 'confirmed', 'edits', 'hot', 'push', 'txn', 'watch',
-            'overlap']
+PROFILES = {'swarm': 40, 'scripted': 4}  # the values multiply --seeds
 # A statement that begins with one of these, up to its semicolon.
 NOT_JUDGED = re.compile(r'^\s*(must|must_dbg|_Static_assert)\s*\(')
 
@@ -79,9 +78,9 @@ def rigs(build, seeds):
               for f in ('wire', 'raft')]
     if seeds > 0:
         found.append(('sim disaster', 'tests/sim/cairn-sim', ['--disaster', '--seeds', str(seeds)]))
-        for profile in PROFILES:
+        for profile, factor in PROFILES.items():
             found.append((f'sim {profile}', 'tests/sim/cairn-sim',
-                          ['--profile', profile, '--seeds', str(seeds), '--from', '1']))
+                          ['--profile', profile, '--seeds', str(factor * seeds), '--from', '1']))
         found.append(('raft fuzz', 'tests/raft/cairn-raft-fuzz', ['--seeds', str(30 * seeds)]))
         for program, names in MODELS.items():
             situations = [word for name in names for word in ('--config', name)]

@@ -47,3 +47,14 @@ jobs:
           name: logs
           path: .build/log
           include-hidden-files: true
+
+  # New random seeds. The log has the command that replays each failure.
+  simulator:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    container:
+      image: debian:12
+      options: --init
+    steps:
+      - uses: actions/checkout@v4
+      - run: ./quickstart sim --for 2h

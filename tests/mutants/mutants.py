@@ -6,13 +6,13 @@ usage: mutants.py BUILD [--jobs J] [--seeds N] [--from S] [--only N]...
        mutants.py --check
 
 BUILD is the folder with the rigs (tests/mutants of a release build; ninja mutant-rigs makes them).
-Rig sim_PROFILE: seeds of the simulator, until one is violated; sim_disaster: those that end with
-a disaster. Rig replay: the scripts of tests/replay that say "# kills N", all of which must fail,
-or, where none does, all scripts, until one fails. Rig model_NAME: that situation of cairn-model,
-until it is violated. Rigs of the Raft core alone: raft_fuzz (seeds, until one is violated),
-raft_reorder (the same with --reorder) and raft_script (like replay, in tests/raft). Any other rig:
-the unit test of that name, until one of its cases fails. The rig named traces replays the mutant's
-file in tests/sim/traces.
+Rig sim_WORD_WORD...: simulator seeds, until one fails. Each word is a switch to turn on, a profile,
+an engine or "disaster". Rig replay: the scripts of tests/replay that say "# kills N", all of which
+must fail, or, where none does, all scripts, until one fails. Rig model_NAME: that situation of
+cairn-model, until it is violated. Rigs of the Raft core alone: raft_fuzz (seeds, until one is
+violated), raft_reorder (the same with --reorder) and raft_script (like replay, in tests/raft). Any
+other rig: the unit test of that name, until one of its cases fails. The rig named traces replays
+the mutant's file in tests/sim/traces.
 
 Prints one line per mutant, and fails when one survives, when a script does not fail on a mutant it
 names, when a rig fails without any mutant (then a kill would prove nothing), or when an entry does
@@ -36,6 +36,10 @@ TIMEOUT_SECS = 300
 MODEL_HEALTHY_SECS, MODEL_SECS = 5, 60
 # Rigs that run scripts, the folder of these below tests, the program.
 SCRIPTS = {'replay': 'replay', 'raft_script': 'raft'}
+# The words in the name of a simulator rig that are not switches.
+SIM_OPTIONS = {'disaster': ['--disaster'], 'hermes': ['--engine', 'hermes'],
+               **{name: ['--profile', name]
+                  for name in ('swarm', 'scripted', 'compaction', 'busy')}}
 PROGRAMS = {'replay': 'cairn-replay-mutants', 'raft_script': 'cairn-raft-script-mutants'}
 
 
@@ -146,8 +150,9 @@ class Rigs:
                 return name, found[1]
         return None
 
-    def sim(self, profile, mutant):
-        about = ['--disaster'] if profile == 'disaster' else ['--profile', profile]
+    def sim(self, words, mutant):
+        about = [option for word in words.split('_')
+                 for option in SIM_OPTIONS.get(word, ['--with', word])]
         return self.seeds_of([self.program('cairn-sim-mutants'), '--no-shrink', '--output',
                               os.devnull] + about, mutant)
 
@@ -260,7 +265,7 @@ def main():
     parser.add_argument('build', nargs='?')
     parser.add_argument('--check', action='store_true')
     parser.add_argument('--jobs', type=int, default=min(os.cpu_count() or 1, 8))
-    parser.add_argument('--seeds', type=int, default=600)
+    parser.add_argument('--seeds', type=int, default=2000)
     parser.add_argument('--from', type=int, default=1, dest='first')
     parser.add_argument('--only', type=int, action='append', default=[])
     args = parser.parse_args()

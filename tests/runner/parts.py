@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The parts of the test suite, and the rule that assigns each Meson test to exactly one of them."""
 import platform
-import random
 from dataclasses import dataclass
 
 X86 = platform.machine() == "x86_64"
@@ -40,13 +39,6 @@ def long_sanitizers(runner):
     # Detecting stack use after return slows the tests by a quarter, so the short suite omits it.
     runner.build_and_test("asan", lambda _, suites: suites & {"unit", "replay", "fuzz", "sim"},
                           ASAN_OPTIONS="strict_string_checks=1:detect_stack_use_after_return=1")
-
-
-def fresh_seeds(runner):
-    first = random.randrange(1 << 30)
-    runner.check(f"60 random simulator seeds from {first}",
-                 "logged seeds .build/release/tests/sim/cairn-sim "
-                 f"--seeds 60 --from {first} --output .build/log/seed.trace")
 
 
 def cost(runner):
@@ -91,7 +83,7 @@ PARTS = {
     "short": Part("the short suite", "clang lint lab", after=short_sanitizers),
     "unit": Part("slow and privileged unit tests, instruction counts", "cost", root=True,
                  after=cost),
-    "sim": Part("thousands of simulator seeds, and some random ones", after=fresh_seeds),
+    "sim": Part("thousands of simulator seeds"),
     "sim-profiles": Part("specialised simulator profiles, random runs of the Raft core"),
     "model": Part("the model checkers"),
     "mutants": Part("every injected bug is detected", build="mutants"),

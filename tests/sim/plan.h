@@ -71,6 +71,7 @@ struct plan_overlap {
 };
 
 struct plan {
+	uint64_t switches; /* that produced this plan; a trace does not keep them */
 	uint8_t nodes;
 	uint16_t shards, workers;
 	uint64_t poll_gap_ns; /* a worker's round takes this long: frames gather meanwhile */
@@ -130,63 +131,48 @@ struct plan {
 	uint64_t
 		txn_think_ns; /* between the operations of a slot of sim_txn.h; 0: there are none */
 	bool watches;	      /* sim_feed.h */
+	bool no_transactions; /* sim_txn.h runs only its single-key operations */
 	uint64_t scan_ns;     /* between two scans of client 0; 0: it does none */
 	uint64_t return_ns;   /* one crash, after which the node must be back within this; 0: any */
 	uint64_t safety_ns;   /* the faulty phase ends here at the latest */
 };
 
-/* What a run is about; the list with one line each is plan_profiles. */
+/* plan_profiles describes each of these. */
 enum plan_profile {
-	PROFILE_DEFAULT = 0,
-	PROFILE_VIEWS,
-	PROFILE_CRASH,
-	PROFILE_NET,
-	PROFILE_DISK,
-	PROFILE_CLOCK,
-	PROFILE_HOT,
-	PROFILE_CALM,
-	PROFILE_SERVICE,
-	PROFILE_RAFT,
-	PROFILE_CONFIRMED,
-	PROFILE_FULL,
+	PROFILE_SWARM = 0,
+	PROFILE_SCRIPTED,
+	PROFILE_COMPACTION,
 	PROFILE_BUSY,
 	PROFILE_PRODUCTION,
-	PROFILE_PRODUCTION_RAFT,
-	PROFILE_PRODUCTION_CONFIRMED,
-	PROFILE_EDITS,
-	PROFILE_PUSH,
-	PROFILE_OVERLAP,
-	PROFILE_ADVERSARY,
-	PROFILE_TXN,
-	PROFILE_WATCH,
 	PROFILE_COUNT
 };
 
-extern const char *const plan_profiles[PROFILE_COUNT][2]; /* name, what it is */
+extern const char *const plan_profiles[PROFILE_COUNT][2]; /* name, description */
 
-/* plan_draw: the plan of a seed; nodes 0: drawn. */
-void plan_draw(struct plan *plan, uint64_t seed, uint32_t nodes, enum plan_profile profile);
+/* What the user has decided. The seed decides the rest. */
+struct plan_choice {
+	enum plan_profile profile;
+	uint32_t nodes;		/* 0: drawn */
+	uint64_t with, without; /* sets of switches (plan_switches.h) that are forced on and off */
+};
 
-/*
- * plan_fill: of a seed that was drawn makes one with logs that what counts fills, up to what they
- * hold and beyond; and that costs no more, since the load does less.
- */
-void plan_fill(struct plan *plan, uint64_t seed);
+/* Return the set of the switches that a profile, or a disaster, can have on. */
+uint64_t plan_profile_switches(enum plan_profile profile);
+uint64_t plan_disaster_switches(void);
 
-/* plan_busy: of a seed in which a node is away, and returns while clients write all they can. */
-void plan_busy(struct plan *plan, uint64_t seed, uint32_t nodes);
+/* Draw the plan of a seed. */
+void plan_draw(struct plan *plan, uint64_t seed, const struct plan_choice *choice);
 
-/* Draw a plan with overlapping faults. If nodes is 0, the cluster has three or five. */
-void plan_overlap(struct plan *plan, uint64_t seed, uint32_t nodes);
+/* Draw a plan that is about its end (sim_disaster.h). */
+void plan_disaster(struct plan *plan, uint64_t seed, struct plan_choice choice);
 
-/* Add the DURABILITY and AVAILABILITY checks to a plan of another profile, where they apply. */
-void plan_add_disk_checks(struct plan *plan, uint64_t seed);
+/* The profiles behind plan_draw(). The last two modify a plan of the first. */
+void plan_swarm(struct plan *plan, uint64_t seed, const struct plan_choice *choice);
+void plan_compaction(struct plan *plan, uint64_t seed, struct plan_choice choice);
+void plan_busy(struct plan *plan, uint64_t seed, struct plan_choice choice);
 
-/* plan_no_faults: takes all of them out of a plan with the view service. */
-void plan_no_faults(struct plan *plan);
-
-/* plan_disaster: of a seed that is about its end (sim_disaster.h). */
-void plan_disaster(struct plan *plan, uint64_t seed, uint32_t nodes);
+/* Set think_ns so that the operations last for most of safety_ns. */
+void plan_spread_load(struct plan *plan);
 
 /*
  * plan_log_holds: bytes of records that a log holds at most. From 85 % of that on all updates but

@@ -3,7 +3,7 @@
  * Seeds in which clients write all they can, often more than a node can copy. The only fault: one
  * node is away for a while.
  */
-#include "tests/sim/plan.h"
+#include "tests/sim/plan_switches.h"
 
 #define SECOND_NS	 1000000000ull
 #define COPY_BYTES_PER_S (8u << 20) /* the slowest */
@@ -12,28 +12,26 @@
 #define RETURN_ELECTIONS 200u
 #define RETURN_COPIES	 15u
 
-void plan_busy(struct plan *p, uint64_t seed, uint32_t nodes)
+void plan_busy(struct plan *p, uint64_t seed, struct plan_choice choice)
 {
 	struct rng rng = rng_make(seed, 17), *r = &rng;
 	struct plan_service *v = &p->service;
 
-	if (nodes == 0)
-		nodes = (uint32_t)RNG_PICK(r, 3, 3, 3, 5);
-	plan_draw(p, seed, nodes, rng_chance(r, 750000) ? PROFILE_RAFT : PROFILE_SERVICE);
-	plan_no_faults(p);
+	if (choice.nodes == 0)
+		choice.nodes = (uint32_t)RNG_PICK(r, 3, 3, 3, 5);
+	if (rng_chance(r, 500000))
+		choice.with |= plan_switches_named("raft");
+	plan_swarm(p, seed, &choice);
 	p->crash = (struct plan_fault) { 2 * v->election_ns, 10 * v->election_ns };
-	p->crash_all_ppm = p->crash_again_ppm = p->crash_step_ppm = 0;
-	v->founders = p->nodes;
-	v->witness = 0;
-	v->move_ppm = 0;
+	p->final_check = false;
+	p->audit_batches = 0;
+	p->clients = (uint32_t)rng_range(r, 6, SIM_CLIENTS_MAX);
 	v->entries_max = (uint32_t)RNG_PICK(r, 256, 256, 1024);
-	p->shards = p->workers = p->worker.worker_count = 1;
 	p->safety_ns = 100 * v->election_ns;
 
 	/* The other load only looks on. */
 	p->ops = 1000;
-	p->large_ppm = 0;
-	p->think_ns = p->safety_ns * p->clients * p->slots / p->ops;
+	plan_spread_load(p);
 
 	p->ballast = p->ballast_busy = (uint32_t)RNG_PICK(r, 300, 1000);
 	p->ballast_again = p->ballast_burst = UINT32_MAX;
@@ -45,8 +43,6 @@ void plan_busy(struct plan *p, uint64_t seed, uint32_t nodes)
 	p->worker.ops_max = 256;
 	p->worker.held_max = 1024;
 	p->worker.sessions_max = 32;
-	p->worker.join_places = 0;
-	p->worker.scan_keys *= 32;
 	p->worker.join_bytes_per_s = RNG_PICK(r, 0, 1, 4) * COPY_BYTES_PER_S;
 	p->return_ns = RETURN_ELECTIONS * v->election_ns +
 		       RETURN_COPIES * SECOND_NS * p->ballast * VALUE_BYTES_MAX / COPY_BYTES_PER_S;

@@ -56,7 +56,6 @@ struct sim *sim_create(void)
 	s->txn = sim_txn_create();
 	s->acked = sim_acked_create();
 	s->images = sim_images_create();
-	s->engine = -1;
 	s->scratch = aligned_alloc(BLOCK_BYTES, BLOCK_BYTES);
 	s->large = calloc(SIM_CLIENTS_MAX * SIM_SLOTS_MAX, SIM_LARGE_MAX);
 	for (uint32_t n = 0; n < SIM_NODES_MAX; n++) {
@@ -118,19 +117,12 @@ static void reset_node(struct sim_node *n)
 	memset(n->seen, 0, sizeof(n->seen));
 }
 
-static void draw_plan(struct sim *s, uint64_t seed, uint32_t nodes)
+static void draw_plan(struct sim *s, uint64_t seed)
 {
-	if (s->ends_badly && s->profile == PROFILE_DEFAULT)
-		plan_disaster(&s->plan, seed, nodes);
-	else if (s->profile == PROFILE_TXN || s->profile == PROFILE_WATCH)
-		sim_txn_plan(&s->plan, seed, nodes);
+	if (s->ends_badly)
+		plan_disaster(&s->plan, seed, s->choice);
 	else
-		plan_draw(&s->plan, seed, nodes, s->profile);
-	s->plan.watches = s->profile == PROFILE_WATCH;
-	if (!s->ends_badly && (s->profile <= PROFILE_FULL || s->profile == PROFILE_EDITS))
-		plan_add_disk_checks(&s->plan, seed);
-	if (s->engine >= 0)
-		s->plan.service.engine = (uint8_t)s->engine;
+		plan_draw(&s->plan, seed, &s->choice);
 	if (s->no_audits)
 		s->plan.audit_batches = 0;
 }
@@ -151,7 +143,7 @@ static void reset_disk_checks(struct sim *s)
 		  p->worker.store.keys_max, (unsigned long long)p->log_bytes >> 10);
 }
 
-static void reset(struct sim *s, uint64_t seed, uint32_t nodes)
+static void reset(struct sim *s, uint64_t seed)
 {
 	s->stepping = false;
 	s->seed = s->follow ? s->follow->seed : seed;
@@ -176,7 +168,7 @@ static void reset(struct sim *s, uint64_t seed, uint32_t nodes)
 	if (s->follow)
 		s->plan = s->follow->plan;
 	else
-		draw_plan(s, seed, nodes);
+		draw_plan(s, seed);
 	if (s->follow)
 		script_rewind(s->follow);
 	if (s->failover) {
@@ -502,6 +494,9 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 		     net->cut + net->clogged;
 	t->ops += s->op_count + s->ballast_ops + s->edits_ops;
 	t->edits += s->edits_ops;
+	t->ballast_ops += s->ballast_ops;
+	t->witnesses += s->plan.service.witness != 0;
+	t->late_nodes += s->plan.service.on ? s->plan.nodes - s->plan.service.founders : 0;
 	sim_txn_count(s, t);
 	t->unknown += s->ops_unknown;
 	t->large += s->ops_large;
@@ -556,12 +551,12 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->scanned += s->scan.sure;
 }
 
-bool sim_run(struct sim *s, uint64_t seed, uint32_t nodes, struct sim_totals *totals)
+bool sim_run(struct sim *s, uint64_t seed, struct sim_totals *totals)
 {
 	s->violated = false;
 	running = s;
 	if (setjmp(s->escape) == 0) {
-		reset(s, seed, nodes);
+		reset(s, seed);
 		run(s);
 		if (s->violated)
 			sim_trace_nodes(s);

@@ -53,6 +53,7 @@
 	X(moves) X(abandoned) X(old_copies) X(attacks) X(key_changes)
 /* clang-format on */
 
+/* Every member, also of the nested structures, is a 64-bit counter. */
 struct sim_totals {
 	uint64_t seeds, events, ops, unknown, violations, digest;
 	uint64_t views, leases, promotions, agreed, elections;
@@ -64,6 +65,7 @@ struct sim_totals {
 	uint64_t combined;	 /* requests that committed as part of another request's update */
 	uint64_t unchanged;	 /* seeds in which nobody came or went, and nobody asked for it */
 	uint64_t txn_commits, txn_snapshots, txn_resolved, watch_events, watch_snapshots;
+	uint64_t ballast_ops, witnesses, late_nodes;
 	uint64_t virtual_ns;
 #define SIM_FAULT(name) uint64_t name;
 	SIM_FAULTS(SIM_FAULT)
@@ -251,9 +253,8 @@ struct sim {
 	/* Options. */
 	FILE *trace, *history;
 	bool trace_all; /* the trace includes frames and client operations */
-	int engine;	/* replaces the drawn enum membership_engine; -1: does not */
 	bool no_audits;
-	enum plan_profile profile;
+	struct plan_choice choice;
 	struct script *record;	       /* what is drawn goes in here, or NULL */
 	struct script *follow;	       /* nothing is drawn, this is done instead, or NULL */
 	struct sim_failover *failover; /* the one fault of this run, or NULL */
@@ -329,11 +330,8 @@ struct sim {
 struct sim *sim_create(void);
 void sim_destroy(struct sim *s);
 
-/*
- * sim_run: one seed, nodes 0: drawn; with s->follow that, seed and nodes do not count. Adds to
- * *totals; true when nothing was violated.
- */
-bool sim_run(struct sim *s, uint64_t seed, uint32_t nodes, struct sim_totals *totals);
+/* Run one seed, or s->follow if it is set, and add to *totals. Returns false after a violation. */
+bool sim_run(struct sim *s, uint64_t seed, struct sim_totals *totals);
 
 /* sim_violation: the run is over; the first explanation stays. */
 void sim_violation(struct sim *s, const char *format, ...) __attribute__((format(printf, 2, 3)));

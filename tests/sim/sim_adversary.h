@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The adversary profile. All nodes and clients authenticate and keep rotating their secrets, while
+ * The switch "auth". All nodes and clients authenticate and keep rotating their secrets, while
  * an adversary alters, truncates, reflects, redirects, strips and replays their frames. Besides the
  * usual invariants, the simulator checks these through linker wrappers:
  *
@@ -9,7 +9,7 @@
  *   A-ONCE       a frame is accepted at most once
  *   A-SIZE       a response to an unverified address is no larger than its request
  *
- * The functions do nothing in other profiles.
+ * The functions do nothing if the switch is off.
  */
 #ifndef CAIRN_TESTS_SIM_SIM_ADVERSARY_H
 #define CAIRN_TESTS_SIM_SIM_ADVERSARY_H
@@ -22,7 +22,7 @@ void sim_adversary_reset(struct sim *s);
 void sim_adversary_worker(struct sim *s, uint8_t node, struct worker_config *config);
 void sim_adversary_client(struct sim *s, uint32_t client);
 
-/* The network's watcher. In every profile, it passes the unsealed frame to sim_watch_frame. */
+/* The network's watcher. In every seed, it passes the unsealed frame to sim_watch_frame. */
 sim_net_watcher sim_adversary_frame;
 
 void sim_adversary_add_totals(struct sim_totals *totals);

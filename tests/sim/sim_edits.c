@@ -59,23 +59,6 @@ void sim_edits_destroy(struct sim_edits *e)
 	free(e);
 }
 
-void sim_edits_plan(struct plan *p, uint64_t seed)
-{
-	struct rng r = rng_make(seed, STREAM + 1);
-
-	p->edits_ms = (uint32_t)RNG_PICK(&r, 2, 8, 30, 100);
-	p->edits_think_ns = RNG_PICK(&r, 200000, 1000000, 4000000);
-	p->worker.store.keys_max += SIM_EDITS_KEYS;
-	/* A small store is swept at once. In a large one requests meet keys that are overdue. */
-	if (p->ballast == 0)
-		p->worker.sweep_ns = RNG_PICK(&r, 0, 100000 * MS, 1000000 * MS);
-	/* A quarter of the usual load is enough to be in the way. */
-	if (p->ballast == 0) {
-		p->ops = p->ops / 4 + 1;
-		p->think_ns *= 4;
-	}
-}
-
 /* ---- wall clocks ----------------------------------------------------------------------------- */
 
 static void draw_walls(struct sim *s)

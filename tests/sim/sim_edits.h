@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sim_edits.h: EDITs and deadlines, in the profile "edits": keys of their own, beside those of the
+ * sim_edits.h: EDITs and deadlines, with the switch "edits": keys of their own, beside those of the
  * load, and wall clocks that are wrong. Clients take locks, count in windows, splice, and send the
  * older kinds of updates, too. A key is left for a new one before its history gets long.
  *
@@ -16,7 +16,6 @@
 #define SIM_EDITS_KEYS	32u
 #define SIM_EDITS_TAG	(1ull << 34) /* no other operation has it */
 
-struct plan;
 struct sim;
 struct sim_edits;
 struct view;
@@ -25,9 +24,6 @@ struct view;
 struct sim_edits *sim_edits_create(void);
 void sim_edits_destroy(struct sim_edits *e);
 void sim_edits_reset(struct sim *s);
-
-/* sim_edits_plan: makes a plan one of this profile. */
-void sim_edits_plan(struct plan *plan, uint64_t seed);
 
 /* sim_edits_is: it is the name of such a key. */
 bool sim_edits_is(const struct sim *s, const uint8_t *key, uint32_t key_bytes);

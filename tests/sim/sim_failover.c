@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/sim/plan_switches.h"
 #include "tests/sim/sim.h"
 
 #define MS	       1000000ull
@@ -320,8 +321,10 @@ static void run_seed(struct sim *s, const struct batch *b, uint64_t seed, struct
 
 	f.end_ns = f.at_ns + f.window_ns + LAST_NS;
 	s->failover = &f;
-	s->profile = b->raft ? PROFILE_PRODUCTION_RAFT : PROFILE_PRODUCTION;
-	out->violated = !sim_run(s, seed, b->nodes, &totals);
+	s->choice = (struct plan_choice) { .profile = PROFILE_PRODUCTION,
+					   .nodes = b->nodes,
+					   .with = plan_switches_named(b->raft ? "raft" : "") };
+	out->violated = !sim_run(s, seed, &totals);
 	if (out->violated)
 		fprintf(stderr, "seed %llu: VIOLATION: %s\n", (unsigned long long)seed,
 			s->violation);

@@ -206,7 +206,8 @@ static bool may_damage(struct sim *s)
 		const struct sim_node *node = &s->node[n];
 
 		if ((sim_view_holds(s, n) && !sim_view_member(s, n)) || !node->up ||
-		    node->damaged || node->blank || node->disk_error_ns != SIM_NEVER)
+		    node->damaged || node->blank || node->corrupt || node->lost_state ||
+		    node->disk_error_ns != SIM_NEVER)
 			return false;
 	}
 	return s->plan.nodes > 1;

@@ -30,7 +30,7 @@ void sim_feed_start(struct sim *s, struct sim_feed *f, struct txn_load *load)
 		(uint32_t)RNG_PICK(&f->rng, 2u * s->plan.shards + 1, SIM_FEED_SLOTS));
 	must(f->client != NULL && 2u * s->plan.shards < SIM_FEED_SLOTS);
 	f->think_ns = RNG_PICK(&f->rng, 100 * US, 1000 * US, 5000 * US);
-	load->options.only_txns = rng_chance(&f->rng, 400000);
+	load->options.only_txns = rng_chance(&f->rng, 400000) && !load->options.no_txns;
 	if (load->options.only_txns)
 		load->options.ttl_ms = 0;
 	open_copy(s, f, &f->copy[0], 0);

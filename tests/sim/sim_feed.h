@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The profile "watch" adds production watches, with consumers that are sometimes slow, to the
- * profile "txn".
+ * The switch "watch" runs production watches, with consumers that are sometimes slow, on the keys
+ * of txn_load.h. Without the switch "txn", only single-key operations write those keys.
  *
  * W-ORDER: the versions of a key increase, and only a delivered key is deleted.
  * W-SYNCED: at a SYNCED event, each key of the copy enters the history as a read (T-SERIAL).
@@ -33,7 +33,7 @@ struct feed_copy {
 };
 
 struct sim_feed {
-	struct watch_client *client; /* on the core of client 0; NULL in other profiles */
+	struct watch_client *client; /* on the core of client 0; NULL without watches */
 	struct txn_load *load;
 	struct rng rng;
 	uint64_t think_ns, events, snapshots;

@@ -8,23 +8,6 @@
 
 #define DRAWS 1000000u /* from here on each operation has a stream of chance of its own */
 
-void sim_large_plan_push(struct plan *p, uint64_t seed)
-{
-	struct rng r = rng_make(seed, DRAWS - 1);
-	struct store_config *store = &p->worker.store;
-
-	p->large_bytes_max = rng_chance(&r, 500000) ? 7 << 10 : 12 << 10;
-	p->large_ppm = (uint32_t)rng_range(&r, 300000, 1000000);
-	p->counters /= 2;
-	p->ops /= 3;
-	p->think_ns *= 3;
-	store->blob_bytes = max_u64(store->blob_bytes, 512ull << 10 << rng_below(&r, 3));
-	while (p->log_bytes < 4 * store->blob_bytes) {
-		p->segment_bytes *= 2;
-		p->log_bytes *= 2;
-	}
-}
-
 uint32_t sim_large_draw(const struct sim *s)
 {
 	struct rng r = rng_make(s->seed, DRAWS + s->op_count);

@@ -38,8 +38,4 @@ uint32_t sim_large_written(const struct sim *s, uint32_t key, const struct entry
 /* sim_large_held: B-WHOLE: the node has all that its value of the key refers to, byte by byte. */
 void sim_large_held(struct sim *s, uint8_t node, uint32_t key, const struct entry *e);
 
-/* Makes most values small enough to be pushed, with stores that usually have the space for it. */
-struct plan;
-void sim_large_plan_push(struct plan *p, uint64_t seed);
-
 #endif

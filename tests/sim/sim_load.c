@@ -50,10 +50,10 @@ static void start_client(struct sim *s, uint32_t index)
 		.retransmit_ns = s->plan.retransmit_ns,
 		.timeout_ns = s->plan.timeout_ns,
 		.failover_ns = s->plan.failover_ns,
-		.ops_max = SIM_SLOTS_MAX + 1 + s->plan.final_check + s->plan.ballast_slots +
+		.ops_max = SIM_SLOTS_MAX + 2 + s->plan.ballast_slots +
 			   (s->plan.txn_think_ns ? SIM_TXN_OPS : 0) +
 			   (s->plan.watches ? 2 * SIM_FEED_SLOTS : 0) +
-			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 1: a scan's */
+			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 2: scan, canary */
 		.server_count = s->plan.nodes,
 		.shard_count = s->plan.shards,
 		.servers_unused = s->plan.service.witness == 0

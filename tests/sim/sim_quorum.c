@@ -18,7 +18,8 @@ static uint8_t intact_disks(const struct sim *s)
 		/* A forgot flag is no excuse on a disk that no fault has touched. */
 		bool forgot = image->forgot && s->node[n].durability.fault_ns != 0;
 
-		if (image->readable && !forgot && !s->node[n].lost_state &&
+		if (image->readable && !forgot && !s->node[n].lost_state && !s->node[n].old &&
+		    !s->node[n].damaged &&
 		    s->service.newest.node[n].disk_id == s->service.node[n].disk_id)
 			set |= sim_bit(n);
 	}

@@ -37,7 +37,7 @@ static bool fails(struct shrinker *k, const uint8_t *keep)
 		return false;
 	script_copy(&k->part, &k->whole, keep);
 	k->s->follow = &k->part;
-	sim_run(k->s, 0, 0, &totals);
+	sim_run(k->s, 0, &totals);
 	k->s->follow = NULL;
 	k->runs++;
 	k->events += k->s->events;
@@ -153,20 +153,19 @@ static void shrink(struct shrinker *k)
 	free(drop);
 }
 
-static bool record(struct sim *s, uint64_t seed, uint32_t nodes, struct sim_totals *totals,
-		   struct script *script)
+static bool record(struct sim *s, uint64_t seed, struct sim_totals *totals, struct script *script)
 {
 	bool passed;
 
 	s->record = script;
-	passed = sim_run(s, seed, nodes, totals);
+	passed = sim_run(s, seed, totals);
 	s->record = NULL;
 	if (s->phase == PHASE_FAULTS)
 		script->end_ns = s->now_ns + 1;
 	return passed;
 }
 
-bool sim_run_and_replay(struct sim *s, uint64_t seed, uint32_t nodes, struct sim_totals *totals)
+bool sim_run_and_replay(struct sim *s, uint64_t seed, struct sim_totals *totals)
 {
 	struct sim_totals replayed = { 0 };
 	struct script script;
@@ -174,10 +173,10 @@ bool sim_run_and_replay(struct sim *s, uint64_t seed, uint32_t nodes, struct sim
 	bool passed;
 
 	script_init(&script);
-	passed = record(s, seed, nodes, totals, &script);
+	passed = record(s, seed, totals, &script);
 	digest = s->digest;
 	s->follow = &script;
-	sim_run(s, 0, 0, &replayed);
+	sim_run(s, 0, &replayed);
 	s->follow = NULL;
 	script_free(&script);
 	if (s->digest == digest)
@@ -187,8 +186,8 @@ bool sim_run_and_replay(struct sim *s, uint64_t seed, uint32_t nodes, struct sim
 	return false;
 }
 
-bool sim_shrink(struct sim *s, uint64_t seed, uint32_t nodes, uint64_t events_max,
-		struct script *ret_script, struct sim_shrunk *ret_shrunk)
+bool sim_shrink(struct sim *s, uint64_t seed, uint64_t events_max, struct script *ret_script,
+		struct sim_shrunk *ret_shrunk)
 {
 	struct sim_totals totals = { 0 };
 	struct shrinker k = { .s = s, .events_max = events_max };
@@ -196,7 +195,7 @@ bool sim_shrink(struct sim *s, uint64_t seed, uint32_t nodes, uint64_t events_ma
 
 	script_init(&k.whole);
 	script_init(&k.part);
-	good = !record(s, seed, nodes, &totals, &k.whole);
+	good = !record(s, seed, &totals, &k.whole);
 	name_of(s->violation, k.name, sizeof(k.name));
 	k.part.events_max = 2 * s->events;
 	good = good && fails(&k, NULL);

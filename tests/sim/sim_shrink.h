@@ -26,10 +26,10 @@ struct sim_shrunk {
  * been simulated; the run then under way may go on for twice as long as the seed's. Not bounded in
  * time, so that it ends the same everywhere.
  */
-bool sim_shrink(struct sim *s, uint64_t seed, uint32_t nodes, uint64_t events_max,
-		struct script *ret_script, struct sim_shrunk *ret_shrunk);
+bool sim_shrink(struct sim *s, uint64_t seed, uint64_t events_max, struct script *ret_script,
+		struct sim_shrunk *ret_shrunk);
 
 /* Like sim_run(), but also fails if replaying the run's recording yields another digest. */
-bool sim_run_and_replay(struct sim *s, uint64_t seed, uint32_t nodes, struct sim_totals *totals);
+bool sim_run_and_replay(struct sim *s, uint64_t seed, struct sim_totals *totals);
 
 #endif

@@ -45,26 +45,6 @@ void sim_txn_destroy(struct sim_txn *t)
 	free(t);
 }
 
-void sim_txn_plan(struct plan *p, uint64_t seed, uint32_t nodes)
-{
-	struct rng r = rng_make(seed, 71);
-
-	if (rng_chance(&r, 200000) && (nodes == 0 || nodes == 3 || nodes == 5)) {
-		plan_overlap(p, seed, nodes);
-	} else {
-		plan_draw(p, seed, nodes, PROFILE_DEFAULT);
-		plan_add_disk_checks(p, seed);
-	}
-	p->txn_think_ns = RNG_PICK(&r, 20 * US, 200 * US, 1000 * US);
-	p->worker.lock_timeout_ns = RNG_PICK(&r, 100 * US, 500 * US, 2000 * US, 5000 * US);
-	if (p->ballast != 0)
-		return;
-	p->worker.housekeeping_ns = RNG_PICK(&r, 200 * US, 1000 * US);
-	p->worker.store.keys_max += 1000;
-	p->ops = p->ops / 8 + 1;
-	p->think_ns *= 8;
-}
-
 /* ---- clients --------------------------------------------------------------------------------- */
 
 static void end_slot(struct sim *s, uint64_t slot, enum status status)
@@ -97,7 +77,8 @@ void sim_txn_done(struct sim *s, const struct client_completion *done)
 
 void sim_txn_reset(struct sim *s)
 {
-	struct txn_load_options options = { .full_values = true };
+	struct txn_load_options options = { .full_values = true,
+					    .no_txns = s->plan.no_transactions };
 	struct sim_txn *t = s->txn;
 
 	destroy_clients(t);

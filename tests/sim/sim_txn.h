@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The profile "txn" runs txn_load.h on the production coordinator, under the faults of the default
- * and overlap profiles. Coordinators also die at random points. Workers report abandoned locks to
- * the production resolver, which runs on a client, often so early that it races with a live
- * coordinator.
+ * The switch "txn" runs txn_load.h on the production coordinator. Coordinators die at random
+ * points. Workers report abandoned locks to the production resolver, which runs on a client, often
+ * so early that it races with a live coordinator.
  *
  * T-RESOLVED: after the faults end, no lock or record remains. T-EQUAL: all replicas then agree.
  */
@@ -12,16 +11,14 @@
 
 #include "tests/sim/sim_feed.h"
 
-#define SIM_TXN_OPS 16u /* that a client's core needs for this profile */
+#define SIM_TXN_OPS 16u /* that a client's core needs for this workload */
 
-struct plan;
 struct sim;
 struct sim_totals;
 struct sim_txn;
 
 struct sim_txn *sim_txn_create(void);
 void sim_txn_destroy(struct sim_txn *t);
-void sim_txn_plan(struct plan *plan, uint64_t seed, uint32_t nodes);
 
 /* Call it when the clients exist. */
 void sim_txn_reset(struct sim *s);

@@ -26,7 +26,8 @@ def shrink(mutants, events_max):
     """Returns what is wrong with the shrinking of one seed, or None."""
     with tempfile.TemporaryDirectory() as folder:
         path = os.path.join(folder, 'short.trace')
-        done = subprocess.run([mutants, '--mutant', '4', '--seed', '1', '--output', path,
+        done = subprocess.run([mutants, '--mutant', '4', '--only', 'duplicates,delay',
+                               '--jobs', '1', '--output', path,
                                '--shrink-events', str(events_max)],
                               capture_output=True, text=True, timeout=120)
         whole = re.search(r'VIOLATION after (\d+) events', done.stderr)
@@ -61,8 +62,8 @@ def main():
         clean, why = replay(mutants, '--mutant', number.group(1), '--replay', path, *ends)
         if clean:
             print(f'{name}: FAILED: no longer detects mutant {number.group(1)}; '
-                  f'regenerate: cairn-sim-mutants --mutant {number.group(1)} --profile PROFILE '
-                  f'--seeds 60 --jobs 1 --output {path}')
+                  f'regenerate: cairn-sim-mutants --mutant {number.group(1)} '
+                  f'--seeds 2000 --jobs 1 --output {path}')
             wrong += 1
         else:
             print(f'{name}: {why.split(": ", 2)[-1]}')

@@ -265,7 +265,8 @@ bool txn_load_start(struct txn_load *l, uint32_t slot, const struct txn_load_rou
 						   s->name[i])
 		};
 	}
-	if (l->options.only_txns || (slot % 3 != 2 && rng_chance(&l->rng, 800000)))
+	if (l->options.only_txns ||
+	    (!l->options.no_txns && slot % 3 != 2 && rng_chance(&l->rng, 800000)))
 		start_txn(s, route);
 	else
 		start_single(s, route);

@@ -23,6 +23,7 @@ struct txn_load_options {
 	bool long_keys;			/* one key of each group has the maximum length */
 	bool full_values, large_values; /* some values fill a message, or exceed it */
 	bool only_txns;			/* no single-key operations */
+	bool no_txns;			/* only single-key operations */
 	uint32_t ttl_ms;		/* some values have a TTL up to this, unless it is 0 */
 };
 

@@ -103,16 +103,12 @@ static void slow_rounds(struct plan *p, uint64_t gap_ns)
 	if (gap_ns <= p->poll_gap_ns)
 		return;
 	p->poll_gap_ns = gap_ns;
-	p->views.lease_ns = max_u64(p->views.lease_ns, ROUNDS_A_LEASE * gap_ns);
-	p->views.renew_ns = p->views.lease_ns / 4;
 	p->worker.retransmit_ns = max_u64(p->worker.retransmit_ns, 5 * gap_ns);
 	p->worker.replay_ns = max_u64(p->worker.replay_ns, 5 * gap_ns);
 	p->retransmit_ns = max_u64(p->retransmit_ns, 5 * gap_ns);
 	p->timeout_ns = max_u64(p->timeout_ns, 100 * gap_ns);
 	if (p->failover_ns != 0)
 		p->failover_ns = max_u64(p->failover_ns, 20 * gap_ns);
-	if (!v->on)
-		return;
 	times = ROUNDS_A_LEASE * gap_ns / v->election_ns + 1;
 	v->heartbeat_ns *= times;
 	v->election_ns *= times;
@@ -135,14 +131,13 @@ static void stay_away(struct plan *p, uint64_t length_ns)
 }
 
 /* hard: all that is known to make it hard for a log to move what counts in time. */
-void plan_fill(struct plan *p, uint64_t seed)
+static void enlarge(struct plan *p, uint64_t seed, struct rng *r)
 {
-	struct rng rng = rng_make(seed, 15), *r = &rng; /* leaves the other seeds as they were */
-	struct rng turns_rng = rng_make(seed, 16);	/* likewise */
-	uint64_t length_ns = max_u64(p->safety_ns / 10, 100 * MS);
+	uint64_t length_ns = max_u64(p->safety_ns, 100 * MS);
 	bool hard = p->nodes == 1 || rng_chance(r, 300000);
 
-	p->ballast_turns = p->nodes > 1 && rng_chance(&turns_rng, TURNS);
+	p->ballast_turns = p->nodes > 1 && rng_chance(r, TURNS);
+	p->clients = (uint32_t)rng_range(r, 6, SIM_CLIENTS_MAX);
 	draw_logs(p, r, hard);
 	draw_values(p, r);
 	fill(p, r, seed, hard);
@@ -153,9 +148,7 @@ void plan_fill(struct plan *p, uint64_t seed)
 	p->worker.scan_keys *= 32;
 	p->ops = (uint32_t)rng_range(r, 2000, 4000);
 	p->think_ns = length_ns * p->clients * p->slots / p->ops;
-	p->safety_ns = 10 * length_ns;
-	if (p->nodes == 1)
-		p->service.copies_min = 1;
+	p->safety_ns = 3 * length_ns;
 	p->worker.ops_max = (uint32_t)RNG_PICK(r, 64, 256, 1024);
 	p->worker.held_max = 4 * p->worker.ops_max;
 	p->ballast_burst = (uint32_t)max_u64(p->ballast_again / RNG_PICK(r, 1, 3, 10), 1);
@@ -166,4 +159,15 @@ void plan_fill(struct plan *p, uint64_t seed)
 	p->crash_again_ppm = (uint32_t)RNG_PICK(r, 0, 200000, 600000);
 	if (p->ballast_turns && p->crash.every_ns != 0)
 		stay_away(p, length_ns);
+}
+
+void plan_compaction(struct plan *p, uint64_t seed, struct plan_choice choice)
+{
+	struct rng r = rng_make(seed, 15);
+
+	/* The log of a single node has the most work for each write. */
+	if (rng_chance(&r, 450000) && choice.nodes == 0)
+		choice.nodes = 1;
+	plan_swarm(p, seed, &choice);
+	enlarge(p, seed, &r);
 }

@@ -1,0 +1,573 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The table of switches is at the end of the functions that it names. */
+#include "tests/sim/plan_switches.h"
+
+#include <stddef.h>
+
+#include "replication/core/crc.h"
+#include "replication/core/squeeze.h"
+#include "tests/sim/sim.h"
+
+#define US     1000ull
+#define MS     1000000ull
+#define SECOND 1000000000ull
+
+#define PICK	     RNG_PICK
+#define PICK32(...)  ((uint32_t)RNG_PICK(__VA_ARGS__))
+#define FIRST_STREAM (1ull << 40) /* above the random streams of the rest of the simulator */
+
+/* ---- the cluster ----------------------------------------------------------------------------- */
+
+static void use_raft(struct plan *p, struct rng *r)
+{
+	p->service.engine = ENGINE_RAFT;
+	p->service.entries_max = PICK32(r, 64, 64, 256, 1024);
+}
+
+static void set_default_copies(struct plan_service *v)
+{
+	v->copies_min = membership_copies(v->founders - (v->witness != 0), v->witness != 0);
+}
+
+static void use_witness(struct plan *p, struct rng *r)
+{
+	if (p->nodes < 3)
+		return;
+	p->service.witness = (uint8_t)rng_range(r, 1, 3);
+	set_default_copies(&p->service);
+}
+
+static void add_late_nodes(struct plan *p, struct rng *r)
+{
+	struct plan_service *v = &p->service;
+	uint32_t least = v->witness != 0 ? 3 : 2;
+
+	if (p->nodes <= least)
+		return;
+	v->founders = (uint8_t)rng_range(r, least, p->nodes - 1u);
+	set_default_copies(v);
+}
+
+static void allow_one_copy(struct plan *p, struct rng *r)
+{
+	(void)r;
+	p->service.copies_min = 1;
+}
+
+static void confirm_reads(struct plan *p, struct rng *r)
+{
+	(void)r;
+	p->service.confirmed = true;
+}
+
+static void add_shards(struct plan *p, struct rng *r)
+{
+	p->shards = (uint16_t)PICK(r, 2, 2, 2, 4);
+	p->workers = p->worker.worker_count = (uint16_t)PICK(r, 1, 2, 2);
+}
+
+static void shrink_tables(struct plan *p, struct rng *r)
+{
+	struct worker_config *c = &p->worker;
+
+	c->ops_max = PICK32(r, 32, 64);
+	c->held_max = PICK32(r, 64, 256);
+	c->sessions_max = PICK32(r, 3, 6, 16);
+	c->clients_max = PICK32(r, 0, 0, c->clients_max);
+	c->session_window = (uint16_t)PICK(r, 16, 64);
+	c->join_places = PICK32(r, 1, 3, 8, 20);
+	c->scan_keys = PICK32(r, 1, 2, 5);
+	p->renew_ppm = PICK32(r, 10000, 50000, 300000);
+}
+
+static void lower_mtu(struct plan *p, struct rng *r)
+{
+	p->net.mtu_seed = rng_next(r) | 1;
+	p->net.mtu_min = PICK32(r, 1100, SQUEEZE_MTU);
+	if (p->net.mtu_min == SQUEEZE_MTU) {
+		p->key_bytes = PICK32(r, 0, KEY_BYTES_MAX);
+		p->value_bytes_max = VALUE_BYTES_MAX;
+	}
+	p->net.mtu_ns = PICK(r, 0, 0, p->safety_ns, p->safety_ns / 4);
+}
+
+static void authenticate(struct plan *p, struct rng *r)
+{
+	p->attack_ppm = PICK32(r, 1000, 10000, 50000, 200000);
+}
+
+/* ---- workloads ------------------------------------------------------------------------------- */
+
+/* Another workload takes its share of the seed's CPU time from the basic one. */
+static void lighten_load(struct plan *p)
+{
+	p->ops = p->ops / 2 + 1;
+	p->think_ns *= 2;
+}
+
+/* Clients retry patiently, because they stop updating a key that has many unknown outcomes. */
+static void heat_keys(struct plan *p, struct rng *r)
+{
+	uint32_t puts = PICK32(r, 0, 300), incrs = PICK32(r, 0, 20, 300);
+
+	p->hot_ppm = PICK32(r, 500000, 1000000);
+	p->clients = max_u32(p->clients, 6);
+	p->slots = SIM_SLOTS_MAX;
+	plan_spread_load(p);
+	p->volley_ns = p->think_ns;
+	p->weight[CHECK_PUT] += puts;
+	p->weight[CHECK_INCR] += incrs;
+	p->weight_sum += puts + incrs;
+	if (incrs > puts)
+		p->counters = p->keys;
+	p->timeout_ns *= 5;
+	p->failover_ns = PICK(r, 500 * US, 1 * MS);
+	p->any_ppm = 1000000;
+}
+
+static void abandon_requests(struct plan *p, struct rng *r)
+{
+	p->hasty_ppm = PICK32(r, 20000, 100000) / (p->volley_ns != 0 ? 10 : 1);
+	p->hasty_ns = PICK(r, 100 * US, 500 * US, 2 * MS);
+	p->renew_ppm = PICK32(r, 10000, 50000, 300000);
+}
+
+static void scan_keys(struct plan *p, struct rng *r)
+{
+	p->scan_ns = PICK(r, 200 * US, 2 * MS);
+}
+
+/* The larger the values, the fewer there are. Up to 12 KiB, most can be sent with their update. */
+static void write_large_values(struct plan *p, struct rng *r)
+{
+	struct store_config *store = &p->worker.store;
+
+	p->large_bytes_max =
+		PICK32(r, 7 << 10, 12 << 10, 12 << 10, 16 << 10, 64 << 10, SIM_LARGE_MAX);
+	p->large_ppm = (uint32_t)(PICK(r, 2000000000, 6000000000) / p->large_bytes_max);
+	p->counters /= 2; /* a counter never holds a large value */
+	store->blob_bytes = max_u64(store->blob_bytes, p->large_bytes_max * PICK(r, 16, 32));
+	while (p->log_bytes < 4 * store->blob_bytes) {
+		p->segment_bytes *= 2;
+		p->log_bytes *= 2;
+	}
+	lighten_load(p);
+}
+
+/* The rate of a state transfer is low enough for further faults to hit it. */
+static void set_ballast(struct plan *p, struct rng *r, uint32_t keys)
+{
+	uint32_t bursts = PICK32(r, 4, 10, 30);
+
+	if (p->ballast == 0)
+		lighten_load(p);
+	p->ballast = keys * p->workers;
+	p->ballast_busy = p->ballast / PICK32(r, 1, 2, 8);
+	p->ballast_slots = max_u32(24 / p->clients, 2);
+	p->ballast_again = PICK32(r, 30, 300, 600, 1500);
+	p->ballast_burst = p->ballast_again / bursts;
+	p->ballast_every_ns = p->safety_ns / 2 / bursts;
+	p->worker.join_places *= 4;
+	p->worker.scan_keys *= 8;
+	p->worker.join_bytes_per_s =
+		SECOND * keys * VALUE_BYTES_MAX / (p->service.election_ns * PICK(r, 1, 3, 6));
+	if (p->large_ppm != 0) {
+		p->ballast_large_ppm = 50000;
+		p->ballast_large_max = 12 << 10;
+	}
+}
+
+/* Half of the keys are deleted to make way for the other half, again and again. */
+static void turn_ballast_over(struct plan *p)
+{
+	p->ballast_turns = true;
+	p->ballast_busy = p->ballast = p->ballast * 3 / 2;
+}
+
+static void add_ballast(struct plan *p, struct rng *r)
+{
+	uint32_t keys = PICK32(r, 100, 200);
+
+	set_ballast(p, r, keys);
+	p->worker.store.keys_max += 4 * keys;
+	p->worker.store.blob_bytes += 2 << 20;
+	if (rng_chance(r, 250000))
+		turn_ballast_over(p);
+}
+
+static void fill_store(struct plan *p, struct rng *r)
+{
+	enum {
+		KEY_TABLE,
+		VALUE_MEMORY,
+		LOG
+	} limit = PICK(r, KEY_TABLE, KEY_TABLE, KEY_TABLE, VALUE_MEMORY, LOG);
+	struct store_config *store = &p->worker.store;
+	uint32_t keys = limit == KEY_TABLE ? PICK32(r, 100, 200) : 300;
+
+	if (limit != KEY_TABLE)
+		p->large_bytes_max = min_u32(p->large_bytes_max, 16 << 10);
+	if (limit == LOG) {
+		p->workers = p->worker.worker_count = 1;
+		p->segment_bytes = WORKER_SEGMENT_BYTES_MIN;
+		p->log_bytes = 8ull * p->segment_bytes;
+		keys = (uint32_t)(plan_log_holds(p) / VALUE_BYTES_MAX);
+	}
+	set_ballast(p, r, keys);
+	p->ballast_turns = false;
+	store->keys_max = limit == KEY_TABLE ? keys : 4 * keys;
+	store->blob_bytes = limit == VALUE_MEMORY ? 256 << 10 : max_u64(store->blob_bytes, 4 << 20);
+	if (limit == KEY_TABLE)
+		p->worker.space_low_permille = 200;
+	if (limit != LOG && rng_chance(r, 300000))
+		turn_ballast_over(p);
+}
+
+/* Transactions and watches share the keys of txn_load.h. */
+static void add_txn_keys(struct plan *p, struct rng *r)
+{
+	if (p->txn_think_ns != 0)
+		return;
+	p->txn_think_ns = p->safety_ns / PICK(r, 15, 40, 100);
+	p->worker.lock_timeout_ns = PICK(r, 100 * US, 500 * US, 2 * MS, 5 * MS);
+	if (!(p->switches & plan_switches_named("full")))
+		p->worker.store.keys_max += 300;
+	lighten_load(p);
+}
+
+static void run_transactions(struct plan *p, struct rng *r)
+{
+	add_txn_keys(p, r);
+	p->worker.housekeeping_ns = PICK(r, 500 * US, 1 * MS);
+}
+
+static void run_watches(struct plan *p, struct rng *r)
+{
+	p->no_transactions = p->txn_think_ns == 0;
+	p->watches = true;
+	add_txn_keys(p, r);
+}
+
+/* A slow sweep lets requests meet keys that have expired but are still stored. */
+static void run_edits(struct plan *p, struct rng *r)
+{
+	p->edits_ms = PICK32(r, 2, 2, 8, 20);
+	p->edits_think_ns = p->safety_ns / PICK(r, 30, 100, 200);
+	p->worker.store.keys_max += SIM_EDITS_KEYS;
+	if (p->ballast == 0)
+		p->worker.sweep_ns = PICK(r, 0, 100 * SECOND, 1000 * SECOND);
+	lighten_load(p);
+}
+
+/* ---- faults ---------------------------------------------------------------------------------- */
+
+/* A short fault that occurs `least` to `most` times in the seed, on average. */
+static struct plan_fault recurring(const struct plan *p, struct rng *r, uint32_t least,
+				   uint32_t most)
+{
+	struct plan_fault f = { .every_ns = p->safety_ns / rng_range(r, least, most) };
+
+	f.length_ns = PICK(r, 100 * US, 300 * US, 1 * MS, 4 * MS);
+	return f;
+}
+
+static void lose_frames(struct plan *p, struct rng *r)
+{
+	p->net.loss_ppm = PICK32(r, 1000, 10000, 50000, 150000, 300000);
+	if (rng_chance(r, 500000)) {
+		p->net.burst_enter_ppm = PICK32(r, 500, 2000, 5000);
+		p->net.burst_leave_ppm = PICK32(r, 50000, 150000);
+	}
+}
+
+static void duplicate_frames(struct plan *p, struct rng *r)
+{
+	p->net.duplicate_ppm = PICK32(r, 5000, 50000, 200000);
+	if (rng_chance(r, 700000)) {
+		p->replay = recurring(p, r, 10, 200);
+		p->net.keep_old = true;
+	}
+}
+
+static void delay_frames(struct plan *p, struct rng *r)
+{
+	p->net.spike_ppm = PICK32(r, 1000, 10000, 50000);
+	p->net.spike_ns = PICK(r, 200 * US, 1 * MS, 5 * MS);
+	if (rng_chance(r, 500000))
+		p->slow = recurring(p, r, 2, 10);
+	if (rng_chance(r, 500000))
+		p->clog = recurring(p, r, 5, 30);
+}
+
+static void garble_frames(struct plan *p, struct rng *r)
+{
+	p->net.corrupt_ppm = PICK32(r, 2000, 20000, 100000);
+	p->net.truncate_ppm = PICK32(r, 0, 2000, 20000);
+	p->net.misdeliver_ppm = PICK32(r, 0, 500, 5000, 50000);
+}
+
+static void cut_links(struct plan *p, struct rng *r)
+{
+	struct plan_service *v = &p->service;
+
+	p->partition = recurring(p, r, 3, 15);
+	if (!v->on)
+		return;
+	p->partition.length_ns = v->election_ns * PICK(r, 1, 2, 4);
+	if (rng_chance(r, 300000))
+		v->flap = (struct plan_fault) { p->safety_ns / 2, v->lease_ns / 2 };
+}
+
+static void crash_nodes(struct plan *p, struct rng *r)
+{
+	p->crash = recurring(p, r, 2, 8);
+	p->crash.length_ns = p->service.election_ns * PICK(r, 1, 10, 30) / 10;
+	p->crash_all_ppm = PICK32(r, 0, 100000, 300000);
+	p->crash_busy_ppm = PICK32(r, 0, 500000, 1000000);
+	p->crash_step_ppm = PICK32(r, 0, 300000, 700000);
+	p->crash_again_ppm = PICK32(r, 0, 0, 300000);
+}
+
+static void pause_nodes(struct plan *p, struct rng *r)
+{
+	p->pause = recurring(p, r, 3, 15);
+	if (p->service.on)
+		p->pause.length_ns = p->service.lease_ns / 2 * PICK(r, 1, 2, 4);
+	p->stale_ppm = PICK32(r, 0, 500000, 1000000);
+}
+
+/*
+ * Confirmed reads must tolerate any clock, so a node that is cut off is excluded soon, stays cut
+ * off for long and has a slow clock meanwhile. There are no increments then, because the history
+ * checker cannot attribute a sum to so many updates of unknown outcome.
+ */
+static void disturb_clocks(struct plan *p, struct rng *r)
+{
+	struct plan_service *v = &p->service;
+
+	p->clock = recurring(p, r, 2, 20);
+	p->drift_ppm = PICK32(r, 100, 500);
+	if (!v->confirmed)
+		return;
+	p->wild_clocks = true;
+	p->weight[CHECK_GET] += p->weight[CHECK_INCR];
+	p->weight[CHECK_INCR] = p->counters = 0;
+	v->lease_ns = v->detect_ns = v->election_ns;
+	p->clock.length_ns = v->election_ns * PICK(r, 2, 8, 20);
+	p->partition.length_ns *= 4;
+}
+
+static void fail_writes(struct plan *p, struct rng *r)
+{
+	p->disk_error = recurring(p, r, 1, 4);
+}
+
+static void slow_nodes_down(struct plan *p, struct rng *r)
+{
+	struct plan_service *v = &p->service;
+
+	v->slow_node = recurring(p, r, 2, 4);
+	v->slow_node.length_ns = v->election_ns * PICK(r, 3, 10);
+	if (rng_chance(r, 500000)) {
+		p->disk.stall_ns = PICK(r, 500 * US, 3 * MS);
+		p->disk.stalls_per_million = PICK32(r, 1000, 10000);
+	}
+}
+
+static void give_commands(struct plan *p, struct rng *r)
+{
+	p->service.command = recurring(p, r, 3, 12);
+	p->change_ns = rng_range(r, p->safety_ns / 8, p->safety_ns / 2);
+}
+
+static void move_addresses(struct plan *p, struct rng *r)
+{
+	p->service.move_ppm = PICK32(r, 200000, 500000);
+	if (p->crash.every_ns == 0)
+		p->crash = recurring(p, r, 2, 4);
+}
+
+static void misplace_writes(struct plan *p, struct rng *r)
+{
+	struct plan_fault *const kinds[] = { &p->lost_write, &p->misdirect, &p->rot };
+	uint64_t chosen = rng_range(r, 1, (1u << ARRAY_LEN(kinds)) - 1);
+
+	for (uint32_t i = 0; i < ARRAY_LEN(kinds); i++)
+		if (chosen >> i & 1)
+			*kinds[i] = recurring(p, r, 3, 6);
+	p->service.careless_ppm = PICK32(r, 0, 500000, 1000000);
+}
+
+static void restore_old_disks(struct plan *p, struct rng *r)
+{
+	p->service.old_copy = recurring(p, r, 3, 8);
+}
+
+static void overlap_faults(struct plan *p, struct rng *r)
+{
+	struct plan_overlap *o = &p->overlap;
+
+	o->burst.every_ns = p->service.election_ns * PICK(r, 2, 6);
+	o->burst.length_ns = p->service.election_ns * PICK(r, 1, 10, 30) / 6;
+	o->drain_ppm = PICK32(r, 0, 0, 250000);
+	o->lost_tail_ppm = PICK32(r, 0, 200000, 600000);
+	o->corruption_ppm = PICK32(r, 0, 0, 400000);
+	o->disk_loss_ppm = PICK32(r, 0, 400000);
+	p->disk.undo = true;
+	p->audit_batches = PICK32(r, 8, 16, 32);
+}
+
+/* ---- the table ------------------------------------------------------------------------------- */
+
+#define BY(counter) offsetof(struct sim_totals, counter)
+
+const struct plan_switch plan_switches[] = {
+	{ "raft", 45, SWITCH_SERVICE, use_raft, BY(ops), "the Raft engine instead of Hermes" },
+	{ "witness", 20, SWITCH_SERVICE, use_witness, BY(witnesses), "one node is a witness" },
+	{ "grow", 20, SWITCH_SERVICE, add_late_nodes, BY(late_nodes),
+	  "the operator adds some nodes after the bootstrap" },
+	{ "onecopy", 20, SWITCH_SERVICE, allow_one_copy, BY(ops), "copies_min is 1" },
+	{ "confirmed", 20, SWITCH_SERVICE, confirm_reads, BY(ops), "confirmed reads" },
+	{ "shards", 30, 0, add_shards, BY(ops), "several shards, on one or two workers" },
+	{ "tables", 30, 0, shrink_tables, BY(ops),
+	  "small session and operation tables, and clients that come and go" },
+	{ "mtu", 20, 0, lower_mtu, BY(ops), "links with a small or changing MTU" },
+	{ "auth", 15, SWITCH_LOAD, authenticate, BY(attacks),
+	  "authentication, rotating secrets and an adversary" },
+
+	{ "hot", 20, SWITCH_LOAD, heat_keys, BY(ops), "simultaneous requests for one key" },
+	{ "timeouts", 25, SWITCH_LOAD, abandon_requests, BY(unknown),
+	  "clients that give up early" },
+	{ "scan", 20, SWITCH_LOAD, scan_keys, BY(scans), "scans" },
+	{ "large", 20, SWITCH_LOAD, write_large_values, BY(large), "values of up to 256 KiB" },
+	{ "ballast", 20, SWITCH_LOAD, add_ballast, BY(ballast_ops),
+	  "hundreds of keys that are overwritten and deleted" },
+	{ "full", 20, SWITCH_LOAD, fill_store, BY(full),
+	  "ballast that fills the key table, the value memory or the log" },
+	{ "txn", 25, SWITCH_LOAD, run_transactions, BY(txn_commits),
+	  "transactions, snapshot reads and coordinators that die" },
+	{ "watch", 20, SWITCH_LOAD, run_watches, BY(watch_events), "watches" },
+	{ "edits", 25, SWITCH_LOAD, run_edits, BY(edits), "EDITs, TTLs and wrong wall clocks" },
+
+	{ "loss", 35, SWITCH_FAULT, lose_frames, BY(lost), "lost frames" },
+	{ "duplicates", 40, SWITCH_FAULT, duplicate_frames, BY(duplicated),
+	  "duplicated and replayed frames" },
+	{ "delay", 35, SWITCH_FAULT, delay_frames, BY(spiked),
+	  "delayed frames, and slow or clogged links" },
+	{ "garble", 20, SWITCH_FAULT, garble_frames, BY(corrupted),
+	  "corrupt, truncated and misdelivered frames" },
+	{ "partition", 55, SWITCH_FAULT, cut_links, BY(partitions),
+	  "partitions and flapping links" },
+	{ "crash", 55, SWITCH_FAULT, crash_nodes, BY(crashes),
+	  "crashes of one, two or all nodes, at any step" },
+	{ "pause", 30, SWITCH_FAULT, pause_nodes, BY(pauses), "paused nodes" },
+	{ "clock", 30, SWITCH_FAULT, disturb_clocks, BY(clocks),
+	  "clock drift, which is unbounded with confirmed reads" },
+	{ "ioerror", 15, SWITCH_FAULT, fail_writes, BY(disk_errors), "disk writes that fail" },
+	{ "slow", 20, SWITCH_FAULT | SWITCH_SERVICE, slow_nodes_down, BY(slow_nodes),
+	  "nodes with a slow disk or slow links" },
+	{ "commands", 45, SWITCH_FAULT | SWITCH_SERVICE, give_commands, BY(commands),
+	  "random membership commands" },
+	{ "move", 12, SWITCH_FAULT | SWITCH_SERVICE, move_addresses, BY(moves),
+	  "nodes that restart with other addresses" },
+	{ "baddisk", 20, SWITCH_FAULT, misplace_writes, BY(refused_starts),
+	  "lost or misdirected writes and unreadable blocks" },
+	{ "olddisk", 20, SWITCH_FAULT | SWITCH_SERVICE, restore_old_disks, BY(old_copies),
+	  "a disk is restored from an older copy" },
+	{ "overlap", 35, SWITCH_FAULT | SWITCH_SERVICE, overlap_faults,
+	  BY(overlaps.faults[OVERLAP_CRASH][WHILE_REJOINING]),
+	  "crashes and disk damage while other nodes recover" },
+};
+
+const uint32_t plan_switch_count = ARRAY_LEN(plan_switches);
+
+_Static_assert(ARRAY_LEN(plan_switches) <= PLAN_SWITCHES_MAX, "a set of switches is one word");
+
+uint64_t plan_switches_flagged(uint32_t flags)
+{
+	uint64_t set = 0;
+
+	for (uint32_t i = 0; i < plan_switch_count; i++)
+		if (plan_switches[i].flags & flags)
+			set |= 1ull << i;
+	return set;
+}
+
+static uint32_t index_of(const char *name, size_t bytes)
+{
+	uint32_t i = 0;
+
+	while (i < plan_switch_count && (strlen(plan_switches[i].name) != bytes ||
+					 memcmp(plan_switches[i].name, name, bytes) != 0))
+		i++;
+	return i;
+}
+
+const char *plan_switches_parse(const char *list, uint64_t *ret_set)
+{
+	uint64_t set = 0;
+
+	while (*list != '\0') {
+		size_t bytes = strcspn(list, ",");
+		uint32_t i = index_of(list, bytes);
+
+		if (i == plan_switch_count)
+			return list;
+		set |= 1ull << i;
+		list += bytes + (list[bytes] == ',');
+	}
+	*ret_set = set;
+	return NULL;
+}
+
+uint64_t plan_switches_named(const char *list)
+{
+	uint64_t set = 0;
+
+	must(plan_switches_parse(list, &set) == NULL);
+	return set;
+}
+
+void plan_switches_print(uint64_t set, FILE *out)
+{
+	const char *separator = "";
+
+	for (uint32_t i = 0; i < plan_switch_count; i++) {
+		if (set >> i & 1) {
+			fprintf(out, "%s%s", separator, plan_switches[i].name);
+			separator = ",";
+		}
+	}
+}
+
+/* The first number of the stream decides whether the switch is on. */
+static struct rng stream_of(uint64_t seed, uint32_t index)
+{
+	const char *name = plan_switches[index].name;
+
+	return rng_make(seed, FIRST_STREAM + crc32c((const uint8_t *)name, (uint32_t)strlen(name)));
+}
+
+uint64_t plan_switches_draw(uint64_t seed, const struct plan_choice *choice)
+{
+	uint64_t set = choice->with;
+
+	for (uint32_t i = 0; i < plan_switch_count; i++) {
+		struct rng r = stream_of(seed, i);
+
+		if (rng_below(&r, 100) < plan_switches[i].percent)
+			set |= 1ull << i;
+	}
+	return set & ~choice->without;
+}
+
+void plan_switches_apply(struct plan *p, uint64_t seed)
+{
+	for (uint32_t i = 0; i < plan_switch_count; i++) {
+		struct rng r = stream_of(seed, i);
+
+		rng_next(&r);
+		if (p->switches >> i & 1)
+			plan_switches[i].apply(p, &r);
+	}
+}
