@@ -110,6 +110,14 @@ struct fetch_stream *fetch_stream_asked(struct fetch_streams *l, uint64_t chunk)
 	return NULL;
 }
 
+bool fetch_streams_await(const struct fetch_streams *l, uint32_t chunk)
+{
+	for (uint32_t i = 0; i < l->count; i++)
+		if (l->list[i].open && l->list[i].chunk != 0 && l->list[i].chunk <= chunk)
+			return true;
+	return false;
+}
+
 uint32_t fetch_stream_sum(const struct wire_message *m)
 {
 	uint64_t place = (uint64_t)(m->flags & WIRE_STUB) << 32 | (uint32_t)m->id;

@@ -78,6 +78,9 @@ uint64_t fetch_stream_ask(struct fetch_streams *l, struct fetch_stream *stream, 
 /* fetch_stream_asked: whose question this chunk number is; NULL: a late answer. */
 struct fetch_stream *fetch_stream_asked(struct fetch_streams *l, uint64_t chunk);
 
+/* Returns whether a response to request number `chunk`, or to an earlier one, is still accepted. */
+bool fetch_streams_await(const struct fetch_streams *l, uint32_t chunk);
+
 /*
  * fetch_stream_sum: of what a message of an answer is about. The network may double a question, and
  * the donor answers both: by this no part of one answer passes for one of the other.

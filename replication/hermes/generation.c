@@ -143,7 +143,9 @@ static bool may_advance(const struct replica *r)
 {
 	const struct generation *g = &hermes_of(r)->generation;
 
-	if (g->incomplete || g->legacy != 0 || g->heard != replica_others(r))
+	if (g->incomplete && g->logged == GENERATION_UNKNOWN)
+		return false; /* only a member can start the first generation */
+	if (g->legacy != 0 || g->heard != replica_others(r))
 		return false;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if ((g->heard & replica_bit(n)) && g->peer[n] < g->logged)
@@ -160,7 +162,7 @@ static void schedule_round(struct replica *r)
 		g->covered_period = g->round_period;
 		g->round_end = 0;
 	}
-	if (g->round_end != 0 || g->wanted_period == g->covered_period || g->incomplete ||
+	if (g->round_end != 0 || g->wanted_period == g->covered_period ||
 	    g->logged == GENERATION_UNKNOWN)
 		return;
 	if (r->now_ns < g->next_round_ns) {

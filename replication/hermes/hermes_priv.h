@@ -118,6 +118,7 @@ struct periods {
 	uint32_t ended;	  /* so many; two more with every view */
 	uint32_t asks;	  /* number of the question that this one began with */
 	uint8_t answered; /* bitmap: by whom */
+	uint32_t fetched; /* number of a shadow's last fetch request before this period */
 	struct period_peer {
 		uint32_t incarnation; /* that this is about */
 		uint32_t asks;	      /* its newest question */

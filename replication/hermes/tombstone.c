@@ -10,6 +10,9 @@
  *   HELLOs. A peer responds once the operations that it had in flight have finished. The period
  *   ends when all peers have responded.
  *
+ * A delayed COPY could resurrect a value too. A shadow's period therefore also lasts until the
+ * fetch requests that were in flight at its start have been answered or given up.
+ *
  * A tombstone can be collected once a full period has passed since it became Valid. A view change
  * ends two periods, because frames of the previous view are rejected. If a peer's release does not
  * support the probe, only view changes end periods.
@@ -33,6 +36,7 @@ static void begin_period(struct replica *r, uint32_t ended)
 	p->ended += ended;
 	p->asks++;
 	p->answered = 0;
+	p->fetched = hermes_of(r)->join.streams.chunk;
 	generation_on_period(r);
 }
 
@@ -75,6 +79,13 @@ void tombstone_tell(struct replica *r, struct actions *a, uint32_t first)
 	}
 }
 
+static bool awaits_earlier_copy(const struct replica *r)
+{
+	const struct hermes_shard *h = hermes_of(r);
+
+	return h->join.active && fetch_streams_await(&h->join.streams, h->periods.fetched);
+}
+
 void tombstone_on_hello(struct replica *r, const struct event *ev)
 {
 	const struct wire_header *header = ev->header;
@@ -91,7 +102,7 @@ void tombstone_on_hello(struct replica *r, const struct event *ev)
 	if (answers != own->asks || header->to_incarnation != r->config.incarnation)
 		return;
 	own->answered |= replica_bit(header->from);
-	if ((replica_others(r) & (uint8_t)~own->answered) == 0)
+	if ((replica_others(r) & (uint8_t)~own->answered) == 0 && !awaits_earlier_copy(r))
 		begin_period(r, 1);
 }
 
@@ -103,13 +114,22 @@ static bool is_old(const struct replica *r, const struct entry *e)
 	return hermes_of(r)->periods.ended - e->period >= 2;
 }
 
-/* True for a durable tombstone without pending operations, on a node that is fully caught up. */
+/* Whether the node is a shadow that has received the entry since its join started. */
+static bool is_proven_at_shadow(const struct replica *r, const struct entry *e)
+{
+	const struct join *j = &hermes_of(r)->join;
+
+	return hermes_of(r)->write_set != 0 && (j->active || j->done) &&
+	       !(j->guard & GUARD_RESET) && !join_unproven(r, e);
+}
+
+/* True for a durable tombstone without pending operations, on a node in the write set. */
 static bool is_idle(const struct replica *r, const struct entry *e)
 {
 	if (!(e->flags & ENTRY_TOMBSTONE) || e->op != OP_NONE || e->wait != OP_NONE ||
 	    e->persist_seq > r->durable_seq || reconcile_is_running(&hermes_of(r)->reconcile))
 		return false;
-	return r->member || (hermes_of(r)->write_set != 0 && hermes_shard_joined(r));
+	return r->member || is_proven_at_shadow(r, e);
 }
 
 bool hermes_shard_can_collect(const struct replica *r, const struct entry *e)
@@ -126,7 +146,7 @@ void hermes_shard_collect(struct replica *r, const struct entry *e)
 
 bool hermes_shard_unsure(const struct replica *r, const struct entry *e)
 {
-	return r->member && is_idle(r, e) && e->state == HERMES_INVALID && is_old(r, e) &&
+	return is_idle(r, e) && e->state == HERMES_INVALID && is_old(r, e) &&
 	       hermes_of(r)->ops_open < r->config.ops_max / 2;
 }
 

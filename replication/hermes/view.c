@@ -90,6 +90,8 @@ void view_install(struct replica *r, const struct view *v)
 	if (in && v->read_only)
 		h->write_set |= replica_bit(PEER_NOBODY);
 	h->others = h->write_set & (uint8_t)~self;
+	if (!r->member && !in && h->ops_open != 0)
+		h->dismiss_next = 0; /* a shadow may be replaying tombstones */
 	if (r->member && !member)
 		h->dismiss_next = 0;
 	r->member = member && !h->reconcile.unverified;
