@@ -15,7 +15,7 @@ dataplane_core_sources = files(
   'shards/deliver.c', 'shards/expiry.c', 'shards/lock_monitor.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
   'shards/feed.c', 'shards/watchers.c',
   'tx/confirm.c', 'tx/push.c', 'tx/routes.c', 'tx/seal.c', 'tx/tx.c',
-  'watch/control.c', 'watch/sampler.c', 'watch/latency.c', 'watch/tap.c',
+  'telemetry/control.c', 'telemetry/sampler.c', 'telemetry/latency.c', 'telemetry/tap.c',
   'worker.c', 'worker_publish.c', 'worker_recover.c', 'worker_start.c',
 )
 dataplane_core_lib = static_library('dataplane_core', dataplane_core_sources,
@@ -76,11 +76,11 @@ nic_ids_dep = declare_dependency(include_directories: root,
   link_with: static_library('nic_ids', nic_ids_c, include_directories: root))
 
 dataplane_lib = static_library('dataplane',
-  'gateway_udp.c', 'port/hugepage.c', 'port/idle.c', 'local.c', 'numa_placement.c', 'port/netdev_device.c', 'port/netdev_dpdk.c',
+  'local/gateway_udp.c', 'port/hugepage.c', 'port/idle.c', 'local/local.c', 'numa_placement.c', 'port/netdev_device.c', 'port/netdev_dpdk.c',
   'port/netdev_eal.c', 'port/netdev_log.c', 'port/netdev_status.c', 'port/netdev_memif.c', 'port/netdev_plan.c', 'port/netdev_queue.c', 'port/netdev_setup.c',
   'port/jumbo.c', 'port/netdev_bond.c', 'port/netdev_flow.c', 'port/netdev_probe.c',
   'port/cable.c', 'port/netdev_mesh.c', 'port/netdev_nowait.c', 'port/packet_socket.c',
-  'port/netdev_wake.c', 'poller.c', 'port/sleeper.c', 'port/shm_queue.c', 'shm_server.c',
+  'port/netdev_wake.c', 'poller.c', 'port/sleeper.c', 'port/shm_queue.c', 'local/shm_server.c',
   include_directories: root,
   dependencies: [storage_dep, nic_ids_dep, dpdk_headers, dependency('libxdp', include_type: 'system'),
     dependency('libbpf', include_type: 'system')])

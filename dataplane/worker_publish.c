@@ -2,6 +2,8 @@
 /* What the worker shows of itself: counters and state, copied out where others can read them. */
 #include "dataplane/worker_priv.h"
 
+#include "replication/replica_inspect.h"
+
 static void sum_replica(struct replica_counters *sum, const struct replica_counters *c)
 {
 #define SUM(name) sum->name += c->name;

@@ -4,6 +4,10 @@
 
 #include <errno.h>
 
+#include "replication/replica.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
+
 /* Passes a record that needs no store lookup to the replica. */
 static struct recover_result replay(struct replica *r, enum recovered_kind kind,
 				    const struct record *record, bool goes_on)

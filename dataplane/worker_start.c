@@ -2,6 +2,7 @@
 /* The worker's memory, and how its parts are put together. */
 #include "dataplane/tx/seal.h"
 #include "dataplane/worker_priv.h"
+#include "replication/replica.h"
 
 /*
  * Such a part of the log may be what is known of clients, if they are many. They are not refused in

@@ -14,8 +14,8 @@ version_lib = static_library('version', version_c, include_directories: root,
 
 # Code shared by the executables. It needs only libc.
 mgmt_lib = static_library('mgmt',
-  'backup/format.c', 'backup/chain.c', 'backup/output.c', 'backup/key_set.c',
-  'backup/retention.c', 'backup/versions.c',
+  'backup/file/format.c', 'backup/file/chain.c', 'backup/file/output.c', 'backup/file/key_set.c',
+  'backup/file/retention.c', 'backup/file/versions.c',
   'common/config.c', 'common/config_check.c', 'common/config_keys.c', 'common/config_show.c',
   'common/key_file.c', 'common/liveness.c', 'common/lock.c', 'common/log.c', 'common/place.c', 'common/problem.c',
   'common/logged_view.c', 'common/quarantine.c', 'common/streams.c', 'common/toml.c',
@@ -98,18 +98,18 @@ redis_lib = static_library('redis',
   'redis/script/api.c', 'redis/script/cache.c', 'redis/script/convert.c', 'redis/script/globals.c',
   'redis/script/interpreter.c', 'redis/script/preloaded.c', 'redis/script/runtime.c',
   'redis/script/script.c', cjson_object,
-  'redis/gateway/eval.c', 'redis/gateway/eval_host.c', 'redis/gateway/eval_keyspace.c',
-  'redis/gateway/convoy.c', 'redis/gateway/throttle.c',
-  'redis/gateway/acl.c', 'redis/gateway/clients.c', 'redis/gateway/command.c',
-  'redis/gateway/command_info.c', 'redis/gateway/command_table.c', 'redis/gateway/connection.c',
-  'redis/gateway/gateway.c', 'redis/gateway/info.c', 'redis/gateway/keyspace.c',
-  'redis/gateway/pubsub.c', 'redis/gateway/request.c', 'redis/gateway/basics.c',
-  'redis/gateway/settings.c', 'redis/gateway/fanout.c', 'redis/gateway/pipeline.c',
-  'redis/gateway/sequence.c', 'redis/gateway/chunk.c', 'redis/gateway/scope.c',
+  'redis/gateway/execution/eval.c', 'redis/gateway/execution/eval_host.c', 'redis/gateway/execution/eval_keyspace.c',
+  'redis/gateway/execution/convoy.c', 'redis/gateway/execution/throttle.c',
+  'redis/gateway/acl/acl.c', 'redis/gateway/connection/clients.c', 'redis/gateway/command.c',
+  'redis/gateway/admin/command_info.c', 'redis/gateway/command_table.c', 'redis/gateway/connection/connection.c',
+  'redis/gateway/gateway.c', 'redis/gateway/admin/info.c', 'redis/gateway/execution/keyspace.c',
+  'redis/gateway/pubsub/pubsub.c', 'redis/gateway/request.c', 'redis/gateway/connection/basics.c',
+  'redis/gateway/admin/settings.c', 'redis/gateway/execution/fanout.c', 'redis/gateway/execution/pipeline.c',
+  'redis/gateway/execution/sequence.c', 'redis/gateway/execution/chunk.c', 'redis/gateway/execution/scope.c',
   'redis/store/task.c', 'redis/store/executor.c', 'redis/store/stepwise.c',
-  'redis/gateway/contact.c', 'redis/gateway/drain.c', 'redis/gateway/sentinel.c',
+  'redis/gateway/connection/contact.c', 'redis/gateway/connection/drain.c', 'redis/gateway/admin/sentinel.c',
   'redis/gateway/group.c',
-  'redis/gateway/auth.c', 'redis/gateway/transaction.c', 'redis/gateway/user.c',
+  'redis/gateway/connection/auth.c', 'redis/gateway/execution/transaction.c', 'redis/gateway/acl/user.c',
   include_directories: root, dependencies: redis_deps)
 redis_dep = declare_dependency(link_with: redis_lib, dependencies: redis_deps)
 cairn_redis = executable('cairn-redis',
@@ -142,8 +142,8 @@ cairn_switch = executable('cairn-switch', 'lab/switch_main.c', 'lab/switch_bypas
   dependencies: [switch_dep, dataplane_links_dep], install: true)
 
 # The import and export formats.
-kv_text_lib = static_library('kv_text', 'kv/kv_ambiguous.c', 'kv/csv.c', 'kv/kv_json.c',
-  'kv/foreign_formats.c', 'kv/kv_reader.c', 'kv/kv_source.c', 'kv/kv_text.c', 'kv/columns.c',
+kv_text_lib = static_library('kv_text', 'formats/kv_ambiguous.c', 'formats/csv.c', 'formats/kv_json.c',
+  'formats/foreign_formats.c', 'formats/kv_reader.c', 'formats/kv_source.c', 'formats/kv_text.c', 'formats/columns.c',
   include_directories: root, dependencies: [cairn_dep, jansson_dep])
 kv_text_dep = declare_dependency(link_with: kv_text_lib, include_directories: root,
   dependencies: [cairn_dep, jansson_dep])
@@ -164,18 +164,18 @@ cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_deps)
 lab_sources = files('lab/lab.c', 'lab/lab_fault.c', 'lab/lab_folder.c', 'lab/lab_links.c',
   'lab/lab_keys.c', 'lab/lab_nodes.c', 'lab/lab_options.c', 'lab/lab_process.c', 'lab/lab_state.c',
   'lab/switch_fault.c')
-kv_sources = files('kv/backup_directory.c', 'kv/kv.c', 'kv/kv_backup.c', 'kv/kv_ttl.c', 'kv/kv_delete.c',
-  'kv/kv_txn.c', 'kv/txn_script.c', 'kv/kv_watch.c', 'kv/backup_txns.c', 'kv/restore_stream.c',
-  'kv/restore_leftovers.c',
-  'kv/kv_endpoints.c', 'kv/kv_export.c', 'kv/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
-  'kv/kv_pipe_open.c', 'kv/kv_record.c', 'kv/kv_restore.c', 'kv/kv_scan.c', 'kv/kv_signal.c',
-  'kv/existing_keys.c', 'kv/redis_users.c')
+kv_sources = files('backup/backup_directory.c', 'kv/kv.c', 'backup/kv_backup.c', 'kv/kv_ttl.c', 'kv/kv_delete.c',
+  'kv/kv_txn.c', 'kv/txn_script.c', 'kv/kv_watch.c', 'backup/backup_txns.c', 'backup/restore_stream.c',
+  'backup/restore_leftovers.c',
+  'kv/kv_endpoints.c', 'kv/kv_export.c', 'import/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
+  'kv/kv_pipe_open.c', 'kv/kv_record.c', 'backup/kv_restore.c', 'kv/kv_scan.c', 'kv/kv_signal.c',
+  'backup/existing_keys.c', 'kv/redis_users.c')
 
 # Imports from Redis. Only the gateway's storage layout is taken from its library.
 redis_import_deps = [kv_text_dep, hiredis_dep, openssl_dep]
-redis_import_lib = static_library('redis_import', 'kv/rdb_server.c', 'kv/redis_copy.c',
-  'kv/redis_entry.c', 'kv/redis_import.c', 'kv/redis_info.c', 'kv/redis_link.c', 'kv/redis_scan.c',
-  'kv/redis_target.c', 'kv/redis_url.c',
+redis_import_lib = static_library('redis_import', 'import/redis/rdb_server.c', 'import/redis/redis_copy.c',
+  'import/redis/redis_entry.c', 'import/redis/redis_import.c', 'import/redis/redis_info.c', 'import/redis/redis_link.c', 'import/redis/redis_scan.c',
+  'import/redis/redis_target.c', 'import/redis/redis_url.c',
   objects: redis_lib.extract_objects('redis/store/layout.c', 'redis/resp/buffer.c',
     'redis/resp/pool.c', 'redis/resp/text.c'),
   dependencies: redis_import_deps, override_options: mgmt_options)

@@ -2,7 +2,7 @@
 qualify_deps = [mgmt_dep, blockdev_file_dep, nic_ids_dep, jansson_dep, cc.find_library('m')]
 qualify_lib = static_library('qualify',
   'qualify/cpus.c', 'qualify/disks.c', 'qualify/findings.c', 'qualify/lab.c', 'qualify/latency.c',
-  'qualify/peers.c', 'qualify/ports.c', 'qualify/sysfs.c', 'histogram.c', '../mgmt/cairnctl/nic.c',
+  'qualify/peers.c', 'qualify/ports.c', 'qualify/sysfs.c', 'load/histogram.c', '../mgmt/cairnctl/nic.c',
   '../dataplane/port/hugepage.c', dependencies: qualify_deps, override_options: mgmt_options)
 qualify_dep = declare_dependency(link_with: [qualify_lib, cli_lib], dependencies: qualify_deps)
 
@@ -17,10 +17,10 @@ foreach name : ['link', 'receive', 'alloc', 'send', 'free', 'maintain', 'counter
   memory_port_wrap += '-Wl,--wrap=netdev_' + name
 endforeach
 cairn_bench = executable('cairn-bench',
-  ['bench_client.c', 'bench_core.c', 'bench_floor.c', 'bench_options.c', 'bench_run.c',
-   'cairn_bench.c', 'core_clients.c', 'core_nodes.c', 'floor.c', 'floor_node.c',
-   'load.c', 'load_value.c', 'memory_disk.c', 'memory_port.c', 'port.c', 'report.c', 'target.c',
-   'zipf.c', 'bench_qualify.c',
+  ['load/bench_client.c', 'rigs/bench_core.c', 'floor/bench_floor.c', 'cli/bench_options.c', 'load/bench_run.c',
+   'cli/cairn_bench.c', 'rigs/core_clients.c', 'rigs/core_nodes.c', 'floor/floor.c', 'floor/floor_node.c',
+   'load/load.c', 'load/load_value.c', 'rigs/memory_disk.c', 'rigs/memory_port.c', 'load/port.c', 'load/report.c', 'load/target.c',
+   'load/zipf.c', 'qualify/bench_qualify.c',
    '../tests/check/check.c', '../tests/check/check_absent.c', '../tests/check/check_file.c',
    '../tests/check/check_hidden.c', '../tests/check/check_sort.c', '../tests/check/check_text.c'],
   include_directories: root, link_with: node_lib,
@@ -32,7 +32,7 @@ if not build_benchmarks
 endif
 
 cairn_bench_micro = executable('cairn-bench-micro',
-  ['bench.cc', 'bench_micro.c', 'memory_disk.c', 'trio.c'], include_directories: root,
+  ['rigs/bench.cc', 'rigs/bench_micro.c', 'rigs/memory_disk.c', 'rigs/trio.c'], include_directories: root,
   dependencies: [blockdev_file_dep, client_core_dep, dependency('benchmark', include_type: 'system')],
   link_args: memory_disk_wrap)
 
@@ -45,11 +45,11 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
 endif
 
 # cairn-cost performs a fixed number of operations, whose instructions cost.sh counts.
-executable('cairn-cost', ['cost.c', 'trio.c'], include_directories: root, dependencies: storage_dep)
+executable('cairn-cost', ['rigs/cost.c', 'rigs/trio.c'], include_directories: root, dependencies: storage_dep)
 
 # cairn-workers measures how one node scales with its workers. It uses an in-memory port.
 cairn_workers = executable('cairn-workers',
-  ['load_port.c', 'one_node.c', 'workers.c'],
+  ['rigs/load_port.c', 'rigs/one_node.c', 'rigs/workers.c'],
   include_directories: root, link_with: [node_lib, dataplane_lib],
   dependencies: [client_core_dep, dataplane_core_dep, mgmt_dep, blockdev_file_dep, nic_ids_dep,
     cc.find_library('numa')])
@@ -59,8 +59,8 @@ endif
 
 # Load generators for `./quickstart compare`, which itself builds those that need other systems.
 foreach name : ['kv_load', 'udp_floor']
-  executable(name, ['compare' / name + '.c', 'compare/outcome.c', 'histogram.c', 'zipf.c'],
+  executable(name, ['compare' / name + '.c', 'compare/outcome.c', 'load/histogram.c', 'load/zipf.c'],
     include_directories: root, dependencies: cc.find_library('m'))
 endforeach
-executable('txn_load', ['compare/txn_load.c', 'compare/outcome.c', 'histogram.c'],
+executable('txn_load', ['compare/txn_load.c', 'compare/outcome.c', 'load/histogram.c'],
   include_directories: root, link_with: cairn_shared, dependencies: cc.find_library('m'))

@@ -10,6 +10,8 @@
 #include "replication/hermes/hermes_shard.h"
 #include "replication/membership/membership.h"
 #include "replication/raft_shard/raft_shard.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
 
 #define STATE_BYTES 4096u /* what a shard must tell beside sessions takes less in the log */
 

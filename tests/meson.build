@@ -203,12 +203,12 @@ unit_tests = [
   {'name': 'switch_fault', 'deps': dataplane_core_dep,
     'sources': files('../mgmt/lab/switch_fault.c')},
   {'name': 'switch', 'deps': dataplane_core_dep,
-    'sources': files('../dataplane/gateway_udp.c', '../mgmt/lab/switch.c',
+    'sources': files('../dataplane/local/gateway_udp.c', '../mgmt/lab/switch.c',
       '../mgmt/lab/switch_control.c', '../mgmt/lab/switch_fault.c')},
   {'name': 'local', 'deps': dataplane_core_dep,
-    'sources': files('../dataplane/gateway_udp.c', '../dataplane/port/idle.c', '../dataplane/local.c')},
+    'sources': files('../dataplane/local/gateway_udp.c', '../dataplane/port/idle.c', '../dataplane/local/local.c')},
   {'name': 'shm', 'deps': dataplane_core_dep,
-    'sources': files('../dataplane/client/shm_link.c', '../dataplane/port/shm_queue.c', '../dataplane/shm_server.c')},
+    'sources': files('../dataplane/client/handle/shm_link.c', '../dataplane/port/shm_queue.c', '../dataplane/local/shm_server.c')},
   {'name': 'client_core', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_retry', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_scan', 'deps': client_core_dep, 'rigs': ['client']},
@@ -217,7 +217,7 @@ unit_tests = [
   {'name': 'client_lives', 'deps': [cairn_dep, replication_dep], 'rigs': ['client_server']},
   {'name': 'kv_pipe', 'deps': [kv_text_dep, mgmt_dep],
     'sources': files('../mgmt/kv/kv_pipe.c', '../mgmt/kv/kv_scan.c',
-      '../mgmt/kv/kv_signal.c', '../mgmt/kv/existing_keys.c')},
+      '../mgmt/kv/kv_signal.c', '../mgmt/backup/existing_keys.c')},
   {'name': 'kv_source', 'deps': kv_text_dep},
   {'name': 'import_redis', 'deps': [redis_import_dep, cli_dep],
     'sources': files('../mgmt/kv/kv_signal.c')},
@@ -267,7 +267,7 @@ if not meson.is_cross_build()
   unit_tests += {'name': 'netdev_eal', 'long': true, 'deps': dataplane_links_dep}
   unit_tests += {'name': 'node_workers',
     'deps': [mgmt_dep, dataplane_links_dep, blockdev_file_dep, declare_dependency(link_with: node_lib)],
-    'sources': files('../perf/one_node.c')}
+    'sources': files('../perf/rigs/one_node.c')}
   unit_tests += {'name': 'sleeper', 'deps': [dataplane_links_dep, blockdev_file_dep]}
 endif
 # Slow tests start first, so that no core idles at the end. Only the long suite runs them under

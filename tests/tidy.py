@@ -21,23 +21,37 @@ LINE = ["replication", "storage", "dataplane", "mgmt"]  # include direction: onl
 # inner folders may include all of them, and are included by none.
 INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "raft"],
                           "hermes": ["core"], "raft_shard": ["core", "raft"]},
-          "dataplane": {"shm": [], "port": ["shm"], "auth": ["port"], "client": ["auth"],
-                        "watch": ["auth"], "base": ["watch"],
+          "dataplane": {"shm": [], "port": ["shm"], "auth": ["port"], "client/include": [],
+                        "client/examples": ["client/include"], "client/core": ["auth"],
+                        "client/core/txn": ["client/core", "client/include"],
+                        "client/core/watch": ["client/core", "client/include"],
+                        "client/handle": ["client/core/txn", "client/core/watch"],
+                        "telemetry": ["auth"], "base": ["telemetry"],
                         "tx": ["base"], "links": ["tx"], "log": ["base"], "shards": ["tx", "log"],
                         "large": ["shards"], "service": ["links", "shards"],
-                        "rx": ["large", "service"]},
-          "mgmt": {"common": [], "backup": [], "cli": ["common", "backup"],
+                        "rx": ["large", "service"], "local": ["service"]},
+          "mgmt": {"common": [], "backup/file": [], "formats": ["common"],
+                   "cli": ["common", "backup/file"],
                    "lab": ["common", "cli"],
                    "telemetry": ["common"],
                    "cairnd": ["common", "telemetry"],
-                   "cairnutil": ["common", "backup"], "dataplane": ["common"],
+                   "cairnutil": ["common", "backup/file"], "dataplane": ["common"],
                    "redis/resp": [], "redis/data": ["redis/resp"], "redis/store": ["redis/data"],
                    "redis/script": ["redis/resp"],
                    "redis/gateway": ["common", "redis/store", "redis/script"],
                    "redis/server": ["redis/gateway"],
-                   "kv": ["common", "cli", "lab", "redis/store"],
-                   "cairnctl": ["common", "cli", "kv", "lab", "telemetry"]}}
-# What the folders above may include of replication/, besides its door replica.h.
+                   "kv": ["formats", "lab"], "backup": ["kv"],
+                   "import/redis": ["kv", "redis/store"], "import": ["import/redis"],
+                   "cairnctl": ["backup", "import", "telemetry"]},
+          "perf": {"cli": [], "load": ["cli"], "floor": ["load"], "rigs": ["load"],
+                   "qualify": ["load"], "compare": ["load"]}}
+# Subdirectories that share their parent's state, and so its position in INSIDE. Each names the
+# sibling directories that it may include.
+PARTS = {"mgmt/redis/gateway": {"acl": ["admin"], "pubsub": ["admin"],
+                                "execution": ["admin", "connection"],
+                                "connection": ["acl", "execution", "pubsub"],
+                                "admin": ["connection", "execution"]}}
+# What the folders above may include of replication/, besides replica*.h.
 OPEN = {"core", "membership"}
 # They read and write the records of raft shards without a replica.
 MAY_ENTER = {f"mgmt/cairnutil/{name}.c"
@@ -65,21 +79,23 @@ BANNED = {"strcpy": "use memcpy with a checked length", "strcat": "use snprintf"
           "random": "seeds are parameters", "drand48": "seeds are parameters",
           "atoi": "use strtol and check", "atol": "use strtol and check"}
 # Start-up and program-side files that may do what the rest of their folder may not.
-MAY_ALLOC = {"dataplane/client/credential_file.c",
-             "storage/blockdev_file.c", "dataplane/port/netdev_dpdk.c", "dataplane/gateway_udp.c",
-             "dataplane/client/client.c", "dataplane/client/scan.c"}
-MAY_ALLOC |= {f"dataplane/client/txn{part}.c"
-              for part in ("", "_api", "_program", "_record", "_resolve")}
-MAY_ALLOC |= {f"dataplane/client/watch{part}.c" for part in ("", "_api", "_keys")}
-MAY_PRINT = {"dataplane/client/example.c",  # programs, for readers of cairn.h
-             "dataplane/client/example_lock.c", "dataplane/client/example_txn.c"}
-MAY_CLOCK = {"dataplane/client/credential_file.c",
+MAY_ALLOC = {"dataplane/client/handle/credential_file.c",
+             "storage/blockdev_file.c", "dataplane/port/netdev_dpdk.c",
+             "dataplane/local/gateway_udp.c",
+             "dataplane/client/handle/client.c", "dataplane/client/handle/scan.c"}
+MAY_ALLOC |= {f"dataplane/client/core/txn/txn{part}.c"
+              for part in ("", "_program", "_record", "_resolve")}
+MAY_ALLOC |= {f"dataplane/client/core/watch/watch{part}.c" for part in ("", "_keys")}
+MAY_ALLOC |= {f"dataplane/client/handle/{part}_api.c" for part in ("txn", "watch")}
+MAY_PRINT = {"dataplane/client/examples/example.c",  # programs, for readers of cairn.h
+             "dataplane/client/examples/example_lock.c", "dataplane/client/examples/example_txn.c"}
+MAY_CLOCK = {"dataplane/client/handle/credential_file.c",
              "dataplane/poller.c", "dataplane/port/idle.c", "dataplane/port/netdev_dpdk.c",
-             "dataplane/client/client.c", "dataplane/client/example_lock.c",
+             "dataplane/client/handle/client.c", "dataplane/client/examples/example_lock.c",
              "storage/blockdev_file.c"}
 # Headers that are installed side by side, so they name each other without a folder.
-INSTALLED = {"dataplane/client/cairn.h", "dataplane/client/cairn_scan.h",
-             "dataplane/client/cairn_txn.h", "dataplane/client/cairn_watch.h"}
+INSTALLED = {"dataplane/client/include/cairn.h", "dataplane/client/include/cairn_scan.h",
+             "dataplane/client/include/cairn_txn.h", "dataplane/client/include/cairn_watch.h"}
 # Writers of a field called `state` besides the movers (*_move) and constructors (*_init).
 MAY_SET_STATE = {("storage/store.c", "store_merge"),
                  ("dataplane/worker_publish.c", "worker_publish")}  # a copy in the statistics
@@ -203,8 +219,11 @@ def below(inside, here):
     before = list(inside)[:list(inside).index(here)]
     if not isinstance(inside, dict):
         return before
-    named = [f for f in before if f in inside[here]]
-    return [f for f in before if f in named or any(f in below(inside, n) for n in named)]
+    reached = set(inside[here])
+    for folder in reversed(before):
+        if folder in reached:
+            reached.update(inside[folder])
+    return [f for f in before if f in reached]
 
 
 def check_inside(t, path, line, name):
@@ -212,6 +231,12 @@ def check_inside(t, path, line, name):
     top = path.split("/")[0]
     inside = INSIDE.get(top)
     here, there = inner_folder(path), inner_folder(name)
+    for parent, parts in PARTS.items():
+        source, target = (os.path.relpath(os.path.dirname(p), parent) for p in (path, name))
+        if source in parts and target in parts and target not in [source, *parts[source]]:
+            t.error(path, line, f"{parent}/{source} may not include {name} (PARTS)")
+        here = parent.partition("/")[2] if source in parts else here
+        there = parent.partition("/")[2] if target in parts else there
     if inside is None or here in ("", there):
         return
     if here not in inside:
@@ -250,7 +275,7 @@ def check_includes(t, path, text):
             check_inside(t, path, line, name)
         elif target == "replication" and folder in LINE and name.count("/") > 1 and \
                 name.split("/")[1] not in OPEN and path not in MAY_ENTER:
-            t.error(path, line, f"{folder} may not include {name}: replica.h is the door")
+            t.error(path, line, f"{folder} may not include {name}: use replica.h")
 
 
 def check_calls(t, path, code):

@@ -7,7 +7,7 @@
 #define CAIRN_DATAPLANE_BASE_BASE_H
 
 #include "dataplane/base/config.h"
-#include "dataplane/watch/sampler.h"
+#include "dataplane/telemetry/sampler.h"
 
 struct base {
 	uint64_t now_ns; /* time of this poll iteration; monotonic */

@@ -3,11 +3,11 @@
 #ifndef CAIRN_DATAPLANE_BASE_CONFIG_H
 #define CAIRN_DATAPLANE_BASE_CONFIG_H
 
-#include "dataplane/watch/control.h"
-#include "dataplane/watch/gossip.h"
-#include "dataplane/watch/latency.h"
-#include "dataplane/watch/stats.h"
-#include "dataplane/watch/tap.h"
+#include "dataplane/telemetry/control.h"
+#include "dataplane/telemetry/gossip.h"
+#include "dataplane/telemetry/latency.h"
+#include "dataplane/telemetry/stats.h"
+#include "dataplane/telemetry/tap.h"
 
 /* A log batch and a segment must each hold the records of one step, with space to spare. */
 #define WORKER_BATCH_BYTES_MIN	 (128u * 1024u)
@@ -87,8 +87,9 @@ struct worker_config {
 	 */
 	struct confirm_board *confirm;
 	/*
-	 * The resolver (dataplane/client/txn.h). report_lock, which may be NULL, must not block,
-	 * and may drop the report. Worker 0 publishes *locks_resolved unless the pointer is NULL.
+	 * The resolver (dataplane/client/core/txn/txn.h). report_lock, which may be NULL, must not
+	 * block, and may drop the report. Worker 0 publishes *locks_resolved unless the pointer is
+	 * NULL.
 	 */
 	void (*report_lock)(void *context, const struct abandoned_lock *lock);
 	void *resolver_context;

@@ -4,7 +4,7 @@
 #define CAIRN_DATAPLANE_BASE_KEY_BOARD_H
 
 #include "dataplane/auth/keyring.h"
-#include "dataplane/watch/seqlock.h"
+#include "dataplane/telemetry/seqlock.h"
 
 /* Zero it, set the cipher and post a keyring before creating the workers. */
 struct key_board {

@@ -2,6 +2,8 @@
 /* Writes frames and log events to the worker's tap (tap.h). Runs only while the tap is enabled. */
 #include "dataplane/base/base.h"
 
+#include "replication/replica_inspect.h"
+
 static void count(_Atomic uint64_t *counter)
 {
 	atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + 1,

@@ -7,6 +7,8 @@
  */
 #include "dataplane/large/large_priv.h"
 #include "replication/core/crc.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
 
 #define IDLE_TIMEOUT_NS	    1000000000ull  /* without a new fragment */
 #define DELIVERY_TIMEOUT_NS 10000000000ull /* for space in the log or a table */

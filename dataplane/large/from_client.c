@@ -5,6 +5,9 @@
  */
 #include "dataplane/large/large_priv.h"
 
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
+
 #define RECHECK_NS 100000ull /* between checks for free memory */
 /* Bodies per incarnation. The top 16 bits of a name are reserved to distinguish node groups. */
 #define NUMBERS_MAX ((1ull << 48) / WORKERS_MAX - 1)

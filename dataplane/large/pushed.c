@@ -6,6 +6,8 @@
  */
 #include "dataplane/large/large_priv.h"
 
+#include "replication/replica_inspect.h"
+
 /* Fragments in flight to a peer, not counting the first of each value. Protects its queue. */
 #define PEER_WINDOW 256u
 

@@ -6,6 +6,8 @@
  */
 #include "dataplane/large/large_priv.h"
 
+#include "replication/replica_storage.h"
+
 #define IDLE_TIMEOUT_NS 1000000000ull
 
 _Static_assert((RAFT_HELD_MAX & (RAFT_HELD_MAX - 1)) == 0, "positions run free");

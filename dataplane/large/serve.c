@@ -5,6 +5,8 @@
  */
 #include "dataplane/large/large_priv.h"
 
+#include "replication/replica_inspect.h"
+
 #define HEADER_BYTES (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
 
 void large_on_want(struct large *l, const struct frame_info *info, const struct wire_header *h,

@@ -5,6 +5,8 @@
  */
 #include "dataplane/links/links.h"
 #include "replication/core/squeeze.h"
+#include "replication/replica.h"
+#include "replication/replica_inspect.h"
 
 #define DOUBT_NS      2000000000ull
 #define NOTE_AGAIN_NS 60000000000ull

@@ -10,6 +10,9 @@
 
 #include <errno.h>
 
+#include "replication/replica.h"
+#include "replication/replica_storage.h"
+
 #define COLLECT_MAX    256u /* bodies examined per call */
 #define VALUE_SHARE    16u  /* one value may take 1/16 of the log and of the store */
 #define VALUE_LOG2_MIN 10u

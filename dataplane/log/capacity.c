@@ -2,6 +2,8 @@
 /* Measures the live data in the log and decides when the log is full. */
 #include "dataplane/log/log_priv.h"
 
+#include "replication/replica_inspect.h"
+
 #define SPARE_SEGMENTS 3u  /* never available for live data */
 #define BACKLOG_SHARE  32u /* unapplied Raft entries may take this fraction of the log */
 

@@ -13,6 +13,8 @@
 #include <errno.h>
 
 #include "replication/core/slot.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
 
 #define SCAN_SLOTS	  4096u		    /* store slots scanned per poll iteration */
 #define SCAN_SLOTS_TIGHT  (64 * SCAN_SLOTS) /* the same while writers wait for space */

@@ -2,6 +2,9 @@
 /* What is written to the log for the shards: one record for each action that asks for one. */
 #include "dataplane/log/log_priv.h"
 
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
+
 /*
  * append: the engine numbers its records, from the sequence that its event names on: its promises
  * must know at once which record they wait for. Nobody else appends until its actions are done.

@@ -4,7 +4,7 @@
  * into Ethernet frames and back, so the worker treats these clients like any others. Each
  * connection has its own source address in 127.128.0.0/9.
  *
- * The server thread (dataplane/shm_server.h) owns the table, and the workers only read it.
+ * The server thread (dataplane/local/shm_server.h) owns the table, and the workers only read it.
  */
 #ifndef CAIRN_DATAPLANE_PORT_SHM_QUEUE_H
 #define CAIRN_DATAPLANE_PORT_SHM_QUEUE_H

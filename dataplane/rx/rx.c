@@ -2,6 +2,7 @@
 /* Validates and dispatches received frames, or defers them until the log has space. */
 #include "dataplane/rx/rx.h"
 #include "dataplane/rx/unseal.h"
+#include "replication/replica_inspect.h"
 
 #define RETRIES_MAX 4096u /* for a deferred frame, while the log appears to have space */
 

@@ -4,6 +4,7 @@
 #include "dataplane/auth/access.h"
 #include "dataplane/auth/guard.h"
 #include "dataplane/tx/seal.h"
+#include "replication/replica_inspect.h"
 
 static void respond(struct rx *rx, struct netdev_buf *buf, const struct frame_info *info)
 {

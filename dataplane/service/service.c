@@ -5,6 +5,9 @@
  */
 #include "dataplane/service/service.h"
 
+#include "replication/replica.h"
+#include "replication/replica_inspect.h"
+
 #define HEARD_HELLOS   4u /* a peer silent on data frames for so many intervals is not heard */
 #define SILENT_ROUNDS  8u /* reports of ours in which another worker has not gone round */
 #define TELLS_PER_BEAT 2u

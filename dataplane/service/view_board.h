@@ -12,7 +12,7 @@
 #define CAIRN_DATAPLANE_SERVICE_VIEW_BOARD_H
 
 #include "dataplane/links/board.h"
-#include "dataplane/watch/seqlock.h"
+#include "dataplane/telemetry/seqlock.h"
 #include "replication/core/types.h"
 #include "replication/core/view.h"
 #include "replication/membership/voter_summary.h"

@@ -2,6 +2,9 @@
 /* Admission control: limits new updates by the free space in the store and the log. */
 #include "dataplane/shards/shards.h"
 
+#include "replication/replica.h"
+#include "replication/replica_inspect.h"
+
 static bool store_below(const struct store_usage *u, uint64_t keys, uint64_t blob)
 {
 	return u->keys_max - u->keys < keys || u->blob_bytes - u->blob_used < blob;

@@ -6,6 +6,8 @@
  */
 #include "dataplane/shards/shards.h"
 
+#include "replication/replica_inspect.h"
+
 #define YIELD_NS     10000000000ull
 #define UPLOAD_SHARE 4u /* uploads that yield may count for this fraction of the headroom */
 

@@ -2,6 +2,8 @@
 /* Delivers each message to its replica, together with the store entries that it needs. */
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
 
 static inline struct entry *entry_of(struct shards *s, const struct keyed_message *in)
 {

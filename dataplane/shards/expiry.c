@@ -5,6 +5,8 @@
  */
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
+#include "replication/replica.h"
+#include "replication/replica_storage.h"
 
 #define MS 1000000u
 /* Interval between clock records, which bounds how late a key expires after all nodes crash. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
+#include "replication/replica_inspect.h"
 
 /* Additional timeouts for a lock that blocks no request. Clients open records in advance. */
 #define IDLE_KEY	10u

@@ -8,6 +8,9 @@
  */
 #include "dataplane/shards/shards.h"
 
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
+
 #define SLICE_KEYS 512u /* about 10 us */
 #define BATCH_KEYS 64u	/* prefetched together */
 #define MS	   1000000ull

@@ -2,6 +2,9 @@
 /* Delivers disk progress, timers, views and leases to all shards of a worker. */
 #include "dataplane/shards/shards.h"
 
+#include "replication/replica.h"
+#include "replication/replica_inspect.h"
+
 void shards_init(struct shards *s, struct tx *tx, struct log *log)
 {
 	const struct store_config *store = &log->base->config.store;

@@ -2,6 +2,9 @@
 /* One event to a shard's replica, and what it wants done: records, frames, entries of the store. */
 #include "dataplane/shards/shards.h"
 
+#include "replication/replica.h"
+#include "replication/replica_inspect.h"
+
 #define FITS_AHEAD 64u /* records that one look at the log is good for */
 
 _Static_assert(STORE_END == WALK_END, "the store's cursor is the protocol's");

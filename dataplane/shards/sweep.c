@@ -7,6 +7,8 @@
  */
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
+#include "replication/replica.h"
+#include "replication/replica_storage.h"
 
 #define PASS_NS	     4000000000ull /* one round through a large store */
 #define PASS_LEAST   262144u	   /* entries; a smaller one is through sooner */

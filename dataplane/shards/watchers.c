@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/shards/shards.h"
 
+#include "replication/replica_inspect.h"
+
 #define CAPACITY_MIN	 64u
 #define CAPACITY_MAX	 16384u
 #define KEYS_PER_WATCHER 16u

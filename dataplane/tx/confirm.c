@@ -6,6 +6,8 @@
  */
 #include "dataplane/tx/tx.h"
 
+#include "replication/replica_inspect.h"
+
 #define HELD_MAX 4096u /* a power of two; beyond it readers are told BUSY */
 
 struct confirm_held {

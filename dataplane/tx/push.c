@@ -6,6 +6,8 @@
  */
 #include "dataplane/tx/tx.h"
 #include "replication/core/pieces.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
 
 #define HEADER_BYTES (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
 

@@ -3,6 +3,8 @@
 #include "dataplane/tx/tx.h"
 #include "dataplane/tx/seal.h"
 #include "replication/core/squeeze.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
 
 _Static_assert(sizeof(struct tx_frame) == 64, "every message looks at one: a single cache line");
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dataplane/watch/latency.h"
+#include "dataplane/telemetry/latency.h"
 #include "mgmt/cairnctl/latency_verdict.h"
 #include "mgmt/cairnctl/status.h"
 #include "mgmt/cli/ask.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/ask.h"
-#include "mgmt/kv/kv_text.h"
+#include "mgmt/formats/kv_text.h"
 
 #define TIMEOUT_S 600 /* FLUSHALL can take minutes */
 #define DEPTH_MAX 16u

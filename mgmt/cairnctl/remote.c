@@ -19,7 +19,7 @@
 #include "mgmt/cairnctl/remote_scope.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_pipe.h"
-#include "mgmt/kv/redis_url.h"
+#include "mgmt/import/redis/redis_url.h"
 #include "replication/core/base.h"
 
 #define COLUMNS	     80u

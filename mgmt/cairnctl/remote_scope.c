@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "mgmt/kv/redis_url.h"
+#include "mgmt/import/redis/redis_url.h"
 #include "replication/core/base.h"
 
 enum ctl_naming remote_scope_option(const struct ctl_option *option)

@@ -9,7 +9,7 @@
 #include <sys/utsname.h>
 #include <time.h>
 
-#include "mgmt/backup/output.h"
+#include "mgmt/backup/file/output.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/http_client.h"

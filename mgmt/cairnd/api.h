@@ -9,10 +9,10 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "dataplane/local.h"
-#include "dataplane/watch/control.h"
-#include "dataplane/watch/latency.h"
-#include "dataplane/watch/stats.h"
+#include "dataplane/local/local.h"
+#include "dataplane/telemetry/control.h"
+#include "dataplane/telemetry/latency.h"
+#include "dataplane/telemetry/stats.h"
 #include "mgmt/cairnd/core_wait.h"
 #include "mgmt/cairnd/growth.h"
 #include "mgmt/cairnd/redis.h"

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "dataplane/watch/buckets.h"
+#include "dataplane/telemetry/buckets.h"
 
 /* Return {"<upper bound in us>": count} for the non-empty buckets. */
 static json_t *counts(const struct latency_region *r, uint32_t stage)

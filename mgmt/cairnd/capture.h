@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The consumer side of the dataplane's tap (dataplane/watch/tap.h). The tap is enabled only while
- * `top` keeps polling or a trace is running. No captured data is retained otherwise.
+ * The consumer side of the dataplane's tap (dataplane/telemetry/tap.h). The tap is enabled only
+ * while `top` keeps polling or a trace is running. No captured data is retained otherwise.
  */
 #ifndef CAIRN_MGMT_CAIRND_CAPTURE_H
 #define CAIRN_MGMT_CAIRND_CAPTURE_H

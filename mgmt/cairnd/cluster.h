@@ -2,14 +2,14 @@
 /*
  * cluster.h: what one node knows about its cluster: the cluster status, the state of each node
  * (the names of both are in ctl_proto.h), and the reasons. Pure: made from what the view service
- * publishes (dataplane/watch/control.h).
+ * publishes (dataplane/telemetry/control.h).
  */
 #ifndef CAIRN_MGMT_CAIRND_CLUSTER_H
 #define CAIRN_MGMT_CAIRND_CLUSTER_H
 
 #include <jansson.h>
 
-#include "dataplane/watch/control.h"
+#include "dataplane/telemetry/control.h"
 #include "mgmt/common/config.h"
 
 struct cluster_look {

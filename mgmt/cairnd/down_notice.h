@@ -14,7 +14,7 @@
 #define CAIRN_MGMT_CAIRND_DOWN_NOTICE_H
 
 #include "dataplane/auth/keyring.h"
-#include "dataplane/watch/control.h"
+#include "dataplane/telemetry/control.h"
 #include "mgmt/common/config.h"
 
 #define DOWN_NOTICE_BYTES	 36u

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "dataplane/watch/buckets.h"
+#include "dataplane/telemetry/buckets.h"
 
 /* Lines are built by hand because printf would dominate a scrape of about 1000 lines. */
 struct line {

@@ -6,7 +6,7 @@
 #ifndef CAIRN_MGMT_CAIRND_EXPOSITION_H
 #define CAIRN_MGMT_CAIRND_EXPOSITION_H
 
-#include "dataplane/watch/latency.h"
+#include "dataplane/telemetry/latency.h"
 #include "mgmt/telemetry/metrics.h"
 
 struct exposition {

@@ -7,9 +7,9 @@
 #ifndef CAIRN_MGMT_CAIRND_REGION_H
 #define CAIRN_MGMT_CAIRND_REGION_H
 
-#include "dataplane/local.h"
-#include "dataplane/watch/latency.h"
-#include "dataplane/watch/stats.h"
+#include "dataplane/local/local.h"
+#include "dataplane/telemetry/latency.h"
+#include "dataplane/telemetry/stats.h"
 #include "mgmt/common/config.h"
 
 /*

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * service.h: cairnd's end of the file that the view service of its dataplane is seen and told
- * through (dataplane/watch/control.h). Follows the dataplane from process to process.
+ * through (dataplane/telemetry/control.h). Follows the dataplane from process to process.
  */
 #ifndef CAIRN_MGMT_CAIRND_SERVICE_H
 #define CAIRN_MGMT_CAIRND_SERVICE_H
 
-#include "dataplane/watch/stats.h"
+#include "dataplane/telemetry/stats.h"
 #include "mgmt/cairnd/events.h"
 #include "mgmt/common/liveness.h"
 

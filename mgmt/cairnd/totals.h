@@ -5,7 +5,7 @@
 #ifndef CAIRN_MGMT_CAIRND_TOTALS_H
 #define CAIRN_MGMT_CAIRND_TOTALS_H
 
-#include "dataplane/watch/stats.h"
+#include "dataplane/telemetry/stats.h"
 
 /*
  * What is stored takes room in the log, in thousandths of what fits there: from LOG_HALF on that is

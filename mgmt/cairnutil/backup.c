@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* backup.c: `cairnutil inspect` and `cairnutil verify` for a single backup file. */
-#include "mgmt/backup/format.h"
+#include "mgmt/backup/file/format.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,7 +3,7 @@
  * chain.c: offline commands for backup chains. `join` merges a chain into one file, `verify
  * --restore` rehearses a restore without a cluster, and `get` extracts one key.
  */
-#include "mgmt/backup/chain.h"
+#include "mgmt/backup/file/chain.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -13,7 +13,7 @@
 
 #include <jansson.h>
 
-#include "mgmt/backup/output.h"
+#include "mgmt/backup/file/output.h"
 #include "mgmt/cairnutil/cairnutil.h"
 #include "mgmt/common/escape.h"
 

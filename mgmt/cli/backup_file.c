@@ -8,8 +8,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "mgmt/backup/chain.h"
-#include "mgmt/backup/versions.h"
+#include "mgmt/backup/file/chain.h"
+#include "mgmt/backup/file/versions.h"
 
 int backup_file_fail(const char *path, const struct backup_reader *r, int rc)
 {

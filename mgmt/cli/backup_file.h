@@ -3,7 +3,7 @@
 #ifndef CAIRN_MGMT_CLI_BACKUP_FILE_H
 #define CAIRN_MGMT_CLI_BACKUP_FILE_H
 
-#include "mgmt/backup/format.h"
+#include "mgmt/backup/file/format.h"
 #include "mgmt/cli/args.h"
 
 /* Print an error from backup_open or backup_next, and return the exit code. */

@@ -26,14 +26,14 @@
 
 /* Files of a node in its runtime folder, and in its data folder. */
 #define CTL_FILE_LOCK  "dataplane.lock" /* runtime and data folder: held by flock; pid in it */
-#define CTL_FILE_STATS "stats" /* runtime: struct stats_region, see dataplane/watch/stats.h */
+#define CTL_FILE_STATS "stats" /* runtime: struct stats_region, see dataplane/telemetry/stats.h */
 #define CTL_FILE_CONTROL \
-	"control"	       /* runtime: struct control_region, see dataplane/watch/control.h */
-#define CTL_FILE_LOCAL "local" /* runtime: struct local_region, see dataplane/local.h */
+	"control"	       /* runtime: struct control_region, see telemetry/control.h */
+#define CTL_FILE_LOCAL "local" /* runtime: struct local_region, see dataplane/local/local.h */
 #define CTL_FILE_LATENCY \
-	"latency" /* runtime: struct latency_region, see dataplane/watch/latency.h */
-#define CTL_FILE_GOSSIP	 "gossip" /* runtime: struct gossip_region, see dataplane/watch/gossip.h */
-#define CTL_FILE_TAP	 "tap"	  /* runtime: struct tap_region, see dataplane/watch/tap.h */
+	"latency" /* runtime: struct latency_region, see dataplane/telemetry/latency.h */
+#define CTL_FILE_GOSSIP	 "gossip" /* runtime: struct gossip_region, see telemetry/gossip.h */
+#define CTL_FILE_TAP	 "tap"	  /* runtime: struct tap_region, see dataplane/telemetry/tap.h */
 #define CTL_FILE_RESTART "dataplane.restart" /* runtime: this incarnation must end; the floor */
 #define CTL_FILE_LIFE	 "dataplane.life"    /* runtime: number of the last process, this boot */
 #define CTL_FILE_ERROR	 "dataplane.error" /* runtime: last start error: "CAIRN-0nnn\ttext\tcure" */
@@ -53,7 +53,8 @@
  * GET  counters  {"schema", "workers": n, "counters": {"<group>.<name>": number}}, summed
  * GET  latency   {"schema", "node": id, "stages": {"<stage>": {"<us>": writes}}, "core":
  *                {"waited_us", "times", "rounds"}}: sums that only grow; us: at most so many;
- *                stages: dataplane/watch/latency.h; core: how long, and how often, polling threads
+ *                stages: dataplane/telemetry/latency.h; core: how long, and how often,
+ *                polling threads
  *                waited for a CPU, and how many poll iterations found work. null: not known
  * GET  config    {"schema", "file", "settings": {"<section>.<key>": value}, "peers": [..]}
  * GET  events?after=N        {"events": [..], "last": "N"}

@@ -4,11 +4,12 @@
  * again. The end of the process comes later: first the kernel takes down its memory and its ports,
  * which takes 16 ms for a small one and seconds for hundreds of gigabytes.
  *
- * Each worker holds a robust mutex (in the region that both have mapped, dataplane/watch/control.h)
- * for as long as it may decide anything. When a thread dies, whatever killed it, the kernel
- * releases such a mutex before it touches the memory (a core dump comes first, though). A thread of
- * cairnd waits for all of them. Frames that the workers sent before may still be in queues or on
- * the wire: they are no older than frames that a network delays, which epochs and leases allow for.
+ * Each worker holds a robust mutex (in the region that both have mapped,
+ * dataplane/telemetry/control.h) for as long as it may decide anything. When a thread dies,
+ * whatever killed it, the kernel releases such a mutex before it touches the memory (a core dump
+ * comes first, though). A thread of cairnd waits for all of them. Frames that the workers sent
+ * before may still be in queues or on the wire: they are no older than frames that a network
+ * delays, which epochs and leases allow for.
  *
  * It is a short cut: where it fails (an older kernel may not release the mutex when memory ran out)
  * the end of the process tells the same.
@@ -18,7 +19,7 @@
 
 #include <pthread.h>
 
-#include "dataplane/watch/control.h"
+#include "dataplane/telemetry/control.h"
 
 /* ---- the dataplane --------------------------------------------------------------------------- */
 

@@ -6,7 +6,7 @@
 #ifndef CAIRN_MGMT_COMMON_REDIS_REPORT_H
 #define CAIRN_MGMT_COMMON_REDIS_REPORT_H
 
-#include "dataplane/watch/seqlock.h"
+#include "dataplane/telemetry/seqlock.h"
 
 #define REDIS_REPORT_FILE      "redis.stats"
 #define REDIS_REPORT_MAGIC     0x315344524e524143ull

@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "dataplane/watch/stats.h"
+#include "dataplane/telemetry/stats.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"

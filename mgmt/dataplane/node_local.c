@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * node_local.c: the thread that lets programs of this machine in (dataplane/local.h), and the file
- * that says where. Without it the node serves everybody else all the same.
+ * node_local.c: the thread that lets programs of this machine in (dataplane/local/local.h), and
+ * the file that says where. Without it the node serves everybody else all the same.
  */
 #include <errno.h>
 #include <fcntl.h>

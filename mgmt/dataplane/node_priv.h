@@ -9,11 +9,11 @@
 
 #include <pthread.h>
 
-#include "dataplane/local.h"
+#include "dataplane/local/local.h"
 #include "dataplane/poller.h"
 #include "dataplane/service/view_board.h"
-#include "dataplane/shm_server.h"
-#include "dataplane/watch/control.h"
+#include "dataplane/local/shm_server.h"
+#include "dataplane/telemetry/control.h"
 #include "dataplane/worker.h"
 #include "mgmt/dataplane/node.h"
 #include "storage/superblock.h"

@@ -12,9 +12,9 @@
 #include <unistd.h>
 
 #include "dataplane/auth/secret_file.h"
-#include "dataplane/client/secure.h"
-#include "dataplane/client/shm_link.h"
-#include "dataplane/client/txn.h"
+#include "dataplane/client/core/secure.h"
+#include "dataplane/client/core/txn/txn.h"
+#include "dataplane/client/handle/shm_link.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/dataplane/node_priv.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The thread that accepts shared-memory clients (dataplane/shm_server.h). If it fails, clients use
- * UDP. In a lab the switch owns the relay port, and reports it only while clients may bypass the
- * switch (mgmt/lab/switch_bypass.h).
+ * The thread that accepts shared-memory clients (dataplane/local/shm_server.h). If it fails,
+ * clients use UDP. In a lab the switch owns the relay port, and reports it only while clients may
+ * bypass the switch (mgmt/lab/switch_bypass.h).
  */
 #include <errno.h>
 #include <sys/eventfd.h>

@@ -8,13 +8,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "dataplane/client/direct.h"
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
-#include "mgmt/kv/kv_text.h"
+#include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_ttl.h"
 
 #define ASK_AGAIN_NS 20000000

@@ -6,7 +6,7 @@
 #ifndef CAIRN_MGMT_KV_KV_H
 #define CAIRN_MGMT_KV_KV_H
 
-#include "dataplane/client/cairn.h"
+#include "dataplane/client/include/cairn.h"
 #include "mgmt/cli/args.h"
 
 /* Handlers of the command table. */

@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
-#include "mgmt/kv/kv_text.h"
 
 #define WINDOW	    512u
 #define PATIENCE_NS 30000000000ull

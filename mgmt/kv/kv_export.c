@@ -11,7 +11,7 @@
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
-#include "mgmt/kv/kv_text.h"
+#include "mgmt/formats/kv_text.h"
 
 struct export
 {

@@ -5,9 +5,9 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
-#include "mgmt/kv/kv_ambiguous.h"
+#include "mgmt/formats/kv_ambiguous.h"
+#include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_scan.h"
-#include "mgmt/kv/kv_text.h"
 
 int kv_scan_open(const struct kv_target *target, const char *prefix, struct cairn_scan **ret_scan)
 {

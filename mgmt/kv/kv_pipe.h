@@ -14,7 +14,7 @@
 #include <stdio.h>
 
 #include "mgmt/kv/kv.h"
-#include "mgmt/kv/kv_source.h"
+#include "mgmt/formats/kv_source.h"
 
 #define KV_PIPE_WINDOW_MAX  1024u
 #define KV_PIPE_WINDOW	    512u /* of import and export, unless they are told */

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_pipe.h"
-#include "mgmt/kv/kv_text.h"
 
 #define NAMED_MAX      10u
 #define PATIENCE_RANGE ((struct ctl_range) { 1000000, 86400000000000ull })

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv.h"
-#include "mgmt/kv/kv_text.h"
 #include "mgmt/kv/txn_script.h"
 
 #define INPUT_BYTES_MAX (32u << 20) /* leaves space for escapes, and for both branches */

@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv.h"
-#include "mgmt/kv/kv_text.h"
 
 #define NS_PER_MS 1000000u
 #define IDLE_NS	  250000000u /* between checks for a closed pipe */

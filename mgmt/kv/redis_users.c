@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "mgmt/cli/output.h"
-#include "mgmt/kv/kv_text.h"
+#include "mgmt/formats/kv_text.h"
 
 static bool equal(struct cairn_bytes a, struct cairn_bytes b)
 {

@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "dataplane/client/cairn.h"
+#include "dataplane/client/include/cairn.h"
 
 #define REDIS_USERS_KEY ".redis/users"
 

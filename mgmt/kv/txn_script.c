@@ -2,7 +2,7 @@
 #include "mgmt/kv/txn_script.h"
 
 #include "mgmt/cli/args.h"
-#include "mgmt/kv/kv_text.h"
+#include "mgmt/formats/kv_text.h"
 #include "replication/core/number.h"
 
 #define WORDS_MAX 6u

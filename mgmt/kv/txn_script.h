@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "dataplane/client/cairn.h"
+#include "dataplane/client/include/cairn.h"
 
 struct txn_script {
 	struct cairn_txn_request request;

@@ -12,7 +12,7 @@
 #ifndef CAIRN_MGMT_LAB_SWITCH_H
 #define CAIRN_MGMT_LAB_SWITCH_H
 
-#include "dataplane/gateway_udp.h"
+#include "dataplane/local/gateway_udp.h"
 #include "dataplane/port/netdev.h"
 #include "mgmt/lab/switch_fault.h"
 

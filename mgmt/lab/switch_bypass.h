@@ -8,7 +8,7 @@
 #ifndef CAIRN_MGMT_LAB_SWITCH_BYPASS_H
 #define CAIRN_MGMT_LAB_SWITCH_BYPASS_H
 
-#include "dataplane/gateway_udp.h"
+#include "dataplane/local/gateway_udp.h"
 #include "mgmt/lab/switch.h"
 
 struct switch_bypass_node {

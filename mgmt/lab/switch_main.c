@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "dataplane/gateway_udp.h"
+#include "dataplane/local/gateway_udp.h"
 #include "dataplane/port/netdev_dpdk.h"
 #include "dataplane/port/sleeper.h"
 #include "mgmt/lab/switch.h"

@@ -80,7 +80,7 @@ units=debian/tmp/usr/lib/systemd/system
 mv $units/cairn.service debian/
 mv $units/cairn-backup.service debian/cairn-tools.cairn-backup.service
 mv $units/cairn-backup.timer debian/cairn-tools.cairn-backup.timer
-cp -R "$root/docs" "$root"/dataplane/client/example*.c .
+cp -R "$root/docs" "$root"/dataplane/client/examples/*.c .
 for list in debian/*.install; do
 	copyrights "$list"
 done

@@ -2,10 +2,10 @@
 # Man pages, shell completions, the example configuration and the systemd units. All but the units
 # are generated from cairn.h and from the programs' own help.
 library_manual = find_program('library_manual.py')
-header = files('../../dataplane/client/cairn.h')
+header = files('../../dataplane/client/include/cairn.h')
 product += custom_target('library-manual', input: header, install: true,
-  depend_files: ['manual.py', '../../dataplane/client/cairn_scan.h',
-    '../../dataplane/client/cairn_txn.h', '../../dataplane/client/cairn_watch.h'],
+  depend_files: ['manual.py', '../../dataplane/client/include/cairn_scan.h',
+    '../../dataplane/client/include/cairn_txn.h', '../../dataplane/client/include/cairn_watch.h'],
   output: run_command(library_manual, header, '--list', check: true).stdout().split(),
   install_dir: get_option('prefix') / get_option('mandir') / 'man3',
   command: [library_manual, '@INPUT@', meson.project_version(), '@OUTDIR@'])

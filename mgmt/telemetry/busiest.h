@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Finds a node's busiest clients and keys from its tap (dataplane/watch/tap.h). Memory is fixed, so
- * infrequent clients and keys may be missed, but heavy hitters are always counted.
+ * Finds a node's busiest clients and keys from its tap (dataplane/telemetry/tap.h). Memory is
+ * fixed, so infrequent clients and keys may be missed, but heavy hitters are always counted.
  */
 #ifndef CAIRN_MGMT_TELEMETRY_BUSIEST_H
 #define CAIRN_MGMT_TELEMETRY_BUSIEST_H

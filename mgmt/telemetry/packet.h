@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Decodes frames from the tap (dataplane/watch/tap.h). The worker has not validated them. */
+/* Decodes frames from the tap (dataplane/telemetry/tap.h). The worker has not validated them. */
 #ifndef CAIRN_MGMT_TELEMETRY_PACKET_H
 #define CAIRN_MGMT_TELEMETRY_PACKET_H
 
-#include "dataplane/watch/tap.h"
+#include "dataplane/telemetry/tap.h"
 #include "replication/core/raft_wire.h"
 
 /* The node that the tap belongs to. */

@@ -3,10 +3,11 @@
 
 #include <stdlib.h>
 
-#include "dataplane/watch/latency.h"
+#include "dataplane/telemetry/latency.h"
 #include "mgmt/telemetry/display.h"
 #include "replication/core/crc.h"
 #include "replication/replica.h"
+#include "replication/replica_inspect.h"
 
 #define POOL	   16384u /* in-flight and recently completed spans */
 #define SKIPS_MAX  64u	  /* in-flight spans to skip when looking for a slot */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Builds spans (span.h) from a node's tap (dataplane/watch/tap.h). It keeps the longest requests
- * that clients sent to this node, and the longest parts that this node played in requests sent
- * elsewhere.
+ * Builds spans (span.h) from a node's tap (dataplane/telemetry/tap.h). It keeps the longest
+ * requests that clients sent to this node, and the longest parts that this node played in requests
+ * sent elsewhere.
  *
  * Nodes do not coordinate their selection. A write that is slow anywhere takes long from update to
  * commit on every node, so they keep largely the same requests.

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A summary of one second on one node. Each cairnd computes its own and receives the others by
- * gossip (dataplane/watch/gossip.h), so any node can display the whole cluster.
+ * gossip (dataplane/telemetry/gossip.h), so any node can display the whole cluster.
  */
 #ifndef CAIRN_MGMT_TELEMETRY_SUMMARY_H
 #define CAIRN_MGMT_TELEMETRY_SUMMARY_H
 
 #include <jansson.h>
 
-#include "dataplane/watch/gossip.h"
-#include "dataplane/watch/latency.h"
+#include "dataplane/telemetry/gossip.h"
+#include "dataplane/telemetry/latency.h"
 
 /*
  * Times are in microseconds, or 0 if not measured. `followed` counts sampled writes. See

@@ -24,7 +24,7 @@
 #include <sys/un.h>
 
 #include "perf/compare/outcome.h"
-#include "perf/zipf.h"
+#include "perf/load/zipf.h"
 
 #define KEYS	      10000u
 #define KEY_BYTES     12u

@@ -6,7 +6,7 @@
 #ifndef CAIRN_PERF_OUTCOME_H
 #define CAIRN_PERF_OUTCOME_H
 
-#include "perf/histogram.h"
+#include "perf/load/histogram.h"
 
 /* Reads CLOCK_MONOTONIC_RAW, the clock that compare.py uses too. */
 uint64_t outcome_clock_ns(void);

@@ -275,7 +275,7 @@ class Libraft(System):
 
     def prepare(self) -> None:
         compile_load(["cc", "-O2", "-D_GNU_SOURCE", "-I.", "-o", self.work.path("raft_load"),
-                      "perf/compare/raft_load.c", "perf/compare/outcome.c", "perf/histogram.c",
+                      "perf/compare/raft_load.c", "perf/compare/outcome.c", "perf/load/histogram.c",
                       "-lraft", "-luv"], "libraft-dev")
 
     def load(self, row: Row) -> list[str]:

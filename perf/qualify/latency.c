@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "perf/histogram.h"
+#include "perf/load/histogram.h"
 #include "perf/qualify/qualify.h"
 #include "storage/blockdev_file.h"
 

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "mgmt/common/ctl_proto.h"
-#include "perf/histogram.h"
+#include "perf/load/histogram.h"
 #include "perf/qualify/qualify.h"
 
 #define PINGS	   20u

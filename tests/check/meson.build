@@ -32,5 +32,5 @@ if not meson.is_cross_build()
 endif
 benchmark('check', cairn_check, args: '--bench', timeout: 300)
 test('histogram', executable('test_histogram',
-  ['../../perf/histogram.c', '../unit/test_histogram.c', '../unit/must.c'],
+  ['../../perf/load/histogram.c', '../unit/test_histogram.c', '../unit/must.c'],
   dependencies: [cmocka_dep, replication_dep], include_directories: root), suite: 'unit')

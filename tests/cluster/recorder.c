@@ -27,7 +27,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "dataplane/client/cairn.h"
+#include "dataplane/client/include/cairn.h"
 #include "tests/check/check_file.h"
 
 #define SLOTS_MAX    128u

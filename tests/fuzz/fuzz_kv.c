@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mgmt/kv/kv_source.h"
-#include "mgmt/kv/kv_text.h"
+#include "mgmt/formats/kv_source.h"
+#include "mgmt/formats/kv_text.h"
 #include "tests/fuzz/fuzz.h"
 
 static const char *const formats[] = {

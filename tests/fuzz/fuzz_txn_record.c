@@ -5,7 +5,7 @@
  */
 #include <stdlib.h>
 
-#include "dataplane/client/txn_priv.h"
+#include "dataplane/client/core/txn/txn_priv.h"
 #include "tests/fuzz/fuzz.h"
 
 static void copy(struct txn_buffer *buffer, const uint8_t *data, size_t bytes)

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from machine import CARD, PLAYED, Machine, Menu, enter, make_ports, run
 from lab import Failed, expect, note, until
-from operators import Played
+from operations.operators import Played
 
 CONFIG = """[node]
 id = 0

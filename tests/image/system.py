@@ -21,7 +21,7 @@ for folder in ("smoke", "upgrade"):  # whose machine.py is meant, not this folde
     sys.path.insert(0, os.path.join(HERE, "..", folder))
 from lab import Failed, Result, expect, note, until  # noqa: E402
 from machine import Machine, Network, run  # noqa: E402
-from operators import Played, member  # noqa: E402
+from operations.operators import Played, member  # noqa: E402
 
 SYSTEMS = "/boot/EFI/Linux"
 PROCESSORS = {"x86_64": 0x8664, "aarch64": 0xaa64}

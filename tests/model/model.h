@@ -22,6 +22,8 @@
 
 #include "replication/hermes/manifest.h"
 #include "replication/replica.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
 #include "tests/model/intern.h"
 
 #define MODEL_NODES	   3u

@@ -73,8 +73,8 @@ mutant_extra_sources = {
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
     '../../storage/medium.c'),
   'netdev_memif': files('../../dataplane/port/netdev_memif.c'),
-  'shm': files('../../dataplane/client/shm_link.c', '../../dataplane/port/shm_queue.c',
-    '../../dataplane/shm_server.c'),
+  'shm': files('../../dataplane/client/handle/shm_link.c', '../../dataplane/port/shm_queue.c',
+    '../../dataplane/local/shm_server.c'),
   'slow': files('../../mgmt/telemetry/slow.c'),
 }
 mutant_rig_libs = {}
@@ -101,10 +101,10 @@ endforeach
 foreach name : ['redis', 'redis_random']
   mutant_rigs += executable('test_' + name + '_mutants', 'mutant_main.c', '../unit/must.c',
     unit_sources[name], mutant_sources.process('../../mgmt/redis/store/queue.c',
-      '../../mgmt/redis/store/bus.c', '../../mgmt/redis/gateway/chunk.c',
-      '../../mgmt/redis/gateway/sequence.c', '../../mgmt/redis/gateway/pipeline.c',
+      '../../mgmt/redis/store/bus.c', '../../mgmt/redis/gateway/execution/chunk.c',
+      '../../mgmt/redis/gateway/execution/sequence.c', '../../mgmt/redis/gateway/execution/pipeline.c',
       '../../mgmt/redis/store/executor.c',
-      '../../mgmt/redis/gateway/acl.c', preserve_path_from: repo_dir),
+      '../../mgmt/redis/gateway/acl/acl.c', preserve_path_from: repo_dir),
     link_args: '-Wl,--wrap=main', c_args: ['-DCAIRN_MUTANTS', '-DSOURCE_ROOT="' + repo_dir + '"'],
     dependencies: [redis_rig_dep, cmocka_dep], include_directories: root)
 endforeach

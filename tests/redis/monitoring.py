@@ -14,7 +14,7 @@ import time
 
 from resp import Client, Lab, answers, labs
 from lab import expect, until
-from remote import play_parts
+from operations.remote import play_parts
 
 DAY = 86400
 AUTHORITY = """[ca]

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from resp import Client, Lab, answers, encode, labs
 from lab import expect, until
-from remote import play_parts
+from operations.remote import play_parts
 
 THREADS, CLIENTS = 4, 8
 

@@ -13,6 +13,8 @@
 #include <stdio.h>
 
 #include "replication/replica.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
 
 #define WORLD_NODES    5u
 #define WORLD_CLIENTS  26u /* a..z; client x talks to node x unless told otherwise */

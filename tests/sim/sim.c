@@ -4,7 +4,7 @@
 #include "tests/sim/sim_adversary.h"
 
 #include "dataplane/service/view_board.h"
-#include "dataplane/watch/control.h"
+#include "dataplane/telemetry/control.h"
 
 #include <stdarg.h>
 #include <stdlib.h>

@@ -11,7 +11,7 @@
 #include <setjmp.h>
 #include <stdio.h>
 
-#include "dataplane/client/client_scan.h"
+#include "dataplane/client/core/client_scan.h"
 #include "dataplane/worker.h"
 #include "tests/check/check.h"
 #include "tests/sim/plan.h"

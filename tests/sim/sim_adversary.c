@@ -5,7 +5,7 @@
 
 #include "dataplane/auth/guard.h"
 #include "dataplane/base/key_board.h"
-#include "dataplane/client/secure.h"
+#include "dataplane/client/core/secure.h"
 #include "dataplane/shards/shards.h"
 #include "dataplane/tx/seal.h"
 #include "replication/core/crc.h"

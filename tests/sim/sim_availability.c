@@ -2,6 +2,7 @@
 #include "tests/sim/sim_availability.h"
 
 #include "replication/core/slot.h"
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_quorum.h"
 

@@ -10,7 +10,7 @@
 #ifndef CAIRN_TESTS_SIM_SIM_AVAILABILITY_H
 #define CAIRN_TESTS_SIM_SIM_AVAILABILITY_H
 
-#include "dataplane/client/core.h"
+#include "dataplane/client/core/core.h"
 
 #define SIM_CANARY_TAG	  (1ull << 35)
 #define SIM_CANARY_PREFIX '!' /* no other key starts with it */

@@ -7,6 +7,7 @@
 #include "replication/core/pieces.h"
 #include "replication/core/slot.h"
 #include "replication/hermes/hermes.h"
+#include "replication/replica_storage.h"
 #include "storage/body.h"
 #include "tests/sim/sim.h"
 

@@ -9,7 +9,7 @@
 #ifndef CAIRN_TESTS_SIM_SIM_BALLAST_H
 #define CAIRN_TESTS_SIM_SIM_BALLAST_H
 
-#include "dataplane/client/core.h"
+#include "dataplane/client/core/core.h"
 
 #define SIM_BALLAST_MAX	       8192u
 #define SIM_BALLAST_NAME_BYTES 12u

@@ -3,6 +3,7 @@
  * Faults that destroy data on a disk, whatever state the other nodes are in. A fault is withheld
  * only if the disks' contents show that the cluster could not survive it (sim_quorum.h).
  */
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_quorum.h"
 

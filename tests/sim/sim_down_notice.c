@@ -6,7 +6,7 @@
  * when the node runs again. And nodes that are stopped in good order, which tell the others
  * themselves. Drawn from the crash: a trace holds that, not these.
  */
-#include "dataplane/watch/control.h"
+#include "dataplane/telemetry/control.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_service.h"
 

@@ -10,7 +10,7 @@
  */
 #ifndef CAIRN_TESTS_SIM_SIM_EDITS_H
 #define CAIRN_TESTS_SIM_SIM_EDITS_H
-#include "dataplane/client/core.h"
+#include "dataplane/client/core/core.h"
 
 #define SIM_EDITS_SLOTS 5u /* operations open at once, of all clients together */
 #define SIM_EDITS_KEYS	32u

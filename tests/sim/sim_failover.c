@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "replication/replica_inspect.h"
 #include "tests/sim/plan_switches.h"
 #include "tests/sim/sim.h"
 

@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 
+#include "replication/replica_inspect.h"
 #include "tests/sim/script.h"
 #include "tests/sim/sim.h"
 

@@ -11,7 +11,7 @@
 #ifndef CAIRN_TESTS_SIM_SIM_FEED_H
 #define CAIRN_TESTS_SIM_SIM_FEED_H
 
-#include "dataplane/client/watch.h"
+#include "dataplane/client/core/watch/watch.h"
 #include "tests/sim/txn_load.h"
 
 #define SIM_FEED_SLOTS	 24u

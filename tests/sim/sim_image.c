@@ -3,9 +3,10 @@
 
 #include <stdlib.h>
 
-#include "dataplane/watch/control.h"
+#include "dataplane/telemetry/control.h"
 #include "replication/raft/raft_priv.h"
 #include "replication/raft_shard/raft_shard_priv.h"
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 
 struct sim_images {

@@ -4,10 +4,11 @@
 #include <stdlib.h>
 
 #include "dataplane/service/view_board.h"
-#include "dataplane/watch/control.h"
+#include "dataplane/telemetry/control.h"
 #include "dataplane/worker_priv.h"
 #include "replication/hermes/hermes_shard.h"
 #include "replication/raft_shard/raft_shard_priv.h"
+#include "replication/replica_inspect.h"
 #include "tests/mutants/mutant.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"

@@ -7,6 +7,7 @@
 #include "replication/core/raft_wire.h"
 #include "replication/core/replica_common.h"
 #include "replication/core/wire.h"
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 
 struct sim_rafts {

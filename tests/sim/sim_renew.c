@@ -4,7 +4,7 @@
  * So nodes meet more of them than their tables hold. None is told EVICTED while some node must know
  * what became of its update (S-KNOWN).
  */
-#include "dataplane/client/core_priv.h"
+#include "dataplane/client/core/core_priv.h"
 #include "replication/core/replica_common.h"
 #include "tests/sim/sim.h"
 

@@ -5,6 +5,8 @@
  */
 #include "tests/sim/sim.h"
 
+#include "replication/replica_inspect.h"
+
 /* copies: engine raft: it does not follow the log of some shard yet. */
 static bool copies(struct sim *s, uint8_t node)
 {

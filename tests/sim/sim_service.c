@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/sim_service.h"
 
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 
 static bool has(uint8_t set, uint8_t node)

@@ -5,6 +5,7 @@
 #include "replication/core/raft_wire.h"
 #include "replication/core/replica_common.h"
 #include "replication/membership/membership.h"
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 
 void sim_trace(struct sim *s, const char *format, ...)

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "dataplane/client/core_priv.h"
+#include "dataplane/client/core/core_priv.h"
 #include "replication/core/slot.h"
 #include "tests/sim/sim.h"
 

@@ -8,6 +8,7 @@
 #include "replication/core/crc.h"
 #include "replication/hermes/hermes.h"
 #include "replication/raft_shard/raft_shard.h"
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 
 void sim_verify_start(struct sim *s)

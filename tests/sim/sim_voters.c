@@ -7,6 +7,7 @@
 #include "replication/membership/membership_priv.h"
 #include "replication/raft/raft_priv.h"
 #include "replication/raft_shard/raft_shard_priv.h"
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 
 #define SHARD_ELECTIONS 2u  /* election timeouts in which a shard must add a tiebreaker */

@@ -9,6 +9,7 @@
 #include "replication/core/crc.h"
 #include "replication/core/squeeze.h"
 #include "replication/hermes/manifest.h"
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 
 #define REQUEST_SLOTS (16 * SIM_OPS_MAX) /* what was refused is asked again under a new id */

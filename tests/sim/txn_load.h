@@ -9,7 +9,7 @@
 #ifndef CAIRN_TESTS_SIM_TXN_LOAD_H
 #define CAIRN_TESTS_SIM_TXN_LOAD_H
 
-#include "dataplane/client/txn.h"
+#include "dataplane/client/core/txn/txn.h"
 #include "tests/check/check_txn.h"
 #include "tests/sim/rng.h"
 

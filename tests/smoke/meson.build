@@ -7,17 +7,17 @@ endif
 
 programs = lab_programs + [cairn_bench, cairn_check, cairn_example, cairn_example_lock,
   cairn_example_txn, cairn_shared]
-programs += executable('bank', 'bank.c', dependencies: cairn_dep)
-programs += executable('watch_api', 'watch_api.c', dependencies: cairn_dep)
+programs += executable('bank', 'clients/bank.c', dependencies: cairn_dep)
+programs += executable('watch_api', 'clients/watch_api.c', dependencies: cairn_dep)
 # Fault injection through LD_PRELOAD.
 foreach name : ['last_write', 'unreadable']
-  programs += shared_library(name, name + '.c', dependencies: dependency('dl'))
+  programs += shared_library(name, 'storage' / name + '.c', dependencies: dependency('dl'))
 endforeach
 
 tolerant_env = ['CAIRN_SMOKE_TOLERANT=1'] # see lab.py
 
-# Grouped by part of the long suite. An entry runs NAME.py as smoke_NAME with the Hermes engine and
-# as smoke_NAME_raft with the Raft engine. The optional keys are:
+# Grouped by part of the long suite. An entry runs PART/NAME.py as smoke_NAME with the Hermes engine
+# and as smoke_NAME_raft with the Raft engine. The optional keys are:
 #   engines           run with these engines only
 #   short             the engines with which it runs in the short suite instead
 #   script            the script, if it is not NAME.py
@@ -105,7 +105,7 @@ foreach part, entries : smoke_tests
     foreach engine : t.get('engines', ['hermes', 'raft'])
       short = engine in t.get('short', [])
       test('smoke_' + name + (engine == 'raft' ? '_raft' : ''), python,
-        args: [files(t.get('script', name) + '.py'), meson.project_build_root(),
+        args: [files(part / t.get('script', name) + '.py'), meson.project_build_root(),
           t.get(engine + '_args', t.get('args', []))],
         suite: ['smoke', short ? 'short' : part], depends: programs,
         env: ['CAIRN_SMOKE_ENGINE=' + engine] + (short ? tolerant_env : []), is_parallel: false,
@@ -113,5 +113,5 @@ foreach part, entries : smoke_tests
     endforeach
   endforeach
 endforeach
-test('smoke_bad_node', bash, args: [files('bad_node.sh'), meson.project_build_root() / 'mgmt'],
+test('smoke_bad_node', bash, args: [files('operations/bad_node.sh'), meson.project_build_root() / 'mgmt'],
   suite: ['smoke', 'operations'], depends: programs, is_parallel: false, timeout: 120)

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "perf/histogram.h"
+#include "perf/load/histogram.h"
 
 static void test_empty(void **state)
 {

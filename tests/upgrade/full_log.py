@@ -12,7 +12,7 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "smoke"))
 import release  # noqa: E402
-from devices import Device, run, text_of  # noqa: E402
+from storage.devices import Device, run, text_of  # noqa: E402
 from lab import Lab, crc32c, expect, main, note, until, version  # noqa: E402
 
 RELEASE = "a5a34e5"

@@ -196,7 +196,8 @@ def remove(machine, packages):
 def client(machine, packages):
     """A program is built with the library's packages, and runs."""
     install(machine, packages, "libcairn0", "libcairn-dev")
-    shutil.copy(os.path.join(ROOT, "dataplane", "client", "example.c"), machine.path("/root"))
+    shutil.copy(os.path.join(ROOT, "dataplane", "client", "examples", "example.c"),
+                machine.path("/root"))
     machine.do("sh", "-c",
                "cc -o /root/example /root/example.c $(pkg-config --cflags --libs cairn)")
     machine.do("/root/example", ENDPOINTS)

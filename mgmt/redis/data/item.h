@@ -11,7 +11,7 @@
 #ifndef CAIRN_MGMT_REDIS_DATA_ITEM_H
 #define CAIRN_MGMT_REDIS_DATA_ITEM_H
 
-#include "dataplane/client/cairn.h"
+#include "dataplane/client/include/cairn.h"
 #include "mgmt/redis/resp/buffer.h"
 
 #define ITEM_BYTES_MAX CAIRN_LARGE_BYTES_MAX

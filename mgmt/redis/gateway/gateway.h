@@ -12,13 +12,13 @@
 
 #include <stdatomic.h>
 
-#include "mgmt/redis/gateway/acl.h"
-#include "mgmt/redis/gateway/connection.h"
-#include "mgmt/redis/gateway/contact.h"
-#include "mgmt/redis/gateway/drain.h"
+#include "mgmt/redis/gateway/acl/acl.h"
+#include "mgmt/redis/gateway/admin/settings.h"
+#include "mgmt/redis/gateway/connection/connection.h"
+#include "mgmt/redis/gateway/connection/contact.h"
+#include "mgmt/redis/gateway/connection/drain.h"
+#include "mgmt/redis/gateway/execution/throttle.h"
 #include "mgmt/redis/gateway/group.h"
-#include "mgmt/redis/gateway/settings.h"
-#include "mgmt/redis/gateway/throttle.h"
 #include "mgmt/redis/script/cache.h"
 #include "mgmt/redis/script/interpreter.h"
 #include "mgmt/redis/store/executor.h"

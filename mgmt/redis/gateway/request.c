@@ -3,8 +3,8 @@
 
 #include "mgmt/redis/data/keys.h"
 #include "mgmt/redis/data/strings.h"
+#include "mgmt/redis/gateway/execution/sequence.h"
 #include "mgmt/redis/gateway/gateway.h"
-#include "mgmt/redis/gateway/sequence.h"
 
 #define WORDS_SHOWN 3u
 

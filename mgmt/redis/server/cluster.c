@@ -3,7 +3,7 @@
 
 #include <time.h>
 
-#include "dataplane/client/direct.h"
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/common/ctl_proto.h"
 
 #define REFRESH_NS  (50 * ALARM_MS)   /* interval for rereading the node's files while busy */

@@ -4,7 +4,7 @@
 #define CAIRN_MGMT_REDIS_SERVER_LISTENER_H
 
 #include "mgmt/common/config.h"
-#include "mgmt/redis/gateway/connection.h"
+#include "mgmt/redis/gateway/connection/connection.h"
 
 enum listener_kind { LISTENER_OPERATOR, LISTENER_UNIX, LISTENER_TCP, LISTENER_TLS, LISTENER_KINDS };
 

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "dataplane/watch/stats.h"
+#include "dataplane/telemetry/stats.h"
 #include "mgmt/common/ctl_proto.h"
 
 #define LOOPBACK 0x7f000001u

@@ -6,9 +6,9 @@
 #ifndef CAIRN_MGMT_REDIS_SERVER_LOCAL_NODE_H
 #define CAIRN_MGMT_REDIS_SERVER_LOCAL_NODE_H
 
-#include "dataplane/client/endpoint.h"
-#include "dataplane/local.h"
-#include "dataplane/watch/control.h"
+#include "dataplane/client/handle/endpoint.h"
+#include "dataplane/local/local.h"
+#include "dataplane/telemetry/control.h"
 #include "mgmt/common/config.h"
 #include "mgmt/redis/store/backend.h"
 

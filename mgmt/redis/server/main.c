@@ -14,7 +14,7 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
-#include "mgmt/redis/gateway/command_info.h"
+#include "mgmt/redis/gateway/admin/command_info.h"
 #include "mgmt/redis/server/server.h"
 
 void must_failed(const char *expression, const char *file, int line)

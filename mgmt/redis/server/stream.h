@@ -5,7 +5,7 @@
 
 #include <openssl/ssl.h>
 
-#include "mgmt/redis/gateway/connection.h"
+#include "mgmt/redis/gateway/connection/connection.h"
 #include "mgmt/redis/server/batch_io.h"
 
 /* epoll is edge-triggered, so readiness is remembered until an operation would block. */

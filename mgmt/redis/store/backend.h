@@ -7,9 +7,9 @@
 #ifndef CAIRN_MGMT_REDIS_STORE_BACKEND_H
 #define CAIRN_MGMT_REDIS_STORE_BACKEND_H
 
-#include "dataplane/client/cairn.h"
-#include "dataplane/client/client_scan.h"
-#include "dataplane/client/txn.h"
+#include "dataplane/client/core/client_scan.h"
+#include "dataplane/client/core/txn/txn.h"
+#include "dataplane/client/include/cairn.h"
 #include "mgmt/redis/resp/list.h"
 #include "mgmt/redis/resp/text.h"
 #include "replication/core/pieces.h"

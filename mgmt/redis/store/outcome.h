@@ -6,7 +6,7 @@
 #ifndef CAIRN_MGMT_REDIS_STORE_OUTCOME_H
 #define CAIRN_MGMT_REDIS_STORE_OUTCOME_H
 
-#include "dataplane/client/cairn.h"
+#include "dataplane/client/include/cairn.h"
 #include "mgmt/redis/resp/reply.h"
 
 enum outcome {

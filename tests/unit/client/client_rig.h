@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/client/core.h"
+#include "dataplane/client/core/core.h"
 
 #define CLUSTER	   0xc1u
 #define RETRANSMIT 1000u

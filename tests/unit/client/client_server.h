@@ -11,7 +11,7 @@
 #include <cmocka.h>
 #include <netinet/in.h>
 
-#include "dataplane/client/cairn.h"
+#include "dataplane/client/include/cairn.h"
 #include "replication/core/wire.h"
 
 #define KEYS_MAX 32u

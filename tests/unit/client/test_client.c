@@ -21,8 +21,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "dataplane/client/cairn.h"
-#include "dataplane/client/endpoint.h"
+#include "dataplane/client/include/cairn.h"
+#include "dataplane/client/handle/endpoint.h"
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
 #include "replication/core/wire.h"

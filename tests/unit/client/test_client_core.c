@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "dataplane/client/wheel.h"
+#include "dataplane/client/core/wheel.h"
 #include "replication/core/slot.h"
 
 #define PAUSES 4u /* after BUSY, before that is the outcome */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Retries of the client core (dataplane/client/retry.c), against servers driven by hand. */
+/* Retries of the client core (dataplane/client/core/retry.c), against servers driven by hand. */
 #include "tests/unit/client/client_rig.h"
 
 #include <stdio.h>

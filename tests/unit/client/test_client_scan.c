@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_client_scan.c: scans in the client core: which shard and node is asked, and how it goes on.
  */
-#include "dataplane/client/client_scan.h"
+#include "dataplane/client/core/client_scan.h"
 #include "tests/unit/client/client_rig.h"
 
 #include <stdlib.h>

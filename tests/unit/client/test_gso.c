@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "dataplane/client/client_priv.h"
+#include "dataplane/client/handle/client_priv.h"
 #include "tests/unit/client/client_server.h"
 
 static enum gso_mode send_and_compare(int no_checksum)

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "dataplane/client/core_priv.h"
-#include "dataplane/client/txn_program.h"
+#include "dataplane/client/core/core_priv.h"
+#include "dataplane/client/core/txn/txn_program.h"
 #include "tests/sim/txn_load.h"
 #include "tests/unit/client/txn_rig.h"
 

@@ -7,7 +7,7 @@
 #ifndef CAIRN_TESTS_UNIT_CLIENT_TXN_RIG_H
 #define CAIRN_TESTS_UNIT_CLIENT_TXN_RIG_H
 
-#include "dataplane/client/txn.h"
+#include "dataplane/client/core/txn/txn.h"
 #include "tests/sim/rng.h"
 
 #define TXN_RIG_CLIENTS	 4u

@@ -4,6 +4,7 @@
 #include "replication/core/raft_wire.h"
 #include "replication/core/value_meta.h"
 #include "replication/membership/wire.h"
+#include "replication/replica_inspect.h"
 
 #define PAYLOAD(buf) ((buf)->data + FRAME_HEADERS_BYTES)
 #define KEYS	     12u /* as service_rig's fill writes them */

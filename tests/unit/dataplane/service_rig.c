@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/dataplane/service_rig.h"
 
+#include "replication/replica_inspect.h"
+
 struct rig rig;
 
 static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];

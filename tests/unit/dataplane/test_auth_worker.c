@@ -10,8 +10,8 @@
 
 #include "dataplane/auth/handshake.h"
 #include "dataplane/base/key_board.h"
-#include "dataplane/client/core_priv.h"
-#include "dataplane/client/secure.h"
+#include "dataplane/client/core/core_priv.h"
+#include "dataplane/client/core/secure.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define MS 1000000ull

@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "dataplane/service/view_board.h"
-#include "dataplane/watch/control.h"
+#include "dataplane/telemetry/control.h"
 
 static struct control_region *new_region(void)
 {

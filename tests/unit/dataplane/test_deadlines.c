@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/client/core.h"
+#include "dataplane/client/core/core.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/replica_common.h"
 #include "tests/unit/dataplane/worker_rig.h"

@@ -12,9 +12,10 @@
 
 #include <cmocka.h>
 
-#include "dataplane/client/core.h"
+#include "dataplane/client/core/core.h"
 #include "replication/core/pieces.h"
 #include "replication/raft_shard/raft_shard.h"
+#include "replication/replica.h"
 #include "storage/body.h"
 #include "tests/unit/dataplane/worker_rig.h"
 

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/watch/sampler.h"
+#include "dataplane/telemetry/sampler.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define US	    1000u

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/local.h"
+#include "dataplane/local/local.h"
 #include "replication/core/wire.h"
 
 #define QUEUE	 16u

@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/client/core.h"
+#include "dataplane/client/core/core.h"
 #include "tests/unit/dataplane/worker_rig.h"
 
 #define MS    1000000ull

@@ -8,12 +8,14 @@
 
 #include <cmocka.h>
 
-#include "dataplane/client/core_priv.h"
+#include "dataplane/client/core/core_priv.h"
 #include "dataplane/large/large_priv.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/crc.h"
 #include "replication/core/replica_common.h"
 #include "replication/raft_shard/raft_shard.h"
+#include "replication/replica.h"
+#include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/worker_rig.h"
 
 #define OPS	  200u

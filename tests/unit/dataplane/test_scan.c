@@ -12,10 +12,11 @@
 
 #include <cmocka.h>
 
-#include "dataplane/client/client_scan.h"
+#include "dataplane/client/core/client_scan.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/crc.h"
 #include "replication/core/replica_common.h"
+#include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/worker_rig.h"
 
 #define STAY 90u /* keys "s0".. that stay; as many "t0".. come and go */

@@ -4,6 +4,7 @@
  * operator, starts again.
  */
 #include "replication/membership/membership_priv.h"
+#include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/service_rig.h"
 
 static void a_cluster_founds_itself(void **state)

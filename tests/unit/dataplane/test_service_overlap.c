@@ -2,6 +2,8 @@
 /* Hermes under overlapping faults: lost log tails, and a second failure during a rejoin. */
 #include "tests/unit/dataplane/service_rig.h"
 
+#include "replication/replica_inspect.h"
+
 #define ALL	   0x7u
 #define SLOW_JOIN  20000u /* bytes per second: a join takes several hundred milliseconds */
 #define COLLECT_NS (100 * MS)

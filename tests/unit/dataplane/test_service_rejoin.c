@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The cost of a Hermes rejoin follows what the node missed, not what the cluster stores. */
 #include "replication/hermes/hermes_priv.h"
+#include "replication/replica_storage.h"
 #include "tests/unit/dataplane/service_rig.h"
 
 #define ALL	0x7u

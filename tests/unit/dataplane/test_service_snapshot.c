@@ -2,6 +2,10 @@
 /* Raft engine: a node returns with obsolete data that leaves no space for the snapshot. */
 #include "tests/unit/dataplane/service_rig.h"
 
+#include "replication/replica.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
+
 #define DONOR	    0
 #define AWAY	    1
 #define VALUE_BYTES 800u

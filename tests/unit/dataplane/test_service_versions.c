@@ -5,6 +5,8 @@
  */
 #include "tests/unit/dataplane/service_rig.h"
 
+#include "replication/replica_inspect.h"
+
 #define ABOVE (1ull << 41)
 #define OTHER 5000u
 

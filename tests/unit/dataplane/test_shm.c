@@ -8,10 +8,10 @@
 
 #include <cmocka.h>
 
-#include "dataplane/client/shm_link.h"
+#include "dataplane/client/handle/shm_link.h"
+#include "dataplane/local/shm_server.h"
 #include "dataplane/port/frame.h"
 #include "dataplane/shm/handshake.h"
-#include "dataplane/shm_server.h"
 #include "replication/core/wire.h"
 
 #define WORKERS 2u

@@ -14,6 +14,7 @@
 
 #include "dataplane/log/log_priv.h"
 #include "dataplane/worker_priv.h"
+#include "replication/replica_storage.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define COUNTERS  1000u

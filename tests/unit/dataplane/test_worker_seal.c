@@ -12,6 +12,7 @@
 #include "dataplane/worker_priv.h"
 #include "replication/raft/raft_priv.h"
 #include "replication/raft_shard/raft_shard_priv.h"
+#include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/worker_rig.h"
 
 #define SHARD	    1u

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "dataplane/client/txn.h"
+#include "dataplane/client/core/txn/txn.h"
 #include "dataplane/worker_priv.h"
 #include "tests/unit/dataplane/worker_client.h"
 

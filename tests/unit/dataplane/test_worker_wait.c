@@ -14,6 +14,8 @@
 
 #include "dataplane/rx/rx.h"
 #include "replication/replica.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define MS    1000000ull

@@ -13,8 +13,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "mgmt/backup/format.h"
-#include "mgmt/backup/versions.h"
+#include "mgmt/backup/file/format.h"
+#include "mgmt/backup/file/versions.h"
 #include "replication/core/base.h"
 #include "replication/core/wire.h"
 

@@ -12,9 +12,9 @@
 #include <cmocka.h>
 
 #include "mgmt/cli/output.h"
-#include "mgmt/kv/foreign_formats.h"
-#include "mgmt/kv/redis_info.h"
-#include "mgmt/kv/redis_scan.h"
+#include "mgmt/formats/foreign_formats.h"
+#include "mgmt/import/redis/redis_info.h"
+#include "mgmt/import/redis/redis_scan.h"
 
 #define ALL REDIS_URL_ALL_DATABASES
 

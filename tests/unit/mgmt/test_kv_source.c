@@ -15,8 +15,8 @@
 
 #include <cmocka.h>
 
-#include "mgmt/kv/kv_source.h"
-#include "mgmt/kv/kv_text.h"
+#include "mgmt/formats/kv_source.h"
+#include "mgmt/formats/kv_text.h"
 #include "replication/core/base.h"
 
 #define LONG_BYTES 40u

@@ -14,8 +14,8 @@
 
 #include <cmocka.h>
 
-#include "mgmt/kv/kv_source.h"
-#include "mgmt/kv/kv_text.h"
+#include "mgmt/formats/kv_source.h"
+#include "mgmt/formats/kv_text.h"
 #include "replication/core/base.h"
 
 #define RECORDS_MAX 8u

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/redis/gateway/command_info.h"
+#include "mgmt/redis/gateway/admin/command_info.h"
 #include "tests/unit/mgmt/redis_talk.h"
 
 #define MIB (1u << 20)

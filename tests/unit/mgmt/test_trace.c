@@ -14,6 +14,7 @@
 #include "mgmt/telemetry/busiest.h"
 #include "mgmt/telemetry/spans.h"
 #include "mgmt/telemetry/timeline.h"
+#include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define MS 1000000ull

@@ -18,6 +18,8 @@
 #include "replication/core/raft_wire.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
 
 #define RIG_KEYS	40u
 #define RIG_COUNTERS	20u  /* the first keys: INCR alone; the others: PUT, DEL, CAS */

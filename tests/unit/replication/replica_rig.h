@@ -16,6 +16,8 @@
 
 #include "replication/hermes/hermes.h"
 #include "replication/replica.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
 
 #define RIG_KEYS    72u /* key 0 is "k"; more than one step's actions have room for */
 #define RIG_QUEUE   512u

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The transaction coordinator and resolver (docs/internals/transactions.md). They run on a client
+ * core and, like it, perform no I/O and read no clock. They do allocate memory.
+ *
+ * The caller declares the keys. The coordinator locks and reads them, calls `decide`, and commits
+ * the writes that `decide` has set. It retries after conflicts until the timeout. If no key has
+ * TXN_WRITE, it first tries to read a snapshot without locks.
+ */
+#ifndef CAIRN_DATAPLANE_CLIENT_TXN_H
+#define CAIRN_DATAPLANE_CLIENT_TXN_H
+
+#include "dataplane/client/core/core.h"
+#include "replication/core/lock.h"
+
+#define TXN_KEYS_MAX  1024u
+#define TXN_BYTES_MAX BODY_BYTES_MAX /* total size of the values written */
+
+/* How a transaction uses a key. */
+#define TXN_STAT  0x01u /* reads whether it exists, its version and its TTL */
+#define TXN_READ  0x02u /* reads those and the value */
+#define TXN_WRITE 0x04u /* may write it */
+
+enum txn_change {
+	TXN_UNCHANGED,
+	TXN_PUT,
+	TXN_DELETE,
+	TXN_TOUCH, /* applies `timing` and creates a new version; no effect on an absent key */
+};
+
+struct txn_write {
+	uint8_t change; /* enum txn_change */
+	uint8_t timing; /* enum edit_timing; any but EDIT_CLEAR limits sizes as for an EDIT */
+	uint32_t value_bytes;
+	const uint8_t *value; /* copied when `decide` returns */
+	uint64_t ms;	      /* argument of `timing` */
+};
+
+struct txn_key {
+	/* Set by the caller. */
+	const uint8_t *key;
+	uint16_t key_bytes;
+	uint8_t access; /* TXN_STAT, TXN_READ, TXN_WRITE */
+
+	/* The state before the transaction. `value` is valid only during `decide`. */
+	bool exists;
+	uint32_t value_bytes;
+	const uint8_t *value;
+	struct op_ts version; /* {0, 0} if the key is absent */
+	uint64_t ttl_ms;      /* 0 if the key has no TTL */
+
+	struct txn_write write; /* zeroed before `decide`, which sets it */
+	struct op_ts written;	/* after a commit: the new version, or {0, 0} if it is unknown */
+};
+
+/* The caller owns this structure and its keys, and must keep them until `done`. */
+struct txn {
+	struct txn_key *keys;	 /* distinct, in any order */
+	uint32_t key_count;	 /* 1..TXN_KEYS_MAX */
+	uint64_t timeout_ns;	 /* 0 uses the core's timeout */
+	uint64_t lock_wait_ns;	 /* if not 0, a lock conflict after this time ends as BUSY */
+	uint64_t extension_ns;	 /* added to a nonzero timeout_ns after a lock conflict */
+	uint64_t read_bytes_max; /* limit on the total size of the values read, or 0 for none */
+	uint32_t record_bytes;	 /* txn_record_bytes of the writes if known in advance, or 0 */
+	/*
+	 * Called with a consistent state of the keys, once for each attempt that gets this far.
+	 * Only the last call counts. Any result but STATUS_OK ends the transaction with that status
+	 * and without writes. It must not call the coordinator.
+	 */
+	enum status (*decide)(struct txn *t);
+	/* Optional hint that only the unlocks remain. It must not call the coordinator. */
+	void (*unlocking)(struct txn *t);
+
+	/*
+	 * The result. STATUS_UNKNOWN means that all writes take effect or none, possibly later.
+	 * After any other failure, nothing has changed.
+	 */
+	enum status status;
+	uint8_t node;	    /* STATUS_OLD_RELEASE: the node to upgrade */
+	uint32_t conflicts; /* rounds in which a lock was refused */
+};
+
+/* Returns the size of the largest record for this many writes, with these total sizes. */
+uint32_t txn_record_bytes(uint32_t writes, uint32_t key_bytes, uint32_t value_bytes);
+
+/* Reports the end of a transaction. */
+typedef void txn_done(void *context, struct txn *t, uint64_t tag);
+
+struct txn_client_config {
+	struct client_core *core;
+	uint32_t ops_max;     /* operations of the core that are reserved for transactions */
+	uint32_t split_bytes; /* larger sets of values get their own record; 0 for the default */
+	txn_done *done;	      /* called only by txn_client_poll and txn_client_destroy */
+	void *context;
+};
+
+struct txn_client;
+
+/* Returns NULL if memory is exhausted. */
+struct txn_client *txn_client_create(const struct txn_client_config *config);
+
+/* Abandons all transactions, which end with STATUS_UNKNOWN. The core must not be used again. */
+void txn_client_destroy(struct txn_client *c);
+
+/*
+ * Starts a transaction, whose requests go to `server` first. After STATUS_OK, `done` follows
+ * exactly once. STATUS_BAD_REQUEST, STATUS_TOO_LARGE and STATUS_BUSY (no memory) start nothing.
+ */
+enum status txn_start(struct txn_client *c, struct txn *t, uint64_t tag, uint8_t server,
+		      uint64_t now_ns);
+
+/*
+ * Starts to resolve a lock: completes its transaction if it
+ * has committed, and aborts it otherwise. Resolution may fail or be skipped under load, so report a
+ * lasting lock again.
+ */
+void txn_resolve(struct txn_client *c, const struct abandoned_lock *lock, uint8_t server,
+		 uint64_t now_ns);
+
+/* Processes completed requests and submits new ones. Call it before client_core_output. */
+void txn_client_poll(struct txn_client *c, uint64_t now_ns);
+
+/* Returns whether all work has ended, including the cleanup after `done`. */
+bool txn_client_is_idle(const struct txn_client *c);
+
+/* Returns the number of locks that txn_resolve has removed. */
+uint64_t txn_client_resolved(const struct txn_client *c);
+
+#endif

@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Commits or aborts a transaction, and cleans up after it. If the cleanup fails, the coordinator
+ * reports the outcome anyway and leaves the rest to the cluster's resolvers.
+ */
+#include "dataplane/client/core/txn/txn_priv.h"
+
+#define UNLOCK_TRIES 4u
+
+/* ---- deleting the records -------------------------------------------------------------------- */
+
+static bool delete_request(struct txn_job *j, uint32_t index, struct client_op *op)
+{
+	bool aborts = index == LOCK_RECORD_MAIN && j->outcome != STATUS_OK; /* nodes count these */
+
+	txn_op_record(j, (enum lock_record)index, op);
+	txn_op_edit(j, aborts ? EDIT_IF_PENDING : EDIT_IF_HOLDER, EDIT_RELEASE, op);
+	return j->id != 0;
+}
+
+static void delete_finish(struct txn_job *j)
+{
+	if (j->reported) {
+		txn_release_reported(j);
+		return;
+	}
+	txn_delay(j, TXN_RETRY_NS);
+	if (j->retries && !txn_is_late(j)) {
+		txn_attempt(j);
+		return;
+	}
+	txn_report(j, j->outcome);
+	txn_job_end(j);
+}
+
+static const struct txn_phase delete_phase = { delete_request, txn_note, delete_finish, true };
+
+void txn_delete_records(struct txn_job *j)
+{
+	txn_run(j, &delete_phase, 0, j->split ? 2 : 1);
+}
+
+/* ---- unlocking ------------------------------------------------------------------------------- */
+
+static bool applies_write(const struct txn_job *j, const struct txn_item *item)
+{
+	return j->committed && item->write.change != TXN_UNCHANGED;
+}
+
+static bool unlock_request(struct txn_job *j, uint32_t index, struct client_op *op)
+{
+	static const enum edit_change changes[] = {
+		[TXN_PUT] = EDIT_PUT, [TXN_DELETE] = EDIT_DELETE, [TXN_TOUCH] = EDIT_NONE
+	};
+	const struct txn_item *item = &j->items[index];
+	const struct txn_write *w = &item->write;
+
+	txn_op_item(item, op);
+	if (!applies_write(j, item)) {
+		txn_op_edit(j, EDIT_IF_HOLDER, EDIT_RELEASE, op);
+		return item->lock != ITEM_FREE;
+	}
+	if (w->change == TXN_PUT && w->timing == EDIT_CLEAR) {
+		op->type = WIRE_UNLOCK;
+		op->expected.version = j->id & LOCK_NONCE_MASK;
+	} else {
+		txn_op_edit(j, EDIT_IF_HOLDER, changes[w->change], op);
+		op->edit.timing = w->timing;
+		op->edit.deadline.due_ms = w->ms;
+	}
+	txn_op_value(w->value, w->value_bytes, op);
+	return item->lock != ITEM_FREE;
+}
+
+static void unlock_result(struct txn_job *j, uint32_t index, const struct client_completion *done)
+{
+	struct txn_item *item = &j->items[index];
+
+	if (done->status != STATUS_OK && done->status != STATUS_CONFLICT) {
+		txn_note(j, index, done);
+		return;
+	}
+	item->lock = ITEM_FREE;
+	j->tries = 0;
+	if (done->status == STATUS_OK && !item->user)
+		j->client->resolved++;
+	else if (done->status == STATUS_OK && applies_write(j, item))
+		item->user->written = done->ts;
+}
+
+static void unlock_finish(struct txn_job *j)
+{
+	if (j->error != STATUS_OK && ++j->tries < UNLOCK_TRIES && txn_may_clean_up(j)) {
+		txn_delay(j, TXN_RETRY_NS << j->tries);
+		txn_run(j, j->phase, 0, j->count);
+		return;
+	}
+	if (!j->retries)
+		txn_report(j, j->outcome);
+	if (j->committed && j->error != STATUS_OK) /* T-KEEP-RECORD */
+		txn_job_end(j);
+	else
+		txn_delete_records(j);
+}
+
+static const struct txn_phase unlock_phase = { unlock_request, unlock_result, unlock_finish, true };
+
+void txn_unlock(struct txn_job *j)
+{
+	j->tries = 0;
+	txn_run(j, &unlock_phase, 0, j->count);
+}
+
+static void conclude(struct txn_job *j, enum status outcome, bool committed)
+{
+	j->outcome = outcome;
+	j->committed = committed;
+	if (!j->retries && j->txn->unlocking)
+		j->txn->unlocking(j->txn);
+	txn_unlock(j);
+}
+
+void txn_abort(struct txn_job *j, enum status cause)
+{
+	if (cause ==
+	    STATUS_CONFLICT) { /* a resolver has aborted the attempt, so ask for more time */
+		j->level = (uint8_t)min_u32(j->level + 1u, LOCK_LEVEL_MAX);
+		cause = STATUS_BUSY;
+	}
+	if (txn_is_unknown(cause))
+		cause = STATUS_NOT_SERVING;
+	j->retries = cause == STATUS_BUSY || cause == STATUS_NOT_SERVING ||
+		     (cause == STATUS_NO_SPACE && j->read_only);
+	j->delay_ns = 0;
+	conclude(j, cause, false);
+}
+
+/* ---- settling a commit whose outcome is unknown (T-SETTLE) ----------------------------------- */
+
+static bool settle_request(struct txn_job *j, uint32_t index, struct client_op *op)
+{
+	(void)index;
+	txn_op_record(j, LOCK_RECORD_MAIN, op);
+	txn_op_edit(j, EDIT_IF_PENDING, EDIT_RELEASE, op);
+	return true;
+}
+
+void txn_abort_result(struct txn_job *j, uint32_t index, const struct client_completion *done)
+{
+	j->committed = done->status == STATUS_CONFLICT && done->ts.version != 0;
+	txn_note(j, index, done);
+}
+
+static void settle_finish(struct txn_job *j)
+{
+	if (j->committed) {
+		conclude(j, STATUS_OK, true);
+	} else if (j->error == STATUS_OK) {
+		txn_abort(j, STATUS_NOT_SERVING);
+	} else if (j->error == STATUS_CONFLICT) { /* a resolver has aborted or completed it */
+		conclude(j, STATUS_UNKNOWN, false);
+	} else {
+		txn_delay(j, TXN_RETRY_NS);
+		if (txn_may_clean_up(j))
+			txn_run(j, j->phase, 0, 1);
+		else
+			txn_job_end(j); /* T-RELEASE: the commit may still be executed */
+	}
+}
+
+static const struct txn_phase settle_phase = { settle_request, txn_abort_result, settle_finish,
+					       true };
+
+/* ---- committing ------------------------------------------------------------------------------ */
+
+static bool record_request(struct txn_job *j, uint32_t index, struct client_op *op)
+{
+	txn_op_record(j, (enum lock_record)index, op);
+	txn_op_edit(j, index == LOCK_RECORD_MAIN ? EDIT_IF_PENDING : EDIT_IF_ABSENT, EDIT_RECORD,
+		    op);
+	txn_op_value(j->record[index].data, j->record[index].bytes, op);
+	for (uint32_t i = 0; i < j->count; i++)
+		op->expected.version =
+			max_u64(op->expected.version, txn_unlock_bytes(&j->items[i]));
+	return true;
+}
+
+static void commit_finish(struct txn_job *j)
+{
+	if (j->error == STATUS_OK)
+		conclude(j, STATUS_OK, true);
+	else if (txn_is_unknown(j->error))
+		txn_run(j, &settle_phase, 0, 1);
+	else
+		txn_abort(j, j->error);
+}
+
+static const struct txn_phase commit_phase = { record_request, txn_note, commit_finish, false };
+
+static void values_finish(struct txn_job *j)
+{
+	if (j->error == STATUS_OK)
+		txn_run(j, &commit_phase, LOCK_RECORD_MAIN, LOCK_RECORD_MAIN + 1);
+	else
+		txn_abort(j, j->error);
+}
+
+static const struct txn_phase values_phase = { record_request, txn_note, values_finish, false };
+
+/* Copies the caller's write, with the fields that do not apply cleared. */
+static enum status take_write(struct txn_item *item)
+{
+	const struct txn_key *k = item->user;
+	struct txn_write *w = &item->write;
+	bool is_known = (k->access & (TXN_STAT | TXN_READ)) != 0;
+
+	*w = k->write;
+	if (w->change == TXN_UNCHANGED)
+		*w = (struct txn_write) { 0 };
+	else if (!(k->access & TXN_WRITE))
+		return STATUS_BAD_REQUEST;
+	if (w->change != TXN_PUT)
+		w->value_bytes = 0;
+	if (w->change == TXN_DELETE || (w->timing == EDIT_KEEP && is_known && k->ttl_ms == 0))
+		w->timing = EDIT_CLEAR;
+	if (w->change == TXN_TOUCH && w->timing != EDIT_CLEAR && (k->access & TXN_READ) &&
+	    k->value_bytes <= VALUE_BYTES_MAX && k->key_bytes + k->value_bytes > EDIT_BYTES_MAX)
+		return STATUS_TOO_LARGE;
+	return STATUS_OK;
+}
+
+void txn_decide(struct txn_job *j)
+{
+	enum status status;
+	bool writes = false;
+
+	for (uint32_t i = 0; i < j->count; i++)
+		j->items[i].user->write = (struct txn_write) { 0 };
+	status = j->txn->decide(j->txn);
+	for (uint32_t i = 0; i < j->count && status == STATUS_OK; i++) {
+		status = take_write(&j->items[i]);
+		writes |= j->items[i].write.change != TXN_UNCHANGED;
+	}
+	if (status == STATUS_OK && writes)
+		status = txn_record_encode(j);
+	if (status != STATUS_OK || !writes)
+		conclude(j, status, false);
+	else if (j->split)
+		txn_run(j, &values_phase, LOCK_RECORD_VALUES, LOCK_RECORD_VALUES + 1);
+	else
+		txn_run(j, &commit_phase, LOCK_RECORD_MAIN, LOCK_RECORD_MAIN + 1);
+}

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The internals of the coordinator and the resolver. A job runs a transaction, resolves one, or
+ * opens a record in advance. It consists of phases, each of which sends a range of requests in
+ * parallel and waits for all results.
+ *
+ *   txn.c          schedules the requests of all jobs
+ *   txn_lock.c     opens the record and locks the keys
+ *   txn_read.c     reads the keys, under locks or as a snapshot
+ *   txn_commit.c   commits or aborts, unlocks the keys and deletes the record
+ *   txn_record.c   encodes the record
+ *   txn_resolve.c  finishes the transactions of other clients
+ */
+#ifndef CAIRN_DATAPLANE_CLIENT_TXN_PRIV_H
+#define CAIRN_DATAPLANE_CLIENT_TXN_PRIV_H
+
+#include <sys/queue.h>
+
+#include "dataplane/client/core/txn/txn.h"
+
+#define TXN_SPLIT_BYTES 32768u
+#define TXN_SPARES_MAX	256u
+#define TXN_RETRY_NS	10000000ull /* pause after a failure that is no conflict */
+
+enum item_lock { ITEM_FREE, ITEM_HELD, ITEM_UNSURE };
+
+struct txn_buffer {
+	uint8_t *data;
+	uint32_t bytes;
+};
+
+struct txn_item {
+	struct txn_key *user; /* NULL in a resolver */
+	const uint8_t *key;
+	uint16_t key_bytes;
+	uint8_t lock; /* enum item_lock */
+	bool is_read;
+	struct txn_buffer value;
+	struct absence absence;
+	struct txn_write write; /* its value is part of the job's records */
+};
+
+struct txn_job;
+
+struct txn_phase {
+	/* Fills in request `index` of the range, or returns false to skip it. */
+	bool (*request)(struct txn_job *j, uint32_t index, struct client_op *op);
+	void (*result)(struct txn_job *j, uint32_t index, const struct client_completion *done);
+	/* Called after the last result. It starts another phase or ends the job. */
+	void (*finish)(struct txn_job *j);
+	bool cleans_up; /* may run for a while after the deadline */
+};
+
+struct txn_job {
+	struct txn_client *client;
+	LIST_ENTRY(txn_job) all;
+	TAILQ_ENTRY(txn_job) runnable;
+	struct txn *txn; /* NULL once the result has been reported, and in other kinds of jobs */
+	uint64_t tag;
+	uint64_t started_ns, deadline_ns, grace_ns;
+	uint32_t identity; /* of the core when the job started */
+	uint8_t server;
+	struct txn_item *items; /* in key order */
+	uint32_t count;
+	uint64_t read_bytes; /* total size of the items' buffers */
+	bool read_only;
+	uint8_t level; /* for the next transaction ID */
+
+	/* The current phase. */
+	const struct txn_phase *phase;
+	uint32_t next, end, pending;
+	uint64_t delay_ns;
+	enum status error; /* its first failure */
+	bool conflict;	   /* a key was locked or has changed */
+
+	/* The current attempt. */
+	uint64_t id;	 /* 0 while reading a snapshot */
+	uint32_t locked; /* all items below this index are locked */
+	uint32_t window; /* number of locks to request at a time */
+	uint32_t tries;	 /* consecutive rounds without progress */
+	enum status outcome;
+	bool committed;
+	bool retries;		     /* another attempt follows the cleanup */
+	bool split;		     /* the values have their own record */
+	struct txn_buffer record[2]; /* by enum lock_record */
+
+	/* A resolver's keys to release once the transaction has ended. */
+	struct abandoned_lock *reported;
+	uint32_t reported_count;
+	uint32_t examined; /* how many of them were reported before the record was examined */
+};
+
+struct txn_slot {
+	struct txn_job *job;
+	uint32_t index; /* of the request, or of the next free slot */
+};
+
+struct txn_spare {
+	uint64_t id, opened_ns;
+};
+
+struct txn_client {
+	struct txn_client_config config;
+	uint64_t now_ns;
+	uint32_t identity;
+	LIST_HEAD(, txn_job) jobs;
+	TAILQ_HEAD(, txn_job) runnable; /* jobs with unsent requests */
+	uint64_t resolved;
+	uint64_t locked_ns;		 /* start of the latest attempt that took locks, or 0 */
+	uint32_t spare_head, spare_tail; /* free running */
+	struct txn_spare spares[TXN_SPARES_MAX];
+	uint8_t record_key[LOCK_RECORD_KEY_BYTES]; /* of the request being built */
+	uint32_t slot_free;			   /* config.ops_max if there is none */
+	struct txn_slot slots[];
+};
+
+/* txn.c. txn_job_create returns NULL without memory. The job needs txn_run or txn_job_end. */
+struct txn_job *txn_job_create(struct txn_client *c, uint8_t server, uint64_t timeout_ns);
+void txn_job_end(struct txn_job *j);
+
+/* Reports the result to the caller, unless that was done before. The keys are then invalid. */
+void txn_report(struct txn_job *j, enum status status);
+
+/* Starts a phase for the indexes from..to - 1, which must not be empty. */
+void txn_run(struct txn_job *j, const struct txn_phase *phase, uint32_t from, uint32_t to);
+
+/* Delays the next phase by a random time between ns / 2 and ns, or less with fast timers. */
+void txn_delay(struct txn_job *j, uint64_t ns);
+
+/* Delays the next phase after a conflict, for longer with each try. */
+void txn_back_off(struct txn_job *j);
+
+/* A `result` function that records the phase's first failure. */
+void txn_note(struct txn_job *j, uint32_t index, const struct client_completion *done);
+
+/* These fill in a request: its key, its kind and its value. */
+void txn_op_item(const struct txn_item *item, struct client_op *op);
+void txn_op_record(struct txn_job *j, enum lock_record record, struct client_op *op);
+void txn_op_edit(const struct txn_job *j, enum edit_guard guard, enum edit_change change,
+		 struct client_op *op);
+void txn_op_value(const uint8_t *value, uint32_t bytes, struct client_op *op);
+
+/* Replaces the buffer with an uninitialised one. Returns false, leaving it empty, without memory.
+ */
+bool txn_buffer_resize(struct txn_buffer *buffer, uint32_t bytes);
+
+/*
+ * Takes the value of a GET, or enlarges the buffer for another try after TOO_LARGE. Returns false
+ * without memory.
+ */
+bool txn_buffer_take(struct txn_buffer *buffer, const struct client_completion *done);
+
+static inline bool txn_is_late(const struct txn_job *j)
+{
+	return j->client->now_ns + j->delay_ns >= j->deadline_ns;
+}
+
+static inline bool txn_may_clean_up(const struct txn_job *j)
+{
+	return j->client->now_ns + j->delay_ns < j->deadline_ns + j->grace_ns;
+}
+
+static inline bool txn_is_unknown(enum status status)
+{
+	return status == STATUS_UNKNOWN || status == STATUS_EVICTED;
+}
+
+/* The steps of an attempt, in order. A snapshot omits txn_open. */
+void txn_attempt(struct txn_job *j);
+void txn_open(struct txn_job *j);
+void txn_read(struct txn_job *j);
+void txn_decide(struct txn_job *j);
+void txn_unlock(struct txn_job *j);
+void txn_delete_records(struct txn_job *j);
+
+/* Ends an attempt that cannot commit, and starts another one if the cause may be temporary. */
+void txn_abort(struct txn_job *j, enum status cause);
+
+/* The `result` function for a request to abort the record. It sets j->committed. */
+void txn_abort_result(struct txn_job *j, uint32_t index, const struct client_completion *done);
+
+/* The resolver's last step, once the transaction has no write left to apply. */
+void txn_release_reported(struct txn_job *j);
+
+/* Builds j->record from the items' writes, and points those at the copied values. */
+enum status txn_record_encode(struct txn_job *j);
+
+/* Returns whether a main record refers to a record of values. */
+bool txn_record_is_split(const struct txn_buffer *record);
+
+/* Builds the items from j->record. Returns OK, BUSY without memory, or BAD_REQUEST if invalid. */
+enum status txn_record_decode(struct txn_job *j);
+
+/* Returns the size of the key and value of the request that applies the item's write. */
+uint32_t txn_unlock_bytes(const struct txn_item *item);
+
+#endif

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Resolves abandoned locks. The resolver aborts the holder's record if it is still pending, and
+ * applies its writes if it is committed. It then releases the reported keys. Every step is
+ * conditional, so any number of resolvers may race with each other and with the coordinator.
+ */
+#include <stdlib.h>
+
+#include "dataplane/client/core/txn/txn_priv.h"
+
+#define JOBS_MAX 1024u
+
+/* ---- releasing the reported keys ------------------------------------------------------------- */
+
+/* The main record may have been absent only because its creation was still in flight. */
+static bool release_request(struct txn_job *j, uint32_t index, struct client_op *op)
+{
+	const struct abandoned_lock *lock = &j->reported[index];
+
+	op->key = lock->key;
+	op->key_bytes = lock->key_bytes;
+	txn_op_edit(j, EDIT_IF_HOLDER, EDIT_RELEASE, op);
+	return !lock_is_record(lock->key, lock->key_bytes) ||
+	       lock->key[LOCK_RECORD_KEY_BYTES - 1] != LOCK_RECORD_MAIN;
+}
+
+static void release_result(struct txn_job *j, uint32_t index, const struct client_completion *done)
+{
+	const struct abandoned_lock *lock = &j->reported[index];
+
+	j->client->resolved +=
+		done->status == STATUS_OK && !lock_is_record(lock->key, lock->key_bytes);
+}
+
+static void examine(struct txn_job *j);
+
+static void release_finish(struct txn_job *j)
+{
+	j->reported_count -= j->examined;
+	memmove(j->reported, j->reported + j->examined, j->reported_count * sizeof(*j->reported));
+	if (j->reported_count == 0 || j->committed)
+		txn_job_end(j);
+	else
+		examine(j);
+}
+
+static const struct txn_phase release_phase = { release_request, release_result, release_finish,
+						true };
+
+void txn_release_reported(struct txn_job *j)
+{
+	txn_run(j, &release_phase, 0, j->examined);
+}
+
+/* ---- reading a committed transaction's records ----------------------------------------------- */
+
+static bool fetch_request(struct txn_job *j, uint32_t index, struct client_op *op)
+{
+	txn_op_record(j, (enum lock_record)index, op);
+	op->type = WIRE_GET;
+	op->expected = (struct op_ts) { j->id, WIRE_READ_HELD };
+	op->body = j->record[index].data;
+	op->body_bytes = j->record[index].bytes;
+	return true;
+}
+
+static void fetch_result(struct txn_job *j, uint32_t index, const struct client_completion *done)
+{
+	j->conflict = done->status == STATUS_TOO_LARGE && done->number != 0;
+	if (done->status != STATUS_OK && !j->conflict)
+		txn_note(j, index, done);
+	else if (!txn_buffer_take(&j->record[index], done))
+		j->error = STATUS_BUSY;
+}
+
+static void apply(struct txn_job *j)
+{
+	enum status status = txn_record_decode(j);
+
+	if (status == STATUS_OK)
+		txn_unlock(j);
+	else if (status == STATUS_BAD_REQUEST) /* no coordinator wrote it, and it has no effect */
+		txn_delete_records(j);
+	else
+		txn_job_end(j);
+}
+
+static void fetch_finish(struct txn_job *j)
+{
+	if (j->error == STATUS_CONFLICT || j->error == STATUS_NOT_FOUND) {
+		txn_delete_records(j); /* either record is deleted only after all writes */
+	} else if (j->error != STATUS_OK) {
+		txn_job_end(j);
+	} else if (j->conflict) {
+		txn_run(j, j->phase, j->end - 1, j->end);
+	} else if (!j->split && txn_record_is_split(&j->record[LOCK_RECORD_MAIN])) {
+		j->split = true;
+		txn_run(j, j->phase, LOCK_RECORD_VALUES, LOCK_RECORD_VALUES + 1);
+	} else {
+		apply(j);
+	}
+}
+
+static const struct txn_phase fetch_phase = { fetch_request, fetch_result, fetch_finish, true };
+
+/* ---- aborting -------------------------------------------------------------------------------- */
+
+/* Nodes count only EDIT_RELEASE as an abort. A record without locks is merely unused. */
+static bool abort_request(struct txn_job *j, uint32_t index, struct client_op *op)
+{
+	bool unused = lock_is_record(j->reported->key, j->reported->key_bytes);
+
+	(void)index;
+	/* An absent record proves the end of a transaction only for locks that existed before. */
+	j->examined = j->reported_count;
+	txn_op_record(j, LOCK_RECORD_MAIN, op);
+	txn_op_edit(j, EDIT_IF_PENDING, unused ? EDIT_DELETE : EDIT_RELEASE, op);
+	return true;
+}
+
+static void abort_finish(struct txn_job *j)
+{
+	if (j->committed)
+		txn_run(j, &fetch_phase, LOCK_RECORD_MAIN, LOCK_RECORD_MAIN + 1);
+	else if (j->error == STATUS_OK || j->error == STATUS_CONFLICT) /* T-RELEASE */
+		txn_release_reported(j);
+	else
+		txn_job_end(j);
+}
+
+static const struct txn_phase abort_phase = { abort_request, txn_abort_result, abort_finish, true };
+
+static void examine(struct txn_job *j)
+{
+	txn_run(j, &abort_phase, 0, 1);
+}
+
+/* ---- reports --------------------------------------------------------------------------------- */
+
+static void add_report(struct txn_job *j, const struct abandoned_lock *lock)
+{
+	struct abandoned_lock *grown;
+
+	for (uint32_t i = 0; i < j->reported_count; i++)
+		if (j->reported[i].key_bytes == lock->key_bytes &&
+		    memcmp(j->reported[i].key, lock->key, lock->key_bytes) == 0)
+			return;
+	if (j->reported_count == TXN_KEYS_MAX)
+		return;
+	grown = realloc(j->reported, (j->reported_count + 1) * sizeof(*grown));
+	if (!grown)
+		return;
+	j->reported = grown;
+	j->reported[j->reported_count++] = *lock;
+}
+
+void txn_resolve(struct txn_client *c, const struct abandoned_lock *lock, uint8_t server,
+		 uint64_t now_ns)
+{
+	uint32_t jobs = 0;
+	struct txn_job *j;
+
+	c->now_ns = now_ns;
+	for (j = LIST_FIRST(&c->jobs); j; j = LIST_NEXT(j, all), jobs++) {
+		if (j->reported && j->id == lock->holder) {
+			add_report(j, lock);
+			return;
+		}
+	}
+	j = jobs < JOBS_MAX ? txn_job_create(c, server, 0) : NULL;
+	if (!j)
+		return;
+	j->id = lock->holder;
+	add_report(j, lock);
+	if (j->reported)
+		examine(j);
+	else
+		txn_job_end(j);
+}

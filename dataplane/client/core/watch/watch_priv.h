@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The internals of a watch. watch_lane.c learns which keys may have changed and marks them as
+ * stale, watch_keys.c reads stale keys and produces events, and watch.c schedules both.
+ */
+#ifndef CAIRN_DATAPLANE_CLIENT_WATCH_PRIV_H
+#define CAIRN_DATAPLANE_CLIENT_WATCH_PRIV_H
+
+#include <sys/queue.h>
+
+#include "dataplane/client/core/core_priv.h"
+#include "dataplane/client/core/watch/watch.h"
+
+#define WATCH_EVENTS_MAX 64u /* reads in flight plus events that have not been taken */
+
+struct watch_key {
+	struct watch_key *next; /* in its bucket */
+	STAILQ_ENTRY(watch_key) queue;
+	struct op_ts version; /* the last one delivered, or {0, 0} if the key is absent */
+	uint32_t hash;
+	uint32_t scan;	     /* the last scan of its lane that listed it */
+	uint32_t body_bytes; /* the buffer that its next read needs for a large value */
+	uint16_t bytes;
+	uint8_t lane;
+	uint8_t owed; /* reads that must succeed before the SYNCED event */
+	bool stale;   /* needs a new read; it is queued unless one is in flight */
+	bool reading;
+	bool failed; /* its last read did */
+	uint8_t name[];
+};
+
+/* A lane's progress towards a SYNCED event. Each state names the request that it needs next. */
+enum lane_sync { SYNC_BARRIER, SYNC_POLL, SYNC_DONE };
+
+/* The part of a watch that follows one shard, at one node at a time. */
+struct lane {
+	struct op_ts origin; /* the response to the last barrier: a cursor that starts a scan */
+	struct op_ts cursor; /* in the change feed; {0, 0} before the first poll at this node */
+	struct op_ts scan_cursor;
+	uint64_t barrier_ns; /* when the next barrier is due */
+	uint64_t served_ns;  /* since when the lane has been failing, if it is */
+	uint32_t scan;	     /* counts the scans */
+	uint32_t operation;  /* the poll in flight, for core_hurry, or NONE */
+	uint16_t shard;
+	uint8_t server;
+	uint8_t first; /* the server that the next barrier tries first */
+	uint8_t sync;  /* enum lane_sync */
+	bool polling;  /* a barrier or poll is in flight */
+	bool listing;  /* a request of a scan is in flight */
+	bool scanning;
+	bool scan_due;
+	bool failing;
+};
+
+struct queued_event {
+	STAILQ_ENTRY(queued_event) queue;
+	struct watch_event event;
+	uint8_t data[]; /* the key, the value and a NUL */
+};
+
+struct watch {
+	struct watch_client *client;
+	struct watch_config config;
+	LIST_ENTRY(watch) all;
+	TAILQ_ENTRY(watch) runnable;
+	bool is_runnable, closed;
+	bool stalled; /* NOT_SERVING is to be reported */
+	enum status error;
+	uint8_t node;
+	uint32_t cluster;	 /* client_core.clusters when the watch was opened */
+	uint32_t requests;	 /* in flight */
+	uint64_t read_failed_ns; /* since when reads have been failing, or 0 */
+
+	struct lane *lanes;
+	uint32_t lane_count; /* 0 until the number of shards is known */
+	struct lane probe;   /* learns that number */
+	uint32_t gaps;
+	uint32_t scan_credit; /* keys read since the last request of a scan */
+	uint32_t scan_turn;   /* the lane after the one that sent it */
+
+	uint32_t sync_number;
+	bool syncing;
+	bool counted; /* all lanes are in SYNC_DONE, and `owed` is valid */
+	bool synced;  /* `synced_event` follows after `synced_after` more events */
+	bool quiet, draining, pausing;
+	uint32_t owed, synced_after;
+	struct watch_event synced_event;
+
+	struct watch_key **buckets;
+	uint32_t bucket_count, key_count;
+	uint32_t stale_count, reads, event_count;
+	STAILQ_HEAD(, watch_key) stale;
+	STAILQ_HEAD(, queued_event) events;
+	struct queued_event *taken;
+	uint8_t key[];
+};
+
+/* A request in flight. */
+struct watch_request {
+	struct watch *watch; /* NULL if the slot is free */
+	void (*done)(struct watch_request *q, const struct client_completion *done);
+	struct lane *lane;
+	struct watch_key *key;
+	struct queued_event *event; /* receives a large value; freed unless `done` clears it */
+	uint32_t number;	    /* watch.sync_number, or lane.scan in a scan */
+	uint32_t next_free;
+	bool is_poll; /* uses the lane's poll slot instead of a read slot */
+};
+
+struct watch_client {
+	struct client_core *core;
+	uint64_t now_ns;
+	uint64_t seed;
+	uint32_t slots, lanes, reads; /* lanes and reads are each limited to `slots` */
+	uint32_t open_count;	      /* watches that are not closed */
+	uint32_t lane_owners;	      /* watches that have lanes, at most CAIRN_WATCHES_MAX */
+	uint32_t closing;	      /* closed watches with requests in flight */
+	uint32_t first_free;
+	LIST_HEAD(, watch) all;
+	TAILQ_HEAD(, watch) runnable;
+	struct watch_request requests[];
+};
+
+/* watch.c */
+
+static inline bool watch_may_read(const struct watch *w)
+{
+	return w->client->reads < w->client->slots && w->error == STATUS_OK;
+}
+
+/* Returns the time after which a request to an unresponsive node fails. */
+uint64_t watch_timeout_ns(const struct watch *w);
+
+/* Returns the operation's index in the core. */
+uint32_t watch_submit(const struct watch_request *q, struct client_op *op);
+
+/* Ends the watch and returns true if retrying cannot overcome this failure. */
+bool watch_check_fatal(struct watch *w, const struct client_completion *done);
+
+/* Reports NOT_SERVING and resets *since_ns if a failure has lasted for the handle's timeout. */
+void watch_check_stall(struct watch *w, uint64_t *since_ns);
+
+/* watch_lane.c */
+
+/* Submits the lane's next requests. */
+void lane_run(struct watch *w, struct lane *l);
+
+/* watch_keys.c */
+
+/* Marks a key as stale, unless `listed` is not NULL and is the version last delivered. */
+void watch_keys_note(struct watch *w, struct lane *l, struct cairn_bytes name,
+		     const struct op_ts *listed);
+
+/* Marks the lane's keys that its scan did not list as stale. */
+void watch_keys_note_unlisted(struct watch *w, const struct lane *l);
+
+/* Sets w->owed to the number of reads that the keys noted so far still need. */
+void watch_keys_count_owed(struct watch *w);
+
+/* Starts to read stale keys. */
+void watch_keys_read(struct watch *w);
+void watch_keys_free(struct watch *w);
+
+#endif

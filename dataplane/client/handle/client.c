@@ -1,0 +1,933 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* libcairn: the client core (core.h) behind one UDP socket (datagrams.c). */
+#include "dataplane/client/handle/client_priv.h"
+#include "dataplane/client/handle/direct.h"
+#include "replication/core/value_meta.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/random.h>
+#include <time.h>
+
+#define NS_PER_S	      1000000000ull
+#define NS_PER_MS	      1000000ull
+#define TIMEOUT_DEFAULT_NS    (5 * NS_PER_S)
+#define RETRANSMIT_DEFAULT_NS (NS_PER_S / 50)
+#define FAILOVER_RETRANSMITS  7u /* three requests: after 0, 1 and 3 times the first wait */
+#define OPERATIONS_DEFAULT    256u
+#define POOR_NS		      NS_PER_S	     /* who did not serve gets nothing more for so long */
+#define AWAY_NS		      (NS_PER_S / 4) /* longer than a busy machine holds a program up */
+#define OWN_BYTES	      4096u
+
+_Static_assert((int)CAIRN_OK == STATUS_OK, "same numbers");
+_Static_assert((int)CAIRN_NOT_FOUND == STATUS_NOT_FOUND, "same numbers");
+_Static_assert((int)CAIRN_CONFLICT == STATUS_CONFLICT, "same numbers");
+_Static_assert((int)CAIRN_BUSY == STATUS_BUSY, "same numbers");
+_Static_assert((int)CAIRN_NO_SPACE == STATUS_NO_SPACE, "same numbers");
+_Static_assert((int)CAIRN_NOT_SERVING == STATUS_NOT_SERVING, "same numbers");
+_Static_assert((int)CAIRN_TOO_LARGE == STATUS_TOO_LARGE, "same numbers");
+_Static_assert((int)CAIRN_DENIED == STATUS_DENIED, "same numbers");
+_Static_assert((int)CAIRN_UNKNOWN == STATUS_UNKNOWN, "same numbers");
+_Static_assert((int)CAIRN_NOT_A_NUMBER == STATUS_NOT_A_NUMBER, "same numbers");
+_Static_assert((int)CAIRN_OVERFLOW == STATUS_OVERFLOW, "same numbers");
+_Static_assert((int)CAIRN_BAD_REQUEST == STATUS_BAD_REQUEST, "same numbers");
+_Static_assert((int)CAIRN_EVICTED == STATUS_EVICTED, "same numbers");
+_Static_assert((int)CAIRN_OLD_RELEASE == STATUS_OLD_RELEASE, "same numbers");
+_Static_assert((int)CAIRN_DURABILITY_MEMORY == DURABILITY_MEMORY, "same numbers");
+_Static_assert((int)CAIRN_DURABILITY_QUORUM == DURABILITY_QUORUM, "same numbers");
+_Static_assert((int)CAIRN_DURABILITY_ALL == DURABILITY_ALL, "same numbers");
+_Static_assert(CAIRN_KEY_BYTES_MAX == KEY_BYTES_MAX, "same limit");
+_Static_assert(CAIRN_VALUE_BYTES_MAX == VALUE_BYTES_MAX, "same limit");
+_Static_assert(CAIRN_LARGE_BYTES_MAX == BODY_BYTES_MAX, "same limit");
+_Static_assert(CAIRN_COMPARE_BYTES_MAX == VALUE_BYTES_MAX - META_REFERENCE_BYTES,
+	       "beside a reference");
+_Static_assert(CAIRN_EDIT_BYTES_MAX == EDIT_BYTES_MAX, "same limit");
+_Static_assert(CAIRN_TIME_MAX / NS_PER_MS < DEADLINE_MS_MAX, "within that limit");
+_Static_assert((int)CAIRN_IF_VALUE == EDIT_IF_VALUE, "same numbers");
+_Static_assert((int)CAIRN_CHANGE_ADD == EDIT_ADD, "same numbers");
+_Static_assert((int)CAIRN_EXPIRY_FIRST == EDIT_FIRST, "same numbers");
+_Static_assert(CAIRN_SERVERS_MAX + NODES_MAX <= CLIENT_SERVERS_MAX, "those told of, too");
+_Static_assert(CAIRN_OPERATIONS_MAX < CLIENT_OPS_MAX, "transactions need the rest");
+_Static_assert(CAIRN_ANY_SERVER == CLIENT_NODE_UNKNOWN, "no node has this number");
+/* Programs bring these along, and older ones know fewer fields: sizes and offsets stay. */
+_Static_assert(offsetof(struct cairn_op, guard) == 96, "what only CAIRN_EDIT may read");
+_Static_assert(sizeof(struct cairn_options) == 56, "interface");
+_Static_assert(sizeof(struct cairn_result) == 904, "interface");
+_Static_assert(offsetof(struct cairn_result, value) == 52, "interface");
+_Static_assert(offsetof(struct cairn_result, node) == 900, "what was padding");
+
+/* With the time in which the machine sleeps: nodes go on meanwhile, and forget. */
+uint64_t client_clock_ns(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_BOOTTIME, &t);
+	return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+}
+
+int64_t client_clocks_differ(clockid_t first, clockid_t second)
+{
+	struct timespec a, b;
+
+	clock_gettime(first, &a);
+	clock_gettime(second, &b);
+	return (a.tv_sec - b.tv_sec) * (int64_t)NS_PER_S + a.tv_nsec - b.tv_nsec;
+}
+
+static uint64_t add_saturated(uint64_t a, uint64_t b)
+{
+	return a > UINT64_MAX - b ? UINT64_MAX : a + b;
+}
+
+/* ---- connect, close ---- */
+
+static int options_check(const struct cairn_options *o, struct cairn *c, char *error)
+{
+	int count;
+
+	if (!o->endpoints) {
+		snprintf(error, CAIRN_ERROR_BYTES, "endpoints: missing; expected host:port,...");
+		return -EINVAL;
+	}
+	count = endpoint_parse(o->endpoints, c->server, error);
+	if (count < 0)
+		return count;
+	c->server_count = (uint32_t)count;
+	snprintf(c->endpoints, sizeof(c->endpoints), "%s", o->endpoints);
+	for (uint32_t i = 0; i < c->server_count && strlen(o->endpoints) < ENDPOINTS_BYTES; i++)
+		c->named |= c->server[i].named;
+	if (o->preferred_server >= c->server_count || c->server[o->preferred_server].ip == 0) {
+		snprintf(error, CAIRN_ERROR_BYTES,
+			 "preferred_server %u: no endpoint for it; %u entries given",
+			 o->preferred_server, c->server_count);
+		return -EINVAL;
+	}
+	if (o->operations_max > CAIRN_OPERATIONS_MAX) {
+		snprintf(error, CAIRN_ERROR_BYTES, "operations_max %u: must be at most %u",
+			 o->operations_max, CAIRN_OPERATIONS_MAX);
+		return -EINVAL;
+	}
+	return 0;
+}
+
+/*
+ * may_find: whether other nodes than those of the list may be looked for. Behind a gateway their
+ * addresses lead nowhere, and an empty entry says that the list is whole.
+ */
+static bool may_find(const struct cairn *c, uint64_t failover_ns)
+{
+	for (uint32_t i = 0; i < c->server_count; i++) {
+		if (c->server[i].ip == 0 || c->server[i].gateway)
+			return false;
+	}
+	return failover_ns != 0;
+}
+
+static int memory_make(struct cairn *c, const struct client_core_config *config)
+{
+	struct client_core_config core = *config;
+	void *memory;
+
+	core.ops_max += CLIENT_POOLS * client_reserved_ops(config->ops_max);
+	memory = malloc(client_core_size(&core));
+	c->slots = calloc(config->ops_max, sizeof(*c->slots));
+	c->kept = calloc(config->ops_max, sizeof(*c->kept));
+	if (!memory || !c->slots || !c->kept) {
+		free(memory);
+		return -ENOMEM;
+	}
+	c->core = client_core_init(memory, &core);
+	c->slot_count = config->ops_max;
+	c->kept_tail = &c->kept_head;
+	for (uint32_t i = 0; i < config->ops_max; i++) {
+		c->slots[i].next = i + 1 < config->ops_max ? i + 1 : NONE;
+		c->kept[i].next = c->kept_free;
+		c->kept_free = &c->kept[i];
+	}
+	return 0;
+}
+
+/* own_begin: the kernel empties this page in the copy that fork() makes, however that is called. */
+static void own_begin(struct cairn *c)
+{
+	void *page =
+		mmap(NULL, OWN_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	c->pid = getpid();
+	if (page == MAP_FAILED)
+		return;
+	/* Emulators take any advice, and ignore it. */
+	if (madvise(page, OWN_BYTES, -1) == 0 || madvise(page, OWN_BYTES, MADV_WIPEONFORK) != 0) {
+		munmap(page, OWN_BYTES);
+		return;
+	}
+	c->own = page;
+	*c->own = 1;
+}
+
+void client_reset_identity(struct cairn *c, bool copied)
+{
+	uint64_t seed = client_clock_ns() ^ (uint64_t)getpid() << 40;
+
+	(void)!getrandom(&seed, sizeof(seed), 0);
+	if (copied) {
+		c->pid = getpid();
+		if (c->own)
+			*c->own = 1;
+		if (c->lookup)
+			lookup_end(c->lookup, NULL, true);
+		c->lookup = NULL;
+		datagrams_reopen(c);
+	}
+	c->now_ns = client_clock_ns();
+	c->unsent = true;
+	client_core_reset_identity(c->core, seed, copied, c->now_ns);
+}
+
+void cairn_close(struct cairn *c)
+{
+	if (!c)
+		return;
+	bool forked = client_has_forked(c);
+
+	txn_client_destroy(c->txns);
+	watch_client_destroy(c->watches);
+	datagrams_close(c);
+	credential_file_close(c);
+	if (c->lookup)
+		lookup_end(c->lookup, NULL, forked);
+	if (c->own)
+		munmap(c->own, OWN_BYTES);
+	for (uint32_t i = 0; i < c->slot_count; i++)
+		free(c->slots[i].copy);
+	if (c->rings)
+		rings_close(c->rings, forked);
+	free(c->rings);
+	free(c->core);
+	free(c->slots);
+	free(c->kept);
+	free(c);
+}
+
+static uint64_t failover_ns(const struct cairn_options *o, uint64_t retransmit_ns)
+{
+	if (o->failover_ns == CAIRN_NEVER)
+		return 0;
+	if (o->failover_ns == 0)
+		return FAILOVER_RETRANSMITS * retransmit_ns;
+	return min_u64(o->failover_ns, 3600 * NS_PER_S);
+}
+
+int cairn_connect(const struct cairn_options *options, struct cairn **ret)
+{
+	return direct_connect(options, NULL, ret);
+}
+
+int direct_connect(const struct cairn_options *options, const char *local_credential,
+		   struct cairn **ret)
+{
+	char ignored[CAIRN_ERROR_BYTES];
+	char *error = options->error ? options->error : ignored;
+	struct cairn *c = calloc(1, sizeof(*c));
+	struct client_core_config config = {
+		.cluster = options->cluster,
+		.retransmit_ns =
+			options->retransmit_ns ? options->retransmit_ns : RETRANSMIT_DEFAULT_NS,
+		.timeout_ns = options->timeout_ns ? options->timeout_ns : TIMEOUT_DEFAULT_NS,
+		.ops_max = options->operations_max ? options->operations_max : OPERATIONS_DEFAULT,
+	};
+	int status;
+
+	error[0] = '\0';
+	if (!c)
+		return -ENOMEM;
+	c->fd = -1;
+	c->timeout_ns = config.timeout_ns;
+	c->rings = calloc(1, sizeof(*c->rings));
+	status = c->rings ? rings_init(c->rings, error) : -ENOMEM;
+	if (!status)
+		status = gso_init(&c->gso, error);
+	if (!status)
+		status = options_check(options, c, error);
+	if (status)
+		goto fail;
+	config.retransmit_ns = min_u64(config.retransmit_ns, 3600 * NS_PER_S);
+	config.failover_ns = failover_ns(options, config.retransmit_ns);
+	c->short_timeouts = config.failover_ns != 0 && config.failover_ns < NS_PER_S / 10;
+	config.away_ns = AWAY_NS;
+	config.find_peers = may_find(c, config.failover_ns);
+	c->place_count = c->server_count + (config.find_peers ? NODES_MAX : 0);
+	config.server_count = c->place_count;
+	for (uint32_t i = 0; i < config.server_count; i++)
+		config.servers_unused |= (uint16_t)((c->server[i].ip == 0) << i);
+	c->current = options->preferred_server;
+	status = getrandom(&config.seed, sizeof(config.seed), 0) < 0 ? -errno : 0;
+	if (!status)
+		status = memory_make(c, &config);
+	if (!status)
+		status = datagrams_open(c);
+	if (!status)
+		status = credential_file_open(c, local_credential, error);
+	if (status) {
+		if (!error[0])
+			snprintf(error, CAIRN_ERROR_BYTES, "cannot create a handle: errno %d",
+				 -status);
+		goto fail;
+	}
+	own_begin(c);
+	c->now_ns = c->asked_ns = client_clock_ns();
+	server_list_poll(c);
+	*ret = c;
+	return 0;
+fail:
+	cairn_close(c);
+	return status;
+}
+
+/*
+ * go_on: what is due, and what is to be sent. Timers may have run out because the program was busy,
+ * or stopped, at any place: those count that had run out before the socket was found empty.
+ */
+static void go_on(struct cairn *c)
+{
+	uint64_t due_ns = c->now_ns;
+
+	if (client_core_deadline_ns(c->core) <= due_ns)
+		datagrams_receive(c, true);
+	server_list_poll(c);
+	client_core_tick(c->core, due_ns);
+	if (c->txns) {
+		client_check_fork(c);
+		txn_client_poll(c->txns, c->now_ns);
+	}
+	if (c->watches) {
+		client_check_fork(c);
+		watch_client_poll(c->watches, c->now_ns);
+	}
+	datagrams_send(c);
+	c->unsent = false;
+}
+
+/* ---- operations ---- */
+
+static uint32_t next_server(const struct cairn *c, uint32_t server)
+{
+	do {
+		server = (server + 1) % c->place_count;
+	} while ((c->used & 1u << server) == 0);
+	return server;
+}
+
+static const enum wire_type wire_types[] = {
+	[CAIRN_GET] = WIRE_GET,		 [CAIRN_PUT] = WIRE_PUT,   [CAIRN_DEL] = WIRE_DEL,
+	[CAIRN_CAS] = WIRE_CAS,		 [CAIRN_INCR] = WIRE_INCR, [CAIRN_CAS_VALUE] = WIRE_CASV,
+	[CAIRN_DEL_VERSION] = WIRE_DELV, [CAIRN_EDIT] = WIRE_EDIT, [CAIRN_TTL] = WIRE_GET,
+};
+
+static bool writes(const struct cairn_op *op)
+{
+	if (op->kind == CAIRN_EDIT)
+		return op->change == CAIRN_CHANGE_PUT || op->change == CAIRN_CHANGE_SPLICE;
+	return op->kind == CAIRN_PUT || op->kind == CAIRN_CAS || op->kind == CAIRN_CAS_VALUE;
+}
+
+/* compared: bytes of the old value that the request carries. */
+static size_t compared(const struct cairn_op *op)
+{
+	bool edit = op->kind == CAIRN_EDIT && op->guard == CAIRN_IF_VALUE;
+
+	return edit || op->kind == CAIRN_CAS_VALUE ? op->compare.bytes : 0;
+}
+
+/* is_large: its value does not fit the request. */
+static bool is_large(const struct cairn_op *op)
+{
+	return writes(op) && op->value.bytes > VALUE_BYTES_MAX;
+}
+
+static bool is_too_large(const struct cairn_op *op)
+{
+	size_t bytes = is_large(op) ? META_REFERENCE_BYTES : writes(op) ? op->value.bytes : 0;
+
+	if (op->key.bytes > KEY_BYTES_MAX || compared(op) > VALUE_BYTES_MAX - bytes ||
+	    (is_large(op) && op->value.bytes > BODY_BYTES_MAX))
+		return true;
+	return op->kind == CAIRN_EDIT && (op->key.bytes + compared(op) + bytes > EDIT_BYTES_MAX ||
+					  (is_large(op) && op->change != CAIRN_CHANGE_PUT));
+}
+
+static bool is_bad_edit(const struct cairn_op *op)
+{
+	/* A result says 0 for "no deadline": who writes that back does not mean "now". */
+	if (op->time_ns == 0 && (op->expiry == CAIRN_EXPIRY_IN || op->expiry == CAIRN_EXPIRY_FIRST))
+		return true;
+	return (unsigned)op->guard > CAIRN_IF_VALUE || (unsigned)op->change > CAIRN_CHANGE_ADD ||
+	       (unsigned)op->expiry > CAIRN_EXPIRY_FIRST ||
+	       (op->expiry >= CAIRN_EXPIRY_IN && op->time_ns > CAIRN_TIME_MAX);
+}
+
+static struct edit edit_of_op(const struct cairn_op *op)
+{
+	struct edit edit = { .guard = (uint8_t)op->guard,
+			     .change = (uint8_t)op->change,
+			     .timing = (uint8_t)op->expiry };
+
+	if (op->change == CAIRN_CHANGE_ADD)
+		edit.number = op->delta;
+	if (op->change == CAIRN_CHANGE_SPLICE)
+		edit.number = op->offset == CAIRN_AT_END ? EDIT_AT_END : (int64_t)op->offset;
+	if (op->expiry >= CAIRN_EXPIRY_IN)
+		edit.deadline.due_ms = (op->time_ns + NS_PER_MS - 1) / NS_PER_MS;
+	return edit;
+}
+
+/*
+ * least_used: the server with the fewest operations under way; among equals the next one in turn.
+ * Who answers many at once gets as many new ones, in one datagram. One that cannot serve answers
+ * fastest of all, and is left out for a while.
+ */
+static uint32_t least_used(struct cairn *c)
+{
+	uint32_t best = NONE, place = c->spread;
+	bool best_poor = true;
+
+	for (uint32_t i = 0; i < c->place_count; i++) {
+		bool poor;
+
+		place = place + 1 < c->place_count ? place + 1 : 0;
+		if ((c->used & 1u << place) == 0)
+			continue;
+		poor = c->now_ns < c->avoid_until_ns[place];
+		if (best != NONE && (poor != best_poor ? poor : c->begun[place] >= c->begun[best]))
+			continue;
+		best = place;
+		best_poor = poor;
+	}
+	c->spread = best;
+	return best;
+}
+
+/* place_of: where the operation begins; *ret_any: another server will do, too. NONE: no server. */
+static uint32_t place_of(struct cairn *c, const struct cairn_op *op, bool *ret_any)
+{
+	uint32_t place = op->server & 0xff;
+
+	*ret_any = true;
+	if (op->server == CAIRN_ANY_SERVER)
+		return c->current;
+	if (op->server == CAIRN_SPREAD)
+		return least_used(c);
+	*ret_any = op->server >> 8 != 0;
+	return op->server <= CAIRN_BEGIN_AT(0xffu) && place < c->server_count &&
+			       c->server[place].ip != 0
+		       ? place
+		       : NONE;
+}
+
+static enum cairn_status submit_check(const struct cairn *c, const struct cairn_op *op)
+{
+	bool version = op->kind == CAIRN_CAS || op->kind == CAIRN_DEL_VERSION ||
+		       (op->kind == CAIRN_EDIT && op->guard == CAIRN_IF_VERSION);
+
+	if (op->kind < CAIRN_GET || op->kind > CAIRN_TTL || op->key.bytes == 0 ||
+	    (op->kind == CAIRN_EDIT && is_bad_edit(op)))
+		return CAIRN_BAD_REQUEST;
+	if (version &&
+	    (op->expected.node > UINT8_MAX || op->expected.incarnation > INCARNATION_MAX))
+		return CAIRN_BAD_REQUEST;
+	if (is_too_large(op))
+		return CAIRN_TOO_LARGE;
+	return c->open == c->slot_count ? CAIRN_BUSY : CAIRN_OK;
+}
+
+/*
+ * look_at_clock: many operations begin in one tick of the kernel's clock, and the exact time costs
+ * as much as a good part of one. Who gives an operation a second or more, and a server ten ticks or
+ * more to answer, does not miss one.
+ */
+static void look_at_clock(struct cairn *c, uint64_t timeout_ns)
+{
+	struct timespec tick;
+	uint64_t tick_ns;
+
+	clock_gettime(CLOCK_MONOTONIC_COARSE, &tick);
+	tick_ns = (uint64_t)tick.tv_sec * NS_PER_S + (uint64_t)tick.tv_nsec;
+	if (timeout_ns < NS_PER_S || c->short_timeouts || c->tick_ns != tick_ns)
+		c->now_ns = client_clock_ns();
+	c->tick_ns = tick_ns;
+}
+
+uint32_t client_begin(struct cairn *c, struct client_op *op, uint64_t tag, enum cairn_kind kind)
+{
+	uint32_t slot = c->slot_free;
+	struct slot *s = &c->slots[slot];
+	uint8_t place = op->server;
+
+	client_check_fork(c);
+	op->tag = slot;
+	look_at_clock(c, op->timeout_ns ? op->timeout_ns : c->timeout_ns);
+	must(client_core_submit(c->core, op, c->now_ns) == STATUS_OK);
+	c->slot_free = s->next;
+	*s = (struct slot) { .tag = tag, .kind = (uint8_t)kind, .place = place };
+	c->begun[place]++;
+	c->open++;
+	c->unsent = true;
+	return slot;
+}
+
+/* submit: room: for the value that a GET reads; NULL: the result. */
+static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void *room,
+				size_t bytes)
+{
+	enum cairn_status status = submit_check(c, op);
+	bool large = is_large(op), any;
+	uint32_t place = place_of(c, op, &any), slot;
+	struct client_op out;
+	void *copy = NULL;
+
+	if (place == NONE)
+		return CAIRN_BAD_REQUEST;
+	if (status != CAIRN_OK)
+		return status;
+	if (large) {
+		copy = malloc(op->value.bytes);
+		if (!copy)
+			return CAIRN_BUSY;
+		memcpy(copy, op->value.data, op->value.bytes);
+	}
+	out = (struct client_op) {
+		.type = wire_types[op->kind],
+		.server = (uint8_t)place,
+		.any = any,
+		.key = op->key.data,
+		.key_bytes = (uint32_t)op->key.bytes,
+		.value = op->value.data,
+		.value_bytes = large || !writes(op) ? 0 : (uint32_t)op->value.bytes,
+		.body = large ? copy : room,
+		.body_bytes = (uint32_t)(large ? op->value.bytes : min_u64(bytes, BODY_BYTES_MAX)),
+		.compare = op->compare.data,
+		.compare_bytes = (uint32_t)compared(op),
+		.expected = { op->expected.number,
+			      writer_make((uint8_t)op->expected.node, op->expected.incarnation) },
+		.delta = op->delta,
+		.only_left = op->kind == CAIRN_TTL,
+		.timeout_ns = op->timeout_ns,
+	};
+	if (op->kind == CAIRN_EDIT)
+		out.edit = edit_of_op(op);
+	slot = client_begin(c, &out, op->tag, op->kind);
+	c->slots[slot].any = op->server == CAIRN_ANY_SERVER;
+	c->slots[slot].copy = copy;
+	c->slots[slot].room = room;
+	c->slots[slot].room_bytes = bytes;
+	return CAIRN_OK;
+}
+
+enum cairn_status cairn_submit(struct cairn *c, const struct cairn_op *op)
+{
+	return submit(c, op, NULL, 0);
+}
+
+enum cairn_status cairn_submit_read(struct cairn *c, const struct cairn_op *op, void *room,
+				    size_t bytes)
+{
+	return op->kind == CAIRN_GET && room ? submit(c, op, room, bytes) : CAIRN_BAD_REQUEST;
+}
+
+enum cairn_status direct_scan(struct cairn *c, const struct client_scan *s,
+			      const struct cairn_op *op)
+{
+	struct client_op out = { .timeout_ns = op->timeout_ns };
+	uint32_t place = place_of(c, op, &out.any);
+
+	if (place == NONE || (!out.any && (c->used & 1u << place) == 0))
+		return CAIRN_NOT_SERVING;
+	if (!client_has_slot(c))
+		return CAIRN_BUSY;
+	out.server = (uint8_t)place;
+	client_scan_ask(s, &out);
+	client_begin(c, &out, op->tag, CAIRN_GET);
+	return CAIRN_OK;
+}
+
+uint32_t direct_shard_count(const struct cairn *c)
+{
+	return client_core_shard_count(c->core);
+}
+
+void direct_send(struct cairn *c)
+{
+	c->now_ns = client_clock_ns();
+	go_on(c);
+}
+
+static void result_fill(const struct cairn *c, struct cairn_result *r, const struct slot *s,
+			const struct client_completion *done)
+{
+	r->tag = s->tag;
+	r->kind = (enum cairn_kind)s->kind;
+	r->status = (enum cairn_status)done->status;
+	r->durability = (enum cairn_durability)done->durability;
+	r->server = done->server < c->server_count ? done->server : c->discovered_by[done->server];
+	r->node = done->node;
+	r->version = (struct cairn_version) { done->ts.version, writer_node(done->ts.writer),
+					      writer_incarnation(done->ts.writer) };
+	r->number = done->number;
+	if (done->status == STATUS_OK && (s->kind == CAIRN_GET || s->kind == CAIRN_TTL))
+		r->number *= (int64_t)NS_PER_MS;
+	r->value_bytes = done->value_bytes;
+	if (!done->is_body)
+		memcpy(r->value, done->value, done->value_bytes);
+	else if (done->value_bytes <= VALUE_BYTES_MAX)
+		memcpy(r->value, s->room, done->value_bytes);
+	if (!s->room || done->is_body || done->status != STATUS_OK)
+		return;
+	if (done->value_bytes <= s->room_bytes) {
+		memcpy(s->room, done->value, done->value_bytes);
+		return;
+	}
+	r->status = CAIRN_TOO_LARGE;
+	r->number = done->value_bytes;
+	r->value_bytes = 0;
+}
+
+/* prefer: later operations begin at the server that answered, or behind one that did not. */
+static void prefer(struct cairn *c)
+{
+	enum status status = c->completion.status;
+
+	if (status != STATUS_NOT_SERVING && status != STATUS_UNKNOWN)
+		c->current = c->completion.server;
+	else if (c->completion.server == c->current)
+		c->current = next_server(c, c->current);
+}
+
+/* passed_on: why it did not end well where it began is that server's affair. */
+static bool passed_on(const struct slot *s, const struct client_completion *done)
+{
+	return done->server != s->place || done->status == STATUS_BUSY ||
+	       done->status == STATUS_NOT_SERVING || done->status == STATUS_UNKNOWN;
+}
+
+/* take: the next result of the core; *ret_slot says whose. false: none is there. */
+static bool take(struct cairn *c, struct cairn_result *result, uint32_t *ret_slot)
+{
+	struct slot *s;
+
+	if (!client_core_complete(c->core, &c->completion))
+		return false;
+	s = &c->slots[c->completion.tag];
+	if (s->any)
+		prefer(c);
+	c->begun[s->place]--;
+	if (passed_on(s, &c->completion))
+		c->avoid_until_ns[s->place] = c->now_ns + POOR_NS;
+	result_fill(c, result, s, &c->completion);
+	free(s->copy);
+	s->copy = NULL;
+	*ret_slot = (uint32_t)(s - c->slots);
+	s->next = c->slot_free;
+	c->slot_free = *ret_slot;
+	return true;
+}
+
+/* result_copy: without the bytes of the value that are not there. */
+static void result_copy(struct cairn_result *to, const struct cairn_result *from)
+{
+	memcpy(to, from,
+	       offsetof(struct cairn_result, value) +
+		       min_u32(from->value_bytes, CAIRN_VALUE_BYTES_MAX));
+	to->node = from->node;
+}
+
+static bool take_kept(struct cairn *c, struct cairn_result *result)
+{
+	struct kept *k = c->kept_head;
+
+	if (!k)
+		return false;
+	c->kept_head = k->next;
+	if (!c->kept_head)
+		c->kept_tail = &c->kept_head;
+	result_copy(result, &k->result);
+	k->next = c->kept_free;
+	c->kept_free = k;
+	return true;
+}
+
+void client_keep(struct cairn *c, const struct cairn_result *result)
+{
+	struct kept *k = c->kept_free;
+
+	must(k != NULL);
+	c->kept_free = k->next;
+	result_copy(&k->result, result);
+	k->next = NULL;
+	*c->kept_tail = k;
+	c->kept_tail = &k->next;
+}
+
+/* collect: results that are there, behind those that were kept. */
+static uint32_t collect(struct cairn *c, struct cairn_result *results, uint32_t max)
+{
+	uint32_t count = 0, slot;
+
+	while (count < max && take_kept(c, &results[count]))
+		count++;
+	while (count < max && take(c, &results[count], &slot))
+		count++;
+	return count;
+}
+
+uint32_t cairn_poll(struct cairn *c, struct cairn_result *results, uint32_t max)
+{
+	uint32_t count = collect(c, results, max);
+	/* Programs take one result after the other, and after waiting: the socket costs more. */
+	bool receive = (count < max || max == 0) && !c->waited;
+
+	c->waited = c->waited && count == max && max != 0;
+	if (receive)
+		datagrams_receive(c, false);
+	else if (c->unsent)
+		c->now_ns = client_clock_ns();
+	if (receive || c->unsent) {
+		go_on(c);
+		if (count < max)
+			count += collect(c, &results[count], max - count);
+	}
+	must(c->open >= count);
+	c->open -= count;
+	return count;
+}
+
+/* ---- waiting ---- */
+
+uint64_t cairn_sleep_ns(const struct cairn *c)
+{
+	uint64_t timer_ns;
+
+	if (c->unsent || c->kept_head || client_core_finished(c->core) || client_has_forked(c))
+		return 0;
+	timer_ns = client_core_deadline_ns(c->core);
+	if (c->rings->paused)
+		timer_ns = min_u64(timer_ns, c->rings->pause_end_ns);
+	if (timer_ns != UINT64_MAX)
+		timer_ns -= min_u64(client_clock_ns(), timer_ns);
+	return c->out.count ? min_u64(timer_ns, NS_PER_S / 1000) : timer_ns;
+}
+
+int cairn_wait(struct cairn *c, uint64_t timeout_ns)
+{
+	bool over = false;
+	uint64_t end_ns;
+	int status = 0;
+
+	if (c->open == 0)
+		return 0;
+	if (c->kept_head)
+		return 1;
+	c->now_ns = client_clock_ns();
+	end_ns = add_saturated(c->now_ns, timeout_ns);
+	go_on(c);
+	while (status == 0 && !over && !c->kept_head && !client_core_finished(c->core)) {
+		over = c->now_ns >= end_ns;
+		status = datagrams_wait(c, over ? 0 : end_ns - c->now_ns);
+		go_on(c);
+	}
+	c->waited = c->kept_head || client_core_finished(c->core);
+	return c->waited ? 1 : status;
+}
+
+/* place_among: of the operation that has just ended; count: it is none of these. */
+static uint32_t place_among(const uint32_t *slots, uint32_t count, uint32_t slot)
+{
+	uint32_t i = 0;
+
+	while (i < count && slots[i] != slot)
+		i++;
+	return i;
+}
+
+void client_collect(struct cairn *c, const uint32_t *slots, uint32_t count,
+		    struct cairn_result *results)
+{
+	struct cairn_result result;
+	uint32_t left = 0, slot;
+
+	for (uint32_t i = 0; i < count; i++)
+		left += slots[i] != NONE;
+	c->now_ns = client_clock_ns();
+	go_on(c);
+	while (left > 0) {
+		while (left > 0 && take(c, &result, &slot)) {
+			uint32_t i = place_among(slots, count, slot);
+
+			if (i == count) {
+				client_keep(c, &result);
+				continue;
+			}
+			result_copy(&results[i], &result);
+			c->open--;
+			left--;
+		}
+		if (left == 0)
+			return;
+		(void)datagrams_wait(c, UINT64_MAX);
+		go_on(c);
+	}
+}
+
+void client_rest(struct cairn *c, uint64_t ns)
+{
+	struct cairn_result result;
+	uint64_t end_ns;
+	uint32_t slot;
+
+	c->now_ns = client_clock_ns();
+	end_ns = c->now_ns + ns;
+	go_on(c);
+	while (c->now_ns < end_ns) {
+		while (take(c, &result, &slot))
+			client_keep(c, &result);
+		(void)datagrams_wait(c, end_ns - c->now_ns);
+		go_on(c);
+	}
+}
+
+void client_await_txn(struct cairn *c)
+{
+	struct cairn_result result;
+	uint32_t slot;
+
+	go_on(c);
+	while (c->awaited) {
+		while (take(c, &result, &slot))
+			client_keep(c, &result);
+		(void)datagrams_wait(c, UINT64_MAX);
+		go_on(c);
+	}
+}
+
+void client_await_watch(struct cairn *c, const struct watch *w, uint64_t timeout_ns)
+{
+	uint64_t end_ns;
+	bool over = false;
+
+	c->now_ns = client_clock_ns();
+	end_ns = add_saturated(c->now_ns, timeout_ns);
+	go_on(c);
+	while (!over && !watch_is_ready(w)) {
+		over = c->now_ns >= end_ns;
+		over |= datagrams_wait(c, over ? 0 : end_ns - c->now_ns) != 0;
+		go_on(c);
+	}
+}
+
+static enum cairn_status call(struct cairn *c, const struct cairn_op *op, void *room, size_t bytes,
+			      struct cairn_result *result)
+{
+	uint32_t mine = c->slot_free;
+	enum cairn_status status = submit(c, op, room, bytes);
+
+	if (status != CAIRN_OK) {
+		memset(result, 0, offsetof(struct cairn_result, value));
+		result->node = CAIRN_ANY_SERVER;
+		result->tag = op->tag;
+		result->kind = op->kind;
+		result->status = status;
+		return status;
+	}
+	client_collect(c, &mine, 1, result);
+	return result->status;
+}
+
+enum cairn_status cairn_call(struct cairn *c, const struct cairn_op *op,
+			     struct cairn_result *result)
+{
+	return call(c, op, NULL, 0, result);
+}
+
+enum cairn_status cairn_read(struct cairn *c, struct cairn_bytes key, void *room, size_t bytes,
+			     struct cairn_result *result)
+{
+	struct cairn_op op = { .kind = CAIRN_GET, .server = CAIRN_ANY_SERVER, .key = key };
+
+	return call(c, &op, room, bytes, result);
+}
+
+int cairn_fd(const struct cairn *c)
+{
+	rings_watch(c);
+	return c->fd;
+}
+
+uint32_t cairn_open(const struct cairn *c)
+{
+	return c->open;
+}
+
+void cairn_restores(struct cairn *c)
+{
+	client_core_restores(c->core);
+}
+
+int cairn_unrestored(const struct cairn *c)
+{
+	return client_core_unrestored(c->core);
+}
+
+uint64_t cairn_cluster(const struct cairn *c)
+{
+	return client_core_cluster(c->core);
+}
+
+uint64_t cairn_other_cluster(const struct cairn *c)
+{
+	return client_core_foreign_cluster(c->core);
+}
+
+uint64_t cairn_versions_above(const struct cairn *c)
+{
+	return c->versions_above;
+}
+
+/* ---- names ---- */
+
+const char *cairn_counter(const struct cairn *c, uint32_t index, uint64_t *ret_value)
+{
+	static const char *const names[] = {
+#define CLIENT_COUNTER_NAME(name) #name,
+		CLIENT_COUNTERS(CLIENT_COUNTER_NAME)
+#undef CLIENT_COUNTER_NAME
+	};
+	const struct client_counters *counters = client_core_counters(c->core);
+	const struct {
+		const char *name;
+		uint64_t value;
+	} own[] = {
+		{ "drop_oversized", c->oversized },
+		{ "drop_foreign_source", c->foreign_source },
+		{ "send_errors", c->send_errors },
+		{ "shm_datagrams_sent", c->rings->sent },
+		{ "shm_wakeups_sent", c->rings->wakeups },
+		{ "shm_links_lost", c->rings->links_lost },
+		{ "drop_unauthentic", counters->drop_unauthentic },
+	};
+
+	if (index < ARRAY_LEN(names)) {
+		*ret_value = ((const uint64_t *)counters)[index];
+		return names[index];
+	}
+	index -= (uint32_t)ARRAY_LEN(names);
+	if (index < WIRE_VERDICT_COUNT - 1) { /* WIRE_OK is no drop */
+		*ret_value = counters->drop_wire[index + 1];
+		return wire_verdict_name((enum wire_verdict)(index + 1));
+	}
+	index -= WIRE_VERDICT_COUNT - 1;
+	if (index >= ARRAY_LEN(own))
+		return NULL;
+	*ret_value = own[index].value;
+	return own[index].name;
+}

@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The internals of a libcairn handle, shared by the sources that perform I/O. */
+#ifndef CAIRN_DATAPLANE_CLIENT_CLIENT_PRIV_H
+#define CAIRN_DATAPLANE_CLIENT_CLIENT_PRIV_H
+
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <sys/types.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "dataplane/client/core/core.h"
+#include "dataplane/client/core/txn/txn.h"
+#include "dataplane/client/core/watch/watch.h"
+#include "dataplane/client/handle/endpoint.h"
+#include "dataplane/client/handle/gso.h"
+#include "dataplane/client/handle/lookup.h"
+#include "dataplane/client/handle/rings.h"
+#include "dataplane/client/include/cairn.h"
+
+#define BATCH	       32u   /* datagrams per system call */
+#define DATAGRAM_BYTES 1536u /* above the largest valid size, to detect truncation */
+#define NONE	       UINT32_MAX
+
+/* Per-operation state that the core does not need. The index is the operation's tag in the core. */
+struct slot {
+	uint64_t tag;
+	uint32_t next; /* free list */
+	uint8_t kind;
+	uint8_t place; /* index of the first server tried */
+	bool any;      /* CAIRN_ANY_SERVER: the outcome updates `current` */
+	void *copy;    /* private copy of a large value being written, or NULL */
+	void *room;    /* the caller's read buffer, or NULL to use the result */
+	size_t room_bytes;
+};
+
+/* A result taken from the core while waiting for another one. */
+struct kept {
+	struct kept *next;
+	struct cairn_result result;
+};
+
+struct batch {
+	struct mmsghdr header[BATCH];
+	struct iovec part[BATCH];
+	struct sockaddr_in address[BATCH];
+	uint8_t data[BATCH][DATAGRAM_BYTES];
+	uint32_t count; /* datagrams filled */
+	uint32_t done;	/* datagrams sent */
+};
+
+struct cairn {
+	struct client_core *core;
+	struct endpoint server[CLIENT_SERVERS_MAX];
+	uint32_t server_count; /* configured endpoints */
+	uint32_t place_count;  /* those plus the discovered nodes, which follow by node ID */
+	uint8_t discovered_by[CLIENT_SERVERS_MAX]; /* configured endpoint that led to each node */
+	uint16_t used;		 /* bitmap of servers eligible for CAIRN_ANY_SERVER */
+	uint16_t unwanted;	 /* bitmap of endpoints disabled by direct_places */
+	bool directly_reachable; /* a node is reachable at its advertised address */
+	bool named;		 /* some endpoints are host names */
+	struct lookup *lookup;	 /* name resolution in progress, or NULL */
+	uint64_t looked_up_ns;	 /* start of the last name resolution */
+	char endpoints[ENDPOINTS_BYTES];
+	uint64_t asked_ns;  /* time of the last discovery request */
+	uint64_t asked_for; /* requests sent by that time */
+	uint32_t current;   /* first server for CAIRN_ANY_SERVER */
+	uint32_t spread;    /* server last chosen by CAIRN_SPREAD */
+	/* Per server: operations started there, and until when CAIRN_SPREAD avoids it. */
+	uint32_t begun[CLIENT_SERVERS_MAX];
+	uint64_t avoid_until_ns[CLIENT_SERVERS_MAX];
+	int fd; /* -1 if the socket could not be opened */
+	uint64_t fd_device, fd_inode;
+	struct rings *rings;
+	enum gso_mode gso;
+	uint64_t udp_sent_ns; /* when a datagram last went to the socket */
+	uint32_t *own;	      /* reads 0 in a forked child; if NULL, compare `pid` instead */
+	pid_t pid;
+	uint64_t now_ns;  /* last clock reading */
+	uint64_t tick_ns; /* coarse clock when an operation last read the time */
+	uint64_t nap_ns;  /* use a blocking receive only if more time than this remains */
+	bool quiet;	  /* the last sleep ended without input */
+	bool waited;	  /* cairn_wait has just read the socket */
+	uint32_t open;
+	bool unsent; /* operations were submitted since the last send */
+	uint32_t slot_count;
+	uint32_t slot_free;
+	struct slot *slots;
+	struct kept *kept_free, *kept_head, **kept_tail;
+	struct kept *kept;
+	struct txn_client *txns;      /* NULL until the first transaction */
+	const struct txn *awaited;    /* the transaction of a blocking call, until it ends */
+	struct watch_client *watches; /* NULL until the first watch */
+	uint64_t timeout_ns;
+	bool short_timeouts;	 /* response timeouts are only a few kernel ticks long */
+	uint64_t mtu_checked_ns; /* time of the last MTU check */
+	int64_t asleep_ns;	 /* total time suspended since boot */
+	uint64_t versions_above;
+	uint64_t oversized, foreign_source, send_errors;
+	struct {
+		char *path;   /* NULL if the handle has no credential file */
+		void *memory; /* for client_secure_init; NULL while the handle is anonymous */
+		bool local;   /* the file is a node's local credential, and may be absent */
+		uint64_t stamp, checked_ns;
+	} credential;
+	struct client_completion completion; /* the most recent completion */
+	struct batch out, in;
+};
+
+uint64_t client_clock_ns(void);
+
+/* Returns first minus second. Preemption between the two reads can only lower the result. */
+int64_t client_clocks_differ(clockid_t first, clockid_t second);
+
+/*
+ * Gives the handle a new client identity (client_core_reset_identity), and a new socket if `copied`
+ * by fork(). client_check_fork does this if the process has forked, and must precede any submit,
+ * send or receive.
+ */
+void client_reset_identity(struct cairn *c, bool copied);
+
+static inline bool client_has_forked(const struct cairn *c)
+{
+	return c->own ? *c->own == 0 : c->pid != getpid();
+}
+
+static inline void client_check_fork(struct cairn *c)
+{
+	if (client_has_forked(c))
+		client_reset_identity(c, true);
+}
+
+/*
+ * Runs node discovery. While no node responds, it also resolves the names again and switches to a
+ * successor cluster that has taken over the data.
+ */
+void server_list_poll(struct cairn *c);
+
+/*
+ * credential_file_open loads `local_path` or, if that is NULL, the file that CAIRN_KEY names. It
+ * returns 0 or a negative errno, and may describe the failure in `error`. credential_file_poll
+ * adopts changed secrets, and keeps the old ones while the file is invalid.
+ */
+int credential_file_open(struct cairn *c, const char *local_path, char *error);
+void credential_file_poll(struct cairn *c);
+void credential_file_close(struct cairn *c);
+
+/* Opens c->fd. Returns 0 or a negative errno, in which case c->fd may still need closing. */
+int datagrams_open(struct cairn *c);
+
+/* Replaces the socket but keeps the descriptor number, which the application may be polling. */
+void datagrams_reopen(struct cairn *c);
+
+/* Closes the socket, unless the application has closed it and the number was reused. */
+void datagrams_close(struct cairn *c);
+
+/* Sends the core's output. Datagrams that do not fit in the socket buffer stay queued. */
+void datagrams_send(struct cairn *c);
+
+/* Passes one datagram from either transport to the core. */
+void datagrams_input(struct cairn *c, uint8_t server, uint8_t *payload, uint32_t bytes);
+
+/* Passes input to the core without blocking and sets c->now_ns. `all` drains the socket. */
+void datagrams_receive(struct cairn *c, bool all);
+
+/*
+ * Like datagrams_receive, but sleeps until input, the core's next timer, or c->now_ns + timeout_ns.
+ * Returns 0, or -EINTR if a signal handler ran.
+ */
+int datagrams_wait(struct cairn *c, uint64_t timeout_ns);
+
+/* Returns whether another operation can be started. */
+static inline bool client_has_slot(const struct cairn *c)
+{
+	return c->open < c->slot_count;
+}
+
+/*
+ * Starts an operation and returns its slot, which must be available. `tag` and `kind` are copied to
+ * the result.
+ */
+uint32_t client_begin(struct cairn *c, struct client_op *op, uint64_t tag, enum cairn_kind kind);
+
+/*
+ * Waits for the operations in `slots`, skipping NONE, and stores their results in the same order.
+ * Other results are kept for cairn_poll.
+ */
+void client_collect(struct cairn *c, const uint32_t *slots, uint32_t count,
+		    struct cairn_result *results);
+
+/* Returns the size of each pool of operations that the core has beyond operations_max. */
+static inline uint32_t client_reserved_ops(uint32_t operations_max)
+{
+	return min_u32(max_u32(operations_max, 128), CLIENT_POOL_OPS_MAX);
+}
+
+/* Queues the result of an open operation for cairn_poll. */
+void client_keep(struct cairn *c, const struct cairn_result *result);
+
+/* Waits until c->awaited has ended. Other results are kept for cairn_poll. */
+void client_await_txn(struct cairn *c);
+
+/* Waits until the watch is ready, the timeout passes or a signal handler runs. */
+void client_await_watch(struct cairn *c, const struct watch *w, uint64_t timeout_ns);
+
+/* Waits for `ns` while continuing to process operations in flight. */
+void client_rest(struct cairn *c, uint64_t ns);
+
+#endif

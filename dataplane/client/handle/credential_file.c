@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Loads a handle's credential file, and reloads it when it changes. */
+#include "dataplane/auth/secret_file.h"
+#include "dataplane/client/core/secure.h"
+#include "dataplane/client/handle/client_priv.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/random.h>
+
+#define CHECK_NS 100000000u
+
+/* Applications are spared the larger library. */
+static const struct cipher *cipher_of(const struct cairn *c)
+{
+	return c->credential.local ? crypto_fastest() : crypto_portable();
+}
+
+static int adopt(struct cairn *c, const struct credential *credential, char *error)
+{
+	const struct cipher *cipher = cipher_of(c);
+	uint8_t seed[CRYPTO_SECRET_BYTES];
+
+	if (c->credential.memory)
+		return client_secure_rotate(c->core, credential) ? 0 : -EINVAL;
+	if (!cipher) {
+		snprintf(error, CAIRN_ERROR_BYTES,
+			 "authentication needs " CRYPTO_LIBRARY "; install libnettle8");
+		return -ELIBACC;
+	}
+	if (c->credential.local && credential->principal != PRINCIPAL_LOCAL)
+		return -EINVAL;
+	if (getrandom(seed, sizeof(seed), 0) != sizeof(seed))
+		return -EIO;
+	c->credential.memory = malloc(client_secure_size(c->core, cipher));
+	if (!c->credential.memory)
+		return -ENOMEM;
+	client_secure_init(c->core, c->credential.memory, cipher, credential, seed);
+	return 0;
+}
+
+static void discard(struct cairn *c)
+{
+	if (!c->credential.memory)
+		return;
+	client_secure_end(c->core);
+	explicit_bzero(c->credential.memory, client_secure_size(c->core, cipher_of(c)));
+	free(c->credential.memory);
+	c->credential.memory = NULL;
+}
+
+static int load(struct cairn *c, char *error)
+{
+	uint64_t stamp = secret_file_stamp(c->credential.path);
+	struct credential credential;
+	int rc = secret_file_credential(c->credential.path, &credential, error, CAIRN_ERROR_BYTES);
+
+	if (rc == 0)
+		rc = adopt(c, &credential, error);
+	explicit_bzero(&credential, sizeof(credential));
+	/* A node removes its local credential when authentication is turned off. */
+	if (c->credential.local && rc == -ENOENT)
+		discard(c);
+	if (c->credential.local && (rc == -ENOENT || rc == -EACCES)) {
+		error[0] = 0;
+		rc = 0;
+	}
+	if (rc == 0)
+		c->credential.stamp = stamp;
+	return rc;
+}
+
+int credential_file_open(struct cairn *c, const char *local_path, char *error)
+{
+	const char *path = local_path ? local_path : secure_getenv("CAIRN_KEY");
+	char *directory;
+	int bytes;
+
+	if (!path || !path[0])
+		return 0;
+	/* The application may change its directory later. Symbolic links may change too. */
+	directory = path[0] == '/' ? NULL : getcwd(NULL, 0);
+	bytes = asprintf(&c->credential.path, "%s%s%s", directory ? directory : "",
+			 directory ? "/" : "", path);
+	free(directory);
+	if (bytes < 0) {
+		c->credential.path = NULL;
+		return -ENOMEM;
+	}
+	c->credential.local = local_path != NULL;
+	return load(c, error);
+}
+
+void credential_file_poll(struct cairn *c)
+{
+	char ignored[CAIRN_ERROR_BYTES];
+
+	if (!c->credential.path || c->now_ns - c->credential.checked_ns < CHECK_NS)
+		return;
+	c->credential.checked_ns = c->now_ns;
+	if (secret_file_stamp(c->credential.path) != c->credential.stamp)
+		(void)load(c, ignored);
+}
+
+void credential_file_close(struct cairn *c)
+{
+	discard(c);
+	free(c->credential.path);
+}

@@ -1,0 +1,322 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The handle's UDP socket. It is unconnected, because shards use different ports and event loops
+ * prefer a single descriptor. The source address identifies the server. A system call costs as much
+ * as several requests, so the usual cycle makes only two: one to send, and one to sleep and
+ * receive. Datagrams for a node on this machine may use shared memory instead (rings.h).
+ */
+#include "dataplane/auth/channel.h"
+#include "dataplane/client/handle/client_priv.h"
+#include "replication/core/wire.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define RECEIVE_ROUNDS_MAX  8u	 /* batches per cairn_poll */
+#define RECEIVE_ALL_MAX	    256u /* more batches than a socket buffer holds */
+#define SOCKET_BUFFER_BYTES (1 << 20)
+#define DATAGRAM_COST	    2304u /* socket buffer space that Linux charges for a full datagram */
+#define NS_PER_S	    1000000000ull
+#define NAP_FACTOR	    3u	       /* ticks; a one-tick timeout may take two */
+#define UDP_ACTIVE_NS	    100000000u /* after a send, poll the socket as well as the rings */
+#define SLEEP_MIN_NS	    1000000    /* no suspend and resume is shorter */
+
+_Static_assert(DATAGRAM_BYTES > FRAME_PAYLOAD_MAX, "larger ones are noticed");
+
+static void batch_init(struct batch *b)
+{
+	for (uint32_t i = 0; i < BATCH; i++) {
+		b->part[i].iov_base = b->data[i];
+		b->part[i].iov_len = DATAGRAM_BYTES;
+		b->header[i].msg_hdr = (struct msghdr) {
+			.msg_name = &b->address[i],
+			.msg_namelen = sizeof(b->address[i]),
+			.msg_iov = &b->part[i],
+			.msg_iovlen = 1,
+		};
+	}
+}
+
+/* Makes a blocking receive time out after one kernel tick. */
+static void nap_set(struct cairn *c)
+{
+	struct timespec tick = { 0 };
+	struct timeval nap;
+
+	c->nap_ns = UINT64_MAX;
+	if (clock_getres(CLOCK_MONOTONIC_COARSE, &tick) != 0 || tick.tv_sec != 0 ||
+	    tick.tv_nsec < 1000)
+		return;
+	nap = (struct timeval) { .tv_usec = tick.tv_nsec / 1000 };
+	if (setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &nap, sizeof(nap)) == 0)
+		c->nap_ns = NAP_FACTOR * (uint64_t)tick.tv_nsec;
+}
+
+int datagrams_open(struct cairn *c)
+{
+	int size = SOCKET_BUFFER_BYTES;
+	socklen_t length = sizeof(size);
+	struct stat st;
+	struct sockaddr_in any = { .sin_family = AF_INET };
+
+	batch_init(&c->out);
+	batch_init(&c->in);
+	c->fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (c->fd < 0 || fstat(c->fd, &st) != 0)
+		return -errno;
+	c->fd_device = st.st_dev;
+	c->fd_inode = st.st_ino;
+	/* Best effort: the kernel may grant smaller buffers. */
+	(void)setsockopt(c->fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
+	(void)setsockopt(c->fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof(size));
+	if (getsockopt(c->fd, SOL_SOCKET, SO_RCVBUF, &size, &length) == 0)
+		client_core_buffers(c->core,
+				    min_u32((uint32_t)size / DATAGRAM_COST, rings_capacity(c)));
+	nap_set(c);
+	return bind(c->fd, (const struct sockaddr *)&any, sizeof(any)) < 0 ? -errno : 0;
+}
+
+/* Checks that c->fd is still our socket. A daemon may have closed it and reused the number. */
+static bool owns_fd(const struct cairn *c)
+{
+	struct stat st;
+
+	return c->fd >= 0 && fstat(c->fd, &st) == 0 && st.st_dev == c->fd_device &&
+	       st.st_ino == c->fd_inode;
+}
+
+void datagrams_close(struct cairn *c)
+{
+	if (owns_fd(c))
+		close(c->fd);
+	c->fd = -1;
+}
+
+void datagrams_reopen(struct cairn *c)
+{
+	int number = owns_fd(c) ? c->fd : -1;
+
+	c->out.count = c->out.done = 0;
+	rings_close(c->rings, true);
+	(void)datagrams_open(c); /* on failure datagrams_send retries */
+	if (number < 0)
+		return;
+	if (c->fd < 0 || dup3(c->fd, number, O_CLOEXEC) < 0) {
+		close(number);
+		return;
+	}
+	close(c->fd);
+	c->fd = number;
+}
+
+/* ---- send ---- */
+
+/* Sends the batch. Datagrams that do not fit in the socket buffer stay queued. */
+static void flush(struct cairn *c)
+{
+	struct batch *b = &c->out;
+
+	while (b->done < b->count) {
+		int sent = gso_send(c->fd, b, &c->gso);
+
+		if (sent > 0) {
+			b->done += (uint32_t)sent;
+			continue;
+		}
+		if (errno == EAGAIN || errno == EINTR)
+			return;
+		b->done++; /* unreachable; treat it as packet loss */
+		c->send_errors++;
+	}
+	b->count = b->done = 0;
+}
+
+/* Fills the batch from the core. Returns false if the core has no more output. */
+static bool fill(struct cairn *c)
+{
+	struct batch *b = &c->out;
+
+	while (b->count < BATCH) {
+		uint8_t server;
+		uint16_t shard;
+		uint32_t i = b->count;
+		uint32_t bytes =
+			client_core_output(c->core, b->data[i], &server, &shard, c->now_ns);
+		const struct endpoint *e = &c->server[server];
+
+		if (bytes == 0)
+			return false;
+		if (rings_put(c, server, shard, b->data[i], bytes))
+			continue;
+		c->udp_sent_ns = c->now_ns;
+		b->part[i].iov_len = bytes;
+		b->address[i] = (struct sockaddr_in) {
+			.sin_family = AF_INET,
+			.sin_addr.s_addr = htonl(e->ip),
+			.sin_port = htons((uint16_t)(e->port + (e->gateway ? 0 : shard))),
+		};
+		b->count++;
+	}
+	return true;
+}
+
+void datagrams_send(struct cairn *c)
+{
+	bool more = true;
+
+	client_check_fork(c);
+	if (c->fd < 0 && datagrams_open(c) != 0)
+		return;
+	flush(c);
+	rings_maintain(c);
+	while (more && c->out.count == 0 && !c->rings->paused) {
+		more = fill(c);
+		rings_flush(c->rings);
+		flush(c);
+	}
+}
+
+/* ---- receive ---- */
+
+/*
+ * Returns the server that sends from this address, or NONE. If nodes on one host have overlapping
+ * port ranges, the highest matching base port wins.
+ */
+static uint32_t server_of(const struct cairn *c, const struct sockaddr_in *from)
+{
+	uint32_t ip = ntohl(from->sin_addr.s_addr);
+	uint32_t port = ntohs(from->sin_port);
+	uint32_t best = NONE;
+
+	for (uint32_t i = 0; i < c->place_count; i++) {
+		const struct endpoint *e = &c->server[i];
+		uint32_t ports = e->gateway ? 1 : SHARDS_MAX;
+
+		/* A discovered node may have moved, and another may now have its address. */
+		if (i >= c->server_count && (c->used & 1u << i) == 0)
+			continue;
+		if (e->ip != ip || port < e->port || port >= e->port + ports)
+			continue;
+		if (best == NONE || e->port > c->server[best].port)
+			best = i;
+	}
+	return best;
+}
+
+/*
+ * Detects a system suspend, during which the monotonic clock stops. The core must know the true age
+ * of its updates before it learns how far back a node remembers requests. Overestimating the
+ * suspend is harmless, but underestimating it is not.
+ */
+static void detect_suspend(struct cairn *c)
+{
+	if (-client_clocks_differ(CLOCK_MONOTONIC, CLOCK_BOOTTIME) - c->asleep_ns <= SLEEP_MIN_NS)
+		return;
+	c->asleep_ns = client_clocks_differ(CLOCK_BOOTTIME, CLOCK_MONOTONIC);
+	client_core_slept(c->core, c->now_ns);
+}
+
+void datagrams_input(struct cairn *c, uint8_t server, uint8_t *payload, uint32_t bytes)
+{
+	bool encrypted = c->credential.memory && bytes >= CHANNEL_FRAME_MIN &&
+			 (channel_trailer(payload, bytes).flags & CHANNEL_ENCRYPTED);
+
+	if (encrypted || payload[WIRE_HEADER_BYTES] == WIRE_OPENED)
+		detect_suspend(c);
+	client_core_input(c->core, server, payload, bytes, c->now_ns);
+}
+
+/* Receives one batch with these recvmmsg flags. Returns the number of datagrams or -EINTR. */
+static int receive(struct cairn *c, int flags)
+{
+	struct batch *b = &c->in;
+	int count = recvmmsg(c->fd, b->header, BATCH, flags, NULL);
+	int status = count < 0 && errno == EINTR ? -EINTR : 0;
+
+	c->now_ns = client_clock_ns();
+	for (int i = 0; i < count; i++) {
+		uint32_t server = server_of(c, &b->address[i]);
+
+		b->header[i].msg_hdr.msg_namelen = sizeof(b->address[i]);
+		if (b->header[i].msg_len == 0 && c->rings->sent != 0)
+			continue; /* a wakeup for the rings */
+		if (server == NONE)
+			c->foreign_source++;
+		else if (b->header[i].msg_len > FRAME_PAYLOAD_MAX)
+			c->oversized++;
+		else
+			datagrams_input(c, (uint8_t)server, b->data[i], b->header[i].msg_len);
+	}
+	return count > 0 ? count : status;
+}
+
+/* Keeps receiving while batches are full. `count` is the size of the first batch. */
+static void receive_rest(struct cairn *c, int count, uint32_t rounds)
+{
+	while (--rounds > 0 && count == (int)BATCH)
+		count = receive(c, MSG_DONTWAIT);
+}
+
+/* A datagram that arrives unexpectedly is read at the next sleep or before the next timer fires. */
+static bool expects_udp(const struct cairn *c)
+{
+	return c->rings->active == 0 || c->rings->watched ||
+	       c->now_ns - c->udp_sent_ns < UDP_ACTIVE_NS;
+}
+
+void datagrams_receive(struct cairn *c, bool all)
+{
+	client_check_fork(c);
+	if (all || expects_udp(c)) {
+		receive_rest(c, receive(c, MSG_DONTWAIT),
+			     all ? RECEIVE_ALL_MAX : RECEIVE_ROUNDS_MAX);
+		(void)rings_receive(c);
+	} else if (rings_receive(c) == 0) {
+		c->now_ns = client_clock_ns();
+	}
+}
+
+static int sleep_on_socket(struct cairn *c, uint64_t sleep_ns)
+{
+	struct pollfd p = { .fd = c->fd, .events = POLLIN };
+	struct timespec t = {
+		.tv_sec = (time_t)min_u64(sleep_ns / NS_PER_S, INT32_MAX),
+		.tv_nsec = (long)(sleep_ns % NS_PER_S),
+	};
+	int count;
+
+	/* After a blocking receive has timed out, use ppoll, whose timeout is precise. */
+	if (!c->quiet && sleep_ns > c->nap_ns && c->out.count == 0) {
+		count = receive(c, MSG_WAITFORONE);
+	} else {
+		if (c->out.count)
+			p.events |= POLLOUT;
+		if (sleep_ns > 0 && ppoll(&p, 1, &t, NULL) < 0 && errno == EINTR)
+			return -EINTR;
+		count = receive(c, MSG_DONTWAIT);
+	}
+	c->quiet = count <= 0;
+	receive_rest(c, count, RECEIVE_ROUNDS_MAX);
+	(void)rings_receive(c);
+	return count < 0 ? count : 0;
+}
+
+int datagrams_wait(struct cairn *c, uint64_t timeout_ns)
+{
+	uint64_t timer_ns = client_core_rest(c->core, c->now_ns), sleep_ns;
+
+	if (c->rings->paused)
+		timer_ns = min_u64(timer_ns, c->rings->pause_end_ns);
+	sleep_ns = min_u64(timeout_ns, timer_ns - min_u64(c->now_ns, timer_ns));
+	if (c->rings->active != 0 &&
+	    (sleep_ns == 0 || rings_spin(c, sleep_ns) || rings_arm(c->rings))) {
+		datagrams_receive(c, false);
+		return 0;
+	}
+	return sleep_on_socket(c, sleep_ns);
+}

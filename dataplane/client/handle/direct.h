@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Extensions to cairn.h for Cairn's own binaries. Not installed or exported by libcairn.so. */
+#ifndef CAIRN_DATAPLANE_CLIENT_DIRECT_H
+#define CAIRN_DATAPLANE_CLIENT_DIRECT_H
+
+#include "dataplane/client/core/client_scan.h"
+#include "dataplane/client/core/txn/txn.h"
+#include "dataplane/client/core/watch/watch.h"
+#include "dataplane/client/handle/endpoint.h"
+#include "dataplane/client/include/cairn.h"
+
+/*
+ * Like cairn_connect. Unless `local_credential` is NULL, the handle ignores CAIRN_KEY and uses that
+ * file from a node's runtime directory. It is anonymous while the file does not exist.
+ */
+int direct_connect(const struct cairn_options *options, const char *local_credential,
+		   struct cairn **ret);
+
+/*
+ * Replaces the address of each configured endpoint; ip 0 disables one. Updates in flight continue
+ * at the new address and still execute at most once. Returns false and changes nothing if all
+ * endpoints would be disabled.
+ */
+bool direct_places(struct cairn *c, const struct endpoint *place);
+
+/*
+ * Like cairn_submit, for a scan's next request. `op` supplies server, timeout_ns and tag. The
+ * scan's shard must be 0 or below direct_shard_count, which is 0 until a node has responded.
+ */
+enum cairn_status direct_scan(struct cairn *c, const struct client_scan *s,
+			      const struct cairn_op *op);
+uint32_t direct_shard_count(const struct cairn *c);
+
+/* Makes later transactions and watches start at this configured endpoint. */
+void direct_prefer(struct cairn *c, uint32_t server);
+
+/* Like cairn_submit_txn, for a transaction that computes its own writes. */
+enum cairn_status direct_txn(struct cairn *c, struct txn *t, uint64_t tag);
+
+/* Open and control a lock watch (watch.h). Each of its events is a struct watch_event. */
+enum cairn_status direct_watch_locks(struct cairn *c, struct cairn_watcher **ret);
+void direct_watch_add(struct cairn_watcher *watcher, struct cairn_bytes key);
+void direct_watch_drain(struct cairn_watcher *watcher, bool pause);
+
+/* Sends submitted operations without reading the socket. */
+void direct_send(struct cairn *c);
+
+#endif

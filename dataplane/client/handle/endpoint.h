@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * endpoint.h: the endpoint list of libcairn: text to IPv4 addresses. Grammar in cairn.h
+ * (struct cairn_options). Blocks in the resolver: for cairn_connect, and lookup.h.
+ */
+#ifndef CAIRN_DATAPLANE_CLIENT_ENDPOINT_H
+#define CAIRN_DATAPLANE_CLIENT_ENDPOINT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "dataplane/client/include/cairn.h"
+
+#define ENDPOINTS_BYTES (CAIRN_SERVERS_MAX * 300u) /* a longer list has needless blanks */
+
+struct endpoint {
+	uint32_t ip;   /* host byte order; 0: this node is not used */
+	uint16_t port; /* of shard 0, or of the gateway */
+	bool gateway;  /* every shard at the same port */
+	bool named;    /* by a name, which may get another address */
+};
+
+/*
+ * endpoint_parse: fills list[CAIRN_SERVERS_MAX], returns how many entries (1..). Or -EINVAL,
+ * -ENOENT, -EAGAIN with the reason, and what to write instead, in error (CAIRN_ERROR_BYTES).
+ */
+int endpoint_parse(const char *text, struct endpoint *list, char *error);
+
+/*
+ * endpoint_is_near: a node that one at `first` has told of may be at this address: no group of
+ * machines, and this machine, or those of a link, only if the first is there, too.
+ */
+bool endpoint_is_near(uint32_t first, uint32_t ip, uint16_t port);
+
+/* endpoint_carries: bytes of the largest datagram to there, as the kernel knows the way now. */
+uint32_t endpoint_carries(const struct endpoint *e);
+
+#endif

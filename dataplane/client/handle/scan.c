@@ -1,0 +1,300 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The scan API. One SCAN request is in flight at a time. Values and possibly deleted keys are then
+ * read concurrently for all keys in its response. Nothing is in flight between calls.
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "dataplane/client/core/client_scan.h"
+#include "dataplane/client/handle/client_priv.h"
+#include "replication/core/crc.h"
+
+#define RETRY_NS 20000000u
+/* Wait this long for the cursor's node, or a quarter of the handle's timeout if that is less. */
+#define LOST_NS	    2000000000u
+#define LOST_FACTOR 4u
+
+_Static_assert(sizeof(struct cairn_scan_options) == 64, "interface");
+_Static_assert(sizeof(struct cairn_sum) == 24, "interface");
+
+struct cairn_scan {
+	struct cairn *c;
+	struct client_scan scan; /* position after the current response */
+	bool values;
+	uint64_t cluster; /* cluster ID in the first response */
+	uint8_t server;	  /* server that issued the cursor */
+	bool lost;	  /* that server is unresponsive, so another may restart the shard */
+	/* The current response, with the shard and cursor of its request. */
+	uint16_t shard;
+	struct op_ts from;
+	uint32_t count, next; /* number of keys; next one to return */
+	struct scan_item item[SCAN_ITEMS_MAX];
+	bool read[SCAN_ITEMS_MAX]; /* result[i] is valid */
+	struct cairn_result result[SCAN_ITEMS_MAX];
+	uint8_t answer[SCAN_BYTES_MAX];
+	struct cairn_found found;
+	uint8_t *large; /* the current value, if too large for a result */
+	size_t large_bytes;
+};
+
+static int cursor_parse(const char *text, struct client_scan *ret_scan)
+{
+	struct cairn_version cursor;
+	char *version;
+	unsigned long shard = strtoul(text, &version, 10);
+
+	if (version == text || *text < '0' || *text > '9' || *version != '/' ||
+	    shard > SHARDS_MAX || cairn_version_parse(version + 1, &cursor) != 0)
+		return -EINVAL;
+	ret_scan->shard = (uint16_t)shard;
+	ret_scan->cursor = (struct op_ts) { cursor.number,
+					    writer_make((uint8_t)cursor.node, cursor.incarnation) };
+	return 0;
+}
+
+int cairn_scan_open(struct cairn *c, const struct cairn_scan_options *options,
+		    struct cairn_scan **ret)
+{
+	struct cairn_scan *s;
+
+	if (options->prefix.bytes > KEY_BYTES_MAX)
+		return -EINVAL;
+	s = calloc(1, sizeof(*s));
+	if (!s)
+		return -ENOMEM;
+	s->c = c;
+	s->values = options->values != 0;
+	s->scan.flags = options->checksums != 0 ? WIRE_SUMS : 0;
+	s->server = (uint8_t)c->current;
+	s->scan.prefix_bytes = (uint16_t)options->prefix.bytes;
+	if (options->prefix.bytes)
+		memcpy(s->scan.prefix, options->prefix.data, options->prefix.bytes);
+	if (options->place && cursor_parse(options->place, &s->scan) != 0) {
+		free(s);
+		return -EINVAL;
+	}
+	*ret = s;
+	return 0;
+}
+
+void cairn_scan_close(struct cairn_scan *scan)
+{
+	if (scan)
+		free(scan->large);
+	free(scan);
+}
+
+char *cairn_scan_place(const struct cairn_scan *s, char *text)
+{
+	char version[CAIRN_VERSION_BYTES];
+	uint16_t shard = s->scan.shard;
+	struct op_ts at = s->scan.cursor;
+
+	if (s->next < s->count) {
+		shard = s->shard;
+		at = s->from;
+		if (s->next > 0)
+			at.version = at.version >> 32 << 32 | s->item[s->next - 1].place;
+	}
+	snprintf(text, CAIRN_PLACE_BYTES, "%u/%s", shard,
+		 cairn_version_print((struct cairn_version) { at.version, writer_node(at.writer),
+							      writer_incarnation(at.writer) },
+				     version));
+	return text;
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+/* Processes the SCAN response in result[0]. */
+static void on_response(struct cairn_scan *s, uint32_t shard_count)
+{
+	const struct cairn_result *r = &s->result[0];
+	struct op_ts cursor = { r->version.number,
+				writer_make((uint8_t)r->version.node, r->version.incarnation) };
+	uint32_t offset = SCAN_HEAD_BYTES, bytes = r->value_bytes;
+
+	s->shard = s->scan.shard;
+	s->from = s->scan.cursor;
+	s->count = s->next = 0;
+	client_scan_answer(&s->scan, cursor, r->value, bytes, shard_count);
+	s->c->versions_above = s->scan.versions_above;
+	if (bytes < SCAN_HEAD_BYTES || bytes > SCAN_BYTES_MAX)
+		return;
+	memcpy(s->answer, r->value, bytes);
+	while (s->count < SCAN_ITEMS_MAX &&
+	       scan_item_read(s->answer, bytes, &offset, &s->item[s->count]))
+		s->read[s->count++] = false;
+}
+
+static enum cairn_status request_page(struct cairn_scan *s)
+{
+	bool any = s->lost || s->scan.cursor.writer == 0;
+	struct client_op op = {
+		.server = s->server,
+		.any = any,
+		.timeout_ns = any ? 0 : min_u64(s->c->timeout_ns / LOST_FACTOR, LOST_NS)
+	};
+	uint32_t shard_count = client_core_shard_count(s->c->core), slot;
+	/* Only shard 0 can be addressed until a response reveals the shard count. */
+	const struct client_scan first = { 0 };
+	bool learns = shard_count == 0 && s->scan.shard != 0;
+
+	if (shard_count != 0 && s->scan.shard >= shard_count) {
+		s->scan.ended = true;
+		return CAIRN_OK;
+	}
+	client_scan_ask(learns ? &first : &s->scan, &op);
+	slot = client_begin(s->c, &op, 0, CAIRN_GET);
+	client_collect(s->c, &slot, 1, s->result);
+	s->lost = s->result[0].status != CAIRN_OK;
+	if (s->lost && !any)
+		return CAIRN_OK;
+	if (!s->lost && !learns) {
+		s->server = s->c->completion.server;
+		on_response(s, client_core_shard_count(s->c->core));
+		s->cluster = client_core_cluster(s->c->core);
+	}
+	return s->result[0].status;
+}
+
+static bool needs_read(const struct cairn_scan *s, uint32_t i)
+{
+	return (s->values || s->item[i].unsure) && !s->read[i];
+}
+
+/* Reads the next key, and as many following keys as there are free operation slots. */
+static void read_ahead(struct cairn_scan *s)
+{
+	uint32_t slots[SCAN_ITEMS_MAX];
+
+	for (uint32_t i = 0; i < s->count; i++) {
+		struct client_op op = { .type = WIRE_GET,
+					.server = s->server,
+					.any = true,
+					.key = s->item[i].key,
+					.key_bytes = s->item[i].key_bytes };
+
+		slots[i] = NONE;
+		if (i < s->next || !needs_read(s, i) || !client_has_slot(s->c))
+			continue;
+		slots[i] = client_begin(s->c, &op, 0, CAIRN_GET);
+		s->read[i] = true;
+	}
+	client_collect(s->c, slots, s->count, s->result);
+}
+
+/* ---- keys ---- */
+
+/* Rereads the next key into a larger buffer if its read returned TOO_LARGE. */
+static void read_large(struct cairn_scan *s)
+{
+	const struct scan_item *item = &s->item[s->next];
+	struct cairn_result *r = &s->result[s->next];
+
+	while (r->status == CAIRN_TOO_LARGE && r->number > 0 && client_has_slot(s->c)) {
+		size_t bytes = (size_t)r->number;
+		uint8_t *large = bytes > s->large_bytes ? realloc(s->large, bytes) : s->large;
+
+		if (!large)
+			return;
+		s->large = large;
+		s->large_bytes = max_u64(s->large_bytes, bytes);
+		cairn_read(s->c, (struct cairn_bytes) { item->key, item->key_bytes }, large,
+			   s->large_bytes, r);
+	}
+}
+
+/* Puts the next key in s->found. Returns false if it was deleted or could not be read. */
+static bool yield_key(struct cairn_scan *s, enum cairn_status *ret_status)
+{
+	const struct scan_item *item = &s->item[s->next];
+	const struct cairn_result *r = &s->result[s->next];
+	bool read = s->read[s->next];
+	const uint8_t *value = r->value;
+
+	if (read)
+		read_large(s);
+	if (read && r->value_bytes > CAIRN_VALUE_BYTES_MAX)
+		value = s->large;
+	*ret_status = read && r->status != CAIRN_NOT_FOUND ? r->status : CAIRN_OK;
+	if (*ret_status != CAIRN_OK) {
+		s->read[s->next] = false; /* retry the read */
+		return false;
+	}
+	s->next++;
+	s->found = (struct cairn_found) {
+		.key = { item->key, item->key_bytes },
+		.value_bytes = item->value_bytes,
+		.checksum = item->crc,
+		.version = { item->ts.version, writer_node(item->ts.writer),
+			     writer_incarnation(item->ts.writer) },
+	};
+	if (!read)
+		return true;
+	s->found.value_bytes = r->value_bytes;
+	s->found.checksum = s->scan.flags ? crc32c(value, r->value_bytes) : 0;
+	s->found.version = r->version;
+	if (s->values)
+		s->found.value = (struct cairn_bytes) { value, r->value_bytes };
+	return r->status == CAIRN_OK;
+}
+
+enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found **ret_found)
+{
+	uint64_t start_ns = client_clock_ns();
+
+	for (;;) {
+		enum cairn_status status = CAIRN_OK;
+
+		if (s->next == s->count && s->scan.ended)
+			return CAIRN_NOT_FOUND;
+		/* The cluster has been replaced, which invalidates the cursor. */
+		if (s->cluster != 0 && s->cluster != client_core_cluster(s->c->core))
+			return CAIRN_CONFLICT;
+		if (s->next < s->count && !needs_read(s, s->next)) {
+			if (yield_key(s, &status)) {
+				*ret_found = &s->found;
+				return CAIRN_OK;
+			}
+		} else if (!client_has_slot(s->c)) {
+			return CAIRN_BUSY;
+		} else if (s->next < s->count) {
+			read_ahead(s);
+		} else {
+			status = request_page(s);
+		}
+		if (status == CAIRN_OK)
+			continue;
+		/* Keep retrying, since a failover is normally shorter than the timeout. */
+		if ((status != CAIRN_NOT_SERVING && status != CAIRN_BUSY) ||
+		    client_clock_ns() - start_ns >= s->c->timeout_ns)
+			return status;
+		client_rest(s->c, RETRY_NS);
+	}
+}
+
+enum cairn_status cairn_count(struct cairn *c, struct cairn_bytes prefix, struct cairn_sum *ret)
+{
+	const struct cairn_scan_options options = { .prefix = prefix };
+	const struct cairn_found *found;
+	struct cairn_scan *s;
+	enum cairn_status status;
+	int rc = cairn_scan_open(c, &options, &s);
+
+	if (rc)
+		return rc == -EINVAL ? CAIRN_TOO_LARGE : CAIRN_BUSY;
+	s->scan.flags = WIRE_COUNT;
+	/* Only keys that needed a GET are returned individually. */
+	while ((status = cairn_scan_next(s, &found)) == CAIRN_OK) {
+		s->scan.sum.keys++;
+		s->scan.sum.key_bytes += found->key.bytes;
+		s->scan.sum.value_bytes += found->value_bytes;
+	}
+	if (status == CAIRN_NOT_FOUND)
+		*ret = (struct cairn_sum) { s->scan.sum.keys, s->scan.sum.key_bytes,
+					    s->scan.sum.value_bytes };
+	cairn_scan_close(s);
+	return status == CAIRN_NOT_FOUND ? CAIRN_OK : status;
+}

@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The handle's server list and node discovery. Configured endpoints come first, followed by one
+ * slot per node ID for discovered nodes. Clients can outlive nodes, so discovery repeats
+ * periodically.
+ */
+#include "dataplane/client/handle/client_priv.h"
+#include "dataplane/client/handle/direct.h"
+
+#define NS_PER_S      1000000000ull
+#define CHECK_NS      NS_PER_S	     /* between MTU checks */
+#define DISCOVER_NS   (5 * NS_PER_S) /* between discoveries; 1 s for a busy client */
+#define BUSY_REQUESTS 64u	     /* requests that make a client busy */
+#define SILENT_NS     NS_PER_S	     /* after this much silence the cluster may have moved */
+#define RESOLVE_NS    (5 * NS_PER_S) /* between name resolutions */
+#define STALE_NS      (60 * NS_PER_S)
+
+/* Queries the kernel for the path MTU to each server, which can change. */
+static void refresh_mtu(struct cairn *c)
+{
+	c->mtu_checked_ns = c->now_ns;
+	for (uint32_t i = 0; i < c->place_count; i++)
+		if (c->server[i].ip != 0)
+			client_core_carries(c->core, (uint8_t)i, endpoint_carries(&c->server[i]));
+}
+
+static bool is_at(const struct endpoint *e, const struct client_peer *peer)
+{
+	return e->ip == peer->ip && e->port == peer->port;
+}
+
+/*
+ * Applies one discovered node. A new address means that it has moved, and none that it was removed.
+ */
+static void apply_peer(struct cairn *c, const struct client_peer *peer)
+{
+	uint8_t place = (uint8_t)(c->server_count + peer->node);
+	bool near = endpoint_is_near(c->server[peer->server].ip, peer->ip, peer->port);
+	bool listed = false;
+
+	if (!near && peer->ip != 0)
+		return;
+	for (uint8_t i = 0; i < c->server_count; i++) {
+		if (is_at(&c->server[i], peer)) {
+			client_core_use(c->core, i, peer->node);
+			listed = true;
+		} else if (client_core_is(c->core, i, peer->node)) {
+			client_core_leave(c->core, i);
+		}
+	}
+	if (listed || !near) {
+		client_core_leave(c->core, place);
+		return;
+	}
+	if (!is_at(&c->server[place], peer))
+		c->mtu_checked_ns = 0;
+	c->server[place] = (struct endpoint) { .ip = peer->ip, .port = peer->port };
+	c->discovered_by[place] =
+		peer->server < c->server_count ? peer->server : c->discovered_by[peer->server];
+	client_core_use(c->core, place, peer->node);
+}
+
+/*
+ * Applies discovery results. Advertised addresses are used only if some node was reached at its own
+ * advertised address. Otherwise a gateway or NAT is in between.
+ */
+static void apply_peers(struct cairn *c)
+{
+	struct client_peer peer;
+
+	while (client_core_peer(c->core, &peer)) {
+		if (!peer.self) {
+			apply_peer(c, &peer);
+		} else if (is_at(&c->server[peer.server], &peer)) {
+			c->directly_reachable = true;
+		} else if (!c->directly_reachable) {
+			client_core_peers_end(c->core);
+			return;
+		}
+	}
+}
+
+static void discover(struct cairn *c)
+{
+	uint64_t requests = client_core_counters(c->core)->requests_sent;
+	uint64_t since_ns = c->now_ns - c->asked_ns;
+
+	if (c->open == 0 || since_ns < CHECK_NS ||
+	    (since_ns < DISCOVER_NS && requests - c->asked_for < BUSY_REQUESTS))
+		return;
+	c->asked_ns = c->now_ns;
+	c->asked_for = requests;
+	client_core_ask_peers(c->core);
+}
+
+/* Re-enables the configured endpoints, since a node may have returned. */
+static void use_list(struct cairn *c)
+{
+	for (uint8_t i = 0; i < c->server_count; i++)
+		if (c->server[i].ip != 0 && ((c->used | c->unwanted) & 1u << i) == 0)
+			client_core_use(c->core, i, i);
+}
+
+/* Starts afresh like a new handle, with the configured endpoints and the cluster found there. */
+static void switch_cluster(struct cairn *c)
+{
+	client_reset_identity(c, false);
+	for (uint32_t i = c->server_count; i < c->place_count; i++)
+		client_core_leave(c->core, (uint8_t)i);
+}
+
+/* Applies the result of a name resolution. */
+static void apply_names(struct cairn *c)
+{
+	struct endpoint list[CAIRN_SERVERS_MAX];
+
+	lookup_end(c->lookup, list, false);
+	c->lookup = NULL;
+	if (c->now_ns - c->looked_up_ns > STALE_NS)
+		return; /* the handle was idle and the result is stale */
+	for (uint8_t i = 0; i < c->server_count; i++) {
+		if (list[i].ip == 0 || list[i].ip == c->server[i].ip)
+			continue;
+		c->server[i].ip = list[i].ip;
+		c->mtu_checked_ns = 0;
+		client_core_moved(c->core, i);
+	}
+}
+
+static void resolve_names(struct cairn *c)
+{
+	if (c->lookup || (c->looked_up_ns != 0 && c->now_ns - c->looked_up_ns < RESOLVE_NS))
+		return;
+	c->looked_up_ns = c->now_ns;
+	c->lookup = lookup_begin(c->endpoints);
+}
+
+void server_list_poll(struct cairn *c)
+{
+	uint32_t listed = (1u << c->server_count) - 1;
+	bool silent = client_core_silence_ns(c->core) >= SILENT_NS;
+
+	credential_file_poll(c);
+	apply_peers(c);
+	discover(c);
+	if (c->lookup && lookup_done(c->lookup))
+		apply_names(c);
+	if (silent)
+		use_list(c);
+	if (silent && c->named)
+		resolve_names(c);
+	if (silent && (client_core_successors(c->core) & listed) != 0)
+		switch_cluster(c);
+	if (c->mtu_checked_ns == 0 || c->now_ns - c->mtu_checked_ns > CHECK_NS)
+		refresh_mtu(c);
+	c->used = client_core_used(c->core);
+}
+
+bool direct_places(struct cairn *c, const struct endpoint *place)
+{
+	uint16_t wanted = 0;
+
+	for (uint8_t i = 0; i < c->server_count; i++) {
+		if (place[i].ip == 0)
+			continue;
+		wanted |= (uint16_t)(1u << i);
+		if (place[i].ip != c->server[i].ip || place[i].port != c->server[i].port) {
+			c->mtu_checked_ns = 0;
+			client_core_moved(c->core, i);
+		}
+		c->server[i] = place[i];
+		if ((c->used & 1u << i) == 0)
+			client_core_use(c->core, i, i);
+	}
+	if (wanted == 0)
+		return false;
+	for (uint8_t i = 0; i < c->server_count; i++)
+		if ((wanted & 1u << i) == 0)
+			client_core_leave(c->core, i);
+	c->unwanted = (uint16_t)~wanted;
+	c->used = client_core_used(c->core);
+	if ((c->used & 1u << c->current) == 0)
+		c->current = (uint32_t)__builtin_ctz(wanted);
+	return true;
+}

@@ -1,0 +1,477 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kv_restore.c: `cairnctl restore`. The whole chain is verified before the first write. A piped
+ * backup can only be verified as it is read.
+ *
+ * Clients may write during a restore. Each key is therefore written with a compare-and-set against
+ * its state at the start of the restore, so that a client's newer value is never overwritten.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/backup/existing_keys.h"
+#include "mgmt/backup/file/retention.h"
+#include "mgmt/backup/kv_backup.h"
+#include "mgmt/backup/restore_leftovers.h"
+#include "mgmt/backup/restore_stream.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/user.h"
+#include "mgmt/formats/kv_text.h"
+#include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_scan.h"
+#include "mgmt/kv/kv_signal.h"
+#include "mgmt/kv/kv_ttl.h"
+#include "mgmt/kv/redis_users.h"
+#include "replication/core/base.h"
+
+#define WINDOW	  256u
+#define NAMED_MAX 10u
+
+struct restore {
+	struct kv_pipe pipe;
+	struct backup_chain chain;
+	struct existing_keys existing; /* with --force */
+	struct redis_users users;      /* of the cluster before the restore */
+	struct backup_set streamed;    /* the versions restored from a pipe */
+	struct cairn_bytes cancelled;  /* the key of a DELETED record that is still to be applied */
+	struct restore_leftovers leftovers;
+	bool may_resume; /* the cluster had keys at the start */
+	uint64_t restored, bytes, newer, large, failed, shown_ns;
+	uint64_t gone;		 /* conflicts in which the key to overwrite had disappeared */
+	uint64_t expired, timed; /* keys skipped as expired, and keys restored with a TTL */
+	uint32_t in_flight, group_bytes; /* group_bytes: the largest value that may be in flight */
+	enum cairn_status worst;
+	int error; /* an error in reading the backup */
+	bool force, shows;
+	bool repeats; /* a key received a version no higher than the one in the backup */
+};
+
+static int fail_chain(const struct backup_chain *c, int rc)
+{
+	const char *fix =
+		"put the full backup and its incremental backups in one directory and specify the "
+		"newest; cairnutil inspect FILE shows a file's base";
+	char text[BACKUP_CHAIN_REASON_BYTES];
+
+	if (rc == -ENOTUNIQ)
+		fix = "specify only the backup to restore";
+	else if (rc == -ESPIPE)
+		fix = "merge the chain into one file with cairnutil join TO FILE";
+	backup_chain_reason(c, rc, text);
+	if (rc == -ENOLINK || rc == -ENOTUNIQ || rc == -ESPIPE)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", fix, "%s", text);
+	return output_fail(rc == -ENOENT ? CTL_EXIT_NOT_FOUND : CTL_EXIT_FAILED, "CAIRN-0433",
+			   "use a different backup; check it with cairnutil verify FILE", "%s",
+			   text);
+}
+
+/* ---- records --------------------------------------------------------------------------------- */
+
+/* Like backup_chain_next(), but skip expired keys. *ret_ttl_ms is the remaining TTL, or 0. */
+static int next_unexpired(struct restore *re, struct backup_record *r, uint64_t *ret_ttl_ms)
+{
+	/* The clock of a freshly booted machine may still read 1970. */
+	uint64_t now_ms = max_u64(kv_ttl_now_ms(), backup_chain_newest(&re->chain)->head.begun_ms);
+	int rc;
+
+	while ((rc = backup_chain_next(&re->chain, r)) == 1 && r->expires_ms != 0 &&
+	       r->expires_ms <= now_ms)
+		re->expired++;
+	*ret_ttl_ms = rc == 1 && r->expires_ms != 0 ? r->expires_ms - now_ms : 0;
+	return rc;
+}
+
+/*
+ * A node accepts a large value only while it has several times that much free space. For a full
+ * store to fit again, large values must go first, and smaller ones must not overtake them.
+ */
+static bool must_wait_for_larger(struct restore *re)
+{
+	uint32_t bytes = backup_chain_peek_large(&re->chain);
+
+	if (re->in_flight == 0)
+		re->group_bytes = bytes;
+	return bytes < re->group_bytes - re->group_bytes / 32;
+}
+
+static bool apply_cancel(struct restore *re)
+{
+	const struct backup_record r = { .kind = BACKUP_DELETED,
+					 .key = re->cancelled.data,
+					 .key_bytes = (uint16_t)re->cancelled.bytes };
+	bool had_ttl = false;
+	enum cairn_status status =
+		restore_stream_cancel(&re->streamed, &re->pipe, re->cancelled, &had_ttl);
+
+	re->cancelled.bytes = 0;
+	if (status == CAIRN_OK) {
+		re->timed -= had_ttl && re->timed != 0;
+		re->restored -= re->restored > re->timed;
+	} else if (status != CAIRN_NOT_FOUND) {
+		re->worst = status;
+		re->failed++;
+	}
+	re->error = restore_leftovers_note(&re->leftovers, &r, false);
+	return re->failed == 0 && re->error == 0;
+}
+
+static bool restore_next(void *user, struct kv_record *record)
+{
+	struct restore *re = user;
+	struct backup_record r;
+	uint64_t ttl_ms;
+	int rc;
+
+	if (must_wait_for_larger(re))
+		return kv_pipe_await(&re->pipe, -1);
+	do {
+		if (re->cancelled.bytes != 0 && re->in_flight != 0)
+			return kv_pipe_await(&re->pipe, -1);
+		if (re->cancelled.bytes != 0 && !apply_cancel(re))
+			return false;
+		rc = next_unexpired(re, &r, &ttl_ms);
+		if (rc == 1 && r.kind == BACKUP_DELETED)
+			re->cancelled = (struct cairn_bytes) { r.key, r.key_bytes };
+	} while (re->cancelled.bytes != 0);
+	if (rc == -EAGAIN)
+		return kv_pipe_await(&re->pipe, re->chain.reader.fd);
+	if (rc <= 0) {
+		re->error = rc != 0 ? rc : re->error;
+		return false;
+	}
+	if (!kv_record_set(record, r.version, (struct cairn_bytes) { r.key, r.key_bytes },
+			   (struct cairn_bytes) { r.value, r.value_bytes })) {
+		re->error = -ENOMEM;
+		return false;
+	}
+	re->in_flight++;
+	record->ttl_ns = min_u64(ttl_ms, CAIRN_TIME_MAX / 1000000) * 1000000;
+	if (re->force && !restore_stream_is_cancelled(&re->streamed,
+						      (struct cairn_bytes) { r.key, r.key_bytes }))
+		record->expected = existing_keys_version(
+			&re->existing, (struct cairn_bytes) { r.key, r.key_bytes });
+	return true;
+}
+
+/*
+ * A later record may correct this one. After a conflict, the key's value may stem from a client,
+ * from an earlier restore or from an earlier attempt of this write, so it can only be reported.
+ */
+static int note_piped(struct restore *re, const struct kv_record *r,
+		      const struct cairn_result *result)
+{
+	const struct backup_record record = { .kind = BACKUP_VALUE,
+					      .key = r->key,
+					      .key_bytes = (uint16_t)r->key_bytes,
+					      .value = kv_record_value(r, NULL).data,
+					      .value_bytes = r->value_bytes };
+	int rc = restore_leftovers_note(&re->leftovers, &record, result->status == CAIRN_CONFLICT);
+
+	if (!rc && result->status == CAIRN_OK)
+		rc = restore_stream_note(&re->streamed, r, result->version);
+	return rc;
+}
+
+static bool restore_done(void *user, const struct kv_record *r, const struct cairn_result *result)
+{
+	struct restore *re = user;
+
+	re->in_flight--;
+	if (re->chain.piped && note_piped(re, r, result) != 0) {
+		re->error = -ENOMEM;
+		return false;
+	}
+	if (redis_users_is_key((struct cairn_bytes) { r->key, r->key_bytes }) &&
+	    (result->status == CAIRN_CONFLICT ||
+	     (result->status == CAIRN_OK && r->expected.number != 0)))
+		redis_users_warn(&re->users, kv_record_value(r, NULL), result->status == CAIRN_OK);
+	if (result->status == CAIRN_CONFLICT) {
+		re->gone += r->expected.number != 0 && result->version.number == 0;
+		re->newer++;
+		return true;
+	}
+	if (result->status == CAIRN_TOO_LARGE) { /* continue, since other values may fit */
+		if (re->large++ < NAMED_MAX)
+			output_note("'%s': the value (%u bytes) is too large for this cluster",
+				    kv_text_show((struct cairn_bytes) { r->key, r->key_bytes }),
+				    r->value_bytes);
+		return true;
+	}
+	if (result->status != CAIRN_OK) {
+		re->worst = result->status;
+		re->failed++;
+		return false;
+	}
+	re->repeats |= result->version.number <= r->line; /* r->line holds the old version */
+	re->restored++;
+	re->timed += r->ttl_ns != 0;
+	re->bytes += r->key_bytes + r->value_bytes;
+	if (re->shows)
+		kv_backup_show(re->restored + re->newer + re->expired, re->chain.values, re->bytes,
+			       &re->shown_ns);
+	return true;
+}
+
+/* ---- cluster state --------------------------------------------------------------------------- */
+
+/* Record the current versions, so that --force does not overwrite later writes. */
+static int scan_existing(struct restore *re)
+{
+	const struct cairn_found *found;
+	struct cairn_scan *scan = NULL;
+	enum cairn_status status = CAIRN_NOT_FOUND;
+	int rc = existing_keys_init(&re->existing), code;
+
+	code = rc ? CTL_EXIT_OK : kv_scan_open(&re->pipe.target, NULL, &scan);
+	while (!rc && !code &&
+	       (status = kv_scan_next(scan, re->pipe.record_ns, &found)) == CAIRN_OK)
+		rc = existing_keys_add(&re->existing, found);
+	cairn_scan_close(scan);
+	if (rc)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc));
+	return code || status == CAIRN_NOT_FOUND ? code : kv_scan_fail(status);
+}
+
+static int check_cluster(struct restore *re, const struct ctl_call *call)
+{
+	struct cairn_sum sum;
+	enum cairn_status status = kv_scan_count(re->pipe.target.client, re->pipe.record_ns, &sum);
+
+	if (status != CAIRN_OK)
+		return kv_scan_fail(status);
+	if (sum.keys > 0)
+		redis_users_read(&re->users, re->pipe.target.client);
+	re->may_resume = sum.keys > 0;
+	re->force = sum.keys > 0 && args_option(call, "force");
+	if (re->force)
+		return scan_existing(re);
+	if (sum.keys == 0 || args_option(call, "missing"))
+		return CTL_EXIT_OK;
+	return output_fail(
+		CTL_EXIT_CONFLICT, "CAIRN-0434",
+		"use --missing to add only absent keys, or --force to overwrite existing keys",
+		"the cluster already has %" PRIu64 " keys%s", sum.keys,
+		re->users.bytes ? ", including its list of Redis users" : "");
+}
+
+/*
+ * Warn if this cluster may reissue versions that clients remember from the original one. This is
+ * called before and after the restore. The answer is known only afterwards for a pipe, whose
+ * trailer holds the highest version, and for a cluster with the same ID, which may or may not be
+ * the original.
+ */
+static void warn_of_versions(const struct restore *re, bool ended)
+{
+	const struct backup_link *newest = backup_chain_newest(&re->chain);
+	const struct backup_end *end = re->chain.piped ? &re->chain.reader.end : &newest->end;
+	bool same = newest->head.cluster == cairn_cluster(re->pipe.target.client);
+
+	if ((re->chain.piped || same) != ended || (same && !re->repeats) ||
+	    cairn_versions_above(re->pipe.target.client) >= end->version_max)
+		return;
+	output_note(
+		"warning: this cluster may reuse versions of the original cluster, so a version "
+		"that a client remembers may match a different value");
+	output_note(
+		"  fix: if clients store versions, restore into a cluster created with cairnctl "
+		"cluster init --for-backup %s",
+		newest->path);
+}
+
+/* Query the local daemon, and check that it belongs to the cluster that --endpoints refers to. */
+static int query_local_node(const struct restore *re, const struct ctl_call *call,
+			    json_t **ret_answer)
+{
+	const char *id;
+	int rc = ask_cluster(call, ret_answer);
+
+	if (rc)
+		return rc;
+	id = ask_text(json_object_get(*ret_answer, CTL_FIELD_CLUSTER), "id", "");
+	if (strtoull(id, NULL, 16) == cairn_cluster(re->pipe.target.client))
+		return CTL_EXIT_OK;
+	rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0603", NULL,
+			 "the local node belongs to another cluster, %s", id);
+	json_decref(*ret_answer);
+	return rc;
+}
+
+/* Detect a cluster that was recreated during the restore and lost the keys written before that. */
+static int check_key_count(const struct restore *re)
+{
+	struct cairn_sum sum;
+	enum cairn_status status = kv_scan_count(re->pipe.target.client, re->pipe.record_ns, &sum);
+
+	if (status != CAIRN_OK)
+		return kv_scan_fail(status);
+	if (sum.keys >= re->restored - re->timed)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0436", "run the restore again with --missing",
+			   "the cluster has lost keys during the restore; only %" PRIu64 " remain",
+			   sum.keys);
+}
+
+/* Admit clients to a cluster that was created with --for-backup. */
+static int open_cluster(const struct restore *re, const struct ctl_call *call)
+{
+	json_t *answer;
+	int rc;
+
+	if (!cairn_unrestored(re->pipe.target.client))
+		return CTL_EXIT_OK;
+	rc = check_key_count(re);
+	if (!rc)
+		rc = query_local_node(re, call, &answer);
+	if (!rc) {
+		rc = ask_command(call, answer, "verb=open");
+		json_decref(answer);
+	}
+	if (rc)
+		output_note(
+			"the cluster is still closed to clients; run cairnctl cluster open on one "
+			"of its nodes");
+	return rc;
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+static int verdict(const struct restore *re, const struct ctl_call *call)
+{
+	int rc;
+
+	if (re->shows)
+		fputs("\r                              \r", stderr);
+	output_note("%" PRIu64 " keys restored, %" PRIu64 " MiB", re->restored,
+		    (re->bytes + (1 << 19)) >> 20);
+	if (re->expired)
+		output_note("%" PRIu64 " keys have expired and were skipped", re->expired);
+	if (re->newer > re->gone)
+		output_note("%" PRIu64
+			    " keys have a newer or identical value and were not overwritten",
+			    re->newer - re->gone);
+	if (re->gone)
+		output_note("%" PRIu64
+			    " keys expired or were deleted during the restore; use --missing to "
+			    "add them",
+			    re->gone);
+	if (kv_signal_caught())
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425",
+				   re->force ? "run the restore again with --force, which also "
+					       "overwrites writes made since this attempt"
+					     : "run the restore again with --missing",
+				   "interrupted by a signal; not all keys were restored");
+	if (re->failed && re->worst == CAIRN_NO_SPACE)
+		return output_fail(
+			kv_exit(re->worst), "CAIRN-0436",
+			"use nodes with more capacity. With unchanged settings, restore a full "
+			"store from a local file into a cluster created with --for-backup",
+			"not all keys were restored: NO_SPACE");
+	if (re->failed)
+		return output_fail(
+			kv_exit(re->worst), "CAIRN-0436",
+			re->force ? "check cairnctl health, then run the restore again with "
+				    "--force, which also overwrites writes made since this attempt"
+				  : "check cairnctl health, then run the restore again with "
+				    "--missing",
+			"not all keys were restored: %s", cairn_status_name(re->worst));
+	if (re->error)
+		return fail_chain(&re->chain, re->error);
+	if (re->large)
+		return output_fail(
+			CTL_EXIT_FAILED, "CAIRN-0436",
+			"increase the nodes' log size or memory, then run the restore again with "
+			"--missing",
+			"%" PRIu64
+			" values are too large for this cluster; all others were restored",
+			re->large);
+	rc = restore_leftovers_check(&re->leftovers, &re->pipe, re->force ? &re->existing : NULL);
+	return rc ? rc : open_cluster(re, call);
+}
+
+static int open_files(struct restore *re, const struct ctl_call *call)
+{
+	struct backup_chain *c = &re->chain;
+	uint32_t known;
+	int rc, fd = user_open(call->argument[0], &known);
+
+	c->path = call->argument[0];
+	if (fd < 0)
+		return fail_chain(c, -errno);
+	rc = backup_chain_open(c, call->argument, call->argument_count, fd);
+	if (rc)
+		return fail_chain(c, rc);
+	if (backup_before_loss(c))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435",
+				   "specify the file to restore instead of the directory",
+				   "the newest backup, '%s', has far fewer keys than '%s' and may "
+				   "have been taken after the data was lost",
+				   backup_chain_newest(c)->path, backup_before_loss(c));
+	if (c->count > 1)
+		output_note("restoring '%s' and %u earlier backups in its chain",
+			    backup_chain_newest(c)->path, c->count - 1);
+	else if (c->directory)
+		output_note("restoring '%s'", backup_chain_newest(c)->path);
+	return CTL_EXIT_OK;
+}
+
+/* Inspect the cluster first, because clients may start writing while large files are verified. */
+static int run(struct restore *re, const struct ctl_call *call)
+{
+	int rc = open_files(re, call);
+
+	if (!rc)
+		rc = check_cluster(re, call);
+	re->chain.largest_first = !re->chain.piped;
+	if (!rc)
+		re->error = re->chain.piped ? backup_set_init(&re->streamed)
+					    : backup_chain_check(&re->chain);
+	if (!rc && !re->error && re->may_resume && !re->chain.piped && re->chain.count == 1)
+		re->error = restore_leftovers_load(&re->leftovers, backup_chain_newest(&re->chain));
+	if (re->error)
+		rc = fail_chain(&re->chain, re->error);
+	if (rc)
+		return rc;
+	warn_of_versions(re, false);
+	re->shows = user_is_terminal(STDERR_FILENO);
+	re->chain.reader.nonblocking = re->chain.piped;
+	kv_signal_catch();
+	rc = kv_pipe_run(&re->pipe);
+	kv_signal_release();
+	if (rc)
+		return rc;
+	warn_of_versions(re, true);
+	return verdict(re, call);
+}
+
+int kv_restore(const struct ctl_call *call)
+{
+	static struct restore re;
+	int rc;
+
+	re.pipe = (struct kv_pipe) { .kind = CAIRN_CAS,
+				     .window = WINDOW,
+				     .retry_unknown = true,
+				     .record_ns = KV_BACKUP_PATIENCE_NS,
+				     .user = &re,
+				     .next = restore_next,
+				     .done = restore_done };
+	rc = kv_pipe_options(&re.pipe, call);
+	if (!rc)
+		rc = kv_pipe_connect(&re.pipe, call);
+	if (rc)
+		return rc;
+	cairn_restores(re.pipe.target.client);
+	rc = run(&re, call);
+	backup_chain_close(&re.chain);
+	existing_keys_free(&re.existing);
+	restore_leftovers_free(&re.leftovers);
+	backup_set_free(&re.streamed);
+	cairn_close(re.pipe.target.client);
+	if (kv_signal_caught()) /* scripts expect termination by the signal */
+		raise(kv_signal_caught());
+	return rc;
+}

@@ -1,0 +1,354 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/import/redis/rdb_server.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <hiredis/hiredis.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/output.h"
+#include "mgmt/cli/user.h"
+#include "mgmt/formats/foreign_formats.h"
+#include "mgmt/kv/kv_signal.h"
+#include "replication/core/base.h"
+
+#define SOCKET_NAME    "redis.sock"
+#define DATA_NAME      "dump.rdb"
+#define EXIT_NOT_FOUND 127
+#define LOG_BYTES      16384u
+#define START_MS       60000u /* until the server listens; loading has no time limit */
+
+enum load { LOAD_MISSING, LOAD_TOO_OLD, LOAD_FAILED, LOAD_DONE };
+
+static const char *temporary_root(void)
+{
+	const char *root = getenv("TMPDIR");
+
+	return root && *root ? root : "/var/tmp";
+}
+
+static int fail_temporary(void)
+{
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0448",
+			   "set TMPDIR to a writable directory with enough free space",
+			   "cannot create temporary files in '%s': %s", temporary_root(),
+			   strerror(errno));
+}
+
+/* ---- the directory ---- */
+
+_Noreturn static void become_cleaner(const char *path, int directory, int lifeline)
+{
+	sigset_t all;
+	char byte;
+
+	sigfillset(&all);
+	sigprocmask(SIG_SETMASK, &all, NULL);
+	setsid();
+	dup2(lifeline, STDIN_FILENO);
+	dup2(directory, STDOUT_FILENO);
+	closefrom(STDERR_FILENO);
+	(void)!read(STDIN_FILENO, &byte, 1);
+	unlinkat(STDOUT_FILENO, SOCKET_NAME, 0);
+	unlinkat(STDOUT_FILENO, DATA_NAME, 0);
+	_exit(rmdir(path) != 0);
+}
+
+static int make_directory(struct rdb_server *s)
+{
+	char path[PATH_MAX];
+	int ends[2] = { -1, -1 }, rc = CTL_EXIT_OK;
+
+	snprintf(path, sizeof(path), "%s/cairn-import-XXXXXX", temporary_root());
+	if (!mkdtemp(path))
+		return fail_temporary();
+	s->directory = open(path, O_DIRECTORY | O_CLOEXEC);
+	s->cleaner = s->directory >= 0 && pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
+	if (s->cleaner == 0)
+		become_cleaner(path, s->directory, ends[0]);
+	if (s->cleaner < 0) {
+		rc = fail_temporary();
+		rmdir(path);
+	}
+	if (ends[0] >= 0)
+		close(ends[0]);
+	s->lifeline = ends[1];
+	return rc;
+}
+
+static bool write_all(int fd, const uint8_t *data, size_t bytes)
+{
+	for (size_t at = 0; at < bytes;) {
+		ssize_t n = write(fd, data + at, bytes - at);
+
+		if (n < 0)
+			return false;
+		at += (size_t)n;
+	}
+	return true;
+}
+
+static int spool(struct rdb_server *s, const struct kv_reader *input)
+{
+	static uint8_t data[KV_READER_BYTES];
+	ssize_t n = 0;
+
+	s->data = openat(s->directory, DATA_NAME, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (s->data < 0 || !write_all(s->data, input->buffer, input->bytes))
+		return fail_temporary();
+	while (!input->stopped && !kv_signal_caught() &&
+	       (n = read(input->fd, data, sizeof(data))) > 0)
+		if (!write_all(s->data, data, (size_t)n))
+			return fail_temporary();
+	if (kv_signal_caught())
+		return CTL_EXIT_FAILED;
+	if (n < 0 || input->stopped > 0)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0414",
+				   "check the input; nothing was imported",
+				   "'%s': reading failed: %s", s->name,
+				   strerror(user_errno(n < 0 ? errno : input->stopped)));
+	return CTL_EXIT_OK;
+}
+
+/*
+ * A regular file becomes the server's standard input. A link to its path would not do, because a
+ * server whose file has disappeared starts with no keys and no error.
+ */
+static int provide_data(struct rdb_server *s, const struct kv_reader *input)
+{
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", input->fd);
+	if (input->start == 0)
+		s->data = open(path, O_RDONLY | O_CLOEXEC);
+	if (s->data < 0)
+		return spool(s, input);
+	return symlinkat("/proc/self/fd/0", s->directory, DATA_NAME) == 0 ? CTL_EXIT_OK
+									  : fail_temporary();
+}
+
+/* The server ignores everything after the first file, so reject `cat *.rdb`. */
+static int check_single_file(const struct rdb_server *s)
+{
+	/* A file ends with 0xff and a checksum. The overlap covers those and the next signature. */
+	enum { TRAILER_BYTES = 9, OVERLAP_BYTES = 18 };
+	static uint8_t data[KV_READER_BYTES];
+	ssize_t n;
+
+	for (off_t at = 0; (n = pread(s->data, data, sizeof(data), at)) > OVERLAP_BYTES;
+	     at += n - OVERLAP_BYTES) {
+		if (kv_signal_caught())
+			return CTL_EXIT_FAILED;
+		for (ssize_t i = TRAILER_BYTES; i < n; i++)
+			if (data[i - TRAILER_BYTES] == 0xff &&
+			    foreign_is_rdb((struct cairn_bytes) { data + i, (size_t)(n - i) }))
+				return output_fail(CTL_EXIT_USAGE, "CAIRN-0448",
+						   "import the files one at a time",
+						   "'%s' contains several RDB files", s->name);
+	}
+	return CTL_EXIT_OK;
+}
+
+/* ---- the server ---- */
+
+/*
+ * Make the kernel kill this process group when the import exits and thereby closes the pipe.
+ * PR_SET_PDEATHSIG does not reach a server that a wrapper script has started as its child.
+ */
+static bool kill_group_on_close(int fd)
+{
+	return fcntl(fd, F_SETOWN, -getpid()) == 0 && fcntl(fd, F_SETSIG, SIGKILL) == 0 &&
+	       fcntl(fd, F_SETFL, O_ASYNC) == 0 && fcntl(fd, F_SETFD, 0) == 0;
+}
+
+_Noreturn static void become_server(const struct rdb_server *s, const char *program,
+				    const char *directory, pid_t parent)
+{
+	const struct rlimit no_core = { 0 };
+
+	setsid();
+	setrlimit(RLIMIT_CORE, &no_core);
+	if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent ||
+	    !kill_group_on_close(s->kill_pipe[0]) || dup2(s->data, STDIN_FILENO) < 0 ||
+	    dup2(s->log, STDOUT_FILENO) < 0 || dup2(s->log, STDERR_FILENO) < 0 ||
+	    fcntl(s->lifeline, F_SETFD, 0) != 0 || fcntl(s->directory, F_SETFD, 0) != 0)
+		_exit(1);
+	/* The server exits if the user's locale is not installed. */
+	setenv("LC_ALL", "C", 1);
+	execlp(program, program, "--port", "0", "--dir", directory, "--unixsocket", SOCKET_NAME,
+	       "--dbfilename", DATA_NAME, "--save", "", "--appendonly", "no", "--databases", "4096",
+	       "--maxclients", "16", "--loglevel", "warning", (char *)NULL);
+	_exit(EXIT_NOT_FOUND);
+}
+
+static bool has_loaded(const char *socket)
+{
+	const struct timeval timeout = { .tv_sec = 1 };
+	redisContext *c = redisConnectUnixWithTimeout(socket, timeout);
+	redisReply *r = NULL;
+
+	if (c && !c->err && redisSetTimeout(c, timeout) == REDIS_OK)
+		r = redisCommand(c, "DBSIZE");
+	bool loaded = r && r->type == REDIS_REPLY_INTEGER;
+
+	freeReplyObject(r);
+	redisFree(c);
+	return loaded;
+}
+
+/* Print the server's warnings, except its banner and its advice on kernel settings. */
+static enum load explain_exit(const struct rdb_server *s, const char *program, int status)
+{
+	char log[LOG_BYTES] = "";
+
+	if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_NOT_FOUND)
+		return LOAD_MISSING;
+	(void)!pread(s->log, log, sizeof(log) - 1, 0);
+	char *banner_end = strstr(log, "Server initialized");
+	char *rest = banner_end ? strchr(banner_end, '\n') : log;
+	bool too_old = strstr(log, "handle RDB format version") || strstr(log, "Wrong signature");
+
+	for (const char *line; (line = strsep(&rest, "\n"));) {
+		const char *message = strstr(line, " # ");
+
+		if (*line && *line != '[' && !strstr(line, "WARNING"))
+			output_note("%s: %s", program, message ? message + 3 : line);
+	}
+	if (WIFSIGNALED(status))
+		output_note("%s: %s", program, strsignal(WTERMSIG(status)));
+	return too_old ? LOAD_TOO_OLD : LOAD_FAILED;
+}
+
+static enum load load(struct rdb_server *s, const char *program, struct redis_url *url)
+{
+	uint64_t start_ms = clock_now_ms();
+	pid_t parent = getpid();
+	char directory[32];
+	int status;
+
+	/* This path fits in a socket address however long TMPDIR is. */
+	snprintf(directory, sizeof(directory), "/proc/self/fd/%d", s->directory);
+	snprintf(url->address, sizeof(url->address), "%s/" SOCKET_NAME, directory);
+	unlinkat(s->directory, SOCKET_NAME, 0);
+	if (s->log >= 0)
+		close(s->log);
+	s->log = memfd_create("redis-log", MFD_CLOEXEC);
+	s->server = s->log >= 0 ? fork() : -1;
+	if (s->server == 0)
+		become_server(s, program, directory, parent);
+	if (s->server < 0)
+		output_note("%s: %s", program, strerror(errno));
+	while (s->server > 0 && !kv_signal_caught()) {
+		if (waitpid(s->server, &status, WNOHANG) == s->server) {
+			s->server = 0;
+			return explain_exit(s, program, status);
+		}
+		if (has_loaded(url->address))
+			return LOAD_DONE;
+		if (clock_now_ms() - start_ms > START_MS && access(url->address, F_OK) != 0)
+			kill(s->server, SIGKILL);
+		clock_pause(start_ms);
+	}
+	return LOAD_FAILED;
+}
+
+static int start_server(struct rdb_server *s, const char *signature, struct redis_url *url)
+{
+	const char *chosen = getenv("CAIRN_REDIS_SERVER");
+	const char *const programs[] = { "redis-server", "valkey-server" };
+	bool valkey = signature[0] == 'V', automatic = !chosen || !*chosen;
+
+	output_note("loading '%s' into a temporary server", s->name);
+	signal(SIGCHLD, SIG_DFL);
+	enum load result = load(s, automatic ? programs[valkey] : chosen, url);
+
+	if (automatic && (result == LOAD_MISSING || result == LOAD_TOO_OLD)) {
+		enum load second = load(s, programs[!valkey], url);
+
+		result = second == LOAD_MISSING ? result : second;
+	}
+	if (result == LOAD_DONE)
+		return CTL_EXIT_OK;
+	if (kv_signal_caught())
+		return CTL_EXIT_FAILED;
+	if (result == LOAD_MISSING)
+		return output_fail(
+			CTL_EXIT_FAILED, "CAIRN-0448",
+			"install Redis or Valkey, or set CAIRN_REDIS_SERVER to the server's path",
+			"cannot run %s, which is needed to read '%s'",
+			automatic ? "redis-server or valkey-server" : chosen, s->name);
+	if (result == LOAD_TOO_OLD)
+		return output_fail(
+			CTL_EXIT_FAILED, "CAIRN-0448",
+			"set CAIRN_REDIS_SERVER to the server that wrote the file, or import from "
+			"the running server",
+			"the installed server is too old for '%s', which has the format %.9s",
+			s->name, signature);
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0448",
+			   "see the messages above; the file may be truncated or corrupt, or need "
+			   "a module or more memory",
+			   "the server could not load '%s'; nothing was imported", s->name);
+}
+
+int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_reader *input,
+		     struct redis_url *url)
+{
+	struct cairn_bytes start = { input->buffer, input->bytes };
+
+	*s = (struct rdb_server) { .name = name,
+				   .directory = -1,
+				   .data = -1,
+				   .log = -1,
+				   .lifeline = -1,
+				   .kill_pipe = { -1, -1 } };
+	snprintf(url->shown, sizeof(url->shown), "'%s'", name);
+	if (!foreign_is_rdb(start))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0448",
+				   "omit --format to identify the file", "'%s' is not an RDB file",
+				   name);
+	if (foreign_is_aof_base(start))
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0448",
+			"start a server on the append-only files, and import from that server",
+			"'%s' is the start of an append-only file; later writes would be lost",
+			name);
+	int rc = make_directory(s);
+
+	if (!rc && pipe2(s->kill_pipe, O_CLOEXEC) != 0)
+		rc = fail_temporary();
+	if (!rc)
+		rc = provide_data(s, input);
+	if (!rc)
+		rc = check_single_file(s);
+	return rc ? rc : start_server(s, start.data, url);
+}
+
+static void reap(pid_t pid)
+{
+	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+		;
+}
+
+void rdb_server_stop(struct rdb_server *s)
+{
+	const int fds[] = { s->directory, s->data,	   s->log,
+			    s->lifeline,  s->kill_pipe[0], s->kill_pipe[1] };
+
+	if (s->server > 0) {
+		kill(s->server, SIGKILL);
+		kill(-s->server, SIGKILL); /* the program may be a wrapper script */
+	}
+	reap(s->server);
+	for (size_t i = 0; i < ARRAY_LEN(fds); i++)
+		if (fds[i] >= 0)
+			close(fds[i]);
+	reap(s->cleaner);
+}

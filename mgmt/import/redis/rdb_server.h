@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * rdb_server.h: serves an RDB file from a temporary redis-server or valkey-server, or from the
+ * program in CAIRN_REDIS_SERVER. The server listens only on a Unix socket in a private directory
+ * and never saves. Both disappear even if this process is killed.
+ */
+#ifndef CAIRN_MGMT_KV_RDB_SERVER_H
+#define CAIRN_MGMT_KV_RDB_SERVER_H
+
+#include "mgmt/formats/kv_reader.h"
+#include "mgmt/import/redis/redis_url.h"
+
+struct rdb_server {
+	const char *name; /* of the input, for messages */
+	pid_t server, cleaner;
+	int directory, data, log;
+	int lifeline;	  /* the cleaner removes the directory when all copies of this are closed */
+	int kill_pipe[2]; /* closing the write end kills the server's process group */
+};
+
+/*
+ * Load the input, of which the reader has buffered the start, and set the address in *url. Returns
+ * an exit code. Prints any error, unless a signal was caught. Always call rdb_server_stop() later.
+ */
+int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_reader *input,
+		     struct redis_url *url);
+void rdb_server_stop(struct rdb_server *s);
+
+#endif

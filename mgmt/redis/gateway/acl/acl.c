@@ -1,0 +1,500 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/acl/acl.h"
+
+#include <openssl/rand.h>
+
+#include "mgmt/redis/gateway/admin/sentinel.h"
+#include "mgmt/redis/gateway/gateway.h"
+
+#define USERS_KEY	LAYOUT_OWN "users"
+#define DEFAULT_USER	"user default on nopass ~* &* +@all"
+#define OPERATOR	"user operator on ~* &* +@all"
+#define LINES_BYTES_MAX (256u << 10)
+#define RULES_MAX	4096u
+#define REFUSALS_MAX	10u /* consecutive wrong passwords before a connection is closed */
+
+/* ---- the cached ACL ---- */
+
+static struct user *find(const struct acl *a, struct text name)
+{
+	uint64_t hash;
+	struct table_entry *e = table_find(&a->users, name, &hash);
+
+	return e ? CONTAINER(e, struct user, entry) : NULL;
+}
+
+static void clear_users(struct acl *a)
+{
+	for (struct table_entry *e = table_next(&a->users, NULL), *next; e; e = next) {
+		next = table_next(&a->users, e);
+		table_remove(&a->users, e);
+		user_free(CONTAINER(e, struct user, entry));
+	}
+}
+
+static void load_user(struct acl *a, struct text line)
+{
+	struct user *u = user_read(line);
+
+	if (u && table_find(&a->users, u->entry.name, &u->entry.hash))
+		user_free(u);
+	else if (u)
+		table_add(&a->users, &u->entry);
+}
+
+/* Return true if the connection may act as this user without a password. */
+static bool is_open(const struct connection *c, const struct user *u)
+{
+	return u && u->is_on && u->needs_no_password && c->origin != CONNECTION_REMOTE;
+}
+
+void acl_log_out(struct connection *c)
+{
+	struct acl *a = &c->gateway->acl;
+	struct user *u = find(a, text_of("default"));
+
+	buffer_free(&c->login);
+	c->user = c->origin == CONNECTION_OPERATOR ? a->root : is_open(c, u) ? u : NULL;
+}
+
+static bool accepts_password(const struct connection *c, const struct user *u, const uint8_t *hash)
+{
+	return (u && u->is_on && user_has_password(u, hash)) || is_open(c, u);
+}
+
+/* After an ACL change, close the connection if its credentials or subscriptions are revoked. */
+static void reauthorize(struct connection *c)
+{
+	struct user *u = find(&c->gateway->acl, buffer_text(&c->login));
+
+	if (c->login.bytes == 0)
+		acl_log_out(c);
+	else
+		c->user = accepts_password(c, u, c->password) ? u : NULL;
+	if (c->login.bytes > 0 && !c->user)
+		connection_end(c);
+	if (!pubsub_is_allowed(c))
+		connection_kill(c);
+}
+
+static void load_users(struct gateway *g, struct text lines)
+{
+	struct acl *a = &g->acl;
+
+	if (a->users.count > 0 && text_equal(lines, buffer_text(&a->lines)))
+		return;
+	a->lines.bytes = 0;
+	buffer_add(&a->lines, lines);
+	clear_users(a);
+	while (lines.bytes > 0)
+		load_user(a, text_split(&lines, '\n'));
+	load_user(a, text_of(DEFAULT_USER));
+	LIST_FOREACH (link, &g->connections)
+		reauthorize(CONTAINER(link, struct connection, link));
+}
+
+static size_t read_run(struct job *j, struct item *item)
+{
+	struct acl *a = CONTAINER(j, struct acl, job);
+
+	a->fresh.bytes = 0;
+	buffer_add(&a->fresh, item_value(item));
+	return 0;
+}
+
+static void read_done(struct job *j, enum outcome outcome)
+{
+	struct gateway *g = CONTAINER(j, struct gateway, acl.job);
+	struct acl *a = &g->acl;
+
+	a->failed_ns = outcome == OUTCOME_OK ? 0 : g->alarms.now_ns;
+	if (outcome == OUTCOME_OK) {
+		a->asked_ns = a->reading_ns;
+		g->pubsub.bus.trusted_ns = a->asked_ns + ACL_LEASE_NS;
+		load_users(g, buffer_text(&a->fresh));
+	}
+	contact_note(g, outcome == OUTCOME_OK, a->reading_ns);
+	a->reading_ns = 0;
+	list_join(&g->ready, &a->waiting);
+}
+
+void acl_refresh(struct gateway *g)
+{
+	struct acl *a = &g->acl;
+
+	if (a->reading_ns != 0 ||
+	    (a->asked_ns != 0 && g->alarms.now_ns - a->asked_ns < ACL_LEASE_NS / 2))
+		return;
+	a->reading_ns = g->alarms.now_ns;
+	a->job = (struct job) { .run = read_run, .done = read_done };
+	queue_add_urgent(&g->queues, text_of(USERS_KEY), &a->job);
+}
+
+enum acl_state acl_state(struct connection *c, bool must_wait)
+{
+	struct acl *a = &c->gateway->acl;
+
+	if (c->user == a->root)
+		return ACL_CURRENT;
+	/* Do not let each command of a long pipeline wait for its own timeout. */
+	if (c->gateway->cut_off && c->drain_ns != 0)
+		return ACL_STALE;
+	acl_refresh(c->gateway);
+	if (a->asked_ns != 0 && c->received_ns < a->asked_ns + ACL_LEASE_NS)
+		return ACL_CURRENT;
+	/* Without a cached ACL the reply would be LOADING, which only a recent failure justifies.
+	 */
+	must_wait |= a->asked_ns == 0 && c->received_ns >= a->failed_ns + ACL_LEASE_NS;
+	if (a->failed_ns != 0 && (a->failed_ns >= c->received_ns || !must_wait))
+		return ACL_STALE;
+	list_add(&a->waiting, &c->turn);
+	return ACL_WAIT;
+}
+
+void acl_init(struct acl *a, uint64_t seed)
+{
+	*a = (struct acl) { .users.seed = seed, .root = user_read(text_of(OPERATOR)) };
+	list_init(&a->waiting);
+}
+
+void acl_free(struct acl *a)
+{
+	clear_users(a);
+	table_free(&a->users);
+	user_free(a->root);
+	buffer_free(&a->lines);
+	buffer_free(&a->fresh);
+}
+
+bool acl_has_passwords(const struct acl *a)
+{
+	for (struct table_entry *e = table_next(&a->users, NULL); e; e = table_next(&a->users, e)) {
+		const struct user *u = CONTAINER(e, struct user, entry);
+
+		if (u->is_on && u->list[USER_PASSWORDS].bytes > 0)
+			return true;
+	}
+	return false;
+}
+
+/* ---- authentication and authorization ---- */
+
+bool acl_log_in(struct request *r, struct text name, struct text password)
+{
+	struct connection *c = r->connection;
+	struct user *u = find(&r->gateway->acl, name);
+	uint8_t hash[USER_HASH_BYTES];
+
+	user_hash(password, hash);
+	if (!accepts_password(c, u, hash)) {
+		r->gateway->count.wrong_passwords++;
+		if (++c->wrong_passwords >= REFUSALS_MAX)
+			connection_end(c);
+		return reply_error(&r->reply,
+				   "WRONGPASS invalid username-password pair or user is disabled.");
+	}
+	c->wrong_passwords = 0;
+	c->user = u;
+	memcpy(c->password, hash, sizeof(hash));
+	c->login.bytes = 0;
+	buffer_add(&c->login, name);
+	return true;
+}
+
+static bool allows_channels(const struct user *u, const struct request *r)
+{
+	uint32_t end = r->command->serve == pubsub_publish ? 2 : r->argc;
+
+	for (uint32_t i = 1; i < end; i++)
+		if (!user_may_use_channel(u, r->argv[i],
+					  strcmp(r->command->name, "psubscribe") == 0) &&
+		    (r->command->serve == pubsub_publish || !sentinel_is_event(r->argv[i])))
+			return false;
+	return true;
+}
+
+bool acl_allows(struct request *r)
+{
+	const struct user *u = request_user(r);
+	const struct command *c = r->command;
+
+	if (c->flags & COMMAND_NO_AUTH)
+		return true;
+	if (!u)
+		return reply_error(&r->reply, "NOAUTH Authentication required.");
+	if (!u->may[command_index(c)])
+		return reply_error(&r->reply,
+				   "NOPERM User %.*s has no permissions to run the '%s' command",
+				   TEXT_SHOWN(u->entry.name), c->name);
+	/* An ACL change must not fail a script after the commands around it were authorized. */
+	if ((request_is_script(r) || c->serve == transaction_exec) && !r->user)
+		r->user = user_retain(r->connection->user);
+	return acl_allows_arguments(r);
+}
+
+bool acl_allows_arguments(struct request *r)
+{
+	const struct user *u = request_user(r);
+	const struct command *c = r->command;
+
+	for (uint32_t i = 0; i < r->key_count && !u->has_all_keys; i++)
+		if (!user_may_use(u, request_key(r, i).text, command_writes(c)))
+			return reply_error(&r->reply, "NOPERM No permissions to access a key");
+	if ((c->flags & COMMAND_CHANNELS) && !allows_channels(u, r))
+		return reply_error(&r->reply, "NOPERM No permissions to access a channel");
+	return true;
+}
+
+/* ---- ACL commands, which use the stored key rather than the cache ---- */
+
+static struct text name_in(struct text line)
+{
+	text_split(&line, ' ');
+	return text_split(&line, ' ');
+}
+
+/* Return the user's line, or an empty text. Appends all other lines to `others`, if not NULL. */
+static struct text line_of(struct text lines, struct text name, struct buffer *others)
+{
+	struct text found = text_of(text_equal(name, text_of("default")) ? DEFAULT_USER : "");
+	bool is_first = true;
+
+	while (lines.bytes > 0) {
+		struct text line = text_split(&lines, '\n');
+
+		if (text_equal(name_in(line), name)) {
+			found = is_first ? line : found;
+			is_first = false;
+		} else if (others) {
+			buffer_add(others, line);
+			buffer_add(others, text_of("\n"));
+		}
+	}
+	return found;
+}
+
+static void confirmed(struct alarm *t)
+{
+	struct connection *c = CONTAINER(t, struct connection, alarm);
+
+	c->received_ns = c->gateway->alarms.now_ns; /* apply the new ACL to pipelined commands */
+	request_finish(c->waits, OUTCOME_OK);
+}
+
+static void job_done(struct job *j, enum outcome outcome)
+{
+	struct request *r = CONTAINER(j, struct request, job);
+
+	r->changed = j->wrote && outcome == OUTCOME_OK;
+	if (r->changed)
+		/* 2% for clock drift */
+		connection_wait(r, ACL_LEASE_NS + ACL_LEASE_NS / 50, confirmed);
+	else
+		request_finish(r, outcome);
+}
+
+static void begin(struct request *r, size_t (*run)(struct job *j, struct item *item))
+{
+	if (r->argc > RULES_MAX) {
+		reply_error(&r->reply, "ERR the command has %u arguments; the maximum is %u",
+			    r->argc, RULES_MAX);
+		request_finish(r, OUTCOME_OK);
+		return;
+	}
+	r->job = (struct job) { .run = run, .done = job_done };
+	queue_add_urgent(&r->gateway->queues, text_of(USERS_KEY), &r->job);
+}
+
+static struct request *request_of(struct job *j)
+{
+	struct request *r = CONTAINER(j, struct request, job);
+
+	reply_clear(&r->reply);
+	return r;
+}
+
+static bool apply_rules(struct request *r, struct user *u)
+{
+	for (uint32_t i = 3; i < r->argc; i++) {
+		const char *error = user_apply(u, r->argv[i]);
+		bool is_secret = error && text_begins(r->argv[i], text_of("<"));
+
+		if (error)
+			return reply_error(
+				&r->reply, "ERR Error in ACL SETUSER modifier '%.*s': %s",
+				TEXT_SHOWN(is_secret ? text_of("<...") : r->argv[i]), error);
+	}
+	return true;
+}
+
+static size_t setuser_run(struct job *j, struct item *item)
+{
+	struct request *r = request_of(j);
+	struct buffer lines = { 0 };
+
+	if (!user_is_name(r->argv[2]) || r->query_bytes > LINES_BYTES_MAX) {
+		reply_error(&r->reply,
+			    "ERR Usernames must have 1 to 256 bytes, without spaces or null "
+			    "characters, and rules are limited to 256 KiB");
+		return 0;
+	}
+	struct user *u = user_read(line_of(item_value(item), r->argv[2], &lines));
+
+	u = u ? u : user_new(r->argv[2]);
+	if (apply_rules(r, u)) {
+		user_write(u, &lines);
+		buffer_add(&lines, text_of("\n"));
+		if (lines.bytes > LINES_BYTES_MAX)
+			reply_error(&r->reply,
+				    "ERR the rules of all users are limited to 256 KiB in total");
+		else
+			reply_ok(&r->reply);
+	}
+	if (!reply_is_error(&r->reply))
+		item_copy(item, ITEM_STRING, buffer_text(&lines), ITEM_CLEAR);
+	user_free(u);
+	buffer_free(&lines);
+	return 0;
+}
+
+void acl_setuser(struct request *r)
+{
+	begin(r, setuser_run);
+}
+
+static size_t deluser_run(struct job *j, struct item *item)
+{
+	struct request *r = request_of(j);
+	struct buffer others = { 0 };
+	int64_t count = 0;
+
+	for (uint32_t i = 2; i < r->argc; i++) {
+		if (text_equal(r->argv[i], text_of("default"))) {
+			reply_error(&r->reply, "ERR The 'default' user cannot be removed");
+			return 0;
+		}
+	}
+	for (uint32_t i = 2; i < r->argc; i++, others.bytes = 0) {
+		if (line_of(item_value(item), r->argv[i], &others).bytes == 0)
+			continue;
+		item_copy(item, ITEM_STRING, buffer_text(&others), ITEM_CLEAR);
+		count++;
+	}
+	reply_integer(&r->reply, count);
+	buffer_free(&others);
+	return 0;
+}
+
+void acl_deluser(struct request *r)
+{
+	begin(r, deluser_run);
+}
+
+static void reply_user(struct reply *reply, const struct user *u)
+{
+	static const char *const names[USER_LISTS] = { "passwords", "keys", "channels",
+						       "commands" };
+	struct text hashes = buffer_text(&u->list[USER_PASSWORDS]), hash;
+	struct reply passwords = reply_temporary(reply);
+	struct buffer rules = { 0 };
+	size_t count = 0;
+
+	reply_map(reply, 2 + USER_LISTS);
+	reply_string(reply, "flags");
+	reply_set(reply, 1u + u->needs_no_password);
+	reply_string(reply, u->is_on ? "on" : "off");
+	if (u->needs_no_password)
+		reply_string(reply, "nopass");
+	for (; buffer_take_field(&hashes, &hash); count++)
+		reply_bulk(&passwords, text_from(hash, 1));
+	reply_string(reply, names[USER_PASSWORDS]);
+	reply_array(reply, count);
+	reply_take(reply, &passwords);
+	for (enum user_list i = USER_COMMANDS; i > USER_PASSWORDS; i--, rules.bytes = 0) {
+		user_write_list(u, i, &rules);
+		reply_string(reply, names[i]);
+		reply_bulk(reply, buffer_text(&rules));
+	}
+	reply_string(reply, "selectors");
+	reply_array(reply, 0);
+	buffer_free(&rules);
+}
+
+static void reply_lines_of(struct request *r, struct text lines)
+{
+	struct reply listed = reply_temporary(&r->reply);
+	struct buffer others = { 0 };
+	struct text line = line_of(lines, text_of("default"), &others);
+	size_t count = 1;
+
+	for (lines = buffer_text(&others);; line = text_split(&lines, '\n'), count++) {
+		reply_bulk(&listed, text_is(r->argv[1], "users") ? name_in(line) : line);
+		if (lines.bytes == 0)
+			break;
+	}
+	reply_array(&r->reply, count);
+	reply_take(&r->reply, &listed);
+	buffer_free(&others);
+}
+
+static size_t show_run(struct job *j, struct item *item)
+{
+	struct request *r = request_of(j);
+	struct user *u =
+		r->argc > 2 ? user_read(line_of(item_value(item), r->argv[2], NULL)) : NULL;
+
+	if (r->argc == 2)
+		reply_lines_of(r, item_value(item));
+	else if (u)
+		reply_user(&r->reply, u);
+	else
+		reply_null(&r->reply);
+	if (u)
+		user_free(u);
+	return r->reply.out.bytes;
+}
+
+/* LIST, USERS and GETUSER. */
+void acl_show(struct request *r)
+{
+	begin(r, show_run);
+}
+
+void acl_whoami(struct request *r)
+{
+	reply_bulk(&r->reply, connection_user_name(r->connection));
+}
+
+void acl_cat(struct request *r)
+{
+	enum command_category category = command_category_named(r->argv[r->argc - 1]);
+	struct reply names = reply_temporary(&r->reply);
+	const struct command *c;
+	size_t count = 0;
+
+	if (r->argc > 2 && category == COMMAND_CATEGORY_COUNT) {
+		reply_error(&r->reply, "ERR Unknown category '%.*s'",
+			    TEXT_SHOWN(r->argv[r->argc - 1]));
+		return;
+	}
+	for (; r->argc == 2 && count < COMMAND_CATEGORY_COUNT; count++)
+		reply_string(&names, command_category_name((enum command_category)count));
+	for (size_t i = 0; r->argc > 2 && (c = command_at(i)); i++) {
+		if (!command_is(c, category))
+			continue;
+		reply_string(&names, c->name);
+		count++;
+	}
+	reply_array(&r->reply, count);
+	reply_take(&r->reply, &names);
+}
+
+void acl_genpass(struct request *r)
+{
+	uint8_t secret[32], buf[2 * sizeof(secret)];
+
+	if (RAND_bytes(secret, sizeof(secret)) == 1)
+		reply_bulk(&r->reply, text_of_hex(secret, sizeof(secret), buf));
+	else
+		reply_error(&r->reply, "ERR the random number generator failed");
+}

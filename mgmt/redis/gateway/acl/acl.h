@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * acl.h: the cluster's Redis users, and access control for connections.
+ *
+ * The key .redis/users holds one line per user, and each gateway caches it. The cache is valid for
+ * commands received within ACL_LEASE_NS of the start of the read. A change is acknowledged only
+ * after the same interval, so every gateway applies the new rules to commands sent after that.
+ */
+#ifndef CAIRN_MGMT_REDIS_GATEWAY_ACL_H
+#define CAIRN_MGMT_REDIS_GATEWAY_ACL_H
+
+#include "mgmt/redis/gateway/acl/user.h"
+#include "mgmt/redis/gateway/request.h"
+
+#define ACL_LEASE_NS (200 * ALARM_MS)
+
+struct acl {
+	struct table users;
+	struct user *root; /* the unrestricted user of the operator socket */
+	struct buffer lines, fresh;
+	uint64_t asked_ns;   /* start of the read that filled the cache; 0 if it is empty */
+	uint64_t failed_ns;  /* when the last read failed; 0 if it succeeded */
+	uint64_t reading_ns; /* start of the read in flight, or 0 */
+	struct job job;
+	struct list waiting; /* connections waiting for that read */
+};
+
+enum acl_state {
+	ACL_CURRENT,
+	ACL_WAIT,  /* the connection is woken when the read ends */
+	ACL_STALE, /* the cluster is unavailable */
+};
+
+void acl_init(struct acl *a, uint64_t seed);
+void acl_free(struct acl *a);
+
+/* Start reloading the cache if half of its lease has elapsed. */
+void acl_refresh(struct gateway *g);
+
+/*
+ * Check whether the cache is valid for the connection's latest input. Unless must_wait is set, an
+ * earlier failure yields ACL_STALE without waiting for another attempt.
+ */
+enum acl_state acl_state(struct connection *c, bool must_wait);
+
+/* Return true if any enabled user has a password. */
+bool acl_has_passwords(const struct acl *a);
+
+/*
+ * acl_log_out() restores the user of a new connection. acl_log_in() returns false with an error
+ * reply if the credentials are wrong.
+ */
+void acl_log_out(struct connection *c);
+bool acl_log_in(struct request *r, struct text name, struct text password);
+
+/* Authorize a request. Returns false with an error reply if it is denied. */
+bool acl_allows(struct request *r);
+
+/* Check only the keys and channels. The request must have a user. */
+bool acl_allows_arguments(struct request *r);
+
+request_function acl_setuser, acl_deluser, acl_show, acl_whoami, acl_cat, acl_genpass;
+
+#endif

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/execution/eval.h"
+
+#include <errno.h>
+
+#include "mgmt/redis/gateway/connection/basics.h"
+#include "mgmt/redis/gateway/execution/eval_host.h"
+#include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/script/interpreter.h"
+#include "mgmt/redis/script/preloaded.h"
+
+#define MEMORY_BYTES_MAX (64u << 20)
+
+struct cache *eval_cache(const struct gateway *g)
+{
+	return &g->group->member[0]->scripts;
+}
+
+static struct gateway *gateway_of(const struct call *c)
+{
+	return scope_request(c->scope)->gateway;
+}
+
+/* The interpreter starts on first use, in the gateway's own thread. */
+static bool has_interpreter(struct gateway *g, struct reply *reply)
+{
+	if (!g->interpreter)
+		g->interpreter = interpreter_new(BASICS_REDIS_VERSION);
+	return g->interpreter || reply_error(reply,
+					     "ERR cannot create the timer for scripts: %s. Check "
+					     "the gateway's limit on pending signals (ulimit -i)",
+					     strerror(errno));
+}
+
+static struct runtime_budget budget_of(const struct scope *s)
+{
+	return (struct runtime_budget) { .memory_bytes = MEMORY_BYTES_MAX, .cpu_ns = s->cpu_ns };
+}
+
+static void charge(struct scope *s, const struct runtime_budget *budget)
+{
+	scope_add_work(s, budget->spent_ns);
+	if (s->is_trial && budget->spent_ns >= budget->cpu_ns)
+		s->failure = OUTCOME_TOO_SLOW;
+}
+
+/* Fail the whole run if earlier scripts have used up its time. */
+static bool has_time(struct scope *s)
+{
+	if (s->work >= s->cpu_ns)
+		s->failure = OUTCOME_TOO_SLOW;
+	return s->failure == OUTCOME_OK;
+}
+
+/* ---- finding scripts: each function returns a reference, or NULL with an error reply ---- */
+
+static struct script *by_source(struct call *c, struct text source, struct script_sha sha,
+				enum cache_origin origin)
+{
+	struct gateway *g = gateway_of(c);
+	struct runtime_budget budget = budget_of(c->scope);
+	struct script *s = cache_find(eval_cache(g), &sha);
+
+	if (s && origin == CACHE_LOAD)
+		cache_add(eval_cache(g), s, origin);
+	if (s)
+		return s;
+	s = script_new(&sha);
+	if (interpreter_compile(g->interpreter, s, source, &budget, c->reply)) {
+		cache_add(eval_cache(g), s, origin);
+	} else {
+		script_release(s);
+		s = NULL;
+	}
+	charge(c->scope, &budget);
+	return s;
+}
+
+static struct script *by_sha(struct call *c, struct script_sha sha, const char *preloaded)
+{
+	struct script *s = cache_find(eval_cache(gateway_of(c)), &sha);
+
+	if (!s && preloaded)
+		return by_source(c, text_of(preloaded), script_sha_of(text_of(preloaded)),
+				 CACHE_EVAL);
+	if (!s)
+		reply_error(c->reply, "NOSCRIPT No matching script. Please use EVAL.");
+	return s;
+}
+
+/* ---- EVAL ---- */
+
+static bool has_key_count(struct call *c)
+{
+	int64_t count;
+
+	return call_integer(c, 2, &count) &&
+	       (count == c->key_count ||
+		reply_error(c->reply, "ERR Number of keys can't be %s",
+			    count < 0 ? "negative" : "greater than number of args"));
+}
+
+/* A shebang without no-writes declares that the script writes, so it is refused before it starts.
+ */
+static bool admits(const struct eval_host *h, const struct script *s, struct reply *reply)
+{
+	if (!(s->flags & SCRIPT_SHEBANG) || (s->flags & SCRIPT_NO_WRITES))
+		return true;
+	if (h->is_read_only)
+		return reply_error(
+			reply, "ERR Can not execute a script with write flag using *_ro command.");
+	return !h->is_out_of_memory || reply_error(reply, REPLY_OOM);
+}
+
+static void run(struct call *c, const struct script *s, bool is_preloaded)
+{
+	struct gateway *g = gateway_of(c);
+	struct runtime_budget budget = budget_of(c->scope);
+	/* It has no account, so that evicting the connection cannot undo a part of an EXEC. */
+	struct reply reply = { .resp3 = c->reply->resp3 };
+	struct eval_host host;
+	struct interpreter_input input = { .script = s,
+					   .words = c->argv + 3,
+					   .key_count = c->key_count,
+					   .argument_count = c->argc - 3 - c->key_count,
+					   .host = &host.api };
+
+	eval_host_init(&host, c, s->flags | (is_preloaded ? SCRIPT_PRELOADED : 0));
+	if (admits(&host, s, &reply) && !interpreter_run(g->interpreter, &input, &budget, &reply))
+		scope_discard(c->scope);
+	reply_take(c->reply, &reply);
+	eval_host_free(&host);
+	charge(c->scope, &budget);
+}
+
+void eval_run(struct call *c)
+{
+	bool has_source = call_is(c, "eval") || call_is(c, "eval_ro");
+	struct script_sha sha = (has_source ? script_sha_of : script_sha_parse)(c->argv[1]);
+	const char *preloaded = preloaded_source(&sha);
+
+	/* As in Cairn 0.1, preloaded scripts may be divided, and an EXEC may have any number. */
+	if (!preloaded && c->scope->refusal != OUTCOME_OK)
+		c->scope->failure = c->scope->refusal;
+	if ((!preloaded || c->scope->is_trial) && !has_time(c->scope))
+		return;
+	if (!has_key_count(c) || !has_interpreter(gateway_of(c), c->reply))
+		return;
+	struct script *s =
+		has_source ? by_source(c, c->argv[1], sha, CACHE_EVAL) : by_sha(c, sha, preloaded);
+
+	if (s)
+		run(c, s, preloaded != NULL);
+	script_release(s);
+}
+
+/* ---- SCRIPT ---- */
+
+void eval_load(struct call *c)
+{
+	if (!has_time(c->scope) || !has_interpreter(gateway_of(c), c->reply))
+		return;
+	struct script *s = by_source(c, c->argv[2], script_sha_of(c->argv[2]), CACHE_LOAD);
+
+	if (s)
+		reply_string(c->reply, s->sha.hex);
+	script_release(s);
+}
+
+void eval_exists(struct call *c)
+{
+	reply_array(c->reply, c->argc - 2);
+	for (uint32_t i = 2; i < c->argc; i++) {
+		struct script_sha sha = script_sha_parse(c->argv[i]);
+		struct script *s = cache_find(eval_cache(gateway_of(c)), &sha);
+
+		reply_integer(c->reply, s || preloaded_source(&sha));
+		script_release(s);
+	}
+}
+
+void eval_flush(struct request *r)
+{
+	if (r->argc > 3 ||
+	    (r->argc == 3 && !text_is(r->argv[2], "sync") && !text_is(r->argv[2], "async"))) {
+		reply_error(&r->reply, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+		return;
+	}
+	cache_clear(eval_cache(r->gateway));
+	reply_ok(&r->reply);
+}

@@ -1,0 +1,383 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/execution/keyspace.h"
+
+#include "mgmt/redis/data/keys.h"
+#include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/store/walk.h"
+
+#define COUNT_DEFAULT 10
+#define PAGES_MIN     64   /* SCAN reads this many pages before returning fewer than COUNT keys */
+#define FLUSH_BATCH   256u /* deletes that start together, so that they share log writes */
+#define FLUSH_WINDOW  512u /* FLUSHDB stops scanning while this many deletes are unfinished */
+
+enum purpose { FOR_SCAN, FOR_KEYS, FOR_RANDOM, FOR_SIZE, FOR_FLUSH };
+
+/* A listed key that must be read or deleted. */
+struct candidate {
+	struct job job;
+	struct search *search;
+	struct list link; /* in search.held */
+	struct text name;
+	struct buffer key;
+	bool is_wanted;
+	uint8_t name_data[];
+};
+
+struct search {
+	struct request *request;
+	enum purpose purpose;
+	bool all_databases;
+	struct text pattern, type; /* type.data is NULL if any type matches */
+	int64_t wanted, pages;
+	bool has_wrapped; /* RANDOMKEY has restarted from cursor 0 */
+
+	struct reply found;
+	size_t count;
+	struct { /* the results at the start of the shard, to roll back to if it restarts */
+		size_t bytes, count;
+		int32_t shard;
+	} mark;
+
+	struct walk walk;
+	enum outcome outcome;
+	bool is_walking;  /* a page has been requested */
+	struct list held; /* candidates that have not started */
+	uint32_t held_count;
+	uint32_t pending; /* candidates that have started */
+};
+
+static void candidate_free(struct candidate *m)
+{
+	buffer_free(&m->key);
+	buffer_release(&m->search->request->connection->account, m, sizeof(*m) + m->name.bytes);
+}
+
+static void finish(struct search *s, enum outcome outcome)
+{
+	struct request *r = s->request;
+	struct list *link;
+
+	while ((link = list_take(&s->held)))
+		candidate_free(CONTAINER(link, struct candidate, link));
+	buffer_free(&s->found.out);
+	buffer_release(&r->connection->account, s, sizeof(*s));
+	request_finish(r, outcome_after(outcome, r->changed));
+}
+
+static void begin_walk(struct search *s, struct text prefix, uint64_t cursor, uint8_t flags)
+{
+	s->mark.shard = -1;
+	s->is_walking = true;
+	walk_begin(&s->walk, prefix, cursor, flags);
+}
+
+static void next_page(struct search *s)
+{
+	s->is_walking = true;
+	walk_next(&s->walk);
+}
+
+static void begin_matching(struct search *s, uint64_t cursor)
+{
+	uint8_t buf[LAYOUT_NAME_BYTES];
+	struct key beginning = { text_literal(s->pattern), s->request->db };
+
+	begin_walk(s, s->all_databases ? text_of("") : layout_prefix(beginning, buf), cursor,
+		   s->purpose == FOR_SIZE && beginning.db != 0 ? WIRE_COUNT : 0);
+}
+
+static void wrap(struct search *s)
+{
+	s->has_wrapped = true;
+	begin_matching(s, 0);
+}
+
+static void reply_found(struct search *s)
+{
+	struct reply *reply = &s->request->reply;
+	uint8_t buf[TEXT_INTEGER_BYTES];
+
+	if (s->purpose == FOR_SCAN) {
+		reply_array(reply, 2);
+		reply_bulk(reply, text_of_integer((int64_t)walk_cursor(&s->walk), buf));
+	}
+	if (s->purpose == FOR_FLUSH)
+		reply_ok(reply);
+	else if (s->purpose == FOR_SIZE)
+		reply_integer(reply, (int64_t)s->count);
+	else if (s->purpose != FOR_RANDOM)
+		reply_array(reply, s->count);
+	else if (s->count == 0)
+		reply_null(reply);
+	if (s->purpose == FOR_RANDOM)
+		s->request->gateway->random_cursor = walk_cursor(&s->walk);
+	reply_take(reply, &s->found);
+	finish(s, OUTCOME_OK);
+}
+
+static void page_done(struct search *s)
+{
+	bool ended = s->walk.scan.ended, is_dead = s->request->connection->account.closed;
+	bool enough = (int64_t)s->count >= s->wanted ||
+		      (s->purpose == FOR_SCAN && ++s->pages >= max_i64(s->wanted / 16, PAGES_MIN));
+
+	if (ended && (s->walk.scan.flags & WIRE_COUNT))
+		s->count += s->walk.scan.sum.keys;
+	if (s->outcome != OUTCOME_OK || (is_dead && s->purpose != FOR_FLUSH))
+		finish(s, s->outcome);
+	else if (ended && s->purpose == FOR_RANDOM && s->count == 0 && !s->has_wrapped)
+		wrap(s);
+	else if (ended && (s->walk.scan.flags & WIRE_EXCEPT))
+		begin_walk(s, text_of(LAYOUT_OWN "0/"), 0, 0);
+	else if (ended || enough || s->found.too_long)
+		reply_found(s);
+	else
+		next_page(s);
+}
+
+/* FLUSHDB scans ahead of its deletes. The other commands finish each page first. */
+static void advance(struct search *s)
+{
+	if (s->is_walking)
+		return;
+	if (s->pending == 0)
+		page_done(s);
+	else if (s->purpose == FOR_FLUSH && s->outcome == OUTCOME_OK && !s->walk.scan.ended &&
+		 s->pending + s->held_count < FLUSH_WINDOW)
+		next_page(s);
+}
+
+static void take(struct search *s, struct text key)
+{
+	s->count++;
+	if (s->purpose == FOR_SIZE || s->purpose == FOR_FLUSH)
+		return;
+	if (s->purpose == FOR_RANDOM && gateway_random(s->request->gateway) % s->count != 0)
+		return;
+	if (s->purpose == FOR_RANDOM)
+		reply_clear(&s->found);
+	reply_bulk(&s->found, key);
+}
+
+static bool is_wanted(const struct search *s, struct text key)
+{
+	const struct user *user = request_user(s->request);
+
+	return text_matches(s->pattern, key) && user &&
+	       user_may_use(user, key, s->purpose == FOR_FLUSH);
+}
+
+static size_t candidate_run(struct job *j, struct item *item)
+{
+	struct candidate *m = CONTAINER(j, struct candidate, job);
+	const struct search *s = m->search;
+	struct key key = { m->name, 0 };
+
+	if (s->purpose == FOR_SIZE) {
+		m->is_wanted = item_exists(item, true);
+		return 0;
+	}
+	layout_key(m->name, &key);
+	if (layout_is_long(m->name) && item_type(item) != ITEM_NONE && item->key.data)
+		key.text = item->key;
+	m->is_wanted = is_wanted(s, key.text) && item_exists(item, true) &&
+		       (!s->type.data || text_is(s->type, keys_type_name(item_type(item))));
+	m->key.bytes = 0;
+	buffer_add(&m->key, key.text);
+	if (m->is_wanted && s->purpose == FOR_FLUSH)
+		item_delete(item);
+	return 0;
+}
+
+static void candidate_done(struct job *j, enum outcome outcome)
+{
+	struct candidate *m = CONTAINER(j, struct candidate, job);
+	struct search *s = m->search;
+
+	s->request->changed |= (j->wrote && outcome == OUTCOME_OK) || outcome == OUTCOME_UNKNOWN;
+	if (outcome != OUTCOME_OK)
+		s->outcome = outcome;
+	else if (m->is_wanted)
+		take(s, buffer_text(&m->key));
+	candidate_free(m);
+	s->pending--;
+	advance(s);
+}
+
+static void visit(struct search *s, const struct scan_item *item)
+{
+	struct text name = { item->key, item->key_bytes };
+	bool is_long = layout_is_long(name);
+	struct key key = { name, 0 };
+
+	if (!layout_key(name, &key) || (key.db != s->request->db && !s->all_databases) ||
+	    (!is_long && s->purpose != FOR_SIZE && !is_wanted(s, key.text)))
+		return;
+	if (!item->unsure && (!is_long || s->purpose == FOR_SIZE) && !s->type.data &&
+	    s->purpose != FOR_FLUSH) {
+		take(s, key.text);
+		return;
+	}
+	struct candidate *m =
+		buffer_alloc(&s->request->connection->account, sizeof(*m) + name.bytes);
+
+	*m = (struct candidate) { .job = { .run = candidate_run, .done = candidate_done },
+				  .search = s,
+				  .name = { m->name_data, name.bytes } };
+	memcpy(m->name_data, name.data, name.bytes);
+	list_init(&m->link);
+	list_add(&s->held, &m->link);
+	s->held_count++;
+}
+
+static void start_held(struct search *s)
+{
+	struct list *link;
+
+	s->pending += s->held_count;
+	s->held_count = 0;
+	while ((link = list_take(&s->held))) {
+		struct candidate *m = CONTAINER(link, struct candidate, link);
+
+		queue_add_named(s->walk.queues, m->name, &m->job);
+	}
+}
+
+static void page(struct walk *w, const struct scan_item *items, uint32_t count)
+{
+	struct search *s = CONTAINER(w, struct search, walk);
+
+	if (w->shard_started && s->mark.shard == w->shard && s->purpose != FOR_RANDOM) {
+		s->found.out.bytes = s->mark.bytes;
+		s->count = s->mark.count;
+	} else if (w->shard_started) {
+		s->mark.shard = w->shard;
+		s->mark.bytes = s->found.out.bytes;
+		s->mark.count = s->count;
+	}
+	for (uint32_t i = 0; i < count; i++)
+		visit(s, &items[i]);
+	if (s->outcome == OUTCOME_OK &&
+	    (s->purpose != FOR_FLUSH || w->scan.ended || s->held_count >= FLUSH_BATCH))
+		start_held(s);
+	s->is_walking = false;
+	advance(s);
+}
+
+static void failed(struct walk *w, enum outcome outcome)
+{
+	struct search *s = CONTAINER(w, struct search, walk);
+
+	if (w->scan.flags & WIRE_EXCEPT) { /* the reachable nodes may be older than 0.2.0 */
+		s->count = 0;
+		begin_matching(s, 0);
+		return;
+	}
+	s->outcome = outcome;
+	s->is_walking = false;
+	advance(s);
+}
+
+static struct search *search_new(struct request *r, enum purpose purpose)
+{
+	struct search *s = buffer_alloc(&r->connection->account, sizeof(*s));
+
+	*s = (struct search) {
+		.request = r,
+		.purpose = purpose,
+		.pattern = text_of("*"),
+		.wanted = INT64_MAX,
+		.found = reply_temporary(&r->reply),
+		.walk = { .queues = &r->gateway->queues, .page = page, .failed = failed },
+	};
+	list_init(&s->held);
+	return s;
+}
+
+bool keyspace_parse_scan(struct request *r, struct keyspace_scan *ret)
+{
+	*ret = (struct keyspace_scan) { .count = COUNT_DEFAULT, .pattern = text_of("*") };
+	if (!text_integer(r->argv[1], &ret->cursor) || ret->cursor < 0)
+		return reply_error(&r->reply, "ERR invalid cursor");
+	for (uint32_t i = 2; i < r->argc; i += 2) {
+		if (i + 1 == r->argc)
+			return reply_error(&r->reply, REPLY_SYNTAX);
+		if (text_is(r->argv[i], "match"))
+			ret->pattern = r->argv[i + 1];
+		else if (text_is(r->argv[i], "type"))
+			ret->type = r->argv[i + 1];
+		else if (!text_is(r->argv[i], "count"))
+			return reply_error(&r->reply, REPLY_SYNTAX);
+		else if (!text_integer(r->argv[i + 1], &ret->count))
+			return reply_error(&r->reply, REPLY_INTEGER);
+	}
+	return ret->count > 0 ? call_is_pattern(&r->reply, ret->pattern)
+			      : reply_error(&r->reply, REPLY_SYNTAX);
+}
+
+void keyspace_scan(struct request *r)
+{
+	struct search *s = search_new(r, FOR_SCAN);
+	struct keyspace_scan options;
+
+	if (!keyspace_parse_scan(r, &options)) {
+		finish(s, OUTCOME_OK);
+		return;
+	}
+	s->pattern = options.pattern;
+	s->type = options.type;
+	s->wanted = options.count;
+	begin_matching(s, (uint64_t)options.cursor);
+}
+
+void keyspace_keys(struct request *r)
+{
+	struct search *s = search_new(r, FOR_KEYS);
+
+	s->pattern = r->argv[1];
+	if (call_is_pattern(&r->reply, s->pattern))
+		begin_matching(s, 0);
+	else
+		finish(s, OUTCOME_OK);
+}
+
+/* Resume where the previous RANDOMKEY stopped, and sample one key from the next non-empty page. */
+void keyspace_random(struct request *r)
+{
+	struct search *s = search_new(r, FOR_RANDOM);
+
+	s->wanted = 1;
+	begin_matching(s, r->gateway->random_cursor);
+}
+
+/*
+ * The nodes count the keys. Database 0 consists of all names outside LAYOUT_OWN and a few escaped
+ * names inside it, which a second walk lists.
+ */
+void keyspace_size(struct request *r)
+{
+	struct search *s = search_new(r, FOR_SIZE);
+
+	if (r->db == 0)
+		begin_walk(s, text_of(LAYOUT_OWN), 0, WIRE_COUNT | WIRE_EXCEPT);
+	else
+		begin_matching(s, 0);
+}
+
+bool keyspace_parse_flush(struct request *r)
+{
+	return r->argc == 1 ||
+	       (r->argc == 2 && (text_is(r->argv[1], "sync") || text_is(r->argv[1], "async"))) ||
+	       reply_error(&r->reply, REPLY_SYNTAX);
+}
+
+void keyspace_flush(struct request *r)
+{
+	struct search *s = search_new(r, FOR_FLUSH);
+
+	s->all_databases = text_is(r->argv[0], "flushall");
+	if (keyspace_parse_flush(r))
+		begin_matching(s, 0);
+	else
+		finish(s, OUTCOME_OK);
+}

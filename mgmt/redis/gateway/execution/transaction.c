@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/execution/transaction.h"
+
+#include "mgmt/redis/gateway/connection/basics.h"
+#include "mgmt/redis/gateway/execution/sequence.h"
+#include "mgmt/redis/gateway/gateway.h"
+
+#define DISCARDED "EXECABORT Transaction discarded because of"
+
+static struct transaction *transaction_of(struct request *r)
+{
+	return &r->connection->transaction;
+}
+
+static void unwatch(struct transaction *t)
+{
+	struct account *account = &CONTAINER(t, struct connection, transaction)->account;
+
+	for (struct watched_key *w; (w = t->watched);) {
+		t->watched = w->next;
+		buffer_release(account, w, sizeof(*w) + w->key.text.bytes);
+	}
+	t->watched_count = 0;
+	t->is_lost = false;
+}
+
+void transaction_clear(struct transaction *t)
+{
+	unwatch(t);
+	buffer_free(&t->queued);
+	*t = (struct transaction) { 0 };
+}
+
+void transaction_multi(struct request *r)
+{
+	struct transaction *t = transaction_of(r);
+
+	if (t->is_open) {
+		reply_error(&r->reply, "ERR MULTI calls can not be nested");
+		return;
+	}
+	t->is_open = true;
+	t->db = r->db;
+	t->queued.account = &r->connection->account;
+	reply_ok(&r->reply);
+}
+
+void transaction_discard(struct request *r)
+{
+	if (!transaction_of(r)->is_open) {
+		reply_error(&r->reply, "ERR DISCARD without MULTI");
+		return;
+	}
+	transaction_clear(transaction_of(r));
+	reply_ok(&r->reply);
+}
+
+bool transaction_add(struct request *r)
+{
+	struct transaction *t = transaction_of(r);
+	size_t bytes_max = r->gateway->settings.query_bytes;
+	int64_t db;
+
+	if (t->bytes + r->query_bytes > bytes_max)
+		return reply_error(&r->reply,
+				   "ERR the transaction exceeds %zu bytes; queue fewer commands or "
+				   "raise [redis] query_bytes",
+				   bytes_max);
+	if (r->command->serve == basics_select && text_integer(r->argv[1], &db) && db >= 0 &&
+	    db < CALL_DATABASES)
+		t->db = (uint8_t)db;
+	request_pack(r, &t->queued);
+	t->count++;
+	t->bytes += r->query_bytes;
+	return true;
+}
+
+void transaction_refused(struct request *r)
+{
+	struct transaction *t = transaction_of(r);
+	request_function *serve = r->command ? r->command->serve : NULL;
+
+	t->is_refused |= t->is_open;
+	if (serve == transaction_exec)
+		transaction_clear(t);
+	if (serve == transaction_watch)
+		t->is_lost = true;
+}
+
+/* ---- WATCH ---- */
+
+static size_t watch_run(struct job *j, struct item *item)
+{
+	CONTAINER(j, struct watched_key, job)->version = item_version(item);
+	return 0;
+}
+
+static void watch_done(struct job *j, enum outcome outcome)
+{
+	struct request *r = CONTAINER(j, struct watched_key, job)->request;
+	struct transaction *t = transaction_of(r);
+
+	if (outcome != OUTCOME_OK) {
+		t->is_lost = true;
+		r->outcome = outcome;
+	}
+	if (--t->unread == 0)
+		request_finish(r, r->outcome);
+}
+
+/* Start to read the key's version, unless it is watched. Returns false if there are too many. */
+static bool watch(struct request *r, struct key key)
+{
+	struct transaction *t = transaction_of(r);
+	struct watched_key *w = t->watched;
+
+	while (w && !layout_same_key(w->key, key))
+		w = w->next;
+	if (w || t->watched_count == TASK_KEYS_MAX)
+		return w != NULL;
+	w = buffer_alloc(&r->connection->account, sizeof(*w) + key.text.bytes);
+	*w = (struct watched_key) {
+		.next = t->watched,
+		.key = { { w->text, key.text.bytes }, key.db },
+		.request = r,
+		.job = { .run = watch_run, .done = watch_done, .needs_version = true },
+	};
+	memcpy(w->text, key.text.data, key.text.bytes);
+	t->watched = w;
+	t->watched_count++;
+	t->unread++;
+	queue_add(&r->gateway->queues, w->key, &w->job);
+	return true;
+}
+
+void transaction_watch(struct request *r)
+{
+	struct transaction *t = transaction_of(r);
+	bool fits = r->key_count <= TASK_KEYS_MAX;
+
+	if (t->is_open) {
+		reply_error(&r->reply, "ERR WATCH inside MULTI is not allowed");
+		request_finish(r, OUTCOME_OK);
+		return;
+	}
+	for (uint32_t i = 0; i < r->key_count && fits; i++)
+		fits = watch(r, request_key(r, i));
+	t->is_lost |= !fits;
+	if (fits)
+		reply_ok(&r->reply);
+	else
+		reply_error(&r->reply, "ERR a connection can watch at most %u keys", TASK_KEYS_MAX);
+	if (t->unread == 0)
+		request_finish(r, OUTCOME_OK);
+}
+
+void transaction_unwatch(struct request *r)
+{
+	unwatch(transaction_of(r));
+	reply_ok(&r->reply);
+}
+
+/* ---- EXEC ---- */
+
+/* Return true if the command uses no key but *only, which it sets if its data is NULL. */
+static bool uses_only(const struct request *r, struct key *only)
+{
+	if (!r->one_key)
+		return r->key_count == 0 && !(r->command->flags & COMMAND_ALL_KEYS);
+	if (!only->text.data)
+		*only = request_key(r, 0);
+	return layout_same_key(*only, request_key(r, 0));
+}
+
+/* Check the queued commands again, because the ACL may have changed since they were queued. */
+static bool may_run(struct request *exec)
+{
+	const struct transaction *t = transaction_of(exec);
+	struct key only = t->watched ? t->watched->key : (struct key) { { NULL, 0 }, 0 };
+	struct reply *reply = &exec->reply;
+	bool one_key = t->watched_count <= 1;
+
+	if (t->is_refused)
+		return reply_error(reply, DISCARDED " previous errors.");
+	for (struct text rest = buffer_text(&t->queued); rest.bytes > 0;) {
+		struct request *r = request_unpack(exec->connection, &rest);
+
+		if (!request_is_allowed(r))
+			reply_error(reply, DISCARDED ": %.*s", (int)r->reply.out.bytes - 3,
+				    (const char *)r->reply.out.data + 1);
+		one_key = one_key && uses_only(r, &only);
+		request_free(r);
+		if (reply_is_error(reply))
+			return false;
+	}
+	if (!one_key && exec->gateway->settings.one_key)
+		return reply_error(
+			reply, DISCARDED
+			": it uses several keys, which [redis] exec = \"one-key\" forbids");
+	if (t->is_lost)
+		reply_null_array(reply);
+	return !t->is_lost;
+}
+
+void transaction_exec(struct request *r)
+{
+	if (!transaction_of(r)->is_open) {
+		reply_error(&r->reply, "ERR EXEC without MULTI");
+		request_finish(r, OUTCOME_OK);
+	} else if (may_run(r)) {
+		sequence_begin_exec(r);
+	} else {
+		transaction_clear(transaction_of(r));
+		request_finish(r, OUTCOME_OK);
+	}
+}

@@ -1,0 +1,488 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/pubsub/pubsub.h"
+
+#include "mgmt/redis/gateway/admin/sentinel.h"
+#include "mgmt/redis/gateway/gateway.h"
+
+_Static_assert(PUBSUB_KINDS == CENSUS_KINDS, "the census stores the kind");
+
+/* A channel or pattern that has at least one subscriber. */
+struct topic {
+	struct table_entry entry;
+	struct list subscriptions, page;
+	enum pubsub_kind kind;
+	size_t count;
+	uint8_t name[];
+};
+
+struct subscription {
+	struct table_entry entry; /* in the connection's table; borrows the topic's name */
+	struct list link;
+	struct topic *topic;
+	struct connection *connection;
+};
+
+struct waiting {
+	struct bus_waiter waiter;
+	struct request *request;
+	request_function *reply; /* PUBSUB: runs once the census is current */
+	size_t receivers;	 /* PUBLISH */
+};
+
+#define ENTRY_FOREACH(e, table) \
+	for (struct table_entry *e = table_next(table, NULL); e; e = table_next(table, e))
+
+static struct topic *topic_of(struct table_entry *e)
+{
+	return e ? CONTAINER(e, struct topic, entry) : NULL;
+}
+
+static struct topic *find(const struct pubsub *p, enum pubsub_kind kind, struct text name)
+{
+	uint64_t hash;
+
+	return topic_of(table_find(&p->topics[kind], name, &hash));
+}
+
+size_t pubsub_count(const struct connection *c)
+{
+	return c->subscribed[PUBSUB_CHANNEL].count + c->subscribed[PUBSUB_PATTERN].count;
+}
+
+/* Every subscriber is charged for the topic, because any of them may be the last. */
+static size_t cost(struct text name)
+{
+	return sizeof(struct subscription) + sizeof(struct topic) + name.bytes;
+}
+
+static void subscribe(struct connection *c, enum pubsub_kind kind, struct text name)
+{
+	struct pubsub *p = &c->gateway->pubsub;
+	uint64_t hash;
+	struct topic *t = topic_of(table_find(&p->topics[kind], name, &hash));
+
+	c->subscribed[kind].seed = p->topics[kind].seed;
+	if (table_find(&c->subscribed[kind], name, &hash) ||
+	    !buffer_may_grow(&c->account, cost(name)))
+		return;
+	if (!t) {
+		t = buffer_alloc(NULL, sizeof(*t) + name.bytes);
+		*t = (struct topic) { .entry = { NULL, { t->name, name.bytes }, hash },
+				      .kind = kind };
+		memcpy(t->name, name.data, name.bytes);
+		list_init(&t->subscriptions);
+		list_init(&t->page);
+		list_add(&p->pages[hash % CENSUS_PAGES], &t->page);
+		table_add(&p->topics[kind], &t->entry);
+	}
+	struct subscription *s = buffer_alloc(&c->account, cost(name));
+
+	*s = (struct subscription) { .entry = t->entry, .topic = t, .connection = c };
+	list_init(&s->link);
+	list_add(&t->subscriptions, &s->link);
+	table_add(&c->subscribed[kind], &s->entry);
+	t->count++;
+	census_touch(&p->census, hash % CENSUS_PAGES);
+	p->bus.listens = true;
+}
+
+static void unsubscribe(struct connection *c, enum pubsub_kind kind, struct table_entry *e)
+{
+	struct subscription *s = CONTAINER(e, struct subscription, entry);
+	struct pubsub *p = &c->gateway->pubsub;
+	struct topic *t = s->topic;
+
+	table_remove(&c->subscribed[kind], e);
+	list_remove(&s->link);
+	buffer_release(&c->account, s, cost(t->entry.name));
+	census_touch(&p->census, t->entry.hash % CENSUS_PAGES);
+	if (--t->count > 0)
+		return;
+	list_remove(&t->page);
+	table_remove(&p->topics[kind], &t->entry);
+	buffer_release(NULL, t, 0);
+	p->bus.listens = p->topics[PUBSUB_CHANNEL].count + p->topics[PUBSUB_PATTERN].count > 0;
+}
+
+/* Confirm a subscription change. name.data is NULL if there was nothing to unsubscribe from. */
+static void confirm(struct request *r, struct text name, size_t count)
+{
+	reply_push(&r->reply, 3);
+	reply_string(&r->reply, r->command->name);
+	if (name.data)
+		reply_bulk(&r->reply, name);
+	else
+		reply_null(&r->reply);
+	reply_integer(&r->reply, (int64_t)count);
+}
+
+/* Remove all subscriptions of one kind, and confirm each to r unless it is NULL. */
+static void leave_all(struct connection *c, enum pubsub_kind kind, struct request *r)
+{
+	for (struct table_entry *e = table_next(&c->subscribed[kind], NULL), *next; e; e = next) {
+		next = table_next(&c->subscribed[kind], e);
+		if (r)
+			confirm(r, e->name, pubsub_count(c) - 1);
+		unsubscribe(c, kind, e);
+	}
+	table_free(&c->subscribed[kind]);
+}
+
+void pubsub_leave(struct connection *c)
+{
+	leave_all(c, PUBSUB_CHANNEL, NULL);
+	leave_all(c, PUBSUB_PATTERN, NULL);
+}
+
+bool pubsub_is_allowed(const struct connection *c)
+{
+	for (enum pubsub_kind kind = 0; kind < PUBSUB_KINDS; kind++) {
+		ENTRY_FOREACH (e, &c->subscribed[kind])
+			if (!c->user ||
+			    (!user_may_use_channel(c->user, e->name, kind == PUBSUB_PATTERN) &&
+			     !sentinel_is_event(e->name)))
+				return false;
+	}
+	return true;
+}
+
+/* ---- messages ---- */
+
+static void push(struct gateway *g, const struct topic *t, struct text channel, struct text message)
+{
+	bool pattern = t->kind == PUBSUB_PATTERN;
+	struct reply m = { 0 };
+
+	reply_push(&m, pattern ? 4 : 3);
+	reply_string(&m, pattern ? "pmessage" : "message");
+	if (pattern)
+		reply_bulk(&m, t->entry.name);
+	reply_bulk(&m, channel);
+	reply_bulk(&m, message);
+	struct outbox_message *shared =
+		outbox_message_new(&g->memory, text_from(buffer_text(&m.out), 1));
+
+	LIST_FOREACH (link, &t->subscriptions)
+		connection_push_message(CONTAINER(link, struct subscription, link)->connection,
+					shared);
+	outbox_message_release(shared);
+	buffer_free(&m.out);
+	/* No connection's account limits messages, and many patterns can multiply one. */
+	if (g->memory.bytes > g->memory.limit + g->memory.limit / 2)
+		gateway_evict(g);
+}
+
+static void deliver(struct bus *b, struct text channel, struct text message)
+{
+	struct gateway *g = CONTAINER(b, struct gateway, pubsub.bus);
+	const struct topic *t = find(&g->pubsub, PUBSUB_CHANNEL, channel);
+
+	if (t)
+		push(g, t, channel, message);
+	ENTRY_FOREACH (e, &g->pubsub.topics[PUBSUB_PATTERN])
+		if (text_matches(e->name, channel))
+			push(g, topic_of(e), channel, message);
+}
+
+/* Count the channel's subscribers at all gateways. receivers() includes matching patterns. */
+static size_t subscribers(const struct pubsub *p, struct text channel)
+{
+	const struct topic *t = find(p, PUBSUB_CHANNEL, channel);
+
+	return (t ? t->count : 0) + census_count(&p->census, PUBSUB_CHANNEL, channel);
+}
+
+size_t pubsub_receivers(const struct pubsub *p, struct text channel)
+{
+	size_t count = subscribers(p, channel);
+
+	ENTRY_FOREACH (e, &p->topics[PUBSUB_PATTERN])
+		if (text_matches(e->name, channel))
+			count += topic_of(e)->count;
+	ENTRY_FOREACH (e, &p->census.remote[PUBSUB_PATTERN])
+		if (text_matches(e->name, channel))
+			count += census_count(&p->census, PUBSUB_PATTERN, e->name);
+	return count;
+}
+
+/* Disconnect subscribers so that they notice the loss, as Redis does with slow subscribers. */
+static void missed(struct bus *b)
+{
+	struct gateway *g = CONTAINER(b, struct gateway, pubsub.bus);
+
+	LIST_FOREACH (link, &g->connections) {
+		struct connection *c = CONTAINER(link, struct connection, link);
+
+		if (pubsub_count(c) > 0 && !c->is_ending && !c->missed_messages) {
+			g->count.evicted++;
+			c->missed_messages = true;
+			drain_connection(c);
+		}
+	}
+}
+
+static void list_page(struct census *c, uint32_t page, struct buffer *out)
+{
+	LIST_FOREACH (link, &CONTAINER(c, struct pubsub, census)->pages[page]) {
+		const struct topic *t = CONTAINER(link, struct topic, page);
+
+		census_encode(out, (uint8_t)t->kind, t->entry.name, (uint32_t)t->count);
+	}
+}
+
+void pubsub_init(struct pubsub *p, struct queues *queues, uint64_t seed)
+{
+	*p = (struct pubsub) { .bus = { .queues = queues, .deliver = deliver, .missed = missed },
+			       .census = { .queues = queues, .list = list_page },
+			       .topics = { { .seed = seed }, { .seed = seed } } };
+	bus_init(&p->bus);
+	census_init(&p->census, seed);
+	for (uint32_t page = 0; page < CENSUS_PAGES; page++)
+		list_init(&p->pages[page]);
+}
+
+void pubsub_free(struct pubsub *p)
+{
+	bus_free(&p->bus);
+	census_free(&p->census);
+	table_free(&p->topics[PUBSUB_CHANNEL]);
+	table_free(&p->topics[PUBSUB_PATTERN]);
+}
+
+/* ---- commands ---- */
+
+static struct bus_waiter *waiting_new(struct request *r,
+				      void (*done)(struct bus_waiter *, enum outcome))
+{
+	struct waiting *w = buffer_alloc(&r->connection->account, sizeof(*w));
+
+	*w = (struct waiting) { .waiter.done = done, .request = r };
+	return &w->waiter;
+}
+
+static struct request *waiting_end(struct bus_waiter *waiter)
+{
+	struct waiting *w = CONTAINER(waiter, struct waiting, waiter);
+	struct request *r = w->request;
+
+	buffer_release(&r->connection->account, w, sizeof(*w));
+	return r;
+}
+
+/* The message is stored, so PUBLISH succeeds even if local delivery is still pending. */
+static void delivered(struct bus_waiter *w, enum outcome outcome)
+{
+	size_t count = CONTAINER(w, struct waiting, waiter)->receivers;
+	struct request *r = waiting_end(w);
+
+	(void)outcome;
+	r->changed = true;
+	reply_integer(&r->reply, (int64_t)count);
+	request_finish(r, OUTCOME_OK);
+}
+
+static void sent(struct bus_waiter *w, enum outcome outcome)
+{
+	struct bus *bus = &CONTAINER(w, struct waiting, waiter)->request->gateway->pubsub.bus;
+
+	w->done = delivered;
+	if (outcome != OUTCOME_OK)
+		request_finish(waiting_end(w), outcome);
+	else if (bus->listens)
+		bus_catch_up(bus, w);
+	else
+		delivered(w, outcome);
+}
+
+/* Count before sending, because a subscriber may leave as soon as it has the message. */
+static void count_and_send(struct bus_waiter *waiter, enum outcome outcome)
+{
+	struct waiting *w = CONTAINER(waiter, struct waiting, waiter);
+	struct pubsub *p = &w->request->gateway->pubsub;
+
+	if (outcome != OUTCOME_OK) {
+		request_finish(waiting_end(waiter), outcome);
+		return;
+	}
+	w->receivers = pubsub_receivers(p, waiter->channel);
+	waiter->done = sent;
+	bus_send(&p->bus, waiter);
+}
+
+bool pubsub_is_valid_message(struct request *r)
+{
+	size_t bytes = r->argv[1].bytes + r->argv[2].bytes;
+
+	if (bytes > BUS_BYTES_MAX)
+		return reply_error(&r->reply,
+				   "ERR channel and message have %zu bytes; the maximum is %u",
+				   bytes, BUS_BYTES_MAX);
+	return call_is_pattern(&r->reply, r->argv[1]);
+}
+
+void pubsub_publish(struct request *r)
+{
+	if (!pubsub_is_valid_message(r)) {
+		request_finish(r, OUTCOME_OK);
+		return;
+	}
+	struct bus_waiter *w = waiting_new(r, count_and_send);
+
+	w->channel = r->argv[1];
+	w->message = r->argv[2];
+	census_refresh(&r->gateway->pubsub.census, w);
+}
+
+static enum pubsub_kind kind_of(const struct request *r)
+{
+	return r->command->name[0] == 'p' ? PUBSUB_PATTERN : PUBSUB_CHANNEL;
+}
+
+/* The subscription works even if it could not be added to the census. */
+static void counted(struct bus_waiter *w, enum outcome outcome)
+{
+	struct request *r = waiting_end(w);
+
+	(void)outcome;
+	r->connection->output_held = false;
+	request_finish(r, OUTCOME_OK);
+}
+
+/*
+ * The confirmation must precede the first message, but the client must not see it before other
+ * gateways count the subscription. It is therefore queued now and released later.
+ */
+static void confirm_when_counted(struct request *r)
+{
+	r->connection->output_held = true;
+	connection_push(r->connection, buffer_text(&r->reply.out));
+	reply_clear(&r->reply);
+	census_flush(&r->gateway->pubsub.census, waiting_new(r, counted));
+}
+
+/* Subscribe only after catching up, so that the client receives no earlier messages. */
+static void caught_up(struct bus_waiter *w, enum outcome outcome)
+{
+	struct request *r = waiting_end(w);
+
+	for (uint32_t i = 1; i < r->argc && outcome == OUTCOME_OK; i++) {
+		subscribe(r->connection, kind_of(r), r->argv[i]);
+		confirm(r, r->argv[i], pubsub_count(r->connection));
+	}
+	if (!pubsub_is_allowed(r->connection))
+		connection_kill(r->connection);
+	/* Consecutive SUBSCRIBE commands share one write of the census. */
+	const struct request *next = r->connection->next;
+
+	if (outcome != OUTCOME_OK || r->reply.too_long || (next && next->command == r->command))
+		request_finish(r, outcome);
+	else
+		confirm_when_counted(r);
+}
+
+void pubsub_subscribe(struct request *r)
+{
+	for (uint32_t i = 1; i < r->argc; i++) {
+		if (call_is_pattern(&r->reply, r->argv[i]))
+			continue;
+		request_finish(r, OUTCOME_OK);
+		return;
+	}
+	bus_catch_up(&r->gateway->pubsub.bus, waiting_new(r, caught_up));
+}
+
+void pubsub_unsubscribe(struct request *r)
+{
+	struct connection *c = r->connection;
+	enum pubsub_kind kind = kind_of(r);
+	uint64_t hash;
+
+	if (r->argc == 1 && c->subscribed[kind].count == 0)
+		confirm(r, (struct text) { NULL, 0 }, pubsub_count(c));
+	else if (r->argc == 1)
+		leave_all(c, kind, r);
+	for (uint32_t i = 1; i < r->argc; i++) {
+		struct table_entry *e = table_find(&c->subscribed[kind], r->argv[i], &hash);
+
+		if (e)
+			unsubscribe(c, kind, e);
+		confirm(r, r->argv[i], pubsub_count(c));
+	}
+}
+
+/* ---- PUBSUB ---- */
+
+static void refreshed(struct bus_waiter *w, enum outcome outcome)
+{
+	request_function *reply = CONTAINER(w, struct waiting, waiter)->reply;
+	struct request *r = waiting_end(w);
+
+	reply(r);
+	request_finish(r, outcome);
+}
+
+static void reply_after_refresh(struct request *r, request_function *reply)
+{
+	struct bus_waiter *w = waiting_new(r, refreshed);
+
+	CONTAINER(w, struct waiting, waiter)->reply = reply;
+	census_refresh(&r->gateway->pubsub.census, w);
+}
+
+/* Add the channel to `names` and return true, if it matches and the user may see it. */
+static bool list_channel(const struct request *r, struct text name, struct reply *names)
+{
+	if ((r->argc > 2 && !text_matches(r->argv[2], name)) || !r->connection->user ||
+	    !user_may_use_channel(r->connection->user, name, false))
+		return false;
+	reply_bulk(names, name);
+	return true;
+}
+
+static void reply_channels(struct request *r)
+{
+	const struct pubsub *p = &r->gateway->pubsub;
+	struct reply names = reply_temporary(&r->reply);
+	size_t count = 0;
+
+	ENTRY_FOREACH (e, &p->topics[PUBSUB_CHANNEL])
+		count += list_channel(r, e->name, &names);
+	ENTRY_FOREACH (e, &p->census.remote[PUBSUB_CHANNEL])
+		count += !find(p, PUBSUB_CHANNEL, e->name) && list_channel(r, e->name, &names);
+	reply_array(&r->reply, count);
+	reply_take(&r->reply, &names);
+}
+
+static void reply_numsub(struct request *r)
+{
+	reply_array(&r->reply, 2 * (r->argc - 2));
+	for (uint32_t i = 2; i < r->argc; i++) {
+		reply_bulk(&r->reply, r->argv[i]);
+		reply_integer(&r->reply, (int64_t)subscribers(&r->gateway->pubsub, r->argv[i]));
+	}
+}
+
+static void reply_numpat(struct request *r)
+{
+	const struct pubsub *p = &r->gateway->pubsub;
+	size_t count = p->topics[PUBSUB_PATTERN].count;
+
+	ENTRY_FOREACH (e, &p->census.remote[PUBSUB_PATTERN])
+		count += !find(p, PUBSUB_PATTERN, e->name);
+	reply_integer(&r->reply, (int64_t)count);
+}
+
+void pubsub_channels(struct request *r)
+{
+	reply_after_refresh(r, reply_channels);
+}
+
+void pubsub_numsub(struct request *r)
+{
+	reply_after_refresh(r, reply_numsub);
+}
+
+void pubsub_numpat(struct request *r)
+{
+	reply_after_refresh(r, reply_numpat);
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Option parsing for cairn-bench. Given an invalid value, each parser prints an error with the
+ * expected form and returns false.
+ */
+#ifndef CAIRN_PERF_BENCH_OPTIONS_H
+#define CAIRN_PERF_BENCH_OPTIONS_H
+
+#include <getopt.h>
+
+#include "perf/cli/cairn_bench.h"
+
+/* Parse a number in min..max with an optional k or m suffix. bench_size requires an integer. */
+bool bench_number(const char *option, const char *text, double min, double max, double *ret_value);
+bool bench_size(const char *option, const char *text, uint64_t min, uint64_t max,
+		uint64_t *ret_value);
+
+/* Accepts either of two keywords. */
+bool bench_word(const char *option, const char *text, const char *a, const char *b, bool *ret_is_b);
+
+/* Parses "lab" or "lab:DIR". Sets *ret_lab_dir only for the latter. */
+bool bench_target(const char *text, const char **ret_lab_dir);
+
+struct bench_options {
+	const char *help; /* printed by --help */
+	const struct option *options;
+	bool (*parse)(int option, const char *text, void *settings); /* handles one option */
+};
+
+/* Parses a command's arguments. Returns BENCH_EXIT_OK or BENCH_EXIT_USAGE. */
+int bench_options_parse(int argc, char **argv, const struct bench_options *o, void *settings);
+
+#endif

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reports the state of a replica (replica.h). Call these functions between steps. */
+#ifndef CAIRN_REPLICATION_REPLICA_INSPECT_H
+#define CAIRN_REPLICATION_REPLICA_INSPECT_H
+
+#include "replication/core/replica_query.h"
+#include "replication/core/step.h"
+
+struct replica;
+
+struct replica_status replica_status(const struct replica *r);
+const struct replica_counters *replica_counters(const struct replica *r);
+
+/* Returns the shard's Raft core, or NULL with the Hermes engine. */
+const struct raft *replica_raft(const struct replica *r);
+
+/*
+ * Returns a bitmap of this node and of the nodes in the view from which it has received a message
+ * in this epoch and within the last within_ns.
+ */
+uint8_t replica_heard(const struct replica *r, uint64_t now_ns, uint64_t within_ns);
+
+/*
+ * Returns a bitmap of the nodes whose acknowledgement an update has awaited for longer than
+ * older_ns, to within a factor of two, or whose silence blocks new updates.
+ */
+uint8_t replica_stuck(struct replica *r, uint64_t older_ns);
+
+/* Returns 1 + the ID of a node whose release lacks the capability (WIRE_KNOWS_*), or 0. */
+uint8_t replica_old_node(const struct replica *r, uint8_t capability);
+
+/* Returns the bitmap of peers that accept pushed fragments. */
+uint8_t replica_push_peers(const struct replica *r);
+
+/* Returns what the replica has observed of transactions. The caller may clear it between steps. */
+struct lock_activity *replica_lock_activity(struct replica *r);
+
+/* Asserts all invariants of the replica's tables. The simulator and the tests call it. */
+void replica_check(const struct replica *r);
+
+/* ---- cheap enough to call for each frame or message ------------------------------------------ */
+
+/*
+ * replica_view returns the installed view, whose epoch is 0 if there is none.
+ * replica_peer_incarnation returns the peer's current incarnation, or 0. Peer frames carry both, so
+ * that an ACK from before a change never matches an update from after it.
+ */
+const struct view *replica_view(const struct replica *r);
+uint32_t replica_peer_incarnation(const struct replica *r, uint8_t node);
+
+/*
+ * Returns when the read lease for the installed view ends. The caller may send a read response
+ * (action.lease) only if the clock, read after copying the value, is below this time. Otherwise it
+ * must respond with NOT_SERVING.
+ */
+uint64_t replica_lease_end_ns(const struct replica *r);
+
+/* Returns the number of operations that are in flight or queued. */
+uint32_t replica_ops(const struct replica *r);
+
+/* Returns false if the replica has no capacity for an INV, which the caller must then drop. */
+bool replica_can_hold(const struct replica *r);
+
+struct replica_client replica_client(struct replica *r, uint64_t session);
+
+/* ---- Raft messages and entries; these need no replica ---------------------------------------- */
+
+/* Finds the key of the command in an entry. Returns its length, or 0 if there is none. */
+uint32_t replica_entry_key(const uint8_t *data, uint32_t bytes, const uint8_t **ret_key);
+
+/* Returns whether the data of an entry is a step of a transaction. */
+bool replica_entry_is_txn(const uint8_t *data, uint32_t bytes);
+
+/*
+ * Finds the key and request ID of the client update that a message carries to or from the leader.
+ * Returns false if it carries none.
+ */
+bool replica_carried(const struct raft_message *m, struct wire_message *ret_update);
+
+#endif

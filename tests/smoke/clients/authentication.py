@@ -1,0 +1,150 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""authentication.py BUILD_DIR [capture]: credentials, rotation and bad key files in a secure lab.
+With `capture`, which needs root, checks that encrypted traffic shows no key or value."""
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lab import Lab, expect, main, note, until  # noqa: E402
+
+
+def reported(lab, kind):
+    return {entry["id"] for node in lab.nodes() for entry in node.get(kind, ())}
+
+
+def credentials(lab):
+    key = lab.path("shop.key")
+    shop = {"env": {"CAIRN_KEY": key}}
+    endpoints = ["-e", ",".join("gw:" + e for e in lab.description()["gateway"])]
+    large = "0123456789" * 30000
+    lab.ctl("kv", "put", "private", "x", code=0)
+    lab.error("CAIRN-0407", 4, "kv", "get", "private", *endpoints)
+    lab.ctl("client", "add", "shop", "--read", "shop/", "--write", "shop/", "--out", key, code=0)
+    lab.error("CAIRN-0635", 5, "client", "add", "shop", "--read", "")
+    lab.ctl("kv", "put", "shop/a", "-", *endpoints, data=large, code=0, **shop)
+    expect(lab.ctl("kv", "get", "shop/a", *endpoints, **shop).out == large + "\n", "a large value")
+    expect(lab.ctl("kv", "list", "shop/", **shop).out == "shop/a\n", "a scan of its own prefix")
+    for watch, code in (["shop/a"], 0), (["--prefix", "shop/"], 0), (["--prefix", "shop"], 4):
+        lab.ctl("kv", "watch", *watch, "--count", 1, code=code, **shop)
+    for command in ["get", "private"], ["put", "private", "y"], ["list"], ["count", "sho"]:
+        lab.ctl("kv", *command, *endpoints, code=4, **shop)
+    lab.ctl("client", "rotate", "shop", "--out", key + "2", code=0)
+    lab.ctl("kv", "count", "shop/", code=0, **shop)
+    lab.ctl("client", "retire", "shop", code=0)
+    lab.ctl("kv", "count", "shop/", code=4, **shop)
+    os.replace(key + "2", key)
+    expect(Path(key).read_text().count("\nsecret ") == 1, "only the new secret is issued")
+    lab.ctl("kv", "count", "shop/", code=0, **shop)
+    os.chmod(key, 0o644)
+    expect("chmod 600" in lab.ctl("kv", "count", "shop/", code=4, **shop).err, "the fix is named")
+    os.chmod(key, 0o600)
+    lab.ctl("client", "remove", "shop", code=0)
+    lab.error("CAIRN-0407", 4, "kv", "get", "shop/a", *endpoints, **shop)
+
+
+def rotation(lab):
+    lab.ctl("redis", "set", "r", "1", code=0)
+    lab.ctl("keys", "rotate", code=0)
+    lab.error("CAIRN-0633", 5, "keys", "rotate")
+    lab.ctl("keys", "retire", code=0)
+    expect(lab.ctl("redis", "incr", "r", code=0).out == "2\n", "the gateway follows the rotation")
+
+
+def bad_files(lab):
+    shared, own, foreign = Path(lab.dir, "cluster.keys"), lab.path("own"), lab.path("foreign")
+    config = Path(lab.dir, "node2", "node.toml")
+    shared.chmod(0o644)
+    until(lambda: "CAIRN-0010" in reported(lab, "warnings"), 20, "a warning about the mode")
+    expect("world-readable" in lab.ctl("node", "restart", *lab.socket(2)).err, "no restart")
+    lab.ctl("kv", "get", "private", code=0)
+    shared.chmod(0o600)
+
+    lab.ctl("keys", "install", shared, "--file", own, code=0)
+    config.write_text(config.read_text().replace(str(shared), own))
+    lab.ctl("node", "restart", *lab.socket(2), code=0)
+    lab.serving()
+    lab.ctl("keys", "rotate", code=0)
+    until(lambda: "CAIRN-0162" in reported(lab, "notices"), 20, "a notice that the files differ")
+    lab.error("CAIRN-0631", 5, "keys", "retire")
+    lab.error("CAIRN-0636", 5, "keys", "install", own, *lab.socket(0))
+    lab.ctl("keys", "install", shared, "--file", lab.path("master"), code=0)
+    lab.ctl("keys", "retire", "--file", lab.path("master"), code=0)
+    lab.error("CAIRN-0631", 5, "keys", "install", lab.path("master"), *lab.socket(0))
+    lab.ctl("keys", "new", foreign, code=0)
+    lab.error("CAIRN-0010", 1, "keys", "new", foreign)
+    lab.error("CAIRN-0631", 5, "keys", "install", foreign, *lab.socket(2))
+    lab.ctl("keys", "install", foreign, "--force", *lab.socket(2), code=0)
+    until(lambda: "CAIRN-0161" in reported(lab, "warnings"), 20, "a warning about the wrong key")
+    lab.ctl("keys", "install", shared, "--force", *lab.socket(2), code=0)
+    lab.serving()
+    expect("CAIRN-0161" not in reported(lab, "warnings"), "the warning has cleared")
+
+
+def refused_edits(lab):
+    path = Path(lab.path("optional"))
+    lab.ctl("keys", "new", path, "--nodes", "optional", code=0)
+    before = path.read_bytes()
+    lab.error("CAIRN-0632", 2, "keys", "set", "--nodes", "required", "--clients", "required",
+              "--file", path)
+    # Root needs to drop its capabilities for the mode to apply.
+    drop = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else []
+    path.chmod(0)
+    done = subprocess.run([*drop, lab.ctl_path, "keys", "install", f"{lab.dir}/cluster.keys",
+                           "--file", path], env=lab.env, capture_output=True, text=True,
+                          check=False)
+    expect(done.returncode == 1 and "CAIRN-0010" in done.stderr and str(path) in done.stderr,
+           f"an unreadable key file is not replaced: {done}")
+    path.chmod(0o600)
+    expect(path.read_bytes() == before, "a refused command changes nothing")
+    for setting in "--nodes", "--clients":
+        lab.ctl("keys", "set", setting, "required", "--file", path, code=0)
+
+
+def no_secret_leaks(lab):
+    files = Path(lab.dir, "cluster.keys"), Path(lab.description()["run"], "node0", "client.key")
+    secrets = re.findall(r"^secret (\w{16})", "".join(f.read_text() for f in files), re.M)
+    text = lab.ctl("support", "-").out + lab.ctl("keys", "status", code=0).out
+    text += "".join(log.read_text() for log in Path(lab.dir).glob("node*/cairnd.log"))
+    expect("reason=denied" in text and "reason=unknown_key" in text, "rejections are logged")
+    expect(len(secrets) == 4 and not any(s in text for s in secrets), "no secret is shown")
+
+
+def capture(lab):
+    """The unencrypted run shows that the capture would reveal the data."""
+    for encrypt in "yes", "no":
+        lab.ctl("keys", "set", "--encrypt", encrypt, code=0)
+        path = Path(lab.path(encrypt + ".pcap"))
+        with path.open("wb") as out:
+            dump = subprocess.Popen(["tcpdump", "-i", lab.description()["bridge"], "-U", "-w", "-"],
+                                    stdout=out, stderr=subprocess.PIPE)
+        lab.children.append(dump)
+        dump.stderr.readline()
+        for size in 1, 10000:
+            lab.ctl("kv", "put", "HIDDEN-KEY", "-", data="HIDDEN-VALUE" * size, code=0)
+            lab.ctl("kv", "export", code=0)
+        subprocess.run(["ping", "-c1", "-p", b"end-mark".hex(), "10.77.0.1"], check=True,
+                       capture_output=True)
+        until(lambda: b"end-mark" in path.read_bytes(), 20, "the capture is complete")
+        dump.terminate()
+        data = path.read_bytes()
+        found = [data.count(word) for word in (b"HIDDEN-KEY", b"HIDDEN-VALUE")]
+        note(f"encrypt {encrypt}: {len(data)} bytes, {found[0]} keys, {found[1]} values")
+        expect(len(data) > 400000, "the capture includes the replication traffic")
+        expect(all(found) if encrypt == "no" else not any(found), "only plaintext is readable")
+
+
+def test(build, args):
+    with Lab(build) as lab:
+        lab.up("--secure", "--shards", 2, "--workers", 2, "--keys", 20000, "--wal-bytes", "32MiB",
+               "--links", "veth" if args else "memif")
+        expect("CAIRN-0160" not in reported(lab, "notices"), "a secure lab has no notice")
+        parts = credentials, rotation, bad_files, refused_edits, no_secret_leaks
+        for part in [capture] if args else parts:
+            part(lab)
+
+
+main(test)

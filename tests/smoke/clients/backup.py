@@ -1,0 +1,264 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""backup.py BUILD_DIR [short | latency [MIB]]: a backup of a cluster under load has all that was
+acknowledged before, also when a node dies meanwhile; restored elsewhere the export is identical;
+what was cut, damaged or interrupted is void. `short` ends after the first restore. Writes keep
+their latency beside a backup: `latency 1000` shows that with 1 GB."""
+import glob
+import os
+import signal
+import subprocess
+import sys
+from statistics import median
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lab import ENGINE, expect, main, note, until, version  # noqa: E402
+from operations.remote import Remote  # noqa: E402
+
+RECORDS = 30000
+PAIRS, PAIRS_MAX = 5, 15
+RATIO_MAX = 1.5
+VERSIONS_SINCE = 1 << 40
+
+
+def backup(lab, name, *args, code=0):
+    return lab.ctl("backup", lab.path(name), *args, code=code)
+
+
+def export(lab):
+    return sorted(lab.ctl("kv", "export", code=0).out.splitlines())
+
+
+def anew(lab, *args):
+    """Another cluster, with nothing in it."""
+    lab.ctl("lab", "down", code=0)
+    lab.up(*args)
+
+
+def under_load(lab):
+    """Returns what had been acknowledged when the full backup began."""
+    with open(lab.path("records"), "w") as f:
+        f.writelines(f"key{i}\t{i:0200}\n" for i in range(RECORDS))
+    acked = lab.path("acked")
+    load = lab.spawn("kv", "import", lab.path("records"), "--acked", acked, "--window", "64",
+                     stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    until(lambda: os.path.exists(acked) and os.path.getsize(acked) > 1000000, 60, "a start")
+    with open(acked) as f:
+        # At once: the file grows, and line by line the rest of a cut line would pass for one.
+        before = [line.rpartition("\t")[0] for line in f.read().split("\n")[:-1]]
+    child = lab.spawn("backup", lab.path("full"), "--rate", "2MiB")
+    until(lambda: os.path.exists(lab.path("full.partial")), 30, "it has begun")
+    lab.ctl("lab", "kill", 1, code=0)
+    expect(child.wait(100) == 0, "a backup while a node dies")
+    expect(load.wait(100) == 0, "the import")
+    lab.ctl("lab", "start", 1, code=0)
+    lab.serving()
+    return before
+
+
+def changes(lab):
+    """Only what has changed is copied again."""
+    for i in range(5):
+        lab.ctl("kv", "del", f"key{i}", code=0)
+    lab.ctl("kv", "put", "key9", "other", code=0)
+    backup(lab, "second", "--since", lab.path("full"))
+    lab.ctl("kv", "put", "new", "", code=0)
+    lab.ctl("kv", "put", "key0", "back", code=0)
+    err = backup(lab, "third", "--since", lab.path("second")).err
+    expect(f"2 keys copied, {RECORDS - 5} unchanged, 0 deleted" in err, f"third: {err}")
+    lab.error("CAIRN-0431", 5, "backup", lab.path("full"))
+    os.mkdir(lab.path("alone"))
+    os.link(lab.path("third"), lab.path("alone", "third"))
+    err = backup(lab, "fourth", "--since", lab.path("alone", "third")).err
+    expect("not in the same directory" in err and "\n0 keys copied" in err, f"what it needs: {err}")
+
+
+def util(lab, *args):
+    done = subprocess.run([os.path.join(lab.bin, "cairnutil"), *args], capture_output=True,
+                          text=True, timeout=60, check=False)
+    return done.returncode, done.stdout + done.stderr
+
+
+def void(lab):
+    """An interrupted one leaves nothing; what is not whole restores nothing."""
+    child = lab.spawn("backup", lab.path("part"), "--rate", "100KiB", stderr=subprocess.DEVNULL)
+    until(lambda: os.path.exists(lab.path("part.partial")), 30, "it has begun")
+    child.send_signal(signal.SIGINT)
+    expect(child.wait(30) == 1, f"an interrupted backup exited with {child.returncode}")
+    expect(not [n for n in os.listdir(lab.tmp) if n.startswith("part")], "nothing is left")
+    with open(lab.path("full"), "rb") as f:
+        whole = f.read()
+    for name, data, word in (("cut", whole[:-1], "truncated"),
+                             ("wrong", whole[:99999] + b"!" + whole[100000:], "damaged")):
+        with open(lab.path(name), "wb") as f:
+            f.write(data)
+        code, text = util(lab, "verify", lab.path(name))
+        expect(code == 1 and word in text, f"{name}: {code} {text}")
+        lab.error("CAIRN-0433", 1, "restore", "--force", lab.path(name))
+    code, text = util(lab, "inspect", lab.path("second"))
+    expect(code == 0 and "  deleted      key4\n" in text and "builds on" in text, text)
+
+
+def restored(lab, before):
+    wanted = export(lab)
+    third = lab.path("third")
+    anew(lab)
+    lab.error("CAIRN-0435", 2, "restore", lab.path("alone", "third"))
+    err = lab.ctl("restore", lab.path("full"), code=0).err
+    expect("warning: this cluster may reuse versions" in err, f"versions: {err}")
+    expect(set(before) <= set(export(lab)), "acknowledged before the backup began, and not in it")
+    lab.error("CAIRN-0434", 5, "restore", lab.path("full"))
+    err = backup(lab, "foreign", "--since", lab.path("full")).err
+    expect("taking a full backup" in err and " 0 unchanged" in err, f"another cluster: {err}")
+    code, text = util(lab, "verify", "--restore", lab.path("full"), lab.path("foreign"))
+    expect(code == 0, f"it is known to be the newer one: {text}")
+    anew(lab, "--for-backup", third)
+    err = lab.ctl("restore", third, code=0).err
+    expect("warning" not in err, f"made for it: {err}")
+    expect(export(lab) == wanted, "restored: the export is identical")
+    for key in ("key9", "never-there"):
+        made = version(lab.ctl("kv", "put", key, "x", code=0).out.strip())[0]
+        expect(made > VERSIONS_SINCE, f"above all versions of before: {made}")
+    lab.ctl("kv", "del", "never-there", code=0)
+
+
+def from_elsewhere(lab):
+    """By SSH a backup goes through standard output, and one file comes back."""
+    wanted = export(lab)
+    with open(lab.path("far"), "wb") as f:
+        f.write(lab.there("backup", "-", text=False, code=0).out)
+    expect(util(lab, "verify", lab.path("far"))[0] == 0, "whole")
+    lab.error("CAIRN-0904", 2, "--host", "there", "backup", lab.path("x"))
+    anew(lab)
+    expect("warning" in lab.there("restore", lab.path("far"), code=0).err, "versions repeat")
+    anew(lab, "--for-backup", lab.path("far"))
+    lab.there("restore", lab.path("far"), code=0)
+    expect(export(lab) == wanted, "the same from elsewhere")
+
+
+def format_all(lab, *args):
+    """All nodes lose their disks, and begin anew with the same configuration."""
+    for node in range(3):
+        lab.ctl("lab", "kill", node, code=0)
+    for node in range(3):
+        home = os.path.join(lab.dir, f"node{node}")
+        for log in glob.glob(os.path.join(home, "**", "stream-*"), recursive=True):
+            os.remove(log)
+        lab.ctl("cluster", "init", "--engine", ENGINE, "--config",
+                os.path.join(home, "node.toml"), *args, code=0)
+    lab.ctl("lab", "start", code=0)
+
+
+def lost_again(lab, name):
+    """The disks are lost once more while a backup is restored, which then goes on in the next
+    cluster: that has not all, and stays closed."""
+    anew(lab, "--for-backup", lab.path(name))
+    child = lab.spawn("restore", lab.path(name), stderr=subprocess.PIPE, text=True)
+    until(lambda: max(int(n["store"]["keys"]) for n in lab.nodes()) > 1000, 30, "it has begun")
+    format_all(lab, "--for-backup", lab.path(name))
+    err = child.communicate(timeout=100)[1]
+    expect(child.returncode == 1 and "has lost keys" in err, f"{child.returncode}: {err}")
+    expect(lab.word() == "RECOVERING", f"half of it is there: {lab.word()}")
+    lab.ctl("restore", lab.path(name), "--missing", code=0)
+    text = util(lab, "inspect", lab.path(name))[1]
+    expect(f"values       {len(export(lab))}," in text, f"keys of the backup are missing: {text}")
+
+
+def same_id(lab):
+    """Whether a cluster is that of the backup, or was made anew with its id, its versions tell."""
+    anew(lab)
+    lab.ctl("kv", "put", "key", "1", code=0)
+    lab.ctl("kv", "put", "key", "2", code=0)
+    backup(lab, "same")
+    lab.ctl("kv", "del", "key", code=0)
+    err = lab.ctl("restore", lab.path("same"), code=0).err
+    expect("warning" not in err, f"the same cluster: {err}")
+    format_all(lab)
+    lab.serving()
+    err = lab.ctl("restore", lab.path("same"), code=0).err
+    expect("warning: this cluster may reuse versions" in err, f"made anew: {err}")
+
+
+def two_clusters(lab):
+    """The nodes that a restore writes to are of another cluster than the one here: that one stays
+    as it is, and the restore does not say that programs are let in."""
+    anew(lab, "--for-backup", lab.path("far"))
+    other = {"CAIRN_LAB_DIR": lab.path("other")}
+    lab.ctl("lab", "up", "--nodes", 1, "--engine", ENGINE, "--for-backup", lab.path("foreign"),
+            "--dir", lab.path("other"), code=0)
+    there = ",".join("gw:" + e for e in lab.description()["gateway"])
+    try:
+        err = lab.ctl("restore", lab.path("far"), "-e", there, env=other, code=6).err
+        expect("still closed to clients" in err, f"it was not let in: {err}")
+        here = lab.ctl("status", "-o", "json", env=other).json()["cluster"]["id"]
+        expect(f"another cluster, {here}" in err, f"and the one here is named: {err}")
+        expect(lab.word() == "RECOVERING", f"restored, and closed: {lab.word()}")
+        lab.ctl("cluster", "open", code=0)
+        word = lab.ctl("health", env=other).out.strip()
+        expect(word == "RECOVERING", f"the other one stays closed: {word}")
+    finally:
+        lab.ctl("lab", "down", "--dir", lab.path("other"), judge=False)
+
+
+def other_engine(lab):
+    """Who has lost all disks need not know which engine the cluster had."""
+    wanted = export(lab)
+    backup(lab, "either")
+    lab.ctl("lab", "down", code=0)
+    lab.ctl("lab", "up", "--engine", "raft" if ENGINE == "hermes" else "hermes", "--for-backup",
+            lab.path("either"), code=0)
+    lab.ctl("restore", lab.path("either"), code=0)
+    expect(wanted and export(lab) == wanted, "all is there")
+    lab.histories.clear()  # they would be judged by the rules of the first engine
+
+
+def latency(lab, mib):
+    """p99 of writes at half the highest load, beside a backup and without, in turn."""
+    def run(*args):
+        return lab.bench("--keys", 1000, *args)
+
+    with open(lab.path("large"), "w") as f:
+        f.writelines(f"large{i}\t{i:0800}\n" for i in range(mib * 1280))
+    lab.ctl("kv", "import", lab.path("large"), code=0, timeout=600)
+    half = int(run("--closed")[0] / 2)
+    ratios = []
+    # Single pairs say little on a shared machine: those in doubt get more.
+    while len(ratios) < PAIRS or (len(ratios) < PAIRS_MAX and median(ratios) > RATIO_MAX):
+        name = lab.path(f"b{len(ratios)}")
+        alone = run("--rate", half)[2]
+        child = lab.spawn("backup", name)
+        until(lambda name=name: os.path.exists(name + ".partial"), 60, "it has begun")
+        ratios.append(run("--rate", half)[2] / alone)
+        expect(child.poll() is None, "the backup went on all the time")
+        child.send_signal(signal.SIGINT)
+        child.wait(600)
+    note(f"{ENGINE}: {half} writes a second; p99 beside a backup / alone: "
+         + " ".join(f"{r:.2f}" for r in ratios))
+    expect(median(ratios) <= RATIO_MAX, f"wanted at most {RATIO_MAX}")
+    backup(lab, "whole")
+
+
+def test(build, args):
+    with Remote(build) as lab:
+        if args[:1] == ["latency"]:
+            mib = int(args[1]) if len(args) > 1 else 64
+            lab.up("--keys", max(400000, mib * 3300), "--wal-bytes", f"{max(256, mib * 4)}MiB")
+            latency(lab, mib)
+            return
+        lab.up()
+        before = under_load(lab)
+        for case in (changes, void):
+            note(case.__name__)
+            case(lab)
+        note("restored")
+        restored(lab, before)
+        if args == ["short"]:
+            return
+        from_elsewhere(lab)
+        two_clusters(lab)
+        same_id(lab)
+        lost_again(lab, "full")
+        other_engine(lab)
+
+
+main(test)

@@ -1,0 +1,309 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""transactions.py BUILD_DIR [PART...]: cairnctl kv txn, the example and the resolver.
+
+The part write_fixture replaces the stored logs that the part fixture opens."""
+import lzma
+import os
+import re
+import struct
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from ctypes import POINTER, Structure, byref, c_int, c_int64, c_size_t, c_uint64, c_void_p
+from pathlib import Path
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import libcairn  # noqa: E402
+from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
+from txn_steps import LONGEST_TIMEOUT, Coordinator  # noqa: E402
+
+FIXTURE = Path(__file__).parent / "fixtures" / f"locks-{ENGINE}.wal.xz"
+FEATURE_LOCKS = 0x80
+TXN_PUT, TXN_INCR, KIND_TXN = 2, 4, 10
+MIB = 1 << 20
+
+
+class TxnOp(Structure):
+    _fields_ = [("kind", c_int), ("key", libcairn.Key), ("value", libcairn.Key), ("delta", c_int64),
+                ("ttl_ns", c_uint64)]
+
+
+class TxnRequest(Structure):
+    _fields_ = [("compares", c_void_p), ("compare_count", c_size_t),
+                ("then_ops", POINTER(TxnOp)), ("then_count", c_size_t),
+                ("else_ops", c_void_p), ("else_count", c_size_t), ("timeout_ns", c_uint64)]
+
+
+class TxnLab(Lab):
+    def recorded(self, args):
+        return list(map(str, args))  # single-key histories cannot express transactions
+
+    def txn(self, *lines, code=0):
+        return self.ctl("kv", "txn", "-", "-o", "json", "--timeout", "60s", data="\n".join(lines),
+                        code=code).json()
+
+    def values(self, *keys):
+        return [r.get("value") for r in self.txn(*(f"get {k}" for k in keys))["results"]]
+
+    def get(self, key):
+        return self.ctl("kv", "get", key, "--with-version", "--timeout", "60s", code=0).out
+
+    def metric(self, name):
+        texts = (self.ctl("metrics", "--socket", s).out for s in self.description()["control"])
+        return sum(int(re.search(f"^cairn_txn_{name}_total (.*)", t, re.M)[1]) for t in texts)
+
+
+def commands(lab):
+    lab.up("--shards", 4, "--workers", 2)
+    lab.txn("\ufeff# a comment\r", "if absent a\r", "put a 10", r'put "b c" "x\"\\\x00" ttl 1h')
+    before = lab.get("a")
+    script = "if number a >= 30\nthen del a\nelse incr n 2\nelse get a\nelse get none\n"
+    out = lab.error("CAIRN-0402", 5, "kv", "txn", "-", data=script).out
+    expect(out == "n\t2\na\t10\nnone\n", f"the else branch printed {out!r}")
+    lab.error("CAIRN-0409", 1, "kv", "txn", "-", data='del a\nincr "b c"')
+    read, = lab.txn(f"if version a = {before.split()[1]}", 'get "b c"')["results"]
+    expect(read["value"] == 'x"\\\0' and read["ttl_ms"] > 0, f"value and TTL: {read}")
+    for bad in ("", "put a", "put a b c", 'put a "b', "put a 'b'", "incr a x", "expire a 0s",
+                "get a\nif exists a", "else get a\ndel a", "if value a == 1", "get a\0", "else"):
+        lab.error("CAIRN-0443", 2, "kv", "txn", "-", data=bad)
+    lab.ctl("kv", "del", "a", "--version", before.split()[1], code=0)
+    expect(sorted(lab.ctl("kv", "list").out.splitlines()) == ["b c", "n"], "records are hidden")
+    until(lambda: (lab.metric("commits"), lab.metric("aborts")) >= (2, 1), 20, "the metrics count")
+    limits(lab)
+    contention(lab)
+    asynchronous(lab)
+
+
+def limits(lab):
+    keys = [f"{i:0512}" for i in range(1024)]
+    for value in "v" * 1024, "w" * 848:
+        lab.txn(*(f"put {key} {value}" for key in keys))
+        expect(lab.values(*keys) == [value] * len(keys), f"1024 values of {len(value)} bytes")
+    lab.txn(f"put large {'x' * MIB}")
+    before = lab.get(keys[0]), lab.get("large")
+    lab.txn("if absent large", f"del {keys[0]}", "del large", code=5)
+    lab.txn(f"expire {keys[0]} 1h", code=2)
+    lab.txn(f"put large {'y' * MIB}", "put more z", code=2)
+    expect((lab.get(keys[0]), lab.get("large")) == before, "locks keep values and versions")
+
+
+def example_of(lab):
+    return [os.path.join(lab.bin, "..", "dataplane", "client", "cairn-example-txn"),
+            ",".join("gw:" + e for e in lab.description()["gateway"])]
+
+
+def contention(lab):
+    """Transactions, snapshots and single-key requests all make progress on the same keys."""
+    example = example_of(lab)
+    subprocess.run([*example, "0"], env=lab.env, check=True)
+    load = [subprocess.Popen([*example, "1000000"], env=lab.env, stdout=subprocess.DEVNULL)
+            for _ in range(4)]
+    lab.children += load
+    totals = re.findall("= (.*)", subprocess.check_output([*example, "20"], env=lab.env, text=True))
+    expect(totals == ["100"] * 20, f"the totals of the snapshots: {totals}")
+    for node in 0, 1, 2:
+        lab.ctl("kv", "incr", "example/savings", "--node", node, code=0)
+        lab.ctl("kv", "get", "example/savings", "--node", node, code=0)
+    for process in load:
+        expect(process.poll() is None, "a transaction has failed")
+        process.kill()
+    expect(sum(map(int, lab.values("example/checking", "example/savings"))) == 103, "the total")
+
+
+def asynchronous(lab):
+    """Asynchronous transactions finish while all nodes continuously overwrite one of their keys."""
+    lib, handle = libcairn.library(os.path.dirname(lab.bin)), c_void_p()
+    options = libcairn.Options(example_of(lab)[1].encode(), timeout_ns=60 * 10**9)
+    expect(lib.cairn_connect(byref(options), byref(handle)) == 0, "cairn_connect failed")
+    ops = (TxnOp * 2)(TxnOp(TXN_PUT, (b"hot", 3)), TxnOp(TXN_INCR, (b"sum", 3), delta=1))
+    request, done = TxnRequest(then_ops=ops, then_count=2), libcairn.Outcome()
+    results = {tag: (c_uint64 * 4)() for tag in range(40)}
+
+    def overwrite(tag):
+        op = libcairn.Op(libcairn.PUT, libcairn.BEGIN_AT | tag % 3, (b"hot", 3), tag=tag)
+        expect(lib.cairn_submit(handle, byref(op)) == 0, "cairn_submit failed")
+
+    for tag, result in results.items():
+        overwrite(tag)
+        status = lib.cairn_submit_txn(handle, byref(request), c_uint64(tag), result)
+        expect(status == 0, f"cairn_submit_txn: status {status}")
+    while lib.cairn_wait(handle, 120 * 10**9) == 1:
+        expect(lib.cairn_poll(handle, byref(done), 1) == 1, "cairn_wait announced no result")
+        expect(done.status == 0, f"an operation of kind {done.kind} has status {done.status}")
+        if done.kind == KIND_TXN:
+            lib.cairn_txn_result_free(results.pop(done.tag))
+        elif results:
+            overwrite(done.tag)
+    lib.cairn_close(handle)
+    expect(not results and lab.values("sum") == ["40"], "not every transaction ran once")
+
+
+def abandon(lab, number, level):
+    """Leaves one committed and one pending transaction behind."""
+    lab.txn("put changed old", "del created", "put kept old")
+    lab.txn(f"put version {lab.get('kept').split()[1]}")
+    Coordinator(lab, number, ["changed", "created"], level).commit(
+        {"changed": "new", "created": "n" * 700})
+    Coordinator(lab, number + 1, ["kept", "absent"], level)
+
+
+def expect_resolved(lab):
+    *values, version = lab.values("changed", "created", "absent", "version")
+    expect(values == ["new", "n" * 700, None], f"after the resolution: {values}")
+    expect(lab.get("kept").split() == ["old", version], "the aborted transaction changed a key")
+
+
+def resolver(lab):
+    lab.up("--keys", 2000, "--wal-bytes", "16MiB")
+    abandon(lab, 10, 0)
+    until(lambda: lab.metric("locks_resolved") == 4, 60, "the sweep finds locks that block nothing")
+    expect_resolved(lab)
+    abandon(lab, 20, LONGEST_TIMEOUT)
+    # The result is UNKNOWN if the response to the last retry is late.
+    until(lambda: "CAIRN-0403" in lab.ctl("kv", "put", "kept", "x", "--timeout", "1s").err, 8,
+          "a write of a locked key returns BUSY")
+    full = lab.ctl("kv", "import", "-", data="".join(f"{i}\tv\n" for i in range(3000)))
+    expect("NO_SPACE" in full.err, f"the store is not full: {full}")
+    lab.ctl("lab", "kill", "all", code=0)
+    lab.ctl("lab", "start", code=0)
+    expect_resolved(lab)
+
+
+def fill(lab):
+    """Concurrent large transactions fill the log. None is left with locked keys."""
+    def write(client):
+        for turn in range(1000):
+            keys = [f"{client}/{turn}/{i}" for i in range(20)]
+            status = lab.txn(*(f"put {key} {'v' * 10000}" for key in keys), code=None)["status"]
+            expect(status in ("OK", "NO_SPACE"), f"status {status}")
+            expect(set(lab.values(*keys)) == {"v" * 10000 if status == "OK" else None}, "atomic")
+            if status != "OK":
+                return turn
+        return None
+
+    lab.up("--wal-bytes", "16MiB")
+    with ThreadPoolExecutor(8) as pool:
+        turns = list(pool.map(write, range(8)))
+    expect(None not in turns and sum(turns) > 20, f"transactions until NO_SPACE: {turns}")
+
+
+def uneven(lab):
+    """The keys fill one worker, while half of the records go to the other one."""
+    lab.up("--wal-bytes", "16MiB", "--shards", 2, "--workers", 2)
+    lab.ctl("kv", "import", "-", data="".join(f"{{a}}{i}\t{'v' * 800}\n" for i in range(20000)))
+    lab.ctl("kv", "del", "--prefix", "{a}1", "--yes", code=0)
+    until(lambda: lab.txn("put {a} v", code=None)["status"] == "OK", 60, "small writes fit again")
+    for turn in range(10):
+        status = lab.txn(f"put {{a}}-{turn} {'v' * MIB}", code=None)["status"]
+        expect(status == "NO_SPACE", f"a commit without space for its write: {status}")
+
+
+def smaller_node(lab):
+    """A node returns without space for a committed write. Each remedy unlocks the key."""
+    def resize(size):
+        path = Path(lab.dir, "node2", "node.toml")
+        path.write_text(re.sub(r"value_bytes = \d+", f"value_bytes = {size}", path.read_text()))
+
+    def strand_a_commit():
+        """Returns False if the resolver has finished the transaction before the restart."""
+        lab.ctl("lab", "down")
+        lab.up("--keys", 20000, "--wal-bytes", "64MiB")
+        lab.ctl("kv", "import", "-", code=0,
+                data="".join(f"f{i}\t{'v' * 800}\n" for i in range(6000)))
+        coordinator = Coordinator(lab, 10, ["a", "b"], LONGEST_TIMEOUT)
+        until(lambda: lab.nodes()[2]["store"]["keys"] == 6003, 60, "node 2 has the locks")
+        resize(lab.nodes()[2]["store"]["bytes"] + 4096)
+        coordinator.commit({"a": "new", "b": "n" * 700})
+        lab.ctl("lab", "kill", "all", code=0)
+        lab.ctl("lab", "start", code=0)
+        return "CAIRN-0403" in lab.ctl("kv", "get", "a", "--timeout", "2s").err
+
+    for remedy in (("kv", "del", "--prefix", "f1", "--yes"), ("node", "stop"), ("node", "restart")):
+        until(strand_a_commit, 120, "the key stays locked")
+        for node, warning in (0, "node2: CAIRN-0637"), (2, "node2: CAIRN-0103"):
+            until(lambda: warning in lab.ctl("health", *lab.socket(node)).err, 60, warning)
+        resize(64 * MIB)  # takes effect only with a restart
+        lab.ctl(*remedy, *(lab.socket(2) if remedy[0] == "node" else ()), code=0)
+        expect(lab.values("a", "b") == ["new", "n" * 700], f"the values after {remedy}")
+
+
+def small_cluster(lab):
+    """A transaction above the cluster's maximum value size takes no lock."""
+    log = single_node(lab)
+    for lines in ([f"put {key} {'v' * 300000}" for key in "ab"],
+                  [f"del {i:0512}" for i in range(1024)]):
+        expect(lab.txn(*lines, code=None)["status"] == "TOO_LARGE", "the size is not refused")
+    expect(not features(log.read_bytes()) & FEATURE_LOCKS, "a lock has been logged")
+    lab.txn(*(f"put {key} {'v' * 100000}" for key in "ab"))
+
+
+def permissions(lab):
+    lab.up("--secure")
+    key = lab.path("example.key")
+    lab.ctl("client", "add", "example", "--read", "", "--write", "example/", "--out", key, code=0)
+    lab.txn(f"put shared {'x' * 20000}")
+    lab.env["CAIRN_KEY"] = key
+    until(lambda: lab.ctl("kv", "get", "shared").code == 0, 30, "the nodes know the credential")
+    lab.txn("if value shared > x", f"put example/{'k' * 504} {'v' * 848}")
+    lab.txn(f"del example/{'k' * 504}")
+    expect(lab.txn("put example/a b", "del shared", code=None)["status"] == "DENIED", "not denied")
+    expect(lab.values("example/a") == [None], "a denied transaction has written a key")
+
+    def kill_a_client():
+        with subprocess.Popen([*example_of(lab), "1000000"], env=lab.env,
+                              stdout=subprocess.PIPE) as client:
+            client.stdout.readline()
+            time.sleep(0.01)
+            client.kill()
+        expect(sum(map(int, lab.values("example/checking", "example/savings"))) == 100, "the total")
+        return lab.metric("locks_resolved") != 0
+
+    until(kill_a_client, 120, "the resolver removes a restricted client's lock")
+
+
+def single_node(lab):
+    lab.up("--nodes", 1, "--wal-bytes", "8MiB")
+    return next(Path(lab.dir).glob("node0/**/stream-0.wal"))
+
+
+def features(log):
+    return max(struct.unpack_from("<I", log, copy + 84)[0] for copy in (0, 4096))
+
+
+def write_fixture(lab):
+    log = single_node(lab)
+    abandon(lab, 10, 3)
+    lab.ctl("lab", "kill", "all", code=0)
+    FIXTURE.write_bytes(lzma.compress(log.read_bytes()))
+
+
+def fixture(lab):
+    """The first lock sets the feature bit, and a stored log with locks and records opens."""
+    log, stored = single_node(lab), lzma.decompress(FIXTURE.read_bytes())
+    lab.ctl("kv", "put", "a", "b", "--ttl", "1h", code=0)
+    lab.values("a", "absent")
+    expect(not features(log.read_bytes()) & FEATURE_LOCKS, "the bit is set before the first lock")
+    lab.txn("del a")
+    lab.ctl("lab", "kill", "all", code=0)
+    expect(features(log.read_bytes()) & features(stored) & FEATURE_LOCKS, "the bit is not set")
+    own, other = (f"{struct.unpack_from('<Q', data, 24)[0]:016x}"
+                  for data in (log.read_bytes(), stored))
+    for path in Path(lab.dir, "lab.json"), Path(lab.dir, "node0", "node.toml"):
+        path.write_text(path.read_text().replace(own, other))
+    log.write_bytes(stored)
+    lab.ctl("lab", "start", code=0)
+    expect_resolved(lab)
+    until(lambda: lab.metric("locks_resolved") == 4, 60, "the stored log held four locks")
+
+
+def test(build, args):
+    for part in args or ("commands", "resolver", "fill", "uneven", "small_cluster", "permissions",
+                         "smaller_node", "fixture"):
+        with TxnLab(build) as lab:
+            globals()[part](lab)
+            note(f"{part}: passed")
+
+
+main(test)

@@ -1,0 +1,243 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""keys.py BUILD_DIR [PART...]: an SSH key whose forced command is `cairnctl remote` opens cairnctl
+and nothing else: viewers look, operators change things and are on record, others do not come in."""
+import json
+import os
+import shutil
+import struct
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lab import expect, main, note
+from operators import play
+from remote import Remote, play_parts
+
+VIEWER, OPERATOR = (f"cairnctl remote --role {role} --name {name}"
+                    for role, name in (("viewer", "vera"), ("operator", "otto@laptop")))
+# A new command belongs into one of the three, or is not for other machines.
+LOOK = {"cluster info", "member list", "leader show", "events", "status", "health", "latency",
+        "top", "trace", "metrics", "support", "api", "nic status",
+        "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
+        "kv ttl", "kv watch", "backup", "keys status", "client list"}
+CHANGE = {"cluster restart", "node lock",
+          "cluster copies", "cluster open", "member add", "member promote", "member drain",
+          "member undrain", "member remove", "member address", "member replace", "node start",
+          "node stop", "node restart", "leader transfer", "system update", "system back",
+          "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire", "kv keep",
+          "kv persist", "kv txn", "kv import", "restore", "redis", "keys install"}
+HERE = {"lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
+        "lab partition", "cluster init", "remote", "help", "keys new", "keys rotate", "client add",
+        "client rotate", "keys set", "keys retire", "client remove", "client retire"}
+
+
+class Answer:
+    def __init__(self):
+        self.out, self.err, self.code, self.opened = b"", b"", None, []
+
+
+def raw(lab, forced, *words, asked="cairnctl remote"):
+    """What a key opens to somebody who speaks the protocol without cairnctl on this side."""
+    env = dict(lab.env, SSH_ORIGINAL_COMMAND=asked, PATH=lab.path("bin") + ":" + os.environ["PATH"])
+    child = subprocess.Popen(["bash", "-c", forced], env=env, stdin=subprocess.PIPE,
+                             stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    answer = Answer()
+    if child.stdout.readline().startswith(b"cairn-remote/1 "):
+        data = b"".join(str(w).encode() + b"\0" for w in words)
+        child.stdin.write(struct.pack("<BBHI", 1, 0, 0, len(data)) + data +
+                          struct.pack("<BBHIII", 2, 0, 0, 8, 0, 80))
+        child.stdin.flush()
+        while len(head := child.stdout.read(8)) == 8:
+            kind, channel, _, size = struct.unpack("<BBHI", head)
+            data = child.stdout.read(size)
+            if kind == 5:
+                answer.out += data if channel == 1 else b""
+                answer.err += data if channel == 2 else b""
+            elif kind == 7:
+                answer.opened.append(data.decode())
+                child.stdin.write(struct.pack("<BBHIII", 3, 0, 0, 8, 13, 0))
+                child.stdin.flush()
+            elif kind == 10:
+                answer.code = struct.unpack("<II", data)[0]
+                break
+    child.stdin.close()
+    answer.err += child.stderr.read()
+    code = child.wait(30)
+    answer.code = code if answer.code is None else answer.code
+    return answer
+
+
+def refused(answer, error, code):
+    expect(answer.code == code and error.encode() in answer.err and not answer.out,
+           f"wanted {error}, exit {code}: {vars(answer)}")
+
+
+def table(lab):
+    """Every command says what it does, and that is true."""
+    commands = json.loads(lab.ctl("--dump-commands", code=0).out)["commands"]
+    played = play(lab)
+    for c in commands:
+        path, effect = c["path"], c["effect"]
+        wanted = {"looks": LOOK, "changes": CHANGE, "here": HERE}
+        expect(path in wanted.get(effect, ()), f"'{path}' is for whom? The table says {effect}")
+        words = path.split() + ["node1", "10.77.0.9"][:c["argument_min"]]
+        if effect == "here":
+            refused(raw(lab, OPERATOR, *words), "CAIRN-0904", 2)
+        elif effect == "changes":
+            refused(raw(lab, VIEWER, *words), "CAIRN-0905", 4)
+        elif path == "system status":
+            refused(raw(lab, VIEWER, *words), "CAIRN-0909", 2)  # this is no appliance
+        elif path == "backup":
+            expect(raw(lab, VIEWER, path, "-").out.startswith(b"CAIRNBAK"), "a viewer may copy")
+            refused(raw(lab, VIEWER, path, "/tmp/x"), "CAIRN-0904", 2)
+        elif path == "support":
+            expect(b"======== " in raw(lab, VIEWER, path, "-").out, "a viewer may pack it")
+            refused(raw(lab, VIEWER, path, "/tmp/x"), "CAIRN-0904", 2)
+        elif path in ("keys status", "client list"):
+            refused(raw(lab, VIEWER, *words, "--file", lab.path("keys")), "CAIRN-0905", 4)
+        elif path == "api":
+            expect(raw(lab, VIEWER, path, "/v1/status").code == 0, "a viewer may ask the daemon")
+        elif not path.startswith("kv"):
+            expect(raw(lab, VIEWER, *words).code == 0, f"a viewer may ask for {path}")
+    expect(played.posts == [], f"a viewer has changed something: {played.posts}")
+    raw(lab, OPERATOR, "member", "remove", "--yes", "--no-wait", "node1")
+    expect(played.posts[0] == {"by": "otto@laptop", "text": "member remove node1 --yes --no-wait"}
+           and played.posts[1]["verb"] == "remove", f"on record before it is done: {played.posts}")
+    for played.kept in False, True:  # a power cut leaves no change that nobody has made
+        played.posts.clear()
+        answer = raw(lab, OPERATOR, "member", "remove", "--yes", "--no-wait", "node1")
+        if not played.kept:
+            refused(answer, "CAIRN-0908", 6)
+        expect(["verb" in post for post in played.posts] == [False, True][:1 + played.kept],
+               f"the record is kept: {played.kept}, and then {played.posts}")
+    played.close()
+    refused(raw(lab, OPERATOR, "member", "remove", "--yes", "node1"), "CAIRN-0908", 6)
+    del lab.env["CAIRN_SOCKET"]
+
+
+def nothing_else(lab):
+    """No file, socket, program or other machine is reached from there."""
+    for option in (("--socket", "/run/x"), ("--dir", "/etc"), ("--endpoints", "127.0.0.1:1")):
+        refused(raw(lab, OPERATOR, "kv" if option[0] == "--endpoints" else "status",
+                    *(["get", "x"] if option[0] == "--endpoints" else []), *option),
+                "CAIRN-0905", 4)
+    refused(raw(lab, OPERATOR, "status", "--host", "other"), "CAIRN-0905", 4)
+    refused(raw(lab, OPERATOR, "kv", "put", "a", "b", "--record", "/tmp/x"), "CAIRN-0904", 2)
+    for words in (("kv", "import", "/etc/passwd"), ("kv", "export", "--keys", "/etc/passwd")):
+        answer = raw(lab, OPERATOR, *words)
+        expect(answer.opened == ["/etc/passwd"] and b"root" not in answer.out + answer.err,
+               f"files are the caller's: {vars(answer)}")
+    for asked in ("", "cat /etc/passwd", "cairnctl remote; id", "/usr/lib/openssh/sftp-server"):
+        refused(raw(lab, VIEWER, asked=asked), "CAIRN-0906", 4)
+    for forced in ("cairnctl remote --role boss --name x", "cairnctl remote --role viewer",
+                   "cairnctl remote --name x", "cairnctl remote --role viewer --name 'a b'"):
+        refused(raw(lab, forced, "status"), "CAIRN-0706", 2)
+
+
+def on_record(lab):
+    env = {"CAIRN_TEST_FORCED": OPERATOR}
+    lab.there("kv", "put", "a key", "a secret", code=0, env=env)
+    lab.there("kv", "cas", "a key", "new", "--value-is", "a secret", code=0, env=env)
+    events = [e for e in lab.there("events", "-o", "json", env=env).json()["events"]
+              if e["event"] == "operator"]
+    expect([e["text"] for e in events[-2:]] == ["otto@laptop: kv put a key ...",
+                                                "otto@laptop: kv cas a key ... --value-is"], events)
+    env["CAIRN_TEST_FORCED"] = VIEWER
+    lab.error("CAIRN-0905", 4, "--host", "there", "kv", "put", "a key", "x", env=env)
+    expect(lab.there("kv", "get", "a key", code=0, env=env).out == "new\n", "a viewer reads")
+
+
+def everywhere(lab):
+    """One cairnd alone tells what all nodes hold."""
+    lab.there("kv", "put", "one", "1", code=0)
+    for socket in lab.description()["control"]:
+        end = time.monotonic() + 10
+        while True:
+            rows = [line.split("\t") for line in
+                    lab.ctl("status", "-H", "--socket", socket, code=0).out.splitlines()]
+            if all(row[10] not in ("-", "0") and row[11] == "OK" and row[12].endswith("s")
+                   for row in rows):
+                break
+            expect(time.monotonic() < end, f"KEYS, SPACE and UP of all: {rows}")
+
+
+def of_the_node(lab):
+    """Where there is no lab, kv finds the nodes by the cairnd of the machine."""
+    lab.ctl("kv", "put", "found", "here", code=0)
+    played = play(lab)
+    port = int(lab.description()["gateway"][0].rpartition(":")[2])
+    played.members = [dict(played.members[0], address="127.0.0.1")]
+    played.more = {"node": {"id": 0, "name": "node0", "port": port}}
+    out = lab.ctl("kv", "get", "found", env={"CAIRN_LAB_DIR": lab.path("none")}, code=0).out
+    expect(out == "here\n", out)
+    played.close()
+    del lab.env["CAIRN_SOCKET"]
+
+
+SSHD = """
+mount -t tmpfs tmpfs /run && mkdir -m 755 /run/sshd && mount --bind {dir}/passwd /etc/passwd &&
+exec {sshd} -i -e -f {dir}/sshd_config 2>> {dir}/sshd.log
+"""
+
+
+def real(lab):
+    """The same through OpenSSH: no port is opened, ssh talks to sshd through a pipe."""
+    sshd = shutil.which("sshd", path=os.environ["PATH"] + ":/usr/sbin:/sbin")
+    if not sshd or os.geteuid() != 0 or subprocess.run(["unshare", "-m", "true"]).returncode:
+        note("real: left out, it needs root and openssh-server")
+        return
+    home = lab.path("keys")
+    os.mkdir(home, 0o700)
+    for name in ("host", "vera", "otto", "foreign"):
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", f"{home}/{name}"],
+                       check=True)
+    with open(f"{home}/passwd", "w") as f:
+        f.write(f"root:x:0:0::{home}:/bin/sh\nsshd:x:100:65534::/run/sshd:/usr/sbin/nologin\n")
+    with open(f"{home}/allowed", "w") as f:
+        for name, role in (("vera", VIEWER), ("otto", OPERATOR)):
+            role = f"CAIRN_LAB_DIR={lab.dir} {lab.path('bin')}/{role}"
+            with open(f"{home}/{name}.pub") as key:
+                f.write(f'restrict,command="{role}" {key.read()}')
+    with open(f"{home}/sshd_config", "w") as f:
+        f.write(f"HostKey {home}/host\nAuthorizedKeysFile {home}/allowed\nStrictModes no\n"
+                "PermitRootLogin yes\nPasswordAuthentication no\nUsePAM no\n"
+                "KbdInteractiveAuthentication no\nSubsystem sftp internal-sftp\n")
+    with open(f"{home}/start", "w") as f:
+        f.write(SSHD.format(dir=home, sshd=sshd))
+    options = ["-F", "none", "-o", f"ProxyCommand=unshare -m sh {home}/start", "-o",
+               "StrictHostKeyChecking=no", "-o", f"UserKnownHostsFile={home}/known", "-o",
+               "IdentitiesOnly=yes", "-o", "BatchMode=yes", "-o", "LogLevel=ERROR"]
+
+    def ssh(key):
+        quoted = " ".join(f"'{o}'" for o in options)
+        return {"CAIRN_SSH": f"ssh {quoted} -i {home}/{key}"}
+
+    word = "$(touch hacked); `id` 'x\" \n"
+    lab.ctl("--host", "root@node", "kv", "put", "real", word, code=0, env=ssh("otto"))
+    expect(lab.ctl("--host", "root@node", "kv", "get", "--raw", "real", code=0,
+                   env=ssh("vera")).out == word, "bytes through OpenSSH")
+    lab.error("CAIRN-0905", 4, "--host", "root@node", "kv", "del", "real", env=ssh("vera"))
+    lab.error("CAIRN-0902", 6, "--host", "root@node", "status", env=ssh("foreign"))
+    data = "".join(f"real/{i}\t{i:0600}\n" for i in range(3000))
+    lab.ctl("--host", "root@node", "kv", "import", "-", data=data, code=0, env=ssh("otto"))
+    expect(lab.ctl("kv", "export", "--keys", "-", data=data, code=0).out == data, "an import")
+    for asked in (["-t", "id"], ["-s", "sftp"]):
+        done = subprocess.run(["ssh", *options, "-i", f"{home}/otto", "root@node", *asked],
+                              stdin=subprocess.DEVNULL, capture_output=True, timeout=30,
+                              check=False)
+        expect(done.returncode == 4 and not done.stdout and
+               (b"CAIRN-0906" in done.stderr or "sftp" in asked),  # whose errors nobody sees
+               f"{asked}: {done}")
+
+
+def test(build, args):
+    with Remote(build) as lab:
+        lab.up("--nodes", "2")
+        lab.serving()
+        play_parts(lab, args, (table, nothing_else, on_record, everywhere, of_the_node, real))
+
+
+if __name__ == "__main__":
+    sys.exit(main(test))

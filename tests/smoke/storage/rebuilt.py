@@ -1,0 +1,237 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""rebuilt.py BUILD_DIR: all nodes are down, two of three disks are lost, and their machines are set
+up as on the first day. Nothing founds an empty cluster over the third's data; what the messages say
+brings them back, or gives them up.
+
+rebuilt.py BUILD_DIR measure [COUNT]: the same with 3, 4 and 5 nodes, each number of lost disks, a
+witness and none, short and long histories, in any order; or so many of these, drawn."""
+import ctypes
+import itertools
+import os
+import random
+import re
+import shutil
+import subprocess
+import sys
+from ctypes import byref
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import libcairn  # noqa: E402
+from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
+
+KEYS = 20
+ANY_SERVER = 0xff
+
+
+def config(lab, node):
+    return os.path.join(lab.dir, f"node{node}", "node.toml")
+
+
+def folder(lab, node):
+    return os.path.join(lab.dir, f"node{node}", "data")
+
+
+def util(lab, *args):
+    """What must not be done."""
+    done = subprocess.run([os.path.join(lab.bin, "cairnutil"), *args], capture_output=True,
+                          text=True, timeout=60, check=False)
+    expect(done.returncode == 5, f"refused: {done}")
+    return done.stderr
+
+
+def format_anew(lab, node, *args):
+    shutil.rmtree(folder(lab, node))
+    os.mkdir(folder(lab, node))
+    lab.ctl("cluster", "init", "--config", config(lab, node), "--engine", ENGINE, *args, code=0)
+
+
+def own(lab, node):
+    """Its state, and the ids of its warnings, as it says itself."""
+    status = lab.status(*lab.socket(node))["nodes"][0]
+    return status["state"], {w["id"] for w in status.get("warnings", ())}
+
+
+def says(lab, node, state):
+    until(lambda: own(lab, node)[0] == state and "CAIRN-0135" in own(lab, node)[1], 30,
+          f"node {node} is {state}, and says that there are two clusters")
+
+
+def start(lab, *nodes):
+    """Without waiting: it is for the test to say what comes of it."""
+    for node in nodes:
+        started = lab.ctl("lab", "start", node, "-w", "100ms")
+        expect(started.code == 0 or "CAIRN-0518" in started.err, f"it runs: {started}")
+
+
+def has_all(lab, node):
+    found = lab.ctl("kv", "count", "key", "--node", node, code=0).out
+    expect(str(KEYS) in found, f"node {node} has {KEYS} keys: {found}")
+
+
+def rename(lab, cluster):
+    old, nodes = lab.description()["cluster"], lab.description()["nodes"]
+    for path in [config(lab, n) for n in range(nodes)] + [os.path.join(lab.dir, "lab.json")]:
+        with open(path) as f:
+            text = f.read()
+        with open(path, "w") as f:
+            f.write(text.replace(old, cluster))
+
+
+def alone(lab, node):
+    """It goes on without the others."""
+    lab.ctl("lab", "kill", "all", code=0)
+    done = subprocess.run([os.path.join(lab.bin, "cairnutil"), "recover", "--unsafe", "--config",
+                           config(lab, node), "--yes", "--outdated"], capture_output=True,
+                          text=True, timeout=60, check=False)
+    expect(done.returncode == 0, f"recover: {done}")
+    rename(lab, re.search("new cluster id: ([0-9a-f]{16})", done.stdout)[1])
+    lab.ctl("lab", "start", node, code=0)
+
+
+def program(lab):
+    """One that is connected: it reads a key, and says how that ended."""
+    lib = libcairn.library(os.path.dirname(lab.bin))
+    handle, result = ctypes.c_void_p(), libcairn.Outcome()
+    options = libcairn.Options(",".join("gw:" + e for e in lab.description()["gateway"]).encode(),
+                               timeout_ns=10**9)
+    expect(lib.cairn_connect(byref(options), byref(handle)) == 0, "cairn_connect")
+    read = libcairn.Op(libcairn.GET, ANY_SERVER, libcairn.Key(b"key1", 4))
+    return lambda: lib.cairn_call(handle, byref(read), byref(result))
+
+
+def keep(lab, read):
+    """The old one is there first: nobody serves; then the old data are chosen."""
+    for node in (1, 2):
+        format_anew(lab, node)
+    start(lab, 0)
+    until(lambda: own(lab, 0)[0] == "WAITING", 30, "node 0 waits for others")
+    start(lab, 2, 1)
+    for node in range(3):
+        says(lab, node, "APART")
+    expect(lab.word() in ("NO_QUORUM", "RECOVERING"), lab.word())
+    lab.ctl("lab", "kill", 0, code=0)  # what it says does not depend on this life
+    start(lab, 0)
+    says(lab, 0, "APART")
+    lab.ctl("lab", "kill", "all", code=0)
+    for node in (1, 2):
+        said = util(lab, "recover", "--unsafe", "--yes", "--config", config(lab, node))
+        expect("its disk is new" in said, f"an empty disk is nothing to go on with: {said}")
+        said = util(lab, "inspect", "--data", folder(lab, 0), "--data", folder(lab, node))
+        expect("its disk is new" in said, f"nor is it one that has all: {said}")
+    alone(lab, 0)
+    has_all(lab, 0)
+    until(lambda: read() == libcairn.OK, 30, "a program that was connected before goes on")
+    for node in (1, 2):
+        format_anew(lab, node, "--join")
+        lab.ctl("lab", "start", node, code=0)
+        lab.ctl("member", "add", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
+                code=0)
+    lab.serving()
+    has_all(lab, 2)
+
+
+def give_up(lab):
+    """The new ones have founded before the old one starts: they warn, until it is formatted."""
+    lab.ctl("lab", "kill", "all", code=0)
+    for node in (1, 2):
+        format_anew(lab, node)
+    start(lab, 1, 2)
+    lab.await_word("DEGRADED")
+    start(lab, 0)
+    says(lab, 0, "APART")
+    says(lab, 1, "SERVING")
+    says(lab, 2, "SERVING")
+    expect(lab.word() != "HEALTHY", "somebody has to decide")
+    lab.ctl("lab", "kill", 0, code=0)
+    format_anew(lab, 0, "--join")
+    lab.ctl("lab", "start", 0, code=0)
+    lab.serving()
+    until(lambda: all("CAIRN-0135" not in own(lab, n)[1] for n in range(3)), 30, "all is said")
+
+
+def write(lab, text):
+    lab.ctl("kv", "import", "-", data="".join(f"key{i}\t{text}{i}\n" for i in range(KEYS)), code=0)
+    return {f"key{i}": f"{text}{i}" for i in range(KEYS)}
+
+
+def history(lab, data, long):
+    """What was acknowledged last. long: each node was away once, and came back."""
+    keys = write(lab, "first")
+    for node in data if long else ():
+        lab.ctl("lab", "kill", node, code=0)
+        until(lambda: lab.ctl("kv", "put", "away", node).code == 0, 30, "the others go on")
+        keys = write(lab, f"without{node}-")
+        lab.ctl("lab", "start", node, code=0)
+        lab.serving()
+    return keys
+
+
+def wrong(lab, node, keys):
+    """Keys of which it does not give back what was acknowledged last."""
+    found = lab.export(node, keys, code=None)
+    return [key for key, value in keys.items() if found.get(key, "?")[0] != value]
+
+
+def never_absent(lab, node):
+    """A disk that was there may answer nothing yet, but never that there is no such key."""
+    found = lab.ctl("kv", "get", "key1", "--node", node, "--timeout", "300ms", judge=False)
+    expect(found.code != 3, f"node {node} has forgotten a key: {found}")
+
+
+def many_lost(build, nodes, lost, witness, long):
+    """Where most disks are there the cluster goes on whole; else each old one can still go on."""
+    note(f"{ENGINE}: {nodes} nodes, {lost} lost, {'a witness' if witness else 'no witness'}, "
+         f"{'long' if long else 'short'} history")
+    data = range(nodes - witness)
+    with Lab(build) as lab:
+        lab.up("--keys", 20000, "--wal-bytes", "16MiB", "--nodes", nodes, "--witnesses",
+               int(witness))
+        keys = history(lab, data, long)
+        lab.ctl("lab", "kill", "all", code=0)
+        gone = random.sample(data, lost)
+        left = [node for node in data if node not in gone]
+        for node in gone:
+            format_anew(lab, node)
+        start(lab, *random.sample(range(nodes), nodes))
+        for _ in range(20):
+            for node in left:
+                never_absent(lab, node)
+        if 2 * (nodes - lost) > nodes:
+            lab.await_word("DEGRADED", "READ_ONLY", "WARNINGS")
+            if lab.word() == "READ_ONLY":  # fewer than the usual number of copies
+                lab.ctl("cluster", "copies", len(left), code=0)
+            until(lambda: not any(wrong(lab, n, keys) for n in left), 30,
+                  f"{left} serve with every key")
+            return
+        expect(lab.word() != "HEALTHY", "somebody has to decide")
+        node = random.choice(left)
+        alone(lab, node)
+        expect(not wrong(lab, node, keys), f"node {node} has lost {wrong(lab, node, keys)}")
+
+
+def measure(build, count):
+    cases = [(nodes, lost, witness, long) for nodes, witness, long
+             in itertools.product((3, 4, 5), (False, True), (False, True))
+             for lost in range(1, nodes - witness)]
+    for case in random.sample(cases, min(count, len(cases))):
+        many_lost(build, *case)
+
+
+def test(build, args):
+    if args[:1] == ["measure"]:
+        measure(build, int(args[1]) if args[1:] else 1000)
+        return
+    with Lab(build) as lab:
+        lab.up("--keys", 20000, "--wal-bytes", "64MiB")
+        with open(lab.path("keys"), "w") as f:
+            f.writelines(f"key{i}\t{i}\n" for i in range(KEYS))
+        lab.ctl("kv", "import", lab.path("keys"), code=0)
+        read = program(lab)
+        expect(read() == libcairn.OK, "it is connected")
+        lab.ctl("lab", "kill", "all", code=0)
+        keep(lab, read)
+        give_up(lab)
+
+
+main(test)

@@ -1,0 +1,150 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""recovery.py BUILD_DIR: unsafe recovery, begun on a node that missed much, is interrupted after
+each of its writes, since the others are back. All are started: no old value comes back, and the
+node waits until recovery has been finished, or the copy of its logs is put back."""
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lab import Lab, expect, main, note, until  # noqa: E402
+
+KEYS = [f"key{i}" for i in range(60)]
+
+
+class Recovery:
+    """cairnutil recover on node 0."""
+
+    def __init__(self, lab, build):
+        self.lab = lab
+        self.folder = os.path.join(lab.dir, "node0")
+        self.data = os.path.join(self.folder, "data")
+        self.shim = os.path.join(os.path.abspath(build), "tests", "smoke", "liblast_write.so")
+
+    def run(self, *args, **env):
+        if env:
+            env["LD_PRELOAD"] = self.shim
+        return subprocess.run(
+            [os.path.join(self.lab.bin, "cairnutil"), "recover", "--unsafe", "--config",
+             os.path.join(self.folder, "node.toml"), *args], capture_output=True, text=True,
+            timeout=60, env=dict(os.environ, **env), stdin=subprocess.DEVNULL, check=False)
+
+    def inspect(self):
+        done = subprocess.run([os.path.join(self.lab.bin, "cairnutil"), "inspect", "--data",
+                               self.data, "-o", "json"], capture_output=True, text=True,
+                              timeout=60, check=False)
+        return json_of(done)
+
+    def put_back(self, copy):
+        shutil.rmtree(self.data)
+        subprocess.run(["cp", "-a", "--sparse=always", copy, self.data], check=True)
+
+
+def json_of(done):
+    expect(done.returncode == 0, f"{done}")
+    return json.loads(done.stdout)["streams"]
+
+
+def write(lab, text):
+    lab.ctl("kv", "import", "-", data="".join(f"{k}\t{text}\n" for k in KEYS), code=0)
+
+
+def read(lab, *args):
+    """How many keys have which value."""
+    found = lab.ctl("kv", "export", "--keys", "-", *args, data="\n".join(KEYS) + "\n", code=0).out
+    values = [line.split("\t")[1] for line in found.splitlines()]
+    return {value: values.count(value) for value in set(values)}
+
+
+def log_of(recovery):
+    with open(os.path.join(recovery.folder, "cairnd.log"), errors="replace") as f:
+        return f.read()
+
+
+def waits(lab, recovery):
+    """Node 0 does not start: it says why, and what finishes recovery, or the id that it has now."""
+    begun = recovery.inspect()[0]["recovery_begun"]
+    error, cure = (("CAIRN-0220", "cairnutil recover --unsafe --config") if begun else
+                   ("CAIRN-0203", "set [cluster] id ="))
+    before = len(log_of(recovery))
+    lab.error("CAIRN-0518", 1, "lab", "start", 0)
+    said = log_of(recovery)[before:]
+    expect(f"gave_up id={error}" in said and cure in said, f"it says that it waits: {said}")
+    expect("If they are back, roll" in said or "if the other nodes are back" in said,
+           f"and that it must not go on alone beside the others: {said}")
+    lab.ctl("lab", "kill", 0, code=0)
+
+
+def interrupted(lab, recovery, copy):
+    """After each write; and with a full disk. Each time it is finished, and says the same."""
+    said, writes = "", 1
+    while True:
+        recovery.put_back(copy)
+        how = {"LAST_WRITE": str(writes)}
+        if writes % 2 == 0:
+            how["DISK_FULL"] = "1"
+        done = recovery.run("--yes", **how)
+        if done.returncode == 0:
+            break
+        expect(writes % 2 or "repeat the command" in done.stderr, f"a full disk: {done}")
+        waits(lab, recovery)
+        expect(read(lab) == {"new": len(KEYS)}, f"after write {writes}: {read(lab)}")
+        done = recovery.run("--yes")
+        expect(done.returncode == 0, f"finished after write {writes}: {done}")
+        again = recovery.run()
+        expect(again.returncode == 0 and again.stdout == done.stdout, f"the same: {again}")
+        said = said or done.stdout
+        expect(done.stdout == said, f"whenever it was interrupted: {done.stdout} {said}")
+        writes += 1
+    note(f"recovery: interrupted after each of {writes - 1} writes")
+    expect(writes > 5, f"only {writes} writes")
+    return said
+
+
+def rehearsed(recovery, copy):
+    """On a copy of the folder, which is named: the node's own stays as it is. A damaged log beside
+    it, which a node removes when it has copied everything, is kept."""
+    trial = copy + "-trial"
+    subprocess.run(["cp", "-a", "--sparse=always", copy, trial], check=True)
+    damaged = os.path.join(trial, "stream-0.wal.damaged")
+    with open(damaged, "w"):
+        pass
+    before = recovery.inspect()
+    done = recovery.run("--yes", "--data", trial)
+    expect(done.returncode == 0 and f"{trial}/before-" in done.stdout, f"of the copy: {done}")
+    expect(damaged in done.stdout and os.path.exists(damaged), f"{done.stdout}")
+    expect(recovery.inspect() == before, "the folder in the configuration has changed")
+    expect(recovery.run("--yes", "--data", trial, "--data", copy).returncode == 2, "two folders")
+
+
+def back(lab, recovery, said):
+    """The logs as they were are put back as the output says; the node is one of the old cluster."""
+    command = re.search(r"\n +(mv .*/)\n +then set \[cluster\] id back to ([0-9a-f]{16})\n", said)
+    expect(command[2] == lab.description()["cluster"], f"the old id: {said}")
+    subprocess.run(["sh", "-c", command[1]], check=True)
+    lab.ctl("lab", "start", code=0)
+    lab.serving()
+    until(lambda: read(lab, "--node", 0) == {"new": len(KEYS)}, 20, "it has what it missed")
+
+
+def test(build, _):
+    with Lab(build) as lab:
+        lab.up("--shards", 8, "--wal-bytes", "16MiB", "--keys", 10000)
+        recovery = Recovery(lab, build)
+        write(lab, "old")
+        lab.ctl("lab", "kill", 0, code=0)
+        until(lambda: lab.ctl("kv", "put", KEYS[0], "new").code == 0, 20, "two go on")
+        write(lab, "new")
+        copy = lab.path("copy")
+        subprocess.run(["cp", "-a", "--sparse=always", recovery.data, copy], check=True)
+        rehearsed(recovery, copy)
+        said = interrupted(lab, recovery, copy)
+        waits(lab, recovery)
+        back(lab, recovery, said)
+
+
+main(test)

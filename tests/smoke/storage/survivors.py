@@ -1,0 +1,222 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""survivors.py BUILD_DIR: two of four nodes are lost for good. Of the two that are left none is the
+newest in all: with engine raft each has old copies of half of the shards, with engine hermes one
+was away. The tools say so, and the two go on together, with every newest value."""
+import json
+import os
+import shutil
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
+
+RAFT = ENGINE == "raft"
+KEYS = [f"key{i}" for i in range(100)]
+LEFT = (0, 1)
+
+
+def rows(text):
+    """Every tenth value is a large one."""
+    return {key: text * (500 if i % 10 == 0 else 1) for i, key in enumerate(KEYS)}
+
+
+def write(lab, text):
+    lab.ctl("kv", "import", "-", data="".join(f"{k}\t{v}\n" for k, v in rows(text).items()),
+            code=0)
+
+
+def data(lab, node):
+    return os.path.join(lab.dir, f"node{node}", "data")
+
+
+def copy(source, target):
+    subprocess.run(["cp", "-a", "--sparse=always", source, target], check=True)
+
+
+def util(lab, *args, code=0, **env):
+    done = subprocess.run([os.path.join(lab.bin, "cairnutil"), *map(str, args)], text=True,
+                          capture_output=True, stdin=subprocess.DEVNULL, timeout=60, check=False,
+                          env=dict(os.environ, **env))
+    expect(done.returncode == code, f"wanted exit {code}: {done}")
+    return done.stdout + done.stderr
+
+
+def disaster(lab):
+    """Nodes 2 and 3 are gone. What 0 and 1 have, no third knows."""
+    write(lab, "old")
+    if not RAFT:
+        lab.ctl("lab", "kill", 1, code=0)
+        until(lambda: lab.ctl("kv", "del", KEYS[-1]).code == 0, 20, "three go on")
+    else:
+        lab.ctl("lab", "kill", "all", code=0)
+        for node in LEFT:
+            copy(data(lab, node), lab.path(f"old{node}"))
+        lab.ctl("lab", "start", code=0)
+        lab.serving()
+        lab.ctl("kv", "del", KEYS[-1], code=0)
+    write(lab, "new")
+    lab.ctl("kv", "del", KEYS[0], code=0)
+    lab.ctl("lab", "kill", "all", code=0)
+    for node in LEFT if RAFT else ():
+        log = f"stream-{1 - node}.wal"
+        shutil.copy(lab.path(f"old{node}", log), os.path.join(data(lab, node), log))
+    for node in (2, 3):
+        shutil.rmtree(data(lab, node))
+
+
+def report(lab):
+    """A file on each; what inspect says of them."""
+    files = []
+    for node in LEFT:
+        files.append(lab.path(f"node{node}.json"))
+        with open(files[-1], "w") as f:
+            f.write(util(lab, "inspect", "--data", data(lab, node), "-o", "json"))
+    said = json.loads(util(lab, "inspect", *files, "-o", "json"))
+    with open(files[0]) as f:
+        voters = json.load(f)["streams"][0]["view"]["voters"]
+    expect(voters == list(range(4)), f"who votes: {voters}")
+    lacks = {node["node"]: node["lacks"] for node in said["nodes"]}
+    wanted = {0: [1, 3, 5, 7], 1: [0, 2, 4, 6]} if RAFT else {0: [], 1: list(range(8))}
+    expect(lacks == wanted, f"who lacks what: {said}")
+    folders = [word for node in LEFT for word in ("--data", data(lab, node))]
+    text = util(lab, "inspect", *folders)
+    expect("recover --unsafe --config FILE node0.json node1.json" in text, f"what to type: {text}")
+    return files
+
+
+def bad_reports(lab, files):
+    """What is none, and what is of another node, is refused, and nothing has changed."""
+    with open(files[0]) as f:
+        good = json.load(f)
+    bad = lab.path("bad.json")
+    for path, value in ((("streams",), []), (("streams", 0, "node"), 7),
+                        (("streams", 0, "view", "state"), "00"), (("streams", 0, "cluster"), "x"),
+                        (("streams", 1, "shards", 0, "shard"), 64), (("streams", 0, "view"), [])):
+        text = json.loads(json.dumps(good))
+        at = text
+        for step in path[:-1]:
+            at = at[step]
+        at[path[-1]] = value
+        with open(bad, "w") as f:
+            json.dump(text, f)
+        expect("CAIRN-0816" in util(lab, "inspect", files[1], bad, code=1), f"{path}")
+    with open(bad, "w") as f:
+        f.write('{"schema": 1, "streams"')
+    expect("CAIRN-0816" in util(lab, "inspect", bad, code=1), "half a file")
+    expect("CAIRN-0813" in util(lab, "inspect", files[0], files[0], code=5), "twice the same")
+    expect("CAIRN-0816" in recover(lab, 0, files[1:], code=5), "none on this node")
+
+
+def recover(lab, node, files, code=0, **env):
+    return util(lab, "recover", "--unsafe", "--yes", "--config",
+                os.path.join(lab.dir, f"node{node}", "node.toml"), *files, code=code, **env)
+
+
+def together(lab, build, files):
+    """On each, in any order of the reports; one is interrupted. The new id, from both the same."""
+    shim = os.path.join(os.path.abspath(build), "tests", "smoke", "liblast_write.so")
+    recover(lab, 0, files, code=-9, LD_PRELOAD=shim, LAST_WRITE="5")
+    expect("CAIRN-0816" in recover(lab, 0, (), code=5), "it is not finished without the reports")
+    ids = set()
+    for node in LEFT:
+        said = recover(lab, node, files if node else reversed(files))
+        expect("nodes 0 1 are the only nodes" in said, f"{said}")
+        expect(recover(lab, node, files) == said, "it says the same again")
+        ids.add(new_id(said))
+    expect(len(ids) == 1, f"one cluster: {ids}")
+    return ids.pop()
+
+
+def other_is_lost(lab):
+    """The other one dies before they have served together: this one has to go on alone."""
+    before, old = lab.description()["cluster"], lab.path("recovered")
+    copy(data(lab, 0), old)
+    lab.ctl("lab", "start", 0, "-w", "1s")
+    lab.ctl("lab", "kill", "all", code=0)
+    expect("CAIRN-0816" in recover(lab, 0, (), code=5), "it does not leave the others by itself")
+    own = lab.path("alone.json")
+    with open(own, "w") as f:
+        f.write(util(lab, "inspect", "--data", data(lab, 0), "-o", "json"))
+    said = recover(lab, 0, (own,))
+    expect("node 0 is the only node" in said, f"{said}")
+    expect(recover(lab, 0, (own,)) == said, "it says the same again")
+    rename(lab, new_id(said))
+    lab.ctl("lab", "start", 0, code=0)
+    until(lambda: lab.ctl("kv", "get", KEYS[1]).code == 0, 30, "it serves alone")
+    lab.ctl("lab", "kill", "all", code=0)
+    shutil.rmtree(data(lab, 0))
+    os.rename(old, data(lab, 0))
+    rename(lab, before)
+
+
+def before(lab, node, cluster):
+    """Of which cluster the copy of its logs is that recovery has kept."""
+    return json.loads(util(lab, "inspect", "-o", "json", "--data", os.path.join(
+        data(lab, node), f"before-{cluster}")))["streams"][0]["cluster"]
+
+
+def typed_again(lab, files, old, served):
+    """The same command once more, after nodes were started: the way back stays, and what is new."""
+    lab.ctl("lab", "kill", "all", code=0)
+    for node in LEFT:
+        said = recover(lab, node, files, code=5 if served else 0)
+        expect(("has served since" if served else "nodes 0 1 are the only nodes") in said, said)
+        expect(before(lab, node, lab.description()["cluster"]) == old, "the way back is there")
+
+
+def new_id(said):
+    return said.partition("new cluster id: ")[2].split()[0]
+
+
+def rename(lab, cluster):
+    old = lab.description()["cluster"]
+    for path in [os.path.join(lab.dir, f"node{n}", "node.toml") for n in range(4)] + [
+            os.path.join(lab.dir, "lab.json")]:
+        with open(path) as f:
+            text = f.read()
+        with open(path, "w") as f:
+            f.write(text.replace(old, cluster))
+
+
+def has_all(lab, node):
+    wanted = rows("new")
+    del wanted[KEYS[0]]
+    done = lab.ctl("kv", "export", "--node", node)
+    return dict(line.split("\t") for line in done.out.splitlines()) == wanted
+
+
+def test(build, _):
+    with Lab(build) as lab:
+        lab.up("--nodes", 4, "--shards", 8, "--workers", 2, "--wal-bytes", "16MiB", "--keys", 10000)
+        disaster(lab)
+        files = report(lab)
+        bad_reports(lab, files)
+        old = lab.description()["cluster"]
+        rename(lab, together(lab, build, files))
+        other_is_lost(lab)
+        lab.ctl("lab", "start", 0, "-w", "1s")  # alone it is no majority
+        until(lambda: lab.state(0) == "WAITING", 30, "node 0 waits")
+        typed_again(lab, files, old, served=False)
+        lab.ctl("lab", "start", 0, "-w", "1s")
+        lab.ctl("lab", "start", 1, code=0)
+        for node in LEFT:
+            until(lambda: has_all(lab, node), 30, f"node {node} has every newest value")
+        cluster = lab.status()["cluster"]
+        expect((cluster["members"], cluster["unsafe_recoveries"]) == (2, 1), f"both: {cluster}")
+        typed_again(lab, files, old, served=True)
+        lab.ctl("lab", "start", 0, "-w", "1s")
+        lab.ctl("lab", "start", 1, code=0)
+        until(lambda: has_all(lab, 0), 30, "nothing has changed")
+        note("survivors: both go on, with everything")
+        # The disks that are lost come back as new ones.
+        os.mkdir(data(lab, 2))
+        lab.ctl("cluster", "init", "--config", os.path.join(lab.dir, "node2", "node.toml"),
+                "--engine", ENGINE, "--join", code=0)
+        lab.ctl("lab", "start", 2, code=0)
+        lab.ctl("member", "add", "node2", "--address", "10.77.0.3", "--id", 2, code=0)
+        until(lambda: lab.state(2) == "SERVING" and has_all(lab, 2), 30, "and a third one")
+
+
+main(test)
