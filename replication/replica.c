@@ -171,6 +171,7 @@ struct replica_status replica_status(const struct replica *r)
 	struct replica_status s = { .linked = r->linked,
 				    .others_have_room = others_have_room(r),
 				    .there = there_of(r),
+				    .suspects = r->suspects,
 				    .floor = r->floor };
 
 	s.value_bytes = values_of(r, &s.old_node);

@@ -53,6 +53,7 @@ struct replica {
 	bool failed;	     /* the disk: no more promises */
 	bool both_values;    /* a CASV travels with both its values, not with the new one alone */
 	uint8_t space;
+	uint8_t suspects; /* as in replica_status */
 	struct replica_limits limits;
 	uint64_t lease_end_ns;
 	uint64_t floor;	  /* keys without entry get versions above it */
@@ -102,6 +103,16 @@ void replica_begin(struct replica *r, const struct replica_config *config, void 
 static inline uint8_t replica_bit(uint8_t node)
 {
 	return (uint8_t)(1u << node);
+}
+
+/*
+ * This node and `peer` hold different values for one version of a key. Neither can tell which is
+ * right, so each keeps its own copy, and the protocol continues as if they were equal.
+ */
+static inline void replica_note_conflict(struct replica *r, uint8_t peer)
+{
+	r->suspects |= replica_bit(r->config.node) | replica_bit(peer);
+	r->counters.contradicted++;
 }
 
 /* type_deletes: it leaves no value behind, needs no room, and no entry where there is none. */

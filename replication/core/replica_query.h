@@ -53,6 +53,7 @@ struct replica_status {
 	 * the leader.
 	 */
 	uint8_t holders;
+	uint8_t suspects;     /* nodes found to disagree on the value of one version of a key */
 	uint8_t raft_nodes;   /* nodes that a Raft shard may still rely on; not yet removable */
 	uint8_t raft_voters;  /* committed voters of a Raft shard; 0: not known */
 	uint8_t old_node;     /* a node without large-value support, or RAFT_NODE_NONE */

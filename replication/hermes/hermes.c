@@ -686,14 +686,15 @@ static APART void make_way(struct replica *r, struct entry *e, const struct wire
 	}
 }
 
-/* same_update: one timestamp, one value (H-UNIQUE-TS): another one nobody has written. */
-static bool same_update(struct replica *r, const struct entry *e, const struct wire_message *m)
+/* The message has the entry's timestamp, so it must have the same value (H-UNIQUE-TS). */
+static void compare_value(struct replica *r, const struct event *ev)
 {
-	bool same = e->value_bytes == m->value_bytes && e->flags == (m->flags & ENTRY_FLAGS) &&
-		    memcmp(entry_value(e), m->value, m->value_bytes) == 0;
+	const struct wire_message *m = ev->message;
+	const struct entry *e = ev->entry;
 
-	r->counters.contradicted += !same;
-	return same;
+	if (e->value_bytes != m->value_bytes || e->flags != (m->flags & ENTRY_FLAGS) ||
+	    memcmp(entry_value(e), m->value, m->value_bytes) != 0)
+		replica_note_conflict(r, ev->header->from);
 }
 
 /* overtake: m's update is newer than the key's. Returns the link to its outcome. */
@@ -742,8 +743,8 @@ void hermes_on_copy(struct replica *r, const struct event *ev, struct actions *a
 	if (order != 0) {
 		install(r, e, m, overtake(r, e, m, a), a);
 		install_value(e, m);
-	} else if (!same_update(r, e, m)) {
-		return;
+	} else {
+		compare_value(r, ev);
 	}
 	/* The donor has it Valid in this very epoch: as good as a VAL. */
 	if ((m->flags & WIRE_VALID) && e->state != HERMES_VALID)
@@ -800,8 +801,8 @@ static APART enum step_next on_odd_inv(struct replica *r, const struct event *ev
 				     too */
 	if (order > 0)
 		return adopt(r, ev, a);
-	if (order == 0 && !same_update(r, e, m))
-		return STEP_DONE;
+	if (order == 0)
+		compare_value(r, ev);
 	if (order == 0 && e->state == HERMES_TRANS && m->prior == 0 &&
 	    entry_is_exclusive(e->flags, e->base)) {
 		/* Without the base, the sender rejects our superseded write forever. */

@@ -573,10 +573,8 @@ static void on_stub(struct replica *r, struct fetch_stream *stream, const struct
 			stream->miss |= 1u << index;
 		return;
 	}
-	if (!stub_fits(e, &m)) { /* one timestamp is one value */
-		r->counters.contradicted++;
-		return;
-	}
+	if (!stub_fits(e, &m))
+		replica_note_conflict(r, ev->header->from);
 	m.flags &= (uint8_t)~WIRE_STUB;
 	m.value = entry_value(e);
 	m.value_bytes = e->value_bytes;

@@ -3,12 +3,15 @@
 
 #include <stdlib.h>
 
+#include "replication/core/replica_common.h"
+
 #define SETTLE_MAX 10000 /* rounds; more is a storm */
 
 struct rig_node rig_nodes[NODES_MAX];
 struct rig_packet rig_net[RIG_QUEUE];
 uint64_t rig_now;
 uint8_t rig_count;
+bool rig_allows_conflicts;
 void (*rig_adjust)(struct replica_config *config);
 struct wire_message rig_result[RIG_IDS];
 uint8_t rig_value[RIG_IDS][VALUE_BYTES_MAX];
@@ -197,6 +200,8 @@ enum step_next rig_step(uint8_t n, struct event *ev)
 		}
 		assert_true(++calls < SETTLE_MAX);
 	} while (next != STEP_DONE);
+	if (rig_allows_conflicts)
+		rig_nodes[n].r->counters.contradicted = 0;
 	replica_check(rig_nodes[n].r);
 	return first;
 }
@@ -587,6 +592,7 @@ void rig_install_all(void)
 
 void rig_free(void)
 {
+	rig_allows_conflicts = false;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		free(rig_nodes[n].mem);
 		rig_nodes[n].mem = NULL;

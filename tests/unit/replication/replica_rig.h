@@ -64,6 +64,7 @@ extern struct rig_node rig_nodes[NODES_MAX];
 extern struct rig_packet rig_net[RIG_QUEUE];
 extern uint64_t rig_now;
 extern uint8_t rig_count; /* nodes */
+extern bool rig_allows_conflicts; /* of values at one timestamp; until rig_free */
 /* Changes every replica_config before replica_init; NULL: none. Set it before a world is made. */
 extern void (*rig_adjust)(struct replica_config *config);
 

@@ -759,22 +759,27 @@ static void val_before_the_record_is_durable_is_ignored(void **state)
 	rig_holds(1, KEY, HERMES_VALID, 2, "one");
 }
 
-/* One timestamp has one value: another one is neither taken nor acknowledged. */
-static void inv_with_another_value_is_ignored(void **state)
+/* If a replay of a conflicting value stalled, no client could repair the key by overwriting it. */
+static void inv_with_another_value_is_reported(void **state)
 {
-	struct rig_packet inv;
-
 	(void)state;
+	rig_allows_conflicts = true;
 	rig_put(0, KEY, 1, "one");
-	inv = *rig_find(WIRE_INV, 0, 1);
-	memcpy(inv.bytes + inv.m.key_bytes, "two", 3);
 	rig_deliver(WIRE_INV, 0, 1);
-	rig_durable(1); /* so an ACK would leave at once */
-	contradict(&inv);
-	rig_holds(1, KEY, HERMES_INVALID, 2, "one");
-	rig_settle();
+	rig_deliver(WIRE_INV, 0, 2);
+	rig_drop_all();
+	rig_entry(1, KEY)->blob[rig_entry(1, KEY)->key_bytes] = 'O';
+	rig_durable(1);
+	rig_drop_all();
+	rig_run(50);
 	rig_answered(1, STATUS_OK, 2);
-	rig_holds(1, KEY, HERMES_VALID, 2, "one");
+	rig_holds(1, KEY, HERMES_VALID, 2, "One");
+	assert_int_equal(replica_status(rig_nodes[1].r).suspects, 0x3);
+	assert_int_equal(replica_status(rig_nodes[2].r).suspects, 0);
+	rig_put(1, KEY, 2, "two");
+	rig_settle();
+	for (uint8_t n = 0; n < NODES; n++)
+		rig_holds(n, KEY, HERMES_VALID, 4, "two");
 }
 
 static void give_inv(struct rig_packet inv, uint64_t version, uint8_t flags, const char *value)
@@ -882,7 +887,7 @@ int main(void)
 		CASE(queue_runs_in_order_and_reads_see_their_version),
 		CASE(moves_are_those_of_the_diagram),
 		CASE(val_before_the_record_is_durable_is_ignored),
-		CASE(inv_with_another_value_is_ignored),
+		CASE(inv_with_another_value_is_reported),
 		CASE(one_request_with_three_values_holds_nothing_up),
 		CASE(a_finished_replay_is_not_committed_again),
 	};
