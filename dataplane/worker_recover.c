@@ -71,6 +71,7 @@ static void recover_entries(struct worker *w, uint16_t shard, struct recover_res
 		}
 		next = replica_step(w->base.replica[shard], &ev, &w->shards.actions);
 		if (ev.kind == EVENT_APPLY && ev.entry && ev.entry->version != version) {
+			store_seal(w->log.store, ev.entry);
 			(void)log_body_recover_entry(&w->log, shard, ev.entry);
 			if (recovery.told)
 				compaction_on_apply(&w->log, shard, ev.entry);

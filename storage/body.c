@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/body.h"
 
+#include "replication/core/crc.h"
 #include "replication/core/pieces.h"
 #include "storage/record.h"
 
@@ -283,6 +284,23 @@ uint8_t *body_piece(const struct bodies *b, uint32_t body, uint32_t piece)
 bool body_is_whole(const struct bodies *b, uint32_t body)
 {
 	return body_at(b, body)->came == pieces_of(body_at(b, body)->reference.bytes);
+}
+
+bool body_is_intact(const struct bodies *b, uint32_t body)
+{
+	const struct reference *r = &body_at(b, body)->reference;
+	uint32_t crc = ~0u;
+
+	for (uint32_t piece = 0; piece < pieces_of(r->bytes); piece++)
+		crc = crc32c_update(crc, body_piece(b, body, piece), piece_length(r->bytes, piece));
+	return ~crc == r->crc;
+}
+
+void bodies_mark_corrupt(struct bodies *b)
+{
+	for (uint32_t chain = 0; b->count != 0 && chain <= b->chain_mask; chain++)
+		for (uint32_t i = b->by_name[chain]; i != BODY_NONE; i = body_at(b, i)->by_name)
+			body_at(b, i)->is_corrupt = body_is_whole(b, i) && !body_is_intact(b, i);
 }
 
 bool body_has(const struct bodies *b, uint32_t body, uint32_t piece)

@@ -36,6 +36,7 @@ struct body {
 	bool idle : 1;		/* compaction need not relocate it; see body_set_idle */
 	bool coming : 1;	/* set by the store's user while a message waits for it */
 	bool is_record : 1;	/* its owner is a transaction record */
+	bool is_corrupt : 1;	/* recovery found that the logged data fails its checksum */
 	/* Followed by inline data, or by the slot numbers of fragments or of indirect lists. */
 };
 
@@ -82,6 +83,12 @@ bool body_mark_present(struct bodies *b, uint32_t body, uint32_t piece);
 /* Return whether one fragment, or every fragment, is present. */
 bool body_has(const struct bodies *b, uint32_t body, uint32_t piece);
 bool body_is_whole(const struct bodies *b, uint32_t body);
+
+/* Returns whether the data of a complete body matches the checksum in its reference. */
+bool body_is_intact(const struct bodies *b, uint32_t body);
+
+/* Sets is_corrupt on every complete body that is not intact. Call at the end of recovery. */
+void bodies_mark_corrupt(struct bodies *b);
 
 /*
  * Call when an entry's value has changed. The entry takes ownership of the body that the value

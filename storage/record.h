@@ -35,6 +35,7 @@
 #ifndef CAIRN_STORAGE_RECORD_H
 #define CAIRN_STORAGE_RECORD_H
 
+#include "replication/core/crc.h"
 #include "replication/core/entry.h"
 #include "replication/core/raft_types.h"
 #include "replication/core/value_meta.h"
@@ -121,6 +122,18 @@ static inline uint32_t record_bytes(const struct record *r)
 
 /* record_encode: writes record_bytes(r) bytes at out; returns that count. */
 uint32_t record_encode(uint8_t *out, const struct record *r);
+
+/* The CRC32C register before and after a key and its value. */
+struct data_crc {
+	uint32_t before, after;
+};
+
+/* Extracts that from an encoded record, without reading the key and value again. */
+static inline struct data_crc record_data_crc(const uint8_t *encoded)
+{
+	return (struct data_crc) { crc32c_update(~0u, encoded + 4, RECORD_HEAD_BYTES - 4),
+				   ~load_u32(encoded) };
+}
 
 /* record_look: kind, key and value of the record at offset of a body that is whole; no more. */
 bool record_look(const uint8_t *body, uint32_t bytes, uint32_t offset, struct record *ret_record);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * store.c: the entries, and what each needs of the index and the pool of blobs. All is carved from
- * one piece of memory in this order: struct store, index, entries, segments, shards, schedule,
- * bodies, pool.
+ * one piece of memory in this order: struct store, index, entries, segments, seals, shards,
+ * schedule, bodies, pool.
  */
 #include "storage/store.h"
 
@@ -35,6 +35,7 @@ struct store {
 	struct key_index index;
 	struct entry *entries;
 	uint32_t *segments;		   /* by entry: struct place; 0 where there is none */
+	struct data_crc *seals;		   /* by entry; `after` includes timestamp and flags */
 	uint64_t in_segment[SEGMENTS_MAX]; /* bytes of records, by segment % SEGMENTS_MAX */
 	uint64_t logged_bytes;		   /* their sum */
 	uint64_t hash_key[3];
@@ -59,10 +60,15 @@ static uint64_t segments_bytes(const struct store_config *config)
 	return round_up((uint64_t)config->keys_max * sizeof(uint32_t), LINE_BYTES);
 }
 
+static uint64_t seals_bytes(const struct store_config *config)
+{
+	return round_up((uint64_t)config->keys_max * sizeof(struct data_crc), LINE_BYTES);
+}
+
 uint64_t store_size(const struct store_config *config)
 {
 	return round_up(sizeof(struct store), LINE_BYTES) + key_index_size(config->keys_max) +
-	       entries_bytes(config) + segments_bytes(config) +
+	       entries_bytes(config) + segments_bytes(config) + seals_bytes(config) +
 	       round_up(config->keys_max, LINE_BYTES) + schedule_size(config->keys_max) +
 	       bodies_size(config->blob_bytes) + blob_pool_size(config->blob_bytes);
 }
@@ -95,6 +101,8 @@ struct store *store_init(void *mem, const struct store_config *config)
 	p += key_index_size(config->keys_max) + entries_bytes(config);
 	s->segments = (uint32_t *)(void *)p;
 	p += segments_bytes(config);
+	s->seals = (struct data_crc *)(void *)p;
+	p += seals_bytes(config);
 	s->shards = p;
 	p += round_up(config->keys_max, LINE_BYTES);
 	schedule_init(&s->schedule, p, config->keys_max);
@@ -356,6 +364,38 @@ uint32_t store_drop_shard(struct store *s, uint16_t shard)
 	return before - s->keys;
 }
 
+static inline uint32_t crc_of_update(uint32_t data_crc, const struct entry *e)
+{
+	return crc32c_u8(crc32c_u32(crc32c_u64(data_crc, e->version), e->writer), e->flags);
+}
+
+static uint32_t crc_of_entry(uint32_t crc, const struct entry *e)
+{
+	return crc_of_update(crc32c_update(crc, e->blob, (size_t)e->key_bytes + e->value_bytes), e);
+}
+
+void store_seal(struct store *s, const struct entry *e)
+{
+	s->seals[e - s->entries] = (struct data_crc) { ~0u, crc_of_entry(~0u, e) };
+}
+
+void store_seal_logged(struct store *s, const struct entry *e, const uint8_t *encoded)
+{
+	struct data_crc crc = record_data_crc(encoded);
+
+	s->seals[e - s->entries] = (struct data_crc) { crc.before, crc_of_update(crc.after, e) };
+}
+
+bool store_is_intact(const struct store *s, const struct entry *e)
+{
+	const struct data_crc *seal = &s->seals[e - s->entries];
+
+	if (e->version == 0 && s->segments[e - s->entries] == 0)
+		return true;
+	return e->key_bytes + e->value_bytes <= e->blob_capacity &&
+	       crc_of_entry(seal->before, e) == seal->after;
+}
+
 static bool same_update(const struct entry *e, const struct record *r)
 {
 	return e->value_bytes == r->value_bytes && e->flags == r->flags &&
@@ -389,6 +429,7 @@ int store_merge(struct store *s, uint64_t hash, const struct record *r, uint8_t 
 	e->base = r->base;
 	e->outcome = 0;
 	e->period = 0;
+	store_seal(s, e);
 	store_fit(s, e);
 	*entry = e;
 	return 1;

@@ -11,7 +11,7 @@
  *
  * The shards of a worker share its store; the key says which shard an entry is of (slot.h).
  *
- * Memory: 76 bytes for each of keys_max; and of blob_bytes a key takes its length, its value's and
+ * Memory: 84 bytes for each of keys_max; and of blob_bytes a key takes its length, its value's and
  * 4, rounded up by a sixth at most (with less than 8 MiB: by a third). What sizes there were before
  * makes no difference: a store refuses when what it holds fills blob_bytes, but for a page of 4 or
  * 8 KiB for each size.
@@ -141,6 +141,15 @@ uint32_t store_drop_shard(struct store *s, uint16_t shard);
  */
 int store_merge(struct store *s, uint64_t hash, const struct record *r, uint8_t state,
 		struct entry **entry);
+
+/*
+ * Each entry has a checksum of its key, value, flags and timestamp, to detect memory damage. Seal
+ * the entry after changing any of them; store_merge does so itself. store_seal_logged is faster,
+ * and takes the encoded record of the entry. An entry that was never written counts as intact.
+ */
+void store_seal(struct store *s, const struct entry *e);
+void store_seal_logged(struct store *s, const struct entry *e, const uint8_t *encoded);
+bool store_is_intact(const struct store *s, const struct entry *e);
 
 /*
  * store_bodies: of large values (body.h). store_settle: after each change of an entry's value: a

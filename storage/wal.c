@@ -200,6 +200,7 @@ uint64_t wal_append(struct wal *w, const struct record *record)
 		close_open(w);
 		b = w->batch;
 	}
+	w->front.last_record = b->data + b->used;
 	record_encode(b->data + b->used, record);
 	/* The batch's checksum grows with it: at its end everybody would wait for it. */
 	b->body_crc = crc32c_update(b->body_crc, b->data + b->used, bytes);

@@ -92,11 +92,18 @@ void wal_go_on(struct wal *w, const struct superblock *sb);
  */
 struct wal_front {
 	uint64_t record_next;
+	const uint8_t *last_record;
 };
 
 static inline uint64_t wal_seq_next(const struct wal *w)
 {
 	return ((const struct wal_front *)(const void *)w)->record_next;
+}
+
+/* The encoded record that wal_append has just written. Valid until the next call on `w`. */
+static inline const uint8_t *wal_last_record(const struct wal *w)
+{
+	return ((const struct wal_front *)(const void *)w)->last_record;
 }
 
 /*

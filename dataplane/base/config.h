@@ -111,6 +111,8 @@ struct worker_config {
 	/* SPACE_LOW applies below this much free store or log, and SPACE_FULL below half of it. */
 	uint32_t space_low_permille;
 	uint64_t scrub_ns; /* the round_ns argument of wal_scrub */
+	/* Ends the process because stored data at `address` is damaged. If NULL, must() fails. */
+	void (*on_memory_damage)(uint16_t worker, const void *address);
 	/* The disk does not use io_uring, so each write blocks the thread. */
 	bool disk_blocks;
 	/* The key file's contents, or NULL. The seed must be random for each worker and process. */

@@ -4,6 +4,7 @@
  * messages.
  */
 #include "dataplane/large/large_priv.h"
+#include "dataplane/log/integrity.h"
 
 #include "replication/replica_inspect.h"
 
@@ -90,6 +91,9 @@ static bool serve(struct large *l, struct piece_want *want)
 	want->wanted &= want->wanted - 1;
 	if (piece >= pieces_of(body_at(b, body)->reference.bytes))
 		return false;
+	/* The peer would reject a damaged body and request it again, without end. */
+	if (piece == 0 && want->to != WIRE_NODE_CLIENT)
+		integrity_check_body(l->log, body);
 	send_piece(l, want, body, piece);
 	return want->wanted != 0;
 }

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 
+#include "dataplane/log/integrity.h"
 #include "replication/replica.h"
 #include "replication/replica_storage.h"
 
@@ -244,6 +245,7 @@ int log_body_recovered(struct log *l)
 	bool hermes = l->base->sb.engine == ENGINE_HERMES;
 
 	find_idle(l);
+	bodies_mark_corrupt(l->bodies);
 	if (l->base->config.old_count == 0)
 		log_body_resume(l);
 	if (hermes && l->bodies->unfinished == 0)
@@ -278,6 +280,7 @@ bool log_body_move(struct log *l, uint32_t body)
 		*move = (struct body_move) { .name = at->reference.name };
 	if (move->piece == 0)
 		move->segment = wal_segment(l->wal);
+	integrity_check_piece(l, body, move->piece);
 	if (body_has(l->bodies, body, move->piece)) {
 		record_of_piece(&record, at->shard, &at->reference, move->piece,
 				body_piece(l->bodies, body, move->piece));

@@ -12,6 +12,7 @@
 
 #include <errno.h>
 
+#include "dataplane/log/integrity.h"
 #include "replication/core/slot.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
@@ -213,6 +214,7 @@ void compaction_on_apply(struct log *l, uint16_t shard, const struct entry *e)
 	uint32_t unit = shard / l->base->config.worker_count;
 	uint64_t before = store_logged(l->store, e, segment_of(l, unit, e->version));
 
+	store_seal(l->store, e);
 	l->ring.unlogged_of[unit] += before;
 	l->ring.unlogged += before;
 }
@@ -354,6 +356,7 @@ static bool move_keys(struct log *l, uint32_t *scan_budget)
 		l->ring.cursor = cursor;
 		return false;
 	}
+	integrity_check(l, e);
 	compaction_log_effects(l,
 			       slot_shard_of_key(e->blob, e->key_bytes, l->base->sb.shard_count));
 	if (!move_key(l, e)) /* revisit this key */

@@ -11,6 +11,7 @@
 
 #include "dataplane/base/base.h"
 #include "dataplane/log/ring.h"
+#include "replication/core/pieces.h"
 #include "storage/body.h"
 
 #define BODY_COPIES 129u /* concurrent body transfers, plus one body being compacted */
@@ -37,7 +38,11 @@ struct log {
 	uint64_t pruning_seq; /* FEATURE_PRUNING ends when this is durable; 0: it is not set */
 	struct ring ring;
 	struct body_move move;
-	uint64_t body_bytes_max; /* log space taken by the largest allowed value */
+	struct piece_crcs {
+		struct op_ts name;		 /* of the body */
+		uint32_t before[PIECES_MAX + 1]; /* its CRC32C register before each fragment */
+	} piece_crcs;				 /* see integrity_check_piece */
+	uint64_t body_bytes_max;		 /* log space taken by the largest allowed value */
 
 	/* Used during recovery. */
 	struct body_copy copies[BODY_COPIES];

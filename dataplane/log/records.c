@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What is written to the log for the shards: one record for each action that asks for one. */
+#include "dataplane/log/integrity.h"
 #include "dataplane/log/log_priv.h"
 
 #include "replication/replica_inspect.h"
@@ -35,6 +36,7 @@ void log_update(struct log *l, uint16_t shard, const struct action *a)
 	uint64_t replaced_bytes = store_logged(l->store, e, wal_segment(l->wal));
 
 	append(l, &record, a);
+	store_seal_logged(l->store, e, wal_last_record(l->wal));
 	if (!(e->flags & (ENTRY_META | ENTRY_EXPIRED)) || l->base->sb.engine == ENGINE_RAFT)
 		return;
 	must(log_body_has(l, e));
@@ -106,6 +108,8 @@ void log_void(struct log *l, uint16_t shard, const struct action *a)
 		.kind = RECORD_FORGET,
 	};
 
+	if (a->entry)
+		integrity_check(l, a->entry);
 	if (l->base->sb.engine == ENGINE_RAFT)
 		announce_pruning(l);
 	append(l, &record, a);
@@ -155,6 +159,7 @@ void log_collect(struct log *l, uint16_t shard, struct entry *e)
 		.kind = RECORD_FORGET,
 	};
 
+	integrity_check(l, e);
 	compaction_log_effects(l, shard);
 	wal_append(l->wal, &record);
 	replica_collect(l->base->replica[shard], e);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Delivers each message to its replica, together with the store entries that it needs. */
+#include "dataplane/log/integrity.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
 #include "replication/replica_inspect.h"
@@ -58,6 +59,18 @@ static __attribute__((noinline)) void walk(struct shards *s, uint16_t shard, str
 		walk_filtered(s, shard, ev, max, filter_end);
 	else if (max != 0)
 		ev->walk_count = store_walk(s->store, shard, above, &ev->walk_next, s->walk, max);
+	for (uint32_t i = 0; i < ev->walk_count; i++)
+		integrity_check(s->log, s->walk[i]);
+}
+
+/* Returns the entry that a donor's key is compared with, or NULL. */
+static struct entry *entry_for_copy(struct shards *s, const struct keyed_message *in)
+{
+	struct entry *e = entry_of(s, in);
+
+	if (e)
+		integrity_check(s->log, e);
+	return e;
 }
 
 /* Prepares the event for any message but ACK and VAL. Returns false if space is lacking. */
@@ -71,14 +84,14 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 		return false;
 	/* A Raft shard must see every key of a snapshot, including those that do not fit. */
 	if (m->type == WIRE_COPY && s->base->sb.engine == ENGINE_RAFT) {
-		if (replica_takes_value(s->base->replica[shard], entry_of(s, in), m))
+		if (replica_takes_value(s->base->replica[shard], entry_for_copy(s, in), m))
 			ev->entry = reserve_entry(s, in, &key_budget);
 		if (!ev->entry)
 			ev->entry = entry_of(s, in);
 		return true;
 	}
 	if (m->type == WIRE_COPY) {
-		ev->entry = entry_of(s, in);
+		ev->entry = entry_for_copy(s, in);
 		if (!replica_takes_value(s->base->replica[shard], ev->entry, m))
 			return true; /* stubs and deferred keys need no space */
 	}
@@ -119,6 +132,22 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 	done = shards_step(s, h->shard, &ev);
 	shards_drop_unused(s, made);
 	return done;
+}
+
+/*
+ * Checks an entry from which a Hermes request may derive an update, by editing or expiring it. The
+ * Raft engine derives updates when it applies them (shards_apply).
+ */
+static __attribute__((noinline)) void check_operand(const struct shards *s, struct replica *r,
+						    const struct event *ev)
+{
+	const struct entry *e = ev->entry;
+
+	if (s->base->sb.engine != ENGINE_HERMES)
+		return;
+	if (ev->message->type >= WIRE_CAS ||
+	    replica_left_ms(r, value_of_entry(e), s->base->now_ns) <= 0)
+		integrity_check(s->log, e);
 }
 
 bool deliver_request(struct shards *s, const struct client_addr *from, const struct wire_header *h,
@@ -163,6 +192,8 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 	}
 	if (m->type >= WIRE_PUT)
 		sampler_request(&s->base->sampler, s->base->now_ns, h->session, m);
+	if (ev.entry && (m->type >= WIRE_CAS || (ev.entry->flags & ENTRY_META)))
+		check_operand(s, r, &ev);
 	ev.crowded = crowded;
 	made = ev.entry;
 	done = shards_step(s, h->shard, &ev);

@@ -3,6 +3,7 @@
  * A request detects that its own key is due, and the sweep finds all other due keys within seconds.
  * The sweep schedules its visits in local time, so it rechecks all TTLs when a clock jumps forward.
  */
+#include "dataplane/log/integrity.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
 #include "replication/replica.h"
@@ -26,8 +27,10 @@ int64_t expiry_check(struct shards *s, struct entry *e)
 	if (!s->base->replica[shard] || s->base->apart)
 		return 0;
 	left_ms = replica_left_ms(s->base->replica[shard], value_of_entry(e), s->base->now_ns);
-	if (left_ms <= 0)
+	if (left_ms <= 0) {
+		integrity_check(s->log, e);
 		shards_step(s, shard, &ev);
+	}
 	return left_ms;
 }
 

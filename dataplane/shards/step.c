@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One event to a shard's replica, and what it wants done: records, frames, entries of the store. */
+#include "dataplane/log/integrity.h"
 #include "dataplane/shards/shards.h"
 
 #include "replication/replica.h"
@@ -67,8 +68,17 @@ static __attribute__((noinline)) void execute_other(struct shards *s, uint16_t s
 	}
 }
 
+/* Replays and retransmissions send an entry that was not logged in this step. */
+static void check_inv(const struct shards *s, const struct action *a)
+{
+	if ((!s->shrink || s->shrink->blob != a->message.key) && (a->to & s->nodes) != 0)
+		integrity_check_key(s->log, a->message.key, a->message.key_bytes);
+}
+
 static void send(struct shards *s, uint16_t shard, const struct action *a)
 {
+	if (a->message.type == WIRE_INV)
+		check_inv(s, a);
 	follow_inv(s->base, shard, a);
 	if ((a->message.flags & WIRE_META) && a->message.type == WIRE_INV)
 		push_before_inv(s->tx, shard, a->to & s->nodes, &a->message);
@@ -205,6 +215,8 @@ void shards_apply(struct shards *s, struct event *ev)
 	struct entry *e = store_find(s->store, hash, m->key, m->key_bytes);
 
 	must(s->actions.count == 0); /* as in entry_with_room (deliver.c) */
+	if (m->type != WIRE_PUT && e)
+		integrity_check(s->log, e);
 	if (m->type != WIRE_GET && e)
 		e = store_reserve(s->store, e, edit_room(m, e)) ? e : NULL;
 	else if (m->type != WIRE_GET)

@@ -679,9 +679,97 @@ static void all_places_are_taken(void **state)
 	}
 }
 
+/* Flips a bit in the last fragment of node 0's only large value. */
+static uint32_t damage_body(uint32_t bytes)
+{
+	struct store *store = worker_store(rig.node[0].worker);
+	uint32_t body = store_settle(store, store_entry(store, 0));
+
+	body_piece(bodies(0), body, pieces_of(bytes) - 1)[0] ^= 1;
+	return body;
+}
+
+static void write_until(uint64_t session, uint32_t pieces_moved)
+{
+	for (uint32_t i = 0; i < 100000 && !half_moved(rig.node[0].worker, pieces_moved); i++)
+		small(session);
+}
+
+/* The damage happens before the body's relocation, or in the middle of it. */
+static void compaction_stops_at_a_damaged_body(void **state)
+{
+	uint64_t session;
+
+	begin(1, ENGINE_HERMES);
+	session = open_session(0);
+	assert_int_equal(put(0, session, "cold", 1, LARGEST), STATUS_OK);
+	if (*state)
+		write_until(session, 1);
+	damage_body(LARGEST);
+	expect_assert_failure(write_until(session, PIECES_MAX));
+	assert_string_equal(global_last_failed_assert, "memory_is_intact");
+	rig_stop(0);
+	rig_start(0);
+	rig_serve();
+	expect(0, open_session(0), "cold", 1, LARGEST);
+	rig_end();
+}
+
+static void donor_stops_at_a_damaged_body(void **state)
+{
+	struct view v = { .epoch = 1, .first_disk = true, .members = 1, .recovered = 1 };
+
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	rig_make(2, 1);
+	for (uint8_t n = 0; n < 2; n++) {
+		rig_start(n);
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+		v.since[n] = n + 1;
+	}
+	rig_install(&v);
+	assert_int_equal(put(0, open_session(0), "cold", 1, 5000), STATUS_OK);
+	damage_body(5000);
+	v.epoch++;
+	v.shadows = 2;
+	v.recovered = 0;
+	expect_assert_failure((rig_install(&v), rig_turn(1000000000)));
+	assert_string_equal(global_last_failed_assert, "memory_is_intact");
+	rig_end();
+}
+
+/* Release 0.2.0 relocated damaged bodies. A restart cannot repair one, so the node keeps running.
+ */
+static void corrupt_body_in_the_log_stops_no_node(void **state)
+{
+	uint64_t session;
+	struct body *body;
+	struct op_ts name;
+
+	(void)state;
+	begin(1, ENGINE_HERMES);
+	session = open_session(0);
+	assert_int_equal(put(0, session, "cold", 1, 5000), STATUS_OK);
+	body = body_at(bodies(0), damage_body(5000));
+	body->is_corrupt = true;
+	name = body->reference.name;
+	for (uint32_t life = 0; life < 2; life++) {
+		uint32_t segment = wal_segment(worker_wal(rig.node[0].worker));
+
+		while (wal_first(worker_wal(rig.node[0].worker)) <= segment)
+			small(session);
+		rig_stop(0);
+		rig_start(0);
+		rig_serve();
+		session = open_session(0);
+	}
+	assert_true(body_at(bodies(0), body_find(bodies(0), name))->is_corrupt);
+	rig_end();
+}
+
 int main(void)
 {
-	static int raft = 1;
+	static int raft = 1, midway = 1;
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(at_one_node),
 		cmocka_unit_test(at_three_nodes),
@@ -700,6 +788,10 @@ int main(void)
 		cmocka_unit_test(offered_again_and_again),
 		cmocka_unit_test(clients_that_are_gone),
 		cmocka_unit_test(all_places_are_taken),
+		cmocka_unit_test(compaction_stops_at_a_damaged_body),
+		cmocka_unit_test_prestate(compaction_stops_at_a_damaged_body, &midway),
+		cmocka_unit_test(donor_stops_at_a_damaged_body),
+		cmocka_unit_test(corrupt_body_in_the_log_stops_no_node),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
