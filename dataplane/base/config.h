@@ -112,7 +112,8 @@ struct worker_config {
 	uint32_t space_low_permille;
 	uint64_t scrub_ns; /* the round_ns argument of wal_scrub */
 	/* Ends the process because stored data at `address` is damaged. If NULL, must() fails. */
-	void (*on_memory_damage)(uint16_t worker, const void *address);
+	void (*on_memory_damage)(const void *context, const void *address);
+	const void *damage_context;
 	/* The disk does not use io_uring, so each write blocks the thread. */
 	bool disk_blocks;
 	/* The key file's contents, or NULL. The seed must be random for each worker and process. */

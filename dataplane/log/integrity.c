@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/log/integrity.h"
 
+#include "replication/core/crc.h"
+
 static void require(const struct log *l, bool memory_is_intact, const void *address)
 {
 	const struct worker_config *config = &l->base->config;
 
 	if (!memory_is_intact && config->on_memory_damage)
-		config->on_memory_damage(config->worker_index, address);
+		config->on_memory_damage(config->damage_context, address);
 	must(memory_is_intact);
 }
 

@@ -169,6 +169,9 @@
 	X(KEYS_MISMATCH, 161,                                                                      \
 	  "copy the cluster's key file to the node that lacks it, and name it in [cluster] keys")  \
 	X(KEYS_DIFFER, 162, "copy the newest key file to every node")                              \
+	X(MEMORY_DAMAGED, 172,                                                                     \
+	  "the node recovers the data from its log; test this machine's memory, and report a bug " \
+	  "if the memory is sound")                                                                \
 	X(DATA_UNUSABLE, 201, "create the directory and give this user read and write permission") \
 	X(NOT_FORMATTED, 202,                                                                      \
 	  "run 'cairnutil format --engine E'. To join an existing cluster, use that cluster's "    \

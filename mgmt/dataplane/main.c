@@ -54,23 +54,6 @@ static void usage(FILE *out)
 	      out);
 }
 
-/* Leaves word for cairnd, which has no other way to learn why its child ended. */
-static void leave_error(const struct config *c, const struct problem *p)
-{
-	char path[CONFIG_PATH_BYTES + 32], code[16];
-
-	config_runtime_path(c, CTL_FILE_ERROR, path);
-	if (!p) {
-		unlink(path);
-		return;
-	}
-	FILE *f = fopen(path, "we");
-	if (!f)
-		return;
-	fprintf(f, "%s\t%s\t%s\n", problem_code(p->id, code), p->text, p->cure);
-	fclose(f);
-}
-
 /* Until a signal, or until the cluster goes on without this incarnation: then true. */
 static bool watch(struct node *node)
 {
@@ -108,10 +91,10 @@ static int run(const struct config *config)
 		log_problem(LOG_LEVEL_ERROR, "start_failed", &problem);
 		/* A second start must not overwrite what the running one has to say. */
 		if (problem.id != PROBLEM_ALREADY_RUNNING)
-			leave_error(config, &problem);
+			node_leave_error(config, &problem);
 		return problem.id < 100 ? CTL_EXIT_USAGE : CTL_EXIT_FAILED;
 	}
-	leave_error(config, NULL);
+	node_leave_error(config, NULL);
 	node_summary(node, summary, sizeof(summary));
 	log_event(LOG_LEVEL_INFO, "started", "%s", summary);
 	bool restart = watch(node);

@@ -37,6 +37,9 @@ bool node_watch(struct node *node, uint32_t *ret_state);
  */
 bool node_must_restart(struct node *node);
 
+/* Records why the process ends, for cairnd to report. NULL removes an earlier record. */
+void node_leave_error(const struct config *c, const struct problem *p);
+
 /* node_summary: what came up, as key=value pairs for the log. */
 void node_summary(const struct node *node, char *out, size_t bytes);
 

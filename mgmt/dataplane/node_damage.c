@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * node_damage.c: what a node does when its log is damaged.
+ * node_damage.c: what a node does when its log or its memory is damaged.
  *
  * If the cluster has another data node, the node quarantines the log (common/quarantine.h) and
  * restarts on an empty one. The peers treat it like a disk restored from an old copy: the node must
@@ -15,6 +15,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/logged_view.h"
 #include "mgmt/common/quarantine.h"
@@ -254,4 +255,33 @@ void node_damage_watch(struct node *node)
 		report_scrub(&node->worker[i]);
 	update_sole_marker(node);
 	delete_replaced_logs(node);
+}
+
+void node_leave_error(const struct config *c, const struct problem *p)
+{
+	char path[CONFIG_PATH_BYTES + 32], code[16];
+
+	config_runtime_path(c, CTL_FILE_ERROR, path);
+	if (!p) {
+		unlink(path);
+		return;
+	}
+	FILE *f = fopen(path, "we");
+	if (!f)
+		return;
+	fprintf(f, "%s\t%s\t%s\n", problem_code(p->id, code), p->text, p->cure);
+	fclose(f);
+}
+
+void node_damage_in_memory(const void *context, const void *address)
+{
+	const struct node_worker *w = context;
+	struct problem p;
+
+	problem_set(&p, PROBLEM_MEMORY_DAMAGED,
+		    "stored data in the memory of worker %u, near address %p, fails its checksum",
+		    w->index, address);
+	log_problem(LOG_LEVEL_ERROR, "memory_damaged", &p);
+	node_leave_error(w->node->config, &p);
+	_exit(CTL_EXIT_FAILED); /* an orderly stop would write to the log */
 }

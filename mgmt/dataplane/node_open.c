@@ -517,6 +517,8 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.space_low_permille = NODE_SPACE_LOW_PERMILLE,
 		.report_lock = node_resolver_report,
 		.resolver_context = w->node,
+		.on_memory_damage = node_damage_in_memory,
+		.damage_context = w,
 		.space = w->node->worker_count > 1 ? w->node->space : NULL,
 		.locks_resolved = &w->node->locks_resolved,
 	};

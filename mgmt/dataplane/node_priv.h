@@ -233,6 +233,8 @@ int node_damage_check_tail(const struct node_worker *w, const char *path);
  * quarantined logs after the catch-up.
  */
 void node_damage_watch(struct node *node);
+/* The workers' on_memory_damage, with a node_worker as context. Ends the process. */
+void node_damage_in_memory(const void *context, const void *address);
 
 /* ---- node_workers.c -------------------------------------------------------------------------- */
 

@@ -2,7 +2,7 @@
 #include "mgmt/redis/data/keys.h"
 
 #define SAME_OBJECT    "ERR source and destination objects are the same"
-#define ENTRY_BYTES    76 /* the store's overhead per key */
+#define ENTRY_BYTES    84 /* the store's overhead per key */
 #define EMBEDDED_BYTES 44u
 
 enum { ONLY_NONE = 1, ONLY_SOME = 2, ONLY_LATER = 4, ONLY_EARLIER = 8 };

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "replication/core/edit.h"
+#include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define KEY   "account"
@@ -192,6 +193,30 @@ static void joiner_stops(void **state)
 	rig_end();
 }
 
+/* The donor's other value has a valid checksum. The joiner's sweep once removed the key. */
+static void joiner_keeps_a_conflicting_copy(void **state)
+{
+	struct replica_status status;
+
+	(void)state;
+	begin(2, 2, ENGINE_HERMES);
+	rig_stop(1);
+	install(1, 0, 0);
+	damage(0, IN_VALUE);
+	store_seal(worker_store(rig.node[0].worker), find(0, KEY));
+	rig.node[1].config.join_delta = true;
+	start(1);
+	install(1, 2, 0);
+	status = replica_status(worker_replica(rig.node[1].worker, 0));
+	assert_true(status.joined);
+	assert_int_equal(status.suspects, 0x3);
+	assert_holds_value(1);
+	install(3, 0, 0);
+	put(KEY, "repaired");
+	expect_get(1, open_session(1, 2, 1), KEY, "repaired");
+	rig_end();
+}
+
 /* After a restart every key is Invalid, so the first read replays it. */
 static void replay_stops(void **state)
 {
@@ -273,6 +298,7 @@ int main(void)
 		cmocka_unit_test_prestate(donor_stops, &hermes),
 		cmocka_unit_test_prestate(donor_stops, &raft),
 		cmocka_unit_test(joiner_stops),
+		cmocka_unit_test(joiner_keeps_a_conflicting_copy),
 		cmocka_unit_test(replay_stops),
 		cmocka_unit_test(tombstone_collection_stops),
 		cmocka_unit_test(expiry_by_the_sweep_stops),
