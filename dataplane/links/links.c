@@ -8,8 +8,9 @@
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
-#define DOUBT_NS      2000000000ull
-#define NOTE_AGAIN_NS 60000000000ull
+#define DOUBT_NS	 2000000000ull
+#define NOTE_AGAIN_NS	 60000000000ull
+#define FRAGMENT_MTU_MIN 576u /* smaller frames would hold too little of a large value */
 
 /* Layout of a path frame after the header. A probe is padded with zeros. */
 #define PROBE_KIND    (WIRE_HEADER_BYTES + 0)
@@ -97,6 +98,14 @@ static uint16_t fill_bytes(const struct links *l, uint32_t bytes)
 	return (uint16_t)(bytes - min_u32(bytes, l->tx->trailer_bytes));
 }
 
+/* Only a single message that is too large for the path should be fragmented. */
+static uint32_t unfragmented(const struct links *l, uint32_t bytes)
+{
+	uint32_t mtu = netdev_link(l->base->net).fragment_mtu;
+
+	return mtu == 0 ? bytes : min_u32(bytes, max_u32(mtu, FRAGMENT_MTU_MIN) - PATH_HEADERS);
+}
+
 static void poll_path(struct links *l, uint8_t node, bool heard)
 {
 	struct path *p = &l->path[node];
@@ -114,8 +123,9 @@ static void poll_path(struct links *l, uint8_t node, bool heard)
 		for (uint32_t i = 0; i < probes.count; i++)
 			send(l, PROBE_REQUEST, probes.round, probes.bytes[i], node, &to);
 	}
-	path = (struct links_path) { fill_bytes(l, p->size), (uint16_t)path_carries(p),
-				     (uint16_t)path_sure(p), path_knows(p), path_silent(p) };
+	path = (struct links_path) { fill_bytes(l, unfragmented(l, p->size)),
+				     (uint16_t)path_carries(p), (uint16_t)path_sure(p),
+				     path_knows(p), path_silent(p) };
 	links_put(l, &l->board->path[node], links_path_word(&path));
 }
 
@@ -136,8 +146,7 @@ static void note(struct links *l, uint8_t node)
 		atomic_exchange_explicit(&l->board->refused[node], 0, memory_order_relaxed);
 
 	/* Report nothing while discovery is in progress. */
-	if (mtu != l->reported_mtu[node] &&
-	    (mtu != 0 || l->tx->path[node].size + l->tx->trailer_bytes >= FRAME_PAYLOAD_MAX)) {
+	if (mtu != l->reported_mtu[node] && (mtu != 0 || l->path[node].size >= FRAME_PAYLOAD_MAX)) {
 		control_note(l->base->config.control, base_shown_ns(l->base), NOTE_FRAMES, node,
 			     mtu != 0 ? mtu : NETDEV_MTU_MAX);
 		l->reported_mtu[node] = mtu;

@@ -80,6 +80,9 @@ static int sockets_open(struct gateway_udp *g, uint32_t *ret_node)
 		return -errno;
 	for (uint32_t i = 0; i < g->config.node_count; i++) {
 		struct epoll_event event = { .events = EPOLLIN, .data.u32 = i };
+
+		if (g->config.excluded >> i & 1)
+			continue;
 		int r = socket_open(&g->socket[i], g->config.listen_port[i]);
 
 		*ret_node = i;

@@ -37,6 +37,7 @@ struct gateway_udp_config {
 	 */
 	uint16_t shards_from;
 	uint16_t listen_port[NODES_MAX]; /* on 127.0.0.1; 0: any free one */
+	uint32_t excluded;		 /* bitmap of nodes that get no socket; their port is 0 */
 };
 
 struct gateway_udp_counters {

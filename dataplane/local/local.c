@@ -13,6 +13,7 @@ int local_open(struct local *l, const struct local_config *config, struct netdev
 		.node_count = NODES_MAX,
 		.self = { .ip = config->ip },
 		.shards_from = config->port_base,
+		.excluded = config->own_only ? ~(1u << config->node) : 0,
 	};
 
 	*l = (struct local) { .config = *config };

@@ -35,6 +35,7 @@ struct local_config {
 	uint32_t ip, netmask, gateway; /* of the node */
 	uint16_t port_base;	       /* UDP port of shard 0 */
 	uint8_t node;
+	bool own_only; /* the kernel reaches the other nodes, so relay only to this one */
 };
 
 /* Its thread's, but for local_open and local_close, which come before and after. */

@@ -349,6 +349,11 @@ uint32_t frame_arp_request(uint8_t *data, const struct frame_addr *self, uint32_
 	return pad(data, ARP + ARP_BYTES);
 }
 
+uint32_t frame_arp_target(const uint8_t *data)
+{
+	return get_u32(data + ARP_TARGET_IP);
+}
+
 uint32_t frame_arp_reply(uint8_t *data, const struct frame_addr *self)
 {
 	memcpy(data + ARP_TARGET_MAC, data + ARP_SOURCE_MAC, 6);

@@ -73,6 +73,9 @@ uint16_t frame_udp_source_port(const uint8_t *data);
 uint32_t frame_arp_request(uint8_t *data, const struct frame_addr *self, uint32_t ip);
 void frame_send_to(uint8_t *data, const uint8_t mac[6]);
 
+/* Returns the address that an ARP frame asks for. */
+uint32_t frame_arp_target(const uint8_t *data);
+
 /* frame_arp_reply, frame_ping_reply: turn the received request into its answer, in place. */
 uint32_t frame_arp_reply(uint8_t *data, const struct frame_addr *self);
 uint32_t frame_ping_reply(uint8_t *data, uint32_t bytes, const struct frame_addr *self);

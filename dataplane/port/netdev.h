@@ -41,6 +41,8 @@ struct netdev_counters {
 struct netdev_link {
 	uint8_t mac[6]; /* the port's own address */
 	uint16_t mtu;	/* bytes of the largest IP packet it carries, at most NETDEV_MTU_MAX */
+	uint16_t
+		fragment_mtu; /* if not 0, larger packets travel as IP fragments, which is slower */
 	bool up;
 	uint8_t failovers; /* changes when a bond moves the address to another link */
 };

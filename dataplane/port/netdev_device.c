@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/port/netdev_device.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
+#include <ifaddrs.h>
 #include <linux/ethtool.h>
 #include <linux/if_packet.h>
 #include <linux/sockios.h>
@@ -68,6 +70,10 @@ int netdev_device_parse(const char *text, struct netdev_device *ret_device,
 	};
 	struct netdev_device device = { 0 };
 
+	if (strcmp(text, "udp:") == 0) {
+		*ret_device = (struct netdev_device) { .kind = NETDEV_UDP };
+		return 0;
+	}
 	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
 		size_t n = strlen(kinds[i].prefix);
 
@@ -84,10 +90,11 @@ int netdev_device_parse(const char *text, struct netdev_device *ret_device,
 		*ret_device = device;
 		return 0;
 	}
-	return netdev_fail(error, -EINVAL,
-			   "invalid device '%s': use memif:SOCKET:ID, memif-server:SOCKET:ID, "
-			   "af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F or vmbus:UUID",
-			   text);
+	return netdev_fail(
+		error, -EINVAL,
+		"invalid device '%s': use udp:, memif:SOCKET:ID, memif-server:SOCKET:ID, "
+		"af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F or vmbus:UUID",
+		text);
 }
 
 /* driver_of: the kernel's driver of a NIC, or "none". */
@@ -185,11 +192,70 @@ int netdev_device_find(const char *text, struct netdev_error *ret_error)
 	struct netdev_device device;
 	int r = netdev_device_parse(text, &device, ret_error);
 
-	if (r < 0 || device.kind == NETDEV_MEMIF || device.kind == NETDEV_MEMIF_SERVER)
+	if (r < 0 || device.kind == NETDEV_MEMIF || device.kind == NETDEV_MEMIF_SERVER ||
+	    device.kind == NETDEV_UDP)
 		return r;
 	return device.kind == NETDEV_PCI_NIC || device.kind == NETDEV_VMBUS_NIC
 		       ? netdev_nic_check(&device, ret_error)
 		       : interface_find(&device, ret_error);
+}
+
+/* Some addresses belong to no interface, such as most of 127.0.0.0/8 or those of a local route. */
+static void read_interface_of(int at, in_addr_t address, struct netdev_link *link)
+{
+	struct ifaddrs *list;
+
+	if (getifaddrs(&list) < 0)
+		return;
+	for (const struct ifaddrs *a = list; a; a = a->ifa_next) {
+		const struct sockaddr_in *own = (const void *)a->ifa_addr;
+
+		if (own && own->sin_family == AF_INET && own->sin_addr.s_addr == address &&
+		    netdev_interface_read(at, a->ifa_name, link) > 0 && link->up)
+			break;
+	}
+	freeifaddrs(list);
+}
+
+int netdev_address_find(uint32_t ip, struct netdev_link *ret_link, struct netdev_error *error)
+{
+	const struct sockaddr_in address = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(ip) };
+	int at = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	bool absent = at >= 0 && bind(at, (const struct sockaddr *)&address, sizeof(address)) < 0 &&
+		      errno == EADDRNOTAVAIL;
+	char text[INET_ADDRSTRLEN];
+
+	if (!absent && ret_link)
+		*ret_link = (struct netdev_link) { .mtu = NETDEV_JUMBO_MTU_MAX, .up = true };
+	if (!absent && ret_link && ip >> 24 != IN_LOOPBACKNET)
+		read_interface_of(at, address.sin_addr.s_addr, ret_link);
+	if (at >= 0)
+		close(at);
+	if (!absent)
+		return 0;
+	return netdev_fail(error, -ENODEV,
+			   "[net] address %s is not an address of this host: see 'ip address'",
+			   inet_ntop(AF_INET, &address.sin_addr, text, sizeof(text)));
+}
+
+int netdev_main_find(const char *text, uint32_t ip, struct netdev_error *ret_error)
+{
+	return strcmp(text, "udp:") == 0 ? netdev_address_find(ip, NULL, ret_error)
+					 : netdev_device_find(text, ret_error);
+}
+
+const char *netdev_device_path(const char *text)
+{
+	static const char *const paths[] = {
+		[NETDEV_MEMIF] = "shared-memory", [NETDEV_MEMIF_SERVER] = "shared-memory",
+		[NETDEV_AF_PACKET_IF] = "kernel", [NETDEV_AF_XDP_IF] = "partial-bypass",
+		[NETDEV_PCI_NIC] = "bypass",	  [NETDEV_VMBUS_NIC] = "bypass",
+		[NETDEV_UDP] = "kernel",
+	};
+	struct netdev_device device;
+	struct netdev_error error;
+
+	return netdev_device_parse(text, &device, &error) == 0 ? paths[device.kind] : "unknown";
 }
 
 int netdev_interface_check(const struct netdev_device *device, struct netdev_error *error)

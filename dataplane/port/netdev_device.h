@@ -15,6 +15,7 @@ enum netdev_kind {
 	NETDEV_AF_XDP_IF,
 	NETDEV_PCI_NIC,
 	NETDEV_VMBUS_NIC, /* of Hyper-V */
+	NETDEV_UDP,
 };
 
 struct netdev_device {
@@ -36,6 +37,18 @@ int netdev_device_parse(const char *text, struct netdev_device *ret_device,
  * us; -EINVAL as above. Cheap enough to be asked all the time.
  */
 int netdev_device_find(const char *text, struct netdev_error *ret_error);
+
+/*
+ * Looks for an IPv4 address among the host's own. Returns 0 and sets the MTU and state of its
+ * interface in *ret_link (unless NULL), or returns -ENODEV with *error set.
+ */
+int netdev_address_find(uint32_t ip, struct netdev_link *ret_link, struct netdev_error *error);
+
+/* Like netdev_device_find for a node's main port. A udp: device also needs the address `ip`. */
+int netdev_main_find(const char *text, uint32_t ip, struct netdev_error *ret_error);
+
+/* Names the way that a device's packets take, such as "bypass" or "kernel". */
+const char *netdev_device_path(const char *text);
 
 /* netdev_nic_check: -ENODEV with *error filled: no such NIC, or not bound to a driver for us. */
 int netdev_nic_check(const struct netdev_device *nic, struct netdev_error *error);

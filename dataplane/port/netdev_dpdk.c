@@ -120,6 +120,8 @@ const char *netdev_dpdk_driver(const struct netdev *dev)
 {
 	struct rte_eth_dev_info info;
 
+	if (port_is_udp(dev->port))
+		return dev->port->driver;
 	if (rte_eth_dev_info_get(dev->port->pair[0].device, &info) != 0)
 		return "unknown";
 	return info.driver_name;
@@ -232,7 +234,7 @@ static int queues_init(struct port *port)
 		dev->pool = netdev_process.pool[q];
 		if (netdev_process.jumbo_mtu != 0 && !jumbo_create(dev))
 			return -ENOMEM;
-		if (!alone || port->wanted.local) {
+		if (!alone || port->wanted.local || port_is_udp(port)) {
 			dev->inbox = ring_make(port, "in", q);
 			if (!dev->inbox)
 				return -ENOMEM;
@@ -360,10 +362,12 @@ static int steer(struct port *port)
 
 static int port_open(struct port *port, struct netdev_error *error)
 {
-	int r = queue_pairs_open(port, error);
+	int r = port_is_udp(port) ? netdev_udp_open(port, error) : queue_pairs_open(port, error);
 
 	if (r == 0 && queues_init(port) < 0)
 		return netdev_fail(error, -ENOMEM, "no memory for the queues of %s", port->text);
+	if (r == 0 && port_is_udp(port))
+		return netdev_port_start(port);
 	if (r == 0 && port_is_nic(port) && port->bond.count == 0)
 		netdev_setup_watch(port->pair[0].device, port->device.name);
 	if (r == 0)

@@ -5,6 +5,7 @@
  * goes through netdev.h.
  *
  * Devices are named by a string:
+ *   udp:                    the host's own address and UDP stack (netdev_udp.h)
  *   memif:SOCKET:ID         shared-memory link, client end; SOCKET is an abstract socket name
  *   memif-server:SOCKET:ID  the listening end
  *   af_packet:IFNAME        a kernel interface through a packet socket (needs CAP_NET_RAW)
@@ -68,6 +69,7 @@ struct netdev_dpdk_port {
 	uint8_t mac[6];	      /* memif only; all zero: a random one */
 	uint16_t queue_count; /* one per worker, 1..WORKERS_MAX */
 	uint16_t port_base;   /* UDP port of shard 0, for sharing in software */
+	uint16_t shard_count; /* udp: binds this many ports of `ip`, from port_base */
 	uint16_t descriptors; /* of each queue; 0: 1024 */
 	uint16_t vlan;	      /* frames leave and come with this tag; 0: without one */
 	bool local;	      /* with a netdev for programs of this machine */

@@ -101,6 +101,8 @@ static uint32_t driver_holds(enum netdev_kind kind, uint32_t descriptors)
 	case NETDEV_MEMIF_SERVER:
 	case NETDEV_AF_PACKET_IF:
 		return 0; /* these copy */
+	case NETDEV_UDP:
+		return NETDEV_BURST;
 	case NETDEV_AF_XDP_IF:
 		return XDP_FILL_FRAMES + 2 * descriptors;
 	case NETDEV_PCI_NIC:

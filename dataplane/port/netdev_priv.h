@@ -14,6 +14,7 @@
 #include "dataplane/port/netdev_device.h"
 #include "dataplane/port/netdev_dpdk.h"
 #include "dataplane/port/netdev_memif.h"
+#include "dataplane/port/netdev_udp.h"
 #include "dataplane/port/packet_socket.h"
 #include "dataplane/port/sleeper.h"
 
@@ -83,6 +84,7 @@ struct port {
 	struct queue_pair pair[QUEUE_PAIRS_MAX];
 	struct memif_link memif;
 	struct packet_ring packet[QUEUE_PAIRS_MAX]; /* af_packet, by queue */
+	struct udp_port udp;
 	struct bond bond;
 	bool steered;		      /* flow rules are installed */
 	struct netdev_error fallback; /* otherwise, why not */
@@ -93,6 +95,7 @@ struct port {
 	struct cable cable;		    /* if this port is itself a cable */
 	/* Written by netdev_dpdk_open and netdev_dpdk_watch, read by all. */
 	_Atomic uint64_t identity; /* MAC address; the upper 16 bits: MTU */
+	_Atomic uint16_t fragment_mtu; /* see struct netdev_link */
 	atomic_bool carrier;	   /* false: the kernel says that its interface is down */
 	atomic_bool up;		   /* its driver says that the link is up */
 	_Atomic uint64_t lost;	   /* frames that its driver had no room for, since the start */
@@ -143,6 +146,12 @@ extern _Thread_local bool netdev_nowait;
 static inline bool port_is_nic(const struct port *port)
 {
 	return port->device.kind == NETDEV_PCI_NIC || port->device.kind == NETDEV_VMBUS_NIC;
+}
+
+/* Such a port has no DPDK device, and so no queue pairs. */
+static inline bool port_is_udp(const struct port *port)
+{
+	return port->device.kind == NETDEV_UDP;
 }
 
 static inline bool port_is_cable(const struct port *port)

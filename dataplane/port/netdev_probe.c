@@ -60,6 +60,7 @@ static void device_arguments(const struct port *port, uint16_t pair, char *args,
 		break;
 	case NETDEV_PCI_NIC:
 	case NETDEV_VMBUS_NIC:
+	case NETDEV_UDP:
 		args[0] = 0;
 		break;
 	}

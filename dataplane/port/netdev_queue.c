@@ -21,6 +21,7 @@ struct netdev_link netdev_link(const struct netdev *dev)
 	const struct port *port = dev->port;
 	uint64_t identity = atomic_load_explicit(&port->identity, memory_order_relaxed);
 	struct netdev_link link = { .mtu = (uint16_t)(identity >> IDENTITY_MTU_SHIFT),
+				    .fragment_mtu = port->fragment_mtu,
 				    .up = port->queue[0].link_up,
 				    .failovers = port->bond.failovers };
 
@@ -59,6 +60,8 @@ static inline uint16_t driver_send(struct netdev *dev, struct rte_mbuf **frames,
 {
 	const struct queue_pair *pair = &dev->port->pair[dev->index];
 
+	if (port_is_udp(dev->port))
+		return netdev_udp_send(dev, frames, count);
 	if (dev->port->device.kind != NETDEV_AF_PACKET_IF)
 		return rte_eth_tx_burst(pair->device, pair->queue, frames, count);
 	errno = 0;
@@ -171,6 +174,8 @@ static uint16_t queue_pairs_receive(struct netdev *dev, struct rte_mbuf **frames
 
 	if (!atomic_load_explicit(&dev->started, memory_order_acquire))
 		return 0;
+	if (port_is_udp(port))
+		return netdev_udp_receive(dev, frames, max);
 	if (port_is_memif(port) && netdev_memif_idle(&dev->port->memif, RTE_CACHE_LINE_SIZE))
 		return 0;
 	do {

@@ -11,6 +11,10 @@ void netdev_port_refresh(struct port *port)
 	uint64_t more = 0;
 	bool up = false;
 
+	if (port_is_udp(port)) {
+		netdev_udp_refresh(port);
+		return;
+	}
 	for (uint16_t i = 0; i < port->pair_count; i++) {
 		uint64_t before = port->pair_lost[i], now = before;
 

@@ -57,6 +57,7 @@ static void descriptors_find(const struct port *port, int fd[QUEUE_PAIRS_MAX])
 		case NETDEV_VMBUS_NIC:
 		case NETDEV_MEMIF:
 		case NETDEV_MEMIF_SERVER:
+		case NETDEV_UDP:
 			fd[i] = -1;
 			break;
 		}

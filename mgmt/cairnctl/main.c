@@ -85,7 +85,7 @@ static const struct ctl_option options_client_add[] = {
 static const struct ctl_option options_lab_up[] = {
 	OPTION_DIR, OPTION_WAIT,
 	{"nodes", "N", "number of nodes, 1 to 7 (default 3)", 0},
-	{"links", "memif|mesh|veth", "switch (default), direct links or network namespaces", 0},
+	{"links", "TYPE", "memif (default), mesh, udp, veth or routed", 0},
 	{"engine", "hermes|raft", "replication engine (default hermes)", 0},
 	{"witnesses", "N", "make the last N nodes witnesses, which store no data", 0},
 	{"witness", NULL, "short for --witnesses 1", 0},
@@ -329,8 +329,10 @@ static const struct ctl_command commands[] = {
 	 "shared memory and can inject faults. UDP clients reach each node through a port\n"
 	 "on 127.0.0.1; with --gateway-port P, node N uses port P + N.\n"
 	 "With --links mesh, replication bypasses the switch over direct links.\n"
+	 "With --links udp, the nodes use ordinary sockets on loopback addresses.\n"
 	 "With --links veth (requires root), the nodes use 10.77.0.1, 10.77.0.2 and so on,\n"
-	 "and work with ordinary sockets, ping and tcpdump.",
+	 "and work with ordinary sockets, ping and tcpdump. --links routed is similar, but\n"
+	 "puts a router between the nodes, which use ordinary sockets and no capabilities.",
 	 options_lab_up, lab_up, 0, 0, CTL_HERE},
 	{"lab down", "", "Stop a lab and delete its directory",
 	 NULL, options_lab, lab_down, 0, 0, CTL_HERE},

@@ -13,7 +13,7 @@
 const char *const status_columns[] = { "NODE", "ID",	  "ROLE",    "STATE", "HEARD",
 				       "RTT",  "DISK",	  "LAG",     "EPOCH", "INCARNATION",
 				       "KEYS", "SPACE",	  "MEM",     "LOG",   "UP",
-				       "PID",  "ADDRESS", "VERSION", NULL };
+				       "PID",  "ADDRESS", "VERSION", "PATH",  NULL };
 /*
  * Without a heading line above the table the cluster status is in every row. New columns come last.
  */
@@ -84,6 +84,7 @@ static void add_own(json_t *row, const json_t *answer)
 		set_text(row, "LOG", "%" PRIu64 "%%",
 			 (uint64_t)json_integer_value(group(answer, CTL_FIELD_LOG, "percent")));
 	json_object_set(row, "PID", group(answer, CTL_FIELD_DATAPLANE, "pid"));
+	json_object_set(row, "PATH", group(answer, CTL_FIELD_DATAPLANE, "path"));
 	set_uptime(row, group(answer, CTL_FIELD_DATAPLANE, "uptime_ms"));
 	if (json_is_string(group(answer, CTL_FIELD_DATAPLANE, "version")))
 		json_object_set(row, "VERSION", group(answer, CTL_FIELD_DATAPLANE, "version"));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnd/api_ports.h"
 
+#include "dataplane/port/netdev_device.h"
 #include "mgmt/cairnd/api_priv.h"
 
 static const struct counter {
@@ -43,6 +44,9 @@ json_t *api_ports(const struct api_view *view)
 		json_t *port = json_object();
 
 		api_set(port, "device", api_text(s.device));
+		api_set(port, "path",
+			json_string(netdev_device_path(
+				s.role == PORT_MAIN ? view->config->net_device : s.device)));
 		api_set(port, "role", json_string(port_stats_role(&s)));
 		api_set(port, "link", json_string(port_stats_link(&s)));
 		api_set(port, "peer",

@@ -42,16 +42,7 @@ static bool flag(const struct http_request *request, const char *name)
 	return text && strcmp(text, "1") == 0;
 }
 
-/* is_edge: of this node's own network, and its first or last address: nobody's in particular. */
-static bool is_edge(const struct config_net_address *net, uint32_t ip)
-{
-	uint32_t host_bits = ~0u >> net->prefix_bits;
-
-	return (ip | host_bits) == (net->ip | host_bits) &&
-	       ((ip & host_bits) == 0 || (ip & host_bits) == host_bits);
-}
-
-static int read_address(const struct http_request *request, const struct config_net_address *net,
+static int read_address(const struct http_request *request, const struct config *config,
 			struct membership_command *c, struct problem *p)
 {
 	const char *address = http_argument(request, "address");
@@ -60,12 +51,12 @@ static int read_address(const struct http_request *request, const struct config_
 	if (!address || inet_pton(AF_INET, address, &ip) != 1)
 		return bad(p, "address", address, "an IPv4 address");
 	c->ip = ntohl(ip.s_addr);
-	if (!config_ip_is_host(c->ip) || is_edge(net, c->ip))
+	if (!config_is_node_ip(config, c->ip))
 		return bad(p, "address", address, "a valid host address");
 	return 0;
 }
 
-static int read_add(const struct http_request *request, const struct config_net_address *net,
+static int read_add(const struct http_request *request, const struct config *config,
 		    struct membership_command *c, struct problem *p)
 {
 	const char *name = http_argument(request, "name"), *want = http_argument(request, "want");
@@ -75,7 +66,7 @@ static int read_add(const struct http_request *request, const struct config_net_
 	if (!name || name[0] == 0 || !config_name_ok(name))
 		return bad(p, "name", name, "a name of 1 to 15 letters, digits, '-', '_', '.'");
 	memcpy(c->name, name, strlen(name) + 1);
-	if (read_address(request, net, c, p) < 0)
+	if (read_address(request, config, c, p) < 0)
 		return -EINVAL;
 	if (want && strcmp(want, "data") != 0 && strcmp(want, "witness") != 0)
 		return bad(p, "want", want, "data or witness");
@@ -87,7 +78,7 @@ static int read_add(const struct http_request *request, const struct config_net_
 	return 0;
 }
 
-int command_read(const struct http_request *request, const struct config_net_address *net,
+int command_read(const struct http_request *request, const struct config *config,
 		 struct membership_command *ret_command, struct problem *p)
 {
 	const char *verb = http_argument(request, "verb"), *node = http_argument(request, "node");
@@ -109,9 +100,9 @@ int command_read(const struct http_request *request, const struct config_net_add
 	if (c.verb == VERB_COPIES && !small_number(value, NODES_MAX, &c.value))
 		return bad(p, "value", value, "a replica count from 1 to 7");
 	if (c.verb == VERB_ADD)
-		rc = read_add(request, net, &c, p);
+		rc = read_add(request, config, &c, p);
 	if (c.verb == VERB_ADDRESS)
-		rc = read_address(request, net, &c, p);
+		rc = read_address(request, config, &c, p);
 	if (rc == 0)
 		*ret_command = c;
 	return rc;

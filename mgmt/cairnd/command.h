@@ -13,10 +13,10 @@
 #include "replication/membership/membership.h"
 
 /*
- * command_read: 0; -EINVAL and *p: an argument is missing or out of its range. net: this node's own
- * address: no node has the first or the last one of its network.
+ * command_read: 0; -EINVAL and *p: an argument is missing or out of its range. An address must
+ * satisfy config_is_node_ip.
  */
-int command_read(const struct http_request *request, const struct config_net_address *net,
+int command_read(const struct http_request *request, const struct config *config,
 		 struct membership_command *ret_command, struct problem *p);
 
 /* command_name: of a verb: "add". */

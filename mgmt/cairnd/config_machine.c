@@ -50,7 +50,7 @@ static int check_port(const struct config_check *k)
 	if (k->c->net_bond_device[0] != 0 && is_missing(device) &&
 	    !is_missing(k->c->net_bond_device))
 		return 0;
-	if (netdev_device_find(device, &error) == 0) {
+	if (netdev_main_find(device, k->c->net_address.ip, &error) == 0) {
 		if (strncmp(device, "af_", 3) != 0 ||
 		    netdev_device_parse(device, &parsed, &error) < 0 ||
 		    netdev_interface_check(&parsed, &error) == 0)
@@ -63,6 +63,8 @@ static int check_port(const struct config_check *k)
 	}
 	config_check_fail(k, "net.device", PROBLEM_NIC_UNUSABLE, "\"device\" = \"%s\": %s", device,
 			  error.text);
+	if (config_is_udp(k->c))
+		return problem_cure(k->p, "set [net] address to one of this host's addresses");
 	if (strncmp(device, "pci:", 4) == 0)
 		return problem_cure(k->p,
 				    "use pci:DDDD:BB:DD.F with the address from 'lspci -D', and "

@@ -150,7 +150,8 @@ static void read_settings(struct daemon *d)
 static void note_port(struct daemon *d)
 {
 	struct netdev_error error = { 0 };
-	bool missing = netdev_device_find(d->config.net_device, &error) == -ENODEV;
+	bool missing =
+		netdev_main_find(d->config.net_device, d->config.net_address.ip, &error) == -ENODEV;
 
 	/* One member of a bond is enough. The dataplane reports the other as missing. */
 	if (missing && d->config.net_bond_device[0] != 0)
@@ -162,8 +163,9 @@ static void note_port(struct daemon *d)
 		problem_set(&d->port, PROBLEM_NIC_UNUSABLE, "[net] device \"%s\": %s",
 			    d->config.net_device, error.text);
 		problem_cure(&d->port,
-			     "restore the port or correct [net] device; the node opens the port "
-			     "automatically when it appears");
+			     "restore the port or correct [net] %s; the node opens the port "
+			     "automatically when it appears",
+			     config_is_udp(&d->config) ? "address" : "device");
 	}
 	daemon_add_event(d, missing ? "port_missing" : "port_back",
 			 missing ? d->port.text : d->config.net_device);

@@ -85,7 +85,7 @@ static unsigned post_command(struct daemon *d, const struct http_request *reques
 	struct api_view view;
 	struct problem p;
 
-	if (command_read(request, &d->config.net_address, &command, &p) < 0)
+	if (command_read(request, &d->config, &command, &p) < 0)
 		return refuse(&p, 400, body);
 	daemon_look(d, &view);
 	if (view.foreign) {

@@ -246,8 +246,11 @@ static json_t *local_ports(const json_t *answer)
 {
 	const json_t *local = json_object_get(answer, CTL_FIELD_LOCAL);
 	json_t *ports = json_object_get(local, "ports");
-	json_int_t port = json_integer_value(json_array_get(ports, 0));
+	json_int_t port = 0;
 
+	/* The place is marked with the first port. A udp: node has a port only for itself. */
+	for (size_t i = 0; i < json_array_size(ports) && port == 0; i++)
+		port = json_integer_value(json_array_get(ports, i));
 	if (port <= 0 || port > UINT16_MAX ||
 	    !place_is_here(ask_text(local, "place", ""), (uint16_t)port))
 		return NULL;

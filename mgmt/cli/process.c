@@ -3,12 +3,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/securebits.h>
 #include <sched.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -57,6 +59,9 @@ static _Noreturn void child(const struct spawn *spawn, int error_fd)
 		error_fd = 3;
 	if (!rc && spawn->netns)
 		rc = enter_netns(spawn->netns);
+	if (!rc && spawn->unprivileged &&
+	    prctl(PR_SET_SECUREBITS, SECBIT_NOROOT | SECBIT_NOROOT_LOCKED) < 0)
+		rc = -errno;
 	if (!rc) {
 		execv(spawn->argv[0], (char *const *)spawn->argv);
 		rc = -errno;

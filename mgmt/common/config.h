@@ -203,6 +203,15 @@ int config_owns_log(const struct config *c, const struct superblock *sb, uint16_
 /* config_ip_is_host: false: loopback, multicast, broadcast, reserved, of no network: no node's. */
 bool config_ip_is_host(uint32_t ip);
 
+/* Returns whether [net] device is "udp:", which uses the host's own address and routes. */
+bool config_is_udp(const struct config *c);
+
+/*
+ * Returns whether a node of this cluster may have the address. That excludes the first and last
+ * address of this node's subnet. A udp: cluster may also lie entirely within 127.0.0.0/9.
+ */
+bool config_is_node_ip(const struct config *c, uint32_t ip);
+
 /* config_ip_text: "10.77.0.1". */
 const char *config_ip_text(uint32_t ip, char out[16]);
 

@@ -4,6 +4,7 @@
  */
 #include "mgmt/common/config_keys.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -127,36 +128,66 @@ static uint32_t net_mask(const struct config_net_address *a)
 	return a->prefix_bits == 0 ? 0 : ~0u << (32 - a->prefix_bits);
 }
 
+/* A /31 or /32 subnet has neither a network address nor a broadcast address (RFC 3021). */
+static bool is_subnet_edge(const struct config_net_address *a, uint32_t ip)
+{
+	uint32_t host = ip & ~net_mask(a);
+
+	return a->prefix_bits <= 30 && ((ip ^ a->ip) & net_mask(a)) == 0 &&
+	       (host == 0 || host == ~net_mask(a));
+}
+
+bool config_is_udp(const struct config *c)
+{
+	return strcmp(c->net_device, "udp:") == 0;
+}
+
+bool config_is_node_ip(const struct config *c, uint32_t ip)
+{
+	/* The upper half of the loopback network stands for shared-memory clients. */
+	if (config_is_udp(c) && c->net_address.ip >> 24 == 127)
+		return ip >> 23 == 127u << 1;
+	return config_ip_is_host(ip) && (config_is_udp(c) || !is_subnet_edge(&c->net_address, ip));
+}
+
 static int check_address(const struct config_check *k)
 {
 	const struct config_net_address *a = &k->c->net_address;
-	uint32_t host = a->ip & ~net_mask(a);
 	char text[16];
 
-	if (a->prefix_bits < 8 || a->prefix_bits > 30)
+	if (a->prefix_bits < 8 || a->prefix_bits > 32)
 		return config_check_fail(k, "net.address", PROBLEM_CONFIG_OUT_OF_RANGE,
-					 "\"address\": prefix /%u is out of range: /8 to /30",
+					 "\"address\": prefix /%u is out of range: /8 to /32",
 					 a->prefix_bits);
-	if (host == 0 || host == ~net_mask(a) || !config_ip_is_host(a->ip))
-		return config_check_fail(k, "net.address", PROBLEM_CONFIG_OUT_OF_RANGE,
-					 "\"address\" = \"%s/%u\" is not a host address",
-					 config_ip_text(a->ip, text), a->prefix_bits);
-	return 0;
+	if (config_is_node_ip(k->c, a->ip))
+		return 0;
+	config_check_fail(k, "net.address", PROBLEM_CONFIG_OUT_OF_RANGE,
+			  "\"address\" = \"%s/%u\" is not a host address",
+			  config_ip_text(a->ip, text), a->prefix_bits);
+	if (!config_is_udp(k->c))
+		return -EINVAL;
+	return problem_cure(k->p,
+			    "use the address at which the other nodes reach this host, or a "
+			    "loopback address below 127.128.0.0 for a cluster on one host");
 }
 
+/* A /31 or /32 address leaves no room for a router, which is then on the link at any address. */
 static int check_gateway(const struct config_check *k)
 {
 	const struct config_net_address *a = &k->c->net_address;
-	uint32_t gateway = (uint32_t)k->c->net_gateway, host = gateway & ~net_mask(a);
+	uint32_t gateway = (uint32_t)k->c->net_gateway;
+	bool on_link = a->prefix_bits > 30 || ((gateway ^ a->ip) & net_mask(a)) == 0;
 	char text[16];
 
-	if (gateway == 0 || (((gateway ^ a->ip) & net_mask(a)) == 0 && gateway != a->ip &&
-			     host != 0 && host != ~net_mask(a)))
+	if (gateway == 0 || (on_link && gateway != a->ip && config_is_node_ip(k->c, gateway)))
 		return 0;
-	return config_check_fail(
-		k, "net.gateway", PROBLEM_CONFIG_CONFLICT,
-		"\"gateway\" = \"%s\" must be another host in the subnet of [net] address",
-		config_ip_text(gateway, text));
+	config_check_fail(k, "net.gateway", PROBLEM_CONFIG_CONFLICT,
+			  "\"gateway\" = \"%s\" must be another host %s",
+			  config_ip_text(gateway, text),
+			  a->prefix_bits > 30 ? "on the link" : "in the subnet of [net] address");
+	return problem_cure(k->p,
+			    "use the router's address; if it lies outside the subnet, also give "
+			    "[net] address the prefix /32");
 }
 
 static int fail_peer(const struct config_check *k, const struct config_peer *peer, const char *what)
@@ -212,7 +243,10 @@ static int check_peer(const struct config_check *k, uint32_t index)
 		return fail_peer(k, peer, "is this node, but addr differs from [net] address");
 	if (!self && peer->ip == c->net_address.ip)
 		return fail_peer(k, peer, "has this node's own address");
-	if ((peer->ip & mask) != (c->net_address.ip & mask) && c->net_gateway == 0) {
+	if (config_is_udp(c) && !config_is_node_ip(c, peer->ip))
+		return fail_peer(k, peer, "addr cannot be reached from [net] address");
+	if ((peer->ip & mask) != (c->net_address.ip & mask) && c->net_gateway == 0 &&
+	    !config_is_udp(c)) {
 		fail_peer(k, peer, "addr is outside the subnet of [net] address");
 		return problem_cure(k->p, "set [net] gateway to the router between the subnets");
 	}

@@ -93,14 +93,16 @@ const struct config_key config_keys[] = {
 
 	{ "net", "device", CONFIG_TEXT, AT(net_device), .required = true,
 	  .value = "\"af_packet:eth1\"",
-	  .help = "Network port of the dataplane: \"memif:SOCKET:ID\", \"af_packet:IFNAME\",\n"
-		  "\"af_xdp:IFNAME\", \"pci:DDDD:BB:DD.F\" or \"vmbus:UUID\". The last two\n"
+	  .help = "Network port of the dataplane. \"udp:\" uses ordinary sockets and needs no\n"
+		  "privileges. The other types are \"memif:SOCKET:ID\", \"af_packet:IFNAME\",\n"
+		  "\"af_xdp:IFNAME\", \"pci:DDDD:BB:DD.F\" and \"vmbus:UUID\". The last two\n"
 		  "drive the NIC directly and bypass the kernel. Run \"cairnctl nic list\" to\n"
 		  "see the available ports." },
 	{ "net", "address", CONFIG_ADDRESS, AT(net_address), .required = true,
 	  .value = "\"10.77.0.1/24\"",
-	  .help = "IPv4 address and prefix length of the dataplane. Do not also assign this\n"
-		  "address to a kernel interface." },
+	  .help = "IPv4 address and prefix length of the dataplane. With \"udp:\", use an\n"
+		  "address of the host; the prefix is ignored. With any other device, do not\n"
+		  "assign this address to a kernel interface." },
 	{ "net", "port", CONFIG_NUMBER, AT(net_port), .min = 1024, .max = 65535 - SHARDS_MAX + 1,
 	  .value = "7400",
 	  .help = "UDP port of shard 0. Shard N uses port + N. Must be the same on every node." },
@@ -109,7 +111,8 @@ const struct config_key config_keys[] = {
 		  "incoming frames without this tag. 0 disables tagging." },
 	{ "net", "gateway", CONFIG_IP, AT(net_gateway), .value = "\"\"",
 	  .help = "Router for reaching nodes and clients outside the subnet of \"address\".\n"
-		  "Leave empty if they are all in that subnet." },
+		  "With a /31 or /32 address, the router may be any host on the link. Leave\n"
+		  "empty if they are all in that subnet, and with \"udp:\"." },
 	{ "net", "bond_device", CONFIG_TEXT, AT(net_bond_device), .value = "\"\"",
 	  .help = "Second NIC, which forms a redundant link together with \"device\". Both must\n"
 		  "be pci: devices. Empty disables bonding." },

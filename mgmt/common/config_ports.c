@@ -6,7 +6,7 @@
 #define JUMBO_MTU_MIN 3000u /* holds two standard datagrams */
 
 #define DEVICE_FORMS \
-	"use memif:SOCKET:ID, af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F or vmbus:UUID"
+	"memif:SOCKET:ID, af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F or vmbus:UUID"
 
 static bool has_prefix(const char *device, const char *prefix)
 {
@@ -56,11 +56,11 @@ static int check_device(const struct config_check *k)
 	if (!is_printable(device))
 		return config_check_fail(k, "net.device", PROBLEM_CONFIG_OUT_OF_RANGE,
 					 "\"device\" may contain only printable ASCII");
-	if (is_device(device))
+	if (is_device(device) || config_is_udp(k->c))
 		return 0;
 	config_check_fail(k, "net.device", PROBLEM_CONFIG_OUT_OF_RANGE,
 			  "\"device\" = \"%s\" is not a valid device", device);
-	return problem_cure(k->p, DEVICE_FORMS);
+	return problem_cure(k->p, "use udp: (without a name), " DEVICE_FORMS);
 }
 
 static int fail_cable(const struct config_check *k, const struct config_peer *peer,
@@ -87,7 +87,11 @@ static int check_cables(const struct config_check *k)
 			continue;
 		if (!is_printable(device) || strpbrk(device, "\"\\") ||
 		    !(is_device(device) || has_prefix(device, "memif-server:")))
-			return fail_cable(k, peer, "is not a valid device", DEVICE_FORMS);
+			return fail_cable(k, peer, "is not a valid device", "use " DEVICE_FORMS);
+		if (config_is_udp(c))
+			return fail_cable(k, peer,
+					  "cannot be combined with [net] device = \"udp:\"",
+					  "remove it, and add a kernel route over the cable");
 		if (peer->id == c->node_id)
 			return fail_cable(k, peer, "would connect this node to itself",
 					  "set device only in the blocks of other nodes");
@@ -145,9 +149,34 @@ static int check_mtu(const struct config_check *k)
 	return 0;
 }
 
+static int fail_udp(const struct config_check *k, const char *name, const char *fix)
+{
+	config_check_fail(k, name, PROBLEM_CONFIG_CONFLICT,
+			  "\"%s\" cannot be combined with \"device\" = \"udp:\"",
+			  strchr(name, '.') + 1);
+	return problem_cure(k->p, "remove it, and %s", fix);
+}
+
+/* With udp:, the kernel is responsible for everything below UDP. */
+static int check_udp(const struct config_check *k)
+{
+	const struct config *c = k->c;
+
+	if (!config_is_udp(c))
+		return 0;
+	if (c->net_gateway != 0)
+		return fail_udp(k, "net.gateway", "the node will follow the host's routes");
+	if (c->net_vlan != 0)
+		return fail_udp(k, "net.vlan", "use the address of a kernel VLAN interface");
+	if (c->net_bond_device[0] != 0)
+		return fail_udp(k, "net.bond_device", "use the address of a kernel bond");
+	return 0;
+}
+
 int config_check_ports(const struct config_check *k)
 {
-	static const config_rule rules[] = { check_device, check_bond, check_cables, check_mtu };
+	static const config_rule rules[] = { check_device, check_udp, check_bond, check_cables,
+					     check_mtu };
 
 	return config_check_all(k, rules, ARRAY_LEN(rules));
 }

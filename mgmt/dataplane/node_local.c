@@ -94,6 +94,7 @@ static int open_all(struct node *node, const char *path, struct netdev_error *er
 		.gateway = (uint32_t)c->net_gateway,
 		.port_base = (uint16_t)c->net_port,
 		.node = (uint8_t)c->node_id,
+		.own_only = config_is_udp(c),
 	};
 	int rc = region_make(l, path);
 
@@ -104,7 +105,7 @@ static int open_all(struct node *node, const char *path, struct netdev_error *er
 	rc = local_open(&l->local, &config, error);
 	if (rc < 0)
 		return rc;
-	rc = place_mark(l->region->place, l->region->port[0]);
+	rc = place_mark(l->region->place, l->region->port[config.own_only ? config.node : 0]);
 	if (rc < 0)
 		log_event(LOG_LEVEL_WARNING, "local_unmarked",
 			  "reason=\"%s\" effect=\"containers that use the host network may not "

@@ -28,19 +28,23 @@ static int port_problem(struct problem *p, const struct netdev_error *e, const c
 		    "%s device \"%s\": %s", cable ? "[[peer]]" : "[net]", device, e->text);
 	if (e->code == -ENOTSUP)
 		problem_cure(p, "apply one of the fixes in the message");
+	if (e->code == -EADDRINUSE)
+		problem_cure(p,
+			     "stop the process that has the port (see 'ss -ulpn'), or change [net] "
+			     "port on every node");
 	return -EINVAL;
 }
 
 /* Adds the device unless it is missing. An invalid name is reported when DPDK starts. */
-static void find(struct devices *found, const char *device, const struct config_peer *peer,
-		 bool warn)
+static void find(struct devices *found, const struct config *c, const char *device,
+		 const struct config_peer *peer, bool warn)
 {
 	struct netdev_error error;
 	struct problem p;
 
 	if (device[0] == 0)
 		return;
-	if (netdev_device_find(device, &error) != -ENODEV) {
+	if (netdev_main_find(device, c->net_address.ip, &error) != -ENODEV) {
 		found->name[found->count] = device;
 		found->peer[found->count++] = peer;
 	} else if (warn) {
@@ -55,8 +59,8 @@ static int await_devices(const struct node *node, struct devices *found)
 	const struct config *c = node->config;
 
 	for (bool first = true;; first = false) {
-		find(found, c->net_device, NULL, first);
-		find(found, c->net_bond_device, NULL, first);
+		find(found, c, c->net_device, NULL, first);
+		find(found, c, c->net_bond_device, NULL, first);
 		found->main_count = found->count;
 		if (found->count > 0)
 			break;
@@ -65,7 +69,7 @@ static int await_devices(const struct node *node, struct devices *found)
 		nanosleep(&(struct timespec) { .tv_nsec = RETRY_NS }, NULL);
 	}
 	for (uint32_t i = 0; i < c->peer_count; i++)
-		find(found, c->peer[i].device, &c->peer[i], true);
+		find(found, c, c->peer[i].device, &c->peer[i], true);
 	return 0;
 }
 
@@ -117,6 +121,7 @@ static int open_port(struct node *node, const struct devices *found, uint32_t in
 		.mac = { 0x02, 0xca, 0x1a, 0, (uint8_t)index, (uint8_t)(c->node_id + 1) },
 		.queue_count = node->worker_count,
 		.port_base = (uint16_t)c->net_port,
+		.shard_count = node->worker[0].sb.shard_count,
 		.vlan = peer ? 0 : (uint16_t)c->net_vlan,
 		.wakes = node->idle == IDLE_WAIT,
 		.local = node->has_local,
@@ -164,8 +169,9 @@ static void publish_first(struct node *node)
 
 	for (const struct port_stats *s = stats; s < stats + count; s++)
 		log_event(LOG_LEVEL_INFO, "port_opened",
-			  "device=%s role=%s mtu=%u steering=%s fallback=\"%s\"", s->device,
-			  port_stats_role(s), s->mtu, port_stats_steering(s), s->fallback);
+			  "device=%s role=%s mtu=%u steering=%s fallback=\"%s\" path=%s", s->device,
+			  port_stats_role(s), s->mtu, port_stats_steering(s), s->fallback,
+			  netdev_device_path(s->role == PORT_MAIN ? c->net_device : s->device));
 	publish_missing(stats, c->net_device, 0);
 	publish_missing(stats, c->net_bond_device, 0);
 	for (uint32_t i = 0; i < c->peer_count; i++)

@@ -103,7 +103,7 @@ int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 	for (uint32_t i = 0; !rc && i < lab.nodes; i++) {
 		lab_state_endpoint(&lab, i, endpoint);
 		n += (size_t)snprintf(out + n, KV_ENDPOINTS_BYTES - n, "%s%s%s", i ? "," : "",
-				      lab.veth ? "" : "gw:", endpoint);
+				      lab_state_has_switch(&lab) ? "gw:" : "", endpoint);
 	}
 	return rc;
 }

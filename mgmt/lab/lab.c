@@ -79,8 +79,10 @@ static int bring_up(const struct ctl_call *call, struct lab *lab)
 		rc = lab_nodes_create(lab, all);
 	if (!rc)
 		rc = lab_nodes_format(lab, all);
-	if (!rc)
-		rc = lab->veth ? lab_links_up(lab) : lab_nodes_switch(lab, SWITCH_MS);
+	if (!rc && lab_state_has_namespaces(lab))
+		rc = lab_links_up(lab);
+	if (!rc && lab_state_has_switch(lab))
+		rc = lab_nodes_switch(lab, SWITCH_MS);
 	if (!rc)
 		rc = lab_state_save(lab); /* with the gateway's ports */
 	if (!rc)
@@ -100,16 +102,17 @@ static void print_endpoints(const struct lab *lab, bool secure)
 	fputs("UDP clients:   CAIRN_ENDPOINTS=", stderr);
 	for (uint32_t i = 0; i < lab->nodes; i++) {
 		lab_state_endpoint(lab, i, endpoint);
-		fprintf(stderr, "%s%s%s", i ? "," : "", lab->veth ? "" : "gw:", endpoint);
+		fprintf(stderr, "%s%s%s", i ? "," : "", lab_state_has_switch(lab) ? "gw:" : "",
+			endpoint);
 	}
 	if (secure)
 		fprintf(stderr, " CAIRN_KEY=%s", lab_keys_credential(lab, credential));
 	fputc('\n', stderr);
-	if (!lab->veth)
+	if (!lab_state_has_namespaces(lab))
 		output_note("Monitoring:    cairnctl top, or http://%s/",
 			    lab_state_metrics(lab, 0, endpoint));
 	lab_state_redis(lab, 0, redis);
-	if (lab->veth)
+	if (lab_state_has_namespaces(lab))
 		output_note("Redis clients: redis-cli -s %s", redis);
 	else
 		output_note("Redis clients: redis-cli -h %.*s -p %u", (int)strcspn(redis, ":"),
@@ -128,8 +131,8 @@ int lab_up(const struct ctl_call *call)
 	if (!rc && args_option(call, "secure") && args_option(call, "no-auth"))
 		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0703", "omit one of them",
 				 "--secure and --no-auth are mutually exclusive");
-	if (!rc && lab.veth)
-		rc = lab_links_check();
+	if (!rc && lab_state_has_namespaces(&lab))
+		rc = lab_links_check(&lab);
 	if (!rc)
 		rc = lab_folder_prepare(dir);
 	if (rc)
@@ -268,7 +271,7 @@ int lab_start(const struct ctl_call *call)
 		rc = lab_state_load_locked(call, &lab);
 	if (!rc)
 		rc = read_nodes(call, &lab, &nodes);
-	if (!rc && !lab.veth && !switch_runs(&lab))
+	if (!rc && lab_state_has_switch(&lab) && !switch_runs(&lab))
 		rc = lab_nodes_switch(&lab, SWITCH_MS);
 	if (rc)
 		return rc;
@@ -306,7 +309,7 @@ static int make_member(struct lab *lab, uint32_t node, uint64_t patience_ms)
 	rc = lab_nodes_create(lab, bit);
 	if (!rc)
 		rc = lab_nodes_format(lab, bit);
-	if (!rc && lab->veth)
+	if (!rc && lab_state_has_namespaces(lab))
 		rc = lab_links_add(lab, node);
 	if (!rc)
 		rc = lab_state_save(lab);
@@ -342,9 +345,8 @@ int lab_add(const struct ctl_call *call)
 	add.replaces = replaces < NODES_MAX ? (int)replaces : -1;
 	lab.witnesses |= (uint32_t)add.witness << add.node;
 	snprintf(name, sizeof(name), "node%u", (unsigned)add.node);
-	snprintf(address, sizeof(address), "10.77.0.%u", (unsigned)add.node + 1);
 	add.name = name;
-	add.address = address;
+	add.address = lab_state_address(&lab, (uint32_t)add.node, address);
 	rc = make_member(&lab, (uint32_t)add.node, START_NS / 1000000);
 	if (!rc)
 		rc = introduce(&lab, (uint32_t)add.node);
@@ -398,7 +400,7 @@ int lab_status(const struct ctl_call *call)
 		return rc;
 	}
 	lab_process_find(dir, &found);
-	if (!lab.veth)
+	if (lab_state_has_switch(&lab))
 		json_array_append_new(rows, process_row(&lab, &found, LAB_SWITCH, LAB_NODE_NONE));
 	for (uint32_t i = 0; i < lab.nodes; i++) {
 		json_array_append_new(rows, process_row(&lab, &found, LAB_DAEMON, (int)i));

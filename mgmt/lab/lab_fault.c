@@ -64,10 +64,11 @@ static int switch_command(const struct lab *lab, const char *command)
 	char reply[SWITCH_REPLY_BYTES];
 	int rc;
 
-	if (lab->veth)
-		return output_fail(
-			CTL_EXIT_FAILED, "CAIRN-0521", "create the lab with --links memif",
-			"fault injection needs the switch, which a veth lab does not have");
+	if (!lab_state_has_switch(lab))
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0521",
+				   "create the lab with --links memif",
+				   "fault injection needs the switch, which a %s lab does not have",
+				   lab_state_links(lab));
 	rc = switch_ask(lab, command, reply);
 	if (rc)
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0525", "cairnctl lab start",
@@ -75,7 +76,7 @@ static int switch_command(const struct lab *lab, const char *command)
 	if (strncmp(reply, "ok", 2) != 0)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0519", "cairnctl help lab fault",
 				   "the switch rejected '%s': %s", command, reply);
-	if (lab->mesh)
+	if (lab->links == LAB_MESH)
 		output_note(LAB_FAULT_MESH_NOTE);
 	printf("%s\n", reply);
 	return output_flush();

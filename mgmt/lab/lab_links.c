@@ -19,10 +19,16 @@
 #include "mgmt/cli/process.h"
 
 #define LAB_NETWORK 0x0a4d0000u /* 10.77.0.0/24 */
+#define ROUTER	    "10.77.0.253"
 
 void lab_links_netns(const struct lab *lab, uint32_t node, char out[LAB_LINKS_NAME_BYTES])
 {
 	snprintf(out, LAB_LINKS_NAME_BYTES, "cairn-%.4s-n%u", lab->tag, node % 10);
+}
+
+static void router_netns(const struct lab *lab, char out[LAB_LINKS_NAME_BYTES])
+{
+	snprintf(out, LAB_LINKS_NAME_BYTES, "cairn-%.4s-r", lab->tag);
 }
 
 static const char *ip_program(void)
@@ -58,15 +64,15 @@ static bool network_taken(char name[IF_NAMESIZE])
 	return taken;
 }
 
-int lab_links_check(void)
+int lab_links_check(const struct lab *lab)
 {
 	char name[IF_NAMESIZE];
 
 	if (geteuid() != 0)
 		return output_fail(
 			CTL_EXIT_DENIED, "CAIRN-0511", "run it as root, or use --links memif",
-			"user %u cannot create network namespaces: --links veth needs root",
-			(unsigned)geteuid());
+			"user %u cannot create network namespaces: --links %s needs root",
+			(unsigned)geteuid(), lab_state_links(lab));
 	if (!ip_program())
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0512", "apt-get install iproute2",
 				   "the program 'ip' is missing");
@@ -74,7 +80,7 @@ int lab_links_check(void)
 		return output_fail(
 			CTL_EXIT_CONFLICT, "CAIRN-0510",
 			"take the other lab down (cairnctl lab down --dir ...); only one "
-			"veth lab can exist at a time",
+			"veth or routed lab can exist at a time",
 			"interface '%s' already has an address in 10.77.0.0/24", name);
 	return CTL_EXIT_OK;
 }
@@ -110,8 +116,8 @@ static void write_file(const char *path, const char *text)
 	close(fd);
 }
 
-/* Without this the kernel's own neighbour discovery shows up among the nodes' frames. */
-static void netns_ipv6_off(const char *netns)
+/* With IPv6, the kernel's own neighbour discovery would show up among the nodes' frames. */
+static void netns_configure(const char *netns, bool router)
 {
 	char path[64];
 	pid_t pid;
@@ -130,6 +136,7 @@ static void netns_ipv6_off(const char *netns)
 	if (fd >= 0 && setns(fd, CLONE_NEWNET) == 0) {
 		write_file("/proc/sys/net/ipv6/conf/all/disable_ipv6", "1");
 		write_file("/proc/sys/net/ipv6/conf/default/disable_ipv6", "1");
+		write_file("/proc/sys/net/ipv4/ip_forward", router ? "1" : "0");
 	}
 	_exit(0);
 }
@@ -170,17 +177,61 @@ static int make_bridge(const struct lab *lab)
 	return ip_batch(lab, NULL, lines);
 }
 
+static int make_netns(const struct lab *lab, const char *ns, bool router)
+{
+	char line[64];
+
+	snprintf(line, sizeof(line), "netns add %s\n", ns);
+	int rc = ip_batch(lab, NULL, line);
+
+	if (!rc)
+		netns_configure(ns, router);
+	return rc;
+}
+
+/* Links a new interface of `netns` (NULL for the caller's) to the router, as host 10.77.0.HOST. */
+static int link_to_router(const struct lab *lab, const char *netns, const char *name, uint32_t host)
+{
+	char router[LAB_LINKS_NAME_BYTES], lines[512];
+
+	router_netns(lab, router);
+	snprintf(lines, sizeof(lines),
+		 "link add %s type veth peer name to%u netns %s\n"
+		 "address add 10.77.0.%u/32 dev %s\nlink set %s up\n"
+		 "route add 10.77.0.0/24 via " ROUTER " dev %s onlink\n",
+		 name, host, router, host, name, name, name);
+	int rc = ip_batch(lab, netns, lines);
+
+	snprintf(lines, sizeof(lines),
+		 "address add " ROUTER " peer 10.77.0.%u dev to%u\nlink set to%u up\n", host, host,
+		 host);
+	return rc ? rc : ip_batch(lab, router, lines);
+}
+
+static int make_router(const struct lab *lab)
+{
+	char name[LAB_LINKS_NAME_BYTES];
+
+	router_netns(lab, name);
+	int rc = make_netns(lab, name, true);
+
+	snprintf(name, sizeof(name), "cairn-%.4s", lab->tag);
+	return rc ? rc : link_to_router(lab, NULL, name, 254);
+}
+
 static int make_node(const struct lab *lab, uint32_t node)
 {
 	char ns[LAB_LINKS_NAME_BYTES], lines[512], path[96];
 	int rc;
 
 	lab_links_netns(lab, node, ns);
-	snprintf(lines, sizeof(lines), "netns add %s\n", ns);
-	rc = ip_batch(lab, NULL, lines);
+	rc = make_netns(lab, ns, false);
+	if (!rc)
+		rc = ip_batch(lab, ns, "link set lo up\n");
 	if (rc)
 		return rc;
-	netns_ipv6_off(ns);
+	if (lab->links == LAB_ROUTED)
+		return link_to_router(lab, ns, "eth0", node + 1);
 	snprintf(lines, sizeof(lines),
 		 "link add cairn-%.4s-v%u type veth peer name eth0 netns %s\n", lab->tag, node, ns);
 	rc = ip_batch(lab, NULL, lines);
@@ -196,8 +247,7 @@ static int make_node(const struct lab *lab, uint32_t node)
 	if (rc)
 		return rc;
 	snprintf(lines, sizeof(lines),
-		 "link set lo up\nlink set eth0 address 02:ca:1a:00:00:%02x\nlink set eth0 up\n",
-		 node + 1);
+		 "link set eth0 address 02:ca:1a:00:00:%02x\nlink set eth0 up\n", node + 1);
 	return ip_batch(lab, ns, lines);
 }
 
@@ -214,7 +264,7 @@ static int fail_links(const struct lab *lab)
 
 int lab_links_up(const struct lab *lab)
 {
-	int rc = make_bridge(lab);
+	int rc = lab->links == LAB_ROUTED ? make_router(lab) : make_bridge(lab);
 
 	for (uint32_t i = 0; !rc && i < lab->nodes; i++)
 		rc = make_node(lab, i);
@@ -235,8 +285,11 @@ void lab_links_down(const struct lab *lab)
 
 	if (!argv[0])
 		return;
-	for (uint32_t i = 0; i < lab->nodes; i++) {
-		lab_links_netns(lab, i, name);
+	for (uint32_t i = 0; i <= lab->nodes; i++) {
+		if (i < lab->nodes)
+			lab_links_netns(lab, i, name);
+		else
+			router_netns(lab, name);
 		snprintf(path, sizeof(path), "/run/netns/%s", name);
 		netns[3] = name;
 		if (access(path, F_OK) == 0)

@@ -38,12 +38,27 @@ static int fail_path(const char *path)
 
 static void write_peer(const struct lab *lab, uint32_t node, FILE *f)
 {
-	char listen[32];
+	char listen[32], address[16];
 
-	fprintf(f, "\n[[peer]]\nid = %u\naddr = \"10.77.0.%u\"\nwitness = %s\n", node, node + 1,
+	fprintf(f, "\n[[peer]]\nid = %u\naddr = \"%s\"\nwitness = %s\n", node,
+		lab_state_address(lab, node, address),
 		lab->witnesses >> node & 1 ? "true" : "false");
-	if (!lab->veth)
+	if (!lab_state_has_namespaces(lab))
 		fprintf(f, "control = \"%s\"\n", lab_state_listen(lab, node, listen));
+}
+
+static void write_net(const struct lab *lab, uint32_t node, FILE *f)
+{
+	bool udp = lab->links == LAB_UDP || lab->links == LAB_ROUTED;
+	char address[16];
+
+	if (lab_state_has_switch(lab))
+		fprintf(f, "[net]\ndevice = \"memif:%s:%u\"\n", lab->memif_socket, node);
+	else
+		fprintf(f, "[net]\ndevice = \"%s\"\n", udp ? "udp:" : "af_packet:eth0");
+	fprintf(f, "address = \"%s%s\"\nport = %u\njoin_mib_s = %u\n\n",
+		lab_state_address(lab, node, address), udp ? "" : "/24", lab->port_base,
+		JOIN_MIB_S);
 }
 
 static void write_settings(const struct lab *lab, uint32_t node, FILE *f)
@@ -64,14 +79,9 @@ static void write_settings(const struct lab *lab, uint32_t node, FILE *f)
 		"\nhugepages = \"%s\"\n\n",
 		lab->workers, lab->idle, lab->keys, lab->value_bytes,
 		lab->hugepages ? "auto" : "never");
-	if (lab->veth)
-		fprintf(f, "[net]\ndevice = \"af_packet:eth0\"\n");
-	else
-		fprintf(f, "[net]\ndevice = \"memif:%s:%u\"\n", lab->memif_socket, node);
-	fprintf(f, "address = \"10.77.0.%u/24\"\nport = %u\njoin_mib_s = %u\n\n", node + 1,
-		lab->port_base, JOIN_MIB_S);
+	write_net(lab, node, f);
 	fprintf(f, "[storage]\nwal_bytes = %" PRIu64 "\n", lab->wal_bytes);
-	if (!lab->veth) {
+	if (!lab_state_has_namespaces(lab)) {
 		fprintf(f, "\n[control]\nlisten = \"%s\"\n", lab_state_listen(lab, node, listen));
 		fprintf(f, "\n[metrics]\nlisten = \"%s\"\n", lab_state_metrics(lab, node, listen));
 	}
@@ -82,7 +92,7 @@ static void write_settings(const struct lab *lab, uint32_t node, FILE *f)
 	for (uint32_t i = 0; i < (node < lab->founders ? lab->founders : node + 1); i++) {
 		write_peer(lab, i, f);
 		/* The node with the lower ID listens. */
-		if (lab->mesh && node < lab->founders && i != node)
+		if (lab->links == LAB_MESH && node < lab->founders && i != node)
 			fprintf(f, "device = \"memif%s:%s-%u-%u:0\"\n", node < i ? "-server" : "",
 				lab->memif_socket, min_u32(node, i), max_u32(node, i));
 	}
@@ -117,9 +127,10 @@ int lab_nodes_add_redis(const struct lab *lab, uint32_t nodes)
 
 		if (!f)
 			return fail_path(path);
-		fprintf(f, "\n[redis]\n%s = \"%s\"\n", lab->veth ? "socket" : "listen",
+		fprintf(f, "\n[redis]\n%s = \"%s\"\n",
+			lab_state_has_namespaces(lab) ? "socket" : "listen",
 			lab_state_redis(lab, i, text));
-		for (uint32_t n = 0; n < lab->ports && !lab->veth; n++) {
+		for (uint32_t n = 0; n < lab->ports && lab_state_has_switch(lab); n++) {
 			lab_state_endpoint(lab, n, text);
 			fprintf(f, "%sgw:%s%s", n ? "," : "endpoints = \"", text,
 				n + 1 == lab->ports ? "\"\n" : "");
@@ -293,7 +304,8 @@ int lab_nodes_start(const struct lab *lab, uint32_t nodes)
 		lab_state_node_path(lab, i, "node.toml", config);
 		lab_state_node_path(lab, i, "cairnd.log", log);
 		lab_links_netns(lab, i, netns);
-		spawn.netns = lab->veth ? netns : NULL;
+		spawn.netns = lab_state_has_namespaces(lab) ? netns : NULL;
+		spawn.unprivileged = lab->links == LAB_ROUTED;
 		rc = process_spawn(&spawn, &pid);
 		if (rc)
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-0517",

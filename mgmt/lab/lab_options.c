@@ -152,7 +152,7 @@ static int read_service(const struct ctl_call *call, struct lab *lab)
 int lab_options_read(const struct ctl_call *call, struct lab *lab)
 {
 	static const char *const idles[] = { "wait", "adaptive", "spin", "auto", NULL };
-	static const char *const links[] = { "memif", "veth", "mesh", NULL };
+	static const char *const links[] = { LAB_LINKS_NAMES, NULL };
 	const char *fault = args_option(call, "fault"), *word;
 	uint32_t random[4];
 	int rc;
@@ -167,16 +167,15 @@ int lab_options_read(const struct ctl_call *call, struct lab *lab)
 		return rc;
 	snprintf(lab->idle, sizeof(lab->idle), "%s", word);
 	rc = choose(call, "links", links, &word);
-	lab->veth = strcmp(word, "veth") == 0;
-	lab->mesh = strcmp(word, "mesh") == 0;
+	lab->links = lab_state_links_named(word);
 	lab->redis = true;
 	lab->hugepages = args_option(call, "hugepages") != NULL;
 	if (!rc)
 		rc = lab_fault_check(fault ? fault : "off");
-	if (!rc && lab->veth && fault)
+	if (!rc && !lab_state_has_switch(lab) && fault)
 		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0521", "use --links memif",
-				 "--fault needs the switch, which a veth lab does not have");
-	if (!rc && lab->mesh && fault)
+				 "--fault needs the switch, which a %s lab does not have", word);
+	if (!rc && lab->links == LAB_MESH && fault)
 		output_note(LAB_FAULT_MESH_NOTE);
 	if (!rc && getrandom(random, sizeof(random), 0) != sizeof(random))
 		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0522", NULL, "getrandom: %s",

@@ -22,10 +22,33 @@ void lab_state_node_path(const struct lab *lab, uint32_t node, const char *file,
 	snprintf(out, LAB_PATH_BYTES, "%s/node%u%s%s", lab->dir, node, *file ? "/" : "", file);
 }
 
+enum lab_links lab_state_links_named(const char *name)
+{
+	static const char *const names[] = { LAB_LINKS_NAMES };
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		if (strcmp(name, names[i]) == 0)
+			return (enum lab_links)i;
+	return LAB_MEMIF;
+}
+
+const char *lab_state_address(const struct lab *lab, uint32_t node, char out[16])
+{
+	uint32_t own = (uint32_t)(lab->cluster >> 8);
+
+	if (lab->links == LAB_UDP)
+		snprintf(out, 16, "127.%u.%u.%u", own >> 8 & 127, own & 255, (uint8_t)(node + 1));
+	else
+		snprintf(out, 16, "10.77.0.%u", (uint8_t)(node + 1));
+	return out;
+}
+
 void lab_state_endpoint(const struct lab *lab, uint32_t node, char out[32])
 {
-	if (lab->veth)
-		snprintf(out, 32, "10.77.0.%u:%u", node + 1, lab->port_base);
+	char address[16];
+
+	if (!lab_state_has_switch(lab))
+		snprintf(out, 32, "%s:%u", lab_state_address(lab, node, address), lab->port_base);
 	else
 		snprintf(out, 32, "127.0.0.1:%u", lab->gateway[node]);
 }
@@ -50,7 +73,7 @@ const char *lab_state_metrics(const struct lab *lab, uint32_t node, char out[32]
 
 const char *lab_state_redis(const struct lab *lab, uint32_t node, char out[LAB_PATH_BYTES])
 {
-	if (!lab->veth)
+	if (!lab_state_has_namespaces(lab))
 		return own_address(lab, node, LAB_REDIS_PORT, out);
 	snprintf(out, LAB_PATH_BYTES, "%s/node%u/clients.sock", lab->run, node);
 	return out;
@@ -88,10 +111,12 @@ static json_t *links_json(const struct lab *lab, json_t *o)
 	json_t *names = json_array();
 	char name[32];
 
-	if (!lab->veth) {
+	if (lab_state_has_switch(lab)) {
 		json_object_set_new(o, "memif_socket", json_string(lab->memif_socket));
 		json_object_set_new(o, "memif_client_first", json_integer(lab->ports));
 		json_object_set_new(o, "memif_clients", json_integer(LAB_CLIENTS));
+	}
+	if (!lab_state_has_namespaces(lab)) {
 		for (uint32_t i = 0; i < lab->nodes; i++)
 			json_array_append_new(names, json_string(lab_state_metrics(lab, i, name)));
 		json_object_set_new(o, "metrics", names);
@@ -104,6 +129,8 @@ static json_t *links_json(const struct lab *lab, json_t *o)
 	snprintf(name, sizeof(name), "cairn-%s", lab->tag);
 	json_object_set_new(o, "bridge", json_string(name));
 	json_object_set_new(o, "netns", names);
+	if (lab->links == LAB_ROUTED)
+		json_object_set_new(o, "router", json_sprintf("cairn-%s-r", lab->tag));
 	return o;
 }
 
@@ -231,8 +258,7 @@ static bool lab_from_json(const json_t *o, struct lab *lab)
 	copy_text(o, "state", text, sizeof(text));
 	lab->up = strcmp(text, "up") == 0;
 	copy_text(o, "links", text, sizeof(text));
-	lab->veth = strcmp(text, "veth") == 0;
-	lab->mesh = strcmp(text, "mesh") == 0;
+	lab->links = lab_state_links_named(text);
 	copy_text(o, "run", lab->run, sizeof(lab->run));
 	copy_text(o, "tag", lab->tag, sizeof(lab->tag));
 	copy_text(o, "memif_socket", lab->memif_socket, sizeof(lab->memif_socket));

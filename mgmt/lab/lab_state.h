@@ -12,17 +12,18 @@
  * RUN is in memory (/dev/shm), or DIR/run where there is none: a node writes its counters there
  * every 2 ms, which is nothing for a disk.
  *
- * lab.json: "schema" "cairn.lab/1"; "state" "starting" or "up"; "dir"; "links" "memif", "mesh" or
- * "veth"; "nodes", "shards", "workers", "port_base"; "engine" "hermes" or "raft"; "founders";
+ * lab.json: "schema" "cairn.lab/1"; "state" "starting" or "up"; "dir"; "links" (LAB_LINKS_NAMES);
+ * "nodes", "shards", "workers", "port_base"; "engine" "hermes" or "raft"; "founders";
  * "witnesses": numbers of nodes; "timers": {"heartbeat_us", ..}; "cluster" (hex string); "idle";
  * "hugepages"; "keys"; "value_bytes"; "wal_bytes"; "fault" (the faults of the switch, or "off");
  * "run" (the folder RUN); "control": ["RUN/node0/cairnd.sock", ..]; "gateway": where a UDP client
  * reaches each node:
- * ["127.0.0.1:PORT", ..], one port for all shards with memif; ["10.77.0.1:PORT", ..], shard s at
- * PORT + s, with veth; memif only: "memif_socket" (abstract name), "memif_client_first",
+ * ["127.0.0.1:PORT", ..], one port for all shards with a switch; otherwise ["ADDRESS:PORT", ..],
+ * shard s at PORT + s; with a switch only: "memif_socket" (abstract name), "memif_client_first",
  * "memif_clients": ids that are free for polled clients; "ports": of the switch, for nodes, and
- * "gateway_ports" of all of them; "metrics": ["ADDRESS:PORT", ..]; veth only: "bridge", "netns":
- * [..]; "redis": ["ADDRESS:PORT", ..], with veth the paths of UNIX sockets.
+ * "gateway_ports" of all of them; "metrics": ["ADDRESS:PORT", ..]; with namespaces only:
+ * "bridge" (the host's interface), "netns": [..] and, if routed, "router" (a namespace); "redis":
+ * ["ADDRESS:PORT", ..], with namespaces the paths of UNIX sockets.
  */
 #ifndef CAIRN_MGMT_LAB_LAB_STATE_H
 #define CAIRN_MGMT_LAB_LAB_STATE_H
@@ -58,6 +59,16 @@ struct lab_timers {
 #undef LAB_TIMER
 };
 
+enum lab_links {
+	LAB_MEMIF,  /* shared memory, through cairn-switch */
+	LAB_VETH,   /* af_packet: in network namespaces on a bridge */
+	LAB_MESH,   /* memif, plus a direct link between each pair of initial members */
+	LAB_UDP,    /* udp: on loopback addresses */
+	LAB_ROUTED, /* udp: in network namespaces behind a router, without capabilities */
+};
+
+#define LAB_LINKS_NAMES "memif", "veth", "mesh", "udp", "routed"
+
 struct lab {
 	char dir[LAB_DIR_BYTES]; /* absolute, no symlinks */
 	char run[LAB_DIR_BYTES]; /* made by lab_state_make_run */
@@ -76,8 +87,7 @@ struct lab {
 	uint32_t witnesses; /* bitmap of nodes */
 	uint16_t port_base;
 	uint16_t gateway[NODES_MAX];
-	bool veth;
-	bool mesh;	/* memif, plus a direct link between each pair of initial members */
+	enum lab_links links;
 	bool hugepages; /* use them when enough are free */
 	bool redis;	/* its nodes have gateways: no older release has made it */
 	bool up;
@@ -86,9 +96,20 @@ struct lab {
 /* Returns the value of --links. */
 static inline const char *lab_state_links(const struct lab *lab)
 {
-	if (lab->veth)
-		return "veth";
-	return lab->mesh ? "mesh" : "memif";
+	return (const char *[]) { LAB_LINKS_NAMES }[lab->links];
+}
+
+/* Returns the links with this name, or LAB_MEMIF if there are none. */
+enum lab_links lab_state_links_named(const char *name);
+
+static inline bool lab_state_has_switch(const struct lab *lab)
+{
+	return lab->links == LAB_MEMIF || lab->links == LAB_MESH;
+}
+
+static inline bool lab_state_has_namespaces(const struct lab *lab)
+{
+	return lab->links == LAB_VETH || lab->links == LAB_ROUTED;
 }
 
 /* lab_state_load: CTL_EXIT_OK, or the exit code of its error, as lab_file_load. */
@@ -126,16 +147,19 @@ void lab_state_control(const struct lab *lab, uint32_t node, char out[LAB_PATH_B
 
 /*
  * lab_state_listen: where the cairnd of a node hears from the others: an address of the loopback
- * interface that no other lab has, so that no port need be found. Not with veth: no kernel address
- * joins its namespaces.
+ * interface that no other lab has, so that no port need be found. Not for a lab with
+ * namespaces.
  */
 const char *lab_state_listen(const struct lab *lab, uint32_t node, char out[32]);
 
 /* lab_state_metrics: likewise, where it has its metrics and its status page. */
 const char *lab_state_metrics(const struct lab *lab, uint32_t node, char out[32]);
 
-/* lab_state_redis: likewise, for clients of Redis; with veth the path of a UNIX socket. */
+/* lab_state_redis: likewise, for clients of Redis; with namespaces, a UNIX socket. */
 const char *lab_state_redis(const struct lab *lab, uint32_t node, char out[LAB_PATH_BYTES]);
+
+/* Returns a node's [net] address, without a prefix. */
+const char *lab_state_address(const struct lab *lab, uint32_t node, char out[16]);
 
 /* lab_state_endpoint: "ADDRESS:PORT" of a node for UDP clients. */
 void lab_state_endpoint(const struct lab *lab, uint32_t node, char out[32]);

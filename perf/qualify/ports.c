@@ -2,6 +2,7 @@
 /* Drivers, links and queues of the main port and of any direct cables. */
 #include <stdlib.h>
 
+#include "dataplane/port/udp_socket.h"
 #include "mgmt/cairnctl/nic.h"
 #include "perf/qualify/cpus.h"
 #include "perf/qualify/sysfs.h"
@@ -137,6 +138,21 @@ static void check_bypass_port(const struct port *p, const struct nic *nic)
 	cpus_check_numa(q, p->device, nic->numa);
 }
 
+static void check_sockets(struct qualify *q)
+{
+	long granted = strtol(sysfs_read("%s/proc/sys/net/core/rmem_max", q->root).text, NULL, 10);
+
+	qualify_add(q, "nic", "udp: passes through the kernel's network stack");
+	qualify_flag(q, QUALIFY_WARNING,
+		     "for lower latency, use a NIC that DPDK supports; see cairnctl nic list");
+	if (granted <= 0)
+		return;
+	qualify_add(q, "buffers", "net.core.rmem_max is %ld", granted);
+	if (granted < UDP_SOCKET_RECEIVE_BYTES)
+		qualify_flag(q, QUALIFY_WARNING, "sysctl net.core.rmem_max=%d",
+			     UDP_SOCKET_RECEIVE_BYTES);
+}
+
 static void check_port(struct port *p, const char *device)
 {
 	const char *name = strchr(device, ':') + 1;
@@ -145,6 +161,8 @@ static void check_port(struct port *p, const char *device)
 	p->device = device;
 	if (is_type(p, "memif")) {
 		qualify_add(p->q, "nic", "%s uses shared memory instead of a NIC", device);
+	} else if (is_type(p, "udp")) {
+		check_sockets(p->q);
 	} else if (is_type(p, "af_") &&
 		   sysfs_read("%s/sys/class/net/%s/mtu", p->q->root, name).text[0]) {
 		check_kernel_port(p, name);

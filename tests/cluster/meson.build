@@ -15,12 +15,24 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'operator': [],
     'raft': ['--engine', 'raft'],
   }
+  cluster_programs = [cairn_check, cairnctl, cairnd, cairn_dataplane, cairn_recorder, cairn_redis,
+    cairn_switch, cairnutil]
   foreach name, options : cluster_tests
     test('cluster_' + name, python,
       args: [files('run.py'), meson.project_build_root(), '--class', 'short_' + name] + options,
       suite: ['smoke', name == 'kill' ? 'short' : 'cluster'], is_parallel: false, timeout: 240,
       env: name == 'kill' ? tolerant_env : [],
-      depends: [cairn_check, cairnctl, cairnd, cairn_dataplane, cairn_recorder, cairn_redis,
-        cairn_switch, cairnutil])
+      depends: cluster_programs)
+  endforeach
+  # The udp: device. Its nodes run without capabilities, in namespaces behind a router.
+  udp_tests = {
+    'job': [bash, files('../smoke/quickstart_job.sh'), 'routed'],
+    'faults': [python, files('run.py'), ['--class', 'short', '--lab=--links=routed']],
+    'scenarios': [python, files('udp.py'), []],
+  }
+  foreach name, t : udp_tests
+    test('udp_' + name, t[0], args: [t[1], meson.project_build_root(), t[2]],
+      suite: ['smoke', 'cluster'], is_parallel: false, timeout: 400,
+      depends: cluster_programs + [cairn_bench])
   endforeach
 endif

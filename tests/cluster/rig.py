@@ -23,6 +23,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from isolation import isolate, limit_writes  # noqa: E402
 from lab import Failed, Lab, Result, Skipped, expect, note, until, version  # noqa: E402
 from load import Load  # noqa: E402
+from router import Router  # noqa: E402
 
 MS = 1_000_000
 BACK_S = 6  # with one member slow, lab timers, the others are back within 2 x after so many seconds
@@ -61,6 +62,7 @@ class Rig(Lab):
         self.recorder_path = os.path.join(os.path.abspath(build), "tests", "cluster",
                                           "cairn-recorder")
         self.load, self.parts = None, []
+        self.router = None  # of a routed lab
         self.stopped, self.mounts = set(), []
         self.throttles = contextlib.ExitStack()
         self.new_nodes, self.gone_nodes = [], set()
@@ -113,6 +115,9 @@ class Rig(Lab):
                 raise Skipped("lab up has no --witnesses")
             args += ["--witnesses", self.witnesses]
         self.up(*args, *self.up_options)
+        if "router" in self.description():
+            self.router = Router(self.description()["router"])
+            self.resources.callback(self.router.close)
         self.first_pids = self.pids()
         if self.other_timers and self.has_views:
             self.change_timers()
@@ -139,6 +144,8 @@ class Rig(Lab):
         """For clients: those of nodes that hold data; empty ones for nodes that are gone."""
         nodes = self.data_nodes() if nodes is None else nodes
         ports = self.description()["gateway"]
+        if "memif_socket" not in self.description():
+            return ",".join(ports[n] if n in nodes else "" for n in range(max(nodes) + 1))
         if "gateway_ports" in self.description():
             ports = [f"127.0.0.1:{p}" for p in self.description()["gateway_ports"]]
         return ",".join("gw:" + ports[n] if n in nodes else "" for n in range(max(nodes) + 1))
@@ -505,6 +512,13 @@ class Rig(Lab):
 
     def switch(self, command):
         """Straight to the switch (mgmt/lab/switch_control.h): the moment counts."""
+        if self.router:
+            self.router.command(command)
+            return
+        if "memif_socket" not in self.description():
+            if command in ("fault off", "heal"):
+                return
+            raise Skipped("network faults need a switch or a router")
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as s:
             s.settimeout(10)
             s.connect(os.path.join(self.dir, "switch.sock"))

@@ -25,7 +25,8 @@ def options():
     p.add_argument("--seed", type=int, default=1)
     p.add_argument("--rate", type=int, default=1200, help="operations per second, all clients")
     p.add_argument("--lab", action="append", default=[], metavar="OPTION",
-                   help="passed on to `lab up`, such as --lab=--shards=2")
+                   help="passed on to `lab up`, such as --lab=--shards=2 or "
+                        "--lab=--links=routed")
     p.add_argument("--timer", action="append", default=[], metavar="NAME=VALUE",
                    help="of the view service, in every node's configuration")
     p.add_argument("--output", help="results as JSON, one run a line")

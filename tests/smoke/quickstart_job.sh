@@ -1,10 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
-# quickstart_job.sh BUILD_DIR: the demo that ./quickstart runs.
+# quickstart_job.sh BUILD_DIR [LINKS]: the demo that ./quickstart runs. LINKS is as for lab up.
 # Imports about 100,000 records that describe this machine's files into a three-node lab, verifies
 # each replica, kills and restarts all nodes, and verifies them again. Removes the lab on exit.
 set -u
-build=${1:?usage: quickstart_job.sh BUILD_DIR}
+build=${1:?usage: quickstart_job.sh BUILD_DIR [LINKS]}
+links=${2:-memif}
+transport=udp connection="$links links"
+[ "$links" != memif ] || transport=memif connection='shared memory (DPDK memif)'
 bin=$(cd "$build" && pwd)/mgmt
 ctl=$bin/cairnctl
 bench=$bin/../perf/cairn-bench
@@ -83,7 +86,7 @@ read_back() {
 measure() {
 	local label=$1 line
 	shift
-	line=$("$bench" run --target "lab:$CAIRN_LAB_DIR" --transport memif --closed \
+	line=$("$bench" run --target "lab:$CAIRN_LAB_DIR" --transport "$transport" --closed \
 		--result --secs 1 --warmup 0.3 "$@" 2> "$tmp/err" | grep '^RESULT ') ||
 		{ cat "$tmp/err" >&2; die "cairn-bench run $*"; }
 	# shellcheck disable=SC2086
@@ -106,8 +109,8 @@ cut -f 1 "$tmp/records" > "$tmp/keys"
 count=$(wc -l < "$tmp/records")
 [ "$count" -gt 0 ] || die "found no sample data in /var/lib/dpkg/info or /usr"
 
-say "Starting three nodes, connected by shared memory (DPDK memif)"
-"$ctl" lab up --keys 1000000 > /dev/null || die "cairnctl lab up"
+say "Starting three nodes, connected by $connection"
+"$ctl" lab up --links "$links" --keys 1000000 > /dev/null || die "cairnctl lab up"
 "$ctl" status -o json > "$tmp/status" || die "cairnctl status"
 say "  disk I/O: $(sed -nE 's/^ *"disk": "([^"]*)".*/\1/p' "$tmp/status" | sort -u | xargs)," \
 	"with O_DIRECT on $(grep -c '"direct": true' "$tmp/status") of 3 nodes"
@@ -130,7 +133,7 @@ say "Restarting the nodes from their logs"
 "$ctl" lab start || die "cairnctl lab start"
 read_back "after the restart"
 
-say "Running a brief closed-loop benchmark with 64-byte values over memif"
+say "Running a brief closed-loop benchmark with 64-byte values over $transport"
 say "  The nodes and the client share $(nproc) CPU cores, so the results are only indicative."
 measure "durable write, 1 in flight" --op put --inflight 1
 measure "durable write, 64 in flight" --op put --inflight 64

@@ -15,8 +15,9 @@
 
 #include "mgmt/common/config.h"
 
-#define DEVICE_CURE \
-	"use memif:SOCKET:ID, af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F or vmbus:UUID"
+#define DEVICE_CURE                   \
+	"use udp: (without a name), " \
+	"memif:SOCKET:ID, af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F or vmbus:UUID"
 #define BASE_NODE    "[node]\nid = 0\ndata = \"/d\"\n"
 #define BASE_CLUSTER "[cluster]\nid = \"c0ffee\"\n"
 #define BASE_NET     "[net]\ndevice = \"memif:x:0\"\naddress = \"10.77.0.1/24\"\n"
@@ -67,6 +68,48 @@ static void takes_defaults(void **state)
 #define NET(device) \
 	BASE_NODE BASE_CLUSTER "[net]\ndevice = \"" device "\"\naddress = \"10.77.0.10/24\"\n"
 #define CABLE(id, device) PEER(id, "device = \"" device "\"\n")
+
+#define AT(device, address) \
+	BASE_NODE BASE_CLUSTER "[net]\ndevice = \"" device "\"\naddress = \"" address "\"\n"
+#define VIA(router)   "gateway = \"" router "\"\n"
+#define PEER_AT(addr) "[[peer]]\nid = 1\naddr = \"" addr "\"\n"
+
+static void checks_routed_and_udp_addresses(void **state)
+{
+	static const char *const cases[][2] = {
+		{ AT("pci:1", "10.0.0.0/32") VIA("172.31.1.1") PEER_AT("10.0.0.1"), NULL },
+		{ AT("pci:1", "10.0.0.1/31") VIA("10.0.0.0") PEER_AT("10.0.0.3"), NULL },
+		{ AT("pci:1", "10.0.0.0/31") PEER_AT("10.0.0.1"), NULL },
+		{ AT("pci:1", "10.0.0.1/32") PEER_AT("10.0.0.2"), "outside the subnet" },
+		{ AT("pci:1", "10.0.0.1/32") VIA("10.0.0.1"), "another host on the link" },
+		{ AT("pci:1", "10.0.0.1/32") VIA("224.0.0.1"), "another host on the link" },
+		{ AT("pci:1", "10.0.0.1/24") VIA("10.0.1.1"), "another host in the subnet" },
+		{ AT("pci:1", "10.0.0.1/24") VIA("10.0.0.255"), "another host in the subnet" },
+		{ AT("pci:1", "127.0.0.1"), "not a host address" },
+		{ AT("udp:", "10.0.1.255") PEER_AT("192.168.0.0"), NULL },
+		{ AT("udp:", "127.0.0.1") PEER_AT("127.0.0.2"), NULL },
+		{ AT("udp:", "127.0.0.1") PEER_AT("10.0.0.2"), "cannot be reached" },
+		{ AT("udp:", "10.0.0.1") PEER_AT("127.0.0.2"), "cannot be reached" },
+		{ AT("udp:", "127.128.0.1"), "not a host address" },
+		{ AT("udp:", "0.0.0.0"), "not a host address" },
+		{ AT("udp:eth0", "10.0.0.1"), "not a valid device" },
+		{ AT("udp:", "10.0.0.1") VIA("10.0.0.2"), "\"gateway\" cannot be combined" },
+		{ AT("udp:", "10.0.0.1") "vlan = 2\n", "\"vlan\" cannot be combined" },
+		{ AT("udp:", "10.0.0.1") "bond_device = \"pci:1\"\n", "cannot be combined" },
+		{ NET("udp:") CABLE(1, "pci:1"), "cannot be combined" },
+		{ NET("pci:1") CABLE(1, "udp:"), "not a valid device" },
+	};
+	static struct config c;
+	struct problem p;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		int rc = parse(cases[i][0], &c, &p);
+
+		if (cases[i][1] ? rc == 0 || !strstr(p.text, cases[i][1]) : rc != 0)
+			fail_msg("case %zu: %s", i, rc == 0 ? "accepted" : p.text);
+	}
+}
 
 static void checks_bonds_and_cables(void **state)
 {
@@ -508,6 +551,7 @@ int main(void)
 		cmocka_unit_test(takes_everything),
 		cmocka_unit_test(founds_a_cluster),
 		cmocka_unit_test(checks_bonds_and_cables),
+		cmocka_unit_test(checks_routed_and_udp_addresses),
 		cmocka_unit_test(refuses_in_clear_words),
 		cmocka_unit_test(refuses_long_paths),
 		cmocka_unit_test(says_why_it_cannot_read),
