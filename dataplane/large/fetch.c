@@ -302,7 +302,7 @@ static void on_piece(struct large *l, struct transfer *t, const struct wire_mess
 		on_gone(l, t, m);
 		return;
 	}
-	if (!space_fits(l->log, 1, APPEND_NEW)) {
+	if (!log_body_prepare(l->log, t->body) || !space_fits(l->log, 1, APPEND_NEW)) {
 		l->base->count.drop_no_room++; /* it will be requested again */
 		return;
 	}

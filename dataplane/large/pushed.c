@@ -39,7 +39,7 @@ bool pushed_store(struct large *l, const struct transfer *t, const struct staged
 	uint32_t count = pieces_of(v->bytes);
 
 	/* Leave space for the step that processes the message. */
-	if (!space_keeps_batch_reserve(l->log, count) ||
+	if (!log_body_prepare(l->log, t->body) || !space_keeps_batch_reserve(l->log, count) ||
 	    !space_fits(l->log, count + ACTIONS_MAX, APPEND_NEW))
 		return false;
 	for (uint32_t piece = 0; piece < count; piece++) {

@@ -129,6 +129,22 @@ void log_body_collect(struct log *l, uint64_t left_ns, uint64_t new_ns)
 
 /* ---- keys and their bodies ------------------------------------------------------------------- */
 
+/*
+ * Recovery allocates a body at its first fragment. The body may use memory that applied Raft
+ * entries have freed, and recovery frees that memory only when it reads their effects.
+ */
+bool log_body_prepare(struct log *l, uint32_t body)
+{
+	if (l->ring.unlogged == 0 || body_at(l->bodies, body)->segment != 0)
+		return true;
+	for (uint16_t i = 0; i < l->base->shard_count; i++) {
+		if (!space_fits(l, 1, APPEND_NEW))
+			return false;
+		compaction_log_effects(l, l->base->shard[i]);
+	}
+	return true;
+}
+
 bool log_body_has(const struct log *l, const struct entry *e)
 {
 	struct reference r;

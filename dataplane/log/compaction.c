@@ -641,6 +641,20 @@ static uint64_t poll_budget(const struct log *l)
 }
 
 /*
+ * Recovery replays one shard's entries at a time. It may therefore store one shard's new values
+ * before it frees the values that another shard had replaced, and needs memory for both.
+ */
+static bool recovery_may_lack_memory(const struct log *l)
+{
+	struct store_usage u;
+
+	if (l->ring.unlogged == 0)
+		return false;
+	u = store_usage(l->store);
+	return 2 * l->ring.unlogged + u.blob_used > u.blob_bytes;
+}
+
+/*
  * Raft engine: after a restart, entries without logged effects are live together with their keys'
  * previous values, so they must be few and recent. They must also leave space for a snapshot, which
  * may exceed the usable log by only half a segment (shards/admission.c).
@@ -650,6 +664,8 @@ static bool are_effects_due(const struct log *l)
 	const struct ring *ring = &l->ring;
 
 	if (ring->written - ring->effects_written >= l->base->sb.segment_bytes / 4)
+		return true;
+	if (recovery_may_lack_memory(l))
 		return true;
 	return ring->below < wal_segment(l->wal) &&
 	       (ring->effects_segment != ring->segment || ring->unlogged > space_unlogged_limit(l));

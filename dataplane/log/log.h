@@ -207,6 +207,9 @@ void log_body_init(struct log *l);
 void log_body_collect(struct log *l, uint64_t left_ns, uint64_t new_ns);
 void log_body_drop(struct log *l, uint32_t body);
 
+/* Call before logging a fragment, outside a replica step. Returns false if the log has no space. */
+bool log_body_prepare(struct log *l, uint32_t body);
+
 /* Recovery: replay a RECORD_BODY, or link a recovered entry to its body. 0 or -ENOSPC. */
 int log_body_recover(struct log *l, const struct record *record);
 int log_body_recover_entry(struct log *l, uint16_t shard, const struct entry *e);

@@ -14,6 +14,7 @@
 
 #include "dataplane/client/core/core.h"
 #include "replication/core/pieces.h"
+#include "replication/core/slot.h"
 #include "replication/raft_shard/raft_shard.h"
 #include "replication/replica.h"
 #include "storage/body.h"
@@ -673,6 +674,127 @@ static void a_joiner_of_full_logs(void **state)
 	end();
 }
 
+/* ---- recovery of a full Raft store ----------------------------------------------------------- */
+
+#define LARGE_SEGMENT (4u << 20) /* effects are logged four times in each */
+#define SMALL_STORE   (256u << 10)
+#define FREE_BYTES    (24u << 10) /* just above the reserve of that store */
+#define SHRUNK	      75u	  /* values */
+
+static const char *key_in(uint16_t shard, uint32_t number)
+{
+	static char key[16];
+	char letter = 'a';
+
+	do
+		snprintf(key, sizeof(key), "%c%u", letter++, number);
+	while (slot_shard_of_key((const uint8_t *)key, (uint32_t)strlen(key), 2) != shard);
+	return key;
+}
+
+static struct client_op small_put(const char *key, uint32_t bytes)
+{
+	struct client_op op = op_of(WIRE_PUT, key);
+
+	op.value = value;
+	op.value_bytes = bytes;
+	return op;
+}
+
+static enum status put_small(uint16_t shard, uint32_t number, uint32_t bytes)
+{
+	struct client_op op = small_put(key_in(shard, number), bytes);
+
+	return run(&op)->status;
+}
+
+/*
+ * Fills the store of a single node through shard 1, and then shrinks some of those values.
+ * No record forces the node to log the effects of the shrinking.
+ */
+static void fill_and_shrink(void)
+{
+	struct client_core_config config = { .seed = 5,
+					     .cluster = RIG_CLUSTER,
+					     .retransmit_ns = 20000000,
+					     .timeout_ns = 5000000000,
+					     .ops_max = OPS,
+					     .server_count = 1,
+					     .shard_count = 2 };
+	struct worker_config *c = &rig.node[0].config;
+	struct superblock sb;
+
+	rig_engine = ENGINE_RAFT;
+	rig_make(1, 2);
+	rig.to_client = take;
+	core = client_core_init(aligned_alloc(64, round_up(client_core_size(&config), 64)),
+				&config);
+	c->store.keys_max = 4096;
+	c->store.blob_bytes = SMALL_STORE;
+	c->space_low_permille = 50;
+	c->raft.entries_max = 4096;
+	c->raft.bytes_max = 2048 * RAFT_ENTRY_BYTES_MAX;
+	rig_format(0, 2, 8ull * LARGE_SEGMENT);
+	assert_int_equal(superblock_read(rig.node[0].disk, rig_scratch, &sb), 0);
+	sb.segment_bytes = LARGE_SEGMENT;
+	assert_int_equal(superblock_format(rig.node[0].disk, rig_scratch, &sb), 0);
+	rig_start(0);
+	rig_serve();
+	rig_turn(100000000);
+	for (uint32_t i = 0;; i++) {
+		struct store_usage u = store_usage(worker_store(rig.node[0].worker));
+
+		if (u.blob_bytes - u.blob_used <= FREE_BYTES)
+			break;
+		assert_int_equal(put_small(1, i, VALUE_BYTES_MAX), STATUS_OK);
+	}
+	for (uint32_t i = 0; i < SHRUNK; i++)
+		assert_int_equal(put_small(1, i, 1), STATUS_OK);
+}
+
+static void restart_alone(void)
+{
+	struct view v = { .epoch = 2, .members = 1, .recovered = 1, .since = { 2 } };
+
+	rig_turn(10000000);
+	rig_stop(0);
+	rig_start(0);
+	v.incarnation[0] = rig.node[0].sb.incarnation;
+	rig_install(&v);
+	rig_turn(100000000);
+}
+
+/* Recovery failed with ENOSPC because it allocated a body before it freed the memory for it. */
+static void body_reuses_memory_of_raft_entries(void **state)
+{
+	(void)state;
+	fill_and_shrink();
+	for (uint32_t i = 0; i < 3; i++)
+		assert_int_equal(put(key_in(0, i), i, SMALL_STORE / 16), STATUS_OK);
+	restart_alone();
+	for (uint32_t i = 0; i < 3; i++)
+		expect(0, key_in(0, i), i, SMALL_STORE / 16);
+	end();
+}
+
+/* A shard failed in recovery because another shard's entries had yet to free the memory. */
+static void shard_reuses_memory_of_another(void **state)
+{
+	struct client_op op;
+
+	(void)state;
+	fill_and_shrink();
+	for (uint32_t i = 0; i < 50; i++)
+		assert_int_equal(put_small(0, i, VALUE_BYTES_MAX), STATUS_OK);
+	for (uint32_t i = 0; i < 300; i++) /* until the effects are due */
+		assert_int_equal(put_small(0, 0, VALUE_BYTES_MAX), STATUS_OK);
+	restart_alone();
+	op = op_of(WIRE_GET, key_in(0, 49));
+	assert_int_equal(run(&op)->status, STATUS_OK);
+	assert_int_equal(done.value_bytes, VALUE_BYTES_MAX);
+	end();
+}
+
 int main(void)
 {
 	static int raft = 1;
@@ -696,6 +818,8 @@ int main(void)
 		cmocka_unit_test(who_lags_catches_up),
 		cmocka_unit_test(all_start_again),
 		cmocka_unit_test_prestate(all_start_again, &raft),
+		cmocka_unit_test(body_reuses_memory_of_raft_entries),
+		cmocka_unit_test(shard_reuses_memory_of_another),
 		cmocka_unit_test(an_older_release),
 		cmocka_unit_test_prestate(an_older_release, &raft),
 		cmocka_unit_test(while_one_is_away),
