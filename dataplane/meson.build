@@ -50,13 +50,21 @@ dpdk_parts = [
 if dpdk.version().version_compare('>=23.11')
   dpdk_parts += 'rte_log' # part of rte_eal in earlier versions
 endif
-dpdk_nic_parts = ['mlx4', 'mlx5', 'ibverbs']
+# Debian 12 does not build the MANA driver, and the idpf driver is incomplete before 24.11.
+if dpdk.version().version_compare('>=24.11')
+  dpdk_nics += ['net_idpf', 'common_idpf']
+endif
+if cc.find_library('rte_net_mana', static: true, required: false).found()
+  dpdk_nics += 'net_mana'
+endif
+dpdk_nic_parts = ['mana', 'mlx4', 'mlx5', 'ibverbs']
 dpdk_libs = [cc.find_library('bsd'), cc.find_library('numa'), cc.find_library('dl'),
   cc.find_library('m'), dependency('threads'), dependency('libxdp', include_type: 'system'),
   dependency('libbpf', include_type: 'system')]
 # port/netdev_dpdk.c intercepts these calls to survive the exit of a memif peer.
 dpdk_wrap = '-Wl,--wrap=memif_free_regions,--wrap=memif_connect,--wrap=sendmsg,--wrap=recvmsg'
 dpdk_wrap += ',--wrap=poll,--wrap=connect' # port/netdev_nowait.c
+dpdk_wrap += ',--wrap=xsk_umem__create' # port/netdev_pool.c
 
 dpdk_whole = '-Wl,--whole-archive,-l:librte_' + '.a,-l:librte_'.join(dpdk_links)
 dpdk_rest = '-Wl,--start-group,-l:lib' + '.a,-l:lib'.join(dpdk_parts)
@@ -80,6 +88,7 @@ dataplane_lib = static_library('dataplane',
   'local/gateway_udp.c', 'port/hugepage.c', 'port/idle.c', 'local/local.c', 'numa_placement.c', 'port/netdev_device.c', 'port/netdev_dpdk.c',
   'port/netdev_eal.c', 'port/netdev_log.c', 'port/netdev_status.c', 'port/netdev_memif.c', 'port/netdev_plan.c', 'port/netdev_queue.c', 'port/netdev_setup.c',
   'port/jumbo.c', 'port/netdev_bond.c', 'port/netdev_flow.c', 'port/netdev_probe.c',
+  'port/netdev_pool.c', 'port/netdev_watchdog.c', 'port/watchdog.c',
   'port/cable.c', 'port/netdev_mesh.c', 'port/netdev_nowait.c', 'port/packet_socket.c',
   'port/netdev_udp.c', 'port/udp_socket.c',
   'port/netdev_wake.c', 'poller.c', 'port/sleeper.c', 'port/shm_queue.c', 'local/shm_server.c',

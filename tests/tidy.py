@@ -58,8 +58,8 @@ MAY_ENTER = {f"mgmt/cairnutil/{name}.c"
              for name in ("salvage_raft", "survivor_read", "survivor_write")}
 CORE_HEADERS = {"stdint.h", "stdbool.h", "stddef.h", "string.h"}
 SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
-                       for part in ("bond", "dpdk", "flow", "probe", "queue", "setup", "udp",
-                                    "wake")]
+                       for part in ("bond", "dpdk", "flow", "pool", "probe", "queue", "setup",
+                                    "udp", "wake")]
               + ["tests/unit/dataplane/test_netdev_flow.c"],
               "liburing.h": ["storage/blockdev_file.c", "mgmt/redis/server/batch_io.c"]}
 LINE_MAX = 100

@@ -25,12 +25,12 @@
 static int add_member(struct bond *bond, const char *text, struct netdev_error *error)
 {
 	struct port_stats *stats = &bond->stats[bond->count];
-	const char *name = strchr(text, ':') + 1;
 	char said[NETDEV_LOG_BYTES];
 	struct rte_eth_dev_info info;
+	struct netdev_device nic;
 	uint16_t member;
 
-	if (rte_eth_dev_get_port_by_name(name, &member) != 0 ||
+	if (netdev_device_parse(text, &nic, error) < 0 || !netdev_setup_find(&nic, &member) ||
 	    rte_eth_dev_info_get(member, &info) != 0)
 		return netdev_fail(error, -EIO, "DPDK has no driver for %s", text);
 	/*
@@ -39,11 +39,11 @@ static int add_member(struct bond *bond, const char *text, struct netdev_error *
 	 * flag.
 	 */
 	*(uint32_t *)(uintptr_t)info.dev_flags &= ~RTE_ETH_DEV_INTR_LSC;
-	if (rte_eth_bond_member_add(bond->device, member) != 0)
+	if (netdev_setup_member(member) != 0 || rte_eth_bond_member_add(bond->device, member) != 0)
 		return netdev_fail(error, -EIO,
 				   "cannot add %s to the bond (%s): use two NICs of the same model",
 				   text, netdev_log_last(said));
-	netdev_setup_watch(member, name);
+	netdev_setup_watch(member, nic.name);
 	*stats = (struct port_stats) { .role = PORT_BOND_MEMBER, .link = PORT_DOWN };
 	snprintf(stats->device, sizeof(stats->device), "%s", text);
 	snprintf(stats->driver, sizeof(stats->driver), "%s", info.driver_name);
@@ -105,14 +105,17 @@ static enum port_link link_of(const struct bond *bond, uint16_t member)
 	return info.actor_state & STATE_DISTRIBUTING ? PORT_UP : PORT_SILENT;
 }
 
-bool netdev_bond_refresh(struct bond *bond)
+bool netdev_bond_refresh(struct bond *bond, uint64_t *ret_dropped)
 {
 	bool up = false;
 
+	*ret_dropped = 0;
 	for (uint16_t i = 0; i < bond->count; i++) {
 		enum port_link link = link_of(bond, bond->member[i]);
 		struct port_stats *s = &bond->stats[i];
+		bool polled = link != PORT_STANDBY && s->link != PORT_STANDBY;
 		struct rte_eth_stats counted;
+		uint64_t dropped;
 
 		if ((link == PORT_UP) != (s->link == PORT_UP))
 			bond->failovers++;
@@ -122,7 +125,13 @@ bool netdev_bond_refresh(struct bond *bond)
 			continue;
 		s->rx_frames = counted.ipackets;
 		s->rx_bytes = counted.ibytes;
-		s->rx_dropped = counted.imissed + counted.rx_nombuf;
+		dropped = counted.imissed + counted.rx_nombuf;
+		/* The driver never reads the standby, so broadcasts overflow its ring. */
+		if (polled && dropped > bond->dropped[i]) {
+			s->rx_dropped += dropped - bond->dropped[i];
+			*ret_dropped += dropped - bond->dropped[i];
+		}
+		bond->dropped[i] = dropped;
 		s->tx_frames = counted.opackets;
 		s->tx_bytes = counted.obytes;
 		s->tx_dropped = counted.oerrors;

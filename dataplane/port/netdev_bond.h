@@ -16,6 +16,7 @@ struct bond {
 	uint16_t member[BOND_MEMBERS_MAX];
 	bool lacp;
 	_Atomic uint8_t failovers; /* counts changes in the set of members that carry traffic */
+	uint64_t dropped[BOND_MEMBERS_MAX]; /* the latest counts of the members' drivers */
 	struct port_stats stats[BOND_MEMBERS_MAX];
 };
 
@@ -26,7 +27,10 @@ int netdev_bond_create(struct bond *bond, const struct netdev_dpdk_port *wanted,
 /* Call after the device has started. Returns 0 or a negative errno. */
 int netdev_bond_started(const struct bond *bond);
 
-/* Updates `stats` and `failovers`. Returns whether any member carries traffic. */
-bool netdev_bond_refresh(struct bond *bond);
+/*
+ * Updates `stats` and `failovers`. Returns whether any member carries traffic. *ret_dropped is the
+ * number of received frames that were dropped since the last call, excluding the standby's.
+ */
+bool netdev_bond_refresh(struct bond *bond, uint64_t *ret_dropped);
 
 #endif

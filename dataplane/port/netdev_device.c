@@ -54,6 +54,21 @@ static bool parse_memif(char *rest, struct netdev_device *device)
 	return true;
 }
 
+/* Removes the optional suffix @PORT, which selects a port other than the first. */
+static bool parse_pci_port(struct netdev_device *device)
+{
+	char *at = strchr(device->name, '@');
+
+	device->id = 1;
+	if (!at)
+		return true;
+	if (at[1] < '2' || at[1] > '9' || at[2] != 0)
+		return false;
+	device->id = (uint32_t)(at[1] - '0');
+	*at = 0;
+	return true;
+}
+
 int netdev_device_parse(const char *text, struct netdev_device *ret_device,
 			struct netdev_error *error)
 {
@@ -85,6 +100,8 @@ int netdev_device_parse(const char *text, struct netdev_device *ret_device,
 		if ((device.kind == NETDEV_MEMIF || device.kind == NETDEV_MEMIF_SERVER) &&
 		    !parse_memif(device.name, &device))
 			break;
+		if (device.kind == NETDEV_PCI_NIC && !parse_pci_port(&device))
+			break;
 		if (!name_is_plain(device.name))
 			break;
 		*ret_device = device;
@@ -93,7 +110,7 @@ int netdev_device_parse(const char *text, struct netdev_device *ret_device,
 	return netdev_fail(
 		error, -EINVAL,
 		"invalid device '%s': use udp:, memif:SOCKET:ID, memif-server:SOCKET:ID, "
-		"af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F or vmbus:UUID",
+		"af_packet:IFNAME, af_xdp:IFNAME, pci:DDDD:BB:DD.F[@2] or vmbus:UUID",
 		text);
 }
 
@@ -117,7 +134,7 @@ bool netdev_nic_needs_huge(const struct netdev_device *nic)
 	char path[200], target[200], group[32] = "";
 
 	if (nic->kind == NETDEV_VMBUS_NIC)
-		return false; /* the host takes copies */
+		return true; /* the host receives physical addresses */
 	if (strstr(driver_of(nic, target), "uio"))
 		return true;
 	snprintf(path, sizeof(path), "/sys/bus/pci/devices/%s/iommu_group/name", nic->name);
@@ -169,6 +186,11 @@ int netdev_nic_check(const struct netdev_device *nic, struct netdev_error *error
 				   "no PCI device %s: see 'lspci -D' for the addresses", nic->name);
 	const char *driver = driver_of(nic, target);
 
+	if (strcmp(driver, "mana") == 0)
+		return netdev_fail(error, -ENODEV,
+				   "NIC %s is an Azure MANA function: use the vmbus: device of "
+				   "its interface, as 'cairnctl nic list' shows",
+				   nic->name);
 	if (strcmp(driver, "vfio-pci") != 0 && strstr(driver, "uio") == NULL &&
 	    strncmp(driver, "mlx", 3) != 0)
 		return netdev_fail(
@@ -296,6 +318,17 @@ int netdev_interface_read(int at, const char *name, struct netdev_link *ret_link
 		return -ENODEV;
 	*ret_link = link;
 	return request.ifr_ifindex;
+}
+
+void netdev_interface_raise(int at, const char *name)
+{
+	struct ifreq request = { 0 };
+
+	snprintf(request.ifr_name, sizeof(request.ifr_name), "%s", name);
+	if (ioctl(at, SIOCGIFFLAGS, &request) < 0 || (request.ifr_flags & IFF_UP))
+		return;
+	request.ifr_flags |= IFF_UP;
+	(void)ioctl(at, SIOCSIFFLAGS, &request);
 }
 
 int netdev_socket_after(int fd, int family, unsigned interface)

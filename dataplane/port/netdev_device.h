@@ -21,7 +21,7 @@ enum netdev_kind {
 struct netdev_device {
 	enum netdev_kind kind;
 	char name[NETDEV_DEVICE_BYTES]; /* socket, interface, PCI address or UUID */
-	uint32_t id;
+	uint32_t id;			/* of a memif link, or the port of a PCI function, from 1 */
 };
 
 /* netdev_fail: fills *error with code and the text of the format; returns code. */
@@ -62,6 +62,12 @@ int netdev_interface_check(const struct netdev_device *device, struct netdev_err
  * of that name.
  */
 int netdev_interface_read(int at, const char *name, struct netdev_link *ret_link);
+
+/*
+ * Sets the interface administratively up. `at` is any socket. Without CAP_NET_ADMIN the interface
+ * stays down, which the port's status then shows.
+ */
+void netdev_interface_raise(int at, const char *name);
 
 /*
  * netdev_socket_after: the next descriptor of this process above fd that is a socket of that family

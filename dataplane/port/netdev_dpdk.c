@@ -20,11 +20,13 @@
 #include <rte_log.h>
 #include <rte_mbuf.h>
 #include <rte_ring.h>
+#include <rte_version.h>
 
 #include "dataplane/port/netdev_drivers.h"
 #include "dataplane/port/netdev_eal.h"
 #include "dataplane/port/netdev_flow.h"
 #include "dataplane/port/netdev_log.h"
+#include "dataplane/port/netdev_pool.h"
 #include "dataplane/port/netdev_priv.h"
 #include "dataplane/port/netdev_setup.h"
 #include "dataplane/port/packet_socket.h"
@@ -61,8 +63,7 @@ static int eal_start(struct netdev_eal *eal, const int *memory_node, struct netd
 	if (eal->nic_count > 0)
 		eal->buffers += netdev_setup_buffers(eal->workers);
 	/* Ordinary pages are one piece, wherever this thread has them. */
-	if (!netdev_setup_pools(eal->buffers, eal->huge ? memory_node : NULL, eal->workers,
-				netdev_process.jumbo_mtu != 0, netdev_process.pool))
+	if (!netdev_pool_create(eal->buffers, eal->huge ? memory_node : NULL, eal->workers))
 		return netdev_fail(error, -ENOMEM, "no memory for %u frame buffers (%s memory): %s",
 				   eal->buffers, dpdk.memory, rte_strerror(rte_errno));
 	return 0;
@@ -89,6 +90,8 @@ int netdev_dpdk_start(const struct netdev_dpdk_options *options, struct netdev_e
 	rte_openlog_stream(log);
 	int r = netdev_eal_fill(&eal, options, ret_error);
 
+	if (r == 0)
+		r = netdev_pool_check_mappings(eal.vfio_pages, ret_error);
 	if (r < 0)
 		return r;
 	dpdk.memory = eal.huge ? "huge" : "normal";
@@ -150,6 +153,11 @@ static int device_configure(struct port *port, uint16_t device)
 	return queues < 0 ? queues : 0;
 }
 
+static bool of_kernel(const struct port *port)
+{
+	return port->device.kind == NETDEV_AF_PACKET_IF || port->device.kind == NETDEV_AF_XDP_IF;
+}
+
 static int queue_pairs_open(struct port *port, struct netdev_error *error)
 {
 	bool xdp = port->device.kind == NETDEV_AF_XDP_IF;
@@ -162,6 +170,8 @@ static int queue_pairs_open(struct port *port, struct netdev_error *error)
 				   "ethtool -L %s combined %u",
 				   port->text, devices, QUEUE_PAIRS_MAX, port->device.name,
 				   port->queue_count);
+	if (of_kernel(port))
+		netdev_interface_raise(dpdk.socket, port->device.name);
 	port->pair_count = 0;
 	memset(port->pair_lost, 0, sizeof(port->pair_lost));
 	for (uint16_t i = 0; i < devices; i++) {
@@ -277,11 +287,6 @@ static void identity_set(struct port *port, const uint8_t mac[6], uint16_t mtu)
 	atomic_store_explicit(&port->identity, identity, memory_order_relaxed);
 }
 
-static bool of_kernel(const struct port *port)
-{
-	return port->device.kind == NETDEV_AF_PACKET_IF || port->device.kind == NETDEV_AF_XDP_IF;
-}
-
 static void identity_read(struct port *port)
 {
 	struct rte_ether_addr mac = { 0 };
@@ -322,6 +327,11 @@ static int port_start(struct port *port, struct netdev_error *error)
 	if (r < 0 && port->device.kind != NETDEV_MEMIF)
 		return netdev_fail(error, -EIO, "cannot start %s: %s (%s)", port->text,
 				   rte_strerror(-r), netdev_log_last(said));
+	if (port_is_nic(port) && !netdev_setup_can_poll(port->pair[0].device))
+		return netdev_fail(error, -ENOTSUP,
+				   "%s cannot poll %s: use the appliance image, a Debian 13 build "
+				   "or an af_packet: device",
+				   rte_version(), port->text);
 	netdev_wake_open(port);
 	for (uint16_t q = 0; port->device.kind == NETDEV_AF_PACKET_IF && q < port->device_queues;
 	     q++) {
@@ -460,6 +470,10 @@ void netdev_dpdk_stop(void)
 	for (uint32_t i = 0; i < dpdk.port_count; i++) {
 		enum netdev_kind kind = dpdk.port[i]->device.kind;
 
+		/* A driver may wait forever for a dead NIC. The kernel stops the NIC on exit. */
+		if (kind == NETDEV_PCI_NIC &&
+		    (netdev_setup_lost() || netdev_port_stalled(dpdk.port[i])))
+			continue;
 		if (kind != NETDEV_MEMIF && kind != NETDEV_MEMIF_SERVER)
 			queue_pairs_close(dpdk.port[i]);
 	}
@@ -622,6 +636,7 @@ enum netdev_presence netdev_dpdk_watch(void)
 {
 	enum netdev_presence presence = NETDEV_PRESENT;
 
+	netdev_setup_run_timers();
 	if (netdev_setup_lost()) /* its driver might wait long for an answer */
 		return NETDEV_LOST;
 	for (uint32_t i = 0; i < dpdk.port_count; i++) {

@@ -11,6 +11,7 @@
  *   af_packet:IFNAME        a kernel interface through a packet socket (needs CAP_NET_RAW)
  *   af_xdp:IFNAME           a kernel interface through AF_XDP (needs root)
  *   pci:DDDD:BB:DD.F        a NIC bound to vfio-pci or uio_pci_generic; NVIDIA's: to its own driver
+ *   pci:DDDD:BB:DD.F@2      the second port of a ConnectX-3, which has one address for both
  *   vmbus:UUID              a NIC of Hyper-V, bound to uio_hv_generic
  *
  * A port whose device has fewer queues than there are workers, or cannot steer by UDP port, is

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#define RDMA_STATIC_PROVIDERS mlx4, mlx5 /* makes verbs.h declare them */
+#define RDMA_STATIC_PROVIDERS mana, mlx4, mlx5 /* makes verbs.h declare them */
 #include "dataplane/port/netdev_drivers.h"
 
 #include <stddef.h>
@@ -7,12 +7,13 @@
 #include <infiniband/verbs.h>
 
 /*
- * The drivers of NVIDIA's NICs reach the hardware through libibverbs, which is linked static, too,
- * and so loads no provider by itself.
+ * The drivers of NVIDIA's NICs and of MANA reach the hardware through libibverbs, which is linked
+ * static, too, and so loads no provider by itself.
  */
 void netdev_drivers_prepare(void)
 {
-	ibv_static_providers(NULL, &verbs_provider_mlx4, &verbs_provider_mlx5, NULL);
+	ibv_static_providers(NULL, &verbs_provider_mana, &verbs_provider_mlx4, &verbs_provider_mlx5,
+			     NULL);
 }
 
 /*

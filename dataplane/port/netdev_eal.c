@@ -10,9 +10,8 @@
 #include "dataplane/port/hugepage.h"
 #include "dataplane/port/nic_ids.h"
 
-#define BUFFER_COST_BYTES 2560u /* one mbuf with its headers and pool overhead */
-#define JUMBO_COST_BYTES  (NETDEV_JUMBO_BUFFER_BYTES + 1024u)
-#define EAL_MEGABYTES	  40u /* everything else DPDK allocates */
+#define EAL_MEGABYTES	    40u /* everything else DPDK allocates */
+#define HUGE_PAGE_BYTES_MIN (2u << 20)
 
 static void add(struct netdev_eal *eal, const char *text)
 {
@@ -40,18 +39,34 @@ static const struct nic_id *nic_id_of(const char *address)
 	return nic_ids_find(pci_number(address, "vendor"), pci_number(address, "device"));
 }
 
-static void add_nic(struct netdev_eal *eal, const char *address)
+static void add_nic(struct netdev_eal *eal, const char *address, const char *arguments)
 {
 	long cpus = sysconf(_SC_NPROCESSORS_ONLN);
 
 	char *text = eal->text[eal->text_count++];
 	const char *driver = nic_id_of(address)->driver;
 
-	snprintf(text, sizeof(eal->text[0]), "%.63s%s", address, netdev_plan_arguments(driver));
+	snprintf(text, sizeof(eal->text[0]), "%.63s%s%s", address, netdev_plan_arguments(driver),
+		 arguments);
 	eal->driver_megabytes += netdev_plan_megabytes(driver, cpus > 0 ? (uint32_t)cpus : 1);
 	add(eal, "-a");
 	add(eal, text);
 	eal->nic_count++;
+}
+
+/* All MANA ports share one PCI function, so a MAC address selects the port to open. */
+static void add_function(struct netdev_eal *eal, const char *address, const char *interface_path)
+{
+	char path[200], argument[32] = "", mac[18];
+
+	snprintf(path, sizeof(path), "%.180s/address", interface_path);
+	FILE *f = strcmp(nic_id_of(address)->driver, "mana") == 0 ? fopen(path, "re") : NULL;
+
+	if (f && fgets(mac, sizeof(mac), f))
+		snprintf(argument, sizeof(argument), ",mac=%s", mac);
+	if (f)
+		fclose(f);
+	add_nic(eal, address, argument);
 }
 
 /*
@@ -65,7 +80,7 @@ static void add_functions(struct netdev_eal *eal)
 
 	if (glob("/sys/bus/pci/devices/*/net/*", 0, NULL, &found) != 0)
 		return;
-	for (size_t i = 0; i < found.gl_pathc && eal->text_count < NETDEV_PORTS_MAX; i++) {
+	for (size_t i = 0; i < found.gl_pathc && eal->text_count < NETDEV_PORTS_MAX / 2; i++) {
 		char path[200], address[16] = "";
 
 		snprintf(path, sizeof(path), "%.180s/upper_*", found.gl_pathv[i]);
@@ -73,19 +88,18 @@ static void add_functions(struct netdev_eal *eal)
 		    !nic_id_of(address)->kernel)
 			continue;
 		if (glob(path, 0, NULL, &above) != 0)
-			add_nic(eal, address);
+			add_function(eal, address, found.gl_pathv[i]);
 		else
 			globfree(&above);
 	}
 	globfree(&found);
 }
 
-/* Frames are copied for the host: it would need the physical addresses of others. */
 static void add_hyperv(struct netdev_eal *eal, const char *uuid)
 {
 	char *text = eal->text[eal->text_count++];
 
-	snprintf(text, NETDEV_DEVICE_BYTES, "vmbus:%.36s,tx_copybreak=2048", uuid);
+	snprintf(text, NETDEV_DEVICE_BYTES, "vmbus:%.36s", uuid);
 	add(eal, "-a");
 	add(eal, text);
 	add_functions(eal);
@@ -113,18 +127,20 @@ static int add_devices(struct netdev_eal *eal, const struct netdev_dpdk_options 
 		r = netdev_nic_check(&device, error);
 		if (r < 0)
 			return r;
-		if (device.kind == NETDEV_VMBUS_NIC) {
+		if (device.kind == NETDEV_VMBUS_NIC)
 			add_hyperv(eal, device.name);
-			continue;
-		}
-		add_nic(eal, device.name);
+		else
+			add_nic(eal, device.name, "");
+		eal->hyperv |= device.kind == NETDEV_VMBUS_NIC;
+		eal->vfio |= netdev_nic_interrupts(&device);
 		if (netdev_nic_needs_huge(&device))
 			*ret_physical = strchr(options->devices[i], ':') + 1;
 	}
-	if (eal->nic_count == 0) {
+	if (eal->nic_count == 0)
 		add(eal, "--no-pci");
-		add(eal, "--iova-mode=va"); /* with a NIC its driver decides */
-	}
+	/* Hyper-V's bus requests no mode, although its driver gives the host physical addresses. */
+	if (eal->hyperv || eal->nic_count == 0)
+		add(eal, eal->hyperv ? "--iova-mode=pa" : "--iova-mode=va");
 	return 0;
 }
 
@@ -138,6 +154,8 @@ static int choose_memory(struct netdev_eal *eal, enum netdev_memory memory, cons
 	enum netdev_pages pages = netdev_plan_pages(memory, physical != NULL, need, have);
 	unsigned long long lacking =
 		((need - min_u64(need, have)) << 20) / hugepage_default_bytes("") + 1;
+	const char *alternative =
+		eal->hyperv ? "use an af_packet: device" : "use vfio-pci with an IOMMU";
 
 	eal->huge = pages == NETDEV_PAGES_HUGE;
 	if (pages != NETDEV_PAGES_LACKING)
@@ -145,27 +163,36 @@ static int choose_memory(struct netdev_eal *eal, enum netdev_memory memory, cons
 	if (physical && memory == NETDEV_MEMORY_NORMAL)
 		return netdev_fail(error, -ENOTSUP,
 				   "NIC %s has no IOMMU and so needs huge pages, which are "
-				   "disabled: enable them, or bind it to vfio-pci with an IOMMU",
-				   physical);
+				   "disabled: enable them, or %s",
+				   physical, alternative);
 	if (physical)
 		return netdev_fail(error, -ENOTSUP,
 				   "NIC %s has no IOMMU and so needs %llu MiB of huge pages, %llu "
-				   "are free: raise vm.nr_hugepages by %llu, or use vfio-pci with "
-				   "an IOMMU",
+				   "are free: raise vm.nr_hugepages by %llu, or %s",
 				   physical, (unsigned long long)need, (unsigned long long)have,
-				   lacking);
+				   lacking, alternative);
 	return netdev_fail(error, -ENOMEM,
 			   "%llu MiB of huge pages are free, %llu MiB are needed: "
 			   "raise vm.nr_hugepages by %llu, or allow normal pages",
 			   (unsigned long long)have, (unsigned long long)need, lacking);
 }
 
-static void add_memory(struct netdev_eal *eal, uint64_t megabytes)
+static uint64_t megabytes_needed(const struct netdev_eal *eal, bool jumbo, uint64_t page_bytes)
 {
+	return EAL_MEGABYTES + eal->driver_megabytes +
+	       (netdev_plan_pool_bytes(eal->buffers, jumbo, page_bytes) >> 20);
+}
+
+static void add_memory(struct netdev_eal *eal, bool jumbo)
+{
+	uint64_t page_bytes = (uint64_t)getpagesize();
+	uint64_t megabytes = megabytes_needed(eal, jumbo, page_bytes);
+
 	if (eal->huge) {
 		add(eal, "--in-memory");
 		return;
 	}
+	eal->vfio_pages = eal->vfio ? (megabytes << 20) / page_bytes : 0;
 	snprintf(eal->megabytes, sizeof(eal->megabytes), "%llu", (unsigned long long)megabytes);
 	add(eal, "--no-huge");
 	add(eal, "--no-shconf");
@@ -176,6 +203,7 @@ static void add_memory(struct netdev_eal *eal, uint64_t megabytes)
 int netdev_eal_fill(struct netdev_eal *eal, const struct netdev_dpdk_options *options,
 		    struct netdev_error *error)
 {
+	bool jumbo = options->mtu > NETDEV_MTU_MAX;
 	const char *physical = NULL;
 	cpu_set_t cpus;
 
@@ -187,14 +215,11 @@ int netdev_eal_fill(struct netdev_eal *eal, const struct netdev_dpdk_options *op
 		return r;
 	eal->buffers =
 		options->buffers ? options->buffers : max_u32(eal->buffers, NETDEV_BUFFERS_DEFAULT);
-	uint32_t cost = options->mtu > NETDEV_MTU_MAX ? JUMBO_COST_BYTES : BUFFER_COST_BYTES;
-	uint64_t need =
-		EAL_MEGABYTES + eal->driver_megabytes + ((uint64_t)eal->buffers * cost >> 20);
-
-	r = choose_memory(eal, options->memory, physical, need, error);
+	r = choose_memory(eal, options->memory, physical,
+			  megabytes_needed(eal, jumbo, HUGE_PAGE_BYTES_MIN), error);
 	if (r < 0)
 		return r;
-	add_memory(eal, need);
+	add_memory(eal, jumbo);
 	/* Beyond CPU_SETSIZE CPUs neither this nor DPDK can name them: it takes what it finds. */
 	CPU_ZERO(&cpus);
 	if (sched_getaffinity(0, sizeof(cpus), &cpus) == 0 &&

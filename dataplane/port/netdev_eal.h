@@ -15,7 +15,9 @@ struct netdev_eal {
 	int argc;
 	uint32_t buffers; /* frame buffers to make */
 	uint16_t workers;
-	bool huge; /* they lie on huge pages */
+	bool huge;	     /* they lie on huge pages */
+	bool hyperv, vfio;   /* a NIC is on Hyper-V's bus, or bound to vfio-pci */
+	uint64_t vfio_pages; /* normal pages that vfio-pci must map */
 	char text[NETDEV_PORTS_MAX][2 * NETDEV_DEVICE_BYTES];
 	char cores[NETDEV_CORES_BYTES];
 	char megabytes[16];

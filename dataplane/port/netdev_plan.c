@@ -8,6 +8,11 @@
 #define WORKER_HOLDS	(4u * NETDEV_BURST)
 #define BUFFERS_ROUND	1024u
 
+/* Upper bounds for a buffer with its headers and padding, and for its share of the pool's ring. */
+#define OBJECT_BYTES	   2560u
+#define JUMBO_OBJECT_BYTES (NETDEV_JUMBO_BUFFER_BYTES + 1024u)
+#define RING_SLOT_BYTES	   16u
+
 /* What drivers do not say of their devices. */
 static const struct quirk {
 	const char *driver;
@@ -23,7 +28,8 @@ static const struct quirk {
 	{ "e1000_igb", .wakes = WORKERS_MAX },
 	/* With more, who polls a queue turns off the interrupt of the one before. */
 	{ "ixgbe", .wakes = 1 },
-	{ "i40e", .wakes = WORKERS_MAX },
+	/* While its interrupt is off, it delays a lone frame until further frames arrive. */
+	{ "i40e", .wakes = 0 },
 	{ "iavf", .wakes = WORKERS_MAX },
 	/* Its firmware lies in a file. Without that it does what we need, on one queue. */
 	{ "ice", .wakes = WORKERS_MAX, .arguments = ",safe-mode-support=1" },
@@ -124,6 +130,16 @@ uint32_t netdev_plan_buffers(enum netdev_kind kind, uint16_t workers, uint16_t q
 		return 0;
 	return (uint32_t)round_up(held * queues + caches + rings + workers * WORKER_HOLDS,
 				  BUFFERS_ROUND);
+}
+
+uint64_t netdev_plan_pool_bytes(uint32_t buffers, bool jumbo, uint64_t page_bytes)
+{
+	uint64_t object_bytes = jumbo ? JUMBO_OBJECT_BYTES : OBJECT_BYTES;
+	uint64_t group_bytes = round_up(object_bytes, page_bytes);
+	uint64_t per_group = group_bytes / object_bytes;
+
+	return (buffers + per_group - 1) / per_group * group_bytes +
+	       (uint64_t)buffers * RING_SLOT_BYTES;
 }
 
 enum netdev_pages netdev_plan_pages(enum netdev_memory wanted, bool physical, uint64_t need,

@@ -53,6 +53,12 @@ uint32_t netdev_plan_buffers(enum netdev_kind kind, uint16_t workers, uint16_t q
 			     uint16_t descriptors);
 
 /*
+ * Returns the memory for a pool of frame buffers. DPDK lets no buffer cross a page boundary, so a
+ * 4 KiB page holds only one, and a buffer that is larger than a page takes whole pages.
+ */
+uint64_t netdev_plan_pool_bytes(uint32_t buffers, bool jumbo, uint64_t page_bytes);
+
+/*
  * netdev_plan_pool: the first worker at the same NUMA node as this one: both take frame buffers
  * from one pool. node: by worker, -1: any.
  */

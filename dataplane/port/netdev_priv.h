@@ -17,6 +17,7 @@
 #include "dataplane/port/netdev_udp.h"
 #include "dataplane/port/packet_socket.h"
 #include "dataplane/port/sleeper.h"
+#include "dataplane/port/watchdog.h"
 
 #define QUEUE_PAIRS_MAX 16u	    /* device queues of one port */
 #define LOCAL_QUEUE	WORKERS_MAX /* of programs of this machine, behind the workers' */
@@ -53,6 +54,7 @@ struct netdev {
 	struct netdev *sender;		 /* who sends for it when it has none */
 	struct rte_mempool *pool;	 /* of the frames that it makes */
 	atomic_bool link_up;		 /* of queue 0 also read by workers without a queue */
+	atomic_bool stalled;		 /* the verdict of `watchdog` */
 	uint16_t index;
 	struct rte_ring *inbox;	 /* frames others received for us; NULL: not shared */
 	struct rte_ring *outbox; /* frames to send for who has no queue; NULL: none */
@@ -67,6 +69,7 @@ struct netdev {
 	uint64_t lost;	 /* of port->lost: already in counters */
 	uint32_t opened; /* port->opened, as seen last */
 	struct netdev_counters counters;
+	struct watchdog watchdog;
 	struct jumbo *jumbo; /* NULL without jumbo frames */
 	/* Traffic of this device queue alone. netdev_dpdk_report reads it. */
 	_Atomic uint64_t rx_frames, rx_bytes, tx_frames, tx_bytes, tx_dropped, tx_jumbo;
@@ -94,11 +97,11 @@ struct port {
 	struct port *direct[NODES_MAX - 1]; /* the cables attached to this port */
 	struct cable cable;		    /* if this port is itself a cable */
 	/* Written by netdev_dpdk_open and netdev_dpdk_watch, read by all. */
-	_Atomic uint64_t identity; /* MAC address; the upper 16 bits: MTU */
+	_Atomic uint64_t identity;     /* MAC address; the upper 16 bits: MTU */
 	_Atomic uint16_t fragment_mtu; /* see struct netdev_link */
-	atomic_bool carrier;	   /* false: the kernel says that its interface is down */
-	atomic_bool up;		   /* its driver says that the link is up */
-	_Atomic uint64_t lost;	   /* frames that its driver had no room for, since the start */
+	atomic_bool carrier;	       /* false: the kernel says that its interface is down */
+	atomic_bool up;		       /* its driver says that the link is up */
+	_Atomic uint64_t lost;	       /* frames that its driver had no room for, since the start */
 	uint64_t pair_lost[QUEUE_PAIRS_MAX]; /* the driver's counts, as seen last */
 	_Atomic uint32_t opened;	     /* times it was opened again */
 	atomic_bool listening;		     /* netdev_dpdk_listen */
@@ -123,6 +126,12 @@ int netdev_port_start(struct port *port);
  * the owner of the queue asks, within a burst.
  */
 void netdev_port_refresh(struct port *port);
+
+/* The part of netdev_maintain that runs the watchdog. Cables have keepalives instead. */
+void netdev_watchdog_run(struct netdev *dev, uint64_t now_ns);
+
+/* Returns true if the watchdog of any queue reports a stall. Any thread may call this. */
+bool netdev_port_stalled(const struct port *port);
 
 /* netdev_wake_open: finds out what wakes the owners of its queues. The port is started. */
 void netdev_wake_open(struct port *port);

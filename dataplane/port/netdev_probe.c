@@ -10,6 +10,7 @@
 #include "dataplane/port/netdev_log.h"
 #include "dataplane/port/netdev_plan.h"
 #include "dataplane/port/netdev_priv.h"
+#include "dataplane/port/netdev_setup.h"
 
 #define STANDARD_BUFFER_BYTES 2048u
 
@@ -23,11 +24,8 @@ static void device_name(const struct port *port, uint16_t pair, char name[RTE_DE
 	static const char *const drivers[] = { "net_memif", "net_memif", "net_af_packet",
 					       "net_af_xdp" };
 
-	if (port_is_nic(port))
-		snprintf(name, RTE_DEV_NAME_MAX_LEN, "%.47s", port->device.name);
-	else
-		snprintf(name, RTE_DEV_NAME_MAX_LEN, "%s%u.%u", drivers[port->device.kind],
-			 port->number, pair);
+	snprintf(name, RTE_DEV_NAME_MAX_LEN, "%s%u.%u", drivers[port->device.kind], port->number,
+		 pair);
 }
 
 static void device_arguments(const struct port *port, uint16_t pair, char *args, size_t size)
@@ -89,6 +87,14 @@ static int packet_probe(struct port *port, const char *name, const char *args)
 	return r;
 }
 
+static int no_driver(const struct port *port, struct netdev_error *error)
+{
+	return netdev_fail(error, -EIO,
+			   "DPDK has no driver for %s, or the device was not listed at "
+			   "initialisation",
+			   port->text);
+}
+
 int netdev_port_probe(struct port *port, uint16_t pair, uint16_t *ret_device,
 		      struct netdev_error *error)
 {
@@ -96,18 +102,18 @@ int netdev_port_probe(struct port *port, uint16_t pair, uint16_t *ret_device,
 	char name[RTE_DEV_NAME_MAX_LEN], args[256], said[NETDEV_LOG_BYTES];
 	int r = 0;
 
-	device_name(port, pair, name);
-	device_arguments(port, pair, args, sizeof(args));
 	netdev_log_clear();
 	if (port->wanted.bond != NETDEV_BOND_NONE) {
 		r = netdev_bond_create(&port->bond, &port->wanted, error);
 		*ret_device = port->bond.device;
 		return r;
 	}
-	if (device->kind == NETDEV_AF_PACKET_IF)
-		r = packet_probe(port, name, args);
-	else if (!port_is_nic(port))
-		r = rte_vdev_init(name, args);
+	if (port_is_nic(port))
+		return netdev_setup_find(device, ret_device) ? 0 : no_driver(port, error);
+	device_name(port, pair, name);
+	device_arguments(port, pair, args, sizeof(args));
+	r = device->kind == NETDEV_AF_PACKET_IF ? packet_probe(port, name, args)
+						: rte_vdev_init(name, args);
 	if (r < 0 && device->kind == NETDEV_MEMIF_SERVER && strstr(netdev_log_last(said), "in use"))
 		return netdev_fail(error, -EBUSY,
 				   "the memif socket '%s' is in use: stop the other switch or "
@@ -116,12 +122,7 @@ int netdev_port_probe(struct port *port, uint16_t pair, uint16_t *ret_device,
 	if (r < 0)
 		return netdev_fail(error, -EIO, "cannot open %s: %s", port->text,
 				   netdev_log_last(said));
-	if (rte_eth_dev_get_port_by_name(name, ret_device) != 0)
-		return netdev_fail(
-			error, -EIO,
-			"DPDK has no driver for %s, or the device was not listed at initialisation",
-			port->text);
-	return 0;
+	return rte_eth_dev_get_port_by_name(name, ret_device) == 0 ? 0 : no_driver(port, error);
 }
 
 void netdev_port_remove(const struct port *port)

@@ -566,5 +566,6 @@ bool netdev_maintain(struct netdev *dev, uint64_t now_ns)
 	if (dev->port->bond.lacp && dev->index == 0)
 		(void)queue_send(dev, &none, 0);
 	netdev_mesh_maintain(dev, now_ns);
+	netdev_watchdog_run(dev, now_ns);
 	return netdev_queue_maintain(dev, now_ns, &dev->counters);
 }

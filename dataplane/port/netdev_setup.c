@@ -4,11 +4,11 @@
 
 #include <errno.h>
 #include <stdatomic.h>
-#include <stdio.h>
+#include <stdlib.h>
 
 #include <rte_dev.h>
 #include <rte_ethdev.h>
-#include <rte_mbuf.h>
+#include <rte_timer.h>
 
 #include "dataplane/port/netdev_plan.h"
 
@@ -17,6 +17,40 @@ static atomic_bool lost;
 static bool is_nic(enum netdev_kind kind)
 {
 	return kind == NETDEV_PCI_NIC || kind == NETDEV_VMBUS_NIC;
+}
+
+/* Not every driver names a port after its address. The mlx4 driver uses "mlx4_0 port 2". */
+static unsigned long port_number(uint16_t device)
+{
+	char name[RTE_ETH_NAME_MAX_LEN] = "";
+	const char *suffix;
+
+	(void)rte_eth_dev_get_name_by_port(device, name);
+	suffix = strstr(name, " port ");
+	return suffix ? strtoul(suffix + strlen(" port "), NULL, 10) : 1;
+}
+
+bool netdev_setup_find(const struct netdev_device *nic, uint16_t *ret_device)
+{
+	struct rte_eth_dev_info info;
+
+	if (nic->id <= 1 && rte_eth_dev_get_port_by_name(nic->name, ret_device) == 0)
+		return true;
+	for (uint16_t device = 0; device < RTE_MAX_ETHPORTS; device++) {
+		if (rte_eth_dev_is_valid_port(device) && rte_eth_dev_info_get(device, &info) == 0 &&
+		    strcmp(rte_dev_name(info.device), nic->name) == 0 &&
+		    port_number(device) == nic->id) {
+			*ret_device = device;
+			return true;
+		}
+	}
+	return false;
+}
+
+/* The mlx4, mlx5 and bnxt drivers report a fatal error only if this interrupt is configured. */
+static bool reports_removal(const struct rte_eth_dev_info *info)
+{
+	return (*info->dev_flags & RTE_ETH_DEV_INTR_RMV) != 0;
 }
 
 static uint64_t hashes_of(const struct rte_eth_dev_info *info)
@@ -44,7 +78,7 @@ static int configure(uint16_t device, const struct netdev_setup *wanted,
 	uint64_t filter = wanted->vlan ? RTE_ETH_RX_OFFLOAD_VLAN_FILTER : 0;
 	struct rte_eth_conf conf = { .rxmode.offloads = filter & info->rx_offload_capa,
 				     .rxmode.mtu = is_nic(wanted->kind) ? wanted->mtu : 0,
-				     .intr_conf.rxq = wakes };
+				     .intr_conf = { .rxq = wakes, .rmv = reports_removal(info) } };
 	uint16_t rx = wanted->descriptors ? wanted->descriptors : NETDEV_DESCRIPTORS, tx = rx;
 
 	if (queues > 1 && is_nic(wanted->kind) && hashes_of(info) != 0) {
@@ -67,34 +101,6 @@ static int configure(uint16_t device, const struct netdev_setup *wanted,
 			r = rte_eth_tx_queue_setup(device, q, tx, SOCKET_ID_ANY, NULL);
 	}
 	return r;
-}
-
-static struct rte_mempool *pool_make(uint32_t buffers, bool jumbo, int node, uint16_t number)
-{
-	char name[16];
-
-	snprintf(name, sizeof(name), "frames%u", number);
-	/* 2^n - 1 is what the pool's ring holds best. */
-	return rte_pktmbuf_pool_create(name, buffers - 1, NETDEV_CACHE_BUFFERS, 0,
-				       jumbo ? RTE_PKTMBUF_HEADROOM + NETDEV_JUMBO_BUFFER_BYTES
-					     : RTE_MBUF_DEFAULT_BUF_SIZE,
-				       node);
-}
-
-bool netdev_setup_pools(uint32_t buffers, const int *node, uint16_t workers, bool jumbo,
-			struct rte_mempool **ret_pool)
-{
-	for (uint16_t w = 0; w < WORKERS_MAX; w++) {
-		uint16_t same = node && w < workers ? netdev_plan_pool(node, w) : 0;
-
-		ret_pool[w] =
-			same != w ? ret_pool[same]
-				  : pool_make(buffers, jumbo, node ? node[w] : SOCKET_ID_ANY, w);
-		if (!ret_pool[w]) /* no room there: one of another node will do */
-			ret_pool[w] =
-				w != 0 ? ret_pool[0] : pool_make(buffers, jumbo, SOCKET_ID_ANY, 0);
-	}
-	return ret_pool[0] != NULL;
 }
 
 /* set_up: some say only at their start that they cannot do what they offered. */
@@ -184,11 +190,35 @@ static int nic_failed(uint16_t device, enum rte_eth_event_type type, void *conte
 	return 0;
 }
 
+/* The bonding driver keeps a member's interrupt settings when it reconfigures the member. */
+int netdev_setup_member(uint16_t device)
+{
+	const struct rte_eth_conf conf = { .intr_conf.rmv = 1 };
+	struct rte_eth_dev_info info;
+	int r = rte_eth_dev_info_get(device, &info);
+
+	return r == 0 && reports_removal(&info) ? rte_eth_dev_configure(device, 1, 1, &conf) : r;
+}
+
 void netdev_setup_watch(uint16_t device, const char *name)
 {
 	(void)rte_dev_event_callback_register(name, nic_removed, NULL);
 	(void)rte_eth_dev_callback_register(device, RTE_ETH_EVENT_INTR_RMV, nic_failed, NULL);
 	(void)rte_eth_dev_callback_register(device, RTE_ETH_EVENT_INTR_RESET, nic_failed, NULL);
+	(void)rte_eth_dev_callback_register(device, RTE_ETH_EVENT_RECOVERY_FAILED, nic_failed,
+					    NULL);
+}
+
+/* This does nothing unless a driver has initialised DPDK's timers. */
+void netdev_setup_run_timers(void)
+{
+	(void)rte_timer_manage();
+}
+
+/* The gve driver of DPDK 22.11 opens a NIC with the DQO queue format, but cannot poll it. */
+bool netdev_setup_can_poll(uint16_t device)
+{
+	return rte_eth_fp_ops[device].rx_pkt_burst != NULL;
 }
 
 bool netdev_setup_lost(void)

@@ -22,12 +22,11 @@ struct netdev_setup {
 	struct rte_mempool *const *pool; /* by worker */
 };
 
-/*
- * netdev_setup_pools: frame buffers for each of WORKERS_MAX workers, beside its core where there is
- * room. node: as in struct netdev_dpdk_options, or NULL. false: there is no memory.
- */
-bool netdev_setup_pools(uint32_t buffers, const int *node, uint16_t workers, bool jumbo,
-			struct rte_mempool **ret_pool);
+/* Finds DPDK's port for a pci: or vmbus: device. Returns false if no driver has opened it. */
+bool netdev_setup_find(const struct netdev_device *nic, uint16_t *ret_device);
+
+/* Prepares a NIC to join a bond. Returns 0 or a negative errno. */
+int netdev_setup_member(uint16_t device);
 
 /*
  * netdev_setup_device: how many queue pairs it has now, at most one for each worker; or a negative
@@ -52,6 +51,12 @@ bool netdev_setup_look(uint16_t device, uint64_t *ret_lost);
 
 /* netdev_setup_watch: from now on netdev_setup_lost tells of this NIC, too. name: DPDK's. */
 void netdev_setup_watch(uint16_t device, const char *name);
+
+/* Runs the drivers' timers, such as ENA's watchdog. Call it in the thread that started the NICs. */
+void netdev_setup_run_timers(void);
+
+/* Returns false if the driver of a started device has no receive function. */
+bool netdev_setup_can_poll(uint16_t device);
 
 /* netdev_setup_lost: a NIC is gone, or wants to be opened anew, which takes a new process. */
 bool netdev_setup_lost(void);

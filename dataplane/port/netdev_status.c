@@ -15,7 +15,7 @@ void netdev_port_refresh(struct port *port)
 		netdev_udp_refresh(port);
 		return;
 	}
-	for (uint16_t i = 0; i < port->pair_count; i++) {
+	for (uint16_t i = 0; i < port->pair_count && port->bond.count == 0; i++) {
 		uint64_t before = port->pair_lost[i], now = before;
 
 		if (port->device.kind == NETDEV_AF_PACKET_IF)
@@ -27,9 +27,17 @@ void netdev_port_refresh(struct port *port)
 		port->pair_lost[i] = now;
 	}
 	if (port->bond.count > 0)
-		up = netdev_bond_refresh(&port->bond);
+		up = netdev_bond_refresh(&port->bond, &more);
 	atomic_store_explicit(&port->up, up, memory_order_relaxed);
 	atomic_fetch_add_explicit(&port->lost, more, memory_order_relaxed);
+}
+
+bool netdev_port_stalled(const struct port *port)
+{
+	for (uint16_t q = 0; q < port->device_queues; q++)
+		if (atomic_load_explicit(&port->queue[q].stalled, memory_order_relaxed))
+			return true;
+	return false;
 }
 
 static enum port_link link_of(const struct port *port)
@@ -38,6 +46,8 @@ static enum port_link link_of(const struct port *port)
 
 	if (!port->queue[0].link_up)
 		return PORT_DOWN;
+	if (netdev_port_stalled(port))
+		return PORT_STALLED;
 	if (!port_is_cable(port) || health == CABLE_UP)
 		return PORT_UP;
 	return health == CABLE_MISWIRED ? PORT_MISWIRED : PORT_SILENT;

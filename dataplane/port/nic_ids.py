@@ -24,7 +24,7 @@ for name in drivers:
             continue
         short = re.sub("^net_|_eth$", "", driver["name"])
         modules = driver.get("kmod", "")
-        kernel = re.search(r"\w+_core", modules)
+        kernel = re.search(r"\w+_core|mana(?=_ib)", modules)
         for vendor, device, *_ in driver["pci_ids"]:
             uio = "uio_pci_generic" in modules and device < NO_INTX.get(short, 1 << 16)
             rows.setdefault((vendor, device), '"%s", %s, %s' % (

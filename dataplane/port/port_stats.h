@@ -17,6 +17,7 @@ enum port_link {
 	PORT_SILENT,   /* has a carrier, but the peer or LACP partner does not respond */
 	PORT_MISWIRED, /* the cable leads to another node */
 	PORT_MISSING,  /* the device did not exist at startup */
+	PORT_STALLED,  /* has a carrier, but the NIC transmits nothing (watchdog.h) */
 };
 
 /* How a frame reaches the worker that owns its shard. */
@@ -45,6 +46,18 @@ static inline bool port_stats_works(const struct port_stats *s)
 	return s->link == PORT_UP || s->link == PORT_STANDBY;
 }
 
+/*
+ * Returns true if the main port and all cables have failed. A lab node is exempt, because it may
+ * run without its switch.
+ */
+static inline bool port_stats_offline(const struct port_stats stats[PORT_STATS_MAX])
+{
+	for (const struct port_stats *s = stats; s < stats + PORT_STATS_MAX; s++)
+		if (s->role == PORT_CABLE && !s->failed)
+			return false;
+	return stats[0].failed && memcmp(stats[0].device, "memif:", 6) != 0;
+}
+
 static inline const char *port_stats_role(const struct port_stats *s)
 {
 	static const char *const names[] = { "main", "member", "cable" };
@@ -54,8 +67,8 @@ static inline const char *port_stats_role(const struct port_stats *s)
 
 static inline const char *port_stats_link(const struct port_stats *s)
 {
-	static const char *const names[] = { "up",     "standby",  "down",
-					     "silent", "miswired", "missing" };
+	static const char *const names[] = { "up",	 "standby", "down",   "silent",
+					     "miswired", "missing", "stalled" };
 
 	return s->link < ARRAY_LEN(names) ? names[s->link] : "unknown";
 }

@@ -221,6 +221,17 @@ static void check_shared(struct nic *nic, const char *root, const char *kernel)
 		lack(nic, "module ib_uverbs", "modprobe -a ib_uverbs %.4s_ib", kernel);
 }
 
+static void check_huge_pages(struct nic *nic, const char *root)
+{
+	uint64_t page_kib = hugepage_default_bytes(root) >> 10;
+	unsigned pages = (unsigned)(round_up(HUGE_KIB, page_kib) / page_kib);
+
+	if (read_number(path_of("%s/sys/kernel/mm/hugepages/hugepages-%llukB/free_hugepages", root,
+				(unsigned long long)page_kib),
+			0) < pages)
+		lack(nic, "huge pages", "sysctl vm.nr_hugepages=%u", 2 * pages);
+}
+
 static void check_own(struct nic *nic, const char *root, const struct nic_id *id)
 {
 	char group[32];
@@ -244,14 +255,19 @@ static void check_own(struct nic *nic, const char *root, const struct nic_id *id
 	}
 	if (!bound)
 		lack_driver(nic, iommu ? "vfio-pci" : "uio_pci_generic");
-	uint64_t page_kib = hugepage_default_bytes(root) >> 10;
-	unsigned pages = (unsigned)(round_up(HUGE_KIB, page_kib) / page_kib);
+	if (!iommu)
+		check_huge_pages(nic, root);
+}
 
-	if (!iommu &&
-	    read_number(path_of("%s/sys/kernel/mm/hugepages/hugepages-%llukB/free_hugepages", root,
-				(unsigned long long)page_kib),
-			0) < pages)
-		lack(nic, "huge pages", "sysctl vm.nr_hugepages=%u", 2 * pages);
+/* Both ports of a ConnectX-3 have the same PCI address. */
+static void append_port(struct nic *nic, const char *root)
+{
+	int64_t index =
+		read_number(path_of("%s/sys/class/net/%s/dev_port", root, nic->interface), 0);
+	size_t used = strlen(nic->address);
+
+	if (index > 0)
+		snprintf(nic->address + used, sizeof(nic->address) - used, "@%d", (int)index + 1);
 }
 
 static void check_pci(struct nic *nic, const char *root)
@@ -266,26 +282,31 @@ static void check_pci(struct nic *nic, const char *root)
 	if (!id->driver)
 		lack(nic, "a DPDK driver", "this build has no driver for PCI id %04x:%04x",
 		     (unsigned)vendor, (unsigned)device);
+	else if (strcmp(id->driver, "mana") == 0)
+		lack(nic, "its Hyper-V device",
+		     "use the vmbus: device that has the same MAC address");
 	else if (id->kernel)
 		check_shared(nic, root, id->kernel);
 	else
 		check_own(nic, root, id);
+	if (id->driver && strcmp(id->driver, "mlx4") == 0)
+		append_port(nic, root);
 	if (nic->lack_count == 0)
 		snprintf(nic->device, sizeof(nic->device), "pci:%s", pci);
 }
 
-static void check_hyperv(struct nic *nic)
+static void check_hyperv(struct nic *nic, const char *root)
 {
 	nic->dpdk = "netvsc";
-	if (strcmp(nic->kernel, "uio_hv_generic") == 0) {
+	if (strcmp(nic->kernel, "uio_hv_generic") != 0)
+		lack(nic, "driver uio_hv_generic",
+		     "(modprobe uio_hv_generic && cd /sys/bus/vmbus/drivers && { echo " HYPERV_NIC
+		     " > uio_hv_generic/new_id; echo %s > hv_netvsc/unbind; "
+		     "echo %s > uio_hv_generic/bind || echo %s > hv_netvsc/bind; })",
+		     nic->address, nic->address, nic->address);
+	check_huge_pages(nic, root);
+	if (nic->lack_count == 0)
 		snprintf(nic->device, sizeof(nic->device), "vmbus:%s", nic->address);
-		return;
-	}
-	lack(nic, "driver uio_hv_generic",
-	     "(modprobe uio_hv_generic && cd /sys/bus/vmbus/drivers && { echo " HYPERV_NIC
-	     " > uio_hv_generic/new_id; echo %s > hv_netvsc/unbind; "
-	     "echo %s > uio_hv_generic/bind || echo %s > hv_netvsc/bind; })",
-	     nic->address, nic->address, nic->address);
 }
 
 /* ---- all of them ---- */
@@ -308,7 +329,7 @@ static void port_finish(struct nic *nic, const char *root, const char *bus)
 	if (pci)
 		check_pci(nic, root);
 	else if (hyperv)
-		check_hyperv(nic);
+		check_hyperv(nic, root);
 	else
 		lack(nic, "a DPDK driver",
 		     "no driver is available for ports that are not on a PCI bus");

@@ -19,6 +19,8 @@
 #define CANNOT_BE_TRIED 77
 #define ADDRESS		"0000:03:00.0"
 #define CARD		"/sys/bus/pci/devices/" ADDRESS
+#define UUID		"000d3a12-3456-0000-0000-000d3a123456"
+#define HYPERV		"/sys/bus/vmbus/devices/" UUID
 
 static void put(const char *path, uint16_t number)
 {
@@ -73,11 +75,40 @@ static void other_cards_are_told_nothing(void **state)
 	assert_string_equal(told(0x1234, 0x1592), ADDRESS); /* its number, of another vendor */
 }
 
+static bool has_argument(const struct netdev_eal *eal, const char *text)
+{
+	for (int i = 0; i < eal->argc; i++)
+		if (strcmp(eal->argv[i], text) == 0)
+			return true;
+	return false;
+}
+
+/* The driver gives the host physical addresses, which are stable only on huge pages. */
+static void hyperv_needs_physical_addresses(void **state)
+{
+	static struct netdev_eal eal;
+	const char *const devices[] = { "vmbus:" UUID };
+	struct netdev_dpdk_options options = { .devices = devices,
+					       .device_count = 1,
+					       .memory = NETDEV_MEMORY_NORMAL };
+	struct netdev_error error = { 0 };
+
+	(void)state;
+	assert_false(mkdir("/sys/bus/vmbus", 0755) || mkdir("/sys/bus/vmbus/devices", 0755) ||
+		     mkdir(HYPERV, 0755) ||
+		     symlink("../../drivers/uio_hv_generic", HYPERV "/driver"));
+	assert_int_equal(netdev_eal_fill(&eal, &options, &error), -ENOTSUP);
+	assert_non_null(strstr(error.text, "needs huge pages"));
+	assert_true(has_argument(&eal, "--iova-mode=pa"));
+	assert_false(has_argument(&eal, "--iova-mode=va"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(e810_may_use_safe_mode),
 		cmocka_unit_test(other_cards_are_told_nothing),
+		cmocka_unit_test(hyperv_needs_physical_addresses),
 	};
 
 	if (unshare(CLONE_NEWNS) < 0 || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||

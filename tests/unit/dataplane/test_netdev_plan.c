@@ -51,7 +51,7 @@ static void who_interrupts_in_time(void **state)
 	(void)state;
 	assert_true(netdev_plan_wakes("net_virtio", 4) && netdev_plan_wakes("net_ice", 16));
 	assert_false(netdev_plan_wakes("net_e1000_em", 1) || netdev_plan_wakes("net_ixgbe_vf", 1));
-	assert_false(netdev_plan_wakes("net_memif", 1));
+	assert_false(netdev_plan_wakes("net_memif", 1) || netdev_plan_wakes("net_i40e", 1));
 	/* Its driver turns off the interrupt of another queue than it is told. */
 	assert_true(netdev_plan_wakes("net_ixgbe", 1));
 	assert_false(netdev_plan_wakes("net_ixgbe", 2) || netdev_plan_wakes("net_ixgbe", 16));
@@ -93,6 +93,36 @@ static void buffers_for_all_queues(void **state)
 	assert_true(netdev_plan_buffers(NETDEV_AF_XDP_IF, 1, 8, 0) > 8 * (2048u + 1024u));
 	assert_int_equal(netdev_plan_buffers(NETDEV_MEMIF, 4, 1, 0), 0);
 	assert_int_equal(netdev_plan_buffers(NETDEV_AF_PACKET_IF, 4, 4, 0), 0);
+}
+
+/* A buffer takes 2,368 bytes, or 9,536 for jumbo frames, and never crosses a page boundary. */
+static void a_pool_fits_its_pages(void **state)
+{
+	const uint64_t n = 100000;
+
+	(void)state;
+	assert_in_range(netdev_plan_pool_bytes(n, false, 4096), n * (4096 + 8), n * 4200);
+	assert_in_range(netdev_plan_pool_bytes(n, true, 4096), n * (3 * 4096 + 8), n * 12400);
+	assert_in_range(netdev_plan_pool_bytes(n, false, 16384), n * 16384 / 6, n * 2800);
+	assert_in_range(netdev_plan_pool_bytes(n, true, 16384), n * 16384, n * 16500);
+	assert_in_range(netdev_plan_pool_bytes(n, false, HUGE_BYTES), n * 2400, n * 2600);
+}
+
+static void a_pci_device_may_name_its_port(void **state)
+{
+	static const char *const invalid[] = { "pci:0000:03:00.0@", "pci:0000:03:00.0@1",
+					       "pci:0000:03:00.0@22", "pci:@2" };
+	struct netdev_device device;
+	struct netdev_error error;
+
+	(void)state;
+	assert_int_equal(netdev_device_parse("pci:0000:03:00.0", &device, &error), 0);
+	assert_int_equal(device.id, 1);
+	assert_int_equal(netdev_device_parse("pci:0000:03:00.0@2", &device, &error), 0);
+	assert_int_equal(device.id, 2);
+	assert_string_equal(device.name, "0000:03:00.0");
+	for (size_t i = 0; i < ARRAY_LEN(invalid); i++)
+		assert_int_equal(netdev_device_parse(invalid[i], &device, &error), -EINVAL);
 }
 
 static void a_pool_for_each_numa_node(void **state)
@@ -205,6 +235,8 @@ int main(void)
 		cmocka_unit_test(what_drivers_are_told),
 		cmocka_unit_test(memory_of_the_driver),
 		cmocka_unit_test(buffers_for_all_queues),
+		cmocka_unit_test(a_pool_fits_its_pages),
+		cmocka_unit_test(a_pci_device_may_name_its_port),
 		cmocka_unit_test(a_pool_for_each_numa_node),
 		cmocka_unit_test(cores_beyond_128),
 		cmocka_unit_test(huge_pages_that_are_not_there),

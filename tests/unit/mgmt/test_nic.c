@@ -337,7 +337,22 @@ static void port_of_hyperv(void **state)
 	run("rm -r sys/class/net/eth1 sys/devices/vmbus/%s/driver sys/devices/vmbus/%s/net; "
 	    "ln -s ../../../bus/vmbus/drivers/uio_hv_generic sys/devices/vmbus/%s/driver",
 	    id, id, id);
+	expect_lack(only(), 0, "huge pages", "vm.nr_hugepages");
+	run("echo 64 > sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages");
 	assert_string_equal(only()->device, "vmbus:000d3a12-3456-0000-0000-000d3a123456");
+}
+
+static void two_ports_at_one_address(void **state)
+{
+	(void)state;
+	card("0000:81:00.0", "0x15b3:0x1003", "mlx4_core");
+	interface("eth1", "pci0000:00/0000:81:00.0");
+	interface("eth2", "pci0000:00/0000:81:00.0");
+	run("mkdir sys/bus/pci/devices/0000:81:00.0/infiniband_verbs; "
+	    "echo 0 > sys/class/net/eth1/dev_port; echo 1 > sys/class/net/eth2/dev_port");
+	assert_int_equal(nic_scan(root, nics), 2);
+	assert_string_equal(nics[0].device, "pci:0000:81:00.0");
+	assert_string_equal(nics[1].device, "pci:0000:81:00.0@2");
 }
 
 /* Whose link the operator may sit on: through a bridge and a VLAN, too. */
@@ -396,6 +411,7 @@ int main(void)
 		CASE(card_without_a_driver),
 		CASE(port_of_a_board),
 		CASE(port_of_hyperv),
+		CASE(two_ports_at_one_address),
 		CASE(traffic_of_the_machine),
 		CASE(ipv6_of_the_machine),
 	};

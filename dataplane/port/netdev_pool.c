@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/port/netdev_pool.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <rte_mbuf.h>
+#include <rte_version.h>
+
+#include "dataplane/port/netdev_plan.h"
+#include "dataplane/port/netdev_priv.h"
+
+#define MAPPINGS_LIMIT "/sys/module/vfio_iommu_type1/parameters/dma_entry_limit"
+
+static struct rte_mempool *create(uint32_t buffers, int node, uint16_t number)
+{
+	uint16_t bytes = netdev_process.jumbo_mtu != 0
+				 ? RTE_PKTMBUF_HEADROOM + NETDEV_JUMBO_BUFFER_BYTES
+				 : RTE_MBUF_DEFAULT_BUF_SIZE;
+	char name[16];
+
+	snprintf(name, sizeof(name), "frames%u", number);
+	/* A ring of 2^n slots holds one element fewer. */
+	return rte_pktmbuf_pool_create(name, buffers - 1, NETDEV_CACHE_BUFFERS, 0, bytes, node);
+}
+
+bool netdev_pool_create(uint32_t buffers, const int *node, uint16_t workers)
+{
+	struct rte_mempool **pool = netdev_process.pool;
+
+	for (uint16_t w = 0; w < WORKERS_MAX; w++) {
+		uint16_t same = node && w < workers ? netdev_plan_pool(node, w) : 0;
+
+		pool[w] =
+			same != w ? pool[same] : create(buffers, node ? node[w] : SOCKET_ID_ANY, w);
+		if (!pool[w]) /* use another NUMA node's memory */
+			pool[w] = w != 0 ? pool[0] : create(buffers, SOCKET_ID_ANY, 0);
+	}
+	return pool[0] != NULL;
+}
+
+/* DPDK 22.11 maps contiguous memory in one piece. Later versions map each page separately. */
+int netdev_pool_check_mappings(uint64_t pages, struct netdev_error *error)
+{
+	FILE *f = RTE_VERSION >= RTE_VERSION_NUM(23, 0, 0, 0) ? fopen(MAPPINGS_LIMIT, "re") : NULL;
+	unsigned long long limit = UINT64_MAX;
+	char text[24];
+
+	if (!f)
+		return 0;
+	if (fgets(text, sizeof(text), f))
+		limit = strtoull(text, NULL, 10);
+	fclose(f);
+	if (pages <= limit)
+		return 0;
+	return netdev_fail(error, -ENOTSUP,
+			   "vfio-pci maps at most %llu normal pages, but the frame buffers need "
+			   "%llu: use huge pages or fewer workers, or raise " MAPPINGS_LIMIT,
+			   limit, (unsigned long long)pages);
+}
+
+/* Returns the bytes from `area` to the end of the pool, or 0 if the pool starts in another page. */
+static uint64_t extent_of(const struct rte_mempool *pool, uintptr_t area)
+{
+	const struct rte_mempool_memhdr *chunk;
+	uintptr_t start = UINTPTR_MAX, end = 0;
+
+	STAILQ_FOREACH(chunk, &pool->mem_list, next)
+	{
+		start = min_u64(start, (uintptr_t)chunk->addr);
+		end = max_u64(end, (uintptr_t)chunk->addr + chunk->len);
+	}
+	return start - area < (uintptr_t)getpagesize() ? end - area : 0;
+}
+
+/*
+ * Before 24.11, the AF_XDP driver registers the number of buffers times their size with the kernel.
+ * A pool is larger, because DPDK leaves a gap wherever a buffer would cross a page boundary. The
+ * kernel never returns a buffer outside the registered area, so the port would run out of buffers.
+ * The linker redirects the call here (--wrap), which substitutes the pool's real extent.
+ */
+int __real_xsk_umem__create(void *umem, void *area, uint64_t bytes, void *fill, void *completion,
+			    const void *config);
+int __wrap_xsk_umem__create(void *umem, void *area, uint64_t bytes, void *fill, void *completion,
+			    const void *config);
+
+int __wrap_xsk_umem__create(void *umem, void *area, uint64_t bytes, void *fill, void *completion,
+			    const void *config)
+{
+	for (uint16_t w = 0; w < WORKERS_MAX; w++) {
+		bytes = extent_of(netdev_process.pool[w], (uintptr_t)area);
+		if (bytes != 0)
+			return __real_xsk_umem__create(umem, area, bytes, fill, completion, config);
+	}
+	return -EINVAL;
+}
