@@ -87,6 +87,7 @@ struct cluster_look api_look(const struct api_view *view)
 		.moved = api_former_ip(view) != 0,
 		.log_failed = view->region && view->region->state == DATAPLANE_DISK_FAILED,
 		.leaderless = view->leaderless,
+		.offline = view->region && !view->foreign && port_stats_offline(view->region->port),
 	};
 }
 

@@ -83,6 +83,11 @@ void api_ports_warn(const struct api_view *view, json_t *list)
 			problem_cure(&p,
 				     "the cable leads to another address; move it, or correct "
 				     "device and addr in the [[peer]] block");
+		if (s.link == PORT_STALLED)
+			problem_cure(
+				&p,
+				"the dataplane restarts to reinitialise the NIC; if that does "
+				"not help, check the kernel log and the switch's flow control");
 		if (s.link == PORT_MISSING)
 			problem_cure(&p,
 				     "restore the device (see cairnctl nic list), then run "

@@ -187,6 +187,8 @@ static const char *member_state(const struct cluster_look *look, uint8_t node)
 		return CTL_STATE_WAITING;
 	if (node != s->node)
 		return CTL_STATE_SERVING;
+	if (look->offline)
+		return CTL_STATE_WAITING;
 	if (cluster_agreed(look)->engine == ENGINE_RAFT) /* leases are its shards' leaders' */
 		return look->leaderless ? CTL_STATE_WAITING : CTL_STATE_SERVING;
 	return s->lease_left_ns != 0 && s->installed.epoch != 0 ? CTL_STATE_SERVING

@@ -20,6 +20,7 @@ struct cluster_look {
 	uint64_t now_ns;
 	bool moved;	 /* this node has another address than the cluster knows */
 	bool log_failed; /* this node's own disk */
+	bool offline;	 /* all network ports of this node have failed */
 	bool leaderless; /* engine raft: some shard has had no leader here for a while */
 };
 

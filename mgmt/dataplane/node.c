@@ -481,7 +481,7 @@ int node_start(const struct config *config, bool (*should_stop)(void), struct no
 /* The state of the whole: the least of its workers', and a failed disk above all. */
 static uint32_t whole_state(const struct stats_region *r)
 {
-	uint32_t state = DATAPLANE_SERVING;
+	uint32_t state = port_stats_offline(r->port) ? DATAPLANE_WAITING : DATAPLANE_SERVING;
 
 	for (uint16_t i = 0; i < r->worker_count; i++) {
 		uint32_t s = __atomic_load_n(&r->worker[i].state, __ATOMIC_RELAXED);

@@ -10,12 +10,13 @@
 #include <pthread.h>
 
 #include "dataplane/local/local.h"
+#include "dataplane/local/shm_server.h"
 #include "dataplane/poller.h"
 #include "dataplane/service/view_board.h"
-#include "dataplane/local/shm_server.h"
 #include "dataplane/telemetry/control.h"
 #include "dataplane/worker.h"
 #include "mgmt/dataplane/node.h"
+#include "mgmt/dataplane/port_restart.h"
 #include "storage/superblock.h"
 
 /* Where a worker's thread is; each step is a meeting with the main thread. */
@@ -83,6 +84,7 @@ struct node {
 	bool port_missing;
 	uint64_t port_failing_ns[PORT_STATS_MAX]; /* when each port stopped working, or 0 */
 	bool port_lost;				  /* only a new process can open the port again */
+	struct port_restart port_restart;
 	enum idle_policy idle;
 	uint32_t incarnation;
 	uint32_t life, previous_life; /* of this process and of the one before; 0: not known */
