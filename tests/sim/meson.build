@@ -30,6 +30,7 @@ sim_rig_sources = files(
   'sim_fault.c',
   'sim_feed.c',
   'sim_image.c',
+  'sim_lap.c',
   'sim_large.c',
   'sim_ledger.c',
   'sim_load.c',
@@ -39,14 +40,19 @@ sim_rig_sources = files(
   'sim_node.c',
   'sim_operator.c',
   'sim_overlap.c',
+  'sim_probe.c',
   'sim_quorum.c',
   'sim_raft.c',
+  'sim_recovery.c',
   'sim_renew.c',
+  'sim_restart.c',
   'sim_retention.c',
   'sim_return.c',
   'sim_scan.c',
   'sim_service.c',
   'sim_shrink.c',
+  'sim_space.c',
+  'sim_stores.c',
   'sim_survivor.c',
   'sim_trace.c',
   'sim_txn.c',
@@ -55,13 +61,25 @@ sim_rig_sources = files(
   'sim_voters.c',
   'sim_watch.c',
   'sim_wire.c',
+  'sim_workers.c',
   'txn_load.c',
 )
+
+# The simulator always checks must_dbg, so a release build compiles the core a second time for it.
+# The copy is linked whole, and leaves no symbol for the product's libraries to resolve.
+sim_core = []
+if not get_option('buildtype').startswith('debug')
+  sim_core += static_library('sim_replication', replication_sources, c_args: '-DCAIRN_DEBUG',
+    include_directories: root, override_options: ['unity=on', 'unity_size=100'])
+  sim_core += static_library('sim_core', replication_other_sources, raft_sources,
+    membership_sources, raft_shard_sources, storage_sources, auth_sources, client_core_sources,
+    dataplane_core_sources, c_args: '-DCAIRN_DEBUG', include_directories: root)
+endif
 
 # sim_adversary.c checks these calls.
 sim_link_args = '-Wl,--wrap=channel_seal,--wrap=channel_open,--wrap=guard_receive,--wrap=deliver_request'
 cairn_sim = executable('cairn-sim', sim_rig_sources, link_args: sim_link_args, include_directories: root,
-  dependencies: [check_dep, dataplane_core_dep, client_core_dep, survivor_dep, mgmt_dep])
+  link_whole: sim_core, dependencies: [check_dep, dataplane_core_dep, client_core_dep, survivor_dep, mgmt_dep])
 
 # The mutants, and all that is long, are for the release build: suite long. Emulated machines run a few
 # seeds; quickstart checks that their digest is the same.

@@ -92,6 +92,9 @@ struct plan {
 	struct plan_views views;
 	struct plan_service service;
 	struct plan_overlap overlap;
+	struct plan_fault unsafe_recovery, worker_change; /* sim_recovery.h, sim_workers.h */
+	bool fatal_damage;  /* disk faults are injected even if the cluster cannot survive them */
+	bool keeps_damaged; /* a node restarts on a disk that has lied, as it does in production */
 	uint32_t attack_ppm; /* per frame; if not 0, the cluster authenticates (sim_adversary.h) */
 	uint32_t
 		audit_batches; /* log writes between two audits of a rejoining node; 0: no audits */

@@ -165,6 +165,5 @@ void plan_swarm(struct plan *p, uint64_t seed, const struct plan_choice *choice)
 		draw_script(p, &script);
 	draw_load(p, &r);
 	plan_switches_apply(p, seed);
-	/* A node whose address has changed may need the operator. */
-	p->final_check = p->service.on && p->service.move_ppm == 0 && p->nodes > 2;
+	p->final_check = p->service.on;
 }

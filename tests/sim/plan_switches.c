@@ -396,6 +396,7 @@ static void misplace_writes(struct plan *p, struct rng *r)
 		if (chosen >> i & 1)
 			*kinds[i] = recurring(p, r, 3, 6);
 	p->service.careless_ppm = PICK32(r, 0, 500000, 1000000);
+	p->keeps_damaged = rng_chance(r, 700000);
 }
 
 static void restore_old_disks(struct plan *p, struct rng *r)
@@ -415,6 +416,48 @@ static void overlap_faults(struct plan *p, struct rng *r)
 	o->disk_loss_ppm = PICK32(r, 0, 400000);
 	p->disk.undo = true;
 	p->audit_batches = PICK32(r, 8, 16, 32);
+}
+
+static void destroy_too_much(struct plan *p, struct rng *r)
+{
+	p->fatal_damage = true;
+	if (p->overlap.burst.every_ns != 0)
+		p->overlap.disk_loss_ppm = 400000;
+	else if (!(p->switches & plan_switches_named("baddisk")))
+		misplace_writes(p, r);
+}
+
+/* A state transfer outlasts several sweeps, while every transaction leaves a tombstone. */
+static void slow_joins_down(struct plan *p, struct rng *r)
+{
+	uint64_t length_ns = PICK(r, 100 * MS, 200 * MS), bytes;
+
+	p->safety_ns = max_u64(p->safety_ns, length_ns);
+	if (p->ballast == 0) {
+		set_ballast(p, r, 20);
+		p->ballast_busy = p->ballast;
+		p->ballast_large_ppm = 0;
+	}
+	add_txn_keys(p, r);
+	p->txn_think_ns = length_ns / 150;
+	if (p->ballast <= 20u * p->workers)
+		p->worker.store.keys_max = 160 + (p->edits_ms != 0 ? 2 * SIM_EDITS_KEYS : 0);
+	bytes = p->ballast / p->shards * (VALUE_BYTES_MAX + p->ballast_large_max / 20ull) +
+		(uint64_t)p->keys * p->large_bytes_max;
+	p->worker.join_bytes_per_s = bytes * SECOND / length_ns;
+	p->crash.every_ns = length_ns / 2;
+	p->crash.length_ns = 10 * MS;
+}
+
+static void recover_unsafely(struct plan *p, struct rng *r)
+{
+	p->unsafe_recovery = recurring(p, r, 1, 3);
+}
+
+static void change_workers(struct plan *p, struct rng *r)
+{
+	p->shards = (uint16_t)max_u32(p->shards, 2);
+	p->worker_change = recurring(p, r, 1, 2);
 }
 
 /* ---- the table ------------------------------------------------------------------------------- */
@@ -470,13 +513,21 @@ const struct plan_switch plan_switches[] = {
 	  "random membership commands" },
 	{ "move", 12, SWITCH_FAULT | SWITCH_SERVICE, move_addresses, BY(moves),
 	  "nodes that restart with other addresses" },
-	{ "baddisk", 20, SWITCH_FAULT, misplace_writes, BY(refused_starts),
+	{ "baddisk", 20, SWITCH_FAULT, misplace_writes, BY(overlaps.damaged_disks),
 	  "lost or misdirected writes and unreadable blocks" },
 	{ "olddisk", 20, SWITCH_FAULT | SWITCH_SERVICE, restore_old_disks, BY(old_copies),
 	  "a disk is restored from an older copy" },
 	{ "overlap", 35, SWITCH_FAULT | SWITCH_SERVICE, overlap_faults,
 	  BY(overlaps.faults[OVERLAP_CRASH][WHILE_REJOINING]),
 	  "crashes and disk damage while other nodes recover" },
+	{ "fatal", 10, SWITCH_FAULT | SWITCH_SERVICE, destroy_too_much, BY(overlaps.damaged_disks),
+	  "disk faults even if the cluster cannot survive them" },
+	{ "slowjoin", 4, SWITCH_FAULT | SWITCH_SERVICE, slow_joins_down, BY(crashes),
+	  "long state transfers, with transactions and a small key table" },
+	{ "recovery", 15, SWITCH_FAULT | SWITCH_SERVICE, recover_unsafely,
+	  BY(overlaps.unsafe_recoveries), "unsafe recovery or salvage, and a lap of the log" },
+	{ "workers", 7, SWITCH_FAULT | SWITCH_SERVICE, change_workers, BY(overlaps.worker_changes),
+	  "a change of the worker count, and a lap of the log" },
 };
 
 const uint32_t plan_switch_count = ARRAY_LEN(plan_switches);

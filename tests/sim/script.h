@@ -41,7 +41,9 @@
 	X(disk_loss)  /* node, which must be down */                                               \
 	X(bit_flip)   /* node; other: worker; n: in its n-th last write; arg: which bit */         \
 	X(lost_tail)  /* node, which must be down; other: worker; n: number of writes */           \
-	X(availability) /* starts a check; arg: bitmap of the nodes that stay down */
+	X(availability)	   /* starts a check; arg: bitmap of the nodes that stay down */           \
+	X(unsafe_recovery) /* length: of the outage; arg: random bits; more: 1: by salvage */      \
+	X(worker_change)   /* arg: fate of open writes; n: selects the new count */
 
 enum script_kind {
 #define SCRIPT_KIND(name) SCRIPT_##name,

@@ -56,6 +56,8 @@ struct sim *sim_create(void)
 	s->txn = sim_txn_create();
 	s->acked = sim_acked_create();
 	s->images = sim_images_create();
+	for (uint32_t w = 0; w < SIM_QUEUES_MAX; w++)
+		s->spare_disk[w] = sim_disk_create(SIM_DEVICE_BYTES, 0, NULL);
 	s->scratch = aligned_alloc(BLOCK_BYTES, BLOCK_BYTES);
 	s->large = calloc(SIM_CLIENTS_MAX * SIM_SLOTS_MAX, SIM_LARGE_MAX);
 	for (uint32_t n = 0; n < SIM_NODES_MAX; n++) {
@@ -87,6 +89,9 @@ void sim_destroy(struct sim *s)
 	}
 	for (uint32_t c = 0; c < SIM_CLIENTS_MAX; c++)
 		free(s->client[c].mem);
+	for (uint32_t w = 0; w < SIM_QUEUES_MAX; w++)
+		sim_disk_destroy(s->spare_disk[w]);
+	free(s->restart.saved);
 	sim_net_destroy(s->net);
 	sim_watch_destroy(s->watch);
 	sim_raft_destroy(s->rafts);
@@ -135,6 +140,9 @@ static void reset_disk_checks(struct sim *s)
 	sim_acked_reset(s);
 	sim_durability_reset(s);
 	sim_availability_reset(s);
+	sim_probe_reset(s);
+	sim_restart_reset(s);
+	s->old_workers = 0;
 	sim_trace(s,
 		  "%s: nodes %u, witness %d, copies_min %u, shards %u, workers %u, keys %u, "
 		  "keys_max %u, log %llu KiB",
@@ -329,31 +337,29 @@ static bool caught_up(struct sim *s, uint8_t node)
 	return true;
 }
 
+static void check_workloads(struct sim *s)
+{
+	sim_verify_quiet(s);
+	sim_ballast_quiet(s);
+	sim_edits_quiet(s);
+	sim_txn_quiet(s);
+}
+
 /* look_quiet: in the last phase the fault timer looks whether every node has come to rest. */
 static void look_quiet(struct sim *s)
 {
-	bool costly = s->plan.edits_ms != 0 || s->plan.txn_think_ns != 0;
-	uint64_t step_ns = costly ? QUIET_LOOK_NS / 50 : 1;
-	bool gone = sim_edits_gone(s) && sim_txn_resolved(s);
-
-	/* A node whose failed disk was replaced late is still coming back. Deletes need leases. */
-	if (!sim_view_whole(s) || !gone)
-		sim_fault_turn(s);
-	s->fault_due_ns = min_u64(s->phase == PHASE_QUIET ? s->now_ns + QUIET_LOOK_NS : SIM_NEVER,
-				  max_u64(s->fault_due_ns, s->now_ns + step_ns));
+	sim_fault_turn(s);
+	s->fault_due_ns = min_u64(s->fault_due_ns, s->now_ns + QUIET_LOOK_NS / 2);
 	/* Who has no operation may have said VAL just now: rest is when nothing is on its way. */
-	if (s->violated || !gone || !sim_view_whole(s) || s->now_ns - s->talked_ns < QUIET_LOOK_NS)
+	if (s->violated || s->probe.callback || !sim_view_whole(s) ||
+	    s->now_ns - s->talked_ns < QUIET_LOOK_NS || !sim_edits_gone(s) || !sim_txn_resolved(s))
 		return;
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		if (sim_node_ops(s, n) != 0 || (sim_is_raft(s) && !caught_up(s, n)))
 			return;
 	}
-	sim_verify_quiet(s);
-	sim_ballast_quiet(s);
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		sim_durability_audit(s, n);
-	sim_edits_quiet(s);
-	sim_txn_quiet(s);
+	if (!sim_restart_advance(s, check_workloads))
+		return;
 	s->phase = PHASE_DONE;
 	s->fault_due_ns = SIM_NEVER;
 }
@@ -384,7 +390,7 @@ static void stuck(struct sim *s)
 	char why[768] = "", logs[512];
 	uint32_t busy = 0;
 
-	if (sim_availability_lost_only_copy(s)) {
+	if (sim_availability_is_lost(s)) {
 		s->abandoned = true;
 		s->phase = PHASE_DONE;
 		return;

@@ -26,14 +26,21 @@
 #include "tests/sim/sim_failover.h"
 #include "tests/sim/sim_fault.h"
 #include "tests/sim/sim_image.h"
+#include "tests/sim/sim_lap.h"
 #include "tests/sim/sim_large.h"
 #include "tests/sim/sim_move.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_overlap.h"
+#include "tests/sim/sim_probe.h"
 #include "tests/sim/sim_raft.h"
+#include "tests/sim/sim_recovery.h"
+#include "tests/sim/sim_restart.h"
 #include "tests/sim/sim_service.h"
+#include "tests/sim/sim_space.h"
+#include "tests/sim/sim_stores.h"
 #include "tests/sim/sim_txn.h"
 #include "tests/sim/sim_watch.h"
+#include "tests/sim/sim_workers.h"
 
 #define SIM_NODES_MAX	NODES_MAX
 #define SIM_KEY_TEXT	KEY_BYTES_MAX
@@ -83,6 +90,8 @@ struct sim_worker {
 	uint64_t mem_bytes;
 	uint64_t due_ns, polled_ns;
 	uint32_t verified_segment; /* the open segment at the last sim_retention_check */
+	uint32_t sampled;	   /* entries that sim_stores_sample has checked */
+	uint64_t short_ns, census_ns; /* sim_space.c: start of a shortage, and its last check */
 };
 
 /* A node's own clock: rate_ppm parts per million of the true one, since base_ns (true time). */
@@ -294,6 +303,13 @@ struct sim {
 	struct sim_acked *acked;
 	struct sim_images *images;
 	struct sim_availability availability;
+	struct sim_probe probe;
+	struct sim_restart restart;
+	struct sim_lap lap;
+	uint16_t old_workers; /* while the nodes start with a new worker count; otherwise 0 */
+	struct blockdev *spare_disk[SIM_QUEUES_MAX];
+	uint64_t disturbed_ns; /* end of the last fault of a link, a disk, a clock or a process */
+	bool at_risk;	       /* disk faults may have destroyed more than the cluster survives */
 	struct sim_burst burst;
 	struct sim_overlaps overlaps;
 	jmp_buf step;  /* where a node lands that crashes in the middle of a round */
@@ -390,6 +406,7 @@ struct entry *sim_node_entry(struct sim *s, uint8_t node, uint32_t key); /* NULL
  * true, 0 frozen; it stays over restarts.
  */
 uint64_t sim_node_clock(struct sim *s, uint8_t node);
+bool sim_node_has_wall_clock(const struct sim *s); /* TTLs need one */
 void sim_node_clock_rate(struct sim *s, uint8_t node, uint32_t rate_ppm);
 
 /*

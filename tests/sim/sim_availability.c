@@ -27,7 +27,8 @@ void sim_availability_start(struct sim *s, uint8_t absent)
 {
 	struct sim_availability *a = &s->availability;
 
-	if (a->in_flight || !s->plan.service.on)
+	/* Only the operator can tell a node that has moved where the others are. */
+	if (a->in_flight || !s->plan.service.on || sim_move_is_pending(s) || sim_copy_any(s))
 		return;
 	*a = (struct sim_availability) { .active = true,
 					 .start_ns = s->now_ns,
@@ -105,15 +106,18 @@ void sim_availability_submit(struct sim *s)
 }
 
 /*
- * A full cluster serves by refusing the write, after which the key may be missing. A refusal needs
- * no other node, so it counts only once the leases from before the check have expired.
+ * A cluster that is full of live data serves by refusing the write, after which the key may be
+ * missing. A refusal needs no other node, so it counts only once the leases from before the check
+ * have expired.
  */
-static bool is_served(const struct sim *s, enum status status)
+static bool is_served(struct sim *s, enum status status)
 {
 	const struct plan_service *timers = &s->plan.service;
 
 	if (status == STATUS_NO_SPACE)
-		return s->now_ns - s->availability.start_ns > timers->lease_ns + timers->detect_ns;
+		return s->now_ns - s->availability.start_ns >
+			       timers->lease_ns + timers->detect_ns &&
+		       sim_space_is_used(s);
 	return status == STATUS_OK || status == STATUS_NOT_FOUND;
 }
 
@@ -195,7 +199,53 @@ static bool must_serve_reads(struct sim *s)
 	return has_member;
 }
 
-void sim_availability_review(struct sim *s)
+bool sim_availability_is_lost(struct sim *s)
+{
+	enum sim_exemption exemption;
+
+	if (s->overlaps.damaged_disks == 0 || (!s->at_risk && s->plan.service.copies_min != 1))
+		return false;
+	sim_image_read_all(s);
+	exemption = sim_quorum_exemption(s, UINT8_MAX);
+	sim_trace(s, "the cluster has not recovered: %s", sim_exemption_text(exemption));
+	if (exemption == EXEMPT_NO_QUORUM || exemption == EXEMPT_NO_SHARD_QUORUM)
+		return s->at_risk;
+	return exemption == EXEMPT_DATA_MISSING || exemption == EXEMPT_UNPROVABLE;
+}
+
+void sim_availability_faults_end(struct sim *s)
+{
+	if (!s->plan.service.on || s->overlaps.damaged_disks == 0)
+		return;
+	s->availability.start_ns = s->now_ns;
+	schedule_review(s);
+}
+
+static void review_recovery(struct sim *s)
+{
+	struct sim_availability *a = &s->availability;
+
+	schedule_review(s);
+	if (s->phase == PHASE_QUIET) {
+		a->review_ns = SIM_NEVER;
+	} else if (!sim_availability_is_lost(s)) {
+		a->reading_last = false;
+	} else if (a->reading_last) {
+		s->abandoned = true;
+		s->phase = PHASE_DONE;
+	} else if (s->phase == PHASE_DRAIN && s->ops_open != 0) {
+		sim_lap_stop(s);
+	} else if (s->phase == PHASE_DRAIN) {
+		a->reading_last = true;
+		a->review_ns = s->now_ns + REVIEW_ELECTIONS * s->plan.service.election_ns;
+		s->phase = PHASE_READ;
+		sim_load_final(s, s->plan.keys * s->plan.nodes);
+	} else {
+		a->reading_last = true;
+	}
+}
+
+static void review_check(struct sim *s)
 {
 	uint64_t *const counters[] = {
 		[EXEMPT_NO_QUORUM] = &s->overlaps.exempt_no_quorum,
@@ -223,14 +273,10 @@ void sim_availability_review(struct sim *s)
 	}
 }
 
-bool sim_availability_lost_only_copy(struct sim *s)
+void sim_availability_review(struct sim *s)
 {
-	enum sim_exemption exemption;
-
-	if (!sim_overlap_is_on(s) || s->plan.service.copies_min != 1)
-		return false;
-	sim_image_read_all(s);
-	exemption = sim_quorum_exemption(s, UINT8_MAX);
-	sim_trace(s, "the cluster has stalled: %s", sim_exemption_text(exemption));
-	return exemption == EXEMPT_DATA_MISSING || exemption == EXEMPT_UNPROVABLE;
+	if (s->availability.active)
+		review_check(s);
+	else
+		review_recovery(s);
 }

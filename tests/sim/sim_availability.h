@@ -20,6 +20,7 @@ struct sim_availability {
 	bool active;
 	uint8_t absent;			/* bitmap of the nodes that stay down */
 	const struct sim_node *awaited; /* must also recover from its lost state; may be NULL */
+	bool reading_last;		/* a cluster that cannot recover is being read once more */
 	uint64_t start_ns;
 	uint64_t review_ns; /* when to read the disks next; SIM_NEVER: no review is pending */
 
@@ -41,10 +42,16 @@ void sim_availability_start(struct sim *s, uint8_t absent);
 void sim_availability_restart_all(struct sim *s, uint8_t damaged);
 
 /*
- * Test whether a stalled cluster has lost the only up-to-date disk, which copies_min 1 permits.
- * Corruption that was survivable when injected can stay latent until that is the case.
+ * Test whether disk faults have destroyed more than the cluster can recover from. That is accepted
+ * only with copies_min 1 or s->at_risk. In any other seed, the faults were chosen to be survivable.
  */
-bool sim_availability_lost_only_copy(struct sim *s);
+bool sim_availability_is_lost(struct sim *s);
+
+/*
+ * Call when the faults end. If the cluster turns out to be lost, clients try to read every key at
+ * every node, and the seed then ends as abandoned.
+ */
+void sim_availability_faults_end(struct sim *s);
 
 /* Read the disks and look for an exemption. Call at review_ns. */
 void sim_availability_review(struct sim *s);

@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Faults that destroy data on a disk, whatever state the other nodes are in. A fault is withheld
- * only if the disks' contents show that the cluster could not survive it (sim_quorum.h).
+ * Faults that destroy data on a disk, whatever state the other nodes are in. If the disks' contents
+ * show that the cluster could not survive a fault (sim_quorum.h), it is injected only in seeds with
+ * plan.fatal_damage. The cluster may then refuse to serve, but every response must still be right.
+ * No protocol can achieve that after a silent rollback that a majority cannot know of, so this one
+ * fault is always withheld.
  */
+#include <errno.h>
+
 #include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_quorum.h"
@@ -18,24 +23,53 @@ static void release_promises(struct sim *s, uint8_t node)
 	s->node[node].lost_state = true;
 }
 
-static bool survives_loss(struct sim *s, uint8_t node)
+bool sim_damage_is_latent(const struct sim *s)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (s->node[n].damaged || s->node[n].corrupt)
+			return true;
+	return false;
+}
+
+bool sim_damage_is_silent(struct sim *s, uint8_t node)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (n != node && s->node[n].lost_state && !sim_image_read(s, n)->forgot)
+			return true;
+	return false;
+}
+
+static bool survives_loss(const struct sim *s, uint8_t node)
 {
 	enum sim_exemption exemption = sim_quorum_exemption(s, (uint8_t)~sim_bit(node));
 
 	/* A leader may promote a learner before it can know of the damage. */
 	if (!sim_quorum_survives_promotion(s, (uint8_t)~sim_bit(node)))
-		exemption = EXEMPT_NO_QUORUM;
+		return false;
 	/* The operator restores the number of copies by replacing the disk. */
-	if (exemption == EXEMPT_NONE || exemption == EXEMPT_FEW_COPIES)
+	return exemption == EXEMPT_NONE || exemption == EXEMPT_FEW_COPIES;
+}
+
+/* The disk may hold the only evidence of another node's silent rollback. */
+static bool may_lose(struct sim *s, uint8_t node)
+{
+	if (survives_loss(s, node))
 		return true;
-	sim_trace(s, "withheld: without node %u, %s", node, sim_exemption_text(exemption));
-	s->overlaps.withheld_losses++;
-	return false;
+	if (!s->plan.fatal_damage || sim_damage_is_silent(s, node)) {
+		sim_trace(s, "withheld: the other nodes could not continue without node %u", node);
+		s->overlaps.withheld_losses += !s->plan.fatal_damage;
+		s->overlaps.withheld_tails += s->plan.fatal_damage;
+		return false;
+	}
+	sim_trace(s, "the other nodes cannot continue without node %u", node);
+	s->overlaps.fatal_losses++;
+	s->at_risk = true;
+	return true;
 }
 
 static void lose_disk(struct sim *s, uint8_t node)
 {
-	if (s->node[node].up || !survives_loss(s, node))
+	if (s->node[node].up || !may_lose(s, node))
 		return;
 	sim_trace(s, "node %u loses its disk and gets an empty one", node);
 	sim_overlap_count(s, OVERLAP_DISK_LOSS, node);
@@ -48,7 +82,7 @@ static void flip_bit(struct sim *s, const struct script_event *e)
 {
 	struct blockdev *disk = s->node[e->node].worker[e->other].disk;
 
-	if (!survives_loss(s, e->node))
+	if (!may_lose(s, e->node))
 		return;
 	sim_disk_flip_recent(disk, e->n, e->arg);
 	if (sim_image_read(s, e->node)->error[e->other] == 0) {
@@ -80,9 +114,9 @@ static void lose_tail(struct sim *s, const struct script_event *e)
 	struct blockdev *disk = n->worker[e->other].disk;
 	const struct sim_image *before = sim_image_save(s, e->node);
 	uint32_t missing = sim_quorum_missing_keys(s, sim_bit(e->node)), writes;
-	bool noticed;
+	bool survivable = survives_loss(s, e->node), noticed;
 
-	if (n->up || !before->readable || !survives_loss(s, e->node))
+	if (n->up || !before->readable || !may_lose(s, e->node))
 		return;
 	sim_disk_keep(disk);
 	writes = sim_disk_undo(disk, e->n);
@@ -91,7 +125,7 @@ static void lose_tail(struct sim *s, const struct script_event *e)
 	/* Undoing a compaction can bring back a corrupt segment, which recovery reports. */
 	noticed = !sim_image_read(s, e->node)->readable ||
 		  sim_quorum_survives_rollback(s, e->node, before);
-	if (!noticed && !can_restart_together(s)) {
+	if (!noticed && !(survivable && can_restart_together(s))) {
 		sim_trace(s, "withheld: a majority would not know what node %u lost", e->node);
 		s->overlaps.withheld_tails++;
 		sim_disk_put_back(disk);
@@ -110,6 +144,9 @@ static void lose_tail(struct sim *s, const struct script_event *e)
 
 void sim_damage_inject(struct sim *s, const struct script_event *e)
 {
+	/* An older copy of a disk is a silent rollback too, of which all other nodes must know. */
+	if (s->node[e->node].damaged || sim_copy_any(s) || e->other >= s->plan.workers)
+		return;
 	sim_image_read_all(s);
 	if (e->kind == SCRIPT_disk_loss)
 		lose_disk(s, e->node);
@@ -117,6 +154,58 @@ void sim_damage_inject(struct sim *s, const struct script_event *e)
 		flip_bit(s, e);
 	else
 		lose_tail(s, e);
+}
+
+/* A node that is being removed has no data to offer once it has left the view. */
+static bool has_data_peers(const struct sim *s, uint8_t node)
+{
+	const struct membership_state *state =
+		s->service.newest.revision != 0 ? &s->service.newest : &s->service.first;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (n != node && state->node[n].want == WANT_DATA &&
+		    (!(state->node[n].flags & MEMBER_LEAVING) || (state->members & sim_bit(n))))
+			return true;
+	return false;
+}
+
+/* Test whether the superblocks are intact, and recovery reports nothing worse than corruption. */
+static bool can_start(struct sim *s, uint8_t node)
+{
+	struct superblock sb;
+
+	for (uint16_t log = 0; log < s->plan.workers; log++) {
+		struct blockdev *disk = sim_disk_reader(s->node[node].worker[log].disk);
+		int error = sim_image_of(s, node)->error[log];
+
+		if (superblock_read(disk, s->scratch, &sb) != 0 ||
+		    (error != 0 && error != -EBADMSG))
+			return false;
+	}
+	return has_data_peers(s, node);
+}
+
+void sim_damage_classify(struct sim *s, uint8_t node)
+{
+	const struct sim_image *image = sim_image_of(s, node);
+	struct sim_node *n = &s->node[node];
+
+	if (!s->plan.keeps_damaged || !s->plan.service.on)
+		return;
+	sim_image_read_all(s);
+	if (!can_start(s, node))
+		return;
+	if (image->readable && !image->in_doubt &&
+	    !sim_quorum_survives_rollback(s, node, sim_image_memory(s, node))) {
+		sim_trace(s, "withheld: a majority would not know what node %u lost", node);
+		s->overlaps.withheld_tails++;
+		return;
+	}
+	sim_trace(s, "node %u keeps its damaged disk", node);
+	s->overlaps.damaged_starts++;
+	n->damaged = false;
+	n->corrupt = !image->readable;
+	release_promises(s, node);
 }
 
 bool sim_damage_is_pending(struct sim *s, uint8_t node, uint16_t shard)
@@ -150,7 +239,7 @@ void sim_damage_poll(struct sim *s, uint8_t node)
 	n->lost_state = false;
 }
 
-void sim_damage_set_aside(struct sim *s, uint8_t node, uint16_t log)
+static void set_aside(struct sim *s, uint8_t node, uint16_t log)
 {
 	struct blockdev *disk = s->node[node].worker[log].disk;
 	struct superblock sb;
@@ -168,4 +257,21 @@ void sim_damage_set_aside(struct sim *s, uint8_t node, uint16_t log)
 	must(superblock_read(disk, s->scratch, &sb) == 0);
 	must(superblock_advance(disk, s->scratch, &sb, incarnation) == 0);
 	release_promises(s, node);
+}
+
+int sim_damage_on_recovery(struct sim *s, uint8_t node, uint16_t log, int rc)
+{
+	struct sim_node *n = &s->node[node];
+
+	if (n->damaged || !has_data_peers(s, node))
+		return rc;
+	if (rc == -EBADMSG && n->corrupt) {
+		set_aside(s, node, log);
+		return -ERESTART;
+	}
+	if (rc != 0 || n->forgot || wal_recovered_doubt(worker_wal(n->worker[log].worker)) == 0)
+		return rc;
+	sim_trace(s, "the end of log %u of node %u is unreadable", log, node);
+	n->told = true;
+	return -ERESTART;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/sim_durability.h"
 
+#include "replication/core/replica_common.h"
 #include "tests/sim/sim.h"
 
 #define STEADY_FACTOR 32u /* audits are this much rarer while the node is not rejoining */
@@ -23,7 +24,20 @@ void sim_durability_excuse(struct sim *s, uint8_t node)
 	}
 }
 
-/* A missing entry is a valid successor of any write that a delete may have followed. */
+/* A state transfer removes a deleted key before the node adopts the floor of its donor. */
+static uint64_t highest_floor(const struct sim *s, uint16_t shard)
+{
+	uint64_t floor = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		floor = max_u64(floor, s->node[n].durability.floor[shard]);
+	return floor;
+}
+
+/*
+ * A missing entry is a valid successor of a write if a delete may have followed the write, and some
+ * node has collected a newer tombstone.
+ */
 static bool is_recoverable(const struct sim *s, uint8_t node, uint32_t key, struct op_ts ts)
 {
 	const struct sim_image *image = sim_image_of(s, node);
@@ -31,7 +45,7 @@ static bool is_recoverable(const struct sim *s, uint8_t node, uint32_t key, stru
 
 	if (op_ts_compare(image->key[key].held, ts) >= 0)
 		return true;
-	return image->key[key].stored.version == 0 &&
+	return image->key[key].stored.version == 0 && highest_floor(s, k->shard) >= ts.version &&
 	       (k->open_deletes != 0 || op_ts_compare(k->deleted, ts) >= 0);
 }
 
@@ -125,6 +139,14 @@ static bool is_audited(const struct sim *s, uint8_t node)
 	       !n->corrupt;
 }
 
+static void note_floors(struct sim *s, uint8_t node)
+{
+	uint64_t *floor = s->node[node].durability.floor;
+
+	for (uint16_t shard = 0; shard < s->plan.shards; shard++)
+		floor[shard] = max_u64(floor[shard], sim_node_replica(s, node, shard)->floor);
+}
+
 void sim_durability_audit(struct sim *s, uint8_t node)
 {
 	struct sim_durability *d = &s->node[node].durability;
@@ -132,7 +154,8 @@ void sim_durability_audit(struct sim *s, uint8_t node)
 
 	if (!is_audited(s, node))
 		return;
-	image = sim_image_read(s, node);
+	note_floors(s, node);
+	image = sim_image_audit(s, node);
 	for (uint16_t log = 0; log < s->plan.workers; log++)
 		if (image->error[log] != 0)
 			sim_violation(s,
@@ -149,6 +172,8 @@ void sim_durability_poll(struct sim *s, uint8_t node)
 	uint64_t batches, interval = s->plan.audit_batches;
 	bool rejoining;
 
+	if (!s->node[node].witness && !s->is_disaster)
+		note_floors(s, node);
 	if (!is_audited(s, node))
 		return;
 	rejoining = sim_node_is_rejoining(s, node);

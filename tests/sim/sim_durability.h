@@ -5,17 +5,20 @@
  * A node that is short of space may discard it only while at least two other disks, and at least
  * copies_min, hold it.
  *
- * An audit reads the disk (sim_image.h) and compares it with what earlier audits found. All
+ * An audit reads the disk (sim_image.h) and compares it with what earlier audits found, and with
+ * the node's memory (STORE-RECOVERY, sim_stores.h). All
  * functions do nothing in a seed whose plan has no audit_batches.
  */
 #ifndef CAIRN_TESTS_SIM_SIM_DURABILITY_H
 #define CAIRN_TESTS_SIM_SIM_DURABILITY_H
 
 #include "tests/sim/sim_acked.h"
+#include "tests/sim/sim_raft.h"
 
 struct sim_durability {
 	uint64_t audit_ns, audit_batches; /* the time and the node's log length at the last audit */
 	uint64_t fault_ns;		  /* when a fault last destroyed data on the disk */
+	uint64_t floor[SIM_GROUPS_MAX];	  /* by shard: the highest that the node ever had */
 	bool rejoining;
 	bool low_space; /* at some time since the last audit, or during this rejoin */
 	struct op_ts required[SIM_ACKED_KEYS];

@@ -12,6 +12,7 @@
 /* a crash that waits for a write in flight looks again after this */
 #define BUSY_RETRY_NS 3000ull
 #define BUSY_TRIES    60u
+#define OFFLINE_MAX   2u
 #define STEP_MAX      12u
 #define FILL_LOOK_NS  100000ull
 #define AGAIN_NS      5000000ull /* a start takes about so long */
@@ -69,6 +70,8 @@ static const struct plan_fault *plan_of(const struct sim *s, enum sim_fault faul
 		[FAULT_SLOW_NODE] = &p->service.slow_node,
 		[FAULT_OLD_COPY] = &p->service.old_copy,
 		[FAULT_OVERLAP] = &p->overlap.burst,
+		[FAULT_UNSAFE_RECOVERY] = &p->unsafe_recovery,
+		[FAULT_WORKER_CHANGE] = &p->worker_change,
 	};
 
 	return faults[fault];
@@ -144,6 +147,8 @@ void sim_fault_start(struct sim *s)
 {
 	memset(s->injected, 0, sizeof(s->injected));
 	s->flaps = 0;
+	s->disturbed_ns = 0;
+	s->at_risk = false;
 	s->burst = (struct sim_burst) { 0 };
 	set_clocks(s);
 	if (s->plan.ballast != 0)
@@ -157,15 +162,37 @@ void sim_fault_start(struct sim *s)
 
 /*
  * Unless faults may overlap, all other nodes are spared while a disk is damaged or its replacement
- * is still catching up.
+ * is still catching up. They are always spared while a node runs on an older copy of its disk.
  */
 bool sim_fault_precious(struct sim *s, uint8_t node)
 {
-	for (uint8_t n = 0; n < s->plan.nodes && !sim_overlap_is_on(s); n++) {
-		if (n != node && (s->node[n].damaged || s->node[n].blank))
+	bool may_overlap = sim_overlap_is_on(s) || s->plan.fatal_damage;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		const struct sim_node *other = &s->node[n];
+		bool recovering = other->damaged || other->blank || other->lost_state;
+
+		if (n != node && (other->old || (recovering && !may_overlap)))
 			return true;
 	}
 	return false;
+}
+
+bool sim_fault_stop_all(struct sim *s, const struct script_event *e)
+{
+	if (sim_fault_precious(s, NODES_MAX))
+		return false;
+	for (uint8_t node = 0; node < s->plan.nodes; node++) {
+		struct sim_node *n = &s->node[node];
+
+		n->copy_ns = SIM_NEVER;
+		if (!n->up)
+			continue;
+		n->outage_ns = e->length_ns;
+		n->tear = rng_mix(e->arg + node);
+		sim_node_crash(s, node);
+	}
+	return !s->violated;
 }
 
 /* can_replace: the members of the group go on without one of them, and nobody is on the way. */
@@ -257,21 +284,31 @@ static void inject_links(struct sim *s, const struct script_event *e)
 	}
 }
 
+/* With plan.fatal_damage, a disk may fail whatever the state of the other nodes (sim_damage.c). */
+static bool may_damage_fatally(struct sim *s, uint8_t node)
+{
+	if (!s->plan.fatal_damage || sim_copy_any(s) || sim_damage_is_silent(s, node))
+		return false;
+	s->at_risk = true;
+	return true;
+}
+
 static void inject_disk(struct sim *s, const struct script_event *e)
 {
 	struct sim_node *n = &s->node[e->node];
 	struct blockdev *disk = n->worker[e->other].disk;
 
-	if (!n->up || n->disk_error_ns != SIM_NEVER)
+	if (!n->up || n->disk_error_ns != SIM_NEVER || e->other >= s->plan.workers)
 		return;
 	if (e->kind == SCRIPT_disk_error) {
 		sim_disk_fail_write(disk, e->n, -EIO);
 	} else {
-		if (!may_damage(s)) {
+		if (!may_damage(s) && !may_damage_fatally(s, e->node)) {
 			s->injected[e->kind]--;
 			return;
 		}
 		n->damaged = true;
+		s->overlaps.damaged_disks++;
 		sim_durability_excuse(s, e->node);
 		if (e->kind == SCRIPT_lost_write)
 			sim_disk_lose_write(disk, e->n);
@@ -309,6 +346,18 @@ static void inject_slow_disk(struct sim *s, const struct script_event *e)
 		sim_disk_slow(s->node[e->node].worker[w].disk, e->n, s->now_ns + e->length_ns);
 }
 
+/* Note how the event limits what the checks may expect. */
+static void note_effects(struct sim *s, const struct script_event *e)
+{
+	if (e->kind != SCRIPT_crash && e->kind != SCRIPT_crash_step && e->kind != SCRIPT_old_copy &&
+	    e->length_ns != 0)
+		s->disturbed_ns = max_u64(s->disturbed_ns, s->now_ns + e->length_ns);
+	/* A change of the voters or of copies_min can make a latent disk fault fatal. */
+	if (e->kind == SCRIPT_command && (sim_overlap_is_on(s) || s->plan.fatal_damage))
+		s->at_risk |= e->other == VERB_ADD || e->other == VERB_REMOVE ||
+			      e->other == VERB_COPIES;
+}
+
 static void inject(struct sim *s, const struct script_event *e)
 {
 	if (s->availability.active)
@@ -317,6 +366,7 @@ static void inject(struct sim *s, const struct script_event *e)
 		  script_kind_name(e->kind), e->node, e->other, e->more, e->n,
 		  (unsigned long long)e->length_ns, (unsigned long long)e->arg);
 	s->injected[e->kind]++;
+	note_effects(s, e);
 	if ((e->kind == SCRIPT_cut || e->kind == SCRIPT_clog) && sim_copy_any(s))
 		return; /* who knows what it lacks must be heard */
 	if (e->kind == SCRIPT_pause && sim_copy_untold(s))
@@ -342,6 +392,10 @@ static void inject(struct sim *s, const struct script_event *e)
 	else if (e->kind == SCRIPT_disk_loss || e->kind == SCRIPT_bit_flip ||
 		 e->kind == SCRIPT_lost_tail)
 		sim_damage_inject(s, e);
+	else if (e->kind == SCRIPT_unsafe_recovery)
+		sim_recovery_inject(s, e);
+	else if (e->kind == SCRIPT_worker_change)
+		sim_workers_change(s, e);
 	else
 		inject_disk(s, e);
 }
@@ -633,6 +687,23 @@ static void draw_copy(struct sim *s)
 	sim_fault_happen(s, e);
 }
 
+/* Each of these events is followed by a lap of the logs, so a seed can afford only a few. */
+static void draw_offline(struct sim *s, enum sim_fault fault)
+{
+	bool recovers = fault == FAULT_UNSAFE_RECOVERY;
+	struct script_event e = { .kind = SCRIPT_worker_change };
+
+	if ((recovers ? s->overlaps.unsafe_recoveries : s->overlaps.worker_changes) >= OFFLINE_MAX)
+		return;
+	if (recovers)
+		e.kind = SCRIPT_unsafe_recovery;
+	e.length_ns = length_of(s, plan_of(s, fault));
+	e.arg = rng_next(&s->fault_rng);
+	e.n = (uint32_t)rng_below(&s->fault_rng, 6);
+	e.more = rng_chance(&s->fault_rng, 300000);
+	sim_fault_happen(s, e);
+}
+
 static void draw_command(struct sim *s)
 {
 	struct script_event e;
@@ -694,6 +765,10 @@ static uint64_t draw(struct sim *s, enum sim_fault fault)
 		break;
 	case FAULT_OVERLAP:
 		return sim_overlap_draw(s);
+	case FAULT_UNSAFE_RECOVERY:
+	case FAULT_WORKER_CHANGE:
+		draw_offline(s, fault);
+		break;
 	case FAULT_COUNT:
 		break;
 	}
@@ -771,8 +846,7 @@ bool sim_fault_final_check(struct sim *s)
 {
 	uint8_t node;
 
-	if (!s->plan.final_check || s->follow || s->injected[SCRIPT_availability] != 0 ||
-	    sim_fault_precious(s, NODES_MAX))
+	if (!s->plan.final_check || s->follow || s->injected[SCRIPT_availability] != 0)
 		return false;
 	node = victim(s);
 	sim_fault_happen(s, (struct script_event) { .kind = SCRIPT_crash, .node = node });
@@ -811,5 +885,6 @@ void sim_fault_stop(struct sim *s)
 			replace_process(s, n);
 	}
 	sim_view_stop(s);
+	sim_availability_faults_end(s);
 	fault_schedule(s);
 }

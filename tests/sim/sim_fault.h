@@ -25,6 +25,8 @@ enum sim_fault {
 	FAULT_SLOW_NODE,
 	FAULT_OLD_COPY,
 	FAULT_OVERLAP,
+	FAULT_UNSAFE_RECOVERY,
+	FAULT_WORKER_CHANGE,
 	FAULT_COUNT
 };
 
@@ -37,6 +39,9 @@ void sim_fault_stop(struct sim *s);
 
 /* Record and inject a fault that was just drawn. */
 void sim_fault_happen(struct sim *s, struct script_event e);
+
+/* Crash all nodes for e->length_ns. Returns false, and does nothing, if any must be spared. */
+bool sim_fault_stop_all(struct sim *s, const struct script_event *e);
 
 /* End all network faults. */
 void sim_fault_heal(struct sim *s);

@@ -107,7 +107,10 @@ static void consume(struct sim *s, struct sim_feed *f, struct feed_copy *c)
 		if (s->phase == PHASE_FAULTS && rng_chance(&f->rng, 10000))
 			c->awake_ns = s->now_ns + rng_exponential(&f->rng, 10000 * US);
 	}
-	if (s->now_ns >= c->awake_ns && status != STATUS_NOT_FOUND && status != STATUS_NOT_SERVING)
+	if (status == STATUS_CONFLICT && s->overlaps.unsafe_recoveries != 0)
+		open_copy(s, f, c, c->kind); /* the client has moved to the new cluster */
+	else if (s->now_ns >= c->awake_ns && status != STATUS_NOT_FOUND &&
+		 status != STATUS_NOT_SERVING)
 		sim_violation(s, "a watch ends with %s", status_name(status));
 }
 

@@ -16,7 +16,7 @@ struct sim_images {
 	struct confirm_board confirm;
 	struct sim_worker scratch;
 
-	struct sim_image node[SIM_NODES_MAX], saved;
+	struct sim_image node[SIM_NODES_MAX], memory[SIM_NODES_MAX], saved;
 };
 
 struct sim_images *sim_images_create(void)
@@ -126,9 +126,11 @@ static int read_log(struct sim *s, uint8_t node, uint16_t log, struct sim_image 
 	config.membership.forgot = sb.forgot;
 	rc = sim_worker_recover(&images->scratch, &config, &sb,
 				sim_net_queue(s->net, s->node[node].port, log));
-	if (rc == 0)
-		read_worker(s, node, images->scratch.worker, image);
-	return rc;
+	if (rc != 0)
+		return rc;
+	image->in_doubt |= wal_recovered_doubt(worker_wal(images->scratch.worker)) != 0;
+	read_worker(s, node, images->scratch.worker, image);
+	return 0;
 }
 
 static size_t used_bytes(const struct sim *s)
@@ -136,7 +138,7 @@ static size_t used_bytes(const struct sim *s)
 	return offsetof(struct sim_image, key) + sim_acked_keys(s) * sizeof(struct sim_image_key);
 }
 
-const struct sim_image *sim_image_read(struct sim *s, uint8_t node)
+static const struct sim_image *read_logs(struct sim *s, uint8_t node, bool audits)
 {
 	struct sim_image *image = &s->images->node[node];
 
@@ -146,9 +148,34 @@ const struct sim_image *sim_image_read(struct sim *s, uint8_t node)
 		s->images->scratch.disk = sim_disk_reader(s->node[node].worker[log].disk);
 		image->error[log] = read_log(s, node, log, image);
 		image->readable &= image->error[log] == 0;
+		if (audits && image->error[log] == 0)
+			sim_stores_check_recovery(s, node, log, s->images->scratch.worker);
 	}
 	s->overlaps.disks_read++;
 	return image;
+}
+
+const struct sim_image *sim_image_read(struct sim *s, uint8_t node)
+{
+	return read_logs(s, node, false);
+}
+
+const struct sim_image *sim_image_audit(struct sim *s, uint8_t node)
+{
+	return read_logs(s, node, true);
+}
+
+void sim_image_save_memory(struct sim *s, uint8_t node)
+{
+	struct sim_image *image = memset(&s->images->memory[node], 0, used_bytes(s));
+
+	for (uint16_t log = 0; log < s->plan.workers; log++)
+		read_worker(s, node, s->node[node].worker[log].worker, image);
+}
+
+const struct sim_image *sim_image_memory(const struct sim *s, uint8_t node)
+{
+	return &s->images->memory[node];
 }
 
 void sim_image_read_all(struct sim *s)

@@ -31,6 +31,7 @@ struct sim_image {
 	int error[SIM_QUEUES_MAX]; /* by log: 0, or the negative errno that recovery returned */
 	bool readable;		   /* every log was recovered */
 	bool forgot;		   /* a superblock records that the disk lost acknowledged state */
+	bool in_doubt;		   /* the end of a log is unreadable */
 	uint64_t floor[SIM_GROUPS_MAX]; /* by shard: the newest garbage-collected tombstone */
 	struct sim_image_group group[SIM_GROUPS_MAX];
 	struct sim_image_key key[SIM_ACKED_KEYS];
@@ -45,6 +46,16 @@ void sim_images_destroy(struct sim_images *images);
 /* Read all logs of a node. The result is valid until the same node is read again. */
 const struct sim_image *sim_image_read(struct sim *s, uint8_t node);
 void sim_image_read_all(struct sim *s);
+
+/*
+ * Like sim_image_read(), and check STORE-RECOVERY (sim_stores.h). The node must be running, or have
+ * crashed just now.
+ */
+const struct sim_image *sim_image_audit(struct sim *s, uint8_t node);
+
+/* Record the memory of a node that has crashed just now: the most that its disk could hold. */
+void sim_image_save_memory(struct sim *s, uint8_t node);
+const struct sim_image *sim_image_memory(const struct sim *s, uint8_t node);
 
 /* Return the result of the node's last sim_image_read(). */
 const struct sim_image *sim_image_of(const struct sim *s, uint8_t node);

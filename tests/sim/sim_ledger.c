@@ -223,9 +223,12 @@ static void check_new(struct sim *s, uint8_t node, const struct sim_update *u)
 			      node, (unsigned long long)u->request_id.request);
 }
 
-static bool differs(const struct sim_update *was, const struct sim_update *u)
+static bool differs(const struct sim *s, const struct sim_update *was, const struct sim_update *u)
 {
-	if (was->hash != u->hash || was->flags != u->flags)
+	/* Salvage keeps an update's version and value, but stores it as a plain write. */
+	uint8_t dropped = s->overlaps.salvages != 0 && u->base == 0 ? ENTRY_RMW : 0;
+
+	if (was->hash != u->hash || (was->flags | dropped) != (u->flags | dropped))
 		return true;
 	if (was->base != 0 && u->base != 0 && was->base != u->base)
 		return true;
@@ -268,7 +271,7 @@ struct sim_update *sim_ledger_see(struct sim *s, uint8_t node, const struct sim_
 		return was;
 	}
 	/* One ts, one update, ever, anywhere; a replay carries what it was. */
-	if (differs(was, u))
+	if (differs(s, was, u))
 		sim_violation(s, "%s: key %u at %llu.%u.%u is another update at node %u",
 			      was->hash != u->hash ? "H-UNIQUE-TS" : "H-REPLAY-SAME", u->key,
 			      (unsigned long long)u->ts.version, writer_node(u->ts.writer),

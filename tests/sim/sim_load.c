@@ -50,10 +50,10 @@ static void start_client(struct sim *s, uint32_t index)
 		.retransmit_ns = s->plan.retransmit_ns,
 		.timeout_ns = s->plan.timeout_ns,
 		.failover_ns = s->plan.failover_ns,
-		.ops_max = SIM_SLOTS_MAX + 2 + s->plan.ballast_slots +
+		.ops_max = SIM_SLOTS_MAX + 3 + s->plan.ballast_slots +
 			   (s->plan.txn_think_ns ? SIM_TXN_OPS : 0) +
 			   (s->plan.watches ? 2 * SIM_FEED_SLOTS : 0) +
-			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 2: scan, canary */
+			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 3: scan and checks */
 		.server_count = s->plan.nodes,
 		.shard_count = s->plan.shards,
 		.servers_unused = s->plan.service.witness == 0
@@ -535,6 +535,7 @@ void sim_load_turn(struct sim *s, uint32_t client)
 		sim_asker_turn(s, client);
 		return;
 	}
+	sim_recovery_follow(s, client);
 	if (client_core_deadline_ns(c->core) <= s->now_ns) {
 		client_core_tick(c->core, s->now_ns);
 		s->events++;
@@ -544,6 +545,8 @@ void sim_load_turn(struct sim *s, uint32_t client)
 			sim_scan_done(s, &done);
 		else if (done.tag == SIM_CANARY_TAG)
 			sim_availability_completed(s, &done);
+		else if (done.tag == SIM_PROBE_TAG)
+			sim_probe_completed(s, &done);
 		else if (done.tag & TXN_LOAD_TAG)
 			sim_txn_done(s, &done);
 		else if (done.tag & SIM_EDITS_TAG)
@@ -561,6 +564,8 @@ void sim_load_turn(struct sim *s, uint32_t client)
 		sim_availability_submit(s);
 	}
 	due_ns = sim_txn_turn(s, client);
+	if (client == 0)
+		due_ns = min_u64(due_ns, sim_probe_turn(s));
 	sim_load_send(s, c);
 	due_ns = min_u64(due_ns, client_core_deadline_ns(c->core));
 	due_ns = min_u64(due_ns, sim_ballast_due_ns(s, client));

@@ -40,6 +40,11 @@ static bool is_settled(const struct sim *s, uint8_t node)
 	return newest->revision > 1;
 }
 
+bool sim_move_is_pending(const struct sim *s)
+{
+	return s->move.moves != 0 && !is_settled(s, NODES_MAX);
+}
+
 /* may_move: alone it must have shown its disk before, or nobody could know it. */
 static bool may_move(const struct sim *s, uint8_t node, uint8_t kind)
 {

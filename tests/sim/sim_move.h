@@ -33,4 +33,7 @@ void sim_move_order(struct sim *s, uint8_t node, uint8_t kind);
 /* sim_move_started: the node has read its configuration. */
 void sim_move_started(struct sim *s, uint8_t node);
 
+/* Test whether the cluster has yet to learn some node's new address. */
+bool sim_move_is_pending(const struct sim *s);
+
 #endif

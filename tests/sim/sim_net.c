@@ -143,6 +143,18 @@ uint16_t sim_net_add_port(struct sim_net *net, const uint8_t mac[6], uint16_t qu
 	return (uint16_t)net->wire.port_count++;
 }
 
+void sim_net_set_queues(struct sim_net *net, uint16_t port, uint16_t queues)
+{
+	struct port *p = &net->port[port];
+
+	must(queues >= 1 && queues <= SIM_QUEUES_MAX);
+	for (uint16_t q = p->queues; q < queues; q++) {
+		p->queue[q] = p->queue[0];
+		p->queue[q].queue = q;
+	}
+	p->queues = queues;
+}
+
 struct netdev *sim_net_queue(struct sim_net *net, uint16_t port, uint16_t queue)
 {
 	must(port < net->wire.port_count && queue < net->port[port].queues);

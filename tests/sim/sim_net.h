@@ -72,6 +72,9 @@ void sim_net_reset(struct sim_net *net, uint64_t seed);
 uint16_t sim_net_add_port(struct sim_net *net, const uint8_t mac[6], uint16_t queues,
 			  uint16_t steer_base);
 
+/* Change the number of queues of a port that is down. Frames in flight keep their queue. */
+void sim_net_set_queues(struct sim_net *net, uint16_t port, uint16_t queues);
+
 /* sim_net_queue: the netdev of one queue. */
 struct netdev *sim_net_queue(struct sim_net *net, uint16_t port, uint16_t queue);
 

@@ -105,6 +105,14 @@ static uint64_t wall_read(void *context)
 	return sim_edits_wall_ms(n->sim, (uint8_t)(n - n->sim->node));
 }
 
+bool sim_node_has_wall_clock(const struct sim *s)
+{
+	const struct plan *p = &s->plan;
+
+	return p->edits_ms != 0 || p->txn_think_ns != 0 || p->unsafe_recovery.every_ns != 0 ||
+	       p->worker_change.every_ns != 0;
+}
+
 uint64_t sim_node_clock(struct sim *s, uint8_t node)
 {
 	return clock_at(clock_of(&s->node[node]), s->now_ns);
@@ -173,7 +181,7 @@ struct worker_config sim_node_config(const struct sim *s, uint8_t node, uint16_t
 	c.store.shard_count = s->plan.shards;
 	c.clock_ns = clock_read;
 	c.shown_ns = slewed_read;
-	c.wall_ms = s->plan.edits_ms != 0 || s->plan.txn_think_ns != 0 ? wall_read : NULL;
+	c.wall_ms = sim_node_has_wall_clock(s) ? wall_read : NULL;
 	c.space = (struct space_share *)s->node[node].space;
 	c.report_lock = sim_txn_report;
 	c.resolver_context = (void *)&s->node[node];
@@ -345,7 +353,7 @@ static void merge_superblocks(struct sim *s, struct sim_node *n)
 
 	n->forgot = n->told;
 	n->told = false;
-	for (uint16_t i = 0; i < s->plan.workers; i++) {
+	for (uint16_t i = 0; i < (s->old_workers != 0 ? s->old_workers : s->plan.workers); i++) {
 		if (superblock_read(sim_disk_reader(n->worker[i].disk), s->scratch, &sb) != 0)
 			continue;
 		n->forgot |= sb.forgot;
@@ -374,10 +382,7 @@ static int start_worker(struct sim *s, uint8_t node, uint16_t index)
 	config = sim_node_config(s, node, index);
 	sim_adversary_worker(s, node, &config);
 	rc = sim_worker_recover(w, &config, &sb, sim_net_queue(s->net, n->port, index));
-	if (rc != -EBADMSG || !n->corrupt)
-		return rc;
-	sim_damage_set_aside(s, node, index);
-	return -ERESTART;
+	return sim_damage_on_recovery(s, node, index, rc);
 }
 
 /* disk_time: start-up blocks on the disk, whose own time has gone on: one more read tells. */
@@ -409,6 +414,7 @@ static void restarted(struct sim *s, struct sim_node *n)
 	for (uint16_t i = 0; i < s->plan.workers; i++) {
 		n->worker[i].due_ns = n->ready_ns;
 		n->worker[i].polled_ns = n->ready_ns;
+		n->worker[i].short_ns = n->worker[i].sampled = 0;
 	}
 	for (uint32_t key = 0; key < s->plan.keys; key++) {
 		const struct sim_key *k = &s->key[key];
@@ -421,6 +427,7 @@ static void restarted(struct sim *s, struct sim_node *n)
 static int start_workers(struct sim *s, uint8_t node)
 {
 	struct sim_node *n = &s->node[node];
+	int rc = 0;
 
 	n->ready_ns = s->now_ns;
 	n->tried_incarnation = n->incarnation + 1;
@@ -431,17 +438,17 @@ static int start_workers(struct sim *s, uint8_t node)
 	memset(&n->confirm, 0, sizeof(n->confirm));
 	memset(n->space, 0, sizeof(n->space));
 	control_init(n->control, CLUSTER_ID, s->now_ns);
-	for (uint16_t i = 0; i < s->plan.workers; i++) {
+	if (s->old_workers != 0)
+		rc = sim_workers_migrate(s, node);
+	for (uint16_t i = 0; rc == 0 && i < s->plan.workers; i++) {
 		struct sim_worker *w = &n->worker[i];
-		int rc;
 
 		sim_disk_advance(w->disk, s->now_ns);
-		rc = start_worker(s, node, i);
+		if (s->old_workers == 0)
+			rc = start_worker(s, node, i);
 		n->ready_ns = max_u64(n->ready_ns, disk_time(s, w->disk));
-		if (rc != 0)
-			return rc;
 	}
-	return 0;
+	return rc;
 }
 
 /* refuse: it does not start on a damaged disk, and rightly so. Later it gets another one. */
@@ -471,6 +478,8 @@ void sim_node_start(struct sim *s, uint8_t node)
 
 	must(!n->up);
 	sim_move_started(s, node);
+	if (n->damaged)
+		sim_damage_classify(s, node);
 	do
 		rc = start_workers(s, node);
 	while (rc == -ERESTART);
@@ -482,6 +491,11 @@ void sim_node_start(struct sim *s, uint8_t node)
 		rc = -EBADMSG;
 	if (rc != 0 && n->damaged) {
 		refuse(s, node, rc);
+		return;
+	}
+	if (rc == -EBADMSG && n->corrupt) {
+		sim_trace(s, "node %u is the only data node, and refuses its corrupt log", node);
+		n->restart_ns = SIM_NEVER;
 		return;
 	}
 	if (rc != 0) {
@@ -533,6 +547,8 @@ void sim_node_crash(struct sim *s, uint8_t node)
 	s->crashes++;
 	sim_event(s, node);
 	sim_trace(s, "node %u crashes", node);
+	if (n->damaged)
+		sim_image_save_memory(s, node);
 	sim_durability_audit(s, node);
 }
 
@@ -621,7 +637,7 @@ void sim_node_arrival(struct sim *s, const struct sim_delivery *delivery)
 	struct sim_node *n = &s->node[delivery->to];
 	struct sim_worker *w = &n->worker[delivery->queue];
 
-	if (!n->up) {
+	if (!n->up || delivery->queue >= s->plan.workers) {
 		sim_net_release(s->net, delivery);
 		return;
 	}
@@ -689,6 +705,7 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 	if (s->plan.service.on)
 		look_service(s, node, worker);
 	sim_durability_poll(s, node);
+	sim_space_poll(s, node, worker);
 	if (did != 0)
 		sim_event(s, (uint64_t)node << 8 | worker);
 }

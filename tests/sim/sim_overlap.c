@@ -172,6 +172,7 @@ void sim_overlap_count(struct sim *s, enum sim_overlap_fault fault, uint8_t node
 		applies[WHILE_DAMAGED] |= other->corrupt || other->lost_state || other->blank;
 		applies[WHILE_ALL_DOWN] &= !other->up;
 	}
+	s->overlaps.damaged_disks += fault != OVERLAP_CRASH;
 	for (uint32_t state = 0; state < WHILE_COUNT; state++)
 		s->overlaps.faults[fault][state] += applies[state];
 }

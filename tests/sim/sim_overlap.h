@@ -36,10 +36,11 @@ enum sim_overlap_state {
 
 /* clang-format off */
 #define SIM_OVERLAPS(X)                                                                            \
-	X(disks_read) X(discards_for_space) X(logs_set_aside) X(withheld_losses)                   \
-	X(withheld_tails) X(restarts_together) X(served) X(served_with_nodes_down)                 \
-	X(exempt_no_quorum) X(exempt_no_shard_quorum) X(exempt_data_missing)                       \
-	X(exempt_unprovable) X(exempt_few_copies)
+	X(disks_read) X(discards_for_space) X(logs_set_aside) X(damaged_disks) X(damaged_starts)   \
+	X(fatal_losses) X(withheld_losses) X(withheld_tails) X(restarts_together) X(served)        \
+	X(served_with_nodes_down) X(exempt_no_quorum) X(exempt_no_shard_quorum)                    \
+	X(exempt_data_missing) X(exempt_unprovable) X(exempt_few_copies) X(unsafe_recoveries)      \
+	X(salvages) X(worker_changes) X(laps) X(replays_by_read) X(final_restarts)
 /* clang-format on */
 
 /* Counters of one seed, or their sums. */
@@ -72,8 +73,20 @@ void sim_overlaps_print_checks(const struct sim_overlaps *counts, FILE *out);
 /* Test whether every fault occurred in every circumstance. Reports the gaps on stderr. */
 bool sim_overlaps_complete(const struct sim_overlaps *counts);
 
-/* Apply a disk_loss, bit_flip or lost_tail event, unless no protocol could survive it. */
+/* Apply a disk_loss, bit_flip or lost_tail event, unless it must be withheld. */
 void sim_damage_inject(struct sim *s, const struct script_event *e);
+
+/* Test whether some disk has damage that its node has not met yet. */
+bool sim_damage_is_latent(const struct sim *s);
+
+/* Test whether some node other than this one may have lost writes without knowing it. */
+bool sim_damage_is_silent(struct sim *s, uint8_t node);
+
+/*
+ * Call before a node starts after a lost write, a misdirected write or bit rot. Clears `damaged` if
+ * the node can start on that disk as it would in production. Otherwise it gets a new disk.
+ */
+void sim_damage_classify(struct sim *s, uint8_t node);
 
 /* Test whether the node has lost state and has not yet restored it in this shard. */
 bool sim_damage_is_pending(struct sim *s, uint8_t node, uint16_t shard);
@@ -81,7 +94,10 @@ bool sim_damage_is_pending(struct sim *s, uint8_t node, uint16_t shard);
 /* Call after each poll iteration. Clears lost_state once the node participates fully again. */
 void sim_damage_poll(struct sim *s, uint8_t node);
 
-/* Replace a log that recovery found corrupt, as a starting dataplane does. */
-void sim_damage_set_aside(struct sim *s, uint8_t node, uint16_t log);
+/*
+ * Do what a starting dataplane does if recovery reports a corrupt log (`rc` is -EBADMSG) or an
+ * unreadable tail (`rc` is 0). Returns -ERESTART if the node must start again, and otherwise `rc`.
+ */
+int sim_damage_on_recovery(struct sim *s, uint8_t node, uint16_t log, int rc);
 
 #endif

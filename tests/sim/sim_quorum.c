@@ -229,6 +229,28 @@ bool sim_quorum_survives_promotion(const struct sim *s, uint8_t nodes)
 	return can_elect(s, &conf, nodes);
 }
 
+/* ---- unsafe recovery ------------------------------------------------------------------------- */
+
+uint8_t sim_quorum_intact_data_nodes(const struct sim *s)
+{
+	return intact_disks(s) & data_nodes(s);
+}
+
+bool sim_quorum_is_complete(const struct sim *s, uint8_t nodes)
+{
+	for (uint32_t group = 0; group < group_count(s); group++) {
+		uint64_t committed = sim_raft_committed(s->rafts, group);
+		uint8_t usable = nodes;
+
+		for (uint8_t n = 0; n < s->plan.nodes; n++)
+			if (sim_image_of(s, n)->group[group].lacks_snapshot)
+				usable &= (uint8_t)~sim_bit(n);
+		if (committed <= 1 || newest_log(s, usable, group)->matched < committed)
+			return false;
+	}
+	return (nodes & s->service.newest.members) != 0;
+}
+
 /* ---- silent rollback ------------------------------------------------------------------------- */
 
 /* Test whether the nodes outside `informed` are a majority by any configuration on their disks. */
@@ -283,6 +305,10 @@ bool sim_quorum_survives_rollback(const struct sim *s, uint8_t node, const struc
 	for (uint32_t group = 0; group < group_count(s); group++)
 		if (!group_survives(s, node, group, &before->group[group]))
 			return false;
+	/* The images do not list these workloads' keys. Only the members are sure to have them. */
+	if (!sim_is_raft(s) && (s->plan.edits_ms != 0 || s->plan.txn_think_ns != 0) &&
+	    can_be_outvoted(s, SIM_GROUP_VIEW, s->service.newest.members & (uint8_t)~sim_bit(node)))
+		return false;
 	for (uint32_t key = 0; !sim_is_raft(s) && key < sim_acked_keys(s); key++)
 		if (!key_survives(s, node, key, &before->key[key]))
 			return false;

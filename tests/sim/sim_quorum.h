@@ -27,6 +27,12 @@ enum sim_exemption sim_quorum_exemption(const struct sim *s, uint8_t nodes);
 /* Test whether `nodes` could still elect a leader if the view service's learners became voters. */
 bool sim_quorum_survives_promotion(const struct sim *s, uint8_t nodes);
 
+/* Return the data nodes whose disks have lost nothing. */
+uint8_t sim_quorum_intact_data_nodes(const struct sim *s);
+
+/* Test whether the disks of `nodes`, which must be intact, hold every committed write and view. */
+bool sim_quorum_is_complete(const struct sim *s, uint8_t nodes);
+
 /*
  * Test whether the cluster can survive that a disk silently went back from `before` to its present
  * contents. That requires every majority to include a disk that still has what was lost.

@@ -35,6 +35,7 @@ static struct sim_log_entry *entry_at(struct sim_group *g, uint64_t index)
 {
 	uint64_t room = max_u64(g->room, 1024);
 
+	index -= g->first;
 	must(index < SIM_LOG_MAX);
 	while (room <= index)
 		room *= 2;
@@ -47,11 +48,17 @@ static struct sim_log_entry *entry_at(struct sim_group *g, uint64_t index)
 	return &g->log[index];
 }
 
+/* Return a copy of an entry, which is all zero if no node has shown it. */
+static struct sim_log_entry entry_of(const struct sim_group *g, uint64_t index)
+{
+	return index - g->first < g->room ? g->log[index - g->first] : (struct sim_log_entry) { 0 };
+}
+
 static void clear(struct sim_group *g)
 {
 	if (g->room != 0)
 		memset(g->log, 0, g->room * sizeof(g->log[0]));
-	g->committed = g->elections = 0;
+	g->first = g->committed = g->elections = 0;
 	g->conf = (struct raft_conf) { 0 };
 	g->conf_index = 0;
 	g->have_voted = 0;
@@ -66,6 +73,21 @@ void sim_raft_reset(struct sim_rafts *rafts, uint32_t groups)
 	rafts->count = groups;
 }
 
+void sim_raft_recovered(struct sim_rafts *rafts, uint32_t group, uint64_t index,
+			const struct raft_conf *conf)
+{
+	struct sim_group *g = &rafts->group[group];
+
+	clear(g);
+	g->first = g->committed = g->conf_index = index;
+	g->conf = *conf;
+}
+
+uint64_t sim_raft_first(const struct sim_rafts *rafts, uint32_t group)
+{
+	return rafts->group[group].first;
+}
+
 uint64_t sim_raft_committed(const struct sim_rafts *rafts, uint32_t group)
 {
 	return rafts->group[group].committed;
@@ -73,7 +95,7 @@ uint64_t sim_raft_committed(const struct sim_rafts *rafts, uint32_t group)
 
 uint32_t sim_raft_term(const struct sim_rafts *rafts, uint32_t group, uint64_t index)
 {
-	return rafts->group[group].log[index].term;
+	return entry_of(&rafts->group[group], index).term;
 }
 
 uint64_t sim_raft_held(const struct sim_rafts *rafts, uint32_t group, uint8_t node)
@@ -176,7 +198,7 @@ static uint32_t copies_of(const struct sim_group *g, const struct raft_conf *c, 
 
 	for (uint32_t n = 0; n < NODES_MAX; n++)
 		copies += (data >> n & 1) && g->member[n].held.index >= index &&
-			  g->member[n].held.term >= g->log[index].term;
+			  g->member[n].held.term >= entry_of(g, index).term;
 	return copies;
 }
 
@@ -237,7 +259,8 @@ static void look_commit(struct sim *s, uint8_t node, uint32_t group, const struc
 	if (commit < m->commit)
 		sim_violation(s, "R-STATE-SAFE: %s: node %u takes its commit index back to %llu",
 			      group_name(group, name), node, (unsigned long long)commit);
-	for (uint64_t i = max_u64(m->commit, raft_base(r)) + 1; i <= commit && !s->violated; i++)
+	for (uint64_t i = max_u64(max_u64(m->commit, g->first), raft_base(r)) + 1;
+	     i <= commit && !s->violated; i++)
 		see_committed(s, node, group, r, i);
 	for (uint64_t i = max_u64(g->committed, raft_base(r)) + 1;
 	     i <= commit && group != SIM_GROUP_VIEW && !s->violated; i++)
@@ -264,7 +287,7 @@ static void look_complete(struct sim *s, uint8_t node, uint32_t group, const str
 	struct raft_entry e;
 	char name[16];
 
-	while (due > 0 && g->log[due].decided >= raft_term(r))
+	while (due > g->first && entry_of(g, due).decided >= raft_term(r))
 		due--;
 	if (raft_last(r) < due) {
 		sim_violation(s,
@@ -274,10 +297,10 @@ static void look_complete(struct sim *s, uint8_t node, uint32_t group, const str
 			      (unsigned long long)raft_last(r), (unsigned long long)due);
 		return;
 	}
-	if (due <= raft_base(r) || g->log[due].term == 0)
+	if (due <= raft_base(r) || entry_of(g, due).term == 0)
 		return;
 	raft_entry(r, due, &e);
-	if (e.term != g->log[due].term)
+	if (e.term != entry_of(g, due).term)
 		sim_violation(s,
 			      "R-LEADER-COMPLETE: %s: node %u leads in term %u with another "
 			      "entry at %llu",
@@ -369,8 +392,8 @@ void sim_raft_started(struct sim *s, uint8_t node, uint32_t group, const struct 
 	char name[16];
 
 	/* An entry of the term in which it was acknowledged, committed: it can never have gone. */
-	if (m->acked != 0 && m->acked <= g->committed && g->log[m->acked].term == m->acked_term &&
-	    raft_last(r) < m->acked)
+	if (m->acked != 0 && m->acked <= g->committed &&
+	    entry_of(g, m->acked).term == m->acked_term && raft_last(r) < m->acked)
 		sim_violation(s,
 			      "R-DURABLE-ACK: %s: node %u has acknowledged entries up to %llu "
 			      "and comes back with %llu",
@@ -408,9 +431,12 @@ uint8_t sim_raft_removed_voters(const struct sim *s)
 
 void sim_raft_applied(struct sim *s, uint8_t node, uint32_t group, uint64_t index, uint32_t digest)
 {
-	struct sim_log_entry *kept = entry_at(&s->rafts->group[group], index);
+	struct sim_log_entry *kept;
 	char name[16];
 
+	if (index < sim_raft_first(s->rafts, group))
+		return;
+	kept = entry_at(&s->rafts->group[group], index);
 	if (kept->state == 0)
 		kept->state = digest;
 	if (kept->state != digest)
@@ -421,8 +447,11 @@ void sim_raft_applied(struct sim *s, uint8_t node, uint32_t group, uint64_t inde
 void sim_raft_shown(struct sim_rafts *rafts, uint32_t group, uint64_t index, uint32_t key,
 		    bool deleted)
 {
-	struct sim_log_entry *kept = entry_at(&rafts->group[group], index);
+	struct sim_log_entry *kept;
 
+	if (index < sim_raft_first(rafts, group))
+		return;
+	kept = entry_at(&rafts->group[group], index);
 	kept->key = (uint8_t)(key + 1);
 	kept->deleted = deleted;
 }
@@ -430,10 +459,10 @@ void sim_raft_shown(struct sim_rafts *rafts, uint32_t group, uint64_t index, uin
 uint32_t sim_raft_key(const struct sim_rafts *rafts, uint32_t group, uint64_t index,
 		      bool *ret_deleted)
 {
-	const struct sim_group *g = &rafts->group[group];
+	struct sim_log_entry kept = entry_of(&rafts->group[group], index);
 
-	if (index >= g->room || g->log[index].key == 0)
+	if (kept.key == 0)
 		return SIM_NONE;
-	*ret_deleted = g->log[index].deleted;
-	return g->log[index].key - 1u;
+	*ret_deleted = kept.deleted;
+	return kept.key - 1u;
 }

@@ -44,7 +44,8 @@ struct sim_raft_member {
 };
 
 struct sim_group {
-	struct sim_log_entry *log;	 /* by index, all that are committed; it grows with them */
+	struct sim_log_entry *log;	 /* by index - first, all that are committed; it grows */
+	uint64_t first;			 /* the index at which an unsafe recovery restarted it */
 	uint64_t room;			 /* entries in log[] */
 	uint64_t committed;		 /* anywhere */
 	uint64_t leader[SIM_TERMS_KEPT]; /* term << 8 | node; 0: none */
@@ -63,6 +64,11 @@ struct wire_header;
 struct sim_rafts *sim_raft_create(void);
 void sim_raft_destroy(struct sim_rafts *rafts);
 void sim_raft_reset(struct sim_rafts *rafts, uint32_t groups);
+
+/* An unsafe recovery has restarted the group at this index. Earlier entries are not checked. */
+void sim_raft_recovered(struct sim_rafts *rafts, uint32_t group, uint64_t index,
+			const struct raft_conf *conf);
+uint64_t sim_raft_first(const struct sim_rafts *rafts, uint32_t group);
 
 /* sim_raft_look: after each round of the node; cheap when nothing happened. */
 void sim_raft_look(struct sim *s, uint8_t node, uint32_t group, const struct raft *r);

@@ -189,6 +189,21 @@ static void publish(struct sim *s, const struct view *v)
 	sim_service_copies(s);
 }
 
+void sim_service_recovered(struct sim *s, const struct membership_state *state)
+{
+	struct sim_service *service = &s->service;
+	struct view *v = &service->view[service->views++ % SIM_SERVICE_VIEWS];
+
+	service->newest = *state;
+	service->up_to_date = state->members;
+	membership_view(state, v);
+	sim_edits_view(s, v);
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		service->node[n].left_out_ns = 0;
+		service->node[n].evicted = false;
+	}
+}
+
 void sim_service_copies(struct sim *s)
 {
 	const struct view *v = sim_service_latest(s);
@@ -196,7 +211,7 @@ void sim_service_copies(struct sim *s)
 	for (uint8_t n = 0; v && n < s->plan.nodes; n++)
 		if (has(v->members, n) && !s->node[n].blank)
 			return;
-	if (!v || s->phase == PHASE_DONE || sim_overlap_is_on(s))
+	if (!v || s->phase == PHASE_DONE || sim_overlap_is_on(s) || s->plan.fatal_damage)
 		return;
 	sim_trace(s, "abandoned: the last member's disk is lost");
 	s->abandoned = true;

@@ -87,6 +87,9 @@ void sim_service_reset(struct sim *s);				/* before the first node starts */
  */
 void sim_service_copies(struct sim *s);
 
+/* An unsafe recovery has written this state, on which no voters have agreed. */
+void sim_service_recovered(struct sim *s, const struct membership_state *state);
+
 /* sim_service_started: a new life of the node. sim_service_look: after each of its rounds. */
 void sim_service_started(struct sim *s, uint8_t node);
 void sim_service_look(struct sim *s, uint8_t node);

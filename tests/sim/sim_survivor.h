@@ -6,8 +6,9 @@
 #ifndef CAIRN_TESTS_SIM_SIM_SURVIVOR_H
 #define CAIRN_TESTS_SIM_SIM_SURVIVOR_H
 
-#include "storage/blockdev.h"
+#include "replication/membership/membership.h"
 #include "storage/superblock.h"
+#include "tests/sim/sim_disk.h"
 
 /* The logs of a node, stream 0 first. */
 struct sim_logs {
@@ -40,6 +41,27 @@ bool sim_survivors_plan(const struct sim_logs *logs, uint32_t count);
  */
 enum sim_recovery sim_survivor_recover(const struct sim_logs *logs, bool together,
 				       const struct sim_cut *cut, uint64_t *cluster);
+
+/* Test whether sim_survivor_recover() would start a new recovery of these logs. */
+bool sim_survivor_accepts(const struct sim_logs *logs, bool together);
+
+struct sim_salvage {
+	const struct sim_logs *sources;
+	uint32_t source_count;
+	const struct membership_state *initial; /* the membership at bootstrap */
+	uint64_t log_bytes;			/* the configured size of a log */
+	const struct sim_disk_options *options; /* of the new disks */
+};
+
+/*
+ * Run `cairnutil recover --unsafe --salvage` and replace the logs of `own` with the result. Returns
+ * false, and changes nothing, if the tool refuses or reports that a key may be missing or outdated.
+ */
+bool sim_survivor_salvage(const struct sim_logs *own, const struct sim_salvage *job,
+			  uint64_t *ret_cluster);
+
+/* Return the membership state that the last recovery or salvage wrote. */
+const struct membership_state *sim_survivor_state(void);
 
 /* sim_survivor_owns: as the node's start looks at each log. false: it does not start with it. */
 bool sim_survivor_owns(const struct superblock *sb, uint16_t log);

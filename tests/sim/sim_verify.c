@@ -319,6 +319,7 @@ static void verify_replica(struct sim *s)
 	if (sim_node_holds(s, n)) {
 		replica_check(sim_node_replica(s, n, shard));
 		verify_scheduled(s, n, shard, turn);
+		sim_stores_sample(s, n, shard % s->plan.workers);
 	}
 	if (!sim_is_raft(s))
 		verify_lease(s, shard);
@@ -430,7 +431,8 @@ static bool copied_ahead(struct sim *s, uint8_t node, uint16_t shard, const stru
  */
 static bool forgot_at_once(struct sim *s, uint8_t node, uint32_t key, uint64_t due)
 {
-	return floor_of(s, node, key) >= due && (s->plan.ballast != 0 || may_be_deleted(s, key));
+	return floor_of(s, node, key) >= due &&
+	       (s->key[key].deleted.version > due || may_be_deleted(s, key));
 }
 
 /*
@@ -443,6 +445,7 @@ static void verify_applied(struct sim *s, uint8_t node, uint16_t shard, uint64_t
 	struct sim_node *n = &s->node[node];
 	bool deleted = false;
 
+	n->due_index[shard] = max_u64(n->due_index[shard], sim_raft_first(s->rafts, shard + 1u));
 	for (uint64_t i = n->due_index[shard] + 1; i <= applied; i++) {
 		uint32_t key = sim_raft_key(s->rafts, shard + 1u, i, &deleted);
 

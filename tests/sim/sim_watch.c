@@ -551,7 +551,7 @@ static void reply_frame(struct sim *s, uint8_t node, const struct wire_header *h
 	if (owner->session != h->session || owner->client == SIM_NONE)
 		return;
 	q = request_find(s, owner->client, h->shard, m->id);
-	if (q->id == 0 && (s->plan.ballast != 0 || s->plan.edits_ms != 0 ||
+	if (q->id == 0 && (s->plan.ballast != 0 || s->plan.edits_ms != 0 || s->probe.count != 0 ||
 			   s->plan.txn_think_ns != 0 || s->availability.start_ns != 0))
 		return; /* what it was about is not written down for so many */
 	if (q->id == 0)
@@ -621,7 +621,7 @@ static void raft_messages(struct sim *s, uint16_t port, const struct wire_header
 static bool unfold(const struct sim *s, const uint8_t *data, uint8_t *room, const uint8_t **payload,
 		   uint32_t *length)
 {
-	struct squeeze_receiver self = { .cluster = SIM_CLUSTER, .node = data[IP_TARGET_END] - 1 };
+	struct squeeze_receiver self = { .node = data[IP_TARGET_END] - 1 };
 	static _Thread_local struct squeeze_tails tails;
 	struct wire_header h;
 
@@ -631,6 +631,7 @@ static bool unfold(const struct sim *s, const uint8_t *data, uint8_t *room, cons
 	}
 	if (!squeeze_is(*payload, *length) || self.node >= s->plan.nodes)
 		return true;
+	self.cluster = s->node[self.node].cluster;
 	self.disk_id = s->service.node[self.node].disk_id;
 	*length = (*payload)[WIRE_KIND_AT] == SQUEEZE_HEAD
 			  ? squeeze_join(&tails, *payload, *length, room)

@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/sim/sim_space.h"
+
+#include "dataplane/worker_priv.h"
+#include "replication/replica_inspect.h"
+#include "storage/body.h"
+#include "tests/sim/sim.h"
+
+/* From dataplane/shards/sweep.c. */
+#define SWEEP_IDLE_NS	 20000000ull
+#define SWEEP_PASS_NS	 4000000000ull
+#define SWEEP_PASS_LEAST 262144u
+
+#define PASSES 3u
+
+struct census {
+	uint32_t live, tombstones;
+	bool half_used; /* the key table, the value memory or the log */
+};
+
+static struct census take_census(const struct sim *s, struct worker *w)
+{
+	struct store *store = worker_store(w);
+	struct store_usage u = store_usage(store);
+	uint64_t blob = u.blob_used, logged = log_live(&w->log);
+	struct census c = { 0 };
+
+	for (uint32_t index = 0; index < u.keys_end; index++) {
+		const struct entry *e = store_entry(store, index);
+
+		if (!e || e->version == 0 || entry_exists(e))
+			continue;
+		c.tombstones++;
+		blob -= min_u64(blob, e->blob_capacity);
+		logged -= min_u64(logged, RECORD_HEAD_BYTES + e->key_bytes);
+	}
+	c.live = u.keys - c.tombstones;
+	c.half_used = 2 * c.live > u.keys_max || 2 * (blob + w->shards.promised) > u.blob_bytes ||
+		      2 * logged > plan_log_holds(&s->plan) * 85 / 100;
+	return c;
+}
+
+bool sim_space_is_used(struct sim *s)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		for (uint16_t i = 0; sim_node_holds(s, n) && i < s->plan.workers; i++)
+			if (take_census(s, s->node[n].worker[i].worker).half_used)
+				return true;
+	return false;
+}
+
+/* An idle worker sweeps in steps of SWEEP_IDLE_NS. Hermes also waits for rounds of HELLOs. */
+static uint64_t bound_ns(const struct sim *s)
+{
+	const struct worker_config *c = &s->plan.worker;
+	uint64_t keys = c->store.keys_max;
+	uint64_t pass_ns =
+		(c->sweep_ns != 0 ? c->sweep_ns : SWEEP_PASS_NS) / (keys + SWEEP_PASS_LEAST) * keys;
+
+	return PASSES * (max_u64(pass_ns, SWEEP_IDLE_NS) + c->housekeeping_ns) + 10 * c->hello_ns;
+}
+
+/* A member can collect tombstones while it is in a view that accepts writes, and nothing fails. */
+static bool can_collect(const struct sim *s, uint8_t node)
+{
+	const struct view *v = sim_view_latest(s);
+	uint8_t up = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (s->node[n].up && !s->node[n].lost_state)
+			up |= sim_bit(n);
+	return sim_view_member(s, node) && !v->read_only && s->disturbed_ns < s->now_ns &&
+	       (sim_is_raft(s) || (view_write_set(v) & ~up) == 0) &&
+	       2 * raft_bits(up) > s->plan.nodes;
+}
+
+void sim_space_poll(struct sim *s, uint8_t node, uint16_t worker)
+{
+	struct sim_worker *w = &s->node[node].worker[worker];
+	struct census c;
+
+	if (w->worker->base.count.space == SPACE_OK || !can_collect(s, node) || w->short_ns == 0) {
+		w->short_ns = w->census_ns = s->now_ns;
+		return;
+	}
+	if (s->now_ns - w->census_ns < SWEEP_IDLE_NS / 4)
+		return;
+	w->census_ns = s->now_ns;
+	c = take_census(s, w->worker);
+	if (c.half_used)
+		w->short_ns = s->now_ns;
+	else if (s->now_ns - w->short_ns > bound_ns(s))
+		sim_violation(
+			s,
+			"X-SPACE: worker %u of node %u has been short of space since %llu ns, "
+			"with %u live keys and %u tombstones in a table of %u",
+			worker, node, (unsigned long long)w->short_ns, c.live, c.tombstones,
+			s->plan.worker.store.keys_max);
+}

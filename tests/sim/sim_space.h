@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * sim_space.h: the part of X-SPACE that concerns tombstones. A node that is short of space makes
+ * the cluster refuse writes. If its live data takes less than half of its space, the shortage must
+ * end within a few passes of the sweep, even while another node is down or catching up.
+ */
+#ifndef CAIRN_TESTS_SIM_SIM_SPACE_H
+#define CAIRN_TESTS_SIM_SIM_SPACE_H
+
+#include "replication/core/base.h"
+
+struct sim;
+
+/* Call after each poll iteration of a worker. */
+void sim_space_poll(struct sim *s, uint8_t node, uint16_t worker);
+
+/* Test whether live data takes at least half of the space of some running node. */
+bool sim_space_is_used(struct sim *s);
+
+#endif
