@@ -30,7 +30,7 @@ raft_shard_sources = files('raft_shard/apply.c', 'raft_shard/body.c', 'raft_shar
   'raft_shard/expiry.c', 'raft_shard/offline.c', 'raft_shard/peer.c',
   'raft_shard/pending.c', 'raft_shard/placement.c', 'raft_shard/raft_shard.c',
   'raft_shard/connectivity.c', 'raft_shard/read.c', 'raft_shard/recover.c', 'raft_shard/request.c',
-  'raft_shard/snapshot_backlog.c', 'raft_shard/snapshot_merge.c',
+  'raft_shard/snapshot_backlog.c', 'raft_shard/snapshot_deletes.c', 'raft_shard/snapshot_merge.c',
   'raft_shard/snapshot_receive.c', 'raft_shard/snapshot_send.c', 'raft_shard/throttle.c')
 consensus_lib = static_library('consensus', replication_other_sources, raft_sources,
   membership_sources, raft_shard_sources, include_directories: root, link_with: replication_lib)

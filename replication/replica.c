@@ -332,12 +332,14 @@ bool replica_any_reference(const struct raft_message *m, struct reference *ret)
 
 enum tombstone replica_tombstone(const struct replica *r, const struct entry *e)
 {
-	if (is_raft(r) ? raft_shard_can_collect(r, e) : hermes_shard_can_collect(r, e))
+	if (is_raft(r))
+		return raft_shard_tombstone(r, e);
+	if (hermes_shard_can_collect(r, e))
 		return TOMBSTONE_GOES;
-	return !is_raft(r) && hermes_shard_unsure(r, e) ? TOMBSTONE_UNSURE : TOMBSTONE_STAYS;
+	return hermes_shard_unsure(r, e) ? TOMBSTONE_UNSURE : TOMBSTONE_STAYS;
 }
 
-void replica_collect(struct replica *r, const struct entry *e)
+uint8_t replica_collect(struct replica *r, const struct entry *e)
 {
 	must(replica_tombstone(r, e) == TOMBSTONE_GOES);
 	r->counters.collected++;
@@ -345,6 +347,12 @@ void replica_collect(struct replica *r, const struct entry *e)
 		hermes_shard_collect(r, e);
 	r->collected_seq = max_u64(r->collected_seq, e->persist_seq);
 	r->floor = max_u64(r->floor, e->version);
+	return is_raft(r) ? raft_shard_collect(r, e) : e->flags;
+}
+
+bool replica_is_void(const struct replica *r)
+{
+	return is_raft(r) && raft_shard_applied(r) == 0;
 }
 
 struct lock_activity *replica_lock_activity(struct replica *r)

@@ -37,9 +37,11 @@ bool replica_scan(const struct replica *r, const struct wire_message *scan, uint
 
 /* ---- tombstones and expiry ------------------------------------------------------------------- */
 
-/* Call replica_collect immediately before removing a tombstone from the store. */
 enum tombstone replica_tombstone(const struct replica *r, const struct entry *e);
-void replica_collect(struct replica *r, const struct entry *e);
+/* Call immediately before removing a tombstone. Returns the flags of its FORGET record. */
+uint8_t replica_collect(struct replica *r, const struct entry *e);
+/* Raft engine: whether the keys no longer correspond to the applied index. */
+bool replica_is_void(const struct replica *r);
 
 /* Returns the time until the value expires: 0 or less if it has, INT64_MAX if it has no TTL. */
 int64_t replica_left_ms(struct replica *r, struct value v, uint64_t now_ns);

@@ -155,13 +155,14 @@ void log_collect(struct log *l, uint16_t shard, struct entry *e)
 		.epoch = replica_view(l->base->replica[shard])->epoch,
 		.key_bytes = e->key_bytes,
 		.shard = shard,
-		.flags = e->flags,
 		.kind = RECORD_FORGET,
 	};
 
 	integrity_check(l, e);
 	compaction_log_effects(l, shard);
+	record.flags = replica_collect(l->base->replica[shard], e);
+	if (replica_is_void(l->base->replica[shard]))
+		announce_pruning(l);
 	wal_append(l->wal, &record);
-	replica_collect(l->base->replica[shard], e);
 	store_remove(l->store, e);
 }

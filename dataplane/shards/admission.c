@@ -95,8 +95,8 @@ static bool fits_without_tombstones(struct shards *s, struct store_usage u)
 }
 
 /*
- * A Hermes shadow cannot collect tombstones. If they have filled its store, it restarts, and its
- * next join removes those that the members have collected. A failed node would also stop voting.
+ * A Hermes shadow may copy tombstones faster than it can collect them. If they have filled its
+ * store, it restarts and joins again. A failed node would also stop voting.
  */
 static void abort_join(struct shards *s, const struct store_usage *u)
 {

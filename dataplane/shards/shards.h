@@ -34,6 +34,11 @@ struct scans {
 	struct scan_request request[SCANS_PARKED_MAX + 1]; /* the last is never parked */
 };
 
+struct tombstone_usage {
+	uint32_t keys;
+	uint64_t bytes; /* in the log */
+};
+
 struct shards {
 	struct base *base;
 	struct tx *tx;
@@ -65,7 +70,7 @@ struct shards {
 	uint64_t durable_delivered[SHARDS_MAX]; /* last sequence delivered, indexed like base.own */
 	uint32_t view_delivered[SHARDS_MAX];	/* last epoch delivered, indexed like base.own */
 	uint32_t sweep;				/* store position of the tombstone sweep */
-	uint32_t tombstones;			/* tombstones kept so far in this pass */
+	struct tombstone_usage kept, pinned;	/* so far in this pass; `kept` includes `pinned` */
 	uint64_t sweep_ns, sweep_seq; /* time and next log sequence at the last sweep step */
 	uint64_t sweep_visits;	      /* entries visited since startup */
 

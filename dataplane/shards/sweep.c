@@ -35,11 +35,32 @@ static uint32_t tick_of(const struct shards *s, uint64_t ns)
 	return (uint32_t)min_u64((ns - s->started_ns) >> TICK_SHIFT, SCHEDULE_TIME_MAX);
 }
 
+/* Whether pinned tombstones take a third of the space that is free or holds tombstones. */
+static bool is_crowded(const struct shards *s)
+{
+	struct store_usage u = store_usage(s->store);
+	uint64_t free_keys = u.keys_max - u.keys - min_u64(u.keys_max - u.keys, s->low_keys);
+	uint64_t free_bytes = min_u64(u.blob_bytes - u.blob_used, log_headroom(s->log));
+
+	return 3ull * s->pinned.keys > free_keys + s->kept.keys ||
+	       3 * s->pinned.bytes > free_bytes + s->kept.bytes;
+}
+
+static void count_tombstone(struct tombstone_usage *usage, const struct entry *e)
+{
+	usage->keys++;
+	usage->bytes += log_with_overhead(RECORD_HEAD_BYTES + e->key_bytes);
+}
+
 static void start_pass(struct shards *s)
 {
+	bool crowded = is_crowded(s);
+
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		replica_limits(s->base->own[i])->crowded = crowded;
 	s->sweep = 0;
-	s->base->count.store_tombstones = s->tombstones;
-	s->tombstones = 0;
+	s->base->count.store_tombstones = s->kept.keys;
+	s->kept = s->pinned = (struct tombstone_usage) { 0 };
 	s->timed = store_schedule(s->store)->sleeping != 0 ? 2 : s->timed / 2;
 	s->recheck /= 2;
 }
@@ -49,16 +70,19 @@ static bool sweep_tombstone(struct shards *s, struct entry *e, bool may_ask)
 {
 	uint16_t shard = slot_shard_of_key(e->blob, e->key_bytes, s->base->sb.shard_count);
 	struct event assure = { .kind = EVENT_ASSURE, .entry = e };
+	enum tombstone verdict;
 
 	if (!s->base->replica[shard])
 		return false;
-	if (replica_tombstone(s->base->replica[shard], e) == TOMBSTONE_GOES) {
+	verdict = replica_tombstone(s->base->replica[shard], e);
+	if (verdict == TOMBSTONE_GOES) {
 		log_collect(s->log, shard, e);
 		return false;
 	}
-	s->tombstones++;
-	return may_ask && replica_tombstone(s->base->replica[shard], e) == TOMBSTONE_UNSURE &&
-	       shards_step(s, shard, &assure);
+	count_tombstone(&s->kept, e);
+	if (verdict == TOMBSTONE_PINNED)
+		count_tombstone(&s->pinned, e);
+	return may_ask && verdict == TOMBSTONE_UNSURE && shards_step(s, shard, &assure);
 }
 
 /* tell_tight: twice as early as clients notice. */

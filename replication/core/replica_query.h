@@ -20,6 +20,8 @@ struct replica_limits {
 	int64_t wall_offset_ms;
 	/* Raft engine: memory is low, so collect even tombstones that an offline node could use. */
 	bool tight;
+	/* Raft engine: the tombstones that transfers pin take much of the space left for them. */
+	bool crowded;
 	/*
 	 * Raft engine: the view may predate this node's start. The shard must not follow it,
 	 * because a node in it may have been removed and its ID reused.
@@ -84,6 +86,7 @@ enum judgement {
 enum tombstone {
 	TOMBSTONE_STAYS,  /* must be kept, or is not a tombstone */
 	TOMBSTONE_UNSURE, /* its validation was lost or predates the restart: send EVENT_ASSURE */
+	TOMBSTONE_PINNED, /* a snapshot transfer needs it */
 	TOMBSTONE_GOES,
 };
 

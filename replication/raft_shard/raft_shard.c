@@ -400,6 +400,7 @@ static void on_tick(struct replica *r, struct actions *a)
 	rs->more = false;
 	shard_connectivity_look(r);
 	shard_peer_send_hellos(r, a);
+	snapshot_deletes_fill_hellos(r, a);
 	snapshot_receive_tick(r, a);
 	rs->more |= shard_request_work(r, a);
 }
@@ -434,6 +435,8 @@ static void dispatch(struct replica *r, const struct event *ev, struct actions *
 	switch (ev->kind) {
 	case EVENT_PEER:
 		shard_peer_on(r, ev, a);
+		if (ev->message->type == WIRE_HELLO)
+			snapshot_deletes_on_hello(r, ev);
 		break;
 	case EVENT_REQUEST:
 		shard_request_on(r, ev, a);
@@ -521,24 +524,23 @@ uint64_t raft_shard_deadline_ns(const struct replica *r)
 
 /* ---- what others may ask --------------------------------------------------------------------- */
 
-/*
- * raft_shard_can_collect: in the order of the log nobody needs a tombstone; but who copies meets
- * parts of it again, and must see that the key has gone on.
- */
-bool raft_shard_can_collect(const struct replica *r, const struct entry *e)
+/* Applying the log in order needs no tombstones. Only snapshot transfers do. */
+enum tombstone raft_shard_tombstone(const struct replica *r, const struct entry *e)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 
-	if (!(e->flags & ENTRY_TOMBSTONE) || e->version > rs->applied || rs->is_void || r->failed)
-		return false;
-	if (rs->send.active || rs->receive.active)
-		return false;
-	/*
-	 * Who was away for a while gets by with what is new, as long as all tombstones since are
-	 * there: since what it surely applies by itself when it starts again.
-	 */
-	return e->persist_seq <= r->durable_seq &&
-	       (e->version + rs->entries_max <= rs->all_have || r->limits.tight);
+	if (!(e->flags & ENTRY_TOMBSTONE) || r->failed || e->persist_seq > r->durable_seq)
+		return TOMBSTONE_STAYS;
+	if (snapshot_deletes_pins(r, e))
+		return TOMBSTONE_PINNED;
+	if (rs->is_void)
+		return TOMBSTONE_GOES;
+	if (e->version > rs->applied)
+		return TOMBSTONE_STAYS;
+	/* A returning node needs a full pass if it has missed a collected tombstone. */
+	if (e->version + rs->entries_max <= rs->all_have || r->limits.tight || r->limits.crowded)
+		return TOMBSTONE_GOES;
+	return TOMBSTONE_STAYS;
 }
 
 const struct raft *raft_shard_raft(const struct replica *r)

@@ -50,7 +50,9 @@ bool raft_shard_copying(const struct replica *r);
 bool raft_shard_makes_way(struct replica *r);
 bool raft_shard_takes_copy(const struct replica *r, const struct entry *e,
 			   const struct wire_message *m);
-bool raft_shard_can_collect(const struct replica *r, const struct entry *e);
+enum tombstone raft_shard_tombstone(const struct replica *r, const struct entry *e);
+/* Call before the sweep removes a tombstone. Returns the flags of its FORGET record. */
+uint8_t raft_shard_collect(struct replica *r, const struct entry *e);
 void raft_shard_peer_down(struct replica *r, uint8_t node, uint32_t incarnation, uint64_t now_ns);
 
 /* raft_shard_set_patience: raft_set_patience. */

@@ -8,12 +8,35 @@
 
 #define BACKLOG_FILTER_BITS 131072u
 
+/* The `ts.writer` of a FETCH that requests only tombstones. It extends enum fetch_what. */
+#define FETCH_DELETES 2u
+
+/* The throttle can shorten a pass until it spans only this fraction of the log. */
+#define SHORT_PASS_SHARE 32u
+
+/* Flag of the FORGET record of a key that may have been locked at the applied index. */
+#define FORGET_LOCKED ENTRY_EXPIRED
+
 /* The keys of a receiver's unapplied entries (snapshot_backlog.c). */
 struct snapshot_backlog {
 	uint64_t awaited; /* index of the snapshot that replaces the entries; 0: not tracked */
 	bool deferred;	  /* the current walk may have deferred one of the keys */
 	bool superseded;  /* all of the keys have been merged or pruned */
 	uint8_t filter[BACKLOG_FILTER_BITS / 8]; /* Bloom filter */
+};
+
+/* A receiver's walks for the donor's tombstones (snapshot_deletes.c). */
+struct snapshot_deletes {
+	/* These outlast a pass. Both are 0 unless the state is void. */
+	uint64_t released; /* all deletes up to this index have been merged */
+	uint64_t synced;   /* all keys up to this version have been merged; 0: unknown */
+
+	uint64_t donor_applied; /* from the donor's HELLO; 0: it does not serve these walks */
+	bool donor_crowded;
+	uint64_t target; /* the next value of `released`; 0: no walk is planned */
+	uint32_t fence;	 /* the walk starts when the pass's requests up to this one have ended */
+	bool walking;
+	struct fetch_streams streams;
 };
 
 /*
@@ -57,6 +80,7 @@ struct snapshot_receive {
 	uint32_t logged;     /* next session to write: slot << 16 | outcome */
 
 	struct snapshot_backlog backlog;
+	struct snapshot_deletes deletes;
 };
 
 /* The pass that a donor is serving. Its session table as of `start` is preserved copy-on-write. */
@@ -67,6 +91,7 @@ struct snapshot_send {
 	uint32_t to_incarnation;
 	uint32_t chunk; /* number of the request that started the pass */
 	uint64_t start;
+	uint64_t needless;		    /* the receiver needs no tombstone up to this version */
 	uint64_t requests;		    /* served in this pass, without keepalives */
 	uint64_t until_ns;		    /* the pass ends if the receiver is silent until then */
 	uint64_t dropped;		    /* raft_shard.dropped as of `start` */
@@ -104,6 +129,27 @@ void snapshot_merge_set_void(struct replica *r);
 
 /* Whether the snapshot fits only without the unapplied Raft entries, and they may be dropped. */
 bool snapshot_merge_drops_log(const struct replica *r);
+
+/* ---- snapshot_deletes.c ---------------------------------------------------------------------- */
+
+/* Returns the version up to which the receiver needs none of the donor's tombstones. */
+static inline uint64_t snapshot_deletes_covered(const struct snapshot_receive *p)
+{
+	return max_u64(p->deletes.released, p->whole ? p->start : p->above);
+}
+
+/* Whether a transfer keeps this node from collecting the tombstone. */
+bool snapshot_deletes_pins(const struct replica *r, const struct entry *e);
+
+/* Fill in the HELLOs among the actions, and read a peer's HELLO. */
+void snapshot_deletes_fill_hellos(const struct replica *r, struct actions *a);
+void snapshot_deletes_on_hello(struct replica *r, const struct event *ev);
+
+void snapshot_deletes_tick(struct replica *r, struct actions *a);
+uint64_t snapshot_deletes_deadline_ns(const struct snapshot_receive *p);
+
+/* Handles a COPY or COPIED. Returns false if it does not respond to a request for tombstones. */
+bool snapshot_deletes_on_response(struct replica *r, const struct event *ev, struct actions *a);
 
 /* ---- snapshot_backlog.c ---------------------------------------------------------------------- */
 

@@ -6,7 +6,8 @@
  * A pass first fetches the session table as of one index, the start. It then fetches each key as it
  * is at that moment, and merges it into the store (snapshot_merge.c). A key may thus be newer than
  * the start; apply.c skips the entries that it already reflects. The session table is logged last,
- * so that a long transfer does not hold up compaction.
+ * so that a long transfer does not hold up compaction. If tombstones accumulate meanwhile, the
+ * receiver fetches them separately, so that both nodes can collect them (snapshot_deletes.c).
  */
 #include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/raft_shard_priv.h"
@@ -127,6 +128,13 @@ static uint32_t session_places(const struct replica *r)
 	return r->config.join_streams > 1 ? max_u32(slots, PACKS_MAX) << 16 : WALK_END;
 }
 
+/* Turns the pass into a full one, which relies on nothing that earlier passes have merged. */
+static void make_whole(struct snapshot_receive *p)
+{
+	p->whole = true;
+	p->above = p->deletes.synced = p->deletes.released = 0;
+}
+
 static void begin(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -137,7 +145,10 @@ static void begin(struct replica *r)
 					 .donor = RAFT_NODE_NONE,
 					 .streams = p->streams,
 					 .mark = p->mark + 1,
-					 .exhausted = p->exhausted && !p->active };
+					 .exhausted = p->exhausted && !p->active,
+					 .deletes = { .released = p->deletes.released,
+						      .synced = p->deletes.synced,
+						      .streams = p->deletes.streams } };
 	snapshot_merge_update_void(r);
 	fetch_streams_begin(&p->streams, r->config.join_streams, session_places(r));
 	if (leader >= r->config.node_count || leader == r->config.node) {
@@ -147,8 +158,9 @@ static void begin(struct replica *r)
 	rs->send.active = false;
 	p->donor = leader;
 	p->donor_incarnation = r->peers[leader].incarnation;
-	p->whole = rs->is_void;
-	p->above = p->whole ? 0 : rs->applied;
+	p->above = rs->is_void ? p->deletes.synced : rs->applied;
+	if (rs->is_void && p->above == 0)
+		make_whole(p);
 	snapshot_backlog_begin(r);
 }
 
@@ -259,6 +271,8 @@ static void finish(struct replica *r, struct actions *a)
 	uint64_t applied = rs->erased ? 0 : rs->applied;
 
 	p->active = p->exhausted = false;
+	p->floor = max_u64(p->floor, p->deletes.released);
+	p->deletes.released = p->deletes.synced = 0;
 	rs->knew = max_u64(rs->knew, applied);
 	r->counters.joins++;
 	effects_log(r, a);
@@ -342,7 +356,11 @@ static void end_walk(struct replica *r)
 	p->walks++;
 	p->idle_walks = p->resized ? 0 : p->idle_walks + 1;
 	p->exhausted = !p->resized || p->walks >= RECEIVE_WALKS_MAX;
-	if (p->deferred == 0) {
+	if (p->deferred == 0 && p->deletes.released > p->start) {
+		/* The entries after the start cannot be applied without the dropped tombstones. */
+		p->deletes.synced = p->start;
+		begin(r);
+	} else if (p->deferred == 0) {
 		p->phase = RECEIVE_COPIED;
 		p->bytes = session_bytes(&raft_shard_of(r)->stage);
 	} else if (p->idle_walks < IDLE_WALKS_MAX && p->walks <= RECEIVE_WALKS_MAX) {
@@ -427,7 +445,7 @@ void snapshot_receive_on_copy(struct replica *r, const struct event *ev, struct 
 	/* Stubs are of the other engine. */
 	struct fetch_stream *stream = awaited && !(m->flags & WIRE_STUB) ? take(r, ev) : NULL;
 
-	if (!stream)
+	if (snapshot_deletes_on_response(r, ev, a) || !stream)
 		return;
 	snapshot_merge_key(r, ev->entry, m, a);
 	advance(r, stream, a);
@@ -454,12 +472,22 @@ void snapshot_receive_on_copy_session(struct replica *r, const struct event *ev,
 	advance(r, stream, a);
 }
 
+/* Whether this response to a request for sessions shows that only a full pass finds all deletes. */
+static bool misses_deletes(const struct snapshot_receive *p, const struct wire_message *copied)
+{
+	if (p->deletes.released != 0)
+		return p->floor > p->deletes.released || p->start < p->deletes.released;
+	return copied->value[WIRE_COPIED_FLAGS] & WIRE_COPIED_WHOLE;
+}
+
 void snapshot_receive_on_copied(struct replica *r, const struct event *ev, struct actions *a)
 {
 	const struct wire_message *m = ev->message;
 	struct snapshot_receive *p = &raft_shard_of(r)->receive;
 	struct fetch_stream *stream = answered(r, ev);
 
+	if (snapshot_deletes_on_response(r, ev, a))
+		return;
 	if (!stream || m->ts.version > RAFT_INDEX_MAX || !fetch_stream_end(stream, m, WALK_MAX))
 		return;
 	if (p->start != 0 && m->ts.version != p->start) {
@@ -470,16 +498,15 @@ void snapshot_receive_on_copied(struct replica *r, const struct event *ev, struc
 	 * A donor that had given up on this pass has forgotten deletes, and a late duplicate of the
 	 * first question has made it answer again.
 	 */
-	if (p->phase == RECEIVE_KEYS && !p->whole && load_u64(m->value) > p->above) {
+	if (p->phase == RECEIVE_KEYS && !p->whole &&
+	    load_u64(m->value) > snapshot_deletes_covered(p)) {
 		begin(r);
 		return;
 	}
 	begun(r, m->ts.version, a);
 	p->floor = max_u64(p->floor, load_u64(m->value));
-	if (p->phase == RECEIVE_SESSIONS && !p->whole &&
-	    (m->value[WIRE_COPIED_FLAGS] & WIRE_COPIED_WHOLE)) {
-		p->whole = true;
-		p->above = 0;
+	if (p->phase == RECEIVE_SESSIONS && !p->whole && misses_deletes(p, m)) {
+		make_whole(p);
 		r->counters.resets++;
 	}
 	advance(r, stream, a);
@@ -551,6 +578,7 @@ void snapshot_receive_tick(struct replica *r, struct actions *a)
 		p->resume_ns = 0;
 		return;
 	}
+	snapshot_deletes_tick(r, a);
 	if (r->now_ns < p->resume_ns)
 		return;
 	if (p->active && p->phase == RECEIVE_PRUNE) {
@@ -583,6 +611,7 @@ uint64_t snapshot_receive_deadline_ns(const struct replica *r)
 	const struct raft_shard *rs = raft_shard_of(r);
 	uint64_t deadline = rs->send.active ? rs->send.until_ns : UINT64_MAX;
 
+	deadline = min_u64(deadline, snapshot_deletes_deadline_ns(&rs->receive));
 	if (rs->receive.active ? rs->receive.phase == RECEIVE_PRUNE : rs->receive.resume_ns != 0)
 		return min_u64(deadline, rs->receive.resume_ns);
 	if (!rs->receive.active)

@@ -89,7 +89,7 @@ static void track_progress(struct replica *r, const struct wire_message *fetch)
 	struct snapshot_progress *p = &raft_shard_of(r)->progress;
 	uint64_t position;
 
-	if ((uint32_t)fetch->id == WALK_END)
+	if ((uint32_t)fetch->id == WALK_END || fetch->ts.writer == FETCH_DELETES)
 		return;
 	position = raft_shard_of(r)->send.requests++;
 	if (position == 0 && fetch->ts.version > p->applied)
@@ -230,6 +230,8 @@ static void send_keys(struct replica *r, const struct event *ev, struct actions 
 
 		if (e->version <= fetch->ts.version)
 			continue;
+		if (fetch->ts.writer == FETCH_DELETES && entry_exists(e))
+			continue;
 		count++;
 		r->counters.copies_sent++;
 		*replica_send(r, a, replica_bit(raft_shard_of(r)->send.to), m.type) = m;
@@ -254,8 +256,10 @@ void snapshot_send_on_fetch(struct replica *r, const struct event *ev, struct ac
 		return;
 	v->until_ns = r->now_ns + snapshot_send_timeout_ns(r);
 	track_progress(r, fetch);
-	if (first)
+	if (first) {
+		v->needless = fetch->ts.version;
 		shard_throttle_on_pass(r, v->to, fetch->ts.version);
+	}
 	if (sessions)
 		send_sessions(r, ev, first && r->floor > fetch->ts.version, a);
 	else
@@ -266,7 +270,8 @@ bool raft_shard_walk(const struct replica *r, const struct wire_message *fetch, 
 {
 	must(raft_shard_of(r) != NULL);
 	*ret_above = fetch->ts.version;
-	return fetch->ts.writer == FETCH_KEYS && (uint32_t)fetch->id != WALK_END;
+	return (fetch->ts.writer == FETCH_KEYS || fetch->ts.writer == FETCH_DELETES) &&
+	       (uint32_t)fetch->id != WALK_END;
 }
 
 uint64_t snapshot_send_retains(const struct replica *r)

@@ -15,9 +15,6 @@
 #define WAIT_ELECTIONS 50u
 #define WAIT_MAX_NS    1000000000ull
 
-/* A pass that fails although it spans only this fraction of the log has another problem. */
-#define SHORT_PASS_SHARE 32u
-
 #define TIMEOUT_FACTOR	4u /* timeout of a pass, relative to the previous pass */
 #define COOLDOWN_FACTOR 4u /* length of the cooldown, relative to the throttle */
 
@@ -57,7 +54,7 @@ static void slow_down(struct replica *r, uint64_t entries, uint64_t took_ns)
 	if (shard_throttle_in_cooldown(r, t->node))
 		return;
 	if (entries <= r->config.raft.entries_max / SHORT_PASS_SHARE) {
-		shard_throttle_end(r);
+		shard_throttle_end(r); /* the write rate is not the cause */
 		return;
 	}
 	if (t->gap_ns == 0)

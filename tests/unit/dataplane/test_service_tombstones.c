@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Clients delete many times more keys than the store holds while a node is down or catching up. */
+#include "replication/replica_inspect.h"
+#include "tests/unit/dataplane/service_rig.h"
+
+#define AWAY	    2
+#define KEYS_MAX    600u
+#define BULK	    150u
+#define VALUE_BYTES 800u
+#define DELETE_GAP  40u /* one bulk key is deleted per this many short-lived keys */
+
+static char value[VALUE_BYTES + 1];
+static uint32_t churned;
+
+static const char *key(const char *prefix, uint32_t i)
+{
+	static char text[KEY_BYTES_MAX];
+
+	snprintf(text, sizeof(text), "%s%u", prefix, i);
+	return text;
+}
+
+static struct store *store_of(uint8_t n)
+{
+	return worker_store(rig.node[n].worker[0]);
+}
+
+static const struct replica *shard(uint8_t n, uint16_t index)
+{
+	return worker_replica(rig.node[n].worker[0], index);
+}
+
+/* Retries through view changes and elections, but never accepts NO_SPACE. */
+static void update(enum wire_type type, const char *name, const char *text)
+{
+	for (uint32_t tries = 0; call(0, type, name, text) != STATUS_OK; tries++) {
+		if (tries != 0 && rig.status == STATUS_NOT_FOUND)
+			return;
+		assert_int_not_equal(rig.status, STATUS_NO_SPACE);
+		assert_true(tries < 100);
+		turn(5 * MS);
+	}
+}
+
+static void churn(void)
+{
+	update(WIRE_PUT, key("short", churned), "v");
+	update(WIRE_DEL, key("short", churned), "");
+	if (churned % DELETE_GAP == 0 && churned / DELETE_GAP < BULK / 2)
+		update(WIRE_DEL, key("bulk", churned / DELETE_GAP), "");
+	churned++;
+}
+
+static void churn_keys(uint32_t count)
+{
+	while (count-- > 0)
+		churn();
+}
+
+/* AWAY misses new values for all bulk keys, and `missed` deletes. Its catch-up takes a second. */
+static void fall_behind(uint8_t engine, uint32_t missed)
+{
+	memset(value, 'v', VALUE_BYTES);
+	churned = 0;
+	make_rig_of(engine, 3, 0, 1, false);
+	for (uint8_t n = 0; n < 3; n++) {
+		rig.node[n].config.store.keys_max = KEYS_MAX;
+		rig.node[n].config.sweep_ns = 2000 * MS;
+		rig.node[n].config.join_bytes_per_s = BULK * VALUE_BYTES;
+	}
+	start_all(3);
+	await(0x7);
+	for (uint32_t i = 0; i < BULK; i++)
+		update(WIRE_PUT, key("bulk", i), "old");
+	turn(10 * MS);
+	stop(AWAY);
+	for (uint32_t i = 0; i < 4 * BULK; i++)
+		update(WIRE_PUT, key("bulk", i % BULK), value);
+	churn_keys(missed);
+	start(AWAY, 0);
+}
+
+static bool has_caught_up(void)
+{
+	for (uint16_t i = 0; i < SHARDS; i++)
+		if (rig.engine == ENGINE_RAFT && !replica_status(shard(AWAY, i)).joined)
+			return false;
+	return replica_view(shard(AWAY, 0))->members & 1u << AWAY &&
+	       replica_status(shard(AWAY, 0)).linked;
+}
+
+static void assert_contained(uint8_t part, uint8_t whole)
+{
+	struct store *store = store_of(whole);
+
+	for (uint32_t i = 0; i < store_usage(store_of(part)).keys_end; i++) {
+		const struct entry *e = store_entry(store_of(part), i), *other;
+
+		if (!e || !entry_exists(e))
+			continue;
+		other = store_find(store, store_hash(store, e->blob, e->key_bytes), e->blob,
+				   e->key_bytes);
+		assert_non_null(other);
+		assert_int_equal(other->version, e->version);
+	}
+}
+
+static void assert_equal_stores(void)
+{
+	turn(50 * MS);
+	assert_contained(AWAY, 0);
+	assert_contained(0, AWAY);
+}
+
+/* The catch-up ends under load, and its result survives a restart. */
+static void finish(void)
+{
+	for (uint32_t before = churned; !has_caught_up(); churn())
+		assert_true(churned - before < 20 * KEYS_MAX);
+	assert_equal_stores();
+	assert_int_equal(rig.node[AWAY].restarts, 0);
+	stop(AWAY);
+	start(AWAY, 0);
+	for (uint32_t ms = 0; !has_caught_up(); ms++, turn(MS))
+		assert_true(ms < 3000);
+	assert_equal_stores();
+	end_rig();
+}
+
+static void churn_during_catch_up(uint8_t engine, uint32_t missed)
+{
+	fall_behind(engine, missed);
+	churn_keys(KEYS_MAX);
+	assert_false(has_caught_up());
+}
+
+static void hermes_shadow_collects(void **state)
+{
+	(void)state;
+	churn_during_catch_up(ENGINE_HERMES, KEYS_MAX);
+	finish();
+}
+
+static void raft_full_pass_collects(void **state)
+{
+	(void)state;
+	churn_during_catch_up(ENGINE_RAFT, KEYS_MAX);
+	assert_int_equal(replica_counters(shard(AWAY, 0))->resets, 1);
+	finish();
+}
+
+/* No later pass has to fetch all keys again. */
+static void raft_incremental_pass_collects(void **state)
+{
+	(void)state;
+	churn_during_catch_up(ENGINE_RAFT, 0);
+	while (!has_caught_up() && churned < 20 * KEYS_MAX)
+		churn();
+	for (uint16_t i = 0; i < SHARDS; i++)
+		assert_int_equal(replica_counters(shard(AWAY, i))->resets, 0);
+	finish();
+}
+
+static void raft_receiver_restarts_after_collecting(void **state)
+{
+	(void)state;
+	churn_during_catch_up(ENGINE_RAFT, 0);
+	assert_int_equal(raft_shard_applied(shard(AWAY, 0)), 0);
+	stop(AWAY);
+	start(AWAY, 0);
+	finish();
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(hermes_shadow_collects),
+		cmocka_unit_test(raft_full_pass_collects),
+		cmocka_unit_test(raft_incremental_pass_collects),
+		cmocka_unit_test(raft_receiver_restarts_after_collecting),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

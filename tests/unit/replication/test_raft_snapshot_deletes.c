@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Both nodes collect tombstones during a snapshot transfer, and no deleted key survives it. */
+#include "tests/unit/replication/raft_shard_rig.h"
+
+#define SEEDS 40u
+#define HOT   (RIG_KEYS - 1)
+
+#define LEADER 0
+#define THIRD  1
+#define AWAY   2
+
+#define RUN_UNTIL(condition)                                          \
+	for (uint32_t waited = 0; !(condition); waited++, rig_run(1)) \
+	assert_true(waited < 5000)
+
+static uint64_t request;
+
+static struct raft_shard *shard(uint8_t n)
+{
+	return raft_shard_of(rig.node[n].r);
+}
+
+static void slow_transfer(struct replica_config *c)
+{
+	c->join_bytes_per_s = 4000;
+	c->join_streams = 3;
+	c->join_places = WALK_MAX;
+	c->retransmit_ns = 100 * RIG_MS;
+	c->hello_ns = 5 * RIG_MS;
+}
+
+static void submit(enum wire_type type, uint8_t key)
+{
+	if (rig_leader() >= 0)
+		rig_request((uint8_t)rig_leader(), type, key, ++request,
+			    type == WIRE_DEL ? NULL : "7", (struct op_ts) { 0, 0 });
+}
+
+static void update(enum wire_type type, uint8_t key)
+{
+	submit(type, key);
+	RUN_UNTIL(rig.result.id == request);
+}
+
+static void restart(uint8_t n)
+{
+	rig_crash(n);
+	rig_start(n, 0);
+}
+
+/* AWAY misses most keys. If it also misses a collected tombstone, it needs a full pass. */
+static void fall_behind(uint64_t seed, bool full)
+{
+	request = 0;
+	rig_adjust = slow_transfer;
+	rig_begin(3, seed, 0);
+	rig.greedy = true;
+	RUN_UNTIL(rig_leader() == LEADER);
+	for (uint8_t key = 0; key < HOT; key += 3)
+		update(WIRE_PUT, key);
+	rig_run(5);
+	rig_crash(AWAY);
+	if (full)
+		update(WIRE_DEL, 0);
+	for (uint32_t i = 0; i < 300; i++)
+		update(WIRE_PUT, (uint8_t)(1 + i % HOT));
+	rig.in_order = true;
+	rig.delay_max_us = 100;
+	rig_start(AWAY, 0);
+}
+
+/* Runs for one millisecond, in which a client writes. */
+static void step(uint8_t crowded_node)
+{
+	replica_limits(rig.node[crowded_node].r)->crowded = true;
+	submit(WIRE_PUT, HOT);
+	rig_run(1);
+}
+
+static void finish(void)
+{
+	rig.delay_max_us = 100;
+	rig.loss_permille = 0;
+	rig_settle(20000);
+	rig_check_same();
+	restart(AWAY);
+	rig_settle(20000);
+	rig_check_same();
+	rig_end();
+}
+
+/* Deletes a key that AWAY has just fetched, and waits until neither node has an entry for it. */
+static void delete_during_pass(bool full, uint8_t crowded_node)
+{
+	fall_behind(1, full);
+	RUN_UNTIL(rig_value(AWAY, 1) == 7);
+	update(WIRE_DEL, 1);
+	for (uint32_t ms = 0; rig.node[LEADER].present[1] || rig.node[AWAY].present[1]; ms++) {
+		assert_int_equal(replica_counters(rig.node[AWAY].r)->joins, 0);
+		assert_true(ms < 300);
+		step(crowded_node);
+	}
+	assert_true(shard(AWAY)->receive.active && shard(AWAY)->is_void);
+}
+
+static void later_passes_stay_incremental(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 4; i++) {
+		bool full = i & 1;
+
+		delete_during_pass(full, i & 2 ? LEADER : AWAY);
+		RUN_UNTIL(shard(AWAY)->receive.deletes.synced > shard(AWAY)->applied);
+		RUN_UNTIL(shard(AWAY)->receive.phase == RECEIVE_KEYS);
+		assert_false(shard(AWAY)->receive.whole);
+		finish();
+	}
+}
+
+/* The key may have been locked at the applied index, which unsafe recovery needs to know. */
+static void collecting_is_recorded_like_pruning(void **state)
+{
+	(void)state;
+	delete_during_pass(false, LEADER);
+	assert_true(shard(AWAY)->pruned_lock);
+	rig_run(20);
+	restart(AWAY);
+	rig_run(1);
+	assert_true(shard(AWAY)->is_void);
+	finish();
+}
+
+/* Returns whether AWAY has dropped a tombstone above the start of a pass. */
+static bool run_with_faults(void)
+{
+	bool outran = false;
+
+	rig.loss_permille = (uint32_t)rig_rand(2) * 20;
+	for (uint32_t ms = 300 + (uint32_t)rig_rand(600); ms > 0; ms--) {
+		const struct snapshot_receive *p = &shard(AWAY)->receive;
+
+		outran |= p->start != 0 && p->deletes.released > p->start;
+		rig.delay_max_us = rig_rand(8) == 0 ? 80000 : 100;
+		if (rig_rand(15) == 0)
+			submit(rig_rand(4) == 0 ? WIRE_INCR : WIRE_DEL, (uint8_t)rig_rand(HOT));
+		if (rig_rand(700) == 0)
+			restart((uint8_t)rig_rand(3));
+		step(rig_leader() >= 0 ? (uint8_t)rig_leader() : AWAY);
+	}
+	return outran;
+}
+
+static void replicas_agree_after_faults(void **state)
+{
+	uint32_t outrun = 0;
+
+	(void)state;
+	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+		fall_behind(seed, seed & 1);
+		outrun += run_with_faults();
+		finish();
+	}
+	assert_true(outrun >= SEEDS / 2);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(later_passes_stay_incremental),
+		cmocka_unit_test(collecting_is_recorded_like_pruning),
+		cmocka_unit_test(replicas_agree_after_faults),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
