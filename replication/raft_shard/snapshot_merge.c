@@ -82,6 +82,20 @@ static void defer(struct snapshot_receive *p, const struct wire_message *m)
 	p->deferred = p->deferred == 0 ? version : min_u64(p->deferred, version);
 }
 
+/*
+ * Returns whether two copies of one version differ. A tombstone with ENTRY_EXPIRED may stand for a
+ * key that was pruned ahead, so it says nothing about the value at its version.
+ */
+static bool conflicts(const struct entry *e, const struct wire_message *m)
+{
+	uint8_t flags = ENTRY_TOMBSTONE | ENTRY_META;
+
+	if ((e->flags | m->flags) & ENTRY_EXPIRED)
+		return false;
+	return (e->flags & flags) != (m->flags & flags) || e->value_bytes != m->value_bytes ||
+	       memcmp(entry_value(e), m->value, m->value_bytes) != 0;
+}
+
 void snapshot_merge_key(struct replica *r, struct entry *e, const struct wire_message *m,
 			struct actions *a)
 {
@@ -95,6 +109,8 @@ void snapshot_merge_key(struct replica *r, struct entry *e, const struct wire_me
 	}
 	if (e)
 		e->period = p->mark;
+	if (e && m->ts.version == version && conflicts(e, m))
+		replica_note_conflict(r, p->donor);
 	if (m->ts.version <= version)
 		return;
 	if (!e || !raft_shard_takes_copy(r, e, m) ||

@@ -860,7 +860,7 @@ void rig_run(uint64_t ms)
 		turn();
 		if (i % 16 == 0)
 			for (uint8_t n = 0; n < rig.nodes; n++)
-				if (rig.node[n].r)
+				if (rig.node[n].r && !rig.has_conflict)
 					replica_check(rig.node[n].r);
 	}
 }

@@ -92,6 +92,7 @@ struct rig_world {
 	uint64_t hand_id; /* the first of those requests: what is older the client made itself */
 	bool greedy;	  /* tombstones are collected as soon as can be */
 	uint32_t room;	  /* for new keys in each store; 0: it never runs out */
+	bool has_conflict; /* the test has planted one, which replica_check would reject */
 	bool quiet;	  /* clients begin nothing new */
 	bool old_logs; /* starts read logs as those of format 3, which do not say what entries did
 			*/

@@ -214,6 +214,24 @@ static void abandoned_version_is_replaced(void **state)
 	finish();
 }
 
+static void conflicting_value_is_kept_and_reported(void **state)
+{
+	struct entry *e = &rig.node[AWAY].e[0];
+	uint8_t donor;
+
+	(void)state;
+	fall_behind(false);
+	RUN_UNTIL(shard(AWAY)->receive.active);
+	donor = shard(AWAY)->receive.donor;
+	rig.has_conflict = true;
+	e->blob[e->key_bytes] = '8';
+	rig_settle(10000);
+	assert_int_equal(rig_value(AWAY, 0), 8);
+	assert_int_equal(replica_status(rig.node[AWAY].r).suspects, 1u << AWAY | 1u << donor);
+	update(WIRE_PUT, 0);
+	finish();
+}
+
 /* Unsafe recovery executes the unapplied entries, here an INCR of a key that was pruned. */
 static void unsafe_recovery_invents_no_value(void **state)
 {
@@ -576,6 +594,7 @@ int main(void)
 		cmocka_unit_test(void_receiver_elects_the_next_donor),
 		cmocka_unit_test(full_log_drops_entries_only_with_two_other_disks),
 		cmocka_unit_test(abandoned_version_is_replaced),
+		cmocka_unit_test(conflicting_value_is_kept_and_reported),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
