@@ -14,9 +14,10 @@ dataplane_core_sources = files(
   'service/service.c', 'service/status.c', 'service/view_board.c',
   'shards/admission.c', 'shards/commit_space.c',
   'shards/deliver.c', 'shards/expiry.c', 'shards/lock_monitor.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
-  'shards/feed.c', 'shards/watchers.c',
+  'shards/feed.c', 'shards/sample.c', 'shards/watchers.c',
   'tx/confirm.c', 'tx/push.c', 'tx/routes.c', 'tx/seal.c', 'tx/tx.c',
   'telemetry/control.c', 'telemetry/sampler.c', 'telemetry/latency.c', 'telemetry/tap.c',
+  'verify/judge.c', 'verify/pass.c', 'verify/serve.c', 'verify/verify.c',
   'worker.c', 'worker_publish.c', 'worker_recover.c', 'worker_start.c',
 )
 dataplane_core_lib = static_library('dataplane_core', dataplane_core_sources,

@@ -32,6 +32,9 @@ static void housekeep(struct worker *w)
 	lock_monitor_housekeep(&w->shards);
 	commit_space_publish(&w->shards, false);
 	feed_expire(&w->shards.watchers.feed, w->base.now_ns);
+	verify_housekeep(&w->verify);
+	w->shards.observed =
+		w->shards.watchers.feed.topic_count != 0 || w->shards.follows.count != 0;
 	wal_scrub(w->log.wal, w->base.now_ns, w->base.config.scrub_ns);
 	w->log.fits_seq = 0; /* it may have found that the disk fails */
 	worker_publish(w);
@@ -84,6 +87,8 @@ uint32_t worker_poll(struct worker *w, uint64_t now_ns)
 		did += view_service_poll(&w->service);
 	if (now_ns >= w->housekeeping_ns)
 		housekeep(w);
+	if (w->base.now_ns >= w->verify.due_ns)
+		verify_step(&w->verify);
 	shards_sweep(&w->shards);
 	did += compaction_poll(&w->log);
 	send_and_write(w);
@@ -130,6 +135,7 @@ uint64_t worker_deadline_ns(const struct worker *w)
 	deadline = min_u64(deadline, confirm_deadline_ns(&w->tx));
 	deadline = min_u64(deadline, large_deadline_ns(&w->large));
 	deadline = min_u64(deadline, shards_deadline_ns(&w->shards));
+	deadline = min_u64(deadline, w->verify.due_ns);
 	if (w->base.config.service)
 		deadline = min_u64(deadline, view_service_deadline_ns(&w->service));
 	return deadline;

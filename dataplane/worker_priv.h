@@ -41,6 +41,7 @@ struct worker {
 	struct shards shards;
 	struct large large;
 	struct view_service service;
+	struct verify verify;
 	struct rx rx; /* from its frames on nothing is cleared */
 	struct large_messages messages;
 };

@@ -138,7 +138,8 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 	p += round_up(watchers_size(&config->store), 64);
 	large_init(&w->large, &w->shards, &w->messages);
 	view_service_init(&w->service, &w->shards, &w->links, p);
-	rx_init(&w->rx, &w->large, &w->service);
+	verify_init(&w->verify, &w->shards);
+	rx_init(&w->rx, &w->large, &w->service, &w->verify);
 	w->logs.features = sb->features;
 	w->stats = stats;
 	return w;

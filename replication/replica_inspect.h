@@ -38,6 +38,28 @@ struct lock_activity *replica_lock_activity(struct replica *r);
 /* Asserts all invariants of the replica's tables. The simulator and the tests call it. */
 void replica_check(const struct replica *r);
 
+/* ---- replica verification -------------------------------------------------------------------- */
+
+struct replica_progress {
+	/* Its keys are those of a member, and not a mix of old data and a state transfer. */
+	bool comparable;
+	uint8_t peers;	   /* bitmap of the peers heard recently that support verification */
+	uint8_t old_peers; /* likewise, of those that do not */
+	uint64_t index;	   /* Raft engine: the applied index */
+	uint64_t copies;   /* changes whenever a state transfer may have changed keys */
+};
+
+struct replica_progress replica_progress(const struct replica *r);
+
+/* Returns whether the entry is Valid (Hermes), or its version has been applied (Raft). */
+bool replica_is_settled(const struct replica *r, const struct entry *e);
+
+/* Returns whether EVENT_ASSURE may be sent for the entry, which then settles without a client. */
+bool replica_can_assure(const struct replica *r, const struct entry *e);
+
+/* Resets replica_status.suspects. */
+void replica_clear_suspects(struct replica *r);
+
 /* ---- cheap enough to call for each frame or message ------------------------------------------ */
 
 /*

@@ -27,6 +27,14 @@ struct space_share {
 	uint8_t end[THREAD_LINE_BYTES];
 };
 
+/* Replica verification. A worker always responds to the passes of other nodes. */
+struct verify_config {
+	struct verify_slot *slot; /* if NULL, the worker drives no pass and publishes nothing */
+	uint64_t interval_ns;	  /* between background passes over a shard; 0 disables them */
+	uint64_t step_ns;	  /* pause of a background pass per request and peer */
+	uint64_t timeout_ns;	  /* for a response, and for a key to be decided */
+};
+
 struct worker_config {
 	uint64_t seed;
 	uint64_t retransmit_ns, replay_ns, hello_ns; /* as in replica_config */
@@ -110,6 +118,7 @@ struct worker_config {
 	uint16_t old_count;
 	/* SPACE_LOW applies below this much free store or log, and SPACE_FULL below half of it. */
 	uint32_t space_low_permille;
+	struct verify_config verify;
 	uint64_t scrub_ns; /* the round_ns argument of wal_scrub */
 	/* Ends the process because stored data at `address` is damaged. If NULL, must() fails. */
 	void (*on_memory_damage)(const void *context, const void *address);

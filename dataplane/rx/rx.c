@@ -6,7 +6,8 @@
 
 #define RETRIES_MAX 4096u /* for a deferred frame, while the log appears to have space */
 
-void rx_init(struct rx *rx, struct large *large, struct view_service *service)
+void rx_init(struct rx *rx, struct large *large, struct view_service *service,
+	     struct verify *verify)
 {
 	rx->base = large->base;
 	rx->tx = large->tx;
@@ -15,6 +16,7 @@ void rx_init(struct rx *rx, struct large *large, struct view_service *service)
 	rx->shards = large->shards;
 	rx->large = large;
 	rx->service = service;
+	rx->verify = verify;
 	rx->burst.base = large->base;
 	rx->burst.store = large->log->store;
 }
@@ -255,7 +257,7 @@ static void on_raft(struct rx *rx, const struct frame_info *info, const struct w
 #define RARE                                                                                   \
 	(1ull << WIRE_OFFER | 1ull << WIRE_WANT | 1ull << WIRE_PIECE | 1ull << WIRE_SCAN |     \
 	 1ull << WIRE_CLOCKS | 1ull << WIRE_EDIT | 1ull << WIRE_CHANGES | 1ull << WIRE_PAUSE | \
-	 1ull << WIRE_COPY | 1ull << WIRE_COPIED)
+	 1ull << WIRE_COPY | 1ull << WIRE_COPIED | 1ull << WIRE_VERIFY)
 
 /* Handles RARE types and messages with metadata. Returns false to request normal delivery. */
 static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_frame *f,
@@ -268,6 +270,10 @@ static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_
 	}
 	if (m->type == WIRE_SCAN) {
 		shards_scan(rx->shards, from, &f->header, m);
+		return true;
+	}
+	if (m->type == WIRE_VERIFY) {
+		verify_receive(rx->verify, &f->header, m);
 		return true;
 	}
 	if (watchers_receive(rx->shards, &f->info, &f->header, m))

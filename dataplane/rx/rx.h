@@ -14,6 +14,7 @@
 #include "dataplane/large/large.h"
 #include "dataplane/rx/burst.h"
 #include "dataplane/service/service.h"
+#include "dataplane/verify/verify.h"
 
 /* Capacity of the backlog: a power of two, equal to the size of a port's queue. */
 #define WAIT_FRAMES 1024u
@@ -37,12 +38,14 @@ struct rx {
 	struct shards *shards;
 	struct large *large;
 	struct view_service *service;
+	struct verify *verify;
 	bool burst_timed; /* the clock has been read since this burst arrived */
 	struct burst burst;
 	struct rx_backlog wait;
 };
 
-void rx_init(struct rx *rx, struct large *large, struct view_service *service);
+void rx_init(struct rx *rx, struct large *large, struct view_service *service,
+	     struct verify *verify);
 
 /* Receives and handles one burst. Returns the number of frames. */
 uint32_t rx_poll(struct rx *rx);

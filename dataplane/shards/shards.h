@@ -9,6 +9,7 @@
 
 #include "dataplane/log/log.h"
 #include "dataplane/shards/lock_monitor.h"
+#include "dataplane/shards/sample.h"
 #include "dataplane/shards/watchers.h"
 #include "dataplane/tx/tx.h"
 #include "replication/core/scan.h"
@@ -46,6 +47,7 @@ struct shards {
 	struct store *store; /* store and wal are the same as in `log` */
 	struct wal *wal;
 	uint8_t nodes;	  /* bitmap of all valid node IDs */
+	bool observed;	  /* `watchers` or `follows` may need to see updates */
 	uint64_t stalled; /* bitmap of shards whose actions are waiting for log space */
 
 	/* Admission. */
@@ -91,6 +93,7 @@ struct shards {
 
 	struct watchers watchers;
 	struct scans scans;
+	struct follows follows;
 };
 
 void shards_init(struct shards *s, struct tx *tx, struct log *log);

@@ -95,6 +95,15 @@ static void reply(struct shards *s, uint16_t shard, const struct action *a)
 	tx_client(s->tx, shard, a);
 }
 
+static __attribute__((noinline)) void observe(struct shards *s, uint16_t shard,
+					      const struct entry *e)
+{
+	if (s->watchers.feed.topic_count != 0)
+		feed_note(&s->watchers.feed, shard, e);
+	if (s->follows.count != 0)
+		sample_note(s, shard, e);
+}
+
 static inline void execute(struct shards *s, uint16_t shard)
 {
 	const struct action *end = s->actions.list + s->actions.count;
@@ -107,8 +116,8 @@ static inline void execute(struct shards *s, uint16_t shard)
 		} else if (a->kind == ACTION_PERSIST) {
 			log_update(s->log, shard, a);
 			s->shrink = a->entry;
-			if (s->watchers.feed.topic_count != 0)
-				feed_note(&s->watchers.feed, shard, a->entry);
+			if (s->observed)
+				observe(s, shard, a->entry);
 			if (s->base->tap.want == TAP_ALL)
 				tapping_logged(s->base, shard, a);
 		} else {
@@ -263,8 +272,8 @@ static __attribute__((noinline)) enum step_next step_apply(struct shards *s, uin
 	if (!ev->entry || ev->entry->version == before)
 		return next;
 	compaction_on_apply(s->log, shard, ev->entry);
-	if (s->watchers.feed.topic_count != 0)
-		feed_note(&s->watchers.feed, shard, ev->entry);
+	if (s->observed)
+		observe(s, shard, ev->entry);
 	if (ev->entry->flags & ENTRY_EXPIRED)
 		s->base->count.keys_expired++;
 	return next;

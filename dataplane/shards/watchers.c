@@ -228,6 +228,7 @@ bool watchers_receive(struct shards *s, const struct frame_info *info, const str
 {
 	switch ((int)m->type) {
 	case WIRE_CHANGES:
+		s->observed = true;
 		on_request(s, info, h, m);
 		return true;
 	case WIRE_PAUSE:

@@ -246,7 +246,8 @@ static void fill_hello(struct replica *r)
 	r->headroom_sent = r->headroom;
 	r->hello[8] = r->space;
 	r->hello[WIRE_HELLO_VALUES] = r->limits.values;
-	r->hello[WIRE_HELLO_KNOWS] = WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH | reserve_level(r);
+	r->hello[WIRE_HELLO_KNOWS] =
+		WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH | WIRE_KNOWS_VERIFY | reserve_level(r);
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		store_u32(r->hello + 16 + 4 * n, r->peers[n].incarnation);
 }

@@ -31,7 +31,7 @@ enum event_kind {
 	EVENT_RAFT,    /* a message of a Raft frame (engine raft) */
 	EVENT_APPLY,   /* the entry asked for by STEP_APPLY */
 	EVENT_WALK,    /* entries of the own shard, asked for by STEP_WALK */
-	EVENT_ASSURE,  /* of an entry that is TOMBSTONE_UNSURE: make sure */
+	EVENT_ASSURE,  /* of an entry that is TOMBSTONE_UNSURE, or see replica_can_assure */
 	EVENT_EXPIRE,  /* of an entry whose deadline has passed: have it deleted, if that is ours to
 			  do */
 };

@@ -84,6 +84,7 @@ static const struct shape shapes[] = {
 	[WIRE_UNLOCK] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
 	[WIRE_CHANGES] = { REQUEST, CHANGES_KEY | CHANGES_LOCKS | CHANGES_PAUSE, false, 0,
 			   KEY_BYTES_MAX, EXACTLY(0) },
+	[WIRE_VERIFY] = { PEER, 0, true, NO_KEY, VALUE },
 	[WIRE_PAUSE] = { PEER, 0, false, NO_KEY, EXACTLY(0) },
 	[WIRE_OPENED] = { REPLY, 0, false, NO_KEY, EXACTLY(WIRE_OPEN_BYTES) },
 	[WIRE_RESULT] = { REPLY, WIRE_META, false, NO_KEY, VALUE },

@@ -107,6 +107,7 @@ enum __attribute__((packed)) wire_type {
 	 * the equivalent EDIT, it can carry a key and a value that both have the maximum size.
 	 */
 	WIRE_UNLOCK = 28,
+	WIRE_VERIFY = 29, /* between nodes: replica verification (docs/internals/verification.md) */
 	WIRE_CHANGES = 30, /* polls for changed keys (changes.h) */
 	WIRE_PAUSE = 31,   /* between nodes: passes on CHANGES_PAUSE */
 	/* node to client */
@@ -219,6 +220,7 @@ enum wire_walk {
 #define WIRE_KNOWS_SCAN	      0x01u /* releases before it say 0 */
 #define WIRE_KNOWS_BODIES     0x02u /* references in PUT, CAS, CASV and RESULT */
 #define WIRE_KNOWS_CLOSED     0x04u /* data are still to be restored; OPEN: by this client */
+#define WIRE_KNOWS_VERIFY     0x04u /* HELLO: VERIFY */
 #define WIRE_KNOWS_EDIT	      0x08u /* and deadlines; OPEN: a RESULT may tell the time left */
 #define WIRE_KNOWS_MOVED      0x10u /* kept for clients that follow a key to other nodes */
 #define WIRE_KNOWS_DIGEST     0x20u /* HELLO: DIGEST, COMPARE, generations and session ranges */

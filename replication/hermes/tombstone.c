@@ -152,6 +152,6 @@ bool hermes_shard_unsure(const struct replica *r, const struct entry *e)
 
 void tombstone_assure(struct replica *r, const struct event *ev, struct actions *a)
 {
-	must(hermes_shard_unsure(r, ev->entry));
+	must(ev->entry->op == OP_NONE && ev->entry->wait == OP_NONE);
 	op_visit(r, ev->entry, a);
 }

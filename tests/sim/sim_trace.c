@@ -77,6 +77,8 @@ static const char *type_name(enum wire_type type)
 		return "EDIT";
 	case WIRE_CHANGES:
 		return "CHANGES";
+	case WIRE_VERIFY:
+		return "VERIFY";
 	case WIRE_PAUSE:
 		return "PAUSE";
 	case WIRE_UNLOCK:
