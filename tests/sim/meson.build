@@ -18,7 +18,7 @@ sim_rig_sources = files(
   'sim_authority.c',
   'sim_availability.c',
   'sim_ballast.c',
-  'sim_copy.c',
+  'sim_compare.c', 'sim_copy.c',
   'sim_coverage.c',
   'sim_damage.c',
   'sim_disaster.c',

@@ -96,6 +96,13 @@ static void authenticate(struct plan *p, struct rng *r)
 	p->attack_ppm = PICK32(r, 1000, 10000, 50000, 200000);
 }
 
+static void verify_replicas(struct plan *p, struct rng *r)
+{
+	p->worker.verify.interval_ns = PICK(r, 1 * MS, 5 * MS, 10 * MS);
+	p->worker.verify.step_ns = PICK(r, 10 * US, 50 * US, 200 * US);
+	p->worker.verify.timeout_ns = PICK(r, 20 * MS, 50 * MS);
+}
+
 /* ---- workloads ------------------------------------------------------------------------------- */
 
 /* Another workload takes its share of the seed's CPU time from the basic one. */
@@ -477,6 +484,8 @@ const struct plan_switch plan_switches[] = {
 	{ "mtu", 20, 0, lower_mtu, BY(ops), "links with a small or changing MTU" },
 	{ "auth", 15, SWITCH_LOAD, authenticate, BY(attacks),
 	  "authentication, rotating secrets and an adversary" },
+	{ "verify", 70, 0, verify_replicas, BY(planted),
+	  "continuous replica verification, and a planted difference at the end" },
 
 	{ "hot", 20, SWITCH_LOAD, heat_keys, BY(ops), "simultaneous requests for one key" },
 	{ "timeouts", 25, SWITCH_LOAD, abandon_requests, BY(unknown),

@@ -2,6 +2,7 @@
 /* The event loop: what is due next happens next. Phases: enum sim_phase. */
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
+#include "tests/sim/sim_compare.h"
 
 #include "dataplane/service/view_board.h"
 #include "dataplane/telemetry/control.h"
@@ -168,7 +169,7 @@ static void reset(struct sim *s, uint64_t seed)
 	s->op_count = s->ops_open = s->ops_unknown = s->ops_large = s->shown_count = 0;
 	memset(s->renewed_ns, 0, sizeof(s->renewed_ns));
 	s->renewals = 0;
-	s->combined = 0;
+	s->combined = s->planted = 0;
 	s->ballast_ops = s->ballast_refused = s->edits_ops = 0;
 	s->violated = s->returned = s->abandoned = s->is_disaster = false;
 	s->disasters = (struct sim_disasters) { 0 };
@@ -473,6 +474,8 @@ static void run(struct sim *s)
 		sim_edits_verify(s);
 	if (!s->violated)
 		sim_txn_verify(s);
+	if (!s->violated && !s->abandoned && !s->ends_badly)
+		sim_compare_plant(s);
 	if (s->ends_badly && s->plan.service.on && !s->violated && !s->abandoned)
 		sim_disaster(s);
 }
@@ -508,6 +511,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->large += s->ops_large;
 	t->full += s->ballast_refused;
 	t->combined += s->combined;
+	t->planted += s->planted;
 	t->undecided += s->undecided;
 	t->violations += s->violated;
 	/* A sum of mixed values: the same however the seeds were dealt out to processes. */

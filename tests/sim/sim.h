@@ -73,6 +73,7 @@ struct sim_totals {
 	uint64_t unchanged;	 /* seeds in which nobody came or went, and nobody asked for it */
 	uint64_t txn_commits, txn_snapshots, txn_resolved, watch_events, watch_snapshots;
 	uint64_t ballast_ops, witnesses, late_nodes;
+	uint64_t planted; /* differences that replica verification has found */
 	uint64_t virtual_ns;
 #define SIM_FAULT(name) uint64_t name;
 	SIM_FAULTS(SIM_FAULT)
@@ -293,7 +294,7 @@ struct sim {
 	struct script_event flap;	/* cut again and again; so many times yet */
 	uint32_t flaps;
 	uint64_t injected[SCRIPT_KIND_COUNT];
-	uint64_t copies;
+	uint64_t copies, planted;
 	uint64_t crashes, step_crashes, torn_writes, refused_starts, careless;
 	struct sim_authority authority;
 	struct sim_service service;

@@ -12,6 +12,7 @@
 #include "tests/mutants/mutant.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
+#include "tests/sim/sim_compare.h"
 #include "tests/sim/sim_retention.h"
 
 #define CLUSTER_ID SIM_CLUSTER
@@ -381,6 +382,7 @@ static int start_worker(struct sim *s, uint8_t node, uint16_t index)
 	n->incarnation = sb.incarnation;
 	config = sim_node_config(s, node, index);
 	sim_adversary_worker(s, node, &config);
+	sim_compare_worker(node, &config);
 	rc = sim_worker_recover(w, &config, &sb, sim_net_queue(s->net, n->port, index));
 	return sim_damage_on_recovery(s, node, index, rc);
 }
@@ -699,7 +701,9 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 	}
 	s->node[node].stale_ns = 0;
 	sim_verify_log(s, node, worker);
-	sim_retention_check(s, node, worker);
+	if (!sim_compare_is_planted())
+		sim_retention_check(s, node, worker);
+	sim_compare_look(s, node, worker);
 	w->polled_ns = s->now_ns;
 	schedule(s, node, worker);
 	if (s->plan.service.on)

@@ -358,7 +358,7 @@ static void on_val(struct sim *s, uint8_t node, const struct wire_header *h,
 static void peer_frame(struct sim *s, uint8_t node, const struct wire_header *h,
 		       const struct wire_message *m)
 {
-	if (m->type != WIRE_HELLO && m->type != WIRE_CLOCKS)
+	if (m->type != WIRE_HELLO && m->type != WIRE_CLOCKS && m->type != WIRE_VERIFY)
 		s->talked_ns = s->now_ns;
 	if ((m->type == WIRE_INV || m->type == WIRE_COPY || m->type == WIRE_VAL) && is_aside(s, m))
 		return;
