@@ -11,7 +11,7 @@
 #define FILLED 29u /* more than one chunk; ids of requests behind */
 
 static struct view view_now;
-static uint64_t bytes_per_s, hello_ns;
+static uint64_t bytes_per_s;
 static uint32_t lanes, places; /* 0: as they are unless configured */
 
 static void with_delta(struct replica_config *c)
@@ -20,8 +20,6 @@ static void with_delta(struct replica_config *c)
 	c->join_bytes_per_s = bytes_per_s;
 	c->join_streams = lanes;
 	c->join_places = places;
-	if (hello_ns != 0)
-		c->hello_ns = hello_ns;
 }
 
 /* next_view: one epoch later; who was not in the write set is in it since now. */
@@ -56,16 +54,9 @@ static int filled(void **state)
 	return 0;
 }
 
-static int filled_with_hellos(void **state)
-{
-	hello_ns = 2 * MS;
-	return filled(state);
-}
-
 static int done(void **state)
 {
 	(void)state;
-	hello_ns = 0;
 	rig_adjust = NULL;
 	rig_free();
 	return 0;
@@ -238,95 +229,6 @@ static void a_forgotten_delete_stays_one(void **state)
 	assert_false(holds_key(2, 5));
 	assert_int_equal(replica_status(rig_nodes[2].r).floor, 4);
 	joined();
-}
-
-/* Runs the cluster, but loses all messages of one type that node 2 sends or is sent. */
-static void run_without(enum wire_type lost, uint32_t ms)
-{
-	for (; ms > 0; ms--) {
-		for (uint8_t n = 0; n < 3; n++) {
-			rig_tick(n, n == 0);
-			rig_durable(n);
-		}
-		for (uint32_t i = 0; i < RIG_QUEUE; i++) {
-			struct rig_packet p = rig_net[i];
-
-			rig_net[i].used = false;
-			if (p.used && (p.m.type != lost || (p.from != 2 && p.to != 2)))
-				rig_give(&p);
-		}
-	}
-}
-
-static bool shadow_can_collect(uint8_t key)
-{
-	return replica_tombstone(rig_nodes[2].r, rig_entry(2, key)) == TOMBSTONE_GOES;
-}
-
-static void with_slow_join(struct replica_config *c)
-{
-	with_delta(c);
-	c->join_delta = false;
-	c->retransmit_ns = 200 * MS;
-}
-
-/* The shadow keeps a tombstone for as long as it would accept a COPY of the deleted value. */
-static void a_delayed_copy_resurrects_nothing(void **state)
-{
-	struct rig_packet copy;
-
-	(void)state;
-	leave();
-	rig_adjust = with_slow_join;
-	come_back(2);
-	rig_tick(2, 1);
-	rig_deliver(WIRE_FETCH, 2, 0);
-	copy = *rig_find(WIRE_COPY, 0, 2);
-	rig_do(0, WIRE_DEL, 0, 30, NULL, (struct op_ts) { 0, 0 });
-	run_without(WIRE_COPY, 100);
-	assert_int_equal(rig_entry(2, 0)->state, HERMES_VALID);
-	assert_false(shadow_can_collect(0));
-	run_without(WIRE_COPY, 600);
-	assert_true(shadow_can_collect(0));
-	assert_false(replica_status(rig_nodes[2].r).joined);
-	replica_collect(rig_nodes[2].r, rig_entry(2, 0));
-	rig_forget(2, 0);
-	rig_give(&copy);
-	assert_false(holds_key(2, 0));
-}
-
-/* The shadow lacks the VAL of a delete, and starts to replay it. */
-static void lose_val_at_shadow(void)
-{
-	leave();
-	bytes_per_s = 1;
-	rig_adjust = with_slow_join;
-	come_back(2);
-	rig_run(5);
-	rig_do(0, WIRE_DEL, 0, 30, NULL, (struct op_ts) { 0, 0 });
-	run_without(WIRE_VAL, 100);
-	assert_int_equal(replica_tombstone(rig_nodes[2].r, rig_entry(2, 0)), TOMBSTONE_UNSURE);
-	rig_step(2, &(struct event) { .kind = EVENT_ASSURE, .entry = rig_entry(2, 0) });
-}
-
-static void a_shadow_replays_a_tombstone(void **state)
-{
-	(void)state;
-	lose_val_at_shadow();
-	run_without(WIRE_VAL, 400);
-	assert_true(shadow_can_collect(0));
-	assert_false(replica_status(rig_nodes[2].r).joined);
-}
-
-static void an_excluded_shadow_ends_its_replay(void **state)
-{
-	(void)state;
-	lose_val_at_shadow();
-	next_view(0x3, 0);
-	rig_view(2, &view_now);
-	rig_tick(2, 100);
-	assert_int_equal(replica_ops(rig_nodes[2].r), 0);
-	assert_int_equal(rig_entry(2, 0)->state, HERMES_INVALID);
 }
 
 /* What the donor does not know to be committed this node does not know either. */
@@ -982,8 +884,7 @@ static void a_late_answer_is_not_the_whole_chunk(void **state)
 	joined();
 }
 
-#define CASE(name)	       cmocka_unit_test_setup_teardown(name, filled, done)
-#define CASE_WITH_HELLOS(name) cmocka_unit_test_setup_teardown(name, filled_with_hellos, done)
+#define CASE(name) cmocka_unit_test_setup_teardown(name, filled, done)
 
 int main(void)
 {
@@ -993,9 +894,6 @@ int main(void)
 		CASE(what_only_it_has_is_replaced),
 		CASE(what_nobody_has_goes),
 		CASE(a_forgotten_delete_stays_one),
-		CASE_WITH_HELLOS(a_delayed_copy_resurrects_nothing),
-		CASE_WITH_HELLOS(a_shadow_replays_a_tombstone),
-		CASE_WITH_HELLOS(an_excluded_shadow_ends_its_replay),
 		CASE(invalid_there_is_invalid_here),
 		CASE(an_update_finds_nothing_unproven),
 		CASE(an_update_may_prove_what_is_there),

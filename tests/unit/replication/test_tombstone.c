@@ -250,6 +250,108 @@ static void a_lost_validation_is_made_up_for(void **state)
 	collect(2);
 }
 
+/* Runs the cluster, but loses all messages of one type that node 2 sends or is sent. */
+static void run_without(enum wire_type lost, uint32_t ms)
+{
+	for (; ms > 0; ms--) {
+		for (uint8_t n = 0; n < 3; n++) {
+			rig_tick(n, n == 0);
+			rig_durable(n);
+		}
+		for (uint32_t i = 0; i < RIG_QUEUE; i++) {
+			struct rig_packet p = rig_net[i];
+
+			rig_net[i].used = false;
+			if (p.used && (p.m.type != lost || (p.from != 2 && p.to != 2)))
+				rig_give(&p);
+		}
+	}
+}
+
+static void slow_join(struct replica_config *c)
+{
+	adjust(c);
+	c->retransmit_ns = 200 * MS;
+	c->join_bytes_per_s = 1;
+}
+
+/* KEY has a value. Node 2 restarts and enters the view as a shadow that cannot finish its join. */
+static struct view start_slow_join(void)
+{
+	struct view v = *replica_view(rig_nodes[0].r);
+
+	rig_put(0, KEY, 1, "x");
+	rig_settle();
+	v.epoch++;
+	v.members = 0x3;
+	v.recovered = 0;
+	rig_install(&v);
+	rig_adjust = slow_join;
+	rig_recover(2, 2);
+	v.epoch++;
+	v.shadows = 0x4;
+	v.incarnation[2] = 2;
+	v.since[2] = v.epoch;
+	rig_install(&v);
+	return v;
+}
+
+/* The shadow keeps a tombstone for as long as it would accept a COPY of the deleted value. */
+static void a_delayed_copy_resurrects_nothing(void **state)
+{
+	struct rig_packet copy;
+
+	(void)state;
+	start_slow_join();
+	rig_tick(2, 1);
+	rig_deliver(WIRE_FETCH, 2, 0);
+	copy = *rig_find(WIRE_COPY, 0, 2);
+	rig_do(0, WIRE_DEL, KEY, 2, NULL, none);
+	run_without(WIRE_COPY, 100);
+	rig_holds(2, KEY, HERMES_VALID, 4, "");
+	assert_false(can_go(2));
+	run_without(WIRE_COPY, 600);
+	assert_false(replica_status(rig_nodes[2].r).joined);
+	collect(2);
+	rig_give(&copy);
+	assert_int_equal(rig_entry(2, KEY)->version, 0);
+}
+
+/* The shadow lacks the VAL of a delete, and starts to replay it. Returns the view. */
+static struct view lose_val_at_shadow(void)
+{
+	struct view v = start_slow_join();
+
+	rig_run(5);
+	rig_do(0, WIRE_DEL, KEY, 2, NULL, none);
+	run_without(WIRE_VAL, 100);
+	assert_int_equal(replica_tombstone(rig_nodes[2].r, rig_entry(2, KEY)), TOMBSTONE_UNSURE);
+	rig_step(2, &(struct event) { .kind = EVENT_ASSURE, .entry = rig_entry(2, KEY) });
+	return v;
+}
+
+static void a_shadow_replays_a_tombstone(void **state)
+{
+	(void)state;
+	lose_val_at_shadow();
+	run_without(WIRE_VAL, 400);
+	assert_true(can_go(2));
+	assert_false(replica_status(rig_nodes[2].r).joined);
+}
+
+static void an_excluded_shadow_ends_its_replay(void **state)
+{
+	struct view v = lose_val_at_shadow();
+
+	(void)state;
+	v.epoch++;
+	v.shadows = 0;
+	rig_view(2, &v);
+	rig_tick(2, 100);
+	assert_int_equal(replica_ops(rig_nodes[2].r), 0);
+	assert_int_equal(rig_entry(2, KEY)->state, HERMES_INVALID);
+}
+
 static void a_shadow_that_has_joined_forgets_too(void **state)
 {
 	struct view v = *replica_view(rig_nodes[0].r);
@@ -300,6 +402,9 @@ int main(void)
 		CASE(an_earlier_release_holds_them_back),
 		CASE(an_answer_is_for_one_life),
 		CASE(a_lost_validation_is_made_up_for),
+		CASE(a_delayed_copy_resurrects_nothing),
+		CASE(a_shadow_replays_a_tombstone),
+		CASE(an_excluded_shadow_ends_its_replay),
 		CASE(a_shadow_that_has_joined_forgets_too),
 		CASE(a_node_alone_forgets_at_once),
 	};
