@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <sched.h>
 
+#include "dataplane/port/disk_yield.h"
 #include "dataplane/port/linger.h"
 #include "dataplane/worker.h"
 
@@ -46,8 +47,36 @@ static void yield(struct poller *p, struct linger *linger, uint64_t now_ns)
 	linger_yielded(linger, now_ns, idle_clock_ns());
 }
 
+/* Any worker's write may complete on this core, because a disk can have a single interrupt. */
+static bool node_is_writing(const struct poller *p)
+{
+	const struct poller *at = p;
+
+	do {
+		if (atomic_load_explicit(&at->writing, memory_order_relaxed))
+			return true;
+		at = at->next;
+	} while (at && at != p);
+	return false;
+}
+
+static void yield_to_disk(struct poller *p, struct disk_yield *y, uint64_t now_ns)
+{
+	bool writing = worker_is_writing(p->worker);
+
+	if (writing != atomic_load_explicit(&p->writing, memory_order_relaxed))
+		atomic_store_explicit(&p->writing, writing, memory_order_relaxed);
+	if (!disk_yield_due(y, now_ns) || !disk_yield_wanted(y, now_ns, node_is_writing(p)))
+		return;
+	now_ns = idle_clock_ns();
+	sched_yield();
+	disk_yield_done(y, now_ns, idle_clock_ns());
+}
+
 int poller_run(struct poller *p)
 {
+	bool owns_core = p->policy == IDLE_SPIN || p->core >= 0;
+	struct disk_yield disk_yield = { 0 };
 	struct linger linger = { 0 };
 
 	if (p->core >= 0) {
@@ -69,6 +98,8 @@ int poller_run(struct poller *p)
 
 		if (worker_has_news(p->worker))
 			wake_others(p);
+		if (owns_core)
+			yield_to_disk(p, &disk_yield, now_ns);
 		linger.worked |= did > 0;
 		if (did > 0)
 			sleeper_work(&p->sleeper);

@@ -20,6 +20,7 @@ struct poller {
 	struct shm_queue *shm;	/* its shared-memory clients, or NULL */
 	int disk_event;		/* blockdev_file_event of its disk, or -1 */
 	struct poller *next;	/* of the same node, in a circle; NULL: there is no other */
+	_Alignas(THREAD_LINE_BYTES) atomic_bool writing; /* its log has a write in flight */
 	struct sleeper sleeper; /* the poller's own; read it after the run */
 };
 

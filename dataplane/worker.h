@@ -118,6 +118,9 @@ struct worker_ends {
 	uint64_t port, disk, bell, deadline, vain;
 };
 bool worker_has_news(struct worker *w);
+
+/* Returns whether records have been submitted to the disk and are not yet durable. */
+bool worker_is_writing(const struct worker *w);
 void worker_count_ends(struct worker *w, const struct worker_ends *ends);
 
 /*

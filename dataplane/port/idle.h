@@ -5,8 +5,8 @@
  *
  *   wait      sleep until somebody has work for us: sleeper.h. Here, where nobody would wake us, it
  *             is as adaptive.
- *   spin      never gives the core away: for a core of its own. More spinners than cores cost a
- *             scheduler tick (4 ms) a step.
+ *   spin      keeps the core, except as disk_yield.h describes: for a core of its own. More
+ *             spinners than cores cost a scheduler tick (4 ms) a step.
  *   adaptive  after work stay hot with sched_yield for as long as a durable write may take, then
  *             sleep: a sixteenth of the time it has been idle, so that waking late costs a
  *             sixteenth at most and a node nobody uses costs little; never past the next deadline.

@@ -148,6 +148,7 @@ static void run_checks(struct qualify *q, const struct settings *s)
 	qualify_cpus(q);
 	qualify_disks(q);
 	qualify_flush(q);
+	qualify_polling(q);
 	qualify_peers(q);
 	if (!q->config->node_witness)
 		qualify_latency(q);

@@ -2,9 +2,11 @@
 /* Flush latency, and the running node's write latency compared with its floor. */
 #include <errno.h>
 #include <inttypes.h>
+#include <sched.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "dataplane/port/disk_yield.h"
 #include "perf/load/histogram.h"
 #include "perf/qualify/qualify.h"
 #include "storage/blockdev_file.h"
@@ -34,7 +36,25 @@ struct qualify_times qualify_stage(const struct qualify *q, const char *stage)
 	return t;
 }
 
-static int write_block(struct blockdev *disk, struct histogram *h)
+static void await_write(struct blockdev *disk, enum qualify_wait wait,
+			struct blockdev_completion *ret_done)
+{
+	struct disk_yield y = { 0 };
+
+	while (blockdev_poll(disk, ret_done, 1) == 0) {
+		uint64_t now_ns = qualify_now_ns();
+
+		if (wait == QUALIFY_SLEEP)
+			blockdev_wait(disk);
+		if (wait != QUALIFY_YIELD || !disk_yield_due(&y, now_ns) ||
+		    !disk_yield_wanted(&y, now_ns, true))
+			continue;
+		sched_yield();
+		disk_yield_done(&y, now_ns, qualify_now_ns());
+	}
+}
+
+static int write_block(struct blockdev *disk, enum qualify_wait wait, struct histogram *h)
 {
 	static _Alignas(BLOCK_BYTES) uint8_t block[BLOCK_BYTES];
 	struct blockdev_completion done;
@@ -45,15 +65,15 @@ static int write_block(struct blockdev *disk, struct histogram *h)
 
 	if (rc < 0)
 		return rc;
-	while (blockdev_poll(disk, &done, 1) == 0)
-		blockdev_wait(disk);
+	await_write(disk, wait, &done);
 	histogram_record(h, qualify_now_ns() - start_ns);
 	if (done.result < 0)
 		return done.result;
 	return done.result == (int32_t)BLOCK_BYTES ? 0 : -EIO;
 }
 
-static int measure_flush(const struct qualify *q, struct qualify_times *ret_times)
+int qualify_time_writes(const struct qualify *q, enum qualify_wait wait, double secs,
+			struct qualify_times *ret_times)
 {
 	static struct histogram h;
 	char path[PATH_MAX + 32];
@@ -68,11 +88,11 @@ static int measure_flush(const struct qualify *q, struct qualify_times *ret_time
 	unlink(path);
 	if (rc < 0)
 		return rc;
-	uint64_t end_ns = qualify_now_ns() + (uint64_t)(q->secs * 1e9);
+	uint64_t end_ns = qualify_now_ns() + (uint64_t)(secs * 1e9);
 
 	histogram_init(&h);
 	do
-		rc = write_block(disk, &h);
+		rc = write_block(disk, wait, &h);
 	while (rc == 0 && qualify_now_ns() < end_ns);
 	blockdev_file_close(disk);
 	*ret_times = (struct qualify_times) { h.count, histogram_percentile(&h, 50) / 1000,
@@ -83,7 +103,7 @@ static int measure_flush(const struct qualify *q, struct qualify_times *ret_time
 void qualify_flush(struct qualify *q)
 {
 	struct qualify_times t = qualify_stage(q, "durable");
-	int rc = q->scratch_elsewhere ? 0 : measure_flush(q, &t);
+	int rc = q->scratch_elsewhere ? 0 : qualify_time_writes(q, QUALIFY_SLEEP, q->secs, &t);
 
 	if (rc < 0) {
 		qualify_add(q, "flush", "cannot write a temporary file in %s: %s", q->scratch,

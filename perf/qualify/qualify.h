@@ -35,6 +35,7 @@ void qualify_ports(struct qualify *q);
 void qualify_cpus(struct qualify *q);
 void qualify_disks(struct qualify *q);
 void qualify_flush(struct qualify *q);
+void qualify_polling(struct qualify *q);
 void qualify_peers(struct qualify *q);
 void qualify_latency(struct qualify *q);
 void qualify_lab(struct qualify *q); /* runs `cairn-bench latency` on a temporary lab */
@@ -55,6 +56,13 @@ const char *qualify_result_name(enum qualify_result result);
 struct qualify_times {
 	uint64_t count, p50_us, p99_us;
 };
+
+/* How a thread waits for the disk. QUALIFY_YIELD polls as a worker does. */
+enum qualify_wait { QUALIFY_SLEEP, QUALIFY_POLL, QUALIFY_YIELD, QUALIFY_WAITS };
+
+/* Time durable writes to a temporary file. Returns 0 or a negative errno. */
+int qualify_time_writes(const struct qualify *q, enum qualify_wait wait, double secs,
+			struct qualify_times *ret_times);
 
 /* Summarise a stage of the node's latency histograms. The count is 0 if the node is stopped. */
 struct qualify_times qualify_stage(const struct qualify *q, const char *stage);

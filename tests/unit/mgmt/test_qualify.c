@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "perf/qualify/qualify.h"
+#include "perf/qualify/polling.h"
 
 #define CPU  "sys/devices/system/cpu/"
 #define NIC  "sys/bus/pci/devices/0000:03:00.0/"
@@ -224,11 +224,39 @@ static void a_stopped_node_pings_its_peers(void **state)
 	assert_non_null(json_object_get(json_array_get(q.findings, 0), "rtt_us"));
 }
 
+static uint64_t write_us[QUALIFY_WAITS];
+
+static void report_core(struct qualify *report)
+{
+	polling_report(report, 4, write_us);
+}
+
+static void polling_that_starves_the_disk_is_reported(void **state)
+{
+	json_t *slow = json_pack("{s:{s:{s:i}}}", "stages", "durable", "4000", 100);
+
+	(void)state;
+	write_us[QUALIFY_SLEEP] = write_us[QUALIFY_POLL] = write_us[QUALIFY_YIELD] = 200;
+	expect(report_core, "polling=ok", "200 us while core 4 polls");
+	write_us[QUALIFY_POLL] = 4000;
+	expect(report_core, "polling=ok", "core 4 starves the disk: a write takes 4000 us");
+	write_us[QUALIFY_YIELD] = 4000;
+	expect(report_core, "polling=warning", "irqaffinity");
+	q.status = q.latency = slow;
+	q.flush_us = 200;
+	expect(qualify_polling, "polling=warning", "writes take 4000 us");
+	q.flush_us = 3000;
+	expect(qualify_polling, "polling=ok", "writes take 4000 us");
+	json_decref(slow);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(bypass_ports, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(kernel_ports, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(polling_that_starves_the_disk_is_reported, set_up,
+						tear_down),
 		cmocka_unit_test_setup_teardown(cores, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(disks_below_a_mapped_partition, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(the_floor_follows_the_engine, set_up, tear_down),
