@@ -239,6 +239,7 @@ unit_tests = [
   {'name': 'watchdogs', 'deps': cairnd_dep},
   {'name': 'slow', 'deps': telemetry_dep},
   {'name': 'trace', 'deps': [telemetry_dep, sim_disk_dep], 'rigs': ['worker', 'worker_client']},
+  {'name': 'machine', 'deps': mgmt_dep},
   {'name': 'qualify', 'deps': qualify_dep},
   {'name': 'api_log', 'deps': cairnd_dep},
   {'name': 'cluster_reasons', 'deps': cairnd_dep},
@@ -275,6 +276,10 @@ if not meson.is_cross_build()
   unit_tests += {'name': 'node_workers',
     'deps': [mgmt_dep, dataplane_links_dep, blockdev_file_dep, declare_dependency(link_with: node_lib)],
     'sources': files('../perf/rigs/one_node.c')}
+  unit_tests += {'name': 'poller', 'deps': [dataplane_links_dep, blockdev_file_dep,
+    declare_dependency(link_args: [
+    '-Wl,--wrap=sched_yield,--wrap=idle_clock_ns,--wrap=worker_poll,--wrap=worker_is_writing',
+    '-Wl,--wrap=worker_has_news,--wrap=worker_deadline_ns'])]}
   unit_tests += {'name': 'sleeper', 'deps': [dataplane_links_dep, blockdev_file_dep]}
 endif
 # Slow tests start first, so that no core idles at the end. Only the long suite runs them under

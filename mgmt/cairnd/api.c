@@ -6,6 +6,7 @@
 #include "dataplane/port/netdev_device.h"
 #include "mgmt/cairnd/api_ports.h"
 #include "mgmt/cairnd/monitor.h"
+#include "mgmt/common/config_timers.h"
 #include "mgmt/common/version.h"
 
 #define EXACT_MAX (1ull << 53) /* above it a JSON number loses bits in most readers */
@@ -201,18 +202,20 @@ static json_t *status_dataplane(const struct api_view *view)
 	uint64_t next_ns = waits ? s->deadline_ns - min_u64(s->deadline_ns, view->now_ns) : 0;
 
 	return json_pack(
-		"{s:i, s:o, s:i, s:i, s:i, s:s, s:b, s:s, s:s, s:b, s:s, s:o, s:s?, s:s}", "pid",
-		view->supervisor->pid, "uptime_ms", api_number(uptime_ns / 1000000u), "restarts",
-		(int)view->supervisor->restarts, "returns", (int)view->supervisor->returns,
-		"workers", (int)view->config->cpu_workers, "idle", idle_name(r), "hugepages",
-		r && r->memory_huge, "device", view->config->net_device, "disk",
+		"{s:i, s:o, s:i, s:i, s:i, s:s, s:b, s:s, s:s, s:b, s:s, s:o, s:s?, s:s, s:s}",
+		"pid", view->supervisor->pid, "uptime_ms", api_number(uptime_ns / 1000000u),
+		"restarts", (int)view->supervisor->restarts, "returns",
+		(int)view->supervisor->returns, "workers", (int)view->config->cpu_workers, "idle",
+		idle_name(r), "hugepages", r && r->memory_huge, "device", view->config->net_device,
+		"disk",
 		!r		? ""
 		: r->disk_uring ? "io_uring"
 				: "pwritev2",
 		"direct", r && r->disk_direct, "file_system", r ? r->disk_type : "",
 		"next_start_ms", waits ? api_number(next_ns / 1000000u) : json_null(), "version",
 		monitor_version(view->monitor, view, (uint8_t)view->config->node_id), "path",
-		netdev_device_path(view->config->net_device));
+		netdev_device_path(view->config->net_device), "timers",
+		config_timers_name(view->config));
 }
 
 static void status_totals(const struct api_view *view, const struct totals *t, json_t *object)

@@ -383,7 +383,7 @@ static void warn_node(const struct api_view *view, const struct totals *t, json_
 		     "the node is catching up on %u shards after a long absence",
 		     totals_copying(r));
 	warn_space(view, t, list);
-	if (totals_polling(r) && !r->memory_huge &&
+	if (totals_polling(r) && !r->memory_huge && !config_is_udp(view->config) &&
 	    view->config->memory_hugepages == CONFIG_HUGEPAGES_AUTO)
 		warn_pages(view->config, list);
 	if (totals_polling(r))

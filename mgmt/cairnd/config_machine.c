@@ -13,6 +13,7 @@
 #include "dataplane/port/netdev_device.h"
 #include "mgmt/common/config_keys.h"
 #include "mgmt/common/key_file.h"
+#include "mgmt/common/machine.h"
 #include "mgmt/common/streams.h"
 #include "storage/superblock.h"
 
@@ -25,13 +26,9 @@
 #define CHANNELS_MIB	   8u /* per worker, with a key file */
 #define JUMBO_FACTOR	   4u
 
-static bool exists(const char *format, const char *name)
-{
-	char path[CONFIG_PATH_BYTES + 64];
-
-	snprintf(path, sizeof(path), format, name);
-	return access(path, F_OK) == 0;
-}
+/* Lower bounds on what a node and each of its workers use besides keys and values. */
+#define LEAST_MIB	 32u
+#define LEAST_WORKER_MIB 16u
 
 static bool is_missing(const char *device)
 {
@@ -115,14 +112,16 @@ bool config_machine_lacks_port(const struct config *c, const char *name, struct 
 static int check_cores(const struct config_check *k)
 {
 	const struct config_cores *cores = &k->c->cpu_cores;
-	char number[16];
+	cpu_set_t usable;
 
+	if (cores->count == 0 || !machine_cores(&usable))
+		return 0;
 	for (uint32_t i = 0; i < cores->count; i++) {
-		snprintf(number, sizeof(number), "%u", cores->core[i]);
-		if (exists("/sys/devices/system/cpu/cpu%s", number))
+		if (CPU_ISSET(cores->core[i], &usable))
 			continue;
 		config_check_fail(k, "cpu.cores", PROBLEM_CONFIG_OUT_OF_RANGE,
-				  "\"cores\" lists core %u, which this machine does not have",
+				  "\"cores\" lists core %u, which this machine does not have or "
+				  "this process may not use",
 				  cores->core[i]);
 		return problem_cure(k->p,
 				    "run 'lscpu' to list the cores, which are numbered from 0");
@@ -143,6 +142,44 @@ static int check_memory(const struct config_check *k)
 				 "this machine has %llu MiB",
 				 (unsigned long long)(wanted >> 20),
 				 (unsigned long long)(there >> 20));
+}
+
+/* Huge pages do not count towards a control group's limit. */
+static int check_memory_limit(const struct config_check *k)
+{
+	const struct config *c = k->c;
+	uint64_t limit = machine_memory_limit("");
+	uint64_t store = c->memory_value_bytes + c->memory_keys_max * BYTES_OF_A_KEY;
+	uint64_t wanted = (c->node_witness ? 0 : store) +
+			  ((LEAST_MIB + LEAST_WORKER_MIB * c->cpu_workers) << 20);
+	struct problem ignored;
+
+	if (wanted <= limit || (c->memory_hugepages == CONFIG_HUGEPAGES_AUTO &&
+				!config_machine_lacks_pages(c, &ignored)))
+		return 0;
+	config_check_fail(k, "memory.value_bytes", PROBLEM_NO_MEMORY,
+			  "the node needs at least %llu MiB, but the memory limit of its control "
+			  "group is %llu MiB",
+			  (unsigned long long)(wanted >> 20), (unsigned long long)(limit >> 20));
+	return problem_cure(k->p,
+			    "raise the limit of the container or service, or lower [memory] "
+			    "keys_max and value_bytes");
+}
+
+bool config_machine_lacks_cpu(const struct config *c, struct problem *p)
+{
+	uint64_t quota = machine_cpu_quota(""), wanted = c->cpu_workers * MACHINE_ONE_CPU;
+
+	/* Spinning workers use their whole share, and leave nothing for the other threads. */
+	if (quota > wanted || (quota == wanted && c->cpu_idle != CONFIG_IDLE_SPIN))
+		return false;
+	problem_set(p, PROBLEM_SHORT_OF_CPU,
+		    "[cpu] workers = %u, but the control group's limit is %.2f CPUs; the kernel "
+		    "will pause the node whenever it reaches that limit",
+		    (unsigned)c->cpu_workers, (double)quota / MACHINE_ONE_CPU);
+	problem_cure(p, "remove the CPU limit, raise it to %u, or use fewer workers",
+		     (unsigned)c->cpu_workers + 1);
+	return true;
 }
 
 /* A log that is there grows if there is room, and else does without. */
@@ -254,8 +291,9 @@ static int check_keys(const struct config_check *k)
 int config_machine(const struct config *c, const char *name, struct problem *p)
 {
 	static const config_rule rules[] = {
-		check_keys, check_data,	       check_owner, check_runtime, check_socket,
-		check_port, check_extra_ports, check_cores, check_memory,  check_room,
+		check_keys,   check_data,	  check_owner,	     check_runtime,
+		check_socket, check_port,	  check_extra_ports, check_cores,
+		check_memory, check_memory_limit, check_room,
 	};
 	return config_check_all(&(struct config_check) { c, name, p }, rules, ARRAY_LEN(rules));
 }

@@ -18,6 +18,9 @@ int config_machine(const struct config *c, const char *name, struct problem *p);
 /* Returns true and sets *p if a bond member or cable port is missing. This is only a warning. */
 bool config_machine_lacks_port(const struct config *c, const char *name, struct problem *p);
 
+/* Returns true and sets *p if a CPU quota is too low for the workers. This is only a warning. */
+bool config_machine_lacks_cpu(const struct config *c, struct problem *p);
+
 /* config_machine_is_home: the data folder is here, so this is the machine that c is meant for. */
 bool config_machine_is_home(const struct config *c);
 

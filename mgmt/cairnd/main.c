@@ -17,6 +17,7 @@
 #include "mgmt/cairnd/daemon.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
+#include "mgmt/common/machine.h"
 #include "mgmt/common/version.h"
 
 #define REFERENCE_BYTES 32768u
@@ -56,11 +57,6 @@ static int print_reference(void)
 	must(config_reference(text, sizeof(text)) < sizeof(text));
 	fputs(text, stdout);
 	return CTL_EXIT_OK;
-}
-
-static uint32_t cpu_count(void)
-{
-	return (uint32_t)sysconf(_SC_NPROCESSORS_ONLN);
 }
 
 struct options {
@@ -123,7 +119,7 @@ static int parse_options(int argc, char **argv, struct options *o)
 		case 'r':
 			return print_reference();
 		case 's':
-			printf("%u\n", config_machine_shards(cpu_count()));
+			printf("%u\n", config_machine_shards(machine_cpu_count("")));
 			return CTL_EXIT_OK;
 		case 'v':
 			printf("cairnd %s\n", version_text);
@@ -155,7 +151,7 @@ static void print_problem(const struct problem *p)
  */
 static int check_machine(const struct config *c, const char *file)
 {
-	uint32_t shards = config_machine_shard_advice(c, cpu_count());
+	uint32_t shards = config_machine_shard_advice(c, machine_cpu_count(""));
 	struct problem problem;
 
 	if (config_machine(c, file, &problem) < 0) {
@@ -169,8 +165,15 @@ static int check_machine(const struct config *c, const char *file)
 	} else if (config_machine_lacks_port(c, file, &problem)) {
 		print_problem(&problem);
 	}
-	if (config_machine_lacks_pages(c, &problem))
+	if (!config_is_udp(c) && config_machine_lacks_pages(c, &problem))
 		print_problem(&problem);
+	if (config_machine_lacks_cpu(c, &problem))
+		print_problem(&problem);
+	if (c->timers_source == CONFIG_TIMERS_SHARED)
+		fprintf(stderr,
+			"note: this is a virtual machine or has a CPU limit, so the node uses "
+			"longer timers, with a lease of %u ms (see docs/operations/timers.md)\n",
+			(unsigned)(c->timers_lease_us / 1000));
 	if (shards != 0)
 		fprintf(stderr,
 			"note: the default shard count permanently limits this machine to %u "

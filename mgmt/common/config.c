@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/common/config_timers.h"
+
 #include "mgmt/common/ctl_proto.h"
 
 /* One parse: where we are in the file and what has been seen. */
@@ -635,5 +637,6 @@ int config_load(const char *path, struct config *ret_config, struct problem *p)
 		return rc;
 	snprintf(ret_config->file, sizeof(ret_config->file), "%s", path);
 	config_finish(ret_config);
+	config_timers_choose(ret_config, "");
 	return 0;
 }

@@ -32,6 +32,7 @@ enum config_idle {
 enum config_engine { CONFIG_ENGINE_AUTO = 0, CONFIG_ENGINE_HERMES = 1, CONFIG_ENGINE_RAFT = 2 };
 enum config_reads { CONFIG_READS_LEASE = 0, CONFIG_READS_CONFIRMED = 1 };
 enum config_hugepages { CONFIG_HUGEPAGES_AUTO = 0, CONFIG_HUGEPAGES_NEVER = 1 };
+enum config_timers { CONFIG_TIMERS_DEDICATED, CONFIG_TIMERS_SHARED, CONFIG_TIMERS_CONFIGURED };
 enum config_bond { CONFIG_BOND_ACTIVE_BACKUP = 0, CONFIG_BOND_LACP = 1 };
 enum config_steering { CONFIG_STEERING_AUTO = 0, CONFIG_STEERING_RSS = 1 };
 
@@ -137,6 +138,8 @@ struct config {
 	uint32_t ip[NODES_MAX];	  /* by node id, host byte order; 0: no such node */
 	uint8_t nodes, witnesses; /* bitmaps of them */
 
+	enum config_timers timers_source; /* set by config_load (config_timers.h) */
+
 	struct toml_pos origin[CONFIG_KEYS_MAX]; /* by key index; line 0: the default */
 };
 
@@ -167,7 +170,7 @@ void config_finish(struct config *c);
 void config_founding(const struct config *c, enum membership_engine engine,
 		     struct membership_state *ret_state);
 
-/* config_load: reads the file, parses, validates, finishes. 0, or -EINVAL and *p. */
+/* config_load: reads, parses, validates, finishes and chooses the timers. 0, or -EINVAL and *p. */
 int config_load(const char *path, struct config *ret_config, struct problem *p);
 
 /* config_reference: the commented default file, as a string; returns its length like snprintf. */

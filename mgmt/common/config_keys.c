@@ -73,7 +73,8 @@ const struct config_key config_keys[] = {
 		  "dedicated cores. \"wait\" sleeps until work arrives. \"adaptive\" yields,\n"
 		  "then sleeps for a few microseconds; \"wait\" falls back to this if the port\n"
 		  "cannot wake the worker. \"auto\" selects \"spin\" if [cpu] cores pins every\n"
-		  "worker and leaves other cores free, and \"wait\" otherwise." },
+		  "worker and leaves other cores free, unless a CPU quota is too low for that.\n"
+		  "Otherwise it selects \"wait\"." },
 	{ "cpu", "cores", CONFIG_CORES, AT(cpu_cores), .max = 1023, .value = "[]",
 	  .help = "CPU cores to pin the workers to, one per worker. Each worker allocates its\n"
 		  "memory on the NUMA node of its core. If empty, workers are not pinned." },
@@ -87,9 +88,9 @@ const struct config_key config_keys[] = {
 	  .help = "Memory for keys and values, allocated at startup." },
 	{ "memory", "hugepages", CONFIG_CHOICE, AT(memory_hugepages), .value = "\"auto\"",
 	  .choices = "auto never",
-	  .help = "\"auto\" uses huge pages if enough are free and reports a warning otherwise.\n"
-		  "\"never\" uses no reserved huge pages, although the kernel may still provide\n"
-		  "transparent ones." },
+	  .help = "\"auto\" uses huge pages if enough are free and otherwise reports a warning,\n"
+		  "except with the \"udp:\" device. \"never\" uses no reserved huge pages,\n"
+		  "although the kernel may still provide transparent ones." },
 
 	{ "net", "device", CONFIG_TEXT, AT(net_device), .required = true,
 	  .value = "\"af_packet:eth1\"",
@@ -159,8 +160,10 @@ const struct config_key config_keys[] = {
 	{ "timers", "heartbeat_us", CONFIG_NUMBER, AT(timers_heartbeat_us), .min = 200,
 	  .max = 10000000, .value = "2000",
 	  .help = "Interval between view service messages: reports to the voters, lease\n"
-		  "requests and leader heartbeats. This and the following timers must be the\n"
-		  "same on every node." },
+		  "requests and leader heartbeats. If you set this or the following timers, use\n"
+		  "the same values on every node. If [timers] is empty, a node on a virtual\n"
+		  "machine or under a CPU quota replaces some defaults with longer ones; see\n"
+		  "docs/operations/timers.md." },
 	{ "timers", "election_us", CONFIG_NUMBER, AT(timers_election_us), .min = 1000,
 	  .max = 60000000, .value = "20000",
 	  .help = "Election timeout. A node starts an election after one to two times this\n"

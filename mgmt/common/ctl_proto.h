@@ -36,6 +36,7 @@
 #define CTL_FILE_TAP	 "tap"	  /* runtime: struct tap_region, see dataplane/telemetry/tap.h */
 #define CTL_FILE_RESTART "dataplane.restart" /* runtime: this incarnation must end; the floor */
 #define CTL_FILE_LIFE	 "dataplane.life"    /* runtime: number of the last process, this boot */
+#define CTL_FILE_TIMERS	 "dataplane.timers"  /* runtime: lease_us and election_us of that process */
 #define CTL_FILE_ERROR	 "dataplane.error" /* runtime: last start error: "CAIRN-0nnn\ttext\tcure" */
 #define CTL_FILE_STREAM	 "stream-%u.wal"   /* data: log of worker %u */
 

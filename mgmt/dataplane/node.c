@@ -11,6 +11,7 @@
 #include "dataplane/port/netdev_dpdk.h"
 #include "mgmt/common/liveness.h"
 #include "mgmt/common/log.h"
+#include "mgmt/common/machine.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "storage/blockdev_file.h"
 
@@ -276,33 +277,20 @@ static enum idle_policy choose_idle(const struct config *c)
 
 	if (c->cpu_idle != CONFIG_IDLE_AUTO)
 		return policies[c->cpu_idle];
-	if (sched_getaffinity(0, sizeof(cpus), &cpus) < 0)
+	/* Spinning would exhaust a low quota, and the kernel would then pause the whole node. */
+	if (machine_cpu_quota("") < (c->cpu_workers + 1) * MACHINE_ONE_CPU ||
+	    sched_getaffinity(0, sizeof(cpus), &cpus) < 0)
 		return IDLE_WAIT;
 	for (uint32_t i = 0; i < c->cpu_cores.count; i++)
 		CPU_CLR(c->cpu_cores.core[i], &cpus);
 	return c->cpu_cores.count != 0 && CPU_COUNT(&cpus) > 0 ? IDLE_SPIN : IDLE_WAIT;
 }
 
-/* Isolated cores are missing from the inherited affinity, so ask which cores the kernel grants. */
-static bool usable_cores(cpu_set_t *ret_cpus)
-{
-	cpu_set_t inherited;
-	bool known;
-
-	if (sched_getaffinity(0, sizeof(inherited), &inherited) < 0)
-		return false;
-	memset(ret_cpus, 0xff, sizeof(*ret_cpus));
-	(void)sched_setaffinity(0, sizeof(*ret_cpus), ret_cpus);
-	known = sched_getaffinity(0, sizeof(*ret_cpus), ret_cpus) == 0;
-	(void)sched_setaffinity(0, sizeof(inherited), &inherited);
-	return known;
-}
-
 static int check_cores(const struct config *c, struct problem *p)
 {
 	cpu_set_t cpus;
 
-	if (c->cpu_cores.count == 0 || !usable_cores(&cpus))
+	if (c->cpu_cores.count == 0 || !machine_cores(&cpus))
 		return 0;
 	for (uint32_t i = 0; i < c->cpu_cores.count; i++) {
 		if (CPU_ISSET(c->cpu_cores.core[i], &cpus))
@@ -383,6 +371,7 @@ static int recover_all(struct node *node, struct problem *p)
 	struct stats_region *r = node->region;
 
 	r->state = DATAPLANE_RECOVERING;
+	node->memory_share = machine_memory_available("") / node->worker_count;
 	go(node, NODE_STEP_RECOVER);
 	int rc = gather(node, p);
 	if (rc == 0)
@@ -410,6 +399,7 @@ static int bring_up(struct node *node, struct problem *p)
 
 	if (rc == 0)
 		rc = node_lock(node, p);
+	node->locked_ns = idle_clock_ns();
 	if (rc == 0)
 		rc = node_keys_start(node, p);
 	if (rc == 0)
@@ -436,6 +426,8 @@ static int bring_up(struct node *node, struct problem *p)
 		rc = node_ports_open(node, p);
 	if (rc == 0)
 		rc = recover_all(node, p);
+	if (rc == 0)
+		rc = node_timers_settle(node);
 	if (rc < 0)
 		return rc;
 	for (uint16_t i = 0; i < node->worker_count; i++) {

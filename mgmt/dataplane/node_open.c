@@ -14,6 +14,7 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
+#include "mgmt/common/machine.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "replication/core/fetch_stream.h"
 #include "storage/blockdev_file.h"
@@ -320,20 +321,6 @@ int node_disks_agree(const struct node *node, struct problem *p)
 	return one_is_new(node, p);
 }
 
-static uint64_t memory_available(void)
-{
-	FILE *f = fopen("/proc/meminfo", "re");
-	unsigned long long kib = 0;
-	char line[128];
-
-	while (f && fgets(line, sizeof(line), f))
-		if (sscanf(line, "MemAvailable: %llu kB", &kib) == 1)
-			break;
-	if (f)
-		fclose(f);
-	return kib == 0 ? UINT64_MAX : kib * 1024u;
-}
-
 /* populate: bit by bit, for others may need the core. false: there is not so much memory. */
 static bool populate(const struct node *node, uint8_t *mem, uint64_t bytes, struct idle *idle)
 {
@@ -350,7 +337,7 @@ static bool populate(const struct node *node, uint8_t *mem, uint64_t bytes, stru
 
 void *node_memory(struct node *node, uint64_t bytes, struct idle *idle, struct problem *p)
 {
-	uint64_t available = memory_available();
+	uint64_t available = node->memory_share;
 	bool huge = node->config->memory_hugepages == CONFIG_HUGEPAGES_AUTO;
 
 	bytes = round_up(bytes, HUGE_PAGE_BYTES);
@@ -370,8 +357,11 @@ void *node_memory(struct node *node, uint64_t bytes, struct idle *idle, struct p
 	if (mem != MAP_FAILED)
 		munmap(mem, bytes);
 	problem_set(p, PROBLEM_NO_MEMORY,
-		    "a worker needs %llu MiB of memory, but only %llu MiB are available",
-		    (unsigned long long)(bytes >> 20), (unsigned long long)(available >> 20));
+		    "a worker needs %llu MiB of memory, but only %llu MiB are available to it%s",
+		    (unsigned long long)(bytes >> 20), (unsigned long long)(available >> 20),
+		    machine_memory_limit("") == MACHINE_UNLIMITED
+			    ? ""
+			    : " under the control group's limit");
 	return NULL;
 }
 

@@ -79,6 +79,8 @@ struct node {
 	struct confirm_board confirm;
 	struct space_share space[WORKERS_MAX];
 	struct membership_state first; /* of founding nodes */
+	uint64_t locked_ns;	       /* no earlier process of this node has run since then */
+	uint64_t memory_share;	       /* bytes of normal pages available to each worker */
 	bool net_started, memory_huge;
 	bool has_local; /* the port has a netdev for programs of this machine */
 	bool port_missing;
@@ -171,6 +173,9 @@ void node_keys_watch(struct node *node);
 
 /* node_life_begin: draws node->life, finds node->previous_life. With both locks held. */
 void node_life_begin(struct node *node);
+
+/* Waits until longer leases from before the restart have expired. Returns 0 or -EINTR. */
+int node_timers_settle(const struct node *node);
 
 /*
  * node_disk_look: opens the log file of the number w->log, and checks whose it is. node_disk_open:

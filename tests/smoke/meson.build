@@ -83,6 +83,7 @@ smoke_tests = {
     'bad_input': {'timeout': 120, 'short': ['hermes']},
     'bench_core': {'timeout': 120, 'engines': ['hermes']},
     'bench_run': {'timeout': 120},
+    'limits': {'timeout': 120, 'engines': ['hermes']},
     'qualify': {'timeout': 300, 'engines': ['hermes']},
     'guide': {'timeout': 120, 'engines': ['hermes']},
     'keys': {'timeout': 120, 'engines': ['hermes']},

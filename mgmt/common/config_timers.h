@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The default timers assume that the node always gets a CPU within a few milliseconds. A hypervisor
+ * or a CPU quota can withhold it for longer, so such a node chooses longer timeouts and leases.
+ * Its heartbeat interval does not change, because its peers may use the short timeouts.
+ */
+#ifndef CAIRN_MGMT_COMMON_CONFIG_TIMERS_H
+#define CAIRN_MGMT_COMMON_CONFIG_TIMERS_H
+
+#include "mgmt/common/config.h"
+
+#define CONFIG_SHARED_LEASE_US	  300000u
+#define CONFIG_SHARED_ELECTION_US 150000u
+
+/* Sets timers_source, and the timers if the file sets none. `root` is as in machine.h. */
+void config_timers_choose(struct config *c, const char *root);
+
+/* Returns "dedicated", "shared" or "configured". */
+const char *config_timers_name(const struct config *c);
+
+#endif

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The memory and CPUs that this process may use: the machine's, reduced by the limits of its
+ * control group and of that group's ancestors (cgroup v1 or v2). `root` is the directory that
+ * contains sys/ and proc/, normally "".
+ */
+#ifndef CAIRN_MGMT_COMMON_MACHINE_H
+#define CAIRN_MGMT_COMMON_MACHINE_H
+
+#include <sched.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define MACHINE_UNLIMITED UINT64_MAX
+#define MACHINE_ONE_CPU	  1000u /* quotas are in thousandths of a CPU */
+
+/* Returns the control group's memory limit in bytes, or MACHINE_UNLIMITED. */
+uint64_t machine_memory_limit(const char *root);
+
+/* Returns how many more bytes can be allocated now, or MACHINE_UNLIMITED if that is unknown. */
+uint64_t machine_memory_available(const char *root);
+
+/* Returns the control group's CPU quota, or MACHINE_UNLIMITED. */
+uint64_t machine_cpu_quota(const char *root);
+
+/* Finds the cores that a thread may be pinned to, including isolated ones. False if unknown. */
+bool machine_cores(cpu_set_t *ret_cores);
+
+/* Returns the number of usable cores or, if it is lower, the CPU quota rounded up. */
+uint32_t machine_cpu_count(const char *root);
+
+bool machine_is_virtual(const char *root);
+
+#endif

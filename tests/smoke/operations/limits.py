@@ -1,0 +1,75 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""limits.py BUILD_DIR: a node respects the limits of its control group. The test supplies the
+group's files in a private mount namespace, which needs root."""
+import ctypes
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from isolation import CGROUPS, CLONE_NEWNS, run, write  # noqa: E402
+from lab import Lab, expect, until  # noqa: E402
+
+
+def configure(lab, pattern, replacement):
+    path = pathlib.Path(lab.dir, "node0", "node.toml")
+    text, count = re.subn(pattern, replacement, path.read_text())
+    expect(count == 1, f"{path} matches {pattern}")
+    path.write_text(text)
+
+
+def check(lab):
+    return subprocess.run([f"{lab.bin}/cairnd", "--check", "-c", f"{lab.dir}/node0/node.toml"],
+                          capture_output=True, text=True, check=False)
+
+
+def restart(lab):
+    lab.ctl("lab", "kill", "all", code=0)
+    return lab.ctl("lab", "start")
+
+
+def shorter_timers_wait_for_old_leases(lab):
+    configure(lab, r"lease_us = \d+", "lease_us = 1000000")
+    began = time.monotonic()
+    expect(restart(lab).code == 0, "the node starts")
+    expect(time.monotonic() - began >= 3, "the node served before its old grants expired")
+    expect(lab.nodes()[0]["dataplane"]["timers"] == "configured", lab.nodes())
+
+
+def cpu_quota(lab):
+    write(CGROUPS, "cpu.max", "50000 100000")
+    configure(lab, r"\[timers\][^[]*", "")
+    configure(lab, 'idle = "wait"', f"cores = [{min(os.sched_getaffinity(0))}]")
+    done = check(lab)
+    expect(done.returncode == 0 and "0.50 CPUs" in done.stderr and "longer timers" in done.stderr,
+           done)
+    expect(restart(lab).code == 0, "the node starts")
+    dataplane = lab.nodes()[0]["dataplane"]
+    expect((dataplane["timers"], dataplane["idle"]) == ("shared", "wait"), dataplane)
+
+
+def memory_limit(lab):
+    write(CGROUPS, "memory.max", 64 << 20)
+    done = check(lab)
+    expect(done.returncode == 2 and "control group is 64 MiB" in done.stderr, done)
+    lab.ctl("lab", "kill", "all", code=0)
+    lab.ctl("lab", "start", "--wait", "1s")
+    until(lambda: "under the control group's limit" in lab.ctl("status").err, 60,
+          "the dataplane reports the limit")
+    write(CGROUPS, "memory.max", 1 << 30)
+    expect(check(lab).returncode == 0 and restart(lab).code == 0, "the node fits a higher limit")
+
+
+if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
+    sys.exit(77)
+run("mount", "--make-rprivate", "/")
+run("mount", "-t", "tmpfs", "tmpfs", CGROUPS)
+with Lab(sys.argv[1]) as node:
+    node.up("--nodes", 1, "--links", "udp", "--wal-bytes", "16MiB", "--timers",
+            "lease_us=3000000,recover_ms=3000,holddown_ms=3000")
+    for case in (shorter_timers_wait_for_old_leases, cpu_quota, memory_limit):
+        case(node)

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Control group limits and the choice of timers, against fake sysfs trees. */
+#include <ftw.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "mgmt/common/config_timers.h"
+#include "mgmt/common/machine.h"
+
+#define GROUPS "sys/fs/cgroup/"
+#define NODE                                                     \
+	"[node]\nid = 0\ndata = \"/d\"\n[cluster]\nid = \"1\"\n" \
+	"[net]\ndevice = \"pci:1\"\naddress = \"10.0.0.1\"\n"
+
+static char root[64];
+static struct config config;
+
+static void put(const char *path, const char *text)
+{
+	char parent[256];
+
+	for (const char *s = strchr(path, '/'); s; s = strchr(s + 1, '/')) {
+		snprintf(parent, sizeof(parent), "%.*s", (int)(s - path), path);
+		mkdir(parent, 0700);
+	}
+	FILE *f = fopen(path, "we");
+
+	assert_non_null(f);
+	fprintf(f, "%s\n", text);
+	fclose(f);
+}
+
+static int set_up(void **state)
+{
+	(void)state;
+	snprintf(root, sizeof(root), "/tmp/cairn-test-machine-XXXXXX");
+	assert_true(mkdtemp(root) && chdir(root) == 0);
+	put("proc/meminfo", "MemTotal: 9000 kB\nMemAvailable:    8000 kB");
+	return 0;
+}
+
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
+{
+	(void)st, (void)type, (void)walk;
+	return remove(path);
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	return nftw(root, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+}
+
+static void an_ancestor_limits_a_v2_group(void **state)
+{
+	(void)state;
+	put("proc/self/cgroup", "0::/pod/node");
+	put(GROUPS "pod/node/memory.max", "max");
+	put(GROUPS "pod/node/cpu.max", "max 100000");
+	assert_true(machine_memory_limit(root) == MACHINE_UNLIMITED);
+	assert_true(machine_cpu_quota(root) == MACHINE_UNLIMITED);
+	assert_int_equal(machine_memory_available(root), 8000 << 10);
+	put(GROUPS "pod/memory.max", "5000");
+	put(GROUPS "pod/memory.current", "4000");
+	put(GROUPS "pod/memory.stat", "anon 1000\ninactive_file 2000\nactive_file 500");
+	put(GROUPS "pod/cpu.max", "25000 50000");
+	assert_int_equal(machine_memory_limit(root), 5000);
+	assert_int_equal(machine_memory_available(root), 3500);
+	assert_int_equal(machine_cpu_quota(root), 500);
+	assert_int_equal(machine_cpu_count(root), 1);
+}
+
+static void a_container_sees_its_v1_group_at_the_top(void **state)
+{
+	(void)state;
+	put("proc/self/cgroup", "5:cpuset:/other\n4:memory:/docker/a\n3:cpu,cpuacct:/docker/a");
+	put(GROUPS "memory/memory.limit_in_bytes", "9223372036854771712");
+	put(GROUPS "cpu/cpu.cfs_quota_us", "-1");
+	put(GROUPS "cpu/cpu.cfs_period_us", "100000");
+	put(GROUPS "cpu/other/cpu.max", "1000 100000");
+	assert_true(machine_memory_limit(root) == MACHINE_UNLIMITED);
+	assert_true(machine_cpu_quota(root) == MACHINE_UNLIMITED);
+	put(GROUPS "memory/memory.limit_in_bytes", "5000");
+	put(GROUPS "memory/memory.usage_in_bytes", "6000");
+	put(GROUPS "cpu/cpu.cfs_quota_us", "250000");
+	assert_int_equal(machine_memory_available(root), 0);
+	put(GROUPS "memory/memory.stat", "inactive_file 1\ntotal_inactive_file 3000");
+	assert_int_equal(machine_memory_available(root), 2000);
+	assert_int_equal(machine_cpu_quota(root), 2500);
+}
+
+static const char *timers_of(const char *text)
+{
+	struct problem p;
+
+	assert_int_equal(config_parse_text(text, strlen(text), "f", &config, &p), 0);
+	config_timers_choose(&config, root);
+	assert_int_equal(config_validate(&config, "f", &p), 0);
+	return config_timers_name(&config);
+}
+
+static void shared_machines_get_longer_timers(void **state)
+{
+	(void)state;
+	put("sys/class/dmi/id/sys_vendor", "Amazon EC2");
+	put("sys/class/dmi/id/product_name", "c7g.large");
+	assert_string_equal(timers_of(NODE), "shared");
+	put("sys/class/dmi/id/product_name", "c7g.metal");
+	assert_string_equal(timers_of(NODE), "dedicated");
+	put("proc/cpuinfo", "processor\t: 0\nflags\t\t: fpu hypervisor lahf_lm");
+	assert_string_equal(timers_of(NODE), "shared");
+	put("proc/cpuinfo", "processor\t: 0\nflags\t\t: fpu lahf_lm");
+	assert_string_equal(timers_of(NODE), "dedicated");
+	const struct config dedicated = config;
+
+	put(GROUPS "cpu.max", "200000 100000");
+	assert_string_equal(timers_of(NODE), "shared");
+	assert_true(config.timers_lease_us > 100000 && config.timers_detect_us > 100000);
+	/* Peers that keep the short timeouts must hear from this node as often as before. */
+	assert_int_equal(config.timers_heartbeat_us, dedicated.timers_heartbeat_us);
+	assert_string_equal(timers_of(NODE "[timers]\nrecover_ms = 50\n"), "configured");
+	assert_int_equal(config.timers_lease_us, dedicated.timers_lease_us);
+	assert_string_equal(
+		timers_of(NODE "[[peer]]\nid = 1\naddr = \"10.0.0.2\"\ndevice = \"pci:2\"\n"),
+		"dedicated");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(an_ancestor_limits_a_v2_group, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_container_sees_its_v1_group_at_the_top, set_up,
+						tear_down),
+		cmocka_unit_test_setup_teardown(shared_machines_get_longer_timers, set_up,
+						tear_down),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
