@@ -28,7 +28,7 @@ def ids_documented(_lab):
         text_of_docs = f.read()
     documented = set(re.findall(r"CAIRN-0\d{3}", text_of_docs))
     used = set()
-    for path in glob.glob(os.path.join(root, "mgmt", "*", "*.c")):
+    for path in glob.glob(os.path.join(root, "mgmt", "**", "*.c"), recursive=True):
         with open(path) as f:
             used |= set(re.findall(r"CAIRN-0\d{3}", f.read()))
     with open(os.path.join(root, "mgmt", "common", "problem.h")) as f:

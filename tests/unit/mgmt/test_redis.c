@@ -819,7 +819,7 @@ static void test_the_manual_has_the_table(void **state)
 {
 	static char page[65536];
 	struct buffer table = { 0 };
-	FILE *f = fopen(SOURCE_ROOT "/docs/clients/redis.md", "r");
+	FILE *f = fopen(SOURCE_ROOT "/docs/reference/redis-commands.md", "r");
 
 	(void)state;
 	assert_non_null(f);
@@ -828,7 +828,7 @@ static void test_the_manual_has_the_table(void **state)
 	fclose(f);
 	command_info_manual(&table);
 	if (!memmem(page, bytes, table.data, table.bytes))
-		fail_msg("docs/clients/redis.md lacks what cairn-redis --commands prints");
+		fail_msg("redis-commands.md lacks what cairn-redis --commands prints");
 	buffer_free(&table);
 }
 
