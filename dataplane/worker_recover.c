@@ -75,8 +75,8 @@ static void recover_entries(struct worker *w, uint16_t shard, struct recover_res
 			(void)log_body_recover_entry(&w->log, shard, ev.entry);
 			if (recovery.told)
 				compaction_on_apply(&w->log, shard, ev.entry);
-			else /* the key's whole history stays live until its value is logged */
-				store_set_segment(w->log.store, ev.entry, wal_first(w->log.wal));
+			else
+				compaction_on_execute(&w->log, ev.entry);
 		}
 		must(w->shards.actions.count == 0);
 		/* Otherwise recovery would need more memory than the running node did. */
@@ -104,13 +104,14 @@ static void recover_forget(struct worker *w, struct replica *r, const struct rec
 static int recover_raft(struct worker *w, struct replica *r, const struct record *record)
 {
 	struct raft_record raft;
+	const struct recovered in = { .kind = RECOVER_RAFT,
+				      .raft = &raft,
+				      .compacted = wal_recover_is_compacted(w->log.wal) };
 
 	if (w->base.sb.engine != ENGINE_RAFT)
 		return -EBADMSG;
 	record_to_raft(record, &raft);
-	recover_entries(
-		w, record->shard,
-		replica_recover(r, &(struct recovered) { .kind = RECOVER_RAFT, .raft = &raft }));
+	recover_entries(w, record->shard, replica_recover(r, &in));
 	return 0;
 }
 

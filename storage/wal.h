@@ -130,6 +130,9 @@ uint32_t wal_segment(const struct wal *w);
 uint32_t wal_first(const struct wal *w);
 uint32_t wal_segment_of(const struct wal *w, uint64_t seq);
 
+/* During recovery: whether a segment has been freed since the current record was written. */
+bool wal_recover_is_compacted(const struct wal *w);
+
 /*
  * wal_begin: from now on records go to a new segment, and a start will read from segment `first`
  * on, which is not lower than it was. wal_can_begin: there is a place for it, and a batch.

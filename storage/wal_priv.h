@@ -95,6 +95,7 @@ struct wal_recovery {
 	struct wal_reader reader;
 	bool begun;
 	uint32_t segment; /* that is read; 0: none yet */
+	uint32_t first;	  /* the oldest live segment when that one was written */
 	uint64_t proof;	  /* the first batches of segments say that all up to this was durable */
 	struct wal_place last[WAL_DEPTH_MAX]; /* by sequence */
 	uint64_t proven;     /* every batch up to it was durable, says the last head */

@@ -300,6 +300,7 @@ static bool accept_segment(struct wal *w, const struct batch_head *head, const u
 	if (!wal_priv_segment_read(w, body, head->body_bytes, &info) || info.number != expected)
 		return false;
 	r->segment = info.number;
+	r->first = info.first;
 	w->ring.number[w->ring.place] = info.number;
 	w->ring.next_place = info.next_place;
 	return true;

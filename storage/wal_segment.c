@@ -55,6 +55,11 @@ uint32_t wal_first(const struct wal *w)
 	return w->ring.first;
 }
 
+bool wal_recover_is_compacted(const struct wal *w)
+{
+	return w->ring.count != 0 && w->recovery.first < w->ring.first;
+}
+
 uint32_t wal_segments(const struct wal *w)
 {
 	return w->ring.count;

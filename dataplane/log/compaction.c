@@ -219,6 +219,12 @@ void compaction_on_apply(struct log *l, uint16_t shard, const struct entry *e)
 	l->ring.unlogged += before;
 }
 
+void compaction_on_execute(struct log *l, const struct entry *e)
+{
+	store_set_segment(l->store, e, wal_first(l->wal));
+	l->ring.urgent = wal_first(l->wal);
+}
+
 /*
  * Skips segments that were compacted but not released before the restart. This needs no free space,
  * of which there may be none. It is unsafe while a shard has a partial state transfer, whose
@@ -586,6 +592,8 @@ static bool is_due(const struct log *l)
 	if (ring->moved_idle > space_retained(l) + 2 * l->base->sb.segment_bytes)
 		return false;
 	if (space_is_tight(l) || ring->deferred_bytes != 0)
+		return true;
+	if (ring->below <= ring->urgent)
 		return true;
 	if (ring->early)
 		return false;

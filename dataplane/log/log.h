@@ -180,6 +180,13 @@ void compaction_admit_transfers(struct log *l);
  */
 void compaction_on_apply(struct log *l, uint16_t shard, const struct entry *e);
 
+/*
+ * Raft engine: records that recovery has computed `e` from an entry that no effects record covers.
+ * The key is logged before any segment is freed, because later starts skip the entry. That happens
+ * soon, because those starts keep the previous value in memory until they read the new record.
+ */
+void compaction_on_execute(struct log *l, const struct entry *e);
+
 /* Takes note of any segments opened since the previous call. Also used during recovery. */
 void compaction_track_segment(struct log *l);
 

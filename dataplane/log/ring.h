@@ -17,6 +17,7 @@
 struct ring {
 	uint32_t below;	  /* segments before this one hold no live data */
 	uint32_t upto;	  /* last segment that the current pass empties; 0 between passes */
+	uint32_t urgent;  /* segments up to this one are emptied without pacing */
 	uint32_t cursor;  /* the pass's position in the store; STORE_END after the last key */
 	uint32_t segment; /* newest segment at the last check */
 	uint32_t effects_segment; /* last segment in which all shards logged their effects */

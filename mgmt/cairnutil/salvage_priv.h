@@ -141,6 +141,13 @@ void salvage_keys_free(struct salvage *s);
 /* salvage_read: finds the gaps, repairs what it can, and replays every source. */
 void salvage_read(struct salvage *s);
 
+/*
+ * Whether the record makes the replay execute the pending entries. Such a record must be skipped if
+ * a segment has been freed since it was written, because the values that the entries read may be
+ * gone. Update records later in the log then hold the results.
+ */
+bool salvage_raft_is_begin(const struct record *record);
+
 /* salvage_raft_replay: takes every record of the shard, in log order. */
 void salvage_raft_replay(struct salvage_replica *r, const struct record *record);
 /* salvage_raft_finish: executes the remaining entries and decides which replicas are current. */

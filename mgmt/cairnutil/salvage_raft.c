@@ -304,6 +304,16 @@ static void replay_user(struct salvage_replica *r, const struct record *record,
 	}
 }
 
+bool salvage_raft_is_begin(const struct record *record)
+{
+	struct raft_record raft;
+
+	if (record->kind != RECORD_RAFT_USER)
+		return false;
+	record_to_raft(record, &raft);
+	return raft.entry.term == RAFT_SHARD_RECORD_BEGIN;
+}
+
 void salvage_raft_replay(struct salvage_replica *r, const struct record *record)
 {
 	struct raft_record raft = { 0 };

@@ -223,6 +223,8 @@ static void visit_replay(void *context, const struct wal_scan_item *item)
 	struct salvage_source *source = context;
 	const struct record *record = &item->record;
 
+	if (item->compacted && salvage_raft_is_begin(record))
+		return;
 	if (item->kind == WAL_SCAN_GAP)
 		replay_gap(source, item);
 	else if (record->kind == RECORD_BODY && record->value_bytes != 0)

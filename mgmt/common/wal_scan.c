@@ -22,7 +22,8 @@ struct walk {
 	const struct wal_scan *scan;
 	void (*visit)(void *context, const struct wal_scan_item *item);
 	void *context;
-	uint64_t seq, offset; /* expected of the next batch */
+	uint64_t seq, offset;  /* expected of the next batch */
+	uint64_t compacted_at; /* slot of the last segment that predates the newest release; or 0 */
 };
 
 bool wal_scan_read(const struct wal_scan *scan, uint8_t *out, uint32_t bytes, uint64_t offset)
@@ -247,8 +248,9 @@ static void visit_gap(const struct walk *w, uint64_t offset, uint64_t bytes, uin
 }
 
 /* Visits consecutive records in the buffer, which was read at w->offset. Returns their end. */
-static uint32_t visit_run(const struct walk *w, enum wal_scan_kind kind, uint32_t at, uint32_t end)
+static uint32_t visit_run(struct walk *w, enum wal_scan_kind kind, uint32_t at, uint32_t end)
 {
+	const uint64_t slot = slot_start(w->scan, w->offset);
 	struct wal_scan_item item = { .kind = kind };
 
 	for (uint32_t next = at;
@@ -256,13 +258,16 @@ static uint32_t visit_run(const struct walk *w, enum wal_scan_kind kind, uint32_
 		item.offset = w->offset + at;
 		item.bytes = next - at;
 		item.data = w->scan->buffer + at;
+		item.compacted = slot == w->compacted_at;
 		if (item.record.kind != RECORD_SEGMENT)
 			w->visit(w->context, &item);
+		else if (kind == WAL_SCAN_RECORD && item.record.request_id.client < w->scan->first)
+			w->compacted_at = slot;
 	}
 	return at;
 }
 
-static void visit_orphans(const struct walk *w, uint32_t at, uint32_t end)
+static void visit_orphans(struct walk *w, uint32_t at, uint32_t end)
 {
 	while (at < end)
 		at = visit_run(w, WAL_SCAN_ORPHAN, at, end) + 8;
@@ -281,7 +286,7 @@ static uint32_t corrupt_record_bytes(const uint8_t *data, uint32_t at, uint32_t 
 	return next == end || record_decode(data, end, &next, &record) == RECORD_OK ? bytes : 0;
 }
 
-static void visit_corrupt_batch(const struct walk *w, uint32_t end, uint32_t body_crc)
+static void visit_corrupt_batch(struct walk *w, uint32_t end, uint32_t body_crc)
 {
 	uint8_t *data = w->scan->buffer;
 	uint32_t at = visit_run(w, WAL_SCAN_RECORD, BATCH_HEAD_BYTES, end), bytes;

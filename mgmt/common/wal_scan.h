@@ -29,6 +29,7 @@ struct wal_scan_item {
 	/* NULL for a gap, unless it is a single record. The visitor may repair that in place. */
 	uint8_t *data;
 	struct record record; /* not set for a gap */
+	bool compacted;	      /* a segment is known to have been freed since it was written */
 };
 
 struct wal_scan {

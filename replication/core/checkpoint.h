@@ -74,7 +74,7 @@ enum recovered_kind {
 	RECOVER_RESET,	 /* discard all keys */
 	RECOVER_REJOIN,	 /* keep the keys and discard the sessions */
 	RECOVER_FORGET,	 /* message: ts of the tombstone about to be removed */
-	RECOVER_RAFT,	 /* raft */
+	RECOVER_RAFT,	 /* raft; compacted */
 	RECOVER_STATE,	 /* message: value; goes_on */
 	RECOVER_SESSION, /* message: value */
 	RECOVER_STATED,	 /* end of the checkpoint */
@@ -90,6 +90,7 @@ struct recovered {
 	const struct entry *entry; /* entry to merge into, or NULL for a new key */
 	uint64_t hash;		   /* the store's hash of the key */
 	bool moved;		   /* the record was relocated by compaction */
+	bool compacted;		   /* a segment has been freed since the record was written */
 	bool goes_on;		   /* the state resumes an interrupted checkpoint */
 };
 

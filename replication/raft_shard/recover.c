@@ -28,7 +28,7 @@ static uint64_t replay_limit(struct raft_shard *rs, const struct raft_record *re
 		return 0;
 	/*
 	 * A node logs all effects before a BEGIN record, but unsafe recovery does not. The state is
-	 * complete at this point, so the remaining entries can be executed normally.
+	 * complete at this point (see is_spent), so the remaining entries can be executed normally.
 	 */
 	if (e->term == RAFT_SHARD_RECORD_BEGIN && rs->log_kind == LOG_WHOLE)
 		return min_u64(e->index, raft_last(rs->raft));
@@ -342,6 +342,18 @@ static bool recover_session(struct replica *r, const uint8_t *data, uint32_t byt
 	return true;
 }
 
+/*
+ * The BEGIN record of an unsafe recovery makes every start execute the entries before it. Once a
+ * segment has been freed, the values that they read may be gone, and executing them could give
+ * other results. It is also unnecessary: compaction frees no segment until it has logged every key
+ * that they changed (compaction_on_execute).
+ */
+static bool is_spent(const struct recovered *in)
+{
+	return in->compacted && in->raft->kind == RAFT_RECORD_USER &&
+	       in->raft->entry.term == RAFT_SHARD_RECORD_BEGIN;
+}
+
 struct recover_result raft_shard_recover(struct replica *r, const struct recovered *in)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -364,7 +376,9 @@ struct recover_result raft_shard_recover(struct replica *r, const struct recover
 		if (m)
 			snapshot_merge_on_forget(r, m);
 		none.entry.index = m ? m->ts.version : 0;
-		if (raft_shard_recover_raft(r, m ? &none : in->raft) == STEP_APPLY)
+		if (is_spent(in))
+			none.entry.term = RAFT_SHARD_RECORD_BEGIN; /* of no entries */
+		if (raft_shard_recover_raft(r, m || is_spent(in) ? &none : in->raft) == STEP_APPLY)
 			out.apply = &rs->wanted;
 		out.told = rs->replay.first != 0;
 		break;

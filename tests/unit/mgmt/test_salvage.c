@@ -240,18 +240,18 @@ static struct salvage *merge(uint32_t nodes, bool exact)
 	return s;
 }
 
-/* Node 0 starts on the salvaged logs, serves every key and issues only new versions. */
-static void serve(const struct salvage *s)
+/* Runs an unsafe recovery of node 0, on the salvaged logs unless `s` is NULL, and starts it. */
+static void recover(const struct salvage *s)
 {
 	static struct survivor survivor;
 	uint8_t *memory = aligned_alloc(BLOCK_BYTES, WORKERS * survivor_log_bytes());
-	enum salvage_verdict verdict;
 
 	survivor = (struct survivor) { 0 };
 	for (uint16_t w = 0; w < rig.workers; w++) {
 		struct blockdev *disk = rig.node[0].disk[w];
 
-		assert_int_equal(salvage_write(s, w, disk, 9000u + w), 0);
+		if (s)
+			assert_int_equal(salvage_write(s, w, disk, 9000u + w), 0);
 		assert_int_equal(
 			survivor_read(&survivor, w, disk, memory + w * survivor_log_bytes()), 0);
 	}
@@ -261,6 +261,14 @@ static void serve(const struct salvage *s)
 	start(0, 0);
 	await(1);
 	turn(60 * MS);
+}
+
+/* Node 0 starts on the salvaged logs, serves every key and issues only new versions. */
+static void serve(const struct salvage *s)
+{
+	enum salvage_verdict verdict;
+
+	recover(s);
 	for (uint32_t k = 0; k < KEYS; k++) {
 		const char *value = salvaged(s, k, &verdict);
 		const uint8_t *name = (const uint8_t *)key_name(k);
@@ -518,13 +526,104 @@ static void gap_hides_lock(void **state)
 	end_rig();
 }
 
+/* ---- repeated recovery ----------------------------------------------------------------------- */
+
+#define COLD_KEYS 12u
+
+static const struct wal *first_log(void)
+{
+	return worker_wal(rig.node[0].worker[0]);
+}
+
+static void write_filler(void)
+{
+	snprintf(expected[KEYS - 1], TEXT_BYTES, "value-%u", rnd(1000000));
+	assert_int_equal(request(0, WIRE_PUT, KEYS - 1, expected[KEYS - 1]), STATUS_OK);
+}
+
+/*
+ * The cold keys are in the segments before the first checkpoint, and the last entries increment
+ * them. That is refused for the odd keys, which hold text. Both outcomes depend on the old value.
+ */
+static void end_with_increments(void)
+{
+	for (uint32_t k = 0; k < COLD_KEYS; k++) {
+		uint32_t segment = wal_segment(first_log());
+
+		assert_int_equal(request(0, WIRE_PUT, k, k % 2 ? "text" : "8"), STATUS_OK);
+		snprintf(expected[k], TEXT_BYTES, "%s", k % 2 ? "text" : "7");
+		while (k % 2 != 0 && wal_segment(first_log()) == segment)
+			write_filler();
+	}
+	while (wal_first(first_log()) < 2)
+		write_filler();
+	for (uint32_t k = 0; k < COLD_KEYS; k++)
+		ask(0, WIRE_INCR, key_name(k), "\xff\xff\xff\xff\xff\xff\xff\xff");
+	turn(2 * MS);
+	assert_int_equal(rig.status, STATUS_NOT_A_NUMBER);
+	for (uint8_t n = 0; n < REPLICAS; n++)
+		stop(n);
+}
+
+static void expect_cold_keys(void)
+{
+	for (uint32_t k = 0; k < COLD_KEYS; k++) {
+		assert_int_equal(request(0, WIRE_GET, k, ""), STATUS_OK);
+		assert_string_equal(rig.value, expected[k]);
+	}
+}
+
+/* Restarts and salvages the node after each freed segment, until the recovery has left the log. */
+static void recover_and_lap(uint8_t engine, bool salvage)
+{
+	struct salvage *s;
+	uint32_t end;
+
+	start_cluster(engine, 0);
+	end_with_increments();
+	restore_images();
+	s = merge(1, true);
+	recover(salvage ? s : NULL);
+	salvage_destroy(s);
+	for (end = wal_segment(first_log()); wal_first(first_log()) <= end;) {
+		uint32_t first = wal_first(first_log());
+
+		expect_cold_keys();
+		while (wal_first(first_log()) == first)
+			write_filler();
+		turn(2 * MS);
+		stop(0);
+		if (!salvage) { /* a salvaged log is larger than the images */
+			restore_images();
+			salvage_destroy(merge(1, true));
+		}
+		start(0, 0);
+		await(1);
+		turn(60 * MS);
+	}
+	expect_cold_keys();
+	end_rig();
+}
+
+static void every_recovery_finds_the_same_keys(void **state)
+{
+	(void)state;
+	for (uint32_t variant = 0; variant < 4; variant++)
+		recover_and_lap(variant & 1 ? ENGINE_HERMES : ENGINE_RAFT, variant & 2);
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(logs_repair_each_other), cmocka_unit_test(gap_hides_exclusion),
-		cmocka_unit_test(gap_hides_raft_tail),	  cmocka_unit_test(unfinished_snapshot),
-		cmocka_unit_test(stale_sector),		  cmocka_unit_test(random_damage_hermes),
-		cmocka_unit_test(random_damage_raft),	  cmocka_unit_test(gap_hides_lock),
+		cmocka_unit_test(every_recovery_finds_the_same_keys),
+		cmocka_unit_test(logs_repair_each_other),
+		cmocka_unit_test(gap_hides_exclusion),
+		cmocka_unit_test(gap_hides_raft_tail),
+		cmocka_unit_test(unfinished_snapshot),
+		cmocka_unit_test(stale_sector),
+		cmocka_unit_test(random_damage_hermes),
+		cmocka_unit_test(random_damage_raft),
+		cmocka_unit_test(gap_hides_lock),
 	};
 
 	seeds = argc > 1 ? (uint32_t)strtoul(argv[1], NULL, 10) : seeds;
