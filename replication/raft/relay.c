@@ -11,6 +11,8 @@
  *
  * So does a shard's learner. It counts as a copy, so it may be the last node with the data of a
  * committed entry. It needs the votes of a quorum like any candidate, and its own does not count.
+ * A learner of the view service may likewise be the last node with the entry that ends a joint
+ * configuration. Without that entry, the voters need a majority of the outgoing voters too.
  */
 #include "replication/raft/raft_priv.h"
 
@@ -19,7 +21,8 @@
 
 static bool is_data_learner(const struct raft *r)
 {
-	uint8_t learners = r->conf.learners & (uint8_t) ~(raft_voters(r) | r->conf.witnesses);
+	uint8_t stripped = r->config.strip ? r->conf.witnesses : 0;
+	uint8_t learners = r->conf.learners & (uint8_t) ~(raft_voters(r) | stripped);
 
 	return (learners & raft_bit(r->config.node)) && !r->is_void && r->stripped == 0;
 }
@@ -57,7 +60,7 @@ void raft_relay_on_shorter_log(struct raft *r, const struct raft_message *pre_vo
 /* A learner receives no pre-votes, so it goes by the time without a leader. Voters relay first. */
 void raft_relay_on_timeout(struct raft *r)
 {
-	if (!r->config.relays || !r->config.strip || r->relay_ns != 0 || !is_data_learner(r))
+	if (!r->config.relays || r->relay_ns != 0 || !is_data_learner(r))
 		return;
 	r->relay_ns = r->now_ns + 2 * r->config.election_ns * RELAY_ELECTIONS;
 	/* All voters may have restarted while this node kept running (cold_start.c). */
