@@ -156,6 +156,12 @@ static bool bootstrapped_separately(const struct membership *m, const struct mem
 	const struct membership_node *self = &last_committed(m)->node[m->config.node];
 	uint32_t disk_id = last_committed(m)->node[ev->from].disk_id;
 
+	/*
+	 * The sender has shown a state that descends from this node's and names the sender's disk.
+	 * Its floor proves nothing if this node has never been in a view.
+	 */
+	if (m->address[ev->from].shown == ev->disk_id)
+		return false;
 	/* A sender without voters was formatted to join and is waiting to be added. */
 	return split_brain_has_data(m) && self->want == WANT_DATA && disk_id != 0 &&
 	       disk_id != ev->disk_id && m->latest.node[ev->from].disk_id != ev->disk_id &&

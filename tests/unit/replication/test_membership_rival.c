@@ -732,6 +732,43 @@ static void earlier_release_vouches(void **state)
 	rig_destroy(r);
 }
 
+/* A node that has never been in a view returns after the disks of its peers were replaced. */
+static void peers_were_replaced_before_its_first_view(void **state)
+{
+	struct membership_command drain = { .verb = VERB_DRAIN, .node = 3 };
+	struct membership_command copies = { .verb = VERB_COPIES, .value = 1 };
+	struct membership_command remove = { .verb = VERB_REMOVE, .flags = COMMAND_FORCE };
+	struct disaster d = { .data = 3, .engine = ENGINE_RAFT };
+	struct rig *r = served(&d);
+
+	(void)state;
+	assert_int_equal(rig_command(r, 0, rig_add_command(3, WANT_DATA)), COMMAND_DONE);
+	assert_int_equal(rig_command(r, 0, drain), COMMAND_DONE);
+	rig_new_disk(r, 3);
+	rig_start(r, 3);
+	rig_run(r, SECOND);
+	/* A later state shows that the one which names its disk has committed. */
+	assert_int_equal(rig_command(r, 0, copies), COMMAND_DONE);
+	rig_run(r, SECOND);
+	rig_kill(r, 3);
+	for (remove.node = 1; remove.node < 3; remove.node++) {
+		assert_int_equal(rig_command(r, 0, remove), COMMAND_DONE);
+		rig_run(r, SECOND);
+		rig_kill(r, remove.node);
+		rig_new_disk(r, remove.node);
+		rig_start(r, remove.node);
+		assert_int_equal(rig_command(r, 0, rig_add_command(remove.node, WANT_DATA)),
+				 COMMAND_DONE);
+		assert_true(rig_until(r, rig_members, 0x7, 8 * SECOND));
+	}
+	rig_start(r, 3);
+	rig_run(r, 2 * SECOND);
+	assert_int_equal(membership_self(r->node[3].service), LIFE_KNOWN);
+	assert_int_equal(apart(r, 3), APART_NOT);
+	assert_int_equal(membership_state(r->node[3].service)->revision, rig_newest(r)->revision);
+	rig_destroy(r);
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
@@ -753,6 +790,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(replaced_while_one_was_away),
 		cmocka_unit_test(removed_disk_runs_again),
 		cmocka_unit_test(earlier_release_vouches),
+		cmocka_unit_test(peers_were_replaced_before_its_first_view),
 	};
 
 	is_sample = argc == 2 && strcmp(argv[1], "--sample") == 0;
