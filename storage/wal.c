@@ -358,7 +358,7 @@ static void complete_mark(struct wal *w, int32_t result)
 	if (result != (int32_t)BLOCK_BYTES && w->failed == 0)
 		w->failed = result < 0 ? result : -EIO;
 	if (w->failed == 0 && !w->renew) /* else this write had begun before */
-		w->announcing = false;
+		w->announcing = w->clearing = false;
 }
 
 /* complete: notes the end of one write. */
@@ -427,7 +427,13 @@ uint32_t wal_last_incarnation(const struct wal *w)
 void wal_clear_forgot(struct wal *w)
 {
 	w->renew |= w->sb.forgot;
+	w->clearing |= w->sb.forgot;
 	w->sb.forgot = false;
+}
+
+bool wal_is_stale(const struct wal *w)
+{
+	return w->sb.forgot || w->clearing;
 }
 
 void wal_announce(struct wal *w, uint32_t features)

@@ -201,6 +201,9 @@ uint32_t wal_last_incarnation(const struct wal *w);
 /* wal_clear_forgot: the superblock need not say any more that the disk had forgotten something. */
 void wal_clear_forgot(struct wal *w);
 
+/* Whether a restart could still find superblock.forgot set. */
+bool wal_is_stale(const struct wal *w);
+
 /*
  * wal_announce: who reads the log must know these features from now on (superblock.h): what is
  * written next waits until the superblock says so. wal_append does it for large values.

@@ -119,6 +119,7 @@ struct wal {
 	bool marking;	  /* the superblock is being written */
 	bool renew;	  /* it is to be written as it is in sb */
 	bool renew_twice; /* both copies of the superblock must be written */
+	bool clearing;	  /* sb.forgot is false, but not yet on the disk */
 	bool announcing;  /* it must name features first: until then no batch is written */
 	uint32_t wrote;	  /* as wal_last_incarnation */
 	uint32_t writer;  /* incarnation that its batches are of */

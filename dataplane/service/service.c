@@ -328,6 +328,7 @@ static bool carry_out(struct view_service *s)
 		wal_clear_forgot(s->log->wal);
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		replica_limits(s->base->own[i])->old_view = !s->order.current;
+		replica_limits(s->base->own[i])->stale_disk = s->order.stale_disk;
 		for (uint8_t n = 0; n < NODES_MAX; n++)
 			replica_peer_down(s->base->own[i], n, s->order.peer_down[n],
 					  s->base->now_ns);
@@ -380,6 +381,7 @@ static struct view_board_health own_health(struct view_service *s)
 		.rounds = s->base->count.polls,
 		.began = s->began,
 		.mark = wal_extent(s->log->wal),
+		.stale_disk = wal_is_stale(s->log->wal),
 		.told = true,
 		.space = (uint8_t)s->base->count.space,
 		.late = look_late(s),
@@ -438,6 +440,7 @@ static void add_worker(struct view_service *s, uint16_t index, struct membership
 	sum->began += h->began;
 	sum->mark += h->mark;
 	sum->lacks_vote |= h->lacks_vote;
+	sum->stale_disk |= h->stale_disk;
 	sum->space = h->space > sum->space ? h->space : sum->space;
 	sum->late = stall_worst(sum->late, h->late);
 	sum->keys += h->keys;
@@ -485,6 +488,7 @@ static void report_health(struct view_service *s)
 		.mark = own.mark,
 		.wrote = wal_last_incarnation(s->log->wal),
 		.lacks_vote = own.lacks_vote,
+		.stale_disk = own.stale_disk,
 		.space = own.space,
 		.late = own.late,
 		.keys = own.keys,
@@ -497,6 +501,10 @@ static void report_health(struct view_service *s)
 		add_worker(s, i, &sum);
 	sum.raft_voters = shard_voters(s, own.voters);
 	s->health = sum;
+	if (s->order.stale_disk != sum.stale_disk) {
+		s->order.stale_disk = sum.stale_disk;
+		post(s);
+	}
 	if (!step(s, &ev))
 		return;
 	s->health_ns = s->base->now_ns + s->base->config.membership.heartbeat_ns;
@@ -678,7 +686,8 @@ void view_service_start(struct view_service *s, uint64_t extent)
 	(void)order_owners(s);
 	s->more = true; /* its first event is a TICK */
 	s->order.known = membership_self(s->membership) == LIFE_KNOWN;
-	s->order.whole = !s->base->config.membership.forgot;
+	s->order.stale_disk = s->base->config.membership.forgot;
+	s->order.whole = !s->order.stale_disk;
 	/* Where the nodes were when this one stopped: one that joined once was never told else. */
 	order_peers(s);
 	post(s);

@@ -27,6 +27,7 @@ struct view_board_order {
 	uint8_t rivals;
 	bool known;   /* this process is the node: its workers may speak, and listen */
 	bool whole;   /* and its disk lacks nothing any more that it had promised */
+	bool stale_disk; /* membership_health.stale_disk of the whole node */
 	bool current; /* the view is none from before this node began */
 	uint32_t peer_down[NODES_MAX]; /* incarnations up to this one have ended; 0: none known */
 	uint64_t pause_ns;	       /* membership_pause_ns */
@@ -43,6 +44,7 @@ struct view_board_health {
 	uint64_t rounds;      /* grows while it goes round */
 	uint64_t began, mark; /* wal_extent: when this life began; now */
 	bool lacks_vote;      /* as in membership_health */
+	bool stale_disk;      /* likewise */
 	bool told;	      /* false: nothing was ever written here */
 	uint8_t space;	      /* enum space */
 	uint8_t late;	      /* as in membership_health */

@@ -27,6 +27,9 @@ struct replica_limits {
 	 * because a node in it may have been removed and its ID reused.
 	 */
 	bool old_view;
+	/* Raft engine: the disk is marked as stale, so a restart would take away the node's votes.
+	 */
+	bool stale_disk;
 	/* Space is short, so a state transfer must not add or enlarge keys for now. */
 	bool defer_growth;
 	/* Raft engine: the log is full, and no shard has obsolete keys left to remove. */

@@ -323,6 +323,13 @@ bool identity_is_known(const struct membership *m)
 	return m->self.state == LIFE_KNOWN;
 }
 
+bool identity_is_stale(const struct membership *m, uint8_t node)
+{
+	if (node != m->config.node)
+		return m->life[node].forgot;
+	return m->self.forgot || m->health.stale_disk;
+}
+
 bool identity_knows_disk(const struct membership *m, uint8_t node, uint32_t disk_id)
 {
 	return !identity_is_known(m) && disk_id != 0 &&
@@ -382,7 +389,7 @@ void identity_send(struct membership *m, struct membership_actions *a)
 	if (q.life == 0 || to == 0)
 		return;
 	q.flags = (uint8_t)((identity_is_known(m) ? 0 : QUESTION_ASKS) |
-			    (m->self.forgot ? QUESTION_FORGOT : 0) |
+			    (identity_is_stale(m, m->config.node) ? QUESTION_FORGOT : 0) |
 			    (split_brain_has_data(m) ? QUESTION_DATA : 0));
 	question_encode(m->question_out, &q);
 	membership_send(a, to, MEMBERSHIP_QUESTION, m->question_out, MEMBERSHIP_QUESTION_BYTES);
@@ -620,6 +627,9 @@ static bool is_whole(const struct membership *m)
 
 	if (raft_lacks_vote(m->raft) || m->health.lacks_vote || !identity_is_known(m))
 		return false;
+	/* Raft shards also replicate to drained nodes and learners, which are no members. */
+	if (m->agreed.engine == ENGINE_RAFT && m->health.joined)
+		return true;
 	return self->want == WANT_WITNESS ||
 	       (membership_has(m->view.members, m->config.node) && m->health.joined &&
 		m->view.incarnation[m->config.node] == m->config.incarnation);

@@ -351,6 +351,8 @@ bool membership_has_pending(const struct membership *m);
 void identity_start(struct membership *m);
 uint32_t identity_life(const struct membership *m); /* what its reports are numbered with */
 bool identity_is_known(const struct membership *m);
+/* Whether the node's disk is marked as stale, so that the node has no vote after a restart. */
+bool identity_is_stale(const struct membership *m, uint8_t node);
 bool identity_knows_disk(const struct membership *m, uint8_t node, uint32_t disk_id);
 void identity_turn(struct membership *m, struct membership_actions *a);
 bool identity_on_message(struct membership *m, const struct membership_event *ev,

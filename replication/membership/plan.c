@@ -547,17 +547,22 @@ static struct raft_conf wanted_conf(const struct membership *m)
 	return conf;
 }
 
-/* Postpones new voters that have no live majority. The learners change regardless. */
+/*
+ * Postpones new voters that have no live majority, or that could elect no leader after a restart
+ * because most of their disks are stale. The learners change regardless.
+ */
 static struct raft_conf next_conf(const struct membership *m)
 {
 	const struct raft_conf *now = raft_conf(m->raft);
 	struct raft_conf conf = wanted_conf(m);
-	uint8_t nodes = conf.voters | conf.learners, alive = 0;
+	uint8_t nodes = conf.voters | conf.learners, alive = 0, stale = 0;
 
-	for (uint8_t n = 0; n < NODES_MAX; n++)
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		alive |= watch_alive(m, n) ? membership_bit(n) : 0;
+		stale |= identity_is_stale(m, n) ? membership_bit(n) : 0;
+	}
 	conf.voters = shard_voters_next(m, conf.voters);
-	if (!raft_is_majority(alive, conf.voters))
+	if (!raft_is_majority(alive, conf.voters) || raft_is_majority(stale, conf.voters))
 		conf.voters = now->voters;
 	conf.learners = nodes & (uint8_t)~conf.voters;
 	conf.witnesses |= now->witnesses & conf.voters & (uint8_t)~nodes;

@@ -3,10 +3,12 @@
 #include "replication/raft_shard/raft_shard_priv.h"
 
 #define HELLO_HEARD 44u /* offset of the bitmap of nodes that the sender can reach */
-#define HELLO_STATE 47u /* offset of enum hello_state */
+#define HELLO_STATE 47u /* offset of the flags below */
 #define STATE_BITS  2u	/* the other bits of that byte hold replica_limits.backlog_log2 */
 
-enum hello_state { HELLO_BEHIND, HELLO_UP_TO_DATE, HELLO_STALE_DISK };
+/* Two flags. Release 0.2.0 never sets both, and takes a node that does for a lagging one. */
+#define HELLO_UP_TO_DATE 0x1u
+#define HELLO_STALE_DISK 0x2u
 
 /* Rejects frames from another cluster or from an outdated incarnation of the sender. */
 static bool accept(struct replica *r, const struct wire_header *h)
@@ -83,9 +85,9 @@ static void on_hello(struct replica *r, const struct event *ev)
 	rs->heard_by[from] = ev->message->value[HELLO_HEARD];
 	rs->up_to_date &= (uint8_t)~replica_bit(from);
 	rs->stale_disks &= (uint8_t)~replica_bit(from);
-	if (state == HELLO_STALE_DISK)
+	if (state & HELLO_STALE_DISK)
 		rs->stale_disks |= replica_bit(from);
-	if (state == HELLO_UP_TO_DATE)
+	if (state & HELLO_UP_TO_DATE)
 		rs->up_to_date |= replica_bit(from);
 	rs->backlog_log2[from] = ev->message->value[HELLO_STATE] >> STATE_BITS;
 	rs->backlog_max = backlog_max(r);
@@ -110,10 +112,9 @@ void shard_peer_send_hellos(struct replica *r, struct actions *a)
 	deadlines_send_clocks(r, to, a);
 	store_u64(value, fingerprint_of(&r->config));
 	value[HELLO_HEARD] = shard_connectivity_heard(r);
+	value[HELLO_STATE] = raft_shard_is_stale(r) ? HELLO_STALE_DISK : 0;
 	if (!r->config.witness && raft_shard_joined(r))
-		value[HELLO_STATE] = HELLO_UP_TO_DATE;
-	else
-		value[HELLO_STATE] = raft_lacks_vote(rs->raft) ? HELLO_STALE_DISK : HELLO_BEHIND;
+		value[HELLO_STATE] |= HELLO_UP_TO_DATE;
 	if (!r->config.witness)
 		value[HELLO_STATE] |= (uint8_t)(r->limits.backlog_log2 << STATE_BITS);
 	if (!raft_shard_leads(rs))

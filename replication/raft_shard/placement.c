@@ -48,6 +48,19 @@ static bool heard_majority(const struct replica *r, uint8_t voters)
 	return raft_is_majority(heard, voters);
 }
 
+/*
+ * Whether the shard may move to these voters. Nodes with stale disks have no vote after a restart,
+ * so if they were a majority, no leader could be elected again.
+ */
+static bool is_viable(const struct replica *r, uint8_t voters)
+{
+	uint8_t stale = raft_shard_of(r)->stale_disks;
+
+	if (raft_shard_is_stale(r))
+		stale |= replica_bit(r->config.node);
+	return heard_majority(r, voters) && !raft_is_majority(stale, voters);
+}
+
 /* Returns the one of `nodes` that entered the view first as a bitmap, or 0. */
 static uint8_t first_in_view(const struct view *v, uint8_t nodes)
 {
@@ -129,7 +142,7 @@ static bool configure(struct replica *r, struct actions *a)
 		uint8_t n = (uint8_t)__builtin_ctz(left);
 
 		/* It has the entry that took it in: it is counted on from the next one on. */
-		if ((c->learners & replica_bit(n)) && caught_up(r, n) &&
+		if ((c->learners & ~rs->stale_disks & replica_bit(n)) && caught_up(r, n) &&
 		    raft_match(rs->raft, n) >= raft_conf_index(rs->raft))
 			continue;
 		want.voters &= (uint8_t)~replica_bit(n);
@@ -150,10 +163,10 @@ static bool configure(struct replica *r, struct actions *a)
 	want.voters &= (uint8_t)~surplus_voter(r, want.voters);
 	want.voters |= tiebreaker(r, want.voters);
 	/* Additions do not wait for a removal that must be postponed. */
-	if (!heard_majority(r, want.voters))
+	if (!is_viable(r, want.voters))
 		want.voters |= c->voters;
 	/* Learners change even if the voters cannot, because one may complete the new majority. */
-	if (want.voters != c->voters && !heard_majority(r, want.voters)) {
+	if (want.voters != c->voters && !is_viable(r, want.voters)) {
 		want.learners |= want.voters;
 		want.voters = c->voters;
 	}

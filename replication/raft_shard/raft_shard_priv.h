@@ -189,7 +189,7 @@ struct raft_shard {
 	uint64_t look_ns;	     /* when to look again who reaches whom */
 	uint8_t heard_by[NODES_MAX]; /* bitmap: whom that node hears, it says; 0: it has not told */
 	uint8_t up_to_date;  /* bitmap: data nodes whose last HELLO reported a current state */
-	uint8_t stale_disks; /* bitmap: nodes whose last HELLO reported lost writes */
+	uint8_t stale_disks; /* bitmap: nodes whose last HELLO reported raft_shard_is_stale */
 	uint8_t backlog_log2[NODES_MAX]; /* each peer's replica_limits.backlog_log2; 0: unknown */
 	uint64_t
 		backlog_max; /* bytes of unapplied entries that a smaller log allows; 0: no limit */
@@ -271,6 +271,12 @@ static inline uint8_t *pending_data(const struct raft_shard *rs, const struct pe
 static inline bool raft_shard_leads(const struct raft_shard *rs)
 {
 	return raft_role(rs->raft) == RAFT_LEADER;
+}
+
+/* Whether this node has no vote now, or would have none after a restart (raft/old_copy.c). */
+static inline bool raft_shard_is_stale(const struct replica *r)
+{
+	return r->limits.stale_disk || raft_lacks_vote(raft_shard_of(r)->raft);
 }
 
 /* snapshot_send_timeout_ns: a donor that hears nothing for so long takes it that nobody copies. */

@@ -105,9 +105,99 @@ static void test_view_names_drained_members(void **state)
 	assert_int_equal(v.drained, 0x2);
 }
 
+static struct rig *start_with_identities(uint8_t nodes, enum membership_engine engine)
+{
+	struct rig *r = rig_prepare(nodes, 0, engine);
+
+	r->lives = true;
+	rig_found(r);
+	assert_true(rig_until(r, rig_members, (1u << nodes) - 1, 8 * SECOND));
+	return r;
+}
+
+static void add_learner(struct rig *r, uint8_t node)
+{
+	struct membership_command add = rig_add_command(node, WANT_DATA);
+
+	add.member_flags = MEMBER_LEARNER;
+	rig_new_disk(r, node);
+	rig_start(r, node);
+	assert_int_equal(rig_command(r, 0, add), COMMAND_DONE);
+	rig_run(r, SECOND);
+}
+
+static void test_removal_leaves_no_majority_of_stale_disks(void **state)
+{
+	struct membership_command remove = { .verb = VERB_REMOVE, .flags = COMMAND_FORCE };
+	struct rig *r = start_with_identities(2, ENGINE_HERMES);
+
+	(void)state;
+	r->node[1].stale_disk = true;
+	rig_run(r, 100 * RIG_MS);
+	assert_int_equal(rig_command(r, 1, remove), COMMAND_DONE);
+	rig_run(r, SECOND);
+	assert_true(rig_voters(r, 0x3));
+	r->node[1].stale_disk = false;
+	assert_true(rig_until(r, rig_voters, 0x2, SECOND));
+	rig_destroy(r);
+}
+
+static void test_raft_node_repairs_its_disk_without_being_a_member(void **state)
+{
+	struct rig *r = start_with_identities(2, ENGINE_RAFT);
+
+	(void)state;
+	add_learner(r, 2);
+	rig_kill(r, 2);
+	r->node[2].forgot = true;
+	rig_start(r, 2);
+	rig_run(r, 2 * SECOND);
+	assert_int_equal(rig_newest(r)->members, 0x3);
+	assert_false(r->node[2].forgot);
+	rig_destroy(r);
+}
+
+static bool leader_has_voters(struct rig *r, uint32_t voters)
+{
+	uint8_t leader = rig_leader(r);
+	const struct raft_conf *conf;
+
+	if (leader == RAFT_NODE_NONE)
+		return false;
+	conf = raft_conf(membership_raft(r->node[leader].service));
+	return conf->voters == voters && conf->voters_old == 0;
+}
+
+/* Nodes 0 and 1 are a majority of the new voters, but only the learner knows that this suffices. */
+static void test_learner_relays_the_end_of_a_joint_configuration(void **state)
+{
+	struct membership_command remove = { .verb = VERB_REMOVE, .node = 2 };
+	struct rig *r = start_with_identities(4, ENGINE_RAFT);
+
+	(void)state;
+	add_learner(r, 4);
+	for (uint8_t n = 0; n < 4; n++)
+		r->node[n].disk_ns = RIG_MS;
+	rig_ask(r, 0, &remove);
+	assert_true(rig_until(r, leader_has_voters, 0xb, 2 * SECOND));
+	for (uint8_t n = 0; n < 4; n++)
+		rig_kill(r, n);
+	rig_run(r, 10 * RIG_MS);
+	assert_int_equal(raft_conf(membership_raft(r->node[4].service))->voters_old, 0);
+	for (uint8_t n = 0; n < 2; n++) {
+		rig_start(r, n);
+		assert_int_equal(raft_conf(membership_raft(r->node[n].service))->voters_old, 0xf);
+	}
+	assert_true(rig_until(r, rig_led, 0, 20 * SECOND));
+	rig_destroy(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_removal_leaves_no_majority_of_stale_disks),
+		cmocka_unit_test(test_raft_node_repairs_its_disk_without_being_a_member),
+		cmocka_unit_test(test_learner_relays_the_end_of_a_joint_configuration),
 		cmocka_unit_test(test_voters_follow_the_shards),
 		cmocka_unit_test(test_shards_with_different_tiebreakers),
 		cmocka_unit_test(test_view_names_drained_members),

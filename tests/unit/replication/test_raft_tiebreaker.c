@@ -330,9 +330,43 @@ static void hung_candidate_is_skipped_and_slow_one_is_not(void **state)
 	rig_end();
 }
 
+/* The node has regained its vote, but would lose it again at a restart. */
+static void stale_disk_becomes_no_voter(void **state)
+{
+	(void)state;
+	start_cluster(3, 0x3, 0);
+	rig_start(2, 0);
+	replica_limits(rig.node[2].r)->stale_disk = true;
+	set_view(0x3, 0x4, 0x7);
+	assert_true(raft_shard_joined(rig.node[2].r));
+	assert_int_equal(raft_conf(raft(0))->voters, 0x3);
+	set_view(0x7, 0, 0x7);
+	assert_int_equal(raft_conf(raft(0))->voters, 0x3);
+	replica_limits(rig.node[2].r)->stale_disk = false;
+	RUN_UNTIL(raft_conf(raft(0))->voters == 0x7);
+	rig_end();
+}
+
+static void removal_leaves_no_majority_of_stale_disks(void **state)
+{
+	(void)state;
+	for (uint8_t stays = 0; stays < 2; stays++) { /* the leader, then the follower */
+		start_cluster(2, 0x3, 0);
+		replica_limits(rig.node[stays].r)->stale_disk = true;
+		rig_run(100);
+		set_view(replica_bit(stays), 0, replica_bit(stays));
+		assert_int_equal(raft_conf(raft(stays))->voters, 0x3);
+		replica_limits(rig.node[stays].r)->stale_disk = false;
+		RUN_UNTIL(raft_conf(raft(stays))->voters == replica_bit(stays));
+		rig_end();
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(stale_disk_becomes_no_voter),
+		cmocka_unit_test(removal_leaves_no_majority_of_stale_disks),
 		cmocka_unit_test(hung_candidate_is_skipped_and_slow_one_is_not),
 		cmocka_unit_test(drained_node_regains_its_vote),
 		cmocka_unit_test(first_node_in_the_view_is_the_tiebreaker),
