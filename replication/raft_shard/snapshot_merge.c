@@ -263,7 +263,7 @@ static uint8_t snapshot_holders(const struct replica *r)
 	uint8_t replicas = r->view.members | (raft_conf(rs->raft)->voters & r->view.homes);
 	uint8_t holders = up_to_date_peers(r);
 
-	if ((rs->stale_disks & r->view.homes) || raft_lacks_vote(rs->raft) ||
+	if ((rs->stale_disks & ~rs->up_to_date & r->view.homes) || raft_lacks_vote(rs->raft) ||
 	    (r->view.witnesses != 0 && r->view.copies_min < OTHER_DISKS_MIN))
 		return holders;
 	/* A new leader reports that it is up to date only after this node has caught up. */
