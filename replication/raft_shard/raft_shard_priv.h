@@ -139,7 +139,7 @@ struct effects_replay {
 
 #define SEND_ELECTIONS 20u /* nothing heard of it for so many election times: it has given up */
 
-enum fetch_what { FETCH_KEYS = 0, FETCH_SESSIONS = 1 }; /* FETCH: ts.writer */
+enum fetch_what { FETCH_KEYS = 0, FETCH_SESSIONS = 1, FETCH_DELETES = 2 }; /* FETCH: ts.writer */
 
 #define PACK_HEAD     RAFT_SHARD_SESSION_BYTES
 #define PACK_ONE      32u

@@ -8,9 +8,6 @@
 
 #define BACKLOG_FILTER_BITS 131072u
 
-/* The `ts.writer` of a FETCH that requests only tombstones. It extends enum fetch_what. */
-#define FETCH_DELETES 2u
-
 /* The throttle can shorten a pass until it spans only this fraction of the log. */
 #define SHORT_PASS_SHARE 32u
 

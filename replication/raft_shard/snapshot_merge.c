@@ -26,8 +26,6 @@
 
 /* Flag of the FORGET record of a key that was pruned ahead. */
 #define FORGET_AHEAD ENTRY_RMW
-/* Flag of the FORGET record of a key that may have been locked at the applied index. */
-#define FORGET_LOCKED ENTRY_EXPIRED
 
 static void set_void(struct raft_shard *rs, bool is_void)
 {

@@ -63,6 +63,7 @@ mutant_units = ['feed', 'integrity', 'auth', 'auth_worker', 'service_overlap', '
   'raft_lease', 'raft_old_copy', 'raft_order', 'raft_shard', 'raft_shard_delete',
   'raft_shard_session', 'raft_shard_story', 'raft_shard_void', 'raft_snapshot', 'raft_throttle',
   'raft_tiebreaker', 'membership_voters',
+  'raft_snapshot_deletes',
   'raft_witness', 'record', 'replica', 'salvage', 'scan', 'scrub', 'service', 'service_late',
   'service_rivals', 'service_survivors', 'service_versions', 'service_wait',
   'service_workers', 'session', 'session_copy', 'shm', 'slow', 'store', 'superblock', 'survivor',

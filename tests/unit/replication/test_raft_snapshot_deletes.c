@@ -130,6 +130,31 @@ static void collecting_is_recorded_like_pruning(void **state)
 	finish();
 }
 
+/* AWAY lacks key 1. Its value is still in the network when a client deletes it. */
+static void delayed_copy_resurrects_nothing(void **state)
+{
+	const struct snapshot_receive *p;
+
+	(void)state;
+	fall_behind(1, false);
+	p = &shard(AWAY)->receive;
+	rig.delay_max_us = 1500;
+	RUN_UNTIL(p->phase == RECEIVE_KEYS && p->streams.list[0].chunk != 0);
+	rig.delay_max_us = 80000;
+	rig_run(2);
+	rig.delay_max_us = 100;
+	update(WIRE_DEL, 1);
+	for (uint32_t ms = 0; ms < 20; ms++)
+		update(WIRE_PUT, HOT);
+	assert_int_equal(rig_value(AWAY, 1), 0);
+	for (uint32_t ms = 0; rig.node[LEADER].present[1]; ms++) {
+		assert_true(ms < 300);
+		replica_limits(rig.node[AWAY].r)->crowded = true;
+		rig_run(1);
+	}
+	finish();
+}
+
 /* Returns whether AWAY has dropped a tombstone above the start of a pass. */
 static bool run_with_faults(void)
 {
@@ -168,6 +193,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(later_passes_stay_incremental),
 		cmocka_unit_test(collecting_is_recorded_like_pruning),
+		cmocka_unit_test(delayed_copy_resurrects_nothing),
 		cmocka_unit_test(replicas_agree_after_faults),
 	};
 
