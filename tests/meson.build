@@ -151,6 +151,8 @@ unit_tests = [
   {'name': 'path', 'deps': dataplane_core_dep},
   {'name': 'idle', 'deps': replication_dep, 'sources': files('../dataplane/port/idle.c')},
   {'name': 'clock', 'deps': replication_dep},
+  {'name': 'watchdog', 'deps': replication_dep,
+    'sources': files('../dataplane/port/watchdog.c', '../mgmt/dataplane/port_restart.c')},
   {'name': 'cable', 'deps': dataplane_core_dep, 'sources': files('../dataplane/port/cable.c')},
   {'name': 'jumbo', 'deps': dataplane_core_dep, 'sources': files('../dataplane/port/jumbo.c')},
   {'name': 'netdev_memif', 'deps': [replication_dep, dependency('threads')],

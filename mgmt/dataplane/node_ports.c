@@ -190,6 +190,7 @@ static void publish(struct node *node)
 		if (port_stats_works(s) || node->port_failing_ns[i] == 0)
 			node->port_failing_ns[i] = port_stats_works(s) ? 0 : now_ns;
 		s->failed = !port_stats_works(s) && now_ns - node->port_failing_ns[i] >= FAILED_NS;
+		s->failed |= s->link == PORT_STALLED; /* the watchdog has already waited */
 		if (s->failed != node->region->port[i].failed)
 			log_event(s->failed ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO, "port_link",
 				  "device=%s link=%s", s->device, port_stats_link(s));
@@ -212,7 +213,23 @@ int node_ports_open(struct node *node, struct problem *p)
 		rc = open_port(node, &found, i, p);
 	if (rc == 0)
 		publish_first(node);
+	port_restart_init(&node->port_restart, node->config->node_runtime);
 	return rc;
+}
+
+/* Only a new process can reinitialise a NIC. */
+static void restart_if_dead(struct node *node, bool lost)
+{
+	bool stalled = node->region->port[0].link == PORT_STALLED;
+
+	if (node->port_lost ||
+	    (!lost && !port_restart_due(&node->port_restart, stalled, idle_clock_ns())))
+		return;
+	node->port_lost = true;
+	log_event(LOG_LEVEL_WARNING, "port_restart", "device=%s reason=\"%s\"",
+		  node->config->net_device,
+		  lost ? "a device was reset, removed or reconfigured"
+		       : "the link is up, but the device transmits nothing");
 }
 
 void node_ports_watch(struct node *node)
@@ -221,7 +238,7 @@ void node_ports_watch(struct node *node)
 	bool missing = presence != NETDEV_PRESENT;
 
 	publish(node);
-	node->port_lost |= presence == NETDEV_LOST;
+	restart_if_dead(node, presence == NETDEV_LOST);
 	if (missing == node->port_missing)
 		return;
 	node->port_missing = missing;

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/dataplane/port_restart.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define FILE_NAME "dataplane.backoff"
+#define SECOND_NS 1000000000ull
+
+void port_restart_init(struct port_restart *r, const char *runtime_directory)
+{
+	char text[16];
+	FILE *f;
+
+	*r = (struct port_restart) { 0 };
+	snprintf(r->path, sizeof(r->path), "%s/" FILE_NAME, runtime_directory);
+	f = fopen(r->path, "re");
+	if (!f)
+		return;
+	if (fgets(text, sizeof(text), f))
+		r->delay_s = (uint32_t)min_u64(strtoul(text, NULL, 10), PORT_RESTART_MAX_S);
+	fclose(f);
+}
+
+static void save_next_delay(const struct port_restart *r)
+{
+	FILE *f = fopen(r->path, "we");
+
+	if (!f)
+		return;
+	fprintf(f, "%u\n", max_u32(2 * r->delay_s, PORT_RESTART_FIRST_S));
+	fclose(f);
+}
+
+bool port_restart_due(struct port_restart *r, bool stalled, uint64_t now_ns)
+{
+	uint64_t elapsed_s;
+
+	if (stalled != r->stalled || r->since_ns == 0)
+		r->since_ns = now_ns;
+	r->stalled = stalled;
+	elapsed_s = (now_ns - r->since_ns) / SECOND_NS;
+	if (!stalled && r->delay_s != 0 && elapsed_s >= PORT_RESTART_STABLE_S) {
+		r->delay_s = 0;
+		unlink(r->path);
+	}
+	if (!stalled || elapsed_s < r->delay_s)
+		return false;
+	save_next_delay(r);
+	return true;
+}

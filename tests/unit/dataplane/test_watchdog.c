@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The port watchdog against a model of a transmit ring, and the delay between restarts. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "dataplane/port/watchdog.h"
+#include "mgmt/dataplane/port_restart.h"
+
+#define SECOND_NS 1000000000ull
+#define TICK_NS	  50000000ull
+#define NEVER	  UINT64_MAX
+
+struct nic {
+	struct watchdog watchdog;
+	struct watchdog_sample totals;
+	uint64_t now_ns, probes;
+	uint32_t free_slots;
+	uint32_t received_per_tick, sent_per_tick;
+	bool dead; /* its ring is not emptied */
+};
+
+static struct nic nic_with_ring(uint32_t slots)
+{
+	return (struct nic) { .totals.link_up = true, .now_ns = SECOND_NS, .free_slots = slots };
+}
+
+/* Returns the time until the watchdog reports a stall, or NEVER. */
+static uint64_t run(struct nic *n, uint64_t seconds)
+{
+	for (uint64_t ns = 0; ns < seconds * SECOND_NS; ns += TICK_NS) {
+		uint32_t probes = watchdog_tick(&n->watchdog, &n->totals, n->now_ns += TICK_NS);
+		uint32_t frames = probes + n->sent_per_tick;
+		uint32_t accepted = n->dead ? min_u32(frames, n->free_slots) : frames;
+
+		n->probes += probes;
+		n->free_slots -= n->dead ? accepted : 0;
+		n->totals.accepted += accepted;
+		n->totals.rejected += frames - accepted;
+		n->totals.received += n->received_per_tick;
+		if (watchdog_stalled(&n->watchdog))
+			return ns;
+	}
+	return NEVER;
+}
+
+static void a_busy_port_sends_no_probes(void **state)
+{
+	struct nic n = nic_with_ring(1024);
+
+	(void)state;
+	n.received_per_tick = n.sent_per_tick = 1;
+	assert_int_equal(run(&n, 100), NEVER);
+	assert_int_equal(n.probes, 0);
+}
+
+static void an_idle_or_partitioned_port_is_healthy(void **state)
+{
+	(void)state;
+	for (uint32_t sent = 0; sent <= 100; sent += 100) {
+		struct nic n = nic_with_ring(1024);
+
+		n.sent_per_tick = sent;
+		assert_int_equal(run(&n, 3600), NEVER);
+		assert_int_equal(n.probes, 360 * WATCHDOG_TEST_PROBES);
+	}
+}
+
+/* The node sends only responses, so nothing but the probes fills the ring. */
+static void a_reset_is_found_without_traffic(void **state)
+{
+	struct nic n = nic_with_ring(1024), large = nic_with_ring(4096);
+
+	(void)state;
+	n.dead = large.dead = true;
+	assert_in_range(run(&n, 60), WATCHDOG_STALL_NS, 4 * SECOND_NS);
+	assert_in_range(run(&large, 60), WATCHDOG_STALL_NS, 35 * SECOND_NS);
+	n.dead = false;
+	(void)run(&n, 1);
+	(void)run(&n, 1);
+	assert_int_equal(run(&n, 60), NEVER);
+}
+
+static void an_unplugged_port_is_not_stalled(void **state)
+{
+	struct nic n = nic_with_ring(0);
+
+	(void)state;
+	n.dead = true;
+	n.sent_per_tick = 10;
+	n.totals.link_up = false;
+	assert_int_equal(run(&n, 100), NEVER);
+	assert_int_equal(n.probes, 0);
+}
+
+static void a_receiving_port_gets_more_time(void **state)
+{
+	struct nic n = nic_with_ring(0);
+
+	(void)state;
+	n.dead = true;
+	n.received_per_tick = n.sent_per_tick = 1;
+	assert_in_range(run(&n, 60), WATCHDOG_PAUSE_NS, WATCHDOG_PAUSE_NS + SECOND_NS);
+}
+
+static void a_paused_machine_causes_no_alarm(void **state)
+{
+	struct nic n = nic_with_ring(0);
+
+	(void)state;
+	n.dead = true;
+	n.sent_per_tick = 1;
+	assert_int_equal(run(&n, 1), NEVER);
+	n.now_ns += 60 * SECOND_NS;
+	n.dead = false;
+	assert_int_equal(run(&n, 60), NEVER);
+}
+
+/* Models one process whose port stalls after `working_s`. Returns the delay of its restart. */
+static uint32_t delay_after(const char *directory, uint32_t working_s)
+{
+	struct port_restart r;
+	uint64_t now_ns = SECOND_NS;
+	uint32_t delay_s = 0;
+
+	port_restart_init(&r, directory);
+	for (uint32_t s = 0; s <= working_s; s++)
+		assert_false(port_restart_due(&r, false, now_ns += SECOND_NS));
+	while (!port_restart_due(&r, true, now_ns += SECOND_NS))
+		delay_s++;
+	return delay_s;
+}
+
+static void futile_restarts_back_off(void **state)
+{
+	static const uint32_t delays[] = { 0, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300 };
+	char directory[] = "/tmp/cairn-watchdog-XXXXXX";
+	struct port_restart r;
+
+	(void)state;
+	assert_non_null(mkdtemp(directory));
+	for (size_t i = 0; i < ARRAY_LEN(delays); i++)
+		assert_int_equal(delay_after(directory, 4), delays[i]);
+	assert_int_equal(delay_after(directory, PORT_RESTART_STABLE_S), 0);
+	assert_int_equal(delay_after(directory, 4), 2);
+	port_restart_init(&r, directory);
+	assert_int_equal(unlink(r.path), 0);
+	assert_int_equal(rmdir(directory), 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_busy_port_sends_no_probes),
+		cmocka_unit_test(an_idle_or_partitioned_port_is_healthy),
+		cmocka_unit_test(a_reset_is_found_without_traffic),
+		cmocka_unit_test(an_unplugged_port_is_not_stalled),
+		cmocka_unit_test(a_receiving_port_gets_more_time),
+		cmocka_unit_test(a_paused_machine_causes_no_alarm),
+		cmocka_unit_test(futile_restarts_back_off),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
