@@ -60,7 +60,7 @@ own() {
 	done
 }
 
-# needed: their dependencies. The versions ensure that the host's programs run on Debian 13.
+# needed: their dependencies.
 needed() {
 	local deb
 	for deb in $(own); do

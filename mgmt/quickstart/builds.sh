@@ -121,11 +121,14 @@ build_image() {
 			fail "--board $board needs arm64 and 512-byte sectors."
 	fi
 	base=.build/image/cairn-${arch:=$host_arch}
-	build_packages "$arch" && install_dependencies image && fetch_package_lists || return
+	install_dependencies image && fetch_package_lists || return
+	report "Building the packages for $arch on Debian 13"
+	DPKG_DEB_COMPRESSOR_TYPE=none \
+		run mgmt/image/in_debian.sh .build/debian13 ./quickstart package "$arch" || return
 	report "Building the appliance image for $arch"
 	mkdir -p .build/image
-	logged "image-$arch" mgmt/image/build.sh "$arch" ".build/packages/$arch" "$base.img" ||
-		return
+	logged "image-$arch" mgmt/image/build.sh "$arch" ".build/debian13/packages/$arch" \
+		"$base.img" || return
 	variant=${board:-${sector#512}}
 	[ -z "$variant" ] || logged "image-$variant" mgmt/image/variant.sh "$base.img" \
 		"$base-$variant.img" "$sector" "$board" || return

@@ -29,7 +29,7 @@ declare -A dependencies=(
 		g++-aarch64-linux-gnu=aarch64-linux-gnu-g++ qemu-user-static=qemu-aarch64-static"
 	[package]="debhelper=dh git"
 	[image]="squashfs-tools=mksquashfs mtools dosfstools=mkfs.fat fdisk kmod cpio
-		systemd=systemctl xz-utils=xz signify-openbsd debian-archive-keyring=-"
+		systemd=systemctl xz-utils=xz signify-openbsd debian-archive-keyring=- mmdebstrap"
 	[boards]="qemu-system-arm=qemu-system-aarch64"
 	[libraft]="libraft-dev=raft.pc libuv1-dev=libuv.pc"
 	[etcd]="golang-go=go golang-etcd-server-dev=-"
