@@ -30,9 +30,7 @@ CUT_SECONDS = 5
 def make_initrd(lab, kernel, mode):
     files = {"init": HERE / "bond_init.sh"}
     for program in shutil.which("busybox"), f"{lab.bin}/cairnd", f"{lab.bin}/cairn-dataplane":
-        files[f"bin/{pathlib.Path(program).name}"] = program
-        linked = subprocess.run(["ldd", program], capture_output=True, text=True, check=False)
-        files.update({library: library for library in re.findall(r"/\S+", linked.stdout)})
+        files.update(initrd.with_libraries(program))
     text = config(lab, 2).read_text().partition("[redis]")[0].replace('"never"', '"auto"').replace(
         '"af_packet:eth0"', f'"{MEMBERS[0]}"\nbond_device = "{MEMBERS[1]}"\nbond_mode = "{mode}"')
     initrd.pack(lab, files, kernel, MODULES, text + '[metrics]\nlisten = "10.77.0.200:7391"\n')

@@ -10,6 +10,12 @@ if host_machine.cpu_family() == 'x86_64' and get_option('b_sanitize') == 'none'
       env: {'PYTHONPATH': meson.project_source_root() / 'tests/smoke'},
       depends: lab_programs + [cairn_check])
   endforeach
+  foreach name : ['matrix', 'reset']
+    test('smoke_pci_' + name, python, suite: ['smoke', 'appliance'],
+      args: [files('pci.py'), meson.project_build_root(), name], is_parallel: false, timeout: 900,
+      env: {'PYTHONPATH': meson.project_source_root() / 'tests/smoke'},
+      depends: lab_programs)
+  endforeach
 endif
 if not meson.is_cross_build()
   test('promises', python, args: [files('promises_test.py'), cairn_check], suite: 'unit')

@@ -28,6 +28,7 @@ smoke_tests = {
     'cables': {'timeout': 240},
     'cluster': {'timeout': 90, 'short': ['hermes', 'raft']},
     'confirmed': {'timeout': 90},
+    'device_matrix': {'timeout': 900, 'engines': ['hermes']},
     'faults': {'timeout': 120},
     'membership': {'timeout': 240},
     'networks': {'timeout': 120},

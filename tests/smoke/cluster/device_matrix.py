@@ -1,0 +1,95 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""device_matrix.py BUILD_DIR [TYPE]...: runs each device type that needs no PCI bus, with and
+without huge pages and with one and three workers. tests/guests/pci.py covers pci: devices.
+
+A kernel interface starts administratively down, and later loses its link. Needs root."""
+import contextlib
+import itertools
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from buffers import POOL_CYCLES, cycle_buffers  # noqa: E402
+from cabling import config, isolate, run  # noqa: E402
+from lab import Lab, expect, main, note, until  # noqa: E402
+
+LINKS = {"memif": "memif", "udp": "udp", "af_packet": "veth", "af_xdp": "veth"}  # by device type
+HUGE_PAGES = pathlib.Path("/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages")
+POOL_BUFFERS = {1: 8192, 3: 14336}  # the largest pool of these types, by number of workers
+
+
+@contextlib.contextmanager
+def huge_pages(count):
+    HUGE_PAGES.write_text(str(int(HUGE_PAGES.read_text()) + count))
+    try:
+        yield
+    finally:
+        HUGE_PAGES.write_text(str(max(0, int(HUGE_PAGES.read_text()) - count)))
+
+
+def status(lab):
+    return lab.status(*lab.socket(0))["nodes"][0]
+
+
+def health_code(lab):
+    return int(subprocess.check_output(["curl", "-so", os.devnull, "-w", "%{http_code}",
+                                        "--unix-socket", lab.socket(0)[1], "http://n/v1/health"]))
+
+
+def restart_with(lab, kind, queues):
+    """Gives the node a new interface, and leaves it down as it would be after a reboot."""
+    about = lab.description()
+    outside, sizes = f"{about['bridge']}-v0", f"numrxqueues {queues} numtxqueues {queues}"
+    lab.ctl("lab", "kill", 0, code=0)
+    run(f"ip link del {outside}")
+    run(f"ip link add {outside} {sizes} type veth "
+        f"peer name eth0 {sizes} address 02:ca:1a:00:00:01 netns {about['netns'][0]}")
+    run(f"ip link set {outside} master {about['bridge']} up")
+    config(lab, 0).write_text(re.sub("(?m)^device = .*", f'device = "{kind}:eth0"',
+                                     config(lab, 0).read_text()))
+    lab.ctl("lab", "start", 0, code=0)
+    lab.serving()
+
+
+def lose_link(lab):
+    """Even the only node of a cluster must not claim to serve without a network."""
+    for link, state, code in ("down", "WAITING", 503), ("up", "SERVING", 200):
+        run(f"ip link set {lab.description()['bridge']}-v0 {link}")
+        until(lambda state=state: status(lab)["state"] == state, 30, f"the node is {state}")
+        until(lambda code=code: health_code(lab) == code, 30, f"/v1/health returns {code}")
+
+
+def check(build, kind, huge, workers, queues=1):
+    with Lab(build) as lab:
+        lab.up("--nodes", 1, "--shards", 6, "--workers", workers, "--wal-bytes", "32MiB",
+               "--keys", 20000, "--links", LINKS[kind], *(["--hugepages"] if huge else []))
+        if LINKS[kind] == "veth":
+            restart_with(lab, kind, queues)
+        before = status(lab)["dataplane"]
+        expect(before["hugepages"] == huge, f"the node uses the intended pages: {before}")
+        cycle_buffers(lambda *args, data: lab.ctl(*args, data=data, code=0).out,
+                      POOL_BUFFERS[workers])
+        port = status(lab)["ports"][0]
+        expect(min(port["rx_frames"], port["tx_frames"]) >= POOL_CYCLES * POOL_BUFFERS[workers],
+               f"the traffic went through the device: {port}")
+        if LINKS[kind] == "veth" and workers == 1:
+            lose_link(lab)
+        expect(status(lab)["dataplane"]["pid"] == before["pid"], "the dataplane did not restart")
+    note(f"{kind}, {'huge' if huge else 'normal'} pages, {workers} workers, {queues} queues: ok")
+
+
+def test(build, kinds):
+    isolate()
+    os.environ["CAIRN_TRANSPORT"] = "udp"  # shared memory would bypass the device
+    for kind, huge, workers in itertools.product(kinds or LINKS, (False, True), POOL_BUFFERS):
+        with huge_pages(256 if huge else 0):
+            check(build, kind, huge, workers)
+    if "af_xdp" in (kinds or LINKS):
+        check(build, "af_xdp", False, 1, queues=8)
+
+
+main(test)
