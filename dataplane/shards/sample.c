@@ -27,11 +27,14 @@ static void add_body(struct shards *s, const struct reference *reference, struct
 	const struct bodies *bodies = store_bodies(s->store);
 	uint32_t body = body_find(bodies, reference->name), bytes;
 
-	if (body == BODY_NONE || !body_is_whole(bodies, body) ||
-	    body_at(bodies, body)->is_corrupt) {
-		sample->flags |= SAMPLE_DAMAGED;
+	/* A Raft follower applies an entry without its payload if a later entry supersedes it. */
+	if (body == BODY_NONE || !body_is_whole(bodies, body)) {
+		sample->flags |=
+			s->base->sb.engine == ENGINE_RAFT ? SAMPLE_UNKNOWN : SAMPLE_DAMAGED;
 		return;
 	}
+	if (body_at(bodies, body)->is_corrupt)
+		sample->flags |= SAMPLE_DAMAGED;
 	bytes = body_at(bodies, body)->reference.bytes;
 	for (uint32_t i = 0; i < pieces_of(bytes); i++)
 		sample->hash = hash_bytes(sample->hash, body_piece(bodies, body, i),

@@ -16,7 +16,7 @@
 #define SAMPLE_SETTLED 0x02u /* Hermes: the key is Valid. Raft: the node has applied the version. \
 			      */
 #define SAMPLE_DAMAGED 0x04u /* a large value's payload is missing or fails its checksum */
-#define SAMPLE_UNKNOWN 0x08u /* the node did not read the key this time */
+#define SAMPLE_UNKNOWN 0x08u /* the node did not read the whole value this time */
 #define SAMPLE_FLAGS   0x0fu
 
 /* What one replica holds for a key. */
