@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "mgmt/cairnctl/cluster.h"
+#include "mgmt/cairnctl/cluster_verify.h"
 #include "mgmt/cairnctl/events.h"
 #include "mgmt/cairnctl/keys.h"
 #include "mgmt/cairnctl/latency.h"
@@ -157,6 +158,11 @@ static const struct ctl_option options_rolling[] = {
 	{"wait", "TIME", "time to wait for each node to become healthy (default 10m)", 'w'},
 	{"force", NULL, "proceed even if each restart interrupts service", 0},
 	{"yes", NULL, "do not ask for confirmation", 'y'},
+	{0},
+};
+static const struct ctl_option options_cluster_verify[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"timeout", "TIME", "stop waiting for the result after this time (default: no limit)", 0},
 	{0},
 };
 static const struct ctl_option options_events[] = {
@@ -380,6 +386,11 @@ static const struct ctl_command commands[] = {
 	 "list the machines with --hosts. Exits with 5 if the restart is refused, or 1 if\n"
 	 "it stopped because a node did not become healthy.",
 	 options_rolling, restart_cluster, 0, 0, CTL_CHANGES},
+	{"cluster verify", "", "Compare the keys, values, versions and TTLs of all replicas",
+	 "Lists the keys that differ and names the nodes in the minority. Exits with 0 if\n"
+	 "all replicas were compared and are equal, 1 if they differ, or 6 if a replica\n"
+	 "could not be compared. The cluster keeps serving meanwhile.",
+	 options_cluster_verify, cluster_verify, 0, 0, CTL_LOOKS},
 	{"member list", "", "List the nodes of the cluster",
 	 NULL, options_status, member_list, 0, 0, CTL_LOOKS},
 	{"member add", "NAME", "Add a node to the cluster",
@@ -432,14 +443,14 @@ static const struct ctl_command commands[] = {
 	 "node that reported the event.",
 	 options_events, events_show, 0, 0, CTL_LOOKS},
 	{"status", "", "Show the status of the cluster and its nodes",
-	 "The cluster status is HEALTHY, WARNINGS, DEGRADED, READ_ONLY, RECOVERING or\n"
-	 "NO_QUORUM. If only one node is queried and it is not in service, its own state\n"
-	 "is shown instead. An asterisk marks the view service leader.",
+	 "The cluster status is HEALTHY, WARNINGS, DEGRADED, INCONSISTENT, READ_ONLY,\n"
+	 "RECOVERING or NO_QUORUM. If only one node is queried and it is not in service,\n"
+	 "its own state is shown instead. An asterisk marks the view service leader.",
 	 options_status, status_show, 0, 0, CTL_LOOKS},
 	{"health", "", "Report cluster health through the exit code",
 	 "Exits with 0 if the cluster is healthy, 8 if it is serving but needs attention\n"
-	 "(WARNINGS or DEGRADED), 1 if it is unavailable or read-only, and 6 if no cairnd\n"
-	 "responds. Causes and suggested fixes are printed to standard error.",
+	 "(WARNINGS or DEGRADED), 1 if it is unavailable, read-only or inconsistent, and 6\n"
+	 "if no cairnd responds. Causes and suggested fixes are printed to standard error.",
 	 options_health, status_health, 0, 0, CTL_LOOKS},
 	{"latency", "", "Show write latency by stage and identify the bottleneck",
 	 "Prints the median and 99th percentile of each stage on each node. A legend below\n"

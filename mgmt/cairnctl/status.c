@@ -8,6 +8,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/common/problem.h"
 #include "replication/core/base.h"
 
 const char *const status_columns[] = { "NODE", "ID",	  "ROLE",    "STATE", "HEARD",
@@ -375,6 +376,24 @@ static bool is_stranger(const char *state)
 	       strcmp(state, CTL_NODE_APART) == 0;
 }
 
+static bool replicas_differ(const json_t *answers)
+{
+	const json_t *answer, *warning;
+	char code[16];
+	size_t i, k;
+
+	problem_code(PROBLEM_REPLICAS_DIFFER, code);
+	json_array_foreach((json_t *)answers, i, answer)
+	{
+		json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), k, warning)
+		{
+			if (strcmp(ask_text(warning, CTL_FIELD_ID, ""), code) == 0)
+				return true;
+		}
+	}
+	return false;
+}
+
 const char *status_word(const json_t *answers)
 {
 	const json_t *best = ask_best(answers);
@@ -397,6 +416,10 @@ const char *status_word(const json_t *answers)
 	     strcmp(status, CTL_CLUSTER_DEGRADED) == 0) &&
 	    starved(answers))
 		return CTL_CLUSTER_READ_ONLY;
+	if ((strcmp(status, CTL_CLUSTER_HEALTHY) == 0 ||
+	     strcmp(status, CTL_CLUSTER_DEGRADED) == 0) &&
+	    replicas_differ(answers))
+		return CTL_CLUSTER_INCONSISTENT;
 	if (strcmp(status, CTL_CLUSTER_HEALTHY) == 0 && idle_member(answers))
 		return CTL_CLUSTER_DEGRADED;
 	if (strcmp(status, CTL_CLUSTER_HEALTHY) == 0 &&

@@ -6,6 +6,7 @@
 #include "dataplane/port/netdev_device.h"
 #include "mgmt/cairnd/api_ports.h"
 #include "mgmt/cairnd/monitor.h"
+#include "mgmt/cairnd/verification.h"
 #include "mgmt/common/config_timers.h"
 #include "mgmt/common/version.h"
 
@@ -347,7 +348,8 @@ json_t *api_status(const struct api_view *view)
 json_t *api_health(const struct api_view *view)
 {
 	json_t *object = api_answer(CTL_SCHEMA_HEALTH), *reasons = api_warnings(view);
-	bool healthy = api_redis_health(view, reasons) && api_healthy(view);
+	bool healthy = api_redis_health(view, reasons) && api_healthy(view) &&
+		       !verification_is_outvoted(view);
 
 	api_set(object, CTL_FIELD_HEALTHY, json_boolean(healthy));
 	api_set(object, CTL_FIELD_STATE, json_string(api_state(view)));

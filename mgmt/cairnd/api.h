@@ -20,6 +20,7 @@
 
 struct events;
 struct monitor;
+struct verify_status;
 
 struct api_view {
 	const struct config *config;
@@ -28,6 +29,7 @@ struct api_view {
 	const struct stats_region *region;    /* a copy of the running dataplane's; NULL: none */
 	const struct control_status *service; /* likewise, of its view service */
 	const struct local_region *local;     /* likewise, of programs of this machine */
+	const struct verify_status *verify;   /* likewise, of replica verification */
 	const uint8_t *disconnected;	      /* as in struct cluster_look */
 	const uint32_t *stray; /* by node: who says to be it speaks from there; 0; NULL: none */
 	const struct problem *sender;  /* why other nodes get no down notices; NULL, id NONE */

@@ -5,6 +5,7 @@
 #include "mgmt/cairnd/api_ports.h"
 #include "mgmt/cairnd/exposition.h"
 #include "mgmt/cairnd/monitor.h"
+#include "mgmt/cairnd/verification.h"
 #include "mgmt/common/version.h"
 
 #define LABELS(...) ((const char *const[]) { __VA_ARGS__ })
@@ -157,6 +158,23 @@ static void emit_members(struct scrape *s)
 	NODES_FOREACH (n, s->peers)
 		if (s->sum.led != 0 && s->sum.lag[n] != STATS_LAG_UNKNOWN)
 			exposition_sample(&s->e, LABELS(MEMBER(s, n)), s->sum.lag[n]);
+}
+
+static void emit_verification(struct scrape *s)
+{
+	const struct api_view *v = s->view;
+	struct verify_status status = v->verify ? *v->verify : (struct verify_status) { 0 };
+	bool known = v->verify && s->service && !is_state(s, s->service->node, CTL_NODE_VOTING);
+	uint8_t suspects = verification_suspects(v);
+
+	exposition_begin(&s->e, "cairn_member_inconsistent");
+	NODES_FOREACH (n, s->nodes)
+		exposition_sample(&s->e, LABELS(MEMBER(s, n)), suspects >> n & 1);
+	emit_value(s, "cairn_verify_differing_keys", known, status.differing);
+	emit_value(s, "cairn_verify_age_seconds", known,
+		   (v->now_ns - min_u64(status.verified_ns, v->now_ns)) / 1000);
+	emit_value(s, "cairn_verify_passes_total", known, status.passes);
+	emit_value(s, "cairn_verify_keys_total", known, status.keys);
 }
 
 static void emit_stages(struct scrape *s)
@@ -361,6 +379,7 @@ void api_metrics(const struct api_view *view, const struct latency_region *laten
 	emit_node(&s);
 	emit_cluster(&s);
 	emit_members(&s);
+	emit_verification(&s);
 	emit_requests(&s);
 	emit_storage(&s);
 	emit_redis(&s);

@@ -6,6 +6,7 @@
 
 #include "mgmt/cairnd/api_ports.h"
 #include "mgmt/cairnd/config_machine.h"
+#include "mgmt/cairnd/verification.h"
 
 __attribute__((format(printf, 3, 4))) static void warn(json_t *list, enum problem_id id,
 						       const char *format, ...)
@@ -439,6 +440,7 @@ json_t *api_warnings(const struct api_view *view)
 	struct problem now;
 
 	must(list != NULL);
+	verification_warn(view, list);
 	warn_process(view, list);
 	if (port_missing(view))
 		add_problem(list, view->port);

@@ -59,6 +59,7 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.region = region,
 		.local = region && region_read_local(&d->config, pid, &d->local) ? &d->local : NULL,
 		.service = service_look(&d->service, region, now),
+		.verify = region ? verification_look(&d->verification, &d->config, pid) : NULL,
 		.now_ns = daemon_now_ns(),
 		.disconnected = d->service.disconnected,
 		.stray = d->service.stray,
@@ -212,6 +213,7 @@ static void watch(struct daemon *d)
 	d->redis.node_serves = strcmp(api_state(&view), CTL_STATE_SERVING) == 0 ||
 			       strcmp(api_state(&view), CTL_NODE_VOTING) == 0;
 	monitor_poll(&d->monitor, &view, daemon_unix_ns());
+	verification_add_events(d, &view);
 	keep_listening(d);
 	if (s->pid == d->seen_pid)
 		return;

@@ -16,6 +16,7 @@
 #include "mgmt/cairnd/redis.h"
 #include "mgmt/cairnd/restart_guard.h"
 #include "mgmt/cairnd/service.h"
+#include "mgmt/cairnd/verification.h"
 
 struct daemon {
 	struct config config;
@@ -43,6 +44,7 @@ struct daemon {
 	} scraped[2]; /* what the port answered last: in the older format, and as OpenMetrics */
 	struct monitor monitor;
 	struct capture capture;
+	struct verification verification;
 	struct log_sync log_sync; /* of who changes what */
 	int seen_pid;		  /* of the dataplane, for events */
 	uint64_t started_ns;

@@ -296,6 +296,8 @@ static const struct route routes[] = {
 	{ CTL_PATH_LOCK, "POST", NULL, NULL, post_lock },
 	{ CTL_PATH_UNLOCK, "POST", NULL, NULL, post_unlock },
 	{ CTL_PATH_CHECK, "GET", NULL, NULL, get_check },
+	{ CTL_PATH_VERIFY, "GET", NULL, NULL, verification_get },
+	{ CTL_PATH_VERIFY, "POST", NULL, NULL, verification_post },
 	{ CTL_PATH_BACKUP, "POST", NULL, NULL, post_backup },
 	{ CTL_PATH_METRICS, "GET", NULL, NULL, routes_telemetry_metrics },
 	{ CTL_PATH_PAGE, "GET", NULL, NULL, routes_telemetry_page },

@@ -147,6 +147,10 @@ const struct config_key config_keys[] = {
 	  .value = "72",
 	  .help = "Period of the background scrub, which reads all live data in the logs and\n"
 		  "repairs corrupt records from memory. 0 disables scrubbing." },
+	{ "storage", "verify_interval_s", CONFIG_NUMBER, AT(storage_verify_interval_s),
+	  .max = 604800, .value = "10",
+	  .help = "Pause between the background passes that compare a shard's replicas. With 0,\n"
+		  "this node starts no pass except for cairnctl cluster verify." },
 
 	{ "timers", "retransmit_us", CONFIG_NUMBER, AT(timers_retransmit_us), .min = 20,
 	  .max = 10000000, .value = "10000",

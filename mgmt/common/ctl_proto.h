@@ -34,6 +34,7 @@
 	"latency" /* runtime: struct latency_region, see dataplane/telemetry/latency.h */
 #define CTL_FILE_GOSSIP	 "gossip" /* runtime: struct gossip_region, see telemetry/gossip.h */
 #define CTL_FILE_TAP	 "tap"	  /* runtime: struct tap_region, see dataplane/telemetry/tap.h */
+#define CTL_FILE_VERIFY	 "verify" /* runtime: struct verify_region */
 #define CTL_FILE_RESTART "dataplane.restart" /* runtime: this incarnation must end; the floor */
 #define CTL_FILE_LIFE	 "dataplane.life"    /* runtime: number of the last process, this boot */
 #define CTL_FILE_TIMERS	 "dataplane.timers"  /* runtime: lease_us and election_us of that process */
@@ -72,6 +73,8 @@
  * POST stop, start, restart  202 immediately, {"schema", "action", "state"}; poll status
  * POST lock?owner=N, unlock?owner=N  200, or 409 if another owner holds the restart lock
  * GET  config/check          200, or 409 with the error in the configuration file
+ * POST verify    202, {"pid", "run", "done", "keys"}: a comparison of the replicas has started
+ * GET  verify    the same for the latest one and, once done, its result (cairnd/verification.c)
  * POST last-backup?cluster=HEX  200: the time has been recorded
  */
 #define CTL_PATH_EVENTS	  "/v1/events"
@@ -93,6 +96,7 @@
 #define CTL_PATH_LOCK	  "/v1/dataplane/lock"
 #define CTL_PATH_UNLOCK	  "/v1/dataplane/unlock"
 #define CTL_PATH_CHECK	  "/v1/config/check"
+#define CTL_PATH_VERIFY	  "/v1/verify"
 #define CTL_PATH_BACKUP	  "/v1/last-backup"
 
 #define CTL_RESTART_LOCK_MS 60000u /* the restart lock expires unless renewed within this time */
@@ -108,6 +112,7 @@
 #define CTL_SCHEMA_OVERVIEW "cairn.overview/1"
 #define CTL_SCHEMA_TOP	    "cairn.busiest/1"
 #define CTL_SCHEMA_TRACE    "cairn.spans/1"
+#define CTL_SCHEMA_VERIFY   "cairn.verify/1"
 #define CTL_SCHEMA_ERROR    "cairn.error/1"
 
 /*
@@ -152,6 +157,9 @@
 #define CTL_CLUSTER_RECOVERING "RECOVERING" /* starts from disks, or from a backup */
 #define CTL_CLUSTER_NO_QUORUM  "NO_QUORUM"  /* no majority of voters: neither reads nor updates */
 #define CTL_CLUSTER_UNKNOWN    "UNKNOWN"    /* this node does not run, or knows no cluster */
+
+/* The cluster serves, but its replicas differ (cairnctl only). */
+#define CTL_CLUSTER_INCONSISTENT "INCONSISTENT"
 
 /*
  * Fields of the status answer. null: not known.

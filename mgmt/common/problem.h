@@ -172,6 +172,12 @@
 	X(MEMORY_DAMAGED, 172,                                                                     \
 	  "the node recovers the data from its log; test this machine's memory, and report a bug " \
 	  "if the memory is sound")                                                                \
+	X(REPLICAS_DIFFER, 170,                                                                    \
+	  "run cairnctl cluster verify to list the keys, then overwrite them or rebuild the "      \
+	  "node as described in docs/operations/verification.md")                                  \
+	X(VERIFY_INCOMPLETE, 171,                                                                  \
+	  "retry when cairnctl status shows that all nodes serve and run release 0.3.0 or later")  \
+	X(VERIFY_RUNNING, 173, "wait for it to finish")                                            \
 	X(DATA_UNUSABLE, 201, "create the directory and give this user read and write permission") \
 	X(NOT_FORMATTED, 202,                                                                      \
 	  "run 'cairnutil format --engine E'. To join an existing cluster, use that cluster's "    \

@@ -577,6 +577,8 @@ void node_stop(struct node *node)
 		munmap(node->latency, sizeof(*node->latency));
 	if (node->gossip)
 		munmap(node->gossip, sizeof(*node->gossip));
+	if (node->verify)
+		munmap(node->verify, verify_region_bytes(node->verify->worker_count));
 	if (node->tap)
 		munmap(node->tap, tap_region_bytes(node->tap->worker_count));
 	free(node->board);

@@ -414,6 +414,10 @@ static void raft_settings(const struct config *c, struct raft_config *raft)
 	raft->drift_ppm = NODE_DRIFT_PPM;
 }
 
+/* A request costs a worker about 10 us, so this pause keeps verification near 0.5% of its time. */
+#define VERIFY_STEP_NS	  2000000ull
+#define VERIFY_TIMEOUT_NS 5000000000ull
+
 /* How this node takes part: what it was formatted for, and founds. */
 static void service_settings(const struct node_worker *w, struct worker_config *ret)
 {
@@ -438,6 +442,12 @@ static void service_settings(const struct node_worker *w, struct worker_config *
 		ret->confirm = &node->confirm;
 	ret->control = w->index == 0 ? node->control : NULL;
 	ret->gossip = w->index == 0 ? node->gossip : NULL;
+	ret->verify = (struct verify_config) {
+		.slot = &node->verify->worker[w->index],
+		.interval_ns = node->config->storage_verify_interval_s * 1000000000u,
+		.step_ns = VERIFY_STEP_NS,
+		.timeout_ns = VERIFY_TIMEOUT_NS,
+	};
 	ret->latency = &node->latency->worker[w->index];
 	ret->latency_ops = &node->latency->ops[w->index];
 	ret->extra = &node->region->extra[w->index].stats;

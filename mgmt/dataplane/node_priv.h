@@ -14,6 +14,7 @@
 #include "dataplane/poller.h"
 #include "dataplane/service/view_board.h"
 #include "dataplane/telemetry/control.h"
+#include "dataplane/telemetry/verify_region.h"
 #include "dataplane/worker.h"
 #include "mgmt/dataplane/node.h"
 #include "mgmt/dataplane/port_restart.h"
@@ -72,6 +73,7 @@ struct node {
 	struct control_region *control;
 	struct latency_region *latency;
 	struct gossip_region *gossip;
+	struct verify_region *verify;
 	struct tap_region *tap;
 	struct view_board *board;
 	struct node_keys *keys; /* both NULL without a key file */

@@ -142,6 +142,26 @@ static int gossip_create(struct node *node, struct problem *p)
 	return rc < 0 ? region_problem(p, path, rc) : 0;
 }
 
+/* The file names keys, so only the owner may read it. */
+static int verify_create(struct node *node, struct problem *p)
+{
+	size_t bytes = verify_region_bytes(node->worker_count);
+	char path[CONFIG_PATH_BYTES + 32];
+	void *map = NULL;
+
+	config_runtime_path(node->config, CTL_FILE_VERIFY, path);
+	int fd = map_new(path, bytes, bytes, &map);
+	if (fd < 0)
+		return region_problem(p, path, fd);
+	node->verify = map;
+	node->verify->magic = VERIFY_MAGIC;
+	node->verify->pid = (int32_t)getpid();
+	node->verify->worker_count = node->worker_count;
+	int rc = fchmod(fd, 0600) < 0 ? -errno : node_region_publish(path);
+	close(fd);
+	return rc < 0 ? region_problem(p, path, rc) : 0;
+}
+
 /*
  * The rings are allocated on first use. They hold user data, so only the owner may read the file.
  */
@@ -178,6 +198,8 @@ int node_regions_create(struct node *node, struct problem *p)
 		rc = latency_create(node, p);
 	if (rc == 0)
 		rc = gossip_create(node, p);
+	if (rc == 0)
+		rc = verify_create(node, p);
 	if (rc == 0)
 		rc = tap_create(node, p);
 	if (rc < 0)

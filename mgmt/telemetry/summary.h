@@ -32,6 +32,7 @@ struct summary {
 #define SUMMARY_FIELD(name) uint32_t name;
 	SUMMARY_NUMBERS(SUMMARY_FIELD)
 #undef SUMMARY_FIELD
+	uint32_t suspects; /* bitmap of the nodes whose data differs */
 };
 
 _Static_assert(sizeof(struct summary) <= GOSSIP_BYTES, "it fits its slot");
