@@ -168,6 +168,7 @@ unit_tests = [
     'sources': files('../mgmt/cairnctl/latency_verdict.c')},
   {'name': 'control', 'deps': [dataplane_core_dep, dependency('threads')]},
   {'name': 'worker', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
+  {'name': 'judge', 'deps': worker_deps, 'rigs': ['worker']},
   {'name': 'feed', 'deps': worker_deps, 'rigs': ['worker']},
   {'name': 'burst', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_ring', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},

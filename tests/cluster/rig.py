@@ -8,6 +8,7 @@ import bisect
 import contextlib
 import fcntl
 import filecmp
+import glob
 import json
 import os
 import random
@@ -17,6 +18,7 @@ import socket
 import struct
 import subprocess
 import sys
+import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
@@ -378,6 +380,33 @@ class Rig(Lab):
         # else (its outcome is UNKNOWN): the first reader finishes it. After that all agree.
         touched, final = self.read_all(), self.read_all()
         return self.check_history(), self.check_acknowledged(operations, touched, final)
+
+    @contextlib.contextmanager
+    def verifying(self):
+        """Compares the replicas every second meanwhile, and fails if any node has ever raised the
+        alarm. In the end, all replicas must be compared and equal."""
+        def repeat():
+            while not stop.wait(1):
+                self.ctl("cluster", "verify", "--timeout", "1s")
+
+        def complete():
+            result = self.ctl("cluster", "verify")
+            expect(result.code in (0, 6), f"the replicas differ: {result}")
+            return result.code == 0
+
+        stop = threading.Event()
+        thread = threading.Thread(target=repeat)
+        thread.start()
+        try:
+            yield
+        finally:
+            stop.set()
+            thread.join()
+        until(complete, 60, "cluster verify compares all replicas")
+        for path in glob.glob(os.path.join(self.dir, "node*", "cairnd.log")):
+            with open(path, errors="replace") as f:
+                alarms = [line for line in f if "replicas_differ" in line]
+            expect(not alarms, f"{path}: {alarms[:3]}")
 
     def finish(self):
         """Ends the load, judges, and returns figures."""

@@ -64,13 +64,14 @@ def one_run(args, which, seed):
         rig.start_lab()
         rig.healthy()
         rig.start_load(args.rate)
-        which.act(rig)
-        rig.heal()
-        rig.start_nodes()
-        began = time.monotonic()
-        rig.healthy()
-        result = {"healthy_after_s": round(time.monotonic() - began, 2)}
-        result.update(rig.finish())
+        with rig.verifying():
+            which.act(rig)
+            rig.heal()
+            rig.start_nodes()
+            began = time.monotonic()
+            rig.healthy()
+            result = {"healthy_after_s": round(time.monotonic() - began, 2)}
+            result.update(rig.finish())
         result["timers"] = rig.timers()
         if rig.has_views:
             result["events"] = rig.ctl("events").out.splitlines()[-60:]

@@ -50,6 +50,7 @@ smoke_tests = {
     'start': {'timeout': 120},
     'survivors': {'timeout': 120},
     'unreadable': {'timeout': 90},
+    'verification': {'timeout': 400},
     'worst_night': {'timeout': 300, 'args': ['disks', 'drained', 'salvage'],
       'raft_args': ['anew', 'network', 'salvage']},
   },

@@ -168,6 +168,18 @@ def deadlines(cluster):
     expect(done.stdout == "x\n", f"the old cairnctl reads it: {done}")
 
 
+def no_verification_yet(cluster, new, old):
+    """The upgraded nodes compare their replicas, and send the old node nothing that it rejects."""
+    def compared():
+        done = cluster.ctl("cluster", "verify", "-o", "json", *cluster.socket(new))
+        expect(done.code == 6, f"the comparison is incomplete and finds no difference: {done}")
+        return done.out and len(done.json()["compared"]) == 2 and done
+
+    done = until(compared, 30, "two replicas are compared")
+    expect(f"node{old} was not compared: it runs a release before 0.3.0" in done.err, f"{done}")
+    expect(not cluster.counters_of(old).get("wire.bad_kind"), "the old node knows every message")
+
+
 def run(cluster):
     cluster.start_lab()
     cluster.healthy()
@@ -184,6 +196,7 @@ def run(cluster):
                   lambda: old_node_returns(cluster, third), loads),
              step(cluster, f"node {second} upgraded", lambda: cluster.upgrade(second), loads)]
     no_transactions_yet(cluster, third)
+    no_verification_yet(cluster, first, third)
     if cluster.before_ttl:
         no_deadlines_yet(cluster, [third])
     else:
@@ -195,6 +208,7 @@ def run(cluster):
     transactions(cluster)
     old_client_waits(cluster)
     cluster.load_records(RECORDS, 100, "after")
+    until(lambda: cluster.ctl("cluster", "verify").code == 0, 30, "the replicas are equal")
     for load in loads:
         load.stop()
     return steps, [o for load in loads for o in read_history(load.history)]
