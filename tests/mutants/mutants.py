@@ -7,9 +7,9 @@ usage: mutants.py BUILD [--jobs J] [--seeds N] [--from S] [--only N]...
 
 BUILD is the folder with the rigs (tests/mutants of a release build; ninja mutant-rigs makes them).
 Rig sim_WORD_WORD...: simulator seeds, until one fails. Each word is a switch to turn on, a profile,
-an engine or "disaster". Rig replay: the scripts of tests/replay that say "# kills N", all of which
-must fail, or, where none does, all scripts, until one fails. Rig model_NAME: that situation of
-cairn-model, until it is violated. Rigs of the Raft core alone: raft_fuzz (seeds, until one is
+or another word of SIM_OPTIONS. Rig replay: the scripts of tests/replay that say "# kills N", all of
+which must fail, or, where none does, all scripts, until one fails. Rig model_NAME: that situation
+of cairn-model, until it is violated. Rigs of the Raft core alone: raft_fuzz (seeds, until one is
 violated), raft_reorder (the same with --reorder) and raft_script (like replay, in tests/raft). Any
 other rig: the unit test of that name, until one of its cases fails. The rig named traces replays
 the mutant's file in tests/sim/traces.
@@ -36,8 +36,9 @@ TIMEOUT_SECS = 300
 MODEL_HEALTHY_SECS, MODEL_SECS = 5, 60
 # Rigs that run scripts, the folder of these below tests, the program.
 SCRIPTS = {'replay': 'replay', 'raft_script': 'raft'}
-# The words in the name of a simulator rig that are not switches.
-SIM_OPTIONS = {'disaster': ['--disaster'], 'hermes': ['--engine', 'hermes'],
+# The words in a simulator rig's name that are not switches. "only" turns unnamed switches off.
+SIM_OPTIONS = {'races': ['--only', 'surges,loss,duplicates,delay'], 'only': ['--only', ''],
+               'disaster': ['--disaster'], 'hermes': ['--engine', 'hermes'],
                **{name: ['--profile', name]
                   for name in ('swarm', 'scripted', 'compaction', 'busy')}}
 PROGRAMS = {'replay': 'cairn-replay-mutants', 'raft_script': 'cairn-raft-script-mutants'}

@@ -280,6 +280,7 @@ static const struct field fields[] = {
 	FIELD(ballast_turns),
 	FIELD(think_ns),
 	FIELD(volley_ns),
+	FAULT(surge),
 	FIELD(timeout_ns),
 	FIELD(retransmit_ns),
 	FIELD(safety_ns),

@@ -123,6 +123,7 @@ struct plan {
 	uint64_t think_ns, timeout_ns, retransmit_ns;
 	uint64_t volley_ns; /* clients start operations only at multiples of this time; 0: any time
 			     */
+	struct plan_fault surge; /* if set, clients start operations only during these periods */
 	uint64_t failover_ns; /* a silent server is left after this; 0: never */
 	uint32_t any_ppm;     /* operations that another server may do */
 	uint32_t renew_ppm;   /* completions after which an idle client gives way to a new one */

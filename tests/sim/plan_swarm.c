@@ -14,7 +14,7 @@
 
 static void draw_hardware(struct plan *p, struct rng *r, uint32_t nodes)
 {
-	p->nodes = (uint8_t)PICK(r, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 2, 4, 5, 5, 5, 0);
+	p->nodes = (uint8_t)PICK(r, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 2, 4, 5, 5, 0);
 	if (p->nodes == 0)
 		p->nodes = (uint8_t)PICK(r, 1, 2, 6, 7);
 	if (nodes != 0)
@@ -109,7 +109,7 @@ static void draw_load(struct plan *p, struct rng *r)
 	p->slots = PICK32(r, 2, 4, SIM_SLOTS_MAX, SIM_SLOTS_MAX);
 	p->keys = PICK32(r, 1, 2, 4, 8, SIM_KEYS_MAX);
 	p->counters = (uint32_t)rng_below(r, p->keys + 1);
-	p->ops = PICK32(r, 400, 1200, 2400);
+	p->ops = PICK32(r, 400, 1200, 2400) * 3 / max_u32(p->nodes, 3);
 	memcpy(p->weight, mix, sizeof(p->weight));
 	p->weight_sum = 100;
 	if (p->weight[CHECK_INCR] >= 25)

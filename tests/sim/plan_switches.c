@@ -127,9 +127,15 @@ static void heat_keys(struct plan *p, struct rng *r)
 	p->weight_sum += puts + incrs;
 	if (incrs > puts)
 		p->counters = p->keys;
-	p->timeout_ns *= 5;
+	p->timeout_ns = 25 * MS;
 	p->failover_ns = PICK(r, 500 * US, 1 * MS);
 	p->any_ppm = 1000000;
+}
+
+static void pack_load(struct plan *p, struct rng *r)
+{
+	p->surge.every_ns = p->safety_ns / PICK(r, 4, 8, 16);
+	p->surge.length_ns = p->surge.every_ns / PICK(r, 4, 16, 64);
 }
 
 static void abandon_requests(struct plan *p, struct rng *r)
@@ -235,7 +241,7 @@ static void add_txn_keys(struct plan *p, struct rng *r)
 {
 	if (p->txn_think_ns != 0)
 		return;
-	p->txn_think_ns = p->safety_ns / PICK(r, 15, 40, 100);
+	p->txn_think_ns = p->safety_ns / PICK(r, 30, 100, 300);
 	p->worker.lock_timeout_ns = PICK(r, 100 * US, 500 * US, 2 * MS, 5 * MS);
 	if (!(p->switches & plan_switches_named("full")))
 		p->worker.store.keys_max += 300;
@@ -456,15 +462,24 @@ static void slow_joins_down(struct plan *p, struct rng *r)
 	p->crash.length_ns = 10 * MS;
 }
 
+/* A lap of the log follows the fault, and costs in proportion to the log's size. */
+static void shorten_lap(struct plan *p)
+{
+	if (p->large_ppm == 0 && p->ballast == 0)
+		p->log_bytes = 8ull * p->segment_bytes;
+}
+
 static void recover_unsafely(struct plan *p, struct rng *r)
 {
 	p->unsafe_recovery = recurring(p, r, 1, 3);
+	shorten_lap(p);
 }
 
 static void change_workers(struct plan *p, struct rng *r)
 {
 	p->shards = (uint16_t)max_u32(p->shards, 2);
 	p->worker_change = recurring(p, r, 1, 2);
+	shorten_lap(p);
 }
 
 /* ---- the table ------------------------------------------------------------------------------- */
@@ -488,6 +503,7 @@ const struct plan_switch plan_switches[] = {
 	  "continuous replica verification, and a planted difference at the end" },
 
 	{ "hot", 20, SWITCH_LOAD, heat_keys, BY(ops), "simultaneous requests for one key" },
+	{ "surges", 60, SWITCH_LOAD, pack_load, BY(ops), "the load comes in short, dense periods" },
 	{ "timeouts", 25, SWITCH_LOAD, abandon_requests, BY(unknown),
 	  "clients that give up early" },
 	{ "scan", 20, SWITCH_LOAD, scan_keys, BY(scans), "scans" },

@@ -58,6 +58,13 @@ static uint16_t principal_of(uint32_t client)
 	return (uint16_t)(client % 2 ? PRINCIPAL_LOCAL : 1);
 }
 
+uint32_t sim_adversary_local_client(const struct sim *s, uint32_t client)
+{
+	if (s->plan.attack_ppm == 0 || principal_of(client) == PRINCIPAL_LOCAL)
+		return client;
+	return client == 0 ? 1 : client - 1;
+}
+
 /* An odd stage has the secrets of both neighbouring stages. */
 static void set_secrets(struct credential *c, uint32_t stage, uint8_t owner)
 {

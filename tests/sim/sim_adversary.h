@@ -22,6 +22,9 @@ void sim_adversary_reset(struct sim *s);
 void sim_adversary_worker(struct sim *s, uint8_t node, struct worker_config *config);
 void sim_adversary_client(struct sim *s, uint32_t client);
 
+/* Return this client, or one beside it if this one is not authenticated as a local client. */
+uint32_t sim_adversary_local_client(const struct sim *s, uint32_t client);
+
 /* The network's watcher. In every seed, it passes the unsealed frame to sim_watch_frame. */
 sim_net_watcher sim_adversary_frame;
 

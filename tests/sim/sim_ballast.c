@@ -184,6 +184,12 @@ static uint8_t draw_server(struct sim *s)
 	return sim_view_holds(s, node) ? node : (uint8_t)((node + 1) % s->plan.nodes);
 }
 
+/* A client asks for an unknown outcome until it times out, and the seed cannot end before that. */
+static uint64_t timeout_of(const struct plan *p)
+{
+	return min_u64(PATIENCE * p->timeout_ns, p->safety_ns / 2);
+}
+
 static void submit(struct sim *s, uint32_t client, uint32_t index)
 {
 	struct ballast_slot *slot = &s->ballast->slot[client][index];
@@ -193,7 +199,7 @@ static void submit(struct sim *s, uint32_t client, uint32_t index)
 		.type = is_delete(s, slot->key, ++k->begun) ? WIRE_DEL : WIRE_PUT,
 		.server = draw_server(s),
 		.any = true,
-		.timeout_ns = PATIENCE * s->plan.timeout_ns,
+		.timeout_ns = timeout_of(&s->plan),
 		.key = (const uint8_t *)name,
 		.key_bytes = sim_ballast_name(slot->key, name),
 		.tag = SIM_BALLAST_TAG | client << 8 | index,

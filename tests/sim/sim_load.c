@@ -476,6 +476,25 @@ static void learn(struct sim *s, const struct check_op *o, const struct sim_op *
 		k->acked = done->ts;
 }
 
+/*
+ * When a slot starts its next operation. Surges pack the few operations of a seed into short
+ * periods, in which they conflict as often as under a heavy load.
+ */
+static uint64_t next_start_ns(struct sim *s)
+{
+	const struct plan *p = &s->plan;
+	uint64_t think_ns = rng_exponential(&s->load_rng, p->think_ns), phase_ns;
+
+	if (p->volley_ns != 0)
+		return (s->now_ns / p->volley_ns + 1) * p->volley_ns;
+	if (p->surge.every_ns == 0)
+		return s->now_ns + think_ns;
+	phase_ns = min_u64(s->now_ns % p->surge.every_ns, p->surge.length_ns) +
+		   think_ns * p->surge.length_ns / p->surge.every_ns;
+	return (s->now_ns / p->surge.every_ns + phase_ns / p->surge.length_ns) * p->surge.every_ns +
+	       phase_ns % p->surge.length_ns;
+}
+
 static void on_completion(struct sim *s, const struct client_completion *done)
 {
 	struct check_op *o = &s->op[done->tag];
@@ -511,9 +530,7 @@ static void on_completion(struct sim *s, const struct client_completion *done)
 			 status_name(done->status), (unsigned long long)o->version, o->writer);
 	c->slot_ns[more->slot] =
 		s->follow ? scripted_ns(s, more->client, more->slot)
-			  : s->now_ns + rng_exponential(&s->load_rng, s->plan.think_ns);
-	if (!s->follow && s->plan.volley_ns != 0)
-		c->slot_ns[more->slot] = (s->now_ns / s->plan.volley_ns + 1) * s->plan.volley_ns;
+			  : next_start_ns(s);
 	if (!s->follow && s->op_count >= s->plan.ops)
 		c->slot_ns[more->slot] = SIM_NEVER;
 	if (s->phase == PHASE_FAULTS)

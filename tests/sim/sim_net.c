@@ -70,6 +70,7 @@ struct sim_net {
 	uint64_t order;
 	uint64_t offered; /* frames that might be remembered */
 	uint32_t heap_count, first_free;
+	bool mtu_varies; /* by the plan, or because an availability check lifts its limit */
 	uint64_t mac[SIM_PORTS_MAX];   /* as mac_number says */
 	uint32_t owned[SIM_PORTS_MAX]; /* frames in FRAME_OWNED */
 	struct sim_link link[SIM_PORTS_MAX][SIM_PORTS_MAX];
@@ -163,6 +164,7 @@ struct netdev *sim_net_queue(struct sim_net *net, uint16_t port, uint16_t queue)
 
 void sim_net_set_faults(struct sim_net *net, const struct sim_net_faults *faults)
 {
+	net->mtu_varies |= faults->mtu_ns != 0 || faults->mtu_seed < net->wire.faults.mtu_seed;
 	net->wire.faults = *faults;
 	for (uint32_t i = 0; i < SIM_PORTS_MAX * SIM_PORTS_MAX; i++)
 		net->link[i / SIM_PORTS_MAX][i % SIM_PORTS_MAX].burst = false;
@@ -601,7 +603,7 @@ uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count
 		must(bufs[i].data == dev->net->data[index]);
 		must(bufs[i].bytes > 0 && bufs[i].bytes <= NETDEV_FRAME_MAX);
 		/* What the port told from the start it can carry. */
-		must(dev->net->wire.faults.mtu_ns != 0 ||
+		must(dev->net->mtu_varies ||
 		     bufs[i].bytes <= ETH_BYTES + sim_net_mtu(dev->net, dev->port, dev->port));
 		dev->net->frame[index].bytes = bufs[i].bytes;
 		if (dev->net->watcher)

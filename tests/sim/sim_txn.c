@@ -6,6 +6,7 @@
 #include "dataplane/client/core/core_priv.h"
 #include "replication/core/slot.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_adversary.h"
 
 #define US	1000ull
 #define LOOK_NS (500 * US)
@@ -151,6 +152,8 @@ void sim_txn_report(void *context, const struct abandoned_lock *lock)
 	uint8_t node = (uint8_t)(n - s->node);
 	uint32_t client = s->plan.clients - 1 - node % s->plan.clients;
 
+	client =
+		sim_adversary_local_client(s, client); /* the resolver's credential in production */
 	sim_trace_detail(s, "n%u reports a lock of %llx", node, (unsigned long long)lock->holder);
 	txn_resolve(s->txn->client[client], lock, node, s->now_ns);
 	s->client[client].due_ns = s->now_ns;
