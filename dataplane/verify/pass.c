@@ -296,6 +296,18 @@ static void send_request(struct verify *v)
 	}
 }
 
+/* The heartbeat is a request for no samples, with an ID that matches no response. */
+void pass_send_heartbeat(struct verify *v)
+{
+	const struct verify_pass *p = &v->pass;
+	const struct wire_message m = { .type = WIRE_VERIFY,
+					.prior = KIND_SAMPLE,
+					.ts.version = p->number };
+
+	if (p->phase != VERIFY_IDLE && p->number != 0 && !v->base->apart)
+		tx_peers(v->tx, p->shard, p->round.nodes & (uint8_t)~verify_bit(self(v)), &m);
+}
+
 /* Returns false if all replicas have been listed. */
 static bool choose_source(struct verify_pass *p)
 {

@@ -60,6 +60,11 @@ static void send_result(struct verify *v, uint16_t shard)
 		tx_peers(v->tx, shard, replica_progress(v->base->replica[shard]).peers, &m);
 }
 
+static bool has_ended(const struct verify_shard *shard, uint64_t number)
+{
+	return shard->result.stamp >= (number << REVISION_BITS | REVISION_UNDECIDED);
+}
+
 static void adopt(struct verify *v, uint16_t number, struct verify_result result)
 {
 	struct verify_shard *shard = &v->shard[number];
@@ -68,6 +73,8 @@ static void adopt(struct verify *v, uint16_t number, struct verify_result result
 		return;
 	shard->result = result;
 	shard->number = max_u64(shard->number, result.stamp >> REVISION_BITS);
+	if (has_ended(shard, shard->number))
+		shard->busy_ns = 0;
 	if (result.stamp % (1u << REVISION_BITS) == REVISION_COMPLETE) {
 		shard->verified_ns = base_shown_ns(v->base);
 		v->passes++;
@@ -184,6 +191,12 @@ void verify_on_end(struct verify *v, enum pass_end end)
 
 /* ---- background passes ----------------------------------------------------------------------- */
 
+static bool may_start(const struct verify *v, uint16_t shard)
+{
+	return v->base->now_ns >= v->shard[shard].busy_ns &&
+	       replica_progress(v->base->replica[shard]).comparable;
+}
+
 /*
  * Returns when this node should start a pass. Each shard has a preferred driver, which spreads the
  * work. The other replicas wait longer, and take over if they see no pass.
@@ -193,7 +206,7 @@ static uint64_t start_ns(const struct verify *v, uint16_t shard)
 	uint8_t nodes = pass_candidates(v, shard), me = verify_bit(v->base->sb.node);
 	uint32_t count = (uint32_t)__builtin_popcount(nodes), rank;
 
-	if (!(nodes & me) || !replica_progress(v->base->replica[shard]).comparable)
+	if (!(nodes & me) || !may_start(v, shard))
 		return UINT64_MAX;
 	rank = ((uint32_t)__builtin_popcount(nodes & (me - 1u)) + shard) % count;
 	return v->shard[shard].active_ns + v->base->config.verify.interval_ns * (2 + rank) / 2;
@@ -224,7 +237,7 @@ static void investigate_conflict(struct verify *v, uint16_t shard)
 {
 	const struct replica *r = v->base->replica[shard];
 
-	if (v->pass.phase == VERIFY_IDLE && replica_progress(r).comparable &&
+	if (v->pass.phase == VERIFY_IDLE && may_start(v, shard) &&
 	    (v->shard[shard].conflicts | replica_status(r).suspects) != 0)
 		pass_start(v, shard, false);
 }
@@ -241,6 +254,7 @@ static void repeat_results(struct verify *v)
 		send_result(v, v->base->shard[i]);
 		investigate_conflict(v, v->base->shard[i]);
 	}
+	pass_send_heartbeat(v);
 	v->status_ns = v->base->now_ns + v->base->config.verify.timeout_ns / RESULT_SHARE + 1;
 	publish(v);
 }
@@ -271,8 +285,10 @@ static void on_request(struct verify *v, const struct wire_header *h, const stru
 
 	if (m->ts.version > PASS_NUMBER_MAX)
 		return;
-	if (m->ts.version != 0)
+	if (m->ts.version != 0 && !has_ended(shard, m->ts.version)) {
 		shard->active_ns = v->base->now_ns;
+		shard->busy_ns = v->base->now_ns + v->base->config.verify.timeout_ns;
+	}
 	shard->number = max_u64(shard->number, m->ts.version);
 	if (p->phase != VERIFY_IDLE && p->shard == h->shard && !p->requested &&
 	    m->ts.version > p->number)

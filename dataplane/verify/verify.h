@@ -69,6 +69,7 @@ struct verify_shard {
 	uint8_t conflicts;    /* replica_status.suspects that no pass of this node has covered */
 	uint64_t number;      /* highest pass number seen */
 	uint64_t active_ns;   /* when any node last worked on a pass */
+	uint64_t busy_ns;     /* until then, another node's pass is presumed to be running */
 	uint64_t verified_ns; /* when the last complete pass became known, on the telemetry clock */
 };
 

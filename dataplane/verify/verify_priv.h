@@ -70,6 +70,9 @@ uint8_t pass_candidates(const struct verify *v, uint16_t shard);
 void pass_start(struct verify *v, uint16_t shard, bool requested);
 void pass_stop(struct verify *v);
 
+/* Keeps the participants that receive no requests for a while from starting their own pass. */
+void pass_send_heartbeat(struct verify *v);
+
 void pass_on_response(struct verify *v, const struct wire_header *h, const struct wire_message *m);
 
 /* ---- verify.c -------------------------------------------------------------------------------- */
