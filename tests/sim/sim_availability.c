@@ -121,12 +121,14 @@ static bool is_served(struct sim *s, enum status status)
 	return status == STATUS_OK || status == STATUS_NOT_FOUND;
 }
 
-/* A drained node does not recover until the operator undrains it. */
+/* A node that is drained, or whose new disk has yet to be added, needs the operator to recover. */
 static bool is_awaiting(const struct sim *s)
 {
 	const struct sim_node *n = s->availability.awaited;
+	const struct membership_node *m = n ? &s->service.newest.node[n->number] : NULL;
 
-	return n && n->lost_state && !(s->service.newest.node[n->number].flags & MEMBER_DRAINED);
+	return n && n->lost_state && !(m->flags & MEMBER_DRAINED) &&
+	       m->disk_id == s->service.node[n->number].disk_id;
 }
 
 void sim_availability_completed(struct sim *s, const struct client_completion *done)
