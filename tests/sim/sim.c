@@ -14,6 +14,7 @@
 #define VERIFY_EVENTS  64u	     /* between two looks at the invariants */
 #define PHASE_BOUND_NS 1000000000ull /* when healthy, all ends within this */
 #define SLOW_FADES_NS  8000000000ull
+#define TRANSFER_BYTES (128ull << 10) /* sessions and keys that any state transfer may copy */
 #define QUIET_LOOK_NS  500000ull
 
 static struct sim *running; /* for must_failed */
@@ -304,7 +305,10 @@ static uint64_t all_ready_ns(const struct sim *s)
 uint64_t sim_recovery_bound_ns(const struct sim *s)
 {
 	uint64_t ns = PHASE_BOUND_NS + 20 * 1000000ull * s->plan.edits_ms; /* TTLs get extended */
+	uint64_t rate = s->plan.worker.join_bytes_per_s;
 
+	if (rate != 0)
+		ns += s->plan.nodes * TRANSFER_BYTES * 1000000000ull / rate;
 	if (s->plan.service.on)
 		ns += 33 * s->plan.service.holddown_ns + (sim_overlap_is_on(s) ? 0 : SLOW_FADES_NS);
 	return ns;

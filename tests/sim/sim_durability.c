@@ -187,6 +187,8 @@ void sim_durability_poll(struct sim *s, uint8_t node)
 	else if (batches - d->audit_batches < interval)
 		return;
 	d->audit_batches = batches;
+	if (rejoining != d->rejoining)
+		d->rejoin_ns = s->now_ns;
 	d->rejoining = rejoining;
 	sim_durability_audit(s, node);
 }

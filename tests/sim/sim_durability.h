@@ -19,6 +19,7 @@ struct sim_durability {
 	uint64_t audit_ns, audit_batches; /* the time and the node's log length at the last audit */
 	uint64_t fault_ns;		  /* when a fault last destroyed data on the disk */
 	uint64_t floor[SIM_GROUPS_MAX];	  /* by shard: the highest that the node ever had */
+	uint64_t rejoin_ns;		  /* when `rejoining` last changed */
 	bool rejoining;
 	bool low_space; /* at some time since the last audit, or during this rejoin */
 	struct op_ts required[SIM_ACKED_KEYS];

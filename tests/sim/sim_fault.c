@@ -157,6 +157,8 @@ void sim_fault_start(struct sim *s)
 		begin_faults(s);
 	s->view_due_ns = SIM_NEVER;
 	sim_view_start(s);
+	s->lap = (struct sim_lap) { 0 };
+	sim_recovery_lead_up(s);
 	fault_schedule(s);
 }
 
@@ -693,14 +695,15 @@ static void draw_offline(struct sim *s, enum sim_fault fault)
 	bool recovers = fault == FAULT_UNSAFE_RECOVERY;
 	struct script_event e = { .kind = SCRIPT_worker_change };
 
-	if ((recovers ? s->overlaps.unsafe_recoveries : s->overlaps.worker_changes) >= OFFLINE_MAX)
+	if ((recovers ? s->overlaps.unsafe_recoveries : s->overlaps.worker_changes) >= OFFLINE_MAX ||
+	    s->lap.then)
 		return;
 	if (recovers)
 		e.kind = SCRIPT_unsafe_recovery;
 	e.length_ns = length_of(s, plan_of(s, fault));
 	e.arg = rng_next(&s->fault_rng);
 	e.n = (uint32_t)rng_below(&s->fault_rng, 6);
-	e.more = rng_chance(&s->fault_rng, 300000);
+	e.more = rng_chance(&s->fault_rng, SIM_SALVAGE_PPM);
 	sim_fault_happen(s, e);
 }
 

@@ -44,28 +44,43 @@ static uint8_t next_member(const struct sim *s, uint8_t node)
 	return sim_view_holds(s, node) ? node : (uint8_t)((node + 1) % s->plan.nodes);
 }
 
-void sim_probe_shard(struct sim *s, uint16_t shard, bool writes, sim_probe_callback *callback)
+static void prepare(struct sim *s, enum wire_type type, uint16_t shard, uint16_t number)
 {
 	struct sim_probe *p = &s->probe;
 	uint8_t server = next_member(s, p->op.server);
 
-	p->op = (struct client_op) {
-		.type = WIRE_GET, .server = server, .any = true, .key_bytes = 3
-	};
-	p->key[0] = SIM_CANARY_PREFIX;
-	p->key[1] = 'p';
-	p->key[2] = 'A';
+	p->op = (struct client_op) { .type = type, .server = server, .any = true };
+	p->op.key_bytes = (uint32_t)snprintf((char *)p->key, sizeof(p->key), "%c%uA",
+					     SIM_CANARY_PREFIX, number);
 	while (slot_shard_of_key(p->key, p->op.key_bytes, s->plan.shards) != shard)
-		p->key[2]++;
-	if (writes) {
-		store_u64(p->value, p->count);
-		p->op.type = sim_node_has_wall_clock(s) ? WIRE_EDIT : WIRE_PUT;
-		p->op.value = p->value;
-		p->op.value_bytes = sizeof(p->value);
-		p->op.edit = (struct edit) { .change = EDIT_PUT,
-					     .timing = EDIT_IN,
-					     .deadline.due_ms = SIM_PROBE_TTL_MS };
-	}
+		p->key[p->op.key_bytes - 1]++;
+	if (type == WIRE_GET || type == WIRE_DEL)
+		return;
+	store_u64(p->value, p->count);
+	p->op.value = p->value;
+	p->op.value_bytes = sizeof(p->value);
+}
+
+void sim_probe_shard(struct sim *s, uint16_t shard, bool writes, sim_probe_callback *callback)
+{
+	enum wire_type write = sim_node_has_wall_clock(s) ? WIRE_EDIT : WIRE_PUT;
+
+	prepare(s, writes ? write : WIRE_GET, shard, UINT16_MAX);
+	s->probe.op.edit = (struct edit) { .change = EDIT_PUT,
+					   .timing = EDIT_IN,
+					   .deadline.due_ms = SIM_PROBE_TTL_MS };
+	schedule(s, callback);
+}
+
+void sim_probe_create(struct sim *s, uint16_t shard, uint16_t number, sim_probe_callback *callback)
+{
+	prepare(s, WIRE_CAS, shard, number);
+	schedule(s, callback);
+}
+
+void sim_probe_delete(struct sim *s, uint16_t shard, uint16_t number, sim_probe_callback *callback)
+{
+	prepare(s, WIRE_DEL, shard, number);
 	schedule(s, callback);
 }
 
@@ -88,7 +103,7 @@ void sim_probe_completed(struct sim *s, const struct client_completion *done)
 	sim_event(s, done->tag ^ (uint64_t)done->status << 32 ^ done->ts.version);
 	sim_trace_detail(s, "the probe of %.*s ends %s", (int)p->op.key_bytes, (const char *)p->key,
 			 status_name(done->status));
-	if (done->status != STATUS_OK && done->status != STATUS_NOT_FOUND)
+	if (!sim_probe_succeeded(done))
 		p->retry_ns = s->now_ns + RETRY_NS;
 	p->callback = NULL;
 	callback(s, done);

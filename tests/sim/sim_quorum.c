@@ -191,7 +191,8 @@ static bool is_ahead(const struct sim *s, const struct raft_conf *shard, uint8_t
 
 /*
  * For a majority of the view service's voters. They are excused if their damaged disks may have
- * lost a commit, or if they are no majority of newer voters. A shard that lags has no excuse.
+ * lost a commit, or if they are no majority of newer voters. A shard that lags has no excuse,
+ * except after an unsafe recovery, which makes the most up-to-date survivor its only voter.
  */
 static bool lacks_shard_quorum(const struct sim *s, uint32_t group, uint8_t nodes)
 {
@@ -200,6 +201,7 @@ static bool lacks_shard_quorum(const struct sim *s, uint32_t group, uint8_t node
 
 	return !can_elect(s, conf, nodes) &&
 	       ((raft_conf_quorum(conf, nodes) && !is_blocking_set(conf, intact)) ||
+		sim_raft_awaits_survivors(s->rafts, group) ||
 		is_ahead(s, conf, newest_log(s, intact, SIM_GROUP_VIEW)->conf.voters));
 }
 

@@ -61,7 +61,7 @@ static void clear(struct sim_group *g)
 	g->first = g->committed = g->elections = 0;
 	g->conf = (struct raft_conf) { 0 };
 	g->conf_index = 0;
-	g->have_voted = 0;
+	g->have_voted = g->awaited = 0;
 	memset(g->leader, 0, sizeof(g->leader));
 	memset(g->member, 0, sizeof(g->member));
 }
@@ -74,13 +74,19 @@ void sim_raft_reset(struct sim_rafts *rafts, uint32_t groups)
 }
 
 void sim_raft_recovered(struct sim_rafts *rafts, uint32_t group, uint64_t index,
-			const struct raft_conf *conf)
+			const struct raft_conf *conf, uint8_t survivors)
 {
 	struct sim_group *g = &rafts->group[group];
 
 	clear(g);
 	g->first = g->committed = g->conf_index = index;
 	g->conf = *conf;
+	g->awaited = survivors & (uint8_t)~conf->voters;
+}
+
+bool sim_raft_awaits_survivors(const struct sim_rafts *rafts, uint32_t group)
+{
+	return rafts->group[group].awaited != 0;
 }
 
 uint64_t sim_raft_first(const struct sim_rafts *rafts, uint32_t group)
@@ -144,6 +150,8 @@ static void see_conf(struct sim_group *g, uint64_t index, const struct raft_conf
 		return;
 	g->conf_index = index;
 	g->conf = *conf;
+	if (conf->voters_old == 0)
+		g->awaited &= (uint8_t)~conf->voters;
 }
 
 /* see_committed: R-STATE-SAFE: what is committed at one index is the same at all, for ever. */

@@ -52,6 +52,7 @@ struct sim_group {
 	uint64_t elections;
 	struct raft_conf conf; /* the newest that is committed anywhere */
 	uint64_t conf_index;
+	uint8_t awaited;    /* survivors of an unsafe recovery that have not been voters since */
 	uint8_t have_voted; /* nodes whose latest role was voter */
 	struct sim_raft_member member[NODES_MAX];
 };
@@ -67,7 +68,8 @@ void sim_raft_reset(struct sim_rafts *rafts, uint32_t groups);
 
 /* An unsafe recovery has restarted the group at this index. Earlier entries are not checked. */
 void sim_raft_recovered(struct sim_rafts *rafts, uint32_t group, uint64_t index,
-			const struct raft_conf *conf);
+			const struct raft_conf *conf, uint8_t survivors);
+bool sim_raft_awaits_survivors(const struct sim_rafts *rafts, uint32_t group);
 uint64_t sim_raft_first(const struct sim_rafts *rafts, uint32_t group);
 
 /* sim_raft_look: after each round of the node; cheap when nothing happened. */

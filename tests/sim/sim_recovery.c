@@ -6,6 +6,7 @@
 #include "tests/sim/sim_quorum.h"
 #include "tests/sim/sim_survivor.h"
 
+#define LEAD_UP_PPM    400000u
 #define CUT_WRITES_MAX 8u /* a recovery usually writes less to one log */
 
 static struct sim_logs logs_of(const struct sim *s, uint8_t node)
@@ -121,7 +122,7 @@ static void restart_checks(struct sim *s, uint8_t survivors)
 				newest = g;
 		}
 		must(newest != NULL);
-		sim_raft_recovered(s->rafts, group, newest->base, &newest->conf);
+		sim_raft_recovered(s->rafts, group, newest->base, &newest->conf, survivors);
 	}
 	sim_service_recovered(s, sim_survivor_state());
 }
@@ -174,6 +175,23 @@ void sim_recovery_inject(struct sim *s, const struct script_event *e)
 	else
 		sim_trace(s, "no unsafe recovery: %s",
 			  survivors != 0 ? "the tool refuses" : "it would lose writes");
+}
+
+static void recover_after_lap(struct sim *s, struct rng *r)
+{
+	struct script_event e = { .length_ns = s->plan.unsafe_recovery.length_ns };
+
+	e.arg = rng_next(r);
+	e.more = rng_chance(r, SIM_SALVAGE_PPM);
+	sim_recovery_inject(s, &e);
+}
+
+void sim_recovery_lead_up(struct sim *s)
+{
+	struct rng rng = rng_make(s->seed, 84);
+
+	if (s->plan.unsafe_recovery.every_ns != 0 && rng_chance(&rng, LEAD_UP_PPM))
+		sim_lap_lead_up(s, recover_after_lap);
 }
 
 void sim_recovery_follow(struct sim *s, uint32_t client)

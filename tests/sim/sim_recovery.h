@@ -13,7 +13,15 @@
 
 #include "tests/sim/script.h"
 
+#define SIM_SALVAGE_PPM 300000u /* of recoveries */
+
 struct sim;
+
+/*
+ * Call at the start of a seed. Most seeds are too short for compaction to begin, so some of them
+ * write until it has, and have their first recovery then.
+ */
+void sim_recovery_lead_up(struct sim *s);
 
 /* Apply an unsafe_recovery event. If no set of disks is complete, the nodes just restart. */
 void sim_recovery_inject(struct sim *s, const struct script_event *e);

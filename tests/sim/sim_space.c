@@ -11,7 +11,8 @@
 #define SWEEP_PASS_NS	 4000000000ull
 #define SWEEP_PASS_LEAST 262144u
 
-#define PASSES 3u
+#define PASSES	   3u
+#define QUEUE_KEYS 300u
 
 struct census {
 	uint32_t live, tombstones;
@@ -60,7 +61,7 @@ static uint64_t bound_ns(const struct sim *s)
 	return PASSES * (max_u64(pass_ns, SWEEP_IDLE_NS) + c->housekeeping_ns) + 10 * c->hello_ns;
 }
 
-/* A member can collect tombstones while it is in a view that accepts writes, and nothing fails. */
+/* A node can collect tombstones while it is in a view that accepts writes, and nothing fails. */
 static bool can_collect(const struct sim *s, uint8_t node)
 {
 	const struct view *v = sim_view_latest(s);
@@ -69,9 +70,35 @@ static bool can_collect(const struct sim *s, uint8_t node)
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (s->node[n].up && !s->node[n].lost_state)
 			up |= sim_bit(n);
-	return sim_view_member(s, node) && !v->read_only && s->disturbed_ns < s->now_ns &&
+	if (!v || !(view_write_set(v) & sim_bit(node)) ||
+	    v->incarnation[node] != s->node[node].incarnation)
+		return false;
+	return !v->read_only && s->disturbed_ns < s->now_ns &&
 	       (sim_is_raft(s) || (view_write_set(v) & ~up) == 0) &&
 	       2 * raft_bits(up) > s->plan.nodes;
+}
+
+static void on_deleted(struct sim *s, const struct client_completion *done)
+{
+	if (sim_probe_succeeded(done))
+		s->probe.queued++;
+	else if (s->phase <= PHASE_DRAIN)
+		sim_probe_delete(s, 0, s->probe.queued, on_deleted);
+}
+
+static void on_created(struct sim *s, const struct client_completion *done)
+{
+	if (done->status != STATUS_NO_SPACE)
+		sim_probe_delete(s, 0, s->probe.queued, on_deleted);
+}
+
+static bool is_queue_due(const struct sim *s, uint8_t node)
+{
+	const struct sim_durability *d = &s->node[node].durability;
+
+	return d->rejoining && s->now_ns - d->rejoin_ns > SWEEP_IDLE_NS && !s->probe.callback &&
+	       s->phase <= PHASE_DRAIN && s->probe.queued < QUEUE_KEYS &&
+	       s->plan.worker.store.keys_max < QUEUE_KEYS;
 }
 
 void sim_space_poll(struct sim *s, uint8_t node, uint16_t worker)
@@ -79,6 +106,8 @@ void sim_space_poll(struct sim *s, uint8_t node, uint16_t worker)
 	struct sim_worker *w = &s->node[node].worker[worker];
 	struct census c;
 
+	if (is_queue_due(s, node))
+		sim_probe_create(s, 0, s->probe.queued, on_created);
 	if (w->worker->base.count.space == SPACE_OK || !can_collect(s, node) || w->short_ns == 0) {
 		w->short_ns = w->census_ns = s->now_ns;
 		return;

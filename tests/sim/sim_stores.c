@@ -259,6 +259,8 @@ static bool is_in_transfer(const struct sim *s, struct copies c, uint16_t shard)
 
 	if (sim_is_raft(s))
 		return raft_shard_of(r)->receive.active;
+	if (replica_status(r).retired) /* its join may have been cut short */
+		return true;
 	return (replica_view(r)->shadows & sim_bit(r->config.node)) && !replica_status(r).joined;
 }
 
