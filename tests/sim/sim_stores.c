@@ -247,8 +247,11 @@ static bool is_reproduced(const struct sim *s, struct copies c, const struct ent
 	if (!disk)
 		return !entry_exists(memory) || !is_durable(s, c, memory);
 	order = op_ts_compare(entry_ts(disk), entry_ts(memory));
+	/* A Raft follower may lack the payload of a value that an unapplied entry replaces. */
 	if (order == 0)
-		return same_contents(disk, memory) && has_intact_body(worker_store(c.disk), disk);
+		return same_contents(disk, memory) &&
+		       (has_intact_body(worker_store(c.disk), disk) ||
+			(sim_is_raft(s) && !has_intact_body(worker_store(c.memory), memory)));
 	return order < 0 && !is_durable(s, c, memory);
 }
 
