@@ -8,6 +8,8 @@
 
 #include <errno.h>
 
+#include "replication/replica.h"
+
 #define ROTTEN	    1u
 #define BATCHES_MAX 4096u
 
@@ -159,9 +161,39 @@ static void raft(void **state)
 	comes_back_each_time(ENGINE_RAFT);
 }
 
+/* No shard may report the disk as intact while a restart would find any of its logs marked. */
+static void shards_report_a_stale_disk_until_it_is_cleared(void **state)
+{
+	struct node *node = &rig.node[ROTTEN];
+	uint64_t end_ns;
+
+	(void)state;
+	make_rig_of(ENGINE_RAFT, 3, 0, WORKERS, false);
+	start_all(3);
+	await(7);
+	stop(ROTTEN);
+	node->forgot = true;
+	start(ROTTEN, 0);
+	turn(2 * TURN_NS);
+	for (end_ns = rig.now_ns + 3000 * MS;
+	     replica_limits(worker_replica(node->worker[0], 0))->stale_disk &&
+	     replica_limits(worker_replica(node->worker[1], 1))->stale_disk;
+	     turn(TURN_NS))
+		assert_true(rig.now_ns < end_ns);
+	stop(ROTTEN);
+	for (uint8_t w = 0; w < WORKERS; w++) {
+		struct superblock sb;
+
+		assert_int_equal(superblock_read(node->disk[w], scratch, &sb), 0);
+		assert_false(sb.forgot);
+	}
+	end_rig();
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(shards_report_a_stale_disk_until_it_is_cleared),
 		cmocka_unit_test(hermes),
 		cmocka_unit_test(raft),
 	};
