@@ -167,7 +167,7 @@ def load(lab):
     plant(lab, 2, "balance-1000", *(["{0}renamed"] if ENGINE == "raft" else []))
     verify(lab)
     bench = subprocess.Popen([os.path.join(lab.bin, "..", "perf", "cairn-bench"), "run", "--target",
-                              f"lab:{lab.dir}", "--secs", "600", "--keys", "20", "--closed"],
+                              f"lab:{lab.dir}", "--secs", "120", "--keys", "20", "--rate", "20k"],
                              stdout=subprocess.DEVNULL)
     lab.children.append(bench)
     until(lambda: verify(lab)[1]["keys"] >= KEYS + 24, 60, "the load has started")
