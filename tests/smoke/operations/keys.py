@@ -21,7 +21,7 @@ VIEWER, OPERATOR = (f"cairnctl remote --role {role} --name {name}"
 LOOK = {"cluster info", "member list", "leader show", "events", "status", "health", "latency",
         "top", "trace", "metrics", "support", "api", "nic status",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
-        "kv ttl", "kv watch", "backup", "keys status", "client list"}
+        "kv ttl", "kv watch", "backup", "keys status", "client list", "cluster verify"}
 CHANGE = {"cluster restart", "node lock",
           "cluster copies", "cluster open", "member add", "member promote", "member drain",
           "member undrain", "member remove", "member address", "member replace", "node start",

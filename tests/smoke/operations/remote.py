@@ -71,7 +71,7 @@ def alike(lab):
         f.write("known\nunknown\n")
     with open(lab.path("windows"), "w") as f:
         f.write("a\t1\r\nb\t2\r\n")
-    for line in ("health", "member list", "kv get known", "kv get unknown",
+    for line in ("health", "member list", "cluster verify", "kv get known", "kv get unknown",
                  "kv get known -o json", "kv put known", "status --nonsense",
                  "kv get known --timeout 5", "member remove node1",
                  f"kv export --keys {lab.path('keys')}", "kv export",
