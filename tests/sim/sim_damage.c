@@ -118,6 +118,7 @@ static void lose_tail(struct sim *s, const struct script_event *e)
 
 	if (n->up || !before->readable || !may_lose(s, e->node))
 		return;
+	n->copy_ns = SIM_NEVER; /* a disk keeps only one copy */
 	sim_disk_keep(disk);
 	writes = sim_disk_undo(disk, e->n);
 	if (writes == 0)
@@ -251,6 +252,7 @@ static void set_aside(struct sim *s, uint8_t node, uint16_t log)
 	incarnation = sb.incarnation;
 	sb.forgot = true;
 	sb.flags |= SUPERBLOCK_JOINING;
+	s->node[node].copy_ns = SIM_NEVER; /* the reset discards the disk's older copy */
 	sim_disk_reset(disk, rng_mix(s->seed + incarnation), &s->plan.disk);
 	sim_disk_advance(disk, s->now_ns);
 	must(superblock_format(disk, s->scratch, &sb) == 0);
