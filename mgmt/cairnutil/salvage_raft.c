@@ -97,11 +97,12 @@ static void redo(struct salvage_replica *r, const struct raft_entry *entry,
 
 	if (!offline_decode(entry, &c))
 		return;
-	(void)note_request(r, c.request_id, entry->index);
+	effect = offline_redo(entry, effects, &result);
+	if (effect != OFFLINE_SKIPPED)
+		(void)note_request(r, c.request_id, entry->index);
 	old = salvage_keys_find(r, c.key, c.key_bytes);
 	if (old && old->ts.version >= entry->index)
 		return;
-	effect = offline_redo(entry, effects, &result);
 	if (effect == OFFLINE_WRITTEN)
 		set_key(r, &c, entry->index, result.value, false);
 	else if (effect == OFFLINE_SEPARATE && r->gap_at != 0)

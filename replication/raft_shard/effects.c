@@ -236,7 +236,9 @@ enum offline_effect effects_lookup(const struct raft_entry *effects, uint64_t in
 			continue;
 		if (what == EFFECT_UNSURE || what == EFFECT_LOGGED)
 			return OFFLINE_SEPARATE;
-		if (what == EFFECT_REFUSED || what == EFFECT_KNOWN || what == EFFECT_FORGOTTEN)
+		if (what == EFFECT_FORGOTTEN)
+			return OFFLINE_SKIPPED;
+		if (what == EFFECT_REFUSED || what == EFFECT_KNOWN)
 			return OFFLINE_UNCHANGED;
 		if (what == EFFECT_NUMBER)
 			*ret_number = (int64_t)load_u64(exception + 8);

@@ -24,6 +24,7 @@ bool offline_execute(const struct raft_entry *entry, const struct entry *old,
 
 enum offline_effect {
 	OFFLINE_UNCHANGED,
+	OFFLINE_SKIPPED,  /* not executed, so a later entry may execute the same request */
 	OFFLINE_WRITTEN,  /* *ret_result holds the new value */
 	OFFLINE_SEPARATE, /* an update record holds this version of the key, or a newer one */
 };
