@@ -146,6 +146,7 @@ static void enlarge(struct plan *p, uint64_t seed, struct rng *r)
 	p->worker.join_bytes_per_s *= 100; /* there is so much more to copy */
 	p->worker.join_places *= 20;
 	p->worker.scan_keys *= 32;
+	p->worker.sweep_ns = 0; /* a slow sweep of so many keys would outlast the seed */
 	p->ops = (uint32_t)rng_range(r, 2000, 4000);
 	p->think_ns = length_ns * p->clients * p->slots / p->ops;
 	p->safety_ns = 3 * length_ns;

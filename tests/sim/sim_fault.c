@@ -208,8 +208,8 @@ static bool can_replace(const struct raft *r)
 /* leaving: an operator has asked for somebody to come or go, or may have. */
 static bool leaving(struct sim *s)
 {
-	/* A witness never leads: what it has acknowledged, the other one's disk alone can tell. */
-	if (s->plan.service.witness != 0)
+	/* With two data nodes, only the other disk has what the witness has acknowledged. */
+	if (s->plan.service.witness != 0 && s->plan.nodes < 4)
 		return true;
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		const struct membership *m = sim_node_service(s, n);
