@@ -141,6 +141,11 @@ uint64_t worker_deadline_ns(const struct worker *w)
 	return deadline;
 }
 
+bool worker_is_writing(const struct worker *w)
+{
+	return wal_submitted(w->log.wal) > w->log.durable;
+}
+
 bool worker_has_news(struct worker *w)
 {
 	bool news = w->base.news;

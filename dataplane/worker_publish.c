@@ -105,8 +105,3 @@ void worker_publish(struct worker *w)
 	if (w->base.config.extra)
 		*w->base.config.extra = w->base.extra;
 }
-
-bool worker_is_writing(const struct worker *w)
-{
-	return wal_submitted(w->log.wal) > w->log.durable;
-}

@@ -27,7 +27,7 @@
 #define JUMBO_FACTOR	   4u
 
 /* Lower bounds on what a node and each of its workers use besides keys and values. */
-#define LEAST_MIB	 32u
+#define LEAST_MIB	 48u
 #define LEAST_WORKER_MIB 16u
 
 static bool is_missing(const char *device)

@@ -7,25 +7,12 @@
 #include <unistd.h>
 
 #include "mgmt/cli/process.h"
+#include "mgmt/common/machine.h"
 #include "perf/qualify/qualify.h"
 
 #define MEMORY_MIB 1024u
 #define DISK_MIB   256u
 #define STEP_MS	   120000u
-
-static uint64_t available_mib(void)
-{
-	FILE *f = fopen("/proc/meminfo", "re");
-	uint64_t kib = 0;
-	char line[128];
-
-	while (f && fgets(line, sizeof(line), f))
-		if (strncmp(line, "MemAvailable:", 13) == 0)
-			kib = strtoull(line + 13, NULL, 10);
-	if (f)
-		fclose(f);
-	return kib >> 10;
-}
 
 /* Set what the lab's processes inherit. */
 static void prepare_process(void)
@@ -113,7 +100,7 @@ void qualify_lab(struct qualify *q)
 	struct statvfs fs;
 	sigset_t deferred, old;
 
-	if (available_mib() < MEMORY_MIB || statvfs(q->scratch, &fs) < 0 ||
+	if (machine_memory_available("") >> 20 < MEMORY_MIB || statvfs(q->scratch, &fs) < 0 ||
 	    (fs.f_bavail * fs.f_frsize) >> 20 < DISK_MIB) {
 		qualify_add(q, "lab_latency",
 			    "a temporary cluster needs %u MiB of memory and %u MiB in %s",

@@ -36,7 +36,7 @@ void polling_report(struct qualify *q, unsigned core, const uint64_t p50_us[QUAL
 	qualify_figure(q, "unyielding_us", p50_us[QUALIFY_POLL]);
 	qualify_figure(q, "floor_us", floor_us);
 	if (is_starved(p50_us[QUALIFY_YIELD], floor_us))
-		qualify_flag(q, QUALIFY_WARNING, FIX);
+		qualify_flag(q, QUALIFY_WARNING, "stop other workloads on that core; " FIX);
 }
 
 static void measure_core(struct qualify *q, unsigned core, double secs)

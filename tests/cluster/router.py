@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Network faults for a routed lab, which has no cairn-switch. While a fault is active, a thread
-forwards the packets in place of the router's kernel. It accepts the switch's commands
-(mgmt/lab/switch_control.h)."""
+"""Network faults for a routed lab, which has no cairn-switch. It accepts the switch's commands
+(mgmt/lab/switch_control.h). Partitions are routing rules. For loss, delay and damage, a thread
+forwards the packets in place of the router's kernel."""
 import collections
 import contextlib
 import ctypes
@@ -11,11 +11,12 @@ import os
 import random
 import select
 import socket
+import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-CLONE_NEWNET, ETH_P_IP, SO_RCVBUFFORCE = 0x40000000, 0x0800, 33
+CLONE_NEWNET, ETH_P_IP = 0x40000000, 0x0800
 UDP_LENGTH, UDP_CHECKSUM, PAYLOAD = 24, 26, 28  # offsets in an IP packet
 
 
@@ -25,7 +26,6 @@ def open_in(namespace):
         if ctypes.CDLL(None, use_errno=True).setns(f.fileno(), CLONE_NEWNET) != 0:
             raise OSError(ctypes.get_errno(), f"cannot enter {namespace}")
     incoming = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ETH_P_IP))
-    incoming.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 4 << 20)
     return (incoming, socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW),
             os.open("/proc/sys/net/ipv4/ip_forward", os.O_WRONLY))
 
@@ -40,7 +40,14 @@ class Router:
         self.spec, self.blocked = {}, set()
         self.random = random.Random(1)
         self.thread, self.stopping = None, False
-        self.seen = 0  # packets that were subject to faults
+
+    def block(self, links):
+        rules = [f"rule {verb} from 10.77.0.{a + 1} to 10.77.0.{b + 1} blackhole\n"
+                 for verb, pairs in (("add", links - self.blocked), ("del", self.blocked - links))
+                 for a, b in pairs]
+        subprocess.run(["ip", "-n", self.namespace, "-batch", "-"], input="".join(rules),
+                       text=True, check=True)
+        self.blocked = links
 
     def command(self, line):
         verb, _, text = line.partition(" ")
@@ -48,13 +55,13 @@ class Router:
             self.spec = {} if text == "off" else dict(item.split("=") for item in text.split(","))
             self.random.seed(int(self.spec.get("seed", 1)))
         elif verb == "heal":
-            self.blocked = set()
+            self.block(set())
         elif verb == "block":
-            self.blocked = self.blocked | set(itertools.product(*node_sets(text, ">")))
+            self.block(self.blocked | set(itertools.product(*node_sets(text, ">"))))
         else:
             groups = itertools.permutations(node_sets(text, "|"), 2)
-            self.blocked = {pair for a, b in groups for pair in itertools.product(a, b)}
-        if not self.spec and not self.blocked:
+            self.block({pair for a, b in groups for pair in itertools.product(a, b)})
+        if not self.spec:
             self.close()
         elif not self.thread:
             with ThreadPoolExecutor(1) as inside:
@@ -75,7 +82,6 @@ class Router:
     def fate(self, packet, history):
         """Returns the copies to deliver, each with its delay in seconds."""
         spec, link = self.spec, (packet[15] - 1, packet[19] - 1)
-        self.seen += 1
         if link in self.blocked:
             return []
         # A veth leaves the checksum unfilled. Without one, damage also reaches the node's checks.
