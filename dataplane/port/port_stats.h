@@ -46,16 +46,23 @@ static inline bool port_stats_works(const struct port_stats *s)
 	return s->link == PORT_UP || s->link == PORT_STANDBY;
 }
 
+/* Returns true if any direct cable has not failed. */
+static inline bool port_stats_has_cable(const struct port_stats stats[PORT_STATS_MAX])
+{
+	for (const struct port_stats *s = stats; s < stats + PORT_STATS_MAX; s++)
+		if (s->role == PORT_CABLE && !s->failed)
+			return true;
+	return false;
+}
+
 /*
  * Returns true if the main port and all cables have failed. A lab node is exempt, because it may
  * run without its switch.
  */
 static inline bool port_stats_offline(const struct port_stats stats[PORT_STATS_MAX])
 {
-	for (const struct port_stats *s = stats; s < stats + PORT_STATS_MAX; s++)
-		if (s->role == PORT_CABLE && !s->failed)
-			return false;
-	return stats[0].failed && memcmp(stats[0].device, "memif:", 6) != 0;
+	return stats[0].failed && !port_stats_has_cable(stats) &&
+	       memcmp(stats[0].device, "memif:", 6) != 0;
 }
 
 static inline const char *port_stats_role(const struct port_stats *s)

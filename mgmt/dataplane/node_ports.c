@@ -217,19 +217,34 @@ int node_ports_open(struct node *node, struct problem *p)
 	return rc;
 }
 
+static enum port_condition condition_of(const struct node *node)
+{
+	const struct port_stats *stats = node->region->port;
+
+	if (stats[0].link == PORT_STALLED)
+		return PORT_CONDITION_STALLED;
+	if (stats[0].link != PORT_DOWN || strncmp(node->config->net_device, "pci:", 4) != 0 ||
+	    port_stats_has_cable(stats))
+		return PORT_CONDITION_GOOD;
+	return PORT_CONDITION_NIC_DOWN;
+}
+
 /* Only a new process can reinitialise a NIC. */
 static void restart_if_dead(struct node *node, bool lost)
 {
-	bool stalled = node->region->port[0].link == PORT_STALLED;
+	enum port_condition condition = condition_of(node);
+	const char *reason =
+		condition == PORT_CONDITION_STALLED
+			? "the link is up, but the device transmits nothing"
+			: "the link stays down, which a reset of the NIC may have caused";
 
 	if (node->port_lost ||
-	    (!lost && !port_restart_due(&node->port_restart, stalled, idle_clock_ns())))
+	    (!lost && !port_restart_due(&node->port_restart, condition, idle_clock_ns())))
 		return;
 	node->port_lost = true;
 	log_event(LOG_LEVEL_WARNING, "port_restart", "device=%s reason=\"%s\"",
 		  node->config->net_device,
-		  lost ? "a device was reset, removed or reconfigured"
-		       : "the link is up, but the device transmits nothing");
+		  lost ? "a device was reset, removed or reconfigured" : reason);
 }
 
 void node_ports_watch(struct node *node)

@@ -33,19 +33,24 @@ static void save_next_delay(const struct port_restart *r)
 	fclose(f);
 }
 
-bool port_restart_due(struct port_restart *r, bool stalled, uint64_t now_ns)
+bool port_restart_due(struct port_restart *r, enum port_condition condition, uint64_t now_ns)
 {
+	bool down = condition == PORT_CONDITION_NIC_DOWN;
 	uint64_t elapsed_s;
 
-	if (stalled != r->stalled || r->since_ns == 0)
+	if (condition != r->condition || r->since_ns == 0)
 		r->since_ns = now_ns;
-	r->stalled = stalled;
+	r->condition = condition;
+	r->had_link |= !down;
 	elapsed_s = (now_ns - r->since_ns) / SECOND_NS;
-	if (!stalled && r->delay_s != 0 && elapsed_s >= PORT_RESTART_STABLE_S) {
-		r->delay_s = 0;
-		unlink(r->path);
+	if (condition == PORT_CONDITION_GOOD) {
+		if (r->delay_s != 0 && elapsed_s >= PORT_RESTART_STABLE_S) {
+			r->delay_s = 0;
+			unlink(r->path);
+		}
+		return false;
 	}
-	if (!stalled || elapsed_s < r->delay_s)
+	if (!r->had_link || elapsed_s < r->delay_s + (down ? PORT_RESTART_DOWN_S : 0))
 		return false;
 	save_next_delay(r);
 	return true;

@@ -69,6 +69,11 @@ def limit_cpu(pids, quota_us, period_us):
                   {"cpu.max": f"{quota_us} {period_us}"})
 
 
+def prefer(pids):
+    """Gives the processes 20 times the default CPU weight."""
+    return cgroup(pids, "cpu", {"cpu.shares": 20480}, {"cpu.weight": 2000})
+
+
 def run(*command):
     try:
         subprocess.run(command, check=True)
@@ -97,8 +102,7 @@ def memory_disk(path):
 
 def isolate(lab):
     """Gives a new lab a disk of its own, and 20 times the default CPU weight."""
-    priority = cgroup([os.getpid()], "cpu", {"cpu.shares": 20480}, {"cpu.weight": 2000})
-    for resource in memory_disk(lab.tmp), priority:
+    for resource in memory_disk(lab.tmp), prefer([os.getpid()]):
         try:
             lab.resources.enter_context(resource)
         except Skipped as reason:

@@ -119,33 +119,41 @@ static void a_paused_machine_causes_no_alarm(void **state)
 	assert_int_equal(run(&n, 60), NEVER);
 }
 
-/* Models one process whose port stalls after `working_s`. Returns the delay of its restart. */
-static uint32_t delay_after(const char *directory, uint32_t working_s)
+/*
+ * Models one process whose port is good for `good_s` and then has the given fault. Returns the
+ * seconds until it restarts, or NEVER.
+ */
+static uint64_t delay_after(const char *directory, uint32_t good_s, enum port_condition fault)
 {
 	struct port_restart r;
 	uint64_t now_ns = SECOND_NS;
-	uint32_t delay_s = 0;
 
 	port_restart_init(&r, directory);
-	for (uint32_t s = 0; s <= working_s; s++)
-		assert_false(port_restart_due(&r, false, now_ns += SECOND_NS));
-	while (!port_restart_due(&r, true, now_ns += SECOND_NS))
-		delay_s++;
-	return delay_s;
+	for (uint32_t s = 0; s < good_s; s++)
+		assert_false(port_restart_due(&r, PORT_CONDITION_GOOD, now_ns += SECOND_NS));
+	for (uint32_t s = 0; s < 3600; s++)
+		if (port_restart_due(&r, fault, now_ns += SECOND_NS))
+			return s;
+	return NEVER;
 }
 
 static void futile_restarts_back_off(void **state)
 {
 	static const uint32_t delays[] = { 0, 2, 4, 8, 16, 32, 64, 128, 256, 300, 300 };
+	const uint32_t stable_s = PORT_RESTART_STABLE_S + 1;
 	char directory[] = "/tmp/cairn-watchdog-XXXXXX";
 	struct port_restart r;
 
 	(void)state;
 	assert_non_null(mkdtemp(directory));
 	for (size_t i = 0; i < ARRAY_LEN(delays); i++)
-		assert_int_equal(delay_after(directory, 4), delays[i]);
-	assert_int_equal(delay_after(directory, PORT_RESTART_STABLE_S), 0);
-	assert_int_equal(delay_after(directory, 4), 2);
+		assert_int_equal(delay_after(directory, 4, PORT_CONDITION_STALLED), delays[i]);
+	assert_int_equal(delay_after(directory, stable_s, PORT_CONDITION_STALLED), 0);
+	assert_int_equal(delay_after(directory, 4, PORT_CONDITION_STALLED), 2);
+	/* An unplugged NIC causes one restart, however long it stays unplugged. */
+	assert_int_equal(delay_after(directory, stable_s, PORT_CONDITION_NIC_DOWN),
+			 PORT_RESTART_DOWN_S);
+	assert_int_equal(delay_after(directory, 0, PORT_CONDITION_NIC_DOWN), NEVER);
 	port_restart_init(&r, directory);
 	assert_int_equal(unlink(r.path), 0);
 	assert_int_equal(rmdir(directory), 0);
