@@ -30,6 +30,7 @@ create() {
 
 # The chroot reaches the same mirrors as the host, in the same way.
 configure_network() {
+	rm -f "$root"/etc/apt/sources.list.d/*
 	cp "$work/sources.list" "$root/etc/apt/sources.list"
 	cp -L --remove-destination /etc/hosts /etc/resolv.conf "$root/etc/"
 	apt-config dump | sed -n '/^Acquire::https\?::Proxy[ :]/Ip' \
@@ -46,6 +47,7 @@ enter() {
 	unshare --mount bash -euc '
 		root=$1 repository=$2 git=$3 build=$4
 		shift 4
+		mount --bind "$root" "$root"
 		for directory in /dev /proc "$git" "$repository"; do
 			mkdir -p "$root$directory"
 			mount --rbind "$directory" "$root$directory"
