@@ -414,7 +414,7 @@ static void raft_settings(const struct config *c, struct raft_config *raft)
 	raft->drift_ppm = NODE_DRIFT_PPM;
 }
 
-/* A request costs a worker about 10 us, so this pause keeps verification near 0.5% of its time. */
+/* A request costs a worker microseconds, so this pause keeps verification below 2% of its time. */
 #define VERIFY_STEP_NS	  2000000ull
 #define VERIFY_TIMEOUT_NS 5000000000ull
 

@@ -183,6 +183,19 @@ static bool check_run(struct sim *s, const struct plant *p)
 	return true;
 }
 
+/* Makes each pause within a pass longer than the interval between passes, if passes are short. */
+static void slow_passes_down(struct sim *s, const struct plant *p)
+{
+	if (store_usage(worker_store(worker_of(s, p, p->driver))).keys > VERIFY_BATCH_MAX)
+		return;
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		struct worker_config *c = &worker_of(s, p, n)->base.config;
+
+		c->verify.interval_ns = 1;
+		c->verify.step_ns = c->housekeeping_ns;
+	}
+}
+
 static void check_planted(struct sim *s, struct plant *p)
 {
 	uint32_t attempts = 0;
@@ -195,6 +208,8 @@ static void check_planted(struct sim *s, struct plant *p)
 		sim_violation(s, "V-SHARED: not every node names nodes %#x", p->suspects);
 	remove_planted(s, p);
 	p->suspects = 0;
+	if (s->seed % 4 == 0)
+		slow_passes_down(s, p);
 	if (!run_until(s, p, all_name_suspects))
 		sim_violation(s, "V-SHARED: the alarm does not clear");
 	s->planted++;
