@@ -336,7 +336,9 @@ enum tombstone replica_tombstone(const struct replica *r, const struct entry *e)
 		return raft_shard_tombstone(r, e);
 	if (hermes_shard_can_collect(r, e))
 		return TOMBSTONE_GOES;
-	return hermes_shard_unsure(r, e) ? TOMBSTONE_UNSURE : TOMBSTONE_STAYS;
+	if (hermes_shard_unsure(r, e))
+		return TOMBSTONE_UNSURE;
+	return hermes_shard_pins_tombstones(r) ? TOMBSTONE_PINNED : TOMBSTONE_STAYS;
 }
 
 uint8_t replica_collect(struct replica *r, const struct entry *e)

@@ -18,9 +18,9 @@ struct replica_limits {
 	/* Wall clock minus now_ns, in ms. A node without one takes no part in timekeeping. */
 	bool has_wall;
 	int64_t wall_offset_ms;
-	/* Raft engine: memory is low, so collect even tombstones that an offline node could use. */
+	/* Memory is low. A Raft shard collects even tombstones that an offline node could use. */
 	bool tight;
-	/* Raft engine: the tombstones that transfers pin take much of the space left for them. */
+	/* Pinned tombstones take much of the space left for them. */
 	bool crowded;
 	/*
 	 * Raft engine: the view may predate this node's start. The shard must not follow it,
@@ -89,7 +89,7 @@ enum judgement {
 enum tombstone {
 	TOMBSTONE_STAYS,  /* must be kept, or is not a tombstone */
 	TOMBSTONE_UNSURE, /* its validation was lost or predates the restart: send EVENT_ASSURE */
-	TOMBSTONE_PINNED, /* a snapshot transfer needs it */
+	TOMBSTONE_PINNED, /* a snapshot transfer or a reconciliation needs it */
 	TOMBSTONE_GOES,
 };
 

@@ -50,6 +50,7 @@ bool hermes_shard_visit_bodies(const struct replica *r, body_visitor *visit, voi
 /* Tombstones (tombstone.c). _collect: what follows for the client whose update it was. */
 bool hermes_shard_can_collect(const struct replica *r, const struct entry *e);
 bool hermes_shard_unsure(const struct replica *r, const struct entry *e);
+bool hermes_shard_pins_tombstones(const struct replica *r);
 void hermes_shard_collect(struct replica *r, const struct entry *e);
 
 struct recover_result hermes_shard_recover(struct replica *r, const struct recovered *in);

@@ -82,6 +82,14 @@ static uint8_t partners(const struct replica *r)
 	return r->view.members & replica_others(r) & (uint8_t)~hermes_of(r)->generation.legacy;
 }
 
+bool reconcile_pins_tombstones(const struct replica *r)
+{
+	const struct reconcile *c = &hermes_of(r)->reconcile;
+
+	return c->peers_unverified != 0 &&
+	       (c->phase != RECONCILE_DONE || (partners(r) & ~c->peers_done) != 0);
+}
+
 static bool is_shadow(const struct replica *r, uint8_t node)
 {
 	return (r->view.shadows & replica_bit(node)) != 0;

@@ -74,6 +74,12 @@ static inline bool reconcile_is_running(const struct reconcile *c)
 	return c->phase != RECONCILE_IDLE && c->phase != RECONCILE_DONE;
 }
 
+/*
+ * Whether a peer is still unverified. Its generation cannot advance, so no replica can collect new
+ * tombstones.
+ */
+bool reconcile_pins_tombstones(const struct replica *r);
+
 void reconcile_on_view(struct replica *r);
 
 /* HELLO carries the generation and the state of the pass. */

@@ -49,7 +49,9 @@ static APART bool others_fit(struct replica *r, uint8_t *space)
 		until_ns = min_u64(until_ns, p->heard_ns + r->silent_ns);
 	}
 	*space = (uint8_t)max_u32(*space, shortest);
-	hermes_of(r)->others_fit_ns = shortest == SPACE_OK ? until_ns : 0;
+	if (shortest != SPACE_OK || reconcile_pins_tombstones(r))
+		until_ns = 0;
+	hermes_of(r)->others_fit_ns = until_ns;
 	return true;
 }
 
@@ -59,6 +61,21 @@ bool request_may_delete(struct replica *r)
 
 	return !r->failed && r->linked && !r->view.read_only && promise_room(r) &&
 	       others_fit(r, &space) && !space_refuses(space, true);
+}
+
+/*
+ * Backpressure during a reconciliation. Each new key may leave a tombstone that stays until the
+ * pass ends, so new keys must wait before those tombstones fill the store.
+ */
+static APART bool must_postpone(const struct replica *r, const struct event *ev, uint8_t space)
+{
+	const struct wire_message *m = ev->message;
+
+	if (type_deletes(m->type) || reserve_is_candidate(m) ||
+	    (ev->entry && ev->entry->version != 0))
+		return false;
+	return reconcile_pins_tombstones(r) &&
+	       (r->limits.crowded || r->limits.tight || space != SPACE_OK);
 }
 
 /*
@@ -76,8 +93,12 @@ static WITHIN enum status refusal(struct replica *r, const struct event *ev)
 		return STATUS_OK;
 	if (!replica_carries(r, ev->message))
 		return STATUS_TOO_LARGE;
-	if (r->now_ns >= hermes_of(r)->others_fit_ns && !others_fit(r, &space))
-		return STATUS_NOT_SERVING;
+	if (r->now_ns >= hermes_of(r)->others_fit_ns) {
+		if (!others_fit(r, &space))
+			return STATUS_NOT_SERVING;
+		if (must_postpone(r, ev, space))
+			return STATUS_BUSY;
+	}
 	if (space_refuses(space, type_deletes(type))) {
 		if (space != SPACE_LOW || !reserve_admits(r, ev->message, ev->entry))
 			return STATUS_NO_SPACE;

@@ -150,6 +150,11 @@ bool hermes_shard_unsure(const struct replica *r, const struct entry *e)
 	       hermes_of(r)->ops_open < r->config.ops_max / 2;
 }
 
+bool hermes_shard_pins_tombstones(const struct replica *r)
+{
+	return reconcile_pins_tombstones(r);
+}
+
 void tombstone_assure(struct replica *r, const struct event *ev, struct actions *a)
 {
 	must(ev->entry->op == OP_NONE && ev->entry->wait == OP_NONE);

@@ -94,11 +94,28 @@ static void keep(uint8_t n, const struct netdev_buf *buf)
 	memcpy(copy->data, buf->data, buf->bytes);
 }
 
+static bool is_lost(const struct netdev_buf *buf)
+{
+	const uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
+	uint32_t bytes = buf->bytes - FRAME_HEADERS_BYTES, offset = WIRE_HEADER_BYTES;
+	struct wire_header h;
+	struct wire_message m;
+
+	if (rig.loses == 0 || buf->bytes < FRAME_HEADERS_BYTES ||
+	    wire_header_decode(payload, bytes, &h) != WIRE_OK || h.kind != WIRE_PEER)
+		return false;
+	while (offset < bytes &&
+	       wire_message_decode(payload, bytes, h.kind, &offset, &m) == WIRE_OK)
+		if (m.type == rig.loses)
+			return true;
+	return false;
+}
+
 void to_node(uint8_t n, uint8_t from, const struct netdev_buf *buf)
 {
 	struct node *node = &rig.node[n];
 
-	if (from < NODES && node->cut & 1u << from)
+	if (from < NODES && (node->cut & 1u << from || is_lost(buf)))
 		return;
 	keep(n, buf);
 	node->peer_bytes += from < NODES ? buf->bytes : 0;
@@ -414,21 +431,25 @@ static void send_request(uint8_t n, uint16_t shard, const struct wire_message *m
 	to_node(n, 0xff, &buf);
 }
 
-void ask(uint8_t n, enum wire_type type, const char *key, const char *value)
+static struct wire_message request_of(enum wire_type type, const char *key, const char *value)
+{
+	return (struct wire_message) { .type = type,
+				       .key = (const uint8_t *)key,
+				       .key_bytes = (uint16_t)strlen(key),
+				       .value = (const uint8_t *)value,
+				       .value_bytes = (uint16_t)strlen(value) };
+}
+
+static void ask_with(uint8_t n, struct wire_message m)
 {
 	static uint64_t id = 100;
-	struct wire_message m = { .type = type,
-				  .id = ++id,
-				  .key = (const uint8_t *)key,
-				  .key_bytes = (uint16_t)strlen(key),
-				  .value = (const uint8_t *)value,
-				  .value_bytes = (uint16_t)strlen(value) };
 	uint16_t shard = slot_shard_of_key(m.key, m.key_bytes, SHARDS);
 	uint8_t first[WIRE_OPEN_BYTES] = { 0 };
 	struct wire_message open = {
 		.type = WIRE_OPEN, .id = 5u + n, .value = first, .value_bytes = sizeof(first)
 	};
 
+	m.id = ++id;
 	if (rig.session[n][shard] == 0) {
 		store_u64(first, id);
 		first[WIRE_OPEN_KNOWS] = rig.restores ? WIRE_KNOWS_CLOSED : 0;
@@ -442,12 +463,22 @@ void ask(uint8_t n, enum wire_type type, const char *key, const char *value)
 	send_request(n, shard, &m);
 }
 
-uint8_t call(uint8_t n, enum wire_type type, const char *key, const char *value)
+void ask(uint8_t n, enum wire_type type, const char *key, const char *value)
 {
-	ask(n, type, key, value);
+	ask_with(n, request_of(type, key, value));
+}
+
+uint8_t call_with(uint8_t n, struct wire_message m)
+{
+	ask_with(n, m);
 	for (uint32_t i = 0; i < 50 && rig.status == NO_ANSWER; i++)
 		turn(MS / 5);
 	return rig.status;
+}
+
+uint8_t call(uint8_t n, enum wire_type type, const char *key, const char *value)
+{
+	return call_with(n, request_of(type, key, value));
 }
 
 static void expect_get(uint8_t n, const char *key, const char *value)

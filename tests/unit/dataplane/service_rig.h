@@ -69,6 +69,7 @@ struct rig {
 	uint64_t number;
 	uint64_t asked; /* the last request: answers to others do not count */
 	char value[64];
+	uint8_t loses; /* frames between nodes that hold this enum wire_type are lost; 0: none */
 	uint8_t keeps; /* node + 1: frames to it are kept, 0: none */
 	uint32_t kept_count;
 	struct netdev_buf kept[2048];
@@ -101,6 +102,8 @@ uint64_t await(uint8_t members);
 void ask(uint8_t n, enum wire_type type, const char *key, const char *value);
 /* call: a client asks that node: the status, or NO_ANSWER within 10 ms. */
 uint8_t call(uint8_t n, enum wire_type type, const char *key, const char *value);
+/* Like call, for any request. The rig assigns its ID. */
+uint8_t call_with(uint8_t n, struct wire_message m);
 /* fill: writes keys of both shards at that node. expect_all: it has them. */
 void fill(uint8_t n, const char *value);
 void expect_all(uint8_t n, const char *value);

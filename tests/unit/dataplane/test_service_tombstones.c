@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Clients delete many times more keys than the store holds while a node is down or catching up. */
+/* More keys than the store holds are deleted or expire while a node is down or catching up. */
+#include "replication/core/edit.h"
 #include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/service_rig.h"
 
@@ -8,6 +9,8 @@
 #define BULK	    150u
 #define VALUE_BYTES 800u
 #define DELETE_GAP  40u /* one bulk key is deleted per this many short-lived keys */
+#define TTL_MS	    5u
+#define TODAY_MS    1800000000000ull
 
 static char value[VALUE_BYTES + 1];
 static uint32_t churned;
@@ -57,22 +60,56 @@ static void churn_keys(uint32_t count)
 		churn();
 }
 
-/* AWAY misses new values for all bulk keys, and `missed` deletes. Its catch-up takes a second. */
-static void fall_behind(uint8_t engine, uint32_t missed)
+static uint64_t wall_ms(void *context)
 {
-	memset(value, 'v', VALUE_BYTES);
+	(void)context;
+	return TODAY_MS + rig.now_ns / MS;
+}
+
+static void put_expiring(const char *name)
+{
+	const struct edit edit = { .change = EDIT_PUT,
+				   .timing = EDIT_IN,
+				   .deadline.due_ms = TTL_MS };
+	uint8_t encoded[EDIT_HEAD_BYTES + 1] = { 0 };
+	const struct wire_message m = { .type = WIRE_EDIT,
+					.key = (const uint8_t *)name,
+					.key_bytes = (uint16_t)strlen(name),
+					.value = encoded,
+					.value_bytes = sizeof(encoded) };
+
+	edit_encode(encoded, &edit);
+	for (uint32_t tries = 0; call_with(0, m) != STATUS_OK; tries++) {
+		assert_int_not_equal(rig.status, STATUS_NO_SPACE);
+		assert_true(tries < 100);
+		turn(5 * MS);
+	}
+}
+
+static void start_cluster(uint8_t engine, uint8_t copies_min)
+{
 	churned = 0;
 	make_rig_of(engine, 3, 0, 1, false);
+	if (copies_min != 0)
+		rig.first.copies_min = copies_min;
 	for (uint8_t n = 0; n < 3; n++) {
 		rig.node[n].config.store.keys_max = KEYS_MAX;
 		rig.node[n].config.sweep_ns = 2000 * MS;
 		rig.node[n].config.join_bytes_per_s = BULK * VALUE_BYTES;
+		rig.node[n].config.wall_ms = wall_ms;
 	}
 	start_all(3);
 	await(0x7);
 	for (uint32_t i = 0; i < BULK; i++)
 		update(WIRE_PUT, key("bulk", i), "old");
 	turn(10 * MS);
+}
+
+/* AWAY misses new values for all bulk keys, and `missed` deletes. Its catch-up takes a second. */
+static void fall_behind(uint8_t engine, uint32_t missed)
+{
+	memset(value, 'v', VALUE_BYTES);
+	start_cluster(engine, 0);
 	stop(AWAY);
 	for (uint32_t i = 0; i < 4 * BULK; i++)
 		update(WIRE_PUT, key("bulk", i % BULK), value);
@@ -171,6 +208,59 @@ static void raft_receiver_restarts_after_collecting(void **state)
 	finish();
 }
 
+static void expire_during_catch_up(uint8_t engine)
+{
+	fall_behind(engine, 0);
+	for (; !has_caught_up(); churned++) {
+		assert_true(churned < 20 * KEYS_MAX);
+		put_expiring(key("timed", churned));
+		turn(MS / 5);
+	}
+	assert_true(churned > KEYS_MAX);
+	turn(100 * MS);
+	assert_int_equal(call(0, WIRE_GET, key("timed", 0), ""), STATUS_NOT_FOUND);
+	finish();
+}
+
+static void hermes_collects_expired_keys(void **state)
+{
+	(void)state;
+	expire_during_catch_up(ENGINE_HERMES);
+}
+
+static void raft_collects_expired_keys(void **state)
+{
+	(void)state;
+	expire_during_catch_up(ENGINE_RAFT);
+}
+
+/* A standby returns, and its reconciliation cannot end while the digests are lost. */
+static void new_keys_wait_for_a_long_reconciliation(void **state)
+{
+	(void)state;
+	start_cluster(ENGINE_HERMES, 3);
+	stop(AWAY);
+	await(0x3);
+	rig.loses = WIRE_DIGEST;
+	start(AWAY, 0);
+	update(WIRE_PUT, key("bulk", 0), "new");
+	for (; call(0, WIRE_PUT, key("short", churned), "v") == STATUS_OK; churned++) {
+		update(WIRE_DEL, key("short", churned), "");
+		assert_true(churned < KEYS_MAX);
+	}
+	assert_int_equal(rig.status, STATUS_BUSY);
+	assert_in_range(churned, (KEYS_MAX - BULK) / 5, (KEYS_MAX - BULK) / 2);
+	assert_true(replica_status(shard(AWAY, 0)).unverified);
+	assert_int_equal(call(0, WIRE_PUT, key("bulk", 1), "new"), STATUS_OK);
+	assert_int_equal(call(1, WIRE_DEL, key("bulk", 2), ""), STATUS_OK);
+	assert_int_equal(call(1, WIRE_PUT, "other", "v"), STATUS_BUSY);
+	rig.loses = 0;
+	churn_keys(KEYS_MAX);
+	assert_true(has_caught_up());
+	assert_equal_stores();
+	end_rig();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -178,6 +268,9 @@ int main(void)
 		cmocka_unit_test(raft_full_pass_collects),
 		cmocka_unit_test(raft_incremental_pass_collects),
 		cmocka_unit_test(raft_receiver_restarts_after_collecting),
+		cmocka_unit_test(hermes_collects_expired_keys),
+		cmocka_unit_test(raft_collects_expired_keys),
+		cmocka_unit_test(new_keys_wait_for_a_long_reconciliation),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
