@@ -472,6 +472,8 @@ static void shorten_lap(struct plan *p)
 static void recover_unsafely(struct plan *p, struct rng *r)
 {
 	p->unsafe_recovery = recurring(p, r, 1, 3);
+	if (p->service.engine == ENGINE_RAFT && !(p->switches & plan_switches_named("tables")))
+		p->worker.sessions_max = SIM_SALVAGE_SESSIONS;
 	shorten_lap(p);
 }
 

@@ -92,6 +92,10 @@ static bool salvage(struct sim *s, uint8_t node, uint8_t sources)
 				   .log_bytes = s->plan.log_bytes,
 				   .options = &s->plan.disk };
 
+	/* The tool derives which Raft entries were skipped from the size of the session table. */
+	if (sim_is_raft(s) && (s->plan.worker.sessions_max < SIM_SALVAGE_SESSIONS ||
+			       s->plan.worker.session_window < SESSION_WINDOW))
+		return false;
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (s->node[n].corrupt && !s->node[n].lost_state && sim_view_holds(s, n))
 			sources |= sim_bit(n);
