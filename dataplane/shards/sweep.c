@@ -144,6 +144,9 @@ void shards_sweep(struct shards *s)
 
 	if (left == 0 || s->stalled != 0 || s->waits_since_ns != 0 || s->base->failed)
 		return;
+	/* A record of this incarnation would hide from the peers that the disk is an older copy. */
+	if (s->base->apart)
+		return;
 	tell_tight(s, &u);
 	for (uint32_t i = 0; left != 0 && i < VISITS_MAX && fits(s); i++) {
 		uint32_t end, index, next;

@@ -685,9 +685,19 @@ static void look_service(struct sim *s, uint8_t node, uint16_t worker)
 	sim_damage_poll(s, node);
 }
 
+/* Peers assume that an incarnation which wrote to its log had passed their check for old disks. */
+static void check_unconfirmed_write(struct sim *s, uint8_t node)
+{
+	const struct membership *m = sim_node_service(s, node);
+
+	if (m && (membership_self(m) == LIFE_ASKS || membership_self(m) == LIFE_REFUSED))
+		sim_violation(s, "M-LIFE: node %u writes to its log before its peers confirm it", node);
+}
+
 void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 {
 	struct sim_worker *w = &s->node[node].worker[worker];
+	uint64_t seq = wal_seq_next(worker_wal(w->worker));
 	uint32_t did = 0;
 
 	s->events += sim_disk_advance(w->disk, s->now_ns);
@@ -700,6 +710,9 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 		return;
 	}
 	s->node[node].stale_ns = 0;
+	if (wal_seq_next(worker_wal(w->worker)) != seq &&
+	    wal_last_incarnation(worker_wal(w->worker)) != 0)
+		check_unconfirmed_write(s, node);
 	sim_verify_log(s, node, worker);
 	if (!sim_compare_is_planted())
 		sim_retention_check(s, node, worker);

@@ -13,8 +13,8 @@
 
 #include "tests/sim/script.h"
 
-#define SIM_SALVAGE_SESSIONS 128u /* the size of a production node's session table */
-#define SIM_SALVAGE_PPM 300000u /* of recoveries */
+#define SIM_SALVAGE_SESSIONS 128u    /* the size of a production node's session table */
+#define SIM_SALVAGE_PPM	     300000u /* of recoveries */
 
 struct sim;
 
