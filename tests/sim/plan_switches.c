@@ -210,11 +210,8 @@ static void add_ballast(struct plan *p, struct rng *r)
 
 static void fill_store(struct plan *p, struct rng *r)
 {
-	enum {
-		KEY_TABLE,
-		VALUE_MEMORY,
-		LOG
-	} limit = PICK(r, KEY_TABLE, KEY_TABLE, KEY_TABLE, VALUE_MEMORY, LOG);
+	enum { KEY_TABLE, VALUE_MEMORY, LOG };
+	uint64_t limit = PICK(r, KEY_TABLE, KEY_TABLE, KEY_TABLE, VALUE_MEMORY, LOG);
 	struct store_config *store = &p->worker.store;
 	uint32_t keys = limit == KEY_TABLE ? PICK32(r, 100, 200) : 300;
 
