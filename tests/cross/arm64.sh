@@ -46,6 +46,8 @@ make_sysroot() {
 	# shellcheck disable=SC2086
 	mmdebstrap --quiet --arch=arm64 --variant=extract --include="$packages" \
 		"$codename" "$partial" $sources >&2
+	# Debian 13 has no /lib unless its base packages are installed.
+	[ -e "$partial/lib" ] || ln -s usr/lib "$partial/lib"
 	# Absolute links would lead to the host's libraries.
 	find "$partial" -type l -lname '/*' | while read -r link; do
 		ln -snfr "$partial$(readlink "$link")" "$link"
