@@ -42,8 +42,8 @@ shards = 8
 [cpu]
 workers = {workers}
 [memory]
-keys_max = 100000
-value_bytes = "32MiB"
+keys_max = 40000
+value_bytes = "16MiB"
 hugepages = "{pages}"
 [storage]
 wal_bytes = "32MiB"
