@@ -252,7 +252,9 @@ void make_node(uint8_t n, uint8_t flags)
 					 .engine = rig.engine,
 					 .flags = flags };
 
-		node->net[w].link = (struct netdev_link) { { 2, 0, 0, 0, 0, n }, 1500, 1, 0, 0 };
+		node->net[w].link = (struct netdev_link) { .mac = { 2, 0, 0, 0, 0, n },
+							   .mtu = 1500,
+							   .up = true };
 		node->disk[w] = sim_disk_create(DISK_BYTES, 1u + n, NULL);
 		assert_int_equal(superblock_format(node->disk[w], scratch, &sb), 0);
 	}

@@ -38,6 +38,7 @@ static void start_with_keys(uint8_t n, uint32_t keys)
 		e->version = 2;
 		e->writer = writer_make(0, 1);
 		e->state = HERMES_INVALID;
+		store_seal(store, e);
 	}
 }
 

@@ -64,8 +64,9 @@ static void a_clone_with_the_same_address_is_named(void **state)
 	}
 
 	clone->config = rig.node[2].config;
-	clone->net.link =
-		(struct netdev_link) { { 2, 0, 0, 0, 0, RIG_NODES }, NETDEV_MTU_MAX, 1, 0, 0 };
+	clone->net.link = (struct netdev_link) { .mac = { 2, 0, 0, 0, 0, RIG_NODES },
+						 .mtu = NETDEV_MTU_MAX,
+						 .up = true };
 	clone->disk = sim_disk_create(RIG_DISK_BYTES, 9, NULL);
 	assert_int_equal(superblock_read(rig.node[2].disk, rig_scratch, &sb), 0);
 	assert_int_equal(superblock_format(clone->disk, rig_scratch, &sb), 0);

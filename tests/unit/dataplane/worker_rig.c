@@ -209,8 +209,9 @@ void rig_make(uint8_t nodes, uint16_t shards)
 		};
 		for (uint8_t p = 0; p < nodes; p++)
 			node->config.ip[p] = rig_addr(p, 0).ip;
-		node->net.link =
-			(struct netdev_link) { { 2, 0, 0, 0, 0, n }, NETDEV_MTU_MAX, 1, 0, 0 };
+		node->net.link = (struct netdev_link) { .mac = { 2, 0, 0, 0, 0, n },
+							.mtu = NETDEV_MTU_MAX,
+							.up = true };
 		node->net.down = true;
 		rig_format(n, shards, RIG_DISK_BYTES);
 	}
