@@ -4,7 +4,7 @@
 
 usage: apply.py SOURCE OUTPUT DEPFILE            one source; DEPFILE tells what it was made from
        apply.py --headers FOLDER STAMP DEPFILE   the headers that have faults, into FOLDER
-       apply.py --check                          does every fault still find its place?
+       apply.py --check                          does every fault find a place of its own?
        apply.py --show N                         fault N: its place, and what stands there now
 
 The faults are in the *.txt files beside this script. An entry is a headline and one or more places:
@@ -21,6 +21,7 @@ where. White space and comments do not count, so only an edit of these very line
 """
 import difflib
 import glob
+import itertools
 import os
 import re
 import shutil
@@ -126,15 +127,25 @@ def find(text, place):
                 f'tests/mutants/apply.py --show {place.entry.mutants[0][0]} shows what to mend')
 
 
+def overlaps(text, spans):
+    """Describes each pair of (begin, end, place) in one file that patches the same code."""
+    for a, b in itertools.combinations(spans, 2):
+        begin = max(a[0], b[0])
+        if begin < min(a[1], b[1]):
+            line = text.count('\n', 0, begin) + 1
+            yield (f'{a[2].path}:{line}: mutants {a[2].entry.names()} and {b[2].entry.names()} '
+                   'patch the same line; move one of them, or put both headlines above one place')
+
+
 def mutated(path, entries):
     """The text of a product file, with its faults in."""
     text = read(os.path.join(ROOT, path))
-    spans = sorted((*find(text, place), place.new, place.old[0])
-                   for entry in entries for place in entry.places if place.path == path)
-    for a, b in zip(spans, spans[1:]):
-        if a[1] > b[0]:
-            raise Wrong(f'{path}: two places overlap: {text[b[0]:a[1]]}')
-    for begin, end, new, first in reversed(spans):
+    spans = sorted(((*find(text, place), place) for entry in entries for place in entry.places
+                    if place.path == path), key=lambda span: span[0])
+    for overlap in overlaps(text, spans):
+        raise Wrong(overlap)
+    for begin, end, place in reversed(spans):
+        new, first = place.new, place.old[0]
         tabs = text[text.rindex('\n', 0, begin) + 1:begin]
         tabs = tabs[:len(tabs) - (len(first) - len(first.lstrip('\t')))]
         text = text[:begin] + ('\n' + tabs).join(new).lstrip('\t') + text[end:]
@@ -169,7 +180,7 @@ def make_headers(folder, stamp, depfile):
 
 
 def check():
-    wrong = []
+    wrong, spans = [], {}
     for entry in all_entries():
         used = set(re.findall(r'mutant\((\d+)\)', '\n'.join(
             line for place in entry.places for line in place.new)))
@@ -177,9 +188,12 @@ def check():
             wrong.append(f'mutant {number}: headline and "+" lines do not both have it')
         for place in entry.places:
             try:
-                find(read(os.path.join(ROOT, place.path)), place)
+                span = find(read(os.path.join(ROOT, place.path)), place)
+                spans.setdefault(place.path, []).append((*span, place))
             except (Wrong, OSError) as e:
                 wrong.append(str(e))
+    for path, found in spans.items():
+        wrong += overlaps(read(os.path.join(ROOT, path)), found)
     return wrong
 
 
