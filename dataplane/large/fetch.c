@@ -327,13 +327,17 @@ static void on_piece(struct large *l, struct transfer *t, const struct wire_mess
 
 /*
  * An idle body found by recovery becomes live again when an update refers to it. If the log lacks
- * the space to relocate it, the body is treated as missing and is fetched again.
+ * the space to relocate it, the body is treated as missing and is fetched again. So is an unused
+ * body that failed its checksum, which a crash can leave in the log.
  */
 static bool is_here(struct large *l, struct op_ts name)
 {
 	uint32_t body = body_find(l->bodies, name);
 
 	if (body == BODY_NONE || !body_is_whole(l->bodies, body))
+		return false;
+	if (body_at(l->bodies, body)->is_corrupt &&
+	    body_at(l->bodies, body)->owner == BODY_NO_OWNER)
 		return false;
 	if (!body_at(l->bodies, body)->idle)
 		return true;

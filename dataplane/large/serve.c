@@ -75,6 +75,20 @@ static void send_gone(struct large *l, const struct piece_want *want)
 	send(l, want, &m);
 }
 
+/*
+ * A peer would reject a damaged body and request it again, without end. A body that has just
+ * arrived was verified then, so a peer's first request for it needs no further pass.
+ */
+static void check_for_peer(struct large *l, const struct piece_want *want, uint32_t body)
+{
+	struct transfer *t = transfer_of(l, want->name);
+
+	if (!t || (t->served >> want->to & 1))
+		integrity_check_body(l->log, body);
+	else
+		t->served |= (uint8_t)(1u << want->to);
+}
+
 /* Sends one fragment. Returns false when the request is finished. */
 static bool serve(struct large *l, struct piece_want *want)
 {
@@ -91,9 +105,8 @@ static bool serve(struct large *l, struct piece_want *want)
 	want->wanted &= want->wanted - 1;
 	if (piece >= pieces_of(body_at(b, body)->reference.bytes))
 		return false;
-	/* The peer would reject a damaged body and request it again, without end. */
 	if (piece == 0 && want->to != WIRE_NODE_CLIENT)
-		integrity_check_body(l->log, body);
+		check_for_peer(l, want, body);
 	send_piece(l, want, body, piece);
 	return want->wanted != 0;
 }

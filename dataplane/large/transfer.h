@@ -49,6 +49,7 @@ struct transfer {
 	uint8_t state;	    /* enum transfer_state */
 	uint8_t from;	    /* node, or WIRE_NODE_CLIENT */
 	uint8_t offered_by; /* bitmap of nodes that offered it and await an acknowledgement */
+	uint8_t served;	    /* bitmap of the peers that have been sent the first fragment */
 	uint8_t have;	    /* REPLICATING: nodes that have it */
 	bool bypassed;	    /* started ahead of queued updates */
 	uint16_t shard;

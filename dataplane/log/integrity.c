@@ -28,8 +28,8 @@ void integrity_check_key(const struct log *l, const uint8_t *key, uint32_t key_b
 
 static bool is_checkable(const struct log *l, uint32_t body)
 {
-	return body != BODY_NONE && body_at(l->bodies, body)->owner != BODY_NO_OWNER &&
-	       !body_at(l->bodies, body)->is_corrupt && body_is_whole(l->bodies, body);
+	return body != BODY_NONE && !body_at(l->bodies, body)->is_corrupt &&
+	       body_is_whole(l->bodies, body);
 }
 
 void integrity_check_body(const struct log *l, uint32_t body)

@@ -20,8 +20,8 @@ void integrity_check(const struct log *l, const struct entry *e);
 void integrity_check_key(const struct log *l, const uint8_t *key, uint32_t key_bytes);
 
 /*
- * Reads and checks the whole payload of a large value. Ignores BODY_NONE, a body that is incomplete
- * or has no owner, and one that the log itself holds in corrupt form (body.is_corrupt).
+ * Reads and checks the whole payload of a large value. Ignores BODY_NONE, an incomplete body, and
+ * one that the log itself holds in corrupt form (body.is_corrupt).
  */
 void integrity_check_body(const struct log *l, uint32_t body);
 

@@ -767,6 +767,64 @@ static void corrupt_body_in_the_log_stops_no_node(void **state)
 	rig_end();
 }
 
+/* Flips a bit in the node's oldest unreferenced body, if that is complete. */
+static struct body *damage_loose_body(uint8_t n)
+{
+	uint32_t body = bodies(n)->oldest;
+
+	if (body == BODY_NONE || !body_is_whole(bodies(n), body))
+		return NULL;
+	body_piece(bodies(n), body, 0)[0] ^= 1;
+	rig.drops = NULL;
+	return body_at(bodies(n), body);
+}
+
+/* Also drops the frame, in case it holds a fragment that was read before the damage. */
+static bool damage_received_body(const struct netdev_buf *buf)
+{
+	(void)buf;
+	return damage_loose_body(0) != NULL;
+}
+
+/* No key refers to the body until its entry commits, and that entry blocks all later ones. */
+static void raft_stops_at_a_damaged_uncommitted_body(void **state)
+{
+	uint64_t session;
+
+	(void)state;
+	begin(2, ENGINE_RAFT);
+	session = open_session(0);
+	rig.drops = damage_received_body;
+	expect_assert_failure(put(0, session, "key", 1, 40000));
+	assert_string_equal(global_last_failed_assert, "memory_is_intact");
+	rig_end();
+}
+
+/* Leaves node 1's copy as recovery finds a rejected body whose removal was not logged. */
+static bool corrupt_offered_body(const struct netdev_buf *buf)
+{
+	struct body *body = damage_loose_body(1);
+
+	(void)buf;
+	if (body)
+		body->is_corrupt = true;
+	return false;
+}
+
+static void unused_corrupt_body_is_fetched_again(void **state)
+{
+	uint64_t session;
+
+	(void)state;
+	begin(2, ENGINE_HERMES);
+	session = open_session(0);
+	rig.drops = corrupt_offered_body;
+	assert_int_equal(put(0, session, "key", 1, 40000), STATUS_OK);
+	assert_null(rig.drops);
+	expect(1, open_session(1), "key", 1, 40000);
+	rig_end();
+}
+
 int main(void)
 {
 	static int raft = 1, midway = 1;
@@ -792,6 +850,8 @@ int main(void)
 		cmocka_unit_test_prestate(compaction_stops_at_a_damaged_body, &midway),
 		cmocka_unit_test(donor_stops_at_a_damaged_body),
 		cmocka_unit_test(corrupt_body_in_the_log_stops_no_node),
+		cmocka_unit_test(raft_stops_at_a_damaged_uncommitted_body),
+		cmocka_unit_test(unused_corrupt_body_is_fetched_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
