@@ -42,6 +42,7 @@ smoke_tests = {
     'devices': {'timeout': 120},
     'kill_import': {'timeout': 200, 'args': ['--rounds', '6']},
     'laps': {'timeout': 240, 'engines': ['hermes']},
+    'memory_damage': {'timeout': 400},
     'rebuilt': {'timeout': 120},
     'reclaim': {'timeout': 180},
     'recovery': {'timeout': 120, 'short': ['hermes']},
