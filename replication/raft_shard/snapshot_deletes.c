@@ -115,6 +115,22 @@ static bool may_release(const struct replica *r, uint64_t index)
 	return rs->is_void || rs->restore != 0 || index > raft_last(rs->raft);
 }
 
+static bool is_crowded(const struct replica *r)
+{
+	return raft_shard_of(r)->receive.deletes.donor_crowded || r->limits.crowded;
+}
+
+/* No walk can start until the sessions have arrived, so they must not wait for the rate limit. */
+static void hurry_sessions(struct replica *r)
+{
+	struct fetch_streams *streams = &raft_shard_of(r)->receive.streams;
+
+	streams->paid_ns = min_u64(streams->paid_ns, r->now_ns);
+	for (uint32_t i = 0; i < streams->count; i++)
+		if (streams->list[i].paced)
+			streams->list[i].ask_ns = r->now_ns;
+}
+
 static void plan_walk(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -124,8 +140,7 @@ static void plan_walk(struct replica *r)
 	uint64_t least = max_u64(p->start, d->released) + rs->entries_max / SHORT_PASS_SHARE;
 	uint64_t target = d->donor_applied > least ? d->donor_applied : p->start;
 
-	if (d->donor_applied == 0 || !(d->donor_crowded || r->limits.crowded) ||
-	    !may_release(r, target))
+	if (d->donor_applied == 0 || !is_crowded(r) || !may_release(r, target))
 		return;
 	d->target = target;
 	d->fence = p->streams.chunk;
@@ -184,6 +199,8 @@ void snapshot_deletes_tick(struct replica *r, struct actions *a)
 	struct fetch_stream *stream;
 	uint32_t i = 0;
 
+	if (p->active && p->phase == RECEIVE_SESSIONS && is_crowded(r))
+		hurry_sessions(r);
 	if (!is_merging(p))
 		return;
 	if (d->target == 0)

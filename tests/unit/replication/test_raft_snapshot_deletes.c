@@ -155,6 +155,29 @@ static void delayed_copy_resurrects_nothing(void **state)
 	finish();
 }
 
+/* The rate limit applies to a large session table only until tombstones crowd a store. */
+static void sessions_do_not_delay_collection(void **state)
+{
+	const struct snapshot_receive *p;
+
+	(void)state;
+	fall_behind(1, false);
+	rig_crash(AWAY);
+	for (rig.hand = 1; rig.hand < 150; rig.hand++)
+		update(WIRE_PUT, HOT);
+	rig.hand = 0;
+	rig_start(AWAY, 0);
+	p = &shard(AWAY)->receive;
+	RUN_UNTIL(p->start != 0);
+	rig_run(200);
+	assert_int_equal(p->phase, RECEIVE_SESSIONS);
+	for (uint32_t ms = 0; p->phase == RECEIVE_SESSIONS; ms++) {
+		assert_true(ms < 100);
+		step(LEADER);
+	}
+	finish();
+}
+
 /* Returns whether AWAY has dropped a tombstone above the start of a pass. */
 static bool run_with_faults(void)
 {
@@ -194,6 +217,7 @@ int main(void)
 		cmocka_unit_test(later_passes_stay_incremental),
 		cmocka_unit_test(collecting_is_recorded_like_pruning),
 		cmocka_unit_test(delayed_copy_resurrects_nothing),
+		cmocka_unit_test(sessions_do_not_delay_collection),
 		cmocka_unit_test(replicas_agree_after_faults),
 	};
 
