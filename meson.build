@@ -55,6 +55,11 @@ if not client_only
   # The programs that `cairnctl lab` starts, and those that ./quickstart runs.
   lab_programs = [cairnctl, cairnd, cairn_dataplane, cairn_redis, cairn_switch, cairnutil]
   alias_target('demo', lab_programs, cairn_bench)
+
+  # `ninja reference` regenerates the CLI and configuration references in the source tree.
+  reference_script = find_program('mgmt/packaging/reference.py')
+  reference_programs = [cairnctl, cairnutil, cairnd, cairn_bench]
+  run_target('reference', command: [reference_script, reference_programs])
 endif
 
 # `ninja product` builds exactly what is installed. Generating the man pages runs the programs, so

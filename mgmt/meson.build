@@ -195,8 +195,3 @@ cairnctl = executable('cairnctl',
   dependencies: [telemetry_dep, cairn_dep, kv_text_dep, nic_ids_dep, redis_import_dep, cli_dep],
   install: true,
   override_options: mgmt_options)
-
-# `ninja reference` regenerates the CLI and configuration references in the source tree.
-reference_script = find_program('packaging/reference.py')
-reference_programs = [cairnctl, cairnutil, cairnd]
-run_target('reference', command: [reference_script, reference_programs])

@@ -143,7 +143,7 @@ static int fail_start(const struct remote *r, int status)
 
 	if (code == 255)
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0902",
-				   "see the ssh error above, and check the host name, key and "
+				   "see the ssh error above, and check the host name, SSH key and "
 				   "known_hosts until 'ssh HOST' works",
 				   "cannot connect to '%s'; nothing was done", r->host);
 	if (code == 127 || code == 126)
@@ -154,7 +154,7 @@ static int fail_start(const struct remote *r, int status)
 			"cannot run '%s', or cairnctl is not installed on '%s'; nothing was done",
 			ssh && *ssh ? ssh : "ssh", r->host);
 	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0903",
-			   "upgrade Cairn on that machine; if the key has a forced command, it "
+			   "upgrade Cairn on that machine; if the SSH key has a forced command, it "
 			   "must be 'cairnctl remote'",
 			   "'%s' is not running a compatible cairnctl; nothing was done", r->host);
 }

@@ -94,7 +94,7 @@ int remote_scope_check(const struct ctl_call *call, enum ctl_role role)
 				   "'%s' cannot be used with --host", c->path);
 	if (c->effect != CTL_LOOKS && role == CTL_ROLE_VIEWER)
 		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905",
-				   "use a key with the operator role",
+				   "use an SSH key with the operator role",
 				   "'%s' makes changes, but this SSH key is read-only", c->path);
 	if (role != CTL_ROLE_NONE && remote_scope_has_url(call))
 		return output_fail(

@@ -407,7 +407,7 @@ static int read_role(const struct ctl_call *call, enum ctl_role *ret_role)
 	if (!name || !audit_name_ok(name))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
 				   "use up to 31 letters, digits, '-', '.', '_', '@' or '+'",
-				   "--name '%s' is not a valid key name", name ? name : "");
+				   "--name '%s' is not a valid SSH key name", name ? name : "");
 	return CTL_EXIT_OK;
 }
 

@@ -39,7 +39,7 @@ static void usage(FILE *out)
 	      "permanently\n"
 	      "                                (default: keep running and report the failure)\n"
 	      "      --show-config             print the effective settings and exit\n"
-	      "      --print-config-reference  print every key with its default and description\n"
+	      "      --print-config-reference  print every setting and its default\n"
 	      "      --recommend-shards        print a shard count that suits this machine's CPUs\n"
 	      "      --foreground              ignored; cairnd always runs in the foreground\n"
 	      "      --version                 print the version\n"

@@ -163,7 +163,7 @@ const struct config_key config_keys[] = {
 	  .value = "50000", .help = "Interval between peer discovery messages." },
 	{ "timers", "heartbeat_us", CONFIG_NUMBER, AT(timers_heartbeat_us), .min = 200,
 	  .max = 10000000, .value = "2000",
-	  .help = "Interval between view service messages: reports to the voters, lease\n"
+	  .help = "Interval between view service messages: reports to the voters, read lease\n"
 		  "requests and leader heartbeats. If you set this or the following timers, use\n"
 		  "the same values on every node. If [timers] is empty, a node on a virtual\n"
 		  "machine or under a CPU quota replaces some defaults with longer ones; see\n"
@@ -174,7 +174,7 @@ const struct config_key config_keys[] = {
 		  "period without contact from a leader. At least 5 times heartbeat_us." },
 	{ "timers", "lease_us", CONFIG_NUMBER, AT(timers_lease_us), .min = 2000, .max = 60000000,
 	  .value = "40000",
-	  .help = "Lease duration. A member may serve for this long after its last contact with\n"
+	  .help = "Read lease duration. A member may serve this long after its last contact with\n"
 		  "a majority, and is not replaced until then. Renewal does not need a leader.\n"
 		  "At least 8 times heartbeat_us. To change it on a running cluster, restart\n"
 		  "the nodes one at a time as described in docs/operations/timers.md." },
@@ -185,12 +185,12 @@ const struct config_key config_keys[] = {
 	{ "timers", "recover_ms", CONFIG_NUMBER, AT(timers_recover_ms), .min = 10, .max = 600000,
 	  .value = "1000",
 	  .help = "After a cluster-wide restart, how long a majority of the previous members\n"
-		  "waits for the remaining members. At least one lease duration." },
+		  "waits for the remaining members. At least lease_us." },
 	{ "timers", "holddown_ms", CONFIG_NUMBER, AT(timers_holddown_ms), .min = 10, .max = 600000,
 	  .value = "2000",
 	  .help = "Hold-down period: how long a running node that was excluded as slow or\n"
 		  "unreachable must wait before rejoining. The period grows with each repeated\n"
-		  "exclusion, up to 32 times this value. At least one lease duration." },
+		  "exclusion, up to 32 times this value. At least lease_us." },
 	{ "timers", "slow_ms", CONFIG_NUMBER, AT(timers_slow_ms), .min = 10, .max = 600000,
 	  .value = "250",
 	  .help = "A member is excluded if, for this long, its disk or network latency exceeds\n"
@@ -211,7 +211,7 @@ const struct config_key config_keys[] = {
 	{ "control", "listen", CONFIG_ENDPOINT, AT(control_listen), .value = "\"\"",
 	  .help = "Address and UDP port, such as \"192.168.1.1:7390\", on which cairnd\n"
 		  "exchanges dataplane crash notices with the other nodes. These let failover\n"
-		  "proceed without waiting for a lease to expire. Use a trusted network on a\n"
+		  "proceed without waiting for a read lease to expire. Use a trusted network on a\n"
 		  "kernel interface, not the [net] address. Empty disables the notices.\n"
 		  "Write an IPv6 address in brackets, as in \"[fd00::1]:7390\"." },
 
@@ -232,7 +232,7 @@ const struct config_key config_keys[] = {
 	  .help = "PEM file with the server certificate and its chain. The gateway reloads the\n"
 		  "tls_cert, tls_key and tls_ca files within a second of a change." },
 	{ "redis", "tls_key", CONFIG_TEXT, AT(redis_tls_key), .value = "\"\"",
-	  .help = "PEM file with the private key. If empty, the key is read from tls_cert." },
+	  .help = "PEM file with the private key. If empty, it is read from tls_cert." },
 	{ "redis", "tls_ca", CONFIG_TEXT, AT(redis_tls_ca), .value = "\"\"",
 	  .help = "PEM file with CA certificates. If set, clients must present a certificate\n"
 		  "issued by one of these CAs." },
