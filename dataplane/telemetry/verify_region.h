@@ -13,8 +13,7 @@
 #define VERIFY_LISTED_MAX 100u /* differing keys that one worker lists */
 
 #define SAMPLE_EXISTS  0x01u /* without it, the key is absent and the other fields are zero */
-#define SAMPLE_SETTLED 0x02u /* Hermes: the key is Valid. Raft: the node has applied the version. \
-			      */
+#define SAMPLE_SETTLED 0x02u /* Hermes: the key is Valid. Raft: the version is applied. */
 #define SAMPLE_DAMAGED 0x04u /* a large value's payload is missing or fails its checksum */
 #define SAMPLE_UNKNOWN 0x08u /* the node did not read the whole value this time */
 #define SAMPLE_FLAGS   0x0fu

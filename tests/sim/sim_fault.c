@@ -693,10 +693,10 @@ static void draw_copy(struct sim *s)
 static void draw_offline(struct sim *s, enum sim_fault fault)
 {
 	bool recovers = fault == FAULT_UNSAFE_RECOVERY;
+	uint64_t done = recovers ? s->overlaps.unsafe_recoveries : s->overlaps.worker_changes;
 	struct script_event e = { .kind = SCRIPT_worker_change };
 
-	if ((recovers ? s->overlaps.unsafe_recoveries : s->overlaps.worker_changes) >= OFFLINE_MAX ||
-	    s->lap.then)
+	if (done >= OFFLINE_MAX || s->lap.then)
 		return;
 	if (recovers)
 		e.kind = SCRIPT_unsafe_recovery;

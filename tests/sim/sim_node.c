@@ -691,7 +691,8 @@ static void check_unconfirmed_write(struct sim *s, uint8_t node)
 	const struct membership *m = sim_node_service(s, node);
 
 	if (m && (membership_self(m) == LIFE_ASKS || membership_self(m) == LIFE_REFUSED))
-		sim_violation(s, "M-LIFE: node %u writes to its log before its peers confirm it", node);
+		sim_violation(s, "M-LIFE: node %u writes to its log before its peers confirm it",
+			      node);
 }
 
 void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
