@@ -74,8 +74,12 @@ bool verification_is_outvoted(const struct api_view *view)
 {
 	uint8_t suspects = verification_suspects(view);
 
-	return suspects != 0 && cluster_in(suspects, view->service->node) &&
-	       (view->service->state.members & ~suspects) != 0;
+	if (suspects == 0 || !cluster_in(suspects, view->service->node))
+		return false;
+	/* With the Raft engine, a node that is down remains a member. */
+	struct cluster_look look = api_look(view);
+
+	return (cluster_living(&look) & ~suspects) != 0;
 }
 
 void verification_warn(const struct api_view *view, json_t *list)

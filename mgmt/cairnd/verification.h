@@ -28,7 +28,7 @@ const struct verify_status *verification_look(struct verification *v, const stru
 /* Returns the bitmap of the nodes whose data differs. */
 uint8_t verification_suspects(const struct api_view *view);
 
-/* Returns whether this node's data differs while other members have intact data to serve. */
+/* Returns whether this node's data differs while a live member has intact data to serve. */
 bool verification_is_outvoted(const struct api_view *view);
 
 /* Adds REPLICAS_DIFFER to a list of warnings while there are suspects. */

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "dataplane/telemetry/verify_region.h"
 #include "mgmt/cairnd/api.h"
 #include "mgmt/cairnd/events.h"
 #include "mgmt/cairnd/region.h"
@@ -235,6 +236,30 @@ static void warnings_have_their_reasons(void **state)
 	assert_true(json_is_false(at(h, "healthy")));
 	expect_warnings(at(h, "reasons"), "CAIRN-0109 CAIRN-0102 CAIRN-0103 CAIRN-0104");
 	json_decref(h);
+}
+
+static bool passes_health_check(void)
+{
+	json_t *h = api_health(&view);
+	bool healthy = json_is_true(at(h, "healthy"));
+
+	json_decref(h);
+	return healthy;
+}
+
+/* Two nodes without a tiebreaker are both suspects, and must not both leave the load balancer. */
+static void a_suspect_yields_only_to_a_live_member(void **state)
+{
+	static const struct verify_status verify = { .suspects = 0x3 };
+
+	(void)state;
+	service.state.engine = service.engine = ENGINE_RAFT;
+	assert_true(passes_health_check());
+	view.verify = &verify;
+	assert_false(passes_health_check());
+	service.leader = 0;
+	service.peer[2].age_ns = 3000000000;
+	assert_true(passes_health_check());
 }
 
 static uint8_t disconnected[NODES_MAX];
@@ -927,6 +952,7 @@ int main(void)
 		cmocka_unit_test_setup(removed_witness_is_leaving_while_it_votes, make_node),
 		cmocka_unit_test_setup(a_name_that_is_taken_is_named, make_node),
 		cmocka_unit_test_setup(an_older_dataplane_is_named, make_node),
+		cmocka_unit_test_setup(a_suspect_yields_only_to_a_live_member, make_node),
 		cmocka_unit_test_setup(one_name_for_all, make_node),
 		cmocka_unit_test_setup(another_engine_is_named, make_node),
 		cmocka_unit_test_setup(a_copied_disk_is_named, make_node),
