@@ -217,22 +217,11 @@ int node_ports_open(struct node *node, struct problem *p)
 	return rc;
 }
 
-static enum port_condition condition_of(const struct node *node)
-{
-	const struct port_stats *stats = node->region->port;
-
-	if (stats[0].link == PORT_STALLED)
-		return PORT_CONDITION_STALLED;
-	if (stats[0].link != PORT_DOWN || strncmp(node->config->net_device, "pci:", 4) != 0 ||
-	    port_stats_has_cable(stats))
-		return PORT_CONDITION_GOOD;
-	return PORT_CONDITION_NIC_DOWN;
-}
-
 /* Only a new process can reinitialise a NIC. */
 static void restart_if_dead(struct node *node, bool lost)
 {
-	enum port_condition condition = condition_of(node);
+	enum port_condition condition =
+		port_restart_condition(node->config->net_device, node->region->port);
 	const char *reason =
 		condition == PORT_CONDITION_STALLED
 			? "the link is up, but the device transmits nothing"

@@ -8,6 +8,16 @@
 #define FILE_NAME "dataplane.backoff"
 #define SECOND_NS 1000000000ull
 
+enum port_condition port_restart_condition(const char *device,
+					   const struct port_stats stats[PORT_STATS_MAX])
+{
+	if (stats[0].link == PORT_STALLED)
+		return PORT_CONDITION_STALLED;
+	if (stats[0].link != PORT_DOWN || strncmp(device, "pci:", 4) != 0)
+		return PORT_CONDITION_GOOD;
+	return port_stats_has_cable(stats) ? PORT_CONDITION_CABLES_ONLY : PORT_CONDITION_NIC_DOWN;
+}
+
 void port_restart_init(struct port_restart *r, const char *runtime_directory)
 {
 	char text[16];
@@ -41,6 +51,8 @@ bool port_restart_due(struct port_restart *r, enum port_condition condition, uin
 	if (condition != r->condition || r->since_ns == 0)
 		r->since_ns = now_ns;
 	r->condition = condition;
+	if (condition == PORT_CONDITION_CABLES_ONLY)
+		return false;
 	r->had_link |= !down;
 	elapsed_s = (now_ns - r->since_ns) / SECOND_NS;
 	if (condition == PORT_CONDITION_GOOD) {

@@ -11,6 +11,7 @@
 #ifndef CAIRN_MGMT_DATAPLANE_PORT_RESTART_H
 #define CAIRN_MGMT_DATAPLANE_PORT_RESTART_H
 
+#include "dataplane/port/port_stats.h"
 #include "mgmt/common/config.h"
 
 #define PORT_RESTART_FIRST_S  2u
@@ -21,7 +22,8 @@
 enum port_condition {
 	PORT_CONDITION_GOOD,
 	PORT_CONDITION_STALLED,
-	PORT_CONDITION_NIC_DOWN, /* a NIC that DPDK drives has no link, and no cable works */
+	PORT_CONDITION_NIC_DOWN,    /* a NIC that DPDK drives has no link, and no cable works */
+	PORT_CONDITION_CABLES_ONLY, /* the same, but a cable works or has not yet timed out */
 };
 
 /* The main thread owns it. */
@@ -32,6 +34,10 @@ struct port_restart {
 	uint64_t since_ns; /* when `condition` last changed; 0 before the first check */
 	bool had_link;
 };
+
+/* `device` is the name of the main port in the configuration. */
+enum port_condition port_restart_condition(const char *device,
+					   const struct port_stats stats[PORT_STATS_MAX]);
 
 void port_restart_init(struct port_restart *r, const char *runtime_directory);
 

@@ -159,6 +159,21 @@ static void futile_restarts_back_off(void **state)
 	assert_int_equal(rmdir(directory), 0);
 }
 
+/* A cable counts as working for a moment after the start, even if it is unplugged. */
+static void an_unplugged_node_with_cables_does_not_loop(void **state)
+{
+	struct port_stats stats[PORT_STATS_MAX] = { { .role = PORT_MAIN, .link = PORT_DOWN },
+						    { .role = PORT_CABLE, .link = PORT_DOWN } };
+	struct port_restart r = { 0 };
+
+	(void)state;
+	for (uint64_t s = 1; s < 3600; s++) {
+		stats[0].failed = stats[1].failed = s > 1;
+		assert_false(port_restart_due(&r, port_restart_condition("pci:0000:01:00.0", stats),
+					      s * SECOND_NS));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -169,6 +184,7 @@ int main(void)
 		cmocka_unit_test(a_receiving_port_gets_more_time),
 		cmocka_unit_test(a_paused_machine_causes_no_alarm),
 		cmocka_unit_test(futile_restarts_back_off),
+		cmocka_unit_test(an_unplugged_node_with_cables_does_not_loop),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
