@@ -201,6 +201,7 @@ unit_tests = [
   {'name': 'service_rivals', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_snapshot', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_tombstones', 'deps': worker_deps, 'rigs': ['service']},
+  {'name': 'service_verify', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_overlap', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_rejoin', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_rot', 'deps': worker_deps, 'rigs': ['service']},

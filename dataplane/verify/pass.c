@@ -69,6 +69,21 @@ static void pause_for(struct verify *v, uint64_t steps)
 
 /* ---- the end of a request -------------------------------------------------------------------- */
 
+/*
+ * A pass over a large shard takes hours. If every interruption sent it back to the first key, the
+ * last keys might never be compared.
+ */
+static void resume(struct verify_pass *p, const struct verify_position *at)
+{
+	if (p->requested || (at->listed == 0 && at->cursor == 0) ||
+	    !(p->round.nodes & verify_bit(at->source)))
+		return;
+	p->resumed = true;
+	p->listed = at->listed & p->round.nodes;
+	p->source = at->source;
+	p->cursor = at->cursor;
+}
+
 /* A single replica proves nothing, unless the cluster has no other. */
 static void end_probe(struct verify *v)
 {
@@ -86,6 +101,7 @@ static void end_probe(struct verify *v)
 	p->number = (v->shard[p->shard].number / NODES_MAX + 1) * NODES_MAX + self(v);
 	v->shard[p->shard].number = p->number;
 	p->phase = VERIFY_LIST;
+	resume(p, &v->shard[p->shard].interrupted);
 	pause_for(v, 1);
 }
 

@@ -77,6 +77,7 @@ static void adopt(struct verify *v, uint16_t number, struct verify_result result
 		shard->busy_ns = 0;
 	if (result.stamp % (1u << REVISION_BITS) == REVISION_COMPLETE) {
 		shard->verified_ns = base_shown_ns(v->base);
+		shard->interrupted = (struct verify_position) { 0 };
 		v->passes++;
 	}
 }
@@ -178,8 +179,13 @@ static void end_requested_pass(struct verify *v, enum pass_end end)
 void verify_on_end(struct verify *v, enum pass_end end)
 {
 	const struct verify_pass *p = &v->pass;
+	struct verify_position *interrupted = &v->shard[p->shard].interrupted;
 
-	if (end == PASS_FINISHED && p->undecided == 0)
+	if (end == PASS_FINISHED)
+		*interrupted = (struct verify_position) { 0 };
+	else if (p->phase != VERIFY_PROBE)
+		*interrupted = (struct verify_position) { p->listed, p->source, p->cursor };
+	if (end == PASS_FINISHED && p->undecided == 0 && !p->resumed)
 		announce(v, REVISION_COMPLETE);
 	else if (p->differing != 0)
 		announce(v, REVISION_UNDECIDED);

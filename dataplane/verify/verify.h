@@ -28,10 +28,17 @@ enum verify_phase {
 	VERIFY_COMPARE, /* samples those keys on all replicas, in rounds, until each is decided */
 };
 
+/* How far a pass has listed the keys of the replicas. All zero for a pass that has not begun. */
+struct verify_position {
+	uint8_t listed, source; /* as in struct verify_pass */
+	uint32_t cursor;
+};
+
 struct verify_pass {
 	enum verify_phase phase;
 	uint16_t shard;
 	bool requested;	 /* part of an operator's run, and therefore not paced */
+	bool resumed;	 /* it continues an interrupted pass, so it cannot become complete */
 	uint64_t number; /* orders the passes of all drivers; 0 during the probe */
 	uint32_t incarnation[NODES_MAX];
 	uint8_t listed;	 /* bitmap of the nodes whose keys have all been listed */
@@ -71,6 +78,7 @@ struct verify_shard {
 	uint64_t active_ns;   /* when any node last worked on a pass */
 	uint64_t busy_ns;     /* until then, another node's pass is presumed to be running */
 	uint64_t verified_ns; /* when the last complete pass became known, on the telemetry clock */
+	struct verify_position interrupted; /* where this node's next background pass resumes */
 };
 
 struct verify {
