@@ -19,7 +19,7 @@ from lab import Lab, expect, main, note, until  # noqa: E402
 
 LINKS = {"memif": "memif", "udp": "udp", "af_packet": "veth", "af_xdp": "veth"}  # by device type
 HUGE_PAGES = pathlib.Path("/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages")
-POOL_BUFFERS = {1: 8192, 3: 14336}  # the largest pool of these types, by number of workers
+POOL_BUFFERS = {1: 8192, 3: 14336}  # the largest pool with one queue, by number of workers
 
 
 @contextlib.contextmanager
