@@ -110,7 +110,7 @@ static int unknown_key(struct parse *s, const struct toml_item *item)
 		suggest(item->name, "control", &best, &near);
 		suggest(item->name, "device", &best, &near);
 	}
-	fail(s, PROBLEM_CONFIG_UNKNOWN_KEY, item->pos, "unknown key \"%s\" in [%s]", item->name,
+	fail(s, PROBLEM_CONFIG_UNKNOWN_KEY, item->pos, "unknown setting \"%s\" in [%s]", item->name,
 	     s->section);
 	if (near)
 		return problem_cure(s->p, "did you mean \"%s\"?", near);
@@ -493,7 +493,7 @@ static int take_key(struct parse *s, const struct toml_item *item)
 		return peer_key(s, item);
 	if (s->section[0] == 0) {
 		fail(s, PROBLEM_CONFIG_UNKNOWN_KEY, item->pos,
-		     "key \"%s\" appears before any table", item->name);
+		     "setting \"%s\" appears before any table", item->name);
 		return problem_cure(s->p, "put it under its [table]");
 	}
 	for (uint32_t i = 0; i < config_keys_count; i++) {

@@ -25,11 +25,11 @@
 #define PROBLEMS(X)                                                                                \
 	X(CONFIG_UNREADABLE, 1, "specify a readable file with -c FILE")                            \
 	X(CONFIG_SYNTAX, 2, "correct the line; cairnd --print-config-reference shows the syntax")  \
-	X(CONFIG_UNKNOWN_KEY, 3, "cairnd --print-config-reference lists every key")                \
-	X(CONFIG_WRONG_TYPE, 4, "cairnd --print-config-reference shows the type of each key")      \
+	X(CONFIG_UNKNOWN_KEY, 3, "cairnd --print-config-reference lists every setting")            \
+	X(CONFIG_WRONG_TYPE, 4, "cairnd --print-config-reference shows the type of each setting")  \
 	X(CONFIG_OUT_OF_RANGE, 5, "choose a value within the allowed range")                       \
 	X(CONFIG_DUPLICATE, 6, "remove the duplicate")                                             \
-	X(CONFIG_MISSING, 7, "add the key")                                                        \
+	X(CONFIG_MISSING, 7, "add the setting")                                                    \
 	X(CONFIG_CONFLICT, 8, "change one of the conflicting settings")                            \
 	X(CONFIG_NOT_AVAILABLE, 9, "use the value named in the message")                           \
 	X(KEY_FILE, 10,                                                                            \

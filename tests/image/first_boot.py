@@ -182,7 +182,8 @@ def test_reset(machine):
 # What is wrong: the file, and what is shown.
 WRONG = {
     "syntax": (CONFIG.replace("[cluster]", "[cluster"), r"node\.toml:4:9: .*"),
-    "unknown key": (CONFIG.replace("data =", "dta ="), r"node\.toml:3:1: unknown key \"dta\""),
+    "unknown key": (CONFIG.replace("data =", "dta ="),
+                    r"node\.toml:3:1: unknown setting \"dta\""),
     "wrong type": (CONFIG.replace("id = 0", 'id = "a"'), r"node\.toml:2:6: "),
     "out of range": (CONFIG.replace("id = 0", "id = 9"), r"node\.toml:2:6: "),
     "missing key": (CONFIG.replace('address = "10.77.0.1/24"\n', ""), r"node\.toml:\d+:\d+: "),
