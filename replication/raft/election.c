@@ -217,7 +217,9 @@ static bool raft_election_promised(const struct raft *r)
 static bool raft_election_may_not_vote(const struct raft *r, uint8_t from,
 				       const struct raft_message *m)
 {
-	return r->now_ns < r->silent_ns || (r->conf.voters == 0 && !r->lacks_vote) ||
+	bool may_have_voted = r->conf.voters == 0 && !r->first_disk;
+
+	return r->now_ns < r->silent_ns || (may_have_voted && !r->lacks_vote) ||
 	       raft_old_copy_has_no_vote(r, from, m);
 }
 

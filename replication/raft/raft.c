@@ -653,6 +653,11 @@ void raft_set_patience(struct raft *r, uint64_t pause_ns)
 	r->patience_ns = min_u64(pause_ns, PATIENCE_TIMES * r->config.election_ns);
 }
 
+void raft_set_first_disk(struct raft *r)
+{
+	r->first_disk = true;
+}
+
 void raft_set_void(struct raft *r, bool is_void)
 {
 	if (is_void == r->is_void)

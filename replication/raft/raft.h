@@ -160,6 +160,9 @@ void raft_set_void(struct raft *r, bool is_void);
 /* Forgets a pending RAFT_ACTION_RESTORE, as a restart would, and accepts entries again. */
 void raft_cancel_restore(struct raft *r);
 
+/* Declares that no earlier disk had this node's ID, so the node may vote with an empty log. */
+void raft_set_first_disk(struct raft *r);
+
 /* raft_lacks_vote: config.forgot, and it has not earned its vote yet. */
 bool raft_lacks_vote(const struct raft *r);
 

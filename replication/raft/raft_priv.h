@@ -169,6 +169,7 @@ struct raft {
 	uint8_t asked_by;     /* bitmap: who waits for an answer to a vote or a pre-vote */
 	bool by_transfer;     /* candidate: the leader asked for it */
 	bool leader_down;     /* the last leader is down, and there is none yet */
+	bool first_disk;      /* raft_set_first_disk */
 	uint64_t transfer_id; /* then: the leader's round */
 	uint8_t resign_to;    /* node that shall stand at once: this one cannot lead on */
 	uint64_t resign_id;

@@ -272,6 +272,9 @@ static void on_view(struct replica *r, const struct view *v)
 		r->peers[n].incarnation =
 			(uint32_t)max_u64(r->peers[n].incarnation, v->incarnation[n]);
 	found(r);
+	/* An initial member that was formatted to join cannot bootstrap, but is a voter. */
+	if (v->first_disk)
+		raft_set_first_disk(raft_shard_of(r)->raft);
 	shard_request_retry_all(r);
 }
 
