@@ -567,7 +567,7 @@ static int add_op(struct checker *c, uint32_t index)
 	return 0;
 }
 
-static int judge(const struct check_op *ops, uint64_t count, bool sparse,
+static int judge(const struct check_op *ops, uint64_t count, bool sparse, uint64_t steps_max,
 		 struct check_result *ret_result)
 {
 	struct check_result result = { .ok = true };
@@ -576,6 +576,7 @@ static int judge(const struct check_op *ops, uint64_t count, bool sparse,
 		.count = count,
 		.origin_ns = UINT64_MAX,
 		.sparse = sparse,
+		.steps_max = min_u64(steps_max, CHECK_SEARCH_MAX),
 	};
 	int rc = 0;
 
@@ -606,10 +607,16 @@ static int judge(const struct check_op *ops, uint64_t count, bool sparse,
 
 int check_history(const struct check_op *ops, uint64_t count, struct check_result *ret_result)
 {
-	return judge(ops, count, false, ret_result);
+	return judge(ops, count, false, UINT64_MAX, ret_result);
 }
 
 int check_history_log(const struct check_op *ops, uint64_t count, struct check_result *ret_result)
 {
-	return judge(ops, count, true, ret_result);
+	return judge(ops, count, true, UINT64_MAX, ret_result);
+}
+
+int check_history_log_within(const struct check_op *ops, uint64_t count, uint64_t steps_max,
+			     struct check_result *ret_result)
+{
+	return judge(ops, count, true, steps_max, ret_result);
 }

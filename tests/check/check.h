@@ -121,4 +121,8 @@ int check_history(const struct check_op *ops, uint64_t count, struct check_resul
  */
 int check_history_log(const struct check_op *ops, uint64_t count, struct check_result *ret_result);
 
+/* The same, with a search limit below CHECK_SEARCH_MAX. */
+int check_history_log_within(const struct check_op *ops, uint64_t count, uint64_t steps_max,
+			     struct check_result *ret_result);
+
 #endif

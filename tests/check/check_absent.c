@@ -306,7 +306,7 @@ static bool try_all(struct checker *c, struct placing *p, const struct check_res
 	for (uint32_t i = 0; i < p->count; i++)
 		p->reads[i].place = p->reads[i].first;
 	while (!good && more && !c->out_of_memory && tries < PLACES_TRIED_MAX &&
-	       tries * refs < REFS_TRIED_MAX) {
+	       tries * refs < REFS_TRIED_MAX && c->key_steps < c->steps_max) {
 		memcpy(reads, p->reads, p->count * sizeof(*reads));
 		good = try_places(c, p, before);
 		unsure |= c->result->undecided > before->undecided;
@@ -378,6 +378,7 @@ bool check_absences(struct checker *c, uint32_t first, uint32_t end)
 	bool good = false;
 
 	c->place_count = 0;
+	c->key_steps = 0;
 	if (p.count == 0)
 		return check_key(c, first, end);
 	p.gaps = malloc((end - first - p.count + 1ull) * sizeof(*p.gaps));

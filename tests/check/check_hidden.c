@@ -824,14 +824,16 @@ static bool find_short_first(struct search *s)
 	static const uint32_t lengths[] = { 1, 2, 4, CHAIN_MAX };
 	struct checker *c = s->c;
 	uint32_t stuck = 0;
-	bool unsure = false;
+	bool unsure = false, found;
 
 	for (uint32_t i = 0; i < ARRAY_LEN(lengths); i++) {
 		s->length_max = lengths[i];
 		s->steps = 0;
-		s->steps_max = lengths[i] == CHAIN_MAX ? CHECK_SEARCH_MAX : CHECK_SEARCH_MAX / 8;
+		s->steps_max = lengths[i] == CHAIN_MAX ? c->steps_max : c->steps_max / 8;
 		drop_slots(s, 0);
-		if (find(s, &stuck, &unsure))
+		found = find(s, &stuck, &unsure);
+		c->key_steps += s->steps;
+		if (found)
 			return true;
 		if (c->out_of_memory)
 			return false;

@@ -108,6 +108,8 @@ struct checker {
 	uint32_t key_unknown_count;
 	bool key_named; /* there are UNKNOWN DELs that name a version */
 	uint64_t key;
+	uint64_t steps_max; /* of one key's search */
+	uint64_t key_steps; /* searched by check_hidden, over all placements of the key's reads */
 	uint64_t origin_ns; /* earliest start, for the explanation */
 	bool sparse;	    /* versions are places in a log: check_history_log */
 	bool out_of_memory;

@@ -549,6 +549,8 @@ void sim_verify_quiet(struct sim *s)
 	}
 }
 
+#define SEARCH_STEPS_MAX 400000000ull /* a few CPU seconds, after which a key is undecided */
+
 void sim_verify_history(struct sim *s)
 {
 	struct check_result result;
@@ -561,7 +563,7 @@ void sim_verify_history(struct sim *s)
 	must(all != NULL);
 	memcpy(all, s->op, s->op_count * sizeof(*all));
 	memcpy(all + s->op_count, s->shown, s->shown_count * sizeof(*all));
-	must(check_history_log(all, count, &result) == 0);
+	must(check_history_log_within(all, count, SEARCH_STEPS_MAX, &result) == 0);
 	free(all);
 	/* Then nothing is known of that key, and all others are well. */
 	s->undecided = strstr(result.text, ": undecided: ") ? result.undecided : 0;

@@ -475,6 +475,21 @@ static void test_undecided(void **state)
 	assert_non_null(strstr(result.text, "undecided"));
 }
 
+/* A lower limit ends the same search early. */
+static void test_search_limit(void **state)
+{
+	struct check_op ops[41];
+	struct check_result result;
+
+	(void)state;
+	for (uint32_t i = 0; i < 40; i++)
+		ops[i] = at(on(op(CHECK_INCR, STATUS_UNKNOWN, 0, NULL), 2000 + 2 * i * i), 1, 2);
+	ops[40] = at(on(op(CHECK_INCR, STATUS_OK, 21, "50001"), 0), 3, 4);
+	assert_int_equal(check_history_log_within(ops, 41, 100000, &result), 0);
+	assert_false(result.ok);
+	assert_int_equal(result.undecided, 1);
+}
+
 /* ---- against the exhaustive search ---- */
 
 static void print_history(const struct check_op *ops, uint32_t count)
@@ -588,6 +603,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(test_wrong_conflict),
 		cmocka_unit_test(test_chains),
 		cmocka_unit_test(test_undecided),
+		cmocka_unit_test(test_search_limit),
 		cmocka_unit_test(test_against_search),
 		cmocka_unit_test(test_large),
 	};
