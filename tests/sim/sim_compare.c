@@ -16,7 +16,8 @@ struct plant {
 	enum plant_kind kind;
 	uint16_t shard;
 	uint8_t nodes, victim, driver;
-	uint8_t suspects; /* that the nodes must name now */
+	uint8_t suspects;   /* that the nodes must name now */
+	uint64_t evictions; /* before the difference was planted */
 };
 
 static struct verify_slot slots[SIM_NODES_MAX][SIM_QUEUES_MAX];
@@ -88,13 +89,22 @@ static void step(struct sim *s)
 		sim_net_release(s->net, &delivery);
 }
 
+/*
+ * The view service may evict a node for a random disk latency. A restart would remove the planted
+ * key from that node, so the check ends without a result.
+ */
+static bool is_over(const struct sim *s, const struct plant *p)
+{
+	return s->violated || s->service.evictions != p->evictions;
+}
+
 /* Returns false if the condition does not come true in time. */
 static bool run_until(struct sim *s, const struct plant *p,
 		      bool (*condition)(struct sim *, const struct plant *))
 {
 	uint64_t end_ns = s->now_ns + sim_recovery_bound_ns(s);
 
-	while (!s->violated && s->now_ns < end_ns && !condition(s, p))
+	while (!is_over(s, p) && s->now_ns < end_ns && !condition(s, p))
 		step(s);
 	return s->now_ns < end_ns;
 }
@@ -171,7 +181,8 @@ static bool check_run(struct sim *s, const struct plant *p)
 	slot->requested++;
 	if (!run_until(s, p, run_is_over))
 		sim_violation(s, "V-FOUND: the pass of node %u does not end", p->driver);
-	if (run->unfinished != 0 || run->undecided != 0 || (run->omitted & p->nodes) != 0)
+	if (is_over(s, p) || run->unfinished != 0 || run->undecided != 0 ||
+	    (run->omitted & p->nodes) != 0)
 		return false;
 	if (run->differing != 1 || run->listed != 1 || run->suspects != p->suspects ||
 	    d->key_bytes != sizeof(planted_key) || memcmp(d->key, planted_key, d->key_bytes) != 0)
@@ -201,7 +212,7 @@ static void check_planted(struct sim *s, struct plant *p)
 	uint32_t attempts = 0;
 
 	p->suspects = __builtin_popcount(p->nodes) == 2 ? p->nodes : sim_bit(p->victim);
-	while (!s->violated && !check_run(s, p))
+	while (!check_run(s, p) && !is_over(s, p))
 		if (++attempts == ATTEMPTS_MAX)
 			sim_violation(s, "V-FOUND: node %u completes no pass", p->driver);
 	if (!run_until(s, p, all_name_suspects))
@@ -212,7 +223,7 @@ static void check_planted(struct sim *s, struct plant *p)
 		slow_passes_down(s, p);
 	if (!run_until(s, p, all_name_suspects))
 		sim_violation(s, "V-SHARED: the alarm does not clear");
-	s->planted++;
+	s->planted += !is_over(s, p);
 }
 
 static uint8_t pick_node(struct rng *rng, uint8_t nodes)
@@ -228,6 +239,7 @@ void sim_compare_plant(struct sim *s)
 	struct plant p = {
 		.kind = (enum plant_kind)rng_below(&rng, PLANT_KINDS),
 		.shard = slot_shard_of_key(planted_key, sizeof(planted_key), s->plan.shards),
+		.evictions = s->service.evictions,
 	};
 	uint32_t audit_batches = s->plan.audit_batches;
 	bool fits = true;
