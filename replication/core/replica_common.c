@@ -191,7 +191,9 @@ void replica_on_open(struct replica *r, const struct event *ev, struct actions *
 		r->counters.busy += serving;
 		return;
 	}
-	m.ts.version = session_remembers_ns(&r->sessions, r->now_ns);
+	/* A client compares this duration with its own clock, so confirmed mode reports none. */
+	if (r->sessions.complete || !r->config.confirm_reads)
+		m.ts.version = session_remembers_ns(&r->sessions, r->now_ns);
 	m.ts.writer = wire_origin(r->view.versions_above);
 	store_u64(value, s->id);
 	store_u32(value + 8, r->config.incarnation);

@@ -99,7 +99,7 @@ void sim_renew_evicted(struct sim *s, uint8_t node, uint32_t client, uint32_t ke
 		return;
 	/* Sessions with something under way make no room: so some more are needed. */
 	if (life == 0 || life != s->node[node].incarnation || !sim_view_member(s, node) ||
-	    s->plan.wild_clocks || s->plan.ballast != 0 ||
+	    s->plan.service.confirmed || s->plan.ballast != 0 ||
 	    2 * clients_since(s, first_ns) > r->sessions.count)
 		return;
 	if (cannot_know(s, client, node, s->key[key].shard, first_ns))

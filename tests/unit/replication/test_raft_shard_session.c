@@ -413,6 +413,29 @@ static void request_below_window_is_dropped(void **state)
 	rig_end();
 }
 
+/* Returns from when a new client may call its updates sure, at a node that has evicted others. */
+static uint64_t sure_from_ns(bool confirm_reads)
+{
+	uint8_t l = leader();
+	uint64_t sure_ns;
+
+	rig.node[l].r->config.confirm_reads = confirm_reads;
+	for (uint32_t c = SESSIONS; c < 3 * SESSIONS; c++)
+		assert_int_equal(ask(l, c, 1), STATUS_OK);
+	assert_false(rig.node[l].r->sessions.complete);
+	sure_ns = rig.node[l].sure_ns[3 * SESSIONS - 1];
+	rig_end();
+	return sure_ns;
+}
+
+/* A node with a fast clock would overstate how long it has remembered every update. */
+static void confirmed_mode_reports_no_horizon(void **state)
+{
+	(void)state;
+	assert_true(sure_from_ns(false) != UINT64_MAX);
+	assert_true(sure_from_ns(true) == UINT64_MAX);
+}
+
 int main(void)
 {
 	static bool is_void = true;
@@ -420,6 +443,7 @@ int main(void)
 		cmocka_unit_test(request_below_window_is_dropped),
 		cmocka_unit_test(a_node_behind_serves_new_clients),
 		cmocka_unit_test(forgotten_stays_forgotten),
+		cmocka_unit_test(confirmed_mode_reports_no_horizon),
 		cmocka_unit_test(forgotten_during_a_copy),
 		cmocka_unit_test(remade_during_a_copy),
 		cmocka_unit_test(asked_again_after_a_copy),
