@@ -19,16 +19,19 @@ from lab import Lab, expect, main, note, until  # noqa: E402
 
 LINKS = {"memif": "memif", "udp": "udp", "af_packet": "veth", "af_xdp": "veth"}  # by device type
 HUGE_PAGES = pathlib.Path("/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages")
+SURPLUS = "surplus_hugepages"
 POOL_BUFFERS = {1: 8192, 3: 14336}  # the largest pool with one queue, by number of workers
 
 
 @contextlib.contextmanager
 def huge_pages(count):
-    HUGE_PAGES.write_text(str(int(HUGE_PAGES.read_text()) + count))
+    # The total includes surplus pages, such as those of a process that is still exiting.
+    before = int(HUGE_PAGES.read_text()) - int(HUGE_PAGES.with_name(SURPLUS).read_text())
+    HUGE_PAGES.write_text(str(before + count))
     try:
         yield
     finally:
-        HUGE_PAGES.write_text(str(max(0, int(HUGE_PAGES.read_text()) - count)))
+        HUGE_PAGES.write_text(str(before))
 
 
 def status(lab):
