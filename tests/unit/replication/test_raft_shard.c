@@ -947,24 +947,6 @@ static void seeds(void **state)
 	}
 }
 
-/* Node 0 is an initial member that was formatted to join, and node 1 never starts. */
-static void joining_founder_votes(void **state)
-{
-	struct view v = {
-		.epoch = 1, .members = 5, .homes = 7, .first_disk = true, .incarnation = { 1, 0, 1 }
-	};
-
-	(void)state;
-	rig_begin(3, 25, 7);
-	rig_wipe(0);
-	rig_wipe(1);
-	rig_start(0, 0);
-	rig_view(&v);
-	rig_run(1000);
-	put(0, "1", 1);
-	rig_end();
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -991,7 +973,6 @@ int main(void)
 		cmocka_unit_test(an_old_view_changes_nothing),
 		cmocka_unit_test(blank_founder_has_no_vote),
 		cmocka_unit_test(founders_come_late),
-		cmocka_unit_test(joining_founder_votes),
 		cmocka_unit_test(failed_leader_makes_way),
 		cmocka_unit_test(unknown_stays_unknown),
 		cmocka_unit_test(refused_stays_refused),

@@ -362,6 +362,25 @@ static void removal_leaves_no_majority_of_stale_disks(void **state)
 	}
 }
 
+/* Node 0 is an initial member that was formatted to join, and node 1 never starts. */
+static void joining_founder_votes(void **state)
+{
+	struct view v = {
+		.epoch = 1, .members = 5, .homes = 7, .first_disk = true, .incarnation = { 1, 0, 1 }
+	};
+
+	(void)state;
+	rig_adjust = NULL;
+	rig_begin(3, 25, 7);
+	rig_wipe(0);
+	rig_wipe(1);
+	rig_start(0, 0);
+	rig_view(&v);
+	rig_run(1000);
+	put(0, 0);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -374,6 +393,7 @@ int main(void)
 		cmocka_unit_test(addition_does_not_wait_for_a_postponed_removal),
 		cmocka_unit_test(tiebreaker_gives_up_its_vote_among_even_voters),
 		cmocka_unit_test(initial_member_keeps_its_vote_until_it_starts),
+		cmocka_unit_test(joining_founder_votes),
 		cmocka_unit_test(new_node_completes_the_quorum),
 		cmocka_unit_test(quorum_does_not_grow_and_learners_do_not_vote),
 		cmocka_unit_test(reused_id_elects_no_outdated_node),
