@@ -11,6 +11,7 @@
 
 #include "mgmt/cairnutil/salvage_priv.h"
 #include "mgmt/cairnutil/survivor.h"
+#include "replication/raft_shard/raft_shard_priv.h"
 
 #define REPLICAS   3u
 #define KEYS	   60u
@@ -526,6 +527,56 @@ static void gap_hides_lock(void **state)
 	end_rig();
 }
 
+/* The shard skipped an entry as a possible duplicate. Its retry is the last entry of the log. */
+static void retry_of_skipped_entry(void **state)
+{
+	enum { EFFECT_FORGOTTEN = 5 }; /* as stored; see effects.c */
+	struct command put = { .type = WIRE_PUT,
+			       .request_id = { 77, 1 },
+			       .key = (const uint8_t *)"key0",
+			       .key_bytes = 4,
+			       .value = (const uint8_t *)"retried",
+			       .value_bytes = 7 };
+	const uint16_t shard = slot_shard_of_key(put.key, put.key_bytes, SHARDS);
+	struct raft_record entry = { .kind = RAFT_RECORD_ENTRY, .entry.kind = RAFT_ENTRY_DATA };
+	struct raft_record effects = { .kind = RAFT_RECORD_USER };
+	uint8_t command[RAFT_ENTRY_BYTES_MAX], exceptions[24] = { 0 };
+	struct record records[2];
+	struct salvage *s;
+
+	(void)state;
+	start_cluster(ENGINE_RAFT, 0);
+	stop(0);
+	restore_images();
+	s = merge(1, true);
+	entry.entry.index = s->sources->replica[shard].raft.last + 1;
+	entry.entry.term = s->sources->replica[shard].raft.last_term;
+	salvage_destroy(s);
+
+	put.seen = (uint32_t)entry.entry.index - 1;
+	entry.entry.bytes = (uint16_t)shard_apply_encode(command, &put);
+	entry.entry.data = command;
+	record_of_raft(&records[0], shard, &entry);
+	store_u64(exceptions, entry.entry.index);
+	store_u16(exceptions + 10, EFFECT_FORGOTTEN);
+	effects.entry = (struct raft_entry) { .index = entry.entry.index,
+					      .term = RAFT_SHARD_RECORD_EFFECTS,
+					      .bytes = sizeof(exceptions),
+					      .data = exceptions };
+	record_of_raft(&records[1], shard, &effects);
+	append_batch(0, records, 2);
+	restore_images();
+	salvage_destroy(merge(1, true));
+
+	entry.entry.index++;
+	record_of_raft(&records[0], shard, &entry);
+	append_batch(0, records, 1);
+	restore_images();
+	snprintf(expected[0], TEXT_BYTES, "retried");
+	salvage_destroy(merge(1, true));
+	end_rig();
+}
+
 /* ---- repeated recovery ----------------------------------------------------------------------- */
 
 #define COLD_KEYS 12u
@@ -616,6 +667,7 @@ int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(every_recovery_finds_the_same_keys),
+		cmocka_unit_test(retry_of_skipped_entry),
 		cmocka_unit_test(logs_repair_each_other),
 		cmocka_unit_test(gap_hides_exclusion),
 		cmocka_unit_test(gap_hides_raft_tail),
