@@ -22,6 +22,7 @@ from txn_steps import Coordinator  # noqa: E402
 RECORDS, RATE = 3000, 400
 OTHER_FORMAT = ["b6a775a"]  # what dataplane and cairnd share has changed since
 BEFORE_TTL = ["b6a775a", "a5a34e5"]  # these also lack tracing and do not report their version
+BEFORE_TXN = [*BEFORE_TTL, "f2941333"]
 
 
 class Cluster(Rig):
@@ -32,6 +33,7 @@ class Cluster(Rig):
         super().__init__(old, engine=engine)
         self.old, self.new = old, new
         self.before_ttl = any(f"/{commit}/" in old for commit in BEFORE_TTL)
+        self.before_txn = any(f"/{commit}/" in old for commit in BEFORE_TXN)
         self.recorder_path = os.path.join(old, release.recorder(old))
 
     def use_new_ctl(self):
@@ -195,7 +197,10 @@ def run(cluster):
              step(cluster, f"old node {third} killed",
                   lambda: old_node_returns(cluster, third), loads),
              step(cluster, f"node {second} upgraded", lambda: cluster.upgrade(second), loads)]
-    no_transactions_yet(cluster, third)
+    if cluster.before_txn:
+        no_transactions_yet(cluster, third)
+    else:
+        transactions(cluster)
     no_verification_yet(cluster, first, third)
     if cluster.before_ttl:
         no_deadlines_yet(cluster, [third])
@@ -251,6 +256,9 @@ def main():
         releases = releases[-1:] if args.release == "last" else [(args.release, "")]
     for commit, what in releases:
         old = release.build(commit, args.build)
+        if commit not in BEFORE_TXN:  # its labs start the gateway
+            subprocess.run(["ninja", "-C", old, "mgmt/cairn-redis"], check=True,
+                           capture_output=True)
         if args.build_only:
             continue
         note(f"from {commit} ({what}), engine {args.engine}")
