@@ -19,6 +19,7 @@
 
 struct executed {
 	uint64_t request, index;
+	bool guessed; /* the shard may have skipped that entry, and executed a retry instead */
 };
 
 static void mark_gap(struct salvage_replica *r)
@@ -37,18 +38,26 @@ static struct executed *slot_of(const struct salvage_replica *r, uint64_t client
 }
 
 /* Returns false if an earlier entry executed this request, or displaced it from the window. */
-static bool note_request(const struct salvage_replica *r, struct request_id id, uint64_t index)
+static bool note_request(const struct salvage_replica *r, struct request_id id, uint64_t index,
+			 bool guessed)
 {
 	struct executed *slot;
 
 	if (id.client == 0)
 		return true;
-	*slot_of(r, id.client, SESSION_WINDOW) = (struct executed) { id.request, index };
+	*slot_of(r, id.client, SESSION_WINDOW) = (struct executed) { id.request, index, false };
 	slot = slot_of(r, id.client, id.request % SESSION_WINDOW);
 	if (slot->request >= id.request)
 		return slot->index >= index;
-	*slot = (struct executed) { id.request, index };
+	*slot = (struct executed) { id.request, index, guessed };
 	return true;
+}
+
+static bool is_retry_of_guess(const struct salvage_replica *r, struct request_id id)
+{
+	const struct executed *slot = slot_of(r, id.client, id.request % SESSION_WINDOW);
+
+	return slot->request == id.request && slot->guessed;
 }
 
 static void note_session(const struct salvage_replica *r, const struct record *record)
@@ -58,7 +67,7 @@ static void note_session(const struct salvage_replica *r, const struct record *r
 
 	for (uint32_t i = 0; offline_outcome(record->value, record->value_bytes, i, &id, &version);
 	     i++)
-		(void)note_request(r, id, version);
+		(void)note_request(r, id, version, false);
 }
 
 /* Replicas refuse a request whose session was evicted. Evictions are not reconstructed here. */
@@ -99,7 +108,7 @@ static void redo(struct salvage_replica *r, const struct raft_entry *entry,
 		return;
 	effect = offline_redo(entry, effects, &result);
 	if (effect != OFFLINE_SKIPPED)
-		(void)note_request(r, c.request_id, entry->index);
+		(void)note_request(r, c.request_id, entry->index, false);
 	old = salvage_keys_find(r, c.key, c.key_bytes);
 	if (old && old->ts.version >= entry->index)
 		return;
@@ -116,13 +125,14 @@ static void execute(struct salvage_replica *r, const struct raft_entry *entry)
 	struct offline_command c;
 	struct edit_result result;
 	uint8_t blob[KEY_BYTES_MAX + FIELD_BYTES_MAX];
-	bool guessed;
+	bool guessed, is_retry;
 
 	if (!offline_decode(entry, &c))
 		return;
 	guessed = may_be_refused(r, &c, entry->index);
 	old = salvage_keys_find(r, c.key, c.key_bytes);
-	if (!note_request(r, c.request_id, entry->index) ||
+	is_retry = !note_request(r, c.request_id, entry->index, guessed);
+	if ((is_retry && !is_retry_of_guess(r, c.request_id)) ||
 	    (old && old->ts.version >= entry->index))
 		return;
 	/* A lock can refuse any command. */
@@ -136,8 +146,12 @@ static void execute(struct salvage_replica *r, const struct raft_entry *entry)
 		before.writer = old->ts.writer;
 		entry_set_value(&before, old->value->data, old->value->bytes, old->value->flags);
 	}
-	if (offline_execute(entry, &before, &result))
-		set_key(r, &c, entry->index, result.value, guessed);
+	if (!offline_execute(entry, &before, &result))
+		return;
+	if (is_retry && old)
+		old->guessed = true;
+	else
+		set_key(r, &c, entry->index, result.value, guessed || is_retry);
 }
 
 /* ---- pending entries ------------------------------------------------------------------------- */

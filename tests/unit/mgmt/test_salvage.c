@@ -577,6 +577,60 @@ static void retry_of_skipped_entry(void **state)
 	end_rig();
 }
 
+static void append_put(struct raft_record *entry, uint64_t client, uint8_t flags, const char *value)
+{
+	uint8_t command[RAFT_ENTRY_BYTES_MAX];
+	const struct command put = { .type = WIRE_PUT,
+				     .flags = flags,
+				     .request_id = { client, 1 },
+				     .seen = (uint32_t)entry->entry.index,
+				     .key = (const uint8_t *)"key0",
+				     .key_bytes = 4,
+				     .value = (const uint8_t *)value,
+				     .value_bytes = (uint16_t)strlen(value) };
+	struct raft_record next = *entry;
+	struct record record;
+
+	next.entry.index = ++entry->entry.index;
+	next.entry.bytes = (uint16_t)shard_apply_encode(command, &put);
+	next.entry.data = command;
+	record_of_raft(&record, slot_shard_of_key(put.key, put.key_bytes, SHARDS), &next);
+	append_batch(0, &record, 1);
+}
+
+/* Without effects, either entry of a request may have executed: before another write, or after. */
+static void retry_without_effects(void **state)
+{
+	const uint16_t shard = slot_shard_of_key((const uint8_t *)"key0", 4, SHARDS);
+
+	(void)state;
+	for (uint32_t may_be_skipped = 0; may_be_skipped < 2; may_be_skipped++) {
+		struct raft_record entry = { .kind = RAFT_RECORD_ENTRY,
+					     .entry.kind = RAFT_ENTRY_DATA };
+		enum salvage_verdict verdict;
+		struct salvage *s;
+
+		start_cluster(ENGINE_RAFT, 0);
+		stop(0);
+		restore_images();
+		s = merge(1, true);
+		entry.entry.index = s->sources->replica[shard].raft.last;
+		entry.entry.term = s->sources->replica[shard].raft.last_term;
+		salvage_destroy(s);
+
+		append_put(&entry, 77, may_be_skipped ? RAFT_SHARD_OLD : 0, "retried");
+		append_put(&entry, 78, 0, "other");
+		append_put(&entry, 77, 0, "retried");
+		restore_images();
+		snprintf(expected[0], TEXT_BYTES, "other");
+		s = merge(1, false);
+		assert_string_equal(salvaged(s, 0, &verdict), "other");
+		assert_int_equal(verdict, may_be_skipped ? SALVAGE_IN_DOUBT : SALVAGE_CERTAIN);
+		salvage_destroy(s);
+		end_rig();
+	}
+}
+
 /* ---- repeated recovery ----------------------------------------------------------------------- */
 
 #define COLD_KEYS 12u
@@ -668,6 +722,7 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(every_recovery_finds_the_same_keys),
 		cmocka_unit_test(retry_of_skipped_entry),
+		cmocka_unit_test(retry_without_effects),
 		cmocka_unit_test(logs_repair_each_other),
 		cmocka_unit_test(gap_hides_exclusion),
 		cmocka_unit_test(gap_hides_raft_tail),
