@@ -698,10 +698,18 @@ static void check_unconfirmed_write(struct sim *s, uint8_t node)
 			      node);
 }
 
+/* Recovery does not attribute a segment's own record to the incarnation that wrote it. */
+static uint64_t attributed_records(const struct sim_worker *w)
+{
+	const struct wal_counters *counters = wal_counters(worker_wal(w->worker));
+
+	return counters->records - counters->segments;
+}
+
 void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 {
 	struct sim_worker *w = &s->node[node].worker[worker];
-	uint64_t seq = wal_seq_next(worker_wal(w->worker));
+	uint64_t records = attributed_records(w);
 	uint32_t did = 0;
 
 	s->events += sim_disk_advance(w->disk, s->now_ns);
@@ -714,8 +722,7 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 		return;
 	}
 	s->node[node].stale_ns = 0;
-	if (wal_seq_next(worker_wal(w->worker)) != seq &&
-	    wal_last_incarnation(worker_wal(w->worker)) != 0)
+	if (attributed_records(w) != records && wal_last_incarnation(worker_wal(w->worker)) != 0)
 		check_unconfirmed_write(s, node);
 	sim_verify_log(s, node, worker);
 	if (!sim_compare_is_planted())
