@@ -95,13 +95,16 @@ void sim_copy_put_back(struct sim *s, uint8_t node, bool may)
 	sim_node_crash(s, node);
 	for (uint16_t w = 0; w < s->plan.workers; w++)
 		sim_disk_put_back(n->worker[w].disk);
+	/* The copy may contain damage that the disk has since overwritten. */
+	n->damaged = !sim_image_read(s, node)->readable;
+	n->old = !n->damaged;
 	sim_net_heal(s->net);
-	sim_net_prompt(s->net, true);
+	sim_net_prompt(s->net, n->old);
 	sim_watch_lied(s, node);
 	sim_raft_lied(s, node);
 	sim_durability_excuse(s, node);
 	n->incarnation = n->floor = 0;
-	n->old = n->blank = true;
+	n->blank = true;
 	n->noticed = false;
 	if (n->copy_reboot)
 		n->life = 0;
