@@ -7,6 +7,12 @@ qualify_lib = static_library('qualify',
   '../dataplane/port/hugepage.c', dependencies: qualify_deps, override_options: mgmt_options)
 qualify_dep = declare_dependency(link_with: [qualify_lib, cli_lib], dependencies: qualify_deps)
 
+# The parts of cairn-bench that need no cluster.
+bench_results_lib = static_library('bench_results',
+  'load/distribution.c', 'load/series.c', 'load/sweep_plan.c', 'results/chart.c',
+  'results/result_chart.c', include_directories: root, dependencies: jansson_dep)
+bench_results_dep = declare_dependency(link_with: bench_results_lib, dependencies: qualify_dep)
+
 # cairn-bench, the installed load generator. It includes the linearizability checker. For its `core`
 # command, the linker redirects disk and port calls to in-memory implementations.
 memory_disk_wrap = []
@@ -21,12 +27,13 @@ cairn_bench = executable('cairn-bench',
   ['load/bench_client.c', 'rigs/bench_core.c', 'floor/bench_floor.c', 'cli/bench_options.c', 'load/bench_run.c',
    'cli/cairn_bench.c', 'rigs/core_clients.c', 'rigs/core_nodes.c', 'floor/floor.c', 'floor/floor_node.c',
    'load/load.c', 'load/load_value.c', 'rigs/memory_disk.c', 'rigs/memory_port.c', 'load/port.c', 'load/report.c', 'load/target.c',
-   'load/zipf.c', 'qualify/bench_qualify.c',
+   'load/zipf.c', 'qualify/bench_qualify.c', 'load/bench_sweep.c', 'load/run.c', 'load/run_context.c',
+   'load/run_options.c', 'results/bench_report.c', 'results/result_file.c',
    '../tests/check/check.c', '../tests/check/check_absent.c', '../tests/check/check_file.c',
    '../tests/check/check_hidden.c', '../tests/check/check_sort.c', '../tests/check/check_text.c'],
   include_directories: root, link_with: node_lib,
   dependencies: [cairn_dep, client_core_dep, switch_dep, dataplane_dep, blockdev_file_dep, mgmt_dep,
-    qualify_dep, jansson_dep, cc.find_library('m')],
+    bench_results_dep, jansson_dep, cc.find_library('m')],
   link_args: [memory_disk_wrap, memory_port_wrap], install: true)
 if not build_benchmarks
   subdir_done()

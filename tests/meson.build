@@ -245,6 +245,7 @@ unit_tests = [
   {'name': 'trace', 'deps': [telemetry_dep, sim_disk_dep], 'rigs': ['worker', 'worker_client']},
   {'name': 'machine', 'deps': mgmt_dep},
   {'name': 'qualify', 'deps': qualify_dep},
+  {'name': 'bench_results', 'deps': bench_results_dep},
   {'name': 'api_log', 'deps': cairnd_dep},
   {'name': 'cluster_reasons', 'deps': cairnd_dep},
   {'name': 'member_display', 'deps': [cairnd_dep, cli_dep]},

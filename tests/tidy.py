@@ -44,8 +44,8 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "kv": ["formats", "lab"], "backup": ["kv"],
                    "import/redis": ["kv", "redis/store"], "import": ["import/redis"],
                    "cairnctl": ["backup", "import", "telemetry"]},
-          "perf": {"cli": [], "load": ["cli"], "floor": ["load"], "rigs": ["load"],
-                   "qualify": ["load"], "compare": ["load"]}}
+          "perf": {"cli": [], "results": ["cli"], "load": ["results"], "floor": ["load"],
+                   "rigs": ["load"], "qualify": ["load"], "compare": ["load"]}}
 # Subdirectories that share their parent's state, and so its position in INSIDE. Each names the
 # sibling directories that it may include.
 PARTS = {"mgmt/redis/gateway": {"acl": ["admin"], "pubsub": ["admin"],

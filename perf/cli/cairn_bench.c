@@ -33,6 +33,8 @@ struct command {
 
 static const struct command commands[] = {
 	{ "run", bench_run, "generate load, verify every response and report latencies" },
+	{ "sweep", bench_sweep, "raise the load until saturation and chart the latency" },
+	{ "report", bench_report, "compare result files in one chart" },
 	{ "client", bench_client, "measure the client-side CPU time per request" },
 	{ "floor", bench_floor,
 	  "measure this machine's minimum cost of a replicated durable write" },

@@ -14,6 +14,8 @@
 #define BENCH_EXIT_USAGE  2
 
 int bench_run(int argc, char **argv);	       /* load on a cluster */
+int bench_sweep(int argc, char **argv);	       /* rising load until saturation */
+int bench_report(int argc, char **argv);       /* result files in one chart */
 int bench_client(int argc, char **argv);       /* what a request costs a program */
 int bench_floor(int argc, char **argv);	       /* the bare echo with bare durable writes */
 int bench_latency(int argc, char **argv);      /* both in turn, and their ratio */

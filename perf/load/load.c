@@ -43,7 +43,7 @@ struct load {
 	uint8_t *prepared;     /* by key: its first write was acknowledged */
 	uint64_t key_count;    /* counters included */
 	uint64_t prepare_next; /* key that preparation writes next; key_count: done */
-	bool preparing;
+	bool preparing, probed;
 	enum check_kind prepare_kind; /* PUT to preload, DEL to clean up */
 	uint32_t skipped;	      /* bitmap of nodes that store no data */
 	struct zipf zipf;
@@ -87,13 +87,42 @@ static void *touched(uint64_t bytes)
 	return mem == MAP_FAILED ? NULL : mem;
 }
 
+/* One mapping holds the records, followed by their intended send times. */
+static uint64_t history_bytes(uint64_t records)
+{
+	return records * (sizeof(struct check_op) + sizeof(uint64_t));
+}
+
+/* Replaces the history with an empty one. On failure, the old history remains. */
+static bool allocate_history(struct load *l, uint64_t records_max)
+{
+	struct check_op *records = touched(history_bytes(records_max));
+
+	if (!records)
+		return false;
+	if (l->records)
+		munmap(l->records, history_bytes(l->config.records_max));
+	l->records = records;
+	l->intended_ns = (uint64_t *)(records + records_max);
+	l->config.records_max = records_max;
+	l->record_count = 0;
+	return true;
+}
+
+static int fail_memory(uint64_t records, uint64_t keys)
+{
+	return bench_fail(-ENOMEM,
+			  "not enough memory to record %" PRIu64 " operations on %" PRIu64
+			  " keys; reduce the duration, the rate or the number of keys",
+			  records, keys);
+}
+
 static bool allocate(struct load *l)
 {
-	uint64_t n = l->config.records_max;
 	struct client_core_config core = {
 		.seed = l->config.seed ^ idle_clock_ns(),
 		.cluster = l->config.target->cluster,
-		.retransmit_ns = 20000000,
+		.retransmit_ns = LOAD_RETRANSMIT_NS,
 		.timeout_ns = l->config.timeout_ns,
 		.failover_ns = l->config.failover_ns,
 		.ops_max = LOAD_OPS_OPEN,
@@ -102,14 +131,12 @@ static bool allocate(struct load *l)
 		.servers_unused = (uint16_t)l->skipped,
 	};
 
-	l->records = touched(n * sizeof(*l->records));
-	l->intended_ns = touched(n * sizeof(*l->intended_ns));
 	l->seen = calloc(l->key_count, sizeof(*l->seen));
 	l->seen_record = calloc(l->key_count, sizeof(*l->seen_record));
 	l->prepared = calloc(l->key_count, 1);
 	l->core_mem = aligned_alloc(64, round_up(client_core_size(&core), 64));
-	if (!l->records || !l->intended_ns || !l->seen || !l->seen_record || !l->prepared ||
-	    !l->core_mem)
+	if (!l->seen || !l->seen_record || !l->prepared || !l->core_mem ||
+	    !allocate_history(l, l->config.records_max))
 		return false;
 	memset(l->core_mem, 0, client_core_size(&core));
 	l->core = client_core_init(l->core_mem, &core);
@@ -159,10 +186,7 @@ int load_create(const struct load_config *config, struct load **ret_load)
 	port_wakes(config->port, &sleeper);
 	if (!allocate(l)) {
 		load_destroy(l);
-		return bench_fail(-ENOMEM,
-				  "not enough memory to record %" PRIu64 " operations on %" PRIu64
-				  " keys; reduce the duration, the rate or the number of keys",
-				  config->records_max, config->keys);
+		return fail_memory(config->records_max, config->keys);
 	}
 	if (authenticate(l) < 0) {
 		load_destroy(l);
@@ -172,12 +196,24 @@ int load_create(const struct load_config *config, struct load **ret_load)
 	return 0;
 }
 
+int load_restart(struct load *l, double rate, uint64_t records_max)
+{
+	if (!allocate_history(l, records_max))
+		return fail_memory(records_max, l->config.keys);
+	l->config.rate = rate;
+	/* Record numbers start again, so values need a new run number to remain unique. */
+	load_values_free(&l->values);
+	load_values_init(&l->values, l->config.value_bytes, mix64(idle_clock_ns()));
+	memset(l->seen, 0, l->key_count * sizeof(*l->seen));
+	memset(l->seen_record, 0, l->key_count * sizeof(*l->seen_record));
+	memset(l->prepared, 0, l->key_count);
+	return 0;
+}
+
 void load_destroy(struct load *l)
 {
 	if (l->records)
-		munmap(l->records, l->config.records_max * sizeof(*l->records));
-	if (l->intended_ns)
-		munmap(l->intended_ns, l->config.records_max * sizeof(*l->intended_ns));
+		munmap(l->records, history_bytes(l->config.records_max));
 	load_values_free(&l->values);
 	free(l->seen);
 	free(l->seen_record);
@@ -301,14 +337,28 @@ static bool submit(struct load *l, enum check_kind kind, uint64_t key, bool put_
 	return true;
 }
 
+static bool succeeded(const struct check_op *op)
+{
+	return op->outcome == STATUS_OK || op->outcome == STATUS_NOT_FOUND ||
+	       op->outcome == STATUS_CONFLICT;
+}
+
+/* Counts by completion time, so that a stall appears as a drop in throughput. */
+static void count_completion(struct load *l, const struct check_op *op, uint64_t intended_ns)
+{
+	l->result->completed += succeeded(op);
+	if (l->config.series)
+		series_record(l->config.series, op->end_ns - l->measure_ns,
+			      op->end_ns - intended_ns, succeeded(op));
+}
+
 static void count(struct load *l, const struct check_op *op, uint64_t intended_ns)
 {
 	struct load_result *r = l->result;
 	uint64_t latency_ns = op->end_ns - intended_ns;
 
 	r->outcome[op->kind][op->outcome]++;
-	if (op->outcome != STATUS_OK && op->outcome != STATUS_NOT_FOUND &&
-	    op->outcome != STATUS_CONFLICT)
+	if (!succeeded(op))
 		return;
 	histogram_record(&r->latency[op->kind], latency_ns);
 	histogram_record(&r->all, latency_ns);
@@ -375,6 +425,8 @@ static void finish(struct load *l, uint64_t now_ns)
 		l->prepared[op->key] = 1;
 	if (!l->preparing && intended_ns >= l->measure_ns && intended_ns < l->end_ns)
 		count(l, op, intended_ns);
+	if (!l->preparing && now_ns >= l->measure_ns && now_ns < l->end_ns)
+		count_completion(l, op, intended_ns);
 }
 
 /* ---- the loop ---- */
@@ -538,8 +590,9 @@ static int update_all_keys(struct load *l, enum check_kind kind)
 
 int load_prepare(struct load *l)
 {
-	if (!l->config.target->dir[0] && l->config.server < 0)
+	if (!l->config.target->dir[0] && l->config.server < 0 && !l->probed)
 		probe_nodes(l);
+	l->probed = true;
 	return l->config.preloaded ? 0 : update_all_keys(l, CHECK_PUT);
 }
 
@@ -577,6 +630,8 @@ void load_run(struct load *l, double warmup, double secs, struct load_result *re
 	ret_result->end_ns = l->end_ns;
 	if (l->end_ns > l->measure_ns)
 		ret_result->secs = (double)(l->end_ns - l->measure_ns) / 1e9;
+	if (l->config.series)
+		series_finish(l->config.series, l->end_ns - min_u64(l->measure_ns, l->end_ns));
 }
 
 const struct check_op *load_history(const struct load *l, uint64_t *ret_count)

@@ -19,10 +19,13 @@
 #include "perf/load/histogram.h"
 #include "perf/load/load_value.h"
 #include "perf/load/port.h"
+#include "perf/load/series.h"
 #include "tests/check/check.h"
 
 /* The maximum in flight. In an open loop, the wait for a free slot counts as latency. */
 #define LOAD_OPS_OPEN 8192u
+
+#define LOAD_RETRANSMIT_NS 20000000ull
 
 struct load_config {
 	const struct target *target;
@@ -46,6 +49,7 @@ struct load_config {
 	uint64_t failover_ns; /* struct client_core_config; 0: never */
 	uint64_t records_max; /* operations that can be remembered */
 	enum idle_policy idle;
+	struct series *series; /* filled by load_run; may be NULL */
 };
 
 struct load_result {
@@ -55,6 +59,8 @@ struct load_result {
 	double secs;	   /* length of the measured part */
 	uint64_t begin_ns; /* of the measured part, CLOCK_MONOTONIC_RAW */
 	uint64_t end_ns;
+	/* Successes that ended in the measured part. Unlike all.count, it excludes a backlog. */
+	uint64_t completed;
 	uint64_t missing;  /* reads of keys that should have been preloaded */
 	uint64_t unsent;   /* open loop: arrivals given up because the cluster was too slow */
 	bool records_full; /* ended early because nothing more could be remembered */
@@ -73,6 +79,12 @@ int load_create(const struct load_config *config, struct load **ret_load);
  */
 int load_prepare(struct load *l);
 int load_cleanup(struct load *l);
+
+/*
+ * Discards the history and sets a new rate and history size. Call load_prepare next. Returns 0, or
+ * prints an error and returns -ENOMEM without changing the load.
+ */
+int load_restart(struct load *l, double rate, uint64_t records_max);
 
 /*
  * load_run: load for warmup + secs seconds, then waits for the last answers. Only operations that

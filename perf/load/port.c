@@ -180,7 +180,7 @@ static uint32_t send_udp(struct port *p, struct client_core *core, uint64_t now_
 	while (n < NETDEV_BURST &&
 	       (bytes = client_core_output(core, payload, &server, &shard, now_ns)) > 0) {
 		const struct target_server *s = &p->target->udp[server];
-		uint32_t add = p->target->udp_port_per_shard ? shard : 0;
+		uint32_t add = p->target->udp_port_per_shard && !s->relay ? shard : 0;
 		struct sockaddr_in to = { .sin_family = AF_INET,
 					  .sin_port = htons((uint16_t)(s->port + add)),
 					  .sin_addr.s_addr = htonl(s->ip) };

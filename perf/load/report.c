@@ -7,6 +7,8 @@
 #include <stdio.h>
 
 #include "perf/cli/cairn_bench.h"
+#include "perf/load/distribution.h"
+#include "perf/results/result_file.h"
 #include "tests/check/check_file.h"
 
 static const double percents[] = { 50, 90, 99, 99.9 };
@@ -99,6 +101,9 @@ void report_table(const struct report *r)
 		       r->result->unsent);
 	if (r->result->records_full)
 		printf("      ended early: the history buffer is full\n");
+	distribution_print(&r->result->all);
+	if (r->load->series)
+		series_print(r->load->series);
 	printf("check %" PRIu64 " operations on %" PRIu64 " keys, %" PRIu64
 	       " unknown, %s, %.2f s\n",
 	       r->checked, r->check.keys, r->check.unknown_applied + r->check.unknown_dropped,
@@ -141,15 +146,25 @@ static json_t *kinds_json(const struct report *r)
 	return kinds;
 }
 
-void report_json(const struct report *r)
+uint64_t report_failed(const struct load_result *result)
+{
+	uint64_t due = result->unsent;
+
+	for (uint32_t k = 0; k < CHECK_KIND_COUNT; k++)
+		for (uint32_t s = 0; s < STATUS_COUNT; s++)
+			due += result->outcome[k][s];
+	return due - result->all.count;
+}
+
+json_t *report_json(const struct report *r)
 {
 	const struct load_config *c = r->load;
-	json_t *o = json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:I, s:f}", "schema",
-			      "cairn.bench/1", "loop", c->rate > 0 ? "open" : "closed", "transport",
-			      r->transport, "durability", durability_name(r->result->durability),
-			      "idle", idle_policy_name(c->idle), "nodes",
-			      (int)c->target->node_count, "value_bytes", (int)c->value_bytes,
-			      "keys", (json_int_t)c->keys, "secs", r->result->secs);
+	json_t *o = json_pack(
+		"{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:I, s:f}", "schema", RESULT_SCHEMA_RUN,
+		"loop", c->rate > 0 ? "open" : "closed", "transport", r->transport, "durability",
+		durability_name(r->result->durability), "idle", idle_policy_name(c->idle), "nodes",
+		(int)c->target->node_count, "value_bytes", (int)c->value_bytes, "keys",
+		(json_int_t)c->keys, "secs", r->result->secs);
 
 	if (c->rate > 0)
 		json_object_set_new(o, "rate", json_real(c->rate));
@@ -168,9 +183,15 @@ void report_json(const struct report *r)
 	json_object_set_new(o, "linearizable", json_boolean(r->check.ok));
 	if (!r->check.ok)
 		json_object_set_new(o, "violation", json_string(r->check.text));
-	json_dumpf(o, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(9));
-	putchar('\n');
-	json_decref(o);
+	json_object_set_new(o, "failed", json_integer((json_int_t)report_failed(r->result)));
+	json_object_set_new(o, "completed_s",
+			    json_real(r->result->secs > 0
+					      ? (double)r->result->completed / r->result->secs
+					      : 0));
+	json_object_set_new(o, "histogram", distribution_json(&r->result->all));
+	if (c->series)
+		json_object_set_new(o, "series", series_json(c->series));
+	return o;
 }
 
 int report_history(const struct load *l, const char *path)

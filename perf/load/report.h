@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * report.h: what a load measured, for people and for programs. Everything goes to standard output.
+ * report.h: what a load measured, for people and for programs.
  */
 #ifndef CAIRN_PERF_REPORT_H
 #define CAIRN_PERF_REPORT_H
+
+#include <jansson.h>
 
 #include "perf/load/load.h"
 
@@ -21,7 +23,12 @@ struct report {
 const char *report_kind_name(enum check_kind kind);
 
 void report_table(const struct report *r);
-void report_json(const struct report *r);
+
+/* Returns the measurements as a new object with the schema cairn.bench/1. */
+json_t *report_json(const struct report *r);
+
+/* Returns the number of operations that failed or could not be sent. */
+uint64_t report_failed(const struct load_result *result);
 
 /* report_history: every operation, one a line, to a file. 0 or a negative errno, printed. */
 int report_history(const struct load *l, const char *path);

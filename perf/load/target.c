@@ -29,7 +29,12 @@ static bool parse_endpoint(const char *text, size_t bytes, struct target_server 
 	char copy[64], *colon, *end;
 	struct in_addr address;
 	unsigned long port;
+	bool relay = strncmp(text, "gw:", 3) == 0;
 
+	if (relay) {
+		text += 3;
+		bytes -= 3;
+	}
 	if (bytes >= sizeof(copy))
 		return false;
 	memcpy(copy, text, bytes);
@@ -42,7 +47,7 @@ static bool parse_endpoint(const char *text, size_t bytes, struct target_server 
 	if (inet_pton(AF_INET, copy, &address) != 1 || end == colon + 1 || *end || port == 0 ||
 	    port > UINT16_MAX)
 		return false;
-	*ret_server = (struct target_server) { ntohl(address.s_addr), (uint16_t)port };
+	*ret_server = (struct target_server) { ntohl(address.s_addr), (uint16_t)port, relay };
 	return true;
 }
 

@@ -16,6 +16,7 @@
 struct target_server {
 	uint32_t ip; /* host byte order */
 	uint16_t port;
+	bool relay; /* "gw:": this one port serves all shards */
 };
 
 struct target {
@@ -39,7 +40,7 @@ struct target {
  */
 int target_lab(const char *dir, struct target *ret_target);
 
-/* target_endpoints: "ADDRESS:PORT,..", one per node in the order of node numbers. As above. */
+/* target_endpoints: "[gw:]ADDRESS:PORT,..", one per node in node order. As above. */
 int target_endpoints(const char *list, struct target *ret_target);
 
 /* target_node_addr, target_client_addr: addresses inside the lab's network. */

@@ -86,6 +86,7 @@ smoke_tests = {
     'bad_input': {'timeout': 120, 'short': ['hermes']},
     'bench_core': {'timeout': 120, 'engines': ['hermes']},
     'bench_run': {'timeout': 120},
+    'bench_sweep': {'timeout': 180},
     'limits': {'timeout': 120, 'engines': ['hermes']},
     'qualify': {'timeout': 300, 'engines': ['hermes']},
     'guide': {'timeout': 120, 'engines': ['hermes']},
