@@ -250,8 +250,11 @@ static bool is_careless(const struct sim *s, uint8_t node)
 {
 	struct rng r = rng_make(s->seed, 128u + NODES_MAX * s->node[node].disks + node);
 
-	/* A sole initial member is a majority by itself, and would bootstrap another cluster. */
-	if (s->plan.service.founders == 1)
+	/*
+	 * Nothing prevents a second bootstrap if the disk is a majority by itself, or with one
+	 * other that a fatal fault may empty.
+	 */
+	if (s->plan.service.founders <= (s->plan.fatal_damage ? 2 : 1))
 		return false;
 	return node < s->plan.service.founders && sim_service_knows(s, node) &&
 	       rng_chance(&r, s->plan.service.careless_ppm);
