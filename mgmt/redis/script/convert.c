@@ -4,6 +4,7 @@
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "mgmt/redis/script/runtime.h"
 
@@ -23,16 +24,45 @@ void convert_push_text(lua_State *lua, struct text t)
 	lua_pushlstring(lua, (const char *)t.data, t.bytes);
 }
 
+/* Print a finite number as D.DDDe+XX without loss, and return the number of digits. */
+static int shortest_scientific(double number, char buf[CONVERT_NUMBER_BYTES])
+{
+	/* Any shorter form of a normal number is the 15-digit form without its trailing zeros. */
+	int digits = isnormal(number) ? 15 : 1;
+
+	for (;; digits++) {
+		snprintf(buf, CONVERT_NUMBER_BYTES, "%.*e", digits - 1, number);
+		if (digits == 17 || strtod(buf, NULL) == number)
+			break;
+	}
+	for (const char *last = strchr(buf, 'e') - 1; *last == '0'; last--)
+		digits--;
+	snprintf(buf, CONVERT_NUMBER_BYTES, "%.*e", digits - 1, number);
+	return digits;
+}
+
 struct text convert_number(double number, char buf[CONVERT_NUMBER_BYTES])
 {
 	if (isnan(number))
 		return text_of("nan");
 	if (fabs(number) < 0x1p63 && number == floor(number))
 		return text_of_integer((int64_t)number, (uint8_t *)buf);
-	for (int digits = 15; digits <= 17; digits++) {
-		snprintf(buf, CONVERT_NUMBER_BYTES, "%.*g", digits, number);
-		if (strtod(buf, NULL) == number)
-			break;
+	if (isinf(number))
+		return text_of(number < 0 ? "-inf" : "inf");
+	int digits = shortest_scientific(number, buf);
+	char *mark = strchr(buf, 'e');
+	int exponent = (int)strtol(mark + 1, NULL, 10), decimals = digits - 1 - exponent;
+
+	if (decimals > 0 && (decimals < 7 || abs(exponent) < 4)) {
+		snprintf(buf, CONVERT_NUMBER_BYTES, "%.*f", decimals, number);
+	} else if (decimals <= 0 && decimals > -8) {
+		char *point = strchr(buf, '.'); /* the number is at least 2^63, so it has one */
+
+		memmove(point, point + 1, (size_t)digits - 1);
+		memset(mark - 1, '0', (size_t)-decimals);
+		mark[-decimals - 1] = '\0';
+	} else {
+		snprintf(mark, CONVERT_NUMBER_BYTES - (size_t)(mark - buf), "e%+d", exponent);
 	}
 	return text_of(buf);
 }

@@ -9,7 +9,10 @@
 
 #define CONVERT_NUMBER_BYTES 32u
 
-/* Format a number with the fewest digits that preserve it. Integers have no exponent. */
+/*
+ * Format a number with the fewest digits that preserve it. 64-bit integers have no exponent, and
+ * other numbers have one where Redis uses one.
+ */
 struct text convert_number(double number, char buf[CONVERT_NUMBER_BYTES]);
 
 /* Return a string, or a number after turning it into a string. Other values yield an empty text. */

@@ -111,6 +111,11 @@ static void test_conversions(void **state)
 	eval("return cjson.encode(cjson.decode('[1,null]')) .. bit.tohex(255, 2)",
 	     "$10 [1,null]ff");
 	eval("return redis.call('echo', 0.1) .. redis.call('echo', -1e17)", "$22 0.1-1000");
+	eval("return {{double = 1e-5}, {double = -1e-7}, {double = 1.25e-5}, {double = 1/3}}",
+	     "*4 $7 0.00001 $5 -1e-7 $7 1.25e-5 $18 0.3333333333333333 ");
+	eval("return {redis.call('echo', 2^64), redis.call('echo', 1e30), redis.call('echo', "
+	     "-1/0)}",
+	     "*3 $20 18446744073709552000 $5 1e+30 $4 -inf ");
 	eval("math.randomseed(0) return math.random(1000000)", ":170829 ");
 	eval("return coroutine.wrap(function(n) coroutine.yield(n + 1) end)(1)", ":2 ");
 	eval("local t = {'7', 'return '} return load(function() return table.remove(t) end)()",
