@@ -80,6 +80,22 @@ static void place_text(const struct control_event *e, const char *node, char *ou
 		snprintf(out, bytes, "ignoring a sender at %s that claims to be %s", now, node);
 }
 
+/* Only the leader notes why a node was excluded, so the view's own event names the node. */
+static void view_text(const struct membership_state *s, char *out, size_t bytes)
+{
+	size_t at = (size_t)snprintf(out, bytes, "new view committed: epoch %u", s->epoch);
+	const char *separator = ", which excludes ";
+	char node[NODE_TEXT_BYTES];
+
+	for (uint32_t n = 0; n < NODES_MAX && at < bytes; n++) {
+		if (s->node[n].want != WANT_DATA || ((s->members | s->shadows) & (1u << n)))
+			continue;
+		at += (size_t)snprintf(out + at, bytes - at, "%s%s", separator,
+				       cluster_node_text(s, (uint8_t)n, node));
+		separator = ", ";
+	}
+}
+
 const char *cluster_note_text(const struct membership_state *state, const struct control_event *e,
 			      char *out, size_t bytes)
 {
@@ -90,6 +106,8 @@ const char *cluster_note_text(const struct membership_state *state, const struct
 	cluster_node_text(state, e->node, node);
 	if (e->note >= NOTE_COUNT || !notes[e->note].name)
 		snprintf(out, bytes, "note %u about %s: %llu", e->note, node, value);
+	else if (e->note == NOTE_VIEW && value == state->epoch)
+		view_text(state, out, bytes);
 	else if (e->note == NOTE_COMMAND)
 		snprintf(out, bytes, "operator command applied: %s %s",
 			 command_name((uint8_t)value),

@@ -16,6 +16,7 @@
 #define SERVICE_EVENTS	  32u
 #define ELECTIONS	  2u /* so many elections are no trouble yet */
 #define SERVICE_ANSWER_NS 5000000000ull
+#define VIEW_WAIT_NS 1000000000ull
 #define MISMATCH_NS	  2000000000ull /* allowance for a late HELLO */
 
 /* What every release begins its region with: enough to tell whose it is. */
@@ -44,7 +45,8 @@ static uint64_t unix_ns(void)
 	return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
-static void take_events(struct service *s, uint64_t now_ns)
+/* A view's event can precede the status that lists its members. If `may_wait`, it is read later. */
+static void take_events(struct service *s, uint64_t now_ns, bool may_wait)
 {
 	uint64_t wall_ns = unix_ns();
 	struct control_event list[SERVICE_EVENTS];
@@ -54,6 +56,10 @@ static void take_events(struct service *s, uint64_t now_ns)
 		for (uint32_t i = 0; i < n; i++) {
 			uint64_t age = now_ns > list[i].at_ns ? now_ns - list[i].at_ns : 0;
 
+			if (may_wait && list[i].note == NOTE_VIEW &&
+			    list[i].value > s->status.state.epoch && age < VIEW_WAIT_NS)
+				return;
+			s->seen = list[i].sequence;
 			events_add_note(&s->events, wall_ns - age, &s->status.state, &list[i]);
 			events_log(&s->events);
 			if (list[i].note == NOTE_STRAY && list[i].node < NODES_MAX)
@@ -61,7 +67,6 @@ static void take_events(struct service *s, uint64_t now_ns)
 			if (list[i].note == NOTE_MOVED && list[i].node == s->config->node_id)
 				s->former_ip = (uint32_t)(list[i].value >> 32);
 		}
-		s->seen = list[n - 1].sequence;
 	}
 }
 
@@ -194,9 +199,11 @@ static void audit(struct service *s)
 const struct control_status *service_look(struct service *s, const struct stats_region *region,
 					  uint64_t now_ns)
 {
+	bool gone = s->region && (!region || s->region->started_ns != region->started_ns);
+
 	if (s->region)
-		take_events(s, now_ns); /* the last words of a process that is gone, too */
-	if (s->region && (!region || s->region->started_ns != region->started_ns))
+		take_events(s, now_ns, !gone); /* the last words of a process that is gone, too */
+	if (gone)
 		close_region(s);
 	s->foreign = false;
 	if (!s->region && region)
@@ -208,7 +215,7 @@ const struct control_status *service_look(struct service *s, const struct stats_
 	watch_links(s, now_ns);
 	follow(s, region, now_ns);
 	watch_mismatches(s, region, now_ns);
-	take_events(s, now_ns);
+	take_events(s, now_ns, true);
 	audit(s);
 	return s->known ? &s->status : NULL;
 }

@@ -666,6 +666,13 @@ static void events_are_sentences(void **state)
 	e.note = NOTE_SLOW_LINK;
 	assert_string_equal(cluster_note_text(&service.state, &e, text, sizeof(text)),
 			    "node 2 (node2) is slow: its shortest round trip takes 7 us");
+	struct membership_state next = { .epoch = 7000, .members = 1, .shadows = 2 };
+
+	for (int n = 0; n < 4; n++)
+		next.node[n].want = n < 3 ? WANT_DATA : WANT_WITNESS;
+	e.note = NOTE_VIEW;
+	assert_string_equal(cluster_note_text(&next, &e, text, sizeof(text)),
+			    "new view committed: epoch 7000, which excludes node 2");
 	events_add(&events, 0, "x", -1, "bytes \n\xff");
 	json_t *list = events_json(&events, NOTE_COUNT - 2);
 	assert_int_equal(json_array_size(at(list, "events")), 2);
