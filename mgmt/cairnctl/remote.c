@@ -304,6 +304,12 @@ static int open_login(struct remote *r)
 	return CTL_EXIT_OK;
 }
 
+static bool reads_records(const struct ctl_call *call)
+{
+	return strcmp(call->command->path, "kv import") == 0 ||
+	       strcmp(call->command->path, "kv export") == 0;
+}
+
 /* open_input: what the command line names, and nothing else. */
 static int open_input(struct remote *r, const char *path)
 {
@@ -328,8 +334,7 @@ static int open_input(struct remote *r, const char *path)
 		return CTL_EXIT_OK;
 	}
 	r->credit = REMOTE_FRAME_WINDOW;
-	if (named && strncmp(r->call->command->path, "kv ", 3) == 0 && fstat(r->input, &st) == 0 &&
-	    S_ISREG(st.st_mode))
+	if (named && reads_records(r->call) && fstat(r->input, &st) == 0 && S_ISREG(st.st_mode))
 		rc = look(r, path, &known);
 	push_numbers(r, FRAME_OPENED, CHANNEL_INPUT, 0, known);
 	return rc;

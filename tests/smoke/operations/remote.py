@@ -111,6 +111,10 @@ def files(lab):
     expect(out == data, "what was imported is exported")
     out = lab.there("kv", "export", "--keys", "-", data=data, text=False, code=0).out
     expect(out == data, "through pipes, too")
+    with open(lab.path("txn"), "w") as f:
+        f.write("if absent many/none\nthen get many/0\n")
+    out = lab.there("kv", "txn", f.name, code=0).out
+    expect(out == "many/0\t0\n", f"a transaction file is not checked as records: {out}")
     lab.error("CAIRN-0417", 1, "--host", "there", "kv", "import", path, "--acked", "/dev/full")
     with open("/dev/full", "w") as full:
         done = subprocess.run([lab.ctl_path, "--host", "there", "kv", "export", "--keys", path],
