@@ -95,16 +95,23 @@ static int bring_up(const struct ctl_call *call, struct lab *lab)
 	return rc ? rc : lab_state_save(lab);
 }
 
+/* The endpoint as libcairn and --endpoints accept it. */
+static const char *client_endpoint(const struct lab *lab, uint32_t node, char out[LAB_PATH_BYTES])
+{
+	char address[32];
+
+	lab_state_endpoint(lab, node, address);
+	snprintf(out, LAB_PATH_BYTES, "%s%s", lab_state_has_switch(lab) ? "gw:" : "", address);
+	return out;
+}
+
 static void print_endpoints(const struct lab *lab, bool secure)
 {
-	char endpoint[32], redis[LAB_PATH_BYTES], credential[LAB_PATH_BYTES];
+	char endpoint[LAB_PATH_BYTES], redis[LAB_PATH_BYTES], credential[LAB_PATH_BYTES];
 
 	fputs("UDP clients:   CAIRN_ENDPOINTS=", stderr);
-	for (uint32_t i = 0; i < lab->nodes; i++) {
-		lab_state_endpoint(lab, i, endpoint);
-		fprintf(stderr, "%s%s%s", i ? "," : "", lab_state_has_switch(lab) ? "gw:" : "",
-			endpoint);
-	}
+	for (uint32_t i = 0; i < lab->nodes; i++)
+		fprintf(stderr, "%s%s", i ? "," : "", client_endpoint(lab, i, endpoint));
 	if (secure)
 		fprintf(stderr, " CAIRN_KEY=%s", lab_keys_credential(lab, credential));
 	fputc('\n', stderr);
@@ -372,10 +379,9 @@ static json_t *process_row(const struct lab *lab, const struct lab_processes *fo
 		json_object_set_new(row, "PID", json_integer(pid));
 	if (node >= 0)
 		json_object_set_new(row, "NODE", json_integer(node));
-	if (node >= 0 && program == LAB_DATAPLANE) {
-		lab_state_endpoint(lab, (uint32_t)node, endpoint);
-		json_object_set_new(row, "ENDPOINT", json_string(endpoint));
-	}
+	if (node >= 0 && program == LAB_DATAPLANE)
+		json_object_set_new(row, "ENDPOINT",
+				    json_string(client_endpoint(lab, (uint32_t)node, endpoint)));
 	if (program == LAB_REDIS)
 		json_object_set_new(row, "ENDPOINT",
 				    json_string(lab_state_redis(lab, (uint32_t)node, endpoint)));
