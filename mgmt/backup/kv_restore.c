@@ -373,10 +373,12 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 	if (re->failed)
 		return output_fail(
 			kv_exit(re->worst), "CAIRN-0436",
-			re->force ? "check cairnctl health, then run the restore again with "
-				    "--force, which also overwrites writes made since this attempt"
-				  : "check cairnctl health, then run the restore again with "
-				    "--missing",
+			kv_fix(re->worst,
+			       re->force ? "check cairnctl health, then run the restore again with "
+					   "--force, which also overwrites writes made since this "
+					   "attempt"
+					 : "check cairnctl health, then run the restore again with "
+					   "--missing"),
 			"not all keys were restored: %s", cairn_status_name(re->worst));
 	if (re->error)
 		return fail_chain(&re->chain, re->error);

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <getopt.h>
 #include <inttypes.h>
+#include <jansson.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -388,6 +389,17 @@ static int fill(struct cairnutil_options *o)
 	return rc;
 }
 
+/* Jansson would otherwise omit from a report whatever it cannot allocate. */
+static void *allocate_or_exit(size_t bytes)
+{
+	void *memory = malloc(bytes ? bytes : 1);
+
+	if (!memory)
+		exit(cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0422", "raise the memory limit",
+				    "out of memory; the output is incomplete"));
+	return memory;
+}
+
 int main(int argc, char **argv)
 {
 	struct cairnutil_options o = { .shards = CONFIG_SHARDS_DEFAULT,
@@ -395,6 +407,7 @@ int main(int argc, char **argv)
 				       .wal_bytes = WAL_BYTES_DEFAULT };
 	int rc;
 
+	json_set_alloc_funcs(allocate_or_exit, free);
 	signal(SIGXFSZ, SIG_IGN); /* report a file size limit as a write error */
 	if (argc >= 2 && (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0)) {
 		usage(stdout);

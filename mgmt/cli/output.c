@@ -94,6 +94,24 @@ void output_note(const char *format, ...)
 	fputc('\n', stderr);
 }
 
+void output_no_memory(void)
+{
+	fflush(stdout);
+	fputs("cairnctl: error CAIRN-0422: out of memory; the output is incomplete, and any "
+	      "changes already made remain\n  fix: raise the memory limit, or request less data\n",
+	      stderr);
+	exit(CTL_EXIT_FAILED);
+}
+
+void *output_allocate(size_t bytes)
+{
+	void *memory = malloc(bytes ? bytes : 1);
+
+	if (!memory)
+		output_no_memory();
+	return memory;
+}
+
 /* ---- data ---- */
 
 bool output_format(const char *text, enum ctl_format *ret_format)
@@ -177,15 +195,20 @@ void output_rows(enum ctl_format format, bool no_header, const char *const *colu
 	}
 	scols_table_enable_noheadings(table, no_header);
 	for (c = 0; columns[c]; c++)
-		scols_table_new_column(table, columns[c], 0, 0);
+		if (!scols_table_new_column(table, columns[c], 0, 0))
+			output_no_memory();
 	json_array_foreach((json_t *)rows, i, row)
 	{
 		line = scols_table_new_line(table, NULL);
-		for (c = 0; line && columns[c]; c++)
-			scols_line_set_data(line, c,
-					    cell_text(row, columns[c], buffer, sizeof(buffer)));
+		for (c = 0; columns[c]; c++) {
+			const char *text = cell_text(row, columns[c], buffer, sizeof(buffer));
+
+			if (!line || scols_line_set_data(line, c, text) != 0)
+				output_no_memory();
+		}
 	}
-	scols_print_table(table);
+	if (scols_print_table(table) == -ENOMEM)
+		output_no_memory();
 	scols_unref_table(table);
 }
 

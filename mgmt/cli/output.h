@@ -36,6 +36,14 @@ int output_fail(enum ctl_exit code, const char *id, const char *cure, const char
 /* output_note: one line of progress or remark on standard error. */
 void output_note(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/*
+ * output_no_memory() prints an error and exits with CTL_EXIT_FAILED. output_allocate() is a malloc
+ * that calls it on failure. Jansson must use that allocator, because it otherwise omits whatever it
+ * cannot allocate.
+ */
+void output_no_memory(void) __attribute__((noreturn));
+void *output_allocate(size_t bytes);
+
 /* output_format: the format of "-o text" (NULL: by terminal). false: unknown. */
 bool output_format(const char *text, enum ctl_format *ret_format);
 

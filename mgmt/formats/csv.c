@@ -10,8 +10,12 @@ static void keep(struct csv *c, char byte)
 {
 	char *larger;
 
-	if (c->count >= CSV_COLUMNS || c->bytes >= CSV_BYTES) {
+	if (c->count >= CSV_COLUMNS) {
 		c->wrong = true;
+		return;
+	}
+	if (c->bytes >= CSV_BYTES) {
+		c->large = true;
 		return;
 	}
 	if (c->bytes == c->size) {
@@ -67,19 +71,36 @@ static void take(struct csv *c, char byte, char separator)
 		keep(c, byte);
 }
 
-void csv_line(struct csv *c, struct cairn_bytes line, char separator)
+static void begin_line(struct csv *c)
 {
-	const char *p = line.data;
-
-	if (c->open) { /* the previous line break is part of a quoted cell */
+	if (c->partial) {
+		c->partial = false;
+	} else if (c->open) { /* the previous line break is part of a quoted cell */
 		if (c->cr)
 			keep(c, '\r');
 		keep(c, '\n');
 	} else {
 		c->state = CSV_BEGIN;
 		c->bytes = c->count = 0;
-		c->wrong = c->no_memory = false;
+		c->wrong = c->large = c->no_memory = false;
 	}
+}
+
+void csv_part(struct csv *c, struct cairn_bytes part, char separator)
+{
+	const char *p = part.data;
+
+	begin_line(c);
+	for (size_t i = 0; i < part.bytes; i++)
+		take(c, p[i], separator);
+	c->open = c->partial = c->large = true;
+}
+
+void csv_line(struct csv *c, struct cairn_bytes line, char separator)
+{
+	const char *p = line.data;
+
+	begin_line(c);
 	c->cr = line.bytes > 0 && p[line.bytes - 1] == '\r';
 	for (size_t i = 0; i < line.bytes - c->cr; i++)
 		take(c, p[i], separator);

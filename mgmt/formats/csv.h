@@ -25,7 +25,9 @@ struct csv {
 	enum csv_state state;
 	uint32_t count; /* public: number of columns */
 	bool open;	/* public: the record continues on the next line */
-	bool wrong;	/* public: text follows a closing quote, or a limit was exceeded */
+	bool wrong;	/* public: text follows a closing quote, or a surplus column has data */
+	bool large;	/* public: the record exceeds a size limit, so its cells are incomplete */
+	bool partial;	/* the line continues in the next call */
 	bool literal;	/* set by the caller: quotes are ordinary data */
 	bool cr;	/* the last line ended in CR LF */
 	bool no_memory; /* public */
@@ -33,6 +35,9 @@ struct csv {
 
 /* Parse a line without its LF. It continues the record if c->open is set, or starts a new one. */
 void csv_line(struct csv *c, struct cairn_bytes line, char separator);
+
+/* Track the quotes in a part of an oversized line. Pass the last part to csv_line(). */
+void csv_part(struct csv *c, struct cairn_bytes part, char separator);
 
 /* Return a cell's contents, which the caller may modify in place. */
 struct cairn_bytes csv_column(const struct csv *c, uint32_t index);

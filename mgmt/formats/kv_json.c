@@ -16,6 +16,7 @@ static bool step(struct kv_json *j, char c)
 	j->string = c == '"';
 	if (c == '{' || c == '[')
 		j->depth++;
+	j->nested |= c == '[' || j->depth > 2;
 	return (c == '}' || c == ']') && --j->depth == 0;
 }
 
@@ -79,7 +80,7 @@ static enum kv_json_found between(struct kv_json *j, char c)
 	}
 	if (c == '{') {
 		j->bytes = 0;
-		j->cut = false;
+		j->cut = j->nested = false;
 		j->line = j->lines + 1;
 		return inside(j, c);
 	}

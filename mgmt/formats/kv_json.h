@@ -36,6 +36,7 @@ struct kv_json {
 	bool past_list; /* past that array, in its enclosing object */
 	bool skips;	/* skipping to the end of the line */
 	bool cut;	/* public */
+	bool nested;	/* public: the object contains an array, or objects within objects */
 	uint64_t lines;
 	uint64_t line; /* public: the object's first line, counted from 1 */
 };

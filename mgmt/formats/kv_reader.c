@@ -166,6 +166,7 @@ static bool append(struct kv_reader *r, const void *data, size_t bytes)
 		line = realloc(r->line, size);
 		if (!line) {
 			r->stopped = ENOMEM;
+			r->cut = false;
 			return false;
 		}
 		r->line = line;
@@ -178,11 +179,16 @@ static bool append(struct kv_reader *r, const void *data, size_t bytes)
 
 static void line_of_bytes(struct kv_reader *r)
 {
-	while (!r->line_ended && more(r)) {
+	while (!r->line_ended && !r->cut && more(r)) {
 		const uint8_t *from = r->buffer + r->at;
 		const uint8_t *end = memchr(from, r->line_end, r->bytes - r->at);
 		size_t count = end ? (size_t)(end - from) : r->bytes - r->at;
 
+		r->cut = count > KV_READER_LINE_BYTES - r->line_bytes;
+		if (r->cut) {
+			count = KV_READER_LINE_BYTES - r->line_bytes;
+			end = NULL;
+		}
 		if (!append(r, from, count))
 			return;
 		r->at += count + (end != NULL);
@@ -248,6 +254,9 @@ static void line_of_utf16(struct kv_reader *r)
 		r->high = 0;
 		if (!append(r, out, utf8_write(code, out)))
 			return;
+		r->cut = r->line_bytes >= KV_READER_LINE_BYTES && r->at < r->bytes;
+		if (r->cut)
+			return;
 	}
 	if (r->high && r->stopped == -1)
 		r->stopped = EILSEQ;
@@ -266,9 +275,11 @@ static uint64_t line_ends(const struct kv_reader *r)
 
 bool kv_reader_next(struct kv_reader *r)
 {
-	if (!r->later)
+	if (!r->later) {
 		r->line_bytes = 0;
-	r->line_ended = r->later = false;
+		r->continued = r->cut;
+	}
+	r->line_ended = r->later = r->cut = false;
 	if (r->encoding == KV_BYTES)
 		line_of_bytes(r);
 	else
@@ -279,11 +290,11 @@ bool kv_reader_next(struct kv_reader *r)
 	/*
 	 * Half a line is one only where the file ends, not where reading failed or has not come to.
 	 */
-	if (!r->line_ended && (r->line_bytes == 0 || r->stopped != -1)) {
+	if (!r->line_ended && !r->cut && (r->line_bytes == 0 || r->stopped != -1)) {
 		r->error = r->stopped > 0 ? r->stopped : 0;
 		return false;
 	}
-	r->lines += r->line_end == '\n' || r->line_end == '\r' ? 1 : line_ends(r);
+	r->lines += r->line_end == '\n' || r->line_end == '\r' ? !r->continued : line_ends(r);
 	return true;
 }
 
@@ -294,7 +305,7 @@ void kv_reader_look(struct kv_reader *r)
 
 void kv_reader_back(struct kv_reader *r)
 {
-	r->looking = false;
+	r->looking = r->cut = false;
 	r->lines = 0;
 	r->error = 0;
 	r->half = -1;

@@ -17,6 +17,9 @@
 
 #define KV_READER_BYTES 65536u /* read at once, and looked at before anything is done */
 
+/* Longer lines are returned in parts. An escaped byte of a 1 MiB value takes up to six. */
+#define KV_READER_LINE_BYTES (8u << 20)
+
 enum kv_encoding { KV_BYTES, KV_UTF16_LE, KV_UTF16_BE };
 
 struct kv_reader {
@@ -38,6 +41,8 @@ struct kv_reader {
 	char *line;	  /* the newest one, without its end; a zero follows */
 	size_t line_bytes, line_size;
 	bool line_ended; /* it had an end: it is no rest of the file */
+	bool cut;	 /* it is part of a long line, and the next part follows */
+	bool continued;	 /* it continues the part before */
 };
 
 /*

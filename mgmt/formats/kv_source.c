@@ -111,6 +111,18 @@ static bool is_object(const char *text, size_t bytes)
 	return bytes > 0 && text[0] == '{' && !memchr(text, '\t', bytes);
 }
 
+/* The first part of a long line may end inside a character, which must not look like binary. */
+static size_t complete_bytes(const struct kv_reader *r)
+{
+	size_t bytes = r->line_bytes;
+
+	if (!r->cut)
+		return bytes;
+	while (bytes > r->line_bytes - 3 && (r->line[bytes - 1] & 0xc0) == 0x80)
+		bytes--;
+	return bytes - ((r->line[bytes - 1] & 0xc0) == 0xc0);
+}
+
 /* look: at everything that can be looked at before the first record. false: refused. */
 static bool look(struct kv_source *s)
 {
@@ -128,10 +140,13 @@ static bool look(struct kv_source *s)
 	}
 	kv_reader_look(&s->reader);
 	while (kv_reader_next(&s->reader)) {
-		line = (struct cairn_bytes) { s->reader.line, s->reader.line_bytes };
+		if (s->reader.continued)
+			continue;
+		line = (struct cairn_bytes) { s->reader.line, complete_bytes(&s->reader) };
 		/* The last line may have been cut short: that is said when its turn comes. */
 		if (is_object(s->reader.line, line.bytes) &&
-		    (kv_json_is_one_object(line) || (objects > 0 && !s->reader.line_ended))) {
+		    (s->reader.cut || kv_json_is_one_object(line) ||
+		     (objects > 0 && !s->reader.line_ended))) {
 			kv_ambiguous_object(&d, line);
 			objects++;
 		} else {
@@ -439,6 +454,28 @@ static bool take_separator(struct kv_source *s)
 	return true;
 }
 
+/* Return true if a long line starts like a record, rather than like a whole file of them. */
+static bool is_one_record(const struct kv_source *s)
+{
+	const struct kv_reader *r = &s->reader;
+
+	return s->format.kind == KV_KIND_MD5SUMS || memchr(r->line, '\t', r->line_bytes) ||
+	       (s->format.kind == KV_KIND_AUTO && strncmp(r->line, "{\"key\"", 6) == 0) ||
+	       s->format.header;
+}
+
+/* A row without quoting. In a list of keys, the start of a long line is enough. */
+static enum kv_taken plain_row(struct kv_source *s)
+{
+	bool by_header = s->format.header || s->columns.count != 0;
+
+	if (s->reader.cut && (by_header || !s->keys))
+		return is_one_record(s) ? KV_TAKEN_LARGE : KV_TAKEN_MALFORMED;
+	if (by_header || s->header_unnamed)
+		csv_line(&s->cells, s->shown, s->format.separator);
+	return by_header && s->cells.large ? KV_TAKEN_LARGE : KV_TAKEN_RECORD;
+}
+
 /* Read the next row into s->reader.line and, if its cells are needed, into s->cells. */
 static enum kv_taken next_row(struct kv_source *s)
 {
@@ -448,7 +485,7 @@ static enum kv_taken next_row(struct kv_source *s)
 		if (!kv_reader_next(&s->reader))
 			return ended(s, c->open,
 				     "a closing quote; the rest of the input was read as one cell");
-		if (!c->open && is_empty(s))
+		if (!c->open && (s->reader.continued || is_empty(s)))
 			continue;
 		if (!c->open)
 			s->line = s->reader.lines;
@@ -458,17 +495,13 @@ static enum kv_taken next_row(struct kv_source *s)
 		s->begun = true;
 		if (is_first && (s->format.quoted || s->format.header) && take_separator(s))
 			continue;
-		if (!s->format.quoted && !s->format.header && !s->header_unnamed &&
-		    s->columns.count == 0)
-			break;
-		csv_line(c, s->shown, s->format.separator);
 		if (!s->format.quoted)
-			break;
+			return plain_row(s);
+		(s->reader.cut ? csv_part : csv_line)(c, s->shown, s->format.separator);
 		s->shown = (struct cairn_bytes) { c->text, c->bytes };
-		if (!c->open && (c->bytes > 0 || c->wrong))
-			break;
+		if (!c->open && (c->bytes > 0 || c->wrong || c->large))
+			return c->large && !c->wrong ? KV_TAKEN_LARGE : KV_TAKEN_RECORD;
 	}
-	return KV_TAKEN_RECORD;
 }
 
 /* ---- header ---- */
@@ -537,7 +570,11 @@ static enum kv_taken next_line(struct kv_source *s)
 		if (s->over)
 			return KV_TAKEN_MALFORMED;
 	}
-	return taken;
+	if (taken != KV_TAKEN_LARGE || !s->format.header)
+		return taken;
+	s->over = true;
+	s->wrong = "a shorter header; the rest of the input is ignored";
+	return KV_TAKEN_MALFORMED;
 }
 
 /* is_answer: what etcdctl writes when there are no keys. */
@@ -573,9 +610,12 @@ static enum kv_taken next_object(struct kv_source *s)
 	s->over = found == KV_JSON_LOST;
 	if (s->over)
 		s->wrong = "a closing quote on this line; the rest of the input is ignored";
-	return found == KV_JSON_OBJECT && !j->cut && take_object(s, s->shown, !s->keys)
-		       ? KV_TAKEN_RECORD
-		       : KV_TAKEN_MALFORMED;
+	if (found != KV_JSON_OBJECT)
+		return KV_TAKEN_MALFORMED;
+	/* A wrapper around many records must not pass for one oversized record. */
+	if (j->cut)
+		return j->nested ? KV_TAKEN_MALFORMED : KV_TAKEN_LARGE;
+	return take_object(s, s->shown, !s->keys) ? KV_TAKEN_RECORD : KV_TAKEN_MALFORMED;
 }
 
 enum kv_taken kv_source_next(struct kv_source *s)
@@ -591,7 +631,7 @@ enum kv_taken kv_source_next(struct kv_source *s)
 		s->wrong = NULL;
 		s->value = (struct cairn_bytes) { "", 0 };
 		taken = is_json(s) ? next_object(s) : next_line(s);
-		header = is_json(s) && s->format.header && taken <= KV_TAKEN_MALFORMED;
+		header = is_json(s) && s->format.header && taken <= KV_TAKEN_LARGE;
 		s->format.header &= !header;
 	} while (header);
 	return taken;

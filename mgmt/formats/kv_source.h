@@ -55,6 +55,7 @@ bool kv_format_parse(const char *text, struct kv_format *ret);
 enum kv_taken {
 	KV_TAKEN_RECORD,
 	KV_TAKEN_MALFORMED, /* line says which; it is no record of this format */
+	KV_TAKEN_LARGE,	    /* a record too long to parse was skipped; see line and shown */
 	KV_TAKEN_END,	    /* reader.error says why, 0: that was all */
 	KV_TAKEN_LATER,	    /* with reader.brisk: reader.fd has nothing at the moment */
 };

@@ -137,13 +137,16 @@ json_t *kv_text(const void *bytes, size_t count)
 {
 	const uint8_t *in = bytes;
 	json_t *text = json_stringn(bytes, count);
+	json_malloc_t allocate;
+	json_free_t release;
 	char *out;
 	uint32_t three;
 	size_t n = 0;
 
 	if (text)
 		return text;
-	out = malloc((count + 2) / 3 * 4 + 1);
+	json_get_alloc_funcs(&allocate, &release); /* these decide how a failure is reported */
+	out = allocate((count + 2) / 3 * 4 + 1);
 	if (!out)
 		return NULL;
 	for (size_t i = 0; i < count; i += 3) {
@@ -155,7 +158,7 @@ json_t *kv_text(const void *bytes, size_t count)
 		out[n++] = i + 2 < count ? digits[three & 63] : '=';
 	}
 	text = json_pack("{s:s#}", "base64", out, (int)n);
-	free(out);
+	release(out);
 	return text;
 }
 

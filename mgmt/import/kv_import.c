@@ -10,9 +10,9 @@
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_signal.h"
-#include "mgmt/formats/kv_text.h"
 #include "mgmt/import/redis/redis_import.h"
 #include "mgmt/import/redis/redis_url.h"
 #include "mgmt/kv/redis_users.h"
@@ -82,14 +82,22 @@ static bool import_next(void *user, struct kv_record *record)
 			name_malformed(im);
 			continue;
 		}
+		if (taken == KV_TAKEN_LARGE) {
+			kv_pipe_name(++im->large, in->line, in->shown,
+				     "the record is too large; a value may have at most 1 MiB");
+			continue;
+		}
 		if (in->format.kind == KV_KIND_CSV && kv_ambiguous_header(in->key, in->value))
 			kv_pipe_name(++im->header_like, in->line, in->key,
 				     "warning: looks like a header, but is imported as a record");
-		if (in->key.bytes <= CAIRN_KEY_BYTES_MAX &&
-		    in->value.bytes <= CAIRN_LARGE_BYTES_MAX &&
-		    kv_record_set(record, in->line, in->key, in->value))
-			return true;
-		name_large(im);
+		if (in->key.bytes > CAIRN_KEY_BYTES_MAX ||
+		    in->value.bytes > CAIRN_LARGE_BYTES_MAX) {
+			name_large(im);
+			continue;
+		}
+		if (!kv_record_set(record, in->line, in->key, in->value))
+			output_no_memory();
+		return true;
 	}
 	return false;
 }
@@ -118,7 +126,7 @@ static bool import_done(void *user, const struct kv_record *r, const struct cair
 			    " replaces all Redis users of this cluster");
 	if (!im->acked)
 		return true;
-	kv_text_print(im->acked, key, value, &result->version, kv_ambiguous_record(key, value));
+	kv_print_record(im->acked, key, value, &result->version);
 	im->acked_broken = im->acked_broken || ferror(im->acked);
 	return !im->acked_broken;
 }
@@ -172,7 +180,8 @@ static int verdict(const struct ctl_call *call, const struct import *im)
 				   im->in.reader.lines);
 	if (im->failed)
 		return output_fail(im->acknowledged ? CTL_EXIT_FAILED : kv_exit(im->worst),
-				   "CAIRN-0418", "check cairnctl health, then import again",
+				   "CAIRN-0418",
+				   kv_fix(im->worst, "check cairnctl health, then import again"),
 				   "%" PRIu64 " records were not stored", im->failed);
 	if (im->malformed)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0419",

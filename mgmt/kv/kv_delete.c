@@ -109,9 +109,7 @@ static int verdict(const struct deletion *d)
 				   "%" PRIu64 " keys may or may not have been deleted", d->unknown);
 	if (d->failed)
 		return output_fail(d->deleted ? CTL_EXIT_FAILED : kv_exit(d->worst), "CAIRN-0439",
-				   d->worst == CAIRN_OLD_RELEASE
-					   ? "upgrade the nodes first"
-					   : "check cairnctl health, then retry",
+				   kv_fix(d->worst, "check cairnctl health, then retry"),
 				   "not all keys were deleted: %s", cairn_status_name(d->worst));
 	if (d->ended != CAIRN_NOT_FOUND)
 		return kv_scan_fail(d->ended);

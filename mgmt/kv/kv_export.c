@@ -5,13 +5,11 @@
  */
 #include <inttypes.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
-#include "mgmt/formats/kv_text.h"
 
 struct export
 {
@@ -23,7 +21,6 @@ struct export
 	enum cairn_status worst;
 	bool with_version, json;
 	bool header; /* the first line could be taken for one */
-	bool shown;  /* on a terminal, which must not take data for commands */
 	struct kv_pipe *pipe;
 };
 
@@ -54,6 +51,10 @@ static bool export_next(void *user, struct kv_record *record)
 			kv_pipe_name(++ex->malformed, in->line, in->shown, "not a valid key");
 			continue;
 		}
+		if (taken == KV_TAKEN_LARGE) {
+			kv_pipe_name(++ex->malformed, in->line, in->shown, "the line is too long");
+			continue;
+		}
 		if (in->key.bytes > CAIRN_KEY_BYTES_MAX) {
 			kv_pipe_name(++ex->large, in->line, in->key, "the key is too long");
 			continue;
@@ -72,25 +73,19 @@ static void print_record(struct export *ex, const struct kv_record *r,
 {
 	struct cairn_bytes key = { r->key, r->key_bytes };
 	struct cairn_bytes value = kv_record_value(r, result);
-	char version[CAIRN_VERSION_BYTES];
-	bool escaped = ex->shown && !(output_is_harmless(key.data, key.bytes) &&
-				      output_is_harmless(value.data, value.bytes));
-	json_t *o;
+	const struct cairn_version *version = ex->with_version ? &result->version : NULL;
+	char text[CAIRN_VERSION_BYTES];
 
-	if (!ex->json) {
-		if (ex->found == 1)
-			ex->header = kv_ambiguous_header(key, value);
-		kv_text_print(stdout, key, value, ex->with_version ? &result->version : NULL,
-			      escaped || kv_ambiguous_record(key, value) ||
-				      (ex->found == 2 && ex->header));
-		return;
-	}
-	o = json_pack("{s:o, s:o, s:s}", "key", kv_text(key.data, key.bytes), "value",
-		      kv_text(value.data, value.bytes), "version",
-		      cairn_version_print(result->version, version));
-	json_dumpf(o, stdout, JSON_COMPACT | (ex->shown ? JSON_ENSURE_ASCII : 0));
-	json_decref(o);
-	putchar('\n');
+	if (ex->found == 1)
+		ex->header = kv_ambiguous_header(key, value);
+	if (ex->json)
+		kv_print_json(json_pack("{s:o, s:o, s:s}", "key", kv_text(key.data, key.bytes),
+					"value", kv_text(value.data, value.bytes), "version",
+					cairn_version_print(result->version, text)));
+	else if (ex->found == 2 && ex->header)
+		kv_text_print(stdout, key, value, version, true);
+	else
+		kv_print_record(stdout, key, value, version);
 }
 
 static bool export_done(void *user, const struct kv_record *r, const struct cairn_result *result)
@@ -137,7 +132,7 @@ static int verdict(const struct ctl_call *call, const struct export *ex)
 		return kv_fail_read(args_option(call, "keys"), &ex->keys);
 	if (ex->failed)
 		return output_fail(ex->found ? CTL_EXIT_FAILED : kv_exit(ex->worst), "CAIRN-0423",
-				   "check cairnctl health, then export again",
+				   kv_fix(ex->worst, "check cairnctl health, then export again"),
 				   "%" PRIu64 " keys were not read: %s", ex->failed,
 				   cairn_status_name(ex->worst));
 	if (ex->large)
@@ -183,7 +178,6 @@ int kv_export(const struct ctl_call *call)
 
 	ex.with_version = args_option(call, "with-version") != NULL;
 	ex.json = call->format == CTL_JSON;
-	ex.shown = user_is_terminal(STDOUT_FILENO);
 	ex.pipe = &pipe;
 	rc = kv_pipe_options(&pipe, call);
 	if (!rc)

@@ -2,11 +2,9 @@
 /* kv_list.c: `cairnctl kv list` and `cairnctl kv count`. */
 #include <errno.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "mgmt/cli/user.h"
-#include "mgmt/formats/kv_ambiguous.h"
-#include "mgmt/formats/kv_text.h"
+#include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_scan.h"
 
 int kv_scan_open(const struct kv_target *target, const char *prefix, struct cairn_scan **ret_scan)
@@ -28,30 +26,22 @@ int kv_scan_open(const struct kv_target *target, const char *prefix, struct cair
 int kv_scan_fail(enum cairn_status status)
 {
 	return output_fail(kv_exit(status), "CAIRN-0430",
-			   status == CAIRN_OLD_RELEASE ? "upgrade the nodes first"
-						       : "check cairnctl health, then retry",
+			   kv_fix(status, "check cairnctl health, then retry"),
 			   "the key scan did not complete: %s", cairn_status_name(status));
 }
 
-/* `shown` means that the output is a terminal, so control characters must be escaped. */
-static void print_key(const struct ctl_call *call, const struct cairn_found *found, bool shown)
+static void print_key(const struct ctl_call *call, const struct cairn_found *found)
 {
 	const struct cairn_bytes key = found->key;
 	char version[CAIRN_VERSION_BYTES];
-	json_t *o;
 
 	if (call->format != CTL_JSON) {
-		kv_text_print_key(stdout, key,
-				  (shown && !output_is_harmless(key.data, key.bytes)) ||
-					  kv_ambiguous_record(key, (struct cairn_bytes) { 0 }));
+		kv_print_key(key);
 		return;
 	}
-	o = json_pack("{s:o, s:s, s:I}", "key", kv_text(key.data, key.bytes), "version",
-		      cairn_version_print(found->version, version), "value_bytes",
-		      (json_int_t)found->value_bytes);
-	json_dumpf(o, stdout, JSON_COMPACT | (shown ? JSON_ENSURE_ASCII : 0));
-	json_decref(o);
-	putchar('\n');
+	kv_print_json(json_pack("{s:o, s:s, s:I}", "key", kv_text(key.data, key.bytes), "version",
+				cairn_version_print(found->version, version), "value_bytes",
+				(json_int_t)found->value_bytes));
 }
 
 int kv_list(const struct ctl_call *call)
@@ -60,7 +50,6 @@ int kv_list(const struct ctl_call *call)
 	struct kv_target target;
 	struct cairn_scan *scan;
 	enum cairn_status status;
-	bool shown = user_is_terminal(STDOUT_FILENO);
 	int rc = kv_connect(call, 64, &target);
 
 	if (rc)
@@ -68,7 +57,7 @@ int kv_list(const struct ctl_call *call)
 	rc = kv_scan_open(&target, call->argument[0], &scan);
 	if (!rc) {
 		while ((status = cairn_scan_next(scan, &found)) == CAIRN_OK && !output_broken())
-			print_key(call, found, shown);
+			print_key(call, found);
 		cairn_scan_close(scan);
 		rc = output_flush();
 		if (!rc && status != CAIRN_NOT_FOUND)

@@ -103,4 +103,7 @@ void kv_close_source(struct kv_source *source);
 /* kv_fail_read: prints that reading the input ended early; the exit code. */
 int kv_fail_read(const char *path, const struct kv_source *source);
 
+/* The fix for a failed bulk command: `otherwise`, unless a retry cannot help. */
+const char *kv_fix(enum cairn_status status, const char *otherwise);
+
 #endif

@@ -46,6 +46,12 @@ void kv_pipe_tell_stop(const struct kv_pipe *pipe, const struct kv_source *sourc
 			    pipe->gave_up_ns / 1000000000, source->reader.lines);
 }
 
+const char *kv_fix(enum cairn_status status, const char *otherwise)
+{
+	return status == CAIRN_DENIED || status == CAIRN_OLD_RELEASE ? kv_reason_of(status).cure
+								     : otherwise;
+}
+
 static int fail_open(const char *path)
 {
 	/* The path may be a mistyped URL that contains USER:PASSWORD@. */

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
-#include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv.h"
+#include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/txn_script.h"
 
 #define INPUT_BYTES_MAX (32u << 20) /* leaves space for escapes, and for both branches */
@@ -55,17 +55,37 @@ static json_t *item_json(const struct cairn_txn_op *op, const struct cairn_item 
 	return o;
 }
 
+/* Indent an element of "results". JSON strings contain no literal line breaks. */
+static int write_indented(const char *text, size_t bytes, void *unused)
+{
+	(void)unused;
+	for (size_t i = 0; i < bytes; i++) {
+		putchar_unlocked(text[i]);
+		if (text[i] == '\n')
+			fputs("    ", stdout);
+	}
+	return 0;
+}
+
+/* The layout is that of output_json(), but only one value at a time is converted. */
 static int print_json(const struct cairn_txn_op *ops, const struct cairn_txn_result *result)
 {
-	json_t *items = json_array();
-	json_t *o = json_pack("{s:s, s:o}", "status", cairn_status_name(result->status), "results",
-			      items);
+	printf("{\n  \"" CTL_FIELD_SCHEMA
+	       "\": \"cairn.txn/1\",\n  \"status\": \"%s\",\n"
+	       "  \"results\": [",
+	       cairn_status_name(result->status));
+	for (size_t i = 0; i < result->item_count && !output_broken(); i++) {
+		json_t *item = item_json(&ops[i], &result->items[i]);
 
+		fputs(i ? ",\n    " : "\n    ", stdout);
+		json_dump_callback(item, write_indented, NULL, JSON_INDENT(2) | JSON_ENSURE_ASCII);
+		json_decref(item);
+	}
+	fputs(result->item_count ? "\n  ]" : "]", stdout);
 	if (result->status == CAIRN_OK)
-		json_object_set_new(o, "succeeded", json_boolean(result->succeeded));
-	for (size_t i = 0; i < result->item_count; i++)
-		json_array_append_new(items, item_json(&ops[i], &result->items[i]));
-	return output_json("cairn.txn/1", o);
+		printf(",\n  \"succeeded\": %s", result->succeeded ? "true" : "false");
+	puts("\n}");
+	return output_flush();
 }
 
 static int print_text(const struct cairn_txn_op *ops, const struct cairn_txn_result *result)
@@ -79,11 +99,12 @@ static int print_text(const struct cairn_txn_op *ops, const struct cairn_txn_res
 		else
 			cairn_version_print(item->version, text);
 		if (item->status != CAIRN_OK)
-			kv_text_print_key(stdout, ops[i].key, false);
+			kv_print_key(ops[i].key);
 		else
-			kv_text_print(stdout, ops[i].key,
-				      ops[i].kind == CAIRN_TXN_GET ? item->value : cairn_text(text),
-				      NULL, false);
+			kv_print_record(stdout, ops[i].key,
+					ops[i].kind == CAIRN_TXN_GET ? item->value
+								     : cairn_text(text),
+					NULL);
 	}
 	return output_flush();
 }
@@ -99,6 +120,11 @@ static int fail(const struct cairn_txn_op *ops, const struct cairn_txn_result *r
 	} else if (result->status == CAIRN_UNKNOWN) {
 		r.text = "either all writes take effect or none does";
 		r.cure = "read the keys to find out which";
+	} else if (result->status == CAIRN_BUSY) {
+		/* libcairn also returns BUSY if it cannot allocate the results. */
+		r.text = "a key stayed locked, a node is overloaded, or the values read do not fit "
+			 "in this process's memory; nothing was changed";
+		r.cure = "try again, or read fewer large values in one transaction";
 	} else if (result->status == CAIRN_TOO_LARGE) {
 		r.text = "a transaction may use 1024 keys and write 1 MiB, and each write has the "
 			 "limits of kv put; nothing was changed";

@@ -55,7 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 		return 0;
 	}
 	while ((taken = kv_source_next(&s)) != KV_TAKEN_END) {
-		if (taken == KV_TAKEN_MALFORMED)
+		if (taken != KV_TAKEN_RECORD)
 			continue;
 		fuzz_accepted++;
 		must(s.key.bytes > 0 && s.line > 0);

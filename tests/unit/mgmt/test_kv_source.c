@@ -21,11 +21,12 @@
 
 #define LONG_BYTES 40u
 
-/* print: KEY=VALUE, KEY=#BYTES of a long one, or !LINE of a malformed record; a bar after each. */
+/* print: KEY=VALUE, KEY=#BYTES of a long one, !LINE if malformed or >LINE if skipped; then a bar.
+ */
 static void print(FILE *out, const struct kv_source *s, enum kv_taken taken)
 {
-	if (taken == KV_TAKEN_MALFORMED) {
-		fprintf(out, "!%u|", (unsigned)s->line);
+	if (taken == KV_TAKEN_MALFORMED || taken == KV_TAKEN_LARGE) {
+		fprintf(out, "%c%u|", taken == KV_TAKEN_LARGE ? '>' : '!', (unsigned)s->line);
 		return;
 	}
 	fprintf(out, "%.*s=", (int)s->key.bytes, (const char *)s->key.data);
@@ -51,6 +52,7 @@ static void reads(struct cairn_bytes text, const char *format, const char *wante
 	else
 		while ((taken = kv_source_next(&s)) != KV_TAKEN_END)
 			print(out, &s, taken);
+	assert_true(s.reader.line_size <= 2 * (size_t)KV_READER_LINE_BYTES);
 	kv_source_close(&s);
 	fclose(out);
 	assert_string_equal(got, wanted);
@@ -76,6 +78,41 @@ static void test_long_cell(void **unused)
 	fclose(out);
 	reads((struct cairn_bytes) { text, bytes }, "csv", "first=1|long=#1417780|last=2|");
 	free(text);
+}
+
+/* Read `before`, then `count` filler bytes, then `after`. UTF-16 input is widened first. */
+static void reads_huge(const char *before, size_t count, const char *after, const char *format,
+		       const char *wanted)
+{
+	size_t step = format && strstr(format, "utf-16le") ? 2 : 1, at = 0;
+	char *text = calloc(strlen(before) + count + strlen(after), step);
+
+	for (; *before; at += step)
+		text[at] = *before++;
+	for (size_t i = 0; i < count; i++, at += step)
+		text[at] = 'x';
+	for (; *after; at += step)
+		text[at] = *after++;
+	reads((struct cairn_bytes) { text, at }, format, wanted);
+	free(text);
+}
+
+/* A huge record takes bounded memory, and none of its parts is read as another record. */
+static void test_huge_records(void **unused)
+{
+	const size_t limit = KV_READER_LINE_BYTES;
+
+	(void)unused;
+	reads_huge("a\t1\nb\t", 2 * limit, "\tx\nc\t3\nbad\n", "tsv", "a=1|>2|c=3|!4|");
+	reads_huge("a\t1\nb\t", limit - 1, "", NULL, "a=1|>2|");
+	reads_huge("b\t", limit - 2, "\nc\t3", "tsv", "b=#8388606|c=3|");
+	reads_huge("b\t", limit, "\tx\nc\t3", "tsv,utf-16le", ">1|c=3|");
+	reads_huge("a,1\nb,\"", limit, "\nx,9\n\"\nc,3\n", "csv", "a=1|>2|c=3|");
+	reads_huge("a,1\nb,\"", limit, "\nx,9\n", "csv", "a=1|!2|");
+	reads_huge("value\tkey\t", limit, "\n1\ta\n", "tsv,header", "!1|");
+	reads_huge("{\"key\":\"b\",\"value\":\"", limit, "\"}\n{\"key\":\"c\",\"value\":\"3\"}",
+		   "json", ">1|c=3|");
+	reads_huge("{\"all\":[{\"key\":\"b\",\"value\":\"", limit, "\"}]}", "json", "!1|");
 }
 
 static void test_wrong_cells(void **unused)
@@ -312,7 +349,7 @@ int main(void)
 		cmocka_unit_test(test_layouts),	     cmocka_unit_test(test_inner_objects),
 		cmocka_unit_test(test_consul),	     cmocka_unit_test(test_etcd),
 		cmocka_unit_test(test_binary_files), cmocka_unit_test(test_dripping_pipes),
-		cmocka_unit_test(test_arguments),
+		cmocka_unit_test(test_arguments),    cmocka_unit_test(test_huge_records),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
