@@ -73,8 +73,18 @@ static const char *nearest_command(const struct ctl_command *table, const char *
 	return best;
 }
 
+static const struct ctl_command *kv_command_find(const struct ctl_command *table, const char *verb)
+{
+	for (; table->path; table++)
+		if (strncmp(table->path, "kv ", 3) == 0 && strcmp(table->path + 3, verb) == 0)
+			return table;
+	return NULL;
+}
+
 static const struct ctl_command *command_find(const struct ctl_command *table, const char *path)
 {
+	if (strcmp(path, "get") == 0 || strcmp(path, "put") == 0)
+		return kv_command_find(table, path);
 	for (; table->path; table++)
 		if (strcmp(table->path, path) == 0)
 			return table;
@@ -125,7 +135,8 @@ static int fail_option(const struct ctl_command *command, const char *word)
 
 static int fail_command(const struct ctl_command *table, const char *path)
 {
-	const char *near = nearest_command(table, path);
+	const struct ctl_command *kv = kv_command_find(table, path);
+	const char *near = kv ? kv->path : nearest_command(table, path);
 	char cure[160];
 
 	if (near)

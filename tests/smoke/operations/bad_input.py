@@ -43,6 +43,7 @@ def ids_documented(_lab):
 def command_lines(lab):
     lab.error("CAIRN-0701", 2, "kv", "gett", "a")
     expect("kv get" in lab.ctl("kv", "gett", "a").err, "an unknown command has a suggestion")
+    expect("kv del" in lab.ctl("del", "a", code=2).err, "a missing kv is suggested")
     lab.error("CAIRN-0701", 2, "frobnicate")
     lab.error("CAIRN-0702", 2, "kv", "get", "a", "--nod", 1)
     expect("--node" in lab.ctl("kv", "get", "a", "--nod", 1).err, "so has an unknown option")
