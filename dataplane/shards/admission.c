@@ -5,6 +5,8 @@
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
+#define SHADOW_CHECK_NS 4000000000ull /* one pass of the sweep through a large store */
+
 static bool store_below(const struct store_usage *u, uint64_t keys, uint64_t blob)
 {
 	return u->keys_max - u->keys < keys || u->blob_bytes - u->blob_used < blob;
@@ -79,33 +81,41 @@ static bool join_cannot_fit(const struct shards *s)
 	return false;
 }
 
-/* Reads the whole store, so it is called only when a join has already failed. */
+/* May read the whole store, so it is called only when a join has run out of space. */
 static bool fits_without_tombstones(struct shards *s, struct store_usage u)
 {
+	if (s->log->fill == LOG_OVERFULL)
+		return false;
 	for (uint32_t i = 0; i < u.keys_end; i++) {
 		const struct entry *e = store_entry(s->store, i);
 
-		if (e && !entry_exists(e)) {
-			u.keys--;
-			u.blob_used -= min_u64(u.blob_used, e->blob_capacity);
-		}
+		if (!e || entry_exists(e))
+			continue;
+		u.keys--;
+		u.blob_used -= min_u64(u.blob_used, e->blob_capacity);
+		if (!store_below(&u, s->low_keys * 3 / 4, s->low_blob * 3 / 4))
+			return true;
 	}
-	return s->log->fill != LOG_OVERFULL &&
-	       !store_below(&u, s->low_keys * 3 / 4, s->low_blob * 3 / 4);
+	return false;
 }
 
 /*
- * A Hermes shadow may copy tombstones faster than it can collect them. If they have filled its
- * store, it restarts and joins again. A failed node would also stop voting.
+ * A shadow may receive tombstones faster than it can collect them. That must not fail the node,
+ * which would also stop voting. A Hermes shadow blocks all updates, so it restarts and joins again.
+ * A Raft shadow waits for the sweep.
  */
-static void abort_join(struct shards *s, const struct store_usage *u)
+static void handle_full_shadow(struct shards *s, const struct store_usage *u)
 {
-	if (s->base->sb.engine == ENGINE_RAFT || !fits_without_tombstones(s, *u)) {
-		shards_fail(s);
+	if (s->base->now_ns < s->shadow_check_ns)
 		return;
+	if (!fits_without_tombstones(s, *u)) {
+		shards_fail(s);
+	} else if (s->base->sb.engine == ENGINE_RAFT) {
+		s->shadow_check_ns = s->base->now_ns + SHADOW_CHECK_NS;
+	} else {
+		for (uint16_t i = 0; i < s->base->shard_count; i++)
+			replica_retire(s->base->own[i]);
 	}
-	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		replica_retire(s->base->own[i]);
 }
 
 /* Returns how many updates in flight, of any size, leave the promised space free at every node. */
@@ -250,7 +260,7 @@ void admission_refresh(struct shards *s)
 	else if (space != SPACE_OK || s->base->count.space != SPACE_OK)
 		limit_joins(s, space);
 	if (full && !s->base->failed && !can_evict_stale(s) && join_cannot_fit(s))
-		abort_join(s, &kept);
+		handle_full_shadow(s, &kept);
 	s->base->count.space = space;
 	s->key_budget = 0;
 	s->in_flight_max = UINT32_MAX;

@@ -60,6 +60,7 @@ struct shards {
 
 	/* Space for committed transactions (commit_space.c). */
 	uint64_t promised;     /* log_promised_bytes at the last admission_refresh */
+	uint64_t shadow_check_ns; /* until then, a full Raft shadow waits for the sweep */
 	uint64_t upload_bytes; /* log size of the large values being fetched from clients */
 	uint64_t yield_end_ns; /* plain uploads yield until then, because a commit got BUSY */
 	bool admitted;	       /* admitted commits may still be in flight */

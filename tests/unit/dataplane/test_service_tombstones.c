@@ -261,6 +261,47 @@ static void new_keys_wait_for_a_long_reconciliation(void **state)
 	end_rig();
 }
 
+/*
+ * A learner has the smallest table and a slow sweep. It replays more deletes than the table holds,
+ * while the members report free space.
+ */
+static void raft_shadow_waits_for_the_sweep(void **state)
+{
+	const uint8_t learner = 3;
+	struct node *node = &rig.node[learner];
+	struct membership_command add = { .verb = VERB_ADD,
+					  .node = learner,
+					  .want = WANT_DATA,
+					  .member_flags = MEMBER_LEARNER,
+					  .ip = 0x0a000003,
+					  .name = "new" };
+	bool was_full = false;
+
+	(void)state;
+	churned = BULK * DELETE_GAP; /* there are no bulk keys to delete */
+	make_rig_of(ENGINE_RAFT, 3, 0, 1, true);
+	node->config.store.keys_max = 32;
+	node->config.sweep_ns = 200000 * MS;
+	start_all(3);
+	await(0x7);
+	start(learner, 0);
+	(void)control_command(&rig.node[0].control, &add);
+	turn(100 * MS);
+	assert_true(worker_joined(node->worker[0]));
+	assert_int_equal(replica_view(shard(learner, 0))->shadows, 1u << learner);
+	node->cut = 0x7;
+	churn_keys(40);
+	node->cut = 0;
+	for (uint32_t ms = 0; ms < 30; ms++, turn(MS))
+		was_full |= store_usage(store_of(learner)).keys == 32;
+	assert_true(was_full);
+	turn(200 * MS);
+	assert_int_not_equal(node->stats[0].state, DATAPLANE_DISK_FAILED);
+	assert_true(worker_joined(node->worker[0]));
+	assert_int_equal(node->restarts, 0);
+	end_rig();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -271,6 +312,7 @@ int main(void)
 		cmocka_unit_test(hermes_collects_expired_keys),
 		cmocka_unit_test(raft_collects_expired_keys),
 		cmocka_unit_test(new_keys_wait_for_a_long_reconciliation),
+		cmocka_unit_test(raft_shadow_waits_for_the_sweep),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
