@@ -290,8 +290,8 @@ static void see_names(struct sim *s, const struct membership_state *next)
 }
 
 /*
- * see_free: M-IDENT: a number that is free may get another disk: no raft shard counts on the one it
- * had.
+ * A freed node ID may get another disk. No Raft shard may still count on the old disk (M-IDENT),
+ * and the new disk does not inherit the old one's place in earlier views.
  */
 static void see_free(struct sim *s, const struct membership_state *next)
 {
@@ -303,6 +303,8 @@ static void see_free(struct sim *s, const struct membership_state *next)
 		if (group != 0)
 			sim_violation(s, "M-IDENT: number %u is free, and shard %u counts on it", n,
 				      group - 1);
+		if (freed)
+			s->service.up_to_date &= (uint8_t)~sim_bit(n);
 	}
 }
 
