@@ -127,6 +127,8 @@ void sim_copy_look(struct sim *s, uint8_t node)
 			      "M-LIFE: node %u takes part, and nobody noticed that its disk is "
 			      "an older copy",
 			      node);
+	/* An undetected copy is like a lost tail, and only its peers' data can repair it. */
+	n->lost_state |= !n->noticed;
 	n->old = n->blank = false;
 	sim_net_prompt(s->net, sim_copy_any(s));
 	sim_trace(s, "node %u has made up for its older copy", node);
