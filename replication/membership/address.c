@@ -8,7 +8,7 @@
  *   So the clone of a disk whose owner lives is not heard, and no lease is void because of it.
  * - Who hears no majority tries the addresses of its configuration, too: all may have moved.
  * - The leader writes down where it hears a node, and what that calls itself. Others that have
- * found one elsewhere tell it.
+ *   found one elsewhere tell it, or each other while there is no leader.
  *
  * Nothing here says who counts: that is what conf and disks are for, wherever a frame was sent.
  */
@@ -261,22 +261,45 @@ static bool is_news(const struct membership *m, uint8_t node)
 					     strncmp(name, n->name, MEMBERSHIP_NAME_BYTES) != 0));
 }
 
-/* send_contact: to the leader, who may not know: about one node at a time. */
+/*
+ * Returns the nodes to tell where `node` is. Without a leader, two nodes that have both moved may
+ * need each other's vote, and only a third node knows both addresses. One that has lost its log
+ * cannot tell which addresses are new.
+ */
+static uint8_t contact_recipients(const struct membership *m, uint8_t node)
+{
+	uint8_t leader = raft_leader(m->raft), set = 0;
+
+	if (leader < NODES_MAX)
+		return leader != m->config.node && leader != node && is_news(m, node)
+			       ? membership_bit(leader)
+			       : 0;
+	if (node == m->config.node || found_at(m, node) == 0 ||
+	    !(is_news(m, node) || (m->self.forgot && raft_last(m->raft) == 0)))
+		return 0;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (n != node && n != m->config.node && watch_alive(m, n))
+			set |= membership_bit(n);
+	return set;
+}
+
+/* Reports one node at a time. */
 static void send_contact(struct membership *m, struct membership_actions *a)
 {
-	uint8_t node = (uint8_t)(m->report_seq % CONTACT_BEATS);
-	uint8_t leader = raft_leader(m->raft);
+	/* A node without a state sends no reports. */
+	uint64_t beat =
+		m->agreed.revision != 0 ? m->report_seq : m->now_ns / m->config.heartbeat_ns;
+	uint8_t node = (uint8_t)(beat % CONTACT_BEATS);
+	uint8_t to = node < NODES_MAX ? contact_recipients(m, node) : 0;
 
-	if (node >= NODES_MAX || leader >= NODES_MAX || leader == m->config.node ||
-	    node == leader || !is_news(m, node))
+	if (to == 0)
 		return;
 	memset(m->contact_out, 0, sizeof(m->contact_out));
 	m->contact_out[0] = node;
 	store_u32(m->contact_out + 4, found_at(m, node));
 	if (node == m->config.node)
 		memcpy(m->contact_out + CONTACT_NAME_AT, m->config.name, MEMBERSHIP_NAME_BYTES);
-	membership_send(a, membership_bit(leader), MEMBERSHIP_CONTACT, m->contact_out,
-			sizeof(m->contact_out));
+	membership_send(a, to, MEMBERSHIP_CONTACT, m->contact_out, sizeof(m->contact_out));
 }
 
 static bool is_name(const uint8_t *name)

@@ -402,6 +402,31 @@ static void names_are_changed(void **state)
 	rig_destroy(r);
 }
 
+/* Two nodes move at once. The third has lost its log, so it cannot lead, but it hears both. */
+static void third_node_introduces_them(void **state)
+{
+	(void)state;
+	for (uint8_t third = 0; third < 3; third++) {
+		struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
+
+		r->lives = true;
+		rig_found(r);
+		assert_true(rig_until(r, rig_members, 7, 2 * SECOND));
+		rig_run(r, SECOND);
+		for (uint8_t n = 0; n < 3; n++) {
+			rig_kill(r, n);
+			r->node[n].ip = n == third ? r->node[n].ip : MOVED + n;
+		}
+		r->node[third].records = 0;
+		r->node[third].forgot = r->node[third].joining = true;
+		for (uint8_t n = 0; n < 3; n++)
+			rig_start(r, n);
+		assert_true(rig_until(r, is_agreed, (third + 1u) % 3, 20 * SECOND));
+		assert_true(rig_until(r, is_agreed, (third + 2u) % 3, SECOND));
+		rig_destroy(r);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -410,6 +435,7 @@ int main(void)
 		cmocka_unit_test(founders_move),
 		cmocka_unit_test(one_after_the_other),
 		cmocka_unit_test(the_witness_tells),
+		cmocka_unit_test(third_node_introduces_them),
 		cmocka_unit_test(clones_are_not_heard),
 		cmocka_unit_test(strangers_are_not_heard),
 		cmocka_unit_test(an_operator_corrects),
