@@ -13,7 +13,10 @@ _Static_assert(KEYRING_TEXT_BYTES >= 4 * KEYRING_RULE_BYTES + 256 * (KEYRING_CLI
 
 /* ---- parsing --------------------------------------------------------------------------------- */
 
-/* Handles one line. Returns NULL or the reason for rejecting it. */
+/*
+ * Handles one line. `word` is "" for a blank line and "#" for a comment. Returns NULL or the reason
+ * for rejecting the line.
+ */
 typedef const char *line_handler(void *target, const char *word, char *rest);
 
 /* Terminates the first word and returns the text after it. */
@@ -50,8 +53,8 @@ static const char *parse_lines(const char *text, size_t bytes, line_handler *han
 		line[length] = 0;
 		word = line + strspn(line, BLANKS);
 		if (*word == 0 || *word == '#')
-			continue;
-		if (ended)
+			error = handle(target, *word ? "#" : "", word + strspn(word, "#" BLANKS));
+		else if (ended)
 			error = "text follows the \"end\" line";
 		else if (strcmp(word, "end") == 0)
 			ended = true;
@@ -117,12 +120,63 @@ static const char *parse_required(const char *text, bool *ret_required)
 		       : "expected \"required\" or \"optional\"";
 }
 
-static const char *keyring_line(void *target, const char *word, char *rest)
+/* Secrets and rules belong to the block in which they appear: that of the nodes, or a client's. */
+struct key_parser {
+	struct keyring *keys;
+	struct block {
+		bool disabled;	 /* its "client" line is commented out */
+		bool has_secret; /* possibly commented out */
+		bool complete;	 /* a rule has followed a secret */
+		bool closed;	 /* a blank line has followed that rule */
+	} block;
+};
+
+/* Commenting out a "client" line must not pass that client's lines to the preceding block. */
+static void parse_comment(struct block *b, char *text)
 {
-	struct keyring *k = target;
+	char *argument = split(text), *number = split(argument);
+
+	split(number);
+	if (strcmp(text, "secret") == 0 && strlen(argument) == 2 * (size_t)CRYPTO_SECRET_BYTES)
+		b->has_secret = true;
+	if (strcmp(text, "client") == 0 && parse_number(number) < PRINCIPAL_NODE && b->has_secret)
+		b->disabled = true;
+}
+
+static const char *block_secret(struct key_parser *p, const char *text)
+{
+	struct keyring *k = p->keys;
 	struct keyring_identity *last =
 		k->client_count ? &k->client[k->client_count - 1] : &k->node;
 
+	if (p->block.disabled)
+		return NULL;
+	if (p->block.closed)
+		return "this secret has no \"client\" line; restore that line, or remove the "
+		       "client's secrets and rules too";
+	p->block.has_secret = true;
+	return parse_secret(&last->credential, text);
+}
+
+static const char *block_rule(struct key_parser *p, enum keyring_right right, char *text)
+{
+	p->block.complete = p->block.has_secret;
+	return p->block.disabled ? NULL : parse_rule(p->keys, right, text);
+}
+
+static const char *keyring_line(void *target, const char *word, char *rest)
+{
+	struct key_parser *p = target;
+	struct keyring *k = p->keys;
+
+	if (word[0] == 0) {
+		p->block.closed = p->block.complete;
+		return NULL;
+	}
+	if (word[0] == '#') {
+		parse_comment(&p->block, rest);
+		return NULL;
+	}
 	if (strcmp(word, "serial") == 0) {
 		k->serial = parse_number(rest);
 		return k->serial == UINT32_MAX ? "expected a number of at most nine digits" : NULL;
@@ -136,13 +190,15 @@ static const char *keyring_line(void *target, const char *word, char *rest)
 		return k->encrypt || strcmp(rest, "no") == 0 ? NULL : "expected \"yes\" or \"no\"";
 	}
 	if (strcmp(word, "secret") == 0)
-		return parse_secret(&last->credential, rest);
-	if (strcmp(word, "client") == 0)
+		return block_secret(p, rest);
+	if (strcmp(word, "client") == 0) {
+		p->block = (struct block) { 0 };
 		return keyring_add_client(k, rest, parse_number(split(rest)));
+	}
 	if (strcmp(word, "read") == 0)
-		return parse_rule(k, KEYRING_READ, rest);
+		return block_rule(p, KEYRING_READ, rest);
 	if (strcmp(word, "write") == 0)
-		return parse_rule(k, KEYRING_WRITE, rest);
+		return block_rule(p, KEYRING_WRITE, rest);
 	if (strcmp(word, "credential") == 0)
 		return "this is a client's credential file, not a key file";
 	return "expected nodes, clients, encrypt, serial, secret, client, read, write or end";
@@ -154,7 +210,8 @@ const char *keyring_parse(const char *text, size_t bytes, struct keyring *k, uin
 
 	memset(k, 0, sizeof(*k));
 	k->nodes_required = k->clients_required = true;
-	error = parse_lines(text, bytes, keyring_line, k, ret_line);
+	error = parse_lines(text, bytes, keyring_line, &(struct key_parser) { .keys = k },
+			    ret_line);
 	if (error)
 		return error;
 	if (k->node.credential.secret_count == 0)
@@ -173,6 +230,8 @@ static const char *credential_line(void *target, const char *word, char *rest)
 	struct credential *c = target;
 	uint32_t principal;
 
+	if (word[0] == 0 || word[0] == '#')
+		return NULL;
 	if (c->name[0])
 		return strcmp(word, "secret") == 0 ? parse_secret(c, rest)
 						   : "expected secret or end";

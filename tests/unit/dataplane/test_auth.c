@@ -354,6 +354,33 @@ static void key_file_round_trips(void **state)
 	assert_true(keys.encrypt);
 }
 
+/* A partly removed client must not widen the access of the preceding client or of the nodes. */
+static void key_file_with_disabled_client(void **state)
+{
+#define WEB SECRET "\nclient web 1\n" SECRET "read \"public/\"\n\n"
+	static const char *const same[] = {
+		WEB "#client admin 2\n" SECRET "read \"\"\nend\n",
+		WEB " ## client admin 2 has left\n#" SECRET "write \"\"\nend\n",
+		SECRET "# client admin 2\n" SECRET "client web 1\n" SECRET
+		       "read \"public/\"\nend\n",
+		"# client example 3\n" SECRET "client web 1\n" SECRET
+		"# client of the shop\n\nread \"public/\"\nend\n",
+	};
+	uint64_t fingerprint;
+
+	(void)state;
+	assert_null(parse(WEB "end\n"));
+	fingerprint = keys.fingerprint;
+	for (size_t i = 0; i < ARRAY_LEN(same); i++) {
+		assert_null(parse(same[i]));
+		assert_true(keys.fingerprint == fingerprint);
+	}
+	assert_non_null(parse(WEB SECRET "read \"\"\nend\n"));
+	assert_non_null(parse("#" SECRET "#client web 1\n" SECRET "end\n"));
+	assert_null(parse(SECRET "client web 1\n" SECRET "read \"a\"\n" SECRET "end\n"));
+#undef WEB
+}
+
 static void key_file_errors(void **state)
 {
 	static const char *const cases[][2] = {
@@ -394,6 +421,7 @@ int main(void)
 		cmocka_unit_test_setup(transaction_permissions, setup),
 		cmocka_unit_test_setup(key_file_round_trips, setup),
 		cmocka_unit_test_setup(key_file_errors, setup),
+		cmocka_unit_test_setup(key_file_with_disabled_client, setup),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
