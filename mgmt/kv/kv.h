@@ -34,7 +34,18 @@ struct kv_target {
 	uint32_t servers[CAIRN_SERVERS_MAX]; /* nodes that have an endpoint */
 	uint32_t server_count;
 	uint64_t timeout_ns;
+	bool credential_warned;
 };
+
+/* Long-running commands call this regularly. It reports each unusable credential file once. */
+static inline void kv_check_credential(struct kv_target *t)
+{
+	const char *error = cairn_credential_error(t->client);
+
+	if (error && !t->credential_warned)
+		output_note("warning: still using the previous secret: %s", error);
+	t->credential_warned = error != NULL;
+}
 
 /* kv_connect: CTL_EXIT_OK, or an exit code after its error. operations_max: open at once. */
 int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_target *ret_target);

@@ -389,6 +389,7 @@ int kv_pipe_run(struct kv_pipe *pipe)
 		rest(&r, retry_due(&r));
 		count = cairn_poll(pipe->target.client, results, RESULTS_MAX);
 		look_at_clock(&r);
+		kv_check_credential(&pipe->target);
 		for (uint32_t i = 0; i < count; i++)
 			complete(&r, &results[i]);
 		fill(&r);

@@ -96,13 +96,14 @@ static bool reader_has_gone(void)
 	return poll(&(struct pollfd) { .fd = STDOUT_FILENO }, 1, 0) > 0;
 }
 
-static int follow(struct printer *p, struct cairn_watcher *watcher)
+static int follow(struct printer *p, struct kv_target *target, struct cairn_watcher *watcher)
 {
 	enum cairn_status status = CAIRN_NOT_FOUND;
 	const struct cairn_event *event;
 
 	while (p->left != 0 && !output_broken()) {
 		status = cairn_watch_next(watcher, status == CAIRN_OK ? 0 : IDLE_NS, &event);
+		kv_check_credential(target);
 		if (status == CAIRN_OK) {
 			on_event(p, event);
 			continue;
@@ -141,7 +142,7 @@ int kv_watch(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	status = cairn_watch(target.client, &options, &watcher);
-	rc = status == CAIRN_OK ? follow(&p, watcher) : fail(status, CAIRN_ANY_SERVER);
+	rc = status == CAIRN_OK ? follow(&p, &target, watcher) : fail(status, CAIRN_ANY_SERVER);
 	cairn_watch_close(watcher);
 	cairn_close(target.client);
 	return rc;

@@ -102,6 +102,7 @@ struct cairn {
 		void *memory; /* for client_secure_init; NULL while the handle is anonymous */
 		bool local;   /* the file is a node's local credential, and may be absent */
 		uint64_t stamp, checked_ns;
+		char error[CAIRN_ERROR_BYTES]; /* why the last reload failed, or empty */
 	} credential;
 	struct client_completion completion; /* the most recent completion */
 	struct batch out, in;

@@ -22,8 +22,15 @@ static int adopt(struct cairn *c, const struct credential *credential, char *err
 	const struct cipher *cipher = cipher_of(c);
 	uint8_t seed[CRYPTO_SECRET_BYTES];
 
-	if (c->credential.memory)
-		return client_secure_rotate(c->core, credential) ? 0 : -EINVAL;
+	if (c->credential.memory) {
+		if (client_secure_rotate(c->core, credential))
+			return 0;
+		snprintf(error, CAIRN_ERROR_BYTES,
+			 "the credential file now belongs to another client, '%s'; restart to use "
+			 "it",
+			 credential->name);
+		return -EINVAL;
+	}
 	if (!cipher) {
 		snprintf(error, CAIRN_ERROR_BYTES,
 			 "authentication needs " CRYPTO_LIBRARY "; install libnettle8");
@@ -94,13 +101,24 @@ int credential_file_open(struct cairn *c, const char *local_path, char *error)
 
 void credential_file_poll(struct cairn *c)
 {
-	char ignored[CAIRN_ERROR_BYTES];
+	char *error = c->credential.error;
+	int rc;
 
 	if (!c->credential.path || c->now_ns - c->credential.checked_ns < CHECK_NS)
 		return;
 	c->credential.checked_ns = c->now_ns;
-	if (secret_file_stamp(c->credential.path) != c->credential.stamp)
-		(void)load(c, ignored);
+	error[0] = 0;
+	if (secret_file_stamp(c->credential.path) == c->credential.stamp)
+		return;
+	rc = load(c, error);
+	if (rc < 0 && !error[0])
+		snprintf(error, CAIRN_ERROR_BYTES, "cannot reload the credential: %s",
+			 strerror(-rc));
+}
+
+const char *cairn_credential_error(const struct cairn *c)
+{
+	return c->credential.error[0] ? c->credential.error : NULL;
 }
 
 void credential_file_close(struct cairn *c)

@@ -442,6 +442,13 @@ uint64_t cairn_cluster(const struct cairn *c);
 uint64_t cairn_other_cluster(const struct cairn *c);
 
 /*
+ * A handle reloads its credential file when the file changes. If the new file is unusable, the
+ * handle keeps its previous secret, which fails once it is retired. This function then returns the
+ * reason, and otherwise NULL. The text is valid until the next call that uses the handle.
+ */
+const char *cairn_credential_error(const struct cairn *c);
+
+/*
  * After cairn_count, returns the number above which all versions in the cluster start. It is 0
  * unless the cluster was created to restore a backup.
  */

@@ -110,6 +110,12 @@ uint32_t cairn_poll(struct cairn *c, struct cairn_result *results, uint32_t max)
 	return count;
 }
 
+const char *cairn_credential_error(const struct cairn *c)
+{
+	(void)c;
+	return NULL;
+}
+
 int cairn_fd(const struct cairn *c)
 {
 	(void)c;
