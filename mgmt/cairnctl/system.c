@@ -241,14 +241,22 @@ int system_status(const struct ctl_call *call)
 	rc = hear(&s, call);
 	if (rc)
 		return rc;
+	char *signatures = strstr(s.text, "signatures "); /* the last line */
+	bool required = signatures && strcmp(signatures, "signatures required") == 0;
+
+	if (signatures)
+		*signatures = '\0';
 	systems = systems_of(s.text);
 	if (call->format == CTL_JSON)
-		return output_json("cairn.system/1", json_pack("{s:o}", "systems", systems));
+		return output_json("cairn.system/1",
+				   json_pack("{s:o, s:b}", "systems", systems, "signatures_required", required));
 	rows = rows_of(systems);
 	output_rows(call->format, call->no_header, columns, rows);
 	json_decref(rows);
 	json_decref(systems);
-	return output_flush();
+	rc = output_flush();
+	output_note("update signatures are %s", required ? "required" : "not required");
+	return rc;
 }
 
 int system_update(const struct ctl_call *call)

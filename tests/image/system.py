@@ -406,7 +406,9 @@ def test_signatures(a):
             f"{a.folder}/{name}.sec")
     keys = run("cat", f"{a.folder}/old.pub", f"{a.folder}/new.pub", capture_output=True).stdout
     a.holds("cairn-1.9.0.efi", "cairn-1.8.0.efi")
+    expect("signatures are not required" in a.ctl("system", "status").err, "no key is installed")
     a.write("/data/config/signers", "\ufeff" + keys.replace("\n", "\r\n"))
+    expect(a.ctl("system", "status", "-o", "json").json()["signatures_required"], "keys are in use")
     a.refused("CAIRN-0910", 5, "does not check signatures", "system", "back")
     altered = signed("new")[:-78].replace(b"ZZZZ", b"Z!ZZ", 1)
     altered += f"cairn-sha256 {hashlib.sha256(altered).hexdigest()}\n".encode()

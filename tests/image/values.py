@@ -198,6 +198,19 @@ def test_on_record(folder):
                         r"systemctl reboot\n", calls, re.S), f"{said} {calls}")
 
 
+def test_stray_signer(folder):
+    """An update key under another name is rejected instead of ignored, unless it is in use."""
+    key = "untrusted comment: signify public key\nRW" + "Q" * 54 + "\n"
+    folder.write("stick/node.toml", CONFIG % "af_packet:eth0")
+    folder.write("stick/update.pub", key)
+    folder.write("stick/id.pub", KEY + "\n")
+    code, said, _ = folder.run("setup", os.path.join(folder.root, "stick"))
+    expect(code == 1 and "update.pub" in said and "rename it to signers" in said, said)
+    folder.write("data/config/signers", key)
+    _, said, _ = folder.run("setup", os.path.join(folder.root, "stick"))
+    expect(".pub" not in said, said)
+
+
 def test_ipv6(folder):
     def check(address, gateway="fe80::1"):
         folder.write("settings", f"address = {address}\ngateway = {gateway}\nport = eth0\n"
@@ -215,7 +228,7 @@ def test_ipv6(folder):
 
 def test(build, _):
     for one in (test_port, test_cards, test_setup, test_others, test_bundle,
-                test_on_record, test_ipv6):
+                test_on_record, test_stray_signer, test_ipv6):
         with tempfile.TemporaryDirectory(prefix="cairn-values-") as root:
             one(Folder(root, build))
         note(f"passed: {one.__name__}")
