@@ -2,7 +2,9 @@
 #include "mgmt/cairnctl/audit.h"
 
 #include <string.h>
+#include <strings.h>
 
+#include "mgmt/cairnctl/remote_scope.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
@@ -34,6 +36,18 @@ static void add(char out[AUDIT_TEXT_BYTES], const char *before, const char *word
 	snprintf(out + n, AUDIT_TEXT_BYTES - n, "%s%s", before, word);
 }
 
+/* Returns true if the argument may contain a password, although it is not a VALUE. */
+static bool may_hold_password(const struct ctl_call *call, unsigned index)
+{
+	if (strcmp(call->command->path, "redis") != 0)
+		return remote_scope_has_url(call);
+	/* A user may have quoted several words as one argument. */
+	return strpbrk(call->argument[0], " \t\n") ||
+	       (index > 0 && strcasecmp(call->argument[0], "auth") == 0) ||
+	       (index > 0 && strcasecmp(call->argument[0], "acl") == 0 &&
+		strpbrk(call->argument[index], " \t\n<>"));
+}
+
 /* describe: the command line without what is stored: that may be a secret. */
 static void describe(const struct ctl_call *call, char out[AUDIT_TEXT_BYTES])
 {
@@ -43,7 +57,7 @@ static void describe(const struct ctl_call *call, char out[AUDIT_TEXT_BYTES])
 	out[0] = '\0';
 	add(out, "", call->command->path);
 	for (unsigned i = 0; i < call->argument_count; i++) {
-		rest_hidden |= strcmp(name, "[VALUE...]") == 0;
+		rest_hidden |= strcmp(name, "[VALUE...]") == 0 || may_hold_password(call, i);
 		add(out, " ",
 		    rest_hidden || strncmp(name, "VALUE", 5) == 0 ? "..." : call->argument[i]);
 		name += strcspn(name, " ");

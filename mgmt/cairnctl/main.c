@@ -121,6 +121,10 @@ static const struct ctl_option options_lab_add[] = {
 	{0},
 };
 static const struct ctl_option options_status[] = {OPTION_DIR, OPTION_SOCKET, {0}};
+static const struct ctl_option options_redis[] = {
+	{"password-file", "FILE", "acl setuser: add the password in FILE (- for standard input)", 0},
+	OPTION_DIR, OPTION_SOCKET, {0},
+};
 static const struct ctl_option options_health[] = {
 	OPTION_DIR, OPTION_SOCKET,
 	{"wait", "TIME", "time to wait for the cluster to become healthy, e.g. 30s", 'w'},
@@ -511,7 +515,8 @@ static const struct ctl_command commands[] = {
 	 options_keys_force, keys_install, 1, 1, CTL_CHANGES},
 	{"client add", "NAME", "Create a client credential with permissions by key prefix",
 	 "Adds the client to the key file, which you then copy to every node. An empty\n"
-	 "prefix matches all keys. Applications find the credential through CAIRN_KEY.\n"
+	 "prefix matches all keys, and * is not a wildcard. Both cause a warning.\n"
+	 "Applications find the credential through CAIRN_KEY.\n"
 	 "  cairnctl client add billing --read orders/ --write orders/paid/",
 	 options_client_add, keys_client_add, 1, 1, CTL_HERE},
 	{"client list", "", "List the clients and their permissions",
@@ -674,11 +679,11 @@ static const struct ctl_command commands[] = {
 	{"redis", "COMMAND [KEY] [VALUE...]", "Run a Redis command on the gateway as administrator",
 	 "Needs no password and has full permissions. For example, to create a user on all\n"
 	 "nodes:\n"
-	 "  cairnctl redis -- acl setuser shop on '>PASSWORD' '~shop:*' +@all -@admin\n"
+	 "  cairnctl redis --password-file pw -- acl setuser shop on '~shop:*' +@all -@admin\n"
 	 "Put -- before arguments that start with a hyphen. Prints one reply element per\n"
 	 "line. Exits with 1 on an error reply, 6 if the command was not executed, or 7 if\n"
 	 "the outcome is unknown.",
-	 options_status, redis_run, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
+	 options_redis, redis_run, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
 	{"remote", "", "Serve cairnctl --host as the forced command of an SSH key",
 	 "Add a line like this to authorized_keys on a node:\n"
 	 "  restrict,command=\"cairnctl remote --role viewer --name alice\" ssh-ed25519 AAAA..\n"

@@ -5,17 +5,20 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/user.h"
 #include "mgmt/formats/kv_text.h"
 
-#define TIMEOUT_S 600 /* FLUSHALL can take minutes */
-#define DEPTH_MAX 16u
-#define BYTES_MAX (64 << 20)
+#define TIMEOUT_S	   600 /* FLUSHALL can take minutes */
+#define DEPTH_MAX	   16u
+#define BYTES_MAX	   (64 << 20)
+#define PASSWORD_BYTES_MAX 1024u
 
 struct answer {
 	FILE *in;
@@ -137,17 +140,71 @@ static int fail_reply(const char *line)
 			   "the gateway did not respond; the command may have been executed");
 }
 
+/* Reads the first line into `line`, without its line end. Returns its length, or -1 with errno. */
+static ssize_t read_line(const char *path, char *line, size_t capacity)
+{
+	uint32_t unused;
+	int fd = user_open(path, &unused), error;
+	ssize_t count = fd < 0 ? -1 : 1;
+	size_t bytes = 0;
+
+	while (count > 0 && bytes < capacity) {
+		count = TEMP_FAILURE_RETRY(read(fd, line + bytes, 1));
+		if (count > 0 && line[bytes] == '\n')
+			break;
+		bytes += count > 0;
+	}
+	error = count < 0 ? user_errno(errno) : count == 0 ? user_errno(0) : 0;
+	if (fd > STDIN_FILENO)
+		close(fd);
+	errno = error;
+	return error ? -1 : (ssize_t)(bytes - (bytes > 0 && line[bytes - 1] == '\r'));
+}
+
+/* Fills `password` from --password-file, or leaves it empty if that option is absent. */
+static int read_password(const struct ctl_call *call, char password[PASSWORD_BYTES_MAX + 3])
+{
+	const char *path = args_option(call, "password-file");
+	ssize_t bytes;
+
+	if (!path)
+		return CTL_EXIT_OK;
+	if (call->argument_count < 3 || strcasecmp(call->argument[0], "acl") != 0 ||
+	    strcasecmp(call->argument[1], "setuser") != 0)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0451", "omit the option",
+				   "--password-file applies only to 'acl setuser NAME'");
+	bytes = read_line(path, password, PASSWORD_BYTES_MAX + 2);
+	if (bytes < 0)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0451",
+				   "specify a readable file, or - for standard input",
+				   "--password-file '%s': %s", path, strerror(errno));
+	password[bytes] = 0;
+	if (bytes == 0 || bytes > PASSWORD_BYTES_MAX || strlen(password) != (size_t)bytes)
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0451",
+			"generate a password with: cairnctl redis acl genpass",
+			"--password-file '%s': the first line must be 1 to %u bytes of text", path,
+			PASSWORD_BYTES_MAX);
+	return CTL_EXIT_OK;
+}
+
 int redis_run(const struct ctl_call *call)
 {
 	struct answer a = { .prints = call->format != CTL_JSON };
-	int fd = -1, rc = find_gateway(call, &fd);
+	char password[PASSWORD_BYTES_MAX + 3] = "";
+	int fd = -1, rc = read_password(call, password);
 
+	if (!rc)
+		rc = find_gateway(call, &fd);
 	if (rc)
 		return rc;
 	signal(SIGPIPE, SIG_IGN);
-	dprintf(fd, "*%u\r\n", call->argument_count);
+	dprintf(fd, "*%u\r\n", call->argument_count + (password[0] != 0));
 	for (unsigned i = 0; i < call->argument_count; i++)
 		dprintf(fd, "$%zu\r\n%s\r\n", strlen(call->argument[i]), call->argument[i]);
+	if (password[0])
+		dprintf(fd, "$%zu\r\n>%s\r\n", strlen(password) + 1, password);
+	explicit_bzero(password, sizeof(password));
 	a.in = fdopen(fd, "r");
 	json_t *reply = a.in ? read_reply(&a, 0) : NULL;
 

@@ -13,6 +13,7 @@ enum ctl_naming remote_scope_option(const struct ctl_option *option)
 		enum ctl_naming naming;
 	} table[] = {
 		{ "keys", "FILE", CTL_NAMES_INPUT },
+		{ "password-file", "FILE", CTL_NAMES_INPUT },
 		{ "acked", "FILE", CTL_NAMES_FILE },
 		{ "skipped", "FILE", CTL_NAMES_FILE },
 		{ "cacert", "PEM", CTL_NAMES_MACHINE },

@@ -144,6 +144,13 @@ def on_record(lab):
               if e["event"] == "operator"]
     expect([e["text"] for e in events[-2:]] == ["otto@laptop: kv put a key ...",
                                                 "otto@laptop: kv cas a key ... --value-is"], events)
+    lab.there("redis", "--password-file", "-", "acl", "setuser", "u", "on", data="hunter2\n",
+              code=0, env=env)
+    lab.there("redis", "auth", "u", "hunter2", code=0, env=env)
+    for words in ["AUTH", "hunter2"], ["auth hunter2"], ["acl", "setuser u >hunter2"]:
+        lab.there("redis", *words, code=1, env=env)
+    events = lab.there("events", env=env).out
+    expect("redis AUTH ..." in events and "hunter2" not in events, events)
     env["CAIRN_TEST_FORCED"] = VIEWER
     lab.error("CAIRN-0905", 4, "--host", "there", "kv", "put", "a key", "x", env=env)
     expect(lab.there("kv", "get", "a key", code=0, env=env).out == "new\n", "a viewer reads")
