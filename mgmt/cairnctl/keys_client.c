@@ -76,6 +76,31 @@ static const char *add_rules(const struct ctl_call *call, struct keyring *k)
 	return error;
 }
 
+/* Both kinds of prefix are valid, but they are often mistakes. */
+static void warn_about_prefixes(const struct ctl_call *call)
+{
+	for (unsigned i = 0; i < call->option_count; i++) {
+		const char *right = call->option[i]->name, *prefix = call->value[i];
+
+		if (strcmp(right, "read") != 0 && strcmp(right, "write") != 0)
+			continue;
+		if (prefix[0] == 0)
+			output_note("warning: the --%s prefix is empty, so '%s' can %s all keys",
+				    right, call->argument[0], right);
+		else if (strchr(prefix, '*'))
+			output_note(
+				"warning: the --%s prefix '%s' is not a pattern, and its * matches "
+				"only an asterisk; the prefix '%.*s' would match any continuation",
+				right, prefix, (int)strcspn(prefix, "*"), prefix);
+		else
+			continue;
+		output_note(
+			"  fix: if that is unintended, run 'cairnctl client remove %s' and add "
+			"the client again",
+			call->argument[0]);
+	}
+}
+
 int keys_client_add(const struct ctl_call *call)
 {
 	const char *name = call->argument[0], *error;
@@ -94,7 +119,10 @@ int keys_client_add(const struct ctl_call *call)
 				   "cannot add client '%s': %s", name, error);
 	credential = &keyring_named(&e->keys, name)->credential;
 	key_file_add_secret(credential);
-	return issue(e, credential);
+	rc = issue(e, credential);
+	if (!rc)
+		warn_about_prefixes(call);
+	return rc;
 }
 
 /* Returns the prefixes as an array for JSON output, and otherwise as one string. */

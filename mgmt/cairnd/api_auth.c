@@ -2,6 +2,8 @@
 /* Reports the state of authentication in the status, its warnings and its notices. */
 #include "mgmt/cairnd/api_priv.h"
 
+#include <sys/stat.h>
+
 /* Returns NULL unless the dataplane is running with a key file. */
 static const struct guard_stats *stats_of(const struct api_view *view)
 {
@@ -75,6 +77,18 @@ static bool lacks_key_file(const struct api_view *view, const struct guard_stats
 	       is_peer(view, n);
 }
 
+/* Returns true if every local user can reach the gateway and needs no password there. */
+static bool redis_is_open(const struct api_view *view)
+{
+	const struct config *c = view->config;
+
+	if (!api_has_redis(view) || c->redis_open || view->redis->total.open_users == 0)
+		return false;
+	return config_endpoint_is_loopback(&c->redis_listen) ||
+	       (config_endpoint_is_loopback(&c->redis_tls_listen) && !c->redis_tls_ca[0]) ||
+	       (c->redis_socket[0] && (c->redis_socket_mode & S_IWOTH));
+}
+
 void api_auth_warnings(const struct api_view *view, json_t *list)
 {
 	const struct guard_stats *stats = stats_of(view);
@@ -82,6 +96,12 @@ void api_auth_warnings(const struct api_view *view, json_t *list)
 
 	if (!stats)
 		return;
+	if (stats->clients_required && redis_is_open(view)) {
+		problem_set(&p, PROBLEM_REDIS_OPEN,
+			    "clients need a credential, but any local user can access data through "
+			    "the Redis gateway without a password");
+		add(list, &p);
+	}
 	if (view->keys && view->keys->id != PROBLEM_NONE) {
 		problem_set(&p, PROBLEM_KEY_FILE,
 			    "%.400s; the node keeps its previous keys but cannot restart",

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnd/routes.h"
 
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -355,8 +356,43 @@ static unsigned handle(struct daemon *d, const struct route *table,
 	return 200;
 }
 
+/* Any site can point its own DNS name at a forwarded port, and so become the page's origin. */
+static bool is_dns_name(const char *host)
+{
+	char name[INET_ADDRSTRLEN + 1];
+	struct in_addr address;
+
+	snprintf(name, sizeof(name), "%.*s", (int)strcspn(host, ":"), host);
+	return host[0] != '[' && strcmp(name, "localhost") != 0 &&
+	       inet_pton(AF_INET, name, &address) != 1;
+}
+
+/*
+ * Returns true if a browser may have sent the request for another site. Browsers add Sec-Fetch-Site
+ * only for HTTPS and loopback URLs. Other clients send none of these headers, and any Host.
+ */
+static bool is_cross_site(const struct http_request *request)
+{
+	const char *site = http_header(request, "Sec-Fetch-Site");
+	const char *agent = http_header(request, "User-Agent");
+	const char *host = http_header(request, "Host");
+
+	if (site)
+		return strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0;
+	return http_header(request, "Origin") ||
+	       (agent && strncmp(agent, "Mozilla/", 8) == 0 && host && is_dns_name(host));
+}
+
 unsigned routes_handle(void *context, const struct http_request *request, struct http_body *body)
 {
+	struct problem p;
+
+	/* The page itself contains no data, and other sites may link to it. */
+	if (strcmp(request->path, CTL_PATH_PAGE) != 0 && is_cross_site(request)) {
+		problem_set(&p, PROBLEM_API_CROSS_SITE,
+			    "the control socket does not accept requests from other web sites");
+		return refuse(&p, 403, body);
+	}
 	return handle(context, routes, request, body);
 }
 

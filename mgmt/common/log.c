@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/common/log.h"
 
+#include <pthread.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 
 static const char *log_program = "cairn";
+static pthread_mutex_t log_lock = PTHREAD_MUTEX_INITIALIZER; /* for the tokens and their time */
 static double log_tokens = LOG_LINES_BURST;
 static double log_last;
-static unsigned long log_suppressed;
+static _Atomic unsigned long log_suppressed;
 
 void log_start(const char *program)
 {
@@ -21,17 +24,20 @@ static bool allowed(const struct timespec *now)
 {
 	double t = (double)now->tv_sec + (double)now->tv_nsec / 1e9;
 
+	pthread_mutex_lock(&log_lock);
 	if (t > log_last)
 		log_tokens += (t - log_last) * LOG_LINES_PER_SECOND;
 	log_last = t;
 	if (log_tokens > LOG_LINES_BURST)
 		log_tokens = LOG_LINES_BURST;
-	if (log_tokens < 1) {
+	bool has_token = log_tokens >= 1;
+
+	if (has_token)
+		log_tokens -= 1;
+	else
 		log_suppressed++;
-		return false;
-	}
-	log_tokens -= 1;
-	return true;
+	pthread_mutex_unlock(&log_lock);
+	return has_token;
 }
 
 /* put_line: false: it could not be written. */
@@ -47,10 +53,10 @@ static bool put_line(enum log_level level, const char *event, const struct times
 	int n = snprintf(line, sizeof(line), "%s.%03ldZ %s %s[%d] %s%s%s", when,
 			 now->tv_nsec / 1000000, names[level], log_program, (int)getpid(), event,
 			 text[0] ? " " : "", text);
-	if (log_suppressed > 0)
-		n += snprintf(line + n, sizeof(line) - (size_t)n, " suppressed=%lu",
-			      log_suppressed);
-	log_suppressed = 0;
+	unsigned long suppressed = atomic_exchange(&log_suppressed, 0);
+
+	if (suppressed > 0)
+		n += snprintf(line + n, sizeof(line) - (size_t)n, " suppressed=%lu", suppressed);
 	/* One write per line, so that lines of several processes do not mix. */
 	line[n++] = '\n';
 	if (write(STDERR_FILENO, line, (size_t)n) == n)

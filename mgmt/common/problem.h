@@ -169,6 +169,9 @@
 	X(KEYS_MISMATCH, 161,                                                                      \
 	  "copy the cluster's key file to the node that lacks it, and name it in [cluster] keys")  \
 	X(KEYS_DIFFER, 162, "copy the newest key file to every node")                              \
+	X(REDIS_OPEN, 163,                                                                         \
+	  "give each Redis client a password, then run: cairnctl redis acl setuser default off; "  \
+	  "to accept the risk instead, set [redis] open = true")                                   \
 	X(MEMORY_DAMAGED, 172,                                                                     \
 	  "the node recovers the data from its log; test this machine's memory, and report a bug " \
 	  "if the memory is sound")                                                                \
@@ -219,6 +222,7 @@
 	X(API_NO_TRACE, 306, "run the trace again; a node keeps only its most recent trace")       \
 	X(RESTART_LOCKED, 307,                                                                     \
 	  "wait for it to finish; if it was killed, its lock expires within a minute")             \
+	X(API_CROSS_SITE, 308, "open the status page at localhost, and use cairnctl for commands") \
 	X(COMMAND_NO_LEADER, 311,                                                                  \
 	  "nothing was changed; retry when cairnctl status shows a quorum")                        \
 	X(COMMAND_BUSY, 312, "nothing was changed; retry when the current change has finished")    \

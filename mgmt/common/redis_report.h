@@ -18,7 +18,7 @@
 #define REDIS_REPORT_SUMS(X) \
 	X(connections) X(connections_max) X(accepted) X(rejected) X(evicted) X(memory_bytes) \
 	X(commands_ok) X(commands_failed) X(commands_refused) X(unknown) X(hits) X(misses) \
-	X(wrong_passwords) X(bytes_in) X(bytes_out) X(split) X(chunks)
+	X(wrong_passwords) X(bytes_in) X(bytes_out) X(split) X(chunks) X(open_users)
 /* clang-format on */
 
 /* The two processes may run different releases, so add fields only at the end. */

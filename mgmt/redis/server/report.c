@@ -6,6 +6,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "mgmt/common/log.h"
+
 #define INTERVAL_NS (250 * ALARM_MS)
 
 int report_open(const struct config *config, uint32_t loop_count,
@@ -36,6 +38,23 @@ int report_open(const struct config *config, uint32_t loop_count,
 	return 0;
 }
 
+/* One line per kind and interval, so that a client cannot flood the log. */
+static void log_refusals(struct acl *acl)
+{
+	static const char *const events[ACL_REFUSAL_KINDS] = {
+		[ACL_LOGIN_FAILED] = "login_failed", [ACL_DENIED] = "denied"
+	};
+
+	for (size_t i = 0; i < ACL_REFUSAL_KINDS; i++) {
+		struct acl_refusals *refusals = &acl->refusals[i];
+
+		if (refusals->count > 0)
+			log_event(LOG_LEVEL_WARNING, events[i], "%s count=%llu", refusals->text,
+				  (unsigned long long)refusals->count);
+		refusals->count = 0;
+	}
+}
+
 static void publish(struct alarm *t)
 {
 	struct reporter *r = CONTAINER(t, struct reporter, alarm);
@@ -58,6 +77,7 @@ static void publish(struct alarm *t)
 		.bytes_out = g->count.bytes_out,
 		.split = g->count.split,
 		.chunks = g->count.chunks,
+		.open_users = g->acl.open_users,
 	};
 
 	for (size_t i = 0; i < COMMANDS_MAX; i++) {
@@ -68,6 +88,7 @@ static void publish(struct alarm *t)
 	for (size_t i = 0; r->listeners && i < LISTENER_KINDS; i++)
 		report.closed_listeners += r->listeners[i].is_wanted && r->listeners[i].fd < 0;
 	seqlock_write(&r->slot->seq, r->slot->word, &report, sizeof(report));
+	log_refusals(&g->acl);
 	alarm_set(&g->alarms, t, INTERVAL_NS);
 }
 

@@ -4,6 +4,7 @@
 With `capture`, which needs root, checks that encrypted traffic shows no key or value."""
 import os
 import re
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -44,6 +45,77 @@ def credentials(lab):
     os.chmod(key, 0o600)
     lab.ctl("client", "remove", "shop", code=0)
     lab.error("CAIRN-0407", 4, "kv", "get", "shop/a", *endpoints, **shop)
+
+
+def suspicious_prefixes(lab):
+    for name, prefix, warning in (("a", "", "can read all keys"), ("b", "b/*", "not a pattern"),
+                                  ("c", "c/", "")):
+        err = lab.ctl("client", "add", name, "--read", prefix, "--out", "-", code=0).err
+        expect(warning in err and ("warning" in err) == bool(warning), err)
+        lab.ctl("client", "remove", name, code=0)
+
+
+def unusable_rotation(lab):
+    """A running client reports a new credential file that it cannot adopt."""
+    key, output = Path(lab.path("app.key")), Path(lab.path("watch"))
+    lab.ctl("client", "add", "app", "--read", "app/", "--out", key, code=0)
+    with output.open("w") as out:
+        watch = subprocess.Popen([lab.ctl_path, "kv", "watch", "--prefix", "app/"], stdout=out,
+                                 stderr=out, env=dict(lab.env, CAIRN_KEY=str(key)))
+    lab.children.append(watch)
+    until(lambda: "synced" in output.read_text(), 20, "the watch has started")
+    key.chmod(0o644)
+    until(lambda: "chmod 600" in output.read_text(), 20, "a warning about the mode")
+    watch.terminate()
+    watch.wait()
+    lab.ctl("client", "remove", "app", code=0)
+
+
+def exchange(address, request):
+    """Sends the request to HOST:PORT or a UNIX socket, and reads until the peer closes."""
+    host, _, port = address.rpartition(":")
+    with socket.socket(socket.AF_INET if host else socket.AF_UNIX) as peer:
+        peer.settimeout(20)
+        peer.connect((host, int(port)) if host else address)
+        peer.sendall(request.encode())
+        with peer.makefile() as response:
+            return response.read()
+
+
+def redis_access(lab):
+    """An open gateway is a warning, and refusals are logged without their secrets."""
+    until(lambda: "CAIRN-0163" in reported(lab, "warnings"), 20, "a warning about the gateway")
+    lab.ctl("health", code=8)
+    setuser = "redis", "--password-file", "-", "acl", "setuser", "shop", "on", "~shop:*", "+get"
+    lab.error("CAIRN-0451", 2, *setuser, data="\n")
+    lab.ctl(*setuser, data="hunter2\r\n", code=0)
+    lab.ctl("redis", "acl", "setuser", "default", "off", code=0)
+    until(lambda: "CAIRN-0163" not in reported(lab, "warnings"), 20, "the warning has cleared")
+    replies = exchange(lab.description()["redis"][0],
+                       "auth shop hunter3\r\nauth shop hunter2\r\nget hunter4\r\nquit\r\n")
+    expect(re.match(r"-WRONGPASS.*\n\+OK\n-NOPERM", replies), replies)
+    log = Path(lab.dir, "node0", "cairnd.log")
+    for line in (r"login_failed from=127\S+ reason=wrong_password command=auth user=shop count=1",
+                 r"denied from=127\S+ reason=key command=get user=shop count=1"):
+        until(lambda: re.search(line, log.read_text()), 20, line)
+    expect("hunter" not in log.read_text(), "no password or key is logged")
+
+
+def browsers(lab):
+    """A forwarded control socket serves its own page and tools, but no other site."""
+    browser = "User-Agent: Mozilla/5.0"
+    for status, request, *headers in (
+            (403, "POST /v1/dataplane/stop", "Origin: https://other.example"),
+            (403, "GET /v1/top", "Sec-Fetch-Site: cross-site"),
+            (403, "GET /v1/top", "Sec-Fetch-Site: same-site"),
+            (403, "GET /v1/status", browser, "Host: localhost.other.example:7391"),
+            (200, "GET /v1/status", browser, "Host: 127.0.0.1:7391"),
+            (200, "GET /v1/overview", browser, "Sec-Fetch-Site: same-origin"),
+            (200, "GET /", "Sec-Fetch-Site: cross-site"),
+            (200, "GET /v1/status", "Host: node")):
+        response = exchange(lab.description()["control"][0],
+                            "\r\n".join([request + " HTTP/1.0", *headers, "", ""]))
+        expect(response.split()[1] == str(status), f"{request} {headers}: {response[:300]}")
 
 
 def rotation(lab):
@@ -142,7 +214,8 @@ def test(build, args):
         lab.up("--secure", "--shards", 2, "--workers", 2, "--keys", 20000, "--wal-bytes", "32MiB",
                "--links", "veth" if args else "memif")
         expect("CAIRN-0160" not in reported(lab, "notices"), "a secure lab has no notice")
-        parts = credentials, rotation, bad_files, refused_edits, no_secret_leaks
+        parts = (credentials, suspicious_prefixes, unusable_rotation, redis_access, browsers,
+                 rotation, bad_files, refused_edits, no_secret_leaks)
         for part in [capture] if args else parts:
             part(lab)
 

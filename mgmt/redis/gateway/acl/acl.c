@@ -2,6 +2,7 @@
 #include "mgmt/redis/gateway/acl/acl.h"
 
 #include <openssl/rand.h>
+#include <stdio.h>
 
 #include "mgmt/redis/gateway/admin/sentinel.h"
 #include "mgmt/redis/gateway/gateway.h"
@@ -30,16 +31,22 @@ static void clear_users(struct acl *a)
 		table_remove(&a->users, e);
 		user_free(CONTAINER(e, struct user, entry));
 	}
+	a->open_users = 0;
 }
 
 static void load_user(struct acl *a, struct text line)
 {
 	struct user *u = user_read(line);
 
-	if (u && table_find(&a->users, u->entry.name, &u->entry.hash))
+	if (!u)
+		return;
+	if (table_find(&a->users, u->entry.name, &u->entry.hash)) {
 		user_free(u);
-	else if (u)
-		table_add(&a->users, &u->entry);
+		return;
+	}
+	table_add(&a->users, &u->entry);
+	a->open_users += u->is_on && u->needs_no_password &&
+			 (u->has_all_keys || u->list[USER_KEYS].bytes > 0);
 }
 
 /* Return true if the connection may act as this user without a password. */
@@ -179,6 +186,30 @@ bool acl_has_passwords(const struct acl *a)
 
 /* ---- authentication and authorization ---- */
 
+void acl_note_refusal(const struct request *r, enum acl_refusal_kind kind, const struct user *user,
+		      const char *reason)
+{
+	struct acl_refusals *refusals = &r->gateway->acl.refusals[kind];
+
+	if (refusals->count++ > 0)
+		return;
+	/* An unknown name is omitted, because it may be a misplaced password. */
+	struct text name = user ? user->entry.name : text_of("-");
+
+	snprintf(refusals->text, sizeof(refusals->text), "from=%s reason=%s command=%s user=%.*s",
+		 r->connection->address, reason, r->command ? r->command->name : "-",
+		 TEXT_SHOWN(name));
+	for (char *c = refusals->text; *c; c++)
+		if ((uint8_t)*c < ' ' || (uint8_t)*c > '~')
+			*c = '?';
+}
+
+static bool deny_argument(struct request *r, const char *kind)
+{
+	acl_note_refusal(r, ACL_DENIED, request_user(r), kind);
+	return reply_error(&r->reply, "NOPERM No permissions to access a %s", kind);
+}
+
 bool acl_log_in(struct request *r, struct text name, struct text password)
 {
 	struct connection *c = r->connection;
@@ -188,6 +219,10 @@ bool acl_log_in(struct request *r, struct text name, struct text password)
 	user_hash(password, hash);
 	if (!accepts_password(c, u, hash)) {
 		r->gateway->count.wrong_passwords++;
+		acl_note_refusal(r, ACL_LOGIN_FAILED, u,
+				 !u	    ? "unknown_user"
+				 : u->is_on ? "wrong_password"
+					    : "disabled");
 		if (++c->wrong_passwords >= REFUSALS_MAX)
 			connection_end(c);
 		return reply_error(&r->reply,
@@ -220,12 +255,16 @@ bool acl_allows(struct request *r)
 
 	if (c->flags & COMMAND_NO_AUTH)
 		return true;
-	if (!u)
+	if (!u) {
+		acl_note_refusal(r, ACL_DENIED, NULL, "unauthenticated");
 		return reply_error(&r->reply, "NOAUTH Authentication required.");
-	if (!u->may[command_index(c)])
+	}
+	if (!u->may[command_index(c)]) {
+		acl_note_refusal(r, ACL_DENIED, u, "command");
 		return reply_error(&r->reply,
 				   "NOPERM User %.*s has no permissions to run the '%s' command",
 				   TEXT_SHOWN(u->entry.name), c->name);
+	}
 	/* An ACL change must not fail a script after the commands around it were authorized. */
 	if ((request_is_script(r) || c->serve == transaction_exec) && !r->user)
 		r->user = user_retain(r->connection->user);
@@ -239,9 +278,9 @@ bool acl_allows_arguments(struct request *r)
 
 	for (uint32_t i = 0; i < r->key_count && !u->has_all_keys; i++)
 		if (!user_may_use(u, request_key(r, i).text, command_writes(c)))
-			return reply_error(&r->reply, "NOPERM No permissions to access a key");
+			return deny_argument(r, "key");
 	if ((c->flags & COMMAND_CHANNELS) && !allows_channels(u, r))
-		return reply_error(&r->reply, "NOPERM No permissions to access a channel");
+		return deny_argument(r, "channel");
 	return true;
 }
 

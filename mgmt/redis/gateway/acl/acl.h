@@ -14,6 +14,14 @@
 
 #define ACL_LEASE_NS (200 * ALARM_MS)
 
+enum acl_refusal_kind { ACL_LOGIN_FAILED, ACL_DENIED, ACL_REFUSAL_KINDS };
+
+/* Refusals that are not logged yet, and the details of the first. The logger resets `count`. */
+struct acl_refusals {
+	uint64_t count;
+	char text[256]; /* printable name=value pairs, without passwords or keys */
+};
+
 struct acl {
 	struct table users;
 	struct user *root; /* the unrestricted user of the operator socket */
@@ -23,6 +31,8 @@ struct acl {
 	uint64_t reading_ns; /* start of the read in flight, or 0 */
 	struct job job;
 	struct list waiting; /* connections waiting for that read */
+	uint32_t open_users; /* enabled users that can access keys and need no password */
+	struct acl_refusals refusals[ACL_REFUSAL_KINDS];
 };
 
 enum acl_state {
@@ -52,6 +62,10 @@ bool acl_has_passwords(const struct acl *a);
  */
 void acl_log_out(struct connection *c);
 bool acl_log_in(struct request *r, struct text name, struct text password);
+
+/* Record a refusal for the log. `user` may be NULL. */
+void acl_note_refusal(const struct request *r, enum acl_refusal_kind kind, const struct user *user,
+		      const char *reason);
 
 /* Authorize a request. Returns false with an error reply if it is denied. */
 bool acl_allows(struct request *r);

@@ -394,6 +394,7 @@ static bool authorize_early_select(struct connection *c, struct request *r)
 	c->select_unchecked = false;
 	if (c->db == 0 || c->user->may[command_index(command_named(text_of("select")))])
 		return true;
+	acl_note_refusal(r, ACL_DENIED, c->user, "database");
 	connection_end(c);
 	return reply_error(&r->reply,
 			   "NOPERM User %.*s has no permissions to run the 'select' command",
