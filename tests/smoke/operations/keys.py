@@ -99,7 +99,7 @@ def table(lab):
             refused(raw(lab, VIEWER, *words, "--file", lab.path("keys")), "CAIRN-0905", 4)
         elif path == "api":
             expect(raw(lab, VIEWER, path, "/v1/status").code == 0, "a viewer may ask the daemon")
-        elif not path.startswith("kv"):
+        elif not path.startswith(("kv", "cluster verify")):  # these need real nodes: on_record
             expect(raw(lab, VIEWER, *words).code == 0, f"a viewer may ask for {path}")
     expect(played.posts == [], f"a viewer has changed something: {played.posts}")
     raw(lab, OPERATOR, "member", "remove", "--yes", "--no-wait", "node1")
@@ -147,13 +147,15 @@ def on_record(lab):
     lab.there("redis", "--password-file", "-", "acl", "setuser", "u", "on", data="hunter2\n",
               code=0, env=env)
     lab.there("redis", "auth", "u", "hunter2", code=0, env=env)
-    for words in ["AUTH", "hunter2"], ["auth hunter2"], ["acl", "setuser u >hunter2"]:
+    lab.there("redis", "AUTH", "hunter2", code=0, env=env)
+    for words in ["auth hunter2"], ["acl", "setuser u >hunter2"]:
         lab.there("redis", *words, code=1, env=env)
     events = lab.there("events", env=env).out
     expect("redis AUTH ..." in events and "hunter2" not in events, events)
     env["CAIRN_TEST_FORCED"] = VIEWER
     lab.error("CAIRN-0905", 4, "--host", "there", "kv", "put", "a key", "x", env=env)
     expect(lab.there("kv", "get", "a key", code=0, env=env).out == "new\n", "a viewer reads")
+    lab.there("cluster", "verify", code=0, env=env)
 
 
 def everywhere(lab):
