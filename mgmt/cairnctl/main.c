@@ -122,7 +122,7 @@ static const struct ctl_option options_lab_add[] = {
 };
 static const struct ctl_option options_status[] = {OPTION_DIR, OPTION_SOCKET, {0}};
 static const struct ctl_option options_redis[] = {
-	{"password-file", "FILE", "acl setuser: add the password in FILE (- for standard input)", 0},
+	{"password-file", "FILE", "acl setuser: add the password in FILE; - is standard input", 0},
 	OPTION_DIR, OPTION_SOCKET, {0},
 };
 static const struct ctl_option options_health[] = {

@@ -249,7 +249,8 @@ int system_status(const struct ctl_call *call)
 	systems = systems_of(s.text);
 	if (call->format == CTL_JSON)
 		return output_json("cairn.system/1",
-				   json_pack("{s:o, s:b}", "systems", systems, "signatures_required", required));
+				   json_pack("{s:o, s:b}", "systems", systems,
+					     "signatures_required", required));
 	rows = rows_of(systems);
 	output_rows(call->format, call->no_header, columns, rows);
 	json_decref(rows);
