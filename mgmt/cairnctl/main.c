@@ -45,7 +45,7 @@ _Noreturn void must_failed(const char *expression, const char *file, int line)
 	OPTION_DIR
 #define OPTIONS_KV \
 	OPTIONS_NODES, \
-	{"record", "FILE", "append the operations to a history file for cairn-check", 0}
+	{"record", "FILE", "append the operations to a history, for testing Cairn itself", 0}
 #define OPTIONS_PIPE \
 	{"window", "N", "operations in flight, 1 to 1024 (default 512)", 0}, \
 	{"patience", "TIME", "time limit per record, including retries (default 30s)", 0}
@@ -291,6 +291,7 @@ static const struct ctl_option options_import[] = {
 	{"prune", "LIMIT", "Redis: delete keys that the source lacks, if at most LIMIT", 0},
 	{"cluster-node", NULL, "Redis: accept one primary of a Redis Cluster", 0},
 	{"cacert", "PEM", "Redis: trusted CA certificates (default: the system's)", 0},
+	{"server-name", "NAME", "Redis: name in the server's certificate (default: the host)", 0},
 	{"cert", "PEM", "Redis: TLS client certificate", 0},
 	{"key", "PEM", "Redis: private key of the client certificate", 0},
 	{0},
@@ -560,11 +561,12 @@ static const struct ctl_command commands[] = {
 	 "Exits with 5 if another node in the cluster is unhealthy.",
 	 options_restart, system_restart, 0, 0, CTL_CHANGES},
 	{"kv get", "KEY", "Read a key",
-	 "Exits with 3 if the key does not exist.",
+	 "Exits with 3 if the key does not exist. The short form is cairnctl get.",
 	 options_get, kv_get, 1, 1, CTL_LOOKS},
 	{"kv put", "KEY VALUE|-", "Write a key and print its new version",
 	 "\"-\" reads the value from standard input. Keys are 1 to 512 bytes long and\n"
-	 "values up to 1 MiB. Without --ttl or --at, any existing TTL is removed.",
+	 "values up to 1 MiB. Without --ttl or --at, any existing TTL is removed. The short\n"
+	 "form is cairnctl put.",
 	 options_put, kv_put, 2, 2, CTL_CHANGES},
 	{"kv del", "[KEY]", "Delete a key, or all keys with a prefix",
 	 "Prints the version of the deletion, or key counts with --prefix. KEY and P\n"
@@ -724,6 +726,7 @@ int main(int argc, char **argv)
 	const char *host;
 	int rc;
 
+	json_set_alloc_funcs(output_allocate, free);
 	if (argc == 2 && strcmp(argv[1], "--dump-commands") == 0) {
 		args_dump(commands, stdout);
 		return output_flush();

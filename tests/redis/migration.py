@@ -89,6 +89,12 @@ def skipped(lab, old, new):
     expect(len(listed) == sum(counts.values()) and {"base64": "/w=="} in listed, "each key, once")
     lab.imports(old.url + "?db=256", "--into-db", 7, copied=1, extra=0)
     expect(new.many([("get", "fits"), ("select", 7), ("get", "fits")]) == [b"1", "OK", b"2"], "db")
+    if field_ttl:
+        with Source(lab, "--rename-command", "hpttl", "hidden") as renamed:
+            renamed("hset", "fields", "a", 1)
+            lab.imports(renamed.url, "--dry-run", importable=1)
+            renamed("hexpire", "fields", 9000, "fields", 1, "a")
+            lab.imports(renamed.url, "--dry-run", code=1, says="enable HPTTL", field_ttl=1)
     lab.imports("-", "--dry-run", data=b"k\tv\n", code=2, says="CAIRN-0424")
 
 
@@ -201,6 +207,10 @@ def network(lab, old, _):
         lab.imports(url, "--cacert", cert, code=6, says="--cert")
         lab.imports(url, "--cacert", cert + "x", code=6, says="No such file")
         lab.imports(f"rediss://{other}:{port}", "--cacert", cert, *client, code=6, says="mismatch")
+        named = f"rediss://{other}:{port}", "--cacert", cert, *client, "--server-name"
+        lab.imports(*named, name, verified=3)
+        lab.imports(*named, "wrong.example", code=6, says="mismatch")
+        lab.imports(*named, "", code=2, says="CAIRN-0706")
         lab.imports(f"redis://{name}:{port}", code=6, says="rediss://")
 
 

@@ -214,6 +214,7 @@ static bool scan_source(struct redis_copy *c)
 	count_expected(c);
 	for (uint32_t from = 0; next_database(c, from, &db); from = db.number + 1) {
 		scan.target_db = imports_all(c) ? db.number : c->into_db;
+		scan.has_field_ttls = db.has_field_ttls;
 		if (!redis_link_select(&c->link, db.number) || !redis_scan_run(&scan))
 			return false;
 	}

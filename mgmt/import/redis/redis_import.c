@@ -32,18 +32,25 @@ int redis_import_reject_options(const struct ctl_call *call)
 {
 	return reject(call,
 		      NAMES("dry-run", "skipped", "db", "into-db", "prune", "cluster-node",
-			    "cacert", "cert", "key"),
+			    "cacert", "server-name", "cert", "key"),
 		      "needs a Redis URL or an RDB file");
 }
 
 static int check_options(const struct ctl_call *call, const struct redis_url *url, bool is_file)
 {
+	const char *name = args_option(call, "server-name");
 	int rc = reject(call, NAMES("acked", "record"), "does not apply to an import from Redis");
 
 	if (!rc && !is_file)
 		rc = reject(call, NAMES("format"), "does not apply to a URL");
 	if (!rc && !url->tls)
-		rc = reject(call, NAMES("cacert", "cert", "key"), "needs a rediss:// URL");
+		rc = reject(call, NAMES("cacert", "server-name", "cert", "key"),
+			    "needs a rediss:// URL");
+	/* OpenSSL does not check an empty name, and treats a leading dot as a wildcard. */
+	if (!rc && name && (name[0] == '\0' || name[0] == '.'))
+		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
+				 "specify the host name or address in the server's certificate",
+				 "--server-name '%s' is not a host name", name);
 	if (!rc && args_option(call, "prune"))
 		rc = reject(call, NAMES("cluster-node", "dry-run"),
 			    "cannot be combined with --prune");
@@ -73,6 +80,7 @@ static int read_options(struct redis_copy *c, const struct ctl_call *call)
 	pipe->silence_ns = args_option(call, "patience") ? pipe->record_ns : SILENCE_NS;
 	c->link.timeout_ms = pipe->record_ns / 1000000;
 	c->link.ca_file = args_option(call, "cacert");
+	c->link.server_name = args_option(call, "server-name");
 	c->link.cert_file = args_option(call, "cert");
 	c->link.key_file = args_option(call, "key");
 	c->info.cluster_node = args_option(call, "cluster-node") != NULL;
@@ -226,7 +234,7 @@ static int fail_incomplete(const struct redis_copy *c)
 		return fail_interrupted();
 	if (!rc)
 		rc = output_fail(kv_exit(failure), "CAIRN-0418",
-				 "check cairnctl health, then import again",
+				 kv_fix(failure, "check cairnctl health, then import again"),
 				 "the import is incomplete: %s", kv_reason_of(failure).text);
 	/* The more specific exit codes imply that nothing was changed. */
 	return !c->dry_run && c->counts.copied + c->counts.pruned > 0 ? CTL_EXIT_FAILED : rc;

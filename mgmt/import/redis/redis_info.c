@@ -24,6 +24,20 @@ static bool has(const struct redis_info *info, const char *name, const char *val
 	return text_is(redis_info_field(info, name), value);
 }
 
+/* Redis and Valkey have different names for the number of hashes with expiring fields. */
+static bool reports_field_ttls(const char *line)
+{
+	struct text rest = { (const uint8_t *)line, strcspn(line, "\r\n") };
+
+	while (rest.bytes > 0) {
+		struct text value = text_split(&rest, ','), name = text_split(&value, '=');
+
+		if (text_is(name, "subexpiry") || text_is(name, "keys_with_volatile_items"))
+			return !text_is(value, "0");
+	}
+	return false;
+}
+
 bool redis_info_database(const struct redis_info *info, uint32_t from, struct redis_database *ret)
 {
 	bool found = false;
@@ -37,6 +51,7 @@ bool redis_info_database(const struct redis_info *info, uint32_t from, struct re
 		ret->number = (uint32_t)number;
 		ret->keys = strtoull(p + 6, &p, 10);
 		ret->keys_with_ttl = strncmp(p, ",expires=", 9) == 0 ? strtoull(p + 9, &p, 10) : 0;
+		ret->has_field_ttls = reports_field_ttls(p);
 		found = true;
 	}
 	return found;

@@ -8,6 +8,7 @@
 struct redis_database {
 	uint32_t number;
 	uint64_t keys, keys_with_ttl;
+	bool has_field_ttls;
 };
 
 struct redis_info {

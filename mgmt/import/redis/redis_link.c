@@ -68,11 +68,11 @@ static bool fail_stream(struct redis_link *l)
 	if (l->url.tls)
 		BIO_get_ssl(l->stream, &ssl);
 	if (ssl && SSL_get_verify_result(ssl) != X509_V_OK)
-		return fail(
-			l,
-			"use the host name in the certificate, and pass a private CA with --cacert",
-			"cannot verify the server's certificate",
-			X509_verify_cert_error_string(SSL_get_verify_result(ssl)));
+		return fail(l,
+			    "pass a private CA with --cacert, and the name in the certificate with "
+			    "--server-name",
+			    "cannot verify the server's certificate",
+			    X509_verify_cert_error_string(SSL_get_verify_result(ssl)));
 	return fail(l, ssl ? FIX_TLS : FIX_CONNECTION, "the connection failed",
 		    ERR_peek_error() ? tls_reason() : reason);
 }
@@ -192,6 +192,7 @@ static const char *load_certificates(const struct redis_link *l, SSL_CTX *tls)
 /* The handshake takes place before the first write. */
 static bool add_tls(struct redis_link *l)
 {
+	const char *name = l->server_name ? l->server_name : l->url.address;
 	SSL_CTX *tls = SSL_CTX_new(TLS_client_method());
 	SSL *ssl = NULL;
 
@@ -209,9 +210,8 @@ static bool add_tls(struct redis_link *l)
 			    tls_reason());
 	l->stream = BIO_push(filter, l->stream);
 	BIO_get_ssl(filter, &ssl);
-	if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), l->url.address) != 1 &&
-	    (SSL_set1_host(ssl, l->url.address) != 1 ||
-	     SSL_set_tlsext_host_name(ssl, l->url.address) != 1))
+	if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) != 1 &&
+	    (SSL_set1_host(ssl, name) != 1 || SSL_set_tlsext_host_name(ssl, name) != 1))
 		return fail(l, NULL, "invalid host name", tls_reason());
 	ERR_clear_error();
 	return true;

@@ -19,7 +19,8 @@ struct redis_link {
 	/* Set by the caller, which zeroes the other fields. */
 	struct redis_url url;
 	const char *ca_file, *cert_file, *key_file; /* each may be NULL */
-	uint64_t timeout_ms;			    /* for a server that makes no progress */
+	const char *server_name; /* to verify and send as SNI, or NULL for the URL's host */
+	uint64_t timeout_ms;	 /* for a server that makes no progress */
 
 	int rc; /* an exit code */
 	uint32_t db;

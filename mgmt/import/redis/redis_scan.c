@@ -274,6 +274,11 @@ static bool read_batch(struct redis_scan *s, struct redis_entry *first, struct r
 	run_step(s, &value_step, first, end);
 	if (!s->no_field_ttls)
 		run_step(s, &field_ttl_step, first, end);
+	for (struct redis_entry *e = first; e < end; e++)
+		if (s->no_field_ttls && s->has_field_ttls && applies(&field_ttl_step, e))
+			redis_entry_mark(e, REDIS_FIELD_TTL,
+					 "some hashes have field TTLs; enable HPTTL on the source "
+					 "to find out which");
 	/* A delayed reply would extend the TTL by its delay. */
 	for (int i = 0; i < TTL_ATTEMPTS; i++) {
 		int64_t start_ms = redis_entry_now_ms();

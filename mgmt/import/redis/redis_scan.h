@@ -14,6 +14,7 @@
 struct redis_scan {
 	struct redis_link *link;
 	uint32_t target_db;
+	bool has_field_ttls; /* INFO reports some in this database */
 	/*
 	 * Receives entries that are pending, gone or skipped. SCAN may return a key more than once.
 	 * Returns false to stop the scan.

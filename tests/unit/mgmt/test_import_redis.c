@@ -98,6 +98,11 @@ static void test_source_checks(void **state)
 	assert_true(redis_info_database(&info, 5, &db) && db.number == 300);
 	assert_true(db.keys == 7 && db.keys_with_ttl == 2);
 	assert_false(redis_info_database(&info, 301, &db));
+	snprintf(text, sizeof(text),
+		 "\ndb0:keys=1\r\ndb1:keys=1,expires=0,subexpiry=2\r\ndb2:keys=1,subexpiry=0\r\n"
+		 "db3:keys=1,keys_with_volatile_items=1\r\n");
+	for (uint32_t i = 0; i < 4; i++)
+		assert_true(redis_info_database(&info, i, &db) && db.has_field_ttls == i % 2);
 	for (size_t i = 0; i < ARRAY_LEN(incomplete); i++) {
 		snprintf(text, sizeof(text), "%s\r\n# Keyspace\r\n", incomplete[i]);
 		assert_non_null(redis_info_problem(&info, &fix));
