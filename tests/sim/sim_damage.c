@@ -114,7 +114,8 @@ static void lose_tail(struct sim *s, const struct script_event *e)
 	struct blockdev *disk = n->worker[e->other].disk;
 	const struct sim_image *before = sim_image_save(s, e->node);
 	uint32_t missing = sim_quorum_missing_keys(s, sim_bit(e->node)), writes;
-	bool survivable = survives_loss(s, e->node), noticed;
+	bool survivable = survives_loss(s, e->node) && !sim_quorum_may_be_sole_member(s, e->node);
+	bool noticed;
 
 	if (n->up || !before->readable || !may_lose(s, e->node))
 		return;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "dataplane/telemetry/control.h"
+#include "replication/membership/membership_priv.h"
 #include "replication/raft/raft_priv.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica_inspect.h"
@@ -89,9 +90,14 @@ static void read_key(struct sim *s, struct store *store, uint32_t key, struct si
 
 static void read_worker(struct sim *s, uint8_t node, struct worker *w, struct sim_image *image)
 {
-	if (worker_membership(w))
-		read_group(s, SIM_GROUP_VIEW, membership_raft(worker_membership(w)),
-			   &image->group[SIM_GROUP_VIEW]);
+	const struct membership *m = worker_membership(w);
+
+	if (m) {
+		read_group(s, SIM_GROUP_VIEW, membership_raft(m), &image->group[SIM_GROUP_VIEW]);
+		image->revision = m->latest.revision;
+		image->members = m->latest.members;
+		image->copies_min = m->latest.copies_min;
+	}
 	for (uint16_t shard = 0; shard < s->plan.shards; shard++) {
 		const struct replica *r = worker_replica(w, shard);
 

@@ -32,6 +32,9 @@ struct sim_image {
 	bool readable;		   /* every log was recovered */
 	bool forgot;		   /* a superblock records that the disk lost acknowledged state */
 	bool in_doubt;		   /* the end of a log is unreadable */
+	/* The newest cluster state in the log, which may not be committed yet. */
+	uint64_t revision;
+	uint8_t members, copies_min;
 	uint64_t floor[SIM_GROUPS_MAX]; /* by shard: the newest garbage-collected tombstone */
 	struct sim_image_group group[SIM_GROUPS_MAX];
 	struct sim_image_key key[SIM_ACKED_KEYS];

@@ -285,6 +285,18 @@ static bool group_survives(const struct sim *s, uint8_t node, uint32_t group,
 	return !can_be_outvoted(s, group, informed);
 }
 
+bool sim_quorum_may_be_sole_member(const struct sim *s, uint8_t node)
+{
+	for (uint8_t n = 0; !sim_is_raft(s) && n < s->plan.nodes; n++) {
+		const struct sim_image *image = sim_image_of(s, n);
+
+		if (image->revision > s->service.newest.revision &&
+		    image->members == sim_bit(node) && image->copies_min == 1)
+			return true;
+	}
+	return false;
+}
+
 /* The node may have acknowledged any version on its disk to a coordinator that is still running. */
 static bool key_survives(const struct sim *s, uint8_t node, uint32_t key,
 			 const struct sim_image_key *before)
@@ -299,7 +311,8 @@ static bool key_survives(const struct sim *s, uint8_t node, uint32_t key,
 		     op_ts_compare(k->held, before->stored) >= 0))
 			informed |= sim_bit(n);
 	}
-	return (informed & sim_bit(node)) || !can_be_outvoted(s, SIM_GROUP_VIEW, informed);
+	return (informed & sim_bit(node)) || (!can_be_outvoted(s, SIM_GROUP_VIEW, informed) &&
+					      !sim_quorum_may_be_sole_member(s, node));
 }
 
 bool sim_quorum_survives_rollback(const struct sim *s, uint8_t node, const struct sim_image *before)

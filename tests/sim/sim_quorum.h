@@ -43,4 +43,10 @@ bool sim_quorum_survives_rollback(const struct sim *s, uint8_t node,
 /* Count the keys whose newest acknowledged write is on no disk of `nodes`. */
 uint32_t sim_quorum_missing_keys(const struct sim *s, uint8_t nodes);
 
+/*
+ * Test whether a disk holds a pending Hermes view in which this node alone acknowledges writes. If
+ * that view commits, the other disks no longer count as replicas.
+ */
+bool sim_quorum_may_be_sole_member(const struct sim *s, uint8_t node);
+
 #endif
