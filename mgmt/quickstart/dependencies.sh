@@ -104,3 +104,21 @@ unpack_programs() {
 	done
 	return $status
 }
+
+# fetch_current_programs PROGRAM...: if micromamba is installed, links conda-forge's release of each
+# program into .build/peers/current. Each has its own prefix, as Valkey also installs redis-server.
+fetch_current_programs() {
+	local program peers=$PWD/.build/peers
+	command -v micromamba > /dev/null || return 0
+	mkdir -p "$peers/current"
+	for program in "$@"; do
+		[ ! -x "$peers/current/$program" ] || continue
+		report "Downloading $program from conda-forge"
+		if logged "fetch-current-$program" micromamba create -y -p "$peers/conda/$program" \
+			--override-channels -c conda-forge "$program"; then
+			ln -sf "../conda/$program/bin/$program" "$peers/current/$program"
+		else
+			report "Using the distribution's $program instead, if there is one"
+		fi
+	done
+}

@@ -11,6 +11,7 @@ import subprocess
 import sys
 import time
 
+import network
 from picture import picture
 from workspace import Failed, Workspace
 from result import Result, load, text
@@ -63,8 +64,12 @@ def run_system(system: System, result: Result, short: bool) -> None:
 
 
 def measure(args: argparse.Namespace, result: Result) -> None:
+    net = network.create()
+    result.machine += f"; {net.kind}"
+    if net.kind != "veth":
+        say("using loopback; veth links and the af_packet and af_xdp rows need root and iproute2")
     with Workspace(args.build) as work:
-        setting = Setting(args.build, work, args.secs)
+        setting = Setting(args.build, work, args.secs, net)
         systems = [s(setting) for s in SYSTEMS if s.name in args.only]
         say("building the load generators, which takes a few minutes the first time")
         for system in systems:
@@ -76,6 +81,8 @@ def measure(args: argparse.Namespace, result: Result) -> None:
             result.notes += [system.note] if system.note not in result.notes else []
             try:
                 system.prepare()
+                if (version := system.version()) and version not in result.notes:
+                    result.notes.append(version)
             except Failed as e:
                 say(f"{system.name}: {e}")
                 result.faults.update({row: str(e) for row in rows})
@@ -104,7 +111,7 @@ def options() -> argparse.Namespace:
     subset = parser.add_mutually_exclusive_group()
     subset.add_argument("--ycsb", action="store_true", help="measure only YCSB A and B")
     subset.add_argument("--short", action="store_true",
-                        help="measure only writes, and Cairn only over memif; implies --secs 1")
+                        help="measure only writes, and Cairn with one device; implies --secs 1")
     parser.add_argument("--picture", metavar="FILE", help="default: .build/compare.svg; the "
                         "raw results go to a .json file of the same name")
     parser.add_argument("--from", dest="stored", metavar="FILE.json",

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_load redis|gateway|memcached [ADDRESS:]PORT|/SOCKET REQUEST IN_FLIGHT VALUE_BYTES WARMUP SECS
- * [PIPELINED]
+ * kv_load redis|redis-wait|gateway|memcached [ADDRESS:]PORT|/SOCKET REQUEST IN_FLIGHT VALUE_BYTES
+ * WARMUP SECS [PIPELINED]
  *
  * A closed-loop load generator with one connection per request in flight. For Redis, a put is a
  * SET sent together with a WAIT for two replicas. Cairn's gateway needs no WAIT. Each reply is
@@ -9,6 +9,7 @@
  *
  * REQUEST is put, get, "ycsb a" or "ycsb b". The prefix "hot " uses a single key. PIPELINED is the
  * number of requests that each connection sends together, in which case a put is a plain SET.
+ * With redis-wait, a pipeline that contains a SET ends with one WAIT for two replicas.
  * For Redis, "multi put" wraps these requests in MULTI and EXEC, and "mget" and "mset" send them as
  * one command. KV_LOAD_KEYS and KV_LOAD_SEED in the environment replace the number of keys and the
  * random seed.
@@ -33,6 +34,7 @@
 #define VALUE_MAX     1024u
 #define TEXT_MAX      (VALUE_MAX + 256u)
 #define SILENCE_MS    6000 /* longer than the WAIT timeout */
+#define WAIT_TEXT     "*3\r\n$4\r\nWAIT\r\n$1\r\n2\r\n$4\r\n5000\r\n"
 
 struct connection {
 	int socket;
@@ -43,7 +45,7 @@ struct connection {
 
 struct kv_load {
 	bool redis, alone; /* `alone` omits the WAIT */
-	bool multi, mget, mset;
+	bool multi, mget, mset, final_wait;
 	struct zipf keys;
 	uint32_t put_percent, connection_count, pipelined, value_bytes;
 	double warmup, secs;
@@ -84,8 +86,7 @@ static int put_text(const struct kv_load *l, const char *key, struct connection 
 				l->value_bytes, l->value);
 	expect(c, l->multi ? "+QUEUED\r\n" : l->alone ? "+OK\r\n" : "+OK\r\n:2\r\n");
 	return snprintf(request, TEXT_MAX, "*3\r\n$3\r\nSET\r\n$%u\r\n%s\r\n$%u\r\n%s\r\n%s",
-			KEY_BYTES, key, l->value_bytes, l->value,
-			l->alone ? "" : "*3\r\n$4\r\nWAIT\r\n$1\r\n2\r\n$4\r\n5000\r\n");
+			KEY_BYTES, key, l->value_bytes, l->value, l->alone ? "" : WAIT_TEXT);
 }
 
 /* Formats request i of a pipeline. For memcached, the pipeline is one multi-key get. */
@@ -123,8 +124,12 @@ static int opening_text(const struct kv_load *l, struct connection *c, char *req
 	return snprintf(request, TEXT_MAX, "*%u\r\n$4\r\nMGET\r\n", l->pipelined + 1);
 }
 
-static int closing_text(const struct kv_load *l, struct connection *c, char *request)
+static int closing_text(const struct kv_load *l, bool wrote, struct connection *c, char *request)
 {
+	if (l->final_wait && wrote) {
+		expect(c, ":2\r\n");
+		return snprintf(request, TEXT_MAX, WAIT_TEXT);
+	}
 	if (!l->multi)
 		return 0;
 	expect(c, "*%u\r\n", l->pipelined);
@@ -136,7 +141,7 @@ static int closing_text(const struct kv_load *l, struct connection *c, char *req
 static void send_next(struct kv_load *l, struct connection *c)
 {
 	static char request[(PIPELINED_MAX + 2) * TEXT_MAX];
-	bool fill = l->to_fill > 0;
+	bool fill = l->to_fill > 0, wrote = false;
 	int bytes = 0;
 
 	c->got_bytes = c->reply_bytes = 0;
@@ -147,11 +152,13 @@ static void send_next(struct kv_load *l, struct connection *c)
 		snprintf(key, sizeof(key), "key:%08u",
 			 l->to_fill > 0 ? --l->to_fill
 					: (uint32_t)zipf_rank(&l->keys, random_bits(l)));
-		bytes += fill || random_bits(l) % 100 < l->put_percent
-				 ? put_text(l, key, c, request + bytes)
-				 : get_text(l, key, i, c, request + bytes);
+		bool put = fill || random_bits(l) % 100 < l->put_percent;
+
+		wrote |= put;
+		bytes += put ? put_text(l, key, c, request + bytes)
+			     : get_text(l, key, i, c, request + bytes);
 	}
-	bytes += closing_text(l, c, request + bytes);
+	bytes += closing_text(l, wrote, c, request + bytes);
 	c->sent_ns = outcome_clock_ns();
 	if (!fill && l->end_ns == UINT64_MAX) {
 		l->begin_ns = c->sent_ns + (uint64_t)(l->warmup * 1e9);
@@ -289,8 +296,8 @@ int main(int argc, char **argv)
 
 	if (argc != 8 && argc != 9)
 		outcome_fail(
-			"usage: kv_load redis|gateway|memcached [ADDRESS:]PORT|/SOCKET REQUEST "
-			"IN_FLIGHT VALUE_BYTES WARMUP SECS [PIPELINED]");
+			"usage: kv_load redis|redis-wait|gateway|memcached [ADDRESS:]PORT|/SOCKET "
+			"REQUEST IN_FLIGHT VALUE_BYTES WARMUP SECS [PIPELINED]");
 	l.redis = strcmp(argv[1], "memcached") != 0;
 	l.random = setting("KV_LOAD_SEED", 1);
 	l.put_percent = put_percent(argv[3]);
@@ -298,10 +305,11 @@ int main(int argc, char **argv)
 			   strstr(argv[3], "ycsb") ? ZIPF_YCSB : 0);
 	l.to_fill = l.put_percent == 100 ? 0 : (uint32_t)l.keys.count;
 	l.alone = argc == 9 || strcmp(argv[1], "gateway") == 0;
+	l.final_wait = argc == 9 && strcmp(argv[1], "redis-wait") == 0;
 	l.multi = strcmp(argv[3], "multi put") == 0;
 	l.mget = strcmp(argv[3], "mget") == 0;
 	l.mset = strcmp(argv[3], "mset") == 0;
-	if ((l.multi || l.mget || l.mset) && (!l.redis || argc != 9))
+	if ((l.multi || l.mget || l.mset) && (!l.redis || l.final_wait || argc != 9))
 		outcome_fail("'%s' needs redis or gateway, and PIPELINED", argv[3]);
 	l.pipelined = argc == 9 ? (uint32_t)outcome_number(argv[8], 1, PIPELINED_MAX) : 1;
 	l.connection_count = (uint32_t)outcome_number(argv[4], l.pipelined, IN_FLIGHT_MAX);

@@ -7,7 +7,7 @@ from xml.sax.saxutils import escape
 
 from result import Result, Row, Sample, caption, warning
 
-WIDTH, LEFT, RIGHT = 880, 200, 215  # the names are on the left, the figures on the right
+WIDTH, LEFT, RIGHT = 900, 220, 215  # the names are on the left, the figures on the right
 PLOT = WIDTH - LEFT - RIGHT
 LINE, HEAD = 24, 46
 OWN, OTHER, LOOSE = "#1f6feb", "#6e7781", "#c4cad1"  # Cairn; other systems; not durable

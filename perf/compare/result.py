@@ -50,6 +50,11 @@ class Result:
                              for column in zip(*map(astuple, self.samples[row]))]
         return Sample(*values)
 
+    def ratio(self, a: Row, b: Row, figure: str) -> float:
+        """Return the median of the ratios within each run, which cancels a machine's drift."""
+        return float(statistics.median(getattr(x, figure) / getattr(y, figure)
+                                       for x, y in zip(self.samples[a], self.samples[b])))
+
     def rows(self) -> list[Row]:
         """Group comparable rows: puts before gets, then by concurrency. Within a group the systems
         keep their order."""
@@ -96,14 +101,14 @@ def warning(result: Result) -> str:
 
 
 def table(result: Result) -> str:
-    lines = [f"{'request':7} {'in flight':>9} {'bytes':>5}  {'system':13} {'durable on':12} "
+    lines = [f"{'request':7} {'in flight':>9} {'bytes':>5}  {'system':17} {'durable on':12} "
              f"{'per second':>10} {'p50 us':>8} {'p99 us':>8} {'CPU us':>7} {'servers':>7}"]
     before = None
     for row in result.rows():
         if before and (row.request, row.in_flight) != before:
             lines.append("")
         before = (row.request, row.in_flight)
-        head = (f"{row.request:7} {row.in_flight:9} {row.value_bytes:5}  {row.system:13} "
+        head = (f"{row.request:7} {row.in_flight:9} {row.value_bytes:5}  {row.system:17} "
                 f"{row.durable:12} ")
         m = result.median(row)
         if not m:
@@ -119,50 +124,52 @@ def ratios(result: Result, ycsb: bool = False) -> str:
     """Compare the first system with each other one on shared workloads: latency for one request in
     flight, and throughput and p99 for several. The YCSB table compares only clients that use
     kernel sockets."""
-    measured = {row: m for row in result.rows() if (m := result.median(row))
-                and row.request.startswith("ycsb") == ycsb and not (ycsb and "memif" in row.system)}
+    measured = [row for row in result.rows() if result.median(row)
+                and row.request.startswith("ycsb") == ycsb and not (ycsb and "memif" in row.system)]
     if not measured:
         return ""
     first = next(row.system for row in result.samples if row in measured)
     kinds = [(row.request, row.in_flight) for row in measured if row.system == first]
-    lines = [f"{first}, divided by".ljust(22) + "".join(
+    lines = [f"{first}, divided by".ljust(30) + "".join(
         f"{f'{request}, {count} in flight':>22}" for request, count in kinds),
-        " " * 22 + "".join(f"{'p50' if n == 1 else 'rate':>15}{'p99':>7}" for _, n in kinds)]
-    own = {(row.request, row.in_flight): m for row, m in measured.items() if row.system == first}
+        " " * 30 + "".join(f"{'p50' if n == 1 else 'rate':>15}{'p99':>7}" for _, n in kinds)]
+    own = {(row.request, row.in_flight): row for row in measured if row.system == first}
     for system in dict.fromkeys(row.system for row in result.samples):
-        other = {(row.request, row.in_flight): m for row, m in measured.items()
-                 if row.system == system}
+        other = {(row.request, row.in_flight): row for row in measured if row.system == system}
         if system == first or not other.keys() & own.keys():
             continue
-        line = f"  {system:20}"
+        line = f"  {system:28}"
         for kind in kinds:
             if kind not in other:
                 line += " " * 22
                 continue
             a, b = own[kind], other[kind]
-            line += f"{a.p50_us / b.p50_us if kind[1] == 1 else a.rate / b.rate:15.2f}"
-            line += f"{a.p99_us / b.p99_us:7.2f}"
+            line += f"{result.ratio(a, b, 'p50_us' if kind[1] == 1 else 'rate'):15.2f}"
+            line += f"{result.ratio(a, b, 'p99_us'):7.2f}"
         lines.append(line.rstrip())
     return "\n".join(lines) + "\n"
 
 
 def cores(result: Result) -> str:
-    """Tabulate requests per CPU second, and the first system's ratio to each system."""
+    """Tabulate requests per CPU second, and one system's ratio to each system. That system is the
+    first with a put row, because the gateway has only a get row."""
     lines: list[str] = []
+    core_rows = [row for row in result.samples if row.core]
+    if not core_rows:
+        return ""
+    first = min(core_rows, key=lambda row: row.request != "put").system
     for request in ("put", "get"):
-        rows = [row for row in result.samples if row.core and row.request == request]
+        rows = [row for row in core_rows if row.request == request]
         rates = {row: 1e6 / m.server_us for row in rows
                  if (m := result.median(row)) and m.server_us}
+        base = next((rate for row, rate in rates.items() if row.system == first), None)
         for row in rows:
             head = f"{row.request:7} {row.in_flight:9} {row.value_bytes:5}  {row.system:13} "
             if row not in rates:
                 lines.append(f"{head}not measured: {result.faults.get(row, 'a run is missing')}")
                 continue
-            ratio = f"{rates[rows[0]] / rates[row]:8.2f}" if rows[0] in rates else ""
+            ratio = f"{base / rates[row]:8.2f}" if base else ""
             lines.append(f"{head}{rates[row]:14,.0f} {1e9 / rates[row]:8,.0f}{ratio}")
-    if not lines:
-        return ""
-    first = next(row.system for row in result.samples if row.core)
     return "\n".join([f"{'request':7} in flight bytes  {'one core':13} {'per CPU second':>14} "
                       f"{'CPU ns':>8}  {first} / this system", *lines]) + "\n"
 

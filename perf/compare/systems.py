@@ -1,17 +1,19 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""How `./quickstart compare` starts and loads each system. Replicated systems run three nodes on
-127.0.0.1 with logs on the same disk. All use only documented settings."""
+"""How `./quickstart compare` starts and loads each system. Replicated systems run three nodes with
+logs on the same disk. All use only documented settings."""
 import http.client
 import json
 import os
+import re
 import shutil
 import socket
 import subprocess
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
+from network import Network, configure
 from workspace import Failed, Outcome, Workspace, core_sample, free_ports
 from result import Row, Sample
 
@@ -26,6 +28,7 @@ HOT = [("hot put", MANY), ("hot get", MANY)]  # on a single key
 YCSB = [("ycsb a", MANY), ("ycsb b", MANY)]
 YCSB_BYTES, YCSB_SKEW = 1024, 0.99
 PUT_PERCENT = {"put": 100, "get": 0, "ycsb a": 50, "ycsb b": 5}
+SHARDS = "4"  # the default in production
 SETTLE_SECS = 20  # timeout for forming a cluster
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 
@@ -35,6 +38,7 @@ class Setting:
     build: str  # Meson build directory
     work: Workspace
     secs: float  # duration of each measurement
+    network: Network = Network()
 
 
 def program(name: str) -> str:
@@ -42,6 +46,14 @@ def program(name: str) -> str:
     if not path:
         raise Failed(f"{name} is not installed")
     return path
+
+
+def version_of(path: str) -> str:
+    """Return a note with the version that a program prints."""
+    done = subprocess.run([path, "--version"], capture_output=True, text=True, check=False,
+                          timeout=60)
+    found = re.search(r"\d+\.\d+\.\d+\S*", done.stdout)
+    return f"{os.path.basename(path)}: version {found[0] if found else 'unknown'}."
 
 
 def compile_load(command: list[str], package: str, **more: str) -> None:
@@ -61,6 +73,7 @@ class System:
     durable = ALL
     answer: str | None = None  # durability that Cairn's responses must report
     note = ""
+    server = ""  # the program on the PATH that is measured, if any
 
     def __init__(self, setting: Setting) -> None:
         self.setting, self.work = setting, setting.work
@@ -75,6 +88,10 @@ class System:
 
     def prepare(self) -> None:
         """Do one-time setup, or raise Failed."""
+
+    def version(self) -> str:
+        """Return a note with the server's version. Raise Failed if it is not installed."""
+        return version_of(program(self.server)) if self.server else ""
 
     def start(self) -> None:
         """Start empty servers."""
@@ -94,8 +111,10 @@ class System:
 
 
 class Cairn(System):
-    """A Cairn lab. Its switch replaces the network, so its CPU time counts as server time."""
-    note = "hermes, raft: Cairn's lab with its defaults; its switch counts as a server."
+    """A Cairn lab. If it has a switch, that CPU time counts as server time."""
+
+    def version(self) -> str:
+        return version_of(self.work.ctl).replace("cairnctl", "Cairn")
 
     def ctl(self, *arguments: str) -> str:
         """Run in a new session, so that a signal cannot leave a partial lab. stop() waits."""
@@ -107,28 +126,14 @@ class Cairn(System):
             raise Failed(f"cairnctl lab {arguments[0]}: {errors.strip()[:200]}")
         return out
 
-    def rows(self, short: bool) -> list[Row]:
-        transports = ["memif"] if short else ["memif", "UDP"]
-        return [self.row(f"{self.name}, {t}", *kind) for t in transports for kind in self.kinds
-                if kind in PUTS or not short]
+    def up(self, engine: str, *options: str) -> dict[str, Any]:
+        self.ctl("up", "--engine", engine, "--wal-bytes", "1GiB", "--wait", "30s", *options)
+        return self.find_servers()
 
-    def up(self, engine: str) -> dict[str, Any]:
-        self.ctl("up", "--engine", engine, "--wal-bytes", "1GiB", "--wait", "30s")
+    def find_servers(self) -> dict[str, Any]:
         lab: dict[str, Any] = json.loads(self.ctl("status", "-o", "json"))
         self.servers = [p["PID"] for p in lab["processes"] if p.get("PID")]
         return lab
-
-    def start(self) -> None:
-        self.up(self.name)
-
-    def load(self, row: Row) -> list[str]:
-        warmup, secs = self.times()
-        option = "--workload" if row.request.startswith("ycsb") else "--op"
-        return [os.path.join(self.setting.build, "perf", "cairn-bench"), "run",
-                "--target", f"lab:{self.work.path('lab')}", "--transport",
-                row.system.rpartition(" ")[2].lower(), "--closed", "--inflight",
-                str(row.in_flight), option, row.request.split()[-1], "--value",
-                str(row.value_bytes), "--warmup", warmup, "--secs", secs, "-o", "json"]
 
     def stop(self) -> None:
         super().stop()
@@ -137,16 +142,77 @@ class Cairn(System):
             self.ctl("down")
 
 
-class Hermes(Cairn):
+class Engine(Cairn):
+    """One replication engine with each network device. Every device gets a new lab."""
+    note = "hermes, raft: 4 shards, authenticated. Only memif bypasses the kernel, client included."
+    device = ""  # of the running lab
+
+    def rows(self, short: bool) -> list[Row]:
+        kernel = ["af_packet", "udp", "af_xdp"] if self.setting.network.kind == "veth" else ["udp"]
+        return [self.row(f"{self.name}, {device}", *kind)
+                for device in (kernel[:1] if short else [*kernel, "memif"])
+                for kind in self.kinds if kind in PUTS or not short]
+
+    def start_lab(self, device: str) -> None:
+        links = "veth" if self.setting.network.kind == "veth" and device != "memif" else device
+        self.up(self.name, "--shards", SHARDS, "--links", links)
+        if links == "veth" and device != "af_packet":
+            self.replace_device(device)
+        configure(self.work.ctl, "client", "add", "bench", "--read", "bench", "--write", "bench",
+                  "--dir", self.work.path("lab"), "--out", self.work.path("lab/bench.key"))
+        self.device = device
+
+    def replace_device(self, device: str) -> None:
+        """Restart a veth lab with another device on the same links."""
+        with open(self.work.path("lab/lab.json"), encoding="utf-8") as f:
+            lab = json.load(f)
+        self.ctl("kill", "all")
+        for node in range(lab["nodes"]):
+            address = f"10.77.0.{node + 1}"
+            with open(self.work.path(f"lab/node{node}/node.toml"), "r+", encoding="utf-8") as f:
+                text = f.read().replace("af_packet:eth0",
+                                        "udp:" if device == "udp" else f"{device}:eth0")
+                f.seek(0)
+                f.write(text.replace(f"{address}/24", address) if device == "udp" else text)
+                f.truncate()
+            if device == "udp":
+                configure("ip", "-netns", f"cairn-{lab['tag']}-n{node}", "address", "add",
+                          f"{address}/24", "dev", "eth0")
+        self.ctl("start", "--wait", "30s")
+        self.find_servers()
+
+    def measure(self, row: Row) -> tuple[Outcome, Sample]:
+        device = row.system.rpartition(" ")[2]
+        if device != self.device:
+            self.stop()
+            self.start_lab(device)
+        return super().measure(row)
+
+    def load(self, row: Row) -> list[str]:
+        warmup, secs = self.times()
+        option = "--workload" if row.request.startswith("ycsb") else "--op"
+        return ["env", f"CAIRN_KEY={self.work.path('lab/bench.key')}",
+                os.path.join(self.setting.build, "perf", "cairn-bench"), "run",
+                "--target", f"lab:{self.work.path('lab')}", "--transport",
+                "memif" if self.device == "memif" else "udp", "--closed", "--inflight",
+                str(row.in_flight), option, row.request.split()[-1], "--value",
+                str(row.value_bytes), "--warmup", warmup, "--secs", secs, "-o", "json"]
+
+    def stop(self) -> None:
+        self.device = ""
+        super().stop()
+
+
+class Hermes(Engine):
     name, answer = "hermes", "all disks"
 
 
-class Raft(Cairn):
+class Raft(Engine):
     name, durable, answer = "raft", MAJORITY, "quorum"
 
 
 class Etcd(System):
-    name, durable = "etcd", MAJORITY
+    name, durable, server = "etcd", MAJORITY, "etcd"
     note = "etcd: its defaults, which sync the log; linearizable reads; one connection."
     source = "perf/compare/etcd_load.go"
 
@@ -159,27 +225,29 @@ class Etcd(System):
 
     def start(self) -> None:
         data, ports = self.work.fresh("etcd"), free_ports(6)
-        urls = [f"http://127.0.0.1:{port}" for port in ports]
+        hosts = self.setting.network.hosts
+        endpoints = [f"{host.address}:{port}" for host, port in zip(hosts * 2, ports)]
+        urls = [f"http://{endpoint}" for endpoint in endpoints]
         cluster = ",".join(f"m{i}={urls[i + 3]}" for i in range(3))
         for i in range(3):
             self.work.spawn(f"etcd{i}", [
-                program("etcd"), "--name", f"m{i}", "--data-dir", f"{data}/m{i}",
+                *hosts[i].enter, program("etcd"), "--name", f"m{i}", "--data-dir", f"{data}/m{i}",
                 "--listen-client-urls", urls[i], "--advertise-client-urls", urls[i],
                 "--listen-peer-urls", urls[i + 3], "--initial-advertise-peer-urls", urls[i + 3],
                 "--initial-cluster", cluster, "--initial-cluster-state", "new",
                 "--logger", "zap", "--log-level", "error"])
         self.servers = [process.pid for process in self.work.running]
         end = time.monotonic() + SETTLE_SECS
-        while not (leader := next((p for p in ports[:3] if self.leads(p)), None)):
+        while not (leader := next((e for e in endpoints[:3] if self.leads(e)), None)):
             if time.monotonic() > end:
                 raise Failed(f"etcd has no leader: {self.work.last_output('etcd0')}")
             time.sleep(0.1)
         self.leader = leader
 
     @staticmethod
-    def leads(port: int) -> bool:
+    def leads(endpoint: str) -> bool:
         try:
-            ask = http.client.HTTPConnection("127.0.0.1", port, timeout=2)
+            ask = http.client.HTTPConnection(endpoint, timeout=2)
             ask.request("POST", "/v3/maintenance/status", "{}")
             status = json.loads(ask.getresponse().read())
             return bool(status["leader"] == status["header"]["member_id"])
@@ -188,7 +256,7 @@ class Etcd(System):
 
     def load(self, row: Row) -> list[str]:
         warmup, secs = self.times()
-        return [self.work.path("etcd_load"), "-endpoint", f"127.0.0.1:{self.leader}",
+        return [self.work.path("etcd_load"), "-endpoint", self.leader,
                 "-puts", str(PUT_PERCENT[row.request]), "-zipf",
                 str(YCSB_SKEW if row.request.startswith("ycsb") else 0), "-inflight",
                 str(row.in_flight), "-value", str(row.value_bytes), "-warmup", warmup,
@@ -201,41 +269,48 @@ class KeyValue(System):
     address, protocol = "127.0.0.1", ""  # an empty protocol means the row's system name
 
     def load(self, row: Row) -> list[str]:
-        return [os.path.join(self.setting.build, "perf", "kv_load"), self.protocol or row.system,
+        pipelined = row.system.endswith("pipelined")
+        return [os.path.join(self.setting.build, "perf", "kv_load"),
+                "redis-wait" if pipelined else self.protocol or row.system,
                 f"{self.address}:{self.port}", row.request, str(row.in_flight),
-                str(row.value_bytes), *self.times(), *([str(MANY)] if row.core else [])]
+                str(row.value_bytes), *self.times(),
+                *([str(MANY)] if row.core or pipelined else [])]
 
 
 class Gateway(KeyValue, Cairn):
     """All connections go to the first node's gateway."""
     name, kinds = "gateway", PUTS + GETS + HOT + YCSB
-    note = "gateway: Hermes via cairn-redis; a put is SET. All lab processes count as servers."
+    note = "gateway: Hermes via cairn-redis; 4 shards, memif between nodes, client on loopback."
 
     def rows(self, short: bool) -> list[Row]:
         return System.rows(self, short) + ([] if short else core_rows(self.name, short)[1:])
 
     def start(self) -> None:
-        lab = self.up("hermes")
+        lab = self.up("hermes", "--shards", SHARDS)
         self.address, port = lab["redis"][0].split(":")
         self.port = int(port)
 
 
 class Redis(KeyValue):
     name, kinds = "redis", PUTS + GETS + HOT[:1] + YCSB
-    note = "redis: appendonly yes, appendfsync always, no snapshots; a put is SET and WAIT 2."
+    note = "redis: appendfsync always; WAIT 2 after each SET, or after each pipeline of 64."
+    server = "redis-server"
 
-    def prepare(self) -> None:
-        program(f"{self.name}-server")
+    def rows(self, short: bool) -> list[Row]:
+        """A pipelined row uses one connection, which batches requests as Cairn's client does."""
+        return super().rows(short) + [self.row(f"{self.name}, pipelined", *kind)
+                                      for kind in PUTS[1:] + ([] if short else GETS + YCSB)]
 
     def start(self) -> None:
-        ports = free_ports(3)
-        self.port = ports[0]
-        for i, port in enumerate(ports):
-            replica = ["--replicaof", "127.0.0.1", str(self.port)] if i > 0 else []
+        ports, hosts = free_ports(3), self.setting.network.hosts
+        self.address, self.port = hosts[0].address, ports[0]
+        for i, (host, port) in enumerate(zip(hosts, ports)):
+            replica = ["--replicaof", self.address, str(self.port)] if i > 0 else []
             self.servers.append(self.work.serve(f"redis{i}", [
-                program(f"{self.name}-server"), "--bind", "127.0.0.1", "--port", str(port), "--dir",
-                self.work.fresh(f"redis{i}"), "--save", "", "--appendonly", "yes",
-                "--appendfsync", "always", "--repl-diskless-sync-delay", "0", *replica], port))
+                *host.enter, program(self.server), "--bind", host.address, "--port", str(port),
+                "--protected-mode", "no", "--dir", self.work.fresh(f"redis{i}"), "--save", "",
+                "--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", "0",
+                *replica], port, host.address))
         end = time.monotonic() + SETTLE_SECS
         while self.replication().count("state=online") < 2:
             if time.monotonic() > end:
@@ -243,35 +318,34 @@ class Redis(KeyValue):
             time.sleep(0.1)
 
     def replication(self) -> str:
-        with socket.create_connection(("127.0.0.1", self.port), 2) as s:
+        with socket.create_connection((self.address, self.port), 2) as s:
             s.sendall(b"INFO replication\r\n")
             return s.recv(65536).decode()
 
 
 class Valkey(Redis):
     """Measured by default only if valkey-server is installed."""
-    name = "valkey"
+    name, server = "valkey", "valkey-server"
     note = "valkey: configured like redis."
 
 
 class Memcached(KeyValue):
     name, kinds, durable = "memcached", PUTS + GETS, NONE
     note = "memcached: one process, nothing replicated."
-
-    def prepare(self) -> None:
-        program("memcached")
+    server = "memcached"
 
     def start(self) -> None:
-        self.port = free_ports(1)[0]
+        host = self.setting.network.hosts[0]
+        self.address, self.port = host.address, free_ports(1)[0]
         user = ["-u", "root"] if os.getuid() == 0 else []
         self.servers = [self.work.serve("memcached", [
-            program("memcached"), "-l", "127.0.0.1", "-p", str(self.port), "-U", "0", *user],
-            self.port)]
+            *host.enter, program("memcached"), "-l", self.address, "-p", str(self.port), "-U", "0",
+            *user], self.port, self.address)]
 
 
 class Libraft(System):
     name, kinds, durable = "libraft", PUTS, MAJORITY
-    note = "libraft: proposed inside the leader, with no client hop; sockets with TCP_NODELAY."
+    note = "libraft: proposed inside the leader, with no client hop; loopback with TCP_NODELAY."
 
     def prepare(self) -> None:
         compile_load(["cc", "-O2", "-D_GNU_SOURCE", "-I.", "-o", self.work.path("raft_load"),
@@ -286,7 +360,7 @@ class Libraft(System):
 class Floor(System):
     """Minimal processes that do the same network and disk I/O and nothing else."""
     name = "floor"
-    note = "floor: three bare processes that forward a request and write it durably."
+    note = "floor: three bare processes that forward a request and write it durably; no veth."
 
     def rows(self, short: bool) -> list[Row]:
         return [self.row("floor, memif", "put", 1), self.row("floor, UDP", "put", 1),
@@ -328,12 +402,10 @@ def core_rows(system: str, short: bool) -> list[Row]:
 class RedisCore(KeyValue):
     name = "redis-core"
     note = "redis-core, memcached-core: standalone, volatile; 16 connections, pipeline depth 64."
+    server = "redis-server"
 
     def rows(self, short: bool) -> list[Row]:
         return core_rows("redis", short)
-
-    def prepare(self) -> None:
-        program("redis-server")
 
     def start(self) -> None:
         self.port = free_ports(1)[0]
@@ -344,7 +416,7 @@ class RedisCore(KeyValue):
 
 class RedisPlain(RedisCore):
     name, kinds, durable, protocol = "redis-plain", GETS + HOT[1:], NONE, "gateway"
-    note = "redis-plain: one process, volatile."
+    note = "redis-plain: one process, volatile, on loopback like the gateway."
 
     def rows(self, short: bool) -> list[Row]:
         return System.rows(self, short)
@@ -353,6 +425,9 @@ class RedisPlain(RedisCore):
 class MemcachedCore(Memcached):
     """The CPU time of all four worker threads is counted."""
     name, note = "memcached-core", RedisCore.note
+
+    def __init__(self, setting: Setting) -> None:
+        super().__init__(replace(setting, network=Network()))  # on loopback, like redis-core
 
     def rows(self, short: bool) -> list[Row]:
         return core_rows("memcached", short)

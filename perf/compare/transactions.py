@@ -13,7 +13,7 @@ import sys
 
 from compare import machine, on_signal
 from result import Sample
-from systems import Etcd, Hermes, Raft, Setting, System
+from systems import Cairn, Etcd, Hermes, Raft, Setting, System
 from workspace import Failed, Workspace
 
 WARMUP_SECS = 0.3
@@ -29,7 +29,7 @@ class TxnEtcd(Etcd):
 
 def generator(system: System) -> list[str]:
     if isinstance(system, Etcd):
-        return [system.work.path("etcd_load"), f"127.0.0.1:{system.leader}"]
+        return [system.work.path("etcd_load"), system.leader]
     with open(system.work.path("lab/lab.json"), encoding="utf-8") as f:
         endpoints = ",".join("gw:" + address for address in json.load(f)["gateway"])
     return ["env", "CAIRN_TRANSPORT=udp", os.path.join(system.setting.build, "perf", "txn_load"),
@@ -44,7 +44,10 @@ def measure(setting: Setting, turns: int, samples: Samples) -> None:
     for _ in range(turns):
         for system in random.sample(systems, len(systems)):
             try:
-                system.start()
+                if isinstance(system, Cairn):
+                    system.up(system.name)
+                else:
+                    system.start()
                 for row, arguments in ROWS.items():
                     command = [*generator(system), *arguments, str(WARMUP_SECS), str(setting.secs)]
                     samples[row, system.name].append(

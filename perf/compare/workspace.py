@@ -140,7 +140,7 @@ def core_sample(text: str, marks: list[Mark]) -> tuple[Outcome, Sample]:
 
 
 class Workspace:
-    """Servers started here listen only on 127.0.0.1 and exit on stop() or with this process."""
+    """Servers started here exit on stop() or with this process."""
 
     def __init__(self, build: str) -> None:
         self.ctl = os.path.join(build, "mgmt", "cairnctl")
@@ -179,12 +179,12 @@ class Workspace:
         self.running.append(process)
         return process
 
-    def serve(self, name: str, command: list[str], port: int) -> int:
+    def serve(self, name: str, command: list[str], port: int, address: str = "127.0.0.1") -> int:
         """Starts a server and waits until it listens. Returns its process id."""
         process, end = self.spawn(name, command), time.monotonic() + START_SECS
         while time.monotonic() < end and process.poll() is None:
             try:
-                socket.create_connection(("127.0.0.1", port), 1).close()
+                socket.create_connection((address, port), 1).close()
                 return process.pid
             except OSError:
                 time.sleep(0.05)

@@ -21,6 +21,7 @@ sys.path.insert(0, FOLDER)
 sys.dont_write_bytecode = True
 
 import compare  # noqa: E402
+from network import Network  # noqa: E402
 from picture import LEFT, PLOT, picture  # noqa: E402
 from workspace import Failed, Mark, Workspace, core_sample, outcome, sample  # noqa: E402
 from result import Result, Row, Sample, cores, load, ratios, table, text  # noqa: E402
@@ -135,6 +136,22 @@ class Shown(unittest.TestCase):
         self.assertEqual(load(result.dump()), result)
         self.assertLessEqual(max(map(len, text(result).splitlines())), 100)
 
+    def test_the_heading_names_the_system_that_is_divided(self):
+        result = Result(1, 1, "")
+        for system, request, us in (("gateway", "get", 4), ("hermes", "put", 2),
+                                    ("hermes", "get", 1)):
+            core = Row(system, request, 1024, 64, "memory", core=True)
+            result.samples[core] = [Sample(1, 0, 0, us, us, 0)]
+        heading, *lines = cores(result).splitlines()
+        self.assertIn("hermes / this system", heading)
+        self.assertEqual([line.split()[-1] for line in lines], ["1.00", "4.00", "1.00"])
+
+    def test_ratios_are_paired_by_run(self):
+        result = Result(3, 1, "")
+        result.samples = {row(system): [Sample(rate, 1, 1, 1, 1, 0) for rate in rates]
+                          for system, rates in (("a", (2, 4, 6)), ("b", (1, 6, 3)))}
+        self.assertEqual(result.ratio(row("a"), row("b"), "rate"), 2)
+
     def test_others_at_work(self):
         result = stored()
         self.assertNotIn("Other processes", text(result))
@@ -223,6 +240,16 @@ class Command(unittest.TestCase):
                 contextlib.redirect_stdout(io.StringIO()) as out, self.assertRaises(SystemExit):
             compare.main()
         self.assertRegex(out.getvalue(), r"(?s)redis .* 1,234 .*etcd .*not measured.*interrupted")
+
+    def test_rows_follow_the_network(self):
+        def systems(name, network):
+            kind = next(s for s in SYSTEMS if s.name == name)
+            made = kind(Setting(self.folder, None, 1, network))
+            return list(dict.fromkeys(r.system for r in made.rows(False)))
+        self.assertEqual(systems("hermes", Network()), ["hermes, udp", "hermes, memif"])
+        self.assertEqual(systems("raft", Network("veth")),
+                         ["raft, af_packet", "raft, udp", "raft, af_xdp", "raft, memif"])
+        self.assertEqual(systems("valkey", Network()), ["valkey", "valkey, pipelined"])
 
     def test_names(self):
         names = [s.name for s in SYSTEMS]
