@@ -39,6 +39,7 @@ SCRIPTS = {'replay': 'replay', 'raft_script': 'raft'}
 # The words in a simulator rig's name that are not switches. "only" turns unnamed switches off.
 SIM_OPTIONS = {'races': ['--only', 'surges,loss,duplicates,delay'], 'only': ['--only', ''],
                'disaster': ['--disaster'], 'hermes': ['--engine', 'hermes'],
+               'three': ['--nodes', '3'],
                **{name: ['--profile', name]
                   for name in ('swarm', 'scripted', 'compaction', 'busy')}}
 PROGRAMS = {'replay': 'cairn-replay-mutants', 'raft_script': 'cairn-raft-script-mutants'}
