@@ -13,7 +13,7 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
-#include "mgmt/formats/kv_text.h"
+#include "mgmt/kv/kv_print.h"
 
 #define TIMEOUT_S	   600 /* FLUSHALL can take minutes */
 #define DEPTH_MAX	   16u
@@ -75,10 +75,7 @@ static int find_gateway(const struct ctl_call *call, int *ret_fd)
 static json_t *element(const struct answer *a, const char *data, size_t bytes, json_t *otherwise)
 {
 	if (a->prints) {
-		if (isatty(STDOUT_FILENO))
-			output_text(stdout, data, bytes);
-		else
-			fwrite(data, 1, bytes, stdout);
+		kv_print_value((struct cairn_bytes) { data, bytes });
 		fputc('\n', stdout);
 	}
 	return otherwise ? otherwise : kv_text(data, bytes);

@@ -13,8 +13,8 @@
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_record.h"
-#include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_ttl.h"
 
 #define ASK_AGAIN_NS 20000000
@@ -342,10 +342,10 @@ static int print_text(const struct ctl_call *call, const struct cairn_op *op,
 
 	cairn_version_print(r->version, version);
 	if (op->kind == CAIRN_GET) {
-		if (args_option(call, "raw") || !user_is_terminal(STDOUT_FILENO))
+		if (args_option(call, "raw"))
 			fwrite(op->value.data, 1, op->value.bytes, stdout);
 		else
-			output_text(stdout, op->value.data, op->value.bytes);
+			kv_print_value(op->value);
 		if (args_option(call, "with-version"))
 			printf("\t%s", version);
 		if (!args_option(call, "raw"))

@@ -3,15 +3,14 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "mgmt/cli/user.h"
-#include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv.h"
+#include "mgmt/kv/kv_print.h"
 
 #define NS_PER_MS 1000000u
 #define IDLE_NS	  250000000u /* between checks for a closed pipe */
 
 struct printer {
-	bool json, terminal;
+	bool json;
 	bool quiet; /* --changes: the initial state is not printed */
 	bool started, warned;
 	uint64_t left; /* PUT and DELETE events */
@@ -21,7 +20,7 @@ static const char *const event_names[] = {
 	[CAIRN_EVENT_PUT] = "put", [CAIRN_EVENT_DELETE] = "del", [CAIRN_EVENT_SYNCED] = "synced"
 };
 
-static void print_json(const struct printer *p, const struct cairn_event *e)
+static void print_json(const struct cairn_event *e)
 {
 	json_t *o = json_pack("{s:s}", "event", event_names[e->kind]);
 	char version[CAIRN_VERSION_BYTES];
@@ -35,21 +34,16 @@ static void print_json(const struct printer *p, const struct cairn_event *e)
 	}
 	if (e->ttl_ns != 0)
 		json_object_set_new(o, "ttl_ms", json_integer((json_int_t)(e->ttl_ns / NS_PER_MS)));
-	json_dumpf(o, stdout, JSON_COMPACT | (p->terminal ? JSON_ENSURE_ASCII : 0));
-	json_decref(o);
-	putchar('\n');
+	kv_print_json(o);
 }
 
-static void print_text(const struct printer *p, const struct cairn_event *e)
+static void print_text(const struct cairn_event *e)
 {
-	bool escaped = p->terminal && !(output_is_harmless(e->key.data, e->key.bytes) &&
-					output_is_harmless(e->value.data, e->value.bytes));
-
 	printf("%s\t", event_names[e->kind]);
 	if (e->kind == CAIRN_EVENT_PUT)
-		kv_text_print(stdout, e->key, e->value, NULL, escaped);
+		kv_print_record(stdout, e->key, e->value, NULL);
 	else
-		kv_text_print_key(stdout, e->key, escaped);
+		kv_print_key(e->key);
 }
 
 static void on_event(struct printer *p, const struct cairn_event *e)
@@ -63,11 +57,11 @@ static void on_event(struct printer *p, const struct cairn_event *e)
 		return;
 	p->left -= !synced;
 	if (p->json)
-		print_json(p, e);
+		print_json(e);
 	else if (synced)
 		puts(event_names[e->kind]);
 	else
-		print_text(p, e);
+		print_text(e);
 }
 
 static int fail(enum cairn_status status, uint32_t node)
@@ -127,7 +121,6 @@ int kv_watch(const struct ctl_call *call)
 {
 	struct cairn_watch_options options = { .prefix = args_option(call, "prefix") != NULL };
 	struct printer p = { .json = call->format == CTL_JSON,
-			     .terminal = user_is_terminal(STDOUT_FILENO),
 			     .quiet = args_option(call, "changes") != NULL,
 			     .left = UINT64_MAX };
 	struct cairn_watcher *watcher = NULL;

@@ -33,6 +33,9 @@ def credentials(lab):
         lab.ctl("kv", "watch", *watch, "--count", 1, code=code, **shop)
     for command in ["get", "private"], ["put", "private", "y"], ["list"], ["count", "sho"]:
         lab.ctl("kv", *command, *endpoints, code=4, **shop)
+    for command in ["kv", "list"], ["kv", "count"], ["kv", "export"], ["backup", "-"]:
+        err = lab.ctl(*command, *endpoints, code=4, **shop).err
+        expect("CAIRN_KEY" in err and "health" not in err, f"the fix for {command}: {err}")
     lab.ctl("client", "rotate", "shop", "--out", key + "2", code=0)
     lab.ctl("kv", "count", "shop/", code=0, **shop)
     lab.ctl("client", "retire", "shop", code=0)

@@ -3,9 +3,11 @@
 """transactions.py BUILD_DIR [PART...]: cairnctl kv txn, the example and the resolver.
 
 The part write_fixture replaces the stored logs that the part fixture opens."""
+import json
 import lzma
 import os
 import re
+import resource
 import struct
 import subprocess
 import sys
@@ -71,9 +73,37 @@ def commands(lab):
     lab.ctl("kv", "del", "a", "--version", before.split()[1], code=0)
     expect(sorted(lab.ctl("kv", "list").out.splitlines()) == ["b c", "n"], "records are hidden")
     until(lambda: (lab.metric("commits"), lab.metric("aborts")) >= (2, 1), 20, "the metrics count")
+    output(lab)
     limits(lab)
     contention(lab)
     asynchronous(lab)
+
+
+def output(lab):
+    """Stored text cannot forge a line, and a lack of memory cannot go unnoticed."""
+    lab.ctl("put", "text\tkey", "1\ndel\tn", code=0)
+    expect(lab.ctl("get", "text\tkey", code=0).out == "1\ndel\tn\n", "the short forms work")
+    line = "\tescaped\ttext\\tkey\t1\\ndel\\tn\n"
+    script = 'get "text\\tkey"\nget "no\\nkey"'
+    printed = [lab.ctl("kv", "export", "text", code=0).out,
+               lab.ctl("kv", "watch", "text", "--prefix", "--count", 1, code=0).out,
+               lab.ctl("kv", "txn", "-", data=script, code=0).out]
+    expect(printed == [line, "put\t" + line, line + "\tescaped\tno\\nkey\n"], f"{printed}")
+    for text in script, "if exists n":
+        out = lab.ctl("kv", "txn", "-", "-o", "json", data=text, code=0).out
+        expect(out == json.dumps(json.loads(out), indent=2) + "\n", f"the layout of {out}")
+    if b"__asan_init" in Path(lab.ctl_path).read_bytes():
+        return  # AddressSanitizer cannot start under a memory limit
+    lab.txn(f"put large {'x' * MIB}")
+    for count, code in (40, 0), (200, 1):
+        child = lab.spawn(
+            "kv", "txn", "-", "-o", "json", "--timeout", "60s", stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+            preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (100 * MIB,) * 2))
+        out, err = child.communicate(b"get large\n" * count, timeout=50)
+        sizes = [len(r["value"]) for r in json.loads(out)["results"]]
+        expect(child.returncode == code, f"{count} values: exit {child.returncode}, {err}")
+        expect(b"memory" in err if code else sizes == [MIB] * count, f"{sizes}, {err}")
 
 
 def limits(lab):
@@ -91,7 +121,8 @@ def limits(lab):
 
 def example_of(lab):
     return [os.path.join(lab.bin, "..", "dataplane", "client", "cairn-example-txn"),
-            ",".join("gw:" + e for e in lab.description()["gateway"])]
+            ",".join(row["ENDPOINT"] for row in lab.ctl("lab", "status", "-o", "json").json()[
+                "processes"] if row["PROGRAM"] == "cairn-dataplane")]
 
 
 def contention(lab):
