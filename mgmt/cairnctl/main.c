@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "mgmt/cairnctl/bench.h"
 #include "mgmt/cairnctl/cluster.h"
 #include "mgmt/cairnctl/cluster_verify.h"
 #include "mgmt/cairnctl/events.h"
@@ -325,6 +326,34 @@ static const struct ctl_option options_restore[] = {
 	{0},
 };
 
+#define OPTIONS_BENCH \
+	OPTION_DIR, \
+	{"op", "KIND", "get, put, del, cas, incr or casv (default put)", 0}, \
+	{"mix", "KIND:N,..", "weighted mix of operations, such as get:50,put:50", 0}, \
+	{"workload", "a|b|c|f", "YCSB workload", 0}, \
+	{"zipf", "SKEW", "key popularity, from 0 (uniform) to 0.999", 0}, \
+	{"keys", "N", "number of keys (default 10k)", 0}, \
+	{"value", "BYTES", "value size (default 64)", 0}, \
+	{"secs", "SECONDS", "duration of each measurement", 0}, \
+	{"warmup", "SECONDS", "duration of the warm-up before each measurement", 0}, \
+	{"client", "N", "distinguishes the keys of concurrent runs, 0 to 99", 0}, \
+	{"label", "TEXT", "name of the result in charts", 0}, \
+	{"cleanup", NULL, "delete the keys at the end", 0}
+static const struct ctl_option options_bench_run[] = {
+	{"rate", "R", "operations per second (default 10k)", 0},
+	{"closed", NULL, "use a closed loop instead of a fixed rate", 0},
+	{"inflight", "N", "operations in flight in a closed loop (default 64)", 0},
+	{"interval", "SECONDS", "resolution of the time series (default 1)", 0},
+	OPTIONS_BENCH, {0},
+};
+static const struct ctl_option options_bench_sweep[] = {
+	{"from", "R", "first rate, in operations per second (default 1k)", 0},
+	{"to", "R", "highest rate (default: no limit)", 0},
+	{"factor", "F", "ratio between successive rates (default 1.5)", 0},
+	{"max-p99", "MS", "also treat a p99 latency above this as saturation", 0},
+	OPTIONS_BENCH, {0},
+};
+
 static const struct ctl_option options_remote[] = {
 	{"role", "viewer|operator", "read-only (viewer) or read-write (operator) access", 0},
 	{"name", "NAME", "name of the key's owner, for the audit log", 0},
@@ -476,6 +505,15 @@ static const struct ctl_command commands[] = {
 	{"metrics", "[NAME]", "Print metrics, alert rules or a dashboard",
 	 "With NAME, lists the metrics whose name or etcd equivalent contains NAME.",
 	 options_metrics, metrics_show, 0, 1, CTL_LOOKS},
+	{"bench run", "", "Generate load on the cluster and report latencies",
+	 "Runs cairn-bench run, which overwrites keys whose names start with bench.\n"
+	 "Save the output of -o json to chart it with cairn-bench report.",
+	 options_bench_run, bench_start, 0, 0, CTL_CHANGES},
+	{"bench sweep", "", "Raise the load until the cluster saturates",
+	 "Runs cairn-bench sweep, which overwrites keys whose names start with bench and\n"
+	 "slows down other clients. Save the output of -o json to chart it with\n"
+	 "cairn-bench report.",
+	 options_bench_sweep, bench_start, 0, 0, CTL_CHANGES},
 	{"support", "TO|-", "Collect status, settings, counters and logs in a support file",
 	 "The file is plain text. It contains node names and addresses, but no keys,\n"
 	 "values or operator names. Exits with 1 if some information could not be\n"

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""bench_sweep.py BUILD_DIR [PART...]: sweeps, result files, reports and failover in cairn-bench."""
+"""bench_sweep.py BUILD_DIR [PART...]: sweeps, result files, reports and failover in cairn-bench,
+and its use with an operator's SSH key."""
 import json
 import os
 import subprocess
@@ -8,6 +9,7 @@ import sys
 import xml.etree.ElementTree as ET
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from keys import OPERATOR, VIEWER  # noqa: E402
 from lab import ENGINE, expect, main, until  # noqa: E402
 from remote import Remote, play_parts  # noqa: E402
 
@@ -90,6 +92,20 @@ def bad_input(lab):
         expect(named in finish(start(lab, line), code), line)
 
 
+def operator(lab):
+    env = {"CAIRN_TEST_FORCED": OPERATOR}
+    result = lab.there("bench", "run", *BRIEF.split(), "--rate", "200", "--cleanup", "-o", "json",
+                       code=0, env=env).json()
+    expect(result["linearizable"] and result["cluster"]["engine"] == ENGINE, result)
+    result = lab.there("bench", "sweep", *BRIEF.split(), "--to", "200", "-o", "json",
+                       env=env).json()
+    expect(result["complete"] and result["steps"][0]["all"]["count"] > 0, result)
+    expect("otto@laptop: bench sweep" in lab.ctl("events").out, "the sweep was not audited")
+    expect("--keys '0'" in lab.there("bench", "run", "--keys", "0", code=2, env=env).err, "error")
+    lab.there("bench", "sweep", "--save", lab.path("x"), code=2, env=env)
+    lab.error("CAIRN-0905", 4, "--host", "there", "bench", "run", env={"CAIRN_TEST_FORCED": VIEWER})
+
+
 def failover(lab):
     """With default options, no request fails because one node of three dies."""
     child = start(lab, "run --op get --rate 200 --keys 20 --client 1 --secs 5 --warmup 0 "
@@ -108,7 +124,7 @@ def test(build, args):
         lab.ctl("client", "add", "bench", "--read", "bench", "--write", "bench", "--out",
                 lab.path("bench.key"), code=0)
         lab.serving()
-        play_parts(lab, args, (sweep, saturation, report, bad_input, failover))
+        play_parts(lab, args, (sweep, saturation, report, bad_input, operator, failover))
 
 
 if __name__ == "__main__":

@@ -22,7 +22,8 @@ LOOK = {"cluster info", "member list", "leader show", "events", "status", "healt
         "top", "trace", "metrics", "support", "api", "nic status",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
         "kv ttl", "kv watch", "backup", "keys status", "client list", "cluster verify"}
-CHANGE = {"cluster restart", "node lock",
+CHANGE = {"bench run", "bench sweep",
+          "cluster restart", "node lock",
           "cluster copies", "cluster open", "member add", "member promote", "member drain",
           "member undrain", "member remove", "member address", "member replace", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/bench.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "mgmt/cli/process.h"
+#include "mgmt/kv/kv_endpoints.h"
+#include "replication/core/base.h"
+
+#define EXIT_NOT_STARTED 127
+
+struct bench_command {
+	char program[512], endpoints[KV_ENDPOINTS_BYTES];
+	char option[CTL_OPTIONS_MAX][32];
+	const char *argv[2 * CTL_OPTIONS_MAX + 8];
+};
+
+/* Unused node IDs leave empty entries in the list, which cairn-bench does not accept. */
+static void remove_empty_entries(char *list)
+{
+	char *to = list;
+
+	for (const char *from = list; *from; from++)
+		if (*from != ',' || (to > list && to[-1] != ','))
+			*to++ = *from;
+	*to = '\0';
+}
+
+static bool is_passed_on(const char *option)
+{
+	static const char *const own[] = { "dir", "output", "no-header", "host" };
+
+	for (size_t i = 0; i < ARRAY_LEN(own); i++)
+		if (strcmp(option, own[i]) == 0)
+			return false;
+	return true;
+}
+
+static void build_arguments(const struct ctl_call *call, struct bench_command *c)
+{
+	const char *verb = strchr(call->command->path, ' ') + 1, **word = c->argv;
+
+	/* The second location is that of a build tree. */
+	if (process_sibling("cairn-bench", c->program) < 0 &&
+	    process_sibling("../perf/cairn-bench", c->program) < 0)
+		snprintf(c->program, sizeof(c->program), "cairn-bench");
+	remove_empty_entries(c->endpoints);
+	*word++ = c->program;
+	*word++ = verb;
+	*word++ = "--endpoints";
+	*word++ = c->endpoints;
+	*word++ = call->format == CTL_JSON ? "--output=json" : "--output=table";
+	*word++ = strcmp(verb, "sweep") == 0 ? "--no-save" : "--versions";
+	for (unsigned i = 0; i < call->option_count; i++) {
+		if (!is_passed_on(call->option[i]->name))
+			continue;
+		snprintf(c->option[i], sizeof(c->option[i]), "--%s", call->option[i]->name);
+		*word++ = c->option[i];
+		if (call->option[i]->value)
+			*word++ = call->value[i];
+	}
+	*word = NULL;
+}
+
+static void set_environment(const struct ctl_call *call)
+{
+	if (kv_endpoints_credential())
+		setenv("CAIRN_KEY", kv_endpoints_credential(), 1);
+	/* cairn-bench runs `cairnctl status`, which must find the same cluster. */
+	if (args_option(call, "dir"))
+		setenv("CAIRN_LAB_DIR", args_option(call, "dir"), 1);
+	unsetenv("CAIRN_HOST");
+}
+
+_Noreturn static void become_bench(const struct bench_command *c, pid_t parent, int out, int error)
+{
+	int score = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+
+	/* If memory runs out, the kernel must kill the benchmark rather than the node. */
+	if (score >= 0)
+		(void)!write(score, "1000", 4);
+	/* The load must stop when the user interrupts cairnctl or the connection breaks. */
+	if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent &&
+	    dup2(out, STDOUT_FILENO) >= 0 && dup2(error, STDERR_FILENO) >= 0)
+		execvp(c->program, (char *const *)c->argv);
+	_exit(EXIT_NOT_STARTED);
+}
+
+/* With --host, only the stdio streams reach the user, so the child cannot inherit descriptors. */
+static void relay(int out, int error)
+{
+	struct pollfd fds[] = { { .fd = out, .events = POLLIN },
+				{ .fd = error, .events = POLLIN } };
+	FILE *streams[] = { stdout, stderr };
+	char data[4096];
+
+	while (fds[0].fd >= 0 || fds[1].fd >= 0) {
+		if (poll(fds, ARRAY_LEN(fds), -1) < 0)
+			continue;
+		for (size_t i = 0; i < ARRAY_LEN(fds); i++) {
+			if (!fds[i].revents)
+				continue;
+			ssize_t bytes = read(fds[i].fd, data, sizeof(data));
+
+			if (bytes > 0) {
+				fwrite(data, 1, (size_t)bytes, streams[i]);
+				fflush(streams[i]);
+			} else if (bytes == 0 || errno != EINTR) {
+				fds[i].fd = -1;
+			}
+		}
+	}
+}
+
+/* Returns the wait status, or a negative errno. */
+static int run_child(const struct bench_command *c)
+{
+	int out[2] = { -1, -1 }, error[2] = { -1, -1 }, status = 0;
+	pid_t parent = getpid(), child = -1;
+
+	if (pipe2(out, O_CLOEXEC) == 0 && pipe2(error, O_CLOEXEC) == 0)
+		child = fork();
+	if (child == 0)
+		become_bench(c, parent, out[1], error[1]);
+	if (child < 0)
+		status = -errno;
+	close(out[1]);
+	close(error[1]);
+	if (child > 0) {
+		relay(out[0], error[0]);
+		if (waitpid(child, &status, 0) < 0)
+			status = -errno;
+	}
+	close(out[0]);
+	close(error[0]);
+	return status;
+}
+
+int bench_start(const struct ctl_call *call)
+{
+	struct bench_command c = { 0 };
+	int rc = kv_endpoints(call, c.endpoints);
+
+	if (rc)
+		return rc;
+	build_arguments(call, &c);
+	set_environment(call);
+	int status = run_child(&c);
+
+	if (status < 0)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914", NULL,
+				   "cannot run cairn-bench: %s", strerror(-status));
+	if (WIFSIGNALED(status))
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914",
+				   "if memory ran out, reduce --secs, --keys or the rate",
+				   "cairn-bench was terminated by signal %d", WTERMSIG(status));
+	if (WEXITSTATUS(status) == EXIT_NOT_STARTED)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914", "install the package cairn-lab",
+				   "cannot run '%s'", c.program);
+	return WEXITSTATUS(status) != 0 ? WEXITSTATUS(status) : output_flush();
+}
