@@ -59,11 +59,11 @@ struct shards {
 	uint64_t waits_since_ns;     /* since when the log has had no space for a frame, or 0 */
 
 	/* Space for committed transactions (commit_space.c). */
-	uint64_t promised;     /* log_promised_bytes at the last admission_refresh */
+	uint64_t promised;	  /* log_promised_bytes at the last admission_refresh */
 	uint64_t shadow_check_ns; /* until then, a full Raft shadow waits for the sweep */
-	uint64_t upload_bytes; /* log size of the large values being fetched from clients */
-	uint64_t yield_end_ns; /* plain uploads yield until then, because a commit got BUSY */
-	bool admitted;	       /* admitted commits may still be in flight */
+	uint64_t upload_bytes;	  /* log size of the large values being fetched from clients */
+	uint64_t yield_end_ns;	  /* plain uploads yield until then, because a commit got BUSY */
+	bool admitted;		  /* admitted commits may still be in flight */
 
 	/* State of the current event. */
 	struct entry *shrink;	/* entry that may now be oversized or unused */
