@@ -124,7 +124,8 @@ static const char *parse_required(const char *text, bool *ret_required)
 struct key_parser {
 	struct keyring *keys;
 	struct block {
-		bool disabled;	 /* its "client" line is commented out */
+		bool announced;	 /* a comment since the last rule looks like a "client" line */
+		bool disabled;	 /* a secret has followed, so that line was commented out */
 		bool has_secret; /* possibly commented out */
 		bool complete;	 /* a rule has followed a secret */
 		bool closed;	 /* a blank line has followed that rule */
@@ -137,10 +138,12 @@ static void parse_comment(struct block *b, char *text)
 	char *argument = split(text), *number = split(argument);
 
 	split(number);
-	if (strcmp(text, "secret") == 0 && strlen(argument) == 2 * (size_t)CRYPTO_SECRET_BYTES)
+	if (strcmp(text, "secret") == 0 && strlen(argument) == 2 * (size_t)CRYPTO_SECRET_BYTES) {
 		b->has_secret = true;
+		b->disabled |= b->announced;
+	}
 	if (strcmp(text, "client") == 0 && parse_number(number) < PRINCIPAL_NODE && b->has_secret)
-		b->disabled = true;
+		b->announced = true;
 }
 
 static const char *block_secret(struct key_parser *p, const char *text)
@@ -149,6 +152,7 @@ static const char *block_secret(struct key_parser *p, const char *text)
 	struct keyring_identity *last =
 		k->client_count ? &k->client[k->client_count - 1] : &k->node;
 
+	p->block.disabled |= p->block.announced;
 	if (p->block.disabled)
 		return NULL;
 	if (p->block.closed)
@@ -161,6 +165,7 @@ static const char *block_secret(struct key_parser *p, const char *text)
 static const char *block_rule(struct key_parser *p, enum keyring_right right, char *text)
 {
 	p->block.complete = p->block.has_secret;
+	p->block.announced = false;
 	return p->block.disabled ? NULL : parse_rule(p->keys, right, text);
 }
 

@@ -363,6 +363,7 @@ static void key_file_with_disabled_client(void **state)
 		WEB " ## client admin 2 has left\n#" SECRET "write \"\"\nend\n",
 		SECRET "# client admin 2\n" SECRET "client web 1\n" SECRET
 		       "read \"public/\"\nend\n",
+		SECRET "client web 1\n" SECRET "# client since 2024\nread \"public/\"\nend\n",
 		"# client example 3\n" SECRET "client web 1\n" SECRET
 		"# client of the shop\n\nread \"public/\"\nend\n",
 	};
