@@ -22,6 +22,7 @@ static struct view view;
 
 #define assert_stops(statement)                                                     \
 	do {                                                                        \
+		rig_expect_stop();                                                  \
 		expect_assert_failure(statement);                                   \
 		assert_string_equal(global_last_failed_assert, "memory_is_intact"); \
 	} while (0)

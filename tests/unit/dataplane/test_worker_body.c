@@ -706,6 +706,7 @@ static void compaction_stops_at_a_damaged_body(void **state)
 	if (*state)
 		write_until(session, 1);
 	damage_body(LARGEST);
+	rig_expect_stop();
 	expect_assert_failure(write_until(session, PIECES_MAX));
 	assert_string_equal(global_last_failed_assert, "memory_is_intact");
 	rig_stop(0);
@@ -733,6 +734,7 @@ static void donor_stops_at_a_damaged_body(void **state)
 	v.epoch++;
 	v.shadows = 2;
 	v.recovered = 0;
+	rig_expect_stop();
 	expect_assert_failure((rig_install(&v), rig_turn(1000000000)));
 	assert_string_equal(global_last_failed_assert, "memory_is_intact");
 	rig_end();
@@ -795,6 +797,7 @@ static void raft_stops_at_a_damaged_uncommitted_body(void **state)
 	begin(2, ENGINE_RAFT);
 	session = open_session(0);
 	rig.drops = damage_received_body;
+	rig_expect_stop();
 	expect_assert_failure(put(0, session, "key", 1, 40000));
 	assert_string_equal(global_last_failed_assert, "memory_is_intact");
 	rig_end();

@@ -39,10 +39,32 @@ uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t ma
 	return n;
 }
 
+void __lsan_ignore_object(const void *p) __attribute__((weak));
+
+static bool worker_will_stop;
+
+static uint8_t *exempt_if_stopping(uint8_t *frame)
+{
+	if (worker_will_stop && __lsan_ignore_object)
+		__lsan_ignore_object(frame);
+	return frame;
+}
+
+void rig_expect_stop(void)
+{
+	worker_will_stop = true;
+	for (uint8_t n = 0; n < rig.count; n++) {
+		const struct netdev *dev = &rig.node[n].net;
+
+		for (uint32_t i = dev->head; i != dev->tail; i++)
+			exempt_if_stopping(dev->queue[i % RIG_FRAMES_MAX].data);
+	}
+}
+
 bool netdev_alloc(struct netdev *dev, struct netdev_buf *ret_buf)
 {
 	(void)dev;
-	*ret_buf = (struct netdev_buf) { .data = calloc(1, NETDEV_FRAME_MAX) };
+	*ret_buf = (struct netdev_buf) { .data = exempt_if_stopping(calloc(1, NETDEV_FRAME_MAX)) };
 	assert_non_null(ret_buf->data);
 	return true;
 }
@@ -53,7 +75,7 @@ void rig_deliver(struct netdev *to, const struct netdev_buf *buf)
 
 	if (to->down || to->tail - to->head == RIG_FRAMES_MAX)
 		return;
-	copy.data = calloc(1, NETDEV_FRAME_MAX);
+	copy.data = exempt_if_stopping(calloc(1, NETDEV_FRAME_MAX));
 	memcpy(copy.data, buf->data, buf->bytes);
 	to->queue[to->tail++ % RIG_FRAMES_MAX] = copy;
 }
@@ -290,6 +312,7 @@ void rig_stop(uint8_t n)
 
 void rig_end(void)
 {
+	worker_will_stop = false;
 	for (uint8_t n = 0; n < rig.count; n++) {
 		if (rig.node[n].worker)
 			rig_stop(n);

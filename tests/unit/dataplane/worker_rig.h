@@ -94,4 +94,10 @@ void rig_turn(uint64_t ns);
 struct frame_addr rig_addr(uint8_t n, uint16_t shard);
 void rig_deliver(struct netdev *to, const struct netdev_buf *buf);
 
+/*
+ * Call before a failed assertion ends a poll. That worker never frees the frames that it holds, so
+ * the leak checker ignores frames from here until rig_end.
+ */
+void rig_expect_stop(void);
+
 #endif
