@@ -8,6 +8,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "mgmt/common/machine.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "perf/load/target.h"
 #include "perf/rigs/memory_disk.h"
@@ -132,12 +133,16 @@ static int make_log(const struct core_nodes *c, uint8_t n, struct problem *p)
 /* Allocates the node's telemetry regions and its workers' shared board. */
 static bool make_regions(struct node *node)
 {
+	size_t verify_bytes = round_up(verify_region_bytes(1), THREAD_LINE_BYTES);
+
 	node->region = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->region));
 	node->control = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->control));
 	node->latency = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->latency));
 	node->board = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->board));
-	if (!node->region || !node->control || !node->latency || !node->board)
+	node->verify = aligned_alloc(THREAD_LINE_BYTES, verify_bytes);
+	if (!node->region || !node->control || !node->latency || !node->board || !node->verify)
 		return false;
+	memset(node->verify, 0, verify_bytes);
 	memset(node->region, 0, sizeof(*node->region));
 	memset(node->control, 0, sizeof(*node->control));
 	memset(node->latency, 0, sizeof(*node->latency));
@@ -178,6 +183,7 @@ static int make_node(struct core_nodes *c, uint8_t n, struct problem *p)
 	node_worker_config(w, &config);
 	config.clock_ns = clock_ns;
 	w->mem_bytes = worker_size(&config, &w->sb);
+	own->node.memory_share = machine_memory_available("");
 	w->mem = node_memory(&own->node, w->mem_bytes, &idle, p);
 	if (!w->mem)
 		return -EINVAL;
@@ -271,6 +277,7 @@ void core_nodes_stop(struct core_nodes *c)
 		free(node->control);
 		free(node->latency);
 		free(node->board);
+		free(node->verify);
 		free(c->of[n]);
 	}
 	memory_ports_close();
