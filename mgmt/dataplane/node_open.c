@@ -415,7 +415,7 @@ static void raft_settings(const struct config *c, struct raft_config *raft)
 }
 
 /* A request costs a worker microseconds, so this pause keeps verification below 2% of its time. */
-#define VERIFY_STEP_NS	  2000000ull
+#define VERIFY_STEP_NS	  6000000ull
 #define VERIFY_TIMEOUT_NS 5000000000ull
 
 /* How this node takes part: what it was formatted for, and founds. */
