@@ -185,7 +185,7 @@ static void work(const struct options *o, struct board *board, uint32_t index)
 
 static pid_t start_job(const struct options *o, struct board *board, uint32_t index)
 {
-	pid_t pid;
+	pid_t parent = getpid(), pid;
 
 	board->job[index].has_seeds = false;
 	fflush(NULL);
@@ -197,6 +197,8 @@ static pid_t start_job(const struct options *o, struct board *board, uint32_t in
 	if (pid != 0)
 		return pid;
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	if (getppid() != parent) /* it died before the signal was armed */
+		_exit(1);
 	work(o, board, index);
 	exit(0);
 }
