@@ -207,7 +207,7 @@ void replica_on_open(struct replica *r, const struct event *ev, struct actions *
 	if (ev->message->value[WIRE_OPEN_ASKS] <= NODES_MAX) /* who sends this adds the address */
 		value[WIRE_OPENED_PEER] = ev->message->value[WIRE_OPEN_ASKS];
 	value[WIRE_OPENED_KNOWS] =
-		WIRE_KNOWS_SCAN | WIRE_KNOWS_EDIT |
+		WIRE_KNOWS_SCAN | WIRE_KNOWS_EDIT | WIRE_KNOWS_V3 |
 		(r->limits.values != 0 ? WIRE_KNOWS_BODIES | WIRE_KNOWS_PUSH : 0) |
 		(r->view.closed ? WIRE_KNOWS_CLOSED : 0);
 	replica_reply(a, s->id, &ev->from, &m);

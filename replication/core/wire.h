@@ -224,9 +224,20 @@ enum wire_walk {
 #define WIRE_KNOWS_EDIT	      0x08u /* and deadlines; OPEN: a RESULT may tell the time left */
 #define WIRE_KNOWS_MOVED      0x10u /* kept for clients that follow a key to other nodes */
 #define WIRE_KNOWS_DIGEST     0x20u /* HELLO: DIGEST, COMPARE, generations and session ranges */
+#define WIRE_KNOWS_V3	      0x20u /* OPEN, OPENED: see wire_is_v3 */
 #define WIRE_KNOWS_COMBINE    0x40u /* HELLO: combined updates */
 #define WIRE_KNOWS_PUSH	      0x80u /* fragments may precede their message (piece_stage.h) */
 #define WIRE_KNOWS_LOCKS      WIRE_KNOWS_PUSH /* transactions (lock.h) */
+
+/*
+ * Returns whether the sender of an OPEN or OPENED with these capabilities runs release 0.3.0 or
+ * later. Between nodes, WIRE_KNOWS_VERIFY in a HELLO has that meaning.
+ */
+static inline bool wire_is_v3(uint8_t knows)
+{
+	return (knows & WIRE_KNOWS_V3) != 0;
+}
+
 /*
  * DELV is for nodes of every release. It travels as a CAS that expects {WIRE_NEVER, WIRE_NEVER_BY},
  * which no key has; the value is u64 version, u32 writer. Who does not know it answers CONFLICT

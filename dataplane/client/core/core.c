@@ -671,7 +671,7 @@ static uint32_t output_open(struct client_core *c, struct server_session *ss, ui
 	datagram_max_tell(c, ss, value);
 	value[WIRE_OPEN_ASKS] = peers_wanted(c, ss);
 	value[WIRE_OPEN_KNOWS] = WIRE_KNOWS_BODIES | WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH |
-				 (c->restores ? WIRE_KNOWS_CLOSED : 0);
+				 WIRE_KNOWS_V3 | (c->restores ? WIRE_KNOWS_CLOSED : 0);
 	wire_message_encode(payload + WIRE_HEADER_BYTES, &m);
 	if (ss->first == 0)
 		ss->first = s->id_next;
