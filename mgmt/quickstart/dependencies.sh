@@ -122,3 +122,30 @@ fetch_current_programs() {
 		fi
 	done
 }
+
+# fetch_current_etcd: links Debian 13's etcd, which is newer than conda-forge's, into
+# .build/peers/current, provided that it runs on this system.
+fetch_current_etcd() {
+	local peers=$PWD/.build/peers
+	has_apt && [ ! -x "$peers/current/etcd" ] || return 0
+	mkdir -p "$peers/current"
+	report "Downloading etcd from Debian 13"
+	# shellcheck disable=SC2016 # the inner shell expands the variables
+	CAIRN_CACHE=$peers/debian logged fetch-current-etcd bash -ec '
+		arch=$(dpkg --print-architecture) work=$(mktemp -d)
+		trap "rm -rf $work" EXIT
+		. mgmt/image/debian.sh
+		server=$(debian_unpack etcd-server)/usr/bin/etcd
+		client=$(debian_unpack etcd-client)/usr/bin/etcdctl
+		"$server" --version
+		ln -sf "$server" "$client" "$0"' "$peers/current" ||
+		report "Using the distribution's etcd instead"
+}
+
+# use_etcd: installs etcd and its Go client library, and puts the newest server on the PATH.
+use_etcd() {
+	install_dependencies etcd
+	unpack_programs etcd-server etcd-client
+	fetch_current_etcd
+	export PATH=$PWD/.build/peers/current:$PATH:$PWD/.build/peers/usr/bin
+}

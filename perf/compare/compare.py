@@ -15,7 +15,7 @@ import network
 from picture import picture
 from workspace import Failed, Workspace
 from result import Result, load, text
-from systems import SYSTEMS, Setting, System
+from systems import DEVICES, SYSTEMS, Setting, System
 
 START = time.monotonic()
 
@@ -64,12 +64,14 @@ def run_system(system: System, result: Result, short: bool) -> None:
 
 
 def measure(args: argparse.Namespace, result: Result) -> None:
-    net = network.create()
-    result.machine += f"; {net.kind}"
+    net = network.create(args.mtu)
+    result.machine += f"; {net.describe()}"
+    if net.kind != "veth" and args.mtu != network.STANDARD_MTU:
+        raise Failed(f"--mtu {args.mtu} needs veth links; run as root, with iproute2 installed")
     if net.kind != "veth":
         say("using loopback; veth links and the af_packet and af_xdp rows need root and iproute2")
     with Workspace(args.build) as work:
-        setting = Setting(args.build, work, args.secs, net)
+        setting = Setting(args.build, work, args.secs, net, args.devices)
         systems = [s(setting) for s in SYSTEMS if s.name in args.only]
         say("building the load generators, which takes a few minutes the first time")
         for system in systems:
@@ -92,12 +94,20 @@ def measure(args: argparse.Namespace, result: Result) -> None:
                 run_system(system, result, args.short)
 
 
-def names(value: str) -> list[str]:
-    known, wanted = [s.name for s in SYSTEMS], value.split(",")
+def choices(value: str, kind: str, known: list[str]) -> list[str]:
+    wanted = value.split(",")
     for name in wanted:
         if name not in known:
-            raise argparse.ArgumentTypeError(f"unknown system '{name}'; use {', '.join(known)}")
+            raise argparse.ArgumentTypeError(f"unknown {kind} '{name}'; use {', '.join(known)}")
     return wanted
+
+
+def names(value: str) -> list[str]:
+    return choices(value, "system", [s.name for s in SYSTEMS])
+
+
+def devices(value: str) -> tuple[str, ...]:
+    return tuple(choices(value, "device", list(DEVICES)))
 
 
 def options() -> argparse.Namespace:
@@ -108,6 +118,10 @@ def options() -> argparse.Namespace:
     usual = [s.name for s in SYSTEMS if s.name != "valkey" or shutil.which("valkey-server")]
     parser.add_argument("--only", type=names, default=usual, metavar="NAMES",
                         help=",".join(s.name for s in SYSTEMS))
+    parser.add_argument("--mtu", type=int, default=network.STANDARD_MTU,
+                        help="of the veth links (default 1500)")
+    parser.add_argument("--devices", type=devices, default=DEVICES, metavar="NAMES",
+                        help=f"Cairn's network devices (default {','.join(DEVICES)})")
     subset = parser.add_mutually_exclusive_group()
     subset.add_argument("--ycsb", action="store_true", help="measure only YCSB A and B")
     subset.add_argument("--short", action="store_true",
@@ -120,6 +134,8 @@ def options() -> argparse.Namespace:
     args.secs = args.secs if args.secs is not None else 1 if args.short else 2
     if args.turns < 1 or not 0.5 <= args.secs <= 600:
         parser.error("--turns must be at least 1, and --secs between 0.5 and 600")
+    if not network.STANDARD_MTU <= args.mtu <= 9000:
+        parser.error(f"--mtu {args.mtu}: use a value from 1500 to 9000")
     args.build = os.path.realpath(args.build)
     args.picture = args.picture or os.path.join(os.path.dirname(args.build), "compare.svg")
     return args

@@ -1,19 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_load DIR PORT PORT PORT IN_FLIGHT VALUE_BYTES WARMUP SECS
+ * raft_load DIR SERVER SERVER SERVER IN_FLIGHT VALUE_BYTES WARMUP SECS
  *
  * Runs three libraft servers in separate processes, with the library's own disk and TCP backends.
  * libraft has no client protocol, so the leader proposes entries in-process and ends the run.
+ * A SERVER is ADDRESS:PORT@NAMESPACE, where the path of its network namespace may be empty.
  * compare.py builds this file, because nothing else needs libraft.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <raft.h>
 #include <raft/uv.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -123,7 +127,15 @@ static void on_tick(uv_timer_t *timer)
 		propose(&server.proposals[i]);
 }
 
-static void start(const char *dir, uint32_t id, char **ports)
+static void enter_namespace(const char *server_text)
+{
+	const char *at = strchr(server_text, '@');
+
+	if (at && at[1] != '\0' && setns(open(at + 1, O_RDONLY | O_CLOEXEC), CLONE_NEWNET) != 0)
+		outcome_fail("%s: %s", at + 1, strerror(errno));
+}
+
+static void start(const char *dir, uint32_t id, char **servers)
 {
 	struct raft_configuration members;
 	char path[512], address[SERVERS][32];
@@ -131,9 +143,11 @@ static void start(const char *dir, uint32_t id, char **ports)
 	snprintf(path, sizeof(path), "%s/%u", dir, id);
 	if (mkdir(path, 0700) != 0)
 		outcome_fail("%s: %s", path, strerror(errno));
+	enter_namespace(servers[id - 1]);
 	raft_configuration_init(&members);
 	for (uint32_t i = 0; i < SERVERS; i++) {
-		snprintf(address[i], sizeof(address[i]), "127.0.0.1:%s", ports[i]);
+		snprintf(address[i], sizeof(address[i]), "%.*s", (int)strcspn(servers[i], "@"),
+			 servers[i]);
 		check(raft_configuration_add(&members, i + 1, address[i], RAFT_VOTER), "members");
 	}
 	server.machine = (struct raft_fsm) { .version = 1, .apply = apply };
@@ -159,7 +173,7 @@ int main(int argc, char **argv)
 
 	if (argc != 9)
 		outcome_fail(
-			"usage: raft_load DIR PORT PORT PORT IN_FLIGHT VALUE_BYTES WARMUP "
+			"usage: raft_load DIR SERVER SERVER SERVER IN_FLIGHT VALUE_BYTES WARMUP "
 			"SECS");
 	server.in_flight = (uint32_t)outcome_number(argv[5], 1, IN_FLIGHT_MAX);
 	server.value_bytes = (uint32_t)outcome_number(argv[6], 1, 65536);

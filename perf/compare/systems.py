@@ -10,10 +10,10 @@ import shutil
 import socket
 import subprocess
 import time
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 
-from network import Network, configure
+from network import STANDARD_MTU, Network, configure
 from workspace import Failed, Outcome, Workspace, core_sample, free_ports
 from result import Row, Sample
 
@@ -29,6 +29,8 @@ YCSB = [("ycsb a", MANY), ("ycsb b", MANY)]
 YCSB_BYTES, YCSB_SKEW = 1024, 0.99
 PUT_PERCENT = {"put": 100, "get": 0, "ycsb a": 50, "ycsb b": 5}
 SHARDS = "4"  # the default in production
+DEVICES = ("af_packet", "udp", "af_xdp", "memif")
+REDIS_PORT = 6379
 SETTLE_SECS = 20  # timeout for forming a cluster
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 
@@ -39,6 +41,7 @@ class Setting:
     work: Workspace
     secs: float  # duration of each measurement
     network: Network = Network()
+    devices: tuple[str, ...] = DEVICES
 
 
 def program(name: str) -> str:
@@ -110,8 +113,14 @@ class System:
         return [str(WARMUP_SECS), str(self.setting.secs)]
 
 
+def gateway_address(node: int) -> str:
+    """A node's own address belongs to its dataplane, so the kernel needs another."""
+    return f"10.77.0.{node + 101}"
+
+
 class Cairn(System):
     """A Cairn lab. If it has a switch, that CPU time counts as server time."""
+    serves_redis = False
 
     def version(self) -> str:
         return version_of(self.work.ctl).replace("cairnctl", "Cairn")
@@ -126,9 +135,57 @@ class Cairn(System):
             raise Failed(f"cairnctl lab {arguments[0]}: {errors.strip()[:200]}")
         return out
 
-    def up(self, engine: str, *options: str) -> dict[str, Any]:
-        self.ctl("up", "--engine", engine, "--wal-bytes", "1GiB", "--wait", "30s", *options)
+    def up(self, engine: str, device: str = "") -> dict[str, Any]:
+        """Start a lab on the comparison's kind of network, and return its description."""
+        veth = self.setting.network.kind == "veth" and device != "memif"
+        self.ctl("up", "--engine", engine, "--wal-bytes", "1GiB", "--wait", "30s", "--shards",
+                 SHARDS, "--links", "veth" if veth else device or "udp")
+        if veth:
+            self.adapt_links(device or "af_packet")
+        configure(self.work.ctl, "client", "add", "bench", "--read", "", "--write", "",
+                  "--dir", self.work.path("lab"), "--out", self.work.path("lab/bench.key"))
         return self.find_servers()
+
+    def description(self) -> dict[str, Any]:
+        with open(self.work.path("lab/lab.json"), encoding="utf-8") as f:
+            lab: dict[str, Any] = json.load(f)
+        return lab
+
+    def adapt_links(self, device: str) -> None:
+        """Restart a veth lab with another device, MTU or setting, if it needs one."""
+        lab, mtu = self.description(), self.setting.network.mtu
+        if device == "af_packet" and mtu == STANDARD_MTU and not self.serves_redis:
+            return
+        self.ctl("kill", "all")
+        for node, namespace in enumerate(lab["netns"]):
+            address = f"10.77.0.{node + 1}"
+            kernel = address if device == "udp" else gateway_address(node)
+            with open(self.work.path(f"lab/node{node}/node.toml"), "r+", encoding="utf-8") as f:
+                text = f.read().replace("[net]", f"[net]\nmtu = {mtu}").replace(
+                    "af_packet:eth0", "udp:" if device == "udp" else f"{device}:eth0")
+                if self.serves_redis:
+                    text = text.replace("[redis]",
+                                        f'[redis]\nlisten = "{kernel}:{REDIS_PORT}"\nopen = true')
+                f.seek(0)
+                f.write(text.replace(f"{address}/24", address) if device == "udp" else text)
+                f.truncate()
+            configure("ip", "link", "set", f"{lab['bridge']}-v{node}", "mtu", str(mtu))
+            configure("ip", "-netns", namespace, "link", "set", "eth0", "mtu", str(mtu))
+            if device == "udp" or self.serves_redis:
+                configure("ip", "-netns", namespace, "address", "add", f"{kernel}/24", "dev",
+                          "eth0")
+        self.ctl("start", "--wait", "30s")
+
+    def as_client(self, tool: str, *arguments: str) -> list[str]:
+        """Return the command that runs one of Cairn's load generators with a credential."""
+        return ["env", f"CAIRN_KEY={self.work.path('lab/bench.key')}", "CAIRN_TRANSPORT=udp",
+                os.path.join(self.setting.build, "perf", tool), *arguments]
+
+    def endpoints(self) -> str:
+        lab = self.description()
+        if lab["links"] == "memif":
+            return ",".join(f"gw:{address}" for address in lab["gateway"])
+        return ",".join(lab["gateway"])
 
     def find_servers(self) -> dict[str, Any]:
         lab: dict[str, Any] = json.loads(self.ctl("status", "-o", "json"))
@@ -148,55 +205,28 @@ class Engine(Cairn):
     device = ""  # of the running lab
 
     def rows(self, short: bool) -> list[Row]:
-        kernel = ["af_packet", "udp", "af_xdp"] if self.setting.network.kind == "veth" else ["udp"]
+        devices = [device for device in self.setting.devices
+                   if self.setting.network.kind == "veth" or not device.startswith("af_")]
         return [self.row(f"{self.name}, {device}", *kind)
-                for device in (kernel[:1] if short else [*kernel, "memif"])
+                for device in (devices[:1] if short else devices)
                 for kind in self.kinds if kind in PUTS or not short]
-
-    def start_lab(self, device: str) -> None:
-        links = "veth" if self.setting.network.kind == "veth" and device != "memif" else device
-        self.up(self.name, "--shards", SHARDS, "--links", links)
-        if links == "veth" and device != "af_packet":
-            self.replace_device(device)
-        configure(self.work.ctl, "client", "add", "bench", "--read", "bench", "--write", "bench",
-                  "--dir", self.work.path("lab"), "--out", self.work.path("lab/bench.key"))
-        self.device = device
-
-    def replace_device(self, device: str) -> None:
-        """Restart a veth lab with another device on the same links."""
-        with open(self.work.path("lab/lab.json"), encoding="utf-8") as f:
-            lab = json.load(f)
-        self.ctl("kill", "all")
-        for node in range(lab["nodes"]):
-            address = f"10.77.0.{node + 1}"
-            with open(self.work.path(f"lab/node{node}/node.toml"), "r+", encoding="utf-8") as f:
-                text = f.read().replace("af_packet:eth0",
-                                        "udp:" if device == "udp" else f"{device}:eth0")
-                f.seek(0)
-                f.write(text.replace(f"{address}/24", address) if device == "udp" else text)
-                f.truncate()
-            if device == "udp":
-                configure("ip", "-netns", f"cairn-{lab['tag']}-n{node}", "address", "add",
-                          f"{address}/24", "dev", "eth0")
-        self.ctl("start", "--wait", "30s")
-        self.find_servers()
 
     def measure(self, row: Row) -> tuple[Outcome, Sample]:
         device = row.system.rpartition(" ")[2]
         if device != self.device:
             self.stop()
-            self.start_lab(device)
+            self.up(self.name, device)
+            self.device = device
         return super().measure(row)
 
     def load(self, row: Row) -> list[str]:
         warmup, secs = self.times()
         option = "--workload" if row.request.startswith("ycsb") else "--op"
-        return ["env", f"CAIRN_KEY={self.work.path('lab/bench.key')}",
-                os.path.join(self.setting.build, "perf", "cairn-bench"), "run",
-                "--target", f"lab:{self.work.path('lab')}", "--transport",
-                "memif" if self.device == "memif" else "udp", "--closed", "--inflight",
-                str(row.in_flight), option, row.request.split()[-1], "--value",
-                str(row.value_bytes), "--warmup", warmup, "--secs", secs, "-o", "json"]
+        return self.as_client(
+            "cairn-bench", "run", "--target", f"lab:{self.work.path('lab')}", "--transport",
+            "memif" if self.device == "memif" else "udp", "--closed", "--inflight",
+            str(row.in_flight), option, row.request.split()[-1], "--value", str(row.value_bytes),
+            "--warmup", warmup, "--secs", secs, "-o", "json")
 
     def stop(self) -> None:
         self.device = ""
@@ -280,15 +310,19 @@ class KeyValue(System):
 class Gateway(KeyValue, Cairn):
     """All connections go to the first node's gateway."""
     name, kinds = "gateway", PUTS + GETS + HOT + YCSB
-    note = "gateway: Hermes via cairn-redis; 4 shards, memif between nodes, client on loopback."
+    note = "gateway: Hermes via cairn-redis, with 4 shards; af_packet on veth, udp on loopback."
+    serves_redis = True
 
     def rows(self, short: bool) -> list[Row]:
         return System.rows(self, short) + ([] if short else core_rows(self.name, short)[1:])
 
     def start(self) -> None:
-        lab = self.up("hermes", "--shards", SHARDS)
-        self.address, port = lab["redis"][0].split(":")
-        self.port = int(port)
+        lab = self.up("hermes")
+        if self.setting.network.kind == "veth":
+            self.address, self.port = gateway_address(0), REDIS_PORT
+        else:
+            self.address, port = lab["redis"][0].split(":")
+            self.port = int(port)
 
 
 class Redis(KeyValue):
@@ -345,7 +379,7 @@ class Memcached(KeyValue):
 
 class Libraft(System):
     name, kinds, durable = "libraft", PUTS, MAJORITY
-    note = "libraft: proposed inside the leader, with no client hop; loopback with TCP_NODELAY."
+    note = "libraft: proposed inside the leader, with no client hop; TCP_NODELAY."
 
     def prepare(self) -> None:
         compile_load(["cc", "-O2", "-D_GNU_SOURCE", "-I.", "-o", self.work.path("raft_load"),
@@ -353,8 +387,10 @@ class Libraft(System):
                       "-lraft", "-luv"], "libraft-dev")
 
     def load(self, row: Row) -> list[str]:
-        return [self.work.path("raft_load"), self.work.fresh("raft"),
-                *map(str, free_ports(3)), str(row.in_flight), str(row.value_bytes), *self.times()]
+        servers = [f"{host.address}:{port}@{host.namespace}"
+                   for host, port in zip(self.setting.network.hosts, free_ports(3))]
+        return [self.work.path("raft_load"), self.work.fresh("raft"), *servers,
+                str(row.in_flight), str(row.value_bytes), *self.times()]
 
 
 class Floor(System):
@@ -408,15 +444,17 @@ class RedisCore(KeyValue):
         return core_rows("redis", short)
 
     def start(self) -> None:
-        self.port = free_ports(1)[0]
+        host = self.setting.network.hosts[0]
+        self.address, self.port = host.address, free_ports(1)[0]
         self.servers = [self.work.serve("redis", [
-            program("redis-server"), "--bind", "127.0.0.1", "--port", str(self.port), "--dir",
-            self.work.fresh("redis"), "--save", "", "--appendonly", "no"], self.port)]
+            *host.enter, program("redis-server"), "--bind", self.address, "--port", str(self.port),
+            "--protected-mode", "no", "--dir", self.work.fresh("redis"), "--save", "",
+            "--appendonly", "no"], self.port, self.address)]
 
 
 class RedisPlain(RedisCore):
     name, kinds, durable, protocol = "redis-plain", GETS + HOT[1:], NONE, "gateway"
-    note = "redis-plain: one process, volatile, on loopback like the gateway."
+    note = "redis-plain: one process, nothing replicated or written to disk."
 
     def rows(self, short: bool) -> list[Row]:
         return System.rows(self, short)
@@ -425,9 +463,6 @@ class RedisPlain(RedisCore):
 class MemcachedCore(Memcached):
     """The CPU time of all four worker threads is counted."""
     name, note = "memcached-core", RedisCore.note
-
-    def __init__(self, setting: Setting) -> None:
-        super().__init__(replace(setting, network=Network()))  # on loopback, like redis-core
 
     def rows(self, short: bool) -> list[Row]:
         return core_rows("memcached", short)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Compare Cairn's transactions and watches with etcd's. Each system runs three durable nodes, and
-its client uses loopback sockets."""
+"""Compare Cairn's transactions and watches with etcd's. Each system runs three durable nodes on
+the network of `./quickstart compare`, and Cairn has four shards."""
 import argparse
 import json
 import os
@@ -11,6 +11,7 @@ import statistics
 import subprocess
 import sys
 
+import network
 from compare import machine, on_signal
 from result import Sample
 from systems import Cairn, Etcd, Hermes, Raft, Setting, System
@@ -30,10 +31,8 @@ class TxnEtcd(Etcd):
 def generator(system: System) -> list[str]:
     if isinstance(system, Etcd):
         return [system.work.path("etcd_load"), system.leader]
-    with open(system.work.path("lab/lab.json"), encoding="utf-8") as f:
-        endpoints = ",".join("gw:" + address for address in json.load(f)["gateway"])
-    return ["env", "CAIRN_TRANSPORT=udp", os.path.join(system.setting.build, "perf", "txn_load"),
-            endpoints]
+    assert isinstance(system, Cairn)
+    return system.as_client("txn_load", system.endpoints())
 
 
 def measure(setting: Setting, turns: int, samples: Samples) -> None:
@@ -41,6 +40,7 @@ def measure(setting: Setting, turns: int, samples: Samples) -> None:
     samples.update({(row, system.name): [] for row in ROWS for system in systems})
     for system in systems:
         system.prepare()
+        print(system.version(), flush=True)
     for _ in range(turns):
         for system in random.sample(systems, len(systems)):
             try:
@@ -62,12 +62,15 @@ def spread(values: list[float]) -> str:
 
 def show(samples: Samples) -> None:
     print(f"{machine()}; median and range")
-    print(f"{'':40}{'per second':>30}{'p50, us':>30}{'p99, us':>10}  other load, cores")
+    print(f"{'':40}{'per second':>30}{'p50, us':>30}{'p99, us':>10}"
+          f"{'rate / etcd':>13}  other load, cores")
     for (row, name), found in samples.items():
+        ratios = [ours.rate / theirs.rate for ours, theirs in zip(found, samples[row, "etcd"])]
         if found:
             print(f"{row:32}{name:8}{spread([s.rate for s in found]):>30}"
                   f"{spread([s.p50_us for s in found]):>30}"
                   f"{statistics.median(s.p99_us for s in found):10,.0f}"
+                  f"{f'{statistics.median(ratios):.2f}' if ratios else '':>13}"
                   f"  {max(s.others for s in found):.1f}")
 
 
@@ -84,8 +87,10 @@ def main() -> int:
     build = os.path.realpath(args.build)
     samples: Samples = {}
     try:
+        net = network.create()
+        print(f"Network: {net.describe()}.")
         with Workspace(build) as work:
-            measure(Setting(build, work, args.secs), args.turns, samples)
+            measure(Setting(build, work, args.secs, net), args.turns, samples)
     except (Failed, OSError, subprocess.SubprocessError) as e:
         print(f"transactions: FAILED: {e}", file=sys.stderr)
         return 1
