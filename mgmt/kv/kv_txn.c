@@ -126,8 +126,8 @@ static int fail(const struct cairn_txn_op *ops, const struct cairn_txn_result *r
 			 "in this process's memory; nothing was changed";
 		r.cure = "try again, or read fewer large values in one transaction";
 	} else if (result->status == CAIRN_TOO_LARGE) {
-		r.text = "a transaction may use 1024 keys and write 1 MiB, and each write has the "
-			 "limits of kv put; nothing was changed";
+		r.text = "a transaction may use 1024 keys, read 256 MiB and write 1 MiB, and each "
+			 "write has the limits of kv put; nothing was changed";
 		r.cure = "split the transaction; a small store, log or MTU lowers the limits";
 	} else if (result->status == CAIRN_OLD_RELEASE) {
 		r.text = "transactions require release 0.2.0 on all nodes; nothing was changed";

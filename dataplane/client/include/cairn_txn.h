@@ -15,6 +15,9 @@ extern "C" {
 #define CAIRN_TXN_KEYS_MAX  1024u    /* distinct keys; also the length of each of the three lists */
 #define CAIRN_TXN_BYTES_MAX 1048576u /* total size of the values that one branch writes */
 
+/* Total size of the values that a transaction reads, and of those in its result: 256 MiB. */
+#define CAIRN_TXN_READ_BYTES_MAX 268435456u
+
 /* The property of a key that a comparison tests. */
 enum cairn_target {
 	/* An absent key has version {0,0,0}, so this also tests whether a key exists. */
@@ -118,8 +121,8 @@ enum cairn_status cairn_txn(struct cairn *c, const struct cairn_txn_request *req
 			    struct cairn_txn_result *result);
 
 /*
- * Reads up to CAIRN_TXN_KEYS_MAX keys at one instant. result->items[i] belongs to keys[i], and
- * values may have any size. It takes locks only if the keys keep changing.
+ * Reads up to CAIRN_TXN_KEYS_MAX keys at one instant. result->items[i] belongs to keys[i]. The
+ * values may total CAIRN_TXN_READ_BYTES_MAX. It takes locks only if the keys keep changing.
  */
 enum cairn_status cairn_get_many(struct cairn *c, const struct cairn_bytes *keys, size_t count,
 				 struct cairn_txn_result *result);

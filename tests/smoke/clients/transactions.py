@@ -95,7 +95,7 @@ def output(lab):
     if b"__asan_init" in Path(lab.ctl_path).read_bytes():
         return  # AddressSanitizer cannot start under a memory limit
     lab.txn(f"put large {'x' * MIB}")
-    for count, code in (40, 0), (200, 1):
+    for count, code in (40, 0), (200, 1), (1024, 2):
         child = lab.spawn(
             "kv", "txn", "-", "-o", "json", "--timeout", "60s", stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, stderr=subprocess.PIPE,
@@ -103,7 +103,8 @@ def output(lab):
         out, err = child.communicate(b"get large\n" * count, timeout=50)
         sizes = [len(r["value"]) for r in json.loads(out)["results"]]
         expect(child.returncode == code, f"{count} values: exit {child.returncode}, {err}")
-        expect(b"memory" in err if code else sizes == [MIB] * count, f"{sizes}, {err}")
+        expect(sizes == [MIB] * (0 if code else count), f"{count} values: {sizes}")
+        expect([b"", b"memory", b"read 256 MiB"][code] in err, f"{count} values: {err}")
 
 
 def limits(lab):

@@ -17,7 +17,8 @@ struct statement {
 		struct cairn_txn_op op;
 	};
 	struct txn_key *key;
-	bool sees_write; /* its result has the version that the transaction creates */
+	const uint8_t *read; /* the value that a GET has found; valid only during `decide` */
+	bool sees_write;     /* its result has the version that the transaction creates */
 	uint8_t sum[NUMBER_BYTES_MAX];
 };
 
@@ -102,20 +103,6 @@ static void set_ttl(struct txn_write *w, uint64_t ttl_ns)
 	w->ms = (ttl_ns + NS_PER_MS - 1) / NS_PER_MS;
 }
 
-static enum status get(const struct txn_key *now, struct cairn_item *item)
-{
-	char *copy = malloc((size_t)now->value_bytes + 1);
-
-	if (!copy)
-		return STATUS_BUSY;
-	memcpy(copy, now->value, now->value_bytes);
-	copy[now->value_bytes] = '\0';
-	item->value = (struct cairn_bytes) { copy, now->value_bytes };
-	item->number = (int64_t)(now->ttl_ms * NS_PER_MS);
-	item->version = public_version(now->version);
-	return STATUS_OK;
-}
-
 static enum status execute(struct statement *s, struct cairn_item *item)
 {
 	struct txn_key now = current(s->key);
@@ -138,7 +125,10 @@ static enum status execute(struct statement *s, struct cairn_item *item)
 		w->change = w->change == TXN_PUT ? TXN_PUT : TXN_TOUCH;
 		set_ttl(w, s->op.ttl_ns);
 	} else {
-		return get(&now, item);
+		s->read = now.value;
+		item->value.bytes = now.value_bytes;
+		item->number = (int64_t)(now.ttl_ms * NS_PER_MS);
+		item->version = public_version(now.version);
 	}
 	return STATUS_OK;
 }
@@ -146,6 +136,31 @@ static enum status execute(struct statement *s, struct cairn_item *item)
 static struct statement *branch_of(struct program *p)
 {
 	return p->statements + p->compare_count + (p->result->succeeded ? 0 : p->then_count);
+}
+
+/* Checks the total first, so that an oversized result is refused before it takes any memory. */
+static enum status copy_values(const struct statement *branch, struct cairn_txn_result *r)
+{
+	uint64_t total = 0;
+
+	for (size_t i = 0; i < r->item_count; i++)
+		total += r->items[i].value.bytes;
+	if (total > CAIRN_TXN_READ_BYTES_MAX)
+		return STATUS_TOO_LARGE;
+	for (size_t i = 0; i < r->item_count; i++) {
+		struct cairn_bytes *value = &r->items[i].value;
+		char *copy;
+
+		if (branch[i].op.kind != CAIRN_TXN_GET || r->items[i].status != CAIRN_OK)
+			continue;
+		copy = malloc(value->bytes + 1);
+		if (!copy)
+			return STATUS_BUSY;
+		memcpy(copy, branch[i].read, value->bytes);
+		copy[value->bytes] = '\0';
+		value->data = copy;
+	}
+	return STATUS_OK;
 }
 
 static enum status decide(struct txn *t)
@@ -174,7 +189,7 @@ static enum status decide(struct txn *t)
 		s->sees_write =
 			r->items[i].status == CAIRN_OK && s->key->write.change != TXN_UNCHANGED;
 	}
-	return STATUS_OK;
+	return copy_values(branch_of(p), r);
 }
 
 bool txn_is_program(const struct txn *t)
@@ -372,6 +387,7 @@ struct txn *txn_program_create(const struct cairn_txn_request *request,
 	}
 	p->txn = (struct txn) { .keys = (struct txn_key *)(p->statements + count),
 				.timeout_ns = request->timeout_ns,
+				.read_bytes_max = CAIRN_TXN_READ_BYTES_MAX,
 				.decide = decide,
 				.node = CLIENT_NODE_UNKNOWN };
 	p->txn.record_bytes = max_u32(record_bytes_of(request->then_ops, request->then_count),
