@@ -174,6 +174,7 @@ unit_tests = [
   {'name': 'worker_ring', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_reserve', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_txn', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker', 'worker_client']},
+  {'name': 'worker_watch', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'worker_seal', 'deps': worker_deps, 'rigs': ['worker']},
   {'name': 'worker_clients', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_once', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},

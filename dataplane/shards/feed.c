@@ -8,6 +8,8 @@
 #define EXPIRE_NS	     30000000000ull
 #define EVICT_NS	     2000000000ull /* a topic idle for this long gives way to a new one */
 #define EXPIRE_BATCH	     64u
+#define VICTIM_SAMPLES	     64u
+#define VICTIM_STRIDE	     37u /* odd, so that the search reaches every topic */
 
 uint64_t feed_size(uint32_t capacity)
 {
@@ -20,7 +22,9 @@ void feed_init(struct feed *f, void *mem, uint32_t capacity, const struct store 
 {
 	struct topic *topics = mem;
 
-	*f = (struct feed) { .capacity = capacity, .store = store, .tail = 1, .head = 1 };
+	*f = (struct feed) { .capacity = capacity, .store = store, .topics = topics };
+	/* A cluster that is created again reuses incarnations, but must not accept old cursors. */
+	f->tail = f->head = (store_hash(store, (const uint8_t *)"", 0) >> 34 << 32) + 1;
 	f->buckets = (void *)(topics + capacity);
 	f->recent = (void *)(f->buckets + capacity);
 	f->changes = (void *)(f->recent + capacity);
@@ -30,6 +34,7 @@ void feed_init(struct feed *f, void *mem, uint32_t capacity, const struct store 
 	for (uint32_t i = 0; i < capacity; i++) {
 		LIST_INIT(&f->buckets[i]);
 		f->recent[i] = 0;
+		topics[i].start = 0;
 		LIST_INSERT_HEAD(&f->free, &topics[i], bucket);
 	}
 }
@@ -145,12 +150,27 @@ static struct topic *find(const struct feed *f, uint64_t id)
 	return t;
 }
 
-static bool remove_if_idle(struct feed *f, uint64_t now_ns, uint64_t idle_ns)
+static struct feed_owner owner_of(const struct client_addr *from)
 {
-	struct topic *t = TAILQ_FIRST(&f->lru);
+	const uint64_t odd = 0x9e3779b97f4a7c15ull;
 
-	if (!t || t->holds != 0 || now_ns < t->used_ns + idle_ns)
-		return false;
+	return (struct feed_owner) {
+		(uint16_t)(from->ip * odd >> (64 - FEED_SHARE_BITS)),
+		(uint16_t)(((uint64_t)from->ip << 16 | from->port) * odd >> (64 - FEED_SHARE_BITS)),
+	};
+}
+
+/* Takes the topic out of the LRU list and out of its owner's share. */
+static void unlist(struct feed *f, struct topic *t)
+{
+	TAILQ_REMOVE(&f->lru, t, lru);
+	f->host_topics[t->owner.host]--;
+	f->client_topics[t->owner.client]--;
+}
+
+void feed_remove(struct feed *f, struct topic *t)
+{
+	must(t->holds == 0);
 	f->topic_count--;
 	f->key_topics -= t->kind == CHANGES_KEY;
 	if (t->kind == 0 && --f->length_topics[t->name_bytes] == 0) {
@@ -160,10 +180,41 @@ static bool remove_if_idle(struct feed *f, uint64_t now_ns, uint64_t idle_ns)
 			i++;
 		f->lengths[i] = f->lengths[--f->length_count];
 	}
-	TAILQ_REMOVE(&f->lru, t, lru);
+	unlist(f, t);
 	LIST_REMOVE(t, bucket);
 	LIST_INSERT_HEAD(&f->free, t, bucket);
+	t->start = 0;
+}
+
+static bool remove_if_idle(struct feed *f, uint64_t now_ns, uint64_t idle_ns)
+{
+	struct topic *t = TAILQ_FIRST(&f->lru);
+
+	if (!t || t->holds != 0 || now_ns < t->used_ns + idle_ns)
+		return false;
+	feed_remove(f, t);
 	return true;
+}
+
+static bool has_larger_share(const struct feed *f, struct feed_owner a, struct feed_owner b)
+{
+	if (a.host != b.host)
+		return f->host_topics[a.host] > 2 * f->host_topics[b.host] + 1;
+	return f->client_topics[a.client] > 2 * f->client_topics[b.client] + 1;
+}
+
+struct topic *feed_victim(struct feed *f, const struct client_addr *from)
+{
+	struct feed_owner owner = owner_of(from);
+
+	for (uint32_t i = 0; i < VICTIM_SAMPLES; i++) {
+		struct topic *t = &f->topics[(f->hand += VICTIM_STRIDE) & (f->capacity - 1)];
+
+		if (t->start != 0 && t->kind != CHANGES_LOCKS && t->holds <= FEED_HOLDS_MAX &&
+		    has_larger_share(f, t->owner, owner))
+			return t;
+	}
+	return NULL;
 }
 
 void feed_expire(struct feed *f, uint64_t now_ns)
@@ -191,7 +242,7 @@ static struct topic *create(struct feed *f, const struct topic *fields)
 }
 
 struct topic *feed_topic(struct feed *f, uint16_t shard, const struct wire_message *request,
-			 uint64_t now_ns)
+			 const struct client_addr *from, uint64_t now_ns)
 {
 	uint8_t kind = request->flags & (CHANGES_KEY | CHANGES_LOCKS);
 	uint64_t id = topic_id(store_hash(f->store, request->key, request->key_bytes), shard, kind);
@@ -199,7 +250,7 @@ struct topic *feed_topic(struct feed *f, uint16_t shard, const struct wire_messa
 
 	/* Watches leave a few topics free, so that they cannot prevent a backup. */
 	if (t)
-		TAILQ_REMOVE(&f->lru, t, lru);
+		unlist(f, t);
 	else if (f->topic_count < f->capacity - (kind == CHANGES_LOCKS ? 0 : f->capacity / 16) ||
 		 remove_if_idle(f, now_ns, EVICT_NS))
 		t = create(f, &(struct topic) { .id = id,
@@ -209,6 +260,9 @@ struct topic *feed_topic(struct feed *f, uint16_t shard, const struct wire_messa
 	else
 		return NULL;
 	t->used_ns = now_ns;
+	t->owner = owner_of(from);
+	f->host_topics[t->owner.host]++;
+	f->client_topics[t->owner.client]++;
 	TAILQ_INSERT_TAIL(&f->lru, t, lru);
 	return t;
 }

@@ -13,14 +13,23 @@
 #include <sys/queue.h>
 
 #include "replication/core/changes.h"
+#include "replication/core/step.h"
 #include "storage/store.h"
+
+#define FEED_SHARE_BITS 11u
+#define FEED_HOLDS_MAX	32u /* a topic with more references is never displaced */
+
+/* Hashes of a client's IP address, and of that address and its port. */
+struct feed_owner {
+	uint16_t host, client;
+};
 
 struct watcher;
 TAILQ_HEAD(watcher_list, watcher);
 
 struct topic {
 	uint64_t id;	  /* keyed hash of the shard, the kind and the name */
-	uint64_t start;	  /* the first cursor since the topic was created or reset */
+	uint64_t start;	  /* the first cursor since the topic was created or reset; 0 if free */
 	uint64_t oldest;  /* the oldest valid cursor */
 	uint64_t first;	  /* the change after `oldest`, unless that is `last` */
 	uint64_t last;	  /* the newest cursor */
@@ -30,6 +39,7 @@ struct topic {
 	TAILQ_ENTRY(topic) lru;
 	struct watcher_list waiting; /* the next change moves them to feed.ready */
 	uint32_t holds;		     /* the caller's references, which prevent expiry */
+	struct feed_owner owner;     /* the sender of the last request */
 	uint16_t shard, name_bytes;
 	uint8_t kind; /* CHANGES_KEY, CHANGES_LOCKS, or 0 for a prefix */
 };
@@ -46,6 +56,8 @@ struct feed {
 	uint32_t key_topics;
 	uint32_t capacity; /* of topics; a power of two that also sizes the other tables */
 	const struct store *store;
+	struct topic *topics;
+	uint32_t hand; /* where the search for a topic to displace continues */
 	struct watcher_list ready;
 	LIST_HEAD(topic_list, topic) * buckets, free;
 	TAILQ_HEAD(, topic) lru;
@@ -58,15 +70,29 @@ struct feed {
 	uint32_t length_count;
 	uint16_t lengths[KEY_BYTES_MAX + 1];	   /* the distinct lengths of watched prefixes */
 	uint16_t length_topics[KEY_BYTES_MAX + 1]; /* the number of prefixes, by length */
+	uint16_t host_topics[1u << FEED_SHARE_BITS], client_topics[1u << FEED_SHARE_BITS];
 };
 
-/* `capacity` is a power of two from 64 to 32,768. The store only supplies the hash function. */
+/*
+ * `capacity` is a power of two from 64 to 32,768. The store only supplies the hash function, whose
+ * key is new in every process.
+ */
 uint64_t feed_size(uint32_t capacity);
 void feed_init(struct feed *f, void *mem, uint32_t capacity, const struct store *store);
 
 /* Finds or creates the topic of a request. Returns NULL if all topics are in use. */
 struct topic *feed_topic(struct feed *f, uint16_t shard, const struct wire_message *request,
-			 uint64_t now_ns);
+			 const struct client_addr *from, uint64_t now_ns);
+
+/*
+ * Returns a topic of a full table that should give way to a new one of this client, or NULL. Its
+ * owner's host has more than twice as many topics as the client's host or, on the same host, its
+ * owner has more than twice as many as the client.
+ */
+struct topic *feed_victim(struct feed *f, const struct client_addr *from);
+
+/* Removes a topic that has no references. */
+void feed_remove(struct feed *f, struct topic *t);
 
 /* Removes some of the topics that clients have stopped polling. */
 void feed_expire(struct feed *f, uint64_t now_ns);

@@ -193,6 +193,26 @@ static bool release_copy(struct shards *s, const struct watcher *request)
 	return false;
 }
 
+/* If the table is full, either this request or a watch with a larger share is refused. */
+static struct topic *topic_of(struct shards *s, uint16_t shard, const struct wire_message *m,
+			      const struct client_addr *from)
+{
+	struct feed *f = &s->watchers.feed;
+	struct topic *t = feed_topic(f, shard, m, from, s->base->now_ns);
+
+	if (t)
+		return t;
+	s->base->extra.watch_refusals++;
+	s->base->extra.watch_refused_ns = s->base->now_ns;
+	t = feed_victim(f, from);
+	while (t && !TAILQ_EMPTY(&t->waiting))
+		release(s, TAILQ_FIRST(&t->waiting), &t->waiting);
+	if (!t || t->holds != 0)
+		return NULL;
+	feed_remove(f, t);
+	return feed_topic(f, shard, m, from, s->base->now_ns);
+}
+
 static void on_request(struct shards *s, const struct frame_info *info, const struct wire_header *h,
 		       const struct wire_message *m)
 {
@@ -212,7 +232,7 @@ static void on_request(struct shards *s, const struct frame_info *info, const st
 	}
 	if (m->flags & CHANGES_PAUSE)
 		pause_all_nodes(s, h->shard);
-	q.topic = feed_topic(&s->watchers.feed, h->shard, m, s->base->now_ns);
+	q.topic = topic_of(s, h->shard, m, &q.from);
 	if (q.topic && m->patience_ms == 0 && release_copy(s, &q))
 		return;
 	if (q.topic && (m->patience_ms == 0 || q.cursor != q.topic->last))

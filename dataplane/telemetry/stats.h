@@ -120,6 +120,7 @@ struct worker_extra {
 	EXTRA_COUNTERS(STATS_COUNTER)
 #undef STATS_COUNTER
 	struct guard_stats auth;
+	uint64_t watch_refusals, watch_refused_ns; /* their count, and the time of the last one */
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");

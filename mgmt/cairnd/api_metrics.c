@@ -252,6 +252,7 @@ static void emit_storage(struct scrape *s)
 	counted(s, "cairn_watchers", t->extra.watchers);
 	counted(s, "cairn_watch_polls_total", t->extra.watch_polls);
 	counted(s, "cairn_watch_gaps_total", t->extra.watch_gaps);
+	counted(s, "cairn_watch_refusals_total", t->extra.watch_refusals);
 	counted(s, "cairn_keys", t->keys);
 	counted(s, "cairn_keys_expired_total", s->sum.keys_expired);
 	counted(s, "cairn_store_used_bytes", t->blob_used);

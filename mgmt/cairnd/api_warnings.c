@@ -178,6 +178,17 @@ static void warn_space(const struct api_view *view, const struct totals *t, json
 		say_log(view, t, list);
 }
 
+/* A watch that no node serves keeps retrying, so the warning lasts as long as the problem. */
+static void warn_watches(const struct api_view *view, const struct totals *t, json_t *list)
+{
+	const uint64_t recent_ns = 10000000000ull;
+
+	if (t->extra.watch_refusals != 0 && view->now_ns < t->extra.watch_refused_ns + recent_ns)
+		warn(list, PROBLEM_WATCHES_REFUSED,
+		     "the node is refusing watches because its watch table is full; they move to "
+		     "other nodes, or receive no events until there is space");
+}
+
 static void too_small(const struct totals *t, struct problem *p)
 {
 	problem_set(p, PROBLEM_STORE_TOO_SMALL,
@@ -384,6 +395,7 @@ static void warn_node(const struct api_view *view, const struct totals *t, json_
 		     "the node is catching up on %u shards after a long absence",
 		     totals_copying(r));
 	warn_space(view, t, list);
+	warn_watches(view, t, list);
 	if (totals_polling(r) && !r->memory_huge && !config_is_udp(view->config) &&
 	    view->config->memory_hugepages == CONFIG_HUGEPAGES_AUTO)
 		warn_pages(view->config, list);

@@ -15,6 +15,8 @@ static void add_extra(struct worker_extra *sum, const struct worker_extra *e)
 {
 #define ADD(name) sum->name += e->name;
 	EXTRA_COUNTERS(ADD)
+	ADD(watch_refusals)
+	sum->watch_refused_ns = max_u64(sum->watch_refused_ns, e->watch_refused_ns);
 	ADD(auth.handshakes)
 	ADD(auth.anonymous)
 	for (uint32_t why = 0; why < GUARD_REJECTION_COUNT; why++)

@@ -165,6 +165,8 @@
 	X(SHARDS_DIFFER, 151,                                                                      \
 	  "find the node that differs from the rest, correct its [cluster] settings, remove it "   \
 	  "from the cluster, format it with --join and add it again")                              \
+	X(WATCHES_REFUSED, 152,                                                                    \
+	  "watch a prefix instead of many keys, close unused watches, or raise [memory] keys_max") \
 	X(UNAUTHENTICATED, 160, "enable authentication; cairnctl help keys new lists the steps")   \
 	X(KEYS_MISMATCH, 161,                                                                      \
 	  "copy the cluster's key file to the node that lacks it, and name it in [cluster] keys")  \

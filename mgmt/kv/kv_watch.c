@@ -74,7 +74,7 @@ static int fail(enum cairn_status status, uint32_t node)
 		snprintf(cure, sizeof(cure), "upgrade node %u first", node);
 		r.cure = cure;
 	} else if (status == CAIRN_CONFLICT) {
-		r.text = "the cluster has been replaced by a recovered one";
+		r.text = "the cluster has been recovered or created again";
 		r.cure = "start a new watch";
 	} else if (status == CAIRN_BAD_REQUEST) {
 		r.text = "the key is empty";
@@ -111,7 +111,7 @@ static int follow(struct printer *p, struct kv_target *target, struct cairn_watc
 		if (status != CAIRN_NOT_SERVING || !p->started)
 			return fail(status, cairn_watch_node(watcher));
 		if (!p->warned)
-			output_note("no node is serving; the watch resumes when one does");
+			output_note("no node is serving the watch; it resumes when one does");
 		p->warned = true;
 	}
 	return output_flush();

@@ -124,6 +124,8 @@ const struct metric metrics[] = {
 	  "Requests for changed keys.", NULL },
 	{ NULL, "cairn_watch_gaps_total", METRIC_COUNTER, "", "", NULL,
 	  "Times that a prefix watch or a backup fell behind and had to rescan a shard.", NULL },
+	{ NULL, "cairn_watch_refusals_total", METRIC_COUNTER, "", "", NULL,
+	  "Requests of watches that found this node's watch table full.", NULL },
 	{ "Memory", "cairn_keys", METRIC_GAUGE, "", "", "Keys",
 	  "Keys in memory, including tombstones.", "etcd_debugging_mvcc_keys_total" },
 	{ NULL, "cairn_keys_expired_total", METRIC_COUNTER, "", "", NULL,

@@ -932,8 +932,9 @@ uint64_t client_core_rest(struct client_core *c, uint64_t now_ns)
 
 uint64_t client_core_deadline_ns(const struct client_core *c)
 {
-	return c->txn_done.head != NONE || c->watch_done.head != NONE ? 0
-								      : wheel_soonest_ns(&c->wheel);
+	if (c->txn_done.head != NONE || c->watch_done.head != NONE)
+		return 0;
+	return min_u64(wheel_soonest_ns(&c->wheel), c->watch_due_ns ? c->watch_due_ns : UINT64_MAX);
 }
 
 bool client_core_finished(const struct client_core *c)

@@ -221,6 +221,7 @@ struct client_core {
 	struct op_list free;
 	struct op_list done;
 	struct op_list txn_done, watch_done;
+	uint64_t watch_due_ns; /* when watch_client_poll must run next, or 0 */
 	uint32_t clusters; /* counts the moves to a recovered cluster */
 	uint32_t identity; /* counts the calls of client_core_reset_identity */
 	struct op_list queued;

@@ -59,7 +59,7 @@ struct cairn_event {
  *   OLD_RELEASE  a node runs a release before 0.2.0; cairn_watch_node returns which
  *   DENIED       the credential may not read all of the watched keys
  *   TOO_LARGE    a key or value does not fit the path MTU
- *   CONFLICT     the handle has moved to a recovered cluster
+ *   CONFLICT     the cluster was recovered or created again, so the events so far are invalid
  *   BUSY         memory is exhausted, or the handle has too many watches
  *
  * A key watch needs one poll slot, and a prefix watch needs one per shard. A handle has as many

@@ -32,6 +32,7 @@ struct reader {
 static struct feed feed;
 static struct store *store;
 static void *memory;
+static struct client_addr sender;
 static struct update updates[STEPS];
 static uint32_t update_count, names, gaps;
 static uint8_t key[KEY_BYTES_MAX];
@@ -61,7 +62,7 @@ static struct topic *topic_of(struct update name, uint8_t kind, uint64_t now_ns)
 				  .key = memset(key, name.letter, name.bytes),
 				  .key_bytes = name.bytes };
 
-	return feed_topic(&feed, name.shard, &m, now_ns);
+	return feed_topic(&feed, name.shard, &m, &sender, now_ns);
 }
 
 static void write_key(struct update u)
@@ -194,6 +195,41 @@ static void a_full_table_admits_backups_and_evicts_idle_topics(void **state)
 	assert_int_equal(feed.topic_count + feed.length_count, 0);
 }
 
+/* Returns the number of topics that the sender gets if it requests as many as it can. */
+static uint32_t take_share(uint8_t letter)
+{
+	struct update name = { 0, 1, letter };
+
+	for (;; name.bytes++) {
+		struct topic *victim = topic_of(name, 0, 0) ? NULL : feed_victim(&feed, &sender);
+
+		if (victim)
+			feed_remove(&feed, victim);
+		if (!topic_of(name, 0, 0))
+			return name.bytes - 1u;
+	}
+}
+
+static void hosts_and_their_clients_share_a_full_table(void **state)
+{
+	const uint32_t usable = CAPACITY - CAPACITY / 16;
+
+	(void)state;
+	sender = (struct client_addr) { .ip = 1, .port = 1 };
+	assert_int_equal(take_share('a'), usable);
+	sender.port++;
+	assert_int_equal(take_share('b'), usable / 3);
+	for (uint8_t i = 0; i < usable; i++) { /* one host opens many handles */
+		sender.port++;
+		take_share(128 + i);
+	}
+	sender.ip++;
+	assert_int_equal(take_share('c'), usable / 3);
+	feed_expire(&feed, 60 * SECOND);
+	for (uint32_t i = 0; i < ARRAY_LEN(feed.host_topics); i++)
+		assert_int_equal(feed.host_topics[i] + feed.client_topics[i], 0);
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -203,6 +239,7 @@ int main(void)
 		CASE(unrelated_changes_cause_no_gap),
 		CASE(a_cursor_of_another_topic_is_a_gap),
 		CASE(a_full_table_admits_backups_and_evicts_idle_topics),
+		CASE(hosts_and_their_clients_share_a_full_table),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

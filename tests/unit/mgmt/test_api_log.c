@@ -148,11 +148,29 @@ static void a_log_that_waits(void **state)
 	json_decref(s);
 }
 
+static void refused_watches_are_reported_while_recent(void **state)
+{
+	struct worker_extra *extra = &region.extra[1].stats;
+
+	(void)state;
+	for (uint64_t seconds = 1; seconds < 20; seconds += 10) {
+		json_t *s;
+
+		view.now_ns += 60000000000ull;
+		extra->watch_refusals++;
+		extra->watch_refused_ns = view.now_ns - seconds * 1000000000;
+		s = api_status(&view);
+		assert_int_equal(said(s, "warnings", "CAIRN-0152") != NULL, seconds == 1);
+		json_decref(s);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(a_log_that_gets_too_small, make_node),
 		cmocka_unit_test_setup(a_log_that_fills, make_node),
+		cmocka_unit_test_setup(refused_watches_are_reported_while_recent, make_node),
 		cmocka_unit_test_setup(a_log_that_waits, make_node),
 	};
 

@@ -25,6 +25,7 @@ static void destroy(struct watch *w)
 {
 	LIST_REMOVE(w, all);
 	watch_keys_free(w);
+	free(w->timers);
 	free(w->lanes);
 	free(w);
 }
@@ -163,6 +164,7 @@ uint32_t watch_submit(const struct watch_request *q, struct client_op *op)
 	must(slot < 2 * c->slots);
 	c->first_free = c->requests[slot].next_free;
 	c->requests[slot] = *q;
+	c->requests[slot].sent_ns = c->now_ns;
 	c->reads += !q->is_poll;
 	q->watch->requests++;
 	if (!op->any)
@@ -309,6 +311,19 @@ static void finish_closing(struct watch *w)
 			wake(w);
 }
 
+static void run_timers(struct watch_client *c)
+{
+	c->core->watch_due_ns = 0;
+	for (struct watch *w = LIST_FIRST(&c->all); w; w = LIST_NEXT(w, all)) {
+		uint32_t timers = w->timer_count;
+
+		if (is_active(w))
+			watch_expiry_run(w);
+		if (w->timer_count != timers)
+			wake(w);
+	}
+}
+
 /* A watch that finds no free read slot stays runnable, ahead of those that have used some. */
 void watch_client_poll(struct watch_client *c, uint64_t now_ns)
 {
@@ -318,6 +333,8 @@ void watch_client_poll(struct watch_client *c, uint64_t now_ns)
 	c->now_ns = now_ns;
 	while (core_complete(c->core, &c->core->watch_done, &done))
 		on_completion(c, &done);
+	if (c->core->watch_due_ns != 0 && now_ns >= c->core->watch_due_ns)
+		run_timers(c);
 	for (w = TAILQ_FIRST(&c->runnable); w; w = next) {
 		bool starved = c->reads == c->slots;
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/watch/watch_priv.h"
+#include "replication/core/crc.h"
 
 #define BUCKETS_MIN 4u
 #define NS_PER_MS   1000000u
@@ -98,7 +99,7 @@ void watch_keys_free(struct watch *w)
 
 /* ---- stale keys ------------------------------------------------------------------------------ */
 
-static void mark_stale(struct watch *w, struct watch_key *k)
+void watch_keys_mark_stale(struct watch *w, struct watch_key *k)
 {
 	w->quiet = false;
 	if (k->stale)
@@ -110,7 +111,7 @@ static void mark_stale(struct watch *w, struct watch_key *k)
 }
 
 void watch_keys_note(struct watch *w, struct lane *l, struct cairn_bytes name,
-		     const struct op_ts *listed)
+		     const struct scan_item *listed)
 {
 	struct watch_key *k = find_or_add(w, name);
 
@@ -120,8 +121,9 @@ void watch_keys_note(struct watch *w, struct lane *l, struct cairn_bytes name,
 	}
 	k->lane = (uint8_t)(l - w->lanes);
 	k->scan = l->scan;
-	if (!listed || k->reading || !op_ts_same(*listed, k->version))
-		mark_stale(w, k);
+	if (!listed || k->reading || !op_ts_same(listed->ts, k->version) ||
+	    (watch_has_sums(w) && listed->crc != k->crc))
+		watch_keys_mark_stale(w, k);
 }
 
 void watch_keys_note_unlisted(struct watch *w, const struct lane *l)
@@ -129,7 +131,7 @@ void watch_keys_note_unlisted(struct watch *w, const struct lane *l)
 	for (uint32_t i = 0; i < w->bucket_count; i++)
 		for (struct watch_key *k = w->buckets[i]; k; k = k->next)
 			if (k->lane == l - w->lanes && k->scan != l->scan)
-				mark_stale(w, k);
+				watch_keys_mark_stale(w, k);
 }
 
 void watch_keys_count_owed(struct watch *w)
@@ -188,17 +190,43 @@ static void deliver(struct watch_request *q, const struct client_completion *don
 	w->event_count++;
 }
 
+/*
+ * Within one cluster, the versions of a key increase and each has one value. A cluster that was
+ * created again with the same ID can be recognised only by a breach of that rule (W-HISTORY).
+ */
+static bool contradicts(const struct watch_key *k, struct op_ts version, uint32_t crc)
+{
+	int order = op_ts_compare(version, k->version);
+
+	return version.version != 0 && (order < 0 || (order == 0 && crc != k->crc));
+}
+
+static uint32_t crc_of(const struct watch_request *q, const struct client_completion *done)
+{
+	if (!watch_has_sums(q->watch))
+		return 0;
+	return crc32c(done->is_body ? q->event->data + q->key->bytes : done->value,
+		      done->value_bytes);
+}
+
 static void on_state(struct watch_request *q, const struct client_completion *done)
 {
 	struct op_ts version = done->status == STATUS_OK ? done->ts : (struct op_ts) { 0, 0 };
 	struct watch_key *k = q->key;
 	struct watch *w = q->watch;
+	uint32_t crc = crc_of(q, done);
 
-	if (w->config.kind == CHANGES_LOCKS) {
+	if (contradicts(k, version, crc)) {
+		w->error = STATUS_CONFLICT;
+		return;
+	}
+	if (w->config.kind == CHANGES_LOCKS || !op_ts_same(version, k->version))
 		deliver(q, done, version);
-	} else if (!op_ts_same(version, k->version)) {
-		deliver(q, done, version);
+	if (w->config.kind != CHANGES_LOCKS) {
 		k->version = version;
+		k->crc = crc;
+		watch_expiry_set(w, k, q->sent_ns,
+				 version.version != 0 ? (uint64_t)done->number : 0);
 	}
 	k->body_bytes = done->is_body ? done->value_bytes : 0;
 	w->read_failed_ns = 0;
@@ -229,7 +257,7 @@ static void on_failure(struct watch_request *q, const struct client_completion *
 		k->owed--;
 		w->owed--;
 	}
-	mark_stale(w, k);
+	watch_keys_mark_stale(w, k);
 }
 
 static void on_read(struct watch_request *q, const struct client_completion *done)

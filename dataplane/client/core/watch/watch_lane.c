@@ -5,7 +5,6 @@
  * update. Barriers choose the node, detect that it is cut off, and begin each sync.
  */
 #include "dataplane/client/core/watch/watch_priv.h"
-#include "replication/core/scan.h"
 
 #define MS		    1000000u
 #define HOLD_RETRANSMITS    12u
@@ -123,6 +122,8 @@ static void on_poll(struct watch_request *q, const struct client_completion *don
 	l->polling = false;
 	if (done->status != STATUS_OK) {
 		fail(w, l, done);
+		if (done->status == STATUS_BUSY) /* the node's table of topics is full */
+			try_next_server(w->client->core, l);
 		return;
 	}
 	if (done->ts.writer != l->origin.writer || done->value_bytes == 0) {
@@ -176,7 +177,7 @@ static void on_page(struct watch_request *q, const struct client_completion *don
 	}
 	while (scan_item_read(done->value, done->value_bytes, &offset, &item))
 		watch_keys_note(w, l, (struct cairn_bytes) { item.key, item.key_bytes },
-				item.unsure ? NULL : &item.ts);
+				item.unsure ? NULL : &item);
 	l->scan_cursor = done->ts;
 	l->scanning = scan_place(done->ts) != SCAN_END;
 	if (!l->scanning)
@@ -195,6 +196,7 @@ static void send_scan(struct watch *w, struct lane *l)
 		l->scan++;
 	}
 	op.flags = w->config.kind == CHANGES_LOCKS ? WIRE_COUNT : 0; /* still lists locked keys */
+	op.flags |= watch_has_sums(w) ? WIRE_SUMS : 0;
 	op.expected = l->scan_cursor;
 	l->listing = true;
 	watch_submit(&(struct watch_request) { w, on_page, l, .number = l->scan }, &op);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The internals of a watch. watch_lane.c learns which keys may have changed and marks them as
- * stale, watch_keys.c reads stale keys and produces events, and watch.c schedules both.
+ * stale, as watch_expiry.c does with keys whose TTL has ended. watch_keys.c reads stale keys and
+ * produces events, and watch.c schedules all three.
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_WATCH_PRIV_H
 #define CAIRN_DATAPLANE_CLIENT_WATCH_PRIV_H
@@ -10,6 +11,7 @@
 
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/watch/watch.h"
+#include "replication/core/scan.h"
 
 #define WATCH_EVENTS_MAX 64u /* reads in flight plus events that have not been taken */
 
@@ -17,13 +19,17 @@ struct watch_key {
 	struct watch_key *next; /* in its bucket */
 	STAILQ_ENTRY(watch_key) queue;
 	struct op_ts version; /* the last one delivered, or {0, 0} if the key is absent */
+	uint64_t due_ns;      /* when it must be read again because of its TTL */
+	uint32_t timer;	      /* its index in watch.timers plus 1, or 0 */
+	uint32_t crc;	      /* of the value last delivered */
 	uint32_t hash;
 	uint32_t scan;	     /* the last scan of its lane that listed it */
 	uint32_t body_bytes; /* the buffer that its next read needs for a large value */
 	uint16_t bytes;
 	uint8_t lane;
-	uint8_t owed; /* reads that must succeed before the SYNCED event */
-	bool stale;   /* needs a new read; it is queued unless one is in flight */
+	uint8_t overdue; /* consecutive reads that found it about to expire */
+	uint8_t owed;	 /* reads that must succeed before the SYNCED event */
+	bool stale;	 /* needs a new read; it is queued unless one is in flight */
 	bool reading;
 	bool failed; /* its last read did */
 	uint8_t name[];
@@ -92,6 +98,8 @@ struct watch {
 	STAILQ_HEAD(, watch_key) stale;
 	STAILQ_HEAD(, queued_event) events;
 	struct queued_event *taken;
+	struct watch_key **timers; /* a binary heap of the keys that have a TTL, by due_ns */
+	uint32_t timer_count, timer_capacity;
 	uint8_t key[];
 };
 
@@ -102,7 +110,8 @@ struct watch_request {
 	struct lane *lane;
 	struct watch_key *key;
 	struct queued_event *event; /* receives a large value; freed unless `done` clears it */
-	uint32_t number;	    /* watch.sync_number, or lane.scan in a scan */
+	uint64_t sent_ns;
+	uint32_t number; /* watch.sync_number, or lane.scan in a scan */
 	uint32_t next_free;
 	bool is_poll; /* uses the lane's poll slot instead of a read slot */
 };
@@ -128,6 +137,12 @@ static inline bool watch_may_read(const struct watch *w)
 	return w->client->reads < w->client->slots && w->error == STATUS_OK;
 }
 
+/* A watch that delivers values also compares their checksums, not only their versions. */
+static inline bool watch_has_sums(const struct watch *w)
+{
+	return !w->config.keys_only && w->config.kind != CHANGES_LOCKS;
+}
+
 /* Returns the time after which a request to an unresponsive node fails. */
 uint64_t watch_timeout_ns(const struct watch *w);
 
@@ -145,11 +160,21 @@ void watch_check_stall(struct watch *w, uint64_t *since_ns);
 /* Submits the lane's next requests. */
 void lane_run(struct watch *w, struct lane *l);
 
+/* watch_expiry.c */
+
+/* Sets the key's timer from the TTL that a read has found, or clears it if ttl_ms is 0. */
+void watch_expiry_set(struct watch *w, struct watch_key *k, uint64_t sent_ns, uint64_t ttl_ms);
+
+/* Marks the keys whose timers have run out as stale, and requests a call for the next timer. */
+void watch_expiry_run(struct watch *w);
+
 /* watch_keys.c */
 
-/* Marks a key as stale, unless `listed` is not NULL and is the version last delivered. */
+void watch_keys_mark_stale(struct watch *w, struct watch_key *k);
+
+/* Marks a key as stale, unless `listed` is not NULL and matches the state last delivered. */
 void watch_keys_note(struct watch *w, struct lane *l, struct cairn_bytes name,
-		     const struct op_ts *listed);
+		     const struct scan_item *listed);
 
 /* Marks the lane's keys that its scan did not list as stale. */
 void watch_keys_note_unlisted(struct watch *w, const struct lane *l);
