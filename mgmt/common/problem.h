@@ -35,6 +35,8 @@
 	X(KEY_FILE, 10,                                                                            \
 	  "copy the key file from another node, or create one for a new cluster with cairnctl "    \
 	  "keys new")                                                                              \
+	X(CONFIG_UNWRITABLE, 11,                                                                   \
+	  "let cairnd write to the file's directory, or edit the file and restart the node")       \
 	X(NO_HUGEPAGES, 101,                                                                       \
 	  "reserve huge pages with 'sysctl vm.nr_hugepages=N', or accept slower memory by "        \
 	  "setting [memory] hugepages = \"never\"")                                                \
@@ -225,6 +227,10 @@
 	X(RESTART_LOCKED, 307,                                                                     \
 	  "wait for it to finish; if it was killed, its lock expires within a minute")             \
 	X(API_CROSS_SITE, 308, "open the status page at localhost, and use cairnctl for commands") \
+	X(CONFIG_ROLLED_BACK, 309,                                                                 \
+	  "correct the settings, or allow more time with --wait, and run the command again")       \
+	X(CONFIG_PRIVILEGED, 310,                                                                  \
+	  "run the command as root, or on an appliance load a new configuration at its console")   \
 	X(COMMAND_NO_LEADER, 311,                                                                  \
 	  "nothing was changed; retry when cairnctl status shows a quorum")                        \
 	X(COMMAND_BUSY, 312, "nothing was changed; retry when the current change has finished")    \
