@@ -14,7 +14,7 @@ dataplane_core_sources = files(
   'service/service.c', 'service/status.c', 'service/view_board.c',
   'shards/admission.c', 'shards/commit_space.c',
   'shards/deliver.c', 'shards/expiry.c', 'shards/lock_monitor.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
-  'shards/feed.c', 'shards/sample.c', 'shards/watchers.c',
+  'shards/feed.c', 'shards/get_many.c', 'shards/readers.c', 'shards/sample.c', 'shards/watchers.c',
   'tx/confirm.c', 'tx/push.c', 'tx/routes.c', 'tx/seal.c', 'tx/tx.c',
   'telemetry/control.c', 'telemetry/sampler.c', 'telemetry/latency.c', 'telemetry/tap.c',
   'verify/judge.c', 'verify/pass.c', 'verify/serve.c', 'verify/verify.c',

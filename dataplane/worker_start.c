@@ -65,6 +65,11 @@ static struct replica_config replica_config_of(const struct worker_config *c,
 	};
 }
 
+static uint64_t own_store_bytes(const struct worker_config *config)
+{
+	return config->store_memory ? 0 : round_up(store_size(&config->store), 64);
+}
+
 uint64_t worker_size(const struct worker_config *config, const struct superblock *sb)
 {
 	struct replica_config rc = replica_config_of(config, sb, 0);
@@ -73,7 +78,7 @@ uint64_t worker_size(const struct worker_config *config, const struct superblock
 	must(config->worker_index < config->worker_count);
 	/* The log comes first: it alone needs whole blocks. */
 	bytes += round_up(sizeof(struct worker), 64);
-	bytes += round_up(store_size(&config->store), 64);
+	bytes += own_store_bytes(config);
 	bytes += round_up(view_service_size(config), 64);
 	bytes += round_up(watchers_size(&config->store), 64);
 	bytes += round_up(confirm_size(config, sb), 64);
@@ -129,9 +134,10 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 	seal_init(&w->tx, p);
 	p += round_up(seal_size(config, sb), 64);
 	links_init(&w->links, &w->tx, config->board ? &config->board->links : NULL);
-	log_init(&w->log, &w->base, wal_init(wal_mem, &config->wal, disk, sb),
-		 store_init(p, &w->base.config.store));
-	p += round_up(store_size(&config->store), 64);
+	log_init(
+		&w->log, &w->base, wal_init(wal_mem, &config->wal, disk, sb),
+		store_init(config->store_memory ? config->store_memory : p, &w->base.config.store));
+	p += own_store_bytes(config);
 	w->tx.bodies = w->log.bodies;
 	shards_init(&w->shards, &w->tx, &w->log);
 	watchers_init(&w->shards, p);

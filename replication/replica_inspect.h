@@ -3,6 +3,7 @@
 #ifndef CAIRN_REPLICATION_REPLICA_INSPECT_H
 #define CAIRN_REPLICATION_REPLICA_INSPECT_H
 
+#include "replication/core/lock.h"
 #include "replication/core/replica_query.h"
 #include "replication/core/step.h"
 
@@ -76,6 +77,18 @@ uint32_t replica_peer_incarnation(const struct replica *r, uint8_t node);
  * must respond with NOT_SERVING.
  */
 uint64_t replica_lease_end_ns(const struct replica *r);
+
+/*
+ * Returns the time until which the shard's settled entries (entry_is_settled) may be read without a
+ * step, or 0 if they may not. The next step can lower it.
+ */
+uint64_t replica_local_reads_end_ns(const struct replica *r);
+
+/* Returns the proof that a key is absent. `e` is its settled entry, or NULL. */
+struct absence replica_absence(const struct replica *r, const struct entry *e);
+
+/* Accounts for a request that reads `keys` keys without a step. Returns false without a session. */
+bool replica_accept_reads(struct replica *r, const struct event *ev, uint32_t keys);
 
 /* Returns the number of operations that are in flight or queued. */
 uint32_t replica_ops(const struct replica *r);

@@ -216,7 +216,7 @@ static void page_evacuate(struct blob_pool *p, uint32_t page)
 			continue;
 		blob = slot_alloc(p, c, number);
 		memcpy(blob, *blob_of(p, number), c->bytes);
-		*blob_of(p, number) = blob;
+		blob_pool_move(p, number, blob_of(p, number), blob);
 	}
 	c->pages--;
 	page_free(p, page);

@@ -14,9 +14,10 @@
 
 #include "replication/core/entry.h"
 
-#define BLOB_CLASSES_MAX 40u
-#define BLOB_UNIT	 8u
-#define BLOB_SHARED	 0x40000000u /* marks an owner number that is not an entry */
+#define BLOB_CLASSES_MAX   40u
+#define BLOB_UNIT	   8u
+#define BLOB_MOVE_COUNTERS 512u
+#define BLOB_SHARED	   0x40000000u /* marks an owner number that is not an entry */
 
 struct blob_page {
 	uint32_t next, previous; /* the class's list of partial pages, or the empty list */
@@ -49,6 +50,9 @@ struct blob_pool {
 	uint32_t class_count;
 	struct blob_class classes[BLOB_CLASSES_MAX];
 	uint8_t class_of[ENTRY_BYTES_MAX / BLOB_UNIT + 1]; /* smallest class for i units */
+
+	/* By owner number, modulo their count. Other processes read them (store_reader.h). */
+	_Alignas(64) uint32_t moves[BLOB_MOVE_COUNTERS];
 };
 
 /*
@@ -68,6 +72,17 @@ void blob_pool_share(struct blob_pool *p, uint8_t **others);
  */
 uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bool last,
 			uint16_t *ret_capacity);
+
+/* Points an owner at `blob`, which is a finished copy or NULL, before its old slot is reused. */
+static inline void blob_pool_move(struct blob_pool *p, uint32_t number, uint8_t **pointer,
+				  uint8_t *blob)
+{
+	uint32_t *moves = &p->moves[number % BLOB_MOVE_COUNTERS];
+
+	__atomic_store_n(pointer, blob, __ATOMIC_RELEASE);
+	__atomic_store_n(moves, *moves + 1, __ATOMIC_RELEASE);
+	__atomic_thread_fence(__ATOMIC_RELEASE);
+}
 
 /* Frees a slot. */
 void blob_pool_give(struct blob_pool *p, const uint8_t *blob);

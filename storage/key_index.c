@@ -6,7 +6,8 @@
 #define OVERFLOW_ONE (1ull << 48)
 #define OVERFLOW_MAX 0xffffu
 
-#define LIKELY_NEAR 4u /* buckets probed after home; 10% of keys overflow */
+#define LIKELY_NEAR	4u /* buckets probed after home; 10% of keys overflow */
+#define CANDIDATES_NEAR 32u
 
 static uint64_t buckets_for(uint32_t keys_max)
 {
@@ -116,6 +117,25 @@ struct entry *key_index_find(const struct key_index *x, uint64_t hash, const uin
 			return e;
 	}
 	return search(x, hash, key, key_bytes);
+}
+
+uint32_t key_index_candidates(const struct key_index *x, uint64_t hash, uint32_t *numbers,
+			      uint32_t max)
+{
+	struct key_bucket *b = key_index_home(x, hash);
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < CANDIDATES_NEAR; i++, b = next(x, b)) {
+		struct key_bucket tags = { .head = __atomic_load_n(&b->head, __ATOMIC_RELAXED) };
+		uint64_t slots = slots_with(&tags, tag_of(hash));
+
+		for (; slots != 0 && count < max; slots &= slots - 1)
+			numbers[count++] =
+				__atomic_load_n(&b->entry[slot_of(slots)], __ATOMIC_RELAXED);
+		if (tags.head < OVERFLOW_ONE)
+			break;
+	}
+	return count;
 }
 
 void key_index_add(struct key_index *x, const struct entry *e)

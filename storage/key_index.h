@@ -70,6 +70,13 @@ static inline bool key_index_is_of(const struct entry *e, const uint8_t *key, ui
 struct entry *key_index_find(const struct key_index *x, uint64_t hash, const uint8_t *key,
 			     uint32_t key_bytes);
 
+/*
+ * For a reader that races with the owner: stores the numbers of up to `max` entries that may have
+ * this hash, and returns their count. It may miss the key, and the numbers are not validated.
+ */
+uint32_t key_index_candidates(const struct key_index *x, uint64_t hash, uint32_t *numbers,
+			      uint32_t max);
+
 /* Add an entry that is not indexed yet, or remove one that is. e->hash must be set. */
 void key_index_add(struct key_index *x, const struct entry *e);
 void key_index_remove(struct key_index *x, const struct entry *e);

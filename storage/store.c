@@ -12,7 +12,7 @@
 #include "replication/core/slot.h"
 #include "storage/blob_pool.h"
 #include "storage/body.h"
-#include "storage/key_index.h"
+#include "storage/store_layout.h"
 
 #define LINE_BYTES	64u
 #define SHARD_NONE	UINT8_MAX
@@ -32,13 +32,13 @@ _Static_assert(SEGMENTS_MAX < 1u << (31 - LENGTH_BITS), "half of all numbers are
 _Static_assert(SHARDS_MAX <= SHARD_NONE, "a shard number fits a byte");
 
 struct store {
+	struct store_head head;
 	struct key_index index;
 	struct entry *entries;
 	uint32_t *segments;		   /* by entry: struct place; 0 where there is none */
 	struct data_crc *seals;		   /* by entry; `after` includes timestamp and flags */
 	uint64_t in_segment[SEGMENTS_MAX]; /* bytes of records, by segment % SEGMENTS_MAX */
 	uint64_t logged_bytes;		   /* their sum */
-	uint64_t hash_key[3];
 	uint32_t keys;
 	uint32_t keys_end;
 	uint32_t keys_max;
@@ -82,19 +82,30 @@ static uint64_t key_from(uint64_t *seed)
 	return z ^ z >> 31;
 }
 
+static void describe(struct store *s, uint64_t seed)
+{
+	struct store_layout *l = &s->head.layout;
+
+	for (uint32_t i = 0; i < ARRAY_LEN(l->hash_key); i++)
+		l->hash_key[i] = key_from(&seed);
+	l->address = (uintptr_t)s;
+	l->buckets_at = (uintptr_t)s->index.buckets - l->address;
+	l->bucket_count = s->index.bucket_count;
+	l->entries_at = (uintptr_t)s->entries - l->address;
+	l->entry_count = s->keys_max;
+	l->moves_at = (uintptr_t)s->pool.moves - l->address;
+}
+
 struct store *store_init(void *mem, const struct store_config *config)
 {
 	struct store *s = mem;
 	uint8_t *p = mem;
-	uint64_t seed = config->seed;
 
 	must((uintptr_t)mem % LINE_BYTES == 0);
 	must(config->keys_max >= 1 && config->keys_max <= STORE_KEYS_MAX);
 	memset(s, 0, sizeof(*s));
 	s->keys_max = config->keys_max;
 	s->shard_count = config->shard_count ? config->shard_count : 1;
-	for (uint32_t i = 0; i < ARRAY_LEN(s->hash_key); i++)
-		s->hash_key[i] = key_from(&seed);
 	p += round_up(sizeof(*s), LINE_BYTES);
 	s->entries = (struct entry *)(void *)(p + key_index_size(config->keys_max));
 	key_index_init(&s->index, p, s->entries, config->keys_max);
@@ -110,39 +121,23 @@ struct store *store_init(void *mem, const struct store_config *config)
 	blob_pool_init(&s->pool, p + bodies_size(config->blob_bytes), config->blob_bytes,
 		       s->entries);
 	bodies_init(&s->bodies, p, config->blob_bytes, &s->pool);
+	describe(s, config->seed);
 	return s;
 }
 
-static inline uint64_t mix(uint64_t a, uint64_t b)
-{
-	u128 product = (u128)a * b;
-
-	return (uint64_t)product ^ (uint64_t)(product >> 64);
-}
-
-/*
- * Sixteen bytes per multiplication. Both factors are masked with secrets made from the seed: with
- * public constants a caller could choose words that make a factor zero and so meet in one bucket.
- */
 uint64_t store_hash(const struct store *s, const uint8_t *key, uint32_t key_bytes)
 {
-	uint64_t h = s->hash_key[0] ^ key_bytes;
-	uint64_t a = 0, b = 0;
-	uint32_t n = key_bytes;
+	return store_layout_hash(&s->head.layout, key, key_bytes);
+}
 
-	for (; n > 16; n -= 16, key += 16)
-		h = mix(load_u64(key) ^ s->hash_key[1], load_u64(key + 8) ^ h);
-	if (n >= 8) {
-		a = load_u64(key);
-		b = load_u64(key + n - 8);
-	} else if (n >= 4) {
-		a = load_u32(key);
-		b = load_u32(key + n - 4);
-	} else if (n > 0) {
-		a = (uint64_t)key[0] << 16 | (uint64_t)key[n / 2] << 8 | key[n - 1];
-	}
-	h = mix(a ^ s->hash_key[1], b ^ h);
-	return mix(h ^ s->hash_key[2], s->hash_key[0]);
+void store_allow_readers(struct store *s, uint16_t shard, uint64_t until_ns)
+{
+	uint64_t *published = &s->head.readable_until_ns[shard];
+
+	if (*published == until_ns) /* a store would take the line from the readers' caches */
+		return;
+	__atomic_store_n(published, until_ns, __ATOMIC_RELEASE);
+	__atomic_thread_fence(__ATOMIC_SEQ_CST);
 }
 
 void store_prefetch(const struct store *s, uint64_t hash)
@@ -209,9 +204,10 @@ static struct entry *create(struct store *s, uint64_t hash, const uint8_t *key, 
 	*e = (struct entry) { .blob = blob,
 			      .hash = hash,
 			      .key_bytes = (uint16_t)key_bytes,
-			      .blob_capacity = capacity,
+			      .sequence = (uint16_t)(capacity | ENTRY_CHANGING),
 			      .op = OP_NONE,
 			      .wait = OP_NONE };
+	__atomic_thread_fence(__ATOMIC_RELEASE); /* no reader sees a version without that mark */
 	s->shards[e - s->entries] = (uint8_t)slot_shard_of_key(key, key_bytes, s->shard_count);
 	key_index_add(&s->index, e);
 	return e;
@@ -240,8 +236,8 @@ static __attribute__((noinline)) bool blob_renew(struct store *s, struct entry *
 		return false;
 	memcpy(blob, e->blob, (size_t)e->key_bytes + e->value_bytes);
 	blob_pool_give(&s->pool, e->blob);
-	e->blob = blob;
-	e->blob_capacity = capacity;
+	blob_pool_move(&s->pool, store_index(s, e), &e->blob, blob);
+	e->blob_capacity = capacity & ENTRY_CAPACITY_MASK;
 	if (!last) /* the update that needs the space may be refused */
 		schedule_add(&s->schedule, store_index(s, e));
 	return true;
@@ -331,7 +327,10 @@ static void remove_entry(struct store *s, struct entry *e)
 	blob_pool_give(&s->pool, e->blob);
 	schedule_remove(&s->schedule, number);
 	s->shards[number] = SHARD_NONE;
-	*e = (struct entry) { .hash = s->free_entry };
+	e->version = 0; /* first, so that no reader accepts a partly cleared entry */
+	__atomic_thread_fence(__ATOMIC_RELEASE);
+	*e = (struct entry) { .hash = s->free_entry, .sequence = ENTRY_CHANGING };
+	blob_pool_move(&s->pool, number, &e->blob, NULL);
 	s->free_entry = number + 1;
 	s->keys--;
 }
@@ -374,9 +373,20 @@ static uint32_t crc_of_entry(uint32_t crc, const struct entry *e)
 	return crc_of_update(crc32c_update(crc, e->blob, (size_t)e->key_bytes + e->value_bytes), e);
 }
 
+/* Makes the entry's count of changes even. The entry is the store's own, so it is writable. */
+static inline void end_change(const struct entry *e)
+{
+	struct entry *own = (struct entry *)(uintptr_t)e;
+
+	__atomic_store_n(&own->sequence,
+			 (uint16_t)((e->sequence | ENTRY_CHANGING) + ENTRY_CHANGING),
+			 __ATOMIC_RELEASE);
+}
+
 void store_seal(struct store *s, const struct entry *e)
 {
 	s->seals[e - s->entries] = (struct data_crc) { ~0u, crc_of_entry(~0u, e) };
+	end_change(e);
 }
 
 void store_seal_logged(struct store *s, const struct entry *e, const uint8_t *encoded)
@@ -384,6 +394,7 @@ void store_seal_logged(struct store *s, const struct entry *e, const uint8_t *en
 	struct data_crc crc = record_data_crc(encoded);
 
 	s->seals[e - s->entries] = (struct data_crc) { crc.before, crc_of_update(crc.after, e) };
+	end_change(e);
 }
 
 bool store_is_intact(const struct store *s, const struct entry *e)
@@ -418,12 +429,9 @@ int store_merge(struct store *s, uint64_t hash, const struct record *r, uint8_t 
 		e = create(s, hash, r->key, r->key_bytes, r->value_bytes);
 	if (e == NULL || !store_reserve(s, e, r->value_bytes))
 		return -ENOSPC;
-	if (r->value_bytes != 0)
-		memcpy(e->blob + e->key_bytes, r->value, r->value_bytes);
-	e->value_bytes = r->value_bytes;
+	entry_set_value(e, r->value, r->value_bytes, r->flags);
 	e->version = r->ts.version;
 	e->writer = r->ts.writer;
-	e->flags = r->flags;
 	e->state = state;
 	e->persist_seq = 0;
 	e->base = r->base;

@@ -4,6 +4,7 @@
  * key; a pool of blobs holds key and value. The protocol changes entries in place; the store only
  * finds, makes and removes them and moves their blobs: an entry stays where it is until it is
  * removed. One thread owns a store. No system calls, no allocation after store_init.
+ * Other processes may read the memory while it changes (store_reader.h).
  *
  * store_insert, store_reserve, store_fit and store_merge may move the blobs of any entries. So they
  * are called only while nothing points into a blob: between two steps of the protocol, once the
@@ -56,6 +57,12 @@ struct store *store_init(void *mem, const struct store_config *config);
 
 /* store_hash: the hash of a key under this store's seed; pass it to find and insert. */
 uint64_t store_hash(const struct store *s, const uint8_t *key, uint32_t key_bytes);
+
+/*
+ * Lets other processes read the shard's entries until this time on their clock, or not at all if it
+ * is 0. They see the new time before any later effect of the calling thread.
+ */
+void store_allow_readers(struct store *s, uint16_t shard, uint64_t until_ns);
 
 /* store_prefetch: touch what store_find(hash) will read, a burst ahead of it. */
 void store_prefetch(const struct store *s, uint64_t hash);
@@ -146,6 +153,7 @@ int store_merge(struct store *s, uint64_t hash, const struct record *r, uint8_t 
  * Each entry has a checksum of its key, value, flags and timestamp, to detect memory damage. Seal
  * the entry after changing any of them; store_merge does so itself. store_seal_logged is faster,
  * and takes the encoded record of the entry. An entry that was never written counts as intact.
+ * Sealing also ends the change for other processes (ENTRY_CHANGING).
  */
 void store_seal(struct store *s, const struct entry *e);
 void store_seal_logged(struct store *s, const struct entry *e, const uint8_t *encoded);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/auth/access.h"
 
+#include "replication/core/get_many.h"
 #include "replication/core/lock.h"
 
 #define READ_WRITE     (KEYRING_READ | KEYRING_WRITE)
@@ -110,12 +111,27 @@ static const struct wire_message *scope_of(const struct wire_message *m)
 	return m->type == WIRE_SCAN && (m->flags & WIRE_EXCEPT) ? &all_keys : m;
 }
 
+static bool allows_each_read(const struct keyring *k, const struct keyring_identity *client,
+			     const struct wire_message *m)
+{
+	for (uint32_t at = 0; at < m->value_bytes;) {
+		struct get_many_key key = get_many_next_key(m->value, &at);
+		const struct wire_message get = { .key = key.data, .key_bytes = key.bytes };
+
+		if (!(rights_granted(k, client, &get) & KEYRING_READ))
+			return false;
+	}
+	return true;
+}
+
 bool access_allows(const struct keyring *k, const struct keyring_identity *client,
 		   const struct wire_message *m)
 {
 	uint64_t id = 0;
 	enum lock_access access = lock_access_of(m, &id);
 
+	if (m->type == WIRE_GET_MANY)
+		return allows_each_read(k, client, m);
 	if (access != LOCK_ACCESS_NONE)
 		return lock_owner(id) == client->credential.principal &&
 		       allows_txn_step(k, client, m, access);

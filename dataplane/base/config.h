@@ -42,6 +42,12 @@ struct worker_config {
 	/* How long an otherwise idle worker may delay housekeeping and health reports. */
 	uint64_t lazy_ns;
 	struct store_config store;
+	/*
+	 * If other processes read the store (storage/store_reader.h): its own memory, of store_size
+	 * bytes, and their clock. That clock runs at most an eighth slower than clock_ns.
+	 */
+	void *store_memory;
+	uint64_t (*reader_ns)(void *context);
 	struct wal_config wal;			  /* batch_bytes_max >= WORKER_BATCH_BYTES_MIN */
 	uint64_t secret[2];			  /* as in replica_config */
 	uint32_t ops_max, held_max, sessions_max; /* as in replica_config, per shard */

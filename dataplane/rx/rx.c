@@ -56,7 +56,8 @@ static void reply_no_session(struct rx *rx, const struct burst_frame *f)
 					     .status = STATUS_NO_SESSION,
 					     .id = in->m.id };
 
-		if (replied || !(wire_is_operation(in->m.type) || in->m.type == WIRE_CHANGES))
+		if (replied || !(wire_is_operation(in->m.type) || in->m.type == WIRE_CHANGES ||
+				 in->m.type == WIRE_GET_MANY))
 			continue;
 		tx_reply(rx->tx, f->header.shard, f->header.session, &f->info.source, &lost);
 		replied = true;
@@ -145,7 +146,7 @@ static bool fills_log(const struct wire_header *h, enum wire_type type)
 {
 	if (h->kind == WIRE_REQUEST)
 		return type != WIRE_OPEN && type != WIRE_GET && type != WIRE_SCAN &&
-		       type != WIRE_WANT && type != WIRE_CHANGES;
+		       type != WIRE_WANT && type != WIRE_CHANGES && type != WIRE_GET_MANY;
 	/* A MANIFEST must stay with its INV. */
 	return type == WIRE_INV || type == WIRE_MANIFEST ||
 	       (type >= WIRE_COPY && type <= WIRE_OFFER) || type == WIRE_PIECE;
@@ -257,7 +258,7 @@ static void on_raft(struct rx *rx, const struct frame_info *info, const struct w
 #define RARE                                                                                   \
 	(1ull << WIRE_OFFER | 1ull << WIRE_WANT | 1ull << WIRE_PIECE | 1ull << WIRE_SCAN |     \
 	 1ull << WIRE_CLOCKS | 1ull << WIRE_EDIT | 1ull << WIRE_CHANGES | 1ull << WIRE_PAUSE | \
-	 1ull << WIRE_COPY | 1ull << WIRE_COPIED | 1ull << WIRE_VERIFY)
+	 1ull << WIRE_COPY | 1ull << WIRE_COPIED | 1ull << WIRE_VERIFY | 1ull << WIRE_GET_MANY)
 
 /* Handles RARE types and messages with metadata. Returns false to request normal delivery. */
 static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_frame *f,
@@ -270,6 +271,10 @@ static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_
 	}
 	if (m->type == WIRE_SCAN) {
 		shards_scan(rx->shards, from, &f->header, m);
+		return true;
+	}
+	if (m->type == WIRE_GET_MANY) {
+		shards_get_many(rx->shards, &f->info.source, &f->header, m);
 		return true;
 	}
 	if (m->type == WIRE_VERIFY) {

@@ -31,6 +31,7 @@ void shards_fail(struct shards *s)
 	s->log->fits_seq = 0;
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		replica_fail(s->base->own[i]);
+	readers_update_all(s);
 }
 
 uint32_t shards_durable(struct shards *s)
@@ -74,6 +75,7 @@ uint32_t shards_tick(struct shards *s)
 		shards_resume_scan(s);
 		did++;
 	}
+	readers_update_all(s);
 	return did;
 }
 
@@ -97,6 +99,7 @@ bool shards_take_view(struct shards *s, const struct view *view)
 
 		if (s->view_delivered[i] >= view->epoch)
 			continue;
+		store_allow_readers(s->store, s->base->shard[i], 0); /* a view ends the lease */
 		if (shards_step(s, s->base->shard[i], &ev))
 			s->view_delivered[i] = view->epoch;
 		else
@@ -116,6 +119,7 @@ bool shards_take_lease(struct shards *s, uint32_t epoch, uint64_t lease_end_ns)
 
 		done &= shards_step(s, s->base->shard[i], &ev);
 	}
+	readers_update_all(s);
 	return done;
 }
 

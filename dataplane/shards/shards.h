@@ -92,6 +92,11 @@ struct shards {
 		uint32_t news;
 	} clocks_seen[SHARDS_MAX]; /* indexed like base.own */
 
+	struct {
+		uint64_t lease_ns, reader_ns; /* simultaneous readings of both clocks */
+	} reader_clock;
+	uint64_t get_many_count; /* multi-gets executed since startup */
+
 	struct watchers watchers;
 	struct scans scans;
 	struct follows follows;
@@ -180,6 +185,17 @@ void shards_scan(struct shards *s, const struct client_addr *from, const struct 
 		 const struct wire_message *m);
 bool deliver_late(struct shards *s, const struct frame_info *info, const struct wire_header *h,
 		  const struct wire_message *m);
+
+/* Serves a WIRE_GET_MANY request without a step. */
+void shards_get_many(struct shards *s, const struct frame_addr *from, const struct wire_header *h,
+		     const struct wire_message *m);
+
+/*
+ * Publish until when other processes may read one shard, or all shards. A shard that has lost the
+ * right to read locally must publish that before any other node or thread can act on it.
+ */
+void readers_update(struct shards *s, uint16_t shard);
+void readers_update_all(struct shards *s);
 
 /* Advances one parked SCAN request. There must be at least one. */
 void shards_resume_scan(struct shards *s);

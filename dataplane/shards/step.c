@@ -34,6 +34,7 @@ static void follow_entry(struct shards *s, uint16_t shard, const struct raft_rec
 static __attribute__((noinline)) void execute_other(struct shards *s, uint16_t shard,
 						    const struct action *a)
 {
+	readers_update(s, shard); /* a Raft message may announce a commit or hand over the lead */
 	switch (a->kind) {
 	case ACTION_SEND:
 	case ACTION_PERSIST:
@@ -257,8 +258,10 @@ static __attribute__((noinline)) bool go_on(struct shards *s, uint16_t shard, st
 		shrink(s);
 		return false;
 	}
-	if (next == STEP_APPLY)
+	if (next == STEP_APPLY) {
+		readers_update(s, shard); /* the store is behind the commit index */
 		shards_apply(s, ev);
+	}
 	return true;
 }
 

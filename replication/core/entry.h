@@ -43,13 +43,27 @@ enum hermes_state {
 	HERMES_STATE_COUNT
 };
 
+/*
+ * The top four bits of entry.sequence count the changes of the value, for readers in other
+ * processes (storage/store_reader.h). The count is odd from entry_set_value until the store seals
+ * the entry after the step, so the protocol may write the other fields in any order.
+ */
+#define ENTRY_CHANGING	    0x1000u
+#define ENTRY_CAPACITY_MASK (ENTRY_CHANGING - 1)
+
 struct entry {
 	/* store */
 	uint8_t *blob;		/* key, then value; the store allocates and moves it */
 	uint64_t hash;		/* of the key */
 	uint16_t key_bytes;	/* 1..KEY_BYTES_MAX */
 	uint16_t value_bytes;	/* 0..FIELD_BYTES_MAX; 0 when a tombstone */
-	uint16_t blob_capacity; /* bytes blob can hold, >= key_bytes + value_bytes */
+	union {
+		struct {
+			uint16_t blob_capacity : 12; /* bytes, >= key_bytes + value_bytes */
+			uint16_t changes : 4;	     /* see ENTRY_CHANGING */
+		};
+		uint16_t sequence; /* both */
+	};
 
 	/* protocol: hermes.c alone writes these (recovery installs them through store_merge) */
 	uint8_t state; /* enum hermes_state; only hermes_move() and recovery write it */
@@ -81,6 +95,8 @@ static inline void entry_set_value(struct entry *e, const uint8_t *value, uint16
 				   uint8_t flags)
 {
 	must((uint32_t)e->key_bytes + value_bytes <= e->blob_capacity);
+	e->sequence |= ENTRY_CHANGING;
+	__atomic_thread_fence(__ATOMIC_RELEASE);
 	e->value_bytes = value_bytes;
 	e->flags = flags;
 	if (value_bytes)
@@ -116,6 +132,12 @@ static inline struct op_ts entry_base_ts(uint8_t flags, uint64_t version, uint32
 static inline bool entry_exists(const struct entry *e)
 {
 	return e->version != 0 && !(e->flags & ENTRY_TOMBSTONE);
+}
+
+/* Returns whether no update of the key is in flight here, so that a read need not wait. */
+static inline bool entry_is_settled(const struct entry *e)
+{
+	return e->state == HERMES_VALID && e->op == OP_NONE;
 }
 
 /*

@@ -6,6 +6,7 @@
 #include "replication/core/clocks.h"
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
+#include "replication/core/get_many.h"
 
 static const char *const verdict_names[WIRE_VERDICT_COUNT] = {
 	[WIRE_OK] = "ok",
@@ -88,6 +89,8 @@ static const struct shape shapes[] = {
 	[WIRE_PAUSE] = { PEER, 0, false, NO_KEY, EXACTLY(0) },
 	[WIRE_OPENED] = { REPLY, 0, false, NO_KEY, EXACTLY(WIRE_OPEN_BYTES) },
 	[WIRE_RESULT] = { REPLY, WIRE_META, false, NO_KEY, VALUE },
+	[WIRE_GET_MANY] = { REQUEST, 0, false, KEY, 1, UPDATE_BYTES_MAX },
+	[WIRE_VALUES] = { REPLY, 0, true, NO_KEY, 1, PIECE_BYTES },
 };
 
 void wire_header_encode(uint8_t *payload, const struct wire_header *h)
@@ -238,7 +241,9 @@ void wire_message_encode(uint8_t *out, const struct wire_message *m)
 	uint8_t *key = out + WIRE_MESSAGE_BYTES;
 
 	must_dbg(m->key_bytes <= KEY_BYTES_MAX);
-	must_dbg(m->value_bytes <= (m->type == WIRE_PIECE ? PIECE_BYTES : FIELD_BYTES_MAX));
+	must_dbg(m->value_bytes <= (m->type == WIRE_PIECE || m->type >= WIRE_GET_MANY
+					    ? PIECE_BYTES
+					    : FIELD_BYTES_MAX));
 	memcpy(out, m, ALIKE_BYTES);
 	if (m->patience_ms != 0)
 		store_u16(out + 6, m->patience_ms);
@@ -354,6 +359,8 @@ static __attribute__((noinline)) enum wire_verdict decode_any(const uint8_t *in,
 		return WIRE_BAD_FIELD;
 	fill(&m, in, kind);
 	if ((kind == WIRE_REQUEST && !edit_ok(&m)) || !meta_ok(&m, kind, shape->value_max))
+		return WIRE_BAD_FIELD;
+	if (m.type == WIRE_GET_MANY && !get_many_keys_ok(m.value, m.value_bytes))
 		return WIRE_BAD_FIELD;
 	*offset += head_bytes + key_bytes + value_bytes;
 	*ret_message = m;

@@ -111,8 +111,10 @@ enum __attribute__((packed)) wire_type {
 	WIRE_CHANGES = 30, /* polls for changed keys (changes.h) */
 	WIRE_PAUSE = 31,   /* between nodes: passes on CHANGES_PAUSE */
 	/* node to client */
-	WIRE_OPENED = 32, /* id: nonce; value: WIRE_OPEN_BYTES, see below */
-	WIRE_RESULT = 33, /* id: request id; status, version; value: GET's, or a number */
+	WIRE_OPENED = 32,   /* id: nonce; value: WIRE_OPEN_BYTES, see below */
+	WIRE_RESULT = 33,   /* id: request id; status, version; value: GET's, or a number */
+	WIRE_GET_MANY = 34, /* client to node: reads several keys at one instant (get_many.h) */
+	WIRE_VALUES = 35,   /* node to client: a part of the response */
 };
 
 /* The `writer` of a GET. The low WIRE_GRANT_BITS of its version limit the pushed body. */

@@ -46,7 +46,7 @@ static bool needs_key(const struct op *op, const uint8_t *value)
 }
 
 /* Log sequences are comparable within one incarnation, and while no join can have removed keys. */
-static struct absence absence_of(const struct replica *r, const struct entry *e)
+struct absence execute_absence(const struct replica *r, const struct entry *e)
 {
 	return (struct absence) {
 		.origin = (uint64_t)r->view.epoch << 32 |
@@ -71,7 +71,7 @@ void execute_read(struct replica *r, struct op *op, const struct entry *e, const
 	}
 	reply_seen(r, op, &m, a);
 	if (request.writer == WIRE_READ_SNAPSHOT) {
-		struct absence absence = absence_of(r, e);
+		struct absence absence = execute_absence(r, e);
 
 		locks_prove_absence(&a->list[a->count - 1], &absence);
 	}

@@ -61,4 +61,7 @@ void hermes_start(struct replica *r, struct entry *e, struct op *op, struct op_t
 void hermes_replicate(struct replica *r, struct entry *e, struct op *op,
 		      struct request_id request_id, struct actions *a);
 
+/* See replica_absence. */
+struct absence execute_absence(const struct replica *r, const struct entry *e);
+
 #endif

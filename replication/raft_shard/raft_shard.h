@@ -13,6 +13,7 @@
 #define CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_H
 
 #include "replication/core/checkpoint.h"
+#include "replication/core/lock.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/replica_query.h"
 #include "replication/core/value_meta.h"
@@ -96,5 +97,9 @@ uint64_t raft_shard_applied(const struct replica *r);
 
 /* See replica_entry_is_txn. */
 bool raft_shard_is_txn(const uint8_t *data, uint32_t bytes);
+
+/* Returns whether this node leads the shard under a lease and has applied all committed entries. */
+bool raft_shard_reads_locally(const struct replica *r);
+struct absence raft_shard_absence(const struct replica *r, const struct entry *e);
 
 #endif

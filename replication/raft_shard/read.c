@@ -8,6 +8,14 @@
 #include "replication/raft_shard/lock_wait.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
+/* Log indexes are comparable between all nodes of the cluster. */
+struct absence raft_shard_absence(const struct replica *r, const struct entry *e)
+{
+	return (struct absence) { .origin = r->config.cluster | 1,
+				  .position = raft_shard_of(r)->applied,
+				  .deleted = e && e->version != 0 ? e->version : r->floor };
+}
+
 void shard_read_reply(struct replica *r, const struct pending_request *k, const struct entry *e,
 		      bool lease, struct actions *a)
 {
@@ -28,11 +36,7 @@ void shard_read_reply(struct replica *r, const struct pending_request *k, const 
 	reply = shard_request_reply(a, k->session, &k->addr, &m);
 	reply->lease = lease;
 	if (k->read.writer == WIRE_READ_SNAPSHOT) {
-		/* Log indexes are comparable between all nodes of the cluster. */
-		struct absence absence = { .origin = r->config.cluster | 1,
-					   .position = raft_shard_of(r)->applied,
-					   .deleted =
-						   e && e->version != 0 ? e->version : r->floor };
+		struct absence absence = raft_shard_absence(r, e);
 
 		locks_prove_absence(reply, &absence);
 	}
@@ -189,4 +193,9 @@ bool shard_read_has_lease(const struct replica *r)
 	if (r->config.confirm_reads)
 		return false;
 	return !rs->is_void && r->now_ns < r->lease_end_ns && rs->applied >= raft_commit(rs->raft);
+}
+
+bool raft_shard_reads_locally(const struct replica *r)
+{
+	return shard_read_has_lease(r);
 }

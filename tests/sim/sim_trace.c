@@ -23,74 +23,45 @@ void sim_trace(struct sim *s, const char *format, ...)
 
 static const char *type_name(enum wire_type type)
 {
-	switch (type) {
-	case WIRE_INV:
-		return "INV";
-	case WIRE_ACK:
-		return "ACK";
-	case WIRE_VAL:
-		return "VAL";
-	case WIRE_HELLO:
-		return "HELLO";
-	case WIRE_FETCH:
-		return "FETCH";
-	case WIRE_COPY:
-		return "COPY";
-	case WIRE_COPY_SESSION:
-		return "COPY_SESSION";
-	case WIRE_COPIED:
-		return "COPIED";
-	case WIRE_OFFER:
-		return "OFFER";
-	case WIRE_WANT:
-		return "WANT";
-	case WIRE_PIECE:
-		return "PIECE";
-	case WIRE_CASV:
-		return "CASV";
-	case WIRE_OPEN:
-		return "OPEN";
-	case WIRE_GET:
-		return "GET";
-	case WIRE_PUT:
-		return "PUT";
-	case WIRE_DEL:
-		return "DEL";
-	case WIRE_CAS:
-		return "CAS";
-	case WIRE_DELV:
-		return "DELV";
-	case WIRE_INCR:
-		return "INCR";
-	case WIRE_SCAN:
-		return "SCAN";
-	case WIRE_MANIFEST:
-		return "MANIFEST";
-	case WIRE_COMPARE:
-		return "COMPARE";
-	case WIRE_DIGEST:
-		return "DIGEST";
-	case WIRE_CLOCKS:
-		return "CLOCKS";
-	case WIRE_EDIT:
-	case WIRE_EDIT_DEL:
-		return "EDIT";
-	case WIRE_CHANGES:
-		return "CHANGES";
-	case WIRE_VERIFY:
-		return "VERIFY";
-	case WIRE_PAUSE:
-		return "PAUSE";
-	case WIRE_UNLOCK:
-		return "UNLOCK";
-	case WIRE_EXPIRE:
-		return "EXPIRE";
-	case WIRE_OPENED:
-		return "OPENED";
-	case WIRE_RESULT:
-		return "RESULT";
-	}
-	return "?";
+	static const char *const names[] = {
+		[WIRE_INV] = "INV",
+		[WIRE_ACK] = "ACK",
+		[WIRE_VAL] = "VAL",
+		[WIRE_HELLO] = "HELLO",
+		[WIRE_FETCH] = "FETCH",
+		[WIRE_COPY] = "COPY",
+		[WIRE_COPY_SESSION] = "COPY_SESSION",
+		[WIRE_COPIED] = "COPIED",
+		[WIRE_OFFER] = "OFFER",
+		[WIRE_WANT] = "WANT",
+		[WIRE_PIECE] = "PIECE",
+		[WIRE_CASV] = "CASV",
+		[WIRE_OPEN] = "OPEN",
+		[WIRE_GET] = "GET",
+		[WIRE_PUT] = "PUT",
+		[WIRE_DEL] = "DEL",
+		[WIRE_CAS] = "CAS",
+		[WIRE_DELV] = "DELV",
+		[WIRE_INCR] = "INCR",
+		[WIRE_SCAN] = "SCAN",
+		[WIRE_MANIFEST] = "MANIFEST",
+		[WIRE_COMPARE] = "COMPARE",
+		[WIRE_DIGEST] = "DIGEST",
+		[WIRE_CLOCKS] = "CLOCKS",
+		[WIRE_EDIT] = "EDIT",
+		[WIRE_EDIT_DEL] = "EDIT",
+		[WIRE_CHANGES] = "CHANGES",
+		[WIRE_VERIFY] = "VERIFY",
+		[WIRE_PAUSE] = "PAUSE",
+		[WIRE_UNLOCK] = "UNLOCK",
+		[WIRE_EXPIRE] = "EXPIRE",
+		[WIRE_OPENED] = "OPENED",
+		[WIRE_RESULT] = "RESULT",
+		[WIRE_GET_MANY] = "GET_MANY",
+		[WIRE_VALUES] = "VALUES",
+	};
+
+	return type < ARRAY_LEN(names) && names[type] ? names[type] : "?";
 }
 
 static const char *port_name(const struct sim *s, uint16_t port, char *buffer, size_t bytes)

@@ -76,10 +76,12 @@ static bool full(const struct rig *rig, uint32_t bytes)
 static bool take(struct rig *rig, uint32_t number, uint32_t bytes)
 {
 	struct entry *e = &rig->entries[number];
-	uint8_t *blob = blob_pool_take(&rig->pool, number, bytes, false, &e->blob_capacity);
+	uint16_t capacity;
+	uint8_t *blob = blob_pool_take(&rig->pool, number, bytes, false, &capacity);
 
 	if (!blob)
 		return false;
+	e->blob_capacity = capacity & ENTRY_CAPACITY_MASK;
 	assert_in_range(e->blob_capacity, bytes, UPDATE_BYTES_MAX);
 	e->blob = blob;
 	memset(blob, mark_of(number), e->blob_capacity);
@@ -248,7 +250,7 @@ static void a_full_pool_can_shrink(void **state)
 
 		assert_true(blob != NULL && capacity == 16);
 		give(rig, i);
-		rig->entries[i] = (struct entry) { .blob = blob, .blob_capacity = capacity };
+		rig->entries[i] = (struct entry) { .blob = blob, .blob_capacity = 16 };
 		memset(blob, mark_of(i), capacity);
 	}
 	check(rig);

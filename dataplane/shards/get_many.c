@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Serves a multi-get (replication/core/get_many.h). No step runs between two keys, so the items
+ * form a snapshot. A key that would have to wait, or whose value is large, is left to an ordinary
+ * GET.
+ */
+#include "replication/core/get_many.h"
+
+#include "dataplane/shards/shards.h"
+#include "replication/core/slot.h"
+#include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
+
+struct lookup {
+	struct get_many_key key;
+	uint64_t hash;
+	struct entry *likely;
+};
+
+struct response {
+	uint32_t bytes, bytes_max;
+	uint64_t readable; /* bitmap of the shards that can read locally */
+	uint64_t end_ns;   /* when the first of their leases ends */
+	/* An item is built in place, and dropped if it ends beyond bytes_max. */
+	uint8_t data[GET_MANY_BYTES_MAX + GET_MANY_TIMED_BYTES + FIELD_BYTES_MAX];
+};
+
+static uint32_t prefetch(const struct shards *s, const struct wire_message *m, struct lookup *keys)
+{
+	uint32_t count = 0;
+
+	for (uint32_t at = 0; at < m->value_bytes; count++) {
+		struct lookup *l = &keys[count];
+
+		l->key = get_many_next_key(m->value, &at);
+		l->hash = store_hash(s->store, l->key.data, l->key.bytes);
+		store_prefetch(s->store, l->hash);
+	}
+	for (uint32_t i = 0; i < count; i++)
+		keys[i].likely = store_prefetch_entry(s->store, keys[i].hash);
+	for (uint32_t i = 0; i < count; i++)
+		store_prefetch_value(keys[i].likely);
+	return count;
+}
+
+static void begin_response(const struct shards *s, struct response *out)
+{
+	uint64_t unreadable = 0;
+
+	out->readable = 0;
+	out->end_ns = UINT64_MAX;
+	for (uint16_t i = 0; i < s->base->shard_count; i++) {
+		uint64_t end_ns = replica_local_reads_end_ns(s->base->own[i]);
+		uint64_t bit = 1ull << s->base->shard[i];
+
+		if (end_ns <= s->base->now_ns || (s->stalled & bit)) {
+			unreadable |= bit;
+			continue;
+		}
+		out->readable |= bit;
+		out->end_ns = min_u64(out->end_ns, end_ns);
+	}
+	store_u64(out->data, unreadable);
+	out->data[8] = (uint8_t)s->base->config.worker_count;
+	out->bytes = GET_MANY_HEAD_BYTES;
+}
+
+/* Encodes an existing key at `item`. Returns the item's length, or 0 if it must be skipped. */
+static uint32_t encode_value(const struct shards *s, struct replica *r, const struct entry *e,
+			     bool wants_value, uint8_t *item)
+{
+	struct value v = value_of_entry(e);
+	struct op_ts ts = entry_ts(e);
+	uint32_t head = GET_MANY_PLAIN_BYTES;
+
+	item[0] = GET_MANY_PLAIN;
+	if (value_is_timed(v.flags, v.data)) {
+		if (replica_left_ms(r, v, s->base->now_ns) <= 0)
+			return 0;
+		item[0] = GET_MANY_TIMED;
+		store_u64(item + head, (uint64_t)max_i64(replica_ttl_ms(r, v, s->base->now_ns), 1));
+		head = GET_MANY_TIMED_BYTES;
+	}
+	if (v.flags & ENTRY_META) {
+		ts = entry_visible_ts(e);
+		v = value_plain(v);
+		if (entry_is_locked(e) || (wants_value && v.flags != 0))
+			return 0;
+	}
+	v.bytes = wants_value ? v.bytes : 0;
+	store_u64(item + 1, ts.version);
+	store_u32(item + 9, ts.writer);
+	store_u16(item + 13, v.bytes);
+	memcpy(item + head, v.data, v.bytes);
+	return head + v.bytes;
+}
+
+/* Like encode_value, for any key. */
+static uint32_t encode_item(const struct shards *s, const struct lookup *l, struct response *out)
+{
+	uint16_t shard = slot_shard_of_key(l->key.data, l->key.bytes, s->base->sb.shard_count);
+	struct replica *r = s->base->replica[shard];
+	uint8_t *item = out->data + out->bytes;
+	const struct entry *e;
+	struct absence absence;
+
+	if (!(out->readable >> shard & 1))
+		return 0;
+	e = store_find_likely(s->store, l->likely, l->hash, l->key.data, l->key.bytes);
+	if (e && !entry_is_settled(e))
+		return 0;
+	if (e && entry_exists(e))
+		return encode_value(s, r, e, l->key.wants_value, item);
+	absence = replica_absence(r, e);
+	item[0] = GET_MANY_ABSENT;
+	memcpy(item + 1, &absence, sizeof(absence));
+	return 1 + sizeof(absence);
+}
+
+static void add_items(const struct shards *s, const struct lookup *keys, uint32_t count,
+		      struct response *out)
+{
+	for (uint32_t i = 0; i < count && out->bytes < out->bytes_max; i++) {
+		uint32_t bytes = encode_item(s, &keys[i], out);
+
+		if (bytes != 0 && out->bytes + bytes <= out->bytes_max)
+			out->bytes += bytes;
+		else
+			out->data[out->bytes++] = GET_MANY_SKIPPED;
+	}
+}
+
+void shards_get_many(struct shards *s, const struct frame_addr *from, const struct wire_header *h,
+		     const struct wire_message *m)
+{
+	struct event ev = { .header = h, .message = m, .from = client_addr_of(from) };
+	uint32_t datagram_bytes = routes_client_bytes(s->tx, from->ip);
+	uint32_t part_max = min_u32(max_u32(datagram_bytes, 3 * WIRE_HEADER_BYTES) -
+					    WIRE_HEADER_BYTES - WIRE_MESSAGE_BYTES,
+				    PIECE_BYTES);
+	struct wire_message reply = { .type = WIRE_RESULT,
+				      .status = STATUS_NO_SESSION,
+				      .id = m->id };
+	struct lookup keys[GET_MANY_KEYS_MAX];
+	uint32_t count = prefetch(s, m, keys);
+	struct response out;
+
+	if (!replica_accept_reads(s->base->replica[h->shard], &ev, count)) {
+		tx_reply(s->tx, h->shard, h->session, from, &reply);
+		return;
+	}
+	out.bytes_max = (uint32_t)min_u64(m->ts.version != 0 ? m->ts.version : part_max,
+					  GET_MANY_BYTES_MAX);
+	begin_response(s, &out);
+	add_items(s, keys, count, &out);
+	/* This thread may have been paused since now_ns, so check the leases after copying. */
+	if (base_clock_ns(s->base) >= out.end_ns)
+		out.bytes = GET_MANY_HEAD_BYTES;
+	reply = (struct wire_message) { .type = WIRE_VALUES,
+					.ts.version = ++s->get_many_count,
+					.prior = out.bytes,
+					.id = m->id };
+	for (; reply.ts.writer < out.bytes; reply.ts.writer += reply.value_bytes) {
+		reply.value = out.data + reply.ts.writer;
+		reply.value_bytes = (uint16_t)min_u32(out.bytes - reply.ts.writer, part_max);
+		tx_reply(s->tx, h->shard, h->session, from, &reply);
+	}
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads that the worker or the Redis gateway serves from the store, without a step. */
+#include "replication/hermes/execute.h"
+#include "replication/membership/membership.h"
+#include "replication/raft_shard/raft_shard.h"
+#include "replication/replica_inspect.h"
+
+uint64_t replica_local_reads_end_ns(const struct replica *r)
+{
+	if (r->failed || !r->member || !r->linked || r->view.closed || r->config.confirm_reads)
+		return 0;
+	if (r->config.engine == ENGINE_RAFT && !raft_shard_reads_locally(r))
+		return 0;
+	return r->lease_end_ns;
+}
+
+struct absence replica_absence(const struct replica *r, const struct entry *e)
+{
+	return r->config.engine == ENGINE_RAFT ? raft_shard_absence(r, e) : execute_absence(r, e);
+}
+
+bool replica_accept_reads(struct replica *r, const struct event *ev, uint32_t keys)
+{
+	if (!replica_session(r, ev))
+		return false;
+	r->counters.reads += keys;
+	return true;
+}

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The start of a store's memory. It describes the rest to readers in other processes
+ * (store_reader.h), which map the memory at another address.
+ */
+#ifndef CAIRN_STORAGE_STORE_LAYOUT_H
+#define CAIRN_STORAGE_STORE_LAYOUT_H
+
+#include "storage/key_index.h"
+
+/* Constant after store_init. The offsets count from the start of the store's memory. */
+struct store_layout {
+	uint64_t hash_key[3];
+	uint64_t address; /* of the memory in the owner's process, to translate entry.blob */
+	uint64_t buckets_at, bucket_count;
+	uint64_t entries_at, entry_count;
+	uint64_t moves_at; /* blob_pool.moves */
+};
+
+struct store_head {
+	struct store_layout layout;
+	_Alignas(64) uint64_t readable_until_ns[SHARDS_MAX]; /* see store_allow_readers */
+};
+
+static inline uint64_t store_layout_mix(uint64_t a, uint64_t b)
+{
+	u128 product = (u128)a * b;
+
+	return (uint64_t)product ^ (uint64_t)(product >> 64);
+}
+
+/*
+ * Sixteen bytes per multiplication. Both factors are masked with secrets made from the seed: with
+ * public constants a caller could choose words that make a factor zero and so meet in one bucket.
+ */
+static inline uint64_t store_layout_hash(const struct store_layout *l, const uint8_t *key,
+					 uint32_t key_bytes)
+{
+	uint64_t h = l->hash_key[0] ^ key_bytes;
+	uint64_t a = 0, b = 0;
+	uint32_t n = key_bytes;
+
+	for (; n > 16; n -= 16, key += 16)
+		h = store_layout_mix(load_u64(key) ^ l->hash_key[1], load_u64(key + 8) ^ h);
+	if (n >= 8) {
+		a = load_u64(key);
+		b = load_u64(key + n - 8);
+	} else if (n >= 4) {
+		a = load_u32(key);
+		b = load_u32(key + n - 4);
+	} else if (n > 0) {
+		a = (uint64_t)key[0] << 16 | (uint64_t)key[n / 2] << 8 | key[n - 1];
+	}
+	h = store_layout_mix(a ^ l->hash_key[1], b ^ h);
+	return store_layout_mix(h ^ l->hash_key[2], l->hash_key[0]);
+}
+
+#endif

@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Three things reveal a change during a read. The entry's sequence is odd while its value changes.
+ * It has only four bits, but every change also gives the entry a new timestamp. The move counter
+ * changes before the entry's blob, or the entry itself, is reused.
+ */
+#include "storage/store_reader.h"
+
+#include "replication/core/value_meta.h"
+#include "storage/blob_pool.h"
+
+#define CANDIDATES_MAX 8u
+#define SHAPE_AT       offsetof(struct entry, key_bytes)
+
+_Static_assert(SHAPE_AT % 8 == 0 && offsetof(struct entry, flags) == SHAPE_AT + 7,
+	       "one load reads the lengths, the sequence, the state and the flags");
+
+static bool holds(uint64_t bytes, uint64_t at, uint64_t count, uint64_t size)
+{
+	return at % 64 == 0 && at <= bytes && count != 0 && count <= (bytes - at) / size;
+}
+
+bool store_reader_init(struct store_reader *r, const void *memory, uint64_t bytes)
+{
+	struct store_layout l;
+
+	if (bytes < sizeof(struct store_head))
+		return false;
+	l = ((const struct store_head *)memory)->layout;
+	if (!holds(bytes, l.buckets_at, l.bucket_count, sizeof(struct key_bucket)) ||
+	    !holds(bytes, l.entries_at, l.entry_count, sizeof(struct entry)) ||
+	    !holds(bytes, l.moves_at, BLOB_MOVE_COUNTERS, sizeof(uint32_t)))
+		return false;
+	*r = (struct store_reader) {
+		.memory = memory,
+		.bytes = bytes,
+		.layout = l,
+		.index = { .buckets = (struct key_bucket *)((uintptr_t)memory + l.buckets_at),
+			   .entries = (struct entry *)((uintptr_t)memory + l.entries_at),
+			   .bucket_count = l.bucket_count },
+	};
+	return true;
+}
+
+uint64_t store_reader_hash(const struct store_reader *r, const uint8_t *key, uint32_t key_bytes)
+{
+	uint64_t hash = store_layout_hash(&r->layout, key, key_bytes);
+
+	__builtin_prefetch(key_index_home(&r->index, hash));
+	return hash;
+}
+
+void store_reader_prefetch(const struct store_reader *r, uint64_t hash)
+{
+	uint32_t number;
+
+	if (key_index_candidates(&r->index, hash, &number, 1) != 0 &&
+	    number < r->layout.entry_count)
+		__builtin_prefetch(&r->index.entries[number]);
+}
+
+static const struct entry *find(const struct store_reader *r, uint64_t hash)
+{
+	uint32_t numbers[CANDIDATES_MAX];
+	uint32_t count = key_index_candidates(&r->index, hash, numbers, CANDIDATES_MAX);
+
+	for (uint32_t i = 0; i < count; i++)
+		if (numbers[i] < r->layout.entry_count &&
+		    __atomic_load_n(&r->index.entries[numbers[i]].hash, __ATOMIC_RELAXED) == hash)
+			return &r->index.entries[numbers[i]];
+	return NULL;
+}
+
+static struct op_ts load_ts(const struct entry *e)
+{
+	return (struct op_ts) { __atomic_load_n(&e->version, __ATOMIC_ACQUIRE),
+				__atomic_load_n(&e->writer, __ATOMIC_ACQUIRE) };
+}
+
+static uint64_t load_shape(const struct entry *e)
+{
+	return __atomic_load_n((const uint64_t *)(const void *)&e->key_bytes, __ATOMIC_ACQUIRE);
+}
+
+/* Of all metadata, only the version that a transaction has left behind is harmless. */
+static enum store_read skip_metadata(struct store_copy *copy)
+{
+	const uint8_t *meta = copy->value;
+
+	if (copy->value_bytes < META_HEAD_BYTES || meta[0] > copy->value_bytes ||
+	    (meta[META_LOCK_AT] & ~META_VERSION))
+		return STORE_READ_CHANGING;
+	if (meta[1] != 0 || meta[2] != 0)
+		return STORE_READ_UNSUPPORTED;
+	copy->value += meta[0];
+	copy->value_bytes -= meta[0];
+	return STORE_READ_OK;
+}
+
+enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, const uint8_t *key,
+				  uint32_t key_bytes, uint8_t *buffer, struct store_copy *ret)
+{
+	const uint32_t *moves = (const uint32_t *)(const void *)(r->memory + r->layout.moves_at);
+	const struct entry *e = find(r, hash);
+	struct store_mark *mark = &ret->mark;
+	struct entry seen;
+	uint64_t at;
+
+	if (!e)
+		return STORE_READ_UNSUPPORTED;
+	mark->entry = e;
+	mark->move_counter = &moves[(size_t)(e - r->index.entries) % BLOB_MOVE_COUNTERS];
+	mark->moves = __atomic_load_n(mark->move_counter, __ATOMIC_ACQUIRE);
+	mark->ts = load_ts(e);
+	mark->shape = load_shape(e);
+	memcpy((uint8_t *)&seen + SHAPE_AT, &mark->shape, sizeof(mark->shape));
+	seen.op = __atomic_load_n(&e->op, __ATOMIC_RELAXED);
+	seen.version = mark->ts.version;
+	if ((seen.sequence & ENTRY_CHANGING) || !entry_is_settled(&seen))
+		return STORE_READ_CHANGING;
+	if (!entry_exists(&seen))
+		return STORE_READ_UNSUPPORTED;
+	at = (uintptr_t)__atomic_load_n(&e->blob, __ATOMIC_ACQUIRE) - r->layout.address;
+	if (seen.value_bytes > FIELD_BYTES_MAX || at > r->bytes ||
+	    key_bytes + seen.value_bytes > r->bytes - at)
+		return STORE_READ_CHANGING;
+	if (seen.key_bytes != key_bytes || !key_index_same(r->memory + at, key, key_bytes))
+		return STORE_READ_CHANGING;
+	memcpy(buffer, r->memory + at + key_bytes, seen.value_bytes);
+	ret->value = buffer;
+	ret->value_bytes = seen.value_bytes;
+	return seen.flags & ENTRY_META ? skip_metadata(ret) : STORE_READ_OK;
+}
+
+uint64_t store_reader_until_ns(const struct store_reader *r, uint16_t shard)
+{
+	const struct store_head *head = (const void *)r->memory;
+
+	__atomic_thread_fence(__ATOMIC_ACQUIRE);
+	return __atomic_load_n(&head->readable_until_ns[shard], __ATOMIC_ACQUIRE);
+}
+
+bool store_reader_is_unchanged(const struct store_copy *copy)
+{
+	const struct store_mark *mark = &copy->mark;
+
+	__atomic_thread_fence(__ATOMIC_ACQUIRE);
+	return load_shape(mark->entry) == mark->shape &&
+	       op_ts_same(load_ts(mark->entry), mark->ts) &&
+	       __atomic_load_n(mark->move_counter, __ATOMIC_RELAXED) == mark->moves;
+}

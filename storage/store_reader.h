@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Reads a worker's store from another process while the worker changes it
+ * (docs/internals/direct-reads.md). The reader writes nothing, never waits, and checks every offset
+ * against the size of its mapping. A read has three stages:
+ *
+ *   1. store_reader_copy copies each key's value.
+ *   2. The caller checks store_reader_until_ns of each key's shard against its clock, and checks
+ *      that each worker is alive.
+ *   3. store_reader_is_unchanged confirms each copy.
+ *
+ * If all succeed, the values are intact and were all current at one instant during the read.
+ */
+#ifndef CAIRN_STORAGE_STORE_READER_H
+#define CAIRN_STORAGE_STORE_READER_H
+
+#include "storage/store_layout.h"
+
+struct store_reader {
+	const uint8_t *memory;
+	uint64_t bytes;
+	struct store_layout layout; /* a validated copy */
+	struct key_index index;	    /* with this process's addresses */
+};
+
+/* What identifies one state of an entry. */
+struct store_mark {
+	const struct entry *entry;
+	const uint32_t *move_counter;
+	uint32_t moves;
+	struct op_ts ts;
+	uint64_t shape; /* lengths, sequence, state and flags */
+};
+
+struct store_copy {
+	struct store_mark mark;
+	const uint8_t *value; /* points into the caller's buffer */
+	uint32_t value_bytes;
+};
+
+enum store_read {
+	STORE_READ_OK,
+	STORE_READ_CHANGING,	/* an update of the key is in flight, or the key is locked */
+	STORE_READ_UNSUPPORTED, /* the key is absent, has a TTL or has a large value */
+};
+
+/* `memory` must be 64-byte aligned. Returns false if it does not start with a valid layout. */
+bool store_reader_init(struct store_reader *r, const void *memory, uint64_t bytes);
+
+/* Returns the key's hash, and prefetches its index bucket. */
+uint64_t store_reader_hash(const struct store_reader *r, const uint8_t *key, uint32_t key_bytes);
+
+/* Prefetches the key's entry. Call it some time after store_reader_hash. */
+void store_reader_prefetch(const struct store_reader *r, uint64_t hash);
+
+/* Stage 1. Uses the start of `buffer`, up to the end of the value and at most FIELD_BYTES_MAX. */
+enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, const uint8_t *key,
+				  uint32_t key_bytes, uint8_t *buffer, struct store_copy *ret);
+
+/* Stage 2: returns the time given to store_allow_readers. */
+uint64_t store_reader_until_ns(const struct store_reader *r, uint16_t shard);
+
+/* Stage 3. */
+bool store_reader_is_unchanged(const struct store_copy *copy);
+
+#endif
