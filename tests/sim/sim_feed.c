@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/sim_feed.h"
 
+#include "dataplane/worker_priv.h"
 #include "tests/sim/sim.h"
 
-#define US 1000ull
+#define US	    1000ull
+#define CROWD_BYTES 7u /* the length of the keys that the crowd watches, and of no other key */
 
 static void open_copy(struct sim *s, struct sim_feed *f, struct feed_copy *c, uint8_t kind)
 {
@@ -126,12 +128,54 @@ static void start_sync(struct sim *s, struct sim_feed *f, struct feed_copy *c)
 		watch_sync(c->watch);
 }
 
+static void crowd_worker(struct sim_feed *f, struct worker *w, uint16_t shard, bool arrives)
+{
+	struct feed *feed = &w->shards.watchers.feed;
+	struct topic *t, *next;
+
+	for (t = TAILQ_FIRST(&feed->lru); t; t = next) {
+		next = TAILQ_NEXT(t, lru);
+		if (t->name_bytes == CROWD_BYTES)
+			feed_remove(feed, t);
+	}
+	for (uint32_t i = 0; arrives && i < feed->capacity; i++) {
+		uint64_t name = rng_next(&f->rng);
+		const struct client_addr from = { .ip = (uint32_t)name };
+		const struct wire_message m = { .flags = CHANGES_KEY,
+						.key = (const uint8_t *)&name,
+						.key_bytes = CROWD_BYTES };
+
+		if (!feed_topic(feed, shard, &m, &from, w->base.now_ns) &&
+		    (t = feed_victim(feed, &from)) != NULL && t->holds == 0)
+			feed_remove(feed, t);
+	}
+}
+
+static void crowd_node(struct sim *s, struct sim_feed *f, bool arrives)
+{
+	for (uint16_t i = 0; i < s->plan.workers && sim_node_holds(s, f->crowded); i++)
+		crowd_worker(f, s->node[f->crowded].worker[i].worker, i, arrives);
+}
+
+static void move_crowd(struct sim *s, struct sim_feed *f)
+{
+	bool faults = s->phase == PHASE_FAULTS;
+
+	crowd_node(s, f, false);
+	f->crowded = (uint8_t)rng_below(&f->rng, s->plan.nodes);
+	crowd_node(s, f, faults && rng_chance(&f->rng, 300000));
+	f->crowd_ns = faults ? s->now_ns + rng_exponential(&f->rng, 30000 * US) : SIM_NEVER;
+}
+
 uint64_t sim_feed_turn(struct sim *s, struct sim_feed *f)
 {
 	uint64_t due_ns = SIM_NEVER;
 
 	if (!f->client)
 		return due_ns;
+	if (s->now_ns >= f->crowd_ns)
+		move_crowd(s, f);
+	due_ns = f->crowd_ns;
 	watch_client_poll(f->client, s->now_ns);
 	for (struct feed_copy *c = f->copy; c < f->copy + SIM_FEED_WATCHES; c++) {
 		consume(s, f, c);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The switch "watch" runs production watches, with consumers that are sometimes slow, on the keys
- * of txn_load.h. Without the switch "txn", only single-key operations write those keys.
+ * of txn_load.h. Without the switch "txn", only single-key operations write those keys. During
+ * the faults, a crowd of other clients fills the watch tables of one node at a time.
  *
  * W-ORDER: the versions of a key increase, and only a delivered key is deleted.
  * W-SYNCED: at a SYNCED event, each key of the copy enters the history as a read (T-SERIAL).
@@ -37,6 +38,8 @@ struct sim_feed {
 	struct txn_load *load;
 	struct rng rng;
 	uint64_t think_ns, events, snapshots;
+	uint64_t crowd_ns; /* when the crowd moves to another node */
+	uint8_t crowded;   /* that node */
 	struct feed_copy copy[SIM_FEED_WATCHES];
 };
 
