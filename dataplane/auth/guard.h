@@ -9,6 +9,8 @@
 #ifndef CAIRN_DATAPLANE_AUTH_GUARD_H
 #define CAIRN_DATAPLANE_AUTH_GUARD_H
 
+#include <stdatomic.h>
+
 #include "dataplane/auth/guard_stats.h"
 #include "dataplane/auth/handshake.h"
 #include "dataplane/port/frame.h"
@@ -22,6 +24,11 @@ struct guard_config {
 	const struct cipher *cipher;
 	const uint8_t *seed; /* CRYPTO_SECRET_BYTES, random for each worker and process */
 	struct guard_stats *stats;
+	/*
+	 * By client index, or NULL. A request under a client's previous secret stores its
+	 * principal << 32 | source address there.
+	 */
+	_Atomic uint64_t *old_uses;
 	uint64_t retry_ns; /* between OFFERs to a peer */
 	uint32_t sessions; /* per shard */
 	uint16_t shard_count, worker_index, worker_count;
@@ -53,6 +60,7 @@ struct guard {
 	const struct keyring *keys;
 	uint32_t keys_version;
 	uint8_t flags; /* CHANNEL_ENCRYPTED or 0 */
+	bool outdated; /* the cluster may have newer keys, so named clients get no response */
 	struct inbound *inbound;
 	uint32_t inbound_count, inbound_max, clock_hand;
 	struct outbound *outbound[SHARDS_MAX]; /* by shard, then node; NULL for others' shards */

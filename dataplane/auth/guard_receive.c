@@ -23,6 +23,11 @@ static enum guard_verdict respond(const struct guard *g, struct handshake *h,
 	return GUARD_RESPOND;
 }
 
+static bool is_named(uint16_t principal)
+{
+	return principal != PRINCIPAL_LOCAL && principal != PRINCIPAL_NODE;
+}
+
 /* ---- handshakes ------------------------------------------------------------------------------ */
 
 /* Returns an unused slot, or evicts an idle channel with the CLOCK algorithm. */
@@ -82,6 +87,8 @@ static enum guard_verdict on_offer(struct guard *g, struct handshake *h, struct 
 
 	if (peer && (h->from >= NODES_MAX || h->to != g->config.node))
 		return drop(g, GUARD_unknown_channel, info);
+	if (g->outdated && is_named(h->principal))
+		return GUARD_DROP;
 	if (secret < 0) {
 		guard_reject(g, GUARD_unknown_key, info->source.ip);
 		h->kind = HANDSHAKE_REJECT;
@@ -164,6 +171,24 @@ static enum guard_verdict reassemble(struct inbound *in, struct channel_trailer 
 	return GUARD_OPENED;
 }
 
+/*
+ * An outdated node drops the frame, and the client fails over. NOT_SERVING would be wrong for a
+ * retransmitted update that has already been executed.
+ */
+static bool admit_named(const struct guard *g, const struct inbound *in)
+{
+	if (g->outdated)
+		return false;
+	if (in->grant != in->identity->grant[0] && g->config.old_uses) {
+		_Atomic uint64_t *use = &g->config.old_uses[in->identity - g->keys->client];
+
+		if (atomic_load_explicit(use, memory_order_relaxed) == 0)
+			atomic_store_explicit(use, (uint64_t)in->principal << 32 | in->address.ip,
+					      memory_order_relaxed);
+	}
+	return true;
+}
+
 static enum guard_verdict on_sealed(struct guard *g, uint32_t shard, struct frame_info *info)
 {
 	struct channel_trailer trailer = channel_trailer(info->payload, info->payload_bytes);
@@ -184,6 +209,8 @@ static enum guard_verdict on_sealed(struct guard *g, uint32_t shard, struct fram
 	if (request == (in->principal == PRINCIPAL_NODE) ||
 	    (request && load_u16(frame + SHARD_AT) != shard))
 		return drop(g, GUARD_forged, info);
+	if (is_named(in->principal) && !admit_named(g, in))
+		return GUARD_DROP;
 	in->confirmed = in->used = true;
 	info->payload_bytes -= FRAME_TAG_BYTES;
 	if (request) {

@@ -14,6 +14,7 @@
 #define KEYRING_CLIENTS_MAX   256u
 #define KEYRING_RULE_BYTES    32768u /* for the rules of all clients */
 #define KEYRING_TEXT_BYTES    (256u << 10)
+#define KEYRING_HISTORY_MAX   64u
 #define CREDENTIAL_TEXT_BYTES 4096u
 
 /* A principal is the number of an identity. Named clients use the values between these two. */
@@ -43,11 +44,20 @@ struct keyring_rule {
 	const uint8_t *prefix;
 };
 
+/* Identifies one revision of a key file. */
+struct keyring_revision {
+	uint64_t fingerprint;
+	uint32_t serial;
+};
+
 struct keyring {
 	uint64_t fingerprint; /* of the contents; reveals no secret */
 	uint32_t serial;      /* incremented by each edit; not part of the fingerprint */
 	bool nodes_required, clients_required, encrypt;
 	uint32_t client_count, rule_bytes;
+	/* The revisions that led to this one, newest first. Not part of the fingerprint. */
+	uint32_t history_count;
+	struct keyring_revision history[KEYRING_HISTORY_MAX];
 	struct keyring_identity node, local;
 	struct keyring_identity client[KEYRING_CLIENTS_MAX];
 	uint8_t rules[KEYRING_RULE_BYTES]; /* each: u8 right, u16 length, prefix */

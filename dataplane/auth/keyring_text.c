@@ -2,13 +2,15 @@
 /* Parses and writes key files and credential files. */
 #include "dataplane/auth/keyring.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define BLANKS	   " \t\r"
 #define HEX_DIGITS "0123456789abcdef"
+#define HISTORY	   "cairn-history: "
 
-_Static_assert(KEYRING_TEXT_BYTES >= 4 * KEYRING_RULE_BYTES + 256 * (KEYRING_CLIENTS_MAX + 2),
+_Static_assert(KEYRING_TEXT_BYTES >= 4 * KEYRING_RULE_BYTES + 256 * (KEYRING_CLIENTS_MAX + 16),
 	       "the largest keyring fits");
 
 /* ---- parsing --------------------------------------------------------------------------------- */
@@ -146,6 +148,25 @@ static void parse_comment(struct block *b, char *text)
 		b->announced = true;
 }
 
+/* The history is a comment, because 0.2.0 rejects unknown statements. It ends at a bad entry. */
+static void parse_history(struct keyring *k, char *text)
+{
+	for (k->history_count = 0; k->history_count < KEYRING_HISTORY_MAX; k->history_count++) {
+		struct keyring_revision *revision = &k->history[k->history_count];
+		char *serial = text, *fingerprint;
+
+		text = split(text);
+		fingerprint = strchr(serial, ':');
+		if (!fingerprint || strspn(fingerprint + 1, HEX_DIGITS) != 16)
+			return;
+		*fingerprint++ = 0;
+		revision->serial = parse_number(serial);
+		revision->fingerprint = strtoull(fingerprint, NULL, 16);
+		if (revision->serial == UINT32_MAX)
+			return;
+	}
+}
+
 static const char *block_secret(struct key_parser *p, const char *text)
 {
 	struct keyring *k = p->keys;
@@ -179,7 +200,10 @@ static const char *keyring_line(void *target, const char *word, char *rest)
 		return NULL;
 	}
 	if (word[0] == '#') {
-		parse_comment(&p->block, rest);
+		if (strncmp(rest, HISTORY, strlen(HISTORY)) == 0)
+			parse_history(k, rest + strlen(HISTORY));
+		else
+			parse_comment(&p->block, rest);
 		return NULL;
 	}
 	if (strcmp(word, "serial") == 0) {
@@ -305,7 +329,7 @@ static char *put_identity(char *p, const char *word, const struct credential *c)
 
 size_t keyring_format(const struct keyring *k, char *out)
 {
-	char *p = stpcpy(out, "# Cairn key file. Keep it secret, and identical on all nodes.\n");
+	char *p = stpcpy(out, "# Cairn key file. Keep it secret.\n");
 
 	p = stpcpy(p, k->nodes_required ? "nodes required\n" : "nodes optional\n");
 	p = stpcpy(p, k->clients_required ? "clients required\n" : "clients optional\n");
@@ -322,7 +346,12 @@ size_t keyring_format(const struct keyring *k, char *out)
 			p = stpcpy(p, "\"\n");
 		}
 	}
-	return (size_t)(stpcpy(p, "\nend\n") - out);
+	p = stpcpy(p, "\n");
+	for (uint32_t i = 0; i < k->history_count; i++)
+		p += snprintf(p, 64, "%s%u:%016" PRIx64 "%c", i == 0 ? "# " HISTORY : "",
+			      k->history[i].serial, k->history[i].fingerprint,
+			      i + 1 < k->history_count ? ' ' : '\n');
+	return (size_t)(stpcpy(p, "end\n") - out);
 }
 
 size_t credential_format(const struct credential *c, char *out)

@@ -1,14 +1,42 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Passes the key file's contents from the thread that reads it to the workers. */
+/* Connects the workers to the thread that manages the key file (mgmt/dataplane/node_keys.c). */
 #ifndef CAIRN_DATAPLANE_BASE_KEY_BOARD_H
 #define CAIRN_DATAPLANE_BASE_KEY_BOARD_H
 
 #include "dataplane/auth/keyring.h"
 #include "dataplane/telemetry/seqlock.h"
+#include "replication/core/raft_types.h"
+
+#define KEY_MAIL_TYPE  (RAFT_TYPE_USER + 30) /* message type in view service frames */
+#define KEY_MAIL_BYTES 960u
+
+/* A message between the managing threads of two nodes. Worker 0 relays it without reading it. */
+struct key_mail {
+	uint32_t bytes;
+	uint8_t data[KEY_MAIL_BYTES];
+};
+
+/* Holds only the latest message. */
+struct key_mailbox {
+	_Atomic uint32_t version;
+	_Atomic uint64_t words[SEQLOCK_WORDS(struct key_mail)];
+};
+
+struct key_exchange {
+	/* Written by the managing thread. */
+	_Atomic uint64_t current_until_ns; /* named clients are served only before this time */
+	struct key_mailbox out[NODES_MAX];
+	/* Written by worker 0. */
+	struct key_mailbox in[NODES_MAX];
+	uint32_t sent[NODES_MAX]; /* the last relayed version of `out` */
+	/* See guard_config.old_uses. The managing thread resets the entries to 0. */
+	_Atomic uint64_t old_uses[KEYRING_CLIENTS_MAX];
+};
 
 /* Zero it, set the cipher and post a keyring before creating the workers. */
 struct key_board {
 	const struct cipher *cipher;
+	struct key_exchange *exchange; /* NULL: the posted keys are always current */
 	_Atomic uint32_t version;
 	_Atomic uint64_t words[SEQLOCK_WORDS(struct keyring)];
 };

@@ -42,6 +42,8 @@ uint32_t unseal_burst(struct rx *rx, uint32_t count)
 	struct burst *b = &rx->burst;
 	uint32_t kept = 0;
 
+	if (count != 0)
+		seal_refresh(rx->tx);
 	for (uint32_t i = 0; i < count; i++) {
 		struct netdev_buf *buf = &b->bufs[i];
 		struct burst_frame *f = &b->frame[kept];

@@ -5,6 +5,7 @@
  */
 #include "dataplane/service/service.h"
 
+#include "dataplane/base/key_board.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
@@ -295,7 +296,7 @@ void view_service_receive(struct view_service *s, const struct frame_info *info,
 			return;
 		}
 		s->base->count.rx_messages++;
-		if (m.type == GOSSIP_TYPE)
+		if (m.type == GOSSIP_TYPE || m.type == KEY_MAIL_TYPE)
 			view_service_gossip(s, h, &m);
 		else
 			s->base->count.drop_no_room += !step(s, &ev);

@@ -1,8 +1,44 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Publishes the view service's status to cairnd, takes its commands and relays gossip (gossip.h).
+ * Publishes the view service's status to cairnd, takes its commands, and relays gossip (gossip.h)
+ * and the messages about the key file (key_board.h).
  */
 #include "dataplane/service/service.h"
+
+#include "dataplane/base/key_board.h"
+
+static struct key_exchange *key_exchange_of(const struct view_service *s)
+{
+	return s->base->config.keys ? s->base->config.keys->exchange : NULL;
+}
+
+static void send_key_mail(struct view_service *s)
+{
+	struct key_exchange *x = key_exchange_of(s);
+	struct key_mail mail;
+
+	for (uint8_t n = 0; x && !s->base->apart && n < NODES_MAX; n++) {
+		const struct key_mailbox *box = &x->out[n];
+
+		if (seqlock_version(&box->version) != x->sent[n] && s->tx->peer_known[n] &&
+		    seqlock_read(&box->version, box->words, &mail, sizeof(mail), &x->sent[n]))
+			tx_raft(s->tx, WIRE_SHARD_VIEW, n,
+				&(struct raft_message) { .type = KEY_MAIL_TYPE,
+							 .payload = mail.data,
+							 .payload_bytes = (uint16_t)mail.bytes });
+	}
+}
+
+static void receive_key_mail(struct view_service *s, uint8_t from, const struct raft_message *m)
+{
+	struct key_exchange *x = key_exchange_of(s);
+	struct key_mail mail = { .bytes = m->payload_bytes };
+
+	if (!x || mail.bytes > sizeof(mail.data))
+		return;
+	memcpy(mail.data, m->payload, mail.bytes);
+	seqlock_write(&x->in[from].version, x->in[from].words, &mail, sizeof(mail));
+}
 
 static void send_gossip(struct view_service *s)
 {
@@ -31,8 +67,11 @@ void view_service_gossip(struct view_service *s, const struct wire_header *h,
 	uint8_t data[GOSSIP_BYTES] = { 0 };
 	struct gossip_slot *slot;
 
-	if (!s->base->config.gossip || m->payload_bytes == 0 ||
-	    !view_service_owns(s, h->from, h->disk_id))
+	if (m->payload_bytes == 0 || !view_service_owns(s, h->from, h->disk_id))
+		return;
+	if (m->type == KEY_MAIL_TYPE)
+		receive_key_mail(s, h->from, m);
+	if (m->type != GOSSIP_TYPE || !s->base->config.gossip)
 		return;
 	slot = &s->base->config.gossip->node[h->from];
 	memcpy(data, m->payload, min_u32(m->payload_bytes, sizeof(data)));
@@ -123,6 +162,7 @@ void view_service_housekeep(struct view_service *s)
 		return;
 	publish(s);
 	send_gossip(s);
+	send_key_mail(s);
 	if (!control_take(s->base->config.control, &s->command_number, &s->command))
 		return;
 	s->command.id = (uint64_t)s->base->sb.incarnation << 32 | s->command_number;

@@ -25,6 +25,7 @@ static struct guard_config guard_config_of(const struct worker_config *c,
 	return (struct guard_config) {
 		.cipher = c->keys->cipher,
 		.seed = c->key_seed,
+		.old_uses = c->keys->exchange ? c->keys->exchange->old_uses : NULL,
 		.retry_ns = c->hello_ns / OFFERS_PER_HELLO,
 		.sessions = max_u32(c->clients_max, 2 * c->sessions_max),
 		.shard_count = sb->shard_count,
@@ -44,16 +45,30 @@ uint64_t seal_size(const struct worker_config *config, const struct superblock *
 	return guard_size(&c);
 }
 
-static void adopt_keys(struct tx *tx)
+void seal_refresh(struct tx *tx)
 {
 	const struct key_board *board = tx->base->config.keys;
 	struct guard *g = tx->base->guard;
+	/* Read first, because it applies to the keys that were posted before it. */
+	uint64_t until_ns = board->exchange
+				    ? atomic_load_explicit(&board->exchange->current_until_ns,
+							   memory_order_acquire)
+				    : UINT64_MAX;
 
-	if (seqlock_version(&board->version) != tx->keys_version &&
-	    seqlock_read(&board->version, board->words, guard_next_keys(g), sizeof(struct keyring),
-			 &tx->keys_version))
-		guard_switch_keys(g);
-	guard_publish(g);
+	if (seqlock_version(&board->version) != tx->keys_version) {
+		if (!seqlock_read(&board->version, board->words, guard_next_keys(g),
+				  sizeof(struct keyring), &tx->keys_version))
+			until_ns = 0;
+		else
+			guard_switch_keys(g);
+	}
+	g->outdated = board->exchange && g->keys->nodes_required && tx->base->now_ns >= until_ns;
+}
+
+static void adopt_keys(struct tx *tx)
+{
+	seal_refresh(tx);
+	guard_publish(tx->base->guard);
 }
 
 void seal_init(struct tx *tx, void *mem)

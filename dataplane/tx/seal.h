@@ -29,6 +29,9 @@ void seal_init(struct tx *tx, void *mem);
 /* The remaining functions require base.guard. This one adopts new keys and starts handshakes. */
 void seal_housekeep(struct tx *tx);
 
+/* Adopts new keys, and sets guard.outdated. Call before opening a burst of frames. */
+void seal_refresh(struct tx *tx);
+
 /* Gives each frame in tx->out its tag or checksum, and sends it. */
 void seal_send(struct tx *tx);
 

@@ -20,6 +20,7 @@ enum { LOCAL, SHOP, OTHER, ANONYMOUS, CLIENTS };
 
 static struct keyring keys;
 static struct key_board board;
+static struct key_exchange exchange;
 static struct worker_extra extra[RIG_NODES];
 static struct client_completion done;
 /* All clients have the same address and client ID, as if each were impersonating the others. */
@@ -84,6 +85,8 @@ static void start(uint16_t mtu, uint32_t keyed_nodes)
 	rig.drops = on_send;
 	lose_replies = lose_fragments = false;
 	board.cipher = crypto_fastest();
+	board.exchange = &exchange;
+	exchange.current_until_ns = UINT64_MAX;
 	memset(&keys, 0, sizeof(keys));
 	keys.nodes_required = keys.clients_required = keyed_nodes == RIG_NODES;
 	keys.node.credential.secret_count = 1;
@@ -179,6 +182,36 @@ static void permissions_apply(void **state)
 	assert_null(find(0, "shop/b"));
 	rig_turn(MS);
 	assert_int_equal(extra[0].auth.rejected[GUARD_denied], 4);
+}
+
+static void outdated_node_serves_no_named_client(void **state)
+{
+	(void)state;
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+	exchange.current_until_ns = rig.now_ns;
+	assert_int_equal(run(SHOP, WIRE_GET, "shop/a"), STATUS_NOT_SERVING);
+	/* The node cannot know that a secret is wrong, because it may be a new one. */
+	keyring_remove_client(&keys, keyring_named(&keys, "other"));
+	post_keys();
+	assert_int_equal(run(OTHER, WIRE_GET, "other/a"), STATUS_NOT_SERVING);
+	assert_int_equal(run(LOCAL, WIRE_GET, "shop/a"), STATUS_OK);
+	exchange.current_until_ns = UINT64_MAX;
+	assert_int_equal(run(SHOP, WIRE_GET, "shop/a"), STATUS_OK);
+}
+
+static void previous_secret_is_reported(void **state)
+{
+	struct credential *shop = &keyring_named(&keys, "shop")->credential;
+
+	(void)state;
+	exchange.old_uses[0] = 0;
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+	assert_int_equal(exchange.old_uses[0], 0);
+	memcpy(shop->secret[shop->secret_count++], shop->secret[0], CRYPTO_SECRET_BYTES);
+	shop->secret[0][1] = 1;
+	post_keys();
+	assert_int_equal(run(SHOP, WIRE_GET, "shop/a"), STATUS_OK);
+	assert_int_equal(exchange.old_uses[0], (uint64_t)SHOP << 32 | rig_client.ip);
 }
 
 static void anonymous_requests_are_not_amplified(void **state)
@@ -371,6 +404,9 @@ int main(void)
 		cmocka_unit_test_setup_teardown(permissions_apply, setup, teardown),
 		cmocka_unit_test_setup_teardown(anonymous_requests_are_not_amplified, setup,
 						teardown),
+		cmocka_unit_test_setup_teardown(outdated_node_serves_no_named_client, setup,
+						teardown),
+		cmocka_unit_test_setup_teardown(previous_secret_is_reported, setup, teardown),
 		cmocka_unit_test_setup_teardown(sessions_are_isolated, setup, teardown),
 		cmocka_unit_test_setup_teardown(payloads_need_a_permitted_read, setup, teardown),
 		cmocka_unit_test_setup_teardown(upload_survives_a_new_channel, setup, teardown),
