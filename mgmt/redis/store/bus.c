@@ -6,6 +6,7 @@
 #define COUNTER	    LAYOUT_OWN "messages"
 #define BATCH_BYTES (256u << 10)
 #define KEPT_MS	    5000
+#define SAFE_NS	    ((KEPT_MS - 100) * ALARM_MS) /* no key expires sooner, despite clock drift */
 #define SHARE	    16u
 #define BURST_NS    (KEPT_MS / 4 * ALARM_MS)
 #define BEHIND_MAX  1000000 /* more sequence numbers than a cluster can use in KEPT_MS */
@@ -66,7 +67,9 @@ static size_t fill_run(struct job *j, struct item *item)
 {
 	struct bus *b = CONTAINER(j, struct bus, send.job);
 
-	b->send.was_free = !item_exists(item, false);
+	/* Give up an old number, because the outcome of writing it would probably be UNKNOWN. */
+	b->send.was_free =
+		now_ns(b) - b->send.numbered_ns < SAFE_NS / 2 && !item_exists(item, false);
 	if (b->send.was_free)
 		item_set(item, ITEM_STRING, buffer_text(&b->send.batch), item_in(KEPT_MS));
 	return 0;
@@ -76,7 +79,9 @@ static void fill_done(struct job *j, enum outcome outcome)
 {
 	struct bus *b = CONTAINER(j, struct bus, send.job);
 
-	if (outcome != OUTCOME_OK || b->send.was_free)
+	if (outcome == OUTCOME_OK && b->send.was_free && now_ns(b) - b->send.numbered_ns >= SAFE_NS)
+		sent(b, OUTCOME_UNKNOWN);
+	else if (outcome != OUTCOME_OK || b->send.was_free)
 		sent(b, outcome);
 	else if (now_ns(b) - b->send.began_ns < b->queues->timeout_ns)
 		allocate(b);
@@ -108,6 +113,7 @@ static void allocate_done(struct job *j, enum outcome outcome)
 
 static void allocate(struct bus *b)
 {
+	b->send.numbered_ns = now_ns(b);
 	b->send.job = (struct job) {
 		.run = allocate_run, .done = allocate_done, .adds = true, .delta = 1
 	};
@@ -259,7 +265,7 @@ static void skip(struct bus *b)
 static bool deliver(struct bus *b)
 {
 	/* After this long, an absent or empty batch may be one that has expired. */
-	bool is_late = now_ns(b) - b->receive.complete_ns >= (KEPT_MS - 100) * ALARM_MS;
+	bool is_late = now_ns(b) - b->receive.complete_ns >= SAFE_NS;
 
 	for (const struct bus_slot *p = b->receive.slot;
 	     p < b->receive.slot + b->receive.slot_count; p++) {

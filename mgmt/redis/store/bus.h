@@ -9,6 +9,9 @@
  * empty. A sender that was only slow then finds the key taken and obtains a new number. An UNKNOWN
  * write that takes effect late is thus either delivered in order or never read.
  *
+ * The empty key expires too, so a free key proves that no reader has passed the number only while
+ * the number is younger than that TTL. A sender whose write ends later reports UNKNOWN.
+ *
  * The watch only decides when to read. While it is refused or lags, the gateway polls the counter.
  *
  * Messages share the store with data, so each gateway throttles itself to 1/16 of the store.
@@ -53,6 +56,7 @@ struct bus {
 		int64_t number;
 		bool was_free;
 		uint64_t began_ns;
+		uint64_t numbered_ns; /* when the request for `number` started */
 		uint64_t throttle_ns; /* throttle: the earliest time for the next batch */
 	} send;
 	struct {
@@ -88,7 +92,10 @@ void bus_free(struct bus *b);
 /* Empty a list of waiters and call them in order. They may add new waiters to the list. */
 void bus_complete(struct list *waiters, enum outcome outcome);
 
-/* Publish a message. OUTCOME_OK means that the cluster has stored it. */
+/*
+ * Publish a message. After OUTCOME_OK, every listening gateway either delivers it or calls
+ * `missed`.
+ */
 void bus_send(struct bus *b, struct bus_waiter *w);
 
 /* OUTCOME_OK means that every message published before this call has been delivered locally. */
