@@ -129,6 +129,8 @@ struct config {
 	uint64_t redis_script_ms;
 	uint64_t redis_query_bytes, redis_output_bytes, redis_memory_bytes;
 	char redis_endpoints[CONFIG_PATH_BYTES];
+	char redis_announce[CONFIG_PATH_BYTES], redis_tls_announce[CONFIG_PATH_BYTES];
+	char redis_service_names[CONFIG_PATH_BYTES];
 
 	uint32_t peer_count; /* [[peer]] blocks */
 	struct config_peer peer[NODES_MAX + 1u];

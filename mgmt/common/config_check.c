@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "mgmt/common/announce.h"
 #include "mgmt/common/ctl_proto.h"
 #include "storage/superblock.h"
 
@@ -385,6 +386,32 @@ static int check_socket(const struct config_check *k)
 	return problem_cure(k->p, "set a shorter [node] runtime or [control] socket");
 }
 
+static int check_announce(const struct config_check *k, const char *name, const char *text)
+{
+	struct announce announce;
+
+	if (announce_parse(text, &announce))
+		return 0;
+	config_check_fail(k, name, PROBLEM_CONFIG_OUT_OF_RANGE,
+			  "\"%.120s\" is not an address that clients can connect to", text);
+	return problem_cure(k->p, "write HOST or HOST:PORT, as in \"node0.example.com:6379\", "
+				  "with an IPv6 address in brackets");
+}
+
+static int check_sentinel(const struct config_check *k)
+{
+	const char *names = k->c->redis_service_names, *reason = announce_check_names(names);
+	int rc = check_announce(k, "redis.announce", k->c->redis_announce);
+
+	if (rc == 0)
+		rc = check_announce(k, "redis.tls_announce", k->c->redis_tls_announce);
+	if (rc != 0 || !reason)
+		return rc;
+	config_check_fail(k, "redis.service_names", PROBLEM_CONFIG_OUT_OF_RANGE,
+			  "service_names \"%.120s\" %s", names, reason);
+	return problem_cure(k->p, "list names separated by spaces, as in \"mymaster sessions\"");
+}
+
 static int check_redis(const struct config_check *k)
 {
 	const struct config *c = k->c;
@@ -407,7 +434,7 @@ static int check_redis(const struct config_check *k)
 	if (strlen(c->redis_socket) > CTL_SOCKET_PATH_MAX)
 		return config_check_fail(k, "redis.socket", PROBLEM_CONFIG_OUT_OF_RANGE,
 					 "\"socket\" is longer than %u bytes", CTL_SOCKET_PATH_MAX);
-	return 0;
+	return check_sentinel(k);
 }
 
 /* Several programs open the file, each from its own working directory. */

@@ -293,6 +293,16 @@ const struct config_key config_keys[] = {
 	  .help = "Node endpoints for the gateway, in node ID order and in the format of\n"
 		  "CAIRN_ENDPOINTS. If empty, the gateway uses the local dataplane's port, and\n"
 		  "falls back to the nodes' data addresses while that dataplane is down." },
+	{ "redis", "service_names", CONFIG_TEXT, AT(redis_service_names), .value = "\"mymaster\"",
+	  .help = "Service names that SENTINEL MASTERS lists, separated by spaces. Include every\n"
+		  "name that Sentinel clients use, and set the same names on all nodes." },
+	{ "redis", "announce", CONFIG_TEXT, AT(redis_announce), .value = "\"\"",
+	  .help = "\"HOST\" or \"HOST:PORT\" at which Sentinel clients reach this gateway, for\n"
+		  "use behind NAT or with a certificate for a host name. If empty, the gateway\n"
+		  "reports the address or TLS server name that the client connected to." },
+	{ "redis", "tls_announce", CONFIG_TEXT, AT(redis_tls_announce), .value = "\"\"",
+	  .help = "Like announce, for clients of tls_listen. If empty, they receive the host in\n"
+		  "announce, and also its port if listen is empty." },
 };
 
 const uint32_t config_keys_count = ARRAY_LEN(config_keys);

@@ -15,6 +15,7 @@
 #include "mgmt/redis/gateway/connection/clients.h"
 #include "mgmt/redis/gateway/execution/eval.h"
 #include "mgmt/redis/gateway/execution/keyspace.h"
+#include "mgmt/redis/gateway/execution/library.h"
 #include "mgmt/redis/gateway/execution/transaction.h"
 #include "mgmt/redis/gateway/pubsub/pubsub.h"
 
@@ -182,10 +183,12 @@ static const struct command commands[] = {
 	{ "eval_ro", -3, SCRIPT, COMMAND_NUMKEYS, NONE(eval_run), "Runs a read-only Lua script" },
 	{ "evalsha_ro", -3, SCRIPT, COMMAND_NUMKEYS, NONE(eval_run),
 	  "Runs a cached read-only script" },
-	{ "script", -2, PARENT, "Manages this gateway's script cache" },
-	{ "script|load", 3, SCRIPT, 0, NONE(eval_load), "Caches a script and returns its SHA1" },
-	{ "script|exists", -3, SCRIPT, 0, NONE(eval_exists), "Checks which scripts are cached" },
-	{ "script|flush", -2, SCRIPT, 0, HERE(eval_flush), "Empties the script cache" },
+	{ "script", -2, PARENT, "Manages the loaded scripts" },
+	{ "script|load", 3, SCRIPT, 0, NONE(eval_load),
+	  "Stores a script for all gateways and returns its SHA1" },
+	{ "script|exists", -3, SCRIPT, 0, NONE(eval_exists), "Checks which scripts are known" },
+	{ "script|flush", -2, SCRIPT, ASYNC, HERE(library_flush),
+	  "Removes the scripts of all gateways" },
 	{ "script|kill", 2, SCRIPT, 0, HERE(basics_not_busy), "Reports that no script is running" },
 	{ "script|help", HELP(SCRIPT) },
 	{ "function", -2, PARENT, "Functions are not supported" },
@@ -198,9 +201,9 @@ static const struct command commands[] = {
 	  "Subscribes to channels" },
 	{ "psubscribe", -2, PUBSUB, SUBSCRIBE | ASYNC | COMMAND_CHANNELS, HERE(pubsub_subscribe),
 	  "Subscribes to channel patterns" },
-	{ "unsubscribe", -1, PUBSUB, SUBSCRIBE | OFFLINE, HERE(pubsub_unsubscribe),
+	{ "unsubscribe", -1, PUBSUB, SUBSCRIBE | ASYNC | OFFLINE, HERE(pubsub_unsubscribe),
 	  "Unsubscribes from channels" },
-	{ "punsubscribe", -1, PUBSUB, SUBSCRIBE | OFFLINE, HERE(pubsub_unsubscribe),
+	{ "punsubscribe", -1, PUBSUB, SUBSCRIBE | ASYNC | OFFLINE, HERE(pubsub_unsubscribe),
 	  "Unsubscribes from channel patterns" },
 	{ "pubsub", -2, PARENT, "Describes the subscriptions on all nodes" },
 	{ "pubsub|channels", -2, PUBSUB, ASYNC, HERE(pubsub_channels),
@@ -283,9 +286,10 @@ static const struct command commands[] = {
 	  "Not supported; edit [redis] instead" },
 	{ "config|help", HELP(0) },
 	{ "sentinel", -2, PARENT, "Lets Sentinel clients find a working gateway" },
-	{ "sentinel|get-master-addr-by-name", 3, FAST, COMMAND_NO_AUTH, HERE(sentinel_address),
+	{ "sentinel|get-master-addr-by-name", 3, FAST, COMMAND_NO_AUTH | ASYNC,
+	  HERE(sentinel_address),
 	  "Returns this gateway's address" },
-	{ "sentinel|master", 3, FAST, COMMAND_NO_AUTH, HERE(sentinel_master),
+	{ "sentinel|master", 3, FAST, COMMAND_NO_AUTH | ASYNC, HERE(sentinel_master),
 	  "Describes this gateway as the master" },
 	{ "sentinel|masters", 2, FAST, COMMAND_NO_AUTH, HERE(sentinel_masters),
 	  "Lists this gateway as the master of mymaster" },

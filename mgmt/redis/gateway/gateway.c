@@ -12,9 +12,11 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 	executor_init(&g->executor, &g->queues);
 	acl_init(&g->acl, seed);
 	pubsub_init(&g->pubsub, &g->queues, seed);
+	sentinel_init(g);
 	contact_init(&g->contact);
 	drain_init(&g->drain);
 	cache_init(&g->scripts, seed);
+	library_init(g);
 	list_init(&g->convoys);
 	throttle_init(&g->throttle);
 	list_init(&g->connections);
@@ -42,6 +44,7 @@ void gateway_free(struct gateway *g)
 	alarm_stop(&g->throttle.pause);
 	interpreter_free(g->interpreter);
 	cache_free(&g->scripts);
+	roster_free(&g->roster);
 	pubsub_free(&g->pubsub);
 	acl_free(&g->acl);
 	executor_free(&g->executor);

@@ -13,10 +13,12 @@
 #include <stdatomic.h>
 
 #include "mgmt/redis/gateway/acl/acl.h"
+#include "mgmt/redis/gateway/admin/sentinel.h"
 #include "mgmt/redis/gateway/admin/settings.h"
 #include "mgmt/redis/gateway/connection/connection.h"
 #include "mgmt/redis/gateway/connection/contact.h"
 #include "mgmt/redis/gateway/connection/drain.h"
+#include "mgmt/redis/gateway/execution/library.h"
 #include "mgmt/redis/gateway/execution/throttle.h"
 #include "mgmt/redis/gateway/group.h"
 #include "mgmt/redis/script/cache.h"
@@ -34,10 +36,12 @@ struct gateway {
 	struct executor executor;
 	struct acl acl;
 	struct pubsub pubsub;
+	struct roster roster;
 	struct contact contact;
 	struct drain drain;
 	struct interpreter *interpreter; /* NULL until the first script */
 	struct cache scripts;		 /* see eval_cache() */
+	struct library library;
 	struct throttle throttle;
 	struct list convoys;   /* their leaders (convoy.h) */
 	struct account memory; /* the parent of all connections' accounts */

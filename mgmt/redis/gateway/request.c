@@ -3,6 +3,7 @@
 
 #include "mgmt/redis/data/keys.h"
 #include "mgmt/redis/data/strings.h"
+#include "mgmt/redis/gateway/execution/eval.h"
 #include "mgmt/redis/gateway/execution/sequence.h"
 #include "mgmt/redis/gateway/gateway.h"
 
@@ -276,6 +277,8 @@ void request_finish(struct request *r, enum outcome outcome)
 {
 	struct gateway_calls *calls = &r->gateway->count.command[command_index(r->command)];
 
+	if (r->command->run == eval_load && library_store(r, outcome))
+		return;
 	r->outcome = outcome;
 	r->done = true;
 	if (outcome != OUTCOME_OK)

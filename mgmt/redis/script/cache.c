@@ -62,11 +62,9 @@ struct script *cache_find(struct cache *c, const struct script_sha *sha)
 	return s;
 }
 
-void cache_add(struct cache *c, struct script *s, enum cache_origin origin)
+static void add(struct cache *c, struct script *s, enum cache_origin origin)
 {
 	uint64_t hash;
-
-	pthread_mutex_lock(&c->lock);
 	struct cached *e = look_up(c, &s->sha, &hash);
 
 	if (e) {
@@ -82,14 +80,66 @@ void cache_add(struct cache *c, struct script *s, enum cache_origin origin)
 	list_init(&e->link);
 	list_add(&c->by_use[origin], &e->link);
 	c->bytes[origin] += size_of(s);
+}
+
+void cache_add(struct cache *c, struct script *s, enum cache_origin origin)
+{
+	pthread_mutex_lock(&c->lock);
+	add(c, s, origin);
+	pthread_mutex_unlock(&c->lock);
+}
+
+void cache_replace(struct cache *c, struct script *s)
+{
+	uint64_t hash;
+
+	pthread_mutex_lock(&c->lock);
+	if (look_up(c, &s->sha, &hash))
+		add(c, s, CACHE_EVAL);
+	pthread_mutex_unlock(&c->lock);
+}
+
+void cache_offer(struct cache *c, struct script *s, uint64_t generation)
+{
+	uint64_t hash;
+
+	pthread_mutex_lock(&c->lock);
+	if (generation == c->generation && !look_up(c, &s->sha, &hash))
+		add(c, s, CACHE_LOAD);
+	pthread_mutex_unlock(&c->lock);
+}
+
+static void clear(struct cache *c)
+{
+	for (enum cache_origin i = 0; i < CACHE_ORIGINS; i++)
+		shrink(c, i, 0);
+}
+
+uint64_t cache_generation(struct cache *c)
+{
+	pthread_mutex_lock(&c->lock);
+	uint64_t generation = c->generation;
+
+	pthread_mutex_unlock(&c->lock);
+	return generation;
+}
+
+void cache_set_generation(struct cache *c, uint64_t generation, uint64_t asked_ns)
+{
+	pthread_mutex_lock(&c->lock);
+	if (asked_ns >= c->generation_ns) {
+		if (generation != c->generation)
+			clear(c);
+		c->generation = generation;
+		c->generation_ns = asked_ns;
+	}
 	pthread_mutex_unlock(&c->lock);
 }
 
 void cache_clear(struct cache *c)
 {
 	pthread_mutex_lock(&c->lock);
-	for (enum cache_origin i = 0; i < CACHE_ORIGINS; i++)
-		shrink(c, i, 0);
+	clear(c);
 	pthread_mutex_unlock(&c->lock);
 }
 

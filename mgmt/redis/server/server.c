@@ -243,6 +243,20 @@ static void serve(struct server *s)
 
 /* ---- startup ---- */
 
+/* config_check() has validated these settings. */
+static void set_announced(struct settings *s, const struct config *c)
+{
+	_Static_assert(sizeof(s->service_names) == sizeof(c->redis_service_names), "same limit");
+	memcpy(s->service_names, c->redis_service_names, sizeof(s->service_names));
+	(void)announce_parse(c->redis_announce, &s->announce);
+	(void)announce_parse(c->redis_tls_announce, &s->tls_announce);
+	if (s->tls_announce.host[0] != 0)
+		return;
+	s->tls_announce = s->announce;
+	if (c->redis_listen.port != 0)
+		s->tls_announce.port = 0;
+}
+
 static struct settings settings_of(const struct config *c, uint64_t files_max)
 {
 	uint64_t own_files = OWN_FILES * c->redis_threads;
@@ -262,6 +276,7 @@ static struct settings settings_of(const struct config *c, uint64_t files_max)
 		.port = c->redis_listen.port,
 	};
 
+	set_announced(&s, c);
 	if (s.port != 0)
 		config_endpoint_host(&c->redis_listen, s.bind);
 	if (s.connections_max < c->redis_connections_max)

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
+#include <openssl/x509v3.h>
 #include <stdio.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
@@ -94,6 +95,7 @@ struct stream *stream_open(struct gateway *g, int fd, SSL_CTX *context,
 		SSL_CTX_up_ref(context);
 	s->connection = connection_open(g, origin, s);
 	s->connection->fd = fd;
+	s->connection->is_tls = context != NULL;
 	s->connection->unread_bytes = unread_bytes;
 	name_of(fd, true, s->connection->address);
 	name_of(fd, false, s->connection->own_address);
@@ -139,16 +141,38 @@ static ssize_t as_transfer(const struct stream *s, int result)
 	return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? -EAGAIN : -EPROTO;
 }
 
+/* Keep the client's server name for SENTINEL, if the certificate covers it but not the address. */
+static void note_server_name(struct stream *s)
+{
+	const char *name = SSL_get_servername(s->ssl, TLSEXT_NAMETYPE_host_name);
+	X509 *certificate = SSL_get_certificate(s->ssl);
+	const char *own = s->connection->own_address;
+	int bracket = own[0] == '[';
+	char ip[CONNECTION_ADDRESS_BYTES];
+	struct announce host;
+
+	if (!name || !certificate || !announce_parse(name, &host) ||
+	    X509_check_host(certificate, name, 0, 0, NULL) != 1)
+		return;
+	snprintf(ip, sizeof(ip), "%.*s", (int)(strrchr(own, ':') - own) - 2 * bracket,
+		 own + bracket);
+	if (X509_check_ip_asc(certificate, ip, 0) != 1)
+		buffer_add(&s->connection->label[CONNECTION_SERVER_NAME], text_of(host.host));
+}
+
 static ssize_t read_tls(struct stream *s, uint8_t *buf)
 {
 	if (!s->ssl)
 		begin_handshake(s);
 	ERR_clear_error();
 	int result = SSL_read(s->ssl, buf, READ_BYTES);
+	ssize_t bytes = as_transfer(s, result);
 
-	if (SSL_is_init_finished(s->ssl))
+	if (SSL_is_init_finished(s->ssl) && !list_is_empty(&s->handshake)) {
 		end_handshake(s);
-	return as_transfer(s, result);
+		note_server_name(s);
+	}
+	return bytes;
 }
 
 static void received(struct stream *s, const uint8_t *buf, ssize_t result)

@@ -473,7 +473,8 @@ struct rig *rig_new(uint64_t seed)
 						  .commands_max = 1024,
 						  .query_bytes = 2u << 20,
 						  .output_bytes = 4u << 20,
-						  .memory_bytes = 16u << 20 };
+						  .memory_bytes = 16u << 20,
+						  .service_names = "mymaster" };
 		r->backend[g - r->gateway].rig = r;
 		gateway_init(g, &r->backend[g - r->gateway],
 			     seed + ((uint64_t)(g - r->gateway) << 40));

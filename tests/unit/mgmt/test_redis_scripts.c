@@ -550,7 +550,7 @@ static void test_the_cache_is_shared_and_bounded(void **state)
 
 	(void)state;
 	check(&a, "script load 'return 1'", "$40 " RETURN_1);
-	check(&b, "evalsha " RETURN_1 " 0", "-NOSCRIPT");
+	check(&b, "evalsha " RETURN_1 " 0", ":1");
 	group_join(rig->gateway[0].group, &rig->gateway[1]);
 	for (uint8_t i = 0; i < 40; i++) {
 		struct script_sha sha = script_sha_of((struct text) { &i, 1 });

@@ -255,7 +255,7 @@ bool acl_allows(struct request *r)
 	const struct user *u = request_user(r);
 	const struct command *c = r->command;
 
-	if (c->flags & COMMAND_NO_AUTH)
+	if ((c->flags & COMMAND_NO_AUTH) || (!u && sentinel_allows(r)))
 		return true;
 	if (!u) {
 		acl_note_refusal(r, ACL_DENIED, NULL, "unauthenticated");

@@ -1,48 +1,72 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/admin/sentinel.h"
 
-#include "mgmt/redis/gateway/connection/connection.h"
+#include "mgmt/redis/gateway/connection/basics.h"
+#include "mgmt/redis/gateway/gateway.h"
 
-#define SERVICE_NAME "mymaster" /* listed by SENTINEL MASTERS; other commands accept any name */
+#define SWITCH_MASTER  "+switch-master"
+#define NAME_BYTES_MAX 256u /* of a service name that a connection remembers */
 
-/* Split the connection's local address. Returns false with an error reply for a UNIX socket. */
-static bool own_address(struct request *r, struct text *ret_host, struct text *ret_port)
+/* ---- addresses and names ---- */
+
+struct address {
+	struct text host, port;
+	uint8_t digits[TEXT_INTEGER_BYTES];
+};
+
+/* Find the address at which the client reaches this gateway. A UNIX socket has none. */
+static bool address_of(const struct connection *c, struct address *a)
 {
-	const char *address = r->connection->own_address, *colon = strrchr(address, ':');
-	size_t bracket = address[0] == '[';
+	const struct settings *s = &c->gateway->settings;
+	const struct announce *given = c->is_tls ? &s->tls_announce : &s->announce;
+	const char *own = c->own_address, *colon = strrchr(own, ':');
+	size_t bracket = own[0] == '[';
 
-	if (!colon || strcmp(colon, ":0") == 0) {
-		reply_error(&r->reply,
-			    "ERR SENTINEL needs a TCP connection; connect to [redis] listen or "
-			    "tls_listen");
+	if (!colon || strcmp(colon, ":0") == 0)
 		return false;
-	}
-	*ret_host = (struct text) { (const uint8_t *)address + bracket,
-				    (size_t)(colon - address) - 2 * bracket };
-	*ret_port = text_of(colon + 1);
+	if (given->host[0] != 0)
+		a->host = text_of(given->host);
+	else if (c->label[CONNECTION_SERVER_NAME].bytes > 0)
+		a->host = buffer_text(&c->label[CONNECTION_SERVER_NAME]);
+	else
+		a->host = (struct text) { (const uint8_t *)own + bracket,
+					  (size_t)(colon - own) - 2 * bracket };
+	a->port = given->port != 0 ? text_of_integer(given->port, a->digits) : text_of(colon + 1);
 	return true;
 }
 
-void sentinel_address(struct request *r)
+/* Like address_of(), but returns false with an error reply. */
+static bool address_for(struct request *r, struct address *a)
 {
-	struct text host, port;
-
-	if (!own_address(r, &host, &port))
-		return;
-	reply_array(&r->reply, 2);
-	reply_bulk(&r->reply, host);
-	reply_bulk(&r->reply, port);
+	if (address_of(r->connection, a))
+		return true;
+	reply_error(&r->reply,
+		    "ERR SENTINEL needs a TCP connection; connect to [redis] listen or tls_listen");
+	return false;
 }
 
-static void describe(struct reply *reply, struct text name, struct text host, struct text port)
+/* Remove the next name from a list that is separated by spaces. Returns false at the end. */
+static bool take_name(struct text *rest, struct text *ret_name)
+{
+	while (rest->bytes > 0) {
+		*ret_name = text_split(rest, ' ');
+		if (ret_name->bytes > 0)
+			return true;
+	}
+	return false;
+}
+
+/* ---- commands ---- */
+
+static void describe(struct reply *reply, struct text name, const struct address *a)
 {
 	const struct {
 		const char *name;
 		struct text value;
 	} fields[] = {
 		{ "name", name },
-		{ "ip", host },
-		{ "port", port },
+		{ "ip", a->host },
+		{ "port", a->port },
 		{ "flags", text_of("master") },
 		{ "role-reported", text_of("master") },
 		{ "config-epoch", text_of("0") },
@@ -58,22 +82,77 @@ static void describe(struct reply *reply, struct text name, struct text host, st
 	}
 }
 
+struct lookup {
+	struct bus_waiter waiter;
+	struct request *request;
+};
+
+/* The address is correct even if the gateway could not join. */
+static void joined(struct bus_waiter *w, enum outcome outcome)
+{
+	struct lookup *l = CONTAINER(w, struct lookup, waiter);
+	struct request *r = l->request;
+
+	(void)outcome;
+	buffer_release(&r->connection->account, l, sizeof(*l));
+	request_finish(r, OUTCOME_OK);
+}
+
+/*
+ * Find the master of the service in argv[2], which is this gateway for every name. The reply waits
+ * for the roster, because the other gateways must notice if this one fails after naming itself.
+ */
+static void look_up(struct request *r,
+		    void (*reply)(struct reply *reply, struct text name, const struct address *a))
+{
+	struct connection *c = r->connection;
+	struct address a;
+
+	if (!address_for(r, &a)) {
+		request_finish(r, OUTCOME_OK);
+		return;
+	}
+	reply(&r->reply, r->argv[2], &a);
+	c->label[CONNECTION_SERVICE].bytes = 0;
+	if (r->argv[2].bytes <= NAME_BYTES_MAX)
+		buffer_add(&c->label[CONNECTION_SERVICE], r->argv[2]);
+	struct lookup *l = buffer_alloc(&c->account, sizeof(*l));
+
+	*l = (struct lookup) { .waiter.done = joined, .request = r };
+	roster_join(&r->gateway->roster, &l->waiter);
+}
+
+static void reply_address(struct reply *reply, struct text name, const struct address *a)
+{
+	(void)name;
+	reply_array(reply, 2);
+	reply_bulk(reply, a->host);
+	reply_bulk(reply, a->port);
+}
+
+void sentinel_address(struct request *r)
+{
+	look_up(r, reply_address);
+}
+
 void sentinel_master(struct request *r)
 {
-	struct text host, port;
-
-	if (own_address(r, &host, &port))
-		describe(&r->reply, r->argv[2], host, port);
+	look_up(r, describe);
 }
 
 void sentinel_masters(struct request *r)
 {
-	struct text host, port;
+	struct text names = text_of(r->gateway->settings.service_names), name;
+	struct address a;
+	size_t count = 0;
 
-	if (!own_address(r, &host, &port))
+	if (!address_for(r, &a))
 		return;
-	reply_array(&r->reply, 1);
-	describe(&r->reply, text_of(SERVICE_NAME), host, port);
+	for (struct text rest = names; take_name(&rest, &name);)
+		count++;
+	reply_array(&r->reply, count);
+	while (take_name(&names, &name))
+		describe(&r->reply, name, &a);
 }
 
 void sentinel_none(struct request *r)
@@ -81,15 +160,134 @@ void sentinel_none(struct request *r)
 	reply_array(&r->reply, 0);
 }
 
+/* ---- events ---- */
+
 bool sentinel_is_event(struct text name)
 {
 	static const char *const events[] = {
-		"+switch-master", "switch-master", "[-+]sdown",		 "[-+]odown",
-		"+slave",	  "+sentinel",	   "+slave-reconf-done", "+replica-reconf-done",
+		SWITCH_MASTER, "switch-master", "[-+]sdown",	      "[-+]odown",
+		"+slave",      "+sentinel",	"+slave-reconf-done", "+replica-reconf-done",
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(events); i++)
 		if (text_equal(name, text_of(events[i])))
 			return true;
 	return false;
+}
+
+/*
+ * Lettuce subscribes to the pattern "*" after HELLO 3. A RESP2 client that does so without a
+ * Sentinel command has probably forgotten its password, and needs the error.
+ */
+static bool may_subscribe(const struct request *r, struct text name)
+{
+	const struct connection *c = r->connection;
+
+	return sentinel_is_event(name) || (r->command->name[0] == 'p' && text_is(name, "*") &&
+					   (c->resp3 || c->label[CONNECTION_SERVICE].bytes > 0));
+}
+
+bool sentinel_allows(const struct request *r)
+{
+	request_function *serve = r->command->serve;
+
+	if (serve == basics_ping || serve == pubsub_unsubscribe)
+		return pubsub_count(r->connection) > 0;
+	for (uint32_t i = 1; i < r->argc && serve == pubsub_subscribe; i++)
+		if (!may_subscribe(r, r->argv[i]))
+			return false;
+	return serve == pubsub_subscribe;
+}
+
+static bool has(const struct connection *c, enum pubsub_kind kind, const char *name)
+{
+	uint64_t hash;
+
+	return table_find(&c->subscribed[kind], text_of(name), &hash) != NULL;
+}
+
+static bool is_listener(const struct connection *c)
+{
+	return pubsub_count(c) > 0 &&
+	       (has(c, PUBSUB_CHANNEL, SWITCH_MASTER) || has(c, PUBSUB_PATTERN, SWITCH_MASTER) ||
+		has(c, PUBSUB_PATTERN, "*"));
+}
+
+void sentinel_subscribed(struct connection *c)
+{
+	if (is_listener(c))
+		roster_start(&c->gateway->roster);
+}
+
+/* Send an event to each of the connection's subscriptions that cover it. Frees the message. */
+static void send_event(struct connection *c, const char *channel, struct buffer *message)
+{
+	struct text name = text_of(channel), text = buffer_text(message);
+
+	pubsub_send(c, PUBSUB_CHANNEL, name, name, text);
+	pubsub_send(c, PUBSUB_PATTERN, name, name, text);
+	pubsub_send(c, PUBSUB_PATTERN, text_of("*"), name, text);
+	buffer_free(message);
+}
+
+/* This gateway named itself before the event too, so the old address equals the new one. */
+static void send_switch(struct connection *c, struct text name, const struct address *a)
+{
+	struct buffer message = { 0 };
+
+	buffer_add(&message, name);
+	for (uint32_t i = 0; i < 2; i++)
+		buffer_printf(&message, " %.*s %.*s", (int)a->host.bytes,
+			      (const char *)a->host.data, (int)a->port.bytes,
+			      (const char *)a->port.data);
+	send_event(c, SWITCH_MASTER, &message);
+}
+
+/*
+ * Clients ignore events for other service names. Jedis has looked its name up on this connection.
+ * Lettuce has not, but "failover-end" makes it repeat the lookup whatever its name is.
+ */
+static void announce_to(struct connection *c, const struct address *a)
+{
+	struct text names = text_of(c->gateway->settings.service_names), name;
+	struct text asked = buffer_text(&c->label[CONNECTION_SERVICE]);
+	struct buffer message = { 0 };
+
+	if (asked.bytes > 0)
+		send_switch(c, asked, a);
+	while (take_name(&names, &name))
+		if (!text_equal(name, asked))
+			send_switch(c, name, a);
+	buffer_printf(&message, "master");
+	send_event(c, "failover-end", &message);
+}
+
+static void lost(struct roster *roster)
+{
+	struct gateway *g = CONTAINER(roster, struct gateway, roster);
+	struct address a;
+
+	LIST_FOREACH (link, &g->connections) {
+		struct connection *c = CONTAINER(link, struct connection, link);
+
+		if (g->drain.stage == DRAIN_NONE && is_listener(c) && address_of(c, &a))
+			announce_to(c, &a);
+	}
+}
+
+/* A gateway that is stopping falls silent, so that its clients move. */
+static bool is_wanted(struct roster *roster)
+{
+	struct gateway *g = CONTAINER(roster, struct gateway, roster);
+	bool wanted = roster->may_create || roster->is_member;
+
+	for (struct list *l = g->connections.next; !wanted && l != &g->connections; l = l->next)
+		wanted = is_listener(CONTAINER(l, struct connection, link));
+	return wanted && g->drain.stage == DRAIN_NONE;
+}
+
+void sentinel_init(struct gateway *g)
+{
+	g->roster = (struct roster) { .queues = &g->queues, .is_wanted = is_wanted, .lost = lost };
+	roster_init(&g->roster);
 }

@@ -1,17 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sentinel.h: the discovery commands of Redis Sentinel. Every gateway that reaches its cluster
- * accepts writes, so it names itself as the master, at the address that the client connected to.
- * The replies reveal nothing else and therefore need no authentication.
+ * sentinel.h: the discovery commands and events of Redis Sentinel. Every gateway that reaches its
+ * cluster accepts writes, so it names itself as the master. When another gateway is lost
+ * (store/roster.h), it sends +switch-master to its own subscribers and again names itself.
+ *
+ * The replies and events reveal nothing else and therefore need no authentication.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_SENTINEL_H
 #define CAIRN_MGMT_REDIS_GATEWAY_SENTINEL_H
 
 #include "mgmt/redis/gateway/request.h"
+#include "mgmt/redis/store/roster.h"
+
+/* Initialize gateway.roster. Release it with roster_free(). */
+void sentinel_init(struct gateway *g);
 
 request_function sentinel_address, sentinel_master, sentinel_masters, sentinel_none;
 
 /* Return true for the channels and patterns that Sentinel clients subscribe to. Any user may. */
 bool sentinel_is_event(struct text name);
+
+/* Return true if a connection without a user may run the request in order to receive events. */
+bool sentinel_allows(const struct request *r);
+
+/* Call this after adding subscriptions, so that the gateway watches for the events they cover. */
+void sentinel_subscribed(struct connection *c);
 
 #endif

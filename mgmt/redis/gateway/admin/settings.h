@@ -6,9 +6,11 @@
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_SETTINGS_H
 #define CAIRN_MGMT_REDIS_GATEWAY_SETTINGS_H
 
+#include "mgmt/common/announce.h"
 #include "mgmt/redis/gateway/request.h"
 
-#define SETTINGS_TEXT_BYTES 64u
+#define SETTINGS_TEXT_BYTES  64u
+#define SETTINGS_NAMES_BYTES 256u
 
 struct settings {
 	uint64_t timeout_ms, script_ms;
@@ -20,6 +22,8 @@ struct settings {
 	bool one_key; /* exec = "one-key" */
 	uint64_t port;
 	char bind[SETTINGS_TEXT_BYTES];
+	struct announce announce, tls_announce; /* for plain and for TLS connections */
+	char service_names[SETTINGS_NAMES_BYTES];
 
 	uint64_t maxmemory; /* commands that add data are refused above this; 0 means no limit */
 	/* These have no effect, but tools set them and expect to read them back. */

@@ -39,10 +39,7 @@ static bool hello_options(struct request *r)
 	}
 	if (login && !acl_log_in(r, login[0], login[1]))
 		return false;
-	if (!r->connection->user)
-		return reply_error(&r->reply,
-				   "NOAUTH HELLO must be called with the client already"
-				   " authenticated, or as HELLO <proto> AUTH <user> <pass>");
+	/* Unlike Redis, accept a client without a user. Lettuce greets its sentinels this way. */
 	return !name || clients_label(r, CONNECTION_NAME, *name);
 }
 

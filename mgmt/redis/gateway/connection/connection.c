@@ -177,6 +177,9 @@ void connection_sent(struct connection *c, size_t bytes)
 	c->gateway->count.bytes_out += bytes;
 	c->sent_ns = c->gateway->alarms.now_ns;
 	outbox_consume(&c->out, bytes);
+	/* A client that waits for Sentinel events may send PING for as long as it reads. */
+	if (!c->user && c->out.bytes == 0 && pubsub_count(c) > 0)
+		c->preauth_commands = 0;
 }
 
 /*
@@ -478,6 +481,15 @@ static void begin(struct connection *c, struct request *r, enum acl_state state)
 	ended(r);
 }
 
+/* Check the caches that the next command depends on: the ACL, and then the scripts. */
+static enum acl_state cache_state(struct connection *c)
+{
+	enum acl_state state = acl_state(c, needs_current_acl(c, c->next));
+	enum library_state scripts = state == ACL_CURRENT ? library_state(c) : LIBRARY_READY;
+
+	return scripts == LIBRARY_READY ? state : scripts == LIBRARY_WAIT ? ACL_WAIT : ACL_STALE;
+}
+
 static void begin_all(struct connection *c)
 {
 	uint32_t spent = 0;
@@ -494,8 +506,7 @@ static void begin_all(struct connection *c)
 
 		if (!has_turn(c, order))
 			return;
-		enum acl_state state =
-			r->argc ? acl_state(c, needs_current_acl(c, r)) : ACL_CURRENT;
+		enum acl_state state = r->argc ? cache_state(c) : ACL_CURRENT;
 
 		if (state == ACL_WAIT)
 			return;

@@ -34,6 +34,8 @@ enum connection_label {
 	CONNECTION_NAME,
 	CONNECTION_LIBRARY,
 	CONNECTION_VERSION,
+	CONNECTION_SERVICE,	/* the last name that it looked up with SENTINEL */
+	CONNECTION_SERVER_NAME, /* the TLS server name, if only that matches the certificate */
 	CONNECTION_LABELS
 };
 
@@ -43,10 +45,11 @@ struct connection {
 	int fd;
 	size_t (*unread_bytes)(const void *owner); /* input still in the socket; may be NULL */
 	char address[CONNECTION_ADDRESS_BYTES], own_address[CONNECTION_ADDRESS_BYTES];
+	bool is_tls;
 
 	struct gateway *gateway;
 	struct list link;	     /* in gateway.connections */
-	struct list turn;	     /* in gateway.ready, gateway.later or acl.waiting */
+	struct list turn;	     /* in gateway.ready, gateway.later or a wait list */
 	struct list notified;	     /* listed while the owner must attend to the socket */
 	struct list unauthenticated; /* listed until the first authenticated command */
 	struct list monitored; /* listed while it is draining or blocked by its output (drain.h) */

@@ -54,21 +54,12 @@ static bool has_time(struct scope *s)
 
 /* ---- finding scripts: each function returns a reference, or NULL with an error reply ---- */
 
-static struct script *by_source(struct call *c, struct text source, struct script_sha sha,
-				enum cache_origin origin)
+static struct script *compile(struct call *c, struct text source, struct script_sha sha)
 {
-	struct gateway *g = gateway_of(c);
 	struct runtime_budget budget = budget_of(c->scope);
-	struct script *s = cache_find(eval_cache(g), &sha);
+	struct script *s = script_new(&sha);
 
-	if (s && origin == CACHE_LOAD)
-		cache_add(eval_cache(g), s, origin);
-	if (s)
-		return s;
-	s = script_new(&sha);
-	if (interpreter_compile(g->interpreter, s, source, &budget, c->reply)) {
-		cache_add(eval_cache(g), s, origin);
-	} else {
+	if (!interpreter_compile(gateway_of(c)->interpreter, s, source, &budget, c->reply)) {
 		script_release(s);
 		s = NULL;
 	}
@@ -76,10 +67,35 @@ static struct script *by_source(struct call *c, struct text source, struct scrip
 	return s;
 }
 
+static struct script *by_source(struct call *c, struct text source, struct script_sha sha,
+				enum cache_origin origin)
+{
+	struct cache *cache = eval_cache(gateway_of(c));
+	struct script *s = cache_find(cache, &sha);
+	bool is_compiled = s && !(s->flags & SCRIPT_UNCOMPILED);
+
+	if (!is_compiled) {
+		script_release(s);
+		s = compile(c, source, sha);
+	}
+	if (s && (!is_compiled || origin == CACHE_LOAD))
+		cache_add(cache, s, origin);
+	return s;
+}
+
 static struct script *by_sha(struct call *c, struct script_sha sha, const char *preloaded)
 {
-	struct script *s = cache_find(eval_cache(gateway_of(c)), &sha);
+	struct cache *cache = eval_cache(gateway_of(c));
+	struct script *s = cache_find(cache, &sha);
 
+	if (s && (s->flags & SCRIPT_UNCOMPILED)) {
+		struct script *compiled = compile(c, buffer_text(&s->code), sha);
+
+		if (compiled)
+			cache_replace(cache, compiled);
+		script_release(s);
+		return compiled;
+	}
 	if (!s && preloaded)
 		return by_source(c, text_of(preloaded), script_sha_of(text_of(preloaded)),
 				 CACHE_EVAL);
@@ -177,15 +193,4 @@ void eval_exists(struct call *c)
 		reply_integer(c->reply, s || preloaded_source(&sha));
 		script_release(s);
 	}
-}
-
-void eval_flush(struct request *r)
-{
-	if (r->argc > 3 ||
-	    (r->argc == 3 && !text_is(r->argv[2], "sync") && !text_is(r->argv[2], "async"))) {
-		reply_error(&r->reply, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
-		return;
-	}
-	cache_clear(eval_cache(r->gateway));
-	reply_ok(&r->reply);
 }

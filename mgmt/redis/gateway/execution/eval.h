@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* eval.h: EVAL, EVALSHA, their read-only forms, and SCRIPT. */
+/* eval.h: EVAL, EVALSHA, their read-only forms, SCRIPT LOAD and SCRIPT EXISTS. */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_EVAL_H
 #define CAIRN_MGMT_REDIS_GATEWAY_EVAL_H
 
@@ -11,6 +11,5 @@ struct cache *eval_cache(const struct gateway *g);
 
 /* These calls need a scope (scope.h). */
 call_function eval_run, eval_load, eval_exists;
-request_function eval_flush;
 
 #endif

@@ -11,6 +11,7 @@ struct topic {
 	struct table_entry entry;
 	struct list subscriptions, page;
 	enum pubsub_kind kind;
+	bool is_guest;
 	size_t count;
 	uint8_t name[];
 };
@@ -55,25 +56,37 @@ static size_t cost(struct text name)
 	return sizeof(struct subscription) + sizeof(struct topic) + name.bytes;
 }
 
-static void subscribe(struct connection *c, enum pubsub_kind kind, struct text name)
+static bool is_guest(struct table_entry *subscribed)
+{
+	return CONTAINER(subscribed, struct subscription, entry)->topic->is_guest;
+}
+
+static void unsubscribe(struct connection *c, enum pubsub_kind kind, struct table_entry *e);
+
+static void subscribe(struct connection *c, enum pubsub_kind kind, struct text name, bool as_guest)
 {
 	struct pubsub *p = &c->gateway->pubsub;
+	struct table *topics = as_guest ? &p->guest_topics[kind] : &p->topics[kind];
 	uint64_t hash;
-	struct topic *t = topic_of(table_find(&p->topics[kind], name, &hash));
 
-	c->subscribed[kind].seed = p->topics[kind].seed;
-	if (table_find(&c->subscribed[kind], name, &hash) ||
-	    !buffer_may_grow(&c->account, cost(name)))
+	c->subscribed[kind].seed = topics->seed;
+	struct table_entry *old = table_find(&c->subscribed[kind], name, &hash);
+
+	if ((old && is_guest(old) == as_guest) || !buffer_may_grow(&c->account, cost(name)))
 		return;
+	if (old)
+		unsubscribe(c, kind, old);
+	struct topic *t = topic_of(table_find(topics, name, &hash));
+
 	if (!t) {
 		t = buffer_alloc(NULL, sizeof(*t) + name.bytes);
 		*t = (struct topic) { .entry = { NULL, { t->name, name.bytes }, hash },
-				      .kind = kind };
+				      .kind = kind,
+				      .is_guest = as_guest };
 		memcpy(t->name, name.data, name.bytes);
 		list_init(&t->subscriptions);
 		list_init(&t->page);
-		list_add(&p->pages[hash % CENSUS_PAGES], &t->page);
-		table_add(&p->topics[kind], &t->entry);
+		table_add(topics, &t->entry);
 	}
 	struct subscription *s = buffer_alloc(&c->account, cost(name));
 
@@ -82,6 +95,9 @@ static void subscribe(struct connection *c, enum pubsub_kind kind, struct text n
 	list_add(&t->subscriptions, &s->link);
 	table_add(&c->subscribed[kind], &s->entry);
 	t->count++;
+	if (as_guest)
+		return;
+	list_add(&p->pages[hash % CENSUS_PAGES], &t->page);
 	census_touch(&p->census, hash % CENSUS_PAGES);
 	p->bus.listens = true;
 }
@@ -95,11 +111,12 @@ static void unsubscribe(struct connection *c, enum pubsub_kind kind, struct tabl
 	table_remove(&c->subscribed[kind], e);
 	list_remove(&s->link);
 	buffer_release(&c->account, s, cost(t->entry.name));
-	census_touch(&p->census, t->entry.hash % CENSUS_PAGES);
+	if (!t->is_guest)
+		census_touch(&p->census, t->entry.hash % CENSUS_PAGES);
 	if (--t->count > 0)
 		return;
 	list_remove(&t->page);
-	table_remove(&p->topics[kind], &t->entry);
+	table_remove(t->is_guest ? &p->guest_topics[kind] : &p->topics[kind], &t->entry);
 	buffer_release(NULL, t, 0);
 	p->bus.listens = p->topics[PUBSUB_CHANNEL].count + p->topics[PUBSUB_PATTERN].count > 0;
 }
@@ -134,13 +151,17 @@ void pubsub_leave(struct connection *c)
 	leave_all(c, PUBSUB_PATTERN, NULL);
 }
 
+static bool may_subscribe(const struct connection *c, enum pubsub_kind kind, struct text name)
+{
+	return c->user && (user_may_use_channel(c->user, name, kind == PUBSUB_PATTERN) ||
+			   sentinel_is_event(name));
+}
+
 bool pubsub_is_allowed(const struct connection *c)
 {
 	for (enum pubsub_kind kind = 0; kind < PUBSUB_KINDS; kind++) {
 		ENTRY_FOREACH (e, &c->subscribed[kind])
-			if (!c->user ||
-			    (!user_may_use_channel(c->user, e->name, kind == PUBSUB_PATTERN) &&
-			     !sentinel_is_event(e->name)))
+			if (!is_guest(e) && !may_subscribe(c, kind, e->name))
 				return false;
 	}
 	return true;
@@ -148,7 +169,8 @@ bool pubsub_is_allowed(const struct connection *c)
 
 /* ---- messages ---- */
 
-static void push(struct gateway *g, const struct topic *t, struct text channel, struct text message)
+static struct outbox_message *encode(struct gateway *g, const struct topic *t, struct text channel,
+				     struct text message)
 {
 	bool pattern = t->kind == PUBSUB_PATTERN;
 	struct reply m = { 0 };
@@ -162,11 +184,33 @@ static void push(struct gateway *g, const struct topic *t, struct text channel, 
 	struct outbox_message *shared =
 		outbox_message_new(&g->memory, text_from(buffer_text(&m.out), 1));
 
+	buffer_free(&m.out);
+	return shared;
+}
+
+void pubsub_send(struct connection *c, enum pubsub_kind kind, struct text name, struct text channel,
+		 struct text message)
+{
+	uint64_t hash;
+	struct table_entry *e = table_find(&c->subscribed[kind], name, &hash);
+
+	if (!e)
+		return;
+	const struct topic *t = CONTAINER(e, struct subscription, entry)->topic;
+	struct outbox_message *m = encode(c->gateway, t, channel, message);
+
+	connection_push_message(c, m);
+	outbox_message_release(m);
+}
+
+static void push(struct gateway *g, const struct topic *t, struct text channel, struct text message)
+{
+	struct outbox_message *shared = encode(g, t, channel, message);
+
 	LIST_FOREACH (link, &t->subscriptions)
 		connection_push_message(CONTAINER(link, struct subscription, link)->connection,
 					shared);
 	outbox_message_release(shared);
-	buffer_free(&m.out);
 	/* No connection's account limits messages, and many patterns can multiply one. */
 	if (g->memory.bytes > g->memory.limit + g->memory.limit / 2)
 		gateway_evict(g);
@@ -234,7 +278,8 @@ void pubsub_init(struct pubsub *p, struct queues *queues, uint64_t seed)
 {
 	*p = (struct pubsub) { .bus = { .queues = queues, .deliver = deliver, .missed = missed },
 			       .census = { .queues = queues, .list = list_page },
-			       .topics = { { .seed = seed }, { .seed = seed } } };
+			       .topics = { { .seed = seed }, { .seed = seed } },
+			       .guest_topics = { { .seed = seed }, { .seed = seed } } };
 	bus_init(&p->bus);
 	census_init(&p->census, seed);
 	for (uint32_t page = 0; page < CENSUS_PAGES; page++)
@@ -245,8 +290,10 @@ void pubsub_free(struct pubsub *p)
 {
 	bus_free(&p->bus);
 	census_free(&p->census);
-	table_free(&p->topics[PUBSUB_CHANNEL]);
-	table_free(&p->topics[PUBSUB_PATTERN]);
+	for (enum pubsub_kind kind = 0; kind < PUBSUB_KINDS; kind++) {
+		table_free(&p->topics[kind]);
+		table_free(&p->guest_topics[kind]);
+	}
 }
 
 /* ---- commands ---- */
@@ -366,11 +413,14 @@ static void caught_up(struct bus_waiter *w, enum outcome outcome)
 	struct request *r = waiting_end(w);
 
 	for (uint32_t i = 1; i < r->argc && outcome == OUTCOME_OK; i++) {
-		subscribe(r->connection, kind_of(r), r->argv[i]);
+		/* The ACL may have changed meanwhile. That change has checked the older names. */
+		if (may_subscribe(r->connection, kind_of(r), r->argv[i]))
+			subscribe(r->connection, kind_of(r), r->argv[i], false);
+		else
+			connection_kill(r->connection);
 		confirm(r, r->argv[i], pubsub_count(r->connection));
 	}
-	if (!pubsub_is_allowed(r->connection))
-		connection_kill(r->connection);
+	sentinel_subscribed(r->connection);
 	/* Consecutive SUBSCRIBE commands share one write of the census. */
 	const struct request *next = r->connection->next;
 
@@ -388,10 +438,19 @@ void pubsub_subscribe(struct request *r)
 		request_finish(r, OUTCOME_OK);
 		return;
 	}
-	bus_catch_up(&r->gateway->pubsub.bus, waiting_new(r, caught_up));
+	if (r->connection->user) {
+		bus_catch_up(&r->gateway->pubsub.bus, waiting_new(r, caught_up));
+		return;
+	}
+	for (uint32_t i = 1; i < r->argc; i++) {
+		subscribe(r->connection, kind_of(r), r->argv[i], true);
+		confirm(r, r->argv[i], pubsub_count(r->connection));
+	}
+	sentinel_subscribed(r->connection);
+	request_finish(r, OUTCOME_OK);
 }
 
-void pubsub_unsubscribe(struct request *r)
+static void leave(struct request *r)
 {
 	struct connection *c = r->connection;
 	enum pubsub_kind kind = kind_of(r);
@@ -408,6 +467,27 @@ void pubsub_unsubscribe(struct request *r)
 			unsubscribe(c, kind, e);
 		confirm(r, r->argv[i], pubsub_count(c));
 	}
+	request_finish(r, OUTCOME_OK);
+}
+
+/* A client can unsubscribe while the cluster is unavailable. */
+static void leave_caught_up(struct bus_waiter *w, enum outcome outcome)
+{
+	(void)outcome;
+	leave(waiting_end(w));
+}
+
+/* As in Redis, the messages that were published before this command precede its confirmation. */
+void pubsub_unsubscribe(struct request *r)
+{
+	const struct connection *c = r->connection;
+	struct bus *bus = &r->gateway->pubsub.bus;
+
+	if (c->user && pubsub_count(c) > 0 && bus->receive.complete_ns <= c->received_ns &&
+	    bus->receive.outcome == OUTCOME_OK)
+		bus_catch_up(bus, waiting_new(r, leave_caught_up));
+	else
+		leave(r);
 }
 
 /* ---- PUBSUB ---- */

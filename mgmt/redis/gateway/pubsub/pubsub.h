@@ -13,6 +13,8 @@ struct pubsub {
 	struct census census;
 	struct table topics[PUBSUB_KINDS];
 	struct list pages[CENSUS_PAGES]; /* the same topics, by their page in the census */
+	/* Subscribed without a user (sentinel.h). They are not counted and ignore PUBLISH. */
+	struct table guest_topics[PUBSUB_KINDS];
 };
 
 void pubsub_init(struct pubsub *p, struct queues *queues, uint64_t seed);
@@ -24,6 +26,10 @@ void pubsub_leave(struct connection *c);
 
 /* Return true if the ACL permits all of the connection's subscriptions. */
 bool pubsub_is_allowed(const struct connection *c);
+
+/* Send a message to this connection alone, if it is subscribed to `name`. */
+void pubsub_send(struct connection *c, enum pubsub_kind kind, struct text name, struct text channel,
+		 struct text message);
 
 /* Check the arguments of PUBLISH. Returns false with an error reply. */
 bool pubsub_is_valid_message(struct request *r);

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/store/roster.h"
+
+#define ROSTER_KEY   LAYOUT_OWN "sentinels"
+#define ROSTER_BYTES (CENSUS_GATEWAYS * sizeof(uint32_t))
+#define BEAT_NS	     (500 * ALARM_MS)
+#define MISSES_MAX   3u
+
+static size_t beat_run(struct job *j, struct item *item)
+{
+	struct roster *r = CONTAINER(j, struct roster, job);
+	struct text old = item_value(item);
+	uint8_t value[ROSTER_BYTES] = { 0 };
+
+	if (old.bytes != sizeof(value) && !r->may_create && !r->is_member)
+		return 0;
+	if (old.bytes == sizeof(value))
+		memcpy(value, old.data, sizeof(value));
+	for (uint32_t g = 0; g < CENSUS_GATEWAYS; g++)
+		r->read[g] = load_u32(value + g * sizeof(uint32_t));
+	store_u32(value + r->own * sizeof(uint32_t), r->read[r->own] % UINT32_MAX + 1);
+	item_copy(item, ITEM_STRING, (struct text) { value, sizeof(value) }, ITEM_CLEAR);
+	return 0;
+}
+
+/* Return true if a gateway has just missed its last chance. */
+static bool count_misses(struct roster *r)
+{
+	bool is_lost = false;
+
+	for (uint32_t g = 0; g < CENSUS_GATEWAYS; g++) {
+		/* A number goes back to 0 if the key is deleted or restored from a backup. */
+		if (r->read[g] != 0 && r->read[g] != r->seen[g]) {
+			r->seen[g] = r->read[g];
+			r->misses[g] = 0;
+		} else if (g != r->own && r->seen[g] != 0 && r->misses[g] < MISSES_MAX) {
+			is_lost |= ++r->misses[g] == MISSES_MAX;
+		}
+	}
+	return is_lost;
+}
+
+static void beat(struct alarm *t);
+
+static void beat_done(struct job *j, enum outcome outcome)
+{
+	struct roster *r = CONTAINER(j, struct roster, job);
+
+	r->is_busy = false;
+	if (outcome == OUTCOME_OK && !j->wrote && r->may_create) { /* it joined meanwhile */
+		beat(&r->alarm);
+		return;
+	}
+	alarm_set(r->queues->alarms, &r->alarm, BEAT_NS);
+	if (outcome == OUTCOME_OK && j->wrote) {
+		r->is_member = true;
+		if (count_misses(r))
+			r->lost(r);
+	}
+	bus_complete(&r->waiting, outcome);
+}
+
+static void beat(struct alarm *t)
+{
+	struct roster *r = CONTAINER(t, struct roster, alarm);
+
+	alarm_stop(t);
+	if (!r->is_wanted(r)) {
+		bus_complete(&r->waiting, OUTCOME_BUSY);
+		return;
+	}
+	r->is_busy = true;
+	r->job = (struct job) { .run = beat_run, .done = beat_done };
+	queue_add_urgent(r->queues, text_of(ROSTER_KEY), &r->job);
+}
+
+void roster_start(struct roster *r)
+{
+	if (!r->is_busy && list_is_empty(&r->alarm.link))
+		beat(&r->alarm);
+}
+
+void roster_join(struct roster *r, struct bus_waiter *w)
+{
+	bool is_first = !r->may_create;
+
+	r->may_create = true;
+	/* After a failed attempt, as in a full store, only the alarm repeats it. */
+	if (r->is_member || (!is_first && !r->is_busy)) {
+		w->done(w, r->is_member ? OUTCOME_OK : OUTCOME_BUSY);
+		return;
+	}
+	list_init(&w->link);
+	list_add(&r->waiting, &w->link);
+	if (!r->is_busy)
+		beat(&r->alarm);
+}
+
+void roster_init(struct roster *r)
+{
+	r->own = backend_facts(r->queues->backend, 0).gateway;
+	list_init(&r->waiting);
+	alarm_init(&r->alarm, beat);
+}
+
+void roster_free(struct roster *r)
+{
+	alarm_stop(&r->alarm);
+}

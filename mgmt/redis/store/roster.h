@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * roster.h: heartbeats between the gateways that serve Sentinel clients.
+ *
+ * The key .redis/sentinels holds one u32 per gateway, which is 0 until that gateway has joined. A
+ * member increments its own number twice per second for as long as it runs, and sees the other
+ * numbers in the same update. It reports a gateway as lost once that gateway's number has survived
+ * several such updates unchanged. An outage of the whole cluster therefore loses no gateway.
+ *
+ * The key has a fixed size and no TTL, so a full store accepts the updates. It does not exist in a
+ * cluster where no client has used Sentinel mode.
+ */
+#ifndef CAIRN_MGMT_REDIS_STORE_ROSTER_H
+#define CAIRN_MGMT_REDIS_STORE_ROSTER_H
+
+#include "mgmt/redis/store/census.h"
+
+struct roster {
+	struct queues *queues;
+	/* Return false to skip a heartbeat. The roster then rests until roster_start(). */
+	bool (*is_wanted)(struct roster *r);
+	void (*lost)(struct roster *r); /* called after a successful heartbeat of this gateway */
+
+	bool may_create; /* roster_join() was called */
+	bool is_member;	 /* a heartbeat was stored */
+	bool is_busy;
+	uint32_t own;
+	uint32_t read[CENSUS_GATEWAYS], seen[CENSUS_GATEWAYS];
+	uint8_t misses[CENSUS_GATEWAYS];
+	struct list waiting;
+	struct job job;
+	struct alarm alarm;
+};
+
+/* Set `queues` and the callbacks, and zero the rest, first. */
+void roster_init(struct roster *r);
+void roster_free(struct roster *r);
+
+/* Start heartbeats. While the key does not exist, they only read it. */
+void roster_start(struct roster *r);
+
+/*
+ * Like roster_start(), but create the key. Calls w->done, possibly before returning, when this
+ * gateway is a member or an attempt has failed.
+ */
+void roster_join(struct roster *r, struct bus_waiter *w);
+
+#endif
