@@ -3,7 +3,6 @@
 """Compare Cairn's transactions and watches with etcd's. Each system runs three durable nodes on
 the network of `./quickstart compare`, and Cairn has four shards."""
 import argparse
-import json
 import os
 import random
 import signal
