@@ -101,12 +101,13 @@ foreach name : mutant_units
       name in ['salvage', 'service_survivors', 'survivor'] ? mgmt_after_dep : []])
 endforeach
 # The gateway tests use the unpatched core that libcairn contains.
-foreach name : ['redis', 'redis_random']
+foreach name : ['redis', 'redis_failover', 'redis_random']
   mutant_rigs += executable('test_' + name + '_mutants', 'mutant_main.c', '../unit/must.c',
     unit_sources[name], mutant_sources.process('../../mgmt/redis/store/queue.c',
       '../../mgmt/redis/store/bus.c', '../../mgmt/redis/gateway/execution/chunk.c',
       '../../mgmt/redis/gateway/execution/sequence.c', '../../mgmt/redis/gateway/execution/pipeline.c',
-      '../../mgmt/redis/store/executor.c',
+      '../../mgmt/redis/store/executor.c', '../../mgmt/redis/store/roster.c',
+      '../../mgmt/redis/gateway/execution/library.c', '../../mgmt/redis/gateway/pubsub/pubsub.c',
       '../../mgmt/redis/gateway/acl/acl.c', preserve_path_from: repo_dir),
     link_args: '-Wl,--wrap=main', c_args: ['-DCAIRN_MUTANTS', '-DSOURCE_ROOT="' + repo_dir + '"'],
     dependencies: [redis_rig_dep, cmocka_dep], include_directories: root)

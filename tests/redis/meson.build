@@ -12,6 +12,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'transfers': [900, true],
     'pubsub': [1200, true],
     'failover': [600, true],
+    'sentinel': [300, true],
     'full_store': [300, true],
     'migration': [600, true],
     'lua': [600, true],

@@ -47,6 +47,7 @@ static void beat_done(struct job *j, enum outcome outcome)
 	struct roster *r = CONTAINER(j, struct roster, job);
 
 	r->is_busy = false;
+	r->has_failed = outcome != OUTCOME_OK;
 	if (outcome == OUTCOME_OK && !j->wrote && r->may_create) { /* it joined meanwhile */
 		beat(&r->alarm);
 		return;
@@ -54,6 +55,7 @@ static void beat_done(struct job *j, enum outcome outcome)
 	alarm_set(r->queues->alarms, &r->alarm, BEAT_NS);
 	if (outcome == OUTCOME_OK && j->wrote) {
 		r->is_member = true;
+		r->stored_ns = r->began_ns;
 		if (count_misses(r))
 			r->lost(r);
 	}
@@ -65,11 +67,10 @@ static void beat(struct alarm *t)
 	struct roster *r = CONTAINER(t, struct roster, alarm);
 
 	alarm_stop(t);
-	if (!r->is_wanted(r)) {
-		bus_complete(&r->waiting, OUTCOME_BUSY);
+	if (!r->may_create && !r->is_member && !r->is_wanted(r))
 		return;
-	}
 	r->is_busy = true;
+	r->began_ns = r->queues->alarms->now_ns;
 	r->job = (struct job) { .run = beat_run, .done = beat_done };
 	queue_add_urgent(r->queues, text_of(ROSTER_KEY), &r->job);
 }
@@ -82,12 +83,13 @@ void roster_start(struct roster *r)
 
 void roster_join(struct roster *r, struct bus_waiter *w)
 {
-	bool is_first = !r->may_create;
+	bool is_current = r->is_member &&
+			  r->queues->alarms->now_ns - r->stored_ns < (MISSES_MAX - 1) * BEAT_NS;
 
 	r->may_create = true;
 	/* After a failed attempt, as in a full store, only the alarm repeats it. */
-	if (r->is_member || (!is_first && !r->is_busy)) {
-		w->done(w, r->is_member ? OUTCOME_OK : OUTCOME_BUSY);
+	if (is_current || (r->has_failed && !r->is_busy)) {
+		w->done(w, is_current ? OUTCOME_OK : OUTCOME_BUSY);
 		return;
 	}
 	list_init(&w->link);

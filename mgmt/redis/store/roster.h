@@ -17,13 +17,14 @@
 
 struct roster {
 	struct queues *queues;
-	/* Return false to skip a heartbeat. The roster then rests until roster_start(). */
+	/* If this returns false, a gateway that has not joined rests until roster_start(). */
 	bool (*is_wanted)(struct roster *r);
 	void (*lost)(struct roster *r); /* called after a successful heartbeat of this gateway */
 
 	bool may_create; /* roster_join() was called */
 	bool is_member;	 /* a heartbeat was stored */
-	bool is_busy;
+	bool is_busy, has_failed;
+	uint64_t began_ns, stored_ns; /* start of the last heartbeat, and of the last stored one */
 	uint32_t own;
 	uint32_t read[CENSUS_GATEWAYS], seen[CENSUS_GATEWAYS];
 	uint8_t misses[CENSUS_GATEWAYS];
@@ -40,8 +41,8 @@ void roster_free(struct roster *r);
 void roster_start(struct roster *r);
 
 /*
- * Like roster_start(), but create the key. Calls w->done, possibly before returning, when this
- * gateway is a member or an attempt has failed.
+ * Like roster_start(), but create the key. Calls w->done, possibly before returning, with
+ * OUTCOME_OK once no other gateway can have reported this one as lost since its last heartbeat.
  */
 void roster_join(struct roster *r, struct bus_waiter *w);
 

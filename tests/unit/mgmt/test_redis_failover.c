@@ -205,13 +205,30 @@ static void test_jedis_follows_two_failures(void **state)
 	hears_switch(&b, 1);
 	hears_switch(&c, 2);
 	is_silent(&b, 3000);
+	/* A gateway that is stopping can still name itself, so it is lost only when it exits. */
 	drain_gateway(&rig->gateway[2]);
+	is_silent(&b, 3000);
+	rig->backend[2].is_cut_off = true;
 	hears_switch(&b, 1);
 	rig->backend[0].is_cut_off = false;
 	is_silent(&b, 3000);
 	rig->backend[0].is_cut_off = true;
 	hears_switch(&b, 1);
-	rig->backend[0].is_cut_off = false;
+	rig->backend[0].is_cut_off = rig->backend[2].is_cut_off = false;
+}
+
+static void test_a_gateway_is_in_the_roster_before_it_names_itself(void **state)
+{
+	(void)state;
+	dial(&far, 0);
+	talk(&far, "sentinel get-master-addr-by-name shop", "*2");
+	uint64_t version = rig_find(rig, text_of(".redis/sentinels"))->version;
+
+	rig->now_ns += 3000 * ALARM_MS; /* the other gateways have reported it during this pause */
+	rig_step(rig);
+	rig->gateway[0].acl.asked_ns = rig->now_ns;
+	talk(&far, "sentinel get-master-addr-by-name shop", "*2");
+	assert_true(rig_find(rig, text_of(".redis/sentinels"))->version > version);
 }
 
 /* SentinelTopologyProvider queries one sentinel. SentinelTopologyRefresh subscribes at all. */
@@ -404,6 +421,7 @@ int main(void)
 		TEST(test_subscribing_ignores_the_older_subscriptions),
 		TEST(test_a_channel_is_revoked_while_subscribe_waits),
 		TEST(test_jedis_follows_two_failures),
+		TEST(test_a_gateway_is_in_the_roster_before_it_names_itself),
 		TEST(test_lettuce_repeats_its_lookup),
 		TEST(test_a_client_without_a_user_receives_only_events),
 		TEST(test_no_events_without_sentinel_clients),

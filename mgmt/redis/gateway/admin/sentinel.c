@@ -275,19 +275,17 @@ static void lost(struct roster *roster)
 	}
 }
 
-/* A gateway that is stopping falls silent, so that its clients move. */
-static bool is_wanted(struct roster *roster)
+static bool has_listener(struct roster *roster)
 {
-	struct gateway *g = CONTAINER(roster, struct gateway, roster);
-	bool wanted = roster->may_create || roster->is_member;
-
-	for (struct list *l = g->connections.next; !wanted && l != &g->connections; l = l->next)
-		wanted = is_listener(CONTAINER(l, struct connection, link));
-	return wanted && g->drain.stage == DRAIN_NONE;
+	LIST_FOREACH (link, &CONTAINER(roster, struct gateway, roster)->connections)
+		if (is_listener(CONTAINER(link, struct connection, link)))
+			return true;
+	return false;
 }
 
 void sentinel_init(struct gateway *g)
 {
-	g->roster = (struct roster) { .queues = &g->queues, .is_wanted = is_wanted, .lost = lost };
+	g->roster =
+		(struct roster) { .queues = &g->queues, .is_wanted = has_listener, .lost = lost };
 	roster_init(&g->roster);
 }
