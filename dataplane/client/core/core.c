@@ -396,6 +396,8 @@ void op_finish_at(struct client_core *c, struct op *op, enum status status, uint
 	wheel_disarm(&c->wheel, (uint32_t)(op - c->ops));
 	if (op->body)
 		body_end(c, op);
+	if (op->many)
+		op->value_bytes = 0; /* its list of keys is no result */
 	op->status = (uint8_t)status;
 	c->counters.outcomes_unknown += status == STATUS_UNKNOWN;
 	op_move(c, op, OP_DONE, session);
@@ -448,12 +450,14 @@ static uint64_t value_bytes(const struct client_op *op)
 	case WIRE_INCR:
 		return 8;
 	default:
-		return 0;
+		return op->many ? op->value_bytes : 0;
 	}
 }
 
 static uint32_t value_bytes_max(const struct client_op *op)
 {
+	if (op->many)
+		return UPDATE_BYTES_MAX - op->key_bytes;
 	return op->type == WIRE_EDIT
 		       ? min_u32(EDIT_VALUE_BYTES_MAX, UPDATE_BYTES_MAX - op->key_bytes)
 		       : VALUE_BYTES_MAX;
@@ -524,6 +528,7 @@ static void op_begin(struct op *op, const struct client_op *submitted)
 	op->txn = submitted->txn;
 	op->watch = submitted->watch;
 	op->poll = submitted->poll;
+	op->many = submitted->many;
 	op->hold_ms = submitted->hold_ms;
 	if ((op->txn || op->watch) && op->type == WIRE_GET) {
 		op->read = (uint8_t)submitted->expected.writer;
@@ -754,6 +759,8 @@ static struct op *next_op(const struct client_core *c, const struct server_sessi
 /* is_known: the node's release knows such a request; others drop it, and what comes behind it. */
 static bool is_known(const struct server_session *ss, const struct op *op)
 {
+	if (op->many)
+		return wire_is_v3(ss->knows);
 	if (op->poll)
 		return (ss->knows & WIRE_KNOWS_CHANGES) != 0;
 	if (op->txn && op->read != WIRE_READ_SNAPSHOT)
@@ -799,6 +806,12 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 
 		if (!datagram_max_fits(c, ss, op, offset) || !is_known(ss, op))
 			break;
+		if (op->many) { /* a retransmission asks for one datagram, which is lost less often
+				 */
+			m.type = WIRE_GET_MANY;
+			m.ts = (struct op_ts) { op->state == OP_RESEND ? 0 : op->many->bytes_max,
+						0 };
+		}
 		op_sent(c, ss, op);
 		m.id = op->id;
 		if (op_is_update(op) && op->id < ss->known_from)

@@ -95,6 +95,15 @@ struct client_peer {
 	bool self;	/* it is that one */
 };
 
+/* Receives the response to a multi-get (get_many.h). The caller sets data and bytes_max. */
+struct client_many {
+	uint8_t *data;
+	uint32_t bytes_max;
+	uint32_t bytes;	    /* received so far; after STATUS_OK, the whole response */
+	uint32_t session;   /* where those bytes came from */
+	uint64_t execution; /* and from which execution there */
+};
+
 /* One operation. key and value are copied by submit. */
 struct client_op {
 	enum wire_type type; /* WIRE_GET .. WIRE_EDIT, or WIRE_UNLOCK */
@@ -138,6 +147,8 @@ struct client_op {
 	 */
 	bool watch, poll;
 	uint8_t hold_ms;
+	/* Makes a GET a multi-get of the keys in `value`. The core owns it until the completion. */
+	struct client_many *many;
 };
 
 struct client_completion {
@@ -169,6 +180,14 @@ struct client_core *client_core_init(void *mem, const struct client_core_config 
  * whose two values together are over the limit of one.
  */
 enum status client_core_submit(struct client_core *c, const struct client_op *op, uint64_t now_ns);
+
+/*
+ * Returns the server, among those in the nonempty bitmap, for read-modify-writes of this key. All
+ * clients choose the same node, which can then combine their updates. Updates that start at
+ * different nodes abort each other.
+ */
+uint8_t client_core_home(const struct client_core *c, const uint8_t *key, uint32_t key_bytes,
+			 uint16_t servers);
 
 /* client_core_restores, _unrestored: see cairn.h. */
 void client_core_restores(struct client_core *c);

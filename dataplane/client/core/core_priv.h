@@ -90,6 +90,7 @@ struct op {
 	bool watch, poll;   /* client_op */
 	uint8_t hold_ms;    /* client_op; 0 once it has been sent */
 	uint64_t holder;    /* WIRE_READ_HELD: the transaction ID */
+	struct client_many *many; /* client_op */
 };
 
 struct op_list {

@@ -215,6 +215,9 @@ static bool result_fits(const struct op *op, const struct wire_message *m)
 	if (!op_is_update(op) && (m->status == STATUS_UNKNOWN || m->status == STATUS_WAIT ||
 				  m->status == STATUS_EVICTED))
 		return false;
+	if (op->many)
+		return m->value_bytes == 0 && m->flags == 0 &&
+		       (m->status == STATUS_OK) == (m->type == WIRE_VALUES);
 	if (op->read == WIRE_READ_SNAPSHOT && m->status == STATUS_NOT_FOUND)
 		return m->flags == 0;
 	if (op->counts && m->status == STATUS_OK)
@@ -340,6 +343,38 @@ static void on_result(struct client_core *c, struct server_session *ss, const st
 		result_take(c, op, m, 0, session_index(c, ss));
 }
 
+/* Appends a part of a multi-get's response. Returns true if the response is now complete. */
+static bool append_part(struct client_many *many, uint32_t session, const struct wire_message *m)
+{
+	uint32_t offset = m->ts.writer, total = m->prior;
+	bool continues = many->session == session && many->execution == m->ts.version;
+
+	if (total > many->bytes_max || offset > total || m->value_bytes > total - offset ||
+	    offset != (continues ? many->bytes : 0))
+		return false;
+	many->session = session;
+	many->execution = m->ts.version;
+	memcpy(many->data + offset, m->value, m->value_bytes);
+	many->bytes = offset + m->value_bytes;
+	return many->bytes == total;
+}
+
+static void on_values(struct client_core *c, struct server_session *ss, const struct wire_header *h,
+		      struct wire_message *m)
+{
+	uint32_t index = session_shard(c, ss)->ring[id_slot(m->id)];
+	struct op *op = index == NONE ? NULL : &c->ops[index];
+
+	if (ss->state != SESSION_OPEN || h->session != ss->id || h->from != ss->node) {
+		c->counters.drop_session++;
+	} else if (!op || op->id != m->id || !op->many || !(op->asked & server_bit(ss->server))) {
+		c->counters.drop_unmatched++;
+	} else if (append_part(op->many, session_index(c, ss), m)) {
+		m->value_bytes = 0;
+		on_result(c, ss, h, m);
+	}
+}
+
 /*
  * A node of a different cluster has responded at this address. It cannot know the outcome of
  * requests sent to its predecessor. If it accepts the session, its cluster has taken over our data
@@ -456,6 +491,8 @@ void input_frame(struct client_core *c, uint8_t server, const uint8_t *payload, 
 				c->cluster = h.cluster;
 		} else if (m.type == WIRE_RESULT) {
 			on_result(c, ss, &h, &m);
+		} else if (m.type == WIRE_VALUES) {
+			on_values(c, ss, &h, &m);
 		} else if (ss->state == SESSION_OPEN && h.session == ss->id && h.from == ss->node) {
 			if (m.type == WIRE_WANT)
 				body_on_want(c, ss, &m);
