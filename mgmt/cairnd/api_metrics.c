@@ -291,6 +291,11 @@ static void emit_redis(struct scrape *s)
 	exposition_begin(&s->e, "cairn_redis_lookups_total");
 	emit_labelled(s, "hit", known, t.hits);
 	emit_labelled(s, "miss", known, t.misses);
+	emit_value(s, "cairn_redis_direct_reads_total", known, t.direct_reads);
+	exposition_begin(&s->e, "cairn_redis_direct_fallbacks_total");
+	emit_labelled(s, "changing", known, t.direct_changing);
+	emit_labelled(s, "unsupported", known, t.direct_unsupported);
+	emit_labelled(s, "unavailable", known, t.direct_unavailable);
 	emit_value(s, "cairn_redis_auth_failures_total", known, t.wrong_passwords);
 	emit_value(s, "cairn_redis_memory_bytes", known, t.memory_bytes);
 	emit_value(s, "cairn_redis_received_bytes_total", known, t.bytes_in);

@@ -2,6 +2,7 @@
 #include "mgmt/common/liveness.h"
 
 #include <errno.h>
+#include <linux/futex.h>
 #include <sys/eventfd.h>
 #include <time.h>
 #include <unistd.h>
@@ -36,6 +37,20 @@ void liveness_hold(struct control_liveness *l, uint16_t worker)
 void liveness_drop(struct control_liveness *l, uint16_t worker)
 {
 	must(pthread_mutex_unlock(&l->worker[worker]) == 0);
+}
+
+/* The futex word of a robust mutex names its owner. The kernel clears that when the owner dies. */
+bool liveness_is_held(const struct control_liveness *l, uint16_t worker, int32_t thread_id)
+{
+	int word = __atomic_load_n(&l->worker[worker].__data.__lock, __ATOMIC_ACQUIRE);
+
+	return (word & (FUTEX_TID_MASK | FUTEX_OWNER_DIED)) == thread_id &&
+	       atomic_load_explicit(&l->held, memory_order_acquire) != 0;
+}
+
+void liveness_revoke(struct control_liveness *l)
+{
+	atomic_store(&l->held, 0);
 }
 
 /* all_held: a mutex that its worker does not have yet would look like that worker's end. */

@@ -33,6 +33,18 @@ int liveness_init(struct control_liveness *l, uint16_t worker_count);
 void liveness_hold(struct control_liveness *l, uint16_t worker);
 void liveness_drop(struct control_liveness *l, uint16_t worker);
 
+/* ---- the Redis gateway ----------------------------------------------------------------------- */
+
+/*
+ * Returns whether this thread of the dataplane still holds the worker's mutex. It only reads *l. No
+ * down notice is sent while the result is true.
+ */
+bool liveness_is_held(const struct control_liveness *l, uint16_t worker, int32_t thread_id);
+
+/* Makes liveness_is_held return false. Call it once the process has ended, before announcing that.
+ */
+void liveness_revoke(struct control_liveness *l);
+
 /* ---- cairnd ---------------------------------------------------------------------------------- */
 
 /* One owner, but for the two flags. */

@@ -163,6 +163,14 @@ const struct metric metrics[] = {
 	  "Chunks of the commands that did not run atomically.", NULL },
 	{ NULL, "cairn_redis_lookups_total", METRIC_COUNTER, "", "result", "Hits and misses",
 	  "Keys looked up by read-only commands, by result: hit, miss.", NULL },
+	{ NULL, "cairn_redis_direct_reads_total", METRIC_COUNTER, "", "", "Direct reads",
+	  "Commands served from the node's memory, without a request.", NULL },
+	{ NULL, "cairn_redis_direct_fallbacks_total", METRIC_COUNTER, "", "reason",
+	  "Direct read fallbacks",
+	  "Direct reads that fell back to a request, by reason: changing (update in flight or "
+	  "lock), "
+	  "unsupported (absent key, TTL or large value), unavailable (no local read lease).",
+	  NULL },
 	{ NULL, "cairn_redis_auth_failures_total", METRIC_COUNTER, "", "", NULL,
 	  "Logins with a wrong user name or password.", NULL },
 	{ NULL, "cairn_redis_memory_bytes", METRIC_GAUGE, "bytes", "", "Connection memory",

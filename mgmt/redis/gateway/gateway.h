@@ -58,6 +58,7 @@ struct gateway {
 		uint64_t bytes_in, bytes_out;
 		uint64_t hits, misses;	/* keys that read-only commands found and did not find */
 		uint64_t split, chunks; /* commands that were not atomic, and their atomic parts */
+		uint64_t direct[BACKEND_DIRECT_RESULTS]; /* commands that tried a direct read */
 		struct gateway_calls command[COMMANDS_MAX];
 	} count;
 	struct group *group, alone;    /* `alone` is its group until it joins another */

@@ -78,6 +78,10 @@ static void publish(struct alarm *t)
 		.split = g->count.split,
 		.chunks = g->count.chunks,
 		.open_users = g->acl.open_users,
+		.direct_reads = g->count.direct[BACKEND_DIRECT_OK],
+		.direct_changing = g->count.direct[BACKEND_DIRECT_CHANGING],
+		.direct_unsupported = g->count.direct[BACKEND_DIRECT_UNSUPPORTED],
+		.direct_unavailable = g->count.direct[BACKEND_DIRECT_UNAVAILABLE],
 	};
 
 	for (size_t i = 0; i < COMMANDS_MAX; i++) {

@@ -48,6 +48,23 @@ void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
 		  uint64_t timeout_ns, struct backend_waiter *w);
 uint32_t backend_shard_count(const struct backend *b);
 
+#define BACKEND_DIRECT_KEYS_MAX 1024u
+
+enum backend_direct {
+	BACKEND_DIRECT_OK,
+	BACKEND_DIRECT_CHANGING,    /* an update of a key is in flight, or a key is locked */
+	BACKEND_DIRECT_UNSUPPORTED, /* a key is absent, has a TTL or has a large value */
+	BACKEND_DIRECT_UNAVAILABLE, /* the local node cannot serve reads from its own memory */
+	BACKEND_DIRECT_RESULTS
+};
+
+/*
+ * Read keys at one instant from the local node's memory. After BACKEND_DIRECT_OK, each name has
+ * been replaced with its value, which is valid until the next call. Otherwise the texts are
+ * undefined.
+ */
+enum backend_direct backend_read_direct(struct backend *b, struct text *names, uint32_t count);
+
 /* The callbacks run after backend_watch() has returned, and must not start or end a watch. */
 struct backend_watcher {
 	void (*changed)(struct backend_watcher *w, struct text value); /* empty if absent */

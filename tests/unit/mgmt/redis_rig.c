@@ -395,6 +395,24 @@ void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
 	o->scan = *s;
 }
 
+enum backend_direct backend_read_direct(struct backend *b, struct text *names, uint32_t count)
+{
+	struct rig *r = b->rig;
+
+	if (r->direct_percent == 0 || r->is_down || b->is_cut_off)
+		return BACKEND_DIRECT_UNAVAILABLE;
+	if (rng_below(&r->rng, 100) >= r->direct_percent)
+		return BACKEND_DIRECT_CHANGING;
+	for (uint32_t i = 0; i < count; i++) {
+		const struct rig_key *k = rig_find(r, names[i]);
+
+		if (!k || k->due_ms != 0 || k->value.bytes > CAIRN_VALUE_BYTES_MAX)
+			return BACKEND_DIRECT_UNSUPPORTED;
+		names[i] = buffer_text(&k->value);
+	}
+	return BACKEND_DIRECT_OK;
+}
+
 uint32_t backend_shard_count(const struct backend *b)
 {
 	(void)b;

@@ -43,6 +43,7 @@ struct rig {
 	/* For tests to set. */
 	uint32_t refused_percent, unknown_percent;
 	enum cairn_status updates_end; /* not OK: all do so, and are not done */
+	uint32_t direct_percent;       /* of the possible direct reads, how many succeed */
 	bool is_down;
 	bool is_full; /* updates that add data get NO_SPACE, as in replication/core/reserve.h */
 	const char *locked;	   /* transactions that use this key get BUSY; may be NULL */

@@ -195,6 +195,12 @@ static void consensus(struct gateway *g, struct buffer *out)
 	number(out, "store_transaction_turns", TOTAL(g, executor.contention.turn));
 	number(out, "split_commands", TOTAL(g, count.split));
 	number(out, "split_chunks", TOTAL(g, count.chunks));
+	number(out, "direct_reads", TOTAL(g, count.direct[BACKEND_DIRECT_OK]));
+	number(out, "direct_fallbacks_changing", TOTAL(g, count.direct[BACKEND_DIRECT_CHANGING]));
+	number(out, "direct_fallbacks_unsupported",
+	       TOTAL(g, count.direct[BACKEND_DIRECT_UNSUPPORTED]));
+	number(out, "direct_fallbacks_unavailable",
+	       TOTAL(g, count.direct[BACKEND_DIRECT_UNAVAILABLE]));
 }
 
 /* Counting by database would take a full scan. Tools require the two TTL fields. */
