@@ -419,7 +419,10 @@ void op_give_up(struct client_core *c, struct op *op)
 	op->ts = (struct op_ts) { 0 };
 	op->value_bytes = 0;
 	op->number = 0;
-	op_finish(c, op, unknown ? STATUS_UNKNOWN : STATUS_NOT_SERVING);
+	if (op->rejected && !op->id)
+		op_finish(c, op, STATUS_DENIED);
+	else
+		op_finish(c, op, unknown ? STATUS_UNKNOWN : STATUS_NOT_SERVING);
 }
 
 uint32_t op_shard_of(const struct client_core *c, const uint8_t *key, uint32_t key_bytes)

@@ -73,6 +73,7 @@ struct op {
 	uint8_t pauses;	 /* BUSY was said so often, and it waited */
 	bool any;	 /* any server will do */
 	bool told;	 /* at least one of `refused` said so */
+	bool rejected;	 /* one of them rejected the credential */
 	bool scattered;	 /* more than one server may have got the retry */
 	bool denied;	 /* the home says nothing happened, or nobody knows what did */
 	bool forgotten;	 /* the home has lost its session: it may know of it all the same */

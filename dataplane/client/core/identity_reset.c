@@ -17,7 +17,7 @@ static void restart_op(struct client_core *c, struct op *op)
 	op->asked = op->unknown_at = op->refused = 0;
 	op->copies = op->answers = 0;
 	op->turns = 0;
-	op->told = op->scattered = op->denied = op->forgotten = false;
+	op->told = op->rejected = op->scattered = op->denied = op->forgotten = false;
 	if (op->type == WIRE_GET)
 		op->ts = (struct op_ts) { 0 };
 	op_move(c, op, OP_WAITING, server * c->shards_max + shard);

@@ -199,7 +199,7 @@ bool retry_locked(struct client_core *c, struct op *op)
 		return false;
 	if (op->lock_waits < LOCKED_DOUBLINGS)
 		op->lock_waits++;
-	op->denied = op->told = false;
+	op->denied = op->told = op->rejected = false;
 	op->refused = 0;
 	if (op->body)
 		body_end(c, op);
@@ -408,6 +408,7 @@ void retry_refused(struct client_core *c, struct op *op, enum status status)
 	if (status == STATUS_BUSY && !retry_can_move(c, op) && take_pause(c, op))
 		return;
 	op->told = true;
+	op->rejected |= status == STATUS_DENIED;
 	if (retry_can_move(c, op) && elsewhere(c, op))
 		return;
 	op->ts = (struct op_ts) { 0 };

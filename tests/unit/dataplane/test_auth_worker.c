@@ -25,7 +25,7 @@ static struct worker_extra extra[RIG_NODES];
 static struct client_completion done;
 /* All clients have the same address and client ID, as if each were impersonating the others. */
 static struct client_core *core[CLIENTS];
-static uint32_t active, reply_bytes;
+static uint32_t active, reply_bytes, silent_nodes;
 static bool lose_replies, lose_fragments, plaintext_seen;
 
 static bool on_send(const struct netdev_buf *buf)
@@ -37,7 +37,7 @@ static bool on_send(const struct netdev_buf *buf)
 	if (!frame_is_udp(buf->data, buf->bytes, &info) || info.target.ip != rig_client.ip)
 		return false;
 	reply_bytes += info.payload_bytes;
-	if (!lose_replies)
+	if (!lose_replies && !(silent_nodes >> (uint8_t)info.source.ip & 1))
 		client_core_input(core[active], (uint8_t)info.source.ip, info.payload,
 				  info.payload_bytes, rig.now_ns);
 	return true;
@@ -84,6 +84,7 @@ static void start(uint16_t mtu, uint32_t keyed_nodes)
 	rig_make(RIG_NODES, 1);
 	rig.drops = on_send;
 	lose_replies = lose_fragments = false;
+	silent_nodes = 0;
 	board.cipher = crypto_fastest();
 	board.exchange = &exchange;
 	exchange.current_until_ns = UINT64_MAX;
@@ -197,6 +198,19 @@ static void outdated_node_serves_no_named_client(void **state)
 	assert_int_equal(run(LOCAL, WIRE_GET, "shop/a"), STATUS_OK);
 	exchange.current_until_ns = UINT64_MAX;
 	assert_int_equal(run(SHOP, WIRE_GET, "shop/a"), STATUS_OK);
+}
+
+static void denial_outweighs_a_silent_node(void **state)
+{
+	(void)state;
+	keyring_remove_client(&keys, keyring_named(&keys, "shop"));
+	post_keys();
+	for (silent_nodes = 1; silent_nodes < 1u << RIG_NODES; silent_nodes <<= 1) {
+		submit(SHOP, "shop/a", (struct client_op) { .type = WIRE_PUT, .any = true });
+		assert_int_equal(finish(), STATUS_DENIED);
+		submit(ANONYMOUS, "shop/a", (struct client_op) { .type = WIRE_GET, .any = true });
+		assert_int_equal(finish(), STATUS_DENIED);
+	}
 }
 
 static void previous_secret_is_reported(void **state)
@@ -406,6 +420,7 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(outdated_node_serves_no_named_client, setup,
 						teardown),
+		cmocka_unit_test_setup_teardown(denial_outweighs_a_silent_node, setup, teardown),
 		cmocka_unit_test_setup_teardown(previous_secret_is_reported, setup, teardown),
 		cmocka_unit_test_setup_teardown(sessions_are_isolated, setup, teardown),
 		cmocka_unit_test_setup_teardown(payloads_need_a_permitted_read, setup, teardown),
