@@ -6,6 +6,8 @@
 #include "mgmt/cairnctl/bench.h"
 #include "mgmt/cairnctl/cluster.h"
 #include "mgmt/cairnctl/cluster_verify.h"
+#include "mgmt/cairnctl/config.h"
+#include "mgmt/cairnctl/config_node.h"
 #include "mgmt/cairnctl/events.h"
 #include "mgmt/cairnctl/keys.h"
 #include "mgmt/cairnctl/latency.h"
@@ -162,6 +164,20 @@ static const struct ctl_option options_rolling[] = {
 	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
 	{"wait", "TIME", "time to wait for each node to become healthy (default 10m)", 'w'},
 	{"force", NULL, "proceed even if each restart interrupts service", 0},
+	{"yes", NULL, "do not ask for confirmation", 'y'},
+	{0},
+};
+static const struct ctl_option options_config_get[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
+	{"node", "NODE", "show only this node", 'n'},
+	{0},
+};
+static const struct ctl_option options_config[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
+	{"node", "NODE", "change only this node", 'n'},
+	{"dry-run", NULL, "validate and show the changes, but apply nothing", 0},
+	{"wait", "TIME", "time for a node to return before it rolls back (default 10m)", 'w'},
+	{"force", NULL, "restart nodes even if that interrupts service", 0},
 	{"yes", NULL, "do not ask for confirmation", 'y'},
 	{0},
 };
@@ -425,6 +441,24 @@ static const struct ctl_command commands[] = {
 	 "all replicas were compared and are equal, 1 if they differ, or 6 if a replica\n"
 	 "could not be compared. The cluster keeps serving meanwhile.",
 	 options_cluster_verify, cluster_verify, 0, 0, CTL_LOOKS},
+	{"config get", "[SETTING|SECTION...]", "Show the settings in effect on each node",
+	 "Notes any edit of a node's file that is not in effect yet. Exits with 6 if a\n"
+	 "cairnd does not respond.",
+	 options_config_get, config_command_get, 0, CTL_ARGUMENTS_MAX, CTL_LOOKS},
+	{"config set", "SETTING=VALUE...", "Change settings on all nodes",
+	 "Every node validates the change before any node applies it. The nodes then\n"
+	 "reload or restart one at a time. A node that does not return to service rolls\n"
+	 "back, and the command stops with exit code 1. To resume after an interruption,\n"
+	 "run it again. It must reach every cairnd, so list the machines with --hosts.\n"
+	 "  cairnctl config set memory.value_bytes=4GiB --hosts root@a,root@b,root@c",
+	 options_config, config_command_set, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
+	{"config unset", "SETTING...", "Return settings to their defaults on all nodes",
+	 "Removes the settings from the files and applies the result as config set does.",
+	 options_config, config_command_unset, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
+	{"config apply", "[FILE|-]", "Apply the settings in a TOML file to all nodes",
+	 "Works like config set. Settings that FILE omits keep their values. Without FILE,\n"
+	 "applies the edits that were made in the nodes' own configuration files.",
+	 options_config, config_command_apply, 0, 1, CTL_CHANGES},
 	{"member list", "", "List the nodes of the cluster",
 	 NULL, options_status, member_list, 0, 0, CTL_LOOKS},
 	{"member add", "NAME", "Add a node to the cluster",
@@ -468,6 +502,10 @@ static const struct ctl_command commands[] = {
 	 "cluster restart holds this lock on every node. A maintenance script can take it\n"
 	 "to keep rolling restarts out. Exits with 5 if another owner holds the lock.",
 	 options_node_lock, node_lock, 0, 1, CTL_CHANGES},
+	{"node configure", "JSON", "Send a configuration request to one cairnd",
+	 "config set, unset and apply run this on each machine that --hosts lists. Prints\n"
+	 "the response of POST /v1/config, and exits with 1 if it is an error.",
+	 options_status, config_node_serve, 1, 1, CTL_CHANGES},
 	{"leader show", "", "Show the view service leader and the Raft shard leaders",
 	 NULL, options_status, leader_show, 0, 0, CTL_LOOKS},
 	{"leader transfer", "[NODE]", "Transfer view service leadership to another node",

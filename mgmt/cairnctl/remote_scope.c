@@ -44,7 +44,8 @@ const char *remote_scope_file(const struct ctl_call *call, enum ctl_naming namin
 			return call->value[i - 1];
 	/* Only a first argument is ever a file. */
 	if (naming == CTL_NAMES_INPUT && call->argument_count > 0 &&
-	    strncmp(call->command->arguments, "FILE", 4) == 0)
+	    strncmp(call->command->arguments + (call->command->arguments[0] == '['), "FILE", 4) ==
+		    0)
 		return call->argument[0];
 	return NULL;
 }

@@ -4,7 +4,6 @@
 #include <signal.h>
 #include <string.h>
 
-#include "mgmt/cairnctl/restart_lock.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
@@ -12,26 +11,18 @@
 #include "mgmt/kv/kv_signal.h"
 #include "replication/core/types.h"
 
-#define ANSWER_MS  3000u
-#define WAIT_NS	   600000000000ull
-#define LAG_MAX	   4096u /* a Raft follower that lags by more updates is not caught up */
-#define TEXT_BYTES 160u
+#define ANSWER_MS 3000u
+#define WAIT_NS	  600000000000ull
+#define LAG_MAX	  4096u /* a Raft follower that lags by more updates is not caught up */
 
-struct restart {
-	json_t *sockets;
-	json_t *answers; /* latest status from each socket */
-	json_t *plan;	 /* cluster status when the command started */
-	struct restart_lock lock;
-	uint64_t wait_ms;
-	bool force;
-};
-
-static void refresh(struct restart *r)
+void restart_refresh(struct restart *r)
 {
 	uint32_t answered;
 
 	json_decref(r->answers);
 	r->answers = ask_all(r->sockets, CTL_PATH_STATUS, &answered);
+	if (!r->plan)
+		r->plan = json_incref(ask_best(r->answers));
 }
 
 static const json_t *part(const json_t *answer, const char *group, const char *name)
@@ -39,8 +30,7 @@ static const json_t *part(const json_t *answer, const char *group, const char *n
 	return json_object_get(json_object_get(answer, group), name);
 }
 
-/* The status from the node's own daemon, or NULL if it did not respond. */
-static const json_t *own_status(const struct restart *r, uint64_t node)
+const json_t *restart_own_status(const struct restart *r, uint64_t node)
 {
 	const json_t *answer;
 	size_t i;
@@ -70,20 +60,20 @@ static bool in_service(const json_t *node)
  * Whether the node and all healthy peers agree that its current incarnation is in service. If not,
  * `text` gives the reason.
  */
-static bool is_healthy(const struct restart *r, const json_t *member, char text[TEXT_BYTES])
+static bool is_healthy(const struct restart *r, const json_t *member, char text[RESTART_TEXT_BYTES])
 {
 	const char *name = ask_text(member, "name", "?");
 	uint64_t node = members_number(member);
-	const json_t *own = own_status(r, node), *other;
+	const json_t *own = restart_own_status(r, node), *other;
 	size_t i;
 
-	snprintf(text, TEXT_BYTES, "%s is %s", name,
+	snprintf(text, RESTART_TEXT_BYTES, "%s is %s", name,
 		 ask_text(own, CTL_FIELD_STATE, ASK_UNREACHABLE));
 	if (!in_service(own))
 		return false;
 	if (members_state_is(own, CTL_NODE_LEARNER))
 		return true; /* no quorum depends on a learner */
-	snprintf(text, TEXT_BYTES, "%s is unhealthy", name);
+	snprintf(text, RESTART_TEXT_BYTES, "%s is unhealthy", name);
 	if (!json_is_true(json_object_get(own, CTL_FIELD_HEALTHY)))
 		return false;
 	json_array_foreach(r->answers, i, other)
@@ -93,7 +83,7 @@ static bool is_healthy(const struct restart *r, const json_t *member, char text[
 
 		if (!json_is_true(json_object_get(other, CTL_FIELD_HEALTHY)))
 			continue;
-		snprintf(text, TEXT_BYTES, "%s is %s according to %s", name,
+		snprintf(text, RESTART_TEXT_BYTES, "%s is %s according to %s", name,
 			 in_service(seen) ? "catching up"
 					  : ask_text(seen, CTL_FIELD_STATE, "unknown"),
 			 ask_text(json_object_get(other, CTL_FIELD_NODE), "name", "?"));
@@ -104,7 +94,7 @@ static bool is_healthy(const struct restart *r, const json_t *member, char text[
 	return true;
 }
 
-static bool all_healthy(const struct restart *r, char text[TEXT_BYTES])
+bool restart_all_healthy(const struct restart *r, char text[RESTART_TEXT_BYTES])
 {
 	const json_t *best = ask_best(r->answers), *member;
 	size_t i;
@@ -114,7 +104,7 @@ static bool all_healthy(const struct restart *r, char text[TEXT_BYTES])
 		if (members_is_wanted(member) && !is_healthy(r, member, text))
 			return false;
 	}
-	snprintf(text, TEXT_BYTES, "a membership change is in progress");
+	snprintf(text, RESTART_TEXT_BYTES, "a membership change is in progress");
 	return best && members_settled(best);
 }
 
@@ -131,7 +121,8 @@ static bool can_spare_one(const json_t *status)
 static int enlist(struct restart *r, const json_t *member)
 {
 	const char *name = ask_text(member, "name", "?");
-	const char *socket = ask_text(own_status(r, members_number(member)), "socket", NULL);
+	const char *socket =
+		ask_text(restart_own_status(r, members_number(member)), "socket", NULL);
 	char text[HTTP_CLIENT_ERROR_BYTES];
 	int rc = CTL_EXIT_OK;
 	json_t *body;
@@ -184,16 +175,16 @@ static int lock_cluster(struct restart *r)
 	return CTL_EXIT_OK;
 }
 
-static int check(const struct ctl_call *call, struct restart *r)
+int restart_check(const struct ctl_call *call, struct restart *r)
 {
-	char text[TEXT_BYTES];
+	char text[RESTART_TEXT_BYTES];
 
-	refresh(r);
-	if (!all_healthy(r, text))
+	restart_refresh(r);
+	if (!restart_all_healthy(r, text))
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
 				   "run cairnctl status to see the cause",
 				   "%s; nothing was restarted", text);
-	if (can_spare_one(ask_best(r->answers)))
+	if (r->nodes == 0 || can_spare_one(ask_best(r->answers)))
 		return CTL_EXIT_OK;
 	if (r->force)
 		return change_confirm(call, r->plan,
@@ -210,12 +201,12 @@ static int fail(const char *name, const char *why)
 }
 
 /* Whether the node has restarted since `before`, and has not lost a working Redis gateway. */
-static bool is_back(const json_t *before, const json_t *own, char text[TEXT_BYTES])
+static bool is_back(const json_t *before, const json_t *own, char text[RESTART_TEXT_BYTES])
 {
-	snprintf(text, TEXT_BYTES, "it has not restarted yet");
+	snprintf(text, RESTART_TEXT_BYTES, "it has not restarted yet");
 	if (incarnation_of(own) <= incarnation_of(before))
 		return false;
-	snprintf(text, TEXT_BYTES, "its Redis gateway is unhealthy");
+	snprintf(text, RESTART_TEXT_BYTES, "its Redis gateway is unhealthy");
 	return !json_is_true(part(before, CTL_FIELD_REDIS, CTL_FIELD_HEALTHY)) ||
 	       !json_is_false(part(own, CTL_FIELD_REDIS, CTL_FIELD_HEALTHY));
 }
@@ -235,12 +226,12 @@ static int await_healthy(struct restart *r, uint64_t node, const json_t *before)
 
 		if (rc == CTL_EXIT_CONFLICT)
 			return fail(name, "another rolling restart has taken over the lock");
-		refresh(r);
-		const json_t *own = own_status(r, node);
+		restart_refresh(r);
+		const json_t *own = restart_own_status(r, node);
 
 		if (kv_signal_caught())
 			return fail(name, "interrupted by a signal");
-		if (!rc && all_healthy(r, text) && (!before || is_back(before, own, text)))
+		if (!rc && restart_all_healthy(r, text) && (!before || is_back(before, own, text)))
 			return CTL_EXIT_OK;
 		if (members_state_is(own, CTL_STATE_FAILED) ||
 		    members_state_is(own, CTL_STATE_DISK_FAILED))
@@ -266,12 +257,14 @@ static int restart_one(struct restart *r, uint64_t node)
 		return rc;
 	if (!r->force && !can_spare_one(ask_best(r->answers)))
 		return fail(name, "the cluster can no longer serve without it");
-	json_t *before = json_deep_copy(own_status(r, node));
+	json_t *before = json_deep_copy(restart_own_status(r, node));
 
 	output_note("%s: restarting", name);
-	if (!before || restart_lock_restart(&r->lock, ask_text(before, "socket", ""), text))
+	if (before && r->act)
+		rc = r->act(r, node);
+	else if (!before || restart_lock_restart(&r->lock, ask_text(before, "socket", ""), text))
 		rc = fail(name, text);
-	else
+	if (!rc)
 		rc = await_healthy(r, node, before);
 	json_decref(before);
 	if (!rc)
@@ -281,7 +274,7 @@ static int restart_one(struct restart *r, uint64_t node)
 }
 
 /* Restart the leader last, so that only one election is needed. */
-static int restart_all(struct restart *r)
+int restart_all(struct restart *r)
 {
 	const json_t *member;
 	int rc = CTL_EXIT_OK;
@@ -290,7 +283,8 @@ static int restart_all(struct restart *r)
 	for (int leads = 0; leads < 2; leads++) {
 		json_array_foreach(json_object_get(r->plan, CTL_FIELD_MEMBERS), i, member)
 		{
-			if (rc || json_is_true(json_object_get(member, "leader")) != leads)
+			if (rc || json_is_true(json_object_get(member, "leader")) != leads ||
+			    !(r->nodes >> members_number(member) % NODES_MAX & 1))
 				continue;
 			if (members_is_wanted(
 				    members_at(ask_best(r->answers), members_number(member))))
@@ -303,33 +297,49 @@ static int restart_all(struct restart *r)
 	return rc;
 }
 
-int restart_cluster(const struct ctl_call *call)
+int restart_open(const struct ctl_call *call, struct restart *r)
 {
-	uint64_t wait_ns = WAIT_NS, began_ms = clock_now_ms();
-	struct restart r = { 0 };
+	uint64_t wait_ns = WAIT_NS;
 	int rc = args_duration(call, "wait", (struct ctl_range) { 1000000, 86400000000000ull },
 			       &wait_ns);
 
-	restart_lock_init(&r.lock);
+	*r = (struct restart) { .wait_ms = wait_ns / 1000000,
+				.force = args_option(call, "force") != NULL,
+				.nodes = UINT32_MAX };
+	restart_lock_init(&r->lock);
 	if (!rc)
-		rc = ask_cluster(call, &r.plan);
+		rc = ask_sockets(call, &r->sockets);
 	if (!rc)
-		rc = ask_sockets(call, &r.sockets);
-	if (!rc) {
-		r.wait_ms = wait_ns / 1000000;
-		r.force = args_option(call, "force") != NULL;
-		refresh(&r);
-		rc = lock_cluster(&r);
-	}
-	if (!rc)
-		rc = check(call, &r);
-	if (!rc)
-		rc = restart_all(&r);
-	restart_lock_release(&r.lock);
-	json_decref(r.sockets);
-	json_decref(r.answers);
-	json_decref(r.plan);
+		restart_refresh(r);
+	return rc;
+}
+
+void restart_close(struct restart *r)
+{
+	restart_lock_release(&r->lock);
+	json_decref(r->sockets);
+	json_decref(r->answers);
+	json_decref(r->plan);
 	if (kv_signal_caught()) /* scripts expect termination by the signal */
 		raise(kv_signal_caught());
+}
+
+int restart_cluster(const struct ctl_call *call)
+{
+	uint64_t began_ms = clock_now_ms();
+	struct restart r;
+	int rc = restart_open(call, &r);
+
+	if (!rc && !r.plan) {
+		rc = ask_cluster(call, &r.plan);
+		restart_refresh(&r);
+	}
+	if (!rc)
+		rc = lock_cluster(&r);
+	if (!rc)
+		rc = restart_check(call, &r);
+	if (!rc)
+		rc = restart_all(&r);
+	restart_close(&r);
 	return rc ? rc : change_report(call, "all restarted", began_ms);
 }

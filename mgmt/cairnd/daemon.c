@@ -16,6 +16,7 @@
 #include "mgmt/cairnd/region.h"
 #include "mgmt/cairnd/routes.h"
 #include "mgmt/cairnd/totals.h"
+#include "mgmt/common/config_keys.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
@@ -209,12 +210,13 @@ static void watch(struct daemon *d)
 	note_small(d, &view);
 	note_growth(d, &view);
 	note_other_engine(d, &view);
+	keep_listening(d);
+	config_trial_poll(d, &view);
 	tell_manager(d, &view);
 	d->redis.node_serves = strcmp(api_state(&view), CTL_STATE_SERVING) == 0 ||
 			       strcmp(api_state(&view), CTL_NODE_VOTING) == 0;
 	monitor_poll(&d->monitor, &view, daemon_unix_ns());
 	verification_add_events(d, &view);
-	keep_listening(d);
 	if (s->pid == d->seen_pid)
 		return;
 	if (s->pid != 0)
@@ -234,12 +236,19 @@ static void watch(struct daemon *d)
 	d->seen_pid = s->pid;
 }
 
-/*
- * read_peers: nodes that came later may have been added to the file: where their cairnd is, who
- * tells of their end, and is told of ours. And where it is scraped, and [redis]. Nothing else of it
- * is looked at before the next start.
- */
-static void read_peers(struct daemon *d)
+static void copy_section(struct config *to, const struct config *from, const char *section)
+{
+	for (uint32_t i = 0; i < config_keys_count; i++) {
+		const struct config_key *key = &config_keys[i];
+
+		if (strcmp(key->section, section) != 0)
+			continue;
+		memcpy((char *)to + key->offset, (const char *)from + key->offset, key->bytes);
+		to->origin[i] = from->origin[i];
+	}
+}
+
+void daemon_reload(struct daemon *d)
 {
 	struct problem problem;
 
@@ -249,10 +258,14 @@ static void read_peers(struct daemon *d)
 	}
 	memcpy(d->config.peer, d->fresh.peer, sizeof(d->config.peer));
 	d->config.peer_count = d->fresh.peer_count;
-	d->config.metrics_listen = d->fresh.metrics_listen;
-	d->config.redis_listen = d->fresh.redis_listen;
-	d->config.redis_tls_listen = d->fresh.redis_tls_listen;
-	memcpy(d->config.redis_socket, d->fresh.redis_socket, sizeof(d->config.redis_socket));
+	copy_section(&d->config, &d->fresh, "metrics");
+	copy_section(&d->config, &d->fresh, "redis");
+	if (!config_endpoint_equal(&d->config.control_listen, &d->fresh.control_listen)) {
+		d->config.control_listen = d->fresh.control_listen;
+		if (d->sender.fd >= 0)
+			close(d->sender.fd);
+		down_sender_open(&d->sender, &d->config);
+	}
 	redis_reconfigure(&d->redis, config_has_redis(&d->config) && !d->leaving, daemon_now_ns());
 	log_event(LOG_LEVEL_INFO, "peers", "count=%u", d->config.peer_count);
 }
@@ -266,7 +279,7 @@ static void take_signal(struct daemon *d, int signals)
 	log_event(LOG_LEVEL_INFO, "signal", "signal=%s", sigabbrev_np((int)info.ssi_signo));
 	if (info.ssi_signo == SIGHUP) {
 		notify_reloading(daemon_now_ns());
-		read_peers(d);
+		daemon_reload(d);
 		notify_ready();
 		return;
 	}
@@ -459,6 +472,7 @@ int daemon_run(struct daemon *d, const char *program)
 		  version_text, c->control_socket);
 	log_sync_init(&d->log_sync, LOG_SYNC_JOURNAL);
 	link_log(c);
+	config_trial_recover(d);
 	d->capture.config = c;
 	d->backup_s = last_backup_load(c);
 	service_init(&d->service, c);
@@ -468,6 +482,7 @@ int daemon_run(struct daemon *d, const char *program)
 	(void)supervise_start(&d->supervisor, d->started_ns);
 	redis_init(&d->redis, c, d->started_ns);
 	redis_reconfigure(&d->redis, config_has_redis(c), d->started_ns);
+	config_trial_resume(d);
 	notify_ready();
 	loop(d, signals);
 	failed = d->exit_failed && d->supervisor.state == SUPERVISOR_FAILED;

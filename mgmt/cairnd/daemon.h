@@ -8,6 +8,7 @@
 
 #include "mgmt/cairnd/api.h"
 #include "mgmt/cairnd/capture.h"
+#include "mgmt/cairnd/config_trial.h"
 #include "mgmt/cairnd/down_sender.h"
 #include "mgmt/cairnd/http.h"
 #include "mgmt/cairnd/log_sync.h"
@@ -20,7 +21,7 @@
 
 struct daemon {
 	struct config config;
-	struct config fresh; /* read_peers: as the file is now */
+	struct config fresh; /* scratch space for loading the file */
 	struct supervisor supervisor;
 	struct redis redis;
 	struct stats_region region;
@@ -50,6 +51,7 @@ struct daemon {
 	uint64_t started_ns;
 	uint64_t backup_s; /* Unix time of the last backup, or 0 */
 	struct restart_guard guard;
+	struct config_trial trial;
 	struct notify notify;
 	bool exit_failed; /* asked for: exit when the dataplane is given up */
 	bool leaving;	  /* exit when the dataplane has stopped */
@@ -64,6 +66,9 @@ int daemon_run(struct daemon *d, const char *program);
 
 /* daemon_look: what is known right now, for the API's answers. */
 void daemon_look(struct daemon *d, struct api_view *ret_view);
+
+/* Reads the [[peer]] blocks, [control] listen, [metrics] and [redis] from the file again. */
+void daemon_reload(struct daemon *d);
 
 /* daemon_add_event: an event about this node, now. */
 void daemon_add_event(struct daemon *d, const char *name, const char *text);

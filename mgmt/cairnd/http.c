@@ -125,6 +125,17 @@ const char *http_argument(const struct http_request *request, const char *name)
 	return MHD_lookup_connection_value(request->connection, MHD_GET_ARGUMENT_KIND, name);
 }
 
+bool http_is_privileged(const struct http_request *request)
+{
+	const union MHD_ConnectionInfo *info =
+		MHD_get_connection_info(request->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+	struct ucred peer;
+	socklen_t bytes = sizeof(peer);
+
+	return info && getsockopt(info->connect_fd, SOL_SOCKET, SO_PEERCRED, &peer, &bytes) == 0 &&
+	       (peer.uid == 0 || peer.uid == geteuid());
+}
+
 /* Called once for the headers, again for each piece of a body, and then to answer. */
 /* tidy: callback, because the HTTP library sets the signature */
 static enum MHD_Result on_request(void *context, struct MHD_Connection *connection, const char *url,

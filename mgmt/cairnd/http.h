@@ -22,6 +22,9 @@ struct http_request {
 const char *http_argument(const struct http_request *request, const char *name);
 const char *http_header(const struct http_request *request, const char *name);
 
+/* Returns whether the client is a local process of root or of this process's own user. */
+bool http_is_privileged(const struct http_request *request);
+
 /* http_body: a new JSON object; or text from malloc, of some type. http.c releases either. */
 struct http_body {
 	json_t *json;

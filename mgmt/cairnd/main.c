@@ -6,7 +6,7 @@
  *
  *   SIGTERM, SIGINT  stop the dataplane, then exit
  *   SIGQUIT          exit, the dataplane goes on serving
- *   SIGHUP           read the [[peer]] blocks, [metrics] and [redis] anew
+ *   SIGHUP           reload the [[peer]] blocks, [control] listen, [metrics] and [redis]
  */
 #include <getopt.h>
 #include <stdio.h>
@@ -15,11 +15,13 @@
 
 #include "mgmt/cairnd/config_machine.h"
 #include "mgmt/cairnd/daemon.h"
+#include "mgmt/common/config_edit.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/common/version.h"
 
+#define EDITS_MAX	128u
 #define REFERENCE_BYTES 32768u
 
 void must_failed(const char *expression, const char *file, int line)
@@ -38,6 +40,9 @@ static void usage(FILE *out)
 	      "      --exit-on-failure         exit with code 1 if the dataplane fails "
 	      "permanently\n"
 	      "                                (default: keep running and report the failure)\n"
+	      "      --set SETTING=VALUE       change a setting in the file and exit; repeatable\n"
+	      "      --unset SETTING           remove a setting from the file and exit; "
+	      "repeatable\n"
 	      "      --show-config             print the effective settings and exit\n"
 	      "      --print-config-reference  print every setting and its default\n"
 	      "      --recommend-shards        print a shard count that suits this machine's CPUs\n"
@@ -45,7 +50,8 @@ static void usage(FILE *out)
 	      "      --version                 print the version\n"
 	      "  -h, --help                    show this help\n"
 	      "Signals: TERM and INT stop the dataplane and exit. QUIT exits and leaves the\n"
-	      "dataplane running. HUP reloads the [[peer]] blocks, [metrics] and [redis].\n"
+	      "dataplane running. HUP reloads the [[peer]] blocks, [control] listen, [metrics]\n"
+	      "and [redis].\n"
 	      "Exit codes: 0 success, 1 failure, 2 usage or configuration error.\n",
 	      out);
 }
@@ -62,7 +68,27 @@ static int print_reference(void)
 struct options {
 	const char *file, *program;
 	bool check, show, exit_failed;
+	uint32_t edit_count;
+	struct {
+		const char *name, *value; /* a NULL value removes the setting */
+	} edit[EDITS_MAX];
 };
+
+static bool add_edit(struct options *o, char *text, bool has_value)
+{
+	char *equals = has_value ? strchr(text, '=') : NULL;
+
+	if (o->edit_count == EDITS_MAX || (has_value && !equals)) {
+		fprintf(stderr, "--set or --unset '%s': expected at most %u times SETTING=VALUE\n",
+			text, EDITS_MAX);
+		return false;
+	}
+	if (equals)
+		*equals = '\0';
+	o->edit[o->edit_count].name = text;
+	o->edit[o->edit_count++].value = equals ? equals + 1 : NULL;
+	return true;
+}
 
 /* show_config: one setting a line, as TOML, for scripts. */
 static int show_config(const struct config *c)
@@ -79,25 +105,28 @@ static int show_config(const struct config *c)
 	return CTL_EXIT_OK;
 }
 
+static const struct option option_table[] = {
+	{ "config", required_argument, NULL, 'c' },
+	{ "check", no_argument, NULL, 'n' },
+	{ "dataplane", required_argument, NULL, 'd' },
+	{ "exit-on-failure", no_argument, NULL, 'e' },
+	{ "foreground", no_argument, NULL, 'f' },
+	{ "set", required_argument, NULL, 'S' },
+	{ "unset", required_argument, NULL, 'U' },
+	{ "show-config", no_argument, NULL, 'p' },
+	{ "print-config-reference", no_argument, NULL, 'r' },
+	{ "recommend-shards", no_argument, NULL, 's' },
+	{ "version", no_argument, NULL, 'v' },
+	{ "help", no_argument, NULL, 'h' },
+	{ 0 },
+};
+
 /* Returns -1 to go on, or the exit code. */
 static int parse_options(int argc, char **argv, struct options *o)
 {
-	static const struct option table[] = {
-		{ "config", required_argument, NULL, 'c' },
-		{ "check", no_argument, NULL, 'n' },
-		{ "dataplane", required_argument, NULL, 'd' },
-		{ "exit-on-failure", no_argument, NULL, 'e' },
-		{ "foreground", no_argument, NULL, 'f' },
-		{ "show-config", no_argument, NULL, 'p' },
-		{ "print-config-reference", no_argument, NULL, 'r' },
-		{ "recommend-shards", no_argument, NULL, 's' },
-		{ "version", no_argument, NULL, 'v' },
-		{ "help", no_argument, NULL, 'h' },
-		{ 0 },
-	};
 	int c;
 
-	while ((c = getopt_long(argc, argv, "c:nh", table, NULL)) != -1) {
+	while ((c = getopt_long(argc, argv, "c:nh", option_table, NULL)) != -1) {
 		switch (c) {
 		case 'c':
 			o->file = optarg;
@@ -112,6 +141,11 @@ static int parse_options(int argc, char **argv, struct options *o)
 			o->exit_failed = true;
 			break;
 		case 'f':
+			break;
+		case 'S':
+		case 'U':
+			if (!add_edit(o, optarg, c == 'S'))
+				return CTL_EXIT_USAGE;
 			break;
 		case 'p':
 			o->show = true;
@@ -185,6 +219,28 @@ static int check_machine(const struct config *c, const char *file)
 	return CTL_EXIT_OK;
 }
 
+/* The file stays as it is unless the result is valid. */
+static int edit_file(const struct options *o, struct config *c)
+{
+	struct config_file f;
+	struct problem p;
+	int rc = config_file_open(&f, o->file, &p);
+	char *text = rc == 0 && config_file_lock(&f, &p) == 0 ? config_file_read(f.path, &p) : NULL;
+
+	rc = text ? 0 : -1;
+	for (uint32_t i = 0; rc == 0 && i < o->edit_count; i++)
+		rc = config_edit(&text, o->file, o->edit[i].name, o->edit[i].value, &p);
+	if (rc == 0)
+		rc = config_edit_load(text, o->file, c, &p);
+	if (rc == 0)
+		rc = config_file_write(&f, text, NULL, &p);
+	if (rc < 0)
+		print_problem(&p);
+	config_file_close(&f);
+	free(text);
+	return rc < 0 ? CTL_EXIT_USAGE : CTL_EXIT_OK;
+}
+
 int main(int argc, char **argv)
 {
 	static struct daemon d;
@@ -195,6 +251,8 @@ int main(int argc, char **argv)
 	if (exit_code >= 0)
 		return exit_code;
 	log_start("cairnd");
+	if (options.edit_count > 0)
+		return edit_file(&options, &d.config);
 	if (config_load(options.file, &d.config, &problem) < 0) {
 		print_problem(&problem);
 		return CTL_EXIT_USAGE;

@@ -8,8 +8,8 @@
 #include "mgmt/cairnd/api_priv.h"
 #include "mgmt/cairnd/config_machine.h"
 
-static int check_lock(const struct restart_guard *g, uint64_t owner, uint64_t now_ns,
-		      struct problem *p)
+int restart_guard_check_lock(const struct restart_guard *g, uint64_t owner, uint64_t now_ns,
+			     struct problem *p)
 {
 	if (now_ns >= g->expires_ns || g->owner == owner)
 		return 0;
@@ -18,7 +18,7 @@ static int check_lock(const struct restart_guard *g, uint64_t owner, uint64_t no
 
 int restart_guard_lock(struct restart_guard *g, uint64_t owner, uint64_t now_ns, struct problem *p)
 {
-	int rc = check_lock(g, owner, now_ns, p);
+	int rc = restart_guard_check_lock(g, owner, now_ns, p);
 
 	if (rc == 0)
 		*g = (struct restart_guard) { owner, now_ns + CTL_RESTART_LOCK_MS * 1000000ull };
@@ -52,28 +52,35 @@ static int check_capacity(const struct api_view *view, const struct config *next
 	return 0;
 }
 
-int restart_guard_check_file(const struct api_view *view, struct problem *p)
+int restart_guard_check_config(const struct api_view *view, const struct config *next,
+			       struct problem *p)
 {
 	const struct config *c = view->config;
 	char log[CONFIG_PATH_BYTES + 32];
 	struct problem tolerated;
-	struct config next;
 
-	if (config_load(c->file, &next, p) < 0)
-		return -EINVAL;
 	/* An unhealthy node's disk may hang, and reading from it would block cairnd. */
 	if (!api_healthy(view) && strcmp(api_state(view), CTL_NODE_LEARNER) != 0)
 		return 0;
-	config_stream_path(&next, 0, log);
-	if (strcmp(next.node_data, c->node_data) != 0 && access(log, F_OK) < 0)
+	config_stream_path(next, 0, log);
+	if (strcmp(next->node_data, c->node_data) != 0 && access(log, F_OK) < 0)
 		return problem_set(p, PROBLEM_WRONG_DATA, "%s: [node] data \"%s\" contains no log",
-				   c->file, next.node_data);
+				   c->file, next->node_data);
 	/* A finding that also applies to the running configuration does not prevent a start. */
-	if (config_machine(&next, c->file, p) < 0 &&
+	if (config_machine(next, c->file, p) < 0 &&
 	    (p->id == PROBLEM_KEY_FILE || config_machine(c, c->file, &tolerated) == 0 ||
 	     tolerated.id != p->id))
 		return -EINVAL;
-	return view->region ? check_capacity(view, &next, p) : 0;
+	return view->region ? check_capacity(view, next, p) : 0;
+}
+
+int restart_guard_check_file(const struct api_view *view, struct problem *p)
+{
+	struct config next;
+
+	if (config_load(view->config->file, &next, p) < 0)
+		return -EINVAL;
+	return restart_guard_check_config(view, &next, p);
 }
 
 int restart_guard_check(const struct restart_guard *g, uint64_t owner, const struct api_view *view,
@@ -81,7 +88,7 @@ int restart_guard_check(const struct restart_guard *g, uint64_t owner, const str
 {
 	if (!api_healthy(view))
 		return 0;
-	if (check_lock(g, owner, view->now_ns, p) < 0)
+	if (restart_guard_check_lock(g, owner, view->now_ns, p) < 0)
 		return -EINVAL;
 	return restart_guard_check_file(view, p);
 }

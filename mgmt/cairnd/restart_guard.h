@@ -19,6 +19,10 @@ struct restart_guard {
 /* Take or renew the lock for CTL_RESTART_LOCK_MS. */
 int restart_guard_lock(struct restart_guard *g, uint64_t owner, uint64_t now_ns, struct problem *p);
 
+/* Check that no other owner holds the lock. */
+int restart_guard_check_lock(const struct restart_guard *g, uint64_t owner, uint64_t now_ns,
+			     struct problem *p);
+
 /* Release the lock if `owner` holds it. */
 void restart_guard_unlock(struct restart_guard *g, uint64_t owner);
 
@@ -27,6 +31,10 @@ void restart_guard_unlock(struct restart_guard *g, uint64_t owner);
  * this validates the file but does not compare it with the machine or the data.
  */
 int restart_guard_check_file(const struct api_view *view, struct problem *p);
+
+/* The same check for a valid configuration that is not in the file yet. */
+int restart_guard_check_config(const struct api_view *view, const struct config *next,
+			       struct problem *p);
 
 /*
  * Check the lock and the file before a restart. `owner` is 0 outside a rolling restart. An

@@ -9,6 +9,7 @@
 #include "mgmt/cairnd/daemon.h"
 #include "mgmt/cairnd/last_backup.h"
 #include "mgmt/cairnd/region.h"
+#include "mgmt/cairnd/routes_config.h"
 #include "mgmt/cairnd/routes_telemetry.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
@@ -285,7 +286,8 @@ static const struct route routes[] = {
 	{ CTL_PATH_HEALTH, "OPTIONS", NULL, NULL, get_health },
 	{ CTL_PATH_COUNTERS, "GET", api_counters, NULL, NULL },
 	{ CTL_PATH_LATENCY, "GET", NULL, NULL, get_latency },
-	{ CTL_PATH_CONFIG, "GET", api_config, NULL, NULL },
+	{ CTL_PATH_CONFIG, "GET", NULL, NULL, routes_config_get },
+	{ CTL_PATH_CONFIG, "POST", NULL, NULL, routes_config_post },
 	{ CTL_PATH_EVENTS, "GET", NULL, NULL, get_events },
 	{ CTL_PATH_COMMAND, "GET", NULL, NULL, get_command },
 	{ CTL_PATH_COMMAND, "POST", NULL, NULL, post_command },

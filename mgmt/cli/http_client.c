@@ -112,7 +112,7 @@ int http_client_text(const char *socket_path, const char *path, bool post, uint6
 		     long *ret_status, char **ret_text, char error[HTTP_CLIENT_ERROR_BYTES])
 {
 	static pthread_once_t loaded = PTHREAD_ONCE_INIT;
-	char url[2048], *text = NULL;
+	char url[HTTP_CLIENT_PATH_BYTES + 16], *text = NULL;
 	size_t bytes;
 	FILE *answer;
 	CURL *curl;

@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #define HTTP_CLIENT_ERROR_BYTES 256
+#define HTTP_CLIENT_PATH_BYTES	8192 /* of a path and its arguments */
 
 /*
  * http_client_request: GET, or POST when post, of path. 0: the daemon answered with JSON, given to

@@ -21,9 +21,11 @@ VIEWER, OPERATOR = (f"cairnctl remote --role {role} --name {name}"
 LOOK = {"cluster info", "member list", "leader show", "events", "status", "health", "latency",
         "top", "trace", "metrics", "support", "api", "nic status",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
-        "kv ttl", "kv watch", "backup", "keys status", "client list", "cluster verify"}
+        "kv ttl", "kv watch", "backup", "keys status", "client list", "cluster verify",
+        "config get"}
 CHANGE = {"bench run", "bench sweep",
           "cluster restart", "node lock",
+          "config set", "config unset", "config apply", "node configure",
           "cluster copies", "cluster open", "member add", "member promote", "member drain",
           "member undrain", "member remove", "member address", "member replace", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",
