@@ -72,12 +72,7 @@ needed() {
 fetch() {
 	debian_init
 	# shellcheck disable=SC2046
-	set -- $(list packages.list) "linux-image-$arch" "$(needed)"
-	quietly debian satisfy --download-only "$@"
-	# Inst NAME (VERSION SUITE [ARCH]); apt writes a colon of the version as %3a.
-	debian satisfy --simulate "$@" |
-		sed -n 's/^Inst \([^ ]*\) (\([^ ]*\) .*\[\(.*\)\]).*/\1_\2_\3.deb/p' |
-		sed "s/:/%3a/; s|^|$cache/archives/|" | sort
+	debian_fetch $(list packages.list) "linux-image-$arch" "$(needed)"
 	own
 }
 

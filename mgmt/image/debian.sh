@@ -49,6 +49,15 @@ debian_init() {
 	quietly debian update --error-on=any && cp "$work/sources.list" "$cache/updated"
 }
 
+# debian_fetch DEPENDENCY...: downloads the packages that satisfy them, and lists their files.
+debian_fetch() {
+	quietly debian satisfy --download-only "$@" || return
+	# Inst NAME (VERSION SUITE [ARCH]); apt writes a colon of the version as %3a.
+	debian satisfy --simulate "$@" |
+		sed -n 's/^Inst \([^ ]*\) (\([^ ]*\) .*\[\(.*\)\]).*/\1_\2_\3.deb/p' |
+		sed "s/:/%3a/; s|^|$cache/archives/|" | sort
+}
+
 # debian_unpack PACKAGE: unpacks one package, without its dependencies, and prints the directory.
 # The directory also holds the package's control file.
 debian_unpack() {

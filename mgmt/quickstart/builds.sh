@@ -97,6 +97,20 @@ build_packages() {
 	(cd ".build/packages/$arch" && du -h --apparent-size -- *.deb)
 }
 
+# build_container [ARCH]
+build_container() {
+	local arch=${1:-$host_arch} cache=${CAIRN_CACHE:-}
+	local archive=.build/container/cairn-$arch.tar
+	install_dependencies container && fetch_package_lists && build_packages "$arch" || return
+	[[ -n $cache || $(id -u) -eq 0 ]] || cache=$PWD/.build/cache
+	report "Building the container image for $arch"
+	mkdir -p .build/container
+	CAIRN_CACHE=$cache logged "container-$arch" mgmt/container/build.sh "$arch" \
+		".build/packages/$arch" "$archive" || return
+	report "Load it with: docker load -i $archive"
+	du -h -- "$archive"
+}
+
 # build_image [ARCH] [--board NAME] [--sector-size 4096] [--sign SECRET_KEY]
 build_image() {
 	local arch='' board='' sector=512 key='' base variant boards=(mgmt/image/boards/*)

@@ -30,6 +30,8 @@ declare -A dependencies=(
 	[package]="debhelper=dh git"
 	[image]="squashfs-tools=mksquashfs mtools dosfstools=mkfs.fat fdisk kmod cpio
 		systemd=systemctl xz-utils=xz signify-openbsd debian-archive-keyring=- mmdebstrap"
+	[container]="debian-archive-keyring=-"
+	[runtime]="runc umoci"
 	[boards]="qemu-system-arm=qemu-system-aarch64"
 	[libraft]="libraft-dev=raft.pc libuv1-dev=libuv.pc"
 	[etcd]="golang-go=go golang-etcd-server-dev=-"

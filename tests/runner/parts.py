@@ -71,6 +71,12 @@ def guests(runner):
                  "CAIRN_IMAGE_FAST=1 build_image && run ./quickstart guests --short")
 
 
+def container(runner):
+    archive = f".build/container/cairn-{'amd64' if X86 else 'arm64'}.tar"
+    runner.check("one and three containers under runc",
+                 f"build_container && run tests/container/run.py {archive}")
+
+
 def deployment(runner):
     images = ".build/image"
     runner.check("build both images", "build_image amd64 && build_image arm64")
@@ -100,6 +106,8 @@ PARTS = {
     "upgrade": Part("rolling upgrades and Debian packages", "lab network package", root=True),
     "appliance": Part("the appliance's scripts, emulated NICs", "lab network guest image",
                       root=True),
+    "container": Part("the container image under an OCI runtime", "package container runtime",
+                      root=True, build="", after=container),
 }
 if X86:
     PARTS["guests"] = Part("a cluster booted from the appliance image",

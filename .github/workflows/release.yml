@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+name: Release
+
+# A tag publishes the container image and creates a draft release. A manual run only builds.
+on:
+  push:
+    tags: ['v*']
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    runs-on: ubuntu-latest
+    strategy:
+      matrix:
+        arch: [amd64, arm64]
+    # The appliance is compiled in a chroot, and the container test creates namespaces.
+    container:
+      image: debian:12
+      options: --privileged --init
+    env:
+      ARCH: ${{ matrix.arch }}
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - name: Install Git, so that the version names the commit
+        run: apt-get update && apt-get install -y git ca-certificates
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Check that the tag is the version in meson.build
+        if: github.ref_type == 'tag'
+        run: |
+          grep -F "version: '${GITHUB_REF_NAME#v}'" meson.build
+      - name: Build the packages and the container image
+        run: ./quickstart container "$ARCH"
+      - name: Test the container image
+        if: matrix.arch == 'amd64'
+        run: |
+          apt-get install -y --no-install-recommends runc umoci
+          tests/container/run.py .build/container/cairn-amd64.tar
+      - name: Build the appliance images
+        run: |
+          ./quickstart image "$ARCH"
+          base=.build/image/cairn-$ARCH
+          mkdir release
+          variant() {
+            mgmt/image/variant.sh "$base.img" "$base-$1.img" "$2" "$3"
+            xz -1 -T0 -c "$base-$1.img" > "release/cairn-$ARCH-$1.img.xz"
+            rm "$base-$1.img"
+          }
+          variant 4096 4096 ''
+          if [ "$ARCH" = arm64 ]; then
+            for board in mgmt/image/boards/*; do
+              variant "${board##*/}" 512 "${board##*/}"
+            done
+          fi
+          xz -1 -T0 -c "$base.img" > "release/cairn-$ARCH.img.xz"
+          cp "$base.efi" ".build/packages/$ARCH"/*.deb release/
+          cp ".build/container/cairn-$ARCH.tar" "release/cairn-container-$ARCH.tar"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-${{ matrix.arch }}
+          path: release
+          compression-level: 0
+
+  publish:
+    if: github.ref_type == 'tag'
+    needs: build
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          path: release
+          merge-multiple: true
+      - name: Publish one container image for both architectures
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          image=ghcr.io/${GITHUB_REPOSITORY,,}:$version
+          podman login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+          podman manifest create cairn
+          for arch in amd64 arm64; do
+            podman manifest add cairn "oci-archive:release/cairn-container-$arch.tar"
+          done
+          podman manifest push --all cairn "docker://$image"
+          for file in compose.yaml kubernetes.yaml; do
+            sed "s|cairn:$version|$image|" "mgmt/container/$file" > "release/$file"
+          done
+          docker compose --file release/compose.yaml config --quiet
+      - name: Create a draft release
+        run: |
+          (cd release && sha256sum -- * > ../SHA256SUMS)
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag \
+            --title "Cairn ${GITHUB_REF_NAME#v}" --notes-file docs/CHANGELOG.md release/* SHA256SUMS

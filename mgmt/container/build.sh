@@ -1,0 +1,69 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+# build.sh ARCH PACKAGES OUT: builds the container image for amd64 or arm64 as an archive, from
+# Cairn's .deb files in the directory PACKAGES and Debian 13's packages. The packages are only
+# unpacked, so this needs no container engine, emulator or privileges.
+set -eu -o pipefail
+umask 022
+export LC_ALL=C
+
+usage="usage: build.sh amd64|arm64 PACKAGES OUT"
+arch=${1:?$usage}
+packages=$(cd "${2:?$usage}" && pwd)
+out=${3:?$usage}
+here=$(cd "$(dirname "$0")" && pwd)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+root=$work/root
+user=10001
+# shellcheck source=mgmt/image/debian.sh
+. "$here/../image/debian.sh"
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$here" log -1 --format=%ct 2> /dev/null ||
+	stat -c %Y "$0")}
+own=("$packages"/cairn{,-tools}_*_"$arch".deb)
+
+# fetch: downloads the libraries that Cairn uses and the entry point's tools, and lists the files.
+fetch() {
+	local deb libraries
+	libraries=$(for deb in "${own[@]}"; do
+		dpkg-deb -f "$deb" Depends
+	done | sed 's/, /\n/g' | grep '^lib' | sort -u | paste -s -d ,)
+	set -- base-files bash coreutils grep sed libc-bin util-linux "$libraries"
+	[ "$arch" != amd64 ] || set -- "$@" 'libipsec-mb1 | libipsec-mb2'
+	debian_init
+	debian_fetch "$@"
+	printf '%s\n' "${own[@]}"
+}
+
+# Vulnerability scanners read the packages' versions from status.d.
+unpack() {
+	local deb directory
+	mkdir -p "$root"/usr/{bin,sbin,lib,lib64} "$root/var/lib/dpkg/status.d"
+	for directory in bin sbin lib lib64; do
+		ln -s "usr/$directory" "$root/$directory"
+	done
+	while read -r deb; do
+		dpkg-deb --fsys-tarfile "$deb" | tar -x -C "$root" --no-same-owner \
+			--keep-directory-symlink --exclude-from="$here/../image/left-out.list"
+		dpkg-deb -f "$deb" > "$root/var/lib/dpkg/status.d/$(dpkg-deb -f "$deb" Package)"
+	done < "$work/debs"
+}
+
+configure() {
+	install -m 755 "$here/cairn-container" "$root/usr/bin/"
+	ln -sf bash "$root/usr/bin/sh"
+	printf '%s\n' root:x:0:0::/root:/bin/bash \
+		"cairn:x:$user:$user::/var/lib/cairn:/bin/bash" > "$root/etc/passwd"
+	printf '%s\n' root:x:0: "cairn:x:$user:" > "$root/etc/group"
+	printf '%s\n' 'passwd: files' 'group: files' 'hosts: files dns' > "$root/etc/nsswitch.conf"
+	touch "$root"/etc/{hosts,resolv.conf}
+	mkdir -p "$root"/{var/lib/cairn,run/cairn,etc/cairn/secrets,tmp,var/tmp}
+	chmod 1777 "$root"/{tmp,var/tmp}
+}
+
+fetch > "$work/debs"
+unpack
+configure
+"$here/archive.py" "$root" "$out" --arch "$arch" --user $user \
+	--version "$(dpkg-deb -f "${own[0]}" Version)" \
+	--writable var/lib/cairn run/cairn etc/cairn/secrets

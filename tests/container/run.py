@@ -1,0 +1,305 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""run.py ARCHIVE [CASE...]: runs the container image with runc, in private namespaces.
+
+The three nodes get the names and the readiness probe of mgmt/container/kubernetes.yaml. A shared
+hosts file stands in for DNS. Needs root.
+"""
+import base64
+import json
+import os
+import re
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+
+TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path.insert(0, os.path.join(TESTS, "smoke"))
+from lab import Failed, expect, main, note, until  # noqa: E402
+
+with open(os.path.join(TESTS, "../mgmt/container/kubernetes.yaml")) as manifest:
+    MANIFEST = manifest.read()
+NAMES = re.search(r"CAIRN_NODES\n *value: (.*)", MANIFEST)[1]
+PROBE = re.search(r"command: \[(.*)\]", MANIFEST)[1].split(", ")
+SMALL = "storage.wal_bytes=32MiB memory.value_bytes=16MiB memory.keys_max=20000"
+NETWORK = "10.88.0."
+USER = 10001
+# Like the default profiles of Docker and containerd, this forbids io_uring.
+SECCOMP = {"defaultAction": "SCMP_ACT_ALLOW",
+           "syscalls": [{"names": ["io_uring_setup"], "action": "SCMP_ACT_ERRNO"}]}
+
+
+def run(*words):
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    expect(done.returncode == 0, f"{words}: {done.stdout} {done.stderr}")
+    return done.stdout
+
+
+def read(path):
+    with open(path) as f:
+        return f.read()
+
+
+def write(path, text):
+    with open(path, "w") as f:
+        f.write(text)
+
+
+class Host:
+    """The unpacked image, a bridge, and the containers on it."""
+
+    def __init__(self, archive, directory):
+        self.dir, self.containers = directory, []
+        self.runc = "runc", "--root", self.path("runc")
+        os.chmod(directory, 0o755)
+        os.mkdir(self.path("layout"))
+        run("tar", "-xf", archive, "-C", self.path("layout"))
+        tag = run("umoci", "list", "--layout", self.path("layout")).strip()
+        run("umoci", "unpack", "--image", f"{self.path('layout')}:{tag}", self.path("bundle"))
+        os.chmod(self.path("bundle"), 0o755)
+        os.makedirs("/run/netns", exist_ok=True)
+        run("mount", "-t", "tmpfs", "none", "/run/netns")
+        run("ip", "link", "add", "bridge0", "type", "bridge")
+        run("ip", "address", "add", NETWORK + "254/24", "dev", "bridge0")
+        run("ip", "link", "set", "bridge0", "up")
+        write(self.path("hosts"), "")
+        write(self.path("nsswitch.conf"), "hosts: files\n")
+
+    def path(self, name):
+        return os.path.join(self.dir, name)
+
+    def volume(self, name):
+        os.makedirs(self.path(name), exist_ok=True)
+        os.chown(self.path(name), USER, USER)
+        return self.path(name)
+
+    def publish(self, *containers):
+        write(self.path("hosts"), "".join(f"{c.address} {c.name}.cairn\n" for c in containers))
+
+
+class Container:
+    links = 0
+
+    def __init__(self, host, name, **env):
+        self.host, self.name, self.env = host, name, env
+        self.id = f"{os.path.basename(host.dir)}-{name}"  # also names its control group
+        self.process = self.address = None
+        self.data = host.volume("data-" + name)
+        self.mounts = {"/var/lib/cairn": self.data, "/etc/hosts": host.path("hosts"),
+                       "/etc/nsswitch.conf": host.path("nsswitch.conf")}
+        host.containers.append(self)
+
+    def connect(self, number):
+        Container.links += 1
+        link = f"veth{Container.links}"
+        self.address, self.link = NETWORK + str(number), link
+        run("ip", "netns", "add", link)
+        run("ip", "link", "add", link, "type", "veth", "peer", "eth0", "netns", link)
+        run("ip", "link", "set", link, "master", "bridge0", "up")
+        run("ip", "-n", link, "address", "add", self.address + "/24", "dev", "eth0")
+        for device in "lo", "eth0":
+            run("ip", "-n", link, "link", "set", device, "up")
+        run("ip", "neighbour", "flush", "dev", "bridge0")
+        return "/run/netns/" + link
+
+    def start(self, number, *command):
+        spec = json.loads(read(self.host.path("bundle/config.json")))
+        process = spec["process"]
+        expect(process["user"]["uid"] == USER, "the image does not run as an ordinary user")
+        process.update(terminal=False, capabilities={}, noNewPrivileges=True)
+        process["env"] += [f"{name}={value}" for name, value in self.env.items()]
+        process["args"][1:] = command or process["args"][1:]
+        spec.update(hostname=self.name,
+                    root={"path": self.host.path("bundle/rootfs"), "readonly": True})
+        spec["mounts"] = [m for m in spec["mounts"] if m["destination"] in ("/proc", "/dev")]
+        spec["mounts"] += [{"destination": "/run/cairn", "type": "tmpfs", "source": "tmpfs",
+                            "options": [f"uid={USER}", "mode=0700"]}]
+        spec["mounts"] += [{"destination": to, "type": "bind", "source": source,
+                            "options": ["bind"]}
+                           for to, source in self.mounts.items()]
+        spec["linux"].update(seccomp=SECCOMP, namespaces=[
+            {"type": "network", "path": self.connect(number)},
+            *({"type": kind} for kind in ("pid", "ipc", "uts", "mount"))])
+        bundle = self.host.volume("bundle-" + self.name)
+        write(bundle + "/config.json", json.dumps(spec))
+        with open(self.host.path(self.name + ".log"), "a") as log:
+            self.process = subprocess.Popen([*self.host.runc, "run", "-b", bundle, self.id],
+                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def wait(self):
+        code = self.process.wait(60)
+        self.process = None
+        run("ip", "link", "delete", self.link)
+        return code
+
+    def stop(self, signal="KILL"):
+        subprocess.run([*self.host.runc, "kill", self.id, signal], check=False)
+        return self.wait()
+
+    def log(self):
+        return read(self.host.path(self.name + ".log"))
+
+    def execute(self, *words):
+        expect(self.process.poll() is None, f"{self.name} has exited")
+        return subprocess.run([*self.host.runc, "exec", self.id, *words], text=True, check=False,
+                              stdin=subprocess.DEVNULL, capture_output=True)
+
+    def await_ready(self):
+        until(lambda: time.sleep(0.3) or self.execute(*PROBE).returncode == 0, 120,
+              f"{self.name} is ready")
+
+    def redis(self, password, command):
+        """Returns the last line of the reply."""
+        with socket.create_connection((self.address, 6379), 10) as s, s.makefile("rwb") as f:
+            for line in [f"AUTH {password}"] * bool(password) + [command]:
+                f.write(line.encode() + b"\r\n")
+                f.flush()
+                reply = f.readline()
+            return (f.readline() if re.match(rb"\$\d", reply) else reply).decode().strip()
+
+
+def single(host):
+    """Without configuration: a password, then a write, a kill and a read."""
+    node = Container(host, "single")
+    node.start(1)
+    node.await_ready()
+    password = node.execute("cat", "redis-password").stdout.strip()
+    expect(len(password) == 32 and password not in node.log(), "the password")
+    expect(node.redis(None, "SET greeting intruder").startswith("-NOAUTH"), "the port is open")
+    expect(node.redis(password, "SET greeting hello") == "+OK", "the write")
+    node.stop()
+    node.start(2)
+    node.await_ready()
+    expect(node.redis(password, "GET greeting") == "hello", "the write was lost")
+    expect(node.execute("cairnctl", "get", "greeting").stdout == "hello\n", "cairnctl")
+
+    done = node.execute("cairnctl", "config", "set", "memory.keys_max=50000", "--force", "--yes")
+    expect(done.returncode == 0, done)
+    expect(node.redis(password, "ACL SETUSER default resetpass >changed") == "+OK", "setuser")
+    expect(node.stop("TERM") == 0, "the container did not stop cleanly")
+    node.env["CAIRN_SETTINGS"] = "memory.keys_max=many"
+    node.start(1)
+    expect(node.wait() == 2 and '"many"' in node.log(), "an invalid setting was accepted")
+    node.env = {}
+    node.start(1)
+    node.await_ready()
+    expect("50000" in node.execute("cairnctl", "config", "get", "memory").stdout, "config set")
+    expect(node.redis(password, "GET greeting").startswith("-NOAUTH"), "the old password works")
+    expect(node.redis("changed", "GET greeting") == "hello", "the new password")
+    node.stop()
+
+    os.unlink(node.data + "/node.toml")
+    node.start(1)
+    expect(node.wait() == 2 and "has logs but no node.toml" in node.log(), "formatted over data")
+
+
+def create_secrets(host):
+    """Uses the Kubernetes form, after checking the form that the Compose file uses."""
+    maker = Container(host, "secrets")
+    maker.mounts["/etc/cairn/secrets"] = directory = host.volume("secrets")
+    maker.start(9, "secrets", "/etc/cairn/secrets")
+    expect(maker.wait() == 0, maker.log())
+    maker.start(9, "secrets")
+    expect(maker.wait() == 0, maker.log())
+    printed = dict(re.findall(r"(?m)^  (\S+): (\S+)$", maker.log().partition("\ndata:")[2]))
+    expect(sorted(printed) == sorted(os.listdir(directory)), printed.keys())
+    for name, text in printed.items():
+        write(f"{directory}/{name}", base64.b64decode(text).decode())
+        os.chown(f"{directory}/{name}", 0, USER)
+        os.chmod(f"{directory}/{name}", 0o440)
+    return directory
+
+
+def cluster(host):
+    """Three nodes keep their data while their addresses change, and replace a lost volume."""
+    secrets = create_secrets(host)
+    password = read(secrets + "/redis-password").strip()
+    nodes = [Container(host, f"cairn-{i}", CAIRN_NODES=NAMES, CAIRN_SETTINGS=SMALL)
+             for i in range(3)]
+    written = []
+
+    def check(what, running=nodes):
+        for node in running:
+            node.await_ready()
+        written.append(what)
+        until(lambda: running[0].redis(password, f"SET {what} 1") == "+OK", 60, "a write")
+        for node in running:
+            until(lambda: all(node.redis(password, f"GET {key}") == "1" for key in written), 60,
+                  f"{node.name} has every write")
+        note(what)
+
+    for i, node in enumerate(nodes):
+        node.mounts["/etc/cairn/secrets"] = secrets
+        node.start(10 + i)
+    host.publish(*nodes[:2])
+    until(lambda: "address of cairn-2" in nodes[0].log(), 60, "a new node waits for all names")
+    host.publish(*nodes)
+    check("created")
+    expect(nodes[1].redis(None, "GET created").startswith("-NOAUTH"), "the port is open")
+    until(lambda: all(os.path.exists(n.data + "/joined") for n in nodes), 60, "all have joined")
+
+    nodes[2].stop()
+    check("one-killed", nodes[:2])
+    nodes[2].start(22)
+    host.publish(*nodes)
+    check("one-moved")
+
+    # The first node starts while the others' names still have their old addresses.
+    for node in nodes:
+        node.stop()
+    nodes[0].start(30)
+    host.publish(*nodes)
+    until(lambda: nodes[0].execute("cairnctl", "api", "/v1/status").returncode == 0, 60, "cairnd")
+    nodes[1].start(31)
+    nodes[2].start(32)
+    host.publish(*nodes)
+    check("all-moved")
+
+    # Two nodes exchange their addresses while the third has no name.
+    for node in nodes:
+        node.stop()
+    nodes[0].start(32)
+    nodes[1].start(30)
+    host.publish(*nodes[:2])
+    check("addresses-reused", nodes[:2])
+    nodes[2].start(31)
+    host.publish(*nodes)
+    check("third-returned")
+
+    nodes[2].stop()
+    nodes[2].mounts["/var/lib/cairn"] = host.volume("replacement")
+    nodes[2].env["CAIRN_JOIN"] = "true"
+    done = nodes[0].execute("cairnctl", "member", "remove", "node2", "--yes")
+    expect(done.returncode == 0, done)
+    nodes[2].start(42)
+    host.publish(*nodes)
+    done = nodes[0].execute("cairnctl", "member", "add", "node2", "--id", "2", "--address",
+                            nodes[2].address, "--wait", "2m")
+    expect(done.returncode == 0, done)
+    check("volume-replaced")
+
+
+def test(archive, names):
+    with tempfile.TemporaryDirectory(prefix="cairn-container-", dir="/var/tmp") as directory:
+        host = Host(archive, directory)
+        try:
+            for case in single, cluster:
+                if not names or case.__name__ in names:
+                    case(host)
+                    note(f"{case.__name__}: passed")
+        except (Failed, OSError):
+            for container in host.containers:
+                note(f"---- {container.name}\n{container.log()[-4000:]}")
+            raise
+        finally:
+            for container in host.containers:
+                if container.process:
+                    container.stop()
+
+
+if os.environ.get("CAIRN_CONTAINER_TEST") != "isolated":
+    os.execvpe("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv],
+               dict(os.environ, CAIRN_CONTAINER_TEST="isolated"))
+main(test)
