@@ -308,6 +308,10 @@ static bool submit(struct load *l, enum check_kind kind, uint64_t key, bool put_
 		.key_bytes = load_key_text(l, key, text),
 	};
 
+	if (request.any && request.type > WIRE_DEL) /* as with CAIRN_SPREAD */
+		request.server = client_core_home(
+			l->core, request.key, request.key_bytes,
+			(uint16_t)(((1u << l->config.target->node_count) - 1) & ~l->skipped));
 	tag.record = (uint32_t)l->record_count;
 	tag.put_follows = put_follows;
 	if (has_large_values(l)) {

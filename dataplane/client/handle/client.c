@@ -409,6 +409,26 @@ static uint32_t least_used(struct cairn *c)
 	return best;
 }
 
+static bool is_read_modify_write(const struct cairn_op *op)
+{
+	return op->kind == CAIRN_INCR || op->kind == CAIRN_CAS || op->kind == CAIRN_CAS_VALUE ||
+	       op->kind == CAIRN_DEL_VERSION || op->kind == CAIRN_EDIT;
+}
+
+/* Returns the server at which an operation with CAIRN_SPREAD starts. */
+static uint32_t spread_place(struct cairn *c, const struct cairn_op *op)
+{
+	uint16_t serving = 0;
+
+	if (!is_read_modify_write(op) || op->key.bytes == 0 || op->key.bytes > KEY_BYTES_MAX)
+		return least_used(c);
+	for (uint32_t i = 0; i < c->place_count; i++)
+		serving |= (uint16_t)((c->now_ns >= c->avoid_until_ns[i]) << i);
+	if ((serving & c->used) == 0)
+		return least_used(c);
+	return client_core_home(c->core, op->key.data, (uint32_t)op->key.bytes, serving & c->used);
+}
+
 /* place_of: where the operation begins; *ret_any: another server will do, too. NONE: no server. */
 static uint32_t place_of(struct cairn *c, const struct cairn_op *op, bool *ret_any)
 {
@@ -418,7 +438,7 @@ static uint32_t place_of(struct cairn *c, const struct cairn_op *op, bool *ret_a
 	if (op->server == CAIRN_ANY_SERVER)
 		return c->current;
 	if (op->server == CAIRN_SPREAD)
-		return least_used(c);
+		return spread_place(c, op);
 	*ret_any = op->server >> 8 != 0;
 	return op->server <= CAIRN_BEGIN_AT(0xffu) && place < c->server_count &&
 			       c->server[place].ip != 0

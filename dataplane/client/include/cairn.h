@@ -298,7 +298,9 @@ void cairn_close(struct cairn *c);
  *   executes an update only once that node no longer can. If the timeout expires first, the result
  *   is CAIRN_UNKNOWN. The node that responds becomes the current server.
  * - CAIRN_SPREAD does the same, but starts at the server with the fewest operations from this
- *   handle. This improves throughput when many operations are in flight.
+ *   handle. This improves throughput when many operations are in flight. Increments, conditional
+ *   updates and edits instead start at a node that depends on the key and is the same for all
+ *   clients, so that concurrent updates of one key do not abort each other.
  * - CAIRN_BEGIN_AT(server) does the same, but starts at the given server.
  * - A plain index keeps the operation on that server, even if the server restarts.
  */
