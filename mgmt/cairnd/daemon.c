@@ -311,8 +311,11 @@ static void dataplane_ended(struct daemon *d)
 
 	daemon_look(d, &view);
 	note_small(d, &view);
-	if (supervise_ended(&d->supervisor, daemon_now_ns()))
-		down_sender_tell(&d->sender, &d->service, daemon_now_ns());
+	if (!supervise_ended(&d->supervisor, daemon_now_ns()))
+		return;
+	if (d->service.region)
+		liveness_revoke(&d->service.region->liveness);
+	down_sender_tell(&d->sender, &d->service, daemon_now_ns());
 }
 
 /* No polling thread of it is left. The process ends later, and is started again then. */
