@@ -15,7 +15,8 @@ version_lib = static_library('version', version_c, include_directories: root,
 # Code shared by the executables. It needs only libc.
 mgmt_lib = static_library('mgmt',
   'backup/file/format.c', 'backup/file/chain.c', 'backup/file/output.c', 'backup/file/key_set.c',
-  'backup/file/retention.c', 'backup/file/versions.c',
+  'backup/file/retention.c', 'backup/file/versions.c', 'backup/backup_spool.c',
+  'common/terminal_text.c',
   'common/announce.c',
   'common/config.c', 'common/config_check.c', 'common/config_keys.c', 'common/config_show.c',
   'common/key_file.c', 'common/liveness.c', 'common/lock.c', 'common/log.c', 'common/place.c', 'common/problem.c',
@@ -171,7 +172,8 @@ lab_sources = files('lab/lab.c', 'lab/lab_fault.c', 'lab/lab_folder.c', 'lab/lab
   'lab/switch_fault.c')
 kv_sources = files('backup/backup_directory.c', 'kv/kv.c', 'backup/kv_backup.c', 'kv/kv_ttl.c', 'kv/kv_delete.c',
   'kv/kv_txn.c', 'kv/txn_script.c', 'kv/kv_watch.c', 'backup/backup_txns.c', 'backup/restore_stream.c',
-  'backup/restore_leftovers.c',
+  'backup/restore_leftovers.c', 'backup/restore_marker.c', 'backup/backup_journal.c',
+  'backup/backup_progress.c', 'backup/backup_watch.c',
   'kv/kv_endpoints.c', 'kv/kv_export.c', 'import/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
   'kv/kv_pipe_open.c', 'kv/kv_record.c', 'backup/kv_restore.c', 'kv/kv_scan.c', 'kv/kv_signal.c',
   'backup/existing_keys.c', 'kv/redis_users.c', 'kv/kv_print.c')
@@ -197,6 +199,7 @@ cairnctl = executable('cairnctl',
   'cairnctl/config.c', 'cairnctl/config_node.c', 'cairnctl/config_rollout.c',
   'cairnctl/bench.c',
   'cairnctl/nic_status.c', '../dataplane/port/hugepage.c', kv_sources, lab_sources,
-  dependencies: [telemetry_dep, cairn_dep, kv_text_dep, nic_ids_dep, redis_import_dep, cli_dep],
+  dependencies: [telemetry_dep, cairn_dep, kv_text_dep, nic_ids_dep, redis_import_dep, cli_dep,
+    dependency('threads')],
   install: true,
   override_options: mgmt_options)

@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/backup/backup_txns.h"
 
-#include <errno.h>
-#include <limits.h>
-#include <stdlib.h>
-#include <unistd.h>
+#include <inttypes.h>
+#include <string.h>
 
-#include "dataplane/client/handle/direct.h"
-#include "mgmt/backup/file/key_set.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
@@ -17,10 +13,15 @@
 #define WAIT_NS		1000000000ull
 #define UNPAUSED_ROUNDS 3u /* read most keys before transactions are paused */
 #define RESCANS_MAX	20u
-#define POLL_RECORDS	256u
-#define JOURNAL_HEAD	14u /* u64 version (0 if deleted), u32 writer, u16 key length */
+#define SPOOL_SHARE	40u	     /* the scan spools while more than 1 byte in 40 is deferred */
+#define BLOCKED_MAX_NS	100000000ull /* a round that waits longer for the output stops pausing */
+#define EXACT_FLUSHES	8u	     /* later ones do not read the journal */
+#define OVERFLOW_FACTOR 8u	     /* of the size of the data, at which the backup gives up */
+#define OVERFLOW_EXTRA	(16u << 20)
 
-/* ---- records --------------------------------------------------------------------------------- */
+#define FIX_TMPDIR "set TMPDIR to a directory with more free space"
+
+/* ---- the output ------------------------------------------------------------------------------ */
 
 struct backup_record backup_txns_record(const struct cairn_event *state)
 {
@@ -37,93 +38,120 @@ struct backup_record backup_txns_record(const struct cairn_event *state)
 	};
 }
 
-static void correct(struct backup_txns *t, const struct cairn_event *state)
+static struct backup_record deletion_of(struct cairn_bytes key)
 {
-	struct backup_record r = { .kind = BACKUP_DELETED,
-				   .key = state->key.data,
-				   .key_bytes = (uint16_t)state->key.bytes };
+	return (struct backup_record) { .kind = BACKUP_DELETED,
+					.key = key.data,
+					.key_bytes = (uint16_t)key.bytes };
+}
 
-	t->file->end.corrected++;
+static void write_record(struct backup_txns *t, const struct backup_record *r)
+{
 	if (!t->file_error)
-		t->file_error = backup_add(t->file, &r);
-	backup_txns_note(t, &r);
-	if (t->file_error || state->kind != CAIRN_EVENT_PUT)
-		return;
-	r = backup_txns_record(state);
-	t->file_error = backup_add(t->file, &r);
-	backup_txns_note(t, &r);
+		t->file_error = backup_add(t->file, r);
+	backup_journal_note(&t->journal, r, true);
+	t->watch.progress->bytes = t->file->written;
 }
 
-/* ---- the journal ----------------------------------------------------------------------------- */
-
-static void open_journal(struct backup_txns *t)
+/* With `cancels`, the record is a correction of those that the output already has. */
+static void write_final(struct backup_txns *t, const struct backup_record *r, bool cancels)
 {
-	const char *const directories[] = { getenv("TMPDIR"), "/var/tmp", "/tmp", "/dev/shm" };
-	char path[PATH_MAX];
-	int fd = -1;
+	const struct backup_record deletion =
+		deletion_of((struct cairn_bytes) { r->key, r->key_bytes });
 
-	for (size_t i = directories[0] ? 0 : 1; fd < 0 && i < ARRAY_LEN(directories); i++) {
-		snprintf(path, sizeof(path), "%s/cairn-backup-XXXXXX", directories[i]);
-		fd = mkstemp(path);
-	}
-	if (fd >= 0 && unlink(path) == 0)
-		t->journal = fdopen(fd, "a+");
-	t->journal_error = t->journal ? 0 : -errno;
-	if (fd >= 0 && !t->journal)
-		close(fd);
+	t->file->end.corrected += cancels;
+	if (cancels)
+		write_record(t, &deletion);
+	if (r->kind == BACKUP_VALUE)
+		write_record(t, r);
 }
 
-void backup_txns_note(struct backup_txns *t, const struct backup_record *r)
+/* A needless correction is harmless, but slows down a restore from a pipe. */
+static bool find_written(struct backup_txns *t)
 {
-	uint8_t item[JOURNAL_HEAD + KEY_BYTES_MAX];
+	struct backup_record r;
+	bool written;
 
-	store_u64(item, r->version);
-	store_u32(item + 8, r->writer);
-	store_u16(item + 12, r->key_bytes);
-	memcpy(item + JOURNAL_HEAD, r->key, r->key_bytes);
-	if (t->journal_error || fwrite(item, JOURNAL_HEAD + r->key_bytes, 1, t->journal) == 1)
-		return;
-	t->journal_error = -errno;
-	fclose(t->journal); /* returns the space */
-	t->journal = NULL;
-}
-
-static void seek_journal(struct backup_txns *t, int whence)
-{
-	if (!t->journal_error && (ferror(t->journal) || fseek(t->journal, 0, whence) != 0))
-		t->journal_error = errno != 0 ? -errno : -EIO;
-}
-
-/* The record has only a key, which is valid until the next call, and a version. */
-static bool read_journal(struct backup_txns *t, struct backup_record *r)
-{
-	static uint8_t item[JOURNAL_HEAD + UINT16_MAX];
-
-	if (++t->journal_reads % POLL_RECORDS == 0) /* avoids another gap */
-		cairn_poll(t->client, NULL, 0);
-	if (t->journal_error || fread(item, JOURNAL_HEAD, 1, t->journal) != 1)
+	if (t->flushes++ >= EXACT_FLUSHES)
 		return false;
-	*r = (struct backup_record) { .version = load_u64(item),
-				      .writer = load_u32(item + 8),
-				      .key_bytes = load_u16(item + 12),
-				      .key = item + JOURNAL_HEAD };
-	return fread(item + JOURNAL_HEAD, r->key_bytes, 1, t->journal) == 1;
+	backup_journal_rewind(&t->journal);
+	while (backup_journal_next(&t->journal, &r, &written))
+		if (written)
+			backup_spool_note_written(&t->spool, &r);
+	return !t->journal.error;
+}
+
+static int flush_spool(struct backup_txns *t, bool last)
+{
+	bool exact = t->spool.bytes != 0 && find_written(t);
+	struct backup_record r;
+	uint32_t flags;
+	int rc = 0;
+
+	if (last)
+		backup_progress_step(t->watch.progress, "writing", t->spool.bytes);
+	while (!t->file_error && (rc = backup_spool_next(&t->spool, &r, &flags)) == 1) {
+		write_final(t, &r,
+			    (flags & SPOOL_CORRECTION) && (!exact || (flags & SPOOL_WRITTEN)));
+		if (last)
+			t->watch.progress->done = t->spool.next;
+	}
+	if (rc >= 0)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0432", "set TMPDIR to another directory",
+			   "cannot read the backup's temporary file in '%s': %s",
+			   t->spool.directory, strerror(-rc));
+}
+
+/* ---- the scan -------------------------------------------------------------------------------- */
+
+bool backup_txns_defer(struct backup_txns *t, struct cairn_bytes key, uint64_t value_bytes)
+{
+	if (!backup_watch_has(&t->watch, key))
+		return false;
+	t->deferred_bytes += BACKUP_RECORD_HEAD + key.bytes + value_bytes;
+	return true;
+}
+
+/* What the output has cannot be taken back, so values wait while many will need a correction. */
+static bool should_spool(struct backup_txns *t)
+{
+	return t->deferred_bytes * SPOOL_SHARE > t->scanned_bytes + t->deferred_bytes ||
+	       backup_watch_gaps(&t->watch) > t->gaps;
+}
+
+void backup_txns_add(struct backup_txns *t, const struct backup_record *r)
+{
+	bool is_value = r->kind == BACKUP_VALUE;
+
+	if (is_value &&
+	    backup_txns_defer(t, (struct cairn_bytes) { r->key, r->key_bytes }, r->value_bytes))
+		return;
+	t->scanned_bytes += BACKUP_RECORD_HEAD + r->key_bytes + (is_value ? r->value_bytes : 0);
+	if (is_value && should_spool(t) && backup_spool_put(&t->spool, r, 0))
+		backup_journal_note(&t->journal, r, false);
+	else
+		write_record(t, r);
 }
 
 /* ---- gaps ------------------------------------------------------------------------------------ */
 
 /* A key that the backup holds with two versions gets a mark that matches neither. */
-static void load_journal(struct backup_txns *t, struct backup_set *held)
+static int load_journal(struct backup_txns *t, struct backup_set *held)
 {
+	int rc = backup_set_init(held);
 	struct backup_record r;
 	uint64_t *mark;
+	bool written;
 
-	seek_journal(t, SEEK_SET);
-	while (read_journal(t, &r) && (t->journal_error = backup_set_add(held, &r, &mark)) == 0) {
+	backup_journal_rewind(&t->journal);
+	while (!rc && backup_journal_next(&t->journal, &r, &written) &&
+	       (rc = backup_set_add(held, &r, &mark)) == 0) {
 		uint64_t value = r.version != 0 ? backup_set_value(held, &r) : 0;
 
 		*mark = value == 0 || *mark == 0 || *mark == value ? value : 1;
 	}
+	return rc ? rc : t->journal.error;
 }
 
 /* Adds new and changed keys to the watch, and clears the marks of unchanged ones. */
@@ -144,7 +172,7 @@ static enum cairn_status find_changed(struct backup_txns *t, const struct backup
 		if (mark && *mark == backup_set_value(held, &r))
 			*mark = 0;
 		else
-			direct_watch_add(t->watcher, f->key);
+			backup_watch_add(&t->watch, f->key);
 	}
 	cairn_scan_close(scan);
 	return status;
@@ -153,78 +181,119 @@ static enum cairn_status find_changed(struct backup_txns *t, const struct backup
 /* The watch has missed locks. Add every key whose state differs from that in the backup to it. */
 static int compare_all(struct backup_txns *t)
 {
-	enum cairn_status status = CAIRN_NOT_FOUND;
 	struct backup_set held = { 0 };
+	int rc = load_journal(t, &held);
+	enum cairn_status status = rc ? CAIRN_OK : find_changed(t, &held);
 	struct backup_record r;
+	bool written;
 
-	if (!t->journal_error)
-		t->journal_error = backup_set_init(&held);
-	load_journal(t, &held);
-	if (!t->journal_error)
-		status = find_changed(t, &held);
-	seek_journal(t, SEEK_SET);
-	while (status == CAIRN_NOT_FOUND && read_journal(t, &r)) {
+	backup_journal_rewind(&t->journal);
+	while (status == CAIRN_NOT_FOUND && backup_journal_next(&t->journal, &r, &written)) {
 		const uint64_t *mark = backup_set_find(&held, r.key, r.key_bytes);
 
 		if (!mark || *mark != 0)
-			direct_watch_add(t->watcher, (struct cairn_bytes) { r.key, r.key_bytes });
+			backup_watch_add(&t->watch, (struct cairn_bytes) { r.key, r.key_bytes });
 	}
-	seek_journal(t, SEEK_END);
 	backup_set_free(&held);
-	if (t->journal_error)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0432",
-				   "set TMPDIR to a directory with free space, then retry",
+	if (rc || t->journal.error)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0432", FIX_TMPDIR ", then retry",
 				   "cannot resume the backup from its temporary list of keys: %s",
-				   strerror(-t->journal_error));
+				   strerror(rc ? -rc : -t->journal.error));
 	return status == CAIRN_NOT_FOUND ? CTL_EXIT_OK : kv_scan_fail(status);
 }
 
 /* ---- rounds ---------------------------------------------------------------------------------- */
 
-/* Writes corrections until the SYNCED event. Counting waits excludes time spent suspended. */
-static enum cairn_status await_sync(struct backup_txns *t, struct watch_event *ret_synced)
+/* The spool is full. The backup can still finish if the output is faster than the transactions. */
+static int overflow(struct backup_txns *t, const struct backup_record *r)
 {
-	for (uint64_t waited_ns = 0; waited_ns < t->patience_ns;) {
-		uint64_t start_ns = kv_record_now();
-		const struct cairn_event *event;
-		enum cairn_status status = cairn_watch_next(t->watcher, WAIT_NS, &event);
+	uint64_t start_ns = kv_record_now(), start = t->file->written;
+	int rc;
 
-		if (status == CAIRN_NOT_FOUND || status == CAIRN_NOT_SERVING) {
-			waited_ns += min_u64(kv_record_now() - start_ns, WAIT_NS);
-		} else if (status != CAIRN_OK) {
-			return status;
-		} else if (event->kind == CAIRN_EVENT_SYNCED) {
-			*ret_synced = *(const struct watch_event *)event;
-			return CAIRN_OK;
-		} else {
-			correct(t, event);
-			waited_ns = 0;
-		}
-	}
-	return CAIRN_NOT_SERVING;
+	backup_watch_pause(&t->watch, false);
+	rc = flush_spool(t, false);
+	if (rc)
+		return rc;
+	write_final(t, r, true);
+	t->blocked_ns += kv_record_now() - start_ns;
+	backup_watch_pause(&t->watch, t->pausing && t->blocked_ns < BLOCKED_MAX_NS);
+	t->overflow_bytes += t->file->written - start;
+	if (t->overflow_bytes <= OVERFLOW_FACTOR * t->data_bytes + OVERFLOW_EXTRA)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0432",
+			   FIX_TMPDIR ", or use a faster destination",
+			   "transactions change values faster than the output accepts them, and "
+			   "they do not fit in the %" PRIu64 " MiB of temporary space in '%s'",
+			   t->spool.bytes_max >> 20, t->spool.directory);
+}
+
+static int correct(struct backup_txns *t, const struct cairn_event *state)
+{
+	const struct backup_record deletion = deletion_of(state->key);
+	const struct backup_record r =
+		state->kind == CAIRN_EVENT_PUT ? backup_txns_record(state) : deletion;
+
+	t->watch.progress->done = ++t->reread;
+	if (!backup_spool_put(&t->spool, &r, SPOOL_CORRECTION))
+		return overflow(t, &r);
+	backup_journal_note(&t->journal, &deletion, false);
+	if (r.kind == BACKUP_VALUE)
+		backup_journal_note(&t->journal, &r, false);
+	return CTL_EXIT_OK;
 }
 
 /* Closes the watch if a node's release is too old for it. No transaction has run in that case. */
 static int check_status(struct backup_txns *t, enum cairn_status status)
 {
-	if (status != CAIRN_OLD_RELEASE)
+	if (status != CAIRN_OLD_RELEASE || t->deferred_bytes != 0)
 		return status == CAIRN_OK ? CTL_EXIT_OK : kv_scan_fail(status);
-	cairn_watch_close(t->watcher);
-	t->watcher = NULL;
+	backup_watch_close(&t->watch);
 	t->gaps = 0;
 	return CTL_EXIT_OK;
 }
 
+/* Collects corrections until the SYNCED event. Counting waits excludes time spent suspended. */
+static int await_sync(struct backup_txns *t, struct watch_event *ret_synced)
+{
+	int rc = CTL_EXIT_OK;
+
+	for (uint64_t waited_ns = 0; !rc && !t->file_error;) {
+		uint64_t start_ns = kv_record_now();
+		const struct watch_event *e;
+		enum cairn_status status = backup_watch_next(&t->watch, WAIT_NS, &e);
+
+		if (status == CAIRN_NOT_FOUND || status == CAIRN_NOT_SERVING) {
+			waited_ns += min_u64(kv_record_now() - start_ns, WAIT_NS);
+			if (waited_ns >= t->patience_ns)
+				return kv_scan_fail(CAIRN_NOT_SERVING);
+		} else if (status != CAIRN_OK) {
+			return check_status(t, status);
+		} else if (e->event.kind == CAIRN_EVENT_SYNCED) {
+			*ret_synced = *e;
+			break;
+		} else {
+			rc = correct(t, &e->event);
+			waited_ns = 0;
+		}
+	}
+	return rc;
+}
+
 int backup_txns_begin(struct backup_txns *t)
 {
-	enum cairn_status status = direct_watch_locks(t->client, &t->watcher);
 	struct watch_event synced = { 0 };
+	int rc = backup_spool_open(&t->spool, t->directory, 2 * t->data_bytes);
 
-	open_journal(t);
-	if (status == CAIRN_OK)
-		status = await_sync(t, &synced);
+	if (!rc)
+		rc = backup_watch_start(&t->watch);
+	if (rc)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc));
+	backup_journal_open(&t->journal, backup_spool_temporary(&t->spool));
+	rc = check_status(t, backup_watch_open(&t->watch));
+	if (!rc)
+		rc = await_sync(t, &synced);
 	t->gaps = synced.gaps;
-	return check_status(t, status);
+	return rc;
 }
 
 /* Runs rounds until one is quiet and no gap has occurred since the last scan. */
@@ -238,9 +307,11 @@ static int converge(struct backup_txns *t)
 		struct watch_event synced = { 0 };
 		int rc;
 
-		direct_watch_drain(t->watcher, round++ >= UNPAUSED_ROUNDS);
-		rc = check_status(t, await_sync(t, &synced));
-		if (rc || !t->watcher || (synced.quiet && synced.gaps == t->gaps))
+		t->pausing = round++ >= UNPAUSED_ROUNDS;
+		t->blocked_ns = 0;
+		backup_watch_drain(&t->watch, t->pausing);
+		rc = await_sync(t, &synced);
+		if (rc || !t->watch.watcher || (synced.quiet && synced.gaps == t->gaps))
 			return rc;
 		if (synced.quiet) {
 			t->gaps = synced.gaps;
@@ -259,20 +330,26 @@ static int converge(struct backup_txns *t)
 					   "copy them");
 }
 
-/* An older node may have been upgraded since it refused the watch, so try a new one. */
 int backup_txns_finish(struct backup_txns *t)
 {
-	int rc = t->watcher ? converge(t) : CTL_EXIT_OK;
+	int rc;
 
-	if (rc || t->watcher)
-		return rc;
-	rc = check_status(t, direct_watch_locks(t->client, &t->watcher));
-	return rc ? rc : converge(t);
+	backup_progress_step(t->watch.progress, "catching up with transactions", 0);
+	rc = t->watch.watcher ? converge(t) : CTL_EXIT_OK;
+	/* An older node may have been upgraded since it refused the watch, so try a new one. */
+	if (!rc && !t->watch.watcher) {
+		rc = check_status(t, backup_watch_open(&t->watch));
+		rc = rc ? rc : converge(t);
+	}
+	backup_watch_close(&t->watch);
+	if (!rc && backup_watch_cluster(&t->watch) != cairn_cluster(t->client))
+		rc = kv_scan_fail(CAIRN_CONFLICT);
+	return rc ? rc : flush_spool(t, true);
 }
 
 void backup_txns_free(struct backup_txns *t)
 {
-	cairn_watch_close(t->watcher);
-	if (t->journal)
-		fclose(t->journal);
+	backup_watch_stop(&t->watch);
+	backup_journal_close(&t->journal);
+	backup_spool_close(&t->spool);
 }

@@ -1,38 +1,50 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backup_txns.h: keeps a backup from holding half a transaction (docs/internals/watches.md). A lock
- * watch collects the keys that transactions write during the scan. Afterwards they are read again
- * and appended as corrections, until no transaction has interfered.
+ * backup_txns.h: keeps a backup from holding half a transaction (docs/internals/backups.md). A lock
+ * watch collects the keys that transactions write during the scan. Afterwards they are read into a
+ * spool until no transaction has interfered, and only then written to the output.
  */
 #ifndef CAIRN_MGMT_KV_BACKUP_TXNS_H
 #define CAIRN_MGMT_KV_BACKUP_TXNS_H
 
-#include "dataplane/client/include/cairn.h"
-#include "mgmt/backup/file/format.h"
+#include "mgmt/backup/backup_journal.h"
+#include "mgmt/backup/backup_spool.h"
+#include "mgmt/backup/backup_watch.h"
 
 struct backup_txns {
-	/* Set by the caller. */
-	struct cairn *client;
+	/* Set by the caller, like watch.client and watch.progress. */
+	struct cairn *client; /* for scans */
 	struct backup_writer *file;
+	const char *directory; /* of the output, or NULL */
+	uint64_t data_bytes;   /* the expected size of a full backup */
 	uint64_t patience_ns;
 
-	int file_error;	   /* from writing the backup */
-	int journal_error; /* matters only if the journal is needed */
-	struct cairn_watcher *watcher;
+	int file_error;	 /* from writing the backup */
+	uint64_t reread; /* reads after the scan */
+
+	struct backup_watch watch;
+	struct backup_spool spool;
+	struct backup_journal journal;
 	uint32_t gaps; /* of the watch, at the start of the last scan */
-	uint32_t journal_reads;
-	FILE *journal; /* the name and version of each record, since a pipe cannot be read back */
+	uint64_t scanned_bytes, deferred_bytes;
+	uint32_t flushes;
+	bool pausing;		 /* the current round asks the nodes to delay new transactions */
+	uint64_t overflow_bytes; /* written early because the spool was full */
+	uint64_t blocked_ns;	 /* the time that this has taken in the current round */
 };
 
 /*
- * Call backup_txns_begin() before the scan, backup_txns_note() for each record written, and
- * backup_txns_finish() after the last one. Two of them print any error and return an exit code. The
- * caller must also check file_error.
+ * Call backup_txns_begin() before the scan, backup_txns_add() for each of its records, and
+ * backup_txns_finish() after the last one. The first and the last print any error and return an
+ * exit code. The caller must also check file_error.
  */
 int backup_txns_begin(struct backup_txns *t);
-void backup_txns_note(struct backup_txns *t, const struct backup_record *r);
+void backup_txns_add(struct backup_txns *t, const struct backup_record *r);
 int backup_txns_finish(struct backup_txns *t);
 void backup_txns_free(struct backup_txns *t);
+
+/* Return true if backup_txns_finish() will read this key, so that the scan can skip it. */
+bool backup_txns_defer(struct backup_txns *t, struct cairn_bytes key, uint64_t value_bytes);
 
 /* Return the BACKUP_VALUE record of a value that has just been read. */
 struct backup_record backup_txns_record(const struct cairn_event *state);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * kv_backup.c: `cairnctl backup`. A scan lists the keys and linearizable reads fetch their values,
- * so the backup reflects every write acknowledged before it started. backup_txns.c then corrects
- * the keys that transactions have written meanwhile.
+ * so the backup reflects every write acknowledged before it started. backup_txns.c takes care
+ * of the keys that transactions write meanwhile.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/random.h>
@@ -30,8 +31,7 @@
 #define WINDOW	  64u
 #define RATE	  (16u << 20) /* bytes per second */
 #define CREDIT_NS 2000000ull  /* burst allowance of the rate limit */
-#define SHOW_NS	  500000000ull
-#define MARK_SEEN 1ull /* flag in a key's mark: the key still exists */
+#define MARK_SEEN 1ull	      /* flag in a key's mark: the key still exists */
 
 struct backup {
 	struct kv_pipe pipe;
@@ -39,37 +39,27 @@ struct backup {
 	enum cairn_status ended; /* the status that ended the scan */
 	struct backup_writer file;
 	struct backup_txns txns;
+	struct kv_target watch_target;
+	struct backup_progress progress;
 	int error; /* the first error in writing the file */
 	struct backup_set before;
 	uint64_t base;	/* ID of the base; 0 for a full backup */
 	uint64_t after; /* ID of the preceding backup, even if it is not the base */
 	uint64_t rate;
-	struct cairn_sum all; /* totals at the start, for the progress display */
-	uint64_t keys, failed, shown_ns;
+	struct cairn_sum all; /* totals at the start */
+	uint64_t copied, failed;
 	enum cairn_status worst;
-	bool shows;
 };
 
 static struct backup_output output; /* static because the signal handler deletes the file */
-
-void kv_backup_show(uint64_t done, uint64_t all, uint64_t bytes, uint64_t *shown_ns)
-{
-	uint64_t now = kv_record_now();
-
-	if (now - *shown_ns < SHOW_NS)
-		return;
-	*shown_ns = now;
-	fprintf(stderr, "\r%3" PRIu64 " %%  %" PRIu64 " MiB ",
-		all ? min_u64(done * 100 / all, 100) : 100, bytes >> 20);
-}
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
 static void add(struct backup *b, const struct backup_record *r)
 {
-	if (!b->error)
-		b->error = backup_add(&b->file, r);
-	backup_txns_note(&b->txns, r);
+	b->copied += r->kind == BACKUP_VALUE;
+	backup_txns_add(&b->txns, r);
+	b->error = b->txns.file_error;
 }
 
 /* If the base has the same value, write an UNCHANGED record and return true. */
@@ -113,11 +103,13 @@ static bool backup_next_key(void *user, struct kv_record *record)
 		b->ended = kv_scan_next(b->scan, b->pipe.record_ns, &found);
 		if (b->ended != CAIRN_OK)
 			return false;
-		b->keys++;
-		if (b->shows)
-			kv_backup_show(b->keys, b->all.keys, b->file.written, &b->shown_ns);
+		b->progress.done++;
 		if (is_unchanged(b, found))
 			continue;
+		if (backup_txns_defer(&b->txns, found->key, found->value_bytes)) {
+			b->copied++;
+			continue;
+		}
 		pace(b, found->key.bytes + found->value_bytes);
 		return kv_record_set(record, 0, found->key, (struct cairn_bytes) { 0 });
 	}
@@ -306,8 +298,6 @@ static int finish(struct backup *b, const char *path, const char *since)
 	uint64_t cluster;
 	int rc;
 
-	if (b->shows)
-		fputs("\r                              \r", stderr);
 	rc = verdict(b, path);
 	if (!rc && b->base)
 		rc = read_base(b, since, &cluster);
@@ -318,6 +308,7 @@ static int finish(struct backup *b, const char *path, const char *since)
 	}
 	if (!rc && !b->error)
 		b->error = backup_finish(&b->file, kv_ttl_now_ms());
+	backup_watch_stop(&b->txns.watch);
 	if (!rc && b->error)
 		rc = fail_file(path, b->error);
 	if (!rc && output.file)
@@ -325,11 +316,17 @@ static int finish(struct backup *b, const char *path, const char *since)
 	if (!rc)
 		output_note("%" PRIu64 " keys copied, %" PRIu64 " unchanged, %" PRIu64
 			    " deleted since; %" PRIu64 " MiB written",
-			    scanned.values, scanned.unchanged, scanned.deleted,
+			    b->copied, scanned.unchanged, scanned.deleted,
 			    (b->file.written + (1 << 19)) >> 20);
-	if (!rc && b->file.end.corrected != 0)
-		output_note("%" PRIu64 " corrections for keys that changed during the backup",
-			    b->file.end.corrected);
+	if (!rc && b->txns.reread != 0)
+		output_note("%" PRIu64 " reads and %" PRIu64
+			    " corrections for keys that changed during the backup",
+			    b->txns.reread, b->file.end.corrected);
+	if (!rc && b->txns.overflow_bytes != 0)
+		output_note(
+			"the backup is larger than necessary, because the changed values did not "
+			"fit in the %" PRIu64 " MiB of temporary space in '%s'",
+			b->txns.spool.bytes_max >> 20, b->txns.spool.directory);
 	return rc;
 }
 
@@ -342,6 +339,7 @@ static int begin(struct backup *b, const char *path, FILE *out)
 				    .base = b->base,
 				    .begun_ms = kv_ttl_now_ms(),
 				    .after = b->after };
+	static char directory[PATH_MAX];
 	int rc;
 
 	if (getrandom(&head.id, sizeof(head.id), 0) != sizeof(head.id))
@@ -352,10 +350,17 @@ static int begin(struct backup *b, const char *path, FILE *out)
 		rc = backup_begin(&b->file, out, &head);
 	if (rc)
 		return fail_file(path, rc);
-	b->shows = user_is_terminal(STDERR_FILENO);
-	b->txns = (struct backup_txns) { .client = b->pipe.target.client,
-					 .file = &b->file,
-					 .patience_ns = b->pipe.record_ns };
+	snprintf(directory, sizeof(directory), "%s", path);
+	backup_progress_step(&b->progress, "copying", b->all.keys);
+	b->txns = (struct backup_txns) {
+		.client = b->pipe.target.client,
+		.watch = { .client = b->watch_target.client, .progress = &b->progress },
+		.file = &b->file,
+		.directory = output.file ? dirname(directory) : NULL,
+		.data_bytes =
+			b->all.keys * BACKUP_RECORD_HEAD + b->all.key_bytes + b->all.value_bytes,
+		.patience_ns = b->pipe.record_ns,
+	};
 	rc = backup_txns_begin(&b->txns);
 	return rc ? rc : kv_pipe_run(&b->pipe);
 }
@@ -438,9 +443,10 @@ int kv_backup(const struct ctl_call *call)
 		rc = kv_pipe_connect(&b.pipe, call);
 	if (rc)
 		return rc;
-	if (keep) {
+	rc = kv_connect(call, WINDOW, &b.watch_target);
+	if (!rc && keep) {
 		rc = run_scheduled(&b, call, keep);
-	} else {
+	} else if (!rc) {
 		rc = open_file(path, &out);
 		if (!rc)
 			rc = run(&b, path, args_option(call, "since"), out);
@@ -448,6 +454,7 @@ int kv_backup(const struct ctl_call *call)
 	backup_output_close(&output);
 	if (!rc && !call->read_only) /* a viewer must not be able to silence the alert */
 		report_success(&b, call);
+	cairn_close(b.watch_target.client);
 	cairn_close(b.pipe.target.client);
 	return rc;
 }

@@ -13,10 +13,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "mgmt/backup/backup_progress.h"
 #include "mgmt/backup/existing_keys.h"
 #include "mgmt/backup/file/retention.h"
 #include "mgmt/backup/kv_backup.h"
 #include "mgmt/backup/restore_leftovers.h"
+#include "mgmt/backup/restore_marker.h"
 #include "mgmt/backup/restore_stream.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
@@ -39,14 +41,15 @@ struct restore {
 	struct backup_set streamed;    /* the versions restored from a pipe */
 	struct cairn_bytes cancelled;  /* the key of a DELETED record that is still to be applied */
 	struct restore_leftovers leftovers;
-	bool may_resume; /* the cluster had keys at the start */
-	uint64_t restored, bytes, newer, large, failed, shown_ns;
+	struct restore_marker marker;
+	struct backup_progress progress;
+	uint64_t restored, bytes, newer, large, failed;
 	uint64_t gone;		 /* conflicts in which the key to overwrite had disappeared */
 	uint64_t expired, timed; /* keys skipped as expired, and keys restored with a TTL */
 	uint32_t in_flight, group_bytes; /* group_bytes: the largest value that may be in flight */
 	enum cairn_status worst;
 	int error; /* an error in reading the backup */
-	bool force, shows;
+	bool force;
 	bool repeats; /* a key received a version no higher than the one in the backup */
 };
 
@@ -119,6 +122,19 @@ static bool apply_cancel(struct restore *re)
 	return re->failed == 0 && re->error == 0;
 }
 
+/* A pipe may correct any record later, so the marker precedes the first write. */
+static bool mark_unfinished(struct restore *re)
+{
+	enum cairn_status status =
+		re->chain.piped ? restore_marker_set(&re->marker, &re->pipe) : CAIRN_OK;
+
+	if (status == CAIRN_OK)
+		return true;
+	re->worst = status;
+	re->failed++;
+	return false;
+}
+
 static bool restore_next(void *user, struct kv_record *record)
 {
 	struct restore *re = user;
@@ -143,6 +159,8 @@ static bool restore_next(void *user, struct kv_record *record)
 		re->error = rc != 0 ? rc : re->error;
 		return false;
 	}
+	if (!mark_unfinished(re))
+		return false;
 	if (!kv_record_set(record, r.version, (struct cairn_bytes) { r.key, r.key_bytes },
 			   (struct cairn_bytes) { r.value, r.value_bytes })) {
 		re->error = -ENOMEM;
@@ -158,8 +176,8 @@ static bool restore_next(void *user, struct kv_record *record)
 }
 
 /*
- * A later record may correct this one. After a conflict, the key's value may stem from a client,
- * from an earlier restore or from an earlier attempt of this write, so it can only be reported.
+ * A later record may correct this one. A conflict is normally with a client's value. After an
+ * unfinished restore or an unknown attempt of this write, it may be with the uncorrected value.
  */
 static int note_piped(struct restore *re, const struct kv_record *r,
 		      const struct cairn_result *result)
@@ -169,7 +187,8 @@ static int note_piped(struct restore *re, const struct kv_record *r,
 					      .key_bytes = (uint16_t)r->key_bytes,
 					      .value = kv_record_value(r, NULL).data,
 					      .value_bytes = r->value_bytes };
-	int rc = restore_leftovers_note(&re->leftovers, &record, result->status == CAIRN_CONFLICT);
+	bool suspect = result->status == CAIRN_CONFLICT && (re->marker.found || r->unsure);
+	int rc = restore_leftovers_note(&re->leftovers, &record, suspect);
 
 	if (!rc && result->status == CAIRN_OK)
 		rc = restore_stream_note(&re->streamed, r, result->version);
@@ -181,6 +200,9 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 	struct restore *re = user;
 
 	re->in_flight--;
+	re->progress.done = re->restored + re->newer + re->expired;
+	re->progress.bytes = re->bytes;
+	backup_progress_show(&re->progress);
 	if (re->chain.piped && note_piped(re, r, result) != 0) {
 		re->error = -ENOMEM;
 		return false;
@@ -210,9 +232,6 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 	re->restored++;
 	re->timed += r->ttl_ns != 0;
 	re->bytes += r->key_bytes + r->value_bytes;
-	if (re->shows)
-		kv_backup_show(re->restored + re->newer + re->expired, re->chain.values, re->bytes,
-			       &re->shown_ns);
 	return true;
 }
 
@@ -241,11 +260,14 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 	struct cairn_sum sum;
 	enum cairn_status status = kv_scan_count(re->pipe.target.client, re->pipe.record_ns, &sum);
 
+	if (status == CAIRN_OK)
+		status = restore_marker_find(&re->marker, &re->pipe,
+					     backup_chain_newest(&re->chain)->head.id);
 	if (status != CAIRN_OK)
 		return kv_scan_fail(status);
+	sum.keys -= re->marker.found && sum.keys > 0;
 	if (sum.keys > 0)
 		redis_users_read(&re->users, re->pipe.target.client);
-	re->may_resume = sum.keys > 0;
 	re->force = sum.keys > 0 && args_option(call, "force");
 	if (re->force)
 		return scan_existing(re);
@@ -339,12 +361,27 @@ static int open_cluster(const struct restore *re, const struct ctl_call *call)
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
-static int verdict(const struct restore *re, const struct ctl_call *call)
+/* All records have been applied. */
+static int conclude(struct restore *re, const struct ctl_call *call)
 {
-	int rc;
+	enum cairn_status status;
+	int rc = restore_leftovers_check(
+		&re->leftovers, &re->pipe, re->force ? &re->existing : NULL,
+		re->marker.found || re->chain.piped ? re->marker.key : NULL);
 
-	if (re->shows)
-		fputs("\r                              \r", stderr);
+	if (rc)
+		return rc;
+	status = restore_marker_clear(&re->marker, &re->pipe);
+	if (status != CAIRN_OK)
+		output_note(
+			"warning: cannot delete the key '%s', which marks an unfinished restore: "
+			"%s",
+			re->marker.key, cairn_status_name(status));
+	return open_cluster(re, call);
+}
+
+static int verdict(struct restore *re, const struct ctl_call *call)
+{
 	output_note("%" PRIu64 " keys restored, %" PRIu64 " MiB", re->restored,
 		    (re->bytes + (1 << 19)) >> 20);
 	if (re->expired)
@@ -390,8 +427,7 @@ static int verdict(const struct restore *re, const struct ctl_call *call)
 			"%" PRIu64
 			" values are too large for this cluster; all others were restored",
 			re->large);
-	rc = restore_leftovers_check(&re->leftovers, &re->pipe, re->force ? &re->existing : NULL);
-	return rc ? rc : open_cluster(re, call);
+	return conclude(re, call);
 }
 
 static int open_files(struct restore *re, const struct ctl_call *call)
@@ -431,18 +467,20 @@ static int run(struct restore *re, const struct ctl_call *call)
 	if (!rc)
 		re->error = re->chain.piped ? backup_set_init(&re->streamed)
 					    : backup_chain_check(&re->chain);
-	if (!rc && !re->error && re->may_resume && !re->chain.piped && re->chain.count == 1)
+	if (!rc && !re->error && (re->marker.found || re->force) && !re->chain.piped &&
+	    re->chain.count == 1)
 		re->error = restore_leftovers_load(&re->leftovers, backup_chain_newest(&re->chain));
 	if (re->error)
 		rc = fail_chain(&re->chain, re->error);
 	if (rc)
 		return rc;
 	warn_of_versions(re, false);
-	re->shows = user_is_terminal(STDERR_FILENO);
+	backup_progress_step(&re->progress, "restoring", re->chain.values);
 	re->chain.reader.nonblocking = re->chain.piped;
 	kv_signal_catch();
 	rc = kv_pipe_run(&re->pipe);
 	kv_signal_release();
+	backup_progress_end(&re->progress);
 	if (rc)
 		return rc;
 	warn_of_versions(re, true);

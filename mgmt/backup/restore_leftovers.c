@@ -85,10 +85,11 @@ int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link
 }
 
 int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_pipe *pipe,
-			    const struct existing_keys *replaceable)
+			    const struct existing_keys *replaceable, const char *marker)
 {
 	static uint8_t value[CAIRN_LARGE_BYTES_MAX];
 	bool found = false;
+	char fix[320];
 
 	for (const struct cancelled_value *c = l->cancelled; c; c = c->next) {
 		struct cairn_bytes key = { c->key, c->key_bytes };
@@ -111,17 +112,22 @@ int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_p
 				return kv_scan_fail(r.status);
 			continue;
 		}
+		if (!marker)
+			continue;
 		output_note("'%s' has a value that changed during the backup", kv_text_show(key));
 		found = true;
 	}
 	if (!found)
 		return CTL_EXIT_OK;
+	snprintf(fix, sizeof(fix),
+		 "if no client has written to the cluster, run the restore again with --force. "
+		 "Otherwise, cairnutil get KEY BACKUP prints the value for a listed key that no "
+		 "client wrote. Once you have checked them, remove the marker key '%s'",
+		 marker);
 	return output_fail(
-		CTL_EXIT_CONFLICT, "CAIRN-0436",
-		"if no client has written to the cluster, run the restore again with --force. "
-		"Otherwise, delete the listed keys that no client wrote with cairnctl kv del, and "
-		"run the restore again with --missing",
-		"the listed keys were not overwritten and may hold half of a transaction");
+		CTL_EXIT_CONFLICT, "CAIRN-0436", fix,
+		"a restore from a pipe was interrupted, so the listed keys may hold half of "
+		"a transaction; they were not overwritten, and all others were restored");
 }
 
 void restore_leftovers_free(struct restore_leftovers *l)

@@ -3,7 +3,8 @@
  * restore_leftovers.h: finds existing keys that have a value which the backup corrects. An
  * interrupted restore from a pipe leaves such keys, and they may be half of a transaction. A client
  * may also have written the same value, so the restore fails instead of overwriting them. That also
- * applies to a cluster that appears closed, because another node may already admit clients.
+ * applies to a cluster that appears closed, because another node may already admit clients. Without
+ * an interrupted restore (restore_marker.h), such a value is a client's and needs no report.
  */
 #ifndef CAIRN_MGMT_KV_RESTORE_LEFTOVERS_H
 #define CAIRN_MGMT_KV_RESTORE_LEFTOVERS_H
@@ -30,10 +31,11 @@ int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link
 
 /*
  * Read the corrected keys and report those that have a cancelled value. If such a key still has its
- * version in `replaceable`, which may be NULL, delete it instead. Returns an exit code.
+ * version in `replaceable`, which may be NULL, delete it instead. Nothing is reported if `marker`,
+ * the marker's key, is NULL. Returns an exit code.
  */
 int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_pipe *pipe,
-			    const struct existing_keys *replaceable);
+			    const struct existing_keys *replaceable, const char *marker);
 
 void restore_leftovers_free(struct restore_leftovers *l);
 

@@ -13,6 +13,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/http_client.h"
+#include "mgmt/common/terminal_text.h"
 #include "mgmt/common/version.h"
 #include "mgmt/telemetry/display.h"
 
@@ -31,7 +32,7 @@ struct support {
 static void heading(struct support *s, const char *node, const char *what)
 {
 	fputs("\n======== ", s->out);
-	output_text(s->out, node, strlen(node));
+	terminal_text_print(s->out, node, strlen(node));
 	fprintf(s->out, ": %s\n", what);
 }
 

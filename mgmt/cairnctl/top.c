@@ -12,6 +12,7 @@
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/terminal_text.h"
 #include "mgmt/telemetry/display.h"
 
 #define EVERY_MS      1000u
@@ -154,8 +155,8 @@ static void query_busiest(struct top *t)
 
 static void put_line(const char *before, const char *text)
 {
-	output_text(stdout, before, strlen(before));
-	output_text(stdout, text, strlen(text));
+	terminal_text_print(stdout, before, strlen(before));
+	terminal_text_print(stdout, text, strlen(text));
 	putchar('\n');
 }
 

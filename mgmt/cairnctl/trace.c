@@ -12,6 +12,7 @@
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/common/terminal_text.h"
 #include "mgmt/telemetry/display.h"
 #include "mgmt/telemetry/spans.h"
 #include "mgmt/telemetry/timeline.h"
@@ -241,7 +242,7 @@ static json_t *request_json(const struct trace *t, const json_t *request, uint8_
 /* Steals the reference. */
 static void put_line(json_t *text)
 {
-	output_text(stdout, json_string_value(text), json_string_length(text));
+	terminal_text_print(stdout, json_string_value(text), json_string_length(text));
 	putchar('\n');
 	json_decref(text);
 }

@@ -10,12 +10,14 @@
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <jansson.h>
 
 #include "mgmt/backup/file/output.h"
 #include "mgmt/cairnutil/cairnutil.h"
 #include "mgmt/common/escape.h"
+#include "mgmt/common/terminal_text.h"
 
 static int fail(const struct backup_chain *c, int rc)
 {
@@ -124,7 +126,11 @@ static int print_value(const uint8_t *value, const struct backup_record *r)
 	if (r->expires_ms != 0 && gmtime_r(&seconds, &tm) &&
 	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm) != 0)
 		fprintf(stderr, "the key expires at %s\n", text);
-	if (fwrite(value, 1, r->value_bytes, stdout) == r->value_bytes && fflush(stdout) == 0)
+	if (isatty(STDOUT_FILENO))
+		terminal_text_print(stdout, value, r->value_bytes);
+	else
+		fwrite(value, 1, r->value_bytes, stdout);
+	if (fflush(stdout) == 0 && !ferror(stdout))
 		return CAIRNUTIL_DONE;
 	return cairnutil_fail(CAIRNUTIL_FAILED, "CAIRN-0432",
 			      "redirect the output to a disk with free space",

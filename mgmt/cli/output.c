@@ -9,51 +9,9 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/common/terminal_text.h"
 
 /* ---- for people ---- */
-
-/*
- * character: bytes of the next one; *ret_commands: a terminal may take it for a command: one of the
- * control characters below 32, 127, or 128 to 159, which are so also where they are no UTF-8.
- */
-static size_t character(const uint8_t *p, size_t left, bool *ret_commands)
-{
-	size_t count = p[0] < 0xc2 ? 1 : p[0] < 0xe0 ? 2 : p[0] < 0xf0 ? 3 : 4, i = 1;
-
-	if (p[0] < ' ')
-		*ret_commands =
-			p[0] != '\t' && p[0] != '\n' && (p[0] != '\r' || left == 1 || p[1] != '\n');
-	else
-		*ret_commands = p[0] == 0x7f || (p[0] >= 0x80 && p[0] < 0xa0) ||
-				(p[0] == 0xc2 && left > 1 && p[1] >= 0x80 && p[1] < 0xa0);
-	while (i < count && i < left && p[i] >> 6 == 2)
-		i++;
-	return i == count ? count : 1;
-}
-
-bool output_is_harmless(const void *text, size_t bytes)
-{
-	const uint8_t *p = text;
-	bool commands = false;
-
-	for (size_t i = 0; i < bytes && !commands;)
-		i += character(p + i, bytes - i, &commands);
-	return !commands;
-}
-
-void output_text(FILE *out, const void *text, size_t bytes)
-{
-	const uint8_t *p = text;
-	bool commands;
-
-	for (size_t i = 0, count; i < bytes; i += count) {
-		count = character(p + i, bytes - i, &commands);
-		if (!commands)
-			fwrite(p + i, 1, count, out);
-		for (size_t k = 0; commands && k < count; k++)
-			fprintf(out, "\\x%02x", p[i + k]);
-	}
-}
 
 static void print_message(const char *format, va_list args)
 {
@@ -62,7 +20,7 @@ static void print_message(const char *format, va_list args)
 
 	if (bytes < 0)
 		return;
-	output_text(stderr, text, (size_t)bytes);
+	terminal_text_print(stderr, text, (size_t)bytes);
 	free(text);
 }
 
@@ -78,7 +36,7 @@ int output_fail(enum ctl_exit code, const char *id, const char *cure, const char
 	fputc('\n', stderr);
 	if (cure) {
 		fputs("  fix: ", stderr);
-		output_text(stderr, cure, strlen(cure));
+		terminal_text_print(stderr, cure, strlen(cure));
 		fputc('\n', stderr);
 	}
 	return code;
@@ -166,7 +124,7 @@ static void rows_plain(bool no_header, const char *const *columns, const json_t 
 
 			fputs(c ? "\t" : "", stdout);
 			if (shown)
-				output_text(stdout, text, strlen(text));
+				terminal_text_print(stdout, text, strlen(text));
 			else
 				fputs(text, stdout);
 		}

@@ -21,13 +21,7 @@ enum ctl_format {
 	CTL_JSON,
 };
 
-/*
- * What is shown to a person never commands the terminal. output_is_harmless: no byte of it could;
- * line ends and tabs are fine. output_text: as it is, but for bytes that could: these become \xHH.
- * Errors, notes and rows are printed so.
- */
-bool output_is_harmless(const void *text, size_t bytes);
-void output_text(FILE *out, const void *text, size_t bytes);
+/* Errors, notes and rows are printed with terminal_text_print(). */
 
 /* output_fail: prints the error, returns code. cure may be NULL. */
 int output_fail(enum ctl_exit code, const char *id, const char *cure, const char *format, ...)

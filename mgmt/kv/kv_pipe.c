@@ -96,6 +96,7 @@ static void finish(struct run *r, struct slot *s, struct cairn_result *result)
 	if (s->unsure && result->status != CAIRN_OK && result->status != CAIRN_CONFLICT &&
 	    result->status != CAIRN_EVICTED)
 		result->status = CAIRN_UNKNOWN;
+	s->record.unsure = s->unsure;
 	if (p->ordered)
 		s->result = *result;
 	else

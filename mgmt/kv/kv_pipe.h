@@ -28,6 +28,7 @@ struct kv_record {
 	uint8_t *large;		       /* a value that has no room there; the pipe frees it */
 	struct cairn_version expected; /* CAIRN_CAS, CAIRN_DEL_VERSION; kv_record_set: none */
 	uint64_t ttl_ns; /* CAIRN_CAS: the key gets this deadline; kv_record_set: 0, none */
+	bool unsure;	 /* for `done`: an earlier attempt may have taken effect */
 };
 
 /* kv_record_set: what is to be written, or read (no value). false: no memory. */

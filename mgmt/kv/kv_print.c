@@ -5,6 +5,7 @@
 
 #include "mgmt/cli/output.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/terminal_text.h"
 #include "mgmt/formats/kv_ambiguous.h"
 
 /* The result is cached to avoid a system call for each record. */
@@ -19,8 +20,8 @@ static bool is_terminal(const FILE *out)
 
 static bool needs_escapes(const FILE *out, struct cairn_bytes key, struct cairn_bytes value)
 {
-	if (is_terminal(out) && !(output_is_harmless(key.data, key.bytes) &&
-				  output_is_harmless(value.data, value.bytes)))
+	if (is_terminal(out) && !(terminal_text_is_harmless(key.data, key.bytes) &&
+				  terminal_text_is_harmless(value.data, value.bytes)))
 		return true;
 	return kv_ambiguous_record(key, value);
 }
@@ -39,7 +40,7 @@ void kv_print_key(struct cairn_bytes key)
 void kv_print_value(struct cairn_bytes value)
 {
 	if (is_terminal(stdout))
-		output_text(stdout, value.data, value.bytes);
+		terminal_text_print(stdout, value.data, value.bytes);
 	else
 		fwrite(value.data, 1, value.bytes, stdout);
 }

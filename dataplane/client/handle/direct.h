@@ -37,10 +37,9 @@ void direct_prefer(struct cairn *c, uint32_t server);
 /* Like cairn_submit_txn, for a transaction that computes its own writes. */
 enum cairn_status direct_txn(struct cairn *c, struct txn *t, uint64_t tag);
 
-/* Open and control a lock watch (watch.h). Each of its events is a struct watch_event. */
+/* Open a lock watch, and reach its functions in watch.h. Its events are struct watch_event. */
 enum cairn_status direct_watch_locks(struct cairn *c, struct cairn_watcher **ret);
-void direct_watch_add(struct cairn_watcher *watcher, struct cairn_bytes key);
-void direct_watch_drain(struct cairn_watcher *watcher, bool pause);
+struct watch *direct_watch(struct cairn_watcher *watcher);
 
 /* Sends submitted operations without reading the socket. */
 void direct_send(struct cairn *c);

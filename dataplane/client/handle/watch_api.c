@@ -73,15 +73,9 @@ enum cairn_status direct_watch_locks(struct cairn *c, struct cairn_watcher **ret
 	return open_watch(c, &(struct watch_config) { .kind = CHANGES_LOCKS }, ret);
 }
 
-void direct_watch_drain(struct cairn_watcher *watcher, bool pause)
+struct watch *direct_watch(struct cairn_watcher *watcher)
 {
-	watch_drain(watcher->watch, pause);
-	watcher->c->unsent = true;
-}
-
-void direct_watch_add(struct cairn_watcher *watcher, struct cairn_bytes key)
-{
-	watch_add(watcher->watch, key);
+	return watcher->watch;
 }
 
 void cairn_watch_sync(struct cairn_watcher *watcher)

@@ -93,11 +93,11 @@ def nobody_there(lab):
     expect(time.monotonic() - begun < 20, "both end soon")
 
 
-def on_terminal(lab, *args, typed=None):
+def on_terminal(lab, *args, typed=None, program="cairnctl"):
     """What a terminal gets to see, and the exit code."""
     ours, theirs = pty.openpty()
-    child = subprocess.Popen([lab.ctl_path, *args], env=lab.env, stdin=theirs, stdout=theirs,
-                             stderr=theirs)
+    child = subprocess.Popen([os.path.join(lab.bin, program), *args], env=lab.env, stdin=theirs,
+                             stdout=theirs, stderr=theirs)
     os.close(theirs)
     if typed:
         os.write(ours, typed)
@@ -120,6 +120,9 @@ def control_characters(lab):
         expect("red" in seen and not set(seen) & {"\x1b", "\x07", "\u009b"}, f"{args}: {seen!r}")
     expect(lab.ctl("kv", "get", RED).out == RED + "\n", "elsewhere the bytes are as they are")
     expect(on_terminal(lab, "kv", "get", RED, "--raw")[0] == RED, "and on demand")
+    lab.ctl("backup", lab.path("red"), code=0)
+    seen, _ = on_terminal(lab, "get", RED, lab.path("red"), program="cairnutil")
+    expect(seen == on_terminal(lab, "kv", "get", RED)[0].rstrip("\r\n"), f"cairnutil: {seen!r}")
     lab.ctl("kv", "del", on_terminal(lab, "kv", "list", "\x1b")[0].rstrip("\r\n"), code=0)
 
 

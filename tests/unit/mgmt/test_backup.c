@@ -13,9 +13,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "mgmt/backup/backup_spool.h"
 #include "mgmt/backup/file/format.h"
 #include "mgmt/backup/file/versions.h"
 #include "replication/core/base.h"
+#include "replication/core/crc.h"
 #include "replication/core/wire.h"
 
 #define RECORDS 40u
@@ -248,10 +250,54 @@ static void chunks_stay_in_order(void **state)
 	close(fd);
 }
 
+/* Each key gets values that grow and shrink, until the spool is full. */
+static void the_spool_returns_the_latest_record_once(void **state)
+{
+	struct backup_spool s = { 0 };
+
+	(void)state;
+	assert_int_equal(backup_spool_open(&s, NULL, 0), 0);
+	s.bytes_max = 3 << 20;
+	for (uint32_t pass = 0; pass < 2; pass++) {
+		uint32_t latest[RECORDS] = { 0 }, flags, count = 0;
+		struct backup_record r;
+		bool fits = true;
+
+		for (uint32_t i = 1; fits; i++) {
+			const uint8_t key = (uint8_t)(i * 7 % RECORDS);
+			const uint32_t bytes = i * 7919 % (i * 100);
+
+			r = (struct backup_record) { BACKUP_VALUE,
+						     1,
+						     bytes,
+						     .version = i,
+						     .value_crc = crc32c(large + key, bytes),
+						     .key = &key,
+						     .value = large + key };
+			fits = backup_spool_put(&s, &r, i % 2);
+			latest[key] = fits ? i : 0;
+			if (i % 3 == 0)
+				backup_spool_note_written(&s, &r);
+		}
+		assert_in_range(s.bytes, s.bytes_max / 2, s.bytes_max);
+		for (; backup_spool_next(&s, &r, &flags) == 1; count++) {
+			assert_int_equal(r.version, latest[r.key[0]]);
+			assert_int_equal(flags,
+					 r.version % 2 | (r.version % 3 ? 0 : SPOOL_WRITTEN));
+			assert_memory_equal(r.value, large + r.key[0], r.value_bytes);
+			latest[r.key[0]] = 0;
+		}
+		assert_int_equal(count, RECORDS - 1);
+		assert_int_equal(s.bytes, 0);
+	}
+	backup_spool_close(&s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(round_trip),
+		cmocka_unit_test(the_spool_returns_the_latest_record_once),
 		cmocka_unit_test(cut_and_damaged),
 		cmocka_unit_test(chunks_stay_in_order),
 		cmocka_unit_test(a_pipe_is_not_waited_for),

@@ -113,6 +113,16 @@ void watch_drain(struct watch *w, bool pause)
 	watch_sync(w);
 }
 
+void watch_pause(struct watch *w, bool pause)
+{
+	w->pausing = pause && w->draining;
+}
+
+uint32_t watch_gaps(const struct watch *w)
+{
+	return w->gaps;
+}
+
 bool watch_is_ready(const struct watch *w)
 {
 	return w->event_count != 0 || w->synced || w->stalled || w->error != STATUS_OK;

@@ -61,8 +61,17 @@ uint8_t watch_node(const struct watch *w);
 /* Makes a lock watch read a key as if it had been locked. Call it after a SYNCED event. */
 void watch_add(struct watch *w, struct cairn_bytes key);
 
+/* Returns whether the watch will read this key. */
+bool watch_is_stale(const struct watch *w, struct cairn_bytes key);
+
+/* Returns the number that the next SYNCED event would have in `gaps`. */
+uint32_t watch_gaps(const struct watch *w);
+
 /* Both request a SYNCED event. With `pause`, nodes hold back new transactions until then. */
 void watch_sync(struct watch *w);
 void watch_drain(struct watch *w, bool pause);
+
+/* Changes `pause` for the polls that follow. */
+void watch_pause(struct watch *w, bool pause);
 
 #endif

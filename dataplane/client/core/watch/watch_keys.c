@@ -44,19 +44,34 @@ static bool grow(struct watch *w)
 	return true;
 }
 
+static struct watch_key *find(const struct watch *w, struct cairn_bytes name, uint32_t hash)
+{
+	struct watch_key *k = w->buckets ? w->buckets[hash & (w->bucket_count - 1)] : NULL;
+
+	while (k && (k->hash != hash || k->bytes != name.bytes ||
+		     memcmp(k->name, name.data, name.bytes) != 0))
+		k = k->next;
+	return k;
+}
+
+bool watch_is_stale(const struct watch *w, struct cairn_bytes key)
+{
+	const struct watch_key *k = find(w, key, hash_of(w, key));
+
+	return k && k->stale;
+}
+
 /* Returns NULL if memory is exhausted. */
 static struct watch_key *find_or_add(struct watch *w, struct cairn_bytes name)
 {
 	uint32_t hash = hash_of(w, name);
-	struct watch_key **bucket, *k;
+	struct watch_key **bucket, *k = find(w, name, hash);
 
+	if (k)
+		return k;
 	if (w->key_count == w->bucket_count && !grow(w))
 		return NULL;
 	bucket = &w->buckets[hash & (w->bucket_count - 1)];
-	for (k = *bucket; k; k = k->next)
-		if (k->hash == hash && k->bytes == name.bytes &&
-		    memcmp(k->name, name.data, name.bytes) == 0)
-			return k;
 	k = malloc(sizeof(*k) + name.bytes);
 	if (!k)
 		return NULL;

@@ -9,6 +9,7 @@
 #define MS		    1000000u
 #define HOLD_RETRANSMITS    12u
 #define BARRIER_RETRANSMITS 50u
+#define LOCK_FAILURES_MAX   3u
 /* Backpressure: with this many stale keys, a watch scans slowly, and then stops polling. */
 #define SCAN_STALE_MAX 1024u
 #define POLL_STALE_MAX 65536u
@@ -25,6 +26,7 @@ static void fail(struct watch *w, struct lane *l, const struct client_completion
 	if (!l->failing)
 		l->served_ns = w->client->now_ns;
 	l->failing = true;
+	l->failures = (uint8_t)min_u32(l->failures + 1u, UINT8_MAX);
 	l->barrier_ns = 0;
 	watch_check_stall(w, &l->served_ns);
 }
@@ -83,7 +85,10 @@ static void send_barrier(struct watch *w, struct lane *l)
 {
 	struct client_op op = scan_op(w);
 
-	op.any = true;
+	/* A move makes a backup compare all keys again, so it waits for a node that is only slow.
+	 */
+	op.any = w->config.kind != CHANGES_LOCKS || l->cursor.version == 0 ||
+		 l->failures >= LOCK_FAILURES_MAX;
 	op.server = l->first;
 	op.delay_ns = l->failing ? retransmit_ns(w) : 0;
 	l->polling = true;
@@ -131,6 +136,7 @@ static void on_poll(struct watch_request *q, const struct client_completion *don
 		return;
 	}
 	l->failing = false;
+	l->failures = 0;
 	l->cursor = done->ts;
 	if (done->value[0] & CHANGES_GAP)
 		on_gap(w, l);

@@ -49,10 +49,11 @@ struct lane {
 	uint32_t operation;  /* the poll in flight, for core_hurry, or NONE */
 	uint16_t shard;
 	uint8_t server;
-	uint8_t first; /* the server that the next barrier tries first */
-	uint8_t sync;  /* enum lane_sync */
-	bool polling;  /* a barrier or poll is in flight */
-	bool listing;  /* a request of a scan is in flight */
+	uint8_t first;	  /* the server that the next barrier tries first */
+	uint8_t sync;	  /* enum lane_sync */
+	uint8_t failures; /* in a row, up to UINT8_MAX */
+	bool polling;	  /* a barrier or poll is in flight */
+	bool listing;	  /* a request of a scan is in flight */
 	bool scanning;
 	bool scan_due;
 	bool failing;
