@@ -32,9 +32,11 @@ Each node reads one configuration file, `/etc/cairn/node.toml` in a packaged ins
 needs only the required settings and any overrides. `cairnd -c FILE --check` validates it, and
 `cairnd -c FILE --show-config` prints the effective settings.
 
-`systemctl reload cairn` applies changes to `[metrics]`, `[redis]` and the `control` addresses of
-peers. Changes to `[control]` or the `[node]` directories require a restart of `cairnd`. Other
-changes take effect when the dataplane restarts (`cairnctl node restart`).
+[`cairnctl config`](../operations/settings.md) changes settings on a running cluster. If you edit
+the file instead, `systemctl reload cairn` applies changes to `[metrics]`, `[redis]`,
+`[control] listen` and the `control` addresses of peers. Changes to the control socket or the
+`[node]` directories require a restart of `cairnd`. Other changes take effect when the dataplane
+restarts (`cairnctl node restart`).
 
 The syntax is a subset of TOML: tables, `[[peer]]` blocks, single-line strings, integers, booleans
 and flat arrays. Dotted or quoted names, inline tables, floating-point numbers and dates are not
