@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "dataplane/port/hugepage.h"
 #include "mgmt/cairnd/config_machine.h"
 #include "mgmt/cairnd/daemon.h"
 #include "mgmt/common/config_edit.h"
@@ -45,6 +46,7 @@ static void usage(FILE *out)
 	      "repeatable\n"
 	      "      --show-config             print the effective settings and exit\n"
 	      "      --print-config-reference  print every setting and its default\n"
+	      "      --print-hugepages         print how many huge pages the node uses\n"
 	      "      --recommend-shards        print a shard count that suits this machine's CPUs\n"
 	      "      --foreground              ignored; cairnd always runs in the foreground\n"
 	      "      --version                 print the version\n"
@@ -67,7 +69,7 @@ static int print_reference(void)
 
 struct options {
 	const char *file, *program;
-	bool check, show, exit_failed;
+	bool check, show, pages, exit_failed;
 	uint32_t edit_count;
 	struct {
 		const char *name, *value; /* a NULL value removes the setting */
@@ -115,6 +117,7 @@ static const struct option option_table[] = {
 	{ "unset", required_argument, NULL, 'U' },
 	{ "show-config", no_argument, NULL, 'p' },
 	{ "print-config-reference", no_argument, NULL, 'r' },
+	{ "print-hugepages", no_argument, NULL, 'g' },
 	{ "recommend-shards", no_argument, NULL, 's' },
 	{ "version", no_argument, NULL, 'v' },
 	{ "help", no_argument, NULL, 'h' },
@@ -149,6 +152,9 @@ static int parse_options(int argc, char **argv, struct options *o)
 			break;
 		case 'p':
 			o->show = true;
+			break;
+		case 'g':
+			o->pages = true;
 			break;
 		case 'r':
 			return print_reference();
@@ -259,6 +265,11 @@ int main(int argc, char **argv)
 	}
 	if (options.show)
 		return show_config(&d.config);
+	if (options.pages) {
+		printf("%llu\n", (unsigned long long)config_machine_pages(
+					 &d.config, hugepage_default_bytes("")));
+		return CTL_EXIT_OK;
+	}
 	if (options.check)
 		return check_machine(&d.config, options.file);
 	d.exit_failed = options.exit_failed;
