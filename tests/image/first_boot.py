@@ -357,6 +357,94 @@ def test_keys(machine):
     server.wait()
 
 
+def test_preparation(machine):
+    """Without a node, the machine offers a one-time code until it has an SSH key."""
+    machine.setup()
+    code = machine.read("run/cairn-setup/code")
+    expect(re.fullmatch(r"\w{4}-\w{4}-\w{4}\n", code), f"a code: {code}")
+    expect(os.stat(machine.path("run/cairn-setup/code")).st_mode & 0o077 == 0, "for root only")
+    expect("--no-block restart ssh.service" in machine.calls(), "the SSH server runs")
+    machine.firmware(operators=KEYS[0] + "\n", network="address = nowhere\n")
+    expect("was rejected" in machine.setup()[1] and machine.read("run/cairn-setup/code") == code,
+           "an invalid file changes nothing")
+    machine.firmware(operators=KEYS[0] + "\n")
+    taken(machine, "waiting for a configuration")
+    expect(KEYS[0] in machine.read("run/cairn-setup/keys/cairn"), "the key is authorized")
+    expect(machine.read("run/cairn-setup/code") is None and
+           machine.read("run/cairn-setup/keys/code.conf") is None, "the code is withdrawn")
+    is_untouched(machine)
+
+
+def test_code(machine):
+    """The code authorizes one key. A configured machine offers a code only on request."""
+    def enroll(code, key):
+        return machine.do("env", "PAM_USER=cairn", f"SSH_AUTH_INFO_0=publickey {key}\n", "sh", "-c",
+                          'printf %s "$0" | /usr/lib/cairn/enroll check', code).returncode
+
+    machine.setup()
+    code = machine.read("run/cairn-setup/code").strip()
+    for wrong in "", code[:-1], "*":
+        expect(enroll(wrong, KEYS[0]) != 0, f"{wrong!r} is refused")
+    expect(enroll(code.lower(), KEYS[1]) == 0, "the code is accepted")
+    expect(enroll(code, KEYS[2]) != 0 and enroll("", KEYS[2]) != 0, "only once")
+    expect(machine.read("data/config/operators") == KEYS[1] + " admin\n", "the key is stored")
+    machine.plug(node_toml=CONFIG, operators="")
+    taken(machine)
+    expect(machine.read("run/cairn-setup/code") is None, "a configured machine has no code")
+
+
+def test_menu_access(machine):
+    """The menu sets SSH keys, a client credential and the Redis listener."""
+    keys = machine.do("sh", "-c", "cairnctl keys new /test/keys 2> /dev/null; cat /test/keys").stdout
+    machine.plug(node_toml=CONFIG.replace("[net]", 'keys = "/data/keys/cluster.keys"\n[net]'),
+                 cluster_keys=keys)
+    taken(machine)
+    machine.plug("KEYS", id_pub=KEYS[1] + " bob\n")
+    menu = Menu(machine)
+    menu.answer("then Enter: ", "12")
+    menu.answer("Number: ", "1")
+    menu.answer("Public key: ", "ssh-ed25519 AAAA")
+    menu.answer("not an SSH public key.*?Public key: ", KEYS[0] + " alice")
+    menu.answer("Done.*?back to the menu", "")
+    menu.answer("then Enter: ", "12")
+    menu.answer("Number: ", "2")
+    menu.answer("Number: ", menu.see(r" (\d)  KEYS")[1])
+    menu.answer("1  id.pub.*?Number: ", "1")
+    menu.answer("Done.*?back to the menu", "")
+    authorized = machine.read("run/cairn-setup/keys/cairn")
+    expect(KEYS[0] in authorized and KEYS[1] in authorized, f"both keys: {authorized}")
+    menu.answer("then Enter: ", "12")
+    menu.answer("Number: ", "3")
+    menu.answer("type yes: ", "yes")
+    menu.answer("Done.*?back to the menu", "")
+    expect(menu.see(r"One-time code: +(\S+) ")[1] == machine.read("run/cairn-setup/code").strip()
+           and machine.read("run/cairn-setup/keys/cairn") == "", "only the code is left")
+    menu.answer("then Enter: ", "14")
+    menu.answer("Number: ", "1")
+    menu.answer("port 6379.*?back to the menu", "")
+    expect('[redis]\nlisten = "0.0.0.0:6379"' in machine.read("data/config/node.toml") and
+           "reload cairn.service" in machine.calls(), "the gateway is configured")
+    # No node runs here, so these commands must name the key file or are only recorded.
+    machine.play({"cairnctl": """case $1 in
+        client) exec /test/build/mgmt/cairnctl --file /data/keys/cluster.keys "$@" ;;
+        redis) echo "$* $(cat)" >> /test/calls ;; esac"""})
+    menu.answer("then Enter: ", "14")
+    menu.answer("Number: ", "2")
+    password = menu.see(r"is now: (\w{32})")[1]
+    menu.answer("back to the menu", "")
+    expect(f"redis --password-file - acl setuser default on resetpass {password}" in machine.calls(),
+           "the password is set")
+    menu.answer("then Enter: ", "13")
+    menu.answer("Name: ", "shop")
+    menu.answer("Prefix: ", "shop/")
+    menu.answer("Number: ", "2")
+    menu.answer("Number: ", menu.see(r" (\d)  KEYS")[1])
+    menu.see("back to the menu")
+    menu.close()
+    expect("shop" in machine.read("test/KEYS/shop.key") and
+           "shop/" in machine.read("data/keys/cluster.keys"), "the client has a credential")
+
+
 def test_card(machine):
     """The node's card leaves the kernel; it goes back when the rest of the file is refused, or when
     the new driver does not take it."""

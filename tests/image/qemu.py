@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """qemu.py: the commands of docs/operations/appliance.md for QEMU can be copied.
-It takes them all, finds the
-configuration's strings, and has the data port where the page says. The machine is built, and stays
-off."""
+It takes them all, and has the data port where the page says.
+The machine is built, and stays off."""
 import json
 import os
 import re
@@ -50,9 +49,8 @@ def ask(folder, command):
 def test(folder):
     commands, device = read_page()
     commands = commands.replace(":2201-", f":{free_port()}-")
-    for name, size in ("cairn-amd64.img", 1 << 20), ("node.toml", 3000):
-        with open(f"{folder}/{name}", "wb") as f:
-            f.write(b"#" * size)
+    with open(f"{folder}/cairn-amd64.img", "wb") as f:
+        f.write(b"#" * (1 << 20))
     with open(folder + "/log", "w+b") as log:
         machine = subprocess.Popen(
             ["bash", "-e", "-c", commands + " -S -qmp unix:monitor,server=on,wait=off"],
