@@ -48,7 +48,8 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "rigs": ["load"], "qualify": ["load"], "compare": ["load"]}}
 # Subdirectories that share their parent's state, and so its position in INSIDE. Each names the
 # sibling directories that it may include.
-PARTS = {"mgmt/redis/gateway": {"acl": ["admin", "connection"], "pubsub": ["admin"],
+PARTS = {"mgmt/cairnctl": {"provision": []},
+         "mgmt/redis/gateway": {"acl": ["admin", "connection"], "pubsub": ["admin"],
                                 "execution": ["admin", "connection"],
                                 "connection": ["acl", "execution", "pubsub"],
                                 "admin": ["connection", "execution"]}}

@@ -87,7 +87,8 @@ static void encode(const char *text, char *out, size_t bytes)
  */
 static bool is_own_record(const struct ctl_call *call)
 {
-	return strncmp(call->command->path, "system ", 7) == 0;
+	return strncmp(call->command->path, "system ", 7) == 0 ||
+	       strcmp(call->command->path, "provision") == 0;
 }
 
 /* is_kept: on the disk: a power cut must not leave a change that nobody has made. */

@@ -71,8 +71,8 @@ int add_node(const struct ctl_call *call, const struct new_node *add)
 		 (unsigned)node, add->name, add->address, add->witness ? "witness" : "data",
 		 add->learner ? "&learner=1" : "", replaces);
 	snprintf(hint, sizeof(hint),
-		 "node %u has not responded yet. Install Cairn on its machine, copy another node's "
-		 "configuration and set:\n"
+		 "node %u has not responded yet. If its machine is not set up, copy another node's "
+		 "configuration and key file there, and set:\n"
 		 "  [node] id = %u, name = \"%s\"%s; [net] device, address = \"%s/..\"\n"
 		 "then run there: cairnctl cluster init --join --engine %s "
 		 "--config " CTL_CONFIG_PACKAGED "; systemctl start cairn",

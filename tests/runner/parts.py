@@ -69,6 +69,8 @@ def prometheus(runner):
 def guests(runner):
     runner.check("three virtual machines from the appliance image",
                  "CAIRN_IMAGE_FAST=1 build_image && run ./quickstart guests --short")
+    runner.check("cluster create on three unconfigured appliances",
+                 "run tests/guests/created.py .build/release .build/image/cairn-amd64.img")
 
 
 def container(runner):
@@ -104,6 +106,8 @@ PARTS = {
     "redis": Part("the gateway against Redis's tests and client libraries", "lab network redis",
                   root=True),
     "upgrade": Part("rolling upgrades and Debian packages", "lab network package", root=True),
+    "provision": Part("Getting started; creating clusters and replacing machines over SSH",
+                      "lab network package", root=True),
     "appliance": Part("the appliance's scripts, emulated NICs", "lab network guest image",
                       root=True),
     "container": Part("the container image under an OCI runtime", "package container runtime",

@@ -89,7 +89,6 @@ smoke_tests = {
     'bench_sweep': {'timeout': 180},
     'limits': {'timeout': 120, 'engines': ['hermes']},
     'qualify': {'timeout': 300, 'engines': ['hermes']},
-    'guide': {'timeout': 120, 'engines': ['hermes']},
     'keys': {'timeout': 120, 'engines': ['hermes']},
     'monitored': {'timeout': 900, 'engines': ['hermes']},
     'operators': {'timeout': 120, 'engines': ['hermes']},

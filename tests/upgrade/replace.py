@@ -11,10 +11,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 PAGE = os.path.join(HERE, "..", "..", "docs/operations/membership.md")
 # Any name will do that ssh finds: there, the machines are called as their nodes are.
 SSH_CONFIG = "Host *\nStrictHostKeyChecking accept-new\nLogLevel ERROR\n"
-# The page says what to change, and the operator does it by hand.
-EDITOR = r"""#!/bin/sh
-exec sed -i '0,/^id = .*/s//id = 3/; s/^address = .*/address = "10.77.0.4\/24"/' "$1"
-"""
+# These machines have no NIC for kernel bypass, and the other nodes use this device.
+DEVICE = " --device af_packet:eth1"
 
 
 def documented():
@@ -40,7 +38,6 @@ def sit_down(desk, servers):
     desk.do("tee", "/root/.ssh/config", data=SSH_CONFIG)
     desk.do("tee", "-a", "/etc/hosts",
             data="".join(f"{m.address} node{m.number}\n" for m in servers))
-    desk.do("install", "-m", "755", "/dev/stdin", "/usr/local/bin/editor", data=EDITOR)
     key = desk.do("cat", "/root/.ssh/id_ed25519.pub")
     for machine in servers:
         serve_ssh(machine, key)
@@ -50,7 +47,6 @@ def replace(desk, living, new):
     """The new machine has the packages, and no configuration."""
     sit_down(desk, [living, new])
     commands = documented()
-    expect(any("--host" in c and "member replace" in c for c in commands), f"{commands}")
-    for command in commands:
-        desk.do("sh", "-c", "PATH=/usr/local/bin:$PATH; cd /root; " + command)
+    expect(len(commands) == 1 and "cluster replace" in commands[0], f"{commands}")
+    desk.do("sh", "-c", commands[0] + DEVICE)
     desk.do("cairnctl", "--host", f"root@node{new.number}", "health", "--full", "-w", "60s")

@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/provision/access.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cairnctl/key_edit.h"
+#include "mgmt/cairnctl/provision/network.h"
+#include "mgmt/cairnctl/provision/plan.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/clock.h"
+
+#define CLIENT		"admin"
+#define CLIENT_NUMBER	1u
+#define REDIS_TRIES	60u
+#define REDIS_PAUSE_MS	500u
+#define REDIS_UNSECURED "user default on nopass"
+
+static struct keyring keys;
+
+static int fail_exists(const char *path)
+{
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0927",
+			   "move it away, or run the command in another directory",
+			   "%s already exists, and may belong to another cluster", path);
+}
+
+int access_check_free(const char *name)
+{
+	static const char *const suffixes[] = { "key", "env", "password" };
+
+	for (size_t i = 0; i < ARRAY_LEN(suffixes); i++)
+		if (access(pool_text("%s.%s", name, suffixes[i]), F_OK) == 0)
+			return fail_exists(pool_text("%s.%s", name, suffixes[i]));
+	return CTL_EXIT_OK;
+}
+
+int access_make_keys(bool encrypt, const char **ret_keys)
+{
+	static char text[KEYRING_TEXT_BYTES];
+	const uint8_t *all = (const uint8_t *)"";
+
+	if (!crypto_portable())
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0927", "install the package libnettle8",
+				   "cannot load " CRYPTO_LIBRARY ", which authentication needs");
+	keys.nodes_required = keys.clients_required = true;
+	keys.encrypt = encrypt;
+	key_file_add_secret(&keys.node.credential);
+	keyring_finish(&keys);
+	const char *error = keyring_add_client(&keys, CLIENT, CLIENT_NUMBER);
+
+	if (!error)
+		error = keyring_add_rule(&keys, (struct keyring_rule) { KEYRING_READ, 0, all });
+	if (!error)
+		error = keyring_add_rule(&keys, (struct keyring_rule) { KEYRING_WRITE, 0, all });
+	must(error == NULL);
+	key_file_add_secret(&keys.client[0].credential);
+	keyring_finish(&keys);
+	*ret_keys = pool_text("%.*s", (int)keyring_format(&keys, text), text);
+	return CTL_EXIT_OK;
+}
+
+/* ---- files ----------------------------------------------------------------------------------- */
+
+static const char *read_file(const char *path)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	const char *text = fd < 0 ? NULL : pool_read(fd);
+
+	if (fd >= 0)
+		close(fd);
+	return text;
+}
+
+/* Creates a file that only its owner can read. An existing file must have the same contents. */
+static int create_file(const char *path, const char *text)
+{
+	const char *existing = read_file(path);
+	char temporary[] = ".cairn-XXXXXX";
+	int fd, error = 0;
+
+	if (existing)
+		return strcmp(existing, text) == 0 ? CTL_EXIT_OK : fail_exists(path);
+	fd = mkostemp(temporary, O_CLOEXEC);
+	if (fd < 0 || dprintf(fd, "%s", text) < 0 || fsync(fd) < 0 || rename(temporary, path) < 0)
+		error = errno;
+	if (fd >= 0) {
+		close(fd);
+		unlink(temporary);
+	}
+	if (error == 0)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0927",
+			   "run the command again in a directory that you can write to",
+			   "cannot write %s: %s", path, strerror(error));
+}
+
+static const char *shell_quoted(const char *text)
+{
+	const char *quoted = "";
+
+	for (; *text; text++)
+		quoted = *text == '\'' ? pool_text("%s'\\''", quoted)
+				       : pool_text("%s%c", quoted, *text);
+	return pool_text("'%s'", quoted);
+}
+
+/* Sets *ret_path to NULL if the cluster does not have the client, which may have been revoked. */
+static int write_credential(struct fleet_host *host, const char *name, const char **ret_path)
+{
+	char text[CREDENTIAL_TEXT_BYTES], directory[PATH_MAX];
+	const struct keyring_identity *client;
+	const char *key_file;
+	struct problem p;
+	int rc = fleet_keys(host, &key_file);
+
+	*ret_path = NULL;
+	if (rc || !key_file)
+		return rc;
+	if (key_file_parse(fleet_name(host), key_file, strlen(key_file), &keys, &p) < 0)
+		return key_edit_fail(&p);
+	client = keyring_named(&keys, CLIENT);
+	if (!client) {
+		output_note("the cluster has no client " CLIENT
+			    "; create a credential with cairnctl client add");
+		return CTL_EXIT_OK;
+	}
+	*ret_path = pool_text("%s/%s.key", getcwd(directory, sizeof(directory)) ? directory : ".",
+			      name);
+	return create_file(
+		*ret_path,
+		pool_text("%.*s", (int)credential_format(&client->credential, text), text));
+}
+
+int access_write(struct fleet_host *hosts, size_t count, const char *name, json_t *report)
+{
+	const char *endpoints = "", *credential, *text;
+	int rc = write_credential(hosts, name, &credential);
+
+	if (rc)
+		return rc;
+	for (const struct fleet_host *h = hosts; h < hosts + count; h++)
+		if (!h->witness)
+			endpoints =
+				pool_text("%s%s%s:%s", endpoints, h == hosts ? "" : ",", plan_ip(h),
+					  plan_text(h->settings, "net.port", "7400"));
+	text = pool_text("export CAIRN_ENDPOINTS=%s\n", shell_quoted(endpoints));
+	if (credential)
+		text = pool_text("%sexport CAIRN_KEY=%s\n", text, shell_quoted(credential));
+	json_object_set_new(report, "endpoints", json_string(endpoints));
+	json_object_set_new(report, "credential",
+			    credential ? json_string(credential) : json_null());
+	return create_file(pool_text("%s.env", name), text);
+}
+
+/* ---- Redis ----------------------------------------------------------------------------------- */
+
+/* Retries while the gateway is starting. */
+static int redis(const struct fleet_host *host, const char *const *words, struct child *c)
+{
+	for (uint32_t i = 0; i < REDIS_TRIES; i++) {
+		if (fleet_run(host, words, c) == CTL_EXIT_OK)
+			return CTL_EXIT_OK;
+		clock_sleep_ms(REDIS_PAUSE_MS);
+	}
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+			   "check cairnctl health on that machine, then run the command again",
+			   "%s: cannot set the Redis password:\n%s", fleet_name(host), c->errors);
+}
+
+int access_secure_redis(const struct fleet_host *host, const char *name)
+{
+	const char *path = pool_text("%s.password", name);
+	struct child c = { 0 };
+	int rc = redis(host, (const char *[]) { "redis", "acl", "list", NULL }, &c);
+
+	if (rc || !strstr(c.output, REDIS_UNSECURED))
+		return rc;
+	/* The file comes first, so that an interruption cannot lose the password. */
+	if (!read_file(path)) {
+		rc = redis(host, (const char *[]) { "redis", "acl", "genpass", NULL }, &c);
+		rc = rc ? rc : create_file(path, pool_text("%s\n", c.output));
+	}
+	c.input = read_file(path);
+	return rc ? rc
+		  : redis(host,
+			  (const char *[]) { "redis", "--password-file", "-", "acl", "setuser",
+					     "default", NULL },
+			  &c);
+}
+
+void access_explain(const struct fleet_host *host, const char *name, const json_t *report)
+{
+	const char *listen = plan_text(host->settings, "redis.listen", "");
+	const char *address = network_client_address(host);
+	const char *redis_host =
+		json_string_value(json_array_get(json_object_get(host->facts, "addresses"), 0));
+
+	printf("\nThe cluster is %s. To use it from this machine:\n\n",
+	       ask_text(report, CTL_FIELD_STATE, ""));
+	if (address)
+		printf("    ip address add %s dev INTERFACE    # once, on the data network\n",
+		       address);
+	printf("    . ./%s.env\n    cairnctl kv put greeting hello\n", name);
+	if (redis_host && strchr(listen, ':') && access(pool_text("%s.password", name), F_OK) == 0)
+		printf("    REDISCLI_AUTH=$(cat %s.password) redis-cli -h %s -p %s get greeting\n",
+		       name, redis_host, strrchr(listen, ':') + 1);
+	printf("    cairnctl --host %s status\n", host->name);
+}

@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * `cairnctl cluster create`. Every host holds the plan before the first host applies it. From then
+ * on the plan is final, and a host without it has lost its disk and must not be formatted again.
+ */
+#include <inttypes.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "mgmt/cairnctl/provision/access.h"
+#include "mgmt/cairnctl/provision/network.h"
+#include "mgmt/cairnctl/provision/plan.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/provision.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/clock.h"
+
+#define NAME_DEFAULT "cairn"
+
+struct create {
+	const struct ctl_call *call;
+	struct fleet_host hosts[NODES_MAX];
+	size_t count;
+	json_t *shared; /* the settings of all nodes */
+	bool encrypt;
+	uint64_t wait_ms;
+	const char *configs[NODES_MAX]; /* NULL when continuing an earlier command */
+};
+
+static const char *setting(const struct create *c, const char *name, const char *other)
+{
+	return plan_text(c->hosts[0].settings, name, other);
+}
+
+static int check_choice(const struct ctl_call *call, const char *name, const char *first,
+			const char *second)
+{
+	const char *text = args_option(call, name);
+
+	if (!text || strcmp(text, first) == 0 || strcmp(text, second) == 0)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", NULL, "--%s '%s': expected %s or %s", name,
+			   text, first, second);
+}
+
+static int read_options(struct create *c)
+{
+	const struct ctl_call *call = c->call;
+	const char *encrypt = args_option(call, "encrypt"), *engine = args_option(call, "engine");
+	uint64_t witnesses = 0;
+	int rc = args_number(call, "witnesses", (struct ctl_range) { 0, (c->count - 1) / 2 },
+			     &witnesses);
+
+	if (!rc)
+		rc = check_choice(call, "engine", "hermes", "raft");
+	if (!rc)
+		rc = check_choice(call, "encrypt", "yes", "no");
+	if (!rc)
+		rc = plan_read_wait(call, &c->wait_ms);
+	if (rc)
+		return rc;
+	c->encrypt = !encrypt || strcmp(encrypt, "yes") == 0;
+	for (uint32_t i = 0; i < c->count; i++)
+		c->hosts[i] = (struct fleet_host) { .name = call->argument[i],
+						    .node = i,
+						    .witness = i >= c->count - witnesses };
+	plan_set_text(c->shared, "cluster.engine", engine ? engine : "hermes");
+	if (args_option(call, "redis"))
+		plan_set_text(c->shared, "redis.listen", "0.0.0.0:6379");
+	rc = plan_read_overrides(call, c->shared);
+	if (!rc && c->count > 1 && json_object_get(c->shared, "node.name"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "omit it",
+				   "--set node.name would give all nodes the same name");
+	return rc;
+}
+
+static int make_plan(struct create *c)
+{
+	uint64_t id = 0;
+	int rc = access_check_free(plan_text(c->shared, "cluster.name", NAME_DEFAULT));
+
+	if (!rc)
+		rc = network_choose(c->call, c->hosts, c->count);
+	while (id == 0)
+		must(getrandom(&id, sizeof(id), 0) == sizeof(id));
+	plan_set_text(c->shared, "cluster.id", pool_text("%016" PRIx64, id));
+	plan_set_text(c->shared, "cluster.keys", "");
+	plan_choose_sizes(c->shared, c->hosts, c->count);
+	for (size_t i = 0; i < c->count && !rc; i++)
+		rc = plan_configure(&c->hosts[i], c->shared, c->hosts, c->count, &c->configs[i]);
+	return rc;
+}
+
+static bool is_initial_member(const struct create *c, const struct fleet_host *host)
+{
+	return ask_number(host->facts, "node") == host->node &&
+	       json_array_size(json_object_get(host->facts, "peers")) == c->count &&
+	       !json_is_true(json_object_get(host->facts, "join"));
+}
+
+/* Continues with the plan that `committed` has begun to apply. */
+static int recall_plan(struct create *c, const struct fleet_host *committed)
+{
+	const char *cluster = ask_text(committed->facts, "cluster", "");
+
+	if (!is_initial_member(c, committed))
+		return fleet_refuse(committed);
+	for (struct fleet_host *h = c->hosts; h < c->hosts + c->count; h++) {
+		if (strcmp(ask_text(h->facts, "cluster", ""), cluster) == 0 &&
+		    is_initial_member(c, h)) {
+			plan_recall(h);
+			continue;
+		}
+		if (fleet_is_committed(h))
+			return fleet_refuse(h);
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0922",
+			pool_text("if it replaces that node, run: cairnctl cluster replace "
+				  "%u %s --hosts %s",
+				  h->node, h->name, committed->name),
+			"%s belongs to cluster %s, but %s is not node %u of that cluster; "
+			"nothing was changed",
+			committed->name, cluster, h->name, h->node);
+	}
+	output_note("continuing with cluster %s; the hosts keep the settings that they have",
+		    cluster);
+	return CTL_EXIT_OK;
+}
+
+static int inspect_and_plan(struct create *c)
+{
+	const char *data = plan_text(c->shared, "node.data", STEP_DATA_DEFAULT);
+	const struct fleet_host *committed = NULL;
+
+	for (struct fleet_host *h = c->hosts; h < c->hosts + c->count; h++) {
+		int rc = fleet_inspect(h, data);
+
+		if (rc)
+			return rc;
+		if (fleet_state_is(h, STEP_OCCUPIED) || fleet_state_is(h, STEP_NO_LOGS))
+			return fleet_refuse(h);
+		if (!committed && fleet_is_committed(h))
+			committed = h;
+	}
+	return committed ? recall_plan(c, committed) : make_plan(c);
+}
+
+/*
+ * Staging and applying both start with the first host, so that only one of two concurrent commands
+ * gets past it. If that host fails to apply the plan, the next command can still choose another.
+ */
+static int start_nodes(struct create *c)
+{
+	const char *cluster = setting(c, "cluster.id", ""), *keys = NULL;
+	int rc = c->configs[0] ? access_make_keys(c->encrypt, &keys) : CTL_EXIT_OK;
+
+	for (size_t i = 0; i < c->count && c->configs[i] && !rc; i++)
+		rc = fleet_stage(&c->hosts[i], c->configs[i], keys, false);
+	if (!rc)
+		rc = fleet_apply(c->hosts, 1, cluster);
+	return rc ? rc : fleet_apply(c->hosts + 1, c->count - 1, cluster);
+}
+
+static int finish(struct create *c, json_t *report)
+{
+	const char *name = setting(c, "cluster.name", NAME_DEFAULT), *state = "";
+	uint64_t end_ms = clock_now_ms() + c->wait_ms;
+	int rc = CTL_EXIT_OK;
+
+	if (setting(c, "redis.listen", "")[0] || setting(c, "redis.tls_listen", "")[0]) {
+		rc = fleet_await(c->hosts, c->count, end_ms, false, &state);
+		if (!rc && strcmp(setting(c, "redis.open", ""), "true") != 0)
+			rc = access_secure_redis(c->hosts, name);
+	}
+	if (!rc)
+		rc = fleet_await(c->hosts, c->count, end_ms, true, &state);
+	if (!rc)
+		rc = access_write(c->hosts, c->count, name, report);
+	if (rc)
+		return rc;
+	json_object_set_new(report, CTL_FIELD_CLUSTER, json_string(setting(c, "cluster.id", "")));
+	json_object_set_new(report, CTL_FIELD_STATE, json_string(state));
+	if (c->call->format != CTL_JSON)
+		access_explain(c->hosts, name, report);
+	return CTL_EXIT_OK;
+}
+
+int provision_create(const struct ctl_call *call)
+{
+	struct create c = { .call = call,
+			    .count = call->argument_count,
+			    .shared = pool_keep(json_object()) };
+	json_t *report;
+	int rc = read_options(&c);
+
+	if (rc)
+		return rc;
+	fleet_open();
+	rc = inspect_and_plan(&c);
+	if (rc)
+		return rc;
+	report = plan_show(call, c.hosts, c.count);
+	if (args_option(call, "dry-run")) {
+		output_note("dry run: nothing was changed");
+	} else {
+		rc = start_nodes(&c);
+		rc = rc ? rc : finish(&c, report);
+	}
+	if (rc)
+		return rc;
+	return call->format == CTL_JSON ? output_json("cairn.plan/1", json_incref(report))
+					: output_flush();
+}

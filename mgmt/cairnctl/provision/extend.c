@@ -1,0 +1,362 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * `cairnctl cluster add` and `cluster replace`. The new machine is prepared and started before the
+ * membership changes. Its configuration and the member list show how far an earlier command got.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "mgmt/cairnctl/provision/network.h"
+#include "mgmt/cairnctl/provision/plan.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/provision.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/change.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/hosts.h"
+#include "mgmt/cli/members.h"
+
+#define POLL_MS 500u
+
+struct extend {
+	const struct ctl_call *call;
+	struct fleet_host model; /* an existing node, whose settings the new one copies */
+	struct fleet_host host;
+	json_t *status;	   /* the model's latest */
+	json_t *overrides; /* from --set */
+	const char *old;   /* the node to replace, as the user named it, or NULL */
+	uint64_t old_node; /* NODES_MAX if there is none, or if it has been removed */
+	uint64_t wait_ms;
+	const char *config; /* NULL when continuing an earlier command */
+};
+
+static json_t *query_status(const struct fleet_host *host)
+{
+	struct child c = { 0 };
+
+	if (fleet_run(host, (const char *[]) { "api", CTL_PATH_STATUS, NULL }, &c) != CTL_EXIT_OK)
+		return pool_keep(json_pack("{s:s}", "reason", c.errors));
+	return pool_keep(json_loads(c.output, 0, NULL));
+}
+
+static const char *cluster_text(const json_t *status, const char *name)
+{
+	return ask_text(json_object_get(status, CTL_FIELD_CLUSTER), name, "");
+}
+
+static const json_t *member_of(const struct extend *e, uint64_t node)
+{
+	return node < NODES_MAX ? members_at(e->status, node) : NULL;
+}
+
+/* ---- the existing cluster -------------------------------------------------------------------- */
+
+/* Returns why the node that reported e->status cannot be the model, or NULL. */
+static const char *unsuitable(const struct extend *e)
+{
+	uint64_t node = ask_number(json_object_get(e->status, CTL_FIELD_NODE), "id");
+
+	if (ask_trouble(e->status))
+		return ask_trouble(e->status);
+	if (!json_is_true(json_object_get(json_object_get(e->status, CTL_FIELD_CLUSTER), "quorum")))
+		return "it cannot reach a majority";
+	if (strcmp(ask_text(member_of(e, node), "role", ""), "witness") == 0)
+		return "it is a witness";
+	if (e->old && members_find(e->status, e->old) == member_of(e, node))
+		return "it is the node to replace";
+	return NULL;
+}
+
+static int find_model(struct extend *e)
+{
+	const char *list = args_option(e->call, "hosts"), *reason = "";
+	const char *usual = getenv("CAIRN_HOST");
+	json_t *sockets = NULL;
+	int rc;
+
+	if (!list && usual && *usual)
+		list = usual;
+	rc = list ? hosts_sockets(list, &sockets) : CTL_EXIT_OK;
+	if (rc)
+		return rc;
+	pool_keep(sockets);
+	for (size_t i = 0; reason && i < (list ? json_array_size(sockets) : 1); i++) {
+		if (list)
+			e->model.name = hosts_name(json_string_value(json_array_get(sockets, i)));
+		e->status = query_status(&e->model);
+		reason = unsuitable(e);
+		if (reason)
+			output_note("%s: skipped: %s", fleet_name(&e->model), reason);
+	}
+	if (reason)
+		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0921",
+				   "name a healthy data node, as in --hosts root@node0",
+				   "cannot reach the cluster; nothing was changed");
+	rc = fleet_inspect(&e->model, STEP_DATA_DEFAULT);
+	if (!rc)
+		plan_recall(&e->model);
+	return rc;
+}
+
+static bool starts_with(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* Returns true for a setting that names an address, device or file of the model's machine. */
+static bool is_local(const char *name, const char *value)
+{
+	if (strstr(name, ".tls_") || strcmp(name, "cpu.cores") == 0 ||
+	    starts_with(name, "net.bond_") || strcmp(name, "control.listen") == 0)
+		return true;
+	return strstr(name, ".listen") && value[0] && !starts_with(value, "0.0.0.0:") &&
+	       !starts_with(value, "127.") && !starts_with(value, "[::");
+}
+
+static json_t *copy_settings(const struct extend *e)
+{
+	bool udp = strcmp(e->host.device, NETWORK_UDP) == 0;
+	json_t *settings = pool_keep(json_object()), *value;
+	uint64_t shards = ask_number(json_object_get(e->status, CTL_FIELD_SHARDS), "count");
+	const char *name;
+
+	json_object_foreach(e->model.settings, name, value)
+	{
+		if (starts_with(name, "node.") || strcmp(name, "cluster.copies_min") == 0 ||
+		    strcmp(name, "control.socket") == 0 || json_object_get(e->overrides, name) ||
+		    (udp && (strcmp(name, "net.gateway") == 0 || strcmp(name, "net.vlan") == 0)))
+			continue;
+		if (is_local(name, plan_text(e->model.settings, name, "")))
+			output_note(
+				"warning: %s is specific to %s and is not copied; pass it with "
+				"--set if the new node needs it",
+				name, fleet_name(&e->model));
+		else
+			json_object_set(settings, name, value);
+	}
+	if (!plan_text(settings, "cluster.keys", "")[0])
+		json_object_del(settings, "cluster.keys");
+	json_object_update(settings, e->overrides);
+	plan_set_text(settings, "cluster.engine", cluster_text(e->status, "engine"));
+	json_object_set_new(settings, "cluster.shards", json_sprintf("%" PRIu64, shards));
+	return settings;
+}
+
+/* ---- the plan -------------------------------------------------------------------------------- */
+
+static const char *node_name(const struct extend *e)
+{
+	const char *name = plan_text(e->host.settings, "node.name", "");
+
+	return name[0] ? name : pool_text("node%u", e->host.node);
+}
+
+static bool has_new_address(const struct extend *e, const json_t *member)
+{
+	return member && strcmp(ask_text(member, "address", ""), plan_ip(&e->host)) == 0;
+}
+
+/* Only a node that is being replaced and no longer responds may have the new node's address. */
+static int check_conflicts(const struct extend *e)
+{
+	for (uint64_t node = 0; node < NODES_MAX; node++) {
+		const json_t *member = member_of(e, node);
+		bool lost = node == e->old_node && !json_is_true(json_object_get(member, "heard"));
+		bool named = strcmp(ask_text(member, "name", ""), node_name(e)) == 0;
+
+		if (node == e->host.node || (!named && (lost || !has_new_address(e, member))))
+			continue;
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0315",
+			named ? "choose another with --set node.name=NAME"
+			      : "choose another with --address or, if that node is lost, "
+				"use cairnctl cluster replace",
+			"node %" PRIu64 " already has the %s %s; nothing was changed", node,
+			named ? "name" : "address", named ? node_name(e) : plan_ip(&e->host));
+	}
+	return CTL_EXIT_OK;
+}
+
+static int make_plan(struct extend *e)
+{
+	const char *old_role = ask_text(member_of(e, e->old_node), "role", "");
+	int rc;
+
+	if (e->old && e->old_node == NODES_MAX)
+		return members_fail(e->status, e->old);
+	e->host.node = (uint32_t)members_free(e->status);
+	if (e->host.node == NODES_MAX)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0607", "cairnctl member remove NODE",
+				   "the cluster already has the maximum of %u nodes", NODES_MAX);
+	e->host.witness = args_option(e->call, "witness") || strcmp(old_role, "witness") == 0;
+	rc = network_choose_joining(e->call, &e->host, &e->model,
+				    json_object_get(e->status, CTL_FIELD_MEMBERS));
+	return rc ? rc : plan_configure(&e->host, copy_settings(e), NULL, 0, &e->config);
+}
+
+/* Continues with a host that was prepared to join this cluster and has not been refused by it. */
+static int recall_plan(struct extend *e)
+{
+	const json_t *own = query_status(&e->host), *member;
+
+	plan_recall(&e->host);
+	member = member_of(e, e->host.node);
+	if (strcmp(ask_text(e->host.facts, "cluster", ""), cluster_text(e->status, "id")) != 0 ||
+	    !json_is_true(json_object_get(e->host.facts, "join")) || e->host.node == e->old_node ||
+	    (member && !has_new_address(e, member)) || members_state_is(own, CTL_NODE_REMOVED) ||
+	    members_state_is(own, CTL_NODE_OTHER))
+		return fleet_refuse(&e->host);
+	output_note("continuing with %s; the host keeps the settings that it has", node_name(e));
+	if (e->old && e->old_node == NODES_MAX)
+		output_note("the cluster no longer has a node '%s'", e->old);
+	return CTL_EXIT_OK;
+}
+
+static int inspect_and_plan(struct extend *e)
+{
+	int rc = find_model(e);
+
+	if (!rc)
+		rc = fleet_inspect(&e->host,
+				   plan_text(e->overrides, "node.data", STEP_DATA_DEFAULT));
+	if (rc)
+		return rc;
+	const json_t *old = e->old ? members_find(e->status, e->old) : NULL;
+
+	e->old_node = old ? members_number(old) : NODES_MAX;
+	if (fleet_state_is(&e->host, STEP_OCCUPIED) || fleet_state_is(&e->host, STEP_NO_LOGS))
+		return fleet_refuse(&e->host);
+	rc = fleet_is_committed(&e->host) ? recall_plan(e) : make_plan(e);
+	return rc ? rc : check_conflicts(e);
+}
+
+/* ---- the membership change ------------------------------------------------------------------- */
+
+/* Runs a member command on the model, whose progress and errors the user sees. */
+static int change(const struct extend *e, const char *const *words)
+{
+	struct child c = { .show_errors = true };
+	int code = fleet_run(&e->model, words, &c);
+
+	if (code == CTL_EXIT_OK)
+		return code;
+	return output_fail(
+		code <= CTL_EXIT_UNKNOWN ? (enum ctl_exit)code : CTL_EXIT_FAILED, "CAIRN-0926",
+		"correct the cause shown above, then run the command again",
+		"%s is running, but the membership change did not complete", node_name(e));
+}
+
+static const char *wait_option(const struct extend *e)
+{
+	return pool_text("--wait=%" PRIu64 "ms", e->wait_ms);
+}
+
+static int remove_old(struct extend *e)
+{
+	const char *old = pool_text("%" PRIu64, e->old_node);
+
+	e->old_node = NODES_MAX;
+	return change(e,
+		      (const char *[]) { "member", "remove", old, "--yes", wait_option(e), NULL });
+}
+
+static int add_member(struct extend *e)
+{
+	const char *id = pool_text("--id=%u", e->host.node);
+	const char *address = pool_text("--address=%s", plan_ip(&e->host));
+	int rc = has_new_address(e, member_of(e, e->old_node)) ? remove_old(e) : CTL_EXIT_OK;
+
+	if (rc)
+		return rc;
+	if (e->old_node == NODES_MAX)
+		return change(e, (const char *[]) { "member", "add", node_name(e), id, address,
+						    wait_option(e),
+						    e->host.witness ? "--witness" : NULL, NULL });
+	return change(e, (const char *[]) { "member", "replace", pool_text("%" PRIu64, e->old_node),
+					    node_name(e), id, address, wait_option(e), "--yes",
+					    NULL });
+}
+
+/* Completes a change that an earlier command committed. */
+static int await_member(struct extend *e)
+{
+	uint64_t end_ms = clock_now_ms() + e->wait_ms;
+
+	output_note("waiting for %s to catch up", node_name(e));
+	for (;; clock_sleep_ms(POLL_MS)) {
+		e->status = query_status(&e->model);
+		const json_t *member = member_of(e, e->host.node);
+
+		if ((members_state_is(member, CTL_STATE_SERVING) ||
+		     members_state_is(member, CTL_NODE_VOTING)) &&
+		    members_node_settled(e->status, e->host.node) &&
+		    !json_is_integer(json_object_get(member, "replaces")))
+			return member_of(e, e->old_node) ? remove_old(e) : CTL_EXIT_OK;
+		if (clock_now_ms() >= end_ms)
+			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+					   "check cairnctl status, then run the command again",
+					   "%s is still %s", node_name(e),
+					   ask_text(member, CTL_FIELD_STATE, ASK_UNREACHABLE));
+	}
+}
+
+static int carry_out(struct extend *e)
+{
+	const char *keys = NULL;
+	int rc = CTL_EXIT_OK;
+
+	if (e->old_node < NODES_MAX)
+		rc = change_confirm(e->call, e->status,
+				    pool_text("node '%s' will be removed permanently", e->old));
+	if (!rc && e->config)
+		rc = fleet_keys(&e->model, &keys);
+	if (!rc && e->config)
+		rc = fleet_stage(&e->host, e->config, keys, true);
+	if (!rc)
+		rc = fleet_apply(&e->host, 1, cluster_text(e->status, "id"));
+	if (rc)
+		return rc;
+	return member_of(e, e->host.node) ? await_member(e) : add_member(e);
+}
+
+static int extend(const struct ctl_call *call, const char *old, const char *host)
+{
+	struct extend e = {
+		.call = call, .old = old, .host.name = host, .overrides = pool_keep(json_object())
+	};
+	json_t *report;
+	int rc = plan_read_wait(call, &e.wait_ms);
+
+	if (!rc)
+		rc = plan_read_overrides(call, e.overrides);
+	if (rc)
+		return rc;
+	fleet_open();
+	rc = inspect_and_plan(&e);
+	if (rc)
+		return rc;
+	report = plan_show(call, &e.host, 1);
+	if (args_option(call, "dry-run")) {
+		output_note("dry run: nothing was changed");
+	} else {
+		rc = carry_out(&e);
+		if (rc)
+			return rc;
+		output_note("%s is in service as node %u at %s:%s", node_name(&e), e.host.node,
+			    plan_ip(&e.host), plan_text(e.host.settings, "net.port", "7400"));
+	}
+	return call->format == CTL_JSON ? output_json("cairn.plan/1", json_incref(report))
+					: output_flush();
+}
+
+int provision_add(const struct ctl_call *call)
+{
+	return extend(call, NULL, call->argument[0]);
+}
+
+int provision_replace(const struct ctl_call *call)
+{
+	return extend(call, call->argument[0], call->argument[1]);
+}

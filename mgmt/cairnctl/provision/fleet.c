@@ -1,0 +1,254 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/provision/fleet.h"
+
+#include <glob.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/clock.h"
+
+#define WORDS_MAX   16u
+#define POLL_MS	    500u
+#define HINT_MS	    30000u
+#define WARNINGS_MS 10000u
+
+static char directory[] = "/tmp/cairn-ssh-XXXXXX";
+
+static void close_connections(void)
+{
+	struct child ssh = { 0 };
+	glob_t sockets;
+
+	if (glob(pool_text("%s/*", directory), 0, NULL, &sockets) == 0) {
+		for (size_t i = 0; i < sockets.gl_pathc; i++) {
+			child_run(&ssh, (const char *[]) { "ssh", "-F", "none", "-O", "exit", "-S",
+							   sockets.gl_pathv[i], "unused", NULL });
+			unlink(sockets.gl_pathv[i]);
+		}
+		globfree(&sockets);
+	}
+	rmdir(directory);
+}
+
+void fleet_open(void)
+{
+	const char *ssh = getenv("CAIRN_SSH");
+
+	if (!mkdtemp(directory))
+		return;
+	(void)atexit(close_connections);
+	/* ssh uses the first value of an option, so those in CAIRN_SSH take precedence. */
+	setenv("CAIRN_SSH",
+	       pool_text("%s -o ControlMaster=auto -o ControlPath=%s/%%C -o ControlPersist=60 "
+			 "-o ConnectTimeout=60 -o ServerAliveInterval=20",
+			 ssh && *ssh ? ssh : "ssh", directory),
+	       1);
+}
+
+const char *fleet_name(const struct fleet_host *host)
+{
+	return host->name ? host->name : "this machine";
+}
+
+static void start(const struct fleet_host *host, const char *const *words, struct child *c)
+{
+	const char *argv[WORDS_MAX + 4] = { step_program("cairnctl") };
+	size_t n = 1;
+
+	if (host->name) {
+		argv[n++] = "--host";
+		argv[n++] = host->name;
+	}
+	for (size_t i = 0; words[i]; i++) {
+		must(i < WORDS_MAX);
+		argv[n++] = words[i];
+	}
+	child_start(c, argv);
+}
+
+int fleet_run(const struct fleet_host *host, const char *const *words, struct child *c)
+{
+	start(host, words, c);
+	return child_wait(c);
+}
+
+/* ---- steps ----------------------------------------------------------------------------------- */
+
+static int finish_step(struct fleet_host *host, const char *step, struct child *c)
+{
+	int code = child_wait(c);
+
+	host->response = pool_keep(json_loads(c->output, 0, NULL));
+	const json_t *error = json_object_get(host->response, CTL_FIELD_ERROR);
+	uint64_t refusal = ask_number(error, "exit");
+
+	if (error)
+		return output_fail(refusal >= CTL_EXIT_FAILED && refusal <= CTL_EXIT_UNKNOWN
+					   ? (enum ctl_exit)refusal
+					   : CTL_EXIT_FAILED,
+				   ask_text(error, CTL_FIELD_ID, "CAIRN-0925"),
+				   ask_text(error, CTL_FIELD_CURE, NULL), "%s: %s",
+				   fleet_name(host), ask_text(error, CTL_FIELD_TEXT, "failed"));
+	if (code == CTL_EXIT_OK && json_is_object(host->response))
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0921",
+			   code == CTL_EXIT_USAGE
+				   ? "check the host's name, and that it has Cairn 0.3.0 or later"
+				   : "correct the cause shown above, then run the command again",
+			   "%s: the step '%s' did not complete", fleet_name(host), step);
+}
+
+int fleet_step(struct fleet_host *hosts, size_t count, const char *step)
+{
+	struct child children[NODES_MAX];
+	int rc = CTL_EXIT_OK;
+
+	must(count <= NODES_MAX);
+	for (size_t i = 0; i < count; i++) {
+		children[i] = (struct child) { .input = pool_dump(hosts[i].request),
+					       .show_errors = true };
+		start(&hosts[i], (const char *[]) { "provision", step, NULL }, &children[i]);
+	}
+	for (size_t i = 0; i < count; i++) {
+		int one = finish_step(&hosts[i], step, &children[i]);
+
+		rc = rc ? rc : one;
+	}
+	return rc;
+}
+
+int fleet_inspect(struct fleet_host *host, const char *data)
+{
+	int rc;
+
+	output_note("%s: inspecting", fleet_name(host));
+	host->request = pool_keep(json_pack("{s:s}", "data", data));
+	rc = fleet_step(host, 1, "inspect");
+	host->facts = host->response;
+	return rc;
+}
+
+bool fleet_state_is(const struct fleet_host *host, const char *state)
+{
+	return strcmp(ask_text(host->facts, "state", ""), state) == 0;
+}
+
+bool fleet_is_committed(const struct fleet_host *host)
+{
+	return fleet_state_is(host, STEP_BEGUN) || fleet_state_is(host, STEP_CONFIGURED);
+}
+
+int fleet_stage(struct fleet_host *host, const char *config, const char *keys, bool join)
+{
+	output_note("%s: writing the configuration%s", fleet_name(host),
+		    keys ? " and the key file" : "");
+	host->request =
+		pool_keep(json_pack("{s:s, s:s*, s:b, s:s}", "config", config, "keys", keys, "join",
+				    join, "previous", ask_text(host->facts, "cluster", "")));
+	return fleet_step(host, 1, "stage");
+}
+
+int fleet_apply(struct fleet_host *hosts, size_t count, const char *cluster)
+{
+	for (size_t i = 0; i < count; i++) {
+		output_note("%s: %s", fleet_name(&hosts[i]),
+			    fleet_state_is(&hosts[i], STEP_CONFIGURED)
+				    ? "already formatted; starting the node if it is stopped"
+				    : "formatting the log and starting the node");
+		hosts[i].request = pool_keep(json_pack("{s:s}", "cluster", cluster));
+	}
+	return fleet_step(hosts, count, "apply");
+}
+
+int fleet_keys(struct fleet_host *host, const char **ret_keys)
+{
+	int rc;
+
+	host->request = pool_keep(json_object());
+	rc = fleet_step(host, 1, "keys");
+	*ret_keys = ask_text(host->response, "keys", NULL);
+	return rc;
+}
+
+int fleet_refuse(const struct fleet_host *host)
+{
+	bool appliance = json_is_true(json_object_get(host->facts, "appliance"));
+	const char *cure =
+		appliance ? "use another machine or, to destroy the data on this one, delete "
+			    "everything with a factory reset at its console"
+			  : "use another machine or, to destroy the data on this one, stop "
+			    "cairn.service and delete /etc/cairn/* and the data directory";
+
+	if (fleet_state_is(host, STEP_OCCUPIED))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922", cure,
+				   "%s already has %s; nothing was changed", fleet_name(host),
+				   ask_text(host->facts, "obstacle", "data"));
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922", cure,
+			   "%s is configured as node %" PRIu64
+			   " of cluster %s%s; nothing was changed",
+			   fleet_name(host), ask_number(host->facts, "node"),
+			   ask_text(host->facts, "cluster", "?"),
+			   fleet_state_is(host, STEP_NO_LOGS) ? ", but has no log" : "");
+}
+
+/* ---- health ---------------------------------------------------------------------------------- */
+
+/* Returns the least healthy state that a host reports. `c` then holds that host's reasons. */
+static const char *poll_health(const struct fleet_host *hosts, size_t count, struct child *c)
+{
+	struct child worst = { .output = CTL_CLUSTER_HEALTHY, .errors = "" };
+
+	for (size_t i = 0; i < count; i++) {
+		int code = fleet_run(&hosts[i], (const char *[]) { "health", "--full", NULL }, c);
+
+		if (code == CTL_EXIT_WARNINGS)
+			worst = *c;
+		else if (code != CTL_EXIT_OK)
+			return c->output[0] ? c->output : ASK_UNREACHABLE;
+	}
+	*c = worst;
+	return worst.output;
+}
+
+int fleet_await(const struct fleet_host *hosts, size_t count, uint64_t end_ms, bool patient,
+		const char **ret_state)
+{
+	uint64_t since_ms = clock_now_ms();
+	const char *last = "";
+	bool hinted = false;
+
+	for (;;) {
+		struct child c = { 0 };
+		const char *state = poll_health(hosts, count, &c);
+		bool warns = strcmp(state, CTL_CLUSTER_WARNINGS) == 0;
+		uint64_t now_ms = clock_now_ms();
+
+		if (strcmp(state, last) != 0) {
+			since_ms = now_ms;
+			if (!warns && strcmp(state, CTL_CLUSTER_HEALTHY) != 0)
+				output_note("waiting for the cluster: %s", state);
+		}
+		last = *ret_state = state;
+		if (strcmp(state, CTL_CLUSTER_HEALTHY) == 0 || (warns && !patient))
+			return CTL_EXIT_OK;
+		if (warns && (now_ms - since_ms >= WARNINGS_MS || now_ms >= end_ms)) {
+			output_note("%s", c.errors);
+			return CTL_EXIT_OK;
+		}
+		if (now_ms >= end_ms)
+			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+					   "check that the nodes can exchange UDP datagrams on one "
+					   "port per shard from 7400, then run the command again",
+					   "the cluster is still %s:\n%s", state, c.errors);
+		if (!hinted && now_ms - since_ms >= HINT_MS) {
+			output_note("%s", c.errors);
+			hinted = true;
+		}
+		clock_sleep_ms(POLL_MS);
+	}
+}

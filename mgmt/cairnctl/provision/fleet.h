@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Runs cairnctl on other machines through `cairnctl --host`, with one SSH connection per machine.
+ * Functions that return an exit code have printed its error.
+ */
+#ifndef CAIRN_MGMT_CAIRNCTL_PROVISION_FLEET_H
+#define CAIRN_MGMT_CAIRNCTL_PROVISION_FLEET_H
+
+#include "mgmt/cairnctl/provision/child.h"
+#include "mgmt/cli/args.h"
+
+struct fleet_host {
+	const char *name; /* as for --host; NULL means this machine */
+	json_t *facts;	  /* the response of step_inspect */
+
+	/* The plan for this machine. */
+	uint32_t node;
+	bool witness;
+	const char *device;
+	const char *address; /* has a prefix length unless the device is udp: */
+	json_t *settings;    /* name to TOML text */
+
+	json_t *request, *response; /* of fleet_step */
+};
+
+/* Makes ssh share its connections until this process exits. */
+void fleet_open(void);
+
+const char *fleet_name(const struct fleet_host *host);
+
+/* Runs cairnctl with up to 16 arguments, and returns as child_run does. */
+int fleet_run(const struct fleet_host *host, const char *const *words, struct child *c);
+
+/* Performs a step (step.h) on all hosts concurrently, and waits for all of them. */
+int fleet_step(struct fleet_host *hosts, size_t count, const char *step);
+
+/* Sets the host's facts. `data` is the directory for the logs. */
+int fleet_inspect(struct fleet_host *host, const char *data);
+
+bool fleet_state_is(const struct fleet_host *host, const char *state);
+
+/* Returns true once the host's plan can no longer be replaced. */
+bool fleet_is_committed(const struct fleet_host *host);
+
+/* Stages the host's configuration. `keys` is the text of the key file, or NULL. */
+int fleet_stage(struct fleet_host *host, const char *config, const char *keys, bool join);
+
+int fleet_apply(struct fleet_host *hosts, size_t count, const char *cluster);
+
+/* Reads a node's key file. *ret_keys is NULL if the cluster has none. */
+int fleet_keys(struct fleet_host *host, const char **ret_keys);
+
+/*
+ * Waits until every host reports that all nodes are in service. If `patient`, it also gives any
+ * warnings a few seconds to clear, and then prints those that remain. *ret_state is HEALTHY or
+ * WARNINGS.
+ */
+int fleet_await(const struct fleet_host *hosts, size_t count, uint64_t end_ms, bool patient,
+		const char **ret_state);
+
+/* Fails for a host that has a configuration or data which this command must not touch. */
+int fleet_refuse(const struct fleet_host *host);
+
+#endif

@@ -1,0 +1,381 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/provision/network.h"
+
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <string.h>
+
+#include "mgmt/cairnctl/provision/plan.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cli/ask.h"
+
+#define PREFIX_BITS 24u
+
+/* ---- addresses ------------------------------------------------------------------------------- */
+
+/* Parses ADDRESS[/BITS]. The address is 0 if the text is invalid. */
+static struct config_net_address parse(const char *text)
+{
+	const char *slash = strchr(text, '/');
+	uint64_t bits = PREFIX_BITS;
+	struct in_addr in;
+
+	if (inet_pton(AF_INET, pool_text("%.*s", (int)strcspn(text, "/"), text), &in) != 1 ||
+	    !config_ip_is_host(ntohl(in.s_addr)) || (slash && !args_u64(slash + 1, &bits)) ||
+	    bits < 1 || bits > 32)
+		return (struct config_net_address) { 0, 32 };
+	return (struct config_net_address) { ntohl(in.s_addr), (uint32_t)bits };
+}
+
+static uint32_t mask_of(struct config_net_address a)
+{
+	return ~0u << (32 - a.prefix_bits);
+}
+
+static bool in_subnet(struct config_net_address subnet, uint32_t ip)
+{
+	return ((subnet.ip ^ ip) & mask_of(subnet)) == 0;
+}
+
+static const char *format(uint32_t ip, uint32_t bits)
+{
+	char text[16];
+
+	return pool_text("%s/%u", config_ip_text(ip, text), bits);
+}
+
+/* Returns the host's first kernel address in the subnet, or NULL. */
+static const char *kernel_address(const struct fleet_host *host, struct config_net_address subnet)
+{
+	const json_t *addresses = json_object_get(host->facts, "addresses");
+
+	for (size_t i = 0; i < json_array_size(addresses); i++) {
+		const char *text = json_string_value(json_array_get(addresses, i));
+
+		if (text && (subnet.ip == 0 || in_subnet(subnet, parse(text).ip)))
+			return text;
+	}
+	return NULL;
+}
+
+static bool kernel_has(const struct fleet_host *host, const char *address)
+{
+	return kernel_address(host, (struct config_net_address) { parse(address).ip, 32 }) != NULL;
+}
+
+static int check_address(const char *text)
+{
+	if (parse(text).ip != 0)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "use an address such as 10.77.0.1/24",
+			   "'%s' is not an IPv4 host address", text);
+}
+
+/* Without a given address, takes the one at which SSH reached the host. */
+static int use_udp(struct fleet_host *host, const char *given)
+{
+	host->device = NETWORK_UDP;
+	host->address = kernel_address(
+		host, (struct config_net_address) { given ? parse(given).ip : 0, 32 });
+	if (host->address)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
+			   "the udp: device needs an IPv4 address of the host itself",
+			   "%s does not have %s; nothing was changed", fleet_name(host),
+			   given ? given : "an IPv4 address");
+}
+
+const char *network_client_address(const struct fleet_host *host)
+{
+	struct config_net_address subnet = parse(host->address);
+	bool attached = strcmp(host->device, NETWORK_UDP) == 0 || subnet.prefix_bits > 28 ||
+			json_object_get(host->settings, "net.gateway");
+	struct ifaddrs *all;
+
+	if (attached || getifaddrs(&all) < 0)
+		return NULL;
+	for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
+		struct sockaddr_in in;
+
+		if (!a->ifa_addr || a->ifa_addr->sa_family != AF_INET)
+			continue;
+		memcpy(&in, a->ifa_addr, sizeof(in));
+		attached |= in_subnet(subnet, ntohl(in.sin_addr.s_addr));
+	}
+	freeifaddrs(all);
+	return attached ? NULL : format((subnet.ip | ~mask_of(subnet)) - 1, subnet.prefix_bits);
+}
+
+/* ---- probing --------------------------------------------------------------------------------- */
+
+/* Returns the ports to consider. A --device without a kernel interface cannot be probed. */
+static json_t *candidates(const struct fleet_host *host, const char *device)
+{
+	json_t *spare = json_object_get(host->facts, "ports"), *port;
+	size_t i;
+
+	if (!device)
+		return spare;
+	if (strncmp(device, "af_", 3) == 0 && strchr(device, ':'))
+		return pool_keep(json_pack("[{s:s, s:s}]", "device", device, "interface",
+					   strchr(device, ':') + 1));
+	json_array_foreach(spare, i, port)
+	{
+		if (strcmp(ask_text(port, "device", ""), device) == 0)
+			return pool_keep(json_pack("[O]", port));
+	}
+	return NULL;
+}
+
+/* Afterwards each host's response lists its ports with their devices and what they saw. */
+static int probe(struct fleet_host *hosts, size_t count, const char *device, json_t *targets,
+		 size_t expected)
+{
+	json_t *port;
+	size_t i;
+	int rc;
+
+	output_note("probing the data network");
+	for (struct fleet_host *h = hosts; h < hosts + count; h++) {
+		json_t *interfaces = json_array();
+
+		json_array_foreach(candidates(h, device), i, port)
+		{
+			json_array_append(interfaces, json_object_get(port, "interface"));
+		}
+		h->request = pool_keep(json_pack("{s:o, s:O, s:i}", "interfaces", interfaces,
+						 "targets", targets, "expected", (int)expected));
+	}
+	rc = fleet_step(hosts, count, "probe");
+	for (struct fleet_host *h = hosts; h < hosts + count && !rc; h++) {
+		json_array_foreach(json_object_get(h->response, "ports"), i, port)
+		{
+			json_object_update_missing(port, json_array_get(candidates(h, device), i));
+		}
+	}
+	return rc;
+}
+
+static bool saw(const json_t *port, const char *set, const char *what)
+{
+	return json_object_get(json_object_get(port, set), what) != NULL;
+}
+
+static int fail_in_use(const char *address, const char *option)
+{
+	return output_fail(
+		CTL_EXIT_CONFLICT, "CAIRN-0923", pool_text("choose another with --%s", option),
+		"the address %s is in use on the data network; nothing was changed", address);
+}
+
+/* ---- a new cluster --------------------------------------------------------------------------- */
+
+/* Sets each host's device to the port that shares a network with `first`, if all have one. */
+static bool connect_to(const json_t *first, struct fleet_host *hosts, size_t count)
+{
+	const json_t *port;
+	size_t i;
+
+	hosts[0].device = ask_text(first, "device", NULL);
+	for (struct fleet_host *h = hosts + 1; h < hosts + count; h++) {
+		h->device = NULL;
+		json_array_foreach(json_object_get(h->response, "ports"), i, port)
+		{
+			if (!h->device && saw(first, "heard", ask_text(port, "mac", "")) &&
+			    saw(port, "heard", ask_text(first, "mac", "")))
+				h->device = ask_text(port, "device", NULL);
+		}
+		if (!h->device)
+			return false;
+	}
+	return hosts[0].device && json_is_true(json_object_get(first, "link"));
+}
+
+/* Returns the exit code, and in *ret_obstacle why kernel bypass is not possible, or NULL. */
+static int try_bypass(struct fleet_host *hosts, size_t count, const char *device,
+		      const char **ret_obstacle)
+{
+	json_t *targets = pool_keep(json_array()), *first;
+	size_t i;
+	int rc;
+
+	*ret_obstacle = NULL;
+	for (struct fleet_host *h = hosts; h < hosts + count; h++) {
+		h->device = device;
+		json_array_append_new(targets, json_string(plan_ip(h)));
+		if (json_array_size(candidates(h, device)) == 0)
+			*ret_obstacle =
+				pool_text("%s has no spare NIC that supports it", fleet_name(h));
+	}
+	if (*ret_obstacle) {
+		*ret_obstacle = device ? NULL : *ret_obstacle;
+		return CTL_EXIT_OK;
+	}
+	rc = probe(hosts, count, device, targets, count - 1);
+	if (rc)
+		return rc;
+	json_array_foreach(json_object_get(hosts[0].response, "ports"), i, first)
+	{
+		void *in_use = json_object_iter(json_object_get(first, "answered"));
+
+		if (connect_to(first, hosts, count))
+			return in_use ? fail_in_use(json_object_iter_key(in_use), "addresses")
+				      : CTL_EXIT_OK;
+	}
+	*ret_obstacle = "the NICs are not connected to one network";
+	return CTL_EXIT_OK;
+}
+
+/*
+ * Derives a subnet of 10.128.0.0/9 from the first host. A dry run therefore shows the real plan,
+ * and two clusters on one switch are unlikely to collide.
+ */
+static void invent_addresses(struct fleet_host *hosts, size_t count)
+{
+	const char *seed = pool_text("%s%s", pool_dump(json_object_get(hosts->facts, "ports")),
+				     pool_dump(json_object_get(hosts->facts, "addresses")));
+	struct config_net_address subnet = { 0, PREFIX_BITS };
+	uint32_t hash = 0;
+	bool taken = true;
+
+	while (*seed)
+		hash = hash * 31 + (unsigned char)*seed++;
+	for (uint32_t tries = 0; taken && tries <= 0x7fff; tries++) {
+		subnet.ip = 0x0a800000u | ((hash + tries) & 0x7fff) << 8;
+		taken = false;
+		for (size_t i = 0; i < count; i++)
+			taken |= kernel_address(&hosts[i], subnet) != NULL;
+	}
+	for (uint32_t i = 0; i < count; i++)
+		hosts[i].address = format(subnet.ip + i + 1, PREFIX_BITS);
+}
+
+/* Sets *ret_kernel if the hosts themselves have any of the addresses. */
+static int read_addresses(const char *list, struct fleet_host *hosts, size_t count,
+			  bool *ret_kernel)
+{
+	for (size_t i = 0; i < count; i++) {
+		size_t bytes = strcspn(list, ",");
+		const char *text = pool_text("%.*s", (int)bytes, list);
+
+		if ((list[bytes] == ',') != (i + 1 < count))
+			return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+					   "list one address per host, in the same order",
+					   "--addresses must have %zu comma-separated addresses",
+					   count);
+		if (check_address(text))
+			return CTL_EXIT_USAGE;
+		hosts[i].address = format(parse(text).ip, parse(text).prefix_bits);
+		*ret_kernel |= kernel_has(&hosts[i], text);
+		list += bytes + 1;
+	}
+	return CTL_EXIT_OK;
+}
+
+static int check_distinct(const struct fleet_host *hosts, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		for (size_t j = 0; j < i; j++)
+			if (strcmp(plan_ip(&hosts[i]), plan_ip(&hosts[j])) == 0)
+				return output_fail(
+					CTL_EXIT_USAGE, "CAIRN-0923",
+					"list each machine once, or choose with --addresses",
+					"%s and %s have the same address, %s; nothing was changed",
+					hosts[j].name, hosts[i].name, plan_ip(&hosts[i]));
+	return CTL_EXIT_OK;
+}
+
+int network_choose(const struct ctl_call *call, struct fleet_host *hosts, size_t count)
+{
+	const char *device = args_option(call, "device"), *list = args_option(call, "addresses");
+	const char *obstacle = NULL;
+	bool udp = false;
+	int rc = list ? read_addresses(list, hosts, count, &udp) : CTL_EXIT_OK;
+
+	udp = device ? strcmp(device, NETWORK_UDP) == 0 : udp;
+	if (!list)
+		invent_addresses(hosts, count);
+	if (!rc && !udp)
+		rc = try_bypass(hosts, count, device, &obstacle);
+	if (!rc && obstacle && (device || list))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
+				   "check cairnctl nic list and the cables, or omit --device and "
+				   "--addresses to use the hosts' own addresses",
+				   "cannot use a dedicated data network: %s; nothing was changed",
+				   obstacle);
+	if (!rc && obstacle)
+		output_note("using udp: instead of kernel bypass, because %s", obstacle);
+	for (size_t i = 0; i < count && !rc && (udp || obstacle); i++)
+		rc = use_udp(&hosts[i], list ? hosts[i].address : NULL);
+	return rc ? rc : check_distinct(hosts, count);
+}
+
+/* ---- a joining node -------------------------------------------------------------------------- */
+
+/* Returns the address after the highest one that a member has in the subnet. */
+static const char *next_address(struct config_net_address subnet, const json_t *members)
+{
+	uint32_t highest = subnet.ip;
+
+	for (size_t i = 0; i < json_array_size(members); i++) {
+		uint32_t ip = parse(ask_text(json_array_get(members, i), "address", "")).ip;
+
+		if (in_subnet(subnet, ip) && ip > highest)
+			highest = ip;
+	}
+	return format(highest + 1, subnet.prefix_bits);
+}
+
+/* Sets the device to a port on which a member answers, or to NULL. */
+static int find_members(struct fleet_host *host, const char *device, const json_t *members)
+{
+	json_t *targets = pool_keep(json_pack("[s]", plan_ip(host))), *port;
+	size_t i;
+	int rc;
+
+	host->device = device;
+	if (json_array_size(candidates(host, device)) == 0)
+		return CTL_EXIT_OK;
+	for (i = 0; i < json_array_size(members); i++)
+		json_array_append(targets, json_object_get(json_array_get(members, i), "address"));
+	host->device = NULL;
+	rc = probe(host, 1, device, targets, 1);
+	json_array_foreach(json_object_get(host->response, "ports"), i, port)
+	{
+		if (saw(port, "answered", plan_ip(host)))
+			return fail_in_use(plan_ip(host), "address");
+		if (!host->device && json_object_size(json_object_get(port, "answered")) > 0)
+			host->device = ask_text(port, "device", NULL);
+	}
+	return rc;
+}
+
+int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
+			   const struct fleet_host *model, const json_t *members)
+{
+	const char *device = args_option(call, "device"), *given = args_option(call, "address");
+	struct config_net_address subnet = parse(model->address);
+	const char *nearby = kernel_address(host, subnet);
+	bool udp = given ? kernel_has(host, given) : strcmp(model->device, NETWORK_UDP) == 0;
+	int rc = given ? check_address(given) : CTL_EXIT_OK;
+
+	if (rc)
+		return rc;
+	if (device ? strcmp(device, NETWORK_UDP) == 0 : udp)
+		return use_udp(host, given ? given : nearby);
+	if (given)
+		host->address =
+			strchr(given, '/') ? given : format(parse(given).ip, subnet.prefix_bits);
+	else
+		host->address = next_address(subnet, members);
+	rc = find_members(host, device, members);
+	if (rc || host->device)
+		return rc;
+	if (nearby && !device && !given)
+		return use_udp(host, nearby);
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
+			   "connect a spare NIC to the data network, or pass an --address of the "
+			   "host from which the nodes are reachable",
+			   "%s has no NIC that reaches the other nodes; nothing was changed",
+			   fleet_name(host));
+}

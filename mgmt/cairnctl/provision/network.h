@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Chooses the device and address of new nodes. A spare NIC is used only if a probe shows that it
+ * reaches the other nodes and that the address is free. The functions return an exit code, and have
+ * printed its error.
+ */
+#ifndef CAIRN_MGMT_CAIRNCTL_PROVISION_NETWORK_H
+#define CAIRN_MGMT_CAIRNCTL_PROVISION_NETWORK_H
+
+#include "mgmt/cairnctl/provision/fleet.h"
+
+#define NETWORK_UDP "udp:"
+
+/* For the initial members. Reads --device and --addresses. */
+int network_choose(const struct ctl_call *call, struct fleet_host *hosts, size_t count);
+
+/*
+ * For a node that joins. `model` is an existing node, and `members` the list from its status. Reads
+ * --device and --address.
+ */
+int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
+			   const struct fleet_host *model, const json_t *members);
+
+/* Returns an address for a client in the host's subnet, or NULL if this machine is already there.
+ */
+const char *network_client_address(const struct fleet_host *host);
+
+#endif

@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/provision/plan.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/common/config_keys.h"
+
+#define MIB		 (1ull << 20)
+#define VALUES_MIN	 (16 * MIB)
+#define VALUES_MAX	 (256ull << 30)
+#define BYTES_PER_KEY	 256u /* the assumed average size of a key and its value */
+#define INDEX_BYTES	 84u  /* of memory for each of keys_max */
+#define LOG_FACTOR	 4u
+#define WITNESS_LOG	 "64MiB"
+#define WAIT_NS		 600000000000ull
+#define VALUE_TEXT_BYTES (CONFIG_PATH_BYTES * 2 + 64)
+
+static void set_toml(json_t *settings, const char *name, const char *toml)
+{
+	json_object_set_new(settings, name, json_string_nocheck(toml));
+}
+
+/* A JSON string is also a valid TOML string. */
+void plan_set_text(json_t *settings, const char *name, const char *text)
+{
+	set_toml(settings, name, pool_dump(pool_keep(json_string_nocheck(text))));
+}
+
+const char *plan_text(const json_t *settings, const char *name, const char *other)
+{
+	const char *toml = ask_text(settings, name, NULL);
+	const json_t *value = toml ? pool_keep(json_loads(toml, JSON_DECODE_ANY, NULL)) : NULL;
+
+	return json_is_string(value) ? json_string_value(value) : toml ? toml : other;
+}
+
+static const char *render(const json_t *settings)
+{
+	const char *text = "", *section = "";
+	char name[64];
+
+	for (uint32_t i = 0; i < config_key_count(); i++) {
+		const char *value = ask_text(settings, config_key_name(i, name), NULL);
+		char *dot = strchr(name, '.');
+
+		if (!value)
+			continue;
+		*dot = '\0';
+		if (strcmp(section, name) != 0)
+			text = pool_text("%s%s[%s]\n", text, section[0] ? "\n" : "", name);
+		section = pool_text("%s", name);
+		text = pool_text("%s%s = %s\n", text, dot + 1, value);
+	}
+	return text;
+}
+
+/* Parses settings that may still lack the required ones. */
+static int parse(const json_t *settings, struct config *c, struct problem *p)
+{
+	json_t *complete = pool_keep(json_deep_copy(settings));
+	const char *text;
+	char name[64];
+
+	for (uint32_t i = 0; i < config_key_count(); i++)
+		if (config_keys[i].required && !json_object_get(complete, config_key_name(i, name)))
+			set_toml(complete, name, config_keys[i].value);
+	text = render(complete);
+	return config_parse_text(text, strlen(text), "node.toml", c, p);
+}
+
+/* The settings have been checked here or on their host. The result lasts until the next call. */
+static const struct config *parsed(const json_t *settings)
+{
+	static struct config c;
+	struct problem p;
+
+	if (parse(settings, &c, &p) < 0)
+		config_defaults(&c);
+	return &c;
+}
+
+static int read_override(const char *text, json_t *settings)
+{
+	static const char *const chosen[] = { "node.id",      "node.witness", "cluster.id",
+					      "cluster.keys", "net.device",   "net.address" };
+	static struct config c;
+	const char *equals = strchr(text, '=');
+	const char *name = pool_text("%.*s", (int)strcspn(text, "="), text);
+	char known[64], example[VALUE_TEXT_BYTES];
+	uint32_t index = 0;
+	struct problem p;
+
+	while (index < config_key_count() && strcmp(config_key_name(index, known), name) != 0)
+		index++;
+	if (!equals || index == config_key_count() || strchr(text, '\n'))
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0920",
+			"use SECTION.NAME=VALUE, such as memory.value_bytes=4GiB; cairnd "
+			"--print-config-reference lists the settings",
+			"--set '%s' does not assign a setting", text);
+	for (size_t i = 0; i < ARRAY_LEN(chosen); i++)
+		if (strcmp(chosen[i], name) == 0)
+			return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+					   "omit it, or use the command's own option for it",
+					   "--set cannot change %s", name);
+	config_defaults(&c);
+	if (config_key_value(&c, index, example, sizeof(example))[0] == '"' && equals[1] != '"')
+		plan_set_text(settings, name, equals + 1);
+	else
+		set_toml(settings, name, equals + 1);
+	if (parse(settings, &c, &p) < 0)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", p.cure, "--set '%s': %s", text,
+				   p.text);
+	return CTL_EXIT_OK;
+}
+
+int plan_read_overrides(const struct ctl_call *call, json_t *settings)
+{
+	int rc = CTL_EXIT_OK;
+
+	for (unsigned i = 0; i < call->option_count && !rc; i++)
+		if (strcmp(call->option[i]->name, "set") == 0)
+			rc = read_override(call->value[i], settings);
+	return rc;
+}
+
+int plan_read_wait(const struct ctl_call *call, uint64_t *ret_wait_ms)
+{
+	uint64_t wait_ns = WAIT_NS;
+	int rc = args_duration(call, "wait", (struct ctl_range) { 1000000, 86400000000000ull },
+			       &wait_ns);
+
+	*ret_wait_ms = wait_ns / 1000000;
+	return rc;
+}
+
+/* ---- sizes ----------------------------------------------------------------------------------- */
+
+/* Keeps the two highest bits, so that small changes in free memory do not change the plan. */
+static uint64_t round_size(uint64_t bytes)
+{
+	int shift = 62 - __builtin_clzll(bytes);
+
+	return bytes >> shift << shift;
+}
+
+static void default_size(json_t *settings, const char *name, uint64_t bytes)
+{
+	char text[32];
+
+	if (!json_object_get(settings, name))
+		plan_set_text(settings, name, config_size_text(bytes, text));
+}
+
+static void default_number(json_t *settings, const char *name, uint64_t number)
+{
+	if (!json_object_get(settings, name))
+		set_toml(settings, name, pool_text("%" PRIu64, number));
+}
+
+void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t count)
+{
+	uint64_t workers = max_u64(parsed(settings)->cpu_workers, 1);
+	uint64_t values = VALUES_MAX, disk = UINT64_MAX, shards = workers;
+
+	for (const struct fleet_host *h = hosts; h < hosts + count; h++) {
+		if (h->witness)
+			continue;
+		shards = max_u64(shards, ask_number(h->facts, "shards"));
+		disk = min_u64(disk, ask_number(h->facts, "disk_bytes") / 2);
+		values = min_u64(values, ask_number(h->facts, "memory_bytes") / 4);
+	}
+	/* plan_configure names the host that is too small for the minimum. */
+	values = max_u64(min_u64(values, disk / LOG_FACTOR), VALUES_MIN);
+	default_size(settings, "memory.value_bytes", round_size(values));
+	values = parsed(settings)->memory_value_bytes;
+	default_number(settings, "memory.keys_max", min_u64(values, VALUES_MAX) / BYTES_PER_KEY);
+	default_size(settings, "storage.wal_bytes",
+		     max_u64(values * LOG_FACTOR / workers / MIB * MIB, LOG_FACTOR * VALUES_MIN));
+	default_number(settings, "cluster.shards", shards);
+}
+
+static int check_capacity(const struct fleet_host *host, const struct config *c)
+{
+	uint64_t memory = c->memory_value_bytes + c->memory_keys_max * INDEX_BYTES;
+	uint64_t logs = c->storage_wal_bytes * c->cpu_workers;
+	uint64_t free_memory = ask_number(host->facts, "memory_bytes");
+	uint64_t free_disk = ask_number(host->facts, "disk_bytes");
+
+	if (!host->witness && memory > free_memory)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0924",
+				   "use a larger machine, or --set memory.value_bytes=SIZE",
+				   "%s has %" PRIu64
+				   " MiB of free memory, but the node needs %" PRIu64
+				   " MiB; nothing was changed",
+				   fleet_name(host), free_memory >> 20, memory >> 20);
+	if (logs > free_disk)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0924",
+				   "free some space, or use --set storage.wal_bytes=SIZE",
+				   "%s has %" PRIu64 " MiB free in %s, but the logs need %" PRIu64
+				   " MiB; nothing was changed",
+				   fleet_name(host), free_disk >> 20, c->node_data, logs >> 20);
+	return CTL_EXIT_OK;
+}
+
+/* ---- one node -------------------------------------------------------------------------------- */
+
+const char *plan_ip(const struct fleet_host *host)
+{
+	return pool_text("%.*s", (int)strcspn(host->address, "/"), host->address);
+}
+
+int plan_configure(struct fleet_host *host, const json_t *shared, const struct fleet_host *peers,
+		   size_t peer_count, const char **ret_config)
+{
+	static struct config c;
+	json_t *own = host->settings = pool_keep(json_deep_copy(shared));
+	const char *text;
+	struct problem p;
+
+	set_toml(own, "node.id", pool_text("%u", host->node));
+	plan_set_text(own, "node.data", plan_text(own, "node.data", STEP_DATA_DEFAULT));
+	plan_set_text(own, "net.device", host->device);
+	plan_set_text(own, "net.address", host->address);
+	if (json_object_get(own, "cluster.keys"))
+		plan_set_text(own, "cluster.keys", ask_text(host->facts, "keys_path", ""));
+	if (host->witness) {
+		set_toml(own, "node.witness", "true");
+		plan_set_text(own, "storage.wal_bytes", WITNESS_LOG);
+	}
+	text = render(own);
+	for (const struct fleet_host *peer = peers; peer < peers + peer_count; peer++)
+		text = pool_text("%s\n[[peer]]\nid = %u\naddr = \"%s\"\n%s", text, peer->node,
+				 plan_ip(peer), peer->witness ? "witness = true\n" : "");
+	if (config_parse_text(text, strlen(text), "node.toml", &c, &p) < 0 ||
+	    config_validate(&c, "node.toml", &p) < 0)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", p.cure,
+				   "the configuration for %s is invalid: %s", fleet_name(host),
+				   p.text);
+	*ret_config = text;
+	return check_capacity(host, &c);
+}
+
+void plan_recall(struct fleet_host *host)
+{
+	host->settings = json_object_get(host->facts, "settings");
+	host->node = (uint32_t)ask_number(host->facts, "node");
+	host->witness = parsed(host->settings)->node_witness;
+	host->device = plan_text(host->settings, "net.device", "");
+	host->address = plan_text(host->settings, "net.address", "");
+	if (strcmp(host->device, "udp:") == 0)
+		host->address = plan_ip(host);
+}
+
+json_t *plan_show(const struct ctl_call *call, const struct fleet_host *hosts, size_t count)
+{
+	static const char *const columns[] = { "HOST",	 "ID",	   "ROLE", "DEVICE", "ADDRESS",
+					       "SHARDS", "VALUES", "KEYS", "LOG",    NULL };
+	json_t *rows = pool_keep(json_array()), *nodes = json_array();
+	char values[32], log[32];
+
+	for (const struct fleet_host *h = hosts; h < hosts + count; h++) {
+		const struct config *c = parsed(h->settings);
+
+		json_array_append_new(
+			rows,
+			json_pack("{s:s, s:i, s:s, s:s, s:s, s:I, s:s?, s:o?, s:s}", "HOST",
+				  fleet_name(h), "ID", (int)h->node, "ROLE",
+				  h->witness ? "witness" : "data", "DEVICE", h->device, "ADDRESS",
+				  h->address, "SHARDS", (json_int_t)c->cluster_shards, "VALUES",
+				  h->witness ? NULL
+					     : config_size_text(c->memory_value_bytes, values),
+				  "KEYS",
+				  h->witness ? NULL : json_integer((json_int_t)c->memory_keys_max),
+				  "LOG",
+				  config_size_text(c->storage_wal_bytes * c->cpu_workers, log)));
+		json_array_append_new(nodes, json_pack("{s:s, s:i, s:s, s:s, s:s}", "host",
+						       fleet_name(h), "node", (int)h->node,
+						       "device", h->device, "address", h->address,
+						       "config", render(h->settings)));
+	}
+	if (call->format != CTL_JSON) {
+		output_rows(call->format, call->no_header, columns, rows);
+		fflush(stdout);
+	}
+	return pool_keep(json_pack("{s:o}", "nodes", nodes));
+}

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/provision/pool.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "mgmt/cli/output.h"
+
+#define INPUT_BYTES_MAX (4u << 20)
+
+json_t *pool_keep(json_t *value)
+{
+	static json_t *pool;
+
+	if (!pool)
+		pool = json_array();
+	if (value)
+		json_array_append_new(pool, value);
+	return value;
+}
+
+const char *pool_text(const char *format, ...)
+{
+	const char *kept;
+	va_list args;
+	char *text;
+	int bytes;
+
+	va_start(args, format);
+	bytes = vasprintf(&text, format, args);
+	va_end(args);
+	if (bytes < 0)
+		output_no_memory();
+	kept = json_string_value(pool_keep(json_string_nocheck(text)));
+	free(text);
+	return kept;
+}
+
+const char *pool_read(int fd)
+{
+	static char text[INPUT_BYTES_MAX];
+	size_t have = 0;
+
+	while (have < sizeof(text)) {
+		ssize_t n = TEMP_FAILURE_RETRY(read(fd, text + have, sizeof(text) - have));
+
+		if (n < 0)
+			return NULL;
+		if (n == 0)
+			return pool_text("%.*s", (int)have, text);
+		have += (size_t)n;
+	}
+	errno = EFBIG;
+	return NULL;
+}
+
+const char *pool_dump(const json_t *value)
+{
+	char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
+	const char *kept = pool_text("%s", text ? text : "null");
+
+	free(text);
+	return kept;
+}

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* JSON values and strings that live until the process exits. For one thread only. */
+#ifndef CAIRN_MGMT_CAIRNCTL_PROVISION_POOL_H
+#define CAIRN_MGMT_CAIRNCTL_PROVISION_POOL_H
+
+#include <jansson.h>
+
+/* Takes over the caller's reference and returns the value, which may be NULL. */
+json_t *pool_keep(json_t *value);
+
+const char *pool_text(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Returns the rest of the input, or NULL and errno if it is unreadable or larger than 4 MiB. */
+const char *pool_read(int fd);
+
+/* Returns the value as one line of JSON. */
+const char *pool_dump(const json_t *value);
+
+#endif

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The steps that `cairnctl provision` performs on a machine, as root and under a lock. Each takes a
+ * JSON request and returns a JSON response from the pool. A failure is a response of the form
+ * {"error": {"exit", "id", "text", "cure"}}.
+ */
+#ifndef CAIRN_MGMT_CAIRNCTL_PROVISION_STEP_H
+#define CAIRN_MGMT_CAIRNCTL_PROVISION_STEP_H
+
+#include "mgmt/cli/args.h"
+#include "mgmt/common/config.h"
+
+#define STEP_DATA_DEFAULT "/var/lib/cairn"
+
+/* The values of "state" in the response of step_inspect. */
+#define STEP_BLANK	"blank"
+#define STEP_STAGED	"staged"     /* holds a plan that may still be replaced */
+#define STEP_BEGUN	"begun"	     /* has begun to apply its plan, and has never run the node */
+#define STEP_CONFIGURED "configured" /* has a configuration and its logs */
+#define STEP_NO_LOGS	"no_logs"    /* has a configuration, but no logs */
+#define STEP_OCCUPIED	"occupied"   /* has no configuration, but logs or a key file */
+
+struct step_machine {
+	bool appliance;
+	const char *config_path, *staged_path, *keys_path;
+
+	/* Set by step_read_state. */
+	const char *state;
+	const char *obstacle; /* the file that causes STEP_OCCUPIED */
+	json_t *staged;	      /* the request of step_stage, or NULL */
+	struct config config; /* the installed or staged one, or the defaults */
+};
+
+/*
+ * Request: "data", the directory for the logs, and "reached_at", the address of the SSH server.
+ * Response: "version", "appliance", "keys_path", "state", "obstacle", "shards", "memory_bytes",
+ * "disk_bytes", "addresses" (the preferred one first), "ports" (the spare NICs) and, if there is a
+ * configuration, "cluster", "node", "join", "settings" (name to TOML text) and "peers".
+ */
+json_t *step_inspect(struct step_machine *m, const json_t *request);
+
+/*
+ * Sends ARP probes for the addresses in "targets" on each of "interfaces", until "expected" other
+ * machines have been seen or the time is up. Response: "ports", with "mac", "link", "heard" (the
+ * MAC addresses that probed too) and "answered" (the targets in use) for each interface.
+ */
+json_t *step_probe(struct step_machine *m, const json_t *request);
+
+/*
+ * Stores "config", "keys" and "join" without using them. "previous" must be the "cluster" that
+ * step_inspect returned, so that two administrators cannot mix their plans.
+ */
+json_t *step_stage(struct step_machine *m, const json_t *request);
+
+/* Configures, formats and starts the node that was staged for "cluster". It is idempotent. */
+json_t *step_apply(struct step_machine *m, const json_t *request);
+
+/* Response: "keys", the text of the node's key file, if it has one. */
+json_t *step_keys(struct step_machine *m, const json_t *request);
+
+/* Fills in the state of the machine. Returns NULL or an error response. */
+json_t *step_read_state(struct step_machine *m, const char *data);
+
+/* Returns the cluster ID as 16 hex digits, or "" for a machine without a configuration. */
+const char *step_cluster(const struct step_machine *m);
+
+/* Binds a pci: or vmbus: device to its bypass driver. Returns NULL or the reason for a failure. */
+const char *step_bind_nic(const char *device);
+
+/* Returns a pci: device to its kernel driver. */
+void step_release_nic(const char *device);
+
+/* Returns the path of a program that is installed next to cairnctl. */
+const char *step_program(const char *name);
+
+json_t *step_error(enum ctl_exit code, const char *id, const char *cure, const char *text);
+
+#endif

@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The steps that change a machine. The staged file exists until the node can start, and node.toml
+ * does not exist before then. Only logs that were created in between are ever deleted.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "mgmt/cairnctl/provision/child.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/common/streams.h"
+
+#define PENDING_CONFIG	"/etc/cairn/node.toml.staged"
+#define PAGES_FILE	"/etc/sysctl.d/cairn.conf"
+#define UNIT_DIRECTORY	"/etc/systemd/system/cairn.service.d"
+#define NIC_UNIT	UNIT_DIRECTORY "/nic.conf"
+#define SETUP_DIRECTORY "/run/cairn-provision"
+
+#define RETRY "correct the cause, then run the command again"
+
+static json_t *fail(const char *text)
+{
+	return step_error(CTL_EXIT_FAILED, "CAIRN-0925", RETRY, text);
+}
+
+static int sync_parent(const char *path)
+{
+	return streams_sync(pool_text("%.*s", (int)(strrchr(path, '/') - path), path));
+}
+
+static json_t *rename_durably(const char *from, const char *to)
+{
+	int rc = rename(from, to) < 0 ? -errno : sync_parent(to);
+
+	return rc < 0 ? fail(pool_text("cannot write %s: %s", to, strerror(-rc))) : NULL;
+}
+
+/* Replaces a file atomically and durably. Returns NULL or an error response. */
+static json_t *put_file(const char *path, const char *text, mode_t mode)
+{
+	const char *temporary = pool_text("%s.new", path);
+	int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+	bool ok =
+		fd >= 0 && fchmod(fd, mode) == 0 && dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
+	int error = errno;
+
+	if (fd >= 0)
+		close(fd);
+	if (ok)
+		return rename_durably(temporary, path);
+	unlink(temporary);
+	return fail(pool_text("cannot write %s: %s", path, strerror(error)));
+}
+
+static void remove_file(const char *path)
+{
+	if (unlink(path) == 0)
+		(void)sync_parent(path);
+}
+
+static json_t *run(const char *const *argv)
+{
+	struct child c = { 0 };
+
+	if (child_run(&c, argv) == 0)
+		return NULL;
+	return fail(pool_text("%s failed:\n%s%s%s", argv[0], c.output,
+			      c.output[0] && c.errors[0] ? "\n" : "", c.errors));
+}
+
+static json_t *fail_changed(const struct step_machine *m)
+{
+	return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922",
+			  "list each machine once, and run one command at a time",
+			  pool_text("the machine has changed since it was inspected, and is now %s",
+				    m->state));
+}
+
+json_t *step_stage(struct step_machine *m, const json_t *request)
+{
+	static struct config next;
+	const char *text = ask_text(request, "config", "");
+	struct problem p;
+	json_t *error;
+
+	if (config_parse_text(text, strlen(text), "node.toml", &next, &p) < 0 ||
+	    config_validate(&next, "node.toml", &p) < 0)
+		return step_error(CTL_EXIT_USAGE, "CAIRN-0920", p.cure, p.text);
+	error = step_read_state(m, next.node_data);
+	if (error)
+		return error;
+	if ((strcmp(m->state, STEP_BLANK) != 0 && strcmp(m->state, STEP_STAGED) != 0) ||
+	    strcmp(step_cluster(m), ask_text(request, "previous", "")) != 0)
+		return fail_changed(m);
+	error = put_file(m->staged_path, pool_dump(request), 0600);
+	return error ? error : pool_keep(json_object());
+}
+
+/* ---- packages -------------------------------------------------------------------------------- */
+
+/* Returns the value of a HugePages_ line in /proc/meminfo. */
+static uint64_t huge_pages(const char *kind)
+{
+	int fd = open("/proc/meminfo", O_RDONLY | O_CLOEXEC);
+	const char *meminfo = fd < 0 ? NULL : pool_read(fd);
+	const char *name = pool_text("HugePages_%s:", kind);
+	const char *line = meminfo ? strstr(meminfo, name) : NULL;
+
+	if (fd >= 0)
+		close(fd);
+	return line ? strtoull(line + strlen(name), NULL, 10) : 0;
+}
+
+/* If the kernel cannot provide the pages now, the node runs without them and reports a warning. */
+static json_t *reserve_pages(void)
+{
+	struct child c = { 0 };
+	uint64_t pages = 0;
+	json_t *error;
+
+	child_run(&c, (const char *[]) { step_program("cairnd"), "--config", PENDING_CONFIG,
+					 "--print-hugepages", NULL });
+	if (!args_u64(c.output, &pages))
+		return fail(c.errors);
+	if (pages == 0)
+		return NULL;
+	(void)mkdir("/etc/sysctl.d", 0755);
+	/* Other programs keep the pages that they use, and the pool never shrinks. */
+	pages = huge_pages("Total") + pages -
+		min_u64(pages, huge_pages("Free") - huge_pages("Rsvd"));
+	error = put_file(PAGES_FILE, pool_text("vm.nr_hugepages=%" PRIu64 "\n", pages), 0644);
+	if (!error)
+		child_run(&c, (const char *[]) { "sysctl", "-q", "-p", PAGES_FILE, NULL });
+	return error;
+}
+
+static bool needs_binding(const struct config *c)
+{
+	return strncmp(c->net_device, "pci:", 4) == 0 || strncmp(c->net_device, "vmbus:", 6) == 0;
+}
+
+/* Binds the NIC now and whenever the service starts. */
+static json_t *bind_nic(const struct config *c)
+{
+	const char *failure = needs_binding(c) ? step_bind_nic(c->net_device) : NULL;
+
+	if (failure)
+		return step_error(CTL_EXIT_FAILED, "CAIRN-0925",
+				  "correct the cause, or use --device udp:", failure);
+	if (!needs_binding(c))
+		return NULL;
+	(void)mkdir(UNIT_DIRECTORY, 0755);
+	return put_file(NIC_UNIT,
+			pool_text("[Service]\nExecStartPre=-+%s nic bind %s\n",
+				  step_program("cairnctl"), c->net_device),
+			0644);
+}
+
+/* step_read_state has verified that any logs are those of the staged plan. */
+static void remove_unused_logs(const struct config *c)
+{
+	char path[STREAMS_PATH_BYTES];
+
+	for (uint32_t i = 0; i < WORKERS_MAX; i++) {
+		streams_path(c->node_data, i, path);
+		remove_file(path);
+		remove_file(pool_text("%s.tmp", path));
+	}
+}
+
+static json_t *prepare_package(const struct step_machine *m)
+{
+	const char *keys = ask_text(m->staged, "keys", NULL);
+	bool join = json_is_true(json_object_get(m->staged, "join"));
+	json_t *error = keys ? put_file(m->keys_path, keys, 0600) : NULL;
+
+	remove_unused_logs(&m->config);
+	if (!error)
+		error = put_file(PENDING_CONFIG, ask_text(m->staged, "config", ""), 0644);
+	/* Without a data directory, the check would ignore this machine's hardware. */
+	if (!error)
+		error = run((const char *[]) { "mkdir", "-p", "-m", "750", "--",
+					       m->config.node_data, NULL });
+	if (!error)
+		error = reserve_pages();
+	if (!error)
+		error = bind_nic(&m->config);
+	if (!error)
+		error = run((const char *[]) { step_program("cairnd"), "--config", PENDING_CONFIG,
+					       "--check", NULL });
+	if (!error)
+		error = run((const char *[]) { step_program("cairnutil"), "format", "--config",
+					       PENDING_CONFIG, join ? "--join" : NULL, NULL });
+	return error;
+}
+
+/* Returns the machine to STEP_STAGED, so that the next command can choose another plan. */
+static void undo_package(const struct step_machine *m, uint64_t pages_before)
+{
+	struct child sysctl = { 0 };
+
+	remove_unused_logs(&m->config);
+	step_release_nic(m->config.net_device);
+	remove_file(NIC_UNIT);
+	remove_file(PENDING_CONFIG);
+	if (unlink(PAGES_FILE) == 0)
+		child_run(&sysctl,
+			  (const char *[]) { "sysctl", "-q",
+					     pool_text("vm.nr_hugepages=%" PRIu64, pages_before),
+					     NULL });
+	remove_file(m->keys_path);
+}
+
+static json_t *apply_package(const struct step_machine *m)
+{
+	uint64_t pages_before = huge_pages("Total");
+	json_t *error = NULL;
+
+	if (strcmp(m->state, STEP_CONFIGURED) != 0) {
+		error = prepare_package(m);
+		if (error)
+			undo_package(m, pages_before);
+		else
+			error = rename_durably(PENDING_CONFIG, m->config_path);
+	}
+	if (error)
+		return error;
+	remove_file(m->staged_path);
+	/* "enable" also reloads the unit. */
+	return run((const char *[]) { "systemctl", "enable", "--now", "cairn.service", NULL });
+}
+
+/* ---- appliances ------------------------------------------------------------------------------ */
+
+/* The setup script removes the staged file once it has formatted the logs. */
+static json_t *apply_appliance(const struct step_machine *m, const char *by)
+{
+	json_t *error;
+
+	if (strcmp(m->state, STEP_CONFIGURED) == 0)
+		return NULL;
+	remove_unused_logs(&m->config);
+	(void)mkdir(SETUP_DIRECTORY, 0700);
+	unlink(SETUP_DIRECTORY "/join");
+	error = put_file(SETUP_DIRECTORY "/node.toml", ask_text(m->staged, "config", ""), 0644);
+	if (!error)
+		error = put_file(SETUP_DIRECTORY "/cluster.keys", ask_text(m->staged, "keys", ""),
+				 0600);
+	if (!error && json_is_true(json_object_get(m->staged, "join")))
+		error = put_file(SETUP_DIRECTORY "/join", "", 0644);
+	if (!error)
+		error = run((const char *[]) { "/usr/lib/cairn/setup", SETUP_DIRECTORY,
+					       pool_text("cairnctl (%s)", by), NULL });
+	unlink(SETUP_DIRECTORY "/cluster.keys");
+	if (error && access(m->config_path, F_OK) < 0) {
+		remove_file("/data/config/cluster.keys");
+		remove_file(m->keys_path);
+	}
+	return error;
+}
+
+json_t *step_apply(struct step_machine *m, const json_t *request)
+{
+	json_t *error = step_read_state(m, STEP_DATA_DEFAULT);
+
+	if (error)
+		return error;
+	if (strcmp(m->state, STEP_OCCUPIED) == 0 || strcmp(m->state, STEP_NO_LOGS) == 0 ||
+	    !step_cluster(m)[0] || strcmp(step_cluster(m), ask_text(request, "cluster", "")) != 0)
+		return fail_changed(m);
+	error = m->appliance ? apply_appliance(m, ask_text(request, "by", "root"))
+			     : apply_package(m);
+	return error ? error : pool_keep(json_object());
+}

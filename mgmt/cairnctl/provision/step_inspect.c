@@ -1,0 +1,264 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The steps that only read: what a machine has, and how far it has been provisioned. */
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <ifaddrs.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <net/if.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "mgmt/cairnctl/nic.h"
+#include "mgmt/cairnctl/provision/child.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/common/key_file.h"
+#include "mgmt/common/machine.h"
+#include "mgmt/common/streams.h"
+#include "mgmt/common/version.h"
+
+static bool exists(const char *path)
+{
+	return access(path, F_OK) == 0;
+}
+
+/* ---- state ----------------------------------------------------------------------------------- */
+
+/*
+ * Returns a log in the directory, or NULL. With `planned`, skips the logs that were formatted for
+ * that configuration. A log that cannot be read belongs to no plan.
+ */
+static const char *find_log(const char *data, const struct config *planned)
+{
+	char path[STREAMS_PATH_BYTES];
+	struct superblock sb;
+
+	for (uint32_t i = 0; i < WORKERS_MAX; i++) {
+		streams_path(data, i, path);
+		if (faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) < 0 && errno == ENOENT)
+			continue;
+		if (!planned || !streams_superblock(path, &sb) ||
+		    sb.cluster != planned->cluster_id || sb.node != planned->node_id)
+			return pool_text("%s", path);
+	}
+	return NULL;
+}
+
+static void classify(struct step_machine *m, bool installed, const char *data)
+{
+	const char *log = find_log(data, NULL);
+	bool has_keys = exists(m->keys_path);
+
+	if (installed) {
+		/* The appliance stores the configuration first, and resumes formatting at boot. */
+		m->state = log || (m->appliance && m->staged) ? STEP_CONFIGURED : STEP_NO_LOGS;
+		return;
+	}
+	if (m->staged)
+		m->obstacle = find_log(data, &m->config);
+	else
+		m->obstacle = log || !has_keys ? log : m->keys_path;
+	if (m->obstacle)
+		m->state = STEP_OCCUPIED;
+	else if (m->staged)
+		m->state = log || has_keys ? STEP_BEGUN : STEP_STAGED;
+	else
+		m->state = STEP_BLANK;
+}
+
+json_t *step_read_state(struct step_machine *m, const char *data)
+{
+	bool installed = exists(m->config_path);
+	struct problem p;
+	const char *text;
+	int rc = 0;
+
+	m->staged = pool_keep(json_load_file(m->staged_path, 0, NULL));
+	text = ask_text(m->staged, "config", "");
+	config_defaults(&m->config);
+	if (installed)
+		rc = config_load(m->config_path, &m->config, &p);
+	else if (m->staged)
+		rc = config_parse_text(text, strlen(text), m->staged_path, &m->config, &p);
+	if (rc < 0)
+		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922", "correct or remove that file",
+				  p.text);
+	classify(m, installed, installed || m->staged ? m->config.node_data : data);
+	return NULL;
+}
+
+const char *step_cluster(const struct step_machine *m)
+{
+	if (!m->staged && !exists(m->config_path))
+		return "";
+	return pool_text("%016" PRIx64, m->config.cluster_id);
+}
+
+static void add_configuration(json_t *facts, const struct step_machine *m)
+{
+	char name[64], value[CONFIG_PATH_BYTES * 2 + 64], ip[16];
+	json_t *settings = json_object(), *peers = json_array();
+	const struct config *c = &m->config;
+	char path[STREAMS_PATH_BYTES];
+	struct superblock sb;
+
+	streams_path(c->node_data, 0, path);
+	bool join = streams_superblock(path, &sb)
+			    ? sb.flags & SUPERBLOCK_JOINING
+			    : json_is_true(json_object_get(m->staged, "join"));
+
+	for (uint32_t i = 0; i < config_key_count(); i++)
+		if (!config_key_is_default(c, i))
+			json_object_set_new(
+				settings, config_key_name(i, name),
+				json_string(config_key_value(c, i, value, sizeof(value))));
+	for (uint32_t i = 0; i < c->peer_count; i++)
+		json_array_append_new(peers, json_string(config_ip_text(c->peer[i].ip, ip)));
+	json_object_update_new(facts, json_pack("{s:s, s:i, s:b, s:o, s:o}", "cluster",
+						step_cluster(m), "node", (int)c->node_id, "join",
+						join, "settings", settings, "peers", peers));
+}
+
+/* ---- hardware -------------------------------------------------------------------------------- */
+
+static uint64_t free_disk_bytes(const char *data)
+{
+	char path[CONFIG_PATH_BYTES], *at = path;
+	struct statvfs disk;
+
+	snprintf(path, sizeof(path), "%s", data);
+	while (statvfs(at, &disk) < 0) {
+		if (errno != ENOENT || strlen(at) <= 1)
+			return 0;
+		at = dirname(at);
+	}
+	return (uint64_t)disk.f_bavail * disk.f_frsize;
+}
+
+static json_t *kernel_addresses(const char *preferred)
+{
+	json_t *addresses = json_array();
+	struct ifaddrs *all;
+	char text[16];
+
+	if (getifaddrs(&all) < 0)
+		return addresses;
+	for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
+		struct sockaddr_in in;
+
+		if (!a->ifa_addr || a->ifa_addr->sa_family != AF_INET || !(a->ifa_flags & IFF_UP))
+			continue;
+		memcpy(&in, a->ifa_addr, sizeof(in));
+		if (!config_ip_is_host(ntohl(in.sin_addr.s_addr)))
+			continue;
+		config_ip_text(ntohl(in.sin_addr.s_addr), text);
+		json_array_insert_new(addresses,
+				      strcmp(text, preferred) == 0 ? 0 : json_array_size(addresses),
+				      json_string(text));
+	}
+	freeifaddrs(all);
+	return addresses;
+}
+
+/* vfio-pci refuses a NIC whose IOMMU group has another device that the kernel drives. */
+static bool shares_iommu_group(const struct nic *nic)
+{
+	const char *group = pool_text("/sys/bus/pci/devices/%s/iommu_group/devices", nic->address);
+	bool shared = false;
+	glob_t found;
+
+	if (glob(pool_text("%s/*/driver", group), 0, NULL, &found) != 0)
+		return false;
+	for (size_t i = 0; i < found.gl_pathc && !shared; i++) {
+		char *driver = realpath(found.gl_pathv[i], NULL);
+
+		shared = driver && !strstr(found.gl_pathv[i] + strlen(group), nic->address) &&
+			 !strstr(driver, "/pcieport") && !strstr(driver, "/vfio-pci");
+		free(driver);
+	}
+	globfree(&found);
+	return shared;
+}
+
+static bool is_spare(const struct nic *nic)
+{
+	if (!nic->dpdk || nic->carries[0] || !nic->interface[0] ||
+	    exists(pool_text("/sys/class/net/%s/master", nic->interface)))
+		return false;
+	for (uint32_t i = 0; i < nic->lack_count; i++) {
+		const char *what = nic->lack[i].what;
+
+		if (strncmp(what, "driver ", 7) != 0 && strncmp(what, "module ", 7) != 0 &&
+		    strcmp(what, "huge pages") != 0)
+			return false;
+		if (strcmp(what, "driver vfio-pci") == 0 && shares_iommu_group(nic))
+			return false;
+	}
+	return true;
+}
+
+static json_t *spare_ports(void)
+{
+	static struct nic nics[NIC_PORTS_MAX];
+	uint32_t count = nic_scan("", nics);
+	json_t *ports = json_array();
+
+	for (const struct nic *nic = nics; nic < nics + count; nic++) {
+		if (!is_spare(nic))
+			continue;
+		const char *bus = strcmp(nic->dpdk, "netvsc") == 0 ? "vmbus" : "pci";
+
+		json_array_append_new(ports,
+				      json_pack("{s:s, s:s, s:s}", "device",
+						pool_text("%s:%s", bus, nic->address), "interface",
+						nic->interface, "mac", nic->mac));
+	}
+	return ports;
+}
+
+json_t *step_inspect(struct step_machine *m, const json_t *request)
+{
+	const char *data = ask_text(request, "data", STEP_DATA_DEFAULT);
+	uint64_t memory = min_u64(machine_memory_available(""), INT64_MAX), shards;
+	json_t *error = step_read_state(m, data), *facts;
+	struct child cairnd = { 0 };
+
+	if (error)
+		return error;
+	child_run(&cairnd, (const char *[]) { step_program("cairnd"), "--recommend-shards", NULL });
+	if (!args_u64(cairnd.output, &shards))
+		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0921", "install the package cairn",
+				  cairnd.errors);
+	facts = json_pack(
+		"{s:s, s:b, s:s, s:s, s:s*, s:I, s:I, s:I, s:o, s:o}", "version", version_text,
+		"appliance", m->appliance, "keys_path", m->keys_path, "state", m->state, "obstacle",
+		m->obstacle, "shards", (json_int_t)shards, "memory_bytes", (json_int_t)memory,
+		"disk_bytes", (json_int_t)free_disk_bytes(data), "addresses",
+		kernel_addresses(ask_text(request, "reached_at", "")), "ports", spare_ports());
+	if (step_cluster(m)[0])
+		add_configuration(facts, m);
+	return pool_keep(facts);
+}
+
+json_t *step_keys(struct step_machine *m, const json_t *request)
+{
+	static char text[KEYRING_TEXT_BYTES];
+	static struct keyring keys;
+	json_t *error = step_read_state(m, STEP_DATA_DEFAULT);
+	struct problem p;
+
+	(void)request;
+	if (error)
+		return error;
+	if (!m->config.cluster_keys[0])
+		return pool_keep(json_object());
+	if (key_file_load(m->config.cluster_keys, &keys, &p) < 0)
+		return step_error(CTL_EXIT_FAILED, "CAIRN-0925", p.cure, p.text);
+	return pool_keep(json_pack("{s:s%}", "keys", text, keyring_format(&keys, text)));
+}

@@ -1,0 +1,77 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""guide.py BUILD_DIR: runs the steps of Getting started on three servers and a fourth machine, cuts
+the power, and then adds and replaces a node as the manual says. Needs root."""
+import json
+import re
+
+from hosts import (Host, await_health, documented, expect, install, machines, main, note, on_all,
+                   until)
+
+GUIDE = "getting-started.md"
+MEMBERSHIP = "operations/membership.md"
+
+
+def follow_guide(desk, servers):
+    on_servers, on_desk = documented(GUIDE, "1. Install")
+    create = documented(GUIDE, "2. Create the cluster")
+    connect = documented(GUIDE, "3. Connect")
+    steps = [on_servers, on_desk, *create, *connect]
+    expect(len(steps) <= 5 and not re.search(r"scp|\bcp\b", " ".join(steps)), f"{steps}")
+    for command, targets in (on_servers, servers), (on_desk, [desk]):
+        names = re.findall(r"\./([a-z-]+)_\*\.deb", command)
+        expect(command.startswith("apt install ") and names, command)
+        on_all(targets, lambda machine, names=names: install(machine, *names))
+    done = desk.shell(*create)
+    note(done.stderr + done.stdout)
+    expect(all(command.split("#")[0].strip() in done.stdout for command in connect),
+           "the command prints the remaining steps")
+    expect(done.stdout.count("\t64MiB\t262144\t256MiB\n") == 3, "the sizes suit the machines")
+    desk.shell("\n".join(connect))
+
+
+def check_secured(desk, servers):
+    expect(desk.shell(". ./cairn.env; cairnctl kv get greeting").stdout == "hello\n", "the value")
+    done = desk.shell(". ./cairn.env; CAIRN_KEY= cairnctl kv put greeting forged -t 2s", code=None)
+    expect(done.returncode != 0, "a client without a credential is refused")
+    keys = json.loads(desk.shell("cairnctl --host root@node0 keys status -o json").stdout)
+    expect((keys["nodes"], keys["clients"], keys["encrypt"]) == ("required", "required", True),
+           f"{keys}")
+    expect(desk.shell("stat -c %a cairn.key").stdout == "600\n", "the credential is private")
+    for server in servers:
+        expect(server.shell("stat -c %a /etc/cairn/cluster.keys").stdout == "600\n", "private")
+        server.shell("grep -q '^vm.nr_hugepages=[1-9]' /etc/sysctl.d/cairn.conf")
+        server.shell("! test -e /etc/cairn/staged")
+
+
+def members(desk):
+    listed = desk.shell("cairnctl --host root@node0 member list -o json").stdout
+    return {m["address"]: m["state"] for m in json.loads(listed)["members"]}
+
+
+def test(build, _args):
+    with machines(build, 5) as (desk, servers):
+        initial = servers[:3]
+        follow_guide(desk, initial)
+        check_secured(desk, initial)
+        note("passed: a secured write from a fourth machine")
+
+        on_all(initial, Host.power_off)
+        on_all(initial, Host.boot)
+        await_health(desk, initial)
+        check_secured(desk, initial)
+        note("passed: a power failure")
+
+        on_all(servers[3:], lambda server: install(server, "cairn", "cairn-tools"))
+        servers[2].power_off()
+        note(desk.shell(*documented(MEMBERSHIP, "Replacing a failed machine")).stderr)
+        note(desk.shell(*documented(MEMBERSHIP, "Adding a node")).stderr)
+        living = servers[:2] + servers[3:]
+        until(lambda: members(desk) == {s.address: "SERVING" for s in living}, 60, "the members")
+        await_health(desk, living)
+        check_secured(desk, living)
+        desk.shell("cairnctl --host root@node0 cluster verify")
+        note("passed: replacing and adding a machine")
+
+
+main(test)

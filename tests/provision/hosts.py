@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Debian servers in namespaces, each with systemd and OpenSSH, and an administrator's machine."""
+import contextlib
+import glob
+import os
+import re
+import signal
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(ROOT / "tests/smoke"), str(ROOT / "tests/upgrade")]
+from lab import Failed, expect, note, until  # noqa: E402
+from machine import Machine, Network, run  # noqa: E402
+
+SSHD_UNIT = """[Service]
+ExecStart=/usr/sbin/sshd -D -f /dev/null -o UsePAM=no
+Type=notify
+KillMode=process
+RuntimeDirectory=sshd
+[Install]
+WantedBy=multi-user.target
+"""
+SSH_CONFIG = "StrictHostKeyChecking accept-new\nLogLevel ERROR\n"
+# The nodes share the cores with each other and with whatever else this machine does.
+TIMERS = " ".join(f"--set timers.{setting}" for setting in (
+    "heartbeat_us=50000", "election_us=750000", "lease_us=1500000", "detect_us=1000000",
+    "recover_ms=3000", "holddown_ms=1500", "slow_ms=4000", "slow_floor_us=500000"))
+
+
+def documented(page, heading):
+    """Return the commands in the first code block under a heading of the manual."""
+    section = (ROOT / "docs" / page).read_text().split(f"# {heading}\n", 1)[1]
+    return [line.strip() for line in re.search(r"\n((?:    .*\n)+)", section)[1].splitlines()]
+
+
+def fetch_openssh():
+    """Download the server without installing it, which would start it on this machine."""
+    directory = ROOT / ".build/fetched/openssh"
+    if not glob.glob(f"{directory}/openssh-server_*.deb"):
+        os.makedirs(directory / "partial", exist_ok=True)
+        run("apt-get", "-qq", "install", "--reinstall", "--download-only",
+            "--no-install-recommends", "-o", f"Dir::Cache::archives={directory}",
+            "-o", "Debug::NoLocking=true", "-o", "APT::Sandbox::User=root", "openssh-server")
+    return glob.glob(f"{directory}/*.deb")
+
+
+def install_openssh(root):
+    for package in fetch_openssh():
+        run("sh", "-c", 'dpkg-deb --fsys-tarfile "$0" | tar -x --keep-directory-symlink -C "$1"',
+            package, root)
+
+
+class Host(Machine):
+    MEMORY_MIB = 256
+
+    def __init__(self, folder, number, network):
+        super().__init__(folder, number, network)
+        self.name = f"node{number}"
+
+    def boot(self):
+        super().boot()
+        self.write("/run/meminfo", f"MemAvailable: {self.MEMORY_MIB << 10} kB\n")
+        self.do("mount", "--bind", "/run/meminfo", "/proc/meminfo")
+
+    def write(self, path, text, mode="644"):
+        self.do("sh", "-c", 'mkdir -p "${0%/*}" && cat > "$0" && chmod "$1" "$0"', path, mode,
+                data=text)
+
+    def shell(self, command, code=0):
+        """Run a command as root in /root. With code=None, accept any exit code."""
+        done = self.try_do("sh", "-c", f"cd /root && {command}")
+        expect(code in (None, done.returncode),
+               f"{self.name}: {command}: exit {done.returncode}: {done.stdout}{done.stderr}")
+        return done
+
+    def serve_ssh(self, key):
+        install_openssh(self.path("/"))
+        self.write("/root/.ssh/authorized_keys", key, "600")
+        self.write("/etc/systemd/system/test-sshd.service", SSHD_UNIT)
+        self.shell("(id sshd || useradd -r sshd) && usermod -p '*' root && ssh-keygen -q -N '' "
+                   "-t ed25519 -f /etc/ssh/ssh_host_ed25519_key && "
+                   "systemctl enable --now test-sshd")
+
+    def wipe(self):
+        """Leave the machine as it was after the packages were installed."""
+        self.shell("systemctl kill -s KILL cairn; systemctl stop cairn; "
+                   "rm -rf /var/lib/cairn/* /run/cairn/* /etc/sysctl.d/cairn.conf && "
+                   "find /etc/cairn -type f ! -name example.toml -delete")
+
+    def files(self):
+        return self.shell("find /etc/cairn /var/lib/cairn /etc/sysctl.d -type f "
+                          "-printf '%p %i\\n' | sort", code=None).stdout
+
+
+def on_all(machines, action):
+    with ThreadPoolExecutor(len(machines)) as pool:
+        return list(pool.map(action, machines))
+
+
+def make_packages(build, directory):
+    architecture = run("dpkg", "--print-architecture", capture_output=True).stdout.strip()
+    run(ROOT / "mgmt/packaging/build.sh", build, architecture, directory,
+        env=dict(os.environ, DPKG_DEB_COMPRESSOR_TYPE="gzip", DPKG_DEB_COMPRESSOR_LEVEL="1"))
+
+
+def install(machine, *names):
+    machine.shell("dpkg -i --force-depends " + " ".join(f"./{name}_*.deb" for name in names))
+
+
+def prepare(desk, servers, packages):
+    on_all([desk, *servers], Host.boot)
+    for machine in desk, *servers:
+        run("cp", *glob.glob(f"{packages}/cairn_*.deb"), *glob.glob(f"{packages}/cairn-tools_*"),
+            machine.path("/root/"))
+    desk.write("/root/.ssh/config", SSH_CONFIG)
+    desk.write("/etc/hosts", "".join(f"{m.address} {m.name}\n" for m in servers))
+    desk.shell("ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")
+    key = desk.do("cat", "/root/.ssh/id_ed25519.pub")
+    fetch_openssh()
+    on_all(servers, lambda server: server.serve_ssh(key))
+
+
+@contextlib.contextmanager
+def machines(build, count):
+    """Yield the administrator's machine and the servers. Each has the packages in /root."""
+    expect(os.geteuid() == 0, "namespaces need root: this test did not run")
+    with tempfile.TemporaryDirectory(prefix="cairn-provision-", dir="/var/tmp") as directory:
+        packages = os.environ.get("CAIRN_PACKAGES", directory + "/packages")
+        if "CAIRN_PACKAGES" not in os.environ:
+            make_packages(build, packages)
+        network = Network()
+        everything = [Host(directory, number, network) for number in (9, *range(count))]
+        try:
+            prepare(everything[0], everything[1:], packages)
+            yield everything[0], everything[1:]
+        finally:
+            for machine in everything:
+                machine.remove()
+            network.close()
+
+
+def await_health(desk, servers):
+    """The overlay file system of these machines causes the warning CAIRN-0110."""
+    def healthy(server):
+        done = desk.shell(f"cairnctl --host root@{server.name} health --full", code=None)
+        return done.returncode in (0, 8) and set(
+            re.findall(r"CAIRN-\d+", done.stderr)) <= {"CAIRN-0110"}
+    for server in servers:
+        until(lambda server=server: healthy(server), 180, f"{server.name} is healthy")
+
+
+def main(test):
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    try:
+        test(os.path.abspath(sys.argv[1]), sys.argv[2:])
+    except Failed as failure:
+        note(f"FAILED: {failure}")
+        sys.exit(1)

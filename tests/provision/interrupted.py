@@ -1,0 +1,223 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""interrupted.py BUILD_DIR [refusals|options|create|replace]...: kills cluster create and cluster
+replace at each of their steps, and checks that running them again completes them without losing
+data. Also checks what they refuse. Needs root."""
+import itertools
+import json
+
+from hosts import TIMERS, Host, await_health, expect, install, machines, main, note, on_all, until
+
+SMALL = f"{TIMERS} --set memory.value_bytes=4MiB --set storage.wal_bytes=16MiB"
+CREATE = f"cairnctl cluster create root@node0 root@node1 root@node2 {SMALL}"
+# Stands in for ssh. Kills the command instead of making its Nth distinct request.
+KILLER = r"""#!/bin/bash
+exec 9>> /root/requests
+flock 9
+request=$(tr '\0' ' ' < /proc/$PPID/cmdline)
+grep -qxF "$request" /root/requests || echo "$request" >&9
+if [ "$(wc -l < /root/requests)" -ge "$KILL_AT" ]; then
+    kill -KILL "$(awk '/^PPid:/ { print $2 }' /proc/$PPID/status)"
+    exit 255
+fi
+exec ssh "$@" 9>&-
+"""
+# Stands in for a program that the step "apply" runs. Reports the moment, and then waits.
+PAUSE = """#!/bin/sh
+case "$*" in *"{word}"*) ;; *) exec /root/real "$@" ;; esac
+{before}
+touch /root/paused
+exec sleep 1000
+"""
+POWER_CUTS = {  # the program, a word among its arguments, and whether it has done its work
+    "before the check": ("cairnd", "--check", False),
+    "after formatting": ("cairnutil", "format", True),
+    "before the start": ("systemctl", "--now", False),
+}
+
+
+def interrupt(desk, command, number):
+    """Return the request that was prevented, or None if the command completed."""
+    done = desk.shell(f"rm -f requests; KILL_AT={number} CAIRN_SSH=/root/killer {command}; exit $?",
+                      code=None)
+    expect(done.returncode in (0, 137), f"{command}: {done}")
+    if done.returncode == 0:
+        return None
+    return desk.shell(f"sed -n {number}p requests").stdout.split("--host ")[1].strip()
+
+
+def cut_power(desk, command, server, moment):
+    program, word, after = POWER_CUTS[moment]
+    path = server.shell(f"command -v {program}").stdout.strip()
+    server.write("/root/pause", PAUSE.format(word=word, before='/root/real "$@"' * after), "755")
+    server.shell(f"rm -f paused; cp {path} real && mount --bind pause {path}")
+    desk.shell(f"({command}; echo $? > ended) > log 2>&1 < /dev/null & rm -f ended")
+    until(lambda: server.try_do("test", "-e", "/root/paused").returncode == 0, 120, moment)
+    server.power_off()
+    server.boot()
+    until(lambda: desk.shell("cat ended", code=None).stdout.strip() not in ("", "0"), 120,
+          "the command fails")
+
+
+def reset(desk, servers):
+    on_all(servers, Host.wipe)
+    desk.shell("rm -f cairn.key cairn.env cairn.password")
+
+
+def refused(desk, servers, command, code, text):
+    before = on_all(servers, Host.files)
+    done = desk.shell(command, code=code)
+    expect(text in done.stderr, f"{command}: {done.stderr}")
+    expect(on_all(servers, Host.files) == before, f"{command} changes nothing")
+    return done
+
+
+def test_refusals(desk, servers):
+    for options, code, text in (
+            ("--dry-run", 0, "nothing was changed"),
+            ("--set memory.nothing=1", 2, "does not assign a setting"),
+            ("--set cpu.workers=many", 2, "--set 'cpu.workers=many'"),
+            ("--set cpu.workers=8 --set cluster.shards=4", 2, "is invalid"),
+            ("--set memory.value_bytes=1GiB", 5, "MiB of free memory"),
+            ("--set storage.wal_bytes=16000GiB", 5, "the logs need"),
+            ("--addresses 10.1.0.1,10.1.0.2", 2, "must have 3"),
+            ("--addresses 10.1.0.1,10.1.0.2,10.1.0.3", 5, "no spare NIC"),
+            ("--witnesses 2", 2, "--witnesses"),
+            ("root@node0", 2, "the same address")):
+        refused(desk, servers, f"{CREATE} {options}", code, text)
+    servers[2].write("/var/lib/cairn/stream-1.wal", "the last copy")
+    refused(desk, servers, CREATE, 5, "already has /var/lib/cairn/stream-1.wal")
+    servers[2].wipe()
+    # A failure on the first host leaves the plan open.
+    desk.shell(f"{CREATE} --set 'cpu.cores=[1000]'", code=1)
+    desk.shell(CREATE)
+    desk.shell(". ./cairn.env; cairnctl kv put kept yes")
+    desk.shell(CREATE)
+    refused(desk, servers, "cairnctl cluster create root@node3", 5, "cairn.key already exists")
+    refused(desk, servers, "cairnctl cluster create root@node0 root@node1", 5, "is configured as")
+    refused(desk, servers, "cairnctl cluster add root@node1 --hosts root@node0", 5,
+            "is configured as node 1")
+    refused(desk, servers, "cairnctl cluster replace node7 root@node3 --hosts root@node0 -y", 3,
+            "node7")
+    refused(desk, servers, "cairnctl cluster replace node1 root@node3 --hosts root@node0", 2,
+            "not confirmed")
+    # An initial member that has lost its disk must not come back with empty votes.
+    servers[1].shell("systemctl stop cairn && rm /var/lib/cairn/*")
+    refused(desk, servers, CREATE, 5, "but has no log")
+    servers[1].wipe()
+    refused(desk, servers, CREATE, 5, "cairnctl cluster replace 1 root@node1")
+    desk.shell("cairnctl cluster replace 1 root@node1 --hosts root@node0 --yes")
+    expect(desk.shell(". ./cairn.env; cairnctl kv get kept").stdout == "yes\n", "the data is kept")
+
+
+def test_options(desk, servers):
+    """A dedicated network, the Raft engine, a witness and the Redis gateway."""
+    create = (f"{CREATE} --device af_packet:eth1 --set memory.hugepages=never --engine raft "
+              "--witnesses 1 --redis --addresses 10.77.0.1,10.77.0.2,10.77.0.")
+    for server in servers:  # the kernel would otherwise answer for eth0 here
+        server.shell("ip link set eth1 down arp off")
+    refused(desk, servers, create + desk.address.split(".")[3], 5, "is in use")
+    servers[0].shell("ip link add loose type veth peer name end && ip link set end up")
+    refused(desk, servers, create.replace(":eth1", ":loose") + "3", 5, "not connected")
+    servers[0].shell("! ip link show loose | grep -q ,UP")
+    done = desk.shell(create + "3")
+    expect("redis-cli -h 10.77.0.101" in done.stdout, done.stdout)
+    desk.shell(". ./cairn.env; cairnctl kv put greeting hello")
+    get = "redis-cli -h node1 get greeting"
+    until(lambda: desk.shell(f"REDISCLI_AUTH=$(cat cairn.password) {get}", code=None).stdout ==
+          "hello\n", 30, "the password works")
+    expect("hello" not in desk.shell(get, code=None).stdout, "Redis needs the password")
+    added = json.loads(desk.shell("cairnctl cluster add root@node3 --hosts root@node2,root@node1 "
+                                  "--device af_packet:eth1 -o json").stdout)["nodes"][0]
+    expect(added["address"] == "10.77.0.4/24" and 'engine = "raft"' in added["config"] and
+           "[redis]" in added["config"], f"{added}")
+    await_health(desk, servers)
+
+
+def complete_create(desk, servers, event):
+    """If the nodes that have started accept a write, the second run must keep it."""
+    running = [s for s in servers[:3] if s.try_do("systemctl", "is-active", "cairn").returncode == 0]
+    wrote = len(running) >= 2 and running[0].shell(
+        "cairnctl health -w 15s; cairnctl kv put early yes", code=None).returncode == 0
+    desk.shell(CREATE)
+    desk.shell(". ./cairn.env; cairnctl kv put late yes" + " && cairnctl kv get early" * wrote)
+    await_health(desk, servers[:3])
+    note(f"passed: create, interrupted {event}" + ", with data" * wrote)
+    reset(desk, servers)
+
+
+def test_create(desk, servers):
+    for number in itertools.count(1):
+        request = interrupt(desk, CREATE, number)
+        if not request:
+            break
+        complete_create(desk, servers, f"at {request}")
+    expect(number > 10, f"create has more than {number} steps")
+    reset(desk, servers)
+    for server, moment in zip((servers[0], servers[2], servers[1]), POWER_CUTS):
+        cut_power(desk, CREATE, server, moment)
+        complete_create(desk, servers, f"by a power failure of {server.name} {moment}")
+
+
+class Replacement:
+    """Loses the third machine of the cluster again and again."""
+
+    def __init__(self, desk, servers):
+        self.desk, self.servers, self.third, self.command = desk, servers, servers[2], ""
+        desk.shell(CREATE)
+        desk.shell("seq 2000 | sed 's/.*/key&\\tvalue&/' | sort > records; . ./cairn.env; "
+                   "cairnctl kv import records --retry")
+
+    def members(self):
+        listed = self.desk.shell("cairnctl --host root@node0 member list -o json").stdout
+        return {member["address"]: member for member in json.loads(listed)["members"]}
+
+    def lose(self, same_machine):
+        self.third.wipe()
+        until(lambda: not self.members()[self.third.address]["heard"], 60, "the node is missed")
+        old = self.members()[self.third.address]["name"]
+        if not same_machine:
+            self.third = self.servers[5 - self.third.number]
+        self.command = f"cairnctl cluster replace {old} root@{self.third.name} --hosts root@node0 -y"
+
+    def complete(self, event):
+        self.desk.shell(self.command)
+        living = [*self.servers[:2], self.third]
+        expect(set(self.members()) == {s.address for s in living}, f"{self.members()}")
+        await_health(self.desk, living)
+        self.desk.shell(f"cairnctl --host root@{self.third.name} kv export --node "
+                        f"{self.members()[self.third.address]['node']} | sort | cmp - records")
+        note(f"passed: replace, interrupted {event}")
+
+
+def test_replace(desk, servers):
+    r = Replacement(desk, servers)
+    for same_machine in False, True:
+        for number in itertools.count(4):  # the earlier requests only read
+            r.lose(same_machine)
+            request = interrupt(desk, r.command, number)
+            r.complete(f"at {request}" if request else "after its end")
+            if not request:
+                break
+            if "member replace" in request:
+                r.lose(same_machine)
+                desk.shell(f"cairnctl --host {interrupt(desk, r.command, number)} --no-wait")
+                r.complete("while the new node catches up")
+        expect(number > 7, f"replace has more than {number} steps")
+    r.lose(False)
+    cut_power(desk, r.command, r.third, "after formatting")
+    r.complete("by a power failure after formatting")
+
+
+def test(build, names):
+    with machines(build, 4) as (desk, servers):
+        install(desk, "cairn-tools")
+        on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
+        desk.write("/root/killer", KILLER, "755")
+        for name in names or ("refusals", "options", "create", "replace"):
+            globals()["test_" + name](desk, servers)
+            note(f"passed: {name}")
+            reset(desk, servers)
+
+
+main(test)

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: Apache-2.0
+# cluster create, add and replace on servers in namespaces. tests/guests/created.py covers appliances.
+if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
+  test('provision_guide', python, args: [files('guide.py'), meson.project_build_root()],
+    suite: ['smoke', 'provision'], is_parallel: false, timeout: 900, depends: product)
+  test('provision_interrupted', python, args: [files('interrupted.py'), meson.project_build_root()],
+    suite: ['smoke', 'provision'], is_parallel: false, timeout: 1800, depends: product)
+endif
