@@ -8,7 +8,9 @@
 
 #include "mgmt/cairnctl/key_edit.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/members.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/common/key_history.h"
 
 static int choice(const struct ctl_call *call, const char *name, const char *on, const char *off,
 		  bool *value)
@@ -89,7 +91,8 @@ int keys_status(const struct ctl_call *call)
 
 	if (rc)
 		return rc;
-	status = json_pack("{s:o?, s:o, s:s, s:s, s:b, s:b, s:o}", "file", json_string(e->path),
+	status = json_pack("{s:o?, s:I, s:o, s:s, s:s, s:b, s:b, s:o}", "file",
+			   json_string(e->path), "serial", (json_int_t)e->keys.serial,
 			   "fingerprint", json_sprintf("%016" PRIx64, e->keys.fingerprint), "nodes",
 			   e->keys.nodes_required ? "required" : "optional", "clients",
 			   e->keys.clients_required ? "required" : "optional", "encrypt",
@@ -122,8 +125,7 @@ int keys_set(const struct ctl_call *call)
 	/* The nodes' own clients get their credential only when nodes are required. */
 	if (!rc && !nodes && e->keys.clients_required && !args_option(call, "force"))
 		rc = output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0632",
-			"set --nodes required and distribute the file first, or pass --force",
+			CTL_EXIT_USAGE, "CAIRN-0632", "set --nodes required first, or pass --force",
 			"requiring nodes and clients in one step would interrupt the Redis "
 			"gateways");
 	if (!rc && (e->keys.nodes_required > nodes || e->keys.clients_required > clients))
@@ -131,11 +133,30 @@ int keys_set(const struct ctl_call *call)
 	return rc ? rc : key_edit_commit(e);
 }
 
-int keys_rotate(const struct ctl_call *call)
+/* A node that is being removed would still receive the new secrets. */
+static int refuse_during_removal(const struct key_edit *e)
+{
+	json_t *answers = key_edit_ask(e);
+	const json_t *best = ask_best(answers);
+	int rc = CTL_EXIT_OK;
+
+	for (uint32_t n = 0; n < NODES_MAX && !rc; n++)
+		if (members_state_is(members_at(best, n), CTL_NODE_LEAVING))
+			rc = output_fail(
+				CTL_EXIT_CONFLICT, "CAIRN-0633",
+				"wait until cairnctl member list no longer shows the node",
+				"node %u is still leaving, and would learn the new secrets", n);
+	json_decref(answers);
+	return rc;
+}
+
+static int rotate(const struct ctl_call *call, bool all)
 {
 	struct key_edit *e;
 	int rc = key_edit_begin(call, &e);
 
+	if (!rc)
+		rc = refuse_during_removal(e);
 	if (rc)
 		return rc;
 	if (e->keys.node.credential.secret_count == KEYRING_SECRETS)
@@ -143,10 +164,52 @@ int keys_rotate(const struct ctl_call *call)
 				   "finish it with: cairnctl keys retire",
 				   "a rotation of the nodes' secret is already in progress");
 	key_file_add_secret(&e->keys.node.credential);
-	rc = key_edit_commit(e);
+	rc = all ? keys_client_rotate_all(e) : key_edit_commit(e);
 	if (!rc)
-		output_note("the old secret stays valid until you run: cairnctl keys retire");
+		output_note("the old %s valid until you run: cairnctl keys retire%s",
+			    all ? "secrets stay" : "secret stays", all ? " --all" : "");
 	return rc;
+}
+
+int keys_rotate(const struct ctl_call *call)
+{
+	if (args_option(call, "out") && !args_option(call, "all"))
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0632", "add --all, or omit --out",
+			"--out names the directory for the credentials that --all creates");
+	return rotate(call, args_option(call, "all") != NULL);
+}
+
+int keys_offer_rotation(const struct ctl_call *call)
+{
+	json_t *sockets, *answers, *answer;
+	bool enabled = false;
+	uint32_t answered;
+	char line[16];
+	size_t i;
+
+	if (ask_sockets(call, &sockets) != CTL_EXIT_OK)
+		return CTL_EXIT_OK;
+	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+	json_array_foreach(answers, i, answer)
+	{
+		enabled |= json_is_true(
+			json_object_get(json_object_get(answer, CTL_FIELD_AUTH), "enabled"));
+	}
+	json_decref(answers);
+	json_decref(sockets);
+	if (!enabled)
+		return CTL_EXIT_OK;
+	output_note(
+		"the removed node knows the nodes' secret and every client's; to replace them "
+		"all, run: cairnctl keys rotate --all");
+	if (args_option(call, "yes") || args_option(call, "no-wait") ||
+	    args_option(call, "hosts") || user_is_remote() || !user_is_terminal(STDIN_FILENO))
+		return CTL_EXIT_OK;
+	fprintf(stderr, "run it now? [y/N] ");
+	return fgets(line, sizeof(line), stdin) && (line[0] == 'y' || line[0] == 'Y')
+		       ? rotate(call, true)
+		       : CTL_EXIT_OK;
 }
 
 int keys_retire(const struct ctl_call *call)
@@ -156,10 +219,24 @@ int keys_retire(const struct ctl_call *call)
 
 	if (!rc && e->keys.node.credential.secret_count > 1)
 		rc = key_edit_require_agreement(e);
+	if (!rc && args_option(call, "all"))
+		rc = keys_client_drop_previous(e, NULL);
 	if (rc)
 		return rc;
 	e->keys.node.credential.secret_count = 1;
 	return key_edit_commit(e);
+}
+
+int keys_export(const struct ctl_call *call)
+{
+	static char text[KEYRING_TEXT_BYTES];
+	struct key_edit *e;
+	int rc = key_edit_begin(call, &e);
+
+	if (rc)
+		return rc;
+	fwrite(text, 1, keyring_format(&e->keys, text), stdout);
+	return output_flush();
 }
 
 static int read_input(const char *name, struct keyring *k)
@@ -186,13 +263,9 @@ static int check_replacement(struct key_edit *e, const struct keyring *next)
 {
 	const struct keyring *now = &e->keys;
 	const char *name = e->call->argument[0];
-	struct problem p;
+	enum key_order order = key_history_compare(next, now, e->mixed);
 	uint32_t common;
 
-	/* A missing or invalid file may be replaced. */
-	if (key_file_load(e->path, &e->keys, &p) < 0)
-		return access(e->path, R_OK) < 0 && errno == EACCES ? key_edit_fail(&p)
-								    : CTL_EXIT_OK;
 	common = credential_common_secrets(&now->node.credential, &next->node.credential);
 	if (common == 0)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0631",
@@ -200,12 +273,13 @@ static int check_replacement(struct key_edit *e, const struct keyring *next)
 				   "nothing was changed, because '%s' has no secret in common with "
 				   "%s and may belong to another cluster",
 				   name, e->path);
-	if (next->serial < now->serial ||
-	    (next->serial == now->serial && next->fingerprint != now->fingerprint))
+	if (order != KEY_SAME && order != KEY_NEWER)
 		return output_fail(
 			CTL_EXIT_CONFLICT, "CAIRN-0636",
-			"install the newest file; after a manual edit, increase its serial",
-			"nothing was changed, because '%s' (serial %u) is not newer than %s "
+			"repeat the change on the output of cairnctl keys export; after a manual "
+			"edit, "
+			"increase the serial",
+			"nothing was changed, because '%s' (serial %u) is not a successor of %s "
 			"(serial %u) and could undo a revocation",
 			name, next->serial, e->path, now->serial);
 	if (common < now->node.credential.secret_count ||
@@ -218,6 +292,7 @@ int keys_install(const struct ctl_call *call)
 {
 	static struct keyring next;
 	struct key_edit *e;
+	struct problem p;
 	int rc = read_input(call->argument[0], &next);
 
 	if (!rc)
@@ -225,8 +300,17 @@ int keys_install(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	e->incoming = next.fingerprint;
-	if (!args_option(call, "force"))
+	e->file_is_stale = false; /* the node itself refuses a file that would undo a change */
+	/* A missing or invalid file may be replaced. */
+	if (key_edit_load(e, &p) < 0) {
+		memset(&e->before, 0, sizeof(e->before));
+		if (!args_option(call, "force") && access(e->path, R_OK) < 0 && errno == EACCES)
+			return key_edit_fail(&p);
+	} else if (!args_option(call, "force")) {
 		rc = check_replacement(e, &next);
+	} else if (key_history_compare(&next, &e->keys, false) > KEY_NEWER) {
+		key_history_supersede(&next, &e->keys);
+	}
 	e->keys = next;
 	return rc ? rc : key_edit_commit(e);
 }

@@ -1,10 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands that manage client credentials. */
+#include <inttypes.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "mgmt/cairnctl/key_edit.h"
 #include "mgmt/cairnctl/keys.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/user.h"
+
+#define REPORT_MS 1000u /* for a request at one node to be reported to the others */
+#define IN_USE_MS 3000u /* a secret that was used this recently is in use */
+#define SWITCH_MS 6000u /* for an application to adopt its new credential file */
 
 static int begin_with_client(const struct ctl_call *call, struct key_edit **ret_edit,
 			     struct keyring_identity **ret_client)
@@ -21,25 +30,49 @@ static int begin_with_client(const struct ctl_call *call, struct key_edit **ret_
 	return CTL_EXIT_NOT_FOUND;
 }
 
+static bool prints_credentials(const struct ctl_call *call)
+{
+	const char *out = args_option(call, "out");
+
+	return out && strcmp(out, "-") == 0;
+}
+
+/* With the old secret in its file, the client would go on trusting any holder of it. */
+static int write_credential(const struct ctl_call *call, struct credential issued, const char *path)
+{
+	char text[CREDENTIAL_TEXT_BYTES];
+	struct problem p;
+
+	issued.secret_count = 1;
+	if (prints_credentials(call)) {
+		fwrite(text, 1, credential_format(&issued, text), stdout);
+		return output_flush();
+	}
+	if (user_is_remote())
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904",
+				   "pass --out -, and redirect the output to a file with mode 0600",
+				   "'%s' cannot write a file on another machine",
+				   call->command->path);
+	return key_file_save_credential(path, &issued, 0600, false, &p) < 0 ? key_edit_fail(&p)
+									    : CTL_EXIT_OK;
+}
+
 /* Writes the credential first, so that a bad --out leaves the key file unchanged. */
 static int issue(struct key_edit *e, const struct credential *credential)
 {
-	char text[CREDENTIAL_TEXT_BYTES], name[KEYRING_NAME_BYTES + 8];
 	const char *path = args_option(e->call, "out");
-	struct problem p;
+	char name[KEYRING_NAME_BYTES + 8];
 	int rc;
 
-	if (path && strcmp(path, "-") == 0) {
-		fwrite(text, 1, credential_format(credential, text), stdout);
-		rc = output_flush();
-		return rc ? rc : key_edit_commit(e);
-	}
 	snprintf(name, sizeof(name), "%s.key", credential->name);
 	path = path ? path : name;
-	if (key_file_save_credential(path, credential, 0600, false, &p) < 0)
-		return key_edit_fail(&p);
-	rc = key_edit_commit(e);
+	rc = write_credential(e->call, *credential, path);
 	if (rc)
+		return rc;
+	rc = key_edit_commit(e);
+	if (prints_credentials(e->call))
+		return rc;
+	if (rc && rc != CTL_EXIT_UNKNOWN)
 		unlink(path);
 	else
 		output_note("created %s; give it to the application and set CAIRN_KEY to its path",
@@ -58,21 +91,52 @@ static uint16_t unused_principal(const struct keyring *k)
 	return principal;
 }
 
+/* Returns false unless option i is --read or --write. */
+static bool option_rule(const struct ctl_call *call, unsigned i, struct keyring_rule *ret_rule)
+{
+	bool reads = strcmp(call->option[i]->name, "read") == 0;
+
+	*ret_rule = (struct keyring_rule) { reads ? KEYRING_READ : KEYRING_WRITE,
+					    (uint32_t)strlen(call->value[i]),
+					    (const uint8_t *)call->value[i] };
+	return reads || strcmp(call->option[i]->name, "write") == 0;
+}
+
+static bool has_rule_options(const struct ctl_call *call)
+{
+	return args_option(call, "read") || args_option(call, "write");
+}
+
+static bool covers(struct keyring_rule a, struct keyring_rule b)
+{
+	return a.right == b.right && a.bytes <= b.bytes && memcmp(a.prefix, b.prefix, a.bytes) == 0;
+}
+
+/* Returns whether the client has exactly this rule or, unless `exact`, one that overlaps it. */
+static bool has_rule(const struct keyring *k, const struct keyring_identity *client,
+		     struct keyring_rule wanted, bool exact)
+{
+	for (uint32_t at = client->rules_at; at < client->rules_end;) {
+		struct keyring_rule rule = keyring_next_rule(k, &at);
+
+		if (covers(rule, wanted) + covers(wanted, rule) > exact)
+			return true;
+	}
+	return false;
+}
+
+/* Adds the command's rules to the last client. */
 static const char *add_rules(const struct ctl_call *call, struct keyring *k)
 {
 	const char *error = NULL;
+	struct keyring_rule rule;
 
-	if (!args_option(call, "read") && !args_option(call, "write"))
+	if (!has_rule_options(call))
 		return "it needs at least one --read or --write prefix";
-	for (unsigned i = 0; i < call->option_count && !error; i++) {
-		bool reads = strcmp(call->option[i]->name, "read") == 0;
-		struct keyring_rule rule = { reads ? KEYRING_READ : KEYRING_WRITE,
-					     (uint32_t)strlen(call->value[i]),
-					     (const uint8_t *)call->value[i] };
-
-		if (reads || strcmp(call->option[i]->name, "write") == 0)
+	for (unsigned i = 0; i < call->option_count && !error; i++)
+		if (option_rule(call, i, &rule) &&
+		    !has_rule(k, &k->client[k->client_count - 1], rule, true))
 			error = keyring_add_rule(k, rule);
-	}
 	return error;
 }
 
@@ -95,9 +159,8 @@ static void warn_about_prefixes(const struct ctl_call *call)
 		else
 			continue;
 		output_note(
-			"  fix: if that is unintended, run 'cairnctl client remove %s' and add "
-			"the client again",
-			call->argument[0]);
+			"  fix: if that is unintended, run: cairnctl client revoke %s --%s '%s'",
+			call->argument[0], right, prefix);
 	}
 }
 
@@ -125,6 +188,118 @@ int keys_client_add(const struct ctl_call *call)
 	return rc;
 }
 
+static bool is_revoked(const struct ctl_call *call, struct keyring_rule rule)
+{
+	struct keyring_rule named;
+
+	for (unsigned i = 0; i < call->option_count; i++)
+		if (option_rule(call, i, &named) && covers(named, rule) && covers(rule, named))
+			return true;
+	return !has_rule_options(call);
+}
+
+/* Rebuilds the rules, with the command's own added to or removed from the named client's. */
+static const char *change_rules(struct key_edit *e, bool grant)
+{
+	const struct keyring *old = &e->before;
+	struct keyring *k = &e->keys;
+	const char *error = NULL;
+
+	k->client_count = k->rule_bytes = 0;
+	for (uint32_t i = 0; i < old->client_count && !error; i++) {
+		const struct keyring_identity *c = &old->client[i];
+		bool named = strcmp(c->credential.name, e->call->argument[0]) == 0;
+
+		must(!keyring_add_client(k, c->credential.name, c->credential.principal));
+		k->client[i].credential = c->credential;
+		for (uint32_t at = c->rules_at; at < c->rules_end && !error;) {
+			struct keyring_rule rule = keyring_next_rule(old, &at);
+
+			if (!named || grant || !is_revoked(e->call, rule))
+				error = keyring_add_rule(k, rule);
+		}
+		if (named && grant && !error)
+			error = add_rules(e->call, k);
+	}
+	return error;
+}
+
+int keys_client_grant(const struct ctl_call *call)
+{
+	struct keyring_identity *client;
+	struct key_edit *e;
+	const char *error;
+	int rc = begin_with_client(call, &e, &client);
+
+	if (rc)
+		return rc;
+	error = change_rules(e, true);
+	if (error)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0635", "cairnctl help client grant",
+				   "cannot change client '%s': %s", call->argument[0], error);
+	rc = key_edit_commit(e);
+	if (!rc)
+		warn_about_prefixes(call);
+	return rc;
+}
+
+int keys_client_revoke(const struct ctl_call *call)
+{
+	struct keyring_identity *client;
+	struct keyring_rule rule;
+	struct key_edit *e;
+	int rc = begin_with_client(call, &e, &client);
+
+	if (rc)
+		return rc;
+	for (unsigned i = 0; i < call->option_count; i++)
+		if (option_rule(call, i, &rule) && !has_rule(&e->keys, client, rule, true))
+			return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0634",
+					   "name a prefix exactly as cairnctl client list shows it",
+					   "nothing was changed, because client '%s' has no --%s "
+					   "prefix '%s'",
+					   call->argument[0], call->option[i]->name,
+					   call->value[i]);
+	must(!change_rules(e, false));
+	rc = key_edit_commit(e);
+	for (unsigned i = 0; i < call->option_count && !rc; i++)
+		if (option_rule(call, i, &rule) && has_rule(&e->keys, client, rule, false))
+			output_note("warning: another prefix still lets '%s' %s keys under '%s'",
+				    call->argument[0], call->option[i]->name, call->value[i]);
+	return rc;
+}
+
+/* Returns the latest request under the client's previous secret that any node reports, or NULL. */
+static const json_t *old_use(const json_t *answers, const struct credential *c)
+{
+	const json_t *answer, *use, *latest = NULL;
+	size_t i, j;
+
+	json_array_foreach(answers, i, answer)
+	{
+		json_array_foreach(json_object_get(key_edit_revision(answer), "old_secrets"), j,
+				   use)
+		{
+			if (ask_number(use, "client") == c->principal &&
+			    (!latest || ask_number(use, "age_ms") < ask_number(latest, "age_ms")))
+				latest = use;
+		}
+	}
+	return c->secret_count > 1 ? latest : NULL;
+}
+
+static json_t *describe_use(const struct key_edit *e, const json_t *use)
+{
+	const char *address = ask_text(use, "address", "");
+	uint64_t age_s = ask_number(use, "age_ms") / 1000;
+
+	if (!use)
+		return json_null();
+	if (e->call->format == CTL_JSON)
+		return json_pack("{s:s, s:I}", "address", address, "age_s", (json_int_t)age_s);
+	return json_sprintf("%" PRIu64 " s ago from %s", age_s, address);
+}
+
 /* Returns the prefixes as an array for JSON output, and otherwise as one string. */
 static json_t *prefixes(const struct key_edit *e, const struct keyring_identity *client,
 			enum keyring_right right)
@@ -150,25 +325,31 @@ static json_t *prefixes(const struct key_edit *e, const struct keyring_identity 
 
 int keys_client_list(const struct ctl_call *call)
 {
-	static const char *const columns[] = { "NAME", "READ", "WRITE", "ROTATING", NULL };
-	static const char *const fields[] = { "name", "read", "write", "rotating" };
+	static const char *const columns[] = {
+		"NAME", "READ", "WRITE", "ROTATING", "OLD_SECRET_USED", NULL
+	};
+	static const char *const fields[] = { "name", "read", "write", "rotating",
+					      "old_secret_used" };
 	const char *const *key = call->format == CTL_JSON ? fields : columns;
 	struct key_edit *e;
-	json_t *rows;
+	json_t *rows, *answers;
 	int rc = key_edit_begin(call, &e);
 
 	if (rc)
 		return rc;
 	rows = json_array();
+	answers = key_edit_ask(e);
 	for (uint32_t i = 0; i < e->keys.client_count; i++) {
 		const struct keyring_identity *c = &e->keys.client[i];
 
-		json_array_append_new(rows,
-				      json_pack("{s:s, s:o, s:o, s:b}", key[0], c->credential.name,
-						key[1], prefixes(e, c, KEYRING_READ), key[2],
-						prefixes(e, c, KEYRING_WRITE), key[3],
-						c->credential.secret_count > 1));
+		json_array_append_new(
+			rows, json_pack("{s:s, s:o, s:o, s:b, s:o}", key[0], c->credential.name,
+					key[1], prefixes(e, c, KEYRING_READ), key[2],
+					prefixes(e, c, KEYRING_WRITE), key[3],
+					c->credential.secret_count > 1, key[4],
+					describe_use(e, old_use(answers, &c->credential))));
 	}
+	json_decref(answers);
 	if (call->format == CTL_JSON)
 		return output_json("cairn.clients/1", json_pack("{s:o}", "clients", rows));
 	output_rows(call->format, call->no_header, columns, rows);
@@ -188,25 +369,123 @@ int keys_client_remove(const struct ctl_call *call)
 	return key_edit_commit(e);
 }
 
+static int add_secret(struct credential *c)
+{
+	if (c->secret_count == KEYRING_SECRETS)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0633",
+				   "finish it with: cairnctl client retire NAME",
+				   "a rotation of the secret of '%s' is already in progress",
+				   c->name);
+	key_file_add_secret(c);
+	return CTL_EXIT_OK;
+}
+
 int keys_client_rotate(const struct ctl_call *call)
 {
-	struct credential issued;
 	struct keyring_identity *client;
 	struct key_edit *e;
 	int rc = begin_with_client(call, &e, &client);
 
-	if (rc)
+	if (!rc)
+		rc = add_secret(&client->credential);
+	return rc ? rc : issue(e, &client->credential);
+}
+
+int keys_client_rotate_all(struct key_edit *e)
+{
+	const char *directory = args_option(e->call, "out");
+	bool files = e->keys.client_count != 0 && !prints_credentials(e->call);
+	struct keyring_identity *client = e->keys.client;
+	char path[PATH_MAX], usual[32];
+	uint32_t written = 0;
+	int rc = CTL_EXIT_OK;
+
+	snprintf(usual, sizeof(usual), "credentials-%u", e->keys.serial + 1);
+	directory = directory ? directory : usual;
+	for (uint32_t i = 0; i < e->keys.client_count && !rc; i++)
+		rc = add_secret(&client[i].credential);
+	if (!rc && files && !user_is_remote())
+		(void)mkdir(directory, 0700);
+	while (written < e->keys.client_count && !rc) {
+		snprintf(path, sizeof(path), "%s/%s.key", directory,
+			 client[written].credential.name);
+		rc = write_credential(e->call, client[written].credential, path);
+		written += !rc;
+	}
+	if (!rc)
+		rc = key_edit_commit(e);
+	if (files && (!rc || rc == CTL_EXIT_UNKNOWN)) {
+		output_note(
+			"created a credential for each client in %s; give each application its "
+			"new file",
+			directory);
 		return rc;
-	if (client->credential.secret_count == KEYRING_SECRETS)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0633",
-				   "finish it with: cairnctl client retire NAME",
-				   "a rotation of the secret of '%s' is already in progress",
-				   call->argument[0]);
-	key_file_add_secret(&client->credential);
-	/* With the old secret in its file, the client would go on trusting any holder of it. */
-	issued = client->credential;
-	issued.secret_count = 1;
-	return issue(e, &issued);
+	}
+	while (files && written-- > 0) {
+		snprintf(path, sizeof(path), "%s/%s.key", directory,
+			 client[written].credential.name);
+		unlink(path);
+	}
+	return rc;
+}
+
+static bool is_selected(const struct credential *c, const char *name)
+{
+	return c->secret_count > 1 && (!name || strcmp(c->name, name) == 0);
+}
+
+/* Waits for applications that are just adopting their new files. Returns the nodes' status. */
+static json_t *await_switch(const struct key_edit *e, const char *name)
+{
+	uint64_t started = clock_now_ms();
+
+	for (;; clock_sleep_ms(100)) {
+		uint64_t waited_ms = clock_now_ms() - started;
+		json_t *answers = key_edit_ask(e);
+		bool waiting = false;
+
+		for (uint32_t i = 0; i < e->keys.client_count; i++) {
+			const struct credential *c = &e->keys.client[i].credential;
+			const json_t *use = old_use(answers, c);
+
+			waiting |= is_selected(c, name) &&
+				   (waited_ms < REPORT_MS ||
+				    (use && ask_number(use, "age_ms") < IN_USE_MS));
+		}
+		if (!waiting || waited_ms >= SWITCH_MS || json_array_size(answers) == 0)
+			return answers;
+		json_decref(answers);
+	}
+}
+
+int keys_client_drop_previous(struct key_edit *e, const char *name)
+{
+	bool force = args_option(e->call, "force") != NULL;
+	json_t *answers = force ? key_edit_ask(e) : await_switch(e, name);
+	int rc = CTL_EXIT_OK;
+
+	for (uint32_t i = 0; i < e->keys.client_count; i++) {
+		struct credential *c = &e->keys.client[i].credential;
+		const json_t *use = old_use(answers, c);
+		const char *address = ask_text(use, "address", "");
+
+		if (!is_selected(c, name))
+			continue;
+		c->secret_count = 1;
+		if (use && !force && ask_number(use, "age_ms") < IN_USE_MS)
+			rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0639",
+					 "give the application there its new credential, with mode "
+					 "0600, or pass --force to cut it off",
+					 "nothing was changed, because %s still uses the previous "
+					 "secret of '%s'",
+					 address, c->name);
+		else if (use)
+			output_note("warning: %s used the previous secret of '%s' %" PRIu64
+				    " s ago",
+				    address, c->name, ask_number(use, "age_ms") / 1000);
+	}
+	json_decref(answers);
+	return rc;
 }
 
 int keys_client_retire(const struct ctl_call *call)
@@ -215,8 +494,7 @@ int keys_client_retire(const struct ctl_call *call)
 	struct key_edit *e;
 	int rc = begin_with_client(call, &e, &client);
 
-	if (rc)
-		return rc;
-	client->credential.secret_count = 1;
-	return key_edit_commit(e);
+	if (!rc)
+		rc = keys_client_drop_previous(e, call->argument[0]);
+	return rc ? rc : key_edit_commit(e);
 }

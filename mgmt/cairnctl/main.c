@@ -79,6 +79,23 @@ static const struct ctl_option options_keys_force[] = { OPTION_KEY_FORCE, OPTION
 static const struct ctl_option options_keys_set[] = {
 	OPTIONS_KEY_SETTINGS, OPTION_KEY_FORCE, OPTIONS_KEY_FILE, {0},
 };
+static const struct ctl_option options_keys_rotate[] = {
+	{"all", NULL, "also rotate the secret of every client", 0},
+	{"out", "DIR|-", "directory for the new credentials (default credentials-SERIAL)", 0},
+	OPTIONS_KEY_FILE, {0},
+};
+static const struct ctl_option options_keys_retire[] = {
+	{"all", NULL, "also remove the previous secret of every client", 0},
+	OPTION_KEY_FORCE, OPTIONS_KEY_FILE, {0},
+};
+static const struct ctl_option options_client_retire[] = {
+	{"force", NULL, "proceed even if the previous secret is in use", 0}, OPTIONS_KEY_FILE, {0},
+};
+static const struct ctl_option options_client_rules[] = {
+	{"read", "PREFIX", "reads and scans of these keys; repeatable", 0},
+	{"write", "PREFIX", "updates and deletes of these keys; repeatable", 0},
+	OPTIONS_KEY_FILE, {0},
+};
 static const struct ctl_option options_client_rotate[] = { OPTION_KEY_OUT, OPTIONS_KEY_FILE, {0} };
 static const struct ctl_option options_client_add[] = {
 	{"read", "PREFIX", "allow reads and scans of these keys; repeatable", 0},
@@ -564,8 +581,8 @@ static const struct ctl_command commands[] = {
 	 "PATH defaults to /etc/cairn/cluster.keys and is never overwritten. Copy the file\n"
 	 "to every node and name it in [cluster] keys. By default, nodes and clients must\n"
 	 "authenticate, and traffic is not encrypted.\n"
-	 "To secure a running cluster, follow these steps and copy the file after each:\n"
-	 "  cairnctl keys new --nodes optional     then set [cluster] keys and restart\n"
+	 "To secure a running cluster, follow these steps:\n"
+	 "  cairnctl keys new --nodes optional     then copy and name the file, and restart\n"
 	 "  cairnctl keys set --nodes required\n"
 	 "  cairnctl client add NAME ...           for each application\n"
 	 "  cairnctl keys set --clients required",
@@ -576,38 +593,53 @@ static const struct ctl_command commands[] = {
 	 "Exits with 5 if a stricter setting would cut off a node that does not use the\n"
 	 "current file. This is not checked with --file. --nodes optional implies\n"
 	 "--clients optional.",
-	 options_keys_set, keys_set, 0, 0, CTL_HERE},
+	 options_keys_set, keys_set, 0, 0, CTL_CHANGES},
 	{"keys rotate", "", "Add a new secret for the nodes",
-	 "Copy the key file to every node, then run cairnctl keys retire. Client\n"
-	 "credentials are not affected.",
-	 options_key_file, keys_rotate, 0, 0, CTL_HERE},
+	 "Then run cairnctl keys retire. After removing a node, pass --all to both\n"
+	 "commands, and give each application its new credential in between.",
+	 options_keys_rotate, keys_rotate, 0, 0, CTL_CHANGES},
 	{"keys retire", "", "Remove the nodes' previous secret",
-	 "Exits with 5 if a node does not use the current file. This is not checked with\n"
-	 "--file.",
-	 options_keys_force, keys_retire, 0, 0, CTL_HERE},
-	{"keys install", "FILE|-", "Validate a key file and make it the node's key file",
-	 "To copy a key file to another node:\n"
-	 "  cairnctl --host HOST keys install /etc/cairn/cluster.keys\n"
-	 "Exits with 5 if FILE is older than the current file or would cut off a node.",
+	 "Exits with 5 if a node does not use the current file or, with --all, if a client\n"
+	 "still uses its previous secret. Neither is checked with --file.",
+	 options_keys_retire, keys_retire, 0, 0, CTL_CHANGES},
+	{"keys export", "", "Print the cluster's key file, including its secrets",
+	 "A new node needs this file before its first start.",
+	 options_key_file, keys_export, 0, 0, CTL_CHANGES},
+	{"keys install", "FILE|-", "Validate a key file and make it the cluster's key file",
+	 "Use it after editing a copy of the file, or for a node that is cut off or runs\n"
+	 "0.2.0:\n"
+	 "  cairnctl keys export | cairnctl --host HOST keys install -\n"
+	 "Exits with 5 if FILE could undo a change or would cut off a node. --force\n"
+	 "overrides both checks.",
 	 options_keys_force, keys_install, 1, 1, CTL_CHANGES},
 	{"client add", "NAME", "Create a client credential with permissions by key prefix",
-	 "Adds the client to the key file, which you then copy to every node. An empty\n"
-	 "prefix matches all keys, and * is not a wildcard. Both cause a warning.\n"
-	 "Applications find the credential through CAIRN_KEY.\n"
+	 "Run it on any one node. An empty prefix matches all keys, and * is not a\n"
+	 "wildcard. Both cause a warning. Applications find the credential through\n"
+	 "CAIRN_KEY. With --host, pass --out -.\n"
 	 "  cairnctl client add billing --read orders/ --write orders/paid/",
-	 options_client_add, keys_client_add, 1, 1, CTL_HERE},
+	 options_client_add, keys_client_add, 1, 1, CTL_CHANGES},
+	{"client grant", "NAME", "Give a client more permissions",
+	 "The client keeps its credential, and needs no restart.",
+	 options_client_rules, keys_client_grant, 1, 1, CTL_CHANGES},
+	{"client revoke", "NAME", "Take permissions away from a client",
+	 "Name each prefix exactly as it was granted. Without --read and --write, the\n"
+	 "client loses all its permissions.",
+	 options_client_rules, keys_client_revoke, 1, 1, CTL_CHANGES},
 	{"client list", "", "List the clients and their permissions",
-	 NULL, options_key_file, keys_client_list, 0, 0, CTL_LOOKS},
+	 "During a rotation, OLD_SECRET_USED shows the latest request under the previous\n"
+	 "secret.",
+	 options_key_file, keys_client_list, 0, 0, CTL_LOOKS},
 	{"client remove", "NAME", "Revoke a client's credential",
-	 "Each node stops serving the client, including its open sessions, within a second\n"
-	 "of receiving the changed key file.",
-	 options_key_file, keys_client_remove, 1, 1, CTL_HERE},
+	 "Returns when no node serves the client any more, even in an open session.",
+	 options_key_file, keys_client_remove, 1, 1, CTL_CHANGES},
 	{"client rotate", "NAME", "Add a new secret for a client and create its credential file",
-	 "Copy the key file to every node, then replace the application's credential file,\n"
-	 "then run cairnctl client retire. The application needs no restart.",
-	 options_client_rotate, keys_client_rotate, 1, 1, CTL_HERE},
+	 "Replace the application's credential file, then run cairnctl client retire. The\n"
+	 "application needs no restart.",
+	 options_client_rotate, keys_client_rotate, 1, 1, CTL_CHANGES},
 	{"client retire", "NAME", "Remove a client's previous secret",
-	 NULL, options_key_file, keys_client_retire, 1, 1, CTL_HERE},
+	 "Exits with 5 if an application is still using that secret. This is not checked\n"
+	 "with --file.",
+	 options_client_retire, keys_client_retire, 1, 1, CTL_CHANGES},
 	{"nic list", "", "List network ports and what each needs for kernel bypass",
 	 "DEVICE is the [net] device value that works with the port's current setup.\n"
 	 "MISSING lists unmet requirements; the commands that meet them are printed to\n"

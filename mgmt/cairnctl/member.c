@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <string.h>
 
+#include "mgmt/cairnctl/keys.h"
 #include "mgmt/cairnctl/status.h"
 #include "mgmt/cli/add_node.h"
 #include "mgmt/cli/ask.h"
@@ -130,9 +131,11 @@ int member_undrain(const struct ctl_call *call)
 
 int member_remove(const struct ctl_call *call)
 {
-	return change_node(call,
-			   &(struct change) { "remove", is_gone, NULL,
-					      "node '%s' will be removed permanently", "removed" });
+	int rc = change_node(call,
+			     &(struct change) { "remove", is_gone, NULL,
+						"node '%s' will be removed permanently", "removed" });
+
+	return rc ? rc : keys_offer_rotation(call);
 }
 
 /* check_address: text is one that a node can have. name: of where it was given. */
@@ -212,7 +215,9 @@ int member_replace(const struct ctl_call *call)
 	json_decref(answer);
 	if (!rc)
 		rc = add_node(call, &add);
-	return rc ? rc : change_report(call, "replaced", started);
+	if (!rc)
+		rc = change_report(call, "replaced", started);
+	return rc ? rc : keys_offer_rotation(call);
 }
 
 /* refuse_address: it is heard, so that is where it is. */

@@ -15,8 +15,14 @@
 
 const struct problem *down_sender_refresh_keys(struct down_sender *s)
 {
-	(void)key_watch_poll(&s->keys, s->config->cluster_keys);
-	return &s->keys.problem;
+	char state[CONFIG_PATH_BYTES + 32];
+
+	snprintf(state, sizeof(state), "%s/" KEY_FILE_STATE, s->config->node_data);
+	(void)key_watch_poll(&s->file, s->config->cluster_keys);
+	(void)key_watch_poll(&s->keys, s->config->cluster_keys[0] && access(state, F_OK) == 0
+					       ? state
+					       : s->config->cluster_keys);
+	return &s->file.problem;
 }
 
 void down_sender_open(struct down_sender *s, const struct config *config)

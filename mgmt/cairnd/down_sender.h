@@ -19,6 +19,7 @@ struct down_sender {
 	struct down_notice last;
 	uint32_t left; /* how often it is still to be sent */
 	uint64_t next_ns;
+	struct key_watch file; /* of [cluster] keys, for its problems */
 	struct key_watch keys;
 	uint64_t rejected; /* notices that were not authentic */
 };

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cairnutil format: creates a node's logs. */
 #include "mgmt/cairnutil/cairnutil.h"
+#include "mgmt/common/key_file.h"
 #include "mgmt/common/streams.h"
 
 #include <errno.h>
@@ -237,6 +238,9 @@ int cairnutil_format(const struct cairnutil_options *o)
 				"use the existing log or move it away; format never overwrites",
 				"%s: already exists", path);
 	}
+	/* A new node starts from its key file, and not from the revision of a previous cluster. */
+	snprintf(path, sizeof(path), "%s/" KEY_FILE_STATE, o->data);
+	unlink(path);
 	for (uint16_t i = 0; i < o->streams; i++) {
 		snprintf(path, sizeof(path), "%s/stream-%u.wal", o->data, i);
 		rc = format_stream(o, path, i);

@@ -3,15 +3,19 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "dataplane/auth/secret_file.h"
+
+#define BALLOTS "# Maintained by the node. Do not edit or copy. Ballots:"
 
 static void *allocate(size_t bytes)
 {
@@ -62,15 +66,41 @@ static int read_problem(const char *path, ssize_t error, struct problem *p)
 	return -EINVAL;
 }
 
-int key_file_load(const char *path, struct keyring *k, struct problem *p)
+int key_file_load_state(const char *path, struct keyring *k, struct key_ballots *ballots,
+			struct problem *p)
 {
-	char *text = allocate(KEYRING_TEXT_BYTES);
+	char *text = allocate(KEYRING_TEXT_BYTES + 1), *end;
 	ssize_t bytes = secret_file_read(path, text, KEYRING_TEXT_BYTES);
 	int rc = bytes < 0 ? read_problem(path, bytes, p)
 			   : key_file_parse(path, text, (size_t)bytes, k, p);
 
+	*ballots = (struct key_ballots) { 0 };
+	text[rc == 0 ? bytes : 0] = 0;
+	if (strncmp(text, BALLOTS, strlen(BALLOTS)) == 0) {
+		ballots->promised = strtoull(text + strlen(BALLOTS), &end, 10);
+		ballots->accepted = strtoull(end, NULL, 10);
+	}
 	release(text, KEYRING_TEXT_BYTES);
 	return rc;
+}
+
+int key_file_load(const char *path, struct keyring *k, struct problem *p)
+{
+	return key_file_load_state(path, k, &(struct key_ballots) { 0 }, p);
+}
+
+int key_file_lock(const char *path, bool wait)
+{
+	char copy[PATH_MAX];
+	int fd;
+
+	snprintf(copy, sizeof(copy), "%s", path);
+	fd = open(dirname(copy), O_RDONLY | O_CLOEXEC);
+	if (fd < 0 || flock(fd, LOCK_EX | (wait ? 0 : LOCK_NB)) == 0 || errno != EWOULDBLOCK)
+		return fd;
+	close(fd);
+	errno = EWOULDBLOCK;
+	return -1;
 }
 
 void key_file_add_secret(struct credential *c)
@@ -87,14 +117,20 @@ void key_file_add_secret(struct credential *c)
 static bool fill(int fd, const char *path, const char *text, mode_t mode)
 {
 	struct stat old;
+	bool exists = stat(path, &old) == 0;
 
-	if (stat(path, &old) == 0) {
+	if (exists) {
 		mode = old.st_mode & (S_IRWXU | S_IRWXG);
-		/* The service runs without CAP_CHOWN. Never grant access to a different group. */
-		if (fchown(fd, old.st_uid, old.st_gid) < 0)
+		/* Never grant access to a different group. */
+		if (fchown(fd, (uid_t)-1, old.st_gid) < 0)
 			mode &= S_IRWXU;
 	}
-	return fchmod(fd, mode) == 0 && dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
+	if (fchmod(fd, mode) < 0)
+		return false;
+	/* Last, because the service may not change the mode of another user's file. */
+	if (exists && fchown(fd, old.st_uid, (gid_t)-1) < 0 && errno != EPERM && errno != EINVAL)
+		return false;
+	return dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
 }
 
 static void sync_directory(char *path)
@@ -149,6 +185,19 @@ int key_file_save(const char *path, struct keyring *k, bool replace, struct prob
 	return rc;
 }
 
+int key_file_save_state(const char *path, const struct keyring *k, struct key_ballots ballots,
+			struct problem *p)
+{
+	char *text = allocate(KEYRING_TEXT_BYTES);
+	int rc;
+
+	keyring_format(k, text + snprintf(text, 128, BALLOTS " %" PRIu64 " %" PRIu64 "\n",
+					  ballots.promised, ballots.accepted));
+	rc = save(path, text, 0600, true, p);
+	release(text, KEYRING_TEXT_BYTES);
+	return rc;
+}
+
 int key_file_save_credential(const char *path, const struct credential *c, mode_t mode,
 			     bool replace, struct problem *p)
 {
@@ -181,9 +230,9 @@ bool key_watch_poll(struct key_watch *w, const char *path)
 	w->stamp = stamp;
 	w->problem.id = PROBLEM_NONE;
 	next = allocate(sizeof(*next));
-	changed = key_file_load(path, next, &w->problem) == 0 &&
-		  (!w->loaded || next->fingerprint != w->keys.fingerprint);
-	if (changed) {
+	changed = false;
+	if (key_file_load(path, next, &w->problem) == 0) {
+		changed = !w->loaded || next->fingerprint != w->keys.fingerprint;
 		w->keys = *next;
 		w->loaded = true;
 	}

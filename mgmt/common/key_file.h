@@ -26,6 +26,22 @@ int key_file_save(const char *path, struct keyring *k, bool replace, struct prob
 int key_file_save_credential(const char *path, const struct credential *c, mode_t mode,
 			     bool replace, struct problem *p);
 
+/*
+ * A node stores the cluster's revision in its data directory, as a key file whose first line holds
+ * two ballots (mgmt/dataplane/key_sync.h).
+ */
+#define KEY_FILE_STATE "keys.state"
+struct key_ballots {
+	uint64_t promised, accepted;
+};
+int key_file_load_state(const char *path, struct keyring *k, struct key_ballots *ballots,
+			struct problem *p);
+int key_file_save_state(const char *path, const struct keyring *k, struct key_ballots ballots,
+			struct problem *p);
+
+/* Locks a key file's directory. Returns the descriptor to close, or -1 and sets errno. */
+int key_file_lock(const char *path, bool wait);
+
 /* The last valid contents of a key file. Zero-initialise it. */
 struct key_watch {
 	uint64_t stamp;
@@ -34,7 +50,7 @@ struct key_watch {
 	struct keyring keys;
 };
 
-/* Reloads the file if needed. Returns whether the keys changed. An empty path unloads them. */
+/* Reloads the file if needed, and returns whether its fingerprint changed. "" unloads it. */
 bool key_watch_poll(struct key_watch *w, const char *path);
 
 #endif

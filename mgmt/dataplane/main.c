@@ -18,6 +18,7 @@
 #include "mgmt/common/version.h"
 #include "mgmt/dataplane/node.h"
 
+#define WATCH_BUSY_NS 3000000
 #define WATCH_NS      10000000
 #define WATCH_CALM_NS 50000000 /* while it serves: an idle node is to cost little */
 
@@ -70,6 +71,8 @@ static bool watch(struct node *node)
 		if (node_must_restart(node))
 			return true;
 		period.tv_nsec = state == DATAPLANE_SERVING ? WATCH_CALM_NS : WATCH_NS;
+		if (node_is_exchanging_keys(node))
+			period.tv_nsec = WATCH_BUSY_NS;
 		int rc = sigtimedwait(&stop_signals, NULL, &period);
 		stop_signal = rc > 0 ? rc : 0;
 	}

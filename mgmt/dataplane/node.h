@@ -30,6 +30,9 @@ int node_start(const struct config *config, bool (*should_stop)(void), struct no
  */
 bool node_watch(struct node *node, uint32_t *ret_state);
 
+/* Returns true while a change of the key file is in flight. Call node_watch more often then. */
+bool node_is_exchanging_keys(const struct node *node);
+
 /*
  * node_must_restart: the cluster goes on without this incarnation, or its port can only be opened
  * by another process: this one must end and a new one start. Leaves word of the next one's

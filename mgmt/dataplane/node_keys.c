@@ -1,28 +1,64 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Passes the key file to the workers, publishes the local credential and logs rejections. */
+/*
+ * Connects key_sync.h to the node's files and workers, publishes the local credential and logs
+ * rejections.
+ */
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/random.h>
 #include <unistd.h>
 
-#include "dataplane/base/key_board.h"
+#include "dataplane/auth/secret_file.h"
 #include "mgmt/common/ctl_proto.h"
-#include "mgmt/common/key_file.h"
+#include "mgmt/common/key_history.h"
 #include "mgmt/common/log.h"
+#include "mgmt/dataplane/key_sync.h"
 #include "mgmt/dataplane/node_priv.h"
 
-#define CHECK_NS 200000000ull
-#define LOG_NS	 60000000000ull /* between messages about one kind of rejection */
+#define ALIVE_NS    1000000000ull  /* a peer that was heard this recently is running */
+#define RETRY_NS    1000000000ull  /* after a failure to read or write a file */
+#define OUTDATED_NS 5000000000ull  /* before the node reports that it refuses named clients */
+#define LOG_NS	    60000000000ull /* between messages about one kind of rejection */
+
+/* A file operation that is repeated until it succeeds. */
+struct attempt {
+	uint64_t due_ns;
+	bool failing; /* the current problem has been logged */
+};
 
 /* Owned by the main thread. */
 struct node_keys {
-	struct key_watch watch;
+	struct key_watch watch; /* of the file in [cluster] keys */
+	uint64_t known_stamp;	/* of that file when the cluster was last known to include it */
+	struct key_sync sync;
+	struct key_cluster cluster;
 	struct key_board board;
-	uint64_t check_ns;
-	bool publish; /* the local credential file is out of date */
-	bool failing; /* the current problem has been logged */
+	struct key_exchange exchange;
+	uint32_t received[NODES_MAX]; /* the last version read from each mailbox */
+	struct key_status status;
+	struct key_status_region *region;
+	uint64_t excused_ns; /* when the node was last current, or without a majority */
+	bool publish;	     /* the local credential file is out of date */
+	struct attempt reading, saving, rewriting, publishing;
+	char state_path[CONFIG_PATH_BYTES + 32];
 	uint64_t logged[GUARD_REJECTION_COUNT], log_ns[GUARD_REJECTION_COUNT];
 };
+
+static bool is_due(const struct node_keys *k, const struct attempt *a)
+{
+	return k->sync.now_ns >= a->due_ns;
+}
+
+/* Records the result of an attempt, and returns whether it succeeded. */
+static bool attempted(const struct node_keys *k, struct attempt *a, int rc, const struct problem *p)
+{
+	if (rc < 0 && !a->failing)
+		log_problem(LOG_LEVEL_WARNING, "keys_failed", p);
+	*a = (struct attempt) { rc < 0 ? k->sync.now_ns + RETRY_NS : 0, rc < 0 };
+	return rc == 0;
+}
 
 /*
  * While nodes are optional, some peers may have no key file. Local clients then stay anonymous, so
@@ -30,7 +66,7 @@ struct node_keys {
  */
 static int publish_credential(const struct node *node, struct problem *p)
 {
-	const struct keyring *keys = node->keys ? &node->keys->watch.keys : NULL;
+	const struct keyring *keys = node->keys ? &node->keys->sync.keys : NULL;
 	char path[CONFIG_PATH_BYTES + 32];
 
 	config_runtime_path(node->config, CTL_FILE_CREDENTIAL, path);
@@ -42,34 +78,228 @@ static int publish_credential(const struct node *node, struct problem *p)
 
 static void post(struct node_keys *k)
 {
-	const struct keyring *keys = &k->watch.keys;
+	const struct keyring *keys = &k->sync.keys;
 
+	k->sync.changed = false;
 	key_board_post(&k->board, keys);
 	log_event(LOG_LEVEL_INFO, "keys_loaded",
 		  "fingerprint=%016" PRIx64
-		  " nodes=%s clients=%s encrypt=%s credentials=%u library=%s",
+		  " nodes=%s clients=%s encrypt=%s credentials=%u library=%s serial=%u",
 		  keys->fingerprint, keys->nodes_required ? "required" : "optional",
 		  keys->clients_required ? "required" : "optional", keys->encrypt ? "yes" : "no",
-		  keys->client_count, k->board.cipher->name);
+		  keys->client_count, k->board.cipher->name, keys->serial);
+}
+
+/* ---- startup --------------------------------------------------------------------------------- */
+
+/* Starts from the stored revision if the cluster has proposed one, and otherwise from the file. */
+static int load(struct node_keys *k, const struct config *config, struct problem *p)
+{
+	static struct keyring stored;
+	struct key_ballots ballots = { 0 };
+	uint8_t seed[CRYPTO_SECRET_BYTES];
+
+	if (!key_watch_poll(&k->watch, config->cluster_keys)) {
+		*p = k->watch.problem;
+		return -EINVAL;
+	}
+	if (access(k->state_path, F_OK) == 0 &&
+	    key_file_load_state(k->state_path, &stored, &ballots, p) < 0)
+		return problem_cure(
+			p,
+			"restore its mode 0600, or delete it; the node then starts from "
+			"%s and fetches any newer revision from its peers",
+			config->cluster_keys);
+	must(TEMP_FAILURE_RETRY(getrandom(seed, sizeof(seed), 0)) == sizeof(seed));
+	key_sync_init(&k->sync, (uint8_t)config->node_id,
+		      ballots.accepted != 0 ? &stored : &k->watch.keys, ballots, seed);
+	explicit_bzero(&stored, sizeof(stored));
+	if (k->watch.keys.fingerprint == k->sync.keys.fingerprint)
+		k->known_stamp = k->watch.stamp;
+	return 0;
+}
+
+static int create_region(struct node_keys *k, const struct config *config, struct problem *p)
+{
+	char path[CONFIG_PATH_BYTES + 32];
+	int rc;
+
+	config_runtime_path(config, KEY_STATUS_FILE, path);
+	rc = node_region_map(path, sizeof(*k->region), (void **)&k->region);
+	if (rc == 0)
+		rc = node_region_publish(path);
+	if (rc < 0)
+		return problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: cannot create the file: %s",
+				   path, strerror(-rc));
+	k->status.pid = getpid();
+	return 0;
 }
 
 int node_keys_start(struct node *node, struct problem *p)
 {
+	char state_path[sizeof(node->keys->state_path)];
 	struct node_keys *k;
 
-	if (!node->config->cluster_keys[0])
+	snprintf(state_path, sizeof(state_path), "%s/" KEY_FILE_STATE, node->config->node_data);
+	if (!node->config->cluster_keys[0]) {
+		unlink(state_path);
 		return publish_credential(node, p);
+	}
 	k = node->keys = calloc(1, sizeof(*k));
 	if (!k)
 		return problem_set(p, PROBLEM_NO_MEMORY, "out of memory during startup");
-	if (!key_watch_poll(&k->watch, node->config->cluster_keys)) {
-		*p = k->watch.problem;
+	memcpy(k->state_path, state_path, sizeof(state_path));
+	if (load(k, node->config, p) < 0 || create_region(k, node->config, p) < 0)
 		return -EINVAL;
-	}
 	k->board.cipher = crypto_fastest();
+	k->board.exchange = &k->exchange;
 	node->key_board = &k->board;
 	post(k);
 	return publish_credential(node, p);
+}
+
+/* ---- agreement ------------------------------------------------------------------------------- */
+
+static void observe_cluster(const struct node *node, struct key_cluster *c)
+{
+	static struct control_status status;
+	uint64_t lag_ns;
+
+	if (!control_status(node->control, &status) || status.self != LIFE_KNOWN)
+		return;
+	lag_ns = idle_shown_ns();
+	lag_ns -= min_u64(lag_ns, status.updated_ns);
+	*c = (struct key_cluster) { .voters = status.conf.voters,
+				    .voters_old = status.conf.voters_old };
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		if (n == status.node || (status.state.node[n].want == WANT_NONE &&
+					 !((c->voters | c->voters_old) >> n & 1)))
+			continue;
+		c->peers |= (uint8_t)(1u << n);
+		if (lag_ns < ALIVE_NS && status.peer[n].age_ns < ALIVE_NS - lag_ns)
+			c->alive |= (uint8_t)(1u << n);
+		c->fingerprint[n] = node->region->extra[0].stats.auth.peer_fingerprint[n];
+	}
+}
+
+static void receive(struct node_keys *k)
+{
+	struct key_mail mail;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		const struct key_mailbox *box = &k->exchange.in[n];
+
+		if (seqlock_version(&box->version) != k->received[n] &&
+		    seqlock_read(&box->version, box->words, &mail, sizeof(mail), &k->received[n]))
+			key_sync_receive(&k->sync, n, &mail);
+	}
+	for (uint32_t i = 0; i < KEYRING_CLIENTS_MAX; i++) {
+		uint64_t use = atomic_load_explicit(&k->exchange.old_uses[i], memory_order_relaxed);
+
+		if (use == 0)
+			continue;
+		atomic_store_explicit(&k->exchange.old_uses[i], 0, memory_order_relaxed);
+		key_sync_old_use(&k->sync, (uint16_t)(use >> 32), (uint32_t)use);
+	}
+}
+
+/* A revision takes effect even if it cannot be stored. The node then does not count as a vote. */
+static void apply(struct node *node)
+{
+	struct node_keys *k = node->keys;
+	struct key_sync *s = &k->sync;
+	struct key_ballots ballots = { s->own.promised, s->own.accepted };
+	struct problem p;
+
+	k->publish |= s->changed;
+	if (k->publish && is_due(k, &k->publishing))
+		k->publish = !attempted(k, &k->publishing, publish_credential(node, &p), &p);
+	if (s->changed)
+		post(k);
+	atomic_store_explicit(&k->exchange.current_until_ns, s->current_until_ns,
+			      memory_order_release);
+	if (s->unsaved && is_due(k, &k->saving))
+		s->unsaved =
+			!attempted(k, &k->saving,
+				   key_file_save_state(k->state_path, &s->keys, ballots, &p), &p);
+}
+
+static void send_mail(struct node *node)
+{
+	struct node_keys *k = node->keys;
+	struct key_mail mail;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		struct key_mailbox *box = &k->exchange.out[n];
+
+		if (!key_sync_output(&k->sync, n, &mail))
+			continue;
+		seqlock_write(&box->version, box->words, &mail, sizeof(mail));
+		sleeper_ring(&node->worker[0].poller.sleeper);
+	}
+}
+
+/* ---- the file in [cluster] keys -------------------------------------------------------------- */
+
+/* The lock and the stamp keep this from overwriting a change that cairnctl has just made. */
+static void rewrite_file(struct node_keys *k, const char *path)
+{
+	int lock = key_file_lock(path, false);
+	struct problem p;
+
+	if (lock < 0 && errno == EWOULDBLOCK)
+		return;
+	if (secret_file_stamp(path) == k->watch.stamp)
+		(void)attempted(k, &k->rewriting, key_file_save(path, &k->sync.keys, true, &p), &p);
+	if (lock >= 0)
+		close(lock);
+}
+
+static enum key_file_state reconcile_file(struct node_keys *k, const char *path)
+{
+	const struct keyring *file = &k->watch.keys, *keys = &k->sync.keys;
+	enum key_order order = key_history_compare(file, keys, key_sync_manual(&k->sync) != 0);
+
+	k->status.file = (struct keyring_revision) { file->fingerprint, file->serial };
+	k->status.file_included = order == KEY_SAME || order == KEY_ANCESTOR;
+	if (k->watch.problem.id != PROBLEM_NONE)
+		return KEY_FILE_INVALID;
+	if (order == KEY_NEWER)
+		return KEY_FILE_PENDING;
+	if (order == KEY_DIVERGED && k->watch.stamp != k->known_stamp)
+		return KEY_FILE_DIVERGED;
+	if (k->sync.committed)
+		k->known_stamp = k->watch.stamp;
+	if (order == KEY_SAME && file->serial == keys->serial &&
+	    file->history_count == keys->history_count)
+		return KEY_FILE_CURRENT;
+	if (k->sync.committed && is_due(k, &k->rewriting))
+		rewrite_file(k, path);
+	return k->rewriting.failing ? KEY_FILE_READ_ONLY : KEY_FILE_OUTDATED;
+}
+
+/* ---- reporting ------------------------------------------------------------------------------- */
+
+static void report(struct node_keys *k, enum key_file_state file_state)
+{
+	const struct key_sync *s = &k->sync;
+	uint32_t running = k->cluster.voters & (k->cluster.alive | 1u << s->node);
+	struct key_status *status = &k->status;
+	bool outdated;
+
+	if (s->now_ns < s->current_until_ns || !s->keys.nodes_required ||
+	    2 * __builtin_popcount(running) <= __builtin_popcount(k->cluster.voters))
+		k->excused_ns = s->now_ns;
+	outdated = s->now_ns - k->excused_ns >= OUTDATED_NS;
+	if (outdated && !status->outdated)
+		log_event(LOG_LEVEL_WARNING, "keys_outdated", "serial=%u", s->keys.serial);
+	if (file_state == KEY_FILE_DIVERGED && status->file_state != file_state)
+		log_event(LOG_LEVEL_WARNING, "keys_ignored", "serial=%u cluster_serial=%u",
+			  status->file.serial, s->keys.serial);
+	key_sync_status(s, status);
+	status->outdated = outdated;
+	status->file_state = (uint8_t)file_state;
+	seqlock_write(&k->region->version, k->region->words, status, sizeof(*status));
 }
 
 static void log_rejections(const struct node *node, enum guard_rejection why, uint64_t now_ns)
@@ -90,7 +320,7 @@ static void log_rejections(const struct node *node, enum guard_rejection why, ui
 	if (total <= k->logged[why] || now_ns < k->log_ns[why])
 		return;
 	if (why == GUARD_denied)
-		client = keyring_find(&k->watch.keys, most->denied_principal);
+		client = keyring_find(&k->sync.keys, most->denied_principal);
 	log_event(why == GUARD_unknown_channel || why == GUARD_replayed ? LOG_LEVEL_INFO
 									: LOG_LEVEL_WARNING,
 		  "auth_rejected", "reason=%s count=%" PRIu64 " source=%s%s%s",
@@ -103,23 +333,30 @@ static void log_rejections(const struct node *node, enum guard_rejection why, ui
 
 void node_keys_watch(struct node *node)
 {
+	const char *path = node->config->cluster_keys;
 	struct node_keys *k = node->keys;
-	uint64_t now_ns = idle_clock_ns();
-	struct problem problem;
-	bool changed;
 
-	if (!k || now_ns < k->check_ns)
+	if (!k)
 		return;
-	k->check_ns = now_ns + CHECK_NS;
-	changed = key_watch_poll(&k->watch, node->config->cluster_keys);
-	problem = k->watch.problem;
-	if (changed || k->publish)
-		k->publish = publish_credential(node, &problem) < 0;
-	if (changed)
-		post(k);
-	if (problem.id != PROBLEM_NONE && !k->failing)
-		log_problem(LOG_LEVEL_WARNING, "keys_failed", &problem);
-	k->failing = problem.id != PROBLEM_NONE;
+	observe_cluster(node, &k->cluster);
+	key_sync_begin(&k->sync, &k->cluster, idle_clock_ns());
+	if (k->excused_ns == 0)
+		k->excused_ns = k->sync.now_ns;
+	if (is_due(k, &k->reading) || secret_file_stamp(path) != k->watch.stamp) {
+		(void)key_watch_poll(&k->watch, path);
+		(void)attempted(k, &k->reading, k->watch.problem.id == PROBLEM_NONE ? 0 : -EINVAL,
+				&k->watch.problem);
+	}
+	receive(k);
+	key_sync_advance(&k->sync, k->reading.failing ? NULL : &k->watch.keys);
+	apply(node);
+	send_mail(node);
+	report(k, reconcile_file(k, path));
 	for (uint32_t why = 0; why < GUARD_REJECTION_COUNT; why++)
-		log_rejections(node, (enum guard_rejection)why, now_ns);
+		log_rejections(node, (enum guard_rejection)why, k->sync.now_ns);
+}
+
+bool node_is_exchanging_keys(const struct node *node)
+{
+	return node->keys && node->keys->sync.now_ns < node->keys->sync.busy_until_ns;
 }

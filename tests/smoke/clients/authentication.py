@@ -36,6 +36,11 @@ def credentials(lab):
     for command in ["kv", "list"], ["kv", "count"], ["kv", "export"], ["backup", "-"]:
         err = lab.ctl(*command, *endpoints, code=4, **shop).err
         expect("CAIRN_KEY" in err and "health" not in err, f"the fix for {command}: {err}")
+    lab.ctl("client", "grant", "shop", "--read", "priv", code=0)
+    lab.ctl("kv", "get", "private", code=0, **shop)
+    lab.error("CAIRN-0634", 3, "client", "revoke", "shop", "--read", "private")
+    lab.ctl("client", "revoke", "shop", "--read", "priv", code=0)
+    lab.ctl("kv", "get", "private", code=4, **shop)
     lab.ctl("client", "rotate", "shop", "--out", key + "2", code=0)
     lab.ctl("kv", "count", "shop/", code=0, **shop)
     lab.ctl("client", "retire", "shop", code=0)
@@ -59,7 +64,7 @@ def suspicious_prefixes(lab):
 
 
 def unusable_rotation(lab):
-    """A running client reports a new credential file that it cannot adopt."""
+    """A running client reports a new credential file that it cannot adopt, and keeps its secret."""
     key, output = Path(lab.path("app.key")), Path(lab.path("watch"))
     lab.ctl("client", "add", "app", "--read", "app/", "--out", key, code=0)
     with output.open("w") as out:
@@ -69,8 +74,18 @@ def unusable_rotation(lab):
     until(lambda: "synced" in output.read_text(), 20, "the watch has started")
     key.chmod(0o644)
     until(lambda: "chmod 600" in output.read_text(), 20, "a warning about the mode")
+    lab.ctl("keys", "rotate", "--all", "--out", lab.path("new"), code=0)
+    lab.error("CAIRN-0639", 5, "client", "retire", "app")
+    used = lab.ctl("client", "list", "-o", "json").json()["clients"][0]["old_secret_used"]
+    expect(used and used["address"], f"the use of the old secret is listed: {used}")
+    os.replace(lab.path("new", "app.key"), key)
+    until(lambda: lab.ctl("keys", "retire", "--all").code == 0, 20, "the new secret is adopted")
+    lab.ctl("kv", "put", "app/k", "v", code=0)
+    until(lambda: "app/k" in output.read_text(), 20, "the watch continues")
     watch.terminate()
     watch.wait()
+    lab.ctl("client", "revoke", "app", code=0)
+    lab.ctl("kv", "get", "app/k", env={"CAIRN_KEY": str(key)}, code=4)
     lab.ctl("client", "remove", "app", code=0)
 
 
@@ -142,13 +157,13 @@ def bad_files(lab):
     config.write_text(config.read_text().replace(str(shared), own))
     lab.ctl("node", "restart", *lab.socket(2), code=0)
     lab.serving()
+    lab.ctl("keys", "install", shared, "--file", lab.path("stale"), code=0)
     lab.ctl("keys", "rotate", code=0)
-    until(lambda: "CAIRN-0162" in reported(lab, "notices"), 20, "a notice that the files differ")
-    lab.error("CAIRN-0631", 5, "keys", "retire")
-    lab.error("CAIRN-0636", 5, "keys", "install", own, *lab.socket(0))
+    until(lambda: Path(own).read_text() == shared.read_text(), 20, "node 2 has rewritten its file")
+    lab.error("CAIRN-0636", 5, "keys", "install", lab.path("stale"), *lab.socket(0))
     lab.ctl("keys", "install", shared, "--file", lab.path("master"), code=0)
     lab.ctl("keys", "retire", "--file", lab.path("master"), code=0)
-    lab.error("CAIRN-0631", 5, "keys", "install", lab.path("master"), *lab.socket(0))
+    lab.ctl("keys", "install", lab.path("master"), *lab.socket(0), code=0)
     lab.ctl("keys", "new", foreign, code=0)
     lab.error("CAIRN-0010", 1, "keys", "new", foreign)
     lab.error("CAIRN-0631", 5, "keys", "install", foreign, *lab.socket(2))
@@ -185,7 +200,19 @@ def no_secret_leaks(lab):
     text = lab.ctl("support", "-").out + lab.ctl("keys", "status", code=0).out
     text += "".join(log.read_text() for log in Path(lab.dir).glob("node*/cairnd.log"))
     expect("reason=denied" in text and "reason=unknown_key" in text, "rejections are logged")
-    expect(len(secrets) == 4 and not any(s in text for s in secrets), "no secret is shown")
+    text += lab.ctl("kv", "export", code=0).out + lab.ctl("api", "/v1/status", code=0).out
+    expect(len(secrets) == 2 and not any(s in text for s in secrets), "no secret is shown")
+
+
+def removed_node(lab):
+    """With a node down, a revoked client is still denied. Removing the node offers a rotation."""
+    gone = {"env": {"CAIRN_KEY": lab.path("gone.key")}}
+    lab.ctl("client", "add", "gone", "--read", "gone/", "--out", lab.path("gone.key"), code=0)
+    lab.ctl("client", "remove", "gone", code=0)
+    lab.ctl("lab", "kill", 2, code=0)
+    lab.ctl("kv", "get", "gone/k", code=4, **gone)
+    err = lab.ctl("member", "remove", 2, "--yes", code=0).err
+    expect("keys rotate --all" in err, f"a rotation is offered: {err}")
 
 
 def capture(lab):
@@ -218,7 +245,7 @@ def test(build, args):
                "--links", "veth" if args else "memif")
         expect("CAIRN-0160" not in reported(lab, "notices"), "a secure lab has no notice")
         parts = (credentials, suspicious_prefixes, unusable_rotation, redis_access, browsers,
-                 rotation, bad_files, refused_edits, no_secret_leaks)
+                 rotation, bad_files, refused_edits, no_secret_leaks, removed_node)
         for part in [capture] if args else parts:
             part(lab)
 

@@ -30,10 +30,11 @@ CHANGE = {"bench run", "bench sweep",
           "member undrain", "member remove", "member address", "member replace", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",
           "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire", "kv keep",
-          "kv persist", "kv txn", "kv import", "restore", "redis", "keys install"}
+          "kv persist", "kv txn", "kv import", "restore", "redis", "keys install",
+          "keys set", "keys rotate", "keys retire", "keys export", "client add", "client grant",
+          "client revoke", "client rotate", "client retire", "client remove"}
 HERE = {"lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
-        "lab partition", "cluster init", "remote", "help", "keys new", "keys rotate", "client add",
-        "client rotate", "keys set", "keys retire", "client remove", "client retire"}
+        "lab partition", "cluster init", "remote", "help", "keys new"}
 
 
 class Answer:
