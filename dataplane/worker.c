@@ -26,6 +26,7 @@ static void housekeep(struct worker *w)
 	w->housekeeping_ns = w->base.now_ns + w->base.config.housekeeping_ns;
 	w->link_up = netdev_maintain(w->base.net, w->base.now_ns);
 	links_housekeep(&w->links);
+	bundler_housekeep(&w->tx);
 	if (w->base.guard)
 		seal_housekeep(&w->tx);
 	expiry_housekeep(&w->shards);

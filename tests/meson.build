@@ -154,7 +154,7 @@ unit_tests = [
   {'name': 'watchdog', 'deps': replication_dep,
     'sources': files('../dataplane/port/watchdog.c', '../mgmt/dataplane/port_restart.c')},
   {'name': 'cable', 'deps': dataplane_core_dep, 'sources': files('../dataplane/port/cable.c')},
-  {'name': 'jumbo', 'deps': dataplane_core_dep, 'sources': files('../dataplane/port/jumbo.c')},
+  {'name': 'bundle', 'deps': dataplane_core_dep},
   {'name': 'netdev_memif', 'deps': [replication_dep, dependency('threads')],
     'sources': files('../dataplane/port/netdev_memif.c')},
   {'name': 'netdev_plan', 'deps': dataplane_core_dep,

@@ -3,6 +3,7 @@
 #ifndef CAIRN_DATAPLANE_BASE_CONFIG_H
 #define CAIRN_DATAPLANE_BASE_CONFIG_H
 
+#include "dataplane/port/bundle.h"
 #include "dataplane/telemetry/control.h"
 #include "dataplane/telemetry/gossip.h"
 #include "dataplane/telemetry/latency.h"
@@ -117,6 +118,10 @@ struct worker_config {
 	uint16_t port_base;	 /* UDP port of shard 0; shard s is at port_base + s */
 	uint16_t worker_index;	 /* owns shards s with s % worker_count == worker_index */
 	uint16_t worker_count;
+	/* The largest IP packet that the port's buffers hold. With 0, the worker sends no bundles.
+	 */
+	uint16_t bundle_mtu;
+	struct bundle_timing bundle_timing;
 	/*
 	 * The previous number of workers if it has changed, otherwise 0. Each worker then reads all
 	 * old logs (worker_next_log) and writes a new one (worker_move_log).

@@ -3,7 +3,7 @@
 
 #include "dataplane/auth/handshake.h"
 #include "dataplane/links/path.h"
-#include "replication/core/wire.h"
+#include "dataplane/port/bundle.h"
 
 #define AWAKE_NS 2000000000u /* after a client's last datagram; it asks again sooner */
 
@@ -82,21 +82,20 @@ static void look(struct local *l)
  * narrow: client and node tell each other how large a datagram may be, and neither knows of this
  * port: where it takes less than both, their words are made smaller on the way.
  */
-static void narrow(const struct netdev_buf *buf, uint16_t carries)
+static void narrow(uint8_t *payload, uint32_t bytes, uint16_t carries)
 {
-	uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
-	uint32_t bytes = buf->bytes - FRAME_HEADERS_BYTES, from = WIRE_HEADER_BYTES;
+	uint32_t from = WIRE_HEADER_BYTES;
 	struct wire_message m = { 0 };
 	struct handshake handshake;
 	struct wire_header h;
 
 	/* Sealed frames cannot be changed, so the handshake has a field for this limit. */
-	if (buf->bytes >= FRAME_HEADERS_BYTES && handshake_decode(payload, bytes, &handshake)) {
+	if (handshake_decode(payload, bytes, &handshake)) {
 		handshake.relay_bytes = carries;
 		handshake_encode(&handshake, payload);
 		return;
 	}
-	if (buf->bytes < FRAME_HEADERS_BYTES || wire_header_decode(payload, bytes, &h) != WIRE_OK ||
+	if (wire_header_decode(payload, bytes, &h) != WIRE_OK ||
 	    (h.kind != WIRE_REQUEST && h.kind != WIRE_REPLY))
 		return;
 	while (from < bytes && wire_message_decode(payload, bytes, h.kind, &from, &m) == WIRE_OK) {
@@ -111,12 +110,29 @@ static void narrow(const struct netdev_buf *buf, uint16_t carries)
 	wire_seal(payload, bytes);
 }
 
+/* Narrows each datagram of a bundle, and leaves the bundle's structure intact. */
+static void narrow_packet(uint8_t *payload, uint32_t bytes, uint16_t carries)
+{
+	while (bytes >= WIRE_HEADER_BYTES) {
+		uint16_t mark = load_u16(payload);
+		uint32_t first = bundle_split(payload, bytes);
+
+		narrow(payload, first, carries);
+		store_u16(payload, mark);
+		payload += first;
+		bytes -= first;
+	}
+}
+
 static void narrow_all(const struct local *l, const struct netdev_buf *bufs, uint32_t count)
 {
 	uint16_t mtu = netdev_link(l->config.net).mtu;
 
 	for (uint32_t i = 0; i < count && mtu < NETDEV_MTU_MAX; i++)
-		narrow(&bufs[i], (uint16_t)(mtu - PATH_HEADERS));
+		if (bufs[i].bytes >= FRAME_HEADERS_BYTES)
+			narrow_packet(bufs[i].data + FRAME_HEADERS_BYTES,
+				      bufs[i].bytes - FRAME_HEADERS_BYTES,
+				      (uint16_t)(mtu - PATH_HEADERS));
 }
 
 uint32_t local_poll(struct local *l, uint64_t now_ns)

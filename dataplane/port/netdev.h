@@ -17,7 +17,7 @@
 #define NETDEV_FRAME_MAX 1518u /* bytes of the largest frame a buffer must hold */
 #define NETDEV_MTU_MAX	 1500u /* bytes of the largest IP packet in such a frame */
 
-#define NETDEV_JUMBO_MTU_MAX 9000u /* on the wire; workers never see such frames (jumbo.h) */
+#define NETDEV_JUMBO_MTU_MAX 9000u /* only bundles use such frames (bundle.h) */
 
 struct netdev;
 

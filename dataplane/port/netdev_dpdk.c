@@ -218,18 +218,6 @@ static int local_init(struct port *port)
 	return local->inbox ? 0 : -ENOMEM;
 }
 
-static bool jumbo_create(struct netdev *dev)
-{
-	dev->jumbo =
-		aligned_alloc(THREAD_LINE_BYTES, round_up(sizeof(*dev->jumbo), THREAD_LINE_BYTES));
-	if (dev->jumbo)
-		*dev->jumbo = (struct jumbo) { .dev = dev,
-					       .ip = dev->port->wanted.ip,
-					       .port_base = dev->port->port_base,
-					       .mtu = netdev_process.jumbo_mtu };
-	return dev->jumbo != NULL;
-}
-
 static int queues_init(struct port *port)
 {
 	bool lacking = port->device_queues < port->queue_count, alone = port->queue_count == 1;
@@ -242,8 +230,6 @@ static int queues_init(struct port *port)
 		dev->has_queue = q < port->device_queues;
 		dev->sender = &port->queue[q % port->device_queues];
 		dev->pool = netdev_process.pool[q];
-		if (netdev_process.jumbo_mtu != 0 && !jumbo_create(dev))
-			return -ENOMEM;
 		if (!alone || port->wanted.local || port_is_udp(port)) {
 			dev->inbox = ring_make(port, "in", q);
 			if (!dev->inbox)

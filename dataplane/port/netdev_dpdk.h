@@ -54,7 +54,7 @@ struct netdev_dpdk_options {
 	uint16_t queue_count;  /* of each port, as in netdev_dpdk_port; 0: 1 */
 	uint32_t buffers;      /* frame buffers of the process; 0: as many as these ports need */
 	enum netdev_memory memory;
-	uint16_t mtu; /* of all ports; above NETDEV_MTU_MAX, it enables jumbo frames (jumbo.h) */
+	uint16_t mtu; /* of all ports; above NETDEV_MTU_MAX, every buffer holds a jumbo frame */
 	const int *memory_node; /* of each queue's thread (numa_placement.h); NULL: any */
 };
 

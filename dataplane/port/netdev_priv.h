@@ -9,7 +9,7 @@
 #include <stdatomic.h>
 
 #include "dataplane/port/cable.h"
-#include "dataplane/port/jumbo.h"
+#include "dataplane/port/frame.h"
 #include "dataplane/port/netdev_bond.h"
 #include "dataplane/port/netdev_device.h"
 #include "dataplane/port/netdev_dpdk.h"
@@ -70,7 +70,6 @@ struct netdev {
 	uint32_t opened; /* port->opened, as seen last */
 	struct netdev_counters counters;
 	struct watchdog watchdog;
-	struct jumbo *jumbo; /* NULL without jumbo frames */
 	/* Traffic of this device queue alone. netdev_dpdk_report reads it. */
 	_Atomic uint64_t rx_frames, rx_bytes, tx_frames, tx_bytes, tx_dropped, tx_jumbo;
 };

@@ -298,7 +298,7 @@ static uint32_t mesh_receive(struct netdev *dev, struct netdev_buf *bufs, uint32
 	return count;
 }
 
-static uint32_t wire_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t max)
+uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t max)
 {
 	uint32_t count = 0;
 
@@ -328,31 +328,6 @@ static uint32_t wire_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t 
 	if (dev->port->direct_count > 0)
 		return netdev_mesh_send(dev, bufs, count);
 	return netdev_queue_send(dev, bufs, count, &dev->counters);
-}
-
-static void send_jumbo_control(struct netdev *dev)
-{
-	if (dev->jumbo->control_count > 0)
-		(void)wire_send(dev, dev->jumbo->control, dev->jumbo->control_count);
-	dev->jumbo->control_count = 0;
-}
-
-static uint32_t receive_bundled(struct netdev *dev, struct netdev_buf *bufs, uint32_t max)
-{
-	struct jumbo *j = dev->jumbo;
-	uint32_t count;
-
-	/* While bundles remain to be unpacked, poll only to hand off other workers' frames. */
-	j->input_count += wire_receive(dev, j->input, j->input_count == 0 ? max : 0);
-	dev->busy |= j->input_count > 0;
-	count = jumbo_unpack(j, bufs, max);
-	send_jumbo_control(dev);
-	return count;
-}
-
-uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t max)
-{
-	return dev->jumbo ? receive_bundled(dev, bufs, max) : wire_receive(dev, bufs, max);
 }
 
 bool netdev_dpdk_settled(const struct netdev *dev)
@@ -443,17 +418,6 @@ uint32_t netdev_queue_send(struct netdev *dev, const struct netdev_buf *bufs, ui
 	return sent;
 }
 
-static uint32_t send_out(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
-{
-	if (!dev->jumbo)
-		return wire_send(dev, bufs, count);
-	uint32_t packed = jumbo_pack(dev->jumbo, bufs, count);
-	uint32_t sent = wire_send(dev, bufs, packed);
-
-	send_jumbo_control(dev);
-	return sent == packed ? count : sent;
-}
-
 uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
 {
 	uint32_t left = count;
@@ -463,7 +427,7 @@ uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count
 		left = shm_queue_send(dev->shm, dev, bufs, left);
 	if (is_listening(dev->port))
 		left = keep_home(dev, bufs, left);
-	return left == 0 ? count : count - left + send_out(dev, bufs, left);
+	return left == 0 ? count : count - left + wire_send(dev, bufs, left);
 }
 
 void netdev_dpdk_add_shm(struct netdev *dev, struct shm_queue *q)
@@ -560,8 +524,6 @@ bool netdev_maintain(struct netdev *dev, uint64_t now_ns)
 {
 	struct rte_mbuf *none = NULL;
 
-	if (dev->jumbo)
-		dev->jumbo->now_ns = now_ns;
 	/* The bonding driver sends its LACP frames only from within a transmit burst. */
 	if (dev->port->bond.lacp && dev->index == 0)
 		(void)queue_send(dev, &none, 0);

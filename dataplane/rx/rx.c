@@ -403,7 +403,8 @@ static uint32_t waiting(const struct rx *rx)
 
 bool rx_due(const struct rx *rx)
 {
-	return waiting(rx) != 0 && admission_frames(rx->shards) != 0;
+	return unbundle_is_pending(&rx->unbundle) ||
+	       (waiting(rx) != 0 && admission_frames(rx->shards) != 0);
 }
 
 static void begin(struct rx *rx, uint32_t count)
@@ -477,7 +478,7 @@ uint32_t rx_poll(struct rx *rx)
 
 	if (frames < NETDEV_BURST || waiting(rx) != 0 || rx->shards->waits_since_ns != 0)
 		did = apply_backpressure(rx, frames);
-	count = netdev_receive(rx->base->net, b->bufs, NETDEV_BURST);
+	count = unbundle_receive(&rx->unbundle, rx->tx, b->bufs);
 	did += count;
 	if (rx->base->guard)
 		count = unseal_burst(rx, count);

@@ -13,6 +13,7 @@
 
 #include "dataplane/large/large.h"
 #include "dataplane/rx/burst.h"
+#include "dataplane/rx/unbundle.h"
 #include "dataplane/service/service.h"
 #include "dataplane/verify/verify.h"
 
@@ -40,6 +41,7 @@ struct rx {
 	struct view_service *service;
 	struct verify *verify;
 	bool burst_timed; /* the clock has been read since this burst arrived */
+	struct unbundle unbundle;
 	struct burst burst;
 	struct rx_backlog wait;
 };
@@ -50,7 +52,7 @@ void rx_init(struct rx *rx, struct large *large, struct view_service *service,
 /* Receives and handles one burst. Returns the number of frames. */
 uint32_t rx_poll(struct rx *rx);
 
-/* Returns whether the log now has space for some deferred frames. */
+/* Returns whether bundles remain to be unpacked, or the log has space for deferred frames. */
 bool rx_due(const struct rx *rx);
 
 #endif

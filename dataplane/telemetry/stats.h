@@ -121,6 +121,7 @@ struct worker_extra {
 #undef STATS_COUNTER
 	struct guard_stats auth;
 	uint64_t watch_refusals, watch_refused_ns; /* their count, and the time of the last one */
+	uint64_t frames_saved; /* datagrams that were sent in another datagram's bundle */
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");

@@ -89,7 +89,7 @@ void seal_init(struct tx *tx, void *mem)
 static void flush(struct sealed_burst *b)
 {
 	if (b->count != 0)
-		netdev_send(b->tx->base->net, b->bufs, b->count);
+		bundler_send(b->tx, b->bufs, b->count);
 	b->count = 0;
 }
 

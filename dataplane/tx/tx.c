@@ -95,7 +95,7 @@ static void transmit(struct tx *tx)
 	if (tx->base->guard)
 		seal_send(tx);
 	else
-		netdev_send(tx->base->net, tx->out, tx->out_count);
+		bundler_send(tx, tx->out, tx->out_count);
 	tx->out_count = 0;
 }
 

@@ -8,6 +8,7 @@
 #define CAIRN_DATAPLANE_TX_TX_H
 
 #include "dataplane/base/base.h"
+#include "dataplane/tx/bundler.h"
 #include "dataplane/tx/confirm.h"
 #include "replication/core/raft_wire.h"
 #include "storage/body.h"
@@ -97,6 +98,8 @@ struct tx {
 		const struct inbound *client; /* set while a named client's OPEN is delivered */
 		uint64_t id;
 	} opening;
+
+	struct bundler bundler;
 };
 
 /* As for every component, *tx must be zeroed first. `held` has confirm_size() bytes. */

@@ -38,6 +38,7 @@ static void count_extra(const struct counter_list *l)
 	totals_sum(l->region, &totals);
 #define COUNT(name) l->tell(l->context, "worker", #name, totals.extra.name);
 	EXTRA_COUNTERS(COUNT)
+	COUNT(frames_saved)
 #undef COUNT
 }
 

@@ -16,6 +16,7 @@ static void add_extra(struct worker_extra *sum, const struct worker_extra *e)
 #define ADD(name) sum->name += e->name;
 	EXTRA_COUNTERS(ADD)
 	ADD(watch_refusals)
+	ADD(frames_saved)
 	sum->watch_refused_ns = max_u64(sum->watch_refused_ns, e->watch_refused_ns);
 	ADD(auth.handshakes)
 	ADD(auth.anonymous)

@@ -509,6 +509,8 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.secret = { seed[2], seed[3] },
 		.session_window = SESSION_WINDOW,
 		.port_base = (uint16_t)c->net_port,
+		.bundle_mtu = (uint16_t)c->net_mtu,
+		.bundle_timing = BUNDLE_TIMING,
 		.netmask = ~0u << (32 - c->net_address.prefix_bits),
 		.gateway = (uint32_t)c->net_gateway,
 		.worker_index = w->index,

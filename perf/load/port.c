@@ -4,15 +4,27 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "dataplane/client/handle/endpoint.h"
 #include "dataplane/port/idle.h"
 #include "dataplane/port/netdev_dpdk.h"
+#include "dataplane/port/udp_socket.h"
 #include "perf/cli/cairn_bench.h"
 
 #define MAINTAIN_NS 5000000u
 #define CLIENT_PORT 7399u
+#define BATCH	    32u /* datagrams per system call, as in libcairn */
+
+/* Used in turn for sending and for receiving. */
+struct port_batch {
+	struct mmsghdr header[BATCH];
+	struct iovec part[BATCH];
+	struct sockaddr_in address[BATCH];
+	uint8_t data[BATCH][BUNDLE_BYTES_MAX];
+};
 
 void port_device(const struct target *target, uint32_t client, char *out)
 {
@@ -43,7 +55,8 @@ int port_memif(struct port *p, const struct target *target, uint32_t client)
 	int rc;
 
 	*p = (struct port) { .target = target, .self = target_client_addr(client, CLIENT_PORT) };
-	memset(p->socket, 0xff, sizeof(p->socket));
+	p->socket = -1;
+	client_bundler_init(&p->bundler, BUNDLE_TIMING);
 	port_device(target, client, device);
 	memcpy(config.mac, p->self.mac, sizeof(config.mac));
 	rc = netdev_dpdk_open(&config, &p->net, &error);
@@ -59,15 +72,22 @@ int port_memif(struct port *p, const struct target *target, uint32_t client)
 
 int port_udp(struct port *p, const struct target *target)
 {
-	*p = (struct port) { .target = target };
-	memset(p->socket, 0xff, sizeof(p->socket));
-	for (uint32_t i = 0; i < target->node_count; i++) {
-		int size = 4 << 20;
+	int size = 4 << 20;
 
-		p->socket[i] = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-		if (p->socket[i] < 0)
-			return bench_fail(-errno, "UDP socket: %s", strerror(errno));
-		(void)setsockopt(p->socket[i], SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
+	*p = (struct port) { .target = target, .batch = calloc(1, sizeof(*p->batch)) };
+	p->socket = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	if (p->socket < 0 || !p->batch)
+		return bench_fail(-errno, "UDP socket: %s", strerror(errno));
+	if (setsockopt(p->socket, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof(size)) < 0)
+		(void)setsockopt(p->socket, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
+	client_bundler_init(&p->bundler, BUNDLE_TIMING);
+	for (uint32_t i = 0; i < target->node_count; i++) {
+		const struct target_server *s = &target->udp[i];
+		bool direct = target->udp_port_per_shard && !s->relay;
+
+		p->bundler.bytes_max[i] = (uint16_t)min_u32(
+			endpoint_carries(&(struct endpoint) { .ip = s->ip, .port = s->port }),
+			direct ? BUNDLE_BYTES_MAX : FRAME_PAYLOAD_MAX);
 	}
 	return 0;
 }
@@ -76,8 +96,7 @@ void port_wakes(const struct port *p, struct sleeper *sleeper)
 {
 	if (p->net)
 		sleeper_add_port(sleeper, p->net);
-	for (uint32_t i = 0; i < NODES_MAX; i++)
-		sleeper_add_socket(sleeper, p->socket[i]);
+	sleeper_add_socket(sleeper, p->socket);
 }
 
 static uint32_t receive_memif(struct port *p, struct client_core *core, uint64_t now_ns)
@@ -93,8 +112,8 @@ static uint32_t receive_memif(struct port *p, struct client_core *core, uint64_t
 		case FRAME_UDP:
 			node = info.source.ip - TARGET_NETWORK - 1;
 			if (node < p->target->node_count)
-				client_core_input(core, (uint8_t)node, info.payload,
-						  info.payload_bytes, now_ns);
+				client_bundler_input(&p->bundler, core, (uint8_t)node, info.payload,
+						     info.payload_bytes, now_ns);
 			break;
 		case FRAME_ARP_REQUEST:
 			bufs[i].bytes = frame_arp_reply(bufs[i].data, &p->self);
@@ -122,22 +141,43 @@ static uint32_t receive_memif(struct port *p, struct client_core *core, uint64_t
 	return n;
 }
 
+static void batch_set(struct port_batch *b, uint32_t index, struct iovec part)
+{
+	b->part[index] = part;
+	b->header[index].msg_hdr = (struct msghdr) { .msg_name = &b->address[index],
+						     .msg_namelen = sizeof(b->address[index]),
+						     .msg_iov = &b->part[index],
+						     .msg_iovlen = 1 };
+}
+
+/* Returns the node that sends from this address, or NODES_MAX. The highest matching port wins. */
+static uint32_t node_of(const struct target *t, const struct sockaddr_in *from)
+{
+	uint32_t ip = ntohl(from->sin_addr.s_addr), port = ntohs(from->sin_port), best = NODES_MAX;
+
+	for (uint32_t i = 0; i < t->node_count; i++)
+		if (t->udp[i].ip == ip && port - t->udp[i].port < SHARDS_MAX &&
+		    (best == NODES_MAX || t->udp[i].port > t->udp[best].port))
+			best = i;
+	return best;
+}
+
 static uint32_t receive_udp(struct port *p, struct client_core *core, uint64_t now_ns)
 {
-	uint8_t payload[FRAME_PAYLOAD_MAX + 1];
-	uint32_t n = 0;
+	struct port_batch *b = p->batch;
 
-	for (uint32_t i = 0; i < p->target->node_count; i++) {
-		for (uint32_t k = 0; k < NETDEV_BURST; k++) {
-			ssize_t bytes = recv(p->socket[i], payload, sizeof(payload), 0);
+	for (uint32_t i = 0; i < BATCH; i++)
+		batch_set(b, i, (struct iovec) { b->data[i], sizeof(b->data[i]) });
+	int count = recvmmsg(p->socket, b->header, BATCH, 0, NULL);
 
-			if (bytes <= 0)
-				break;
-			client_core_input(core, (uint8_t)i, payload, (uint32_t)bytes, now_ns);
-			n++;
-		}
+	for (int i = 0; i < count; i++) {
+		uint32_t node = node_of(p->target, &b->address[i]);
+
+		if (node != NODES_MAX)
+			client_bundler_input(&p->bundler, core, (uint8_t)node, b->data[i],
+					     b->header[i].msg_len, now_ns);
 	}
-	return n;
+	return count > 0 ? (uint32_t)count : 0;
 }
 
 uint32_t port_receive(struct port *p, struct client_core *core, uint64_t now_ns)
@@ -145,52 +185,69 @@ uint32_t port_receive(struct port *p, struct client_core *core, uint64_t now_ns)
 	return p->net ? receive_memif(p, core, now_ns) : receive_udp(p, core, now_ns);
 }
 
+/* Takes the next datagram into a new buffer. Returns false if there is none. */
+static bool next_frame(struct port *p, struct client_core *core, struct netdev_buf *ret_buf,
+		       struct client_datagram *ret_datagram, uint64_t now_ns)
+{
+	if (!netdev_alloc(p->net, ret_buf))
+		return false;
+	ret_datagram->payload = ret_buf->data + FRAME_HEADERS_BYTES;
+	if (client_bundler_output(&p->bundler, core, ret_datagram, 1, now_ns) == 1)
+		return true;
+	netdev_free(p->net, ret_buf, 1);
+	return false;
+}
+
 static uint32_t send_memif(struct port *p, struct client_core *core, uint64_t now_ns)
 {
+	struct client_datagram d[NETDEV_BURST];
 	struct netdev_buf bufs[NETDEV_BURST];
-	uint32_t n = 0;
+	uint32_t count = 0, kept = 0;
 
-	while (n < NETDEV_BURST && netdev_alloc(p->net, &bufs[n])) {
-		struct frame_addr to;
-		uint16_t shard;
-		uint8_t server;
-		uint32_t bytes = client_core_output(core, bufs[n].data + FRAME_HEADERS_BYTES,
-						    &server, &shard, now_ns);
+	while (count < NETDEV_BURST && next_frame(p, core, &bufs[count], &d[count], now_ns))
+		count++;
+	client_bundler_pack(&p->bundler, core, d, count, now_ns);
+	for (uint32_t i = 0; i < count; i++) {
+		uint16_t port = (uint16_t)(p->target->port_base + d[i].shard);
+		struct frame_addr to = target_node_addr(d[i].server, port);
 
-		if (bytes == 0) {
-			netdev_free(p->net, &bufs[n], 1);
-			break;
+		if (d[i].bytes == 0) {
+			netdev_free(p->net, &bufs[i], 1);
+			continue;
 		}
-		to = target_node_addr(server, (uint16_t)(p->target->port_base + shard));
-		bufs[n].bytes = frame_udp_finish(bufs[n].data, bytes, &p->self, &to);
-		n++;
+		bufs[i].bytes = frame_udp_finish(bufs[i].data, d[i].bytes, &p->self, &to);
+		bufs[kept++] = bufs[i];
 	}
-	if (n > 0)
-		p->tx_dropped += n - netdev_send(p->net, bufs, n);
-	return n;
+	if (kept > 0)
+		p->tx_dropped += kept - netdev_send(p->net, bufs, kept);
+	return count;
 }
 
 static uint32_t send_udp(struct port *p, struct client_core *core, uint64_t now_ns)
 {
-	uint8_t payload[FRAME_PAYLOAD_MAX];
-	uint32_t n = 0, bytes;
-	uint16_t shard;
-	uint8_t server;
+	struct port_batch *b = p->batch;
+	struct client_datagram d[BATCH];
+	uint32_t count, kept = 0;
 
-	while (n < NETDEV_BURST &&
-	       (bytes = client_core_output(core, payload, &server, &shard, now_ns)) > 0) {
-		const struct target_server *s = &p->target->udp[server];
-		uint32_t add = p->target->udp_port_per_shard && !s->relay ? shard : 0;
-		struct sockaddr_in to = { .sin_family = AF_INET,
-					  .sin_port = htons((uint16_t)(s->port + add)),
-					  .sin_addr.s_addr = htonl(s->ip) };
+	for (uint32_t i = 0; i < BATCH; i++)
+		d[i].payload = b->data[i];
+	count = client_bundler_output(&p->bundler, core, d, BATCH, now_ns);
+	for (uint32_t i = 0; i < count; i++) {
+		const struct target_server *s = &p->target->udp[d[i].server];
+		uint32_t add = p->target->udp_port_per_shard && !s->relay ? d[i].shard : 0;
 
-		if (sendto(p->socket[server], payload, bytes, 0, (struct sockaddr *)&to,
-			   sizeof(to)) < 0)
-			p->tx_dropped++;
-		n++;
+		if (d[i].bytes == 0)
+			continue;
+		b->address[kept] = udp_socket_address(s->ip, (uint16_t)(s->port + add));
+		batch_set(b, kept++, (struct iovec) { d[i].payload, d[i].bytes });
 	}
-	return n;
+	for (uint32_t done = 0; done < kept;) {
+		int sent = sendmmsg(p->socket, b->header + done, kept - done, 0);
+
+		p->tx_dropped += sent <= 0;
+		done += sent > 0 ? (uint32_t)sent : 1;
+	}
+	return count;
 }
 
 uint32_t port_send(struct port *p, struct client_core *core, uint64_t now_ns)
@@ -200,7 +257,7 @@ uint32_t port_send(struct port *p, struct client_core *core, uint64_t now_ns)
 
 void port_close(struct port *p)
 {
-	for (uint32_t i = 0; i < NODES_MAX; i++)
-		if (p->socket[i] >= 0)
-			close(p->socket[i]);
+	if (p->socket >= 0)
+		close(p->socket);
+	free(p->batch);
 }

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * port.h: carries the datagrams of a client core: over a polled memif port on a lab's switch
- * (kernel bypass on the client's side too), or over kernel UDP sockets. One thread owns a port.
+ * (kernel bypass on the client's side too), or over a kernel UDP socket. One thread owns a port.
  */
 #ifndef CAIRN_PERF_PORT_H
 #define CAIRN_PERF_PORT_H
 
-#include "dataplane/client/core/core.h"
+#include "dataplane/client/core/bundler.h"
 #include "dataplane/port/netdev.h"
 #include "dataplane/port/sleeper.h"
 #include "perf/load/target.h"
@@ -16,13 +16,15 @@ struct port {
 	struct netdev *net; /* NULL: UDP */
 	struct frame_addr self;
 	uint64_t maintain_ns; /* next look at the link */
-	int socket[NODES_MAX];
+	int socket;	      /* -1 with memif */
 	uint64_t tx_dropped;
+	struct client_bundler bundler;
+	struct port_batch *batch; /* UDP */
 };
 
 /*
  * port_memif: opens client port number `client` of the target's lab; DPDK must be started with
- * port_device() among its devices. Waits up to 5 s for the link. port_udp: opens sockets.
+ * port_device() among its devices. Waits up to 5 s for the link. port_udp: opens the socket.
  * 0, or a negative errno after printing what is wrong.
  */
 int port_memif(struct port *p, const struct target *target, uint32_t client);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "dataplane/port/bundle.h"
 #include "dataplane/port/frame.h"
 #include "mgmt/cairnd/down_notice.h"
 #include "mgmt/common/config.h"
@@ -376,6 +377,29 @@ static void kv_corpus(void)
 #undef KV_CASE
 }
 
+static void bundle_corpus(void)
+{
+	struct wire_message get = { .type = WIRE_GET, .key = key, .key_bytes = 9, .id = 12 };
+	struct bundle_control control = { .token = 7, .bytes = 64, .bytes_max = 1472, .shard = 3 };
+	uint8_t out[FRAME_PAYLOAD_MAX];
+	uint32_t bytes = 0;
+
+	for (uint32_t copies = 1; copies <= 3; copies++) {
+		uint32_t first = frame_of(out + bytes, WIRE_REQUEST, &get, copies);
+
+		if (copies < 3)
+			store_u16(out + bytes, (uint16_t)(first | BUNDLE_MARK));
+		bytes += first;
+	}
+	save("bundle", "requests", out, bytes);
+	control.kind = BUNDLE_PROBE;
+	control.from = WIRE_NODE_CLIENT;
+	save("bundle", "probe", out, bundle_control_encode(&control, out));
+	control.kind = BUNDLE_CONFIRM;
+	control.from = 1;
+	save("bundle", "confirm", out, bundle_control_encode(&control, out));
+}
+
 int main(int argc, char **argv)
 {
 	if (argc != 2) {
@@ -386,6 +410,7 @@ int main(int argc, char **argv)
 	wire_corpus();
 	raft_corpus();
 	frame_corpus();
+	bundle_corpus();
 	down_notice_corpus();
 	record_corpus();
 	config_corpus();

@@ -5,6 +5,7 @@ fuzz_targets = {
   'raft': replication_dep,
   'record': [storage_dep, sim_disk_dep],
   'frame': dataplane_core_dep,
+  'bundle': dataplane_core_dep,
   'config': mgmt_dep,
   'auth': auth_dep,
   'kv': kv_text_dep,

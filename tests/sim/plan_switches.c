@@ -91,6 +91,13 @@ static void lower_mtu(struct plan *p, struct rng *r)
 	p->net.mtu_ns = PICK(r, 0, 0, p->safety_ns, p->safety_ns / 4);
 }
 
+static void bundle_datagrams(struct plan *p, struct rng *r)
+{
+	p->worker.bundle_mtu = NETDEV_MTU_MAX;
+	p->worker.bundle_timing.probe_ns = PICK(r, 1 * MS, 2 * MS, 5 * MS);
+	p->worker.bundle_timing.wanted_min = (uint16_t)PICK(r, 1, 1, 4);
+}
+
 static void authenticate(struct plan *p, struct rng *r)
 {
 	p->attack_ppm = PICK32(r, 1000, 10000, 50000, 200000);
@@ -496,6 +503,7 @@ const struct plan_switch plan_switches[] = {
 	{ "tables", 30, 0, shrink_tables, BY(ops),
 	  "small session and operation tables, and clients that come and go" },
 	{ "mtu", 20, 0, lower_mtu, BY(ops), "links with a small or changing MTU" },
+	{ "bundles", 50, 0, bundle_datagrams, BY(bundles), "nodes and clients bundle datagrams" },
 	{ "auth", 15, SWITCH_LOAD, authenticate, BY(attacks),
 	  "authentication, rotating secrets and an adversary" },
 	{ "verify", 70, 0, verify_replicas, BY(planted),

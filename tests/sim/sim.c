@@ -489,6 +489,7 @@ static void add_net_totals(const struct sim_net_counters *net, struct sim_totals
 	t->lost += net->lost + net->burst_lost;
 	t->duplicated += net->duplicated;
 	t->spiked += net->spiked;
+	t->bundles += net->bundles;
 	t->corrupted += net->corrupted;
 	t->truncated += net->truncated;
 	t->misdelivered += net->misdelivered;

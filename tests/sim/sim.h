@@ -11,6 +11,7 @@
 #include <setjmp.h>
 #include <stdio.h>
 
+#include "dataplane/client/core/bundler.h"
 #include "dataplane/client/core/client_scan.h"
 #include "dataplane/worker.h"
 #include "tests/check/check.h"
@@ -72,9 +73,8 @@ struct sim_totals {
 	uint64_t combined;	 /* requests that committed as part of another request's update */
 	uint64_t unchanged;	 /* seeds in which nobody came or went, and nobody asked for it */
 	uint64_t txn_commits, txn_snapshots, txn_resolved, watch_events, watch_snapshots;
-	uint64_t ballast_ops, witnesses, late_nodes;
+	uint64_t ballast_ops, witnesses, late_nodes, bundles, virtual_ns;
 	uint64_t planted; /* differences that replica verification has found */
-	uint64_t virtual_ns;
 #define SIM_FAULT(name) uint64_t name;
 	SIM_FAULTS(SIM_FAULT)
 #undef SIM_FAULT
@@ -189,6 +189,7 @@ struct sim_value {
 
 struct sim_client {
 	struct client_core *core;
+	struct client_bundler bundler;
 	void *mem;
 	uint64_t mem_bytes;
 	uint16_t port;

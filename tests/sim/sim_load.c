@@ -69,6 +69,7 @@ static void start_client(struct sim *s, uint32_t index)
 		must(c->mem != NULL);
 	}
 	c->core = client_core_init(c->mem, &config);
+	client_bundler_init(&c->bundler, s->plan.worker.bundle_timing);
 	sim_adversary_client(s, index);
 	c->addr = (struct frame_addr) { .mac = { 0x02, 0xca, 0x1a, 0, 1, (uint8_t)index },
 					.port = (uint16_t)(SIM_CLIENT_PORT + index),
@@ -385,28 +386,36 @@ void sim_load_final(struct sim *s, uint32_t count)
 	}
 }
 
-void sim_load_send(struct sim *s, struct sim_client *c)
+static void send_datagram(struct sim *s, struct sim_client *c, const struct client_datagram *d)
 {
 	struct netdev *dev = sim_net_queue(s->net, c->port, 0);
-	uint8_t payload[FRAME_PAYLOAD_MAX];
-	uint8_t server;
-	uint16_t shard;
-	uint32_t bytes;
+	struct frame_addr target = { .port = (uint16_t)(s->plan.worker.port_base + d->shard),
+				     .ip = s->move.ip[d->server] };
+	struct netdev_buf buf;
 
-	while ((bytes = client_core_output(c->core, payload, &server, &shard, s->now_ns)) != 0) {
-		struct frame_addr target = {
-			.port = (uint16_t)(s->plan.worker.port_base + shard),
-			.ip = s->move.ip[server],
-		};
-		struct netdev_buf buf;
+	if (d->bytes == 0 || !netdev_alloc(dev, &buf))
+		return; /* part of a bundle, or lost */
+	memcpy(target.mac, netdev_link(sim_net_queue(s->net, d->server, 0)).mac, 6);
+	memcpy(buf.data + FRAME_HEADERS_BYTES, d->payload, d->bytes);
+	buf.bytes = frame_udp_finish(buf.data, d->bytes, &c->addr, &target);
+	netdev_send(dev, &buf, 1);
+}
 
-		if (!netdev_alloc(dev, &buf))
-			continue; /* lost; the core sends again */
-		memcpy(target.mac, netdev_link(sim_net_queue(s->net, server, 0)).mac, 6);
-		memcpy(buf.data + FRAME_HEADERS_BYTES, payload, bytes);
-		buf.bytes = frame_udp_finish(buf.data, bytes, &c->addr, &target);
-		netdev_send(dev, &buf, 1);
-	}
+void sim_load_send(struct sim *s, struct sim_client *c)
+{
+	uint8_t payload[16][FRAME_PAYLOAD_MAX];
+	struct client_datagram d[ARRAY_LEN(payload)];
+	/* Some clients use no bundles, like those of release 0.2.0. */
+	bool bundles = s->plan.worker.bundle_mtu != 0 && (c - s->client) % 4 != 3;
+	uint32_t max = bundles ? ARRAY_LEN(d) : 1, count;
+
+	for (uint32_t i = 0; i < max; i++)
+		d[i].payload = payload[i];
+	do {
+		count = client_bundler_output(&c->bundler, c->core, d, max, s->now_ns);
+		for (uint32_t i = 0; i < count; i++)
+			send_datagram(s, c, &d[i]);
+	} while (count == max || client_bundler_has_control(&c->bundler));
 }
 
 static bool is_definite(enum status status)
@@ -603,8 +612,8 @@ void sim_load_arrival(struct sim *s, const struct sim_delivery *delivery)
 
 	if (frame_parse(delivery->data, delivery->bytes, &c->addr, &info) == FRAME_UDP &&
 	    (info.source.ip & 0xffu) - 1u < s->plan.nodes && info.target.port == c->addr.port)
-		client_core_input(c->core, (uint8_t)((info.source.ip & 0xffu) - 1u), info.payload,
-				  info.payload_bytes, s->now_ns);
+		client_bundler_input(&c->bundler, c->core, (uint8_t)((info.source.ip & 0xffu) - 1u),
+				     info.payload, info.payload_bytes, s->now_ns);
 	sim_net_release(s->net, delivery);
 	sim_load_turn(s, client);
 }

@@ -3,6 +3,9 @@
 
 #include <stdlib.h>
 
+#include "dataplane/auth/channel.h"
+#include "dataplane/port/bundle.h"
+#include "dataplane/port/frame.h"
 #include "tests/sim/sim_wire.h"
 
 #define RING_FRAMES	 512u
@@ -591,6 +594,41 @@ bool netdev_alloc(struct netdev *dev, struct netdev_buf *ret_buf)
 	return true;
 }
 
+/* The watcher sees each datagram of a bundle in a frame of its own, and no control datagrams. */
+static void watch(struct sim_net *net, uint16_t port, const uint8_t *data, uint32_t bytes)
+{
+	uint8_t copy[NETDEV_FRAME_MAX], single[NETDEV_FRAME_MAX];
+	struct frame_info rest;
+
+	if (bytes < FRAME_BYTES_MIN || load_u16(data + FRAME_HEADERS_BYTES) == WIRE_MAGIC ||
+	    !frame_is_udp(memcpy(copy, data, bytes), bytes, &rest)) {
+		net->watcher(net->watcher_context, port, data, bytes);
+		return;
+	}
+	if (bundle_is_control(rest.payload, rest.payload_bytes))
+		return;
+	uint16_t first_shard = load_u16(rest.payload + BUNDLE_SHARD_AT);
+
+	net->wire.counters.bundles++;
+	while (rest.payload_bytes != 0) {
+		uint32_t first = bundle_split(rest.payload, rest.payload_bytes);
+		uint16_t shift = (uint16_t)(load_u16(rest.payload + BUNDLE_SHARD_AT) - first_shard);
+		uint8_t kind = rest.payload[WIRE_KIND_AT] & (uint8_t)~CHANNEL_SEALED;
+		struct frame_addr source = rest.source, target = rest.target;
+
+		must(bundle_may_contain(rest.payload, first));
+		if (kind != WIRE_REQUEST)
+			source.port += shift;
+		if (kind != WIRE_REPLY)
+			target.port += shift;
+		memcpy(single + FRAME_HEADERS_BYTES, rest.payload, first);
+		net->watcher(net->watcher_context, port, single,
+			     frame_udp_finish(single, first, &source, &target));
+		rest.payload += first;
+		rest.payload_bytes -= first;
+	}
+}
+
 uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
 {
 	must(count <= NETDEV_BURST);
@@ -607,8 +645,7 @@ uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count
 		     bufs[i].bytes <= ETH_BYTES + sim_net_mtu(dev->net, dev->port, dev->port));
 		dev->net->frame[index].bytes = bufs[i].bytes;
 		if (dev->net->watcher)
-			dev->net->watcher(dev->net->watcher_context, dev->port,
-					  dev->net->data[index], bufs[i].bytes);
+			watch(dev->net, dev->port, dev->net->data[index], bufs[i].bytes);
 		wire_send(dev->net, index);
 		frame_give(dev->net, index);
 		dev->counters.tx_frames++;

@@ -41,7 +41,7 @@ struct sim_net_faults {
 
 struct sim_net_counters {
 	uint64_t sent, delivered, lost, burst_lost, duplicated, spiked, corrupted, truncated;
-	uint64_t misdelivered, replayed;
+	uint64_t misdelivered, replayed, bundles;
 	uint64_t cut;	    /* dropped by a partition */
 	uint64_t oversized; /* larger than a link carries */
 	uint64_t clogged;   /* came late because of a slow or clogged link */

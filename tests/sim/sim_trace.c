@@ -144,24 +144,21 @@ static void trace_raft(const struct sim *s, const struct wire_header *h, const u
 	}
 }
 
-void sim_trace_frame(struct sim *s, const struct sim_delivery *delivery)
+static void trace_datagram(struct sim *s, const struct sim_delivery *delivery,
+			   const uint8_t *payload, uint32_t bytes)
 {
-	const uint8_t *payload = delivery->data + FRAME_HEADERS_BYTES;
-	char from[8], to[8];
+	uint32_t offset = WIRE_HEADER_BYTES;
 	struct wire_header h;
 	struct wire_message m;
-	uint32_t bytes, offset = WIRE_HEADER_BYTES;
+	char from[8], to[8];
 
-	if (!s->trace || !s->trace_all)
-		return;
 	fprintf(s->trace, "%12llu %s->%s", (unsigned long long)s->now_ns,
 		port_name(s, delivery->from, from, sizeof(from)),
 		port_name(s, delivery->to, to, sizeof(to)));
-	/* Padding is not ours to know here: the UDP length says where the payload ends. */
-	bytes = delivery->bytes < FRAME_HEADERS_BYTES
-			? 0
-			: (uint32_t)delivery->data[38] << 8 | delivery->data[39];
-	bytes = bytes < 8 || bytes - 8 + FRAME_HEADERS_BYTES > delivery->bytes ? 0 : bytes - 8;
+	if (bundle_is_control(payload, bytes)) {
+		fprintf(s->trace, " bundle control of %u bytes\n", bytes);
+		return;
+	}
 	if (wire_header_decode(payload, bytes, &h) != WIRE_OK) {
 		fprintf(s->trace, " frame of %u bytes\n", delivery->bytes);
 		return;
@@ -177,6 +174,28 @@ void sim_trace_frame(struct sim *s, const struct sim_delivery *delivery)
 	       wire_message_decode(payload, bytes, h.kind, &offset, &m) == WIRE_OK)
 		trace_message(s, &m);
 	fputc('\n', s->trace);
+}
+
+void sim_trace_frame(struct sim *s, const struct sim_delivery *delivery)
+{
+	uint8_t copy[NETDEV_FRAME_MAX], *payload = copy;
+	uint32_t bytes;
+
+	if (!s->trace || !s->trace_all)
+		return;
+	/* Padding is not ours to know here: the UDP length says where the payload ends. */
+	bytes = delivery->bytes < FRAME_HEADERS_BYTES
+			? 0
+			: (uint32_t)delivery->data[38] << 8 | delivery->data[39];
+	bytes = bytes < 8 || bytes - 8 + FRAME_HEADERS_BYTES > delivery->bytes ? 0 : bytes - 8;
+	memcpy(copy, delivery->data + FRAME_HEADERS_BYTES, bytes);
+	do {
+		uint32_t first = bundle_split(payload, bytes);
+
+		trace_datagram(s, delivery, payload, first);
+		payload += first;
+		bytes -= first;
+	} while (bytes != 0);
 }
 
 static void trace_group(struct sim *s, uint8_t node, const char *name, const struct raft *r)

@@ -2,6 +2,7 @@
 #include "tests/sim/sim_wire.h"
 
 #include "dataplane/auth/channel.h"
+#include "dataplane/port/bundle.h"
 #include "dataplane/port/frame.h"
 #include "replication/core/squeeze.h"
 
@@ -27,7 +28,8 @@ static bool is_path(const uint8_t *data, uint32_t bytes)
 	       kind_of(data) == WIRE_PATH;
 }
 
-uint32_t sim_wire_class(const uint8_t *data, uint32_t bytes)
+/* `data` points FRAME_HEADERS_BYTES before the datagram, and `bytes` includes them. */
+static uint32_t datagram_class(const uint8_t *data, uint32_t bytes)
 {
 	static const uint8_t classes[] = {
 		[WIRE_INV] = SIM_CLASS_INV,	 [WIRE_ACK] = SIM_CLASS_ACK,
@@ -36,10 +38,8 @@ uint32_t sim_wire_class(const uint8_t *data, uint32_t bytes)
 	};
 	uint8_t type;
 
-	if (!sim_wire_is_ip(data, bytes) ||
-	    bytes < FRAME_HEADERS_BYTES + WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
-		return SIM_CLASS_OTHER;
-	if (is_path(data, bytes))
+	if (bytes < FRAME_HEADERS_BYTES + WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES ||
+	    kind_of(data) == WIRE_PATH || bundle_is_control(data + FRAME_HEADERS_BYTES, 2))
 		return SIM_CLASS_OTHER;
 	if (kind_of(data) == WIRE_RAFT || kind_of(data) == SQUEEZE_APPEND)
 		return SIM_CLASS_RAFT;
@@ -49,6 +49,23 @@ uint32_t sim_wire_class(const uint8_t *data, uint32_t bytes)
 		return SIM_CLASS_CLIENT;
 	type = data[FRAME_HEADERS_BYTES + WIRE_HEADER_BYTES];
 	return type < ARRAY_LEN(classes) && classes[type] != 0 ? classes[type] : SIM_CLASS_COPY;
+}
+
+uint32_t sim_wire_class(const uint8_t *data, uint32_t bytes)
+{
+	uint32_t classes = 0;
+
+	if (!sim_wire_is_ip(data, bytes))
+		return SIM_CLASS_OTHER;
+	do {
+		uint32_t first =
+			bundle_first_bytes(data + FRAME_HEADERS_BYTES, bytes - FRAME_HEADERS_BYTES);
+
+		classes |= datagram_class(data, FRAME_HEADERS_BYTES + first);
+		data += first;
+		bytes -= first;
+	} while (bytes > FRAME_HEADERS_BYTES);
+	return classes;
 }
 
 static bool burst_loses(struct sim_wire *w, struct sim_link *l, struct rng *r)

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "dataplane/client/core/core.h"
+#include "dataplane/client/core/bundler.h"
 #include "dataplane/client/core/txn/txn.h"
 #include "dataplane/client/core/watch/watch.h"
 #include "dataplane/client/handle/endpoint.h"
@@ -19,7 +19,7 @@
 #include "dataplane/client/include/cairn.h"
 
 #define BATCH	       32u   /* datagrams per system call */
-#define DATAGRAM_BYTES 1536u /* above the largest valid size, to detect truncation */
+#define DATAGRAM_BYTES 9024u /* above the largest valid size, to detect truncation */
 #define NONE	       UINT32_MAX
 
 /* Per-operation state that the core does not need. The index is the operation's tag in the core. */
@@ -105,6 +105,7 @@ struct cairn {
 		char error[CAIRN_ERROR_BYTES]; /* why the last reload failed, or empty */
 	} credential;
 	struct client_completion completion; /* the most recent completion */
+	struct client_bundler bundler;
 	struct batch out, in;
 };
 

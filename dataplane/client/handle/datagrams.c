@@ -26,7 +26,8 @@
 #define UDP_ACTIVE_NS	    100000000u /* after a send, poll the socket as well as the rings */
 #define SLEEP_MIN_NS	    1000000    /* no suspend and resume is shorter */
 
-_Static_assert(DATAGRAM_BYTES > FRAME_PAYLOAD_MAX, "larger ones are noticed");
+_Static_assert(DATAGRAM_BYTES > BUNDLE_BYTES_MAX, "larger ones are noticed");
+_Static_assert(BATCH <= BUNDLE_BURST, "a batch is packed in one call");
 
 static void batch_init(struct batch *b)
 {
@@ -64,6 +65,7 @@ int datagrams_open(struct cairn *c)
 	struct stat st;
 	struct sockaddr_in any = { .sin_family = AF_INET };
 
+	client_bundler_init(&c->bundler, BUNDLE_TIMING);
 	batch_init(&c->out);
 	batch_init(&c->in);
 	c->fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -136,33 +138,45 @@ static void flush(struct cairn *c)
 	b->count = b->done = 0;
 }
 
-/* Fills the batch from the core. Returns false if the core has no more output. */
+/* Takes the next datagram for the socket. Returns false if there is none. */
+static bool next_datagram(struct cairn *c, struct client_datagram *d)
+{
+	if (client_bundler_control(&c->bundler, d))
+		return true;
+	do
+		d->bytes =
+			client_core_output(c->core, d->payload, &d->server, &d->shard, c->now_ns);
+	while (d->bytes != 0 && rings_put(c, d->server, d->shard, d->payload, d->bytes));
+	return d->bytes != 0;
+}
+
+/* Fills the empty batch from the core. Returns false if there is no more output. */
 static bool fill(struct cairn *c)
 {
+	struct client_datagram d[BATCH];
 	struct batch *b = &c->out;
+	uint32_t count = 0;
 
-	while (b->count < BATCH) {
-		uint8_t server;
-		uint16_t shard;
-		uint32_t i = b->count;
-		uint32_t bytes =
-			client_core_output(c->core, b->data[i], &server, &shard, c->now_ns);
-		const struct endpoint *e = &c->server[server];
+	for (; count < BATCH; count++) {
+		d[count].payload = b->data[count];
+		if (!next_datagram(c, &d[count]))
+			break;
+	}
+	client_bundler_pack(&c->bundler, c->core, d, count, c->now_ns);
+	for (uint32_t i = 0; i < count; i++) {
+		const struct endpoint *e = &c->server[d[i].server];
 
-		if (bytes == 0)
-			return false;
-		if (rings_put(c, server, shard, b->data[i], bytes))
+		if (d[i].bytes == 0)
 			continue;
 		c->udp_sent_ns = c->now_ns;
-		b->part[i].iov_len = bytes;
-		b->address[i] = (struct sockaddr_in) {
+		b->part[b->count] = (struct iovec) { d[i].payload, d[i].bytes };
+		b->address[b->count++] = (struct sockaddr_in) {
 			.sin_family = AF_INET,
 			.sin_addr.s_addr = htonl(e->ip),
-			.sin_port = htons((uint16_t)(e->port + (e->gateway ? 0 : shard))),
+			.sin_port = htons((uint16_t)(e->port + (e->gateway ? 0 : d[i].shard))),
 		};
-		b->count++;
 	}
-	return true;
+	return count == BATCH || client_bundler_has_control(&c->bundler);
 }
 
 void datagrams_send(struct cairn *c)
@@ -231,6 +245,22 @@ void datagrams_input(struct cairn *c, uint8_t server, uint8_t *payload, uint32_t
 	client_core_input(c->core, server, payload, bytes, c->now_ns);
 }
 
+static void packet_input(struct cairn *c, uint8_t server, uint8_t *payload, uint32_t bytes)
+{
+	if (client_bundler_receive(&c->bundler, c->core, server, payload, bytes, c->now_ns))
+		return;
+	do {
+		uint32_t first = bundle_split(payload, bytes);
+
+		if (first > FRAME_PAYLOAD_MAX)
+			c->oversized++;
+		else
+			datagrams_input(c, server, payload, first);
+		payload += first;
+		bytes -= first;
+	} while (bytes != 0);
+}
+
 /* Receives one batch with these recvmmsg flags. Returns the number of datagrams or -EINTR. */
 static int receive(struct cairn *c, int flags)
 {
@@ -247,10 +277,10 @@ static int receive(struct cairn *c, int flags)
 			continue; /* a wakeup for the rings */
 		if (server == NONE)
 			c->foreign_source++;
-		else if (b->header[i].msg_len > FRAME_PAYLOAD_MAX)
+		else if (b->header[i].msg_len > BUNDLE_BYTES_MAX)
 			c->oversized++;
 		else
-			datagrams_input(c, (uint8_t)server, b->data[i], b->header[i].msg_len);
+			packet_input(c, (uint8_t)server, b->data[i], b->header[i].msg_len);
 	}
 	return count > 0 ? count : status;
 }

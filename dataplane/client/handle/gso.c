@@ -8,9 +8,10 @@
 
 #include "dataplane/client/handle/client_priv.h"
 
-#define SEND_FLAGS (MSG_NOSIGNAL | MSG_DONTWAIT)
+#define SEND_FLAGS	 (MSG_NOSIGNAL | MSG_DONTWAIT)
+#define PACKET_BYTES_MAX 65507u
 
-_Static_assert(BATCH <= 64 && BATCH * DATAGRAM_BYTES <= 65507, "the kernel's limits");
+_Static_assert(BATCH <= 64, "the kernel's limit on segments");
 
 struct segment_size {
 	_Alignas(struct cmsghdr) uint8_t bytes[CMSG_SPACE(sizeof(uint16_t))];
@@ -59,7 +60,7 @@ static uint32_t run_length(const struct batch *b, uint32_t first, enum gso_mode 
 	if (mode == GSO_LOOPBACK && ntohl(to->sin_addr.s_addr) >> 24 != IN_LOOPBACKNET)
 		return 1;
 	while (end < b->count && b->part[end - 1].iov_len == bytes &&
-	       b->part[end].iov_len <= bytes &&
+	       b->part[end].iov_len <= bytes && (end - first + 1) * bytes <= PACKET_BYTES_MAX &&
 	       b->address[end].sin_addr.s_addr == to->sin_addr.s_addr &&
 	       b->address[end].sin_port == to->sin_port)
 		end++;

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Bundles: several datagrams for one worker or client in a single UDP packet. The datagrams may
+ * belong to different shards. Each keeps its own header and its checksum or authentication tag, so
+ * higher layers never see a bundle, and no message depends on one.
+ *
+ * A path connects one shard's port with a peer or client. It carries bundles only while a recent
+ * probe has confirmed their size in both directions. Paths are per shard, because routers, bonds
+ * and NATs may treat each UDP port differently. Nodes and clients share this code, which performs
+ * no I/O. docs/internals/wire-format.md describes the bytes.
+ */
+#ifndef CAIRN_DATAPLANE_PORT_BUNDLE_H
+#define CAIRN_DATAPLANE_PORT_BUNDLE_H
+
+#include "replication/core/wire.h"
+
+#define BUNDLE_BYTES_MAX 8972u /* UDP payload of a 9,000-byte MTU */
+#define BUNDLE_BURST	 64u   /* items per call */
+#define BUNDLE_MARK	 0x8000u
+
+#define BUNDLE_CONTROL_MAGIC 0x4a43u
+#define BUNDLE_CONTROL_BYTES 40u
+#define BUNDLE_SHARD_AT	     30u /* in frames and in control datagrams */
+
+/* ---- receiving ------------------------------------------------------------------------------- */
+
+/* Returns the length of the first datagram in a packet, which is `bytes` unless it is a bundle. */
+static inline uint32_t bundle_first_bytes(const uint8_t *payload, uint32_t bytes)
+{
+	if (bytes < 2 * WIRE_HEADER_BYTES)
+		return bytes;
+	uint32_t first = load_u16(payload) ^ BUNDLE_MARK;
+
+	if (first < WIRE_HEADER_BYTES || first > FRAME_PAYLOAD_MAX ||
+	    first > bytes - WIRE_HEADER_BYTES)
+		return bytes;
+	return first;
+}
+
+/*
+ * Like bundle_first_bytes, but also restores that datagram in place. The rest of the packet is
+ * again a bundle or a single datagram. A malformed rest comes back whole and unchanged, so the
+ * caller must validate the length and contents of every datagram.
+ */
+static inline uint32_t bundle_split(uint8_t *payload, uint32_t bytes)
+{
+	uint32_t first = bundle_first_bytes(payload, bytes);
+
+	if (first != bytes)
+		store_u16(payload, WIRE_MAGIC);
+	return first;
+}
+
+/*
+ * Returns whether a bundle may contain this datagram. The view service's heartbeats, path probes
+ * and handshakes always travel alone, so that they arrive even if a path stops carrying bundles.
+ */
+bool bundle_may_contain(const uint8_t *payload, uint32_t bytes);
+
+/* ---- paths ----------------------------------------------------------------------------------- */
+
+struct bundle_timing {
+	uint64_t probe_ns; /* between probes of a busy path; a confirmation lasts 2.5 times that */
+	/* A path is busy if this many datagrams could have shared a packet within probe_ns. */
+	uint16_t wanted_min;
+};
+
+#define BUNDLE_TIMING ((struct bundle_timing) { .probe_ns = 40000000, .wanted_min = 16 })
+
+/* One worker or client. */
+struct bundle_end {
+	uint64_t secret[2]; /* must differ between workers */
+	struct bundle_timing timing;
+	uint8_t node; /* or WIRE_NODE_CLIENT */
+};
+
+/* Initially zero. */
+struct bundle_path {
+	uint64_t valid_ns; /* when the confirmation expires */
+	/* Paths with equal groups reach the same worker, which sees the same source address. */
+	uint64_t group;
+	uint64_t probed_ns, search_ns, wanted_ns;
+	uint16_t bytes;	     /* the confirmed size */
+	uint16_t remote_max; /* the other end's limit, or 0 if unknown */
+	uint16_t candidate;  /* the next size of the search, or 0 */
+	uint16_t wanted;     /* datagrams that could have shared a packet since wanted_ns */
+};
+
+struct bundle_route {
+	struct bundle_path *path;
+	uint64_t remote; /* identifies the other end, regardless of the shard; below 2^48 */
+	uint16_t shard;
+	uint16_t bytes_max; /* largest payload that this end can send and receive there */
+};
+
+enum bundle_control_kind {
+	/* Release 0.2.0 used the values 1 to 3 for its jumbo frames. */
+	BUNDLE_PROBE = 4,
+	BUNDLE_ANSWER = 5, /* to a probe, and itself a probe of the opposite direction */
+	BUNDLE_CONFIRM = 6,
+};
+
+struct bundle_control {
+	uint64_t token, echo; /* the sender's new token, and the one that it has received */
+	uint64_t group;
+	uint16_t bytes;	    /* the size being probed */
+	uint16_t bytes_max; /* the sender's limit */
+	uint16_t shard;
+	uint8_t kind;
+	uint8_t from; /* node or WIRE_NODE_CLIENT */
+};
+
+static inline bool bundle_is_control(const uint8_t *payload, uint32_t bytes)
+{
+	return bytes >= 2 && load_u16(payload) == BUNDLE_CONTROL_MAGIC;
+}
+
+/* Returns the length, which is at most c->bytes. */
+uint32_t bundle_control_encode(const struct bundle_control *c, uint8_t *payload);
+
+/* Returns false, and leaves *ret_control unchanged, if the datagram is malformed. */
+bool bundle_control_decode(const uint8_t *payload, uint32_t bytes,
+			   struct bundle_control *ret_control);
+
+/*
+ * Handles a decoded control datagram. Returns true if *ret_response must be sent, which is never
+ * longer than that datagram. The path changes only if the datagram echoes a token that this end
+ * has recently sent on the same route.
+ */
+bool bundle_control_receive(const struct bundle_end *end, const struct bundle_route *route,
+			    const struct bundle_control *c, uint64_t now_ns,
+			    struct bundle_control *ret_response);
+
+/* ---- sending --------------------------------------------------------------------------------- */
+
+struct bundle_item {
+	struct bundle_route route; /* its path is NULL if the datagram must travel alone */
+	uint8_t *payload;	   /* has space for route.bytes_max bytes */
+	uint32_t bytes;
+};
+
+/*
+ * Call this before bundle_pack for each item whose receiver is known to understand probes. Returns
+ * the number of probes to send on that item's route.
+ */
+uint32_t bundle_probe(const struct bundle_end *end, const struct bundle_item *items, uint32_t count,
+		      uint32_t index, uint64_t now_ns, struct bundle_control ret_probes[2]);
+
+/*
+ * Appends items to others in place, and sets their `bytes` to 0. If the caller sends the remaining
+ * items in order, the datagrams of each path leave in their original order and from a single port.
+ */
+void bundle_pack(struct bundle_item *items, uint32_t count, uint64_t now_ns);
+
+#endif
