@@ -10,6 +10,7 @@
 #include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -17,9 +18,10 @@
 #include "mgmt/common/machine.h"
 #include "replication/core/crc.h"
 
-#define UNIT_BYTES	    8u
-#define INDEX_BYTES_PER_KEY 96u /* while the index grows */
-#define FREE_BYTES	    (16u << 20)
+#define UNIT_BYTES	     8u
+#define INDEX_BYTES_PER_KEY  96u /* while the index grows */
+#define UNKNOWN_MEMORY_BYTES (256u << 20)
+#define FREE_BYTES	     (16u << 20)
 
 /* A mark consists of the slot's offset and size, both in units, and the key's flags. */
 #define FLAG_BITS 2u
@@ -64,52 +66,56 @@ int backup_spool_temporary(const struct backup_spool *s)
 	return create_in(s->directory);
 }
 
-/* On an appliance, temporary files compete with the node for memory. */
-static uint64_t limit_of(int fd, uint64_t memory_bytes)
+/* Takes the file if it can grow larger than the spool's current one. Closes the other. */
+static bool consider(struct backup_spool *s, int fd, uint64_t bytes)
 {
-	struct rlimit file_size;
-	struct statfs fs;
-	uint64_t bytes;
+	struct rlimit size = { RLIM_INFINITY, RLIM_INFINITY };
+	bool better;
 
-	if (fstatfs(fd, &fs) < 0 || getrlimit(RLIMIT_FSIZE, &file_size) < 0)
-		return 0;
-	bytes = min_u64((uint64_t)fs.f_bavail * (uint64_t)fs.f_bsize / 2, file_size.rlim_cur);
-	return fs.f_type == TMPFS_MAGIC ? min_u64(bytes, memory_bytes) : bytes;
+	getrlimit(RLIMIT_FSIZE, &size);
+	bytes = min_u64(bytes, size.rlim_cur);
+	better = fd >= 0 && (s->fd < 0 || bytes > s->bytes_max);
+	if ((better ? s->fd : fd) >= 0)
+		close(better ? s->fd : fd);
+	if (better) {
+		s->fd = fd;
+		s->bytes_max = bytes;
+	}
+	return better;
 }
 
-static void consider(struct backup_spool *s, const char *directory, uint64_t memory_bytes)
+/* On an appliance, temporary files compete with the node for memory. */
+static void consider_directory(struct backup_spool *s, const char *directory, uint64_t memory_bytes)
 {
 	int fd = directory && *directory ? create_in(directory) : -1;
-	uint64_t bytes = fd < 0 ? 0 : limit_of(fd, memory_bytes);
+	uint64_t bytes = 0;
+	struct statfs fs;
 
-	if (fd >= 0 && (s->fd < 0 || bytes > s->bytes_max)) {
-		int other = s->fd;
-
+	if (fd >= 0 && fstatfs(fd, &fs) == 0)
+		bytes = min_u64((uint64_t)fs.f_bavail * (uint64_t)fs.f_bsize / 2,
+				fs.f_type == TMPFS_MAGIC ? memory_bytes : UINT64_MAX);
+	if (consider(s, fd, bytes))
 		snprintf(s->directory, sizeof(s->directory), "%s", directory);
-		s->bytes_max = bytes;
-		s->fd = fd;
-		fd = other;
-	}
-	if (fd >= 0)
-		close(fd);
 }
 
 int backup_spool_open(struct backup_spool *s, const char *other, uint64_t wanted_bytes)
 {
 	const char *const usual[] = { "/var/tmp", "/tmp", other, "/dev/shm" };
-	uint64_t memory_bytes = machine_memory_available("") / 4;
+	uint64_t memory_bytes = machine_memory_available("");
 
+	memory_bytes = memory_bytes == MACHINE_UNLIMITED ? UNKNOWN_MEMORY_BYTES : memory_bytes / 4;
 	s->fd = -1;
 	s->keys_max = memory_bytes / INDEX_BYTES_PER_KEY;
 	s->buffer = malloc(SLOT_BYTES_MAX);
 	if (!s->buffer)
 		return -ENOMEM;
 	snprintf(s->directory, sizeof(s->directory), "%s", usual[0]);
-	consider(s, getenv("TMPDIR"), memory_bytes);
-	if (s->fd >= 0)
-		return 0;
-	for (size_t i = 0; i < ARRAY_LEN(usual) && s->bytes_max <= wanted_bytes; i++)
-		consider(s, usual[i], memory_bytes);
+	consider_directory(s, getenv("TMPDIR"), memory_bytes);
+	for (size_t i = s->fd < 0 ? 0 : ARRAY_LEN(usual); i < ARRAY_LEN(usual); i++)
+		if (s->bytes_max <= wanted_bytes)
+			consider_directory(s, usual[i], memory_bytes);
+	if (s->bytes_max <= wanted_bytes)
+		consider(s, memfd_create("cairn-backup", MFD_CLOEXEC), memory_bytes);
 	return 0;
 }
 

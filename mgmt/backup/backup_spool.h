@@ -16,7 +16,7 @@
 
 struct backup_spool {
 	char directory[PATH_MAX];
-	int fd;			   /* -1 if no directory is writable; the limit is then 0 */
+	int fd;			   /* -1 if no file can be created; the limit is then 0 */
 	uint64_t bytes, bytes_max; /* of the file */
 	uint64_t keys_max;
 	uint64_t next, freed; /* offsets of backup_spool_next(), and of the space released so far */
@@ -25,9 +25,9 @@ struct backup_spool {
 };
 
 /*
- * Takes a zeroed spool. Uses $TMPDIR if that is writable. Otherwise it prefers the first of the
- * usual directories and `other`, which may be NULL, that has space for wanted_bytes. Returns 0 or
- * -ENOMEM.
+ * Takes a zeroed spool. Its directory is $TMPDIR if that is writable, and otherwise the first of
+ * the usual ones and `other`, which may be NULL, that has space for wanted_bytes. If the directory
+ * has too little space and more memory is available, the file is in memory. Returns 0 or -ENOMEM.
  */
 int backup_spool_open(struct backup_spool *s, const char *other, uint64_t wanted_bytes);
 void backup_spool_close(struct backup_spool *s);

@@ -99,8 +99,7 @@ static int flush_spool(struct backup_txns *t, bool last)
 	if (rc >= 0)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0432", "set TMPDIR to another directory",
-			   "cannot read the backup's temporary file in '%s': %s",
-			   t->spool.directory, strerror(-rc));
+			   "cannot read the backup's temporary file: %s", strerror(-rc));
 }
 
 /* ---- the scan -------------------------------------------------------------------------------- */
@@ -223,8 +222,8 @@ static int overflow(struct backup_txns *t, const struct backup_record *r)
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0432",
 			   FIX_TMPDIR ", or use a faster destination",
 			   "transactions change values faster than the output accepts them, and "
-			   "they do not fit in the %" PRIu64 " MiB of temporary space in '%s'",
-			   t->spool.bytes_max >> 20, t->spool.directory);
+			   "they do not fit in the %" PRIu64 " MiB of temporary space",
+			   t->spool.bytes_max >> 20);
 }
 
 static int correct(struct backup_txns *t, const struct cairn_event *state)

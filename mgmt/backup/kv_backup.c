@@ -325,8 +325,8 @@ static int finish(struct backup *b, const char *path, const char *since)
 	if (!rc && b->txns.overflow_bytes != 0)
 		output_note(
 			"the backup is larger than necessary, because the changed values did not "
-			"fit in the %" PRIu64 " MiB of temporary space in '%s'",
-			b->txns.spool.bytes_max >> 20, b->txns.spool.directory);
+			"fit in the %" PRIu64 " MiB of temporary space",
+			b->txns.spool.bytes_max >> 20);
 	return rc;
 }
 

@@ -14,6 +14,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lab import Lab, crc32c, expect, main, note, until, version  # noqa: E402
 
 ACCOUNTS, BALANCE = 150, 1000
+MARKER = ".redis/restore/0000000000000001"  # of an unfinished restore of backup_chunks()
 
 
 class WatchLab(Lab):
@@ -143,12 +144,18 @@ def resumed_restore(lab):
     path = Path(lab.path("corrected"))
     path.write_bytes(data)
     for source in "-", path:
-        lab.ctl("kv", "put", "a", "100", code=0)
-        lab.ctl("restore", source, "--missing", data=data, text=False, code=5)
+        lab.load([("a", 100), ("c", 1)])  # a client happens to write the uncorrected values
+        done = lab.ctl("restore", source, "--missing", data=data, text=False, code=0)
+        expect(lab.stored("") == {"a": "100", "b": "130", "c": "1"}, f"a live cluster: {done}")
+        for key in "abc":
+            lab.ctl("kv", "del", key, code=0)
+        lab.ctl("restore", "-", data=corrected_backup([(b"a", b"100")])[:-1], text=False, code=1)
+        done = lab.ctl("restore", source, "--missing", data=data, text=False, code=5)
         expect(lab.stored("")["a"] == "100", "--missing has overwritten a key")
+        expect(b"'a'" in done.err and b"delete" not in done.err, f"the advice: {done}")
         lab.ctl("kv", "del", "a", code=0)
         lab.ctl("restore", source, "--missing", data=data, text=False, code=0)
-        expect(lab.stored("") == {"a": "70", "b": "130"}, "the correction is missing")
+        expect(lab.stored("") == {"a": "70", "b": "130"}, "no correction, or the marker remains")
     lab.ctl("kv", "put", "a", "100", code=0)
     lab.ctl("restore", "-", "--force", data=data, text=False, code=0)
     expect(lab.stored("") == {"a": "70", "b": "130"}, "--force has not corrected the key")
@@ -176,12 +183,13 @@ def concurrent_restore(lab):
         process = lab.spawn("restore", "-", option, stdin=subprocess.PIPE, stderr=subprocess.PIPE)
         process.stdin.write(b"".join(chunks[:4]))
         process.stdin.flush()
-        until(lambda: lab.members()[0]["keys"] == 4, 60, "three keys are restored")
+        until(lambda: lab.members()[0]["keys"] == 5, 60, "three keys are restored")
         lab.ctl("cluster", "open", code=0)
-        until(lambda: len(lab.stored("")) == 4, 60, "clients see the keys")
+        until(lambda: len(lab.stored("")) == 5, 60, "clients see the keys")
         lab.load((key, 1) for key in keys)
         report = process.communicate(b"".join(chunks[4:]), timeout=60)[1].decode()
         stored = lab.stored("")
+        expect((stored.pop(MARKER, None) is not None) == bool(code), "the marker of a failure")
         expect(stored == {"c": "2", "e": "1", **dict.fromkeys(keys, "1")}, f"{option}: {stored}")
         expect(process.returncode == code and ("'d'" in report) == bool(code), report)
         lab.ctl("lab", "down", code=0)
