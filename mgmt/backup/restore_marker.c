@@ -50,13 +50,14 @@ enum cairn_status restore_marker_set(struct restore_marker *m, const struct kv_p
 {
 	enum cairn_status status = m->set ? CAIRN_OK : call(m, pipe, CAIRN_PUT);
 
-	m->set = status == CAIRN_OK;
-	return status;
+	m->set = status == CAIRN_OK || status == CAIRN_DENIED;
+	return m->set ? CAIRN_OK : status;
 }
 
 enum cairn_status restore_marker_clear(struct restore_marker *m, const struct kv_pipe *pipe)
 {
-	enum cairn_status status = m->found || m->set ? call(m, pipe, CAIRN_DEL_VERSION) : CAIRN_OK;
+	enum cairn_status status =
+		m->version.number != 0 ? call(m, pipe, CAIRN_DEL_VERSION) : CAIRN_OK;
 
 	return status == CAIRN_NOT_FOUND || status == CAIRN_CONFLICT ? CAIRN_OK : status;
 }

@@ -12,7 +12,7 @@
 struct restore_marker {
 	char key[40];
 	bool found; /* an earlier restore has left it */
-	bool set;   /* by this restore */
+	bool set;   /* restore_marker_set() has succeeded */
 	struct cairn_version version;
 };
 
@@ -22,6 +22,8 @@ struct restore_marker {
 /* Takes a zeroed marker, and looks for its key. */
 enum cairn_status restore_marker_find(struct restore_marker *m, const struct kv_pipe *pipe,
 				      uint64_t backup_id);
+
+/* A credential that may write only some prefixes restores without a marker. */
 enum cairn_status restore_marker_set(struct restore_marker *m, const struct kv_pipe *pipe);
 
 /* Leaves the key if another restore has set it since. */
