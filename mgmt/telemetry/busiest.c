@@ -6,6 +6,7 @@
 
 #include "mgmt/telemetry/display.h"
 #include "replication/core/crc.h"
+#include "replication/core/get_many.h"
 
 #define WAYS		  8u /* associativity of the hash tables */
 #define TALLY_SETS	  1024u
@@ -98,6 +99,20 @@ static void count_key(struct busiest *b, const struct wire_message *m)
 	key->writes += m->type != WIRE_GET;
 }
 
+/* Counts each key of a multi-get as a GET. Returns their number. */
+static uint32_t count_keys(struct busiest *b, const struct wire_message *m)
+{
+	uint32_t count = 0;
+
+	for (uint32_t at = 0; at < m->value_bytes; count++) {
+		struct get_many_key key = get_many_next_key(m->value, &at);
+
+		count_key(b, &(struct wire_message) {
+				     .type = WIRE_GET, .key = key.data, .key_bytes = key.bytes });
+	}
+	return count;
+}
+
 void busiest_add(struct busiest *b, const struct tap_record *r)
 {
 	uint64_t address = (uint64_t)r->ip << 16 | r->port, requests = 0;
@@ -114,6 +129,8 @@ void busiest_add(struct busiest *b, const struct tap_record *r)
 
 		if (m.type == WIRE_RESULT && o->hash == hash)
 			*o = (struct open_request) { 0 };
+		if (m.type == WIRE_GET_MANY)
+			requests += count_keys(b, &m);
 		if (!packet_is_request(&m))
 			continue;
 		if (o->hash != hash)

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
-#include "dataplane/client/include/cairn.h"
+#include "dataplane/client/include/cairn_txn.h"
 #include "dataplane/port/idle.h"
 #include "perf/cli/bench_options.h"
 #include "perf/load/histogram.h"
@@ -25,6 +25,8 @@ static const char help[] =
 	"  --target lab[:DIR]  lab started by 'cairnctl lab up' (default lab)\n"
 	"  --endpoints LIST    use these nodes instead: HOST:PORT,gw:HOST:PORT,...\n"
 	"  --op get|put        operation (default get)\n"
+	"  --batch N           read N keys per request with cairn_get_many; the counts\n"
+	"                      and rates in the result are then per key\n"
 	"  --inflight N        requests in flight (default 64)\n"
 	"  --take N            results collected per poll (default: all available)\n"
 	"  --requests N        requests to measure (default 200k)\n"
@@ -38,6 +40,7 @@ static const char help[] =
 
 struct settings {
 	const char *lab_dir, *endpoints;
+	uint64_t batch; /* keys per cairn_get_many, or 0 */
 	uint64_t in_flight, take, requests, warmup, keys, value_bytes;
 	enum cairn_kind kind;
 	uint32_t server; /* as in cairn_op; CAIRN_BEGIN_AT(0) selects round-robin */
@@ -56,7 +59,8 @@ struct run {
 	uint32_t free_count;
 	struct histogram latency;
 	struct cairn_result results[IN_FLIGHT_MAX];
-	enum cairn_status failure; /* the most recent failure */
+	struct cairn_txn_result batches[IN_FLIGHT_MAX]; /* by tag */
+	enum cairn_status failure;			/* the most recent failure */
 };
 
 /* A snapshot of resource usage. */
@@ -100,6 +104,8 @@ static bool parse_option(int option, const char *text, void *settings)
 		return true;
 	case 'n':
 		return bench_size("inflight", text, 1, IN_FLIGHT_MAX, &s->in_flight);
+	case 'b':
+		return bench_size("batch", text, 1, CAIRN_TXN_KEYS_MAX, &s->batch);
 	case 'T':
 		return bench_size("take", text, 1, IN_FLIGHT_MAX, &s->take);
 	case 'r':
@@ -128,7 +134,8 @@ static int parse_options(int argc, char **argv, struct settings *s)
 		{ "warmup", 1, NULL, 'w' },   { "keys", 1, NULL, 'k' },
 		{ "value", 1, NULL, 'v' },    { "servers", 1, NULL, 'a' },
 		{ "output", 1, NULL, 'o' },   { "help", 0, NULL, 'h' },
-		{ "wait", 1, NULL, 'W' },     { NULL, 0, NULL, 0 },
+		{ "wait", 1, NULL, 'W' },     { "batch", 1, NULL, 'b' },
+		{ NULL, 0, NULL, 0 },
 	};
 	const struct bench_options o = { help, options, parse_option };
 
@@ -184,15 +191,46 @@ static void begin(struct run *r, enum cairn_kind kind, uint64_t key)
 	r->begun++;
 }
 
+static void begin_batch(struct run *r)
+{
+	static uint8_t names[CAIRN_TXN_KEYS_MAX][16];
+	static struct cairn_bytes keys[CAIRN_TXN_KEYS_MAX];
+	uint32_t tag = r->free[--r->free_count];
+
+	for (uint32_t i = 0; i < r->settings->batch; i++) {
+		memcpy(names[i], "client..", 8);
+		store_u64(names[i] + 8, random_u64(r) % r->settings->keys);
+		keys[i] = (struct cairn_bytes) { names[i], sizeof(names[i]) };
+	}
+	r->sent_ns[tag] = r->now_ns;
+	must(cairn_submit_get_many(r->cairn, keys, r->settings->batch, tag, &r->batches[tag]) ==
+	     CAIRN_OK);
+	r->begun += r->settings->batch;
+}
+
+/* Returns the status of the batch, or of its first missing key. */
+static enum cairn_status end_batch(struct cairn_txn_result *batch)
+{
+	enum cairn_status status = batch->status;
+
+	for (size_t i = 0; i < batch->item_count && status == CAIRN_OK; i++)
+		status = batch->items[i].status;
+	cairn_txn_result_free(batch);
+	return status;
+}
+
 static void end(struct run *r, const struct cairn_result *result)
 {
+	bool is_batch = result->kind == CAIRN_TXN;
+	enum cairn_status status = is_batch ? end_batch(&r->batches[result->tag]) : result->status;
+
 	r->free[r->free_count++] = (uint32_t)result->tag;
-	r->ended++;
+	r->ended += is_batch ? r->settings->batch : 1;
 	histogram_record(&r->latency, r->now_ns - r->sent_ns[result->tag]);
-	if (result->status == CAIRN_OK)
+	if (status == CAIRN_OK)
 		return;
 	r->failed++;
-	r->failure = result->status;
+	r->failure = status;
 }
 
 /* Runs the requests, stopping at a failure. Keys are sequential if in_order, otherwise random. */
@@ -210,8 +248,13 @@ static void load(struct run *r, enum cairn_kind kind, uint64_t requests, bool in
 	while (r->ended < requests && r->failed == 0) {
 		uint32_t count;
 
-		while (r->free_count > 0 && r->begun < requests)
-			begin(r, kind, (in_order ? r->begun : random_u64(r)) % r->settings->keys);
+		while (r->free_count > 0 && r->begun < requests) {
+			if (kind == CAIRN_GET && r->settings->batch != 0)
+				begin_batch(r);
+			else
+				begin(r, kind,
+				      (in_order ? r->begun : random_u64(r)) % r->settings->keys);
+		}
 		if (!r->settings->poll)
 			(void)cairn_wait(r->cairn, UINT64_MAX);
 		do {
@@ -309,6 +352,9 @@ int bench_client(int argc, char **argv)
 	struct cairn_options options = { .endpoints = endpoints, .error = error };
 	int rc = parse_options(argc, argv, &s);
 
+	if (rc == 0 && s.batch != 0 && s.kind != CAIRN_GET)
+		return bench_fail(BENCH_EXIT_USAGE,
+				  "--batch applies only to reads; omit it or use --op get");
 	if (rc == 0 && !s.endpoints)
 		rc = lab_endpoints(&s, endpoints, sizeof(endpoints));
 	if (rc != 0)

@@ -249,6 +249,19 @@ static void inbound_channels(void **state)
 	free(g);
 }
 
+/* `list` holds two keys of three bytes, each after its length. */
+static bool allows_multi_get(const char *list)
+{
+	struct wire_message m = { WIRE_GET_MANY,
+				  0,
+				  3,
+				  10,
+				  .key = (const uint8_t *)"r/x",
+				  .value = (const uint8_t *)list };
+
+	return access_allows(&keys, keyring_find(&keys, 7), &m);
+}
+
 static bool allows_inverse_scan(uint16_t principal)
 {
 	struct wire_message m = { WIRE_SCAN, WIRE_EXCEPT, 2, .key = (const uint8_t *)"r/" };
@@ -305,6 +318,8 @@ static void permissions(void **state)
 	}
 	assert_false(allows(7, WIRE_SCAN, "", none));
 	assert_true(!allows_inverse_scan(7) && allows_inverse_scan(8));
+	assert_true(allows_multi_get("\3\0r/x\3\0r/y"));
+	assert_false(allows_multi_get("\3\0r/x\3\0w/y") || allows_multi_get("\3\0w/x\3\0r/y"));
 	assert_false(allows(8, WIRE_EXPIRE, "key", none));
 	assert_false(allows(8, WIRE_EDIT, "key", (struct edit) { .change = 15 }));
 }

@@ -93,6 +93,7 @@ void txn_job_end(struct txn_job *j)
 	for (uint32_t i = 0; i < j->count; i++)
 		free(j->items[i].value.data);
 	free(j->items);
+	txn_many_free(j);
 	free(j->record[LOCK_RECORD_MAIN].data);
 	free(j->record[LOCK_RECORD_VALUES].data);
 	free(j->reported);

@@ -7,6 +7,7 @@
  *   txn.c          schedules the requests of all jobs
  *   txn_lock.c     opens the record and locks the keys
  *   txn_read.c     reads the keys, under locks or as a snapshot
+ *   txn_many.c     combines a snapshot's reads into multi-gets
  *   txn_commit.c   commits or aborts, unlocks the keys and deletes the record
  *   txn_record.c   encodes the record
  *   txn_resolve.c  finishes the transactions of other clients
@@ -35,12 +36,32 @@ struct txn_item {
 	uint16_t key_bytes;
 	uint8_t lock; /* enum item_lock */
 	bool is_read;
+	bool in_batch;	     /* a multi-get reads it in this phase */
+	bool needs_get;	     /* a multi-get has failed to read it */
+	uint16_t batch_next; /* the next item of its batch */
 	struct txn_buffer value;
 	struct absence absence;
 	struct txn_write write; /* its value is part of the job's records */
 };
 
+/* The items of one multi-get. */
+struct txn_batch {
+	uint16_t first, last, count;
+	uint16_t request_bytes;
+	struct client_many response;
+};
+
+/* What a server has reported in its responses to multi-gets. */
+struct txn_many_server {
+	uint64_t unreadable; /* bitmap of shards, valid until retry_ns */
+	uint64_t retry_ns;
+	uint8_t workers; /* 0 if unknown */
+};
+
 struct txn_job;
+
+typedef void txn_item_result(struct txn_job *j, uint32_t index,
+			     const struct client_completion *done);
 
 struct txn_phase {
 	/* Fills in request `index` of the range, or returns false to skip it. */
@@ -70,8 +91,11 @@ struct txn_job {
 	const struct txn_phase *phase;
 	uint32_t next, end, pending;
 	uint64_t delay_ns;
-	enum status error; /* its first failure */
-	bool conflict;	   /* a key was locked or has changed */
+	enum status error;	   /* its first failure */
+	bool conflict;		   /* a key was locked or has changed */
+	struct txn_batch *batches; /* request `count + i` of a reading phase is batch i */
+	uint32_t batch_count;
+	bool is_snapshot; /* one multi-get has read all items */
 
 	/* The current attempt. */
 	uint64_t id;	 /* 0 while reading a snapshot */
@@ -110,7 +134,9 @@ struct txn_client {
 	uint32_t spare_head, spare_tail; /* free running */
 	struct txn_spare spares[TXN_SPARES_MAX];
 	uint8_t record_key[LOCK_RECORD_KEY_BYTES]; /* of the request being built */
-	uint32_t slot_free;			   /* config.ops_max if there is none */
+	uint8_t key_list[UPDATE_BYTES_MAX];	   /* likewise */
+	struct txn_many_server many[CLIENT_SERVERS_MAX];
+	uint32_t slot_free; /* config.ops_max if there is none */
 	struct txn_slot slots[];
 };
 
@@ -163,6 +189,28 @@ static inline bool txn_may_clean_up(const struct txn_job *j)
 static inline bool txn_is_unknown(enum status status)
 {
 	return status == STATUS_UNKNOWN || status == STATUS_EVICTED;
+}
+
+/*
+ * txn_many.c. txn_many_plan assigns the wanted items, or only the unread ones, to batches where
+ * that is possible. It returns the number of requests of the phase, including j->count single ones.
+ */
+uint32_t txn_many_plan(struct txn_job *j, bool unread_only);
+void txn_many_free(struct txn_job *j);
+
+/* Fills in the request of a batch. */
+void txn_many_request(struct txn_job *j, uint32_t index, bool with_values, struct client_op *op);
+
+/*
+ * Passes each item that the batch has read to `result`, as if a GET had. Returns false if some
+ * items need a GET instead.
+ */
+bool txn_many_result(struct txn_job *j, uint32_t index, const struct client_completion *done,
+		     txn_item_result *result);
+
+static inline bool txn_item_is_wanted(const struct txn_item *item)
+{
+	return (item->user->access & (TXN_STAT | TXN_READ)) != 0;
 }
 
 /* The steps of an attempt, in order. A snapshot omits txn_open. */

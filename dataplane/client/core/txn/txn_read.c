@@ -1,18 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Reads a transaction's keys. Under locks, one pass suffices. A snapshot takes no locks and adds a
- * validation pass: if no key has changed, all values coexisted when that pass started.
+ * validation pass: if no key has changed, all values coexisted when that pass started. It
+ * needs no validation if a single multi-get has read all keys.
  */
 #include "dataplane/client/core/txn/txn_priv.h"
 
 #define SNAPSHOT_TRIES 4u /* conflicts after which a snapshot read takes locks */
 
 static void read_missing(struct txn_job *j);
-
-static bool is_wanted(const struct txn_item *item)
-{
-	return (item->user->access & (TXN_STAT | TXN_READ)) != 0;
-}
 
 static struct absence absence_of(const struct client_completion *done)
 {
@@ -29,7 +25,14 @@ static bool stat_request(struct txn_job *j, uint32_t index, struct client_op *op
 	op->type = WIRE_GET;
 	op->expected = (struct op_ts) { j->id, j->id != 0 ? WIRE_READ_HELD : WIRE_READ_SNAPSHOT };
 	op->only_left = true;
-	return is_wanted(&j->items[index]) && j->error == STATUS_OK;
+	return txn_item_is_wanted(&j->items[index]) && !j->items[index].in_batch &&
+	       j->error == STATUS_OK;
+}
+
+static bool batch_request(struct txn_job *j, uint32_t index, bool with_values, struct client_op *op)
+{
+	txn_many_request(j, index, with_values, op);
+	return j->error == STATUS_OK;
 }
 
 /* Returns false if the pass had neither a failure nor a conflict. */
@@ -52,6 +55,11 @@ static bool handle_failure(struct txn_job *j)
 
 /* ---- validation ------------------------------------------------------------------------------ */
 
+static bool validate_request(struct txn_job *j, uint32_t index, struct client_op *op)
+{
+	return index < j->count ? stat_request(j, index, op) : batch_request(j, index, false, op);
+}
+
 static void validate_result(struct txn_job *j, uint32_t index, const struct client_completion *done)
 {
 	struct txn_item *item = &j->items[index];
@@ -68,21 +76,33 @@ static void validate_result(struct txn_job *j, uint32_t index, const struct clie
 	j->conflict |= !item->is_read;
 }
 
+static void validate_response(struct txn_job *j, uint32_t index,
+			      const struct client_completion *done)
+{
+	if (index < j->count)
+		validate_result(j, index, done);
+	else if (!txn_many_result(j, index, done, validate_result))
+		j->conflict = true;
+}
+
 static void validate_finish(struct txn_job *j)
 {
 	if (!handle_failure(j))
 		txn_decide(j);
 }
 
-static const struct txn_phase validate_phase = { stat_request, validate_result, validate_finish,
-						 false };
+static const struct txn_phase validate_phase = { validate_request, validate_response,
+						 validate_finish, false };
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
 static bool read_request(struct txn_job *j, uint32_t index, struct client_op *op)
 {
-	const struct txn_item *item = &j->items[index];
+	const struct txn_item *item;
 
+	if (index >= j->count)
+		return batch_request(j, index, true, op);
+	item = &j->items[index];
 	if (item->is_read || !stat_request(j, index, op))
 		return false;
 	op->only_left = !(item->user->access & TXN_READ);
@@ -129,6 +149,14 @@ static void read_result(struct txn_job *j, uint32_t index, const struct client_c
 	}
 }
 
+static void read_response(struct txn_job *j, uint32_t index, const struct client_completion *done)
+{
+	if (index < j->count)
+		read_result(j, index, done);
+	else if (txn_many_result(j, index, done, read_result))
+		j->is_snapshot = j->batches[index - j->count].count == j->count;
+}
+
 static void read_finish(struct txn_job *j)
 {
 	bool complete = true;
@@ -136,20 +164,20 @@ static void read_finish(struct txn_job *j)
 	if (handle_failure(j))
 		return;
 	for (uint32_t i = 0; i < j->count; i++)
-		complete &= j->items[i].is_read || !is_wanted(&j->items[i]);
+		complete &= j->items[i].is_read || !txn_item_is_wanted(&j->items[i]);
 	if (!complete)
 		read_missing(j);
-	else if (j->id == 0 && j->count > 1)
-		txn_run(j, &validate_phase, 0, j->count);
+	else if (j->id == 0 && j->count > 1 && !j->is_snapshot)
+		txn_run(j, &validate_phase, 0, txn_many_plan(j, false));
 	else
 		txn_decide(j);
 }
 
-static const struct txn_phase read_phase = { read_request, read_result, read_finish, false };
+static const struct txn_phase read_phase = { read_request, read_response, read_finish, false };
 
 static void read_missing(struct txn_job *j)
 {
-	txn_run(j, &read_phase, 0, j->count);
+	txn_run(j, &read_phase, 0, txn_many_plan(j, true));
 }
 
 void txn_read(struct txn_job *j)
