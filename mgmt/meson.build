@@ -20,7 +20,7 @@ mgmt_lib = static_library('mgmt',
   'common/announce.c',
   'common/config.c', 'common/config_check.c', 'common/config_keys.c', 'common/config_show.c',
   'common/key_file.c', 'common/key_history.c',
-  'common/liveness.c', 'common/lock.c', 'common/log.c', 'common/place.c', 'common/problem.c',
+  'common/liveness.c', 'common/store_share.c', 'common/lock.c', 'common/log.c', 'common/place.c', 'common/problem.c',
   'common/logged_view.c', 'common/quarantine.c', 'common/streams.c', 'common/toml.c',
   'common/wal_scan.c', 'common/config_endpoint.c', 'common/config_ports.c',
   'common/config_edit.c', 'common/config_timers.c', 'common/machine.c',
@@ -74,7 +74,7 @@ cairnd = executable('cairnd', 'cairnd/main.c', dependencies: cairnd_dep,
 # Node start-up, shared with the benchmarks.
 node_lib = static_library('node',
   'dataplane/node.c', 'dataplane/node_damage.c', 'dataplane/node_life.c', 'dataplane/node_local.c',
-  'dataplane/node_shm.c', 'dataplane/node_timers.c',
+  'dataplane/node_shm.c', 'dataplane/node_store.c', 'dataplane/node_timers.c',
   'dataplane/node_log.c', 'dataplane/node_open.c', 'dataplane/node_regions.c',
   'dataplane/node_ports.c', 'dataplane/port_restart.c', 'dataplane/node_keys.c', 'dataplane/node_workers.c',
   'dataplane/node_resolver.c', 'dataplane/key_sync.c',
@@ -106,7 +106,7 @@ redis_lib = static_library('redis',
   'redis/script/interpreter.c', 'redis/script/preloaded.c', 'redis/script/runtime.c',
   'redis/script/script.c', cjson_object,
   'redis/gateway/execution/eval.c', 'redis/gateway/execution/eval_host.c', 'redis/gateway/execution/eval_keyspace.c',
-  'redis/gateway/execution/convoy.c', 'redis/gateway/execution/throttle.c',
+  'redis/gateway/execution/convoy.c', 'redis/gateway/execution/direct.c', 'redis/gateway/execution/throttle.c',
   'redis/gateway/acl/acl.c', 'redis/gateway/connection/clients.c', 'redis/gateway/command.c',
   'redis/gateway/admin/command_info.c', 'redis/gateway/command_table.c', 'redis/gateway/connection/connection.c',
   'redis/gateway/gateway.c', 'redis/gateway/admin/info.c', 'redis/gateway/execution/keyspace.c',
@@ -119,12 +119,14 @@ redis_lib = static_library('redis',
   'redis/gateway/connection/auth.c', 'redis/gateway/execution/transaction.c', 'redis/gateway/acl/user.c',
   include_directories: root, dependencies: redis_deps)
 redis_dep = declare_dependency(link_with: redis_lib, dependencies: redis_deps)
-cairn_redis = executable('cairn-redis',
+redis_server_sources = files(
   'redis/server/cluster.c', 'redis/server/sandbox.c', 'redis/server/listener.c',
   'redis/server/main.c', 'redis/server/local_node.c', 'redis/server/server.c',
   'redis/server/stream.c', 'redis/server/tls.c', 'redis/server/batch_io.c', 'redis/server/report.c',
-  'redis/server/loop.c',
-  dependencies: [redis_dep, dataplane_core_dep, liburing_dep, dependency('threads')], install: true)
+  'redis/server/local_store.c', 'redis/server/loop.c')
+redis_server_deps = [redis_dep, dataplane_core_dep, liburing_dep, dependency('threads')]
+cairn_redis = executable('cairn-redis', redis_server_sources, dependencies: redis_server_deps,
+  install: true)
 
 # Log inspection and unsafe recovery, shared with the simulator.
 survivor_sources = files('cairnutil/plan.c', 'cairnutil/survivor_read.c',

@@ -136,6 +136,7 @@ unit_tests = [
   {'name': 'blob_pool', 'deps': storage_dep},
   {'name': 'body', 'deps': storage_dep},
   {'name': 'store', 'deps': storage_dep},
+  {'name': 'store_reader', 'deps': [storage_dep, dependency('threads')]},
   {'name': 'superblock', 'deps': [storage_dep, sim_disk_dep]},
   {'name': 'pace', 'deps': storage_dep},
   {'name': 'wal', 'deps': [storage_dep, sim_disk_dep], 'rigs': ['wal']},
@@ -185,6 +186,7 @@ unit_tests = [
   {'name': 'integrity', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'auth', 'deps': auth_dep},
   {'name': 'auth_worker', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker', 'worker_client']},
+  {'name': 'local_reads', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'push', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'large', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'deadlines', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
@@ -262,6 +264,8 @@ unit_tests = [
   {'name': 'notify', 'deps': cairnd_dep},
   {'name': 'log_sync', 'deps': cairnd_dep},
   {'name': 'place', 'deps': mgmt_dep},
+  {'name': 'local_store', 'sources': files('../mgmt/redis/server/local_store.c'),
+    'deps': [mgmt_dep, storage_dep, dependency('threads')]},
   {'name': 'liveness', 'deps': [mgmt_dep, dependency('threads')]},
 ]
 # User-mode emulation supports neither mounts nor DPDK.

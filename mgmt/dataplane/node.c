@@ -83,6 +83,7 @@ static int make_worker(struct node_worker *w, struct idle *idle)
 
 	(void)netdev_dpdk_thread_start();
 	node_worker_config(w, &config);
+	node_store_create(w, idle, &config);
 	w->mem_bytes = worker_size(&config, &w->sb);
 	w->mem = node_memory(w->node, w->mem_bytes, idle, &w->problem);
 	if (!w->mem)
@@ -371,6 +372,7 @@ static int recover_all(struct node *node, struct problem *p)
 	struct stats_region *r = node->region;
 
 	r->state = DATAPLANE_RECOVERING;
+	node_store_await_release(node);
 	node->memory_share = machine_memory_available("") / node->worker_count;
 	go(node, NODE_STEP_RECOVER);
 	int rc = gather(node, p);
@@ -402,8 +404,10 @@ static int bring_up(struct node *node, struct problem *p)
 	node->locked_ns = idle_clock_ns();
 	if (rc == 0)
 		rc = node_keys_start(node, p);
-	if (rc == 0)
+	if (rc == 0) {
+		node_store_revoke_previous(node);
 		rc = node_regions_create(node, p);
+	}
 	if (rc == 0)
 		rc = node_workers_detect(node, p);
 	if (rc == 0)
@@ -441,6 +445,7 @@ static int bring_up(struct node *node, struct problem *p)
 	if (node->has_local)
 		node_local_start(node);
 	node_shm_start(node);
+	node_store_listen(node);
 	go(node, NODE_STEP_RUN);
 	return 0;
 }
@@ -456,7 +461,7 @@ int node_start(const struct config *config, bool (*should_stop)(void), struct no
 	memset(node, 0, sizeof(*node));
 	node->config = config;
 	node->should_stop = should_stop;
-	node->runtime_lock = node->data_lock = -1;
+	node->runtime_lock = node->data_lock = node->store_socket = -1;
 	node->worker_count = (uint16_t)config->cpu_workers;
 	node->idle = choose_idle(config);
 	pthread_mutex_init(&node->mutex, NULL);
@@ -492,6 +497,7 @@ bool node_watch(struct node *node, uint32_t *ret_state)
 
 	node_ports_watch(node);
 	node_damage_watch(node);
+	node_store_serve(node);
 	node_keys_watch(node);
 	*ret_state = state;
 	if (state == r->state)
@@ -545,9 +551,11 @@ void node_summary(const struct node *node, char *out, size_t bytes)
 		 netdev_dpdk_queue_count(node->worker[0].net),
 		 config_ip_text(c->net_address.ip, ip), (unsigned)c->net_port,
 		 idle_policy_name(node->idle), node->memory_huge ? "huge" : "normal",
-		 (unsigned long long)(node->worker[0].mem_bytes >> 20), numa_text(node, numa),
-		 r->disk_uring ? "io_uring" : "pwritev2", r->disk_direct ? "yes" : "no",
-		 r->disk_type, (unsigned long long)r->recovered_records,
+		 (unsigned long long)((node->worker[0].mem_bytes + node->worker[0].store.bytes) >>
+				      20),
+		 numa_text(node, numa), r->disk_uring ? "io_uring" : "pwritev2",
+		 r->disk_direct ? "yes" : "no", r->disk_type,
+		 (unsigned long long)r->recovered_records,
 		 (unsigned long long)r->recovered_torn_bytes,
 		 (unsigned long long)(r->recovery_ns / 1000000u));
 }
@@ -563,6 +571,7 @@ void node_stop(struct node *node)
 		if (node->worker[i].thread_started)
 			pthread_join(node->worker[i].thread, NULL);
 	node_workers_end(node);
+	node_store_close(node);
 	node_shm_stop(node);
 	node_local_stop(node);
 	if (node->net_started)

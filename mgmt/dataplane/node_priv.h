@@ -17,6 +17,7 @@
 #include "dataplane/telemetry/verify_region.h"
 #include "dataplane/worker.h"
 #include "mgmt/dataplane/node.h"
+#include "mgmt/dataplane/node_store.h"
 #include "mgmt/dataplane/port_restart.h"
 #include "storage/superblock.h"
 
@@ -40,6 +41,7 @@ struct node_worker {
 	struct worker *worker;
 	void *mem;
 	uint64_t mem_bytes;
+	struct node_store store;
 	int memory_node;      /* NUMA node of its core; -1: there is only one, or it has no core */
 	uint64_t recovery_ns; /* how long reading the log took */
 	uint64_t damaged_told, mended_told; /* of what the scrub has found in the log */
@@ -105,6 +107,7 @@ struct node {
 	struct node_resolver *resolver; /* changes only while the workers do not poll */
 	_Atomic uint64_t locks_resolved;
 	struct node_shm shm;
+	int store_socket; /* see node_store_listen; -1 if there is none */
 
 	pthread_mutex_t mutex; /* of the three below */
 	pthread_cond_t moved;

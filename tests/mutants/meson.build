@@ -70,11 +70,13 @@ mutant_units = ['judge', 'feed', 'worker_watch', 'integrity', 'auth', 'auth_work
   'service_workers', 'session', 'session_copy', 'shm', 'slow', 'store', 'superblock', 'survivor',
   'tombstone', 'trace', 'view', 'wal', 'wal_ring', 'wal_unreadable', 'worker',
   'worker_body', 'worker_clients', 'worker_life', 'worker_ring', 'worker_wait', 'push',
+  'local_reads', 'local_store', 'store_reader',
 ]
 # Patched sources that a test needs in addition to mutant_core.
 mutant_extra_sources = {
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
     '../../storage/medium.c'),
+  'local_store': files('../../mgmt/redis/server/local_store.c'),
   'netdev_memif': files('../../dataplane/port/netdev_memif.c'),
   'shm': files('../../dataplane/client/handle/shm_link.c', '../../dataplane/port/shm_queue.c',
     '../../dataplane/local/shm_server.c'),
@@ -98,7 +100,7 @@ foreach name : mutant_units
     link_args: '-Wl,--wrap=main', override_options: unit_options,
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"', dependencies: [mutant_dep, cmocka_dep,
       liburing_dep, dependency('threads'), name in ['slow', 'trace'] ? telemetry_dep : [],
-      name in ['salvage', 'service_survivors', 'survivor'] ? mgmt_after_dep : []])
+      name in ['local_store', 'salvage', 'service_survivors', 'survivor'] ? mgmt_after_dep : []])
 endforeach
 # The gateway tests use the unpatched core that libcairn contains.
 foreach name : ['redis', 'redis_failover', 'redis_random']
@@ -108,10 +110,17 @@ foreach name : ['redis', 'redis_failover', 'redis_random']
       '../../mgmt/redis/gateway/execution/sequence.c', '../../mgmt/redis/gateway/execution/pipeline.c',
       '../../mgmt/redis/store/executor.c', '../../mgmt/redis/store/roster.c',
       '../../mgmt/redis/gateway/execution/library.c', '../../mgmt/redis/gateway/pubsub/pubsub.c',
+      '../../mgmt/redis/gateway/execution/direct.c',
       '../../mgmt/redis/gateway/acl/acl.c', preserve_path_from: repo_dir),
     link_args: '-Wl,--wrap=main', c_args: ['-DCAIRN_MUTANTS', '-DSOURCE_ROOT="' + repo_dir + '"'],
     dependencies: [redis_rig_dep, cmocka_dep], include_directories: root)
 endforeach
+gateway_mutants = executable('cairn-redis-mutants', 'mutant_main.c',
+  mutant_sources.process(redis_server_sources, preserve_path_from: repo_dir),
+  link_args: '-Wl,--wrap=main', c_args: '-DCAIRN_MUTANTS', dependencies: redis_server_deps,
+  include_directories: root)
+test('redis_direct_mutants', python, suite: ['mutants', 'long'], timeout: 900, is_parallel: false,
+  args: [files('../redis/direct.py'), meson.project_build_root(), gateway_mutants], depends: programs)
 alias_target('mutant-rigs', mutant_rigs)
 
 test('mutants', python, suite: ['mutants', 'long'], timeout: 1800, is_parallel: false,

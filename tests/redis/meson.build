@@ -9,6 +9,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'libraries': [900, false],
     'beside_redis': [300, false],
     'histories': [600, true],
+    'direct': [600, true],
     'transfers': [900, true],
     'pubsub': [1200, true],
     'failover': [600, true],

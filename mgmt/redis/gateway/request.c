@@ -3,6 +3,7 @@
 
 #include "mgmt/redis/data/keys.h"
 #include "mgmt/redis/data/strings.h"
+#include "mgmt/redis/gateway/execution/direct.h"
 #include "mgmt/redis/gateway/execution/eval.h"
 #include "mgmt/redis/gateway/execution/sequence.h"
 #include "mgmt/redis/gateway/gateway.h"
@@ -333,6 +334,8 @@ void request_begin(struct request *r)
 {
 	const struct command *c = r->command;
 
+	if (direct_read(r))
+		return;
 	if (c->serve) {
 		c->serve(r);
 		if (!(c->flags & COMMAND_ASYNC))

@@ -37,6 +37,7 @@ int cluster_open(struct backend *b, const struct config *config, uint32_t thread
 
 	*b = (struct backend) { .alarms = alarms, .thread = thread };
 	list_init(&b->refused);
+	local_store_init(&b->store, config);
 	config_runtime_path(config, CTL_FILE_CREDENTIAL, credential);
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++) {
 		options.operations_max =
@@ -57,6 +58,7 @@ static bool refresh(struct backend *b)
 		return b->has_endpoints;
 	b->refreshed_ns = b->alarms->now_ns;
 	local_node_endpoints(&b->node, endpoints);
+	local_store_follow(&b->store, b->node.control);
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
 		b->has_endpoints = direct_places(b->handle[h], endpoints);
 	b->server = endpoints[own].ip != 0 ? CAIRN_BEGIN_AT(own) : CAIRN_ANY_SERVER;
@@ -128,6 +130,11 @@ void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
 		status = direct_scan(b->handle[CLUSTER_LONG], s, &op);
 	}
 	submitted(b, CLUSTER_LONG, status, w);
+}
+
+enum backend_direct backend_read_direct(struct backend *b, struct text *names, uint32_t count)
+{
+	return local_store_read(&b->store, b->node.control, names, count);
 }
 
 uint32_t backend_shard_count(const struct backend *b)
@@ -244,9 +251,8 @@ void cluster_receive(struct backend *b)
 {
 	if (!list_is_empty(&b->refused))
 		complete_refused(b);
+	refresh(b); /* also when idle, so that a dead dataplane's store is released */
 	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++) {
-		if (b->open[h] > 0)
-			refresh(b);
 		if (b->readable[h] ||
 		    (has_timers(b, h) && b->unsent[h] == 0 && cairn_sleep_ns(b->handle[h]) == 0))
 			receive(b, h);

@@ -8,6 +8,7 @@
 #define CAIRN_MGMT_REDIS_SERVER_CLUSTER_H
 
 #include "mgmt/redis/server/local_node.h"
+#include "mgmt/redis/server/local_store.h"
 #include "mgmt/redis/store/alarm.h"
 
 enum cluster_handle {
@@ -22,6 +23,7 @@ enum cluster_handle {
 struct backend {
 	struct alarms *alarms;
 	struct local_node node;
+	struct local_store store;
 	uint32_t thread;
 	uint64_t refreshed_ns;
 	uint32_t server; /* the node to try first: the local one, if it holds data */

@@ -286,6 +286,7 @@ static void run_seed(void)
 	rig->conflicts = seed % 2 * 16;
 	rig->unknown_percent = seed % 3 ? (uint32_t)rng_below(&rig->rng, 6) : 0;
 	rig->lacks_txns = seed % 5 == 0;
+	rig->direct_percent = seed % 4 < 2 ? 70 : 0;
 	for (uint32_t i = 0; i < RIG_GATEWAYS; i++)
 		rig->gateway[i].settings.by_key = seed % 7 == 0;
 	deed_count = 0;

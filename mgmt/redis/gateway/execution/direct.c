@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/gateway/execution/direct.h"
+
+#include "mgmt/redis/data/strings.h"
+#include "mgmt/redis/gateway/gateway.h"
+
+/* A command that has an unfinished predecessor could overtake that connection's write or read. */
+static bool is_eligible(const struct request *r)
+{
+	return r->connection->first == r && r->command->run &&
+	       command_is(r->command, COMMAND_READ) && !request_is_script(r) &&
+	       (r->one_key ||
+		(r->command->run == strings_mget && r->key_count <= BACKEND_DIRECT_KEYS_MAX));
+}
+
+/* Replace the first `count` texts with the stored values of the request's keys. */
+static bool read_values(struct request *r, struct text *texts, uint32_t count)
+{
+	uint8_t name[LAYOUT_NAME_BYTES], *names = NULL;
+
+	for (uint32_t i = 0; i < count; i++) {
+		texts[i] = layout_name(request_key(r, i), name);
+		if (texts[i].data != name || i + 1 == count)
+			continue;
+		if (!names)
+			names = buffer_alloc(NULL, (size_t)count * LAYOUT_NAME_BYTES);
+		texts[i].data = memcpy(names + (size_t)i * LAYOUT_NAME_BYTES, name, texts[i].bytes);
+	}
+	enum backend_direct result = backend_read_direct(r->gateway->queues.backend, texts, count);
+
+	if (names)
+		buffer_release(NULL, names, 0);
+	r->gateway->count.direct[result]++;
+	return result == BACKEND_DIRECT_OK;
+}
+
+static bool read_one(struct request *r)
+{
+	struct text value;
+	struct item item;
+
+	if (!read_values(r, &value, 1))
+		return false;
+	item_init(&item);
+	item.known = ITEM_VALUE;
+	item.exists = item.existed = true;
+	item.key = request_key(r, 0).text;
+	layout_decode(&item, value);
+	if (r->command->run == strings_get && item.type == ITEM_STRING)
+		connection_reply_bulk(r, item.value);
+	else
+		request_run(r, &item);
+	item_free(&item);
+	return true;
+}
+
+static bool read_many(struct request *r)
+{
+	struct text values[BACKEND_DIRECT_KEYS_MAX];
+	struct item item;
+
+	if (!read_values(r, values, r->key_count))
+		return false;
+	reply_array(&r->reply, r->key_count);
+	for (uint32_t i = 0; i < r->key_count; i++) {
+		layout_decode(&item, values[i]);
+		if (item.type == ITEM_STRING)
+			reply_bulk(&r->reply, item.value);
+		else
+			reply_null(&r->reply);
+	}
+	return true;
+}
+
+bool direct_read(struct request *r)
+{
+	if (!is_eligible(r) || !(r->one_key ? read_one(r) : read_many(r)))
+		return false;
+	r->keys_found = r->key_count;
+	request_finish(r, OUTCOME_OK);
+	return true;
+}

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Serves reads from the local node's memory, without a request (docs/internals/direct-reads.md). */
+#ifndef CAIRN_MGMT_REDIS_GATEWAY_EXECUTION_DIRECT_H
+#define CAIRN_MGMT_REDIS_GATEWAY_EXECUTION_DIRECT_H
+
+#include "mgmt/redis/gateway/request.h"
+
+/* Return true if the admitted request has been finished, which may have freed it. */
+bool direct_read(struct request *r);
+
+#endif

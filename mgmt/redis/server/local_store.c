@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/redis/server/local_store.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "mgmt/common/liveness.h"
+#include "mgmt/common/version.h"
+#include "replication/core/slot.h"
+
+struct local_key {
+	const struct store_reader *reader;
+	uint64_t hash;
+	struct store_copy copy;
+};
+
+/* Only the pages that reads have used are resident. */
+struct local_scratch {
+	struct local_key key[BACKEND_DIRECT_KEYS_MAX];
+	uint8_t values[BACKEND_DIRECT_KEYS_MAX * FIELD_BYTES_MAX];
+};
+
+void local_store_init(struct local_store *s, const struct config *config)
+{
+	*s = (struct local_store) { .config = config, .scratch = malloc(sizeof(*s->scratch)) };
+	must(s->scratch != NULL);
+}
+
+/* ---- mapping --------------------------------------------------------------------------------- */
+
+static void *release(void *argument)
+{
+	struct local_mapping *m = argument;
+
+	for (uint32_t i = 0; i < m->count; i++)
+		munmap((void *)(uintptr_t)m->reader[i].memory, m->reader[i].bytes);
+	if (m->socket >= 0)
+		close(m->socket);
+	if (m->lock >= 0)
+		close(m->lock);
+	free(m);
+	return NULL;
+}
+
+/* The last process to unmap a store frees its pages, which takes seconds for a large one. */
+static void detach(struct local_store *s)
+{
+	pthread_t thread;
+
+	if (s->mapping->count != 0 && pthread_create(&thread, NULL, release, s->mapping) == 0)
+		pthread_detach(thread);
+	else
+		release(s->mapping);
+	s->mapping = NULL;
+}
+
+static bool request_offer(struct local_mapping *m, const struct config *config)
+{
+	char path[CONFIG_PATH_BYTES + 32];
+	struct sockaddr_un address;
+
+	config_runtime_path(config, STORE_SHARE_LOCK, path);
+	m->lock = open(path, O_RDONLY | O_CLOEXEC);
+	m->socket = socket(AF_UNIX, STORE_SHARE_SOCKET_TYPE, 0);
+	return m->lock >= 0 && m->socket >= 0 && flock(m->lock, LOCK_SH | LOCK_NB) == 0 &&
+	       store_share_address(config, &address) &&
+	       connect(m->socket, (struct sockaddr *)&address, sizeof(address)) == 0;
+}
+
+/* Without the seal, the memory could shrink under a read. */
+static bool map_store(struct local_mapping *m, int fd)
+{
+	int seals = fcntl(fd, F_GET_SEALS);
+	void *memory = NULL;
+	struct stat st;
+
+	if (seals >= 0 && (seals & F_SEAL_SHRINK) && fstat(fd, &st) == 0)
+		memory = store_share_map(fd, (uint64_t)st.st_size, PROT_READ);
+	if (!memory)
+		return false;
+	if (!store_reader_init(&m->reader[m->count], memory, (uint64_t)st.st_size)) {
+		munmap(memory, (size_t)st.st_size);
+		return false;
+	}
+	(void)madvise(memory, (size_t)st.st_size, MADV_DONTDUMP);
+	m->count++;
+	return true;
+}
+
+static bool is_usable(const struct store_offer *offer, size_t descriptors)
+{
+	return strncmp(offer->version, version_text, sizeof(offer->version) - 1) == 0 &&
+	       descriptors != 0 && offer->worker_count == descriptors && offer->shard_count != 0 &&
+	       offer->shard_count <= SHARDS_MAX;
+}
+
+/* Returns false if the attempt has failed, and true if it has succeeded or must wait. */
+static bool receive_offer(struct local_mapping *m)
+{
+	union store_descriptors control = { 0 };
+	struct iovec part = { &m->offer, sizeof(m->offer) };
+	struct msghdr message = { .msg_iov = &part,
+				  .msg_iovlen = 1,
+				  .msg_control = &control,
+				  .msg_controllen = sizeof(control) };
+	ssize_t bytes = recvmsg(m->socket, &message, MSG_CMSG_CLOEXEC);
+	size_t count = 0;
+
+	if (bytes < 0)
+		return errno == EAGAIN || errno == EINTR;
+	if (message.msg_controllen != 0 && control.header.cmsg_type == SCM_RIGHTS)
+		count = (control.header.cmsg_len - CMSG_LEN(0)) / sizeof(int);
+	bool ok = bytes == sizeof(m->offer) && is_usable(&m->offer, count);
+
+	for (size_t i = 0; i < count; i++) {
+		int fd;
+
+		memcpy(&fd, control.bytes + CMSG_LEN(i * sizeof(fd)), sizeof(fd));
+		ok = ok && map_store(m, fd);
+		close(fd);
+	}
+	close(m->socket);
+	m->socket = -1;
+	return ok;
+}
+
+/* Returns whether the workers in the bitmap, which belong to the mapped dataplane, are alive. */
+static bool are_alive(const struct local_mapping *m, const struct control_region *control,
+		      uint32_t workers)
+{
+	if (!control || control->started_ns != m->offer.started_ns)
+		return false;
+	for (; workers != 0; workers &= workers - 1) {
+		uint16_t worker = (uint16_t)__builtin_ctz(workers);
+
+		if (!liveness_is_held(&control->liveness, worker, m->offer.thread_id[worker]))
+			return false;
+	}
+	return true;
+}
+
+void local_store_follow(struct local_store *s, const struct control_region *control)
+{
+	struct local_mapping *m = s->mapping;
+	bool ok;
+
+	if (!m) {
+		m = s->mapping = calloc(1, sizeof(*m));
+		must(m != NULL);
+		ok = request_offer(m, s->config);
+	} else if (m->socket >= 0) {
+		ok = receive_offer(m);
+	} else {
+		ok = are_alive(m, control, (1u << m->count) - 1);
+	}
+	if (!ok)
+		detach(s);
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* Finds each key's worker. Returns the bitmap of the keys' shards. */
+static uint64_t locate(const struct local_mapping *m, const struct text *keys, uint32_t count,
+		       struct local_key *located)
+{
+	uint64_t shards = 0;
+
+	for (uint32_t i = 0; i < count; i++) {
+		uint32_t bytes = (uint32_t)keys[i].bytes;
+		uint16_t shard = slot_shard_of_key(keys[i].data, bytes, m->offer.shard_count);
+
+		shards |= 1ull << shard;
+		located[i].reader = &m->reader[shard % m->count];
+		located[i].hash = store_reader_hash(located[i].reader, keys[i].data, bytes);
+	}
+	for (uint32_t i = 0; count > 1 && i < count; i++)
+		store_reader_prefetch(located[i].reader, located[i].hash);
+	return shards;
+}
+
+/* Returns when the first of the shards' leases ends, and the bitmap of their workers. */
+static uint64_t lease_end_ns(const struct local_mapping *m, uint64_t shards, uint32_t *ret_workers)
+{
+	uint64_t end_ns = UINT64_MAX;
+
+	*ret_workers = 0;
+	for (; shards != 0; shards &= shards - 1) {
+		uint16_t shard = (uint16_t)__builtin_ctzll(shards);
+		uint32_t worker = shard % m->count;
+
+		end_ns = min_u64(end_ns, store_reader_until_ns(&m->reader[worker], shard));
+		*ret_workers |= 1u << worker;
+	}
+	return end_ns;
+}
+
+static enum store_read copy_values(struct local_scratch *scratch, const struct text *keys,
+				   uint32_t count)
+{
+	uint8_t *buffer = scratch->values;
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct local_key *k = &scratch->key[i];
+		enum store_read result =
+			store_reader_copy(k->reader, k->hash, keys[i].data, (uint32_t)keys[i].bytes,
+					  buffer, &k->copy);
+
+		if (result != STORE_READ_OK)
+			return result;
+		buffer += (k->copy.value - buffer) + k->copy.value_bytes;
+	}
+	return STORE_READ_OK;
+}
+
+enum backend_direct local_store_read(struct local_store *s, const struct control_region *control,
+				     struct text *keys, uint32_t count)
+{
+	const struct local_mapping *m = s->mapping;
+	struct local_key *located = s->scratch->key;
+	uint32_t workers;
+
+	must(count <= BACKEND_DIRECT_KEYS_MAX);
+	if (!m || m->count == 0)
+		return BACKEND_DIRECT_UNAVAILABLE;
+	uint64_t shards = locate(m, keys, count, located);
+	enum store_read result = copy_values(s->scratch, keys, count);
+	uint64_t end_ns = lease_end_ns(m, shards, &workers);
+
+	if (store_share_clock_ns(NULL) >= end_ns)
+		return BACKEND_DIRECT_UNAVAILABLE;
+	if (!are_alive(m, control, workers))
+		return BACKEND_DIRECT_UNAVAILABLE;
+	if (result != STORE_READ_OK)
+		return result == STORE_READ_CHANGING ? BACKEND_DIRECT_CHANGING
+						     : BACKEND_DIRECT_UNSUPPORTED;
+	for (uint32_t i = 0; i < count; i++) {
+		if (!store_reader_is_unchanged(&located[i].copy))
+			return BACKEND_DIRECT_CHANGING;
+		keys[i] = (struct text) { located[i].copy.value, located[i].copy.value_bytes };
+	}
+	return BACKEND_DIRECT_OK;
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Reads keys from the local node's stores, which it maps read-only
+ * (docs/internals/direct-reads.md). One thread owns a local_store. Nothing here waits for the node.
+ */
+#ifndef CAIRN_MGMT_REDIS_SERVER_LOCAL_STORE_H
+#define CAIRN_MGMT_REDIS_SERVER_LOCAL_STORE_H
+
+#include "dataplane/telemetry/control.h"
+#include "mgmt/common/store_share.h"
+#include "mgmt/redis/store/backend.h"
+#include "storage/store_reader.h"
+
+/* The stores of one dataplane. */
+struct local_mapping {
+	int lock;   /* on STORE_SHARE_LOCK */
+	int socket; /* -1 once the offer has arrived */
+	struct store_offer offer;
+	uint32_t count; /* of the stores mapped */
+	struct store_reader reader[WORKERS_MAX];
+};
+
+struct local_store {
+	const struct config *config;
+	struct local_mapping *mapping; /* NULL while no dataplane has been reached */
+	struct local_scratch *scratch; /* lasts until the process exits */
+};
+
+void local_store_init(struct local_store *s, const struct config *config);
+
+/*
+ * Maps the stores of a running dataplane, and unmaps those of one that has ended. Call it
+ * periodically. `control` is the current control region, or NULL.
+ */
+void local_store_follow(struct local_store *s, const struct control_region *control);
+
+/* Implements backend_read_direct(). */
+enum backend_direct local_store_read(struct local_store *s, const struct control_region *control,
+				     struct text *keys, uint32_t count);
+
+#endif

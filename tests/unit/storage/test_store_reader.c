@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Reads of a store by another process: every change between the stages must be detected. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "storage/store.h"
+#include "storage/store_reader.h"
+#include "tests/sim/rng.h"
+
+#define KEYS	   400u
+#define BLOB_BYTES (160u << 10)
+#define UPDATES	   150000u
+
+static struct store *store;
+static uint64_t store_bytes;
+static struct store_reader reader;
+static struct store_copy copy;
+static uint8_t buffer[FIELD_BYTES_MAX];
+
+static int set_up(void **state)
+{
+	const struct store_config config = { .keys_max = 4 * KEYS,
+					     .blob_bytes = BLOB_BYTES,
+					     .seed = 7 };
+
+	(void)state;
+	store_bytes = round_up(store_size(&config), 64);
+	store = store_init(memset(aligned_alloc(64, store_bytes), 0, store_bytes), &config);
+	return !store_reader_init(&reader, store, store_bytes);
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	free(store);
+	return 0;
+}
+
+static struct entry *entry_of(uint32_t key, uint32_t value_bytes)
+{
+	const uint8_t *name = (const uint8_t *)&key;
+	struct entry *e = store_insert(store, store_hash(store, name, 4), name, 4, value_bytes);
+
+	return e && store_reserve(store, e, value_bytes) ? e : NULL;
+}
+
+/* Like a replica that adopts an update, it sets the version before it marks the entry. */
+static struct entry *put(uint32_t key, const void *value, uint16_t bytes, uint8_t flags)
+{
+	struct entry *e = entry_of(key, bytes);
+
+	if (!e)
+		return NULL;
+	e->version++;
+	entry_set_value(e, value, bytes, flags);
+	store_seal(store, e);
+	return e;
+}
+
+static enum store_read read_key(uint32_t key)
+{
+	const uint8_t *name = (const uint8_t *)&key;
+
+	return store_reader_copy(&reader, store_reader_hash(&reader, name, 4), name, 4, buffer,
+				 &copy);
+}
+
+static void expect_read(uint32_t key, const char *value)
+{
+	assert_int_equal(read_key(key), STORE_READ_OK);
+	assert_int_equal(copy.value_bytes, strlen(value));
+	assert_memory_equal(copy.value, value, copy.value_bytes);
+	assert_true(store_reader_is_unchanged(&copy));
+}
+
+static void only_settled_plain_values_are_read(void **state)
+{
+	const struct value plain = { (const uint8_t *)"one", 3, 0 };
+	struct lock lock = { .holder = 9, .version = { 1, 1 } };
+	uint8_t room[FIELD_BYTES_MAX];
+	struct entry *e = put(1, "one", 3, 0);
+	struct value v;
+
+	(void)state;
+	expect_read(1, "one");
+	assert_int_equal(read_key(2), STORE_READ_UNSUPPORTED);
+	e->state = HERMES_INVALID;
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+	e->state = HERMES_VALID;
+	e->op = 0;
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+	e->op = OP_NONE;
+	v = value_with_lock(plain, &lock, room);
+	put(1, v.data, v.bytes, v.flags);
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+	lock.holder = 0;
+	v = value_with_lock(plain, &lock, room);
+	put(1, v.data, v.bytes, v.flags);
+	expect_read(1, "one");
+	v = value_with(plain, &(struct deadline) { .due_ms = 5 }, room);
+	put(1, v.data, v.bytes, v.flags);
+	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
+	reference_encode(room, &(struct reference) { .bytes = 5000 });
+	put(1, room, META_REFERENCE_BYTES, ENTRY_META);
+	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
+	put(1, NULL, 0, ENTRY_TOMBSTONE);
+	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
+}
+
+static void a_value_is_unreadable_until_it_is_sealed(void **state)
+{
+	struct entry *e = entry_of(1, 3);
+
+	(void)state;
+	e->version = 1;
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+	put(1, "one", 3, 0);
+	e->version++;
+	expect_read(1, "one");
+	entry_set_value(e, (const uint8_t *)"two", 3, 0);
+	assert_false(store_reader_is_unchanged(&copy));
+	store_seal(store, e);
+	assert_false(store_reader_is_unchanged(&copy));
+	entry_set_value(e, (const uint8_t *)"six", 3, 0);
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+}
+
+static void a_wrapped_sequence_is_detected(void **state)
+{
+	(void)state;
+	put(1, "one", 3, 0);
+	expect_read(1, "one");
+	for (uint32_t i = 0; i < 32; i++) {
+		put(1, "two", 3, 0);
+		assert_false(store_reader_is_unchanged(&copy));
+	}
+}
+
+/* The second key gets the same entry, blob, timestamp and sequence. */
+static void a_reused_entry_is_detected(void **state)
+{
+	struct entry *e = put(1, "one", 3, 0);
+
+	(void)state;
+	expect_read(1, "one");
+	store_remove(store, e);
+	assert_ptr_equal(put(2, "two", 3, 0), e);
+	assert_false(store_reader_is_unchanged(&copy));
+}
+
+static void a_resized_blob_is_detected(void **state)
+{
+	struct entry *e = put(1, "one", 3, 0);
+
+	(void)state;
+	assert_true(store_reserve(store, e, 400));
+	store_fit(store, e);
+	expect_read(1, "one");
+	assert_true(store_reserve(store, e, 400));
+	store_fit(store, e);
+	assert_false(store_reader_is_unchanged(&copy));
+	expect_read(1, "one");
+}
+
+static void an_evacuated_blob_is_detected(void **state)
+{
+	static const uint8_t zeros[800];
+	static struct store_copy before[4 * KEYS];
+	static const uint8_t *blob[4 * KEYS];
+	uint32_t count = 0, moved = 0;
+
+	(void)state;
+	while (put(count, zeros, 200, 0))
+		count++;
+	for (uint32_t key = 1; key < count; key += 2)
+		store_remove(store, entry_of(key, 0));
+	for (uint32_t key = 0; key < count; key += 2) {
+		assert_int_equal(read_key(key), STORE_READ_OK);
+		before[key] = copy;
+		blob[key] = copy.mark.entry->blob;
+	}
+	for (uint32_t key = count; put(key, zeros, 800, 0);)
+		key++;
+	for (uint32_t key = 0; key < count; key += 2) {
+		if (before[key].mark.entry->blob == blob[key])
+			continue;
+		assert_false(store_reader_is_unchanged(&before[key]));
+		moved++;
+	}
+	assert_true(moved > 10);
+}
+
+static void offsets_are_checked(void **state)
+{
+	struct store_layout *layout = &((struct store_head *)store)->layout;
+	struct entry *e = put(1, "one", 3, 0);
+	struct store_reader other;
+
+	(void)state;
+	e->value_bytes = FIELD_BYTES_MAX + 1;
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+	e->value_bytes = 3;
+	e->blob = (uint8_t *)store + store_bytes - 6;
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+	e->blob = NULL;
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+	memset(key_index_home(&reader.index, e->hash)->entry, 0xff,
+	       KEY_BUCKET_SLOTS * sizeof(uint32_t));
+	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
+	assert_false(store_reader_init(&other, store, 8));
+	assert_false(store_reader_init(&other, store, layout->entries_at));
+	layout->bucket_count = UINT64_MAX / 8;
+	assert_false(store_reader_init(&other, store, store_bytes));
+}
+
+static atomic_bool writer_done;
+
+/* A value repeats one byte, which depends on its key and its length. */
+static uint8_t byte_of(uint32_t key, uint32_t bytes)
+{
+	return (uint8_t)(key * 37 + bytes);
+}
+
+static void *write_randomly(void *argument)
+{
+	struct rng *rng = argument;
+	uint8_t value[VALUE_BYTES_MAX];
+
+	for (uint32_t i = 0; i < UPDATES; i++) {
+		uint32_t key = (uint32_t)rng_below(rng, i % 2 ? 4 : KEYS);
+		uint16_t bytes = (uint16_t)(rng_below(rng, 300) + (uint64_t)(i / 3000 % 3) * 270);
+		struct entry *e = put(key, memset(value, byte_of(key, bytes), bytes), bytes, 0);
+
+		if (e && i % 16 == 1)
+			store_remove(store, e);
+		else if (e)
+			store_fit(store, e);
+	}
+	atomic_store(&writer_done, true);
+	return NULL;
+}
+
+static void concurrent_reads_are_never_torn(void **state)
+{
+	uint32_t confirmed = 0, torn = 0;
+	pthread_t writer;
+	struct rng rng = rng_make(1, 0);
+
+	(void)state;
+	assert_int_equal(pthread_create(&writer, NULL, write_randomly, &rng), 0);
+	for (uint32_t i = 0; !atomic_load(&writer_done) || (confirmed == 0 && i < UINT32_MAX);
+	     i++) {
+		uint32_t key = i / 2 % (i % 2 ? 4 : KEYS);
+
+		if (read_key(key) != STORE_READ_OK || !store_reader_is_unchanged(&copy))
+			continue;
+		confirmed++;
+		for (uint32_t at = 0; at < copy.value_bytes; at++)
+			torn += copy.value[at] != byte_of(key, copy.value_bytes);
+	}
+	pthread_join(writer, NULL);
+	assert_int_not_equal(confirmed, 0);
+	assert_int_equal(torn, 0);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+	const struct CMUnitTest tests[] = {
+		TEST(only_settled_plain_values_are_read),
+		TEST(a_value_is_unreadable_until_it_is_sealed),
+		TEST(a_wrapped_sequence_is_detected),
+		TEST(a_reused_entry_is_detected),
+		TEST(a_resized_blob_is_detected),
+		TEST(an_evacuated_blob_is_detected),
+		TEST(offsets_are_checked),
+		TEST(concurrent_reads_are_never_torn),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
