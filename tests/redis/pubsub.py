@@ -88,13 +88,15 @@ def failover(build):
 
 
 def capacity(build):
+    """In a full table, the gateway's watches displace those of larger clients."""
     with Lab(build) as lab:
         lab.up_patient("--nodes", 1, "--shards", 16, "--keys", 1024, threads=2)
         others = [lab.spawn("kv", "watch", "--prefix", f"other{i}", stdout=subprocess.DEVNULL)
                   for i in range(WATCHES_MAX // 16)]
         until(lambda: metric(lab, 0, "cairn_watchers") == len(others), 60, "the watches start")
         subscribers = [Subscriber(lab, 0) for _ in range(2)]
-        await_mode(lab, [0], polling=True)
+        until(lambda: metric(lab, 0, "cairn_watch_refusals_total"), 60, "the table is full")
+        await_mode(lab, [0], polling=False)
         publish(lab, [0], subscribers)
         for other in others:
             other.kill()
