@@ -69,9 +69,7 @@ class Cluster(Lab):
 
     def change(self, *command):
         self.ctl(*command, *self.socket(0), code=0)
-        for node in NODES:
-            self.ctl("keys", "install", self.path("keys0"), *self.socket(node), code=0)
-            self.settle(f"{' '.join(command)} on node {node}")
+        self.settle(" ".join(command))
 
 
 def test(build, _args):

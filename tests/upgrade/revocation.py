@@ -1,0 +1,183 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""revocation.py BUILD_DIR [BUILD_DIR_OF_0.2.0]: a revoked client stays revoked through a rolling
+upgrade from 0.2.0, restarts, a partition, stale copies and a node replacement. Each node has its
+own key file, as on separate machines."""
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
+import release  # noqa: E402
+from lab import Lab, expect, main, note, until  # noqa: E402
+
+
+class Cluster(Lab):
+    def __init__(self, build):
+        super().__init__(build)
+        self.live, self.revoked, self.served = [0, 1, 2], [], []
+        self.done = threading.Event()
+
+    def file(self, node):
+        return Path(self.dir, f"node{node}", "cluster.keys")
+
+    def at(self, node, *words, code=0):
+        return self.ctl(*words, *self.socket(node), code=code)
+
+    def add(self, node, name):
+        self.at(node, "client", "add", name, "--read", "app/", "--write", "app/", "--out",
+                self.path(name))
+
+    def put(self, name, node):
+        """Bypasses the recorded history, because a revoked client's outcome may be unknown."""
+        return subprocess.run([self.ctl_path, "kv", "put", f"app/{name}", "x", "--node", str(node),
+                               "--timeout", "500ms"], capture_output=True, check=False,
+                              env=dict(self.env, CAIRN_KEY=self.path(name))).returncode
+
+    def remove(self, node, name):
+        self.at(node, "client", "remove", name)
+        self.revoked.append(name)
+
+    def probe(self):
+        """Keeps trying the most recently revoked client on the node that will miss that."""
+        while not self.done.wait(0.05):
+            self.served += [name for name in self.revoked[-1:] if self.put(name, 2) == 0]
+
+    def verify(self, step):
+        until(lambda: self.ctl("health", "--full").code in (0, 8), 60, f"{step}: full health")
+        for node in self.live:
+            until(lambda: self.put("good", node) == 0, 20, f"{step}: node {node} serves")
+            for name in self.revoked:
+                expect(self.put(name, node) != 0, f"{step}: node {node} served {name}")
+        expect(not self.served, f"{step}: node 2 served {self.served}")
+        note(f"{step}: {len(self.revoked)} clients are still revoked")
+
+    def warnings(self, node):
+        status = self.at(node, "api", "/v1/status").json()
+        return {warning["id"] for warning in status["warnings"]}
+
+    def restart(self, node):
+        self.ctl("lab", "kill", node, code=0)
+        self.ctl("lab", "start", node, code=0)
+
+
+def upgrade(lab, build):
+    """Node 2 is down during a revocation under 0.2.0, and returns as the first upgraded node."""
+    for node in lab.live:
+        shutil.copy(Path(lab.dir, "cluster.keys"), lab.file(node))
+        config = Path(lab.dir, f"node{node}", "node.toml")
+        config.write_text(config.read_text().replace(f"{lab.dir}/cluster.keys",
+                                                     str(lab.file(node))))
+    lab.restart("all")
+    for name in "good", "before", "during", "down", "apart", "replaced":
+        lab.add(0, name)
+    for node in 1, 2:
+        lab.at(node, "keys", "install", lab.file(0))
+    shutil.copy(lab.file(0), lab.path("stale"))
+    lab.verify("0.2.0")
+    lab.ctl("lab", "kill", 2, code=0)
+    lab.at(0, "client", "remove", "before")
+    lab.at(1, "keys", "install", lab.file(0))
+    lab.revoked.append("before")
+    lab.ctl_path = os.path.join(build, "mgmt", "cairnctl")
+    lab.ctl("lab", "start", 2, code=0)
+    until(lambda: "CAIRN-0162" in lab.warnings(2), 30, "node 2 reports its outdated file")
+    expect(lab.put("good", 2) != 0, "an outdated node serves no named client")
+    lab.restart(1)
+    lab.verify("two nodes upgraded")
+    expect("do not use it yet: 0" in lab.at(1, "client", "remove", "during").err, "a reminder")
+    lab.at(0, "keys", "install", lab.file(1))
+    lab.revoked.append("during")
+    lab.restart(0)
+    lab.verify("upgrade")
+
+
+def restarts(lab):
+    lab.ctl("lab", "kill", 2, code=0)
+    lab.remove(0, "down")
+    lab.at(1, "keys", "rotate")
+    lab.error("CAIRN-0631", 5, "keys", "retire", *lab.socket(1))
+    lab.ctl("lab", "start", 2, code=0)
+    lab.verify("a node that was down")
+    lab.ctl("lab", "kill", "all", code=0)
+    for node in lab.live:
+        shutil.copy(lab.path("stale"), lab.file(node))
+    lab.ctl("lab", "start", code=0)
+    lab.verify("a restart with stale files")
+    for node in lab.live:
+        until(lambda: "client down" not in lab.file(node).read_text(), 20, "a rewritten file")
+
+
+def partition(lab):
+    """The cairnd of node 1 is stopped, which must not keep that node from voting."""
+    daemon = lab.pid("cairnd", 1)
+    lab.ctl("lab", "partition", "0,1|2", code=0)
+    lab.error("CAIRN-0638", 7, "client", "grant", "apart", "--read", "more/", *lab.socket(2))
+    os.kill(daemon, signal.SIGSTOP)
+    try:
+        lab.remove(0, "apart")
+    finally:
+        os.kill(daemon, signal.SIGCONT)
+    lab.ctl("lab", "partition", "off", code=0)
+    lab.verify("a partition with an administrator on each side")
+    until(lambda: "CAIRN-0010" in lab.warnings(2), 20, "a warning about the losing change")
+    lab.ctl("keys", "install", "-", *lab.socket(2), data=lab.at(2, "keys", "export").out, code=0)
+    until(lambda: "CAIRN-0010" not in lab.warnings(2), 20, "the warning has cleared")
+
+
+def second_administrator(lab):
+    for number in range(10):
+        lab.ctl("client", "add", f"c{number}", "--read", "c/", "--out", "-", "--file",
+                lab.path("stale"), code=0)
+    lab.error("CAIRN-0636", 5, "keys", "install", lab.path("stale"), *lab.socket(2))
+    shutil.copy(lab.path("stale"), lab.file(2))
+    until(lambda: "CAIRN-0010" in lab.warnings(2), 20, "a warning about the ignored file")
+    lab.verify("a stale copy with a higher serial")
+    lab.at(2, "client", "grant", "good", "--read", "more/")
+
+
+def replacement(lab):
+    """The new node starts with a key file from before the last revocation."""
+    shutil.copy(lab.file(0), Path(lab.dir, "cluster.keys"))
+    lab.ctl("lab", "kill", 0, code=0)
+    lab.remove(1, "replaced")
+    lab.ctl("lab", "add", "--replaces", 0, code=0)
+    lab.live = [1, 2, 3]
+    lab.verify("a replacement")
+
+
+def missed_rotation(lab):
+    lab.ctl("lab", "kill", 2, code=0)
+    lab.at(3, "keys", "retire", "--force")
+    lab.at(3, "keys", "rotate")
+    lab.at(1, "keys", "retire", "--force")
+    lab.ctl("lab", "start", 2, "--wait", "1s")
+    until(lambda: "CAIRN-0161" in lab.warnings(1), 30, "node 2 is cut off")
+    lab.ctl("keys", "install", "-", "--force", *lab.socket(2),
+            data=lab.at(1, "keys", "export").out, code=0)
+    lab.verify("a missed rotation")
+
+
+def test(build, args):
+    build = os.path.abspath(build)
+    old = args[0] if args else release.build("35ea50a0", build)
+    if not os.path.exists(os.path.join(old, "mgmt", "cairn-redis")):
+        subprocess.run(["ninja", "-C", old, "mgmt/cairn-redis"], check=True, capture_output=True)
+    with Cluster(old) as lab:
+        lab.up("--secure", "--shards", 2, "--keys", 20000, "--wal-bytes", "32MiB")
+        prober = threading.Thread(target=lab.probe)
+        prober.start()
+        try:
+            upgrade(lab, build)
+            for part in restarts, partition, second_administrator, replacement, missed_rotation:
+                part(lab)
+        finally:
+            lab.done.set()
+            prober.join()
+
+
+main(test)
