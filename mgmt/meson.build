@@ -190,7 +190,12 @@ redis_import_lib = static_library('redis_import', 'import/redis/rdb_server.c', '
     'redis/resp/pool.c', 'redis/resp/text.c'),
   dependencies: redis_import_deps, override_options: mgmt_options)
 redis_import_dep = declare_dependency(link_with: redis_import_lib, dependencies: redis_import_deps)
-cairnctl = executable('cairnctl',
+provision_sources = files('cairnctl/provision/access.c', 'cairnctl/provision/child.c',
+  'cairnctl/provision/create.c', 'cairnctl/provision/extend.c', 'cairnctl/provision/network.c',
+  'cairnctl/provision/nic_bind.c', 'cairnctl/provision/plan.c', 'cairnctl/provision/pool.c',
+  'cairnctl/provision/fleet.c', 'cairnctl/provision/step.c', 'cairnctl/provision/step_apply.c',
+  'cairnctl/provision/step_inspect.c', 'cairnctl/provision/step_probe.c')
+cairnctl = executable('cairnctl', provision_sources,
   'cairnctl/audit.c', 'cairnctl/cluster.c', 'cairnctl/events.c', 'cairnctl/latency.c',
   'cairnctl/key_edit.c', 'cairnctl/keys.c', 'cairnctl/keys_client.c',
   'cairnctl/latency_verdict.c', 'cairnctl/cluster_verify.c',

@@ -17,6 +17,7 @@
 #include "mgmt/cairnctl/nic_list.h"
 #include "mgmt/cairnctl/nic_status.h"
 #include "mgmt/cairnctl/node.h"
+#include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/redis.h"
 #include "mgmt/cairnctl/remote.h"
 #include "mgmt/cairnctl/remote_serve.h"
@@ -30,7 +31,7 @@
 #include "mgmt/kv/kv.h"
 #include "mgmt/lab/lab.h"
 #include "mgmt/lab/lab_fault.h"
-#include "replication/core/base.h"
+#include "replication/core/types.h"
 
 _Noreturn void must_failed(const char *expression, const char *file, int line)
 {
@@ -208,6 +209,31 @@ static const struct ctl_option options_events[] = {
 	{"follow", NULL, "keep printing new events", 'f'},
 	{"since", "TIME", "show only events from the last TIME, e.g. 10m", 0},
 	{0},
+};
+#define OPTIONS_PROVISION \
+	{"dry-run", NULL, "inspect and show the plan, but change nothing", 0}, \
+	{"device", "DEVICE", "[net] device (default: a spare NIC, otherwise udp:)", 0}, \
+	{"set", "SETTING=VALUE", "override a setting, e.g. cpu.workers=2; repeatable", 0}, \
+	{"wait", "TIME", "time to wait for the nodes to serve (default 10m)", 'w'}
+#define OPTIONS_EXTEND \
+	{"hosts", "LIST", "existing nodes (default: CAIRN_HOST or this machine)", 0}, \
+	{"address", "ADDRESS", "[net] address of the new node (default: automatic)", 'a'}, \
+	OPTIONS_PROVISION
+static const struct ctl_option options_create[] = {
+	{"redis", NULL, "serve Redis clients on port 6379, with a password", 0},
+	{"engine", "hermes|raft", "replication engine (default hermes)", 0},
+	{"witnesses", "N", "make the last N hosts witnesses, which store no data", 0},
+	{"encrypt", "yes|no", "whether traffic is encrypted (default yes)", 0},
+	{"addresses", "LIST", "one [net] address per host (default: automatic)", 0},
+	OPTIONS_PROVISION, {0},
+};
+static const struct ctl_option options_cluster_add[] = {
+	OPTIONS_EXTEND,
+	{"witness", NULL, "make the node a witness, which votes but stores no data", 0},
+	{0},
+};
+static const struct ctl_option options_cluster_replace[] = {
+	OPTIONS_EXTEND, {"yes", NULL, "do not ask for confirmation", 'y'}, {0},
 };
 static const struct ctl_option options_init[] = {
 	{"config", "FILE", "configuration file of this node", 'c'},
@@ -429,7 +455,24 @@ static const struct ctl_command commands[] = {
 	 "\"0|1,2\" isolates node 0 from nodes 1 and 2. \"0>1\" blocks only the traffic\n"
 	 "from node 0 to node 1. \"off\" restores all links.",
 	 options_lab, lab_partition, 1, 1, CTL_HERE},
-	{"cluster init", "", "Format this node's data directory",
+	{"cluster create", "HOST...", "Create a secured cluster on these machines, over SSH",
+	 "Each HOST is root@NAME for a server with the package cairn, or cairn@ADDRESS for\n"
+	 "an appliance. The command inspects the machines and shows its plan. It then\n"
+	 "configures, formats and starts the nodes, and waits until the cluster is healthy.\n"
+	 "It saves a client credential as cairn.key, and the variables for connecting as\n"
+	 "cairn.env, in the current directory.\n"
+	 "If the command is interrupted, run it again. It never formats over data, and\n"
+	 "exits with 5 if a machine has any.",
+	 options_create, provision_create, 1, NODES_MAX, CTL_HERE},
+	{"cluster add", "HOST", "Prepare a machine over SSH and add it to the cluster",
+	 "The new node gets the settings and the key file of the first healthy data node\n"
+	 "in --hosts. If the command is interrupted, run it again.",
+	 options_cluster_add, provision_add, 1, 1, CTL_HERE},
+	{"cluster replace", "OLD HOST", "Prepare a machine over SSH and replace a node with it",
+	 "Works like cluster add, and then removes OLD, which is a node's name or ID. If\n"
+	 "OLD is down and HOST has its address, OLD is removed first.",
+	 options_cluster_replace, provision_replace, 2, 2, CTL_HERE},
+	{"cluster init", "", "Format this node's data directory, for a setup by hand",
 	 "To bootstrap a cluster, run this once on each initial member, with the same\n"
 	 "[[peer]] blocks on all of them. To prepare a node for member add, pass --join\n"
 	 "and the existing cluster's --engine. With --for-backup, use the same file on\n"
@@ -645,6 +688,10 @@ static const struct ctl_command commands[] = {
 	 "MISSING lists unmet requirements; the commands that meet them are printed to\n"
 	 "standard error. This command changes nothing and needs no running node.",
 	 NULL, nic_list_list, 0, 0, CTL_LOOKS},
+	{"nic bind", "DEVICE", "Bind a pci: or vmbus: device to its kernel bypass driver",
+	 "Runs the commands that nic list suggests, and refuses a port that the host is\n"
+	 "using. The binding lasts until the next boot.",
+	 NULL, provision_nic_bind, 1, 1, CTL_HERE},
 	{"nic status", "", "Show the link state and traffic of each port in use",
 	 "Lists main ports, bond members and direct cables. RX and TX count frames.\n"
 	 "FALLBACK explains why a node with several workers uses no flow rules.",
@@ -800,6 +847,10 @@ static const struct ctl_command commands[] = {
 	 "The key can then run only cairnctl. Changes made with an operator key are\n"
 	 "recorded under its name and appear in cairnctl events.",
 	 options_remote, remote_serve, 0, 0, CTL_HERE},
+	{"provision", "[STEP]", "Perform one step of cluster create, add or replace",
+	 "Those commands run this on each machine. Its input and output are not a stable\n"
+	 "interface.",
+	 NULL, provision_step, 0, 1, CTL_CHANGES},
 	{"help", "[COMMAND...]", "Show help for a command",
 	 NULL, NULL, run_help, 0, 2, CTL_HERE},
 	{"version", "", "Print the version",

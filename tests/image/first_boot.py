@@ -426,7 +426,8 @@ def test_menu_access(machine):
            "reload cairn.service" in machine.calls(), "the gateway is configured")
     # No node runs here, so these commands must name the key file or are only recorded.
     machine.play({"cairnctl": """case $1 in
-        client) exec /test/build/mgmt/cairnctl --file /data/keys/cluster.keys "$@" ;;
+        client)
+            exec /test/build/mgmt/cairnctl "$1" "$2" --file /data/keys/cluster.keys "${@:3}" ;;
         redis) echo "$* $(cat)" >> /test/calls ;; esac"""})
     menu.answer("then Enter: ", "14")
     menu.answer("Number: ", "2")
