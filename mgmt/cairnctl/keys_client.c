@@ -11,6 +11,8 @@
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/user.h"
 
+#define CREDENTIAL_PATH_BYTES (PATH_MAX + KEYRING_NAME_BYTES + 8)
+
 #define REPORT_MS 1000u /* for a request at one node to be reported to the others */
 #define IN_USE_MS 3000u /* a secret that was used this recently is in use */
 #define SWITCH_MS 6000u /* for an application to adopt its new credential file */
@@ -391,12 +393,19 @@ int keys_client_rotate(const struct ctl_call *call)
 	return rc ? rc : issue(e, &client->credential);
 }
 
+/* The result has space for any directory that exists. */
+static void credential_path(const char *directory, const struct credential *c, char *out)
+{
+	snprintf(out, CREDENTIAL_PATH_BYTES, "%.*s/%.*s.key", PATH_MAX, directory,
+		 (int)sizeof(c->name), c->name);
+}
+
 int keys_client_rotate_all(struct key_edit *e)
 {
 	const char *directory = args_option(e->call, "out");
 	bool files = e->keys.client_count != 0 && !prints_credentials(e->call);
 	struct keyring_identity *client = e->keys.client;
-	char path[PATH_MAX], usual[32];
+	char path[CREDENTIAL_PATH_BYTES], usual[32];
 	uint32_t written = 0;
 	int rc = CTL_EXIT_OK;
 
@@ -407,8 +416,7 @@ int keys_client_rotate_all(struct key_edit *e)
 	if (!rc && files && !user_is_remote())
 		(void)mkdir(directory, 0700);
 	while (written < e->keys.client_count && !rc) {
-		snprintf(path, sizeof(path), "%s/%s.key", directory,
-			 client[written].credential.name);
+		credential_path(directory, &client[written].credential, path);
 		rc = write_credential(e->call, client[written].credential, path);
 		written += !rc;
 	}
@@ -422,8 +430,7 @@ int keys_client_rotate_all(struct key_edit *e)
 		return rc;
 	}
 	while (files && written-- > 0) {
-		snprintf(path, sizeof(path), "%s/%s.key", directory,
-			 client[written].credential.name);
+		credential_path(directory, &client[written].credential, path);
 		unlink(path);
 	}
 	return rc;

@@ -131,9 +131,9 @@ int member_undrain(const struct ctl_call *call)
 
 int member_remove(const struct ctl_call *call)
 {
-	int rc = change_node(call,
-			     &(struct change) { "remove", is_gone, NULL,
-						"node '%s' will be removed permanently", "removed" });
+	static const struct change removal = { "remove", is_gone, NULL,
+					       "node '%s' will be removed permanently", "removed" };
+	int rc = change_node(call, &removal);
 
 	return rc ? rc : keys_offer_rotation(call);
 }
