@@ -27,7 +27,7 @@ fetch() {
 	local deb libraries
 	libraries=$(for deb in "${own[@]}"; do
 		dpkg-deb -f "$deb" Depends
-	done | sed 's/, /\n/g' | grep '^lib' | sort -u | paste -s -d ,)
+	done | sed 's/, /\n/g' | grep -Ev '^(cairn|procps|systemd)' | sort -u | paste -s -d ,)
 	set -- base-files bash coreutils grep sed libc-bin util-linux "$libraries"
 	[ "$arch" != amd64 ] || set -- "$@" 'libipsec-mb1 | libipsec-mb2'
 	debian_init
