@@ -12,6 +12,8 @@ void tx_init(struct tx *tx, struct base *base, void *held)
 {
 	tx->base = base;
 	tx->client_last = tx->to_client;
+	for (uint16_t i = 0; i < base->shard_count; i++)
+		tx->lane[base->shard[i]] = (uint8_t)(i % (PEER_LANES - 1));
 	tx->confirm.held = confirm_size(&base->config, &base->sb) != 0 ? held : NULL;
 }
 
@@ -207,6 +209,24 @@ static bool fits(const struct tx *tx, uint8_t node, const struct tx_frame *f, ui
 }
 
 /*
+ * Returns the index of a shard's frame to a node. The messages of a worker's shards alternate, so a
+ * single frame per node would be cut into many datagrams, each with its own header and tag.
+ */
+static uint32_t slot_of(const struct tx *tx, uint16_t shard, uint8_t node)
+{
+	return node * PEER_LANES + (shard == WIRE_SHARD_VIEW ? PEER_LANES - 1 : tx->lane[shard]);
+}
+
+static void close_slots(struct tx *tx, struct tx_frame *frames, uint64_t slots)
+{
+	for (; slots != 0; slots &= slots - 1) {
+		uint32_t slot = (uint32_t)__builtin_ctzll(slots);
+
+		frame_close(tx, &frames[slot], (uint8_t)(slot / PEER_LANES));
+	}
+}
+
+/*
  * begin_peer: a new frame to that node; the one it had leaves. The header names the epoch and
  * incarnation the messages are meant for, so a frame never mixes those from before and after some
  * member's restart. What happens once a frame is kept out of what every message goes through.
@@ -214,7 +234,7 @@ static bool fits(const struct tx *tx, uint8_t node, const struct tx_frame *f, ui
 static __attribute__((noinline)) struct tx_frame *begin_peer(struct tx *tx, uint16_t shard,
 							     uint32_t epoch, uint8_t node)
 {
-	struct tx_frame *f = &tx->to_peer[node];
+	struct tx_frame *f = &tx->to_peer[slot_of(tx, shard, node)];
 	struct wire_header header = {
 		.kind = WIRE_PEER,
 		.cluster = tx->base->sb.cluster,
@@ -228,6 +248,7 @@ static __attribute__((noinline)) struct tx_frame *begin_peer(struct tx *tx, uint
 
 	frame_close(tx, f, node);
 	f->epoch = epoch;
+	tx->peer_open |= 1ull << slot_of(tx, shard, node);
 	return frame_open(tx, f, &header) ? f : NULL;
 }
 
@@ -240,7 +261,7 @@ void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_mess
 
 	for (; to != 0; to &= to - 1) {
 		uint8_t node = (uint8_t)__builtin_ctz(to), *out;
-		struct tx_frame *f = &tx->to_peer[node];
+		struct tx_frame *f = &tx->to_peer[slot_of(tx, shard, node)];
 
 		if (!tx->peer_known[node]) {
 			b->count.drop_no_mac += tx->peer[node].ip != 0;
@@ -264,18 +285,14 @@ void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_mess
 
 void tx_close_peer(struct tx *tx, uint8_t node)
 {
-	frame_close(tx, &tx->to_peer[node], node);
-}
-
-static void close_raft(struct tx *tx, uint8_t node)
-{
-	frame_close(tx, &tx->to_raft[node], node);
-	tx->raft_open &= (uint8_t) ~(1u << node);
+	close_slots(tx, tx->to_peer,
+		    tx->peer_open & ((1ull << PEER_LANES) - 1) << node * PEER_LANES);
 }
 
 /* begin_raft: as begin_peer. */
 static __attribute__((noinline)) bool begin_raft(struct tx *tx, uint16_t shard, uint8_t node)
 {
+	uint32_t slot = slot_of(tx, shard, node);
 	struct wire_header header = {
 		.kind = WIRE_RAFT,
 		.cluster = tx->base->sb.cluster,
@@ -287,17 +304,15 @@ static __attribute__((noinline)) bool begin_raft(struct tx *tx, uint16_t shard, 
 		.shard = shard,
 	};
 
-	close_raft(tx, node);
-	if (!frame_open(tx, &tx->to_raft[node], &header))
-		return false;
-	tx->raft_open |= (uint8_t)(1u << node);
-	return true;
+	frame_close(tx, &tx->to_raft[slot], node);
+	tx->raft_open |= 1ull << slot;
+	return frame_open(tx, &tx->to_raft[slot], &header);
 }
 
 /* open_raft: a frame to that node with room for so many bytes is open; false: none can be. */
 static bool open_raft(struct tx *tx, uint16_t shard, uint8_t node, uint32_t bytes)
 {
-	const struct tx_frame *f = &tx->to_raft[node];
+	const struct tx_frame *f = &tx->to_raft[slot_of(tx, shard, node)];
 
 	must_dbg(node < NODES_MAX && node != tx->base->sb.node);
 	if (!tx->peer_known[node]) {
@@ -316,7 +331,7 @@ void tx_introduce(struct tx *tx, uint16_t shard, uint8_t node)
 
 void tx_raft(struct tx *tx, uint16_t shard, uint8_t node, const struct raft_message *m)
 {
-	struct tx_frame *f = &tx->to_raft[node];
+	struct tx_frame *f = &tx->to_raft[slot_of(tx, shard, node)];
 	uint32_t bytes = raft_message_bytes(m);
 
 	if (!open_raft(tx, shard, node, bytes))
@@ -500,10 +515,9 @@ void tx_reply(struct tx *tx, uint16_t shard, uint64_t session, const struct fram
 
 void tx_flush(struct tx *tx)
 {
-	for (uint8_t n = 0; n < tx->base->sb.node_count; n++)
-		frame_close(tx, &tx->to_peer[n], n);
-	while (tx->raft_open != 0)
-		close_raft(tx, (uint8_t)__builtin_ctz(tx->raft_open));
+	close_slots(tx, tx->to_peer, tx->peer_open);
+	close_slots(tx, tx->to_raft, tx->raft_open);
+	tx->peer_open = tx->raft_open = 0;
 	for (uint32_t i = 0; i < CLIENT_FRAMES; i++)
 		close_client(tx, &tx->to_client[i]);
 	transmit(tx);

@@ -13,11 +13,13 @@
 #include "replication/core/raft_wire.h"
 #include "storage/body.h"
 
+#define PEER_LANES    8u    /* frames of each kind open to one peer, for different shards */
 #define CLIENT_FRAMES 8u    /* client frames open at the same time */
 #define CLIENT_PATHS  1024u /* remembered clients with a small MTU; a power of two */
 #define SESSION_MASKS 256u  /* cached hashes of client addresses; a power of two */
 #define PUSH_GRANTS   4096u /* remembered reads that accept a pushed value */
 
+_Static_assert(NODES_MAX *PEER_LANES <= 64, "the open frames to peers are one word");
 _Static_assert(FRAME_PAYLOAD_MAX / WIRE_MESSAGE_BYTES <= 64, "reads of a frame are one word");
 
 /* A frame being filled. */
@@ -69,9 +71,11 @@ struct tx {
 		uint64_t bits; /* XOR mask for session IDs sent to this address */
 	} session_masks[SESSION_MASKS];
 
-	_Alignas(64) struct tx_frame to_peer[NODES_MAX];
-	struct tx_frame to_raft[NODES_MAX], to_client[CLIENT_FRAMES];
-	uint8_t raft_open; /* bitmap of the open frames in to_raft */
+	/* The frames to peers are indexed by node * PEER_LANES + the shard's lane. */
+	_Alignas(64) struct tx_frame to_peer[NODES_MAX * PEER_LANES];
+	struct tx_frame to_raft[NODES_MAX * PEER_LANES], to_client[CLIENT_FRAMES];
+	uint64_t peer_open, raft_open; /* bitmaps of the frames that may be open */
+	uint8_t lane[SHARDS_MAX];
 	uint32_t client_turn;
 	uint8_t fitted[FIELD_BYTES_MAX]; /* a value converted for its client */
 	struct tx_frame *client_last;	 /* the to_client frame used most recently */
@@ -108,7 +112,7 @@ void tx_init(struct tx *tx, struct base *base, void *held);
 /* Sends a message to the nodes in the bitmap `to`. */
 void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m);
 
-/* Ends the frame that tx_peers is filling for the node, so that it precedes later Raft frames. */
+/* Ends the frames that tx_peers is filling for the node, so that later Raft frames follow them. */
 void tx_close_peer(struct tx *tx, uint8_t node);
 
 /* Sends a Raft message of a shard or of WIRE_SHARD_VIEW. */
