@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Compare a client on a node's machine with a baseline.
+"""Compare a client of a lab on this machine with a baseline.
 
   put   p50 of a lone durable PUT in a three-node mesh / the kernel-UDP baseline (udp_floor)
   get   p50 of a lone GET of one key with client and worker polling / Redis on a UNIX socket
   cpu   client CPU time per GET with 64 in flight, shared memory / UDP without GSO
   gso   client CPU time per 800-byte PUT with 64 in flight, UDP with / without GSO
+  tmpfs p50 of a lone PUT in a mesh whose logs are on tmpfs / the same with the --baseline build
 
+  shards-put, shards-get
+        throughput with 64 in flight on veth, authenticated, four shards / one shard (needs root)
   gateway-get, gateway-pipeline, gateway-mget
         redis-benchmark's throughput over TCP, the gateway of a three-node lab / plain Redis
 
@@ -51,9 +54,14 @@ def run(*command: object, **env: str) -> str:
 class Bench:
     def __init__(self, build: Path, directory: Path) -> None:
         self.build, self.directory = build, directory
+        self.enter: list[str] = []  # the prefix that runs a command in the lab's network namespace
 
     def lab(self, *args: object) -> str:
-        return run(self.build / "mgmt/cairnctl", "lab", *args, "--dir", self.directory / "lab")
+        return self.ctl("lab", *args)
+
+    def ctl(self, *args: object) -> str:
+        return run(*self.enter, self.build / "mgmt/cairnctl", *args,
+                   "--dir", self.directory / "lab")
 
     @contextlib.contextmanager
     def running(self, *args: object) -> Iterator[None]:
@@ -64,7 +72,7 @@ class Bench:
             self.lab("down")
 
     def tool(self, name: str, *args: object, **env: str) -> Any:
-        return json.loads(run(self.build / "perf" / name, *args, **env))
+        return json.loads(run(*self.enter, self.build / "perf" / name, *args, **env))
 
     def client(self, field: str, options: str, transport: str = "auto", gso: str = "off") -> float:
         result = self.tool("cairn-bench", "client", "--target", f"lab:{self.directory}/lab",
@@ -81,6 +89,48 @@ def put(bench: Bench) -> Sides:
         yield (lambda: bench.client("p50_us", "--op put --inflight 1 --keys 100 --warmup 100 "
                                     "--requests 600"),
                lambda: float(bench.tool("udp_floor", bench.directory, 1, 64, 0.07, 0.2)["p50_us"]))
+
+
+@contextlib.contextmanager
+def tmpfs(baseline: Path, bench: Bench) -> Sides:
+    options = "--op put --inflight 1 --keys 100 --warmup 500 --requests 3000"
+    with contextlib.ExitStack() as stack:
+        turns = []
+        for build in bench.build, baseline:
+            directory = tempfile.TemporaryDirectory(prefix="cairn-local-", dir="/dev/shm")
+            side = Bench(build, Path(stack.enter_context(directory)))
+            stack.enter_context(side.running("--links", "mesh", "--wal-bytes", "64MiB"))
+            turns.append(functools.partial(side.client, "p50_us", options))
+        yield turns[0], turns[1]
+
+
+@contextlib.contextmanager
+def veth_lab(bench: Bench, shard_count: int, op: str) -> Iterator[Turn]:
+    """All veth labs use the same addresses, so each gets its own network namespace."""
+    side = Bench(bench.build, bench.directory / str(shard_count))
+    key = side.directory / "bench.key"
+
+    def rate() -> float:
+        result = side.tool("cairn-bench", "run", "--target", f"lab:{side.directory}/lab",
+                           "--transport", "udp", "--closed", "--inflight", 64, "--op", op,
+                           "--warmup", 0.2, "--secs", 0.3, "-o", "json", CAIRN_KEY=str(key))
+        return float(result["all"]["count"] * 1e9 / (result["end_ns"] - result["begin_ns"]))
+
+    side.directory.mkdir()
+    with subprocess.Popen(["unshare", "--net", "sh", "-c", "ip link set lo up && echo && exec cat"],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        if not holder.stdout or not holder.stdout.readline():
+            sys.exit("cannot create a network namespace; run as root")
+        side.enter = ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
+        with side.running("--links", "veth", "--shards", shard_count, "--wal-bytes", "512MiB"):
+            side.ctl("client", "add", "bench", "--read", "", "--write", "", "--out", key)
+            yield rate
+
+
+@contextlib.contextmanager
+def shards(op: str, bench: Bench) -> Sides:
+    with veth_lab(bench, 4, op) as four, veth_lab(bench, 1, op) as one:
+        yield four, one
 
 
 @contextlib.contextmanager
@@ -172,7 +222,7 @@ def compare(name: str, sides: tuple[Turn, Turn], pairs: int) -> None:
         for side in pair % 2, 1 - pair % 2:
             samples[side].append(sides[side]())
     ratios = [ours / baseline for ours, baseline in zip(*samples)]
-    unit = "requests/s" if name in GATEWAY_LOADS else "us"
+    unit = "requests/s" if name.startswith(("gateway-", "shards-")) else "us"
     print(f"{name}: {statistics.median(samples[0]):.2f} {unit}, "
           f"baseline {statistics.median(samples[1]):.2f} {unit}, "
           f"ratio {statistics.median(ratios):.2f} "
@@ -183,15 +233,25 @@ def main() -> None:
     rows: dict[str, Callable[[Bench], contextlib.AbstractContextManager[tuple[Turn, Turn]]]]
     rows = {"put": put, "get": get, "cpu": cpu, "gso": gso}
     rows |= {name: functools.partial(gateway, load) for name, load in GATEWAY_LOADS.items()}
+    rows |= {f"shards-{op}": functools.partial(shards, op) for op in ("put", "get")}
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", type=Path, help="build directory, such as .build/release")
-    parser.add_argument("--only", choices=rows, action="append", help="may be repeated")
+    parser.add_argument("--only", choices=[*rows, "tmpfs"], action="append",
+                        help="may be repeated")
+    parser.add_argument("--baseline", type=Path, help="another build directory, for tmpfs")
     parser.add_argument("--pairs", type=int, default=11, help="pairs of turns (default 11)")
     parser.add_argument("--dir", default="/var/tmp", help="directory for logs (default /var/tmp)")
     args = parser.parse_args()
     if args.pairs < 1:
         parser.error(f"--pairs {args.pairs}: must be at least 1")
+    if args.baseline:
+        rows["tmpfs"] = functools.partial(tmpfs, args.baseline.resolve())
+    elif "tmpfs" in (args.only or []):
+        parser.error("--only tmpfs: name the build to compare with in --baseline")
+    if os.geteuid() != 0 and not args.only:
+        print("skipping shards-put and shards-get, which need root", file=sys.stderr)
+        del rows["shards-put"], rows["shards-get"]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     for name in args.only or rows:
         with tempfile.TemporaryDirectory(prefix="cairn-local-", dir=args.dir) as directory:
