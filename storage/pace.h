@@ -8,7 +8,8 @@
  * batches therefore grows until the stalls stop, and then slowly shrinks. If pacing does not help,
  * it is disabled for a while.
  *
- * A light load is never paced, because waiting would not make its batches larger.
+ * A light load is exempt, because waiting would not make its batches larger. An operator may also
+ * set a fixed minimum interval to limit flash wear, and that applies to every load.
  */
 #ifndef CAIRN_STORAGE_PACE_H
 #define CAIRN_STORAGE_PACE_H
@@ -24,9 +25,10 @@
 #define PACE_REST_NS	  10000000000u /* how long pacing then stays disabled */
 #define PACE_FEW	  4u	       /* batches with fewer records are not paced */
 
-/* The initial state is all zeros. */
+/* The initial state is all zeros, except for floor_ns. */
 struct pace {
-	uint64_t pause_ns;   /* minimum interval between batch starts, or 0 */
+	uint64_t floor_ns;   /* the configured minimum interval */
+	uint64_t pause_ns;   /* adaptive interval between batch starts, or 0 */
 	uint64_t usual_ns;   /* typical write time, excluding stalls */
 	uint64_t began_ns;   /* start of the latest batch */
 	uint64_t stalled_ns; /* time of the latest stall */
@@ -47,7 +49,9 @@ static inline void pace_began(struct pace *p, uint64_t now_ns)
 /* Returns the earliest time at which to submit a batch that is not full. */
 static inline uint64_t pace_next_ns(const struct pace *p)
 {
-	return p->records < PACE_FEW ? 0 : p->began_ns + p->pause_ns;
+	uint64_t interval_ns = max_u64(p->floor_ns, p->records < PACE_FEW ? 0 : p->pause_ns);
+
+	return interval_ns == 0 ? 0 : p->began_ns + interval_ns;
 }
 
 #endif

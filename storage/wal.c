@@ -35,6 +35,7 @@ struct wal *wal_init(void *mem, const struct wal_config *config, struct blockdev
 	memset(w, 0, sizeof(*w));
 	w->dev = dev;
 	w->config = *config;
+	w->pace.floor_ns = config->interval_ns;
 	w->sb = *sb;
 	w->writer = sb->incarnation;
 	w->mode = WAL_RECOVERING;

@@ -28,6 +28,7 @@ struct wal_config {
 					 * <= BLOCKDEV_TRANSFER_MAX, room for at least one record */
 	uint32_t batches_in_flight_max; /* 1..WAL_DEPTH_MAX */
 	uint64_t seal_ns;		/* idle time before the tail is sealed; 0: never */
+	uint64_t interval_ns;		/* minimum time between batches that are not full */
 };
 
 #define WAL_DEPTH_MAX 4u

@@ -104,6 +104,7 @@ struct config {
 	uint64_t storage_durability;  /* enum durability */
 	uint64_t storage_scrub_hours; /* 0: never */
 	uint64_t storage_verify_interval_s;
+	uint64_t storage_batch_interval_us;
 
 	uint64_t timers_retransmit_us;
 	uint64_t timers_replay_us;

@@ -143,6 +143,10 @@ const struct config_key config_keys[] = {
 	  .choices = "memory quorum all", .min = DURABILITY_ALL,
 	  .help = "When a write is acknowledged. With \"all\", the write must be durable on\n"
 		  "every member (Hermes) or on a majority of the members (Raft)." },
+	{ "storage", "batch_interval_us", CONFIG_NUMBER, AT(storage_batch_interval_us), .max = 5000,
+	  .value = "0",
+	  .help = "Minimum time between a worker's log writes, unless a batch is full. It reduces\n"
+		  "flash wear from small writes, and adds up to this much to their latency." },
 	{ "storage", "scrub_hours", CONFIG_NUMBER, AT(storage_scrub_hours), .max = 8760,
 	  .value = "72",
 	  .help = "Period of the background scrub, which reads all live data in the logs and\n"

@@ -263,7 +263,7 @@ struct log {
 
 static void open_log(struct log *log)
 {
-	struct wal_config config = { 65536, 4, 0 };
+	struct wal_config config = { 65536, 4, 0, 0 };
 	struct superblock sb = { .format = SUPERBLOCK_FORMAT,
 				 .cluster = 1,
 				 .disk_id = 2,

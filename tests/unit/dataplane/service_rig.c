@@ -200,7 +200,7 @@ struct worker_config config_of(uint8_t n)
 		.hello_ns = 2 * MS,
 		.housekeeping_ns = MS / 2,
 		.store = { 256, 1 << 20, 3, 0 },
-		.wal = { 2 * WORKER_BATCH_BYTES_MIN, 2, 10 * MS },
+		.wal = { 2 * WORKER_BATCH_BYTES_MIN, 2, 10 * MS, 0 },
 		.ops_max = 64,
 		.held_max = 256,
 		.sessions_max = 8,

@@ -95,7 +95,7 @@ static void found(struct membership_state *state, uint8_t engine)
 /* format: the logs of node 1 of three, when all have died. */
 static void format(uint64_t seed, uint8_t engine)
 {
-	const struct wal_config config = { 16 * BLOCK_BYTES, 1, 0 };
+	const struct wal_config config = { 16 * BLOCK_BYTES, 1, 0, 0 };
 	struct membership_state state;
 	struct record record;
 	uint64_t offset;

@@ -395,6 +395,36 @@ static void sealing(void **state)
 	wal_rig_free(&rig);
 }
 
+/* Only a full batch may be written before the interval has passed. */
+static void batches_keep_the_minimum_interval(void **state)
+{
+	struct wal_rig rig;
+
+	(void)state;
+	wal_rig_make(&rig, DISK_BYTES, 3);
+	rig.config.seal_ns = 0;
+	rig.config.interval_ns = 1000000000;
+	assert_int_equal(wal_rig_recover(&rig), 0);
+	rig.now_ns += rig.config.interval_ns;
+	for (uint32_t i = 0; i < 3; i++) {
+		wal_rig_append(&rig, 5);
+		wal_rig_turn(&rig, 10000000);
+		assert_int_equal(wal_counters(rig.wal)->batches, 1);
+	}
+	uint64_t due_ns = wal_deadline_ns(rig.wal);
+
+	assert_in_range(due_ns, rig.now_ns + 1, rig.now_ns + rig.config.interval_ns);
+	wal_submit(rig.wal, due_ns - 1);
+	assert_int_equal(wal_counters(rig.wal)->batches, 1);
+	wal_submit(rig.wal, due_ns);
+	assert_int_equal(wal_counters(rig.wal)->batches, 2);
+	for (uint32_t bytes = 0; bytes < rig.config.batch_bytes_max; bytes += 700)
+		wal_rig_append(&rig, 700);
+	wal_submit(rig.wal, due_ns + 1);
+	assert_int_equal(wal_counters(rig.wal)->batches, 3);
+	wal_rig_free(&rig);
+}
+
 /* Any damage to sealed batches is rot, at the right place; never a short log. */
 static void rot_everywhere(void **state)
 {
@@ -645,6 +675,7 @@ int main(void)
 		cmocka_unit_test(failed_write_fails_again),
 		cmocka_unit_test(after_a_stall_batches_are_apart),
 		cmocka_unit_test(sealing),
+		cmocka_unit_test(batches_keep_the_minimum_interval),
 		cmocka_unit_test(rot_everywhere),
 		cmocka_unit_test(torn_tail),
 		cmocka_unit_test(strangers),

@@ -40,7 +40,7 @@ struct ring {
 	uint64_t random, now_ns, written;
 };
 
-static const struct wal_config config = { 4 * BLOCK_BYTES, 4, 1000000 };
+static const struct wal_config config = { 4 * BLOCK_BYTES, 4, 1000000, 0 };
 static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
 
 static uint32_t rnd(struct ring *r, uint32_t below)

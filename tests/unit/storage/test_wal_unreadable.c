@@ -95,7 +95,7 @@ struct log {
 	uint64_t now_ns, version, found, offset;
 };
 
-static const struct wal_config config = { 4 * BLOCK_BYTES, 4, 1000000 };
+static const struct wal_config config = { 4 * BLOCK_BYTES, 4, 1000000, 0 };
 static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
 
 /* start: a new life; found: the newest version it has read. */

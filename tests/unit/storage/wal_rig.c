@@ -19,7 +19,7 @@ void wal_rig_make(struct wal_rig *rig, uint64_t disk_bytes, uint64_t seed)
 				 .node_count = 3 };
 
 	*rig = (struct wal_rig) {
-		.config = { 4 * BLOCK_BYTES, 4, 1000000 },
+		.config = { 4 * BLOCK_BYTES, 4, 1000000, 0 },
 		.dev = sim_disk_create(disk_bytes, seed, NULL),
 	};
 	must(superblock_format(rig->dev, scratch, &sb) == 0);
