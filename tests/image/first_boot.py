@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """first_boot.py BUILD_DIR [TEST...]: the appliance's first start and its menu, by the scripts as
 the image has them: every source of a configuration, none, wrong ones. Needs root."""
+import json
 import os
 import re
 import signal
@@ -395,7 +396,8 @@ def test_code(machine):
 
 def test_menu_access(machine):
     """The menu sets SSH keys, a client credential and the Redis listener."""
-    keys = machine.do("sh", "-c", "cairnctl keys new /test/keys 2> /dev/null; cat /test/keys").stdout
+    machine.do("cairnctl", "keys", "new", "/test/keys")
+    keys = machine.read("test/keys")
     machine.plug(node_toml=CONFIG.replace("[net]", 'keys = "/data/keys/cluster.keys"\n[net]'),
                  cluster_keys=keys)
     taken(machine)
@@ -433,8 +435,8 @@ def test_menu_access(machine):
     menu.answer("Number: ", "2")
     password = menu.see(r"is now: (\w{32})")[1]
     menu.answer("back to the menu", "")
-    expect(f"redis --password-file - acl setuser default on resetpass {password}" in machine.calls(),
-           "the password is set")
+    expect(f"redis --password-file - acl setuser default on resetpass {password}"
+           in machine.calls(), "the password is set")
     menu.answer("then Enter: ", "13")
     menu.answer("Name: ", "shop")
     menu.answer("Prefix: ", "shop/")
@@ -466,6 +468,32 @@ def test_card(machine):
     expect(machine.read(CARD + "/driver_override") == "vfio-pci\n", "the card is the node's")
     expect(int(machine.read("test/nr_hugepages")) > 128, "there are huge pages for the values")
     is_running(machine, config)
+
+
+def test_server_card(machine):
+    """On a server with packages, cluster create binds the NIC and reserves huge pages."""
+    def step(name, **request):
+        machine.write("test/request", json.dumps(request))
+        response = json.loads(machine.do("sh", "-c",
+                                         f"cairnctl provision {name} < /test/request").stdout)
+        expect("error" not in response, f"{name}: {response}")
+        return response
+
+    run("umount", machine.path("usr/lib/cairn"))
+    os.makedirs(machine.path("etc/cairn"), exist_ok=True)
+    device = "pci:0000:03:00.0"
+    expect([port["device"] for port in step("inspect")["ports"]] == [device], "the NIC is spare")
+    step("stage", config=CONFIG.replace("af_packet:eth1", device))
+    step("apply", cluster="0000000000c0ffee")
+    pages = machine.read("test/nr_hugepages").strip()
+    expect(int(pages) > 0 and machine.read("etc/sysctl.d/cairn.conf") ==
+           f"vm.nr_hugepages={pages}\n", f"{pages} huge pages, now and at boot")
+    expect(os.readlink(machine.path(CARD + "/driver")).endswith("vfio-pci"), "the NIC is bound")
+    machine.bind_card("ixgbe")  # as after a reboot
+    unit = machine.read("etc/systemd/system/cairn.service.d/nic.conf")
+    done = machine.do(*re.search(r"^ExecStartPre=-\+(.*)", unit, re.M)[1].split())
+    expect(done.returncode == 0 and
+           os.readlink(machine.path(CARD + "/driver")).endswith("vfio-pci"), f"bound again: {done}")
 
 
 def test_cable(machine):

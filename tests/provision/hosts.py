@@ -37,13 +37,14 @@ def documented(page, heading):
 
 
 def fetch_openssh():
-    """Download the server without installing it, which would start it on this machine."""
+    """Download the server and sudo. Installing them would start a server on this machine."""
     directory = ROOT / ".build/fetched/openssh"
-    if not glob.glob(f"{directory}/openssh-server_*.deb"):
+    if not glob.glob(f"{directory}/sudo_*.deb"):
         os.makedirs(directory / "partial", exist_ok=True)
         run("apt-get", "-qq", "install", "--reinstall", "--download-only",
             "--no-install-recommends", "-o", f"Dir::Cache::archives={directory}",
-            "-o", "Debug::NoLocking=true", "-o", "APT::Sandbox::User=root", "openssh-server")
+            "-o", "Debug::NoLocking=true", "-o", "APT::Sandbox::User=root", "openssh-server",
+            "sudo")
     return glob.glob(f"{directory}/*.deb")
 
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""interrupted.py BUILD_DIR [refusals|options|create|replace]...: kills cluster create and cluster
-replace at each of their steps, and checks that running them again completes them without losing
-data. Also checks what they refuse. Needs root."""
+"""interrupted.py BUILD_DIR [refusals|options|sudo|create|replace]...: kills cluster create and
+cluster replace at each of their steps, and checks that running them again completes them without
+losing data. Also checks what they refuse. Needs root."""
 import itertools
 import json
 
@@ -134,9 +134,18 @@ def test_options(desk, servers):
     await_health(desk, servers)
 
 
+def test_sudo(desk, servers):
+    create = f"cairnctl cluster create alice@node0 {SMALL}"
+    servers[0].shell("useradd -m -p '*' alice && cp -r .ssh ~alice && chown -R alice: ~alice")
+    refused(desk, servers, create, 4, "this user is not root")
+    servers[0].write("/etc/sudoers.d/alice", "alice ALL=NOPASSWD: ALL\n", "440")
+    desk.shell(create)
+    desk.shell("cairnctl --host alice@node0 kv put greeting hello")
+
+
 def complete_create(desk, servers, event):
     """If the nodes that have started accept a write, the second run must keep it."""
-    running = [s for s in servers[:3] if s.try_do("systemctl", "is-active", "cairn").returncode == 0]
+    running = [s for s in servers[:3] if not s.try_do("systemctl", "is-active", "cairn").returncode]
     wrote = len(running) >= 2 and running[0].shell(
         "cairnctl health -w 15s; cairnctl kv put early yes", code=None).returncode == 0
     desk.shell(CREATE)
@@ -178,7 +187,8 @@ class Replacement:
         old = self.members()[self.third.address]["name"]
         if not same_machine:
             self.third = self.servers[5 - self.third.number]
-        self.command = f"cairnctl cluster replace {old} root@{self.third.name} --hosts root@node0 -y"
+        self.command = (f"cairnctl cluster replace {old} root@{self.third.name} "
+                        "--hosts root@node0 --yes")
 
     def complete(self, event):
         self.desk.shell(self.command)
@@ -214,7 +224,7 @@ def test(build, names):
         install(desk, "cairn-tools")
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         desk.write("/root/killer", KILLER, "755")
-        for name in names or ("refusals", "options", "create", "replace"):
+        for name in names or ("refusals", "options", "sudo", "create", "replace"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             reset(desk, servers)

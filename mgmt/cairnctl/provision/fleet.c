@@ -32,6 +32,11 @@ static void close_connections(void)
 		}
 		globfree(&sockets);
 	}
+}
+
+static void clean_up(void)
+{
+	close_connections();
 	rmdir(directory);
 }
 
@@ -41,7 +46,7 @@ void fleet_open(void)
 
 	if (!mkdtemp(directory))
 		return;
-	(void)atexit(close_connections);
+	(void)atexit(clean_up);
 	/* ssh uses the first value of an option, so those in CAIRN_SSH take precedence. */
 	setenv("CAIRN_SSH",
 	       pool_text("%s -o ControlMaster=auto -o ControlPath=%s/%%C -o ControlPersist=60 "
@@ -162,7 +167,12 @@ int fleet_apply(struct fleet_host *hosts, size_t count, const char *cluster)
 				    : "formatting the log and starting the node");
 		hosts[i].request = pool_keep(json_pack("{s:s}", "cluster", cluster));
 	}
-	return fleet_step(hosts, count, "apply");
+	int rc = fleet_step(hosts, count, "apply");
+
+	for (size_t i = 0; i < count; i++)
+		if (json_is_true(json_object_get(hosts[i].response, "new_group")))
+			close_connections();
+	return rc;
 }
 
 int fleet_keys(struct fleet_host *host, const char **ret_keys)

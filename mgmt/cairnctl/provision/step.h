@@ -52,7 +52,10 @@ json_t *step_probe(struct step_machine *m, const json_t *request);
  */
 json_t *step_stage(struct step_machine *m, const json_t *request);
 
-/* Configures, formats and starts the node that was staged for "cluster". It is idempotent. */
+/*
+ * Configures, formats and starts the node that was staged for "cluster". It is idempotent.
+ * Response: "new_group", true if the user must log in again to be in the group cairn.
+ */
 json_t *step_apply(struct step_machine *m, const json_t *request);
 
 /* Response: "keys", the text of the node's key file, if it has one. */

@@ -221,6 +221,7 @@ static void undo_package(const struct step_machine *m, uint64_t pages_before)
 static json_t *apply_package(const struct step_machine *m)
 {
 	uint64_t pages_before = huge_pages("Total");
+	const char *user = getenv("SUDO_USER");
 	json_t *error = NULL;
 
 	if (strcmp(m->state, STEP_CONFIGURED) != 0) {
@@ -233,8 +234,13 @@ static json_t *apply_package(const struct step_machine *m)
 	if (error)
 		return error;
 	remove_file(m->staged_path);
+	/* The user needs the control socket from now on. */
+	if (user && *user)
+		error = run((const char *[]) { "usermod", "-a", "-G", "cairn", "--", user, NULL });
 	/* "enable" also reloads the unit. */
-	return run((const char *[]) { "systemctl", "enable", "--now", "cairn.service", NULL });
+	if (!error)
+		error = run((const char *[]) { "systemctl", "enable", "--now", "cairn", NULL });
+	return error;
 }
 
 /* ---- appliances ------------------------------------------------------------------------------ */
@@ -277,5 +283,6 @@ json_t *step_apply(struct step_machine *m, const json_t *request)
 		return fail_changed(m);
 	error = m->appliance ? apply_appliance(m, ask_text(request, "by", "root"))
 			     : apply_package(m);
-	return error ? error : pool_keep(json_object());
+	return error ? error
+		     : pool_keep(json_pack("{s:b}", "new_group", getenv("SUDO_USER") != NULL));
 }

@@ -64,6 +64,8 @@ static void classify(struct step_machine *m, bool installed, const char *data)
 		m->obstacle = find_log(data, &m->config);
 	else
 		m->obstacle = log || !has_keys ? log : m->keys_path;
+	if (!m->obstacle && exists(pool_text("%s/" KEY_FILE_STATE, data)))
+		m->obstacle = pool_text("%s/" KEY_FILE_STATE, data); /* a node has run here */
 	if (m->obstacle)
 		m->state = STEP_OCCUPIED;
 	else if (m->staged)

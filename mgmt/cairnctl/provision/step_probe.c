@@ -143,9 +143,14 @@ json_t *step_probe(struct step_machine *m, const json_t *request)
 	const json_t *targets = json_object_get(request, "targets");
 	size_t count = min_u64(json_array_size(interfaces), NIC_PORTS_MAX);
 	uint64_t end_ms = clock_now_ms() + PROBE_MS, expected = ask_number(request, "expected");
-	json_t *results = json_array();
+	json_t *error = step_read_state(m, STEP_DATA_DEFAULT), *results;
 
-	(void)m;
+	if (error)
+		return error;
+	if (strcmp(m->state, STEP_CONFIGURED) == 0)
+		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922", NULL,
+				  "the machine already has a node");
+	results = json_array();
 	for (size_t i = 0; i < count; i++) {
 		const char *name = json_string_value(json_array_get(interfaces, i));
 
