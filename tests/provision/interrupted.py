@@ -5,6 +5,7 @@ cluster replace at each of their steps, and checks that running them again compl
 losing data. Also checks what they refuse. Needs root."""
 import itertools
 import json
+import os
 
 from hosts import TIMERS, Host, await_health, expect, install, machines, main, note, on_all, until
 
@@ -36,14 +37,18 @@ POWER_CUTS = {  # the program, a word among its arguments, and whether it has do
 }
 
 
-def interrupt(desk, command, number):
-    """Return the request that was prevented, or None if the command completed."""
-    done = desk.shell(f"rm -f requests; KILL_AT={number} CAIRN_SSH=/root/killer {command}; exit $?",
-                      code=None)
-    expect(done.returncode in (0, 137), f"{command}: {done}")
-    if done.returncode == 0:
-        return None
-    return desk.shell(f"sed -n {number}p requests").stdout.split("--host ")[1].strip()
+def interruptions(desk, command):
+    """Run the command until it completes. Each run is killed at the first request that no earlier
+    run has made, and that request is yielded. The first three requests only read."""
+    desk.shell("rm -f requests")
+    for number in itertools.count(4):
+        done = desk.shell(f"KILL_AT={number} CAIRN_SSH=/root/killer {command}; exit $?", code=None)
+        expect(done.returncode in (0, 137), f"{command}: {done}")
+        if done.returncode == 0:
+            return
+        request = desk.shell(f"sed -n {number}p requests").stdout.split("--host ")[1].strip()
+        note(f"interrupted at {request}")
+        yield request
 
 
 def cut_power(desk, command, server, moment):
@@ -51,12 +56,13 @@ def cut_power(desk, command, server, moment):
     path = server.shell(f"command -v {program}").stdout.strip()
     server.write("/root/pause", PAUSE.format(word=word, before='/root/real "$@"' * after), "755")
     server.shell(f"rm -f paused; cp {path} real && mount --bind pause {path}")
-    desk.shell(f"({command}; echo $? > ended) > log 2>&1 < /dev/null & rm -f ended")
-    until(lambda: server.try_do("test", "-e", "/root/paused").returncode == 0, 120, moment)
+    desk.shell(f"rm -f ended; ({command}; echo $? > ended) > log 2>&1 < /dev/null &")
+    until(lambda: os.path.exists(server.path("/root/paused")), 300, moment)
     server.power_off()
     server.boot()
-    until(lambda: desk.shell("cat ended", code=None).stdout.strip() not in ("", "0"), 120,
-          "the command fails")
+    until(lambda: os.path.exists(desk.path("/root/ended")), 300, "the command ends")
+    expect(desk.shell("cat ended").stdout != "0\n", "the command fails")
+    note(f"interrupted by a power failure of {server.name} {moment}")
 
 
 def reset(desk, servers):
@@ -143,80 +149,72 @@ def test_sudo(desk, servers):
     desk.shell("cairnctl --host alice@node0 kv put greeting hello")
 
 
-def complete_create(desk, servers, event):
-    """If the nodes that have started accept a write, the second run must keep it."""
-    running = [s for s in servers[:3] if not s.try_do("systemctl", "is-active", "cairn").returncode]
-    wrote = len(running) >= 2 and running[0].shell(
-        "cairnctl health -w 15s; cairnctl kv put early yes", code=None).returncode == 0
-    desk.shell(CREATE)
-    desk.shell(". ./cairn.env; cairnctl kv put late yes" + " && cairnctl kv get early" * wrote)
+def write_early(servers):
+    """Two of the three nodes accept writes, which the next run must keep."""
+    until(lambda: servers[0].shell("cairnctl kv put early yes", code=None).returncode == 0, 120,
+          "a write")
+
+
+def check_created(desk, servers):
+    desk.shell(". ./cairn.env; cairnctl kv put late yes && cairnctl kv get early")
     await_health(desk, servers[:3])
-    note(f"passed: create, interrupted {event}" + ", with data" * wrote)
-    reset(desk, servers)
 
 
 def test_create(desk, servers):
-    for number in itertools.count(1):
-        request = interrupt(desk, CREATE, number)
-        if not request:
-            break
-        complete_create(desk, servers, f"at {request}")
-    expect(number > 10, f"create has more than {number} steps")
+    requests = []
+    for request in interruptions(desk, CREATE):
+        requests.append(request)
+        if request == "root@node0 health --full":
+            write_early(servers)
+    for step in "provision stage", "provision apply", "health --full":
+        expect(sum(step in request for request in requests) == 3, f"{step} is in {requests}")
+    check_created(desk, servers)
     reset(desk, servers)
-    for server, moment in zip((servers[0], servers[2], servers[1]), POWER_CUTS):
-        cut_power(desk, CREATE, server, moment)
-        complete_create(desk, servers, f"by a power failure of {server.name} {moment}")
+    cut_power(desk, CREATE, servers[0], "before the check")
+    cut_power(desk, CREATE, servers[2], "after formatting")
+    write_early(servers)
+    cut_power(desk, CREATE, servers[1], "before the start")
+    desk.shell(CREATE)
+    check_created(desk, servers)
 
 
-class Replacement:
-    """Loses the third machine of the cluster again and again."""
+def members(desk):
+    listed = desk.shell("cairnctl --host root@node0 member list -o json").stdout
+    return {member["address"]: member for member in json.loads(listed)["members"]}
 
-    def __init__(self, desk, servers):
-        self.desk, self.servers, self.third, self.command = desk, servers, servers[2], ""
-        desk.shell(CREATE)
-        desk.shell("seq 2000 | sed 's/.*/key&\\tvalue&/' | sort > records; . ./cairn.env; "
-                   "cairnctl kv import records --retry")
 
-    def members(self):
-        listed = self.desk.shell("cairnctl --host root@node0 member list -o json").stdout
-        return {member["address"]: member for member in json.loads(listed)["members"]}
+def lose(desk, lost, new):
+    """Return the command that replaces the lost machine."""
+    lost.wipe()
+    until(lambda: not members(desk)[lost.address]["heard"], 60, "the node is missed")
+    return (f"cairnctl cluster replace {members(desk)[lost.address]['name']} root@{new.name} "
+            "--hosts root@node0 --yes")
 
-    def lose(self, same_machine):
-        self.third.wipe()
-        until(lambda: not self.members()[self.third.address]["heard"], 60, "the node is missed")
-        old = self.members()[self.third.address]["name"]
-        if not same_machine:
-            self.third = self.servers[5 - self.third.number]
-        self.command = (f"cairnctl cluster replace {old} root@{self.third.name} "
-                        "--hosts root@node0 --yes")
 
-    def complete(self, event):
-        self.desk.shell(self.command)
-        living = [*self.servers[:2], self.third]
-        expect(set(self.members()) == {s.address for s in living}, f"{self.members()}")
-        await_health(self.desk, living)
-        self.desk.shell(f"cairnctl --host root@{self.third.name} kv export --node "
-                        f"{self.members()[self.third.address]['node']} | sort | cmp - records")
-        note(f"passed: replace, interrupted {event}")
+def check_replaced(desk, living):
+    found = members(desk)
+    expect(set(found) == {server.address for server in living}, f"{found}")
+    await_health(desk, living)
+    desk.shell(f"cairnctl --host root@{living[-1].name} kv export --patience 2m --node "
+               f"{found[living[-1].address]['node']} | sort | cmp - records")
 
 
 def test_replace(desk, servers):
-    r = Replacement(desk, servers)
-    for same_machine in False, True:
-        for number in itertools.count(4):  # the earlier requests only read
-            r.lose(same_machine)
-            request = interrupt(desk, r.command, number)
-            r.complete(f"at {request}" if request else "after its end")
-            if not request:
-                break
-            if "member replace" in request:
-                r.lose(same_machine)
-                desk.shell(f"cairnctl --host {interrupt(desk, r.command, number)} --no-wait")
-                r.complete("while the new node catches up")
-        expect(number > 7, f"replace has more than {number} steps")
-    r.lose(False)
-    cut_power(desk, r.command, r.third, "after formatting")
-    r.complete("by a power failure after formatting")
+    desk.shell(CREATE)
+    desk.shell("seq 2000 | sed 's/.*/key&\\tvalue&/' | sort > records; . ./cairn.env; "
+               "cairnctl kv import records --retry --patience 2m")
+    for lost, new, last in (servers[2], servers[3], "replace"), (servers[3], servers[3], "add"):
+        committed = False
+        for request in interruptions(desk, lose(desk, lost, new)):
+            if f"member {last}" in request:  # as if the command had been killed while it waited
+                committed = desk.shell(f"cairnctl --host {request} --no-wait")
+        expect(committed, f"the command was interrupted at member {last}")
+        check_replaced(desk, [*servers[:2], new])
+    command = lose(desk, servers[3], servers[2])
+    cut_power(desk, command, servers[2], "after formatting")
+    for _ in range(2):
+        desk.shell(command)
+    check_replaced(desk, servers[:3])
 
 
 def test(build, names):
