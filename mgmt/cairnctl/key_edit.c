@@ -133,7 +133,13 @@ int key_edit_load(struct key_edit *e, struct problem *p)
 
 	if (key_file_load_state(e->state_path, &e->before, &ballots, &ignored) == 0 &&
 	    ballots.accepted != 0) {
-		if (rc < 0 || key_history_compare(&e->keys, &e->before, e->mixed) != KEY_NEWER)
+		enum key_order order =
+			rc < 0 ? KEY_DIVERGED : key_history_compare(&e->keys, &e->before, e->mixed);
+
+		if (order == KEY_DIVERGED)
+			output_note("warning: using the cluster's revision instead of %s, which %s",
+				    e->path, rc < 0 ? "is unusable" : "has diverged from it");
+		if (order != KEY_NEWER)
 			e->keys = e->before;
 		rc = 0;
 	} else if (rc == 0 && e->file_is_stale) {

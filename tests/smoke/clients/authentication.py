@@ -200,7 +200,7 @@ def no_secret_leaks(lab):
     text = lab.ctl("support", "-").out + lab.ctl("keys", "status", code=0).out
     text += "".join(log.read_text() for log in Path(lab.dir).glob("node*/cairnd.log"))
     expect("reason=denied" in text and "reason=unknown_key" in text, "rejections are logged")
-    text += lab.ctl("kv", "export", code=0).out + str(lab.nodes())
+    text += lab.ctl("backup", "-", text=False, code=0).out.decode("latin-1") + str(lab.nodes())
     expect(len(secrets) == 2 and not any(s in text for s in secrets), "no secret is shown")
 
 

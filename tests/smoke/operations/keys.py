@@ -32,9 +32,10 @@ CHANGE = {"bench run", "bench sweep",
           "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire", "kv keep",
           "kv persist", "kv txn", "kv import", "restore", "redis", "keys install",
           "keys set", "keys rotate", "keys retire", "keys export", "client add", "client grant",
-          "client revoke", "client rotate", "client retire", "client remove"}
+          "client revoke", "client rotate", "client retire", "client remove", "provision"}
 HERE = {"lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
-        "lab partition", "cluster init", "remote", "help", "keys new"}
+        "lab partition", "cluster init", "remote", "help", "keys new", "cluster create",
+        "cluster add", "cluster replace", "nic bind"}
 
 
 class Answer:
@@ -156,6 +157,11 @@ def on_record(lab):
         lab.there("redis", *words, code=1, env=env)
     events = lab.there("events", env=env).out
     expect("redis AUTH ..." in events and "hunter2" not in events, events)
+    add = "--host", "there", "client", "add", "app", "--read", "app/"
+    lab.error("CAIRN-0904", 2, *add, "--out", lab.path("far.key"), env=env)
+    expect(not os.path.exists(lab.path("far.key")), "an operator cannot create a file")
+    expect("credential app" in lab.ctl(*add, "--out", "-", code=0, env=env).out, "a credential")
+    lab.there("client", "remove", "app", code=0, env=env)
     env["CAIRN_TEST_FORCED"] = VIEWER
     lab.error("CAIRN-0905", 4, "--host", "there", "kv", "put", "a key", "x", env=env)
     expect(lab.there("kv", "get", "a key", code=0, env=env).out == "new\n", "a viewer reads")
