@@ -83,6 +83,7 @@ uint32_t worker_poll(struct worker *w, uint64_t now_ns)
 	did += rx_poll(&w->rx);
 	large_poll(&w->large);
 	did += shards_tick(&w->shards);
+	did += sequencer_poll(w->sequencer);
 	did += confirm_poll(&w->tx);
 	if (w->base.config.service)
 		did += view_service_poll(&w->service);
@@ -136,6 +137,7 @@ uint64_t worker_deadline_ns(const struct worker *w)
 	deadline = min_u64(deadline, confirm_deadline_ns(&w->tx));
 	deadline = min_u64(deadline, large_deadline_ns(&w->large));
 	deadline = min_u64(deadline, shards_deadline_ns(&w->shards));
+	deadline = min_u64(deadline, sequencer_deadline_ns(w->sequencer));
 	deadline = min_u64(deadline, w->verify.due_ns);
 	if (w->base.config.service)
 		deadline = min_u64(deadline, view_service_deadline_ns(&w->service));
@@ -171,6 +173,7 @@ bool worker_install_view(struct worker *w, const struct view *view, uint64_t now
 	bool done;
 
 	w->base.now_ns = max_u64(w->base.now_ns, now_ns);
+	(void)sequencer_poll(w->sequencer);
 	done = shards_take_view(&w->shards, view);
 	send_and_write(w);
 	return done;

@@ -40,6 +40,7 @@ struct worker {
 	struct log log;
 	struct shards shards;
 	struct large large;
+	struct sequencer *sequencer; /* NULL if the worker has none */
 	struct view_service service;
 	struct verify verify;
 	struct rx rx; /* from its frames on nothing is cleared */

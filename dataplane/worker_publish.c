@@ -92,7 +92,7 @@ void worker_publish(struct worker *w)
 	c->state = w->base.failed ? DATAPLANE_DISK_FAILED
 		   : linked	  ? DATAPLANE_SERVING
 				  : DATAPLANE_WAITING;
-	c->store_keys = u.keys;
+	c->store_keys = u.keys - min_u32(u.keys, sequencer_has_record(w->sequencer));
 	c->store_keys_max = u.keys_max;
 	c->store_blob_used = u.blob_used;
 	c->store_blob_bytes = u.blob_bytes;

@@ -83,6 +83,7 @@ uint64_t worker_size(const struct worker_config *config, const struct superblock
 	bytes += round_up(watchers_size(&config->store), 64);
 	bytes += round_up(confirm_size(config, sb), 64);
 	bytes += round_up(seal_size(config, sb), 64);
+	bytes += round_up(sequencer_size(config, sb), 64);
 	return bytes + owned_shards(config, sb) * round_up(replica_size(&rc), 64);
 }
 
@@ -143,9 +144,11 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 	watchers_init(&w->shards, p);
 	p += round_up(watchers_size(&config->store), 64);
 	large_init(&w->large, &w->shards, &w->messages);
+	w->sequencer = sequencer_init(p, &w->large);
+	p += round_up(sequencer_size(config, sb), 64);
 	view_service_init(&w->service, &w->shards, &w->links, p);
 	verify_init(&w->verify, &w->shards);
-	rx_init(&w->rx, &w->large, &w->service, &w->verify);
+	rx_init(&w->rx, &w->large, w->sequencer, &w->service, &w->verify);
 	w->logs.features = sb->features;
 	w->stats = stats;
 	return w;

@@ -4,7 +4,7 @@
 # A Hermes step passes through all of these files. They form one translation unit so that the
 # compiler can inline the calls between them.
 replication_sources = files('core/edit.c', 'core/lock.c', 'core/reserve.c',
-  'core/number.c', 'core/replica_common.c', 'core/scan.c',
+  'core/number.c', 'core/program.c', 'core/replica_common.c', 'core/scan.c',
   'core/session.c', 'core/slot.c', 'core/types.c', 'core/value_meta.c', 'core/wire.c',
   'hermes/answer.c', 'hermes/execute.c', 'hermes/expiry.c', 'hermes/hermes.c', 'hermes/retransmit.c',
   'hermes/hermes_shard.c', 'hermes/op.c', 'hermes/outcome.c', 'hermes/promise.c',
@@ -17,6 +17,7 @@ replication_other_sources = files('core/fetch_stream.c', 'core/pieces.c', 'core/
   'core/session_copy.c', 'core/session_gaps.c', 'core/squeeze.c', 'core/piece_stage.c',
   'core/clocks.c', 'core/deadlines.c', 'core/replica_locks.c', 'hermes/donor.c', 'hermes/generation.c', 'hermes/join.c',
   'hermes/compare.c', 'hermes/digest.c', 'hermes/walk.c', 'hermes/combine.c', 'hermes/manifest.c',
+  'core/batch.c', 'core/sequence.c', 'hermes/sequence.c',
   'hermes/reconcile.c', 'hermes/recover.c', 'replica_progress.c', 'replica_read.c')
 raft_sources = files('raft/append.c', 'raft/cold_start.c', 'raft/conf.c',
   'raft/reorder.c', 'raft/old_copy.c', 'raft/election.c', 'raft/log.c',

@@ -75,7 +75,7 @@ struct replica_client replica_client(struct replica *r, uint64_t number)
 	uint64_t slot = (number & 0xffff) - 1;
 
 	if (s)
-		return (struct replica_client) { true, false, s->knows, s->opened_ip };
+		return (struct replica_client) { true, false, s->knows, s->opened_ip, s->client };
 	return (struct replica_client) { .moved = slot < r->sessions.count &&
 						  r->sessions.list[slot].id != number &&
 						  (uint32_t)r->sessions.list[slot].id ==

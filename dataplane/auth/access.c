@@ -56,6 +56,7 @@ static uint32_t rights_needed(const struct wire_message *m)
 {
 	switch ((int)m->type) {
 	case WIRE_OPEN:
+	case WIRE_TXN:	 /* the sequencer checks each key of the program */
 	case WIRE_PIECE: /* has no effect without a permitted update */
 	case WIRE_WANT:	 /* limited to the results of permitted reads by guard_may_fetch */
 		return 0;

@@ -78,6 +78,17 @@ bool large_holds(struct large *l, const struct frame_info *info, const struct wi
 void large_receive(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		   const struct wire_message *m);
 
+/* Stores and logs a body that is already in memory. Returns false if space is lacking for now. */
+bool large_store(struct large *l, uint16_t shard, const struct reference *r, const uint8_t *data);
+
+/* Copies the value that a client pushed with its request. Returns false if there is none. */
+bool large_take_pushed(struct large *l, const struct wire_header *h, uint64_t request,
+		       const struct reference *r, uint8_t *out);
+
+/* The version of each new body name exceeds that of the last one by WORKERS_MAX. */
+struct op_ts large_last_name(const struct large *l);
+void large_use_names(struct large *l, struct op_ts last);
+
 /* Call both once per poll iteration. large_serve sends a few fragments and returns the count. */
 void large_poll(struct large *l);
 uint32_t large_serve(struct large *l);

@@ -6,8 +6,8 @@
 
 #define RETRIES_MAX 4096u /* for a deferred frame, while the log appears to have space */
 
-void rx_init(struct rx *rx, struct large *large, struct view_service *service,
-	     struct verify *verify)
+void rx_init(struct rx *rx, struct large *large, struct sequencer *sequencer,
+	     struct view_service *service, struct verify *verify)
 {
 	rx->base = large->base;
 	rx->tx = large->tx;
@@ -15,6 +15,7 @@ void rx_init(struct rx *rx, struct large *large, struct view_service *service,
 	rx->log = large->log;
 	rx->shards = large->shards;
 	rx->large = large;
+	rx->sequencer = sequencer;
 	rx->service = service;
 	rx->verify = verify;
 	rx->burst.base = large->base;
@@ -57,7 +58,7 @@ static void reply_no_session(struct rx *rx, const struct burst_frame *f)
 					     .id = in->m.id };
 
 		if (replied || !(wire_is_operation(in->m.type) || in->m.type == WIRE_CHANGES ||
-				 in->m.type == WIRE_GET_MANY))
+				 in->m.type == WIRE_GET_MANY || in->m.type == WIRE_TXN))
 			continue;
 		tx_reply(rx->tx, f->header.shard, f->header.session, &f->info.source, &lost);
 		replied = true;
@@ -255,16 +256,21 @@ static void on_raft(struct rx *rx, const struct frame_info *info, const struct w
 	}
 }
 
-#define RARE                                                                                   \
-	(1ull << WIRE_OFFER | 1ull << WIRE_WANT | 1ull << WIRE_PIECE | 1ull << WIRE_SCAN |     \
-	 1ull << WIRE_CLOCKS | 1ull << WIRE_EDIT | 1ull << WIRE_CHANGES | 1ull << WIRE_PAUSE | \
-	 1ull << WIRE_COPY | 1ull << WIRE_COPIED | 1ull << WIRE_VERIFY | 1ull << WIRE_GET_MANY)
+#define RARE                                                                                     \
+	(1ull << WIRE_OFFER | 1ull << WIRE_WANT | 1ull << WIRE_PIECE | 1ull << WIRE_SCAN |       \
+	 1ull << WIRE_CLOCKS | 1ull << WIRE_EDIT | 1ull << WIRE_CHANGES | 1ull << WIRE_PAUSE |   \
+	 1ull << WIRE_COPY | 1ull << WIRE_COPIED | 1ull << WIRE_VERIFY | 1ull << WIRE_GET_MANY | \
+	 1ull << WIRE_TXN)
 
 /* Handles RARE types and messages with metadata. Returns false to request normal delivery. */
 static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_frame *f,
 					      const struct client_addr *from,
-					      const struct wire_message *m)
+					      const struct wire_message *m,
+					      const struct inbound *named)
 {
+	if ((m->type == WIRE_TXN || m->type == WIRE_PIECE) &&
+	    sequencer_receive(rx->sequencer, &f->info, &f->header, m, named))
+		return true;
 	if (wire_moves_body(m->type)) {
 		large_receive(rx->large, &f->info, &f->header, m);
 		return true;
@@ -311,7 +317,8 @@ static inline __attribute__((always_inline)) void on_messages(struct rx *rx, str
 		rx->base->count.rx_messages++;
 		if (named && !unseal_permits(rx, f, named, in))
 			continue;
-		if (((RARE >> m->type & 1) || (m->flags & WIRE_META)) && on_rare(rx, f, &from, m))
+		if (((RARE >> m->type & 1) || (m->flags & WIRE_META)) &&
+		    on_rare(rx, f, &from, m, named))
 			continue;
 		if (h->kind == WIRE_PEER ? !deliver_peer(rx->shards, h, in)
 					 : !deliver_request(rx->shards, &from, h, in,

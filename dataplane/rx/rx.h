@@ -14,6 +14,7 @@
 #include "dataplane/large/large.h"
 #include "dataplane/rx/burst.h"
 #include "dataplane/rx/unbundle.h"
+#include "dataplane/sequencer/sequencer.h"
 #include "dataplane/service/service.h"
 #include "dataplane/verify/verify.h"
 
@@ -38,6 +39,7 @@ struct rx {
 	struct log *log;
 	struct shards *shards;
 	struct large *large;
+	struct sequencer *sequencer; /* may be NULL */
 	struct view_service *service;
 	struct verify *verify;
 	bool burst_timed; /* the clock has been read since this burst arrived */
@@ -46,8 +48,8 @@ struct rx {
 	struct rx_backlog wait;
 };
 
-void rx_init(struct rx *rx, struct large *large, struct view_service *service,
-	     struct verify *verify);
+void rx_init(struct rx *rx, struct large *large, struct sequencer *sequencer,
+	     struct view_service *service, struct verify *verify);
 
 /* Receives and handles one burst. Returns the number of frames. */
 uint32_t rx_poll(struct rx *rx);

@@ -61,6 +61,7 @@ struct view_board {
 	_Atomic uint64_t order[SEQLOCK_WORDS(struct view_board_order)];
 	struct view_board_slot slot[WORKERS_MAX];
 	struct links_board links;
+	struct sequence_board *_Atomic sequence; /* set by the first poll of worker 0 */
 };
 
 void view_board_init(struct view_board *b);

@@ -122,6 +122,8 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 		b->count.drop_shard++;
 		return true;
 	}
+	if (fence_may_screen(&s->fence, m) && fence_screens_peer(s, h, in))
+		return true;
 	if (m->type == WIRE_VAL) {
 		ev.entry = entry_of(s, in);
 		return shards_step(s, h->shard, &ev);
@@ -165,6 +167,8 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 		s->base->count.drop_shard++;
 		return true;
 	}
+	if (fence_may_screen(&s->fence, m) && fence_screens_request(s, from, h, in))
+		return true;
 	if (s->locks.active && lock_monitor_defers(s, h, m))
 		return true;
 	if (m->type == WIRE_EDIT) {

@@ -27,7 +27,7 @@ int64_t expiry_check(struct shards *s, struct entry *e)
 	if (!s->base->replica[shard] || s->base->apart)
 		return 0;
 	left_ms = replica_left_ms(s->base->replica[shard], value_of_entry(e), s->base->now_ns);
-	if (left_ms <= 0) {
+	if (left_ms <= 0 && !fence_has(&s->fence, e->hash)) {
 		integrity_check(s->log, e);
 		shards_step(s, shard, &ev);
 	}

@@ -302,7 +302,7 @@ void feed_note(struct feed *f, uint16_t shard, const struct entry *e)
 
 	if (lock_is_record(e->blob, e->key_bytes))
 		return;
-	if (value_lock_bits(e->flags, entry_value(e)) & META_WRITABLE)
+	if ((value_lock_bits(e->flags, entry_value(e)) & META_WRITABLE) || entry_is_pending(e))
 		note_prefix(f, shard, CHANGES_LOCKS, e, 0);
 	t = f->key_topics != 0 ? find(f, topic_id(e->hash, shard, CHANGES_KEY)) : NULL;
 	if (t)

@@ -15,6 +15,7 @@ void shards_init(struct shards *s, struct tx *tx, struct log *log)
 	s->log = log;
 	s->store = log->store;
 	s->wal = log->wal;
+	fence_activate(&s->fence, false);
 	s->nodes = (uint8_t)((1u << s->base->sb.node_count) - 1);
 	s->low_blob = max_u64(store->blob_bytes / 1000 * low, 1);
 	/* Leave space for a maximum-size value that another node admits concurrently. */
@@ -99,11 +100,16 @@ bool shards_take_view(struct shards *s, const struct view *view)
 
 		if (s->view_delivered[i] >= view->epoch)
 			continue;
+		if (!fence_admits_view(s, view))
+			return false;
 		store_allow_readers(s->store, s->base->shard[i], 0); /* a view ends the lease */
-		if (shards_step(s, s->base->shard[i], &ev))
-			s->view_delivered[i] = view->epoch;
-		else
+		if (!shards_step(s, s->base->shard[i], &ev)) {
 			done = false;
+			continue;
+		}
+		s->view_delivered[i] = view->epoch;
+		if (s->base->shard[i] == 0)
+			fence_on_view(s, view);
 	}
 	return done;
 }

@@ -8,7 +8,9 @@
 #define CAIRN_DATAPLANE_SHARDS_SHARDS_H
 
 #include "dataplane/log/log.h"
+#include "dataplane/shards/fence.h"
 #include "dataplane/shards/lock_monitor.h"
+#include "dataplane/shards/results.h"
 #include "dataplane/shards/sample.h"
 #include "dataplane/shards/watchers.h"
 #include "dataplane/tx/tx.h"
@@ -98,6 +100,8 @@ struct shards {
 	uint64_t get_many_count; /* multi-gets executed since startup */
 
 	struct watchers watchers;
+	struct results results;
+	struct fence fence;
 	struct scans scans;
 	struct follows follows;
 };

@@ -93,7 +93,8 @@ static void reply(struct shards *s, uint16_t shard, const struct action *a)
 		return;
 	}
 	sampler_reply(&s->base->sampler, s->base->now_ns, a->session, &a->message);
-	tx_client(s->tx, shard, a);
+	if (a->lease || a->message.value_bytes != sizeof(uint64_t) || !results_reply(s, shard, a))
+		tx_client(s->tx, shard, a);
 }
 
 static __attribute__((noinline)) void observe(struct shards *s, uint16_t shard,
@@ -167,6 +168,8 @@ static enum append_priority use_of(const struct shards *s, const struct event *e
 	if (ev->kind == EVENT_PEER || ev->kind == EVENT_REQUEST)
 		return brings_value(ev->message) ? APPEND_NEW : APPEND_IN_FLIGHT;
 	if (ev->kind == EVENT_RAFT && ev->raft->type == RAFT_APPEND)
+		return APPEND_NEW;
+	if (ev->kind == EVENT_SEQUENCE && sequence_step_logs(ev->sequence))
 		return APPEND_NEW;
 	return APPEND_IN_FLIGHT;
 }

@@ -75,7 +75,7 @@ static bool sweep_tombstone(struct shards *s, struct entry *e, bool may_ask)
 	if (!s->base->replica[shard])
 		return false;
 	verdict = replica_tombstone(s->base->replica[shard], e);
-	if (verdict == TOMBSTONE_GOES) {
+	if (verdict == TOMBSTONE_GOES && fence_admits_collection(s, e)) {
 		log_collect(s->log, shard, e);
 		return false;
 	}

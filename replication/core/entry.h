@@ -128,6 +128,17 @@ static inline struct op_ts entry_base_ts(uint8_t flags, uint64_t version, uint32
 	return (struct op_ts) { version - step, base & ~BASE_COMBINED };
 }
 
+/*
+ * In place of an outcome: the update is a part of a sequence record (sequence.h) that may not be
+ * committed yet. Such an update reaches other nodes only with its record (Q-WHOLE).
+ */
+#define ENTRY_PENDING 0x80000000u
+
+static inline bool entry_is_pending(const struct entry *e)
+{
+	return e->outcome == ENTRY_PENDING && e->state == HERMES_INVALID;
+}
+
 /* entry_exists: the key holds a value (it was written, and not by a delete). */
 static inline bool entry_exists(const struct entry *e)
 {

@@ -107,6 +107,8 @@ void replica_persist(struct replica *r, struct entry *e, struct request_id reque
 
 	r->persist_next = seq + 1;
 	e->persist_seq = seq;
+	if (e->flags & ENTRY_TOMBSTONE)
+		r->deleted_version = max_u64(r->deleted_version, e->version);
 	action->entry = e;
 	action->request_id = request_id;
 	action->persist_seq = seq;
@@ -209,6 +211,7 @@ void replica_on_open(struct replica *r, const struct event *ev, struct actions *
 	value[WIRE_OPENED_KNOWS] =
 		WIRE_KNOWS_SCAN | WIRE_KNOWS_EDIT | WIRE_KNOWS_V3 |
 		(r->limits.values != 0 ? WIRE_KNOWS_BODIES | WIRE_KNOWS_PUSH : 0) |
+		(r->limits.has_sequencer ? WIRE_KNOWS_TXN : 0) |
 		(r->view.closed ? WIRE_KNOWS_CLOSED : 0);
 	replica_reply(a, s->id, &ev->from, &m);
 }

@@ -30,6 +30,9 @@ struct replica_limits {
 	/* Raft engine: the disk is marked as stale, so a restart would take away the node's votes.
 	 */
 	bool stale_disk;
+	bool has_sequencer; /* clients may send WIRE_TXN */
+	/* Hermes: stay unverified, because the node has yet to apply its sequence record. */
+	bool awaits_record;
 	/* Space is short, so a state transfer must not add or enlarge keys for now. */
 	bool defer_growth;
 	/* Raft engine: the log is full, and no shard has obsolete keys left to remove. */
@@ -76,6 +79,7 @@ struct replica_client {
 	 * Address that opened the session. Only it gets large responses, to prevent amplification.
 	 */
 	uint32_t ip;
+	uint64_t id; /* the client's number, as in struct request_id */
 };
 
 /* How the replica would handle an update whose large value has not been fetched yet. */

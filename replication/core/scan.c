@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/scan.h"
 
-#include "replication/core/lock.h"
+#include "replication/core/sequence.h"
 
 _Static_assert(SCAN_HEAD_BYTES + SCAN_ITEM_BYTES + KEY_BYTES_MAX <= SCAN_BYTES_MAX, "one key");
 _Static_assert(SCAN_BYTES_MAX <= VALUE_BYTES_MAX, "it travels as a value");
@@ -52,7 +52,8 @@ bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool
 	/* A delete in flight may still fail, in which case the key existed throughout. */
 	bool unsure = overdue || (!exists && e->version != 0 && e->state != HERMES_VALID);
 
-	if (entry_is_locked(e)) { /* its transaction may have committed */
+	/* Its transaction may have committed. */
+	if (entry_is_locked(e) || entry_is_pending(e) || sequence_is_key(e->blob, e->key_bytes)) {
 		unsure = !lock_is_record(e->blob, e->key_bytes);
 		exists = false;
 	}

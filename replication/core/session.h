@@ -304,8 +304,8 @@ void session_keep(struct session_table *t, uint64_t client, const struct session
  */
 static inline struct session_outcome *session_at(const struct session_table *t, uint32_t link)
 {
-	must_dbg(link <= t->wide_at + (t->wides << t->window_shift));
-	return link == 0 ? NULL : &t->outcomes[link - 1];
+	must_dbg((int32_t)link <= (int32_t)(t->wide_at + (t->wides << t->window_shift)));
+	return (int32_t)link <= 0 ? NULL : &t->outcomes[link - 1];
 }
 
 static inline struct session *session_with(const struct session_table *t, uint32_t link)

@@ -34,6 +34,7 @@ enum event_kind {
 	EVENT_ASSURE,  /* of an entry that is TOMBSTONE_UNSURE, or see replica_can_assure */
 	EVENT_EXPIRE,  /* of an entry whose deadline has passed: have it deleted, if that is ours to
 			  do */
+	EVENT_SEQUENCE, /* Hermes: a step of the sequencer (sequence.h) */
 };
 
 /* Entries of one chunk of the bulk copy to a shadow, at most. */
@@ -42,6 +43,7 @@ enum event_kind {
 #define WALK_END       UINT32_MAX
 
 struct scan_answer;
+struct sequence_step;
 
 struct event {
 	enum event_kind kind;
@@ -82,6 +84,7 @@ struct event {
 		uint64_t durable_seq;		 /* DURABLE */
 		const struct view *view;	 /* VIEW, valid during the step */
 		const struct raft_message *raft; /* RAFT, likewise */
+		const struct sequence_step *sequence; /* SEQUENCE, likewise */
 		struct {
 			uint64_t lease_end_ns; /* LEASE: this node's clock; 0 gives it up */
 			uint32_t lease_epoch;

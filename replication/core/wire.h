@@ -115,6 +115,7 @@ enum __attribute__((packed)) wire_type {
 	WIRE_RESULT = 33,   /* id: request id; status, version; value: GET's, or a number */
 	WIRE_GET_MANY = 34, /* client to node: reads several keys at one instant (get_many.h) */
 	WIRE_VALUES = 35,   /* node to client: a part of the response */
+	WIRE_TXN = 36, /* client to node; key: SEQUENCE_KEY; value: program.h, or a reference */
 };
 
 /* The `writer` of a GET. The low WIRE_GRANT_BITS of its version limit the pushed body. */
@@ -228,6 +229,7 @@ enum wire_walk {
 #define WIRE_KNOWS_DIGEST     0x20u /* HELLO: DIGEST, COMPARE, generations and session ranges */
 #define WIRE_KNOWS_V3	      0x20u /* OPEN, OPENED: see wire_is_v3 */
 #define WIRE_KNOWS_COMBINE    0x40u /* HELLO: combined updates */
+#define WIRE_KNOWS_TXN	      0x40u /* OPENED: WIRE_TXN */
 #define WIRE_KNOWS_PUSH	      0x80u /* fragments may precede their message (piece_stage.h) */
 #define WIRE_KNOWS_LOCKS      WIRE_KNOWS_PUSH /* transactions (lock.h) */
 
@@ -272,6 +274,8 @@ static inline bool wire_is_v3(uint8_t knows)
 #define WIRE_VALID     0x08u /* COPY: the donor has it Valid */
 /* INV: resent by a coordinator that holds something newer: not to be adopted. */
 #define WIRE_OVERTAKEN 0x10u
+/* COPY: the update is a pending part (entry.h), which a node must not hold without its record. */
+#define WIRE_PENDING 0x10u
 /* COPY: the value is left out: who holds this ts has it (docs/internals/hermes.md, Join). */
 #define WIRE_STUB 0x40u
 /*

@@ -92,7 +92,7 @@ static const struct manifest *build_manifest(struct replica *r, const struct op 
 /* ---- starting -------------------------------------------------------------------------------- */
 
 /* A manifest must fit the path MTU. Unlike an INV, it is sent without header compression. */
-static uint32_t requests_max(const struct replica *r)
+uint32_t combine_requests_max(const struct replica *r)
 {
 	uint32_t bytes = r->limits.sure_bytes - min_u32(r->limits.sure_bytes, WIRE_HEADER_BYTES);
 
@@ -103,7 +103,7 @@ static uint32_t requests_max(const struct replica *r)
 bool combine_is_possible(const struct replica *r, const struct entry *e, const struct op *op)
 {
 	return (e->wait != OP_NONE || op->losses != 0) && entry_exists(e) &&
-	       e->version <= VERSION_MAX - STEP_EXCLUSIVE && requests_max(r) != 0 &&
+	       e->version <= VERSION_MAX - STEP_EXCLUSIVE && combine_requests_max(r) != 0 &&
 	       combine_is_supported(r);
 }
 
@@ -148,7 +148,7 @@ bool combine_start(struct replica *r, struct entry *e, struct op *op, struct act
 {
 	struct op_ts ts = { e->version, writer_make(r->config.node, r->config.incarnation) };
 	bool exclusive = op_is_rmw(op) || is_starved(r, op);
-	uint32_t count = 1, max = requests_max(r);
+	uint32_t count = 1, max = combine_requests_max(r);
 	struct op *request = op;
 	const struct manifest *f;
 

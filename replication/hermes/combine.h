@@ -63,4 +63,7 @@ bool combine_may_follow(const struct op *op, struct op_ts unbased);
  */
 void combine_send(struct replica *r, const struct entry *e, struct actions *a);
 
+/* Returns how many requests one manifest may list. */
+uint32_t combine_requests_max(const struct replica *r);
+
 #endif

@@ -17,7 +17,8 @@ static void send_copy(struct replica *r, uint8_t to, const struct entry *e, uint
 {
 	struct wire_message m = {
 		.type = WIRE_COPY,
-		.flags = e->flags | (e->state == HERMES_VALID ? WIRE_VALID : 0),
+		.flags = e->flags | (e->state == HERMES_VALID ? WIRE_VALID : 0) |
+			 (entry_is_pending(e) ? WIRE_PENDING : 0),
 		.key_bytes = e->key_bytes,
 		.value_bytes = e->value_bytes,
 		.ts = entry_ts(e),

@@ -159,6 +159,8 @@ static void reply_committed(struct replica *r, struct op *op, struct actions *a)
 
 	hermes_of(r)->commit_ns += took_ns / 8 - hermes_of(r)->commit_ns / 8;
 	r->counters.commits++;
+	if (op->type == WIRE_TXN)
+		return; /* the sequencer answers the requests of its record */
 	answer_committed(r, a, op);
 	if (op->combined != 0)
 		combine_finish(r, op, STATUS_OK);
@@ -384,6 +386,8 @@ static WITHIN void validate(struct replica *r, struct entry *e)
 
 void hermes_validate_idle(struct replica *r, struct entry *e)
 {
+	if (entry_is_pending(e) || sequence_is_key(e->blob, e->key_bytes))
+		return; /* some node may lack other parts of the record */
 	if (e->state == HERMES_INVALID && e->op == OP_NONE && e->wait == OP_NONE)
 		validate(r, e);
 }
@@ -458,6 +462,8 @@ inline enum step_next hermes_commit(struct replica *r, struct op *op, struct act
 	}
 	must(e->state == HERMES_WRITE || e->state == HERMES_REPLAY);
 	must(op_ts_same(op->target, entry_ts(e)));
+	if (e->key_bytes == SEQUENCE_KEY_BYTES && sequence_is_unapplied(r, e)) /* Q-APPLIED */
+		return op_left(r);
 	if (op->newer)
 		return commit_overtaken(r, e, a);
 	return become_valid(r, e, op, true, a);
@@ -582,6 +588,12 @@ bool hermes_base_validates(struct replica *r, const struct event *ev, struct act
 	if (!is_held(r, e))
 		return false;
 	r->counters.base_validated++;
+	become_valid(r, e, front(r, e), false, a);
+	return e->state != HERMES_TRANS;
+}
+
+bool hermes_validate_committed(struct replica *r, struct entry *e, struct actions *a)
+{
 	become_valid(r, e, front(r, e), false, a);
 	return e->state != HERMES_TRANS;
 }
@@ -732,6 +744,14 @@ static inline void install_value(struct entry *e, const struct wire_message *m)
 	entry_set_value(e, m->value, m->value_bytes, m->flags & ENTRY_FLAGS);
 }
 
+void hermes_adopt_part(struct replica *r, struct entry *e, const struct wire_message *m,
+		       struct actions *a)
+{
+	(void)overtake(r, e, m, a);
+	install(r, e, m, ENTRY_PENDING, a);
+	install_value(e, m);
+}
+
 void hermes_on_copy(struct replica *r, const struct event *ev, struct actions *a)
 {
 	const struct wire_message *m = ev->message;
@@ -767,6 +787,18 @@ static bool refuses(const struct entry *e, const struct wire_message *m)
 	return m->flags & WIRE_REPLAY;
 }
 
+/* An ACK that can commit the sequence record waits until its parts are durable (Q-APPLIED). */
+static void acknowledge(struct replica *r, const struct event *ev, struct actions *a)
+{
+	const struct entry *e = ev->entry;
+	uint64_t id = ev->message->id;
+
+	if ((id & WIRE_OP_NONE) != WIRE_OP_NONE && sequence_is_unapplied(r, e))
+		sequence_defer_ack(r, ev->header->from, id);
+	else
+		promise_ack(r, ev->header->from, id, e, e->persist_seq, a);
+}
+
 /* adopt: this INV is the key's newest update. */
 static APART enum step_next adopt(struct replica *r, const struct event *ev, struct actions *a)
 {
@@ -777,7 +809,7 @@ static APART enum step_next adopt(struct replica *r, const struct event *ev, str
 	if (f)
 		manifest_log(r, f, a);
 	install(r, e, m, overtake(r, e, m, a), a);
-	promise_ack(r, ev->header->from, m->id, e, e->persist_seq, a);
+	acknowledge(r, ev, a);
 	install_value(e, m);
 	return op_left(r);
 }
@@ -818,10 +850,12 @@ static APART enum step_next on_odd_inv(struct replica *r, const struct event *ev
 		 */
 		if (e->state == HERMES_WRITE && gives_way(front(r, e)))
 			return STEP_DONE;
-		promise_ack(r, ev->header->from, m->id, e, e->persist_seq, a);
+		acknowledge(r, ev, a);
 		return STEP_DONE;
 	}
 	r->counters.inv_stale++;
+	if (entry_is_pending(e)) /* Q-WHOLE: the record tells the sender what it has lost to */
+		return STEP_DONE;
 	if (refuses(e, m)) {
 		/*
 		 * An RMW that lost, or a replay of what is not the newest: tell the sender what

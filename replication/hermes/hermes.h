@@ -70,6 +70,16 @@ void hermes_submit(struct replica *r, const struct event *ev, struct op *op, str
  */
 bool hermes_base_validates(struct replica *r, const struct event *ev, struct actions *a);
 
+/*
+ * The update of a key that is not Valid is known to be committed. Returns false if the key must
+ * still wait for the acknowledgements of its superseded write.
+ */
+bool hermes_validate_committed(struct replica *r, struct entry *e, struct actions *a);
+
+/* Adopts a newer update as a pending part of a sequence record. */
+void hermes_adopt_part(struct replica *r, struct entry *e, const struct wire_message *m,
+		       struct actions *a);
+
 /* hermes_on_copy: one key as a member has it, for a shadow: the newer one wins. */
 void hermes_on_copy(struct replica *r, const struct event *ev, struct actions *a);
 

@@ -9,7 +9,9 @@
 
 #include "replication/core/fetch_stream.h"
 #include "replication/core/replica_common.h"
+#include "replication/core/sequence.h"
 #include "replication/hermes/compare.h"
+#include "replication/hermes/sequence.h"
 #include "replication/hermes/digest.h"
 #include "replication/hermes/generation.h"
 #include "replication/hermes/hermes.h"
@@ -189,6 +191,7 @@ struct hermes_shard {
 	uint8_t sums[FETCH_STREAMS_MAX][WIRE_COMPARE_BYTES];
 
 	struct manifests manifests;
+	struct sequence sequence;
 };
 
 _Static_assert(offsetof(struct hermes_shard, common) == 0, "hermes_of");
@@ -361,6 +364,9 @@ enum step_next request_on(struct replica *r, const struct event *ev, struct acti
 /* request_may_delete: a delete that began now would not hold up its key. */
 bool request_may_delete(struct replica *r);
 
+/* Returns whether any update could start now. Raises *space to that of the fullest replica. */
+bool request_may_start(struct replica *r, uint8_t *space);
+
 /* ---- expiry.c -------------------------------------------------------------------------------- */
 
 /*
@@ -418,6 +424,9 @@ static inline bool view_may_answer(const struct replica *r)
 
 /* join_guards: true: the message is not for anybody else. */
 bool join_guards(struct replica *r, const struct event *ev, struct actions *a);
+/* Proves an unproven key or drops its update, so that the update of this INV can count. */
+void join_settle_unproven(struct replica *r, struct entry *e, const struct wire_message *m,
+			  struct actions *a);
 void join_on_walk(struct replica *r, const struct event *ev, struct actions *a);
 void join_view(struct replica *r, bool from_nothing);
 /* join_begin_walk: starts over with the same donor. Proven keys stay proven. */

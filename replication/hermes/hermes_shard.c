@@ -224,6 +224,8 @@ static APART enum step_next on_other(struct replica *r, const struct event *even
 	struct hermes_shard *h = hermes_of(r);
 	uint64_t ready_limit = h->ready_tail;
 
+	if (event->kind == EVENT_SEQUENCE)
+		return sequence_on(r, event, actions);
 	must(op_left(r) == STEP_DONE || event->kind == EVENT_TICK);
 	switch (event->kind) {
 	case EVENT_TICK:
@@ -249,6 +251,7 @@ static APART enum step_next on_other(struct replica *r, const struct event *even
 	case EVENT_DURABLE:
 	case EVENT_RAFT:
 	case EVENT_APPLY:
+	case EVENT_SEQUENCE:
 		break; /* of the other engine, or not for this function */
 	}
 	if (h->view_change_pending) {

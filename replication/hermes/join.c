@@ -89,6 +89,20 @@ static void prove(struct replica *r, struct entry *e, const struct wire_message 
 	r->counters.join_confirmed++;
 }
 
+void join_settle_unproven(struct replica *r, struct entry *e, const struct wire_message *m,
+			  struct actions *a)
+{
+	if (op_ts_compare(m->ts, entry_ts(e)) < 0)
+		compare_on_rollback(r, e);
+	if (op_ts_compare(m->ts, entry_ts(e)) != 0) {
+		drop_unproven(r, e, m->ts, a);
+		return;
+	}
+	prove(r, e, m);
+	if (outcome_is_anonymous(r, m))
+		session_stray(&r->sessions, e->hash, r->now_ns);
+}
+
 /* guard_inv: an INV of this epoch meets an unproven key: the INV counts. */
 static bool guard_inv(struct replica *r, const struct event *ev, struct actions *a)
 {
@@ -103,15 +117,7 @@ static bool guard_inv(struct replica *r, const struct event *ev, struct actions 
 		return true;
 	if (tombstone_is_late(r, ev))
 		return true; /* it will not be adopted, so it must not displace the entry */
-	if (op_ts_compare(m->ts, entry_ts(ev->entry)) < 0)
-		compare_on_rollback(r, ev->entry);
-	if (op_ts_compare(m->ts, entry_ts(ev->entry)) != 0) {
-		drop_unproven(r, ev->entry, m->ts, a);
-		return false;
-	}
-	prove(r, ev->entry, m);
-	if (outcome_is_anonymous(r, m))
-		session_stray(&r->sessions, ev->entry->hash, r->now_ns);
+	join_settle_unproven(r, ev->entry, m, a);
 	return false;
 }
 
@@ -602,6 +608,12 @@ static void on_whole(struct replica *r, const struct event *ev, struct actions *
 	hermes_on_copy(r, ev, a);
 }
 
+static bool holds_part(const struct replica *r, const struct event *ev)
+{
+	return ev->entry && !join_unproven(r, ev->entry) &&
+	       op_ts_compare(entry_ts(ev->entry), ev->message->ts) >= 0;
+}
+
 void join_on_copy(struct replica *r, const struct event *ev, struct actions *a)
 {
 	struct hermes_shard *h = hermes_of(r);
@@ -613,6 +625,8 @@ void join_on_copy(struct replica *r, const struct event *ev, struct actions *a)
 		r->counters.bad_request++;
 		return;
 	}
+	if ((m->flags & WIRE_PENDING) && !holds_part(r, ev))
+		return; /* Q-WHOLE: the chunk is fetched again, by when the record has arrived */
 	stream = take(r, ev);
 	if (!stream)
 		return;

@@ -77,6 +77,12 @@ WITHIN void outcome_settle_valid(struct replica *r, const struct entry *e)
 	settle(outcome_of(r, e), e, true, entry_ts(e));
 }
 
+void outcome_settle_from(struct replica *r, const struct entry *e, struct op_ts base)
+{
+	if (base.version != 0)
+		settle_update(r, e, true, base);
+}
+
 /* outcome_settle_by: overtaken by the update of this INV, COPY or recovered record. */
 void outcome_settle_by(struct replica *r, const struct entry *e, const struct wire_message *m)
 {
@@ -104,7 +110,11 @@ WITHIN void outcome_start(struct replica *r, struct op *op, struct op_ts ts)
 
 bool outcome_is_anonymous(const struct replica *r, const struct wire_message *m)
 {
-	return m->request_id.client == 0 && !(m->flags & WIRE_EXPIRED) && !manifest_staged(r, m);
+	if (m->request_id.client != 0 || m->request_id.request == SEQUENCE_PART_TAG)
+		return false;
+	if (sequence_is_key(m->key, m->key_bytes) && !(m->prior & BASE_COMBINED))
+		return false; /* a barrier has no requests */
+	return !(m->flags & WIRE_EXPIRED) && !manifest_staged(r, m);
 }
 
 static APART uint32_t note_combined(struct replica *r, const struct wire_message *m, uint64_t key)

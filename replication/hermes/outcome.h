@@ -13,6 +13,8 @@ void outcome_settle_valid(struct replica *r, const struct entry *e);
 void outcome_commit_combined(struct replica *r, struct entry *e);
 /* Records the fate of the key's update when that of an INV, COPY or log record supersedes it. */
 void outcome_settle_by(struct replica *r, const struct entry *e, const struct wire_message *m);
+/* Likewise, for an update with this base. A base of {0, 0} is unknown, and records nothing. */
+void outcome_settle_from(struct replica *r, const struct entry *e, struct op_ts base);
 /* Records that this node has started the op's request with this timestamp. */
 void outcome_start(struct replica *r, struct op *op, struct op_ts ts);
 /* Returns whether this node cannot tell which requests the update executes. */

@@ -130,12 +130,17 @@ static void try_verify(struct replica *r)
 		return;
 	if (c->pass->may_validate)
 		start_validating(c);
-	if (!c->unverified || awaits_offers(r))
+	if (!c->unverified || awaits_offers(r) || r->limits.awaits_record)
 		return;
 	c->unverified = false;
 	r->member = r->linked = true;
 	hermes_of(r)->generation.due_ns = 0;
 	view_set_closed(r, false);
+}
+
+void reconcile_try_verify(struct replica *r)
+{
+	try_verify(r);
 }
 
 static void finish_pass(struct replica *r)
@@ -379,6 +384,9 @@ static bool accepts_offer(const struct replica *r, const struct event *ev)
 	if (was_never_excluded(r, m->ts.writer))
 		return e->version == 0 ? m->ts.version > r->floor
 				       : op_ts_compare(m->ts, entry_ts(e)) > 0;
+	/* The keys of such a record may have changed since, without a change of the record. */
+	if (sequence_is_key(m->key, m->key_bytes))
+		return false;
 	/* The base of a new key is its coordinator's floor. A retry may have used a lower one. */
 	if (base.writer == 0 && base.version > r->view.versions_above)
 		return false;
@@ -467,7 +475,7 @@ void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions
 			continue;
 		if (c->phase == RECONCILE_HASHING)
 			add_key(p, e);
-		else if (p->differs[digest_key_hash(e) % p->buckets])
+		else if (p->differs[digest_key_hash(e) % p->buckets] && !entry_is_pending(e))
 			push_key(r, e, a);
 	}
 	p->cursor = ev->walk_next;
@@ -476,6 +484,20 @@ void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions
 	if (c->phase == RECONCILE_HASHING)
 		start_comparing(r, a);
 	else if (p->push_count == 0)
+		finish_pass(r);
+}
+
+/* A part that has replaced a pushed update reaches all nodes with its record (Q-WHOLE). */
+static void drop_pending_pushes(struct replica *r)
+{
+	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
+	uint32_t count = p->push_count;
+
+	p->push_count = 0;
+	for (uint32_t i = 0; i < count; i++)
+		if (!entry_is_pending(p->push[i].entry))
+			p->push[p->push_count++] = p->push[i];
+	if (count != 0 && p->push_count == 0 && p->cursor == WALK_END)
 		finish_pass(r);
 }
 
@@ -490,6 +512,7 @@ bool reconcile_tick(struct replica *r, struct actions *a)
 	p->resend_ns = r->now_ns + (r->config.retransmit_ns << p->attempts);
 	if (c->phase == RECONCILE_COMPARING)
 		request_sums(r, a);
+	drop_pending_pushes(r);
 	for (uint32_t i = 0; i < p->push_count; i++)
 		send_push(r, &p->push[i], a);
 	return p->push_count != 0;

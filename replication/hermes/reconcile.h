@@ -80,6 +80,8 @@ static inline bool reconcile_is_running(const struct reconcile *c)
  */
 bool reconcile_pins_tombstones(const struct replica *r);
 
+/* Ends the unverified state if nothing else delays it. */
+void reconcile_try_verify(struct replica *r);
 void reconcile_on_view(struct replica *r);
 
 /* HELLO carries the generation and the state of the pass. */

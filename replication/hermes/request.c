@@ -55,12 +55,17 @@ static APART bool others_fit(struct replica *r, uint8_t *space)
 	return true;
 }
 
+bool request_may_start(struct replica *r, uint8_t *space)
+{
+	return !r->failed && r->linked && !r->view.read_only && promise_room(r) &&
+	       others_fit(r, space);
+}
+
 bool request_may_delete(struct replica *r)
 {
 	uint8_t space = SPACE_OK;
 
-	return !r->failed && r->linked && !r->view.read_only && promise_room(r) &&
-	       others_fit(r, &space) && !space_refuses(space, true);
+	return request_may_start(r, &space) && !space_refuses(space, true);
 }
 
 /*
@@ -112,6 +117,14 @@ static WITHIN enum status refusal(struct replica *r, const struct event *ev)
 	return wire_is_edit(type) ? deadlines_refusal(r, ev->message) : STATUS_OK;
 }
 
+static enum status txn_refusal(struct replica *r, const struct event *ev)
+{
+	struct op_ts hint;
+	enum status status = r->linked ? sequence_refusal(r, &hint) : STATUS_NOT_SERVING;
+
+	return status != STATUS_OK ? status : refusal(r, ev);
+}
+
 static void fill_op(const struct replica *r, struct op *op, const struct event *ev)
 {
 	const struct wire_message *m = ev->message;
@@ -148,6 +161,9 @@ static APART void turn_down(struct replica *r, const struct event *ev, uint32_t 
 		m.status = STATUS_WAIT;
 	if (m.status == STATUS_OLD_RELEASE)
 		m.ts.version = deadlines_old_node(r, ev->message);
+	if (ev->message->type == WIRE_TXN &&
+	    (m.status == STATUS_OLD_RELEASE || m.status == PROGRAM_REDIRECTED))
+		(void)sequence_refusal(r, &m.ts);
 	fill_op(r, &refused, ev);
 	answer_op(r, a, &refused, &m, false);
 }
@@ -156,7 +172,8 @@ static APART void turn_down(struct replica *r, const struct event *ev, uint32_t 
 static void submit(struct replica *r, const struct event *ev, const struct session *s,
 		   uint32_t link, bool retry, struct actions *a)
 {
-	enum status status = refusal(r, ev);
+	bool txn = ev->message->type == WIRE_TXN;
+	enum status status = txn ? txn_refusal(r, ev) : refusal(r, ev);
 	struct op *op = status == STATUS_OK ? op_alloc(r) : NULL;
 
 	replica_count_request(r, ev->message->type);
@@ -168,7 +185,10 @@ static void submit(struct replica *r, const struct event *ev, const struct sessi
 	op->owner = s ? s->client : 0;
 	op->link = link;
 	op->retry = retry;
-	hermes_submit(r, ev, op, a);
+	if (txn)
+		sequence_admit(r, ev->entry, op);
+	else
+		hermes_submit(r, ev, op, a);
 }
 
 /*

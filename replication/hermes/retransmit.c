@@ -104,6 +104,10 @@ void hermes_on_timer(struct replica *r, struct op *op, struct actions *a)
 		return;
 	}
 	case HERMES_INVALID:
+		if (entry_is_pending(e)) { /* Q-WHOLE: the record is replayed instead */
+			timer_arm(r, op, r->config.replay_ns);
+			return;
+		}
 		/* No VAL arrived in time. Replay with the same timestamp, value and flags. */
 		r->counters.replays++;
 		hermes_move(e, HERMES_REPLAY);

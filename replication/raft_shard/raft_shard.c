@@ -463,6 +463,7 @@ static void dispatch(struct replica *r, const struct event *ev, struct actions *
 		snapshot_receive_on_walk(r, ev, a);
 		break;
 	case EVENT_ASSURE:
+	case EVENT_SEQUENCE:
 		break; /* of Hermes */
 	case EVENT_EXPIRE:
 		shard_expiry_on(r, ev->entry, a);

@@ -135,6 +135,7 @@ struct plan {
 	uint64_t
 		txn_think_ns; /* between the operations of a slot of sim_txn.h; 0: there are none */
 	bool watches;	      /* sim_feed.h */
+	bool sequenced;	      /* most coordinators use the sequencer */
 	bool no_transactions; /* sim_txn.h runs only its single-key operations */
 	uint64_t scan_ns;     /* between two scans of client 0; 0: it does none */
 	uint64_t return_ns;   /* one crash, after which the node must be back within this; 0: any */

@@ -258,6 +258,12 @@ static void run_transactions(struct plan *p, struct rng *r)
 	p->worker.housekeeping_ns = PICK(r, 500 * US, 1 * MS);
 }
 
+static void use_sequencer(struct plan *p, struct rng *r)
+{
+	run_transactions(p, r);
+	p->sequenced = true;
+}
+
 static void run_watches(struct plan *p, struct rng *r)
 {
 	p->no_transactions = p->txn_think_ns == 0;
@@ -521,6 +527,8 @@ const struct plan_switch plan_switches[] = {
 	  "ballast that fills the key table, the value memory or the log" },
 	{ "txn", 25, SWITCH_LOAD, run_transactions, BY(txn_commits),
 	  "transactions, snapshot reads and coordinators that die" },
+	{ "sequencer", 20, SWITCH_LOAD, use_sequencer, BY(sequenced),
+	  "transactions that prefer the sequencer to locks" },
 	{ "watch", 20, SWITCH_LOAD, run_watches, BY(watch_events), "watches" },
 	{ "edits", 25, SWITCH_LOAD, run_edits, BY(edits), "EDITs, TTLs and wrong wall clocks" },
 

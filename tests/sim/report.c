@@ -53,6 +53,7 @@ static void print_counters(const struct sim_totals *t)
 	print_count("combined", t->combined);
 	print_count("edits", t->edits);
 	print_count("transactions", t->txn_commits);
+	print_count("sequenced", t->sequenced);
 	print_count("snapshot_reads", t->txn_snapshots);
 	print_count("locks_resolved", t->txn_resolved);
 	print_count("watch_events", t->watch_events);

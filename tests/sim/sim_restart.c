@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "replication/core/sequence.h"
 #include "replication/core/value_meta.h"
 #include "tests/sim/sim.h"
 
@@ -133,6 +134,8 @@ static void compare(struct sim *s, uint8_t node)
 		uint64_t digest = sim_stores_digest(e);
 
 		found += digest != 0;
+		if (digest != 0 && sequence_is_key(k->key, k->key_bytes))
+			continue; /* an idle sequencer replaces its last record with an empty one */
 		if (digest != k->digest && (digest != 0 || !k->may_expire))
 			sim_violation(s,
 				      "STORE-RESTART: node %u had %.*s at version %llu, and now "

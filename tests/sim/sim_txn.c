@@ -79,6 +79,7 @@ void sim_txn_done(struct sim *s, const struct client_completion *done)
 void sim_txn_reset(struct sim *s)
 {
 	struct txn_load_options options = { .full_values = true,
+					    .code = s->plan.sequenced,
 					    .no_txns = s->plan.no_transactions };
 	struct sim_txn *t = s->txn;
 
@@ -103,6 +104,7 @@ void sim_txn_reset(struct sim *s)
 
 		config.ops_max = (uint32_t)RNG_PICK(&t->rng, 3, SIM_TXN_OPS - TXN_LOAD_SLOTS);
 		config.split_bytes = (uint32_t)RNG_PICK(&t->rng, 0, 0, 100);
+		config.sequenced = s->plan.sequenced && rng_chance(&t->rng, 850000);
 		t->client[i] = txn_client_create(&config);
 		must(t->client[i] != NULL);
 	}
@@ -260,6 +262,7 @@ void sim_txn_count(const struct sim *s, struct sim_totals *totals)
 	totals->watch_events += s->txn->feed.events;
 	totals->watch_snapshots += s->txn->feed.snapshots;
 	totals->txn_commits += s->txn->load.commits;
+	totals->sequenced += s->txn->load.verdicts;
 	totals->txn_snapshots += s->txn->load.snapshots;
 	for (uint32_t i = 0; i < s->plan.clients; i++)
 		totals->txn_resolved += txn_client_resolved(s->txn->client[i]);

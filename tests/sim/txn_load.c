@@ -111,27 +111,82 @@ static void drop_writes(struct check_txn *op)
 	op->unknown = false;
 }
 
+static void draw_write(struct txn_load_slot *s, uint32_t i)
+{
+	struct rng *r = &s->load->rng;
+
+	if (!(s->keys[i].access & TXN_WRITE) || rng_chance(r, 200000))
+		return;
+	s->keys[i].write = rng_chance(r, 250000) ? (struct txn_write) { .change = TXN_DELETE }
+						 : draw_put(s, i, true);
+	s->op->writes |= (uint8_t)(1u << s->number[i]);
+	s->op->unknown = true;
+}
+
 static enum status decide(struct txn *t)
 {
 	struct txn_load_slot *s = (struct txn_load_slot *)t;
-	struct rng *r = &s->load->rng;
 
 	if (s->op)
 		drop_writes(s->op);
 	s->op = add_op(s->load, s->group, s->start_ns);
 	for (uint32_t i = 0; i < t->key_count; i++) {
-		struct txn_key *k = &t->keys[i];
-
-		if (k->access & TXN_READ)
-			note_read(s, i, k);
-		if (!(k->access & TXN_WRITE) || rng_chance(r, 200000))
-			continue;
-		k->write = rng_chance(r, 250000) ? (struct txn_write) { .change = TXN_DELETE }
-						 : draw_put(s, i, true);
-		s->op->writes |= (uint8_t)(1u << s->number[i]);
-		s->op->unknown = true;
+		if (t->keys[i].access & TXN_READ)
+			note_read(s, i, &t->keys[i]);
+		draw_write(s, i);
 	}
 	return STATUS_OK;
+}
+
+static void get_statement(const struct txn *t, uint32_t index, struct program_statement *ret)
+{
+	*ret = ((const struct txn_load_slot *)t)->statements[index];
+}
+
+static enum status accept_verdict(struct txn *t, const struct txn_verdict *v)
+{
+	struct txn_load_slot *s = (struct txn_load_slot *)t;
+	struct program_detail d;
+
+	for (uint32_t offset = 0; program_get_detail(v->details, v->details_bytes, &offset, &d);)
+		note_read(s, s->statements[d.index].key,
+			  &(struct txn_key) { .exists = d.status == STATUS_OK,
+					      .value = d.value,
+					      .value_bytes = d.value_bytes,
+					      .version = d.version,
+					      .ttl_ms = (uint64_t)d.number });
+	for (uint32_t i = 0; i < t->key_count; i++)
+		t->keys[i].written = v->version;
+	s->op->end_ns = *s->load->now_ns;
+	s->load->verdicts++;
+	return STATUS_OK;
+}
+
+/* Makes code that reads and then writes each key. If it is declined, `decide` draws again. */
+static void draw_code(struct txn_load_slot *s)
+{
+	static const struct txn_code code = { get_statement, accept_verdict };
+	struct program_statement *next = s->statements;
+
+	s->op = add_op(s->load, s->group, s->start_ns);
+	for (uint16_t i = 0; i < s->txn.key_count; i++) {
+		const struct txn_write *w = &s->keys[i].write;
+
+		draw_write(s, i);
+		if (s->keys[i].access & TXN_READ)
+			*next++ = (struct program_statement) { PROGRAM_GET, .key = i };
+		if (w->change != TXN_UNCHANGED)
+			*next++ =
+				(struct program_statement) { w->change == TXN_PUT ? PROGRAM_PUT
+										  : PROGRAM_DELETE,
+							     w->timing | PROGRAM_QUIET,
+							     i,
+							     w->value_bytes,
+							     .extra = w->ms,
+							     .value = w->value };
+	}
+	s->txn.code = &code;
+	s->txn.statement_count = (uint16_t)(next - s->statements);
 }
 
 static void start_txn(struct txn_load_slot *s, const struct txn_load_route *route)
@@ -148,6 +203,8 @@ static void start_txn(struct txn_load_slot *s, const struct txn_load_route *rout
 			snapshot ? TXN_READ
 				 : (uint8_t)RNG_PICK(r, TXN_READ, TXN_WRITE, TXN_READ | TXN_WRITE,
 						     TXN_READ | TXN_WRITE);
+	if (s->load->options.code && !snapshot && rng_chance(r, 500000))
+		draw_code(s);
 	must(txn_start(route->txns, &s->txn, (uint64_t)(s - s->load->slot), route->server,
 		       s->start_ns) == STATUS_OK);
 }

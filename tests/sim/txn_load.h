@@ -24,6 +24,7 @@ struct txn_load_options {
 	bool full_values, large_values; /* some values fill a message, or exceed it */
 	bool only_txns;			/* no single-key operations */
 	bool no_txns;			/* only single-key operations */
+	bool code;			/* some transactions have code for the sequencer */
 	uint32_t ttl_ms;		/* some values have a TTL up to this, unless it is 0 */
 };
 
@@ -42,6 +43,7 @@ struct txn_load_slot {
 	uint64_t start_ns;
 	enum wire_type type; /* of a single-key operation */
 	struct txn_key keys[CHECK_TXN_KEYS];
+	struct program_statement statements[2 * CHECK_TXN_KEYS];
 	uint8_t number[CHECK_TXN_KEYS]; /* of each of those within the group */
 	uint8_t name[CHECK_TXN_KEYS][KEY_BYTES_MAX];
 	uint8_t value[CHECK_TXN_KEYS][TXN_LOAD_VALUE_BYTES];
@@ -52,7 +54,7 @@ struct txn_load {
 	struct rng rng;
 	const uint64_t *now_ns;
 	uint32_t current; /* group */
-	uint32_t commits, snapshots;
+	uint32_t commits, snapshots, verdicts;
 	char violation[160]; /* the first one */
 	struct txn_load_slot slot[TXN_LOAD_SLOTS];
 	struct txn_group group[TXN_LOAD_GROUPS];

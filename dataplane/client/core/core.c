@@ -445,6 +445,7 @@ static uint64_t value_bytes(const struct client_op *op)
 	case WIRE_PUT:
 	case WIRE_CAS:
 	case WIRE_UNLOCK:
+	case WIRE_TXN:
 		return value;
 	case WIRE_CASV:
 		return (uint64_t)op->compare_bytes + value;
@@ -468,7 +469,7 @@ static uint32_t value_bytes_max(const struct client_op *op)
 
 static enum status submit_check(const struct client_core *c, const struct client_op *op)
 {
-	if (!wire_is_operation(op->type) || op->type == WIRE_EDIT_DEL ||
+	if ((!wire_is_operation(op->type) && op->type != WIRE_TXN) || op->type == WIRE_EDIT_DEL ||
 	    op->server >= c->config.server_count)
 		return STATUS_BAD_REQUEST;
 	if (op->type == WIRE_SCAN ? op->shard >= max_u32(c->shard_count, 1) : op->key_bytes == 0)
@@ -766,6 +767,8 @@ static bool is_known(const struct server_session *ss, const struct op *op)
 		return wire_is_v3(ss->knows);
 	if (op->poll)
 		return (ss->knows & WIRE_KNOWS_CHANGES) != 0;
+	if (op->type == WIRE_TXN)
+		return (ss->knows & WIRE_KNOWS_TXN) != 0;
 	if (op->txn && op->read != WIRE_READ_SNAPSHOT)
 		return (ss->knows & WIRE_KNOWS_LOCKS) != 0;
 	if (op->type >= WIRE_EDIT)

@@ -220,6 +220,8 @@ static bool result_fits(const struct op *op, const struct wire_message *m)
 		       (m->status == STATUS_OK) == (m->type == WIRE_VALUES);
 	if (op->read == WIRE_READ_SNAPSHOT && m->status == STATUS_NOT_FOUND)
 		return m->flags == 0;
+	if (op->type == WIRE_TXN && m->status == STATUS_OK)
+		return m->value_bytes >= 8 && m->flags == 0;
 	if (op->counts && m->status == STATUS_OK)
 		return m->value_bytes == 8 && m->flags == 0;
 	return m->value_bytes == 0 || (!op_is_update(op) && m->status == STATUS_OK);

@@ -392,6 +392,12 @@ static void ask_later(struct client_core *c, struct op *op)
 	op_arm(c, op, op_again_at(c, op, c->config.retransmit_ns << shift));
 }
 
+/* No other server would help, and the coordinator can use locks instead. */
+static bool has_fallback(const struct op *op, enum status status)
+{
+	return op->type == WIRE_TXN && status == STATUS_OLD_RELEASE;
+}
+
 void retry_refused(struct client_core *c, struct op *op, enum status status)
 {
 	if (op->prior) {
@@ -409,7 +415,7 @@ void retry_refused(struct client_core *c, struct op *op, enum status status)
 		return;
 	op->told = true;
 	op->rejected |= status == STATUS_DENIED;
-	if (retry_can_move(c, op) && elsewhere(c, op))
+	if (retry_can_move(c, op) && !has_fallback(op, status) && elsewhere(c, op))
 		return;
 	op->ts = (struct op_ts) { 0 };
 	op->number = 0;
@@ -444,7 +450,7 @@ static bool first_result(struct client_core *c, struct op *op, enum status statu
 	if (status != STATUS_NOT_SERVING && status != STATUS_OLD_RELEASE)
 		return true;
 	op->told = true;
-	if (!retry_can_move(c, op))
+	if (!retry_can_move(c, op) || has_fallback(op, status))
 		return true;
 	if (op_is_update(op))
 		start_over(c, op, OP_WAITING);
@@ -510,6 +516,8 @@ static bool retrier_result(struct client_core *c, struct op *op, enum status *st
 			op->answers++;
 		if (op->turns < TURNS_MAX)
 			op->turns += *status == STATUS_NOT_SERVING ? TURNS_REFUSED : 1u;
+		if (op->type == WIRE_TXN) /* only the sequencer will ever run it */
+			op->turns += TURNS_MAX / 2;
 		ask_later(c, op);
 		return false;
 	}

@@ -96,6 +96,7 @@ void txn_job_end(struct txn_job *j)
 	txn_many_free(j);
 	free(j->record[LOCK_RECORD_MAIN].data);
 	free(j->record[LOCK_RECORD_VALUES].data);
+	free(j->program.data);
 	free(j->reported);
 	free(j);
 }

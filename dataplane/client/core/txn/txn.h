@@ -5,13 +5,15 @@
  *
  * The caller declares the keys. The coordinator locks and reads them, calls `decide`, and commits
  * the writes that `decide` has set. It retries after conflicts until the timeout. If no key has
- * TXN_WRITE, it first tries to read a snapshot without locks.
+ * TXN_WRITE, it first tries to read a snapshot without locks. If the cluster has a sequencer
+ * (docs/internals/sequencer.md), the coordinator prefers that to locks.
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_TXN_H
 #define CAIRN_DATAPLANE_CLIENT_TXN_H
 
 #include "dataplane/client/core/core.h"
 #include "replication/core/lock.h"
+#include "replication/core/program.h"
 
 #define TXN_KEYS_MAX  1024u
 #define TXN_BYTES_MAX BODY_BYTES_MAX /* total size of the values written */
@@ -53,6 +55,24 @@ struct txn_key {
 	struct op_ts written;	/* after a commit: the new version, or {0, 0} if it is unknown */
 };
 
+struct txn;
+
+/* What the sequencer reports about the code that it has run. */
+struct txn_verdict {
+	bool succeeded;		/* all comparisons held */
+	struct op_ts version;	/* of every key that it wrote */
+	const uint8_t *details; /* see program_get_detail */
+	uint32_t details_bytes;
+};
+
+/* The equivalent of `decide` as statements, which the sequencer can evaluate without a read. */
+struct txn_code {
+	/* Gets a statement: first the comparisons, then both branches. Its key indexes t->keys. */
+	void (*statement)(const struct txn *t, uint32_t index, struct program_statement *ret);
+	/* Called instead of `decide`. Returns the transaction's status, and sets `written`. */
+	enum status (*accept)(struct txn *t, const struct txn_verdict *verdict);
+};
+
 /* The caller owns this structure and its keys, and must keep them until `done`. */
 struct txn {
 	struct txn_key *keys;	 /* distinct, in any order */
@@ -70,6 +90,8 @@ struct txn {
 	enum status (*decide)(struct txn *t);
 	/* Optional hint that only the unlocks remain. It must not call the coordinator. */
 	void (*unlocking)(struct txn *t);
+	const struct txn_code *code; /* optional */
+	uint16_t statement_count, else_count;
 
 	/*
 	 * The result. STATUS_UNKNOWN means that all writes take effect or none, possibly later.
@@ -77,7 +99,7 @@ struct txn {
 	 */
 	enum status status;
 	uint8_t node;	    /* STATUS_OLD_RELEASE: the node to upgrade */
-	uint32_t conflicts; /* rounds in which a lock was refused */
+	uint32_t conflicts; /* rounds in which a lock was refused or a hold was needed */
 };
 
 /* Returns the size of the largest record for this many writes, with these total sizes. */
@@ -90,6 +112,7 @@ struct txn_client_config {
 	struct client_core *core;
 	uint32_t ops_max;     /* operations of the core that are reserved for transactions */
 	uint32_t split_bytes; /* larger sets of values get their own record; 0 for the default */
+	bool sequenced;	      /* use the cluster's sequencer if it has one */
 	txn_done *done;	      /* called only by txn_client_poll and txn_client_destroy */
 	void *context;
 };
@@ -119,6 +142,9 @@ void txn_resolve(struct txn_client *c, const struct abandoned_lock *lock, uint8_
 
 /* Processes completed requests and submits new ones. Call it before client_core_output. */
 void txn_client_poll(struct txn_client *c, uint64_t now_ns);
+
+/* Returns false if a transaction that starts now would go straight to locks. */
+bool txn_client_is_sequenced(const struct txn_client *c);
 
 /* Returns whether all work has ended, including the cleanup after `done`. */
 bool txn_client_is_idle(const struct txn_client *c);

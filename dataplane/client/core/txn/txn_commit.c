@@ -13,9 +13,11 @@ static bool delete_request(struct txn_job *j, uint32_t index, struct client_op *
 {
 	bool aborts = index == LOCK_RECORD_MAIN && j->outcome != STATUS_OK; /* nodes count these */
 
+	if (j->id == 0)
+		return txn_free_request(j, op);
 	txn_op_record(j, (enum lock_record)index, op);
 	txn_op_edit(j, aborts ? EDIT_IF_PENDING : EDIT_IF_HOLDER, EDIT_RELEASE, op);
-	return j->id != 0;
+	return true;
 }
 
 static void delete_finish(struct txn_job *j)
@@ -111,7 +113,7 @@ void txn_unlock(struct txn_job *j)
 	txn_run(j, &unlock_phase, 0, j->count);
 }
 
-static void conclude(struct txn_job *j, enum status outcome, bool committed)
+void txn_conclude(struct txn_job *j, enum status outcome, bool committed)
 {
 	j->outcome = outcome;
 	j->committed = committed;
@@ -132,7 +134,7 @@ void txn_abort(struct txn_job *j, enum status cause)
 	j->retries = cause == STATUS_BUSY || cause == STATUS_NOT_SERVING ||
 		     (cause == STATUS_NO_SPACE && j->read_only);
 	j->delay_ns = 0;
-	conclude(j, cause, false);
+	txn_conclude(j, cause, false);
 }
 
 /* ---- settling a commit whose outcome is unknown (T-SETTLE) ----------------------------------- */
@@ -154,11 +156,11 @@ void txn_abort_result(struct txn_job *j, uint32_t index, const struct client_com
 static void settle_finish(struct txn_job *j)
 {
 	if (j->committed) {
-		conclude(j, STATUS_OK, true);
+		txn_conclude(j, STATUS_OK, true);
 	} else if (j->error == STATUS_OK) {
 		txn_abort(j, STATUS_NOT_SERVING);
 	} else if (j->error == STATUS_CONFLICT) { /* a resolver has aborted or completed it */
-		conclude(j, STATUS_UNKNOWN, false);
+		txn_conclude(j, STATUS_UNKNOWN, false);
 	} else {
 		txn_delay(j, TXN_RETRY_NS);
 		if (txn_may_clean_up(j))
@@ -188,7 +190,7 @@ static bool record_request(struct txn_job *j, uint32_t index, struct client_op *
 static void commit_finish(struct txn_job *j)
 {
 	if (j->error == STATUS_OK)
-		conclude(j, STATUS_OK, true);
+		txn_conclude(j, STATUS_OK, true);
 	else if (txn_is_unknown(j->error))
 		txn_run(j, &settle_phase, 0, 1);
 	else
@@ -244,7 +246,9 @@ void txn_decide(struct txn_job *j)
 	if (status == STATUS_OK && writes)
 		status = txn_record_encode(j);
 	if (status != STATUS_OK || !writes)
-		conclude(j, status, false);
+		txn_conclude(j, status, false);
+	else if (j->id == 0)
+		txn_sequenced_commit(j);
 	else if (j->split)
 		txn_run(j, &values_phase, LOCK_RECORD_VALUES, LOCK_RECORD_VALUES + 1);
 	else

@@ -189,6 +189,8 @@ static uint64_t take_spare(struct txn_client *c, uint8_t server)
 
 void txn_open(struct txn_job *j)
 {
+	if (txn_sequenced_hold(j))
+		return;
 	j->window = j->count;
 	j->id = j->level == 0 ? take_spare(j->client, j->server) : 0;
 	if (j->id != 0)
@@ -204,6 +206,8 @@ void txn_attempt(struct txn_job *j)
 	j->id = 0;
 	j->locked = j->tries = 0;
 	j->split = j->retries = false;
+	if (txn_sequenced_begin(j))
+		return;
 	if (j->read_only)
 		txn_read(j);
 	else

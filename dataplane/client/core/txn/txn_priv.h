@@ -9,6 +9,7 @@
  *   txn_read.c     reads the keys, under locks or as a snapshot
  *   txn_many.c     combines a snapshot's reads into multi-gets
  *   txn_commit.c   commits or aborts, unlocks the keys and deletes the record
+ *   txn_sequenced.c  commits through the sequencer instead
  *   txn_record.c   encodes the record
  *   txn_resolve.c  finishes the transactions of other clients
  */
@@ -24,6 +25,9 @@
 #define TXN_RETRY_NS	10000000ull /* pause after a failure that is no conflict */
 
 enum item_lock { ITEM_FREE, ITEM_HELD, ITEM_UNSURE };
+
+/* How a job commits. It moves only to later routes. */
+enum txn_route { ROUTE_CODE, ROUTE_GUARDED, ROUTE_LOCKS };
 
 struct txn_buffer {
 	uint8_t *data;
@@ -108,6 +112,14 @@ struct txn_job {
 	bool split;		     /* the values have their own record */
 	struct txn_buffer record[2]; /* by enum lock_record */
 
+	/* Its use of the sequencer. */
+	uint8_t route; /* enum txn_route */
+	uint8_t holds, redirects;
+	uint8_t redirect; /* the server that the last response named */
+	bool is_hold;	  /* `program` asks for a hold */
+	uint64_t hold;	  /* identifies its hold; 0 if it has none */
+	struct txn_buffer program;
+
 	/* A resolver's keys to release once the transaction has ended. */
 	struct abandoned_lock *reported;
 	uint32_t reported_count;
@@ -130,6 +142,8 @@ struct txn_client {
 	LIST_HEAD(, txn_job) jobs;
 	TAILQ_HEAD(, txn_job) runnable; /* jobs with unsent requests */
 	uint64_t resolved;
+	uint8_t sequencer;		 /* the server that probably is the sequencer */
+	uint64_t sequencer_retry_ns;	 /* jobs use locks until then */
 	uint64_t locked_ns;		 /* start of the latest attempt that took locks, or 0 */
 	uint32_t spare_head, spare_tail; /* free running */
 	struct txn_spare spares[TXN_SPARES_MAX];
@@ -220,6 +234,20 @@ void txn_read(struct txn_job *j);
 void txn_decide(struct txn_job *j);
 void txn_unlock(struct txn_job *j);
 void txn_delete_records(struct txn_job *j);
+
+/*
+ * txn_sequenced.c. Those that return a bool return false, having started nothing, if the sequencer
+ * cannot be used. txn_sequenced_hold reads the keys again under a hold.
+ */
+bool txn_sequenced_begin(struct txn_job *j);
+bool txn_sequenced_hold(struct txn_job *j);
+void txn_sequenced_commit(struct txn_job *j);
+
+/* Fills in a request that ends the job's hold. Returns false if it has none. */
+bool txn_free_request(struct txn_job *j, struct client_op *op);
+
+/* Ends an attempt with this outcome. `committed` says that its locks must apply their writes. */
+void txn_conclude(struct txn_job *j, enum status outcome, bool committed);
 
 /* Ends an attempt that cannot commit, and starts another one if the cause may be temporary. */
 void txn_abort(struct txn_job *j, enum status cause);

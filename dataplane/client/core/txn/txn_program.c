@@ -156,29 +156,36 @@ static enum status copy_values(const struct statement *branch, struct cairn_txn_
 		copy = malloc(value->bytes + 1);
 		if (!copy)
 			return STATUS_BUSY;
-		memcpy(copy, branch[i].read, value->bytes);
+		if (value->bytes != 0)
+			memcpy(copy, branch[i].read, value->bytes);
 		copy[value->bytes] = '\0';
 		value->data = copy;
 	}
 	return STATUS_OK;
 }
 
+static bool allocate_items(struct program *p)
+{
+	struct cairn_txn_result *r = p->result;
+	size_t count = r->succeeded ? p->then_count : p->else_count;
+
+	cairn_txn_result_free(r);
+	r->items = calloc(count + 1, sizeof(*r->items));
+	r->item_count = r->items ? count : 0;
+	return r->items != NULL;
+}
+
 static enum status decide(struct txn *t)
 {
 	struct program *p = (struct program *)t;
 	struct cairn_txn_result *r = p->result;
-	size_t count;
 
-	cairn_txn_result_free(r);
 	r->succeeded = true;
 	for (size_t i = 0; i < p->compare_count; i++)
 		r->succeeded &= holds(&p->statements[i].compare, p->statements[i].key);
-	count = r->succeeded ? p->then_count : p->else_count;
-	r->items = calloc(count + 1, sizeof(*r->items));
-	if (!r->items)
+	if (!allocate_items(p))
 		return STATUS_BUSY;
-	r->item_count = count;
-	for (uint32_t i = 0; i < count; i++) {
+	for (uint32_t i = 0; i < r->item_count; i++) {
 		struct statement *s = branch_of(p) + i;
 		enum status status = execute(s, &r->items[i]);
 
@@ -191,6 +198,129 @@ static enum status decide(struct txn *t)
 	}
 	return copy_values(branch_of(p), r);
 }
+
+/* ---- evaluation by the sequencer ------------------------------------------------------------- */
+
+static struct program_statement comparison_of(const struct cairn_compare *c)
+{
+	static const uint8_t orders[] = {
+		[CAIRN_EQUAL] = PROGRAM_EQUAL,
+		[CAIRN_NOT_EQUAL] = PROGRAM_LESS | PROGRAM_GREATER,
+		[CAIRN_LESS] = PROGRAM_LESS,
+		[CAIRN_LESS_EQUAL] = PROGRAM_LESS | PROGRAM_EQUAL,
+		[CAIRN_GREATER] = PROGRAM_GREATER,
+		[CAIRN_GREATER_EQUAL] = PROGRAM_GREATER | PROGRAM_EQUAL,
+	};
+	struct program_statement s = { PROGRAM_IF_NUMBER, .argument = orders[c->relation] };
+
+	if (c->target == CAIRN_TARGET_VERSION) {
+		s.kind = PROGRAM_IF_VERSION;
+		s.number = c->version.number;
+		s.extra = writer_make((uint8_t)c->version.node, c->version.incarnation);
+	} else if (c->target == CAIRN_TARGET_VALUE) {
+		s.kind = PROGRAM_IF_VALUE;
+		s.value = c->value.data;
+		s.value_bytes = (uint32_t)c->value.bytes;
+	} else {
+		s.number = (uint64_t)c->number;
+	}
+	return s;
+}
+
+static struct program_statement operation_of(const struct cairn_txn_op *op)
+{
+	static const uint8_t kinds[] = {
+		[CAIRN_TXN_GET] = PROGRAM_GET,	    [CAIRN_TXN_PUT] = PROGRAM_PUT,
+		[CAIRN_TXN_DEL] = PROGRAM_DELETE,   [CAIRN_TXN_INCR] = PROGRAM_ADD,
+		[CAIRN_TXN_EXPIRE] = PROGRAM_TOUCH,
+	};
+	struct txn_write w = { .timing = op->kind == CAIRN_TXN_DEL ? EDIT_CLEAR : EDIT_KEEP };
+
+	if (op->kind == CAIRN_TXN_PUT)
+		set_value(&w, op->value.data, op->value.bytes);
+	if (op->kind == CAIRN_TXN_PUT || op->kind == CAIRN_TXN_EXPIRE)
+		set_ttl(&w, op->ttl_ns);
+	return (struct program_statement) { kinds[op->kind],
+					    w.timing,
+					    .value_bytes = w.value_bytes,
+					    .number = (uint64_t)op->delta,
+					    .extra = w.ms,
+					    .value = w.value };
+}
+
+static void get_statement(const struct txn *t, uint32_t index, struct program_statement *ret)
+{
+	const struct program *p = (const struct program *)t;
+	const struct statement *s = &p->statements[index];
+
+	*ret = index < p->compare_count ? comparison_of(&s->compare) : operation_of(&s->op);
+	ret->key = (uint16_t)(s->key - t->keys);
+}
+
+static enum status take_details(struct program *p, const struct txn_verdict *v)
+{
+	struct cairn_txn_result *r = p->result;
+	struct program_detail d;
+
+	for (uint32_t offset = 0; offset < v->details_bytes;) {
+		struct cairn_item *item;
+
+		if (!program_get_detail(v->details, v->details_bytes, &offset, &d) ||
+		    d.index >= r->item_count)
+			return STATUS_UNKNOWN;
+		if (d.status != STATUS_OK && d.status != STATUS_NOT_FOUND) {
+			r->failed_op = d.index;
+			return (enum status)d.status;
+		}
+		item = &r->items[d.index];
+		item->status = (enum cairn_status)d.status;
+		item->number = d.number;
+		if (branch_of(p)[d.index].op.kind != CAIRN_TXN_GET)
+			continue;
+		branch_of(p)[d.index].read = d.value;
+		item->value.bytes = d.value_bytes;
+		item->number = (int64_t)((uint64_t)d.number * NS_PER_MS);
+		item->version = public_version(d.version);
+	}
+	return STATUS_OK;
+}
+
+/* The transaction has taken effect, so a lack of memory makes its result unknown. */
+static enum status accept_verdict(struct txn *t, const struct txn_verdict *v)
+{
+	struct program *p = (struct program *)t;
+	struct cairn_txn_result *r = p->result;
+	enum status status;
+
+	r->succeeded = v->succeeded;
+	if (!allocate_items(p))
+		return STATUS_UNKNOWN;
+	status = take_details(p, v);
+	if (status != STATUS_OK)
+		return status;
+	for (size_t i = 0; i < r->item_count; i++) {
+		struct statement *s = branch_of(p) + i;
+
+		s->sees_write = r->items[i].status == CAIRN_OK && s->op.kind != CAIRN_TXN_GET;
+		if (s->sees_write)
+			s->key->written = v->version;
+	}
+	return copy_values(branch_of(p), r) == STATUS_OK ? STATUS_OK : STATUS_UNKNOWN;
+}
+
+static const struct txn_code code = { get_statement, accept_verdict };
+
+/* Returns whether the details of a branch may fit one response. */
+static bool is_brief(const struct cairn_txn_op *ops, size_t count)
+{
+	size_t details = 0;
+
+	for (size_t i = 0; i < count; i++)
+		details += ops[i].kind == CAIRN_TXN_GET || ops[i].kind == CAIRN_TXN_INCR;
+	return details * PROGRAM_DETAIL_BYTES <= PROGRAM_DETAILS_BYTES_MAX;
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
 
 bool txn_is_program(const struct txn *t)
 {
@@ -389,7 +519,11 @@ struct txn *txn_program_create(const struct cairn_txn_request *request,
 				.timeout_ns = request->timeout_ns,
 				.read_bytes_max = CAIRN_TXN_READ_BYTES_MAX,
 				.decide = decide,
+				.statement_count = (uint16_t)count,
+				.else_count = (uint16_t)request->else_count,
 				.node = CLIENT_NODE_UNKNOWN };
+	if (is_brief(request->then_ops, request->then_count))
+		p->txn.code = &code;
 	p->txn.record_bytes = max_u32(record_bytes_of(request->then_ops, request->then_count),
 				      record_bytes_of(request->else_ops, request->else_count));
 	p->result = result;

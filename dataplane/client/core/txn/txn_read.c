@@ -44,7 +44,7 @@ static bool handle_failure(struct txn_job *j)
 		return false;
 	} else if (txn_is_late(j)) {
 		txn_abort(j, STATUS_BUSY);
-	} else if (j->id == 0 && j->tries + 1 >= SNAPSHOT_TRIES) {
+	} else if (j->id == 0 && (j->tries + 1 >= SNAPSHOT_TRIES || !j->read_only)) {
 		txn_open(j);
 	} else {
 		txn_back_off(j);
@@ -160,14 +160,17 @@ static void read_response(struct txn_job *j, uint32_t index, const struct client
 static void read_finish(struct txn_job *j)
 {
 	bool complete = true;
+	uint32_t wanted = 0;
 
 	if (handle_failure(j))
 		return;
-	for (uint32_t i = 0; i < j->count; i++)
+	for (uint32_t i = 0; i < j->count; i++) {
+		wanted += txn_item_is_wanted(&j->items[i]);
 		complete &= j->items[i].is_read || !txn_item_is_wanted(&j->items[i]);
+	}
 	if (!complete)
 		read_missing(j);
-	else if (j->id == 0 && j->count > 1 && !j->is_snapshot)
+	else if (j->id == 0 && wanted > 1 && !j->is_snapshot)
 		txn_run(j, &validate_phase, 0, txn_many_plan(j, false));
 	else
 		txn_decide(j);

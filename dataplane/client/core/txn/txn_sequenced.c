@@ -1,0 +1,303 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Commits a transaction through the sequencer (docs/internals/sequencer.md). A job takes the first
+ * of these routes that works:
+ *
+ *   1. It sends the caller's code, which the sequencer evaluates.
+ *   2. It reads a snapshot, decides, and sends the writes with a guard on each key that it read.
+ *   3. After a conflict, it does the same under a hold.
+ *   4. It takes locks (txn_lock.c).
+ */
+#include "dataplane/client/core/core_priv.h"
+#include "dataplane/client/core/txn/txn_priv.h"
+#include "replication/core/sequence.h"
+
+#define HOLDS_PER_JOB	   2u
+#define REDIRECTS_MAX	   3u
+#define UNREACHABLE_FACTOR 10u	/* of retransmit_ns, for which all jobs then use locks */
+#define OLD_RELEASE_FACTOR 100u /* likewise */
+
+static void send_program(struct txn_job *j);
+
+/* ---- finding the sequencer ------------------------------------------------------------------- */
+
+bool txn_client_is_sequenced(const struct txn_client *c)
+{
+	const struct client_core *core = c->config.core;
+
+	if (!c->config.sequenced || c->now_ns < c->sequencer_retry_ns)
+		return false;
+	for (uint32_t server = 0; server < core->config.server_count; server++) {
+		const struct server_session *ss = &core->sessions[server * core->shards_max];
+
+		if (ss->state == SESSION_OPEN && (ss->knows & WIRE_KNOWS_TXN))
+			return true;
+	}
+	for (uint32_t server = 0; server < core->config.server_count; server++)
+		if (core->sessions[server * core->shards_max].state == SESSION_OPEN)
+			return false;
+	return true;
+}
+
+static bool may_sequence(const struct txn_job *j)
+{
+	return j->route != ROUTE_LOCKS && txn_client_is_sequenced(j->client);
+}
+
+static void suspend(struct txn_client *c, uint32_t factor)
+{
+	c->sequencer_retry_ns = c->now_ns + factor * c->config.core->config.retransmit_ns;
+}
+
+/* Returns the node's server, or else one that has not answered yet, or SERVER_NONE. */
+static uint8_t server_of(const struct client_core *core, uint64_t node)
+{
+	uint8_t guess = SERVER_NONE;
+
+	for (uint8_t server = 0; server < core->config.server_count; server++) {
+		bool has_answered = (core->answered & server_bit(server)) != 0;
+
+		if (core->config.servers_unused & server_bit(server))
+			continue;
+		if (core->node[server] == node && has_answered)
+			return server;
+		if (!has_answered && (guess == SERVER_NONE || core->node[server] == node))
+			guess = server;
+	}
+	return guess;
+}
+
+/* ---- encoding -------------------------------------------------------------------------------- */
+
+/* Gets statement `index` of the guarded commit, which has up to two for each item. */
+static bool guarded_statement(const struct txn_job *j, uint32_t index,
+			      struct program_statement *ret)
+{
+	static const uint8_t kinds[] = {
+		[TXN_PUT] = PROGRAM_PUT, [TXN_DELETE] = PROGRAM_DELETE, [TXN_TOUCH] = PROGRAM_TOUCH
+	};
+	const struct txn_item *item = &j->items[index % j->count];
+	const struct txn_key *k = item->user;
+	const struct txn_write *w = &item->write;
+	uint16_t key = (uint16_t)(k - j->txn->keys);
+
+	if (index < j->count) { /* Q-GUARD */
+		*ret = (struct program_statement) { PROGRAM_IF_VERSION, PROGRAM_EQUAL, key,
+						    .number = k->version.version,
+						    .extra = k->version.writer };
+		return txn_item_is_wanted(item);
+	}
+	*ret = (struct program_statement) {
+		kinds[w->change], w->timing | PROGRAM_QUIET, key, w->value_bytes,
+		.extra = w->ms,	  .value = w->value
+	};
+	return w->change != TXN_UNCHANGED;
+}
+
+static bool statement_of(const struct txn_job *j, uint32_t index, struct program_statement *ret)
+{
+	if (j->route == ROUTE_GUARDED)
+		return guarded_statement(j, index, ret);
+	j->txn->code->statement(j->txn, index, ret);
+	return true;
+}
+
+/* Builds j->program. Returns false if it is too large, or memory is exhausted. */
+static bool encode(struct txn_job *j, enum program_mode mode)
+{
+	const struct txn *t = j->txn;
+	struct program_head head = { (uint16_t)j->count, .hold = j->hold, .mode = (uint8_t)mode };
+	uint32_t count = j->route == ROUTE_GUARDED ? 2 * j->count : t->statement_count;
+	uint64_t bytes = PROGRAM_HEAD_BYTES;
+	struct program_statement s;
+	uint8_t *out;
+
+	count = mode == PROGRAM_RUN ? count : 0;
+	for (uint32_t i = 0; i < j->count; i++)
+		bytes += PROGRAM_KEY_BYTES + t->keys[i].key_bytes;
+	for (uint32_t i = 0; i < count; i++) {
+		if (!statement_of(j, i, &s))
+			continue;
+		bytes += PROGRAM_STATEMENT_BYTES + s.value_bytes;
+		if (s.kind < PROGRAM_GET)
+			head.compares++;
+		else
+			head.thens++;
+	}
+	if (bytes > PROGRAM_BYTES_MAX || !txn_buffer_resize(&j->program, (uint32_t)bytes))
+		return false;
+	head.elses = count != 0 && j->route == ROUTE_CODE ? t->else_count : 0;
+	head.thens -= head.elses;
+	out = program_put_head(j->program.data, &head);
+	for (uint32_t i = 0; i < j->count; i++)
+		out = program_put_key(out, t->keys[i].key, t->keys[i].key_bytes);
+	for (uint32_t i = 0; i < count; i++)
+		if (statement_of(j, i, &s))
+			out = program_put_statement(out, &s);
+	j->is_hold = mode == PROGRAM_HOLD;
+	return true;
+}
+
+static bool program_request(struct txn_job *j, uint32_t index, struct client_op *op)
+{
+	const struct client_core *core = j->client->config.core;
+
+	(void)index;
+	op->type = WIRE_TXN;
+	if (!(core->config.servers_unused & server_bit(j->client->sequencer)))
+		op->server = j->client->sequencer;
+	op->key = (const uint8_t *)SEQUENCE_KEY;
+	op->key_bytes = SEQUENCE_KEY_BYTES;
+	txn_op_value(j->program.data, j->program.bytes, op);
+	return true;
+}
+
+bool txn_free_request(struct txn_job *j, struct client_op *op)
+{
+	const struct program_head head = { .hold = j->hold, .mode = PROGRAM_FREE };
+
+	j->hold = 0;
+	if (head.hold == 0 || !txn_buffer_resize(&j->program, PROGRAM_HEAD_BYTES))
+		return false;
+	program_put_head(j->program.data, &head);
+	return program_request(j, 0, op);
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+static enum status accept_code(struct txn_job *j, const struct client_completion *done,
+			       struct op_ts version)
+{
+	uint64_t summary = load_u64(done->value);
+	const struct txn_verdict verdict = { .succeeded = (summary & 1) != 0,
+					     .version = version,
+					     .details = done->value + 8,
+					     .details_bytes = done->value_bytes - 8u };
+
+	if (program_is_detailed(summary) && verdict.details_bytes == 0)
+		return STATUS_UNKNOWN; /* it has run, but no node remembers its results */
+	return j->txn->code->accept(j->txn, &verdict);
+}
+
+static void program_result(struct txn_job *j, uint32_t index, const struct client_completion *done)
+{
+	struct op_ts version;
+
+	(void)index;
+	j->error = done->status;
+	if (done->status == PROGRAM_REDIRECTED)
+		j->redirect = server_of(j->client->config.core, done->ts.version - 1);
+	if (done->status != STATUS_OK)
+		return;
+	j->client->sequencer = done->server;
+	if (j->is_hold)
+		return;
+	j->hold = 0;
+	version = (struct op_ts) { program_version(load_u64(done->value)), done->ts.writer };
+	j->outcome = j->route == ROUTE_CODE ? accept_code(j, done, version) : STATUS_OK;
+	j->conflict = j->route == ROUTE_GUARDED && !(load_u64(done->value) & 1);
+	for (uint32_t i = 0; i < j->count && j->route == ROUTE_GUARDED && !j->conflict; i++)
+		if (j->items[i].write.change != TXN_UNCHANGED)
+			j->items[i].user->written = version;
+}
+
+static void fall_back(struct txn_job *j, enum txn_route route)
+{
+	j->route = (uint8_t)route;
+	j->hold = 0;
+	if (route == ROUTE_LOCKS)
+		txn_open(j);
+	else
+		txn_read(j);
+}
+
+static void on_redirect(struct txn_job *j)
+{
+	if (j->redirect == SERVER_NONE || ++j->redirects > REDIRECTS_MAX) {
+		suspend(j->client, UNREACHABLE_FACTOR);
+		fall_back(j, ROUTE_LOCKS);
+		return;
+	}
+	j->client->sequencer = j->redirect;
+	send_program(j);
+}
+
+static void on_answer(struct txn_job *j)
+{
+	if (j->is_hold)
+		txn_read(j);
+	else if (!j->conflict)
+		txn_conclude(j, j->outcome, false);
+	else if (txn_is_late(j))
+		txn_abort(j, STATUS_BUSY);
+	else
+		txn_open(j);
+}
+
+static void program_finish(struct txn_job *j)
+{
+	if (j->error == STATUS_OK) {
+		on_answer(j);
+	} else if (j->error == PROGRAM_REDIRECTED) {
+		on_redirect(j);
+	} else if (j->error == STATUS_OLD_RELEASE) {
+		suspend(j->client, OLD_RELEASE_FACTOR);
+		fall_back(j, ROUTE_LOCKS);
+	} else if (j->error == PROGRAM_DECLINED && j->route == ROUTE_CODE) {
+		fall_back(j, ROUTE_GUARDED);
+	} else if (j->error == PROGRAM_DECLINED || j->error == STATUS_NO_SPACE) {
+		fall_back(j, ROUTE_LOCKS);
+	} else if (txn_is_unknown(j->error) && !j->is_hold) {
+		txn_conclude(j, STATUS_UNKNOWN, false); /* Q-NO-RERUN */
+	} else {
+		txn_abort(j, j->error);
+	}
+}
+
+static const struct txn_phase program_phase = { program_request, program_result, program_finish,
+						false };
+
+static void send_program(struct txn_job *j)
+{
+	txn_run(j, &program_phase, 0, 1);
+}
+
+/* ---- routes ---------------------------------------------------------------------------------- */
+
+bool txn_sequenced_begin(struct txn_job *j)
+{
+	if (j->route == ROUTE_CODE && (j->read_only || !j->txn->code))
+		j->route = ROUTE_GUARDED;
+	if (!may_sequence(j))
+		return false;
+	if (j->route == ROUTE_CODE && encode(j, PROGRAM_RUN))
+		send_program(j);
+	else
+		fall_back(j, ROUTE_GUARDED);
+	return true;
+}
+
+void txn_sequenced_commit(struct txn_job *j)
+{
+	if (encode(j, PROGRAM_RUN))
+		send_program(j);
+	else
+		fall_back(j, ROUTE_LOCKS);
+}
+
+bool txn_sequenced_hold(struct txn_job *j)
+{
+	if (j->route != ROUTE_GUARDED || !may_sequence(j) || j->holds == HOLDS_PER_JOB)
+		return false;
+	if (j->hold == 0)
+		j->hold = core_random(j->client->config.core);
+	if (!encode(j, PROGRAM_HOLD))
+		return false;
+	if (j->txn->extension_ns != 0)
+		j->deadline_ns = j->started_ns + j->txn->timeout_ns + j->txn->extension_ns;
+	j->txn->conflicts++;
+	j->holds++;
+	j->tries = 0;
+	send_program(j);
+	return true;
+}

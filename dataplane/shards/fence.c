@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/shards/sequence_board.h"
+#include "dataplane/shards/shards.h"
+#include "replication/core/replica_sequence.h"
+#include "replication/replica_storage.h"
+
+#define YIELD_SHARE	  4u  /* of retransmit_ns */
+#define RIVAL_RETRANSMITS 16u /* after which a rival has rerun or given up */
+
+void fence_clear(struct fence *f)
+{
+	if (f->guards)
+		memset(f->bits, 0, sizeof(f->bits));
+	f->guards = false;
+}
+
+static bool is_held(const struct shards *s, const struct wire_message *m)
+{
+	return sequence_board_hold(s->fence.board, m->key, m->key_bytes, s->base->now_ns) !=
+	       HOLDS_MAX;
+}
+
+static bool is_fenced(const struct shards *s, uint64_t hash, const struct wire_message *m)
+{
+	return fence_has(&s->fence, hash) || is_held(s, m);
+}
+
+/* ---- rivals ---------------------------------------------------------------------------------- */
+
+static struct rival *rival_of(struct fence *f, uint64_t hash)
+{
+	for (uint32_t i = 0; i < f->rival_count; i++)
+		if (f->rivals[i].hash == hash)
+			return &f->rivals[i];
+	return NULL;
+}
+
+static void remove_rival(struct fence *f, struct rival *rival)
+{
+	*rival = f->rivals[--f->rival_count];
+}
+
+static bool is_outdated(const struct shards *s, const struct rival *rival)
+{
+	return s->base->now_ns - rival->noted_ns >
+	       RIVAL_RETRANSMITS * s->base->config.retransmit_ns;
+}
+
+static void note_rival(struct shards *s, uint64_t hash)
+{
+	struct fence *f = &s->fence;
+
+	for (uint32_t i = f->rival_count; i-- > 0;)
+		if (is_outdated(s, &f->rivals[i]))
+			remove_rival(f, &f->rivals[i]);
+	if (f->rival_count < FENCE_RIVALS_MAX && !rival_of(f, hash))
+		f->rivals[f->rival_count++] = (struct rival) { hash, s->base->now_ns, 0 };
+}
+
+bool fence_yields(struct shards *s, uint64_t hash)
+{
+	struct rival *rival = rival_of(&s->fence, hash);
+
+	if (!rival)
+		return false;
+	if (rival->yield_end_ns == 0)
+		rival->yield_end_ns = s->base->now_ns + s->base->config.retransmit_ns / YIELD_SHARE;
+	if (s->base->now_ns < rival->yield_end_ns && !is_outdated(s, rival))
+		return true;
+	remove_rival(&s->fence, rival);
+	return false;
+}
+
+void fence_close(struct shards *s, uint64_t hash)
+{
+	struct rival *rival = rival_of(&s->fence, hash);
+
+	if (rival)
+		rival->yield_end_ns = 0;
+}
+
+/* ---- parking --------------------------------------------------------------------------------- */
+
+static bool is_parked(const struct fence *f, const struct wire_header *h,
+		      const struct keyed_message *in)
+{
+	for (const struct parked_message *p = f->parked; p < f->parked + f->parked_count; p++)
+		if (p->id == in->m.id && p->hash == in->hash && p->header.from == h->from &&
+		    p->header.session == h->session && p->header.epoch == h->epoch)
+			return true;
+	return false;
+}
+
+/* A message with a large value is dropped, because nothing would retain its body. */
+static void park(struct shards *s, const struct client_addr *from, const struct wire_header *h,
+		 const struct keyed_message *in)
+{
+	const struct wire_message *m = &in->m;
+	struct fence *f = &s->fence;
+	struct parked_message *p;
+	struct reference r;
+
+	if (f->parked_count == FENCE_PARKED_MAX || is_parked(f, h, in) ||
+	    ((m->flags & WIRE_META) && reference_decode(m->value + edit_written_at(m), &r)))
+		return;
+	p = &f->parked[f->parked_count++];
+	p->header = *h;
+	p->from = *from;
+	p->hash = in->hash;
+	p->id = m->id;
+	p->bytes = wire_message_bytes(m);
+	wire_message_encode(p->data, m);
+}
+
+void fence_release(struct shards *s)
+{
+	struct fence *f = &s->fence;
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < f->parked_count; i++) {
+		const struct parked_message *p = &f->parked[i];
+		struct keyed_message in = { .hash = p->hash };
+		uint32_t offset = 0;
+
+		must(wire_message_decode(p->data, p->bytes, p->header.kind, &offset, &in.m) ==
+		     WIRE_OK);
+		if (is_fenced(s, p->hash, &in.m)) {
+			if (kept++ != i)
+				f->parked[kept - 1] = *p;
+		} else if (p->header.kind == WIRE_PEER) {
+			s->base->count.drop_no_room += !deliver_peer(s, &p->header, &in);
+		} else {
+			s->base->count.drop_no_room +=
+				!deliver_request(s, &p->from, &p->header, &in, false);
+		}
+	}
+	f->parked_count = kept;
+}
+
+/* ---- screening ------------------------------------------------------------------------------- */
+
+/*
+ * Updates that are already in flight must finish, so only an INV that starts a new one waits. Such
+ * an INV also shows that its base is committed.
+ */
+static bool starts_update(struct shards *s, const struct wire_header *h,
+			  const struct wire_message *m, struct entry *e)
+{
+	const struct wire_message val = { WIRE_VAL, .key_bytes = m->key_bytes, .key = m->key,
+					  .ts = entry_base_ts(m->flags, m->ts.version, m->prior) };
+
+	if (!e || e->state == HERMES_VALID)
+		return true;
+	if (m->prior == 0 || !op_ts_same(val.ts, entry_ts(e)))
+		return false;
+	(void)shards_step(s, h->shard,
+			  &(struct event) { EVENT_PEER, .header = h, .message = &val, .entry = e });
+	return true;
+}
+
+static bool screens_inv(struct shards *s, const struct wire_header *h,
+			const struct keyed_message *in)
+{
+	const struct wire_message *m = &in->m;
+	struct entry *e = store_find_likely(s->store, in->likely, in->hash, m->key, m->key_bytes);
+	struct rival *rival = rival_of(&s->fence, in->hash);
+	int order = e ? op_ts_compare(m->ts, entry_ts(e)) : 1;
+
+	if (order < 0 && entry_is_pending(e))
+		note_rival(s, in->hash);
+	if (order <= 0)
+		return false;
+	if (!is_fenced(s, in->hash, m) || (rival && rival->yield_end_ns != 0)) {
+		if (rival)
+			remove_rival(&s->fence, rival);
+		return false;
+	}
+	if (!starts_update(s, h, m, e))
+		return false;
+	note_rival(s, in->hash);
+	park(s, &(struct client_addr) { 0 }, h, in); /* Q-FENCE */
+	return true;
+}
+
+bool fence_screens_peer(struct shards *s, const struct wire_header *h,
+			const struct keyed_message *in)
+{
+	const struct wire_message *m = &in->m;
+	struct fence *f = &s->fence;
+
+	if (!f->board)
+		return false;
+	if (sequence_is_key(m->key, m->key_bytes)) {
+		if (m->type != WIRE_VAL && !s->base->failed)
+			wal_announce(s->wal, FEATURE_SEQUENCE);
+		f->record_changed = true;
+		return false;
+	}
+	if (m->type != WIRE_INV || f->length_mask != 0)
+		return false;
+	/* After a restart, the missing parts cannot reject the updates that they must supersede. */
+	if (f->lacks_parts && replica_sequence_role(s->base->replica[h->shard]).unverified)
+		return true;
+	return screens_inv(s, h, in);
+}
+
+/* A read is an update too if it finds its key expired. */
+static bool updates(struct shards *s, uint16_t shard, const struct keyed_message *in)
+{
+	const struct entry *e;
+
+	if (in->m.type != WIRE_GET)
+		return true;
+	e = store_find_likely(s->store, in->likely, in->hash, in->m.key, in->m.key_bytes);
+	return e && (e->flags & ENTRY_META) &&
+	       replica_left_ms(s->base->replica[shard], value_of_entry(e), s->base->now_ns) <= 0;
+}
+
+bool fence_screens_request(struct shards *s, const struct client_addr *from,
+			   const struct wire_header *h, const struct keyed_message *in)
+{
+	const struct wire_message *m = &in->m;
+
+	if (sequence_is_key(m->key, m->key_bytes)) {
+		tx_client(s->tx, h->shard,
+			  &(struct action) { .kind = ACTION_REPLY,
+					     .message = { WIRE_RESULT, .status = STATUS_BAD_REQUEST,
+							  .id = m->id },
+					     .session = h->session,
+					     .client = *from });
+		return true;
+	}
+	if (s->fence.length_mask != 0 || m->key_bytes == 0 || !is_fenced(s, in->hash, m) ||
+	    !updates(s, h->shard, in))
+		return false;
+	park(s, from, h, in); /* Q-FENCE */
+	return true;
+}
+
+/* ---- views and tombstones -------------------------------------------------------------------- */
+
+/*
+ * The sequencer of an earlier view no longer fences the keys of its record. A worker must therefore
+ * have installed its parts of any record that shard 0 accepted in such a view (Q-HANDOVER).
+ */
+bool fence_admits_view(const struct shards *s, const struct view *view)
+{
+	const struct fence *f = &s->fence;
+
+	if (!f->board || f->blocks_views)
+		return !f->blocks_views;
+	if (s->base->config.worker_index == 0)
+		return !f->record_changed;
+	return f->board->epoch >= view->epoch && f->board->record_order == f->record_order;
+}
+
+void fence_on_view(struct shards *s, const struct view *view)
+{
+	if (!s->fence.board)
+		return;
+	s->fence.board->epoch = view->epoch;
+	s->fence.board->changes++;
+	s->base->news |= s->base->config.worker_count > 1;
+}
+
+/* Any node may apply the current record again, which must not undo a later delete (Q-PIN). */
+bool fence_admits_collection(struct shards *s, const struct entry *e)
+{
+	if (s->fence.board && e->version >= s->fence.board->pinned)
+		return false;
+	s->fence.collected = max_u64(s->fence.collected, e->version);
+	return true;
+}
