@@ -132,7 +132,7 @@ uint32_t key_index_candidates(const struct key_index *x, uint64_t hash, uint32_t
 		for (; slots != 0 && count < max; slots &= slots - 1)
 			numbers[count++] =
 				__atomic_load_n(&b->entry[slot_of(slots)], __ATOMIC_RELAXED);
-		if (tags.head < OVERFLOW_ONE)
+		if (tags.head < OVERFLOW_ONE || count == max)
 			break;
 	}
 	return count;

@@ -378,9 +378,9 @@ static inline void end_change(const struct entry *e)
 {
 	struct entry *own = (struct entry *)(uintptr_t)e;
 
-	__atomic_store_n(&own->sequence,
-			 (uint16_t)((e->sequence | ENTRY_CHANGING) + ENTRY_CHANGING),
-			 __ATOMIC_RELEASE);
+	own->sequence |= ENTRY_CHANGING;
+	__atomic_thread_fence(__ATOMIC_RELEASE);
+	own->sequence += ENTRY_CHANGING;
 }
 
 void store_seal(struct store *s, const struct entry *e)

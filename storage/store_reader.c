@@ -50,23 +50,54 @@ uint64_t store_reader_hash(const struct store_reader *r, const uint8_t *key, uin
 	return hash;
 }
 
-void store_reader_prefetch(const struct store_reader *r, uint64_t hash)
+/* Returns the entry of the first index slot that matches. It is usually the key's. */
+static const struct entry *likely_entry(const struct store_reader *r, uint64_t hash)
 {
 	uint32_t number;
 
-	if (key_index_candidates(&r->index, hash, &number, 1) != 0 &&
-	    number < r->layout.entry_count)
-		__builtin_prefetch(&r->index.entries[number]);
+	if (key_index_candidates(&r->index, hash, &number, 1) == 0 ||
+	    number >= r->layout.entry_count)
+		return NULL;
+	return &r->index.entries[number];
+}
+
+const struct entry *store_reader_prefetch_entry(const struct store_reader *r, uint64_t hash)
+{
+	const struct entry *e = likely_entry(r, hash);
+
+	__builtin_prefetch(e);
+	return e;
+}
+
+static uint64_t blob_offset(const struct store_reader *r, const struct entry *e)
+{
+	return (uintptr_t)__atomic_load_n(&e->blob, __ATOMIC_ACQUIRE) - r->layout.address;
+}
+
+void store_reader_prefetch_blob(const struct store_reader *r, const struct entry *likely)
+{
+	uint64_t at = likely ? blob_offset(r, likely) : r->bytes;
+
+	for (uint64_t line = at; line < r->bytes && line <= at + 64; line += 64)
+		__builtin_prefetch(r->memory + line);
+}
+
+static bool has_hash(const struct entry *e, uint64_t hash)
+{
+	return __atomic_load_n(&e->hash, __ATOMIC_RELAXED) == hash;
 }
 
 static const struct entry *find(const struct store_reader *r, uint64_t hash)
 {
-	uint32_t numbers[CANDIDATES_MAX];
-	uint32_t count = key_index_candidates(&r->index, hash, numbers, CANDIDATES_MAX);
+	const struct entry *likely = likely_entry(r, hash);
+	uint32_t numbers[CANDIDATES_MAX], count;
 
+	if (!likely || has_hash(likely, hash))
+		return likely;
+	count = key_index_candidates(&r->index, hash, numbers, CANDIDATES_MAX);
 	for (uint32_t i = 0; i < count; i++)
 		if (numbers[i] < r->layout.entry_count &&
-		    __atomic_load_n(&r->index.entries[numbers[i]].hash, __ATOMIC_RELAXED) == hash)
+		    has_hash(&r->index.entries[numbers[i]], hash))
 			return &r->index.entries[numbers[i]];
 	return NULL;
 }
@@ -108,6 +139,7 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 
 	if (!e)
 		return STORE_READ_UNSUPPORTED;
+	store_reader_prefetch_blob(r, e);
 	mark->entry = e;
 	mark->move_counter = &moves[(size_t)(e - r->index.entries) % BLOB_MOVE_COUNTERS];
 	mark->moves = __atomic_load_n(mark->move_counter, __ATOMIC_ACQUIRE);
@@ -120,7 +152,7 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 		return STORE_READ_CHANGING;
 	if (!entry_exists(&seen))
 		return STORE_READ_UNSUPPORTED;
-	at = (uintptr_t)__atomic_load_n(&e->blob, __ATOMIC_ACQUIRE) - r->layout.address;
+	at = blob_offset(r, e);
 	if (seen.value_bytes > FIELD_BYTES_MAX || at > r->bytes ||
 	    key_bytes + seen.value_bytes > r->bytes - at)
 		return STORE_READ_CHANGING;

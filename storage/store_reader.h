@@ -50,8 +50,9 @@ bool store_reader_init(struct store_reader *r, const void *memory, uint64_t byte
 /* Returns the key's hash, and prefetches its index bucket. */
 uint64_t store_reader_hash(const struct store_reader *r, const uint8_t *key, uint32_t key_bytes);
 
-/* Prefetches the key's entry. Call it some time after store_reader_hash. */
-void store_reader_prefetch(const struct store_reader *r, uint64_t hash);
+/* The further prefetches for a batch of keys. The first returns the second's argument. */
+const struct entry *store_reader_prefetch_entry(const struct store_reader *r, uint64_t hash);
+void store_reader_prefetch_blob(const struct store_reader *r, const struct entry *likely);
 
 /* Stage 1. Uses the start of `buffer`, up to the end of the value and at most FIELD_BYTES_MAX. */
 enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, const uint8_t *key,

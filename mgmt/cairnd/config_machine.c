@@ -17,7 +17,7 @@
 #include "mgmt/common/streams.h"
 #include "storage/superblock.h"
 
-#define BYTES_OF_A_KEY 76u /* what each of keys_max takes (storage/store.h) */
+#define BYTES_OF_A_KEY 84u /* what each of keys_max takes (storage/store.h) */
 
 /* MiB of a worker besides keys and values; of frame buffers, and for each worker's. */
 #define WORKER_MIB	   32u
@@ -316,10 +316,11 @@ static uint64_t buffers_mib(const struct config *c)
 uint64_t config_machine_pages(const struct config *c, uint64_t page_bytes)
 {
 	uint64_t bytes = c->memory_value_bytes + c->memory_keys_max * BYTES_OF_A_KEY;
-	uint64_t worker_mib = WORKER_MIB + (c->cluster_keys[0] ? CHANNELS_MIB : 0) +
-			      (c->node_witness ? 0 : bytes / c->cpu_workers >> 20);
-	/* Each worker has its own mapping, and so its own partly used page. */
-	uint64_t workers = round_up(worker_mib << 20, page_bytes) * c->cpu_workers;
+	uint64_t store = (c->node_witness ? 0 : bytes / c->cpu_workers >> 20) << 20;
+	uint64_t rest = (uint64_t)(WORKER_MIB + (c->cluster_keys[0] ? CHANNELS_MIB : 0)) << 20;
+	/* Each mapping has a partly used page. A store that the gateway reads is a separate one. */
+	uint64_t shared = config_has_redis(c) ? round_up(store, page_bytes) : store;
+	uint64_t workers = round_up(shared + rest, page_bytes) * c->cpu_workers;
 	uint64_t buffers = round_up(buffers_mib(c) << 20, page_bytes);
 
 	if (c->memory_hugepages == CONFIG_HUGEPAGES_NEVER)

@@ -16,8 +16,9 @@
 #include "perf/load/histogram.h"
 #include "perf/load/target.h"
 
-#define IN_FLIGHT_MAX 4096u
-#define VALUE_MIN     8u
+#define IN_FLIGHT_MAX	  4096u
+#define PRELOAD_IN_FLIGHT 64u
+#define VALUE_MIN	  8u
 
 static const char help[] =
 	"usage: cairn-bench client [options]\n\n"
@@ -236,7 +237,8 @@ static void end(struct run *r, const struct cairn_result *result)
 /* Runs the requests, stopping at a failure. Keys are sequential if in_order, otherwise random. */
 static void load(struct run *r, enum cairn_kind kind, uint64_t requests, bool in_order)
 {
-	uint32_t in_flight = (uint32_t)r->settings->in_flight;
+	uint32_t in_flight =
+		max_u32((uint32_t)r->settings->in_flight, in_order ? PRELOAD_IN_FLIGHT : 1);
 	uint32_t take = r->settings->take ? (uint32_t)r->settings->take : IN_FLIGHT_MAX;
 
 	r->begun = r->ended = r->failed = 0;
@@ -361,7 +363,7 @@ int bench_client(int argc, char **argv)
 		return rc;
 	if (s.endpoints)
 		options.endpoints = s.endpoints;
-	options.operations_max = (uint32_t)s.in_flight;
+	options.operations_max = max_u32((uint32_t)s.in_flight, PRELOAD_IN_FLIGHT);
 	run.settings = &s;
 	run.random = 0x9e3779b97f4a7c15ull;
 	for (const char *p = options.endpoints; *p; p += strspn(p, ",")) {

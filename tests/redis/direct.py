@@ -26,9 +26,12 @@ from lab import expect, note, until
 
 WORKERS = 2
 LAB = "--shards", "4", "--workers", str(WORKERS), "--wal-bytes", "64MiB"
+# With a long lease, only the liveness check stops the reads of a killed dataplane's store in time.
+LONG_LEASE = "--timers", ("lease_us=2000000,detect_us=1000000,election_us=500000,recover_ms=4000,"
+                          "holddown_ms=2000")
+OPTIONS = {"paused": LAB, "cut": LAB, "killed": LAB + LONG_LEASE}
 KEYS = 8
 MUTANTS = {1920: "paused", 1921: "killed"}  # see tests/mutants/direct.txt
-MUTANT_ROUNDS = 10
 ROUND_NUMBERS = itertools.count()
 
 
@@ -239,9 +242,9 @@ def detect_mutants(build, gateway):
         for mutant, fault in MUTANTS.items():
             with Lab(copy) as lab:
                 lab.env["CAIRN_MUTANT"] = str(mutant)
-                lab.up(*LAB)
-                expect(any(violations(lab, fault, i % 3) for i in range(MUTANT_ROUNDS)),
-                       f"mutant {mutant} survives {MUTANT_ROUNDS} {fault} dataplanes")
+                lab.up(*OPTIONS[fault])
+                expect(any(violations(lab, fault, node) for node in range(3)),
+                       f"mutant {mutant} survives three {fault} dataplanes")
                 note(f"a {fault} dataplane reveals mutant {mutant}")
 
 
@@ -253,10 +256,13 @@ def test(build, args):
         lab.up(*LAB)
         commands(lab)
         isolation(lab)
-        for i, fault in enumerate(("paused", "killed", "cut") * 2):
-            found = violations(lab, fault, i // 2)
-            expect(not found, f"with a {fault} dataplane: {found[:2]}")
-        note("all histories are linearizable")
+    for fault, options in OPTIONS.items():
+        with Lab(build) as lab:
+            lab.up(*options)
+            for node in range(2):
+                found = violations(lab, fault, node)
+                expect(not found, f"with a {fault} dataplane: {found[:2]}")
+    note("all histories are linearizable")
 
 
 labs.main(test)

@@ -16,6 +16,7 @@
 struct local_key {
 	const struct store_reader *reader;
 	uint64_t hash;
+	const struct entry *likely;
 	struct store_copy copy;
 };
 
@@ -179,7 +180,9 @@ static uint64_t locate(const struct local_mapping *m, const struct text *keys, u
 		located[i].hash = store_reader_hash(located[i].reader, keys[i].data, bytes);
 	}
 	for (uint32_t i = 0; count > 1 && i < count; i++)
-		store_reader_prefetch(located[i].reader, located[i].hash);
+		located[i].likely = store_reader_prefetch_entry(located[i].reader, located[i].hash);
+	for (uint32_t i = 0; count > 1 && i < count; i++)
+		store_reader_prefetch_blob(located[i].reader, located[i].likely);
 	return shards;
 }
 

@@ -280,7 +280,7 @@ static void advice_follows_the_machine(void **state)
 	config_defaults(&fresh);
 	snprintf(fresh.node_data, sizeof(fresh.node_data), "/nonexistent");
 	fresh.memory_value_bytes = 4ull << 30;
-	assert_int_equal(config_machine_pages(&fresh, 2 << 20), 2140);
+	assert_int_equal(config_machine_pages(&fresh, 2 << 20), 2144);
 	assert_int_equal(config_machine_pages(&fresh, 32 << 20), 135);
 	assert_int_equal(config_machine_shard_advice(&fresh, 8), 0);
 	assert_int_equal(config_machine_shard_advice(&fresh, 16), 8);

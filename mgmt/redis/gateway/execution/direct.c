@@ -1,14 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/execution/direct.h"
 
+#include "mgmt/redis/data/bits.h"
+#include "mgmt/redis/data/hashes.h"
+#include "mgmt/redis/data/keys.h"
 #include "mgmt/redis/data/strings.h"
 #include "mgmt/redis/gateway/gateway.h"
+
+/* These take little time on a small value. Others rely on their queue's limit on work. */
+static bool is_cheap(call_function *run)
+{
+	static call_function *const cheap[] = {
+		strings_get, strings_mget,  strings_strlen, strings_getrange, hashes_get,
+		hashes_mget, hashes_exists, hashes_strlen,  hashes_length,    hashes_all,
+		keys_exists, keys_type,	    keys_ttl,	    bits_get,	      bits_count,
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(cheap); i++)
+		if (run == cheap[i])
+			return true;
+	return false;
+}
 
 /* A command that has an unfinished predecessor could overtake that connection's write or read. */
 static bool is_eligible(const struct request *r)
 {
-	return r->connection->first == r && r->command->run &&
-	       command_is(r->command, COMMAND_READ) && !request_is_script(r) &&
+	return r->connection->first == r && command_is(r->command, COMMAND_READ) &&
+	       is_cheap(r->command->run) &&
 	       (r->one_key ||
 		(r->command->run == strings_mget && r->key_count <= BACKEND_DIRECT_KEYS_MAX));
 }
