@@ -238,6 +238,7 @@ unit_tests = [
   {'name': 'streams', 'deps': [mgmt_dep, storage_dep]},
   {'name': 'config', 'deps': mgmt_dep},
   {'name': 'config_machine', 'deps': cairnd_dep},
+  {'name': 'key_sync', 'deps': mgmt_dep, 'sources': files('../mgmt/dataplane/key_sync.c')},
   {'name': 'down_notice', 'deps': cairnd_dep},
   {'name': 'api', 'deps': cairnd_dep},
   {'name': 'regions', 'deps': cairnd_dep},

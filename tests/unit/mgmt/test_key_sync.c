@@ -1,0 +1,392 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The order of key files, and their replication under seeded faults. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "mgmt/common/key_history.h"
+#include "mgmt/dataplane/key_sync.h"
+
+#define TICK_NS	   20000000ull
+#define SECOND	   50u /* in ticks */
+#define NODES	   5u
+#define PRINCIPALS 200u
+
+static struct keyring base, a, b;
+
+static void add(struct keyring *k, uint16_t principal)
+{
+	char name[16];
+
+	snprintf(name, sizeof(name), "c%u", principal);
+	assert_null(keyring_add_client(k, name, principal));
+	assert_null(
+		keyring_add_rule(k, (struct keyring_rule) { KEYRING_READ, 2, (uint8_t *)"p/" }));
+	k->client[k->client_count - 1].credential.secret_count = 1;
+	store_u16(k->client[k->client_count - 1].credential.secret[0], principal);
+}
+
+/* Adds or removes a client, as an editor would. */
+static void toggle(struct keyring *k, uint16_t principal)
+{
+	const struct keyring_identity *client = keyring_find(k, principal);
+
+	if (client)
+		keyring_remove_client(k, &k->client[client - k->client]);
+	else
+		add(k, principal);
+	keyring_finish(k);
+}
+
+/* Likewise, as cairnctl does. */
+static void edit(struct keyring *k, uint16_t principal)
+{
+	key_history_record(k);
+	toggle(k, principal);
+	k->serial++;
+	key_history_record(k);
+}
+
+static int setup(void **state)
+{
+	(void)state;
+	assert_non_null(crypto_portable());
+	memset(&base, 0, sizeof(base));
+	base.nodes_required = true;
+	base.node.credential.secret_count = 1;
+	add(&base, 1);
+	toggle(&base, 2);
+	a = b = base;
+	return 0;
+}
+
+/* ---- history --------------------------------------------------------------------------------- */
+
+static void stale_copy_never_wins(void **state)
+{
+	(void)state;
+	edit(&a, 1);
+	assert_int_equal(key_history_compare(&a, &base, false), KEY_NEWER);
+	assert_int_equal(key_history_compare(&b, &a, false), KEY_ANCESTOR);
+	for (uint16_t i = 0; i < 2 * KEYRING_HISTORY_MAX; i++) {
+		edit(&b, 10 + i);
+		assert_int_equal(key_history_compare(&b, &a, true), KEY_DIVERGED);
+	}
+	b = base;
+	b.serial = 9; /* as from 0.2.0 */
+	assert_int_equal(key_history_compare(&b, &a, false), KEY_DIVERGED);
+	assert_int_equal(key_history_compare(&b, &a, true), KEY_NEWER);
+	key_history_supersede(&b, &a);
+	assert_int_equal(key_history_compare(&b, &a, false), KEY_NEWER);
+}
+
+static void manual_edits_are_adopted(void **state)
+{
+	(void)state;
+	edit(&a, 3);
+	b = a;
+	toggle(&b, 4);
+	assert_int_equal(key_history_compare(&b, &a, false), KEY_DIVERGED);
+	b.serial++;
+	assert_int_equal(key_history_compare(&b, &a, false), KEY_NEWER);
+	/* A revocation needs no higher serial, and the original cannot replace it in turn. */
+	b = base;
+	toggle(&b, 1);
+	assert_int_equal(key_history_compare(&b, &base, false), KEY_NEWER);
+	assert_int_equal(key_history_compare(&base, &b, false), KEY_DIVERGED);
+}
+
+static void stored_revision_of_0_3_0_loads(void **state)
+{
+	static const char text[] =
+		"# Maintained by the node. Do not edit or copy. Ballots: 25 17\n"
+		"nodes required\nclients optional\nencrypt no\nserial 2\nsecret "
+		"0000000000000000000000000000000000000000000000000000000000000000\n\n"
+		"# cairn-history: 2:00000000000000ab 1:f0000000000000cd\nend\n";
+	char path[] = "/tmp/cairn-keys.XXXXXX";
+	struct key_ballots ballots;
+	struct problem p;
+	int fd = mkstemp(path);
+
+	(void)state;
+	assert_int_equal(write(fd, text, sizeof(text) - 1), sizeof(text) - 1);
+	close(fd);
+	for (int pass = 0; pass < 2; pass++) {
+		assert_int_equal(key_file_load_state(path, &a, &ballots, &p), 0);
+		assert_true(ballots.promised == 25 && ballots.accepted == 17);
+		assert_true(a.history_count == 2 && a.history[1].serial == 1);
+		assert_int_equal(a.history[1].fingerprint, 0xf0000000000000cd);
+		assert_int_equal(key_file_save_state(path, &a, ballots, &p), 0);
+	}
+	unlink(path);
+}
+
+/* ---- replication ----------------------------------------------------------------------------- */
+
+static struct node {
+	struct key_sync sync;
+	struct keyring stored, file;
+	struct key_ballots ballots;
+	struct key_mail inbox[NODES], replay[NODES];
+	uint16_t editing; /* the client that `file` adds or removes, or 0 */
+	uint32_t paused;  /* for this many ticks */
+	bool side, disk_full;
+} node[NODES];
+
+static enum { UNUSED, IN_DOUBT, ADDED, REMOVED } client[PRINCIPALS];
+static uint32_t node_count, loss_percent, settled_edits, refused_edits;
+static uint16_t next_client;
+static uint64_t now_ns, rng;
+
+static uint32_t below(uint32_t limit)
+{
+	rng = rng * 6364136223846793005u + 1442695040888963407u;
+	return (uint32_t)(rng >> 33) % limit;
+}
+
+static void boot(uint8_t n)
+{
+	uint8_t seed[CRYPTO_SECRET_BYTES] = { n };
+
+	store_u32(seed + 1, below(UINT32_MAX));
+	key_sync_init(&node[n].sync, n, &node[n].stored, node[n].ballots, seed);
+}
+
+static void start(uint32_t count, uint64_t seed)
+{
+	memset(node, 0, sizeof(node));
+	memset(client, 0, sizeof(client));
+	node_count = count;
+	rng = seed;
+	now_ns = 1;
+	loss_percent = 0;
+	next_client = 3;
+	for (uint8_t n = 0; n < count; n++) {
+		node[n].stored = base;
+		boot(n);
+	}
+}
+
+static void begin_edit(struct node *x, uint16_t principal)
+{
+	x->file = x->sync.keys;
+	edit(&x->file, principal);
+	x->editing = principal;
+	client[principal] = IN_DOUBT;
+}
+
+/* Ends the edit when cairnctl would return. */
+static void finish_edit(struct node *x)
+{
+	enum key_order order = key_history_compare(&x->file, &x->sync.keys, false);
+	static struct key_status status;
+
+	key_sync_status(&x->sync, &status);
+	if (!status.settled || order == KEY_NEWER)
+		return;
+	if (order == KEY_SAME || order == KEY_ANCESTOR) {
+		client[x->editing] = keyring_find(&x->file, x->editing) ? ADDED : REMOVED;
+		settled_edits++;
+	} else {
+		refused_edits++;
+	}
+	x->editing = 0;
+}
+
+static void step(uint8_t n)
+{
+	uint8_t all = (uint8_t)((1u << node_count) - 1);
+	struct key_cluster cluster = { .voters = all, .peers = all & (uint8_t) ~(1u << n) };
+	struct node *x = &node[n];
+	struct key_mail mail;
+
+	key_sync_begin(&x->sync, &cluster, now_ns);
+	for (uint8_t from = 0; from < node_count; from++) {
+		if (loss_percent != 0 && below(200) == 0)
+			key_sync_receive(&x->sync, from, &x->replay[from]);
+		key_sync_receive(&x->sync, from, &x->inbox[from]);
+		if (x->inbox[from].bytes != 0 && below(20) == 0)
+			x->replay[from] = x->inbox[from];
+		x->inbox[from].bytes = 0;
+	}
+	key_sync_advance(&x->sync, x->editing ? &x->file : NULL);
+	if (x->sync.unsaved && !x->disk_full) {
+		x->stored = x->sync.keys;
+		x->ballots = (struct key_ballots) { x->sync.own.promised, x->sync.own.accepted };
+		x->sync.unsaved = false;
+	}
+	for (uint8_t to = 0; to < node_count; to++) {
+		if (!key_sync_output(&x->sync, to, &mail))
+			continue;
+		assert_null(memmem(mail.data, mail.bytes, "secret", 6));
+		if (node[to].side == x->side && below(100) >= loss_percent)
+			node[to].inbox[n] = mail;
+	}
+	if (x->editing)
+		finish_edit(x);
+}
+
+/* A node that serves named clients has every change that was reported as complete. */
+static void check(const struct key_sync *s)
+{
+	bool present[PRINCIPALS] = { 0 };
+
+	if (now_ns >= s->current_until_ns)
+		return;
+	for (uint32_t i = 0; i < s->keys.client_count; i++)
+		present[s->keys.client[i].credential.principal] = true;
+	for (uint16_t c = 1; c < next_client; c++)
+		if (client[c] >= ADDED && present[c] != (client[c] == ADDED))
+			fail_msg("node %u is wrong about client %u", s->node, c);
+}
+
+static void run(uint32_t ticks)
+{
+	while (ticks-- > 0) {
+		now_ns += TICK_NS;
+		for (uint8_t n = 0; n < node_count; n++) {
+			if (node[n].paused != 0)
+				node[n].paused--;
+			else
+				step(n);
+			check(&node[n].sync);
+		}
+	}
+}
+
+static void expect_agreement(void)
+{
+	for (uint8_t n = 0; n < node_count; n++) {
+		assert_int_equal(node[n].editing, 0);
+		assert_int_equal(node[n].sync.own.digest, node[0].sync.own.digest);
+		assert_true(node[n].sync.committed && now_ns < node[n].sync.current_until_ns);
+	}
+}
+
+static void disturb(void)
+{
+	uint8_t n = (uint8_t)below(node_count);
+	uint16_t victim = (uint16_t)(1 + below(next_client - 1u));
+	struct node *x = &node[n];
+	uint32_t what = below(24);
+
+	if (what == 0)
+		boot(n);
+	else if (what < 4)
+		x->side = what == 1;
+	else if (what < 7)
+		x->disk_full = what == 4;
+	else if (what == 7)
+		x->paused = below(5 * SECOND);
+	else if (x->editing)
+		return;
+	else if (client[victim] == ADDED && keyring_find(&x->sync.keys, victim))
+		begin_edit(x, victim);
+	else if (next_client < PRINCIPALS)
+		begin_edit(x, next_client++);
+}
+
+static void completed_changes_survive_faults(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 1; seed <= 24; seed++) {
+		start(seed % 2 ? 3 : 5, seed);
+		loss_percent = 10;
+		for (uint32_t i = 0; i < 200; i++) {
+			disturb();
+			run(below(SECOND / 2));
+		}
+		for (uint8_t n = 0; n < node_count; n++)
+			node[n].side = node[n].disk_full = false;
+		loss_percent = 0;
+		run(12 * SECOND);
+		expect_agreement();
+	}
+	assert_true(settled_edits > 200 && refused_edits > 50);
+}
+
+static void returning_node_waits_for_a_majority(void **state)
+{
+	(void)state;
+	start(3, 1);
+	run(2 * SECOND);
+	node[2].side = true;
+	begin_edit(&node[0], 1);
+	run(5 * SECOND);
+	assert_int_equal(client[1], REMOVED);
+	boot(2);
+	run(2 * SECOND);
+	assert_int_equal(node[2].sync.current_until_ns, 0);
+	node[2].side = false;
+	run(SECOND);
+	expect_agreement();
+}
+
+static void unsaved_revision_is_no_vote(void **state)
+{
+	(void)state;
+	start(3, 1);
+	run(2 * SECOND);
+	node[1].disk_full = node[2].disk_full = true;
+	begin_edit(&node[0], 1);
+	run(6 * SECOND);
+	assert_int_equal(client[1], IN_DOUBT);
+	node[1].disk_full = false;
+	run(2 * SECOND);
+	assert_int_equal(client[1], REMOVED);
+}
+
+static void newest_existing_file_is_adopted(void **state)
+{
+	(void)state;
+	start(3, 1);
+	for (uint16_t c = 10; c < PRINCIPALS; c++)
+		add(&node[1].stored, c);
+	toggle(&node[1].stored, 1);
+	node[1].stored.serial = 5;
+	boot(1);
+	run(4 * SECOND);
+	expect_agreement();
+	assert_int_equal(node[0].sync.keys.serial, 5);
+}
+
+static void rotation_reaches_a_node_that_was_down(void **state)
+{
+	struct credential *c = &node[0].file.node.credential;
+
+	(void)state;
+	start(3, 1);
+	run(2 * SECOND);
+	node[2].side = true;
+	node[0].file = base;
+	key_history_record(&node[0].file);
+	key_file_add_secret(c);
+	edit(&node[0].file, node[0].editing = 1);
+	run(5 * SECOND);
+	node[2].side = false;
+	run(SECOND);
+	expect_agreement();
+	assert_int_equal(credential_common_secrets(c, &node[2].sync.keys.node.credential), 2);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup(stale_copy_never_wins, setup),
+		cmocka_unit_test_setup(manual_edits_are_adopted, setup),
+		cmocka_unit_test_setup(stored_revision_of_0_3_0_loads, setup),
+		cmocka_unit_test_setup(returning_node_waits_for_a_majority, setup),
+		cmocka_unit_test_setup(unsaved_revision_is_no_vote, setup),
+		cmocka_unit_test_setup(newest_existing_file_is_adopted, setup),
+		cmocka_unit_test_setup(rotation_reaches_a_node_that_was_down, setup),
+		cmocka_unit_test_setup(completed_changes_survive_faults, setup),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
