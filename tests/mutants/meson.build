@@ -54,7 +54,8 @@ test('model_kills', python, suite: ['mutants', 'long'], timeout: 900, is_paralle
   args: [files('../model/kills.py'), core_model_mutants, files('../model/kills.txt')])
 
 # The unit tests that a mutant table names. mutant_main.c selects the mutant before main() runs.
-mutant_units = ['bundle', 'judge', 'feed', 'worker_watch', 'integrity', 'auth', 'auth_worker', 'service_overlap', 'txn',
+mutant_units = ['bundle', 'judge', 'feed', 'worker_watch', 'integrity', 'auth', 'auth_worker', 'key_sync',
+  'service_overlap', 'txn',
   'blob_pool', 'blockdev_file', 'body', 'burst', 'client_core', 'client_retry', 'clocks', 'combine',
   'confirm', 'deadlines', 'digest', 'hermes', 'join', 'large', 'membership', 'membership_address',
   'membership_change', 'membership_down', 'membership_identity', 'membership_late',
@@ -77,6 +78,7 @@ mutant_extra_sources = {
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
     '../../storage/medium.c'),
   'local_store': files('../../mgmt/redis/server/local_store.c'),
+  'key_sync': files('../../mgmt/dataplane/key_sync.c', '../../mgmt/common/key_history.c'),
   'netdev_memif': files('../../dataplane/port/netdev_memif.c'),
   'shm': files('../../dataplane/client/handle/shm_link.c', '../../dataplane/port/shm_queue.c',
     '../../dataplane/local/shm_server.c'),
@@ -100,7 +102,7 @@ foreach name : mutant_units
     link_args: '-Wl,--wrap=main', override_options: unit_options,
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"', dependencies: [mutant_dep, cmocka_dep,
       liburing_dep, dependency('threads'), name in ['slow', 'trace'] ? telemetry_dep : [],
-      name in ['local_store', 'salvage', 'service_survivors', 'survivor'] ? mgmt_after_dep : []])
+      name in ['key_sync', 'local_store', 'salvage', 'service_survivors', 'survivor'] ? mgmt_after_dep : []])
 endforeach
 # The gateway tests use the unpatched core that libcairn contains.
 foreach name : ['redis', 'redis_failover', 'redis_random']
