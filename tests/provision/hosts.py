@@ -14,6 +14,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "tests/smoke"), str(ROOT / "tests/upgrade")]
 from lab import Failed, expect, note, until  # noqa: E402
 from machine import Machine, Network, run  # noqa: E402
+from openssh import fetch_openssh, install_openssh  # noqa: E402
 
 SSHD_UNIT = """[Service]
 ExecStart=/usr/sbin/sshd -D -f /dev/null -o UsePAM=no
@@ -34,24 +35,6 @@ def documented(page, heading):
     """Return the commands in the first code block under a heading of the manual."""
     section = (ROOT / "docs" / page).read_text().split(f"# {heading}\n", 1)[1]
     return [line.strip() for line in re.search(r"\n((?:    .*\n)+)", section)[1].splitlines()]
-
-
-def fetch_openssh():
-    """Download the server and sudo. Installing them would start a server on this machine."""
-    directory = ROOT / ".build/fetched/openssh"
-    if not glob.glob(f"{directory}/sudo_*.deb"):
-        os.makedirs(directory / "partial", exist_ok=True)
-        run("apt-get", "-qq", "install", "--reinstall", "--download-only",
-            "--no-install-recommends", "-o", f"Dir::Cache::archives={directory}",
-            "-o", "Debug::NoLocking=true", "-o", "APT::Sandbox::User=root", "openssh-server",
-            "sudo")
-    return glob.glob(f"{directory}/*.deb")
-
-
-def install_openssh(root):
-    for package in fetch_openssh():
-        run("sh", "-c", 'dpkg-deb --fsys-tarfile "$0" | tar -x --keep-directory-symlink -C "$1"',
-            package, root)
 
 
 class Host(Machine):

@@ -5,4 +5,6 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     suite: ['smoke', 'provision'], is_parallel: false, timeout: 900, depends: product)
   test('provision_interrupted', python, args: [files('interrupted.py'), meson.project_build_root()],
     suite: ['smoke', 'provision'], is_parallel: false, timeout: 1800, depends: product)
+  test('provision_code', python, args: [files('one_time_code.py'), meson.project_build_root()],
+    suite: ['smoke', 'provision'], timeout: 300, depends: [cairnctl, cairnd])
 endif
