@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the rest of the engine needs to know about the sequence record (sequence.c). */
+/* What the rest of the engine needs to know about the sequence record (sequence_steps.c). */
 #ifndef CAIRN_REPLICATION_HERMES_SEQUENCE_H
 #define CAIRN_REPLICATION_HERMES_SEQUENCE_H
 
