@@ -87,7 +87,7 @@ MAY_ALLOC = {"dataplane/client/handle/credential_file.c",
              "dataplane/local/gateway_udp.c",
              "dataplane/client/handle/client.c", "dataplane/client/handle/scan.c"}
 MAY_ALLOC |= {f"dataplane/client/core/txn/txn{part}.c"
-              for part in ("", "_program", "_record", "_resolve")}
+              for part in ("", "_many", "_program", "_record", "_resolve")}
 MAY_ALLOC |= {f"dataplane/client/core/watch/watch{part}.c" for part in ("", "_expiry", "_keys")}
 MAY_ALLOC |= {f"dataplane/client/handle/{part}_api.c" for part in ("txn", "watch")}
 MAY_PRINT = {"dataplane/client/examples/example.c",  # programs, for readers of cairn.h
