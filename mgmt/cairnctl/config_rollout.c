@@ -358,6 +358,10 @@ static int finish(struct rollout *o, const struct target *t)
 				 strcmp(id, "CAIRN-0309") == 0 ? "rolled back"
 							       : "could not roll back",
 				 ask_text(error, CTL_FIELD_TEXT, "?"));
+	else if (!rc && !json_is_true(json_object_get(trial, "started")))
+		rc = output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0642", "run the command again",
+				 "stopped at %s, whose cairnd restarted and may have rolled back",
+				 t->name);
 	o->changed += !rc;
 	json_decref(trial);
 	return rc;

@@ -26,7 +26,8 @@ struct change {
 
 static json_t *describe_trial(const struct config_trial *t)
 {
-	json_t *object = json_pack("{s:b}", "running", t->phase != CONFIG_TRIAL_IDLE);
+	json_t *object = json_pack("{s:b, s:b}", "started", t->wait_ns != 0, "running",
+				   t->phase != CONFIG_TRIAL_IDLE);
 	json_t *error = t->failure.id != PROBLEM_NONE ? api_error(&t->failure) : NULL;
 
 	if (error)

@@ -113,7 +113,8 @@ class Container:
         process["args"][1:] = command or process["args"][1:]
         spec.update(hostname=self.name,
                     root={"path": self.host.path("bundle/rootfs"), "readonly": True})
-        spec["mounts"] = [m for m in spec["mounts"] if m["destination"] in ("/proc", "/dev", "/sys")]
+        spec["mounts"] = [m for m in spec["mounts"]
+                          if m["destination"] in ("/proc", "/dev", "/sys")]
         spec["mounts"] += [{"destination": "/run/cairn", "type": "tmpfs", "source": "tmpfs",
                             "options": [f"uid={USER}", "mode=0700"]}]
         spec["mounts"] += [{"destination": to, "type": "bind", "source": source,

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """settings.py BUILD_DIR [CASE...]: cairnctl config get, set, unset and apply."""
 import itertools
+import json
 import os
 import re
 import signal
@@ -9,9 +10,10 @@ import socket
 import subprocess
 import sys
 import threading
+import urllib.parse
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until  # noqa: E402
+from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
 
 NODES = range(3)
 HOSTS = "--hosts", "0,1,2"
@@ -109,6 +111,25 @@ def refusals(lab):
     expect((files(lab), dataplanes(lab)) == before, "a refused change had an effect")
 
 
+def local_users(lab):
+    """cairnd itself refuses paths from another user of its socket. Needs root."""
+    path = lab.socket(0)[1]
+    os.chmod(path, 0o666)
+    handle = os.open(path, os.O_PATH)  # the lab's directory is private
+    for name, value, status in (("redis.socket", lab.path("redis"), b"403"),
+                                ("memory.keys_max", "30000", b"200")):
+        with socket.socket(socket.AF_UNIX) as s:
+            os.seteuid(65534)
+            try:
+                s.connect(f"/proc/self/fd/{handle}")
+            finally:
+                os.seteuid(0)
+            request = urllib.parse.quote(json.dumps({"settings": {name: value}}))
+            s.sendall(f"POST /v1/config?request={request} HTTP/1.0\r\n\r\n".encode())
+            expect(s.recv(100).split()[1] == status, f"{name}: wanted status {status}")
+    os.close(handle)
+
+
 def reloads(lab):
     """Gateway settings need no dataplane restart, and a gateway that fails rolls back."""
     before = dataplanes(lab)
@@ -151,6 +172,21 @@ def restarts(lab):
     expect(values(lab, "memory.keys_max") == [30000, 31000, 30000], "the edit was not applied")
 
 
+def unavailable(lab):
+    """A node that is stopped or drained can be changed, but the others then do not restart."""
+    lab.ctl("node", "stop", 2, code=0)
+    pids = dataplanes(lab)
+    lab.error("CAIRN-0619", 5, "config", "set", "storage.scrub_hours=5")
+    expect(dataplanes(lab) == pids, "a node restarted while another was down")
+    lab.ctl("node", "start", 2, code=0)
+    lab.serving()
+    lab.ctl("member", "drain", 1, code=0)
+    lab.ctl("config", "set", "storage.scrub_hours=5", "--node", 1, code=0)
+    lab.ctl("member", "undrain", 1, code=0)
+    lab.ctl("config", "set", "storage.scrub_hours=5", code=0)
+    expect(values(lab, "storage.scrub_hours") == [5] * 3, "not in effect")
+
+
 def rollback(lab):
     """A node that loses its network rolls back, even if the cause was an edit of its file."""
     before = files(lab)
@@ -173,8 +209,10 @@ def repair(lab):
         path = file_of(lab, node)
         write(path, re.sub(r"keys_max = \d+", "keys_max = 1024", read(path)))
     lab.ctl("lab", "start", "--wait", "1s")
-    until(lambda: [n["state"] for n in lab.nodes()] == ["FAILED"] * 3, 60, "all nodes fail")
-    lab.ctl("config", "set", "memory.keys_max=20000", *HOSTS, code=0)
+    # With Raft, the dataplanes keep running but cannot apply their logs.
+    state, force = ("WAITING", ["--force", "--yes"]) if ENGINE == "raft" else ("FAILED", [])
+    until(lambda: [n["state"] for n in lab.nodes()] == [state] * 3, 60, "no node serves")
+    lab.ctl("config", "set", "memory.keys_max=20000", *HOSTS, *force, code=0)
     lab.serving()
     expect(lab.ctl("kv", "get", "k3999", code=0).out == "v\n", "data was lost")
 
@@ -250,7 +288,8 @@ def kill_a_node(lab, how):
     until(lambda: trials.extend(n for n in NODES if os.path.exists(file_of(lab, n) + ".trial")) or
           trials, 60, "a trial begins")
     if how == "command":
-        child.send_signal(signal.SIGINT)
+        child.send_signal(signal.SIGTERM)
+        expect(child.wait(300) == -signal.SIGTERM, "the command ignored the signal")
     else:
         lab.ctl("lab", "kill", *(["all"] if how == "all" else [trials[0]]),
                 *(["--only", "daemon"] if how == "daemon" else []), code=0)
@@ -302,7 +341,8 @@ def interruptions(lab):
 def test(build, names):
     with Lab(build) as lab:
         prepare(lab)
-        for case in refusals, reloads, restarts, rollback, repair, interruptions:
+        for case in refusals, local_users, reloads, restarts, unavailable, rollback, repair, \
+                interruptions:
             if case.__name__ in names or (not names and case is not interruptions):
                 note(case.__name__)
                 case(lab)
