@@ -52,6 +52,7 @@ if not client_only
   subdir('dataplane')
   subdir('mgmt')
   subdir('perf')
+  subdir('tests/check') # cairn-check is also packaged
   # The programs that `cairnctl lab` starts, and those that ./quickstart runs.
   lab_programs = [cairnctl, cairnd, cairn_dataplane, cairn_redis, cairn_switch, cairnutil]
   alias_target('demo', lab_programs, cairn_bench)

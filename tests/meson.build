@@ -13,8 +13,6 @@ add_test_setup('fast', exclude_suites: ['long', 'smoke', 'style'], env: test_env
 add_test_setup('all', env: test_env, timeout_multiplier: 10)
 
 python = import('python').find_installation()
-bash = find_program('bash')
-cmocka_dep = dependency('cmocka')
 repo_dir = meson.project_source_root()
 
 if not meson.is_cross_build()
@@ -35,7 +33,6 @@ if not meson.is_cross_build()
   endforeach
 endif
 
-subdir('check')
 subdir('sim')
 
 # Turns a failed must() into a cmocka failure.
@@ -237,6 +234,7 @@ unit_tests = [
   {'name': 'backup_chain', 'deps': mgmt_dep},
   {'name': 'streams', 'deps': [mgmt_dep, storage_dep]},
   {'name': 'config', 'deps': mgmt_dep},
+  {'name': 'config_edit', 'deps': cairnd_dep},
   {'name': 'config_machine', 'deps': cairnd_dep},
   {'name': 'key_sync', 'deps': mgmt_dep, 'sources': files('../mgmt/dataplane/key_sync.c')},
   {'name': 'down_notice', 'deps': cairnd_dep},

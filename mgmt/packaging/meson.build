@@ -27,11 +27,12 @@ manuals = {
   'cairn-redis': ['8', 'Redis protocol gateway for a Cairn cluster'],
   'cairn-switch': ['8', 'software switch for a single-machine Cairn lab'],
   'cairn-bench': ['1', 'benchmarks a Cairn cluster and the underlying hardware'],
+  'cairn-check': ['1', 'checks that a recorded history is linearizable'],
 }
 programs_made = {
   'cairnctl': cairnctl, 'cairnutil': cairnutil, 'cairnd': cairnd,
   'cairn-dataplane': cairn_dataplane, 'cairn-switch': cairn_switch, 'cairn-bench': cairn_bench,
-  'cairn-redis': cairn_redis,
+  'cairn-redis': cairn_redis, 'cairn-check': cairn_check,
 }
 foreach name, about : manuals
   section = about[0]

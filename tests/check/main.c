@@ -19,15 +19,20 @@
 #define BENCH_CLIENTS	  256u
 
 static const char usage[] =
-	"cairn-check [--dense] [--each] FILE...  is the history in these files linearizable?\n"
-	"  Several files are parts of one history, their times from one clock; --each: every file\n"
-	"  is one of its own. '-' is the standard input. --dense requires an RMW's version to be\n"
-	"  its base + 1, as in Hermes without write combining. --log (default) allows gaps.\n"
-	"  Exit status: 0 linearizable, 1 not (or undecided), 2 bad input.\n"
-	"cairn-check --bench [OPS]             time to judge OPS operations of 256 clients on one\n"
-	"                                      key (default 5000000)\n"
-	"cairn-check --compare COUNT [FROM]    COUNT random small histories, from seed FROM on,\n"
-	"                                      against an exhaustive search; 1: they differ\n";
+	"usage: cairn-check [--dense] [--each] FILE...\n"
+	"       cairn-check --bench [OPS]\n"
+	"       cairn-check --compare COUNT [FROM]\n"
+	"Checks that a history, such as one from cairnctl kv --record, is linearizable. Several\n"
+	"files are parts of one history and must use the same clock. '-' is standard input.\n"
+	"  --each     treat each file as a separate history\n"
+	"  --dense    require the version of an RMW to be its base + 1, as in Hermes without\n"
+	"             write combining\n"
+	"  --log      allow gaps between versions (the default)\n"
+	"  --bench    time the check of OPS operations by 256 clients on one key (default\n"
+	"             5000000)\n"
+	"  --compare  compare the checker with an exhaustive search on COUNT small random\n"
+	"             histories, starting with seed FROM\n"
+	"Exit codes: 0 linearizable, 1 not linearizable or undecided, 2 invalid input.\n";
 
 _Noreturn void must_failed(const char *expression, const char *file, int line)
 {

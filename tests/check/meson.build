@@ -7,7 +7,14 @@ check_lib = static_library('check', ['check.c', 'check_absent.c', 'check_edit.c'
 check_dep = declare_dependency(link_with: check_lib, dependencies: [replication_dep],
   include_directories: root)
 cairn_check = executable('cairn-check', ['brute.c', 'main.c', 'make.c'], dependencies: check_dep,
-  include_directories: root)
+  include_directories: root, install: true)
+if not build_tests
+  subdir_done()
+endif
+
+# The other test directories use these too.
+bash = find_program('bash')
+cmocka_dep = dependency('cmocka')
 
 test_check = executable('test_check',
   ['../unit/test_check.c', '../unit/must.c', 'brute.c', 'make.c'],
