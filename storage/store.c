@@ -247,7 +247,7 @@ bool store_reserve(struct store *s, struct entry *e, uint32_t value_bytes)
 {
 	uint32_t bytes = e->key_bytes + value_bytes;
 
-	must(value_bytes <= FIELD_BYTES_MAX);
+	must_dbg(value_bytes <= FIELD_BYTES_MAX);
 	return bytes <= e->blob_capacity || blob_renew(s, e, bytes, false);
 }
 
