@@ -28,6 +28,7 @@ static struct txn_client *coordinator_of(struct cairn *c)
 {
 	struct txn_client_config config = { .core = c->core,
 					    .ops_max = client_reserved_ops(c->slot_count),
+					    .sequenced = true,
 					    .done = on_done,
 					    .context = c };
 

@@ -2,12 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """transactions.py BUILD_DIR [PART...]: cairnctl kv txn, the example and the resolver.
 
-The part write_fixture replaces the stored logs that the part fixture opens."""
+The parts write_fixture and write_sequence_fixture replace the stored logs that other parts open.
+"""
 import json
 import lzma
 import os
 import re
 import resource
+import signal
 import struct
 import subprocess
 import sys
@@ -22,7 +24,9 @@ from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
 from txn_steps import LONGEST_TIMEOUT, Coordinator  # noqa: E402
 
 FIXTURE = Path(__file__).parent / "fixtures" / f"locks-{ENGINE}.wal.xz"
-FEATURE_LOCKS = 0x80
+SEQUENCE_FIXTURE = FIXTURE.with_name("sequence-hermes.wal.xz")
+FEATURE_LOCKS, FEATURE_SEQUENCE = 0x80, 0x100
+NEEDS_LOCKS = "v" * 70000  # too large for the sequencer
 TXN_PUT, TXN_INCR, KIND_TXN = 2, 4, 10
 MIB = 1 << 20
 
@@ -265,10 +269,25 @@ def small_cluster(lab):
     """A transaction above the cluster's maximum value size takes no lock."""
     log = single_node(lab)
     for lines in ([f"put {key} {'v' * 300000}" for key in "ab"],
-                  [f"del {i:0512}" for i in range(1024)]):
+                  [f"put {i:0512} v" for i in range(1024)]):
         expect(lab.txn(*lines, code=None)["status"] == "TOO_LARGE", "the size is not refused")
     expect(not features(log.read_bytes()) & FEATURE_LOCKS, "a lock has been logged")
     lab.txn(*(f"put {key} {'v' * 100000}" for key in "ab"))
+
+
+def count_with_locks(lab):
+    """Runs in a child process until that is killed."""
+    try:
+        os.environ.update(lab.env)
+        lib, handle = libcairn.library(os.path.dirname(lab.bin)), c_void_p()
+        lib.cairn_connect(byref(libcairn.Options(example_of(lab)[1].encode())), byref(handle))
+        ops = (TxnOp * 3)(TxnOp(TXN_PUT, (b"example/z", 9), (NEEDS_LOCKS.encode(), 70000)),
+                          *(TxnOp(TXN_INCR, (key, 9), delta=1)
+                            for key in (b"example/x", b"example/y")))
+        while handle:
+            lib.cairn_txn(handle, byref(TxnRequest(then_ops=ops, then_count=3)), (c_uint64 * 4)())
+    finally:
+        os._exit(1)
 
 
 def permissions(lab):
@@ -284,12 +303,13 @@ def permissions(lab):
     expect(lab.values("example/a") == [None], "a denied transaction has written a key")
 
     def kill_a_client():
-        with subprocess.Popen([*example_of(lab), "1000000"], env=lab.env,
-                              stdout=subprocess.PIPE) as client:
-            client.stdout.readline()
-            time.sleep(0.01)
-            client.kill()
-        expect(sum(map(int, lab.values("example/checking", "example/savings"))) == 100, "the total")
+        pid = os.fork()
+        if pid == 0:
+            count_with_locks(lab)
+        time.sleep(0.3)
+        os.kill(pid, signal.SIGKILL)
+        os.waitpid(pid, 0)
+        expect(len(set(lab.values("example/x", "example/y"))) == 1, "the counters differ")
         return lab.metric("locks_resolved") != 0
 
     until(kill_a_client, 120, "the resolver removes a restricted client's lock")
@@ -311,28 +331,56 @@ def write_fixture(lab):
     FIXTURE.write_bytes(lzma.compress(log.read_bytes()))
 
 
-def fixture(lab):
-    """The first lock sets the feature bit, and a stored log with locks and records opens."""
-    log, stored = single_node(lab), lzma.decompress(FIXTURE.read_bytes())
-    lab.ctl("kv", "put", "a", "b", "--ttl", "1h", code=0)
-    lab.values("a", "absent")
-    expect(not features(log.read_bytes()) & FEATURE_LOCKS, "the bit is set before the first lock")
-    lab.txn("del a")
+def start_with(lab, log, stored, feature):
+    """Restarts the node with a stored log. Both logs must have the feature."""
     lab.ctl("lab", "kill", "all", code=0)
-    expect(features(log.read_bytes()) & features(stored) & FEATURE_LOCKS, "the bit is not set")
+    expect(features(log.read_bytes()) & features(stored) & feature, "the bit is not set")
     own, other = (f"{struct.unpack_from('<Q', data, 24)[0]:016x}"
                   for data in (log.read_bytes(), stored))
     for path in Path(lab.dir, "lab.json"), Path(lab.dir, "node0", "node.toml"):
         path.write_text(path.read_text().replace(own, other))
     log.write_bytes(stored)
     lab.ctl("lab", "start", code=0)
+
+
+def fixture(lab):
+    """The first lock sets the feature bit, and a stored log with locks and records opens."""
+    log, stored = single_node(lab), lzma.decompress(FIXTURE.read_bytes())
+    lab.ctl("kv", "put", "a", "b", "--ttl", "1h", code=0)
+    lab.values("a", "absent")
+    expect(not features(log.read_bytes()) & FEATURE_LOCKS, "the bit is set before the first lock")
+    lab.txn(f"put a {NEEDS_LOCKS}")
+    start_with(lab, log, stored, FEATURE_LOCKS)
     expect_resolved(lab)
     until(lambda: lab.metric("locks_resolved") == 4, 60, "the stored log held four locks")
 
 
+def write_sequence_fixture(lab):
+    log = single_node(lab)
+    lab.txn("put kept old", "put deleted old")
+    lab.txn("if exists kept", "del deleted", "incr number 7", f"put large {'x' * 20000}")
+    lab.ctl("lab", "kill", "all", code=0)
+    SEQUENCE_FIXTURE.write_bytes(lzma.compress(log.read_bytes()))
+
+
+def sequence_fixture(lab):
+    """The first transaction sets the feature bit, and a stored log with sequence records opens."""
+    if ENGINE != "hermes":
+        return
+    log = single_node(lab)
+    lab.ctl("kv", "put", "a", "b", code=0)
+    expect(not features(log.read_bytes()) & FEATURE_SEQUENCE, "the bit is set too early")
+    lab.txn("del a")
+    expect(not features(log.read_bytes()) & FEATURE_LOCKS, "a small transaction has taken locks")
+    start_with(lab, log, lzma.decompress(SEQUENCE_FIXTURE.read_bytes()), FEATURE_SEQUENCE)
+    lab.txn("incr number 1")
+    expect(lab.values("kept", "deleted", "number", "large") == ["old", None, "8", "x" * 20000],
+           "the stored values")
+
+
 def test(build, args):
     for part in args or ("commands", "resolver", "fill", "uneven", "small_cluster", "permissions",
-                         "smaller_node", "fixture"):
+                         "smaller_node", "fixture", "sequence_fixture"):
         with TxnLab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")

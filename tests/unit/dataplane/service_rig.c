@@ -133,6 +133,10 @@ static void to_client(const struct netdev_buf *buf)
 
 	assert_int_equal(frame_parse(buf->data, buf->bytes, &client_addr, &info), FRAME_UDP);
 	assert_int_equal(wire_header_decode(info.payload, info.payload_bytes, &h), WIRE_OK);
+	if (rig.to_client) {
+		rig.to_client(h.from, info.payload, info.payload_bytes);
+		return;
+	}
 	while (offset < info.payload_bytes) {
 		assert_int_equal(
 			wire_message_decode(info.payload, info.payload_bytes, h.kind, &offset, &m),
@@ -411,9 +415,18 @@ uint64_t await(uint8_t members)
 
 /* ---- a client -------------------------------------------------------------------------------- */
 
-static void send_request(uint8_t n, uint16_t shard, const struct wire_message *m)
+void from_client(uint8_t n, uint16_t shard, uint8_t *frame, uint32_t bytes)
 {
 	const struct frame_addr target = node_addr(n, shard);
+	const struct netdev_buf buf = {
+		.data = frame, .bytes = frame_udp_finish(frame, bytes, &client_addr, &target)
+	};
+
+	to_node(n, 0xff, &buf);
+}
+
+static void send_request(uint8_t n, uint16_t shard, const struct wire_message *m)
+{
 	uint8_t data[NETDEV_FRAME_MAX], *payload = data + FRAME_HEADERS_BYTES;
 	uint32_t bytes = WIRE_HEADER_BYTES + wire_message_bytes(m);
 	struct wire_header h = { .kind = WIRE_REQUEST,
@@ -424,13 +437,11 @@ static void send_request(uint8_t n, uint16_t shard, const struct wire_message *m
 				 .from = WIRE_NODE_CLIENT,
 				 .to = n,
 				 .shard = shard };
-	struct netdev_buf buf = { .data = data };
 
 	wire_header_encode(payload, &h);
 	wire_message_encode(payload + WIRE_HEADER_BYTES, m);
 	wire_seal(payload, bytes);
-	buf.bytes = frame_udp_finish(data, bytes, &client_addr, &target);
-	to_node(n, 0xff, &buf);
+	from_client(n, shard, data, bytes);
 }
 
 static struct wire_message request_of(enum wire_type type, const char *key, const char *value)

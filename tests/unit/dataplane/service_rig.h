@@ -73,12 +73,16 @@ struct rig {
 	uint8_t keeps; /* node + 1: frames to it are kept, 0: none */
 	uint32_t kept_count;
 	struct netdev_buf kept[2048];
+	/* If set, it gets the datagrams to the client. */
+	void (*to_client)(uint8_t from, const uint8_t *payload, uint32_t bytes);
 };
 
 extern struct rig rig;
 
 /* to_node: a frame reaches a node: UDP by its port; ARP comes to one worker, the last. */
 void to_node(uint8_t n, uint8_t from, const struct netdev_buf *buf);
+/* Sends a client's datagram, which starts FRAME_HEADERS_BYTES into `frame`. */
+void from_client(uint8_t n, uint16_t shard, uint8_t *frame, uint32_t bytes);
 struct worker_config config_of(uint8_t n);
 /* make_node: formats its disks; start: its process begins, in an incarnation above `above`. */
 void make_node(uint8_t n, uint8_t flags);

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/unit/dataplane/sequencer_rig.h"
+
+#define OPS_MAX 64u
+
+struct sequencer_client client;
+
+static void receive(uint8_t from, const uint8_t *payload, uint32_t bytes)
+{
+	client_core_input(client.core, from, payload, bytes, rig.now_ns);
+}
+
+void sequencer_rig_begin(txn_done *done)
+{
+	const struct client_core_config config = { .seed = 5,
+						   .cluster = CLUSTER,
+						   .retransmit_ns = 1 * MS,
+						   .failover_ns = 4 * MS,
+						   .timeout_ns = 300 * MS,
+						   .ops_max = 2 * OPS_MAX,
+						   .shard_count = SHARDS,
+						   .server_count = 3 };
+
+	make_rig(3, 0, WORKERS, false);
+	for (uint8_t n = 0; n < rig.count; n++) {
+		rig.node[n].config.store.keys_max = 2048;
+		rig.node[n].config.store.blob_bytes = 2 << 20;
+	}
+	start_all(3);
+	rig.to_client = receive;
+	client.core = client_core_init(aligned_alloc(64, round_up(client_core_size(&config), 64)),
+				       &config);
+	client.txns = txn_client_create(&(struct txn_client_config) {
+		.core = client.core, .ops_max = OPS_MAX, .sequenced = true, .done = done });
+}
+
+void sequencer_rig_end(void)
+{
+	txn_client_destroy(client.txns);
+	free(client.core);
+	end_rig();
+}
+
+void sequencer_rig_turn(void)
+{
+	uint8_t frame[NETDEV_FRAME_MAX], node;
+	uint16_t shard;
+	uint32_t bytes;
+
+	client_core_tick(client.core, rig.now_ns);
+	txn_client_poll(client.txns, rig.now_ns);
+	while ((bytes = client_core_output(client.core, frame + FRAME_HEADERS_BYTES, &node, &shard,
+					   rig.now_ns)) != 0)
+		from_client(node, shard, frame, bytes);
+	turn(TURN_NS);
+}
+
+const struct entry *sequencer_rig_entry(uint8_t node, const void *key, uint16_t key_bytes)
+{
+	struct store *store =
+		worker_store(rig.node[node].worker[slot_shard_of_key(key, key_bytes, SHARDS)]);
+
+	return store_find(store, store_hash(store, key, key_bytes), key, key_bytes);
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Three whole nodes with two workers each (service_rig.h), and a client that uses the sequencer. */
+#ifndef CAIRN_TESTS_UNIT_DATAPLANE_SEQUENCER_RIG_H
+#define CAIRN_TESTS_UNIT_DATAPLANE_SEQUENCER_RIG_H
+
+#include "dataplane/client/core/txn/txn.h"
+#include "tests/unit/dataplane/service_rig.h"
+
+#define ALL_NODES 0x07u
+
+struct sequencer_client {
+	struct client_core *core;
+	struct txn_client *txns;
+};
+
+extern struct sequencer_client client;
+
+/* Starts the nodes, waits until they serve, and creates the client. */
+void sequencer_rig_begin(txn_done *done);
+void sequencer_rig_end(void);
+
+/* Lets the client and then the nodes run for one turn. */
+void sequencer_rig_turn(void);
+
+/* Returns a node's entry for the key, or NULL. */
+const struct entry *sequencer_rig_entry(uint8_t node, const void *key, uint16_t key_bytes);
+
+#endif

@@ -1,0 +1,348 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The sequencer's safety rules, each in a schedule that depends on it. */
+#include "dataplane/client/core/txn/txn_program.h"
+#include "dataplane/worker_priv.h"
+#include "replication/core/number.h"
+#include "replication/replica_inspect.h"
+#include "tests/unit/dataplane/sequencer_rig.h"
+
+#define JOBS 8u
+
+static char keys[3][2]; /* of shards 0, 1 and 0 */
+#define A keys[0]
+#define B keys[1]
+#define C keys[2]
+
+static struct cairn_txn_result results[JOBS];
+static uint32_t running;
+
+static void on_done(void *context, struct txn *t, uint64_t tag)
+{
+	(void)context;
+	(void)tag;
+	running--;
+	if (txn_is_program(t))
+		txn_program_finish(t);
+}
+
+static void run_for(uint64_t ns)
+{
+	for (uint64_t end_ns = rig.now_ns + ns; rig.now_ns < end_ns;)
+		sequencer_rig_turn();
+}
+
+static void finish(void)
+{
+	while (running != 0)
+		sequencer_rig_turn();
+}
+
+static struct cairn_txn_op add(const char *key)
+{
+	return (struct cairn_txn_op) { .kind = CAIRN_TXN_INCR, .key = { key, 1 }, .delta = 1 };
+}
+
+static void begin(uint32_t job, struct cairn_txn_op first, struct cairn_txn_op second,
+		  uint64_t timeout_ns)
+{
+	const struct cairn_txn_op ops[] = { first, second };
+	const struct cairn_txn_request request = { .then_ops = ops,
+						   .then_count = ARRAY_LEN(ops),
+						   .timeout_ns = timeout_ns };
+
+	cairn_txn_result_free(&results[job]);
+	running++;
+	assert_int_equal(txn_start(client.txns, txn_program_create(&request, &results[job]), job, 0,
+				   rig.now_ns),
+			 STATUS_OK);
+}
+
+static void submit(uint8_t node, enum wire_type type, const char *key)
+{
+	const struct client_op op = { .type = type,
+				      .server = node,
+				      .key = (const uint8_t *)key,
+				      .key_bytes = 1,
+				      .delta = 1 };
+
+	assert_int_equal(client_core_submit(client.core, &op, rig.now_ns), STATUS_OK);
+}
+
+/* Returns the number that the submitted operation has read, or 0. */
+static int64_t complete(void)
+{
+	struct client_completion done;
+	int64_t number = 0;
+
+	while (!client_core_complete(client.core, &done))
+		sequencer_rig_turn();
+	assert_int_equal(done.status, STATUS_OK);
+	(void)number_parse(done.value, (uint16_t)done.value_bytes, &number);
+	return number;
+}
+
+static int64_t get(uint8_t node, const char *key)
+{
+	submit(node, WIRE_GET, key);
+	return complete();
+}
+
+static bool is_pending(uint8_t node, const char *key)
+{
+	return entry_is_pending(sequencer_rig_entry(node, key, 1));
+}
+
+static void await_pending(uint8_t node, const char *key)
+{
+	for (uint32_t i = 0; !is_pending(node, key); i++) {
+		assert_true(i < 1000);
+		sequencer_rig_turn();
+	}
+}
+
+/* A and B start as 1, and all sessions are open. */
+static int set_up(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0, name = 'a'; i < ARRAY_LEN(keys); name++) {
+		keys[i][0] = (char)name;
+		i += slot_shard_of_key((const uint8_t *)keys[i], 1, SHARDS) == i % SHARDS;
+	}
+	running = 0;
+	sequencer_rig_begin(on_done);
+	begin(0, add(A), add(B), 0);
+	finish();
+	for (uint8_t n = 0; n < rig.count; n++)
+		assert_int_equal(get(n, A) + get(n, B), 2);
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	sequencer_rig_end();
+	for (uint32_t i = 0; i < JOBS; i++)
+		cairn_txn_result_free(&results[i]);
+	return 0;
+}
+
+/* ---- isolation ------------------------------------------------------------------------------- */
+
+/* Q-FENCE, Q-RANK: worker 0 has copied its key, and waits for worker 1. */
+static void an_update_during_a_batch_is_not_lost(void **state)
+{
+	(void)state;
+	for (uint8_t round = 0; round < 6; round++) {
+		run_for(20 * MS); /* the batch must not yield to the last round's update */
+		rig.node[0].frozen[1] = true;
+		begin(0, add(A), add(B), 0);
+		run_for(MS / 5);
+		submit(round % 3u, WIRE_INCR, A);
+		run_for(MS);
+		rig.node[0].frozen[1] = false;
+		finish();
+		(void)complete();
+		for (uint8_t reader = 0; reader < rig.count; reader++)
+			assert_int_equal(get(reader, A), 3 + 2 * round);
+	}
+}
+
+static void a_key_that_is_read_is_rewritten(void **state)
+{
+	struct op_ts before = entry_ts(sequencer_rig_entry(2, A, 1));
+
+	(void)state;
+	begin(0, (struct cairn_txn_op) { .kind = CAIRN_TXN_GET, .key = { A, 1 } }, add(B), 0);
+	finish();
+	assert_true(sequencer_rig_entry(2, A, 1)->version > before.version);
+	assert_true(op_ts_same(entry_visible_ts(sequencer_rig_entry(2, A, 1)), before));
+	assert_int_equal(results[0].items[0].version.number, before.version);
+}
+
+static enum status increment(struct txn *t)
+{
+	static uint8_t text[NUMBER_BYTES_MAX];
+	int64_t number = 0;
+
+	assert_true(number_parse(t->keys->value, (uint16_t)t->keys->value_bytes, &number));
+	t->keys->write = (struct txn_write) { TXN_PUT, .value = text,
+					      .value_bytes = number_print(text, number + 1) };
+	return STATUS_OK;
+}
+
+/* Q-GUARD */
+static void holds_serialize_contending_clients(void **state)
+{
+	struct txn_key key[JOBS];
+	struct txn txn[JOBS];
+
+	(void)state;
+	for (uint32_t i = 0; i < JOBS; i++, running++) {
+		key[i] = (struct txn_key) { (const uint8_t *)B, 1, .access = TXN_READ | TXN_WRITE };
+		txn[i] = (struct txn) { &key[i], 1, .decide = increment };
+		assert_int_equal(txn_start(client.txns, &txn[i], i, 0, rig.now_ns), STATUS_OK);
+	}
+	finish();
+	assert_int_equal(get(1, B), 1 + JOBS);
+	for (uint32_t i = 0; i < JOBS; i++)
+		assert_in_range(txn[i].conflicts, 0, 2);
+}
+
+/* ---- atomicity ------------------------------------------------------------------------------- */
+
+/* Q-APPLIED, Q-HANDOVER */
+static void a_worker_without_its_parts_blocks_commits_and_views(void **state)
+{
+	struct worker *w = rig.node[1].worker[1];
+
+	(void)state;
+	rig.node[1].frozen[1] = true;
+	begin(0, add(A), add(B), 0);
+	run_for(4 * MS);
+	assert_int_equal(running, 1);
+	assert_false(fence_admits_view(&w->shards, replica_view(worker_replica(w, 1))));
+	rig.node[1].frozen[1] = false;
+	finish();
+	assert_int_equal(get(1, B), 2);
+}
+
+/* Q-WHOLE */
+static void a_reader_does_not_replay_a_part(void **state)
+{
+	uint64_t before = sequencer_rig_entry(2, B, 1)->version;
+
+	(void)state;
+	rig.node[2].frozen[0] = true;
+	begin(0, add(A), add(B), 0);
+	await_pending(1, B);
+	submit(1, WIRE_GET, B);
+	run_for(5 * MS);
+	assert_int_equal(sequencer_rig_entry(2, B, 1)->version, before);
+	rig.node[2].frozen[0] = false;
+	assert_int_equal(complete(), 2);
+	finish();
+}
+
+/* Q-RECORD-FIRST */
+static void the_record_is_durable_before_another_log_has_a_part(void **state)
+{
+	(void)state;
+	begin(0, add(A), add(B), 0);
+	await_pending(1, B);
+	assert_true(sequencer_rig_entry(1, SEQUENCE_KEY, SEQUENCE_KEY_BYTES)->persist_seq <=
+		    rig.node[1].worker[0]->log.durable);
+	finish();
+}
+
+/* Q-PIN */
+static void a_tombstone_stays_until_the_record_is_replaced(void **state)
+{
+	struct shards *s = &rig.node[1].worker[1]->shards;
+	struct entry tombstone;
+
+	(void)state;
+	begin(0, add(A), add(B), 0);
+	finish();
+	submit(1, WIRE_DEL, B);
+	(void)complete();
+	tombstone = *sequencer_rig_entry(1, B, 1);
+	assert_false(fence_admits_collection(s, &tombstone));
+	run_for(10 * MS);
+	assert_true(fence_admits_collection(s, &tombstone));
+}
+
+static void large_values_need_no_locks(void **state)
+{
+	static const char value[20000];
+	struct cairn_txn_op a = { CAIRN_TXN_PUT, { A, 1 }, .value = { value, sizeof(value) } },
+			    b = a;
+
+	(void)state;
+	b.key.data = B;
+	begin(0, a, b, 0);
+	await_pending(2, B);
+	finish();
+	assert_int_equal(results[0].status, CAIRN_OK);
+	assert_int_equal(sequencer_rig_entry(2, A, 1)->version, results[0].items[1].version.number);
+}
+
+/* ---- a change of sequencer ------------------------------------------------------------------- */
+
+static void ignore(uint8_t from, const uint8_t *payload, uint32_t bytes)
+{
+	(void)from;
+	(void)payload;
+	(void)bytes;
+}
+
+/* Q-ONCE */
+static void a_retry_at_the_successor_gets_the_first_result(void **state)
+{
+	void (*receive)(uint8_t, const uint8_t *, uint32_t) = rig.to_client;
+
+	(void)state;
+	rig.to_client = ignore;
+	begin(0, add(A), add(B), 0);
+	run_for(2 * MS);
+	stop(0);
+	rig.to_client = receive;
+	finish();
+	assert_int_equal(results[0].status, CAIRN_OK);
+	assert_int_equal(results[0].items[1].number, 2);
+	assert_int_equal(get(2, B), 2);
+}
+
+/* Q-NO-RERUN */
+static void a_lost_response_is_an_unknown_outcome(void **state)
+{
+	(void)state;
+	rig.to_client = ignore;
+	begin(0, add(A), add(B), 3 * MS);
+	finish();
+	assert_int_equal(results[0].status, CAIRN_UNKNOWN);
+}
+
+/* Q-BARRIER: only node 2 has the last record when node 1 takes over. */
+static void the_successor_completes_a_record_that_it_lacks(void **state)
+{
+	(void)state;
+	run_for(10 * MS); /* the idle sequencer empties the record */
+	rig.node[1].cut = 1;
+	begin(0, add(A), add(B), 2 * MS);
+	await_pending(2, B);
+	rig.loses = WIRE_INV;
+	stop(0);
+	finish();
+	(void)await(0x06);
+	begin(1, add(C), add(C), 0);
+	run_for(20 * MS);
+	rig.node[1].cut = 0x05;
+	rig.loses = 0;
+	run_for(8 * MS);
+	rig.node[1].cut = 0;
+	finish();
+	assert_int_equal(results[1].status, CAIRN_OK);
+	for (uint8_t n = 1; n < rig.count; n++)
+		assert_int_equal(get(n, A) + get(n, B), 4);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(an_update_during_a_batch_is_not_lost),
+		TEST(a_key_that_is_read_is_rewritten),
+		TEST(holds_serialize_contending_clients),
+		TEST(a_worker_without_its_parts_blocks_commits_and_views),
+		TEST(a_reader_does_not_replay_a_part),
+		TEST(the_record_is_durable_before_another_log_has_a_part),
+		TEST(a_tombstone_stays_until_the_record_is_replaced),
+		TEST(large_values_need_no_locks),
+		TEST(a_retry_at_the_successor_gets_the_first_result),
+		TEST(a_lost_response_is_an_unknown_outcome),
+		TEST(the_successor_completes_a_record_that_it_lacks),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
