@@ -5,6 +5,7 @@ import glob
 import os
 import re
 import signal
+import subprocess
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
@@ -46,8 +47,16 @@ class Host(Machine):
 
     def boot(self):
         super().boot()
+        self.do("ip", "link", "set", "eth0", "address", f"02:00:00:00:00:{self.number:02x}")
         self.write("/run/meminfo", f"MemAvailable: {self.MEMORY_MIB << 10} kB\n")
         self.do("mount", "--bind", "/run/meminfo", "/proc/meminfo")
+
+    def power_off(self):
+        """Closing TCP connections keep the old network namespace alive, so unplug it."""
+        super().power_off()
+        for port in 0, 1:
+            subprocess.run(["ip", "-n", self.network.name, "link", "del", f"m{self.pid}p{port}"],
+                           stderr=subprocess.DEVNULL, check=False)
 
     def write(self, path, text, mode="644"):
         self.do("sh", "-c", 'mkdir -p "${0%/*}" && cat > "$0" && chmod "$1" "$0"', path, mode,
@@ -70,7 +79,7 @@ class Host(Machine):
 
     def wipe(self):
         """Leave the machine as it was after the packages were installed."""
-        self.shell("systemctl kill -s KILL cairn; systemctl stop cairn; "
+        self.shell("systemctl stop cairn && ! pidof cairn-dataplane && "
                    "rm -rf /var/lib/cairn/* /run/cairn/* /etc/sysctl.d/cairn.conf && "
                    "find /etc/cairn -type f ! -name example.toml -delete")
 

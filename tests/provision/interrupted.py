@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""interrupted.py BUILD_DIR [refusals|options|sudo|create|replace]...: kills cluster create and
+"""interrupted.py BUILD_DIR [TEST...]: kills cluster create and
 cluster replace at each of their steps, and checks that running them again completes them without
 losing data. Also checks what they refuse. Needs root."""
 import itertools
@@ -169,7 +169,9 @@ def test_create(desk, servers):
     for step in "provision stage", "provision apply", "health --full":
         expect(sum(step in request for request in requests) == 3, f"{step} is in {requests}")
     check_created(desk, servers)
-    reset(desk, servers)
+
+
+def test_power(desk, servers):
     cut_power(desk, CREATE, servers[0], "before the check")
     cut_power(desk, CREATE, servers[2], "after formatting")
     write_early(servers)
@@ -222,7 +224,7 @@ def test(build, names):
         install(desk, "cairn-tools")
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         desk.write("/root/killer", KILLER, "755")
-        for name in names or ("refusals", "options", "sudo", "create", "replace"):
+        for name in names or ("refusals", "options", "sudo", "create", "power", "replace"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             reset(desk, servers)
