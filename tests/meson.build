@@ -335,7 +335,7 @@ foreach t : unit_tests
 endforeach
 
 foreach directory : ['raft', 'replay', 'model', 'fuzz', 'smoke', 'guests', 'image', 'cluster', 'upgrade',
-    'redis']
+    'provision', 'redis']
   subdir(directory)
 endforeach
 mutants = files('mutants/mutants.py')

@@ -113,6 +113,8 @@ def test_refusals(desk, servers):
     servers[1].wipe()
     refused(desk, servers, CREATE, 5, "cairnctl cluster replace 1 root@node1")
     desk.shell("cairnctl cluster replace 1 root@node1 --hosts root@node0 --yes")
+    refused(desk, servers, "cairnctl cluster replace node2 root@node1 --hosts root@node0 -y", 5,
+            "is not replacing 'node2'")
     expect(desk.shell(". ./cairn.env; cairnctl kv get kept").stdout == "yes\n", "the data is kept")
 
 

@@ -208,6 +208,16 @@ static int recall_plan(struct extend *e)
 	    (member && !has_new_address(e, member)) || members_state_is(own, CTL_NODE_REMOVED) ||
 	    members_state_is(own, CTL_NODE_OTHER))
 		return fleet_refuse(&e->host);
+	/* The cluster completes a replacement by itself, so this is a later node of that name. */
+	if (member && member_of(e, e->old_node) && members_is_wanted(member_of(e, e->old_node)) &&
+	    !json_equal(json_object_get(member, "replaces"),
+			json_object_get(member_of(e, e->old_node), "node")))
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0922",
+			pool_text("to remove the node anyway: cairnctl member remove %s", e->old),
+			"%s is already in the cluster, and is not replacing '%s'; "
+			"nothing was changed",
+			fleet_name(&e->host), e->old);
 	output_note("continuing with %s; the host keeps the settings that it has", node_name(e));
 	if (e->old && e->old_node == NODES_MAX)
 		output_note("the cluster no longer has a node '%s'", e->old);
@@ -291,15 +301,19 @@ static int await_member(struct extend *e)
 
 		if ((members_state_is(member, CTL_STATE_SERVING) ||
 		     members_state_is(member, CTL_NODE_VOTING)) &&
-		    members_node_settled(e->status, e->host.node) &&
-		    !json_is_integer(json_object_get(member, "replaces")))
-			return member_of(e, e->old_node) ? remove_old(e) : CTL_EXIT_OK;
+		    members_node_settled(e->status, e->host.node) && !member_of(e, e->old_node))
+			break;
 		if (clock_now_ms() >= end_ms)
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
 					   "check cairnctl status, then run the command again",
-					   "%s is still %s", node_name(e),
+					   "the change is not complete; %s is %s", node_name(e),
 					   ask_text(member, CTL_FIELD_STATE, ASK_UNREACHABLE));
 	}
+	if (e->old && json_object_get(e->host.settings, "cluster.keys"))
+		output_note(
+			"to replace the secrets that the old node knew, run: cairnctl keys "
+			"rotate --all");
+	return CTL_EXIT_OK;
 }
 
 static int carry_out(struct extend *e)
