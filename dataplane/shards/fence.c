@@ -4,7 +4,8 @@
 #include "replication/core/replica_sequence.h"
 #include "replication/replica_storage.h"
 
-#define YIELD_SHARE	  4u  /* of retransmit_ns */
+#define YIELD_SHARE	  4u /* of retransmit_ns */
+#define YIELD_DOUBLINGS	  3u
 #define RIVAL_RETRANSMITS 16u /* after which a rival has rerun or given up */
 
 void fence_clear(struct fence *f)
@@ -49,25 +50,37 @@ static bool is_outdated(const struct shards *s, const struct rival *rival)
 static void note_rival(struct shards *s, uint64_t hash)
 {
 	struct fence *f = &s->fence;
+	struct rival *rival;
 
 	for (uint32_t i = f->rival_count; i-- > 0;)
 		if (is_outdated(s, &f->rivals[i]))
 			remove_rival(f, &f->rivals[i]);
-	if (f->rival_count < FENCE_RIVALS_MAX && !rival_of(f, hash))
-		f->rivals[f->rival_count++] = (struct rival) { hash, s->base->now_ns, 0 };
+	rival = rival_of(f, hash);
+	if (!rival && f->rival_count == FENCE_RIVALS_MAX)
+		return;
+	if (!rival) {
+		rival = &f->rivals[f->rival_count++];
+		*rival = (struct rival) { .hash = hash };
+	}
+	rival->noted_ns = s->base->now_ns;
+	rival->has_lost = true;
 }
 
 bool fence_yields(struct shards *s, uint64_t hash)
 {
+	uint64_t first_ns = s->base->config.retransmit_ns / YIELD_SHARE;
 	struct rival *rival = rival_of(&s->fence, hash);
 
-	if (!rival)
+	if (!rival || !rival->has_lost || is_outdated(s, rival))
 		return false;
 	if (rival->yield_end_ns == 0)
-		rival->yield_end_ns = s->base->now_ns + s->base->config.retransmit_ns / YIELD_SHARE;
-	if (s->base->now_ns < rival->yield_end_ns && !is_outdated(s, rival))
+		rival->yield_end_ns = s->base->now_ns + (first_ns << rival->misses);
+	if (s->base->now_ns < rival->yield_end_ns)
 		return true;
-	remove_rival(&s->fence, rival);
+	if (rival->misses < YIELD_DOUBLINGS)
+		rival->misses++;
+	rival->has_lost = false;
+	rival->yield_end_ns = 0;
 	return false;
 }
 

@@ -30,6 +30,8 @@ struct rival {
 	uint64_t hash;
 	uint64_t noted_ns;
 	uint64_t yield_end_ns; /* the next batch waits for the rerun until then; 0 until it does */
+	uint8_t misses;	       /* waits in which the rerun did not arrive; each doubles the next */
+	bool has_lost;	       /* since the last wait */
 };
 
 struct fence {

@@ -300,7 +300,7 @@ static const struct shape {
 	{ WIRE_VAL, WIRE_PEER, 1, 512, 0, 0, 0, false, false },
 	{ WIRE_HELLO, WIRE_PEER, 0, 0, 48, 48, 0, false, false },
 	{ WIRE_FETCH, WIRE_PEER, 0, 0, 0, 0, 0, true, false },
-	{ WIRE_COPY, WIRE_PEER, 1, 512, 0, 848, 75, true, true },
+	{ WIRE_COPY, WIRE_PEER, 1, 512, 0, 848, 91, true, true },
 	{ WIRE_COPY_SESSION, WIRE_PEER, 0, 0, 0, 848, 0, false, false },
 	{ WIRE_COPIED, WIRE_PEER, 0, 0, 16, 16, 0, false, false },
 	{ WIRE_COMPARE, WIRE_PEER, 0, 0, 0, 512, 1, false, false },
