@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "mgmt/backup/disposable_keys.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
@@ -270,7 +271,7 @@ static int await_sync(struct backup_txns *t, struct watch_event *ret_synced)
 		} else if (e->event.kind == CAIRN_EVENT_SYNCED) {
 			*ret_synced = *e;
 			break;
-		} else {
+		} else if (!key_is_disposable(e->event.key)) {
 			rc = correct(t, &e->event);
 			waited_ns = 0;
 		}

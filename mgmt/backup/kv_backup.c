@@ -15,6 +15,7 @@
 
 #include "mgmt/backup/backup_directory.h"
 #include "mgmt/backup/backup_txns.h"
+#include "mgmt/backup/disposable_keys.h"
 #include "mgmt/backup/file/chain.h"
 #include "mgmt/backup/file/output.h"
 #include "mgmt/backup/kv_backup.h"
@@ -104,7 +105,7 @@ static bool backup_next_key(void *user, struct kv_record *record)
 		if (b->ended != CAIRN_OK)
 			return false;
 		b->progress.done++;
-		if (is_unchanged(b, found))
+		if (key_is_disposable(found->key) || is_unchanged(b, found))
 			continue;
 		if (backup_txns_defer(&b->txns, found->key, found->value_bytes)) {
 			b->copied++;

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "mgmt/backup/backup_progress.h"
+#include "mgmt/backup/disposable_keys.h"
 #include "mgmt/backup/existing_keys.h"
 #include "mgmt/backup/file/retention.h"
 #include "mgmt/backup/kv_backup.h"
@@ -30,8 +31,9 @@
 #include "mgmt/kv/redis_users.h"
 #include "replication/core/base.h"
 
-#define WINDOW	  256u
-#define NAMED_MAX 10u
+#define WINDOW	   256u
+#define NAMED_MAX  10u
+#define LISTED_MAX 1000u /* see count_data() */
 
 struct restore {
 	struct kv_pipe pipe;
@@ -74,15 +76,25 @@ static int fail_chain(const struct backup_chain *c, int rc)
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-/* Like backup_chain_next(), but skip expired keys. *ret_ttl_ms is the remaining TTL, or 0. */
+/* Like backup_chain_next(), but skip disposable keys, which backups before 0.3.0 contain. */
+static int next_data(struct restore *re, struct backup_record *r)
+{
+	int rc;
+
+	do
+		rc = backup_chain_next(&re->chain, r);
+	while (rc == 1 && key_is_disposable((struct cairn_bytes) { r->key, r->key_bytes }));
+	return rc;
+}
+
+/* Like next_data(), but skip expired keys. *ret_ttl_ms is the remaining TTL, or 0. */
 static int next_unexpired(struct restore *re, struct backup_record *r, uint64_t *ret_ttl_ms)
 {
 	/* The clock of a freshly booted machine may still read 1970. */
 	uint64_t now_ms = max_u64(kv_ttl_now_ms(), backup_chain_newest(&re->chain)->head.begun_ms);
 	int rc;
 
-	while ((rc = backup_chain_next(&re->chain, r)) == 1 && r->expires_ms != 0 &&
-	       r->expires_ms <= now_ms)
+	while ((rc = next_data(re, r)) == 1 && r->expires_ms != 0 && r->expires_ms <= now_ms)
 		re->expired++;
 	*ret_ttl_ms = rc == 1 && r->expires_ms != 0 ? r->expires_ms - now_ms : 0;
 	return rc;
@@ -187,7 +199,8 @@ static int note_piped(struct restore *re, const struct kv_record *r,
 					      .key_bytes = (uint16_t)r->key_bytes,
 					      .value = kv_record_value(r, NULL).data,
 					      .value_bytes = r->value_bytes };
-	bool suspect = result->status == CAIRN_CONFLICT && (re->marker.found || r->unsure);
+	bool suspect = result->status == CAIRN_CONFLICT &&
+		       (restore_marker_suspects(&re->marker) || r->unsure);
 	int rc = restore_leftovers_note(&re->leftovers, &record, suspect);
 
 	if (!rc && result->status == CAIRN_OK)
@@ -255,6 +268,29 @@ static int scan_existing(struct restore *re)
 	return code || status == CAIRN_NOT_FOUND ? code : kv_scan_fail(status);
 }
 
+/*
+ * Remove the disposable keys from a count of all keys. They come and go, so only a listing can show
+ * that there are no others. A count of LISTED_MAX other keys or more is left unchanged.
+ */
+static int count_data(struct restore *re, uint64_t *keys)
+{
+	const struct cairn_found *found;
+	struct cairn_scan *scan = NULL;
+	enum cairn_status status = CAIRN_OK;
+	uint64_t listed = 0;
+	int rc = kv_scan_open(&re->pipe.target, NULL, &scan);
+
+	if (rc)
+		return rc;
+	while (listed < LISTED_MAX &&
+	       (status = kv_scan_next(scan, re->pipe.record_ns, &found)) == CAIRN_OK)
+		listed += !key_is_disposable(found->key);
+	cairn_scan_close(scan);
+	if (status == CAIRN_NOT_FOUND)
+		*keys = listed;
+	return status == CAIRN_OK || status == CAIRN_NOT_FOUND ? CTL_EXIT_OK : kv_scan_fail(status);
+}
+
 static int check_cluster(struct restore *re, const struct ctl_call *call)
 {
 	struct cairn_sum sum;
@@ -265,7 +301,10 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 					     backup_chain_newest(&re->chain)->head.id);
 	if (status != CAIRN_OK)
 		return kv_scan_fail(status);
-	sum.keys -= re->marker.found && sum.keys > 0;
+	int rc = sum.keys > 0 ? count_data(re, &sum.keys) : CTL_EXIT_OK;
+
+	if (rc)
+		return rc;
 	if (sum.keys > 0)
 		redis_users_read(&re->users, re->pipe.target.client);
 	re->force = sum.keys > 0 && args_option(call, "force");
@@ -367,7 +406,7 @@ static int conclude(struct restore *re, const struct ctl_call *call)
 	enum cairn_status status;
 	int rc = restore_leftovers_check(
 		&re->leftovers, &re->pipe, re->force ? &re->existing : NULL,
-		re->marker.found || re->chain.piped ? re->marker.key : NULL);
+		restore_marker_suspects(&re->marker) || re->chain.piped ? &re->marker : NULL);
 
 	if (rc)
 		return rc;
@@ -467,8 +506,8 @@ static int run(struct restore *re, const struct ctl_call *call)
 	if (!rc)
 		re->error = re->chain.piped ? backup_set_init(&re->streamed)
 					    : backup_chain_check(&re->chain);
-	if (!rc && !re->error && (re->marker.found || re->force) && !re->chain.piped &&
-	    re->chain.count == 1)
+	if (!rc && !re->error && (restore_marker_suspects(&re->marker) || re->force) &&
+	    !re->chain.piped && re->chain.count == 1)
 		re->error = restore_leftovers_load(&re->leftovers, backup_chain_newest(&re->chain));
 	if (re->error)
 		rc = fail_chain(&re->chain, re->error);

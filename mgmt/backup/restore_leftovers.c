@@ -85,7 +85,8 @@ int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link
 }
 
 int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_pipe *pipe,
-			    const struct existing_keys *replaceable, const char *marker)
+			    const struct existing_keys *replaceable,
+			    const struct restore_marker *marker)
 {
 	static uint8_t value[CAIRN_LARGE_BYTES_MAX];
 	bool found = false;
@@ -119,11 +120,21 @@ int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_p
 	}
 	if (!found)
 		return CTL_EXIT_OK;
+	if (marker->unwritable)
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0436",
+			"if no restore from a pipe was interrupted, the listed keys need no "
+			"action. Otherwise, run the restore again with --force if no client has "
+			"written, or compare them with cairnutil get KEY BACKUP",
+			"cannot write the marker key '%s', so an interrupted restore may have left "
+			"half of a transaction in the listed keys; they were not overwritten, and "
+			"all others were restored",
+			marker->key);
 	snprintf(fix, sizeof(fix),
 		 "if no client has written to the cluster, run the restore again with --force. "
 		 "Otherwise, cairnutil get KEY BACKUP prints the value for a listed key that no "
 		 "client wrote. Once you have checked them, remove the marker key '%s'",
-		 marker);
+		 marker->key);
 	return output_fail(
 		CTL_EXIT_CONFLICT, "CAIRN-0436", fix,
 		"a restore from a pipe was interrupted, so the listed keys may hold half of "

@@ -11,6 +11,7 @@
 
 #include "mgmt/backup/existing_keys.h"
 #include "mgmt/backup/file/chain.h"
+#include "mgmt/backup/restore_marker.h"
 #include "mgmt/kv/kv_pipe.h"
 
 /* Initially zero. */
@@ -31,11 +32,12 @@ int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link
 
 /*
  * Read the corrected keys and report those that have a cancelled value. If such a key still has its
- * version in `replaceable`, which may be NULL, delete it instead. Nothing is reported if `marker`,
- * the marker's key, is NULL. Returns an exit code.
+ * version in `replaceable`, which may be NULL, delete it instead. Nothing is reported if `marker`
+ * is NULL. Returns an exit code.
  */
 int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_pipe *pipe,
-			    const struct existing_keys *replaceable, const char *marker);
+			    const struct existing_keys *replaceable,
+			    const struct restore_marker *marker);
 
 void restore_leftovers_free(struct restore_leftovers *l);
 

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <time.h>
 
+#include "mgmt/backup/disposable_keys.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_signal.h"
 
@@ -35,22 +36,43 @@ static enum cairn_status call(struct restore_marker *m, const struct kv_pipe *pi
 	return CAIRN_OK;
 }
 
+/* Tries to delete a version that the key does not have. */
+static bool is_writable(const struct restore_marker *m, const struct kv_pipe *pipe)
+{
+	const struct cairn_version absent = { .number = UINT32_MAX, .node = 1, .incarnation = 1 };
+	struct cairn_result r;
+	enum cairn_status status =
+		cairn_del_version(pipe->target.client, cairn_text(m->key), absent, &r);
+
+	return status == CAIRN_NOT_FOUND || status == CAIRN_CONFLICT;
+}
+
 enum cairn_status restore_marker_find(struct restore_marker *m, const struct kv_pipe *pipe,
 				      uint64_t backup_id)
 {
 	enum cairn_status status;
 
-	snprintf(m->key, sizeof(m->key), ".redis/restore/%016" PRIx64, backup_id);
+	snprintf(m->key, sizeof(m->key), RESTORE_MARKER_PREFIX "%016" PRIx64, backup_id);
 	status = call(m, pipe, CAIRN_GET);
 	m->found = status == CAIRN_OK;
+	m->unwritable = status == CAIRN_NOT_FOUND && !is_writable(m, pipe);
 	return status == CAIRN_NOT_FOUND ? CAIRN_OK : status;
 }
 
 enum cairn_status restore_marker_set(struct restore_marker *m, const struct kv_pipe *pipe)
 {
 	enum cairn_status status = m->set ? CAIRN_OK : call(m, pipe, CAIRN_PUT);
+	bool refused = status == CAIRN_DENIED || status == CAIRN_NO_SPACE;
 
-	m->set = status == CAIRN_OK || status == CAIRN_DENIED;
+	if (refused && !m->found) {
+		output_note("warning: cannot write the marker key '%s': %s", m->key,
+			    cairn_status_name(status));
+		output_note(
+			"  fix: if this restore is interrupted, resume it with --force%s; "
+			"otherwise, half of a transaction may remain undetected",
+			status == CAIRN_DENIED ? " or with the same credential" : "");
+	}
+	m->set = status == CAIRN_OK || refused;
 	return m->set ? CAIRN_OK : status;
 }
 

@@ -12,9 +12,16 @@
 struct restore_marker {
 	char key[40];
 	bool found; /* an earlier restore has left it */
-	bool set;   /* restore_marker_set() has succeeded */
+	/* The key may be absent only because this client, like an earlier one, cannot write it. */
+	bool unwritable;
+	bool set; /* restore_marker_set() has succeeded */
 	struct cairn_version version;
 };
+
+static inline bool restore_marker_suspects(const struct restore_marker *m)
+{
+	return m->found || m->unwritable;
+}
 
 /* Each function waits for an unavailable cluster like the pipe, and returns CAIRN_OK or an error.
  */
@@ -23,7 +30,7 @@ struct restore_marker {
 enum cairn_status restore_marker_find(struct restore_marker *m, const struct kv_pipe *pipe,
 				      uint64_t backup_id);
 
-/* A credential that may write only some prefixes restores without a marker. */
+/* If the credential or a full store does not permit the key, prints a warning and succeeds. */
 enum cairn_status restore_marker_set(struct restore_marker *m, const struct kv_pipe *pipe);
 
 /* Leaves the key if another restore has set it since. */

@@ -170,6 +170,47 @@ def resumed_restore(lab):
         expect(lab.stored("") == {"a": "70", "b": "130"}, "a closed cluster is not corrected")
 
 
+def restore_without_marker(lab):
+    """Neither a credential without .redis/ nor a full store keeps a restore from working."""
+    lab.up("--nodes", 1, "--secure", "--keys", 2000)
+    key, path = lab.path("data.key"), Path(lab.path("corrected"))
+    lab.ctl("client", "add", "data", "--read", "", "--write", "", "--out", key, code=0)
+    data = corrected_backup([(b".redis/messages", b"9"), (b"a", b"100"), (b"a", b""),
+                             (b"a", b"70")])
+    path.write_bytes(data)
+    limited = {"env": {"CAIRN_KEY": key}, "text": False}
+    partial = corrected_backup([(b"a", b"100")])[:-1]
+    done = lab.ctl("restore", "-", data=partial, code=1, **limited)
+    expect(b"cannot write the marker" in done.err, f"no warning: {done}")
+    for source in "-", path:
+        done = lab.ctl("restore", source, "--missing", data=data, code=5, **limited)
+        expect(b"'a'" in done.err, f"the uncorrected key is not listed: {done}")
+    lab.ctl("restore", path, "--force", code=0, **limited)
+    expect(lab.stored("") == {"a": "70"}, "--force has not corrected the key")
+    lab.ctl("kv", "put", "a", "100", code=0)
+    full = lab.ctl("kv", "import", "-", data="".join(f"{i}\tv\n" for i in range(3000)))
+    expect("NO_SPACE" in full.err, f"the store is not full: {full}")
+    done = lab.ctl("restore", "-", "--force", data=corrected_backup([(b"a", b"70")]), text=False,
+                   code=0)
+    expect(b"NO_SPACE" in done.err and lab.stored("a") == {"a": "70"}, f"a full store: {done}")
+
+
+def disposable_keys(lab):
+    """The gateways' own state is not in a backup, and does not keep a cluster from being empty."""
+    lab.up("--nodes", 1)
+    empty, path = lab.path("empty"), lab.path("one")
+    lab.ctl("redis", "script", "load", "return 1", code=0)
+    lab.load((".redis/" + name, 0) for name in
+             ("sentinels", "messages/9", "subscribers/9", "turns/9", "restore/9"))
+    expect("0 keys copied" in lab.ctl("backup", empty, code=0).err, "the backup is not empty")
+    lab.load([(".redis/3/a", 1)])
+    expect("1 keys copied" in lab.ctl("backup", path, code=0).err, "database 3 is data")
+    expect("has 1 keys" in lab.ctl("restore", path, code=5).err, "the count of existing keys")
+    lab.ctl("kv", "del", ".redis/3/a", code=0)
+    lab.ctl("restore", path, code=0)
+    lab.ctl("kv", "get", ".redis/3/a", code=0)
+
+
 def concurrent_restore(lab):
     """Corrections keep a client's write of the uncorrected value."""
     chunks = backup_chunks([(b"a", b"1"), (b"b", b"1"), (b"c", b"1"), (b"d", b"1"), (b"a", b""),
@@ -245,7 +286,8 @@ def bank(lab):
 
 
 def test(build, args):
-    for part in args or ("commands", "resumed_restore", "concurrent_restore", "bank"):
+    for part in args or ("commands", "resumed_restore", "restore_without_marker",
+                         "disposable_keys", "concurrent_restore", "bank"):
         with WatchLab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * disposable_keys.h: internal keys that describe running processes or serve as a cache. They are
+ * not data, so a backup omits them, a restore skips them, and a cluster that has no other keys
+ * counts as empty.
+ */
+#ifndef CAIRN_MGMT_BACKUP_DISPOSABLE_KEYS_H
+#define CAIRN_MGMT_BACKUP_DISPOSABLE_KEYS_H
+
+#include <string.h>
+
+#include "dataplane/client/include/cairn.h"
+#include "replication/core/base.h"
+
+#define RESTORE_MARKER_PREFIX ".redis/restore/"
+
+static inline bool key_is_disposable(struct cairn_bytes key)
+{
+	static const char *const prefixes[] = {
+		RESTORE_MARKER_PREFIX, ".redis/messages",     ".redis/scripts",
+		".redis/sentinels",    ".redis/subscribers/", ".redis/turns/",
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
+		if (key.bytes >= strlen(prefixes[i]) &&
+		    memcmp(key.data, prefixes[i], strlen(prefixes[i])) == 0)
+			return true;
+	return false;
+}
+
+#endif
