@@ -253,6 +253,28 @@ static void watches_use_the_tables_of_all_nodes(void **state)
 	expect_event(open_watch("other", CHANGES_KEY), CAIRN_EVENT_SYNCED);
 }
 
+/* A move to another node would show as a gap, and cost a scan. */
+static void watches_that_cannot_wait_stay_at_their_node(void **state)
+{
+	struct watch *all[RIG_NODES * 64 + 8]; /* a node holds 64 polls */
+	uint32_t gaps[ARRAY_LEN(all)];
+
+	(void)state;
+	for (uint32_t i = 0; i < ARRAY_LEN(all); i++)
+		all[i] = open_watch("k", 0);
+	for (uint32_t i = 0; i < ARRAY_LEN(all); i++) {
+		expect_event(all[i], CAIRN_EVENT_SYNCED);
+		gaps[i] = watch_gaps(all[i]);
+	}
+	for (uint64_t end_ns = rig.now_ns + 1000 * MS; rig.now_ns < end_ns;)
+		turn(false);
+	put("k", "v", 0);
+	for (uint32_t i = 0; i < ARRAY_LEN(all); i++) {
+		expect_event(all[i], CAIRN_EVENT_PUT);
+		assert_int_equal(watch_gaps(all[i]), gaps[i]);
+	}
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -264,6 +286,7 @@ int main(void)
 		CASE(a_new_cluster_with_a_lower_version_ends_the_watch),
 		CASE(expiry_does_not_wait_for_the_sweep),
 		CASE(watches_use_the_tables_of_all_nodes),
+		CASE(watches_that_cannot_wait_stay_at_their_node),
 	};
 	int failed = 0;
 
