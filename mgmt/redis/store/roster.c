@@ -5,6 +5,7 @@
 #define ROSTER_BYTES (CENSUS_GATEWAYS * sizeof(uint32_t))
 #define BEAT_NS	     (500 * ALARM_MS)
 #define MISSES_MAX   3u
+#define LINGER_NS    (30000 * ALARM_MS)
 
 static size_t beat_run(struct job *j, struct item *item)
 {
@@ -14,11 +15,15 @@ static size_t beat_run(struct job *j, struct item *item)
 
 	if (old.bytes != sizeof(value) && !r->may_create && !r->is_member)
 		return 0;
+	if (!r->is_read_only && refusal_check(&r->refusal, item, r->queues->alarms->now_ns))
+		return 0;
 	if (old.bytes == sizeof(value))
 		memcpy(value, old.data, sizeof(value));
 	for (uint32_t g = 0; g < CENSUS_GATEWAYS; g++)
 		r->read[g] = load_u32(value + g * sizeof(uint32_t));
-	store_u32(value + r->own * sizeof(uint32_t), r->read[r->own] % UINT32_MAX + 1);
+	uint32_t count = r->read[r->own] / 2 % (UINT32_MAX / 2) + 1;
+
+	store_u32(value + r->own * sizeof(uint32_t), 2 * count + r->has_listener);
 	item_copy(item, ITEM_STRING, (struct text) { value, sizeof(value) }, ITEM_CLEAR);
 	return 0;
 }
@@ -33,6 +38,8 @@ static bool count_misses(struct roster *r)
 		if (r->read[g] != 0 && r->read[g] != r->seen[g]) {
 			r->seen[g] = r->read[g];
 			r->misses[g] = 0;
+			if (r->read[g] % 2 != 0)
+				r->needed_ns = r->began_ns;
 		} else if (g != r->own && r->seen[g] != 0 && r->misses[g] < MISSES_MAX) {
 			is_lost |= ++r->misses[g] == MISSES_MAX;
 		}
@@ -47,6 +54,14 @@ static void beat_done(struct job *j, enum outcome outcome)
 	struct roster *r = CONTAINER(j, struct roster, job);
 
 	r->is_busy = false;
+	if (outcome == OUTCOME_OK)
+		r->is_read_only = r->refusal.is_lasting;
+	if (outcome == OUTCOME_OK && r->is_read_only) {
+		outcome = OUTCOME_DOWN;
+		r->lost(r);
+	}
+	if (!outcome_is_timeout(outcome) || r->is_read_only)
+		r->refusal = (struct refusal) { 0 };
 	r->has_failed = outcome != OUTCOME_OK;
 	if (outcome == OUTCOME_OK && !j->wrote && r->may_create) { /* it joined meanwhile */
 		beat(&r->alarm);
@@ -67,10 +82,16 @@ static void beat(struct alarm *t)
 	struct roster *r = CONTAINER(t, struct roster, alarm);
 
 	alarm_stop(t);
-	if (!r->may_create && !r->is_member && !r->is_wanted(r))
-		return;
-	r->is_busy = true;
 	r->began_ns = r->queues->alarms->now_ns;
+	r->has_listener = r->is_wanted(r);
+	if (r->has_listener) {
+		r->needed_ns = r->began_ns;
+	} else if ((!r->may_create && !r->is_member) || r->began_ns - r->needed_ns >= LINGER_NS) {
+		r->may_create = r->is_member = r->has_failed = r->is_read_only = false;
+		r->refusal = (struct refusal) { 0 };
+		return;
+	}
+	r->is_busy = true;
 	r->job = (struct job) { .run = beat_run, .done = beat_done };
 	queue_add_urgent(r->queues, text_of(ROSTER_KEY), &r->job);
 }
@@ -87,8 +108,9 @@ void roster_join(struct roster *r, struct bus_waiter *w)
 			  r->queues->alarms->now_ns - r->stored_ns < (MISSES_MAX - 1) * BEAT_NS;
 
 	r->may_create = true;
+	r->needed_ns = r->queues->alarms->now_ns;
 	/* After a failed attempt, as in a full store, only the alarm repeats it. */
-	if (is_current || (r->has_failed && !r->is_busy)) {
+	if (is_current || r->has_failed) {
 		w->done(w, is_current ? OUTCOME_OK : OUTCOME_BUSY);
 		return;
 	}

@@ -3,9 +3,13 @@
  * roster.h: heartbeats between the gateways that serve Sentinel clients.
  *
  * The key .redis/sentinels holds one u32 per gateway, which is 0 until that gateway has joined. A
- * member increments its own number twice per second for as long as it runs, and sees the other
- * numbers in the same update. It reports a gateway as lost once that gateway's number has survived
- * several such updates unchanged. An outage of the whole cluster therefore loses no gateway.
+ * member raises its own number twice per second, and sees the other numbers in the same update. It
+ * reports a gateway as lost once that gateway's number has survived several such updates unchanged.
+ * An outage of the whole cluster therefore loses no gateway. A cluster that becomes read-only has
+ * probably lost a node, and cannot store heartbeats, so each member reports one loss.
+ *
+ * A number is odd if is_wanted() is true at its gateway. Members stop their heartbeats once that
+ * has not been so anywhere for 30 seconds.
  *
  * The key has a fixed size and no TTL, so a full store accepts the updates. It does not exist in a
  * cluster where no client has used Sentinel mode.
@@ -14,16 +18,21 @@
 #define CAIRN_MGMT_REDIS_STORE_ROSTER_H
 
 #include "mgmt/redis/store/census.h"
+#include "mgmt/redis/store/refusal.h"
 
 struct roster {
 	struct queues *queues;
-	/* If this returns false, a gateway that has not joined rests until roster_start(). */
+	/* Returns true if a client of this gateway listens for losses. */
 	bool (*is_wanted)(struct roster *r);
-	void (*lost)(struct roster *r); /* called after a successful heartbeat of this gateway */
+	void (*lost)(struct roster *r); /* called only if this gateway can read the key */
 
 	bool may_create; /* roster_join() was called */
 	bool is_member;	 /* a heartbeat was stored */
 	bool is_busy, has_failed;
+	bool has_listener; /* is_wanted(), as of the last heartbeat */
+	bool is_read_only; /* heartbeats were refused, and none was stored since */
+	struct refusal refusal;
+	uint64_t needed_ns;	      /* the last roster_join(), or sign of a listener anywhere */
 	uint64_t began_ns, stored_ns; /* start of the last heartbeat, and of the last stored one */
 	uint32_t own;
 	uint32_t read[CENSUS_GATEWAYS], seen[CENSUS_GATEWAYS];

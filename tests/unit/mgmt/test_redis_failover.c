@@ -231,6 +231,45 @@ static void test_a_gateway_is_in_the_roster_before_it_names_itself(void **state)
 	assert_true(rig_find(rig, text_of(".redis/sentinels"))->version > version);
 }
 
+static void test_a_read_only_cluster_switches_once(void **state)
+{
+	(void)state;
+	jedis_listens(&a, 0);
+	jedis_listens(&b, 1);
+	is_silent(&b, 1000);
+	rig->backend[0].is_cut_off = true;
+	rig->updates_end = CAIRN_NOT_SERVING;
+	hears_switch(&b, 1);
+	dial(&far, 1);
+	for (uint32_t i = 0; i < 20; i++) {
+		uint64_t began_ns = rig->now_ns;
+
+		talk(&far, "sentinel get-master-addr-by-name shop", "*2");
+		assert_in_range(rig->now_ns - began_ns, 0, 50 * ALARM_MS);
+		is_silent(&b, 170);
+	}
+	rig->backend[0].is_cut_off = false;
+	rig->updates_end = CAIRN_OK;
+}
+
+static void test_heartbeats_end_without_listeners(void **state)
+{
+	(void)state;
+	dial(&far, 0);
+	talk(&far, "sentinel get-master-addr-by-name shop", "*2");
+	jedis_listens(&b, 1);
+	is_silent(&b, 35000); /* gateway 0 continues for the listener at gateway 1 */
+	rig_close(&b);
+	rig_run(rig, 32000);
+	uint64_t version = rig_find(rig, text_of(".redis/sentinels"))->version;
+
+	rig_run(rig, 2000);
+	assert_int_equal(rig_find(rig, text_of(".redis/sentinels"))->version, version);
+	dial(&far, 0);
+	talk(&far, "sentinel get-master-addr-by-name shop", "*2");
+	assert_true(rig_find(rig, text_of(".redis/sentinels"))->version > version);
+}
+
 /* SentinelTopologyProvider queries one sentinel. SentinelTopologyRefresh subscribes at all. */
 static void test_lettuce_repeats_its_lookup(void **state)
 {
@@ -264,7 +303,8 @@ static void test_a_client_without_a_user_receives_only_events(void **state)
 	is_silent(&far, 1100);
 	for (uint32_t i = 0; i < 100; i++)
 		talk(&far, "ping", "+PONG");
-	talk(&far, "unsubscribe;auth u p;psubscribe *", ">3;+OK;>3 $10 psubscribe $1 * :1");
+	talk(&far, "auth u p;hello 3 auth u p;unsubscribe;auth u p", "-ERR;-ERR;>3;-ERR");
+	talk(&far, "punsubscribe;auth u p;psubscribe *", ">3;+OK;>3 $10 psubscribe $1 * :1");
 	talk(&a, "publish news m", ":2");
 	hears(&far, ">4 $8 pmessage $1 * $4 news");
 }
@@ -388,6 +428,25 @@ static void test_scripts_while_the_cluster_refuses(void **state)
 	with_seven(&b, "evalsha # 0", ":7");
 }
 
+static void test_scripts_in_a_read_only_cluster(void **state)
+{
+	(void)state;
+	rig->updates_end = CAIRN_NOT_SERVING;
+	say(&a, "script load return(1)");
+	rig_run(rig, 300);
+	rig_open(&far, rig, 0, CONNECTION_TRUSTED);
+	with_seven(&far, "evalsha # 0", "-NOSCRIPT"); /* its read queues behind the refused write */
+	hears(&a, "$40");
+	with_seven(&a, "script load " SEVEN ";evalsha # 0;script flush;evalsha # 0",
+		   "$40;:7;+OK;-NOSCRIPT");
+	rig->updates_end = CAIRN_OK;
+	talk(&a, "script load return(1)", "$40");
+	rig->updates_end = CAIRN_NOT_SERVING;
+	with_seven(&b, "script load " SEVEN ";evalsha # 0", "$40;:7");
+	talk(&b, "script flush", "-"); /* it cannot remove the stored script */
+	rig->updates_end = CAIRN_OK;
+}
+
 static void test_stored_scripts_are_bounded(void **state)
 {
 	struct buffer line = { 0 };
@@ -422,6 +481,8 @@ int main(void)
 		TEST(test_a_channel_is_revoked_while_subscribe_waits),
 		TEST(test_jedis_follows_two_failures),
 		TEST(test_a_gateway_is_in_the_roster_before_it_names_itself),
+		TEST(test_a_read_only_cluster_switches_once),
+		TEST(test_heartbeats_end_without_listeners),
 		TEST(test_lettuce_repeats_its_lookup),
 		TEST(test_a_client_without_a_user_receives_only_events),
 		TEST(test_no_events_without_sentinel_clients),
@@ -430,6 +491,7 @@ int main(void)
 		TEST(test_a_loaded_script_is_known_everywhere),
 		TEST(test_a_flush_reaches_every_gateway),
 		TEST(test_scripts_while_the_cluster_refuses),
+		TEST(test_scripts_in_a_read_only_cluster),
 		TEST(test_stored_scripts_are_bounded),
 	};
 

@@ -218,6 +218,11 @@ bool acl_log_in(struct request *r, struct text name, struct text password)
 	struct user *u = find(&r->gateway->acl, name);
 	uint8_t hash[USER_HASH_BYTES];
 
+	/* Subscriptions that were made without a user receive no published messages. */
+	if (!c->user && pubsub_count(c) > 0)
+		return reply_error(&r->reply,
+				   "ERR this connection subscribed before it authenticated; "
+				   "authenticate first, or unsubscribe");
 	user_hash(password, hash);
 	if (!accepts_password(c, u, hash)) {
 		r->gateway->count.wrong_passwords++;

@@ -182,12 +182,15 @@ void library_init(struct gateway *g)
 /* ---- SCRIPT LOAD ---- */
 
 /*
- * These updates may safely be repeated. A full store refuses only new data, and must not keep
- * clients from loading the scripts that release their locks.
+ * Ends an update, which may safely be repeated. A full store must not keep clients from loading the
+ * scripts that release their locks, nor a read-only cluster those that only read.
  */
-static enum outcome outcome_of_update(enum outcome outcome)
+static enum outcome end_update(struct refusal *refusal, enum outcome outcome)
 {
-	if (outcome == OUTCOME_FULL)
+	bool was_readable = refusal->first_ns != 0;
+
+	*refusal = (struct refusal) { 0 };
+	if (outcome == OUTCOME_FULL || (outcome == OUTCOME_DOWN && was_readable))
 		return OUTCOME_OK;
 	return outcome == OUTCOME_UNKNOWN ? OUTCOME_BUSY : outcome;
 }
@@ -205,6 +208,20 @@ static size_t entry_bytes(struct text source)
 	return sizeof(uint32_t) + SCRIPT_SHA_BYTES + source.bytes;
 }
 
+static struct refusal *shelf_refusal(const struct request *r)
+{
+	struct script_sha sha = script_sha_of(r->argv[2]);
+
+	return &r->gateway->library.shelf_refusal[shelf_of(&sha)];
+}
+
+static bool generation_is_refused(struct job *j, const struct item *item)
+{
+	struct gateway *g = CONTAINER(j, struct request, job)->gateway;
+
+	return refusal_check(&g->library.generation_refusal, item, g->alarms.now_ns);
+}
+
 static size_t store_run(struct job *j, struct item *item)
 {
 	const struct request *r = CONTAINER(j, struct request, job);
@@ -216,6 +233,8 @@ static size_t store_run(struct job *j, struct item *item)
 	for (; buffer_take_field(&rest, &entry) && entry.bytes >= SCRIPT_SHA_BYTES; count++)
 		if (text_equal(text_from(entry, SCRIPT_SHA_BYTES), source))
 			return 0;
+	if (refusal_check(shelf_refusal(r), item, r->gateway->alarms.now_ns))
+		return 0;
 	if (rest.bytes > 0) /* something else has overwritten the key */
 		kept.bytes = 0;
 	while ((count >= SHELF_SCRIPTS_MAX || kept.bytes + entry_bytes(source) > bytes_max) &&
@@ -240,7 +259,7 @@ static void store_done(struct job *j, enum outcome outcome)
 	struct request *r = CONTAINER(j, struct request, job);
 
 	r->changed |= j->wrote && outcome == OUTCOME_OK;
-	request_finish(r, outcome_of_update(outcome));
+	request_finish(r, end_update(shelf_refusal(r), outcome));
 }
 
 /* Create the generation before any script, so that a full store cannot refuse the flush. */
@@ -248,8 +267,7 @@ static size_t reserve_run(struct job *j, struct item *item)
 {
 	static const uint8_t zero[sizeof(uint64_t)];
 
-	(void)j;
-	if (!item_exists(item, true))
+	if (!item_exists(item, true) && !generation_is_refused(j, item))
 		item_set(item, ITEM_STRING, (struct text) { zero, sizeof(zero) }, ITEM_CLEAR);
 	return 0;
 }
@@ -257,9 +275,12 @@ static size_t reserve_run(struct job *j, struct item *item)
 static void reserve_done(struct job *j, enum outcome outcome)
 {
 	struct request *r = CONTAINER(j, struct request, job);
+	struct refusal *refusal = &r->gateway->library.generation_refusal;
+	bool exists = outcome == OUTCOME_OK && !refusal->is_lasting;
 
-	if (outcome != OUTCOME_OK) {
-		request_finish(r, outcome_of_update(outcome));
+	outcome = end_update(refusal, outcome);
+	if (!exists) {
+		request_finish(r, outcome);
 		return;
 	}
 	struct script_sha sha = script_sha_of(r->argv[2]);
@@ -309,8 +330,9 @@ static size_t advance_run(struct job *j, struct item *item)
 
 	/* A random number cannot repeat after a restore, as a counter could. */
 	store_u64(value, gateway_random(CONTAINER(j, struct request, job)->gateway));
-	item_exists(item, true); /* a full store accepts only conditional writes */
-	item_copy(item, ITEM_STRING, (struct text) { value, sizeof(value) }, ITEM_CLEAR);
+	item_value(item); /* a full store accepts only conditional writes */
+	if (!generation_is_refused(j, item))
+		item_copy(item, ITEM_STRING, (struct text) { value, sizeof(value) }, ITEM_CLEAR);
 	return 0;
 }
 
@@ -319,7 +341,8 @@ static void advance_done(struct job *j, enum outcome outcome)
 	struct request *r = CONTAINER(j, struct request, job);
 
 	cache_clear(eval_cache(r->gateway));
-	if (outcome_of_update(outcome) == OUTCOME_OK) /* 2% for clock drift */
+	outcome = end_update(&r->gateway->library.generation_refusal, outcome);
+	if (outcome == OUTCOME_OK) /* 2% for clock drift */
 		connection_wait(r, LIBRARY_LEASE_NS + LIBRARY_LEASE_NS / 50, flushed);
 	else
 		request_finish(r, OUTCOME_UNKNOWN);

@@ -17,6 +17,7 @@
 #define CAIRN_MGMT_REDIS_GATEWAY_LIBRARY_H
 
 #include "mgmt/redis/gateway/request.h"
+#include "mgmt/redis/store/refusal.h"
 
 #define LIBRARY_SHELVES	 16u
 #define LIBRARY_LEASE_NS (200 * ALARM_MS)
@@ -34,7 +35,8 @@ struct library_reader {
 
 struct library {
 	struct library_reader generation, shelf[LIBRARY_SHELVES];
-	struct list waiting; /* connections waiting for any of these reads */
+	struct refusal generation_refusal, shelf_refusal[LIBRARY_SHELVES];
+	struct list waiting; /* connections waiting for any of the reads */
 };
 
 enum library_state {

@@ -61,8 +61,6 @@ static bool is_guest(struct table_entry *subscribed)
 	return CONTAINER(subscribed, struct subscription, entry)->topic->is_guest;
 }
 
-static void unsubscribe(struct connection *c, enum pubsub_kind kind, struct table_entry *e);
-
 static void subscribe(struct connection *c, enum pubsub_kind kind, struct text name, bool as_guest)
 {
 	struct pubsub *p = &c->gateway->pubsub;
@@ -70,12 +68,9 @@ static void subscribe(struct connection *c, enum pubsub_kind kind, struct text n
 	uint64_t hash;
 
 	c->subscribed[kind].seed = topics->seed;
-	struct table_entry *old = table_find(&c->subscribed[kind], name, &hash);
-
-	if ((old && is_guest(old) == as_guest) || !buffer_may_grow(&c->account, cost(name)))
+	if (table_find(&c->subscribed[kind], name, &hash) ||
+	    !buffer_may_grow(&c->account, cost(name)))
 		return;
-	if (old)
-		unsubscribe(c, kind, old);
 	struct topic *t = topic_of(table_find(topics, name, &hash));
 
 	if (!t) {
@@ -161,7 +156,7 @@ bool pubsub_is_allowed(const struct connection *c)
 {
 	for (enum pubsub_kind kind = 0; kind < PUBSUB_KINDS; kind++) {
 		ENTRY_FOREACH (e, &c->subscribed[kind])
-			if (!is_guest(e) && !may_subscribe(c, kind, e->name))
+			if (is_guest(e) ? c->user != NULL : !may_subscribe(c, kind, e->name))
 				return false;
 	}
 	return true;
