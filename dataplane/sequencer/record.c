@@ -184,6 +184,6 @@ void record_poll(struct sequencer *q)
 	}
 	parts_poll(q);
 	q->shards->fence.blocks_views |= trusted && c->ts.version == 0;
-	if (c->stage != RECORD_IDLE)
+	if (c->stage != RECORD_IDLE || awaits) /* the end of reconciliation wakes no one */
 		sequencer_retry(q);
 }

@@ -3,6 +3,7 @@
 
 #include "dataplane/worker_priv.h"
 #include "replication/core/slot.h"
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 
 #define PLANT_STREAM 0x706c616eu
@@ -226,6 +227,16 @@ static void check_planted(struct sim *s, struct plant *p)
 	s->planted += !is_over(s, p);
 }
 
+/* Reconciliation after the final restart must not meet the planted key. */
+static bool all_are_reconciled(struct sim *s, const struct plant *p)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if ((p->nodes >> n & 1) &&
+		    replica_status(worker_replica(worker_of(s, p, n), p->shard)).unverified)
+			return false;
+	return true;
+}
+
 static uint8_t pick_node(struct rng *rng, uint8_t nodes)
 {
 	for (uint64_t skip = rng_below(rng, (uint32_t)__builtin_popcount(nodes)); skip > 0; skip--)
@@ -251,6 +262,10 @@ void sim_compare_plant(struct sim *s)
 	p.victim = pick_node(&rng, p.nodes);
 	p.driver = pick_node(&rng, p.nodes);
 	if (sim_is_raft(s) && sim_node_applied(s, p.victim, p.shard) < 2)
+		return;
+	if (!run_until(s, &p, all_are_reconciled))
+		sim_violation(s, "V-FOUND: a member of shard %u stays unverified", p.shard);
+	if (is_over(s, &p))
 		return;
 	sim_trace(s, "a difference of kind %u is planted at node %u", p.kind, p.victim);
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
