@@ -15,8 +15,6 @@ static size_t beat_run(struct job *j, struct item *item)
 
 	if (old.bytes != sizeof(value) && !r->may_create && !r->is_member)
 		return 0;
-	if (!r->is_read_only && refusal_check(&r->refusal, item, r->queues->alarms->now_ns))
-		return 0;
 	if (old.bytes == sizeof(value))
 		memcpy(value, old.data, sizeof(value));
 	for (uint32_t g = 0; g < CENSUS_GATEWAYS; g++)
@@ -47,6 +45,24 @@ static bool count_misses(struct roster *r)
 	return is_lost;
 }
 
+/*
+ * The cluster is read-only if heartbeats keep failing while it serves other operations. The roster
+ * itself may be unreadable, because the heartbeat that met the failure cannot commit.
+ */
+static void check_read_only(struct roster *r, enum outcome outcome)
+{
+	bool timed_out = outcome_is_timeout(outcome) && (r->is_member || r->may_create);
+	bool is_served = r->failed_ns != 0 && r->queues->served_ns > r->failed_ns;
+
+	r->failed_ns = timed_out ? r->queues->alarms->now_ns : 0;
+	if (!timed_out) {
+		r->is_read_only = false;
+	} else if (is_served && !r->is_read_only) {
+		r->is_read_only = true;
+		r->lost(r);
+	}
+}
+
 static void beat(struct alarm *t);
 
 static void beat_done(struct job *j, enum outcome outcome)
@@ -54,14 +70,7 @@ static void beat_done(struct job *j, enum outcome outcome)
 	struct roster *r = CONTAINER(j, struct roster, job);
 
 	r->is_busy = false;
-	if (outcome == OUTCOME_OK)
-		r->is_read_only = r->refusal.is_lasting;
-	if (outcome == OUTCOME_OK && r->is_read_only) {
-		outcome = OUTCOME_DOWN;
-		r->lost(r);
-	}
-	if (!outcome_is_timeout(outcome) || r->is_read_only)
-		r->refusal = (struct refusal) { 0 };
+	check_read_only(r, outcome);
 	r->has_failed = outcome != OUTCOME_OK;
 	if (outcome == OUTCOME_OK && !j->wrote && r->may_create) { /* it joined meanwhile */
 		beat(&r->alarm);
@@ -88,7 +97,7 @@ static void beat(struct alarm *t)
 		r->needed_ns = r->began_ns;
 	} else if ((!r->may_create && !r->is_member) || r->began_ns - r->needed_ns >= LINGER_NS) {
 		r->may_create = r->is_member = r->has_failed = r->is_read_only = false;
-		r->refusal = (struct refusal) { 0 };
+		r->failed_ns = 0;
 		return;
 	}
 	r->is_busy = true;

@@ -18,20 +18,19 @@
 #define CAIRN_MGMT_REDIS_STORE_ROSTER_H
 
 #include "mgmt/redis/store/census.h"
-#include "mgmt/redis/store/refusal.h"
 
 struct roster {
 	struct queues *queues;
 	/* Returns true if a client of this gateway listens for losses. */
 	bool (*is_wanted)(struct roster *r);
-	void (*lost)(struct roster *r); /* called only if this gateway can read the key */
+	void (*lost)(struct roster *r); /* called only if the cluster serves this gateway */
 
 	bool may_create; /* roster_join() was called */
 	bool is_member;	 /* a heartbeat was stored */
 	bool is_busy, has_failed;
-	bool has_listener; /* is_wanted(), as of the last heartbeat */
-	bool is_read_only; /* heartbeats were refused, and none was stored since */
-	struct refusal refusal;
+	bool has_listener;	      /* is_wanted(), as of the last heartbeat */
+	bool is_read_only;	      /* reported, and no heartbeat has succeeded since */
+	uint64_t failed_ns;	      /* end of the last heartbeat if it timed out, or 0 */
 	uint64_t needed_ns;	      /* the last roster_join(), or sign of a listener anywhere */
 	uint64_t began_ns, stored_ns; /* start of the last heartbeat, and of the last stored one */
 	uint32_t own;

@@ -239,6 +239,7 @@ static void test_a_read_only_cluster_switches_once(void **state)
 	is_silent(&b, 1000);
 	rig->backend[0].is_cut_off = true;
 	rig->updates_end = CAIRN_NOT_SERVING;
+	is_silent(&b, 1000);
 	hears_switch(&b, 1);
 	dial(&far, 1);
 	for (uint32_t i = 0; i < 20; i++) {
@@ -250,6 +251,20 @@ static void test_a_read_only_cluster_switches_once(void **state)
 	}
 	rig->backend[0].is_cut_off = false;
 	rig->updates_end = CAIRN_OK;
+}
+
+/* The heartbeat that meets the failure cannot commit, so the roster cannot even be read. */
+static void test_an_unreadable_roster_switches(void **state)
+{
+	(void)state;
+	jedis_listens(&b, 1);
+	rig->is_down = true;
+	for (uint32_t i = 0; i < 6; i++) {
+		rig->gateway[1].queues.served_ns = rig->now_ns; /* other keys are served */
+		rig_run(rig, 500);
+	}
+	rig->is_down = false;
+	hears_switch(&b, 1);
 }
 
 static void test_heartbeats_end_without_listeners(void **state)
@@ -482,6 +497,7 @@ int main(void)
 		TEST(test_jedis_follows_two_failures),
 		TEST(test_a_gateway_is_in_the_roster_before_it_names_itself),
 		TEST(test_a_read_only_cluster_switches_once),
+		TEST(test_an_unreadable_roster_switches),
 		TEST(test_heartbeats_end_without_listeners),
 		TEST(test_lettuce_repeats_its_lookup),
 		TEST(test_a_client_without_a_user_receives_only_events),
