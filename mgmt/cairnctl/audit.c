@@ -87,8 +87,10 @@ static void encode(const char *text, char *out, size_t bytes)
  */
 static bool is_own_record(const struct ctl_call *call)
 {
-	return strncmp(call->command->path, "system ", 7) == 0 ||
-	       strcmp(call->command->path, "provision") == 0;
+	/* A new machine runs no cairnd. The step "keys" reveals secrets, and runs on a member. */
+	if (strcmp(call->command->path, "provision") == 0)
+		return call->argument_count == 0 || strcmp(call->argument[0], "keys") != 0;
+	return strncmp(call->command->path, "system ", 7) == 0;
 }
 
 /* is_kept: on the disk: a power cut must not leave a change that nobody has made. */

@@ -135,11 +135,18 @@ static json_t *run(const struct ctl_call *call, json_t *request)
 
 int provision_step(const struct ctl_call *call)
 {
+	const char *text;
 	uint32_t unused;
-	int fd = user_open("-", &unused);
-	const char *text = fd < 0 || user_is_terminal(STDIN_FILENO) ? NULL : pool_read(fd);
-	json_t *request = text ? pool_keep(json_loads(text, 0, NULL)) : NULL;
+	json_t *request;
+	int fd;
 
+	/* The audit record shows only the arguments. */
+	if (call->by && call->argument_count == 0)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "run: cairnctl provision STEP",
+				   "a restricted SSH key must name the step as an argument");
+	fd = user_open("-", &unused);
+	text = fd < 0 || user_is_terminal(STDIN_FILENO) ? NULL : pool_read(fd);
+	request = text ? pool_keep(json_loads(text, 0, NULL)) : NULL;
 	if (!json_is_object(request))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
 				   "use cairnctl cluster create, cluster add or cluster replace",

@@ -119,6 +119,8 @@ def table(lab):
                f"the record is kept: {played.kept}, and then {played.posts}")
     played.close()
     refused(raw(lab, OPERATOR, "member", "remove", "--yes", "node1"), "CAIRN-0908", 6)
+    refused(raw(lab, OPERATOR, "provision", "keys"), "CAIRN-0908", 6)
+    refused(raw(lab, OPERATOR, "provision"), "CAIRN-0920", 2)
     del lab.env["CAIRN_SOCKET"]
 
 
