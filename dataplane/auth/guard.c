@@ -4,8 +4,7 @@
 
 #include "replication/core/session_id.h"
 
-#define CACHED_KEYS   256u
-#define SILENT_OFFERS 3u /* after this many unanswered OFFERs, a peer may have no key file */
+#define CACHED_KEYS 256u
 
 /* Worker 0 always has shard 0, whose channels also carry the view service and path probes. */
 static uint32_t owned_shards(const struct guard_config *c)
@@ -107,7 +106,7 @@ static enum guard_peer_state peer_state(const struct guard *g, const struct init
 {
 	if (in->rejects != 0)
 		return GUARD_PEER_WRONG_KEY;
-	if (in->channel.id == 0 || in->offers > SILENT_OFFERS)
+	if (in->channel.id == 0 || in->offers > GUARD_SILENT_OFFERS)
 		return GUARD_PEER_SILENT;
 	return in->digest == g->keys->fingerprint ? GUARD_PEER_SAME_FILE : GUARD_PEER_OTHER_FILE;
 }
@@ -144,7 +143,7 @@ struct channel *guard_outbound(struct guard *g, uint16_t shard, uint8_t node)
 {
 	struct initiator *in = &g->outbound[shard][node].initiator;
 
-	if (!g->keys->nodes_required && in->offers > SILENT_OFFERS)
+	if (!g->keys->nodes_required && in->offers > GUARD_SILENT_OFFERS)
 		return NULL;
 	return channel_can_send(&in->channel) ? &in->channel : NULL;
 }

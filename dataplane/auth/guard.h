@@ -54,13 +54,19 @@ struct outbound {
 	uint64_t grant;
 };
 
+#define GUARD_SILENT_OFFERS 3u	/* after this many unanswered OFFERs, a peer may have no key file \
+				 */
+#define GUARD_REPLICATES 0x100u /* in an ACCEPT to a peer: this node replicates the key file */
+
 struct guard {
 	struct guard_config config;
 	struct channel_cache cache;
 	const struct keyring *keys;
 	uint32_t keys_version;
 	uint8_t flags; /* CHANNEL_ENCRYPTED or 0 */
-	bool outdated; /* the cluster may have newer keys, so named clients get no response */
+	bool outdated; /* the cluster may have newer keys, so only local clients get a response */
+	uint8_t old_peers;     /* bitmap: their last ACCEPT lacked GUARD_REPLICATES */
+	uint8_t keyless_peers; /* bitmap: they send unsealed frames and accept no handshake */
 	struct inbound *inbound;
 	uint32_t inbound_count, inbound_max, clock_hand;
 	struct outbound *outbound[SHARDS_MAX]; /* by shard, then node; NULL for others' shards */

@@ -105,7 +105,7 @@ static enum guard_verdict on_offer(struct guard *g, struct handshake *h, struct 
 	in->shard = h->shard;
 	in->principal = h->principal;
 	h->digest = peer ? g->keys->fingerprint : identity->rules_digest;
-	h->flags = g->flags;
+	h->flags = g->flags | (peer ? GUARD_REPLICATES : 0);
 	h->to = h->from;
 	h->from = g->config.node;
 	handshake_accept(h, identity->credential.secret[secret], &g->generator, &in->channel);
@@ -131,6 +131,9 @@ static __attribute__((noinline)) enum guard_verdict on_handshake(struct guard *g
 			continue;
 		out->grant = g->keys->node.grant[secret];
 		g->config.stats->unsealed_peers &= (uint8_t) ~(1u << n);
+		g->keyless_peers &= (uint8_t) ~(1u << n);
+		g->old_peers &= (uint8_t) ~(1u << n);
+		g->old_peers |= (uint8_t)(!(h.flags & GUARD_REPLICATES) << n);
 	}
 	return GUARD_DROP;
 }
@@ -233,7 +236,11 @@ static enum guard_verdict on_plain(struct guard *g, uint32_t shard, const struct
 	/* The peer may have restarted without a key file. An unanswered handshake will show that.
 	 */
 	if (kind <= WIRE_PATH && from < NODES_MAX) {
-		g->outbound[shard][from].initiator.renew = true;
+		struct initiator *own = &g->outbound[shard][from].initiator;
+
+		own->renew = true;
+		if (!g->keys->nodes_required && own->offers > GUARD_SILENT_OFFERS)
+			g->keyless_peers |= (uint8_t)(1u << from);
 		g->config.stats->unsealed_peers |= (uint8_t)(g->keys->nodes_required << from);
 	}
 	return g->keys->nodes_required ? drop(g, GUARD_unauthenticated, info) : GUARD_PLAIN;

@@ -98,6 +98,8 @@ enum unseal_client unseal_identify(struct rx *rx, struct burst_frame *f,
 			return in->principal == PRINCIPAL_LOCAL ? UNSEAL_UNRESTRICTED
 								: UNSEAL_NAMED;
 		}
+	} else if (g->outdated) {
+		/* The cluster may have changed whether it admits anonymous clients. */
 	} else if (!g->keys->clients_required) {
 		rx->base->extra.auth.anonymous++;
 		return UNSEAL_UNRESTRICTED;

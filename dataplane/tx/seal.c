@@ -62,13 +62,20 @@ void seal_refresh(struct tx *tx)
 		else
 			guard_switch_keys(g);
 	}
-	g->outdated = board->exchange && g->keys->nodes_required && tx->base->now_ns >= until_ns;
+	g->outdated = tx->base->now_ns >= until_ns;
 }
 
 static void adopt_keys(struct tx *tx)
 {
+	struct key_exchange *x = tx->base->config.keys->exchange;
+	struct guard *g = tx->base->guard;
+
 	seal_refresh(tx);
-	guard_publish(tx->base->guard);
+	guard_publish(g);
+	if (!x || tx->base->config.worker_index != 0)
+		return;
+	atomic_store_explicit(&x->old_peers, g->old_peers, memory_order_relaxed);
+	atomic_store_explicit(&x->keyless_peers, g->keyless_peers, memory_order_relaxed);
 }
 
 void seal_init(struct tx *tx, void *mem)

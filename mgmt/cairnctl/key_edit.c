@@ -6,6 +6,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/lab_file.h"
+#include "mgmt/common/config.h"
 #include "mgmt/common/key_history.h"
 
 #define ADOPT_MS    3000u
@@ -74,6 +75,18 @@ static void inspect_file(struct key_edit *e)
 	}
 }
 
+/* A stopped service leaves no socket, so its configuration has to name the files. */
+static void read_paths(struct key_edit *e)
+{
+	static struct config config;
+	struct problem ignored;
+
+	if (config_load(CTL_CONFIG_PACKAGED, &config, &ignored) < 0 || !config.cluster_keys[0])
+		return;
+	snprintf(e->path, sizeof(e->path), "%s", config.cluster_keys);
+	snprintf(e->state_path, sizeof(e->state_path), "%s/" KEY_FILE_STATE, config.node_data);
+}
+
 /* Takes the paths from the first node that has a key file. */
 static int ask_path(struct key_edit *e)
 {
@@ -98,7 +111,9 @@ static int ask_path(struct key_edit *e)
 		if (path[0] && strcmp(path, e->path) == 0)
 			json_array_append(e->sockets, json_array_get(sockets, i));
 	}
-	if (answered == 0 && json_array_size(sockets) != 0)
+	if (json_array_size(sockets) == 0)
+		read_paths(e);
+	else if (answered == 0)
 		rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0630",
 				 "start the node, or name the key file with --file",
 				 "cannot find the key file because cairnd is not responding");
@@ -131,8 +146,9 @@ int key_edit_load(struct key_edit *e, struct problem *p)
 	struct problem ignored;
 	int rc = key_file_load(e->path, &e->keys, p);
 
-	if (key_file_load_state(e->state_path, &e->before, &ballots, &ignored) == 0 &&
-	    ballots.accepted != 0) {
+	e->replicated = key_file_load_state(e->state_path, &e->before, &ballots, &ignored) == 0 &&
+			ballots.accepted != 0;
+	if (e->replicated) {
 		enum key_order order =
 			rc < 0 ? KEY_DIVERGED : key_history_compare(&e->keys, &e->before, e->mixed);
 
@@ -141,8 +157,9 @@ int key_edit_load(struct key_edit *e, struct problem *p)
 				    e->path, rc < 0 ? "is unusable" : "has diverged from it");
 		if (order != KEY_NEWER)
 			e->keys = e->before;
-		rc = 0;
-	} else if (rc == 0 && e->file_is_stale) {
+		return 0;
+	}
+	if (rc == 0 && e->file_is_stale) {
 		problem_set(p, PROBLEM_KEY_FILE, "key file %s is not the cluster's revision",
 			    e->path);
 		rc = problem_cure(p, "run the command as root, or on another node");
@@ -151,7 +168,7 @@ int key_edit_load(struct key_edit *e, struct problem *p)
 	return rc;
 }
 
-int key_edit_begin(const struct ctl_call *call, struct key_edit **ret_edit)
+int key_edit_read(const struct ctl_call *call, struct key_edit **ret_edit)
 {
 	struct problem p;
 	int rc = key_edit_locate(call, ret_edit);
@@ -159,6 +176,57 @@ int key_edit_begin(const struct ctl_call *call, struct key_edit **ret_edit)
 	if (!rc && key_edit_load(*ret_edit, &p) < 0)
 		rc = key_edit_fail(&p);
 	return rc;
+}
+
+static int fail_unconfirmed(const char *text)
+{
+	return output_fail(
+		CTL_EXIT_UNKNOWN, "CAIRN-0638",
+		"run the command on a running node that reaches a majority, or repeat it "
+		"when the cluster is healthy; nodes that run 0.2.0 need a copy of the file",
+		"%s", text);
+}
+
+/* Returns true if a local node runs. Sets *ret_idle unless those that run are busy with a change.
+ */
+static bool ask_progress(const struct key_edit *e, bool *ret_idle)
+{
+	json_t *answers = key_edit_ask(e);
+	bool running = false, idle = false;
+
+	for (size_t i = 0; i < json_array_size(answers); i++) {
+		const json_t *revision = key_edit_revision(json_array_get(answers, i));
+
+		running |= revision != NULL;
+		idle |= !file_is(revision, "pending") &&
+			json_is_true(json_object_get(revision, "settled"));
+	}
+	json_decref(answers);
+	*ret_idle = idle || !running;
+	return running;
+}
+
+int key_edit_begin(const struct ctl_call *call, struct key_edit **ret_edit)
+{
+	int rc = key_edit_locate(call, ret_edit);
+	struct key_edit *e = *ret_edit;
+	struct problem p;
+
+	if (rc)
+		return rc;
+	for (uint64_t started = clock_now_ms();; clock_pause(started)) {
+		bool idle, running = ask_progress(e, &idle);
+
+		if (idle && key_edit_load(e, &p) < 0)
+			return key_edit_fail(&p);
+		/* The file may hold a change that the node has not seen yet. */
+		if (idle && e->keys.fingerprint == e->before.fingerprint)
+			return CTL_EXIT_OK;
+		if (!running || clock_now_ms() - started >= COMMIT_MS)
+			return fail_unconfirmed(
+				"no majority has confirmed this node's key file, so the "
+				"command made no further change to it");
+	}
 }
 
 /* A node's own report takes precedence over that of a peer. */
@@ -301,7 +369,8 @@ static void report_settled(const struct key_edit *e, const json_t *revision)
 static enum outcome await_outcome(const struct key_edit *e)
 {
 	uint64_t started = clock_now_ms(), limit_ms = e->incoming ? INSTALL_MS : COMMIT_MS;
-	enum outcome best = OUTCOME_NO_NODE;
+	/* The other nodes keep serving while this one is stopped, so an edit is not complete. */
+	enum outcome best = e->replicated && !e->incoming ? OUTCOME_WAITING : OUTCOME_NO_NODE;
 
 	for (;; clock_pause(started)) {
 		json_t *answers = key_edit_ask(e);
@@ -315,7 +384,8 @@ static enum outcome await_outcome(const struct key_edit *e)
 				report_settled(e, revision);
 		}
 		json_decref(answers);
-		if (best != OUTCOME_WAITING || clock_now_ms() - started >= limit_ms)
+		if (best != OUTCOME_WAITING || json_array_size(e->sockets) == 0 ||
+		    clock_now_ms() - started >= limit_ms)
 			return best;
 	}
 }
@@ -369,11 +439,8 @@ int key_edit_commit(struct key_edit *e)
 	if (outcome == OUTCOME_WAITING && e->incoming != 0)
 		output_note("warning: updated %s, but no majority has confirmed it yet", e->path);
 	else if (outcome == OUTCOME_WAITING)
-		return output_fail(
-			CTL_EXIT_UNKNOWN, "CAIRN-0638",
-			"run the command on a node that reaches a majority, or repeat it "
-			"when the cluster is healthy",
-			"no majority has confirmed the change; this node keeps proposing "
-			"it until it succeeds or another change comes first");
+		return fail_unconfirmed(
+			"no majority has confirmed the change; whenever this node runs, it "
+			"proposes the change until it succeeds or another change comes first");
 	return CTL_EXIT_OK;
 }

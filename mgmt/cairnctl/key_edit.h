@@ -18,6 +18,7 @@ struct key_edit {
 	char state_path[PATH_MAX]; /* the cluster's revision on the first of them, or "" */
 	bool file_is_stale; /* that node reports that the file is not the cluster's revision */
 	bool mixed;	    /* some node may run 0.2.0 */
+	bool replicated;    /* the node has stored a revision of the cluster */
 	struct keyring keys, before;
 	uint64_t incoming; /* fingerprint of the file being installed, or 0 during an edit */
 };
@@ -26,15 +27,17 @@ struct key_edit {
 int key_edit_fail(const struct problem *p);
 
 /*
- * key_edit_locate finds the file and locks its directory until the process exits. key_edit_begin
- * also calls key_edit_load. There is one key_edit per process.
+ * key_edit_locate finds the file and locks its directory until the process exits. key_edit_read
+ * also calls key_edit_load. key_edit_begin prepares a change: it first waits for the outcome of any
+ * earlier one, and returns CTL_EXIT_UNKNOWN if there is none. There is one key_edit per process.
  */
 int key_edit_locate(const struct ctl_call *call, struct key_edit **ret_edit);
+int key_edit_read(const struct ctl_call *call, struct key_edit **ret_edit);
 int key_edit_begin(const struct ctl_call *call, struct key_edit **ret_edit);
 
 /*
- * Loads the cluster's revision, or the file if that is newer or the only one available. Returns 0,
- * or -EINVAL and sets *p.
+ * Loads the cluster's revision, or the file if that is newer or the only one available. `before`
+ * is always the cluster's revision if that is available. Returns 0, or -EINVAL and sets *p.
  */
 int key_edit_load(struct key_edit *e, struct problem *p);
 

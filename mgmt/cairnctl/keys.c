@@ -87,7 +87,7 @@ int keys_status(const struct ctl_call *call)
 {
 	struct key_edit *e;
 	json_t *status;
-	int rc = key_edit_begin(call, &e);
+	int rc = key_edit_read(call, &e);
 
 	if (rc)
 		return rc;
@@ -231,7 +231,7 @@ int keys_export(const struct ctl_call *call)
 {
 	static char text[KEYRING_TEXT_BYTES];
 	struct key_edit *e;
-	int rc = key_edit_begin(call, &e);
+	int rc = key_edit_read(call, &e);
 
 	if (rc)
 		return rc;

@@ -335,10 +335,11 @@ int keys_client_list(const struct ctl_call *call)
 	const char *const *key = call->format == CTL_JSON ? fields : columns;
 	struct key_edit *e;
 	json_t *rows, *answers;
-	int rc = key_edit_begin(call, &e);
+	int rc = key_edit_read(call, &e);
 
 	if (rc)
 		return rc;
+	e->keys = e->before; /* a change that is only proposed has revoked nothing */
 	rows = json_array();
 	answers = key_edit_ask(e);
 	for (uint32_t i = 0; i < e->keys.client_count; i++) {

@@ -170,7 +170,7 @@ static void warn_about_revision(const struct api_view *view, json_t *list)
 	if (s && s->outdated) {
 		problem_set(&p, PROBLEM_KEYS_DIFFER,
 			    "no majority confirms that the node's key file is current, so the node "
-			    "serves no named client");
+			    "serves only clients with its local credential");
 		problem_cure(&p, "give the same key file to every node that runs 0.2.0");
 		add(list, &p);
 	}
@@ -180,8 +180,9 @@ static void warn_about_revision(const struct api_view *view, json_t *list)
 			    "cluster's revision (serial %u) and could undo a revocation",
 			    view->config->cluster_keys, s->file.serial, s->serial);
 		problem_cure(&p,
-			     "after a manual edit, increase its serial; to restore the cluster's "
-			     "revision, run: cairnctl keys export | cairnctl keys install -");
+			     "after a manual edit, increase its serial; to adopt a new file, run "
+			     "on every node: cairnctl keys install --force FILE; to discard the "
+			     "file, run: cairnctl keys export | cairnctl keys install -");
 		add(list, &p);
 	}
 	if (s && s->unsaved) {

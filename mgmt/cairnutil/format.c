@@ -238,9 +238,13 @@ int cairnutil_format(const struct cairnutil_options *o)
 				"use the existing log or move it away; format never overwrites",
 				"%s: already exists", path);
 	}
-	/* A new node starts from its key file, and not from the revision of a previous cluster. */
+	/*
+	 * After an unsafe recovery, a joining node's ballots could outrank newer ones. An initial
+	 * member keeps its revision, so that restoring a backup undoes no revocation.
+	 */
 	snprintf(path, sizeof(path), "%s/" KEY_FILE_STATE, o->data);
-	unlink(path);
+	if (o->join)
+		unlink(path);
 	for (uint16_t i = 0; i < o->streams; i++) {
 		snprintf(path, sizeof(path), "%s/stream-%u.wal", o->data, i);
 		rc = format_stream(o, path, i);

@@ -15,7 +15,9 @@
 
 #include "dataplane/auth/secret_file.h"
 
-#define BALLOTS "# Maintained by the node. Do not edit or copy. Ballots:"
+#define BALLOTS	       "# Maintained by the node. Do not edit or copy. Ballots:"
+#define SPARE	       ".spare"
+#define HEADROOM_BYTES 4096u /* more than a full history, which is all that a revocation adds */
 
 static void *allocate(size_t bytes)
 {
@@ -70,15 +72,25 @@ int key_file_load_state(const char *path, struct keyring *k, struct key_ballots 
 			struct problem *p)
 {
 	char *text = allocate(KEYRING_TEXT_BYTES + 1), *end;
-	ssize_t bytes = secret_file_read(path, text, KEYRING_TEXT_BYTES);
-	int rc = bytes < 0 ? read_problem(path, bytes, p)
-			   : key_file_parse(path, text, (size_t)bytes, k, p);
+	uint64_t stamp;
+	ssize_t bytes;
+	int rc, tries = 0;
 
+	/* The node may turn the open file into its spare, and overwrite it. */
+	do {
+		stamp = secret_file_stamp(path);
+		bytes = secret_file_read(path, text, KEYRING_TEXT_BYTES);
+	} while (stamp != secret_file_stamp(path) && ++tries < 100);
+	rc = bytes < 0 ? read_problem(path, bytes, p)
+		       : key_file_parse(path, text, (size_t)bytes, k, p);
 	*ballots = (struct key_ballots) { 0 };
 	text[rc == 0 ? bytes : 0] = 0;
 	if (strncmp(text, BALLOTS, strlen(BALLOTS)) == 0) {
 		ballots->promised = strtoull(text + strlen(BALLOTS), &end, 10);
-		ballots->accepted = strtoull(end, NULL, 10);
+		ballots->accepted = strtoull(end, &end, 10);
+		ballots->cluster = strtoull(end, &end, 10);
+		ballots->incarnation = strtoull(end, &end, 10);
+		ballots->ignored = strtoull(end, NULL, 10);
 	}
 	release(text, KEYRING_TEXT_BYTES);
 	return rc;
@@ -133,14 +145,27 @@ static bool fill(int fd, const char *path, const char *text, mode_t mode)
 	return dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
 }
 
-static void sync_directory(char *path)
+static void sync_directory(const char *path)
 {
-	int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	char copy[PATH_MAX + 8];
+	int fd;
 
+	snprintf(copy, sizeof(copy), "%s", path);
+	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (fd < 0)
 		return;
 	(void)fsync(fd);
 	close(fd);
+}
+
+static int write_problem(const char *name, int error, struct problem *p)
+{
+	problem_set(p, PROBLEM_KEY_FILE, "cannot write %s: %s", name, strerror(error));
+	return problem_cure(
+		p, "%s",
+		error == EEXIST
+			? "keep the existing file, or choose another name"
+			: "check that the directory exists, is writable and has free space");
 }
 
 static int save(const char *name, const char *text, mode_t mode, bool replace, struct problem *p)
@@ -160,14 +185,7 @@ static int save(const char *name, const char *text, mode_t mode, bool replace, s
 		unlink(temporary);
 		sync_directory(temporary);
 	}
-	if (error == 0)
-		return 0;
-	problem_set(p, PROBLEM_KEY_FILE, "cannot write %s: %s", name, strerror(error));
-	return problem_cure(
-		p, "%s",
-		error == EEXIST
-			? "keep the existing file, or choose another name"
-			: "check that the directory exists, is writable and has free space");
+	return error == 0 ? 0 : write_problem(name, error, p);
 }
 
 int key_file_save(const char *path, struct keyring *k, bool replace, struct problem *p)
@@ -185,17 +203,69 @@ int key_file_save(const char *path, struct keyring *k, bool replace, struct prob
 	return rc;
 }
 
+/* Opens the spare file, and tries to allocate more than `bytes` for it. */
+static int open_spare(const char *spare, size_t bytes)
+{
+	int fd = open(spare, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+
+	if (fd >= 0)
+		(void)posix_fallocate(
+			fd, 0, (off_t)min_u64(bytes + HEADROOM_BYTES, KEYRING_TEXT_BYTES - 1));
+	return fd;
+}
+
+/* Pads the text, because truncating the file would free its blocks. Returns 0 or an errno. */
+static int fill_spare(const char *spare, char *text, size_t bytes)
+{
+	int fd = open_spare(spare, bytes), error = 0;
+	size_t size;
+
+	if (fd < 0)
+		return errno;
+	size = max_u64(bytes, min_u64((uint64_t)lseek(fd, 0, SEEK_END), KEYRING_TEXT_BYTES - 1));
+	memset(text + bytes, '\n', size - bytes);
+	errno = ENOSPC; /* for a short write */
+	if (pwrite(fd, text, size, 0) != (ssize_t)size || fsync(fd) < 0)
+		error = errno;
+	close(fd);
+	return error;
+}
+
 int key_file_save_state(const char *path, const struct keyring *k, struct key_ballots ballots,
 			struct problem *p)
 {
-	char *text = allocate(KEYRING_TEXT_BYTES);
-	int rc;
+	char *text = allocate(KEYRING_TEXT_BYTES), spare[PATH_MAX];
+	size_t bytes = (size_t)snprintf(
+		text, 256, BALLOTS " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n",
+		ballots.promised, ballots.accepted, ballots.cluster, ballots.incarnation,
+		ballots.ignored);
+	int error, fd;
 
-	keyring_format(k, text + snprintf(text, 128, BALLOTS " %" PRIu64 " %" PRIu64 "\n",
-					  ballots.promised, ballots.accepted));
-	rc = save(path, text, 0600, true, p);
+	bytes += keyring_format(k, text + bytes);
+	snprintf(spare, sizeof(spare), "%s" SPARE, path);
+	sync_directory(path); /* a previous process may have ended right after its exchange */
+	error = fill_spare(spare, text, bytes);
 	release(text, KEYRING_TEXT_BYTES);
-	return rc;
+	/* There is nothing to exchange at first, and some file systems do not support it. */
+	if (error == 0 && renameat2(AT_FDCWD, spare, AT_FDCWD, path, RENAME_EXCHANGE) < 0 &&
+	    rename(spare, path) < 0)
+		error = errno;
+	if (error != 0)
+		return write_problem(path, error, p);
+	sync_directory(path);
+	fd = open_spare(spare, bytes);
+	if (fd >= 0)
+		close(fd);
+	return 0;
+}
+
+void key_file_remove_state(const char *path)
+{
+	char spare[PATH_MAX];
+
+	snprintf(spare, sizeof(spare), "%s" SPARE, path);
+	unlink(spare);
+	unlink(path);
 }
 
 int key_file_save_credential(const char *path, const struct credential *c, mode_t mode,

@@ -28,16 +28,20 @@ int key_file_save_credential(const char *path, const struct credential *c, mode_
 
 /*
  * A node stores the cluster's revision in its data directory, as a key file whose first line holds
- * two ballots (mgmt/dataplane/key_sync.h).
+ * this structure. Saving needs no free space unless the revision has grown, because it overwrites a
+ * spare file and exchanges the two.
  */
 #define KEY_FILE_STATE "keys.state"
 struct key_ballots {
-	uint64_t promised, accepted;
+	uint64_t promised, accepted;   /* see mgmt/dataplane/key_sync.h */
+	uint64_t cluster, incarnation; /* of the process that saved it */
+	uint64_t ignored; /* fingerprint of the configured file that the node last ignored, or 0 */
 };
 int key_file_load_state(const char *path, struct keyring *k, struct key_ballots *ballots,
 			struct problem *p);
 int key_file_save_state(const char *path, const struct keyring *k, struct key_ballots ballots,
 			struct problem *p);
+void key_file_remove_state(const char *path);
 
 /* Locks a key file's directory. Returns the descriptor to close, or -1 and sets errno. */
 int key_file_lock(const char *path, bool wait);

@@ -19,8 +19,16 @@ static bool has_revision(const struct keyring *k, struct keyring_revision revisi
 	return false;
 }
 
-/* Returns true if the file is as cairnctl wrote it. */
-static bool is_recorded(const struct keyring *k)
+bool key_history_is_related(const struct keyring *a, const struct keyring *b)
+{
+	for (uint32_t i = 0; i < a->history_count; i++)
+		if (has_revision(b, a->history[i]))
+			return true;
+	return has_revision(a, revision_of(b)) || has_revision(b, revision_of(a)) ||
+	       credential_common_secrets(&a->node.credential, &b->node.credential) != 0;
+}
+
+bool key_history_is_recorded(const struct keyring *k)
 {
 	return k->history_count != 0 && is_equal(k->history[0], revision_of(k));
 }
@@ -70,7 +78,7 @@ static bool only_revokes(const struct keyring *file, const struct keyring *curre
 
 static bool is_successor(const struct keyring *file, const struct keyring *current, bool mixed)
 {
-	if (is_recorded(file))
+	if (key_history_is_recorded(file))
 		return file->serial > current->serial &&
 		       (has_revision(file, revision_of(current)) ||
 			(current->history_count == 0 && current->serial < oldest_serial(file)));
@@ -93,9 +101,9 @@ enum key_order key_history_compare(const struct keyring *file, const struct keyr
 		return KEY_SAME;
 	if (has_revision(current, revision_of(file)))
 		return KEY_ANCESTOR;
-	/* A manual edit is never discarded silently. */
-	if (file->serial < oldest_serial(current) &&
-	    (is_recorded(file) || file->history_count == 0))
+	/* A manual edit or a new file is never discarded silently. */
+	if (file->serial < oldest_serial(current) && key_history_is_related(file, current) &&
+	    (key_history_is_recorded(file) || file->history_count == 0))
 		return KEY_OBSOLETE;
 	return KEY_DIVERGED;
 }
@@ -109,12 +117,16 @@ static void push(struct keyring *k, struct keyring_revision revision)
 
 void key_history_record(struct keyring *k)
 {
-	if (!is_recorded(k))
+	if (!key_history_is_recorded(k))
 		push(k, revision_of(k));
 }
 
 void key_history_supersede(struct keyring *file, const struct keyring *current)
 {
+	if (file->history_count == 0) {
+		file->history_count = current->history_count;
+		memcpy(file->history, current->history, sizeof(file->history));
+	}
 	key_history_record(file);
 	push(file, revision_of(current));
 	file->serial = max_u32(file->serial, current->serial + 1);

@@ -13,7 +13,7 @@ enum key_order {
 	KEY_SAME,     /* it has the same secrets, rules and settings */
 	KEY_NEWER,    /* it may replace the current revision */
 	KEY_ANCESTOR, /* the current revision was derived from it */
-	KEY_OBSOLETE, /* it is older than the history */
+	KEY_OBSOLETE, /* it is related, but older than the history */
 	KEY_DIVERGED, /* it has changes of its own, but lacks others */
 };
 
@@ -23,6 +23,12 @@ enum key_order {
  */
 enum key_order key_history_compare(const struct keyring *file, const struct keyring *current,
 				   bool mixed);
+
+/* Returns true if the files have a nodes' secret or a revision in common. */
+bool key_history_is_related(const struct keyring *a, const struct keyring *b);
+
+/* Returns true if the file is as cairnctl wrote it, and so appears in its successors' histories. */
+bool key_history_is_recorded(const struct keyring *k);
 
 /* Adds the keys' own revision to their history, unless it is there. Requires keyring_finish. */
 void key_history_record(struct keyring *k);

@@ -47,10 +47,13 @@ static bool is_quorum(const struct key_sync *s, uint32_t nodes)
 	       (s->cluster.voters_old == 0 || is_majority(s->cluster.voters_old, nodes));
 }
 
-/* Files that were never proposed rank below all others, and among themselves by serial. */
+/*
+ * Different revisions have equal ballots only if they were never proposed, or after a downgrade or
+ * the loss of a majority's disks.
+ */
 static bool outranks(const struct key_acceptor *a, const struct key_acceptor *b)
 {
-	if (a->accepted != 0 || b->accepted != 0)
+	if (a->accepted != b->accepted)
 		return a->accepted > b->accepted;
 	return a->serial != b->serial ? a->serial > b->serial : a->digest > b->digest;
 }
@@ -75,9 +78,27 @@ uint8_t key_sync_manual(const struct key_sync *s)
 	uint32_t nodes = 0;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (!s->peer[n].speaks && s->now_ns - s->peer[n].alive_since_ns >= QUIET_NS)
+		if (s->now_ns - s->peer[n].manual_since_ns >= QUIET_NS)
 			nodes |= 1u << n;
 	return (uint8_t)nodes;
+}
+
+/*
+ * Returns the bitmap of the manual peers that have no change that `k` lacks. `k` is this node's
+ * revision or a successor of it. The history cannot show this, because removing a client may
+ * restore an earlier fingerprint.
+ */
+static uint32_t manual_behind(const struct key_sync *s, const struct keyring *k)
+{
+	uint32_t nodes = s->cluster.keyless;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		uint64_t theirs = s->cluster.fingerprint[n];
+
+		if (theirs == k->fingerprint || theirs == s->peer[n].shared_fingerprint)
+			nodes |= 1u << n;
+	}
+	return nodes & key_sync_manual(s);
 }
 
 /* Returns true if a majority is running, but too few of its nodes take part in this protocol. */
@@ -185,7 +206,31 @@ static void restart_from(struct key_sync *s, const struct keyring *file)
 	s->ballot = s->current_until_ns = 0;
 	memset(s->peer, 0, sizeof(s->peer));
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		s->peer[n].alive_since_ns = s->now_ns;
+		s->peer[n].manual_since_ns = s->now_ns;
+}
+
+bool key_sync_resume(struct keyring *keys, struct key_ballots *stored, const struct keyring *file,
+		     uint64_t cluster, uint32_t incarnation)
+{
+	/* Release 0.2.0 advances the incarnation without storing it here. */
+	bool downgraded = stored->cluster == cluster && stored->incarnation < incarnation;
+	bool had_accepted = stored->accepted != 0;
+	struct keyring next;
+
+	/* A newly formatted node with an unrelated file belongs to another cluster. */
+	if (!had_accepted || (incarnation == 0 && !key_history_is_related(file, keys))) {
+		*keys = *file;
+		stored->accepted = 0;
+		return had_accepted;
+	}
+	if (!downgraded || file->fingerprint == stored->ignored || key_history_is_recorded(file) ||
+	    key_history_compare(file, keys, false) != KEY_DIVERGED)
+		return false;
+	next = *file;
+	key_history_supersede(&next, keys);
+	*keys = next;
+	explicit_bzero(&next, sizeof(next));
+	return true;
 }
 
 void key_sync_init(struct key_sync *s, uint8_t node, const struct keyring *keys,
@@ -202,6 +247,7 @@ void key_sync_init(struct key_sync *s, uint8_t node, const struct keyring *keys,
 
 void key_sync_begin(struct key_sync *s, const struct key_cluster *cluster, uint64_t now_ns)
 {
+	uint32_t manual = cluster->peers & cluster->alive & (cluster->old | cluster->keyless);
 	/* After a pause, the peers' silence was this process's own. */
 	bool first = s->now_ns == 0 || now_ns - s->now_ns >= QUIET_NS;
 
@@ -214,10 +260,9 @@ void key_sync_begin(struct key_sync *s, const struct key_cluster *cluster, uint6
 
 		if (!(cluster->peers >> n & 1))
 			memset(p, 0, sizeof(*p));
-		if (first || !((cluster->peers & cluster->alive) >> n & 1))
-			p->alive_since_ns = now_ns;
-		/* It may have been downgraded. */
-		if (now_ns - max_u64(p->heard_ns, p->alive_since_ns) >= 2 * QUIET_NS)
+		if (first || !(manual >> n & 1))
+			p->manual_since_ns = now_ns;
+		if (now_ns - p->manual_since_ns >= QUIET_NS)
 			p->speaks = false;
 	}
 }
@@ -446,9 +491,10 @@ static uint32_t votes_for(const struct key_sync *s, uint64_t ballot, bool accept
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		const struct key_acceptor *a = n == s->node ? &s->own : &s->peer[n].state;
+		bool has = a->accepted == ballot && a->digest == s->own.digest;
 
 		if (!(n == s->node ? s->unsaved : s->peer[n].unsaved) && a->promised == ballot &&
-		    (accepted ? a->accepted == ballot : !outranks(a, &s->own)))
+		    (accepted ? has : !outranks(a, &s->own)))
 			nodes |= 1u << n;
 	}
 	return nodes;
@@ -498,9 +544,14 @@ static void renew_lease(struct key_sync *s)
 		if (p->speaks &&
 		    (p->state.digest == s->own.digest || !outranks(&p->state, &s->own)))
 			p->confirmed_ns = max_u64(p->confirmed_ns, p->echo_ns);
-		/* A peer that does not take part shows its key file only in the handshake. */
-		if (!p->speaks && (s->cluster.alive >> n & 1) &&
-		    s->cluster.fingerprint[n] == s->keys.fingerprint)
+		if (!(s->cluster.alive >> n & 1))
+			continue;
+		/* A peer that runs 0.2.0 shows its key file only in the handshake. */
+		if ((s->cluster.old >> n & 1) && s->cluster.fingerprint[n] == s->keys.fingerprint) {
+			p->shared_fingerprint = s->keys.fingerprint;
+			p->confirmed_ns = s->now_ns;
+		}
+		if ((s->cluster.keyless >> n & 1) && !s->keys.nodes_required)
 			p->confirmed_ns = s->now_ns;
 	}
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
@@ -529,19 +580,29 @@ static const struct keyring *consider(struct key_sync *s, const struct keyring *
 		return NULL;
 	else if (credential_common_secrets(&file->node.credential, &s->keys.node.credential) == 0)
 		restart_from(s, file);
-	else if (is_manual(s))
+	else if (is_manual(s) && s->fetch.digest == 0 &&
+		 is_quorum(s, reachable(s) | manual_behind(s, file)))
 		accept_file(s, next_ballot(s), file);
 	else
 		return file;
 	return NULL;
 }
 
+/* Where manual peers are needed for a majority, copying the revision is the administrator's job. */
+static bool is_committed(const struct key_sync *s)
+{
+	uint32_t votes = votes_for(s, s->own.accepted, true);
+
+	if (is_manual(s) && !s->unsaved)
+		votes |= 1u << s->node | manual_behind(s, &s->keys);
+	return s->own.accepted != 0 && is_quorum(s, votes);
+}
+
 void key_sync_advance(struct key_sync *s, const struct keyring *file)
 {
 	catch_up(s);
 	run_round(s, file ? consider(s, file) : NULL);
-	if (!s->committed && s->own.accepted != 0 &&
-	    (is_quorum(s, votes_for(s, s->own.accepted, true)) || is_manual(s))) {
+	if (!s->committed && is_committed(s)) {
 		s->committed = true;
 		s->commit_ns = s->now_ns;
 	}

@@ -20,6 +20,8 @@ struct key_cluster {
 	uint8_t voters, voters_old;	 /* voters_old is 0 unless the voters are changing */
 	uint8_t peers;			 /* the other nodes of the cluster */
 	uint8_t alive;			 /* peers from which the view service is receiving */
+	uint8_t old;			 /* peers whose handshake shows that they run 0.2.0 */
+	uint8_t keyless;		 /* peers that have no key file */
 	uint64_t fingerprint[NODES_MAX]; /* of each peer's key file in its last handshake, or 0 */
 };
 
@@ -34,7 +36,9 @@ struct key_peer {
 	uint64_t instance, stamp; /* of its latest message, to be echoed */
 	uint64_t echo_ns;	  /* `state` is from no earlier than this */
 	uint64_t confirmed_ns;	  /* it had no newer revision at that time */
-	uint64_t heard_ns, sent_ns, alive_since_ns;
+	uint64_t heard_ns, sent_ns;
+	uint64_t manual_since_ns;    /* it has been running without this protocol since then */
+	uint64_t shared_fingerprint; /* 0.2.0: of its file when that last equalled this node's */
 	uint32_t wanted_offset, use_cursor;
 	uint8_t secret[CRYPTO_SECRET_BYTES]; /* under which its latest message arrived */
 	bool speaks;			     /* it takes part in this protocol */
@@ -53,7 +57,7 @@ struct key_sync {
 	bool changed; /* `keys` must be passed to the workers */
 	bool unsaved; /* `keys` and the ballots must be stored durably */
 	bool committed;
-	uint64_t current_until_ns; /* named clients may be served until then */
+	uint64_t current_until_ns; /* clients may be served until then */
 	uint64_t busy_until_ns;	   /* an exchange is in progress, so step frequently */
 
 	uint8_t node;
@@ -75,6 +79,14 @@ struct key_sync {
 	/* By client index: requests under the previous secret, at this node and at any node. */
 	struct key_sighting own_use[KEYRING_CLIENTS_MAX], use[KEYRING_CLIENTS_MAX];
 };
+
+/*
+ * Chooses between the stored revision and the configured file at startup, and leaves the result in
+ * `keys` and `stored`. `cluster` and `incarnation` are from the log, before this start. Returns
+ * true if the file has replaced a revision that the node had accepted.
+ */
+bool key_sync_resume(struct keyring *keys, struct key_ballots *stored, const struct keyring *file,
+		     uint64_t cluster, uint32_t incarnation);
 
 /* `seed` has CRYPTO_SECRET_BYTES random bytes. */
 void key_sync_init(struct key_sync *s, uint8_t node, const struct keyring *keys,

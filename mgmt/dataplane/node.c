@@ -402,8 +402,6 @@ static int bring_up(struct node *node, struct problem *p)
 	if (rc == 0)
 		rc = node_lock(node, p);
 	node->locked_ns = idle_clock_ns();
-	if (rc == 0)
-		rc = node_keys_start(node, p);
 	if (rc == 0) {
 		node_store_revoke_previous(node);
 		rc = node_regions_create(node, p);
@@ -422,6 +420,8 @@ static int bring_up(struct node *node, struct problem *p)
 	node->first.closed = node->first.versions_above != 0;
 	if (rc == 0)
 		rc = choose_incarnation(node, p);
+	if (rc == 0)
+		rc = node_keys_start(node, p);
 	if (rc == 0) {
 		node_workers_plan(node);
 		node_life_begin(node);

@@ -19,7 +19,7 @@
 
 #define ALIVE_NS    1000000000ull  /* a peer that was heard this recently is running */
 #define RETRY_NS    1000000000ull  /* after a failure to read or write a file */
-#define OUTDATED_NS 5000000000ull  /* before the node reports that it refuses named clients */
+#define OUTDATED_NS 5000000000ull  /* before the node reports that it refuses clients */
 #define LOG_NS	    60000000000ull /* between messages about one kind of rejection */
 
 /* A file operation that is repeated until it succeeds. */
@@ -32,7 +32,9 @@ struct attempt {
 struct node_keys {
 	struct key_watch watch; /* of the file in [cluster] keys */
 	uint64_t known_stamp;	/* of that file when the cluster was last known to include it */
+	uint64_t ignored;	/* see struct key_ballots */
 	struct key_sync sync;
+	uint64_t cluster_id;
 	struct key_cluster cluster;
 	struct key_board board;
 	struct key_exchange exchange;
@@ -90,14 +92,30 @@ static void post(struct node_keys *k)
 		  keys->client_count, k->board.cipher->name, keys->serial);
 }
 
+static int save_state(const struct node *node, struct problem *p)
+{
+	const struct node_keys *k = node->keys;
+	struct key_ballots ballots = { .promised = k->sync.own.promised,
+				       .accepted = k->sync.own.accepted,
+				       .cluster = k->cluster_id,
+				       .incarnation = node->incarnation,
+				       .ignored = k->ignored };
+
+	return key_file_save_state(k->state_path, &k->sync.keys, ballots, p);
+}
+
 /* ---- startup --------------------------------------------------------------------------------- */
 
-/* Starts from the stored revision if the cluster has proposed one, and otherwise from the file. */
-static int load(struct node_keys *k, const struct config *config, struct problem *p)
+static int load(struct node *node, struct problem *p)
 {
 	static struct keyring stored;
+	const struct superblock *sb = &node->worker[0].sb;
+	const struct config *config = node->config;
+	struct node_keys *k = node->keys;
 	struct key_ballots ballots = { 0 };
 	uint8_t seed[CRYPTO_SECRET_BYTES];
+	struct problem unsaved;
+	bool replaced;
 
 	if (!key_watch_poll(&k->watch, config->cluster_keys)) {
 		*p = k->watch.problem;
@@ -111,11 +129,18 @@ static int load(struct node_keys *k, const struct config *config, struct problem
 			"%s and fetches any newer revision from its peers",
 			config->cluster_keys);
 	must(TEMP_FAILURE_RETRY(getrandom(seed, sizeof(seed), 0)) == sizeof(seed));
-	key_sync_init(&k->sync, (uint8_t)config->node_id,
-		      ballots.accepted != 0 ? &stored : &k->watch.keys, ballots, seed);
+	replaced = key_sync_resume(&stored, &ballots, &k->watch.keys, sb->cluster, sb->incarnation);
+	key_sync_init(&k->sync, (uint8_t)config->node_id, &stored, ballots, seed);
 	explicit_bzero(&stored, sizeof(stored));
-	if (k->watch.keys.fingerprint == k->sync.keys.fingerprint)
+	k->cluster_id = sb->cluster;
+	k->ignored = ballots.ignored;
+	if (replaced)
+		log_event(LOG_LEVEL_WARNING, "keys_replaced", "serial=%u", k->sync.keys.serial);
+	else if (k->watch.keys.fingerprint == k->sync.keys.fingerprint)
 		k->known_stamp = k->watch.stamp;
+	/* The incarnation must be stored here before it is in the log. */
+	if (replaced || ballots.accepted != 0)
+		k->sync.unsaved = !attempted(k, &k->saving, save_state(node, &unsaved), &unsaved);
 	return 0;
 }
 
@@ -142,14 +167,14 @@ int node_keys_start(struct node *node, struct problem *p)
 
 	snprintf(state_path, sizeof(state_path), "%s/" KEY_FILE_STATE, node->config->node_data);
 	if (!node->config->cluster_keys[0]) {
-		unlink(state_path);
+		key_file_remove_state(state_path);
 		return publish_credential(node, p);
 	}
 	k = node->keys = calloc(1, sizeof(*k));
 	if (!k)
 		return problem_set(p, PROBLEM_NO_MEMORY, "out of memory during startup");
 	memcpy(k->state_path, state_path, sizeof(state_path));
-	if (load(k, node->config, p) < 0 || create_region(k, node->config, p) < 0)
+	if (load(node, p) < 0 || create_region(k, node->config, p) < 0)
 		return -EINVAL;
 	k->board.cipher = crypto_fastest();
 	k->board.exchange = &k->exchange;
@@ -163,6 +188,7 @@ int node_keys_start(struct node *node, struct problem *p)
 static void observe_cluster(const struct node *node, struct key_cluster *c)
 {
 	static struct control_status status;
+	const struct key_exchange *x = &node->keys->exchange;
 	uint64_t lag_ns;
 
 	if (!control_status(node->control, &status) || status.self != LIFE_KNOWN)
@@ -171,6 +197,8 @@ static void observe_cluster(const struct node *node, struct key_cluster *c)
 	lag_ns -= min_u64(lag_ns, status.updated_ns);
 	*c = (struct key_cluster) { .voters = status.conf.voters,
 				    .voters_old = status.conf.voters_old };
+	c->keyless = atomic_load_explicit(&x->keyless_peers, memory_order_relaxed);
+	c->old = atomic_load_explicit(&x->old_peers, memory_order_relaxed) & (uint8_t)~c->keyless;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (n == status.node || (status.state.node[n].want == WANT_NONE &&
 					 !((c->voters | c->voters_old) >> n & 1)))
@@ -208,7 +236,6 @@ static void apply(struct node *node)
 {
 	struct node_keys *k = node->keys;
 	struct key_sync *s = &k->sync;
-	struct key_ballots ballots = { s->own.promised, s->own.accepted };
 	struct problem p;
 
 	k->publish |= s->changed;
@@ -218,10 +245,12 @@ static void apply(struct node *node)
 		post(k);
 	atomic_store_explicit(&k->exchange.current_until_ns, s->current_until_ns,
 			      memory_order_release);
+	if (k->status.file_state == KEY_FILE_DIVERGED && k->ignored != k->status.file.fingerprint) {
+		k->ignored = k->status.file.fingerprint;
+		s->unsaved = true;
+	}
 	if (s->unsaved && is_due(k, &k->saving))
-		s->unsaved =
-			!attempted(k, &k->saving,
-				   key_file_save_state(k->state_path, &s->keys, ballots, &p), &p);
+		s->unsaved = !attempted(k, &k->saving, save_state(node, &p), &p);
 }
 
 static void send_mail(struct node *node)
@@ -266,7 +295,10 @@ static enum key_file_state reconcile_file(struct node_keys *k, const char *path)
 		return KEY_FILE_INVALID;
 	if (order == KEY_NEWER)
 		return KEY_FILE_PENDING;
-	if (order == KEY_DIVERGED && k->watch.stamp != k->known_stamp)
+	/* No history names an unrecorded revision, so only the stamp shows that it was superseded.
+	 */
+	if (order == KEY_DIVERGED &&
+	    (key_history_is_recorded(file) || k->watch.stamp != k->known_stamp))
 		return KEY_FILE_DIVERGED;
 	if (k->sync.committed)
 		k->known_stamp = k->watch.stamp;
@@ -287,7 +319,7 @@ static void report(struct node_keys *k, enum key_file_state file_state)
 	struct key_status *status = &k->status;
 	bool outdated;
 
-	if (s->now_ns < s->current_until_ns || !s->keys.nodes_required ||
+	if (s->now_ns < s->current_until_ns ||
 	    2 * __builtin_popcount(running) <= __builtin_popcount(k->cluster.voters))
 		k->excused_ns = s->now_ns;
 	outdated = s->now_ns - k->excused_ns >= OUTDATED_NS;

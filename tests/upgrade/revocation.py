@@ -1,19 +1,21 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """revocation.py BUILD_DIR [BUILD_DIR_OF_0.2.0]: a revoked client stays revoked through a rolling
-upgrade from 0.2.0, restarts, a partition, stale copies and a node replacement. Each node has its
-own key file, as on separate machines."""
+upgrade from 0.2.0, restarts, a partition, stale copies, a downgrade, a restore, an unsafe recovery
+and a node replacement. Each node has its own key file, as on separate machines."""
 import os
+import re
 import shutil
 import signal
 import subprocess
 import sys
 import threading
+import time
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
 import release  # noqa: E402
-from lab import Lab, expect, main, note, until  # noqa: E402
+from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
 
 
 class Cluster(Lab):
@@ -64,16 +66,33 @@ class Cluster(Lab):
         self.ctl("lab", "kill", node, code=0)
         self.ctl("lab", "start", node, code=0)
 
+    def config(self, node):
+        return Path(self.dir, f"node{node}", "node.toml")
+
+    def format(self, node, *options):
+        """Discards only the logs, as the recovery procedures do."""
+        for log in Path(self.dir, f"node{node}").rglob("stream-*"):
+            log.unlink()
+        self.ctl("cluster", "init", "--engine", ENGINE, "--config", self.config(node), *options,
+                 code=0)
+
+    def discard_file(self, node):
+        until(lambda: "CAIRN-0010" in self.warnings(node), 20, "a warning about the ignored file")
+        self.ctl("keys", "install", "-", *self.socket(node),
+                 data=self.at(node, "keys", "export").out, code=0)
+        until(lambda: "CAIRN-0010" not in self.warnings(node), 20, "the warning has cleared")
+
 
 def upgrade(lab, build):
     """Node 2 is down during a revocation under 0.2.0, and returns as the first upgraded node."""
     for node in lab.live:
         shutil.copy(Path(lab.dir, "cluster.keys"), lab.file(node))
-        config = Path(lab.dir, f"node{node}", "node.toml")
+        config = lab.config(node)
         config.write_text(config.read_text().replace(f"{lab.dir}/cluster.keys",
                                                      str(lab.file(node))))
     lab.restart("all")
-    for name in "good", "before", "during", "down", "apart", "replaced":
+    for name in ("good", "before", "during", "downgraded", "down", "apart", "restored", "recovered",
+                 "replaced"):
         lab.add(0, name)
     for node in 1, 2:
         lab.at(node, "keys", "install", lab.file(0))
@@ -94,6 +113,24 @@ def upgrade(lab, build):
     lab.revoked.append("during")
     lab.restart(0)
     lab.verify("upgrade")
+
+
+def downgrade(lab, old):
+    new = lab.ctl_path
+    lab.ctl("lab", "kill", "all", code=0)
+    time.sleep(1)  # the manual requires this pause
+    lab.ctl_path = os.path.join(old, "mgmt", "cairnctl")
+    lab.ctl("lab", "start", code=0)
+    lab.at(0, "client", "remove", "downgraded")
+    lab.add(0, "added")
+    for node in 1, 2:
+        lab.at(node, "keys", "install", lab.file(0))
+    lab.ctl("lab", "kill", "all", code=0)
+    lab.revoked.append("downgraded")
+    lab.ctl_path = new
+    lab.ctl("lab", "start", code=0)
+    lab.verify("a downgrade and a second upgrade")
+    until(lambda: lab.put("added", 0) == 0, 20, "the client that 0.2.0 added is served")
 
 
 def restarts(lab):
@@ -117,6 +154,8 @@ def partition(lab):
     daemon = lab.pid("cairnd", 1)
     lab.ctl("lab", "partition", "0,1|2", code=0)
     lab.error("CAIRN-0638", 7, "client", "grant", "apart", "--read", "more/", *lab.socket(2))
+    lab.error("CAIRN-0638", 7, "client", "remove", "absent", *lab.socket(2))
+    expect("more/" not in lab.at(2, "client", "list").out, "only what is in force is listed")
     os.kill(daemon, signal.SIGSTOP)
     try:
         lab.remove(0, "apart")
@@ -124,9 +163,7 @@ def partition(lab):
         os.kill(daemon, signal.SIGCONT)
     lab.ctl("lab", "partition", "off", code=0)
     lab.verify("a partition with an administrator on each side")
-    until(lambda: "CAIRN-0010" in lab.warnings(2), 20, "a warning about the losing change")
-    lab.ctl("keys", "install", "-", *lab.socket(2), data=lab.at(2, "keys", "export").out, code=0)
-    until(lambda: "CAIRN-0010" not in lab.warnings(2), 20, "the warning has cleared")
+    lab.discard_file(2)
 
 
 def second_administrator(lab):
@@ -138,6 +175,51 @@ def second_administrator(lab):
     until(lambda: "CAIRN-0010" in lab.warnings(2), 20, "a warning about the ignored file")
     lab.verify("a stale copy with a higher serial")
     lab.at(2, "client", "grant", "good", "--read", "more/")
+
+
+def restore(lab):
+    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("lab", "kill", "all", code=0)
+    shutil.copy(lab.path("stale"), lab.file(2))
+    for node in lab.live:
+        lab.format(node, "--for-backup", lab.path("backup"))
+    lab.ctl("lab", "start", code=0)
+    lab.ctl("restore", lab.path("backup"), code=0)
+    lab.remove(1, "restored")
+    lab.verify("a restore with a stale file on one node")
+    lab.discard_file(2)
+
+
+def unsafe_recovery(lab):
+    """The nodes that rejoin have higher ballots than the survivor, but lack its revocation."""
+    lab.ctl("lab", "kill", 1, code=0)
+    for number in range(3):
+        lab.at(0, "client", "grant", "good", "--read", f"lost{number}/")
+    lab.ctl("lab", "kill", "all", code=0)
+    out = subprocess.run([Path(lab.ctl_path).with_name("cairnutil"), "recover", "--unsafe",
+                          "--config", lab.config(1), "--confirm", "lab"], text=True,
+                         stdout=subprocess.PIPE, check=True).stdout
+    before, after = lab.description()["cluster"], re.search(r"new cluster id: (\w{16})", out)[1]
+    for path in Path(lab.dir, "lab.json"), *map(lab.config, lab.live):
+        path.write_text(path.read_text().replace(before, after))
+    lab.ctl("lab", "start", 1, code=0)
+    lab.remove(1, "recovered")
+    for node in 0, 2:
+        lab.format(node, "--join")
+        lab.ctl("lab", "start", node, code=0)
+        lab.ctl("member", "add", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
+                code=0)
+        lab.discard_file(node)
+    lab.verify("an unsafe recovery")
+
+
+def stopped_node(lab):
+    """A revocation on a stopped node is not reported as complete."""
+    lab.at(2, "node", "stop")
+    lab.error("CAIRN-0638", 7, "client", "remove", "added", *lab.socket(2))
+    lab.error("CAIRN-0638", 7, "client", "remove", "added", *lab.socket(2))
+    lab.at(2, "node", "start")
+    until(lambda: "added" not in lab.at(1, "client", "list").out, 30, "the change is adopted")
 
 
 def replacement(lab):
@@ -173,7 +255,9 @@ def test(build, args):
         prober.start()
         try:
             upgrade(lab, build)
-            for part in restarts, partition, second_administrator, replacement, missed_rotation:
+            downgrade(lab, old)
+            for part in (restarts, partition, second_administrator, restore, unsafe_recovery,
+                         replacement, missed_rotation, stopped_node):
                 part(lab)
         finally:
             lab.done.set()

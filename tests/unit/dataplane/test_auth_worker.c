@@ -200,6 +200,19 @@ static void outdated_node_serves_no_named_client(void **state)
 	assert_int_equal(run(SHOP, WIRE_GET, "shop/a"), STATUS_OK);
 }
 
+static void outdated_node_serves_no_anonymous_client(void **state)
+{
+	(void)state;
+	keys.nodes_required = keys.clients_required = false;
+	post_keys();
+	assert_int_equal(run(ANONYMOUS, WIRE_PUT, "shop/a"), STATUS_OK);
+	assert_true(exchange.old_peers == 0 && exchange.keyless_peers == 0);
+	exchange.current_until_ns = rig.now_ns;
+	assert_int_equal(run(ANONYMOUS, WIRE_GET, "shop/a"), STATUS_NOT_SERVING);
+	exchange.current_until_ns = UINT64_MAX;
+	assert_int_equal(run(ANONYMOUS, WIRE_GET, "shop/a"), STATUS_OK);
+}
+
 static void denial_outweighs_a_silent_node(void **state)
 {
 	(void)state;
@@ -398,6 +411,7 @@ static void keyless_node_needs_optional_mode(void **state)
 {
 	(void)state;
 	start(1500, 2);
+	assert_int_equal(exchange.keyless_peers, 1u << 2);
 	assert_int_equal(run(ANONYMOUS, WIRE_PUT, "a"), STATUS_OK);
 	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
 	rig_turn(3 * MS);
@@ -419,6 +433,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(anonymous_requests_are_not_amplified, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(outdated_node_serves_no_named_client, setup,
+						teardown),
+		cmocka_unit_test_setup_teardown(outdated_node_serves_no_anonymous_client, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(denial_outweighs_a_silent_node, setup, teardown),
 		cmocka_unit_test_setup_teardown(previous_secret_is_reported, setup, teardown),

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -102,6 +103,75 @@ static void manual_edits_are_adopted(void **state)
 	assert_int_equal(key_history_compare(&base, &b, false), KEY_DIVERGED);
 }
 
+static void new_file_is_not_obsolete(void **state)
+{
+	(void)state;
+	a.serial = 5;
+	edit(&a, 3);
+	assert_int_equal(key_history_compare(&b, &a, false), KEY_OBSOLETE);
+	b.node.credential.secret[0][0] = 1;
+	keyring_finish(&b);
+	assert_int_equal(key_history_compare(&b, &a, false), KEY_DIVERGED);
+}
+
+/* Returns true if a node whose stored revision is `a` starts from `b`. */
+static bool starts_from_file(uint64_t cluster, uint32_t incarnation, uint64_t ignored)
+{
+	struct key_ballots ballots = { 16, 16, .cluster = 7, .incarnation = 3, .ignored = ignored };
+	static struct keyring keys;
+	bool replaced;
+
+	keys = a;
+	replaced = key_sync_resume(&keys, &ballots, &b, cluster, incarnation);
+	assert_int_equal(keys.fingerprint, replaced ? b.fingerprint : a.fingerprint);
+	return replaced;
+}
+
+static void file_wins_only_after_a_downgrade_or_in_a_new_cluster(void **state)
+{
+	(void)state;
+	edit(&a, 3);
+	toggle(&b, 1);
+	toggle(&b, 4);
+	b.serial = 3;
+	assert_true(starts_from_file(7, 4, 0));
+	assert_false(starts_from_file(7, 4, b.fingerprint));
+	assert_false(starts_from_file(7, 3, 0)); /* a restart */
+	assert_false(starts_from_file(8, 4, 0)); /* an unsafe recovery */
+	assert_false(starts_from_file(7, 0, 0)); /* a restore */
+	b.node.credential.secret[0][0] = 1;
+	keyring_finish(&b);
+	assert_true(starts_from_file(7, 0, 0));
+	assert_false(starts_from_file(7, 3, 0));
+}
+
+/* Saving reuses the same two files, and does not extend them for a revocation. */
+static void saving_needs_no_free_space(void **state)
+{
+	char dir[] = "/tmp/cairn-keys.XXXXXX", path[64], spare[64];
+	struct key_ballots saved = { 9, 8, 7, 6, 5 }, loaded;
+	struct stat before, after;
+	struct problem p;
+
+	(void)state;
+	assert_non_null(mkdtemp(dir));
+	snprintf(path, sizeof(path), "%s/" KEY_FILE_STATE, dir);
+	snprintf(spare, sizeof(spare), "%s/" KEY_FILE_STATE ".spare", dir);
+	assert_int_equal(key_file_save_state(path, &a, saved, &p), 0);
+	for (uint16_t c = 1; c <= 2; c++) {
+		edit(&a, c);
+		assert_int_equal(stat(spare, &before), 0);
+		assert_int_equal(key_file_save_state(path, &a, saved, &p), 0);
+		assert_int_equal(stat(path, &after), 0);
+		assert_true(before.st_ino == after.st_ino && before.st_size == after.st_size);
+		assert_int_equal(key_file_load_state(path, &b, &loaded, &p), 0);
+		assert_int_equal(b.fingerprint, a.fingerprint);
+		assert_memory_equal(&loaded, &saved, sizeof(saved));
+	}
+	key_file_remove_state(path);
+	assert_int_equal(rmdir(dir), 0);
+}
+
 static void stored_revision_of_0_3_0_loads(void **state)
 {
 	static const char text[] =
@@ -124,7 +194,7 @@ static void stored_revision_of_0_3_0_loads(void **state)
 		assert_int_equal(a.history[1].fingerprint, 0xf0000000000000cd);
 		assert_int_equal(key_file_save_state(path, &a, ballots, &p), 0);
 	}
-	unlink(path);
+	key_file_remove_state(path);
 }
 
 /* ---- replication ----------------------------------------------------------------------------- */
@@ -137,6 +207,7 @@ static struct node {
 	uint16_t editing; /* the client that `file` adds or removes, or 0 */
 	uint32_t paused;  /* for this many ticks */
 	bool side, disk_full;
+	bool old; /* it runs 0.2.0, with `stored` as its key file */
 } node[NODES];
 
 static enum { UNUSED, IN_DOUBT, ADDED, REMOVED } client[PRINCIPALS];
@@ -206,6 +277,11 @@ static void step(uint8_t n)
 	struct node *x = &node[n];
 	struct key_mail mail;
 
+	for (uint8_t peer = 0; peer < node_count; peer++) {
+		cluster.alive |= (uint8_t)((peer != n && node[peer].side == x->side) << peer);
+		cluster.old |= (uint8_t)(node[peer].old << peer);
+		cluster.fingerprint[peer] = node[peer].stored.fingerprint;
+	}
 	key_sync_begin(&x->sync, &cluster, now_ns);
 	for (uint8_t from = 0; from < node_count; from++) {
 		if (loss_percent != 0 && below(200) == 0)
@@ -218,7 +294,8 @@ static void step(uint8_t n)
 	key_sync_advance(&x->sync, x->editing ? &x->file : NULL);
 	if (x->sync.unsaved && !x->disk_full) {
 		x->stored = x->sync.keys;
-		x->ballots = (struct key_ballots) { x->sync.own.promised, x->sync.own.accepted };
+		x->ballots = (struct key_ballots) { .promised = x->sync.own.promised,
+						    .accepted = x->sync.own.accepted };
 		x->sync.unsaved = false;
 	}
 	for (uint8_t to = 0; to < node_count; to++) {
@@ -253,7 +330,7 @@ static void run(uint32_t ticks)
 		for (uint8_t n = 0; n < node_count; n++) {
 			if (node[n].paused != 0)
 				node[n].paused--;
-			else
+			else if (!node[n].old)
 				step(n);
 			check(&node[n].sync);
 		}
@@ -375,11 +452,73 @@ static void rotation_reaches_a_node_that_was_down(void **state)
 	assert_int_equal(credential_common_secrets(c, &node[2].sync.keys.node.credential), 2);
 }
 
+static void outdated_node_cannot_commit_during_an_upgrade(void **state)
+{
+	(void)state;
+	start(3, 1);
+	node[2].old = true;
+	run(3 * SECOND);
+	node[1].side = true;
+	for (uint16_t c = 1; c <= 2; c++) { /* the second change precedes the copy of the first */
+		begin_edit(&node[0], c);
+		run(8 * SECOND);
+		assert_int_equal(client[c], REMOVED);
+	}
+	node[2].stored = node[0].stored;
+	node[0].side = true;
+	node[1].side = false;
+	boot(1);
+	begin_edit(&node[1], next_client++);
+	run(8 * SECOND);
+	assert_int_equal(client[3], IN_DOUBT);
+	assert_false(node[1].sync.committed);
+	node[0].side = false;
+	run(8 * SECOND);
+	assert_null(keyring_find(&node[1].sync.keys, 1));
+	assert_true(node[1].sync.committed && now_ns < node[1].sync.current_until_ns);
+}
+
+static void slow_peer_is_not_manual(void **state)
+{
+	(void)state;
+	start(3, 1);
+	run(2 * SECOND);
+	node[2].side = true;
+	node[1].paused = 10 * SECOND;
+	begin_edit(&node[0], 1);
+	run(9 * SECOND);
+	assert_int_equal(key_sync_manual(&node[0].sync), 0);
+	assert_int_equal(client[1], IN_DOUBT);
+	run(9 * SECOND);
+	assert_int_equal(client[1], REMOVED);
+}
+
+/* After a restore, new disks may reuse the ballot that a surviving disk holds. */
+static void equal_ballots_converge(void **state)
+{
+	(void)state;
+	start(3, 1);
+	edit(&node[2].stored, 1);
+	for (uint8_t n = 0; n < 3; n++) {
+		node[n].ballots = (struct key_ballots) { .promised = 8, .accepted = 8 };
+		boot(n);
+	}
+	run(3 * SECOND);
+	expect_agreement();
+	assert_null(keyring_find(&node[0].sync.keys, 1));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(stale_copy_never_wins, setup),
 		cmocka_unit_test_setup(manual_edits_are_adopted, setup),
+		cmocka_unit_test_setup(new_file_is_not_obsolete, setup),
+		cmocka_unit_test_setup(file_wins_only_after_a_downgrade_or_in_a_new_cluster, setup),
+		cmocka_unit_test_setup(saving_needs_no_free_space, setup),
+		cmocka_unit_test_setup(outdated_node_cannot_commit_during_an_upgrade, setup),
+		cmocka_unit_test_setup(slow_peer_is_not_manual, setup),
+		cmocka_unit_test_setup(equal_ballots_converge, setup),
 		cmocka_unit_test_setup(stored_revision_of_0_3_0_loads, setup),
 		cmocka_unit_test_setup(returning_node_waits_for_a_majority, setup),
 		cmocka_unit_test_setup(unsaved_revision_is_no_vote, setup),
