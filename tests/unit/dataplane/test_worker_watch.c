@@ -256,23 +256,19 @@ static void watches_use_the_tables_of_all_nodes(void **state)
 /* A move to another node would show as a gap, and cost a scan. */
 static void watches_that_cannot_wait_stay_at_their_node(void **state)
 {
-	struct watch *all[RIG_NODES * 64 + 8]; /* a node holds 64 polls */
-	uint32_t gaps[ARRAY_LEN(all)];
+	struct watch *w = open_watch("k", 0);
+	uint32_t gaps;
 
 	(void)state;
-	for (uint32_t i = 0; i < ARRAY_LEN(all); i++)
-		all[i] = open_watch("k", 0);
-	for (uint32_t i = 0; i < ARRAY_LEN(all); i++) {
-		expect_event(all[i], CAIRN_EVENT_SYNCED);
-		gaps[i] = watch_gaps(all[i]);
-	}
-	for (uint64_t end_ns = rig.now_ns + 1000 * MS; rig.now_ns < end_ns;)
-		turn(false);
+	for (uint8_t n = 0; n < RIG_NODES; n++) /* as if other watches held all slots */
+		TAILQ_INIT(&rig.node[n].worker->shards.watchers.free);
+	expect_event(w, CAIRN_EVENT_SYNCED);
+	gaps = watch_gaps(w);
+	for (uint64_t end_ns = rig.now_ns + 2000 * MS; rig.now_ns < end_ns;)
+		turn(true);
 	put("k", "v", 0);
-	for (uint32_t i = 0; i < ARRAY_LEN(all); i++) {
-		expect_event(all[i], CAIRN_EVENT_PUT);
-		assert_int_equal(watch_gaps(all[i]), gaps[i]);
-	}
+	expect_event(w, CAIRN_EVENT_PUT);
+	assert_int_equal(watch_gaps(w), gaps);
 }
 
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)

@@ -127,11 +127,8 @@ static void on_poll(struct watch_request *q, const struct client_completion *don
 	l->polling = false;
 	if (done->status != STATUS_OK) {
 		fail(w, l, done);
-		/*
-		 * Only a full table of topics refuses a poll that does not wait. A lane that merely
-		 * cannot wait stays and polls at intervals, because a move costs a scan.
-		 */
-		if (done->status == STATUS_BUSY && q->number == 0)
+		/* The core repeats a refused poll without a hold, which needs no waiting slot. */
+		if (done->status == STATUS_BUSY) /* the node's table of topics is full */
 			try_next_server(w->client->core, l);
 		return;
 	}
@@ -161,9 +158,8 @@ static void send_poll(struct watch *w, struct lane *l)
 		op.hold_ms = (uint8_t)min_u64(hold_ns / MS + 1, CHANGES_HOLD_MS_MAX);
 	op.timeout_ns += (uint64_t)op.hold_ms * MS;
 	l->polling = true;
-	l->operation = watch_submit(
-		&(struct watch_request) { w, on_poll, l, .number = op.hold_ms, .is_poll = true },
-		&op);
+	l->operation =
+		watch_submit(&(struct watch_request) { w, on_poll, l, .is_poll = true }, &op);
 }
 
 /* ---- scans ----------------------------------------------------------------------------------- */

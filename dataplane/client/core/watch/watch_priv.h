@@ -112,7 +112,7 @@ struct watch_request {
 	struct watch_key *key;
 	struct queued_event *event; /* receives a large value; freed unless `done` clears it */
 	uint64_t sent_ns;
-	uint32_t number; /* watch.sync_number, lane.scan in a scan, or hold_ms in a poll */
+	uint32_t number; /* watch.sync_number, or lane.scan in a scan */
 	uint32_t next_free;
 	bool is_poll; /* uses the lane's poll slot instead of a read slot */
 };
