@@ -96,7 +96,14 @@ def test_refusals(desk, servers):
     servers[2].wipe()
     # A failure on the first host leaves the plan open.
     desk.shell(f"{CREATE} --set 'cpu.cores=[1000]'", code=1)
+    # So does a failed check on a later host.
+    servers[2].shell("touch /run/blocked")
+    servers[0].shell("mkdir /run/blocked")
+    servers[1].shell("mkdir /run/blocked")
+    expect("root@node2: " in desk.shell(f"{CREATE} --set node.runtime=/run/blocked", code=1).stderr
+           .split("CAIRN-0925")[1], "the last host fails")
     desk.shell(CREATE)
+    refused(desk, servers, f"{CREATE} --device af_packet:eth1", 5, "already set up with")
     desk.shell(". ./cairn.env; cairnctl kv put kept yes")
     desk.shell(CREATE)
     refused(desk, servers, "cairnctl cluster create root@node3", 5, "cairn.key already exists")

@@ -103,6 +103,7 @@ static bool is_initial_member(const struct create *c, const struct fleet_host *h
 static int recall_plan(struct create *c, const struct fleet_host *committed)
 {
 	const char *cluster = ask_text(committed->facts, "cluster", "");
+	const char *device = args_option(c->call, "device");
 
 	if (!is_initial_member(c, committed))
 		return fleet_refuse(committed);
@@ -123,6 +124,12 @@ static int recall_plan(struct create *c, const struct fleet_host *committed)
 			"nothing was changed",
 			committed->name, cluster, h->name, h->node);
 	}
+	if (device && strcmp(device, committed->device) != 0)
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0922",
+			"omit --device, and change it afterwards with cairnctl config set",
+			"%s is already set up with the device %s; nothing was changed",
+			committed->name, committed->device);
 	output_note("continuing with cluster %s; the hosts keep the settings that they have",
 		    cluster);
 	return CTL_EXIT_OK;
@@ -157,6 +164,8 @@ static int start_nodes(struct create *c)
 
 	for (size_t i = 0; i < c->count && c->configs[i] && !rc; i++)
 		rc = fleet_stage(&c->hosts[i], c->configs[i], keys, false);
+	if (!rc && c->configs[0])
+		rc = fleet_rehearse(c->hosts + 1, c->count - 1, cluster);
 	if (!rc)
 		rc = fleet_apply(c->hosts, 1, cluster);
 	return rc ? rc : fleet_apply(c->hosts + 1, c->count - 1, cluster);

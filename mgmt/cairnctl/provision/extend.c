@@ -108,7 +108,8 @@ static bool starts_with(const char *text, const char *prefix)
 /* Returns true for a setting that names an address, device or file of the model's machine. */
 static bool is_local(const char *name, const char *value)
 {
-	if (strstr(name, ".tls_") || strcmp(name, "cpu.cores") == 0 ||
+	if (strstr(name, ".tls_") || strstr(name, "announce") ||
+	    strcmp(name, "redis.endpoints") == 0 || strcmp(name, "cpu.cores") == 0 ||
 	    starts_with(name, "net.bond_") || strcmp(name, "control.listen") == 0)
 		return true;
 	return strstr(name, ".listen") && value[0] && !starts_with(value, "0.0.0.0:") &&

@@ -158,6 +158,14 @@ int fleet_stage(struct fleet_host *host, const char *config, const char *keys, b
 	return fleet_step(host, 1, "stage");
 }
 
+int fleet_rehearse(struct fleet_host *hosts, size_t count, const char *cluster)
+{
+	for (size_t i = 0; i < count; i++)
+		hosts[i].request =
+			pool_keep(json_pack("{s:s, s:b}", "cluster", cluster, "rehearse", true));
+	return fleet_step(hosts, count, "apply");
+}
+
 int fleet_apply(struct fleet_host *hosts, size_t count, const char *cluster)
 {
 	for (size_t i = 0; i < count; i++) {

@@ -45,6 +45,9 @@ bool fleet_is_committed(const struct fleet_host *host);
 /* Stages the host's configuration. `keys` is the text of the key file, or NULL. */
 int fleet_stage(struct fleet_host *host, const char *config, const char *keys, bool join);
 
+/* Tries the staged plan on all hosts, while it can still be replaced. */
+int fleet_rehearse(struct fleet_host *hosts, size_t count, const char *cluster);
+
 int fleet_apply(struct fleet_host *hosts, size_t count, const char *cluster);
 
 /* Reads a node's key file. *ret_keys is NULL if the cluster has none. */

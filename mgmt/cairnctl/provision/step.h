@@ -54,7 +54,9 @@ json_t *step_stage(struct step_machine *m, const json_t *request);
 
 /*
  * Configures, formats and starts the node that was staged for "cluster". It is idempotent.
- * Response: "new_group", true if the user must log in again to be in the group cairn.
+ * Response: "new_group", true if the user must log in again to be in the group cairn. With
+ * "rehearse", a staged server only binds its NIC and checks the configuration, and then undoes
+ * that.
  */
 json_t *step_apply(struct step_machine *m, const json_t *request);
 

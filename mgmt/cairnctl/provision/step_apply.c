@@ -83,6 +83,14 @@ static json_t *fail_changed(const struct step_machine *m)
 				    m->state));
 }
 
+/* An operator must not choose the paths that root opens or creates. */
+static bool names_paths(const struct config *c)
+{
+	return c->node_runtime[0] || c->control_socket[0] || c->redis_socket[0] ||
+	       c->redis_endpoints[0] || c->redis_tls_key[0] || c->redis_tls_ca[0] ||
+	       (c->redis_tls_cert[0] && strcmp(c->redis_tls_cert, "/data/config/certificate") != 0);
+}
+
 json_t *step_stage(struct step_machine *m, const json_t *request)
 {
 	static struct config next;
@@ -93,6 +101,9 @@ json_t *step_stage(struct step_machine *m, const json_t *request)
 	if (config_parse_text(text, strlen(text), "node.toml", &next, &p) < 0 ||
 	    config_validate(&next, "node.toml", &p) < 0)
 		return step_error(CTL_EXIT_USAGE, "CAIRN-0920", p.cure, p.text);
+	if (json_object_get(request, "by") && names_paths(&next))
+		return step_error(CTL_EXIT_DENIED, "CAIRN-0905", "omit the setting",
+				  "an operator's SSH key cannot set sockets, endpoints or files");
 	error = step_read_state(m, next.node_data);
 	if (error)
 		return error;
@@ -175,7 +186,7 @@ static void remove_unused_logs(const struct config *c)
 	}
 }
 
-static json_t *prepare_package(const struct step_machine *m)
+static json_t *prepare_package(const struct step_machine *m, bool format)
 {
 	const char *keys = ask_text(m->staged, "keys", NULL);
 	bool join = json_is_true(json_object_get(m->staged, "join"));
@@ -195,7 +206,7 @@ static json_t *prepare_package(const struct step_machine *m)
 	if (!error)
 		error = run((const char *[]) { step_program("cairnd"), "--config", PENDING_CONFIG,
 					       "--check", NULL });
-	if (!error)
+	if (!error && format)
 		error = run((const char *[]) { step_program("cairnutil"), "format", "--config",
 					       PENDING_CONFIG, join ? "--join" : NULL, NULL });
 	return error;
@@ -218,6 +229,15 @@ static void undo_package(const struct step_machine *m, uint64_t pages_before)
 	remove_file(m->keys_path);
 }
 
+static json_t *rehearse_package(const struct step_machine *m)
+{
+	uint64_t pages_before = huge_pages("Total");
+	json_t *error = prepare_package(m, false);
+
+	undo_package(m, pages_before);
+	return error;
+}
+
 static json_t *apply_package(const struct step_machine *m)
 {
 	uint64_t pages_before = huge_pages("Total");
@@ -225,7 +245,7 @@ static json_t *apply_package(const struct step_machine *m)
 	json_t *error = NULL;
 
 	if (strcmp(m->state, STEP_CONFIGURED) != 0) {
-		error = prepare_package(m);
+		error = prepare_package(m, true);
 		if (error)
 			undo_package(m, pages_before);
 		else
@@ -250,8 +270,11 @@ static json_t *apply_appliance(const struct step_machine *m, const char *by)
 {
 	json_t *error;
 
+	if (strcmp(m->state, STEP_CONFIGURED) == 0 &&
+	    (m->staged || access(CTL_CONFIG_PACKAGED, F_OK) < 0))
+		return run((const char *[]) { "/usr/lib/cairn/setup", "once", NULL });
 	if (strcmp(m->state, STEP_CONFIGURED) == 0)
-		return NULL;
+		return run((const char *[]) { "systemctl", "--no-block", "start", "cairn", NULL });
 	remove_unused_logs(&m->config);
 	(void)mkdir(SETUP_DIRECTORY, 0700);
 	unlink(SETUP_DIRECTORY "/join");
@@ -281,6 +304,11 @@ json_t *step_apply(struct step_machine *m, const json_t *request)
 	if (strcmp(m->state, STEP_OCCUPIED) == 0 || strcmp(m->state, STEP_NO_LOGS) == 0 ||
 	    !step_cluster(m)[0] || strcmp(step_cluster(m), ask_text(request, "cluster", "")) != 0)
 		return fail_changed(m);
+	if (json_is_true(json_object_get(request, "rehearse"))) {
+		if (!m->appliance && strcmp(m->state, STEP_STAGED) == 0)
+			error = rehearse_package(m);
+		return error ? error : pool_keep(json_object());
+	}
 	error = m->appliance ? apply_appliance(m, ask_text(request, "by", "root"))
 			     : apply_package(m);
 	return error ? error

@@ -252,6 +252,7 @@ json_t *step_keys(struct step_machine *m, const json_t *request)
 {
 	static char text[KEYRING_TEXT_BYTES];
 	static struct keyring keys;
+	struct key_ballots ballots;
 	json_t *error = step_read_state(m, STEP_DATA_DEFAULT);
 	struct problem p;
 
@@ -260,7 +261,12 @@ json_t *step_keys(struct step_machine *m, const json_t *request)
 		return error;
 	if (!m->config.cluster_keys[0])
 		return pool_keep(json_object());
-	if (key_file_load(m->config.cluster_keys, &keys, &p) < 0)
+	/* The key file may be stale. The node's state, if it has one, is the cluster's revision. */
+	bool agreed = key_file_load_state(pool_text("%s/" KEY_FILE_STATE, m->config.node_data),
+					  &keys, &ballots, &p) == 0 &&
+		      ballots.accepted != 0;
+
+	if (!agreed && key_file_load(m->config.cluster_keys, &keys, &p) < 0)
 		return step_error(CTL_EXIT_FAILED, "CAIRN-0925", p.cure, p.text);
 	return pool_keep(json_pack("{s:s%}", "keys", text, keyring_format(&keys, text)));
 }
