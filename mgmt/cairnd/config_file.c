@@ -20,7 +20,7 @@ int config_file_open(struct config_file *f, const char *path, struct problem *p)
 {
 	char directory[PATH_MAX];
 
-	f->directory = -1;
+	f->directory = f->lock = -1;
 	if (realpath(path, f->path)) {
 		snprintf(directory, sizeof(directory), "%s", f->path);
 		f->directory = open(dirname(directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -37,15 +37,24 @@ void config_file_close(struct config_file *f)
 {
 	if (f->directory >= 0)
 		close(f->directory);
-	f->directory = -1;
+	if (f->lock >= 0)
+		close(f->lock);
+	f->directory = f->lock = -1;
 }
 
 int config_file_lock(struct config_file *f, struct problem *p)
 {
+	char path[PATH_MAX + 16];
+
 	if (faccessat(f->directory, ".", W_OK, 0) < 0 ||
 	    (access(f->path, W_OK) < 0 && errno == EROFS))
 		return fail(p, f->path, errno);
-	if (flock(f->directory, LOCK_EX | LOCK_NB) == 0 && access(f->trial, F_OK) < 0)
+	/* Commands that edit the key file lock the directory, which often holds both files. */
+	snprintf(path, sizeof(path), "%s.lock", f->path);
+	f->lock = open(path, O_RDONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644);
+	if (f->lock < 0)
+		return fail(p, path, errno);
+	if (flock(f->lock, LOCK_EX | LOCK_NB) == 0 && access(f->trial, F_OK) < 0)
 		return 0;
 	problem_set(p, PROBLEM_RESTART_LOCKED, "another change of %.300s is in progress", f->path);
 	return problem_cure(p,

@@ -18,7 +18,8 @@
 
 struct config_file {
 	char path[PATH_MAX], previous[PATH_MAX + 16], trial[PATH_MAX + 16];
-	int directory; /* holds the lock against other writers, or -1 */
+	int directory; /* or -1 */
+	int lock;      /* holds the lock against other writers, or -1 */
 };
 
 /* Resolves the paths. Call config_file_close afterwards, even after an error. */

@@ -161,7 +161,7 @@ static int apply(struct daemon *d, struct change *c, struct problem *p)
 unsigned routes_config_post(struct daemon *d, const struct http_request *request,
 			    struct http_body *body)
 {
-	struct change c = { .wait_ms = WAIT_MS, .file.directory = -1 };
+	struct change c = { .wait_ms = WAIT_MS, .file = { .directory = -1, .lock = -1 } };
 	bool down = config_trial_is_down(d);
 	const char *action = NULL;
 	unsigned status = 200;

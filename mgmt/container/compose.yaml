@@ -4,8 +4,6 @@ name: cairn
 
 x-environment: &environment
   CAIRN_NODES: cairn-0,cairn-1,cairn-2
-  # Set this to true once the cluster exists, so that an empty volume never starts a new one.
-  CAIRN_JOIN: ${CAIRN_JOIN:-false}
   CAIRN_SETTINGS: ${CAIRN_SETTINGS:-}
 
 x-node: &node

@@ -77,10 +77,6 @@ spec:
           env:
             - name: CAIRN_NODES
               value: cairn-0.cairn,cairn-1.cairn,cairn-2.cairn
-            # Set this to "true" once the cluster exists, so that an empty volume never starts a
-            # new one.
-            - name: CAIRN_JOIN
-              value: "false"
             - name: CAIRN_SETTINGS
               value: memory.value_bytes=256MiB storage.wal_bytes=1GiB
           ports:

@@ -6,6 +6,7 @@ The three nodes get the names and the readiness probe of mgmt/container/kubernet
 hosts file stands in for DNS. Needs root.
 """
 import base64
+import contextlib
 import json
 import os
 import re
@@ -147,6 +148,13 @@ class Container:
         return subprocess.run([*self.host.runc, "exec", self.id, *words], text=True, check=False,
                               stdin=subprocess.DEVNULL, capture_output=True)
 
+    def init(self, *options):
+        until(lambda: self.log().endswith("to join an existing cluster\n"), 60, "the node waits")
+        volume = self.mounts["/var/lib/cairn"]
+        expect(not os.path.exists(volume + "/stream-0.wal"), "the node formatted by itself")
+        done = self.execute("cairn-container", "init", *options)
+        expect(done.returncode == 0, done)
+
     def await_ready(self):
         until(lambda: time.sleep(0.3) or self.execute(*PROBE).returncode == 0, 120,
               f"{self.name} is ready")
@@ -189,6 +197,17 @@ def single(host):
     expect("50000" in node.execute("cairnctl", "config", "get", "memory").stdout, "config set")
     expect(node.redis(password, "GET greeting").startswith("-NOAUTH"), "the old password works")
     expect(node.redis("changed", "GET greeting") == "hello", "the new password")
+    expect(node.redis("changed", "ACL SETUSER default off resetpass") in ("+OK", ""), "disable")
+    node.stop()
+
+    # A leftover marker neither erases the logs nor restores the initial password.
+    write(node.data + "/unformatted", "")
+    node.start(1)
+    until(lambda: node.execute("cairnctl", "get", "greeting").stdout == "hello\n", 60, "the data")
+    time.sleep(3)  # three attempts to set the password
+    with contextlib.suppress(ConnectionRefusedError):
+        expect(node.redis(password, "GET greeting") != "hello", "the initial password works again")
+    expect("already formatted" in node.execute("cairn-container", "init").stderr, "a second init")
     node.stop()
 
     os.unlink(node.data + "/node.toml")
@@ -234,9 +253,9 @@ def cluster(host):
     for i, node in enumerate(nodes):
         node.mounts["/etc/cairn/secrets"] = secrets
         node.start(10 + i)
-    host.publish(*nodes[:2])
-    until(lambda: "address of cairn-2" in nodes[0].log(), 60, "a new node waits for all names")
     host.publish(*nodes)
+    for node in nodes:
+        node.init()
     check("created")
     expect(nodes[1].redis(None, "GET created").startswith("-NOAUTH"), "the port is open")
     until(lambda: all(os.path.exists(n.data + "/joined") for n in nodes), 60, "all have joined")
@@ -271,11 +290,11 @@ def cluster(host):
 
     nodes[2].stop()
     nodes[2].mounts["/var/lib/cairn"] = host.volume("replacement")
-    nodes[2].env["CAIRN_JOIN"] = "true"
     done = nodes[0].execute("cairnctl", "member", "remove", "node2", "--yes")
     expect(done.returncode == 0, done)
     nodes[2].start(42)
     host.publish(*nodes)
+    nodes[2].init("--join")
     done = nodes[0].execute("cairnctl", "member", "add", "node2", "--id", "2", "--address",
                             nodes[2].address, "--wait", "2m")
     expect(done.returncode == 0, done)

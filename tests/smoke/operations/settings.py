@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """settings.py BUILD_DIR [CASE...]: cairnctl config get, set, unset and apply."""
+import fcntl
 import itertools
 import json
 import os
@@ -134,7 +135,10 @@ def reloads(lab):
     """Gateway settings need no dataplane restart, and a gateway that fails rolls back."""
     before = dataplanes(lab)
     port = free_port()
+    directory = os.open(os.path.dirname(file_of(lab, 0)), os.O_RDONLY)
+    fcntl.flock(directory, fcntl.LOCK_EX)  # as a command that edits the key file does
     lab.ctl("config", "set", f"redis.listen=127.0.0.1:{port}", "--node", 0, code=0)
+    os.close(directory)
     with socket.create_connection(("127.0.0.1", port)) as s:
         s.sendall(b"GET kept\r\n")
         expect(s.recv(100) == b"$5\r\nvalue\r\n", "the gateway does not serve")
