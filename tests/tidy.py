@@ -49,6 +49,7 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
 # Subdirectories that share their parent's state, and so its position in INSIDE. Each names the
 # sibling directories that it may include.
 PARTS = {"mgmt/cairnctl": {"provision": []},
+         "dataplane/client/core/txn": {"locks": []}, "dataplane/shards": {"locks": []},
          "mgmt/redis/gateway": {"acl": ["admin", "connection"], "pubsub": ["admin"],
                                 "execution": ["admin", "connection"],
                                 "connection": ["acl", "execution", "pubsub"],
@@ -87,12 +88,14 @@ MAY_ALLOC = {"dataplane/client/handle/credential_file.c",
              "dataplane/local/gateway_udp.c",
              "dataplane/client/handle/client.c", "dataplane/client/handle/scan.c"}
 MAY_ALLOC |= {f"dataplane/client/core/txn/txn{part}.c"
-              for part in ("", "_many", "_program", "_record", "_resolve")}
+              for part in ("", "_many", "_program")}
+MAY_ALLOC |= {f"dataplane/client/core/txn/locks/txn_{part}.c"
+              for part in ("consult", "record", "resolve")}
 MAY_ALLOC |= {f"dataplane/client/core/watch/watch{part}.c" for part in ("", "_expiry", "_keys")}
 MAY_ALLOC |= {f"dataplane/client/handle/{part}_api.c" for part in ("txn", "watch")}
 MAY_PRINT = {"dataplane/client/examples/example.c",  # programs, for readers of cairn.h
              "dataplane/client/examples/example_lock.c", "dataplane/client/examples/example_txn.c"}
-MAY_CLOCK = {"dataplane/client/handle/credential_file.c",
+MAY_CLOCK = {"dataplane/client/handle/credential_file.c", "dataplane/client/handle/txn_api.c",
              "dataplane/poller.c", "dataplane/port/idle.c", "dataplane/port/netdev_dpdk.c",
              "dataplane/client/handle/client.c", "dataplane/client/examples/example_lock.c",
              "storage/blockdev_file.c"}

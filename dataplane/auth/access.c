@@ -125,6 +125,16 @@ static bool allows_each_read(const struct keyring *k, const struct keyring_ident
 	return true;
 }
 
+/* Whether a transaction has committed reveals no data. Its record does, for keys of any prefix. */
+static bool allows_consulting(const struct keyring *k, const struct keyring_identity *client,
+			      const struct wire_message *m)
+{
+	static const struct wire_message all_keys = { .key = (const uint8_t *)"" };
+
+	return KEYRING_READ & (lock_is_query(m->ts) ? rights_anywhere(k, client)
+						    : rights_granted(k, client, &all_keys));
+}
+
 bool access_allows(const struct keyring *k, const struct keyring_identity *client,
 		   const struct wire_message *m)
 {
@@ -133,6 +143,8 @@ bool access_allows(const struct keyring *k, const struct keyring_identity *clien
 
 	if (m->type == WIRE_GET_MANY)
 		return allows_each_read(k, client, m);
+	if (access == LOCK_ACCESS_OWN && m->type == WIRE_GET && allows_consulting(k, client, m))
+		return true;
 	if (access != LOCK_ACCESS_NONE)
 		return lock_owner(id) == client->credential.principal &&
 		       allows_txn_step(k, client, m, access);

@@ -256,11 +256,11 @@ static void on_raft(struct rx *rx, const struct frame_info *info, const struct w
 	}
 }
 
-#define RARE                                                                                     \
-	(1ull << WIRE_OFFER | 1ull << WIRE_WANT | 1ull << WIRE_PIECE | 1ull << WIRE_SCAN |       \
-	 1ull << WIRE_CLOCKS | 1ull << WIRE_EDIT | 1ull << WIRE_CHANGES | 1ull << WIRE_PAUSE |   \
-	 1ull << WIRE_COPY | 1ull << WIRE_COPIED | 1ull << WIRE_VERIFY | 1ull << WIRE_GET_MANY | \
-	 1ull << WIRE_TXN)
+#define RARE                                                                                    \
+	(1ull << WIRE_OFFER | 1ull << WIRE_WANT | 1ull << WIRE_PIECE | 1ull << WIRE_SCAN |      \
+	 1ull << WIRE_CLOCKS | 1ull << WIRE_EDIT | 1ull << WIRE_CHANGES | 1ull << WIRE_PAUSE |  \
+	 1ull << WIRE_COPY | 1ull << WIRE_COPIED | 1ull << WIRE_WAITING | 1ull << WIRE_VERIFY | \
+	 1ull << WIRE_GET_MANY | 1ull << WIRE_TXN)
 
 /* Handles RARE types and messages with metadata. Returns false to request normal delivery. */
 static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_frame *f,
@@ -281,6 +281,10 @@ static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_
 	}
 	if (m->type == WIRE_GET_MANY) {
 		shards_get_many(rx->shards, &f->info.source, &f->header, m);
+		return true;
+	}
+	if (m->type == WIRE_WAITING) {
+		lock_queue_on_waiting(rx->shards, m);
 		return true;
 	}
 	if (m->type == WIRE_VERIFY) {

@@ -169,7 +169,8 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 	}
 	if (fence_may_screen(&s->fence, m) && fence_screens_request(s, from, h, in))
 		return true;
-	if (s->locks.active && lock_monitor_defers(s, h, m))
+	if (s->locks.active &&
+	    ((!crowded && lock_queue_screens(s, from, h, in)) || lock_monitor_defers(s, h, m)))
 		return true;
 	if (m->type == WIRE_EDIT) {
 		ev.refusal = (uint8_t)admission_of_edit(s, h->shard, m);
@@ -196,8 +197,11 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 	}
 	if (m->type >= WIRE_PUT)
 		sampler_request(&s->base->sampler, s->base->now_ns, h->session, m);
-	if (ev.entry && (m->type >= WIRE_CAS || (ev.entry->flags & ENTRY_META)))
+	if (ev.entry && (m->type >= WIRE_CAS || (ev.entry->flags & ENTRY_META))) {
 		check_operand(s, r, &ev);
+		if (m->type == WIRE_GET && lock_is_query(m->ts))
+			lock_monitor_on_query(s, r, ev.entry);
+	}
 	ev.crowded = crowded;
 	made = ev.entry;
 	done = shards_step(s, h->shard, &ev);

@@ -121,6 +121,7 @@ void shards_scan(struct shards *s, const struct client_addr *from, const struct 
 	q->respond_ns = s->base->now_ns + min_u64(limit_ns, PARKED_NS);
 	q->slices = 0;
 	scan_begin(&q->answer, m->flags, routes_client_bytes(s->tx, from->ip) - headers);
+	q->answer.read_only = replica_view(r)->read_only;
 	if (!replica_scan(r, m, &q->answer.place) || !replica_client(r, h->session).known ||
 	    scan_slice(s, q) || slot == SCANS_PARKED_MAX)
 		respond(s, q);

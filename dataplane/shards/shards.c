@@ -72,6 +72,8 @@ uint32_t shards_tick(struct shards *s)
 	}
 	if (!TAILQ_EMPTY(&s->watchers.held))
 		did += watchers_poll(s);
+	if (!lock_queue_is_empty(&s->lock_queue))
+		did += lock_queue_poll(s);
 	if (s->scans.parked != 0) {
 		shards_resume_scan(s);
 		did++;
@@ -85,6 +87,8 @@ uint64_t shards_deadline_ns(const struct shards *s)
 	uint64_t deadline =
 		s->scans.parked != 0 ? s->base->now_ns : watchers_deadline_ns(&s->watchers);
 
+	if (!lock_queue_is_empty(&s->lock_queue))
+		deadline = min_u64(deadline, lock_queue_deadline_ns(&s->lock_queue));
 	for (uint16_t i = 0; i < s->base->shard_count && !s->base->apart; i++)
 		deadline = min_u64(deadline, replica_deadline_ns(s->base->own[i]));
 	return deadline;
@@ -103,6 +107,9 @@ bool shards_take_view(struct shards *s, const struct view *view)
 		if (!fence_admits_view(s, view))
 			return false;
 		store_allow_readers(s->store, s->base->shard[i], 0); /* a view ends the lease */
+		/* Watches have read past transactions that can now commit. */
+		if (replica_view(s->base->own[i])->read_only && !view->read_only)
+			feed_reset(&s->watchers.feed, s->base->shard[i]);
 		if (!shards_step(s, s->base->shard[i], &ev)) {
 			done = false;
 			continue;

@@ -9,7 +9,8 @@
 
 #include "dataplane/log/log.h"
 #include "dataplane/shards/fence.h"
-#include "dataplane/shards/lock_monitor.h"
+#include "dataplane/shards/locks/lock_monitor.h"
+#include "dataplane/shards/locks/lock_queue.h"
 #include "dataplane/shards/results.h"
 #include "dataplane/shards/sample.h"
 #include "dataplane/shards/watchers.h"
@@ -104,6 +105,7 @@ struct shards {
 	struct fence fence;
 	struct scans scans;
 	struct follows follows;
+	struct lock_queue lock_queue;
 };
 
 void shards_init(struct shards *s, struct tx *tx, struct log *log);

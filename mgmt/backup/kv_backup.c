@@ -13,6 +13,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/backup/backup_directory.h"
 #include "mgmt/backup/backup_txns.h"
 #include "mgmt/backup/disposable_keys.h"
@@ -444,7 +445,10 @@ int kv_backup(const struct ctl_call *call)
 		rc = kv_pipe_connect(&b.pipe, call);
 	if (rc)
 		return rc;
+	direct_for_backup(b.pipe.target.client);
 	rc = kv_connect(call, WINDOW, &b.watch_target);
+	if (!rc)
+		direct_for_backup(b.watch_target.client);
 	if (!rc && keep) {
 		rc = run_scheduled(&b, call, keep);
 	} else if (!rc) {

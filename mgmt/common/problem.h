@@ -169,6 +169,9 @@
 	  "from the cluster, format it with --join and add it again")                              \
 	X(WATCHES_REFUSED, 152,                                                                    \
 	  "watch a prefix instead of many keys, close unused watches, or raise [memory] keys_max") \
+	X(REDIS_DIVIDED, 153,                                                                      \
+	  "send fewer keys or smaller values per command, and keep KEYS and FLUSHDB out of "       \
+	  "MULTI; set [redis] exec = \"atomic\" to refuse such commands")                          \
 	X(UNAUTHENTICATED, 160, "enable authentication; cairnctl help keys new lists the steps")   \
 	X(KEYS_MISMATCH, 161,                                                                      \
 	  "copy the cluster's key file to the node that lacks it, and name it in [cluster] keys")  \

@@ -12,6 +12,8 @@
 #define REDIS_REPORT_MAGIC     0x315344524e524143ull
 #define REDIS_REPORT_LOOPS_MAX 64u
 #define REDIS_REPORT_BYTES     504u
+#define REDIS_REPORT_RECENT_MINUTES \
+	10u /* split_recently is 1 for this long after a divided command */
 
 /* The fields that cairnd sums over the event loops. */
 /* clang-format off */
@@ -19,7 +21,8 @@
 	X(connections) X(connections_max) X(accepted) X(rejected) X(evicted) X(memory_bytes) \
 	X(commands_ok) X(commands_failed) X(commands_refused) X(unknown) X(hits) X(misses) \
 	X(wrong_passwords) X(bytes_in) X(bytes_out) X(split) X(chunks) X(open_users) \
-	X(direct_reads) X(direct_changing) X(direct_unsupported) X(direct_unavailable)
+	X(direct_reads) X(direct_changing) X(direct_unsupported) X(direct_unavailable) \
+	X(split_recently)
 /* clang-format on */
 
 /* The two processes may run different releases, so add fields only at the end. */

@@ -100,6 +100,9 @@ uint8_t deadlines_old_node(const struct replica *r, const struct wire_message *m
 	struct edit edit = edit_of(m);
 	bool locks = edit_locks(&edit) || edit.change == EDIT_RECORD;
 
+	/* The resolvers of earlier releases would drop such a transaction's writes. */
+	if (edit.change == EDIT_RECORD && m->key[m->key_bytes - 1] >= LOCK_RECORD_MORE)
+		return old_among(r, others_of(r), WIRE_KNOWS_VERIFY);
 	return old_among(r, others_of(r), locks ? WIRE_KNOWS_LOCKS : WIRE_KNOWS_EDIT);
 }
 

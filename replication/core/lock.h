@@ -27,8 +27,30 @@
 
 enum lock_record {
 	LOCK_RECORD_MAIN,   /* decides the transaction and lists its writes */
-	LOCK_RECORD_VALUES, /* holds the values of a large transaction */
+	LOCK_RECORD_VALUES, /* holds the values of a large transaction, up to BODY_BYTES_MAX */
+	LOCK_RECORD_MORE,   /* this and the following numbers hold the rest; since 0.3.0 */
 };
+
+/*
+ * The writer in the version of a committed write that is read from its record. No node has this
+ * writer, so no guard matches such a version.
+ */
+#define LOCK_PROVISIONAL_WRITER 0u
+
+/*
+ * Returns whether a GET with this timestamp field queries the key's lock. The response is NOT_FOUND
+ * if there is no lock. Otherwise its value is the key's metadata (value_meta.h). Its version is 0,
+ * or in a read-only view lies between the key's visible version and that of its next write.
+ */
+static inline bool lock_is_query(struct op_ts request)
+{
+	return request.writer == WIRE_READ_HELD && request.version >> WIRE_GRANT_BITS == 0;
+}
+
+static inline bool lock_is_snapshot_read(struct op_ts request)
+{
+	return (request.writer & ~WIRE_READ_CONSULTS) == WIRE_READ_SNAPSHOT;
+}
 
 static inline uint16_t lock_owner(uint64_t id)
 {

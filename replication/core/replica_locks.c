@@ -23,9 +23,27 @@ void locks_count(struct replica *r, const struct edit *edit)
 	r->locks.aborts += edit->change == EDIT_RELEASE;
 }
 
+static void describe_lock(const struct replica *r, const struct entry *e,
+			  struct wire_message *result)
+{
+	if (!e || !entry_exists(e) || !entry_is_locked(e)) {
+		result->status = STATUS_NOT_FOUND;
+		return;
+	}
+	result->status = STATUS_OK;
+	result->value = entry_value(e);
+	result->value_bytes = entry_value(e)[0];
+	if (r->view.read_only)
+		result->ts = entry_ts(e);
+}
+
 void locks_read(struct replica *r, const struct entry *e, struct op_ts request,
 		struct wire_message *result)
 {
+	if (lock_is_query(request)) {
+		describe_lock(r, e, result);
+		return;
+	}
 	if (!e || !entry_exists(e)) {
 		result->status =
 			request.writer == WIRE_READ_HELD ? STATUS_CONFLICT : STATUS_NOT_FOUND;
@@ -35,7 +53,7 @@ void locks_read(struct replica *r, const struct entry *e, struct op_ts request,
 		result->status = (uint8_t)lock_read_status(e, request);
 		if (result->status != STATUS_NOT_FOUND)
 			result->ts = entry_visible_ts(e);
-		if (result->status == STATUS_BUSY)
+		if (result->status == STATUS_BUSY && !(request.writer & WIRE_READ_CONSULTS))
 			locks_note_blocking(r, e);
 		if (result->status == STATUS_OK) {
 			result->value = entry_value(e);

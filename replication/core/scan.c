@@ -11,6 +11,7 @@ void scan_begin(struct scan_answer *a, uint8_t flags, uint32_t bytes_max)
 	a->place = 0;
 	a->summed = 0;
 	a->flags = flags;
+	a->read_only = false;
 	a->bytes = SCAN_HEAD_BYTES;
 	a->bytes_max = (uint32_t)min_u64(bytes_max, SCAN_BYTES_MAX);
 	memset(a->value, 0, SCAN_HEAD_BYTES);
@@ -50,10 +51,12 @@ bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool
 	bool count = (a->flags & WIRE_COUNT) != 0;
 	bool exists = entry_exists(e) && !overdue;
 	/* A delete in flight may still fail, in which case the key existed throughout. */
-	bool unsure = overdue || (!exists && e->version != 0 && e->state != HERMES_VALID);
+	bool unsure = overdue ||
+		      (!exists && e->version != 0 && e->state != HERMES_VALID && !a->read_only);
 
 	/* Its transaction may have committed. */
-	if (entry_is_locked(e) || entry_is_pending(e) || sequence_is_key(e->blob, e->key_bytes)) {
+	if (entry_is_locked(e) || (entry_is_pending(e) && !a->read_only) ||
+	    sequence_is_key(e->blob, e->key_bytes)) {
 		unsure = !lock_is_record(e->blob, e->key_bytes);
 		exists = false;
 	}

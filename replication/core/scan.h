@@ -39,6 +39,7 @@ struct scan_answer {
 	uint32_t bytes, bytes_max;
 	uint32_t summed; /* value bytes checksummed */
 	uint8_t flags;	 /* from the request: WIRE_COUNT, WIRE_SUMS */
+	bool read_only;	 /* of the view, in which no GET could settle an update in flight */
 	uint8_t value[SCAN_BYTES_MAX];
 };
 

@@ -116,6 +116,7 @@ enum __attribute__((packed)) wire_type {
 	WIRE_GET_MANY = 34, /* client to node: reads several keys at one instant (get_many.h) */
 	WIRE_VALUES = 35,   /* node to client: a part of the response */
 	WIRE_TXN = 36, /* client to node; key: SEQUENCE_KEY; value: program.h, or a reference */
+	WIRE_WAITING = 44, /* between nodes: key; an update is waiting for its lock to end */
 };
 
 /* The `writer` of a GET. The low WIRE_GRANT_BITS of its version limit the pushed body. */
@@ -124,10 +125,13 @@ enum wire_read {
 	WIRE_READ_SNAPSHOT, /* NOT_FOUND carries a struct absence (lock.h) */
 	/*
 	 * Reads a key that the sender has locked, or returns CONFLICT. The rest of the version is
-	 * the transaction ID without its owner.
+	 * the transaction ID without its owner. With an ID of 0, it queries the lock (lock.h).
 	 */
 	WIRE_READ_HELD,
 };
+
+/* Added to PLAIN or SNAPSHOT: the client can read past a lock, so no resolver need remove it. */
+#define WIRE_READ_CONSULTS 0x100u
 
 #define WIRE_GRANT_BITS 16u
 
@@ -284,6 +288,8 @@ static inline bool wire_is_v3(uint8_t knows)
  */
 #define WIRE_OLD  0x20u
 #define WIRE_SURE 0x10u
+/* GET: in a read-only view, return an update in flight instead of waiting for its outcome. */
+#define WIRE_LATEST 0x01u
 /* SCAN: numbers are wanted, and only those keys that a GET has to settle. */
 #define WIRE_COUNT  0x01u
 #define WIRE_SUMS   0x02u /* SCAN: with checksums of the values */

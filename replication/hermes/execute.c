@@ -70,7 +70,7 @@ void execute_read(struct replica *r, struct op *op, const struct entry *e, const
 		locks_read(r, e, request, &m);
 	}
 	reply_seen(r, op, &m, a);
-	if (request.writer == WIRE_READ_SNAPSHOT) {
+	if (lock_is_snapshot_read(request)) {
 		struct absence absence = execute_absence(r, e);
 
 		locks_prove_absence(&a->list[a->count - 1], &absence);

@@ -351,9 +351,34 @@ static void queue_get(struct replica *r, const struct event *ev, struct actions 
 		submit(r, ev, NULL, 0, false, a);
 }
 
+/*
+ * No update in flight can finish in a read-only view, and a standby may resume without it. Only a
+ * backup may therefore read its value. A lock is an exception, because it changes no value.
+ */
+static bool reads_in_flight(struct replica *r, const struct event *ev)
+{
+	const struct entry *e = ev->entry;
+
+	if (!r->view.read_only || !e || entry_is_settled(e) || refusal(r, ev) != STATUS_OK)
+		return false;
+	return (ev->message->flags & WIRE_LATEST) ||
+	       (entry_is_locked(e) && !value_is_record(e->flags, entry_value(e))); /* C-UNDECIDED */
+}
+
+static void read_in_flight(struct replica *r, const struct event *ev, struct actions *a)
+{
+	struct op op = { 0 };
+
+	replica_count_request(r, WIRE_GET);
+	fill_op(r, &op, ev);
+	execute_read(r, &op, deadlines_passed(r, ev->entry) ? NULL : ev->entry, NULL, a);
+}
+
 static void on_get(struct replica *r, const struct event *ev, struct actions *a)
 {
-	if (!ev->entry || ev->message->ts.writer == WIRE_READ_HELD ||
+	if (reads_in_flight(r, ev))
+		read_in_flight(r, ev, a);
+	else if (!ev->entry || ev->message->ts.writer == WIRE_READ_HELD ||
 	    value_lock_bits(ev->entry->flags, entry_value(ev->entry)) != 0 ||
 	    deadlines_passed(r, ev->entry) || !read_at_once(r, ev, ENTRY_TOMBSTONE, a))
 		queue_get(r, ev, a);

@@ -35,7 +35,7 @@ void shard_read_reply(struct replica *r, const struct pending_request *k, const 
 	}
 	reply = shard_request_reply(a, k->session, &k->addr, &m);
 	reply->lease = lease;
-	if (k->read.writer == WIRE_READ_SNAPSHOT) {
+	if (lock_is_snapshot_read(k->read)) {
 		struct absence absence = raft_shard_absence(r, e);
 
 		locks_prove_absence(reply, &absence);

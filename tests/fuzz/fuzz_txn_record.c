@@ -43,7 +43,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 	values = min_u64(load_u16(data), bytes - 2);
 	copy(&j.record[LOCK_RECORD_VALUES], data + 2, values);
 	copy(&j.record[LOCK_RECORD_MAIN], data + 2 + values, bytes - 2 - values);
-	j.split = txn_record_is_split(&j.record[LOCK_RECORD_MAIN]);
+	j.split = txn_record_split(&j.record[LOCK_RECORD_MAIN]);
 	if (txn_record_decode(&j) == STATUS_OK) {
 		fuzz_accepted++;
 		encode_again(&j);

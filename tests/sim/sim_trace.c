@@ -53,6 +53,7 @@ static const char *type_name(enum wire_type type)
 		[WIRE_CHANGES] = "CHANGES",
 		[WIRE_VERIFY] = "VERIFY",
 		[WIRE_PAUSE] = "PAUSE",
+		[WIRE_WAITING] = "WAITING",
 		[WIRE_UNLOCK] = "UNLOCK",
 		[WIRE_EXPIRE] = "EXPIRE",
 		[WIRE_OPENED] = "OPENED",

@@ -105,6 +105,7 @@ void sim_txn_reset(struct sim *s)
 		config.ops_max = (uint32_t)RNG_PICK(&t->rng, 3, SIM_TXN_OPS - TXN_LOAD_SLOTS);
 		config.split_bytes = (uint32_t)RNG_PICK(&t->rng, 0, 0, 100);
 		config.sequenced = s->plan.sequenced && rng_chance(&t->rng, 850000);
+		s->client[i].core->locked_reads.consults = (s->seed + i) % 4 != 0;
 		t->client[i] = txn_client_create(&config);
 		must(t->client[i] != NULL);
 	}

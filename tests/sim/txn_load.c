@@ -54,7 +54,7 @@ static void note_version(struct txn_load *l, struct txn_group *g, uint32_t key, 
 {
 	struct op_ts *known = &g->version[writer_of(value)][key];
 
-	if (value == 0 || version.version == 0)
+	if (value == 0 || version.version == 0 || version.writer == LOCK_PROVISIONAL_WRITER)
 		return;
 	if (known->version != 0 && !op_ts_same(*known, version))
 		violate(l, g, writer_of(value), "T-VERSION: a value has two versions");

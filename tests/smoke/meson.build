@@ -71,6 +71,7 @@ smoke_tests = {
     'interrupted': {'timeout': 240},
     'large': {'timeout': 180},
     'lives': {'timeout': 150},
+    'locks': {'timeout': 400},
     'nights': {'timeout': 180},
     'overload': {'timeout': 120},
     'programs': {'timeout': 120},

@@ -2,13 +2,27 @@
 """Performs the first steps of a transaction in a lab with one shard, and then abandons it."""
 import socket
 import struct
+from ctypes import POINTER, Structure, c_int, c_int64, c_size_t, c_uint64, c_void_p
 
+import libcairn
 from lab import Failed, crc32c, expect
 
 OPEN, EDIT = 16, 25
 LOCK_WRITE, COMMIT = 6 << 4, 6 | 8 << 4  # guard | change << 4
 RECORD_PREFIX = b"\xff\x00txn\x9c\x41\xe7\x0b\xd2\x58\xa6\x13\xf4\x8e"
 LONGEST_TIMEOUT = 7
+TXN_GET, TXN_PUT, TXN_INCR, KIND_TXN = 1, 2, 4, 10
+
+
+class TxnOp(Structure):
+    _fields_ = [("kind", c_int), ("key", libcairn.Key), ("value", libcairn.Key), ("delta", c_int64),
+                ("ttl_ns", c_uint64)]
+
+
+class TxnRequest(Structure):
+    _fields_ = [("compares", c_void_p), ("compare_count", c_size_t),
+                ("then_ops", POINTER(TxnOp)), ("then_count", c_size_t),
+                ("else_ops", c_void_p), ("else_count", c_size_t), ("timeout_ns", c_uint64)]
 
 
 class Coordinator:

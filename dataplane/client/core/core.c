@@ -761,7 +761,8 @@ static struct op *next_op(const struct client_core *c, const struct server_sessi
 }
 
 /* is_known: the node's release knows such a request; others drop it, and what comes behind it. */
-static bool is_known(const struct server_session *ss, const struct op *op)
+static bool is_known(const struct client_core *c, const struct server_session *ss,
+		     const struct op *op)
 {
 	if (op->many)
 		return wire_is_v3(ss->knows);
@@ -769,6 +770,8 @@ static bool is_known(const struct server_session *ss, const struct op *op)
 		return (ss->knows & WIRE_KNOWS_CHANGES) != 0;
 	if (op->type == WIRE_TXN)
 		return (ss->knows & WIRE_KNOWS_TXN) != 0;
+	if (op->txn && locked_reads_need_v3(c, op))
+		return wire_is_v3(ss->knows);
 	if (op->txn && op->read != WIRE_READ_SNAPSHOT)
 		return (ss->knows & WIRE_KNOWS_LOCKS) != 0;
 	if (op->type >= WIRE_EDIT)
@@ -785,7 +788,7 @@ static void refuse_unknown(struct client_core *c, struct server_session *ss)
 {
 	struct op *op;
 
-	while (ss->state == SESSION_OPEN && (op = next_op(c, ss)) && !is_known(ss, op))
+	while (ss->state == SESSION_OPEN && (op = next_op(c, ss)) && !is_known(c, ss, op))
 		retry_refused(c, op, STATUS_OLD_RELEASE);
 }
 
@@ -810,7 +813,7 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 			.value = op_blob(c, op) + op->key_bytes,
 		};
 
-		if (!datagram_max_fits(c, ss, op, offset) || !is_known(ss, op))
+		if (!datagram_max_fits(c, ss, op, offset) || !is_known(c, ss, op))
 			break;
 		if (op->many) { /* a retransmission asks for one datagram, which is lost less often
 				 */
@@ -818,6 +821,8 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 			m.ts = (struct op_ts) { op->state == OP_RESEND ? 0 : op->many->bytes_max,
 						0 };
 		}
+		if (m.type == WIRE_GET && wire_is_v3(ss->knows))
+			locked_reads_mark(&c->locked_reads, &m);
 		op_sent(c, ss, op);
 		m.id = op->id;
 		if (op_is_update(op) && op->id < ss->known_from)

@@ -9,6 +9,7 @@
 
 #include "dataplane/client/core/body.h"
 #include "dataplane/client/core/core.h"
+#include "dataplane/client/core/locked_reads.h"
 #include "dataplane/client/core/wheel.h"
 #include "replication/core/piece_stage.h"
 #include "replication/core/value_meta.h"
@@ -90,6 +91,7 @@ struct op {
 	uint8_t read;	    /* GET: enum wire_read */
 	bool watch, poll;   /* client_op */
 	uint8_t hold_ms;    /* client_op; 0 once it has been sent */
+	uint32_t consult;   /* GET: its serial while it is offered (locked_reads.h), or 0 */
 	uint64_t holder;    /* WIRE_READ_HELD: the transaction ID */
 	struct client_many *many; /* client_op */
 };
@@ -240,6 +242,7 @@ struct client_core {
 	struct body_fetch fetches[BODY_FETCHES];
 	struct client_counters counters;
 	struct client_push push;
+	struct locked_reads locked_reads;
 	struct client_secure *secure; /* NULL without a credential */
 	uint32_t trailer_bytes;	      /* reserved in each datagram */
 };

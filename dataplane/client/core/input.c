@@ -294,6 +294,8 @@ static void on_locked(struct client_core *c, struct server_session *ss, struct o
 		op_give_up(c, op);
 	else if (op->txn || !retry_locked(c, op))
 		result_take(c, op, m, 0, session_index(c, ss));
+	else if (op->type == WIRE_GET && wire_is_v3(ss->knows))
+		locked_reads_offer(c, op);
 }
 
 static void on_result(struct client_core *c, struct server_session *ss, const struct wire_header *h,

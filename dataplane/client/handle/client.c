@@ -139,6 +139,7 @@ static int memory_make(struct cairn *c, const struct client_core_config *config)
 		return -ENOMEM;
 	}
 	c->core = client_core_init(memory, &core);
+	locked_reads_of(c->core)->consults = true;
 	c->slot_count = config->ops_max;
 	c->kept_tail = &c->kept_head;
 	for (uint32_t i = 0; i < config->ops_max; i++) {
@@ -298,7 +299,8 @@ static void go_on(struct cairn *c)
 		datagrams_receive(c, true);
 	server_list_poll(c);
 	client_core_tick(c->core, due_ns);
-	if (c->txns) {
+	if (c->txns ||
+	    (locked_reads_are_offered(locked_reads_of(c->core)) && client_coordinator(c))) {
 		client_check_fork(c);
 		txn_client_poll(c->txns, c->now_ns);
 	}

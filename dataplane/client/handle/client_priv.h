@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "dataplane/client/core/bundler.h"
+#include "dataplane/client/core/locked_reads.h"
 #include "dataplane/client/core/txn/txn.h"
 #include "dataplane/client/core/watch/watch.h"
 #include "dataplane/client/handle/endpoint.h"
@@ -195,6 +196,9 @@ static inline uint32_t client_reserved_ops(uint32_t operations_max)
 {
 	return min_u32(max_u32(operations_max, 128), CLIENT_POOL_OPS_MAX);
 }
+
+/* Returns the handle's coordinator, which it creates on first use, or NULL without memory. */
+struct txn_client *client_coordinator(struct cairn *c);
 
 /* Queues the result of an open operation for cairn_poll. */
 void client_keep(struct cairn *c, const struct cairn_result *result);

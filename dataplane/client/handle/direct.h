@@ -37,6 +37,12 @@ void direct_prefer(struct cairn *c, uint32_t server);
 /* Like cairn_submit_txn, for a transaction that computes its own writes. */
 enum cairn_status direct_txn(struct cairn *c, struct txn *t, uint64_t tag);
 
+/* Returns whether the handle has run a transaction, and expects the next to need no locks. */
+bool direct_is_sequenced(const struct cairn *c);
+
+/* Makes all reads suitable for a backup (locked_reads.h). They are then not linearizable. */
+void direct_for_backup(struct cairn *c);
+
 /* Open a lock watch, and reach its functions in watch.h. Its events are struct watch_event. */
 enum cairn_status direct_watch_locks(struct cairn *c, struct cairn_watcher **ret);
 struct watch *direct_watch(struct cairn_watcher *watcher);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs transactions on a libcairn handle. txn_program.c evaluates those of the public API. */
 #include <stdlib.h>
+#include <time.h>
 
 #include "dataplane/client/core/txn/txn_program.h"
 #include "dataplane/client/handle/client_priv.h"
@@ -24,11 +25,20 @@ static void on_done(void *context, struct txn *t, uint64_t tag)
 		txn_program_finish(t);
 }
 
-static struct txn_client *coordinator_of(struct cairn *c)
+static uint64_t unix_ms(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+struct txn_client *client_coordinator(struct cairn *c)
 {
 	struct txn_client_config config = { .core = c->core,
 					    .ops_max = client_reserved_ops(c->slot_count),
 					    .sequenced = true,
+					    .unix_ms = unix_ms,
 					    .done = on_done,
 					    .context = c };
 
@@ -36,6 +46,16 @@ static struct txn_client *coordinator_of(struct cairn *c)
 	if (!c->txns)
 		c->txns = txn_client_create(&config);
 	return c->txns;
+}
+
+bool direct_is_sequenced(const struct cairn *c)
+{
+	return c->txns && txn_client_is_sequenced(c->txns);
+}
+
+void direct_for_backup(struct cairn *c)
+{
+	locked_reads_of(c->core)->for_backup = true;
 }
 
 void direct_prefer(struct cairn *c, uint32_t server)
@@ -47,7 +67,7 @@ enum cairn_status direct_txn(struct cairn *c, struct txn *t, uint64_t tag)
 {
 	enum status status;
 
-	if (!client_has_slot(c) || !coordinator_of(c))
+	if (!client_has_slot(c) || !client_coordinator(c))
 		return CAIRN_BUSY;
 	c->now_ns = client_clock_ns();
 	status = txn_start(c->txns, t, tag, (uint8_t)c->current, c->now_ns);

@@ -32,8 +32,7 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 
 bool gateway_is_idle(const struct gateway *g)
 {
-	return list_is_empty(&g->connections) && g->queues.by_name.count == 0 &&
-	       g->queues.turns.by_name.count == 0;
+	return list_is_empty(&g->connections) && g->queues.by_name.count == 0;
 }
 
 void gateway_free(struct gateway *g)

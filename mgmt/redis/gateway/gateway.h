@@ -52,6 +52,7 @@ struct gateway {
 	bool cut_off;		   /* no node serves this gateway's requests */
 	uint32_t connection_count; /* connections with an open socket */
 	uint64_t started_ns;
+	uint64_t split_ns; /* when a command was last divided, or 0 */
 	uint64_t random, random_cursor;
 	struct {
 		uint64_t connections, rejected, evicted, protocol_errors, wrong_passwords;

@@ -116,6 +116,11 @@ void backend_txn(struct backend *b, struct txn *t, bool is_short_read, struct ba
 	submitted(b, h, status, w);
 }
 
+bool backend_is_sequenced(const struct backend *b)
+{
+	return direct_is_sequenced(b->handle[CLUSTER_TXNS]);
+}
+
 void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
 		  uint64_t timeout_ns, struct backend_waiter *w)
 {

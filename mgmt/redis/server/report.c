@@ -77,6 +77,9 @@ static void publish(struct alarm *t)
 		.bytes_out = g->count.bytes_out,
 		.split = g->count.split,
 		.chunks = g->count.chunks,
+		.split_recently =
+			g->split_ns != 0 && g->alarms.now_ns - g->split_ns <
+						    ALARM_MS * 60000 * REDIS_REPORT_RECENT_MINUTES,
 		.open_users = g->acl.open_users,
 		.direct_reads = g->count.direct[BACKEND_DIRECT_OK],
 		.direct_changing = g->count.direct[BACKEND_DIRECT_CHANGING],

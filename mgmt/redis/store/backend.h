@@ -40,6 +40,9 @@ void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t bu
  */
 void backend_txn(struct backend *b, struct txn *t, bool is_short_read, struct backend_waiter *w);
 
+/* Returns false if transactions currently have to take locks. */
+bool backend_is_sequenced(const struct backend *b);
+
 /*
  * Request the next page of a scan from `node`, which may be CAIRN_ANY_SERVER. The result's version
  * is the cursor and its value is the page. The shard count is known after the first response.

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/store/executor.h"
 
+#include "mgmt/redis/store/txn_item.h"
+
 /* A transaction may read this much at first. If that is too little, it retries with more. */
 #define READ_BYTES     (128u << 10)
 #define READ_KEY_BYTES (8u << 10)
@@ -17,8 +19,12 @@
 #define SMALL_KEYS_MAX	   32u
 #define SMALL_BYTES_MAX	   16384u
 
+/* Limits on request_bytes(). The sequencer accepts more than either. */
+#define BLIND_BYTES_MAX	      49152u
+#define BLIND_BATCH_BYTES_MAX 16384u
+
 /* Fractions of the timeout. */
-#define SHORT_WAIT_DIVISOR   8u	 /* for holds, and for the locks of divisible tasks */
+#define SHORT_WAIT_DIVISOR   8u	 /* for holds */
 #define BLOCKED_WAIT_DIVISOR 64u /* for the locks of a task whose shared transaction got none */
 
 struct gate {
@@ -28,7 +34,8 @@ struct gate {
 	struct gate *next;   /* in the batch */
 	struct task_use use; /* by the batch */
 	struct queue_hold hold;
-	struct item item; /* during decide() */
+	struct item item;	   /* during decide() */
+	const struct txn_key *key; /* likewise */
 	uint8_t name[];
 };
 
@@ -40,14 +47,13 @@ struct batch {
 	struct list *unrun; /* the first task that decide() left out; NULL before decide() */
 	struct gate *gates; /* in the order of txn.keys */
 	size_t value_bytes, load;
-	uint32_t task_count, divisible_count, read_scale;
+	uint32_t task_count, read_scale;
 	bool reads_values;
 	bool writes_too_much;
-	bool is_contended; /* divisible tasks should continue without a transaction */
+	bool is_blind;	   /* its gates are private, and it holds no queue */
 	uint32_t unheld;   /* queues that have yet to pause */
 	uint64_t since_ns; /* of the newest task */
 	uint64_t began_ns, timeout_ns;
-	uint64_t turn; /* from contention_enter() */
 	struct txn txn;
 	struct backend_waiter waiter;
 	struct alarm pause, hold_limit;
@@ -58,22 +64,22 @@ void executor_init(struct executor *e, struct queues *queues)
 	*e = (struct executor) { .queues = queues, .gates.seed = queues->by_name.seed };
 	list_init(&e->small.candidates);
 	list_init(&e->large.candidates);
-	list_init(&e->deferred);
-	contention_init(&e->contention, queues);
+	list_init(&e->blind);
+	e->blind_gates.seed = e->gates.seed;
 }
 
 void executor_free(struct executor *e)
 {
 	must(e->small.load == 0 && e->large.load == 0 && e->items.bytes == 0);
 	table_free(&e->gates);
-	buffer_free(&e->values);
+	table_free(&e->blind_gates);
 }
 
 /* ---- gates ---- */
 
-static struct gate *gate_of(struct executor *e, const struct table_entry *key)
+static struct gate *gate_of(struct executor *e, struct table *gates, const struct table_entry *key)
 {
-	struct table_entry *found = table_find_entry(&e->gates, key);
+	struct table_entry *found = table_find_entry(gates, key);
 
 	if (found)
 		return CONTAINER(found, struct gate, entry);
@@ -81,9 +87,10 @@ static struct gate *gate_of(struct executor *e, const struct table_entry *key)
 
 	g->entry = (struct table_entry) { NULL, { g->name, key->name.bytes }, key->hash };
 	g->batch = NULL;
+	g->hold.queue = NULL;
 	memcpy(g->name, key->name.data, key->name.bytes);
 	list_init(&g->waiting);
-	table_add(&e->gates, &g->entry);
+	table_add(gates, &g->entry);
 	return g;
 }
 
@@ -108,18 +115,44 @@ static void nominate(struct task *t)
 		list_add(&lane_of(t)->candidates, &t->link);
 }
 
+static void enter_gates(struct executor *e, struct task *t)
+{
+	for (struct task_key *k = t->keys; k; k = k->next) {
+		k->gate = gate_of(e, &e->gates, &k->entry);
+		t->behind += first_at(k->gate) != NULL;
+		list_add(&k->gate->waiting, &k->waiting);
+	}
+	nominate(t);
+}
+
+static size_t request_bytes(const struct task *t)
+{
+	size_t bytes = t->value_bytes;
+
+	for (const struct task_key *k = t->keys; k; k = k->next)
+		bytes += PROGRAM_KEY_BYTES + PROGRAM_STATEMENT_BYTES + k->entry.name.bytes;
+	return bytes;
+}
+
+/* Without a sequencer, concurrent transactions would compete for their locks. */
+static bool is_blind(const struct executor *e, const struct task *t)
+{
+	for (const struct task_key *k = t->keys; k; k = k->next)
+		if (k->use.needs != ITEM_NOTHING)
+			return false;
+	return request_bytes(t) <= BLIND_BYTES_MAX && backend_is_sequenced(e->queues->backend);
+}
+
 void executor_add(struct executor *e, struct task *t)
 {
 	t->since_ns = e->queues->alarms->now_ns;
 	t->read_scale = 1;
 	t->is_alone = false;
 	t->blocked_ns = 0;
-	for (struct task_key *k = t->keys; k; k = k->next) {
-		k->gate = gate_of(e, &k->entry);
-		t->behind += first_at(k->gate) != NULL;
-		list_add(&k->gate->waiting, &k->waiting);
-	}
-	nominate(t);
+	if (is_blind(e, t))
+		list_add(&e->blind, &t->link);
+	else
+		enter_gates(e, t);
 }
 
 /* Return the batch's tasks, starting with `from`, to the front of their gates. */
@@ -129,6 +162,10 @@ static void put_back(struct batch *b, struct list *from)
 		struct task *t = CONTAINER(b->tasks.prev, struct task, link);
 
 		list_remove(&t->link);
+		if (b->is_blind) {
+			enter_gates(b->executor, t);
+			continue;
+		}
 		for (struct task_key *k = t->keys; k && k->gate; k = k->next) {
 			struct task *first = first_at(k->gate);
 
@@ -151,68 +188,15 @@ static void open_gates(struct batch *b)
 		queue_release(&g->hold);
 		if (first) {
 			nominate(first);
-		} else {
-			table_remove(&e->gates, &g->entry);
-			pool_give(&e->queues->pool, g, sizeof(*g) + g->entry.name.bytes);
+			continue;
 		}
+		if (!b->is_blind)
+			table_remove(&e->gates, &g->entry);
+		pool_give(&e->queues->pool, g, sizeof(*g) + g->entry.name.bytes);
 	}
 }
 
 /* ---- running the tasks ---- */
-
-static void load_item(struct executor *e, struct item *item, const struct txn_key *k)
-{
-	task_init_item(e, item);
-	if (!(k->access & (TXN_STAT | TXN_READ)))
-		return;
-	item->known = k->access & TXN_READ ? ITEM_VALUE : ITEM_EXPIRY;
-	item->exists = item->existed = k->exists;
-	if (!k->exists)
-		return;
-	item->version = (struct cairn_version) { k->version.version, writer_node(k->version.writer),
-						 writer_incarnation(k->version.writer) };
-	item->left_ms = (int64_t)k->ttl_ms;
-	if (item->known == ITEM_VALUE && k->value_bytes > 0)
-		layout_decode(item, (struct text) { k->value, k->value_bytes });
-}
-
-/* With a TTL, the value of such a key may have to be padded (layout_encode). */
-static bool may_need_padding(struct text name)
-{
-	return name.bytes + CAIRN_VALUE_BYTES_MAX > CAIRN_EDIT_BYTES_MAX;
-}
-
-/* Set the key's write, and append its value to e->values. Returns false if that is full. */
-static bool store_item(struct executor *e, const struct item *item, struct txn_key *k)
-{
-	struct text name = { k->key, k->key_bytes };
-	bool rewrites = may_need_padding(name);
-	struct buffer buf = { 0 };
-
-	must(item->relied <= item->known);
-	if (!item_differs(item))
-		return true;
-	k->write.change = !item->exists			? TXN_DELETE
-			  : item->new_value || rewrites ? TXN_PUT
-							: TXN_TOUCH;
-	k->write.timing = (uint8_t)item->deadline.expiry;
-	k->write.ms = min_u64((uint64_t)item->deadline.ms, CAIRN_TIME_MAX / ALARM_MS);
-	if (k->write.change != TXN_PUT)
-		return true;
-	if (k->write.timing == EDIT_KEEP && item->left_ms == 0)
-		k->write.timing = EDIT_CLEAR;
-	struct text value = layout_encode(item, name, k->write.timing != EDIT_CLEAR, &buf);
-	bool fits = e->values.bytes + value.bytes <= TASK_BYTES_MAX;
-
-	if (fits) {
-		/* Reserving the maximum keeps the earlier values in place. */
-		k->write.value = buffer_reserve(&e->values, TASK_BYTES_MAX - e->values.bytes);
-		k->write.value_bytes = (uint32_t)value.bytes;
-		buffer_add(&e->values, value);
-	}
-	buffer_free(&buf);
-	return fits;
-}
 
 /* Only the cluster can decide whether an expiry time that an earlier task has set has passed. */
 static bool may_follow(const struct task *t)
@@ -234,8 +218,10 @@ static bool run_tasks(struct batch *b)
 		if (bytes >= QUEUE_BATCH_BYTES_MAX || work >= QUEUE_BATCH_WORK_MAX ||
 		    !may_follow(t))
 			break;
-		for (struct task_key *k = t->keys; k && k->gate; k = k->next)
+		for (struct task_key *k = t->keys; k && k->gate; k = k->next) {
 			k->item = &k->gate->item;
+			k->absence = &k->gate->key->absence;
+		}
 		bytes += task_run(t);
 		work += t->work;
 		if (!task_has_memory(t))
@@ -250,14 +236,18 @@ static enum status decide(struct txn *txn)
 	struct executor *e = b->executor;
 	struct txn_key *k = txn->keys;
 
-	for (struct gate *g = b->gates; g; g = g->next)
-		load_item(e, &g->item, k++);
+	for (struct gate *g = b->gates; g; g = g->next) {
+		g->key = k;
+		task_init_item(e, &g->item);
+		txn_item_load(&g->item, k++);
+	}
 	bool fits = run_tasks(b);
 
-	e->values.bytes = 0;
+	e->queues->values.bytes = 0;
 	k = txn->keys;
 	for (struct gate *g = b->gates; g; g = g->next)
-		fits = fits && store_item(e, &g->item, k++);
+		fits = fits &&
+		       txn_item_store(&g->item, k++, &e->queues->values, TXN_VALUES_BYTES_MAX);
 	for (struct gate *g = b->gates; g; g = g->next)
 		item_free(&g->item);
 	b->writes_too_much = !fits;
@@ -271,32 +261,11 @@ static bool is_read_only(const struct batch *b)
 	return b->txn.record_bytes == 0;
 }
 
-static void note_conflicts(const struct batch *b)
-{
-	uint64_t total_ns = 0;
-
-	LIST_FOREACH (link, &b->tasks)
-		total_ns += b->executor->queues->alarms->now_ns -
-			    CONTAINER(link, struct task, link)->since_ns;
-	contention_note(&b->executor->contention, b->task_count, b->txn.conflicts,
-			total_ns / b->task_count);
-}
-
-/* Passing the turn on takes about as long as the unlocks. */
-static void leave_turn(struct txn *txn)
-{
-	struct batch *b = CONTAINER(txn, struct batch, txn);
-
-	contention_leave(&b->executor->contention, b->turn);
-	b->turn = 0;
-}
-
 static void finish(struct batch *b, enum outcome outcome)
 {
 	struct queues *all = b->executor->queues;
 	struct list *link;
 
-	leave_turn(&b->txn);
 	open_gates(b);
 	alarm_stop(&b->hold_limit);
 	b->lane->load -= b->load;
@@ -304,11 +273,7 @@ static void finish(struct batch *b, enum outcome outcome)
 		struct task *t = CONTAINER(link, struct task, link);
 
 		all->count.changes += t->wrote && outcome == OUTCOME_OK;
-		if (b->is_contended && t->is_divisible)
-			t->done(t, OUTCOME_CONTENDED);
-		else
-			t->done(t,
-				outcome == OUTCOME_UNKNOWN && !t->wrote ? OUTCOME_BUSY : outcome);
+		t->done(t, outcome == OUTCOME_UNKNOWN && !t->wrote ? OUTCOME_BUSY : outcome);
 	}
 	pool_give(&all->pool, b->txn.keys, b->txn.key_count * sizeof(*b->txn.keys));
 	pool_give(&all->pool, b, sizeof(*b));
@@ -344,18 +309,13 @@ static void answered(struct backend_waiter *w, const struct cairn_result *result
 	uint64_t now_ns = all->alarms->now_ns;
 	enum outcome outcome = result->status == CAIRN_OK ? OUTCOME_OK : outcome_of(result->status);
 
-	/* Divisible tasks give up early. Others fail only at a lasting lock, where no turn helps.
-	 */
-	if (!is_read_only(b) && (outcome == OUTCOME_OK ||
-				 (outcome == OUTCOME_BUSY && b->divisible_count == b->task_count)))
-		note_conflicts(b);
 	if (outcome == OUTCOME_OK) {
 		all->served_ns = now_ns;
 		put_back(b, b->unrun);
 	} else if (outcome == OUTCOME_OLD_RELEASE) {
 		b->executor->old_until_ns = now_ns + OLD_NS;
 	} else if (outcome == OUTCOME_BUSY && b->txn.lock_wait_ns != 0) {
-		b->is_contended = true;
+		must(b->task_count == 1); /* it has found the key that blocked its batch */
 	} else if (outcome_is_retryable(outcome) && now_ns - b->began_ns < b->timeout_ns / 4 * 3) {
 		alarm_set(all->alarms, &b->pause, PAUSE_NS);
 		return;
@@ -364,9 +324,6 @@ static void answered(struct backend_waiter *w, const struct cairn_result *result
 	} else {
 		all->count.unknown += outcome == OUTCOME_UNKNOWN;
 		all->failed_ns = now_ns;
-		/* The cluster may only be too slow for a transaction's several rounds. */
-		b->is_contended =
-			outcome == OUTCOME_DOWN && now_ns - all->served_ns < all->timeout_ns / 2;
 	}
 	finish(b, outcome);
 }
@@ -393,13 +350,11 @@ static void begin(struct batch *b)
 	b->began_ns = all->alarms->now_ns;
 	if (blocked_ns != 0)
 		b->txn.lock_wait_ns = all->timeout_ns / BLOCKED_WAIT_DIVISOR;
-	else if (b->divisible_count == b->task_count)
-		b->txn.lock_wait_ns = all->timeout_ns / SHORT_WAIT_DIVISOR;
 	else
 		b->txn.extension_ns = all->timeout_ns * CONTENDED_TIMEOUTS;
-	b->is_contended = blocked_ns != 0 && b->began_ns - blocked_ns > all->timeout_ns;
-	if (b->is_contended || (all->failed_ns > b->since_ns + all->timeout_ns / 2 &&
-				b->began_ns - all->served_ns > all->timeout_ns / 2))
+	if ((blocked_ns != 0 && b->began_ns - blocked_ns > all->timeout_ns) ||
+	    (all->failed_ns > b->since_ns + all->timeout_ns / 2 &&
+	     b->began_ns - all->served_ns > all->timeout_ns / 2))
 		finish(b, OUTCOME_BUSY);
 	else if (b->began_ns < b->executor->old_until_ns)
 		finish(b, OUTCOME_OLD_RELEASE);
@@ -426,17 +381,6 @@ static void end_holds(struct alarm *hold_limit)
 		begin(b);
 }
 
-static uint8_t access_of(const struct gate *g)
-{
-	uint8_t writes = g->use.writes ? TXN_WRITE : 0;
-
-	if (g->use.needs == ITEM_NOTHING)
-		return writes;
-	if (g->use.needs == ITEM_VALUE || (writes && may_need_padding(g->entry.name)))
-		return writes | TXN_READ;
-	return writes | TXN_STAT;
-}
-
 static void start(struct batch *b)
 {
 	struct queues *all = b->executor->queues;
@@ -446,22 +390,23 @@ static void start(struct batch *b)
 	uint32_t writes = 0, key_bytes = 0;
 
 	txn->keys = k;
-	b->turn = contention_enter(&b->executor->contention);
-	b->unheld = txn->key_count + 1;
+	b->unheld = b->is_blind ? 1 : txn->key_count + 1;
 	for (struct gate *g = b->gates; g; g = g->next, k++) {
 		*k = (struct txn_key) { .key = g->name,
 					.key_bytes = (uint16_t)g->entry.name.bytes,
-					.access = access_of(g) };
+					.access = txn_item_access(g->entry.name, g->use.needs,
+								  g->use.writes) };
 		writes += g->use.writes;
 		key_bytes += g->use.writes ? k->key_bytes : 0;
 		b->reads_values |= (k->access & TXN_READ) != 0;
 		g->hold.held = held;
-		queue_hold(all, g->entry.name, &g->hold);
+		if (!b->is_blind)
+			queue_hold(all, g->entry.name, &g->hold);
 	}
 	if (writes > 0)
 		txn->record_bytes = txn_record_bytes(writes, key_bytes, (uint32_t)b->value_bytes);
 	txn->read_bytes_max = min_u64(read_bytes * b->read_scale, READ_BYTES_MAX);
-	b->load = txn->read_bytes_max + WRITE_WEIGHT * b->value_bytes;
+	b->load = (b->is_blind ? READ_BYTES : txn->read_bytes_max) + WRITE_WEIGHT * b->value_bytes;
 	b->lane->load += b->load;
 	b->timeout_ns = all->timeout_ns * (1 + b->load / LOAD_PER_TIMEOUT);
 	alarm_set(all->alarms, &b->hold_limit, all->timeout_ns / SHORT_WAIT_DIVISOR);
@@ -475,10 +420,7 @@ static struct batch *batch_new(struct executor *e)
 {
 	struct batch *b = pool_take(&e->queues->pool, sizeof(*b));
 
-	*b = (struct batch) { .executor = e,
-			      .txn.decide = decide,
-			      .txn.unlocking = leave_turn,
-			      .waiter.done = answered };
+	*b = (struct batch) { .executor = e, .txn.decide = decide, .waiter.done = answered };
 	alarm_init(&b->hold_limit, end_holds);
 	list_init(&b->tasks);
 	alarm_init(&b->pause, submit);
@@ -512,7 +454,7 @@ static struct batch *join(struct batch *b, struct task *t)
 {
 	list_add(&b->tasks, &t->link);
 	b->task_count++;
-	b->divisible_count += t->is_divisible;
+	b->txn.proves_absence |= t->proves_absence;
 	b->read_scale = max_u32(b->read_scale, t->read_scale);
 	if (b->lane != &b->executor->large)
 		b->lane = lane_of(t);
@@ -528,7 +470,7 @@ static struct batch *join(struct batch *b, struct task *t)
  */
 static struct batch *place(struct batch *shared, struct task *t)
 {
-	bool follows = false, is_followed = false, writes = false;
+	bool follows = false, is_followed = false;
 	uint32_t new_keys = 0;
 
 	for (const struct task_key *k = t->keys; k && k->gate; k = k->next) {
@@ -537,11 +479,6 @@ static struct batch *place(struct batch *shared, struct task *t)
 		follows |= k->gate->batch != NULL;
 		is_followed |= k->waiting.next != &k->gate->waiting;
 		new_keys += !k->gate->batch;
-		writes |= k->use.writes;
-	}
-	if (writes && !contention_admits(&t->executor->contention)) {
-		list_add(&t->executor->deferred, &t->link);
-		return shared;
 	}
 	if (!shared && is_followed && !t->is_alone)
 		return join(batch_new(t->executor), t);
@@ -560,26 +497,47 @@ static bool is_due(const struct executor_lane *lane)
 	return !list_is_empty(&lane->candidates) && lane->load < LOAD_MAX;
 }
 
-static bool may_resume(const struct executor *e)
+static bool is_blind_due(const struct executor *e)
 {
-	return !list_is_empty(&e->deferred) && contention_may_admit(&e->contention);
+	return !list_is_empty(&e->blind) && e->small.load < LOAD_MAX;
 }
 
 bool executor_is_due(const struct executor *e)
 {
-	return is_due(&e->small) || is_due(&e->large) || may_resume(e) ||
-	       contention_is_due(&e->contention);
+	return is_due(&e->small) || is_due(&e->large) || is_blind_due(e);
+}
+
+/* Start as many blind tasks as fit in one request to the sequencer. */
+static void start_blind(struct executor *e)
+{
+	struct batch *b = batch_new(e);
+	size_t bytes = 0;
+
+	b->is_blind = true;
+	while (!list_is_empty(&e->blind)) {
+		struct task *t = CONTAINER(e->blind.next, struct task, link);
+
+		bytes += request_bytes(t);
+		if (b->task_count > 0 && (bytes > BLIND_BATCH_BYTES_MAX ||
+					  b->txn.key_count + task_key_count(t) > TASK_KEYS_MAX))
+			break;
+		list_remove(&t->link);
+		for (struct task_key *k = t->keys; k; k = k->next)
+			k->gate = gate_of(e, &e->blind_gates, &k->entry);
+		join(b, t);
+	}
+	for (struct gate *g = b->gates; g; g = g->next)
+		table_remove(&e->blind_gates, &g->entry);
+	b->lane = &e->small;
+	start(b);
 }
 
 void executor_run(struct executor *e)
 {
 	struct batch *shared = NULL;
 
-	if (!executor_is_due(e))
-		return;
-	while (may_resume(e))
-		nominate(CONTAINER(list_take(&e->deferred), struct task, link));
-	contention_begin(&e->contention);
+	while (is_blind_due(e))
+		start_blind(e);
 	while (is_due(&e->small) || is_due(&e->large)) {
 		struct executor_lane *lane = is_due(&e->small) ? &e->small : &e->large;
 
@@ -587,5 +545,4 @@ void executor_run(struct executor *e)
 	}
 	if (shared)
 		start(shared);
-	contention_end(&e->contention);
 }

@@ -2,10 +2,13 @@
 /*
  * executor.h: runs tasks with several keys as cluster transactions.
  *
- * The tasks of one gateway never compete for a lock in the cluster. They wait in order of arrival
- * at one gate per key, and tasks that had to wait for each other share a transaction. A transaction
- * also holds its keys' queues, so it alternates with the batches of single-key jobs. Only the
- * cluster's locks ensure atomicity, so a slow transaction gives up its holds.
+ * A task that only overwrites its keys is blind. The cluster's sequencer orders such tasks, so they
+ * start immediately, and those that arrive together share a request.
+ *
+ * Other tasks would invalidate each other's reads. They wait in order of arrival at one gate per
+ * key, and tasks that had to wait for each other share a transaction. Such a transaction also holds
+ * its keys' queues, so it alternates with the batches of single-key jobs. Only the cluster ensures
+ * atomicity, so a slow transaction gives up its holds.
  *
  * A task enters all of its gates in one step, and queues never wait for gates, so there is no
  * deadlock.
@@ -13,7 +16,6 @@
 #ifndef CAIRN_MGMT_REDIS_STORE_EXECUTOR_H
 #define CAIRN_MGMT_REDIS_STORE_EXECUTOR_H
 
-#include "mgmt/redis/store/contention.h"
 #include "mgmt/redis/store/task.h"
 
 struct executor_lane {
@@ -24,12 +26,11 @@ struct executor_lane {
 struct executor {
 	struct queues *queues;
 	struct table gates;
+	struct table blind_gates;	   /* of the blind batch that is being formed */
+	struct list blind;		   /* blind tasks that have yet to start */
 	struct executor_lane small, large; /* so that bulk work does not delay small tasks */
-	struct contention contention;
-	struct list deferred;  /* candidates that wait for a turn */
-	uint64_t old_until_ns; /* until then, assume that a node lacks transactions */
-	struct account items;  /* the values that the current run has built */
-	struct buffer values;  /* the encoded writes of the last run */
+	uint64_t old_until_ns;		   /* until then, assume that a node lacks transactions */
+	struct account items;		   /* the values that the current run has built */
 	struct {
 		uint64_t transactions, snapshots;
 	} count;

@@ -1,11 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/store/queue.h"
 
-#define LARGE_BYTES_MAX (8u << 20) /* large values in flight; more would only time out */
-#define CONFLICTS_MAX	3u	   /* lost races after which a batch asks for a turn */
-#define SMALL_READS_MIN 1024u	   /* see needs_buffer() */
+#include "mgmt/redis/store/txn_item.h"
+
+#define LARGE_BYTES_MAX (8u << 20)	 /* large values in flight; more would only time out */
+#define CONFLICTS_MAX	2u		 /* lost races after which a batch runs in a transaction */
+#define SMALL_READS_MIN 1024u		 /* see needs_buffer() */
+#define CONTENDED_NS	(100 * ALARM_MS) /* the key's next batches then do so too, for this long */
 #define PAUSE_NS	(20 * ALARM_MS)
 #define MS_MAX		((int64_t)(CAIRN_TIME_MAX / ALARM_MS))
+
+/* A batch that runs in a transaction. */
+struct queue_txn {
+	struct txn txn;
+	struct txn_key key;
+	struct queue *queue;
+	uint32_t offered; /* number of jobs that it may take */
+};
 
 struct queue {
 	struct table_entry entry;
@@ -27,9 +38,11 @@ struct queue {
 	void *buf;
 	size_t buf_bytes; /* size of the read buffer; grows if the value does not fit */
 	size_t large_bytes, large_wanted;
+	struct queue_txn *txn;
 
 	/* Fallback strategies, enabled after a failure. */
-	bool contended, no_adding, rewrites;
+	bool contended, no_adding, no_txns, rewrites;
+	uint32_t limit;	     /* on the jobs of the current batch, or 0 */
 	uint32_t conflicts;  /* of the current batch */
 	uint32_t one_by_one; /* number of jobs to run without batching */
 	uint8_t name[];
@@ -37,6 +50,8 @@ struct queue {
 
 static void begin(struct queue *q);
 static void run(struct queue *q, struct item *item);
+static bool needs_txn(const struct queue *q);
+static void transact(struct queue *q);
 
 /* ---- queue lifecycle ---- */
 
@@ -45,8 +60,6 @@ void queue_init(struct queues *all)
 	list_init(&all->ready);
 	list_init(&all->urgent);
 	list_init(&all->large);
-	all->turns.own = backend_facts(all->backend, 0).gateway;
-	all->turns.by_name.seed = all->by_name.seed;
 }
 
 /* Read buffers of the initial size are reused. */
@@ -76,7 +89,7 @@ void queue_free(struct queues *all)
 		buffer_release(NULL, take_buffer(all, BACKEND_SHORT_BYTES), 0);
 	pool_clear(&all->pool);
 	table_free(&all->by_name);
-	table_free(&all->turns.by_name);
+	buffer_free(&all->values);
 }
 
 static void release_large(struct queue *q)
@@ -223,14 +236,13 @@ static void finish(struct queue *q, enum outcome outcome)
 	while (q->taken > 0)
 		finish_first(q, outcome == OUTCOME_UNKNOWN && !q->first->wrote ? OUTCOME_BUSY
 									       : outcome);
-	turn_end(q->all, q->entry.name);
 	if (!q->first && !q->hold) {
 		release_large(q);
 		destroy(q);
 		return;
 	}
-	q->conflicts = 0;
-	q->no_adding = false;
+	q->conflicts = q->limit = 0;
+	q->no_adding = q->no_txns = false;
 	wait_in(q, &q->all->ready);
 	if (q->hold)
 		grant_hold(q);
@@ -297,15 +309,21 @@ static bool has_space(struct queue *q, size_t bytes)
 	return true;
 }
 
-static void submit(struct queue *q, struct cairn_op *op,
-		   void (*done)(struct backend_waiter *w, const struct cairn_result *result))
+/* Return the timeout of the next operation. The first one starts the batch's time. */
+static uint64_t time_left_ns(struct queue *q)
 {
 	uint64_t timeout_ns = q->all->timeout_ns;
 
 	if (q->began_ns == 0)
 		q->began_ns = q->all->alarms->now_ns;
+	return timeout_ns - min_u64(spent_ns(q), timeout_ns / 8 * 7);
+}
+
+static void submit(struct queue *q, struct cairn_op *op,
+		   void (*done)(struct backend_waiter *w, const struct cairn_result *result))
+{
 	op->key = (struct cairn_bytes) { q->name, q->entry.name.bytes };
-	op->timeout_ns = timeout_ns - min_u64(spent_ns(q), timeout_ns / 8 * 7);
+	op->timeout_ns = time_left_ns(q);
 	q->waiter.done = done;
 	q->all->active++;
 	backend_submit(q->all->backend, op, q->buf, q->buf ? q->buf_bytes : 0, &q->waiter);
@@ -421,10 +439,9 @@ static void written(struct queue *q, struct cairn_version version)
 	finish(q, OUTCOME_OK);
 }
 
-/* Return true if the write depends on a version that was read. Internal keys take no turns. */
-static bool takes_turns(const struct queue *q)
+static struct queue_contended *contended_slot(const struct queue *q)
 {
-	return q->relied > ITEM_EXISTENCE && q->first->key.data;
+	return &q->all->contended[q->entry.hash % QUEUE_CONTENDED_SLOTS];
 }
 
 static void write_done(struct backend_waiter *w, const struct cairn_result *result)
@@ -433,8 +450,6 @@ static void write_done(struct backend_waiter *w, const struct cairn_result *resu
 	bool refused = result->status == CAIRN_CONFLICT || result->status == CAIRN_NOT_FOUND;
 
 	if (result->status == CAIRN_OK || (refused && q->relied == ITEM_NOTHING)) {
-		if (takes_turns(q))
-			turn_note_success(q->all, &q->entry);
 		written(q, result->version);
 	} else if (refused && q->relied == ITEM_EXISTENCE && (has_time(q) || !q->contended)) {
 		q->contended |= !has_time(q);
@@ -442,8 +457,10 @@ static void write_done(struct backend_waiter *w, const struct cairn_result *resu
 	} else if (refused && has_time(q)) {
 		q->all->count.conflicts++;
 		q->contended = true;
-		if (++q->conflicts >= CONFLICTS_MAX && takes_turns(q))
-			turn_note_conflicts(q->all, q->entry.name);
+		if (++q->conflicts >= CONFLICTS_MAX)
+			*contended_slot(q) =
+				(struct queue_contended) { q->entry.hash,
+							   q->all->alarms->now_ns + CONTENDED_NS };
 		begin(q);
 	} else if (result->status == CAIRN_TOO_LARGE && !q->new_value && !q->rewrites) {
 		q->rewrites = true; /* with a TTL, the value needs padding (layout_encode) */
@@ -502,12 +519,7 @@ static void write_item(struct queue *q, const struct item *i)
 	q->relied = i->relied;
 	q->existed = i->existed;
 	q->new_value = op.change != CAIRN_CHANGE_NONE;
-	struct list *waiting =
-		takes_turns(q) ? turn_request(q->all, q->entry.name, &q->all->ready) : NULL;
-
-	if (waiting) {
-		wait_in(q, waiting);
-	} else if (has_space(q, op.value.bytes)) {
+	if (has_space(q, op.value.bytes)) {
 		q->all->count.writes++;
 		submit(q, &op, write_done);
 	}
@@ -581,11 +593,14 @@ static bool may_follow(const struct job *j, const struct item *item)
 	return !(j->needs_version && item->changes > 0) && item->deadline.expiry != CAIRN_EXPIRY_AT;
 }
 
-/* Run the batch. Leading read-only jobs that relied on no guess complete immediately. */
-static void run_jobs(struct queue *q, struct item *item)
+/*
+ * Run the batch. Outside a transaction, leading read-only jobs that relied on no guess complete
+ * immediately. Returns the number of jobs up to the last one that wrote a value, or 0.
+ */
+static uint32_t run_jobs(struct queue *q, struct item *item)
 {
 	struct job *j = q->first;
-	uint32_t count = 0;
+	uint32_t count = 0, with_value = 0;
 	size_t bytes = 0;
 
 	while (count < q->taken && bytes < QUEUE_BATCH_BYTES_MAX &&
@@ -599,28 +614,41 @@ static void run_jobs(struct queue *q, struct item *item)
 		bytes += j->run(j, item);
 		j->wrote = item->changes != changes;
 		if (item->relied == ITEM_VALUE && item->known != ITEM_VALUE)
-			return;
-		if (count == 0 && !j->wrote && item->relied <= item->known) {
+			return 0;
+		if (count == 0 && !j->wrote && item->relied <= item->known && !q->txn) {
 			item->relied = ITEM_NOTHING;
 			item->key = key;
 			finish_first(q, OUTCOME_OK);
 		} else {
 			count++;
+			with_value = j->wrote && item->exists ? count : with_value;
 		}
 		j = next;
 	}
 	q->taken = count;
+	return with_value;
 }
 
 /* Run the batch, then read, write or finish as it requires. Frees the item. */
 static void run(struct queue *q, struct item *item)
 {
-	run_jobs(q, item);
+	uint32_t with_value = run_jobs(q, item);
+
+	/* WATCH must notice a key that the batch creates and deletes, so that takes two writes. */
+	if (with_value != 0 && !item->exists && (!item->existed || item->known == ITEM_NOTHING)) {
+		item_free(item);
+		q->limit = with_value;
+		begin(q);
+		return;
+	}
 	if (q->rewrites && item_differs(item) && !item->new_value && item_type(item) != ITEM_NONE)
 		item->new_value = true;
 	bool differs = item_differs(item);
 
-	if (item->relied > item->known && !(item->relied == ITEM_EXISTENCE && differs))
+	if (item->relied > ITEM_EXISTENCE &&
+	    (differs || (item->relied > item->known && q->first->may_write)) && needs_txn(q))
+		transact(q);
+	else if (item->relied > item->known && !(item->relied == ITEM_EXISTENCE && differs))
 		read_item(q, item->relied);
 	else if (differs)
 		write_item(q, item);
@@ -629,11 +657,85 @@ static void run(struct queue *q, struct item *item)
 	item_free(item);
 }
 
+/* ---- contended keys: the gateway nearest to the leader would win every race ---- */
+
+static enum status decide(struct txn *txn)
+{
+	struct queue_txn *t = CONTAINER(txn, struct queue_txn, txn);
+	struct queue *q = t->queue;
+	struct item item;
+
+	item_init(&item);
+	txn_item_load(&item, &t->key);
+	q->taken = t->offered;
+	(void)run_jobs(q, &item);
+	q->all->values.bytes = 0;
+	bool fits = txn_item_store(&item, &t->key, &q->all->values, ITEM_BYTES_MAX);
+
+	item_free(&item);
+	return fits ? STATUS_OK : STATUS_TOO_LARGE;
+}
+
+static void txn_answered(struct backend_waiter *w, const struct cairn_result *result)
+{
+	struct queue *q = answered(w, result->status);
+	struct cairn_version version = txn_item_version(q->txn->key.written);
+
+	buffer_release(NULL, q->txn, 0);
+	q->txn = NULL;
+	if (result->status == CAIRN_OK) {
+		written(q, version);
+	} else if (outcome_is_timeout(outcome_of(result->status))) {
+		failed(q, result->status);
+	} else { /* single-key updates also work in a full store and during an upgrade */
+		q->no_txns = true;
+		begin(q);
+	}
+}
+
+/* Internal keys are exempt, because they must not wait behind other transactions. */
+static bool needs_txn(const struct queue *q)
+{
+	const struct queue_contended *slot = contended_slot(q);
+
+	return !q->no_txns && q->first->key.data &&
+	       (q->conflicts >= CONFLICTS_MAX ||
+		(slot->hash == q->entry.hash && q->all->alarms->now_ns < slot->until_ns));
+}
+
+static void transact(struct queue *q)
+{
+	size_t read_bytes = max_u64(2 * q->buf_bytes, BACKEND_SHORT_BYTES);
+	uint16_t key_bytes = (uint16_t)q->entry.name.bytes;
+
+	if (!has_space(q, q->buf_bytes))
+		return;
+	q->txn = buffer_alloc(NULL, sizeof(*q->txn));
+	*q->txn = (struct queue_txn) {
+		.txn = { .keys = &q->txn->key,
+			 .key_count = 1,
+			 .timeout_ns = time_left_ns(q),
+			 .read_bytes_max = read_bytes,
+			 .record_bytes = txn_record_bytes(1, key_bytes, 0),
+			 .wants_hold = true,
+			 .decide = decide },
+		.key = { q->name, key_bytes, TXN_READ | TXN_WRITE },
+		.queue = q,
+		.offered = q->taken,
+	};
+	q->waiter.done = txn_answered;
+	q->all->active++;
+	q->all->count.writes++;
+	backend_txn(q->all->backend, &q->txn->txn, false, &q->waiter);
+}
+
 static void begin(struct queue *q)
 {
 	struct item item;
 
 	q->taken = min_u32(q->count, q->one_by_one ? 1 : QUEUE_BATCH_JOBS_MAX);
+	if (q->limit != 0)
+		q->taken = min_u32(q->taken, q->limit);
 	if (q->first->deliver) {
 		read_item(q, ITEM_VALUE);
 		return;

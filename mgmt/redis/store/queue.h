@@ -10,7 +10,8 @@
  *   1. Run the jobs on a guessed item, unless the first is known to need the value.
  *   2. If they relied on more than the key's existence, read the key and run them again.
  *   3. Write any changes, conditional on what the jobs relied on.
- *   4. If the condition fails, run the jobs again. After repeated failures, take turns (turn.h).
+ *   4. If the condition fails, run the jobs again. After repeated failures, run them in a
+ *      transaction, for which the cluster queues the competing gateways.
  *
  * A write that ends as UNKNOWN is never retried. Its clients receive UNKNOWN, and the whole batch
  * may still take effect later.
@@ -22,8 +23,8 @@
 #include "mgmt/redis/store/backend.h"
 #include "mgmt/redis/store/layout.h"
 #include "mgmt/redis/store/outcome.h"
-#include "mgmt/redis/store/turn.h"
 
+#define QUEUE_CONTENDED_SLOTS 256u
 #define QUEUE_BATCH_JOBS_MAX  4096u
 #define QUEUE_BATCH_BYTES_MAX (4u << 20) /* reply bytes, so that clients can read in between */
 #define QUEUE_BATCH_WORK_MAX  (8u << 20) /* item.work, so that other keys are served in between */
@@ -41,6 +42,7 @@ struct job {
 	 * replaces `run` and `done`.
 	 */
 	size_t (*deliver)(struct job *j, const struct item *item);
+	bool may_write;	    /* a hint that saves a read of a contended key */
 	bool needs_version; /* run only on an unmodified item */
 	bool adds;	    /* equivalent to INCRBY delta, which needs no read */
 	int64_t delta;
@@ -66,7 +68,10 @@ struct queues {
 	uint64_t failed_ns;   /* time of the most recent timeout */
 	uint64_t served_ns;   /* when a node last executed an operation */
 	struct pool pool;     /* also used by the gateway's connections */
-	struct turns turns;
+	struct queue_contended {
+		uint64_t hash, until_ns;
+	} contended[QUEUE_CONTENDED_SLOTS]; /* keys whose batches start as transactions */
+	struct buffer values;		    /* the encoded writes of the last transaction's run */
 	struct {
 		uint64_t reads, writes, conflicts, changes, unknown;
 	} count;

@@ -129,7 +129,7 @@ void task_start(struct task *t)
 	if (!t->keys) {
 		task_run(t);
 		t->done(t, OUTCOME_OK);
-	} else if (!t->keys->next) {
+	} else if (!t->keys->next && !t->proves_absence) {
 		t->job = (struct job) { .run = job_run, .done = job_done };
 		queue_add(t->executor->queues, t->keys->key, &t->job);
 	} else {

@@ -9,7 +9,7 @@
 #include "mgmt/redis/store/queue.h"
 
 #define TASK_KEYS_MAX  TXN_KEYS_MAX
-#define TASK_BYTES_MAX TXN_BYTES_MAX /* total size of the values written */
+#define TASK_BYTES_MAX TXN_BYTES_MAX /* total size of the new values that are known in advance */
 
 /* How a task uses a key. */
 struct task_use {
@@ -34,7 +34,9 @@ struct task_key {
 	struct key key;
 	struct task_use use;
 	struct item *item; /* NULL except during `run` */
-	void *context;	   /* for the task's owner */
+	const struct absence
+		*absence; /* during `run`, if the task proves absence and runs in a transaction */
+	void *context;	  /* for the task's owner */
 
 	/* Private to the executor. */
 	struct gate *gate; /* NULL if the key was added after the start */
@@ -49,9 +51,7 @@ struct task {
 	 */
 	size_t (*run)(struct task *t);
 	void (*done)(struct task *t, enum outcome outcome);
-	/* The task need not be atomic, so it ends with OUTCOME_CONTENDED if locks are hard to get.
-	 */
-	bool is_divisible;
+	bool proves_absence; /* `run` needs each key's `absence` */
 
 	struct executor *executor;
 	struct account *account;

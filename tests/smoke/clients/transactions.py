@@ -15,31 +15,20 @@ import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
-from ctypes import POINTER, Structure, byref, c_int, c_int64, c_size_t, c_uint64, c_void_p
+from ctypes import byref, c_uint64, c_void_p
 from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import libcairn  # noqa: E402
 from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
-from txn_steps import LONGEST_TIMEOUT, Coordinator  # noqa: E402
+from txn_steps import (KIND_TXN, LONGEST_TIMEOUT, TXN_INCR, TXN_PUT, Coordinator,  # noqa: E402
+                       TxnOp, TxnRequest)
 
 FIXTURE = Path(__file__).parent / "fixtures" / f"locks-{ENGINE}.wal.xz"
 SEQUENCE_FIXTURE = FIXTURE.with_name("sequence-hermes.wal.xz")
 FEATURE_LOCKS, FEATURE_SEQUENCE = 0x80, 0x100
 NEEDS_LOCKS = "v" * 70000  # too large for the sequencer
-TXN_PUT, TXN_INCR, KIND_TXN = 2, 4, 10
 MIB = 1 << 20
-
-
-class TxnOp(Structure):
-    _fields_ = [("kind", c_int), ("key", libcairn.Key), ("value", libcairn.Key), ("delta", c_int64),
-                ("ttl_ns", c_uint64)]
-
-
-class TxnRequest(Structure):
-    _fields_ = [("compares", c_void_p), ("compare_count", c_size_t),
-                ("then_ops", POINTER(TxnOp)), ("then_count", c_size_t),
-                ("else_ops", c_void_p), ("else_count", c_size_t), ("timeout_ns", c_uint64)]
 
 
 class TxnLab(Lab):

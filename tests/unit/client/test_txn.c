@@ -311,37 +311,6 @@ static bool has_committed(void)
 	return committed;
 }
 
-static uint32_t hints;
-
-static void on_unlocking(struct txn *t)
-{
-	assert_true(has_committed() && entry_is_locked(txn_rig_find(rig, "b", 1)));
-	assert_in_range(t->conflicts, 1, 20);
-	hints++;
-}
-
-static void test_conflicts_and_unlocking_are_reported(void **state)
-{
-	const struct cairn_txn_op put = OP(PUT, "b");
-	struct edit lock = { .change = EDIT_LOCK_WRITE, .number = 8 };
-	struct txn *t = txn_program_create(
-		&(struct cairn_txn_request) { .then_ops = &put, .then_count = 1 }, &result);
-
-	(void)state;
-	t->unlocking = on_unlocking;
-	assert_int_equal(txn_rig_edit(rig, "b", 1, &lock), STATUS_OK);
-	assert_int_equal(txn_start(rig->txns[0], t, 0, 0, rig->now_ns), STATUS_OK);
-	for (uint32_t i = 0; i < 20; i++)
-		step();
-	lock.guard = EDIT_IF_HOLDER;
-	lock.change = EDIT_RELEASE;
-	assert_int_equal(txn_rig_edit(rig, "b", 1, &lock), STATUS_OK);
-	for (busy[0] = true; busy[0];)
-		step();
-	assert_int_equal(result.status, CAIRN_OK);
-	assert_int_equal(hints, 1);
-}
-
 /* The compared key is absent in every other run. */
 static void test_comparison_holds_until_commit(void **state)
 {
@@ -493,7 +462,6 @@ int main(void)
 		RIG_TEST(test_abandoned_at_every_step),
 		RIG_TEST(test_resolver_needs_write_lock_and_valid_record),
 		RIG_TEST(test_comparison_holds_until_commit),
-		RIG_TEST(test_conflicts_and_unlocking_are_reported),
 		RIG_TEST(test_snapshot_of_alternating_keys),
 		RIG_TEST(test_unknown_is_all_or_nothing),
 		RIG_TEST(test_unused_records_do_not_accumulate),

@@ -9,8 +9,10 @@
 
 #include <cmocka.h>
 
+#include "dataplane/client/core/locked_reads.h"
 #include "dataplane/client/core/txn/txn.h"
 #include "dataplane/worker_priv.h"
+#include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define MS	 1000000ull
@@ -302,6 +304,153 @@ static void old_client_is_refused_at_most_once(void **state)
 	}
 }
 
+#define HOLDER 0x1238u
+
+static struct client_completion result;
+
+static enum status request(struct client_op op, const void *key, uint32_t key_bytes)
+{
+	op.key = key;
+	op.key_bytes = key_bytes;
+	op.timeout_ns = 30 * MS;
+	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+	while (!client_core_complete(core, &result))
+		turn();
+	return result.status;
+}
+
+static enum status put(const char *key, const char *value)
+{
+	return request((struct client_op) { WIRE_PUT, .value = (const uint8_t *)value,
+					    .value_bytes = (uint32_t)strlen(value) },
+		       key, (uint32_t)strlen(key));
+}
+
+static enum status get(const char *key)
+{
+	return request((struct client_op) { .type = WIRE_GET }, key, (uint32_t)strlen(key));
+}
+
+static void assert_value(const char *key, const char *value)
+{
+	assert_int_equal(get(key), STATUS_OK);
+	assert_int_equal(result.value_bytes, strlen(value));
+	assert_memory_equal(result.value, value, strlen(value));
+}
+
+/* Locks the keys "a" and "b", of which only "a" exists. A commit writes "new" to both. */
+static void abandon(bool commits)
+{
+	static const uint8_t record[] = { 1, 0, 2,   0,	  TXN_PUT, EDIT_CLEAR, 1,	0,	 3,
+					  0, 0, 0,   0,	  0,	   0,	       0,	0,	 0,
+					  0, 0, 'a', 'n', 'e',	   'w',	       TXN_PUT, EDIT_IN, 1,
+					  0, 3, 0,   0,	  0,	   99,	       0,	0,	 0,
+					  0, 0, 0,   0,	  'b',	   'n',	       'e',	'w' };
+	struct client_op op = { WIRE_EDIT, .edit = { .change = EDIT_LOCK_WRITE,
+						     .timing = EDIT_CLEAR,
+						     .number = HOLDER } };
+	uint8_t name[LOCK_RECORD_KEY_BYTES];
+
+	rig_make(RIG_NODES, 3);
+	start();
+	load = (struct load) { 0 };
+	locked_reads_of(core)->consults = true;
+	lock_record_key(name, HOLDER, LOCK_RECORD_MAIN);
+	assert_int_equal(put("a", "old"), STATUS_OK);
+	assert_int_equal(request(op, name, sizeof(name)), STATUS_OK);
+	assert_int_equal(request(op, "a", 1), STATUS_OK);
+	assert_int_equal(request(op, "b", 1), STATUS_OK);
+	op.edit.guard = EDIT_IF_PENDING;
+	op.edit.change = EDIT_RECORD;
+	op.value = record;
+	op.value_bytes = sizeof(record);
+	if (commits)
+		assert_int_equal(request(op, name, sizeof(name)), STATUS_OK);
+}
+
+static void make_read_only(void)
+{
+	struct view view = *replica_view(rig.node[0].worker->base.replica[0]);
+
+	view.epoch++;
+	view.read_only = true;
+	rig_install(&view);
+	rig_turn(10 * MS);
+}
+
+static void end_with_locks(void)
+{
+	txn_client_destroy(coordinator);
+	free(core);
+	rig_end();
+}
+
+static void read_passes_pending_transaction(void **state)
+{
+	(void)state;
+	abandon(false);
+	assert_value("a", "old");
+	assert_int_not_equal(result.ts.writer, LOCK_PROVISIONAL_WRITER);
+	assert_int_equal(get("b"), STATUS_NOT_FOUND);
+	locked_reads_of(core)->for_backup = true;
+	assert_int_equal(get("a"), STATUS_BUSY);
+	make_read_only();
+	assert_value("a", "old");
+	end_with_locks();
+}
+
+/* No resolver runs, so the writes are never applied. */
+static void read_never_misses_a_commit(void **state)
+{
+	(void)state;
+	abandon(true);
+	assert_int_equal(get("a"), STATUS_BUSY);
+	make_read_only();
+	assert_value("a", "new");
+	assert_int_equal(result.ts.writer, LOCK_PROVISIONAL_WRITER);
+	assert_value("b", "new");
+	assert_int_equal(result.number, 99);
+	end_with_locks();
+}
+
+static void only_backups_read_undecided_writes(void **state)
+{
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	abandon(false);
+	rig_stop(2);
+	assert_int_equal(put("c", "new"), STATUS_UNKNOWN);
+	make_read_only();
+	assert_int_equal(get("c"), STATUS_NOT_SERVING);
+	locked_reads_of(core)->for_backup = true;
+	assert_value("c", "new");
+	end_with_locks();
+}
+
+/* With Raft, lock requests that are already in the log still come first. */
+static void locks_do_not_starve_updates(void **state)
+{
+	uint32_t passed = 0;
+
+	(void)state;
+	rig_make(RIG_NODES, 1);
+	start();
+	load = (struct load) { .jobs = JOBS_MAX, .keys = 1, .hot = "hot" };
+	while (load.commits < 20)
+		turn();
+	for (uint32_t i = 0; i < 30; i++) {
+		uint32_t before = load.commits;
+		struct client_op op = { WIRE_PUT, .server = (uint8_t)(i % RIG_NODES) };
+
+		assert_int_equal(request(op, "hot", 3), STATUS_OK);
+		passed += load.commits - before;
+		for (before = load.commits; load.commits < before + 2;)
+			turn();
+	}
+	assert_in_range(passed, 0, rig_engine == ENGINE_HERMES ? 30 : 120);
+	finish(STATUS_OK);
+}
+
 #define FILL(name, ...)                                \
 	{                                              \
 		name, fill, NULL, NULL, &(struct fill) \
@@ -320,10 +469,14 @@ int main(void)
 		FILL("out_of_log", 20000, 16 * MIB, 1, 2, 15000, 150),
 		cmocka_unit_test(uploads_do_not_starve_commits),
 		cmocka_unit_test(largest_entry_is_locked_at_small_mtu),
+		cmocka_unit_test(read_passes_pending_transaction),
+		cmocka_unit_test(read_never_misses_a_commit),
+		cmocka_unit_test(locks_do_not_starve_updates),
 	};
 	const struct CMUnitTest once[] = {
 		cmocka_unit_test(old_client_is_refused_at_most_once),
 		cmocka_unit_test(promised_log_space_is_kept),
+		cmocka_unit_test(only_backups_read_undecided_writes),
 	};
 	int failed = 0;
 

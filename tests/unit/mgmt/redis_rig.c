@@ -171,8 +171,10 @@ static enum cairn_status update(struct rig *r, struct operation *o, struct rig_k
 	o->result.version = (struct cairn_version) { k->version, 1, 1 };
 	if (op.expiry != CAIRN_EXPIRY_KEEP)
 		k->due_ms = op.time_ns / ALARM_MS + (op.expiry == CAIRN_EXPIRY_IN ? now_ms(r) : 0);
-	if (op.change == CAIRN_CHANGE_DELETE)
+	if (op.change == CAIRN_CHANGE_DELETE) {
+		r->deleted[text_hash(buffer_text(&o->key), 0) % RIG_DELETED_SLOTS] = k->version;
 		k->name.bytes = 0;
+	}
 	if (op.change != CAIRN_CHANGE_NONE) {
 		k->value.bytes = 0;
 		buffer_add(&k->value, buffer_text(&o->value));
@@ -229,6 +231,11 @@ static enum cairn_status decide(struct rig *r, struct txn *t)
 		const struct rig_key *stored = rig_find(r, name_of(k));
 
 		*k = (struct txn_key) { k->key, k->key_bytes, .access = k->access };
+		if (!stored)
+			k->absence = (struct absence) {
+				1, r->last_version,
+				r->deleted[text_hash(name_of(k), 0) % RIG_DELETED_SLOTS]
+			};
 		if (!stored || !(k->access & (TXN_STAT | TXN_READ)))
 			continue;
 		k->exists = true;
@@ -265,7 +272,6 @@ static enum cairn_status transact(struct rig *r, struct txn *t)
 {
 	bool locks = t->record_bytes > 0;
 
-	t->conflicts = r->conflicts;
 	if (r->lacks_txns)
 		return CAIRN_OLD_RELEASE;
 	for (uint32_t i = 0; r->locked && i < t->key_count; i++)
@@ -289,8 +295,6 @@ static enum cairn_status transact(struct rig *r, struct txn *t)
 	for (const struct txn_key *k = t->keys; k < t->keys + t->key_count; k++)
 		if (k->write.change != TXN_UNCHANGED)
 			apply(r, k);
-	if (!is_unknown)
-		t->unlocking(t);
 	return is_unknown ? CAIRN_UNKNOWN : CAIRN_OK;
 }
 
@@ -378,10 +382,15 @@ void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t bu
 
 void backend_txn(struct backend *b, struct txn *t, bool is_short_read, struct backend_waiter *w)
 {
-	must(t->key_count >= 2 && t->key_count <= TXN_KEYS_MAX);
+	must(t->key_count >= 1 && t->key_count <= TXN_KEYS_MAX);
 	for (const struct txn_key *k = t->keys; k < t->keys + t->key_count; k++)
 		must(!(k->access & TXN_WRITE) || (t->record_bytes > 0 && !is_short_read));
 	operation_new(b, w)->txn = t;
+}
+
+bool backend_is_sequenced(const struct backend *b)
+{
+	return !b->rig->lacks_sequencer && !b->rig->lacks_txns;
 }
 
 void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,

@@ -13,6 +13,8 @@
 #define RIG_KEYS_MAX 4096u
 #define RIG_SHARDS   2u
 
+#define RIG_DELETED_SLOTS 256u
+
 struct rig_key {
 	struct buffer name, value; /* a name without bytes: the place is free */
 	uint64_t version, due_ms;
@@ -39,6 +41,7 @@ struct rig {
 	struct rig_key key[RIG_KEYS_MAX];
 	uint32_t key_count;
 	uint64_t last_version;
+	uint64_t deleted[RIG_DELETED_SLOTS]; /* version of the last delete, by hash of the key */
 
 	/* For tests to set. */
 	uint32_t refused_percent, unknown_percent;
@@ -46,8 +49,8 @@ struct rig {
 	uint32_t direct_percent;       /* of the possible direct reads, how many succeed */
 	bool is_down;
 	bool is_full; /* updates that add data get NO_SPACE, as in replication/core/reserve.h */
-	const char *locked;	   /* transactions that use this key get BUSY; may be NULL */
-	uint32_t conflicts;	   /* that each transaction reports */
+	const char *locked; /* transactions that use this key get BUSY; may be NULL */
+	bool lacks_sequencer;
 	bool aborts_txns;	   /* each attempt aborts after decide(), and another follows */
 	bool lacks_txns;	   /* transactions get OLD_RELEASE */
 	uint32_t record_bytes_max; /* on what a transaction declares, or 0 */

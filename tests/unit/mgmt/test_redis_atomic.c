@@ -61,8 +61,8 @@ static void assert_split(uint64_t commands, uint64_t chunks)
 static void test_exec_on_one_key_is_one_write(void **state)
 {
 	(void)state;
-	talk(&a, "watch k;multi;incr k;expire k 9;exec", "+OK;" QUEUED_2 "*2 :1 :1");
-	assert_int_equal(rig->count.updates, 1);
+	talk(&a, "set k 0;watch k;multi;incr k;expire k 9;exec", "+OK;+OK;" QUEUED_2 "*2 :1 :1");
+	assert_int_equal(rig->count.updates, 2);
 	assert_int_equal(rig->count.commits, 0);
 }
 
@@ -105,9 +105,9 @@ static void test_large_values_run_in_chunks(void **state)
 	     "*3 $500000;-ERR string exceeds;:500000");
 	assert_split(0, 0);
 	talk(&a, "msetnx d @600000 e @600000;exists d e", ":1;:2");
-	assert_split(1, 2);
+	assert_split(0, 0);
 	exec_many("setrange %u 999999 x;", 20, "*20 :1000000 :1000000");
-	assert_split(1, 20);
+	assert_split(1, 4);
 	rig->record_bytes_max = 5000;
 	talk(&a, "mset a @2000 b @2000 c @2000 d @2000;strlen d", "+OK;:2000");
 	assert_split(1, 2);
@@ -127,7 +127,7 @@ static void test_atomic_mode_and_watch_divide_nothing(void **state)
 	talk(&a, "watch a;multi;set a 1;keys *;exec", "+OK;" QUEUED_2 OVER_LIMIT);
 	gateway->settings.atomic = true;
 	talk(&a, "mset a @600000 b @600000", OVER_LIMIT);
-	exec_many("setrange %u 999999 x;", 2, OVER_LIMIT);
+	exec_many("setrange %u 999999 x;", 9, OVER_LIMIT);
 	exec_many("incr %u;", 1025, OVER_LIMIT);
 	rig->lacks_txns = true;
 	talk(&a, "mset a 1 b 1;dbsize;" FIVE_SETS, "-ERR a node;:0;" FIVE_OKS);
@@ -202,18 +202,10 @@ static void test_a_timeout_stops_the_pipeline(void **state)
 	talk(&a, "del lock", ":1");
 }
 
-static void test_a_pipeline_avoids_contended_locks(void **state)
-{
-	(void)state;
-	rig->locked = "a";
-	talk(&a, FIVE_SETS ";ping;" FIVE_SETS, FIVE_OKS ";+PONG;" FIVE_OKS);
-	assert_int_equal(gateway->executor.count.transactions, 1);
-	talk(&a, "mset a 2 b 2", "-TRYAGAIN");
-}
-
 static void test_conflicting_tasks_share_a_commit(void **state)
 {
 	(void)state;
+	rig->lacks_sequencer = true;
 	talk(&neighbour, "watch a", "+OK");
 	say(&a, "mset a 1 b 1");
 	talk(&neighbour, "multi;incr b;incr c;exec", QUEUED_2 "*-1");
@@ -330,134 +322,50 @@ static void test_a_timeout_stops_writes_that_are_still_in_the_socket(void **stat
 	talk(&a, "del lock", ":1");
 }
 
-static uint64_t turns(void)
+static void test_blind_writes_do_not_wait_for_each_other(void **state)
 {
-	return gateway->executor.contention.turn;
-}
+	(void)state;
+	for (uint32_t sequenced = 0; sequenced < 2; sequenced++) {
+		uint64_t before = gateway->executor.count.transactions;
 
-static void write_at_both_gateways(uint32_t count)
-{
-	for (uint32_t i = 0; i < count; i++) {
-		say(&b, "mset a 2 b 2");
-		talk(&a, "mset a 1 b 1", "+OK");
-		hears(&b, "+OK");
+		rig->lacks_sequencer = !sequenced;
+		rig->aborts_txns = true;
+		say(&a, "mset a 1 b 1");
+		rig_run(rig, 10);
+		say(&neighbour, "mset b 2 c 2");
+		rig_run(rig, 10);
+		assert_int_equal(gateway->executor.count.transactions, before + 1 + sequenced);
+		rig->aborts_txns = false;
+		hears(&a, "+OK");
+		hears(&neighbour, "+OK");
 	}
 }
 
-static void start_taking_turns(void)
+static void test_watch_notices_an_absent_key_that_existed_meanwhile(void **state)
 {
-	rig->conflicts = 16;
-	rig->backend[0].delay_ns = rig->backend[1].delay_ns = 25 * ALARM_MS;
-	write_at_both_gateways(19);
-	rig->backend[0].delay_ns = rig->backend[1].delay_ns = 0;
-	write_at_both_gateways(1);
-	assert_int_equal(turns(), 1);
+	static const char *const others[] = { "set lock 1;ping;del lock", "set lock 1;del lock" };
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+		talk(&a, "watch lock", "+OK");
+		talk(&b, others[i], i == 0 ? "+OK;+PONG;:1" : "+OK;:1");
+		talk(&a, "multi;set x 1;exec;exists x", "+OK;+QUEUED;*-1;:0");
+	}
+	talk(&a, "watch lock", "+OK");
+	talk(&b, "set lock 1;ping;del lock", "+OK;+PONG;:1");
+	talk(&a, "multi;set lock 2;exec", "+OK;+QUEUED;*-1");
+	talk(&a, "watch lock", "+OK");
+	talk(&b, "set other 1;ping;del other;del lock", "+OK;+PONG;:1;:0");
+	talk(&a, "multi;set x 1;exec", "+OK;+QUEUED;*1 +OK");
 }
 
-static void assert_no_more_turns(void)
-{
-	uint64_t before = turns();
-
-	write_at_both_gateways(10);
-	assert_int_equal(turns(), before);
-}
-
-static void test_contending_gateways_take_turns(void **state)
+static void test_small_edits_of_large_values_are_atomic(void **state)
 {
 	(void)state;
-	start_taking_turns();
-	rig->aborts_txns = true;
-	say(&b, "mset a 3 b 3");
-	rig_run(rig, 20);
-	uint64_t transactions = gateway->executor.count.transactions;
-
-	say(&a, "mset a 4 b 4");
-	rig_run(rig, 10);
-	say(&neighbour, "mset b 5 c 5");
-	rig_run(rig, 10);
-	assert_int_equal(gateway->executor.count.transactions, transactions);
-	rig->aborts_txns = false;
-	hears(&a, "+OK");
-	hears(&neighbour, "+OK");
-	assert_int_equal(gateway->executor.count.transactions, transactions + 1);
-	talk(&a, "mget a b", "*2 $1 4 $1 5");
-	assert_int_equal(turns(), 2); /* the read took none */
-}
-
-static void test_rare_conflicts_need_no_turns(void **state)
-{
-	(void)state;
-	rig->conflicts = 1000;
-	write_at_both_gateways(10);
-	rig->conflicts = 1;
-	write_at_both_gateways(50);
-	assert_int_equal(turns(), 0);
-}
-
-static void test_turns_end_with_the_conflicts(void **state)
-{
-	(void)state;
-	start_taking_turns();
-	rig->conflicts = 1;
-	for (uint64_t end_ns = rig->now_ns + 3000 * ALARM_MS; rig->now_ns < end_ns;)
-		write_at_both_gateways(1);
-	assert_true(turns() > 100);
-	assert_no_more_turns();
-}
-
-static void test_a_stuck_transaction_gives_up_its_turn(void **state)
-{
-	(void)state;
-	start_taking_turns();
-	rig->locked = "x";
-	say(&a, "mset x 1 y 1");
-	rig_run(rig, 20);
-	uint64_t began_ns = rig->now_ns;
-
-	say(&b, "mset a 1 b 1");
-	talk(&neighbour, "mset c 1 d 1", "+OK");
-	hears(&b, "+OK");
-	assert_in_range(rig->now_ns - began_ns, 50 * ALARM_MS, 120 * ALARM_MS);
-	hears(&a, "-TRYAGAIN");
-}
-
-static void test_a_lost_gateway_delays_only_one_turn(void **state)
-{
-	(void)state;
-	start_taking_turns();
-	rig->locked = "x";
-	say(&b, "mset x 1 y 1");
-	rig_run(rig, 20);
-	rig->backend[1].is_cut_off = true;
-	uint64_t began_ns = rig->now_ns;
-
-	for (uint32_t i = 0; i < 10; i++)
-		talk(&a, "mset a 1 b 1", "+OK");
-	assert_in_range(rig->now_ns - began_ns, 200 * ALARM_MS, 300 * ALARM_MS);
-	assert_int_equal(turns(), 2); /* that turn cost more than the conflicts */
-}
-
-static void test_a_failed_watch_suspends_turns(void **state)
-{
-	(void)state;
-	start_taking_turns();
-	talk(&a, "watch a;set a 9;multi;incr a;incr b;exec", "+OK;+OK;" QUEUED_2 "*-1");
-	assert_no_more_turns();
-}
-
-static void test_a_stale_script_suspends_turns(void **state)
-{
-	(void)state;
-	start_taking_turns();
-	say(&a, "eval return(redis.call('set',redis.call('incr','a'),1)) 2 a b");
-	while (turns() < 2)
-		rig_step(rig);
-	while (gateway->executor.contention.running > 0)
-		rig_step(rig);
-	talk(&b, "set a 9", "+OK");
-	hears(&a, "+OK");
-	talk(&b, "get 10", "$1 1");
-	assert_no_more_turns();
+	talk(&a, "set 0 @600000;ping;set 1 @600000", "+OK;+PONG;+OK");
+	exec_many("setrange %u 8 12345678;", 2, "*2 :600000 :600000");
+	assert_int_equal(rig->count.commits, 1);
+	assert_split(0, 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -476,7 +384,6 @@ int main(void)
 		TEST(test_pipelined_writes_commit_together),
 		TEST(test_unlock_follows_the_write),
 		TEST(test_a_timeout_stops_the_pipeline),
-		TEST(test_a_pipeline_avoids_contended_locks),
 		TEST(test_conflicting_tasks_share_a_commit),
 		TEST(test_transactions_alternate_with_single_writes),
 		TEST(test_a_locked_key_fails_only_its_own_commands),
@@ -485,13 +392,9 @@ int main(void)
 		TEST(test_mixed_reads_share_a_snapshot),
 		TEST(test_a_value_that_grows_between_attempts_divides_nothing),
 		TEST(test_a_timeout_stops_writes_that_are_still_in_the_socket),
-		TEST(test_contending_gateways_take_turns),
-		TEST(test_rare_conflicts_need_no_turns),
-		TEST(test_turns_end_with_the_conflicts),
-		TEST(test_a_stuck_transaction_gives_up_its_turn),
-		TEST(test_a_lost_gateway_delays_only_one_turn),
-		TEST(test_a_failed_watch_suspends_turns),
-		TEST(test_a_stale_script_suspends_turns),
+		TEST(test_blind_writes_do_not_wait_for_each_other),
+		TEST(test_watch_notices_an_absent_key_that_existed_meanwhile),
+		TEST(test_small_edits_of_large_values_are_atomic),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -179,7 +179,6 @@ static void inject_faults(void)
 	uint64_t kind = calm_ns == 0 ? seed % 3 : below(3);
 
 	rig->is_full = kind == 0;
-	rig->conflicts = 16;
 	rig->unknown_percent = kind == 1 ? 10 : 0;
 	rig->backend[below(RIG_GATEWAYS)].is_cut_off = kind == 2;
 	fault_end_ns = rig->now_ns + (kind == 2 ? 2000 + below(2000) : below(500)) * ALARM_MS;

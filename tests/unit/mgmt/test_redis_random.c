@@ -283,7 +283,7 @@ static void run_seed(void)
 		rig_await(c);
 	}
 	rig->refused_percent = seed % 2 ? 0 : (uint32_t)rng_below(&rig->rng, 30);
-	rig->conflicts = seed % 2 * 16;
+	rig->lacks_sequencer = seed % 2;
 	rig->unknown_percent = seed % 3 ? (uint32_t)rng_below(&rig->rng, 6) : 0;
 	rig->lacks_txns = seed % 5 == 0;
 	rig->direct_percent = seed % 4 < 2 ? 70 : 0;

@@ -35,6 +35,7 @@ void txn_client_destroy(struct txn_client *c)
 
 	for (struct txn_job *j = c ? LIST_FIRST(&c->jobs) : NULL; j; j = next) {
 		next = LIST_NEXT(j, all);
+		txn_consult_free(j);
 		txn_job_end(j);
 	}
 	free(c);
@@ -90,6 +91,10 @@ void txn_job_end(struct txn_job *j)
 {
 	txn_report(j, STATUS_UNKNOWN);
 	LIST_REMOVE(j, all);
+	if (j->consult)
+		txn_consult_end(j);
+	txn_consult_free(j);
+	free(j->part.data);
 	for (uint32_t i = 0; i < j->count; i++)
 		free(j->items[i].value.data);
 	free(j->items);
@@ -126,6 +131,7 @@ static enum status add_items(struct txn_job *j, const struct txn *t)
 			(struct txn_item) { .user = k, .key = k->key, .key_bytes = k->key_bytes };
 		j->read_only &= !(k->access & TXN_WRITE);
 		k->written = (struct op_ts) { 0, 0 };
+		k->absence = (struct absence) { 0 };
 	}
 	qsort(j->items, j->count, sizeof(*j->items), compare_items);
 	for (uint32_t i = 1; i < j->count; i++)
@@ -288,8 +294,30 @@ static void submit(struct txn_job *j, uint32_t index)
 	op.timeout_ns = end_ns - c->now_ns;
 	must(client_core_submit(c->config.core, &op, c->now_ns) == STATUS_OK);
 	c->slot_free = slot->index;
-	*slot = (struct txn_slot) { j, index };
+	*slot = (struct txn_slot) { j, index,
+				    op.type == WIRE_GET && !op.many &&
+					    op.expected.writer == WIRE_READ_SNAPSHOT };
 	j->pending++;
+}
+
+void txn_deliver(struct txn_job *j, uint32_t index, const struct client_completion *done)
+{
+	j->pending--;
+	j->phase->result(j, index, done);
+	finish_if_complete(j);
+}
+
+/* Returns true if another job will deliver the result of this refused GET. */
+static bool consult(struct txn_job *j, uint32_t index, uint8_t server)
+{
+	const struct locked_reads *reads = &j->client->config.core->locked_reads;
+	struct client_op get = { .server = server, .watch = reads->for_backup };
+
+	if (!reads->consults || j->identity != j->client->identity || txn_is_late(j))
+		return false;
+	get.timeout_ns = j->deadline_ns - j->client->now_ns;
+	txn_read_describe(j, index, &get);
+	return txn_consult_for_job(j, index, &get);
 }
 
 static void on_completion(struct txn_client *c, const struct client_completion *done)
@@ -300,9 +328,10 @@ static void on_completion(struct txn_client *c, const struct client_completion *
 	c->slot_free = (uint32_t)done->tag;
 	if (done->status == STATUS_OK)
 		slot.job->server = done->server;
-	slot.job->pending--;
-	slot.job->phase->result(slot.job, slot.index, done);
-	finish_if_complete(slot.job);
+	/* A transaction that writes must wait for the lock anyway. */
+	if (!slot.consults || done->status != STATUS_BUSY || !slot.job->read_only ||
+	    !consult(slot.job, slot.index, done->server))
+		txn_deliver(slot.job, slot.index, done);
 }
 
 void txn_client_poll(struct txn_client *c, uint64_t now_ns)
@@ -314,6 +343,7 @@ void txn_client_poll(struct txn_client *c, uint64_t now_ns)
 	check_identity(c);
 	while (core_complete(c->config.core, &c->config.core->txn_done, &done))
 		on_completion(c, &done);
+	txn_consult_for_core(c);
 	while (c->slot_free != c->config.ops_max && (j = TAILQ_FIRST(&c->runnable)) != NULL) {
 		submit(j, j->next++);
 		if (j->next != j->end)

@@ -18,6 +18,9 @@
 #define TXN_KEYS_MAX  1024u
 #define TXN_BYTES_MAX BODY_BYTES_MAX /* total size of the values written */
 
+/* That limit once all nodes run release 0.3.0 or later, if they have the space. */
+#define TXN_VALUES_BYTES_MAX (8 * TXN_BYTES_MAX)
+
 /* How a transaction uses a key. */
 #define TXN_STAT  0x01u /* reads whether it exists, its version and its TTL */
 #define TXN_READ  0x02u /* reads those and the value */
@@ -48,8 +51,9 @@ struct txn_key {
 	bool exists;
 	uint32_t value_bytes;
 	const uint8_t *value;
-	struct op_ts version; /* {0, 0} if the key is absent */
-	uint64_t ttl_ms;      /* 0 if the key has no TTL */
+	struct op_ts version;	/* {0, 0} if the key is absent */
+	uint64_t ttl_ms;	/* 0 if the key has no TTL */
+	struct absence absence; /* from the latest read without a lock; zeros if it proved none */
 
 	struct txn_write write; /* zeroed before `decide`, which sets it */
 	struct op_ts written;	/* after a commit: the new version, or {0, 0} if it is unknown */
@@ -88,8 +92,8 @@ struct txn {
 	 * and without writes. It must not call the coordinator.
 	 */
 	enum status (*decide)(struct txn *t);
-	/* Optional hint that only the unlocks remain. It must not call the coordinator. */
-	void (*unlocking)(struct txn *t);
+	bool wants_hold;     /* a conflict is likely, so the first read is made under a hold */
+	bool proves_absence; /* likewise, and without a sequencer a snapshot precedes the locks */
 	const struct txn_code *code; /* optional */
 	uint16_t statement_count, else_count;
 
@@ -113,7 +117,9 @@ struct txn_client_config {
 	uint32_t ops_max;     /* operations of the core that are reserved for transactions */
 	uint32_t split_bytes; /* larger sets of values get their own record; 0 for the default */
 	bool sequenced;	      /* use the cluster's sequencer if it has one */
-	txn_done *done;	      /* called only by txn_client_poll and txn_client_destroy */
+	uint64_t (*unix_ms)(
+		void);	/* optional; for the TTL of a write that is read from its record */
+	txn_done *done; /* called only by txn_client_poll and txn_client_destroy */
 	void *context;
 };
 

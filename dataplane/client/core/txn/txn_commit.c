@@ -39,7 +39,7 @@ static const struct txn_phase delete_phase = { delete_request, txn_note, delete_
 
 void txn_delete_records(struct txn_job *j)
 {
-	txn_run(j, &delete_phase, 0, j->split ? 2 : 1);
+	txn_run(j, &delete_phase, 0, 1u + j->split);
 }
 
 /* ---- unlocking ------------------------------------------------------------------------------- */
@@ -117,8 +117,6 @@ void txn_conclude(struct txn_job *j, enum status outcome, bool committed)
 {
 	j->outcome = outcome;
 	j->committed = committed;
-	if (!j->retries && j->txn->unlocking)
-		j->txn->unlocking(j->txn);
 	txn_unlock(j);
 }
 
@@ -177,10 +175,13 @@ static const struct txn_phase settle_phase = { settle_request, txn_abort_result,
 
 static bool record_request(struct txn_job *j, uint32_t index, struct client_op *op)
 {
+	const struct txn_buffer *record = &j->record[index != LOCK_RECORD_MAIN];
+	uint32_t at = index != LOCK_RECORD_MAIN ? (index - LOCK_RECORD_VALUES) * BODY_BYTES_MAX : 0;
+
 	txn_op_record(j, (enum lock_record)index, op);
 	txn_op_edit(j, index == LOCK_RECORD_MAIN ? EDIT_IF_PENDING : EDIT_IF_ABSENT, EDIT_RECORD,
 		    op);
-	txn_op_value(j->record[index].data, j->record[index].bytes, op);
+	txn_op_value(record->data + at, min_u32(record->bytes - at, BODY_BYTES_MAX), op);
 	for (uint32_t i = 0; i < j->count; i++)
 		op->expected.version =
 			max_u64(op->expected.version, txn_unlock_bytes(&j->items[i]));
@@ -201,7 +202,11 @@ static const struct txn_phase commit_phase = { record_request, txn_note, commit_
 
 static void values_finish(struct txn_job *j)
 {
-	if (j->error == STATUS_OK)
+	if (j->split > 1 && (j->error == STATUS_OLD_RELEASE || j->error == STATUS_NO_SPACE))
+		txn_abort(j, STATUS_TOO_LARGE);
+	else if (j->error == STATUS_OK && j->end <= j->split)
+		txn_run(j, j->phase, j->end, j->end + 1);
+	else if (j->error == STATUS_OK)
 		txn_run(j, &commit_phase, LOCK_RECORD_MAIN, LOCK_RECORD_MAIN + 1);
 	else
 		txn_abort(j, j->error);

@@ -12,6 +12,7 @@
  *   txn_sequenced.c  commits through the sequencer instead
  *   txn_record.c   encodes the record
  *   txn_resolve.c  finishes the transactions of other clients
+ *   txn_consult.c  reads a key past another transaction's lock
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_TXN_PRIV_H
 #define CAIRN_DATAPLANE_CLIENT_TXN_PRIV_H
@@ -44,7 +45,6 @@ struct txn_item {
 	bool needs_get;	     /* a multi-get has failed to read it */
 	uint16_t batch_next; /* the next item of its batch */
 	struct txn_buffer value;
-	struct absence absence;
 	struct txn_write write; /* its value is part of the job's records */
 };
 
@@ -63,6 +63,10 @@ struct txn_many_server {
 };
 
 struct txn_job;
+struct txn_consult;
+
+/* Receives OK, NOT_FOUND if a record is gone, BAD_REQUEST if it is invalid, or another failure. */
+typedef void txn_fetched(struct txn_job *j, enum status status);
 
 typedef void txn_item_result(struct txn_job *j, uint32_t index,
 			     const struct client_completion *done);
@@ -109,8 +113,11 @@ struct txn_job {
 	enum status outcome;
 	bool committed;
 	bool retries;		     /* another attempt follows the cleanup */
-	bool split;		     /* the values have their own record */
-	struct txn_buffer record[2]; /* by enum lock_record */
+	uint8_t split;		     /* number of separate records that hold the values */
+	struct txn_buffer record[2]; /* the main record, and those values */
+	struct txn_buffer part;	     /* the record being fetched */
+	txn_fetched *fetched;
+	struct txn_consult *consult; /* NULL in other kinds of jobs */
 
 	/* Its use of the sequencer. */
 	uint8_t route; /* enum txn_route */
@@ -129,6 +136,7 @@ struct txn_job {
 struct txn_slot {
 	struct txn_job *job;
 	uint32_t index; /* of the request, or of the next free slot */
+	bool consults;	/* the request is a GET that may read past a lock */
 };
 
 struct txn_spare {
@@ -163,6 +171,9 @@ void txn_report(struct txn_job *j, enum status status);
 
 /* Starts a phase for the indexes from..to - 1, which must not be empty. */
 void txn_run(struct txn_job *j, const struct txn_phase *phase, uint32_t from, uint32_t to);
+
+/* Passes the result of request `index` to the job's phase. The job may end. */
+void txn_deliver(struct txn_job *j, uint32_t index, const struct client_completion *done);
 
 /* Delays the next phase by a random time between ns / 2 and ns, or less with fast timers. */
 void txn_delay(struct txn_job *j, uint64_t ns);
@@ -261,8 +272,24 @@ void txn_release_reported(struct txn_job *j);
 /* Builds j->record from the items' writes, and points those at the copied values. */
 enum status txn_record_encode(struct txn_job *j);
 
-/* Returns whether a main record refers to a record of values. */
-bool txn_record_is_split(const struct txn_buffer *record);
+/* Returns the number of records of values that a main record refers to. */
+uint8_t txn_record_split(const struct txn_buffer *record);
+
+/* Reads the records of the committed transaction j->id, and builds the items from them. */
+void txn_fetch_records(struct txn_job *j, txn_fetched *fetched);
+
+/*
+ * txn_consult.c. txn_consult_for_job starts a job that delivers the result of a snapshot's refused
+ * GET, or returns false. txn_consult_for_core starts one for each GET that the core offers.
+ * txn_consult_end reports the result of such a job, and txn_consult_free makes it an ordinary one.
+ */
+bool txn_consult_for_job(struct txn_job *j, uint32_t index, const struct client_op *get);
+void txn_consult_for_core(struct txn_client *c);
+void txn_consult_end(struct txn_job *j);
+void txn_consult_free(struct txn_job *j);
+
+/* txn_read.c. Describes the GET of a snapshot's item that was last sent. */
+void txn_read_describe(struct txn_job *j, uint32_t index, struct client_op *op);
 
 /* Builds the items from j->record. Returns OK, BUSY without memory, or BAD_REQUEST if invalid. */
 enum status txn_record_decode(struct txn_job *j);

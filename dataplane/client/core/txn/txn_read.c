@@ -68,7 +68,7 @@ static void validate_result(struct txn_job *j, uint32_t index, const struct clie
 	if (done->status == STATUS_OK)
 		item->is_read = op_ts_same(done->ts, item->user->version);
 	else if (done->status == STATUS_NOT_FOUND)
-		item->is_read = absence_lasted(&item->absence, &absence);
+		item->is_read = absence_lasted(&item->user->absence, &absence);
 	else if (done->status == STATUS_BUSY)
 		item->is_read = false;
 	else
@@ -137,7 +137,8 @@ static void read_result(struct txn_job *j, uint32_t index, const struct client_c
 		k->value_bytes = k->exists ? item->value.bytes : 0;
 		k->version = k->exists ? done->ts : (struct op_ts) { 0, 0 };
 		k->ttl_ms = (uint64_t)done->number;
-		item->absence = absence_of(done);
+		if (j->id == 0)
+			k->absence = absence_of(done);
 		item->is_read = true;
 	} else if (done->status == STATUS_TOO_LARGE && done->number != 0) {
 		j->conflict |= item->value.data != NULL; /* the value may keep growing */
@@ -181,6 +182,16 @@ static const struct txn_phase read_phase = { read_request, read_response, read_f
 static void read_missing(struct txn_job *j)
 {
 	txn_run(j, &read_phase, 0, txn_many_plan(j, true));
+}
+
+void txn_read_describe(struct txn_job *j, uint32_t index, struct client_op *op)
+{
+	const struct txn_item *item = &j->items[index];
+
+	txn_op_item(item, op);
+	op->only_left = j->phase == &validate_phase || !(item->user->access & TXN_READ);
+	op->body = item->value.data;
+	op->body_bytes = item->value.bytes;
 }
 
 void txn_read(struct txn_job *j)

@@ -264,6 +264,13 @@ static void send_program(struct txn_job *j)
 
 /* ---- routes ---------------------------------------------------------------------------------- */
 
+/* A guard cannot tell that an absent key has existed since the read, but a hold prevents that. */
+static bool starts_with_hold(struct txn_job *j)
+{
+	return !j->read_only && (j->txn->wants_hold || j->txn->proves_absence) &&
+	       txn_sequenced_hold(j);
+}
+
 bool txn_sequenced_begin(struct txn_job *j)
 {
 	if (j->route == ROUTE_CODE && (j->read_only || !j->txn->code))
@@ -272,14 +279,14 @@ bool txn_sequenced_begin(struct txn_job *j)
 		return false;
 	if (j->route == ROUTE_CODE && encode(j, PROGRAM_RUN))
 		send_program(j);
-	else
+	else if (!starts_with_hold(j))
 		fall_back(j, ROUTE_GUARDED);
 	return true;
 }
 
 void txn_sequenced_commit(struct txn_job *j)
 {
-	if (encode(j, PROGRAM_RUN))
+	if (may_sequence(j) && encode(j, PROGRAM_RUN))
 		send_program(j);
 	else
 		fall_back(j, ROUTE_LOCKS);

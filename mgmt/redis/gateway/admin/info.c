@@ -192,7 +192,7 @@ static void consensus(struct gateway *g, struct buffer *out)
 	number(out, "store_unknown", TOTAL(g, queues.count.unknown));
 	number(out, "store_transactions", TOTAL(g, executor.count.transactions));
 	number(out, "store_snapshots", TOTAL(g, executor.count.snapshots));
-	number(out, "store_transaction_turns", TOTAL(g, executor.contention.turn));
+	number(out, "store_transaction_turns", 0); /* kept for existing parsers */
 	number(out, "split_commands", TOTAL(g, count.split));
 	number(out, "split_chunks", TOTAL(g, count.chunks));
 	number(out, "direct_reads", TOTAL(g, count.direct[BACKEND_DIRECT_OK]));

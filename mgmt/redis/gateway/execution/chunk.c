@@ -48,7 +48,7 @@ void chunk_clear(struct chunk *c)
 		scope_free(&c->scope);
 	task_clear(&c->task);
 	buffer_free(&c->results.out);
-	c->has_script = c->may_grow = false;
+	c->has_script = c->may_grow = c->task.proves_absence = false;
 	c->commands.count = 0;
 }
 
@@ -74,8 +74,10 @@ static bool add_commands(struct chunk *c, struct commands from, bool one_key)
 
 	c->commands = from;
 	chunk_clear(c);
-	for (const struct watched_key *w = watched_keys(c); w; w = w->next)
+	for (const struct watched_key *w = watched_keys(c); w; w = w->next) {
 		task_add(&c->task, w->key, (struct task_use) { .needs = ITEM_EXPIRY });
+		c->task.proves_absence |= w->absence.origin != 0;
+	}
 	while (fits && from.count > 0) {
 		struct request *r = chunk_take_command(&from);
 
@@ -230,7 +232,7 @@ static size_t run(struct task *t)
 	c->ran = 0;
 	c->is_outdated = false;
 	for (const struct watched_key *w = watched_keys(c); w; w = w->next)
-		c->is_outdated |= !item_has_version(task_find(t, w->key)->item, w->version);
+		c->is_outdated |= transaction_is_outdated(w, t);
 	size_t bytes = c->is_outdated ? 0 : run_commands(c);
 
 	if (c->has_script)
@@ -350,6 +352,13 @@ static void task_done(struct task *t, enum outcome outcome)
 	struct chunk *c = CONTAINER(t, struct chunk, task);
 	struct gateway *g = gateway_of(c);
 
+	/* An EXEC on one key must also work in a full store, where no transaction can write. */
+	if (t->proves_absence && task_key_count(t) == 1 &&
+	    (outcome == OUTCOME_FULL || outcome == OUTCOME_OLD_RELEASE)) {
+		t->proves_absence = false;
+		start_task(c);
+		return;
+	}
 	c->throttled.is_favored = false;
 	c->unreported = buffer_text(&c->results.out);
 	c->unpublished = buffer_text(&c->scope.messages);

@@ -5,9 +5,9 @@
 #include "mgmt/redis/gateway/execution/sequence.h"
 #include "mgmt/redis/gateway/gateway.h"
 
-/* A transaction takes three rounds, so it saves nothing for this many single-key writes. */
-#define STEPS_MAX 3u
-/* A key that is read inside a transaction must be locked, so more reads than this end a group. */
+/* A transaction may need a read and a commit, so it saves nothing for this many writes. */
+#define STEPS_MAX 2u
+/* A key that is read inside a transaction must be guarded, so more reads than this end a group. */
 #define READ_KEYS_MAX 16u
 
 static bool is_queued(const struct request *r)
@@ -136,8 +136,7 @@ static uint32_t group_size(const struct request *first)
 
 static void start_group(struct pipeline *p)
 {
-	uint32_t size =
-		p->waiting->gateway->alarms.now_ns < p->contended_ns ? 0 : group_size(p->waiting);
+	uint32_t size = group_size(p->waiting);
 
 	if (size > 0) {
 		sequence_begin(take(p, size), size);

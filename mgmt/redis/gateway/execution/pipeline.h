@@ -23,7 +23,6 @@ struct pipeline {
 	struct request *waiting; /* the first request in flight that has not started, or NULL */
 	enum pipeline_lane lane; /* of the requests before it */
 	bool one_queue;		 /* all requests in flight are in the same key's queue */
-	uint64_t contended_ns;	 /* until then, writes are not grouped in transactions */
 
 	bool is_broken;			  /* a write has timed out */
 	bool skips_waiting;		  /* the requests that were waiting then have yet to fail */

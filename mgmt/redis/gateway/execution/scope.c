@@ -72,10 +72,8 @@ static void prepare_keys(struct scope *s, uint32_t unused_max)
 
 void scope_restart(struct scope *s)
 {
-	if (scope_has_stale_key(s)) {
+	if (scope_has_stale_key(s))
 		s->is_time_frozen |= s->uses_time;
-		contention_suspend(&s->task->executor->contention);
-	}
 	s->starts++;
 	prepare_keys(s, s->is_overfull ? 1 : UNUSED_STARTS_MAX);
 }

@@ -6,7 +6,6 @@
 #include "mgmt/redis/gateway/gateway.h"
 
 #define PUBLISH_WINDOW 256u
-#define CONTENDED_NS   (1000 * ALARM_MS) /* a pipeline then tries a transaction again */
 
 struct sequence {
 	struct commands rest;	 /* not yet reported */
@@ -38,6 +37,7 @@ static void count_pieces(struct sequence *s)
 {
 	if (s->pieces > 1) {
 		gateway_of(s)->count.split++;
+		gateway_of(s)->split_ns = gateway_of(s)->alarms.now_ns;
 		gateway_of(s)->count.chunks += s->pieces;
 	}
 	s->pieces = 0;
@@ -161,7 +161,6 @@ static const struct command *next_command(const struct sequence *s)
 static void start_chunk(struct sequence *s, enum outcome refusal)
 {
 	s->pending++;
-	s->chunk.task.is_divisible = !s->exec && s->chunk.commands.count > 1;
 	chunk_start(&s->chunk, refusal);
 }
 
@@ -198,7 +197,7 @@ static void refused(struct sequence *s, enum outcome refusal)
 
 	if (was_transaction && refusal == OUTCOME_TOO_LARGE)
 		refusal = OUTCOME_OVER_LIMIT;
-	if (c->task.is_divisible)
+	if (!s->exec && c->commands.count > 1) /* a pipeline need not be atomic */
 		shrink(s, refusal);
 	else if (was_transaction && !must_be_atomic(s))
 		split(s, refusal);
@@ -222,8 +221,6 @@ static void committed(struct sequence *s)
 	s->exec->changed |= c->task.wrote;
 	s->exec->reply.too_long |= c->results.too_long;
 	if (c->is_outdated) {
-		if (task_key_count(&c->task) > 1)
-			contention_suspend(&gateway_of(s)->executor.contention);
 		reply_clear(&s->exec->reply);
 		reply_null_array(&s->exec->reply);
 		s->rest.count = 0;
@@ -234,9 +231,6 @@ static void chunk_done(struct chunk *c, enum outcome outcome)
 {
 	struct sequence *s = CONTAINER(c, struct sequence, chunk);
 
-	if (outcome == OUTCOME_CONTENDED || (c->task.is_divisible && outcome_is_timeout(outcome)))
-		s->rest.connection->pipeline.contended_ns =
-			gateway_of(s)->alarms.now_ns + CONTENDED_NS;
 	if (outcome == OUTCOME_OK)
 		committed(s);
 	else if (outcome_is_timeout(outcome) || outcome == OUTCOME_TOO_SLOW)

@@ -95,9 +95,9 @@ static size_t watch_run(struct job *j, struct item *item)
 	return 0;
 }
 
-static void watch_done(struct job *j, enum outcome outcome)
+static void watch_finish(struct watched_key *w, enum outcome outcome)
 {
-	struct request *r = CONTAINER(j, struct watched_key, job)->request;
+	struct request *r = w->request;
 	struct transaction *t = transaction_of(r);
 
 	if (outcome != OUTCOME_OK) {
@@ -106,6 +106,49 @@ static void watch_done(struct job *j, enum outcome outcome)
 	}
 	if (--t->unread == 0)
 		request_finish(r, r->outcome);
+}
+
+static size_t absence_run(struct task *t)
+{
+	struct watched_key *w = CONTAINER(t, struct watched_key, task);
+
+	w->version = item_version(t->keys->item);
+	w->absence = *t->keys->absence;
+	return 0;
+}
+
+static void absence_done(struct task *t, enum outcome outcome)
+{
+	task_clear(t);
+	watch_finish(CONTAINER(t, struct watched_key, task),
+		     outcome == OUTCOME_OLD_RELEASE ? OUTCOME_OK : outcome);
+}
+
+/* An absent key has no version that would show a later creation and deletion. */
+static void watch_done(struct job *j, enum outcome outcome)
+{
+	struct watched_key *w = CONTAINER(j, struct watched_key, job);
+
+	if (outcome != OUTCOME_OK || w->version.number != 0) {
+		watch_finish(w, outcome);
+		return;
+	}
+	task_init(&w->task, &w->request->gateway->executor, &w->request->connection->account);
+	task_add(&w->task, w->key, (struct task_use) { .needs = ITEM_EXPIRY });
+	w->task.run = absence_run;
+	w->task.done = absence_done;
+	w->task.proves_absence = true;
+	task_start(&w->task);
+}
+
+bool transaction_is_outdated(const struct watched_key *w, const struct task *t)
+{
+	const struct task_key *k = task_find(t, w->key);
+
+	if (!item_has_version(k->item, w->version))
+		return true;
+	return t->proves_absence && w->absence.origin != 0 &&
+	       !absence_lasted(&w->absence, k->absence);
 }
 
 /* Start to read the key's version, unless it is watched. Returns false if there are too many. */

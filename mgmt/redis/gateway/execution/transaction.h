@@ -8,9 +8,11 @@
 struct watched_key {
 	struct watched_key *next;
 	struct key key;
-	struct cairn_version version;
+	struct cairn_version version; /* zeros if the key was absent */
+	struct absence absence;	 /* likewise zeros if it existed, or if no node proves absence */
 	struct request *request; /* the WATCH, until the version is known */
 	struct job job;
+	struct task task; /* reads an absent key again, with the proof */
 	uint8_t text[];
 };
 
@@ -31,6 +33,9 @@ struct transaction {
 
 request_function transaction_multi, transaction_exec, transaction_discard, transaction_watch,
 	transaction_unwatch;
+
+/* Return true if the key may have changed since WATCH. Call it while the EXEC's task runs. */
+bool transaction_is_outdated(const struct watched_key *w, const struct task *t);
 
 /* Queue a copy of the request. Returns false with an error reply if it does not fit. */
 bool transaction_add(struct request *r);

@@ -36,9 +36,16 @@ struct lock_monitor {
 };
 
 struct shards;
+struct replica;
 
 /* The sweep calls this for each locked key. */
 void lock_monitor_visit(struct shards *s, const struct entry *e);
+
+/* Notes that a request is waiting for this locked key. */
+void lock_monitor_blocks(struct shards *s, const struct entry *e);
+
+/* A query of a committed record shows that a reader is waiting for the transaction's writes. */
+void lock_monitor_on_query(struct shards *s, const struct replica *r, const struct entry *e);
 
 /*
  * Returns whether to drop a request for a locked key. A client before 0.2.0 gives up after five

@@ -59,8 +59,20 @@ static bool fetch_request(struct txn_job *j, uint32_t index, struct client_op *o
 	txn_op_record(j, (enum lock_record)index, op);
 	op->type = WIRE_GET;
 	op->expected = (struct op_ts) { j->id, WIRE_READ_HELD };
-	op->body = j->record[index].data;
-	op->body_bytes = j->record[index].bytes;
+	op->body = j->part.data;
+	op->body_bytes = j->part.bytes;
+	return true;
+}
+
+/* Moves the fetched part to the end of the buffer. Returns false without memory. */
+static bool append_part(struct txn_job *j, struct txn_buffer *to)
+{
+	uint8_t *grown = realloc(to->data, max_u32(to->bytes + j->part.bytes, 1));
+
+	if (!grown)
+		return false;
+	memcpy(grown + to->bytes, j->part.data, j->part.bytes);
+	*to = (struct txn_buffer) { grown, to->bytes + j->part.bytes };
 	return true;
 }
 
@@ -69,39 +81,44 @@ static void fetch_result(struct txn_job *j, uint32_t index, const struct client_
 	j->conflict = done->status == STATUS_TOO_LARGE && done->number != 0;
 	if (done->status != STATUS_OK && !j->conflict)
 		txn_note(j, index, done);
-	else if (!txn_buffer_take(&j->record[index], done))
+	else if (!txn_buffer_take(&j->part, done) ||
+		 (!j->conflict && !append_part(j, &j->record[index != LOCK_RECORD_MAIN])))
 		j->error = STATUS_BUSY;
-}
-
-static void apply(struct txn_job *j)
-{
-	enum status status = txn_record_decode(j);
-
-	if (status == STATUS_OK)
-		txn_unlock(j);
-	else if (status == STATUS_BAD_REQUEST) /* no coordinator wrote it, and it has no effect */
-		txn_delete_records(j);
-	else
-		txn_job_end(j);
 }
 
 static void fetch_finish(struct txn_job *j)
 {
-	if (j->error == STATUS_CONFLICT || j->error == STATUS_NOT_FOUND) {
-		txn_delete_records(j); /* either record is deleted only after all writes */
-	} else if (j->error != STATUS_OK) {
-		txn_job_end(j);
-	} else if (j->conflict) {
+	j->split = txn_record_split(&j->record[LOCK_RECORD_MAIN]);
+	if (j->error == STATUS_CONFLICT || j->error == STATUS_NOT_FOUND)
+		j->fetched(j, STATUS_NOT_FOUND);
+	else if (j->error != STATUS_OK)
+		j->fetched(j, j->error == STATUS_DENIED ? STATUS_DENIED : STATUS_BUSY);
+	else if (j->conflict) /* the buffer has grown */
 		txn_run(j, j->phase, j->end - 1, j->end);
-	} else if (!j->split && txn_record_is_split(&j->record[LOCK_RECORD_MAIN])) {
-		j->split = true;
-		txn_run(j, j->phase, LOCK_RECORD_VALUES, LOCK_RECORD_VALUES + 1);
-	} else {
-		apply(j);
-	}
+	else if (j->end <= j->split)
+		txn_run(j, j->phase, j->end, j->end + 1);
+	else
+		j->fetched(j, txn_record_decode(j));
 }
 
 static const struct txn_phase fetch_phase = { fetch_request, fetch_result, fetch_finish, true };
+
+void txn_fetch_records(struct txn_job *j, txn_fetched *fetched)
+{
+	j->fetched = fetched;
+	txn_run(j, &fetch_phase, LOCK_RECORD_MAIN, LOCK_RECORD_MAIN + 1);
+}
+
+/* A record is deleted only after all writes. An invalid one is no coordinator's, and has none. */
+static void apply(struct txn_job *j, enum status status)
+{
+	if (status == STATUS_OK)
+		txn_unlock(j);
+	else if (status == STATUS_NOT_FOUND || status == STATUS_BAD_REQUEST)
+		txn_delete_records(j);
+	else
+		txn_job_end(j);
+}
 
 /* ---- aborting -------------------------------------------------------------------------------- */
 
@@ -121,7 +138,7 @@ static bool abort_request(struct txn_job *j, uint32_t index, struct client_op *o
 static void abort_finish(struct txn_job *j)
 {
 	if (j->committed)
-		txn_run(j, &fetch_phase, LOCK_RECORD_MAIN, LOCK_RECORD_MAIN + 1);
+		txn_fetch_records(j, apply);
 	else if (j->error == STATUS_OK || j->error == STATUS_CONFLICT) /* T-RELEASE */
 		txn_release_reported(j);
 	else

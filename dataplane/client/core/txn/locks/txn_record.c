@@ -2,14 +2,14 @@
 /*
  * The value of a committed transaction's main record:
  *
- *   0  u8 format (1)   1  u8 1 if the values have their own record   2  u16 number of writes
+ *   0  u8 format (1)   1  u8 number of separate records of values   2  u16 number of writes
  *
  * One item follows for each write:
  *
  *   0  u8 enum txn_change   1  u8 enum edit_timing   2  u16 key bytes   4  u32 value bytes
- *   8  u64 ms   16  the key, and the value unless the values have their own record
+ *   8  u64 ms   16  the key, and the value unless there are records of values
  *
- * The record of values is their concatenation.
+ * The records of values hold their concatenation, cut into parts of BODY_BYTES_MAX.
  */
 #include <stdlib.h>
 
@@ -90,9 +90,11 @@ enum status txn_record_encode(struct txn_job *j)
 		bytes += item->write.change != TXN_UNCHANGED ? ITEM_BYTES + item->key_bytes : 0;
 		values += item->write.value_bytes;
 	}
-	if (values > TXN_BYTES_MAX)
+	if (values > TXN_VALUES_BYTES_MAX)
 		return STATUS_TOO_LARGE;
-	j->split = values > j->client->config.split_bytes;
+	j->split = values > j->client->config.split_bytes
+			   ? (uint8_t)((values - 1) / BODY_BYTES_MAX + 1)
+			   : 0;
 	if (j->split && !txn_buffer_resize(&j->record[LOCK_RECORD_VALUES], (uint32_t)values))
 		return STATUS_BUSY;
 	if (!txn_buffer_resize(&j->record[LOCK_RECORD_MAIN],
@@ -102,9 +104,11 @@ enum status txn_record_encode(struct txn_job *j)
 	return STATUS_OK;
 }
 
-bool txn_record_is_split(const struct txn_buffer *record)
+uint8_t txn_record_split(const struct txn_buffer *record)
 {
-	return record->bytes >= HEADER_BYTES && record->data[1] != 0;
+	uint32_t split = record->bytes >= HEADER_BYTES ? record->data[1] : 0;
+
+	return (uint8_t)min_u32(split, TXN_VALUES_BYTES_MAX / BODY_BYTES_MAX);
 }
 
 /* Removes `bytes` from the start of `in` and returns them, or NULL if there are too few. */

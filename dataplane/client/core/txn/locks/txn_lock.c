@@ -205,10 +205,11 @@ void txn_attempt(struct txn_job *j)
 		j->items[i].lock = ITEM_FREE;
 	j->id = 0;
 	j->locked = j->tries = 0;
-	j->split = j->retries = false;
+	j->split = 0;
+	j->retries = false;
 	if (txn_sequenced_begin(j))
 		return;
-	if (j->read_only)
+	if (j->read_only || j->txn->proves_absence)
 		txn_read(j);
 	else
 		txn_open(j);

@@ -9,6 +9,8 @@
 #define REMEMBER_NS	10000000000ull /* longer than two passes of the sweep */
 #define ACTIVE_NS	10000000000ull
 #define OLD_REPORTS_MAX 256u
+/* Of the lowest timeout. Completing a committed transaction early takes nothing from its client. */
+#define COMMITTED_SHARE 10u
 
 static uint64_t timeout_ns(const struct shards *s, uint64_t level, uint32_t idle)
 {
@@ -32,8 +34,8 @@ static void report(const struct shards *s, const struct entry *e)
 		config->report_lock(config->resolver_context, &lock);
 }
 
-/* Watches the key's holder, unless `limit` other transactions await their timeout. */
-static void watch(struct shards *s, const struct entry *e, uint32_t idle, uint32_t limit)
+/* Reports the key's holder after wait_ns, unless `limit` other transactions await their timeout. */
+static void watch_for(struct shards *s, const struct entry *e, uint64_t wait_ns, uint32_t limit)
 {
 	struct lock_suspect fresh = { .holder = holder_of(e), .entry = e }, *oldest = NULL;
 	struct lock_monitor *m = &s->locks;
@@ -41,7 +43,7 @@ static void watch(struct shards *s, const struct entry *e, uint32_t idle, uint32
 
 	if (fresh.holder == 0)
 		return;
-	fresh.due_ns = s->base->now_ns + timeout_ns(s, fresh.holder & LOCK_LEVEL_MAX, idle);
+	fresh.due_ns = s->base->now_ns + wait_ns;
 	for (struct lock_suspect *old = m->suspects; old < m->suspects + m->count; old++) {
 		if (old->holder == fresh.holder) {
 			if (old->abandoned)
@@ -60,6 +62,17 @@ static void watch(struct shards *s, const struct entry *e, uint32_t idle, uint32
 		m->suspects[m->count++] = fresh;
 	else if (oldest)
 		*oldest = fresh;
+}
+
+static void watch(struct shards *s, const struct entry *e, uint32_t idle, uint32_t limit)
+{
+	watch_for(s, e, timeout_ns(s, holder_of(e) & LOCK_LEVEL_MAX, idle), limit);
+}
+
+void lock_monitor_blocks(struct shards *s, const struct entry *e)
+{
+	s->locks.blocked_ns = s->base->now_ns;
+	watch(s, e, 0, LOCK_SUSPECTS_MAX);
 }
 
 void lock_monitor_visit(struct shards *s, const struct entry *e)
@@ -91,8 +104,7 @@ bool lock_monitor_defers(struct shards *s, const struct wire_header *h,
 	if (!e || !entry_is_locked(e) ||
 	    (m->type == WIRE_GET && lock_read_status(e, m->ts) != STATUS_BUSY))
 		return false;
-	s->locks.blocked_ns = s->base->now_ns;
-	watch(s, e, 0, LOCK_SUSPECTS_MAX);
+	lock_monitor_blocks(s, e);
 	return true;
 }
 
@@ -109,6 +121,19 @@ static bool check(const struct shards *s, struct lock_suspect *suspect)
 		suspect->due_ns = s->base->now_ns + REMEMBER_NS;
 	}
 	return true;
+}
+
+/* The reader repeats its query, so the report need not wait for the next housekeeping. */
+void lock_monitor_on_query(struct shards *s, const struct replica *r, const struct entry *e)
+{
+	struct lock_monitor *m = &s->locks;
+
+	if (!value_is_record(e->flags, entry_value(e)) || replica_view(r)->read_only)
+		return;
+	watch_for(s, e, timeout_ns(s, 0, 0) / COMMITTED_SHARE, LOCK_SUSPECTS_MAX);
+	for (uint32_t i = 0; i < m->count; i++)
+		if (m->suspects[i].entry == e)
+			(void)check(s, &m->suspects[i]);
 }
 
 static void start_period(struct shards *s)
