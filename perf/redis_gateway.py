@@ -2,17 +2,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measure what durability, ordering and atomicity cost in the Redis gateway.
 
-A three-node Hermes lab has one gateway with pipeline = "ordered" and one with "by-key". Redis has
-two replicas and appendfsync always. Its unpipelined SET includes WAIT 2, so both systems write to
-three disks. Its other writes do not wait for the replicas. The load uses 10,000 random keys with
-64-byte values and checks every reply.
+A three-node lab with four shards has one gateway with pipeline = "ordered" and one with "by-key".
+Redis has two replicas and appendfsync always. Its unpipelined SET includes WAIT 2, so it writes to
+three disks, like the Hermes engine. Its other writes do not wait for the replicas. The load uses
+10,000 random keys with 64-byte values and checks every reply.
 
 The systems take short turns in rotating order. Rates are medians in keys per second. Ratios are the
 median and range of the ratios within each round.
 
 With --contention, each load instead runs at three gateways concurrently, with the default settings.
-The result is the total rate, the slowest gateway's share of it and the highest p99 latency. Use
---secs 2 or more, because the gateways adapt to the load.
+The result is the total rate, the slowest gateway's share of it and the highest p99 latency.
 """
 import argparse
 import contextlib
@@ -87,7 +86,8 @@ def redis(directory: Path, primary: str = "") -> Iterator[str]:
             server.kill()
 
 
-def await_gateways(bench: Bench, disks: int = 3) -> list[str]:
+def await_gateways(bench: Bench, engine: str) -> list[str]:
+    disks = 3 if engine == "hermes" else 2
     gateways: list[str] = json.loads((bench.directory / "lab/lab.json").read_text())["redis"]
     for gateway in gateways:
         await_reply(gateway, "info consensus", f"disks_per_write:{disks}")
@@ -96,14 +96,15 @@ def await_gateways(bench: Bench, disks: int = 3) -> list[str]:
 
 
 @contextlib.contextmanager
-def systems(bench: Bench) -> Iterator[dict[str, str]]:
-    with bench.running(), redis(bench.directory) as primary, \
+def systems(bench: Bench, engine: str, shards: int) -> Iterator[dict[str, str]]:
+    with bench.running("--engine", engine, "--shards", shards), \
+            redis(bench.directory) as primary, \
             redis(bench.directory, primary), redis(bench.directory, primary):
         config = bench.directory / "lab/node1/node.toml"
         config.write_text(config.read_text().replace("[redis]", '[redis]\npipeline = "by-key"'))
         bench.lab("kill", 1)
         bench.lab("start")
-        gateways = await_gateways(bench)
+        gateways = await_gateways(bench, engine)
         yield {"ordered": gateways[0], "by-key": gateways[1], "Redis": primary}
 
 
@@ -153,6 +154,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", type=Path, help="build directory, such as .build/release")
+    parser.add_argument("--engine", choices=("hermes", "raft"), default="hermes")
+    parser.add_argument("--shards", type=int, default=4, help="default 4")
     parser.add_argument("--contention", choices=("hermes", "raft"),
                         help="write the same keys through three gateways, with this engine")
     parser.add_argument("--only", choices=LOADS | CONTENDED_LOADS, action="append",
@@ -170,13 +173,12 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="cairn-gateway-", dir=args.dir) as directory:
         bench = Bench(args.build.resolve(), Path(directory).resolve())
         if args.contention:
-            with bench.running("--engine", args.contention):
-                disks = 3 if args.contention == "hermes" else 2
-                gateways = await_gateways(bench, disks)
+            with bench.running("--engine", args.contention, "--shards", args.shards):
+                gateways = await_gateways(bench, args.contention)
                 for name in args.only or loads:
                     contend(bench, loads[name], gateways, args.rounds, args.secs)
             return
-        with systems(bench) as addresses:
+        with systems(bench, args.engine, args.shards) as addresses:
             for name in args.only or loads:
                 measure(bench, loads[name], addresses, args.rounds, args.secs)
 
