@@ -18,7 +18,7 @@ ACCOUNTS, BALANCE = [f"account:{i}" for i in range(24)], 1000
 STEPS = 8  # writes per pipeline
 POLLS_MAX = 10  # snapshots of a pipeline that is about to start
 # Successes required during and after each fault: of each kind of request, and of all together.
-KIND_PROGRESS, PROGRESS = 2, 300
+KIND_PROGRESS, TOTAL_PROGRESS = 2, 300
 TRANSFER = """
 local from, to, receipt = unpack(#KEYS > 0 and KEYS or {unpack(ARGV, 2)})
 redis.call('set', from, redis.call('get', from) - ARGV[1])
@@ -170,6 +170,7 @@ class Pipelines:
 
 class Load:
     KINDS = *Bank.TRANSFERS, *Bank.SNAPSHOTS, "pipeline", "observation"
+    PROGRESS = TOTAL_PROGRESS
 
     def __init__(self, addresses, actions, seed):
         self.stopping, self.failures = False, []
@@ -196,7 +197,7 @@ class Load:
                 self.failures.append(traceback.format_exc())
 
     def goes_on(self, what):
-        total = self.outcomes["OK"] + PROGRESS
+        total = self.outcomes["OK"] + self.PROGRESS
         for kind, before in [(kind, self.successes[kind]) for kind in self.KINDS]:
             until(lambda: self.failures or self.successes[kind] >= before + KIND_PROGRESS, 120,
                   f"{kind} succeeds {what}")
@@ -234,4 +235,5 @@ def test(build, args):
         note(f"{count} faults, no violation in {dict(load.successes)}")
 
 
-labs.main(test)
+if __name__ == "__main__":
+    labs.main(test)

@@ -4,7 +4,8 @@
 earlier release is upgraded to this one, node by node, as docs/operations/upgrades.md describes
 it, under load from programs that use the old and the new libcairn; the last one's cairnd before
 its dataplane. Nothing acknowledged is lost, every history is linearizable, and writes never stop
-for longer than the node that is upgraded needs to come back."""
+for longer than the node that is upgraded needs to come back. From 0.2.0, transfers through old and
+new clients and gateways also keep their total."""
 import argparse
 import os
 import signal
@@ -18,6 +19,7 @@ import old_history  # noqa: E402
 import release  # noqa: E402
 from rig import MS, WRITES, Failed, Rig, expect, gap, note, read_history, until  # noqa: E402
 from txn_steps import Coordinator  # noqa: E402
+from mixed_transfers import MixedTransfers  # noqa: E402
 
 RECORDS, RATE = 3000, 400
 OTHER_FORMAT = ["b6a775a"]  # what dataplane and cairnd share has changed since
@@ -190,13 +192,15 @@ def run(cluster):
              for seed, build in ((1, cluster.old), (2, cluster.new))]
     for load in loads:
         load.more(200)
+    transfers = [] if cluster.before_txn else [MixedTransfers(cluster)]
+    working = loads + transfers
     leader = cluster.view_leader()
     first, second, third = leader, *(n for n in range(3) if n != leader)
     cluster.use_new_ctl()
-    steps = [step(cluster, f"node {first} upgraded", lambda: cluster.upgrade(first), loads),
+    steps = [step(cluster, f"node {first} upgraded", lambda: cluster.upgrade(first), working),
              step(cluster, f"old node {third} killed",
-                  lambda: old_node_returns(cluster, third), loads),
-             step(cluster, f"node {second} upgraded", lambda: cluster.upgrade(second), loads)]
+                  lambda: old_node_returns(cluster, third), working),
+             step(cluster, f"node {second} upgraded", lambda: cluster.upgrade(second), working)]
     if cluster.before_txn:
         no_transactions_yet(cluster, third)
     else:
@@ -208,7 +212,9 @@ def run(cluster):
         deadlines(cluster)
         redis_commands(cluster, first)
     steps.append(step(cluster, f"node {third} upgraded",
-                      lambda: cluster.upgrade_daemon_first(third), loads))
+                      lambda: cluster.upgrade_daemon_first(third), working))
+    for load in transfers:
+        load.check()
     deadlines(cluster)
     transactions(cluster)
     old_client_waits(cluster)
