@@ -43,13 +43,13 @@ uint64_t hugepage_default_bytes(const char *root)
 	return (kib != 0 ? kib : 2048) << 10;
 }
 
-void *hugepage_map(uint64_t bytes, uint64_t page_bytes, int flags)
+static void *map_at(void *address, uint64_t bytes, uint64_t page_bytes, int flags)
 {
 	int size = page_bytes ? __builtin_ctzll(page_bytes) << SIZE_SHIFT : 0;
 
 	bytes = round_up(bytes, page_bytes ? page_bytes : hugepage_default_bytes(""));
 	/* MAP_POPULATE touches each page on our behalf, and is silent about what it did not get. */
-	void *mem = mmap(NULL, bytes, PROT_READ | PROT_WRITE,
+	void *mem = mmap(address, bytes, PROT_READ | PROT_WRITE,
 			 MAP_PRIVATE | MAP_ANONYMOUS | MAP_HUGETLB | MAP_POPULATE | size | flags,
 			 -1, 0);
 
@@ -61,12 +61,35 @@ void *hugepage_map(uint64_t bytes, uint64_t page_bytes, int flags)
 	return NULL;
 }
 
-static uint64_t read_number(const char *folder, const char *file)
+void *hugepage_map(uint64_t bytes, uint64_t page_bytes, int flags)
 {
-	char path[400];
+	return map_at(NULL, bytes, page_bytes, flags);
+}
+
+void *hugepage_map_mixed(uint64_t bytes, uint64_t huge_bytes)
+{
+	uint64_t page_bytes = hugepage_default_bytes("");
+	uint8_t *range =
+		mmap(NULL, bytes + page_bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	if (range == MAP_FAILED)
+		return NULL;
+	uint8_t *mem = range + (round_up((uintptr_t)range, page_bytes) - (uintptr_t)range);
+
+	if (mprotect(mem + huge_bytes, bytes - huge_bytes, PROT_READ | PROT_WRITE) == 0 &&
+	    (huge_bytes == 0 || map_at(mem, huge_bytes, page_bytes, MAP_FIXED)))
+		return mem;
+	/* The failure may have unmapped the first part, which another thread could own by now. */
+	munmap(mem + huge_bytes, bytes - huge_bytes);
+	return NULL;
+}
+
+static uint64_t read_number(const char *root, const char *folder, const char *file)
+{
+	char path[PATH_MAX];
 	unsigned long long v = 0;
 
-	snprintf(path, sizeof(path), "/sys/kernel/mm/hugepages/%.200s/%s", folder, file);
+	snprintf(path, sizeof(path), "%s/sys/kernel/mm/hugepages/%.200s/%s", root, folder, file);
 	FILE *f = fopen(path, "re");
 	if (!f)
 		return 0;
@@ -74,6 +97,20 @@ static uint64_t read_number(const char *folder, const char *file)
 		v = 0;
 	fclose(f);
 	return v;
+}
+
+uint64_t hugepage_share_bytes(const char *root, uint32_t parts)
+{
+	uint64_t page_bytes = hugepage_default_bytes(root);
+	char size[48];
+
+	snprintf(size, sizeof(size), "hugepages-%llukB", (unsigned long long)(page_bytes >> 10));
+	uint64_t idle = read_number(root, size, "free_hugepages");
+	uint64_t extra = read_number(root, size, "nr_overcommit_hugepages");
+
+	idle -= min_u64(idle, read_number(root, size, "resv_hugepages"));
+	extra -= min_u64(extra, read_number(root, size, "surplus_hugepages"));
+	return (idle + min_u64(extra, UINT32_MAX)) / parts * page_bytes;
 }
 
 /* The most of these pages that can be had, to a sixteenth of them. */
@@ -104,8 +141,8 @@ uint64_t hugepage_free_bytes(uint64_t wanted)
 		if (sscanf(d->d_name, "hugepages-%lukB", &kib) != 1)
 			continue;
 		uint64_t page_bytes = (uint64_t)kib * 1024;
-		uint64_t idle = read_number(d->d_name, "free_hugepages");
-		uint64_t reserved = read_number(d->d_name, "resv_hugepages");
+		uint64_t idle = read_number("", d->d_name, "free_hugepages");
+		uint64_t reserved = read_number("", d->d_name, "resv_hugepages");
 
 		if (idle <= reserved)
 			continue;

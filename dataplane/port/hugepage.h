@@ -22,6 +22,18 @@ uint64_t hugepage_default_bytes(const char *root);
 void *hugepage_map(uint64_t bytes, uint64_t page_bytes, int flags);
 
 /*
+ * Maps `bytes` of private memory, or returns NULL. The first huge_bytes, which must be whole pages
+ * of the default size, are as from hugepage_map. The rest consists of untouched normal pages.
+ */
+void *hugepage_map_mixed(uint64_t bytes, uint64_t huge_bytes);
+
+/*
+ * Divides the available huge pages of the default size into equal parts, and returns the size of
+ * one. A control group may allow fewer. `root` is as for hugepage_default_bytes.
+ */
+uint64_t hugepage_share_bytes(const char *root, uint32_t parts);
+
+/*
  * hugepage_free_bytes: of any size, that nobody has or has reserved, and that this process may
  * have. Tried out up to `wanted` bytes: what is beyond is neither looked at nor counted.
  */

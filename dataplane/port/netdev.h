@@ -56,7 +56,7 @@ struct netdev_link netdev_link(const struct netdev *dev);
  */
 uint32_t netdev_receive(struct netdev *dev, struct netdev_buf *bufs, uint32_t max);
 
-/* netdev_alloc: one empty buffer with NETDEV_FRAME_MAX bytes at data. false: none left. */
+/* Allocates a buffer that fits NETDEV_FRAME_MAX and the port's configured MTU. false: none left. */
 bool netdev_alloc(struct netdev *dev, struct netdev_buf *ret_buf);
 
 /*

@@ -7,6 +7,7 @@
 #include "replication/core/get_many.h"
 
 #include "dataplane/shards/shards.h"
+#include "replication/core/lock.h"
 #include "replication/core/slot.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
@@ -105,6 +106,8 @@ static uint32_t encode_item(const struct shards *s, const struct lookup *l, stru
 	struct absence absence;
 
 	if (!(out->readable >> shard & 1))
+		return 0;
+	if (lock_is_record(l->key.data, l->key.bytes)) /* holds other clients' data */
 		return 0;
 	e = store_find_likely(s->store, l->likely, l->hash, l->key.data, l->key.bytes);
 	if (e && !entry_is_settled(e))

@@ -144,6 +144,18 @@ static int check_memory(const struct config_check *k)
 				 (unsigned long long)(there >> 20));
 }
 
+static uint64_t reserved_pages(void)
+{
+	FILE *f = fopen("/proc/sys/vm/nr_hugepages", "re");
+	unsigned long long pages = 0;
+
+	if (f && fscanf(f, "%llu", &pages) != 1)
+		pages = 0;
+	if (f)
+		fclose(f);
+	return pages;
+}
+
 /* Huge pages do not count towards a control group's limit. */
 static int check_memory_limit(const struct config_check *k)
 {
@@ -152,10 +164,10 @@ static int check_memory_limit(const struct config_check *k)
 	uint64_t store = c->memory_value_bytes + c->memory_keys_max * BYTES_OF_A_KEY;
 	uint64_t wanted = (c->node_witness ? 0 : store) +
 			  ((LEAST_MIB + LEAST_WORKER_MIB * c->cpu_workers) << 20);
-	struct problem ignored;
 
-	if (wanted <= limit || (c->memory_hugepages == CONFIG_HUGEPAGES_AUTO &&
-				!config_machine_lacks_pages(c, &ignored)))
+	if (c->memory_hugepages == CONFIG_HUGEPAGES_AUTO)
+		wanted -= min_u64(wanted, reserved_pages() * hugepage_default_bytes(""));
+	if (wanted <= limit)
 		return 0;
 	config_check_fail(k, "memory.value_bytes", PROBLEM_NO_MEMORY,
 			  "the node needs at least %llu MiB, but the memory limit of its control "
@@ -318,9 +330,8 @@ uint64_t config_machine_pages(const struct config *c, uint64_t page_bytes)
 	uint64_t bytes = c->memory_value_bytes + c->memory_keys_max * BYTES_OF_A_KEY;
 	uint64_t store = (c->node_witness ? 0 : bytes / c->cpu_workers >> 20) << 20;
 	uint64_t rest = (uint64_t)(WORKER_MIB + (c->cluster_keys[0] ? CHANNELS_MIB : 0)) << 20;
-	/* Each mapping has a partly used page. A store that the gateway reads is a separate one. */
-	uint64_t shared = config_has_redis(c) ? round_up(store, page_bytes) : store;
-	uint64_t workers = round_up(shared + rest, page_bytes) * c->cpu_workers;
+	/* Each worker has its own mapping, and so its own partly used page. */
+	uint64_t workers = round_up(store + rest, page_bytes) * c->cpu_workers;
 	uint64_t buffers = round_up(buffers_mib(c) << 20, page_bytes);
 
 	if (c->memory_hugepages == CONFIG_HUGEPAGES_NEVER)
@@ -353,13 +364,8 @@ uint32_t config_machine_shard_advice(const struct config *c, uint32_t cpus)
 bool config_machine_lacks_pages(const struct config *c, struct problem *p)
 {
 	uint64_t wanted = config_machine_pages(c, hugepage_default_bytes(""));
-	FILE *f = fopen("/proc/sys/vm/nr_hugepages", "re");
-	unsigned long long there = 0;
+	unsigned long long there = reserved_pages();
 
-	if (f && fscanf(f, "%llu", &there) != 1)
-		there = 0;
-	if (f)
-		fclose(f);
 	if (there >= wanted)
 		return false;
 	problem_set(p, PROBLEM_NO_HUGEPAGES,

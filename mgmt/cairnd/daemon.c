@@ -215,6 +215,7 @@ static void watch(struct daemon *d)
 	tell_manager(d, &view);
 	d->redis.node_serves = strcmp(api_state(&view), CTL_STATE_SERVING) == 0 ||
 			       strcmp(api_state(&view), CTL_NODE_VOTING) == 0;
+	d->redis.node_starts = view.region && view.region->state == DATAPLANE_STARTING;
 	monitor_poll(&d->monitor, &view, daemon_unix_ns());
 	verification_add_events(d, &view);
 	if (s->pid == d->seen_pid)

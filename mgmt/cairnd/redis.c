@@ -9,7 +9,8 @@
 #define POLL_NS 100000000u
 /* After a longer gap between polls, the whole machine may have been paused. */
 #define GAP_MAX_NS  1000000000u
-#define PROGRESS_NS 100000000u /* more CPU time than idle event loops use in REDIS_HUNG_NS */
+#define START_NS    1000000000u /* a dataplane normally opens its disks and ports sooner */
+#define PROGRESS_NS 100000000u	/* more CPU time than idle event loops use in REDIS_HUNG_NS */
 
 static uint64_t read_cpu_ns(int pid)
 {
@@ -130,6 +131,10 @@ static bool detect_hang(struct redis *r, uint64_t elapsed_ns)
 		r->cpu_ns = cpu_ns;
 		r->idle_ns = 0;
 	}
+	r->starting_ns = r->node_starts ? r->starting_ns + elapsed_ns : 0;
+	/* The dataplane may be waiting for the gateway to unmap the previous store. */
+	if (r->has_report && r->starting_ns >= START_NS && r->silent_ns >= REDIS_STALLED_NS)
+		return true;
 	return r->silent_ns >= REDIS_BUSY_NS ||
 	       (r->has_report && min_u64(r->idle_ns, r->silent_ns) >= REDIS_HUNG_NS);
 }

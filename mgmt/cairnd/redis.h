@@ -32,7 +32,9 @@ struct redis {
 	uint64_t cpu_ns;    /* its CPU time when idle_ns was last reset */
 	uint64_t idle_ns; /* the latest part of the silence, in which it used next to no CPU time */
 	uint64_t isolated_ns; /* how long the gateway has been cut off while its node serves */
+	uint64_t starting_ns; /* how long node_starts has been true */
 	bool node_serves;     /* set by the caller */
+	bool node_starts;     /* set by the caller while the dataplane is in DATAPLANE_STARTING */
 };
 
 /* Initialise, adopting a gateway that is already running. */

@@ -53,6 +53,14 @@ void liveness_revoke(struct control_liveness *l)
 	atomic_store(&l->held, 0);
 }
 
+bool liveness_retire(struct control_liveness *l, atomic_uint *retired)
+{
+	if (atomic_fetch_add(retired, 1) + 1 != l->worker_count)
+		return false;
+	liveness_revoke(l);
+	return true;
+}
+
 /* all_held: a mutex that its worker does not have yet would look like that worker's end. */
 static bool all_held(struct liveness_watch *w)
 {

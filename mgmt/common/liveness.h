@@ -33,6 +33,12 @@ int liveness_init(struct control_liveness *l, uint16_t worker_count);
 void liveness_hold(struct control_liveness *l, uint16_t worker);
 void liveness_drop(struct control_liveness *l, uint16_t worker);
 
+/*
+ * Counts in *retired a worker that has stopped polling. Returns true for the last one, which may
+ * then announce the node's end, even if other workers have not dropped their mutexes yet.
+ */
+bool liveness_retire(struct control_liveness *l, atomic_uint *retired);
+
 /* ---- the Redis gateway ----------------------------------------------------------------------- */
 
 /*
@@ -41,8 +47,7 @@ void liveness_drop(struct control_liveness *l, uint16_t worker);
  */
 bool liveness_is_held(const struct control_liveness *l, uint16_t worker, int32_t thread_id);
 
-/* Makes liveness_is_held return false. Call it once the process has ended, before announcing that.
- */
+/* Makes liveness_is_held return false. Call it before announcing that the dataplane has ended. */
 void liveness_revoke(struct control_liveness *l);
 
 /* ---- cairnd ---------------------------------------------------------------------------------- */

@@ -85,7 +85,7 @@ static int make_worker(struct node_worker *w, struct idle *idle)
 	node_worker_config(w, &config);
 	node_store_create(w, idle, &config);
 	w->mem_bytes = worker_size(&config, &w->sb);
-	w->mem = node_memory(w->node, w->mem_bytes, idle, &w->problem);
+	w->mem = node_memory(w, w->mem_bytes, idle, &w->problem);
 	if (!w->mem)
 		return -EINVAL;
 	tell_elsewhere(w);
@@ -217,7 +217,7 @@ static void *worker_thread(void *argument)
 		w->rc = poller_run(&w->poller);
 		worker_save_clocks(w->worker, idle_clock_ns());
 		polled = true;
-		last = atomic_fetch_add(&w->node->done, 1) + 1 == w->node->worker_count;
+		last = liveness_retire(&w->node->control->liveness, &w->node->done);
 	}
 	liveness_drop(&w->node->control->liveness, w->index);
 	if (last)
@@ -372,8 +372,7 @@ static int recover_all(struct node *node, struct problem *p)
 	struct stats_region *r = node->region;
 
 	r->state = DATAPLANE_RECOVERING;
-	node_store_await_release(node);
-	node->memory_share = machine_memory_available("") / node->worker_count;
+	node_memory_divide(node);
 	go(node, NODE_STEP_RECOVER);
 	int rc = gather(node, p);
 	if (rc == 0)
@@ -425,6 +424,7 @@ static int bring_up(struct node *node, struct problem *p)
 	if (rc == 0) {
 		node_workers_plan(node);
 		node_life_begin(node);
+		node_store_await_release(node);
 	}
 	if (rc == 0)
 		rc = node_ports_open(node, p);

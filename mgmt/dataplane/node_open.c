@@ -335,27 +335,51 @@ static bool populate(const struct node *node, uint8_t *mem, uint64_t bytes, stru
 	return true;
 }
 
-void *node_memory(struct node *node, uint64_t bytes, struct idle *idle, struct problem *p)
+void node_memory_divide(struct node *node)
 {
-	uint64_t available = node->memory_share;
 	bool huge = node->config->memory_hugepages == CONFIG_HUGEPAGES_AUTO;
 
+	node->memory_share = machine_memory_available("") / node->worker_count;
+	node->huge_share = huge ? hugepage_share_bytes("", node->worker_count) : 0;
+}
+
+/* Returns memory that starts with huge_bytes of reserved huge pages, or NULL. */
+static void *map_memory(const struct node *node, uint64_t bytes, uint64_t huge_bytes,
+			struct idle *idle)
+{
+	if (huge_bytes >= bytes)
+		return hugepage_map(bytes, 0, 0);
+	/* Better one clear error now than the kernel's out-of-memory killer later. */
+	if (bytes - huge_bytes > node->memory_share)
+		return NULL;
+	uint8_t *mem = hugepage_map_mixed(bytes, huge_bytes);
+
+	if (!mem)
+		return NULL;
+	/* Transparent huge pages make lookups faster. */
+	(void)madvise(mem + huge_bytes, bytes - huge_bytes, MADV_HUGEPAGE);
+	if (populate(node, mem + huge_bytes, bytes - huge_bytes, idle))
+		return mem;
+	munmap(mem, bytes);
+	return NULL;
+}
+
+void *node_memory(struct node_worker *w, uint64_t bytes, struct idle *idle, struct problem *p)
+{
+	struct node *node = w->node;
+	uint64_t huge_bytes = node->huge_share - (w->store.is_huge ? w->store.bytes : 0);
+	uint64_t available = node->memory_share;
+
 	bytes = round_up(bytes, HUGE_PAGE_BYTES);
-	void *mem = huge ? hugepage_map(bytes, 0, 0) : NULL;
+	void *mem = map_memory(node, bytes, huge_bytes, idle);
+
+	/* Only the store's page size matters for speed. */
+	if ((!mem || huge_bytes < bytes) && !w->store.is_huge)
+		node->memory_huge = false;
+	if (!mem && huge_bytes != 0)
+		mem = map_memory(node, bytes, 0, idle);
 	if (mem)
 		return mem;
-	node->memory_huge = false;
-	mem = MAP_FAILED;
-	/* Better one clear error now than the kernel's out-of-memory killer later. */
-	if (bytes <= available)
-		mem = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-	/* None are reserved, but the kernel may find some: looking up a key is faster with them. */
-	if (mem != MAP_FAILED)
-		(void)madvise(mem, bytes, MADV_HUGEPAGE);
-	if (mem != MAP_FAILED && populate(node, mem, bytes, idle))
-		return mem;
-	if (mem != MAP_FAILED)
-		munmap(mem, bytes);
 	problem_set(p, PROBLEM_NO_MEMORY,
 		    "a worker needs %llu MiB of memory, but only %llu MiB are available to it%s",
 		    (unsigned long long)(bytes >> 20), (unsigned long long)(available >> 20),

@@ -85,6 +85,7 @@ struct node {
 	struct membership_state first; /* of founding nodes */
 	uint64_t locked_ns;	       /* no earlier process of this node has run since then */
 	uint64_t memory_share;	       /* bytes of normal pages available to each worker */
+	uint64_t huge_share;	       /* the same for reserved huge pages */
 	bool net_started, memory_huge;
 	bool has_local; /* the port has a netdev for programs of this machine */
 	bool port_missing;
@@ -194,11 +195,14 @@ int node_disk_reopen(struct node_worker *w, const char *path, bool read_only);
 /* node_disks_agree: all log files are of one node and one format. 0 or -EINVAL and *p. */
 int node_disks_agree(const struct node *node, struct problem *p);
 
+/* Divides the machine's free memory equally among the workers. */
+void node_memory_divide(struct node *node);
+
 /*
- * node_memory: bytes of zeroed memory, touched (with Linux 5.14 and later); reserved huge pages if
- * the node wants and gets them, else whatever the kernel finds. NULL and *p: there is not so much.
+ * Returns zeroed memory, which is populated on Linux 5.14 and later. It uses what remains of the
+ * worker's share of huge pages first, and then normal pages. On failure, returns NULL and sets *p.
  */
-void *node_memory(struct node *node, uint64_t bytes, struct idle *idle, struct problem *p);
+void *node_memory(struct node_worker *w, uint64_t bytes, struct idle *idle, struct problem *p);
 
 /* node_worker_config: what a worker is told. */
 void node_worker_config(const struct node_worker *w, struct worker_config *ret_config);

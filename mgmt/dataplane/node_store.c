@@ -68,7 +68,10 @@ static bool has_reserved_huge_pages(void)
 	return first != EOF && first != '0';
 }
 
-/* Twice the size of the stores leaves space for the workers' other memory. */
+/*
+ * Huge pages are reserved for one store only. With normal pages, twice the size of the stores
+ * leaves space for the workers' other memory.
+ */
 static bool is_memory_short(const struct config *c)
 {
 	const struct store_config all = { .keys_max = (uint32_t)min_u64(c->memory_keys_max,
@@ -77,7 +80,7 @@ static bool is_memory_short(const struct config *c)
 	uint64_t wanted = 2 * store_size(&all) + c->cpu_workers * (256ull << 20);
 
 	if (c->memory_hugepages == CONFIG_HUGEPAGES_AUTO && has_reserved_huge_pages())
-		return hugepage_free_bytes(wanted) < wanted;
+		return true;
 	return machine_memory_available("") < wanted;
 }
 
@@ -143,7 +146,7 @@ static void *allocate(struct node_worker *w, uint64_t bytes, bool huge, struct i
 	/* A control group's limit on huge pages would otherwise show only as SIGBUS. */
 	if (memory && (!huge || fallocate(fd, 0, 0, (off_t)bytes) == 0) &&
 	    populate(w->node, memory, bytes, idle) && fcntl(fd, F_ADD_SEALS, SEALS) == 0) {
-		w->store = (struct node_store) { fd, bytes, (int32_t)gettid() };
+		w->store = (struct node_store) { fd, bytes, (int32_t)gettid(), huge };
 		return memory;
 	}
 	int error = errno;
@@ -163,11 +166,15 @@ void node_store_create(struct node_worker *w, struct idle *idle, struct worker_c
 
 	if (!config_has_redis(node->config) || (w->sb.flags & SUPERBLOCK_WITNESS))
 		return;
-	if (node->config->memory_hugepages == CONFIG_HUGEPAGES_AUTO)
+	if (bytes <= node->huge_share)
 		memory = allocate(w, bytes, true, idle);
 	if (!memory) {
-		if (worker_size(config, &w->sb) > node->memory_share)
-			return; /* node_memory reports it */
+		/* Private memory can combine both page sizes. Otherwise node_memory fails. */
+		if (worker_size(config, &w->sb) > node->memory_share) {
+			if (node->huge_share != 0)
+				report("too few huge pages are reserved for the store");
+			return;
+		}
 		node->memory_huge = false;
 		memory = allocate(w, bytes, false, idle);
 	}

@@ -13,6 +13,7 @@ struct node_store {
 	int fd;		/* valid if bytes is not 0 */
 	uint64_t bytes; /* 0 if the store is in the worker's private memory */
 	int32_t thread_id;
+	bool is_huge; /* it uses reserved huge pages */
 };
 
 /*
@@ -21,7 +22,10 @@ struct node_store {
  */
 void node_store_revoke_previous(const struct node *node);
 
-/* If memory is short, waits until no gateway maps the previous dataplane's store. */
+/*
+ * If memory is short, waits until no gateway maps the previous dataplane's store. Call it before
+ * DPDK starts, which chooses its page size only once.
+ */
 void node_store_await_release(const struct node *node);
 
 /*

@@ -183,8 +183,8 @@ static int make_node(struct core_nodes *c, uint8_t n, struct problem *p)
 	node_worker_config(w, &config);
 	config.clock_ns = clock_ns;
 	w->mem_bytes = worker_size(&config, &w->sb);
-	own->node.memory_share = machine_memory_available("");
-	w->mem = node_memory(&own->node, w->mem_bytes, &idle, p);
+	node_memory_divide(&own->node);
+	w->mem = node_memory(w, w->mem_bytes, &idle, p);
 	if (!w->mem)
 		return -EINVAL;
 	w->worker =

@@ -3,8 +3,8 @@
 """direct.py BUILD_DIR [GATEWAY_WITH_MUTANTS]: the gateway's reads from its node's memory.
 
 Checks when reads are direct and that the mapping is read-only. Clients then read at one gateway and
-write at another, while the first one's dataplane is paused, killed or cut off. Each key's history
-must be linearizable, and MGET must see an MSET completely or not at all.
+write at another, while the first one's dataplane is paused, killed, stopped or cut off. Each key's
+history must be linearizable, and MGET must see an MSET completely or not at all.
 
 With a second argument, that gateway runs without its lease check and then without its liveness
 check, and the histories must reveal each fault."""
@@ -29,7 +29,8 @@ LAB = "--shards", "4", "--workers", str(WORKERS), "--wal-bytes", "64MiB"
 # With a long lease, only the liveness check stops the reads of a killed dataplane's store in time.
 LONG_LEASE = "--timers", ("lease_us=2000000,detect_us=1000000,election_us=500000,recover_ms=4000,"
                           "holddown_ms=2000")
-OPTIONS = {"paused": LAB, "cut": LAB, "killed": LAB + LONG_LEASE}
+OPTIONS = {"paused": LAB, "cut": LAB, "killed": LAB + LONG_LEASE, "stopped": LAB + LONG_LEASE}
+SIGNALS = {"paused": signal.SIGSTOP, "killed": signal.SIGKILL, "stopped": signal.SIGTERM}
 KEYS = 8
 MUTANTS = {1920: "paused", 1921: "killed"}  # see tests/mutants/direct.txt
 ROUND_NUMBERS = itertools.count()
@@ -104,9 +105,9 @@ def commands(lab):
 
 
 def mapped_stores(lab, node):
-    """Returns the permissions and the inode of each store that the gateway maps."""
+    """Returns the permissions and the inode of each mapping of a store in the gateway."""
     with open(f"/proc/{lab.pid('cairn-redis', node)}/maps") as maps:
-        return {(line.split()[1], line.split()[4]) for line in maps if "cairn-store" in line}
+        return [(line.split()[1], line.split()[4]) for line in maps if "cairn-store" in line]
 
 
 def is_refused(change):
@@ -118,6 +119,7 @@ def is_refused(change):
 
 
 def isolation(lab):
+    lab.configure(range(3), threads=3)  # the threads share each mapping
     node, _ = await_direct(lab)
     before = mapped_stores(lab, node)
     expect([mode for mode, _ in before] == ["r--s"] * WORKERS, f"the gateway maps {before}")
@@ -132,7 +134,8 @@ def isolation(lab):
     lab.ctl("lab", "kill", node, "--only", "dataplane", code=0)
     lab.ctl("lab", "start", code=0)
     until(lambda: len(mapped_stores(lab, node)) == WORKERS and
-          not mapped_stores(lab, node) & before, 60, "the gateway maps only the new stores")
+          not set(mapped_stores(lab, node)) & set(before), 60,
+          "the gateway maps only the new stores")
     lab.serving(120)
 
 
@@ -220,10 +223,13 @@ def violations(lab, fault, first):
     if fault == "cut":
         lab.ctl("lab", "partition", f"{node}|{(node + 1) % 3},{(node + 2) % 3}", code=0)
     else:
-        os.kill(pid, signal.SIGSTOP if fault == "paused" else signal.SIGKILL)
+        os.kill(pid, SIGNALS[fault])
     load.goes_on(f"while the dataplane is {fault}")
     if fault == "paused":
         os.kill(pid, signal.SIGCONT)
+    if fault == "stopped":
+        lab.ctl("lab", "kill", node, code=0)
+        lab.ctl("lab", "start", code=0)
     lab.ctl("lab", "partition", "off", code=0)
     load.goes_on("during the repair")
     found = load.violations()

@@ -11,6 +11,7 @@
 
 #include "mgmt/common/liveness.h"
 #include "mgmt/common/version.h"
+#include "replication/core/lock.h"
 #include "replication/core/slot.h"
 
 struct local_key {
@@ -34,12 +35,64 @@ void local_store_init(struct local_store *s, const struct config *config)
 
 /* ---- mapping --------------------------------------------------------------------------------- */
 
+/* The gateway's threads share one mapping of each store, because each costs page tables. */
+struct shared_store {
+	struct shared_store *next;
+	uint64_t started_ns;
+	uint32_t worker, users;
+	void *memory;
+	uint64_t bytes;
+};
+
+static pthread_mutex_t shared_mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct shared_store *shared_stores;
+
+static struct shared_store *acquire_store(uint64_t started_ns, uint32_t worker, int fd,
+					  uint64_t bytes)
+{
+	struct shared_store *s;
+	void *memory;
+
+	pthread_mutex_lock(&shared_mutex);
+	for (s = shared_stores; s && (s->started_ns != started_ns || s->worker != worker);)
+		s = s->next;
+	if (!s && (memory = store_share_map(fd, bytes, PROT_READ))) {
+		(void)madvise(memory, bytes, MADV_DONTDUMP);
+		s = malloc(sizeof(*s));
+		must(s != NULL);
+		*s = (struct shared_store) { shared_stores, started_ns, worker, 0, memory, bytes };
+		shared_stores = s;
+	}
+	if (s)
+		s->users++;
+	pthread_mutex_unlock(&shared_mutex);
+	return s;
+}
+
+static void release_store(struct shared_store *s)
+{
+	struct shared_store **link = &shared_stores;
+
+	pthread_mutex_lock(&shared_mutex);
+	bool is_last = --s->users == 0;
+
+	while (*link != s)
+		link = &(*link)->next;
+	if (is_last)
+		*link = s->next;
+	pthread_mutex_unlock(&shared_mutex);
+	if (!is_last)
+		return;
+	munmap(s->memory, s->bytes);
+	free(s);
+}
+
 static void *release(void *argument)
 {
 	struct local_mapping *m = argument;
 
 	for (uint32_t i = 0; i < m->count; i++)
-		munmap((void *)(uintptr_t)m->reader[i].memory, m->reader[i].bytes);
+		release_store(m->shared[i]);
 	if (m->socket >= 0)
 		close(m->socket);
 	if (m->lock >= 0)
@@ -77,18 +130,18 @@ static bool request_offer(struct local_mapping *m, const struct config *config)
 static bool map_store(struct local_mapping *m, int fd)
 {
 	int seals = fcntl(fd, F_GET_SEALS);
-	void *memory = NULL;
+	struct shared_store *s = NULL;
 	struct stat st;
 
 	if (seals >= 0 && (seals & F_SEAL_SHRINK) && fstat(fd, &st) == 0)
-		memory = store_share_map(fd, (uint64_t)st.st_size, PROT_READ);
-	if (!memory)
+		s = acquire_store(m->offer.started_ns, m->count, fd, (uint64_t)st.st_size);
+	if (!s)
 		return false;
-	if (!store_reader_init(&m->reader[m->count], memory, (uint64_t)st.st_size)) {
-		munmap(memory, (size_t)st.st_size);
+	if (!store_reader_init(&m->reader[m->count], s->memory, s->bytes)) {
+		release_store(s);
 		return false;
 	}
-	(void)madvise(memory, (size_t)st.st_size, MADV_DONTDUMP);
+	m->shared[m->count] = s;
 	m->count++;
 	return true;
 }
@@ -209,6 +262,10 @@ static enum store_read copy_values(struct local_scratch *scratch, const struct t
 
 	for (uint32_t i = 0; i < count; i++) {
 		struct local_key *k = &scratch->key[i];
+
+		/* These hold other clients' data, so the node decides who may read them. */
+		if (lock_is_record(keys[i].data, (uint32_t)keys[i].bytes))
+			return STORE_READ_UNSUPPORTED;
 		enum store_read result =
 			store_reader_copy(k->reader, k->hash, keys[i].data, (uint32_t)keys[i].bytes,
 					  buffer, &k->copy);

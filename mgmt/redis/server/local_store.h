@@ -18,6 +18,7 @@ struct local_mapping {
 	struct store_offer offer;
 	uint32_t count; /* of the stores mapped */
 	struct store_reader reader[WORKERS_MAX];
+	struct shared_store *shared[WORKERS_MAX];
 };
 
 struct local_store {

@@ -3,12 +3,14 @@
 """device_matrix.py BUILD_DIR [TYPE]...: runs each device type that needs no PCI bus, with and
 without huge pages and with one and three workers. tests/guests/pci.py covers pci: devices.
 
-A kernel interface starts administratively down, and later loses its link. Needs root."""
+A kernel interface starts administratively down, and later loses its link. The type "memory"
+starts a node whose huge pages are scarce. Needs root."""
 import contextlib
 import itertools
 import os
 import pathlib
 import re
+import signal
 import subprocess
 import sys
 
@@ -85,13 +87,62 @@ def check(build, kind, huge, workers, queues=1):
     note(f"{kind}, {'huge' if huge else 'normal'} pages, {workers} workers, {queues} queues: ok")
 
 
+def free_pages():
+    return int(HUGE_PAGES.with_name("free_hugepages").read_text())
+
+
+def restart_beside_hung_gateway(lab):
+    """The gateway holds the old store's pages, and the frame buffers need some of them."""
+    gateway, old = lab.pid("cairn-redis", 0), lab.pid("cairn-dataplane", 0)
+    until(lambda: "cairn-store" in pathlib.Path(f"/proc/{gateway}/maps").read_text(), 30,
+          "the gateway maps the store")
+    os.kill(gateway, signal.SIGSTOP)
+    os.kill(old, signal.SIGKILL)
+    until(lambda: lab.pid("cairn-dataplane", 0) not in (0, old), 30, "a new dataplane")
+    lab.serving(60)
+    log = "".join(path.read_text() for path in config(lab, 0).parent.glob("*.log"))
+    expect(re.search("(?s)awaiting_memory.*port_opened", log), "the port opens after the wait")
+    expect(status(lab)["dataplane"]["hugepages"], "the new dataplane uses huge pages")
+    expect(lab.pid("cairn-redis", 0) != gateway, "the hung gateway was killed")
+
+
+def start_with_too_few_pages(lab):
+    """The store fits neither in the huge pages nor in the normal ones, but it fits in both."""
+    lab.ctl("lab", "kill", 0, code=0)
+    text = config(lab, 0).read_text()
+    config(lab, 0).write_text(re.sub("(?m)^value_bytes = .*",
+                                     f"value_bytes = {(free_pages() + 128) << 21}", text))
+    lab.ctl("lab", "start", 0, code=0)
+    lab.serving(60)
+    expect(not status(lab)["dataplane"]["hugepages"], "the node reports the normal pages")
+
+
+def check_scarce_pages(build):
+    with huge_pages(256), Lab(build) as lab:
+        lab.up("--nodes", 1, "--wal-bytes", "32MiB", "--keys", 20000, "--hugepages")
+        restart_beside_hung_gateway(lab)
+        meminfo = pathlib.Path(lab.path("meminfo"))
+        meminfo.write_text(re.sub("MemAvailable:.*", f"MemAvailable: {640 << 10} kB",
+                                  pathlib.Path("/proc/meminfo").read_text()))
+        run(f"mount --bind {meminfo} /proc/meminfo")
+        try:
+            start_with_too_few_pages(lab)
+        finally:
+            run("umount --lazy /proc/meminfo")
+    note("scarce huge pages: ok")
+
+
 def test(build, kinds):
     isolate()
     os.environ["CAIRN_TRANSPORT"] = "udp"  # shared memory would bypass the device
-    for kind, huge, workers in itertools.product(kinds or LINKS, (False, True), POOL_BUFFERS):
+    kinds = kinds or [*LINKS, "memory"]
+    if "memory" in kinds:
+        check_scarce_pages(build)
+    devices = [kind for kind in kinds if kind != "memory"]
+    for kind, huge, workers in itertools.product(devices, (False, True), POOL_BUFFERS):
         with huge_pages(256 if huge else 0):
             check(build, kind, huge, workers)
-    if "af_xdp" in (kinds or LINKS):
+    if "af_xdp" in kinds:
         check(build, "af_xdp", False, 1, queues=8)
 
 

@@ -13,6 +13,7 @@
 #include "dataplane/client/core/txn/txn.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/get_many.h"
+#include "replication/core/sequence.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica_inspect.h"
 #include "storage/store_reader.h"
@@ -320,6 +321,31 @@ static void a_raft_follower_gets_single_reads(void **state)
 	assert_true(net.multi_gets == 2 && net.gets == 2 * (40 - led));
 }
 
+/* The transaction client refuses this key, so the test builds the request itself. */
+static void the_sequence_record_is_skipped(void **state)
+{
+	uint8_t list[GET_MANY_LENGTH_BYTES + SEQUENCE_KEY_BYTES], response[256], route = 0;
+	struct client_many many = { .data = response, .bytes_max = sizeof(response) };
+	struct client_op op = { .type = WIRE_GET,
+				.key = &route,
+				.key_bytes = 1,
+				.value = list,
+				.value_bytes = sizeof(list),
+				.many = &many };
+	struct client_completion done;
+
+	(void)state;
+	prepare();
+	store_u16(list, SEQUENCE_KEY_BYTES);
+	memcpy(list + GET_MANY_LENGTH_BYTES, SEQUENCE_KEY, SEQUENCE_KEY_BYTES);
+	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+	while (!client_core_complete(core, &done))
+		turn();
+	assert_int_equal(done.status, STATUS_OK);
+	assert_int_equal(many.bytes, GET_MANY_HEAD_BYTES + 1);
+	assert_int_equal(response[GET_MANY_HEAD_BYTES], GET_MANY_SKIPPED);
+}
+
 static void malformed_key_lists_are_rejected(void **state)
 {
 	uint8_t list[3 * (GET_MANY_KEYS_MAX + 1)], payload[FRAME_PAYLOAD_MAX];
@@ -447,6 +473,7 @@ int main(void)
 		HERMES(an_uncommitted_value_is_not_read),
 		HERMES(a_paused_worker_returns_no_value),
 		HERMES(parts_of_different_executions_are_not_mixed),
+		HERMES(the_sequence_record_is_skipped),
 		HERMES(an_older_release_gets_single_reads),
 		RAFT(a_raft_follower_gets_single_reads),
 		cmocka_unit_test(malformed_key_lists_are_rejected),

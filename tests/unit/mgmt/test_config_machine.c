@@ -282,6 +282,10 @@ static void advice_follows_the_machine(void **state)
 	fresh.memory_value_bytes = 4ull << 30;
 	assert_int_equal(config_machine_pages(&fresh, 2 << 20), 2144);
 	assert_int_equal(config_machine_pages(&fresh, 32 << 20), 135);
+	fresh.redis_listen.port = 6379;
+	fresh.memory_value_bytes = 512 << 20; /* the gateway needs no further page */
+	assert_int_equal(config_machine_pages(&fresh, 1 << 30), 2);
+	fresh.memory_value_bytes = 4ull << 30;
 	assert_int_equal(config_machine_shard_advice(&fresh, 8), 0);
 	assert_int_equal(config_machine_shard_advice(&fresh, 16), 8);
 	assert_int_equal(config_machine_shard_advice(&fresh, 256), WORKERS_MAX);

@@ -11,6 +11,7 @@
 
 #include "mgmt/common/liveness.h"
 #include "mgmt/redis/server/local_store.h"
+#include "replication/core/sequence.h"
 #include "replication/core/slot.h"
 #include "storage/store.h"
 
@@ -24,18 +25,17 @@ static struct control_region control;
 static struct local_mapping mapping;
 static struct local_store local;
 
-static void add_key(char name)
+static uint16_t add_key(const uint8_t *key, uint32_t bytes)
 {
-	const uint8_t *key = (const uint8_t *)&name;
-	uint16_t shard = slot_shard_of_key(key, 1, SHARDS);
+	uint16_t shard = slot_shard_of_key(key, bytes, SHARDS);
 	struct store *s = stores[shard % WORKERS];
-	struct entry *e = store_insert(s, store_hash(s, key, 1), key, 1, 1);
+	struct entry *e = store_insert(s, store_hash(s, key, bytes), key, bytes, 1);
 
 	e->version = 1;
 	entry_set_value(e, key, 1, 0);
 	store_seal(s, e);
 	store_allow_readers(s, shard, UINT64_MAX);
-	names[shard][0] = name;
+	return shard;
 }
 
 /* The test's thread is worker 0. Each test supplies worker 1. */
@@ -53,8 +53,8 @@ static int set_up(void **state)
 		assert_true(store_reader_init(&mapping.reader[i], stores[i], bytes));
 		mapping.offer.thread_id[i] = gettid();
 	}
-	for (int name = 'a'; name <= 'z'; name++)
-		add_key((char)name);
+	for (uint8_t name = 'a'; name <= 'z'; name++)
+		names[add_key(&name, 1)][0] = (char)name;
 	local_store_init(&local, NULL);
 	local.mapping = &mapping;
 	memset(&control, 0, sizeof(control));
@@ -135,6 +135,31 @@ static void a_replaced_dataplane_is_not_read(void **state)
 	assert_int_equal(read_shards(1), BACKEND_DIRECT_UNAVAILABLE);
 }
 
+/* Both workers still hold their mutexes, as if they had been descheduled. */
+static void a_node_that_announces_its_end_is_not_read(void **state)
+{
+	atomic_uint retired = 0;
+
+	(void)state;
+	liveness_hold(&control.liveness, 1);
+	assert_false(liveness_retire(&control.liveness, &retired));
+	assert_int_equal(read_shards(4), BACKEND_DIRECT_OK);
+	assert_true(liveness_retire(&control.liveness, &retired));
+	assert_int_equal(read_shards(1), BACKEND_DIRECT_UNAVAILABLE);
+	liveness_drop(&control.liveness, 1);
+}
+
+static void the_sequence_record_is_not_read(void **state)
+{
+	struct text key = { (const uint8_t *)SEQUENCE_KEY, SEQUENCE_KEY_BYTES };
+
+	(void)state;
+	liveness_hold(&control.liveness, 1);
+	add_key(key.data, SEQUENCE_KEY_BYTES);
+	assert_int_equal(local_store_read(&local, &control, &key, 1), BACKEND_DIRECT_UNSUPPORTED);
+	liveness_drop(&control.liveness, 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -142,6 +167,9 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_dead_worker_is_not_read, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_replaced_dataplane_is_not_read, set_up,
 						tear_down),
+		cmocka_unit_test_setup_teardown(a_node_that_announces_its_end_is_not_read, set_up,
+						tear_down),
+		cmocka_unit_test_setup_teardown(the_sequence_record_is_not_read, set_up, tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -94,6 +94,18 @@ static void a_busy_gateway_gets_more_time(void **state)
 	assert_true(redis.supervisor.hung);
 }
 
+static void a_stalled_gateway_does_not_delay_its_dataplane(void **state)
+{
+	(void)state;
+	busy_until_ns = UINT64_MAX;
+	redis.node_starts = true;
+	run(REDIS_HUNG_NS, 2, serving);
+	run(REDIS_STALLED_NS - STEP_NS, 1, serving);
+	assert_false(redis.supervisor.hung);
+	run(STEP_NS, 1, serving);
+	assert_true(redis.supervisor.hung);
+}
+
 static void a_slow_start_gets_more_time(void **state)
 {
 	(void)state;
@@ -167,6 +179,7 @@ int main(void)
 		cmocka_unit_test_setup(a_paused_machine_is_not_a_hang, set_up),
 		cmocka_unit_test_setup(an_adopted_old_gateway_needs_no_reports, set_up),
 		cmocka_unit_test_setup(a_busy_gateway_gets_more_time, set_up),
+		cmocka_unit_test_setup(a_stalled_gateway_does_not_delay_its_dataplane, set_up),
 		cmocka_unit_test_setup(a_slow_start_gets_more_time, set_up),
 		cmocka_unit_test(a_hung_disk_does_not_block_the_backup_record),
 		cmocka_unit_test(the_restart_lock_is_a_lease),
