@@ -139,7 +139,8 @@ static void start_batch(struct sequencer *q)
 	uint8_t reference[META_REFERENCE_BYTES];
 	const struct leader *l = &q->leader;
 	struct sequence_step step = { SEQUENCE_START, .requests = requests,
-				      .value = { q->buffers->record, (uint16_t)l->record_bytes } };
+				      .value = { q->buffers->record, (uint16_t)l->record_bytes,
+						 0 } };
 
 	if (!may_start(q))
 		return;

@@ -163,7 +163,7 @@ static struct edit edit_of_statement(struct batch *b, const struct batch_key *k,
 							     [PROGRAM_ADD] = EDIT_ADD,
 							     [PROGRAM_TOUCH] = EDIT_NONE };
 	struct edit edit = { .change = changes[s->kind],
-			     .timing = program_timing(s),
+			     .timing = (uint8_t)program_timing(s),
 			     .number = (int64_t)s->number,
 			     .deadline.due_ms = s->extra,
 			     .value = { s->value, (uint16_t)s->value_bytes, 0 } };

@@ -127,6 +127,7 @@ static enum status decide(struct txn *t)
 {
 	struct txn_load_slot *s = (struct txn_load_slot *)t;
 
+	t->code = NULL; /* the writes are drawn again, so it is no longer equivalent */
 	if (s->op)
 		drop_writes(s->op);
 	s->op = add_op(s->load, s->group, s->start_ns);
