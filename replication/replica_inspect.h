@@ -87,6 +87,9 @@ uint64_t replica_local_reads_end_ns(const struct replica *r);
 /* Returns the proof that a key is absent. `e` is its settled entry, or NULL. */
 struct absence replica_absence(const struct replica *r, const struct entry *e);
 
+/* Returns whether too few data nodes are in service for any update to commit. */
+bool replica_is_read_only(const struct replica *r);
+
 /* Accounts for a request that reads `keys` keys without a step. Returns false without a session. */
 bool replica_accept_reads(struct replica *r, const struct event *ev, uint32_t keys);
 

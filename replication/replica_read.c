@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads that the worker or the Redis gateway serves from the store, without a step. */
+#include "replication/core/read_only.h"
 #include "replication/hermes/execute.h"
 #include "replication/membership/membership.h"
 #include "replication/raft_shard/raft_shard.h"
@@ -12,6 +13,11 @@ uint64_t replica_local_reads_end_ns(const struct replica *r)
 	if (r->config.engine == ENGINE_RAFT && !raft_shard_reads_locally(r))
 		return 0;
 	return r->lease_end_ns;
+}
+
+bool replica_is_read_only(const struct replica *r)
+{
+	return read_only_holds(r);
 }
 
 struct absence replica_absence(const struct replica *r, const struct entry *e)

@@ -70,6 +70,8 @@ uint32_t shards_tick(struct shards *s)
 		/* A shard that waits for the log counts as idle. */
 		did += !(s->stalled & 1ull << s->base->shard[i]);
 	}
+	if (s->locks.passed)
+		lock_monitor_check_passing(s);
 	if (!TAILQ_EMPTY(&s->watchers.held))
 		did += watchers_poll(s);
 	if (!lock_queue_is_empty(&s->lock_queue))
@@ -107,9 +109,6 @@ bool shards_take_view(struct shards *s, const struct view *view)
 		if (!fence_admits_view(s, view))
 			return false;
 		store_allow_readers(s->store, s->base->shard[i], 0); /* a view ends the lease */
-		/* Watches have read past transactions that can now commit. */
-		if (replica_view(s->base->own[i])->read_only && !view->read_only)
-			feed_reset(&s->watchers.feed, s->base->shard[i]);
 		if (!shards_step(s, s->base->shard[i], &ev)) {
 			done = false;
 			continue;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The handling of locked keys that both engines share (docs/internals/transactions.md). */
+#include "replication/core/read_only.h"
 #include "replication/core/replica_common.h"
 
 _Static_assert(sizeof(struct absence) == 24, "it is sent as it is stored");
@@ -33,7 +34,7 @@ static void describe_lock(const struct replica *r, const struct entry *e,
 	result->status = STATUS_OK;
 	result->value = entry_value(e);
 	result->value_bytes = entry_value(e)[0];
-	if (r->view.read_only)
+	if (read_only_holds(r))
 		result->ts = entry_ts(e);
 }
 

@@ -123,17 +123,40 @@ static bool check(const struct shards *s, struct lock_suspect *suspect)
 	return true;
 }
 
+static uint64_t applied_sum(const struct shards *s)
+{
+	uint64_t sum = 0;
+
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		sum += replica_progress(s->base->own[i]).index;
+	return sum;
+}
+
 /* The reader repeats its query, so the report need not wait for the next housekeeping. */
 void lock_monitor_on_query(struct shards *s, const struct replica *r, const struct entry *e)
 {
 	struct lock_monitor *m = &s->locks;
 
-	if (!value_is_record(e->flags, entry_value(e)) || replica_view(r)->read_only)
+	if (!m->passed && replica_is_read_only(r)) {
+		m->passed = true;
+		m->passed_index = applied_sum(s);
+	}
+	if (!value_is_record(e->flags, entry_value(e)) || replica_is_read_only(r))
 		return;
 	watch_for(s, e, timeout_ns(s, 0, 0) / COMMITTED_SHARE, LOCK_SUSPECTS_MAX);
 	for (uint32_t i = 0; i < m->count; i++)
 		if (m->suspects[i].entry == e)
 			(void)check(s, &m->suspects[i]);
+}
+
+/* A Raft leader may reach nodes that this one cannot, so any progress counts too. */
+void lock_monitor_check_passing(struct shards *s)
+{
+	if (replica_is_read_only(s->base->own[0]) && applied_sum(s) == s->locks.passed_index)
+		return;
+	s->locks.passed = false;
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		feed_reset(&s->watchers.feed, s->base->shard[i]);
 }
 
 static void start_period(struct shards *s)

@@ -20,6 +20,8 @@ struct lock_suspect {
 
 struct lock_monitor {
 	bool active; /* a lock has recently blocked a request */
+	bool passed; /* a watch may have read past a pending transaction, because none can commit */
+	uint64_t passed_index; /* the sum of the applied Raft indexes at that time */
 	uint64_t blocked_ns;
 	uint32_t reports; /* of old locks, since the last housekeeping */
 	/*
@@ -46,6 +48,9 @@ void lock_monitor_blocks(struct shards *s, const struct entry *e);
 
 /* A query of a committed record shows that a reader is waiting for the transaction's writes. */
 void lock_monitor_on_query(struct shards *s, const struct replica *r, const struct entry *e);
+
+/* While `passed` is set, reports a gap to all watches as soon as transactions can commit again. */
+void lock_monitor_check_passing(struct shards *s);
 
 /*
  * Returns whether to drop a request for a locked key. A client before 0.2.0 gives up after five
