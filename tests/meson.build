@@ -258,7 +258,7 @@ unit_tests = [
   {'name': 'supervise', 'deps': cairnd_dep},
   {'name': 'redis', 'deps': redis_rig_dep},
   {'name': 'redis_atomic', 'deps': redis_rig_dep},
-  {'name': 'redis_failover', 'deps': redis_rig_dep},
+  {'name': 'redis_roster', 'deps': redis_rig_dep},
   {'name': 'redis_faults', 'deps': redis_rig_dep},
   {'name': 'redis_random', 'deps': redis_rig_dep},
   {'name': 'redis_scripts', 'deps': redis_rig_dep},

@@ -54,7 +54,8 @@ struct outbound {
 	uint64_t grant;
 };
 
-#define GUARD_SILENT_OFFERS 3u	/* after this many unanswered OFFERs, a peer may have no key file \
+#define GUARD_SILENT_OFFERS                                                                       \
+	3u			/* after this many unanswered OFFERs, a peer may have no key file \
 				 */
 #define GUARD_REPLICATES 0x100u /* in an ACCEPT to a peer: this node replicates the key file */
 

@@ -52,8 +52,9 @@ static bool diagnose_appliance(struct local_node_diagnosis *diagnosis)
 	read_line(SETUP_REPORT, false, line);
 	snprintf(diagnosis->text, sizeof(diagnosis->text), "this machine has no node yet: %s",
 		 line);
-	diagnosis->cure = "run cairnctl cluster create, attach a disk with a configuration, or use "
-			  "the appliance console";
+	diagnosis->cure =
+		"run cairnctl cluster create, attach a disk with a configuration, or use "
+		"the appliance console";
 	return true;
 }
 

@@ -105,7 +105,7 @@ foreach name : mutant_units
       name in ['key_sync', 'local_store', 'salvage', 'service_survivors', 'survivor'] ? mgmt_after_dep : []])
 endforeach
 # The gateway tests use the unpatched core that libcairn contains.
-foreach name : ['redis', 'redis_failover', 'redis_random']
+foreach name : ['redis', 'redis_roster', 'redis_random']
   mutant_rigs += executable('test_' + name + '_mutants', 'mutant_main.c', '../unit/must.c',
     unit_sources[name], mutant_sources.process('../../mgmt/redis/store/queue.c',
       '../../mgmt/redis/store/bus.c', '../../mgmt/redis/gateway/execution/chunk.c',
