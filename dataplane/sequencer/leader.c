@@ -6,13 +6,12 @@
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
-#define IDLE_HELLOS	    2u /* without a batch, before a barrier unpins the tombstones */
-#define FENCE_RETRANSMITS   2u /* for which a batch may wait for its keys at first */
-#define FENCE_DOUBLINGS_MAX 5u
-#define LOCKED_RETRANSMITS  10u /* for which a request waits for a lock before it is declined */
-#define LOCKED_SHARE	    32u /* of retransmit_ns, between its attempts */
-#define HEADROOM_SHARE	    8u	/* the record and its parts both need space, with overheads */
-#define VERSION_STEP	    (STEP_EXCLUSIVE + 1)
+#define IDLE_HELLOS	   2u  /* without a batch, before a barrier unpins the tombstones */
+#define FENCE_HOLDS	   2u  /* for which a batch may wait for its keys */
+#define LOCKED_RETRANSMITS 10u /* for which a request waits for a lock before it is declined */
+#define LOCKED_SHARE	   32u /* of retransmit_ns, between its attempts */
+#define HEADROOM_SHARE	   8u  /* the record and its parts both need space, with overheads */
+#define VERSION_STEP	   (STEP_EXCLUSIVE + 1)
 
 #define TO(state) (1u << (state))
 
@@ -58,8 +57,11 @@ static void free_keys(struct sequencer *q)
 
 /* ---- starting a record ----------------------------------------------------------------------- */
 
-/* Returns whether the previous record is finished, and this node may replace it now. */
-static bool may_start(struct sequencer *q)
+/*
+ * Returns whether the previous record is finished, and this node may replace it now. A
+ * barrier that `unpins` tombstones is an ordinary update, which release 0.2.0 understands too.
+ */
+static bool may_start(struct sequencer *q, bool unpins)
 {
 	const struct entry *e = sequencer_record(q);
 	struct sequence_terms terms;
@@ -70,7 +72,7 @@ static bool may_start(struct sequencer *q)
 		  !op_ts_same(entry_ts(e), q->record.ts)))
 		return false;
 	terms = replica_sequence_terms(shard_of(q));
-	return terms.may_start && terms.is_understood && (e || terms.has_space);
+	return terms.may_start && (terms.is_understood || unpins) && (e || terms.has_space);
 }
 
 static bool start(struct sequencer *q, const struct sequence_step *step)
@@ -84,7 +86,6 @@ static bool start(struct sequencer *q, const struct sequence_step *step)
 		return false;
 	}
 	q->leader.ts = entry_ts(e);
-	q->leader.abandoned = 0;
 	q->shards->fence.record_changed = true;
 	leader_move(q, LEADER_COMMITTING);
 	return true;
@@ -96,7 +97,7 @@ void leader_start_barrier(struct sequencer *q)
 	const struct sequence_step step = { SEQUENCE_START,
 					    .value = { record, sizeof(record), 0 } };
 
-	if (q->leader.state != LEADER_IDLE || !may_start(q))
+	if (q->leader.state != LEADER_IDLE || !may_start(q, q->record.parts != 0))
 		return;
 	sequence_put_head(record, &(struct sequence_head) { 0 });
 	q->leader.epoch = epoch_of(q);
@@ -142,7 +143,7 @@ static void start_batch(struct sequencer *q)
 				      .value = { q->buffers->record, (uint16_t)l->record_bytes,
 						 0 } };
 
-	if (!may_start(q))
+	if (!may_start(q, false))
 		return;
 	if (l->record_bytes > inline_bytes_max(q)) {
 		if (!store_record(q, reference))
@@ -248,22 +249,68 @@ static void evaluate(struct sequencer *q)
 	leader_move(q, batch->program_count != 0 ? LEADER_STARTING : LEADER_ANSWERING);
 }
 
-/* Gives the batch up if its keys may have changed (Q-EPOCH), or if it blocks them for too long. */
-static bool abandons(struct sequencer *q)
+static void abandon(struct sequencer *q)
 {
-	struct leader *l = &q->leader;
-	uint64_t wait_ns = FENCE_RETRANSMITS * q->base->config.retransmit_ns << l->abandoned;
-	bool open = true;
+	for (uint32_t i = 0; i < q->leader.request_count; i++)
+		q->leader.requests[i]->status = STATUS_WAIT;
+	leader_move(q, LEADER_ANSWERING);
+}
+
+/* Returns whether the keys of the batch may have changed (Q-EPOCH). */
+static bool is_outdated(const struct sequencer *q)
+{
+	const struct leader *l = &q->leader;
 
 	for (uint32_t i = 0; i < l->request_count; i++)
-		open &= replica_sequence_is_open(shard_of(q), l->requests[i]->engine.id);
-	if (open && l->epoch == epoch_of(q) && q->base->now_ns - l->began_ns < wait_ns)
-		return false;
-	l->abandoned = min_u32(l->abandoned + 1, FENCE_DOUBLINGS_MAX);
-	for (uint32_t i = 0; i < l->request_count; i++)
-		l->requests[i]->status = STATUS_WAIT;
-	leader_move(q, LEADER_ANSWERING);
-	return true;
+		if (!replica_sequence_is_open(shard_of(q), l->requests[i]->engine.id))
+			return true;
+	return l->epoch != epoch_of(q);
+}
+
+static bool lacks_key(const struct sequencer *q, const struct request *r)
+{
+	for (uint32_t i = 0; i < r->head.keys; i++)
+		if (q->board->keys[q->buffers->uses[r->first_use + i]].access == BATCH_WAITING)
+			return true;
+	return false;
+}
+
+/*
+ * Like a hold, a fence must end before a parked INV gets this node reported as stuck. The requests
+ * that it has waited for let the others pass, and are eventually declined.
+ */
+static void limit_fence(struct sequencer *q)
+{
+	uint64_t now_ns = q->base->now_ns, retransmit_ns = q->base->config.retransmit_ns;
+	struct leader *l = &q->leader;
+	bool is_starting = l->state == LEADER_STARTING;
+
+	if (now_ns - l->began_ns < FENCE_HOLDS * holds_duration_ns(q))
+		return;
+	abandon(q);
+	for (uint32_t i = 0; i < l->request_count; i++) {
+		struct request *r = l->requests[i];
+
+		if (!is_starting && !lacks_key(q, r))
+			continue;
+		r->retry_ns = now_ns + retransmit_ns;
+		if (now_ns - r->arrived_ns > LOCKED_RETRANSMITS * retransmit_ns)
+			r->status = PROGRAM_DECLINED;
+	}
+}
+
+static void prepare(struct sequencer *q)
+{
+	enum leader_state state = q->leader.state;
+
+	if (is_outdated(q))
+		abandon(q);
+	else if (state == LEADER_STARTING)
+		start_batch(q);
+	else if (all_report(q))
+		evaluate(q);
+	if (q->leader.state == state)
+		limit_fence(q);
 }
 
 /* ---- finishing ------------------------------------------------------------------------------- */
@@ -336,8 +383,8 @@ static void begin_batch(struct sequencer *q)
 {
 	struct leader *l = &q->leader;
 
-	if (q->base->now_ns < max_u64(l->select_ns, q->shards->watchers.pause_end_ns) ||
-	    !all_report(q) || !may_start(q) ||
+	if (q->base->now_ns < max_u64(l->select_ns, watchers_pause_end_ns(q->shards)) ||
+	    !all_report(q) || !may_start(q, false) ||
 	    !select_batch(q, replica_sequence_terms(shard_of(q)).requests_max))
 		return;
 	l->began_ns = q->base->now_ns;
@@ -374,12 +421,8 @@ void leader_poll(struct sequencer *q)
 		on_idle(q);
 		return;
 	case LEADER_FENCING:
-		if (!abandons(q) && all_report(q))
-			evaluate(q);
-		break;
 	case LEADER_STARTING:
-		if (!abandons(q))
-			start_batch(q);
+		prepare(q);
 		break;
 	case LEADER_COMMITTING:
 		await_commit(q);

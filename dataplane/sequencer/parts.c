@@ -147,7 +147,7 @@ static bool release(struct sequencer *q)
 	p->lacks = false;
 	for (; p->released < p->count; p->released++) {
 		const struct own_part *own = &q->own_parts[p->released];
-		struct sequence_step step = { .verb = SEQUENCE_VALIDATE };
+		struct sequence_step step = { SEQUENCE_VALIDATE, .is_live = q->board->is_live };
 		struct sequence_part part;
 		struct entry *e = look_up(q, own, &part, &step.ts);
 

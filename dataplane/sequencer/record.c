@@ -7,7 +7,10 @@
 #include "dataplane/sequencer/sequencer_priv.h"
 
 #include "dataplane/log/integrity.h"
+#include "replication/replica.h"
 #include "replication/replica_inspect.h"
+
+#define UNREADABLE UINT32_MAX
 
 static bool all_report(const struct sequencer *q, enum record_stage stage)
 {
@@ -38,7 +41,7 @@ static void drop_old_body(struct sequencer *q)
 	q->record.body_name = (struct op_ts) { 0, 0 };
 }
 
-/* Copies the entry's value to the board. Returns its length, or 0 if it cannot be a record. */
+/* Copies the entry's value to the board. Returns its length, 0 if it is none, or UNREADABLE. */
 static uint32_t copy_value(struct sequencer *q, const struct entry *e)
 {
 	const struct bodies *bodies = q->shards->log->bodies;
@@ -54,7 +57,7 @@ static uint32_t copy_value(struct sequencer *q, const struct entry *e)
 		return 0;
 	body = body_find(bodies, r.name);
 	if (body == BODY_NONE || !body_is_whole(bodies, body) || body_at(bodies, body)->is_corrupt)
-		return 0;
+		return UNREADABLE;
 	for (uint32_t piece = 0; piece < pieces_of(r.bytes); piece++) {
 		integrity_check_piece(q->shards->log, body, piece);
 		memcpy(q->board->record + (size_t)piece * PIECE_BYTES,
@@ -77,16 +80,29 @@ static void keep_results(struct sequencer *q, const uint8_t *in, const struct se
 	}
 }
 
-/* A malformed record has no parts, on every node alike. */
-static void publish(struct sequencer *q, const struct entry *e)
+/*
+ * A malformed record has no parts, on every node alike. A node whose own copy is corrupt may lack
+ * parts that the others have, so it joins again unless it is the only member.
+ */
+static void publish(struct sequencer *q, const struct entry *e, bool trusted)
 {
+	struct replica *shard = q->base->replica[0];
 	struct record_follower *c = &q->record;
 	struct sequence_head head = { 0 };
+	uint32_t bytes;
 
 	if (c->body_name.version != 0)
 		drop_old_body(q);
-	if (!sequence_is_valid(q->board->record, copy_value(q, e)))
+	bytes = copy_value(q, e);
+	if (bytes == UNREADABLE && replica_view(shard)->members != 1u << q->base->sb.node) {
+		if (trusted)
+			replica_retire(shard);
 		sequence_put_head(q->board->record, &head);
+		return;
+	}
+	if (!sequence_is_valid(q->board->record, bytes))
+		sequence_put_head(q->board->record, &head);
+	q->board->is_live = replica_sequence_is_live(shard, entry_ts(e));
 	keep_results(q, sequence_get_head(q->board->record, &head), &head);
 	c->ts = entry_ts(e);
 	c->serial++;
@@ -163,20 +179,24 @@ void record_poll(struct sequencer *q)
 	c->exists = e && entry_exists(e);
 	trusted = c->exists && role.takes_part && replica_sequence_trusts(q->base->replica[0], e);
 	if (c->ts.version != 0 && !(c->exists && op_ts_same(c->ts, entry_ts(e)))) {
+		if (!trusted || op_ts_compare(entry_ts(e), c->ts) < 0)
+			q->board->is_live = false; /* it is gone, and need not be committed */
 		c->ts = (struct op_ts) { 0, 0 };
 		if (c->stage != RECORD_IDLE)
 			order(q, RECORD_RELEASE);
 	}
 	finish_release(q);
 	if (c->stage == RECORD_IDLE && c->exists && c->ts.version == 0)
-		publish(q, e);
+		publish(q, e, trusted);
 	if (c->stage == RECORD_MARK && !trusted)
 		order(q, RECORD_MARK);
 	else if (trusted && c->stage != RECORD_IDLE && c->stage != RECORD_RELEASE)
 		follow(q, e, role.unverified);
 	finish_release(q);
-	c->verified |= trusted && !role.unverified && c->applied && c->ts.version != 0;
-	awaits = c->exists && !c->verified;
+	/* A disk that has no record may have lost the first ones. */
+	c->verified |= role.takes_part && !role.unverified &&
+		       (!c->exists || (trusted && c->applied && c->ts.version != 0));
+	awaits = !c->verified;
 	if (q->board->awaits_record != awaits) {
 		q->board->awaits_record = awaits;
 		q->board->changes++;
@@ -184,6 +204,7 @@ void record_poll(struct sequencer *q)
 	}
 	parts_poll(q);
 	q->shards->fence.blocks_views |= trusted && c->ts.version == 0;
-	if (c->stage != RECORD_IDLE || awaits) /* the end of reconciliation wakes no one */
+	/* The end of reconciliation wakes no one. */
+	if (c->stage != RECORD_IDLE || (awaits && role.takes_part))
 		sequencer_retry(q);
 }

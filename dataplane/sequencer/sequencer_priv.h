@@ -103,7 +103,6 @@ struct leader {
 	struct op_ts ts;	/* of the record in flight */
 	struct op_ts body_name;
 	uint64_t keys_serial;
-	uint32_t abandoned; /* consecutive batches */
 	uint64_t began_ns;  /* of the current or the last batch */
 	uint64_t select_ns; /* no queued request can run before then */
 	uint32_t request_count, use_count, record_bytes;

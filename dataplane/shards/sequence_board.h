@@ -46,6 +46,8 @@ struct sequence_board {
 	_Atomic uint64_t record_order, keys_order;
 	_Atomic uint32_t epoch;	    /* of shard 0's view */
 	_Atomic bool awaits_record; /* as in struct replica_limits */
+	_Atomic bool is_live;	    /* with RECORD_RELEASE: as in struct sequence_step */
+	_Atomic uint64_t pause_ns;  /* when a backup last asked another worker for a pause */
 	_Atomic uint64_t pinned;    /* tombstones from this version on must be kept */
 
 	/*

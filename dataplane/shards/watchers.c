@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/shards/shards.h"
 
+#include "dataplane/shards/sequence_board.h"
 #include "replication/replica_inspect.h"
 
 #define CAPACITY_MIN	 64u
@@ -49,6 +50,23 @@ static void extend_pause(struct watchers *w, uint64_t now_ns)
 	w->pause_end_ns = min_u64(now_ns + PAUSE_NS, w->cycle_end_ns - UNPAUSED_NS);
 }
 
+/* The sequencer runs on worker 0, whichever worker owns the keys. */
+static void request_pause(struct shards *s)
+{
+	extend_pause(&s->watchers, s->base->now_ns);
+	if (s->fence.board && s->base->config.worker_index != 0)
+		s->fence.board->pause_ns = s->base->now_ns;
+}
+
+uint64_t watchers_pause_end_ns(struct shards *s)
+{
+	uint64_t asked_ns = s->fence.board ? atomic_exchange(&s->fence.board->pause_ns, 0) : 0;
+
+	if (asked_ns != 0 && asked_ns + PAUSE_NS > s->base->now_ns)
+		extend_pause(&s->watchers, s->base->now_ns);
+	return s->watchers.pause_end_ns;
+}
+
 static bool is_paused(const struct watchers *w, const struct wire_message *m, uint64_t now_ns)
 {
 	return now_ns < w->pause_end_ns && lock_is_record(m->key, m->key_bytes) &&
@@ -59,7 +77,7 @@ static void pause_all_nodes(struct shards *s, uint16_t shard)
 {
 	uint32_t peers = replica_push_peers(s->base->replica[shard]) & ~(1u << s->base->sb.node);
 
-	extend_pause(&s->watchers, s->base->now_ns);
+	request_pause(s);
 	tx_peers(s->tx, shard, peers & s->nodes, &(struct wire_message) { .type = WIRE_PAUSE });
 }
 
@@ -252,7 +270,7 @@ bool watchers_receive(struct shards *s, const struct frame_info *info, const str
 		on_request(s, info, h, m);
 		return true;
 	case WIRE_PAUSE:
-		extend_pause(&s->watchers, s->base->now_ns);
+		request_pause(s);
 		return true;
 	case WIRE_EDIT:
 		return is_paused(&s->watchers, m, s->base->now_ns) &&

@@ -44,4 +44,7 @@ bool watchers_receive(struct shards *s, const struct frame_info *info, const str
 uint32_t watchers_poll(struct shards *s);
 uint64_t watchers_deadline_ns(const struct watchers *w);
 
+/* For worker 0: returns until when a backup has paused transactions at any worker. */
+uint64_t watchers_pause_end_ns(struct shards *s);
+
 #endif

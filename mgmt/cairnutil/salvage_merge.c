@@ -4,6 +4,7 @@
 
 #include "mgmt/cairnutil/salvage_priv.h"
 #include "replication/core/pieces.h"
+#include "replication/core/sequence.h"
 #include "storage/body.h"
 
 static bool is_raft(const struct salvage *s)
@@ -234,6 +235,16 @@ static void merge_key(struct salvage *s, const struct salvage_row *row)
 		(is_large(v->value, &reference) ? body_log_bytes(reference.bytes) : 0);
 }
 
+static void dissolve_record(struct salvage *s)
+{
+	const struct salvage_key *key =
+		salvage_table_find(&s->keys, SEQUENCE_KEY, SEQUENCE_KEY_BYTES);
+	const struct salvage_version *v = key && !is_raft(s) ? choose(s, key) : NULL;
+
+	if (v)
+		salvage_sequence_dissolve(s, v, is_confirmed(v));
+}
+
 const struct salvage_summary *salvage_merge(struct salvage *s,
 					    const struct membership_state *initial)
 {
@@ -247,8 +258,10 @@ const struct salvage_summary *salvage_merge(struct salvage *s,
 		return &s->summary;
 	for (uint16_t shard = 0; shard < s->own.shard_count; shard++)
 		classify_replicas(s, shard);
+	dissolve_record(s);
 	for (const struct salvage_row *row = s->keys.first; row; row = row->next)
-		merge_key(s, row);
+		if (!sequence_is_key(row->key, row->key_bytes))
+			merge_key(s, row);
 	s->own.incarnation = max_u32(s->own.incarnation, max_u32(self->incarnation, self->floor));
 	if (self->want == WANT_NONE)
 		*self = initial->node[s->own.node];

@@ -136,6 +136,12 @@ void salvage_keys_add_fragment(const struct salvage_source *source,
 			       const struct wal_scan_item *item);
 void salvage_keys_free(struct salvage *s);
 
+/* ---- salvage_sequence.c ---------------------------------------------------------------------- */
+
+/* Adds the record's missing parts as versions of their keys. `is_latest` rules out a successor. */
+void salvage_sequence_dissolve(struct salvage *s, const struct salvage_version *record,
+			       bool is_latest);
+
 /* ---- salvage_read.c, salvage_raft.c ---------------------------------------------------------- */
 
 /* salvage_read: finds the gaps, repairs what it can, and replays every source. */

@@ -23,7 +23,7 @@ struct batch_key {
 	bool is_timed; /* some statement gives it a relative TTL */
 
 	/* Filled in by the key's worker. */
-	uint8_t access; /* enum batch_access */
+	_Atomic uint8_t access; /* enum batch_access */
 	bool expired;
 	uint8_t flags;
 	uint16_t value_bytes;

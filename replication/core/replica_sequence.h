@@ -43,6 +43,9 @@ bool replica_sequence_trusts(const struct replica *r, const struct entry *e);
  */
 bool replica_sequence_mark(struct replica *r, struct entry *e, struct op_ts ts);
 
+/* Returns whether this node had to acknowledge the record, and so has missed no later update. */
+bool replica_sequence_is_live(const struct replica *r, struct op_ts ts);
+
 /* Returns the request that the last step has admitted, or 0. Each request is returned once. */
 uint64_t replica_sequence_admitted(struct replica *r);
 

@@ -105,6 +105,7 @@ struct sequence_step {
 	const struct sequence_request *requests;
 	uint32_t request_count; /* 0 for an empty record, which serves as a barrier */
 	enum status status;
+	bool is_live;  /* VALIDATE: the record came by an INV of this view, and is committed */
 	bool resolved; /* ANSWER: SEQUENCE_RESOLVE has shown that the request has not run */
 };
 

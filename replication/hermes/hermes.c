@@ -736,6 +736,8 @@ static inline void install(struct replica *r, struct entry *e, const struct wire
 	e->base = m->prior;
 	e->period = hermes_of(r)->periods.ended;
 	e->outcome = outcome;
+	if (m->flags & WIRE_TOMBSTONE) /* replica_persist still sees the flags of the old value */
+		r->deleted_version = max_u64(r->deleted_version, m->ts.version);
 	replica_persist(r, e, m->request_id, a);
 }
 
@@ -793,10 +795,13 @@ static void acknowledge(struct replica *r, const struct event *ev, struct action
 	const struct entry *e = ev->entry;
 	uint64_t id = ev->message->id;
 
-	if ((id & WIRE_OP_NONE) != WIRE_OP_NONE && sequence_is_unapplied(r, e))
-		sequence_defer_ack(r, ev->header->from, id);
-	else
+	if ((id & WIRE_OP_NONE) == WIRE_OP_NONE || !sequence_is_unapplied(r, e)) {
 		promise_ack(r, ev->header->from, id, e, e->persist_seq, a);
+		return;
+	}
+	if (!(ev->message->flags & WIRE_REPLAY))
+		hermes_of(r)->sequence.invited = ev->message->ts;
+	sequence_defer_ack(r, ev->header->from, id);
 }
 
 /* adopt: this INV is the key's newest update. */

@@ -267,9 +267,10 @@ static inline uint64_t op_id(const struct op *op)
 
 void op_init(struct replica *r);
 
+/* The sequence record has the last operation, because all others may be waiting for its parts. */
 static inline bool op_room(const struct replica *r)
 {
-	return hermes_of(r)->ops_open < r->config.ops_max;
+	return hermes_of(r)->ops_open + r->limits.has_sequencer < r->config.ops_max;
 }
 
 /* op_alloc: NULL: all are in use. op_take: when there is room. */

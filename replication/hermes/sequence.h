@@ -10,6 +10,7 @@ struct op;
 /* Used in shard 0 only. */
 struct sequence {
 	struct op_ts applied; /* the latest record whose parts are durable on this node */
+	struct op_ts invited; /* the latest record whose coordinator has asked for an ACK */
 	uint64_t admitted;    /* see replica_sequence_admitted */
 	uint8_t deferred;     /* bitmap of the nodes that await an ACK of the record */
 	uint32_t view_count;  /* when they asked for it */

@@ -39,10 +39,15 @@ static bool is_understood(const struct replica *r)
 	return deadlines_node_without(r, WIRE_KNOWS_VERIFY) == 0;
 }
 
+static bool has_record_op(const struct replica *r)
+{
+	return hermes_of(r)->ops_open < r->config.ops_max;
+}
+
 struct sequence_terms replica_sequence_terms(struct replica *r)
 {
 	uint8_t space = r->space;
-	bool may_start = request_may_start(r, &space) && op_room(r);
+	bool may_start = request_may_start(r, &space) && has_record_op(r);
 
 	return (struct sequence_terms) {
 		.may_start = may_start,
@@ -110,7 +115,7 @@ static enum step_next install(struct replica *r, const struct event *ev, struct 
 	return op_left(r);
 }
 
-/* A shadow or an unverified member may lack later updates, so it leaves the key to a replay. */
+/* Otherwise, a shadow or unverified member may lack later updates, and leaves it to a replay. */
 static void validate(struct replica *r, const struct event *ev, struct actions *a)
 {
 	struct entry *e = ev->entry;
@@ -118,7 +123,7 @@ static void validate(struct replica *r, const struct event *ev, struct actions *
 	if (!entry_is_pending(e) || !op_ts_same(entry_ts(e), ev->sequence->ts))
 		return;
 	e->outcome = 0;
-	if (r->member)
+	if (r->member || (ev->sequence->is_live && replica_sequence_role(r).shadow))
 		(void)hermes_validate_committed(r, e, a);
 }
 
@@ -128,6 +133,11 @@ bool sequence_is_unapplied(const struct replica *r, const struct entry *e)
 {
 	return sequence_is_key(e->blob, e->key_bytes) &&
 	       !op_ts_same(hermes_of(r)->sequence.applied, entry_ts(e));
+}
+
+bool replica_sequence_is_live(const struct replica *r, struct op_ts ts)
+{
+	return op_ts_same(hermes_of(r)->sequence.invited, ts);
 }
 
 void sequence_defer_ack(struct replica *r, uint8_t to, uint64_t id)
@@ -161,7 +171,8 @@ static void on_applied(struct replica *r, const struct event *ev, struct actions
 
 static void replay(struct replica *r, struct entry *e, struct actions *a)
 {
-	if (e->state == HERMES_INVALID && e->op == OP_NONE && e->wait == OP_NONE && op_room(r))
+	if (e->state == HERMES_INVALID && e->op == OP_NONE && e->wait == OP_NONE &&
+	    has_record_op(r))
 		op_visit(r, e, a);
 }
 

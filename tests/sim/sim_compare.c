@@ -2,6 +2,7 @@
 #include "tests/sim/sim_compare.h"
 
 #include "dataplane/worker_priv.h"
+#include "replication/core/replica_common.h"
 #include "replication/core/slot.h"
 #include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
@@ -40,10 +41,31 @@ bool sim_compare_is_planted(void)
 	return is_planted;
 }
 
+/* The sequencer must know of every tombstone that has raised another member's version floor. */
+static void check_rank(struct sim *s, uint8_t node, uint16_t worker)
+{
+	const struct worker *w = s->node[node].worker[worker].worker;
+
+	for (uint16_t i = 0; i < w->base.shard_count; i++) {
+		const struct replica *own = w->base.own[i], *lead;
+		uint8_t lowest = own->member ? (uint8_t)__builtin_ctz(own->view.members) : node;
+
+		if (lowest == node || !s->node[lowest].up || !s->node[lowest].worker[worker].worker)
+			continue;
+		lead = worker_replica(s->node[lowest].worker[worker].worker, w->base.shard[i]);
+		if (lead->member && lead->view.epoch == own->view.epoch &&
+		    own->floor > max_u64(lead->floor, lead->deleted_version))
+			sim_violation(s, "Q-RANK: node %u does not know the floor %llu of node %u",
+				      lowest, (unsigned long long)own->floor, node);
+	}
+}
+
 void sim_compare_look(struct sim *s, uint8_t node, uint16_t worker)
 {
 	const struct worker *w = s->node[node].worker[worker].worker;
 
+	if (s->plan.sequenced && !sim_is_raft(s))
+		check_rank(s, node, worker);
 	for (uint16_t i = 0; i < w->base.shard_count && !is_planted; i++) {
 		const struct verify_result *result = &w->verify.shard[w->base.shard[i]].result;
 

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The sequencer's safety rules, each in a schedule that depends on it. */
 #include "dataplane/client/core/txn/txn_program.h"
+#include "dataplane/shards/sequence_board.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/number.h"
+#include "replication/core/replica_common.h"
 #include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/sequencer_rig.h"
 
@@ -147,6 +149,20 @@ static void an_update_during_a_batch_is_not_lost(void **state)
 	}
 }
 
+/* Q-RANK: node 1 may collect the tombstone first, and then creates keys above its version. */
+static void a_new_key_outranks_every_tombstone(void **state)
+{
+	uint64_t deleted;
+
+	(void)state;
+	submit(1, WIRE_DEL, A);
+	(void)complete();
+	deleted = sequencer_rig_entry(1, A, 1)->version;
+	begin(0, add(C), add(C), 0);
+	finish();
+	assert_true(results[0].items[0].version.number > deleted + STEP_EXCLUSIVE);
+}
+
 static void a_key_that_is_read_is_rewritten(void **state)
 {
 	struct op_ts before = entry_ts(sequencer_rig_entry(2, A, 1));
@@ -251,6 +267,32 @@ static void a_tombstone_stays_until_the_record_is_replaced(void **state)
 	assert_true(fence_admits_collection(s, &tombstone));
 }
 
+static void an_old_node_does_not_pin_tombstones(void **state)
+{
+	(void)state;
+	begin(0, add(A), add(B), 0);
+	finish();
+	rig.loses = WIRE_HELLO;
+	run_for(MS / 2);
+	worker_replica(rig.node[0].worker[0], 0)->peers[2].knows &= (uint8_t)~WIRE_KNOWS_VERIFY;
+	run_for(7 * MS);
+	assert_int_equal(rig.node[0].worker[0]->shards.fence.board->pinned, UINT64_MAX);
+}
+
+static void a_backup_pauses_the_sequencer_from_any_worker(void **state)
+{
+	const struct wire_header header = { .kind = WIRE_PEER, .shard = 1 };
+
+	(void)state;
+	assert_true(watchers_receive(&rig.node[0].worker[1]->shards, &(struct frame_info) { 0 },
+				     &header, &(struct wire_message) { .type = WIRE_PAUSE }));
+	begin(0, add(B), add(B), 0);
+	run_for(20 * MS);
+	assert_int_equal(running, 1);
+	finish();
+	assert_int_equal(results[0].status, CAIRN_OK);
+}
+
 static void large_values_need_no_locks(void **state)
 {
 	static const char value[20000];
@@ -332,12 +374,15 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(an_update_during_a_batch_is_not_lost),
+		TEST(a_new_key_outranks_every_tombstone),
 		TEST(a_key_that_is_read_is_rewritten),
 		TEST(holds_serialize_contending_clients),
 		TEST(a_worker_without_its_parts_blocks_commits_and_views),
 		TEST(a_reader_does_not_replay_a_part),
 		TEST(the_record_is_durable_before_another_log_has_a_part),
 		TEST(a_tombstone_stays_until_the_record_is_replaced),
+		TEST(an_old_node_does_not_pin_tombstones),
+		TEST(a_backup_pauses_the_sequencer_from_any_worker),
 		TEST(large_values_need_no_locks),
 		TEST(a_retry_at_the_successor_gets_the_first_result),
 		TEST(a_lost_response_is_an_unknown_outcome),

@@ -11,6 +11,7 @@
 
 #include "mgmt/cairnutil/salvage_priv.h"
 #include "mgmt/cairnutil/survivor.h"
+#include "replication/core/sequence.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 #define REPLICAS   3u
@@ -463,6 +464,41 @@ static void unfinished_snapshot(void **state)
 	end_rig();
 }
 
+/* The record's first part was never logged, and its second was deleted later. */
+static void sequence_record_is_dissolved(void **state)
+{
+	uint8_t value[VALUE_BYTES_MAX], *end;
+	struct record records[] = { update_of(key_name(1), 9001),
+				    { .key = (const uint8_t *)SEQUENCE_KEY,
+				      .key_bytes = SEQUENCE_KEY_BYTES,
+				      .value = value,
+				      .ts = { 64, 1 } } };
+	struct salvage *s;
+
+	(void)state;
+	end = sequence_put_head(value, &(struct sequence_head) { .parts = 2, .writer = 1 });
+	for (uint32_t k = 0; k < 2; k++)
+		end = sequence_put_part(end,
+					&(struct sequence_part) { (const uint8_t *)key_name(k),
+								  4,
+								  { (const uint8_t *)"part", 4, 0 },
+								  .version = 9000 });
+	records[0].flags = ENTRY_TOMBSTONE;
+	records[0].shard = slot_shard_of_key(records[0].key, 4, SHARDS);
+	records[1].value_bytes = (uint16_t)(end - value);
+	start_cluster(ENGINE_HERMES, 0);
+	for (uint8_t n = 0; n < REPLICAS; n++)
+		stop(n);
+	append_batch(0, records, ARRAY_LEN(records));
+	restore_images();
+	snprintf(expected[0], TEXT_BYTES, "part");
+	s = merge(1, true);
+	assert_int_equal(s->summary.keys, 1);
+	serve(s);
+	salvage_destroy(s);
+	end_rig();
+}
+
 /* A repaired record does not vouch for the valid but obsolete record after it. */
 static void stale_sector(void **state)
 {
@@ -727,6 +763,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(gap_hides_exclusion),
 		cmocka_unit_test(gap_hides_raft_tail),
 		cmocka_unit_test(unfinished_snapshot),
+		cmocka_unit_test(sequence_record_is_dissolved),
 		cmocka_unit_test(stale_sector),
 		cmocka_unit_test(random_damage_hermes),
 		cmocka_unit_test(random_damage_raft),
