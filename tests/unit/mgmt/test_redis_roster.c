@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_redis_failover.c: what clients rely on across gateways: messages, Sentinel replies and
+ * test_redis_roster.c: what clients rely on across gateways: messages, Sentinel replies and
  * events, and loaded scripts.
  */
 #include <stdio.h>
