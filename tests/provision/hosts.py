@@ -47,7 +47,6 @@ class Host(Machine):
 
     def boot(self):
         super().boot()
-        self.do("ip", "link", "set", "eth0", "address", f"02:00:00:00:00:{self.number:02x}")
         self.write("/run/meminfo", f"MemAvailable: {self.MEMORY_MIB << 10} kB\n")
         self.do("mount", "--bind", "/run/meminfo", "/proc/meminfo")
 

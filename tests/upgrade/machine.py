@@ -58,6 +58,10 @@ class Machine:
             self.network.plug(self.pid, port)
         until(lambda: self.try_do("systemctl", "is-system-running").stdout.strip()
               in ("running", "degraded"), 120, f"machine {self.number} is up")
+        # Either port may answer ARP for eth0, and neighbours keep that entry across a reboot.
+        for port in (0, 1):
+            self.do("ip", "link", "set", f"eth{port}", "address",
+                    f"02:00:00:00:{port:02x}:{self.number:02x}")
         self.do("ip", "link", "set", "lo", "up")
         self.do("ip", "link", "set", "eth1", "up")
         self.do("ip", "address", "add", f"{self.address}/24", "dev", "eth0")
